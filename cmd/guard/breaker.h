@@ -17,16 +17,16 @@ enum {
 };
 
 /* The options that say when a breaker opens; rows of an option table. */
-#define BREAKER_RULES                                                                              \
-	{OPT_IN_A_ROW, "in-a-row", "N", NULL, "open after this many consecutive failures; 5"},     \
-	    {OPT_RATE, "rate", "SHARE", NULL,                                                      \
-	     "or when this share of recent calls has failed; 50%"},                                \
-	    {OPT_MIN_CALLS, "min-calls", "N", NULL, "the least number of calls for --rate; 10"},   \
-	    {OPT_LAST, "last", "N", NULL, "how many calls are recent; 100"},                       \
-	    {OPT_WINDOW, "window", "DURATION", NULL, "and for how long; 1m"},                      \
-	    {OPT_OPEN, "open", "DURATION", NULL, "how long it stays open the first time; 10s"},    \
-	{                                                                                          \
-		OPT_OPEN_MAX, "open-max", "DURATION", NULL, "and the longest time later; 5m" \
+#define BREAKER_RULES                                                                            \
+	{OPT_IN_A_ROW, "in-a-row", "N", NULL, "open after this many consecutive failures; 5"},   \
+	    {OPT_RATE, "rate", "SHARE", NULL,                                                    \
+	     "or when this share of recent calls has failed; 50%"},                              \
+	    {OPT_MIN_CALLS, "min-calls", "N", NULL, "the least number of calls for --rate; 10"}, \
+	    {OPT_LAST, "last", "N", NULL, "how many calls are recent; 100"},                     \
+	    {OPT_WINDOW, "window", "DURATION", NULL, "and for how long; 1m"},                    \
+	    {OPT_OPEN, "open", "DURATION", NULL, "how long it stays open the first time; 10s"},  \
+	{                                                                                        \
+		OPT_OPEN_MAX, "open-max", "DURATION", NULL, "and the longest time later; 5m"     \
 	}
 
 /* Take one of these options; false: it is none of them. */

@@ -174,12 +174,12 @@ next_second() { [[ $(date -u +%Y%m%dT%H%M%SZ) > ${1##*/} ]]; }
 @test "a cluster without a majority does not hold up the backup of a host" {
 	echo 1 | evlog append -q s -t T
 	start_raftd --data node --bootstrap-expect 3
-	shoal status >status 3>&- &
+	shoal status >table 3>&- &
 	run --separate-stderr timeout 300 shoal backup copies
 	[[ $status -eq 74 && $stderr == *"raftd: "*"No cluster leader"* ]]
 	evlog restore --check "$output/evlog"
 	wait $!
-	grep '^! *raftd *0 of 0 members up, no leader ' status
+	grep '^! *raftd *0 of 0 members up, no leader ' table
 }
 
 @test "a damaged backup, or one of an older store, does not keep the next from being whole" {
