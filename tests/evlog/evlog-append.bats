@@ -47,8 +47,9 @@ teardown() { evlog_teardown; }
 @test "init of a store that is there is exit 73 and changes nothing" {
 	evlog init
 	evlog append a -q -t T <<<1
+	evlog consume c -- cat >/dev/null # a file more than a new store has
 	run -73 --separate-stderr evlog init
-	[[ $stderr == "evlog: "*"'"*"/s'"* ]]
+	[[ $stderr == "evlog: "*"'"*"/s': there is a store already" ]]
 	[ "$(numbers a)" = 1 ]
 }
 

@@ -26,6 +26,11 @@ static bool is_ours(const char *name)
 	return strncmp(name, "FORMAT", 6) == 0;
 }
 
+static int refuse_second(struct err *e)
+{
+	return err_set(e, EEXIST, "there is a store already");
+}
+
 static int check_local(int dir, const char *path, struct err *e)
 {
 	const char *remote = file_remote_type(dir);
@@ -65,6 +70,17 @@ static int check_empty(int dir, struct err *e)
 	return r;
 }
 
+/* A store in use has more files than check_empty() knows, and may get them while that looks. */
+static int check_no_store(int dir, struct err *e)
+{
+	struct format f;
+	struct err ignored;
+
+	if (check_empty(dir, e) == 0)
+		return 0;
+	return format_read(dir, &f, &ignored) == 0 ? refuse_second(e) : -1;
+}
+
 /* 1: it is new; 0: it was there. */
 static int make_dir(const struct io *io, int at, const char *name, struct err *e)
 {
@@ -102,14 +118,14 @@ static int fill(struct evlog *s, const char *path, const struct evlog_init *init
 	int r, fd;
 
 	if (format_read(s->dir, &f, e) == 0)
-		return err_set(e, EEXIST, "there is a store already");
+		return refuse_second(e);
 	if (e->code != EVLOG_NO_STORE)
 		return -1;
 	r = format_find(s->io, s->dir, init->now_ns, &f, e);
 	if (r < 0 && e->code == EVLOG_NO_STORE)
 		e->code = ENOTEMPTY;
 	if (r != 0)
-		return r < 0 ? -1 : err_set(e, EEXIST, "there is a store already");
+		return r < 0 ? -1 : refuse_second(e);
 	for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
 		fd = store_subdir(s, dirs[i], true, e);
 		if (fd < 0)
@@ -139,7 +155,7 @@ int evlog_create(const char *path, const struct evlog_init *init, struct err *e)
 		s.dir = file_open_dir(s.io, AT_FDCWD, path, e);
 	if (s.dir < 0 || (made > 0 && init->shared && share(s.dir, path, e) < 0))
 		goto out;
-	if (check_local(s.dir, path, e) < 0 || check_empty(s.dir, e) < 0)
+	if (check_local(s.dir, path, e) < 0 || check_no_store(s.dir, e) < 0)
 		goto out;
 	s.lock = untrusted_open(&io_os, s.dir, "lock", O_RDWR | O_CREAT, s.mode, e);
 	if (s.lock < 0)
