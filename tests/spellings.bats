@@ -121,6 +121,11 @@ imported() {
 	tells "jq -c '.[]' FILE" -t T
 	echo '{"n":1}' >input
 	tells '-t TYPE'
+	for line in hello '2026-12-24 10:00:01 backup done'; do
+		echo "$line" >input
+		tells --text
+		tells --text -t T
+	done
 	# The command for tables is one that works.
 	for separator in ',' ';' $'\t'; do
 		printf 'order%samount\r\n7%s"1 2"\r\n' "$separator" "$separator" >input

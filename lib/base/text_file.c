@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json.h"
+
 #define MARK        "\xef\xbb\xbf"
 #define MARK_LEN    3
 #define CELL_MAX    64 /* bytes of a name in the first line of a table */
@@ -161,4 +163,16 @@ int text_file_explain(struct err *e, struct span text, enum text_file_kind want,
 		what = table;
 	}
 	return what != NULL ? err_set(e, why.code, "%s; %s", why.msg, what) : -1;
+}
+
+bool text_file_is_plain(struct span line)
+{
+	struct json_doc doc;
+	struct err ignored;
+
+	if (other_format(line) != NULL)
+		return false;
+	line = trim(text_file_begin(line));
+	return line.len > 0 && *line.p != '{' && *line.p != '[' &&
+	       heading_separator(line) == '\0' && json_scan(line.p, line.len, &doc, &ignored) < 0;
 }

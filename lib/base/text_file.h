@@ -40,4 +40,7 @@ enum text_file_kind {
  */
 int text_file_explain(struct err *e, struct span text, enum text_file_kind want, bool is_first);
 
+/* Is this first line plain text: no JSON, broken or not, and of no format that can be named? */
+bool text_file_is_plain(struct span line);
+
 #endif

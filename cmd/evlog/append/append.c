@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "append/interrupt.h"
+#include "base/text_file.h"
 #include "evlog.h"
 #include "evlog/event/id_from.h"
 
@@ -274,6 +275,10 @@ static void take_event(struct append *a, struct span text)
 
 	check_limits(a, text.len);
 	if (event_parse(p, text.p, text.len, &ev, &e) < 0) {
+		const struct err why = e;
+
+		if (a->input.line == 1 && !a->text && !a->batch && text_file_is_plain(text))
+			err_set(&e, why.code, "%s; --text takes lines of plain text", why.msg);
 		input_explain(&a->input, text, &e);
 		writer_refuse(&a->writer, &e);
 	}
