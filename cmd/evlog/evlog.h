@@ -186,6 +186,8 @@ struct store_option {
 	const char *url; /* of -s; NULL: EVLOG_STORE, or the default */
 	bool has_wait;
 	int64_t wait_ms; /* for other writers; without it for ever */
+	bool has_held_status;
+	int held_status; /* of -E: the silent end when another process holds the cursor */
 };
 
 /* Take an option that all verbs have. */

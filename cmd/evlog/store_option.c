@@ -16,6 +16,11 @@ void take_store_option(struct store_option *p, const struct opts *o, int id)
 		p->url = o->arg;
 		return;
 	}
+	if (id == 'E') {
+		p->has_held_status = true;
+		p->held_status = (int)opts_u64(o, 0, UINT8_MAX);
+		return;
+	}
 	p->has_wait = true;
 	p->wait_ms = opts_duration_ns(o) / CLOCK_NS_PER_MS;
 }

@@ -418,6 +418,19 @@ ended $code" ]
 	evlog consume other -w 0 -- true
 }
 
+@test "with -E a held cursor is that status and no message, and other failures are as without" {
+	fill a 1 3
+	begin mail -f --status-fd 4 -- cat >/dev/null
+	run -0 evlog consume mail -w 0 -E 0 -- cat
+	[ -z "$output" ]
+	run -9 evlog consume mail -w 10ms -E 9 -- cat
+	[ -z "$output" ]
+	echo '{}' >p.jq
+	run -0 evlog project mail -j p.jq --into file:model -w 0 -E 0
+	[ -z "$output" ]
+	run -3 evlog consume other -w 0 -E 0 -- sh -c 'exit 3'
+}
+
 @test "a standby goes on where the first one was, the moment it is killed" {
 	fill a 1 3
 	begin mail -f --status-fd 4 -- sh -c 'cat >>first'

@@ -149,6 +149,8 @@ struct cursor *claim_take(struct evlog *s, const struct store_option *p, const s
 			tool_warn("waiting for cursor '%s': another process holds it", text);
 		c = cursor_open(s, id, wait, ret_new, &e);
 	}
+	if (c == NULL && e.code == ETIMEDOUT && p->has_held_status)
+		tool_exit(p->held_status);
 	if (c == NULL && e.code == EVLOG_DAMAGED)
 		tool_dief(STATUS_DAMAGED,
 		          "%s; 'evlog cursor rm %s', then 'evlog cursor set %s SEQUENCE' makes it "

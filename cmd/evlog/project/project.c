@@ -34,6 +34,8 @@ const struct opt project_options[] = {
     {OPT_SKIP_DAMAGED, "skip-damaged", NULL, NULL,
      "continue after damage in the log, and exit with 8 at the end"},
     {OPT_TIMEOUT, "timeout", "DURATION", NULL, "the longest time for a batch; then exit 124"},
+    {'E', "conflict-exit-code", "N", NULL,
+     "exit silently with N if the cursor is still held after -w"},
     {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each batch"},
     {OPT_CHECK, "check", NULL, NULL, "only compile the program, and list what is slow in it"},
     {0},
