@@ -144,6 +144,9 @@ static void judge_chordd(struct part_report *r, const struct tool_question q[2])
 	struct span line;
 
 	take_troubles(r, &q[0]);
+	/* chordctl names nodes that are gone, and ends with 0 if the ring is whole without them. */
+	if (q[0].status == 0)
+		take_lines(&r->trouble, q[0].said.data);
 	if (next_line(&rest, &line))
 		printable_add(&r->state, line.p, line.len);
 	else

@@ -270,9 +270,13 @@ has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 	wait_for 60 all_noted come 2 1 2 3 4
 	kill_nodes 5
 	chordctl check -q -w 60s
-	wait_for 60 names "$gone"
+	wait_for 60 all_noted gone 2 1 2 3 4 # or one of them notices it only after --forget
+	names "$gone"
 	exits_with 1 chordctl check --nodes 5
+	run -1 shoal doctor
+	[[ $output == *"chordd: $gone has not been heard of"* ]]
 	chordctl check --forget
+	shoal doctor
 	run chordctl check
 	[[ $status -eq 0 && $output != *"$gone"* ]]
 }
