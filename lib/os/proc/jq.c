@@ -16,9 +16,8 @@ static const char jq_missing[] = "jq is not installed (Debian: apt-get install j
 int jq_start(struct jq *j, const struct jq_spec *spec, struct err *e)
 {
 	char flush[FLUSH_LEN + 1];
-	const char *words[FIXED_WORDS + 3 * JQ_ARGS_MAX] = {"jq",    "-n",    "-c",
-	                                                    "--arg", "flush", flush};
-	size_t n = 6;
+	const char *words[FIXED_WORDS + 3 * JQ_ARGS_MAX] = {"jq", "-n", "-c"};
+	size_t n = 3;
 	struct coproc_spec child = {.sig = spec->sig, .keep_stderr = true};
 
 	*j = (struct jq){0};
@@ -36,6 +35,10 @@ int jq_start(struct jq *j, const struct jq_spec *spec, struct err *e)
 		words[n++] = spec->dir;
 	}
 	words[n++] = spec->program;
+	/* The blanks come last: in front of the program they would be all that ps(1) shows. */
+	words[n++] = "--arg";
+	words[n++] = "flush";
+	words[n++] = flush;
 	words[n] = NULL;
 	/* exec changes no string; the type of its argument is older than const */
 	child.argv = (char *const *)(uintptr_t)words;
