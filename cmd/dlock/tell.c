@@ -111,7 +111,7 @@ void tell_trouble(struct job *job, const struct err *why)
 {
 	struct status *st = &job->status;
 
-	tell_words(job, "%s; we go on to ask", why->msg);
+	tell_words(job, "%s; trying again", why->msg);
 	status_begin(st, "waiting");
 	status_text(st, "why", why->msg);
 	told(st);

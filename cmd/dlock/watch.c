@@ -97,7 +97,7 @@ static void wait_for_store(struct lock_watch *w, const struct err *e)
 	if (!w->looked || !lock_may_pass(e))
 		tool_fail(e);
 	if (!w->failed)
-		tool_warn("%s; we go on to ask", e->msg);
+		tool_warn("%s; trying again", e->msg);
 	w->failed = true;
 	(void)wait_ready(NULL, 0, wait_deadline_ms(AGAIN_MS), &ignored);
 }

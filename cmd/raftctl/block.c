@@ -63,7 +63,7 @@ static void endure(struct daemon_client *st, struct block *b, const struct err *
 		tool_die(why.code == LOCK_UNREACHABLE ? TOOL_UNAVAILABLE : client_exit_status(e),
 		         &why);
 	if (!b->lost)
-		tool_warn("%s; trying on", e->msg);
+		tool_warn("%s; trying again", e->msg);
 	b->lost = true;
 	b->since.waits = false;
 	(void)wait_ready(NULL, 0, next_ns, &unused);

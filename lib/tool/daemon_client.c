@@ -62,7 +62,7 @@ size_t client_ask_clusters(const struct daemon_client *st,
 
 static void say_waiting(const struct err *why)
 {
-	tool_warn("%s; trying on", why->msg);
+	tool_warn("%s; trying again", why->msg);
 }
 
 void client_init(struct daemon_client *st, const struct daemon_kind *kind)

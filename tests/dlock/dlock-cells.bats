@@ -347,7 +347,7 @@ teardown() { dlock_teardown; }
 	[[ $stderr == "dlock: "* && ! -e ran ]]
 	run -69 --separate-stderr dlock --status-fd 4 -w 0.2 -E 0 job touch ran 4>status
 	[ ! -e ran ]
-	[ "$(grep -c 'we go on to ask' <<<"$stderr")" -eq 1 ]
+	[ "$(grep -c 'trying again' <<<"$stderr")" -eq 1 ]
 	[ "$(jq -r .event status | paste -sd ' ')" = "waiting ended" ]
 }
 

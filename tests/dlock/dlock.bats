@@ -281,7 +281,7 @@ teardown() { dlock_teardown; }
 	dlock job dlock assert
 	SHOAL_KEY_FILE=cluster.key dlock job dlock assert
 	run -69 env SHOAL_KEY_FILE=other.key dlock job touch ran
-	[[ $output != *"we go on to ask"* ]]
+	[[ $output != *"trying again"* ]]
 	run -78 env SHOAL_KEY_FILE=none.key dlock job touch ran
 	[ ! -e ran ]
 }
@@ -291,7 +291,7 @@ teardown() { dlock_teardown; }
 	local -x ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0
 	run -69 env LD_PRELOAD="$names" FAULT_NAMES=none dlock --store http://a:1,b:1 job touch ran
 	[[ $output == "dlock: 'a:1': "*"; 'b:1': "* || $output == "dlock: 'b:1': "*"; 'a:1': "* ]]
-	[[ $output != *"we go on to ask"* && ! -e ran ]]
+	[[ $output != *"trying again"* && ! -e ran ]]
 }
 
 @test "a damaged lock is exit 74, and nothing runs" {

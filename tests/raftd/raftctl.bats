@@ -387,7 +387,7 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	watchers+=($!)
 	raftctl get k --wait >got 2>/dev/null 3>&- &
 	local waiter=$!
-	wait_for 60 grep -q 'trying on' said
+	wait_for 60 grep -q 'trying again' said
 	raftd --dev --listen unix:s --port-file port 2>log 3>&- &
 	nodes+=($!)
 	raftctl put p/a 1 --timeout 60s
@@ -474,7 +474,7 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 	watchers+=($!)
 	wait_for 60 eval 'raftctl put k "$RANDOM"; [ -s told ]'
 	stop "$raftd"
-	wait_for 60 grep -q 'trying on' said
+	wait_for 60 grep -q 'trying again' said
 	raftd --data d --listen "127.0.0.1:$port" 2>>log 3>&- &
 	nodes+=($!)
 	raftctl put k after --timeout 60s

@@ -94,6 +94,6 @@ knows() { [ "$(redis_at "$1" hlen dlock:job)" -gt 1 ]; }
 	local -x ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0
 	for url in redis+quorum://a,b,c redis://a etcd://a; do
 		run -69 env LD_PRELOAD="$names" FAULT_NAMES=none dlock --store "$url" job touch ran
-		[[ $output == "dlock: "*"'a"* && $output != *"we go on to ask"* && ! -e ran ]]
+		[[ $output == "dlock: "*"'a"* && $output != *"trying again"* && ! -e ran ]]
 	done
 }
