@@ -341,11 +341,11 @@ benches: $(BENCHES)
 MAN := $(wildcard man/*.[1-8])
 DATA := $(patsubst %/.,,$(wildcard share/*.*))
 # Units of systemd, where it looks for them.
-UNITS := $(if $(filter /usr /usr/local,$(PREFIX)),$(notdir $(wildcard share/systemd/*.service)))
+SERVICES := $(if $(filter /usr /usr/local,$(PREFIX)),$(notdir $(wildcard share/systemd/*.service)))
 INSTALLED = $(TOOLS:%=bin/%) $(GUARDS:%=bin/%) $(HELPERS:%=libexec/shoal/%) \
 	$(DATA:share/%=share/shoal/%) \
-	$(UNITS:%=lib/systemd/system/%) \
-	$(if $(UNITS),lib/sysusers.d/shoal.conf libexec/shoal/unit) \
+	$(SERVICES:%=lib/systemd/system/%) \
+	$(if $(SERVICES),lib/sysusers.d/shoal.conf libexec/shoal/unit) \
 	$(foreach m,$(MAN),share/man/man$(subst .,,$(suffix $m))/$(notdir $m)) \
 	$(patsubst %,share/bash-completion/completions/%,$(TOOLS) $(GUARDS)) \
 	$(patsubst %,share/zsh/site-functions/_%,$(TOOLS) $(GUARDS)) \
@@ -366,7 +366,7 @@ install: all	## install under $(DESTDIR)$(PREFIX), /usr/local by default
 	done; \
 	for t in $(HELPERS); do put 755 $(B)/libexec/$$t libexec/shoal/$$t; done; \
 	for d in $(DATA); do put 644 $$d share/shoal/$${d#share/}; done; \
-	$(if $(UNITS),for u in $(UNITS); do \
+	$(if $(SERVICES),for u in $(SERVICES); do \
 	    put 644 share/systemd/$$u lib/systemd/system/$$u; \
 	    sed -i 's!@PREFIX@!$(PREFIX)!g' "$$root/lib/systemd/system/$$u"; \
 	done; \
