@@ -121,6 +121,19 @@ goes_on() {
 	[ -z "$output" ]
 }
 
+says_it_waits() { grep -q waiting said; }
+has_read_input() { grep -q '^pos:.2$' "/proc/$1/fdinfo/0"; }
+
+# term_when CONDITION COMMAND...: TERM ends it once CONDITION PID holds; its input is 3.
+term_when() {
+	: >said
+	echo 3 >input
+	"${@:2}" <input 2>>said 3>&- &
+	wait_for 60 "$1" $!
+	kill $!
+	exits_with 143 wait $!
+}
+
 @test "a writer that was stopped while it wrote holds up no reader, and is named to writers" {
 	evlog init
 	evlog append s -t T <<<0
@@ -136,10 +149,11 @@ goes_on() {
 
 	run -75 --separate-stderr evlog append s -w 100ms -t T <<<3
 	[ "$stderr" = "evlog: wait for other writers: $why" ]
-	run -143 --separate-stderr timeout --preserve-status -k 60 1.5 evlog rm s
-	[ "$stderr" = "evlog: waiting: $why" ]
-	run -143 --separate-stderr timeout --preserve-status -k 60 0.2 evlog append s -t T <<<3
-	[ "$stderr" = "evlog: wait for other writers: $why" ]
+	term_when says_it_waits evlog rm s
+	[ "$(<said)" = "evlog: waiting: $why" ]
+	# TERM in its first second, unless the machine is slow.
+	term_when has_read_input evlog append s -t T
+	[[ $(<said) == "evlog: "@(wait for other writers|waiting)": $why" ]]
 	# An alarm of the caller stays his.
 	! command -v perl || run -142 timeout 60 perl -e 'alarm 1; exec @ARGV' \
 	    evlog append s -t T <<<3
