@@ -196,9 +196,9 @@ static void wait_for_node(struct ring_check *c, int64_t until)
 	remote_request_done(&a);
 }
 
+/* At the nodes of the last walk. */
 static void forget_lost(struct ring_check *c)
 {
-	ring_walk_all(&c->st, &c->w);
 	for (size_t i = 0; i < c->w.count; i++) {
 		struct remote_request a = {.writes = true, .repeats = true};
 		struct daemon_client node;
@@ -209,7 +209,6 @@ static void forget_lost(struct ring_check *c)
 		remote_request_done(&a);
 		client_close(&node);
 	}
-	ring_walk_done(&c->w);
 }
 
 int chordctl_check(struct opts *o)
@@ -237,19 +236,25 @@ int chordctl_check(struct opts *o)
 	chordd_open(&c.st);
 	until = clock_mono_ns() + wait_ns;
 	wait_for_node(&c, until);
-	if (forgets)
+	if (forgets) {
+		ring_walk_all(&c.st, &c.w);
 		forget_lost(&c);
+		ring_walk_done(&c.w);
+	}
 	for (;;) {
 		client_restart_timeout(&c.st);
 		inspect_ring(&c);
 		is_well = c.trouble->len == 0;
+		if (forgets) /* a ring that is still mending notices the same death again */
+			forget_lost(&c);
 		if (is_well || clock_mono_ns() + AGAIN_NS > until)
 			break;
 		ring_walk_done(&c.w);
 		(void)wait_ready(NULL, 0, clock_mono_ns() + AGAIN_NS, &e);
 	}
 	tool_write(c.trouble->data, c.trouble->len);
-	tell_absent(&c.w);
+	if (!forgets)
+		tell_absent(&c.w);
 	if (is_well && !quiet)
 		tool_printf("%zu nodes, %llu records, %llu copies of each\n", c.w.count,
 		            (unsigned long long)c.records,

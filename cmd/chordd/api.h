@@ -7,10 +7,12 @@
 #include <stdbool.h>
 
 #include "daemon/dispatch.h"
+#include "neighbours.h"
 #include "node.h"
 
 struct chordd_api {
 	struct ring_node *node;
+	struct neighbours *neighbours;
 	bool leaving;
 	void (*leave)(void *ctx); /* somebody asks this node to go */
 	void *ctx;

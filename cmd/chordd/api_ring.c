@@ -109,7 +109,7 @@ void api_lost(const struct api_request *r)
 		api_text(r->call, 500, e.msg);
 		return;
 	}
-	api_of(r)->node->absent.count = 0;
+	neighbours_forget_absent(api_of(r)->neighbours, api_of(r)->node);
 	api_text(r->call, 200, "");
 }
 

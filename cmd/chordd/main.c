@@ -258,6 +258,7 @@ static void open_data(void *ctx)
 	d->self.id = dir_id(&d->dir);
 	collect_contacts(d);
 	d->api.node = &d->node;
+	d->api.neighbours = &d->neighbours;
 	d->api.leave = leave;
 	d->api.ctx = d;
 }

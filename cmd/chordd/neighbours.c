@@ -118,3 +118,12 @@ void neighbours_stir(struct neighbours *n, struct ring_node *node)
 	n->alarm.ring = on_due;
 	alarms_set(&node->alarms, &n->alarm, alarms_now() + NEIGHBOURS_NS);
 }
+
+void neighbours_forget_absent(struct neighbours *n, struct ring_node *node)
+{
+	if (n->waits) {
+		alarms_clear(&node->alarms, &n->alarm);
+		on_due(&n->alarm);
+	}
+	node->absent.count = 0;
+}

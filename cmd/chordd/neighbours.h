@@ -33,4 +33,7 @@ struct neighbours {
  */
 void neighbours_stir(struct neighbours *n, struct ring_node *node);
 
+/* Forget the nodes that are absent, also those whose turn to be told has not come yet. */
+void neighbours_forget_absent(struct neighbours *n, struct ring_node *node);
+
 #endif

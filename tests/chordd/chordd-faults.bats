@@ -270,8 +270,7 @@ has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 	wait_for 60 all_noted come 2 1 2 3 4
 	kill_nodes 5
 	chordctl check -q -w 60s
-	wait_for 60 all_noted gone 2 1 2 3 4 # or one of them notices it only after --forget
-	names "$gone"
+	wait_for 60 names "$gone"
 	exits_with 1 chordctl check --nodes 5
 	run -1 shoal doctor
 	[[ $output == *"chordd: $gone has not been heard of"* ]]
@@ -279,6 +278,13 @@ has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 	shoal doctor
 	run chordctl check
 	[[ $status -eq 0 && $output != *"$gone"* ]]
+
+	# A death that the ring has not noticed yet is forgotten, too.
+	gone=${address[4]}
+	kill_nodes 4
+	chordctl check --forget -q -w 60s
+	wait_for 60 all_noted gone 1 1 2 3
+	shoal doctor
 }
 # all_noted come|gone TIMES M...: the nodes M have noted that of $gone so often.
 all_noted() {
