@@ -3,7 +3,7 @@
 # shellcheck disable=SC2030,SC2031,SC2094 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
-load lib/raftd
+load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/raftd"
 
 setup() { raftd_setup; }
 teardown() { raftd_teardown; }

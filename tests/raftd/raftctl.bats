@@ -2,9 +2,10 @@
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
-load lib/raftd
-load ../lib/examples
-load ../lib/faults
+here=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$here/lib/raftd"
+load "$here/../lib/examples"
+load "$here/../lib/faults"
 
 setup() {
 	raftd_setup
@@ -629,11 +630,11 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 # ---- The page.
 
 @test "the examples of raftctl(1) do what they say" {
-	run_examples "$BATS_TEST_DIRNAME/../../man/raftctl.1"
+	run_examples "$here/../../man/raftctl.1"
 }
 
 @test "every verb and option of --help is in the page" {
-	mandoc -T ascii "$BATS_TEST_DIRNAME/../../man/raftctl.1" | col -bx >page
+	mandoc -T ascii "$here/../../man/raftctl.1" | col -bx >page
 	local verb option
 	for verb in $(raftctl --help | awk '/^  [a-z]/ && $1 != "help" { print $1 }'); do
 		grep -q "raftctl $verb" page || { echo "no $verb"; false; }

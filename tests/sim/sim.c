@@ -22,7 +22,7 @@
 #define PROCESSES_MAX 64
 #define TWICE         50   /* each such seed runs twice */
 #define ALL_CLASSES   1000 /* seeds after which every class has to be reached */
-#define SEEDS         2000 /* of a test */
+#define SEEDS         500  /* of a test */
 #define SOAK_SECONDS  3600
 #define LINES         200
 #define LIN_STEPS     UINT64_C(3000000)

@@ -1,1 +1,0 @@
-dlock-look.bats

@@ -1,1 +1,0 @@
-dlock-script.bats

@@ -1,1 +1,0 @@
-raftctl-data.bats

@@ -1,1 +1,0 @@
-raftctl.bats
