@@ -259,9 +259,10 @@ check-released: deps	## the released programs beside these, in one cluster and o
 	@scripts/released
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,^released/.*$(TEST))
 
-soak: deps	## the loops of kills, power loss and faults, and the simulator, at full length
-	@$(MAKE) --no-print-directory $(jobs) run-check SOAK=1 \
-	    TEST=$(call quote,$(or $(TEST),/crash/|^sim/|faults|killed))
+soaked := $(or $(TEST),/crash/|^sim/|faults|killed|^packages/)
+soak: deps	## kills, power loss, faults and the simulator at full length; as root the packages
+	$(if $(findstring packages,$(soaked)),@[ "$$(id -u)" -ne 0 ] || scripts/deps machines)
+	@$(MAKE) --no-print-directory $(jobs) run-check SOAK=1 TEST=$(call quote,$(soaked))
 	$(if $(TEST),,@$(MAKE) --no-print-directory check-released SOAK=1)
 
 demo: deps-demo	## the main jobs on real input, as a readable transcript; demo-NAME runs one

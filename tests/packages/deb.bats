@@ -65,7 +65,8 @@ removal_ends_them() {
 	boot
 	inside install_both
 	inside none_runs
-	inside sh -c "$(<"$debs_top/debian/tests/tools")"
-	inside sh -c "$(<"$debs_top/debian/tests/daemons")"
+	mkdir source && cp -r "$debs_top/debian" source/
+	inside autopkgtest --no-built-binaries --summary /mnt/summary /mnt/source/ -- null
+	[ "$(xargs <summary)" = "tools PASS daemons PASS" ]
 	inside removal_ends_them
 }

@@ -31,7 +31,7 @@ debian_for() {
 	fi
 	mkdir -p "$debian/debs"
 	cp "$@" "$debian/debs/"
-	chroot "$debian" sh -c 'apt-get install -q -y --download-only /debs/*.deb curl'
+	chroot "$debian" sh -c 'apt-get install -q -y --download-only /debs/*.deb curl autopkgtest'
 	rm -r "$debian/debs"
 }
 
@@ -54,7 +54,7 @@ inside() {
 }
 
 # For `inside`: the packages that are in the directory of the test, and what debian/tests takes.
-install_both() { apt-get install -q -y /mnt/shoal_*.deb /mnt/shoal-server_*.deb curl; }
+install_both() { apt-get install -q -y /mnt/shoal_*.deb /mnt/shoal-server_*.deb curl autopkgtest; }
 
 power_off() {
 	[ -n "${machine-}" ] || return 0
