@@ -84,7 +84,8 @@ nothing_wrong() {
 }
 
 @test "each quote mark in the pages is closed, and shoal(7) leads to all of them" {
-	local page name wrong=() open=$'\u2018' shut=$'\u2019'
+	local page name wrong=() open=$'\xe2\x80\x98' shut=$'\xe2\x80\x99'
+	local -x LC_ALL=C.UTF-8
 	for page in "$root"/man/*.[0-9]; do
 		# Ql has the rest of its line in the quotes.
 		! grep -n '^[.].*Ql .* No ' "$page" || wrong+=("$page")
@@ -98,6 +99,16 @@ nothing_wrong() {
 		    wrong+=("$name is not in SEE ALSO of shoal(7)")
 	done
 	nothing_wrong "${wrong[@]}"
+}
+
+# groff indents what runs over by all the widths of a table, and takes In in a heading for a macro.
+@test "tables of the pages have no width for their last column, and headings no macro" {
+	awk '/^\.Bl -column/ { widths = gsub(/"[^"]*"/, "") ; first = 1; next }
+	    first && /^\.It/ && widths > gsub(/ Ta( |$)/, " ") || /^\.Ss (In|An|At|No|Do|So|Ad) / {
+	        print FILENAME ":" FNR; bad = 1
+	    }
+	    { first = 0 }
+	    END { exit bad }' "$root"/man/*.[0-9]
 }
 
 # cron looks for programs in /usr/bin and /bin only.

@@ -9,7 +9,7 @@ setup() {
 	raftd_setup
 	needs_terminal
 	# ESC [ as one character (C1), a turn of the direction, and the end of a line for some.
-	evil=$'\u009b31mred\u202e\u2028'
+	evil=$'\xc2\x9b31mred\xe2\x80\xae\xe2\x80\xa8'
 }
 teardown() { raftd_teardown; }
 
@@ -136,7 +136,7 @@ is_refused() { curl -s "$url/readyz" | grep -qa forged; }
 @test "sagarun: what a step has said" {
 	export SAGARUN_STORE=$PWD/store
 	evlog init store
-	said=$'\e[31mred\u009b31m\u202e\xff'
+	said=$'\e[31mred\xc2\x9b31m\xe2\x80\xae\xff'
 	jq -n --arg run "printf '%s\n' '$said'; exit 9" \
 	    '{saga: "s", steps: [{id: "a", run: $run}]}' >s.json
 	run -1 sagarun run s.json -i one

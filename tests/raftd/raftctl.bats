@@ -299,7 +299,7 @@ index() { raftctl get "$1" --json | jq -r .index; }
 	done
 	printf '%s\0' $'a\nb' plain $'\uFFFD' $'\xFF\ex/1' $'\xFF\ex/2' | cmp - <(raftctl ls -0)
 	printf '%s\0' $'\xFF\ex/' | cmp - <(raftctl ls -0 --separator / $'\xFF')
-	printf '%s\n' 'a\u000ab' plain $'\uFFFD' $'\xFF\ex/1' $'\xFF\ex/2' | cmp - <(raftctl ls)
+	printf '%s\n' 'a\u000ab' plain $'\xEF\xBF\xBD' $'\xFF\ex/1' $'\xFF\ex/2' | cmp - <(raftctl ls)
 	raftctl ls -0 | while IFS= read -r -d '' key; do raftctl del "$key"; done
 	[ -z "$(raftctl ls)" ]
 }

@@ -63,7 +63,7 @@ is_without_leader() { [ "$(status_of a .Leader)" = '' ]; }
 }
 
 @test "a name is text, whatever it is, and a token is asked for" {
-	name=$'<img src=x onerror=alert(1)>\u202e'
+	name=$'<img src=x onerror=alert(1)>\xe2\x80\xae'
 	start_raftd --name "$name"
 	browse "$url" --dump-dom >dom
 	run -1 grep -q '<img' dom
