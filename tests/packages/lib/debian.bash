@@ -4,7 +4,8 @@
 
 # shellcheck source=tests/packages/lib/debs.bash
 source "${BASH_SOURCE[0]%/*}/debs.bash"
-debian=$B/debian
+# Each suite has its own, as they run beside each other.
+debian=$B/debian/$(basename "$BATS_TEST_FILENAME" .bats)
 
 debian_can_run() {
 	[ -n "${SOAK-}" ] && debs_can_run && type systemd-nspawn debootstrap git
@@ -17,18 +18,7 @@ debian_setup() {
 
 # debian_for PACKAGE...: that system, with all fetched that an installation of these takes.
 debian_for() {
-	local mirror
-	if [ ! -e "$debian.done" ]; then
-		mirror=$(sed -n 's/^URIs: //p' /etc/apt/sources.list.d/debian.sources | head -n 1)
-		rm -rf "$debian"
-		debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus bookworm \
-		    "$debian" "$mirror"
-		rm -f "$debian/etc/apt/sources.list"
-		cp /etc/apt/sources.list.d/debian.sources "$debian/etc/apt/sources.list.d/"
-		cp /etc/apt/apt.conf.d/99* "$debian/etc/apt/apt.conf.d/" 2>/dev/null || :
-		chroot "$debian" apt-get update -q
-		touch "$debian.done"
-	fi
+	bare_debian "$debian" dbus
 	mkdir -p "$debian/debs"
 	cp "$@" "$debian/debs/"
 	chroot "$debian" sh -c 'apt-get install -q -y --download-only /debs/*.deb curl autopkgtest'

@@ -21,18 +21,8 @@ hosts_can_run() {
 # setuid, and stays in /var/mail.
 hosts_build() {
 	[[ -n ${SOAK-} && $(id -u) -eq 0 ]] || return 0
-	local base=$B/hosts/base mirror
-	mirror=$(sed -n 's/^URIs: //p' /etc/apt/sources.list.d/debian.sources | head -n 1)
-	[ -e "$base.done" ] || {
-		rm -rf "$base"
-		mkdir -p "$B/hosts"
-		debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,cron,jq,curl \
-		    bookworm "$base" "$mirror"
-		cp /etc/apt/sources.list.d/debian.sources "$base/etc/apt/sources.list.d/"
-		rm -f "$base/etc/apt/sources.list"
-		cp /etc/apt/apt.conf.d/99* "$base/etc/apt/apt.conf.d/" 2>/dev/null || :
-		touch "$base.done"
-	}
+	local base=$B/hosts/base
+	bare_debian "$base" dbus,cron,jq,curl
 	rm -rf "$B/hosts/debs" "$base"/*.deb
 	debs_of_build "$B/hosts/debs"
 	cp "$B"/hosts/debs/*.deb "$base/"
