@@ -21,7 +21,8 @@ debian_for() {
 	bare_debian "$debian" dbus
 	mkdir -p "$debian/debs"
 	cp "$@" "$debian/debs/"
-	chroot "$debian" sh -c 'apt-get install -q -y --download-only /debs/*.deb curl autopkgtest'
+	chroot "$debian" sh -c 'apt-get install -q -y --download-only /debs/*.deb curl &&
+	    apt-get install -q -y --download-only --no-install-recommends autopkgtest'
 	rm -r "$debian/debs"
 }
 
@@ -44,7 +45,7 @@ inside() {
 }
 
 # For `inside`: the packages that are in the directory of the test, and what debian/tests takes.
-install_both() { apt-get install -q -y /mnt/shoal_*.deb /mnt/shoal-server_*.deb curl autopkgtest; }
+install_both() { apt-get install -q -y /mnt/shoal_*.deb /mnt/shoal-server_*.deb curl; }
 
 power_off() {
 	[ -n "${machine-}" ] || return 0

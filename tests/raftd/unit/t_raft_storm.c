@@ -252,14 +252,24 @@ static void one_storm(uint64_t seed, unsigned steps, struct reached *sum)
 	net_free(s.net);
 }
 
+#define STORMS 200
+
+static bool has_reached_all(const struct reached *sum, unsigned rounds)
+{
+	return sum->terms > 3 * rounds && sum->applied > 20 * rounds && sum->resets > 0 &&
+	       sum->truncates > 0 && sum->reads > rounds && sum->confs > 0 && sum->starved > 0;
+}
+
 static void a_storm_breaks_nothing_and_after_it_the_cluster_gets_on(void **state)
 {
 	uint64_t seed = seeded();
-	unsigned rounds = seeded_rounds(200);
+	unsigned rounds = seeded_rounds(STORMS);
 	struct reached sum = {0};
 
 	(void)state;
-	for (unsigned i = 0; i < rounds; i++, seed++) {
+	/* The few rounds under a sanitizer may lack a rare event: they go on until it comes. */
+	for (unsigned i = 0; i < rounds || (i < STORMS && !has_reached_all(&sum, rounds));
+	     i++, seed++) {
 		print_message("# SEED=%llu\n", (unsigned long long)seed);
 		one_storm(seed, 5000, &sum);
 	}
@@ -267,8 +277,7 @@ static void a_storm_breaks_nothing_and_after_it_the_cluster_gets_on(void **state
 	       "%u out of memory\n",
 	       sum.terms, sum.applied, sum.resets, sum.truncates, sum.reads, sum.confs,
 	       sum.starved);
-	assert_true(sum.terms > 3 * rounds && sum.applied > 20 * rounds && sum.resets > 0 &&
-	            sum.truncates > 0 && sum.reads > rounds && sum.confs > 0 && sum.starved > 0);
+	assert_true(has_reached_all(&sum, rounds));
 }
 
 int main(void)
