@@ -65,7 +65,7 @@ removal_ends_them() {
 	boot
 	inside install_both
 	inside none_runs
-	inside apt-get install -q -y --no-install-recommends autopkgtest
+	inside apt-get install -q -y --no-install-recommends autopkgtest dpkg-dev
 	mkdir source && cp -r "$debs_top/debian" source/
 	inside autopkgtest --no-built-binaries --summary /mnt/summary /mnt/source/ -- null
 	[ "$(xargs <summary)" = "tools PASS daemons PASS" ]

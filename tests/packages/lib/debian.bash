@@ -22,7 +22,7 @@ debian_for() {
 	mkdir -p "$debian/debs"
 	cp "$@" "$debian/debs/"
 	chroot "$debian" sh -c 'apt-get install -q -y --download-only /debs/*.deb curl &&
-	    apt-get install -q -y --download-only --no-install-recommends autopkgtest'
+	    apt-get install -q -y --download-only --no-install-recommends autopkgtest dpkg-dev'
 	rm -r "$debian/debs"
 }
 
