@@ -6,6 +6,7 @@ source "${BASH_SOURCE[0]%/*}/trace.bash"
 # jq ARGUMENT...: what a test itself asks goes to the jq of make deps, which starts quickly; the
 # tools start the system's, and so do functions that are sent to another machine.
 quick_jq=${BASH_SOURCE[0]%/*}/../../build/jq/bin/jq
+[[ $quick_jq == /* ]] || quick_jq=$PWD/$quick_jq
 [ ! -x "$quick_jq" ] || jq() { command "${quick_jq-jq}" "$@"; }
 
 # wait_for SECONDS COMMAND...: run the command until it succeeds, at most that long.  The pauses
