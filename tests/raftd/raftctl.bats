@@ -297,9 +297,11 @@ index() { raftctl get "$1" --json | jq -r .index; }
 	for key in a%0Ab %FF%1Bx/1 %FF%1Bx/2 %EF%BF%BD plain; do
 		curl -sf -X PUT -d v "$url/v1/kv/$key" >/dev/null
 	done
-	printf '%s\0' $'a\nb' plain $'\uFFFD' $'\xFF\ex/1' $'\xFF\ex/2' | cmp - <(raftctl ls -0)
+	printf '%s\0' $'a\nb' plain $'\xEF\xBF\xBD' $'\xFF\ex/1' $'\xFF\ex/2' |
+	    cmp - <(raftctl ls -0)
 	printf '%s\0' $'\xFF\ex/' | cmp - <(raftctl ls -0 --separator / $'\xFF')
-	printf '%s\n' 'a\u000ab' plain $'\xEF\xBF\xBD' $'\xFF\ex/1' $'\xFF\ex/2' | cmp - <(raftctl ls)
+	printf '%s\n' 'a\u000ab' plain $'\xEF\xBF\xBD' $'\xFF\ex/1' $'\xFF\ex/2' |
+	    cmp - <(raftctl ls)
 	raftctl ls -0 | while IFS= read -r -d '' key; do raftctl del "$key"; done
 	[ -z "$(raftctl ls)" ]
 }
@@ -308,7 +310,7 @@ index() { raftctl get "$1" --json | jq -r .index; }
 	# U+FFFD has 3 bytes.
 	printf '%s\r\n' 'HTTP/1.1 200 OK' 'X-Consul-Index: 1' 'Content-Length: 15' \
 	    'Connection: close' '' >answer
-	printf '["\uFFFD","plain"]' >>answer
+	printf '["\xEF\xBF\xBD","plain"]' >>answer
 	python3 -c 'import socket
 s = socket.socket(); s.bind(("127.0.0.1", 0)); s.listen()
 print(s.getsockname()[1], flush=True)
@@ -316,7 +318,7 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	    >other 3>&- &
 	watchers+=($!)
 	wait_for 30 test -s other
-	[ "$(raftctl -s "http://127.0.0.1:$(<other)" ls)" = $'\uFFFD\nplain' ]
+	[ "$(raftctl -s "http://127.0.0.1:$(<other)" ls)" = $'\xEF\xBF\xBD\nplain' ]
 }
 
 @test "watch tells puts and deletes of a key, and of no other" {

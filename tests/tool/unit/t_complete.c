@@ -117,7 +117,8 @@ static int set_up(void **state)
 	write_file("drive.zsh", zsh_driver);
 	write_file("drive.fish", fish_driver);
 	write_file("drive.keys", key_driver);
-	setenv("HOME", dir, 1); /* whatever the shells keep there */
+	setenv("HOME", dir, 1);         /* whatever the shells keep there */
+	setenv("LC_ALL", "C.UTF-8", 1); /* as on a terminal */
 	snprintf(path, sizeof(path), "%s:%s", dir, getenv("PATH"));
 	setenv("PATH", path, 1);
 	unsetenv("TOY_STORE");
