@@ -31,7 +31,7 @@ show "wc -l packages dpkg.log"
 say "Lines become events: one stream a package, the id made from the line." \
     "A package that the log does not name begins with a Seeded event."
 cp "$here/dpkg-events.awk" .
-show "awk -v zone=$(date +%:z) -f dpkg-events.awk packages dpkg.log >events.jsonl"
+show "awk -f dpkg-events.awk packages dpkg.log >events.jsonl"
 show "sed -n '1p;\$p' events.jsonl"
 
 say "Import: atomic pieces of 5000 lines. Each receipt was printed when its events were on disk."

@@ -39,7 +39,7 @@ make_package() {
 # append [PACKAGES]: events of what dpkg has logged since the last time. All of the log is read,
 # because the id of a line that is there twice within a second says which of them it is.
 append() {
-	awk -v zone="$(date +%:z)" -f "$here/dpkg-events.awk" "${1-/dev/null}" dpkg.log |
+	awk -f "$here/dpkg-events.awk" "${1-/dev/null}" dpkg.log |
 	    tail -n +$((logged + 1)) >events
 	logged=$((logged + $(grep -cv '"type":"Seeded"' events)))
 	evlog append --batch --commit 5000 events | jq -cs '{events: map(.count) | add}'

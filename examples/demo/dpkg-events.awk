@@ -1,6 +1,6 @@
 # dpkg-events.awk: makes events of a dpkg.log, one stream a package, for evlog append --batch.
 #
-# usage: awk -v zone=+02:00 -f dpkg-events.awk packages dpkg.log
+# usage: awk -f dpkg-events.awk packages dpkg.log
 #
 # packages has lines "NAME:ARCH VERSION", what dpkg-query knows; dpkg.log all parts of the log, the
 # oldest first. A package that the log does not name begins with a Seeded event. The id of an event
@@ -21,6 +21,12 @@ function version_data(version) { return "{\"version\":" quote(version) "}" }
 
 function from_to(from, to) { return "{\"from\":" quote(from) ",\"to\":" quote(to) "}" }
 
+# The log has local times, whose offset is another one in the other half of the year.
+function utc(local) {
+	gsub(/[-:]/, " ", local)
+	return strftime("%Y-%m-%dT%H:%M:%SZ", mktime(local), 1)
+}
+
 # The same line may stand there twice within a second: the id then ends in a count.
 function log_event(package, type, data,    id) {
 	id = $0
@@ -29,7 +35,7 @@ function log_event(package, type, data,    id) {
 	if (seen[id] > 1)
 		id = id "_" seen[id]
 	logged[package] = 1
-	lines[++count] = event(package, type, id, $1 "T" $2 zone, data)
+	lines[++count] = event(package, type, id, utc($1 " " $2), data)
 }
 
 BEGIN {
