@@ -103,6 +103,11 @@ static void take_troubles(struct part_report *r, const struct tool_question *q)
 		buf_printf(&r->trouble, "%s %s: exit %d\n", q->argv[0], q->argv[1], q->status);
 }
 
+static const char *plural(uint64_t count)
+{
+	return count == 1 ? "" : "s";
+}
+
 /* ---- the judges ---- */
 
 static void judge_raftd(struct part_report *r, const struct tool_question q[2])
@@ -204,6 +209,7 @@ static void judge_evlog(struct part_report *r, const struct tool_question q[2])
 	const char *rest = q[0].out;
 	struct json_doc d;
 	const struct json_value *damaged;
+	uint64_t events, streams;
 	size_t consumers = 0;
 
 	if (!next_object(&rest, &d)) {
@@ -211,9 +217,10 @@ static void judge_evlog(struct part_report *r, const struct tool_question q[2])
 		take_troubles(r, &q[0]);
 		return;
 	}
-	buf_printf(&r->state, "%llu events, %llu streams",
-	           (unsigned long long)number_of(&d, "events"),
-	           (unsigned long long)number_of(&d, "streams"));
+	events = number_of(&d, "events");
+	streams = number_of(&d, "streams");
+	buf_printf(&r->state, "%ju event%s, %ju stream%s", (uintmax_t)events, plural(events),
+	           (uintmax_t)streams, plural(streams));
 	damaged = json_find(&d, "damaged");
 	if (damaged != NULL && damaged->type == JSON_BOOL && damaged->len == 4)
 		buf_add_str(&r->trouble, "the store is damaged: see evlog-recovery(7)\n");
@@ -222,7 +229,7 @@ static void judge_evlog(struct part_report *r, const struct tool_question q[2])
 		judge_cursor(r, &d);
 	take_troubles(r, &q[1]);
 	if (consumers > 0)
-		buf_printf(&r->state, ", %zu consumers", consumers);
+		buf_printf(&r->state, ", %zu consumer%s", consumers, plural(consumers));
 }
 
 static void judge_sagarun(struct part_report *r, const struct tool_question q[2])
@@ -246,7 +253,8 @@ static void judge_sagarun(struct part_report *r, const struct tool_question q[2]
 	if (all == 0 && q[0].status != 0)
 		buf_add_str(&r->state, "cannot be read");
 	else
-		buf_printf(&r->state, "%zu sagas, %zu under way, %zu stuck", all, open, stuck);
+		buf_printf(&r->state, "%zu saga%s, %zu under way, %zu stuck", all, plural(all),
+		           open, stuck);
 }
 
 static void judge_vigil(struct part_report *r, const struct tool_question q[2])
@@ -276,7 +284,7 @@ static void judge_vigil(struct part_report *r, const struct tool_question q[2])
 	if (all == 0 && q[0].status != 0)
 		buf_add_str(&r->state, "cannot be read");
 	else
-		buf_printf(&r->state, "%zu jobs, %zu in trouble", all, bad);
+		buf_printf(&r->state, "%zu job%s, %zu in trouble", all, plural(all), bad);
 }
 
 static void judge_dcache(struct part_report *r, const struct tool_question q[2])
