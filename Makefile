@@ -248,6 +248,8 @@ deps-servers:	## install the servers and clients that check-servers needs
 	@[ -x build/valkey/bin/valkey-server ] || command -v valkey-server >/dev/null || \
 	    ! command -v micromamba >/dev/null || \
 	    micromamba create -y -q -p build/valkey -c conda-forge valkey-server >/dev/null
+	@[ -x build/redis/bin/redis-server ] || ! command -v micromamba >/dev/null || \
+	    micromamba create -y -q -p build/redis -c conda-forge 'redis-server>=8' >/dev/null
 
 check: deps	## all tests; TEST=PATTERN for some, SAN=address,undefined for sanitizers
 	@$(MAKE) --no-print-directory $(jobs) run-check

@@ -1,23 +1,25 @@
 # What dlock(1) promises on a Redis server that says no: to a user without a right, when its memory
-# is full, and as a node of a cluster.  Valkey, where it is installed, does the same.
+# is full, and as a node of a cluster.  Redis 8 and Valkey, where installed, do the same.
 # shellcheck disable=SC2030,SC2031,SC2034 # each test is a process; what lib/dlock goes by
 
 load ../lib/dlock
-PATH+=:$(realpath "$BATS_TEST_DIRNAME/../../..")/build/valkey/bin # of make deps-servers
+installed=$(realpath "$BATS_TEST_DIRNAME/../../..")/build # by make deps-servers
 
 setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 teardown() { dlock_teardown; }
 
 # on_each FUNCTION: in a directory with a new server of each kind, one after the other.
 on_each() {
+	local path
 	needs redis-server redis-cli
-	for server_program in redis-server valkey-server; do
-		command -v $server_program >/dev/null || continue
-		echo "with $server_program"
-		mkdir $server_program
-		cd $server_program || return
+	for path in redis-server "$installed/redis/bin/redis-server" valkey-server \
+	    "$installed/valkey/bin/valkey-server"; do
+		command -v "$path" >/dev/null || continue
+		echo "with $path"
+		server_program=${path##*/}
+		cd "$(mktemp -d XXX)" || return
 		store=redis
-		$server_program --port 0 --unixsocket "$PWD/redis.sock" --save '' --dir "$PWD" \
+		"$path" --port 0 --unixsocket "$PWD/redis.sock" --save '' --dir "$PWD" \
 		    >>redis.log 3>&- &
 		server=$!
 		started $server
