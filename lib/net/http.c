@@ -32,7 +32,8 @@ static void begin_message(struct http_in *in)
 	in->line_len = 0;
 	in->state = IN_HEAD;
 	in->body_max = in->limits.body_max;
-	in->first_line = false;
+	in->first_line = in->may_fold = false;
+	in->held = 0;
 	in->in_value = true;
 	in->parsed = false;
 	in->no_body = false;

@@ -6,8 +6,9 @@
  * module counts lines and bodies itself: http_chunk.h.  It also refuses: a line that does not end
  * in CR LF, a CR elsewhere, a space before a header's colon, a request of HTTP/1.1 without exactly
  * one Host, two Content-Lengths, Content-Length together with Transfer-Encoding, a transfer coding
- * other than "chunked" alone or with HTTP/1.0, line folding, NUL in a header, CONNECT.  Bytes above
- * 0x7f in a target are accepted, because people type them.
+ * other than "chunked" alone or with HTTP/1.0, NUL in a header, CONNECT, and a folded header in a
+ * request; in a response the fold becomes spaces.  Bytes above 0x7f in a target are accepted,
+ * because people type them.
  *
  * A reader handles one message at a time.  Bytes that follow it (pipelining) are left to the
  * caller, who passes them again after http_in_next().  The whole message is kept in memory, within

@@ -106,15 +106,40 @@ static bool parser_failed(struct http_in *in)
 	}
 }
 
-/* Parse n bytes of the head, which end at the end of the head at the latest. */
-static bool parse_head(struct http_in *in, const char *p, size_t n)
+/*
+ * Replace the line ends of folded headers by spaces (RFC 9112 section 5.2).  Returns the number of
+ * bytes at the end that http_parser must not see yet, as the next byte may make a fold of them.
+ */
+static size_t unfold(char *p, size_t n)
 {
-	size_t at = in->head.len;
+	char *const end = p + n;
+
+	for (char *cr = memchr(p, '\r', n); cr != NULL; cr = memchr(cr, '\r', (size_t)(end - cr))) {
+		if (end - cr <= 2)
+			return (size_t)(end - cr);
+		if (cr[2] == ' ' || cr[2] == '\t')
+			cr[0] = cr[1] = ' ';
+		cr += 2;
+	}
+	return 0;
+}
+
+/* Parse n more bytes of the head; is_end: they are its last ones. */
+static bool parse_head(struct http_in *in, const char *p, size_t n, bool is_end)
+{
+	size_t at = in->head.len - in->held;
 	size_t parsed;
 
 	buf_add(&in->head, p, n);
 	if (in->head.failed)
 		return http_in_fail(in, ENOMEM, "out of memory");
+	n += in->held;
+	if (n > 0 && in->parser.type == HTTP_RESPONSE) {
+		size_t undecided = unfold(in->head.data + at, n);
+
+		in->held = is_end ? 0 : (uint8_t)undecided;
+		n -= in->held;
+	}
 	if (n == 0)
 		return true;
 	parsed = http_parser_execute(&in->parser, &settings, in->head.data + at, n);
@@ -254,7 +279,7 @@ static const char *check_byte(const struct http_in *in, const char *p, size_t i)
 {
 	if ((byte_before(in, p, i) == '\r') != (p[i] == '\n'))
 		return p[i] == '\n' ? "a LF without CR" : "a CR without LF";
-	if (in->line_len == 0 && in->first_line && (p[i] == ' ' || p[i] == '\t'))
+	if (in->line_len == 0 && in->first_line && !in->may_fold && (p[i] == ' ' || p[i] == '\t'))
 		return "a folded header";
 	return NULL;
 }
@@ -290,6 +315,7 @@ static size_t scan_lines(struct http_in *in, const char *p, size_t n, const char
 			continue;
 		}
 		*ret_end = in->line_len == 1;
+		in->may_fold = in->first_line && in->parser.type == HTTP_RESPONSE;
 		in->first_line = true;
 		in->line_len = 0;
 		i++;
@@ -319,7 +345,7 @@ size_t http_in_feed_head(struct http_in *in, const char *p, size_t n)
 	p += skipped;
 	n -= skipped;
 	taken = scan_lines(in, p, n < room ? n : room, &why, &end);
-	if (!parse_head(in, p, taken))
+	if (!parse_head(in, p, taken, end))
 		return 0;
 	if (why != NULL)
 		http_in_fail(in, 400, why);

@@ -34,6 +34,8 @@ struct http_in {
 	uint32_t line_len; /* of the last line of head */
 	enum http_in_state state : 8;
 	bool first_line; /* the first line is complete */
+	bool may_fold;   /* a header of a response is complete, unless the next line continues it */
+	uint8_t held;    /* bytes at the end of head that http_parser has not seen */
 	bool in_value;   /* the last callback for a header was for its value */
 	bool parsed;     /* http_parser has reached the end of the head */
 	bool keep, no_body;

@@ -258,6 +258,27 @@ static void the_end_of_a_response(void **state)
 	http_in_free(in);
 }
 
+static void a_fold_in_a_response_is_spaces(void **state)
+{
+	const struct span folded = TEXT("HTTP/1.1 200 OK\r\nA: one\r\n two\r\n\t3\r\n \r\n"
+	                                "Content-Length:\r\n 2\r\n\r\nab");
+	size_t taken;
+
+	(void)state;
+	for (size_t step = 1; step <= folded.len; step++) {
+		struct http_in *in = http_in_new(HTTP_RESPONSES, NULL);
+
+		assert_int_equal(feed(in, folded, step, &taken), DONE);
+		same(http_in_header(in, "A"), "one   two  \t3");
+		same(http_in_body(in), "ab");
+		http_in_next(in);
+		/* The status line is no header. */
+		assert_int_equal(feed(in, TEXT("HTTP/1.1 200 OK\r\n A: b\r\n\r\n"), step, &taken),
+		                 400);
+		http_in_free(in);
+	}
+}
+
 static void a_stream_may_be_longer_than_memory(void **state)
 {
 	const struct http_limits limits = {.body_max = 10};
@@ -417,6 +438,7 @@ int main(void)
 	    cmocka_unit_test(the_parts_of_a_request),
 	    cmocka_unit_test(whether_a_connection_stays),
 	    cmocka_unit_test(the_end_of_a_response),
+	    cmocka_unit_test(a_fold_in_a_response_is_spaces),
 	    cmocka_unit_test(a_stream_may_be_longer_than_memory),
 	    cmocka_unit_test(targets_and_queries),
 	    cmocka_unit_test(percent_codes),
