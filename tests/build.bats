@@ -6,7 +6,7 @@ setup() {
 	root=$(realpath "$BATS_TEST_DIRNAME/..")
 	cd "$BATS_TEST_TMPDIR" || exit
 	unset CI B TEST SOAK SAN COV DEV FUZZ V CC CFLAGS LDFLAGS ASAN_OPTIONS
-	export GIT_CEILING_DIRECTORIES=$PWD # the small trees lie in a checkout, and are no part of it
+	export GIT_CEILING_DIRECTORIES=$PWD # small trees are no part of the checkout around them
 }
 
 # A tree with the build files, one module and one tool.
