@@ -38,7 +38,8 @@ teardown() { killed_teardown; }
 	}
 	victim() { shoal restore copies; }
 	promise() {
-		[ -e s/FORMAT ] || victim
+		# The evlog of the killed one may still come to its end: then the store is there.
+		[ -e s/FORMAT ] || victim || [ $? -eq 73 ]
 		[ "$(evlog read s -o data | paste -sd ' ')" = "1 2 3" ]
 	}
 	killed_at_each_call
