@@ -41,7 +41,7 @@ static unsigned feed(struct http_in *in, struct span bytes, size_t step, size_t 
 	while (at < bytes.len && !http_in_is_complete(in)) {
 		size_t n = bytes.len - at < step ? bytes.len - at : step;
 		/* In memory of its own, so that nothing of it is kept. */
-		char *copy = malloc(n);
+		char *copy = malloc(n > 0 ? n : 1);
 		ssize_t taken;
 
 		assert_non_null(copy);
