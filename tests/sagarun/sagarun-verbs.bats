@@ -586,6 +586,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 }
 
 @test "on a terminal graph draws lines from each step to those that need it" {
+	needs_terminal
 	graph() { NO_COLOR=1 script -qec "sagarun graph $1" /dev/null | tr -d '\r'; }
 	define "$(step a),$(step b '"needs":[]'),$(step mail '"needs":["b"]'),$(
 		step c '"needs":["a","b"]'),$(step alone '"needs":[]'),$(
