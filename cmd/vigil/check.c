@@ -343,7 +343,6 @@ int run_verb_check(struct opts *o)
 	limits.store = c.full.code != 0 ? c.full.msg : NULL;
 	if (hear_own_host(c.store.jobs, path, &limits, &e) < 0)
 		tool_fail(&e);
-	jobs_tick(c.store.jobs, c.now_ns);
 	if (tell_all(&c, &e) < 0 || keep_all(&c, &e) < 0)
 		tool_fail(&e);
 	job_store_close(&c.store);

@@ -205,5 +205,10 @@ int hear_own_host(struct jobs *j, const char *store, const struct host_limits *l
 		look_at_clock(&n, &w, l->clock_ns);
 	}
 	w.note_count = n.count;
-	return jobs_hear(j, &w, e);
+	if (jobs_hear(j, &w, e) < 0)
+		return -1;
+	/* With a second reading of the clock, this host could appear silent to its own check. */
+	if (l != NULL)
+		jobs_tick(j, w.heard_ns);
+	return 0;
 }

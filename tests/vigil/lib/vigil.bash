@@ -24,3 +24,10 @@ last() { vigil log -n 1 --json "$1" | jq -r "$2"; }
 
 # files: those that no check has taken.
 files() { find store/runs -type f | wc -l; }
+
+# later OFFSET COMMAND...: runs the command with both clocks ahead by OFFSET, such as +5m.
+later() { faketime -f "$1" "${@:2}"; }
+needs_faketime() {
+	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
+	needs faketime
+}
