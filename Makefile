@@ -261,7 +261,7 @@ check-released: deps	## the released programs beside these, in one cluster and o
 	@scripts/released
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,^released/.*$(TEST))
 
-soaked := $(or $(TEST),/crash/|^sim/|faults|killed|^packages/)
+soaked := $(or $(TEST),/crash/|^sim/|faults|killed|month|^packages/)
 soak: deps	## kills, power loss, faults and the simulator at full length; as root the packages
 	$(if $(findstring packages,$(soaked)),@[ "$$(id -u)" -ne 0 ] || scripts/deps machines)
 	@$(MAKE) --no-print-directory $(jobs) run-check SOAK=1 TEST=$(call quote,$(soaked))

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "collect.h"
 #include "guard/share.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -41,119 +42,9 @@ struct host_check {
 	struct buf secret;
 	int64_t now_ns;
 	uint64_t before; /* the last event that was there */
-	struct buf done; /* files that can go when their records are on disk: struct done_file */
-	struct err full; /* code 0: the disk of the store has room */
-	bool forgets;    /* not even the table can be kept */
+	struct collector runs;
+	bool forgets; /* not even the table can be kept */
 };
-
-struct done_file {
-	uid_t uid;
-	char name[RECORD_ID_MAX + 1];
-};
-
-/* ---- Runs. */
-
-/* Without room the table has it all the same. */
-static int commit_store(struct host_check *c, struct err *e)
-{
-	if (job_store_commit(&c->store, c->now_ns, e) == 0)
-		return 0;
-	if (!file_is_full(e))
-		return -1;
-	c->full = *e;
-	return 0;
-}
-
-static int commit_runs(struct host_check *c, struct err *e)
-{
-	struct done_file file;
-
-	if (commit_store(c, e) < 0)
-		return -1;
-	if (c->full.code != 0)
-		buf_clear(&c->done);
-	for (size_t at = 0; at < c->done.len; at += sizeof(file)) {
-		memcpy(&file, c->done.data + at, sizeof(file));
-		if (run_file_forget(c->store.dir, file.uid, file.name, e) < 0)
-			return -1;
-	}
-	buf_clear(&c->done);
-	return 0;
-}
-
-/* It will never be a record: it goes, and its user hears why. */
-static void drop_file(uid_t uid, const char *name, const struct err *why, void *arg)
-{
-	struct host_check *c = arg;
-	struct err ignored;
-
-	if (*name == '\0')
-		tool_warn("nobody hears of the jobs of user %ju: %s; remove '" RUN_DIR "/%ju'",
-		          (uintmax_t)uid, why->msg, (uintmax_t)uid);
-	else if (run_file_forget(c->store.dir, uid, name, &ignored) == 0 && why->code != ENODATA)
-		tool_warn("'%s' of user %ju was no run, and is removed: %s", name, (uintmax_t)uid,
-		          why->msg);
-}
-
-static int take_run(const struct run_found *found, void *arg, struct err *e)
-{
-	struct host_check *c = arg;
-	struct done_file file = {.uid = found->uid};
-	struct run_record r;
-
-	if (strlen(found->name) >= sizeof(file.name))
-		return 0;
-	complete_record(&r, found, c->now_ns);
-	if (job_store_add(&c->store, &r, e) < 0) {
-		if (e->code != EINVAL)
-			return -1;
-		drop_file(found->uid, found->name, e, c);
-		return 0;
-	}
-	memcpy(file.name, found->name, strlen(found->name));
-	if (r.kind != RECORD_BEGAN)
-		buf_add(&c->done, &file, sizeof(file));
-	return job_store_is_full(&c->store) ? commit_runs(c, e) : buf_ok(&c->done, e);
-}
-
-/*
- * A power cut may take the file of a run of which the begin was taken before: nobody will tell its
- * end, and the job would hang for ever.
- */
-static int end_vanished(struct host_check *c, struct err *e)
-{
-	const struct jobs *j = c->store.jobs;
-	bool any = false;
-
-	for (size_t i = 0; i < jobs_count(j) && !job_store_is_full(&c->store); i++) {
-		const struct job_entry *job = jobs_at(j, i);
-
-		if (strcmp(job->host->name, own_host()) != 0)
-			continue;
-		for (uint32_t k = 0; k < job->running_count; k++) {
-			const struct job_run *run = &job->running[k];
-			const struct run_record lost = {.kind = RECORD_ENDED,
-			                                .host = span_str(job->host->name),
-			                                .user = span_str(job->user),
-			                                .job = span_str(job->name),
-			                                .id = span_str(run->id),
-			                                .at_ns = run->begin_ns,
-			                                .every = span_str(job->every),
-			                                .due_ns = run->due_ns,
-			                                .grace_ns = job->grace_ns,
-			                                .fails = job->fails,
-			                                .end = RUN_LOST,
-			                                .end_ns = c->now_ns};
-
-			if (run_file_exists(c->store.dir, run->id))
-				continue;
-			if (job_store_add(&c->store, &lost, e) < 0)
-				return -1;
-			any = true;
-		}
-	}
-	return any ? commit_store(c, e) : 0;
-}
 
 /* ---- News. */
 
@@ -210,7 +101,7 @@ static int tell_news(struct host_check *c, bool prints, struct err *e)
 	bool any = false;
 	size_t at = 0;
 
-	c->forgets = c->full.code != 0 && job_store_save(&c->store, e) < 0;
+	c->forgets = c->runs.full.code != 0 && job_store_save(&c->store, e) < 0;
 	while (!job_store_is_full(&c->store) && jobs_news(c->store.jobs, &at, &n)) {
 		if (c->forgets && !is_news_to_repeat(c, &n))
 			continue;
@@ -222,7 +113,7 @@ static int tell_news(struct host_check *c, bool prints, struct err *e)
 		any = true;
 	}
 	tool_flush();
-	return any ? commit_store(c, e) : 0;
+	return any ? collector_commit(&c->runs, e) : 0;
 }
 
 /* Tell the server first, if there is one: while it listens, nobody hears of jobs from here. */
@@ -337,16 +228,17 @@ int run_verb_check(struct opts *o)
 		tool_fail(&e);
 	}
 	c.before = evlog_durable(c.store.events);
-	if (run_files_each(c.store.dir, take_run, drop_file, &c, &e) < 0 ||
-	    commit_runs(&c, &e) < 0 || end_vanished(&c, &e) < 0)
+	c.runs = (struct collector){.store = &c.store, .now_ns = c.now_ns};
+	if (collect_runs(&c.runs, &e) < 0)
 		tool_fail(&e);
-	limits.store = c.full.code != 0 ? c.full.msg : NULL;
+	limits.notes = c.runs.notes;
+	limits.note_count = c.runs.note_count;
+	limits.store = c.runs.full.code != 0 ? c.runs.full.msg : NULL;
 	if (hear_own_host(c.store.jobs, path, &limits, &e) < 0)
 		tool_fail(&e);
 	if (tell_all(&c, &e) < 0 || keep_all(&c, &e) < 0)
 		tool_fail(&e);
 	job_store_close(&c.store);
-	buf_done(&c.done);
 	secret_done(&c.secret);
 	free(path);
 	return TOOL_OK;

@@ -198,6 +198,8 @@ int hear_own_host(struct jobs *j, const char *store, const struct host_limits *l
 		keep_lasting(&n);
 	else if (l->store != NULL)
 		note_store(&n, l->store);
+	for (size_t i = 0; l != NULL && i < l->note_count; i++)
+		n.note[n.count++] = l->notes[i];
 	if (l != NULL && !l->none) {
 		look_at_disks(&n, store, l->disk);
 		look_at_memory(&n, l->memory);

@@ -76,11 +76,13 @@ struct run_record begin_record(const struct job_words *w, int64_t now_ns);
 /* ---- host.c: what this host says of itself */
 
 struct host_limits {
-	uint32_t disk, memory; /* shares, in millionths (guard/share.h) */
-	uint32_t load;         /* for each processor, in hundredths */
-	int64_t clock_ns;      /* a jump of the clock */
-	bool none;             /* say nothing of the host itself */
-	const char *store;     /* the trouble of our own store, or NULL */
+	uint32_t disk, memory;         /* shares, in millionths (guard/share.h) */
+	uint32_t load;                 /* for each processor, in hundredths */
+	int64_t clock_ns;              /* a jump of the clock */
+	bool none;                     /* say nothing of the host itself */
+	const char *store;             /* the trouble of our own store, or NULL */
+	const struct host_note *notes; /* further problems, which collect.h has found */
+	size_t note_count;
 };
 
 /* The word of this host now, as vigil check gives it to the table: its troubles by these limits. */

@@ -409,7 +409,7 @@ int jobs_take(struct jobs *j, const struct run_record *r, struct err *e)
 		job->muted_ns = r->until_ns;
 	else if (r->kind == RECORD_TOLD)
 		note_told(&job->trouble, r, job->ok_ns);
-	else if (r->kind != RECORD_SAID)
+	else if (r->kind == RECORD_BEGAN || r->kind == RECORD_ENDED)
 		jobs_take_run(job, r);
 	return 0;
 }

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "base/json_out.h"
+#include "base/printable.h"
 #include "base/text.h"
 
 #define NS_PER_MS 1000000
@@ -17,6 +18,35 @@ void member_put_text(struct buf *b, const char *key, struct span text)
 		return;
 	json_out_key(b, key);
 	json_out_string(b, text.p, text.len);
+}
+
+void member_put_plain(struct buf *b, const char *key, struct span text, size_t max)
+{
+	size_t written = 0;
+
+	if (text.len == 0)
+		return;
+	json_out_key(b, key);
+	buf_add_char(b, '"');
+	for (size_t at = 0; at < text.len;) {
+		const char c = text.p[at];
+		const size_t printable = printable_len(text.p + at, text.len - at);
+		const size_t len = printable > 0 ? printable : 1;
+
+		if (written + len > max)
+			break;
+		if (c == '"')
+			buf_add_char(b, '\'');
+		else if (c == '\t' || c == '\n')
+			buf_add_char(b, ' ');
+		else if (c == '\\' || printable == 0)
+			buf_add_char(b, '?');
+		else
+			buf_add(b, text.p + at, len);
+		at += len;
+		written += len;
+	}
+	buf_add_char(b, '"');
 }
 
 void member_put_time(struct buf *b, const char *key, int64_t ns)

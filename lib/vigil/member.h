@@ -17,6 +17,11 @@
 #include "base/span.h"
 
 void member_put_text(struct buf *b, const char *key, struct span text);
+/*
+ * Writes a text that member_get_text() can read: it is cut to max bytes, and characters that JSON
+ * would escape or that are not printable are replaced.
+ */
+void member_put_plain(struct buf *b, const char *key, struct span text, size_t max);
 void member_put_time(struct buf *b, const char *key, int64_t wall_ns);
 void member_put_u64(struct buf *b, const char *key, uint64_t v);
 void member_put_ms(struct buf *b, const char *key, int64_t ns); /* never negative */

@@ -8,12 +8,16 @@
 #include "base/text.h"
 #include "base/trace.h"
 #include "vigil/member.h"
+#include "vigil/problem_list.h"
+
+#define STATUS_TEMPFAIL 75
 
 static const char *const types[] = RECORD_TYPES;
 static const char *const orders[RECORD_KINDS] = {[RECORD_MUTE] = "mute",
                                                  [RECORD_FORGET] = "forget",
                                                  [RECORD_TOLD] = "told",
-                                                 [RECORD_SAID] = "said"};
+                                                 [RECORD_SAID] = "said",
+                                                 [RECORD_SCHEDULED] = "schedule"};
 static const char *const troubles[TROUBLE_KINDS] = {"none",   "late",     "missed", "hung",
                                                     "failed", "flapping", "gone",   "host"};
 
@@ -74,18 +78,27 @@ static void put_every(struct buf *b, struct span every)
 	member_put_text(b, "every", (struct span){text, len});
 }
 
-static void put_begin(struct buf *b, const struct run_record *r)
+static void put_schedule(struct buf *b, const struct run_record *r)
 {
-	member_put_text(b, "job", r->job);
-	member_put_time(b, "begin", r->at_ns);
 	put_every(b, r->every);
+	member_put_plain(b, "zone", r->zone, RECORD_ZONE_MAX);
 	member_put_time(b, "due", r->due_ns);
 	if (r->grace_ns > 0)
 		member_put_ms(b, "grace_ms", r->grace_ns);
 	if (r->fails > 1)
 		member_put_u64(b, "fails", r->fails);
+}
+
+static void put_begin(struct buf *b, const struct run_record *r)
+{
+	member_put_text(b, "job", r->job);
+	member_put_time(b, "begin", r->at_ns);
+	put_schedule(b, r);
 	member_put_true(b, "open", r->is_open);
 	member_put_text(b, "trace", r->trace);
+	member_put_time(b, "limit", r->limit_ns);
+	member_put_plain(b, "rid", r->rid, RECORD_ID_MAX);
+	member_put_plain(b, "replaces", r->replaces, RECORD_ID_MAX);
 }
 
 static void put_string(struct buf *b, const char *key, struct span json)
@@ -99,6 +112,7 @@ static void put_string(struct buf *b, const char *key, struct span json)
 static void put_end(struct buf *b, const struct run_record *r)
 {
 	member_put_time(b, "end", r->end_ns);
+	member_put_time(b, "next", r->next_ns);
 	if (r->end == RUN_LOST) {
 		member_put_true(b, "lost", true);
 		return;
@@ -110,6 +124,10 @@ static void put_end(struct buf *b, const struct run_record *r)
 	member_put_true(b, "timeout", r->timed_out);
 	member_put_ms(b, "cpu_ms", r->cpu_ns);
 	member_put_u64(b, "memory_kb", r->memory / 1024 < INT32_MAX ? r->memory / 1024 : INT32_MAX);
+	member_put_true(b, "failed", r->end == RUN_FAILED && r->status == STATUS_TEMPFAIL);
+	member_put_text(b, "skipped", span_str(skip_reason_name(r->skip)));
+	member_put_plain(b, "skip_detail", r->skip_detail, RECORD_DETAIL_MAX);
+	put_string(b, "problems", r->problems);
 }
 
 static void put_order(struct buf *b, const struct run_record *r)
@@ -121,6 +139,10 @@ static void put_order(struct buf *b, const struct run_record *r)
 	if (r->kind == RECORD_SAID) {
 		member_put_text(b, "run", r->run);
 		put_string(b, "output", r->output);
+	}
+	if (r->kind == RECORD_SCHEDULED) {
+		put_schedule(b, r);
+		member_put_true(b, "crontab", r->is_from_crontab);
 	}
 	if (r->kind != RECORD_TOLD)
 		return;
@@ -210,28 +232,60 @@ static int get_trace(const struct json_doc *d, struct span *ret, struct err *e)
 	return 0;
 }
 
-static int get_begin(const struct json_doc *d, struct run_record *r, struct err *e)
+static int get_schedule(const struct json_doc *d, struct run_record *r, struct err *e)
 {
 	int fails = 1;
 
-	if (get_name(d, "job", RECORD_NAME_MAX, &r->job, e) < 0 ||
-	    member_get_time(d, "begin", &r->at_ns, e) < 0 ||
-	    member_get_text(d, "every", RECORD_EVERY_MAX, &r->every, e) < 0 ||
+	if (member_get_text(d, "every", RECORD_EVERY_MAX, &r->every, e) < 0 ||
+	    member_get_text(d, "zone", RECORD_ZONE_MAX, &r->zone, e) < 0 ||
 	    member_get_time(d, "due", &r->due_ns, e) < 0 ||
-	    member_get_ms(d, "grace_ms", &r->grace_ns, e) < 0 || get_trace(d, &r->trace, e) < 0 ||
+	    member_get_ms(d, "grace_ms", &r->grace_ns, e) < 0 ||
 	    member_get_int(d, "fails", RECORD_FAILS_MAX, &fails, e) < 0)
+		return -1;
+	r->fails = fails > 0 ? (uint32_t)fails : 1;
+	return 0;
+}
+
+static int get_begin(const struct json_doc *d, struct run_record *r, struct err *e)
+{
+	if (get_name(d, "job", RECORD_NAME_MAX, &r->job, e) < 0 ||
+	    member_get_time(d, "begin", &r->at_ns, e) < 0 || get_schedule(d, r, e) < 0 ||
+	    get_trace(d, &r->trace, e) < 0 || member_get_time(d, "limit", &r->limit_ns, e) < 0 ||
+	    member_get_text(d, "rid", RECORD_ID_MAX, &r->rid, e) < 0 ||
+	    member_get_text(d, "replaces", RECORD_ID_MAX, &r->replaces, e) < 0)
 		return -1;
 	if (r->job.len == 0 || r->at_ns == 0)
 		return err_set(e, EBADMSG, "a run needs \"job\" and \"begin\"");
-	r->fails = fails > 0 ? (uint32_t)fails : 1;
 	r->is_open = member_is_true(d, "open");
 	r->kind = RECORD_BEGAN;
 	return 0;
 }
 
-static enum run_end end_of(const struct run_record *r)
+enum run_end record_classify_end(const struct run_record *r)
 {
-	return r->status == 0 ? RUN_GOOD : r->status == 75 ? RUN_LEFT_OUT : RUN_FAILED;
+	const bool has_problems = r->problems.len > strlen("[]");
+
+	if (r->skip != SKIP_NONE || r->status == STATUS_TEMPFAIL)
+		return RUN_LEFT_OUT;
+	return r->status == 0 || (r->status == 1 && has_problems) ? RUN_GOOD : RUN_FAILED;
+}
+
+/* Reads what the tools inside the run have sent to the wrapper. */
+static int get_notices(const struct json_doc *d, struct run_record *r, struct err *e)
+{
+	const struct json_value *problems = json_find(d, "problems");
+	struct span skipped;
+
+	if (member_get_text(d, "skipped", RECORD_DETAIL_MAX, &skipped, e) < 0 ||
+	    member_get_text(d, "skip_detail", RECORD_DETAIL_MAX, &r->skip_detail, e) < 0)
+		return -1;
+	r->skip = skipped.len > 0 ? skip_reason_parse(skipped) : SKIP_NONE;
+	if (problems == NULL)
+		return 0;
+	if (problems->type != JSON_ARRAY)
+		return err_set(e, EBADMSG, "\"problems\" is not an array");
+	r->problems = (struct span){problems->p, problems->len};
+	return 0;
 }
 
 /* d is that of the second line, or of an event that has both. */
@@ -248,11 +302,15 @@ static int get_end(const struct json_doc *d, struct run_record *r, struct err *e
 		return -1;
 	if (r->end_ns == 0)
 		return err_set(e, EBADMSG, "a run that is over needs \"end\"");
-	if (get_string(d, "output", &r->output, e) < 0 || get_string(d, "tree", &r->tree, e) < 0)
+	if (get_string(d, "output", &r->output, e) < 0 || get_string(d, "tree", &r->tree, e) < 0 ||
+	    member_get_time(d, "next", &r->next_ns, e) < 0 || get_notices(d, r, e) < 0)
 		return -1;
 	r->memory = (uint64_t)memory * 1024;
 	r->timed_out = member_is_true(d, "timeout");
-	r->end = member_is_true(d, "lost") ? RUN_LOST : end_of(r);
+	if (member_is_true(d, "lost"))
+		r->end = RUN_LOST;
+	else
+		r->end = member_is_true(d, "failed") ? RUN_FAILED : record_classify_end(r);
 	r->kind = RECORD_ENDED;
 	return 0;
 }
@@ -262,7 +320,7 @@ static int get_told(const struct json_doc *d, struct run_record *r, struct err *
 	struct span word;
 
 	if (member_get_text(d, "trouble", 16, &word, e) < 0 ||
-	    member_get_text(d, "note", 31, &r->note, e) < 0 ||
+	    member_get_text(d, "note", PROBLEM_ID_MAX, &r->note, e) < 0 ||
 	    member_get_time(d, "since", &r->since_ns, e) < 0)
 		return -1;
 	for (int kind = 1; kind < TROUBLE_KINDS; kind++)
@@ -292,6 +350,10 @@ static int get_order(const struct json_doc *d, enum run_record_kind kind, struct
 	    (r->job.len == 0 && kind != RECORD_TOLD && (kind != RECORD_FORGET || r->host.len == 0)))
 		return err_set(e, EBADMSG, "an order needs \"job\" and \"at\"");
 	r->kind = kind;
+	if (kind == RECORD_SCHEDULED) {
+		r->is_from_crontab = member_is_true(d, "crontab");
+		return get_schedule(d, r, e);
+	}
 	if (kind == RECORD_SAID)
 		return member_get_text(d, "run", RECORD_ID_MAX, &r->run, e) < 0
 		           ? -1

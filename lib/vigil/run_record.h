@@ -33,6 +33,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/skip_reason.h"
 #include "base/span.h"
 
 #define RECORD_NAME_MAX   100 /* bytes of a job's name */
@@ -40,26 +41,30 @@
 #define RECORD_USER_MAX   64
 #define RECORD_EVERY_MAX  100
 #define RECORD_ID_MAX     40
+#define RECORD_ZONE_MAX   64
+#define RECORD_DETAIL_MAX 200
 #define RECORD_OUTPUT_MAX (64u << 10) /* the last bytes of the command's output */
 #define RECORD_TREE_MAX   8192u
 #define RECORD_FAILS_MAX  1000
 /* A file; each byte of output may take six. */
-#define RECORD_FILE_MAX   (6 * (RECORD_OUTPUT_MAX + RECORD_TREE_MAX) + 8192)
+#define RECORD_FILE_MAX   (6 * (RECORD_OUTPUT_MAX + RECORD_TREE_MAX) + 65536)
 
 enum run_record_kind {
-	RECORD_BEGAN,  /* a run whose command still runs */
-	RECORD_ENDED,  /* a run that is over: `end` tells how */
-	RECORD_MUTE,   /* tell nothing of the job until until_ns */
-	RECORD_FORGET, /* remove the job, until it runs again; without job: the host */
-	RECORD_TOLD,   /* somebody was told of a trouble (vigil/jobs.h); only in event stores */
-	RECORD_SAID,   /* `output` came from a job that goes on; only in event stores */
+	RECORD_BEGAN,     /* a run whose command still runs */
+	RECORD_ENDED,     /* a run that is over: `end` tells how */
+	RECORD_MUTE,      /* tell nothing of the job until until_ns */
+	RECORD_FORGET,    /* remove the job, until it runs again; without job: the host */
+	RECORD_TOLD,      /* somebody was told of a trouble (vigil/jobs.h); only in event stores */
+	RECORD_SAID,      /* `output` came from a job that goes on; only in event stores */
+	RECORD_SCHEDULED, /* sets the schedule of a job without a run; only in event stores */
 	RECORD_KINDS
 };
 
 /* The types of their events, by enum run_record_kind. */
-#define RECORD_TYPES                                                                         \
-	{                                                                                    \
-		"RunBegan", "RunEnded", "JobMuted", "JobForgotten", "TroubleTold", "JobSaid" \
+#define RECORD_TYPES                                                                          \
+	{                                                                                     \
+		"RunBegan", "RunEnded", "JobMuted", "JobForgotten", "TroubleTold", "JobSaid", \
+		    "JobScheduled"                                                            \
 	}
 
 enum trouble_kind {
@@ -80,7 +85,7 @@ const char *trouble_name(enum trouble_kind kind);
 enum run_end {
 	RUN_GOOD,
 	RUN_FAILED,
-	RUN_LEFT_OUT, /* status 75: it did nothing, because somebody else does it */
+	RUN_LEFT_OUT, /* the command was skipped; `skip` has the reason */
 	RUN_LOST      /* killed, end unknown */
 };
 
@@ -92,13 +97,19 @@ struct run_record {
 	struct span id; /* of the run; not in the text: the name of the file, or the event's id */
 	int64_t at_ns;  /* begin of the run; else when the record was made */
 
-	/* RECORD_BEGAN, RECORD_ENDED: */
-	struct span every; /* as the user typed it; empty: the job only must not fail */
-	int64_t due_ns;    /* when the next run has to begin */
-	int64_t grace_ns;  /* how much later it may */
-	uint32_t fails;    /* tell only so many failures in a row; 1: each */
-	bool is_open;      /* no process holds a lock; vigil end ends it */
-	struct span trace; /* the id of its trace; empty: none */
+	/* RECORD_BEGAN, RECORD_ENDED, RECORD_SCHEDULED: */
+	struct span every;    /* as the user typed it; empty: the job only must not fail */
+	int64_t due_ns;       /* when the next run has to begin */
+	int64_t grace_ns;     /* how much later it may */
+	uint32_t fails;       /* tell only so many failures in a row; 1: each */
+	bool is_open;         /* no process holds a lock; vigil end ends it */
+	struct span trace;    /* the id of its trace; empty: none */
+	struct span zone;     /* the time zone of the schedule of a ping job; empty: the server's */
+	bool is_from_crontab; /* RECORD_SCHEDULED: vigil check has found the job in a crontab */
+	/* RECORD_BEGAN: */
+	int64_t limit_ns;     /* the run hangs after this time; 0: the rule of jobs.h applies */
+	struct span rid;      /* the id by which a ping client will end this run */
+	struct span replaces; /* the id of an open run that is dropped without a failure */
 	/* RECORD_ENDED; `output` is of RECORD_SAID, too: */
 	enum run_end end;
 	int64_t end_ns;
@@ -110,6 +121,11 @@ struct run_record {
 	bool timed_out;     /* --timeout has ended it */
 	struct span output; /* a JSON string with its quotes, see json_unescape(); empty: none */
 	struct span tree;   /* the same: what happened below the run in its trace */
+	int64_t next_ns;    /* when the next run is due, given this end; 0: derived from due_ns */
+	/* RUN_LEFT_OUT with SKIP_NONE is status 75 from a version that recorded no reasons. */
+	enum skip_reason skip;
+	struct span skip_detail; /* the wrapper's own words, such as "breaker 'api' is open" */
+	struct span problems;    /* a JSON array, see vigil/problem_list.h; empty: no list */
 
 	struct span run;  /* RECORD_SAID: the id of the run that says it; empty: of none */
 	int64_t until_ns; /* RECORD_MUTE */
@@ -125,6 +141,13 @@ struct run_record {
  * or '-'; a user's and a host's have their own maximum.  EINVAL, with what is wrong.
  */
 int record_check_name(const char *what, struct span name, size_t max, struct err *e);
+
+/*
+ * Returns how a run has ended according to its status, skip and problems.  A run that lists
+ * problems and exits with 1 has done its work.  Set `end` to RUN_FAILED instead to record status 75
+ * as a failure.
+ */
+enum run_end record_classify_end(const struct run_record *r);
 
 /* The two lines of a run's file, each with its line end; `output` is what the command wrote. */
 void record_put_begin(struct buf *b, const struct run_record *r);
