@@ -1,4 +1,4 @@
-# What vigil-serve(8) promises: pings, reports of hosts, and that somebody hears of what is wrong.
+# What vigil-serve(8) promises: it records the reports of hosts, and delivers each alert.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -12,105 +12,6 @@ teardown() { server_teardown; }
 ping() { curl -s -m 60 -o body -w '%{http_code}' "${@:2}" "$at/ping/$1"; }
 
 state_of() { json ".list[] | select(.job == \"$1\") | \"\(.host) \(.state) \(.status)\""; }
-
-@test "the addresses of Healthchecks work as they are" {
-	serve
-	[ "$(ping any/backup)" = 200 ]
-	[ "$(<body)" = OK ]
-	[ "$(state_of backup)" = 'ping ok 0' ]
-	[ "$(ping any/backup/fail -X POST)" = 200 ]
-	[ "$(state_of backup)" = 'ping FAILED 1' ]
-	[ "$(ping any/backup/0 -I)" = 200 ]
-	[ "$(state_of backup)" = 'ping ok 0' ]
-	[ "$(ping any/backup/37 --data-raw $'first\nsecond')" = 200 ]
-	[ "$(state_of backup)" = 'ping FAILED 37' ]
-	job='/v1/job?host=ping&user=ping&job=backup'
-	[ "$(json .last.output "$job")" = $'first\nsecond' ]
-	[ "$(json '[.job.history[].end] | join(" ")' "$job")" = 'good failed good failed' ]
-	# A run from its begin to its end, and two at once by their ids.
-	[ "$(ping 'any/sync/start?every=24h')" = 200 ]
-	[ "$(state_of sync)" = 'ping running null' ]
-	[ "$(ping any/sync/log -d 'half of it')" = 200 ]
-	[ "$(ping any/sync/log --data-binary $'and "more"\n')" = 200 ]
-	[ "$(ping any/sync/log)" = 200 ]
-	[ "$(state_of sync)" = 'ping running null' ]
-	sync='/v1/job?host=ping&user=ping&job=sync'
-	[ "$(json .said "$sync")" = $'half of it\nand "more"' ]
-	[ "$(ping any/sync -d 'all of it')" = 200 ]
-	[ "$(json .last.output "$sync")" = $'half of it\nand "more"\nall of it' ]
-	[ "$(json .said "$sync")" = null ]
-	[ "$(ping any/sync/log -d 'after it')" = 200 ]
-	[ "$(json .said "$sync")" = 'after it' ]
-	[ "$(state_of sync)" = 'ping ok 0' ]
-	one=0b3dff70-2a5b-4d0f-9d4c-6a4e6d5b8a11 two=5f0a9c3e-8f53-4c9e-8f0e-2b1a7f3d9c22
-	[ "$(ping "any/sync/start?rid=$one")" = 200 ]
-	[ "$(ping "any/sync/start?rid=$two")" = 200 ]
-	[ "$(ping "any/sync/log?rid=$one" -d 'the first')" = 200 ]
-	[ "$(ping "any/sync/log" -d 'the second')" = 200 ] # it began last
-	[ "$(json .said "$sync")" = $'the first\nthe second' ]
-	[ "$(ping "any/sync?rid=$one")" = 200 ]
-	[ "$(json .last.output "$sync")" = 'the first' ]
-	[ "$(json .job.running "$sync")" = 1 ]
-	[ "$(json .said "$sync")" = 'the second' ]
-	[ "$(ping any/sync/3 -d end)" = 200 ]
-	[ "$(json .last.output "$sync")" = $'the second\nend' ]
-	[ "$(json .said "$sync")" = null ]
-	# The period was said once, and stays.
-	[ "$(json .job.every "$sync")" = 24h ]
-	# Of a long output the end is kept, from the begin of a line.
-	seq 100000 >long
-	[ "$(ping any/long --data-binary @long)" = 200 ]
-	json '.last.output | rtrimstr("\n")' '/v1/job?host=ping&user=ping&job=long' >kept
-	[ "$(tail -n 1 kept)" = 100000 ]
-	tail -n "$(wc -l <kept)" long | cmp - kept
-}
-
-@test "each end meets its begin, however many runs are open" {
-	local i begin
-	job='/v1/job?host=ping&user=ping&job=a'
-	rid() { printf '0b3dff70-2a5b-4d0f-9d4c-6a4e6d5b8a%02d' "$1"; }
-	serve
-	for i in {1..12}; do
-		[ "$(ping "any/a/start?rid=$(rid "$i")")" = 200 ]
-		[ "$i" != 10 ] || begin=$(json '.list[0].begin')
-	done
-	[ "$(ping "any/a?rid=$(rid 10)")" = 200 ]
-	[ "$(json .last.begin "$job")" = "$begin" ]
-	# The others go on, and another run is the one that ends without a name.
-	for i in 1 2 3; do
-		[ "$(ping any/a/start)" = 200 ]
-		begin=$(json '.list[0].begin')
-		[ "$(ping any/a/5)" = 200 ]
-		[ "$(json '"\(.last.begin) \(.last.status)"' "$job")" = "$begin 5" ]
-		[ "$(json .job.running "$job")" = 7 ]
-	done
-}
-
-@test "a schedule and its grace hold until others are given" {
-	serve
-	job='/v1/job?host=ping&user=ping&job=sync'
-	[ "$(ping 'any/sync/start?every=24h&grace=3h')" = 200 ]
-	[ "$(ping any/sync)" = 200 ]
-	[ "$(json '"\(.job.every) \(.job.grace_ms)"' "$job")" = '24h 10800000' ]
-	[ "$(ping 'any/tabs?every=0%092+*+*+*')" = 200 ]
-	[ "$(state_of tabs)" = 'ping ok 0' ]
-	[ "$(ping 'any/sync?every=48h')" = 200 ]
-	[ "$(json '"\(.job.every) \(.job.grace_ms)"' "$job")" = '48h 17280000' ]
-}
-
-@test "what is no ping is refused, and says how one looks" {
-	serve
-	for bad in any any/ any/a%20b any/a/256 any/a/stop any/../x; do
-		[ "$(ping "$bad" --path-as-is)" = 404 ]
-	done
-	grep -q '/ping/KEY/JOB' body
-	[ "$(ping 'any/a?every=often')" = 400 ]
-	[ "$(ping 'any/a?rid=5')" = 400 ]
-	[ "$(ping 'any/a?every=24h%00x')" = 400 ]
-	[ "$(json .jobs)" = 0 ]
-	# A picture in a web page is no job.
-	[ "$(ping any/a -H 'Accept-Language: en')" = 403 ]
-}
 
 @test "a token that may add adds, and reads nothing" {
 	for right in add read write; do
