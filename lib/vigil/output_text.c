@@ -1,0 +1,174 @@
+#include "vigil/output_text.h"
+
+#include <stdbool.h>
+#include <string.h>
+
+#include "base/json.h"
+#include "base/printable.h"
+#include "base/text.h"
+
+#define ESC       '\x1b'
+#define SHIFT_OUT '\x0e'
+#define SHIFT_IN  '\x0f' /* some terminals have it in the sequence that resets the colour */
+
+/* ---- Escape sequences (ECMA-48).  None reaches beyond its line, so none can hide later lines. */
+
+static const char *skip_range(const char *p, const char *end, char low, char high)
+{
+	while (p < end && *p >= low && *p <= high)
+		p++;
+	return p;
+}
+
+static const char *skip_final_byte(const char *p, const char *end)
+{
+	return p < end && *p >= '0' && *p <= '~' ? p + 1 : p;
+}
+
+/* A string ends with BEL, or before the next escape sequence, which is normally ESC \. */
+static const char *skip_string(const char *p, const char *end)
+{
+	while (p < end && *p != '\a' && *p != ESC)
+		p++;
+	return p;
+}
+
+/* Returns the end of the sequence that begins at p, or p if there is none. */
+static const char *skip_sequence(const char *p, const char *end)
+{
+	const bool has_two = end - p >= 2;
+
+	if (has_two && (memcmp(p, "\x1b[", 2) == 0 || memcmp(p, "\xc2\x9b", 2) == 0))
+		return skip_final_byte(skip_range(p + 2, end, ' ', '?'), end);
+	if (*p != ESC)
+		return p;
+	if (has_two && p[1] != '\0' && strchr("]PX^_", p[1]) != NULL)
+		return skip_string(p + 2, end);
+	return skip_final_byte(skip_range(p + 1, end, ' ', '/'), end);
+}
+
+/* ---- One line. */
+
+static bool is_inside_character(char byte)
+{
+	return (byte & 0xc0) == 0x80;
+}
+
+static void remove_last_character(struct buf *line)
+{
+	while (line->len > 0 && is_inside_character(line->data[--line->len]))
+		continue;
+}
+
+static void render_line(struct buf *line, struct span raw)
+{
+	const char *end = raw.p + raw.len;
+	bool starts_again = false;
+
+	buf_clear(line);
+	for (const char *p = raw.p, *next; p < end; p = next) {
+		size_t len;
+
+		next = skip_sequence(p, end);
+		if (next != p)
+			continue;
+		len = text_utf8_len(p, (size_t)(end - p));
+		next = p + (len > 0 ? len : 1);
+		if (*p == '\r') {
+			starts_again = true;
+		} else if (*p == '\b') {
+			remove_last_character(line);
+		} else if (*p != '\a' && *p != SHIFT_IN && *p != SHIFT_OUT) {
+			if (starts_again)
+				line->len = 0;
+			starts_again = false;
+			if (*p == '\t')
+				buf_add_char(line, '\t');
+			else
+				printable_add(line, p, (size_t)(next - p));
+		}
+	}
+}
+
+/* The cause of a failure can be at either end of a long line. */
+static void put_shortened(struct buf *to, const struct buf *line, size_t max)
+{
+	size_t head = max / 2;
+	size_t tail = line->len - max / 2;
+
+	while (head > 0 && is_inside_character(line->data[head]))
+		head--;
+	while (tail < line->len && is_inside_character(line->data[tail]))
+		tail++;
+	buf_add(to, line->data, head);
+	buf_printf(to, " [%zu bytes omitted] ", tail - head);
+	buf_add(to, line->data + tail, line->len - tail);
+}
+
+static void put_line(struct buf *to, const struct buf *line, const struct output_format *format)
+{
+	if (format->indent != NULL)
+		buf_add_str(to, format->indent);
+	if (format->line_max > 0 && line->len > format->line_max)
+		put_shortened(to, line, format->line_max);
+	else
+		buf_add(to, line->data, line->len);
+	buf_add_char(to, '\n');
+	to->failed |= line->failed;
+}
+
+/* ---- All lines. */
+
+static struct span take_line(struct span *rest)
+{
+	const char *lf = memchr(rest->p, '\n', rest->len);
+	struct span line = {rest->p, lf != NULL ? (size_t)(lf - rest->p) : rest->len};
+	size_t used = line.len + (lf != NULL);
+
+	*rest = (struct span){rest->p + used, rest->len - used};
+	return line;
+}
+
+/* Returns the number of lines up to the last one that is not empty. */
+static size_t count_lines(struct span rest, struct buf *line)
+{
+	size_t count = 0;
+
+	for (size_t number = 1; rest.len > 0; number++) {
+		render_line(line, take_line(&rest));
+		if (line->len > 0 || line->failed)
+			count = number;
+	}
+	return count;
+}
+
+size_t output_text_put(struct buf *to, struct span output, const struct output_format *format)
+{
+	struct buf line = {0};
+	const size_t count = count_lines(output, &line);
+	const size_t omitted = count > format->lines_max ? count - format->lines_max : 0;
+
+	for (size_t i = 0; i < count; i++) {
+		struct span raw = take_line(&output);
+
+		if (i < omitted)
+			continue;
+		render_line(&line, raw);
+		put_line(to, &line, format);
+	}
+	buf_done(&line);
+	return omitted;
+}
+
+size_t output_text_put_json(struct buf *to, struct span json, const struct output_format *format)
+{
+	struct buf output = {0};
+	struct err ignored;
+	size_t omitted = 0;
+
+	if (json.len > 2 && json_unescape(&output, json.p + 1, json.len - 2, &ignored) == 0)
+		omitted = output_text_put(to, (struct span){output.data, output.len}, format);
+	to->failed |= output.failed;
+	buf_done(&output);
+	return omitted;
+}
