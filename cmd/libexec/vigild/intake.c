@@ -83,9 +83,8 @@ int intake_add(struct intake *in, const struct run_record *r, struct err *e)
 	return 0;
 }
 
-static void on_turn(uv_check_t *turn)
+static void commit_and_reply(struct intake *in)
 {
-	struct intake *in = turn->data;
 	struct err e;
 	int r;
 
@@ -99,6 +98,14 @@ static void on_turn(uv_check_t *turn)
 	}
 	in->has_lost = false;
 	answer_all(in, r < 0 ? &e : NULL);
+}
+
+static void on_turn(uv_check_t *turn)
+{
+	struct intake *in = turn->data;
+
+	commit_and_reply(in);
+	vigild_work_if_due(in->d);
 }
 
 void intake_open(struct intake *in, struct vigild *d)

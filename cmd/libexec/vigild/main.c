@@ -17,7 +17,7 @@
 #include "tool/workdir.h"
 
 #define THREADS      "16" /* for commands, webhooks and the like */
-#define TICK_SECONDS 5
+#define SELF_SECONDS 5
 #define WORD_SECONDS 60
 #define KEEP_SECONDS 300
 #define PROBE_BYTES  65536
@@ -41,14 +41,14 @@ size_t vigild_note_trouble(struct host_note *note, const char *trouble)
 	return trouble[0] != '\0';
 }
 
-void vigild_speak_for(struct vigild *d, struct span host, const char *trouble)
+static void speak_at(struct vigild *d, struct span host, const char *trouble, int64_t now_ns)
 {
 	struct host_note note;
 	struct host_word word = {.host = host,
 	                         .notes = &note,
 	                         .note_count = vigild_note_trouble(&note, trouble),
-	                         .heard_ns = clock_wall_ns(),
-	                         .time_ns = clock_wall_ns(),
+	                         .heard_ns = now_ns,
+	                         .time_ns = now_ns,
 	                         .boot_ns = clock_boot_ns()};
 	struct err e;
 
@@ -57,6 +57,11 @@ void vigild_speak_for(struct vigild *d, struct span host, const char *trouble)
 	if (jobs_hear(d->store.jobs, &word, &e) < 0)
 		log_event(&d->service.serve.log, LOG_WARN, "a host has no place in the table",
 		          (const struct log_field[]){{.name = "error", .text = e.msg}}, 1);
+}
+
+void vigild_speak_for(struct vigild *d, struct span host, const char *trouble)
+{
+	speak_at(d, host, trouble, clock_wall_ns());
 }
 
 bool vigild_knows_host(const struct vigild *d, const char *name)
@@ -99,7 +104,6 @@ static bool has_room(const struct vigild *d)
 static void look_at_self(struct vigild *d)
 {
 	const struct intake *in = &d->intake;
-	char name[RECORD_HOST_MAX + 1];
 
 	outbox_settle(&d->outbox, clock_wall_ns());
 	if (in->is_full && has_room(d))
@@ -110,34 +114,80 @@ static void look_at_self(struct vigild *d)
 	else if (d->outbox.held_count > 0)
 		snprintf(d->trouble, sizeof(d->trouble), "it keeps no messages: %s",
 		         d->outbox.why.msg);
-	peers_own_name(name, SELF_PREFIX);
-	if (d->trouble[0] != '\0' || vigild_knows_host(d, name))
-		vigild_speak_for(d, span_str(name), d->trouble);
+}
+
+/*
+ * The server's own hosts are heard at the very time of the tick, so no --silence is short enough to
+ * report them as gone.  That includes the names that this machine had earlier.
+ */
+static void judge_hosts(struct vigild *d, int64_t now_ns)
+{
+	const struct jobs *jobs = d->store.jobs;
+	char self[RECORD_HOST_MAX + 1];
+
+	peers_own_name(self, SELF_PREFIX);
+	if (d->trouble[0] != '\0' || vigild_knows_host(d, self))
+		speak_at(d, span_str(self), d->trouble, now_ns);
+	for (size_t i = 0; i < jobs_host_count(jobs); i++) {
+		const char *name = jobs_host_at(jobs, i)->name;
+
+		if (strcmp(name, PING_HOST) == 0 ||
+		    (strncmp(name, SELF_PREFIX, strlen(SELF_PREFIX)) == 0 &&
+		     strcmp(name, self) != 0))
+			speak_at(d, span_str(name), "", now_ns);
+	}
+	jobs_tick(d->store.jobs, now_ns);
+}
+
+/* Has the clock entered another interval of this length?  It may jump in either direction. */
+static bool is_due(int64_t before_ns, int64_t now_ns, int64_t seconds)
+{
+	return before_ns / (seconds * CLOCK_NS_PER_SEC) != now_ns / (seconds * CLOCK_NS_PER_SEC);
+}
+
+/* A peer must get several chances to reply within --silence. */
+static int64_t peer_seconds(const struct vigild *d)
+{
+	int64_t seconds = d->silence_ns / CLOCK_NS_PER_SEC / 3;
+
+	if (d->silence_ns == 0 || seconds > WORD_SECONDS)
+		return WORD_SECONDS;
+	return seconds > 0 ? seconds : 1;
+}
+
+static void do_periodic_work(struct vigild *d, int64_t now_ns)
+{
+	int64_t before_ns = d->worked_ns;
+
+	d->worked_ns = now_ns;
+	if (is_due(before_ns, now_ns, SELF_SECONDS))
+		look_at_self(d);
+	judge_hosts(d, now_ns);
+	if (is_due(before_ns, now_ns, peer_seconds(d)))
+		peers_send(d);
+	if (is_due(before_ns, now_ns, WORD_SECONDS))
+		managers_send(d);
+	if (before_ns != 0 && is_due(before_ns, now_ns, KEEP_SECONDS)) {
+		keep_table(d);
+		if (job_store_is_long(&d->store, now_ns))
+			shrinker_begin(d);
+	}
+	if (d->targets.count + d->managers.count > 0)
+		teller_look(d);
+	targets_look(d);
+}
+
+void vigild_work_if_due(struct vigild *d)
+{
+	int64_t now_ns = clock_wall_ns();
+
+	if (is_due(d->worked_ns, now_ns, 1))
+		do_periodic_work(d, now_ns);
 }
 
 static void on_second(uv_timer_t *timer)
 {
-	struct vigild *d = timer->data;
-
-	if (d->seconds % WORD_SECONDS == 0) {
-		if (vigild_knows_host(d, PING_HOST))
-			vigild_speak_for(d, span_str(PING_HOST), "");
-		peers_send(d);
-		managers_send(d);
-	}
-	if (d->seconds % TICK_SECONDS == 0) {
-		jobs_tick(d->store.jobs, clock_wall_ns());
-		look_at_self(d);
-	}
-	if (d->seconds % KEEP_SECONDS == KEEP_SECONDS - 1) {
-		keep_table(d);
-		if (job_store_is_long(&d->store, clock_wall_ns()))
-			shrinker_begin(d);
-	}
-	d->seconds++;
-	if (d->targets.count + d->managers.count > 0)
-		teller_look(d);
-	targets_look(d);
+	do_periodic_work(timer->data, clock_wall_ns());
 }
 
 /* ---- Start and end. */

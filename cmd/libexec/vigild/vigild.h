@@ -47,8 +47,8 @@ struct vigild {
 	struct managers managers;
 	struct peers peers;
 	struct shrinker shrinker;
-	uv_timer_t clock; /* each second */
-	uint64_t seconds;
+	uv_timer_t clock;   /* each second */
+	int64_t worked_ns;  /* the wall time of the last periodic work */
 	int64_t silence_ns; /* 0: as jobs.h has it */
 	struct vigild_stat stat;
 	char url[VIGILD_URL_MAX]; /* of the page, for people */
@@ -65,6 +65,12 @@ static inline struct vigild *vigild_of(const struct api_request *r)
 
 /* The id of a new record. */
 int vigild_make_id(char id[ID_UUID_LEN], int64_t now_ns, struct err *e);
+
+/*
+ * Does the periodic work that the wall clock has made due.  It is called at the end of each turn of
+ * the loop, so any request makes the server catch up after its clock has jumped.
+ */
+void vigild_work_if_due(struct vigild *d);
 
 bool vigild_knows_host(const struct vigild *d, const char *name);
 

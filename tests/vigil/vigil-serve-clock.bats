@@ -1,0 +1,39 @@
+# The periodic work of vigil serve follows the clock.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
+bats_require_minimum_version 1.5.0
+
+load lib/server
+load lib/ping
+
+setup() { server_setup; }
+teardown() { server_teardown; }
+
+@test "one request makes the server do the work of a minute" {
+	serve_with_clock --notify 'cat >>mail'
+	word db1 | report
+	pass_minutes 4
+	[ "$(json '.gone | length')" = 0 ]
+	pass_minutes 2
+	[ "$(json '.gone | length')" = 1 ]
+	wait_for 60 grep -q 'db1 is gone' mail
+}
+
+@test "the first ping of a server that has run for long raises no alert" {
+	serve_with_clock --notify 'cat >>mail'
+	pass_minutes 7
+	[ "$(ping any/a)" = 200 ]
+	pass_minutes 2
+	[ "$(ping any/b/fail)" = 200 ]
+	wait_for 60 grep -q 'b on ping failed' mail
+	run -1 grep 'is gone' mail
+}
+
+@test "the host of pings is never gone, however short --silence is" {
+	serve_with_clock --silence 1ms --notify 'cat >>mail'
+	[ "$(ping any/a)" = 200 ]
+	word db1 | report
+	pass_minutes 3
+	wait_for 60 grep -q 'db1 is gone' mail
+	[ "$(json '.gone | length')" = 1 ]
+	run -1 grep ping mail
+}
