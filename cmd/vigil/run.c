@@ -10,6 +10,7 @@
 
 #include "base/container_of.h"
 #include "base/json_out.h"
+#include "notices.h"
 #include "os/clock.h"
 #include "os/proc/proc.h"
 #include "os/proc/supervise.h"
@@ -22,10 +23,13 @@
 
 #define KILL_AFTER_MS 5000
 
+enum { OPT_SHARED = OPT_LONG + 64 };
+
 const struct opt run_options[] = {
     JOB_OPTIONS,
     {OPT_TIMEOUT, "timeout", "DURATION", NULL, "end the command after this time"},
     {OPT_NO_OUTPUT, "no-output", NULL, NULL, "do not store any output"},
+    {OPT_SHARED, "shared", NULL, NULL, "status 75 means that another host runs the job"},
     {0},
 };
 
@@ -33,12 +37,14 @@ struct wrapper {
 	struct job_words words;
 	int64_t timeout_ns; /* 0: none */
 	bool keep;          /* the output */
+	bool is_shared;
 
 	struct supervision s;
 	struct proc p;
 	struct proc_spec spec;
-	struct buf job; /* VIGIL_JOB=..., which is all of env */
-	const char *env[2];
+	struct buf job; /* VIGIL_JOB=... */
+	const char *env[3];
+	struct run_notices notices;
 	struct sig sig;
 	struct output_relay relay;
 	struct run_file file;
@@ -93,6 +99,18 @@ static void read_tree(struct buf *json)
 	buf_done(&tree);
 }
 
+/* Cron fields give the next start after a run that lasted beyond the start that was due. */
+static int64_t find_next_ns(const struct wrapper *w)
+{
+	const struct run_record *r = &w->record;
+	int64_t next_ns;
+
+	if (w->words.schedule.kind != SCHEDULE_FIELDS || r->due_ns == 0 || r->end_ns <= r->due_ns)
+		return 0;
+	next_ns = schedule_next_ns(&w->words.schedule, r->end_ns, clock_east_s);
+	return next_ns != SCHEDULE_NEVER ? next_ns : 0;
+}
+
 static void end_file(struct wrapper *w)
 {
 	struct buf tree = {0};
@@ -104,6 +122,7 @@ static void end_file(struct wrapper *w)
 		return;
 	(void)getrusage(RUSAGE_CHILDREN, &use);
 	r->end_ns = clock_wall_ns();
+	r->next_ns = find_next_ns(w);
 	r->took_ns = clock_mono_ns() - w->mono_ns;
 	r->cpu_ns = to_ns(&use.ru_utime) + to_ns(&use.ru_stime);
 	r->memory = (uint64_t)use.ru_maxrss * 1024;
@@ -126,13 +145,22 @@ static void hear_signal(struct supervision *s, int signal)
 	    signal == SIGHUP || signal == SIGINT || signal == SIGQUIT || signal == SIGTERM;
 }
 
-static int tend_output(struct supervision *s, struct err *e)
+/* The socket for notices follows the descriptors of the relay. */
+static void watch_descriptors(struct wrapper *w)
+{
+	relay_watch(&w->relay, &w->s);
+	w->s.fds[w->s.fd_count++] = (struct pollfd){.fd = w->notices.listener.fd, .events = POLLIN};
+}
+
+static int tend_descriptors(struct supervision *s, struct err *e)
 {
 	struct wrapper *w = container_of(s, struct wrapper, s);
 
 	(void)e;
+	if (s->fds[s->fd_count - 1].revents != 0)
+		job_listener_read(&w->notices.listener);
 	relay_carry(&w->relay, s);
-	relay_watch(&w->relay, s);
+	watch_descriptors(w);
 	return 0;
 }
 
@@ -155,6 +183,7 @@ static int start_command(struct wrapper *w, char **command, struct err *e)
 	if (buf_ok(&w->job, e) < 0)
 		return -1;
 	w->env[0] = w->job.data;
+	w->env[1] = w->notices.listener.variable;
 	begin_file(w);
 	w->spec = (struct proc_spec){.argv = command,
 	                             .env = w->env,
@@ -188,9 +217,9 @@ static int await_command(struct wrapper *w, struct err *e)
 	                            .spec = &w->spec,
 	                            .sig = &w->sig,
 	                            .hear = hear_signal,
-	                            .tend = tend_output,
+	                            .tend = tend_descriptors,
 	                            .warn = ignore_guard};
-	relay_watch(&w->relay, &w->s);
+	watch_descriptors(w);
 	return supervise_command(&w->s, e);
 }
 
@@ -230,15 +259,19 @@ static int run_command(struct wrapper *w, char **command)
 	struct err e;
 
 	outlive_writes();
+	notices_open(&w->notices);
 	if (start_command(w, command, &e) < 0 || await_command(w, &e) < 0) {
 		w->record.status = tool_status_of(&e);
+		notices_finish(&w->notices, false, &w->record);
 		end_file(w);
 		tool_fail(&e);
 	}
 	see_how_it_ended(w);
+	notices_finish(&w->notices, w->is_shared, &w->record);
 	ended_by = relay_finish(&w->relay, &w->sig);
 	end_file(w);
 	relay_close(&w->relay);
+	notices_done(&w->notices);
 	proc_done(&w->p);
 	if (w->record.signal != 0)
 		ended_by = w->record.signal;
@@ -256,6 +289,8 @@ int run_verb_run(struct opts *o)
 			w.timeout_ns = opts_duration_ns(o);
 		else if (id == OPT_NO_OUTPUT)
 			w.keep = false;
+		else if (id == OPT_SHARED)
+			w.is_shared = true;
 		else
 			take_job_option(&w.words, o, id);
 	if (o->command == NULL)

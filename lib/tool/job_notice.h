@@ -1,0 +1,72 @@
+/*
+ * job_notice: lets a tool report to the wrappers around it why it did not run its command, and
+ * which problems it has found.
+ *
+ * A wrapper listens on an abstract Unix datagram socket, which needs no disk, no permissions and no
+ * descriptor in the command.  VIGIL_NOTICE passes the address on, as NAME:SECRET.  All users can
+ * list the names of sockets, so each datagram has to contain the secret.
+ *
+ * Wrappers nest: each one listens to its own command, and reports one verdict (tool/job_verdict.h)
+ * to the next.  Problems go straight to the nearest vigil run, whose address follows after a comma.
+ *
+ * Sending never fails.  Without a listener it does nothing.  If a listener does not read, a process
+ * waits for it once, for at most a second, and then stops sending to it.
+ */
+#ifndef SHOAL_TOOL_JOB_NOTICE_H
+#define SHOAL_TOOL_JOB_NOTICE_H
+
+#include <stdbool.h>
+
+#include "base/id.h"
+#include "base/skip_reason.h"
+#include "tool/job_verdict.h"
+
+#define JOB_NOTICE_VARIABLE "VIGIL_NOTICE"
+
+/* ---- Sending. */
+
+/* Returns true if a wrapper around this process listens for verdicts. */
+bool job_notice_has_listener(void);
+
+/* The command was not run, and this process exits with exit_status. */
+void job_notice_skipped(enum skip_reason reason, int exit_status, const char *detail);
+
+/* The calling script got the lock or the turn that it asked for. */
+void job_notice_admitted(void);
+
+/* Reports how the command of this wrapper ended. */
+void job_notice_verdict(const struct job_verdict *v);
+
+/* Returns true if a vigil run around this process collects problems. */
+bool job_notice_wants_problems(void);
+
+/* Adds a problem to the list of this process; vigil/problem_list.h describes the arguments. */
+void job_notice_problem(const char *id, const char *text, bool is_partial);
+
+/* Completes the list, which may be empty.  A list that is not completed is ignored. */
+void job_notice_problems_done(void);
+
+/* ---- Listening. */
+
+struct job_listener {
+	int fd; /* poll it for input; -1: the listener is closed */
+	char secret[ID_HEX_LEN + 1];
+	char variable[160]; /* the entry for the command's environment */
+	struct job_evidence evidence;
+	/* Set before job_listener_open() to receive problems; NULL leaves them to a wrapper. */
+	void (*on_problem)(struct job_listener *l, const struct job_notice *n);
+};
+
+/*
+ * Opens the socket and clears the evidence.  On failure the listener stays closed, the other
+ * functions still work, and `variable` is the bare name, which removes it from the environment.
+ */
+void job_listener_open(struct job_listener *l);
+
+/* Reads the notices that have arrived, without waiting. */
+void job_listener_read(struct job_listener *l);
+
+/* Reads the remaining notices and closes the socket.  The evidence stays valid. */
+void job_listener_close(struct job_listener *l);
+
+#endif

@@ -1,0 +1,176 @@
+#include "tool/job_verdict.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+
+#define STATUS_TEMPFAIL 75
+
+static const char *const kind_names[JOB_NOTICE_KINDS] = {
+    [JOB_WORKED] = "worked",
+    [JOB_FAILED] = "failed",
+    [JOB_SKIPPED] = "skipped",
+    [JOB_ADMITTED] = "admitted",
+    [JOB_PROBLEM] = "problem",
+    [JOB_PARTIAL_PROBLEM] = "partial-problem",
+    [JOB_PROBLEMS_DONE] = "problems-done",
+};
+
+/* ---- Datagrams. */
+
+/* Returns the length of at most max bytes of the text, without a part of a UTF-8 character. */
+static size_t cut_length(struct span text, size_t max)
+{
+	if (text.len <= max)
+		return text.len;
+	while (max > 0 && ((unsigned char)text.p[max] & 0xc0) == 0x80)
+		max--;
+	return max;
+}
+
+static size_t copy_cut(char *to, struct span text, size_t max)
+{
+	const size_t len = cut_length(text, max);
+
+	if (len > 0)
+		memcpy(to, text.p, len);
+	return len;
+}
+
+size_t job_notice_format(char ret[JOB_NOTICE_MAX], struct span secret, const struct job_notice *n)
+{
+	size_t len = (size_t)snprintf(ret, JOB_NOTICE_MAX, "%.*s %s %u %zu ", (int)secret.len,
+	                              secret.p, kind_names[n->kind], n->number,
+	                              cut_length(n->label, JOB_NOTICE_LABEL_MAX));
+
+	len += copy_cut(ret + len, n->label, JOB_NOTICE_LABEL_MAX);
+	ret[len++] = ' ';
+	return len + copy_cut(ret + len, n->text, JOB_NOTICE_MAX - len);
+}
+
+/* Takes len bytes and the space after them. */
+static bool take_bytes(struct span *rest, size_t len, struct span *ret)
+{
+	if (len >= rest->len || rest->p[len] != ' ')
+		return false;
+	*ret = (struct span){rest->p, len};
+	*rest = (struct span){rest->p + len + 1, rest->len - len - 1};
+	return true;
+}
+
+static bool take_word(struct span *rest, struct span *ret)
+{
+	const char *space = rest->len > 0 ? memchr(rest->p, ' ', rest->len) : NULL;
+
+	return space != NULL && take_bytes(rest, (size_t)(space - rest->p), ret);
+}
+
+static bool take_number(struct span *rest, uint64_t max, uint64_t *ret)
+{
+	struct err ignored;
+	struct span word;
+
+	return take_word(rest, &word) && num_u64_len(word.p, word.len, 0, max, ret, &ignored) == 0;
+}
+
+/* Any local user can send to the socket, so the time must not depend on the secret. */
+static bool is_secret(struct span word, struct span secret)
+{
+	unsigned char difference = 0;
+
+	if (word.len != secret.len)
+		return false;
+	for (size_t i = 0; i < secret.len; i++)
+		difference |= (unsigned char)(word.p[i] ^ secret.p[i]);
+	return difference == 0;
+}
+
+bool job_notice_parse(struct span datagram, struct span secret, struct job_notice *ret)
+{
+	struct span word, kind;
+	uint64_t number, label_len;
+
+	if (!take_word(&datagram, &word) || !is_secret(word, secret) ||
+	    !take_word(&datagram, &kind) || !take_number(&datagram, UINT32_MAX, &number) ||
+	    !take_number(&datagram, JOB_NOTICE_LABEL_MAX, &label_len) ||
+	    !take_bytes(&datagram, (size_t)label_len, &ret->label))
+		return false;
+	ret->number = (uint32_t)number;
+	ret->text = datagram;
+	for (ret->kind = JOB_WORKED; ret->kind < JOB_NOTICE_KINDS; ret->kind++)
+		if (span_is(kind, span_str(kind_names[ret->kind])))
+			return true;
+	return false;
+}
+
+/* ---- The verdict. */
+
+static void add_skip(struct job_evidence *ev, const struct job_notice *n)
+{
+	const enum skip_reason reason = skip_reason_parse(n->label);
+	const uint8_t status = (uint8_t)n->number;
+
+	ev->has_tempfail |= reason == SKIP_TEMPFAIL;
+	if (reason == SKIP_NONE || reason == SKIP_TEMPFAIL)
+		return;
+	ev->skip_statuses[status / 8] |= (uint8_t)(1u << (status % 8));
+	if (skip_is_on_time(reason) && ev->reason != SKIP_NONE && !skip_is_on_time(ev->reason))
+		return;
+	ev->reason = reason;
+	ev->detail[copy_cut(ev->detail, n->text, JOB_DETAIL_MAX)] = '\0';
+}
+
+void job_evidence_add(struct job_evidence *ev, const struct job_notice *n)
+{
+	ev->has_worked |= n->kind == JOB_WORKED;
+	ev->has_failed |= n->kind == JOB_FAILED;
+	if (n->kind == JOB_FAILED && n->label.len == 0)
+		ev->failed_status = (uint8_t)n->number;
+	if (n->kind == JOB_FAILED || n->kind == JOB_SKIPPED)
+		add_skip(ev, n);
+	if (n->kind == JOB_ADMITTED)
+		*ev = (struct job_evidence){.has_worked = ev->has_worked,
+		                            .has_failed = ev->has_failed,
+		                            .failed_status = ev->failed_status};
+}
+
+static bool is_skip_status(const struct job_evidence *ev, int status)
+{
+	return status == 0 || status == STATUS_TEMPFAIL ||
+	       (status > 0 && status <= UINT8_MAX &&
+	        (ev->skip_statuses[status / 8] & (1u << (status % 8))) != 0);
+}
+
+struct job_verdict job_verdict_of(const struct job_evidence *ev, int status)
+{
+	struct job_verdict v = {.kind = status == 0 ? JOB_WORKED : JOB_FAILED, .status = status};
+	size_t len = 0;
+
+	if (status == STATUS_TEMPFAIL) {
+		v.kind = JOB_SKIPPED;
+		v.reason = SKIP_TEMPFAIL;
+	}
+	if (ev->reason == SKIP_NONE || !is_skip_status(ev, status) ||
+	    (ev->has_worked && status != STATUS_TEMPFAIL))
+		return v;
+	v.kind = ev->has_failed && !ev->has_worked ? JOB_FAILED : JOB_SKIPPED;
+	/* A lock that is held elsewhere does not excuse another command's status 75. */
+	if (v.kind == JOB_SKIPPED && v.reason == SKIP_TEMPFAIL && ev->has_tempfail &&
+	    skip_is_on_time(ev->reason))
+		return v;
+	v.reason = ev->reason;
+	if (v.kind == JOB_FAILED && ev->failed_status != 0)
+		len = (size_t)snprintf(v.detail, sizeof(v.detail),
+		                       "a command exited with status %d, and ", ev->failed_status);
+	v.detail[len + copy_cut(v.detail + len, span_str(ev->detail), JOB_DETAIL_MAX - len)] = '\0';
+	return v;
+}
+
+struct job_notice job_verdict_notice(const struct job_verdict *v)
+{
+	return (struct job_notice){.kind = v->kind,
+	                           .number = (uint32_t)v->status,
+	                           .label = span_str(skip_reason_name(v->reason)),
+	                           .text = span_str(v->detail)};
+}

@@ -1,0 +1,85 @@
+/*
+ * job_verdict: decides whether a command did its work, from its exit status and from the notices of
+ * the wrappers inside it.  tool/job_notice.h carries the notices.
+ *
+ * Pure.  A notice is one datagram of fields that single spaces separate.  The text comes last and
+ * may contain any byte:
+ *
+ *	SECRET KIND NUMBER LABEL-LENGTH LABEL TEXT
+ *
+ * NUMBER is an exit status, or the index of a problem in its list.  LABEL is the name of a skip
+ * reason, or the id of a problem.  A receiver ignores kinds that it does not know.
+ */
+#ifndef SHOAL_TOOL_JOB_VERDICT_H
+#define SHOAL_TOOL_JOB_VERDICT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/skip_reason.h"
+#include "base/span.h"
+
+#define JOB_NOTICE_MAX       1024 /* bytes of a datagram; a longer text is cut */
+#define JOB_NOTICE_LABEL_MAX 256
+#define JOB_DETAIL_MAX       200
+
+enum job_notice_kind {
+	JOB_WORKED,   /* a command ran and succeeded */
+	JOB_FAILED,   /* a command ran and failed; with a reason, later attempts were skipped */
+	JOB_SKIPPED,  /* a command was not run, or exited with status 75 */
+	JOB_ADMITTED, /* a script got a lock or a turn, so its earlier refusals no longer count */
+	JOB_PROBLEM,
+	JOB_PARTIAL_PROBLEM,
+	JOB_PROBLEMS_DONE, /* `number` is the length of the list */
+	JOB_NOTICE_KINDS
+};
+
+struct job_notice {
+	enum job_notice_kind kind;
+	uint32_t number;
+	struct span label, text;
+};
+
+/* Writes the datagram and returns its length.  The secret has at most 64 bytes. */
+size_t job_notice_format(char ret[JOB_NOTICE_MAX], struct span secret, const struct job_notice *n);
+
+/* Returns false if the datagram is malformed or has another secret.  *ret points into it. */
+bool job_notice_parse(struct span datagram, struct span secret, struct job_notice *ret);
+
+/* How a command ended. */
+struct job_verdict {
+	enum job_notice_kind kind; /* JOB_WORKED, JOB_FAILED or JOB_SKIPPED */
+	enum skip_reason reason;   /* with JOB_FAILED: only if a skip hides the failure */
+	int status;
+	char detail[JOB_DETAIL_MAX + 1];
+};
+
+/* The notices about one command so far.  A zeroed struct has none. */
+struct job_evidence {
+	bool has_worked, has_failed;
+	int failed_status;         /* of the last failure that no skip hid; 0: none */
+	bool has_tempfail;         /* a wrapped command exited with status 75 */
+	uint8_t skip_statuses[32]; /* bit n: a wrapper skipped and exited with status n */
+	enum skip_reason reason;   /* the latest, but one that is on time replaces no other */
+	char detail[JOB_DETAIL_MAX + 1];
+};
+
+/* Notices about problems change nothing. */
+void job_evidence_add(struct job_evidence *ev, const struct job_notice *n);
+
+/*
+ * Returns the verdict on a command that exited with `status`, or 128 + signal.  In this order:
+ *
+ *  - Without a skip, the status decides: 0 worked, 75 is SKIP_TEMPFAIL, any other status failed.
+ *  - A status other than 0, 75 and that of a skipping wrapper is a failure.
+ *  - If a wrapped command succeeded, the status decides, and 75 keeps the reason of the skip.
+ *  - If a wrapped command failed, the run failed, even with status 0 or 75.
+ *  - Otherwise the run was skipped.
+ */
+struct job_verdict job_verdict_of(const struct job_evidence *ev, int status);
+
+/* Returns the notice that reports a verdict.  It points into *v. */
+struct job_notice job_verdict_notice(const struct job_verdict *v);
+
+#endif
