@@ -1,6 +1,9 @@
 /* place: where the store is, for those who write runs, and for those who read them. */
+#include "place.h"
+
 #include <errno.h>
 #include <fcntl.h>
+#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -15,13 +18,41 @@
 #define VARIABLE   "VIGIL_STORE"
 #define HOST_STORE "/var/lib/shoal/vigil"
 
-/* Has root opened its store to the runs of all users?  By a link nobody else can say so. */
-static bool is_host_store_open(void)
+static bool is_open_to_all(int dir, const char *runs)
 {
 	struct stat st;
 
-	return lstat(HOST_STORE "/" RUN_DIR, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == 0 &&
-	       (st.st_mode & 01777) == 01777;
+	return fstatat(dir, runs, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode) &&
+	       st.st_uid == 0 && (st.st_mode & 01777) == 01777;
+}
+
+static bool is_host_store_open(void)
+{
+	return is_open_to_all(AT_FDCWD, HOST_STORE "/" RUN_DIR);
+}
+
+bool is_shared_by_root(int store)
+{
+	return store >= 0 && geteuid() != 0 && is_open_to_all(store, RUN_DIR);
+}
+
+enum place_checker place_of_user(const char *root, uid_t uid, struct buf *ret_path)
+{
+	const struct passwd *user;
+
+	buf_clear(ret_path);
+	buf_printf(ret_path, "%s" HOST_STORE "/" RUN_DIR "%c", root, '\0');
+	if (uid == 0 || (!ret_path->failed && is_open_to_all(AT_FDCWD, ret_path->data))) {
+		buf_clear(ret_path);
+		buf_add(ret_path, HOST_STORE, sizeof(HOST_STORE));
+		return PLACE_ROOT_CHECKS;
+	}
+	buf_clear(ret_path);
+	user = getpwuid(uid);
+	if (user != NULL)
+		buf_printf(ret_path, "%s/.local/state/shoal/vigil", user->pw_dir);
+	buf_add_char(ret_path, '\0');
+	return PLACE_NOT_SHARED;
 }
 
 /* Does the store by default belong to root, and we do not? */

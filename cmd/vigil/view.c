@@ -9,6 +9,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "os/clock.h"
+#include "place.h"
 #include "vigil.h"
 
 /* ---- Records from files. */
@@ -74,7 +75,8 @@ void view_open(struct job_view *v, const char *given)
 			          "no runs at '%s': 'vigil run NAME EVERY --' in front of a "
 			          "command makes one",
 			          v->path);
-		if (v->store.jobs == NULL && e.code != EVLOG_NO_STORE)
+		if (v->store.jobs == NULL && e.code != EVLOG_NO_STORE &&
+		    !is_shared_by_root(v->store.dir))
 			tool_fail(&e);
 		if (v->store.jobs == NULL)
 			v->store.jobs = jobs_new();

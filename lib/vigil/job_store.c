@@ -129,6 +129,9 @@ static int open_all(struct job_store *s, const char *dir, bool writes, int64_t n
 	char path[PATH_MAX];
 
 	s->dir = file_open_dir(&io_os, AT_FDCWD, dir, e);
+	/* Users may search root's store, but not list it. */
+	if (s->dir < 0 && e->code == EACCES && !writes)
+		s->dir = file_open(&io_os, AT_FDCWD, dir, O_PATH | O_DIRECTORY, 0, e);
 	if (s->dir < 0)
 		return -1;
 	if (snprintf(path, sizeof(path), "%s/%s", dir, JOB_STORE_EVENTS) >= (int)sizeof(path))

@@ -48,7 +48,8 @@ static int make_and_open(int dir, const char *name, struct err *e)
 
 static int make_own(const char *store, const char *uid, struct err *e)
 {
-	int top = file_open_dir(&io_os, AT_FDCWD, store, e);
+	/* Users may search root's store, but not list it. */
+	int top = file_open(&io_os, AT_FDCWD, store, O_PATH | O_DIRECTORY, 0, e);
 	int runs = top >= 0 ? make_and_open(top, RUN_DIR, e) : -1;
 	int own = runs >= 0 ? make_and_open(runs, uid, e) : -1;
 

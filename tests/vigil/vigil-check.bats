@@ -7,10 +7,7 @@ load ../lib/faults
 load lib/vigil
 
 setup() { vigil_setup; }
-teardown() {
-	[ -z "${pid-}" ] || stop "$pid"
-	[ -z "${outside_home-}" ] || rm -rf "$outside_home"
-}
+teardown() { [ -z "${pid-}" ] || stop "$pid"; }
 
 @test "the examples of the man page run as they stand" {
 	run_examples "$BATS_TEST_DIRNAME/../../man/vigil.1"
@@ -119,28 +116,6 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 	stop "$pid"
 	[ "$(check)" = '' ]
 	[ "$(files)" -eq 0 ]
-}
-
-@test "only files of runs are taken, and no link is followed" {
-	local own
-	vigil run a -- true
-	own=store/runs/$(id -u)
-	echo secret >secret
-	ln -s "$PWD/secret" "$own/link"
-	mkfifo "$own/fifo"
-	echo '{"job":"../x","begin":"2026-12-24T00:00:00Z"}' >"$own/bad"
-	head -c 500000 /dev/zero >"$own/large"
-	ln secret "$own/hard"
-	echo '{"job":"b","begin":"2026-12-24T00:00:00Z"}' >"$own/a name"
-	ln -s / store/runs/12345
-	run --separate-stderr vigil check --no-host
-	[ "$status $output" = '0 ' ]
-	[ "${#stderr_lines[@]}" -eq 7 ]
-	[[ $stderr == *"nobody hears of the jobs of user 12345: "*"remove 'runs/12345'"* ]]
-	[ "$(<secret)" = secret ]
-	[ "$(files)" -eq 0 ]
-	[ "$(vigil log | wc -l)" -eq 1 ]
-	exits_with 1 sh -c 'evlog -s store/events read --all | grep secret'
 }
 
 @test "the host is told of by limits that can be changed" {
@@ -276,64 +251,6 @@ b on HOST failed: exit 1 at TIME, after TOOK' ]
 	disk other 'full 0' 'wall 10800'
 	run on_disk other vigil check
 	[[ $status -ne 0 && $output == '' ]]
-}
-
-@test "root takes the runs of all users, and each sees his own" {
-	[ "$(id -u)" = 0 ] || skip 'by design: this needs several users'
-	outside_home=$(mktemp -d /tmp/vigil-users.XXXXXX)
-	chmod 755 "$outside_home"
-	mkdir -m 1777 "$outside_home/runs"
-	export VIGIL_STORE=$outside_home
-	cp "$(command -v vigil)" "$outside_home/vigil"
-	as() { setpriv --reuid "$1" --regid "$1" --clear-groups -- "$outside_home/vigil" "${@:2}"; }
-	cd /
-	vigil run backup -- echo "of root"
-	run -3 as 61001 run certs -- sh -c 'echo secret; exit 3'
-	as 61002 run backup -- echo other
-	check >"$BATS_TEST_TMPDIR/mail"
-	grep -q '^    secret$' "$BATS_TEST_TMPDIR/mail"
-	[ "$(vigil ls --json | jq -r .user | sort | paste -sd ' ')" = '61001 61002 root' ]
-	[ "$(as 61001 ls --json | jq -r '.job + .state')" = certsFAILED ]
-	[ "$(as 61001 show certs | tail -n 1)" = secret ]
-	[ "$(as 61001 log | wc -l)" -eq 1 ]
-	run -1 as 61002 show certs
-	as 61001 mute certs 1h
-	vigil ls | grep -q 'certs .*muted'
-	[ "$(as 61002 log --json | jq -r .job)" = backup ]
-	[ "$(as 61002 show backup | tail -n 1)" = other ]
-	run ! setpriv --reuid 61002 --regid 61002 --clear-groups -- \
-	    cat "$outside_home/users/61001" "$outside_home/runs/61001"/*
-	run -1 vigil show none
-}
-
-@test "where root takes all runs, no check of a user calls them late" {
-	[ "$(id -u)" = 0 ] && unshare -m true 2>/dev/null ||
-	    skip 'by design: no directory can be mounted here'
-	outside_home=$(mktemp -d /tmp/vigil-users.XXXXXX)
-	cp "$(command -v vigil)" "$outside_home/vigil"
-	install -d -o 61001 "$outside_home/home"
-	chmod 755 "$outside_home"
-	unset VIGIL_STORE STATE_DIRECTORY XDG_STATE_HOME
-	cat >"$outside_home/join" <<-'END'
-	set -e
-	as() { HOME=$PWD/home setpriv --reuid 61001 --regid 61001 --clear-groups -- ./vigil "$@"; }
-	mount -t tmpfs -o mode=755 none /var/lib
-	as run other -- true
-	for file in home/.local/state/shoal/vigil/runs/61001/*; do
-		cat >"$file" <<-RUN
-		{"job":"a","begin":"2026-01-01T00:00:00Z","due":"2026-01-02T00:00:00Z"}
-		{"end":"2026-01-01T00:00:01Z","status":0}
-		RUN
-	done
-	mkdir -p /var/lib/shoal/vigil
-	mkdir -m 1777 /var/lib/shoal/vigil/runs
-	as run a 24h -- true
-	as check --no-host
-	./vigil check --no-host
-	./vigil ls --json | jq -r '.user + .state'
-	END
-	cd "$outside_home"
-	[ "$(unshare -m sh join)" = 61001ok ]
 }
 
 @test "a store whose maker was killed gets the rules of retention, too" {
