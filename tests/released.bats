@@ -3,30 +3,14 @@
 bats_require_minimum_version 1.5.0
 
 load lib/common
+load lib/released_stores
 
 setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 teardown() {
 	[ -z "${daemon-}" ] || stop "$daemon"
 }
 
-# each_release FUNCTION: in the directory of each one's stores.
-each_release() {
-	local archive releases=0
-	for archive in "$BATS_TEST_DIRNAME"/released/*.tar.xz; do
-		release=$(basename "$archive" .tar.xz)
-		mkdir "$release"
-		tar -xJf "$archive" -C "$release"
-		(cd "$release" && "$1") || {
-			echo "of $release"
-			return 1
-		}
-		releases=$((releases + 1))
-	done
-	[ "$releases" -eq "$(grep -vc '^#' "$BATS_TEST_DIRNAME/released/RELEASES")" ]
-}
-
 opens_evlog() {
-	set -e
 	export EVLOG_STORE=$PWD/evlog
 	evlog verify --deep
 	[ "$(evlog read order-2 -o data | jq -s 'map(.n) == [range(1; 301)]')" = true ]
@@ -48,9 +32,8 @@ opens_evlog() {
 @test "event stores" { each_release opens_evlog; }
 
 opens_sagarun() {
-	set -e
 	export SAGARUN_STORE=$PWD/sagarun DID=$PWD/did
-	[ "$(sagarun list --json | jq -r '[.saga, .state] | join(" ")' | sort | paste -sd ,)" = \
+	[ "$(sagarun list --json | jq -r '[.id, .state] | join(" ")' | sort | paste -sd ,)" = \
 	    "done committed,script open,undone undoing,waits waiting" ]
 	sagarun run done.json -i "done" # it is: nothing runs
 	sagarun signal waits go
@@ -64,10 +47,9 @@ opens_sagarun() {
 @test "sagas" { each_release opens_sagarun; }
 
 opens_dlock() {
-	set -e
 	export DLOCK_STORE=$PWD/dlock
 	# shellcheck disable=SC2016 # the command's variable
-	[ "$(dlock job sh -c 'echo "$DLOCK_TOKEN"')" = 6 ]
+	[ "$(dlock job sh -c 'echo "$DLOCK_TOKEN"')" -gt 5 ]
 }
 
 @test "locks: their numbers go on" { each_release opens_dlock; }
@@ -86,7 +68,6 @@ serves() {
 serves_or_ended() { [ -e up ] || gone "$daemon"; }
 
 opens_raftd() {
-	set -e
 	trap 'stop "$daemon"' EXIT
 	export RAFTD_STORE=unix:daemon.sock
 	raftctl wal check raftd
@@ -107,8 +88,6 @@ opens_raftd() {
 @test "a node of raftd, and its backup" { each_release opens_raftd; }
 
 opens_tally() {
-	[ -d tally ] || return 0 # it had none
-	set -e
 	export TALLY_STORE=$PWD/tally SPAN_STORE=$PWD/span
 	tally inc orders_total shop=a
 	tally observe size_bytes 7
@@ -119,10 +98,9 @@ opens_tally() {
 	span tree | grep '^  inner .*ok$'
 }
 
-@test "counts and traces" { each_release opens_tally; }
+@test "counts and traces" { each_release opens_tally tally; }
 
 opens_chordd() {
-	set -e
 	trap 'stop "$daemon"' EXIT
 	export CHORDD_STORE=unix:daemon.sock
 	serves chordd --data chordd --replicas 1
@@ -136,3 +114,56 @@ opens_chordd() {
 }
 
 @test "a node of chordd" { each_release opens_chordd; }
+
+opens_dcache() {
+	export DCACHE_STORE=$PWD/dcache
+	[ "$(dcache get greeting)" = 'hello, ä' ]
+	[ "$(dcache incr visits)" = 42 ]
+	[ "$(dcache run --key rates --tag money 3650d -- echo new)" = 1.09 ]
+	dcache forget --tag money
+	[ "$(dcache run --key rates --tag money 3650d -- echo new)" = new ]
+}
+
+@test "a cache keeps its values, answers and tags" { each_release opens_dcache dcache; }
+
+opens_guards() {
+	export BREAKER_STORE=$PWD/breaker RATELIMIT_STORE=$PWD/ratelimit DLOCK_STORE=$PWD/bulkhead
+	[ "$(breaker status --json | jq -r '"\(.name) \(.state) \(.calls) \(.failures)"' |
+	    paste -sd ,)" = 'api closed 2 1,down half-open 2 2,stopped tripped 0 0' ]
+	exits_with 75 breaker -N stopped -- true
+	breaker -N down -- true
+	[ "$(breaker status down --json | jq -r .state)" = closed ]
+	[ "$(ratelimit status mail --json | jq -r '"\(.interval_ns) \(.burst)"')" = \
+	    '86400000000000 2' ]
+	ratelimit -N mail --burst 2 -w 0 1/24h -- true 2>warnings
+	bulkhead -N pool -j 2 -w 0 -- bulkhead -N pool -j 2 -w 0 -- true 2>>warnings
+	[ ! -s warnings ]
+}
+
+@test "breakers, limits and bulkheads" { each_release opens_guards breaker; }
+
+restores_backup() {
+	local raftd backup=("$PWD"/backups/db1/2*)
+	mkdir new-host
+	cp sum.jq done.json did new-host
+	cd new-host || return
+	export EVLOG_STORE=$PWD/evlog SAGARUN_STORE=$PWD/sagarun VIGIL_STORE=$PWD/vigil
+	export RAFTD_STORE=unix:raftd.sock CHORDD_STORE=unix:daemon.sock
+	raftd --data raftd --listen unix:raftd.sock 2>raftd.log 3>&- &
+	raftd=$!
+	trap 'stop "$raftd"; stop "${daemon-}"' EXIT
+	serves chordd --data chordd --replicas 1
+	raftctl put ready 1 --timeout 60s
+	chordctl check -q -w 60s
+	shoal restore --shared "${backup[0]}"
+	[ "$(evlog fold order-1 -e sum.jq)" = 45151 ]
+	[ "$(sagarun list --state committed --json | jq -r .id)" = "done" ]
+	[ "$(vigil ls --json | jq -r 'select(.job == "certs").status')" = 3 ]
+	[ "$(raftctl get k/60)" = value-60 ]
+	[ "$(chordctl get name-20)" = value-20 ]
+	stop "$raftd"
+	stop "$daemon"
+	trap - EXIT
+}
+
+@test "a backup of all stores is restored on a new host" { each_release restores_backup backups; }

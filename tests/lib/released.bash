@@ -1,8 +1,7 @@
 # released: the programs of releases (scripts/released), to run beside today's.
-#
-# with_old COMMAND...: the tools found on PATH are those of $release; each_old FUNCTION: for all.
 
-released=$(realpath "${BASH_SOURCE[0]%/*}/../..")/build-released
+released_top=$(realpath "${BASH_SOURCE[0]%/*}/../..")
+released=$released_top/build-released
 
 # Without its history a clone cannot have them.
 needs_released() {
@@ -10,20 +9,45 @@ needs_released() {
 	    skip "by design: this clone has no history to build releases from"
 }
 
+# with_old COMMAND...: the tools found on PATH are those of $release.
 with_old() { PATH=$released/$release/bin:$PATH "$@"; }
 
-# each_old FUNCTION: in a directory of its own for each release.
+# built_releases [PROGRAM]: the releases that are built and have the program, the oldest first.
+built_releases() {
+	local revision
+	while read -r revision _; do
+		[ ! -e "$released/$revision/bin/${1-}" ] || echo "$revision"
+	done <"$released_top/tests/released/RELEASES"
+}
+
+# beside REVISION FUNCTION: runs the function in a directory of its own, with $release set.  It must
+# not be called in a condition or before ||, where bash would ignore each command that fails in it.
+beside() {
+	local release=$1
+	[ -d "$released/$release/bin" ] ||
+	    skip "by design: this clone has no history to build $release from"
+	echo "beside $release"
+	mkdir -p "$release"
+	cd "$release" || return
+	"$2"
+	cd .. || return
+}
+
+# each_old FUNCTION [PROGRAM]: beside each release, or each that has the program.
 each_old() {
-	local release
+	local revision revisions
+	revisions=$(built_releases "${2-}")
+	[ -n "$revisions" ] || skip "by design: this clone has no history to build releases from"
+	for revision in $revisions; do beside "$revision" "$1"; done
+}
+
+# each_old_in_soak FUNCTION: for long tests, which otherwise run only beside the oldest release, as
+# it differs most from today's programs.
+each_old_in_soak() {
 	needs_released
-	for release in "$released"/*/bin; do
-		release=$(basename "${release%/bin}")
-		mkdir -p "$release"
-		cd "$release" || return
-		"$1" || {
-			echo "beside $release"
-			return 1
-		}
-		cd .. || return
-	done
+	if [ -n "${SOAK-}" ]; then
+		each_old "$1"
+	else
+		beside "$(built_releases | head -n 1)" "$1"
+	fi
 }

@@ -41,7 +41,9 @@ upgrade_and_back() {
 	chordd_setup
 }
 
-@test "a ring is upgraded node by node and back, while others write" { each_old upgrade_and_back; }
+@test "a ring is upgraded node by node and back, while others write" {
+	each_old_in_soak upgrade_and_back
+}
 
 # A node of the old version shows no token, as the new ones do: it goes on as a neighbour.
 tokens_in_between() {
@@ -64,4 +66,4 @@ tokens_in_between() {
 	chordd_setup
 }
 
-@test "a ring with tokens is upgraded node by node" { each_old tokens_in_between; }
+@test "a ring with tokens is upgraded node by node" { beside cc249fb tokens_in_between; }

@@ -77,30 +77,30 @@ excludes_in_old_raftd() {
 @test "a lock in raftd" {
 	store=raftd
 	start_raftd
-	each_old excludes
-	each_old excludes_in_old_raftd
+	each_old_in_soak excludes
+	each_old_in_soak excludes_in_old_raftd
 }
 
 @test "a lock in Redis" {
 	store=redis
 	start_redis
-	each_old excludes
+	each_old_in_soak excludes
 }
 
 @test "a lock in a majority of Redis servers" {
 	store=quorum
 	start_quorum
-	each_old excludes
+	each_old_in_soak excludes
 }
 
 @test "a lock in etcd" {
 	store=etcd
 	start_etcd
-	each_old excludes
+	each_old_in_soak excludes
 }
 
 @test "a lock in Consul" {
 	store=consul
 	start_consul
-	each_old excludes
+	each_old_in_soak excludes
 }

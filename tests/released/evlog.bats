@@ -54,7 +54,7 @@ take_over() {
 		"$first" evlog fold "a-$turn" -e sum.jq --snapshot-every 10 >/dev/null
 		echo '{}' | "$first" evlog handle "a-$turn" -e sum.jq -i "c-$turn" -q -- \
 		    sh -c 'cat >/dev/null; echo "{\"type\":\"T\",\"data\":{\"n\":1}}"'
-		[ "$("$first" evlog consume all 'a-*' -- wc -l)" = 51 ]
+		[ "$("$first" evlog consume all 'a-*' -- grep -c '"type":"T"')" = 51 ]
 		[ "$("$second" evlog fold "a-$turn" -e sum.jq)" = 1276 ]
 		echo '{}' | "$second" evlog handle "a-$turn" -e sum.jq -i "c-$turn" -q -- false
 		[ "$("$second" evlog consume all 'a-*' -- wc -l)" = "" ]
@@ -78,10 +78,10 @@ carry_on_sagas() {
 	evlog init "$SAGARUN_STORE"
 	for turn in 1 2; do
 		rm -f did bad
-		"$first" sagarun run s.json -i "good-$turn" -w 0 -q
+		exits_with 4 "$first" sagarun run s.json -i "good-$turn" -w 0 -q
 		"$second" sagarun signal "good-$turn" go
 		"$second" sagarun resume "good-$turn"
-		"$first" sagarun run s.json -i "bad-$turn" -w 0 -q
+		exits_with 4 "$first" sagarun run s.json -i "bad-$turn" -w 0 -q
 		touch bad
 		"$first" sagarun signal "bad-$turn" go
 		exits_with 1 "$second" sagarun resume --due

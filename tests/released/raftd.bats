@@ -45,7 +45,9 @@ works_for_clients() {
 	raftctl snapshot verify kv.snap >/dev/null
 }
 
-@test "a cluster is upgraded node by node and back, under load" { each_old upgrade_and_back; }
+@test "a cluster is upgraded node by node and back, under load" {
+	each_old_in_soak upgrade_and_back
+}
 
 # The leader of the one version feeds members that the other one has: entries and snapshots.
 mixed_members_fail() {
@@ -65,13 +67,12 @@ mixed_members_fail() {
 	raftd_setup
 }
 
-@test "a cluster of both versions whose leader is killed" { each_old mixed_members_fail; }
+@test "a cluster of both versions whose leader is killed" { each_old_in_soak mixed_members_fail; }
 
 # A restore does not lift the numbers of locks and keys where a member could not show them, and the
 # members agree on what they hold; once all are of today it does.
 restore_in_between() {
-	with_old begin_cluster 3
-	end_load
+	with_old found_cluster 3
 	change_alone c
 	export RAFTD_STORE=http://${address[a]},${address[b]},${address[c]}
 	raftctl put a 1 --timeout 60s
@@ -104,7 +105,7 @@ change_alone() {
 	export RAFTD_STORE=http://${address[a]},${address[b]},${address[c]}
 }
 
-@test "a backup is restored in a cluster of both versions" { each_old restore_in_between; }
+@test "a backup is restored in a cluster of both versions" { beside cc249fb restore_in_between; }
 
 # A watch tells what a restore has removed, whatever version it and its store have: that of old by
 # comparing, that of today as its store tells it.
@@ -135,7 +136,9 @@ watch_through_restore() {
 	done
 }
 
-@test "a watch tells what a restore has removed, as that of old" { each_old watch_through_restore; }
+@test "a watch tells what a restore has removed, as that of old" {
+	each_old_in_soak watch_through_restore
+}
 
 # The old program makes a log anew that is gone: the new leader does not count such a member, and
 # says so.
@@ -159,7 +162,7 @@ lost_log_is_named() {
 	raftd_setup
 }
 
-@test "a member of the old version that lost its log is named" { each_old lost_log_is_named; }
+@test "a member of the old version that lost its log is named" { beside cc249fb lost_log_is_named; }
 
 # A node of the old version shows no token, as the new ones do: it goes on as a member, and the
 # cluster takes in a new one.
@@ -192,7 +195,7 @@ takes_writes() {
 	[ "$(curl -s -m 5 -X PUT -d v "http://${address[$1]}/v1/kv/by-$1?token=secret")" = true ]
 }
 
-@test "a cluster with tokens is upgraded node by node" { each_old tokens_in_between; }
+@test "a cluster with tokens is upgraded node by node" { beside cc249fb tokens_in_between; }
 
 # A node that does not know `raftctl key change` is named, and stays in until it is upgraded.
 old_node_keeps_its_key() {
@@ -220,4 +223,6 @@ old_node_keeps_its_key() {
 	raftd_setup
 }
 
-@test "a node of the old version is named when the key changes" { each_old old_node_keeps_its_key; }
+@test "a node of the old version is named when the key changes" {
+	beside cc249fb old_node_keeps_its_key
+}

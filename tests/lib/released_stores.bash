@@ -1,0 +1,23 @@
+# released_stores: the stores that releases have written (tests/released/write-stores).
+
+# each_release FUNCTION [STORE]: runs the function in a subshell, among the stores of each release
+# or of each that has STORE.  It must not be called in a condition or before ||, where bash would
+# ignore each command that fails in it.
+each_release() {
+	local archives=${BASH_SOURCE[0]%/*}/../released releases release ran=0
+	releases=$(grep -v '^#' "$archives/RELEASES" | cut -d ' ' -f 1)
+	for release in $releases; do
+		mkdir "$release"
+		# dcache keeps the expiry of a value as the time of its file.
+		tar -xJf "$archives/$release.tar.xz" -C "$release" --warning=no-timestamp
+		[ -e "$release/${2-}" ] || continue
+		echo "of $release"
+		(
+			trap 'echo "failed in line $LINENO: $BASH_COMMAND"' ERR
+			cd "$release" || exit
+			"$1"
+		)
+		ran=$((ran + 1))
+	done
+	[ "$ran" -gt 0 ]
+}

@@ -1,0 +1,117 @@
+# The stores of vigil that releases have written: today's programs know their jobs, and report each
+# problem once across the upgrade.  tests/released/write-stores says what is in them.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
+bats_require_minimum_version 1.5.0
+
+load lib/vigil
+load lib/server
+load ../lib/released_stores
+
+setup() {
+	server_setup
+	export VIGIL_HOST=db1
+}
+
+# clock_after SECONDS: from now on the clock of each program is that long after the stores were
+# written.
+clock_after() {
+	[ -n "${FAKETIME-}" ] || LD_PRELOAD=$(faketime -f +0 printenv LD_PRELOAD)
+	printf -v FAKETIME %+d $(($(<written) + $1 - EPOCHSECONDS))
+	export LD_PRELOAD FAKETIME
+}
+
+# The stores were written by root.
+use_host_store() {
+	export VIGIL_STORE=$PWD/vigil
+	[ "$(id -u)" -eq 0 ] || mv vigil/runs/0 "vigil/runs/$(id -u)"
+}
+
+job_is() { [ "$(vigil ls --json | jq -r "select(.job == \"$1\") | $2")" = "$3" ]; }
+reported() { check | sed -n 's/ on HOST \(failed\|is [a-z]*\).*/ \1/p' | sort | paste -sd ,; }
+
+knows_all_jobs() {
+	use_host_store
+	vigil check --no-host >/dev/null
+	[ "$(vigil ls --json | jq -r .job | sort | xargs)" = \
+	    'archive backup certs copy import ledger noisy report sync upload' ]
+	job_is certs '"\(.host) \(.user) \(.every) \(.status) \(.state)"' 'db1 root 24h 3 FAILED'
+	evlog -s vigil/events verify --deep
+}
+
+@test "a host's store opens at any later time" { each_release knows_all_jobs vigil; }
+
+reports_only_new_problems() {
+	use_host_store
+	clock_after 60
+	check >first
+	grep -x '    disk quota exceeded' first
+	[ "$(grep -v '^ ' first | cut -d : -f 1 | sort | paste -sd ,)" = \
+	    'copy on HOST failed,upload on HOST failed' ]
+	[ -z "$(check)" ]
+	job_is sync .state ok
+	job_is report .status 75
+	job_is noisy '"\(.state) \(has("muted"))"' 'FAILED true'
+	[ "$(last backup .output)" = "done" ]
+	[ "$(id -u)" -eq 0 ] || return 0
+	vigil run certs 24h -- true
+	[ "$(reported)" = 'certs is well' ]
+	vigil mute noisy 0
+	[ "$(reported)" = 'noisy failed' ]
+}
+
+@test "a host reports what was not collected, and no problem a second time" {
+	needs_faketime
+	each_release reports_only_new_problems vigil
+}
+
+knows_old_jobs() {
+	use_host_store
+	clock_after 60
+	check >first
+	job_is archive '"\(.state) \(.every) \(.status)"' 'ok 365d 0'
+	job_is ledger '"\(.state) \(.every) \(.status)"' 'FAILED 365d 4'
+	exits_with 1 grep -E 'archive|ledger' first
+	clock_after $((210 * 86400))
+	check >later
+	clock_after $((250 * 86400))
+	check >>later
+	[ "$(grep -c '^archive on HOST' later)" -eq 1 ]
+}
+
+@test "a job whose runs have passed retention is still known, and is reported when it stops" {
+	needs_faketime
+	each_release knows_old_jobs vigil
+}
+
+server_goes_on() {
+	trap server_teardown EXIT
+	clock_after 60
+	serve -s vigil-server --notify 'sh notify'
+	json '.list[] | "\(.host):\(.job) \(.state)"' | sort >states
+	diff states - <<-END
+	ping:dump FAILED
+	ping:feed ok
+	ping:index running
+	ping:mirror FAILED
+	ping:noisy FAILED
+	web1:backup ok
+	web1:certs FAILED
+	END
+	[ "$(json '"\(.job.every) \(.job.grace_ms) \(.last.output)"' \
+	    '/v1/job?host=ping&user=ping&job=feed')" = '24h 10800000 7 items' ]
+	wait_for 60 grep -qs mirror notified
+
+	VIGIL_HOST=web1 vigil check -s vigil-web1 --no-host --server "$at"
+	[ "$(json '.job.history | length' '/v1/job?host=web1&user=root&job=certs')" = 1 ]
+	curl -fsS "$at/ping/key/index?rid=0b3dff70-2a5b-4d0f-9d4c-6a4e6d5b8a11"
+	[ "$(json '.job.state' '/v1/job?host=ping&user=ping&job=index')" = ok ]
+	curl -fsS "$at/ping/key/dump"
+	wait_for 60 grep -q 'dump.* is well' notified
+	[ "$(grep -oE '^(certs|dump|mirror|noisy) on [a-z0-9]+ [a-z]+' notified | paste -sd ,)" = \
+	    'mirror on ping failed,dump on ping is' ]
+}
+
+@test "a server knows its jobs and pings, and sends only the message that was still waiting" {
+	needs_faketime
+	each_release server_goes_on vigil-server
+}
