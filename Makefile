@@ -164,10 +164,19 @@ $(B)/cmd/sagarun/begin.sh.c: cmd/sagarun/begin.sh
 	        od -An -v -tu1 | sed 's/  */,/g; s/^,//; s/$$/,/'; \
 	    echo '0};'; } >$@
 
-$(B)/cmd/sagarun/begin.sh.o: $(B)/cmd/sagarun/begin.sh.c $(B)/.flags
+$(B)/cmd/sagarun/begin.sh.o $(B)/cmd/vigil/shipped_cron.o: %.o: %.c $(B)/.flags
 	$(call say,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
 
 $(B)/bin/sagarun: $(B)/cmd/sagarun/begin.sh.o
+
+# The file that `vigil setup` writes to /etc/cron.d.
+$(B)/cmd/vigil/shipped_cron.c: share/cron/shoal
+	@mkdir -p $(@D)
+	$(call say,GEN){ echo 'extern const char shipped_cron[]; const char shipped_cron[] = {'; \
+	    od -An -v -tu1 $< | sed 's/  */,/g; s/^,//; s/$$/,/'; \
+	    echo '0};'; } >$@
+
+$(B)/bin/vigil: $(B)/cmd/vigil/shipped_cron.o
 
 $(B)/cmd/%/page.html.o: $(B)/cmd/%/page.html.c $(B)/.flags
 	$(call say,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
@@ -263,6 +272,7 @@ check-released: deps	## the released programs beside these, in one cluster and o
 
 soaked := $(or $(TEST),/crash/|^sim/|faults|killed|month|^packages/)
 soak: deps	## kills, power loss, faults and the simulator at full length; as root the packages
+	$(if $(findstring month,$(soaked)),@[ "$$(id -u)" -ne 0 ] || scripts/deps month)
 	$(if $(findstring packages,$(soaked)),@[ "$$(id -u)" -ne 0 ] || scripts/deps machines)
 	@$(MAKE) --no-print-directory $(jobs) run-check SOAK=1 TEST=$(call quote,$(soaked))
 	$(if $(TEST),,@$(MAKE) --no-print-directory check-released SOAK=1)
@@ -377,6 +387,8 @@ install: all	## install under $(DESTDIR)$(PREFIX), /usr/local by default
 	put 755 share/systemd/unit libexec/shoal/unit;) \
 	for m in $(MAN); do put 644 $$m share/man/man$${m##*.}/$${m#man/}; done; \
 	printf 'installed shoal %s under %s\n' $(VERSION) "$$root"; \
+	$(if $(DESTDIR),,[ "$$(id -u)" -ne 0 ] || \
+	    echo "to watch the cron jobs of all users, run: vigil setup";) \
 	case $(if $(DESTDIR),'',":$$PATH:") in \
 	'' | *":$$root/bin:"*) ;; \
 	*) printf '%s/bin is not in your PATH\n' "$$root" ;; \

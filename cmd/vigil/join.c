@@ -3,35 +3,26 @@
  *
  *	/etc/shoal/vigil.key        the key of the hosts, or a token
  *	/etc/cron.d/vigil           the line that runs vigil check
- *	/var/lib/shoal/vigil/runs   open to all users, for their runs
+ *	STORE/runs                  open to all users, for their runs
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/text_file.h"
 #include "base/url.h"
+#include "host_files.h"
 #include "os/file.h"
 #include "os/keyfile.h"
 #include "os/secret.h"
 #include "send.h"
 #include "server.h"
-#include "tool/helper.h"
-#include "tool/workdir.h"
 #include "vigil.h"
-#include "vigil/run_file.h"
 
-#define SECRET_MAX  4096
-#define KEY_DIR     "/etc/shoal"
-#define KEY_NAME    "vigil.key"
-#define CRON_DIR    "/etc/cron.d"
-#define CRON_NAME   "vigil"
-#define STORE       "/var/lib/shoal/vigil"
-#define OWN_MARK    "# made by vigil join, which writes it anew\n"
-#define CRONTAB_MAX 65536
+#define SECRET_MAX 4096
+#define KEY_NAME   "vigil.key"
 
 enum { JOIN_ROOT = OPT_LONG + 60 };
 
@@ -104,31 +95,29 @@ out:
 
 /* ---- Files. */
 
-/* A directory of this system or the image, made when it is missing. */
-static int open_dir(const struct joining *j, const char *path, bool make)
+static int make_dir(const struct joining *j, const char *path)
 {
-	struct workdir dir = {.fd = -1};
-	struct buf full = {0};
+	struct err e;
+	int fd = host_dir_make(j->root, path, &e);
+
+	if (fd < 0)
+		tool_die(TOOL_CANTCREAT, &e);
+	return fd;
+}
+
+static int open_cron_dir(const struct joining *j)
+{
 	struct err e;
 	int fd;
 
-	buf_printf(&full, "%s%s%c", j->root, path, '\0');
-	if (buf_ok(&full, &e) < 0)
-		tool_die(TOOL_OSERR, &e);
-	if (make && access(full.data, F_OK) < 0) {
-		if (workdir_open(&dir, "vigil", full.data, &e) < 0)
-			tool_die(TOOL_CANTCREAT, &e);
-		workdir_close(&dir);
-	}
-	fd = file_open_dir(&io_os, AT_FDCWD, full.data, &e);
-	if (fd < 0 && !make)
+	if (j->root[0] != '\0')
+		return make_dir(j, HOST_CRON_DIR);
+	fd = file_open_dir(&io_os, AT_FDCWD, HOST_CRON_DIR, &e);
+	if (fd < 0)
 		tool_dief(TOOL_CANTCREAT,
 		          "%s; without cron have this run each minute: vigil check --server %s "
-		          "--key-file " KEY_DIR "/" KEY_NAME,
+		          "--key-file " HOST_KEY_DIR "/" KEY_NAME,
 		          e.msg, j->url);
-	if (fd < 0)
-		tool_die(TOOL_CANTCREAT, &e);
-	buf_done(&full);
 	return fd;
 }
 
@@ -137,12 +126,12 @@ static bool is_own(int dir, const char *path, const char *name)
 {
 	struct buf old = {0};
 	struct err e;
-	bool found = file_read(dir, name, CRONTAB_MAX, &old, &e) == 0;
+	bool found = file_read(dir, name, HOST_CRON_MAX, &old, &e) == 0;
 
 	if (!found && e.code != ENOENT)
 		tool_die(TOOL_CANTCREAT, &e);
-	if (found && (old.len < sizeof(OWN_MARK) - 1 ||
-	              memcmp(old.data, OWN_MARK, sizeof(OWN_MARK) - 1) != 0))
+	if (found && (old.len < sizeof(JOIN_MARK) - 1 ||
+	              memcmp(old.data, JOIN_MARK, sizeof(JOIN_MARK) - 1) != 0))
 		tool_dief(TOOL_CANTCREAT,
 		          "%s/%s is not from 'vigil join', and stays as it is: move it away first",
 		          path, name);
@@ -165,8 +154,8 @@ static void check_key(const struct joining *j, int dir, bool has_joined)
 	}
 	if (old.len != j->secret.len || memcmp(old.data, j->secret.data, old.len) != 0)
 		tool_dief(TOOL_CANTCREAT,
-		          KEY_DIR "/" KEY_NAME " has another key, and no 'vigil join' has "
-		                  "written it: move it away first");
+		          HOST_KEY_DIR "/" KEY_NAME " has another key, and no 'vigil join' has "
+		                       "written it: move it away first");
 	secret_done(&old);
 }
 
@@ -180,19 +169,16 @@ static void write_file(int dir, const char *path, const char *name, const struct
 	tool_warn("wrote %s/%s", path, name);
 }
 
-/* Users reach their own directories in runs/, and nothing else of the store. */
-static void open_store(const struct joining *j)
+/* Root's own jobs are reported even from a store that users cannot reach. */
+static void share_store(const struct joining *j)
 {
-	int store = open_dir(j, STORE, true);
-	int runs;
+	struct err e;
 
-	if (fchmod(store, 0711) < 0)
-		tool_dief(TOOL_CANTCREAT, "open " STORE ": %s", strerror(errno));
-	runs = open_dir(j, STORE "/" RUN_DIR, true);
-	if (fchmod(runs, 01777) < 0)
-		tool_dief(TOOL_CANTCREAT, "open " STORE "/" RUN_DIR ": %s", strerror(errno));
-	file_close(&io_os, runs);
-	file_close(&io_os, store);
+	if (host_store_share(j->root, &e) == 0)
+		return;
+	if (e.code != EPERM)
+		tool_die(TOOL_CANTCREAT, &e);
+	tool_warn("only root's jobs will be watched: %s; then run 'vigil setup'", e.msg);
 }
 
 static void make_crontab(struct joining *j)
@@ -200,12 +186,13 @@ static void make_crontab(struct joining *j)
 	struct buf tool = {0};
 	struct err e;
 
-	if (tool_sibling_path("vigil", &tool, &e) < 0)
+	if (host_vigil_path(j->root, &tool, &e) < 0)
 		tool_die(TOOL_OSERR, &e);
 	/* When shoal is removed the line is still there, and cron would mail each minute. */
 	buf_printf(&j->cron,
-	           OWN_MARK
-	           "* * * * *  root  test ! -x %s || %s check --server %s --key-file " KEY_DIR
+	           JOIN_MARK
+	           "# It reports the jobs of all users: see vigil-serve(8).\n"
+	           "* * * * *  root  test ! -x %s || %s check --server %s --key-file " HOST_KEY_DIR
 	           "/" KEY_NAME "\n",
 	           tool.data, tool.data, j->url);
 	buf_done(&tool);
@@ -215,13 +202,13 @@ static void make_crontab(struct joining *j)
 
 static void write_all(struct joining *j)
 {
-	int cron = open_dir(j, CRON_DIR, j->root[0] != '\0');
-	int keys = open_dir(j, KEY_DIR, true);
+	int cron = open_cron_dir(j);
+	int keys = make_dir(j, HOST_KEY_DIR);
 
-	check_key(j, keys, is_own(cron, CRON_DIR, CRON_NAME));
-	open_store(j);
-	write_file(keys, KEY_DIR, KEY_NAME, &j->secret, 0600);
-	write_file(cron, CRON_DIR, CRON_NAME, &j->cron, 0644);
+	check_key(j, keys, is_own(cron, HOST_CRON_DIR, JOIN_CRON_NAME));
+	share_store(j);
+	write_file(keys, HOST_KEY_DIR, KEY_NAME, &j->secret, 0600);
+	write_file(cron, HOST_CRON_DIR, JOIN_CRON_NAME, &j->cron, 0644);
 	file_close(&io_os, keys);
 	file_close(&io_os, cron);
 }
@@ -246,7 +233,7 @@ int join_run(struct opts *o)
 		if (c == JOIN_ROOT)
 			j.root = o->arg;
 		else
-			opts_bad(o, "join is for the store of the host, " STORE);
+			opts_bad(o, "set VIGIL_STORE in " HOST_KEY_DIR "/env instead");
 	opts_need(o, 1, 1, "URL");
 	j.url = o->operands[0];
 	check_url(j.url);

@@ -10,13 +10,13 @@
 #include <unistd.h>
 
 #include "base/url.h"
+#include "host_files.h"
 #include "os/file.h"
 #include "tool/location.h"
 #include "vigil.h"
 #include "vigil/run_file.h"
 
-#define VARIABLE   "VIGIL_STORE"
-#define HOST_STORE "/var/lib/shoal/vigil"
+#define VARIABLE "VIGIL_STORE"
 
 static bool is_open_to_all(int dir, const char *runs)
 {
@@ -132,7 +132,10 @@ char *place_to_check(const char *given)
 	static const struct store_rules rules = {.variable = VARIABLE, .kinds = STORE_DIR};
 	bool is_default;
 
-	return find_store_dir(&rules, given, &is_default);
+	char *path = find_store_dir(&rules, given, &is_default);
+
+	host_repair_old_join(path);
+	return path;
 }
 
 const char *own_host(void)

@@ -1,4 +1,4 @@
-/* server: the verbs that have to do with a server: `vigil serve` and `vigil join`. */
+/* server: the verbs that prepare machines: `vigil serve`, `vigil join` and `vigil setup`. */
 #ifndef SHOAL_CMD_VIGIL_SERVER_H
 #define SHOAL_CMD_VIGIL_SERVER_H
 
@@ -15,5 +15,8 @@ int list_jobs_of_server(const char *given, bool as_json);
 
 int join_run(struct opts *o);
 extern const struct opt join_options[];
+
+int setup_run(struct opts *o);
+extern const struct opt setup_options[];
 
 #endif

@@ -9,10 +9,16 @@
 #include <unistd.h>
 
 #include "base/env_file.h"
+#include "os/clock.h"
 #include "os/file.h"
+#include "os/inode.h"
 #include "tool/tool.h"
 
-#define FILE_MAX 65536
+#define FILE_MAX    65536
+#define HOST_DIR    "/etc/shoal"
+#define HOST_FILE   HOST_DIR "/env"
+#define JOIN_FILE   "/etc/cron.d/vigil"
+#define JOIN_TOOK_S 60 /* the longest time between the two files that vigil join writes */
 
 /* Variables that a file may set; others describe the process, such as HOME or TRACEPARENT. */
 static struct setting {
@@ -109,6 +115,44 @@ enum whose {
 	NAMED, /* by SHOAL_ENV: it has to be there */
 };
 
+/*
+ * The vigil join of 0.1.0 created HOST_DIR with mode 0700 for its key.  If nothing was added since,
+ * the directory has no settings.  Any other closed directory may have some, and ignoring them could
+ * turn the locks of a fleet into local ones.
+ */
+static bool is_closed_by_join(void)
+{
+	struct inode_id id = {0};
+	struct stat dir, cron;
+	struct err ignored;
+	int fd = file_open(&io_os, AT_FDCWD, HOST_DIR, O_PATH | O_DIRECTORY, 0, &ignored);
+	bool found = fd >= 0 && fstat(fd, &dir) == 0 && inode_get(fd, &id, &ignored) == 0;
+
+	file_close(&io_os, fd);
+	if (!found || stat(JOIN_FILE, &cron) < 0)
+		return false;
+	if (id.birth_ns != 0 &&
+	    (int64_t)id.birth_ns / CLOCK_NS_PER_SEC < cron.st_mtim.tv_sec - JOIN_TOOK_S)
+		return false;
+	return dir.st_mtim.tv_sec != cron.st_mtim.tv_sec
+	           ? dir.st_mtim.tv_sec < cron.st_mtim.tv_sec
+	           : dir.st_mtim.tv_nsec <= cron.st_mtim.tv_nsec;
+}
+
+/* Returns false if there is no file to read. */
+static bool can_reach(const char *path, enum whose whose)
+{
+	if (whose == NAMED || access(path, F_OK) == 0)
+		return true;
+	if (errno == ENOENT || errno == ENOTDIR)
+		return false;
+	if (errno != EACCES || whose != OF_HOST)
+		return true;
+	if (!is_closed_by_join())
+		refuse_file(path, "its directory is closed to this user: chmod 755 " HOST_DIR);
+	return false;
+}
+
 static void read_file(const char *path, enum whose whose)
 {
 	const char *fault;
@@ -117,7 +161,7 @@ static void read_file(const char *path, enum whose whose)
 	int fd;
 
 	/* Most machines have none, and a message about that would be a part of each start. */
-	if (whose != NAMED && access(path, F_OK) < 0 && (errno == ENOENT || errno == ENOTDIR))
+	if (!can_reach(path, whose))
 		return;
 	fd = file_open(&io_os, AT_FDCWD, path, O_RDONLY | O_NONBLOCK, 0, &e);
 	if (fd < 0) {
@@ -161,7 +205,7 @@ static void read_all(void)
 		return;
 	}
 	read_of_user();
-	read_file("/etc/shoal/env", OF_HOST);
+	read_file(HOST_FILE, OF_HOST);
 }
 
 /* NULL: no line sets it; "": one sets it to nothing, which is a setting, too. */
@@ -198,4 +242,33 @@ const char *settings_get(const char *name)
 	if (value == NULL && strcmp(name, "DLOCK_STORE") == 0)
 		value = lock_store();
 	return value != NULL && *value != '\0' ? value : NULL;
+}
+
+int settings_of_system(const char *root, const char *name, struct buf *ret, struct err *e)
+{
+	struct env_file_line line = {0};
+	struct buf text = {0};
+	struct span rest;
+	struct err ignored;
+	int got;
+
+	buf_clear(ret);
+	buf_printf(ret, "%s" HOST_FILE "%c", root, '\0');
+	if (buf_ok(ret, e) < 0)
+		return -1;
+	if (file_read(AT_FDCWD, ret->data, FILE_MAX, &text, e) < 0 && e->code != ENOENT &&
+	    e->code != ENOTDIR) {
+		buf_done(&text);
+		return -1;
+	}
+	buf_clear(ret);
+	rest = (struct span){text.data, text.len};
+	while ((got = env_file_next(&rest, &line, &ignored)) != 0)
+		if (got > 0 && span_is(line.name, span_str(name))) {
+			buf_add(ret, line.value.p, line.value.len);
+			break;
+		}
+	buf_add_char(ret, '\0');
+	buf_done(&text);
+	return buf_ok(ret, e);
 }

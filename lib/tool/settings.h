@@ -11,6 +11,9 @@
 
 #include <stdbool.h>
 
+#include "base/buf.h"
+#include "base/err.h"
+
 /*
  * The value that the files give to a variable, valid for ever; NULL when they give none, or when it
  * is none of the settings.  The files are read once, when a setting is first asked for.  A wrong
@@ -23,5 +26,11 @@ const char *settings_get(const char *name);
  * more important than what they keep of it.
  */
 void settings_warn_only(void);
+
+/*
+ * Sets *ret to the value that /etc/shoal/env gives a variable for all users, as a C string, which is
+ * empty if no valid line sets it.  root is the root directory of the system, "" for this one.
+ */
+int settings_of_system(const char *root, const char *name, struct buf *ret, struct err *e);
 
 #endif

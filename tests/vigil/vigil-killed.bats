@@ -174,6 +174,18 @@ ping_all() {
 	killed_at_each_call
 }
 
+@test "vigil setup" {
+	world() { mkdir image; }
+	victim() { vigil setup --root image; }
+	promise() {
+		[ ! -e image/etc/cron.d/shoal ] || grep -q 'shoal backup' image/etc/cron.d/shoal
+		victim
+		grep -q 'vigil check' image/etc/cron.d/shoal
+		[ "$(stat -c %a image/var/lib/shoal/vigil/runs)" = 1777 ]
+	}
+	killed_at_each_call
+}
+
 @test "vigil mute, vigil forget" {
 	world() {
 		vigil ping a

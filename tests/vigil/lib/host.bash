@@ -7,8 +7,9 @@
 source "${BASH_SOURCE[0]%/*}/vigil.bash"
 
 host_setup() {
-	[ "$(id -u)" = 0 ] && unshare -m true 2>/dev/null ||
-	    skip 'by design: only root can create a host with several users'
+	if [ "$(id -u)" != 0 ] || ! unshare -m true 2>/dev/null; then
+		skip 'by design: only root can create a host with several users'
+	fi
 	cd "$BATS_TEST_TMPDIR" || return
 	mkdir etc
 	cp -a /etc/{passwd,group,nsswitch.conf,hosts,ld.so.cache,alternatives} etc 2>/dev/null || :

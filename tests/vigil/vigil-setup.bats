@@ -1,0 +1,106 @@
+# vigil setup, and the permissions that it and vigil join leave on a host.
+
+load lib/server
+load lib/host
+
+setup() { server_setup; }
+teardown() {
+	host_teardown
+	server_teardown
+}
+
+cron=image/etc/cron.d/shoal
+
+# checks: runs each line of the host's cron files that has vigil check.
+checks() {
+	local line
+	while read -r _ _ _ _ _ _ line; do
+		as root sh -c "$line --no-host" || :
+	done < <(grep -h '^\*.*vigil check' etc/cron.d/*)
+}
+
+@test "setup writes the shipped cron file with a PATH that finds the programs, under any umask" {
+	umask 077
+	run -0 vigil setup --root image
+	[ "$output" = 'vigil: wrote /etc/cron.d/shoal' ]
+	diff <(grep -v '^PATH=' "$BATS_TEST_DIRNAME/../../share/cron/shoal") \
+	    <(sed '1d; /^PATH=/d' $cron)
+	[ "$(env -i "$(grep '^PATH=' $cron)" sh -c 'command -v vigil')" -ef "$(command -v vigil)" ]
+	[ "$(stat -c %a $cron image/var/lib/shoal{,/vigil{,/runs}} | paste -sd ' ')" = \
+	    '644 755 711 1777' ]
+	run -0 vigil setup --root image
+	[ -z "$output" ]
+}
+
+@test "setup replaces only its own unchanged file" {
+	vigil setup --root image
+	install -D "$(command -v vigil)" image/opt/bin/vigil
+	image/opt/bin/vigil setup --root image
+	grep -q '^PATH=/opt/bin:/usr/local/sbin:' $cron
+	echo '# mine' >>$cron
+	cp $cron before
+	run -0 vigil setup --root image
+	[[ $output == *'kept /etc/cron.d/shoal'* ]]
+	cmp before $cron
+	printf '%s\n' '# * * * * * root vigil check' '* * * * * root mine' | tee before >$cron
+	run -73 vigil setup --root image
+	cmp before $cron
+	rm $cron
+	vigil setup --root image --no-cron
+	[ ! -e $cron ]
+}
+
+@test "setup refuses a store that users cannot reach, and join warns about it" {
+	mkdir -p image/etc/shoal
+	mkdir -m 700 image/private
+	echo VIGIL_STORE=/private/jobs >image/etc/shoal/env
+	run -78 vigil setup --root image
+	[[ $output == *"chmod a+x /private"* ]]
+	vigil keygen hosts.key
+	run -0 vigil join --root image http://mon:8520 <hosts.key
+	[[ $output == *"only root's jobs will be watched"* ]]
+	echo VIGIL_STORE=jobs >image/etc/shoal/env
+	run -78 vigil setup --root image
+}
+
+@test "after setup the cron file reports the jobs of all users, and after join only join's line" {
+	host_setup
+	run -77 as ann vigil setup
+	as root sh -c 'umask 077; mkdir /var/lib/shoal; vigil setup'
+	echo '0 2 * * * root vigil run other -- true' >etc/cron.d/vigil
+	run -1 as www vigil run web 1h -- false
+	[[ $(checks) == 'web on db1 failed: exit 1 '* ]]
+	rm etc/cron.d/vigil
+	vigil keygen hosts.key
+	serve --key-file hosts.key
+	as root sh -c "umask 077; vigil join $at" <hosts.key
+	as root vigil setup
+	run -1 as ann vigil run mine 1h -- false
+	[ "$(checks)" = '' ]
+	[ "$(json '[.list[] | .job] | join(" ")')" = 'mine web' ]
+	[ "$(as ann deadline 5 -- echo ran 2>&1)" = ran ]
+	run ! as ann cat /etc/shoal/vigil.key
+}
+
+@test "setup and join open the store that /etc/shoal/env names" {
+	local verb
+	host_setup
+	vigil keygen hosts.key
+	serve --key-file hosts.key
+	install -d etc/shoal
+	for verb in setup "join $at"; do
+		echo "VIGIL_STORE=/var/lib/jobs-${verb% *}" | install -m 644 /dev/stdin etc/shoal/env
+		as root vigil run first -- true
+		as root sh -c "vigil $verb" <hosts.key
+		run -1 as ann vigil run mine -- false
+		[ "$(mail_of root)" = 'mine on db1 failed: exit 1 at TIME' ]
+		[ "$(jobs_of ann)" = ann:mine:FAILED ]
+	done
+}
+
+@test "a closed /etc/shoal that may have settings is an error which names the fix" {
+	host_setup
+	mkdir -m 700 etc/shoal
+	run -78 as ann dlock job true
+	[[ $output == *'chmod 755 /etc/shoal'* ]]
+}
