@@ -105,12 +105,9 @@ static bool has_check_line(const struct buf *file)
 	struct span rest = {file->data, file->len}, line;
 	size_t number = 0;
 
-	while (text_file_line(&rest, &line, &number)) {
-		const char *at = memmem(line.p, line.len, words, sizeof(words) - 1);
-
-		if (at != NULL && memchr(line.p, '#', (size_t)(at - line.p)) == NULL)
+	while (text_file_line(&rest, &line, &number))
+		if (line.p[0] != '#' && memmem(line.p, line.len, words, sizeof(words) - 1) != NULL)
 			return true;
-	}
 	return false;
 }
 

@@ -28,7 +28,7 @@ const char *settings_get(const char *name);
 void settings_warn_only(void);
 
 /*
- * Sets *ret to the value that /etc/shoal/env gives a variable for all users, as a C string, which is
+ * Sets *ret to the value that /etc/shoal/env gives a variable for all users, as a C string.  It is
  * empty if no valid line sets it.  root is the root directory of the system, "" for this one.
  */
 int settings_of_system(const char *root, const char *name, struct buf *ret, struct err *e);

@@ -89,7 +89,8 @@ checks() {
 	serve --key-file hosts.key
 	install -d etc/shoal
 	for verb in setup "join $at"; do
-		echo "VIGIL_STORE=/var/lib/jobs-${verb% *}" | install -m 644 /dev/stdin etc/shoal/env
+		echo "VIGIL_STORE=/var/lib/jobs-${verb% *}" >etc/shoal/env
+		chmod 644 etc/shoal/env
 		as root vigil run first -- true
 		as root sh -c "vigil $verb" <hosts.key
 		run -1 as ann vigil run mine -- false
