@@ -10,6 +10,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,7 +23,6 @@
 #include "tool/location.h"
 #include "vigil.h"
 
-#define LINES_TOLD 40 /* of the output of a run */
 #define SECRET_MAX 4096
 
 const struct opt check_options[] = {
@@ -68,9 +68,12 @@ static bool is_news_to_repeat(const struct host_check *c, const struct jobs_news
 
 static int print_run(const struct run_record *r, void *arg, struct err *e)
 {
+	static const struct output_format format = {
+	    .lines_max = OUTPUT_ALERT_LINES, .line_max = OUTPUT_ALERT_LINE_MAX, .indent = "    "};
+
 	(void)arg;
 	(void)e;
-	print_output(r, LINES_TOLD, "    ");
+	print_output(r, &format);
 	return 0;
 }
 
@@ -127,6 +130,32 @@ static int tell_all(struct host_check *c, struct err *e)
 	tool_show(why.data, why.len);
 	buf_done(&why);
 	return sent == SENT_LATER ? 0 : tell_news(c, sent == SENT_NOTHING, e);
+}
+
+/* An earlier name of this host would stay in the table as gone after its last job was removed. */
+static int forget_earlier_names(struct host_check *c, struct err *e)
+{
+	const struct jobs *j = c->store.jobs;
+	size_t job = 0;
+
+	for (size_t i = 0; i < jobs_host_count(j); i++) {
+		const struct host_entry *host = jobs_host_at(j, i);
+		const size_t first = job;
+		char id[RECORD_ID_MAX];
+		struct run_record r = {
+		    .kind = RECORD_FORGET, .host = span_str(host->name), .at_ns = c->now_ns};
+
+		while (job < jobs_count(j) && jobs_at(j, job)->host == host)
+			job++;
+		if (job > first || strcmp(host->name, own_host()) == 0)
+			continue;
+		snprintf(id, sizeof(id), "forget-%jd", (intmax_t)c->now_ns);
+		r.id = span_str(id);
+		if (job_store_add(&c->store, &r, e) < 0)
+			return -1;
+		return collector_commit(&c->runs, e);
+	}
+	return 0;
 }
 
 static int keep_all(struct host_check *c, struct err *e)
@@ -234,7 +263,7 @@ int run_verb_check(struct opts *o)
 	limits.notes = c.runs.notes;
 	limits.note_count = c.runs.note_count;
 	limits.store = c.runs.full.code != 0 ? c.runs.full.msg : NULL;
-	if (hear_own_host(c.store.jobs, path, &limits, &e) < 0)
+	if (forget_earlier_names(&c, &e) < 0 || hear_own_host(c.store.jobs, path, &limits, &e) < 0)
 		tool_fail(&e);
 	if (tell_all(&c, &e) < 0 || keep_all(&c, &e) < 0)
 		tool_fail(&e);

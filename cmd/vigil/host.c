@@ -165,14 +165,6 @@ static void note_store(struct notes *n, const char *why)
 	snprintf(note->text, sizeof(note->text), "runs wait for room on its disk: %s", why);
 }
 
-static const struct host_entry *find_before(const struct jobs *j, const char *name)
-{
-	for (size_t i = 0; i < jobs_host_count(j); i++)
-		if (strcmp(jobs_host_at(j, i)->name, name) == 0)
-			return jobs_host_at(j, i);
-	return NULL;
-}
-
 /* A look changes nothing: what lasted goes on. */
 static void keep_lasting(struct notes *n)
 {
@@ -183,7 +175,7 @@ static void keep_lasting(struct notes *n)
 
 int hear_own_host(struct jobs *j, const char *store, const struct host_limits *l, struct err *e)
 {
-	struct notes n = {.before = find_before(j, own_host())};
+	struct notes n = {.before = jobs_host_named(j, own_host())};
 	struct host_word w = {.host = span_str(own_host()),
 	                      .time_ns = clock_wall_ns(),
 	                      .boot_ns = clock_boot_ns(),

@@ -1,6 +1,7 @@
 /* job: NAME EVERY and the options that register a job; and jobs that cannot be wrapped. */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -73,6 +74,17 @@ struct run_record begin_record(const struct job_words *w, int64_t now_ns)
 	return r;
 }
 
+/* Cron fields give the next start after a run that lasted beyond the start that was due. */
+int64_t find_next_due_ns(const struct schedule *s, const struct run_record *r)
+{
+	int64_t next_ns;
+
+	if (s->kind != SCHEDULE_FIELDS || r->due_ns == 0 || r->end_ns <= r->due_ns)
+		return 0;
+	next_ns = schedule_next_ns(s, r->end_ns, clock_east_s);
+	return next_ns != SCHEDULE_NEVER ? next_ns : 0;
+}
+
 /* ---- Jobs that cannot be wrapped. */
 
 static struct job_words read_words(struct opts *o)
@@ -99,7 +111,8 @@ static int open_place(const char *store)
 struct open_run {
 	struct span job;
 	char name[ID_UUID_LEN + 1];
-	int64_t begin_ns;
+	int64_t begin_ns, due_ns;
+	char every[RECORD_EVERY_MAX + 1];
 };
 
 static int compare_open(const struct run_found *found, void *arg, struct err *e)
@@ -112,6 +125,9 @@ static int compare_open(const struct run_found *found, void *arg, struct err *e)
 		return 0;
 	memcpy(run->name, found->name, sizeof(run->name));
 	run->begin_ns = found->record.at_ns;
+	run->due_ns = found->record.due_ns;
+	snprintf(run->every, sizeof(run->every), "%.*s", (int)found->record.every.len,
+	         found->record.every.len > 0 ? found->record.every.p : "");
 	return 0;
 }
 
@@ -120,6 +136,7 @@ static bool end_open_run(int dir, struct span job, struct run_record *r)
 {
 	struct open_run run = {.job = job};
 	struct run_file f = {.dir = dir};
+	struct schedule schedule;
 	struct err e;
 
 	if (run_files_of(dir, compare_open, &run, &e) < 0)
@@ -127,6 +144,9 @@ static bool end_open_run(int dir, struct span job, struct run_record *r)
 	if (run.begin_ns == 0)
 		return false;
 	r->took_ns = r->end_ns - run.begin_ns;
+	r->due_ns = run.due_ns;
+	r->next_ns =
+	    schedule_read(run.every, &schedule, &e) == 0 ? find_next_due_ns(&schedule, r) : 0;
 	if (run_file_again(&f, dir, run.name, &e) < 0 ||
 	    run_file_end(&f, r, (struct span){0}, &e) < 0)
 		tool_fail(&e);
@@ -182,7 +202,8 @@ int run_verb_end(struct opts *o)
 	if (o->operand_count == 2 && text_u64(o->operands[1], 0, 255, &status, &e) < 0)
 		tool_usage("%s", e.msg);
 	r.status = (int)status;
-	r.end = status == 0 ? RUN_GOOD : status == TOOL_TEMPFAIL ? RUN_LEFT_OUT : RUN_FAILED;
+	r.skip = status == TOOL_TEMPFAIL ? SKIP_TEMPFAIL : SKIP_NONE;
+	r.end = record_classify_end(&r);
 	if (end_open_run(open_place(store), span_str(o->operands[0]), &r))
 		return TOOL_OK;
 	tool_warn("'%s' has not begun: vigil start says so", o->operands[0]);

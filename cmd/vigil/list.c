@@ -78,10 +78,16 @@ static void put_since(struct buf *b, const struct trouble *t)
 
 static void add_state(struct table *t, const struct job_entry *job)
 {
+	const size_t problems = job_count_problems(job);
 	struct buf b = {0};
 
 	buf_add_str(&b, job_state(job));
 	put_since(&b, &job->trouble);
+	if (problems > 0)
+		buf_printf(&b, ", %zu problem%s", problems, problems > 1 ? "s" : "");
+	if (job->skip != SKIP_NONE)
+		buf_printf(&b, "%s: %s", strcmp(job_state(job), "skipped") == 0 ? "" : ", skipped",
+		           skip_reason_text(job->skip));
 	if (job->muted_ns > job->host->time_ns)
 		buf_add_str(&b, ", muted");
 	table_add(t, b.data, b.len);
@@ -140,6 +146,17 @@ static void print_table(const struct jobs *j)
 	table_print(&t);
 }
 
+void print_problems(const struct job_entry *job, const char *label, const char *separator)
+{
+	for (uint32_t i = 0; i < job->problem_count; i++) {
+		const struct job_problem *problem = &job->problems[i];
+
+		if (problem->trouble.kind == TROUBLE_NONE || problem->trouble.over_ns != 0)
+			continue;
+		tool_printf("%s%s%s\n", label, separator, problem->text);
+	}
+}
+
 static void print_notes(const struct jobs *j)
 {
 	for (size_t i = 0; i < jobs_host_count(j); i++) {
@@ -150,6 +167,8 @@ static void print_notes(const struct jobs *j)
 				tool_printf("%s: %s: %s\n", host->name, host->notes[k].name,
 				            host->notes[k].text);
 	}
+	for (size_t i = 0; i < jobs_count(j); i++)
+		print_problems(jobs_at(j, i), jobs_at(j, i)->name, ": ");
 }
 
 static void print_json(const struct jobs *j)

@@ -1,9 +1,16 @@
 /* order: mute and forget leave a file for vigil check, as runs do. */
 #include <string.h>
+#include <unistd.h>
 
 #include "base/text.h"
 #include "os/clock.h"
 #include "vigil.h"
+
+/* A server reads no files from runs/.  Only its store has an outbox. */
+static bool is_store_of_server(const struct job_view *v)
+{
+	return faccessat(v->store.dir, "messages", F_OK, 0) == 0;
+}
 
 static void leave_order(const char *store, const char *operand, struct run_record *r)
 {
@@ -18,8 +25,13 @@ static void leave_order(const char *store, const char *operand, struct run_recor
 	r->user = span_str(job->user);
 	r->at_ns = clock_wall_ns();
 	if (strcmp(job->host->name, own_host()) != 0)
-		tool_dief(TOOL_CONFIG, "'%s' is a job of %s: do it there", job->name,
-		          job->host->name);
+		r->host = span_str(job->host->name);
+	if (is_store_of_server(&v))
+		tool_dief(
+		    TOOL_CONFIG,
+		    "'%s' is the store of a server: run this on %s, or send the server a request "
+		    "as vigil-serve(8) describes",
+		    v.path, job->host->name);
 	dir = place_for_runs(store, &e);
 	if (dir < 0 || run_file_order(dir, r, &e) < 0)
 		tool_fail(&e);

@@ -82,6 +82,7 @@ static void add_state(struct table *t, const struct json_value *row)
 {
 	struct json_value trouble = json_each_find(row, "trouble");
 	struct json_value state = json_each_find(row, "state");
+	struct json_value skipped = json_each_find(row, "skipped");
 	int64_t since_ns = trouble.type == JSON_OBJECT ? time_of(&trouble, "since") : 0;
 	struct buf b = {0};
 
@@ -90,6 +91,12 @@ static void add_state(struct table *t, const struct json_value *row)
 		buf_add_str(&b, " since ");
 		jobs_put_local(&b, since_ns, clock_east_s);
 	}
+	if (skipped.type == JSON_STRING)
+		buf_printf(&b, "%s: %s", json_string_is(&state, "skipped") ? "" : ", skipped",
+		           skip_reason_text(
+			       skip_reason_parse((struct span){skipped.p + 1, skipped.len - 2})));
+	if (json_each_find(row, "every").type == JSON_NONE)
+		buf_add_str(&b, ", no schedule");
 	if (time_of(row, "muted") != 0)
 		buf_add_str(&b, ", muted");
 	table_add(t, b.data, b.len);

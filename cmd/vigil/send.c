@@ -1,9 +1,12 @@
 #include "send.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/hash.h"
 #include "base/json.h"
 #include "base/text_file.h"
 #include "base/url.h"
@@ -15,6 +18,8 @@
 #include "os/keyfile.h"
 #include "os/secret.h"
 #include "os/wait.h"
+#include "resync.h"
+#include "vigil/member.h"
 #include "vigil/report.h"
 
 #define CURSOR     "server"
@@ -30,6 +35,11 @@ struct sender {
 	struct buf bearer; /* the value of Authorization; empty: none */
 	int64_t deadline_ns;
 	struct buf body;
+	struct buf events; /* the lines for the next report */
+	struct buf *why;   /* gets a line when the server refuses records */
+	struct host_word word;
+	char receipt[JOBS_RECEIPT_MAX + 1]; /* "": the server has given none */
+	bool must_resync;
 };
 
 static void close_sender(struct sender *x)
@@ -39,6 +49,7 @@ static void close_sender(struct sender *x)
 	crypt_wipe(x->key, sizeof(x->key));
 	secret_done(&x->bearer);
 	buf_done(&x->body);
+	buf_done(&x->events);
 }
 
 static int take_token(struct sender *x, struct span token, struct err *e)
@@ -62,7 +73,7 @@ static int open_sender(struct sender *x, const struct server_link *to, struct er
 
 	/* While the key is being changed, there is a second line. */
 	(void)text_file_line(&rest, &secret, &number);
-	*x = (struct sender){.deadline_ns = wait_deadline_ms(SEND_MS)};
+	x->deadline_ns = wait_deadline_ms(SEND_MS);
 	if (url_parse(&x->url, to->url, e) < 0)
 		return -1;
 	if (x->url.scheme == URL_HTTPS) {
@@ -78,8 +89,21 @@ static int open_sender(struct sender *x, const struct server_link *to, struct er
 	return x->http == NULL ? -1 : 0;
 }
 
-/* Post a report; records that the server refuses are a line in *why. */
-static int post_report(struct sender *x, struct buf *why, struct err *e)
+/* While a resync is due, the old receipt stays, so that an interrupted resync is repeated. */
+static void read_receipt(struct sender *x, const struct json_doc *reply)
+{
+	struct span receipt;
+	struct err ignored;
+
+	x->must_resync = member_is_true(reply, "resync");
+	if (x->must_resync ||
+	    member_get_text(reply, "receipt", JOBS_RECEIPT_MAX, &receipt, &ignored) < 0)
+		return;
+	snprintf(x->receipt, sizeof(x->receipt), "%.*s", (int)receipt.len,
+	         receipt.len > 0 ? receipt.p : "");
+}
+
+static int post_body(struct sender *x, struct err *e)
 {
 	const struct http_field bearer = {span_str("Authorization"),
 	                                  {x->bearer.data, x->bearer.len}};
@@ -111,43 +135,68 @@ static int post_report(struct sender *x, struct buf *why, struct err *e)
 		return err_set(e, EPROTO, "it answers, and is no vigil serve");
 	refused = json_find(&doc, "refused");
 	if (refused != NULL && json_get_u64(refused, &n, &ignored) == 0 && n > 0)
-		buf_printf(why, "the server has refused %llu records: %.*s\n",
+		buf_printf(x->why, "the server has refused %llu records: %.*s\n",
 		           (unsigned long long)n, (int)text.len, text.p);
+	read_receipt(x, &doc);
 	return 0;
+}
+
+/* Posts x->events, and clears them. */
+static int post_report(struct sender *x, bool is_complete, struct err *e)
+{
+	x->word.receipt = span_str(x->receipt);
+	buf_clear(&x->body);
+	report_put_word(&x->body, &x->word, is_complete);
+	buf_add(&x->body, x->events.data, x->events.len);
+	x->body.failed |= x->events.failed;
+	buf_clear(&x->events);
+	return post_body(x, e);
 }
 
 /* ---- The reports. */
 
 /* The word of the host as it stands in the table; notes that are over are not said. */
-static int find_word(const struct jobs *jobs, const char *host, struct host_word *ret,
+static int find_word(struct sender *x, const struct job_store *s, const char *host,
                      struct host_note notes[JOBS_NOTES_MAX], struct err *e)
 {
-	const struct host_entry *own = NULL;
+	const struct host_entry *own = jobs_host_named(s->jobs, host);
 
-	for (size_t i = 0; i < jobs_host_count(jobs) && own == NULL; i++)
-		if (strcmp(jobs_host_at(jobs, i)->name, host) == 0)
-			own = jobs_host_at(jobs, i);
 	if (own == NULL)
 		return err_set(e, ENOENT, "nothing is known of this host");
-	*ret = (struct host_word){.host = span_str(host),
-	                          .time_ns = own->time_ns,
-	                          .boot_ns = own->boot_ns,
-	                          .away_ns = own->away_ns,
-	                          .back_ns = own->back_ns,
-	                          .jumped_ns = own->jumped_ns,
-	                          .notes = notes};
-	memcpy(ret->boot_id, own->boot_id, sizeof(ret->boot_id));
+	x->word = (struct host_word){.host = span_str(host),
+	                             .time_ns = own->time_ns,
+	                             .boot_ns = own->boot_ns,
+	                             .away_ns = own->away_ns,
+	                             .back_ns = own->back_ns,
+	                             .jumped_ns = own->jumped_ns,
+	                             .notes = notes,
+	                             .source = hash_sip(evlog_uuid(s->events), "", 0) | 1,
+	                             .uid = geteuid()};
+	memcpy(x->word.boot_id, own->boot_id, sizeof(x->word.boot_id));
+	memcpy(x->receipt, own->receipt, sizeof(x->receipt));
 	for (uint32_t i = 0; i < own->note_count; i++)
 		if (own->notes[i].trouble.over_ns == 0)
-			notes[ret->note_count++] = own->notes[i];
+			notes[x->word.note_count++] = own->notes[i];
 	return 0;
 }
 
-/* The server knows itself what it has told. */
-static bool is_for_server(const struct frame *f)
+static bool is_of_host(const struct frame *f, struct span host)
 {
-	return f->kind == FRAME_EVENT && f->flag == FRAME_PLAIN && f->stream.p[0] != '$' &&
-	       !span_is(f->type, span_str("TroubleTold"));
+	return f->stream.len > host.len && memcmp(f->stream.p, host.p, host.len) == 0 &&
+	       f->stream.p[host.len] == ':';
+}
+
+static bool is_for_server(const struct sender *x, const struct frame *f)
+{
+	/* The server knows itself what it has reported. */
+	if (f->kind != FRAME_EVENT || f->flag != FRAME_PLAIN || f->stream.p[0] == '$' ||
+	    span_is(f->type, span_str("TroubleTold")))
+		return false;
+	/* A server of release b2da2d5, which gives no receipts, would refuse this type. */
+	if (span_is(f->type, span_str("JobScheduled")) && x->receipt[0] == '\0')
+		return false;
+	/* A server takes no records under an earlier name of this host. */
+	return is_of_host(f, x->word.host);
 }
 
 static void put_frame(struct buf *b, const struct frame *f)
@@ -160,30 +209,41 @@ static void put_frame(struct buf *b, const struct frame *f)
 	report_put_event(b, f->type, id, f->data);
 }
 
-/* The next report: *at is the last event that it has.  1: more are to come; 0; -1. */
-static int make_report(struct sender *x, struct scan *scan, uint64_t last,
-                       const struct host_word *word, uint64_t *at, struct err *e)
+/* Fills x->events; *at is the last event that was read.  Returns 1 if more are to come, 0 or -1. */
+static int read_events(struct sender *x, struct scan *scan, uint64_t last, uint64_t *at,
+                       struct err *e)
 {
-	struct buf events = {0};
 	struct damage d;
 	struct frame f;
 	int r = 1;
 
-	while (events.len < REPORT_FILL && (r = scan_next(scan, last, &f, &d, e)) > 0) {
+	while (x->events.len < REPORT_FILL && (r = scan_next(scan, last, &f, &d, e)) > 0) {
 		if (r == 1) {
 			*at = f.seq;
-			if (is_for_server(&f))
-				put_frame(&events, &f);
+			if (is_for_server(x, &f))
+				put_frame(&x->events, &f);
 		}
 	}
-	buf_clear(&x->body);
-	report_put_word(&x->body, word, r == 0);
-	buf_add(&x->body, events.data, events.len);
-	x->body.failed |= events.failed;
-	buf_done(&events);
 	if (r == 0)
 		*at = last;
 	return r > 0 ? 1 : r;
+}
+
+static int add_resync_line(struct span line, void *arg, struct err *e)
+{
+	struct sender *x = arg;
+
+	if (x->events.len >= REPORT_FILL && post_report(x, false, e) < 0)
+		return -1;
+	buf_add(&x->events, line.p, line.len);
+	return 0;
+}
+
+static int send_resync(struct job_store *s, struct sender *x, struct err *e)
+{
+	x->word.is_resync = true;
+	return resync_each(s, x->word.host.p, add_resync_line, x, e) < 0 ? -1
+	                                                                 : post_report(x, true, e);
 }
 
 static int save_cursor(struct cursor *c, uint64_t sequence, struct err *e)
@@ -193,8 +253,7 @@ static int save_cursor(struct cursor *c, uint64_t sequence, struct err *e)
 	return cursor_save(c, clock_wall_ns(), e);
 }
 
-static int send_all(struct job_store *s, struct sender *x, struct cursor *c,
-                    const struct host_word *word, struct buf *why, struct err *e)
+static int send_all(struct job_store *s, struct sender *x, struct cursor *c, struct err *e)
 {
 	uint64_t last = evlog_durable(s->events);
 	uint64_t at = cursor_state(c)->sequence;
@@ -202,11 +261,14 @@ static int send_all(struct job_store *s, struct sender *x, struct cursor *c,
 	int r = scan == NULL ? -1 : 1;
 
 	while (r > 0) {
-		r = make_report(x, scan, last, word, &at, e);
-		if (r >= 0 && (post_report(x, why, e) < 0 || save_cursor(c, at, e) < 0))
+		r = read_events(x, scan, last, &at, e);
+		if (r < 0 || post_report(x, r == 0, e) < 0 ||
+		    (r == 0 && x->must_resync && send_resync(s, x, e) < 0) ||
+		    save_cursor(c, at, e) < 0)
 			r = -1;
 	}
 	scan_free(scan);
+	jobs_set_receipt(s->jobs, x->word.host.p, span_str(x->receipt));
 	return r;
 }
 
@@ -238,8 +300,7 @@ enum sent send_reports(struct job_store *s, const struct server_link *to, const 
 	static const struct cursor_id id = {.name = CURSOR};
 	struct host_note notes[JOBS_NOTES_MAX];
 	enum sent result = SENT_ALL;
-	struct host_word word;
-	struct sender x = {0};
+	struct sender x = {.why = why};
 	struct err e;
 	bool is_new;
 	struct cursor *c = cursor_open(s->events, &id, 0, &is_new, &e);
@@ -249,8 +310,8 @@ enum sent send_reports(struct job_store *s, const struct server_link *to, const 
 		cursor_close(c);
 		return SENT_NOTHING;
 	}
-	if (find_word(s->jobs, host, &word, notes, &e) < 0 || open_sender(&x, to, &e) < 0 ||
-	    send_all(s, &x, c, &word, why, &e) < 0)
+	if (find_word(&x, s, host, notes, &e) < 0 || open_sender(&x, to, &e) < 0 ||
+	    send_all(s, &x, c, &e) < 0)
 		result = judge_silence(c, to, &e, why);
 	close_sender(&x);
 	cursor_close(c);
@@ -259,18 +320,17 @@ enum sent send_reports(struct job_store *s, const struct server_link *to, const 
 
 int send_hello(const struct server_link *to, const char *host, struct err *e)
 {
-	struct host_word word = {
-	    .host = span_str(host), .time_ns = clock_wall_ns(), .boot_ns = clock_boot_ns()};
 	struct buf ignored = {0};
-	struct sender x = {0};
+	struct sender x = {.word = {.host = span_str(host),
+	                            .time_ns = clock_wall_ns(),
+	                            .boot_ns = clock_boot_ns()},
+	                   .why = &ignored};
 	int r = open_sender(&x, to, e);
 
 	if (r == 0)
-		r = clock_boot_id(word.boot_id, e);
-	if (r == 0) {
-		report_put_word(&x.body, &word, false);
-		r = post_report(&x, &ignored, e);
-	}
+		r = clock_boot_id(x.word.boot_id, e);
+	if (r == 0)
+		r = post_report(&x, false, e);
 	buf_done(&ignored);
 	close_sender(&x);
 	return r;

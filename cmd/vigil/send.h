@@ -3,7 +3,8 @@
  *
  * Events behind the cursor `server` of the event store go there in reports (vigil/report.h), the
  * oldest first, and the word of the host with the last one.  The cursor moves when the server has
- * taken them: a server that is away, slow or full delays nothing but this.
+ * taken them: a server that is away, slow or full delays nothing but this.  A server that
+ * has lost records asks for the state of all jobs, and gets it in the same check (resync.h).
  */
 #ifndef SHOAL_CMD_VIGIL_SEND_H
 #define SHOAL_CMD_VIGIL_SEND_H

@@ -70,6 +70,11 @@ static void print_last(const struct job_entry *job)
 	buf_add_str(&b, ", with ");
 	jobs_put_took(&b, job->cpu_ns);
 	buf_printf(&b, " of processor time and %ju MiB\n", (uintmax_t)(job->memory >> 20));
+	if (job->end == RUN_LEFT_OUT) {
+		buf_add_str(&b, "skipped  ");
+		job_put_skip(&b, job);
+		buf_add_char(&b, '\n');
+	}
 	tool_write(b.data, b.len);
 	buf_done(&b);
 }
@@ -83,7 +88,7 @@ static int print_run(const struct run_record *r, void *arg, struct err *e)
 		tool_printf("trace    span tree %.*s\n", (int)r->trace.len, r->trace.p);
 	if (r->output.len > 2)
 		tool_print("\n");
-	print_output(r, SHOW_LINES, "");
+	print_output(r, &(const struct output_format){.lines_max = SHOW_LINES});
 	*printed = true;
 	return 0;
 }
@@ -110,10 +115,11 @@ static void print_job(struct job_view *v, const struct job_entry *job)
 	tool_printf("%s on %s, of %s%s%s\n", job->name, job->host->name, job->user,
 	            job->every[0] != '\0' ? ", every " : "", job->every);
 	tool_printf("state    %s\n", job_state(job));
+	print_problems(job, "problem", "  ");
 	print_last(job);
 	print_time("last ok", job->ok_ns);
 	print_time("due", job->due_ns);
-	print_time("late at", job->due_ns != 0 ? job->due_ns + job->grace_ns : 0);
+	print_time("late at", job_late_at_ns(job));
 	put_graph(&b, job);
 	if (b.len > 0)
 		tool_printf("runs     %.*s\n", (int)b.len, b.data);
@@ -160,6 +166,8 @@ static void put_run(struct buf *b, const struct run_record *r)
 		buf_printf(b, "  exit %d  ", r->status);
 	}
 	buf_add_str(b, words[r->end]);
+	if (r->skip != SKIP_NONE)
+		buf_printf(b, ": %s", skip_reason_text(r->skip));
 }
 
 static int add_line(const struct run_record *r, void *arg, struct err *e)

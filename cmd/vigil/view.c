@@ -4,9 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "base/json.h"
-#include "base/printable.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "place.h"
@@ -35,7 +34,9 @@ static const char *name_of_user(uid_t uid)
 void complete_record(struct run_record *r, const struct run_found *found, int64_t now_ns)
 {
 	*r = found->record;
-	r->host = span_str(own_host());
+	/* The owner of the store can mute and forget the jobs of an earlier host name. */
+	if (found->uid != geteuid() || r->host.len == 0)
+		r->host = span_str(own_host());
 	if (found->uid != 0 || r->user.len == 0)
 		r->user = span_str(name_of_user(found->uid));
 	if (r->kind != RECORD_BEGAN || found->is_locked || r->is_open)
@@ -168,43 +169,12 @@ const struct job_entry *view_job(const struct job_view *v, const char *operand)
 
 /* ---- Output. */
 
-/* The beginning of the last lines. */
-static const char *find_last_lines(const struct buf *b, int lines_max)
+void print_output(const struct run_record *r, const struct output_format *format)
 {
-	const char *p = b->data + b->len;
+	struct buf text = {0};
 
-	if (p > b->data && p[-1] == '\n')
-		p--;
-	for (; p > b->data; p--)
-		if (p[-1] == '\n' && --lines_max == 0)
-			break;
-	return p;
-}
-
-void print_output(const struct run_record *r, int lines_max, const char *before)
-{
-	struct buf text = {0}, line = {0};
-	struct err ignored;
-	const char *p, *end;
-
-	if (r->output.len < 2 ||
-	    json_unescape(&text, r->output.p + 1, r->output.len - 2, &ignored) < 0 ||
-	    text.len == 0) {
-		buf_done(&text);
-		return;
-	}
-	end = text.data + text.len;
-	for (p = find_last_lines(&text, lines_max); p < end;) {
-		const char *lf = memchr(p, '\n', (size_t)(end - p));
-		const char *to = lf != NULL ? lf : end;
-
-		buf_clear(&line);
-		buf_add_str(&line, before);
-		printable_escape(&line, p, (size_t)(to - p), "\t");
-		buf_add_char(&line, '\n');
-		tool_write(line.data, line.len);
-		p = to + 1;
-	}
-	buf_done(&line);
+	(void)output_text_put_json(&text, r->output, format);
+	if (!text.failed)
+		tool_write(text.data, text.len);
 	buf_done(&text);
 }

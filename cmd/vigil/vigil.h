@@ -6,6 +6,7 @@
 
 #include "tool/opt.h"
 #include "vigil/job_store.h"
+#include "vigil/output_text.h"
 #include "vigil/run_file.h"
 #include "vigil/run_record.h"
 #include "vigil/schedule.h"
@@ -72,6 +73,8 @@ bool take_job_option(struct job_words *w, const struct opts *o, int id);
 void take_job_operands(struct job_words *w, const struct opts *o);
 /* The record of a run that begins now. */
 struct run_record begin_record(const struct job_words *w, int64_t now_ns);
+/* Returns next_ns for a run that has ended; see struct run_record. */
+int64_t find_next_due_ns(const struct schedule *s, const struct run_record *r);
 
 /* ---- host.c: what this host says of itself */
 
@@ -127,14 +130,15 @@ int user_view_each(const struct buf *records, const char *id, job_record_fn *fn,
 /* Take a file of a run for the table and the store: whose it is, and how it ended. */
 void complete_record(struct run_record *r, const struct run_found *found, int64_t now_ns);
 
-/* Print the output of a run, its last lines at most, with something before each. */
-void print_output(const struct run_record *r, int lines_max, const char *before);
+void print_output(const struct run_record *r, const struct output_format *format);
 
 /* ---- list.c */
 
 struct table;
 /* A cell with a time: 02:04 of today, "yesterday", or the day. */
 void add_job_time(struct table *t, int64_t wall_ns, int64_t now_ns);
+/* Prints a line for each lasting problem that the job has listed. */
+void print_problems(const struct job_entry *job, const char *label, const char *separator);
 
 /* ---- The verbs. */
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "evlog/read/read.h"
 #include "evlog/shrink/retain.h"
 #include "evlog/shrink/shrink.h"
@@ -191,6 +192,13 @@ static void put_id(struct buf *b, const struct run_record *r)
 	}
 	buf_printf(b, "%s-%jd-%jd%s", trouble_name(r->trouble), (intmax_t)(r->since_ns / 1000),
 	           (intmax_t)(r->at_ns / 1000), r->is_over ? "-over" : "");
+	/* The id of a problem can be longer than the id of an event. */
+	if (r->job.len > 0 && r->note.len > 0) {
+		static const unsigned char key[HASH_SIP_KEY_LEN];
+
+		buf_printf(b, "-%016jx", (uintmax_t)hash_sip(key, r->note.p, r->note.len));
+		return;
+	}
 	for (size_t i = 0; i < r->note.len; i++)
 		buf_add_char(b, r->note.p[i] == ' ' ? '-' : r->note.p[i]);
 }
@@ -346,6 +354,20 @@ static void put_job_stream(struct buf *b, const struct job_entry *job)
 
 	buf_clear(b);
 	record_put_stream(b, &r);
+}
+
+bool job_store_has_forgotten(struct job_store *s, const struct run_record *r, int64_t since_ns)
+{
+	struct run_record head;
+	struct err ignored;
+	struct frame f;
+
+	buf_clear(&s->text);
+	record_put_stream(&s->text, r);
+	return !s->text.failed &&
+	       evlog_head(s->events, (struct span){s->text.data, s->text.len},
+	                  evlog_durable(s->events), &f, &ignored) == 1 &&
+	       read_frame(&f, &head) == 1 && head.kind == RECORD_FORGET && head.at_ns > since_ns;
 }
 
 int job_store_each(struct job_store *s, const struct job_entry *job, uint32_t count,

@@ -82,6 +82,17 @@ int job_store_counts(struct job_store *s, const struct run_record *r, struct err
  */
 int job_store_commit(struct job_store *s, int64_t now_ns, struct err *e);
 
+/*
+ * A receipt names the newest event of the store.  A store that recognizes it later has everything
+ * that it had then; a new store, or one restored from an earlier backup, does not.  Putting it
+ * appends nothing if the event cannot be read.
+ */
+void job_store_put_receipt(struct job_store *s, struct buf *b);
+bool job_store_knows_receipt(struct job_store *s, struct span receipt);
+
+/* Returns true if the last record of r's job has removed the job, after since_ns. */
+bool job_store_has_forgotten(struct job_store *s, const struct run_record *r, int64_t since_ns);
+
 /* Keep the table beside its events; once a day remove what the rules of retention leave out. */
 int job_store_keep(struct job_store *s, int64_t now_ns, struct err *e);
 /*

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/printable.h"
 #include "vigil/jobs_impl.h"
 
 /* ---- The table. */
@@ -16,6 +17,7 @@ struct jobs *jobs_new(void)
 static void free_job(struct job_entry *job)
 {
 	free(job->name); /* with the user behind it */
+	free(job->problems);
 	free(job);
 }
 
@@ -111,7 +113,7 @@ void jobs_copy(char *to, size_t size, struct span from)
 
 	if (len > 0)
 		memcpy(to, from.p, len);
-	to[len] = '\0';
+	to[printable_replace(to, len, '?')] = '\0';
 }
 
 struct host_entry *jobs_find_host(const struct jobs *j, struct span name)
@@ -219,6 +221,11 @@ size_t jobs_host_count(const struct jobs *j)
 const struct host_entry *jobs_host_at(const struct jobs *j, size_t i)
 {
 	return j->hosts[i];
+}
+
+const struct host_entry *jobs_host_named(const struct jobs *j, const char *name)
+{
+	return jobs_find_host(j, span_str(name));
 }
 
 const struct job_entry *jobs_find(const struct jobs *j, struct span host, struct span user,
@@ -336,7 +343,7 @@ static void forget_host(struct jobs *j, struct host_entry *host)
  * Somebody has heard of a trouble.  When the table is made anew from its events, those troubles
  * that time has shown are known by this record alone.
  */
-static void note_told(struct trouble *t, const struct run_record *r, int64_t ok_ns)
+void trouble_mark_reported(struct trouble *t, const struct run_record *r, int64_t ok_ns)
 {
 	bool is_this = t->kind == r->trouble && t->since_ns == r->since_ns;
 
@@ -361,7 +368,7 @@ static int note_told_of_host(struct host_entry *host, const struct run_record *r
 	struct host_note *end = host->notes + host->note_count;
 
 	if (r->trouble != TROUBLE_NOTE) {
-		note_told(&host->gone, r, 0);
+		trouble_mark_reported(&host->gone, r, 0);
 		return 0;
 	}
 	while (note < end && !span_is(span_str(note->name), r->note))
@@ -374,12 +381,47 @@ static int note_told_of_host(struct host_entry *host, const struct run_record *r
 		jobs_copy(note->name, sizeof(note->name), r->note);
 		host->note_count++;
 	}
-	note_told(&note->trouble, r, 0);
+	trouble_mark_reported(&note->trouble, r, 0);
 	if (note->trouble.kind == TROUBLE_NONE) {
 		memmove(note, note + 1, (size_t)(end - note - (note < end)) * sizeof(*note));
 		host->note_count--;
 	}
 	return 0;
+}
+
+static void mark_job_reported(struct job_entry *job, const struct run_record *r)
+{
+	struct job_problem *problem = job_find_problem(job, r->note);
+
+	if (r->trouble != TROUBLE_NOTE)
+		trouble_mark_reported(&job->trouble, r, job->ok_ns);
+	else if (problem != NULL)
+		trouble_mark_reported(&problem->trouble, r, 0);
+}
+
+static int apply_to_job(struct jobs *j, struct job_entry *job, const struct run_record *r,
+                        struct err *e)
+{
+	switch (r->kind) {
+	case RECORD_MUTE:
+		job->muted_ns = r->until_ns;
+		return 0;
+	case RECORD_TOLD:
+		mark_job_reported(job, r);
+		return 0;
+	case RECORD_SCHEDULED:
+		job_set_schedule(job, r);
+		return 0;
+	case RECORD_STATE:
+		return job_merge_state(j, job, r, e);
+	case RECORD_BEGAN:
+	case RECORD_ENDED:
+		jobs_take_run(job, r);
+		return r->problems.len > 0 ? job_update_problems(j, job, r->problems, r->end_ns, e)
+		                           : 0;
+	default:
+		return 0;
+	}
 }
 
 int jobs_take(struct jobs *j, const struct run_record *r, struct err *e)
@@ -403,13 +445,5 @@ int jobs_take(struct jobs *j, const struct run_record *r, struct err *e)
 		return -1;
 	}
 	job = jobs_make_job(j, host, r->user, r->job, e);
-	if (job == NULL)
-		return -1;
-	if (r->kind == RECORD_MUTE)
-		job->muted_ns = r->until_ns;
-	else if (r->kind == RECORD_TOLD)
-		note_told(&job->trouble, r, job->ok_ns);
-	else if (r->kind == RECORD_BEGAN || r->kind == RECORD_ENDED)
-		jobs_take_run(job, r);
-	return 0;
+	return job == NULL ? -1 : apply_to_job(j, job, r, e);
 }

@@ -18,7 +18,11 @@
  * news of a job.  Only a good run makes a job well.  For jobs without a host that speaks, as those
  * of pings from elsewhere, the server calls jobs_hear() itself.
  *
- * When the clock of a host jumps while the machine runs, the times of its jobs jump with it.
+ * A skipped run is never a success and never resolves an alert.  It keeps the job on time only if
+ * another host does the work; see jobs_skip.c.
+ *
+ * When the clock of a host jumps while the machine runs, the times of its jobs jump with it, except
+ * for due times that come from cron fields.
  */
 #ifndef SHOAL_VIGIL_JOBS_H
 #define SHOAL_VIGIL_JOBS_H
@@ -30,15 +34,19 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/span.h"
+#include "vigil/problem_list.h"
 #include "vigil/run_record.h"
 
-#define JOBS_MAX         100000 /* in a table; ENOSPC beyond */
-#define JOBS_HOST_MAX    20000  /* of a host */
-#define JOBS_USER_MAX    10000  /* of a user there, so that nobody takes the place of all others */
-#define JOBS_HOSTS_MAX   10000
-#define JOBS_RUNNING_MAX 8  /* runs of one job at once that are told apart: the oldest ones */
-#define JOBS_HISTORY     32 /* last runs of a job */
-#define JOBS_NOTES_MAX   16 /* of one host */
+#define JOBS_MAX          100000 /* in a table; ENOSPC beyond */
+#define JOBS_HOST_MAX     20000  /* of a host */
+#define JOBS_USER_MAX     10000  /* of a user there, so that nobody takes the place of all others */
+#define JOBS_HOSTS_MAX    10000
+#define JOBS_RUNNING_MAX  8  /* runs of one job at once that are told apart: the oldest ones */
+#define JOBS_HISTORY      32 /* last runs of a job */
+#define JOBS_NOTES_MAX    16 /* of one host */
+/* Of all jobs of one user on a host, including resolved problems that are not reported yet. */
+#define JOBS_PROBLEMS_MAX (4 * PROBLEMS_MAX)
+#define JOBS_RECEIPT_MAX  40
 
 #define JOBS_GONE_NS (300 * INT64_C(1000000000)) /* a host is gone that was silent for so long */
 
@@ -53,7 +61,23 @@ struct trouble {
 
 struct job_run {
 	char id[RECORD_ID_MAX + 1];
-	int64_t begin_ns, due_ns;
+	char rid[RECORD_ID_MAX + 1];
+	int64_t begin_ns, due_ns, limit_ns;
+};
+
+/* The last run that failed.  Later runs that were skipped or succeeded do not change it. */
+struct job_failure {
+	bool is_lost, timed_out;
+	int status, signal;
+	uint32_t count; /* failures in a row, including this run */
+	int64_t begin_ns, end_ns, took_ns;
+};
+
+/* A problem that the runs of a job have listed; see vigil/problem_list.h. */
+struct job_problem {
+	char id[PROBLEM_ID_MAX + 1];
+	char text[PROBLEM_TEXT_MAX + 1];
+	struct trouble trouble; /* TROUBLE_NOTE; TROUBLE_NONE marks an unused entry */
 };
 
 /* For reading only, as all structs here. */
@@ -61,9 +85,12 @@ struct job_entry {
 	struct host_entry *host;
 	char *user, *name;
 	char every[RECORD_EVERY_MAX + 1];
+	char zone[RECORD_ZONE_MAX + 1];
 	uint32_t fails;
-	int64_t begin_ns; /* the last one */
-	int64_t due_ns;   /* when the next run has to begin; 0: at any time */
+	bool is_from_crontab; /* the schedule is from a crontab, and no run has begun since */
+	int64_t scheduled_ns; /* when the schedule was last set without a run */
+	int64_t begin_ns;     /* the last one */
+	int64_t due_ns;       /* when the next run has to begin; 0: at any time */
 	int64_t period_ns;
 	int64_t grace_ns;
 
@@ -74,10 +101,14 @@ struct job_entry {
 	uint64_t memory;
 	int status, signal;
 	bool timed_out;
+	enum skip_reason skip;
+	char skip_detail[RECORD_DETAIL_MAX + 1];
 
-	int64_t ok_ns;     /* end of the last good run */
-	int64_t ok_due_ns; /* when another one had to begin, by that run */
-	uint32_t failed;   /* so many runs in a row */
+	int64_t ok_ns;       /* end of the last good run */
+	int64_t ran_due_ns;  /* the due time after the last run that was not skipped */
+	int64_t work_due_ns; /* the due time after the last run that was not refused */
+	struct job_failure failure;
+	uint32_t failed; /* so many runs in a row */
 	struct {
 		uint8_t end; /* enum run_end */
 		uint32_t took_ms;
@@ -87,6 +118,8 @@ struct job_entry {
 	uint32_t running_count;
 	int64_t muted_ns; /* until then */
 	struct trouble trouble;
+	struct job_problem *problems;
+	uint32_t problem_count;
 };
 
 struct host_note {
@@ -107,6 +140,15 @@ struct host_entry {
 	struct trouble gone;
 	struct host_note notes[JOBS_NOTES_MAX];
 	uint32_t note_count;
+	/* On a server, to notice two machines with one name: */
+	uint64_t source; /* as in struct host_word */
+	uint32_t uid;
+	uint64_t previous;  /* a hash of the boot id and source before they last changed */
+	uint32_t changes;   /* how often they have changed in quick succession */
+	int64_t changed_ns; /* by our own clock, like clash_ns */
+	int64_t clash_ns;   /* when two machines were last noticed */
+	/* On the host itself: the receipt that its server has given last; see vigil/report.h. */
+	char receipt[JOBS_RECEIPT_MAX + 1];
 };
 
 struct jobs;
@@ -136,6 +178,11 @@ struct host_word {
 	/* Its troubles now, by name and text; those that it no longer names are over. */
 	const struct host_note *notes;
 	size_t note_count;
+	/* Only in reports of vigil check; see vigil/report.h. */
+	uint64_t source; /* identifies the store of the host; 0: not known */
+	uint32_t uid;    /* the user whose check this is */
+	struct span receipt;
+	bool is_resync;
 };
 int jobs_hear(struct jobs *j, const struct host_word *w, struct err *e);
 
@@ -160,8 +207,10 @@ struct jobs_news {
 	bool is_over; /* it is well again */
 	const struct trouble *trouble;
 	const struct host_entry *host;
-	const struct job_entry *job;  /* NULL: it is the host's trouble */
-	const struct host_note *note; /* of TROUBLE_NOTE */
+	const struct job_entry *job; /* NULL: it is the host's trouble */
+	/* TROUBLE_NOTE has a note of the host or a problem of the job. */
+	const struct host_note *note;
+	const struct job_problem *problem;
 };
 
 /*
@@ -169,6 +218,9 @@ struct jobs_news {
  * muted, and those of a host that is gone, are not told of.  False: that was all.
  */
 bool jobs_news(const struct jobs *j, size_t *at, struct jobs_news *ret);
+
+/* Like jobs_news(), but lists every lasting alert that is not muted, reported or not. */
+bool jobs_alerts(const struct jobs *j, size_t *at, struct jobs_news *ret);
 
 /* The record of having told it, which borrows from the table. */
 void jobs_told(const struct jobs_news *n, int64_t now_ns, struct run_record *ret);
@@ -180,6 +232,9 @@ void jobs_told(const struct jobs_news *n, int64_t now_ns, struct run_record *ret
 typedef int64_t zone_fn(int64_t wall_ns);
 void jobs_put_news(struct buf *b, const struct jobs *j, const struct jobs_news *n, zone_fn *east_s);
 
+/* Appends why the last run was skipped: "the breaker is open (api)". */
+void job_put_skip(struct buf *b, const struct job_entry *job);
+
 /* A time that something took, for people: 300ms, 4m12s, 2d3h; the same as a duration is typed. */
 void jobs_put_took(struct buf *b, int64_t ns);
 /* A time by local clocks: "2026-12-24 03:00". */
@@ -190,22 +245,38 @@ size_t jobs_count(const struct jobs *j);
 const struct job_entry *jobs_at(const struct jobs *j, size_t i);
 size_t jobs_host_count(const struct jobs *j);
 const struct host_entry *jobs_host_at(const struct jobs *j, size_t i);
+const struct host_entry *jobs_host_named(const struct jobs *j, const char *name); /* or NULL */
 const struct job_entry *jobs_find(const struct jobs *j, struct span host, struct span user,
                                   struct span name); /* NULL: there is none */
 
 /* Has its time passed by our own clock?  For the jobs of a host that is gone. */
 bool job_is_overdue(const struct job_entry *job, int64_t now_ns);
 
-/* Its state for tables and pages: new ok running LATE HUNG FAILED FLAPPING GONE. */
+/* Returns the time after which the job is late unless a run begins; 0 if there is no such time. */
+int64_t job_late_at_ns(const struct job_entry *job);
+
+/* Returns true if the last run was skipped although no other host does the work. */
+bool job_is_refused(const struct job_entry *job);
+
+/* Returns the number of its problems that last. */
+size_t job_count_problems(const struct job_entry *job);
+
+/* Its state for tables and pages: new ok running skipped LATE HUNG FAILED FLAPPING GONE. */
 const char *job_state(const struct job_entry *job);
 
 /* A job as a JSON object, as vigil ls --json and the server's API show it. */
 void job_put_json(struct buf *b, const struct job_entry *job);
 
+/* Appends everything that is known of a job as a JSON object: the `state` of RECORD_STATE. */
+void job_put_state(struct buf *b, const struct job_entry *job);
+
+/* Remembers the receipt of the server for a host in the table. */
+void jobs_set_receipt(struct jobs *j, const char *host, struct span receipt);
+
 /*
  * The table as bytes, to keep it beside its events; user: only his jobs, NULL: all.  jobs_load()
- * fails with EBADMSG when they are damaged, or of another version or machine: then the events are
- * folded again.
+ * fails with EBADMSG when they are damaged or of a later version: then the events are folded
+ * again, which loses the jobs whose events have all expired.
  */
 void jobs_save(const struct jobs *j, const char *user, struct buf *b);
 struct jobs *jobs_load(struct span bytes, struct err *e);

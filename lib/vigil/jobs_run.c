@@ -8,6 +8,7 @@ void trouble_begin(struct trouble *t, enum trouble_kind kind, int64_t since_ns, 
 {
 	if (t->kind == kind && t->over_ns == 0)
 		return;
+	since_ns = jobs_clamp(since_ns, JOBS_TIME_MIN, JOBS_TIME_MAX);
 	/* A record of it has microseconds. */
 	*t = (struct trouble){.kind = kind, .since_ns = since_ns - since_ns % 1000};
 	jobs_copy(t->run, sizeof(t->run), span_str(run));
@@ -48,8 +49,9 @@ static void end_lost_ones(struct job_entry *job, const struct run_record *r)
 {
 	for (uint32_t i = job->running_count; i-- > 0;) {
 		const struct job_run *run = &job->running[i];
+		const int64_t over_ns = run->limit_ns != 0 ? run->limit_ns : run->due_ns;
 
-		if (run->due_ns != 0 && run->due_ns <= r->end_ns && run->begin_ns < r->at_ns)
+		if (over_ns != 0 && over_ns <= r->end_ns && run->begin_ns < r->at_ns)
 			forget_running(job, i);
 	}
 }
@@ -59,26 +61,60 @@ static void add_running(struct job_entry *job, const struct run_record *r)
 	struct job_run *run;
 
 	end_running(job, r->id); /* told twice */
+	end_running(job, r->replaces);
 	/* The oldest ones stay: by them a job hangs of which each minute another run begins. */
 	if (job->running_count == JOBS_RUNNING_MAX)
 		forget_running(job, JOBS_RUNNING_MAX - 1);
 	run = &job->running[job->running_count++];
-	*run = (struct job_run){.begin_ns = r->at_ns, .due_ns = r->due_ns};
+	*run = (struct job_run){.begin_ns = r->at_ns, .due_ns = r->due_ns, .limit_ns = r->limit_ns};
 	jobs_copy(run->id, sizeof(run->id), r->id);
+	jobs_copy(run->rid, sizeof(run->rid), r->rid);
+}
+
+static int64_t period_of(const struct run_record *r)
+{
+	return r->due_ns == 0 ? 0 : jobs_clamp(r->due_ns - r->at_ns, 0, JOBS_SPAN_MAX);
+}
+
+static void copy_schedule(struct job_entry *job, const struct run_record *r)
+{
+	job->due_ns = r->due_ns == 0 ? 0 : r->at_ns + period_of(r);
+	job->period_ns = period_of(r);
+	job->grace_ns = r->grace_ns;
+	job->fails = r->fails;
+	job->is_from_crontab = r->is_from_crontab;
+	jobs_copy(job->every, sizeof(job->every), r->every);
+	jobs_copy(job->zone, sizeof(job->zone), r->zone);
+}
+
+void job_set_schedule(struct job_entry *job, const struct run_record *r)
+{
+	const int64_t longest_ns = job_longest_gap_ns(r->every);
+
+	copy_schedule(job, r);
+	/* The record can be made at any time, even after the job was due. */
+	job->due_ns = r->due_ns;
+	if (longest_ns != 0)
+		job->period_ns = longest_ns;
+	job->scheduled_ns = r->at_ns;
+	job->ran_due_ns = job->work_due_ns = job->begin_ns != 0 ? job->due_ns : 0;
+	/* An operator has corrected the schedule, by which the job is not late after all. */
+	if (!r->is_from_crontab && trouble_is_lateness(&job->trouble) &&
+	    !job_is_overdue(job, r->at_ns))
+		trouble_end(&job->trouble, r->at_ns, true);
 }
 
 static void begin_run(struct job_entry *job, const struct run_record *r)
 {
-	if (job->begin_ns == 0)
-		job->ok_due_ns = r->due_ns; /* the first run registers the job */
 	if (r->at_ns < job->begin_ns)
 		return;
 	job->begin_ns = r->at_ns;
-	job->due_ns = r->due_ns;
-	job->period_ns = r->due_ns != 0 ? r->due_ns - r->at_ns : 0;
-	job->grace_ns = r->grace_ns;
-	job->fails = r->fails;
-	jobs_copy(job->every, sizeof(job->every), r->every);
+	copy_schedule(job, r);
+	/* Skipped runs are counted from the first run that has a schedule. */
+	if (job->ran_due_ns == 0 || job->due_ns == 0)
+		job->ran_due_ns = job->due_ns;
+	if (job->work_due_ns == 0 || job->due_ns == 0)
+		job->work_due_ns = job->due_ns;
 }
 
 static bool is_bad(uint8_t end)
@@ -143,7 +179,13 @@ static void judge_end(struct job_entry *job)
 	if (job->fails == 1 && job->failed < FLAP_STEADY &&
 	    (has_trouble(job, TROUBLE_FLAPPING) || count_changes(job) >= FLAP_CHANGES))
 		kind = TROUBLE_FLAPPING;
+	/* Another host has succeeded since the earlier failure, so this is a new problem. */
+	if (job->failed == job->fails && has_trouble(job, TROUBLE_FAILED) &&
+	    job->trouble.told_ns != 0)
+		job->trouble = (struct trouble){0};
 	trouble_begin(&job->trouble, kind, job->end_ns, job->last);
+	/* The message describes the last failure, so its output has to be from the same run. */
+	jobs_copy(job->trouble.run, sizeof(job->trouble.run), span_str(job->last));
 }
 
 /*
@@ -152,17 +194,15 @@ static void judge_end(struct job_entry *job)
  */
 static int64_t due_after(const struct run_record *r)
 {
-	return r->due_ns == 0 || r->end_ns < r->due_ns ? r->due_ns
-	                                               : r->end_ns + r->due_ns - r->at_ns;
+	if (r->due_ns == 0)
+		return 0;
+	if (r->next_ns != 0)
+		return r->next_ns;
+	return (r->end_ns < r->at_ns + period_of(r) ? r->at_ns : r->end_ns) + period_of(r);
 }
 
-static void end_run(struct job_entry *job, const struct run_record *r)
+static void copy_end(struct job_entry *job, const struct run_record *r)
 {
-	end_running(job, r->id);
-	if (r->is_open)
-		end_lost_ones(job, r);
-	if (r->at_ns == job->begin_ns)
-		job->due_ns = due_after(r);
 	jobs_copy(job->last, sizeof(job->last), r->id);
 	job->end = r->end;
 	job->end_ns = r->end_ns;
@@ -172,17 +212,48 @@ static void end_run(struct job_entry *job, const struct run_record *r)
 	job->status = r->status;
 	job->signal = r->signal;
 	job->timed_out = r->timed_out;
+	job->skip = r->end == RUN_LEFT_OUT ? r->skip : SKIP_NONE;
+	jobs_copy(job->skip_detail, sizeof(job->skip_detail), r->skip_detail);
 	memmove(job->history + 1, job->history, sizeof(job->history) - sizeof(job->history[0]));
 	job->history[0].end = (uint8_t)r->end;
 	job->history[0].took_ms = (uint32_t)(r->took_ns / (JOBS_S / 1000));
 	job->history_len += job->history_len < JOBS_HISTORY;
-	if (r->end == RUN_GOOD) {
+}
+
+static void count_failure(struct job_entry *job, const struct run_record *r)
+{
+	job->failed++;
+	job->failure = (struct job_failure){.is_lost = r->end == RUN_LOST,
+	                                    .timed_out = r->timed_out,
+	                                    .status = r->status,
+	                                    .signal = r->signal,
+	                                    .count = job->failed,
+	                                    .begin_ns = r->at_ns,
+	                                    .end_ns = r->end_ns,
+	                                    .took_ns = r->took_ns};
+}
+
+static void end_run(struct job_entry *job, const struct run_record *r)
+{
+	const bool was_refused = job_is_refused(job);
+
+	end_running(job, r->id);
+	if (r->is_open)
+		end_lost_ones(job, r);
+	if (r->at_ns == job->begin_ns || (job->due_ns != 0 && r->next_ns > job->due_ns))
+		job->due_ns = due_after(r);
+	copy_end(job, r);
+	if (r->end != RUN_LEFT_OUT)
+		job->ran_due_ns = job->due_ns;
+	/* The host that ran a failed slot reports it; here only a series of such slots counts. */
+	if (!job_is_refused(job) || (job->skip == SKIP_SLOT_FAILED && !was_refused))
+		job->work_due_ns = job->due_ns;
+	if (r->end == RUN_GOOD || job->skip == SKIP_SLOT_DONE)
 		job->failed = 0;
+	if (r->end == RUN_GOOD)
 		job->ok_ns = r->end_ns;
-		job->ok_due_ns = due_after(r);
-	} else if (r->end != RUN_LEFT_OUT) {
-		job->failed++;
-	}
+	if (is_bad(r->end))
+		count_failure(job, r);
 	judge_end(job);
 }
 

@@ -9,8 +9,9 @@
 #include "base/json_out.h"
 #include "vigil/member.h"
 
-#define NS_PER_MS 1000000
-#define TEXT_MAX  100
+#define NS_PER_MS     1000000
+#define TEXT_MAX      100
+#define JUMPED_MAX_MS INT64_C(4102444800000) /* from 1970 to 2100 */
 
 /* ---- Writing. */
 
@@ -29,6 +30,13 @@ void report_put_word(struct buf *b, const struct host_word *w, bool is_complete)
 	member_put_time(b, "back", w->back_ns);
 	buf_printf(b, ",\"jumped_ms\":%lld", (long long)(w->jumped_ns / NS_PER_MS));
 	member_put_true(b, "complete", is_complete);
+	if (w->source != 0) {
+		json_out_key(b, "source");
+		json_out_u64_string(b, w->source);
+		member_put_u64(b, "uid", w->uid);
+		member_put_text(b, "receipt", w->receipt);
+		member_put_true(b, "resync", w->is_resync);
+	}
 	json_out_key(b, "notes");
 	buf_add_char(b, '[');
 	for (size_t i = 0; i < w->note_count; i++) {
@@ -136,6 +144,19 @@ static void get_notes(const struct json_doc *d, struct host_report *r)
 	buf_done(&room);
 }
 
+static void get_source(const struct json_doc *d, struct host_word *w)
+{
+	struct err ignored;
+	uint64_t uid = 0;
+
+	if (member_get_u64(d, "source", UINT64_MAX, &w->source, &ignored) < 0 ||
+	    member_get_u64(d, "uid", UINT32_MAX, &uid, &ignored) < 0)
+		w->source = 0;
+	w->uid = (uint32_t)uid;
+	w->receipt = get_plain(d, "receipt");
+	w->is_resync = member_is_true(d, "resync");
+}
+
 static int get_word(const struct json_doc *d, struct host_report *r, struct err *e)
 {
 	const struct json_value *boot = json_find(d, "boot_ns");
@@ -157,8 +178,8 @@ static int get_word(const struct json_doc *d, struct host_report *r, struct err 
 	r->word.boot_ns = (int64_t)boot_ns;
 	r->word.away_ns = get_time(d, "away");
 	r->word.back_ns = get_time(d, "back");
-	if (jumped != NULL && json_get_i64(jumped, &ms) && ms > -INT64_MAX / NS_PER_MS &&
-	    ms < INT64_MAX / NS_PER_MS)
+	if (jumped != NULL && json_get_i64(jumped, &ms) && ms > -JUMPED_MAX_MS &&
+	    ms < JUMPED_MAX_MS)
 		r->word.jumped_ns = ms * NS_PER_MS;
 	r->is_complete = member_is_true(d, "complete");
 	return 0;
@@ -177,6 +198,7 @@ int report_read(struct span body, struct host_report *ret, struct err *e)
 	if (get_word(&doc, ret, e) < 0)
 		return -1;
 	get_notes(&doc, ret);
+	get_source(&doc, &ret->word);
 	return 0;
 }
 
@@ -200,6 +222,9 @@ int report_next(struct host_report *r, struct run_record *ret, struct err *e)
 	if (ret->kind == RECORD_TOLD || ret->kind == RECORD_SAID)
 		return err_set(e, EBADMSG, "line %zu: the server itself writes such records",
 		               r->line);
+	/* The key of the hosts only adds records; removing a host takes the right to write. */
+	if (ret->job.len == 0)
+		return err_set(e, EBADMSG, "line %zu: a report cannot remove a host", r->line);
 	if (!span_is(ret->host, r->word.host))
 		return err_set(e, EBADMSG, "line %zu is of another host", r->line);
 	ret->id = id;

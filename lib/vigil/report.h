@@ -10,6 +10,12 @@
  * The events are those of the host's own store (vigil/job_store.h).  `complete` says that there are
  * no more up to that time; without it the word only names the host, and more reports follow.
  * Members that a version does not know are passed over.
+ *
+ * A report of vigil check also has "source", which identifies the store of the host, and "uid".
+ * The reply to it has a "receipt", which the host sends with its next report.  A server that does
+ * not recognize the receipt has lost records, and replies "resync":true instead.  The host then
+ * sends the state of all its jobs, in reports with "resync":true.  Release b2da2d5 knows none of
+ * these members.
  */
 #ifndef SHOAL_VIGIL_REPORT_H
 #define SHOAL_VIGIL_REPORT_H
@@ -43,7 +49,7 @@ int report_read(struct span body, struct host_report *ret, struct err *e);
 
 /*
  * The next event: 1 and *ret, which points into the body; 0 at the end.  -1 with EBADMSG for one
- * that is no record of this host; call it again for the one behind it.
+ * that this host may not send; call it again for the one behind it.
  */
 int report_next(struct host_report *r, struct run_record *ret, struct err *e);
 

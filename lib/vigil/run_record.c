@@ -13,17 +13,22 @@
 #define STATUS_TEMPFAIL 75
 
 static const char *const types[] = RECORD_TYPES;
-static const char *const orders[RECORD_KINDS] = {[RECORD_MUTE] = "mute",
-                                                 [RECORD_FORGET] = "forget",
-                                                 [RECORD_TOLD] = "told",
-                                                 [RECORD_SAID] = "said",
-                                                 [RECORD_SCHEDULED] = "schedule"};
+static const char *const orders[RECORD_KINDS] = {
+    [RECORD_MUTE] = "mute", [RECORD_FORGET] = "forget",      [RECORD_TOLD] = "told",
+    [RECORD_SAID] = "said", [RECORD_SCHEDULED] = "schedule", [RECORD_STATE] = "state"};
 static const char *const troubles[TROUBLE_KINDS] = {"none",   "late",     "missed", "hung",
                                                     "failed", "flapping", "gone",   "host"};
 
 const char *trouble_name(enum trouble_kind kind)
 {
 	return troubles[kind];
+}
+
+const char *run_end_name(enum run_end end)
+{
+	static const char *const names[] = {"good", "failed", "left out", "lost"};
+
+	return names[end];
 }
 
 /* ---- Names. */
@@ -124,7 +129,7 @@ static void put_end(struct buf *b, const struct run_record *r)
 	member_put_true(b, "timeout", r->timed_out);
 	member_put_ms(b, "cpu_ms", r->cpu_ns);
 	member_put_u64(b, "memory_kb", r->memory / 1024 < INT32_MAX ? r->memory / 1024 : INT32_MAX);
-	member_put_true(b, "failed", r->end == RUN_FAILED && r->status == STATUS_TEMPFAIL);
+	member_put_true(b, "failed", r->end == RUN_FAILED && record_classify_end(r) != RUN_FAILED);
 	member_put_text(b, "skipped", span_str(skip_reason_name(r->skip)));
 	member_put_plain(b, "skip_detail", r->skip_detail, RECORD_DETAIL_MAX);
 	put_string(b, "problems", r->problems);
@@ -143,6 +148,10 @@ static void put_order(struct buf *b, const struct run_record *r)
 	if (r->kind == RECORD_SCHEDULED) {
 		put_schedule(b, r);
 		member_put_true(b, "crontab", r->is_from_crontab);
+	}
+	if (r->kind == RECORD_STATE) {
+		member_put_time(b, "since", r->since_ns);
+		put_string(b, "state", r->state);
 	}
 	if (r->kind != RECORD_TOLD)
 		return;
@@ -171,6 +180,7 @@ void record_put_end(struct buf *b, const struct run_record *r, struct span outpu
 void record_put_order(struct buf *b, const struct run_record *r)
 {
 	buf_add_char(b, '{');
+	member_put_text(b, "host", r->host);
 	member_put_text(b, "user", r->user);
 	put_order(b, r);
 	buf_add_str(b, "}\n");
@@ -332,6 +342,16 @@ static int get_told(const struct json_doc *d, struct run_record *r, struct err *
 	return 0;
 }
 
+static int get_state(const struct json_doc *d, struct run_record *r, struct err *e)
+{
+	const struct json_value *state = json_find(d, "state");
+
+	if (state == NULL || state->type != JSON_OBJECT)
+		return err_set(e, EBADMSG, "\"state\" is not an object");
+	r->state = (struct span){state->p, state->len};
+	return member_get_time(d, "since", &r->since_ns, e);
+}
+
 /* In an event the order has to be that of its type. */
 static int get_order(const struct json_doc *d, enum run_record_kind kind, struct run_record *r,
                      struct err *e)
@@ -350,6 +370,8 @@ static int get_order(const struct json_doc *d, enum run_record_kind kind, struct
 	    (r->job.len == 0 && kind != RECORD_TOLD && (kind != RECORD_FORGET || r->host.len == 0)))
 		return err_set(e, EBADMSG, "an order needs \"job\" and \"at\"");
 	r->kind = kind;
+	if (kind == RECORD_STATE)
+		return get_state(d, r, e);
 	if (kind == RECORD_SCHEDULED) {
 		r->is_from_crontab = member_is_true(d, "crontab");
 		return get_schedule(d, r, e);
@@ -380,9 +402,11 @@ static int read_first_line(struct span line, struct run_record *ret, struct err 
 	order = json_find(&d, "order");
 	if (order == NULL)
 		return get_begin(&d, ret, e);
-	if (get_name(&d, "user", RECORD_USER_MAX, &ret->user, e) < 0)
+	/* The host is read last, so that a file cannot remove a whole host. */
+	if (get_name(&d, "user", RECORD_USER_MAX, &ret->user, e) < 0 ||
+	    get_order(&d, json_string_is(order, "mute") ? RECORD_MUTE : RECORD_FORGET, ret, e) < 0)
 		return -1;
-	return get_order(&d, json_string_is(order, "mute") ? RECORD_MUTE : RECORD_FORGET, ret, e);
+	return get_name(&d, "host", RECORD_HOST_MAX, &ret->host, e);
 }
 
 int record_read_file(struct span text, struct run_record *ret, struct err *e)

@@ -57,6 +57,7 @@ enum run_record_kind {
 	RECORD_TOLD,      /* somebody was told of a trouble (vigil/jobs.h); only in event stores */
 	RECORD_SAID,      /* `output` came from a job that goes on; only in event stores */
 	RECORD_SCHEDULED, /* sets the schedule of a job without a run; only in event stores */
+	RECORD_STATE,     /* a host repeats all it knows of a job; only in the stores of servers */
 	RECORD_KINDS
 };
 
@@ -64,7 +65,7 @@ enum run_record_kind {
 #define RECORD_TYPES                                                                          \
 	{                                                                                     \
 		"RunBegan", "RunEnded", "JobMuted", "JobForgotten", "TroubleTold", "JobSaid", \
-		    "JobScheduled"                                                            \
+		    "JobScheduled", "JobState"                                                \
 	}
 
 enum trouble_kind {
@@ -88,6 +89,9 @@ enum run_end {
 	RUN_LEFT_OUT, /* the command was skipped; `skip` has the reason */
 	RUN_LOST      /* killed, end unknown */
 };
+
+/* Returns "good", "failed", "left out" or "lost". */
+const char *run_end_name(enum run_end end);
 
 /* Spans are borrowed from the text that was read.  Times are wall times in UTC; 0: none. */
 struct run_record {
@@ -127,13 +131,15 @@ struct run_record {
 	struct span skip_detail; /* the wrapper's own words, such as "breaker 'api' is open" */
 	struct span problems;    /* a JSON array, see vigil/problem_list.h; empty: no list */
 
-	struct span run;  /* RECORD_SAID: the id of the run that says it; empty: of none */
-	int64_t until_ns; /* RECORD_MUTE */
+	struct span run;   /* RECORD_SAID: the id of the run that says it; empty: of none */
+	int64_t until_ns;  /* RECORD_MUTE */
+	struct span state; /* RECORD_STATE: a JSON object, see job_put_state() in vigil/jobs.h */
 	/* RECORD_TOLD: */
 	enum trouble_kind trouble;
-	int64_t since_ns; /* when it began */
-	bool is_over;     /* that it is over was told */
-	struct span note; /* the name of a host's trouble; empty: it is the job's */
+	int64_t
+	    since_ns; /* when it began; RECORD_STATE: when the job last began or was scheduled */
+	bool is_over; /* that it is over was told */
+	struct span note; /* the name of a host's note or the id of a job's problem, or empty */
 };
 
 /*
@@ -144,15 +150,15 @@ int record_check_name(const char *what, struct span name, size_t max, struct err
 
 /*
  * Returns how a run has ended according to its status, skip and problems.  A run that lists
- * problems and exits with 1 has done its work.  Set `end` to RUN_FAILED instead to record status 75
- * as a failure.
+ * problems and exits with 1 has done its work.  Set `end` to RUN_FAILED instead to record a failure
+ * whatever the status is.
  */
 enum run_end record_classify_end(const struct run_record *r);
 
 /* The two lines of a run's file, each with its line end; `output` is what the command wrote. */
 void record_put_begin(struct buf *b, const struct run_record *r);
 void record_put_end(struct buf *b, const struct run_record *r, struct span output);
-/* The file of RECORD_MUTE and RECORD_FORGET; root can name the user whose job it is. */
+/* The file of RECORD_MUTE and RECORD_FORGET; it can name the host, and root also the user. */
 void record_put_order(struct buf *b, const struct run_record *r);
 
 /*

@@ -42,7 +42,7 @@ teardown() { [ -z "${pid-}" ] || stop "$pid"; }
 
 late() { [ -n "$(check | tee -a mail)" ]; }
 
-@test "a job that does not begin is late, once, until it runs well or is left to others" {
+@test "a job that does not begin is late, once, until it succeeds" {
 	vigil run backup 1 --grace 0 -- true
 	wait_for 60 late
 	[ "$(<mail)" = 'backup on HOST is late: it has not begun; it was due at TIME, '\
@@ -54,8 +54,8 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 	rm mail
 	wait_for 60 late
 	run vigil run backup 24h -- sh -c 'exit 75'
-	[ "$(check)" = 'backup on HOST is well again since TIME' ]
 	[ "$(check)" = '' ]
+	[ "$(state backup)" = LATE ]
 }
 
 @test "a wrapper that is killed takes the command with it, and the end is unknown" {

@@ -17,3 +17,67 @@ setup() {
 	[[ $(<mail) == '6 backup on '*' failed: exit 1'* ]]
 	[ "$(wc -l <mail)" -eq 1 ]
 }
+
+# checks FIRST [LAST]: prints what the checks of these minutes report.
+checks() {
+	local m
+	for ((m = $1; m <= ${2-$1}; m++)); do later "+${m}m" vigil check --no-host; done
+}
+
+@test "a job that only exits with 75 is reported once, and resolved by a success" {
+	vigil run mailq 2m --grace 1m -- true
+	for start in 2 4 6 8 10; do
+		run -75 later "+${start}m" vigil run mailq 2m --grace 1m -- sh -c 'exit 75'
+		checks "$start" $((start + 1)) >>mail
+	done
+	cat mail
+	[[ $(<mail) == 'mailq on '*' is late: its runs were skipped: '*'status 75; it was due'* ]]
+	[ "$(wc -l <mail)" -eq 1 ]
+	later +12m vigil run mailq 2m -- true
+	[[ $(checks 12) == 'mailq on '*' is well again since '* ]]
+}
+
+@test "a failure is described by its own run, whatever comes after it" {
+	run -2 vigil run a 1h -- sh -c 'echo first; exit 2'
+	run -3 vigil run a 1h -- sh -c 'printf "\033[31msecond\033[0m\n"; exit 3'
+	run -75 vigil run a 1h -- sh -c 'echo third; exit 75'
+	[ "$(check)" = 'a on HOST failed: exit 3 at TIME, after TOOK; 2 times in a row
+    second' ]
+}
+
+@test "a run that lasts past the last start of the week is next due on Monday" {
+	local hours='*/5 9-17 * * 1-5'
+	later '@2027-01-08 17:50:00' vigil start work "$hours"
+	later '@2027-01-08 17:56:00' vigil end work
+	[ "$(later '@2027-01-08 17:57:00' vigil ls --json | jq -r .due)" = \
+	    2027-01-11T09:00:00.000000Z ]
+}
+
+@test "a run under a clock that was a month ahead does not hide that the job stops" {
+	vigil check --no-host
+	later +30d vigil run poll 1m -- true
+	[ -z "$(checks 1 2)" ]
+	[[ $(checks 3 9) == 'poll on '*' is late: it has not begun'* ]]
+}
+
+@test "a run file with impossible times is reported once, and shown without control characters" {
+	vigil run first -- true
+	printf '%s\n' '{"job":"u","begin":"2100-01-01T00:00:00Z","due":"1970-01-01T00:00:01Z",'\
+$'"every":"a\xc2\x9b\x7f"}' '{"end":"1970-01-01T00:00:01Z","status":0}' >"store/runs/$(id -u)/u"
+	checks 1 8 >mail
+	[ "$(wc -l <mail)" -eq 1 ]
+	[[ $(vigil show u | head -n 1) == *', every a??' ]]
+}
+
+@test "jobs of an earlier host name can be muted and forgotten, and the name goes with them" {
+	run ! env VIGIL_HOST=old vigil run certs 24h -- false
+	VIGIL_HOST=old vigil check --no-host
+	export VIGIL_HOST=new
+	vigil run certs 24h -- true
+	vigil mute "old:$(id -un):certs" 1h
+	vigil check --no-host
+	vigil ls | grep '^old .*FAILED.*muted'
+	vigil forget "old:$(id -un):certs"
+	[ -z "$(checks 1 8)" ]
+	[ "$(vigil ls | awk 'NR > 1 { print $1, $2 }')" = 'new certs' ]
+}

@@ -6,18 +6,43 @@
 #include "base/json_out.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "vigil/member.h"
 #include "vigil/report.h"
 #include "vigild.h"
 
 struct waiting_report {
 	struct intake_wait wait;
 	uint64_t taken, refused;
+	bool needs_resync;
 	struct err why; /* of the first one that was refused */
 };
 
 void api_answer_failure(struct http_call *c, const struct err *why)
 {
 	api_textf(c, file_is_full(why) ? 507 : 503, "%s", why->msg);
+}
+
+/* A host of a released version sends no source, and could not act on a request to resync. */
+static bool lacks_records(struct vigild *d, const struct host_report *report)
+{
+	const struct host_word *w = &report->word;
+
+	if (w->source == 0)
+		return false;
+	return w->is_resync ? !report->is_complete
+	                    : !job_store_knows_receipt(&d->store, w->receipt);
+}
+
+static void put_receipt(struct buf *b, struct vigild *d, bool needs_resync)
+{
+	if (needs_resync) {
+		member_put_true(b, "resync", true);
+		return;
+	}
+	json_out_key(b, "receipt");
+	buf_add_char(b, '"');
+	job_store_put_receipt(&d->store, b);
+	buf_add_char(b, '"');
 }
 
 static void answer_report(struct vigild *d, struct intake_wait *wait, const struct err *why)
@@ -32,9 +57,12 @@ static void answer_report(struct vigild *d, struct intake_wait *wait, const stru
 		api_answer_failure(c, why);
 		return;
 	}
-	/* The body is still there; its first line was read before. */
+	/*
+	 * The body is still there; its first line was read before.  Until a resync is complete, the
+	 * table may be outdated, and jobs would be late by it.
+	 */
 	if (report_read(http_in_body(http_call_request(c)), &report, &e) == 0 &&
-	    report.is_complete) {
+	    report.is_complete && !w->needs_resync) {
 		report.word.heard_ns = clock_wall_ns();
 		if (jobs_hear(d->store.jobs, &report.word, &e) < 0) {
 			api_textf(c, 503, "%s", e.msg);
@@ -46,11 +74,19 @@ static void answer_report(struct vigild *d, struct intake_wait *wait, const stru
 	api_put_u64(&b, "refused", w->refused);
 	if (w->refused > 0)
 		api_put_text(&b, "why", w->why.msg);
+	if (report.word.source != 0)
+		put_receipt(&b, d, w->needs_resync);
 	if (d->trouble[0] != '\0')
 		api_put_text(&b, "trouble", d->trouble);
 	buf_add_char(&b, '}');
 	api_send_json(c, &b);
 	buf_done(&b);
+}
+
+/* A job that was removed on the server stays removed until it runs again. */
+static bool was_forgotten_here(struct vigild *d, const struct run_record *r)
+{
+	return r->kind == RECORD_STATE && job_store_has_forgotten(&d->store, r, r->since_ns);
 }
 
 /* A record that is none must not keep those behind it from coming. */
@@ -61,7 +97,8 @@ static int take_records(struct vigild *d, struct host_report *report, struct wai
 	int n;
 
 	while ((n = report_next(report, &record, e)) != 0) {
-		if (n > 0 && intake_add(&d->intake, &record, e) == 0) {
+		if (n > 0 &&
+		    (was_forgotten_here(d, &record) || intake_add(&d->intake, &record, e) == 0)) {
 			w->taken++;
 			continue;
 		}
@@ -94,6 +131,7 @@ void api_report(const struct api_request *r)
 		return;
 	}
 	w->wait.done = answer_report;
+	w->needs_resync = lacks_records(d, &report);
 	if (take_records(d, &report, w, &e) < 0) {
 		free(w);
 		api_answer_failure(r->call, &e);

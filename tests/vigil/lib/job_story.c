@@ -48,6 +48,7 @@ static struct run_record run_of(struct job_story *s, const char *job, int64_t at
 	                           .due_ns = every != 0 ? day + (at + every) * S + s->ahead_ns : 0,
 	                           .grace_ns = grace * S,
 	                           .fails = s->fails,
+	                           .every = span_str(s->every != NULL ? s->every : ""),
 	                           .is_open = s->is_open};
 }
 
@@ -70,6 +71,8 @@ void ends(struct job_story *s, const char *job, int64_t from, int64_t every, int
 	r.end_ns = day + to * S + s->ahead_ns;
 	r.took_ns = (to - from) * S;
 	r.status = end == RUN_GOOD ? 0 : end == RUN_LEFT_OUT ? 75 : 1;
+	r.skip = end == RUN_LEFT_OUT ? s->skip : SKIP_NONE;
+	r.problems = span_str(s->problems != NULL ? s->problems : "");
 	take_record(s, &r);
 }
 
@@ -91,14 +94,17 @@ const char *news(struct job_story *s, int64_t at)
 		struct buf b = {0};
 
 		snprintf(s->told + len, sizeof(s->told) - len, "%s %s%s;", trouble_name(n.kind),
-		         n.job != NULL    ? n.job->name
-		         : n.note != NULL ? n.note->name
-		                          : n.host->name,
+		         n.problem != NULL ? n.problem->id
+		         : n.job != NULL   ? n.job->name
+		         : n.note != NULL  ? n.note->name
+		                           : n.host->name,
 		         n.is_over ? " over" : "");
 		jobs_put_news(&b, s->j, &n, utc);
 		assert_true(b.len > 0);
+		snprintf(s->text, sizeof(s->text), "%.*s", (int)b.len, b.data);
 		buf_done(&b);
 		jobs_told(&n, day + at * S, &r);
+		assert_true(r.since_ns > 0); /* A store could not read the record otherwise. */
 		take_record(s, &r);
 	}
 	return s->told;

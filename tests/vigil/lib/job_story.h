@@ -26,10 +26,14 @@ struct job_story {
 	int64_t off_ns;   /* the host's boot clock at `day` */
 	int64_t ahead_ns; /* its wall clock is ahead by that */
 	uint32_t fails;
-	bool is_open; /* runs are, as those of pings */
+	bool is_open;          /* runs are, as those of pings */
+	enum skip_reason skip; /* of runs that end with RUN_LEFT_OUT */
+	const char *every;     /* cron fields, or NULL */
+	const char *problems;  /* the list of each run that ends, or NULL */
 	const char *host;
 	bool holds_news; /* nothing is told */
 	char told[1024];
+	char text[1024]; /* the last message */
 };
 
 void begin_story(struct job_story *s);

@@ -26,7 +26,9 @@ last() { vigil log -n 1 --json "$1" | jq -r "$2"; }
 files() { find store/runs -type f | wc -l; }
 
 # later OFFSET COMMAND...: runs the command with both clocks ahead by OFFSET, such as +5m.
-later() { faketime -f "$1" "${@:2}"; }
+# The faketime program would fail whenever an earlier process with its pid has left a semaphore.
+# shellcheck disable=SC2016 # the loader expands $LIB
+later() { LD_PRELOAD='/usr/$LIB/faketime/libfaketime.so.1' FAKETIME=$1 "${@:2}"; }
 needs_faketime() {
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
 	needs faketime

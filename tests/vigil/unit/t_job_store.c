@@ -72,7 +72,7 @@ static void a_host_that_is_back_is_told_of_once(void **state)
 	tmp_dir_free(dir);
 }
 
-/* A job is late since the time at which it was due, however often that begins anew. */
+/* A clock that was set back can give a second failure the time of the first. */
 static void a_trouble_that_comes_again_is_told_once_more(void **state)
 {
 	char *dir = tmp_dir_new();
@@ -83,27 +83,18 @@ static void a_trouble_that_comes_again_is_told_once_more(void **state)
 	                       .job = span_str("sync"),
 	                       .grace_ns = MIN * S,
 	                       .fails = 1};
-	static const enum run_end ends[] = {RUN_GOOD, RUN_LEFT_OUT, RUN_FAILED, RUN_LEFT_OUT};
+	static const enum run_end ends[] = {RUN_GOOD, RUN_FAILED, RUN_GOOD, RUN_FAILED};
 	static const int told[] = {0, 1, 1, 1};
 	static const char *const ids[] = {"a", "b", "c", "d"};
 
 	(void)state;
 	open_store(&s, dir);
-	/* Another host has the job, and leaves it out. */
-	r.host = span_str("db2");
-	r.id = span_str("other");
-	r.at_ns = r.end_ns = day;
-	r.end = RUN_LEFT_OUT;
-	r.status = 75;
-	assert_int_equal(job_store_add(&s, &r, &e), 0);
-	r.host = span_str("db1");
 	for (int64_t i = 0; i < 4; i++) {
 		r.id = span_str(ids[i]);
-		r.at_ns = day + i * 2 * HOUR * S;
-		r.due_ns = r.at_ns + HOUR * S;
+		r.at_ns = day;
 		r.end_ns = r.at_ns + S;
 		r.end = ends[i];
-		r.status = ends[i] == RUN_LEFT_OUT ? 75 : ends[i] == RUN_FAILED;
+		r.status = ends[i] == RUN_FAILED;
 		assert_int_equal(job_store_add(&s, &r, &e), 0);
 		assert_int_equal(job_store_commit(&s, day, &e), 0);
 		hear_host(&s, i * 2 * HOUR + MIN);

@@ -57,8 +57,9 @@ static void a_clock_that_jumps_makes_no_job_late(void **state)
 	for (int back = 0; back < 2; back++) {
 		begin_story(&s);
 		runs(&s, "backup", 2 * HOUR, DAY, RUN_GOOD);
+		quiet(&s, 2 * HOUR, 11 * HOUR);
 		begins(&s, "long", 11 * HOUR, DAY);
-		quiet(&s, 2 * HOUR, 12 * HOUR);
+		quiet(&s, 11 * HOUR, 12 * HOUR);
 		s.ahead_ns = (back != 0 ? -3 : 3) * DAY * S;
 		runs(&s, "new", 12 * HOUR + 30, HOUR, RUN_GOOD); /* by the new clock */
 		quiet(&s, 12 * HOUR + MIN, 13 * HOUR + 6 * MIN);

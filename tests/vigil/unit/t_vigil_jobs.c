@@ -62,49 +62,6 @@ static void only_the_third_failure_in_a_row_is_told(void **state)
 	end_story(&s);
 }
 
-static void a_job_that_others_do_is_on_time(void **state)
-{
-	struct job_story s;
-
-	(void)state;
-	begin_story(&s);
-	for (int i = 0; i < 5; i++) {
-		runs(&s, "report", i * HOUR, HOUR, RUN_LEFT_OUT);
-		quiet(&s, i * HOUR, i * HOUR + 59 * MIN);
-	}
-	/* Late is what does not begin, until it does. */
-	quiet(&s, 5 * HOUR, 5 * HOUR + 6 * MIN);
-	assert_string_equal(check_host(&s, 5 * HOUR + 7 * MIN), "late report;");
-	runs(&s, "report", 5 * HOUR + 8 * MIN, HOUR, RUN_LEFT_OUT);
-	assert_string_equal(check_host(&s, 5 * HOUR + 9 * MIN), "late report over;");
-	end_story(&s);
-}
-
-static void a_job_that_all_hosts_leave_out_is_late(void **state)
-{
-	struct job_story s;
-
-	(void)state;
-	begin_story(&s);
-	for (int i = 0; i < 4; i++)
-		for (int k = 0; k < 60; k++) {
-			bool is_told = i == 1 && k == 7;
-
-			for (int host = 1; host <= 2; host++) {
-				s.host = host == 1 ? "db1" : "db2";
-				if (k == 0)
-					runs(&s, "report", i * HOUR, HOUR,
-					     (i == 0 || i == 3) && host == 1 ? RUN_GOOD
-					                                     : RUN_LEFT_OUT);
-				assert_string_equal(check_host(&s, i * HOUR + k * MIN),
-				                    is_told            ? "late report;"
-				                    : i == 3 && k == 0 ? "late report over;"
-				                                       : "");
-			}
-		}
-	end_story(&s);
-}
-
 static void a_job_of_two_hosts_is_done_by_one_of_them(void **state)
 {
 	struct job_story s;
@@ -266,8 +223,6 @@ int main(void)
 	    cmocka_unit_test(a_job_is_late_once_and_then_well),
 	    cmocka_unit_test(a_failure_is_told_once_also_when_it_is_over),
 	    cmocka_unit_test(only_the_third_failure_in_a_row_is_told),
-	    cmocka_unit_test(a_job_that_others_do_is_on_time),
-	    cmocka_unit_test(a_job_that_all_hosts_leave_out_is_late),
 	    cmocka_unit_test(a_job_of_two_hosts_is_done_by_one_of_them),
 	    cmocka_unit_test(a_run_that_goes_on_hangs),
 	    cmocka_unit_test(runs_that_pile_up_hang),

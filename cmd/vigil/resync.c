@@ -1,0 +1,94 @@
+#include "resync.h"
+
+#include <string.h>
+
+#include "base/id.h"
+#include "os/clock.h"
+#include "os/rand.h"
+#include "vigil/report.h"
+
+/* Beyond this, only runs with an alert bring their output, so that one check can send it all. */
+#define OUTPUT_BUDGET (8u << 20)
+
+struct resync_walk {
+	struct job_store *store;
+	const char *host;
+	resync_line_fn *fn;
+	void *arg;
+	struct buf line, data, state;
+	size_t bytes; /* that were passed to fn */
+};
+
+static int send_record(const struct run_record *r, void *arg, struct err *e)
+{
+	static const char *const types[] = RECORD_TYPES;
+	struct resync_walk *w = arg;
+
+	buf_clear(&w->data);
+	buf_clear(&w->line);
+	record_put_event(&w->data, r);
+	report_put_event(&w->line, span_str(types[r->kind]), r->id,
+	                 (struct span){w->data.data, w->data.len});
+	if (buf_ok(&w->data, e) < 0 || buf_ok(&w->line, e) < 0)
+		return -1;
+	w->bytes += w->line.len;
+	return w->fn((struct span){w->line.data, w->line.len}, w->arg, e);
+}
+
+static int send_removal(const struct run_record *r, void *arg, struct err *e)
+{
+	const struct resync_walk *w = arg;
+
+	if (r->kind != RECORD_FORGET || r->job.len == 0 || !span_is(r->host, span_str(w->host)))
+		return 0;
+	return send_record(r, arg, e);
+}
+
+static int send_state(struct resync_walk *w, const struct job_entry *job, struct err *e)
+{
+	unsigned char random[10];
+	char id[ID_UUID_LEN];
+	struct run_record r = {.kind = RECORD_STATE,
+	                       .host = span_str(w->host),
+	                       .user = span_str(job->user),
+	                       .job = span_str(job->name),
+	                       .id = {id, sizeof(id)},
+	                       .at_ns = clock_wall_ns(),
+	                       .since_ns = job->begin_ns > job->scheduled_ns ? job->begin_ns
+	                                                                     : job->scheduled_ns};
+
+	buf_clear(&w->state);
+	job_put_state(&w->state, job);
+	if (buf_ok(&w->state, e) < 0 || rand_bytes(random, sizeof(random), e) < 0)
+		return -1;
+	id_uuid7(id, (uint64_t)(r.at_ns / CLOCK_NS_PER_MS), random);
+	r.state = (struct span){w->state.data, w->state.len};
+	return send_record(&r, w, e);
+}
+
+static int send_job(struct resync_walk *w, const struct job_entry *job, struct err *e)
+{
+	const bool is_lasting = job->trouble.kind != TROUBLE_NONE && job->trouble.over_ns == 0;
+	const char *failed = is_lasting ? job->trouble.run : "";
+
+	if (failed[0] != '\0' && job_store_run(w->store, job, failed, send_record, w, e) < 0)
+		return -1;
+	if (job->last[0] != '\0' && strcmp(job->last, failed) != 0 && w->bytes < OUTPUT_BUDGET &&
+	    job_store_run(w->store, job, job->last, send_record, w, e) < 0)
+		return -1;
+	return send_state(w, job, e);
+}
+
+int resync_each(struct job_store *s, const char *host, resync_line_fn *fn, void *arg, struct err *e)
+{
+	struct resync_walk w = {.store = s, .host = host, .fn = fn, .arg = arg};
+	int result = job_store_each_last(s, UINT32_MAX, send_removal, &w, e);
+
+	for (size_t i = 0; i < jobs_count(s->jobs) && result == 0; i++)
+		if (strcmp(jobs_at(s->jobs, i)->host->name, host) == 0)
+			result = send_job(&w, jobs_at(s->jobs, i), e);
+	buf_done(&w.line);
+	buf_done(&w.data);
+	buf_done(&w.state);
+	return result;
+}

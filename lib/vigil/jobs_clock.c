@@ -1,0 +1,155 @@
+/* jobs_clock: notices that the clock of a host has jumped, and adjusts the times of its jobs. */
+#include <string.h>
+
+#include "vigil/jobs_impl.h"
+#include "vigil/schedule.h"
+
+/* cron takes a larger jump for a correction: it neither repeats nor catches up on jobs. */
+#define CRON_JUMP_NS (3 * JOBS_HOUR)
+
+static void move_time(int64_t *time_ns, int64_t by_ns)
+{
+	if (*time_ns != 0)
+		*time_ns = jobs_clamp(*time_ns + by_ns, JOBS_TIME_MIN, JOBS_TIME_MAX);
+}
+
+static bool read_cron_fields(struct span every, struct schedule *ret)
+{
+	char text[RECORD_EVERY_MAX + 1];
+	struct err ignored;
+
+	jobs_copy(text, sizeof(text), every);
+	return schedule_read(text, ret, &ignored) == 0 && ret->kind == SCHEDULE_FIELDS;
+}
+
+int64_t job_longest_gap_ns(struct span every)
+{
+	struct schedule s;
+
+	return read_cron_fields(every, &s) ? schedule_longest_ns(&s) : 0;
+}
+
+/*
+ * A due time from cron fields is a time of day, so it stays unless the clock has jumped over it or
+ * far back.  The table does not know the time zone of the host; it then allows the longest gap.
+ */
+static void move_due(const struct job_entry *job, int64_t *due_ns, int64_t by_ns, int64_t now_ns)
+{
+	struct schedule s;
+
+	if (*due_ns == 0)
+		return;
+	if (!read_cron_fields(span_str(job->every), &s)) {
+		move_time(due_ns, by_ns);
+	} else if (by_ns > 0 && *due_ns <= now_ns && *due_ns + job->grace_ns > now_ns - by_ns) {
+		const bool catches_up = !s.is_wild && by_ns <= CRON_JUMP_NS;
+
+		*due_ns = now_ns + (catches_up ? JOBS_MINUTE : schedule_longest_ns(&s));
+	} else if (by_ns < -CRON_JUMP_NS) {
+		*due_ns = jobs_clamp(*due_ns, JOBS_TIME_MIN, now_ns + schedule_longest_ns(&s));
+	}
+}
+
+static void move_run(const struct job_entry *job, struct job_run *run, int64_t by_ns,
+                     int64_t now_ns)
+{
+	move_time(&run->begin_ns, by_ns);
+	move_time(&run->limit_ns, by_ns);
+	move_due(job, &run->due_ns, by_ns, now_ns);
+}
+
+/* Returns when the due time of the job was last computed. */
+static int64_t scheduled_at(const struct job_entry *job)
+{
+	return job->begin_ns > job->scheduled_ns ? job->begin_ns : job->scheduled_ns;
+}
+
+/* An earlier due time is from an earlier run, so it still is by the old clock. */
+static void move_earlier_due(struct job_entry *job, int64_t *due_ns, int64_t by_ns, int64_t now_ns)
+{
+	if (*due_ns != job->due_ns)
+		move_due(job, due_ns, by_ns, now_ns);
+}
+
+static void move_schedule(struct job_entry *job, int64_t by_ns, int64_t now_ns)
+{
+	move_time(&job->begin_ns, by_ns);
+	move_time(&job->scheduled_ns, by_ns);
+	move_due(job, &job->due_ns, by_ns, now_ns);
+	move_due(job, &job->ran_due_ns, by_ns, now_ns);
+	move_due(job, &job->work_due_ns, by_ns, now_ns);
+}
+
+static bool is_between(int64_t time_ns, int64_t from_ns, int64_t to_ns)
+{
+	return time_ns >= from_ns && time_ns <= to_ns;
+}
+
+/* Runs that began since the last report may already have times of the new clock. */
+void job_follow_jump(struct job_entry *job, int64_t by_ns, int64_t last_ns, int64_t now_ns)
+{
+	for (uint32_t i = 0; i < job->running_count; i++)
+		if (!is_between(job->running[i].begin_ns, last_ns, now_ns))
+			move_run(job, &job->running[i], by_ns, now_ns);
+	if (!is_between(job->ok_ns, last_ns, now_ns))
+		move_time(&job->ok_ns, by_ns);
+	move_time(&job->muted_ns, by_ns);
+	if (!is_between(scheduled_at(job), last_ns, now_ns)) {
+		move_schedule(job, by_ns, now_ns);
+		return;
+	}
+	move_earlier_due(job, &job->ran_due_ns, by_ns, now_ns);
+	move_earlier_due(job, &job->work_due_ns, by_ns, now_ns);
+}
+
+void job_limit_times(struct job_entry *job, int64_t now_ns)
+{
+	const int64_t limit_ns = now_ns + JOBS_JUMP_NS;
+
+	for (uint32_t i = 0; i < job->running_count; i++)
+		if (job->running[i].begin_ns > limit_ns)
+			move_run(job, &job->running[i], now_ns - job->running[i].begin_ns, now_ns);
+	if (job->ok_ns > limit_ns)
+		job->ok_ns = now_ns;
+	if (scheduled_at(job) > limit_ns) {
+		const int64_t by_ns = now_ns - scheduled_at(job);
+
+		job->begin_ns = jobs_clamp(job->begin_ns, 0, now_ns);
+		job->scheduled_ns = jobs_clamp(job->scheduled_ns, 0, now_ns);
+		move_due(job, &job->due_ns, by_ns, now_ns);
+		job->ran_due_ns = jobs_clamp(job->ran_due_ns, 0, job->due_ns);
+		job->work_due_ns = jobs_clamp(job->work_due_ns, 0, job->due_ns);
+	}
+}
+
+static bool is_same_boot(const struct host_entry *host, const struct host_word *w)
+{
+	return memcmp(host->boot_id, w->boot_id, sizeof(w->boot_id)) == 0;
+}
+
+void host_word_compare(struct host_word *w, const struct jobs *j)
+{
+	const struct host_entry *host = jobs_find_host(j, w->host);
+	int64_t passed_ns, jump_ns;
+
+	if (host == NULL || host->time_ns == 0)
+		return;
+	if (is_same_boot(host, w))
+		passed_ns = w->boot_ns - host->boot_ns;
+	else
+		passed_ns = w->time_ns - host->time_ns;
+	if (passed_ns < 0)
+		passed_ns = 0; /* it has started with a clock that is behind */
+	jump_ns = w->time_ns - host->time_ns - passed_ns;
+	if (jump_ns < JOBS_JUMP_NS && jump_ns > -JOBS_JUMP_NS)
+		jump_ns = 0;
+	w->jumped_ns = host->jumped_ns + jump_ns;
+	w->away_ns = host->away_ns;
+	w->back_ns = host->back_ns;
+	move_time(&w->away_ns, jump_ns);
+	move_time(&w->back_ns, jump_ns);
+	if (is_same_boot(host, w) && passed_ns < JOBS_AWAY_NS)
+		return;
+	w->away_ns = host->time_ns + jump_ns;
+	w->back_ns = w->time_ns;
+}

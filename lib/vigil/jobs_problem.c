@@ -1,0 +1,115 @@
+/* jobs_problem: keeps an alert for each problem that the runs of a job have listed. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "vigil/jobs_impl.h"
+
+size_t job_count_problems(const struct job_entry *job)
+{
+	size_t count = 0;
+
+	for (uint32_t i = 0; i < job->problem_count; i++)
+		count += trouble_lasts(&job->problems[i].trouble);
+	return count;
+}
+
+struct job_problem *job_find_problem(const struct job_entry *job, struct span id)
+{
+	for (uint32_t i = 0; i < job->problem_count; i++)
+		if (span_is(span_str(job->problems[i].id), id))
+			return &job->problems[i];
+	return NULL;
+}
+
+struct job_problem *job_append_problem(struct job_entry *job)
+{
+	struct job_problem *all = reallocarray(job->problems, job->problem_count + 1, sizeof(*all));
+
+	if (all == NULL)
+		return NULL;
+	job->problems = all;
+	all[job->problem_count] = (struct job_problem){0};
+	return &all[job->problem_count++];
+}
+
+static struct span part_of(struct span id)
+{
+	const char *slash = memchr(id.p, '/', id.len);
+
+	return (struct span){id.p, slash != NULL ? (size_t)(slash - id.p) : id.len};
+}
+
+/* Returns true if the list has the problem, or could not examine its part. */
+static bool may_still_exist(const struct job_problem *problem, struct span list)
+{
+	const struct span id = span_str(problem->id);
+	struct problem_reader reader;
+	struct listed_problem listed;
+
+	problem_list_begin(&reader, list);
+	while (problem_list_next(&reader, &listed))
+		if (span_is(listed.id, id) ||
+		    (listed.is_partial && span_is(part_of(listed.id), part_of(id))))
+			return true;
+	return false;
+}
+
+/* Resolved problems pile up on a server that has no receiver for its messages. */
+static void remove_finished(struct job_entry *job)
+{
+	uint32_t kept = 0, resolved = 0;
+
+	for (uint32_t i = 0; i < job->problem_count; i++) {
+		const struct trouble *t = &job->problems[i].trouble;
+
+		if (t->kind != TROUBLE_NONE && (t->over_ns == 0 || resolved++ < PROBLEMS_MAX))
+			job->problems[kept++] = job->problems[i];
+	}
+	job->problem_count = kept;
+}
+
+static size_t count_of_user(const struct jobs *j, const struct job_entry *job)
+{
+	size_t count = 0;
+
+	for (size_t i = jobs_first_of(j, job->host); i < j->count && j->jobs[i]->host == job->host;
+	     i++)
+		if (j->jobs[i]->problem_count > 0 && strcmp(j->jobs[i]->user, job->user) == 0)
+			count += j->jobs[i]->problem_count;
+	return count;
+}
+
+static int begin_problems(const struct jobs *j, struct job_entry *job, struct span list,
+                          int64_t at_ns, struct err *e)
+{
+	size_t count = count_of_user(j, job);
+	struct problem_reader reader;
+	struct listed_problem listed;
+
+	problem_list_begin(&reader, list);
+	while (problem_list_next(&reader, &listed)) {
+		struct job_problem *problem = job_find_problem(job, listed.id);
+
+		if (problem == NULL && count++ >= JOBS_PROBLEMS_MAX)
+			continue;
+		if (problem == NULL && (problem = job_append_problem(job)) == NULL)
+			return err_set(e, ENOMEM, "out of memory");
+		jobs_copy(problem->id, sizeof(problem->id), listed.id);
+		jobs_copy(problem->text, sizeof(problem->text), listed.text);
+		/* A problem that returns before its end was reported simply goes on. */
+		problem->trouble.over_ns = 0;
+		trouble_begin(&problem->trouble, TROUBLE_NOTE, at_ns, "");
+	}
+	return 0;
+}
+
+int job_update_problems(const struct jobs *j, struct job_entry *job, struct span list,
+                        int64_t at_ns, struct err *e)
+{
+	for (uint32_t i = 0; i < job->problem_count; i++)
+		if (!may_still_exist(&job->problems[i], list))
+			trouble_end(&job->problems[i].trouble, at_ns, at_ns < job->muted_ns);
+	remove_finished(job);
+	return begin_problems(j, job, list, at_ns, e);
+}

@@ -1,0 +1,98 @@
+/*
+ * jobs_skip: decides what skipped runs mean.
+ *
+ * A run that was skipped because another host holds the lock, or has succeeded in the slot, is on
+ * time.  Every other skip is a refusal, and a job that is only refused becomes late.  A server also
+ * sees the other hosts: it takes their jobs of the same name for the same job, as long as the
+ * reason for the skip is a lock.
+ */
+#include <string.h>
+
+#include "vigil/jobs_impl.h"
+
+/* Hosts report once a minute each, so the run of another host may be known only this much later. */
+#define REPORT_DELAY_NS (2 * JOBS_MINUTE)
+
+bool job_is_refused(const struct job_entry *job)
+{
+	/* Released versions recorded status 75 without a reason, and meant another host by it. */
+	return job->end == RUN_LEFT_OUT && job->skip != SKIP_NONE && !skip_is_on_time(job->skip);
+}
+
+static bool is_same_job_elsewhere(const struct job_entry *job, const struct job_entry *other)
+{
+	return other->host != job->host && strcmp(other->name, job->name) == 0;
+}
+
+enum other_hosts {
+	OTHERS_UNKNOWN,  /* the table has no other host with this job */
+	OTHERS_COVER_IT, /* another host has run the job in time, or has an alert for it */
+	OTHERS_SKIP_IT,
+};
+
+static enum other_hosts check_other_hosts(const struct jobs *j, const struct job_entry *job)
+{
+	enum other_hosts result = OTHERS_UNKNOWN;
+
+	for (size_t i = 0; i < j->count; i++) {
+		const struct job_entry *other = j->jobs[i];
+
+		if (!is_same_job_elsewhere(job, other))
+			continue;
+		if (other->running_count > 0 || trouble_lasts(&other->trouble) ||
+		    other->ran_due_ns + job->grace_ns + REPORT_DELAY_NS > job->host->time_ns)
+			return OTHERS_COVER_IT;
+		result = OTHERS_SKIP_IT;
+	}
+	return result;
+}
+
+/* A run that began in time may still do the work.  A later one must not hold back the alert. */
+static bool has_run_since_before(const struct job_entry *job, int64_t deadline_ns)
+{
+	for (uint32_t i = 0; i < job->running_count; i++)
+		if (job->running[i].begin_ns <= deadline_ns)
+			return true;
+	return false;
+}
+
+int64_t job_skipped_too_long(const struct jobs *j, const struct job_entry *job)
+{
+	const bool is_refused = job_is_refused(job);
+	const int64_t due_ns = is_refused ? job->work_due_ns : job->ran_due_ns;
+	int64_t deadline_ns;
+	bool missed;
+
+	if (job->end != RUN_LEFT_OUT || job->skip == SKIP_SLOT_DONE || due_ns == 0)
+		return 0;
+	deadline_ns = job_deadline(job, due_ns, &missed);
+	if (job->host->time_ns <= deadline_ns || has_run_since_before(job, deadline_ns))
+		return 0;
+	if (!is_refused)
+		return job->running_count == 0 && check_other_hosts(j, job) == OTHERS_SKIP_IT
+		           ? deadline_ns
+		           : 0;
+	if (job->skip == SKIP_SLOT_FAILED && check_other_hosts(j, job) == OTHERS_COVER_IT)
+		return 0;
+	return deadline_ns;
+}
+
+void job_resolve_shared(const struct jobs *j, struct job_entry *job)
+{
+	const int64_t since_ns = job->failure.end_ns > job->trouble.since_ns
+	                             ? job->failure.end_ns
+	                             : job->trouble.since_ns;
+
+	if (!trouble_lasts(&job->trouble) || job->end != RUN_LEFT_OUT || job_is_refused(job) ||
+	    job->end_ns < since_ns)
+		return;
+	for (size_t i = 0; i < j->count; i++) {
+		const struct job_entry *other = j->jobs[i];
+
+		if (is_same_job_elsewhere(job, other) && other->ok_ns > since_ns) {
+			trouble_end(&job->trouble, other->ok_ns, other->ok_ns < job->muted_ns);
+			job->failed = 0;
+			return;
+		}
+	}
+}

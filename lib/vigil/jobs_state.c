@@ -1,0 +1,309 @@
+/*
+ * jobs_state: hosts and jobs as JSON objects, for the file of the table and for RECORD_STATE.
+ *
+ * Times and durations are nanoseconds.  A later version can add members but must keep the meaning
+ * of these, because hosts and servers of different versions exchange them.
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_each.h"
+#include "base/json_out.h"
+#include "vigil/fields.h"
+#include "vigil/jobs_impl.h"
+#include "vigil/member.h"
+
+/* ---- The fields. */
+
+static const char *name_trouble(unsigned kind)
+{
+	return trouble_name((enum trouble_kind)kind);
+}
+
+static const char *name_skip(unsigned reason)
+{
+	return skip_reason_name((enum skip_reason)reason);
+}
+
+static const char *name_end(unsigned end)
+{
+	return run_end_name((enum run_end)end);
+}
+
+/* clang-format off */
+#define FIELD(key, s, m, type, max) {key, offsetof(struct s, m), type, max, NULL}
+#define TIME(key, s, m)  FIELD(key, s, m, FIELD_COUNT, JOBS_TIME_MAX)
+#define SPAN(key, s, m)  FIELD(key, s, m, FIELD_COUNT, JOBS_SPAN_MAX)
+#define FLAG(key, s, m)  FIELD(key, s, m, FIELD_BOOL, 1)
+#define TEXT(key, s, m)  FIELD(key, s, m, FIELD_TEXT, sizeof(((struct s *)NULL)->m))
+#define BYTES(key, s, m) FIELD(key, s, m, FIELD_BYTES, sizeof(((struct s *)NULL)->m))
+#define ENUM(key, s, m, count, name_of) {key, offsetof(struct s, m), FIELD_ENUM, count, name_of}
+/* clang-format on */
+
+static const struct struct_field trouble_fields[] = {
+    ENUM("alert", trouble, kind, TROUBLE_KINDS, name_trouble),
+    TIME("alert_since", trouble, since_ns),
+    TIME("alert_over", trouble, over_ns),
+    TIME("alert_reported", trouble, told_ns),
+    TEXT("alert_run", trouble, run),
+    {0},
+};
+
+static const struct struct_field job_fields[] = {
+    TEXT("every", job_entry, every),
+    TEXT("zone", job_entry, zone),
+    FIELD("fails", job_entry, fails, FIELD_U32, RECORD_FAILS_MAX),
+    FLAG("crontab", job_entry, is_from_crontab),
+    TIME("scheduled", job_entry, scheduled_ns),
+    TIME("begin", job_entry, begin_ns),
+    TIME("due", job_entry, due_ns),
+    SPAN("period", job_entry, period_ns),
+    SPAN("grace", job_entry, grace_ns),
+    TEXT("last", job_entry, last),
+    ENUM("result", job_entry, end, RUN_LOST + 1, name_end),
+    TIME("end", job_entry, end_ns),
+    SPAN("took", job_entry, took_ns),
+    SPAN("cpu", job_entry, cpu_ns),
+    FIELD("memory", job_entry, memory, FIELD_COUNT, INT64_MAX),
+    FIELD("status", job_entry, status, FIELD_U32, 255),
+    FIELD("signal", job_entry, signal, FIELD_U32, 127),
+    FLAG("timeout", job_entry, timed_out),
+    ENUM("skipped", job_entry, skip, SKIP_REASONS, name_skip),
+    TEXT("skip_detail", job_entry, skip_detail),
+    TIME("ok", job_entry, ok_ns),
+    TIME("ran_due", job_entry, ran_due_ns),
+    TIME("work_due", job_entry, work_due_ns),
+    FLAG("failure_lost", job_entry, failure.is_lost),
+    FLAG("failure_timeout", job_entry, failure.timed_out),
+    FIELD("failure_status", job_entry, failure.status, FIELD_U32, 255),
+    FIELD("failure_signal", job_entry, failure.signal, FIELD_U32, 127),
+    FIELD("failure_count", job_entry, failure.count, FIELD_U32, INT32_MAX),
+    TIME("failure_begin", job_entry, failure.begin_ns),
+    TIME("failure_end", job_entry, failure.end_ns),
+    SPAN("failure_took", job_entry, failure.took_ns),
+    FIELD("failed", job_entry, failed, FIELD_U32, INT32_MAX),
+    TIME("muted", job_entry, muted_ns),
+    {0},
+};
+
+static const struct struct_field run_fields[] = {
+    TEXT("id", job_run, id),          TEXT("rid", job_run, rid),
+    TIME("begin", job_run, begin_ns), TIME("due", job_run, due_ns),
+    TIME("limit", job_run, limit_ns), {0},
+};
+
+static const struct struct_field problem_fields[] = {
+    TEXT("id", job_problem, id),
+    TEXT("text", job_problem, text),
+    {0},
+};
+
+static const struct struct_field host_fields[] = {
+    TIME("heard", host_entry, heard_ns),
+    TIME("time", host_entry, time_ns),
+    FIELD("boot", host_entry, boot_ns, FIELD_COUNT, INT64_MAX),
+    BYTES("boot_id", host_entry, boot_id),
+    TIME("away", host_entry, away_ns),
+    TIME("back", host_entry, back_ns),
+    FIELD("jumped", host_entry, jumped_ns, FIELD_I64, JOBS_TIME_MAX),
+    BYTES("source", host_entry, source),
+    FIELD("uid", host_entry, uid, FIELD_U32, UINT32_MAX),
+    BYTES("previous", host_entry, previous),
+    FIELD("changes", host_entry, changes, FIELD_U32, INT32_MAX),
+    TIME("changed", host_entry, changed_ns),
+    TIME("clash", host_entry, clash_ns),
+    TEXT("receipt", host_entry, receipt),
+    {0},
+};
+
+static const struct struct_field note_fields[] = {
+    TEXT("name", host_note, name),
+    TEXT("text", host_note, text),
+    {0},
+};
+
+/* ---- Writing. */
+
+static void put_element(struct buf *b, uint32_t index, const struct struct_field *fields,
+                        const void *from, const struct trouble *t)
+{
+	buf_add_str(b, index > 0 ? ",{" : "{");
+	fields_put(b, fields, from);
+	if (t != NULL)
+		fields_put(b, trouble_fields, t);
+	buf_add_char(b, '}');
+}
+
+static void begin_array(struct buf *b, const char *key)
+{
+	json_out_key(b, key);
+	buf_add_char(b, '[');
+}
+
+/* Each run of the history is one number, as they make up most of the file. */
+#define HISTORY_ENDS 4
+
+void job_put_state(struct buf *b, const struct job_entry *job)
+{
+	buf_add_char(b, '{');
+	fields_put(b, job_fields, job);
+	fields_put(b, trouble_fields, &job->trouble);
+	begin_array(b, "history");
+	for (uint32_t i = 0; i < job->history_len; i++) {
+		if (i > 0)
+			buf_add_char(b, ',');
+		json_out_u64(b, (uint64_t)job->history[i].took_ms * HISTORY_ENDS +
+		                    job->history[i].end);
+	}
+	buf_add_char(b, ']');
+	begin_array(b, "running");
+	for (uint32_t i = 0; i < job->running_count; i++)
+		put_element(b, i, run_fields, &job->running[i], NULL);
+	buf_add_char(b, ']');
+	begin_array(b, "problems");
+	for (uint32_t i = 0; i < job->problem_count; i++)
+		put_element(b, i, problem_fields, &job->problems[i], &job->problems[i].trouble);
+	buf_add_str(b, "]}");
+}
+
+void host_put_state(struct buf *b, const struct host_entry *host)
+{
+	buf_add_char(b, '{');
+	fields_put(b, host_fields, host);
+	fields_put(b, trouble_fields, &host->gone);
+	begin_array(b, "notes");
+	for (uint32_t i = 0; i < host->note_count; i++)
+		put_element(b, i, note_fields, &host->notes[i], &host->notes[i].trouble);
+	buf_add_str(b, "]}");
+}
+
+/* ---- Reading. */
+
+static void iterate_array(struct json_each *it, const struct json_value *state, const char *key)
+{
+	struct json_value array = json_each_find(state, key);
+
+	if (array.type != JSON_ARRAY)
+		array = (struct json_value){.p = "[]", .len = 2, .type = JSON_ARRAY};
+	json_each_begin(it, &array);
+}
+
+/* Bit n of kinds permits enum trouble_kind n; messages rely on the kind fitting its subject. */
+static void read_trouble(struct trouble *t, const struct json_value *object, unsigned kinds)
+{
+	fields_read(trouble_fields, object, t);
+	if ((kinds >> t->kind & 1) == 0 || t->since_ns < JOBS_TIME_MIN)
+		*t = (struct trouble){0};
+}
+
+#define JOB_KINDS                                                                                \
+	(1u << TROUBLE_LATE | 1u << TROUBLE_MISSED | 1u << TROUBLE_HUNG | 1u << TROUBLE_FAILED | \
+	 1u << TROUBLE_FLAPPING)
+
+void host_read_state(struct host_entry *host, const struct json_value *state)
+{
+	struct json_member m;
+	struct json_each it;
+
+	fields_read(host_fields, state, host);
+	read_trouble(&host->gone, state, 1u << TROUBLE_GONE);
+	iterate_array(&it, state, "notes");
+	while (host->note_count < JOBS_NOTES_MAX && json_each_next(&it, &m)) {
+		struct host_note *note = &host->notes[host->note_count++];
+
+		fields_read(note_fields, &m.value, note);
+		read_trouble(&note->trouble, &m.value, 1u << TROUBLE_NOTE);
+	}
+}
+
+int job_read_state(struct job_entry *job, const struct json_value *state, struct err *e)
+{
+	struct json_member m;
+	struct json_each it;
+	int64_t run;
+
+	fields_read(job_fields, state, job);
+	read_trouble(&job->trouble, state, JOB_KINDS);
+	iterate_array(&it, state, "history");
+	while (job->history_len < JOBS_HISTORY && json_each_next(&it, &m) &&
+	       json_get_i64(&m.value, &run) && run >= 0) {
+		job->history[job->history_len].end = (uint8_t)(run % HISTORY_ENDS);
+		job->history[job->history_len++].took_ms = (uint32_t)(run / HISTORY_ENDS);
+	}
+	iterate_array(&it, state, "running");
+	while (job->running_count < JOBS_RUNNING_MAX && json_each_next(&it, &m))
+		fields_read(run_fields, &m.value, &job->running[job->running_count++]);
+	iterate_array(&it, state, "problems");
+	while (job->problem_count < JOBS_PROBLEMS_MAX && json_each_next(&it, &m)) {
+		struct job_problem *problem = job_append_problem(job);
+
+		if (problem == NULL)
+			return err_set(e, ENOMEM, "out of memory");
+		fields_read(problem_fields, &m.value, problem);
+		read_trouble(&problem->trouble, &m.value, 1u << TROUBLE_NOTE);
+	}
+	return 0;
+}
+
+/* ---- The state that a host has sent. */
+
+/*
+ * The server reports what it has not reported itself.  If the host has a resolved alert that an
+ * earlier server reported, the end of that alert is still due.
+ */
+static void merge_trouble(struct trouble *own, const struct trouble *sent, int64_t at_ns)
+{
+	if (!trouble_lasts(sent)) {
+		trouble_end(own, sent->over_ns != 0 ? sent->over_ns : at_ns, false);
+		if (own->kind == TROUBLE_NONE && sent->told_ns != 0)
+			*own = *sent;
+	} else if (!trouble_is_lateness(own) || !trouble_is_lateness(sent)) {
+		trouble_begin(own, sent->kind, sent->since_ns, sent->run);
+		memcpy(own->run, sent->run, sizeof(own->run));
+	}
+}
+
+static int merge_problems(const struct jobs *j, struct job_entry *job, const struct job_entry *sent,
+                          int64_t at_ns, struct err *e)
+{
+	struct buf list = {0};
+	int result;
+
+	for (uint32_t i = 0; i < sent->problem_count; i++) {
+		const struct job_problem *p = &sent->problems[i];
+		const struct listed_problem listed = {.id = span_str(p->id),
+		                                      .text = span_str(p->text)};
+
+		if (trouble_lasts(&p->trouble))
+			problem_list_add(&list, &listed);
+	}
+	result = buf_ok(&list, e);
+	if (result == 0 && list.len + job->problem_count > 0)
+		result = job_update_problems(j, job, (struct span){list.data, list.len}, at_ns, e);
+	buf_done(&list);
+	return result;
+}
+
+int job_merge_state(const struct jobs *j, struct job_entry *job, const struct run_record *r,
+                    struct err *e)
+{
+	const struct json_value state = {.p = r->state.p, .len = r->state.len, .type = JSON_OBJECT};
+	const struct job_entry own = *job;
+	struct job_entry sent = {
+	    .host = job->host, .user = job->user, .name = job->name, .fails = 1};
+	int result = job_read_state(&sent, &state, e);
+
+	if (result == 0) {
+		*job = sent;
+		job->problems = own.problems;
+		job->problem_count = own.problem_count;
+		job->trouble = own.trouble;
+		if (own.muted_ns > sent.muted_ns)
+			job->muted_ns = own.muted_ns;
+		merge_trouble(&job->trouble, &sent.trouble, r->at_ns);
+		result = merge_problems(j, job, &sent, r->at_ns, e);
+	}
+	free(sent.problems);
+	return result;
+}

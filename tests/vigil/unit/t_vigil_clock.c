@@ -1,0 +1,146 @@
+/* jobs: schedules of cron fields under clocks that jump, and runs with wrong times. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "job_story.h"
+#include "seeded.h"
+
+static void a_time_of_day_stays_when_the_clock_is_set_back(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	s.every = "0 * * * *";
+	runs(&s, "hourly", 10 * HOUR, HOUR, RUN_GOOD);
+	quiet(&s, 10 * HOUR, 10 * HOUR + 20 * MIN);
+	s.ahead_ns = -10 * MIN * S;
+	quiet(&s, 10 * HOUR + 21 * MIN, 11 * HOUR + 16 * MIN);
+	assert_string_equal(check_host(&s, 11 * HOUR + 17 * MIN), "late hourly;");
+	assert_non_null(strstr(s.text, "due at 2026-12-24 11:00"));
+	end_story(&s);
+}
+
+/* cron runs the job at its next time by the new clock; a job that has stopped is still noticed. */
+static void a_large_jump_allows_the_longest_gap_of_the_schedule(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	for (int sign = -1; sign <= 1; sign += 2) {
+		begin_story(&s);
+		s.every = "0 * * * *";
+		runs(&s, "hourly", 10 * HOUR, HOUR, RUN_GOOD);
+		quiet(&s, 10 * HOUR, 10 * HOUR + 49 * MIN);
+		s.ahead_ns = sign * (30 * DAY + 15 * MIN) * S;
+		quiet(&s, 10 * HOUR + 50 * MIN, 11 * HOUR + 56 * MIN);
+		assert_string_equal(check_host(&s, 11 * HOUR + 57 * MIN), "late hourly;");
+		end_story(&s);
+	}
+}
+
+static void a_run_with_a_clock_that_was_ahead_hides_no_lateness(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	quiet(&s, 0, MIN);
+	runs(&s, "poll", 30 * DAY, MIN, RUN_GOOD);
+	for (int i = 2; i < 6; i++) {
+		runs(&s, "poll", i * MIN, MIN, RUN_GOOD);
+		assert_string_equal(check_host(&s, i * MIN + 1), "");
+	}
+	assert_string_equal(check_host(&s, 6 * MIN + 1), "");
+	assert_string_equal(check_host(&s, 7 * MIN + 1), "late poll;");
+	end_story(&s);
+}
+
+static void a_run_with_any_times_is_reported_a_bounded_number_of_times(void **state)
+{
+	const int64_t times[] = {S, day - DAY * S, day, day + DAY * S, INT64_C(4102444800) * S};
+	uint64_t random = seeded();
+
+	(void)state;
+	for (unsigned round = seeded_rounds(300); round > 0; round--) {
+		const struct run_record r = {.kind = RECORD_ENDED,
+		                             .host = span_str("db1"),
+		                             .user = span_str("ann"),
+		                             .job = span_str("odd"),
+		                             .id = span_str("a"),
+		                             .at_ns = times[seeded_below(&random, 5)],
+		                             .due_ns = times[seeded_below(&random, 5)],
+		                             .end_ns = times[seeded_below(&random, 5)],
+		                             .end = (enum run_end)seeded_below(&random, 4),
+		                             .skip = SKIP_REFUSED,
+		                             .fails = 1};
+		struct job_story s;
+		int messages = 0;
+
+		begin_story(&s);
+		take_record(&s, &r);
+		for (int i = 0; i < 10; i++)
+			messages += *check_host(&s, i * MIN) != '\0';
+		assert_in_range(messages, 0, 2);
+		assert_true(jobs_at(s.j, 0)->begin_ns <= day + 10 * MIN * S);
+		end_story(&s);
+	}
+}
+
+static void a_hung_run_is_described_by_its_own_begin(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	begins(&s, "slow", 2 * HOUR, 10 * MIN);
+	quiet(&s, 2 * HOUR, 2 * HOUR + 50 * MIN);
+	runs(&s, "slow", 2 * HOUR + 50 * MIN, 10 * MIN, RUN_GOOD);
+	quiet(&s, 2 * HOUR + 50 * MIN, 3 * HOUR);
+	assert_string_equal(check_host(&s, 3 * HOUR + MIN), "hung slow;");
+	assert_non_null(strstr(s.text, "since 2026-12-24 02:00"));
+	end_story(&s);
+}
+
+static void a_scheduled_job_that_never_starts_is_late(void **state)
+{
+	const struct run_record r = {.kind = RECORD_SCHEDULED,
+	                             .host = span_str("db1"),
+	                             .user = span_str("root"),
+	                             .job = span_str("backup"),
+	                             .every = span_str("0 2 * * *"),
+	                             .at_ns = day,
+	                             .due_ns = day + 2 * HOUR * S,
+	                             .grace_ns = 5 * MIN * S,
+	                             .is_from_crontab = true,
+	                             .fails = 1};
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	take_record(&s, &r);
+	quiet(&s, 0, 2 * HOUR + 5 * MIN);
+	assert_string_equal(check_host(&s, 2 * HOUR + 6 * MIN), "late backup;");
+	assert_non_null(strstr(s.text, "it has never started"));
+	end_story(&s);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(a_time_of_day_stays_when_the_clock_is_set_back),
+	    cmocka_unit_test(a_large_jump_allows_the_longest_gap_of_the_schedule),
+	    cmocka_unit_test(a_run_with_a_clock_that_was_ahead_hides_no_lateness),
+	    cmocka_unit_test(a_run_with_any_times_is_reported_a_bounded_number_of_times),
+	    cmocka_unit_test(a_hung_run_is_described_by_its_own_begin),
+	    cmocka_unit_test(a_scheduled_job_that_never_starts_is_late),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

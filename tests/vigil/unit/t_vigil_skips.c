@@ -1,0 +1,219 @@
+/* jobs: skipped runs, on one host and on a server that sees several. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "job_story.h"
+
+static void skips(struct job_story *s, int64_t at, enum skip_reason reason)
+{
+	s->skip = reason;
+	runs(s, "report", at, HOUR, RUN_LEFT_OUT);
+}
+
+static void a_run_left_to_another_host_is_on_time_but_clears_no_alert(void **state)
+{
+	static const enum skip_reason reasons[] = {SKIP_LOCKED_ELSEWHERE, SKIP_SLOT_DONE,
+	                                           SKIP_NONE};
+	struct job_story s;
+
+	(void)state;
+	for (size_t k = 0; k < 3; k++) {
+		begin_story(&s);
+		for (int i = 0; i < 5; i++) {
+			skips(&s, i * HOUR, reasons[k]);
+			quiet(&s, i * HOUR, i * HOUR + 59 * MIN);
+		}
+		assert_int_equal(jobs_at(s.j, 0)->ok_ns, 0);
+		quiet(&s, 5 * HOUR, 5 * HOUR + 6 * MIN);
+		assert_string_equal(check_host(&s, 5 * HOUR + 7 * MIN), "late report;");
+		skips(&s, 5 * HOUR + 8 * MIN, reasons[k]);
+		quiet(&s, 5 * HOUR + 8 * MIN, 6 * HOUR);
+		runs(&s, "report", 6 * HOUR, HOUR, RUN_GOOD);
+		assert_string_equal(check_host(&s, 6 * HOUR + MIN), "late report over;");
+		end_story(&s);
+	}
+}
+
+static void a_job_that_is_only_refused_is_reported_once(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	for (enum skip_reason reason = SKIP_LOCKED_HERE; reason < SKIP_REASONS; reason++) {
+		begin_story(&s);
+		runs(&s, "report", 0, HOUR, RUN_GOOD);
+		quiet(&s, 0, HOUR);
+		skips(&s, HOUR, reason);
+		assert_string_equal(job_state(jobs_at(s.j, 0)), "skipped");
+		quiet(&s, HOUR, HOUR + 6 * MIN);
+		assert_string_equal(check_host(&s, HOUR + 7 * MIN), "late report;");
+		assert_non_null(strstr(s.text, skip_reason_text(reason)));
+		assert_non_null(strstr(s.text, "due at 2026-12-24 01:00"));
+		for (int i = 2; i < 6; i++) {
+			quiet(&s, i * HOUR - 52 * MIN, i * HOUR);
+			skips(&s, i * HOUR, reason);
+			quiet(&s, i * HOUR, i * HOUR + 7 * MIN);
+		}
+		runs(&s, "report", 5 * HOUR + 8 * MIN, HOUR, RUN_GOOD);
+		assert_string_equal(check_host(&s, 5 * HOUR + 9 * MIN), "late report over;");
+		end_story(&s);
+	}
+}
+
+/* cron starts the check together with the job, so the check may always see a run in progress. */
+static void a_refused_job_is_reported_although_a_run_is_in_progress(void **state)
+{
+	struct job_story s;
+	int reported = 0;
+
+	(void)state;
+	begin_story(&s);
+	s.skip = SKIP_BREAKER_OPEN;
+	for (int i = 0; i < 10; i++) {
+		begins(&s, "poll", i * MIN, MIN);
+		reported += strcmp(check_host(&s, i * MIN + 1), "late poll;") == 0;
+		ends(&s, "poll", i * MIN, MIN, i * MIN + 2, RUN_LEFT_OUT);
+	}
+	assert_int_equal(reported, 1);
+	end_story(&s);
+}
+
+static void refusals_after_a_failure_raise_no_second_alert(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	runs(&s, "report", 0, HOUR, RUN_FAILED);
+	skips(&s, 10, SKIP_BREAKER_OPEN);
+	assert_string_equal(check_host(&s, MIN), "failed report;");
+	assert_non_null(strstr(s.text, "failed: exit 1 "));
+	for (int i = 1; i < 4; i++) {
+		quiet(&s, i * HOUR - 59 * MIN, i * HOUR);
+		skips(&s, i * HOUR, SKIP_BREAKER_OPEN);
+	}
+	assert_string_equal(job_state(jobs_at(s.j, 0)), "FAILED");
+	end_story(&s);
+}
+
+static void only_a_second_failed_slot_is_reported_by_a_host_that_waited(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	skips(&s, 0, SKIP_SLOT_DONE);
+	quiet(&s, 0, HOUR);
+	skips(&s, HOUR, SKIP_SLOT_FAILED);
+	quiet(&s, HOUR, 2 * HOUR);
+	skips(&s, 2 * HOUR, SKIP_SLOT_FAILED);
+	quiet(&s, 2 * HOUR, 2 * HOUR + 6 * MIN);
+	assert_string_equal(check_host(&s, 2 * HOUR + 7 * MIN), "late report;");
+	end_story(&s);
+}
+
+static void a_failure_after_a_success_elsewhere_is_reported_again(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	runs(&s, "report", 0, HOUR, RUN_FAILED);
+	assert_string_equal(check_host(&s, MIN), "failed report;");
+	skips(&s, HOUR, SKIP_SLOT_DONE);
+	assert_string_equal(check_host(&s, HOUR + MIN), "");
+	runs(&s, "report", 2 * HOUR, HOUR, RUN_FAILED);
+	assert_string_equal(check_host(&s, 2 * HOUR + MIN), "failed report;");
+	end_story(&s);
+}
+
+/* Three hosts report for an hour; returns their messages.  The winner ends with `end`. */
+static const char *run_slot(struct job_story *s, int hour, int winner, enum run_end end,
+                            enum skip_reason of_others)
+{
+	static const char *const hosts[] = {"db1", "db2", "db3"};
+	static char all[256];
+
+	all[0] = '\0';
+	for (int minute = 0; minute < 60; minute++)
+		for (int i = 0; i < 3; i++) {
+			const size_t len = strlen(all);
+
+			s->host = hosts[i];
+			s->skip = of_others;
+			if (minute == 0)
+				runs(s, "report", hour * HOUR, HOUR,
+				     i == winner ? end : RUN_LEFT_OUT);
+			if (*check_host(s, hour * HOUR + minute * MIN + 1) != '\0')
+				snprintf(all + len, sizeof(all) - len, "%s %.40s", hosts[i],
+				         s->told);
+		}
+	return all;
+}
+
+static void a_server_reports_a_shared_job_once_and_resolves_it_by_a_real_success(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	assert_string_equal(run_slot(&s, 0, 2, RUN_GOOD, SKIP_SLOT_DONE), "");
+	assert_string_equal(run_slot(&s, 1, 0, RUN_FAILED, SKIP_SLOT_FAILED), "db1 failed report;");
+	assert_string_equal(run_slot(&s, 2, 0, RUN_FAILED, SKIP_SLOT_FAILED), "");
+	assert_string_equal(run_slot(&s, 3, 0, RUN_FAILED, SKIP_LOCKED_ELSEWHERE), "");
+	assert_string_equal(run_slot(&s, 4, 1, RUN_GOOD, SKIP_SLOT_DONE),
+	                    "db1 failed report over;");
+	assert_non_null(strstr(s.text, "on another host"));
+	assert_string_equal(run_slot(&s, 5, 2, RUN_GOOD, SKIP_LOCKED_ELSEWHERE), "");
+	end_story(&s);
+}
+
+static void a_job_that_all_hosts_leave_to_others_is_reported_once(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	assert_string_equal(run_slot(&s, 0, 0, RUN_GOOD, SKIP_LOCKED_ELSEWHERE), "");
+	assert_string_equal(run_slot(&s, 1, -1, RUN_GOOD, SKIP_LOCKED_ELSEWHERE),
+	                    "db1 late report;");
+	assert_string_equal(run_slot(&s, 2, -1, RUN_GOOD, SKIP_LOCKED_ELSEWHERE), "");
+	assert_string_equal(run_slot(&s, 3, 2, RUN_GOOD, SKIP_LOCKED_ELSEWHERE),
+	                    "db1 late report over;");
+	end_story(&s);
+}
+
+static void an_open_breaker_is_not_excused_by_another_host(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	assert_string_equal(run_slot(&s, 0, 0, RUN_GOOD, SKIP_BREAKER_OPEN), "");
+	assert_string_equal(run_slot(&s, 1, 0, RUN_GOOD, SKIP_BREAKER_OPEN),
+	                    "db2 late report;db3 late report;");
+	end_story(&s);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(a_run_left_to_another_host_is_on_time_but_clears_no_alert),
+	    cmocka_unit_test(a_job_that_is_only_refused_is_reported_once),
+	    cmocka_unit_test(a_refused_job_is_reported_although_a_run_is_in_progress),
+	    cmocka_unit_test(refusals_after_a_failure_raise_no_second_alert),
+	    cmocka_unit_test(only_a_second_failed_slot_is_reported_by_a_host_that_waited),
+	    cmocka_unit_test(a_failure_after_a_success_elsewhere_is_reported_again),
+	    cmocka_unit_test(a_server_reports_a_shared_job_once_and_resolves_it_by_a_real_success),
+	    cmocka_unit_test(a_job_that_all_hosts_leave_to_others_is_reported_once),
+	    cmocka_unit_test(an_open_breaker_is_not_excused_by_another_host),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
