@@ -286,8 +286,8 @@ static enum sent judge_silence(struct cursor *c, const struct server_link *to, c
 	if (since_ns != 0 && now_ns - since_ns < SEND_SILENT_NS)
 		return SENT_LATER;
 	buf_printf(why,
-	           "the server %s has taken nothing for an hour, so you hear of jobs here until "
-	           "it does: %s\n",
+	           "the server %s has taken nothing for an hour, so this host sends its own alerts "
+	           "until it does: %s\n",
 	           to->url, e->msg);
 	state->tries = 1;
 	(void)cursor_save(c, now_ns, &ignored);
@@ -302,7 +302,7 @@ enum sent send_reports(struct job_store *s, const struct server_link *to, const 
 	enum sent result = SENT_ALL;
 	struct sender x = {.why = why};
 	struct err e;
-	bool is_new;
+	bool is_new, was_reported;
 	struct cursor *c = cursor_open(s->events, &id, 0, &is_new, &e);
 
 	if (c == NULL || (is_new && save_cursor(c, 0, &e) < 0)) {
@@ -310,9 +310,14 @@ enum sent send_reports(struct job_store *s, const struct server_link *to, const 
 		cursor_close(c);
 		return SENT_NOTHING;
 	}
+	was_reported = cursor_state(c)->tries > 0;
 	if (find_word(&x, s, host, notes, &e) < 0 || open_sender(&x, to, &e) < 0 ||
 	    send_all(s, &x, c, &e) < 0)
 		result = judge_silence(c, to, &e, why);
+	if (was_reported && cursor_state(c)->tries == 0)
+		buf_printf(
+		    why, "the server %s accepts reports again, and sends the alerts from now on\n",
+		    to->url);
 	close_sender(&x);
 	cursor_close(c);
 	return result;

@@ -35,7 +35,8 @@ static void make_dir(const char *path, bool is_default)
 		err_sys(&e, "make directory '%s'", path);
 		tool_die(errno == EACCES ? TOOL_NOPERM : TOOL_CANTCREAT, &e);
 	}
-	if (is_default)
+	/* cron would mail this notice for a job that is otherwise silent. */
+	if (is_default && isatty(STDERR_FILENO))
 		tool_warn("its state is in '%s' from now on", path);
 }
 

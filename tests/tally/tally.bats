@@ -218,3 +218,9 @@ teardown() { [ -z "${server-}" ] || stop "$server"; }
 	run -64 tally push "$at/else"
 	run -64 tally push nosuch
 }
+
+@test "the first use of the default store adds no output for cron to mail" {
+	run -0 env -u TALLY_STORE STATE_DIRECTORY="$PWD/new" tally time a_seconds -- true
+	[ -z "$output" ]
+	[ -d new ]
+}

@@ -1,6 +1,7 @@
 # A server that is new, emptied or restored learns the jobs from its hosts.
 bats_require_minimum_version 1.5.0
 
+load lib/vigil
 load lib/server
 
 setup() {
@@ -109,4 +110,18 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 	} | report >reply
 	[ "$(jq .refused reply)" -eq 1 ]
 	[ "$(states)" = 'backup FAILED' ]
+}
+
+@test "a host reports once that its server is away, and once that it is back" {
+	needs_faketime
+	check_at() { later "$1" vigil check --no-host --server "$at" --key-file hosts.key; }
+	serve_from mon
+	check_at +0
+	stop "$server"
+	[ -z "$(check_at +59m)" ]
+	[[ $(check_at +61m) == "the server $at has taken nothing for an hour"* ]]
+	[ -z "$(check_at +62m)" ]
+	serve_from mon
+	[[ $(check_at +63m) == "the server $at accepts reports again"* ]]
+	[ -z "$(check_at +64m)" ]
 }

@@ -54,7 +54,7 @@ checks() {
 }
 
 @test "a run under a clock that was a month ahead does not hide that the job stops" {
-	vigil check --no-host
+	checks 0
 	later +30d vigil run poll 1m -- true
 	[ -z "$(checks 1 2)" ]
 	[[ $(checks 3 9) == 'poll on '*' is late: it has not begun'* ]]
@@ -71,11 +71,11 @@ $'"every":"a\xc2\x9b\x7f"}' '{"end":"1970-01-01T00:00:01Z","status":0}' >"store/
 
 @test "jobs of an earlier host name can be muted and forgotten, and the name goes with them" {
 	run ! env VIGIL_HOST=old vigil run certs 24h -- false
-	VIGIL_HOST=old vigil check --no-host
+	VIGIL_HOST=old checks 0
 	export VIGIL_HOST=new
 	vigil run certs 24h -- true
 	vigil mute "old:$(id -un):certs" 1h
-	vigil check --no-host
+	checks 0
 	vigil ls | grep '^old .*FAILED.*muted'
 	vigil forget "old:$(id -un):certs"
 	[ -z "$(checks 1 8)" ]
