@@ -106,6 +106,52 @@ has_certificate() { [ "$(certificate)" = "$1" ]; }
 	has_certificate "$new"
 }
 
+# hold NAME [OPTION...]: opens a connection, whose requests are written to the descriptor in $to.
+hold() {
+	mkfifo "$1.in"
+	openssl s_client -quiet -connect "127.0.0.1:$(<port)" "${@:2}" \
+	    <"$1.in" >"$1.out" 2>&1 3>&- &
+	held=$!
+	exec {to}>"$1.in"
+}
+has_replies() { [ "$(grep -c 'HTTP/1.1 200' "$1.out")" = "$2" ]; }
+# is_served NAME DESCRIPTOR COUNT: one more request gets its reply.
+is_served() {
+	printf 'GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n' >&"$2"
+	wait_for 60 has_replies "$1" "$3"
+}
+has_reloaded() { [ "$(grep -c 'certificate read' log)" = "$1" ]; }
+
+@test "each daemon closes the connections of a client CA that SIGHUP has replaced" {
+	local daemon pid held to known_pid known_to
+	mkdir other
+	(cd other && raftctl keygen --tls client)
+	for daemon in 'raftd --dev' 'chordd --dev' 'vigil serve -s jobs'; do
+		rm -f port ./*.in
+		cp ca.pem clients.pem
+		$daemon --listen 127.0.0.1:0 --port-file port "${serving[@]}" \
+		    --tls-client-ca clients.pem 2>log 3>&- &
+		pid=$!
+		nodes+=("$pid")
+		wait_for 60 test -s port
+		hold known -cert client.pem -key client.key
+		known_pid=$held known_to=$to
+		hold anonymous
+		is_served known "$known_to" 1
+		is_served anonymous "$to" 1
+		kill -HUP "$pid"
+		wait_for 60 has_reloaded 1
+		is_served known "$known_to" 2
+		cp other/ca.pem clients.pem
+		kill -HUP "$pid"
+		wait_for 20 gone "$known_pid"
+		is_served anonymous "$to" 2
+		is_status 200 --cert other/client.pem --key other/client.key \
+		    "https://localhost:$(<port)/healthz"
+		stop "$pid"
+	done
+}
+
 # Records arrive in pieces: the value has some, and the kernel passes on what is there.
 @test "a bad key file cuts off no client" {
 	start_raftd "${serving[@]}"

@@ -344,6 +344,7 @@ int http_server_set_tls(struct http_server *s, const struct tls_config *cfg, str
 		return -1;
 	tls_close(s->tls);
 	s->tls = tls;
+	conn_check_certificates(s);
 	return 0;
 }
 

@@ -95,7 +95,8 @@ void http_server_set_fields(struct http_server *s, const struct http_field *fiel
 
 /*
  * Accept TLS from now on, too, with these files, which are read now; existing TLS connections keep
- * their certificate.  Fails as tls_open() does, and changes nothing then.
+ * their certificate.  If the client CA has changed, connections with a client certificate end like
+ * those with a replaced key.  Fails as tls_open() does, and changes nothing then.
  */
 int http_server_set_tls(struct http_server *s, const struct tls_config *cfg, struct err *e);
 

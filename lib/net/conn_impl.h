@@ -119,7 +119,7 @@ struct http_call {
 	bool asked;      /* a request was complete */
 	bool sealed_end; /* the last record was written */
 	bool closing;    /* uv_close() was called */
-	bool leaving;    /* its key is no longer valid */
+	bool leaving;    /* its key or its client CA is no longer valid */
 	bool local;
 	char peer[CONN_PEER_MAX];
 };
@@ -246,9 +246,11 @@ bool conn_seal_end(struct http_call *c);
 
 /* Compute the numbers of the keys. */
 void conn_number_keys(struct http_server *s);
-/* For a connection whose key is no longer valid: does it end now? */
+/* Marks the connections that rely on a client CA that was replaced as leaving. */
+void conn_check_certificates(struct http_server *s);
+/* For a connection that is leaving: does it end now? */
 bool conn_leave(struct http_call *c);
-/* For a sealed connection, before its input is handled; false: the connection has ended. */
+/* For an encrypted connection, before its input is handled; false: the connection has ended. */
 bool conn_may_stay(struct http_call *c);
 
 /* ---- conn_out.c */

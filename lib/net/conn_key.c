@@ -60,6 +60,16 @@ void http_server_change_keys(struct http_server *s)
 			check_key(c);
 }
 
+void conn_check_certificates(struct http_server *s)
+{
+	for (int i = 0; i < CONN_WAITS; i++)
+		for (struct http_call *c = s->list[i].first; c != NULL; c = c->next)
+			if (!c->leaving && c->tls != NULL && tls_has_old_ca(c->tls, s->tls)) {
+				c->leaving = true;
+				conn_mark(c);
+			}
+}
+
 /* After its last answer no further input of a connection is read. */
 static bool is_used(const struct http_call *c, uint64_t key)
 {

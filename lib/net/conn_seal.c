@@ -65,7 +65,7 @@ bool conn_unseal(struct http_call *c, struct span bytes, struct buf *plain)
 		refuse_stream(c, &e);
 		return false;
 	}
-	if (c->seal != NULL && !conn_may_stay(c))
+	if (!conn_may_stay(c))
 		return false;
 	if (c->sealed.len > 0)
 		conn_mark(c);

@@ -2,6 +2,7 @@
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -9,9 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "os/file.h"
 #include "os/secret.h"
 
 #define KEY_FILE_MAX (64u << 10)
+#define CA_FILE_MAX  (64u << 20)
 #define READ_SIZE    (16u << 10) /* of a record */
 #define BUFFERED_MAX 1000 /* streams that keep their buffers, of 34 KiB, while they are idle */
 
@@ -44,7 +47,8 @@ struct openssl {
 struct tls {
 	struct openssl o;
 	SSL_CTX *ctx;
-	size_t users; /* streams, and the owner of the context */
+	struct buf client_ca; /* the content of that file, to notice a change */
+	size_t users;         /* streams, and the owner of the context */
 };
 
 struct tls_stream {
@@ -121,12 +125,15 @@ static int take_key(const struct tls *t, const char *path, struct err *e)
 	return r;
 }
 
-static int take_client_ca(const struct tls *t, const char *path, struct err *e)
+static int take_client_ca(struct tls *t, const char *path, struct err *e)
 {
 	static const unsigned char context[] = "shoal";
 	const struct openssl *o = &t->o;
-	STACK_OF(X509_NAME) *names = o->SSL_load_client_CA_file(path);
+	STACK_OF(X509_NAME) * names;
 
+	if (file_read(AT_FDCWD, path, CA_FILE_MAX, &t->client_ca, e) < 0)
+		return -1;
+	names = o->SSL_load_client_CA_file(path);
 	if (names == NULL || o->SSL_CTX_load_verify_file(t->ctx, path) != 1)
 		return err_set(e, EBADMSG, "'%s' has no certificates in PEM: %s", path,
 		               first_error(o));
@@ -181,6 +188,7 @@ void tls_close(struct tls *t)
 	if (t == NULL || --t->users > 0)
 		return;
 	t->o.SSL_CTX_free(t->ctx);
+	buf_done(&t->client_ca);
 	free(t);
 }
 
@@ -297,6 +305,16 @@ bool tls_is_known(const struct tls_stream *s)
 {
 	return tls_is_open(s) && s->o->SSL_get0_peer_certificate(s->ssl) != NULL &&
 	       s->o->SSL_get_verify_result(s->ssl) == X509_V_OK;
+}
+
+bool tls_has_old_ca(const struct tls_stream *s, const struct tls *current)
+{
+	const struct buf *then = &s->tls->client_ca;
+	const struct buf *now = &current->client_ca;
+
+	if (tls_is_open(s) && !tls_is_known(s))
+		return false;
+	return !span_is((struct span){then->data, then->len}, (struct span){now->data, now->len});
 }
 
 void tls_put(struct tls_stream *s, struct span plain, struct buf *out)

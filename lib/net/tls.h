@@ -54,6 +54,11 @@ bool tls_is_open(const struct tls_stream *s);
 bool tls_has_ended(const struct tls_stream *s);
 /* The client has a certificate that client_ca signed. */
 bool tls_is_known(const struct tls_stream *s);
+/*
+ * The client was authenticated with a client_ca that differs from the current one, or still can be
+ * because its handshake is not finished.
+ */
+bool tls_has_old_ca(const struct tls_stream *s, const struct tls *current);
 
 /* Append these bytes, encrypted, to out; buf_ok() reports a lack of memory. */
 void tls_put(struct tls_stream *s, struct span plain, struct buf *out);
