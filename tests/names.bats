@@ -76,6 +76,15 @@ serve() {
 	offers key "dcache -s $dir del u" user/7
 }
 
+@test "bash gets unprintable characters in quotes, and they still name the key" {
+	local dir=$PWD/cache key=$'a\302\2331m\342\200\256\303\244' word
+	mkdir cache
+	dcache -s "$dir" set "$key" 1h x
+	word=$(dcache --complete-names bash key "dcache -s $dir get a" a)
+	[ "$word" = "a\$'\\302'\$'\\233'1m\$'\\342'\$'\\200'\$'\\256'"$'\303\244' ]
+	[ "$(eval "dcache -s \"\$dir\" get $word")" = x ]
+}
+
 @test "keys of raftd up to the next slash, and names of chordd" {
 	serve raftd --dev
 	export RAFTD_STORE=http://$at

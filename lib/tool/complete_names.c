@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/json.h"
+#include "base/printable.h"
 #include "base/span.h"
 #include "base/text.h"
 #include "os/clock.h"
@@ -71,26 +72,34 @@ static void add_member(struct buf *name, struct span line, const char *member)
 		out_add_json_text(name, v);
 }
 
-/* Quoted for bash, where `quote` is open. */
+static void add_byte_for_bash(struct buf *b, unsigned char c, char quote)
+{
+	if (quote == '\'' && c == '\'')
+		buf_add_str(b, "'\\''");
+	else if (quote == '"' && c == '!')
+		buf_add_str(b, "\"'!'\"");
+	else if (quote == '"' ? strchr("$`\"\\", c) != NULL
+	                      : quote == 0 && !isalnum(c) && strchr("_@%+=:,./-", c) == NULL)
+		buf_printf(b, "\\%c", c);
+	else
+		buf_add_char(b, (char)c);
+}
+
+/* Quoted for bash, where `quote` is open.  bash lists names as they are, so all are printable. */
 static void add_for_bash(struct buf *b, struct span name, char quote)
 {
 	const char around[2] = {quote, '\0'};
 
-	for (size_t i = 0; i < name.len; i++) {
+	for (size_t i = 0, len; i<name.len; i += len> 0 ? len : 1) {
 		unsigned char c = (unsigned char)name.p[i];
 
-		if (c < ' ' || c == 0x7f)
+		len = printable_len(name.p + i, name.len - i);
+		if (len == 0)
 			buf_printf(b, "%s$'\\%03o'%s", around, c, around);
-		else if (quote == '\'' && c == '\'')
-			buf_add_str(b, "'\\''");
-		else if (quote == '"' && c == '!')
-			buf_add_str(b, "\"'!'\"");
-		else if (quote == '"' ? strchr("$`\"\\", c) != NULL
-		                      : quote == 0 && c < 0x80 && !isalnum(c) &&
-		                            strchr("_@%+=:,./-", c) == NULL)
-			buf_printf(b, "\\%c", c);
+		else if (len == 1)
+			add_byte_for_bash(b, c, quote);
 		else
-			buf_add_char(b, (char)c);
+			buf_add(b, name.p + i, len);
 	}
 	/* readline closes the quote, but not behind a character that looks as if it did. */
 	if (quote != 0 && b->len > 0 && b->data[b->len - 1] == quote)
