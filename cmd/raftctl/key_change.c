@@ -22,6 +22,7 @@
 #include "tool/key.h"
 
 #define VARIABLE  "SHOAL_KEY_FILE"
+#define VIGIL_KEY "/etc/shoal/vigil.key" /* the copy that vigil join makes */
 #define SETTLE_NS (5 * CLOCK_NS_PER_SEC) /* connections with the old key are gone in 2 */
 #define LOOK_MS   20
 
@@ -273,6 +274,26 @@ static void begin_change(struct key_change *g, const char *from)
 	add_key(&g->k, g->new);
 }
 
+/* vigil is not a member of the cluster, so the change does not reach its copies of the key. */
+static void warn_if_vigil_shares_key(const struct key_change *g)
+{
+	unsigned char key[CRYPT_KEY_LEN];
+	struct err ignored;
+	bool is_shared = false;
+	uint64_t number;
+
+	if (keyfile_read(VIGIL_KEY, key, NULL, &ignored) < 0)
+		return;
+	number = seal_key_number(key);
+	crypt_wipe(key, sizeof(key));
+	for (size_t i = 0; i < g->k.count; i++)
+		is_shared |= number == seal_key_number(g->k.key[i]);
+	if (is_shared && number != seal_key_number(g->new))
+		tool_warn(VIGIL_KEY
+		          " is the old cluster key, which vigil serve may refuse after "
+		          "its next start: follow \"Change the key of vigil\" in shoal-fleet(7)");
+}
+
 static int spread_key(struct key_change *g, bool keep_old)
 {
 	enum newkey_step last = keep_old ? NEWKEY_FIRST : NEWKEY_ONLY;
@@ -412,6 +433,7 @@ int raftctl_key_change(struct opts *o)
 	if (w.changes) {
 		read_members(&g);
 		begin_change(&g, w.file);
+		warn_if_vigil_shares_key(&g);
 	}
 	r = w.changes ? spread_key(&g, w.keep_old) : status(&g, w.json);
 	cluster_view_done(&g.c);

@@ -20,7 +20,7 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	for n in 1 2 3; do run_lines "$n" "Firewall"; done
 	for n in 1 2 3; do wait_for 120 is_well "$n"; done
 	echo "# a cluster and a ring of three hosts, by the lines: $((SECONDS - begin)) s" >&3
-	run_lines 1 "Hear of jobs that did not run" -v 'vigil join'
+	run_lines 1 "Hear of jobs that did not run" -v 'vigil join\|vigil ls'
 	for n in 1 2 3; do run_lines "$n" "Hear of jobs that did not run" 'vigil join'; done
 
 	# One lock for all, though no variable says so.
@@ -53,7 +53,7 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	exits_with 1 is_well 1
 	rm -r h3
 	start_host 3
-	on 1 scp -p /etc/shoal/key root@10.0.0.3:/etc/shoal/
+	on 1 scp -p /etc/shoal/key /etc/shoal/vigil-hosts.key root@10.0.0.3:/etc/shoal/
 	run_lines 3 "On each host"
 	wait_for 120 on 3 raftctl get a
 	[ "$(on 3 raftctl get a)" = 2 ]

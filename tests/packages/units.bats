@@ -1,4 +1,5 @@
 # The units of systemd and the line of cron that come with an installation.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
 load ../lib/common
@@ -52,6 +53,18 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[[ $(unit) == *" no key" ]]
 	raftctl keygen key && cp key cred/key
 	[[ $(unit) == *" $PWD/cred/key" ]]
+}
+
+@test "vigil gets its own key, or else the cluster key with a warning" {
+	export OPTIONS=--check CREDENTIALS_DIRECTORY=$PWD
+	raftctl keygen key
+	echo none >own-key
+	run -0 "$top/share/systemd/unit" vigil "$PWD/bin/raftd"
+	[[ ${lines[0]} == 'vigil uses the cluster key;'* && ${lines[1]} == "<--check> $PWD/key" ]]
+	rm own-key
+	vigil keygen own-key
+	run -0 "$top/share/systemd/unit" vigil "$PWD/bin/raftd"
+	[ "$output" = "<--check> $PWD/own-key" ]
 }
 
 @test "the units are sound, and the daemons may do little" {

@@ -11,7 +11,7 @@ setup_file() {
 	for n in 1 2 3; do start_host "$n"; done
 	run_lines 1 "On the first host"
 	for n in 1 2 3; do run_lines "$n" "On each host"; done
-	run_lines 1 "Hear of jobs that did not run" -v 'vigil join'
+	run_lines 1 "Hear of jobs that did not run" -v 'vigil join\|vigil ls'
 	for n in 1 2 3; do run_lines "$n" "Hear of jobs that did not run" 'vigil join'; done
 	for n in 1 2 3; do wait_for 60 is_well "$n" >/dev/null; done
 }
@@ -55,6 +55,8 @@ found() { on "$1" curl -s -m 20 -o /dev/null "http://10.0.0.1:$2/healthz"; }
 	on 2 vigil run report 24h -- true
 }
 
+all_jobs() { run_lines 1 "Hear of jobs that did not run" 'vigil ls'; }
+
 @test "fleet: cron's backup waits for its directory, and brings everything back" {
 	echo 30 | on 2 evlog append -q order-42 -t Placed
 	on 2 vigil run sweep 24h -- true
@@ -97,7 +99,7 @@ found() { on "$1" curl -s -m 20 -o /dev/null "http://10.0.0.1:$2/healthz"; }
 	exits_with 1 is_well 2
 	rm -r h1
 	start_host 1
-	on 2 scp -p /etc/shoal/key root@10.0.0.1:/etc/shoal/
+	on 2 scp -p /etc/shoal/key /etc/shoal/vigil-hosts.key root@10.0.0.1:/etc/shoal/
 	run_lines 1 "On each host"
 	run_lines 1 "Hear of jobs that did not run"
 	wait_for 60 is_well 1
@@ -109,14 +111,49 @@ found() { on "$1" curl -s -m 20 -o /dev/null "http://10.0.0.1:$2/healthz"; }
 	local n
 	on 3 vigil run sweep 24h -- true
 	[ -z "$(cron_runs 3 'vigil check --server')" ]
-	on 1 vigil ls -s http://127.0.0.1:8520 | grep h3
+	all_jobs | grep h3
 	lose_host 3
 	start_host 4
-	on 2 scp -p /etc/shoal/key root@10.0.0.4:/etc/shoal/
+	on 2 scp -p /etc/shoal/key /etc/shoal/vigil-hosts.key root@10.0.0.4:/etc/shoal/
 	run_lines 4 "On each host"
 	for n in 1 2 4; do run_lines "$n" "Replace a lost host" '^sed'; done
 	run_lines 1 "Replace a lost host" -v '^sed'
 	for n in 1 2 4; do wait_for 60 is_well "$n"; done
-	run ! on 1 sh -c 'vigil ls -s http://127.0.0.1:8520 | grep h3'
+	run -0 all_jobs
+	[[ $output != *h3* ]]
 	[ "$(on 4 shoal status | grep -c '3 of 3')" -eq 1 ]
+}
+
+# The tests that use this come last, because chordd keeps the old key.
+change_cluster_key() {
+	on 2 raftctl key change && on 2 scp -p /etc/shoal/key root@10.0.0.1:/etc/shoal/
+}
+
+# reports N JOB: a run on that host reaches the server.
+reports() {
+	on "$1" vigil run "$2" 24h -- true
+	[ -z "$(cron_runs "$1" 'vigil check --server')" ]
+	all_jobs | grep -w "$2"
+}
+
+@test "fleet: vigil's key does not open the cluster, and a new cluster key does not affect vigil" {
+	on 2 raftctl put secret 1
+	run ! on 2 env SHOAL_KEY_FILE=/etc/shoal/vigil.key raftctl get secret --timeout 2s
+	run -0 change_cluster_key
+	[[ $output != *vigil* ]]
+	on 1 systemctl try-restart vigil
+	reports 2 after-change
+}
+
+@test "fleet: hosts that joined vigil with the cluster key keep working, and can get another key" {
+	local n
+	for n in 1 2; do on "$n" rm /etc/shoal/vigil-hosts.key; done
+	on 1 systemctl try-restart vigil
+	for n in 1 2; do on "$n" sh -c 'vigil join http://10.0.0.1:8520 </etc/shoal/key'; done
+	reports 2 shared-key
+	run -0 change_cluster_key
+	[[ $output == *'/etc/shoal/vigil.key'*'"Change the key of vigil"'* ]]
+	run_lines 1 "Change the key of vigil"
+	for n in 1 2; do run_lines "$n" "Hear of jobs that did not run" 'vigil join'; done
+	reports 2 own-key
 }
