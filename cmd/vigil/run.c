@@ -99,18 +99,6 @@ static void read_tree(struct buf *json)
 	buf_done(&tree);
 }
 
-/* Cron fields give the next start after a run that lasted beyond the start that was due. */
-static int64_t find_next_ns(const struct wrapper *w)
-{
-	const struct run_record *r = &w->record;
-	int64_t next_ns;
-
-	if (w->words.schedule.kind != SCHEDULE_FIELDS || r->due_ns == 0 || r->end_ns <= r->due_ns)
-		return 0;
-	next_ns = schedule_next_ns(&w->words.schedule, r->end_ns, clock_east_s);
-	return next_ns != SCHEDULE_NEVER ? next_ns : 0;
-}
-
 static void end_file(struct wrapper *w)
 {
 	struct buf tree = {0};
@@ -122,7 +110,7 @@ static void end_file(struct wrapper *w)
 		return;
 	(void)getrusage(RUSAGE_CHILDREN, &use);
 	r->end_ns = clock_wall_ns();
-	r->next_ns = find_next_ns(w);
+	r->next_ns = find_next_due_ns(&w->words.schedule, r);
 	r->took_ns = clock_mono_ns() - w->mono_ns;
 	r->cpu_ns = to_ns(&use.ru_utime) + to_ns(&use.ru_stime);
 	r->memory = (uint64_t)use.ru_maxrss * 1024;

@@ -1,5 +1,6 @@
 #include "tool/job_verdict.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -106,13 +107,27 @@ bool job_notice_parse(struct span datagram, struct span secret, struct job_notic
 
 /* ---- The verdict. */
 
+void job_detail_printf(char ret[JOB_DETAIL_MAX + 1], const char *fmt, ...)
+{
+	char text[JOB_DETAIL_MAX + 2]; /* one more byte shows whether a character is split */
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	ret[copy_cut(ret, span_str(text), JOB_DETAIL_MAX)] = '\0';
+}
+
 static void add_skip(struct job_evidence *ev, const struct job_notice *n)
 {
 	const enum skip_reason reason = skip_reason_parse(n->label);
 	const uint8_t status = (uint8_t)n->number;
+	/* A script may handle a command's own status 75, like any other status. */
+	const bool is_own_status =
+	    n->kind == JOB_SKIPPED && reason == SKIP_TEMPFAIL && status == STATUS_TEMPFAIL;
 
-	ev->has_tempfail |= reason == SKIP_TEMPFAIL;
-	if (reason == SKIP_NONE || reason == SKIP_TEMPFAIL)
+	ev->has_tempfail |= is_own_status;
+	if (reason == SKIP_NONE || is_own_status)
 		return;
 	ev->skip_statuses[status / 8] |= (uint8_t)(1u << (status % 8));
 	if (skip_is_on_time(reason) && ev->reason != SKIP_NONE && !skip_is_on_time(ev->reason))
@@ -145,7 +160,6 @@ static bool is_skip_status(const struct job_evidence *ev, int status)
 struct job_verdict job_verdict_of(const struct job_evidence *ev, int status)
 {
 	struct job_verdict v = {.kind = status == 0 ? JOB_WORKED : JOB_FAILED, .status = status};
-	size_t len = 0;
 
 	if (status == STATUS_TEMPFAIL) {
 		v.kind = JOB_SKIPPED;
@@ -161,9 +175,10 @@ struct job_verdict job_verdict_of(const struct job_evidence *ev, int status)
 		return v;
 	v.reason = ev->reason;
 	if (v.kind == JOB_FAILED && ev->failed_status != 0)
-		len = (size_t)snprintf(v.detail, sizeof(v.detail),
-		                       "a command exited with status %d, and ", ev->failed_status);
-	v.detail[len + copy_cut(v.detail + len, span_str(ev->detail), JOB_DETAIL_MAX - len)] = '\0';
+		job_detail_printf(v.detail, "a command exited with status %d; then %s",
+		                  ev->failed_status, ev->detail);
+	else
+		memcpy(v.detail, ev->detail, sizeof(v.detail));
 	return v;
 }
 

@@ -55,6 +55,10 @@ struct job_verdict {
 	char detail[JOB_DETAIL_MAX + 1];
 };
 
+/* Formats a detail, which is cut between two characters if it is too long. */
+void job_detail_printf(char ret[JOB_DETAIL_MAX + 1], const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
+
 /* The notices about one command so far.  A zeroed struct has none. */
 struct job_evidence {
 	bool has_worked, has_failed;

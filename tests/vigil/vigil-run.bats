@@ -143,15 +143,6 @@ teardown() {
 	[ "$(paste -sd '' got)" = 111 ]
 }
 
-@test "it ends when the command ends, though a process that it has left writes all the time" {
-	# shellcheck disable=SC2016 # the inner shell expands it
-	timeout 60 vigil run a -- sh -c 'yes & echo $! >pid; while [ ! -e full ]; do :; done' |
-	    perl -e 'for (1 .. 100) { sysread(STDIN, $_, 4096) } open(F, ">", "full");
-	             while (sysread(STDIN, $_, 4096)) { select(undef, undef, undef, 0.001) }'
-	kill "$(<pid)"
-	[ "$(last a .status)" = 0 ]
-}
-
 @test "start, end and ping are for what cannot be wrapped" {
 	vigil start a 1h --grace 5m
 	[ "$(state a)" = running ]

@@ -26,7 +26,7 @@ static struct job_verdict judge_script(const char *script, int status)
 	    ['w'] = {.kind = JOB_WORKED},       ['f'] = {.kind = JOB_FAILED, .number = 3},
 	    ['a'] = {.kind = JOB_ADMITTED},     ['b'] = skipped(SKIP_BREAKER_OPEN, 75),
 	    ['d'] = skipped(SKIP_SLOT_DONE, 0), ['e'] = skipped(SKIP_LOCKED_ELSEWHERE, 9),
-	    ['t'] = skipped(SKIP_TEMPFAIL, 75)};
+	    ['s'] = skipped(SKIP_TEMPFAIL, 0),  ['t'] = skipped(SKIP_TEMPFAIL, 75)};
 	struct job_evidence ev = {0};
 
 	for (; *script != '\0'; script++)
@@ -46,6 +46,7 @@ static const struct {
     {"f", 0, JOB_WORKED, SKIP_NONE},
     {"t", 0, JOB_WORKED, SKIP_NONE},
     {"d", 0, JOB_SKIPPED, SKIP_SLOT_DONE},
+    {"s", 0, JOB_SKIPPED, SKIP_TEMPFAIL},
     {"d", 1, JOB_FAILED, SKIP_NONE},
     {"b", 0, JOB_SKIPPED, SKIP_BREAKER_OPEN},
     {"b", 75, JOB_SKIPPED, SKIP_BREAKER_OPEN},
@@ -79,7 +80,7 @@ static void notices_and_status_decide_the_verdict(void **state)
 			         cases[i].status, v.kind, v.reason);
 	}
 	assert_string_equal(judge_script("fb", 75).detail,
-	                    "a command exited with status 3, and detail");
+	                    "a command exited with status 3; then detail");
 }
 
 static void another_wrapper_does_not_change_a_verdict(void **state)
