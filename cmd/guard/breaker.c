@@ -190,6 +190,7 @@ static void refuse_call(const struct guarded_call *call, struct guard_end *ret)
 		if (b->otherwise != NULL)
 			command_replace(call->c, b->otherwise, ret);
 	}
+	ret->skip = SKIP_BREAKER_OPEN;
 	if (ret->name == NULL) /* the command in its place had no trouble of its own */
 		ending_say(ret, b->link.name, "'%s' was not run: %s", call->c->command[0], why.msg);
 }

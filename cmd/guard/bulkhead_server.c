@@ -171,6 +171,7 @@ static int64_t find_wait(const struct chain *c, const struct bulkhead_link *b)
 void run_at_server(struct chain *c, const struct bulkhead_link *b, struct guard_end *ret)
 {
 	int64_t wait_ns = find_wait(c, b);
+	const struct job_evidence before = c->evidence;
 	struct place_report report;
 	struct err e;
 	int spool;
@@ -187,8 +188,10 @@ void run_at_server(struct chain *c, const struct bulkhead_link *b, struct guard_
 	run_behind(c, b, wait_ns, spool, ret);
 	read_report(spool, &report);
 	close(spool);
-	if (report.had_place)
+	if (report.had_place) {
 		count_place(b, "run", report.wait_ns);
-	else
-		end_without(c, b, ret);
+		return;
+	}
+	c->evidence = before; /* only dlock ran, which is not an attempt of the command */
+	end_without(c, b, ret);
 }

@@ -210,6 +210,7 @@ static void open_chain(struct chain *c)
 	struct err e;
 
 	c->has_terminal = proc_has_terminal();
+	c->has_listener = job_notice_has_listener();
 	if (rand_bytes(id, sizeof(id), &e) < 0 ||
 	    sig_open(&c->sig, c->has_terminal ? sig_at_terminal : sig_forwarded, &e) < 0)
 		tool_fail(&e);
@@ -241,6 +242,7 @@ static int run_whole(struct chain *c)
 	status_text(&c->status, "outcome", outcome_of(&end));
 	status_u64(&c->status, "status", (uint64_t)end.status);
 	status_told(&c->status);
+	verdict_send(c, &end);
 	metrics_write();
 	if (end.signal != 0)
 		tool_die_by_signal(end.signal);

@@ -11,7 +11,9 @@
 #include "os/proc/supervise.h"
 #include "os/wait.h"
 
-#define VARIABLES 3
+#define VARIABLES 4
+
+enum { FD_TIMER, FD_NOTICES, FDS };
 
 struct supervised {
 	struct supervision s;
@@ -19,6 +21,7 @@ struct supervised {
 	struct proc p;
 	struct proc_spec spec;
 	int timer; /* -1: there is no limit */
+	struct job_listener listener;
 	struct guard_end *end;
 };
 
@@ -45,8 +48,9 @@ static void put_ids(struct buf *b, const struct chain *c)
 }
 
 /* Fill env with changes for the struct proc_spec; their text is in *b. */
-static void make_environ(const struct chain *c, struct buf *b, const char *env[VARIABLES + 1])
+static void make_environ(const struct supervised *s, struct buf *b, const char *env[VARIABLES + 1])
 {
+	const struct chain *c = s->c;
 	size_t starts[VARIABLES + 1] = {0};
 	size_t count = 0;
 
@@ -62,6 +66,8 @@ static void make_environ(const struct chain *c, struct buf *b, const char *env[V
 	}
 	for (size_t i = 0; i < count; i++)
 		env[i] = b->data + starts[i];
+	if (c->has_listener)
+		env[count++] = s->listener.variable;
 	env[count] = NULL;
 }
 
@@ -102,7 +108,7 @@ static int start_command(struct supervised *s, struct err *e)
 			fds[fd_count++] = (struct proc_fd){streams[i], i};
 	for (const int *fd = c->keep; *fd != 0; fd++)
 		fds[fd_count++] = (struct proc_fd){*fd, *fd};
-	make_environ(c, &text, env);
+	make_environ(s, &text, env);
 	s->spec = (struct proc_spec){.argv = c->command,
 	                             .fds = fds,
 	                             .fd_count = fd_count,
@@ -162,6 +168,7 @@ static int tend_command(struct supervision *supervision, struct err *e)
 {
 	struct supervised *s = container_of(supervision, struct supervised, s);
 
+	job_listener_read(&s->listener);
 	if (clock_boot_ns() >= s->c->limit.end_ns)
 		return stop_late(s, e) < 0 ? -1 : 1;
 	return tend_timer(s, e);
@@ -169,14 +176,16 @@ static int tend_command(struct supervision *supervision, struct err *e)
 
 static int await_end(struct supervised *s, struct err *e)
 {
-	s->s = (struct supervision){.p = &s->p,
-	                            .spec = &s->spec,
-	                            .sig = &s->c->sig,
-	                            .fds = {{.fd = s->timer, .events = POLLIN}},
-	                            .fd_count = 1,
-	                            .hear = hear_signal,
-	                            .tend = tend_command,
-	                            .warn = warn_unguarded};
+	s->s =
+	    (struct supervision){.p = &s->p,
+	                         .spec = &s->spec,
+	                         .sig = &s->c->sig,
+	                         .fds = {[FD_TIMER] = {.fd = s->timer, .events = POLLIN},
+	                                 [FD_NOTICES] = {.fd = s->listener.fd, .events = POLLIN}},
+	                         .fd_count = FDS,
+	                         .hear = hear_signal,
+	                         .tend = tend_command,
+	                         .warn = warn_unguarded};
 	return supervise_command(&s->s, e);
 }
 
@@ -207,7 +216,7 @@ static void see_how_it_ended(struct supervised *s)
 
 void command_run(struct chain *c, struct guard_end *ret)
 {
-	struct supervised s = {.c = c, .timer = -1, .end = ret};
+	struct supervised s = {.c = c, .timer = -1, .listener.fd = -1, .end = ret};
 	int64_t now_ns = clock_boot_ns();
 	struct err e;
 
@@ -217,11 +226,16 @@ void command_run(struct chain *c, struct guard_end *ret)
 		           c->command[0]);
 		return;
 	}
+	if (c->has_listener)
+		job_listener_open(&s.listener);
 	if (open_timer(&s, &e) == 0 && start_command(&s, &e) == 0 && await_end(&s, &e) >= 0) {
 		see_how_it_ended(&s);
 	} else {
 		ending_fail(ret, tool_name(), &e);
 	}
+	job_listener_close(&s.listener);
+	if (ret->ran)
+		verdict_add_command(c, &s.listener.evidence, ret);
 	proc_done(&s.p);
 	if (s.timer >= 0)
 		close(s.timer);
@@ -233,9 +247,11 @@ void command_replace(struct chain *c, const char *string, struct guard_end *ret)
 	char option[] = "-c";
 	char *shell[] = {program, option, (char *)(uintptr_t)string, NULL};
 	char **command = c->command;
+	const struct job_evidence before = c->evidence;
 
 	*ret = (struct guard_end){0};
 	c->command = shell;
 	command_run(c, ret);
 	c->command = command;
+	c->evidence = before; /* a fallback does not do the work of the command */
 }

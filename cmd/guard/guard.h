@@ -18,6 +18,7 @@
 #include "base/id.h"
 #include "os/proc/sig.h"
 #include "tool/guard_store.h"
+#include "tool/job_notice.h"
 #include "tool/metrics.h"
 #include "tool/opt.h"
 #include "tool/status.h"
@@ -36,7 +37,8 @@ struct guard_end {
 	bool is_broken; /* it cannot be run at all */
 	bool refused;   /* by a guard, which says how long that will be so: */
 	int64_t wait_ns;
-	const char *name; /* of the guard that has something to say: why */
+	enum skip_reason skip; /* set by a guard that has its own reason, or ran a fallback */
+	const char *name;      /* of the guard that has something to say: why */
 	char why[ERR_MSG_MAX];
 };
 
@@ -64,6 +66,8 @@ struct chain {
 	struct sig sig;
 	char id[ID_HEX_LEN + 1]; /* by which the command's processes are known */
 	bool has_terminal;
+	bool has_listener;            /* a wrapper around the chain wants its verdict */
+	struct job_evidence evidence; /* of the attempts so far */
 	/* For the command that is started next: */
 	struct time_limit limit;
 	struct chain_alarm *alarms;
@@ -132,6 +136,15 @@ void command_replace(struct chain *c, const char *string, struct guard_end *ret)
 
 /* A line for --status-fd: why, and when to come again; -1: nobody knows. */
 void tell_refusal(struct chain *c, const char *name, int64_t wait_ns, const char *why);
+
+/* ---- verdict.c */
+
+/* Adds an attempt to c->evidence; `inside` has the notices that its command sent. */
+void verdict_add_command(struct chain *c, const struct job_evidence *inside,
+                         const struct guard_end *end);
+
+/* The chain has ended: sends its verdict, if a wrapper listens. */
+void verdict_send(struct chain *c, const struct guard_end *end);
 
 /* ---- store.c */
 

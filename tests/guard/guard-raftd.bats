@@ -2,6 +2,7 @@
 # name with raftd, and by links to it in servers, guard-STORE.bats, with those of other makers.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/servers"
+load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/../lib/verdict"
 
 setup() { servers_setup; }
 teardown() { dlock_teardown; }
@@ -135,6 +136,17 @@ teardown() { dlock_teardown; }
 	echo >one
 	wait_for 60 has_line order 2
 	[ "$(paste -sd ' ' order)" = "1 2" ]
+}
+
+@test "bulkhead: a place that is not free, or a server that is away, is no lock held elsewhere" {
+	hold_place disk 1 one
+	verdict_is '75 refused' bulkhead -N disk -j 1 -w 0 -- touch ran
+	verdict_is '75 refused' deadline 0.3 -- bulkhead -N disk -j 1 -- touch ran
+	verdict_is '0 -' bulkhead -N other -j 1 -- true
+	verdict_is '75 refused' bulkhead -N other -j 1 -- bulkhead -N disk -j 1 -w 0 -- touch ran
+	verdict_is '69 -' bulkhead -s "unix:$PWD/none" -N disk -j 1 -w 0 -- touch ran
+	verdict_is '0 -' bulkhead -s "unix:$PWD/none" -N disk -j 1 -w 0 --on-away run -- true
+	[ ! -e ran ]
 }
 
 @test "bulkhead: guards around and in a place work as elsewhere" {

@@ -1,0 +1,48 @@
+/* verdict: reports to an enclosing vigil run or dlock whether the chain did its work. */
+#include "guard.h"
+
+/* A later attempt replaces the refusals of earlier attempts, but not their failures. */
+static void add_attempt(struct chain *c, const struct job_verdict *v)
+{
+	const struct job_notice n = job_verdict_notice(v);
+
+	job_evidence_add(&c->evidence, &(struct job_notice){.kind = JOB_ADMITTED});
+	job_evidence_add(&c->evidence, &n);
+}
+
+void verdict_add_command(struct chain *c, const struct job_evidence *inside,
+                         const struct guard_end *end)
+{
+	struct job_verdict v = {.kind = JOB_FAILED, .status = end->status};
+
+	if (!end->late && end->signal == 0)
+		v = job_verdict_of(inside, end->status);
+	add_attempt(c, &v);
+}
+
+/*
+ * A refusal exits with 75, or with 124 if the deadline had passed.  Any other status, such as that
+ * of an unreachable store or of a failing --else, is not named here and so remains a failure.
+ */
+static void add_refusal(struct chain *c, const struct guard_end *end)
+{
+	struct job_verdict v = {.kind = JOB_SKIPPED,
+	                        .reason = end->skip != SKIP_NONE ? end->skip : SKIP_REFUSED,
+	                        .status = end->late && !end->ran ? TOOL_TIMEOUT : TOOL_TEMPFAIL};
+
+	if (end->name != NULL)
+		job_detail_printf(v.detail, "%s: %s", end->name, end->why);
+	add_attempt(c, &v);
+}
+
+void verdict_send(struct chain *c, const struct guard_end *end)
+{
+	struct job_verdict v;
+
+	if (!c->has_listener)
+		return;
+	if (end->skip != SKIP_NONE || (!end->ran && !end->stopped))
+		add_refusal(c, end);
+	v = job_verdict_of(&c->evidence, end->status);
+	job_notice_verdict(&v);
+}

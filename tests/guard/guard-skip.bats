@@ -1,0 +1,69 @@
+# What the guards report to an enclosing vigil run when they do not run their command.
+
+load lib/guard
+load ../lib/verdict
+
+setup() {
+	guard_setup
+	export BREAKER_STORE=$PWD/state RATELIMIT_STORE=$PWD/state DLOCK_STORE=$PWD/locks
+	breaker -N open -- true
+	breaker trip open
+}
+teardown() { guard_teardown; }
+
+@test "an open breaker is reported, also with a fallback and in a chain" {
+	verdict_is '75 breaker-open' breaker -N open -- touch ran
+	[[ $(jq -r .skip_detail record) == "breaker: 'touch' was not run: 'open' is open"* ]]
+	verdict_is '0 breaker-open' breaker -N open --else 'deadline 1m -- true' -- touch ran
+	echo old >last
+	verdict_is '0 breaker-open' breaker -N open --else-last last -- touch ran
+	verdict_is '75 breaker-open' deadline 1m -- backoff -n 2 --delay 1ms -- \
+	    breaker -N open -- touch ran
+	verdict_is '0 breaker-open' deadline 1m -- sh -c 'breaker -N open -- touch ran; true'
+	[ ! -e ran ]
+}
+
+@test "a fallback that fails is a failure" {
+	verdict_is '3 -' breaker -N open --else 'exit 3' -- true
+}
+
+@test "a rate limit, a full bulkhead and an expired deadline are refusals" {
+	verdict_is '0 -' ratelimit -N api -w 0 1/h -- true
+	verdict_is '75 refused' ratelimit -N api -w 0 1/h -- touch ran
+	bulkhead -N db -j 1 -- sh -c ': >holds; exec sleep 1000' 3>&- &
+	started $!
+	wait_for 60 test -e holds
+	verdict_is '75 refused' bulkhead -N db -j 1 -w 0 -- touch ran
+	verdict_is '124 refused' env DEADLINE=1000000000000 backoff -- touch ran
+	[ ! -e ran ]
+}
+
+@test "a command that a deadline ends has failed" {
+	verdict_is '124 -' deadline 100ms -- sh -c 'breaker -N open -- true; sleep 1000'
+}
+
+@test "a refusal followed by a success is a success" {
+	echo 'breaker -N open -- true || { breaker reset open; exit 75; }' >try
+	verdict_is '0 -' backoff --delay 1ms -- sh try
+	ratelimit -N api 5/s -- true
+	verdict_is '0 -' backoff -n 0 --delay 1ms -- ratelimit -N api -w 0 5/s -- true
+}
+
+@test "a failure followed by refusals is a failure" {
+	verdict_is '75 failed' backoff -n 2 --for 1m --delay 1ms -- \
+	    breaker -N api --in-a-row 1 --open 1h -- sh -c 'exit 3'
+	[[ $(jq -r .skip_detail record) == 'a command exited with status 3; then breaker: '* ]]
+	verdict_is '75 failed' dlock job backoff -n 2 --delay 1ms -- \
+	    sh -c 'breaker -N other --in-a-row 1 --open 1h -- false'
+}
+
+@test "the last attempt gives the reason" {
+	dlock --once=365d job true
+	echo '[ "$BACKOFF_TRY" = 2 ] || exec breaker -N open -- true
+	    dlock --once=365d job true' >try
+	verdict_is '0 slot-done' backoff --delay 1ms -- sh try
+}
+
+@test "without a listener the guards add no variable" {
+	run -1 deadline 1m -- printenv VIGIL_NOTICE
+}
