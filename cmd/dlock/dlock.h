@@ -13,8 +13,10 @@
 #include "dlock/lease.h"
 #include "dlock/lock.h"
 #include "dlock/names.h"
+#include "dlock/once.h"
 #include "dlock/store_retry.h"
 #include "os/proc/proc.h"
+#include "tool/job_notice.h"
 #include "tool/location.h"
 #include "tool/opt.h"
 #include "tool/status.h"
@@ -38,6 +40,7 @@ struct job {
 	int64_t ttl_ns, kill_after_ns, takeover_ns;
 	int64_t min_hold_ns, max_hold_ns;
 	int64_t slot_ns; /* of --once */
+	bool rerun_failed;
 	int stop_signal;
 	int not_taken; /* the exit status then */
 	/* When a lock is lost: */
@@ -86,6 +89,12 @@ bool holder_next(struct span *lines, struct holder *ret);
 /* "process 123 on host1 since 2026-...Z: tar cf x", for a message. */
 void holder_say(const struct holder *h, struct buf *ret);
 
+/*
+ * Sets the reason and the detail in *ret for a lock whose holders are these lines: whether it is
+ * held on this host or only on other hosts.
+ */
+void holder_explain(const char *name, struct span lines, struct job_verdict *ret);
+
 /* A member of the object as text, nothing where it is missing. */
 void holder_text(const struct json_doc *d, const char *key, struct buf *ret);
 
@@ -110,7 +119,11 @@ struct grips {
 	bool told_trouble;          /* why the store is asked again */
 	unsigned late;              /* answers that came too late for a command to start */
 	int64_t slot;               /* of --once, where it begins, in seconds since 1970; else 0 */
-	char owner[ID_HEX_LEN + 1]; /* the same for all */
+	enum once_outcome outcome;  /* of the slot, if it is done */
+	bool is_outcome_unread;     /* the store failed before the outcome was known */
+	struct job_verdict refusal; /* why grips_take() did not get a lock */
+	struct job_listener listener; /* for notices from the command */
+	char owner[ID_HEX_LEN + 1];   /* the same for all */
 	size_t count;
 	struct grip one[LOCK_NAMES_MAX];
 };
@@ -187,6 +200,22 @@ int hold(struct grips *g, const struct sig *sig, struct hold_result *ret, struct
 /* Go on to keep them until until_ns of clock_boot_ns(), a loss, or a signal to end. */
 int hold_on(struct grips *g, const struct sig *sig, int64_t until_ns, struct err *e);
 
+/* ---- slot.c: --once */
+
+int64_t slot_now(const struct job *job);
+
+/*
+ * Returns 1 if g->slot is to be skipped, 0 if the command is to run, GRIPS_LOST, or -1.  Retries
+ * for as long as g->retry allows.
+ */
+int slot_is_done(struct grips *g, struct err *e);
+
+/* Reports why the slot is skipped: to an enclosing wrapper, with -v, and on a terminal. */
+void slot_report_skip(const struct grips *g);
+
+/* Records that the slot is done, while the lock is held; status is that of the command itself. */
+void slot_record(struct grips *g, const struct job_verdict *v, int64_t began_ns, int status);
+
 /* ---- environ.c */
 
 /* What the command finds in its environment, as changes for a struct proc_spec. */
@@ -206,8 +235,6 @@ void tell_forced(const struct grips *g);
 /* The store cannot do it now, and is asked again. */
 void tell_trouble(struct job *job, const struct err *why);
 void tell_again(struct job *job, int64_t pause_ns);
-/* The run was done before; line: by whom, as dlock/once.h has it, or empty. */
-void tell_done(const struct job *job, const char *name, struct span line);
 /* why may be NULL. */
 void tell_end(struct job *job, const char *outcome, int status, const struct err *why);
 

@@ -6,7 +6,7 @@
 #include "dlock.h"
 #include "os/clock.h"
 
-#define VARIABLES 7
+#define VARIABLES 8
 
 /* As a string of its own. */
 static char *take(struct buf *b)
@@ -72,6 +72,7 @@ char **lock_environ_make(const struct grips *g)
 	char **env = tool_alloc(VARIABLES + 1, sizeof(*env));
 	struct buf ttl = {0};
 	struct buf slot = {0};
+	struct buf notice = {0};
 	size_t n = 5;
 
 	buf_printf(&ttl, "DLOCK_TTL_MS=%jd", (intmax_t)(g->job->ttl_ns / CLOCK_NS_PER_MS));
@@ -83,6 +84,10 @@ char **lock_environ_make(const struct grips *g)
 	if (g->slot != 0) {
 		buf_printf(&slot, "DLOCK_SLOT=%jd", (intmax_t)g->slot);
 		env[n++] = take(&slot);
+	}
+	if (g->listener.variable[0] != '\0') {
+		buf_add_str(&notice, g->listener.variable);
+		env[n++] = take(&notice);
 	}
 	env[n] = dir != NULL ? pair("DLOCK_STORE", dir) : NULL;
 	free(dir);

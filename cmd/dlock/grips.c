@@ -27,6 +27,7 @@ int grips_open(struct grips *g, struct job *job, const struct store_target *targ
 
 	g->job = job;
 	g->target = target;
+	g->listener.fd = -1;
 	if (rand_bytes(id, sizeof(id), e) < 0)
 		return -1;
 	id_put_hex(g->owner, id);
@@ -102,6 +103,36 @@ static int enter(struct grips *g, struct grip *one, const struct holder *h)
 	return 1;
 }
 
+/* A server that names no holder gives no reason to believe that another host does the work. */
+static void explain_refusal(struct grips *g, const struct grip *one, int count,
+                            const struct buf *lines)
+{
+	const bool is_directory = g->target->url.scheme == URL_FILE;
+
+	if (count > 0 && (lines->len > 0 || !is_directory)) {
+		holder_explain(one->name, (struct span){lines->data, lines->len}, &g->refusal);
+		return;
+	}
+	g->refusal.reason = is_directory ? SKIP_LOCKED_HERE : SKIP_REFUSED;
+	job_detail_printf(g->refusal.detail, "'%s' is not free, and its holder is unknown",
+	                  one->name);
+}
+
+/* The lock may have passed to another host during the wait. */
+static void update_refusal(struct grips *g, const struct grip *one)
+{
+	struct buf lines = {0};
+	struct err ignored;
+	int n;
+
+	if (g->job->wait_ns == 0 || !job_notice_has_listener())
+		return;
+	n = lock_holders(one->lock, &lines, wait_deadline_ms(ANSWER_MS), &ignored);
+	if (n != 0)
+		explain_refusal(g, one, n, &lines);
+	buf_done(&lines);
+}
+
 /*
  * Somebody has it: say who.  1: it is ours; 0: it never will be; OTHERS; -1: a command around us
  * may have it, and would wait for itself.
@@ -115,6 +146,7 @@ static int look_at_holder(struct grips *g, struct grip *one, struct err *e)
 	int r = OTHERS;
 	int n = lock_holders(one->lock, &lines, wait_deadline_ms(ANSWER_MS), e);
 
+	explain_refusal(g, one, n, &lines);
 	if (n > 0) {
 		rest = (struct span){lines.data, lines.len};
 		while (r == OTHERS && holder_next(&rest, &h))
@@ -207,8 +239,10 @@ static int take_one(struct grips *g, struct grip *one, struct err *e)
 		}
 		if (n == OTHERS) {
 			looked = true;
-			if (clock_mono_ns() >= until_ns)
+			if (clock_mono_ns() >= until_ns) {
+				update_refusal(g, one);
 				return 0;
+			}
 			n = wait_for(g, one, until_ns, e);
 		}
 		if (n == -1)

@@ -216,14 +216,17 @@ static int wait_for_news(struct supervisor *k, struct err *e)
 	                       {.fd = k->sig->fd, .events = POLLIN},
 	                       {.fd = k->timer, .events = POLLIN},
 	                       {.fd = k->doubt.fd, .events = POLLIN},
-	                       {.fd = k->over ? -1 : k->p.guard_fd}}; /* until it ends */
+	                       {.fd = k->over ? -1 : k->p.guard_fd}, /* until it ends */
+	                       {.fd = k->g->listener.fd, .events = POLLIN}};
 	int64_t next_ns = least(grips_next(k->g), k->end_ns);
 
 	if ((k->timer >= 0 && wait_set_timer(k->timer, next_ns, e) < 0) ||
-	    wait_ready(fds, 5, k->over ? wait_deadline_ms(LOOK_MS) : WAIT_FOREVER, e) < 0)
+	    wait_ready(fds, 6, k->over ? wait_deadline_ms(LOOK_MS) : WAIT_FOREVER, e) < 0)
 		return -1;
 	if (fds[1].revents != 0)
 		hear_signals(k);
+	if (fds[5].revents != 0)
+		job_listener_read(&k->g->listener);
 	if (fds[4].revents != 0 && fds[0].revents == 0)
 		replace_guard(k);
 	return k->over || fds[0].revents != 0;

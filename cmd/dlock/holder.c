@@ -144,3 +144,41 @@ void holder_say(const struct holder *h, struct buf *ret)
 	}
 	free(d);
 }
+
+static bool is_on_this_host(const struct holder *h)
+{
+	struct json_doc *d = tool_alloc(1, sizeof(*d));
+	char host[HOST_MAX + 1] = "";
+	const struct json_value *v;
+	struct err ignored;
+	bool is_here;
+
+	(void)gethostname(host, HOST_MAX);
+	is_here = json_scan(h->line.p, h->line.len, d, &ignored) == 0 &&
+	          (v = json_find(d, "host")) != NULL && json_string_is(v, host);
+	free(d);
+	return is_here;
+}
+
+void holder_explain(const char *name, struct span lines, struct job_verdict *ret)
+{
+	struct json_doc *d = tool_alloc(1, sizeof(*d));
+	struct buf words = {0};
+	struct holder h = {0};
+	struct err ignored;
+	bool is_here = false;
+
+	while (!is_here && holder_next(&lines, &h))
+		is_here = is_on_this_host(&h);
+	ret->reason = is_here ? SKIP_LOCKED_HERE : SKIP_LOCKED_ELSEWHERE;
+	/* The holder's command is left out, because its arguments may contain secrets. */
+	if (h.line.len > 0 && json_scan(h.line.p, h.line.len, d, &ignored) == 0) {
+		say(&words, d, " by process ", "pid");
+		say(&words, d, " on ", "host");
+		say(&words, d, " since ", "since");
+	}
+	job_detail_printf(ret->detail, "'%s' is held%.*s", name, (int)words.len,
+	                  words.len > 0 ? words.data : "");
+	buf_done(&words);
+	free(d);
+}

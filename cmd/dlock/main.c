@@ -31,6 +31,7 @@ enum {
 	OPT_ON_LOST,
 	OPT_RESTART,
 	OPT_SHOW_COMMAND,
+	OPT_RERUN_FAILED,
 };
 
 static const struct opt options[] = {
@@ -48,6 +49,8 @@ static const struct opt options[] = {
     {OPT_HOLDERS, "holders", "N", NULL, "let up to N commands hold the lock at once"},
     {OPT_FAIR, "fair", NULL, NULL, "serve waiting commands in order"},
     {OPT_ONCE, "once", "[SLOT]", NULL, "run once a minute, or SLOT, on one of all machines"},
+    {OPT_RERUN_FAILED, "rerun-failed", NULL, NULL,
+     "with --once: run a slot again if it has failed"},
     {OPT_MIN_HOLD, "min-hold", "DURATION", NULL, "keep the lock for at least this long"},
     {OPT_MAX_HOLD, "max-hold", "DURATION", NULL, "end the command after this time"},
     {OPT_RESTART, "restart", NULL, NULL,
@@ -230,6 +233,11 @@ void job_check(struct job *job)
 		tool_usage("option '--holders' is no number for -s");
 	if (job->slot_ns != 0 && job->names.count > 1)
 		tool_usage("option '--once' is for one lock");
+	if (job->rerun_failed && job->slot_ns == 0)
+		tool_usage("option '--rerun-failed' needs --once");
+	if (job->rerun_failed && (job->shared || job->holders > 1))
+		tool_usage(
+		    "option '--rerun-failed' needs an exclusive lock: remove -s and --holders");
 	if (job->ttl_ns + job->takeover_ns > LEASE_TTL_MAX_NS)
 		tool_usage("option '--takeover-delay': more than a day with --ttl");
 	if (job->json && job->status.fd >= 0)
@@ -324,6 +332,9 @@ static int run(struct opts *o)
 			break;
 		case OPT_ONCE:
 			once_option(&job, o);
+			break;
+		case OPT_RERUN_FAILED:
+			job.rerun_failed = true;
 			break;
 		case OPT_ON_LOST:
 			lost_option(&job, o);

@@ -1,12 +1,10 @@
 /* run: take the locks, run the command, give the locks back; again and again with --restart. */
 #include <errno.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/backoff.h"
 #include "dlock.h"
 #include "dlock/fence.h"
-#include "dlock/once.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"
@@ -30,108 +28,6 @@ static void fail(struct ending *end, const struct err *e)
 	                       .again = lock_may_pass(e) || e->code == ETIME,
 	                       .has_why = true,
 	                       .why = *e};
-}
-
-/* ---- --once */
-
-static int64_t slot_of(const struct job *job)
-{
-	int64_t now = clock_wall_ns();
-
-	return once_slot(now, job->slot_ns, clock_east_s(now));
-}
-
-/* 1: somebody has done it. */
-static int is_done(struct grips *g, int64_t slot, struct err *e)
-{
-	struct buf note = {0};
-	int r = lock_read_note(g->one[0].lock, &note, wait_deadline_ms(ANSWER_MS), e);
-
-	if (r == 0)
-		r = once_is_done((struct span){note.data, note.len}, slot, e);
-	buf_done(&note);
-	return r;
-}
-
-/* The same, as long as the store may be asked again; or GRIPS_LOST. */
-static int ask_whether_done(struct grips *g, int64_t slot, struct err *e)
-{
-	int done;
-	int n;
-
-	while ((done = is_done(g, slot, e)) < 0)
-		if ((n = grips_ask_again(g, e)) != 0)
-			return n;
-	return done;
-}
-
-/* For people: nothing depends on it, and not every store keeps it. */
-static void note_run(struct grips *g, int64_t slot, int64_t began_ns, int status)
-{
-	struct lock *l = g->one[0].lock;
-	int64_t deadline_ns = wait_deadline_ms(ANSWER_MS);
-	struct once_run run = {.name = g->one[0].name,
-	                       .slot = slot,
-	                       .began_ns = began_ns,
-	                       .ended_ns = clock_wall_ns(),
-	                       .status = status};
-	char host[HOST_MAX + 1] = "";
-	struct buf old = {0};
-	struct buf new = {0};
-	struct err ignored;
-
-	(void)gethostname(host, HOST_MAX);
-	run.host = host;
-	if (lock_read_runs(l, &old, deadline_ns, &ignored) == 0) {
-		once_add_run((struct span){old.data, old.len}, &run, &new);
-		if (buf_ok(&new, &ignored) == 0)
-			(void)lock_write_runs(l, (struct span){new.data, new.len}, deadline_ns,
-			                      &ignored);
-	}
-	buf_done(&old);
-	buf_done(&new);
-}
-
-/* Why did it not run here? */
-static void tell_done_before(const struct grips *g, int64_t slot)
-{
-	struct span line = {"", 0};
-	struct buf lines = {0};
-	struct err ignored;
-
-	if (!g->job->verbose)
-		return;
-	if (lock_read_runs(g->one[0].lock, &lines, wait_deadline_ms(ANSWER_MS), &ignored) < 0 ||
-	    !once_find_run((struct span){lines.data, lines.len}, slot, &line))
-		line.len = 0;
-	tell_done(g->job, g->one[0].name, line);
-	buf_done(&lines);
-}
-
-/* What cannot be noted is done again by the next one, and that has to be said. */
-static void note_done(struct grips *g, int64_t slot)
-{
-	struct lock *l = g->one[0].lock;
-	int64_t deadline_ns = wait_deadline_ms(ANSWER_MS);
-	struct buf old = {0};
-	struct buf new = {0};
-	struct err e;
-	int n = lock_read_note(l, &old, deadline_ns, &e);
-
-	if (n == 0) {
-		once_add((struct span){old.data, old.len}, slot, &new);
-		n = buf_ok(&new, &e);
-	}
-	if (n == 0)
-		n = lock_write_note(l, (struct span){new.data, new.len}, deadline_ns, &e);
-	if (n == 0)
-		err_set(&e, ESTALE, "the lock was lost");
-	if (n <= 0)
-		tell_words(g->job,
-		           "that '%s' is done could not be noted, so it may be run again: %s",
-		           g->one[0].name, e.msg);
-	buf_done(&old);
-	buf_done(&new);
 }
 
 /* ---- A round. */
@@ -163,15 +59,37 @@ static void become_command(struct grips *g, struct ending *end)
 	fail(end, &e);
 }
 
+/* --once listens even without a wrapper around it, to record whether the slot did its work. */
+static int hold_and_listen(struct grips *g, const struct sig *sig, struct hold_result *ret,
+                           struct err *e)
+{
+	int r;
+
+	if (g->job->pid == 0 && (g->slot != 0 || job_notice_has_listener()))
+		job_listener_open(&g->listener);
+	r = hold(g, sig, ret, e);
+	job_listener_close(&g->listener);
+	return r;
+}
+
+static struct job_verdict judge_command(const struct grips *g, const struct hold_result *held,
+                                        int status)
+{
+	if (held->late || held->lost)
+		return (struct job_verdict){.kind = JOB_FAILED, .status = status};
+	return job_verdict_of(&g->listener.evidence, status);
+}
+
 /* The locks are ours. */
-static void work(struct grips *g, const struct sig *sig, int64_t slot, struct ending *end)
+static void run_locked(struct grips *g, const struct sig *sig, struct ending *end)
 {
 	int64_t from_ns = clock_boot_ns();
 	int64_t began_ns = clock_wall_ns();
 	struct hold_result held = {0};
+	struct job_verdict verdict;
 	struct err e;
 
-	if (hold(g, sig, &held, &e) < 0) {
+	if (hold_and_listen(g, sig, &held, &e) < 0) {
 		fail(end, &e);
 		(void)grips_release(g, &e);
 		return;
@@ -181,10 +99,9 @@ static void work(struct grips *g, const struct sig *sig, int64_t slot, struct en
 		end->outcome = "late";
 		end->status = TOOL_TIMEOUT;
 	}
-	if (slot != 0 && !held.lost && !held.stopped) {
-		note_done(g, slot);
-		note_run(g, slot, began_ns, held.code);
-	}
+	verdict = judge_command(g, &held, end->status);
+	if (g->slot != 0 && !held.lost && !held.stopped)
+		slot_record(g, &verdict, began_ns, held.code);
 	if (g->job->min_hold_ns > 0 && !held.lost && !held.stopped &&
 	    hold_on(g, sig, from_ns + g->job->min_hold_ns, &e) < 0)
 		tell_words(g->job, "%s", e.msg);
@@ -197,6 +114,9 @@ static void work(struct grips *g, const struct sig *sig, int64_t slot, struct en
 		end->outcome = "lost";
 		end->status = TOOL_INTERNAL;
 	}
+	verdict = judge_command(g, &held, end->status);
+	if (g->job->pid == 0)
+		job_notice_verdict(&verdict);
 	end->again = end->status != TOOL_OK && !held.stopped;
 }
 
@@ -212,17 +132,19 @@ static int take(struct grips *g, int64_t slot, struct ending *end)
 	store_retry_begin(&g->retry, now,
 	                  wait_ns > WAIT_FOREVER - now ? WAIT_FOREVER : now + wait_ns);
 	do {
-		done = slot != 0 ? ask_whether_done(g, slot, &e) : 0;
+		done = slot != 0 ? slot_is_done(g, &e) : 0;
 		n = done == 0 ? grips_take(g, &e) : 0;
 		if (n == 1 && slot != 0) /* and while we waited? */
-			done = ask_whether_done(g, slot, &e);
+			done = slot_is_done(g, &e);
 		if (done == GRIPS_LOST)
 			(void)grips_release(g, &e);
 		else if (n == 1 && done == 0)
 			n = grips_start(g, &e);
 	} while (done == GRIPS_LOST || n == GRIPS_LOST);
 	if (done == 1)
-		tell_done_before(g, slot);
+		slot_report_skip(g);
+	else if (n == 0 && done == 0)
+		job_notice_skipped(g->refusal.reason, g->job->not_taken, g->refusal.detail);
 	if (n < 0 || done < 0)
 		fail(end, &e);
 	else if (done == 1)
@@ -234,7 +156,7 @@ static int take(struct grips *g, int64_t slot, struct ending *end)
 
 static void run_round(struct job *job, const struct store_target *target, struct ending *end)
 {
-	int64_t slot = job->slot_ns != 0 ? slot_of(job) : 0;
+	int64_t slot = job->slot_ns != 0 ? slot_now(job) : 0;
 	struct grips *g = tool_alloc(1, sizeof(*g));
 	struct sig sig;
 	struct err e;
@@ -249,7 +171,7 @@ static void run_round(struct job *job, const struct store_target *target, struct
 		         0)
 			fail(end, &e);
 		else
-			work(g, &sig, slot, end);
+			run_locked(g, &sig, end);
 		/* Otherwise nothing is to change the exit status any more. */
 		if (job->restart && end->again && end->ran)
 			sig_close(&sig);
@@ -296,6 +218,9 @@ int run_job(struct job *job)
 		if (pause_round(job, &end, failures) < 0)
 			break;
 	}
+	/* After an error only status 75 is a skip, unless a script hides the status. */
+	if (end.has_why)
+		job_notice_skipped(SKIP_REFUSED, TOOL_TEMPFAIL, end.why.msg);
 	tell_end(job, end.outcome, end.status, end.has_why ? &end.why : NULL);
 	store_target_done(&target);
 	lock_names_done(&job->names);

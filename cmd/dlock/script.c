@@ -86,6 +86,7 @@ void script_answer(char *const *env)
 	struct buf answer = {0};
 	struct err e;
 
+	job_notice_admitted();
 	for (; *env != NULL; env++)
 		eval_put_variable(&answer, *env);
 	eval_put_end(&answer);

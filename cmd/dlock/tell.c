@@ -1,7 +1,6 @@
 /* tell: what dlock says, as words on stderr and as lines of JSON. */
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "dlock.h"
 #include "os/clock.h"
@@ -124,25 +123,6 @@ void tell_again(struct job *job, int64_t pause_ns)
 	status_begin(st, "again");
 	status_u64(st, "pause_ms", (uint64_t)(pause_ns / CLOCK_NS_PER_MS));
 	told(st);
-}
-
-void tell_done(const struct job *job, const char *name, struct span line)
-{
-	struct json_doc *d = tool_alloc(1, sizeof(*d));
-	struct buf words = {0};
-	struct err ignored;
-
-	if (line.len > 0 && json_scan(line.p, line.len, d, &ignored) == 0) {
-		buf_add_str(&words, " on ");
-		holder_text(d, "host", &words);
-		buf_add_str(&words, " at ");
-		holder_text(d, "began", &words);
-		buf_add_str(&words, ", and ended with ");
-		holder_text(d, "status", &words);
-	}
-	tell_words(job, "'%s' was run already%.*s", name, (int)words.len, words.data);
-	buf_done(&words);
-	free(d);
 }
 
 void tell_end(struct job *job, const char *outcome, int status, const struct err *why)

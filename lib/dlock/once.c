@@ -7,8 +7,9 @@
 #include "base/json_out.h"
 #include "base/text.h"
 
-#define NS_PER_SEC INT64_C(1000000000)
-#define DAY_NS     (86400 * NS_PER_SEC)
+#define NS_PER_SEC      INT64_C(1000000000)
+#define STATUS_TEMPFAIL 75
+#define DAY_NS          (86400 * NS_PER_SEC)
 
 int64_t once_slot(int64_t wall_ns, int64_t length_ns, int64_t east_s)
 {
@@ -33,36 +34,78 @@ static bool next(struct span *rest, struct span *ret)
 	return true;
 }
 
-int once_is_done(struct span note, int64_t slot, struct err *e)
+bool once_can_rerun(enum once_outcome outcome)
+{
+	return outcome == ONCE_FAILED || outcome == ONCE_REFUSED || outcome == ONCE_TEMPFAIL;
+}
+
+enum skip_reason once_skip_reason(enum once_outcome outcome)
+{
+	static const enum skip_reason reasons[ONCE_OUTCOMES] = {
+	    [ONCE_UNKNOWN] = SKIP_SLOT_DONE,  [ONCE_SUCCEEDED] = SKIP_SLOT_DONE,
+	    [ONCE_FAILED] = SKIP_SLOT_FAILED, [ONCE_REFUSED] = SKIP_REFUSED,
+	    [ONCE_TEMPFAIL] = SKIP_TEMPFAIL,  [ONCE_NO_WORK] = SKIP_REFUSED};
+
+	return reasons[outcome];
+}
+
+/* Returns 1 if the word is this slot, 0 if it is another one, -1 if it is not a number. */
+static int match_slot(struct span word, int64_t slot)
 {
 	struct err ignored;
+	uint64_t n;
+
+	if (num_u64_len(word.p, word.len, 0, INT64_MAX, &n, &ignored) < 0)
+		return -1;
+	return n == (uint64_t)slot;
+}
+
+static enum once_outcome outcome_of_word(struct span word)
+{
+	size_t zeros = 0;
+
+	while (zeros + 1 < word.len && word.p[zeros] == '0')
+		zeros++;
+	return zeros < ONCE_OUTCOMES ? (enum once_outcome)zeros : ONCE_UNKNOWN;
+}
+
+int once_is_done(struct span note, int64_t slot, enum once_outcome *ret_outcome, struct err *e)
+{
 	struct span word;
 	bool done = false;
 
 	while (next(&note, &word)) {
-		uint64_t n;
+		const int match = match_slot(word, slot);
 
-		if (num_u64_len(word.p, word.len, 0, INT64_MAX, &n, &ignored) < 0)
+		if (match < 0)
 			return err_set(e, EBADMSG, "what is noted as done cannot be read");
-		done |= n == (uint64_t)slot;
+		if (match == 1)
+			*ret_outcome = outcome_of_word(word);
+		done |= match == 1;
 	}
 	return done;
 }
 
-void once_add(struct span note, int64_t slot, struct buf *ret)
+void once_add(struct span note, int64_t slot, enum once_outcome outcome, struct buf *ret)
 {
 	struct span rest = note;
 	struct span word;
 	int more = 1 - ONCE_KEPT;
 
 	while (next(&rest, &word))
-		more++;
+		if (match_slot(word, slot) != 1)
+			more++;
+		else if (outcome_of_word(word) ==
+		         ONCE_SUCCEEDED) /* by a holder that shared the lock */
+			outcome = ONCE_SUCCEEDED;
 	rest = note;
 	while (next(&rest, &word))
-		if (more-- <= 0) {
+		if (match_slot(word, slot) != 1 && more-- <= 0) {
 			buf_add(ret, word.p, word.len);
 			buf_add_char(ret, ' ');
 		}
+	for (unsigned i = 0; i < (unsigned)outcome; i++)
+		buf_add_char(ret, '0');
 	buf_printf(ret, "%jd", (intmax_t)slot);
 }
 
@@ -103,25 +146,50 @@ void once_add_run(struct span lines, const struct once_run *run, struct buf *ret
 	add_time(ret, "ended", run->ended_ns);
 	json_out_key(ret, "status");
 	json_out_u64(ret, (uint64_t)run->status);
+	if (run->skip != SKIP_NONE) {
+		const char *name = skip_reason_name(run->skip);
+
+		json_out_key(ret, "skipped");
+		json_out_string(ret, name, strlen(name));
+	}
 	buf_add_str(ret, "}\n");
+}
+
+static bool find_number(struct span line, const char *key, uint64_t *ret)
+{
+	const struct json_value *v;
+	struct json_doc d;
+	struct err ignored;
+
+	return line.len > 0 && json_scan(line.p, line.len, &d, &ignored) == 0 &&
+	       (v = json_find(&d, key)) != NULL && json_get_u64(v, ret, &ignored) == 0;
 }
 
 bool once_find_run(struct span lines, int64_t slot, struct span *ret)
 {
+	bool is_found = false;
 	const char *end;
 
 	for (; lines.len > 0 && (end = memchr(lines.p, '\n', lines.len)) != NULL;
 	     lines.len -= (size_t)(end + 1 - lines.p), lines.p = end + 1) {
-		const struct json_value *v;
-		struct json_doc d;
-		struct err ignored;
+		const struct span line = {lines.p, (size_t)(end - lines.p)};
 		uint64_t found;
 
-		*ret = (struct span){lines.p, (size_t)(end - lines.p)};
-		if (json_scan(ret->p, ret->len, &d, &ignored) == 0 &&
-		    (v = json_find(&d, "slot")) != NULL && json_get_u64(v, &found, &ignored) == 0 &&
-		    found == (uint64_t)slot)
-			return true;
+		if (find_number(line, "slot", &found) && found == (uint64_t)slot) {
+			*ret = line;
+			is_found = true;
+		}
 	}
-	return false;
+	return is_found;
+}
+
+enum once_outcome once_outcome_of_line(struct span line)
+{
+	uint64_t status;
+
+	if (!find_number(line, "status", &status))
+		return ONCE_UNKNOWN;
+	if (status == STATUS_TEMPFAIL)
+		return ONCE_TEMPFAIL;
+	return status == 0 ? ONCE_SUCCEEDED : ONCE_FAILED;
 }

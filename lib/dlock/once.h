@@ -10,8 +10,11 @@
  * compared for being the same, not for being later, so a machine whose clock is years ahead
  * spoils nothing, and one that is behind may still do what no other one has done.
  *
- * Beside it are lines of JSON for people, where each of these runs was, and how it ended.  Nothing
- * depends on them.
+ * The number of leading zeros of a slot is its enum once_outcome.  Earlier versions read such a
+ * number as the same slot and copy it unchanged, and the outcome is as durable as the slot.
+ *
+ * Beside the note are lines of JSON for people, which say where each run was and how it ended.  The
+ * outcome is taken from them only for a slot that an earlier version has recorded.
  *
  * Pure.
  */
@@ -23,6 +26,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/skip_reason.h"
 #include "base/span.h"
 
 #define ONCE_KEPT 32
@@ -33,23 +37,44 @@
  */
 int64_t once_slot(int64_t wall_ns, int64_t length_ns, int64_t east_s);
 
-/* 1: it is done; 0; -1 with EBADMSG: that is no note of ours. */
-int once_is_done(struct span note, int64_t slot, struct err *e);
+/* The values are stored, so new ones go at the end. */
+enum once_outcome {
+	ONCE_UNKNOWN,
+	ONCE_SUCCEEDED,
+	ONCE_FAILED,
+	ONCE_REFUSED,  /* a wrapper inside did not run the command, and the status was not 0 */
+	ONCE_TEMPFAIL, /* the command exited with status 75 */
+	ONCE_NO_WORK,  /* like ONCE_REFUSED, but with status 0, as after a fallback */
+	ONCE_OUTCOMES
+};
 
-/* The note with one more; note is sound. */
-void once_add(struct span note, int64_t slot, struct buf *ret);
+/* Returns true if the status was not 0.  A command that exited with 0 is never run again. */
+bool once_can_rerun(enum once_outcome outcome);
+
+/* Returns the reason that a run reports when it skips a slot with this outcome. */
+enum skip_reason once_skip_reason(enum once_outcome outcome);
+
+/* Returns 1 and the outcome if the slot is done, 0 if not, -1 (EBADMSG) for a damaged note. */
+int once_is_done(struct span note, int64_t slot, enum once_outcome *ret_outcome, struct err *e);
+
+/* Appends the valid note to *ret, with this slot added or its earlier outcome replaced. */
+void once_add(struct span note, int64_t slot, enum once_outcome outcome, struct buf *ret);
 
 struct once_run {
 	const char *name, *host;
 	int64_t slot;
 	int64_t began_ns, ended_ns; /* wall time */
 	int status;                 /* the exit status of the command */
+	enum skip_reason skip;      /* why the command did no work */
 };
 
 /* The last ONCE_KEPT - 1 lines, and one for that run, each with a line feed. */
 void once_add_run(struct span lines, const struct once_run *run, struct buf *ret);
 
-/* The line of the run in that slot, without its end; false: there is none. */
+/* The line of the last run in that slot, without its end; false: there is none. */
 bool once_find_run(struct span lines, int64_t slot, struct span *ret);
+
+/* Returns the outcome by the exit status in such a line; ONCE_UNKNOWN if it has none. */
+enum once_outcome once_outcome_of_line(struct span line);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "dlock/lock.h"
 #include "dlock/names.h"
 #include "dlock/once.h"
 #include "seeded.h"
@@ -20,6 +21,13 @@
 static struct span text_of(const struct buf *b)
 {
 	return (struct span){b->data, b->len};
+}
+
+static int is_done(struct span note, int64_t slot, struct err *e)
+{
+	enum once_outcome ignored;
+
+	return once_is_done(note, slot, &ignored, e);
 }
 
 static void a_slot_is_a_minute_an_hour_or_a_local_day(void **state)
@@ -46,17 +54,52 @@ static void a_note_has_the_last_runs(void **state)
 	struct err e;
 
 	(void)state;
-	assert_int_equal(once_is_done((struct span){0}, 60, &e), 0);
+	assert_int_equal(is_done((struct span){0}, 60, &e), 0);
 	for (int64_t slot = 60; slot <= 6000; slot += 60) {
 		struct buf next = {0};
 
-		assert_int_equal(once_is_done(text_of(&note), slot, &e), 0);
-		once_add(text_of(&note), slot, &next);
+		assert_int_equal(is_done(text_of(&note), slot, &e), 0);
+		once_add(text_of(&note), slot, ONCE_SUCCEEDED, &next);
 		buf_done(&note);
 		note = next;
 		for (int64_t old = 60; old <= slot; old += 60)
-			assert_int_equal(once_is_done(text_of(&note), old, &e),
+			assert_int_equal(is_done(text_of(&note), old, &e),
 			                 old > slot - MINUTE_S * ONCE_KEPT);
+	}
+	buf_done(&note);
+}
+
+/* A slot that is recorded again keeps one place in the note, and a success is never replaced. */
+static void each_slot_keeps_its_latest_outcome(void **state)
+{
+	enum { SLOTS = ONCE_KEPT };
+	const int64_t first = INT64_C(1797595200);
+	enum once_outcome wanted[SLOTS] = {0};
+	bool is_recorded[SLOTS] = {0};
+	struct buf note = {0};
+	uint64_t r = seeded();
+	struct err e;
+
+	(void)state;
+	for (int round = 0; round < 300; round++) {
+		const int at = (int)seeded_below(&r, SLOTS);
+		const enum once_outcome outcome =
+		    (enum once_outcome)seeded_below(&r, ONCE_OUTCOMES);
+		struct buf next = {0};
+
+		once_add(text_of(&note), first + at, outcome, &next);
+		buf_done(&note);
+		note = next;
+		assert_true(note.len <= LOCK_NOTE_MAX);
+		is_recorded[at] = true;
+		wanted[at] = wanted[at] == ONCE_SUCCEEDED ? ONCE_SUCCEEDED : outcome;
+		for (int i = 0; i < SLOTS; i++) {
+			enum once_outcome got = ONCE_UNKNOWN;
+
+			assert_int_equal(once_is_done(text_of(&note), first + i, &got, &e),
+			                 is_recorded[i]);
+			assert_int_equal(got, wanted[i]);
+		}
 	}
 	buf_done(&note);
 }
@@ -69,7 +112,7 @@ static void what_is_no_note_is_refused(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
-		assert_int_equal(once_is_done(span_str(wrong[i]), 60, &e), -1);
+		assert_int_equal(is_done(span_str(wrong[i]), 60, &e), -1);
 		assert_int_equal(e.code, EBADMSG);
 	}
 }
@@ -102,10 +145,10 @@ static void machines_with_other_clocks_do_each_minute_once(void **state)
 				continue;
 			slot = once_slot(own * S + (int64_t)seeded_below(&r, 59) * S, 60 * S, 0);
 			came[slot / 60]++;
-			if (once_is_done(text_of(&note), slot, &e) != 0)
+			if (is_done(text_of(&note), slot, &e) != 0)
 				continue;
 			done[slot / 60]++;
-			once_add(text_of(&note), slot, &next);
+			once_add(text_of(&note), slot, ONCE_SUCCEEDED, &next);
 			buf_done(&note);
 			note = next;
 		}
@@ -180,6 +223,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_slot_is_a_minute_an_hour_or_a_local_day),
 	    cmocka_unit_test(a_note_has_the_last_runs),
+	    cmocka_unit_test(each_slot_keeps_its_latest_outcome),
 	    cmocka_unit_test(what_is_no_note_is_refused),
 	    cmocka_unit_test(machines_with_other_clocks_do_each_minute_once),
 	    cmocka_unit_test(the_last_runs_are_known_with_what_became_of_them),

@@ -1,0 +1,181 @@
+/* slot: reads and records the outcome of a slot of --once, and explains why a slot is skipped. */
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "dlock.h"
+#include "os/clock.h"
+#include "os/wait.h"
+
+int64_t slot_now(const struct job *job)
+{
+	int64_t now = clock_wall_ns();
+
+	return once_slot(now, job->slot_ns, clock_east_s(now));
+}
+
+/* ---- Before the run. */
+
+/* Appends the line about the last run in the slot to *ret, if the store has one. */
+static int read_run_line(const struct grips *g, struct buf *ret, struct err *e)
+{
+	struct buf lines = {0};
+	struct span line;
+	int r = lock_read_runs(g->one[0].lock, &lines, wait_deadline_ms(ANSWER_MS), e);
+
+	if (r == 0 && once_find_run((struct span){lines.data, lines.len}, g->slot, &line))
+		buf_add(ret, line.p, line.len);
+	buf_done(&lines);
+	return r;
+}
+
+/* Earlier versions of dlock record the exit status only in the lines for `dlock jobs`. */
+static int read_old_outcome(struct grips *g, struct err *e)
+{
+	struct buf line = {0};
+	int r = read_run_line(g, &line, e);
+
+	g->outcome = once_outcome_of_line((struct span){line.data, line.len});
+	g->is_outcome_unread = r < 0;
+	buf_done(&line);
+	return g->job->rerun_failed ? r : 0;
+}
+
+static int read_is_done(struct grips *g, struct err *e)
+{
+	struct buf note = {0};
+	int r = lock_read_note(g->one[0].lock, &note, wait_deadline_ms(ANSWER_MS), e);
+
+	g->is_outcome_unread = false;
+	if (r == 0)
+		r = once_is_done((struct span){note.data, note.len}, g->slot, &g->outcome, e);
+	buf_done(&note);
+	if (r == 1 && g->outcome == ONCE_UNKNOWN && read_old_outcome(g, e) < 0)
+		return -1;
+	return r == 1 && g->job->rerun_failed && once_can_rerun(g->outcome) ? 0 : r;
+}
+
+int slot_is_done(struct grips *g, struct err *e)
+{
+	int done;
+	int n;
+
+	while ((done = read_is_done(g, e)) < 0)
+		if ((n = grips_ask_again(g, e)) != 0)
+			return n;
+	return done;
+}
+
+static void describe_run(const struct grips *g, struct buf *ret)
+{
+	struct json_doc *d = tool_alloc(1, sizeof(*d));
+	struct buf line = {0};
+	struct err ignored;
+
+	buf_printf(ret, "'%s' was run already", g->one[0].name);
+	if (read_run_line(g, &line, &ignored) == 0 && line.len > 0 &&
+	    json_scan(line.data, line.len, d, &ignored) == 0) {
+		buf_add_str(ret, " on ");
+		holder_text(d, "host", ret);
+		buf_add_str(ret, " at ");
+		holder_text(d, "began", ret);
+		buf_add_str(ret, ", and ended with ");
+		holder_text(d, "status", ret);
+	}
+	buf_done(&line);
+	free(d);
+}
+
+void slot_report_skip(const struct grips *g)
+{
+	const bool has_hint = once_can_rerun(g->outcome) && isatty(STDERR_FILENO);
+	struct buf words = {0};
+
+	if (!g->job->verbose && !has_hint && !job_notice_has_listener())
+		return;
+	describe_run(g, &words);
+	if (has_hint)
+		tell_words(g->job, "%.*s; to run this failed slot again, add --rerun-failed",
+		           (int)words.len, words.data);
+	else if (g->job->verbose)
+		tell_words(g->job, "%.*s", (int)words.len, words.data);
+	buf_add_char(&words, '\0');
+	job_notice_skipped(g->is_outcome_unread ? SKIP_REFUSED : once_skip_reason(g->outcome),
+	                   TOOL_OK, words.failed ? "" : words.data);
+	buf_done(&words);
+}
+
+/* ---- After the run. */
+
+static enum once_outcome outcome_of_verdict(const struct job_verdict *v)
+{
+	if (v->status == 0)
+		return v->kind == JOB_WORKED ||
+		               (v->kind == JOB_SKIPPED && v->reason == SKIP_SLOT_DONE)
+		           ? ONCE_SUCCEEDED
+		           : ONCE_NO_WORK;
+	if (v->kind == JOB_FAILED)
+		return ONCE_FAILED;
+	return v->reason == SKIP_TEMPFAIL ? ONCE_TEMPFAIL : ONCE_REFUSED;
+}
+
+/* Without the note, the next dlock runs the slot again, so a failure gets a warning. */
+static void note_outcome(struct grips *g, enum once_outcome outcome)
+{
+	struct lock *l = g->one[0].lock;
+	int64_t deadline_ns = wait_deadline_ms(ANSWER_MS);
+	struct buf old = {0};
+	struct buf new = {0};
+	struct err e;
+	int n = lock_read_note(l, &old, deadline_ns, &e);
+
+	if (n == 0) {
+		once_add((struct span){old.data, old.len}, g->slot, outcome, &new);
+		n = buf_ok(&new, &e);
+	}
+	if (n == 0)
+		n = lock_write_note(l, (struct span){new.data, new.len}, deadline_ns, &e);
+	if (n == 0)
+		err_set(&e, ESTALE, "the lock was lost");
+	if (n <= 0)
+		tell_words(g->job,
+		           "that '%s' is done could not be noted, so it may be run again: %s",
+		           g->one[0].name, e.msg);
+	buf_done(&old);
+	buf_done(&new);
+}
+
+/* The lines are only for `dlock jobs` and for messages, so errors are ignored. */
+static void note_run(struct grips *g, const struct once_run *run)
+{
+	struct lock *l = g->one[0].lock;
+	int64_t deadline_ns = wait_deadline_ms(ANSWER_MS);
+	struct buf old = {0};
+	struct buf new = {0};
+	struct err ignored;
+
+	if (lock_read_runs(l, &old, deadline_ns, &ignored) == 0) {
+		once_add_run((struct span){old.data, old.len}, run, &new);
+		if (buf_ok(&new, &ignored) == 0)
+			(void)lock_write_runs(l, (struct span){new.data, new.len}, deadline_ns,
+			                      &ignored);
+	}
+	buf_done(&old);
+	buf_done(&new);
+}
+
+void slot_record(struct grips *g, const struct job_verdict *v, int64_t began_ns, int status)
+{
+	char host[HOST_MAX + 1] = "";
+	const struct once_run run = {.name = g->one[0].name,
+	                             .host = host,
+	                             .slot = g->slot,
+	                             .began_ns = began_ns,
+	                             .ended_ns = clock_wall_ns(),
+	                             .status = status,
+	                             .skip = v->kind == JOB_SKIPPED ? v->reason : SKIP_NONE};
+
+	(void)gethostname(host, HOST_MAX);
+	note_outcome(g, outcome_of_verdict(v));
+	note_run(g, &run);
+}

@@ -1,0 +1,118 @@
+# What dlock reports when it does not run its command, and --rerun-failed.  This file runs once for
+# each store, like dlock-cells.bats.
+
+tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$tests/lib/dlock"
+load "$tests/../lib/verdict"
+
+setup() { dlock_setup; }
+teardown() { dlock_teardown; }
+
+once=--once=365d
+
+@test "a lock that is held on this host is reported with -n, -w, -E and hold" {
+	hold job
+	verdict_is '75 locked-here' dlock -n job touch ran
+	[[ $(jq -r .skip_detail record) == "'job' is held by process $holder on $(uname -n) "* ]]
+	verdict_is '75 locked-here' dlock -w 50ms job touch ran
+	verdict_is '0 locked-here' dlock -n -E 0 free,job touch ran
+	verdict_is '9 locked-here' dlock -n -E 9 job touch ran
+	verdict_is '0 locked-here' sh -c 'eval "$(dlock hold -n -E 0 job --pid $$)"; touch ran'
+	[ ! -e ran ]
+}
+
+@test "a lock that is held on another host is reported as such" {
+	needs_host_names
+	hold job
+	verdict_is '75 locked-elsewhere' ./on other dlock -n job touch ran
+	verdict_is '0 locked-elsewhere' ./on other dlock -w 50ms -E 0 job touch ran
+	[ ! -e ran ]
+}
+
+@test "a run that got one of its locks did work" {
+	hold job
+	verdict_is '0 -' sh -c 'for name in free job; do dlock -n -E 0 $name true; done'
+	verdict_is '0 -' sh -c 'dlock -n job true; eval "$(dlock hold free --pid $$)"'
+	verdict_is '0 locked-here' dlock free dlock -n -E 0 job true
+}
+
+@test "a store that cannot be reached is a failure, or a refusal if a script hides the status" {
+	needs_server
+	kill -9 -- "$server"
+	wait_for 60 exits_with 69 dlock -n job true
+	verdict_is '69 -' dlock -n -E 0 job touch ran
+	verdict_is '0 refused' sh -c 'dlock -n job touch ran || true'
+	[ ! -e ran ]
+}
+
+@test "--once reports the outcome of the slot that it skips" {
+	has_notes || return 0
+	verdict_is '0 -' dlock $once good true
+	verdict_is '0 slot-done' dlock $once good touch ran
+	verdict_is '3 -' dlock $once bad sh -c 'exit 3'
+	verdict_is '0 slot-failed' dlock $once bad touch ran
+	[[ $(jq -r .skip_detail record) == "'bad' was run already on "*', and ended with 3' ]]
+	verdict_is '75 tempfail' dlock $once temp sh -c 'exit 75'
+	verdict_is '0 tempfail' dlock $once temp touch ran
+	verdict_is '124 -' dlock $once --max-hold 100ms slow sleep 1000
+	verdict_is '0 slot-failed' dlock $once slow touch ran
+	[ ! -e ran ]
+}
+
+@test "a slot whose command was refused is not a success, even without vigil on that host" {
+	has_notes || return 0
+	export BREAKER_STORE=$PWD/breakers
+	breaker -N api -- true
+	breaker trip api
+	verdict_is '75 breaker-open' dlock $once open breaker -N api -- true
+	verdict_is '0 refused' dlock $once open touch ran
+	dlock $once hidden breaker -N api --else true -- true
+	verdict_is '0 refused' dlock $once hidden touch ran
+	[ "$(dlock jobs --json --name hidden | jq -r .skipped)" = breaker-open ]
+	dlock $once --rerun-failed hidden touch ran # its status was 0
+	[ ! -e ran ]
+	dlock $once --rerun-failed open touch ran
+	[ -e ran ]
+}
+
+@test "--rerun-failed runs a failed slot again until it has succeeded" {
+	has_notes || return 0
+	run -3 dlock $once --rerun-failed job sh -c 'echo 1 >>runs; exit 3'
+	run -4 dlock $once --rerun-failed job sh -c 'echo 2 >>runs; exit 4'
+	run -0 --separate-stderr dlock $once job sh -c 'echo never >>runs'
+	[ -z "$stderr" ]
+	verdict_is '0 -' dlock $once --rerun-failed job sh -c 'echo 3 >>runs'
+	verdict_is '0 slot-done' dlock $once --rerun-failed job sh -c 'echo never >>runs'
+	[ "$(paste -sd '' runs)" = 123 ]
+	[ "$(dlock jobs --json --name job | jq .status | paste -sd '')" = 340 ]
+	run -64 dlock --rerun-failed job true
+	run -64 dlock $once --rerun-failed -s job true
+}
+
+@test "of many that run a failed slot again, only one does" {
+	local i all=()
+	has_notes || return 0
+	run -1 dlock $once job false
+	hold job
+	for i in 1 2 3 4; do
+		dlock $once --rerun-failed --status-fd 4 job sh -c 'echo ran >>runs' \
+		    4>"status$i" 3>&- &
+		all+=($!)
+		started $!
+		wait_for 60 has_line "status$i" '"event":"held"'
+	done
+	kill "$holder"
+	wait "${all[@]}"
+	[ "$(cat runs)" = ran ]
+}
+
+@test "on a terminal, dlock names the option for a failed slot" {
+	has_notes || return 0
+	needs_terminal
+	run -1 dlock $once bad false
+	dlock $once good true
+	run -0 script -qec "dlock $once bad true" /dev/null </dev/null
+	[[ $output == "dlock: 'bad' was run already on "*'again, add --rerun-failed'* ]]
+	run -0 script -qec "dlock $once good true" /dev/null </dev/null
+	[ -z "$output" ]
+}

@@ -1,0 +1,26 @@
+# Released versions of dlock and this one share the slots of --once on one lock.
+bats_require_minimum_version 1.5.0
+
+load ../lib/released
+load ../lib/verdict
+
+setup() { cd "$BATS_TEST_TMPDIR" || exit; }
+
+shares_slots() {
+	local once=--once=365d
+	export DLOCK_STORE=$PWD/locks
+	run -3 with_old dlock $once job sh -c 'exit 3' || return
+	verdict_is '0 slot-failed' dlock $once job touch ran || return
+	run -4 dlock $once --rerun-failed job sh -c 'exit 4' || return
+	with_old dlock $once job touch ran || return
+	# The release rewrites the note for another slot, and has to keep the outcome in it.
+	with_old dlock --once=1s job true || return
+	rm locks/job.runs
+	verdict_is '0 slot-failed' dlock $once job touch ran || return
+	with_old dlock $once good true || return
+	verdict_is '0 slot-done' dlock $once --rerun-failed good touch ran && [ ! -e ran ]
+}
+
+@test "each version skips the slots of the other, and the outcomes are kept" {
+	each_old shares_slots
+}
