@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/buf.h"
 #include "base/text.h"
 
 #define FIELDS    5
@@ -15,15 +16,16 @@ struct cron_field {
 	const char *name;
 	unsigned low;
 	unsigned high;
-	const char *words; /* three letters for each value from low on; NULL: numbers only */
+	const char *words;   /* three letters for each value from low on; NULL: numbers only */
+	bool takes_any_step; /* as cron does: a step beyond the range leaves its first value */
 };
 
 static const struct cron_field cron_fields[FIELDS] = {
-    {"minute", 0, 59, NULL},
-    {"hour", 0, 23, NULL},
-    {"day of the month", 1, 31, NULL},
-    {"month", 1, 12, "janfebmaraprmayjunjulaugsepoctnovdec"},
-    {"day of the week", 0, 7, "sunmontuewedthufrisat"},
+    {.name = "minute", .high = 59},
+    {.name = "hour", .high = 23},
+    {.name = "day of the month", .low = 1, .high = 31},
+    {.name = "month", .low = 1, .high = 12, .words = "janfebmaraprmayjunjulaugsepoctnovdec"},
+    {.name = "day of the week", .high = 7, .words = "sunmontuewedthufrisat"},
 };
 
 static const struct {
@@ -102,8 +104,10 @@ static int get_range(const struct cron_field *f, const char *text, const char *e
 	if (*p == '/' && !is_range)
 		return bad_field(f, text, len, "has a step without a range: write 5-59/15", e);
 	if (*p == '/') {
+		const unsigned step_max = f->takes_any_step ? INT32_MAX : f->high + (f->low == 0);
+
 		p++;
-		if (num_u64_len(p, (size_t)(end - p), 1, f->high + (f->low == 0), &step, e) < 0)
+		if (num_u64_len(p, (size_t)(end - p), 1, step_max, &step, e) < 0)
 			return bad_field(f, text, len, "has a step that does not fit in it", e);
 		p = end;
 	}
@@ -134,44 +138,70 @@ static int get_field(const struct cron_field *f, const char *text, size_t len, u
 	}
 }
 
-static int get_fields(const char *text, struct schedule *ret, struct err *e)
-{
+struct field_values {
 	uint64_t bits[FIELDS];
-	bool is_star[FIELDS];
+	bool is_star[FIELDS]; /* the field begins with '*' */
+};
+
+static int get_values(const char *text, bool takes_any_step, struct field_values *ret,
+                      struct err *e)
+{
 	const char *p = text + strspn(text, BLANKS);
 
 	for (size_t i = 0; i < FIELDS; i++) {
+		struct cron_field field = cron_fields[i];
 		size_t len = strcspn(p, BLANKS);
 
 		if (len == 0)
 			return err_set(e, EINVAL, "'%.*s' has %zu of the five fields of cron",
 			               MAX_SHOWN, text, i);
-		if (get_field(&cron_fields[i], p, len, &bits[i], e) < 0)
+		field.takes_any_step = takes_any_step;
+		if (get_field(&field, p, len, &ret->bits[i], e) < 0)
 			return -1;
-		is_star[i] = *p == '*';
+		ret->is_star[i] = *p == '*';
 		p += len;
 		p += strspn(p, BLANKS);
 	}
 	if (*p != '\0')
 		return err_set(e, EINVAL, "'%.*s' has more than the five fields of cron", MAX_SHOWN,
 		               text);
-	*ret = (struct schedule){
-	    .kind = SCHEDULE_FIELDS,
-	    .minutes = bits[0],
-	    .hours = (uint32_t)bits[1],
-	    .days = (uint32_t)bits[2],
-	    .months = (uint16_t)bits[3],
-	    .weekdays = (uint8_t)((bits[4] | bits[4] >> 7) & 0x7f),
-	    .both_days = is_star[2] || is_star[4],
-	    .is_wild = is_star[0] || is_star[1],
-	};
 	return 0;
 }
 
-static int64_t in_utc(int64_t wall_ns)
+static struct schedule schedule_of(const struct field_values *v)
 {
-	(void)wall_ns;
+	return (struct schedule){
+	    .kind = SCHEDULE_FIELDS,
+	    .minutes = v->bits[0],
+	    .hours = (uint32_t)v->bits[1],
+	    .days = (uint32_t)v->bits[2],
+	    .months = (uint16_t)v->bits[3],
+	    .weekdays = (uint8_t)((v->bits[4] | v->bits[4] >> 7) & 0x7f),
+	    .both_days = v->is_star[2] || v->is_star[4],
+	    .is_wild = v->is_star[0] || v->is_star[1],
+	};
+}
+
+static int get_fields(const char *text, struct schedule *ret, struct err *e)
+{
+	struct field_values v;
+
+	if (get_values(text, false, &v, e) < 0)
+		return -1;
+	*ret = schedule_of(&v);
 	return 0;
+}
+
+/* Each date falls on each day of the week in some year, so only the dates can be impossible. */
+static int check_dates(const struct schedule *s, const char *text, struct err *e)
+{
+	static const unsigned char days_in[] = {31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+
+	for (unsigned month = 1; month <= 12; month++)
+		if ((s->months >> month & 1) &&
+		    (!s->both_days || (unsigned)__builtin_ctz(s->days) <= days_in[month - 1]))
+			return 0;
+	return err_set(e, EINVAL, "'%.*s' never begins: no year has such a day", MAX_SHOWN, text);
 }
 
 static int get_nickname(const char *text, struct schedule *ret, struct err *e)
@@ -218,11 +248,110 @@ int schedule_read(const char *text, struct schedule *ret, struct err *e)
 		return get_nickname(text, ret, e);
 	if (strpbrk(text, BLANKS) == NULL && strchr(text, '*') == NULL)
 		return get_period(text, ret, e);
-	if (get_fields(text, &s, e) < 0)
+	if (get_fields(text, &s, e) < 0 || check_dates(&s, text, e) < 0)
 		return -1;
-	if (schedule_next_ns(&s, 0, in_utc) == SCHEDULE_NEVER)
-		return err_set(e, EINVAL, "'%.*s' never begins: no year has such a day", MAX_SHOWN,
-		               text);
 	*ret = s;
+	return 0;
+}
+
+/* ---- The time of a crontab line. */
+
+/* Returns the values from `from` on in steps of `step`, as far as bits has them without a gap. */
+static uint64_t run_of(uint64_t bits, unsigned from, unsigned step)
+{
+	uint64_t run = 0;
+
+	for (unsigned i = from; i < 64 && (bits >> i & 1); i += step)
+		run |= UINT64_C(1) << i;
+	return run;
+}
+
+/* Writes the longest range that begins at the lowest value in `left`, and returns its values. */
+static uint64_t put_range(struct buf *b, uint64_t bits, uint64_t left)
+{
+	const unsigned from = (unsigned)__builtin_ctzll(left);
+	uint64_t best = UINT64_C(1) << from;
+	unsigned best_step = 0;
+
+	for (unsigned step = 1; step < 32; step++) {
+		const uint64_t run = run_of(bits, from, step);
+		const int count = __builtin_popcountll(run & left);
+
+		if (count > 2 && count > __builtin_popcountll(best & left)) {
+			best = run;
+			best_step = step;
+		}
+	}
+	buf_printf(b, "%u", from);
+	if (best_step > 0)
+		buf_printf(b, "-%d", 63 - __builtin_clzll(best));
+	if (best_step > 1)
+		buf_printf(b, "/%u", best_step);
+	return best;
+}
+
+/* Writes a field briefly.  A leading '*' stays, because it changes how cron reads the line. */
+static void put_field(struct buf *b, const struct cron_field *f, uint64_t bits, bool is_star)
+{
+	uint64_t left = bits;
+
+	for (unsigned step = 1; is_star && left == bits; step++) {
+		const uint64_t run = run_of(bits, f->low, step);
+
+		if (63 - (unsigned)__builtin_clzll(run) + step <= f->high)
+			continue;
+		buf_add_char(b, '*');
+		if (step > 1)
+			buf_printf(b, "/%u", step);
+		left &= ~run;
+	}
+	while (left != 0) {
+		if (left != bits)
+			buf_add_char(b, ',');
+		left &= ~put_range(b, bits, left);
+	}
+}
+
+static void put_values(const struct field_values *v, char ret[SCHEDULE_TEXT_MAX + 1])
+{
+	struct buf b = {0};
+
+	for (size_t i = 0; i < FIELDS; i++) {
+		put_field(&b, &cron_fields[i], v->bits[i], v->is_star[i]);
+		buf_add_char(&b, i + 1 < FIELDS ? ' ' : '\0');
+	}
+	*ret = '\0';
+	if (!b.failed && b.len <= SCHEDULE_TEXT_MAX + 1)
+		memcpy(ret, b.data, b.len);
+	buf_done(&b);
+}
+
+int schedule_read_cron(struct span when, struct schedule *ret,
+                       char ret_every[SCHEDULE_TEXT_MAX + 1], struct err *e)
+{
+	char text[SCHEDULE_CRON_MAX + 1];
+	struct field_values v = {0};
+	size_t len = 0;
+
+	if (when.len > SCHEDULE_CRON_MAX)
+		return err_set(e, ERANGE, "its time has more than %d bytes", SCHEDULE_CRON_MAX);
+	for (size_t i = 0; i < when.len; i++)
+		if (when.p[i] != ' ' && when.p[i] != '\t')
+			text[len++] = when.p[i];
+		else if (len > 0 && text[len - 1] != ' ')
+			text[len++] = ' ';
+	text[len] = '\0';
+	if (*text == '@' ? get_nickname(text, ret, e) < 0 : get_values(text, true, &v, e) < 0)
+		return -1;
+	if (schedule_read(text, ret, e) == 0) {
+		memcpy(ret_every, text, strlen(text) + 1);
+		return 0;
+	}
+	*ret = schedule_of(&v);
+	if (check_dates(ret, text, e) < 0) {
+		e->code = SCHEDULE_NO_DATE;
+		return -1;
+	}
+	put_values(&v, ret_every);
 	return 0;
 }

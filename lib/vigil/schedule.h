@@ -9,8 +9,8 @@
  *	@reboot               once after each start of the machine
  *	''                    no time: such a job is never late
  *
- * Fields are read as Debian's cron reads them, but what cron takes without a word and never does
- * or does otherwise is refused: '5/15' (cron: 5), 'fri-sun' (no day), '0 0 31 2 *'.
+ * Fields are read as Debian's cron reads them, but what cron accepts and then never runs
+ * is refused: 'fri-sun' (no day), '0 0 31 2 *'.  So is a step that is larger than its range.
  *
  * When local time jumps by up to 3 hours, cron treats two kinds of jobs differently, and so does
  * schedule_next_ns().  A job whose minute or hour begins with '*' goes by the new time: it begins
@@ -24,12 +24,16 @@
 #ifndef SHOAL_VIGIL_SCHEDULE_H
 #define SHOAL_VIGIL_SCHEDULE_H
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/span.h"
 
 #define SCHEDULE_TEXT_MAX      100
+#define SCHEDULE_CRON_MAX      1000 /* bytes of the time of a crontab line */
+#define SCHEDULE_NO_DATE       EDOM
 #define SCHEDULE_PERIOD_MAX_NS (INT64_C(3660) * 86400 * 1000000000) /* ten years */
 #define SCHEDULE_NEVER         INT64_MAX
 
@@ -58,6 +62,14 @@ typedef int64_t schedule_east(int64_t wall_ns);
 
 /* Read EVERY.  EINVAL or ERANGE, with a message that says what to write instead. */
 int schedule_read(const char *text, struct schedule *ret, struct err *e);
+
+/*
+ * Reads the time of a crontab line, which may also have long lists, and steps beyond their range.
+ * ret_every gets an EVERY with the same meaning, or "" if none is short enough.  Fails as
+ * schedule_read() does, but with SCHEDULE_NO_DATE for a date that no year has.
+ */
+int schedule_read_cron(struct span when, struct schedule *ret,
+                       char ret_every[SCHEDULE_TEXT_MAX + 1], struct err *e);
 
 /*
  * The first begin that is due after a wall time; SCHEDULE_NEVER: none is known, as for @reboot.

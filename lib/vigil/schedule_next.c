@@ -2,18 +2,17 @@
 
 #include "vigil/schedule.h"
 
-#define NS             INT64_C(1000000000)
-#define MINUTE         INT64_C(60)
-#define HOUR           (60 * MINUTE)
-#define DAY            (24 * HOUR)
-#define JUMP_MAX       (3 * HOUR) /* a longer jump of local time is a correction for cron */
-#define EARLY_MAX      (10 * NS)
-#define LONGEST_BEGINS 20000      /* of a job that runs each minute, two weeks */
-#define SEARCH_MAX     (41 * 366) /* days; 29 February is a given day of the week every 40 years */
+#define NS         INT64_C(1000000000)
+#define MINUTE     INT64_C(60)
+#define HOUR       (60 * MINUTE)
+#define DAY        (24 * HOUR)
+#define JUMP_MAX   (3 * HOUR) /* a longer jump of local time is a correction for cron */
+#define EARLY_MAX  (10 * NS)
+#define SEARCH_MAX (41 * 366) /* days; 29 February is a given day of the week every 40 years */
 /* Seconds: beyond that an int64_t of nanoseconds ends, in the year 2262. */
-#define TIME_MAX       (INT64_MAX / NS - 3 * DAY)
+#define TIME_MAX   (INT64_MAX / NS - 3 * DAY)
 /* Local time jumps at most once in that time, and by less: a day, in Samoa. */
-#define WINDOW         (2 * DAY)
+#define WINDOW     (2 * DAY)
 
 static int64_t floor_div(int64_t a, int64_t b)
 {
@@ -54,7 +53,14 @@ static int64_t next_local(const struct schedule *s, int64_t from)
 		int h;
 		int m;
 
-		if (gmtime_r(&t, &tm) == NULL || !is_day(s, &tm))
+		if (gmtime_r(&t, &tm) == NULL)
+			continue;
+		/* Every month has 28 days. */
+		if ((s->months >> (tm.tm_mon + 1) & 1) == 0 && tm.tm_mday < 28) {
+			day += 28 - tm.tm_mday;
+			continue;
+		}
+		if (!is_day(s, &tm))
 			continue;
 		h = next_bit(s->hours, in_day / 60);
 		m = next_bit(s->minutes, h == in_day / 60 ? in_day % 60 : 0);
@@ -201,26 +207,48 @@ int64_t schedule_late_ns(const struct schedule *s, int64_t begun_ns, int64_t gra
 	return __builtin_add_overflow(due_ns, grace_ns, &late_ns) ? SCHEDULE_NEVER : late_ns;
 }
 
-static int64_t in_utc(int64_t wall_ns)
+/* The most days from one day with a begin to the next, in the years from 1970 on. */
+static int64_t longest_days(const struct schedule *s)
 {
-	(void)wall_ns;
-	return 0;
+	static const int days_in[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+	const bool is_weekly = s->both_days && s->days == ~UINT32_C(1) && s->months == 0x1ffe;
+	struct tm tm = {.tm_year = 70, .tm_mday = 1, .tm_wday = 4};
+	int64_t longest = 0, last = -1;
+
+	/* Weekdays and leap years repeat after 28 years. */
+	for (int64_t day = 0; day < (is_weekly ? 14 : 2 * 28 * 366); day++) {
+		const bool is_leap_month = tm.tm_mon == 1 && tm.tm_year % 4 == 0;
+
+		if (is_day(s, &tm)) {
+			if (last >= 0 && day - last > longest)
+				longest = day - last;
+			last = day;
+		}
+		tm.tm_wday = (tm.tm_wday + 1) % 7;
+		if (tm.tm_mday++ < days_in[tm.tm_mon] + is_leap_month)
+			continue;
+		tm.tm_mday = 1;
+		tm.tm_mon = (tm.tm_mon + 1) % 12;
+		tm.tm_year += tm.tm_mon == 0;
+	}
+	return longest;
 }
 
 int64_t schedule_longest_ns(const struct schedule *s)
 {
-	int64_t longest_ns = s->period_ns;
-	int64_t at_ns = schedule_next_ns(s, 0, in_utc);
+	int64_t first = -1, last = -1, longest = 0, overnight;
 
-	/* Most jobs repeat in a week; those that run rarely get the years that they need. */
-	for (int i = 0; s->kind == SCHEDULE_FIELDS && i < LONGEST_BEGINS; i++) {
-		int64_t next_ns = schedule_next_ns(s, at_ns, in_utc);
-
-		if (next_ns == SCHEDULE_NEVER)
-			break;
-		if (next_ns - at_ns > longest_ns)
-			longest_ns = next_ns - at_ns;
-		at_ns = next_ns;
+	if (s->kind != SCHEDULE_FIELDS)
+		return s->period_ns;
+	for (int64_t minute = 0; minute < DAY / MINUTE; minute++) {
+		if ((s->hours >> minute / 60 & 1) == 0 || (s->minutes >> minute % 60 & 1) == 0)
+			continue;
+		if (first < 0)
+			first = minute;
+		else if (minute - last > longest)
+			longest = minute - last;
+		last = minute;
 	}
-	return longest_ns;
+	overnight = longest_days(s) * (DAY / MINUTE) + first - last;
+	return (overnight > longest ? overnight : longest) * MINUTE * NS;
 }

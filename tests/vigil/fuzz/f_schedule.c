@@ -34,6 +34,7 @@ static void check_begins(const struct schedule *s)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *text = malloc(size + 1);
+	char every[SCHEDULE_TEXT_MAX + 1];
 	struct schedule s;
 	struct err e = {.code = 0};
 
@@ -45,6 +46,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_begins(&s);
 	else
 		CHECK((e.code == EINVAL || e.code == ERANGE) && e.msg[0] != '\0');
+	if (schedule_read_cron((struct span){text, size}, &s, every, &e) == 0) {
+		check_begins(&s);
+		CHECK(schedule_read(every, &s, &e) == 0);
+	}
 	free(text);
 	return 0;
 }

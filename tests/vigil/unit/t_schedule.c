@@ -352,9 +352,14 @@ static void the_longest_time_between_two_begins(void **state)
 	static const struct {
 		const char *every;
 		int64_t minutes;
-	} want[] = {{"* * * * *", 1},    {"*/5 9-17 * * 1-5", 63 * 60 + 5},
-	            {"0 2 * * *", 1440}, {"0 0 29 2 *", INT64_C(2921) * 1440},
-	            {"90m", 90},         {"@reboot", 0}};
+	} want[] = {{"* * * * *", 1},
+	            {"*/5 9-17 * * 1-5", 63 * 60 + 5},
+	            {"0 2 * * *", 1440},
+	            {"0 0 29 2 *", INT64_C(1461) * 1440},
+	            {"* * 1-20 * *", 11 * 1440 + 1},
+	            {"0 6,7 * * *", 23 * 60},
+	            {"90m", 90},
+	            {"@reboot", 0}};
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(want) / sizeof(want[0]); i++) {

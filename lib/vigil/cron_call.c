@@ -1,0 +1,274 @@
+#include "vigil/cron_call.h"
+
+#include <string.h>
+
+#define TEXT_MAX    8192 /* bytes of a command and of the values of its words together */
+#define WORDS_MAX   64   /* of a simple command; further words are ignored */
+#define SCRIPTS_MAX 4    /* the command, and the texts of sh -c in it */
+
+/* The place in a script that the scan has reached. */
+struct script_place {
+	struct span rest;
+	struct cron_call context;
+	size_t env_count; /* the variables that remain when the script has ended */
+};
+
+struct call_scan {
+	struct script_place script[SCRIPTS_MAX];
+	size_t depth;
+	struct shell_env env;
+	char text[TEXT_MAX];
+	size_t text_len;
+	cron_call_fn *fn;
+	void *arg;
+};
+
+struct simple_command {
+	struct span raw[WORDS_MAX];
+	struct span value[WORDS_MAX]; /* p NULL: unknown */
+	size_t count;
+};
+
+static const char transparent[] = " nice ionice nohup env time timeout chronic cronic setsid exec "
+				  "command stdbuf systemd-cat chrt taskset nocache { ! ";
+static const char conditional[] = " if then else elif do while until flock dlock run-one breaker "
+				  "bulkhead ratelimit backoff span jlog tally ";
+static const char shells[] = " sh dash bash ksh mksh zsh ash ";
+static const char instant[] = " cd export umask ulimit : true set ";
+static const char printing[] = " echo printf logger ";
+
+static bool is_word(struct span word, const char *text)
+{
+	return span_is(word, span_str(text));
+}
+
+/* The last part of a path is often known where the whole is not, as in $PREFIX/bin/vigil. */
+static struct span program_name(const struct simple_command *c, size_t i)
+{
+	const struct span path = c->value[i].p != NULL ? c->value[i] : c->raw[i];
+	const char *slash = memrchr(path.p, '/', path.len);
+
+	if (slash == NULL)
+		return path;
+	return (struct span){slash + 1, path.len - (size_t)(slash + 1 - path.p)};
+}
+
+static struct span expand_word(struct call_scan *s, struct span word)
+{
+	struct span value =
+	    shell_expand(word, &s->env, s->text + s->text_len, TEXT_MAX - s->text_len);
+
+	s->text_len += value.len;
+	return value;
+}
+
+/* ---- The arguments of vigil. */
+
+/* Takes the argument of an option, as in "--name=X", "--name X"; false: it is another option. */
+static bool take_option(const struct simple_command *c, size_t *i, const char *name,
+                        struct span *ret)
+{
+	const struct span word = c->value[*i].p != NULL ? c->value[*i] : c->raw[*i];
+	const size_t len = strlen(name);
+	const size_t skip = len + (name[1] == '-');
+
+	if (word.len < len || memcmp(word.p, name, len) != 0 ||
+	    (word.len > len && skip > len && word.p[len] != '='))
+		return false;
+	*ret = (struct span){NULL, 0};
+	if (word.len == len && *i + 1 < c->count)
+		*ret = c->value[++*i];
+	else if (word.len > len && c->value[*i].p != NULL)
+		*ret = (struct span){word.p + skip, word.len - skip};
+	return true;
+}
+
+static void read_option(const struct simple_command *c, size_t *i, struct cron_call *call)
+{
+	const struct span word = c->raw[*i];
+	struct span ignored;
+
+	if (take_option(c, i, "-s", &call->store) || take_option(c, i, "--store", &call->store)) {
+		call->is_store_unknown |= call->store.p == NULL;
+		return;
+	}
+	if (take_option(c, i, "--grace", &call->grace) ||
+	    take_option(c, i, "--fails", &call->fails) ||
+	    take_option(c, i, "--timeout", &ignored) || is_word(word, "--no-output"))
+		return;
+	/* The number after a misspelled option is not the name of the job. */
+	if (*i + 1 < c->count && memchr(word.p, '=', word.len) == NULL &&
+	    *c->raw[*i + 1].p >= '0' && *c->raw[*i + 1].p <= '9')
+		++*i;
+}
+
+/* Reports the call whose arguments begin at i.  Returns the index of its last word. */
+static size_t read_call(struct call_scan *s, const struct simple_command *c, size_t i,
+                        struct cron_call call)
+{
+	static const char *const verbs[CRON_VERBS] = {"check", "run", "start", "ping", "end"};
+	struct span operand[3] = {{NULL, 0}, {"", 0}, {NULL, 0}};
+	size_t operands = 0;
+
+	for (; i < c->count && !is_word(c->value[i], "--"); i++)
+		if (*c->raw[i].p == '-')
+			read_option(c, &i, &call);
+		else if (operands < 3)
+			operand[operands++] = c->value[i];
+	call.name = operand[1];
+	call.every = operand[2];
+	call.env = &s->env;
+	call.is_store_unknown |= s->env.is_incomplete;
+	for (call.verb = 0; call.verb < CRON_VERBS; call.verb++)
+		if (is_word(operand[0], verbs[call.verb]))
+			s->fn(&call, s->arg);
+	return i;
+}
+
+/* ---- Simple commands. */
+
+static bool take_assignment(struct call_scan *s, struct span word)
+{
+	const size_t len = shell_assigned_len(word);
+
+	if (len > 0)
+		shell_env_add(&s->env, (struct span){word.p, len},
+		              expand_word(s, (struct span){word.p + len + 1, word.len - len - 1}));
+	return len > 0;
+}
+
+/* Notes what a program means for a call of vigil among its arguments. */
+static void pass_program(struct span name, struct span next, struct cron_call *context)
+{
+	if (shell_is_listed(name, transparent)) {
+		/* The options of env clear variables or change the directory. */
+		context->is_store_unknown |= is_word(name, "env") && next.len > 0 && *next.p == '-';
+	} else if (shell_is_listed(name, shells)) {
+		/* A login shell reads a profile. */
+		context->is_store_unknown |= !is_word(next, "-c") && !is_word(next, "-ec");
+	} else {
+		context->is_conditional = true;
+		context->is_store_unknown |= !shell_is_listed(name, conditional);
+	}
+}
+
+/* Is it the text after -c, -ec or the like? */
+static bool is_script(const struct simple_command *c, size_t i)
+{
+	const struct span option = c->raw[i > 0 ? i - 1 : 0];
+
+	return i > 0 && c->value[i].p != NULL && *option.p == '-' &&
+	       option.p[option.len - 1] == 'c' && memchr(c->value[i].p, ' ', c->value[i].len);
+}
+
+/* Is it an option of a program such as nice, or the number that belongs to one? */
+static bool is_option_or_number(struct span word)
+{
+	return *word.p == '-' || (*word.p >= '0' && *word.p <= '9');
+}
+
+/* Looks for vigil in the words from i on.  Returns true if it has begun a nested script. */
+static bool scan_words(struct call_scan *s, const struct simple_command *c, size_t i,
+                       size_t env_count)
+{
+	struct cron_call context = s->script[s->depth - 1].context;
+	bool is_program = true;
+
+	for (; i < c->count; i++) {
+		const struct span name = program_name(c, i);
+		const struct span next = i + 1 < c->count ? c->raw[i + 1] : (struct span){"", 0};
+
+		if (is_script(c, i) && s->depth < SCRIPTS_MAX) {
+			s->script[s->depth++] =
+			    (struct script_place){c->value[i], context, env_count};
+			return true;
+		}
+		if (is_word(name, "vigil")) {
+			i = read_call(s, c, i + 1, context);
+			is_program = true;
+		} else if (is_program && shell_is_listed(name, printing)) {
+			break;
+		} else if (!take_assignment(s, c->raw[i]) && !is_option_or_number(c->raw[i]) &&
+		           (is_program || shell_is_listed(name, shells) ||
+		            shell_is_listed(name, " sudo su runuser ssh env "))) {
+			pass_program(name, next, &context);
+			is_program = shell_is_listed(name, transparent) ||
+			             shell_is_listed(name, " then do else ");
+		}
+	}
+	return false;
+}
+
+/* Notes what a command means for the commands after it. */
+static void note_effects(struct script_place *script, struct span name, enum shell_token_kind end)
+{
+	struct cron_call *context = &script->context;
+
+	context->is_conditional |= end == SHELL_AND || end == SHELL_OR ||
+	                           shell_is_listed(name, " if while until for case exit set ");
+	context->is_delayed |=
+	    name.len > 0 && end == SHELL_SEMICOLON && !shell_is_listed(name, instant);
+	context->has_changed_dir |= is_word(name, "cd");
+	context->is_store_unknown |= shell_is_listed(name, " . source eval unset ");
+}
+
+static void scan_command(struct call_scan *s, struct script_place *script)
+{
+	struct shell_token t = {.kind = SHELL_SEMICOLON};
+	struct simple_command c;
+	struct span name = {"", 0};
+	const size_t env_count = s->env.count;
+	size_t first = 0;
+
+	c.count = 0;
+	while (shell_next(&script->rest, &t) &&
+	       (t.kind == SHELL_WORD || t.kind == SHELL_REDIRECTION))
+		if (t.kind == SHELL_WORD && c.count < WORDS_MAX) {
+			c.raw[c.count] = t.text;
+			c.value[c.count++] = expand_word(s, t.text);
+		}
+	while (first < c.count && take_assignment(s, c.raw[first]))
+		first++;
+	if (first < c.count)
+		name = program_name(&c, first);
+	if (is_word(name, "export")) {
+		while (++first < c.count)
+			(void)take_assignment(s, c.raw[first]);
+	} else if (first < c.count && !scan_words(s, &c, first, env_count)) {
+		s->env.count = env_count;
+	}
+	note_effects(script, name, t.kind);
+}
+
+/* Copies the command without the backslashes that Debian's cron removes. */
+static struct span unescape_command(struct call_scan *s, struct span command)
+{
+	for (size_t i = 0; i < command.len && s->text_len < TEXT_MAX / 4; i++) {
+		if (command.p[i] == '\\' && i + 1 < command.len &&
+		    (command.p[i + 1] == '%' || command.p[i + 1] == '\\'))
+			i++;
+		s->text[s->text_len++] = command.p[i];
+	}
+	return (struct span){s->text, s->text_len};
+}
+
+void cron_calls_each(struct span command, const struct shell_env *env, cron_call_fn *fn, void *arg)
+{
+	struct call_scan s = {.depth = 1, .fn = fn, .arg = arg};
+
+	if (env != NULL)
+		s.env = *env;
+	s.script[0].rest = unescape_command(&s, command);
+	while (s.depth > 0) {
+		struct script_place *script = &s.script[s.depth - 1];
+		struct span rest = script->rest;
+		struct shell_token t;
+
+		if (shell_next(&rest, &t)) {
+			scan_command(&s, script);
+		} else {
+			s.env.count = script->env_count;
+			s.depth--;
+		}
+	}
+}
