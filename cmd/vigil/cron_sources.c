@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/container_of.h"
 #include "cron_sources.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -18,11 +19,7 @@
 
 #define OWN_TABLE "crontab"
 
-/* The last ones have the tables of users, in Debian, SUSE and Red Hat. */
-static const char *const dirs[] = {"/etc/cron.d", "/var/spool/cron/crontabs",
-                                   "/var/spool/cron/tabs", "/var/spool/cron"};
-
-static const char *user_name(void)
+const char *sources_own_user(void)
 {
 	const struct passwd *user = getpwuid(geteuid());
 
@@ -34,48 +31,6 @@ static char *copy_of(const char *s)
 	char *copy = tool_alloc(1, strlen(s) + 1);
 
 	return memcpy(copy, s, strlen(s));
-}
-
-/* Takes over the text. */
-static void add_table(struct cron_sources *s, const char *where, const char *user, struct buf text)
-{
-	if (s->tables == NULL)
-		s->tables = tool_alloc(CRON_TABLES_MAX, sizeof(*s->tables));
-	if (s->table_count == CRON_TABLES_MAX)
-		tool_dief(TOOL_DATA, "there are more than %d tables", CRON_TABLES_MAX);
-	s->tables[s->table_count++] = (struct cron_table){
-	    .where = copy_of(where),
-	    .user = user != NULL ? copy_of(user) : NULL,
-	    .text = text,
-	};
-}
-
-/*
- * Files of users are read with care: nobody but cron should have made them, yet a FIFO among them
- * must not stop us.
- */
-static void add_file(struct cron_sources *s, int dir, const char *name, const char *where,
-                     const char *user)
-{
-	struct buf text = {0};
-	struct err e;
-	int r = user != NULL ? untrusted_read(dir, name, CRONTAB_SIZE_MAX, &text, &e)
-	                     : file_read(dir, name, CRONTAB_SIZE_MAX, &text, &e);
-
-	if (r == 0)
-		add_table(s, where, user, text);
-	else if (e.code != ENOENT && e.code != EISDIR)
-		tool_warn("%s: %s", where, e.msg);
-}
-
-/* cron passes over files with other names: backups, and what dpkg leaves. */
-static bool is_cron_name(const char *name)
-{
-	for (; *name != '\0'; name++)
-		if (*name != '-' && *name != '_' && (*name < '0' || *name > '9') &&
-		    ((*name | 0x20) < 'a' || (*name | 0x20) > 'z'))
-			return false;
-	return true;
 }
 
 static int compare_names(const void *a, const void *b)
@@ -103,27 +58,128 @@ void dir_names_done(struct dir_names *n)
 	buf_done(&n->text);
 }
 
-/* The files of a directory.  of_users: a file's name is the user. */
-static void add_dir(struct cron_sources *s, const char *path, bool of_users)
+/* ---- Tables in files. */
+
+void cron_table_done(struct cron_table *t)
 {
-	const bool has_own = s->table_count > 0 && strcmp(s->tables[0].where, OWN_TABLE) == 0;
+	free(t->where);
+	free(t->user);
+	buf_done(&t->text);
+}
+
+struct crontab cron_table_lines(const struct cron_table *t)
+{
+	return (struct crontab){.text = {t->text.data, t->text.len}, .has_users = t->user == NULL};
+}
+
+struct span cron_table_user(const struct cron_table *t, const struct crontab_line *job)
+{
+	return t->user != NULL ? span_str(t->user) : job->user;
+}
+
+static bool is_cron_name(const char *name)
+{
+	for (; *name != '\0'; name++)
+		if (*name != '-' && *name != '_' && (*name < '0' || *name > '9') &&
+		    ((*name | 0x20) < 'a' || (*name | 0x20) > 'z'))
+			return false;
+	return true;
+}
+
+/* Editors and dpkg leave such files, and nobody expects cron to read them. */
+static bool is_backup_name(const char *name)
+{
+	static const char *const marks[] = {"~",     ".dpkg-", ".ucf-",     ".rpm", ".bak",
+	                                    ".orig", ".old",   ".disabled", ".off", ".save"};
+
+	for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++)
+		if (strstr(name, marks[i]) != NULL)
+			return true;
+	return *name == '.' || *name == '#';
+}
+
+/* Returns why Debian's cron does not read a system table, or NULL. */
+static const char *why_ignored(const struct table_reader *r, const char *name,
+                               const struct stat *st)
+{
+	const char *slash = strrchr(name, '/');
+
+	if (!is_cron_name(slash != NULL ? slash + 1 : name))
+		return "its name has other characters than letters, digits, '_' and '-'";
+	/* The files of an image often get their owner and mode later. */
+	if (*r->root != '\0')
+		return NULL;
+	if (st->st_uid != 0)
+		return "root does not own it";
+	return (st->st_mode & (S_IWGRP | S_IWOTH)) != 0 ? "its group or others can write to it"
+	                                                : NULL;
+}
+
+/* A FIFO in place of a table must not block us.  Only system tables may be links. */
+static void read_file(struct table_reader *r, int dir, const char *name, const char *where,
+                      const char *user)
+{
+	const size_t size_max =
+	    user != NULL && strcmp(user, "root") != 0 ? r->user_size_max : CRONTAB_SIZE_MAX;
+	struct cron_table t = {0};
+	struct stat st;
+	struct err e;
+	int fd = user != NULL ? untrusted_open(&io_os, dir, name, O_RDONLY, 0, &e)
+	                      : file_open(&io_os, dir, name, O_RDONLY | O_NONBLOCK, 0, &e);
+
+	if (fd >= 0 && (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))) {
+		file_close(&io_os, fd);
+		return;
+	}
+	if (fd >= 0 && file_read_fd(fd, name, size_max, &t.text, &e) == 0) {
+		t.where = copy_of(where);
+		t.user = user != NULL ? copy_of(user) : NULL;
+		t.changed_ns = st.st_mtim.tv_sec < INT32_MAX * INT64_C(4) && st.st_mtim.tv_sec > 0
+		                   ? st.st_mtim.tv_sec * CLOCK_NS_PER_SEC + st.st_mtim.tv_nsec
+		                   : 0;
+		t.ignored = user != NULL ? NULL : why_ignored(r, name, &st);
+		r->take(r, &t);
+	} else {
+		buf_done(&t.text);
+		if (e.code != ENOENT && e.code != EISDIR)
+			r->fail(r, where, &e);
+	}
+	file_close(&io_os, fd);
+}
+
+/* of_users: the name of a file is that of its user. */
+static void read_dir(struct table_reader *r, const char *dir, bool of_users)
+{
+	char path[PATH_MAX];
+	char where[PATH_MAX + NAME_MAX + 1];
 	struct dir_names n;
 
+	snprintf(path, sizeof(path), "%s%s", r->root, dir);
 	dir_names_read(&n, path);
 	for (size_t i = 0; i < n.count; i++) {
-		char *where = NULL;
-
-		if (!of_users && !is_cron_name(n.name[i]))
+		if (!of_users && is_backup_name(n.name[i]))
 			continue;
-		if (of_users && has_own && strcmp(n.name[i], s->tables[0].user) == 0)
-			continue;
-		if (asprintf(&where, "%s/%s", path, n.name[i]) < 0)
-			tool_dief(TOOL_OSERR, "out of memory");
-		add_file(s, n.dir, n.name[i], where, of_users ? n.name[i] : NULL);
-		free(where);
+		snprintf(where, sizeof(where), "%s/%s", path, n.name[i]);
+		read_file(r, n.dir, n.name[i], where, of_users ? n.name[i] : NULL);
 	}
 	dir_names_done(&n);
 }
+
+void sources_read_system(struct table_reader *r)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/etc/crontab", r->root);
+	read_file(r, AT_FDCWD, path, path, NULL);
+	read_dir(r, "/etc/cron.d", false);
+}
+
+void sources_read_spool(struct table_reader *r, const char *dir)
+{
+	read_dir(r, dir, true);
+}
+
+/* ---- All tables of a host. */
 
 int sources_read_own(struct buf *text, struct err *e)
 {
@@ -155,39 +211,65 @@ out:
 	return r;
 }
 
-void sources_find(struct cron_sources *s, const char *root)
+struct table_list {
+	struct table_reader reader;
+	struct cron_sources *sources;
+	bool warns;
+};
+
+void sources_add(struct cron_sources *s, const struct cron_table *t)
 {
-	struct buf own = {0};
-	struct buf path = {0};
+	if (s->tables == NULL)
+		s->tables = tool_alloc(CRON_TABLES_MAX, sizeof(*s->tables));
+	if (s->table_count == CRON_TABLES_MAX)
+		tool_dief(TOOL_DATA, "there are more than %d tables", CRON_TABLES_MAX);
+	s->tables[s->table_count++] = *t;
+}
+
+static void add_table(struct table_reader *r, struct cron_table *t)
+{
+	struct cron_sources *s = container_of(r, struct table_list, reader)->sources;
+
+	/* crontab -l has printed it already. */
+	if (s->table_count > 0 && t->user != NULL && strcmp(s->tables[0].where, OWN_TABLE) == 0 &&
+	    strcmp(t->user, s->tables[0].user) == 0)
+		cron_table_done(t);
+	else
+		sources_add(s, t);
+}
+
+static void warn_of_table(struct table_reader *r, const char *where, const struct err *e)
+{
+	if (container_of(r, struct table_list, reader)->warns)
+		tool_warn("%s: %s", where, e->msg);
+}
+
+void sources_find(struct cron_sources *s, const char *root, bool warns)
+{
+	/* Debian, SUSE and Red Hat. */
+	static const char *const spools[] = {CRON_SPOOL, "/var/spool/cron/tabs", "/var/spool/cron"};
+	struct table_list list = {{root, CRONTAB_SIZE_MAX, add_table, warn_of_table}, s, warns};
+	struct cron_table own = {0};
 	struct err e;
 
 	*s = (struct cron_sources){0};
-	if (*root == '\0' && sources_read_own(&own, &e) == 0)
-		add_table(s, OWN_TABLE, user_name(), own);
-	else
-		buf_done(&own);
-	buf_printf(&path, "%s/etc/crontab", root);
-	buf_add_char(&path, '\0');
-	add_file(s, AT_FDCWD, path.data, path.data, NULL);
-	for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
-		buf_clear(&path);
-		buf_printf(&path, "%s%s", root, dirs[i]);
-		buf_add_char(&path, '\0');
-		if (buf_ok(&path, &e) < 0)
-			tool_die(TOOL_OSERR, &e);
-		add_dir(s, path.data, i > 0);
+	if (*root == '\0' && sources_read_own(&own.text, &e) == 0) {
+		own.where = copy_of(OWN_TABLE);
+		own.user = copy_of(sources_own_user());
+		add_table(&list.reader, &own);
+	} else {
+		cron_table_done(&own);
 	}
-	buf_done(&path);
+	sources_read_system(&list.reader);
+	for (size_t i = 0; i < sizeof(spools) / sizeof(spools[0]); i++)
+		sources_read_spool(&list.reader, spools[i]);
 	sources_find_timers(s, root);
 }
 
 void sources_done(struct cron_sources *s)
 {
-	for (size_t i = 0; i < s->table_count; i++) {
-		free(s->tables[i].where);
-		free(s->tables[i].user);
-		buf_done(&s->tables[i].text);
-	}
+	for (size_t i = 0; i < s->table_count; i++)
+		cron_table_done(&s->tables[i]);
 	for (size_t i = 0; i < s->timer_count; i++) {
 		free(s->timers[i].unit);
 		buf_done(&s->timers[i].when);

@@ -79,6 +79,22 @@ static void read_unit(const struct unit_dirs *d, const char *unit, struct buf *t
 	}
 }
 
+/* A unit is masked by a link to /dev/null, or by an empty file, in place of its first file. */
+static bool is_masked(const struct unit_dirs *d, const char *unit)
+{
+	struct stat st;
+
+	for (size_t i = 0; i < d->count; i++) {
+		char *path = join_text(d->dir[i], "/", unit);
+		const bool exists = stat(path, &st) == 0;
+
+		free(path);
+		if (exists)
+			return st.st_size == 0;
+	}
+	return false;
+}
+
 static void put_when(struct buf *ret, struct span text)
 {
 	static const char *const keys[] = {"OnCalendar", "OnUnitActiveSec", "OnUnitInactiveSec",
@@ -145,7 +161,8 @@ static void add_enabled(struct cron_sources *s, const struct unit_dirs *d)
 				dir_names_read(&wants, path);
 			for (size_t w = 0; w < wants.count && s->timer_count < TIMERS_MAX; w++)
 				if (ends_in(wants.name[w], ".timer") &&
-				    !has_timer(s, from, wants.name[w]))
+				    !has_timer(s, from, wants.name[w]) &&
+				    !is_masked(d, wants.name[w]))
 					add_timer(s, d, wants.name[w]);
 			dir_names_done(&wants);
 			free(path);

@@ -1,22 +1,18 @@
 /* vigil crontab: which jobs nobody watches, and a table in which vigil does. */
 #include "vigil/crontab.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/json_out.h"
+#include "cron_file.h"
 #include "cron_sources.h"
-#include "os/file.h"
+#include "cron_warn.h"
+#include "cron_wrap.h"
 #include "tool/out.h"
 #include "tool/table.h"
 #include "vigil/job_names.h"
 
 #define SHOWN_MAX 36 /* characters of a command in the table */
-#define COMMENT   "# vigil: not watched: "
 
 enum { OPT_WRAP = OPT_LONG + 200, OPT_SYSTEM, OPT_ROOT, OPT_AS_JSON };
 
@@ -69,11 +65,29 @@ static void put_json(const struct found_job *j)
 	buf_done(&b);
 }
 
+/* Adds a cell with a blank for each run of blanks and tabs, cut to `max` bytes. */
+static void add_cell(struct table *t, struct span text, size_t max)
+{
+	struct buf b = {0};
+
+	for (size_t i = 0; i < text.len; i++)
+		if (text.p[i] != ' ' && text.p[i] != '\t')
+			buf_add_char(&b, text.p[i]);
+		else if (b.len > 0 && b.data[b.len - 1] != ' ')
+			buf_add_char(&b, ' ');
+	if (b.len > max) {
+		for (b.len = max - 3; b.len > 0 && (b.data[b.len] & 0xc0) == 0x80;)
+			b.len--;
+		buf_add_str(&b, "...");
+	}
+	table_add(t, b.data, b.len);
+	buf_done(&b);
+}
+
 static void list_job(struct job_list *l, const struct found_job *j)
 {
 	static const char *const heading[] = {"WHERE", "WHEN", "JOB", "COMMAND"};
 	struct buf where = {0};
-	size_t shown = j->command.len;
 
 	if (l->as_json) {
 		put_json(j);
@@ -87,214 +101,84 @@ static void list_job(struct job_list *l, const struct found_job *j)
 	if (j->line > 0)
 		buf_printf(&where, ":%zu", j->line);
 	table_add(&l->table, where.data, where.len);
-	table_add(&l->table, j->when.p, j->when.len);
+	add_cell(&l->table, j->when, SIZE_MAX);
 	table_add_str(&l->table, j->name);
-	if (shown > SHOWN_MAX)
-		for (shown = SHOWN_MAX - 3; shown > 0 && (j->command.p[shown] & 0xc0) == 0x80;)
-			shown--;
-	buf_clear(&where);
-	buf_add(&where, j->command.p, shown);
-	if (shown < j->command.len)
-		buf_add_str(&where, "...");
-	table_add(&l->table, where.data, where.len);
+	add_cell(&l->table, j->command, SHOWN_MAX);
 	buf_done(&where);
 }
 
-static void make_name(struct job_names *n, struct span command, struct span when,
-                      char ret[JOB_NAMES_LEN_MAX + 1])
+/* shows_user: false for a FILE, whose user is only assumed. */
+static void list_table(struct job_list *l, const struct cron_table *t, bool shows_user)
 {
-	struct err e;
-
-	if (job_names_make(n, command, when, ret, &e) < 0)
-		tool_die(TOOL_OSERR, &e);
-}
-
-/* Names that lines have already. */
-static void take_names(struct job_names *n, const struct cron_table *t)
-{
-	struct crontab c = {.text = {t->text.data, t->text.len}, .has_users = t->user == NULL};
-	struct crontab_line line;
-	struct span name;
-
-	while (crontab_next(&c, &line))
-		if (line.kind == CRONTAB_JOB && crontab_is_watched(line.command, &name))
-			job_names_add(n, name);
-}
-
-static void list_table(struct job_list *l, const struct cron_table *t)
-{
-	struct crontab c = {.text = {t->text.data, t->text.len}, .has_users = t->user == NULL};
+	struct crontab c = cron_table_lines(t);
 	char name[JOB_NAMES_LEN_MAX + 1];
 	struct crontab_line line;
-	struct span known;
 
-	while (crontab_next(&c, &line)) {
+	cron_warn_of_times(t);
+	while (t->ignored == NULL && crontab_next(&c, &line)) {
 		struct found_job j = {t->where,  line.number, line.user,
 		                      line.when, name,        line.command};
 
-		if (line.kind == CRONTAB_BAD)
-			tool_warn("%s:%zu: cron does not understand this line", t->where,
-			          line.number);
-		if (line.kind != CRONTAB_JOB || crontab_is_watched(line.command, &known))
+		if (!cron_propose_name(&l->names, t, &c, &line, name))
 			continue;
-		if (t->user != NULL)
-			j.user = span_str(t->user);
-		make_name(&l->names, line.command, line.when, name);
+		if (shows_user)
+			j.user = cron_table_user(t, &line);
 		list_job(l, &j);
 	}
 }
 
 static void list_timer(struct job_list *l, const struct cron_timer *t)
 {
+	/* certbot.timer: "certbot" */
+	const struct span stem = {t->unit, strlen(t->unit) - strlen(".timer")};
 	char name[JOB_NAMES_LEN_MAX + 1];
 	struct found_job j = {.where = t->unit,
 	                      .when = span_str(t->when.data),
 	                      .name = name,
 	                      .command = span_str(t->command.data)};
-	struct span known;
+	struct err e;
 
-	if (crontab_is_watched(j.command, &known))
+	if (crontab_is_watched(j.command, NULL))
 		return;
-	/* certbot.timer: "certbot" */
-	make_name(&l->names, (struct span){t->unit, strlen(t->unit) - strlen(".timer")}, j.when,
-	          name);
+	l->names.user = span_str("root");
+	if (job_names_make(&l->names, stem, j.when, name, &e) < 0)
+		tool_die(TOOL_OSERR, &e);
 	list_job(l, &j);
 }
 
-static int list_all(const struct cron_sources *s, bool as_json)
+/* only: the table to list; NULL: all tables and timers. */
+static void list_jobs(const struct cron_sources *s, const struct cron_table *only, bool as_json)
 {
 	struct job_list l = {.as_json = as_json};
 
-	for (size_t i = 0; i < s->table_count; i++)
-		take_names(&l.names, &s->tables[i]);
-	for (size_t i = 0; i < s->table_count; i++)
-		list_table(&l, &s->tables[i]);
-	for (size_t i = 0; i < s->timer_count; i++)
+	cron_reserve_names(&l.names, s, only);
+	if (only != NULL)
+		list_table(&l, only, false);
+	for (size_t i = 0; only == NULL && i < s->table_count; i++)
+		list_table(&l, &s->tables[i], true);
+	for (size_t i = 0; only == NULL && i < s->timer_count; i++)
 		list_timer(&l, &s->timers[i]);
 	if (l.count > 0)
 		table_print(&l.table);
 	job_names_done(&l.names);
-	return TOOL_OK;
-}
-
-/* ---- the table with vigil in it ---- */
-
-/* Does the PATH of a table lead to a program of our name? */
-static bool is_in_path(struct span path)
-{
-	char file[PATH_MAX];
-
-	while (path.len > 0) {
-		const char *colon = memchr(path.p, ':', path.len);
-		size_t len = colon != NULL ? (size_t)(colon - path.p) : path.len;
-
-		if (len > 0 && len < sizeof(file) - 8 && *path.p == '/') {
-			memcpy(file, path.p, len);
-			memcpy(file + len, "/vigil", 7);
-			if (access(file, X_OK) == 0)
-				return true;
-		}
-		path = colon != NULL ? (struct span){colon + 1, path.len - len - 1}
-		                     : (struct span){NULL, 0};
-	}
-	return false;
-}
-
-/* How a line calls vigil: by its path where cron would not find it. */
-static const char *program_for(struct span path, const char *self)
-{
-	if (is_in_path(path.p != NULL ? path : span_str(CRONTAB_PATH)))
-		return "vigil";
-	/* A path that would need quotes is better changed by hand, in PATH. */
-	return self[strspn(self, "/abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	                         "0123456789._+-")] == '\0'
-	           ? self
-	           : "vigil";
-}
-
-static void put_unwrapped(struct buf *out, const struct crontab_line *line, struct span before,
-                          const char *why)
-{
-	struct buf comment = {0};
-
-	buf_printf(&comment, COMMENT "%s", why);
-	if (!span_is(before, (struct span){comment.data, comment.len})) {
-		buf_add(out, comment.data, comment.len);
-		buf_add_char(out, '\n');
-	}
-	buf_add(out, line->text.p, line->text.len);
-	buf_done(&comment);
-}
-
-static void wrap_table(const struct cron_table *t, struct buf *out)
-{
-	struct crontab c = {.text = {t->text.data, t->text.len}, .has_users = t->user == NULL};
-	char self[PATH_MAX] = "vigil";
-	char name[JOB_NAMES_LEN_MAX + 1];
-	struct span before = {NULL, 0};
-	struct job_names names = {.taken = {0}};
-	struct crontab_line line;
-	ssize_t len = readlink("/proc/self/exe", self, sizeof(self) - 1);
-
-	if (len > 0)
-		self[len] = '\0';
-	take_names(&names, t);
-	for (; crontab_next(&c, &line); before = line.text) {
-		struct crontab_wrapping how = {program_for(c.path, self), name, c.shell,
-		                               c.zone.p != NULL};
-		struct span known;
-		struct err e;
-
-		if (line.kind == CRONTAB_BAD) {
-			put_unwrapped(out, &line, before, "cron does not understand this line");
-		} else if (line.kind != CRONTAB_JOB || crontab_is_watched(line.command, &known)) {
-			buf_add(out, line.text.p, line.text.len);
-		} else {
-			make_name(&names, line.command, line.when, name);
-			if (crontab_wrap(out, &line, &how, &e) < 0)
-				put_unwrapped(out, &line, before, e.msg);
-		}
-		buf_add_char(out, '\n');
-	}
-	job_names_done(&names);
 }
 
 /* ---- the command line ---- */
 
-/* Does a file at that path name users? */
-static bool is_system_table(const char *path)
+static void list_host(const char *root, bool as_json)
 {
-	char *real = realpath(path, NULL);
-	bool is_one = real != NULL &&
-	              (strcmp(real, "/etc/crontab") == 0 || strncmp(real, "/etc/cron.d/", 12) == 0);
+	struct cron_sources s;
 
-	free(real);
-	return is_one;
-}
-
-static void read_table(struct cron_table *t, const char *file, bool is_system)
-{
-	struct err e;
-	int r;
-
-	*t = (struct cron_table){.where = strdup(file == NULL ? "crontab" : file)};
-	if (file == NULL)
-		r = sources_read_own(&t->text, &e);
-	else if (strcmp(file, "-") == 0)
-		r = file_read_fd(STDIN_FILENO, "stdin", CRONTAB_SIZE_MAX, &t->text, &e);
-	else
-		r = file_read(AT_FDCWD, file, CRONTAB_SIZE_MAX, &t->text, &e);
-	if (r < 0 || t->where == NULL)
-		tool_die(e.code == EFBIG ? TOOL_DATA : TOOL_NOINPUT, &e);
-	if (!is_system && (file == NULL || !is_system_table(file)))
-		t->user = strdup("");
+	sources_find(&s, root, true);
+	list_jobs(&s, NULL, as_json);
+	tool_flush();
+	cron_warn_of_lines(&s, NULL, root);
+	sources_done(&s);
 }
 
 int crontab_run(struct opts *o)
 {
-	struct cron_sources s = {.table_count = 0};
-	struct cron_table table = {.where = NULL};
-	struct buf out = {0};
+	struct cron_file file;
 	const char *root = "";
 	bool wraps = false;
 	bool is_system = false;
@@ -323,21 +207,18 @@ int crontab_run(struct opts *o)
 	if (wraps && as_json)
 		tool_usage("--wrap prints a table, and no JSON");
 	if (!wraps && o->operand_count == 0) {
-		sources_find(&s, root);
-		list_all(&s, as_json);
-		sources_done(&s);
+		list_host(root, as_json);
 		return TOOL_OK;
 	}
-	read_table(&table, o->operands[0], is_system);
-	if (wraps)
-		wrap_table(&table, &out);
-	else
-		list_all(&(struct cron_sources){.tables = &table, .table_count = 1}, as_json);
-	out_check_memory(&out);
-	tool_write(out.data, out.len);
-	free(table.where);
-	free(table.user);
-	buf_done(&table.text);
-	buf_done(&out);
+	cron_file_open(&file, o->operands[0], is_system);
+	if (wraps) {
+		cron_wrap_table(&file.host, file.table);
+		tool_write(file.table->text.data, file.table->text.len);
+	} else {
+		list_jobs(&file.host, file.table, as_json);
+	}
+	tool_flush();
+	cron_warn_of_lines(&file.host, file.table, file.root);
+	sources_done(&file.host);
 	return TOOL_OK;
 }

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "vigil/cron_call.h"
+#include "vigil/cron_command.h"
 #include "vigil/schedule.h"
-
-#define BLANKS " \t"
 
 static bool is_blank(char c)
 {
@@ -105,6 +105,17 @@ static void read_job(struct span s, bool has_user, struct crontab_line *ret)
 	ret->kind = CRONTAB_JOB;
 }
 
+/* A table may set a variable many times, so the new value replaces the old one. */
+static void keep_setting(struct shell_env *env, const struct crontab_line *setting)
+{
+	for (size_t i = 0; i < env->count; i++)
+		if (span_is(env->variable[i].name, setting->name)) {
+			env->variable[i].value = setting->value;
+			return;
+		}
+	shell_env_add(env, setting->name, setting->value);
+}
+
 bool crontab_next(struct crontab *c, struct crontab_line *ret)
 {
 	const char *from = c->text.p + c->at;
@@ -126,6 +137,7 @@ bool crontab_next(struct crontab *c, struct crontab_line *ret)
 		read_job(line, c->has_users, ret);
 		return true;
 	}
+	keep_setting(&c->settings, ret);
 	if (span_is(ret->name, span_str("PATH")))
 		c->path = ret->value;
 	if (span_is(ret->name, span_str("SHELL")))
@@ -137,58 +149,45 @@ bool crontab_next(struct crontab *c, struct crontab_line *ret)
 
 /* ---- is it watched? ---- */
 
-/* Does a word begin at p, for a shell or for its reader? */
-static bool begins_word(struct span s, size_t at)
+static const char *find_text(struct span s, const char *text)
 {
-	return at == 0 || strchr(BLANKS "/;&|(`'\"", s.p[at - 1]) != NULL;
+	return s.len > 0 ? memmem(s.p, s.len, text, strlen(text)) : NULL;
 }
 
-/* A job's name at the begin of a word; empty for an option. */
-static struct span name_in(struct span word)
+/* An address without a scheme, such as $URL/ping/x, counts only as the argument of a client. */
+static bool has_ping_url(struct span rest)
 {
-	size_t len = 0;
+	struct shell_token t;
+	bool has_client = false;
 
-	while (len < word.len && strchr(";&|)'\"`", word.p[len]) == NULL)
-		len++;
-	return (struct span){word.p, word.len > 0 && *word.p == '-' ? 0 : len};
-}
+	while (shell_next(&rest, &t)) {
+		const char *ping = find_text(t.text, "/ping/");
+		const char *scheme = find_text(t.text, "://");
 
-/*
- * After "vigil" come options, and one of the verbs by which a job says that it runs.  That by which
- * vigil itself looks at all jobs is none of them.
- */
-static bool has_verb(struct span rest, struct span *ret_name)
-{
-	static const char *const verbs[] = {"check", "run", "start", "ping", "end"};
-	struct span word;
-
-	if (rest.len == 0 || !is_blank(*rest.p))
-		return false;
-	rest = after_blanks(rest);
-	for (int i = 0; i < 4 && rest.len > 0; i++) {
-		word = take_word(&rest);
-		for (size_t v = 0; v < sizeof(verbs) / sizeof(verbs[0]); v++)
-			if (span_is(word, span_str(verbs[v]))) {
-				if (v > 0)
-					*ret_name = name_in(take_word(&rest));
-				return true;
-			}
+		has_client |=
+		    find_text(t.text, "curl") != NULL || find_text(t.text, "wget") != NULL;
+		if (t.kind == SHELL_REDIRECTION)
+			continue;
+		if (find_text(t.text, "hc-ping.com/") != NULL ||
+		    (ping != NULL && scheme != NULL && scheme < ping) ||
+		    (ping != NULL && has_client && strchr("/.~", *t.text.p) == NULL))
+			return true;
 	}
 	return false;
 }
 
-bool crontab_is_watched(struct span command, struct span *ret_name)
+static void note_call(const struct cron_call *call, void *arg)
 {
-	static const char program[] = "vigil";
-	const size_t len = sizeof(program) - 1;
+	(void)call;
+	*(bool *)arg = true;
+}
 
-	*ret_name = (struct span){NULL, 0};
-	for (size_t i = 0; i + len <= command.len; i++)
-		if (memcmp(command.p + i, program, len) == 0 && begins_word(command, i) &&
-		    has_verb((struct span){command.p + i + len, command.len - i - len}, ret_name))
-			return true;
-	return memmem(command.p, command.len, "/ping/", 6) != NULL ||
-	       memmem(command.p, command.len, "hc-ping.com/", 12) != NULL;
+bool crontab_is_watched(struct span command, const struct shell_env *env)
+{
+	bool has_call = false;
+
+	cron_calls_each(command, env, note_call, &has_call);
+	return has_call || has_ping_url(command);
 }
 
 /* ---- the new line ---- */
@@ -212,18 +211,43 @@ static bool is_posix_shell(struct span path)
 }
 
 /*
- * A command between single quotes, each of its own quotes as '\''.  cron, which reads a backslash
- * together with the next character, is behind these four where it was behind the one.
+ * Adds text between single quotes, each of its own quotes as '\''.  cron, which reads a backslash
+ * together with the next character, is after these four where it was after the one.
  */
-static void put_quoted(struct buf *b, struct span s)
+static void put_escaped(struct buf *b, struct span s)
 {
-	buf_add_char(b, '\'');
 	for (size_t i = 0; i < s.len; i++)
 		if (s.p[i] == '\'')
 			buf_add_str(b, "'\\''");
 		else
 			buf_add_char(b, s.p[i]);
-	buf_add_char(b, '\'');
+}
+
+static bool knows_ampersand_redirection(struct span shell)
+{
+	return find_text(shell, "/bash") != NULL || find_text(shell, "/zsh") != NULL;
+}
+
+/* Adds SHELL -c 'COMMAND', with the redirection of the error messages after the quotes. */
+static void put_command(struct buf *b, struct span shell, struct span command)
+{
+	const struct span errors = cron_command_errors(command, knows_ampersand_redirection(shell));
+	const char *after = errors.p + errors.len;
+	const struct span rest = {after, (size_t)(command.p + command.len - after)};
+	struct span before = {command.p, (size_t)(errors.p - command.p)};
+
+	if (errors.len > 0 && rest.len == 0 && before.len > 1 &&
+	    is_blank(before.p[before.len - 1]) && before.p[before.len - 2] != '\\')
+		before.len--;
+	buf_add(b, shell.p, shell.len);
+	buf_add_str(b, " -c '");
+	put_escaped(b, before);
+	/* Without the blank, the words on both sides of the redirection could become one. */
+	if (rest.len > 0 && !is_blank(*rest.p))
+		buf_add_char(b, ' ');
+	put_escaped(b, rest);
+	buf_add_str(b, errors.len > 0 ? "' " : "'");
+	buf_add(b, errors.p, errors.len);
 }
 
 /* 7d, 36h, 5m; a begin by cron is at a whole minute. */
@@ -239,40 +263,27 @@ static void put_period(struct buf *b, int64_t ns)
 		buf_printf(b, "%lldm", (long long)minutes);
 }
 
-/* The schedule as one word, its fields with a blank between them. */
-static int put_when(struct buf *b, struct span when, bool has_zone, struct err *e)
+/* Adds EVERY and a blank.  A period stands in for fields that vigil cannot use. */
+static void put_every(struct buf *b, const struct schedule *s, const char *every, bool has_zone)
 {
-	char text[SCHEDULE_TEXT_MAX + 1];
-	struct schedule s;
-	size_t len = 0;
-
-	while (when.len > 0) {
-		struct span word = take_word(&when);
-
-		if (len + word.len + 1 > SCHEDULE_TEXT_MAX)
-			return err_set(e, ERANGE, "its time has more than %d bytes",
-			               SCHEDULE_TEXT_MAX);
-		if (len > 0)
-			text[len++] = ' ';
-		memcpy(text + len, word.p, word.len);
-		len += word.len;
-	}
-	text[len] = '\0';
-	if (schedule_read(text, &s, e) < 0)
-		return -1;
-	if (has_zone && s.kind == SCHEDULE_FIELDS)
-		put_period(b, schedule_longest_ns(&s));
+	if (s->kind == SCHEDULE_FIELDS && (has_zone || *every == '\0'))
+		put_period(b, schedule_longest_ns(s));
 	else
-		buf_printf(b, *text == '@' ? "%s" : "'%s'", text);
-	return 0;
+		buf_printf(b, *every == '@' ? "%s" : "'%s'", every);
+	buf_add_char(b, ' ');
 }
 
 int crontab_wrap(struct buf *b, const struct crontab_line *job, const struct crontab_wrapping *how,
                  struct err *e)
 {
-	const struct span shell = how->shell.p != NULL ? how->shell : span_str("sh");
+	/* cron starts the shell by its path, so the line works with any PATH. */
+	const struct span shell = how->shell.p != NULL ? how->shell : span_str(CRONTAB_SHELL);
+	const struct span guard = cron_command_guard(job->command);
 	const size_t from = b->len;
+	char every[SCHEDULE_TEXT_MAX + 1];
+	struct schedule s;
 	size_t command;
+	bool has_every;
 
 	if (job->command.len == 0)
 		return err_set(e, EINVAL, "it has no command");
@@ -281,21 +292,21 @@ int crontab_wrap(struct buf *b, const struct crontab_line *job, const struct cro
 	if (!is_posix_shell(shell))
 		return err_set(e, EINVAL, "its SHELL, '%.*s', has other quotes than sh",
 		               (int)(shell.len < 80 ? shell.len : 80), shell.p);
+	if (schedule_read_cron(job->when, &s, every, e) < 0)
+		return -1;
+	has_every = guard.len == 0 || s.kind == SCHEDULE_REBOOT;
 	/* All that stands before the command, as it was. */
 	buf_add(b, job->text.p, (size_t)(job->command.p - job->text.p));
 	command = b->len;
+	buf_add(b, guard.p, guard.len);
 	buf_printf(b, "%s run %s ", how->program, how->name);
-	if (put_when(b, job->when, how->has_zone, e) < 0) {
-		b->len = from;
-		return -1;
-	}
-	buf_add_str(b, " -- ");
-	buf_add(b, shell.p, shell.len);
-	buf_add_str(b, " -c ");
-	put_quoted(b, job->command);
+	if (has_every)
+		put_every(b, &s, every, how->has_zone);
+	buf_add_str(b, "-- ");
+	put_command(b, shell, (struct span){guard.p + guard.len, job->command.len - guard.len});
 	buf_add(b, job->input.p, job->input.len);
 	if (buf_ok(b, e) == 0 && b->len - command <= CRONTAB_COMMAND_MAX)
-		return 0;
+		return has_every ? CRONTAB_WRAPPED : CRONTAB_WRAPPED_AFTER_GUARD;
 	command = b->len - command;
 	b->len = from;
 	if (b->failed)

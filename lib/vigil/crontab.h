@@ -22,6 +22,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/span.h"
+#include "vigil/shell_words.h"
 
 #define CRONTAB_SIZE_MAX    (4u << 20) /* bytes of a table */
 #define CRONTAB_COMMAND_MAX 998 /* bytes of command and input; cron refuses the table beyond */
@@ -55,6 +56,7 @@ struct crontab {
 	bool has_users; /* lines name the user before the command, as in /etc/crontab */
 	/* By the settings up to here: */
 	struct span path, shell, zone; /* PATH, SHELL, TZ or CRON_TZ; p NULL: not set */
+	struct shell_env settings;     /* all of them */
 	/* private: */
 	size_t at, number;
 };
@@ -63,15 +65,22 @@ struct crontab {
 bool crontab_next(struct crontab *c, struct crontab_line *ret);
 
 /*
- * Does vigil watch the command already, or another service that waits for its pings?  *ret_name is
- * the job's name if vigil run, start or ping have one.  The line of vigil check is no job.
+ * Does the command call vigil run, start, ping or end, or request the ping URL of a service?  A
+ * line with vigil check counts too, because it is not a job.  env has the table's settings, or is
+ * NULL.
  */
-bool crontab_is_watched(struct span command, struct span *ret_name);
+bool crontab_is_watched(struct span command, const struct shell_env *env);
+
+enum crontab_wrapped {
+	CRONTAB_WRAPPED,
+	/* vigil run follows a condition.  It has no EVERY, since it does not start every time. */
+	CRONTAB_WRAPPED_AFTER_GUARD,
+};
 
 /*
- * The same job as a line with vigil run in it, without a line end.  program is how the line calls
- * vigil, name what the job is called, shell that of the table.  Fails with EINVAL or ERANGE and the
- * reason when that line would not do the same; nothing is appended then.
+ * Appends the same job as a line with vigil run in it, without a line end, and returns an enum
+ * crontab_wrapped.  program is how the line calls vigil, name what the job is called, shell that of
+ * the table.  Fails with the reason when that line would not do the same; nothing is appended then.
  */
 struct crontab_wrapping {
 	const char *program;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "vigil/shell_words.h"
 
 #define WORDS_MAX 48 /* of a command; more do not count */
 #define WORD_MAX  200
@@ -32,9 +33,9 @@ static const struct {
 };
 
 /* Commands that only prepare another one. */
-static const char *const preparing[] = {"cd",    "test",   "[",      "[[", ":",
-                                        "true",  "sleep",  "export", ".",  "set",
-                                        "umask", "ulimit", "source"};
+static const char *const preparing[] = {"cd",     "test",   "[",    "[[",   ":",     "true",
+                                        "sleep",  "export", ".",    "set",  "umask", "ulimit",
+                                        "source", "which",  "type", "exit", "fi"};
 
 static const char *const interpreters[] = {"sh",      "bash", "dash", "zsh",  "python",
                                            "python3", "perl", "php",  "ruby", "node"};
@@ -58,52 +59,38 @@ static void add_char(char word[WORD_MAX + 1], size_t *len, char c)
 	word[*len] = '\0';
 }
 
-/* A word at s.p[at]; returns where it ends.  It may be that of a shell's redirection. */
-static size_t take_word(struct span s, size_t at, char word[WORD_MAX + 1])
+static void unquote_word(struct span s, char word[WORD_MAX + 1])
 {
 	char quote = '\0';
 	size_t len = 0;
 
-	for (*word = '\0'; at < s.len; at++) {
+	*word = '\0';
+	for (size_t at = 0; at < s.len; at++) {
 		char c = s.p[at];
 
 		if (quote != '\0' ? c == quote : c == '\'' || c == '"')
 			quote = quote != '\0' ? '\0' : c;
-		else if (quote == '\0' && strchr(" \t\n;&|()`", c) != NULL)
-			break;
 		else if (c == '\\' && quote != '\'' && at + 1 < s.len)
 			add_char(word, &len, s.p[++at]);
 		else
 			add_char(word, &len, c);
 	}
-	return at;
 }
 
 static void split_command(struct span s, struct command_words *ret)
 {
-	bool to_file = false;
+	struct shell_token t;
 
 	ret->count = 0;
-	for (size_t at = 0; at < s.len && ret->count < WORDS_MAX;) {
+	while (ret->count < WORDS_MAX && shell_next(&s, &t)) {
 		char *word = ret->word[ret->count];
 
-		if (strchr(" \t", s.p[at]) != NULL) {
-			at++;
-		} else if (strchr("\n;&|()`", s.p[at]) != NULL) {
+		if (t.kind == SHELL_WORD || t.kind == SHELL_UNCLOSED) {
+			unquote_word(t.text, word);
+			ret->count += *word != '\0';
+		} else if (t.kind != SHELL_REDIRECTION) {
 			*word = '\0';
 			ret->count++;
-			at++;
-		} else {
-			size_t digits;
-
-			at = take_word(s, at, word);
-			digits = strspn(word, DIGITS);
-			if (word[digits] == '<' || word[digits] == '>')
-				to_file = word[strlen(word) - 1] == word[digits];
-			else if (to_file)
-				to_file = false;
-			else if (*word != '\0')
-				ret->count++;
 		}
 	}
 	*ret->word[ret->count] = '\0';
@@ -244,6 +231,15 @@ static void name_program(struct command_words *w, size_t i, struct name_text *re
 	add_part(ret, w->word[i]);
 }
 
+/* Does the program at i only wait, as perl -e 'sleep int(rand(3600))' does? */
+static bool is_random_delay(const struct command_words *w, size_t i)
+{
+	const char *text = w->word[after_options(w, i + 1, "")];
+
+	return IS_ONE_OF(base_name(w->word[i]), interpreters) && strncmp(text, "sleep", 5) == 0 &&
+	       strstr(text, "rand") != NULL && strpbrk(text, ";&") == NULL;
+}
+
 static void name_command(struct span command, struct name_text *ret, char ret_text[WORD_MAX + 1])
 {
 	struct command_words w = {.count = 0};
@@ -253,7 +249,8 @@ static void name_command(struct span command, struct name_text *ret, char ret_te
 	split_command(command, &w);
 	for (size_t i = 0; i < w.count; i++) {
 		i = find_program(&w, i);
-		if (*w.word[i] != '\0' && !IS_ONE_OF(w.word[i], preparing)) {
+		if (*w.word[i] != '\0' && !IS_ONE_OF(w.word[i], preparing) &&
+		    !is_random_delay(&w, i)) {
 			name_program(&w, i, ret, ret_text);
 			return;
 		}
@@ -277,18 +274,21 @@ void job_names_done(struct job_names *n)
 
 void job_names_add(struct job_names *n, struct span name)
 {
+	buf_add(&n->taken, n->user.p, n->user.len);
+	buf_add_char(&n->taken, ':');
 	buf_add(&n->taken, name.p, name.len);
 	buf_add_char(&n->taken, '\0');
 }
 
 static bool is_taken(const struct job_names *n, const char *name)
 {
-	size_t len = strlen(name) + 1;
+	const size_t len = n->user.len + 1 + strlen(name) + 1;
 	const char *p = n->taken.data;
 	const char *end = p != NULL ? p + n->taken.len : NULL;
 
 	for (; p < end; p += strlen(p) + 1)
-		if ((size_t)(end - p) >= len && memcmp(p, name, len) == 0)
+		if ((size_t)(end - p) >= len && span_is((struct span){p, n->user.len}, n->user) &&
+		    p[n->user.len] == ':' && strcmp(p + n->user.len + 1, name) == 0)
 			return true;
 	return false;
 }

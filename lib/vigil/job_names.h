@@ -16,7 +16,8 @@
 
 #define JOB_NAMES_LEN_MAX 60
 
-struct job_names { /* a zeroed one has no names */
+struct job_names {        /* a zeroed one has no names */
+	struct span user; /* whose names the next calls are about: each user has their own */
 	struct buf taken;
 };
 

@@ -5,6 +5,7 @@ load ../lib/common
 
 setup() {
 	cd "$BATS_TEST_TMPDIR" || return
+	export VIGIL_STORE=$PWD/store
 	mkdir bin
 	# A host whose user has the table `own`.
 	printf '#!/bin/sh\n[ "$*" = -l ] && exec cat "%s/own"\n' "$PWD" >bin/crontab
@@ -60,7 +61,8 @@ setup() {
 	printf '[Service]\nExecStart=/bin/certbot renew\n' | tee certbot.service >shop.service
 	printf '[Service]\nExecStart=\nExecStart=vigil run shop 24h -- x\n' >shop.service.d/a.conf
 	printf '[Timer]\nOnBootSec=5m\n' >not-enabled.timer
-	ln -s ../certbot.timer ../shop.timer timers.target.wants/
+	ln -s /dev/null masked.timer
+	ln -s ../masked.timer ../certbot.timer ../shop.timer timers.target.wants/
 	cd "$BATS_TEST_TMPDIR"
 	vigil crontab --root root --json |
 	    jq -r '[.where, .user, .when, .name, .command] | map(. // "-") | join("|")' >list
@@ -84,9 +86,9 @@ setup() {
 		PATH=$PWD/bin:/bin
 		# m h dom mon dow command
 		MAILTO=me@example.org
-		0 2 * * *	vigil run backup '0 2 * * *' -- sh -c '/opt/backup.sh --all'
+		0 2 * * *	vigil run backup '0 2 * * *' -- /bin/sh -c '/opt/backup.sh --all'
 		@daily  vigil run old 24h -- old.sh
-		  @hourly vigil run mail-it-s @hourly -- sh -c 'mail "it'\\''s" 1\\% joe'%a%%?%
+		  @hourly vigil run mail-it-s @hourly -- /bin/sh -c 'mail "it'\\''s" 1\\% joe'%a%%?%
 	END
 	vigil crontab --wrap new | diff new -
 	[ -z "$(vigil crontab new)" ]
@@ -95,14 +97,14 @@ setup() {
 @test "vigil is called by its path where the table's PATH does not lead to it" {
 	echo '@daily x' >one
 	vigil crontab --wrap one >new
-	[ "$(cat new)" = "@daily $(realpath "$(command -v vigil)") run x @daily -- sh -c 'x'" ]
+	[ "$(cat new)" = "@daily $(realpath "$(command -v vigil)") run x @daily -- /bin/sh -c 'x'" ]
 }
 
 @test "tables with users keep them" {
 	echo '@daily  www  x' >one
 	vigil crontab --wrap --system one >new
-	grep -q "^@daily  www  .*vigil run x @daily -- sh -c 'x'$" new
-	vigil crontab --wrap one | grep -q "run www-x @daily -- sh -c 'www  x'$"
+	grep -q "^@daily  www  .*vigil run x @daily -- /bin/sh -c 'x'$" new
+	vigil crontab --wrap one | grep -q "run www-x @daily -- /bin/sh -c 'www  x'$"
 }
 
 @test "a line that cannot be wrapped stays, below the reason" {
@@ -128,12 +130,82 @@ setup() {
 }
 
 @test "a wrapped line runs its command, and its job is known" {
-	export VIGIL_STORE=$PWD/store
 	echo "0 2 * * * echo \"it's\" here; exit 3" >one
 	run -3 sh -c "$(vigil crontab --wrap one | sed 's/^0 2 \* \* \* //')"
 	[ "$output" = "it's here" ]
 	vigil check --no-host >/dev/null
 	[ "$(vigil ls --json | jq -r '"\(.job) \(.every) \(.status)"')" = "echo-it-s 0 2 * * * 3" ]
+}
+
+@test "times that cron accepts are wrapped, and the list warns about the others" {
+	printf '%s\n' '*/90 * * * * a' "$(seq -s , 0 59) 1 * * * b" $'61 *\t* * * c' >odd
+	vigil crontab --wrap odd >new
+	grep -qF "run a '*/60 * * * *' --" new
+	grep -qF "run b '0-59 1 * * *' --" new
+	run --separate-stderr vigil crontab odd
+	[[ $stderr == "vigil: odd:3: the minute '61' is not between 0 and 59" ]]
+	[[ ${lines[3]} == 'odd:3  61 * * * * '* ]]
+}
+
+@test "a copy of a system table is recognized, and a single line with a user is left alone" {
+	printf '%s\n' '17 * * * * root cd / && x' '@daily deploy /srv/y' >copy
+	run --separate-stderr -0 vigil crontab --wrap copy
+	[[ ${lines[0]} == '17 * * * * root '*"vigil run x "*"-c 'cd / && x'" ]]
+	[[ ${lines[1]} == '@daily deploy '*'vigil run y '* ]]
+	[[ $stderr == *'read as with --system'* ]]
+	printf '%s\n' '@daily www-data php x' '@daily sync /srv' '@daily /srv/z' >mixed
+	run --separate-stderr -0 vigil crontab --wrap mixed
+	[[ ${lines[0]} == '# vigil: not watched: its command begins with the name of a user'* ]]
+	[ "${lines[1]}" = '@daily www-data php x' ]
+	[[ ${lines[2]} == *'vigil run sync-srv'* && ${lines[3]} == *'vigil run z'* ]]
+	[[ $stderr == *'mixed:1: not wrapped'* ]]
+}
+
+@test "each table gets the names of the list, in any order and each time" {
+	local site listed
+	mkdir -p root/etc/cron.d
+	for site in blog shop; do
+		echo "* * * * * root cd /srv/$site && php artisan run" |
+		    tee $site >root/etc/cron.d/$site
+	done
+	listed=$(vigil crontab --root root --json | jq -r .name)
+	[[ $listed == $'artisan\nartisan-'???? ]]
+	for site in shop blog shop blog; do
+		cp $site root/etc/cron.d
+		vigil crontab --wrap root/etc/cron.d/$site >new
+		mv new root/etc/cron.d/$site
+	done
+	[ "$(sed -E 's/.*vigil run ([^ ]+).*/\1/' root/etc/cron.d/*)" = "$listed" ]
+	sed -i -E 's/artisan-..../artisan/' root/etc/cron.d/shop
+	vigil crontab --root root 2>&1 | grep -q "blog:1: .*shop:1 also runs 'artisan'"
+}
+
+@test "a new version of the installed table keeps its names" {
+	vigil crontab --wrap table >first
+	cp first own
+	vigil crontab --wrap table | diff first -
+}
+
+@test "the reason of a failure is in the alert though the line has a log" {
+	echo old >log
+	printf '@daily %s\n' 'ls /none >>log 2>&1' 'ls -d / /nothing >data 2>/dev/null' >logs
+	vigil crontab --wrap logs | sed 's/^@daily//' | sh || :
+	vigil check --no-host >alerts
+	[ "$(grep -c 'ls: .*/no' alerts)" = 2 ]
+	run -1 grep -x ' *\(old\|/\)' alerts
+	[ "$(wc -l <log) $(<data)" = '2 /' ]
+}
+
+@test "a line whose guard is false has not failed" {
+	echo '0 */12 * * * test -e on && false' >guarded
+	run --separate-stderr -0 vigil crontab --wrap guarded
+	[[ $stderr == *"'false' runs only if a condition holds"* ]]
+	echo "${output#0 ?/12 ? ? ? }" >line
+	run -1 sh line
+	[ -z "$(vigil check --no-host)" ]
+	touch on
+	run -1 sh line
+	[[ $(vigil check --no-host) == 'false on '*' failed'* ]]
 }
 
 @test "wrong usage and what cannot be read" {

@@ -16,17 +16,16 @@ static bool is_inside(struct span part, struct span all)
 	return part.len == 0 || (part.p >= all.p && part.p + part.len <= all.p + all.len);
 }
 
-static void check_wrapped(struct span text, const struct crontab_line *job, const char *name)
+static void check_wrapped(struct span text, const struct crontab_line *job, int result)
 {
 	struct crontab again = {.text = text, .has_users = job->user.len > 0};
 	struct crontab_line line;
-	struct span found;
 
 	CHECK(memchr(text.p, '\n', text.len) == NULL);
 	CHECK(crontab_next(&again, &line) && line.kind == CRONTAB_JOB);
 	CHECK(span_is(line.when, job->when) && span_is(line.user, job->user));
 	CHECK(span_is(line.input, job->input));
-	CHECK(crontab_is_watched(line.command, &found) && span_is(found, span_str(name)));
+	CHECK(result != CRONTAB_WRAPPED || crontab_is_watched(line.command, NULL));
 	CHECK(!crontab_next(&again, &line));
 }
 
@@ -37,13 +36,16 @@ static void check_job(const struct crontab *c, const struct crontab_line *job,
 	const struct crontab_wrapping how = {"vigil", name, c->shell, c->zone.p != NULL};
 	struct buf b = {0};
 	struct err e = {.msg = ""};
+	int result;
 
+	(void)crontab_is_watched(job->command, &c->settings);
 	if (job_names_make(names, job->command, job->when, name, &e) == 0) {
 		CHECK(*name != '\0' && *name != '-' && *name != '.');
 		CHECK(strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 		                   "0123456789._-+@") == strlen(name));
-		if (crontab_wrap(&b, job, &how, &e) == 0)
-			check_wrapped((struct span){b.data, b.len}, job, name);
+		result = crontab_wrap(&b, job, &how, &e);
+		if (result >= 0)
+			check_wrapped((struct span){b.data, b.len}, job, result);
 		else
 			CHECK(b.len == 0 && *e.msg != '\0');
 	}

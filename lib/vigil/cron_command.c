@@ -1,0 +1,179 @@
+#include "vigil/cron_command.h"
+
+#include <string.h>
+
+#include "vigil/shell_words.h"
+
+static bool contains(struct span s, const char *text)
+{
+	return s.len > 0 && memmem(s.p, s.len, text, strlen(text)) != NULL;
+}
+
+static bool begins_with(struct span s, const char *text)
+{
+	return s.len >= strlen(text) && memcmp(s.p, text, strlen(text)) == 0;
+}
+
+/* cron turns two backslashes into one, so the shell would find other tokens than we do. */
+static bool is_readable(struct span command)
+{
+	return !contains(command, "\\\\") && !contains(command, "<<");
+}
+
+/* ---- Guards. */
+
+/* A pipeline or a compound command between the operators of a list. */
+struct list_part {
+	struct span word[2];       /* the first ones, without a leading '!' */
+	enum shell_token_kind end; /* SHELL_WORD: the end of the line */
+	bool is_simple;
+};
+
+static int depth_change(const struct shell_token *t, bool is_first)
+{
+	if (t->kind == SHELL_PARENTHESIS)
+		return *t->text.p == '(' ? 1 : -1;
+	if (t->kind != SHELL_WORD)
+		return 0;
+	if (is_first && shell_is_listed(t->text, " { [[ if while until for case "))
+		return 1;
+	return -(shell_is_listed(t->text, is_first ? " } fi done esac " : " ]] "));
+}
+
+static struct list_part take_part(struct span *rest)
+{
+	struct list_part part = {.end = SHELL_WORD, .is_simple = true};
+	struct shell_token t;
+	bool is_first = true;
+	size_t words = 0;
+	int depth = 0;
+
+	while (shell_next(rest, &t)) {
+		depth += depth_change(&t, is_first);
+		if (t.kind == SHELL_WORD && words < 2 && !shell_is_listed(t.text, " ! "))
+			part.word[words++] = t.text;
+		is_first =
+		    t.kind != SHELL_WORD ||
+		    (is_first && shell_is_listed(t.text, " ! { if then else elif do while until "));
+		if (t.kind == SHELL_WORD || t.kind == SHELL_REDIRECTION)
+			continue;
+		if (depth <= 0 && t.kind != SHELL_PIPE && t.kind != SHELL_PARENTHESIS) {
+			part.end = t.kind;
+			break;
+		}
+		part.is_simple &= shell_is_listed(part.word[0], " [[ ") && depth > 0;
+	}
+	if (depth != 0)
+		part.end = SHELL_UNCLOSED;
+	return part;
+}
+
+static bool is_condition(const struct list_part *part)
+{
+	return part->is_simple &&
+	       (shell_is_listed(part->word[0], " test [ [[ /usr/bin/test /bin/test which type ") ||
+	        (shell_is_listed(part->word[0], " command ") &&
+	         shell_is_listed(part->word[1], " -v ")));
+}
+
+struct span cron_command_guard(struct span command)
+{
+	const struct span none = {command.p, 0};
+	struct span rest = command, guard = none;
+	struct list_part part;
+	struct shell_token t;
+	bool is_leading = true;
+
+	if (!is_readable(command))
+		return none;
+	while ((part = take_part(&rest)).end == SHELL_AND) {
+		if (is_leading && is_condition(&part))
+			guard.len = command.len - rest.len;
+		else
+			is_leading &= part.is_simple && shell_is_listed(part.word[0], " cd ");
+	}
+	/* After ||, ; or & the status is that of a command that runs in any case. */
+	if (guard.len == 0 || part.word[0].len == 0 || shell_next(&rest, &t) ||
+	    (part.end != SHELL_WORD && part.end != SHELL_SEMICOLON))
+		return none;
+	while (guard.p[guard.len] == ' ' || guard.p[guard.len] == '\t')
+		guard.len++;
+	return guard;
+}
+
+/* ---- Redirections. */
+
+#define OUTPUTS_MAX 2
+
+struct output_redirections {
+	struct span text[OUTPUTS_MAX];
+	size_t count;
+	bool are_adjacent;
+};
+
+/* Returns false if the command is not a simple one, or has more redirections than we handle. */
+static bool find_outputs(struct span rest, bool is_bash, struct output_redirections *ret)
+{
+	struct shell_token t;
+	bool follows_output = false;
+	size_t words = 0;
+
+	while (shell_next(&rest, &t)) {
+		const char *from = t.text.p;
+
+		if (t.kind == SHELL_BACKGROUND && is_bash && begins_with(rest, ">"))
+			(void)shell_next(&rest, &t);
+		/* The report of the keyword time goes to the stderr of the shell. */
+		if (t.kind == SHELL_WORD && words++ == 0 && shell_is_listed(t.text, " time "))
+			return false;
+		if (t.kind == SHELL_WORD || (t.kind == SHELL_REDIRECTION && *from == '<')) {
+			follows_output = false;
+			continue;
+		}
+		if (t.kind != SHELL_REDIRECTION || ret->count == OUTPUTS_MAX)
+			return false;
+		ret->are_adjacent = follows_output;
+		ret->text[ret->count++] = (struct span){from, (size_t)(rest.p - from)};
+		follows_output = true;
+	}
+	return words > 0;
+}
+
+/* Does the redirection send the descriptor fd ("", "1", "2" or "&") to a file? */
+static bool is_to_file(struct span r, const char *fd)
+{
+	const size_t len = strlen(fd);
+
+	return begins_with(r, fd) && r.len > len + 1 && r.p[len] == '>' && r.p[len + 1] != '&' &&
+	       strchr("\\> \t", r.p[r.len - 1]) == NULL;
+}
+
+static bool is_stdout_to_file(struct span r)
+{
+	return is_to_file(r, "") || is_to_file(r, "1");
+}
+
+/* The meaning of such a path depends on the order of the redirections. */
+static bool names_descriptor(struct span r)
+{
+	return contains(r, "/dev/std") || contains(r, "/dev/fd/") || contains(r, "/proc/");
+}
+
+struct span cron_command_errors(struct span command, bool is_bash)
+{
+	const struct span none = {command.p + command.len, 0};
+	struct output_redirections o = {.count = 0};
+	const struct span *r = o.text;
+
+	if (!is_readable(command) || !find_outputs(command, is_bash, &o) || o.count == 0)
+		return none;
+	if (o.count == 1)
+		return is_to_file(r[0], "2") || is_to_file(r[0], "&") ? r[0] : none;
+	if (o.are_adjacent && is_stdout_to_file(r[0]) && span_is(r[1], span_str("2>&1")))
+		return (struct span){r[0].p, (size_t)(r[1].p + r[1].len - r[0].p)};
+	for (size_t i = 0; i < OUTPUTS_MAX && !names_descriptor(r[0]) && !names_descriptor(r[1]);
+	     i++)
+		if (is_to_file(r[i], "2") && is_stdout_to_file(r[1 - i]))
+			return r[i];
+	return none;
+}
