@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "collect.h"
+#include "cron_expect.h"
 #include "guard/share.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -245,6 +246,7 @@ int run_verb_check(struct opts *o)
 	const char *store = read_options(o, &limits, &c);
 	char *path;
 	struct err e;
+	int expected;
 
 	if (is_left_to_root(store))
 		return TOOL_OK;
@@ -259,6 +261,9 @@ int run_verb_check(struct opts *o)
 	c.before = evlog_durable(c.store.events);
 	c.runs = (struct collector){.store = &c.store, .now_ns = c.now_ns};
 	if (collect_runs(&c.runs, &e) < 0)
+		tool_fail(&e);
+	expected = cron_expect_jobs(&c.store, path, c.now_ns, &e);
+	if (expected < 0 || (expected > 0 && collector_commit(&c.runs, &e) < 0))
 		tool_fail(&e);
 	limits.notes = c.runs.notes;
 	limits.note_count = c.runs.note_count;

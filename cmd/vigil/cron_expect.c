@@ -1,0 +1,398 @@
+#include "cron_expect.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/container_of.h"
+#include "base/id.h"
+#include "base/text.h"
+#include "cron_own.h"
+#include "cron_place.h"
+#include "os/clock.h"
+#include "os/rand.h"
+#include "vigil.h"
+
+#define MINUTE_NS (60 * CLOCK_NS_PER_SEC)
+
+/* A line that runs a job. */
+struct job_line {
+	char user[RECORD_USER_MAX + 1];
+	char name[RECORD_NAME_MAX + 1];
+	struct schedule when;                  /* of cron */
+	char when_text[SCHEDULE_TEXT_MAX + 1]; /* the same as an EVERY */
+	char every[SCHEDULE_TEXT_MAX + 1];     /* the EVERY of vigil run; "" if missing or wrong */
+	int64_t grace_ns;                      /* -1: the default */
+	uint32_t fails;
+	bool is_conditional, is_delayed;
+	int64_t changed_ns; /* of its table */
+};
+
+struct expectation {
+	struct table_reader reader;
+	struct call_finder finder;
+	struct job_store *store;
+	int64_t now_ns;
+	char path[PATH_MAX], real_path[PATH_MAX]; /* of the store */
+	bool is_host_store;
+	struct buf lines;   /* of struct job_line */
+	size_t lines_left;  /* that the current table may add */
+	bool is_incomplete; /* a table could not be read this time, so no job is forgotten */
+	int added;
+};
+
+/* ---- Reading the lines. */
+
+static bool is_our_store(const struct expectation *x, const struct placed_call *p)
+{
+	struct stat ours, theirs;
+
+	if (p->kind == CRON_STORE_UNKNOWN || (geteuid() != 0 && p->user->uid != geteuid()))
+		return false;
+	if (p->kind == CRON_STORE_DEFAULT && geteuid() == 0)
+		return x->is_host_store && p->user->checker == PLACE_ROOT_CHECKS;
+	if (strcmp(p->store, x->path) == 0 || strcmp(p->store, x->real_path) == 0)
+		return true;
+	/* Another user's path is not followed: it could lead to a file system that hangs. */
+	return p->user->uid == geteuid() && stat(p->store, &theirs) == 0 &&
+	       fstat(x->store->dir, &ours) == 0 && ours.st_dev == theirs.st_dev &&
+	       ours.st_ino == theirs.st_ino;
+}
+
+/* vigil run refuses a wrong name, so the job never starts.  It is reported under a similar one. */
+static void copy_name(char ret[RECORD_NAME_MAX + 1], struct span name)
+{
+	struct err ignored;
+	size_t len = 0;
+
+	for (size_t i = 0; i < name.len && len < RECORD_NAME_MAX; i++) {
+		const char pair[] = {'a', name.p[i]};
+
+		ret[len] = name.p[i];
+		if (record_check_name("job", (struct span){pair, 2}, 2, &ignored) < 0)
+			ret[len] = '-';
+		len += len > 0 || (*ret != '-' && *ret != '.');
+	}
+	ret[len] = '\0';
+	if (len == 0)
+		memcpy(ret, "unnamed", sizeof("unnamed"));
+}
+
+static bool copy_text(char ret[SCHEDULE_TEXT_MAX + 1], struct span text)
+{
+	*ret = '\0';
+	if (text.len == 0 || text.len > SCHEDULE_TEXT_MAX)
+		return false;
+	memcpy(ret, text.p, text.len);
+	ret[text.len] = '\0';
+	return true;
+}
+
+static void read_limits(struct job_line *l, const struct cron_call *call)
+{
+	char text[SCHEDULE_TEXT_MAX + 1];
+	struct err ignored;
+	uint64_t n;
+
+	l->grace_ns = -1;
+	l->fails = 1;
+	if (copy_text(text, call->grace) && text_duration_ns(text, &n, &ignored) == 0 &&
+	    n <= (uint64_t)SCHEDULE_PERIOD_MAX_NS)
+		l->grace_ns = (int64_t)n;
+	if (copy_text(text, call->fails) && text_u64(text, 1, RECORD_FAILS_MAX, &n, &ignored) == 0)
+		l->fails = (uint32_t)n;
+}
+
+/* Returns false if the line has no time at which it should start. */
+static bool read_times(struct job_line *l, const struct placed_call *p)
+{
+	struct schedule every = {0};
+	struct err e;
+
+	if (copy_text(l->every, p->call->every) && schedule_read(l->every, &every, &e) < 0)
+		*l->every = '\0';
+	if (schedule_read_cron(p->line->when, &l->when, l->when_text, &e) == 0)
+		return l->when.kind == SCHEDULE_FIELDS;
+	/* February 31 is the usual way to turn a line off. */
+	if (e.code == SCHEDULE_NO_DATE || p->call->every.len == 0)
+		return false;
+	/* cron refuses this time or never reaches it, so the job is due when EVERY says. */
+	if (*l->every == '\0')
+		(void)schedule_read("24h", &every, &e);
+	l->when = every;
+	(void)copy_text(l->when_text, span_str(*l->every != '\0' ? l->every : "24h"));
+	return every.kind != SCHEDULE_REBOOT;
+}
+
+static void take_call(struct call_finder *f, const struct placed_call *p)
+{
+	struct expectation *x = container_of(f, struct expectation, finder);
+	struct job_line l = {.is_conditional = p->call->is_conditional,
+	                     .is_delayed = p->call->is_delayed,
+	                     .changed_ns = p->table->changed_ns};
+	struct err ignored;
+
+	if (p->call->verb != CRON_RUN || p->call->name.p == NULL || x->lines_left == 0 ||
+	    (!p->user->exists && p->table->user != NULL) || !is_our_store(x, p))
+		return;
+	x->lines_left--;
+	/* The runs of a user with an unusual name are recorded under the uid. */
+	if (record_check_name("user", span_str(p->user->name), RECORD_USER_MAX, &ignored) == 0)
+		memcpy(l.user, p->user->name, sizeof(l.user));
+	else
+		(void)text_put_u64(l.user, p->user->uid);
+	copy_name(l.name, p->call->name);
+	read_limits(&l, p->call);
+	if (read_times(&l, p))
+		buf_add(&x->lines, &l, sizeof(l));
+}
+
+static void take_table(struct table_reader *r, struct cron_table *t)
+{
+	struct expectation *x = container_of(r, struct expectation, reader);
+	const bool is_limited = geteuid() == 0 && t->user != NULL && strcmp(t->user, "root") != 0;
+
+	x->lines_left = is_limited ? CRON_USER_JOBS_MAX : JOBS_USER_MAX;
+	x->finder.bytes_max = is_limited ? CRON_USER_COMMANDS_MAX : 0;
+	if (t->ignored == NULL)
+		cron_place_calls(&x->finder, t);
+	cron_table_done(t);
+}
+
+/* An error that lasts must not keep the jobs of all other tables from being forgotten. */
+static void note_failure(struct table_reader *r, const char *where, const struct err *e)
+{
+	(void)where;
+	container_of(r, struct expectation, reader)->is_incomplete |=
+	    e->code == EIO || e->code == ENOMEM || e->code == EMFILE || e->code == ENFILE ||
+	    e->code == EAGAIN || e->code == ETIMEDOUT;
+}
+
+static int compare_lines(const void *a, const void *b)
+{
+	const struct job_line *x = a, *y = b;
+	const int order = strcmp(x->user, y->user);
+
+	return order != 0 ? order : strcmp(x->name, y->name);
+}
+
+static void read_lines(struct expectation *x, const char *store_path)
+{
+	char host_store[PATH_MAX];
+	char real[PATH_MAX];
+
+	if (realpath(store_path, x->real_path) == NULL)
+		*x->real_path = '\0';
+	if (*store_path != '/' || !cron_place_tidy(span_str("/"), span_str(store_path), x->path))
+		memcpy(x->path, x->real_path, sizeof(x->path));
+	cron_place_host_store(host_store);
+	x->is_host_store = strcmp(x->path, host_store) == 0 ||
+	                   (realpath(host_store, real) != NULL && strcmp(real, x->real_path) == 0);
+	sources_read_system(&x->reader);
+	if (geteuid() == 0)
+		sources_read_spool(&x->reader, CRON_SPOOL);
+	else
+		cron_own_read(&x->reader, x->store->dir);
+	if (x->lines.len > 0)
+		qsort(x->lines.data, x->lines.len / sizeof(struct job_line),
+		      sizeof(struct job_line), compare_lines);
+}
+
+/* ---- Changing the job table. */
+
+/* A record that does not fit into this commit is left to the next check. */
+static int add_record(struct expectation *x, struct run_record r, struct err *e)
+{
+	unsigned char random[10];
+	char id[ID_UUID_LEN];
+
+	if (job_store_is_full(x->store))
+		return 0;
+	if (rand_bytes(random, sizeof(random), e) < 0)
+		return -1;
+	id_uuid7(id, (uint64_t)(x->now_ns / CLOCK_NS_PER_MS), random);
+	r.host = span_str(own_host());
+	r.id = (struct span){id, sizeof(id)};
+	r.at_ns = x->now_ns;
+	if (job_store_add(x->store, &r, e) < 0)
+		return e->code == EINVAL ? 0 : -1;
+	x->added++;
+	return 0;
+}
+
+/* The default is taken just before the due time, so that later checks find the same value. */
+static int64_t grace_of(const struct job_line *l, const char *every, int64_t due_ns)
+{
+	struct schedule s = l->when;
+	struct err ignored;
+
+	if (l->grace_ns >= 0)
+		return l->grace_ns;
+	if (*every != '\0' && strcmp(every, "@reboot") != 0)
+		(void)schedule_read(every, &s, &ignored);
+	return schedule_grace_ns(&s, due_ns - 1, clock_east_s);
+}
+
+static int schedule_job(struct expectation *x, const struct job_line *l, const char *every,
+                        int64_t due_ns, struct err *e)
+{
+	return add_record(x,
+	                  (struct run_record){.kind = RECORD_SCHEDULED,
+	                                      .user = span_str(l->user),
+	                                      .job = span_str(l->name),
+	                                      .every = span_str(every),
+	                                      .due_ns = due_ns,
+	                                      .grace_ns = grace_of(l, l->every, due_ns),
+	                                      .fails = l->fails,
+	                                      .is_from_crontab = true},
+	                  e);
+}
+
+/* A line that first runs something else, such as sleep, has time until it starts again. */
+static int64_t first_due_ns(const struct job_line *l, int64_t after_ns)
+{
+	const int64_t due_ns = schedule_due_ns(&l->when, after_ns, clock_east_s);
+
+	return l->is_delayed ? schedule_next_ns(&l->when, due_ns, clock_east_s) : due_ns;
+}
+
+static bool is_scheduled_by(const struct job_entry *job, const struct job_line *l)
+{
+	return strcmp(job->every, l->when_text) == 0 && job->fails == l->fails &&
+	       job->grace_ns / CLOCK_NS_PER_MS ==
+	           grace_of(l, l->every, job->due_ns) / CLOCK_NS_PER_MS;
+}
+
+/* Schedules a job that has not run by the first of its lines to start.  job may be NULL. */
+static int expect_first_run(struct expectation *x, const struct job_entry *job,
+                            const struct job_line *lines, size_t count, struct err *e)
+{
+	const struct job_line *first = NULL;
+	int64_t first_ns = SCHEDULE_NEVER;
+
+	for (size_t i = 0; job != NULL && i < count; i++)
+		if (!lines[i].is_conditional && is_scheduled_by(job, &lines[i]))
+			return 0;
+	for (size_t i = 0; i < count; i++) {
+		const int64_t due_ns = first_due_ns(&lines[i], x->now_ns);
+
+		if (!lines[i].is_conditional && due_ns < first_ns) {
+			first = &lines[i];
+			first_ns = due_ns;
+		}
+	}
+	return first != NULL ? schedule_job(x, first, first->when_text, first_ns, e) : 0;
+}
+
+/*
+ * Moves the due time of a job that has run, if its table was changed before that time and no line
+ * starts it by then any more.  The new time follows from the time of the change and not from the
+ * current time, so a job that then fails to start is still reported.
+ */
+static int follow_change(struct expectation *x, const struct job_entry *job,
+                         const struct job_line *lines, size_t count, struct err *e)
+{
+	const struct job_line *first = lines;
+	int64_t first_ns = SCHEDULE_NEVER;
+	int64_t changed_ns = 0;
+
+	for (size_t i = 0; i < count; i++)
+		if (lines[i].changed_ns > changed_ns && lines[i].changed_ns <= x->now_ns)
+			changed_ns = lines[i].changed_ns;
+	if (changed_ns <= job->begin_ns || changed_ns >= job->due_ns || job->running_count > 0)
+		return 0;
+	/* A due time that follows from a duration is a few seconds after cron's time. */
+	if (changed_ns > job->due_ns - MINUTE_NS)
+		changed_ns = job->due_ns - MINUTE_NS;
+	for (size_t i = 0; i < count; i++) {
+		const int64_t next_ns = schedule_next_ns(&lines[i].when, changed_ns, clock_east_s);
+
+		if (next_ns <= job->due_ns || lines[i].when.kind != SCHEDULE_FIELDS)
+			return 0;
+		if (next_ns < first_ns) {
+			first = &lines[i];
+			first_ns = next_ns;
+		}
+	}
+	if (first_ns == SCHEDULE_NEVER)
+		return 0;
+	return schedule_job(x, first, *first->every != '\0' ? first->every : first->when_text,
+	                    first_due_ns(first, first_ns - MINUTE_NS), e);
+}
+
+static int expect_job(struct expectation *x, const struct job_line *lines, size_t count,
+                      struct err *e)
+{
+	const struct span host = span_str(own_host());
+	const struct span user = span_str(lines->user), name = span_str(lines->name);
+	const struct job_entry *job = jobs_find(x->store->jobs, host, user, name);
+	struct err ignored;
+
+	if (job != NULL && job->begin_ns != 0)
+		return follow_change(x, job, lines, count, e);
+	/* A full table would refuse the record, and each check would add it again. */
+	if (jobs_check_place(x->store->jobs, host, user, name, &ignored) < 0)
+		return 0;
+	return expect_first_run(x, job, lines, count, e);
+}
+
+/* ---- Jobs whose lines are gone. */
+
+static bool has_line(const struct job_line *lines, size_t count, const struct job_entry *job)
+{
+	struct job_line key = {0};
+	const struct job_line *l;
+
+	memcpy(key.user, job->user, strnlen(job->user, RECORD_USER_MAX));
+	memcpy(key.name, job->name, strnlen(job->name, RECORD_NAME_MAX));
+	l = count > 0 ? bsearch(&key, lines, count, sizeof(key), compare_lines) : NULL;
+	while (l != NULL && l > lines && compare_lines(l - 1, &key) == 0)
+		l--;
+	for (; l != NULL && l < lines + count && compare_lines(l, &key) == 0; l++)
+		if (!l->is_conditional)
+			return true;
+	return false;
+}
+
+static int forget_removed(struct expectation *x, const struct job_line *lines, size_t count,
+                          struct err *e)
+{
+	for (size_t i = 0; !x->is_incomplete && i < jobs_count(x->store->jobs); i++) {
+		const struct job_entry *job = jobs_at(x->store->jobs, i);
+
+		if (job->is_from_crontab && job->begin_ns == 0 &&
+		    strcmp(job->host->name, own_host()) == 0 && !has_line(lines, count, job) &&
+		    add_record(x,
+		               (struct run_record){.kind = RECORD_FORGET,
+		                                   .user = span_str(job->user),
+		                                   .job = span_str(job->name)},
+		               e) < 0)
+			return -1;
+	}
+	return 0;
+}
+
+int cron_expect_jobs(struct job_store *s, const char *store_path, int64_t now_ns, struct err *e)
+{
+	struct expectation x = {.reader = {"", CRON_USER_TABLE_MAX, take_table, note_failure},
+	                        .finder = {.root = "", .take = take_call},
+	                        .store = s,
+	                        .now_ns = now_ns};
+	const struct job_line *lines;
+	size_t count;
+	int result;
+
+	read_lines(&x, store_path);
+	x.is_incomplete |= x.lines.failed;
+	lines = (const struct job_line *)(void *)x.lines.data;
+	count = x.lines.len / sizeof(*lines);
+	result = forget_removed(&x, lines, count, e);
+	for (size_t i = 0, end = 0; result == 0 && i < count; i = end) {
+		while (end < count && compare_lines(&lines[i], &lines[end]) == 0)
+			end++;
+		result = expect_job(&x, lines + i, end - i, e);
+	}
+	buf_done(&x.lines);
+	return result < 0 ? -1 : x.added;
+}

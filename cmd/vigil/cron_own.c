@@ -1,0 +1,76 @@
+/*
+ * The copy has a first line with the time at which the spool directory changed.  crontab(1) renames
+ * each new table into that directory, and cron looks at the same time to decide when to reload.
+ */
+#include "cron_own.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "os/clock.h"
+#include "os/file.h"
+#include "os/untrusted.h"
+#include "vigil/crontab.h"
+
+#define COPY_NAME "crontab.copy"
+#define COPY_MARK "# copied by vigil check at version "
+#define STAMP_MAX 80
+
+static bool read_copy(int store, const char *stamp, struct buf *text)
+{
+	const size_t len = strlen(stamp);
+	struct err ignored;
+
+	return untrusted_read(store, COPY_NAME, CRONTAB_SIZE_MAX + STAMP_MAX, text, &ignored) ==
+	           0 &&
+	       text->len >= len && memcmp(text->data, stamp, len) == 0;
+}
+
+/* A file of that name without our first line belongs to the user. */
+static bool is_foreign(const struct buf *old)
+{
+	return old->len > 0 && (old->len < strlen(COPY_MARK) ||
+	                        memcmp(old->data, COPY_MARK, strlen(COPY_MARK)) != 0);
+}
+
+static int renew_copy(int store, const char *stamp, struct buf *text, struct err *e)
+{
+	const bool may_replace = !is_foreign(text);
+	struct err ignored;
+
+	buf_clear(text);
+	buf_add_str(text, stamp);
+	if (sources_read_own(text, e) < 0 && e->code != ENOENT)
+		return -1;
+	if (buf_ok(text, e) < 0)
+		return -1;
+	/* The table may contain passwords.  Without a copy, the next check asks again. */
+	if (may_replace)
+		(void)file_replace(&io_os, store, COPY_NAME, text->data, text->len, 0600, &ignored);
+	return 0;
+}
+
+void cron_own_read(struct table_reader *r, int store)
+{
+	struct cron_table t = {0};
+	char stamp[STAMP_MAX];
+	struct stat st;
+	struct err e;
+
+	if (stat(CRON_SPOOL, &st) < 0)
+		return;
+	snprintf(stamp, sizeof(stamp), COPY_MARK "%jd.%09ld\n", (intmax_t)st.st_mtim.tv_sec,
+	         st.st_mtim.tv_nsec);
+	t.changed_ns = st.st_mtim.tv_sec * CLOCK_NS_PER_SEC + st.st_mtim.tv_nsec;
+	if (!read_copy(store, stamp, &t.text) && renew_copy(store, stamp, &t.text, &e) < 0) {
+		r->fail(r, "crontab", &e);
+		cron_table_done(&t);
+		return;
+	}
+	t.user = strdup(sources_own_user());
+	if (t.user != NULL)
+		r->take(r, &t);
+	else
+		cron_table_done(&t);
+}

@@ -1,0 +1,154 @@
+# vigil check learns jobs from the crontabs, and reports those that never start.
+
+load lib/host
+
+setup() {
+	needs_faketime
+	host_setup
+	as root mount -t tmpfs -o mode=755 none /var/spool
+	as root mkdir -p /var/spool/cron/crontabs
+	as root vigil setup >/dev/null
+	rm etc/cron.d/*
+}
+teardown() { host_teardown; }
+
+# table FILE LINE...: writes a table on the host.
+table() { printf '%s\n' "${@:2}" | as root sh -c 'umask 022; cat >"$0"' "$1"; }
+spool=/var/spool/cron/crontabs
+
+# at TIME USER COMMAND...: runs the command on 7 January 2030.  Files keep their times.
+at() { as "$2" env NO_FAKE_STAT=1 faketime -f "@2030-01-07 $1:00" "${@:3}"; }
+check_at() { at "$1" "${2-root}" vigil check --no-host "${@:3}" 2>&1; }
+known() {
+	as "${1-root}" vigil ls --json "${@:2}" | jq -r '"\(.user):\(.job)"' | sort | paste -sd ' '
+}
+events() { as root grep -rao JobScheduled /var/lib/shoal/vigil/events | wc -l; }
+
+# checks FROM TO [USER]: the jobs that the checks report from one minute after 10:00 to another.
+checks() {
+	local minute
+	for minute in $(seq -w "$1" "$2"); do
+		check_at "10:$minute" "${3-root}" | sed -E "s/^([^ ]+) .* is late.*/$minute \\1/"
+	done | paste -sd ,
+}
+
+@test "a job that never starts is reported once, after cron's time and the grace" {
+	table /etc/cron.d/jobs \
+	    '2 10 * * * root vigil run option 24h --grace 90s --timeot 5m -- true' \
+	    '2 10 * * * root /nowhere/vigil run --grace=30s path 24h -- true' \
+	    '2 10 * * * root vigil run good 24h --grace 30s -- true'
+	table $spool/ann '*/2 * * * * vigil run "bad name" 2m --grace 150 -- date +%F'
+	[ -z "$(checks 00 01)" ]
+	[ "$(jobs_of root)" = 'ann:bad-name:new root:good:new root:option:new root:path:new' ]
+	at 10:02 root vigil run good 24h -- true
+	[ "$(checks 02 06)" = '03 path,04 option,05 bad-name' ]
+	[ "$(events)" = 4 ]
+	at 10:06 root vigil run path 24h -- true
+	[[ $(check_at 10:07) == 'path on db1 is well again'* ]]
+}
+
+@test "only lines that cron always starts, and that record into this store, are expected" {
+	table /etc/crontab '@daily root cd /; nice -n 5 vigil run a -- x' \
+	    '@daily www sh -c "vigil run b -- x"' \
+	    '@daily root test -e /x && vigil run and -- x' \
+	    '@daily root flock -n /x vigil run lock -- x' \
+	    '@reboot root vigil run boot -- x' \
+	    '0 0 31 2 * root vigil run off 24h -- x' \
+	    '@daily root x # vigil run comment' \
+	    '@daily root vigil run -s /var/lib/other option -- x' \
+	    '@daily root STATE_DIRECTORY=/var/lib/other/ vigil run state -- x' \
+	    '@daily root . /etc/profile; vigil run profile -- x' \
+	    'VIGIL_STORE=/var/lib/other' \
+	    '@daily root vigil run variable -- x' \
+	    '@daily root VIGIL_HOST=x vigil -s /var/lib/shoal/./vigil run c -- x'
+	table /etc/cron.d/a.dpkg-old '@daily root vigil run backup -- x'
+	table /etc/cron.d/writable '@daily root vigil run writable -- x'
+	chmod g+w etc/cron.d/writable
+	table $spool/gone '@daily vigil run orphan -- x'
+	table $spool/bob '@daily vigil run setting -- x'
+	as bob sh -c 'mkdir -p ~/.config/shoal; echo VIGIL_STORE=/home/bob/s >~/.config/shoal/env'
+	[ -z "$(mail_of root)" ]
+	[ "$(known)" = 'root:a root:c www:b' ]
+	[ -z "$(mail_of root -s /var/lib/other)" ]
+	[ "$(known root -s /var/lib/other)" = 'root:option root:state root:variable' ]
+	[ -z "$(mail_of root -s /var/lib/scratch)" ]
+	[ -z "$(known root -s /var/lib/scratch)" ]
+}
+
+@test "a job that has not run follows its line, and is forgotten with it" {
+	table /etc/cron.d/jobs '1 10 * * * root vigil run moved --grace 30 -- x' \
+	    '1 10 * * * root vigil run removed --grace 30 -- x' \
+	    '1 10 * * * root vigil run graced --grace 30 -- x' \
+	    '1 10 * * * root vigil run ran 24h -- x'
+	at 10:00 root vigil run ran 24h -- true
+	[ -z "$(checks 00 00)" ]
+	table /etc/cron.d/jobs '3 10 * * * root vigil run moved --grace 30 -- x' \
+	    '30 10 * * * root vigil run moved --grace 30 -- x' \
+	    '1 10 * * * root vigil run graced --grace 90 -- x'
+	[ -z "$(checks 00 00)" ]
+	[ "$(checks 01 04)" = '03 graced,04 moved' ]
+	[ "$(known)" = 'root:graced root:moved root:ran' ]
+}
+
+@test "a job whose line moves to a later time is due then" {
+	at 10:00 root vigil run moved '*/2 * * * *' -- true
+	at 10:00 root vigil run stays 2m --grace 30 -- true
+	table /etc/cron.d/jobs "5 * * * * root vigil run moved '5 * * * *' --grace 30 -- x" \
+	    '*/2 * * * * root vigil run stays 2m --grace 30 -- x'
+	touch -d '2030-01-07 10:00:30 UTC' etc/cron.d/jobs
+	[ "$(checks 01 06)" = '03 stays,06 moved' ]
+	[ "$(events)" = 1 ]
+}
+
+@test "a user's own check asks crontab only after the spool directory has changed" {
+	table /usr/local/bin/crontab '#!/bin/sh' 'echo >>~/asked; cat ~/table'
+	as root chmod +x /usr/local/bin/crontab
+	table /home/ann/table '1 10 * * * vigil run -s ~/store a --grace 30 -- x'
+	for minute in 00 01; do [ -z "$(check_at 10:$minute ann -s /home/ann/store)" ]; done
+	[[ $(check_at 10:02 ann -s /home/ann/store) == 'a '*' is late'* ]]
+	[ "$(as ann cat /home/ann/asked | wc -l)" = 1 ]
+	table /home/ann/table 'VIGIL_STORE=store' '@daily vigil run b -- x'
+	as root touch $spool/ann
+	[ -z "$(check_at 10:03 ann -s /home/ann/store)" ]
+	[ "$(known ann -s /home/ann/store)" = ann:b ]
+}
+
+@test "no table of a user stops or floods root's check" {
+	table /etc/cron.d/jobs '@daily root vigil run mine -- x'
+	seq -f '0 0 29 2 */7 vigil run j%.0f -- x' 5000 | as root tee $spool/ann >/dev/null
+	yes '@daily vigil run large -- x' | head -n 20000 | as root tee $spool/bob >/dev/null
+	printf '@daily vigil run \0 -- "\n* * * * vigil run\n\xff=vigil\n@daily $(((((vigil run' |
+	    as root tee $spool/www >/dev/null
+	as root mkfifo $spool/daemon /etc/cron.d/pipe
+	as ann sh -c 'mkdir -p ~/.config/shoal; mkfifo ~/.config/shoal/env'
+	[ -z "$(mail_of root)" ]
+	[ "$(known | tr ' ' '\n' | grep -c ^ann:)" = 200 ]
+	[[ $(known) == *root:mine* && $(known) != *bob:* ]]
+}
+
+# unseen USER [ARGUMENT]...: the jobs that vigil crontab warns about.
+unseen() {
+	as "$1" vigil crontab "${@:2}" 2>&1 >/dev/null |
+	    sed -n "s/.*no check will see '\([^']*\)'.*/\1/p" | paste -sd ' '
+}
+
+@test "vigil crontab warns about each wrapped line that no check will see" {
+	as root rm -r /var/lib/shoal
+	table /etc/cron.d/jobs '@daily root vigil run a -- x' '@daily www vigil run b -- x' \
+	    '@daily ann vigil ping c' '@daily root vigil run -s /srv/store d -- x'
+	table /home/new '@daily www /srv/e'
+	[ "$(unseen root)" = 'a b c d' ]
+	as root vigil crontab --wrap --system /home/new 2>&1 | grep -q "run 'vigil setup'"
+	table $spool/root '* * * * * vigil check'
+	[ "$(unseen root)" = 'b c d' ]
+	[ "$(unseen root --wrap --system /home/new)" = e ]
+	table $spool/ann '* * * * * vigil check'
+	[ "$(unseen root)" = 'b d' ]
+	table $spool/root 'VIGIL_STORE=/srv/store' '* * * * * vigil check'
+	[ "$(unseen root)" = 'a b' ]
+	as root vigil setup
+	[ -z "$(unseen root)$(unseen root --wrap --system /home/new)" ]
+	[ -z "$(echo '@daily x' | unseen bob --wrap -)" ]
+	mv etc/cron.d/{jobs,jobs.cron}
+	as root vigil crontab 2>&1 | grep -q 'jobs.cron: cron ignores this file: its name'
+}
