@@ -8,13 +8,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "os/clock.h"
 #include "os/file.h"
 #include "os/proc/detached.h"
 #include "os/proc/sig.h"
 #include "os/wait.h"
 #include "vigil/run_record.h"
 
-#define STREAMS 2
+#define STREAMS      2
+#define LATE_WAIT_MS 250 /* for the output of processes that the command has left */
 
 /* ---- Before the command. */
 
@@ -159,12 +161,12 @@ void relay_watch(const struct output_relay *r, struct supervision *s)
 	s->fd_count = STREAMS;
 }
 
-void relay_carry(struct output_relay *r, const struct supervision *s)
+static void carry_ready(struct output_relay *r, const struct pollfd fds[STREAMS])
 {
 	for (int i = 0; i < STREAMS; i++) {
 		struct relay_stream *stream = &r->stream[i];
 
-		if (s->fds[i].revents == 0 || stream->from < 0)
+		if (fds[i].revents == 0 || stream->from < 0)
 			continue;
 		if (stream->at < stream->len)
 			write_piece(stream);
@@ -173,20 +175,40 @@ void relay_carry(struct output_relay *r, const struct supervision *s)
 	}
 }
 
+void relay_carry(struct output_relay *r, const struct supervision *s)
+{
+	carry_ready(r, s->fds);
+}
+
 /* ---- After it. */
 
-static int read_for_nobody(void *arg)
+/* Runs in a detached process, until all writers have closed the pipe or its reader has gone. */
+static int forward_late_output(void *arg)
 {
-	char piece[RELAY_PIECE];
+	struct relay_stream *s = arg;
 	int flags = fcntl(DETACHED_FD, F_GETFL);
+	ssize_t got;
 
-	(void)arg;
 	for (int fd = 0; fd < DETACHED_FD; fd++)
-		close(fd);
-	if (chdir("/") < 0 || flags < 0 || fcntl(DETACHED_FD, F_SETFL, flags & ~O_NONBLOCK) < 0)
+		if (fd != s->to)
+			close(fd);
+	if (chdir("/") < 0 || flags < 0 || fcntl(DETACHED_FD, F_SETFL, flags & ~O_NONBLOCK) < 0 ||
+	    wait_write(s->to, s->piece + s->at, s->len - s->at) < 0)
 		return 1;
-	while (read(DETACHED_FD, piece, sizeof(piece)) > 0)
-		;
+	while ((got = read(DETACHED_FD, s->piece, sizeof(s->piece))) > 0)
+		if (wait_write(s->to, s->piece, (size_t)got) < 0)
+			return 1;
+	return 0;
+}
+
+/* Returns a pending signal that ends us, or 0. */
+static int take_signal(const struct sig *sig)
+{
+	struct sig_got got;
+
+	while (sig_next(sig, &got) == 1)
+		if (got.signal == SIGTERM || got.signal == SIGINT || got.signal == SIGHUP)
+			return got.signal;
 	return 0;
 }
 
@@ -196,14 +218,13 @@ static int write_rest(struct relay_stream *s, const struct sig *sig)
 	while (s->from >= 0 && s->at < s->len) {
 		struct pollfd fds[] = {{.fd = s->to, .events = POLLOUT},
 		                       {.fd = sig->fd, .events = POLLIN}};
-		struct sig_got got;
 		struct err ignored;
+		int signal;
 
 		if (wait_ready(fds, 2, WAIT_FOREVER, &ignored) < 0)
 			return 0;
-		while (fds[1].revents != 0 && sig_next(sig, &got) == 1)
-			if (got.signal == SIGTERM || got.signal == SIGINT || got.signal == SIGHUP)
-				return got.signal;
+		if (fds[1].revents != 0 && (signal = take_signal(sig)) != 0)
+			return signal;
 		if (fds[0].revents != 0)
 			write_piece(s);
 	}
@@ -216,9 +237,6 @@ static int write_rest(struct relay_stream *s, const struct sig *sig)
  */
 static int finish_stream(struct output_relay *r, struct relay_stream *s, const struct sig *sig)
 {
-	struct pollfd end = {.fd = s->from, .events = POLLIN};
-	struct detached reader;
-	struct err ignored;
 	int left = 0;
 	int signal;
 
@@ -229,8 +247,36 @@ static int finish_stream(struct output_relay *r, struct relay_stream *s, const s
 		left -= (int)s->len;
 		signal = write_rest(s, sig);
 	}
-	if (signal == 0 && s->from >= 0 && poll(&end, 1, 0) >= 0 && (end.revents & POLLHUP) == 0)
-		(void)detached_fork(&reader, s->from, read_for_nobody, NULL, &ignored);
+	return signal;
+}
+
+/*
+ * A process that the command has left often ends right after it, as the tee of `exec > >(tee log)`
+ * does, and its last lines belong in the record.  Without such a process the pipes are at their end
+ * already, and nothing waits.
+ */
+static int await_late_output(struct output_relay *r, const struct sig *sig)
+{
+	const int64_t deadline_ns = wait_deadline_ms(LATE_WAIT_MS);
+	struct detached forwarder;
+	struct err ignored;
+	int signal = 0;
+
+	while (signal == 0 && (r->stream[0].from >= 0 || r->stream[1].from >= 0) &&
+	       clock_mono_ns() < deadline_ns) {
+		struct pollfd fds[] = {poll_of(&r->stream[0]),
+		                       poll_of(&r->stream[1]),
+		                       {.fd = sig->fd, .events = POLLIN}};
+
+		if (wait_ready(fds, STREAMS + 1, deadline_ns, &ignored) <= 0)
+			break;
+		carry_ready(r, fds);
+		if (fds[STREAMS].revents != 0)
+			signal = take_signal(sig);
+	}
+	for (struct relay_stream *s = r->stream; s < r->stream + STREAMS; s++)
+		if (s->from >= 0)
+			(void)detached_fork(&forwarder, s->from, forward_late_output, s, &ignored);
 	return signal;
 }
 
@@ -265,14 +311,14 @@ int relay_finish(struct output_relay *r, const struct sig *sig)
 {
 	int signal = 0;
 
-	for (int i = 0; i < STREAMS; i++) {
-		struct relay_stream *s = &r->stream[i];
-
-		if (s->from >= 0 && signal == 0)
-			signal = finish_stream(r, s, sig);
-		if (s->is_file)
-			read_file(r, s);
-	}
+	for (int i = 0; i < STREAMS && signal == 0; i++)
+		if (r->stream[i].from >= 0)
+			signal = finish_stream(r, &r->stream[i], sig);
+	if (signal == 0)
+		signal = await_late_output(r, sig);
+	for (int i = 0; i < STREAMS; i++)
+		if (r->stream[i].is_file)
+			read_file(r, &r->stream[i]);
 	return signal;
 }
 

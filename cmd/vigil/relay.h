@@ -48,9 +48,9 @@ void relay_watch(const struct output_relay *r, struct supervision *s);
 void relay_carry(struct output_relay *r, const struct supervision *s);
 
 /*
- * The command has ended: carry over what it has written.  A process that it has left may write on,
- * to nobody: another process reads that, so that no SIGPIPE ends it.  Signals that end us do so
- * meanwhile: then the result is the signal, else 0.
+ * The command has ended: carry over what it has written.  If a process that it has left still holds
+ * a pipe, wait briefly for its output, and then let a detached process forward the rest.  Returns a
+ * signal that ends us meanwhile, or 0.
  */
 int relay_finish(struct output_relay *r, const struct sig *sig);
 
