@@ -2,46 +2,82 @@
 
 load ../../lib/common
 
-setup() { cd "$BATS_TEST_TMPDIR" || return; }
+setup() {
+	cd "$BATS_TEST_TMPDIR" || return
+	needs cron unshare
+	unshare -m mount -t tmpfs none /run 2>/dev/null ||
+	    skip "by design: only root may give cron a spool of its own"
+}
 teardown() { [ -z "${cron-}" ] || stop "$cron"; }
 
-# cron_runs TABLE DIR: have cron run a table of root's, until 5 of its lines have ended.
+# cron_runs TABLE DIR FILE...: has cron run a table of root's and no other, until these files exist
+# in DIR.  Mail goes to DIR/mail.
 cron_runs() {
 	mkdir "$2"
 	{
 		printf 'O=%s\nVIGIL_STORE=%s\n' "$PWD/$2" "$PWD/store"
 		cat "$1"
 	} >table
+	cp "$(command -v cron)" cron
+	printf '#!/bin/sh\nsed "1,/^$/d" >%s; mv %s %s\n' "$PWD/$2/"{part,part,mail} >sendmail
 	# Its spool and /run are its own: cron knows by a file there whether the machine has booted.
-	# shellcheck disable=SC2016
 	unshare -m --propagation private sh -ec '
-		mount -t tmpfs none /var/spool
-		mount -t tmpfs none /run
+		for dir in /var/spool /run /etc/cron.d /usr/sbin; do mount -t tmpfs none $dir; done
+		mount --bind /dev/null /etc/crontab
+		install sendmail /usr/sbin
 		mkdir -p -m 700 /var/spool/cron/crontabs
 		install -m 600 table /var/spool/cron/crontabs/root
-		exec cron -f' >cron.log 2>&1 3>&- &
+		exec ./cron -f' >cron.log 2>&1 3>&- &
 	cron=$!
-	wait_for 60 five_ended "$2"
+	(cd "$2" && wait_for 60 ls "${@:3}" >/dev/null 2>&1)
 	stop "$cron"
 	cron=
 }
-five_ended() { [ "$(find "$1" -name '*.end' | wc -l)" -eq 5 ]; }
+
+# compare FILE...: runs bare.tab, and then the same with each line wrapped.
+compare() {
+	vigil crontab --wrap bare.tab >wrapped
+	[ "$(grep -c 'vigil run' wrapped)" -eq "$(grep -c '^@reboot' bare.tab)" ]
+	cron_runs bare.tab bare "$@"
+	cron_runs wrapped watched "$@"
+	diff -r bare watched
+}
 
 @test "cron does the same with a wrapped line" {
-	needs cron unshare
-	unshare -m mount -t tmpfs none /run 2>/dev/null ||
-	    skip "by design: only root may give cron a spool of its own"
 	cat >bare.tab <<-'END'
 		@reboot printf '[\%s]' "a\%b" \\ '\\' \a \\\% >$O/1; touch $O/1.end
 		@reboot cat >$O/2; touch $O/2.end%one%two\%x\y\\%%three
 		@reboot (cat; echo "it's" $(date +\%C | wc -c)) >$O/3; touch $O/3.end%
-		@reboot printf '[\%s]' 'x\' '$HOME' "$HOME" \' \\\\ >$O/4; touch $O/4.end
+		@reboot printf '[\%s]' 'x\' '$HOME' "$HOME" \' \\\\ $0 >$O/4; touch $O/4.end
 		@reboot env | grep -v '^_\|^O=\|VIGIL\|SHOAL' | sort >$O/5; touch $O/5.end
+		PATH=$PATH:/usr/local/bin
+		@reboot echo "$PATH" >$O/6; : >$O/6.end
 	END
-	vigil crontab --wrap bare.tab >wrapped
-	[ "$(grep -c 'vigil run' wrapped)" -eq 5 ]
-	cron_runs bare.tab bare
-	cron_runs wrapped watched
-	diff -r bare watched
+	compare {1..6}.end
 	[ "$(cat bare/2)" = $'one\ntwo%x\\y\\%\nthree' ]
+}
+
+@test "logs and guards work as before, and the alerts have the reasons" {
+	printf '#!/bin/sh\necho "out $1"; echo "error $1" >&2; : >"$O/$1.end"; exit 2\n' >job
+	chmod +x job
+	cat >bare.tab <<-END
+		@reboot test -e /nowhere && $PWD/job never
+		@reboot $PWD/job a >>\$O/a-\$(date +\\%C) 2>&1
+		@reboot $PWD/job b >\$O/b.out 2>\$O/b.err
+		@reboot [ -x $PWD/job ] && $PWD/job c >/dev/null 2>&1 # quiet
+		SHELL=/bin/bash
+		@reboot $PWD/job d &>\$O/d
+	END
+	compare {a..d}.end
+	all_ended() { [ "$(vigil -s store ls --json | grep -c FAILED)" = 4 ]; }
+	wait_for 60 all_ended
+	vigil -s store check --no-host >alerts
+	[ "$(grep -o '\(out\|error\) .$' alerts | sort | paste -sd ,)" = \
+	    'error a,error b,error c,error d,out a,out c,out d' ]
+}
+
+@test "cron's mail has all of the output, in order, and nothing from vigil" {
+	echo '@reboot echo first; echo second >&2; seq 30000; exit 3' >bare.tab
+	compare mail
+	{ echo first; echo second; seq 30000; } | cmp - watched/mail
 }
