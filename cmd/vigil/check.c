@@ -13,18 +13,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "collect.h"
 #include "cron_expect.h"
 #include "guard/share.h"
 #include "os/clock.h"
+#include "os/dir_lock.h"
 #include "os/file.h"
 #include "os/secret.h"
+#include "place.h"
 #include "send.h"
 #include "tool/location.h"
 #include "vigil.h"
 
-#define SECRET_MAX 4096
+#define SECRET_MAX   4096
+#define BUSY_STEPS   60
+#define BUSY_STEP_US 50000
 
 const struct opt check_options[] = {
     {OPT_DISK, "disk", "SHARE", NULL, "report a disk that is this full; 90%"},
@@ -42,7 +47,6 @@ struct host_check {
 	struct server_link server; /* url NULL: there is none */
 	struct buf secret;
 	int64_t now_ns;
-	uint64_t before; /* the last event that was there */
 	struct collector runs;
 	bool forgets; /* not even the table can be kept */
 };
@@ -161,11 +165,7 @@ static int forget_earlier_names(struct host_check *c, struct err *e)
 
 static int keep_all(struct host_check *c, struct err *e)
 {
-	if ((job_store_keep(&c->store, c->now_ns, e) < 0 ||
-	     user_views_write(&c->store, c->before, e) < 0) &&
-	    !file_is_full(e))
-		return -1;
-	return 0;
+	return job_store_keep(&c->store, c->now_ns, e) < 0 && !file_is_full(e) ? -1 : 0;
 }
 
 /* ---- The verb. */
@@ -223,17 +223,17 @@ static const char *read_options(struct opts *o, struct host_limits *l, struct ho
 	return store;
 }
 
-static void make_place(const char *path)
+/* The shipped cron file and a crontab may both start a check at the same moment. */
+static int open_store(struct host_check *c, const char *path, struct err *e)
 {
-	struct err e;
-
-	if (io_os.mkdirat(AT_FDCWD, path, 0700) == 0 || errno == EEXIST)
-		return;
-	if (errno != ENOENT || tool_make_parents(path, &e) < 0 ||
-	    (io_os.mkdirat(AT_FDCWD, path, 0700) < 0 && errno != EEXIST)) {
-		err_sys(&e, "make the directory '%s'", path);
-		tool_die(TOOL_CANTCREAT, &e);
+	for (int step = 0; job_store_open(&c->store, path, true, c->now_ns, e) < 0; step++) {
+		if (e->code != DIR_LOCK_BUSY || step == BUSY_STEPS)
+			return -1;
+		job_store_close(&c->store);
+		usleep(BUSY_STEP_US);
+		c->now_ns = clock_wall_ns();
 	}
+	return 0;
 }
 
 int run_verb_check(struct opts *o)
@@ -244,24 +244,26 @@ int run_verb_check(struct opts *o)
 	                             .clock_ns = 60 * CLOCK_NS_PER_SEC};
 	struct host_check c = {.now_ns = clock_wall_ns()};
 	const char *store = read_options(o, &limits, &c);
-	char *path;
+	char *path = place_to_check(store, &c.runs.shared_dir);
 	struct err e;
 	int expected;
 
-	if (is_left_to_root(store))
+	if (path == NULL)
 		return TOOL_OK;
-	path = place_to_check(store);
-	make_place(path);
-	if (job_store_open(&c.store, path, true, c.now_ns, &e) < 0) {
+	if (open_store(&c, path, &e) < 0) {
 		if (file_is_full(&e) && c.store.dir >= 0 &&
 		    !is_time_to_repeat(&c, job_store_kept_ns(&c.store)))
 			return tool_status_of(&e);
 		tool_fail(&e);
 	}
-	c.before = evlog_durable(c.store.events);
-	c.runs = (struct collector){.store = &c.store, .now_ns = c.now_ns};
+	c.runs.store = &c.store;
+	c.runs.path = path;
+	c.runs.now_ns = c.now_ns;
+	c.runs.has_server = c.server.url != NULL;
 	if (collect_runs(&c.runs, &e) < 0)
 		tool_fail(&e);
+	if (c.runs.is_left_to_root)
+		goto out;
 	expected = cron_expect_jobs(&c.store, path, c.now_ns, &e);
 	if (expected < 0 || (expected > 0 && collector_commit(&c.runs, &e) < 0))
 		tool_fail(&e);
@@ -272,6 +274,8 @@ int run_verb_check(struct opts *o)
 		tool_fail(&e);
 	if (tell_all(&c, &e) < 0 || keep_all(&c, &e) < 0)
 		tool_fail(&e);
+	collect_finish(&c.runs);
+out:
 	job_store_close(&c.store);
 	secret_done(&c.secret);
 	free(path);

@@ -1,14 +1,29 @@
 #include "collect.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "handover.h"
+#include "host_files.h"
 #include "os/file.h"
+#include "user_view.h"
 #include "vigil.h"
 
 struct done_file {
 	uid_t uid;
+	bool is_shared; /* it is in c->shared_dir, and not in our own store */
 	char name[RECORD_ID_MAX + 1];
+};
+
+/* The directory that is being read. */
+struct dir_reading {
+	struct collector *c;
+	int dir;
+	uid_t uid;
+	bool has_store_failed;
 };
 
 int collector_commit(struct collector *c, struct err *e)
@@ -21,56 +36,143 @@ int collector_commit(struct collector *c, struct err *e)
 	return 0;
 }
 
-static int commit_runs(struct collector *c, struct err *e)
+static void note_entry(struct collector *c, uid_t uid, const char *name, const char *why)
+{
+	char path[NAME_MAX + 32];
+
+	snprintf(path, sizeof(path), RUN_DIR "/%ju/%s", (uintmax_t)uid, name);
+	collector_problem(path, why, c);
+}
+
+/* ---- Runs. */
+
+/* A file that stays is read again by the next check, and the store recognizes its id. */
+static void remove_done_files(struct collector *c)
 {
 	struct done_file file;
+	uid_t uid = (uid_t)-1;
+	struct err why;
+	int dir = -1;
 
+	for (size_t at = 0; at < c->done.len; at += sizeof(file)) {
+		int from;
+
+		memcpy(&file, c->done.data + at, sizeof(file));
+		if (!file.is_shared && file.uid != uid) {
+			file_close(&io_os, dir);
+			uid = file.uid;
+			dir = run_dir_of(c->store->dir, uid, &why);
+		}
+		from = file.is_shared ? c->shared_dir : dir;
+		if (from >= 0 && run_dir_remove_entry(from, file.name, &why) < 0)
+			note_entry(c, file.uid, file.name, why.msg);
+	}
+	file_close(&io_os, dir);
+}
+
+static int commit_runs(struct collector *c, struct err *e)
+{
 	if (collector_commit(c, e) < 0)
 		return -1;
-	if (c->full.code != 0)
-		buf_clear(&c->done);
-	for (size_t at = 0; at < c->done.len; at += sizeof(file)) {
-		memcpy(&file, c->done.data + at, sizeof(file));
-		if (run_file_forget(c->store->dir, file.uid, file.name, e) < 0)
-			return -1;
-	}
+	if (c->full.code == 0)
+		remove_done_files(c);
 	buf_clear(&c->done);
 	return 0;
 }
 
-/* It will never be a record: it goes, and its user hears why. */
-static void drop_file(uid_t uid, const char *name, const struct err *why, void *arg)
+static void drop_file(int dir, const char *name, const struct err *why, void *arg)
 {
-	struct collector *c = arg;
-	struct err ignored;
+	const struct dir_reading *d = arg;
+	struct err result;
 
-	if (*name == '\0')
-		tool_warn("nobody hears of the jobs of user %ju: %s; remove '" RUN_DIR "/%ju'",
-		          (uintmax_t)uid, why->msg, (uintmax_t)uid);
-	else if (run_file_forget(c->store->dir, uid, name, &ignored) == 0 && why->code != ENODATA)
-		tool_warn("'%s' of user %ju was no run, and is removed: %s", name, (uintmax_t)uid,
-		          why->msg);
+	if (run_dir_remove_entry(dir, name, &result) == 0) {
+		if (why->code == ENODATA)
+			return;
+		err_set(&result, why->code, "removed, as it was not a run: %s", why->msg);
+	}
+	note_entry(d->c, d->uid, name, result.msg);
 }
 
-static int take_run(const struct run_found *found, void *arg, struct err *e)
+static int add_run(struct dir_reading *d, const struct run_found *found, struct err *e)
 {
-	struct collector *c = arg;
-	struct done_file file = {.uid = found->uid};
+	struct collector *c = d->c;
+	struct done_file file = {.uid = found->uid, .is_shared = d->dir == c->shared_dir};
 	struct run_record r;
 
-	if (strlen(found->name) >= sizeof(file.name))
-		return 0;
 	complete_record(&r, found, c->now_ns);
 	if (job_store_add(c->store, &r, e) < 0) {
 		if (e->code != EINVAL)
 			return -1;
-		drop_file(found->uid, found->name, e, c);
+		drop_file(d->dir, found->name, e, d);
 		return 0;
 	}
-	memcpy(file.name, found->name, strlen(found->name));
+	snprintf(file.name, sizeof(file.name), "%s", found->name);
 	if (r.kind != RECORD_BEGAN)
 		buf_add(&c->done, &file, sizeof(file));
 	return job_store_is_full(c->store) ? commit_runs(c, e) : buf_ok(&c->done, e);
+}
+
+static int take_run(const struct run_found *found, void *arg, struct err *e)
+{
+	struct dir_reading *d = arg;
+
+	d->has_store_failed = add_run(d, found, e) < 0;
+	return d->has_store_failed ? -1 : 0;
+}
+
+static int collect_dir(int dir, uid_t uid, void *arg, struct err *e)
+{
+	struct dir_reading d = {.c = arg, .dir = dir, .uid = uid};
+	const struct run_visitor visitor = {.found = take_run, .bad = drop_file, .arg = &d};
+	const int is_claimed = uid == geteuid() ? 0 : own_check_honor(d.c, dir, uid, e);
+
+	if (is_claimed < 0)
+		return -1;
+	if (is_claimed > 0) {
+		buf_add(&d.c->claimers, &uid, sizeof(uid));
+		return buf_ok(&d.c->claimers, e);
+	}
+	if (run_files_in(dir, uid, &visitor, e) == 0)
+		return 0;
+	if (d.has_store_failed || uid == geteuid())
+		return -1;
+	note_entry(d.c, uid, "", e->msg);
+	return 0;
+}
+
+/* ---- Runs whose files are gone. */
+
+static bool is_claimer(const struct collector *c, uid_t uid)
+{
+	for (size_t at = 0; at < c->claimers.len; at += sizeof(uid))
+		if (memcmp(c->claimers.data + at, &uid, sizeof(uid)) == 0)
+			return true;
+	return false;
+}
+
+static bool is_missing(int dir, const char *name)
+{
+	struct stat st;
+
+	return fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0 && errno == ENOENT;
+}
+
+/* Only the job's own user counts, because any other user can create a file of that name. */
+static bool has_vanished(const struct collector *c, const struct job_entry *job, const char *id)
+{
+	struct err why;
+	uid_t uid;
+	bool is_gone;
+	int dir;
+
+	if (record_check_name("run", span_str(id), RECORD_ID_MAX, &why) < 0 ||
+	    !user_id_of(job->user, &uid) || is_claimer(c, uid) ||
+	    (c->shared_dir >= 0 && !is_missing(c->shared_dir, id)))
+		return false;
+	dir = run_dir_of(c->store->dir, uid, &why);
+	is_gone = dir >= 0 ? is_missing(dir, id) : why.code == ENOENT;
+	file_close(&io_os, dir);
+	return is_gone;
 }
 
 /*
@@ -102,7 +204,7 @@ static int end_vanished(struct collector *c, struct err *e)
 			                                .end = RUN_LOST,
 			                                .end_ns = c->now_ns};
 
-			if (run_file_exists(c->store->dir, run->id))
+			if (!has_vanished(c, job, run->id))
 				continue;
 			if (job_store_add(c->store, &lost, e) < 0)
 				return -1;
@@ -112,13 +214,66 @@ static int end_vanished(struct collector *c, struct err *e)
 	return any ? collector_commit(c, e) : 0;
 }
 
+/* ---- A collection. */
+
+static bool is_for_all(const struct collector *c)
+{
+	return geteuid() == 0 && host_store_is_shared(c->store->dir, ".");
+}
+
+static int collect_store(struct collector *c, struct err *e)
+{
+	struct err why;
+
+	if (is_for_all(c)) {
+		c->busy_lock = own_checks_hold_off(c->store->dir);
+		/* This writes only if the previous check could not, and so finds the reason. */
+		if (user_views_write(c->store, &why) < 0 && !file_is_full(&why))
+			collector_problem("users", why.msg, c);
+	}
+	run_dirs_repair(c->store->dir, collector_problem, c);
+	return run_dirs_each(c->store->dir, collect_dir, c, e) < 0 ? -1 : commit_runs(c, e);
+}
+
+/* The runs in our own store are the oldest, and those in root's directory are the newest. */
+static int collect_all(struct collector *c, struct err *e)
+{
+	if (collect_store(c, e) < 0)
+		return -1;
+	if (c->shared_dir >= 0) {
+		int has_jobs = own_check_begin(c, e);
+
+		c->is_left_to_root = has_jobs == 0;
+		if (has_jobs <= 0)
+			return has_jobs;
+		if (collect_dir(c->shared_dir, geteuid(), c, e) < 0 || commit_runs(c, e) < 0)
+			return -1;
+	}
+	return end_vanished(c, e);
+}
+
 int collect_runs(struct collector *c, struct err *e)
 {
-	int result = 0;
+	const struct host_entry *host = collector_host(c);
+	int result;
 
-	if (run_files_each(c->store->dir, take_run, drop_file, c, e) < 0 || commit_runs(c, e) < 0 ||
-	    end_vanished(c, e) < 0)
-		result = -1;
+	c->busy_lock = -1;
+	c->previous_ns = host != NULL ? host->time_ns : 0;
+	result = collect_all(c, e);
+	collector_end_notes(c);
 	buf_done(&c->done);
+	buf_done(&c->claimers);
 	return result;
+}
+
+void collect_finish(struct collector *c)
+{
+	struct err ignored;
+
+	if (is_for_all(c))
+		(void)user_views_write(c->store, &ignored);
+	if (c->shared_dir >= 0)
+		own_check_renew(c);
+	file_close(&io_os, c->busy_lock);
+	file_close(&io_os, c->shared_dir);
 }

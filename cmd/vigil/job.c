@@ -8,6 +8,7 @@
 #include "base/trace.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "place.h"
 #include "vigil.h"
 #include "vigil/run_file.h"
 
@@ -154,6 +155,16 @@ static bool end_open_run(int dir, struct span job, struct run_record *r)
 	return true;
 }
 
+/* The same for a run that began before root's store was opened to all users. */
+static bool end_earlier_run(const char *store, struct span job, struct run_record *r)
+{
+	int dir = place_of_earlier_runs(store);
+	bool found = dir >= 0 && end_open_run(dir, job, r);
+
+	file_close(&io_os, dir);
+	return found;
+}
+
 int run_verb_start(struct opts *o)
 {
 	struct job_words w = read_words(o);
@@ -165,7 +176,7 @@ int run_verb_start(struct opts *o)
 	struct err e;
 
 	/* Nobody has told the end of an earlier run, and now nobody will. */
-	while (end_open_run(dir, w.name, &lost))
+	while (end_open_run(dir, w.name, &lost) || end_earlier_run(w.store, w.name, &lost))
 		;
 	r.is_open = true;
 	if (run_file_make(&f, dir, &e) < 0 || run_file_begin(&f, &r, &e) < 0)
@@ -204,7 +215,8 @@ int run_verb_end(struct opts *o)
 	r.status = (int)status;
 	r.skip = status == TOOL_TEMPFAIL ? SKIP_TEMPFAIL : SKIP_NONE;
 	r.end = record_classify_end(&r);
-	if (end_open_run(open_place(store), span_str(o->operands[0]), &r))
+	if (end_open_run(open_place(store), span_str(o->operands[0]), &r) ||
+	    end_earlier_run(store, span_str(o->operands[0]), &r))
 		return TOOL_OK;
 	tool_warn("'%s' has not begun: vigil start says so", o->operands[0]);
 	return TOOL_NO;

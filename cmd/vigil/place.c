@@ -1,9 +1,9 @@
-/* place: where the store is, for those who write runs, and for those who read them. */
 #include "place.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <pwd.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -11,71 +11,18 @@
 
 #include "base/url.h"
 #include "host_files.h"
+#include "os/clock.h"
 #include "os/file.h"
 #include "tool/location.h"
 #include "vigil.h"
+#include "vigil/claim.h"
 #include "vigil/run_file.h"
 
 #define VARIABLE "VIGIL_STORE"
 
-static bool is_open_to_all(int dir, const char *runs)
-{
-	struct stat st;
+/* ---- The path of the store. */
 
-	return fstatat(dir, runs, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode) &&
-	       st.st_uid == 0 && (st.st_mode & 01777) == 01777;
-}
-
-static bool is_host_store_open(void)
-{
-	return is_open_to_all(AT_FDCWD, HOST_STORE "/" RUN_DIR);
-}
-
-bool is_shared_by_root(int store)
-{
-	return store >= 0 && geteuid() != 0 && is_open_to_all(store, RUN_DIR);
-}
-
-enum place_checker place_of_user(const char *root, uid_t uid, struct buf *ret_path)
-{
-	const struct passwd *user;
-
-	buf_clear(ret_path);
-	buf_printf(ret_path, "%s" HOST_STORE "/" RUN_DIR "%c", root, '\0');
-	if (uid == 0 || (!ret_path->failed && is_open_to_all(AT_FDCWD, ret_path->data))) {
-		buf_clear(ret_path);
-		buf_add(ret_path, HOST_STORE, sizeof(HOST_STORE));
-		return PLACE_ROOT_CHECKS;
-	}
-	buf_clear(ret_path);
-	user = getpwuid(uid);
-	if (user != NULL)
-		buf_printf(ret_path, "%s/.local/state/shoal/vigil", user->pw_dir);
-	buf_add_char(ret_path, '\0');
-	return PLACE_NOT_SHARED;
-}
-
-/* Does the store by default belong to root, and we do not? */
-static bool is_default_of_root(void)
-{
-	return tool_env("STATE_DIRECTORY") == NULL && geteuid() != 0 && is_host_store_open();
-}
-
-bool is_left_to_root(const char *given)
-{
-	return given == NULL && tool_env(VARIABLE) == NULL && is_default_of_root();
-}
-
-static int put_default(struct buf *path, struct err *e)
-{
-	if (!is_default_of_root())
-		return tool_state_dir("vigil", path, e);
-	buf_clear(path);
-	buf_add(path, HOST_STORE, sizeof(HOST_STORE));
-	return buf_ok(path, e);
-}
-
-/* False: it names no directory. */
+/* Returns false if the text is not the name of a directory. */
 static bool put_named(struct buf *path, const char *text)
 {
 	struct url url = {0};
@@ -93,49 +40,255 @@ static bool put_named(struct buf *path, const char *text)
 	return is_dir;
 }
 
+/* Returns true, and sets *path, if we are not root and our runs go to a store that root shares. */
+static bool put_shared(struct buf *path, const char *given)
+{
+	if (geteuid() == 0 || put_named(path, given))
+		return false;
+	if (!put_named(path, tool_env(VARIABLE))) {
+		if (tool_env("STATE_DIRECTORY") != NULL)
+			return false;
+		buf_add(path, HOST_STORE, sizeof(HOST_STORE));
+	}
+	return !path->failed && host_store_is_shared(AT_FDCWD, path->data);
+}
+
+bool is_shared_by_root(int store)
+{
+	return store >= 0 && geteuid() != 0 && host_store_is_shared(store, ".");
+}
+
+static int make_store(const char *path, struct err *e)
+{
+	if (io_os.mkdirat(AT_FDCWD, path, 0700) == 0 || errno == EEXIST)
+		return 0;
+	if (errno == ENOENT && tool_make_parents(path, e) < 0)
+		return -1;
+	return io_os.mkdirat(AT_FDCWD, path, 0700) == 0 || errno == EEXIST
+	           ? 0
+	           : err_sys(e, "make the directory '%s'", path);
+}
+
+static char *copy_path(const char *path)
+{
+	return memcpy(tool_alloc(strlen(path) + 1, 1), path, strlen(path));
+}
+
+/* ---- Users who checked their own store before root's was opened. */
+
+/* Returns true if our own store was checked recently, and then fills in a claim for it. */
+static bool find_earlier_check(struct run_claim *ret)
+{
+	const int64_t now_ns = clock_wall_ns();
+	char table[PATH_MAX];
+	struct buf own = {0};
+	struct err ignored;
+	struct stat st;
+	bool found = tool_state_dir("vigil", &own, &ignored) == 0 &&
+	             snprintf(table, sizeof(table), "%s/table", own.data) < (int)sizeof(table) &&
+	             stat(table, &st) == 0 && st.st_uid == geteuid();
+
+	if (found) {
+		*ret = (struct run_claim){.state = CLAIM_RESERVED, .since_ns = now_ns};
+		ret->until_ns = st.st_mtim.tv_sec * CLOCK_NS_PER_SEC + CLAIM_LEASE_MAX_NS;
+		memcpy(ret->store, own.data, own.len);
+	}
+	buf_done(&own);
+	return found && ret->until_ns > now_ns;
+}
+
+/* Returns our directory in root's store, or -1 if we have never written to that store. */
+static int find_shared_dir(const char *path)
+{
+	struct err ignored;
+	int store = file_open(&io_os, AT_FDCWD, path, O_PATH | O_DIRECTORY, 0, &ignored);
+	int dir = store >= 0 ? run_dir_of(store, geteuid(), &ignored) : -1;
+
+	file_close(&io_os, store);
+	return dir;
+}
+
+/* Our first run reserves the directory, or root would get it if it comes before our next check. */
+static int open_shared_dir(const char *path, struct err *e)
+{
+	struct run_claim claim;
+	struct err ignored;
+	int known = find_shared_dir(path);
+	int dir = run_dir_open(path, e);
+
+	if (known < 0 && dir >= 0 && faccessat(dir, CLAIM_FILE, F_OK, 0) < 0 &&
+	    find_earlier_check(&claim))
+		(void)claim_write(dir, &claim, (struct span){0}, &ignored);
+	file_close(&io_os, known);
+	return dir;
+}
+
+/* ---- Writing. */
+
+static int open_private_dir(const char *given, struct buf *path, struct err *e)
+{
+	int dir;
+
+	if ((!put_named(path, given) && !put_named(path, tool_env(VARIABLE)) &&
+	     tool_state_dir("vigil", path, e) < 0) ||
+	    buf_ok(path, e) < 0)
+		return -1;
+	dir = run_dir_open(path->data, e);
+	if (dir >= 0 || e->code != ENOENT)
+		return dir;
+	return make_store(path->data, e) < 0 ? -1 : run_dir_open(path->data, e);
+}
+
 int place_for_runs(const char *given, struct err *e)
 {
 	struct buf path = {0};
-	int dir = -1;
+	int dir = put_shared(&path, given) ? open_shared_dir(path.data, e)
+	                                   : open_private_dir(given, &path, e);
 
-	if ((!put_named(&path, given) && !put_named(&path, tool_env(VARIABLE)) &&
-	     put_default(&path, e) < 0) ||
-	    buf_ok(&path, e) < 0)
-		goto out;
-	dir = run_dir_open(path.data, e);
-	if (dir >= 0 || e->code != ENOENT)
-		goto out;
-	if (tool_make_parents(path.data, e) < 0)
-		goto out;
-	if (io_os.mkdirat(AT_FDCWD, path.data, 0700) < 0 && errno != EEXIST)
-		err_sys(e, "make the directory '%s'", path.data);
-	else
-		dir = run_dir_open(path.data, e);
-out:
 	buf_done(&path);
 	return dir;
 }
 
-char *place_to_read(const char *given)
+int place_of_earlier_runs(const char *given)
 {
 	struct buf path = {0};
-	struct err e;
+	struct err ignored;
+	int dir = -1;
 
-	if (given == NULL && tool_env(VARIABLE) == NULL && put_default(&path, &e) == 0)
-		return path.data;
+	if (put_shared(&path, given) && tool_state_dir("vigil", &path, &ignored) == 0)
+		dir = find_shared_dir(path.data);
 	buf_done(&path);
-	return place_to_check(given);
+	return dir;
 }
 
-char *place_to_check(const char *given)
+/* ---- Reading and checking. */
+
+static char *find_named_or_default(const char *given)
 {
 	static const struct store_rules rules = {.variable = VARIABLE, .kinds = STORE_DIR};
 	bool is_default;
 
-	char *path = find_store_dir(&rules, given, &is_default);
+	return find_store_dir(&rules, given, &is_default);
+}
 
-	host_repair_old_join(path);
+/* A value that is not a directory is an error for readers, although vigil run ignores it. */
+static bool put_shared_to_read(struct buf *path, const char *given)
+{
+	if (given != NULL || !put_shared(path, NULL))
+		return false;
+	if (tool_env(VARIABLE) != NULL)
+		free(find_named_or_default(NULL));
+	return true;
+}
+
+/* A terminal can have other variables than cron, so the claim decides which store is ours. */
+static bool has_own_store(const struct run_claim *claim)
+{
+	return claim->state != CLAIM_NONE && access(claim->store, W_OK) == 0;
+}
+
+char *place_to_read(const char *given, int *ret_shared_dir)
+{
+	struct run_claim claim = {.state = CLAIM_NONE};
+	struct buf shared = {0};
+	int dir;
+
+	*ret_shared_dir = -1;
+	if (!put_shared_to_read(&shared, given)) {
+		buf_done(&shared);
+		return find_named_or_default(given);
+	}
+	dir = find_shared_dir(shared.data);
+	if (dir >= 0)
+		claim_read(dir, &claim, NULL);
+	if ((dir < 0 && !find_earlier_check(&claim)) || !has_own_store(&claim)) {
+		file_close(&io_os, dir);
+		return shared.data;
+	}
+	buf_done(&shared);
+	*ret_shared_dir = dir;
+	return copy_path(claim.store);
+}
+
+/* Returns NULL if we cannot have a store, as without a home directory. */
+static char *make_own_store(int shared_dir, struct err *e)
+{
+	struct buf path = {0};
+	struct run_claim claim;
+
+	claim_read(shared_dir, &claim, NULL);
+	if (has_own_store(&claim))
+		return copy_path(claim.store);
+	if (tool_state_dir("vigil", &path, e) == 0 && make_store(path.data, e) == 0)
+		return path.data;
+	buf_done(&path);
+	return NULL;
+}
+
+char *place_to_check(const char *given, int *ret_shared_dir)
+{
+	struct buf shared = {0};
+	struct err e;
+	char *path;
+
+	*ret_shared_dir = -1;
+	if (put_shared_to_read(&shared, given)) {
+		*ret_shared_dir = run_dir_open(shared.data, &e);
+		path = *ret_shared_dir >= 0 ? make_own_store(*ret_shared_dir, &e) : NULL;
+		if (path == NULL && isatty(STDERR_FILENO))
+			tool_warn("root's check reports your jobs: %s", e.msg);
+	} else {
+		path = find_named_or_default(given);
+		if (make_store(path, &e) < 0)
+			tool_die(TOOL_CANTCREAT, &e);
+		host_repair_old_join(path);
+	}
+	buf_done(&shared);
 	return path;
+}
+
+/* ---- Other users. */
+
+static enum place_checker find_checker(const char *root, const char *path, uid_t uid)
+{
+	struct run_claim claim = {.state = CLAIM_NONE};
+	char full[PATH_MAX];
+	struct err ignored;
+	int store, dir;
+
+	if (snprintf(full, sizeof(full), "%s%s", root, path) >= (int)sizeof(full) ||
+	    !host_store_is_shared(AT_FDCWD, full))
+		return PLACE_NOT_SHARED;
+	store = file_open(&io_os, AT_FDCWD, full, O_PATH | O_DIRECTORY, 0, &ignored);
+	dir = store >= 0 ? run_dir_of(store, uid, &ignored) : -1;
+	if (dir >= 0)
+		claim_read(dir, &claim, NULL);
+	file_close(&io_os, dir);
+	file_close(&io_os, store);
+	return claim.state == CLAIM_NONE ? PLACE_ROOT_CHECKS : PLACE_USER_CHECKS;
+}
+
+enum place_checker place_of_user(const char *root, uid_t uid, struct buf *ret_path)
+{
+	enum place_checker checker;
+	const struct passwd *user;
+	struct err ignored;
+
+	if (host_store_path(root, ret_path, &ignored) < 0) {
+		buf_clear(ret_path);
+		buf_add(ret_path, HOST_STORE, sizeof(HOST_STORE));
+	}
+	if (uid == 0 || ret_path->failed)
+		return PLACE_ROOT_CHECKS;
+	checker = find_checker(root, ret_path->data, uid);
+	if (checker != PLACE_NOT_SHARED || strcmp(ret_path->data, HOST_STORE) != 0)
+		return checker;
+	buf_clear(ret_path);
+	user = getpwuid(uid);
+	if (user != NULL)
+		buf_printf(ret_path, "%s/.local/state/shoal/vigil", user->pw_dir);
+	buf_add_char(ret_path, '\0');
+	return PLACE_NOT_SHARED;
 }
 
 const char *own_host(void)

@@ -24,4 +24,20 @@ enum place_checker place_of_user(const char *root, uid_t uid, struct buf *ret_pa
 /* Returns true if we are not root, and root has opened this store to the runs of all users. */
 bool is_shared_by_root(int store);
 
+/*
+ * Returns the path of the store to read, which the caller frees; exits with 78 if the store is not
+ * a directory.  If our own check has claimed our directory in root's store, the path is that of our
+ * own store, and *ret_shared_dir is that directory, with our newest runs.  Otherwise it is -1.
+ */
+char *place_to_read(const char *given, int *ret_shared_dir);
+
+/*
+ * The same for vigil check, which claims the directory.  It creates a missing store.  Returns NULL
+ * if root's check collects our runs and we cannot have a store of our own.
+ */
+char *place_to_check(const char *given, int *ret_shared_dir);
+
+/* Opens the directory to which our runs went before root's store was opened, or returns -1. */
+int place_of_earlier_runs(const char *given);
+
 #endif

@@ -127,7 +127,7 @@ static void print_job(struct job_view *v, const struct job_entry *job)
 	if (job->last[0] == '\0')
 		return;
 	if (view_run(v, job, job->last, print_run, &w.printed, &e) < 0 ||
-	    (!w.printed && run_files_each(v->store.dir, print_found, NULL, &w, &e) < 0))
+	    (!w.printed && view_files(v, print_found, &w, &e) < 0))
 		tool_fail(&e);
 }
 
@@ -232,7 +232,7 @@ static void print_log(struct job_view *v, const struct job_entry *job, size_t co
 	size_t skip;
 	struct err e;
 
-	if (v->store.dir >= 0 && run_files_each(v->store.dir, add_new, NULL, &new, &e) < 0)
+	if (v->store.dir >= 0 && view_files(v, add_new, &new, &e) < 0)
 		tool_fail(&e);
 	skip = new.lines.count > count ? new.lines.count - count : 0;
 	old.max = count - (new.lines.count - skip);

@@ -8,7 +8,9 @@
 
 #include "base/text.h"
 #include "os/clock.h"
+#include "os/file.h"
 #include "place.h"
+#include "user_view.h"
 #include "vigil.h"
 
 /* ---- Records from files. */
@@ -62,12 +64,19 @@ static int add_to_view(const struct run_found *found, void *arg, struct err *e)
 	return known < 0 ? -1 : 0;
 }
 
+int view_files(const struct job_view *v, run_found_fn *fn, void *arg, struct err *e)
+{
+	if (run_files_each(v->store.dir, fn, NULL, arg, e) < 0)
+		return -1;
+	return v->shared_dir >= 0 ? run_files_of(v->shared_dir, fn, arg, e) : 0;
+}
+
 void view_open(struct job_view *v, const char *given)
 {
 	struct err e;
 
 	v->own = (struct buf){0};
-	v->path = place_to_read(given);
+	v->path = place_to_read(given, &v->shared_dir);
 	if (job_store_open(&v->store, v->path, false, clock_wall_ns(), &e) < 0) {
 		if (v->store.dir >= 0)
 			v->store.jobs = user_view_read(v->store.dir, &v->own);
@@ -84,7 +93,7 @@ void view_open(struct job_view *v, const char *given)
 		if (v->store.jobs == NULL)
 			tool_dief(TOOL_OSERR, "out of memory");
 	}
-	if (v->store.dir >= 0 && (run_files_each(v->store.dir, add_to_view, NULL, v, &e) < 0 ||
+	if (v->store.dir >= 0 && (view_files(v, add_to_view, v, &e) < 0 ||
 	                          (jobs_count(v->store.jobs) > 0 &&
 	                           hear_own_host(v->store.jobs, v->path, NULL, &e) < 0)))
 		tool_fail(&e);
@@ -93,6 +102,7 @@ void view_open(struct job_view *v, const char *given)
 void view_close(struct job_view *v)
 {
 	job_store_close(&v->store);
+	file_close(&io_os, v->shared_dir);
 	buf_done(&v->own);
 	free(v->path);
 }

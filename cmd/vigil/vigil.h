@@ -37,16 +37,6 @@ enum {
  */
 int place_for_runs(const char *given, struct err *e);
 
-/*
- * The directory of the store for those who read it, a C string to be freed; exits 78 for what is no
- * directory.
- */
-char *place_to_read(const char *given);
-/* The same for vigil check: a user's own one. */
-char *place_to_check(const char *given);
-/* Does root's check take our runs?  By the store of our own all jobs would be late. */
-bool is_left_to_root(const char *given);
-
 /* $VIGIL_HOST, or the name that the system has. */
 const char *own_host(void);
 
@@ -96,12 +86,15 @@ int hear_own_host(struct jobs *j, const char *store, const struct host_limits *l
 struct job_view {
 	struct job_store store;
 	char *path;
+	int shared_dir; /* see place_to_read() */
 	struct buf own; /* the records of a user whose runs root takes (user_view.c) */
 };
 
 /* With the runs that no check has taken yet; exits on failure. */
 void view_open(struct job_view *v, const char *given);
 void view_close(struct job_view *v);
+/* Calls fn for the files of runs that no check has taken yet. */
+int view_files(const struct job_view *v, run_found_fn *fn, void *arg, struct err *e);
 /* The job of NAME, USER:NAME or HOST:USER:NAME; exits 1 for none, and 64 for several. */
 const struct job_entry *view_job(const struct job_view *v, const char *operand);
 
@@ -113,19 +106,6 @@ int view_each(struct job_view *v, const struct job_entry *job, job_record_fn *fn
               struct err *e);
 int view_run(struct job_view *v, const struct job_entry *job, const char *id, job_record_fn *fn,
              void *arg, struct err *e);
-
-/* ---- user_view.c: what each user may see of the store that root keeps for all */
-
-/*
- * Where runs/ is open to all users, keep a file for each of them with his jobs and last runs.
- * before: the last event that was there when it was done last; nothing changes without a new one.
- */
-int user_views_write(struct job_store *s, uint64_t before, struct err *e);
-/* Read our own one: the table and, into *records, the runs.  NULL: there is none for us. */
-struct jobs *user_view_read(int store, struct buf *records);
-/* Call fn for the records in it, as view_each(); id: only of that run, with its output. */
-int user_view_each(const struct buf *records, const char *id, job_record_fn *fn, void *arg,
-                   struct err *e);
 
 /* Take a file of a run for the table and the store: whose it is, and how it ended. */
 void complete_record(struct run_record *r, const struct run_found *found, int64_t now_ns);

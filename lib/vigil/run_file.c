@@ -7,75 +7,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/text.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/rand.h"
 #include "os/untrusted.h"
+#include "vigil/claim.h"
 
-#define NEW_NS     (60 * CLOCK_NS_PER_SEC) /* a file without a line may still get one */
-#define UID_DIGITS (TEXT_U64_LEN + 1)
-
-/* ---- The directories. */
-
-static void put_uid(char to[UID_DIGITS], uid_t uid)
-{
-	to[text_put_u64(to, uid)] = '\0';
-}
-
-/* Is it the directory of that user alone?  The owner of a file says whose run it is. */
-static int check_owner(int dir, uid_t uid, struct err *e)
-{
-	struct stat st;
-
-	if (fstat(dir, &st) < 0)
-		return err_sys(e, "look at the directory of the runs");
-	if (st.st_uid != uid || (st.st_mode & (S_IWGRP | S_IWOTH)) != 0)
-		return err_set(e, EPERM, "the directory of the runs of user %ju is not his alone",
-		               (uintmax_t)uid);
-	return 0;
-}
-
-static int make_and_open(int dir, const char *name, struct err *e)
-{
-	int fd;
-
-	if (io_os.mkdirat(dir, name, 0700) < 0 && errno != EEXIST)
-		return err_sys(e, "make the directory '%s'", name);
-	fd = untrusted_open_dir(&io_os, dir, name, e);
-	return fd;
-}
-
-static int make_own(const char *store, const char *uid, struct err *e)
-{
-	/* Users may search root's store, but not list it. */
-	int top = file_open(&io_os, AT_FDCWD, store, O_PATH | O_DIRECTORY, 0, e);
-	int runs = top >= 0 ? make_and_open(top, RUN_DIR, e) : -1;
-	int own = runs >= 0 ? make_and_open(runs, uid, e) : -1;
-
-	file_close(&io_os, top);
-	file_close(&io_os, runs);
-	return own;
-}
-
-int run_dir_open(const char *store, struct err *e)
-{
-	char uid[UID_DIGITS];
-	char path[PATH_MAX];
-	int dir;
-
-	put_uid(uid, geteuid());
-	if (snprintf(path, sizeof(path), "%s/" RUN_DIR "/%s", store, uid) >= (int)sizeof(path))
-		return err_set(e, ENAMETOOLONG, "the path of the store is too long");
-	dir = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (dir < 0)
-		dir = make_own(store, uid, e);
-	if (dir >= 0 && check_owner(dir, geteuid(), e) < 0) {
-		file_close(&io_os, dir);
-		return -1;
-	}
-	return dir;
-}
+#define NEW_NS    (60 * CLOCK_NS_PER_SEC) /* a file without a line may still get one */
+#define NAMES_MAX 1000000                 /* of one directory that are sorted to find the oldest */
 
 /* ---- Writing a run. */
 
@@ -198,12 +137,14 @@ int run_file_order(int dir, const struct run_record *r, struct err *e)
 /* ---- Reading them. */
 
 struct run_reader {
-	run_found_fn *fn;
-	run_bad_fn *bad;
-	void *arg;
+	int dir;
 	uid_t uid;
+	const struct run_visitor *visitor;
 	struct buf text;
 	struct buf names;
+	size_t name_count;
+	size_t bad_count;
+	size_t bytes; /* that were read */
 };
 
 /* A file without a line: its wrapper is about to write it, or has died before. */
@@ -217,18 +158,16 @@ static int judge_empty(const struct stat *st, struct err *e)
 }
 
 /* 1: found->record is filled in; 0: it is not there yet, or any more. */
-static int read_run(struct run_reader *r, int dir, struct run_found *found, struct err *e)
+static int read_run(struct run_reader *r, struct run_found *found, struct err *e)
 {
 	struct stat st;
 	int result = -1;
 	int fd;
 
-	/* It becomes the id of an event. */
-	if (record_check_name("run", span_str(found->name), RECORD_ID_MAX, e) < 0)
-		return -1;
-	fd = untrusted_open(&io_os, dir, found->name, O_RDONLY, 0, e);
+	fd = untrusted_open(&io_os, r->dir, found->name, O_RDONLY, 0, e);
+	/* EAGAIN: the owner holds a lease on the file, which our attempt has started to break. */
 	if (fd < 0)
-		return e->code == ENOENT ? 0 : -1;
+		return e->code == ENOENT || e->code == EAGAIN ? 0 : -1;
 	/* First the lock: when it is free, all that will ever be written is there. */
 	found->is_locked = file_is_locked(fd, 0);
 	buf_clear(&r->text);
@@ -236,11 +175,14 @@ static int read_run(struct run_reader *r, int dir, struct run_found *found, stru
 		err_sys(e, "look at a run");
 	else if (st.st_uid != r->uid || st.st_nlink > 1)
 		err_set(e, EPERM, "it belongs to somebody else, or has several names");
+	else if (st.st_size > RECORD_FILE_MAX)
+		err_set(e, EFBIG, "it has more than %u bytes", RECORD_FILE_MAX);
 	else if (file_read_fd(fd, found->name, RECORD_FILE_MAX, &r->text, e) == 0)
 		result = 1;
 	file_close(&io_os, fd);
 	if (result < 0)
 		return -1;
+	r->bytes += r->text.len;
 	if (r->text.len == 0 || memchr(r->text.data, '\n', r->text.len) == NULL)
 		return found->is_locked ? 0 : judge_empty(&st, e);
 	result = record_read_file((struct span){r->text.data, r->text.len}, &found->record, e);
@@ -253,24 +195,52 @@ static int compare_names(const void *a, const void *b)
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* The names in *b, sorted; free() it. */
-static const char **sort_names(const struct buf *b, size_t *ret_count, struct err *e)
+static void report_bad(const struct run_reader *r, const char *name, const struct err *why)
+{
+	if (r->visitor->bad != NULL)
+		r->visitor->bad(r->dir, name, why, r->visitor->arg);
+}
+
+/* A name becomes the id of an event, so an invalid name is rejected without opening the file. */
+static bool add_name(const char *name, void *arg)
+{
+	struct run_reader *r = arg;
+	struct err why;
+	struct stat st;
+
+	if (record_check_name("run", span_str(name), RECORD_ID_MAX, &why) == 0) {
+		buf_add(&r->names, name, strlen(name) + 1);
+		return ++r->name_count < NAMES_MAX;
+	}
+	/* A claim is written under a temporary name, which a killed check leaves behind. */
+	if (strncmp(name, CLAIM_FILE, sizeof(CLAIM_FILE) - 1) == 0 &&
+	    (fstatat(r->dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+	     (S_ISREG(st.st_mode) &&
+	      (strcmp(name, CLAIM_FILE) == 0 || strcmp(name, CLAIM_EXPIRED) == 0 ||
+	       judge_empty(&st, &why) == 0))))
+		return true;
+	if (++r->bad_count <= RUN_FILES_MAX)
+		report_bad(r, name, &why);
+	return r->bad_count < NAMES_MAX;
+}
+
+/* Returns the sorted names, which the caller frees. */
+static const char **list_names(struct run_reader *r, struct err *e)
 {
 	const char **names;
-	size_t count = 0;
+	const char *p;
 
-	for (size_t i = 0; i < b->len; i++)
-		count += b->data[i] == '\0';
-	names = reallocarray(NULL, count + 1, sizeof(*names));
+	if (run_dir_each_name(r->dir, add_name, r, e) < 0 || buf_ok(&r->names, e) < 0)
+		return NULL;
+	names = reallocarray(NULL, r->name_count + 1, sizeof(*names));
 	if (names == NULL) {
 		err_set(e, ENOMEM, "out of memory");
 		return NULL;
 	}
-	*ret_count = count;
-	count = 0;
-	for (const char *p = b->data; count < *ret_count; p += strlen(p) + 1)
-		names[count++] = p;
-	qsort(names, count, sizeof(*names), compare_names);
+	p = r->names.data;
+	for (size_t i = 0; i < r->name_count; i++, p += strlen(p) + 1)
+		names[i] = p;
+	qsort(names, r->name_count, sizeof(*names), compare_names);
 	return names;
 }
 
@@ -281,124 +251,50 @@ static bool is_for_now(const struct err *why)
 	       why->code == EIO;
 }
 
-static int read_files(struct run_reader *r, int dir, struct err *e)
+int run_files_in(int dir, uid_t uid, const struct run_visitor *v, struct err *e)
 {
-	const char **names;
-	size_t count;
-	int result = 0;
+	struct run_reader r = {.dir = dir, .uid = uid, .visitor = v};
+	const char **names = list_names(&r, e);
+	size_t count = r.name_count < RUN_FILES_MAX ? r.name_count : RUN_FILES_MAX;
+	int result = names != NULL ? 0 : -1;
 
-	buf_clear(&r->names);
-	if (file_list(&io_os, dir, &r->names, e) < 0)
-		return -1;
-	names = sort_names(&r->names, &count, e);
-	if (names == NULL)
-		return -1;
-	for (size_t i = 0; i < count && i < RUN_FILES_MAX && result == 0; i++) {
-		struct run_found found = {.uid = r->uid, .name = names[i]};
+	for (size_t i = 0; result == 0 && i < count && r.bytes < RUN_BYTES_MAX; i++) {
+		struct run_found found = {.uid = uid, .name = names[i]};
 		struct err why;
-		int n = read_run(r, dir, &found, &why);
+		int n = read_run(&r, &found, &why);
 
 		if (n > 0)
-			result = r->fn(&found, r->arg, e);
+			result = v->found(&found, v->arg, e);
 		else if (n < 0 && is_for_now(&why))
 			result = err_set(e, why.code, "%s", why.msg);
-		else if (n < 0 && r->bad != NULL)
-			r->bad(r->uid, names[i], &why, r->arg);
+		else if (n < 0)
+			report_bad(&r, names[i], &why);
 	}
 	free(names);
+	buf_done(&r.text);
+	buf_done(&r.names);
 	return result;
 }
 
 int run_files_of(int dir, run_found_fn *fn, void *arg, struct err *e)
 {
-	struct run_reader r = {.fn = fn, .arg = arg, .uid = geteuid()};
-	int result = read_files(&r, dir, e);
+	const struct run_visitor v = {.found = fn, .arg = arg};
 
-	buf_done(&r.text);
-	buf_done(&r.names);
-	return result;
+	return run_files_in(dir, geteuid(), &v, e);
 }
 
-/*
- * A directory that we may not read is not for us.  Where all users can write to runs/, somebody may
- * have made that of another one, whose runs are then written nowhere.
- */
-static int read_user(struct run_reader *r, int runs, const char *name, struct err *e)
+static int read_unclaimed(int dir, uid_t uid, void *arg, struct err *e)
 {
-	uint64_t uid;
-	struct err why;
-	int dir, result = 0;
+	struct run_claim claim = {.state = CLAIM_NONE};
 
-	if (text_u64(name, 0, UINT32_MAX, &uid, &why) < 0)
-		return 0;
-	r->uid = (uid_t)uid;
-	dir = untrusted_open_dir(&io_os, runs, name, &why);
-	if (dir < 0 && is_for_now(&why))
-		return err_set(e, why.code, "%s", why.msg);
-	if (dir < 0 && (why.code == ENOENT || why.code == EACCES))
-		return 0;
-	if (dir >= 0 && check_owner(dir, r->uid, &why) == 0)
-		result = read_files(r, dir, e);
-	else if (r->bad != NULL)
-		r->bad(r->uid, "", &why, r->arg);
-	file_close(&io_os, dir);
-	return result;
+	if (uid != geteuid())
+		claim_read(dir, &claim, NULL);
+	return claim.state == CLAIM_NONE ? run_files_in(dir, uid, arg, e) : 0;
 }
 
 int run_files_each(int store, run_found_fn *fn, run_bad_fn *bad, void *arg, struct err *e)
 {
-	struct run_reader r = {.fn = fn, .bad = bad, .arg = arg};
-	struct buf users = {0};
-	int runs = untrusted_open_dir(&io_os, store, RUN_DIR, e);
-	int result = 0;
+	struct run_visitor v = {.found = fn, .bad = bad, .arg = arg};
 
-	if (runs < 0)
-		return e->code == ENOENT ? 0 : -1;
-	if (file_list(&io_os, runs, &users, e) < 0 && e->code != EACCES)
-		result = -1;
-	for (size_t at = 0; at < users.len && result == 0; at += strlen(users.data + at) + 1)
-		result = read_user(&r, runs, users.data + at, e);
-	buf_done(&users);
-	buf_done(&r.text);
-	buf_done(&r.names);
-	file_close(&io_os, runs);
-	return result;
-}
-
-bool run_file_exists(int store, const char *name)
-{
-	struct buf users = {0};
-	struct err e;
-	int runs = untrusted_open_dir(&io_os, store, RUN_DIR, &e);
-	bool exists = runs < 0 ? e.code != ENOENT : file_list(&io_os, runs, &users, &e) < 0;
-
-	for (size_t at = 0; at < users.len && !exists; at += strlen(users.data + at) + 1) {
-		char path[NAME_MAX + 1 + RECORD_ID_MAX + 1];
-		struct stat st;
-
-		snprintf(path, sizeof(path), "%s/%s", users.data + at, name);
-		exists = fstatat(runs, path, &st, AT_SYMLINK_NOFOLLOW) == 0 || errno == EIO ||
-		         errno == ENOMEM;
-	}
-	buf_done(&users);
-	file_close(&io_os, runs);
-	return exists;
-}
-
-int run_file_forget(int store, uid_t uid, const char *name, struct err *e)
-{
-	char number[UID_DIGITS];
-	int runs = untrusted_open_dir(&io_os, store, RUN_DIR, e);
-	int dir = -1, result = -1;
-
-	put_uid(number, uid);
-	if (runs >= 0)
-		dir = untrusted_open_dir(&io_os, runs, number, e);
-	if (dir >= 0 && check_owner(dir, uid, e) == 0)
-		result = io_os.unlinkat(dir, name) < 0 && errno != ENOENT
-		             ? err_sys(e, "remove a run that was taken")
-		             : 0;
-	file_close(&io_os, dir);
-	file_close(&io_os, runs);
-	return result;
+	return run_dirs_each(store, read_unclaimed, &v, e);
 }

@@ -1,9 +1,7 @@
 /*
  * run_file: the files of runs, from the wrapper that writes them to the check that takes them.
  *
- * In the directory runs/ of a store each user has one of his own, by the number of his id, which
- * only he and root can read.  runs/ has the mode 1777 where vigil check of root is to take the runs
- * of all users; otherwise 0700.
+ * The files are in the directory of their user (vigil/run_dir.h).
  *
  * The wrapper locks a file before it writes the first line to it, and keeps the lock as long as the
  * command runs (vigil/run_record.h).  Nothing is synced.
@@ -18,10 +16,12 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/id.h"
+#include "vigil/run_dir.h"
 #include "vigil/run_record.h"
 
-#define RUN_DIR       "runs"
-#define RUN_FILES_MAX 10000 /* that one check takes of a user; the others wait for the next one */
+/* A check reads this much of a user's directory; the other files wait for the next check. */
+#define RUN_FILES_MAX 10000
+#define RUN_BYTES_MAX (64u << 20)
 
 /* ---- For those who write them. */
 
@@ -31,12 +31,6 @@ struct run_file {
 	off_t first; /* length of the first line */
 	char name[ID_UUID_LEN + 1];
 };
-
-/*
- * Open our own directory in that of the store, and make it, and runs/, where they are missing.
- * EPERM when it belongs to somebody else, or others can write to it.
- */
-int run_dir_open(const char *store, struct err *e);
 
 /* Make the file of a run and lock it; the first line comes later.  dir is borrowed. */
 int run_file_make(struct run_file *f, int dir, struct err *e);
@@ -68,25 +62,24 @@ struct run_found {
 typedef int run_found_fn(const struct run_found *found, void *arg, struct err *e);
 
 /*
- * A file that is no record of a run: ENODATA when its wrapper has died before the command ran.  An
- * empty name: in place of the user's directory is something that he cannot write his runs to.
+ * Receives an entry that is not the record of a run, such as a link or a file that is too large.
+ * The code is ENODATA if a wrapper died before it ran its command.
  */
-typedef void run_bad_fn(uid_t uid, const char *name, const struct err *why, void *arg);
+typedef void run_bad_fn(int dir, const char *name, const struct err *why, void *arg);
 
-/*
- * Call fn for each file of all users whose directories we can read, those of a user in the order of
- * their begins; bad, which may be NULL, for links, for what is too large, and the like.  0 when
- * there is no runs/ yet.
- */
-int run_files_each(int store, run_found_fn *fn, run_bad_fn *bad, void *arg, struct err *e);
+struct run_visitor {
+	run_found_fn *found;
+	run_bad_fn *bad; /* may be NULL */
+	void *arg;
+};
 
-/* The same for our own files alone, by the directory of run_dir_open(). */
+/* Visits the files in the directory of a user, in the order in which the runs began. */
+int run_files_in(int dir, uid_t uid, const struct run_visitor *v, struct err *e);
+
+/* The same for our own directory, from run_dir_open(). */
 int run_files_of(int dir, run_found_fn *fn, void *arg, struct err *e);
 
-/* Is there a file of that name, of any user?  Also true when that cannot be found out now. */
-bool run_file_exists(int store, const char *name);
-
-/* Remove a file of a user; one that has gone already is fine. */
-int run_file_forget(int store, uid_t uid, const char *name, struct err *e);
+/* The same for all directories that we can read and that no other user's check has claimed. */
+int run_files_each(int store, run_found_fn *fn, run_bad_fn *bad, void *arg, struct err *e);
 
 #endif

@@ -57,7 +57,7 @@ enum run_record_kind {
 	RECORD_TOLD,      /* somebody was told of a trouble (vigil/jobs.h); only in event stores */
 	RECORD_SAID,      /* `output` came from a job that goes on; only in event stores */
 	RECORD_SCHEDULED, /* sets the schedule of a job without a run; only in event stores */
-	RECORD_STATE,     /* a host repeats all it knows of a job; only in the stores of servers */
+	RECORD_STATE,     /* all that another table knows of a job; only in event stores */
 	RECORD_KINDS
 };
 

@@ -77,7 +77,7 @@ checks() {
 	as root vigil setup
 	run -1 as ann vigil run mine 1h -- false
 	[ "$(checks)" = '' ]
-	[ "$(json '[.list[] | .job] | join(" ")')" = 'mine web' ]
+	[ "$(json '[.list[] | select(.user != "root") | .job] | join(" ")')" = 'mine web' ]
 	[ "$(as ann deadline 5 -- echo ran 2>&1)" = ran ]
 	run ! as ann cat /etc/shoal/vigil.key
 }

@@ -45,3 +45,132 @@ report() { as root sh -c "$(sed -n 's/^\* \* \* \* \*  root  //p' etc/cron.d/vig
 	run ! as www ls /var/lib/shoal/vigil/runs/61001
 	run ! as www ls /var/lib/shoal/vigil/events
 }
+
+# mails: runs the checks of root and ann, as cron does, and prints each line with its recipient.
+mails() {
+	mail_of root | sed 's/^/root: /'
+	mail_of ann | sed 's/^/ann: /'
+}
+
+@test "a user who adds the first example to their crontab gets the mail, and root does not" {
+	needs_clock
+	as root vigil setup --no-cron
+	[ "$(mails)" = '' ]
+	run -3 as ann vigil run backup 1h -- sh -c 'echo no disk; exit 3'
+	[ "$(jobs_of ann)" = ann:backup:FAILED ]
+	[ "$(jobs_of root)" = '' ]
+	[ "$(mails)" = $'ann: backup on db1 failed: exit 3 at TIME\nann:     no disk' ]
+	as ann vigil start backup 1h
+	[ "$(mails)" = '' ]
+	as ann vigil end backup
+	[ "$(mails)" = 'ann: backup on db1 is well again since TIME' ]
+	# Another XDG_STATE_HOME, as in a terminal, does not start a second store.
+	as ann env XDG_STATE_HOME=/home/ann/other vigil check --no-host
+	[ "$(as ann env XDG_STATE_HOME=/home/ann/other vigil log | wc -l)" = 2 ]
+	# After a time without any check, as after a reboot, root's check may come first.
+	[ "$(ahead=+5h mails)" = '' ]
+	[[ $(ahead=+7h mails) == 'ann: backup on db1 is late: '* ]]
+	[ "$(ahead=+421m mails)" = '' ]
+}
+
+@test "a user's first check takes the jobs over from root with their state" {
+	needs_clock
+	as root vigil setup --no-cron
+	as ann vigil run hourly 1h -- echo 'was here'
+	run -1 as ann vigil run broken -- false
+	run -1 as ann vigil run muted -- false
+	as ann vigil mute muted 24h
+	[ "$(mail_of root)" = 'broken on db1 failed: exit 1 at TIME' ]
+	[ "$(mail_of ann)" = '' ]
+	[ "$(jobs_of ann)" = 'ann:broken:FAILED ann:hourly:ok ann:muted:FAILED' ]
+	[ "$(as ann vigil show hourly | tail -n 1)" = 'was here' ]
+	[ "$(mails)" = "root: broken on db1 is now reported to ann, who runs 'vigil check'" ]
+	[ "$(jobs_of root)" = '' ]
+	as ann vigil run broken -- true
+	[ "$(mails)" = 'ann: broken on db1 is well again since TIME' ]
+	[ "$(ahead=+5h mails)" = '' ]
+	[[ $(ahead=+7h mails) == 'ann: hourly on db1 is late: '* ]]
+}
+
+@test "root adopts the jobs of a user who stops checking, and returns them without a false alert" {
+	needs_clock
+	as root vigil setup --no-cron
+	for job in stops goes-on removed; do as ann vigil run $job 1h -- true; done
+	[ "$(mail_of ann)" = '' ]
+	run -1 as ann vigil run fails -- false
+	[ "$(ahead=+5m mail_of root)" = '' ]
+	[ "$(ahead=+15m mail_of root)" = '' ]
+	[ "$(ahead=+16m mail_of root)" = 'fails on db1 failed: exit 1 at TIME' ]
+	as ann vigil forget removed
+	[ "$(ahead=+3h mail_of root)" = '' ]
+	ahead=+5h as ann vigil run goes-on 1h -- true
+	ahead=+5h run mail_of root
+	[[ ${#lines[@]} = 1 && $output == 'stops on db1 is late: '* ]]
+	[ "$(ahead=+301m mail_of ann)" = '' ]
+	[ "$(ahead=+301m jobs_of ann)" = 'ann:fails:FAILED ann:goes-on:ok ann:stops:LATE' ]
+	[ "$(ahead=+302m mails | grep -vc ' is now reported to ann')" = 0 ]
+	ahead=+303m as ann vigil run stops 1h -- true
+	[ "$(ahead=+303m mails)" = 'ann: stops on db1 is well again since TIME' ]
+}
+
+@test "a user who checks once an hour keeps the jobs between the checks" {
+	needs_clock
+	as root vigil setup --no-cron
+	mail_of ann
+	ahead=+1h mail_of ann
+	ahead=+61m run -1 as ann vigil run backup -- false
+	for time in +90m +110m +119m; do [ "$(ahead=$time mail_of root)" = '' ]; done
+	[ "$(ahead=+2h mails)" = 'ann: backup on db1 failed: exit 1 at TIME' ]
+}
+
+@test "runs that no check has read do not keep a user's jobs from root" {
+	run -1 as ann vigil run backup 24h -- false
+	as root vigil setup --no-cron
+	as ann vigil run backup 24h -- true
+	run -1 as ann vigil run certs -- false
+	[ "$(mail_of root)" = 'certs on db1 failed: exit 1 at TIME' ]
+	[ "$(mail_of ann)" = '' ]
+	[ "$(jobs_of ann)" = 'ann:backup:ok ann:certs:FAILED' ]
+	[ "$(as ann vigil log backup | wc -l)" = 2 ]
+}
+
+@test "root reports the jobs of a user without a home, even if that user runs a check" {
+	as root vigil setup --no-cron
+	run -1 as www vigil run web -- false
+	[ "$(mail_of www)" = '' ]
+	[ "$(mail_of root)" = 'web on db1 failed: exit 1 at TIME' ]
+	as www vigil forget web
+	[ "$(mail_of root)" = '' ]
+	[ "$(jobs_of www)" = '' ]
+}
+
+@test "the server is told when a user takes jobs away from it, and gets them back" {
+	needs_clock
+	join
+	as ann vigil run backup 24h -- true
+	report
+	[ "$(mail_of ann)" = '' ]
+	report
+	[ "$(json '.list | length')" = 0 ]
+	json . | grep -q 'jobs of ann'
+	ahead=+15m report
+	ahead=+16m report
+	[ "$(json '.list[] | "\(.user):\(.job):\(.state)"')" = ann:backup:ok ]
+}
+
+@test "checks that start at the same moment report each failure once" {
+	local n pids
+	as root vigil setup --no-cron
+	for n in {1..10}; do
+		as root rm -rf /home/ann/.local /var/lib/shoal/vigil/runs/61001
+		run -1 as ann vigil run "job$n" -- false
+		mail_of root >"root$n" &
+		pids=($!)
+		mail_of root >"second$n" &
+		pids+=($!)
+		mail_of ann >"ann$n"
+		wait "${pids[@]}"
+	done
+	[ "$(cat root?* second?* ann?* | grep -v ' is now reported to ' | sort -V)" = \
+	    "$(printf 'job%s on db1 failed: exit 1 at TIME\n' {1..10})" ]
+}

@@ -24,6 +24,8 @@ host_setup() {
 		mkdir /usr/local/bin
 		install -d -o 61001 -m 700 /home/ann
 		install -d -o 61002 -m 700 /home/bob
+		mount -t tmpfs none /dev/shm # libfaketime leaves files there
+		[ ! -d /var/spool ] || mount -t tmpfs -o mode=755 none /var/spool
 		mount --bind etc /etc
 		touch ready
 		exec sleep 3600' 3>&- &
@@ -43,10 +45,18 @@ as() {
 	local uid home clock=()
 	IFS=: read -r _ _ uid _ _ home _ < <(grep "^$1:" "$BATS_TEST_TMPDIR/etc/passwd")
 	[ "$1" != root ] || home=/home/root
-	[ -z "${ahead-}" ] || clock=(faketime -f "$ahead")
+	[ -z "${ahead-}" ] || clock=(LD_PRELOAD="$clock_library" FAKETIME="$ahead")
 	nsenter -t "$host_pid" -m setpriv --reuid "$uid" --regid "$uid" --clear-groups \
 	    env -i PATH=/usr/local/bin:/usr/bin:/bin HOME="$home" TZ=UTC VIGIL_HOST=db1 \
 	    ASAN_OPTIONS="${ASAN_OPTIONS-}" "${clock[@]}" "${@:2}"
+}
+
+# needs_clock: for tests that set $ahead.  All commands then see a faked clock, because a change
+# between the real boot time and the faked one would look like a jump of the clock.
+needs_clock() {
+	needs_faketime
+	clock_library=$(faketime -f +0 printenv LD_PRELOAD)
+	ahead=+0
 }
 
 # mail_of USER [OPTION]...: all that the user's check prints, without times.

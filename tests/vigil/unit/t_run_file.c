@@ -47,11 +47,11 @@ static int find_run(const struct run_found *found, void *arg, struct err *e)
 	return l->lack ? setrlimit(RLIMIT_NOFILE, &few) : 0;
 }
 
-static void find_bad(uid_t uid, const char *name, const struct err *why, void *arg)
+static void find_bad(int dir, const char *name, const struct err *why, void *arg)
 {
 	struct looks *l = arg;
 
-	(void)uid;
+	(void)dir;
 	(void)name;
 	(void)why;
 	l->bad++;

@@ -1,0 +1,89 @@
+/*
+ * collect_notes: turns the events of a collection into notes of the host.
+ *
+ * Most of these events are over after one check.  Their notes last for an hour, so that they reach
+ * a server that is away for a moment, and so that no user can cause a message every minute.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "collect.h"
+#include "os/clock.h"
+#include "vigil.h"
+
+#define NOTE_LASTS_NS (3600 * CLOCK_NS_PER_SEC)
+#define FILES_NOTE    "run files"
+#define CLAIM_NOTE    "jobs of "
+#define CLAIM_NOTES   3 /* that name a user; one more stands for all further users */
+
+const struct host_entry *collector_host(const struct collector *c)
+{
+	for (size_t i = 0; i < jobs_host_count(c->store->jobs); i++)
+		if (strcmp(jobs_host_at(c->store->jobs, i)->name, own_host()) == 0)
+			return jobs_host_at(c->store->jobs, i);
+	return NULL;
+}
+
+static void add_note(struct collector *c, const char *name, const char *text)
+{
+	struct host_note *note = &c->notes[c->note_count];
+
+	for (size_t i = 0; i < c->note_count; i++)
+		if (strcmp(c->notes[i].name, name) == 0)
+			return;
+	if (c->note_count == COLLECT_NOTES_MAX)
+		return;
+	c->note_count++;
+	snprintf(note->name, sizeof(note->name), "%s", name);
+	snprintf(note->text, sizeof(note->text), "%s", text);
+}
+
+void collector_problem(const char *path, const char *why, void *collector)
+{
+	struct collector *c = collector;
+
+	if (c->problems++ > 0)
+		return;
+	snprintf(c->first_problem, sizeof(c->first_problem), "%.54s: %.70s", path, why);
+	/* A user chooses the name, and the text may have been cut inside a character. */
+	for (char *p = c->first_problem; *p != '\0'; p++)
+		if ((unsigned char)*p < ' ' || (unsigned char)*p > '~')
+			*p = '?';
+}
+
+void collector_note_claim(struct collector *c, struct span user)
+{
+	struct host_note note;
+
+	if (c->note_count >= CLAIM_NOTES)
+		user = span_str("more users");
+	snprintf(note.name, sizeof(note.name), CLAIM_NOTE "%.*s", (int)user.len, user.p);
+	add_note(c, note.name,
+	         "the user's own 'vigil check' reports them now, and the server does not see them");
+}
+
+static bool is_recent(const struct collector *c, const struct host_note *note)
+{
+	const int64_t age_ns = c->now_ns - note->trouble.since_ns;
+
+	return note->trouble.over_ns == 0 && age_ns < NOTE_LASTS_NS && age_ns > -NOTE_LASTS_NS &&
+	       (strcmp(note->name, FILES_NOTE) == 0 ||
+	        strncmp(note->name, CLAIM_NOTE, sizeof(CLAIM_NOTE) - 1) == 0);
+}
+
+void collector_end_notes(struct collector *c)
+{
+	const struct host_entry *host = collector_host(c);
+	struct host_note note;
+
+	if (c->problems == 1)
+		add_note(c, FILES_NOTE, c->first_problem);
+	if (c->problems > 1) {
+		snprintf(note.text, sizeof(note.text), "%u problems, such as %.98s",
+		         (unsigned)c->problems, c->first_problem);
+		add_note(c, FILES_NOTE, note.text);
+	}
+	for (uint32_t i = 0; host != NULL && i < host->note_count; i++)
+		if (is_recent(c, &host->notes[i]))
+			add_note(c, host->notes[i].name, host->notes[i].text);
+}

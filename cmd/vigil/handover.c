@@ -1,0 +1,212 @@
+#include "handover.h"
+
+#include <errno.h>
+#include <pwd.h>
+#include <string.h>
+
+#include "base/id.h"
+#include "base/text.h"
+#include "os/clock.h"
+#include "os/rand.h"
+#include "vigil.h"
+
+/* ---- Lines. */
+
+void record_line_put(struct buf *b, enum line_tag tag, const struct run_record *r)
+{
+	static const char *const types[] = RECORD_TYPES;
+	const struct span id = r->id.len > 0 ? r->id : span_str("-");
+
+	buf_printf(b, "%c %s %.*s ", (char)tag, types[r->kind], (int)id.len, id.p);
+	record_put_event(b, r);
+	buf_add_char(b, '\n');
+}
+
+static bool read_line(struct span line, struct run_record *ret)
+{
+	const char *end = line.p + line.len;
+	const char *type = line.len > 2 ? line.p + 2 : end;
+	const char *id = memchr(type, ' ', (size_t)(end - type));
+	const char *data = id != NULL ? memchr(id + 1, ' ', (size_t)(end - id) - 1) : NULL;
+	struct err ignored;
+
+	if (data == NULL ||
+	    record_read_event((struct span){type, (size_t)(id - type)},
+	                      (struct span){data + 1, (size_t)(end - data) - 1}, ret, &ignored) < 0)
+		return false;
+	ret->id = (struct span){id + 1, (size_t)(data - id) - 1};
+	return true;
+}
+
+bool record_line_next(struct span *rest, char *ret_tag, struct run_record *ret)
+{
+	const char *lf;
+
+	while (rest->len > 0 && (lf = memchr(rest->p, '\n', rest->len)) != NULL) {
+		const struct span line = {rest->p, (size_t)(lf - rest->p)};
+
+		*rest = (struct span){lf + 1, rest->len - line.len - 1};
+		*ret_tag = line.p[0];
+		if (read_line(line, ret))
+			return true;
+	}
+	return false;
+}
+
+/* ---- Users. */
+
+struct span user_name_of(uid_t uid)
+{
+	const struct run_found found = {.uid = uid, .record.kind = RECORD_MUTE};
+	struct run_record r;
+
+	complete_record(&r, &found, 0);
+	return r.user;
+}
+
+bool user_id_of(const char *name, uid_t *ret)
+{
+	const struct passwd *entry = getpwnam(name);
+	struct err ignored;
+	uint64_t uid;
+
+	if (entry != NULL)
+		uid = entry->pw_uid;
+	else if (text_u64(name, 0, UINT32_MAX, &uid, &ignored) < 0)
+		return false;
+	*ret = (uid_t)uid;
+	return true;
+}
+
+bool job_is_of(const struct job_entry *job, struct span user)
+{
+	return span_is(span_str(job->user), user) && strcmp(job->host->name, own_host()) == 0;
+}
+
+/* ---- Giving. */
+
+static struct run_record record_about(const struct job_entry *job, enum run_record_kind kind,
+                                      int64_t at_ns)
+{
+	return (struct run_record){.kind = kind,
+	                           .host = span_str(job->host->name),
+	                           .user = span_str(job->user),
+	                           .job = span_str(job->name),
+	                           .at_ns = at_ns};
+}
+
+static int put_run(const struct run_record *r, void *arg, struct err *e)
+{
+	(void)e;
+	record_line_put(arg, LINE_LAST_RUN, r);
+	return 0;
+}
+
+static void put_job(struct job_store *s, const struct job_entry *job, struct buf *state,
+                    struct buf *b)
+{
+	const struct trouble *t = &job->trouble;
+	struct run_record r = record_about(job, RECORD_STATE, clock_wall_ns());
+	struct err ignored;
+
+	/* An alert that is still to be reported needs the output of its run. */
+	if (t->told_ns == 0 && t->run[0] != '\0')
+		(void)job_store_run(s, job, t->run, put_run, b, &ignored);
+	buf_clear(state);
+	job_put_state(state, job);
+	if (state->failed)
+		return;
+	r.state = (struct span){state->data, state->len};
+	record_line_put(b, LINE_STATE, &r);
+	if (t->told_ns == 0)
+		return;
+	r = record_about(job, RECORD_TOLD, t->told_ns);
+	r.trouble = t->kind;
+	r.since_ns = t->since_ns;
+	record_line_put(b, LINE_STATE, &r);
+}
+
+void handover_put(struct job_store *s, uid_t uid, struct buf *b)
+{
+	const struct span user = user_name_of(uid);
+	struct buf state = {0};
+
+	for (size_t i = 0; i < jobs_count(s->jobs); i++)
+		if (jobs_at(s->jobs, i)->begin_ns != 0 && job_is_of(jobs_at(s->jobs, i), user))
+			put_job(s, jobs_at(s->jobs, i), &state, b);
+	buf_done(&state);
+}
+
+/* ---- Taking. */
+
+/* An invalid record is skipped, so that it does not block the other jobs. */
+static int add_valid(struct collector *c, const struct run_record *r, struct err *e)
+{
+	if (job_store_add(c->store, r, e) < 0 && e->code != EINVAL)
+		return -1;
+	return job_store_is_full(c->store) ? collector_commit(c, e) : 0;
+}
+
+int handover_add(struct collector *c, struct run_record r, struct err *e)
+{
+	unsigned char random[10];
+	char id[ID_UUID_LEN + 1];
+
+	if (rand_bytes(random, sizeof(random), e) < 0)
+		return -1;
+	id_uuid7(id, (uint64_t)(c->now_ns / CLOCK_NS_PER_MS), random);
+	r.id = (struct span){id, ID_UUID_LEN};
+	return add_valid(c, &r, e);
+}
+
+/* The job is forgotten first, so that what this store knew of it earlier causes no message. */
+static int take_state(struct collector *c, struct run_record r, struct err *e)
+{
+	const struct run_record forget = {.kind = RECORD_FORGET,
+	                                  .host = r.host,
+	                                  .user = r.user,
+	                                  .job = r.job,
+	                                  .at_ns = c->now_ns};
+
+	/* A server ignores a state that is older than the removal of the job. */
+	r.at_ns = r.since_ns = c->now_ns;
+	return handover_add(c, forget, e) < 0 ? -1 : handover_add(c, r, e);
+}
+
+int handover_take(struct collector *c, uid_t uid, struct span lines, struct err *e)
+{
+	struct run_found found = {.uid = uid};
+	struct run_record r;
+	int result = 0;
+	char tag;
+
+	while (result == 0 && record_line_next(&lines, &tag, &found.record)) {
+		if (tag == LINE_RUN || found.record.job.len == 0 || found.record.note.len > 0)
+			continue;
+		found.record.host = (struct span){0};
+		complete_record(&r, &found, c->now_ns);
+		if (r.kind == RECORD_STATE)
+			result = take_state(c, r, e);
+		else if (r.kind == RECORD_ENDED || r.kind == RECORD_TOLD)
+			result = add_valid(c, &r, e);
+	}
+	return result < 0 ? -1 : collector_commit(c, e);
+}
+
+int handover_forget(struct collector *c, uid_t uid, struct err *e)
+{
+	const struct span user = user_name_of(uid);
+	int count = 0;
+
+	/* A commit removes jobs from the table, which does not move those before them. */
+	for (size_t i = jobs_count(c->store->jobs); i-- > 0;) {
+		const struct job_entry *job = jobs_at(c->store->jobs, i);
+
+		if (!job_is_of(job, user))
+			continue;
+		if (handover_add(c, record_about(job, RECORD_FORGET, c->now_ns), e) < 0)
+			return -1;
+		count++;
+	}
+	return count > 0 && collector_commit(c, e) < 0 ? -1 : count;
+}

@@ -1,0 +1,211 @@
+/*
+ * own_check: decides whether root's check or a user's own check has that user's jobs.
+ *
+ * cron starts both checks at the same moment.  Root's check holds a shared lock on runs/ while it
+ * works.  A user's check that takes the jobs over first writes its claim and then waits for that
+ * lock to go, so no run is collected by both.  No user can block root's check in return: an
+ * exclusive lock needs a descriptor that is open for writing, which a directory cannot have.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "handover.h"
+#include "host_files.h"
+#include "os/clock.h"
+#include "os/file.h"
+#include "os/untrusted.h"
+#include "user_view.h"
+#include "vigil.h"
+
+#define WAIT_STEP_US 20000
+#define WAIT_STEPS   1000 /* any user can hold such a lock, so the wait is limited */
+
+/* ---- The user's check. */
+
+static void wait_for_root(int dir)
+{
+	struct err ignored;
+	int runs = file_open_dir(&io_os, dir, "..", &ignored);
+
+	for (int i = 0; runs >= 0 && i < WAIT_STEPS && file_is_locked(runs, 0); i++)
+		usleep(WAIT_STEP_US);
+	file_close(&io_os, runs);
+}
+
+/* The runs since the last check were not recorded anywhere, so the job gets a new due time. */
+static int postpone_job(struct collector *c, const struct job_entry *job, struct err *e)
+{
+	struct run_record r = {.kind = RECORD_SCHEDULED,
+	                       .host = span_str(job->host->name),
+	                       .user = span_str(job->user),
+	                       .job = span_str(job->name),
+	                       .at_ns = c->now_ns,
+	                       .every = span_str(job->every),
+	                       .grace_ns = job->grace_ns,
+	                       .fails = job->fails};
+	struct schedule schedule;
+	struct err ignored;
+
+	if (job->due_ns == 0 || job->due_ns > c->now_ns || job->trouble.kind == TROUBLE_LATE ||
+	    schedule_read(job->every, &schedule, &ignored) < 0)
+		return 0;
+	r.due_ns = schedule_due_ns(&schedule, c->now_ns, clock_east_s);
+	return r.due_ns == SCHEDULE_NEVER ? 0 : handover_add(c, r, e);
+}
+
+static int postpone_jobs(struct collector *c, struct err *e)
+{
+	for (size_t i = 0; i < jobs_count(c->store->jobs); i++)
+		if (postpone_job(c, jobs_at(c->store->jobs, i), e) < 0)
+			return -1;
+	return collector_commit(c, e);
+}
+
+/* Brings our table up to date with what happened while root's check had the jobs. */
+static int take_from_root(struct collector *c, enum claim_state before, struct err *e)
+{
+	const bool was_adopted = faccessat(c->shared_dir, CLAIM_EXPIRED, F_OK, 0) == 0;
+	struct buf lines = {0};
+	struct jobs *view;
+	int store, result = 0;
+
+	if (before == CLAIM_HELD && !was_adopted)
+		return 0;
+	store = file_open(&io_os, c->shared_dir, "../..", O_PATH | O_DIRECTORY, 0, e);
+	if (store < 0)
+		return -1;
+	view = user_view_read(store, &lines);
+	file_close(&io_os, store);
+	if (was_adopted && view != NULL)
+		result = handover_forget(c, geteuid(), e);
+	else if (was_adopted || host_has_old_join())
+		result = postpone_jobs(c, e);
+	if (result >= 0)
+		result = handover_take(c, geteuid(), (struct span){lines.data, lines.len}, e);
+	jobs_free(view);
+	buf_done(&lines);
+	return result;
+}
+
+/* If this fails, the claim expires and root's check adopts the jobs. */
+void own_check_renew(struct collector *c)
+{
+	struct buf lines = {0};
+	struct err ignored;
+
+	handover_put(c->store, geteuid(), &lines);
+	if (!lines.failed)
+		(void)claim_write(c->shared_dir, &c->claim, (struct span){lines.data, lines.len},
+		                  &ignored);
+	buf_done(&lines);
+}
+
+int own_check_begin(struct collector *c, struct err *e)
+{
+	struct run_claim *claim = &c->claim;
+	enum claim_state before;
+	struct err ignored;
+	bool is_valid;
+
+	claim_read(c->shared_dir, claim, NULL);
+	before = claim->state;
+	is_valid = before == CLAIM_HELD && c->now_ns <= claim->until_ns &&
+	           faccessat(c->shared_dir, CLAIM_EXPIRED, F_OK, 0) < 0;
+	if (before == CLAIM_NONE)
+		claim->since_ns = c->now_ns;
+	if (c->previous_ns == 0)
+		c->previous_ns = job_store_kept_ns(c->store);
+	claim->until_ns = c->now_ns + claim_lease_ns(c->now_ns - c->previous_ns);
+	snprintf(claim->store, sizeof(claim->store), "%s", c->path);
+	if (is_valid)
+		return 1;
+	claim->state = CLAIM_TAKING;
+	if (claim_write(c->shared_dir, claim, (struct span){0}, &ignored) < 0 &&
+	    before == CLAIM_NONE)
+		return 0;
+	wait_for_root(c->shared_dir);
+	if (take_from_root(c, before, e) < 0)
+		return -1;
+	(void)io_os.unlinkat(c->shared_dir, CLAIM_EXPIRED);
+	claim->state = CLAIM_HELD;
+	own_check_renew(c);
+	return 1;
+}
+
+/* ---- Root's check. */
+
+int own_checks_hold_off(int store)
+{
+	struct err ignored;
+	int runs = untrusted_open_dir(&io_os, store, RUN_DIR, &ignored);
+
+	if (runs >= 0)
+		(void)file_try_lock(runs, 0, FILE_LOCK_SHARED, &ignored);
+	return runs;
+}
+
+/* Root has seen these alerts and will not see their end. */
+static void print_moved_alerts(const struct collector *c, struct span user)
+{
+	for (size_t i = 0; i < jobs_count(c->store->jobs); i++) {
+		const struct job_entry *job = jobs_at(c->store->jobs, i);
+
+		if (job->trouble.told_ns != 0 && job_is_of(job, user))
+			tool_printf("%s on %s is now reported to %s, who runs 'vigil check'\n",
+			            job->name, job->host->name, job->user);
+	}
+}
+
+static int release_jobs(struct collector *c, uid_t uid, const struct run_claim *claim,
+                        struct err *e)
+{
+	int count = 0;
+
+	if (claim->state != CLAIM_TAKING) {
+		if (!c->has_server)
+			print_moved_alerts(c, user_name_of(uid));
+		count = handover_forget(c, uid, e);
+		if (count < 0)
+			return -1;
+		user_view_remove(c->store->dir, uid);
+	}
+	/* The user's check may have started just before our previous one, and claimed after it. */
+	if (c->has_server && (count > 0 || claim->since_ns > c->previous_ns - CLAIM_LEASE_MIN_NS))
+		collector_note_claim(c, user_name_of(uid));
+	return 0;
+}
+
+/* The claim is renamed first: adopting the same lines again would undo all later runs. */
+static int adopt_jobs(struct collector *c, int dir, uid_t uid, struct err *e)
+{
+	struct buf lines = {0};
+	struct run_claim claim;
+	struct err why;
+	int result = 0;
+
+	claim_read(dir, &claim, &lines);
+	(void)run_dir_remove_entry(dir, CLAIM_EXPIRED, &why);
+	/* Only a held claim lists all jobs, so that the user's check can later forget its own. */
+	if ((claim.state == CLAIM_HELD ? io_os.renameat(dir, CLAIM_FILE, dir, CLAIM_EXPIRED)
+	                               : io_os.unlinkat(dir, CLAIM_FILE)) == 0)
+		result = handover_take(c, uid, (struct span){lines.data, lines.len}, e);
+	else
+		collector_problem(RUN_DIR, "an expired claim of a user cannot be removed", c);
+	buf_done(&lines);
+	return result;
+}
+
+int own_check_honor(struct collector *c, int dir, uid_t uid, struct err *e)
+{
+	struct run_claim claim;
+
+	claim_read(dir, &claim, NULL);
+	if (claim.state == CLAIM_NONE)
+		return 0;
+	if (claim_is_expired(&claim, c->previous_ns != 0 ? c->previous_ns : c->now_ns, c->now_ns))
+		return adopt_jobs(c, dir, uid, e);
+	return release_jobs(c, uid, &claim, e) < 0 ? -1 : 1;
+}

@@ -1,0 +1,382 @@
+#include "vigil/run_dir.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "os/clock.h"
+#include "os/file.h"
+#include "os/rand.h"
+#include "os/untrusted.h"
+
+#define SPARE        ".spare-"
+#define REJECTED     "rejected-"
+#define NAME_LEN     64    /* of the names that this module creates */
+#define REPAIRS_MAX  10000 /* renames in one call of run_dirs_repair() */
+#define SPARE_IDLE_S 30    /* after this time no wrapper is about to write to an empty spare */
+
+/* ---- Names. */
+
+static void put_uid(char to[NAME_LEN], uid_t uid)
+{
+	to[text_put_u64(to, uid)] = '\0';
+}
+
+/* Returns the rest of the name after a UID in its shortest form, or NULL if there is no UID. */
+static const char *read_uid(const char *name, uid_t *ret)
+{
+	size_t len = strspn(name, "0123456789");
+	struct err ignored;
+	uint64_t uid;
+
+	if (len == 0 || (len > 1 && name[0] == '0') ||
+	    num_u64_len(name, len, 0, UINT32_MAX - 1, &uid, &ignored) < 0)
+		return NULL;
+	*ret = (uid_t)uid;
+	return name + len;
+}
+
+static bool is_spare_suffix(const char *rest)
+{
+	return rest != NULL && strncmp(rest, SPARE, sizeof(SPARE) - 1) == 0;
+}
+
+/* Another user cannot guess the name, and so cannot take it first. */
+static int put_random_name(char to[NAME_LEN], const char *first, const char *second, struct err *e)
+{
+	uint64_t random;
+
+	if (rand_bytes(&random, sizeof(random), e) < 0)
+		return -1;
+	snprintf(to, NAME_LEN, "%.20s%.20s%016jx", first, second, (uintmax_t)random);
+	return 0;
+}
+
+int run_dir_each_name(int dir, run_name_fn *fn, void *arg, struct err *e)
+{
+	int fd = file_open_dir(&io_os, dir, ".", e);
+	DIR *list = fd >= 0 ? fdopendir(fd) : NULL;
+	const struct dirent *d;
+	int result = 0;
+
+	if (list == NULL) {
+		if (fd >= 0)
+			err_sys(e, "list a directory of runs");
+		file_close(&io_os, fd);
+		return -1;
+	}
+	do {
+		errno = 0;
+		d = readdir(list);
+		if (d == NULL && errno != 0)
+			result = err_sys(e, "list a directory of runs");
+	} while (d != NULL && (strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0 ||
+	                       fn(d->d_name, arg)));
+	(void)closedir(list);
+	return result;
+}
+
+/* ---- Opening. */
+
+static bool is_dir_of(int runs, const char *name, uid_t uid, struct stat *ret)
+{
+	return fstatat(runs, name, ret, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(ret->st_mode) &&
+	       ret->st_uid == uid;
+}
+
+/* The owner is checked on the descriptor, because the name can change at any time. */
+static int open_owned(int runs, const char *name, uid_t uid, struct err *e)
+{
+	int dir = untrusted_open_dir(&io_os, runs, name, e);
+	struct stat st;
+
+	if (dir < 0 && e->code != ENOTDIR && e->code != EOPNOTSUPP)
+		return -1;
+	if (dir >= 0 && fstat(dir, &st) == 0 && st.st_uid == uid)
+		return dir;
+	file_close(&io_os, dir);
+	return err_set(e, EPERM, "'" RUN_DIR "/%s' is not a directory of user %ju", name,
+	               (uintmax_t)uid);
+}
+
+/* The umask can remove the owner's own rights. */
+static int make_private(int dir, const char *name, struct err *e)
+{
+	mode_t mask = umask(0);
+	int made = io_os.mkdirat(dir, name, 0700);
+
+	umask(mask);
+	return made < 0 && errno != EEXIST ? err_sys(e, "make the directory '%s'", name) : 0;
+}
+
+struct spare_search {
+	int runs, found;
+};
+
+static bool open_if_own_spare(const char *name, void *arg)
+{
+	struct spare_search *s = arg;
+	struct err ignored;
+	uid_t uid;
+
+	if (is_spare_suffix(read_uid(name, &uid)) && uid == geteuid())
+		s->found = open_owned(s->runs, name, uid, &ignored);
+	return s->found < 0;
+}
+
+static int open_spare(int runs, const char *uid, struct err *e)
+{
+	struct spare_search search = {.runs = runs, .found = -1};
+	char name[NAME_LEN];
+
+	if (run_dir_each_name(runs, open_if_own_spare, &search, e) == 0 && search.found >= 0)
+		return search.found;
+	if (put_random_name(name, uid, SPARE, e) < 0 || make_private(runs, name, e) < 0)
+		return -1;
+	return open_owned(runs, name, geteuid(), e);
+}
+
+static int make_own_in(int runs, const char *uid, struct err *e)
+{
+	struct stat st;
+
+	if (make_private(runs, uid, e) < 0)
+		return -1;
+	if (!is_dir_of(runs, uid, geteuid(), &st))
+		return open_spare(runs, uid, e);
+	/* Only the owner can replace an entry of runs/, so the name is not a link by now. */
+	if ((st.st_mode & 0777) != 0700 && fchmodat(runs, uid, 0700, 0) < 0)
+		return err_sys(e, "change the mode of '" RUN_DIR "/%s'", uid);
+	return open_owned(runs, uid, geteuid(), e);
+}
+
+static int make_own(const char *store, const char *uid, struct err *e)
+{
+	/* Users may search root's store, but not list it. */
+	int top = file_open(&io_os, AT_FDCWD, store, O_PATH | O_DIRECTORY, 0, e);
+	int runs = -1, own = -1;
+
+	if (top >= 0 && make_private(top, RUN_DIR, e) == 0)
+		runs = untrusted_open_dir(&io_os, top, RUN_DIR, e);
+	if (runs >= 0)
+		own = make_own_in(runs, uid, e);
+	file_close(&io_os, top);
+	file_close(&io_os, runs);
+	return own;
+}
+
+int run_dir_open(const char *store, struct err *e)
+{
+	char uid[NAME_LEN];
+	char path[PATH_MAX];
+	struct stat st;
+	int dir;
+
+	put_uid(uid, geteuid());
+	if (snprintf(path, sizeof(path), "%s/" RUN_DIR "/%s", store, uid) >= (int)sizeof(path))
+		return err_set(e, ENAMETOOLONG, "the path of the store is too long");
+	dir = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (dir >= 0 && fstat(dir, &st) == 0 && st.st_uid == geteuid() &&
+	    (st.st_mode & 0777) == 0700)
+		return dir;
+	file_close(&io_os, dir);
+	return make_own(store, uid, e);
+}
+
+int run_dir_of(int store, uid_t uid, struct err *e)
+{
+	char name[NAME_LEN];
+	int runs = untrusted_open_dir(&io_os, store, RUN_DIR, e);
+	int dir;
+
+	if (runs < 0)
+		return -1;
+	put_uid(name, uid);
+	dir = open_owned(runs, name, uid, e);
+	file_close(&io_os, runs);
+	return dir;
+}
+
+/* ---- Visiting all of them. */
+
+struct dir_walk {
+	int runs;
+	run_dir_fn *fn;
+	void *arg;
+	int result;
+	struct err *e;
+};
+
+/* A user can cause any error of opening, except for a lack of our own resources. */
+static void visit_dir(struct dir_walk *w, uid_t uid)
+{
+	char name[NAME_LEN];
+	int dir;
+
+	put_uid(name, uid);
+	dir = open_owned(w->runs, name, uid, w->e);
+	if (dir >= 0)
+		w->result = w->fn(dir, uid, w->arg, w->e);
+	else if (w->e->code == ENOMEM || w->e->code == EMFILE || w->e->code == ENFILE ||
+	         (w->e->code == EIO && uid == geteuid()))
+		w->result = -1;
+	file_close(&io_os, dir);
+}
+
+static bool visit_other_user(const char *name, void *arg)
+{
+	struct dir_walk *w = arg;
+	uid_t uid;
+	const char *rest = read_uid(name, &uid);
+
+	if (rest != NULL && *rest == '\0' && uid != geteuid())
+		visit_dir(w, uid);
+	return w->result == 0;
+}
+
+int run_dirs_each(int store, run_dir_fn *fn, void *arg, struct err *e)
+{
+	struct dir_walk w = {.fn = fn, .arg = arg, .e = e};
+
+	w.runs = untrusted_open_dir(&io_os, store, RUN_DIR, e);
+	if (w.runs < 0)
+		return e->code == ENOENT ? 0 : -1;
+	if (run_dir_each_name(w.runs, visit_other_user, &w, e) < 0)
+		w.result = -1;
+	/* Root can mute or forget the jobs of other users, so its files come after their runs. */
+	if (w.result == 0)
+		visit_dir(&w, geteuid());
+	file_close(&io_os, w.runs);
+	return w.result;
+}
+
+/* ---- Removing and repairing. */
+
+static int move_aside(int from, const char *name, int runs, struct err *e)
+{
+	char to[NAME_LEN];
+
+	if (put_random_name(to, REJECTED, "", e) < 0)
+		return -1;
+	return io_os.renameat(from, name, runs, to) < 0 && errno != ENOENT
+	           ? err_sys(e, "cannot move it aside")
+	           : 0;
+}
+
+int run_dir_remove_entry(int dir, const char *name, struct err *e)
+{
+	int runs, result;
+
+	if (io_os.unlinkat(dir, name) == 0 || errno == ENOENT)
+		return 0;
+	if (errno != EISDIR)
+		return err_sys(e, "cannot remove it");
+	if (unlinkat(dir, name, AT_REMOVEDIR) == 0)
+		return 0;
+	runs = file_open_dir(&io_os, dir, "..", e);
+	result = runs < 0 ? -1 : move_aside(dir, name, runs, e);
+	file_close(&io_os, runs);
+	return result;
+}
+
+struct dir_repair {
+	int runs;
+	run_problem_fn *fn;
+	void *arg;
+	int renames;
+	int from, to; /* while a spare directory is merged */
+};
+
+static void report_entry(const struct dir_repair *r, const char *name, const char *why)
+{
+	char path[sizeof(RUN_DIR) + NAME_MAX + 1];
+
+	snprintf(path, sizeof(path), RUN_DIR "/%s", name);
+	r->fn(path, why, r->arg);
+}
+
+static void repair_user_dir(struct dir_repair *r, const char *name, uid_t uid)
+{
+	struct err why;
+	struct stat st;
+	int dir = open_owned(r->runs, name, uid, &why);
+
+	if (dir >= 0) {
+		if (fstat(dir, &st) == 0 && (st.st_mode & (S_IWGRP | S_IWOTH)) != 0)
+			(void)fchmod(dir, 0700);
+		file_close(&io_os, dir);
+	} else if (why.code == EPERM) {
+		r->renames++;
+		report_entry(r, name,
+		             move_aside(r->runs, name, r->runs, &why) < 0
+		                 ? why.msg
+		                 : "it was not a directory of that user, and was moved aside");
+	} else if (why.code != ENOENT && (why.code != EACCES || geteuid() == 0)) {
+		report_entry(r, name, why.msg);
+	}
+}
+
+static bool move_to_user_dir(const char *name, void *arg)
+{
+	struct dir_repair *r = arg;
+
+	(void)io_os.renameat(r->from, name, r->to, name);
+	return ++r->renames < REPAIRS_MAX;
+}
+
+static void merge_spare(struct dir_repair *r, const char *spare, uid_t uid)
+{
+	char name[NAME_LEN];
+	struct err why;
+	struct stat st;
+
+	if (!is_dir_of(r->runs, spare, uid, &st))
+		return;
+	put_uid(name, uid);
+	repair_user_dir(r, name, uid);
+	r->from = open_owned(r->runs, spare, uid, &why);
+	r->to = open_owned(r->runs, name, uid, &why);
+	if (r->to < 0) {
+		r->renames++;
+		if (io_os.renameat(r->runs, spare, r->runs, name) < 0)
+			report_entry(r, spare, "its runs cannot be moved to the user's directory");
+	} else if (r->from >= 0) {
+		int64_t idle_s = clock_wall_ns() / CLOCK_NS_PER_SEC - st.st_mtim.tv_sec;
+
+		(void)run_dir_each_name(r->from, move_to_user_dir, r, &why);
+		if (idle_s > SPARE_IDLE_S || idle_s < 0)
+			(void)unlinkat(r->runs, spare, AT_REMOVEDIR);
+	}
+	file_close(&io_os, r->from);
+	file_close(&io_os, r->to);
+}
+
+static bool repair_entry(const char *name, void *arg)
+{
+	struct dir_repair *r = arg;
+	uid_t uid;
+	const char *rest = read_uid(name, &uid);
+
+	/* A spare directory has real runs, so a flood of other entries must not delay it. */
+	if (is_spare_suffix(rest))
+		merge_spare(r, name, uid);
+	else if (rest != NULL && *rest == '\0' && r->renames < REPAIRS_MAX)
+		repair_user_dir(r, name, uid);
+	return true;
+}
+
+void run_dirs_repair(int store, run_problem_fn *fn, void *arg)
+{
+	struct dir_repair r = {.fn = fn, .arg = arg};
+	struct err ignored;
+
+	r.runs = untrusted_open_dir(&io_os, store, RUN_DIR, &ignored);
+	if (r.runs >= 0)
+		(void)run_dir_each_name(r.runs, repair_entry, &r, &ignored);
+	file_close(&io_os, r.runs);
+}
