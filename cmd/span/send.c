@@ -90,14 +90,14 @@ static void send_trace(struct sending *x, const char *trace)
 
 static void choose_url(struct sending *x, const char *url)
 {
-	size_t len = strlen(url);
+	size_t len = strcspn(url, "?");
 	size_t end = sizeof(TRACES_PATH) - 1;
 	struct err e;
 
 	if (post_check_url(url, &e) < 0)
-		tool_usage("'%s': %s", url, e.msg);
+		tool_usage("%s", e.msg);
 	x->post = (struct posting){.url = url, .path = TRACES_PATH, .type = "application/json"};
-	if (len > end && strcmp(url + len - end, TRACES_PATH) == 0)
+	if (len > end && memcmp(url + len - end, TRACES_PATH, end) == 0)
 		x->post.path = "";
 }
 

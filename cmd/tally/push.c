@@ -39,7 +39,7 @@ static void choose_form(struct push *p, const char *url)
 	struct err e;
 
 	if (post_check_url(url, &e) < 0)
-		tool_usage("'%s': %s", url, e.msg);
+		tool_usage("%s", e.msg);
 	p->post = (struct posting){.url = url, .path = "", .type = "text/plain; version=0.0.4"};
 	if (path.len <= 1 || ends_with(path, METRICS_PATH)) {
 		p->is_otlp = true;

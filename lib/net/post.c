@@ -1,33 +1,210 @@
 #include "net/post.h"
 
 #include <errno.h>
+#include <string.h>
 
+#include "base/base64.h"
 #include "base/buf.h"
 #include "base/url.h"
 #include "net/httpc.h"
 #include "net/remote.h"
+#include "os/secret.h"
 #include "os/wait.h"
 
-static int judge_answer(const struct http_in *answer, struct err *e)
-{
-	unsigned status = http_in_status(answer);
-	struct span text = remote_answer_text(answer);
+#define PASSWORD_PARAM "password-file="
+#define SECRET_LEN_MIN 8 /* shorter parts of a URL are ordinary words, such as "hooks" */
 
-	if (status >= 200 && status < 300)
-		return 0;
-	return err_set(e, EIO, "it answers %u %s: %.*s", status, http_reason(status), (int)text.len,
-	               text.p);
+/* ---- The URL. */
+
+struct destination {
+	struct url server;
+	struct buf path;          /* encoded */
+	struct buf query;         /* "?a=b", without password-file; may be empty */
+	struct buf password;      /* empty: there is none */
+	struct buf authorization; /* the value of that header; empty: it is not sent */
+};
+
+static struct span span_of(const struct buf *b)
+{
+	return (struct span){b->data, b->len};
 }
 
-static int post_to(struct posting *p, const struct url *server, struct span target, struct err *e)
+/* Moves password-file from the query to the URL of the server, where url_parse() decodes it. */
+static void split_target(struct destination *d, const char *target, struct buf *server)
 {
-	const struct http_field type = {span_str("Content-Type"), span_str(p->type)};
+	const char *p = target + strcspn(target, "?");
+	bool has_password = false;
+
+	buf_add(&d->path, target, (size_t)(p - target));
+	for (size_t len; *p != '\0'; p += len) {
+		len = strcspn(++p, "&");
+		if (strncmp(p, PASSWORD_PARAM, strlen(PASSWORD_PARAM)) == 0) {
+			buf_printf(server, "%c%.*s", has_password ? '&' : '?', (int)len, p);
+			has_password = true;
+		} else {
+			buf_printf(&d->query, "%c%.*s", d->query.len > 0 ? '&' : '?', (int)len, p);
+		}
+	}
+}
+
+static int parse_url(struct destination *d, const char *url, struct err *e)
+{
+	struct buf server = {0};
+	struct buf target = {0};
+	int r = url_split(url, &server, &target, e);
+
+	/* The message of url_split() repeats the URL. */
+	if (r < 0 && e->code == EINVAL)
+		err_set(e, EINVAL,
+		        "the URL must begin with http:// or https://, and have no spaces");
+	buf_add_char(&target, '\0');
+	if (r == 0)
+		r = buf_ok(&target, e);
+	if (r == 0) {
+		server.len--;
+		split_target(d, target.data, &server);
+		buf_add_char(&server, '\0');
+		server.failed |= d->path.failed || d->query.failed;
+		r = buf_ok(&server, e) < 0 ? -1 : url_parse(&d->server, server.data, e);
+	}
+	if (r == 0 && d->server.scheme != URL_HTTP && d->server.scheme != URL_HTTPS)
+		r = err_set(e, EINVAL, "the URL must begin with http:// or https://");
+	buf_done(&server);
+	buf_done(&target);
+	return r;
+}
+
+static bool is_one_line(struct span text)
+{
+	for (size_t i = 0; i < text.len; i++)
+		if ((unsigned char)text.p[i] < ' ' || text.p[i] == '\x7f')
+			return false;
+	return text.len > 0;
+}
+
+static int read_credentials(struct destination *d, struct err *e)
+{
+	struct buf pair = {0};
+	int r = secret_read_for_url(&d->server, &d->password, e);
+
+	if (r <= 0)
+		return r;
+	if (!is_one_line(span_of(&d->password)))
+		return err_set(e, EINVAL, "'%s' must contain one line, the password or the token",
+		               url_param(&d->server, "password-file"));
+	if (d->server.user == NULL) {
+		buf_add_str(&d->authorization, "Bearer ");
+		buf_add(&d->authorization, d->password.data, d->password.len);
+		return buf_ok(&d->authorization, e);
+	}
+	buf_printf(&pair, "%s:", d->server.user);
+	buf_add(&pair, d->password.data, d->password.len);
+	buf_add_str(&d->authorization, "Basic ");
+	base64_encode(&d->authorization, pair.data, pair.len);
+	d->authorization.failed |= pair.failed;
+	secret_done(&pair);
+	return buf_ok(&d->authorization, e);
+}
+
+/* Call destination_done() after a failure, too. */
+static int destination_init(struct destination *d, const char *url, struct err *e)
+{
+	*d = (struct destination){0};
+	return parse_url(d, url, e) < 0 ? -1 : read_credentials(d, e);
+}
+
+static void destination_done(struct destination *d)
+{
+	url_done(&d->server);
+	buf_done(&d->path);
+	buf_done(&d->query);
+	secret_done(&d->password);
+	secret_done(&d->authorization);
+}
+
+int post_check_url(const char *url, struct err *e)
+{
+	struct destination d;
+	int r = destination_init(&d, url, e);
+
+	destination_done(&d);
+	return r;
+}
+
+void post_put_origin(struct buf *to, const char *url)
+{
+	struct destination d = {0};
+	struct err ignored;
+
+	if (parse_url(&d, url, &ignored) == 0) {
+		const struct url_host *host = &d.server.host[0];
+
+		buf_printf(to, strchr(host->name, ':') != NULL ? "%s://[%s]" : "%s://%s",
+		           url_scheme_name(d.server.scheme), host->name);
+		if (host->port != 0)
+			buf_printf(to, ":%u", host->port);
+	}
+	destination_done(&d);
+}
+
+/* ---- The reply.  Servers often repeat the request in an error: "Cannot POST /hooks/KEY". */
+
+static bool contains(struct span text, struct span part)
+{
+	return part.len > 0 && text.len > 0 && memmem(text.p, text.len, part.p, part.len) != NULL;
+}
+
+static bool repeats_part(struct span text, struct span secret)
+{
+	if (secret.len > 1 && contains(text, secret))
+		return true;
+	for (size_t from = 0, i = 0; i <= secret.len; i++) {
+		if (i < secret.len && strchr("/?&=: ", secret.p[i]) == NULL)
+			continue;
+		if (i - from >= SECRET_LEN_MIN &&
+		    contains(text, (struct span){secret.p + from, i - from}))
+			return true;
+		from = i + 1;
+	}
+	return false;
+}
+
+static bool repeats_secret(const struct posting *p, const struct destination *d, struct span text)
+{
+	if (contains(text, span_of(&d->password)) || repeats_part(text, span_of(&d->authorization)))
+		return true;
+	return p->is_url_secret &&
+	       (repeats_part(text, span_of(&d->path)) || repeats_part(text, span_of(&d->query)));
+}
+
+static int check_reply(const struct posting *p, const struct destination *d,
+                       const struct http_in *reply, struct err *e)
+{
+	struct span text = remote_answer_text(reply);
+
+	if (p->status >= 200 && p->status < 300)
+		return 0;
+	if (repeats_secret(p, d, http_in_body(reply)))
+		text = span_str("(the reply is not shown, because it may contain a secret)");
+	return err_set(e, EIO, "it answers %u %s: %.*s", p->status, http_reason(p->status),
+	               (int)text.len, text.p);
+}
+
+/* ---- The request. */
+
+static int post_to(struct posting *p, const struct destination *d, struct span target,
+                   struct err *e)
+{
+	const struct http_field fields[] = {
+	    {span_str("Content-Type"), span_str(p->type)},
+	    {span_str("Authorization"), span_of(&d->authorization)},
+	};
 	const struct httpc_config cfg = {
-	    .url = server, .port = server->scheme == URL_HTTPS ? 443 : 80, .key = p->key};
+	    .url = &d->server, .port = d->server.scheme == URL_HTTPS ? 443 : 80, .key = p->key};
 	const struct httpc_request ask = {.method = p->method != NULL ? p->method : "POST",
 	                                  .target = target,
-	                                  .fields = &type,
-	                                  .count = 1,
+	                                  .fields = fields,
+	                                  .count = d->authorization.len > 0 ? 2 : 1,
 	                                  .body = p->body,
 	                                  .deadline_ns = wait_deadline_ms(POST_TIMEOUT_MS)};
 	enum httpc_outcome outcome;
@@ -37,7 +214,7 @@ static int post_to(struct posting *p, const struct url *server, struct span targ
 
 	if (c != NULL && httpc_call(c, &ask, &answer, &outcome, e) == 0) {
 		p->status = http_in_status(answer);
-		r = judge_answer(answer, e);
+		r = check_reply(p, d, answer, e);
 		if (r == 0 && p->answer != NULL)
 			buf_add(p->answer, http_in_body(answer).p, http_in_body(answer).len);
 	}
@@ -45,50 +222,29 @@ static int post_to(struct posting *p, const struct url *server, struct span targ
 	return r;
 }
 
-/* Put `path` behind that of the URL. */
-static void add_path(struct buf *target, const char *path)
+static void put_target(struct buf *target, const struct destination *d, const char *more_path)
 {
-	if (path[0] == '\0')
-		return;
-	if (target->len > 0 && target->data[target->len - 1] == '/')
+	buf_add(target, d->path.data, d->path.len);
+	if (more_path[0] != '\0' && target->len > 0 && target->data[target->len - 1] == '/')
 		target->len--;
-	buf_add_str(target, path);
-}
-
-int post_check_url(const char *url, struct err *e)
-{
-	struct buf server = {0};
-	struct buf target = {0};
-	struct url parsed = {0};
-	int r = url_split(url, &server, &target, e);
-
-	if (r == 0)
-		r = url_parse(&parsed, server.data, e);
-	if (r == 0 && parsed.scheme != URL_HTTP && parsed.scheme != URL_HTTPS)
-		r = err_set(e, EINVAL, "it begins with http:// or https://");
-	url_done(&parsed);
-	buf_done(&server);
-	buf_done(&target);
-	return r;
+	buf_add_str(target, more_path);
+	buf_add(target, d->query.data, d->query.len);
 }
 
 int post_bytes(struct posting *p, struct err *e)
 {
-	struct buf server = {0};
 	struct buf target = {0};
-	struct url parsed = {0};
-	int r = url_split(p->url, &server, &target, e);
+	struct destination d;
+	int r = destination_init(&d, p->url, e);
 
 	p->status = 0;
-	add_path(&target, p->path);
-	if (r == 0)
+	if (r == 0) {
+		put_target(&target, &d, p->path);
 		r = buf_ok(&target, e);
+	}
 	if (r == 0)
-		r = url_parse(&parsed, server.data, e);
-	if (r == 0)
-		r = post_to(p, &parsed, (struct span){target.data, target.len}, e);
-	url_done(&parsed);
-	buf_done(&server);
+		r = post_to(p, &d, span_of(&target), e);
+	destination_done(&d);
 	buf_done(&target);
 	return r;
 }

@@ -2,10 +2,14 @@
  * post: sends bytes to a URL, as a webhook or a collector takes them.
  *
  * Blocking, and once: nobody knows whether a webhook may be called again.
+ *
+ * The parameter password-file=FILE of a URL is not sent.  The file is read for each request, and
+ * has the password of http://USER@HOST (Basic authentication), or without a user a bearer token.
  */
 #ifndef SHOAL_NET_POST_H
 #define SHOAL_NET_POST_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"
@@ -21,14 +25,18 @@ struct posting {
 	const char *type;   /* Content-Type */
 	struct span body;
 	const unsigned char *key; /* as of struct httpc_config; NULL: none */
+	bool is_url_secret;       /* errors must not repeat its path or its query */
 
 	struct buf *answer; /* gets the body of a good one; NULL: nobody wants it */
 
 	unsigned status; /* of the answer; 0: there was none */
 };
 
-/* Can that be posted to?  It has no password.  EINVAL. */
+/* Checks the URL and its password file.  The message does not repeat the URL. */
 int post_check_url(const char *url, struct err *e);
+
+/* Appends SCHEME://HOST:PORT of a valid URL, for logs: its other parts may be secrets. */
+void post_put_origin(struct buf *to, const char *url);
 
 /* Send it.  An answer other than 2xx is EIO, and its text is in the message. */
 int post_bytes(struct posting *p, struct err *e);

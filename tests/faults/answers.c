@@ -14,6 +14,7 @@
  *	keep 201 {"id":7}         the connection stays open for the next request
  *
  * LOG gets a line for each request before it is answered: method, target, Idempotency-Key and body.
+ * With $ANSWERS_LOG_AUTHORIZATION that header follows on a line of its own.
  * It ends by a signal.
  */
 #include <arpa/inet.h>
@@ -93,6 +94,7 @@ static void note(const char *path, const struct http_in *in)
 	struct span method = http_in_method(in);
 	struct span target = http_in_target(in);
 	struct span key = http_in_header(in, "Idempotency-Key");
+	struct span secret = http_in_header(in, "Authorization");
 	struct span body = http_in_body(in);
 	FILE *f = fopen(path, "ae");
 
@@ -100,6 +102,8 @@ static void note(const char *path, const struct http_in *in)
 		die(path);
 	fprintf(f, "%.*s %.*s %.*s %.*s\n", (int)method.len, method.p, (int)target.len, target.p,
 	        (int)key.len, key.len > 0 ? key.p : "", (int)body.len, body.len > 0 ? body.p : "");
+	if (secret.len > 0 && getenv("ANSWERS_LOG_AUTHORIZATION") != NULL)
+		fprintf(f, "Authorization: %.*s\n", (int)secret.len, secret.p);
 	fclose(f);
 }
 

@@ -153,6 +153,7 @@ int deliver_json(const char *url, const char *path, struct span body, const unsi
 	                    .type = "application/json",
 	                    .body = body,
 	                    .key = key,
+	                    .is_url_secret = true,
 	                    .answer = answer};
 
 	return post_bytes(&p, e);

@@ -24,7 +24,7 @@ int deliver_to_command(const char *command, struct span message, const atomic_bo
 /* POST the webhook's body of a message. */
 int deliver_to_webhook(const char *url, struct span message, struct err *e);
 
-/* Can that be POSTed to?  A URL of http:// or https://, without a password. */
+/* Can that be POSTed to?  See post_check_url(). */
 int deliver_check_url(const char *url, struct err *e);
 
 /*

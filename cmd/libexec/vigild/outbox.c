@@ -167,6 +167,21 @@ int outbox_next(struct outbox *o, uint64_t after, uint64_t *ret_sequence, struct
 	return next_held(o, after, ret_sequence, to, e);
 }
 
+uint64_t outbox_last_before(struct outbox *o, int64_t time_ns)
+{
+	uint64_t at = outbox_last_kept(o);
+	struct err ignored;
+	struct frame f;
+
+	for (; at > 0; at--) {
+		int r = evlog_get(o->events, at, &f, &ignored);
+
+		if (r == 0 || (r > 0 && (int64_t)f.time_ns < time_ns))
+			break;
+	}
+	return at;
+}
+
 uint64_t outbox_last_kept(const struct outbox *o)
 {
 	return evlog_durable(o->events);

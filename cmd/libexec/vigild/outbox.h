@@ -43,6 +43,8 @@ void outbox_settle(struct outbox *o, int64_t now_ns);
  */
 int outbox_next(struct outbox *o, uint64_t after, uint64_t *ret_sequence, struct buf *to,
                 struct err *e);
+/* Returns the sequence after which all stored messages were made at time_ns or later. */
+uint64_t outbox_last_before(struct outbox *o, int64_t time_ns);
 /* The sequence of the last one, and of the last one on disk. */
 uint64_t outbox_last(const struct outbox *o);
 uint64_t outbox_last_kept(const struct outbox *o);

@@ -5,15 +5,41 @@
 
 #include "base/hash.h"
 #include "deliver.h"
+#include "net/post.h"
 #include "os/clock.h"
 #include "vigild.h"
 
 bool targets_add(struct targets *t, bool is_command, const char *where)
 {
+	unsigned number = 1;
+
 	if (t->count == TARGETS_MAX)
 		return false;
-	t->list[t->count++] = (struct message_target){.is_command = is_command, .where = where};
+	for (size_t i = 0; i < t->count; i++)
+		number += t->list[i].is_command == is_command;
+	t->list[t->count++] =
+	    (struct message_target){.is_command = is_command, .where = where, .number = number};
 	return true;
+}
+
+/* The log has neither the command nor the whole URL, because both often contain a secret. */
+static void log_target(const struct message_target *t, enum log_level level, const char *what)
+{
+	struct buf name = {0};
+
+	buf_printf(&name, "%s %u", t->is_command ? "--notify" : "--webhook", t->number);
+	if (!t->is_command) {
+		buf_add_str(&name, ", ");
+		post_put_origin(&name, t->where);
+	}
+	buf_add_char(&name, '\0');
+	log_event(
+	    &t->d->service.serve.log, level, what,
+	    (const struct log_field[]){{.name = "target", .text = name.failed ? "" : name.data},
+	                               {.name = "message", .number = (int64_t)t->sequence},
+	                               {.name = "error", .text = t->error.msg}},
+	    3);
+	buf_done(&name);
 }
 
 /* ---- Cursors. */
@@ -96,23 +122,43 @@ static void find_own(struct message_target *t, struct old_cursors *old)
 }
 
 /* That of its place, when its target is no more; else a new one. */
-static void choose_cursor(struct message_target *t, unsigned number, struct old_cursors *old,
+static void choose_cursor(struct message_target *t, struct old_cursors *old,
                           const struct targets *all)
 {
 	const char *kind = t->is_command ? COMMANDS : OTHERS;
 	char name[sizeof(t->name)];
 	struct old_cursor *c;
 
-	snprintf(name, sizeof(name), "%s%u", kind, number);
+	snprintf(name, sizeof(name), "%s%u", kind, t->number);
 	c = find_old(old, name);
 	if (c != NULL && !c->is_used)
 		c->is_used = true;
 	else
-		for (number = 1; c != NULL || is_in_use(all, name); number++) {
+		for (unsigned number = 1; c != NULL || is_in_use(all, name); number++) {
 			snprintf(name, sizeof(name), "%s%u", kind, number);
 			c = find_old(old, name);
 		}
 	memcpy(t->name, name, sizeof(t->name));
+}
+
+/* The position is lost.  A repeated alert does less harm than a missing one. */
+static int replace_cursor(struct message_target *t, const struct cursor_id *id, struct err *e)
+{
+	struct outbox *outbox = &t->d->outbox;
+	bool is_new;
+
+	t->error = *e;
+	if (cursor_remove(outbox->events, id, e) < 0)
+		return -1;
+	t->cursor = cursor_open(outbox->events, id, 0, &is_new, e);
+	if (t->cursor == NULL)
+		return -1;
+	t->taken = outbox_last_before(outbox, clock_wall_ns() - TARGETS_REPEAT_NS);
+	t->sequence = t->taken + 1;
+	log_target(
+	    t, LOG_WARN,
+	    "a damaged cursor was replaced; the messages of the last 24 hours are sent again");
+	return 0;
 }
 
 static int open_cursor(struct vigild *d, struct message_target *t, struct err *e)
@@ -121,11 +167,11 @@ static int open_cursor(struct vigild *d, struct message_target *t, struct err *e
 	bool is_new;
 
 	t->d = d;
+	t->save_after_ns = 1; /* at once: it may be new, or have another owner */
 	t->cursor = cursor_open(d->outbox.events, &id, 0, &is_new, e);
 	if (t->cursor == NULL)
-		return -1;
+		return e->code == EVLOG_DAMAGED ? replace_cursor(t, &id, e) : -1;
 	t->taken = is_new ? outbox_last(&d->outbox) : cursor_state(t->cursor)->sequence;
-	t->save_after_ns = 1; /* at once: it may be new, or have another owner */
 	return 0;
 }
 
@@ -176,8 +222,6 @@ int targets_open(struct vigild *d, struct err *e)
 {
 	struct targets *all = &d->targets;
 	struct old_cursors old = {.count = 0};
-	unsigned commands = 0;
-	unsigned others = 0;
 
 	if (cursor_each(d->outbox.events, add_old, &old, e) < 0)
 		return -1;
@@ -185,10 +229,9 @@ int targets_open(struct vigild *d, struct err *e)
 		find_own(&all->list[i], &old);
 	for (size_t i = 0; i < all->count; i++) {
 		struct message_target *t = &all->list[i];
-		unsigned number = t->is_command ? ++commands : ++others;
 
 		if (t->name[0] == '\0')
-			choose_cursor(t, number, &old, all);
+			choose_cursor(t, &old, all);
 		if (open_cursor(d, t, e) < 0)
 			return -1;
 	}
@@ -205,15 +248,6 @@ static void on_work(uv_work_t *work)
 	t->has_failed =
 	    (t->is_command ? deliver_to_command(t->where, message, &t->d->targets.stop, &t->error)
 	                   : deliver_to_webhook(t->where, message, &t->error)) < 0;
-}
-
-static void log_target(const struct message_target *t, enum log_level level, const char *what)
-{
-	log_event(&t->d->service.serve.log, level, what,
-	          (const struct log_field[]){{.name = "target", .text = t->where},
-	                                     {.name = "message", .number = (int64_t)t->sequence},
-	                                     {.name = "error", .text = t->error.msg}},
-	          3);
 }
 
 static void wait_after_failure(struct message_target *t)

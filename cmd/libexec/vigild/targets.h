@@ -25,6 +25,7 @@
 #define TARGETS_PAUSE_NS   (INT64_C(5) * 1000000000) /* after the first failure */
 #define TARGETS_PAUSE_MOST (INT64_C(300) * 1000000000)
 #define TARGETS_TRIES      5 /* so often, then the message behind it is tried, too */
+#define TARGETS_REPEAT_NS  (INT64_C(86400) * 1000000000) /* sent again after a damaged cursor */
 
 struct vigild;
 
@@ -32,6 +33,7 @@ struct message_target {
 	struct vigild *d;
 	bool is_command;
 	const char *where;     /* the command or the URL */
+	unsigned number;       /* among the options of its kind, from 1 */
 	char name[16];         /* of its cursor */
 	struct cursor *cursor; /* NULL: it could not be saved, and is to be opened again */
 	uint64_t taken;        /* the last message that is done */
