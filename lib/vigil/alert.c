@@ -6,8 +6,9 @@
 #include "base/json_out.h"
 #include "base/printable.h"
 #include "base/text.h"
+#include "vigil/output_text.h"
 
-#define LABELS 6
+#define LABELS 7
 #define INDENT "    "
 
 struct label {
@@ -42,6 +43,26 @@ void alert_of_news(struct alert *ret, const struct jobs_news *n)
 	}
 	if (n->note != NULL)
 		ret->note = span_str(n->note->name);
+	if (n->problem != NULL) {
+		ret->name = "JobProblem";
+		ret->severity = "critical";
+		ret->note = span_str(n->problem->id);
+	}
+}
+
+int alert_copy_texts(struct alert *a, struct arena *memory, struct err *e)
+{
+	struct span *const texts[] = {&a->host, &a->job,     &a->user,
+	                              &a->note, &a->summary, &a->output};
+
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+		struct span *text = texts[i];
+
+		text->p = text->len > 0 ? arena_copy(memory, text->p, text->len, e) : "";
+		if (text->p == NULL)
+			return -1;
+	}
+	return 0;
 }
 
 /* Sorted by name; empty ones are no labels. */
@@ -52,6 +73,7 @@ static size_t labels_of(const struct alert *a, struct label to[LABELS])
 	    {"host", a->host},
 	    {"name", a->job},
 	    {"note", a->note},
+	    {"recovered", span_str(a->is_recovered ? "true" : "")},
 	    {"severity", span_str(a->severity)},
 	    {"user", a->user},
 	};
@@ -150,31 +172,18 @@ void alert_put_title(struct buf *b, const struct alert *alerts, size_t count)
 	cut_title(b, start);
 }
 
-/* Each line of it is indented, so that nothing in it looks like another alert. */
-static void put_output(struct buf *b, struct span output)
-{
-	while (output.len > 0) {
-		const char *lf = memchr(output.p, '\n', output.len);
-		size_t n = lf != NULL ? (size_t)(lf - output.p) : output.len;
-
-		buf_add_str(b, INDENT);
-		printable_add(b, output.p, n);
-		buf_add_char(b, '\n');
-		n += lf != NULL;
-		output.p += n;
-		output.len -= n;
-	}
-}
-
 void alert_put_text(struct buf *b, const struct alert *alerts, size_t count)
 {
+	/* Each line of an output is indented, so that nothing in it looks like another alert. */
+	static const struct output_format format = {.lines_max = OUTPUT_ALERT_LINES,
+	                                            .indent = INDENT};
 	size_t outputs = 0;
 
 	for (size_t i = 0; i < count && i < ALERT_LINES_MAX; i++) {
 		printable_add(b, alerts[i].summary.p, alerts[i].summary.len);
 		buf_add_char(b, '\n');
 		if (alerts[i].output.len > 0 && outputs++ < ALERT_OUTPUTS_MAX)
-			put_output(b, alerts[i].output);
+			output_text_put(b, alerts[i].output, &format);
 	}
 	if (count > ALERT_LINES_MAX)
 		buf_printf(b, "and %zu more\n", count - ALERT_LINES_MAX);

@@ -2,9 +2,8 @@
  * alert: what is wrong with a job or a host, for those who are to hear of it: as a line, as the
  * text of a mail, and as JSON for Alertmanager and for programs that understand its webhooks.
  *
- * Pure.  An alert is known by its labels: alertname, host, name (of the job), user and severity,
- * those of the metrics of vigil serve.  There is no label `job`, because Prometheus puts its own
- * one over that.
+ * Pure.  An alert is known by its labels: alertname, host, name (of the job), note, recovered,
+ * severity and user.  There is no label `job`, because Prometheus overwrites it with its own.
  */
 #ifndef SHOAL_VIGIL_ALERT_H
 #define SHOAL_VIGIL_ALERT_H
@@ -13,6 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/arena.h"
 #include "base/buf.h"
 #include "base/span.h"
 #include "vigil/jobs.h"
@@ -28,15 +28,20 @@ struct alert {
 	const char *word;     /* "failed" */
 	const char *severity; /* "critical" or "warning" */
 	struct span host, job, user;
-	struct span note;    /* which one of several troubles of a host; may be empty */
+	struct span
+	    note; /* the name of a host's note, or the id of a job's problem; may be empty */
 	struct span summary; /* one line */
 	struct span output;  /* the last lines of the run; may be empty */
+	bool is_recovered;   /* it was resolved before it was reported, and fires only to be seen */
 	int64_t since_ns;
 	int64_t over_ns; /* 0: it lasts */
 };
 
 /* The alert of a piece of news; summary and output are empty, and the caller's to set. */
 void alert_of_news(struct alert *ret, const struct jobs_news *n);
+
+/* Replaces the borrowed spans by copies in the arena.  Fails with ENOMEM. */
+int alert_copy_texts(struct alert *a, struct arena *memory, struct err *e);
 
 /* A line without control characters, at most ALERT_TITLE_MAX bytes: the subject of a mail. */
 void alert_put_title(struct buf *b, const struct alert *alerts, size_t count);

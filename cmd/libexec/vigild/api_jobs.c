@@ -5,8 +5,8 @@
 
 #include "base/json_out.h"
 #include "base/text.h"
+#include "job_detail.h"
 #include "os/clock.h"
-#include "said.h"
 #include "vigild.h"
 
 #define ROWS_DEFAULT 300
@@ -20,20 +20,43 @@ static bool lasts(const struct trouble *t)
 	return t->kind != TROUBLE_NONE && t->over_ns == 0;
 }
 
-/* Troubles come first; of a host that is gone, the host is enough. */
-static int rank_of(const struct job_entry *job)
+/* Returns the alert of the job, else its newest problem, else NULL. */
+static const struct trouble *main_trouble(const struct job_entry *job)
 {
-	if (lasts(&job->host->gone))
-		return 3;
+	const struct trouble *newest = NULL;
+
 	if (lasts(&job->trouble))
-		return 0;
-	return job->running_count > 0 ? 1 : 2;
+		return &job->trouble;
+	for (uint32_t i = 0; i < job->problem_count; i++) {
+		const struct trouble *t = &job->problems[i].trouble;
+
+		if (lasts(t) && (newest == NULL || t->since_ns > newest->since_ns))
+			newest = t;
+	}
+	return newest;
 }
+
+/* The jobs of a host that is gone come last, because the host has a row of its own. */
+enum job_rank { RANK_TROUBLED, RANK_SKIPPED, RANK_RUNNING, RANK_WELL, RANK_GONE };
 
 struct ranked_job {
 	const struct job_entry *job;
-	int rank;
+	enum job_rank rank;
+	int64_t since_ns; /* of RANK_TROUBLED, else 0 */
 };
+
+static struct ranked_job rank_job(const struct job_entry *job)
+{
+	const struct trouble *trouble = main_trouble(job);
+
+	if (lasts(&job->host->gone))
+		return (struct ranked_job){job, RANK_GONE, 0};
+	if (trouble != NULL)
+		return (struct ranked_job){job, RANK_TROUBLED, trouble->since_ns};
+	if (job->running_count > 0)
+		return (struct ranked_job){job, RANK_RUNNING, 0};
+	return (struct ranked_job){job, job_is_refused(job) ? RANK_SKIPPED : RANK_WELL, 0};
+}
 
 /* The newest trouble first; else by host, name and user. */
 static int compare_jobs(const void *a, const void *b)
@@ -42,12 +65,12 @@ static int compare_jobs(const void *a, const void *b)
 	const struct ranked_job *second = b;
 	const struct job_entry *x = first->job;
 	const struct job_entry *y = second->job;
-	int order = first->rank - second->rank;
+	int order = (int)first->rank - (int)second->rank;
 
 	if (order != 0)
 		return order;
-	if (first->rank == 0 && x->trouble.since_ns != y->trouble.since_ns)
-		return x->trouble.since_ns > y->trouble.since_ns ? -1 : 1;
+	if (first->since_ns != second->since_ns)
+		return first->since_ns > second->since_ns ? -1 : 1;
 	order = strcmp(x->host->name, y->host->name);
 	if (order == 0)
 		order = strcmp(x->name, y->name);
@@ -57,7 +80,7 @@ static int compare_jobs(const void *a, const void *b)
 struct found_jobs {
 	struct ranked_job *jobs;
 	size_t count, total;
-	size_t running, troubled, late;
+	size_t running, troubled, skipped;
 };
 
 static bool is_found(const struct job_entry *job, const char *find)
@@ -76,12 +99,13 @@ static int make_view(struct found_jobs *v, const struct jobs *jobs, const char *
 		return -1;
 	for (size_t i = 0; i < n; i++) {
 		const struct job_entry *job = jobs_at(jobs, i);
-		int rank = rank_of(job);
+		const struct ranked_job ranked = rank_job(job);
 
-		v->running += rank == 1;
-		v->troubled += rank == 0;
+		v->running += ranked.rank == RANK_RUNNING;
+		v->troubled += ranked.rank == RANK_TROUBLED;
+		v->skipped += ranked.rank == RANK_SKIPPED;
 		if (is_found(job, find))
-			v->jobs[v->count++] = (struct ranked_job){job, rank};
+			v->jobs[v->count++] = ranked;
 	}
 	qsort(v->jobs, v->count, sizeof(*v->jobs), compare_jobs);
 	return 0;
@@ -95,14 +119,50 @@ static void put_time(struct buf *b, const char *name, int64_t ns)
 		api_put_time(b, name, ns);
 }
 
+static void put_skip(struct buf *b, const struct job_entry *job)
+{
+	struct buf text = {0};
+
+	api_put_text(b, "skipped", skip_reason_name(job->skip));
+	job_put_skip(&text, job);
+	json_out_key(b, "skip_text");
+	json_out_string(b, text.data, text.len);
+	b->failed |= text.failed;
+	buf_done(&text);
+}
+
+static void put_problems(struct buf *b, const struct job_entry *job)
+{
+	const char *before = "[{";
+
+	json_out_key(b, "problems");
+	for (uint32_t i = 0; i < job->problem_count; i++) {
+		const struct job_problem *problem = &job->problems[i];
+
+		if (!lasts(&problem->trouble))
+			continue;
+		buf_add_str(b, before);
+		before = ",{";
+		api_put_text(b, "id", problem->id);
+		api_put_text(b, "text", problem->text);
+		put_time(b, "since", problem->trouble.since_ns);
+		buf_add_char(b, '}');
+	}
+	buf_add_char(b, ']');
+}
+
 /* A row of a table; /v1/job has all about a job. */
 static void put_row(struct buf *b, const struct job_entry *job)
 {
+	const struct trouble *trouble = main_trouble(job);
+
 	buf_add_char(b, '{');
 	api_put_text(b, "host", job->host->name);
 	api_put_text(b, "user", job->user);
 	api_put_text(b, "job", job->name);
 	api_put_text(b, "state", job_state(job));
+	if (job->every[0] != '\0')
+		api_put_text(b, "every", job->every);
 	put_time(b, "last_ok", job->ok_ns);
 	if (job->end_ns != 0) {
 		api_put_u64(b, "took_ms", (uint64_t)(job->took_ns / CLOCK_NS_PER_MS));
@@ -111,10 +171,14 @@ static void put_row(struct buf *b, const struct job_entry *job)
 	}
 	if (job->running_count > 0)
 		put_time(b, "begin", job->running[job->running_count - 1].begin_ns);
-	if (lasts(&job->trouble)) {
-		put_time(b, "since", job->trouble.since_ns);
-		put_time(b, "told", job->trouble.told_ns);
+	if (trouble != NULL) {
+		put_time(b, "since", trouble->since_ns);
+		put_time(b, "told", trouble->told_ns);
 	}
+	if (job->skip != SKIP_NONE)
+		put_skip(b, job);
+	if (job_count_problems(job) > 0)
+		put_problems(b, job);
 	if (job->muted_ns > job->host->time_ns)
 		put_time(b, "muted", job->muted_ns);
 	buf_add_char(b, '}');
@@ -175,6 +239,7 @@ static void put_view(struct buf *b, const struct vigild *d, const struct found_j
 	api_put_u64(b, "jobs", v->total);
 	api_put_u64(b, "running", v->running);
 	api_put_u64(b, "troubled", v->troubled);
+	api_put_u64(b, "skipped", v->skipped);
 	api_put_u64(b, "found", v->count);
 	api_put_u64(b, "untold", targets_waiting(&d->targets));
 	put_gone(b, jobs);
@@ -287,37 +352,15 @@ static const struct job_entry *find_job(const struct api_request *r, struct job_
 	return job;
 }
 
-static int put_run(const struct run_record *run, void *arg, struct err *e)
-{
-	(void)e;
-	json_out_key(arg, "last");
-	record_put_event(arg, run);
-	return 1;
-}
-
 void api_job(const struct api_request *r)
 {
-	struct vigild *d = vigild_of(r);
-	const struct job_entry *job;
-	struct buf b = {0}, said = {0};
+	struct buf b = {0};
 	struct job_key key;
-	struct err e;
+	const struct job_entry *job = find_job(r, &key);
 
-	job = find_job(r, &key);
 	if (job == NULL)
 		return;
-	buf_add_char(&b, '{');
-	json_out_key(&b, "job");
-	job_put_json(&b, job);
-	if (job->last[0] != '\0' && job_store_run(&d->store, job, job->last, put_run, &b, &e) < 0)
-		api_put_text(&b, "error", e.msg);
-	said_put(&d->store, job, (struct span){0}, job->end_ns + 1, &said);
-	if (said.len > 0) {
-		json_out_key(&b, "said");
-		json_out_string(&b, said.data, said.len);
-	}
-	buf_done(&said);
-	buf_add_char(&b, '}');
+	job_detail_put(&b, &vigild_of(r)->store, job);
 	api_send_json(r->call, &b);
 	buf_done(&b);
 }

@@ -1,119 +1,52 @@
 #include "managers.h"
 
+#include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "deliver.h"
+#include "describe.h"
+#include "net/post.h"
 #include "os/clock.h"
-#include "vigil/alert.h"
 #include "vigild.h"
 
 #define PATH "/api/v2/alerts"
 
-/* An alert as it was sent, with its texts behind it in one piece of memory. */
 struct sent_alert {
 	uint64_t fingerprint;
 	struct alert alert;
-	char *texts;
+	int64_t until_ns; /* when an Alertmanager resolves it unless it is sent again */
+	uint64_t round;   /* of a recovered alert: the first round that contains it */
 };
 
-/* ---- What is wrong now. */
+/* ---- Lists of alerts. */
 
-struct found_alerts {
-	struct sent_alert *list;
-	size_t count, cap;
-	bool failed;
-};
-
-static struct span copy_to(char **at, struct span text)
+/* The texts of the alert are in l->memory already. */
+static int append_alert(struct alert_list *l, const struct sent_alert *a, struct err *e)
 {
-	struct span copy = {*at, text.len};
+	if (l->count == l->cap) {
+		size_t cap = l->cap > 0 ? 2 * l->cap : 64;
+		struct sent_alert *more = reallocarray(l->alerts, cap, sizeof(*more));
 
-	if (text.len > 0)
-		memcpy(*at, text.p, text.len);
-	*at += text.len;
-	return copy;
+		if (more == NULL)
+			return err_set(e, ENOMEM, "out of memory");
+		l->alerts = more;
+		l->cap = cap;
+	}
+	l->alerts[l->count] = *a;
+	l->alerts[l->count++].fingerprint = alert_fingerprint(&a->alert);
+	return 0;
 }
 
-static void add_alert(struct found_alerts *f, const struct alert *a)
+static int append_copy(struct alert_list *l, struct sent_alert a, struct err *e)
 {
-	size_t len = a->host.len + a->job.len + a->user.len + a->note.len + a->summary.len;
-	struct sent_alert *to;
-	char *at;
-
-	if (f->count == f->cap) {
-		size_t cap = f->cap > 0 ? 2 * f->cap : 64;
-		struct sent_alert *more = reallocarray(f->list, cap, sizeof(*more));
-
-		if (more == NULL) {
-			f->failed = true;
-			return;
-		}
-		f->list = more;
-		f->cap = cap;
-	}
-	to = &f->list[f->count];
-	*to = (struct sent_alert){.alert = *a, .texts = malloc(len + 1)};
-	if (to->texts == NULL) {
-		f->failed = true;
-		return;
-	}
-	at = to->texts;
-	to->alert.host = copy_to(&at, a->host);
-	to->alert.job = copy_to(&at, a->job);
-	to->alert.user = copy_to(&at, a->user);
-	to->alert.note = copy_to(&at, a->note);
-	to->alert.summary = copy_to(&at, a->summary);
-	to->alert.output = (struct span){"", 0};
-	to->fingerprint = alert_fingerprint(&to->alert);
-	f->count++;
+	return alert_copy_texts(&a.alert, &l->memory, e) < 0 ? -1 : append_alert(l, &a, e);
 }
 
-static void add_trouble(struct found_alerts *f, const struct vigild *d, struct jobs_news *n)
+static void alert_list_done(struct alert_list *l)
 {
-	struct buf line = {0};
-	struct alert a;
-
-	if (n->trouble->kind == TROUBLE_NONE || n->trouble->over_ns != 0)
-		return;
-	n->kind = n->trouble->kind;
-	alert_of_news(&a, n);
-	jobs_put_news(&line, d->store.jobs, n, clock_east_s);
-	a.summary = (struct span){line.data, line.len};
-	if (line.failed)
-		f->failed = true;
-	else
-		add_alert(f, &a);
-	buf_done(&line);
+	free(l->alerts);
+	arena_done(&l->memory);
 }
-
-/* As jobs_news(), but also what was told. */
-static void find_alerts(struct found_alerts *f, const struct vigild *d)
-{
-	const struct jobs *jobs = d->store.jobs;
-
-	for (size_t i = 0; i < jobs_host_count(jobs); i++) {
-		const struct host_entry *host = jobs_host_at(jobs, i);
-		struct jobs_news n = {.host = host, .trouble = &host->gone};
-
-		add_trouble(f, d, &n);
-		for (uint32_t k = 0; k < host->note_count; k++) {
-			n.note = &host->notes[k];
-			n.trouble = &host->notes[k].trouble;
-			add_trouble(f, d, &n);
-		}
-	}
-	for (size_t i = 0; i < jobs_count(jobs); i++) {
-		const struct job_entry *job = jobs_at(jobs, i);
-		struct jobs_news n = {.host = job->host, .job = job, .trouble = &job->trouble};
-		bool is_gone = job->host->gone.kind != TROUBLE_NONE && job->host->gone.over_ns == 0;
-
-		if (!is_gone && job->muted_ns <= job->host->time_ns)
-			add_trouble(f, d, &n);
-	}
-}
-
-/* ---- What was wrong before. */
 
 static int compare_sent(const void *a, const void *b)
 {
@@ -123,31 +56,66 @@ static int compare_sent(const void *a, const void *b)
 	return x->fingerprint < y->fingerprint ? -1 : x->fingerprint > y->fingerprint;
 }
 
-/* Alerts that are no more are sent as over for a while. */
-static void add_ended(struct found_alerts *f, struct managers *m, int64_t now_ns)
+/* ---- The alerts of a round. */
+
+static int add_lasting(struct alert_list *l, struct vigild *d, int64_t now_ns, struct err *e)
 {
-	size_t lasting = f->count;
+	struct describer describer = {&d->store, &l->memory, MANAGERS_OUTPUTS_MAX};
+	struct sent_alert a = {.until_ns = now_ns + MANAGERS_LAST_NS};
+	struct jobs_news n;
 
-	if (lasting > 0)
-		qsort(f->list, lasting, sizeof(*f->list), compare_sent);
-	for (size_t i = 0; i < m->sent_count; i++) {
-		struct alert *a = &m->sent[i].alert;
-
-		if (lasting > 0 &&
-		    bsearch(&m->sent[i], f->list, lasting, sizeof(*f->list), compare_sent) != NULL)
-			continue;
-		if (a->over_ns == 0)
-			a->over_ns = now_ns;
-		if (now_ns - a->over_ns < MANAGERS_OVER_NS)
-			add_alert(f, a);
-	}
+	for (size_t at = 0; jobs_alerts(d->store.jobs, &at, &n);)
+		if (describe_alert(&describer, &n, &a.alert, e) < 0 || append_alert(l, &a, e) < 0)
+			return -1;
+	return 0;
 }
 
-static void free_sent(struct sent_alert *list, size_t count)
+/* Updates an alert of the last round that is not in the table.  Returns false to drop it. */
+static bool age_alert(struct sent_alert *a, const struct managers *m, int64_t now_ns)
 {
-	for (size_t i = 0; i < count; i++)
-		free(list[i].texts);
-	free(list);
+	if (a->alert.is_recovered) {
+		if (a->round > m->accepted_round)
+			a->until_ns = now_ns + MANAGERS_RECOVERED_NS;
+		return now_ns < a->until_ns;
+	}
+	if (a->alert.over_ns == 0)
+		a->alert.over_ns = now_ns;
+	return now_ns - a->alert.over_ns < MANAGERS_OVER_NS;
+}
+
+static int add_earlier(struct alert_list *l, const struct managers *m, int64_t now_ns,
+                       struct err *e)
+{
+	const size_t lasting = l->count;
+
+	if (lasting > 0)
+		qsort(l->alerts, lasting, sizeof(*l->alerts), compare_sent);
+	for (size_t i = 0; i < m->sent.count; i++) {
+		struct sent_alert a = m->sent.alerts[i];
+
+		if (lasting > 0 && bsearch(&a, l->alerts, lasting, sizeof(a), compare_sent) != NULL)
+			continue;
+		if (age_alert(&a, m, now_ns) && append_copy(l, a, e) < 0)
+			return -1;
+	}
+	return 0;
+}
+
+int managers_add_recovered(struct managers *m, const struct alert *recovered, struct err *e)
+{
+	struct sent_alert a = {.alert = *recovered, .round = m->round + 1};
+
+	if (m->count == 0)
+		return 0;
+	a.alert.is_recovered = true;
+	a.alert.over_ns = 0;
+	a.fingerprint = alert_fingerprint(&a.alert);
+	for (size_t i = 0; i < m->sent.count; i++)
+		if (m->sent.alerts[i].fingerprint == a.fingerprint) {
+			m->sent.alerts[i] = m->sent.alerts[--m->sent.count];
+			break;
+		}
+	return append_copy(&m->sent, a, e);
 }
 
 /* ---- Sending. */
@@ -160,19 +128,33 @@ static void on_work(uv_work_t *work)
 	                             NULL, &m->error) < 0;
 }
 
+static void log_failure(const struct manager *m)
+{
+	struct buf origin = {0};
+
+	post_put_origin(&origin, m->url);
+	buf_add_char(&origin, '\0');
+	log_event(
+	    &m->d->service.serve.log, LOG_WARN,
+	    "an Alertmanager does not take alerts; they are sent again each minute",
+	    (const struct log_field[]){{.name = "url", .text = origin.failed ? "" : origin.data},
+	                               {.name = "error", .text = m->error.msg}},
+	    2);
+	buf_done(&origin);
+}
+
 static void on_worked(uv_work_t *work, int status)
 {
 	struct manager *m = work->data;
+	struct managers *all = &m->d->managers;
 
 	(void)status;
 	m->is_busy = false;
-	m->d->managers.failures += m->has_failed;
+	all->failures += m->has_failed;
 	if (m->has_failed && !m->was_down)
-		log_event(&m->d->service.serve.log, LOG_WARN,
-		          "an Alertmanager does not take alerts; they are sent again each minute",
-		          (const struct log_field[]){{.name = "url", .text = m->url},
-		                                     {.name = "error", .text = m->error.msg}},
-		          2);
+		log_failure(m);
+	if (!m->has_failed && m->round > all->accepted_round)
+		all->accepted_round = m->round;
 	m->was_down = m->has_failed;
 }
 
@@ -183,6 +165,7 @@ static void send_to(struct manager *m, struct vigild *d, const struct buf *body)
 	buf_clear(&m->body);
 	buf_add(&m->body, body->data, body->len);
 	m->d = d;
+	m->round = d->managers.round;
 	m->work.data = m;
 	if (!m->body.failed)
 		m->is_busy =
@@ -192,28 +175,26 @@ static void send_to(struct manager *m, struct vigild *d, const struct buf *body)
 void managers_send(struct vigild *d)
 {
 	struct managers *m = &d->managers;
-	struct found_alerts found = {0};
+	struct alert_list next = {0};
 	int64_t now_ns = clock_wall_ns();
 	struct buf body = {0};
+	struct err e;
 
 	if (m->count == 0)
 		return;
-	find_alerts(&found, d);
-	add_ended(&found, m, now_ns);
-	if (found.failed) {
-		free_sent(found.list, found.count);
+	/* Without memory this round is skipped; the next one has the same alerts. */
+	if (add_lasting(&next, d, now_ns, &e) < 0 || add_earlier(&next, m, now_ns, &e) < 0) {
+		alert_list_done(&next);
 		return;
 	}
-	free_sent(m->sent, m->sent_count);
-	m->sent = found.list;
-	m->sent_count = found.count;
-	if (m->sent_count == 0)
+	alert_list_done(&m->sent);
+	m->sent = next;
+	m->round++;
+	if (next.count == 0)
 		return;
-	buf_add_char(&body, '[');
-	for (size_t i = 0; i < m->sent_count; i++) {
-		if (i > 0)
-			buf_add_char(&body, ',');
-		alert_put_json(&body, &m->sent[i].alert, now_ns + MANAGERS_LAST_NS, d->url);
+	for (size_t i = 0; i < next.count; i++) {
+		buf_add_char(&body, i == 0 ? '[' : ',');
+		alert_put_json(&body, &next.alerts[i].alert, next.alerts[i].until_ns, d->url);
 	}
 	buf_add_char(&body, ']');
 	for (size_t i = 0; i < m->count && !body.failed; i++)
@@ -231,7 +212,7 @@ bool managers_add(struct managers *m, const char *url)
 
 void managers_close(struct managers *m)
 {
-	free_sent(m->sent, m->sent_count);
+	alert_list_done(&m->sent);
 	for (size_t i = 0; i < m->count; i++)
 		buf_done(&m->list[i].body);
 }

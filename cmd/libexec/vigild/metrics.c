@@ -14,7 +14,8 @@
 #include "tool/tool.h"
 #include "vigild.h"
 
-static void put_sample(struct buf *b, const char *metric, const struct job_entry *job, int64_t ms)
+/* The caller closes the braces. */
+static void put_series(struct buf *b, const char *metric, const struct job_entry *job)
 {
 	buf_add_str(b, metric);
 	buf_add_char(b, '{');
@@ -23,6 +24,11 @@ static void put_sample(struct buf *b, const char *metric, const struct job_entry
 	prometheus_put_label(b, "host", job->host->name);
 	buf_add_char(b, ',');
 	prometheus_put_label(b, "user", job->user);
+}
+
+static void put_sample(struct buf *b, const char *metric, const struct job_entry *job, int64_t ms)
+{
+	put_series(b, metric, job);
 	buf_printf(b, "} %lld.%03d\n", (long long)(ms / 1000), (int)(ms % 1000));
 }
 
@@ -46,7 +52,7 @@ static int64_t status_of(const struct job_entry *job)
 		return -1;
 	if (job->end == RUN_LOST)
 		return 255000;
-	return job->end == RUN_FAILED ? job->status * 1000 : 0;
+	return job->end == RUN_LEFT_OUT ? 0 : job->status * 1000;
 }
 
 static int64_t duration_of(const struct job_entry *job)
@@ -66,6 +72,13 @@ static int64_t age_of(const struct job_entry *job)
 	           : -1;
 }
 
+static int64_t late_of(const struct job_entry *job)
+{
+	const int64_t late_ns = job_late_at_ns(job);
+
+	return late_ns > 0 ? late_ns / CLOCK_NS_PER_MS : -1;
+}
+
 static const struct {
 	const char *name, *help;
 	sample_fn *of;
@@ -75,7 +88,8 @@ static const struct {
     {"job_last_exit_code", "Exit status of its last run; 0 also when it was left out.", status_of},
     {"job_last_duration_seconds", "How long its last run took.", duration_of},
     {"job_running", "1 while it runs.", running_of},
-    {"job_max_age_seconds", "How old its last success may be, grace included.", age_of},
+    {"job_max_age_seconds", "From its last start to the next one, grace included.", age_of},
+    {"job_late_timestamp_seconds", "When it is late unless a run begins.", late_of},
 };
 
 static void put_jobs(struct buf *b, const struct jobs *jobs)
@@ -96,6 +110,37 @@ static void put_jobs(struct buf *b, const struct jobs *jobs)
 			has_head = true;
 			put_sample(b, families[f].name, job, ms);
 		}
+	}
+}
+
+static const char *kind_of(const struct jobs_news *n)
+{
+	if (n->problem != NULL)
+		return "problem";
+	return trouble_name(n->kind == TROUBLE_MISSED ? TROUBLE_LATE : n->kind);
+}
+
+static void put_alerts(struct buf *b, const struct jobs *jobs)
+{
+	static const char name[] = "job_alert";
+	bool has_head = false;
+	struct jobs_news n;
+
+	for (size_t at = 0; jobs_alerts(jobs, &at, &n);) {
+		if (n.job == NULL)
+			continue;
+		if (!has_head)
+			prometheus_put_head(b, name, "gauge",
+			                    "1 for each alert that is not muted.");
+		has_head = true;
+		put_series(b, name, n.job);
+		buf_add_char(b, ',');
+		prometheus_put_label(b, "kind", kind_of(&n));
+		if (n.problem != NULL) {
+			buf_add_char(b, ',');
+			prometheus_put_label(b, "note", n.problem->id);
+		}
+		buf_add_str(b, "} 1\n");
 	}
 }
 
@@ -145,6 +190,7 @@ void vigild_put_metrics(struct buf *to, const struct api_request *r)
 	const struct vigild *d = vigild_of(r);
 
 	put_jobs(to, d->store.jobs);
+	put_alerts(to, d->store.jobs);
 	put_hosts(to, d->store.jobs);
 	prometheus_put_value(to, "vigil_jobs", "gauge", "Jobs that are known.",
 	                     jobs_count(d->store.jobs));

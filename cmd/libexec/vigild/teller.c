@@ -4,21 +4,19 @@
 #include <string.h>
 
 #include "base/arena.h"
-#include "base/json.h"
 #include "base/json_out.h"
+#include "describe.h"
 #include "os/clock.h"
 #include "vigil/alert.h"
 #include "vigild.h"
 
 struct new_message {
 	struct vigild *d;
-	struct jobs_news *news;
 	struct run_record *told;
 	struct alert *alerts;
-	size_t count, outputs;
+	size_t count;
 	struct arena memory;
 	struct buf room;
-	struct span output; /* of the run that was found last */
 };
 
 /* ---- What is new. */
@@ -33,61 +31,22 @@ static size_t count_news(const struct jobs *jobs)
 	return count;
 }
 
-static struct span last_lines(struct span text)
+static int take_news(struct new_message *m, int64_t now_ns, struct err *e)
 {
-	size_t lines = 0;
-	size_t from = text.len;
+	struct describer describer = {&m->d->store, &m->memory, ALERT_OUTPUTS_MAX};
+	struct jobs_news n;
 
-	while (from > 0 && text.len - from < TELLER_OUTPUT_MAX) {
-		if (text.p[from - 1] == '\n' && from < text.len && ++lines == TELLER_LINES)
-			break;
-		from--;
+	for (size_t i = 0, at = 0; i < m->count && jobs_news(m->d->store.jobs, &at, &n); i++) {
+		if (describe_alert(&describer, &n, &m->alerts[i], e) < 0)
+			return -1;
+		if (n.is_over && n.trouble->told_ns == 0 &&
+		    managers_add_recovered(&m->d->managers, &m->alerts[i], e) < 0)
+			return -1;
+		jobs_told(&n, now_ns, &m->told[i]);
+		/* The notes of a host move in the table when the first of them was told. */
+		m->told[i].note = m->alerts[i].note;
 	}
-	return (struct span){text.p + from, text.len - from};
-}
-
-static int keep_output(const struct run_record *r, void *arg, struct err *e)
-{
-	struct new_message *m = arg;
-	struct span last;
-	const char *copy;
-
-	buf_clear(&m->room);
-	if (r->output.len < 2 || json_unescape(&m->room, r->output.p + 1, r->output.len - 2, e) < 0)
-		return 1;
-	last = last_lines((struct span){m->room.data, m->room.len});
-	copy = arena_copy(&m->memory, last.p, last.len, e);
-	m->output = (struct span){copy, copy != NULL ? last.len : 0};
-	return 1;
-}
-
-static int describe(struct new_message *m, size_t i, int64_t now_ns, struct err *e)
-{
-	const struct jobs_news *n = &m->news[i];
-	struct alert *a = &m->alerts[i];
-	const char *copy;
-
-	alert_of_news(a, n);
-	m->output = (struct span){"", 0};
-	if (n->job != NULL && !n->is_over && n->trouble->run[0] != '\0' &&
-	    m->outputs < ALERT_OUTPUTS_MAX) {
-		m->outputs++;
-		(void)job_store_run(&m->d->store, n->job, n->trouble->run, keep_output, m, e);
-	}
-	a->output = m->output;
-	buf_clear(&m->room);
-	jobs_put_news(&m->room, m->d->store.jobs, n, clock_east_s);
-	if (buf_ok(&m->room, e) < 0)
-		return -1;
-	copy = arena_copy(&m->memory, m->room.data, m->room.len, e);
-	a->summary = (struct span){copy, m->room.len};
-	if (copy == NULL)
-		return -1;
-	/* The notes of a host move when the first of them was told. */
-	jobs_told(n, now_ns, &m->told[i]);
-	copy = arena_copy(&m->memory, m->told[i].note.p, m->told[i].note.len, e);
-	m->told[i].note.p = copy;
-	return copy == NULL ? -1 : 0;
+	return 0;
 }
 
 /* ---- The message. */
@@ -103,15 +62,17 @@ static void put_string(struct buf *b, const char *key, const struct buf *text)
 static void put_only(struct buf *b, const struct new_message *m)
 {
 	const struct alert *a = m->alerts;
-	bool same_host = true;
+	bool same_host = true, same_job = true;
 
-	for (size_t i = 1; i < m->count; i++)
+	for (size_t i = 1; i < m->count; i++) {
 		same_host &= span_is(a[i].host, a[0].host);
+		same_job &= span_is(a[i].job, a[0].job) && span_is(a[i].user, a[0].user);
+	}
 	if (same_host) {
 		json_out_key(b, "host");
 		json_out_string(b, a->host.p, a->host.len);
 	}
-	if (m->count == 1) {
+	if (same_host && same_job) {
 		json_out_key(b, "job");
 		json_out_string(b, a->job.p, a->job.len);
 	}
@@ -163,17 +124,11 @@ static void log_forgetful(struct vigild *d, const struct err *why)
 static int make_message(struct new_message *m, struct err *e)
 {
 	int64_t now_ns = clock_wall_ns();
-	size_t at = 0;
 
-	m->news = arena_alloc(&m->memory, m->count, sizeof(*m->news), e);
 	m->alerts = arena_alloc(&m->memory, m->count, sizeof(*m->alerts), e);
 	m->told = arena_alloc(&m->memory, m->count, sizeof(*m->told), e);
-	if (m->news == NULL || m->alerts == NULL || m->told == NULL)
-		return -1;
-	for (size_t i = 0; i < m->count; i++)
-		if (!jobs_news(m->d->store.jobs, &at, &m->news[i]) || describe(m, i, now_ns, e) < 0)
-			return -1;
-	if (put_message(m, now_ns, e) < 0)
+	if (m->alerts == NULL || m->told == NULL || take_news(m, now_ns, e) < 0 ||
+	    put_message(m, now_ns, e) < 0)
 		return -1;
 	if (note_told(m, e) < 0)
 		log_forgetful(m->d, e);

@@ -11,9 +11,7 @@
 
 struct vigild;
 
-#define TELLER_GATHER_NS  (INT64_C(10) * 1000000000)
-#define TELLER_LINES      40    /* the last ones of a run's output */
-#define TELLER_OUTPUT_MAX 16384 /* bytes of them */
+#define TELLER_GATHER_NS (INT64_C(10) * 1000000000)
 
 struct teller {
 	int64_t gather_ns;

@@ -2,6 +2,7 @@
 bats_require_minimum_version 1.5.0
 
 load ../lib/server
+load ../lib/ping
 load ../../lib/browser
 
 setup() {
@@ -51,6 +52,42 @@ some_jobs() {
 	picture vigil-dark "$at$fetch" dark 1280,900
 	picture vigil-phone "$at$fetch" dark 390,900
 	picture vigil-wall "$at" dark 1920,1080
+}
+
+has_gone_host() { [ "$(json '.gone | length')" = 1 ]; }
+
+@test "it shows problems, skipped runs, missing schedules, a gone host and an earlier failure" {
+	local page
+	serve_with_clock
+	{ word old-db7 && ended old-db7 vacuum -600 40 0; } | report
+	pass_minutes 4
+	some_jobs
+	{
+		word web2
+		ended web2 shoal-doctor -60 1 1 | with '{problems: [range(5) | {id: "saga/\(.)",
+		    text: "saga <i>order-\(.)</i> is stuck in step charge-card"}]}'
+		ended web2 fetch -60 1 75 | with '{skipped: "breaker-open", skip_detail: "api"}'
+		ended web2 nightly -60 0 0 | with '{skipped: "slot-done"}'
+		ended web2 adhoc -60 1 0 | jq -c 'del(.data.every, .data.due)'
+		ended web2 sync -90 1 23 '5%\r\u001b]0;title\u0007rsync: no route'
+		ended web2 sync -30 4 0 'sent 12 files'
+	} | report
+	pass_minutes 2
+	wait_for 60 has_gone_host
+	page="$at#host=web2&user=root&job=sync"
+	read_page "$page" >text
+	grep -qx '3 jobs and 1 host need somebody' text
+	grep -qx 'does not report' text
+	grep -qx 'saga &lt;i&gt;order-0&lt;/i&gt; is stuck in step charge-card' text
+	grep -qx 'and 2 more' text
+	grep -A 9 -x fetch text | grep -x 'last run skipped: .*breaker.*api.*'
+	grep -A 9 -x fetch text | grep -x skipped
+	grep -A 5 -x adhoc text | grep -x 'no schedule'
+	grep -A 1 -x 'Last run' text | grep -x 'sent 12 files'
+	grep -A 1 -x 'Last failed run: .*, exit 23' text | grep -x 'rsync: no route'
+	run -1 grep -i 'NaN\|undefined\|Invalid' text
+	picture vigil-states "$page" light 1280,1500
+	picture vigil-states-phone "$page" light 390,2000
 }
 
 @test "the tree of a traced run is behind a click" {

@@ -7,12 +7,11 @@ load ../lib/server
 setup() { server_setup; }
 teardown() { server_teardown; }
 
-# The generic rules for jobs: none of them names one.
-rules='{"groups":[{"name":"jobs","interval":"1s","rules":[
- {"alert":"JobLate","expr":"time() - job_last_success_timestamp_seconds > job_max_age_seconds"},
- {"alert":"JobFailed","expr":"job_last_exit_code != 0"},
- {"alert":"JobHung","expr":"job_running == 1 and on(name,host)
-     time() - job_last_start_timestamp_seconds > job_max_age_seconds"}]}]}'
+# The rules of the manual, as a rule file.
+rules_of_manual() {
+	sed -n '/^groups:/,/^\.Ed/p' "$BATS_TEST_DIRNAME/../../../man/vigil-serve.8" |
+	    sed '$d; s/\\-/-/g'
+}
 
 some_troubles() {
 	word db1
@@ -23,11 +22,30 @@ some_troubles() {
 	printf ',"begin":"%s","every":"1h","due":"%s"}}\n' "$(stamp -9000)" "$(stamp -5400)"
 }
 
-firing() {
-	curl -s "http://127.0.0.1:$1/api/v1/alerts" |
-	    jq -r '[.data.alerts[] | "\(.labels.alertname) \(.labels.name)"] | sort | join(", ")'
+# began JOB BEGIN: a daily run that goes on.
+began() {
+	printf '{"type":"RunBegan","id":"b","data":{"host":"db1","user":"root","job":"%s"' "$1"
+	printf ',"begin":"%s","every":"24h","due":"%s"}}\n' \
+	    "$(stamp "$2")" "$(stamp $(($2 + 86400)))"
 }
-all_fire() { [ "$(firing "$1")" = 'JobFailed failed, JobHung hung, JobLate late' ]; }
+
+hard_cases() {
+	# Monday's run of a job for weekdays: its last success was on Friday.
+	ended db1 weekdays -259260 12 0 '' '0 2 * * 1-5' | with "{due: \"$(stamp -60)\"}"
+	began weekdays -60
+	ended db1 never-well -60 1 1
+	for begin in -180000 -90000 -60; do
+		ended db1 never-ran "$begin" 1 75 | with '{skipped: "breaker-open"}'
+	done
+	ended db1 muted -60 1 1
+}
+
+# query_is PORT EXPRESSION TEXT: the kinds and names in the result.
+query_is() {
+	[ "$(curl -s "http://127.0.0.1:$1/api/v1/query" --data-urlencode "query=$2" |
+	    jq -r '[.data.result[].metric | [.kind // empty, .name // .alertname] | join(" ")] |
+		sort | join(", ")')" = "$3" ]
+}
 
 # free_port: one that nobody has now.
 free_port() {
@@ -39,27 +57,33 @@ free_port() {
 	cat free
 }
 
-@test "promtool finds nothing, and the rules for all jobs fire in a Prometheus" {
+@test "promtool finds nothing, and the manual's rules fire for the right jobs only" {
 	needs prometheus promtool
 	serve
-	some_troubles | report
+	{ some_troubles && hard_cases; } | report
+	curl -sf -X POST "$at/v1/mute?host=db1&user=root&job=muted&for=1h"
 	curl -s "$at/metrics" | promtool check metrics
-	tr -s '\n ' ' ' <<<"$rules" >rules.json
-	promtool check rules rules.json
+	rules_of_manual >rules.yml
+	promtool check rules rules.yml
 	printf '{"global":{"scrape_interval":"1s","evaluation_interval":"1s"},
-	    "rule_files":["rules.json"],
+	    "rule_files":["rules.yml"],
 	    "scrape_configs":[{"job_name":"vigil","static_configs":[{"targets":["%s"]}]}]}' \
 	    "${at#http://}" >prometheus.json
 	port=$(free_port)
 	prometheus --config.file=prometheus.json --storage.tsdb.path=data \
 	    --web.listen-address="127.0.0.1:$port" 2>prometheus.log 3>&- &
 	servers+=($!)
-	wait_for 60 all_fire "$port"
+	wait_for 60 query_is "$port" ALERTS \
+	    'failed failed, failed never-well, hung hung, late late, late never-ran'
+	query_is "$port" 'time() > job_late_timestamp_seconds' 'late, never-ran'
+	{ word db1 && ended db1 late -20 1 0 && ended db1 never-well -20 1 0; } | report
+	wait_for 60 query_is "$port" ALERTS 'failed failed, hung hung, late never-ran'
 }
 
 manager_has() { [ "$(curl -s "$manager/api/v2/alerts" | jq -r "$1")" = "$2" ]; }
 
-@test "an Alertmanager takes the alerts, and sends each once" {
+# start_manager: an Alertmanager at $manager, whose notifications are in the file hooked.
+start_manager() {
 	needs prometheus-alertmanager
 	printf '200\n' >script
 	"$B/tests/faults/answers" hook script hooked 3>&- &
@@ -74,6 +98,10 @@ manager_has() { [ "$(curl -s "$manager/api/v2/alerts" | jq -r "$1")" = "$2" ]; }
 	    --cluster.listen-address= --web.listen-address="${manager#http://}" 2>manager.log 3>&- &
 	servers+=($!)
 	wait_for 60 curl -sf -o ready "$manager/-/ready"
+}
+
+@test "an Alertmanager takes the alerts, and sends each once" {
+	start_manager
 	serve --alertmanager "$manager"
 	some_troubles | report
 	wait_for 60 manager_has '[.[].labels.name] | sort | join(" ")' 'failed hung late'
@@ -89,3 +117,19 @@ manager_has() { [ "$(curl -s "$manager/api/v2/alerts" | jq -r "$1")" = "$2" ]; }
 	curl -s "$manager/api/v2/alerts" | jq -e 'all(.fingerprint | test("^[0-9a-f]{16}$"))'
 }
 has_hooked() { [ "$(wc -l <hooked)" -ge "$1" ]; }
+
+@test "an Alertmanager gets outputs, recovered failures, and the alerts of a silent host" {
+	start_manager
+	serve --alertmanager "$manager" --silence 5s
+	{
+		word db2
+		ended db2 backup -60 1 1 '\u001b[31mno space'
+		ended db2 sync -50 1 1 'no route'
+		ended db2 sync -20 1 0
+	} | report
+	wait_for 60 grep -q '"status":"firing".*"name":"backup".*"description":"no space\\n"' hooked
+	wait_for 60 grep -q '"status":"firing".*"recovered":"true".*"description":"no route' hooked
+	wait_for 60 grep -q HostGone hooked
+	manager_has '[.[].labels | .name // .alertname] | sort | join(" ")' 'HostGone backup sync'
+	run -1 grep '"status":"resolved"' hooked
+}

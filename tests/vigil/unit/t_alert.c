@@ -83,8 +83,7 @@ static void a_text_has_each_alert_and_no_control_characters(void **state)
 
 	(void)state;
 	alert_put_text(&b, &failed, 1);
-	assert_string_equal(text_of(&b),
-	                    "backup on db1 failed: exit 1\n    no space\n    left ?[31m\n");
+	assert_string_equal(text_of(&b), "backup on db1 failed: exit 1\n    no space\n    left \n");
 	buf_clear(&b);
 	for (size_t i = 0; i < ALERT_LINES_MAX + 5; i++)
 		many[i] = failed;

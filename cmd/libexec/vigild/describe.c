@@ -1,0 +1,41 @@
+#include "describe.h"
+
+#include "os/clock.h"
+#include "vigil/output_text.h"
+
+static int put_output(const struct run_record *r, void *arg, struct err *e)
+{
+	static const struct output_format format = {.lines_max = OUTPUT_ALERT_LINES,
+	                                            .line_max = OUTPUT_ALERT_LINE_MAX};
+
+	(void)e;
+	output_text_put_json(arg, r->output, &format);
+	return 1;
+}
+
+static bool needs_output(const struct jobs_news *n)
+{
+	return n->job != NULL && n->trouble->run[0] != '\0' &&
+	       (!n->is_over || n->trouble->told_ns == 0);
+}
+
+int describe_alert(struct describer *d, const struct jobs_news *n, struct alert *ret, struct err *e)
+{
+	struct buf summary = {0}, output = {0};
+	struct err ignored;
+	int r = -1;
+
+	alert_of_news(ret, n);
+	jobs_put_news(&summary, d->store->jobs, n, clock_east_s);
+	if (d->outputs_left > 0 && needs_output(n))
+		(void)job_store_run(d->store, n->job, n->trouble->run, put_output, &output,
+		                    &ignored);
+	d->outputs_left -= output.len > 0;
+	ret->summary = (struct span){summary.data, summary.len};
+	ret->output = (struct span){output.data, output.len};
+	if (buf_ok(&summary, e) == 0 && buf_ok(&output, e) == 0)
+		r = alert_copy_texts(ret, d->memory, e);
+	buf_done(&summary);
+	buf_done(&output);
+	return r;
+}

@@ -1,0 +1,110 @@
+#include "job_detail.h"
+
+#include "base/json_out.h"
+#include "daemon/api.h"
+#include "said.h"
+#include "vigil/output_text.h"
+
+static const struct output_format page_format = {.lines_max = 200, .line_max = 4000};
+
+struct detail {
+	struct buf *b;
+	struct buf texts; /* the object "text", which follows the records */
+	const struct job_entry *job;
+};
+
+static void put_lines(struct detail *d, const char *key, struct buf *lines, size_t omitted)
+{
+	if (lines->len > 0) {
+		json_out_key(&d->texts, key);
+		buf_add_char(&d->texts, '{');
+		api_put_u64(&d->texts, "omitted", omitted);
+		json_out_key(&d->texts, "lines");
+		json_out_string(&d->texts, lines->data, lines->len);
+		buf_add_char(&d->texts, '}');
+	}
+	d->texts.failed |= lines->failed;
+	buf_done(lines);
+}
+
+static void put_text_of_json(struct detail *d, const char *key, struct span json)
+{
+	struct buf lines = {0};
+	const size_t omitted = output_text_put_json(&lines, json, &page_format);
+
+	put_lines(d, key, &lines, omitted);
+}
+
+static void put_run(struct detail *d, const char *key, const struct run_record *run)
+{
+	json_out_key(d->b, key);
+	record_put_event(d->b, run);
+	put_text_of_json(d, key, run->output);
+}
+
+static int put_last_run(const struct run_record *run, void *arg, struct err *e)
+{
+	(void)e;
+	put_run(arg, "last", run);
+	put_text_of_json(arg, "tree", run->tree);
+	return 1;
+}
+
+static bool is_failure(enum run_end end)
+{
+	return end == RUN_FAILED || end == RUN_LOST;
+}
+
+static int put_if_failure(const struct run_record *run, void *arg, struct err *e)
+{
+	(void)e;
+	if (run->kind != RECORD_ENDED || !is_failure(run->end))
+		return 0;
+	put_run(arg, "failure", run);
+	return 1;
+}
+
+static int put_runs(struct detail *d, struct job_store *store, struct err *e)
+{
+	const struct job_entry *job = d->job;
+
+	if (job->last[0] != '\0' && job_store_run(store, job, job->last, put_last_run, d, e) < 0)
+		return -1;
+	if (job->failure.count == 0 || is_failure(job->end))
+		return 0;
+	return job_store_each(store, job, JOB_STORE_RUNS, put_if_failure, d, e);
+}
+
+static void put_said(struct detail *d, struct job_store *store)
+{
+	struct buf said = {0}, lines = {0};
+	size_t omitted;
+
+	said_put(store, d->job, (struct span){0}, d->job->end_ns + 1, &said);
+	if (said.len > 0) {
+		json_out_key(d->b, "said");
+		json_out_string(d->b, said.data, said.len);
+	}
+	omitted = output_text_put(&lines, (struct span){said.data, said.len}, &page_format);
+	put_lines(d, "said", &lines, omitted);
+	buf_done(&said);
+}
+
+void job_detail_put(struct buf *b, struct job_store *store, const struct job_entry *job)
+{
+	struct detail d = {.b = b, .job = job};
+	struct err e;
+
+	buf_add_char(b, '{');
+	buf_add_char(&d.texts, '{');
+	json_out_key(b, "job");
+	job_put_json(b, job);
+	if (put_runs(&d, store, &e) < 0)
+		api_put_text(b, "error", e.msg);
+	put_said(&d, store);
+	json_out_key(b, "text");
+	buf_add(b, d.texts.data, d.texts.len);
+	buf_add_str(b, "}}");
+	b->failed |= d.texts.failed;
+	buf_done(&d.texts);
+}
