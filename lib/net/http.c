@@ -32,6 +32,7 @@ static void begin_message(struct http_in *in)
 	in->line_len = 0;
 	in->state = IN_HEAD;
 	in->body_max = in->limits.body_max;
+	in->body_tail = 0;
 	in->first_line = in->may_fold = false;
 	in->held = 0;
 	in->in_value = true;
@@ -87,6 +88,13 @@ static bool keep_body(struct http_in *in, const char *p, size_t n)
 	if (n > in->body_max - in->body.len)
 		return http_in_fail(in, 413, "the body is too large");
 	buf_add(&in->body, p, n);
+	/* Waiting for twice the tail moves each byte once at most. */
+	if (in->body_tail > 0 && in->body.len > 2 * in->body_tail) {
+		size_t dropped = in->body.len - in->body_tail;
+
+		buf_consume(&in->body, dropped);
+		in->body_max -= dropped;
+	}
 	return !in->body.failed || http_in_fail(in, ENOMEM, "out of memory");
 }
 

@@ -37,6 +37,11 @@ struct http_limits {
 	/* body_max of a request that announces a body, by its head; NULL, or 0: as above. */
 	uint64_t (*body_max_of)(void *arg, const struct http_in *in);
 	void *arg;
+	/*
+	 * How many bytes at the end of that request's body are needed; NULL, or 0: all.  Earlier
+	 * bytes may be dropped while the body is read, and still count for body_max.
+	 */
+	size_t (*body_tail_of)(const struct http_in *in);
 };
 
 struct http_field {

@@ -235,6 +235,8 @@ static void choose_body_max(struct http_in *in)
 		max = in->limits.body_max_of(in->limits.arg, in);
 	if (max > 0)
 		in->body_max = max;
+	if (in->parser.type == HTTP_REQUEST && in->limits.body_tail_of != NULL)
+		in->body_tail = in->limits.body_tail_of(in);
 }
 
 static bool head_done(struct http_in *in)

@@ -28,8 +28,9 @@ struct http_in {
 	struct header_place *places;
 	uint32_t count, room;
 	uint32_t target, target_len;
-	uint64_t left; /* IN_LENGTH */
-	uint64_t body_max;
+	uint64_t left;     /* IN_LENGTH */
+	uint64_t body_max; /* less the bytes that were dropped before the tail */
+	size_t body_tail;  /* 0: the whole body is kept */
 	struct http_chunks chunks;
 	uint32_t line_len; /* of the last line of head */
 	enum http_in_state state : 8;
