@@ -10,7 +10,7 @@ load lib/common
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	tables=$BATS_TEST_DIRNAME/routes
-	for right in add read write; do
+	for right in ping add read write; do
 		printf '%s %s %s\n' $right \
 		    "$(printf %s $right | b2sum -l 256 | cut -d ' ' -f 1)" $right
 	done >tokens
@@ -57,19 +57,20 @@ status() {
 	for name in raftd chordd vigil; do
 		(daemon "$name" --routes) >seen
 		diff "$tables/$name" seen
-		run -1 grep -vE ' (open|add|read|write|node)$' seen
+		run -1 grep -vE ' (open|ping|add|read|write|node)$' seen
 	done
 }
 
 # Without a right nothing is done, so the order of the requests does not matter.
 holds() { # RIGHT METHOD TARGET
 	local who got
-	for who in none wrong add read write; do
+	for who in none wrong ping add read write; do
 		got=$(status $who "$2" "${3/WHO/$who}")
 		case $3-$1-$who in
 		/v1/operator/key-*) [ "$got" = 403 ] ;; # it takes the cluster key, too
 		*-node-*) [[ $got == 4?? ]] ;;          # it takes what a node shows
-		*-open-* | *-read-read | *-read-write | *-write-write | *-add-add | *-add-write)
+		*-open-* | *-read-read | *-read-write | *-write-write | *-add-add | *-add-write | \
+		    *-ping-ping | *-ping-add | *-ping-write)
 			[ "$got" != 403 ]
 			;;
 		*) [ "$got" = 403 ] ;;

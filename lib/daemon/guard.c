@@ -118,6 +118,14 @@ static bool is_own(struct span origin, struct span host)
 	       is_same((struct span){at + 3, origin.len - (size_t)(at + 3 - origin.p)}, host);
 }
 
+bool guard_is_browser(const struct http_in *in)
+{
+	if (http_in_header(in, "Sec-Fetch-Site").p != NULL)
+		return true;
+	return http_in_header(in, "Accept-Language").p != NULL &&
+	       http_in_header(in, "Sec-Fetch-Mode").p == NULL;
+}
+
 static const char *refuses_page(const struct guard *g, const struct http_call *c, bool changes)
 {
 	const struct http_in *in = http_call_request(c);
@@ -126,8 +134,7 @@ static const char *refuses_page(const struct guard *g, const struct http_call *c
 
 	if (changes && origin.p != NULL && !is_own(origin, host))
 		return "a web page of another place may change nothing here without a token";
-	if (!http_call_is_tls(c) && http_in_header(in, "Accept-Language").p != NULL &&
-	    !is_known(g, host_of(host)))
+	if (!http_call_is_tls(c) && guard_is_browser(in) && !is_known(g, host_of(host)))
 		return "no browser may ask by this name, unless the daemon is started with "
 		       "--host NAME";
 	return NULL;
@@ -155,7 +162,7 @@ const char *guard_refuses_request(const struct guard *g, const struct tokens *t,
 	if (!trusted && !tokens_allow(right, needed))
 		return guard_denied;
 	if (right == TOKENS_NOTHING && !http_call_is_sealed(c) && !http_call_is_unix(c))
-		why = refuses_page(g, c, needed == TOKENS_WRITE || needed == TOKENS_ADD);
+		why = refuses_page(g, c, needed != TOKENS_NOTHING && needed != TOKENS_READ);
 	if (why == NULL && (trusted || right > TOKENS_NOTHING))
 		http_call_trust(c);
 	return why;

@@ -13,8 +13,7 @@
  * A web browser on such a machine sends requests for any page that is open in it.  So a plain
  * request over TCP without a token must not come from another page when it changes something
  * (Origin), and may name only known hosts (Host): otherwise a page whose own name resolves to this
- * daemon could read the answer.  These rules apply only to browsers, which are recognized by
- * Accept-Language: they always send it, and no page can remove it.
+ * daemon could read the answer.  These rules apply only to browsers: guard_is_browser().
  */
 #ifndef SHOAL_DAEMON_GUARD_H
 #define SHOAL_DAEMON_GUARD_H
@@ -78,6 +77,12 @@ const char *guard_refuses(const struct guard *g, const struct http_call *c);
  */
 const char *guard_refuses_request(const struct guard *g, const struct tokens *t,
                                   struct http_call *c, struct span token, enum tokens_right needed);
+/*
+ * Does the request come from a web browser?  Browsers always send Accept-Language, and a page
+ * cannot remove it.  Node's fetch() sends it too, but with Sec-Fetch-Mode and without
+ * Sec-Fetch-Site.  A browser sends both of these or neither, and a page cannot set them.
+ */
+bool guard_is_browser(const struct http_in *in);
 /* The answer to a token without the necessary right. */
 extern const char guard_denied[];
 /* The same for requests that only another daemon of the cluster may send. */

@@ -48,6 +48,7 @@ static enum tokens_right token_for(enum route_right right)
 	    [ROUTE_OPEN] = TOKENS_NOTHING, [ROUTE_NODE] = TOKENS_NOTHING,
 	    [ROUTE_ADD] = TOKENS_ADD,      [ROUTE_READ] = TOKENS_READ,
 	    [ROUTE_CLOSED] = TOKENS_WRITE, [ROUTE_WRITE] = TOKENS_WRITE,
+	    [ROUTE_PING] = TOKENS_PING,
 	};
 
 	return needed[right];
@@ -123,7 +124,8 @@ static void put_path(struct buf *to, const struct route_group *g, const struct r
 
 void route_put_table(struct buf *to, const struct route_group *groups)
 {
-	static const char *const rights[] = {"closed", "open", "add", "read", "write", "node"};
+	static const char *const rights[] = {"closed", "open",  "ping", "add",
+	                                     "read",   "write", "node"};
 
 	for (; groups->path != NULL; groups++)
 		for (const struct route *r = groups->routes; r->path != NULL; r++)

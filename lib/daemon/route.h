@@ -28,6 +28,7 @@ typedef void api_route_fn(const struct api_request *r);
 enum route_right {
 	ROUTE_CLOSED, /* the right was omitted: the route is not served */
 	ROUTE_OPEN,   /* every client */
+	ROUTE_PING,   /* a token that may ping */
 	ROUTE_ADD,    /* a token that may add */
 	ROUTE_READ,   /* a token that may read */
 	ROUTE_WRITE,  /* a token that may write */

@@ -33,10 +33,12 @@ static struct span next_word(struct span *line)
 
 static enum tokens_right right_by_name(struct span name)
 {
-	static const char *const names[] = {
-	    [TOKENS_ADD] = "add", [TOKENS_READ] = "read", [TOKENS_WRITE] = "write"};
+	static const char *const names[] = {[TOKENS_PING] = "ping",
+	                                    [TOKENS_ADD] = "add",
+	                                    [TOKENS_READ] = "read",
+	                                    [TOKENS_WRITE] = "write"};
 
-	for (int i = TOKENS_ADD; i <= TOKENS_WRITE; i++)
+	for (int i = TOKENS_PING; i <= TOKENS_WRITE; i++)
 		if (span_is(name, span_str(names[i])))
 			return (enum tokens_right)i;
 	return TOKENS_NOTHING;
@@ -67,7 +69,7 @@ static int add_line(struct tokens *t, struct span line, size_t number, struct er
 	if (right.len == 0 || right.p[0] == '#')
 		return 0;
 	if (one.right == TOKENS_NOTHING)
-		return err_set(e, EBADMSG, "line %zu does not begin with read, write or add",
+		return err_set(e, EBADMSG, "line %zu does not begin with read, write, add or ping",
 		               number);
 	if (get_hash(one.hash, hash) < 0)
 		return err_set(e, EBADMSG, "line %zu: the hash is not %d hex digits in lower case",
@@ -133,7 +135,7 @@ enum tokens_right tokens_right_of(const struct tokens *t, struct span token)
 
 bool tokens_allow(enum tokens_right has, enum tokens_right needed)
 {
-	if (needed == TOKENS_ADD)
-		return has == TOKENS_ADD || has == TOKENS_WRITE;
+	if (has == TOKENS_READ && (needed == TOKENS_PING || needed == TOKENS_ADD))
+		return false;
 	return has >= needed;
 }

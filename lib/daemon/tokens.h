@@ -5,13 +5,13 @@
  *
  *	read  9f86d081...0a08  dashboard
  *	write 2cf24dba...9824  deploy
- *
  *	add   fcde2b2e...d4bf  web3
+ *	ping  486ea462...b8a7  backups
  *
  * right, hash and name, separated by spaces or tabs.  The hash is BLAKE2b-256 of the token in 64
  * hex digits, as of `b2sum -l 256`, so that the file does not reveal the token: that is safe for
- * tokens that nobody can guess.  A right to write includes the other two; one to add gives nothing
- * else: it is for a daemon that takes reports of those who may not read them.
+ * tokens that nobody can guess.  The right "write" includes all others.  "add" permits reports and
+ * pings to vigil serve, and "ping" only pings; neither permits reading.
  */
 #ifndef SHOAL_DAEMON_TOKENS_H
 #define SHOAL_DAEMON_TOKENS_H
@@ -26,7 +26,7 @@
 #define TOKENS_MAX      10000
 #define TOKENS_FILE_MAX (2u << 20)
 
-enum tokens_right { TOKENS_NOTHING, TOKENS_ADD, TOKENS_READ, TOKENS_WRITE };
+enum tokens_right { TOKENS_NOTHING, TOKENS_PING, TOKENS_ADD, TOKENS_READ, TOKENS_WRITE };
 
 struct tokens_line {
 	unsigned char hash[HASH_BLAKE2B_LEN];

@@ -18,6 +18,8 @@ enum {
 	SERVE_PEER,
 	SERVE_GATHER,
 	SERVE_SILENCE,
+	SERVE_PING_EVERY,
+	SERVE_PING_GRACE,
 };
 
 /* clang-format off */
@@ -34,6 +36,10 @@ enum {
 	 "wait so long for more that belongs into the same message (10s)"}, \
 	{SERVE_SILENCE, "silence", "DURATION", NULL, \
 	 "a host is gone that was not heard of for so long (5m)"}, \
+	{SERVE_PING_EVERY, "ping-every", "EVERY", NULL, \
+	 "the period of new ping jobs, or off (1d)"}, \
+	{SERVE_PING_GRACE, "ping-grace", "DURATION", NULL, \
+	 "the grace of new ping jobs (1h)"}, \
 	SERVICE_OPTIONS(VIGIL_LISTEN)
 /* clang-format on */
 

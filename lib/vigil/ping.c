@@ -2,8 +2,12 @@
 
 #include <errno.h>
 #include <string.h>
+#include <strings.h>
 
+#include "base/id.h"
 #include "base/text.h"
+
+static const char hidden_uuid[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
 
 /* The part up to the next '/', which is skipped; *rest has p NULL when there was none. */
 static struct span next_part(struct span *rest)
@@ -21,7 +25,13 @@ struct span ping_key(struct span path)
 	return next_part(&path);
 }
 
-static bool is_slug(struct span s)
+struct span ping_second_part(struct span path)
+{
+	(void)next_part(&path);
+	return next_part(&path);
+}
+
+bool ping_is_slug(struct span s)
 {
 	if (s.len == 0 || s.len > PING_SLUG_MAX || s.p[0] == '.' || s.p[0] == '-')
 		return false;
@@ -35,39 +45,98 @@ static bool is_slug(struct span s)
 	return true;
 }
 
-static int get_action(struct span word, struct ping *ret, struct err *e)
+/* Leaves *ret unchanged if the word is not an action. */
+static bool get_action(struct span word, struct ping *ret)
 {
+	struct err ignored;
 	uint64_t status;
 
-	ret->kind = PING_END;
-	ret->status = 0;
-	if (span_is(word, span_str("start"))) {
+	if (span_is(word, span_str("start")))
 		ret->kind = PING_START;
-	} else if (span_is(word, span_str("log"))) {
+	else if (span_is(word, span_str("log")))
 		ret->kind = PING_LOG;
-	} else if (span_is(word, span_str("fail"))) {
+	else if (span_is(word, span_str("fail")))
 		ret->status = 1;
-	} else {
-		if (word.len > 3 || num_u64_len(word.p, word.len, 0, 255, &status, e) < 0)
-			return err_set(e, EINVAL,
-			               "behind the job comes start, fail, log, a status from 0 to "
-			               "255, or nothing");
+	else if (word.len <= 3 && num_u64_len(word.p, word.len, 0, 255, &status, &ignored) == 0)
 		ret->status = (int)status;
+	else
+		return false;
+	return true;
+}
+
+enum ping_form ping_form_of(struct span path)
+{
+	struct span first = next_part(&path);
+	struct span second = next_part(&path);
+	struct ping ignored = {0};
+
+	if (id_is_uuid(first.p, first.len) && path.len == 0 &&
+	    (second.len == 0 || get_action(second, &ignored)))
+		return PING_BY_UUID;
+	return PING_BY_SLUG;
+}
+
+/* In the fields of cron, a number after a slash is a step.  Blanks mark such a value. */
+static bool ends_in_cron_fields(struct span query)
+{
+	const char *amp = memrchr(query.p, '&', query.len);
+	const char *last = amp != NULL ? amp + 1 : query.p;
+	size_t len = query.len - (size_t)(last - query.p);
+
+	return len > strlen("every=") && memcmp(last, "every=", strlen("every=")) == 0 &&
+	       (memchr(last, '+', len) != NULL || memmem(last, len, "%20", 3) != NULL ||
+	        memmem(last, len, "%09", 3) != NULL);
+}
+
+static void take_action_of_query(struct ping *p)
+{
+	const char *slash = p->query.len > 0 ? memrchr(p->query.p, '/', p->query.len) : NULL;
+	struct span before, word;
+
+	if (slash == NULL)
+		return;
+	before = (struct span){p->query.p, (size_t)(slash - p->query.p)};
+	word = (struct span){slash + 1, p->query.len - before.len - 1};
+	if (word.len == 0 || (word.p[0] <= '9' && ends_in_cron_fields(before)))
+		return;
+	if (get_action(word, p))
+		p->query = before;
+}
+
+int ping_parse(struct span path, struct span query, enum ping_form form, struct ping *ret,
+               struct err *e)
+{
+	struct span action;
+
+	*ret = (struct ping){.key = next_part(&path), .query = query, .kind = PING_END};
+	if (form == PING_BY_SLUG)
+		ret->slug = next_part(&path);
+	if (form == PING_BY_SLUG ? ret->key.len == 0 || !ping_is_slug(ret->slug)
+	                         : !id_is_uuid(ret->key.p, ret->key.len))
+		return err_set(
+		    e, EINVAL,
+		    "a ping is /ping/UUID or /ping/KEY/JOB; the name of a job has up to %d "
+		    "letters, digits, '-', '_' and '.'",
+		    PING_SLUG_MAX);
+	if (path.len == 0) {
+		take_action_of_query(ret);
+		return 0;
 	}
+	/* This also accepts a '/' at the end, which people type. */
+	action = next_part(&path);
+	if (path.len > 0 || !get_action(action, ret))
+		return err_set(
+		    e, EINVAL,
+		    "the job can be followed by /start, /fail, /log or a status from /0 to /255");
 	return 0;
 }
 
-int ping_parse(struct span path, struct ping *ret, struct err *e)
+void ping_hide_uuid(char *text, size_t len, struct span uuid)
 {
-	struct span rest = path;
+	const size_t first_hyphen = 8;
 
-	*ret = (struct ping){.key = next_part(&rest)};
-	ret->slug = next_part(&rest);
-	if (ret->key.len == 0 || !is_slug(ret->slug))
-		return err_set(e, EINVAL,
-		               "a ping is /ping/KEY/JOB; the name of a job has up to %d letters, "
-		               "digits, '-', '_' and '.'",
-		               PING_SLUG_MAX);
-	/* A '/' at the end is what people type. */
-	return rest.len == 0 ? 0 : get_action(rest, ret, e);
+	for (size_t at = 0; uuid.len == ID_UUID_LEN && at + ID_UUID_LEN <= len; at++)
+		if (text[at + first_hyphen] == '-' &&
+		    strncasecmp(text + at, uuid.p, ID_UUID_LEN) == 0)
+			memcpy(text + at, hidden_uuid, sizeof(hidden_uuid) - 1);
 }

@@ -9,31 +9,31 @@ setup() { server_setup; }
 teardown() { server_teardown; }
 
 @test "one request makes the server do the work of a minute" {
-	serve_with_clock --notify 'cat >>mail'
+	serve_with_clock
 	word db1 | report
 	pass_minutes 4
 	[ "$(json '.gone | length')" = 0 ]
 	pass_minutes 2
 	[ "$(json '.gone | length')" = 1 ]
-	wait_for 60 grep -q 'db1 is gone' mail
+	wait_for 60 has_alert 'db1 is gone'
 }
 
 @test "the first ping of a server that has run for long raises no alert" {
-	serve_with_clock --notify 'cat >>mail'
+	serve_with_clock
 	pass_minutes 7
 	[ "$(ping any/a)" = 200 ]
 	pass_minutes 2
 	[ "$(ping any/b/fail)" = 200 ]
-	wait_for 60 grep -q 'b on ping failed' mail
-	run -1 grep 'is gone' mail
+	wait_for 60 has_alert 'b on ping failed'
+	[ "$(alerts | wc -l)" = 1 ]
 }
 
 @test "the host of pings is never gone, however short --silence is" {
-	serve_with_clock --silence 1ms --notify 'cat >>mail'
+	serve_with_clock --silence 1ms
 	[ "$(ping any/a)" = 200 ]
 	word db1 | report
 	pass_minutes 3
-	wait_for 60 grep -q 'db1 is gone' mail
+	wait_for 60 has_alert 'db1 is gone'
 	[ "$(json '.gone | length')" = 1 ]
-	run -1 grep ping mail
+	[ "$(alerts | wc -l)" = 1 ]
 }

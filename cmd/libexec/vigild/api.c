@@ -1,7 +1,6 @@
 /* api: which requests the server takes, and from whom. */
 #include <string.h>
 
-#include "vigil/ping.h"
 #include "vigil/report.h"
 #include "vigild.h"
 
@@ -22,34 +21,10 @@ static bool lacks_token(const struct api_request *r, enum tokens_right needed)
 	       serve_tokens(r->serve) == NULL && needed > TOKENS_ADD;
 }
 
-/*
- * A ping shows its token in its address.  Without tokens anybody on this machine may ping, but no
- * web page: a picture in it would be enough.
- */
-static bool admit_ping(const struct api_request *r)
-{
-	const struct http_in *in = http_call_request(r->call);
-	struct buf token = {0};
-	struct err e;
-	bool ok;
-
-	if (serve_tokens(r->serve) == NULL && http_in_header(in, "Accept-Language").p != NULL) {
-		api_text(r->call, 403, "a browser may ping only with a token: --token-file");
-		return false;
-	}
-	if (http_decode(&token, ping_key(r->rest), false, &e) < 0) {
-		api_text(r->call, 400, e.msg);
-		buf_done(&token);
-		return false;
-	}
-	ok = dispatch_admit(r, (struct span){token.data, token.len}, TOKENS_ADD,
-	                    "the key in this address is no token that may add runs");
-	buf_done(&token);
-	return ok;
-}
-
 static bool admit(struct api_request *r, const struct route_found *to)
 {
+	if (to->needed == TOKENS_PING)
+		return api_admit_ping(r);
 	if (may_by_key(r, to->needed))
 		return true;
 	if (lacks_token(r, to->needed)) {
@@ -58,8 +33,6 @@ static bool admit(struct api_request *r, const struct route_found *to)
 		         "token, too (--token-file)");
 		return false;
 	}
-	if (to->route != NULL && to->route->serve == api_ping)
-		return admit_ping(r);
 	return dispatch_admit(r, api_bearer(http_call_request(r->call)), to->needed, NULL);
 }
 
@@ -67,11 +40,15 @@ static bool admit(struct api_request *r, const struct route_found *to)
 
 static const struct route routes[] = {
     {"v1/report", "POST", ROUTE_ADD, api_report},
-    {"ping/", "GET,POST", ROUTE_ADD, api_ping},
+    {"ping/", "GET,POST", ROUTE_PING, api_ping},
     {"v1/jobs", "GET", ROUTE_READ, api_jobs},
     {"v1/job", "GET", ROUTE_READ, api_job},
     {"v1/mute", "POST", ROUTE_WRITE, api_mute},
     {"v1/forget", "POST", ROUTE_WRITE, api_forget},
+    {"v1/schedule", "POST", ROUTE_WRITE, api_set_schedule},
+    {"v1/uuids", "GET", ROUTE_WRITE, api_list_uuids},
+    {"v1/uuids", "POST", ROUTE_WRITE, api_register_uuid},
+    {"v1/uuids", "DELETE", ROUTE_WRITE, api_revoke_uuids},
     DISPATCH_ROUTES,
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };
@@ -103,15 +80,27 @@ static const struct api_check checks[] = {
     {NULL, NULL},
 };
 
-/* A job may send all of its log: the end of it is kept. */
-#define PING_LOG_MAX (16u << 20)
+/* A job may send all of its log, and only the end of it is held in memory. */
+#define PING_BODY_MAX (1u << 30)
+
+static bool is_ping(const struct http_in *in)
+{
+	struct span path, query;
+
+	http_target_split(http_in_target(in), &path, &query);
+	return path.len > 6 && memcmp(path.p, "/ping/", 6) == 0;
+}
 
 static uint64_t body_max_of(void *arg, const struct http_in *in)
 {
-	struct span target = http_in_target(in);
-
 	(void)arg;
-	return target.len > 6 && memcmp(target.p, "/ping/", 6) == 0 ? PING_LOG_MAX : REPORT_MAX;
+	return is_ping(in) ? PING_BODY_MAX : REPORT_MAX;
+}
+
+/* The extra bytes show api_ping() that the body was cut, and any UUID that lies across the cut. */
+static size_t body_tail_of(const struct http_in *in)
+{
+	return is_ping(in) ? RECORD_OUTPUT_MAX + ID_UUID_LEN : 0;
 }
 
 const struct api_spec vigild_api = {
@@ -121,6 +110,6 @@ const struct api_spec vigild_api = {
     .not_found = "there is nothing of that name; vigil-serve(8) has the addresses",
     .checks = checks,
     .put_metrics = vigild_put_metrics,
-    .limits = {.body_max = REPORT_MAX, .body_max_of = body_max_of},
+    .limits = {.body_max = REPORT_MAX, .body_max_of = body_max_of, .body_tail_of = body_tail_of},
     .admit = admit,
 };

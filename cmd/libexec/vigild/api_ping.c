@@ -1,245 +1,373 @@
 /*
- * api_ping: jobs that say by an HTTP request that they begin and end, as with Healthchecks.
+ * api_ping: jobs that report their start and end with an HTTP request, as with Healthchecks.
  *
- * Their runs are records as those of hosts, of the host and the user PING_HOST.
+ * Their runs are records like those of hosts, with PING_HOST as the host and the user.
  */
-#include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/json_out.h"
-#include "base/text.h"
 #include "os/clock.h"
+#include "ping_job.h"
 #include "said.h"
-#include "vigil/ping.h"
-#include "vigil/schedule.h"
 #include "vigild.h"
 
-/* The parameters, and what else the record points to. */
-struct ping_texts {
-	struct buf every, grace, rid, said, output;
-	char id[RECORD_ID_MAX + 1];
-	char run[RECORD_ID_MAX + 1]; /* that says something */
+#define UNREGISTERED_PREFIX "uuid-"
+#define PARAM_SHOWN_MAX     40
+#define WARNINGS_KEPT_NS    (3600 * CLOCK_NS_PER_SEC)
+
+struct waiting_ping {
+	struct intake_wait wait;
+	char warning[sizeof(struct err) + 64]; /* "": none */
 };
 
-static void answer_ping(struct vigild *d, struct intake_wait *w, const struct err *why)
+struct ping_request {
+	struct api_request r; /* with the query of the ping */
+	struct ping ping;
+	struct span secret; /* the UUID in the address; empty: none */
+	char name[PING_SLUG_MAX + 1];
+	struct ping_context context;
+	struct waiting_ping *waiting;
+};
+
+/* ---- Who may ping, and for which job. */
+
+static bool is_token(const struct api_request *r, struct span key)
 {
-	(void)d;
-	if (why != NULL)
-		api_answer_failure(w->pending.call, why);
+	const struct tokens *tokens = serve_tokens(r->serve);
+
+	return tokens != NULL && tokens_allow(tokens_right_of(tokens, key), TOKENS_PING);
+}
+
+/*
+ * /ping/UUID/7 is a status, unless the UUID is a token and a job named 7 exists.  Without that last
+ * condition, the failure of a client whose UUID was put into the token file would be a success.
+ */
+static enum ping_form find_form(const struct api_request *r)
+{
+	const struct vigild *d = vigild_of(r);
+	const struct span key = ping_key(r->rest), second = ping_second_part(r->rest);
+	const struct span host = span_str(PING_HOST);
+
+	if (uuids_find(&d->uuids, key) != NULL)
+		return PING_BY_UUID;
+	if (second.len > 0 && second.p[0] <= '9' && is_token(r, key) &&
+	    jobs_find(d->store.jobs, host, host, second) != NULL)
+		return PING_BY_SLUG;
+	return ping_form_of(r->rest);
+}
+
+static bool admit_by_key(const struct api_request *r)
+{
+	struct buf token = {0};
+	struct err e;
+	bool ok = http_decode(&token, ping_key(r->rest), false, &e) == 0;
+
+	if (ok)
+		ok = dispatch_admit(r, (struct span){token.data, token.len}, TOKENS_PING,
+		                    "the key in this address is not a token that may ping");
 	else
-		api_text(w->pending.call, 200, "OK");
+		api_text(r->call, 400, e.msg);
+	buf_done(&token);
+	return ok;
+}
+
+bool api_admit_ping(const struct api_request *r)
+{
+	bool has_tokens = serve_tokens(r->serve) != NULL;
+
+	if (uuids_find(&vigild_of(r)->uuids, ping_key(r->rest)) != NULL) {
+		http_call_trust(r->call);
+		return true;
+	}
+	if (has_tokens && find_form(r) == PING_BY_UUID) {
+		api_text(r->call, 404,
+		         "this UUID is not registered; see /v1/uuids in vigil-ping(7)");
+		return false;
+	}
+	if (http_call_is_sealed(r->call))
+		return true;
+	/* Otherwise an image in any web page could ping. */
+	if (!has_tokens && guard_is_browser(http_call_request(r->call))) {
+		api_text(r->call, 403, "a browser may ping only with a token or a registered UUID");
+		return false;
+	}
+	return admit_by_key(r);
+}
+
+/* A registered UUID is also recognized in the place of the slug, where it would become a name. */
+static void find_name(struct ping_request *q, enum ping_form form)
+{
+	const struct span given = form == PING_BY_UUID ? q->ping.key : q->ping.slug;
+	const char *registered = uuids_find(&vigild_of(&q->r)->uuids, given);
+	char hash[UUIDS_HASH_LEN + 1];
+
+	if (registered != NULL) {
+		q->secret = given;
+		snprintf(q->name, sizeof(q->name), "%s", registered);
+	} else if (form == PING_BY_UUID) {
+		q->secret = given;
+		uuids_hash(hash, given);
+		snprintf(q->name, sizeof(q->name), UNREGISTERED_PREFIX "%.*s", UUIDS_ID_LEN, hash);
+	} else {
+		snprintf(q->name, sizeof(q->name), "%.*s", (int)given.len, given.p);
+	}
+}
+
+/* ---- Parameters. */
+
+/* Returns false after replying with an error, as the next functions do. */
+static bool take_rid(struct ping_request *q)
+{
+	char *rid = q->context.rid;
+	int given = ping_job_get_text(&q->r, "rid", rid, sizeof(q->context.rid));
+	unsigned char id[ID_LEN];
+	struct err ignored;
+
+	if (given <= 0)
+		return given == 0;
+	if (strlen(rid) != ID_UUID_LEN || id_parse(rid, ID_UUID_LEN, id, &ignored) < 0) {
+		api_text(q->r.call, 400, "rid: a run is named by a UUID");
+		return false;
+	}
+	id_put_uuid(rid, id);
+	ping_hide_uuid(rid, ID_UUID_LEN, q->secret);
+	return true;
+}
+
+/*
+ * With every= and without grace=, the job is watched as by vigil run: the grace follows from the
+ * period, and is too short to be a limit for the run.
+ */
+static bool take_schedule(struct ping_request *q)
+{
+	struct ping_settings *s = &q->context.settings;
+	const struct job_entry *job = q->context.job;
+	char every[RECORD_EVERY_MAX + 1], grace[RECORD_EVERY_MAX + 1];
+	struct err e;
+
+	if (ping_job_get_text(&q->r, "every", every, sizeof(every)) < 0 ||
+	    ping_job_get_text(&q->r, "grace", grace, sizeof(grace)) < 0)
+		return false;
+	if ((every[0] != '\0' && ping_set_every(s, every, &e) < 0) ||
+	    (grace[0] != '\0' && ping_set_grace(s, grace, &e) < 0)) {
+		api_text(q->r.call, 400, e.msg);
+		return false;
+	}
+	if (every[0] != '\0' && grace[0] == '\0') {
+		s->has_run_limit = false;
+		if (job == NULL || strcmp(job->every, s->every) != 0)
+			s->grace_ns = PING_GRACE_DERIVED;
+	}
+	return true;
+}
+
+/* A ping counts even if its zone is wrong or has disappeared from the server. */
+static void take_zone(struct ping_request *q)
+{
+	struct ping_context *c = &q->context;
+	struct buf name = {0};
+	struct err e;
+	int r = consul_query_value(&q->r.query, "tz", &name, &e);
+	bool is_set = false;
+
+	buf_add_char(&name, '\0');
+	if (r > 0 && !name.failed && name.data[0] != '\0') {
+		r = ping_job_set_zone(c, name.data, &e);
+		is_set = r == 0;
+	}
+	if (!is_set && ping_job_set_zone(c, c->settings.zone, &e) < 0)
+		r = -1;
+	if (r < 0)
+		snprintf(q->waiting->warning, sizeof(q->waiting->warning), "tz is ignored: %s",
+		         e.msg);
+	buf_done(&name);
+}
+
+/* A job that pings each second would fill the log, so each warning is logged once an hour. */
+static void log_warning(struct vigild *d, const char *job, const char *text)
+{
+	struct ping_warnings *w = &d->ping_warnings;
+	uint32_t sum = crc32c(crc32c(0, job, strlen(job) + 1), text, strlen(text));
+	int64_t now_ns = clock_mono_ns();
+
+	if (now_ns - w->since_ns > WARNINGS_KEPT_NS)
+		*w = (struct ping_warnings){.since_ns = now_ns};
+	for (size_t i = 0; i < w->count; i++)
+		if (w->sums[i] == sum)
+			return;
+	if (w->count == PING_WARNINGS_MAX)
+		return;
+	w->sums[w->count++] = sum;
+	log_event(&d->service.serve.log, LOG_WARN, "a part of a ping is ignored",
+	          (const struct log_field[]){{.name = "job", .text = job},
+	                                     {.name = "warning", .text = text}},
+	          2);
+}
+
+/* Scripts may have sent unknown parameters for a long time, so they are not refused. */
+static void warn_of_params(struct ping_request *q)
+{
+	static const char *const known[] = {"every", "grace", "tz", "rid", "create", NULL};
+	struct span name = ping_job_unknown_param(q->ping.query, known);
+	char *text = q->waiting->warning;
+	const size_t size = sizeof(q->waiting->warning);
+	char shown[PARAM_SHOWN_MAX + ID_UUID_LEN];
+
+	if (name.p != NULL) {
+		/* Hiding comes before cutting, or a part of the UUID could remain. */
+		snprintf(shown, sizeof(shown), "%.*s", (int)name.len, name.p);
+		ping_hide_uuid(shown, strlen(shown), q->secret);
+		snprintf(text, size,
+		         "unknown parameter '%.*s'; known are every, grace, tz, rid, create",
+		         PARAM_SHOWN_MAX, shown);
+	}
+	ping_hide_uuid(text, strlen(text), q->secret);
+	if (text[0] != '\0')
+		log_warning(vigild_of(&q->r), q->name, text);
 }
 
 /* ---- The record. */
 
-/* The grace that was given before, with the same schedule; else what that gives by itself. */
-static int64_t find_grace(const struct schedule *s, const struct run_record *r,
-                          const struct job_entry *job)
+static int take_start_with_rid(const struct run_record *r, void *arg, struct err *e)
 {
-	if (job != NULL && job->due_ns != 0 && span_is(r->every, span_str(job->every)) &&
-	    job->grace_ns != schedule_grace_ns(s, job->begin_ns, clock_east_s))
-		return job->grace_ns;
-	return schedule_grace_ns(s, r->at_ns, clock_east_s);
-}
+	struct ping_context *c = arg;
 
-/* How often it runs: by ?every=, else as it was said before. */
-static int put_schedule(struct run_record *r, const struct ping_texts *t,
-                        const struct job_entry *job, struct err *e)
-{
-	struct schedule schedule = {0};
-	uint64_t grace_ns;
-	int64_t next_ns;
-
-	r->every = (struct span){t->every.data, t->every.len - 1};
-	if (schedule_read(t->every.data, &schedule, e) < 0)
-		return -1;
-	next_ns = schedule_due_ns(&schedule, r->at_ns, clock_east_s);
-	if (schedule.kind == SCHEDULE_NONE || next_ns == SCHEDULE_NEVER)
+	(void)e;
+	if (r->kind != RECORD_BEGAN && r->kind != RECORD_ENDED)
 		return 0;
-	r->due_ns = next_ns;
-	r->grace_ns = find_grace(&schedule, r, job);
-	if (t->grace.len > 1) {
-		if (text_duration_ns(t->grace.data, &grace_ns, e) < 0)
-			return -1;
-		r->grace_ns =
-		    grace_ns > SCHEDULE_PERIOD_MAX_NS ? SCHEDULE_PERIOD_MAX_NS : (int64_t)grace_ns;
+	/* Stopping at an end without a start saves clients that never send one the whole search. */
+	if (!span_is(r->rid, span_str(c->rid)))
+		return r->kind == RECORD_ENDED && r->at_ns == r->end_ns;
+	if (r->kind == RECORD_BEGAN) {
+		snprintf(c->run, sizeof(c->run), "%.*s", (int)r->id.len, r->id.p);
+		c->run_begin_ns = r->at_ns;
 	}
-	return 0;
+	return 1;
 }
 
-/*
- * The run that ends: the one that the client names, else the one that began last.  Of many at once
- * the table has the oldest ones and the newest; of others the store knows the begin.
- */
-static void find_run(struct job_store *s, const struct job_entry *job, struct run_record *r,
-                     struct ping_texts *t)
-{
-	struct span rid = {t->rid.data, t->rid.len - 1};
-	const struct job_run *run = NULL;
-	struct err ignored;
-
-	if (job == NULL)
-		return;
-	if (rid.len > 0) {
-		(void)job_store_begin_of(s, job, rid, &r->at_ns, &ignored);
-		return;
-	}
-	if (job->running_count == 0)
-		return;
-	run = &job->running[job->running_count - 1];
-	/* The table may change before the record is added. */
-	memcpy(t->id, run->id, sizeof(t->id));
-	r->id = span_str(t->id);
-	r->at_ns = run->begin_ns;
-}
-
-/* The run that says something: the one that the client names, else the one that began last. */
-static struct span find_speaker(const struct job_entry *job, struct ping_texts *t)
-{
-	if (t->rid.len > 1)
-		return (struct span){t->rid.data, t->rid.len - 1};
-	if (job != NULL && job->running_count > 0)
-		memcpy(t->run, job->running[job->running_count - 1].id, sizeof(t->run));
-	return span_str(t->run);
-}
-
-static void end_record(struct run_record *r, const struct ping *p)
-{
-	r->kind = RECORD_ENDED;
-	r->took_ns = r->end_ns > r->at_ns ? r->end_ns - r->at_ns : 0;
-	r->status = p->status;
-	r->end = p->status == 0 ? RUN_GOOD : p->status == TOOL_TEMPFAIL ? RUN_LEFT_OUT : RUN_FAILED;
-}
-
-static int make_record(const struct api_request *q, const struct ping *p, struct ping_texts *t,
-                       struct run_record *ret, struct err *e)
-{
-	const struct job_entry *job =
-	    jobs_find(vigild_of(q)->store.jobs, span_str(PING_HOST), span_str(PING_HOST), p->slug);
-	struct span rid = {t->rid.data, t->rid.len - 1};
-	int64_t now_ns = clock_wall_ns();
-
-	*ret = (struct run_record){.kind = RECORD_BEGAN,
-	                           .host = span_str(PING_HOST),
-	                           .user = span_str(PING_HOST),
-	                           .job = p->slug,
-	                           .at_ns = now_ns,
-	                           .fails = 1,
-	                           .is_open = true};
-	if (rid.len > 0 && !id_is_uuid(rid.p, rid.len))
-		return err_set(e, EINVAL, "rid: a run is named by a UUID");
-	if (jobs_check_place(vigild_of(q)->store.jobs, ret->host, ret->user, ret->job, e) < 0)
-		return -1;
-	if (t->every.len == 1 && job != NULL) {
-		buf_clear(&t->every);
-		buf_add(&t->every, job->every, strlen(job->every) + 1);
-	}
-	if (buf_ok(&t->every, e) < 0 || vigild_make_id(t->id, now_ns, e) < 0)
-		return -1;
-	ret->id = rid.len > 0 && p->kind != PING_LOG ? rid : (struct span){t->id, ID_UUID_LEN};
-	if (p->kind == PING_LOG) {
-		ret->kind = RECORD_SAID;
-		ret->run = find_speaker(job, t);
-		return 0;
-	}
-	if (p->kind == PING_END) {
-		ret->end_ns = now_ns;
-		find_run(&vigild_of(q)->store, job, ret, t);
-		end_record(ret, p);
-		if (job != NULL && ret->at_ns == now_ns) /* it has no begin: since the last end */
-			said_put(&vigild_of(q)->store, job, rid, job->end_ns, &t->said);
-		else
-			said_put(&vigild_of(q)->store, job, ret->id, ret->at_ns, &t->said);
-	}
-	return put_schedule(ret, t, job, e);
-}
-
-/* The end of the body, at the begin of a line where there is one. */
-static void put_output(struct buf *to, struct span body)
+/* Appends the end of the text as a JSON string, from the beginning of a line if there is one. */
+static void put_output(struct buf *to, struct span text)
 {
 	const char *lf;
 
-	if (body.len > RECORD_OUTPUT_MAX) {
-		body.p += body.len - RECORD_OUTPUT_MAX;
-		body.len = RECORD_OUTPUT_MAX;
-		lf = memchr(body.p, '\n', body.len);
+	if (text.len > RECORD_OUTPUT_MAX) {
+		text.p += text.len - RECORD_OUTPUT_MAX;
+		text.len = RECORD_OUTPUT_MAX;
+		lf = memchr(text.p, '\n', text.len - 1);
 		if (lf != NULL) {
-			body.len -= (size_t)(lf + 1 - body.p);
-			body.p = lf + 1;
+			text.len -= (size_t)(lf + 1 - text.p);
+			text.p = lf + 1;
 		}
 	}
-	if (body.len > 0)
-		json_out_string(to, body.p, body.len);
+	if (text.len > 0)
+		json_out_string(to, text.p, text.len);
+}
+
+/* The output of an end begins with what the run has sent to /log. */
+static void collect_output(const struct ping_request *q, struct buf *to)
+{
+	const struct ping_context *c = &q->context;
+	struct job_store *store = &vigild_of(&q->r)->store;
+	struct buf text = {0};
+
+	if (q->ping.kind == PING_END && c->run[0] != '\0')
+		said_put(store, c->job, span_str(c->run), c->run_begin_ns, &text);
+	else if (q->ping.kind == PING_END && c->job != NULL)
+		said_put(store, c->job, span_str(c->rid), c->job->end_ns, &text);
+	buf_add(&text, q->r.body.p, q->r.body.len);
+	/* Verbose clients log the URL that they ping. */
+	ping_hide_uuid(text.data, text.len, q->secret);
+	put_output(to, (struct span){text.data, text.len});
+	buf_done(&text);
+}
+
+/* The record of /log has no schedule, so a new job needs another record before it. */
+static int add_new_job(struct intake *in, struct ping_context *c, struct err *e)
+{
+	struct run_record record;
+
+	ping_make_scheduled(c, &record);
+	return intake_add(in, &record, e) < 0 ? -1 : vigild_make_id(c->id, c->now_ns, e);
+}
+
+static int add_records(struct ping_request *q, struct err *e)
+{
+	struct vigild *d = vigild_of(&q->r);
+	struct ping_context *c = &q->context;
+	struct run_record record;
+	struct buf output = {0};
+	int r = 0;
+
+	if (!ping_find_run(c, q->ping.kind))
+		(void)job_store_each(&d->store, c->job, JOB_STORE_RUNS, take_start_with_rid, c, e);
+	if (q->ping.kind == PING_LOG && c->job == NULL && add_new_job(&d->intake, c, e) < 0)
+		return -1;
+	ping_make_record(c, &q->ping, &record);
+	collect_output(q, &output);
+	if (!output.failed)
+		record.output = (struct span){output.data, output.len};
+	if (q->ping.kind != PING_LOG || record.output.len > 0)
+		r = intake_add(&d->intake, &record, e);
+	buf_done(&output);
+	return r;
 }
 
 /* ---- The request. */
 
-static int get_texts(const struct api_request *r, struct ping_texts *t)
+static void answer_ping(struct vigild *d, struct intake_wait *wait, const struct err *why)
 {
-	struct {
-		const char *name;
-		struct buf *to;
-	} all[] = {{"every", &t->every}, {"grace", &t->grace}, {"rid", &t->rid}};
+	const struct waiting_ping *w = (const struct waiting_ping *)wait;
+	char text[sizeof(w->warning) + 16] = "OK";
+	struct api_head head = {0};
 
-	for (size_t i = 0; i < 3; i++) {
-		if (dispatch_get_param(r, all[i].name, all[i].to) < 0)
-			return -1;
-		if (all[i].to->len > 0 && memchr(all[i].to->data, '\0', all[i].to->len) != NULL) {
-			api_textf(r->call, 400, "%s: it is no text", all[i].name);
-			return -1;
-		}
-		buf_add_char(all[i].to, '\0');
+	(void)d;
+	if (why != NULL) {
+		api_answer_failure(wait->pending.call, why);
+		return;
 	}
-	return 0;
+	if (w->warning[0] != '\0')
+		snprintf(text, sizeof(text), "OK\nwarning: %s\n", w->warning);
+	/* runitor sends as much output as this header allows. */
+	api_head_add_u64(&head, "Ping-Body-Limit", RECORD_OUTPUT_MAX);
+	api_send_text(wait->pending.call, 200, &head, span_str(text));
 }
 
-static void take_ping(const struct api_request *r, const struct ping *p, struct ping_texts *t)
+static void take_ping(struct ping_request *q)
 {
-	struct vigild *d = vigild_of(r);
-	struct intake_wait *w = calloc(1, sizeof(*w));
-	struct run_record record;
+	struct vigild *d = vigild_of(&q->r);
 	struct err e;
 
-	if (w == NULL) {
-		api_text(r->call, 503, "out of memory");
+	q->waiting = calloc(1, sizeof(*q->waiting));
+	if (q->waiting == NULL) {
+		api_text(q->r.call, 503, "out of memory");
 		return;
 	}
-	w->done = answer_ping;
-	if (make_record(r, p, t, &record, &e) < 0) {
-		if (e.code == ENOSPC || e.code == ENOMEM)
-			api_answer_failure(r->call, &e);
-		else
-			api_text(r->call, 400, e.msg);
-		free(w);
-		return;
-	}
-	buf_add(&t->said, r->body.p, r->body.len);
-	put_output(&t->output, (struct span){t->said.data, t->said.len});
-	record.output = (struct span){t->output.data, t->output.len};
-	if ((p->kind != PING_LOG || record.output.len > 0) &&
-	    intake_add(&d->intake, &record, &e) < 0) {
-		api_answer_failure(r->call, &e);
-		free(w);
+	take_zone(q);
+	warn_of_params(q);
+	if (add_records(q, &e) < 0) {
+		api_answer_failure(q->r.call, &e);
+		free(q->waiting);
 		return;
 	}
 	d->stat.pings++;
-	intake_wait_for(&d->intake, w, r->call);
+	q->waiting->wait.done = answer_ping;
+	intake_wait_for(&d->intake, &q->waiting->wait, q->r.call);
 }
 
 void api_ping(const struct api_request *r)
 {
-	struct ping_texts t = {0};
-	struct ping p;
+	const enum ping_form form = find_form(r);
+	struct ping_request q = {.r = *r};
 	struct err e;
 
-	if (ping_parse(r->rest, &p, &e) < 0)
+	if (ping_parse(r->rest, r->query.text, form, &q.ping, &e) < 0) {
 		api_text(r->call, 404, e.msg);
-	else if (get_texts(r, &t) == 0)
-		take_ping(r, &p, &t);
-	buf_done(&t.every);
-	buf_done(&t.grace);
-	buf_done(&t.rid);
-	buf_done(&t.said);
-	buf_done(&t.output);
+		return;
+	}
+	q.r.query.text = q.ping.query;
+	find_name(&q, form);
+	if (ping_job_find(r, span_str(q.name), &q.context) && take_rid(&q) && take_schedule(&q))
+		take_ping(&q);
 }

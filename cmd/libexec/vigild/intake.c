@@ -1,7 +1,9 @@
 #include "intake.h"
 
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/hash.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "vigild.h"
@@ -57,6 +59,7 @@ int intake_commit(struct intake *in, struct err *e)
 		return err_set(e, EIO, "the store can take no more");
 	if (!in->has_records)
 		return 0;
+	memset(in->has_ping_records, 0, sizeof(in->has_ping_records));
 	if (job_store_commit(&in->d->store, clock_wall_ns(), e) == 0) {
 		in->has_records = false;
 		in->is_full = false;
@@ -73,6 +76,20 @@ int intake_commit(struct intake *in, struct err *e)
 	return -1;
 }
 
+static size_t bucket_of(struct span job)
+{
+	return crc32c(0, job.p, job.len) % INTAKE_PING_BUCKETS;
+}
+
+int intake_settle_ping_job(struct intake *in, struct span job, struct err *e)
+{
+	/* A record without a job, which forgets the host, concerns all jobs. */
+	if (!in->has_ping_records[bucket_of(job)] && !in->has_ping_records[bucket_of(span_str(""))])
+		return 0;
+	/* On a full disk the records are in the table nevertheless, and so will the next one be. */
+	return intake_commit(in, e) < 0 && in->failed ? -1 : 0;
+}
+
 int intake_add(struct intake *in, const struct run_record *r, struct err *e)
 {
 	if (job_store_is_full(&in->d->store) && intake_commit(in, e) < 0)
@@ -80,6 +97,8 @@ int intake_add(struct intake *in, const struct run_record *r, struct err *e)
 	if (job_store_add(&in->d->store, r, e) < 0)
 		return -1;
 	in->has_records = true;
+	if (span_is(r->host, span_str(PING_HOST)))
+		in->has_ping_records[bucket_of(r->job)] = true;
 	return 0;
 }
 

@@ -12,6 +12,8 @@
 #include "daemon/dispatch.h"
 #include "vigil/run_record.h"
 
+#define INTAKE_PING_BUCKETS 1024
+
 struct vigild;
 
 /* A client that waits; embedded in its owner as the first member, and allocated by malloc(). */
@@ -31,6 +33,7 @@ struct intake {
 	uv_check_t turn; /* the end of each turn of the loop */
 	struct intake_wait *first, **last;
 	bool has_records;
+	bool has_ping_records[INTAKE_PING_BUCKETS]; /* by a checksum of the job's name */
 	bool has_lost; /* records of clients that still wait; why says how */
 	struct err why;
 	bool is_full; /* the disk was, at the last commit */
@@ -46,5 +49,10 @@ int intake_add(struct intake *in, const struct run_record *r, struct err *e);
 void intake_wait_for(struct intake *in, struct intake_wait *w, struct http_call *c);
 /* Write now what was added: for records that no client waits for. */
 int intake_commit(struct intake *in, struct err *e);
+/*
+ * Commits now if records of this ping job are waiting, so that the table shows the job as they
+ * leave it.  A ping's record depends on that state.
+ */
+int intake_settle_ping_job(struct intake *in, struct span job, struct err *e);
 
 #endif

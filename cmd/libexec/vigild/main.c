@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "daemon/daemon.h"
 #include "deliver.h"
 #include "evlog/event/model.h"
 #include "os/clock.h"
@@ -13,6 +14,7 @@
 #include "os/file.h"
 #include "os/rand.h"
 #include "tool/location.h"
+#include "tool/log_env.h"
 #include "tool/vigil_serve.h"
 #include "tool/workdir.h"
 
@@ -21,6 +23,10 @@
 #define WORD_SECONDS 60
 #define KEEP_SECONDS 300
 #define PROBE_BYTES  65536
+
+/* The defaults of Healthchecks. */
+#define PING_EVERY    "1d"
+#define PING_GRACE_NS (3600 * CLOCK_NS_PER_SEC)
 
 int vigild_make_id(char id[ID_UUID_LEN], int64_t now_ns, struct err *e)
 {
@@ -66,12 +72,7 @@ void vigild_speak_for(struct vigild *d, struct span host, const char *trouble)
 
 bool vigild_knows_host(const struct vigild *d, const char *name)
 {
-	const struct jobs *jobs = d->store.jobs;
-
-	for (size_t i = 0; i < jobs_host_count(jobs); i++)
-		if (strcmp(jobs_host_at(jobs, i)->name, name) == 0)
-			return true;
-	return false;
+	return jobs_host_named(d->store.jobs, name) != NULL;
 }
 
 static void keep_table(struct vigild *d)
@@ -217,7 +218,8 @@ static void open_data(void *ctx)
 		tool_die(TOOL_CANTCREAT, &e);
 	workdir_close(&dir);
 	if (job_store_open(&d->store, d->dir.data, true, now_ns, &e) < 0 ||
-	    outbox_open(&d->outbox, d->dir.data, now_ns, &e) < 0 || targets_open(d, &e) < 0)
+	    outbox_open(&d->outbox, d->dir.data, now_ns, &e) < 0 || targets_open(d, &e) < 0 ||
+	    uuids_open(&d->uuids, d->dir.data, &d->service.serve.log, &e) < 0)
 		tool_fail(&e);
 	jobs_set_silence(d->store.jobs, d->silence_ns);
 }
@@ -269,6 +271,7 @@ static void close_data(void *ctx)
 	targets_close(&d->targets);
 	managers_close(&d->managers);
 	peers_close(&d->peers);
+	uuids_close(&d->uuids);
 	outbox_close(&d->outbox);
 	job_store_close(&d->store);
 	buf_done(&d->dir);
@@ -303,6 +306,14 @@ static void take_option(void *ctx, struct opts *o, int c)
 	case SERVE_SILENCE:
 		d->silence_ns = opts_duration_ns(o);
 		break;
+	case SERVE_PING_EVERY:
+		if (ping_set_every(&d->ping_defaults, o->arg, &e) < 0)
+			opts_bad(o, "%s", e.msg);
+		break;
+	case SERVE_PING_GRACE:
+		if (ping_set_grace(&d->ping_defaults, o->arg, &e) < 0)
+			opts_bad(o, "%s", e.msg);
+		break;
 	case SERVE_GATHER:
 		d->teller.gather_ns = opts_duration_ns(o);
 		break;
@@ -323,11 +334,43 @@ static const struct service_spec service = {
     .done = close_data,
 };
 
+static bool listens_beyond_loopback(const struct serve_config *cfg)
+{
+	for (size_t i = 0; i < cfg->listen_count; i++)
+		if (!daemon_is_local(cfg->listen[i]))
+			return true;
+	return false;
+}
+
+/* These are not refused, because servers that work today have them. */
+static void warn_of_options(const struct vigild *d)
+{
+	const struct serve_config *cfg = &d->service.serve.cfg;
+	struct log log;
+
+	log_open_from_env(&log);
+	if (cfg->allows_plain && cfg->token_file == NULL && listens_beyond_loopback(cfg))
+		log_event(
+		    &log, LOG_WARN,
+		    "with --allow-plaintext-clients and no --token-file, anyone who can connect "
+		    "can read the output of jobs, mute them and forget hosts: add --token-file",
+		    NULL, 0);
+	if (d->silence_ns > 0 && d->silence_ns <= WORD_SECONDS * CLOCK_NS_PER_SEC)
+		log_event(
+		    &log, LOG_WARN,
+		    "hosts report once a minute, so with this --silence they are reported as gone "
+		    "between two reports: use 2m or more",
+		    NULL, 0);
+}
+
 static int run_server(struct opts *o)
 {
-	static struct vigild d = {.teller = {.gather_ns = TELLER_GATHER_NS}};
+	static struct vigild d = {
+	    .teller = {.gather_ns = TELLER_GATHER_NS},
+	    .ping_defaults = {.every = PING_EVERY, .grace_ns = PING_GRACE_NS}};
 
 	service_take_options(&d.service, &service, o, &d);
+	warn_of_options(&d);
 	(void)setenv("UV_THREADPOOL_SIZE", THREADS, 0);
 	return service_run(&d.service, &d, &d);
 }

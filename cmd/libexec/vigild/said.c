@@ -30,7 +30,8 @@ static bool is_wanted(const struct said_texts *t, const struct run_record *r)
 static bool is_first(const struct said_texts *t, const struct run_record *r)
 {
 	if (t->run.len > 0)
-		return r->kind == RECORD_BEGAN && span_is(r->id, t->run);
+		return (r->kind == RECORD_BEGAN && span_is(r->id, t->run)) ||
+		       (r->kind == RECORD_ENDED && span_is(r->rid, t->run));
 	if (t->job->running_count > 0)
 		return r->kind == RECORD_BEGAN && span_is(r->id, span_str(t->job->running[0].id));
 	return r->kind == RECORD_ENDED && r->end_ns <= t->since_ns;

@@ -23,16 +23,24 @@
 #include "targets.h"
 #include "teller.h"
 #include "tool/service.h"
+#include "uuids.h"
 #include "vigil/job_store.h"
-
-/* The host and the user of jobs that are known by pings. */
-#define PING_HOST "ping"
+#include "vigil/ping_record.h"
 
 #define VIGILD_URL_MAX     320
 #define VIGILD_TROUBLE_MAX (sizeof(struct err) + 32)
 
 struct vigild_stat {
 	uint64_t reports, records, refused, pings;
+};
+
+#define PING_WARNINGS_MAX 256
+
+/* Checksums of the warnings about pings that were logged recently. */
+struct ping_warnings {
+	uint32_t sums[PING_WARNINGS_MAX];
+	size_t count;
+	int64_t since_ns;
 };
 
 struct vigild {
@@ -47,6 +55,9 @@ struct vigild {
 	struct managers managers;
 	struct peers peers;
 	struct shrinker shrinker;
+	struct uuids uuids;
+	struct ping_settings ping_defaults; /* of new ping jobs */
+	struct ping_warnings ping_warnings;
 	uv_timer_t clock;   /* each second */
 	int64_t worked_ns;  /* the wall time of the last periodic work */
 	int64_t silence_ns; /* 0: as jobs.h has it */
@@ -85,7 +96,14 @@ size_t vigild_note_trouble(struct host_note *note, const char *trouble);
 /* api_report.c */
 api_route_fn api_report; /* POST /v1/report */
 /* api_ping.c */
-api_route_fn api_ping; /* /ping/KEY/JOB */
+api_route_fn api_ping; /* /ping/UUID, /ping/KEY/JOB */
+/* Checks the credential in the address of a ping.  Returns false after replying with an error. */
+bool api_admit_ping(const struct api_request *r);
+/* api_ping_setup.c */
+api_route_fn api_set_schedule;  /* POST /v1/schedule */
+api_route_fn api_list_uuids;    /* GET /v1/uuids */
+api_route_fn api_register_uuid; /* POST /v1/uuids */
+api_route_fn api_revoke_uuids;  /* DELETE /v1/uuids */
 /* api_jobs.c */
 api_route_fn api_jobs;   /* /v1/jobs */
 api_route_fn api_job;    /* /v1/job */

@@ -28,18 +28,18 @@ static void each_right_allows_its_own(void **state)
 {
 	static const struct {
 		const char *token;
-		bool adds, reads, writes;
+		bool pings, adds, reads, writes;
 	} want[] = {
-	    {"nobody", false, false, false},
-	    {"adder", true, false, false},
-	    {"reader", false, true, false},
-	    {"writer", true, true, true},
+	    {"nobody", false, false, false, false}, {"pinger", true, false, false, false},
+	    {"adder", true, true, false, false},    {"reader", false, false, true, false},
+	    {"writer", true, true, true, true},
 	};
 	struct buf file = {0};
 	struct tokens t;
 	struct err e;
 
 	(void)state;
+	put_line(&file, "ping", "pinger");
 	put_line(&file, "add", "adder");
 	put_line(&file, "read", "reader");
 	put_line(&file, "write", "writer");
@@ -48,6 +48,7 @@ static void each_right_allows_its_own(void **state)
 		enum tokens_right has = tokens_right_of(&t, span_str(want[i].token));
 
 		assert_true(tokens_allow(has, TOKENS_NOTHING));
+		assert_int_equal(tokens_allow(has, TOKENS_PING), want[i].pings);
 		assert_int_equal(tokens_allow(has, TOKENS_ADD), want[i].adds);
 		assert_int_equal(tokens_allow(has, TOKENS_READ), want[i].reads);
 		assert_int_equal(tokens_allow(has, TOKENS_WRITE), want[i].writes);

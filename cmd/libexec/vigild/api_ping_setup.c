@@ -1,0 +1,235 @@
+/* api_ping_setup: sets the schedules of ping jobs, and registers, lists and revokes their UUIDs. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_out.h"
+#include "os/clock.h"
+#include "os/rand.h"
+#include "ping_job.h"
+#include "vigild.h"
+
+struct waiting_setup {
+	struct intake_wait wait;
+	struct uuid_entry entry;    /* an empty hash: only the schedule is set */
+	char uuid[ID_UUID_LEN + 1]; /* if the server has generated it */
+};
+
+/* ---- Parameters.  These functions return false after replying with an error. */
+
+/* Messages repeat no parameter and no name, because a UUID may have been put there by mistake. */
+static bool take_job(const struct api_request *r, const char *const *known,
+                     char job[PING_SLUG_MAX + 1])
+{
+	if (ping_job_unknown_param(r->query.text, known).p != NULL) {
+		api_text(r->call, 400, "a parameter is unknown; vigil-ping(7) lists them");
+		return false;
+	}
+	if (ping_job_get_text(r, "job", job, PING_SLUG_MAX + 1) < 0)
+		return false;
+	if (!ping_is_slug(span_str(job))) {
+		api_text(r->call, 400, "job: give a name of letters, digits, '-', '_' and '.'");
+		return false;
+	}
+	return true;
+}
+
+static bool take_settings(const struct api_request *r, struct ping_context *c)
+{
+	char every[RECORD_EVERY_MAX + 1], grace[RECORD_EVERY_MAX + 1], zone[RECORD_ZONE_MAX + 1];
+	struct ping_settings *s = &c->settings;
+	const char *wrong = NULL;
+	struct err e;
+
+	if (ping_job_get_text(r, "every", every, sizeof(every)) < 0 ||
+	    ping_job_get_text(r, "grace", grace, sizeof(grace)) < 0 ||
+	    ping_job_get_text(r, "tz", zone, sizeof(zone)) < 0)
+		return false;
+	/* A job from before there were defaults has no grace. */
+	if (s->every[0] == '\0' && s->grace_ns == 0 && every[0] != '\0')
+		s->grace_ns = vigild_of(r)->ping_defaults.grace_ns;
+	if (every[0] != '\0' && ping_set_every(s, every, &e) < 0)
+		wrong = "every";
+	else if (grace[0] != '\0' && ping_set_grace(s, grace, &e) < 0)
+		wrong = "grace";
+	else if (ping_job_set_zone(c, consul_query_has(&r->query, "tz") ? zone : s->zone, &e) < 0)
+		wrong = "tz";
+	if (wrong != NULL)
+		api_textf(r->call, 400, "%s: %s", wrong, e.msg);
+	return wrong == NULL;
+}
+
+static bool generate_uuid(const struct api_request *r, struct waiting_setup *w)
+{
+	unsigned char id[ID_LEN];
+	struct err e;
+
+	if (rand_bytes(id, sizeof(id), &e) < 0) {
+		api_answer_failure(r->call, &e);
+		return false;
+	}
+	id_make_uuid4(id);
+	id_put_uuid(w->uuid, id);
+	uuids_hash(w->entry.hash, span_str(w->uuid));
+	return true;
+}
+
+/* The UUID comes in the body, which keeps it out of command lines and the logs of proxies. */
+static bool take_uuid(const struct api_request *r, struct waiting_setup *w)
+{
+	char given[ID_UUID_LEN + 1];
+	struct span uuid = r->body;
+	const char *owner;
+
+	if (uuid.len == 0)
+		return generate_uuid(r, w);
+	while (uuid.len > 0 && (uuid.p[uuid.len - 1] == '\n' || uuid.p[uuid.len - 1] == '\r'))
+		uuid.len--;
+	if (!id_is_uuid(uuid.p, uuid.len)) {
+		api_text(r->call, 400, "the body must be a UUID, or empty for a new one");
+		return false;
+	}
+	snprintf(given, sizeof(given), "%.*s", (int)uuid.len, uuid.p);
+	if (strcasestr(w->entry.job, given) != NULL) {
+		api_text(r->call, 400, "job: names are public, so it must not contain the UUID");
+		return false;
+	}
+	owner = uuids_find(&vigild_of(r)->uuids, uuid);
+	if (owner != NULL && strcmp(owner, w->entry.job) != 0) {
+		api_textf(r->call, 409, "this UUID is registered for the job '%s'; revoke it first",
+		          owner);
+		return false;
+	}
+	uuids_hash(w->entry.hash, uuid);
+	return true;
+}
+
+/* ---- Replies. */
+
+static void put_id(struct buf *b, const struct uuid_entry *entry)
+{
+	json_out_key(b, "id");
+	json_out_string(b, entry->hash, UUIDS_ID_LEN);
+}
+
+static void answer_setup(struct vigild *d, struct intake_wait *wait, const struct err *why)
+{
+	const struct waiting_setup *w = (const struct waiting_setup *)wait;
+	const struct span host = span_str(PING_HOST);
+	const struct job_entry *job = jobs_find(d->store.jobs, host, host, span_str(w->entry.job));
+	struct buf b = {0};
+
+	if (why != NULL) {
+		api_answer_failure(wait->pending.call, why);
+		return;
+	}
+	buf_add_char(&b, '{');
+	api_put_text(&b, "job", w->entry.job);
+	if (job != NULL) {
+		api_put_text(&b, "every", job->every);
+		api_put_u64(&b, "grace_ms", (uint64_t)(job->grace_ns / CLOCK_NS_PER_MS));
+		api_put_text(&b, "tz", job->zone);
+	}
+	if (job != NULL && job->due_ns != 0)
+		api_put_time(&b, "due", job->due_ns);
+	if (w->entry.hash[0] != '\0')
+		put_id(&b, &w->entry);
+	if (w->uuid[0] != '\0')
+		api_put_text(&b, "uuid", w->uuid);
+	buf_add_char(&b, '}');
+	api_send_json(wait->pending.call, &b);
+	buf_done(&b);
+}
+
+/* ---- Routes. */
+
+/* The job comes first: after a crash in between, it is reported for not pinging. */
+static int store_setup(struct vigild *d, const struct ping_context *c,
+                       const struct uuid_entry *entry, struct err *e)
+{
+	struct run_record record;
+
+	ping_make_scheduled(c, &record);
+	if (intake_add(&d->intake, &record, e) < 0)
+		return -1;
+	if (entry->hash[0] == '\0')
+		return 0;
+	return intake_commit(&d->intake, e) < 0 ? -1 : uuids_add(&d->uuids, entry, e);
+}
+
+static void set_up_job(const struct api_request *r, bool registers)
+{
+	static const char *const known[] = {"job", "every", "grace", "tz", NULL};
+	struct waiting_setup setup = {.wait = {.done = answer_setup}};
+	struct vigild *d = vigild_of(r);
+	struct waiting_setup *w;
+	struct ping_context c;
+	struct err e = {.code = ENOMEM, .msg = "out of memory"};
+
+	if (!take_job(r, known, setup.entry.job) || (registers && !take_uuid(r, &setup)) ||
+	    !ping_job_find(r, span_str(setup.entry.job), &c) || !take_settings(r, &c))
+		return;
+	w = malloc(sizeof(*w));
+	if (w == NULL || store_setup(d, &c, &setup.entry, &e) < 0) {
+		api_answer_failure(r->call, &e);
+		free(w);
+		return;
+	}
+	*w = setup;
+	intake_wait_for(&d->intake, &w->wait, r->call);
+}
+
+void api_set_schedule(const struct api_request *r)
+{
+	if (r->body.len > 0)
+		api_text(r->call, 400, "the parameters belong in the URL, not in the body");
+	else
+		set_up_job(r, false);
+}
+
+void api_register_uuid(const struct api_request *r)
+{
+	set_up_job(r, true);
+}
+
+void api_list_uuids(const struct api_request *r)
+{
+	const struct uuids *u = &vigild_of(r)->uuids;
+	struct buf b = {0};
+
+	buf_add_char(&b, '[');
+	for (size_t i = 0; i < u->count; i++) {
+		buf_add_str(&b, i > 0 ? ",{" : "{");
+		api_put_text(&b, "job", u->list[i].job);
+		put_id(&b, &u->list[i]);
+		buf_add_char(&b, '}');
+	}
+	buf_add_char(&b, ']');
+	api_send_json(r->call, &b);
+	buf_done(&b);
+}
+
+void api_revoke_uuids(const struct api_request *r)
+{
+	static const char *const known[] = {"job", "id", NULL};
+	char job[PING_SLUG_MAX + 1], id[UUIDS_ID_LEN + 1];
+	struct err e;
+	int removed;
+
+	if (!take_job(r, known, job) || ping_job_get_text(r, "id", id, sizeof(id)) < 0)
+		return;
+	/* An unset variable in a script must not revoke all UUIDs of the job. */
+	if (consul_query_has(&r->query, "id") && strlen(id) != UUIDS_ID_LEN) {
+		api_textf(r->call, 400, "id: it has %d hex digits; GET /v1/uuids lists them",
+		          UUIDS_ID_LEN);
+		return;
+	}
+	removed = uuids_remove(&vigild_of(r)->uuids, job, id, &e);
+	if (removed < 0)
+		api_answer_failure(r->call, &e);
+	else if (removed == 0)
+		api_text(r->call, 404, "no such UUID is registered; GET /v1/uuids lists them");
+	else
+		api_text(r->call, 200, "done");
+}

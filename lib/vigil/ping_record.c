@@ -1,0 +1,186 @@
+#include "vigil/ping_record.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/text.h"
+
+/* ---- Settings. */
+
+struct ping_settings ping_settings_of(const struct job_entry *job,
+                                      const struct ping_settings *defaults)
+{
+	struct ping_settings s = *defaults;
+
+	if (job != NULL) {
+		snprintf(s.every, sizeof(s.every), "%s", job->every);
+		snprintf(s.zone, sizeof(s.zone), "%s", job->zone);
+		s.grace_ns = job->grace_ns;
+	}
+	s.has_run_limit = true;
+	return s;
+}
+
+int ping_set_every(struct ping_settings *s, const char *text, struct err *e)
+{
+	struct schedule ignored;
+
+	if (strcmp(text, "off") == 0)
+		text = "";
+	if (schedule_read(text, &ignored, e) < 0)
+		return -1;
+	snprintf(s->every, sizeof(s->every), "%s", text);
+	/* Records store tabs as spaces, and the text is compared with the stored one. */
+	for (char *tab = s->every; (tab = strchr(tab, '\t')) != NULL;)
+		*tab = ' ';
+	return 0;
+}
+
+int ping_set_grace(struct ping_settings *s, const char *text, struct err *e)
+{
+	uint64_t ns;
+
+	if (text_duration_ns(text, &ns, e) < 0)
+		return -1;
+	s->grace_ns = ns > SCHEDULE_PERIOD_MAX_NS ? SCHEDULE_PERIOD_MAX_NS : (int64_t)ns;
+	return 0;
+}
+
+/* ---- Runs. */
+
+/* Earlier versions used the rid as the id of the run. */
+static bool has_rid(const struct job_run *run, const char *rid)
+{
+	return strcmp(run->rid, rid) == 0 || strcasecmp(run->id, rid) == 0;
+}
+
+bool ping_find_run(struct ping_context *c, enum ping_kind kind)
+{
+	bool takes_latest = kind == PING_START || c->rid[0] == '\0';
+
+	for (uint32_t i = c->job != NULL ? c->job->running_count : 0; i-- > 0;) {
+		const struct job_run *run = &c->job->running[i];
+
+		if (takes_latest || has_rid(run, c->rid)) {
+			memcpy(c->run, run->id, sizeof(c->run));
+			c->run_begin_ns = run->begin_ns;
+			return true;
+		}
+	}
+	return takes_latest || c->job == NULL;
+}
+
+/* ---- Records. */
+
+static struct schedule schedule_of(const struct ping_context *c)
+{
+	struct schedule s = {0};
+	struct err ignored;
+
+	(void)schedule_read(c->settings.every, &s, &ignored);
+	return s;
+}
+
+static int64_t zero_if_never(int64_t time_ns)
+{
+	return time_ns == SCHEDULE_NEVER ? 0 : time_ns;
+}
+
+static struct run_record new_record(const struct ping_context *c, enum run_record_kind kind)
+{
+	const struct schedule s = schedule_of(c);
+	struct run_record r = {.kind = kind,
+	                       .host = span_str(PING_HOST),
+	                       .user = span_str(PING_HOST),
+	                       .job = c->name,
+	                       .id = span_str(c->id),
+	                       .at_ns = c->now_ns,
+	                       .every = span_str(c->settings.every),
+	                       .zone = span_str(c->settings.zone),
+	                       .due_ns = zero_if_never(schedule_due_ns(&s, c->now_ns, c->east)),
+	                       .grace_ns = c->settings.grace_ns,
+	                       .fails = 1,
+	                       .is_open = true};
+
+	if (r.grace_ns == PING_GRACE_DERIVED)
+		r.grace_ns = r.due_ns != 0 ? schedule_grace_ns(&s, c->now_ns, c->east) : 0;
+	return r;
+}
+
+static bool keeps_schedule(const struct ping_context *c)
+{
+	return c->job != NULL && strcmp(c->job->every, c->settings.every) == 0 &&
+	       strcmp(c->job->zone, c->settings.zone) == 0;
+}
+
+/*
+ * A start does not postpone the time by which a success is needed; otherwise a job that restarts
+ * for ever would never be reported.  A job that is past that time or has an alert already gets the
+ * whole grace.
+ */
+static int64_t limit_of_start(const struct ping_context *c, int64_t grace_ns)
+{
+	const struct job_entry *job = c->job;
+
+	if (!c->settings.has_run_limit || grace_ns == 0)
+		return 0;
+	if (keeps_schedule(c) && (job->trouble.kind == TROUBLE_NONE || job->trouble.over_ns != 0) &&
+	    job->ran_due_ns != 0 && job->ran_due_ns < c->now_ns &&
+	    job->ran_due_ns + grace_ns > c->now_ns)
+		return job->ran_due_ns + grace_ns;
+	return c->now_ns + grace_ns;
+}
+
+/*
+ * A failure restarts the period too.  Its alert lasts until a success, and would otherwise take
+ * turns with one for being late.
+ */
+static void make_end(const struct ping_context *c, int status, struct run_record *r)
+{
+	const struct schedule s = schedule_of(c);
+
+	r->end_ns = c->now_ns;
+	r->next_ns = r->due_ns;
+	r->status = status;
+	r->end = status == 0 ? RUN_GOOD : RUN_FAILED;
+	if (c->run[0] == '\0')
+		return;
+	r->id = span_str(c->run);
+	r->at_ns = c->run_begin_ns;
+	r->took_ns = r->end_ns > r->at_ns ? r->end_ns - r->at_ns : 0;
+	/* A long run that ends just before the next time of cron is not that time's run. */
+	r->due_ns = zero_if_never(schedule_due_ns(&s, r->at_ns, c->east));
+	r->next_ns = zero_if_never(schedule_next_ns(&s, r->end_ns, c->east));
+	if (r->next_ns < r->due_ns && r->at_ns <= r->end_ns)
+		r->next_ns = r->due_ns;
+}
+
+void ping_make_record(const struct ping_context *c, const struct ping *p, struct run_record *ret)
+{
+	static const enum run_record_kind kinds[] = {
+	    [PING_END] = RECORD_ENDED, [PING_START] = RECORD_BEGAN, [PING_LOG] = RECORD_SAID};
+
+	*ret = new_record(c, kinds[p->kind]);
+	ret->rid = span_str(c->rid);
+	if (p->kind == PING_END) {
+		make_end(c, p->status, ret);
+	} else if (p->kind == PING_START) {
+		ret->replaces = span_str(c->run);
+		ret->limit_ns = limit_of_start(c, ret->grace_ns);
+	} else {
+		ret->run = span_str(c->run[0] != '\0' ? c->run : c->rid);
+	}
+}
+
+void ping_make_scheduled(const struct ping_context *c, struct run_record *ret)
+{
+	const struct schedule s = schedule_of(c);
+
+	*ret = new_record(c, RECORD_SCHEDULED);
+	/* Sending the same settings again, as configuration management does, delays no alert. */
+	if (keeps_schedule(c))
+		ret->due_ns = c->job->ran_due_ns != 0 ? c->job->ran_due_ns : c->job->due_ns;
+	else if (c->job != NULL && c->job->end_ns != 0)
+		ret->due_ns = zero_if_never(schedule_due_ns(&s, c->job->end_ns, c->east));
+}
