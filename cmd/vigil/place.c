@@ -125,13 +125,11 @@ static int open_shared_dir(const char *path, struct err *e)
 
 /* ---- Writing. */
 
-static int open_private_dir(const char *given, struct buf *path, struct err *e)
+static int open_private_dir(const struct buf *path, struct err *e)
 {
 	int dir;
 
-	if ((!put_named(path, given) && !put_named(path, tool_env(VARIABLE)) &&
-	     tool_state_dir("vigil", path, e) < 0) ||
-	    buf_ok(path, e) < 0)
+	if (buf_ok(path, e) < 0)
 		return -1;
 	dir = run_dir_open(path->data, e);
 	if (dir >= 0 || e->code != ENOENT)
@@ -142,9 +140,18 @@ static int open_private_dir(const char *given, struct buf *path, struct err *e)
 int place_for_runs(const char *given, struct err *e)
 {
 	struct buf path = {0};
-	int dir = put_shared(&path, given) ? open_shared_dir(path.data, e)
-	                                   : open_private_dir(given, &path, e);
+	struct run_claim claim;
+	int dir = -1;
 
+	if (put_shared(&path, given)) {
+		dir = open_shared_dir(path.data, e);
+		/* Our own check also reads our own store, as it did before root's was opened. */
+		if (dir < 0 && find_earlier_check(&claim))
+			dir = run_dir_open(claim.store, e);
+	} else if (put_named(&path, given) || put_named(&path, tool_env(VARIABLE)) ||
+	           tool_state_dir("vigil", &path, e) == 0) {
+		dir = open_private_dir(&path, e);
+	}
 	buf_done(&path);
 	return dir;
 }
@@ -214,9 +221,10 @@ char *place_to_read(const char *given, int *ret_shared_dir)
 static char *make_own_store(int shared_dir, struct err *e)
 {
 	struct buf path = {0};
-	struct run_claim claim;
+	struct run_claim claim = {.state = CLAIM_NONE};
 
-	claim_read(shared_dir, &claim, NULL);
+	if (shared_dir >= 0)
+		claim_read(shared_dir, &claim, NULL);
 	if (has_own_store(&claim))
 		return copy_path(claim.store);
 	if (tool_state_dir("vigil", &path, e) == 0 && make_store(path.data, e) == 0)
@@ -234,7 +242,7 @@ char *place_to_check(const char *given, int *ret_shared_dir)
 	*ret_shared_dir = -1;
 	if (put_shared_to_read(&shared, given)) {
 		*ret_shared_dir = run_dir_open(shared.data, &e);
-		path = *ret_shared_dir >= 0 ? make_own_store(*ret_shared_dir, &e) : NULL;
+		path = make_own_store(*ret_shared_dir, &e);
 		if (path == NULL && isatty(STDERR_FILENO))
 			tool_warn("root's check reports your jobs: %s", e.msg);
 	} else {

@@ -144,6 +144,14 @@ mails() {
 	[ "$(jobs_of www)" = '' ]
 }
 
+@test "a user who checks keeps their alerts if root's store has no room for their directory" {
+	mail_of ann
+	as root vigil setup --no-cron
+	as root mount -o remount,ro /var/lib
+	run -1 as ann vigil run backup -- false
+	[ "$(mail_of ann)" = 'backup on db1 failed: exit 1 at TIME' ]
+}
+
 @test "the server is told when a user takes jobs away from it, and gets them back" {
 	needs_clock
 	join

@@ -39,6 +39,28 @@ work() { runuser -u nobody -- sh -c "$1"; }
 	in_system / both work "$(<"$debs_top/debian/tests/tools")"
 }
 
+# is_watched JOB: root's line of cron reports a failure of a user without a home.
+is_watched() {
+	work "vigil run $1 -- false || :"
+	sh -c "$(sed -n 's/^[* ]*root \(.*vigil check\)$/\1/p' /etc/cron.d/shoal)" >/tmp/mail
+	grep "^$1 on .* failed" /tmp/mail
+}
+
+watches_users() {
+	local runs=/var/lib/shoal/vigil/runs
+	install_debs /mnt/shoal_*.deb
+	is_watched first
+	chmod 700 "$runs" "${runs%/*}" # as an earlier version left them
+	install_debs /mnt/shoal_*.deb
+	is_watched second
+	dpkg --no-triggers -P shoal
+	[ ! -e "$runs" ] || [ "$(stat -c %a "$runs")" = 700 ]
+}
+
+@test "installing or upgrading is enough to watch the jobs of all users, until a purge" {
+	in_system / watches_users
+}
+
 removal() {
 	raftctl keygen /etc/shoal/key
 	echo FLEET=0 >/etc/shoal/env
