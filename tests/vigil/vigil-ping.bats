@@ -134,6 +134,19 @@ each_action_works() {
 	[ "$(job a '"\(.job.state) \(.job.every) \(.job.history | length)"')" = 'ok 2h 3' ]
 }
 
+@test "pipelined pings do not wait for the server's timer" {
+	local fd
+	serve
+	exec {fd}<>"/dev/tcp/127.0.0.1/$(<port)"
+	# At one ping for each tick of the timer, these would take longer than the deadline.
+	{
+		printf 'GET /ping/any/a HTTP/1.1\r\nHost: x\r\n\r\n%.0s' {1..80}
+		printf 'GET /ping/any/a/fail HTTP/1.0\r\n\r\n'
+	} >&"$fd"
+	timeout 60 cat <&"$fd" >replies
+	[ "$(grep -c '200 OK' replies) $(state_of a)" = '81 FAILED' ]
+}
+
 @test "of a long body only the end is held and stored" {
 	peak_kib() { awk '$1 == "VmHWM:" { print $2 }' "/proc/$server/status"; }
 	serve

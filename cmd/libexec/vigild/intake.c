@@ -23,6 +23,11 @@ static void cancel(struct pending_call *p)
 	free(w);
 }
 
+static void on_awake(uv_idle_t *awake)
+{
+	(void)awake;
+}
+
 void intake_wait_for(struct intake *in, struct intake_wait *w, struct http_call *c)
 {
 	w->pending = (struct pending_call){.call = c, .cancel = cancel};
@@ -32,6 +37,8 @@ void intake_wait_for(struct intake *in, struct intake_wait *w, struct http_call 
 	*in->last = w;
 	in->last = &w->next;
 	http_call_set_user(c, w);
+	/* A pipelined request is taken after this turn's commit, and needs another turn. */
+	uv_idle_start(&in->awake, on_awake);
 }
 
 /* An answer may bring the next request of its connection, which belongs to the next turn. */
@@ -124,6 +131,8 @@ static void on_turn(uv_check_t *turn)
 	struct intake *in = turn->data;
 
 	commit_and_reply(in);
+	if (in->first == NULL)
+		uv_idle_stop(&in->awake);
 	vigild_work_if_due(in->d);
 }
 
@@ -131,6 +140,7 @@ void intake_open(struct intake *in, struct vigild *d)
 {
 	*in = (struct intake){.d = d, .last = &in->first};
 	(void)uv_check_init(&d->service.serve.loop, &in->turn);
+	(void)uv_idle_init(&d->service.serve.loop, &in->awake);
 	in->turn.data = in;
 	uv_check_start(&in->turn, on_turn);
 }
@@ -138,4 +148,5 @@ void intake_open(struct intake *in, struct vigild *d)
 void intake_close(struct intake *in)
 {
 	uv_close((uv_handle_t *)&in->turn, NULL);
+	uv_close((uv_handle_t *)&in->awake, NULL);
 }

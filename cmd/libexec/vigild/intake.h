@@ -31,6 +31,7 @@ struct intake_wait {
 struct intake {
 	struct vigild *d;
 	uv_check_t turn; /* the end of each turn of the loop */
+	uv_idle_t awake; /* keeps the loop from blocking while clients wait */
 	struct intake_wait *first, **last;
 	bool has_records;
 	bool has_ping_records[INTAKE_PING_BUCKETS]; /* by a checksum of the job's name */
