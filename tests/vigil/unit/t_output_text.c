@@ -32,7 +32,7 @@ static void escape_sequences_are_removed(void **state)
 	expect_text("\033[38:5:1ma\033(B\033[m\017b\033[?25l\0337c\302\2331md", &whole, "abcd\n");
 	expect_text("\033]0;title\aa \033]8;;http://x\033\\link\033]8;;\033\\", &whole, "a link\n");
 	expect_text("a\033]0;no end\nb\033[1\nc\033", &whole, "a\nb\nc\n");
-	expect_text("a\001\177\377\342\200\256\303\244", &whole, "a????\303\244\n");
+	expect_text("a\001\177\377\342\200\250\303\244", &whole, "a????\303\244\n");
 }
 
 static void a_line_is_shown_in_its_last_state(void **state)
@@ -77,7 +77,7 @@ static void json_is_decoded_first(void **state)
 
 static void any_output_becomes_bounded_printable_text(void **state)
 {
-	static const char bytes[] = "\033\033[[]P;1m\\(\a\b\r\n\t\0ab \302\233\303\244\342\200\256";
+	static const char bytes[] = "\033\033[[]P;1m\\(\a\b\r\n\t\0ab \302\233\303\244\342\200\250";
 	const struct output_format format = {.lines_max = 3, .line_max = 9};
 	uint64_t seed = 1;
 
