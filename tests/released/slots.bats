@@ -10,6 +10,12 @@ shares_slots() {
 	local once=--once=365d
 	export DLOCK_STORE=$PWD/locks
 	run -3 with_old dlock $once job sh -c 'exit 3' || return
+	if [ ! -e locks/job.runs ]; then
+		# The first release records no exit status, so its slot may have succeeded.
+		verdict_is '0 slot-done' dlock $once --rerun-failed job touch ran || return
+		rm locks/job.note
+		run -3 dlock $once job sh -c 'exit 3' || return
+	fi
 	verdict_is '0 slot-failed' dlock $once job touch ran || return
 	run -4 dlock $once --rerun-failed job sh -c 'exit 4' || return
 	with_old dlock $once job touch ran || return
