@@ -259,9 +259,13 @@ static int64_t first_due_ns(const struct job_line *l, int64_t after_ns)
 
 static bool is_scheduled_by(const struct job_entry *job, const struct job_line *l)
 {
-	return strcmp(job->every, l->when_text) == 0 && job->fails == l->fails &&
-	       job->grace_ns / CLOCK_NS_PER_MS ==
-	           grace_of(l, l->every, job->due_ns) / CLOCK_NS_PER_MS;
+	if (strcmp(job->every, l->when_text) != 0 || job->fails != l->fails)
+		return false;
+	/* The default grace takes the most time to find, and only a changed table can change it. */
+	if (l->grace_ns < 0 && l->changed_ns < job->scheduled_ns - MINUTE_NS)
+		return true;
+	return job->grace_ns / CLOCK_NS_PER_MS ==
+	       grace_of(l, l->every, job->due_ns) / CLOCK_NS_PER_MS;
 }
 
 /* Schedules a job that has not run by the first of its lines to start.  job may be NULL. */
