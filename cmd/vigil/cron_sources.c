@@ -117,15 +117,15 @@ static const char *why_ignored(const struct table_reader *r, const char *name,
 
 /* A FIFO in place of a table must not block us.  Only system tables may be links. */
 static void read_file(struct table_reader *r, int dir, const char *name, const char *where,
-                      const char *user)
+                      bool is_of_user)
 {
 	const size_t size_max =
-	    user != NULL && strcmp(user, "root") != 0 ? r->user_size_max : CRONTAB_SIZE_MAX;
+	    is_of_user && strcmp(name, "root") != 0 ? r->user_size_max : CRONTAB_SIZE_MAX;
 	struct cron_table t = {0};
 	struct stat st;
 	struct err e;
-	int fd = user != NULL ? untrusted_open(&io_os, dir, name, O_RDONLY, 0, &e)
-	                      : file_open(&io_os, dir, name, O_RDONLY | O_NONBLOCK, 0, &e);
+	int fd = is_of_user ? untrusted_open(&io_os, dir, name, O_RDONLY, 0, &e)
+	                    : file_open(&io_os, dir, name, O_RDONLY | O_NONBLOCK, 0, &e);
 
 	if (fd >= 0 && (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))) {
 		file_close(&io_os, fd);
@@ -133,11 +133,11 @@ static void read_file(struct table_reader *r, int dir, const char *name, const c
 	}
 	if (fd >= 0 && file_read_fd(fd, name, size_max, &t.text, &e) == 0) {
 		t.where = copy_of(where);
-		t.user = user != NULL ? copy_of(user) : NULL;
+		t.user = is_of_user ? copy_of(name) : NULL;
 		t.changed_ns = st.st_mtim.tv_sec < INT32_MAX * INT64_C(4) && st.st_mtim.tv_sec > 0
 		                   ? st.st_mtim.tv_sec * CLOCK_NS_PER_SEC + st.st_mtim.tv_nsec
 		                   : 0;
-		t.ignored = user != NULL ? NULL : why_ignored(r, name, &st);
+		t.ignored = is_of_user ? NULL : why_ignored(r, name, &st);
 		r->take(r, &t);
 	} else {
 		buf_done(&t.text);
@@ -160,7 +160,7 @@ static void read_dir(struct table_reader *r, const char *dir, bool of_users)
 		if (!of_users && is_backup_name(n.name[i]))
 			continue;
 		snprintf(where, sizeof(where), "%s/%s", path, n.name[i]);
-		read_file(r, n.dir, n.name[i], where, of_users ? n.name[i] : NULL);
+		read_file(r, n.dir, n.name[i], where, of_users);
 	}
 	dir_names_done(&n);
 }
@@ -170,7 +170,7 @@ void sources_read_system(struct table_reader *r)
 	char path[PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/etc/crontab", r->root);
-	read_file(r, AT_FDCWD, path, path, NULL);
+	read_file(r, AT_FDCWD, path, path, false);
 	read_dir(r, "/etc/cron.d", false);
 }
 

@@ -167,7 +167,7 @@ static void list_jobs(const struct cron_sources *s, const struct cron_table *onl
 
 static void list_host(const char *root, bool as_json)
 {
-	struct cron_sources s;
+	struct cron_sources s = {0};
 
 	sources_find(&s, root, true);
 	list_jobs(&s, NULL, as_json);

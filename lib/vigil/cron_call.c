@@ -155,10 +155,13 @@ static void pass_program(struct span name, struct span next, struct cron_call *c
 /* Is it the text after -c, -ec or the like? */
 static bool is_script(const struct simple_command *c, size_t i)
 {
-	const struct span option = c->raw[i > 0 ? i - 1 : 0];
+	struct span option;
 
-	return i > 0 && c->value[i].p != NULL && *option.p == '-' &&
-	       option.p[option.len - 1] == 'c' && memchr(c->value[i].p, ' ', c->value[i].len);
+	if (i == 0)
+		return false;
+	option = c->raw[i - 1];
+	return c->value[i].p != NULL && *option.p == '-' && option.p[option.len - 1] == 'c' &&
+	       memchr(c->value[i].p, ' ', c->value[i].len);
 }
 
 /* Is it an option of a program such as nice, or the number that belongs to one? */
