@@ -2,6 +2,7 @@
  * check: walks the ring and looks for itself: does each node know its neighbours, and are the
  * records of each arc the same on all who should hold them?
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/json_each.h"
@@ -9,6 +10,7 @@
 #include "chordd/holders.h"
 #include "chordd/request.h"
 #include "os/wait.h"
+#include "tool/finding.h"
 
 #define SUCCESSORS 8 /* that a node knows, if there are so many */
 #define AGAIN_NS   (200 * CLOCK_NS_PER_MS)
@@ -18,15 +20,21 @@ const struct opt check_options[] = {
     {'q', "quiet", NULL, NULL, "print nothing if there is no problem"},
     {OPT_NODES, "nodes", "N", NULL, "the least number of nodes"},
     {OPT_FORGET, "forget", NULL, NULL, "forget lost records, and nodes that are gone"},
+    {OPT_JSON, "json", NULL, NULL, "print a JSON object for each line"},
     {0},
+};
+
+static const char *const kind_names[] = {
+    [RING_NODE] = "node", [RING_INCONSISTENT] = "inconsistent", [RING_SAME_ID] = "same-id",
+    [RING_LOST] = "lost", [RING_TOO_FEW] = "too-few-nodes",
 };
 
 struct ring_check {
 	struct daemon_client st;
 	struct ring_walk w;
 	uint64_t records;
-	uint64_t nodes;      /* that have to be there; 0: any number */
-	struct buf *trouble; /* of the walk */
+	uint64_t nodes; /* that have to be there; 0: any number */
+	bool json, quiet, forgets;
 };
 
 /* ---- Neighbours. */
@@ -39,25 +47,29 @@ static void check_place(struct ring_check *c, size_t i)
 	size_t wanted = others < SUCCESSORS ? others : SUCCESSORS;
 
 	if (!p->is_member)
-		buf_printf(c->trouble, "%s belongs to no ring\n", p->address);
+		ring_walk_note(&c->w, RING_INCONSISTENT, "", "%s belongs to no ring", p->address);
 	if (others > 0 && (!p->has_pred || !chord_id_is(&p->pred.id, ring_walk_from(w, i))))
-		buf_printf(c->trouble, "%s does not know who is before it\n", p->address);
+		ring_walk_note(&c->w, RING_INCONSISTENT, "", "%s does not know who is before it",
+		               p->address);
 	if (p->successors != wanted)
-		buf_printf(c->trouble, "%s knows %zu nodes behind it, and not %zu\n", p->address,
-		           p->successors, wanted);
+		ring_walk_note(&c->w, RING_INCONSISTENT, "",
+		               "%s knows %zu nodes behind it, and not %zu", p->address,
+		               p->successors, wanted);
 	for (size_t k = 0; k < p->successors && k < wanted; k++)
 		if (!chord_id_is(&p->successor[k].id, &w->place[(i + 1 + k) % w->count].at.id)) {
-			buf_printf(c->trouble, "%s is wrong about who follows it\n", p->address);
+			ring_walk_note(&c->w, RING_INCONSISTENT, "",
+			               "%s is wrong about who follows it", p->address);
 			break;
 		}
 	for (size_t k = 0; k < i; k++)
 		if (chord_id_is(&p->at.id, &w->place[k].at.id))
-			buf_printf(c->trouble, "%s and %s have the same id\n", p->address,
-			           w->place[k].address);
+			ring_walk_note(&c->w, RING_SAME_ID, short_id(&p->at.id).text,
+			               "%s and %s have the same id", p->address,
+			               w->place[k].address);
 	for (size_t k = 0; k < p->losts; k++)
-		buf_printf(
-		    c->trouble,
-		    "lost: all who held the records from %s to %s have died at once, says %s\n",
+		ring_walk_note(
+		    &c->w, RING_LOST, short_id(&p->lost[k].to).text,
+		    "lost: all who held the records from %s to %s have died at once, says %s",
 		    short_id(&p->lost[k].from).text, short_id(&p->lost[k].to).text, p->address);
 }
 
@@ -88,7 +100,7 @@ static bool ask_sum(struct ring_check *c, size_t arc, const char *address, struc
 	if (ok)
 		buf_add(ret, http_in_body(in).p, http_in_body(in).len);
 	else
-		buf_printf(c->trouble, "%s does not answer\n", address);
+		ring_walk_note(&c->w, RING_NODE, address, "%s does not answer", address);
 	out_check_memory(ret);
 	remote_request_done(&a);
 	client_close(&node);
@@ -126,9 +138,10 @@ static void check_arc(struct ring_check *c, size_t i)
 		chord_address_print(address, &holder[k]);
 		if (ask_sum(c, i, address, &its) &&
 		    !span_is((struct span){own.data, own.len}, (struct span){its.data, its.len}))
-			buf_printf(c->trouble, "%s has not the same records as %s from %s to %s\n",
-			           address, p->address, short_id(ring_walk_from(w, i)).text,
-			           short_id(&p->at.id).text);
+			ring_walk_note(&c->w, RING_INCONSISTENT, "",
+			               "%s has not the same records as %s from %s to %s", address,
+			               p->address, short_id(ring_walk_from(w, i)).text,
+			               short_id(&p->at.id).text);
 		buf_done(&its);
 	}
 	buf_done(&own);
@@ -139,19 +152,17 @@ static void check_arc(struct ring_check *c, size_t i)
 static void inspect_ring(struct ring_check *c)
 {
 	c->records = 0;
-	c->trouble = &c->w.trouble;
 	ring_walk_all(&c->st, &c->w);
 	for (size_t i = 0; i < c->w.count; i++)
 		check_place(c, i);
 	if (c->w.count < c->w.place[0].replicas)
-		buf_printf(c->trouble, "too few nodes for %llu copies: %zu\n",
-		           (unsigned long long)c->w.place[0].replicas, c->w.count);
+		ring_walk_note(&c->w, RING_TOO_FEW, "", "too few nodes for %llu copies: %zu",
+		               (unsigned long long)c->w.place[0].replicas, c->w.count);
 	if (c->w.count < c->nodes)
-		buf_printf(c->trouble, "%zu nodes, and not %llu\n", c->w.count,
-		           (unsigned long long)c->nodes);
+		ring_walk_note(&c->w, RING_TOO_FEW, "", "%zu nodes, and not %llu", c->w.count,
+		               (unsigned long long)c->nodes);
 	for (size_t i = 0; i < c->w.count; i++)
 		check_arc(c, i);
-	out_check_memory(c->trouble);
 }
 
 /* Or is it there again, behind others that have come between it and who has missed it? */
@@ -168,17 +179,69 @@ static bool is_told(const struct ring_walk *w, size_t place, const char *address
 }
 
 /* The ring is whole without them; somebody should know all the same. */
-static void tell_absent(const struct ring_walk *w)
+static void tell_absent(const struct ring_walk *w, bool json)
 {
+	char text[ERR_MSG_MAX];
+
 	for (size_t i = 0; i < w->count; i++)
 		for (size_t k = 0; k < w->place[i].absents; k++) {
 			const struct absent_place *a = &w->place[i].absent[k];
 
-			if (!is_told(w, i, a->address))
-				tool_warn("%s has not been heard of since %s; --forget if it does "
-				          "not come back",
-				          a->address, a->since);
+			if (is_told(w, i, a->address))
+				continue;
+			snprintf(
+			    text, sizeof(text),
+			    "%s has not been heard of since %s; --forget if it does not come back",
+			    a->address, a->since);
+			if (json)
+				finding_print_json(
+				    &(struct tool_finding){.kind = kind_names[RING_NODE],
+				                           .name = span_str(a->address),
+				                           .text = span_str(text)});
+			else
+				tool_warn("%s", text);
 		}
+}
+
+/* While a node does not reply, its neighbours disagree: that is a symptom of the same problem. */
+static void print_findings_json(const struct ring_walk *w)
+{
+	const struct ring_finding *all = (const void *)w->findings.data;
+	const size_t count = w->findings.len / sizeof(*all);
+	const struct ring_finding *silent = NULL;
+
+	for (size_t i = 0; i < count && silent == NULL; i++)
+		if (all[i].kind == RING_NODE)
+			silent = &all[i];
+	for (size_t i = 0; i < count; i++) {
+		const struct ring_finding *cause =
+		    all[i].kind == RING_INCONSISTENT && silent != NULL ? silent : &all[i];
+
+		finding_print_json(
+		    &(struct tool_finding){.kind = kind_names[cause->kind],
+		                           .name = span_str(cause->name),
+		                           .text = {w->trouble.data + all[i].at, all[i].len},
+		                           .is_partial = cause->kind == RING_NODE});
+	}
+}
+
+static void print_result(const struct ring_check *c)
+{
+	const uintmax_t records = c->records, copies = c->w.place[0].replicas;
+	const bool has_summary = c->w.trouble.len == 0 && !c->quiet;
+
+	if (c->json && has_summary)
+		tool_printf("{\"nodes\":%zu,\"records\":%ju,\"copies\":%ju}\n", c->w.count, records,
+		            copies);
+	if (c->json)
+		print_findings_json(&c->w);
+	else
+		tool_write(c->w.trouble.data, c->w.trouble.len);
+	if (!c->forgets)
+		tell_absent(&c->w, c->json);
+	if (!c->json && has_summary)
+		tool_printf("%zu nodes, %ju records, %ju copies of each\n", c->w.count, records,
+		            copies);
 }
 
 /* A node may be about to start: its end is that of the first question to it. */
@@ -216,8 +279,6 @@ int chordctl_check(struct opts *o)
 	struct ring_check c = {0};
 	int64_t wait_ns = 0;
 	int64_t until;
-	bool quiet = false;
-	bool forgets = false;
 	bool is_well;
 	struct err e;
 
@@ -225,9 +286,11 @@ int chordctl_check(struct opts *o)
 		if (id == 'w')
 			wait_ns = opts_duration_ns(o);
 		else if (id == 'q')
-			quiet = true;
+			c.quiet = true;
+		else if (id == OPT_JSON)
+			c.json = true;
 		else if (id == OPT_FORGET)
-			forgets = true;
+			c.forgets = true;
 		else if (id == OPT_NODES)
 			c.nodes = opts_u64(o, 1, 100000);
 		else
@@ -236,7 +299,7 @@ int chordctl_check(struct opts *o)
 	chordd_open(&c.st);
 	until = clock_mono_ns() + wait_ns;
 	wait_for_node(&c, until);
-	if (forgets) {
+	if (c.forgets) {
 		ring_walk_all(&c.st, &c.w);
 		forget_lost(&c);
 		ring_walk_done(&c.w);
@@ -244,21 +307,15 @@ int chordctl_check(struct opts *o)
 	for (;;) {
 		client_restart_timeout(&c.st);
 		inspect_ring(&c);
-		is_well = c.trouble->len == 0;
-		if (forgets) /* a ring that is still mending notices the same death again */
+		is_well = c.w.trouble.len == 0;
+		if (c.forgets) /* a ring that is still mending notices the same death again */
 			forget_lost(&c);
 		if (is_well || clock_mono_ns() + AGAIN_NS > until)
 			break;
 		ring_walk_done(&c.w);
 		(void)wait_ready(NULL, 0, clock_mono_ns() + AGAIN_NS, &e);
 	}
-	tool_write(c.trouble->data, c.trouble->len);
-	if (!forgets)
-		tell_absent(&c.w);
-	if (is_well && !quiet)
-		tool_printf("%zu nodes, %llu records, %llu copies of each\n", c.w.count,
-		            (unsigned long long)c.records,
-		            (unsigned long long)c.w.place[0].replicas);
+	print_result(&c);
 	ring_walk_done(&c.w);
 	client_close(&c.st);
 	return is_well ? TOOL_OK : TOOL_NO;

@@ -62,11 +62,30 @@ struct walked_node {
 	size_t absents;
 };
 
+enum ring_problem {
+	RING_NODE,         /* a node is gone or does not reply; named by its address */
+	RING_INCONSISTENT, /* neighbours or copies disagree */
+	RING_SAME_ID,      /* named by the id */
+	RING_LOST,         /* named by the end of the arc */
+	RING_TOO_FEW,
+};
+
+struct ring_finding {
+	enum ring_problem kind;
+	char name[CHORD_ADDRESS_MAX];
+	size_t at, len; /* its line in ring_walk.trouble, without the end */
+};
+
 struct ring_walk {
 	struct walked_node *place; /* in the order of the ring, from the first that was asked */
 	size_t count, room;
-	struct buf trouble; /* a line for each thing that was in the way */
+	struct buf trouble;  /* a line for each thing that was in the way */
+	struct buf findings; /* a struct ring_finding for each of these lines */
 };
+
+/* Adds a line to w->trouble.  The name may be empty. */
+void ring_walk_note(struct ring_walk *w, enum ring_problem kind, const char *name, const char *fmt,
+                    ...) __attribute__((format(printf, 4, 5)));
 
 /* From the store's node on, as far as it goes; dies when that one does not answer. */
 void ring_walk_all(struct daemon_client *st, struct ring_walk *w);

@@ -31,7 +31,7 @@ static const struct verb verbs[] = {
      "show which nodes are asked to find a key", trace_options, 0, "@name, -"},
     {"ring", chordctl_ring, "[-o text|dot|json]", "list the nodes of the ring", ring_options, 0,
      NULL},
-    {"check", chordctl_check, "[-w DURATION] [-q] [--nodes N] [--forget]",
+    {"check", chordctl_check, "[-w DURATION] [-q] [--nodes N] [--forget] [--json]",
      "check the ring and its copies", check_options, 0, NULL},
     {"export", chordctl_export, "", "print all names and values, for import", NULL, 0, NULL},
     {"import", chordctl_import, "[FILE|-]", "write the output of export", NULL, 0, "file"},

@@ -1,4 +1,6 @@
 /* walk: from node to node, until the first one comes again. */
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +9,24 @@
 
 #define NODES_MAX 100000
 #define NODE_NS   (3 * CLOCK_NS_PER_SEC) /* for one that may be dead */
+
+void ring_walk_note(struct ring_walk *w, enum ring_problem kind, const char *name, const char *fmt,
+                    ...)
+{
+	struct ring_finding f = {.kind = kind, .at = w->trouble.len};
+	char text[ERR_MSG_MAX + 2 * CHORD_ADDRESS_MAX];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	f.len = strlen(text);
+	snprintf(f.name, sizeof(f.name), "%s", name);
+	buf_printf(&w->trouble, "%s\n", text);
+	buf_add(&w->findings, &f, sizeof(f));
+	out_check_memory(&w->trouble);
+	out_check_memory(&w->findings);
+}
 
 struct short_id short_id(const struct chord_id *id)
 {
@@ -168,9 +188,10 @@ static bool visit(const struct daemon_client *st, struct ring_walk *w, const str
 	remote_request_begin(&a, "GET", "/v1/node", span_str(""));
 	ok = client_try(&node, &a, &in, &e) == TOOL_OK;
 	if (!ok)
-		buf_printf(&w->trouble, "%s does not answer: %s\n", address, e.msg);
+		ring_walk_note(w, RING_NODE, address, "%s does not answer: %s", address, e.msg);
 	else if (!get_place(in, p) || !chord_id_is(&p->at.id, &at->id))
-		buf_printf(&w->trouble, "%s is another node than it should be\n", address);
+		ring_walk_note(w, RING_NODE, address, "%s is another node than it should be",
+		               address);
 	else
 		w->count++;
 	remote_request_done(&a);
@@ -190,8 +211,8 @@ static bool go_on(const struct daemon_client *st, struct ring_walk *w)
 			return false;
 		for (size_t k = 0; k < w->count; k++)
 			if (chord_id_is(&next->id, &w->place[k].at.id)) {
-				buf_printf(&w->trouble, "%s leads back to %s\n", last.address,
-				           w->place[k].address);
+				ring_walk_note(w, RING_INCONSISTENT, "", "%s leads back to %s",
+				               last.address, w->place[k].address);
 				return false;
 			}
 		if (visit(st, w, next))
@@ -220,6 +241,7 @@ void ring_walk_done(struct ring_walk *w)
 {
 	free(w->place);
 	buf_done(&w->trouble);
+	buf_done(&w->findings);
 	*w = (struct ring_walk){0};
 }
 

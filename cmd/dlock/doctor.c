@@ -29,11 +29,45 @@ struct doctor {
 	int status;
 };
 
+/* The id names a problem for as long as it lasts (tool/finding.h); only BAD outcomes have one. */
+struct check_outcome {
+	enum finding_state state;
+	const char *about, *id;
+	bool is_partial; /* the checks after it could not be made */
+};
+
+static struct check_outcome outcome_fine(const char *about)
+{
+	return (struct check_outcome){.state = FINE, .about = about};
+}
+
+static struct check_outcome outcome_note(const char *about)
+{
+	return (struct check_outcome){.state = NOTE, .about = about};
+}
+
+static struct check_outcome outcome_bad(const char *about, const char *id)
+{
+	return (struct check_outcome){.state = BAD, .about = about, .id = id};
+}
+
+/* An outage changes its error as it develops, so only errors of settings have ids of their own. */
+static struct check_outcome outcome_failed(const char *about, const struct err *e)
+{
+	struct check_outcome kind = {BAD, about, "unavailable", .is_partial = true};
+
+	if (tool_status_of(e) == TOOL_NOPERM)
+		kind.id = "denied";
+	else if (tool_status_of(e) == TOOL_CONFIG)
+		kind.id = "config";
+	return kind;
+}
+
 /* remedy NULL: nothing is to be done.  With --quiet only what is bad is told. */
-static void finding(struct doctor *d, enum finding_state state, const char *about,
-                    const char *remedy, const char *fmt, ...) __attribute__((format(printf, 5, 6)));
-static void finding(struct doctor *d, enum finding_state state, const char *about,
-                    const char *remedy, const char *fmt, ...)
+static void finding(struct doctor *d, struct check_outcome kind, const char *remedy,
+                    const char *fmt, ...) __attribute__((format(printf, 4, 5)));
+static void finding(struct doctor *d, struct check_outcome kind, const char *remedy,
+                    const char *fmt, ...)
 {
 	static const char *const names[] = {"ok", "note", "bad"};
 	char text[ERR_MSG_MAX];
@@ -43,27 +77,35 @@ static void finding(struct doctor *d, enum finding_state state, const char *abou
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	if (state == BAD && d->status == TOOL_OK)
+	if (kind.state == BAD && d->status == TOOL_OK)
 		d->status = TOOL_NO;
-	if (d->quiet && state != BAD)
+	if (d->quiet && kind.state != BAD)
 		return;
 	if (!d->json) {
 		text[printable_replace(text, strlen(text), '?')] = '\0';
-		tool_printf("%-4s  %-7s  %s\n", names[state], about, text);
+		tool_printf("%-4s  %-7s  %s\n", names[kind.state], kind.about, text);
 		if (remedy != NULL)
 			tool_printf("\t%s\n", remedy);
 		return;
 	}
 	buf_add_char(&line, '{');
 	json_out_key(&line, "state");
-	json_out_string(&line, names[state], strlen(names[state]));
+	json_out_string(&line, names[kind.state], strlen(names[kind.state]));
 	json_out_key(&line, "about");
-	json_out_string(&line, about, strlen(about));
+	json_out_string(&line, kind.about, strlen(kind.about));
 	json_out_key(&line, "text");
 	json_out_string(&line, text, strlen(text));
 	if (remedy != NULL) {
 		json_out_key(&line, "remedy");
 		json_out_string(&line, remedy, strlen(remedy));
+	}
+	if (kind.id != NULL) {
+		json_out_key(&line, "id");
+		json_out_string(&line, kind.id, strlen(kind.id));
+	}
+	if (kind.is_partial) {
+		json_out_key(&line, "partial");
+		buf_add_str(&line, "true");
 	}
 	buf_add_str(&line, "}\n");
 	tool_show(line.data, line.len);
@@ -160,7 +202,7 @@ static bool check_locks(struct doctor *d)
 	for (size_t i = 0; i < ROUNDS; i++) {
 		took_ns[i] = try_once(d, &e);
 		if (took_ns[i] < 0) {
-			finding(d, BAD, "lock", remedy_for(d, &e), "%s", e.msg);
+			finding(d, outcome_failed("lock", &e), remedy_for(d, &e), "%s", e.msg);
 			d->status = tool_status_of(&e);
 			return false;
 		}
@@ -169,14 +211,15 @@ static bool check_locks(struct doctor *d)
 	median_ns = took_ns[ROUNDS / 2];
 	ms = (double)median_ns / CLOCK_NS_PER_MS;
 	if (median_ns > SLOW_NS)
-		finding(d, BAD, "lock",
+		finding(d, outcome_bad("lock", "slow"),
 		        d->target.url.scheme == URL_FILE
 		            ? "the disk is slow: use a directory on another one"
 		            : "the disk or the network is slow: give --ttl ten times as long at "
 		              "least",
 		        "a lock is taken and given back in %.1f ms", ms);
 	else
-		finding(d, FINE, "lock", NULL, "a lock is taken and given back in %.1f ms", ms);
+		finding(d, outcome_fine("lock"), NULL, "a lock is taken and given back in %.1f ms",
+		        ms);
 	return true;
 }
 
@@ -184,13 +227,14 @@ static bool check_locks(struct doctor *d)
 static void check_lease_clock(struct doctor *d, int64_t apart_ns)
 {
 	if (apart_ns > APART_NS || apart_ns < -APART_NS)
-		finding(d, BAD, "clock",
+		finding(d, outcome_bad("clock", "clock"),
 		        "set both by NTP: when the server's clock is set, its locks end early or "
 		        "late",
 		        "the server's clock and ours are %.1f s apart",
 		        (double)llabs(apart_ns) / CLOCK_NS_PER_SEC);
 	else
-		finding(d, FINE, "clock", NULL, "the server's clock and ours are %.0f ms apart",
+		finding(d, outcome_fine("clock"), NULL,
+		        "the server's clock and ours are %.0f ms apart",
 		        (double)llabs(apart_ns) / CLOCK_NS_PER_MS);
 }
 
@@ -202,13 +246,13 @@ static void check_clock(struct doctor *d, const struct lock_health *h, int64_t w
 	if (h->wall_ns != 0)
 		check_lease_clock(d, h->wall_ns - wall_ns);
 	else if (apart_ns > WRONG_NS || apart_ns < -WRONG_NS)
-		finding(d, BAD, "clock",
+		finding(d, outcome_bad("clock", "clock"),
 		        "set it by NTP: --once runs a job again in a minute that comes twice here",
 		        "this host's clock is %.0f s %s the store's",
 		        (double)llabs(apart_ns) / CLOCK_NS_PER_SEC,
 		        apart_ns > 0 ? "ahead of" : "behind");
 	else
-		finding(d, FINE, "clock", NULL, "no lock here depends on what time it is");
+		finding(d, outcome_fine("clock"), NULL, "no lock here depends on what time it is");
 }
 
 static void check_server(struct doctor *d)
@@ -225,13 +269,13 @@ static void check_server(struct doctor *d)
 	lock_close(l);
 	if (n < 0) {
 		if (e.code != LOCK_IMPOSSIBLE)
-			finding(d, BAD, "server", remedy_for(d, &e), "%s", e.msg);
+			finding(d, outcome_failed("server", &e), remedy_for(d, &e), "%s", e.msg);
 		return;
 	}
 	if (h.server[0] != '\0')
-		finding(d, FINE, "server", NULL, "%s", h.server);
+		finding(d, outcome_fine("server"), NULL, "%s", h.server);
 	if (h.trouble != NULL)
-		finding(d, BAD, "server", h.remedy, "%s", h.trouble);
+		finding(d, outcome_bad("server", h.kind), h.remedy, "%s", h.trouble);
 	check_clock(d, &h, from_ns + (clock_wall_ns() - from_ns) / 2);
 }
 
@@ -242,14 +286,14 @@ static void check_place(struct doctor *d, const char *store)
 	const struct url *url = &d->target.url;
 
 	if (url->scheme == URL_FILE)
-		finding(d, NOTE, "store",
+		finding(d, outcome_note("store"),
 		        "for several users or machines: http:// (raftd), etcd:// or redis://",
 		        "'%s' excludes the processes of this user on this machine, no others",
 		        url->path);
 	else
-		finding(d, FINE, "store", NULL, "'%s' excludes all who use it", store);
+		finding(d, outcome_fine("store"), NULL, "'%s' excludes all who use it", store);
 	if (url->scheme == URL_REDIS_QUORUM)
-		finding(d, NOTE, "token",
+		finding(d, outcome_note("token"),
 		        "http:// (raftd), etcd:// and redis:// give one with each lock",
 		        "there are none, so late writes of a holder that was stopped cannot be "
 		        "refused");
@@ -289,9 +333,10 @@ static void check_cgroup(struct doctor *d)
 
 	snprintf(id, sizeof(id), "doctor-%d", (int)getpid()); /* another one may run */
 	if (cgroup_find(&c, id, &e) == 0 && cgroup_make(&c, &e) == 0)
-		finding(d, FINE, "cgroup", NULL, "a command ends with all that it has started");
+		finding(d, outcome_fine("cgroup"), NULL,
+		        "a command ends with all that it has started");
 	else
-		finding(d, NOTE, "cgroup", remedy_for_cgroup(),
+		finding(d, outcome_note("cgroup"), remedy_for_cgroup(),
 		        "what a command has started is found by its environment only: %s", e.msg);
 	cgroup_sweep(&c);
 	cgroup_close(&c);

@@ -143,25 +143,47 @@ void cluster_view_get(struct daemon_client *st, struct cluster_view *c)
 
 #define HOST_NS (2 * CLOCK_NS_PER_SEC)
 
-bool cluster_view_host(const struct daemon_client *st, size_t i, struct cluster_view *c)
+/* Returns NULL unless the reply has status 200.  The caller frees one->remote.http. */
+static const struct http_in *get_from_host(struct daemon_client *one, size_t i, const char *path)
 {
 	struct remote_request a = {.deadline_ns = clock_mono_ns() + HOST_NS};
-	struct daemon_client one = *st;
 	const struct http_in *in;
 	struct err e;
 	bool answers;
 
-	one.store.url.host[0] = st->store.url.host[i];
-	one.store.url.hosts = 1;
-	one.has_timeout = false;
-	one.remote.http = client_connection(&one, 0);
-	remote_request_begin(&a, "GET", "/v1/status/raft", (struct span){NULL, 0});
-	answers = client_try(&one, &a, &in, &e) == TOOL_OK && http_in_status(in) == 200;
+	if (one->store.url.hosts > 0) { /* the URL of a socket has none */
+		one->store.url.host[0] = one->store.url.host[i];
+		one->store.url.hosts = 1;
+	}
+	one->has_timeout = false;
+	one->remote.http = client_connection(one, 0);
+	remote_request_begin(&a, "GET", path, (struct span){NULL, 0});
+	answers = client_try(one, &a, &in, &e) == TOOL_OK && http_in_status(in) == 200;
+	remote_request_done(&a);
+	return answers ? in : NULL;
+}
+
+bool cluster_view_host(const struct daemon_client *st, size_t i, struct cluster_view *c)
+{
+	struct daemon_client one = *st;
+	const struct http_in *in = get_from_host(&one, i, "/v1/status/raft");
+	const bool answers = in != NULL;
+
 	if (answers)
 		read_view(&one, in, c);
-	remote_request_done(&a);
 	httpc_free(one.remote.http);
 	return answers;
+}
+
+void cluster_host_metrics(const struct daemon_client *st, size_t i, struct buf *ret)
+{
+	struct daemon_client one = *st;
+	const struct http_in *in = get_from_host(&one, i, "/metrics");
+
+	if (in != NULL)
+		buf_add(ret, http_in_body(in).p, http_in_body(in).len);
+	out_check_memory(ret);
+	httpc_free(one.remote.http);
 }
 
 void cluster_view_done(struct cluster_view *c)

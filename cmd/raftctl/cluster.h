@@ -40,6 +40,8 @@ void cluster_view_get(struct daemon_client *st, struct cluster_view *c);
  * and there is nothing to end.
  */
 bool cluster_view_host(const struct daemon_client *st, size_t i, struct cluster_view *c);
+/* Appends the metrics of that host, or nothing if it does not answer. */
+void cluster_host_metrics(const struct daemon_client *st, size_t i, struct buf *ret);
 void cluster_view_done(struct cluster_view *c);
 
 /*

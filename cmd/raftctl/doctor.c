@@ -1,6 +1,7 @@
 /*
- * doctor: what is wrong with a cluster, in sentences, and what to do.  It knows what the member
- * says that answers.
+ * doctor: what is wrong with a cluster, in sentences, and what to do.  A random host of the URL
+ * answers first, but only the leader knows the logs of the others, and only each member its own
+ * disk.  All hosts are therefore asked, so that the findings do not depend on chance.
  */
 #include <stdio.h>
 #include <string.h>
@@ -8,6 +9,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "cluster.h"
+#include "tool/finding.h"
 
 #define STALL_MS 500    /* a disk that is so slow will cost the leader its office */
 #define BEHIND   100000 /* entries: a snapshot goes to who is further back */
@@ -16,14 +18,49 @@
 #define SLOW_PART 100 /* one in so many may be slow */
 #define SLOW_MIN  10  /* and so many at any rate */
 
-static unsigned found;
+const struct opt doctor_options[] = {
+    {OPT_JSON, "json", NULL, NULL, "print a JSON object for each finding"},
+    {0},
+};
 
-/* It tells what members say of themselves and of each other. */
-static void finding(const char *what, const char *remedy)
+/*
+ * The problem that a finding is a symptom of.  A member that fails, returns and catches up is one
+ * problem, and so is a lost leader with the members whose absence causes it.
+ */
+struct problem_id {
+	const char *kind;
+	struct span name;
+	bool is_partial;
+};
+
+static const struct problem_id no_leader = {.kind = "no-leader", .is_partial = true};
+
+/* The members of one cluster that answer at the hosts of the URL, each once. */
+struct host_views {
+	struct cluster_view view[URL_HOSTS_MAX];
+	size_t host[URL_HOSTS_MAX]; /* the index of each in the URL */
+	size_t count;
+};
+
+static unsigned found;
+static bool prints_json;
+
+static struct problem_id named(const char *kind, const struct buf *name)
+{
+	return (struct problem_id){.kind = kind, .name = buf_span(name)};
+}
+
+/* The text may come from other members. */
+static void finding(struct problem_id id, const char *what, const char *remedy)
 {
 	struct buf text = {0};
 
 	found++;
+	if (prints_json) {
+		finding_print_json(&(struct tool_finding){id.kind, id.name, span_str(what), remedy,
+		                                          id.is_partial});
+		return;
+	}
 	printable_add(&text, what, strlen(what));
 	buf_printf(&text, "\n\t%s\n", remedy);
 	out_check_memory(&text);
@@ -31,7 +68,8 @@ static void finding(const char *what, const char *remedy)
 	buf_done(&text);
 }
 
-static void about(const struct member_view *m, const char *what, const char *remedy)
+static void about(struct problem_id id, const struct member_view *m, const char *what,
+                  const char *remedy)
 {
 	struct buf text = {0};
 
@@ -39,13 +77,22 @@ static void about(const struct member_view *m, const char *what, const char *rem
 	           m->address.data, what);
 	buf_add_char(&text, '\0');
 	out_check_memory(&text);
-	finding(text.data, remedy);
+	finding(id, text.data, remedy);
 	buf_done(&text);
 }
 
 #define JOIN_AGAIN                                                                               \
 	"a node that finds its directory empty begins a new store: stop it, mount its disk, or " \
 	"empty the directory and start it with --join"
+
+/* A member whose address now belongs to another cluster is still the same problem. */
+static struct problem_id id_of_host(const struct cluster_view *c, const char *host)
+{
+	for (size_t i = 0; i < c->count; i++)
+		if (span_is(buf_span(&c->members[i].address), span_str(host)))
+			return named("member", &c->members[i].name);
+	return (struct problem_id){.kind = "other-cluster"};
+}
 
 /* A node that has lost its directory, and begun anew, is found from either side. */
 static void look_at_clusters(const struct cluster_view *c)
@@ -56,12 +103,18 @@ static void look_at_clusters(const struct cluster_view *c)
 		snprintf(text, sizeof(text), "%s belongs to cluster %s, and %.*s to %.*s",
 		         c->others[i].host, c->others[i].id, (int)c->by.len, c->by.data,
 		         (int)c->name.len, c->name.data);
-		finding(text, JOIN_AGAIN);
+		finding(id_of_host(c, c->others[i].host), text, JOIN_AGAIN);
 	}
+}
+
+static void look_at_refused(const struct cluster_view *c)
+{
+	char text[ERR_MSG_MAX];
+
 	if (c->refused.len > 0) {
 		snprintf(text, sizeof(text), "%.*s, looks for a member at %.*s",
 		         (int)c->refused.len, c->refused.data, (int)c->by.len, c->by.data);
-		finding(text, JOIN_AGAIN);
+		finding((struct problem_id){.kind = "other-cluster"}, text, JOIN_AGAIN);
 	}
 }
 
@@ -81,15 +134,18 @@ static const char *remedy_for(const struct cluster_view *c, const struct member_
 	return "start it, or look at the network; if it is gone for good: raftctl member rm";
 }
 
-static void look_at_member(const struct cluster_view *c, const struct member_view *m)
+/* An unreachable member is a symptom of `outage` while the member that replied has no leader. */
+static void look_at_member(const struct cluster_view *c, const struct member_view *m,
+                           struct problem_id outage)
 {
+	const struct problem_id id = named("member", &m->name);
 	char text[ERR_MSG_MAX];
 
 	if (m->had > 0) {
 		snprintf(text, sizeof(text),
 		         "acknowledged entry %ju and has lost it: it does not count any more",
 		         (uintmax_t)m->had);
-		about(m, text,
+		about(id, m, text,
 		      c->leader_id.len > 0
 		          ? "its disk lost data, or it runs an older raftd on a directory that "
 		            "did: stop it, empty its directory and let it join anew"
@@ -97,38 +153,44 @@ static void look_at_member(const struct cluster_view *c, const struct member_vie
 	} else if (!is_up(m)) {
 		snprintf(text, sizeof(text), "cannot be reached: %.*s", (int)m->link.len,
 		         m->link.data);
-		about(m, text, remedy_for(c, m));
+		about(c->leader_id.len > 0 ? id : outage, m, text, remedy_for(c, m));
 	} else if (m->match > 0 && m->match + BEHIND < c->last) {
-		about(m, "is far behind", "it is catching up, or its disk or network is too slow");
+		about(id, m, "is far behind",
+		      "it is catching up, or its disk or network is too slow");
 	}
 	if (!m->votes && c->leader_id.len > 0)
-		about(m, "has no vote",
+		about(id, m, "has no vote",
 		      "it gets one when it has caught up; raftctl member promote");
 }
 
 static void look_at_votes(const struct cluster_view *c)
 {
 	char text[ERR_MSG_MAX];
+	const struct member_view *down = NULL;
 	size_t voters = 0;
 	size_t up = 0;
 
 	for (size_t i = 0; i < c->count; i++) {
 		voters += c->members[i].votes;
 		up += c->members[i].votes && is_up(&c->members[i]);
+		if (c->members[i].votes && !is_up(&c->members[i]))
+			down = &c->members[i];
 	}
 	if (c->leader_id.len == 0)
 		return;
 	if (voters > 1 && voters % 2 == 0) {
 		snprintf(text, sizeof(text), "%zu voters bear no more failures than %zu", voters,
 		         voters - 1);
-		finding(text, "add a member, or remove one");
+		finding((struct problem_id){.kind = "even-voters"}, text,
+		        "add a member, or remove one");
 	}
-	if (voters > 2 && up == voters / 2 + 1) {
+	if (down != NULL && voters > 2 && up == voters / 2 + 1) {
 		snprintf(text, sizeof(text),
 		         "%zu of %zu voters are up: one more failure stops "
 		         "writes",
 		         up, voters);
-		finding(text, "bring the others back first, before anything else is touched");
+		finding(named("member", &down->name), text,
+		        "bring the others back first, before anything else is touched");
 	}
 }
 
@@ -140,30 +202,29 @@ struct view_count {
 	size_t hosts_running; /* hosts of the URL that answer and belong to the same cluster */
 };
 
+/* The leader would report the same problem as a member that it cannot reach. */
+static struct problem_id cut_off_id(const struct cluster_view *c)
+{
+	return (struct problem_id){.kind = "member", .name = buf_span(&c->by), .is_partial = true};
+}
+
 /* Another host of the URL may know a leader: then only the one that answered is cut off. */
-static bool is_cut_off(const struct daemon_client *st, const struct cluster_view *c,
-                       struct view_count *n)
+static bool is_cut_off(const struct host_views *all, const struct cluster_view *c)
 {
 	char text[ERR_MSG_MAX];
-	struct cluster_view other;
-	bool found_leader = false;
 
-	for (size_t i = 0; i < st->store.url.hosts && !found_leader; i++) {
-		if (!cluster_view_host(st, i, &other))
+	for (size_t i = 0; i < all->count; i++) {
+		const struct cluster_view *other = &all->view[i];
+
+		if (other->leader_id.len == 0)
 			continue;
-		if (span_is(buf_span(&other.name), buf_span(&c->name))) {
-			n->hosts_running++;
-			found_leader = other.leader_id.len > 0;
-		}
-		if (found_leader)
-			snprintf(text, sizeof(text),
-			         "%.*s does not reach the others, which %.*s leads", (int)c->by.len,
-			         c->by.data, (int)other.leader.len, other.leader.data);
-		cluster_view_done(&other);
+		snprintf(text, sizeof(text), "%.*s does not reach the others, which %.*s leads",
+		         (int)c->by.len, c->by.data, (int)other->leader.len, other->leader.data);
+		finding(cut_off_id(c), text,
+		        "look at the network of that machine; nothing is lost");
+		return true;
 	}
-	if (found_leader)
-		finding(text, "look at the network of that machine; nothing is lost");
-	return found_leader;
+	return false;
 }
 
 static const char *remedy_without_leader(const struct view_count *n)
@@ -193,13 +254,16 @@ static bool has_self(const struct cluster_view *c)
 	return false;
 }
 
-static void look_at_leader(const struct daemon_client *st, const struct cluster_view *c)
+/* Returns the id of the outage, which has a meaning only without a leader. */
+static struct problem_id look_at_leader(const struct host_views *all, const struct cluster_view *c)
 {
-	struct view_count n = {0};
+	struct view_count n = {.hosts_running = all->count};
 	char text[ERR_MSG_MAX];
 
-	if (c->leader_id.len > 0 || is_cut_off(st, c, &n))
-		return;
+	if (c->leader_id.len > 0)
+		return no_leader;
+	if (is_cut_off(all, c))
+		return cut_off_id(c);
 	for (size_t i = 0; i < c->count; i++) {
 		const struct member_view *m = &c->members[i];
 
@@ -210,13 +274,15 @@ static void look_at_leader(const struct daemon_client *st, const struct cluster_
 	}
 	snprintf(text, sizeof(text), "there is no leader: %.*s", (int)c->why.len, c->why.data);
 	if (c->count == 0)
-		finding(text,
+		finding(no_leader, text,
 		        "start the other members, with --join and the address of one of them");
 	else if (!has_self(c))
-		finding(text, "stop it; to take it back, empty its directory, and start it with "
-		              "--join and the address of a member");
+		finding(no_leader, text,
+		        "stop it; to take it back, empty its directory, and start it with "
+		        "--join and the address of a member");
 	else
-		finding(text, remedy_without_leader(&n));
+		finding(no_leader, text, remedy_without_leader(&n));
+	return no_leader;
 }
 
 /* The value of a metric in Prometheus' text; 0: it has none. */
@@ -240,54 +306,120 @@ static uint64_t metric(struct span text, const char *name)
 	return n;
 }
 
-/* Of the member that answered: its syncs since it was started. */
-static void look_at_disk(struct daemon_client *st, const struct cluster_view *c)
+/* The syncs of a member since it was started. */
+static void look_at_syncs(const struct daemon_client *st, size_t host, const struct cluster_view *c)
 {
-	struct remote_request a = {.writes = false};
 	char text[ERR_MSG_MAX];
-	const struct http_in *in;
+	struct buf metrics = {0};
 	uint64_t all;
 	uint64_t quick;
 
-	remote_request_begin(&a, "GET", "/metrics", (struct span){NULL, 0});
-	in = client_ask(st, &a);
-	all = metric(http_in_body(in), SYNCS "_count");
-	quick = metric(http_in_body(in), SYNCS "_bucket{le=\"0.25\"}");
-	remote_request_done(&a);
+	cluster_host_metrics(st, host, &metrics);
+	all = metric(buf_span(&metrics), SYNCS "_count");
+	quick = metric(buf_span(&metrics), SYNCS "_bucket{le=\"0.25\"}");
+	buf_done(&metrics);
 	if (all - quick <= all / SLOW_PART + SLOW_MIN)
 		return;
 	snprintf(text, sizeof(text), "%ju of %ju writes to the disk of %.*s took over 250 ms",
 	         (uintmax_t)(all - quick), (uintmax_t)all, (int)c->by.len, c->by.data);
-	finding(text, "give the log a disk of its own, or see what else writes to it");
+	finding(named("slow-disk", &c->by), text,
+	        "give the log a disk of its own, or see what else writes to it");
+}
+
+static void look_at_disk(const struct cluster_view *c)
+{
+	char text[ERR_MSG_MAX];
+
+	if (c->disk_full.len > 0) {
+		snprintf(text, sizeof(text), "%.*s: %.*s", (int)c->by.len, c->by.data,
+		         (int)c->disk_full.len, c->disk_full.data);
+		finding(named("disk", &c->by), text, "make room there: writes go on by themselves");
+	} else if (c->stalled_ms >= STALL_MS) {
+		snprintf(text, sizeof(text), "the disk of %.*s has stood still for %ju ms",
+		         (int)c->by.len, c->by.data, (uintmax_t)c->stalled_ms);
+		finding(named("disk", &c->by), text,
+		        "see whether it is full or failing, and what else writes to it");
+	}
+}
+
+/* Returns NULL if the member with this id has not answered. */
+static const struct cluster_view *find_view(const struct host_views *all, const struct buf *id)
+{
+	for (size_t i = 0; i < all->count; i++)
+		if (span_is(buf_span(&all->view[i].id), buf_span(id)))
+			return &all->view[i];
+	return NULL;
+}
+
+static void ask_all_hosts(const struct daemon_client *st, const struct cluster_view *first,
+                          struct host_views *all)
+{
+	const size_t hosts = st->store.url.hosts > 0 ? st->store.url.hosts : 1; /* or a socket */
+
+	for (size_t i = 0; i < hosts; i++) {
+		struct cluster_view *c = &all->view[all->count];
+
+		if (!cluster_view_host(st, i, c))
+			continue;
+		if (span_is(buf_span(&c->name), buf_span(&first->name)) &&
+		    find_view(all, &c->id) == NULL)
+			all->host[all->count++] = i;
+		else
+			cluster_view_done(c);
+	}
+}
+
+/* Prefers the leader's view, or else a newer one of the same member: an election may have ended. */
+static const struct cluster_view *choose_view(const struct host_views *all,
+                                              const struct cluster_view *first)
+{
+	const struct cluster_view *again = find_view(all, &first->id);
+	const struct cluster_view *c = again != NULL ? again : first;
+	const struct cluster_view *leader = find_view(all, &c->leader_id);
+
+	return leader != NULL && leader->leader_id.len > 0 ? leader : c;
+}
+
+static void look_at_cluster(const struct daemon_client *st, const struct cluster_view *first,
+                            const struct host_views *all)
+{
+	const struct cluster_view *c = choose_view(all, first);
+	struct problem_id outage;
+
+	look_at_clusters(first);
+	for (size_t i = 0; i < all->count; i++)
+		look_at_refused(&all->view[i]);
+	outage = look_at_leader(all, c);
+	if (find_view(all, &first->id) == NULL) /* it was too slow the second time */
+		look_at_disk(first);
+	for (size_t i = 0; i < all->count; i++) {
+		look_at_disk(&all->view[i]);
+		look_at_syncs(st, all->host[i], &all->view[i]);
+	}
+	for (size_t i = 0; i < c->count; i++)
+		look_at_member(c, &c->members[i], outage);
+	look_at_votes(c);
 }
 
 int raftctl_doctor(struct opts *o)
 {
 	struct daemon_client st = {.given = NULL};
-	char text[ERR_MSG_MAX];
-	struct cluster_view c;
+	struct host_views all = {.count = 0};
+	struct cluster_view first;
 
 	for (int id; (id = opts_next(o)) != -1;)
-		client_option(&st, o, id);
+		if (id == OPT_JSON)
+			prints_json = true;
+		else
+			client_option(&st, o, id);
 	opts_need(o, 0, 0, NULL);
 	cluster_view_open(&st);
-	cluster_view_get(&st, &c);
-	look_at_clusters(&c);
-	look_at_leader(&st, &c);
-	if (c.disk_full.len > 0) {
-		snprintf(text, sizeof(text), "%.*s: %.*s", (int)c.by.len, c.by.data,
-		         (int)c.disk_full.len, c.disk_full.data);
-		finding(text, "make room there: writes go on by themselves");
-	} else if (c.stalled_ms >= STALL_MS) {
-		snprintf(text, sizeof(text), "the disk of %.*s has stood still for %ju ms",
-		         (int)c.by.len, c.by.data, (uintmax_t)c.stalled_ms);
-		finding(text, "see whether it is full or failing, and what else writes to it");
-	}
-	look_at_disk(&st, &c);
-	for (size_t i = 0; i < c.count; i++)
-		look_at_member(&c, &c.members[i]);
-	look_at_votes(&c);
-	cluster_view_done(&c);
+	cluster_view_get(&st, &first);
+	ask_all_hosts(&st, &first, &all);
+	look_at_cluster(&st, &first, &all);
+	for (size_t i = 0; i < all.count; i++)
+		cluster_view_done(&all.view[i]);
+	cluster_view_done(&first);
 	client_close(&st);
 	return found == 0 ? TOOL_OK : TOOL_NO;
 }

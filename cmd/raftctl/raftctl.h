@@ -147,7 +147,7 @@ bool session_member(struct daemon_client *st, struct span id, const char *member
 /* ---- The verbs. */
 
 extern const struct opt get_options[], put_options[], del_options[], ls_options[], cas_options[];
-extern const struct opt watch_options[], session_options[], status_options[];
+extern const struct opt watch_options[], session_options[], status_options[], doctor_options[];
 extern const struct opt snapshot_options[], token_options[], recover_options[];
 extern const struct opt elect_options[], bench_options[], key_change_options[];
 

@@ -48,6 +48,7 @@ struct lock_health {
 	int64_t now_ns;      /* its wall clock in any case; 0: it does not say */
 	const char *trouble; /* what its locks suffer from; NULL: nothing */
 	const char *remedy;  /* then */
+	const char *kind;    /* then: one word, the id of the problem */
 };
 
 int lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns, struct err *e);

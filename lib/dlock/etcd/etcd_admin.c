@@ -328,6 +328,7 @@ int etcd_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_
 		snprintf(ret->server, sizeof(ret->server), "etcd %.*s", (int)version.len - 2,
 		         version.p + 1);
 	if (json_each_find(&d.value, "errors").type == JSON_ARRAY) {
+		ret->kind = "server-errors";
 		ret->trouble = "etcd tells of errors, such as a full database";
 		ret->remedy = "see what 'etcdctl endpoint status' and 'etcdctl alarm list' say";
 	}

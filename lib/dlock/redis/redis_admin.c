@@ -260,6 +260,7 @@ static void check_info(struct redis *r, struct lock_health *ret, int64_t deadlin
 	/* A lock that is held has no time to live, so only these policies remove it. */
 	if (!span_is(info(reply, "\nmaxmemory:"), span_str("0")) &&
 	    strncmp(info(reply, "maxmemory_policy:").p, "allkeys-", 8) == 0) {
+		ret->kind = "eviction";
 		ret->trouble = "the server may throw locks away when its memory is full";
 		ret->remedy = "set maxmemory-policy to noeviction or volatile-lru, or give locks a "
 			      "server of their own";
@@ -275,6 +276,7 @@ static void check_channel(struct redis *r, struct lock_health *ret, int64_t dead
 	redisReply *reply = redis_command(r, 3, argv, deadline_ns, &e);
 
 	if (reply == NULL && e.code == EPERM) {
+		ret->kind = "channels";
 		ret->trouble =
 		    "the user may not use channels, so a lock that is free is found late";
 		ret->remedy = "ACL SETUSER with its name and '&dlock:*' gives the right";

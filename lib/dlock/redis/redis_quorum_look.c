@@ -133,6 +133,7 @@ int quorum_check_health(struct lock *l, struct lock_health *ret, int64_t deadlin
 			ret->wall_ns = at;
 	}
 	if (n.yes + n.no < q->links.all.count) {
+		ret->kind = "servers-down";
 		ret->trouble =
 		    "not all servers answer: when a majority does not, there are no locks";
 		ret->remedy = "start the others again, a TTL after they have stopped if they have "

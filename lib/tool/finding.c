@@ -1,0 +1,36 @@
+#include "tool/finding.h"
+
+#include <string.h>
+
+#include "base/json_out.h"
+#include "tool/out.h"
+
+void finding_print_json(const struct tool_finding *f)
+{
+	struct buf id = {0};
+	struct buf line = {0};
+
+	buf_add_str(&id, f->kind);
+	if (f->name.len > 0) {
+		buf_add_char(&id, '/');
+		buf_add(&id, f->name.p, f->name.len);
+	}
+	out_check_memory(&id);
+	buf_add_char(&line, '{');
+	json_out_key(&line, "id");
+	json_out_string(&line, id.data, id.len);
+	json_out_key(&line, "text");
+	json_out_string(&line, f->text.p, f->text.len);
+	if (f->remedy != NULL) {
+		json_out_key(&line, "remedy");
+		json_out_string(&line, f->remedy, strlen(f->remedy));
+	}
+	if (f->is_partial) {
+		json_out_key(&line, "partial");
+		buf_add_str(&line, "true");
+	}
+	buf_add_char(&line, '}');
+	out_line(&line, '\n');
+	buf_done(&line);
+	buf_done(&id);
+}
