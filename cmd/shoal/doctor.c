@@ -2,12 +2,15 @@
 #include <string.h>
 
 #include "base/json_out.h"
+#include "base/printable.h"
 #include "os/clock.h"
 #include "os/disk_space.h"
 #include "os/wait.h"
 #include "shoal.h"
+#include "tool/job_notice.h"
 #include "tool/out.h"
 #include "tool/table.h"
+#include "vigil/watched_disks.h"
 
 #define PARTS_MAX        8
 #define PATIENCE_MS      30000
@@ -43,6 +46,39 @@ struct disks {
 	size_t count;
 };
 
+static bool is_on_disk(const char *path, const struct disk_space *disk)
+{
+	struct disk_space other;
+	struct err ignored;
+
+	return disk_space_read(path, &other, &ignored) == 0 && other.id == disk->id;
+}
+
+/* By default, vigil check reports such a disk when it is 90% full, and so before doctor would. */
+static bool is_watched_by_vigil(const struct disk_space *disk)
+{
+	struct buf store = {0};
+	bool is_watched = false;
+
+	for (size_t i = 0; i < WATCHED_DISKS; i++)
+		is_watched |= is_on_disk(watched_disks[i], disk);
+	for (const struct host_part *p = parts; p->name != NULL; p++)
+		if (p->judge == judge_vigil && part_dir(p, &store))
+			is_watched |= is_on_disk(store.data, disk);
+	buf_done(&store);
+	return is_watched && !disk->is_read_only;
+}
+
+static struct buf *add_disk_problem(struct part_view *l, const char *kind)
+{
+	struct problem *p = problems_add(&l->report.problems, span_str(kind), span_str(""));
+
+	buf_add_str(&p->text, "the disk of '");
+	printable_add(&p->text, l->store.data, strlen(l->store.data));
+	buf_add_char(&p->text, '\'');
+	return &p->text;
+}
+
 static void look_at_disk(struct part_view *l, struct disks *all)
 {
 	struct disk_space disk;
@@ -54,13 +90,26 @@ static void look_at_disk(struct part_view *l, struct disks *all)
 		if (all->seen[i] == disk.id)
 			return;
 	all->seen[all->count++] = disk.id;
-	if (is_short(disk.free, disk.used))
-		buf_printf(&l->report.trouble, "the disk of '%s' has %.1f GiB left, %.0f %%\n",
-		           l->store.data, (double)disk.free / (1 << 30),
+	if (is_short(disk.free, disk.used) && !(is_under_vigil && is_watched_by_vigil(&disk)))
+		buf_printf(add_disk_problem(l, "disk-space"), " has %.1f GiB left, %.0f %%",
+		           (double)disk.free / (1 << 30),
 		           (double)disk.free * 100 / (double)(disk.free + disk.used));
 	if (is_short(disk.files_free, disk.files_used))
-		buf_printf(&l->report.trouble, "the disk of '%s' takes %ju files more (df -i)\n",
-		           l->store.data, (uintmax_t)disk.files_free);
+		buf_printf(add_disk_problem(l, "disk-inodes"), " takes %ju files more (df -i)",
+		           (uintmax_t)disk.files_free);
+}
+
+static void start_tools(struct part_view *l)
+{
+	for (size_t k = 0; k < 2 && l->part->ask[k][0] != NULL; k++) {
+		size_t count = 0;
+
+		for (; l->part->ask[k][count] != NULL; count++)
+			l->q[k].argv[count] = l->part->ask[k][count];
+		if (k == 0 && is_under_vigil)
+			l->q[k].argv[count] = l->part->settle_option;
+		ask_start(&l->q[k]);
+	}
 }
 
 static void look_at_all(struct part_view looks[PARTS_MAX])
@@ -74,10 +123,7 @@ static void look_at_all(struct part_view looks[PARTS_MAX])
 		if (!part_is_used(&parts[i], &looks[i].store, &is_dir[i]))
 			continue;
 		looks[i].part = &parts[i];
-		for (size_t k = 0; k < 2 && parts[i].ask[k][0] != NULL; k++) {
-			memcpy(looks[i].q[k].argv, parts[i].ask[k], sizeof(parts[i].ask[k]));
-			ask_start(&looks[i].q[k]);
-		}
+		start_tools(&looks[i]);
 	}
 	for (size_t i = 0; i < PARTS_MAX; i++) {
 		struct part_view *l = &looks[i];
@@ -90,7 +136,8 @@ static void look_at_all(struct part_view looks[PARTS_MAX])
 		if (is_dir[i])
 			look_at_disk(l, &disks);
 		out_check_memory(&l->report.state);
-		out_check_memory(&l->report.trouble);
+		for (size_t k = 0; k < l->report.problems.count; k++)
+			out_check_memory(&l->report.problems.items[k].text);
 	}
 }
 
@@ -101,32 +148,86 @@ static void free_views(struct part_view looks[PARTS_MAX])
 		ask_done(&looks[i].q[0]);
 		ask_done(&looks[i].q[1]);
 		buf_done(&looks[i].report.state);
-		buf_done(&looks[i].report.trouble);
+		problems_done(&looks[i].report.problems);
 	}
 }
 
-static void tell_trouble(const struct part_view *l, bool json)
+static void put_id(struct buf *id, const struct part_view *l, const struct problem *p)
 {
-	const char *end = l->report.trouble.data + l->report.trouble.len;
+	buf_clear(id);
+	buf_printf(id, "%s/%s", l->part->name, p->id.data);
+	buf_add_char(id, '\0');
+	out_check_memory(id);
+}
+
+static void put_text(struct buf *b, const struct part_view *l, const struct problem *p)
+{
+	buf_printf(b, "%s: ", l->part->name);
+	buf_add(b, p->text.data, p->text.len);
+}
+
+static void put_json(struct buf *b, const struct part_view *l, const struct problem *p)
+{
+	struct buf id = {0};
+
+	put_id(&id, l, p);
+	buf_add_char(b, '{');
+	json_out_key(b, "id");
+	json_out_string(b, id.data, id.len - 1);
+	json_out_key(b, "part");
+	json_out_string(b, l->part->name, strlen(l->part->name));
+	json_out_key(b, "text");
+	json_out_string(b, p->text.data, p->text.len);
+	if (p->is_partial) {
+		json_out_key(b, "partial");
+		buf_add_str(b, "true");
+	}
+	buf_add_char(b, '}');
+	buf_done(&id);
+}
+
+/* People get a line for each symptom, and programs an object for each id. */
+static void print_problems(struct part_view *l, bool json)
+{
+	struct problems *list = &l->report.problems;
 	struct buf b = {0};
 
-	for (const char *at = l->report.trouble.data; at != NULL && at < end;) {
-		const char *lf = memchr(at, '\n', (size_t)(end - at));
-
-		if (json) {
-			buf_add_char(&b, '{');
-			json_out_key(&b, "part");
-			json_out_string(&b, l->part->name, strlen(l->part->name));
-			json_out_key(&b, "text");
-			json_out_string(&b, at, (size_t)(lf - at));
-			buf_add_char(&b, '}');
-		} else {
-			buf_printf(&b, "%s: %.*s", l->part->name, (int)(lf - at), at);
-		}
+	if (json)
+		problems_merge(list);
+	for (size_t i = 0; i < list->count; i++) {
+		if (json)
+			put_json(&b, l, &list->items[i]);
+		else
+			put_text(&b, l, &list->items[i]);
 		out_line(&b, '\n');
-		at = lf + 1;
 	}
 	buf_done(&b);
+}
+
+/*
+ * Six parts have problems with names, and no part has more than five without.  The limit for each
+ * part therefore keeps the whole list below PROBLEMS_MAX, and no part can hide another.
+ */
+static void send_problems(struct part_view looks[PARTS_MAX])
+{
+	struct buf id = {0}, text = {0};
+
+	for (size_t i = 0; i < PARTS_MAX; i++) {
+		struct problems *list = &looks[i].report.problems;
+
+		problems_limit(list);
+		for (size_t k = 0; k < list->count; k++) {
+			put_id(&id, &looks[i], &list->items[k]);
+			buf_clear(&text);
+			put_text(&text, &looks[i], &list->items[k]);
+			buf_add_char(&text, '\0');
+			out_check_memory(&text);
+			job_notice_problem(id.data, text.data, list->items[k].is_partial);
+		}
+	}
+	job_notice_problems_done();
+	buf_done(&id);
+	buf_done(&text);
 }
 
 int shoal_doctor(struct opts *o)
@@ -141,12 +242,15 @@ int shoal_doctor(struct opts *o)
 		else
 			max_lag = opts_u64(o, 0, UINT64_MAX);
 	opts_need(o, 0, 0, NULL);
+	is_under_vigil = job_notice_wants_problems();
 	look_at_all(looks);
 	for (size_t i = 0; i < PARTS_MAX; i++)
-		if (looks[i].report.trouble.len > 0) {
-			tell_trouble(&looks[i], json);
+		if (looks[i].report.problems.count > 0) {
+			print_problems(&looks[i], json);
 			status = TOOL_NO;
 		}
+	if (is_under_vigil)
+		send_problems(looks);
 	free_views(looks);
 	return status;
 }
@@ -163,7 +267,7 @@ static void print_json(const struct part_view *l)
 	json_out_key(&b, "state");
 	json_out_string(&b, l->report.state.data, l->report.state.len);
 	json_out_key(&b, "well");
-	buf_add_str(&b, l->report.trouble.len == 0 ? "true}" : "false}");
+	buf_add_str(&b, l->report.problems.count == 0 ? "true}" : "false}");
 	out_line(&b, '\n');
 	buf_done(&b);
 }
@@ -194,7 +298,7 @@ int shoal_status(struct opts *o)
 			print_json(l);
 			continue;
 		}
-		table_add_str(&t, l->report.trouble.len > 0 ? "!" : " ");
+		table_add_str(&t, l->report.problems.count > 0 ? "!" : " ");
 		table_add_str(&t, l->part->name);
 		table_add(&t, l->report.state.data, l->report.state.len);
 		table_add_str(&t, l->store.data);

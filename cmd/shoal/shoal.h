@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "os/proc/proc.h"
+#include "problems.h"
 #include "tool/opt.h"
 
 /* ---- ask.c: other tools, with their answers ---- */
@@ -35,13 +36,28 @@ void ask_done(struct tool_question *q);
 /* Both for one question that may take as long as it takes.  Returns its status. */
 int ask_now(struct tool_question *q);
 
-/* ---- parts.c: what is used on this host ---- */
+/* ---- judges.c: what the output of a part's tools means ---- */
 
-/* The state of a part, for people. */
 struct part_report {
-	struct buf state;   /* a few words */
-	struct buf trouble; /* lines, each with its end */
+	struct buf state; /* a few words, for people */
+	struct problems problems;
 };
+
+/* A consumer that is more events behind has a problem. */
+extern uint64_t max_lag;
+/* doctor runs under vigil run, and leaves out what vigil check reports itself. */
+extern bool is_under_vigil;
+
+void judge_raftd(struct part_report *r, const struct tool_question q[2]);
+void judge_chordd(struct part_report *r, const struct tool_question q[2]);
+void judge_dlock(struct part_report *r, const struct tool_question q[2]);
+void judge_evlog(struct part_report *r, const struct tool_question q[2]);
+void judge_sagarun(struct part_report *r, const struct tool_question q[2]);
+void judge_vigil(struct part_report *r, const struct tool_question q[2]);
+void judge_dcache(struct part_report *r, const struct tool_question q[2]);
+void judge_breaker(struct part_report *r, const struct tool_question q[2]);
+
+/* ---- parts.c: what is used on this host ---- */
 
 struct host_part {
 	const char *name;
@@ -52,12 +68,12 @@ struct host_part {
 	bool is_shared;     /* by the hosts of a fleet, which back it up together */
 	bool has_nodes;     /* it is looked at only when its store is one of servers */
 	const char *events; /* "": the store is one of events; "/x": it has one below */
+	const char *suffix; /* a directory is its store only if it has a file that ends in this */
+	/* Added to the first command under vigil, so that a passing state causes no alert. */
+	const char *settle_option;
 };
 
 extern const struct host_part parts[]; /* ends with a part without a name */
-
-/* More events than that make a consumer a trouble. */
-extern uint64_t max_lag;
 
 /*
  * The store of a part that is used here, as a C string in *store: a URL, or the path of a directory

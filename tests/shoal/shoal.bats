@@ -59,7 +59,8 @@ teardown() { raftd_teardown; }
 	vigil run shoal-doctor 5m -- shoal doctor
 	shoal doctor
 	vigil run broken -- false || :
-	run -1 vigil run shoal-doctor 5m -- shoal doctor
+	# Without its variable, as under a released vigil run, doctor cannot pass its problems on.
+	run -1 vigil run shoal-doctor 5m -- env -u VIGIL_NOTICE shoal doctor
 	[[ $output == *"job broken on "* && $output != *shoal-doctor* ]]
 }
 

@@ -1,0 +1,171 @@
+#include "problems.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "tool/out.h"
+#include "tool/tool.h"
+#include "vigil/problem_list.h"
+
+#define PART_NAME_MAX 16 /* with its slash */
+#define CHECKSUM_LEN  9  /* "~" and 8 digits */
+
+static bool is_plain(char c)
+{
+	return c > ' ' && c <= '~' && c != '"' && c != '\\';
+}
+
+/* vigil would cut the id and replace bytes in it, and so take two problems for one. */
+static void make_safe(struct buf *id)
+{
+	const size_t max = PROBLEM_ID_MAX - PART_NAME_MAX;
+	const uint32_t checksum = crc32c(0, id->data, id->len);
+	bool is_changed = id->len > max;
+
+	for (size_t i = 0; i < id->len; i++)
+		if (!is_plain(id->data[i])) {
+			id->data[i] = '_';
+			is_changed = true;
+		}
+	if (!is_changed)
+		return;
+	if (id->len > max - CHECKSUM_LEN)
+		id->len = max - CHECKSUM_LEN;
+	buf_printf(id, "~%08x", (unsigned)checksum);
+}
+
+static void make_room(struct problems *list)
+{
+	struct problem *items;
+
+	if (list->count < list->room)
+		return;
+	list->room = list->room * 2 + 8;
+	items = tool_alloc(list->room, sizeof(*items));
+	if (list->count > 0)
+		memcpy(items, list->items, list->count * sizeof(*items));
+	free(list->items);
+	list->items = items;
+}
+
+struct problem *problems_add(struct problems *list, struct span kind, struct span name)
+{
+	struct problem *p;
+
+	make_room(list);
+	p = &list->items[list->count];
+	*p = (struct problem){.position = list->count++};
+	buf_add(&p->id, kind.p, kind.len);
+	if (name.len > 0) {
+		buf_add_char(&p->id, '/');
+		buf_add(&p->id, name.p, name.len);
+	}
+	out_check_memory(&p->id);
+	make_safe(&p->id);
+	buf_add_char(&p->id, '\0');
+	out_check_memory(&p->id);
+	return p;
+}
+
+static void free_problem(struct problem *p)
+{
+	buf_done(&p->id);
+	buf_done(&p->text);
+	buf_done(&p->since);
+}
+
+static int by_position(const void *a, const void *b)
+{
+	const struct problem *x = a, *y = b;
+
+	return (x->position > y->position) - (x->position < y->position);
+}
+
+static int by_id(const void *a, const void *b)
+{
+	const struct problem *x = a, *y = b;
+	const int order = strcmp(x->id.data, y->id.data);
+
+	return order != 0 ? order : by_position(a, b);
+}
+
+void problems_merge(struct problems *list)
+{
+	size_t kept = 1;
+
+	if (list->count == 0)
+		return;
+	qsort(list->items, list->count, sizeof(*list->items), by_id);
+	for (size_t i = 1; i < list->count; i++) {
+		struct problem *last = &list->items[kept - 1];
+		struct problem *p = &list->items[i];
+
+		if (strcmp(last->id.data, p->id.data) != 0) {
+			list->items[kept++] = *p;
+			continue;
+		}
+		buf_add_str(&last->text, "; ");
+		buf_add(&last->text, p->text.data, p->text.len);
+		out_check_memory(&last->text);
+		last->is_partial |= p->is_partial;
+		free_problem(p);
+	}
+	list->count = kept;
+	qsort(list->items, list->count, sizeof(*list->items), by_position);
+}
+
+static bool has_name(const struct problem *p)
+{
+	return strchr(p->id.data, '/') != NULL;
+}
+
+/* The oldest problems come first, so that a new one does not displace one that was reported. */
+static int by_rank(const void *a, const void *b)
+{
+	const struct problem *x = a, *y = b;
+	int order = has_name(x) - has_name(y);
+
+	if (order == 0 && !has_name(x))
+		order = by_position(a, b);
+	if (order == 0)
+		order = (x->since.len > y->since.len) - (x->since.len < y->since.len);
+	if (order == 0 && x->since.len > 0)
+		order = memcmp(x->since.data, y->since.data, x->since.len);
+	return order != 0 ? order : by_id(a, b);
+}
+
+void problems_limit(struct problems *list)
+{
+	size_t kept = NAMED_PROBLEMS_MAX;
+	size_t left_out;
+	bool is_partial = false;
+	struct problem *summary;
+
+	problems_merge(list);
+	for (size_t i = 0; i < list->count; i++)
+		kept += !has_name(&list->items[i]);
+	if (list->count <= kept)
+		return;
+	qsort(list->items, list->count, sizeof(*list->items), by_rank);
+	left_out = list->count - kept;
+	for (size_t i = kept; i < list->count; i++) {
+		/* A problem of unknown age may have been reported before another displaced it. */
+		is_partial |= list->items[i].is_partial || list->items[i].since.len == 0;
+		free_problem(&list->items[i]);
+	}
+	list->count = kept;
+	summary = problems_add(list, span_str("more"), span_str(""));
+	summary->is_partial = is_partial;
+	buf_printf(&summary->text, "%zu more problem%s: run 'shoal doctor' to list all", left_out,
+	           left_out == 1 ? "" : "s");
+	out_check_memory(&summary->text);
+}
+
+void problems_done(struct problems *list)
+{
+	for (size_t i = 0; i < list->count; i++)
+		free_problem(&list->items[i]);
+	free(list->items);
+	*list = (struct problems){0};
+}

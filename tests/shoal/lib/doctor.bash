@@ -1,0 +1,66 @@
+# Helpers for the suites of shoal doctor: load lib/doctor
+bats_require_minimum_version 1.5.0
+
+doctor_setup() {
+	export STATE_DIRECTORY=$PWD/state HOME=$PWD VIGIL_HOST=db1
+	export EVLOG_STORE=$PWD/events SAGARUN_STORE=$PWD/sagas VIGIL_STORE=$PWD/jobs
+	export DLOCK_STORE=$PWD/locks BREAKER_STORE=$PWD/breakers
+}
+
+# ids: the ids that doctor prints, sorted, on one line.
+ids() { shoal doctor --json | jq -r .id | LC_ALL=C sort | paste -sd ' '; }
+ids_are() {
+	local found
+	found=$(ids)
+	[ "$found" = "$*" ] || {
+		echo "ids: $found"
+		return 1
+	}
+}
+
+# stuck_saga ID: its only step may run once, and has timed out.
+stuck_saga() {
+	echo '{"saga":"s","steps":[{"id":"a","run":["sleep","60"],"once":true,"timeout":"20ms"}]}' \
+	    >stuck.json
+	exits_with 3 sagarun run stuck.json -q -i "$1" 2>/dev/null
+}
+resolve_saga() {
+	sagarun "done" "$1" a --why 'it was done' >/dev/null
+	sagarun resume "$1"
+}
+
+# cron_line: runs the command of the shipped line for doctor, as cron does.
+cron_line() {
+	local line
+	line=$(grep 'shoal doctor' "$BATS_TEST_DIRNAME/../../share/cron/shoal")
+	sh -c "${line#* root }" || [ $? -eq 1 ]
+}
+
+# alerts: what the operator gets after the next run of that line, a sorted line for each alert.
+alerts() {
+	cron_line
+	vigil check --no-host | sed -E 's/resolved at [-0-9]+ [0-9:]+/resolved/' | LC_ALL=C sort
+}
+
+# sent [FILTER]: of each problem that the next run of that line passes to vigil; by default the id.
+sent() {
+	cron_line
+	vigil log -n 1 --json shoal-doctor | jq -r ".problems[]? | ${1-.id}" | paste -sd ' '
+}
+
+# For suites that load raftd/lib/raftd.
+use_cluster() {
+	start_cluster 3
+	export RAFTD_STORE=http://${address[a]},${address[b]},${address[c]}
+	cluster_settles
+}
+
+# cluster_settles [ID...]: waits until doctor finds these ids through each node that runs.
+cluster_settles() {
+	local name
+	for name in a b c; do
+		gone "${pid_of[$name]}" ||
+		    RAFTD_STORE=http://${address[$name]} wait_for 60 ids_are "$@"
+	done
+}
+restart_node() { start_node "$1" --listen "${address[$1]}"; }

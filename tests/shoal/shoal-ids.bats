@@ -1,0 +1,172 @@
+# shoal doctor: each problem has an id that lasts as long as it does, and vigil gets the whole list.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
+
+load ../raftd/lib/raftd
+load ../lib/faults
+load lib/doctor
+
+setup() {
+	raftd_setup
+	doctor_setup
+}
+teardown() { raftd_teardown; }
+
+@test "ids differ between problems, and stay while counts change" {
+	local all='evlog/lag/slow evlog/parked/bad sagarun/stuck/x sagarun/stuck/y'
+	all+=" vigil/job/db1:$(id -un):broken"
+	seq 1002 | evlog append -q s -t T
+	evlog cursor set slow 1
+	echo 1 | evlog append -q other -t T
+	evlog consume bad other -- sh -c 'exit 65' 2>/dev/null
+	stuck_saga x
+	stuck_saga y
+	vigil run broken -- false || :
+	ids_are "$all"
+	shoal doctor >before || :
+	echo 2 | evlog append -q other -t T
+	evlog consume bad other -- sh -c 'exit 65' 2>/dev/null
+	vigil run broken -- sh -c 'exit 2' || :
+	ids_are "$all"
+	run -1 shoal doctor
+	[ "$output" != "$(<before)" ]
+	[ "$(shoal doctor --json | jq -r '.part + ": " + .text')" = "$output" ]
+}
+
+@test "long names that differ only at their end have different ids" {
+	local long
+	printf -v long '%0110d' 0
+	stuck_saga "${long}a"
+	stuck_saga "${long}b"
+	[ "$(shoal doctor --json | jq -r .id | cut -c -120 | sort -u | wc -l)" -eq 2 ]
+	[ "$(sent)" = "$(shoal doctor --json | jq -r .id | paste -sd ' ')" ]
+}
+
+@test "a store that cannot be examined has one partial problem, whatever the error" {
+	export DLOCK_STORE=unix:$PWD/socket RAFTD_STORE=unix:$PWD/socket
+	export CHORDD_STORE=unix:$PWD/socket
+	ids_are chordd/unavailable dlock/unavailable raftd/no-leader
+	shoal doctor >before || :
+	touch socket
+	ids_are chordd/unavailable dlock/unavailable raftd/no-leader
+	run -1 shoal doctor
+	[ "$output" != "$(<before)" ]
+	[ "$(shoal doctor --json | jq .partial | xargs)" = 'true true true' ]
+	run -69 dlock doctor -q --json
+	[ "$(jq -r '"\(.id) \(.partial)"' <<<"$output")" = 'unavailable true' ]
+	unset DLOCK_STORE CHORDD_STORE
+	RAFTD_STORE=redis://127.0.0.1:1 ids_are raftd/config
+}
+
+@test "a breaker is one problem from when it opens until it closes" {
+	breaker -N fine -- true
+	shoal doctor
+	shoal status | grep ' breaker  *1 breaker, 0 open '
+	breaker -N api --in-a-row 1 --open 1ms -- false || :
+	is_half_open() { [ "$(breaker status api --json | jq -r .state)" = half-open ]; }
+	wait_for 60 is_half_open
+	ids_are breaker/open/api
+	breaker -N api --open 1h --open-max 1h -- false || :
+	[ "$(breaker status api --json | jq -r .state)" = open ]
+	run -1 shoal doctor
+	[ "$output" = \
+	    "breaker: breaker api is open until a call succeeds, or until 'breaker reset api'" ]
+	ids_are breaker/open/api
+	breaker trip api
+	ids_are breaker/open/api
+	breaker reset api
+	shoal doctor
+}
+
+@test "a default directory without breakers is not a store of breakers" {
+	unset BREAKER_STORE DLOCK_STORE
+	dlock job true
+	[[ $(shoal status --json) != *breaker* ]]
+	breaker trip api
+	ids_are breaker/open/api
+}
+
+@test "doctor leaves out muted jobs, and under vigil all jobs" {
+	vigil run certs 24h -- false || :
+	run -1 shoal doctor
+	run -0 vigil run shoal-doctor 5m -- sh -c 'shoal doctor'
+	[ -z "$output" ]
+	vigil mute certs 7d
+	shoal doctor
+}
+
+@test "under vigil, doctor leaves out a full disk only if vigil check watches it" {
+	unshare -r -m mount -t tmpfs none "$PWD" 2>/dev/null ||
+	    skip 'by design: no disk can be mounted here'
+	mkdir small
+	cat >fill <<-'END'
+	mount -t tmpfs -o size=4m none small
+	export EVLOG_STORE=$PWD/small/events
+	echo 1 | evlog append -q s -t T
+	vigil run -s small/jobs first -- true
+	cat /dev/zero >small/zero 2>/dev/null || :
+	vigil run shoal-doctor -- shoal doctor --json >unwatched || :
+	export VIGIL_STORE=$PWD/small/jobs
+	vigil run shoal-doctor -- shoal doctor --json >watched || :
+	shoal doctor --json >alone || :
+	END
+	unshare -r -m sh -e fill
+	grep '"evlog/disk-space"' unwatched
+	grep '"evlog/disk-space"' alone
+	run ! grep disk-space watched
+}
+
+@test "500 stuck sagas do not hide another part, and the oldest stay in the list" {
+	local oldest
+	mkdir bin sagas
+	touch sagas/FORMAT
+	cp "$B"/bin/{shoal,vigil,breaker} bin
+	printf '#!/bin/sh\nexec cat %q\n' "$PWD/list" >bin/sagarun
+	chmod +x bin/sagarun
+	PATH=$PWD/bin:$PATH
+	jq -nc 'range(500) | {id: "s\(.)", state: "stuck", since: (1e9 - . | todate)}' >list
+	breaker trip api
+	oldest=$(seq -f 'sagarun/stuck/s%g' -s ' ' 499 -1 490)
+	[ "$(sent)" = "$oldest sagarun/more breaker/open/api" ]
+	echo '{"id":"a","state":"stuck","since":"2026-01-01T00:00:00Z"}' >>list
+	[ "$(sent)" = "$oldest sagarun/more breaker/open/api" ]
+	[ "$(sent 'select(.id == "sagarun/more") | .text, .partial')" = \
+	    "sagarun: 491 more problems: run 'shoal doctor' to list all null" ]
+	[ "$(shoal doctor | wc -l)" -eq 502 ]
+}
+
+@test "a summary of problems of unknown age is partial, since it may include reported ones" {
+	for name in {a..l}; do breaker trip "$name"; done
+	[ "$(sent)" = "$(echo breaker/open/{a..j}) breaker/more" ]
+	[ "$(sent 'select(.partial).id')" = breaker/more ]
+}
+
+@test "raftctl doctor gives the symptoms of a problem one id" {
+	use_cluster
+	raftctl doctor --json
+	stop_node c
+	cluster_settles raftd/member/c
+	run -1 raftctl doctor --json
+	[ "$(jq -r .id <<<"$output" | xargs)" = 'member/c member/c' ]
+	[ "$(jq -r '.text + "\n\t" + .remedy' <<<"$output" | tail -n 2)" = \
+	    "$(raftctl doctor | tail -n 2)" ]
+	[ "$(shoal doctor | wc -l)" -eq 2 ]
+	stop_node b
+	cluster_settles raftd/no-leader
+	[ "$(shoal doctor --json | jq .partial)" = true ]
+}
+
+@test "the full disk of one member is found whichever host of the URL replies first" {
+	start_node a --bootstrap-expect 3
+	start_node b --bootstrap-expect 3 --join "${address[a]}"
+	on_disk c start_node c --bootstrap-expect 3 --join "${address[a]}"
+	export RAFTD_STORE=http://${address[a]},${address[b]},${address[c]}
+	cluster_settles
+	[ "$(leader)" != c ] || raftctl transfer a
+	disk c "full 20000"
+	head -c 400000 /dev/urandom | raftctl -s "http://${address[a]}" put big - --timeout 60s
+	has_full_disk() { [[ " $(ids) " == *" raftd/disk/c "* ]]; }
+	RAFTD_STORE=http://${address[c]} wait_for 60 has_full_disk
+	for _ in {1..10}; do has_full_disk; done
+	disk c
+	cluster_settles
+}

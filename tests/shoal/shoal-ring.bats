@@ -1,0 +1,33 @@
+# shoal doctor and chordctl check --json on a ring that loses a node.
+
+load ../chordd/lib/chordd
+load lib/doctor
+
+setup() {
+	chordd_setup
+	doctor_setup
+}
+teardown() { chordd_teardown; }
+
+@test "a node that dies is one problem, before and after the ring has closed the gap" {
+	local node
+	start_ring 4
+	use_node 1
+	chordctl put k v
+	chordctl check -q -w 60s
+	[ "$(chordctl check --json)" = '{"nodes":4,"records":1,"copies":3}' ]
+	[ "$(shoal status --json | jq -r .state)" = "$(chordctl check)" ]
+	run -1 chordctl check --json --nodes 5
+	[ "$output" = '{"id":"too-few-nodes","text":"4 nodes, and not 5"}' ]
+
+	node=${address[4]}
+	kill_nodes 4
+	# The neighbours note its absence a moment after they have closed the gap.
+	is_sent() { sent | tee -a lists | grep -q .; }
+	wait_for 60 is_sent
+	[ "$(grep . lists)" = "chordd/node/$node" ]
+	chordctl check -q -w 60s
+	ids_are "chordd/node/$node"
+	chordctl check --forget -q -w 60s
+	[ -z "$(sent)" ]
+}
