@@ -1,0 +1,127 @@
+# Hosts and servers of a released vigil beside today's: each problem is reported once and resolved
+# once, whichever side is upgraded first.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
+bats_require_minimum_version 1.5.0
+
+load ../vigil/lib/server
+load ../lib/released
+
+setup() {
+	server_setup
+	export VIGIL_HOST=web1
+}
+teardown() {
+	touch "$BATS_TEST_TMPDIR"/*/finish
+	stop_started
+	server_teardown
+}
+
+# start_server [with_old]
+start_server() {
+	export VIGIL_STORE=$PWD/host
+	[ -e key ] || with_old vigil keygen key
+	"$@" serve -s server --key-file key --notify 'cat >>messages'
+}
+
+# host_reports [with_old]: cron would mail any output.
+host_reports() {
+	run -0 "$@" vigil check --no-host --server "$at" --key-file key
+	[ -z "$output" ]
+}
+
+state_of() { json ".list[] | select(.job == \"$1\") | .state"; }
+runs_of() { json '.job.history | length' "/v1/job?host=web1&user=$(id -un)&job=$1"; }
+
+# sent_are TEXT: the messages so far, in the form "certs failed,certs is well".  They are sent in
+# order, so an unwanted one would come before the last that is wanted.
+sent_are() {
+	[ "$(sed -n 's/^\([a-z]*\) on web1 \(failed\|is well\).*/\1 \2/p' messages 2>/dev/null |
+	    paste -sd ,)" = "$1" ]
+}
+
+old_host_new_server() {
+	start_server
+	with_old vigil run backup 24h -- echo "done"
+	with_old vigil run report 24h -- sh -c 'exit 75' || :
+	with_old vigil run certs 24h -- sh -c 'echo no reply; exit 3' || :
+	host_reports with_old
+	host_reports with_old
+	wait_for 60 sent_are 'certs failed'
+	grep -q 'no reply' messages
+	[ "$(with_old vigil ls -s "$at" --json | jq -r .job | sort | xargs)" = \
+	    'backup certs report' ]
+	with_old vigil ls -s "$at" | grep 'certs .*FAILED'
+
+	# The host is upgraded.
+	host_reports
+	vigil run certs 24h -- true
+	host_reports
+	wait_for 60 sent_are 'certs failed,certs is well'
+	[ "$(runs_of backup) $(runs_of certs) $(runs_of report)" = '1 2 1' ]
+	stop "$server"
+}
+
+@test "a released host reports to today's server, and is upgraded" {
+	each_old old_host_new_server vigil
+}
+
+new_host_old_server() {
+	export BREAKER_STORE=$PWD/breakers DLOCK_STORE=$PWD/locks STATE_DIRECTORY=$PWD/state
+	start_server with_old
+	vigil run backup 24h -- echo "done"
+	vigil run certs 24h -- sh -c 'echo no reply; exit 3' || :
+	for _ in 1 2; do vigil run report 24h -- dlock --once=7d report true; done
+	breaker trip api
+	vigil run fetch 24h -- breaker -N api -- true || :
+	vigil start import 24h
+	host_reports
+	host_reports
+	wait_for 60 sent_are 'certs failed'
+	[ "$(json '.list[].job' | sort | xargs)" = 'backup certs fetch import report' ]
+	[ "$(state_of backup) $(state_of report) $(state_of import)" = 'ok ok running' ]
+	vigil ls -s "$at" | grep 'certs .*FAILED'
+
+	# The released server does not know lists of problems, and must not miss them.
+	vigil run doctor 5m -- shoal doctor || :
+	host_reports
+	wait_for 60 sent_are 'certs failed,doctor failed'
+	run ! grep -E 'level=(warn|error)' log
+
+	stop "$server"
+	start_server
+	host_reports
+	host_reports
+	[ "$(state_of certs) $(state_of import)" = 'FAILED running' ]
+	vigil run certs 24h -- true
+	host_reports
+	wait_for 60 sent_are 'certs failed,doctor failed,certs is well'
+	[ "$(runs_of backup) $(runs_of certs) $(runs_of report)" = '1 2 2' ]
+	stop "$server"
+}
+
+@test "today's host reports to a released server without a complaint, and the server is upgraded" {
+	each_old new_host_old_server vigil
+}
+
+upgrade_during_run() {
+	export VIGIL_STORE=$PWD/host
+	with_old vigil run long 24h -- sh -c 'touch began; until [ -e finish ]; do sleep 0.05; done
+	    echo too slow; exit 4' 3>&- &
+	started $!
+	wait_for 60 test -e began
+	with_old vigil check --no-host
+	[ -z "$(vigil check --no-host)" ]
+	[ "$(vigil ls --json | jq -r .state)" = running ]
+	touch finish
+	exits_with 4 wait "${children[-1]}"
+	run -0 vigil check --no-host
+	[[ $output == 'long on web1 failed: exit 4'*'too slow' ]]
+
+	# After a downgrade the failure is not reported again.
+	[ -z "$(with_old vigil check --no-host)" ]
+	[ "$(with_old vigil ls --json | jq -r .state)" = FAILED ]
+}
+
+@test "a host is upgraded while a job is running, and downgraded" {
+	each_old upgrade_during_run vigil
+}
