@@ -327,8 +327,13 @@ void judge_sagarun(struct part_report *r, const struct tool_question q[2])
 static bool is_job_listed(const struct json_doc *d)
 {
 	const char *around = tool_env("VIGIL_JOB");
+	struct json_value kind;
 
 	if (is_under_vigil || !has(d, "trouble", JSON_OBJECT) || has(d, "muted", JSON_STRING))
+		return false;
+	/* Such a job only carries problems that doctor lists itself while they last. */
+	kind = json_each_find(json_find(d, "trouble"), "kind");
+	if (json_string_is(&kind, "problems"))
 		return false;
 	/* The job that runs doctor would never recover from its own last failure. */
 	return around == NULL || !is(d, "job", around);

@@ -11,7 +11,7 @@ setup() {
 	export VIGIL_HOST=web1
 }
 teardown() {
-	touch "$BATS_TEST_TMPDIR"/*/finish
+	touch finish
 	stop_started
 	server_teardown
 }
@@ -92,9 +92,12 @@ new_host_old_server() {
 	host_reports
 	host_reports
 	[ "$(state_of certs) $(state_of import)" = 'FAILED running' ]
+	# The alert of the whole job gives way to an alert for each of its problems.
+	wait_for 60 sent_are 'certs failed,doctor failed,doctor is well'
 	vigil run certs 24h -- true
 	host_reports
-	wait_for 60 sent_are 'certs failed,doctor failed,certs is well'
+	wait_for 60 sent_are 'certs failed,doctor failed,doctor is well,certs is well'
+	[ "$(grep -c '^web1: breaker: breaker api' messages)" -eq 1 ]
 	[ "$(runs_of backup) $(runs_of certs) $(runs_of report)" = '1 2 2' ]
 	stop "$server"
 }

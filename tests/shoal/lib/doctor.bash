@@ -39,7 +39,8 @@ cron_line() {
 # alerts: what the operator gets after the next run of that line, a sorted line for each alert.
 alerts() {
 	cron_line
-	vigil check --no-host | sed -E 's/resolved at [-0-9]+ [0-9:]+/resolved/' | LC_ALL=C sort
+	vigil check --no-host |
+	    sed -E 's/resolved at [-0-9]+ [0-9]+:[0-9]+/resolved/' | LC_ALL=C sort
 }
 
 # sent [FILTER]: of each problem that the next run of that line passes to vigil; by default the id.
@@ -56,6 +57,7 @@ use_cluster() {
 }
 
 # cluster_settles [ID...]: waits until doctor finds these ids through each node that runs.
+# shellcheck disable=SC2120 # the suites pass ids
 cluster_settles() {
 	local name
 	for name in a b c; do

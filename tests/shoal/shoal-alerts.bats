@@ -1,0 +1,90 @@
+# The shipped cron line for shoal doctor: vigil check reports and resolves each problem once.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
+
+load ../raftd/lib/raftd
+load lib/doctor
+
+setup() {
+	raftd_setup
+	doctor_setup
+}
+teardown() { raftd_teardown; }
+
+# expect PATTERN...: the next check prints a line for each pattern and no other, and the check after
+# it prints nothing.
+expect() {
+	local found i patterns=("$@")
+	mapfile -t found < <(alerts)
+	printf 'alert: %s\n' "${found[@]}"
+	[ ${#found[@]} -eq $# ]
+	for i in "${!found[@]}"; do
+		# shellcheck disable=SC2053 # it is a pattern
+		[[ ${found[i]} == ${patterns[i]} ]]
+	done
+	[ -z "$(alerts | tee /dev/stderr)" ]
+}
+
+@test "stuck sagas do not hide a lost leader, and an outage is one alert as it develops" {
+	use_cluster
+	expect
+	stuck_saga x
+	expect 'db1: sagarun: saga x is stuck: sagarun status x'
+	stop_node c
+	cluster_settles raftd/member/c sagarun/stuck/x
+	expect 'db1: raftd: c at * cannot be reached*'
+	stop_node b
+	stuck_saga y
+	cluster_settles raftd/no-leader sagarun/stuck/{x,y}
+	expect 'db1: raftd: there is no leader*' 'db1: sagarun: saga y is stuck*'
+	stop_node a
+	expect
+	resolve_saga x
+	expect 'db1: resolved: sagarun: saga x is stuck*'
+	restart_node a
+	expect
+	restart_node b
+	cluster_settles raftd/member/c sagarun/stuck/y
+	expect 'db1: resolved: raftd: there is no leader*'
+	restart_node c
+	resolve_saga y
+	cluster_settles
+	expect 'db1: resolved: raftd: c at *' 'db1: resolved: sagarun: saga y is stuck*'
+}
+
+@test "a saga is not resolved while its store cannot be read" {
+	stuck_saga x
+	expect 'db1: sagarun: saga x is stuck*'
+	mv sagas elsewhere
+	touch sagas
+	expect 'db1: sagarun: *Not a directory*'
+	rm sagas
+	mv elsewhere sagas
+	expect 'db1: resolved: sagarun: *Not a directory*'
+}
+
+@test "more stuck sagas than the limit are each reported and resolved at most once" {
+	for i in {10..21}; do stuck_saga "s$i"; done
+	alerts >mail
+	[ "$(grep -c 'saga s1. is stuck' mail)" -eq 10 ]
+	grep -x "db1: sagarun: 2 more problems: run 'shoal doctor' to list all" mail
+	stuck_saga a-newer-one
+	expect
+	resolve_saga s10
+	expect 'db1: resolved: sagarun: saga s10 is stuck*' 'db1: sagarun: saga s20 is stuck*'
+}
+
+@test "a failed job is reported once, and mute silences it everywhere" {
+	vigil run certs 24h -- false || :
+	expect 'certs on db1 failed*'
+	vigil mute certs 7d
+	expect
+	shoal doctor
+}
+
+@test "doctor does not list the job that carries its problems" {
+	stuck_saga x
+	expect 'db1: sagarun: saga x is stuck*'
+	ids_are sagarun/stuck/x
+	resolve_saga x
+	shoal doctor
+}
