@@ -178,7 +178,10 @@ static int release_jobs(struct collector *c, uid_t uid, const struct run_claim *
 	return 0;
 }
 
-/* The claim is renamed first: adopting the same lines again would undo all later runs. */
+/*
+ * The claim is removed last, so that a killed check loses no job.  The link comes first and proves
+ * that the directory can be changed: adopting the same lines again would undo all later runs.
+ */
 static int adopt_jobs(struct collector *c, int dir, uid_t uid, struct err *e)
 {
 	struct buf lines = {0};
@@ -187,12 +190,12 @@ static int adopt_jobs(struct collector *c, int dir, uid_t uid, struct err *e)
 	int result = 0;
 
 	claim_read(dir, &claim, &lines);
-	(void)run_dir_remove_entry(dir, CLAIM_EXPIRED, &why);
-	/* Only a held claim lists all jobs, so that the user's check can later forget its own. */
-	if ((claim.state == CLAIM_HELD ? io_os.renameat(dir, CLAIM_FILE, dir, CLAIM_EXPIRED)
-	                               : io_os.unlinkat(dir, CLAIM_FILE)) == 0)
-		result = handover_take(c, uid, (struct span){lines.data, lines.len}, e);
-	else
+	if (claim.state == CLAIM_HELD) {
+		(void)run_dir_remove_entry(dir, CLAIM_EXPIRED, &why);
+		if (io_os.linkat(dir, CLAIM_FILE, dir, CLAIM_EXPIRED) == 0)
+			result = handover_take(c, uid, (struct span){lines.data, lines.len}, e);
+	}
+	if (result == 0 && run_dir_remove_entry(dir, CLAIM_FILE, &why) < 0)
 		collector_problem(RUN_DIR, "an expired claim of a user cannot be removed", c);
 	buf_done(&lines);
 	return result;

@@ -23,8 +23,8 @@
 #define CLAIM_FILE         ".claim"
 #define CLAIM_EXPIRED      ".claim-expired"
 #define CLAIM_FILE_MAX     (32u << 20)
-#define CLAIM_LEASE_MIN_NS (10 * 60 * INT64_C(1000000000))
-#define CLAIM_LEASE_MAX_NS (25 * 3600 * INT64_C(1000000000)) /* enough for a daily check */
+#define CLAIM_LEASE_MIN_NS (INT64_C(1000000000) * 60 * 10)
+#define CLAIM_LEASE_MAX_NS (INT64_C(1000000000) * 3600 * 25) /* enough for a daily check */
 
 enum claim_state {
 	CLAIM_NONE,
