@@ -192,6 +192,16 @@ static void take_default(struct placed_call *p)
 	p->kind = CRON_STORE_DEFAULT;
 }
 
+/* A user's own check may take the runs from there, as it does without VIGIL_STORE. */
+static bool is_shared_host_store(const struct placed_call *p)
+{
+	char host_store[PATH_MAX];
+
+	cron_place_host_store(host_store);
+	return p->user->uid != 0 && p->user->checker != PLACE_NOT_SHARED &&
+	       strcmp(p->store, host_store) == 0;
+}
+
 static void find_store(struct call_finder *f, struct placed_call *p)
 {
 	struct span state = value_of(p->call, "STATE_DIRECTORY");
@@ -203,7 +213,12 @@ static void find_store(struct call_finder *f, struct placed_call *p)
 	if (p->call->is_store_unknown || take_named(p, p->call->store))
 		return;
 	variable = find_variable(f, p->call);
-	if (variable.p == NULL || take_named(p, variable) || state.p == NULL)
+	if (variable.p != NULL && take_named(p, variable)) {
+		if (is_shared_host_store(p))
+			take_default(p);
+		return;
+	}
+	if (variable.p == NULL || state.p == NULL)
 		return;
 	if (!is_absolute(state)) {
 		take_default(p);

@@ -113,6 +113,16 @@ checks() {
 	[ "$(known ann -s /home/ann/store)" = ann:b ]
 }
 
+@test "the jobs of a user with a check of their own are expected there, and not by root" {
+	table /etc/cron.d/jobs '@daily ann vigil run a -- x' '@daily bob vigil run b -- x' \
+	    'VIGIL_STORE=/var/lib/shoal/vigil' '@daily ann vigil run c -- x'
+	[ -z "$(mail_of root)" ]
+	[ "$(known)" = 'ann:a ann:c bob:b' ]
+	[ -z "$(mail_of ann)$(mail_of root)$(mail_of root)" ]
+	[ "$(known)" = bob:b ]
+	[ "$(known ann)" = 'ann:a ann:c' ]
+}
+
 @test "no table of a user stops or floods root's check" {
 	table /etc/cron.d/jobs '@daily root vigil run mine -- x'
 	seq -f '0 0 29 2 */7 vigil run j%.0f -- x' 5000 | as root tee $spool/ann >/dev/null
