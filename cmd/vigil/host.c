@@ -11,6 +11,7 @@
 #include "os/disk_space.h"
 #include "os/file.h"
 #include "vigil.h"
+#include "vigil/watched_disks.h"
 
 #define SHOWN_NS (3600 * CLOCK_NS_PER_SEC) /* how long a jump of the clock is a trouble */
 #define BACK     (SHARE_WHOLE / 50)        /* so far below a limit all is well again */
@@ -18,6 +19,7 @@
 struct notes {
 	struct host_note note[JOBS_NOTES_MAX];
 	size_t count;
+	bool has_full_disk;              /* a note is about a disk without a free block */
 	const struct host_entry *before; /* NULL: nothing is known of the host */
 };
 
@@ -72,18 +74,38 @@ static void look_at_disk(struct notes *n, const char *path, uint32_t limit, unsi
 	snprintf(name, sizeof(name), "disk %s", path);
 	if (!is_over(n, name, share, limit) || (note = add_note(n, name)) == NULL)
 		return;
+	n->has_full_disk |= disk.free == 0;
 	snprintf(note->text, sizeof(note->text), "%ju%% full, %.1f GiB free",
 	         (uintmax_t)(share / (SHARE_WHOLE / 100)), (double)disk.free / (1 << 30));
 }
 
 static void look_at_disks(struct notes *n, const char *store, uint32_t limit)
 {
-	const char *paths[] = {"/", "/var", "/home", "/srv", "/boot", store};
-	unsigned long seen[sizeof(paths) / sizeof(paths[0])];
+	unsigned long seen[WATCHED_DISKS + 1];
 	size_t count = 0;
 
-	for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
-		look_at_disk(n, paths[i], limit, seen, &count);
+	for (size_t i = 0; i < WATCHED_DISKS; i++)
+		look_at_disk(n, watched_disks[i], limit, seen, &count);
+	look_at_disk(n, store, limit, seen, &count);
+}
+
+static bool can_record_runs(const char *store)
+{
+	struct disk_space disk;
+	struct err ignored;
+
+	if (disk_space_read(store, &disk, &ignored) < 0 || disk.is_read_only)
+		return true;
+	return (disk.free > 0 || disk.used == 0) && (disk.files_free > 0 || disk.files_used == 0);
+}
+
+/* Jobs still run, but leave no record.  They are not late, so this counts as an absence. */
+static void extend_absence(struct host_word *w, const struct host_entry *before)
+{
+	if (before == NULL || before->time_ns == 0)
+		return;
+	w->away_ns = before->back_ns == before->time_ns ? before->away_ns : before->time_ns;
+	w->back_ns = w->time_ns;
 }
 
 /* ---- Memory and load. */
@@ -147,8 +169,9 @@ static void look_at_clock(struct notes *n, const struct host_word *w, int64_t li
 		note = add_note(n, "clock");
 		jobs_put_took(&took, jump_ns < 0 ? -jump_ns : jump_ns);
 		if (note != NULL && !took.failed)
-			snprintf(note->text, sizeof(note->text), "it has jumped %s by %.*s",
-			         jump_ns < 0 ? "back" : "ahead", (int)took.len, took.data);
+			snprintf(note->text, sizeof(note->text), "it has jumped %s%s by %.*s",
+			         lasting != NULL ? "again, " : "", jump_ns < 0 ? "back" : "ahead",
+			         (int)took.len, took.data);
 		buf_done(&took);
 	} else if (lasting != NULL && w->time_ns - lasting->trouble.since_ns < SHOWN_NS &&
 	           (note = add_note(n, "clock")) != NULL) {
@@ -162,7 +185,8 @@ static void note_store(struct notes *n, const char *why)
 {
 	struct host_note *note = add_note(n, "vigil");
 
-	snprintf(note->text, sizeof(note->text), "runs wait for room on its disk: %s", why);
+	if (note != NULL)
+		snprintf(note->text, sizeof(note->text), "runs wait for room on its disk: %s", why);
 }
 
 /* A look changes nothing: what lasted goes on. */
@@ -180,12 +204,15 @@ int hear_own_host(struct jobs *j, const char *store, const struct host_limits *l
 	                      .time_ns = clock_wall_ns(),
 	                      .boot_ns = clock_boot_ns(),
 	                      .notes = n.note};
+	const bool is_full = !can_record_runs(store);
 	struct err ignored;
 
 	if (clock_boot_id(w.boot_id, &ignored) < 0)
 		memset(w.boot_id, 0, sizeof(w.boot_id));
 	w.heard_ns = w.time_ns;
 	host_word_compare(&w, j);
+	if (is_full)
+		extend_absence(&w, n.before);
 	if (l == NULL)
 		keep_lasting(&n);
 	else if (l->store != NULL)
@@ -198,6 +225,8 @@ int hear_own_host(struct jobs *j, const char *store, const struct host_limits *l
 		look_at_load(&n, l->load);
 		look_at_clock(&n, &w, l->clock_ns);
 	}
+	if (l != NULL && is_full && l->store == NULL && !n.has_full_disk)
+		note_store(&n, "it has no free block or inode");
 	w.note_count = n.count;
 	if (jobs_hear(j, &w, e) < 0)
 		return -1;

@@ -314,6 +314,9 @@ enum sent send_reports(struct job_store *s, const struct server_link *to, const 
 	if (find_word(&x, s, host, notes, &e) < 0 || open_sender(&x, to, &e) < 0 ||
 	    send_all(s, &x, c, &e) < 0)
 		result = judge_silence(c, to, &e, why);
+	/* The resync that follows keeps the server from repeating what this host has resolved. */
+	if (result == SENT_NOTHING)
+		jobs_set_receipt(s->jobs, host, span_str(""));
 	if (was_reported && cursor_state(c)->tries == 0)
 		buf_printf(
 		    why, "the server %s accepts reports again, and sends the alerts from now on\n",

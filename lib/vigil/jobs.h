@@ -147,6 +147,7 @@ struct host_entry {
 	uint32_t changes;   /* how often they have changed in quick succession */
 	int64_t changed_ns; /* by our own clock, like clash_ns */
 	int64_t clash_ns;   /* when two machines were last noticed */
+	bool is_resyncing;  /* its jobs are not reported until its next complete report */
 	/* On the host itself: the receipt that its server has given last; see vigil/report.h. */
 	char receipt[JOBS_RECEIPT_MAX + 1];
 };
@@ -269,6 +270,9 @@ void job_put_json(struct buf *b, const struct job_entry *job);
 
 /* Appends everything that is known of a job as a JSON object: the `state` of RECORD_STATE. */
 void job_put_state(struct buf *b, const struct job_entry *job);
+
+/* Holds back the news of the jobs of a host until jobs_hear(), as their state is about to change. */
+void jobs_begin_resync(struct jobs *j, struct span host);
 
 /* Remembers the receipt of the server for a host in the table. */
 void jobs_set_receipt(struct jobs *j, const char *host, struct span receipt);

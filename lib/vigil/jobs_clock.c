@@ -85,6 +85,27 @@ static bool is_between(int64_t time_ns, int64_t from_ns, int64_t to_ns)
 	return time_ns >= from_ns && time_ns <= to_ns;
 }
 
+/* After the clock was set back, a new run has seemed older than the last one, and was ignored. */
+static void adopt_new_run(struct job_entry *job, int64_t last_ns, int64_t now_ns)
+{
+	int64_t begin_ns = job->end_ns - job->took_ns;
+	int64_t due_ns;
+
+	if (job->running_count > 0)
+		begin_ns = job->running[job->running_count - 1].begin_ns;
+	if (!is_between(begin_ns, last_ns, now_ns) || begin_ns <= job->begin_ns)
+		return;
+	job->begin_ns = begin_ns;
+	due_ns = begin_ns + job->period_ns;
+	if (job->due_ns == 0 || due_ns <= job->due_ns)
+		return;
+	if (job->ran_due_ns == job->due_ns)
+		job->ran_due_ns = due_ns;
+	if (job->work_due_ns == job->due_ns)
+		job->work_due_ns = due_ns;
+	job->due_ns = due_ns;
+}
+
 /* Runs that began since the last report may already have times of the new clock. */
 void job_follow_jump(struct job_entry *job, int64_t by_ns, int64_t last_ns, int64_t now_ns)
 {
@@ -96,6 +117,7 @@ void job_follow_jump(struct job_entry *job, int64_t by_ns, int64_t last_ns, int6
 	move_time(&job->muted_ns, by_ns);
 	if (!is_between(scheduled_at(job), last_ns, now_ns)) {
 		move_schedule(job, by_ns, now_ns);
+		adopt_new_run(job, last_ns, now_ns);
 		return;
 	}
 	move_earlier_due(job, &job->ran_due_ns, by_ns, now_ns);

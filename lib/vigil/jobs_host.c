@@ -137,6 +137,7 @@ int jobs_hear(struct jobs *j, const struct host_word *w, struct err *e)
 	host->jumped_ns = w->jumped_ns;
 	host->source = w->source;
 	host->uid = w->uid;
+	host->is_resyncing = false;
 	trouble_end(&host->gone, w->heard_ns, false);
 	hear_notes(host, w, jobs_is_crowded(j, host));
 	for (size_t i = jobs_first_of(j, host); i < j->count && j->jobs[i]->host == host; i++) {
@@ -146,6 +147,14 @@ int jobs_hear(struct jobs *j, const struct host_word *w, struct err *e)
 		jobs_judge_time(j, j->jobs[i]);
 	}
 	return 0;
+}
+
+void jobs_begin_resync(struct jobs *j, struct span host)
+{
+	struct host_entry *entry = jobs_find_host(j, host);
+
+	if (entry != NULL)
+		entry->is_resyncing = true;
 }
 
 void jobs_set_receipt(struct jobs *j, const char *host, struct span receipt)

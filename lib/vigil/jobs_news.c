@@ -35,7 +35,7 @@ static bool passes_filter(const struct jobs_news *n, enum alert_filter filter)
 
 	if (filter == ALL_LASTING)
 		return trouble_lasts(t);
-	if (n->job != NULL && trouble_lasts(&n->host->gone))
+	if (n->job != NULL && (trouble_lasts(&n->host->gone) || n->host->is_resyncing))
 		return false;
 	return t->kind != TROUBLE_NONE && (t->told_ns == 0 || t->over_ns != 0);
 }

@@ -250,12 +250,15 @@ int job_read_state(struct job_entry *job, const struct json_value *state, struct
 
 /*
  * The server reports what it has not reported itself.  If the host has a resolved alert that an
- * earlier server reported, the end of that alert is still due.
+ * earlier server reported, the end of that alert is still due.  If the host has no alert at all,
+ * an alert that the server has derived from its runs was already reported and resolved.
  */
 static void merge_trouble(struct trouble *own, const struct trouble *sent, int64_t at_ns)
 {
 	if (!trouble_lasts(sent)) {
 		trouble_end(own, sent->over_ns != 0 ? sent->over_ns : at_ns, false);
+		if (sent->kind == TROUBLE_NONE && own->told_ns == 0)
+			*own = (struct trouble){0};
 		if (own->kind == TROUBLE_NONE && sent->told_ns != 0)
 			*own = *sent;
 	} else if (!trouble_is_lateness(own) || !trouble_is_lateness(sent)) {
@@ -277,6 +280,14 @@ static int merge_problems(const struct jobs *j, struct job_entry *job, const str
 
 		if (trouble_lasts(&p->trouble))
 			problem_list_add(&list, &listed);
+	}
+	for (uint32_t i = 0; i < job->problem_count; i++) {
+		struct job_problem *own = &job->problems[i];
+		const struct job_problem *same = job_find_problem(sent, span_str(own->id));
+
+		if (own->trouble.told_ns == 0 &&
+		    (same == NULL || same->trouble.kind == TROUBLE_NONE))
+			own->trouble = (struct trouble){0};
 	}
 	result = buf_ok(&list, e);
 	if (result == 0 && list.len + job->problem_count > 0)

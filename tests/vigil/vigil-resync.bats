@@ -121,7 +121,13 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 	[ -z "$(check_at +59m)" ]
 	[[ $(check_at +61m) == "the server $at has taken nothing for an hour"* ]]
 	[ -z "$(check_at +62m)" ]
+	run ! later +62m vigil run certs 24h -- false
+	later +62m vigil run certs 24h -- true
+	[[ $(check_at +62m) == 'certs on db1 failed at '*'is well again'* ]]
+	run ! later +62m vigil run backup 24h -- false
 	serve_from mon
 	[[ $(check_at +63m) == "the server $at accepts reports again"* ]]
 	[ -z "$(check_at +64m)" ]
+	mail_has '^backup on db1 failed'
+	run ! grep certs mail
 }

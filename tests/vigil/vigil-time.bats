@@ -81,3 +81,30 @@ $'"every":"a\xc2\x9b\x7f"}' '{"end":"1970-01-01T00:00:01Z","status":0}' >"store/
 	[ -z "$(checks 1 8)" ]
 	[ "$(vigil ls | awk 'NR > 1 { print $1, $2 }')" = 'new certs' ]
 }
+
+@test "jobs that cannot be recorded on a full disk are not late, and the disk is reported once" {
+	[ "$(id -u)" = 0 ] && unshare -m true 2>/dev/null ||
+	    skip 'by design: no disk can be mounted here'
+	minutes() {
+		for m; do
+			later "+${m}m" vigil run poll 1m -- true
+			checks "$m"
+		done
+	}
+	scenario() {
+		mount -t tmpfs -o size=8m none store
+		minutes 0 1
+		cat /dev/zero >store/zero 2>/dev/null
+		minutes {2..9}
+		rm store/zero
+		minutes 10 11
+		checks 12 15
+	}
+	mkdir store
+	unshare -m bash -c "$(declare -f later checks minutes scenario); scenario" >mail
+	cat mail
+	mapfile -t lines <mail
+	[ "${#lines[@]}" -eq 3 ]
+	[[ ${lines[0]} == *': vigil: runs wait for room'* && ${lines[1]} == *'well again'* ]]
+	[[ ${lines[2]} == 'poll on '*' is late'* ]]
+}

@@ -69,6 +69,8 @@ static void answer_report(struct vigild *d, struct intake_wait *wait, const stru
 			return;
 		}
 	}
+	if (w->needs_resync)
+		jobs_begin_resync(d->store.jobs, report.word.host);
 	buf_add_char(&b, '{');
 	api_put_u64(&b, "taken", w->taken);
 	api_put_u64(&b, "refused", w->refused);

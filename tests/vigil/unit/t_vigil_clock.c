@@ -27,6 +27,21 @@ static void a_time_of_day_stays_when_the_clock_is_set_back(void **state)
 	end_story(&s);
 }
 
+static void a_run_just_after_the_clock_was_set_back_counts(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	runs(&s, "poll", HOUR, 5 * MIN, RUN_GOOD);
+	quiet(&s, HOUR, HOUR + 4 * MIN);
+	s.ahead_ns = -20 * MIN * S;
+	runs(&s, "poll", HOUR + 5 * MIN, 5 * MIN, RUN_GOOD);
+	quiet(&s, HOUR + 5 * MIN + 2, HOUR + 11 * MIN);
+	assert_string_equal(check_host(&s, HOUR + 11 * MIN + 2), "late poll;");
+	end_story(&s);
+}
+
 /* cron runs the job at its next time by the new clock; a job that has stopped is still noticed. */
 static void a_large_jump_allows_the_longest_gap_of_the_schedule(void **state)
 {
@@ -135,6 +150,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_time_of_day_stays_when_the_clock_is_set_back),
+	    cmocka_unit_test(a_run_just_after_the_clock_was_set_back_counts),
 	    cmocka_unit_test(a_large_jump_allows_the_longest_gap_of_the_schedule),
 	    cmocka_unit_test(a_run_with_a_clock_that_was_ahead_hides_no_lateness),
 	    cmocka_unit_test(a_run_with_any_times_is_reported_a_bounded_number_of_times),
