@@ -39,7 +39,8 @@ static int send_removal(const struct run_record *r, void *arg, struct err *e)
 {
 	const struct resync_walk *w = arg;
 
-	if (r->kind != RECORD_FORGET || r->job.len == 0 || !span_is(r->host, span_str(w->host)))
+	if (r->kind != RECORD_FORGET || r->job.len == 0 || !span_is(r->host, span_str(w->host)) ||
+	    jobs_find(w->store->jobs, r->host, r->user, r->job) != NULL)
 		return 0;
 	return send_record(r, arg, e);
 }

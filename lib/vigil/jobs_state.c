@@ -312,6 +312,10 @@ int job_merge_state(const struct jobs *j, struct job_entry *job, const struct ru
 		job->trouble = own.trouble;
 		if (own.muted_ns > sent.muted_ns)
 			job->muted_ns = own.muted_ns;
+		/* A host cannot resolve an alert by a success elsewhere, but its last server has. */
+		if (sent.skip == SKIP_SLOT_DONE && sent.trouble.told_ns != 0 &&
+		    own.trouble.told_ns == 0)
+			sent.trouble = (struct trouble){0};
 		merge_trouble(&job->trouble, &sent.trouble, r->at_ns);
 		result = merge_problems(j, job, &sent, r->at_ns, e);
 	}

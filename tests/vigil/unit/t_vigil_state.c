@@ -45,6 +45,9 @@ static void a_new_server_reports_what_lasts_and_no_history(void **state)
 	runs(&s, "broken", 0, DAY, RUN_FAILED);
 	runs(&s, "stopped", 0, HOUR, RUN_GOOD);
 	runs(&s, "recovered", 10, DAY, RUN_GOOD);
+	runs(&s, "shared", 0, DAY, RUN_FAILED);
+	s.skip = SKIP_SLOT_DONE;
+	runs(&s, "shared", 10, DAY, RUN_LEFT_OUT);
 	s.problems = "[{\"id\":\"raftd/leader\"}]";
 	runs(&s, "doctor", 0, DAY, RUN_GOOD);
 	(void)check_host(&s, MIN);
