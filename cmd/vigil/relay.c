@@ -11,12 +11,14 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/proc/detached.h"
+#include "os/proc/proc_group.h"
 #include "os/proc/sig.h"
 #include "os/wait.h"
 #include "vigil/run_record.h"
 
-#define STREAMS      2
-#define LATE_WAIT_MS 250 /* for the output of processes that the command has left */
+#define GROUP_POLL_MS 10
+#define STREAMS       2
+#define LATE_WAIT_MS  250 /* for the output of processes that the command has left */
 
 /* ---- Before the command. */
 
@@ -307,7 +309,20 @@ static void read_file(struct output_relay *r, const struct relay_stream *s)
 	file_close(&io_os, fd);
 }
 
-int relay_finish(struct output_relay *r, const struct sig *sig)
+/* cron gives a job a file as its output, and a file does not show whether a writer is left. */
+static int await_group(pid_t group, const struct sig *sig)
+{
+	const int64_t deadline_ns = wait_deadline_ms(LATE_WAIT_MS);
+	struct err ignored;
+	int signal = 0;
+
+	while (signal == 0 && proc_group_runs(group) && clock_mono_ns() < deadline_ns)
+		if (wait_readable(sig->fd, wait_deadline_ms(GROUP_POLL_MS), &ignored) > 0)
+			signal = take_signal(sig);
+	return signal;
+}
+
+int relay_finish(struct output_relay *r, pid_t group, const struct sig *sig)
 {
 	int signal = 0;
 
@@ -316,6 +331,8 @@ int relay_finish(struct output_relay *r, const struct sig *sig)
 			signal = finish_stream(r, &r->stream[i], sig);
 	if (signal == 0)
 		signal = await_late_output(r, sig);
+	if (signal == 0 && group > 0 && (r->stream[0].is_file || r->stream[1].is_file))
+		signal = await_group(group, sig);
 	for (int i = 0; i < STREAMS; i++)
 		if (r->stream[i].is_file)
 			read_file(r, &r->stream[i]);

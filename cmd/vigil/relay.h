@@ -49,10 +49,11 @@ void relay_carry(struct output_relay *r, const struct supervision *s);
 
 /*
  * The command has ended: carry over what it has written.  If a process that it has left still holds
- * a pipe, wait briefly for its output, and then let a detached process forward the rest.  Returns a
- * signal that ends us meanwhile, or 0.
+ * a pipe, wait briefly for its output, and then let a detached process forward the rest.  For a
+ * file, wait as briefly for the process group of the command; 0: it has no group of its own.
+ * Returns a signal that ends us meanwhile, or 0.
  */
-int relay_finish(struct output_relay *r, const struct sig *sig);
+int relay_finish(struct output_relay *r, pid_t group, const struct sig *sig);
 
 /* The last output, at most max bytes from the beginning of a character; relay_close() frees it. */
 struct span relay_tail(struct output_relay *r, size_t max);

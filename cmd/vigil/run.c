@@ -256,7 +256,7 @@ static int run_command(struct wrapper *w, char **command)
 	}
 	see_how_it_ended(w);
 	notices_finish(&w->notices, w->is_shared, &w->record);
-	ended_by = relay_finish(&w->relay, &w->sig);
+	ended_by = relay_finish(&w->relay, w->spec.own_group ? w->p.pid : 0, &w->sig);
 	end_file(w);
 	relay_close(&w->relay);
 	notices_done(&w->notices);

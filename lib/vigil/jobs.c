@@ -274,14 +274,14 @@ int jobs_check_place(const struct jobs *j, struct span host, struct span user, s
 	if (j->count >= JOBS_MAX)
 		return err_set(e, ENOSPC, "there are %u jobs: others are not watched", JOBS_MAX);
 	of_host = count_of_host(j, host);
-	if (of_host >= JOBS_HOST_MAX)
-		return err_set(e, ENOSPC, "the host has %u jobs: others are not watched",
-		               JOBS_HOST_MAX);
 	if (of_host < JOBS_USER_MAX)
 		return 0;
 	at = place_of_job(j, host, (struct span){"", 0}, (struct span){"", 0}, &found);
 	for (size_t i = at; i < at + of_host; i++)
 		of_user += span_is(span_str(j->jobs[i]->user), user);
+	if (of_host >= JOBS_HOST_MAX && of_user >= JOBS_USER_MIN)
+		return err_set(e, ENOSPC, "the host has %u jobs: others are not watched",
+		               JOBS_HOST_MAX);
 	if (of_user < JOBS_USER_MAX)
 		return 0;
 	return err_set(e, ENOSPC, "user '%.*s' has %u jobs: others of his are not watched",

@@ -40,6 +40,7 @@
 #define JOBS_MAX          100000 /* in a table; ENOSPC beyond */
 #define JOBS_HOST_MAX     20000  /* of a host */
 #define JOBS_USER_MAX     10000  /* of a user there, so that nobody takes the place of all others */
+#define JOBS_USER_MIN     200    /* that a user can have even if other users have filled the host */
 #define JOBS_HOSTS_MAX    10000
 #define JOBS_RUNNING_MAX  8  /* runs of one job at once that are told apart: the oldest ones */
 #define JOBS_HISTORY      32 /* last runs of a job */

@@ -23,6 +23,13 @@ teardown() { : >go; }
 		[ "$(last a .output)" = $'first\nreason' ]
 	}
 	wait_for 60 recorded
+	# cron gives a job a file as its output, and no terminal.
+	echo '(while kill -0 $$; do :; done; sleep 0.05; echo reason) 2>/dev/null & exit 3' >job
+	recorded_from_file() {
+		setsid -w vigil run b -- sh job >"$(mktemp)" 2>&1
+		[ "$(last b .output)" = reason ]
+	}
+	wait_for 60 recorded_from_file
 }
 
 @test "a script that logs through tee loses no line" {

@@ -1,5 +1,5 @@
 /*
- * proc_group: does a process group still run?  For proc.c.
+ * proc_group: does a process group still run?
  *
  * kill(2) reports a group until its last process is reaped, and the first process of a container
  * often reaps nothing.

@@ -241,6 +241,10 @@ static void a_user_cannot_take_the_place_of_others(void **state)
 	quiet(&s, 3 * MIN, 5 * MIN);
 	take_record(&s, &forget);
 	assert_int_equal(add_job(&s, "many", JOBS_USER_MAX), 0);
+	for (int i = 0; i < JOBS_USER_MAX; i++)
+		(void)add_job(&s, "second", i);
+	assert_int_equal(jobs_count(s.j), JOBS_HOST_MAX);
+	assert_int_equal(add_job(&s, "root", 1), 0);
 	end_story(&s);
 }
 
