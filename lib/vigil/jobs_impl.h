@@ -28,7 +28,7 @@
 /* Times stay between 1970 and 2100, so that records can hold them and sums cannot overflow. */
 #define JOBS_TIME_MIN JOBS_S
 #define JOBS_TIME_MAX (INT64_C(4102444800) * JOBS_S)
-#define JOBS_SPAN_MAX (3660 * 24 * JOBS_HOUR)
+#define JOBS_SPAN_MAX (JOBS_HOUR * 24 * 3660)
 
 #define JOBS_AWAY_NS (3 * JOBS_MINUTE) /* nobody looked for so long: the host was away */
 #define JOBS_JUMP_NS JOBS_MINUTE       /* less than that is a clock that is corrected */
