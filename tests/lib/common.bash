@@ -89,8 +89,17 @@ stop_started() {
 needs() {
 	local command
 	for command; do
-		command -v "$command" >/dev/null || skip "$command is not installed"
+		type -P "$command" >/dev/null || skip "$command is not installed"
 	done
+}
+
+# faketime [-m] -f TIME COMMAND...: as the program of that name, which fails whenever an earlier
+# process with its pid has left a semaphore in /dev/shm.  The library leaves many, and ignores them.
+# shellcheck disable=SC2016 # the loader expands $LIB
+faketime() {
+	local variant=
+	[ "$1" != -m ] || { variant=MT && shift; }
+	LD_PRELOAD='/usr/$LIB/faketime/libfaketime'$variant.so.1 FAKETIME=$2 "${@:3}"
 }
 
 # For tests that run something on a terminal: a bare system may have none to give.

@@ -17,7 +17,10 @@ table() { printf '%s\n' "${@:2}" | as root sh -c 'umask 022; cat >"$0"' "$1"; }
 spool=/var/spool/cron/crontabs
 
 # at TIME USER COMMAND...: runs the command on 7 January 2030.  Files keep their times.
-at() { as "$2" env NO_FAKE_STAT=1 faketime -f "@2030-01-07 $1:00" "${@:3}"; }
+at() {
+	as "$2" env NO_FAKE_STAT=1 LD_PRELOAD="$(faketime -f +0 printenv LD_PRELOAD)" \
+	    FAKETIME="@2030-01-07 $1:00" "${@:3}"
+}
 check_at() { at "$1" "${2-root}" vigil check --no-host "${@:3}" 2>&1; }
 known() {
 	as "${1-root}" vigil ls --json "${@:2}" | jq -r '"\(.user):\(.job)"' | sort | paste -sd ' '

@@ -101,7 +101,7 @@ $'"every":"a\xc2\x9b\x7f"}' '{"end":"1970-01-01T00:00:01Z","status":0}' >"store/
 		checks 12 15
 	}
 	mkdir store
-	unshare -m bash -c "$(declare -f later checks minutes scenario); scenario" >mail
+	unshare -m bash -c "$(declare -f faketime later checks minutes scenario); scenario" >mail
 	cat mail
 	mapfile -t lines <mail
 	[ "${#lines[@]}" -eq 3 ]

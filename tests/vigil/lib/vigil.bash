@@ -27,9 +27,7 @@ files() { find store/runs -type f | wc -l; }
 
 # later OFFSET COMMAND...: runs the command with both clocks ahead by OFFSET, such as +5m.
 # Run all checks of a test this way, because libfaketime gives the boot clock another origin.
-# The faketime program would fail whenever an earlier process with its pid has left a semaphore.
-# shellcheck disable=SC2016 # the loader expands $LIB
-later() { LD_PRELOAD='/usr/$LIB/faketime/libfaketime.so.1' FAKETIME=$1 "${@:2}"; }
+later() { faketime -f "$@"; }
 needs_faketime() {
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
 	needs faketime
