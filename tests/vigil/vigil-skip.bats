@@ -164,6 +164,11 @@ night() {
 		all+=($!)
 	done
 	wait "${all[@]}" || :
+	check_hosts
+}
+
+check_hosts() {
+	local host
 	for host in h1 h2 h3; do
 		as $host vigil check --no-host --server "$at" --key-file hosts.key
 	done
@@ -176,6 +181,8 @@ outcomes() {
 		as $host vigil log -n 1 --json report | jq -r '.skipped // .status'
 	done | sort | paste -sd ' '
 }
+
+has_failed_jobs() { [ "$(json '[.list[] | select(.state == "FAILED")] | length')" = "$1" ]; }
 
 start_fleet() {
 	raftd --dev --listen 127.0.0.1:0 --port-file raftd.port 2>raftd.log 3>&- &
@@ -211,10 +218,12 @@ start_fleet() {
 	rm tries broken
 	night 1
 	[ ! -e tries ]
-	[ "$(json '[.list[] | select(.state == "FAILED")] | length')" = 1 ]
+	has_failed_jobs 1
 
 	night 1 --rerun-failed
 	[ "$(paste -sd '' tries) $(outcomes)" = '12 0 slot-done slot-done' ]
-	[ "$(json '[.list[] | select(.state == "FAILED")] | length')" = 0 ]
+	# If the success arrived last, the next check of the host that failed resolves its alert.
+	check_hosts
+	has_failed_jobs 0
 	[ "$(grep -c '^report on h. failed' mail)" = 1 ]
 }
