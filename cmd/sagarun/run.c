@@ -381,12 +381,10 @@ static void begin_saga(struct run_job *job, const struct lock *l, struct saga_de
 
 static void make_id(struct run_job *job)
 {
-	unsigned char random[10];
 	struct err e;
 
-	if (rand_bytes(random, sizeof(random), &e) < 0)
+	if (rand_uuid7(job->new_id, clock_wall_ns(), &e) < 0)
 		tool_fail(&e);
-	id_uuid7(job->new_id, (uint64_t)(clock_wall_ns() / CLOCK_NS_PER_MS), random);
 	job->id = job->new_id;
 }
 

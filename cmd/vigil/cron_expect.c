@@ -204,14 +204,12 @@ static void read_lines(struct expectation *x, const char *store_path)
 /* A record that does not fit into this commit is left to the next check. */
 static int add_record(struct expectation *x, struct run_record r, struct err *e)
 {
-	unsigned char random[10];
 	char id[ID_UUID_LEN];
 
 	if (job_store_is_full(x->store))
 		return 0;
-	if (rand_bytes(random, sizeof(random), e) < 0)
+	if (rand_uuid7(id, x->now_ns, e) < 0)
 		return -1;
-	id_uuid7(id, (uint64_t)(x->now_ns / CLOCK_NS_PER_MS), random);
 	r.host = span_str(own_host());
 	r.id = (struct span){id, sizeof(id)};
 	r.at_ns = x->now_ns;

@@ -149,12 +149,10 @@ static int add_valid(struct collector *c, const struct run_record *r, struct err
 
 int handover_add(struct collector *c, struct run_record r, struct err *e)
 {
-	unsigned char random[10];
 	char id[ID_UUID_LEN + 1];
 
-	if (rand_bytes(random, sizeof(random), e) < 0)
+	if (rand_uuid7(id, c->now_ns, e) < 0)
 		return -1;
-	id_uuid7(id, (uint64_t)(c->now_ns / CLOCK_NS_PER_MS), random);
 	r.id = (struct span){id, ID_UUID_LEN};
 	return add_valid(c, &r, e);
 }

@@ -47,7 +47,6 @@ static int send_removal(const struct run_record *r, void *arg, struct err *e)
 
 static int send_state(struct resync_walk *w, const struct job_entry *job, struct err *e)
 {
-	unsigned char random[10];
 	char id[ID_UUID_LEN];
 	struct run_record r = {.kind = RECORD_STATE,
 	                       .host = span_str(w->host),
@@ -60,9 +59,8 @@ static int send_state(struct resync_walk *w, const struct job_entry *job, struct
 
 	buf_clear(&w->state);
 	job_put_state(&w->state, job);
-	if (buf_ok(&w->state, e) < 0 || rand_bytes(random, sizeof(random), e) < 0)
+	if (buf_ok(&w->state, e) < 0 || rand_uuid7(id, r.at_ns, e) < 0)
 		return -1;
-	id_uuid7(id, (uint64_t)(r.at_ns / CLOCK_NS_PER_MS), random);
 	r.state = (struct span){w->state.data, w->state.len};
 	return send_record(&r, w, e);
 }

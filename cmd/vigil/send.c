@@ -192,8 +192,9 @@ static bool is_for_server(const struct sender *x, const struct frame *f)
 	if (f->kind != FRAME_EVENT || f->flag != FRAME_PLAIN || f->stream.p[0] == '$' ||
 	    span_is(f->type, span_str("TroubleTold")))
 		return false;
-	/* A server of release b2da2d5, which gives no receipts, would refuse this type. */
-	if (span_is(f->type, span_str("JobScheduled")) && x->receipt[0] == '\0')
+	/* A server of release b2da2d5, which gives no receipts, would refuse these types. */
+	if (x->receipt[0] == '\0' &&
+	    (span_is(f->type, span_str("JobScheduled")) || span_is(f->type, span_str("JobState"))))
 		return false;
 	/* A server takes no records under an earlier name of this host. */
 	return is_of_host(f, x->word.host);

@@ -5,6 +5,8 @@
 #include <sys/random.h>
 #include <sys/types.h>
 
+#include "os/clock.h"
+
 int rand_bytes(void *p, size_t n, struct err *e)
 {
 	unsigned char *at = p;
@@ -19,6 +21,16 @@ int rand_bytes(void *p, size_t n, struct err *e)
 		at += got;
 		n -= (size_t)got;
 	}
+	return 0;
+}
+
+int rand_uuid7(char id[ID_UUID_LEN], int64_t wall_ns, struct err *e)
+{
+	unsigned char random[10];
+
+	if (rand_bytes(random, sizeof(random), e) < 0)
+		return -1;
+	id_uuid7(id, (uint64_t)(wall_ns / CLOCK_NS_PER_MS), random);
 	return 0;
 }
 

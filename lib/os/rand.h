@@ -13,8 +13,10 @@
 #define SHOAL_OS_RAND_H
 
 #include <stddef.h>
+#include <stdint.h>
 
 #include "base/err.h"
+#include "base/id.h"
 
 #define RAND_POOL_SIZE 4096
 
@@ -30,6 +32,9 @@ struct rand_pool {
  * (ENOSYS, EPERM).
  */
 int rand_bytes(void *p, size_t n, struct err *e);
+
+/* Makes a UUID of version 7 for a wall time, without a NUL at its end.  Fails like rand_bytes(). */
+int rand_uuid7(char id[ID_UUID_LEN], int64_t wall_ns, struct err *e);
 
 /* Drop the remaining bytes, so that the next take calls the kernel. */
 void rand_pool_init(struct rand_pool *pool);

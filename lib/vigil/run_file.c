@@ -29,13 +29,11 @@ static int lock_run(const struct run_file *f, struct err *e)
 
 int run_file_make(struct run_file *f, int dir, struct err *e)
 {
-	unsigned char random[10];
 	int r;
 
 	*f = (struct run_file){.fd = -1, .dir = dir};
-	if (rand_bytes(random, sizeof(random), e) < 0)
+	if (rand_uuid7(f->name, clock_wall_ns(), e) < 0)
 		return -1;
-	id_uuid7(f->name, (uint64_t)(clock_wall_ns() / CLOCK_NS_PER_MS), random);
 	f->fd = file_open(&io_os, dir, f->name, O_RDWR | O_CREAT | O_EXCL, 0600, e);
 	if (f->fd < 0)
 		return -1;

@@ -434,6 +434,9 @@ int record_read_event(struct span type, struct span data, struct run_record *ret
 	struct json_doc d;
 
 	*ret = (struct run_record){.fails = 1};
+	/* A larger event would not fit into a report, and would hold up all later ones. */
+	if (data.len > RECORD_EVENT_MAX)
+		return err_set(e, EBADMSG, "it has more than %u bytes", RECORD_EVENT_MAX);
 	while (kind < RECORD_KINDS && !span_is(type, span_str(types[kind])))
 		kind++;
 	if (kind == RECORD_KINDS)

@@ -48,6 +48,8 @@
 #define RECORD_FAILS_MAX  1000
 /* A file; each byte of output may take six. */
 #define RECORD_FILE_MAX   (6 * (RECORD_OUTPUT_MAX + RECORD_TREE_MAX) + 65536)
+/* The data of an event also has the names of the host and the user. */
+#define RECORD_EVENT_MAX  (RECORD_FILE_MAX + 1024)
 
 enum run_record_kind {
 	RECORD_BEGAN,     /* a run whose command still runs */

@@ -387,8 +387,7 @@ static void take_order(const struct api_request *r, const struct run_record *giv
 	order.at_ns = clock_wall_ns();
 	order.fails = 1;
 	order.id = (struct span){id, sizeof(id)};
-	if (w == NULL || vigild_make_id(id, order.at_ns, &e) < 0 ||
-	    intake_add(in, &order, &e) < 0) {
+	if (w == NULL || rand_uuid7(id, order.at_ns, &e) < 0 || intake_add(in, &order, &e) < 0) {
 		api_answer_failure(r->call, &e);
 		free(w);
 		return;

@@ -289,7 +289,7 @@ static int add_new_job(struct intake *in, struct ping_context *c, struct err *e)
 	struct run_record record;
 
 	ping_make_scheduled(c, &record);
-	return intake_add(in, &record, e) < 0 ? -1 : vigild_make_id(c->id, c->now_ns, e);
+	return intake_add(in, &record, e) < 0 ? -1 : rand_uuid7(c->id, c->now_ns, e);
 }
 
 static int add_records(struct ping_request *q, struct err *e)

@@ -28,16 +28,6 @@
 #define PING_EVERY    "1d"
 #define PING_GRACE_NS (3600 * CLOCK_NS_PER_SEC)
 
-int vigild_make_id(char id[ID_UUID_LEN], int64_t now_ns, struct err *e)
-{
-	unsigned char random[10];
-
-	if (rand_bytes(random, sizeof(random), e) < 0)
-		return -1;
-	id_uuid7(id, (uint64_t)(now_ns / CLOCK_NS_PER_MS), random);
-	return 0;
-}
-
 /* ---- Time. */
 
 size_t vigild_note_trouble(struct host_note *note, const char *trouble)

@@ -15,7 +15,6 @@
 static int add_event(struct outbox *o, const char *stream, const char *type, struct span data,
                      int64_t now_ns, struct err *e)
 {
-	unsigned char random[10];
 	char id[ID_UUID_LEN];
 	struct event ev = {.stream = span_str(stream),
 	                   .type = span_str(type),
@@ -24,9 +23,8 @@ static int add_event(struct outbox *o, const char *stream, const char *type, str
 	                   .data = data};
 	struct commit_result r;
 
-	if (rand_bytes(random, sizeof(random), e) < 0)
+	if (rand_uuid7(id, now_ns, e) < 0)
 		return -1;
-	id_uuid7(id, (uint64_t)(now_ns / 1000000), random);
 	commit_clear(o->commit);
 	if (commit_add(o->commit, o->events, &ev, e) < 0 ||
 	    evlog_commit(o->events, o->commit, COMMIT_ATOMIC, now_ns, &r, e) < 0)

@@ -17,6 +17,7 @@
 #include "daemon/dispatch.h"
 #include "intake.h"
 #include "managers.h"
+#include "os/rand.h"
 #include "outbox.h"
 #include "peers.h"
 #include "shrinker.h"
@@ -73,15 +74,6 @@ static inline struct vigild *vigild_of(const struct api_request *r)
 {
 	return r->api;
 }
-
-/* The id of a new record. */
-int vigild_make_id(char id[ID_UUID_LEN], int64_t now_ns, struct err *e);
-
-/*
- * Does the periodic work that the wall clock has made due.  It is called at the end of each turn of
- * the loop, so any request makes the server catch up after its clock has jumped.
- */
-void vigild_work_if_due(struct vigild *d);
 
 bool vigild_knows_host(const struct vigild *d, const char *name);
 

@@ -100,11 +100,30 @@ static void a_changed_report_is_bounded(void **state)
 	buf_done(&b);
 }
 
+static void an_event_that_no_report_could_hold_is_refused(void **state)
+{
+	struct run_record record;
+	struct buf b = {0};
+	struct err e;
+
+	(void)state;
+	buf_add_str(&b, event);
+	while (b.len < RECORD_EVENT_MAX)
+		buf_add_char(&b, ' ');
+	assert_int_equal(
+	    record_read_event(span_str("RunEnded"), (struct span){b.data, b.len}, &record, &e), 0);
+	buf_add_char(&b, ' ');
+	assert_int_equal(
+	    record_read_event(span_str("RunEnded"), (struct span){b.data, b.len}, &record, &e), -1);
+	buf_done(&b);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_report_is_read_as_it_was_written),
 	    cmocka_unit_test(a_changed_report_is_bounded),
+	    cmocka_unit_test(an_event_that_no_report_could_hold_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
