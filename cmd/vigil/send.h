@@ -35,8 +35,8 @@ enum sent {
 
 /*
  * Send all that is new.  *why gets a line for people when there is something to say: that the
- * server is silent or back, once each, and that it has refused records.  The host is in the table of s, by its
- * last word.
+ * server is silent or back, once each, and that it has refused records.  The host is in the table
+ * of s, by its last word.
  */
 enum sent send_reports(struct job_store *s, const struct server_link *to, const char *host,
                        struct buf *why);

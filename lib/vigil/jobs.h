@@ -272,7 +272,7 @@ void job_put_json(struct buf *b, const struct job_entry *job);
 /* Appends everything that is known of a job as a JSON object: the `state` of RECORD_STATE. */
 void job_put_state(struct buf *b, const struct job_entry *job);
 
-/* Holds back the news of the jobs of a host until jobs_hear(), as their state is about to change. */
+/* Holds back the news of a host's jobs until jobs_hear(), as their state is about to change. */
 void jobs_begin_resync(struct jobs *j, struct span host);
 
 /* Remembers the receipt of the server for a host in the table. */

@@ -312,7 +312,7 @@ int job_merge_state(const struct jobs *j, struct job_entry *job, const struct ru
 		job->trouble = own.trouble;
 		if (own.muted_ns > sent.muted_ns)
 			job->muted_ns = own.muted_ns;
-		/* A host cannot resolve an alert by a success elsewhere, but its last server has. */
+		/* The previous server has resolved this alert by the success elsewhere. */
 		if (sent.skip == SKIP_SLOT_DONE && sent.trouble.told_ns != 0 &&
 		    own.trouble.told_ns == 0)
 			sent.trouble = (struct trouble){0};

@@ -75,6 +75,12 @@ static inline struct vigild *vigild_of(const struct api_request *r)
 	return r->api;
 }
 
+/*
+ * Does the periodic work that the wall clock has made due.  It is called at the end of each turn of
+ * the loop, so any request makes the server catch up after its clock has jumped.
+ */
+void vigild_work_if_due(struct vigild *d);
+
 bool vigild_knows_host(const struct vigild *d, const char *name);
 
 /*

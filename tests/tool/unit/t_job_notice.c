@@ -22,15 +22,16 @@ static struct job_notice skipped(enum skip_reason reason, uint32_t status)
 /* Each letter of the script is a notice. */
 static struct job_verdict judge_script(const char *script, int status)
 {
+	static const char letters[] = "wfabdest";
 	const struct job_notice notices[] = {
-	    ['w'] = {.kind = JOB_WORKED},       ['f'] = {.kind = JOB_FAILED, .number = 3},
-	    ['a'] = {.kind = JOB_ADMITTED},     ['b'] = skipped(SKIP_BREAKER_OPEN, 75),
-	    ['d'] = skipped(SKIP_SLOT_DONE, 0), ['e'] = skipped(SKIP_LOCKED_ELSEWHERE, 9),
-	    ['s'] = skipped(SKIP_TEMPFAIL, 0),  ['t'] = skipped(SKIP_TEMPFAIL, 75)};
+	    {.kind = JOB_WORKED},       {.kind = JOB_FAILED, .number = 3},
+	    {.kind = JOB_ADMITTED},     skipped(SKIP_BREAKER_OPEN, 75),
+	    skipped(SKIP_SLOT_DONE, 0), skipped(SKIP_LOCKED_ELSEWHERE, 9),
+	    skipped(SKIP_TEMPFAIL, 0),  skipped(SKIP_TEMPFAIL, 75)};
 	struct job_evidence ev = {0};
 
 	for (; *script != '\0'; script++)
-		job_evidence_add(&ev, &notices[(unsigned char)*script]);
+		job_evidence_add(&ev, &notices[strchr(letters, *script) - letters]);
 	return job_verdict_of(&ev, status);
 }
 
