@@ -183,6 +183,9 @@ int handover_take(struct collector *c, uid_t uid, struct span lines, struct err 
 			continue;
 		found.record.host = (struct span){0};
 		complete_record(&r, &found, c->now_ns);
+		/* The time is part of the event's id, and this store may have made the report. */
+		if (r.kind == RECORD_TOLD)
+			r.at_ns = c->now_ns;
 		if (r.kind == RECORD_STATE)
 			result = take_state(c, r, e);
 		else if (r.kind == RECORD_ENDED || r.kind == RECORD_TOLD)

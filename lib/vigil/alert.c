@@ -136,6 +136,8 @@ static void put_place(struct buf *b, const struct alert *a)
 {
 	if (a->job.len > 0)
 		buf_printf(b, "%.*s on ", (int)a->job.len, a->job.p);
+	else if (a->note.len > 0)
+		buf_printf(b, "%.*s on ", (int)a->note.len, a->note.p);
 	buf_add(b, a->host.p, a->host.len);
 }
 

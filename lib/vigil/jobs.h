@@ -105,9 +105,10 @@ struct job_entry {
 	enum skip_reason skip;
 	char skip_detail[RECORD_DETAIL_MAX + 1];
 
-	int64_t ok_ns;       /* end of the last good run */
-	int64_t ran_due_ns;  /* the due time after the last run that was not skipped */
-	int64_t work_due_ns; /* the due time after the last run that was not refused */
+	int64_t ok_ns;           /* end of the last good run */
+	int64_t ran_due_ns;      /* the due time after the last run that was not skipped */
+	int64_t work_due_ns;     /* the due time after the last run that was not refused */
+	int64_t other_failed_ns; /* when it skipped a slot that had failed on another host */
 	struct job_failure failure;
 	uint32_t failed; /* so many runs in a row */
 	struct {

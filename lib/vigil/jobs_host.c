@@ -145,6 +145,7 @@ int jobs_hear(struct jobs *j, const struct host_word *w, struct err *e)
 			job_follow_jump(j->jobs[i], jump_ns, before_ns, w->time_ns);
 		job_limit_times(j->jobs[i], w->time_ns);
 		jobs_judge_time(j, j->jobs[i]);
+		job_resolve_failed_slot(j, j->jobs[i]);
 	}
 	return 0;
 }

@@ -121,6 +121,8 @@ int64_t job_deadline(const struct job_entry *job, int64_t due_ns, bool *ret_miss
 int64_t job_skipped_too_long(const struct jobs *j, const struct job_entry *job);
 /* Resolves the alert of a shared job that has since succeeded on another host. */
 void job_resolve_shared(const struct jobs *j, struct job_entry *job);
+/* If the job has succeeded after it skipped a failed slot, resolves the alert for that slot. */
+void job_resolve_failed_slot(struct jobs *j, const struct job_entry *job);
 
 /* The begin or the end of a run. */
 void jobs_take_run(struct job_entry *job, const struct run_record *r);

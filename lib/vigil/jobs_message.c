@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "vigil/jobs_impl.h"
+#include "vigil/ping_record.h"
 
 #define GONE_JOBS_MAX 10 /* names in the news of a host */
 
@@ -100,8 +101,10 @@ static void put_late(struct buf *b, const struct job_entry *job, zone_fn *east_s
 	int64_t due_ns = job->due_ns;
 
 	if (job->trouble.kind == TROUBLE_MISSED) {
-		put_at(b, " has not begun since the host came back at ", job->host->back_ns,
-		       east_s);
+		/* The server stands in for the host of ping jobs. */
+		buf_printf(b, " has not begun since the %s came back",
+		           strcmp(job->host->name, PING_HOST) == 0 ? "server" : "host");
+		put_at(b, " at ", job->host->back_ns, east_s);
 	} else if (job->begin_ns == 0) {
 		buf_add_str(b, " is late: it has never started");
 	} else if (job->end == RUN_LEFT_OUT &&
@@ -173,7 +176,8 @@ static void put_job_end(struct buf *b, const struct jobs_news *n, zone_fn *east_
 	}
 	buf_add_str(b, " is well again");
 	put_at(b, " since ", n->trouble->over_ns, east_s);
-	if (n->job->end == RUN_LEFT_OUT && n->job->ok_ns < n->trouble->since_ns)
+	if (n->job->end != RUN_GOOD && n->job->ok_ns < n->trouble->since_ns &&
+	    (n->kind == TROUBLE_FAILED || n->job->end == RUN_LEFT_OUT))
 		buf_add_str(b, ": it has succeeded on another host");
 }
 

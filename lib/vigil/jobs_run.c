@@ -236,6 +236,7 @@ static void count_failure(struct job_entry *job, const struct run_record *r)
 static void end_run(struct job_entry *job, const struct run_record *r)
 {
 	const bool was_refused = job_is_refused(job);
+	const bool was_own_failure = job->failed > 0 && job->ran_due_ns > r->at_ns + JOBS_MINUTE;
 
 	end_running(job, r->id);
 	if (r->is_open)
@@ -248,6 +249,10 @@ static void end_run(struct job_entry *job, const struct run_record *r)
 	/* The host that ran a failed slot reports it; here only a series of such slots counts. */
 	if (!job_is_refused(job) || (job->skip == SKIP_SLOT_FAILED && !was_refused))
 		job->work_due_ns = job->due_ns;
+	if (job->skip == SKIP_SLOT_FAILED && !was_own_failure)
+		job->other_failed_ns = r->end_ns;
+	else if (job->ok_ns > job->other_failed_ns || job->skip == SKIP_SLOT_DONE)
+		job->other_failed_ns = 0;
 	if (r->end == RUN_GOOD || job->skip == SKIP_SLOT_DONE)
 		job->failed = 0;
 	if (r->end == RUN_GOOD)

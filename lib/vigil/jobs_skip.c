@@ -77,22 +77,44 @@ int64_t job_skipped_too_long(const struct jobs *j, const struct job_entry *job)
 	return deadline_ns;
 }
 
+static int64_t last_problem_ns(const struct job_entry *job)
+{
+	return job->failure.end_ns > job->trouble.since_ns ? job->failure.end_ns
+	                                                   : job->trouble.since_ns;
+}
+
+/* Returns true if the other job has succeeded since, which resolves the alert of the job. */
+static bool resolve_by_success(struct job_entry *job, const struct job_entry *other)
+{
+	if (!trouble_lasts(&job->trouble) || other->ok_ns <= last_problem_ns(job) ||
+	    !is_same_job_elsewhere(job, other))
+		return false;
+	trouble_end(&job->trouble, other->ok_ns, other->ok_ns < job->muted_ns);
+	job->failed = 0;
+	return true;
+}
+
 void job_resolve_shared(const struct jobs *j, struct job_entry *job)
 {
-	const int64_t since_ns = job->failure.end_ns > job->trouble.since_ns
-	                             ? job->failure.end_ns
-	                             : job->trouble.since_ns;
-
 	if (!trouble_lasts(&job->trouble) || job->end != RUN_LEFT_OUT || job_is_refused(job) ||
-	    job->end_ns < since_ns)
+	    job->end_ns < last_problem_ns(job))
+		return;
+	for (size_t i = 0; i < j->count && !resolve_by_success(job, j->jobs[i]); i++)
+		;
+}
+
+void job_resolve_failed_slot(struct jobs *j, const struct job_entry *job)
+{
+	/* The hour leaves time for the report of the failure to arrive. */
+	if (job->other_failed_ns == 0 || job->ok_ns < job->other_failed_ns ||
+	    job->host->time_ns - job->ok_ns > JOBS_HOUR)
 		return;
 	for (size_t i = 0; i < j->count; i++) {
-		const struct job_entry *other = j->jobs[i];
+		struct job_entry *failed = j->jobs[i];
 
-		if (is_same_job_elsewhere(job, other) && other->ok_ns > since_ns) {
-			trouble_end(&job->trouble, other->ok_ns, other->ok_ns < job->muted_ns);
-			job->failed = 0;
-			return;
-		}
+		if (failed->trouble.kind == TROUBLE_FAILED &&
+		    job->other_failed_ns >= failed->failure.begin_ns - JOBS_JUMP_NS &&
+		    job->other_failed_ns <= failed->failure.end_ns + JOBS_HOUR)
+			(void)resolve_by_success(failed, job);
 	}
 }

@@ -74,6 +74,7 @@ static const struct struct_field job_fields[] = {
     TIME("ok", job_entry, ok_ns),
     TIME("ran_due", job_entry, ran_due_ns),
     TIME("work_due", job_entry, work_due_ns),
+    TIME("other_failed", job_entry, other_failed_ns),
     FLAG("failure_lost", job_entry, failure.is_lost),
     FLAG("failure_timeout", job_entry, failure.timed_out),
     FIELD("failure_status", job_entry, failure.status, FIELD_U32, 255),
@@ -250,15 +251,12 @@ int job_read_state(struct job_entry *job, const struct json_value *state, struct
 
 /*
  * The server reports what it has not reported itself.  If the host has a resolved alert that an
- * earlier server reported, the end of that alert is still due.  If the host has no alert at all,
- * an alert that the server has derived from its runs was already reported and resolved.
+ * earlier server reported, the end of that alert is still due.
  */
 static void merge_trouble(struct trouble *own, const struct trouble *sent, int64_t at_ns)
 {
 	if (!trouble_lasts(sent)) {
 		trouble_end(own, sent->over_ns != 0 ? sent->over_ns : at_ns, false);
-		if (sent->kind == TROUBLE_NONE && own->told_ns == 0)
-			*own = (struct trouble){0};
 		if (own->kind == TROUBLE_NONE && sent->told_ns != 0)
 			*own = *sent;
 	} else if (!trouble_is_lateness(own) || !trouble_is_lateness(sent)) {
@@ -316,6 +314,10 @@ int job_merge_state(const struct jobs *j, struct job_entry *job, const struct ru
 		if (sent.skip == SKIP_SLOT_DONE && sent.trouble.told_ns != 0 &&
 		    own.trouble.told_ns == 0)
 			sent.trouble = (struct trouble){0};
+		/* The host knows these runs and has no alert, so it has reported and resolved it. */
+		if (sent.trouble.kind == TROUBLE_NONE && own.trouble.told_ns == 0 &&
+		    own.failure.end_ns <= sent.failure.end_ns)
+			job->trouble = (struct trouble){0};
 		merge_trouble(&job->trouble, &sent.trouble, r->at_ns);
 		result = merge_problems(j, job, &sent, r->at_ns, e);
 	}

@@ -9,7 +9,10 @@
 
 static const char hidden_uuid[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
 
-/* The part up to the next '/', which is skipped; *rest has p NULL when there was none. */
+/*
+ * Returns the part up to the next '/', and skips the slashes; *rest has p NULL when there was no
+ * slash.  Clients double a slash when they append an action to a URL that ends in one.
+ */
 static struct span next_part(struct span *rest)
 {
 	const char *slash = rest->len > 0 ? memchr(rest->p, '/', rest->len) : NULL;
@@ -17,6 +20,8 @@ static struct span next_part(struct span *rest)
 
 	*rest = slash != NULL ? (struct span){slash + 1, rest->len - part.len - 1}
 	                      : (struct span){NULL, 0};
+	while (rest->len > 0 && *rest->p == '/')
+		*rest = (struct span){rest->p + 1, rest->len - 1};
 	return part;
 }
 
@@ -139,4 +144,16 @@ void ping_hide_uuid(char *text, size_t len, struct span uuid)
 		if (text[at + first_hyphen] == '-' &&
 		    strncasecmp(text + at, uuid.p, ID_UUID_LEN) == 0)
 			memcpy(text + at, hidden_uuid, sizeof(hidden_uuid) - 1);
+}
+
+void ping_hide_key(char *text, size_t len, struct span key)
+{
+	static const char prefix[] = "/ping/";
+	const size_t prefix_len = sizeof(prefix) - 1;
+
+	for (size_t at = prefix_len; key.len > 0 && at + key.len < len; at++)
+		if (text[at + key.len] == '/' &&
+		    memcmp(text + at - prefix_len, prefix, prefix_len) == 0 &&
+		    memcmp(text + at, key.p, key.len) == 0)
+			memset(text + at, 'x', key.len);
 }

@@ -57,5 +57,7 @@ bool ping_is_slug(struct span s);
 
 /* Overwrites the digits of each occurrence of uuid in a text, in any case, with 'x'. */
 void ping_hide_uuid(char *text, size_t len, struct span uuid);
+/* Overwrites KEY in each "/ping/KEY/" of a text with 'x'. */
+void ping_hide_key(char *text, size_t len, struct span key);
 
 #endif

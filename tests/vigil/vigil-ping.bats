@@ -22,7 +22,7 @@ each_action_works() {
 	[ "$(ping "$1")" = 200 ]
 	[ "$(<body)" = OK ]
 	[ "$(result_of "$2")" = 'ok 0' ]
-	[ "$(ping "$1/fail/" -X POST)" = 200 ]
+	[ "$(ping "$1//fail/" -X POST)" = 200 ]
 	[ "$(result_of "$2")" = 'FAILED 1' ]
 	[ "$(ping "$1/0" -I)" = 200 ]
 	[ "$(result_of "$2")" = 'ok 0' ]
@@ -290,6 +290,8 @@ each_action_works() {
 	[ "$(ping "$uuid/fail" -d "+ curl $at/ping/${uuid^^}/start" \
 	    -H 'traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01')" = 200 ]
 	wait_for 60 grep -q 'ping/xxxxxxxx-xxxx' mail
+	[ "$(ping add/b/fail -d "+ curl $at/ping/add/b/start")" = 200 ]
+	wait_for 60 grep -q 'ping/xxx/b/start' mail
 	for path in /metrics /v1/jobs?lines /v1/uuids '/v1/job?host=ping&user=ping&job=a'; do
 		[ "$(call GET "$path")" = 200 ]
 		cat body >>replies

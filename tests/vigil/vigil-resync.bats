@@ -96,6 +96,7 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 		VIGIL_STORE=$PWD/b check
 	done
 	mail_has '^db1: name: several machines use this name'
+	curl -fsS "$at/metrics" | grep -x 'vigil_host_alert{host="db1",note="name"} 1'
 	[ "$(wc -l <mail)" -eq 1 ]
 }
 

@@ -113,6 +113,17 @@ mails() {
 	[ "$(ahead=+303m mails)" = 'ann: stops on db1 is well again since TIME' ]
 }
 
+@test "an alert is not repeated when its job returns to the check that reported it" {
+	needs_clock
+	as root vigil setup --no-cron
+	run -1 as ann vigil run broken -- false
+	[ "$(mail_of root)" = 'broken on db1 failed: exit 1 at TIME' ]
+	[ "$(mail_of ann)" = '' ]
+	for minute in 1 15 16 17; do ahead=+${minute}m mail_of root; done >mail
+	[ "$(<mail)" = "broken on db1 is now reported to ann, who runs 'vigil check'" ]
+	[ "$(ahead=+17m jobs_of root)" = ann:broken:FAILED ]
+}
+
 @test "a user who checks once an hour keeps the jobs between the checks" {
 	needs_clock
 	as root vigil setup --no-cron

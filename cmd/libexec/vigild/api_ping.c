@@ -279,6 +279,8 @@ static void collect_output(const struct ping_request *q, struct buf *to)
 	buf_add(&text, q->r.body.p, q->r.body.len);
 	/* Verbose clients log the URL that they ping. */
 	ping_hide_uuid(text.data, text.len, q->secret);
+	if (serve_tokens(q->r.serve) != NULL)
+		ping_hide_key(text.data, text.len, q->ping.key);
 	put_output(to, (struct span){text.data, text.len});
 	buf_done(&text);
 }

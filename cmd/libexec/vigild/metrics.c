@@ -144,6 +144,25 @@ static void put_alerts(struct buf *b, const struct jobs *jobs)
 	}
 }
 
+static void put_host_alerts(struct buf *b, const struct jobs *jobs)
+{
+	static const char name[] = "vigil_host_alert";
+	bool has_head = false;
+	struct jobs_news n;
+
+	/* Hosts come before all jobs. */
+	for (size_t at = 0; jobs_alerts(jobs, &at, &n) && n.job == NULL;) {
+		if (!has_head)
+			prometheus_put_head(b, name, "gauge", "1 for each problem of a host.");
+		has_head = true;
+		buf_printf(b, "%s{", name);
+		prometheus_put_label(b, "host", n.host->name);
+		buf_add_char(b, ',');
+		prometheus_put_label(b, "note", n.note != NULL ? n.note->name : "gone");
+		buf_add_str(b, "} 1\n");
+	}
+}
+
 static void put_hosts(struct buf *b, const struct jobs *jobs)
 {
 	static const char name[] = "vigil_host_last_heard_timestamp_seconds";
@@ -192,6 +211,7 @@ void vigild_put_metrics(struct buf *to, const struct api_request *r)
 	put_jobs(to, d->store.jobs);
 	put_alerts(to, d->store.jobs);
 	put_hosts(to, d->store.jobs);
+	put_host_alerts(to, d->store.jobs);
 	prometheus_put_value(to, "vigil_jobs", "gauge", "Jobs that are known.",
 	                     jobs_count(d->store.jobs));
 	prometheus_put_value(to, "vigil_reports_total", "counter", "Reports of hosts.",

@@ -66,7 +66,7 @@ static void what_is_none_is_refused(void **state)
 	static const char *const bad[] = {
 	    "",       "k",           "k/",          "/backup",        "//",
 	    "k/a b",  "k/a%20b",     "k/-a",        "k/../a",         "k/a/256",
-	    "k/a/-1", "k/a/start/0", "k/a/started", "k/a/0/0",        "k/a//0",
+	    "k/a/-1", "k/a/start/0", "k/a/started", "k/a/0/0",        "k/a//x",
 	    "k/a/+1", "k/a/1.0",     "k/\xc3\xa4",  "k/a/0000000001",
 	};
 	char longest[PING_SLUG_MAX + 4] = "k/";

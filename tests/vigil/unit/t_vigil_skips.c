@@ -174,6 +174,26 @@ static void a_server_reports_a_shared_job_once_and_resolves_it_by_a_real_success
 	end_story(&s);
 }
 
+static void a_rerun_on_another_host_resolves_only_the_shared_job(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	s.host = "other";
+	runs(&s, "report", 0, DAY, RUN_FAILED);
+	assert_string_equal(check_host(&s, MIN), "failed report;");
+	assert_string_equal(run_slot(&s, 2, 0, RUN_FAILED, SKIP_SLOT_FAILED), "db1 failed report;");
+	s.host = "db2";
+	runs(&s, "report", 3 * HOUR - 30, HOUR, RUN_GOOD);
+	assert_string_equal(check_host(&s, 3 * HOUR - 20), "failed report over;");
+	assert_non_null(strstr(s.text, "on another host"));
+	s.host = "other";
+	assert_string_equal(check_host(&s, 3 * HOUR - 20), "");
+	assert_string_equal(run_slot(&s, 3, 0, RUN_FAILED, SKIP_SLOT_FAILED), "db1 failed report;");
+	end_story(&s);
+}
+
 static void a_job_that_all_hosts_leave_to_others_is_reported_once(void **state)
 {
 	struct job_story s;
@@ -211,6 +231,7 @@ int main(void)
 	    cmocka_unit_test(only_a_second_failed_slot_is_reported_by_a_host_that_waited),
 	    cmocka_unit_test(a_failure_after_a_success_elsewhere_is_reported_again),
 	    cmocka_unit_test(a_server_reports_a_shared_job_once_and_resolves_it_by_a_real_success),
+	    cmocka_unit_test(a_rerun_on_another_host_resolves_only_the_shared_job),
 	    cmocka_unit_test(a_job_that_all_hosts_leave_to_others_is_reported_once),
 	    cmocka_unit_test(an_open_breaker_is_not_excused_by_another_host),
 	};

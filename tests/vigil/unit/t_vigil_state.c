@@ -77,6 +77,22 @@ static void a_restored_server_resolves_what_has_recovered_since(void **state)
 	end_story(&server);
 }
 
+static void the_state_from_a_twin_drops_no_failure_that_it_does_not_know(void **state)
+{
+	struct job_story s, server;
+
+	(void)state;
+	begin_story(&s);
+	begin_story(&server);
+	runs(&server, "backup", 0, HOUR, RUN_FAILED);
+	runs(&s, "backup", 5, HOUR, RUN_GOOD);
+	(void)check_host(&s, MIN);
+	resync(&server, &s);
+	assert_string_equal(check_host(&server, MIN), "failed backup over;");
+	end_story(&s);
+	end_story(&server);
+}
+
 /* A host can send any state; the server has to remain able to describe and save its table. */
 static void a_changed_state_is_bounded(void **state)
 {
@@ -185,6 +201,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_new_server_reports_what_lasts_and_no_history),
 	    cmocka_unit_test(a_restored_server_resolves_what_has_recovered_since),
+	    cmocka_unit_test(the_state_from_a_twin_drops_no_failure_that_it_does_not_know),
 	    cmocka_unit_test(a_changed_state_is_bounded),
 	    cmocka_unit_test(two_machines_with_one_name_are_reported_once),
 	    cmocka_unit_test(many_copies_of_an_image_are_reported),
