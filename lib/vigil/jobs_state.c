@@ -314,7 +314,7 @@ int job_merge_state(const struct jobs *j, struct job_entry *job, const struct ru
 		if (sent.skip == SKIP_SLOT_DONE && sent.trouble.told_ns != 0 &&
 		    own.trouble.told_ns == 0)
 			sent.trouble = (struct trouble){0};
-		/* The host knows these runs and has no alert, so it has reported and resolved it. */
+		/* The host knows these runs and has no alert: it has already resolved it. */
 		if (sent.trouble.kind == TROUBLE_NONE && own.trouble.told_ns == 0 &&
 		    own.failure.end_ns <= sent.failure.end_ns)
 			job->trouble = (struct trouble){0};
