@@ -15,11 +15,13 @@
 
 #define SHOWN_NS (3600 * CLOCK_NS_PER_SEC) /* how long a jump of the clock is a trouble */
 #define BACK     (SHARE_WHOLE / 50)        /* so far below a limit all is well again */
+/* On a full disk a few blocks come and go, as files are removed and written. */
+#define ROOM_MIN (1u << 20)
 
 struct notes {
 	struct host_note note[JOBS_NOTES_MAX];
 	size_t count;
-	bool has_full_disk;              /* a note is about a disk without a free block */
+	bool has_full_disk;              /* a note is about a disk that has no room for runs */
 	const struct host_entry *before; /* NULL: nothing is known of the host */
 };
 
@@ -74,7 +76,7 @@ static void look_at_disk(struct notes *n, const char *path, uint32_t limit, unsi
 	snprintf(name, sizeof(name), "disk %s", path);
 	if (!is_over(n, name, share, limit) || (note = add_note(n, name)) == NULL)
 		return;
-	n->has_full_disk |= disk.free == 0;
+	n->has_full_disk |= disk.free < ROOM_MIN;
 	snprintf(note->text, sizeof(note->text), "%ju%% full, %.1f GiB free",
 	         (uintmax_t)(share / (SHARE_WHOLE / 100)), (double)disk.free / (1 << 30));
 }
@@ -96,7 +98,8 @@ static bool can_record_runs(const char *store)
 
 	if (disk_space_read(store, &disk, &ignored) < 0 || disk.is_read_only)
 		return true;
-	return (disk.free > 0 || disk.used == 0) && (disk.files_free > 0 || disk.files_used == 0);
+	return (disk.free >= ROOM_MIN || disk.used == 0) &&
+	       (disk.files_free > 0 || disk.files_used == 0);
 }
 
 /* Jobs still run, but leave no record.  They are not late, so this counts as an absence. */
@@ -226,7 +229,7 @@ int hear_own_host(struct jobs *j, const char *store, const struct host_limits *l
 		look_at_clock(&n, &w, l->clock_ns);
 	}
 	if (l != NULL && is_full && l->store == NULL && !n.has_full_disk)
-		note_store(&n, "it has no free block or inode");
+		note_store(&n, "it has under 1 MiB or no inode left");
 	w.note_count = n.count;
 	if (jobs_hear(j, &w, e) < 0)
 		return -1;

@@ -95,7 +95,11 @@ $'"every":"a\xc2\x9b\x7f"}' '{"end":"1970-01-01T00:00:01Z","status":0}' >"store/
 		mount -t tmpfs -o size=8m none store
 		minutes 0 1
 		cat /dev/zero >store/zero 2>/dev/null
-		minutes {2..9}
+		minutes {2..5}
+		truncate -s -8K store/zero
+		checks 6
+		cat /dev/zero >>store/zero 2>/dev/null
+		minutes {7..9}
 		rm store/zero
 		minutes 10 11
 		checks 12 15
