@@ -105,10 +105,14 @@ struct job_entry {
 	enum skip_reason skip;
 	char skip_detail[RECORD_DETAIL_MAX + 1];
 
-	int64_t ok_ns;           /* end of the last good run */
-	int64_t ran_due_ns;      /* the due time after the last run that was not skipped */
-	int64_t work_due_ns;     /* the due time after the last run that was not refused */
-	int64_t other_failed_ns; /* when it skipped a slot that had failed on another host */
+	int64_t ok_ns;       /* end of the last good run */
+	int64_t ran_due_ns;  /* the due time after the last run that was not skipped */
+	int64_t work_due_ns; /* the due time after the last run that was not refused */
+	/* Of runs that were skipped for another host: */
+	int64_t other_holds_ns;  /* when that host last held the lock */
+	int64_t other_done_ns;   /* when it had last succeeded in the slot */
+	int64_t other_failed_ns; /* when it had failed in the slot; 0 after a later success */
+	uint32_t other_failed;   /* slots that it has failed since the last success */
 	struct job_failure failure;
 	uint32_t failed; /* so many runs in a row */
 	struct {

@@ -174,15 +174,11 @@ static void judge_end(struct job_entry *job)
 			trouble_end(&job->trouble, job->end_ns, job->end_ns < job->muted_ns);
 		return;
 	}
-	if (job->failed < job->fails)
+	if (job->failure.count < job->fails)
 		return;
 	if (job->fails == 1 && job->failed < FLAP_STEADY &&
 	    (has_trouble(job, TROUBLE_FLAPPING) || count_changes(job) >= FLAP_CHANGES))
 		kind = TROUBLE_FLAPPING;
-	/* Another host has succeeded since the earlier failure, so this is a new problem. */
-	if (job->failed == job->fails && has_trouble(job, TROUBLE_FAILED) &&
-	    job->trouble.told_ns != 0)
-		job->trouble = (struct trouble){0};
 	trouble_begin(&job->trouble, kind, job->end_ns, job->last);
 	/* The message describes the last failure, so its output has to be from the same run. */
 	jobs_copy(job->trouble.run, sizeof(job->trouble.run), span_str(job->last));
@@ -222,21 +218,42 @@ static void copy_end(struct job_entry *job, const struct run_record *r)
 
 static void count_failure(struct job_entry *job, const struct run_record *r)
 {
+	/* Another host has succeeded since the earlier failure, so this is a new problem. */
+	if (has_trouble(job, TROUBLE_FAILED) && job->trouble.told_ns != 0 &&
+	    job->other_done_ns > job->trouble.since_ns &&
+	    job->failed + job->other_failed + 1 >= job->fails)
+		job->trouble = (struct trouble){0};
 	job->failed++;
 	job->failure = (struct job_failure){.is_lost = r->end == RUN_LOST,
 	                                    .timed_out = r->timed_out,
 	                                    .status = r->status,
 	                                    .signal = r->signal,
-	                                    .count = job->failed,
+	                                    .count = job->failed + job->other_failed,
 	                                    .begin_ns = r->at_ns,
 	                                    .end_ns = r->end_ns,
 	                                    .took_ns = r->took_ns};
 }
 
+static void note_other_host(struct job_entry *job, const struct run_record *r)
+{
+	/* A slot that this host has failed lasts until the job is due again. */
+	const bool is_own_slot = job->failed > 0 && job->ran_due_ns > r->at_ns + JOBS_MINUTE;
+
+	if (job->skip == SKIP_LOCKED_ELSEWHERE)
+		job->other_holds_ns = r->end_ns;
+	if (job->skip == SKIP_SLOT_DONE)
+		job->other_done_ns = r->end_ns;
+	if (job->skip == SKIP_SLOT_FAILED && !is_own_slot) {
+		job->other_failed_ns = r->end_ns;
+		job->other_failed++;
+	} else if (job->ok_ns > job->other_failed_ns || job->skip == SKIP_SLOT_DONE) {
+		job->other_failed_ns = 0;
+	}
+}
+
 static void end_run(struct job_entry *job, const struct run_record *r)
 {
 	const bool was_refused = job_is_refused(job);
-	const bool was_own_failure = job->failed > 0 && job->ran_due_ns > r->at_ns + JOBS_MINUTE;
 
 	end_running(job, r->id);
 	if (r->is_open)
@@ -249,12 +266,9 @@ static void end_run(struct job_entry *job, const struct run_record *r)
 	/* The host that ran a failed slot reports it; here only a series of such slots counts. */
 	if (!job_is_refused(job) || (job->skip == SKIP_SLOT_FAILED && !was_refused))
 		job->work_due_ns = job->due_ns;
-	if (job->skip == SKIP_SLOT_FAILED && !was_own_failure)
-		job->other_failed_ns = r->end_ns;
-	else if (job->ok_ns > job->other_failed_ns || job->skip == SKIP_SLOT_DONE)
-		job->other_failed_ns = 0;
+	note_other_host(job, r);
 	if (r->end == RUN_GOOD || job->skip == SKIP_SLOT_DONE)
-		job->failed = 0;
+		job->failed = job->other_failed = 0;
 	if (r->end == RUN_GOOD)
 		job->ok_ns = r->end_ns;
 	if (is_bad(r->end))

@@ -77,7 +77,7 @@ int64_t job_skipped_too_long(const struct jobs *j, const struct job_entry *job)
 	return deadline_ns;
 }
 
-static int64_t last_problem_ns(const struct job_entry *job)
+int64_t job_last_problem_ns(const struct job_entry *job)
 {
 	return job->failure.end_ns > job->trouble.since_ns ? job->failure.end_ns
 	                                                   : job->trouble.since_ns;
@@ -86,18 +86,18 @@ static int64_t last_problem_ns(const struct job_entry *job)
 /* Returns true if the other job has succeeded since, which resolves the alert of the job. */
 static bool resolve_by_success(struct job_entry *job, const struct job_entry *other)
 {
-	if (!trouble_lasts(&job->trouble) || other->ok_ns <= last_problem_ns(job) ||
+	if (!trouble_lasts(&job->trouble) || other->ok_ns <= job_last_problem_ns(job) ||
 	    !is_same_job_elsewhere(job, other))
 		return false;
 	trouble_end(&job->trouble, other->ok_ns, other->ok_ns < job->muted_ns);
-	job->failed = 0;
+	job->failed = job->other_failed = 0;
 	return true;
 }
 
 void job_resolve_shared(const struct jobs *j, struct job_entry *job)
 {
 	if (!trouble_lasts(&job->trouble) || job->end != RUN_LEFT_OUT || job_is_refused(job) ||
-	    job->end_ns < last_problem_ns(job))
+	    job->end_ns < job_last_problem_ns(job))
 		return;
 	for (size_t i = 0; i < j->count && !resolve_by_success(job, j->jobs[i]); i++)
 		;

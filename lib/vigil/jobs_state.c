@@ -74,7 +74,10 @@ static const struct struct_field job_fields[] = {
     TIME("ok", job_entry, ok_ns),
     TIME("ran_due", job_entry, ran_due_ns),
     TIME("work_due", job_entry, work_due_ns),
+    TIME("other_holds", job_entry, other_holds_ns),
+    TIME("other_done", job_entry, other_done_ns),
     TIME("other_failed", job_entry, other_failed_ns),
+    FIELD("other_failures", job_entry, other_failed, FIELD_U32, INT32_MAX),
     FLAG("failure_lost", job_entry, failure.is_lost),
     FLAG("failure_timeout", job_entry, failure.timed_out),
     FIELD("failure_status", job_entry, failure.status, FIELD_U32, 255),
@@ -294,6 +297,12 @@ static int merge_problems(const struct jobs *j, struct job_entry *job, const str
 	return result;
 }
 
+/* A host cannot resolve an alert by a success elsewhere, but its previous server has done so. */
+static bool job_is_superseded(const struct job_entry *job)
+{
+	return job->trouble.told_ns != 0 && job->other_done_ns > job_last_problem_ns(job);
+}
+
 int job_merge_state(const struct jobs *j, struct job_entry *job, const struct run_record *r,
                     struct err *e)
 {
@@ -310,15 +319,18 @@ int job_merge_state(const struct jobs *j, struct job_entry *job, const struct ru
 		job->trouble = own.trouble;
 		if (own.muted_ns > sent.muted_ns)
 			job->muted_ns = own.muted_ns;
-		/* The previous server has resolved this alert by the success elsewhere. */
-		if (sent.skip == SKIP_SLOT_DONE && sent.trouble.told_ns != 0 &&
-		    own.trouble.told_ns == 0)
+		if (own.trouble.told_ns == 0 && job_is_superseded(&sent))
 			sent.trouble = (struct trouble){0};
 		/* The host knows these runs and has no alert: it has already resolved it. */
 		if (sent.trouble.kind == TROUBLE_NONE && own.trouble.told_ns == 0 &&
 		    own.failure.end_ns <= sent.failure.end_ns)
 			job->trouble = (struct trouble){0};
 		merge_trouble(&job->trouble, &sent.trouble, r->at_ns);
+		/* Another host has run the job since, and its state may resolve this alert. */
+		if (trouble_lasts(&job->trouble) &&
+		    sent.other_holds_ns > job_last_problem_ns(&sent))
+			job->trouble.told_ns =
+			    sent.trouble.told_ns != 0 ? sent.trouble.told_ns : job->trouble.told_ns;
 		result = merge_problems(j, job, &sent, r->at_ns, e);
 	}
 	free(sent.problems);

@@ -41,14 +41,24 @@ static enum trouble_kind find_late(const struct jobs *j, const struct job_entry 
 	return *ret_since_ns != 0 ? TROUBLE_LATE : TROUBLE_NONE;
 }
 
-/* When does a run hang?  A host that was asleep meanwhile has not run it for that time. */
-static int64_t hung_at(const struct host_entry *host, const struct job_run *run)
+static int64_t hung_if_begun_at(const struct job_run *run, int64_t from_ns)
 {
-	const int64_t from_ns = host->back_ns > run->begin_ns ? host->back_ns : run->begin_ns;
-
 	if (run->limit_ns != 0)
 		return from_ns + jobs_clamp(run->limit_ns - run->begin_ns, 0, JOBS_SPAN_MAX);
 	return run->due_ns > from_ns + JOBS_HOUR ? run->due_ns : from_ns + JOBS_HOUR;
+}
+
+/*
+ * A run gets its time again after the host was asleep, unless that time was over before.  Checks
+ * that are minutes apart look like one absence after another, and must not postpone it for ever.
+ */
+static int64_t hung_at(const struct host_entry *host, const struct job_run *run)
+{
+	const int64_t hung_ns = hung_if_begun_at(run, run->begin_ns);
+
+	if (host->back_ns <= run->begin_ns || hung_ns <= host->away_ns)
+		return hung_ns;
+	return hung_if_begun_at(run, host->back_ns);
 }
 
 static const struct job_run *find_hung(const struct job_entry *job)

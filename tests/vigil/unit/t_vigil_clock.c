@@ -146,6 +146,18 @@ static void a_scheduled_job_that_never_starts_is_late(void **state)
 	end_story(&s);
 }
 
+static void checks_that_are_minutes_apart_still_find_a_hung_run(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	begins(&s, "slow", 0, HOUR);
+	for (int at = 0; at <= 90; at += 10)
+		assert_string_equal(check_host(&s, at * MIN + 1), at == 70 ? "hung slow;" : "");
+	end_story(&s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -156,6 +168,7 @@ int main(void)
 	    cmocka_unit_test(a_run_with_any_times_is_reported_a_bounded_number_of_times),
 	    cmocka_unit_test(a_hung_run_is_described_by_its_own_begin),
 	    cmocka_unit_test(a_scheduled_job_that_never_starts_is_late),
+	    cmocka_unit_test(checks_that_are_minutes_apart_still_find_a_hung_run),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

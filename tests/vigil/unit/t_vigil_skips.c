@@ -221,6 +221,22 @@ static void an_open_breaker_is_not_excused_by_another_host(void **state)
 	end_story(&s);
 }
 
+static void failed_slots_count_together_whichever_hosts_ran_them(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	s.fails = 2;
+	assert_string_equal(run_slot(&s, 0, 0, RUN_FAILED, SKIP_SLOT_FAILED), "");
+	assert_string_equal(run_slot(&s, 1, 2, RUN_GOOD, SKIP_SLOT_DONE), "");
+	assert_string_equal(run_slot(&s, 2, 0, RUN_FAILED, SKIP_SLOT_FAILED), "");
+	assert_string_equal(run_slot(&s, 3, 1, RUN_FAILED, SKIP_SLOT_FAILED), "db2 failed report;");
+	assert_non_null(strstr(s.text, "2 times in a row"));
+	assert_string_equal(run_slot(&s, 4, 1, RUN_FAILED, SKIP_SLOT_FAILED), "");
+	end_story(&s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -234,6 +250,7 @@ int main(void)
 	    cmocka_unit_test(a_rerun_on_another_host_resolves_only_the_shared_job),
 	    cmocka_unit_test(a_job_that_all_hosts_leave_to_others_is_reported_once),
 	    cmocka_unit_test(an_open_breaker_is_not_excused_by_another_host),
+	    cmocka_unit_test(failed_slots_count_together_whichever_hosts_ran_them),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -196,6 +196,29 @@ static void restarts_and_the_stores_of_two_users_are_one_machine(void **state)
 	end_story(&s);
 }
 
+static void a_new_server_repeats_no_failure_after_which_another_host_has_run(void **state)
+{
+	static const enum skip_reason reasons[] = {SKIP_SLOT_DONE, SKIP_LOCKED_ELSEWHERE};
+	struct job_story s, server;
+
+	(void)state;
+	for (size_t k = 0; k < 2; k++) {
+		begin_story(&s);
+		begin_story(&server);
+		runs(&s, "report", 0, HOUR, RUN_FAILED);
+		assert_string_equal(check_host(&s, MIN), "failed report;");
+		s.skip = reasons[k];
+		runs(&s, "report", HOUR, HOUR, RUN_LEFT_OUT);
+		s.skip = SKIP_SLOT_FAILED;
+		runs(&s, "report", 2 * HOUR, HOUR, RUN_LEFT_OUT);
+		assert_string_equal(check_host(&s, 2 * HOUR + MIN), "");
+		resync(&server, &s);
+		assert_string_equal(check_host(&server, 2 * HOUR + MIN), "");
+		end_story(&s);
+		end_story(&server);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -206,6 +229,7 @@ int main(void)
 	    cmocka_unit_test(two_machines_with_one_name_are_reported_once),
 	    cmocka_unit_test(many_copies_of_an_image_are_reported),
 	    cmocka_unit_test(restarts_and_the_stores_of_two_users_are_one_machine),
+	    cmocka_unit_test(a_new_server_repeats_no_failure_after_which_another_host_has_run),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
