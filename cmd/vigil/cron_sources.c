@@ -261,6 +261,8 @@ void sources_find(struct cron_sources *s, const char *root, bool warns)
 		cron_table_done(&own);
 	}
 	sources_read_system(&list.reader);
+	/* Only root can read the tables of other users. */
+	list.warns &= geteuid() == 0 || *root != '\0';
 	for (size_t i = 0; i < sizeof(spools) / sizeof(spools[0]); i++)
 		sources_read_spool(&list.reader, spools[i]);
 	sources_find_timers(s, root);

@@ -8,6 +8,7 @@
 #include "cron_file.h"
 #include "tool/out.h"
 #include "vigil/cron_call.h"
+#include "vigil/cron_command.h"
 
 #define COMMENT "# vigil: not watched: "
 
@@ -111,6 +112,10 @@ static void put_job(struct table_wrapper *w, const struct crontab_line *line, co
 	else if (result == CRONTAB_WRAPPED_AFTER_GUARD)
 		tool_warn("%s:%zu: '%s' runs only if a condition holds, so it gets no schedule and "
 		          "is never late; add EVERY after the name if you know how often it runs",
+		          w->table->where, line->number, name);
+	if (result >= 0 && cron_command_has_busy_lock(line->command))
+		tool_warn("%s:%zu: '%s' is reported as failed whenever its lock is held; add '-E "
+		          "75' after flock to record that as a skip",
 		          w->table->where, line->number, name);
 }
 

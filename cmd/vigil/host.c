@@ -21,7 +21,7 @@
 struct notes {
 	struct host_note note[JOBS_NOTES_MAX];
 	size_t count;
-	bool has_full_disk;              /* a note is about a disk that has no room for runs */
+	bool has_full_disk; /* the alert for a disk already says that it has no room for runs */
 	const struct host_entry *before; /* NULL: nothing is known of the host */
 };
 
@@ -56,6 +56,12 @@ static bool is_over(const struct notes *n, const char *name, uint64_t share, uin
 
 /* ---- Disks. */
 
+/* Returns true if the disk was already full at the last check, and its alert has said so. */
+static bool was_reported_full(const struct notes *n)
+{
+	return n->before->back_ns == n->before->time_ns && find_lasting(n, "vigil") == NULL;
+}
+
 static void look_at_disk(struct notes *n, const char *path, uint32_t limit, unsigned long seen[],
                          size_t *count)
 {
@@ -76,7 +82,8 @@ static void look_at_disk(struct notes *n, const char *path, uint32_t limit, unsi
 	snprintf(name, sizeof(name), "disk %s", path);
 	if (!is_over(n, name, share, limit) || (note = add_note(n, name)) == NULL)
 		return;
-	n->has_full_disk |= disk.free < ROOM_MIN;
+	n->has_full_disk |=
+	    disk.free < ROOM_MIN && (find_lasting(n, name) == NULL || was_reported_full(n));
 	snprintf(note->text, sizeof(note->text), "%ju%% full, %.1f GiB free",
 	         (uintmax_t)(share / (SHARE_WHOLE / 100)), (double)disk.free / (1 << 30));
 }
@@ -184,12 +191,12 @@ static void look_at_clock(struct notes *n, const struct host_word *w, int64_t li
 
 /* ---- All of it. */
 
-static void note_store(struct notes *n, const char *why)
+static void note_store(struct notes *n, const char *effect, const char *why)
 {
 	struct host_note *note = add_note(n, "vigil");
 
 	if (note != NULL)
-		snprintf(note->text, sizeof(note->text), "runs wait for room on its disk: %s", why);
+		snprintf(note->text, sizeof(note->text), "%s: %s", effect, why);
 }
 
 /* A look changes nothing: what lasted goes on. */
@@ -206,6 +213,7 @@ int hear_own_host(struct jobs *j, const char *store, const struct host_limits *l
 	struct host_word w = {.host = span_str(own_host()),
 	                      .time_ns = clock_wall_ns(),
 	                      .boot_ns = clock_boot_ns(),
+	                      .awake_ns = clock_mono_ns(),
 	                      .notes = n.note};
 	const bool is_full = !can_record_runs(store);
 	struct err ignored;
@@ -219,7 +227,7 @@ int hear_own_host(struct jobs *j, const char *store, const struct host_limits *l
 	if (l == NULL)
 		keep_lasting(&n);
 	else if (l->store != NULL)
-		note_store(&n, l->store);
+		note_store(&n, "runs wait for room on its disk", l->store);
 	for (size_t i = 0; l != NULL && i < l->note_count; i++)
 		n.note[n.count++] = l->notes[i];
 	if (l != NULL && !l->none) {
@@ -229,7 +237,8 @@ int hear_own_host(struct jobs *j, const char *store, const struct host_limits *l
 		look_at_clock(&n, &w, l->clock_ns);
 	}
 	if (l != NULL && is_full && l->store == NULL && !n.has_full_disk)
-		note_store(&n, "it has under 1 MiB or no inode left");
+		note_store(&n, "runs are not recorded",
+		           "its disk has under 1 MiB or no inode left");
 	w.note_count = n.count;
 	if (jobs_hear(j, &w, e) < 0)
 		return -1;

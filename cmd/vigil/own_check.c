@@ -118,7 +118,11 @@ int own_check_begin(struct collector *c, struct err *e)
 		claim->since_ns = c->now_ns;
 	if (c->previous_ns == 0)
 		c->previous_ns = job_store_kept_ns(c->store);
-	claim->until_ns = c->now_ns + claim_lease_ns(c->now_ns - c->previous_ns);
+	/* A check that was typed says nothing about when the next one comes. */
+	if (!isatty(STDIN_FILENO))
+		claim->until_ns = c->now_ns + claim_lease_ns(c->now_ns - c->previous_ns);
+	else if (!is_valid || claim->until_ns < c->now_ns + CLAIM_LEASE_MIN_NS)
+		claim->until_ns = c->now_ns + CLAIM_LEASE_MIN_NS;
 	snprintf(claim->store, sizeof(claim->store), "%s", c->path);
 	if (is_valid)
 		return 1;

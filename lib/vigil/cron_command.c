@@ -70,10 +70,36 @@ static struct list_part take_part(struct span *rest)
 
 static bool is_condition(const struct list_part *part)
 {
-	return part->is_simple &&
-	       (shell_is_listed(part->word[0], " test [ [[ /usr/bin/test /bin/test which type ") ||
-	        (shell_is_listed(part->word[0], " command ") &&
-	         shell_is_listed(part->word[1], " -v ")));
+	const struct span option = part->word[1];
+
+	if (!part->is_simple)
+		return false;
+	if (shell_is_listed(part->word[0], " grep egrep fgrep "))
+		return option.len > 1 && option.p[0] == '-' && option.p[1] != '-' &&
+		       memchr(option.p, 'q', option.len) != NULL;
+	if (shell_is_listed(part->word[0], " command "))
+		return shell_is_listed(option, " -v ");
+	if (shell_is_listed(part->word[0], " systemctl "))
+		return shell_is_listed(option, " is-active is-enabled is-failed ");
+	return shell_is_listed(part->word[0],
+	                       " test [ [[ /usr/bin/test /bin/test which type pgrep pidof ");
+}
+
+bool cron_command_has_busy_lock(struct span command)
+{
+	bool is_flock = false, gives_up = false, has_status = false;
+	struct shell_token t;
+
+	while (shell_next(&command, &t)) {
+		gives_up |=
+		    is_flock &&
+		    shell_is_listed(
+			t.text, " -n -xn -nx --nb --nonblock --nonblocking -w --wait --timeout ");
+		has_status |=
+		    is_flock && (begins_with(t.text, "-E") || begins_with(t.text, "--conflict"));
+		is_flock |= shell_is_listed(t.text, " flock /usr/bin/flock /bin/flock ");
+	}
+	return gives_up && !has_status;
 }
 
 struct span cron_command_guard(struct span command)

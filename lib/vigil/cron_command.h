@@ -16,6 +16,9 @@
  */
 struct span cron_command_guard(struct span command);
 
+/* Returns true if the command uses a flock(1) that exits with status 1 when the lock is held. */
+bool cron_command_has_busy_lock(struct span command);
+
 /*
  * Returns the redirection of a simple command that takes its error messages: "2>>log", or all of
  * ">>log 2>&1".  vigil can record the messages only if the redirection applies to vigil itself.  A

@@ -139,7 +139,7 @@ struct host_entry {
 	int64_t heard_ns; /* by our own clock */
 	/* By its own clock, as of its last word: */
 	int64_t time_ns;
-	int64_t boot_ns;
+	int64_t boot_ns, awake_ns;
 	unsigned char boot_id[16];
 	int64_t away_ns, back_ns; /* it was off or asleep, or nobody looked: the last time */
 	int64_t jumped_ns;        /* by how much its clock has jumped in all */
@@ -180,6 +180,7 @@ struct host_word {
 	int64_t heard_ns; /* our own wall clock */
 	int64_t time_ns;  /* that of the host, which has handed over what had happened by then */
 	int64_t boot_ns;  /* clock_boot_ns() there */
+	int64_t awake_ns; /* clock_mono_ns(), which stops during sleep; 0: not known */
 	unsigned char boot_id[16];
 	int64_t away_ns, back_ns, jumped_ns; /* as in struct host_entry */
 	/* Its troubles now, by name and text; those that it no longer names are over. */

@@ -149,6 +149,14 @@ static bool is_same_boot(const struct host_entry *host, const struct host_word *
 	return memcmp(host->boot_id, w->boot_id, sizeof(w->boot_id)) == 0;
 }
 
+/* Checks may be up to an hour apart.  After a longer gap, cron itself has probably stood still. */
+static bool is_check_interval(const struct host_entry *host, const struct host_word *w,
+                              int64_t passed_ns)
+{
+	return host->awake_ns != 0 && w->awake_ns != 0 && passed_ns < JOBS_HOUR + JOBS_AWAY_NS &&
+	       passed_ns - (w->awake_ns - host->awake_ns) < JOBS_MINUTE;
+}
+
 void host_word_compare(struct host_word *w, const struct jobs *j)
 {
 	const struct host_entry *host = jobs_find_host(j, w->host);
@@ -170,7 +178,8 @@ void host_word_compare(struct host_word *w, const struct jobs *j)
 	w->back_ns = host->back_ns;
 	move_time(&w->away_ns, jump_ns);
 	move_time(&w->back_ns, jump_ns);
-	if (is_same_boot(host, w) && passed_ns < JOBS_AWAY_NS)
+	if (is_same_boot(host, w) &&
+	    (passed_ns < JOBS_AWAY_NS || is_check_interval(host, w, passed_ns)))
 		return;
 	w->away_ns = host->time_ns + jump_ns;
 	w->back_ns = w->time_ns;

@@ -131,6 +131,7 @@ int jobs_hear(struct jobs *j, const struct host_word *w, struct err *e)
 	host->heard_ns = w->heard_ns;
 	host->time_ns = w->time_ns;
 	host->boot_ns = w->boot_ns;
+	host->awake_ns = w->awake_ns;
 	memcpy(host->boot_id, w->boot_id, sizeof(host->boot_id));
 	host->away_ns = w->away_ns;
 	host->back_ns = w->back_ns;

@@ -177,6 +177,7 @@ static void put_job_end(struct buf *b, const struct jobs_news *n, zone_fn *east_
 	buf_add_str(b, " is well again");
 	put_at(b, " since ", n->trouble->over_ns, east_s);
 	if (n->job->end != RUN_GOOD && n->job->ok_ns < n->trouble->since_ns &&
+	    strcmp(n->job->every, "@reboot") != 0 &&
 	    (n->kind == TROUBLE_FAILED || n->job->end == RUN_LEFT_OUT))
 		buf_add_str(b, ": it has succeeded on another host");
 }

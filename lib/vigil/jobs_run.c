@@ -2,6 +2,8 @@
 
 #include "vigil/jobs_impl.h"
 
+#define STATUS_OF_TERM (128 + 15)
+
 /* ---- Troubles. */
 
 void trouble_begin(struct trouble *t, enum trouble_kind kind, int64_t since_ns, const char *run)
@@ -104,10 +106,26 @@ void job_set_schedule(struct job_entry *job, const struct run_record *r)
 		trouble_end(&job->trouble, r->at_ns, true);
 }
 
+/*
+ * A job of @reboot is often a service, which never ends with a success.  Its next start resolves
+ * its alert, so that a later crash is reported.  An end by a shutdown needs no report of its own.
+ */
+static void restart_service(struct job_entry *job, const struct run_record *r)
+{
+	const bool was_shut_down = job->failure.is_lost || job->failure.status == STATUS_OF_TERM;
+
+	if (!span_is(r->every, span_str("@reboot")) || job->trouble.kind != TROUBLE_FAILED ||
+	    r->at_ns <= job->failure.begin_ns)
+		return;
+	trouble_end(&job->trouble, r->at_ns, was_shut_down);
+	job->failed = 0;
+}
+
 static void begin_run(struct job_entry *job, const struct run_record *r)
 {
 	if (r->at_ns < job->begin_ns)
 		return;
+	restart_service(job, r);
 	job->begin_ns = r->at_ns;
 	copy_schedule(job, r);
 	/* Skipped runs are counted from the first run that has a schedule. */

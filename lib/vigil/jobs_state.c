@@ -107,6 +107,7 @@ static const struct struct_field host_fields[] = {
     TIME("heard", host_entry, heard_ns),
     TIME("time", host_entry, time_ns),
     FIELD("boot", host_entry, boot_ns, FIELD_COUNT, INT64_MAX),
+    FIELD("awake", host_entry, awake_ns, FIELD_COUNT, INT64_MAX),
     BYTES("boot_id", host_entry, boot_id),
     TIME("away", host_entry, away_ns),
     TIME("back", host_entry, back_ns),

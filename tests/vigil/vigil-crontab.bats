@@ -208,6 +208,19 @@ setup() {
 	[[ $(vigil check --no-host) == 'false on '*' failed'* ]]
 }
 
+@test "grep -q and pgrep are conditions too, and flock -n gets a warning" {
+	cat >table <<-'END'
+	* * * * * grep -qi ERROR log && page
+	* * * * * pgrep -x nginx >/dev/null && reload
+	* * * * * grep ERROR log && copy
+	* * * * * flock -n lock import
+	* * * * * flock -n -E 75 lock export
+	END
+	run --separate-stderr -0 vigil crontab --wrap table
+	[ "$(grep -c '&& [^ ]*vigil run' <<<"$output")" -eq 2 ]
+	[ "$(grep -o "table:.: .* is reported as failed" <<<"$stderr" | cut -d : -f 2)" = 4 ]
+}
+
 @test "wrong usage and what cannot be read" {
 	each_is_wrong_usage vigil <<-'END'
 		crontab a b

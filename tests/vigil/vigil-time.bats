@@ -109,6 +109,23 @@ $'"every":"a\xc2\x9b\x7f"}' '{"end":"1970-01-01T00:00:01Z","status":0}' >"store/
 	cat mail
 	mapfile -t lines <mail
 	[ "${#lines[@]}" -eq 3 ]
-	[[ ${lines[0]} == *': vigil: runs wait for room'* && ${lines[1]} == *'well again'* ]]
+	[[ ${lines[0]} == *': vigil: runs are not recorded'* && ${lines[1]} == *'well again'* ]]
 	[[ ${lines[2]} == 'poll on '*' is late'* ]]
+}
+
+@test "a disk that was reported as nearly full is reported again when runs are lost" {
+	[ "$(id -u)" = 0 ] && unshare -m true 2>/dev/null ||
+	    skip 'by design: no disk can be mounted here'
+	fill_disk() {
+		mount -t tmpfs -o size=32m none store
+		head -c 29M /dev/zero >store/zero
+		vigil check
+		cat /dev/zero >>store/zero 2>/dev/null
+		for _ in 1 2 3; do vigil check; done
+	}
+	mkdir store
+	unshare -m bash -c "$(declare -f fill_disk); fill_disk" >mail
+	cat mail
+	[ "$(grep -c ': vigil: runs are not recorded' mail)" -eq 1 ]
+	run ! grep 'vigil: .*well again' mail
 }

@@ -124,6 +124,19 @@ mails() {
 	[ "$(ahead=+17m jobs_of root)" = ann:broken:FAILED ]
 }
 
+@test "checks that a user types by hand keep the jobs from root only for minutes" {
+	needs_clock
+	needs_terminal
+	as root vigil setup --no-cron
+	as ann vigil run backup -- true
+	for hour in 0 12; do
+		ahead=+${hour}h as ann script -qec 'vigil check --no-host' /dev/null </dev/null
+	done
+	ahead=+12h run -1 as ann vigil run backup -- false
+	for minute in 735 736; do ahead=+${minute}m mail_of root; done >mail
+	[ "$(<mail)" = 'backup on db1 failed: exit 1 at TIME' ]
+}
+
 @test "a user who checks once an hour keeps the jobs between the checks" {
 	needs_clock
 	as root vigil setup --no-cron

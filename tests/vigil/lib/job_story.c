@@ -116,6 +116,7 @@ const char *check_host(struct job_story *s, int64_t at)
 	                      .heard_ns = day + at * S,
 	                      .time_ns = day + at * S + s->ahead_ns,
 	                      .boot_ns = s->off_ns + at * S,
+	                      .awake_ns = s->is_awake ? s->off_ns + at * S + 1 : 0,
 	                      .boot_id = {(unsigned char)s->boot}};
 
 	host_word_compare(&w, s->j);

@@ -25,6 +25,7 @@ struct job_story {
 	char boot;        /* of the host */
 	int64_t off_ns;   /* the host's boot clock at `day` */
 	int64_t ahead_ns; /* its wall clock is ahead by that */
+	bool is_awake;    /* its checks know that the host has not slept */
 	uint32_t fails;
 	bool is_open;          /* runs are, as those of pings */
 	enum skip_reason skip; /* of runs that end with RUN_LEFT_OUT */

@@ -158,6 +158,22 @@ static void checks_that_are_minutes_apart_still_find_a_hung_run(void **state)
 	end_story(&s);
 }
 
+static void checks_that_are_minutes_apart_keep_the_time_to_catch_up(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	s.is_awake = true;
+	runs(&s, "backup", 2 * HOUR, DAY, RUN_GOOD);
+	quiet(&s, 22 * HOUR, 22 * HOUR);
+	s.boot = 2;
+	for (int at = 0; at <= 220; at += 10)
+		assert_string_equal(check_host(&s, DAY + 8 * HOUR + at * MIN),
+		                    at == 210 ? "missed backup;" : "");
+	end_story(&s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -169,6 +185,7 @@ int main(void)
 	    cmocka_unit_test(a_hung_run_is_described_by_its_own_begin),
 	    cmocka_unit_test(a_scheduled_job_that_never_starts_is_late),
 	    cmocka_unit_test(checks_that_are_minutes_apart_still_find_a_hung_run),
+	    cmocka_unit_test(checks_that_are_minutes_apart_keep_the_time_to_catch_up),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

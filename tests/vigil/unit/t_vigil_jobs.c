@@ -217,6 +217,24 @@ static void a_trouble_that_comes_while_another_one_is_told_is_not_lost(void **st
 	end_story(&s);
 }
 
+static void a_service_is_reported_for_each_crash_and_not_for_a_reboot(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	s.every = "@reboot";
+	runs(&s, "service", 0, 0, RUN_LOST);
+	for (int boot = 1; boot < 3; boot++) {
+		begins(&s, "service", boot * DAY, 0);
+		assert_string_equal(check_host(&s, boot * DAY + MIN),
+		                    boot == 1 ? "" : "failed service over;");
+		ends(&s, "service", boot * DAY, 0, boot * DAY + HOUR, RUN_FAILED);
+		assert_string_equal(check_host(&s, boot * DAY + HOUR), "failed service;");
+	}
+	end_story(&s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -230,6 +248,7 @@ int main(void)
 	    cmocka_unit_test(turns_of_good_and_bad_are_told_once),
 	    cmocka_unit_test(a_muted_job_is_told_of_later),
 	    cmocka_unit_test(a_trouble_that_comes_while_another_one_is_told_is_not_lost),
+	    cmocka_unit_test(a_service_is_reported_for_each_crash_and_not_for_a_reboot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
