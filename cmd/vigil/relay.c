@@ -292,6 +292,9 @@ static void read_file(struct output_relay *r, const struct relay_stream *s)
 
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", s->to);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
+	/* The file that cron gives to a user's job belongs to root, but is open for reading too. */
+	if (fd < 0)
+		fd = fcntl(s->to, F_DUPFD_CLOEXEC, 0);
 	if (fd < 0)
 		return;
 	if (fstat(fd, &st) == 0 && st.st_size > s->start) {

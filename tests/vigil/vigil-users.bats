@@ -137,6 +137,14 @@ mails() {
 	[ "$(<mail)" = 'backup on db1 failed: exit 1 at TIME' ]
 }
 
+@test "a user's output is recorded from a file that only root can open, as under cron" {
+	as root vigil setup --no-cron
+	run -3 as root sh -c 'umask 77; exec 1<>/var/lib/output 2>&1
+		exec setpriv --reuid 61001 --regid 61001 --clear-groups \
+		    vigil run backup -- sh -c "echo no space; exit 3"'
+	[ "$(mail_of root | tail -n 1)" = '    no space' ]
+}
+
 @test "a user who checks once an hour keeps the jobs between the checks" {
 	needs_clock
 	as root vigil setup --no-cron
