@@ -119,6 +119,8 @@ void job_limit_times(struct job_entry *job, int64_t now_ns);
 int64_t job_deadline(const struct job_entry *job, int64_t due_ns, bool *ret_missed);
 /* Returns since when skipped runs have made the job late, or 0 if they have not. */
 int64_t job_skipped_too_long(const struct jobs *j, const struct job_entry *job);
+/* Returns true if another host has made up for the one run that this shared job has missed. */
+bool job_ran_elsewhere(const struct jobs *j, const struct job_entry *job);
 /* Returns the begin of the alert of a job, or its last failure if that is later. */
 int64_t job_last_problem_ns(const struct job_entry *job);
 /* Resolves the alert of a shared job that has since succeeded on another host. */

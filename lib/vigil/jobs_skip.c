@@ -77,6 +77,24 @@ int64_t job_skipped_too_long(const struct jobs *j, const struct job_entry *job)
 	return deadline_ns;
 }
 
+static bool has_left_to_others(const struct job_entry *job)
+{
+	return job->other_done_ns != 0 || job->other_holds_ns != 0;
+}
+
+bool job_ran_elsewhere(const struct jobs *j, const struct job_entry *job)
+{
+	/* The host has to take part again by the next start. */
+	if (!has_left_to_others(job) ||
+	    job->host->time_ns > job->host->back_ns + job->period_ns + job->grace_ns)
+		return false;
+	for (size_t i = 0; i < j->count; i++)
+		if (j->jobs[i]->ok_ns > job->due_ns - JOBS_JUMP_NS &&
+		    is_same_job_elsewhere(job, j->jobs[i]))
+			return true;
+	return false;
+}
+
 int64_t job_last_problem_ns(const struct job_entry *job)
 {
 	return job->failure.end_ns > job->trouble.since_ns ? job->failure.end_ns

@@ -301,7 +301,11 @@ static int merge_problems(const struct jobs *j, struct job_entry *job, const str
 /* A host cannot resolve an alert by a success elsewhere, but its previous server has done so. */
 static bool job_is_superseded(const struct job_entry *job)
 {
-	return job->trouble.told_ns != 0 && job->other_done_ns > job_last_problem_ns(job);
+	/* Later failures would have begun a new alert if there had been enough of them. */
+	const int64_t since_ns =
+	    job->trouble.kind == TROUBLE_FAILED ? job->trouble.since_ns : job_last_problem_ns(job);
+
+	return job->trouble.told_ns != 0 && job->other_done_ns > since_ns;
 }
 
 int job_merge_state(const struct jobs *j, struct job_entry *job, const struct run_record *r,

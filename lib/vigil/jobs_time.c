@@ -32,7 +32,8 @@ static enum trouble_kind find_late(const struct jobs *j, const struct job_entry 
 	if (job->due_ns == 0)
 		return TROUBLE_NONE;
 	*ret_since_ns = job_deadline(job, job->due_ns, &missed);
-	if (job->running_count == 0 && job->host->time_ns > *ret_since_ns)
+	if (job->running_count == 0 && job->host->time_ns > *ret_since_ns &&
+	    !(missed && job_ran_elsewhere(j, job)))
 		return missed ? TROUBLE_MISSED : TROUBLE_LATE;
 	/* Refusals often follow from a failure, and its alert says more than a second one would. */
 	if (trouble_lasts(&job->trouble))
@@ -79,6 +80,12 @@ void jobs_judge_time(const struct jobs *j, struct job_entry *job)
 	enum trouble_kind kind;
 	int64_t since_ns;
 
+	/* A failure that is muted, or not reported yet, must not be replaced before it is. */
+	if (trouble_lasts(&job->trouble) && job->trouble.kind == TROUBLE_FAILED &&
+	    job->trouble.told_ns == 0) {
+		job_resolve_shared(j, job);
+		return;
+	}
 	if (hung != NULL) {
 		trouble_begin(&job->trouble, TROUBLE_HUNG, hung_at(job->host, hung), hung->id);
 		return;

@@ -235,6 +235,26 @@ static void a_service_is_reported_for_each_crash_and_not_for_a_reboot(void **sta
 	end_story(&s);
 }
 
+static void a_muted_failure_is_reported_before_the_job_is_late(void **state)
+{
+	const struct run_record mute = {.kind = RECORD_MUTE,
+	                                .host = span_str("db1"),
+	                                .user = span_str("root"),
+	                                .job = span_str("certs"),
+	                                .at_ns = day,
+	                                .until_ns = day + 10 * MIN * S};
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	runs(&s, "certs", 0, 5 * MIN, RUN_FAILED);
+	take_record(&s, &mute);
+	quiet(&s, 0, 9 * MIN);
+	assert_string_equal(check_host(&s, 10 * MIN), "failed certs;");
+	assert_string_equal(check_host(&s, 11 * MIN), "late certs;");
+	end_story(&s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -249,6 +269,7 @@ int main(void)
 	    cmocka_unit_test(a_muted_job_is_told_of_later),
 	    cmocka_unit_test(a_trouble_that_comes_while_another_one_is_told_is_not_lost),
 	    cmocka_unit_test(a_service_is_reported_for_each_crash_and_not_for_a_reboot),
+	    cmocka_unit_test(a_muted_failure_is_reported_before_the_job_is_late),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

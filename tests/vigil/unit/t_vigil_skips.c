@@ -237,6 +237,24 @@ static void failed_slots_count_together_whichever_hosts_ran_them(void **state)
 	end_story(&s);
 }
 
+static void a_host_that_was_off_has_not_missed_what_another_host_ran(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	s.skip = SKIP_SLOT_DONE;
+	runs(&s, "report", 2 * HOUR, DAY, RUN_LEFT_OUT);
+	quiet(&s, DAY, DAY);
+	s.host = "db2";
+	runs(&s, "report", DAY + 2 * HOUR, DAY, RUN_GOOD);
+	s.host = "db1";
+	s.boot = 2;
+	quiet(&s, DAY + 8 * HOUR, 2 * DAY + 10 * HOUR + 24 * MIN);
+	assert_string_equal(check_host(&s, 2 * DAY + 10 * HOUR + 25 * MIN), "missed report;");
+	end_story(&s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -251,6 +269,7 @@ int main(void)
 	    cmocka_unit_test(a_job_that_all_hosts_leave_to_others_is_reported_once),
 	    cmocka_unit_test(an_open_breaker_is_not_excused_by_another_host),
 	    cmocka_unit_test(failed_slots_count_together_whichever_hosts_ran_them),
+	    cmocka_unit_test(a_host_that_was_off_has_not_missed_what_another_host_ran),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

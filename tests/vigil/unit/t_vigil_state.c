@@ -117,6 +117,8 @@ static void a_changed_state_is_bounded(void **state)
 		begin_story(&server);
 		if (json_scan(b.data, b.len, &doc, &s.e) == 0)
 			send_state(&server, jobs_at(s.j, 0), (struct span){b.data, b.len});
+		/* A failure is reported first, and then that the job hangs or is late. */
+		(void)check_host(&server, DAY);
 		(void)check_host(&server, DAY);
 		assert_string_equal(check_host(&server, DAY), "");
 		buf_clear(&b);
@@ -219,6 +221,29 @@ static void a_new_server_repeats_no_failure_after_which_another_host_has_run(voi
 	}
 }
 
+static void a_new_server_reports_no_single_failure_of_a_job_that_allows_it(void **state)
+{
+	struct job_story s, server;
+
+	(void)state;
+	begin_story(&s);
+	begin_story(&server);
+	s.fails = 2;
+	runs(&s, "report", 0, HOUR, RUN_FAILED);
+	runs(&s, "report", HOUR, HOUR, RUN_FAILED);
+	assert_string_equal(check_host(&s, HOUR + MIN), "failed report;");
+	s.skip = SKIP_SLOT_DONE;
+	runs(&s, "report", 2 * HOUR, HOUR, RUN_LEFT_OUT);
+	runs(&s, "report", 3 * HOUR, HOUR, RUN_FAILED);
+	assert_string_equal(check_host(&s, 3 * HOUR + MIN), "");
+	resync(&server, &s);
+	assert_string_equal(check_host(&server, 3 * HOUR + MIN), "");
+	runs(&s, "report", 4 * HOUR, HOUR, RUN_FAILED);
+	assert_string_equal(check_host(&s, 4 * HOUR + MIN), "failed report;");
+	end_story(&s);
+	end_story(&server);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -230,6 +255,7 @@ int main(void)
 	    cmocka_unit_test(many_copies_of_an_image_are_reported),
 	    cmocka_unit_test(restarts_and_the_stores_of_two_users_are_one_machine),
 	    cmocka_unit_test(a_new_server_repeats_no_failure_after_which_another_host_has_run),
+	    cmocka_unit_test(a_new_server_reports_no_single_failure_of_a_job_that_allows_it),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
