@@ -46,7 +46,7 @@
 #define JOBS_HISTORY      32 /* last runs of a job */
 #define JOBS_NOTES_MAX    16 /* of one host */
 /* Of all jobs of one user on a host, including resolved problems that are not reported yet. */
-#define JOBS_PROBLEMS_MAX (4 * PROBLEMS_MAX)
+#define JOBS_PROBLEMS_MAX ((size_t)4 * PROBLEMS_MAX)
 #define JOBS_RECEIPT_MAX  40
 
 #define JOBS_GONE_NS (300 * INT64_C(1000000000)) /* a host is gone that was silent for so long */

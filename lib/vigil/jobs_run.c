@@ -135,7 +135,7 @@ static void begin_run(struct job_entry *job, const struct run_record *r)
 		job->work_due_ns = job->due_ns;
 }
 
-static bool is_bad(uint8_t end)
+static bool is_bad(enum run_end end)
 {
 	return end == RUN_FAILED || end == RUN_LOST;
 }
