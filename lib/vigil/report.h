@@ -49,7 +49,7 @@ int report_read(struct span body, struct host_report *ret, struct err *e);
 
 /*
  * The next event: 1 and *ret, which points into the body; 0 at the end.  -1 with EBADMSG for one
- * that this host may not send; call it again for the one behind it.
+ * that this host may not send; call it again for the next event.
  */
 int report_next(struct host_report *r, struct run_record *ret, struct err *e);
 
