@@ -12,6 +12,7 @@
  *	check TOPIC    does the same without waiting
  *	notify TOPIC   prints "sent"
  *	hurry SQL      runs the query with a deadline of 100 ms
+ *	repeat SQL     runs the query with may_prepare
  *	fork SQL       runs the query in a child process
  *	SQL            prints the first value of the result, after "warning " if there was a warning
  */
@@ -23,9 +24,8 @@
 #include "net/pg/pg.h"
 #include "os/wait.h"
 
-static void print_query_result(struct pg *pg, const char *sql, int64_t deadline_ns)
+static void print_query_result(struct pg *pg, struct pg_query q)
 {
-	struct pg_query q = {.sql = sql, .deadline_ns = deadline_ns};
 	struct err e;
 
 	if (pg_run(pg, &q, &e) < 0)
@@ -41,7 +41,7 @@ static void run_query_in_child(struct pg *pg, const char *sql)
 	const pid_t child = fork();
 
 	if (child == 0) {
-		print_query_result(pg, sql, 0);
+		print_query_result(pg, (struct pg_query){.sql = sql});
 		pg_free(pg);
 		_exit(0);
 	}
@@ -61,11 +61,14 @@ static void run_input_line(struct pg *pg, const char *line)
 	else if (strncmp(line, "check ", 6) == 0)
 		printf("%d\n", pg_wait(pg, line + 6, wait_deadline_ms(0)));
 	else if (strncmp(line, "hurry ", 6) == 0)
-		print_query_result(pg, line + 6, wait_deadline_ms(100));
+		print_query_result(
+		    pg, (struct pg_query){.sql = line + 6, .deadline_ns = wait_deadline_ms(100)});
+	else if (strncmp(line, "repeat ", 7) == 0)
+		print_query_result(pg, (struct pg_query){.sql = line + 7, .may_prepare = true});
 	else if (strncmp(line, "fork ", 5) == 0)
 		run_query_in_child(pg, line + 5);
 	else if (strncmp(line, "notify ", 7) != 0)
-		print_query_result(pg, line, 0);
+		print_query_result(pg, (struct pg_query){.sql = line});
 	else {
 		pg_notify(pg, line + 7);
 		puts("sent");

@@ -126,6 +126,7 @@ static int pg_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *
 {
 	struct pg_lock *p = (struct pg_lock *)l;
 	struct pg_query q = {.sql = "call @s.lock_acquire($1, $2, $3, $4, $5, $6, $7, $8, $9)",
+	                     .may_prepare = true,
 	                     .deadline_ns = deadline_ns};
 	int r;
 
@@ -159,7 +160,9 @@ static int pg_lock_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 static int pg_lock_release(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct pg_lock *p = (struct pg_lock *)l;
-	struct pg_query q = {.sql = "call @s.lock_release($1, $2, $3)", .deadline_ns = deadline_ns};
+	struct pg_query q = {.sql = "call @s.lock_release($1, $2, $3)",
+	                     .may_prepare = true,
+	                     .deadline_ns = deadline_ns};
 	int r;
 
 	pg_lock_add_key(&q, p);

@@ -441,7 +441,7 @@ static void keep_recent_frames(struct pg_recent *recent, const struct pg_commit 
 static int put_planned_events(struct evlog *s, struct pg_commit *k, uint32_t count,
                               struct commit_result *r, struct err *e)
 {
-	struct pg_query q = {0};
+	struct pg_query q = {.may_prepare = true};
 	int result;
 
 	build_put_request(s, k, &q);

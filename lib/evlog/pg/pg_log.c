@@ -161,6 +161,7 @@ static void load_pg_end(struct evlog *s, const struct pg_query *q)
 static int fetch_pg_end(struct evlog *s, bool retries, struct err *e)
 {
 	struct pg_query q = {.sql = "select * from @s.log_end()",
+	                     .may_prepare = true,
 	                     .deadline_ns = retries ? 0 : wait_deadline_ms(POLL_REPLY_MS)};
 	int r;
 

@@ -177,7 +177,8 @@ static void add_pg_stream_params(struct pg_query *q, const struct pg_stream_read
 static int load_pg_stream(struct evlog *s, struct pg_page *page, const struct pg_stream_read *r,
                           int64_t rows, struct err *e)
 {
-	struct pg_query q = {.sql = "select * from @s.read_stream($1, $2, $3, $4, $5, $6, $7)"};
+	struct pg_query q = {.sql = "select * from @s.read_stream($1, $2, $3, $4, $5, $6, $7)",
+	                     .may_prepare = true};
 
 	add_pg_stream_params(&q, r, rows);
 	if (pg_page_load(s, page, &q, e) < 0)

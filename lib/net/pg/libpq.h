@@ -56,6 +56,11 @@ typedef void libpq_notice_fn(void *arg, const struct pg_result *notice);
 	ROW(int, sendQueryParams,                                                                  \
 	    (struct pg_conn *, const char *, int, const unsigned *, const char *const *,           \
 	     const int *, const int *, int))                                                       \
+	ROW(int, sendPrepare,                                                                      \
+	    (struct pg_conn *, const char *, const char *, int, const unsigned *))                 \
+	ROW(int, sendQueryPrepared,                                                                \
+	    (struct pg_conn *, const char *, int, const char *const *, const int *, const int *,   \
+	     int))                                                                                 \
 	ROW(int, flush, (struct pg_conn *))                                                        \
 	ROW(int, consumeInput, (struct pg_conn *))                                                 \
 	ROW(int, isBusy, (struct pg_conn *))                                                       \

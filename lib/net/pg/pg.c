@@ -167,30 +167,42 @@ static void put_sql_with_schema(struct pg *pg, const struct pg_query *q)
 	buf_add(&pg->sql, rest, strlen(rest) + 1);
 }
 
-static int send_pg_query(struct pg *pg, const struct pg_query *q, struct pg_waiting w,
-                         struct err *e)
+static int flush_pg_request(struct pg *pg, int was_sent, struct pg_waiting w, struct err *e)
 {
-	const char *values[PG_PARAMS_MAX];
-	int lengths[PG_PARAMS_MAX], formats[PG_PARAMS_MAX];
-	int left;
+	int left = -1;
 
-	for (size_t i = 0; i < q->count; i++) {
-		values[i] = q->form[i] == PG_FORM_NULL ? NULL : q->bytes.data + q->at[i];
-		lengths[i] = (int)((i + 1 < q->count ? q->at[i + 1] : q->bytes.len) - q->at[i]);
-		formats[i] = q->form[i] == PG_FORM_BINARY;
-	}
-	if (q->count == 0 ? !pg->lib.sendQuery(pg->conn, pg->sql.data)
-	                  : !pg->lib.sendQueryParams(pg->conn, pg->sql.data, (int)q->count, NULL,
-	                                             values, lengths, formats, 0))
-		return fail_broken_connection(pg, e);
 	/* The server may not read more until we have read its notices. */
-	while ((left = pg->lib.flush(pg->conn)) > 0) {
+	while (was_sent && (left = pg->lib.flush(pg->conn)) > 0) {
 		if (pg_await_socket(pg, POLLIN | POLLOUT, w, e) < 0)
 			return -1;
 		if (!pg->lib.consumeInput(pg->conn))
 			break;
 	}
 	return left == 0 ? 0 : fail_broken_connection(pg, e);
+}
+
+/* Sends the statement `prepared`, or the text in pg->sql if that is NULL. */
+static int send_pg_query(struct pg *pg, const struct pg_query *q,
+                         const struct pg_statement *prepared, struct pg_waiting w, struct err *e)
+{
+	const char *values[PG_PARAMS_MAX];
+	int lengths[PG_PARAMS_MAX], formats[PG_PARAMS_MAX];
+	int was_sent;
+
+	for (size_t i = 0; i < q->count; i++) {
+		values[i] = q->form[i] == PG_FORM_NULL ? NULL : q->bytes.data + q->at[i];
+		lengths[i] = (int)((i + 1 < q->count ? q->at[i + 1] : q->bytes.len) - q->at[i]);
+		formats[i] = q->form[i] == PG_FORM_BINARY;
+	}
+	if (prepared != NULL)
+		was_sent = pg->lib.sendQueryPrepared(pg->conn, prepared->name, (int)q->count,
+		                                     values, lengths, formats, 0);
+	else if (q->count > 0)
+		was_sent = pg->lib.sendQueryParams(pg->conn, pg->sql.data, (int)q->count, NULL,
+		                                   values, lengths, formats, 0);
+	else
+		was_sent = pg->lib.sendQuery(pg->conn, pg->sql.data);
+	return flush_pg_request(pg, was_sent, w, e);
 }
 
 static bool has_error_result(const struct pg *pg, const struct pg_query *q)
@@ -256,28 +268,29 @@ static void explain_broken_connection(struct pg *pg, struct pg_query *q, struct 
 	}
 }
 
+int pg_await_own_request(struct pg *pg, int was_sent, struct pg_query *reply, struct pg_waiting w,
+                         struct err *e)
+{
+	reply->lib = &pg->lib;
+	if (flush_pg_request(pg, was_sent, w, e) < 0 || receive_pg_results(pg, reply, w, e) < 0)
+		explain_broken_connection(pg, reply, e);
+	else if (check_pg_result(pg, reply, e) == 0)
+		return 0;
+	if (e->code == ECONNRESET || e->code == ETIMEDOUT)
+		e->code = ECONNREFUSED;
+	return -1;
+}
+
 int pg_check_writable(struct pg *pg, struct pg_waiting w, struct err *e)
 {
-	const struct buf pending_sql = pg->sql; /* pg_run() sends this text after connecting. */
-	struct pg_query q = {.sql = "show transaction_read_only", .lib = &pg->lib};
-	int r = -1;
+	struct pg_query q = {0};
+	int r = pg_await_own_request(pg, pg->lib.sendQuery(pg->conn, "show transaction_read_only"),
+	                             &q, w, e);
 
-	pg->sql = (struct buf){0};
-	put_sql_with_schema(pg, &q);
-	if (buf_ok(&pg->sql, e) < 0 || send_pg_query(pg, &q, w, e) < 0 ||
-	    receive_pg_results(pg, &q, w, e) < 0)
-		explain_broken_connection(pg, &q, e);
-	else if (check_pg_result(pg, &q, e) == 0)
-		r = strcmp(pg_text(&q, 0, 0).p, "off") == 0
-		        ? 0
-		        : err_set(e, EAGAIN, "PostgreSQL: the server at '%s' is read-only",
-		                  pg->lib.host(pg->conn));
-	/* The caller's query has not been sent, so its outcome is known. */
-	if (r < 0 && (e->code == ECONNRESET || e->code == ETIMEDOUT))
-		e->code = ECONNREFUSED;
+	if (r == 0 && strcmp(pg_text(&q, 0, 0).p, "off") != 0)
+		r = err_set(e, EAGAIN, "PostgreSQL: the server at '%s' is read-only",
+		            pg->lib.host(pg->conn));
 	pg_query_done(&q);
-	buf_done(&pg->sql);
-	pg->sql = pending_sql;
 	return r;
 }
 
@@ -309,7 +322,7 @@ static bool is_idle_connection_alive(struct pg *pg)
 	return pg->lib.status(pg->conn) == LIBPQ_CONNECTION_OK;
 }
 
-static int prepare_pg_connection(struct pg *pg, int64_t deadline_ns, struct err *e)
+static int ensure_pg_connection(struct pg *pg, int64_t deadline_ns, struct err *e)
 {
 	int transaction;
 
@@ -326,21 +339,25 @@ static int prepare_pg_connection(struct pg *pg, int64_t deadline_ns, struct err 
 	return pg_connect(pg, deadline_ns, e);
 }
 
-int pg_run(struct pg *pg, struct pg_query *q, struct err *e)
+static struct pg_waiting begin_pg_waiting(int64_t deadline_ns)
 {
-	const struct pg_waiting w = {clock_mono_ns(),
-	                             q->deadline_ns != 0 ? q->deadline_ns : WAIT_FOREVER};
+	return (struct pg_waiting){clock_mono_ns(), deadline_ns != 0 ? deadline_ns : WAIT_FOREVER};
+}
 
-	q->lib = &pg->lib;
+/* Runs the text in pg->sql.  Sets *ret_prepared to the statement that was used, or to NULL. */
+static int run_pg_text(struct pg *pg, struct pg_query *q, struct pg_statement **ret_prepared,
+                       struct err *e)
+{
+	const struct pg_waiting w = begin_pg_waiting(q->deadline_ns);
+
 	pg->lib.clear(q->result);
 	q->result = NULL;
 	q->sqlstate[0] = '\0';
-	put_sql_with_schema(pg, q);
-	if (buf_ok(&pg->sql, e) < 0 || buf_ok(&q->bytes, e) < 0)
-		return -1;
 	pg->has_warning = false;
-	if (prepare_pg_connection(pg, w.deadline_ns, e) < 0 || send_pg_query(pg, q, w, e) < 0 ||
-	    receive_pg_results(pg, q, w, e) < 0) {
+	*ret_prepared = NULL;
+	if (ensure_pg_connection(pg, w.deadline_ns, e) < 0 ||
+	    (q->may_prepare && pg_choose_statement(pg, w, ret_prepared, e) < 0) ||
+	    send_pg_query(pg, q, *ret_prepared, w, e) < 0 || receive_pg_results(pg, q, w, e) < 0) {
 		explain_broken_connection(pg, q, e);
 		pg_disconnect(pg);
 		return -1;
@@ -355,28 +372,47 @@ int pg_run(struct pg *pg, struct pg_query *q, struct err *e)
 	return -1;
 }
 
+int pg_run(struct pg *pg, struct pg_query *q, struct err *e)
+{
+	struct pg_statement *prepared;
+
+	q->lib = &pg->lib;
+	put_sql_with_schema(pg, q);
+	if (buf_ok(&pg->sql, e) < 0 || buf_ok(&q->bytes, e) < 0)
+		return -1;
+	if (run_pg_text(pg, q, &prepared, e) == 0)
+		return 0;
+	/* After a restore of the schema, a statement may refer to a procedure that is gone. */
+	if (prepared != NULL && !pg_error_is_transient(e))
+		prepared->is_prepared = false;
+	/* The session does not know the statement, so nothing has run. */
+	return prepared != NULL && strcmp(q->sqlstate, "26000") == 0
+	           ? run_pg_text(pg, q, &prepared, e)
+	           : -1;
+}
+
 /* ---- Notifications. */
 
 int pg_listen(struct pg *pg, int64_t deadline_ns, struct err *e)
 {
-	struct pg_query q = {.sql = "select pg_backend_pid()", .deadline_ns = deadline_ns};
-	bool is_direct;
+	const struct pg_waiting w = begin_pg_waiting(deadline_ns);
+	/* The advisory lock is how has_listeners() sees this connection. */
+	struct pg_query q = {
+	    .sql = "listen @s; select pg_advisory_lock_shared(hashtext('shoal'), hashtext('@s'))",
+	    .deadline_ns = deadline_ns};
 	int r;
 
-	if (pg_is_connected(pg) && pg->listening != PG_LISTEN_UNTRIED)
-		return pg->listening == PG_LISTENS;
-	/* A pooler accepts LISTEN but delivers nothing.  It also makes up the process id. */
-	r = pg_run(pg, &q, e);
-	is_direct = r == 0 && pg_int(&q, 0, 0) == pg->lib.backendPID(pg->conn);
-	/* The advisory lock is how has_listeners() sees this connection. */
-	q.sql = "listen @s; select pg_advisory_lock_shared(hashtext('shoal'), hashtext('@s'))";
-	if (is_direct)
-		r = pg_run(pg, &q, e);
-	pg_query_done(&q);
+	if (pg_is_connected(pg) && (pg->is_listening || pg->route == PG_ROUTE_POOLED))
+		return pg->is_listening;
+	/* A pooler accepts LISTEN but delivers nothing. */
+	r = ensure_pg_connection(pg, w.deadline_ns, e) < 0 ? -1 : pg_is_direct(pg, w, e);
 	if (r < 0)
-		return -1;
-	pg->listening = is_direct ? PG_LISTENS : PG_CANNOT_LISTEN;
-	return is_direct;
+		pg_disconnect(pg);
+	if (r > 0 && pg_run(pg, &q, e) < 0)
+		r = -1;
+	pg_query_done(&q);
+	pg->is_listening = r > 0;
+	return r;
 }
 
 static bool take_pg_notifications(struct pg *pg, const char *topic)
@@ -395,7 +431,7 @@ bool pg_wait(struct pg *pg, const char *topic, int64_t deadline_ns)
 	struct err ignored;
 
 	pg_drop_unread_reply(pg, wait_deadline_ms(LAST_REPLY_MS));
-	if (!pg_is_connected(pg) || pg->listening != PG_LISTENS) {
+	if (!pg_is_connected(pg) || !pg->is_listening) {
 		(void)wait_ready(NULL, 0, deadline_ns, &ignored);
 		return false;
 	}
@@ -423,8 +459,7 @@ void pg_notify(struct pg *pg, const char *topic)
 	put_sql_with_schema(pg, &q);
 	if (pg_is_connected(pg) && !pg->sql.failed && !q.bytes.failed) {
 		pg->has_unread_reply = true;
-		if (send_pg_query(pg, &q, (struct pg_waiting){clock_mono_ns(), deadline_ns},
-		                  &ignored) < 0)
+		if (send_pg_query(pg, &q, NULL, begin_pg_waiting(deadline_ns), &ignored) < 0)
 			pg_disconnect(pg);
 	}
 	pg_query_done(&q);

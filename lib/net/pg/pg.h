@@ -2,8 +2,8 @@
  * pg: a client of PostgreSQL, for the stores that keep their data there.
  *
  * A struct pg connects when it is first used, and again after its connection has broken or after a
- * fork.  It keeps no state in the server's session, so it also works through a pooler in
- * transaction mode, provided that callers use no SET and no named statements.  If the connection
+ * fork.  It keeps no state in a pooled session, so it also works through a pooler in
+ * transaction mode, provided that callers use no SET and no PREPARE.  If the connection
  * breaks between the queries of a transaction, the next query fails with ECONNRESET.
  *
  * Each store lives in a schema.  In the text of a query, "@s" stands for the name of that schema.
@@ -71,6 +71,12 @@ struct pg_query {
 	const char *sql;     /* Without parameters it may have several statements. */
 	int64_t deadline_ns; /* A time of clock_mono_ns(), or 0 for no deadline. */
 	bool is_literal;     /* The text is a user's, so "@s" is not replaced. */
+	/*
+	 * A direct connection prepares this query if it is repeated.  Set this only for a single
+	 * call outside a transaction, because a cached plan for a table may date from when it was
+	 * empty.
+	 */
+	bool may_prepare;
 	/* These two are set by pg_run(). */
 	char sqlstate[6]; /* The code of the server's error, or "". */
 	bool has_warning; /* The server has sent a WARNING, as after a cancelled commit. */

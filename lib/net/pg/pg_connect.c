@@ -231,7 +231,9 @@ int pg_connect(struct pg *pg, int64_t deadline_ns, struct err *e)
 static void forget_pg_connection(struct pg *pg)
 {
 	pg->conn = NULL;
-	pg->listening = PG_LISTEN_UNTRIED;
+	pg->route = PG_ROUTE_UNKNOWN;
+	pg->statement_count = 0;
+	pg->is_listening = false;
 	pg->has_unread_reply = false;
 }
 

@@ -7,7 +7,17 @@
 #include "net/pg/libpq.h"
 #include "net/pg/pg.h"
 
-enum pg_listening { PG_LISTEN_UNTRIED, PG_LISTENS, PG_CANNOT_LISTEN };
+#define PG_STATEMENTS_MAX 16
+
+enum pg_route { PG_ROUTE_UNKNOWN, PG_ROUTE_DIRECT, PG_ROUTE_POOLED };
+
+/* A query with may_prepare that the current connection has run. */
+struct pg_statement {
+	uint64_t hash; /* The hash of its text. */
+	unsigned runs;
+	bool is_prepared;
+	char name[32];
+};
 
 /* The forms of a parameter, in pg_query.form. */
 enum pg_form { PG_FORM_NULL, PG_FORM_TEXT, PG_FORM_BINARY };
@@ -26,7 +36,10 @@ struct pg {
 	struct pg_conn *conn; /* NULL if there is no connection. */
 	pid_t owner;          /* The process that has opened it. */
 	ino_t socket_inode;
-	enum pg_listening listening;
+	enum pg_route route;
+	struct pg_statement statements[PG_STATEMENTS_MAX];
+	size_t statement_count;
+	bool is_listening;
 	bool has_unread_reply; /* The reply to pg_notify() has not been read yet. */
 	bool has_warning;
 };
@@ -42,6 +55,20 @@ struct pg_waiting {
 
 /* Waits for these poll(2) events on the connection.  Fails with ETIMEDOUT or EINTR. */
 int pg_await_socket(const struct pg *pg, short events, struct pg_waiting w, struct err *e);
+
+/*
+ * Reads the reply to a request that the client makes before its caller's query.  `was_sent` is the
+ * result of libpq's function.  After an error, the outcome of the caller's query is known.
+ */
+int pg_await_own_request(struct pg *pg, int was_sent, struct pg_query *reply, struct pg_waiting w,
+                         struct err *e);
+
+/* Returns 1 if the connection goes directly to the server, 0 for a pooler, or -1 on error. */
+int pg_is_direct(struct pg *pg, struct pg_waiting w, struct err *e);
+
+/* Sets *ret to the prepared statement for the text in pg->sql, or to NULL if there is none. */
+int pg_choose_statement(struct pg *pg, struct pg_waiting w, struct pg_statement **ret,
+                        struct err *e);
 
 /* Queries whether a new connection accepts writes.  Fails with EAGAIN if it is read-only. */
 int pg_check_writable(struct pg *pg, struct pg_waiting w, struct err *e);

@@ -394,3 +394,34 @@ replies() {
 	postgres_ctl start
 	wait_for 60 replies 'select 3' 3
 }
+
+# repeats QUERY REPLY: runs a query often enough for the client to prepare it.
+repeats() { for _ in {1..6}; do replies "repeat $1" "$2"; done; }
+
+@test "a direct connection prepares a repeated query, and copes when the statement is lost" {
+	local create="create procedure $schema.p(inout n int) language sql as 'select n + 1'"
+	local count='select count(*) from pg_prepared_statements'
+	sql -c "create schema $schema" -c "$create"
+	start_client "postgresql://shoal@$host/shop"
+	replies "repeat call $schema.p(1)" 2
+	replies "$count" 0
+	repeats "call $schema.p(1)" 2
+	replies "$count" 1
+	sql -c "drop procedure $schema.p" -c "${create/n + 1/n + 2}"
+	repeats "call $schema.p(1)" 3
+	replies 'deallocate all' ''
+	repeats "call $schema.p(1)" 3
+	repeats 'call missing()' 'error known *does not exist*'
+	repeats 'select 7' 7
+	replies 'select pg_terminate_backend(pg_backend_pid())' 'error unknown *'
+	repeats 'select 7' 7
+	replies "$count" 1
+}
+
+@test "a pooled session gets no prepared statements" {
+	has_own_server=1 POSTGRES_DIR=
+	postgres_start
+	pgbouncer_start
+	start_client "$POSTGRES_URL"
+	repeats 'select count(*) from pg_prepared_statements' 0
+}
