@@ -306,6 +306,8 @@ static void note_job_event(struct waiter *w, struct waited_job *job, const struc
 	if (!ev->is_removal && ev->kind == SAGA_ENDED &&
 	    json_scan(ev->frame.data.p, ev->frame.data.len, &d, &ignored) == 0)
 		job->has_output |= json_find(&d, "output") != NULL;
+	if (!ev->is_removal && (ev->kind == SAGA_BEGUN || ev->kind == SAGA_STARTED))
+		return;
 	if (!job->must_read)
 		w->unread[w->unread_count++] = job;
 	job->must_read = true;
