@@ -1,6 +1,13 @@
 # Runs a suite of sagarun with a store in PostgreSQL.  sagarun.bash loads this file for the files
 # sagarun-postgres-*.bats, of which those named *-pgbouncer-* connect through PgBouncer.  Most of
 # them are links to the suites for a directory.  The files in servers/soak run only with SOAK.
+#
+# These suites have no such link:
+#
+#	backup, restored  shoal backup and evlog backup do not copy a database
+#	faults, killed    they inject faults into the system calls on the files of a store
+#	queue-faults      its leases of 300 ms would expire under load; see sagarun-postgres-faults.bats
+#	shared            it tests the owners and modes of a directory; see sagarun-postgres-hosts.bats
 # shellcheck disable=SC2119 # the arguments of postgres_start and postgres_store are optional
 
 # shellcheck source=tests/lib/postgres.bash

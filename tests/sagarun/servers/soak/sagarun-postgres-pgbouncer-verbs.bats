@@ -1,0 +1,1 @@
+../../sagarun-verbs.bats

@@ -1,0 +1,1 @@
+../../sagarun-work-trust.bats
