@@ -688,6 +688,7 @@ ended $code" ]
 	fi
 }
 
+# bats test_tags=quick
 @test "a batch that there is no memory for is not passed over" {
 	local kib failed=0
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: a sanitizer takes all memory there is"

@@ -150,9 +150,13 @@ int pg_await_socket(const struct pg *pg, short events, struct pg_waiting w, stru
 
 /* ---- Running a query. */
 
+/* libpq also drops the connection if a reply does not fit into memory, which no retry can fix. */
 static int fail_broken_connection(const struct pg *pg, struct err *e)
 {
-	return pg_set_error(e, ECONNRESET, pg->lib.errorMessage(pg->conn));
+	const char *message = pg->lib.errorMessage(pg->conn);
+
+	return pg_set_error(e, pg_code_of_error("", message) == ENOMEM ? ENOMEM : ECONNRESET,
+	                    message);
 }
 
 static void put_sql_with_schema(struct pg *pg, const struct pg_query *q)

@@ -16,6 +16,7 @@
  *	ECONNRESET    the connection broke during the query, whose outcome is unknown
  *	ETIMEDOUT     the deadline passed during the query, whose outcome is unknown
  *	EINTR         the stop callback ended the query, whose outcome is unknown
+ *	ENOMEM        this process has run out of memory; the outcome of the query is unknown
  *	EPERM         the password was refused, or the role lacks a right
  *	ENOENT        the database does not exist, or an object in it
  *	EOPNOTSUPP    libpq is missing, or the URL, the database or the schema cannot be used

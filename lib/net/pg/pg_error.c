@@ -50,6 +50,8 @@ static const struct error_rule by_message[] = {
     {"session is read-only", EAGAIN},
     {"server is in hot standby mode", EAGAIN},
     {"could not make a writable connection", EAGAIN},
+    {"cannot allocate memory for", ENOMEM},
+    {"out of memory", ENOMEM},
     {"unsupported startup parameter", EOPNOTSUPP},
     {"invalid connection option", EOPNOTSUPP},
     {"invalid integer value", EOPNOTSUPP},
@@ -132,5 +134,6 @@ bool pg_error_is_transient(const struct err *e)
 
 bool pg_error_is_unknown(const struct err *e)
 {
-	return e->code == ECONNRESET || e->code == ETIMEDOUT || e->code == EINTR;
+	return e->code == ECONNRESET || e->code == ETIMEDOUT || e->code == EINTR ||
+	       e->code == ENOMEM;
 }
