@@ -6,8 +6,8 @@
 #
 #	backup, restored  shoal backup and evlog backup do not copy a database
 #	faults, killed    they inject faults into the system calls on the files of a store
-#	queue-faults      its leases of 300 ms would expire under load; see sagarun-postgres-faults.bats
-#	shared            it tests the owners and modes of a directory; see sagarun-postgres-hosts.bats
+#	queue-faults      its leases of 300 ms are too short; see sagarun-postgres-faults.bats
+#	shared            it tests the modes of a directory; see sagarun-postgres-hosts.bats
 # shellcheck disable=SC2119 # the arguments of postgres_start and postgres_store are optional
 
 # shellcheck source=tests/lib/postgres.bash
