@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "chordd/absent.h"
 #include "chordd/address.h"
 #include "chordd/index.h"
 #include "os/clock.h"
@@ -53,7 +54,6 @@ _Noreturn void chordd_die_unexpected_reply(const struct daemon_client *st,
 /* Timeout for a request to a node that may be dead. */
 #define NODE_TIMEOUT_NS (3 * CLOCK_NS_PER_SEC)
 #define LOST_MAX        16 /* Maximum number of lost arcs that a node reports. */
-#define ABSENT_MAX      16 /* Maximum number of absent nodes that a node reports. */
 
 struct walked_node {
 	struct chord_peer at;

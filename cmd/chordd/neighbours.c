@@ -39,40 +39,11 @@ static void add_distinct_neighbour(struct chord_peer *to, size_t *count, const s
 		to[(*count)++] = *p;
 }
 
-/*
- * Classifies the neighbours that have disappeared.  A leaving node notifies only its two direct
- * neighbours, so only they can tell a death from a departure.  A node counts as adjacent to us if
- * all nodes in between are gone too; more distant nodes are only recorded as suspects.
- */
-static void record_absent_neighbours(struct neighbours *n, const struct chord_view *v,
-                                     const struct chord_peer *now, size_t count)
-{
-	struct absent_nodes *absent = &n->node->absent;
-	uint64_t now_ms = ring_node_wall_ms();
-	size_t first = 0;
-	size_t end = n->count;
-
-	for (; first < end && find_peer_by_id(now, count, &n->last[first].id) == NULL; first++)
-		absent_add(absent, v, &n->last[first], now_ms);
-	for (; n->has_pred && first < end &&
-	       find_peer_by_id(now, count, &n->last[end - 1].id) == NULL;
-	     end--) {
-		absent_add(absent, v, &n->last[end - 1], now_ms);
-		if (!n->covers_ring) {
-			end--;
-			break;
-		}
-	}
-	for (; first < end; first++)
-		if (find_peer_by_id(now, count, &n->last[first].id) == NULL)
-			absent_add_suspect(absent, &n->last[first], now_ms);
-}
-
 static void check_neighbour_changes(struct neighbours *n, const struct chord_view *v)
 {
+	const uint64_t now_ms = ring_node_wall_ms();
 	struct chord_peer now[NEIGHBOURS_MAX];
 	size_t count = 0;
-	size_t successors;
 
 	/*
 	 * A node outside the ring has no neighbours.  Keep the old list, because the node may
@@ -82,13 +53,14 @@ static void check_neighbour_changes(struct neighbours *n, const struct chord_vie
 		return;
 	for (size_t i = 0; i < v->successor_count; i++)
 		add_distinct_neighbour(now, &count, v, &v->successors[i]);
-	successors = count;
 	if (v->pred != NULL)
 		add_distinct_neighbour(now, &count, v, v->pred);
 	for (size_t i = 0; i < n->count; i++)
-		if (find_peer_by_id(now, count, &n->last[i].id) == NULL)
+		if (find_peer_by_id(now, count, &n->last[i].id) == NULL) {
 			log_neighbour_change(n, "a neighbour has disappeared", &n->last[i], NULL);
-	record_absent_neighbours(n, v, now, count);
+			absent_add_suspect(&n->node->absent, &n->last[i], now_ms);
+		}
+	absent_classify_suspects(&n->node->absent, v, now_ms);
 	for (size_t i = 0; i < count; i++) {
 		const struct chord_peer *before = find_peer_by_id(n->last, n->count, &now[i].id);
 
@@ -102,8 +74,6 @@ static void check_neighbour_changes(struct neighbours *n, const struct chord_vie
 	}
 	memcpy(n->last, now, count * sizeof(*now));
 	n->count = count;
-	n->has_pred = v->pred != NULL;
-	n->covers_ring = count == successors;
 }
 
 static void on_neighbour_check_due(struct alarm *a)
@@ -132,5 +102,5 @@ void neighbours_forget_absent(struct neighbours *n, struct ring_node *node)
 		alarms_clear(&node->alarms, &n->alarm);
 		on_neighbour_check_due(&n->alarm);
 	}
-	node->absent.count = 0;
+	absent_forget(&node->absent);
 }

@@ -23,9 +23,6 @@ struct neighbours {
 	size_t count;
 	/* The neighbours at the last check: the successors, followed by the predecessor. */
 	struct chord_peer last[NEIGHBOURS_MAX];
-	bool has_pred;
-	/* True if the predecessor is also a successor, so that the list covers the whole ring. */
-	bool covers_ring;
 };
 
 /*

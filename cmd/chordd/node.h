@@ -22,7 +22,7 @@
 
 #include <uv.h>
 
-#include "absent.h"
+#include "chordd/absent.h"
 #include "daemon/alarm.h"
 #include "dir.h"
 #include "disk.h"
