@@ -50,9 +50,10 @@ processes() {
 		cat "${file%environ}comm" 2>/dev/null
 	done | sort
 }
+# shoal-output may stay only for a daemon.  Otherwise it is about to notice that its reader is gone.
 only_daemons_left() {
 	running=$(processes "$1")
-	! grep -qvx 'daemon\|shoal-output\|' <<<"$running"
+	[ -z "$running" ] || [ "$(grep -vx shoal-output <<<"$running" | uniq)" = daemon ]
 }
 nothing_left() { [ -z "$(processes "$1")" ]; }
 
