@@ -14,6 +14,8 @@ static const struct verb verbs[] = {
     {"time", tally_time, "NAME [LABEL=VALUE]... -- COMMAND [ARGUMENT]...",
      "run a command, and record how many seconds it took", observe_options,
      VERB_DASHES | VERB_CHECKS_PLACES | VERB_HAS_SPAN, "@histogram, -"},
+    {"get", tally_get, "NAME [LABEL=VALUE]... [--max-age D]",
+     "print the value of a counter or gauge", get_options, 0, "@metric, -"},
     {"show", tally_show, "[NAME]... [--json]", "print metrics in Prometheus' text format",
      show_options, VERB_REPORTS, "@metric"},
     {"rm", tally_rm, "NAME [LABEL=VALUE]...", "remove a metric, or some of its series",

@@ -5,7 +5,7 @@
 #include "metrics/series_file.h"
 #include "tool/opt.h"
 
-enum { OPT_ABOUT = OPT_LONG, OPT_BUCKETS, OPT_TEXTFILE };
+enum { OPT_ABOUT = OPT_LONG, OPT_BUCKETS, OPT_MAX_AGE, OPT_TEXTFILE };
 
 #define TEXTFILE_OPTION                                                                          \
 	{                                                                                        \
@@ -20,6 +20,11 @@ int tally_inc(struct opts *o);
 int tally_set(struct opts *o);
 int tally_observe(struct opts *o);
 int tally_time(struct opts *o);
+
+/* ---- get.c */
+
+extern const struct opt get_options[];
+int tally_get(struct opts *o);
 
 /* ---- show.c */
 

@@ -5,6 +5,7 @@
 #include "base/count.h"
 #include "base/hash.h"
 #include "base/prometheus.h"
+#include "base/text.h"
 
 static const char magic[8] = {'t', 'a', 'l', 'l', 'y', ' ', '1', '\n'};
 
@@ -15,7 +16,8 @@ struct series_record {
 	uint32_t size; /* Size of the whole record in bytes, a multiple of 8. */
 	uint32_t labels_len;
 	uint32_t check; /* CRC32C of the labels. */
-	uint32_t zero;
+	/* Unix time of the last update.  Older versions leave this field unchanged, or 0. */
+	uint32_t updated_s;
 	double values[];
 };
 
@@ -72,6 +74,7 @@ static struct series_item series_item_at(const struct buf *file, size_t at)
 
 	return (struct series_item){.labels = {(const char *)(r->values + values), r->labels_len},
 	                            .values = r->values,
+	                            .updated_s = r->updated_s,
 	                            .next = at + r->size};
 }
 
@@ -112,6 +115,23 @@ static bool contains_all_labels(struct span all, struct span wanted)
 		wanted = (struct span){wanted.p + len, wanted.len - len};
 	}
 	return true;
+}
+
+struct series_sum series_sum_matching(const struct buf *file, struct span labels)
+{
+	struct series_sum sum = {0};
+
+	for (struct series_item it = {0}; series_next(file, &it);) {
+		const bool is_gauge = series_head_of(file)->type == METRIC_GAUGE;
+
+		if (!contains_all_labels(it.labels, labels))
+			continue;
+		if (sum.count++ == 0 ||
+		    (is_gauge ? it.updated_s < sum.updated_s : it.updated_s > sum.updated_s))
+			sum.updated_s = it.updated_s;
+		sum.value += it.values[0];
+	}
+	return sum;
 }
 
 /* ---- Validating and growing the file. */
@@ -299,8 +319,10 @@ int series_apply(struct buf *file, const struct series_change *c, struct series_
 		init_series_record(file, at, labels);
 	r = series_record_at(file, at);
 	update_series_values(series_head_of(file), r->values, c->value);
-	ret->record.at = at + sizeof(*r);
-	ret->record.len = series_value_count(series_head_of(file)) * sizeof(double);
+	r->updated_s = (uint32_t)(c->now_ns / TEXT_NS_PER_S);
+	ret->record.at = at + offsetof(struct series_record, updated_s);
+	ret->record.len =
+	    sizeof(r->updated_s) + series_value_count(series_head_of(file)) * sizeof(double);
 	if (is_new)
 		ret->record = (struct series_part){at, series_page_end(at / SERIES_PAGE) - at};
 	if (begins) { /* For a new file, write the header and the record together. */

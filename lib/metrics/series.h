@@ -106,10 +106,25 @@ static inline const struct series_head *series_head_of(const struct buf *file)
 struct series_item {
 	struct span labels; /* The labels and values are borrowed from the file's bytes. */
 	const double *values;
-	size_t next; /* Offset at which series_next() continues. */
+	int64_t updated_s; /* Unix time of the last update, or 0 if it is unknown. */
+	size_t next;       /* Offset at which series_next() continues. */
 };
 
 bool series_next(const struct buf *file, struct series_item *it);
+
+struct series_sum {
+	size_t count; /* Number of matching series. */
+	double value;
+	/*
+	 * For a gauge, the oldest update time of the series, because a single stale series makes
+	 * the sum wrong.  For a counter, the newest, because a counter of rare events is still
+	 * current.
+	 */
+	int64_t updated_s;
+};
+
+/* Adds up the series of a counter or gauge that have all the given labels. */
+struct series_sum series_sum_matching(const struct buf *file, struct span labels);
 
 /* Appends the metric in the Prometheus text format.  Appends nothing if it has no series. */
 void series_put_text(const struct buf *file, const char *name, struct buf *to);

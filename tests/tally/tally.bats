@@ -251,3 +251,57 @@ teardown() { [ -z "${server-}" ] || stop "$server"; }
 	[ -z "$output" ]
 	[ -d new ]
 }
+
+# bats test_tags=quick
+@test "get prints the sum of the series that have the given labels" {
+	tally inc orders_total 2 shop=a city=x
+	tally inc orders_total 3 shop=a city=y
+	tally inc orders_total 10 shop=b city=x
+	tally set load -0.25
+	[ "$(tally get orders_total)" = 15 ]
+	[ "$(tally get orders_total shop=a)" = 5 ]
+	[ "$(tally get orders_total city=x shop=b)" = 10 ]
+	[ "$(tally get load)" = -0.25 ]
+}
+
+@test "get prints no number for a missing metric or series, or for a histogram" {
+	run -1 --separate-stderr tally get queue_length
+	[ -z "$output" ]
+	tally set queue_length 1 queue=a
+	run -1 tally get queue_length queue=b
+	[ "$output" = "tally: there is no metric 'queue_length' with these labels" ]
+	run -64 tally get queue_length queue=
+	run -64 tally get queue_length --max-age soon
+	run -64 tally get
+	tally rm queue_length
+	run -1 tally get queue_length
+	tally observe wait_seconds 1
+	run -78 tally get wait_seconds
+}
+
+@test "get --max-age fails for a gauge with any stale series, but not for such a counter" {
+	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
+	needs faketime
+	faketime -f -2h tally set queue_length 5 queue=old
+	faketime -f -2h tally inc errors_total code=old
+	run -1 --separate-stderr tally get errors_total --max-age 1h
+	tally set queue_length 7 queue=new
+	tally inc errors_total code=new
+	run -1 --separate-stderr tally get queue_length --max-age 1h
+	[ -z "$output" ]
+	[[ $stderr == *"'queue_length' is too old: it was last updated at 2"* ]]
+	[ "$(tally get queue_length --max-age 3h)" = 12 ]
+	[ "$(tally get queue_length queue=new --max-age 1h)" = 7 ]
+	[ "$(tally get errors_total --max-age 1h)" = 2 ]
+	tally set queue_length 5 queue=old
+	[ "$(tally get queue_length --max-age 1h)" = 12 ]
+}
+
+@test "get --max-age does not trust a series that has no update time" {
+	tally set queue_length 5
+	# Older versions wrote zeros in place of the time, which is at offset 12 of the record.
+	dd if=/dev/zero of="$TALLY_STORE/queue_length.tally" bs=1 seek=1036 count=4 conv=notrunc
+	[ "$(tally get queue_length)" = 5 ]
+	run -1 tally get queue_length --max-age 1h
+	[[ $output == *'its age is unknown'* ]]
+}
