@@ -1,9 +1,10 @@
 /*
- * check: collects runs into the store, and prints new alerts and resolutions.
+ * check: collects runs into the store, prints new alerts and resolutions, and sends them to the
+ * receivers (pending.h).
  *
- * A run is durable before its file is removed, and a notification is printed before it is recorded
- * as sent.  After a kill in between, the run is recognized by its id, and the notification is
- * printed once more.
+ * A run is durable before its file is removed, and a notification is printed and queued before it
+ * is recorded as sent.  After a kill in between, the run is recognized by its id, and the
+ * notification is printed once more.
  *
  * On a full disk, the run files stay until there is space, and only the table knows the runs and
  * which notifications were sent.  If even the table cannot be saved, each notification is repeated
@@ -23,12 +24,15 @@
 #include "os/dir_lock.h"
 #include "os/file.h"
 #include "os/secret.h"
+#include "pending.h"
 #include "send.h"
 #include "store_path.h"
 #include "tool/json_row.h"
 #include "tool/store/location.h"
 #include "tool/store/store_timeout.h"
 #include "vigil.h"
+#include "vigil/describe.h"
+#include "vigil/notification.h"
 
 #define SECRET_MAX   4096
 #define BUSY_STEPS   60
@@ -42,6 +46,7 @@ const struct opt check_options[] = {
     {OPT_NO_HOST, "no-host", NULL, NULL, "do not check the host itself"},
     {OPT_SERVER, "server", "URL", NULL, "report to this server"},
     {OPT_KEY_FILE, "key-file", "FILE", "file", "the hosts' key, or a token for https://"},
+    RECEIVERS_OPTION,
     {0},
 };
 
@@ -52,6 +57,13 @@ struct host_check {
 	int64_t now_ns;
 	struct collector runs;
 	bool json;
+	const char *receivers_file; /* The argument of --receivers, or NULL. */
+	struct check_receivers receivers;
+	/*
+	 * The alerts for the receivers, as an array of struct alert, and the owner of their texts.
+	 */
+	struct buf alerts;
+	struct arena alert_texts;
 	/*
 	 * True if even the table cannot be saved, so the next check will not know what this check
 	 * has printed.
@@ -160,13 +172,61 @@ static int print_notification(struct host_check *c, const struct incident_ref *r
 	return 0;
 }
 
+static bool has_receivers(const struct host_check *c)
+{
+	return c->receivers.all.count > 0 || c->receivers.is_file_invalid;
+}
+
+static int add_incident_alert(struct host_check *c, struct describer *describer,
+                              const struct incident_ref *ref, struct err *e)
+{
+	struct alert alert;
+
+	if (describe_alert(describer, ref, &alert, e) < 0)
+		return -1;
+	buf_add(&c->alerts, &alert, sizeof(alert));
+	return 0;
+}
+
+/* Adds an alert about the server.  Its summary is borrowed from the lines of send_reports(). */
+static void add_server_alert(struct host_check *c, struct span lines, bool is_silent)
+{
+	struct span rest = lines, last = {0};
+	struct alert alert = {.name = "HostTrouble",
+	                      .word = "in trouble",
+	                      .severity = "warning",
+	                      .host = span_str(own_host_name()),
+	                      .note = span_str("server"),
+	                      .since_ns = c->now_ns,
+	                      .resolved_ns = is_silent ? 0 : c->now_ns};
+
+	while (span_next_line(&rest, &last))
+		alert.summary = last;
+	buf_add(&c->alerts, &alert, sizeof(alert));
+}
+
+static int enqueue_alerts(struct host_check *c, struct err *e)
+{
+	if (buf_ok(&c->alerts, e) < 0)
+		return -1;
+	if (c->alerts.len == 0)
+		return 0;
+	notification_put(&c->receivers.message, (const void *)c->alerts.data,
+	                 c->alerts.len / sizeof(struct alert), "", c->now_ns);
+	if (buf_ok(&c->receivers.message, e) < 0)
+		return -1;
+	check_receivers_enqueue(&c->receivers, c->now_ns);
+	return 0;
+}
+
 /*
- * Records all pending notifications as sent, after printing them if `prints` is true.  Printing
- * comes first, so that a kill cannot lose a notification.  `prints` is false if a server sends the
- * notifications instead.
+ * Records all pending notifications as sent, after printing and queueing them if `prints` is true.
+ * That comes first, so that a kill cannot lose a notification.  `prints` is false if a server sends
+ * the notifications instead.
  */
 static int print_and_record_notifications(struct host_check *c, bool prints, struct err *e)
 {
+	struct describer describer = {&c->store, &c->alert_texts, ALERT_OUTPUTS_MAX};
 	struct incident_ref ref;
 	struct run_record notified;
 	bool any = false;
@@ -180,12 +240,16 @@ static int print_and_record_notifications(struct host_check *c, bool prints, str
 		if (prints &&
 		    (c->json ? print_notification_json : print_notification)(c, &ref, e) < 0)
 			return -1;
+		if (prints && has_receivers(c) && add_incident_alert(c, &describer, &ref, e) < 0)
+			return -1;
 		jobs_make_notified_record(&ref, c->now_ns, &notified);
 		if (job_store_add(&c->store, &notified, e) < 0)
 			return -1;
 		any = true;
 	}
 	tool_flush();
+	if (enqueue_alerts(c, e) < 0)
+		return -1;
 	return any ? collector_commit(&c->runs, e) : 0;
 }
 
@@ -197,6 +261,7 @@ static int report_and_notify(struct host_check *c, struct err *e)
 {
 	enum send_result sent = SENT_NOTHING;
 	struct buf why = {0};
+	int r = 0;
 
 	if (c->server.url != NULL)
 		sent = send_reports(&c->store, &c->server, own_host_name(), &why);
@@ -204,8 +269,14 @@ static int report_and_notify(struct host_check *c, struct err *e)
 		print_server_status_json(buf_span(&why));
 	else
 		tool_show(why.data, why.len);
+	if (why.len > 0 && has_receivers(c))
+		add_server_alert(c, buf_span(&why), sent == SENT_NOTHING);
+	if (sent != SENT_LATER)
+		r = print_and_record_notifications(c, sent == SENT_NOTHING, e);
 	buf_done(&why);
-	return sent == SENT_LATER ? 0 : print_and_record_notifications(c, sent == SENT_NOTHING, e);
+	buf_done(&c->alerts);
+	arena_done(&c->alert_texts);
+	return r;
 }
 
 /*
@@ -275,6 +346,8 @@ static const char *parse_check_options(struct opts *o, struct host_limits *l, st
 			l->skip_host_checks = true;
 		else if (id == OPT_SERVER)
 			c->server.url = o->arg;
+		else if (id == OPT_RECEIVERS)
+			c->receivers_file = o->arg;
 		else if (id == OPT_KEY_FILE)
 			read_server_secret(c, o->arg);
 		else
@@ -308,7 +381,7 @@ int run_verb_check(struct opts *o)
 	                             .memory = PERCENT_WHOLE / 100 * 95,
 	                             .load = 400,
 	                             .clock_ns = 60 * CLOCK_NS_PER_SEC};
-	struct host_check c = {0};
+	struct host_check c = {.receivers = {.dir = -1}};
 	const char *store = parse_check_options(o, &limits, &c);
 	char *path = store_path_for_check(store, &c.runs.shared_dir);
 	struct err e;
@@ -342,13 +415,17 @@ int run_verb_check(struct opts *o)
 	if (forget_earlier_names(&c, &e) < 0 ||
 	    apply_own_heartbeat(c.store.jobs, path, &limits, &e) < 0)
 		tool_fail(&e);
+	check_receivers_open(&c.receivers, c.receivers_file, path, c.now_ns);
 	if (report_and_notify(&c, &e) < 0 ||
 	    (job_store_maintain(&c.store, c.now_ns, &e) < 0 && !file_is_full(&e)))
 		tool_fail(&e);
 	collect_finish(&c.runs);
 out:
 	job_store_close(&c.store);
+	store_timeout_stop();
+	check_receivers_deliver(&c.receivers);
+	check_receivers_close(&c.receivers);
 	secret_done(&c.secret);
 	free(path);
-	return TOOL_OK;
+	return c.receivers.is_file_invalid ? TOOL_CONFIG : TOOL_OK;
 }

@@ -6,6 +6,7 @@
 #include "os/clock.h"
 #include "os/proc/sig.h"
 #include "os/wait.h"
+#include "pending.h"
 #include "server.h"
 #include "tool/out.h"
 #include "tool/table.h"
@@ -210,6 +211,8 @@ int run_verb_ls(struct opts *o)
 		print_job_table(v.store.jobs);
 		print_open_problems(v.store.jobs);
 	}
+	if (!as_json)
+		(void)pending_print(v.path, false);
 	view_close(&v);
 	return TOOL_OK;
 }
@@ -224,6 +227,7 @@ static void redraw_top_screen(const char *store)
 	tool_print("\033[H\033[2J");
 	print_job_table(v.store.jobs);
 	print_open_problems(v.store.jobs);
+	(void)pending_print(v.path, false);
 	tool_flush();
 	view_close(&v);
 }

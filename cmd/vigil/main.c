@@ -17,6 +17,8 @@ static const struct verb verbs[] = {
     {"ping", run_verb_ping, "NAME [EVERY]", "record a successful run", job_options, 0, "@job, -"},
     {"check", run_verb_check, "[OPTION]...", "print new problems; run it from cron every minute",
      check_options, VERB_NO_TRACE | VERB_REPORTS, NULL},
+    {"notify", run_verb_notify, "[--test] [OPTION]...",
+     "show pending messages, or test the receivers", notify_options, VERB_REPORTS, NULL},
     {"ls", run_verb_ls, "[--json]", "list all jobs (the default)", ls_options, 0, NULL},
     {"show", run_verb_show, "NAME [--json]", "show everything about a job, with its last output",
      NULL, VERB_REPORTS, "@job, -"},

@@ -26,6 +26,7 @@ enum {
 	OPT_NO_HOST,
 	OPT_SERVER,
 	OPT_KEY_FILE,
+	OPT_RECEIVERS,
 };
 
 /* ---- store_path.c: finding the store */
@@ -165,6 +166,12 @@ bool is_adopted_record(const struct jobs *j, const struct run_record *r);
 
 /* ---- check.c */
 
+#define RECEIVERS_OPTION                                          \
+	{                                                         \
+		OPT_RECEIVERS, "receivers", "FILE", "file",       \
+		    "the file that names the receivers of alerts" \
+	}
+
 /*
  * Opens the store like job_store_open(), but waits a few seconds if another writer holds it.  Sets
  * *ret_now_ns to the time after the wait.
@@ -175,6 +182,8 @@ int open_store_to_write(struct job_store *s, const char *path, int64_t *ret_now_
 
 int run_verb_check(struct opts *o);
 extern const struct opt check_options[];
+int run_verb_notify(struct opts *o);
+extern const struct opt notify_options[];
 int run_verb_ls(struct opts *o);
 int run_verb_top(struct opts *o);
 extern const struct opt ls_options[];

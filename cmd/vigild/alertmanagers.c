@@ -5,9 +5,9 @@
 
 #include "base/array_grow.h"
 #include "deliver.h"
-#include "describe.h"
 #include "net/post.h"
 #include "os/clock.h"
+#include "vigil/describe.h"
 #include "vigild.h"
 
 #define PATH "/api/v2/alerts"

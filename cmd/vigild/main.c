@@ -13,6 +13,7 @@
 #include "os/clock.h"
 #include "os/dir_lock.h"
 #include "os/file.h"
+#include "tool/config_file.h"
 #include "tool/log_env.h"
 #include "tool/store/location.h"
 #include "tool/store/workdir.h"
@@ -245,6 +246,11 @@ static void start_vigild_handles(void *ctx)
 	struct vigild *d = ctx;
 	struct err e;
 
+	if (d->targets.count + d->managers.count == 0)
+		log_event(
+		    &d->service.serve.log, LOG_WARN,
+		    "there is no receiver, so nobody is notified of alerts: see vigil-notify(7)",
+		    NULL, 0);
 	set_page_url(d);
 	intake_open(&d->intake, d);
 	if (peers_open(d, &e) < 0)
@@ -281,6 +287,14 @@ static void close_vigild_data(void *ctx)
 
 /* ---- The command line. */
 
+static bool add_receiver_option(struct vigild *d, enum receiver_kind kind, const char *address)
+{
+	const struct receiver r = {.kind = kind, .address = address};
+	struct err ignored;
+
+	return receiver_list_add(&d->targets.options, &r, &ignored) == 0;
+}
+
 static void parse_vigild_option(void *ctx, struct opts *o, int c)
 {
 	struct vigild *d = ctx;
@@ -294,10 +308,13 @@ static void parse_vigild_option(void *ctx, struct opts *o, int c)
 		d->store_option = o->arg;
 		break;
 	case SERVE_NOTIFY:
-		ok = targets_add(&d->targets, true, o->arg);
+		ok = add_receiver_option(d, RECEIVER_COMMAND, o->arg);
 		break;
 	case SERVE_WEBHOOK:
-		ok = targets_add(&d->targets, false, o->arg);
+		ok = add_receiver_option(d, RECEIVER_WEBHOOK, o->arg);
+		break;
+	case SERVE_RECEIVERS:
+		d->targets.file_option = o->arg;
 		break;
 	case SERVE_ALERTMANAGER:
 		ok = alertmanagers_add(&d->managers, o->arg);
@@ -363,6 +380,18 @@ static void warn_about_risky_options(const struct vigild *d)
 		    NULL, 0);
 }
 
+static void read_receivers(struct targets *t)
+{
+	char found[PATH_MAX];
+	const char *path = t->file_option != NULL
+	                       ? t->file_option
+	                       : config_file_find(RECEIVERS_VARIABLE, RECEIVERS_FILE, found);
+	struct err e;
+
+	if ((path != NULL && receiver_list_read(&t->file, path, &e) < 0) || targets_init(t, &e) < 0)
+		tool_die(TOOL_CONFIG, &e);
+}
+
 static int run_server(struct opts *o)
 {
 	static struct vigild d = {
@@ -370,6 +399,7 @@ static int run_server(struct opts *o)
 	    .ping_defaults = {.every = PING_EVERY, .grace_ns = PING_GRACE_NS}};
 
 	service_parse_options(&d.service, &service, o, &d);
+	read_receivers(&d.targets);
 	warn_about_risky_options(&d);
 	(void)setenv("UV_THREADPOOL_SIZE", THREADS, 0);
 	return service_run(&d.service, &d, &d);

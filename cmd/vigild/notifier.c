@@ -1,10 +1,9 @@
 #include "notifier.h"
 
 #include "base/arena.h"
-#include "base/json_out.h"
-#include "describe.h"
 #include "os/clock.h"
-#include "vigil/alert.h"
+#include "vigil/describe.h"
+#include "vigil/notification.h"
 #include "vigild.h"
 
 struct new_notification {
@@ -51,47 +50,12 @@ static int collect_pending_alerts(struct new_notification *m, int64_t now_ns, st
 
 /* ---- The notification */
 
-/* Appends a text as a member, and frees the text. */
-static void put_buf_member(struct buf *b, const char *key, struct buf *text)
-{
-	json_add_span(b, key, buf_span(text));
-	b->failed |= text->failed;
-	buf_done(text);
-}
-
-/*
- * Appends "host" and "job" if all alerts share them.  They are used for the environment of a
- * command.
- */
-static void put_common_host_and_job(struct buf *b, const struct new_notification *m)
-{
-	const struct alert *a = m->alerts;
-	bool same_host = true, same_job = true;
-
-	for (size_t i = 1; i < m->count; i++) {
-		same_host &= span_is(a[i].host, a[0].host);
-		same_job &= span_is(a[i].job, a[0].job) && span_is(a[i].user, a[0].user);
-	}
-	if (same_host)
-		json_add_span(b, "host", a->host);
-	if (same_host && same_job)
-		json_add_span(b, "job", a->job);
-}
-
 static int put_notification_in_outbox(struct new_notification *m, int64_t now_ns, struct err *e)
 {
-	struct buf b = {0}, title = {0}, text = {0};
+	struct buf b = {0};
 	int r;
 
-	buf_add_char(&b, '{');
-	alert_put_title(&title, m->alerts, m->count);
-	put_buf_member(&b, "title", &title);
-	alert_put_text(&text, m->alerts, m->count);
-	put_buf_member(&b, "text", &text);
-	put_common_host_and_job(&b, m);
-	json_out_key(&b, "body");
-	alert_put_webhook(&b, m->alerts, m->count, m->d->url);
-	buf_add_char(&b, '}');
+	notification_put(&b, m->alerts, m->count, m->d->url, now_ns);
 	r = buf_ok(&b, e);
 	if (r == 0)
 		r = outbox_put(&m->d->outbox, buf_span(&b), now_ns, e);

@@ -14,6 +14,7 @@
 enum {
 	SERVE_NOTIFY = OPT_LONG + 200,
 	SERVE_WEBHOOK,
+	SERVE_RECEIVERS,
 	SERVE_ALERTMANAGER,
 	SERVE_PEER,
 	SERVE_GATHER,
@@ -24,6 +25,8 @@ enum {
 
 /* clang-format off */
 #define VIGIL_SERVE_OPTIONS \
+	{SERVE_RECEIVERS, "receivers", "FILE", "file", \
+	 "send notifications to the receivers in this file; see vigil-notify(7)"}, \
 	{SERVE_NOTIFY, "notify", "COMMAND", NULL, \
 	 "run this shell command for each notification, with $ALERT and text on stdin"}, \
 	{SERVE_WEBHOOK, "webhook", "URL", NULL, \

@@ -1,26 +1,52 @@
 #include "targets.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/count.h"
-#include "base/hash.h"
-#include "deliver.h"
 #include "net/post.h"
 #include "os/clock.h"
+#include "tool/tool.h"
 #include "vigild.h"
 
-bool targets_add(struct targets *t, bool is_command, const char *where)
+static void add_targets(struct targets *t, const struct receiver_list *from)
 {
-	unsigned number = 1;
+	for (size_t i = 0; i < from->count; i++) {
+		const struct receiver *r = &from->list[i];
+		unsigned number = 1;
 
-	if (t->count == TARGETS_MAX)
-		return false;
-	for (size_t i = 0; i < t->count; i++)
-		number += t->list[i].is_command == is_command;
-	t->list[t->count++] =
-	    (struct notify_target){.is_command = is_command, .where = where, .number = number};
-	return true;
+		for (size_t k = 0; k < t->count; k++)
+			number += t->list[k].receiver->kind == r->kind;
+		t->list[t->count++] = (struct notify_target){
+		    .receiver = r,
+		    .is_option = from == &t->options,
+		    .number = number,
+		    .delivery = {
+			.receiver = r, .ca_file = tool_env("SHOAL_CA_FILE"), .stop = &t->stop}};
+	}
+}
+
+int targets_init(struct targets *t, struct err *e)
+{
+	if (t->options.count + t->file.count > TARGETS_MAX)
+		return err_set(e, E2BIG, "there are more than %d receivers", TARGETS_MAX);
+	add_targets(t, &t->options);
+	add_targets(t, &t->file);
+	return 0;
+}
+
+/* Returns the word with which the names of the cursors for this kind of receiver begin. */
+static const char *cursor_prefix(enum receiver_kind kind)
+{
+	return kind == RECEIVER_COMMAND ? "notify" : receiver_kind_name(kind);
+}
+
+static bool is_cursor_of_kind(const char *name, enum receiver_kind kind)
+{
+	struct span rest = span_str(name);
+
+	return span_is(span_cut(&rest, '-'), span_str(cursor_prefix(kind))) && rest.p != NULL;
 }
 
 /*
@@ -29,12 +55,16 @@ bool targets_add(struct targets *t, bool is_command, const char *where)
  */
 static void log_target_event(const struct notify_target *t, enum log_level level, const char *what)
 {
+	const char *url = receiver_http_url(t->receiver);
 	struct buf name = {0};
 
-	buf_printf(&name, "%s %u", t->is_command ? "--notify" : "--webhook", t->number);
-	if (!t->is_command) {
+	if (t->is_option)
+		buf_printf(&name, "--%s %u", cursor_prefix(t->receiver->kind), t->number);
+	else
+		buf_add_str(&name, t->receiver->label);
+	if (url != NULL) {
 		buf_add_str(&name, ", ");
-		post_put_origin(&name, t->where);
+		post_put_origin(&name, url);
 	}
 	buf_add_char(&name, '\0');
 	log_event(
@@ -47,9 +77,6 @@ static void log_target_event(const struct notify_target *t, enum log_level level
 }
 
 /* ---- Cursors. */
-
-#define COMMANDS "notify-"
-#define WEBHOOKS "webhook-"
 
 static bool is_cursor_name_in_use(const struct targets *t, const char *name)
 {
@@ -71,12 +98,9 @@ struct old_cursors {
 	size_t count;
 };
 
-static void format_target_hash(char to[CURSOR_PROGRAM_LEN + 1], const char *where)
+static void format_target_hash(char to[CURSOR_PROGRAM_LEN + 1], const struct receiver *r)
 {
-	static const unsigned char zeros[HASH_SIP_KEY_LEN];
-
-	snprintf(to, CURSOR_PROGRAM_LEN + 1, "%032jx",
-	         (uintmax_t)hash_sip(zeros, where, strlen(where)));
+	snprintf(to, CURSOR_PROGRAM_LEN + 1, "%032jx", (uintmax_t)receiver_hash(r));
 }
 
 static int add_existing_cursor(const struct cursor_id *id, const struct cursor_state *state,
@@ -112,14 +136,13 @@ static struct old_cursor *find_existing_cursor(struct old_cursors *old, const ch
  */
 static void find_previous_cursor(struct notify_target *t, struct old_cursors *old)
 {
-	const char *kind = t->is_command ? COMMANDS : WEBHOOKS;
 	char program[CURSOR_PROGRAM_LEN + 1];
 
-	format_target_hash(program, t->where);
+	format_target_hash(program, t->receiver);
 	for (size_t i = 0; i < old->count; i++) {
 		struct old_cursor *c = &old->list[i];
 
-		if (c->is_used || strncmp(c->name, kind, strlen(kind)) != 0 ||
+		if (c->is_used || !is_cursor_of_kind(c->name, t->receiver->kind) ||
 		    strcmp(c->program, program) != 0)
 			continue;
 		c->is_used = true;
@@ -135,17 +158,17 @@ static void find_previous_cursor(struct notify_target *t, struct old_cursors *ol
 static void choose_cursor_for_new_target(struct notify_target *t, struct old_cursors *old,
                                          const struct targets *all)
 {
-	const char *kind = t->is_command ? COMMANDS : WEBHOOKS;
+	const char *kind = cursor_prefix(t->receiver->kind);
 	char name[sizeof(t->name)];
 	struct old_cursor *c;
 
-	snprintf(name, sizeof(name), "%s%u", kind, t->number);
+	snprintf(name, sizeof(name), "%s-%u", kind, t->number);
 	c = find_existing_cursor(old, name);
 	if (c != NULL && !c->is_used)
 		c->is_used = true;
 	else
 		for (unsigned number = 1; c != NULL || is_cursor_name_in_use(all, name); number++) {
-			snprintf(name, sizeof(name), "%s%u", kind, number);
+			snprintf(name, sizeof(name), "%s-%u", kind, number);
 			c = find_existing_cursor(old, name);
 		}
 	memcpy(t->name, name, sizeof(t->name));
@@ -208,7 +231,7 @@ static int save_target_cursor(struct notify_target *t, struct err *e)
 		if (cursor_state(t->cursor)->sequence == to && to < t->delivered)
 			return 0;
 		cursor_state(t->cursor)->sequence = to;
-		format_target_hash(cursor_state(t->cursor)->program, t->where);
+		format_target_hash(cursor_state(t->cursor)->program, t->receiver);
 		if (cursor_save(t->cursor, clock_wall_ns(), e) == 0)
 			return 0;
 		/*
@@ -232,10 +255,11 @@ static int remove_cursor_if_unused(const struct cursor_id *id, const struct curs
 	struct vigild *d = arg;
 
 	(void)state;
-	if (!held && id->members == 0 && !is_cursor_name_in_use(&d->targets, id->name) &&
-	    (strncmp(id->name, COMMANDS, strlen(COMMANDS)) == 0 ||
-	     strncmp(id->name, WEBHOOKS, strlen(WEBHOOKS)) == 0))
-		(void)cursor_remove(d->outbox.events, id, e);
+	if (held || id->members != 0 || is_cursor_name_in_use(&d->targets, id->name))
+		return 0;
+	for (unsigned kind = 0; kind < RECEIVER_KINDS; kind++)
+		if (is_cursor_of_kind(id->name, (enum receiver_kind)kind))
+			(void)cursor_remove(d->outbox.events, id, e);
 	return 0;
 }
 
@@ -264,11 +288,8 @@ int targets_open(struct vigild *d, struct err *e)
 static void deliver_on_worker(uv_work_t *work)
 {
 	struct notify_target *t = work->data;
-	struct span message = {t->message.data, t->message.len};
 
-	t->has_failed =
-	    (t->is_command ? deliver_to_command(t->where, message, &t->d->targets.stop, &t->error)
-	                   : deliver_to_webhook(t->where, message, &t->error)) < 0;
+	t->has_failed = delivery_send(&t->delivery, buf_span(&t->message), &t->error) < 0;
 }
 
 static void schedule_delivery_retry(struct notify_target *t)
@@ -287,6 +308,7 @@ static void schedule_delivery_retry(struct notify_target *t)
 static void advance_target_cursor(struct notify_target *t, uint64_t to)
 {
 	t->tries = 0;
+	t->requests_done = 0;
 	t->delivered_ahead = 0;
 	t->retry_at_ns = 0;
 	t->delivered = to;
@@ -309,6 +331,26 @@ static void handle_delivery_success(struct notify_target *t)
 	advance_target_cursor(t, t->delivered_ahead != 0 ? t->delivered_ahead : t->sequence);
 }
 
+static void handle_delivery_failure(struct notify_target *t)
+{
+	const struct alert_delivery *attempt = &t->delivery;
+
+	if (!t->is_lookahead && attempt->requests_done > t->requests_done) {
+		t->requests_done = attempt->requests_done;
+		/* The pauses stay short as long as each attempt makes progress. */
+		t->tries = t->tries > 0 ? 1 : 0;
+	}
+	schedule_delivery_retry(t);
+	if (attempt->wait_ns > 0)
+		t->retry_at_ns = clock_mono_ns() + attempt->wait_ns;
+	/* Give up if the target has accepted the following notification. */
+	if (t->delivered_ahead != 0 && t->tries >= TARGETS_TRIES && attempt->is_rejected) {
+		log_target_event(t, LOG_ERROR,
+		                 "skipping a notification that the target keeps rejecting");
+		advance_target_cursor(t, t->delivered_ahead);
+	}
+}
+
 static void on_delivery_done(uv_work_t *work, int status)
 {
 	struct notify_target *t = work->data;
@@ -319,13 +361,7 @@ static void on_delivery_done(uv_work_t *work, int status)
 		handle_delivery_success(t);
 		targets_deliver_pending(t->d);
 	} else if (!atomic_load(&t->d->targets.stop)) {
-		schedule_delivery_retry(t);
-		/* Give up if the target has accepted the following notification. */
-		if (t->delivered_ahead != 0 && t->tries == TARGETS_TRIES) {
-			log_target_event(t, LOG_ERROR,
-			                 "skipping a notification that the target keeps rejecting");
-			advance_target_cursor(t, t->delivered_ahead);
-		}
+		handle_delivery_failure(t);
 	}
 }
 
@@ -356,7 +392,8 @@ static int load_next_notification(struct notify_target *t, struct err *e)
 	t->is_lookahead = false;
 	buf_clear(&t->message);
 	r = outbox_next(&t->d->outbox, t->delivered, &t->sequence, &t->message, e);
-	if (r <= 0 || t->delivered_ahead != 0 || t->tries == 0 || t->tries % TARGETS_TRIES != 0)
+	if (r <= 0 || t->delivered_ahead != 0 || t->tries == 0 || t->tries % TARGETS_TRIES != 0 ||
+	    !t->delivery.is_rejected)
 		return r;
 	if (outbox_next(&t->d->outbox, t->sequence, &following, &other, e) > 0) {
 		buf_done(&t->message);
@@ -388,6 +425,7 @@ void targets_deliver_pending(struct vigild *d)
 			skip_unreadable_notification(t);
 		if (r <= 0)
 			continue;
+		t->delivery.requests_done = t->is_lookahead ? 0 : t->requests_done;
 		t->work.data = t;
 		t->is_busy = uv_queue_work(&d->service.serve.loop, &t->work, deliver_on_worker,
 		                           on_delivery_done) == 0;
@@ -407,6 +445,7 @@ void targets_close(struct targets *t)
 		cursor_close(t->list[i].cursor);
 		buf_done(&t->list[i].message);
 	}
+	receiver_list_done(&t->file);
 }
 
 size_t targets_waiting(const struct targets *t)

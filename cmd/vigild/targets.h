@@ -1,12 +1,13 @@
 /*
- * targets: delivers the notifications in the outbox, in order, to each command and webhook.
+ * targets: delivers the notifications in the outbox, in order, to each receiver.
  *
- * Each target has its own cursor, identified by its command or URL.  A new target at the position
+ * Each target has its own cursor, identified by receiver_hash().  A new target at the position
  * of a removed target continues from that target's cursor, so a --notify command that keeps failing
  * can be replaced without losing notifications.  The cursor of a target that no longer exists is
  * removed at the next start.
  *
- * A failed delivery is retried with growing pauses.  After TARGETS_TRIES failures, the following
+ * A failed delivery is retried with growing pauses, or after the time that the receiver asks for.
+ * After TARGETS_TRIES failures, if the receiver rejects the notification itself, the following
  * notification is tried too.  If the target accepts that, and the first notification fails
  * TARGETS_TRIES times again, it is skipped.  A notification that cannot be read is skipped too.
  * Both cases are logged.
@@ -24,12 +25,14 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "evlog/cursor/cursor.h"
+#include "vigil/delivery.h"
+#include "vigil/receiver_list.h"
 
-#define TARGETS_MAX          16
+#define TARGETS_MAX          RECEIVERS_MAX
 #define TARGETS_PAUSE_NS     (INT64_C(5) * 1000000000) /* The pause after the first failure. */
 #define TARGETS_PAUSE_MAX_NS (INT64_C(300) * 1000000000)
 /* After this many failures, the following notification is tried too. */
-#define TARGETS_TRIES        5
+#define TARGETS_TRIES        DELIVERY_TRIES
 /* If a cursor is damaged, the notifications of this recent period are sent again. */
 #define TARGETS_REPEAT_NS    (INT64_C(86400) * 1000000000)
 
@@ -37,16 +40,17 @@ struct vigild;
 
 struct notify_target {
 	struct vigild *d;
-	bool is_command;
-	const char *where;     /* The command or the URL. */
-	unsigned number;       /* Position among the options of the same kind, starting at 1. */
+	const struct receiver *receiver;
+	bool is_option;        /* True for --notify and --webhook. */
+	unsigned number;       /* Position among the targets of the same kind, starting at 1. */
 	char name[16];         /* Name of the target's cursor. */
 	struct cursor *cursor; /* NULL if saving the cursor has failed and it must be reopened. */
 	/* Sequence number of the last notification that was delivered or skipped. */
 	uint64_t delivered;
 	/* When to retry saving an outdated cursor, or 0 if the saved cursor is up to date. */
 	int64_t save_after_ns;
-	uint32_t tries; /* Number of failed attempts to deliver the next notification. */
+	uint32_t tries;       /* Number of failed attempts to deliver the next notification. */
+	size_t requests_done; /* The progress of that notification, as in struct alert_delivery. */
 	/*
 	 * Sequence number of the notification after the next, if it was delivered out of order.
 	 * Otherwise 0.
@@ -61,6 +65,7 @@ struct notify_target {
 	bool is_lookahead;
 	uint64_t sequence;
 	struct buf message;
+	struct alert_delivery delivery;
 	struct err error;
 	bool has_failed;
 };
@@ -68,12 +73,14 @@ struct notify_target {
 struct targets {
 	struct notify_target list[TARGETS_MAX];
 	size_t count;
+	struct receiver_list options, file; /* The receivers from the options and from the file. */
+	const char *file_option;            /* The argument of --receivers, or NULL. */
 	uint64_t failures;
 	atomic_bool stop;
 };
 
-/* Adds a target from the command line.  Returns false if there are too many. */
-bool targets_add(struct targets *t, bool is_command, const char *where);
+/* Creates a target for each receiver in t->options and t->file.  Fails with E2BIG. */
+int targets_init(struct targets *t, struct err *e);
 /* Opens the cursors of the targets.  A new target does not receive earlier notifications. */
 int targets_open(struct vigild *d, struct err *e);
 /*

@@ -1,6 +1,5 @@
 #include "net/httpc_curl.h"
 
-#include <curl/curl.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -9,6 +8,7 @@
 
 #include "base/count.h"
 #include "base/text.h"
+#include "net/httpc_curl_impl.h"
 #include "net/httpc_dial.h"
 #include "os/clock.h"
 #include "os/dynamic.h"
@@ -20,23 +20,6 @@
  * http.c.
  */
 #define BODY_MAX (UINT64_C(1) << 20)
-
-/*
- * Pointers to the libcurl functions that we use.  libcurl's header is included only for types and
- * constants.
- */
-struct httpc_curl {
-	void *lib;
-	CURL *easy;
-	__typeof__(curl_easy_init) *init;
-	__typeof__(curl_easy_cleanup) *cleanup;
-	__typeof__(curl_easy_reset) *reset;
-	__typeof__(curl_easy_setopt) *set;
-	__typeof__(curl_easy_perform) *perform;
-	__typeof__(curl_easy_getinfo) *get;
-	__typeof__(curl_slist_append) *append;
-	__typeof__(curl_slist_free_all) *free_all;
-};
 
 static bool load_libcurl(struct httpc_curl *k)
 {
@@ -62,7 +45,7 @@ struct httpc_curl *httpc_curl_open(struct err *e)
 		return err_set(e, ENOMEM, "out of memory"), NULL;
 	if (!load_libcurl(k)) {
 		err_set(e, ENOTSUP,
-		        "https, proxies and redirects need libcurl (Debian's libcurl4), "
+		        "https, mail, proxies and redirects need libcurl (Debian's libcurl4), "
 		        "which cannot be loaded%s",
 		        linux_is_static() ? " by this static program: use one that was built for "
 		                            "this system"

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -261,12 +262,17 @@ static bool echoes_any_secret(const struct post_request *p, const struct destina
 static int check_reply(struct post_request *p, const struct destination *d,
                        const struct http_in *reply, struct err *e)
 {
+	const struct span wait = http_in_header(reply, "Retry-After");
 	struct span text = remote_reply_text(reply);
 
 	p->is_reply_secret = (text.len > 0 && rejects_credentials(p, d)) ||
 	                     echoes_any_secret(p, d, http_in_body(reply));
 	if (p->status >= 200 && p->status < 300)
 		return 0;
+	if (wait.len > 0)
+		snprintf(p->retry_after, sizeof(p->retry_after), "%.*s", (int)wait.len, wait.p);
+	if (p->error_body != NULL)
+		buf_add(p->error_body, http_in_body(reply).p, http_in_body(reply).len);
 	if (p->is_reply_secret)
 		text = span_str("(the reply is not shown, because it may contain a secret)");
 	return err_set(e, EIO, "the server replied %u %s: %.*s", p->status, http_reason(p->status),
@@ -367,6 +373,7 @@ int post_send(struct post_request *p, struct err *e)
 	int r = destination_init(&d, p->url, e);
 
 	p->status = 0;
+	p->retry_after[0] = '\0';
 	if (r == 0) {
 		put_target(&target, &d, p->path);
 		r = buf_ok(&target, e);

@@ -43,10 +43,15 @@ struct post_request {
 
 	/* Buffer that receives the body of a 2xx reply, or NULL to discard the body. */
 	struct buf *reply_body;
+	/*
+	 * Buffer that receives the body of any other reply, or NULL.  The body may hold a secret.
+	 */
+	struct buf *error_body;
 
 	unsigned status; /* Result: the HTTP status of the reply, or 0 if there was no reply. */
 	/* Result: the reply body may contain a secret, and must not be shown. */
 	bool is_reply_secret;
+	char retry_after[40]; /* Result: the Retry-After header of an error reply, or "". */
 };
 
 /*

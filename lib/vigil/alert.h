@@ -43,6 +43,7 @@ struct alert {
 	 * so that users see it.
 	 */
 	bool is_recovered;
+	bool is_unreported; /* True for the resolution of an alert that was never sent. */
 	int64_t since_ns;
 	int64_t resolved_ns; /* When the incident was resolved, or 0 while it is open. */
 };
