@@ -113,7 +113,7 @@ static int check_receiver_values(const struct receiver *r, struct err *e)
 		const struct span bot = span_cut(&address, ':');
 
 		if (!is_made_of(bot, "0123456789") || !is_made_of(address, ALPHANUMERICS "-_"))
-			return err_set(e, EINVAL, "the bot token must have the form NUMBER:SECRET");
+			return err_set(e, EINVAL, "the bot token must look like 123456:AbCd");
 	}
 	return 0;
 }

@@ -19,7 +19,7 @@ raftctl wal check
 span tree|tally push|tally show
 sagarun check|sagarun graph|sagarun list|sagarun log|sagarun plan|sagarun status|sagarun test
 shoal doctor|shoal jobs|shoal status
-vigil crontab|vigil log|vigil ls|vigil show|vigil top
+vigil crontab|vigil log|vigil ls|vigil notify|vigil show|vigil top
 '
 
 # The verbs that the suites have: what stands between the commas of a test's name.
