@@ -219,6 +219,19 @@ static const char *find_existing_queue(struct span names, const struct receiver_
 	return replaced;
 }
 
+/* Removes what a killed check has left.  No message is being added, because we hold the store. */
+static void remove_temporary_files(int queue)
+{
+	struct buf names = {0};
+	struct err ignored;
+
+	(void)file_list(&io_os, queue, &names, &ignored);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);)
+		if (strstr(name, ".tmp.") != NULL)
+			(void)io_os.unlinkat(queue, name);
+	buf_done(&names);
+}
+
 int pending_open_queue(int pending, const struct receiver_list *all, const struct receiver *r,
                        struct err *e)
 {
@@ -237,6 +250,8 @@ int pending_open_queue(int pending, const struct receiver_list *all, const struc
 	         io_os.renameat(pending, existing, pending, name) < 0)
 		result = err_sys(e, "rename '%s'", existing);
 	queue = result == 0 ? untrusted_open_dir(&io_os, pending, name, e) : -1;
+	if (queue >= 0)
+		remove_temporary_files(queue);
 	/* The rate limit and the progress of the replaced receiver do not apply to the new one. */
 	if (queue >= 0 && existing != NULL && !queue_has_hash_of(existing, r))
 		pending_write_status(queue, &(const struct queue_status){0});

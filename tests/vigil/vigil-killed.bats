@@ -83,6 +83,20 @@ is_once() {
 	killed_at_each_call
 }
 
+@test "vigil check, with a receiver" {
+	world() {
+		(umask 077 && echo 'command cat >>inbox' >receivers)
+		! vigil run bad -- false
+	}
+	victim() { vigil check --no-host --receivers receivers; }
+	promise() {
+		# A delivery that outlives the killed check keeps its queue locked for a moment.
+		until victim && [ -z "$(vigil notify --json)" ]; do :; done
+		grep -q '^bad on .* failed' inbox
+	}
+	killed_at_each_call
+}
+
 @test "vigil check, for a server" {
 	VIGIL_STORE=$PWD/server vigil serve --listen 127.0.0.1:0 --port-file port 2>served 3>&- &
 	servers+=($!)
