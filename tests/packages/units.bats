@@ -67,6 +67,15 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[ "$output" = "<--check> $PWD/own-key" ]
 }
 
+@test "vigil gets the receivers file if it exists" {
+	export OPTIONS=VIGIL_RECEIVERS CREDENTIALS_DIRECTORY=$PWD
+	echo none >receivers
+	run -1 "$top/share/systemd/unit" vigil printenv
+	echo 'command true' >receivers
+	run -0 "$top/share/systemd/unit" vigil printenv
+	[ "$output" = "$PWD/receivers" ]
+}
+
 @test "the units are valid, and systemd-analyze rates the daemons as well sandboxed" {
 	local name score
 	needs systemd-analyze
