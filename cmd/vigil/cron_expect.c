@@ -12,6 +12,7 @@
 #include "cron_store.h"
 #include "os/clock.h"
 #include "os/rand.h"
+#include "schedule_zone.h"
 #include "vigil.h"
 
 #define MINUTE_NS (60 * CLOCK_NS_PER_SEC)
@@ -254,7 +255,7 @@ static int64_t job_line_grace_ns(const struct job_line *l, const char *every, in
 		return l->grace_ns;
 	if (*every != '\0' && strcmp(every, "@reboot") != 0)
 		(void)schedule_read(every, &s, &ignored);
-	return schedule_grace_ns(&s, due_ns - 1, clock_utc_offset_s);
+	return schedule_grace_ns(&s, due_ns - 1, schedule_zone(&s));
 }
 
 static int add_scheduled_record(struct crontab_sync *x, const struct job_line *l, const char *every,
@@ -278,9 +279,10 @@ static int add_scheduled_record(struct crontab_sync *x, const struct job_line *l
  */
 static int64_t first_due_ns(const struct job_line *l, int64_t after_ns)
 {
-	const int64_t due_ns = schedule_due_ns(&l->when, after_ns, clock_utc_offset_s);
+	schedule_east *const east = schedule_zone(&l->when);
+	const int64_t due_ns = schedule_due_ns(&l->when, after_ns, east);
 
-	return l->is_delayed ? schedule_next_ns(&l->when, due_ns, clock_utc_offset_s) : due_ns;
+	return l->is_delayed ? schedule_next_ns(&l->when, due_ns, east) : due_ns;
 }
 
 static bool job_matches_line(const struct job_entry *job, const struct job_line *l)

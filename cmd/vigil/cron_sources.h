@@ -55,6 +55,9 @@ struct cron_timer {
 	 */
 	struct buf when;
 	struct buf command;
+	bool is_calendar; /* True if `when` comes from OnCalendar=. */
+	/* The grace period that covers the timer's delay, or 0 if it starts on time. */
+	int64_t grace_minutes;
 };
 
 struct cron_sources {

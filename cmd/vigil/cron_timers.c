@@ -13,8 +13,9 @@
 #include "os/file.h"
 #include "vigil/unit_file.h"
 
-#define TIMERS_MAX 5000
-#define DIRS_MAX   8
+#define TIMERS_MAX         5000
+#define DIRS_MAX           8
+#define DEFAULT_ACCURACY_S 60
 
 /* The directories that contain units, with the highest priority first. */
 struct unit_dirs {
@@ -105,10 +106,11 @@ static bool is_unit_masked(const struct unit_dirs *d, const char *unit)
 	return false;
 }
 
-static void put_timer_schedule(struct buf *ret, struct span text)
+static void set_timer_schedule(struct cron_timer *t, struct span text)
 {
 	static const char *const keys[] = {"OnCalendar", "OnUnitActiveSec", "OnUnitInactiveSec",
 	                                   "OnBootSec",  "OnStartupSec",    "OnActiveSec"};
+	struct buf *ret = &t->when;
 
 	for (size_t i = 0; i < COUNT(keys) && ret->len == 0; i++) {
 		struct buf value = {0};
@@ -116,10 +118,25 @@ static void put_timer_schedule(struct buf *ret, struct span text)
 		unit_file_get(&value, text, "Timer", keys[i]);
 		if (value.len > 0 && i > 0)
 			buf_printf(ret, "%s=", keys[i]);
+		t->is_calendar = i == 0;
 		buf_add(ret, value.data, value.len);
 		buf_done(&value);
 	}
 	buf_add_char(ret, '\0');
+}
+
+/*
+ * systemd may start a timer later than its schedule by the sum of two settings.  Returns that sum
+ * plus a minute for the start itself, or 0 if the sum is no more than systemd's default.
+ */
+static int64_t timer_grace_minutes(struct span text)
+{
+	int64_t random_s = 0, accuracy_s = DEFAULT_ACCURACY_S;
+
+	(void)unit_file_get_seconds(text, "Timer", "RandomizedDelaySec", &random_s);
+	(void)unit_file_get_seconds(text, "Timer", "AccuracySec", &accuracy_s);
+	return random_s + accuracy_s > DEFAULT_ACCURACY_S ? (random_s + accuracy_s + 59) / 60 + 1
+	                                                  : 0;
 }
 
 static void add_systemd_timer(struct cron_sources *s, const struct unit_dirs *d, const char *unit)
@@ -129,7 +146,8 @@ static void add_systemd_timer(struct cron_sources *s, const struct unit_dirs *d,
 	struct buf service = {0};
 
 	read_unit_text(d, unit, &text);
-	put_timer_schedule(&t.when, buf_span(&text));
+	set_timer_schedule(&t, buf_span(&text));
+	t.grace_minutes = t.is_calendar ? timer_grace_minutes(buf_span(&text)) : 0;
 	unit_file_get(&service, buf_span(&text), "Timer", "Unit");
 	if (service.len == 0)
 		buf_printf(&service, "%.*s.service", (int)(strlen(unit) - strlen(".timer")), unit);

@@ -1,6 +1,7 @@
 /* vigil crontab: lists the jobs that are not monitored, or prints a crontab in which they are. */
 #include "vigil/crontab.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/json_out.h"
@@ -9,6 +10,7 @@
 #include "cron_sources.h"
 #include "cron_warn.h"
 #include "cron_wrap.h"
+#include "schedule_zone.h"
 #include "tool/out.h"
 #include "tool/table.h"
 #include "vigil/job_names.h"
@@ -41,6 +43,7 @@ struct found_job {
 	struct span when;
 	const char *name;
 	struct span command;
+	const char *grace; /* The value for --grace that a timer needs, or NULL. */
 };
 
 static void print_found_job_json(const struct found_job *j)
@@ -54,6 +57,8 @@ static void print_found_job_json(const struct found_job *j)
 	if (j->user.len > 0)
 		json_add_span(&b, "user", j->user);
 	json_add_span(&b, "when", j->when);
+	if (j->grace != NULL)
+		json_add_str(&b, "grace", j->grace);
 	json_add_str(&b, "name", j->name);
 	json_add_span(&b, "command", j->command);
 	buf_add_char(&b, '}');
@@ -86,6 +91,7 @@ static void list_found_job(struct job_list *l, const struct found_job *j)
 {
 	static const char *const heading[] = {"WHERE", "WHEN", "JOB", "COMMAND"};
 	struct buf where = {0};
+	struct buf when = {0};
 
 	if (l->as_json) {
 		print_found_job_json(j);
@@ -99,10 +105,14 @@ static void list_found_job(struct job_list *l, const struct found_job *j)
 	if (j->line > 0)
 		buf_printf(&where, ":%zu", j->line);
 	table_add(&l->table, where.data, where.len);
-	add_collapsed_cell(&l->table, j->when, SIZE_MAX);
+	buf_add(&when, j->when.p, j->when.len);
+	if (j->grace != NULL)
+		buf_printf(&when, " (--grace %s)", j->grace);
+	add_collapsed_cell(&l->table, buf_span(&when), SIZE_MAX);
 	table_add_str(&l->table, j->name);
 	add_collapsed_cell(&l->table, j->command, SHOWN_MAX);
 	buf_done(&where);
+	buf_done(&when);
 }
 
 /*
@@ -117,8 +127,8 @@ static void list_crontab_jobs(struct job_list *l, const struct cron_table *t, bo
 
 	cron_warn_about_schedules(t);
 	while (t->ignored == NULL && crontab_next(&c, &line)) {
-		struct found_job j = {t->where,  line.number, line.user,
-		                      line.when, name,        line.command};
+		struct found_job j = {t->where, line.number,  line.user, line.when,
+		                      name,     line.command, NULL};
 
 		if (!cron_propose_name(&l->names, t, &c, &line, name))
 			continue;
@@ -128,12 +138,33 @@ static void list_crontab_jobs(struct job_list *l, const struct cron_table *t, bo
 	}
 }
 
+static void warn_about_timer_schedule(const struct cron_timer *t)
+{
+	struct schedule s;
+	struct err e;
+
+	if (schedule_zone_read(t->when.data, &s, &e) < 0)
+		tool_warn("%s: vigil cannot use this schedule: %s", t->unit, e.msg);
+	else
+		schedule_zone_warn_if_over(&s, t->unit, t->when.data);
+}
+
+static void format_minutes(char *ret, size_t size, long long minutes)
+{
+	if (minutes < 60)
+		snprintf(ret, size, "%lldm", minutes);
+	else
+		snprintf(ret, size, "%lldh%lldm", minutes / 60, minutes % 60);
+}
+
 static void list_timer_job(struct job_list *l, const struct cron_timer *t)
 {
 	/* The name is based on the unit without its suffix, such as "certbot" for certbot.timer. */
 	const struct span stem = {t->unit, strlen(t->unit) - strlen(".timer")};
 	char name[JOB_NAMES_LEN_MAX + 1];
+	char grace[48];
 	struct found_job j = {.where = t->unit,
+	                      .grace = t->grace_minutes > 0 ? grace : NULL,
 	                      .when = span_str(t->when.data),
 	                      .name = name,
 	                      .command = span_str(t->command.data)};
@@ -141,6 +172,9 @@ static void list_timer_job(struct job_list *l, const struct cron_timer *t)
 
 	if (crontab_is_monitored(j.command, NULL))
 		return;
+	if (t->is_calendar)
+		warn_about_timer_schedule(t);
+	format_minutes(grace, sizeof(grace), t->grace_minutes);
 	l->names.user = span_str("root");
 	if (job_names_make(&l->names, stem, j.when, name, &e) < 0)
 		tool_die(TOOL_OSERR, &e);

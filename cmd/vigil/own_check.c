@@ -16,6 +16,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/untrusted.h"
+#include "schedule_zone.h"
 #include "user_view.h"
 #include "vigil.h"
 
@@ -51,7 +52,7 @@ static int postpone_job_due_time(struct collector *c, const struct job_entry *jo
 	r.every = span_str(job->every);
 	r.grace_ns = job->grace_ns;
 	r.fails = job->fails;
-	r.due_ns = schedule_due_ns(&schedule, c->now_ns, clock_utc_offset_s);
+	r.due_ns = schedule_due_ns(&schedule, c->now_ns, schedule_zone(&schedule));
 	return r.due_ns == SCHEDULE_NEVER ? 0 : handover_add_record(c, r, e);
 }
 

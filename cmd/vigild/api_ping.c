@@ -157,7 +157,7 @@ static bool parse_schedule_params(struct ping_request *q)
 	if (ping_job_get_text(&q->r, "every", every, sizeof(every)) < 0 ||
 	    ping_job_get_text(&q->r, "grace", grace, sizeof(grace)) < 0)
 		return false;
-	if ((every[0] != '\0' && ping_set_every(s, every, &e) < 0) ||
+	if ((every[0] != '\0' && ping_job_set_every(s, every, &e) < 0) ||
 	    (grace[0] != '\0' && ping_set_grace(s, grace, &e) < 0)) {
 		api_reply_text(q->r.call, 400, e.msg);
 		return false;
@@ -192,6 +192,8 @@ static void parse_zone_param(struct ping_request *q)
 	if (r < 0)
 		snprintf(q->waiting->warning, sizeof(q->waiting->warning), "tz is ignored: %s",
 		         e.msg);
+	else if (ping_job_check_future(c, &e) < 0)
+		snprintf(q->waiting->warning, sizeof(q->waiting->warning), "every: %s", e.msg);
 	buf_done(&name);
 }
 

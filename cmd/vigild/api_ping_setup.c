@@ -54,12 +54,14 @@ static bool parse_ping_settings(const struct api_request *r, struct ping_context
 	/* A job that was created before the server had defaults has no grace period. */
 	if (s->every[0] == '\0' && s->grace_ns == 0 && every[0] != '\0')
 		s->grace_ns = vigild_of(r)->ping_defaults.grace_ns;
-	if (every[0] != '\0' && ping_set_every(s, every, &e) < 0)
+	if (every[0] != '\0' && ping_job_set_every(s, every, &e) < 0)
 		wrong = "every";
 	else if (grace[0] != '\0' && ping_set_grace(s, grace, &e) < 0)
 		wrong = "grace";
 	else if (ping_job_set_zone(c, consul_query_has(&r->query, "tz") ? zone : s->zone, &e) < 0)
 		wrong = "tz";
+	if (wrong == NULL && every[0] != '\0' && ping_job_check_future(c, &e) < 0)
+		wrong = "every";
 	if (wrong != NULL)
 		api_reply_textf(r->call, 400, "%s: %s", wrong, e.msg);
 	return wrong == NULL;

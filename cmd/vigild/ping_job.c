@@ -1,17 +1,12 @@
 #include "ping_job.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "os/clock.h"
-#include "os/file.h"
-#include "vigil/zone.h"
+#include "vigil/zone_file.h"
 #include "vigild.h"
-
-#define ZONE_DIR "/usr/share/zoneinfo"
 
 bool ping_job_find(const struct api_request *r, struct span name, struct ping_context *ret)
 {
@@ -62,10 +57,7 @@ struct span ping_job_unknown_param(struct span query, const char *const *known)
  * The currently loaded zone.  It is global because a schedule_east function has no argument for a
  * zone.  Only the event loop's thread uses it.
  */
-static struct {
-	struct buf file;
-	struct zone zone;
-} loaded;
+static struct zone_file loaded;
 
 static int64_t east_of_loaded_zone(int64_t wall_ns)
 {
@@ -75,40 +67,61 @@ static int64_t east_of_loaded_zone(int64_t wall_ns)
 /*
  * Reads a zone file.  This is done for each request, so that an update of tzdata needs no restart.
  */
-static int load_zone_file(const char *name, struct buf *file, struct zone *ret, struct err *e)
+static int load_zone_file(struct zone_file *f, const char *name, struct err *e)
 {
-	const char *dir = tool_env("TZDIR");
-	char path[PATH_MAX];
+	return name[0] != '\0' ? zone_file_load(f, tool_env("TZDIR"), name, e) : 0;
+}
 
-	if (strlen(name) > RECORD_ZONE_MAX || !zone_is_name(span_str(name)))
-		return err_set(e, EINVAL, "expected a time zone name such as Europe/Berlin");
-	if (strcmp(name, "UTC") == 0)
-		return 0;
-	snprintf(path, sizeof(path), "%s/%s", dir != NULL ? dir : ZONE_DIR, name);
-	if (file_read(AT_FDCWD, path, ZONE_FILE_MAX, file, e) < 0)
-		return err_set(
-		    e, EINVAL,
-		    "the server cannot read the time zone '%s': check the name, and that "
-		    "tzdata is installed",
-		    name);
-	if (zone_read(buf_span(file), ret, e) < 0)
-		return err_wrap(e, "'%s'", name);
+static int check_zone_exists(const char *name, struct err *e)
+{
+	struct zone_file f = {0};
+	const int r = load_zone_file(&f, name, e);
+
+	zone_file_done(&f);
+	return r;
+}
+
+static struct schedule stored_schedule(const struct ping_settings *settings)
+{
+	struct schedule s = {0};
+	struct err ignored;
+
+	(void)schedule_read(settings->every, &s, &ignored);
+	return s;
+}
+
+int ping_job_set_every(struct ping_settings *s, const char *text, struct err *e)
+{
+	struct ping_settings changed = *s;
+	struct schedule schedule;
+
+	if (ping_set_every(&changed, text, e) < 0)
+		return -1;
+	schedule = stored_schedule(&changed);
+	if (check_zone_exists(schedule.calendar.zone, e) < 0)
+		return -1;
+	*s = changed;
 	return 0;
 }
 
 int ping_job_set_zone(struct ping_context *c, const char *name, struct err *e)
 {
-	struct buf file = {0};
-	struct zone zone = {0};
+	const struct schedule s = stored_schedule(&c->settings);
+	const char *used = s.calendar.zone[0] != '\0' ? s.calendar.zone : name;
 
-	if (name[0] != '\0' && load_zone_file(name, &file, &zone, e) < 0) {
-		buf_done(&file);
+	if ((used != name && check_zone_exists(name, e) < 0) ||
+	    load_zone_file(&loaded, used, e) < 0)
 		return -1;
-	}
-	buf_done(&loaded.file);
-	loaded.file = file;
-	loaded.zone = zone;
-	c->east = name[0] != '\0' ? east_of_loaded_zone : clock_utc_offset_s;
+	c->east = used[0] != '\0' ? east_of_loaded_zone : clock_utc_offset_s;
 	memmove(c->settings.zone, name, strlen(name) + 1);
+	return 0;
+}
+
+int ping_job_check_future(const struct ping_context *c, struct err *e)
+{
+	const struct schedule s = stored_schedule(&c->settings);
+
+	if (schedule_is_over(&s, c->now_ns, c->east))
+		return err_set(e, EINVAL, "'%s' " SCHEDULE_IS_OVER, c->settings.every);
 	return 0;
 }

@@ -25,10 +25,17 @@ int ping_job_get_text(const struct api_request *r, const char *name, char *to, s
  */
 struct span ping_job_unknown_param(struct span query, const char *const *known);
 
+/* Works like ping_set_every(), but also fails if the schedule names an unknown time zone. */
+int ping_job_set_every(struct ping_settings *s, const char *text, struct err *e);
+
 /*
  * Sets the time zone in c->settings and c->east.  "" means the server's zone.  A failure changes
- * nothing.  Only one zone is loaded at a time, so c->east is valid only until the next call.
+ * nothing.  Only one zone is loaded at a time, so c->east is valid only until the next call.  A
+ * zone in the schedule takes precedence for c->east, so set the schedule first.
  */
 int ping_job_set_zone(struct ping_context *c, const char *name, struct err *e);
+
+/* Fails if the job has a calendar schedule that matches no time in the future. */
+int ping_job_check_future(const struct ping_context *c, struct err *e);
 
 #endif

@@ -7,6 +7,8 @@
 #include "base/id.h"
 #include "base/text.h"
 
+#define CRON_FIELDS 5
+
 static const char hidden_uuid[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
 
 /*
@@ -85,19 +87,56 @@ enum ping_form ping_guess_form(struct span path)
 	return PING_BY_SLUG;
 }
 
+/* Consumes a blank as it is written in a query. */
+static bool take_encoded_blank(struct span *s)
+{
+	const struct span head = {s->p, s->len < 3 ? s->len : 3};
+
+	if (*s->p != '+' && !span_is(head, span_str("%20")) && !span_is(head, span_str("%09")))
+		return false;
+	span_take(s, *s->p == '+' ? 1 : 3);
+	return true;
+}
+
+static bool contains_text(struct span s, const char *text)
+{
+	return memmem(s.p, s.len, text, strlen(text)) != NULL;
+}
+
 /*
- * Returns true if the query ends in an every= value with encoded blanks, which means cron fields.
- * A following "/N" is then a cron step and not an exit status.
+ * Returns true if a "/N" after the query is a step of its last parameter every=, and not an exit
+ * status.  This is so after the five fields of cron, and after a word of a calendar expression with
+ * a wildcard or a range.  After a plain time such as 02:00, a step would be valid too, but reading
+ * "/1" as a step would turn a failure into a success.
  */
-static bool ends_in_cron_fields(struct span query)
+static bool ends_before_step(struct span query)
 {
 	const char *amp = memrchr(query.p, '&', query.len);
-	const char *last = amp != NULL ? amp + 1 : query.p;
-	size_t len = query.len - (size_t)(last - query.p);
+	struct span rest = query, word = {query.p, 0};
+	size_t words = 0;
+	bool is_list;
 
-	return len > strlen("every=") && memcmp(last, "every=", strlen("every=")) == 0 &&
-	       (memchr(last, '+', len) != NULL || memmem(last, len, "%20", 3) != NULL ||
-	        memmem(last, len, "%09", 3) != NULL);
+	span_take(&rest, amp != NULL ? (size_t)(amp + 1 - query.p) : 0);
+	if (!span_is(span_cut(&rest, '='), span_str("every")))
+		return false;
+	is_list = rest.len > 0 && (contains_text(rest, ";") || contains_text(rest, "%3B") ||
+	                           contains_text(rest, "%3b"));
+	for (bool is_new_word = true; rest.len > 0;) {
+		if (take_encoded_blank(&rest)) {
+			is_new_word = true;
+			continue;
+		}
+		if (is_new_word) {
+			word = rest;
+			words++;
+		}
+		is_new_word = false;
+		span_take(&rest, 1);
+	}
+	if (words == CRON_FIELDS && !is_list)
+		return true;
+	return contains_text(word, "*") || contains_text(word, "%2A") ||
+	       contains_text(word, "%2a") || contains_text(word, "..");
 }
 
 static void split_action_from_query(struct ping *p)
@@ -109,7 +148,7 @@ static void split_action_from_query(struct ping *p)
 		return;
 	before = (struct span){p->query.p, (size_t)(slash - p->query.p)};
 	word = (struct span){slash + 1, p->query.len - before.len - 1};
-	if (word.len == 0 || (word.p[0] <= '9' && ends_in_cron_fields(before)))
+	if (word.len == 0 || (word.p[0] <= '9' && ends_before_step(before)))
 		return;
 	if (parse_ping_action(word, p))
 		p->query = before;

@@ -239,13 +239,24 @@ static int parse_period_schedule(const char *text, struct schedule *ret, struct 
 
 	if (text_duration_ns(text, &ns, e) < 0)
 		return err_set(e, e->code,
-		               "'%.*s' is neither a duration such as 24h or 30m nor a quoted cron "
-		               "schedule such as '0 2 * * *'",
+		               "'%.*s' is neither a duration such as 24h, a quoted cron schedule "
+		               "such as '0 2 * * *', nor a calendar expression such as daily or "
+		               "'Mon 02:00'",
 		               MAX_SHOWN, text);
 	if (ns < TEXT_NS_PER_S || ns > (uint64_t)SCHEDULE_PERIOD_MAX_NS)
 		return err_set(e, ERANGE, "'%.*s' is not between a second and ten years", MAX_SHOWN,
 		               text);
 	*ret = (struct schedule){.kind = SCHEDULE_PERIOD, .period_ns = (int64_t)ns};
+	return 0;
+}
+
+static int parse_calendar_schedule(const char *text, struct schedule *ret, struct err *e)
+{
+	struct schedule s = {.kind = SCHEDULE_CALENDAR};
+
+	if (calendar_read(text, &s.calendar, e) < 0)
+		return -1;
+	*ret = s;
 	return 0;
 }
 
@@ -260,6 +271,8 @@ int schedule_read(const char *text, struct schedule *ret, struct err *e)
 		*ret = (struct schedule){.kind = SCHEDULE_NONE};
 		return 0;
 	}
+	if (calendar_has_syntax(text))
+		return parse_calendar_schedule(text, ret, e);
 	if (*text == '@')
 		return parse_cron_nickname(text, ret, e);
 	if (strpbrk(text, BLANKS) == NULL && strchr(text, '*') == NULL)

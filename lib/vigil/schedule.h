@@ -6,6 +6,7 @@
  *
  *	24h, 1h30m, 90        a duration (base/text.h), counted from the last start
  *	'0 2 * * *'           the five fields of crontab(5) in one word, or @daily and so on
+ *	'Mon..Fri 02:00'      calendar expressions of systemd (calendar.h), or daily and so on
  *	@reboot               once after each boot
  *	''                    no schedule: the job is never late
  *
@@ -19,6 +20,9 @@
  * first of two repeated hours, and right after the jump if its time was skipped.  After a longer
  * jump, all jobs follow the new time.
  *
+ * A calendar expression follows systemd instead: a time that is skipped does not match, and a time
+ * that is repeated matches once.  If it names a zone, the caller must pass that zone.
+ *
  * Local time is that of the host on which cron runs.  A TZ variable in a crontab affects only the
  * command.  A server whose hosts are in several time zones gets the due times from the hosts.
  */
@@ -31,18 +35,22 @@
 
 #include "base/err.h"
 #include "base/span.h"
+#include "vigil/calendar.h"
 
 #define SCHEDULE_TEXT_MAX      100
 #define SCHEDULE_CRON_MAX      1000 /* Longest schedule in a crontab line, in bytes. */
 #define SCHEDULE_NO_DATE       EDOM
 #define SCHEDULE_PERIOD_MAX_NS (INT64_C(3660) * 86400 * 1000000000) /* Ten years. */
 #define SCHEDULE_NEVER         INT64_MAX
+/* The message for schedule_is_over(), which follows the text of the schedule. */
+#define SCHEDULE_IS_OVER       "matches no time in the future, so the job will never be late"
 
 enum schedule_kind {
 	SCHEDULE_NONE, /* No schedule.  A zeroed struct schedule has this kind. */
 	SCHEDULE_PERIOD,
 	SCHEDULE_FIELDS,
 	SCHEDULE_REBOOT,
+	SCHEDULE_CALENDAR,
 };
 
 struct schedule {
@@ -56,8 +64,15 @@ struct schedule {
 	uint8_t weekdays;
 	/* If true, a day must match both `days` and `weekdays`.  If false, either is enough. */
 	bool both_days;
-	bool is_wild; /* True if the minute or hour field begins with '*'. */
+	bool is_wild;             /* True if the minute or hour field begins with '*'. */
+	struct calendar calendar; /* The expressions of SCHEDULE_CALENDAR, and otherwise zeroed. */
 };
+
+/* Returns true if the starts are times of day, which do not depend on the previous start. */
+static inline bool schedule_has_fixed_times(const struct schedule *s)
+{
+	return s->kind == SCHEDULE_FIELDS || s->kind == SCHEDULE_CALENDAR;
+}
 
 /*
  * A time zone: returns how many seconds local time is ahead of UTC at wall_ns, like
@@ -89,6 +104,9 @@ int schedule_read_cron(struct span when, struct schedule *ret,
  */
 int64_t schedule_next_ns(const struct schedule *s, int64_t after_ns, schedule_east *east);
 
+/* Returns true for a calendar schedule that has no start after now_ns. */
+bool schedule_is_over(const struct schedule *s, int64_t now_ns, schedule_east *east);
+
 /*
  * Returns the default grace period for the next start after after_ns.  It is a tenth of the time
  * between two starts (the shorter of the next two intervals), and at least a minute.  For periods
@@ -98,7 +116,8 @@ int64_t schedule_grace_ns(const struct schedule *s, int64_t after_ns, schedule_e
 
 /*
  * Returns the next due time of a job that started at begun_ns.  A start up to ten seconds before a
- * scheduled time counts as the start for that time, to allow for clock corrections.
+ * scheduled time counts as the start for that time, to allow for clock corrections.  A calendar
+ * time in a repeated hour is due in the second pass, because systemd may choose either pass.
  */
 int64_t schedule_due_ns(const struct schedule *s, int64_t begun_ns, schedule_east *east);
 
@@ -111,7 +130,8 @@ int64_t schedule_late_ns(const struct schedule *s, int64_t begun_ns, int64_t gra
 
 /*
  * Returns the longest time between two starts, or 0 if the schedule has no regular starts.  This is
- * used for a host whose time zone is unknown.
+ * used for a host whose time zone is unknown.  A calendar schedule that is limited to certain years
+ * has no such bound, and gives SCHEDULE_PERIOD_MAX_NS.
  */
 int64_t schedule_longest_ns(const struct schedule *s);
 

@@ -163,6 +163,38 @@ static int64_t next_start_by_fields(const struct schedule *s, int64_t after_ns, 
 	return SCHEDULE_NEVER;
 }
 
+/*
+ * Returns the first UTC time after `after` at which the clock shows `local`, or -1 if a jump skips
+ * that local time.  The times are in seconds.
+ */
+static int64_t utc_of_local_time(int64_t local, int64_t after, schedule_east *east)
+{
+	for (int64_t near = local - DAY; near <= local + DAY; near += 2 * DAY) {
+		const int64_t ahead = utc_offset_at(east, near);
+
+		if (local - ahead > after && utc_offset_at(east, local - ahead) == ahead)
+			return local - ahead;
+	}
+	return -1;
+}
+
+static int64_t next_start_by_calendar(const struct calendar *c, int64_t after_ns,
+                                      schedule_east *east)
+{
+	const int64_t after = after_ns < 0 ? -1 : after_ns / NS;
+	int64_t local = after + utc_offset_at(east, after) + 1;
+
+	while ((local = calendar_next_s(c, local)) != CALENDAR_NEVER) {
+		const int64_t utc = utc_of_local_time(local, after, east);
+
+		if (utc >= 0)
+			return utc * NS;
+		/* Local time jumps by whole minutes, so the rest of this minute is skipped too. */
+		local += MINUTE - local % MINUTE;
+	}
+	return SCHEDULE_NEVER;
+}
+
 static int64_t next_start_by_period(const struct schedule *s, int64_t after_ns, schedule_east *east)
 {
 	int64_t next_ns;
@@ -180,8 +212,15 @@ int64_t schedule_next_ns(const struct schedule *s, int64_t after_ns, schedule_ea
 {
 	if (s->kind == SCHEDULE_PERIOD)
 		return next_start_by_period(s, after_ns, east);
+	if (s->kind == SCHEDULE_CALENDAR)
+		return next_start_by_calendar(&s->calendar, after_ns, east);
 	return s->kind == SCHEDULE_FIELDS ? next_start_by_fields(s, after_ns, east)
 	                                  : SCHEDULE_NEVER;
+}
+
+bool schedule_is_over(const struct schedule *s, int64_t now_ns, schedule_east *east)
+{
+	return s->kind == SCHEDULE_CALENDAR && schedule_next_ns(s, now_ns, east) == SCHEDULE_NEVER;
 }
 
 int64_t schedule_grace_ns(const struct schedule *s, int64_t after_ns, schedule_east *east)
@@ -192,23 +231,43 @@ int64_t schedule_grace_ns(const struct schedule *s, int64_t after_ns, schedule_e
 	 * Use the shorter of the next two intervals.  A job for workdays has a long gap after
 	 * Friday, but is still a daily job.
 	 */
-	if (s->kind == SCHEDULE_FIELDS) {
+	if (schedule_has_fixed_times(s)) {
 		int64_t first_ns = schedule_next_ns(s, after_ns, east);
 		int64_t second_ns = schedule_next_ns(s, first_ns, east);
 		int64_t third_ns = schedule_next_ns(s, second_ns, east);
 
 		period_ns = second_ns - first_ns;
-		if (third_ns - second_ns < period_ns && third_ns > second_ns)
+		if (third_ns != SCHEDULE_NEVER && third_ns - second_ns < period_ns)
 			period_ns = third_ns - second_ns;
+		/*
+		 * No interval follows the last start, so use the time until it, but at most a day.
+		 */
+		if (first_ns != SCHEDULE_NEVER && second_ns == SCHEDULE_NEVER)
+			period_ns = after_ns > first_ns - DAY * NS ? first_ns - after_ns : DAY * NS;
+		if (period_ns / 10 > SCHEDULE_PERIOD_MAX_NS)
+			return SCHEDULE_PERIOD_MAX_NS;
 	}
 	return period_ns / 10 > MINUTE * NS ? period_ns / 10 : MINUTE * NS;
 }
 
+/* Returns when the clock shows the local time of at_ns for the last time. */
+static int64_t last_time_with_same_clock(int64_t at_ns, schedule_east *east)
+{
+	const int64_t again = utc_of_local_time(at_ns / NS + east(at_ns), at_ns / NS, east);
+
+	return again >= 0 ? again * NS : at_ns;
+}
+
 int64_t schedule_due_ns(const struct schedule *s, int64_t begun_ns, schedule_east *east)
 {
-	if (s->kind == SCHEDULE_FIELDS && begun_ns < INT64_MAX - EARLY_MAX)
+	int64_t next_ns;
+
+	if (schedule_has_fixed_times(s) && begun_ns < INT64_MAX - EARLY_MAX)
 		begun_ns += EARLY_MAX;
-	return schedule_next_ns(s, begun_ns, east);
+	next_ns = schedule_next_ns(s, begun_ns, east);
+	if (s->kind == SCHEDULE_CALENDAR && next_ns != SCHEDULE_NEVER)
+		return last_time_with_same_clock(next_ns, east);
+	return next_ns;
 }
 
 int64_t schedule_late_ns(const struct schedule *s, int64_t begun_ns, int64_t grace_ns,
@@ -258,6 +317,10 @@ int64_t schedule_longest_ns(const struct schedule *s)
 {
 	int64_t first = -1, last = -1, longest = 0, overnight;
 
+	if (s->kind == SCHEDULE_CALENDAR) {
+		longest = calendar_longest_s(&s->calendar);
+		return longest != CALENDAR_NEVER ? longest * NS : SCHEDULE_PERIOD_MAX_NS;
+	}
 	if (s->kind != SCHEDULE_FIELDS)
 		return s->period_ns;
 	for (int64_t minute = 0; minute < DAY / MINUTE; minute++) {

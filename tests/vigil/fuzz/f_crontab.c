@@ -59,6 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct crontab c = {.has_users = size > 0 && *data == '!'};
 	struct crontab_line line;
 	struct buf value = {0};
+	int64_t seconds;
 	size_t lines = 0;
 
 	if (text == NULL)
@@ -73,6 +74,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			check_job(&c, &line, &names);
 	}
 	unit_file_get(&value, c.text, "Timer", "OnCalendar");
+	CHECK(!unit_file_get_seconds(c.text, "Timer", "AccuracySec", &seconds) || seconds >= 0);
 	buf_done(&value);
 	job_names_done(&names);
 	free(text);

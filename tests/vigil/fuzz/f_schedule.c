@@ -27,6 +27,7 @@ static void check_begins(const struct schedule *s)
 		      next == SCHEDULE_NEVER);
 		at = next;
 	}
+	CHECK(schedule_longest_ns(s) >= 0);
 	CHECK(schedule_next_ns(s, INT64_MAX, summer) == SCHEDULE_NEVER);
 	CHECK(schedule_next_ns(s, INT64_MAX - 1, summer) == SCHEDULE_NEVER);
 }

@@ -108,7 +108,7 @@ static void what_is_refused_says_why(void **state)
 	    {"* * * * * *", "more than"},
 	    {"@Daily", "not one of"},
 	    {"@every 5m", "not one of"},
-	    {"daily", "neither"},
+	    {"often", "neither"},
 	    {"0", "between a second"},
 	    {"99999d", "between a second"},
 	    {"-5m", "neither"},

@@ -38,10 +38,39 @@ static void values_are_those_of_systemd(void **state)
 	expect_setting("[Service]\nExecStart=a \\", "Service", "ExecStart", "a \\");
 }
 
+/* Returns -1 for an invalid value. */
+static int64_t delay_seconds(const char *value)
+{
+	struct buf text = {0};
+	int64_t seconds = -1;
+
+	buf_printf(&text, "[Timer]\nDelay=1\nDelay=%s\n", value);
+	if (!unit_file_get_seconds(buf_span(&text), "Timer", "Delay", &seconds))
+		assert_int_equal(seconds, -1);
+	buf_done(&text);
+	return seconds;
+}
+
+static void time_spans_have_the_units_of_systemd(void **state)
+{
+	static const char *const invalid[] = {"",    "h", "-1", "1e3", "0x10", "5 fortnights",
+	                                      "11y", "."};
+
+	(void)state;
+	assert_int_equal(delay_seconds("6000"), 6000);
+	assert_int_equal(delay_seconds("1h 30min"), 5400);
+	assert_int_equal(delay_seconds("1.5 hours2m"), 5520);
+	assert_int_equal(delay_seconds("1us"), 1);
+	assert_int_equal(delay_seconds("0"), 0);
+	for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+		assert_int_equal(delay_seconds(invalid[i]), -1);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(values_are_those_of_systemd),
+	    cmocka_unit_test(time_spans_have_the_units_of_systemd),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,19 @@
+/* schedule_zone: the time zone in which this host interprets a schedule. */
+#ifndef SHOAL_VIGIL_SCHEDULE_ZONE_H
+#define SHOAL_VIGIL_SCHEDULE_ZONE_H
+
+#include "vigil/schedule.h"
+
+/*
+ * Returns the zone that the schedule names, or else the local zone.  The local zone is also used if
+ * the named zone is no longer installed.  The result is valid until the next call in this module.
+ */
+schedule_east *schedule_zone(const struct schedule *s);
+
+/* Parses a schedule like schedule_read(), and also fails if its zone cannot be loaded. */
+int schedule_zone_read(const char *text, struct schedule *ret, struct err *e);
+
+/* Warns if a calendar schedule matches no time after now.  `subject` begins the message. */
+void schedule_zone_warn_if_over(const struct schedule *s, const char *subject, const char *text);
+
+#endif
