@@ -11,6 +11,7 @@
 #include "base/trace.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "schedule_zone.h"
 #include "store_path.h"
 #include "vigil.h"
 #include "vigil/run_file.h"
@@ -47,8 +48,10 @@ void parse_job_operands(struct job_args *args, const struct opts *o)
 	if (o->operand_count == 1)
 		return;
 	args->every = span_str(o->operands[1]);
-	if (schedule_read(o->operands[1], &args->schedule, &e) < 0)
+	if (schedule_zone_read(o->operands[1], &args->schedule, &e) < 0)
 		tool_usage("%s", e.msg);
+	/* This is only a warning, because the last scheduled run must still take place. */
+	schedule_zone_warn_if_over(&args->schedule, o->operands[0], o->operands[1]);
 }
 
 /*
@@ -72,30 +75,30 @@ struct run_record make_run_begin_record(const struct job_args *args, int64_t now
 	                       .at_ns = now_ns,
 	                       .trace = current_trace_id(),
 	                       .fails = args->fails > 0 ? args->fails : 1};
-	int64_t due_ns = schedule_due_ns(&args->schedule, now_ns, clock_utc_offset_s);
+	schedule_east *const east = schedule_zone(&args->schedule);
+	int64_t due_ns = schedule_due_ns(&args->schedule, now_ns, east);
 
 	if (args->every.len <= RECORD_EVERY_MAX)
 		r.every = args->every;
 	if (due_ns == SCHEDULE_NEVER)
 		return r;
 	r.due_ns = due_ns;
-	r.grace_ns = args->grace_ns >= 0
-	                 ? args->grace_ns
-	                 : schedule_grace_ns(&args->schedule, now_ns, clock_utc_offset_s);
+	r.grace_ns =
+	    args->grace_ns >= 0 ? args->grace_ns : schedule_grace_ns(&args->schedule, now_ns, east);
 	return r;
 }
 
 /*
- * If a run with cron fields has lasted beyond its next due time, the following start is computed
+ * If a run with fixed times has lasted beyond its next due time, the following start is computed
  * from its end.  In all other cases the result is 0.
  */
 int64_t find_next_due_ns(const struct schedule *s, const struct run_record *r)
 {
 	int64_t next_ns;
 
-	if (s->kind != SCHEDULE_FIELDS || r->due_ns == 0 || r->end_ns <= r->due_ns)
+	if (!schedule_has_fixed_times(s) || r->due_ns == 0 || r->end_ns <= r->due_ns)
 		return 0;
-	next_ns = schedule_next_ns(s, r->end_ns, clock_utc_offset_s);
+	next_ns = schedule_next_ns(s, r->end_ns, schedule_zone(s));
 	return next_ns != SCHEDULE_NEVER ? next_ns : 0;
 }
 

@@ -13,6 +13,7 @@
 #include "os/clock.h"
 #include "os/dir_lock.h"
 #include "os/file.h"
+#include "ping_job.h"
 #include "tool/config_file.h"
 #include "tool/log_env.h"
 #include "tool/store/location.h"
@@ -326,7 +327,7 @@ static void parse_vigild_option(void *ctx, struct opts *o, int c)
 		d->silence_ns = opts_duration_ns(o);
 		break;
 	case SERVE_PING_EVERY:
-		if (ping_set_every(&d->ping_defaults, o->arg, &e) < 0)
+		if (ping_job_set_every(&d->ping_defaults, o->arg, &e) < 0)
 			opts_bad(o, "%s", e.msg);
 		break;
 	case SERVE_PING_GRACE:

@@ -13,27 +13,27 @@ static void shift_time_if_set(int64_t *time_ns, int64_t by_ns)
 		*time_ns = jobs_clamp(*time_ns + by_ns, JOBS_TIME_MIN, JOBS_TIME_MAX);
 }
 
-static bool read_cron_fields(struct span every, struct schedule *ret)
+static bool read_fixed_times(struct span every, struct schedule *ret)
 {
 	char text[RECORD_EVERY_MAX + 1];
 	struct err ignored;
 
 	jobs_copy_text(text, sizeof(text), every);
-	return schedule_read(text, ret, &ignored) == 0 && ret->kind == SCHEDULE_FIELDS;
+	return schedule_read(text, ret, &ignored) == 0 && schedule_has_fixed_times(ret);
 }
 
 int64_t job_longest_gap_ns(struct span every)
 {
 	struct schedule s;
 
-	return read_cron_fields(every, &s) ? schedule_longest_ns(&s) : 0;
+	return read_fixed_times(every, &s) ? schedule_longest_ns(&s) : 0;
 }
 
 /*
- * Adjusts a due time for a clock jump.  A due time that comes from cron fields is a time of day, so
- * it stays unless the clock has jumped over it or far back.  In those cases the table cannot
- * compute the next time, as it does not know the host's time zone, and allows the longest gap of
- * the schedule.
+ * Adjusts a due time for a clock jump.  A due time that comes from cron fields or a calendar is a
+ * time of day, so it stays unless the clock has jumped over it or far back.  In those cases the
+ * table cannot compute the next time, as it does not know the host's time zone, and allows the
+ * longest gap of the schedule.
  */
 static void shift_due_time(const struct job_entry *job, int64_t *due_ns, int64_t by_ns,
                            int64_t now_ns)
@@ -42,7 +42,7 @@ static void shift_due_time(const struct job_entry *job, int64_t *due_ns, int64_t
 
 	if (*due_ns == 0)
 		return;
-	if (!read_cron_fields(span_str(job->every), &s)) {
+	if (!read_fixed_times(span_str(job->every), &s)) {
 		shift_time_if_set(due_ns, by_ns);
 	} else if (by_ns > 0 && *due_ns <= now_ns && *due_ns + job->grace_ns > now_ns - by_ns) {
 		const bool catches_up = !s.is_wild && by_ns <= CRON_JUMP_NS;
