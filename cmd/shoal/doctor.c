@@ -250,6 +250,7 @@ static void send_problems_to_vigil(struct part_view views[PARTS_MAX])
 		problems_limit(list);
 		for (size_t k = 0; k < list->count; k++)
 			job_notice_problem(part_problem_id(&views[i], &list->items[k]),
+			                   problem_scope_of_store(views[i].store.data),
 			                   part_problem_text(&views[i], &list->items[k]),
 			                   list->items[k].is_partial);
 	}

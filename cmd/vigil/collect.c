@@ -128,7 +128,9 @@ static int add_run_to_store(struct dir_reading *d, const struct run_found *found
 	struct run_record r;
 
 	complete_run_record(&r, found, c->now_ns);
-	if (job_store_add(c->store, &r, e) < 0) {
+	if (r.job.len == 0 && r.user.len > 0)
+		err_set(e, EINVAL, "only root and the owner of the store may mute the host");
+	if ((r.job.len == 0 && r.user.len > 0) || job_store_add(c->store, &r, e) < 0) {
 		if (e->code != EINVAL)
 			return -1;
 		discard_bad_run_file(d->dir, found->name, e, d);

@@ -16,14 +16,31 @@
 
 #define GROUP_POLL_MS 10
 
+static void track_last_line(struct job_output *o, struct span data)
+{
+	for (const char *c = data.p; c < data.p + data.len; c++) {
+		o->has_line_ended |= *c == '\n';
+		if (o->has_line_ended && (*c == '\n' || *c == '\r' || *c == ' ' || *c == '\t'))
+			continue;
+		if (o->has_line_ended)
+			o->line_len = 0;
+		o->has_line_ended = false;
+		if (o->line_len < sizeof(o->line))
+			o->line[o->line_len++] = *c;
+	}
+}
+
 static void append_to_output_tail(struct relay *r, enum relay_index index, struct span data)
 {
-	struct buf *tail = &container_of(r, struct job_output, relay)->tail;
+	struct job_output *o = container_of(r, struct job_output, relay);
 
-	(void)index;
-	if (tail->len > (size_t)2 * RECORD_OUTPUT_MAX)
-		buf_consume(tail, tail->len - RECORD_OUTPUT_MAX);
-	buf_add(tail, data.p, data.len);
+	if (index == RELAY_OUT && !r->joins && data.len > 0)
+		track_last_line(o, data);
+	if (!o->keeps_tail)
+		return;
+	if (o->tail.len > (size_t)2 * RECORD_OUTPUT_MAX)
+		buf_consume(&o->tail, o->tail.len - RECORD_OUTPUT_MAX);
+	buf_add(&o->tail, data.p, data.len);
 }
 
 static off_t find_write_offset(int fd)
@@ -36,19 +53,26 @@ static off_t find_write_offset(int fd)
 	return lseek(fd, 0, SEEK_CUR);
 }
 
-int job_output_open(struct job_output *o, bool keep, struct err *e)
+int job_output_open(struct job_output *o, bool keep, bool needs_number, struct err *e)
 {
-	*o = (struct job_output){.relay = {.joins = true, .on_data = append_to_output_tail},
-	                         .start = {-1, -1}};
-	for (int i = 0; i < RELAY_STREAMS; i++) {
+	*o =
+	    (struct job_output){.relay = {.joins = !needs_number, .on_data = append_to_output_tail},
+	                        .start = {-1, -1},
+	                        .keeps_tail = keep,
+	                        .has_line_ended = true};
+	if (needs_number)
+		o->relay.stream[RELAY_OUT] = (struct relay_stream){
+		    .mode = RELAY_PASS,
+		    .to = relay_target_of(STDOUT_FILENO) == RELAY_TO_TERMINAL ? STDOUT_FILENO : -1};
+	for (int i = needs_number ? RELAY_ERR : RELAY_OUT; i < RELAY_STREAMS; i++) {
 		const int fd = STDOUT_FILENO + i;
 		const enum relay_target target = keep ? relay_target_of(fd) : RELAY_TO_CLOSED;
 
 		o->relay.stream[i].to = fd;
 		if (target == RELAY_TO_PIPE || target == RELAY_TO_OTHER)
 			o->relay.stream[i].mode = RELAY_PASS;
-		if (target == RELAY_TO_FILE &&
-		    (fd == STDOUT_FILENO || !relay_is_same_target(STDOUT_FILENO, fd)))
+		if (target == RELAY_TO_FILE && (fd == STDOUT_FILENO || needs_number ||
+		                                !relay_is_same_target(STDOUT_FILENO, fd)))
 			o->start[i] = find_write_offset(fd);
 	}
 	return relay_open(&o->relay, e);

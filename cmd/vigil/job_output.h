@@ -4,11 +4,15 @@
  * If the output is a terminal, the command keeps it and nothing is captured.  If it is a regular
  * file, the command writes to it directly, so that it notices a full disk, and the end of the file
  * is read afterwards.  All other output goes through a relay.
+ *
+ * If the job prints a number, its standard output always goes through the relay.  It is passed on
+ * only to a terminal, because cron would mail the number after each run.
  */
 #ifndef SHOAL_CMD_VIGIL_JOB_OUTPUT_H
 #define SHOAL_CMD_VIGIL_JOB_OUTPUT_H
 
 #include "os/proc/command.h"
+#include "vigil/measurement.h"
 
 struct job_output {
 	struct relay relay;
@@ -18,13 +22,20 @@ struct job_output {
 	 */
 	off_t start[RELAY_STREAMS];
 	struct buf tail;
+	bool keeps_tail;
+	/*
+	 * The start of the last line of standard output that is not blank, without leading blanks.
+	 */
+	char line[2 * MEASUREMENT_TEXT_MAX];
+	size_t line_len;
+	bool has_line_ended;
 };
 
 /*
- * Prepares to capture the command's output.  Unless `keep` is true, the command gets both streams
- * unchanged.
+ * Prepares to capture the command's output.  Unless `keep` or needs_number is true, the command
+ * gets both streams unchanged.
  */
-int job_output_open(struct job_output *o, bool keep, struct err *e);
+int job_output_open(struct job_output *o, bool keep, bool needs_number, struct err *e);
 
 /*
  * Reads the remaining output after the command has ended.  Returns the number of a terminating

@@ -90,7 +90,7 @@ static void add_job_state_cell(struct table *t, const struct job_entry *job)
 		buf_printf(&b, "%s: %s",
 		           strcmp(job_state_name(job), "skipped") == 0 ? "" : ", skipped",
 		           skip_reason_text(job->skip));
-	if (job->muted_ns > job->host->time_ns)
+	if (job_is_muted(job))
 		buf_add_str(&b, ", muted");
 	table_add(t, b.data, b.len);
 	buf_done(&b);

@@ -1,14 +1,58 @@
 /*
  * mute_forget: vigil mute and vigil forget, which leave a file for vigil check to collect, as runs
- * do.
+ * do, or send a request to a server.
  */
 #include <string.h>
 #include <unistd.h>
 
 #include "base/text.h"
 #include "os/clock.h"
+#include "server.h"
 #include "store_path.h"
 #include "vigil.h"
+
+enum { OPT_HOST = OPT_LONG + 64, OPT_ALL };
+
+const struct opt mute_options[] = {
+    {OPT_HOST, "host", "HOST", NULL, "mute this host and all its jobs"},
+    {OPT_ALL, "all", NULL, NULL, "mute everything that the store or the server monitors"},
+    {0},
+};
+
+static void refuse_store_of_server(const struct job_view *v)
+{
+	if (is_store_of_server(v->store.dir))
+		tool_dief(TOOL_CONFIG,
+		          "'%s' is the store of a server: use -s with the URL of that server",
+		          v->path);
+}
+
+/* `host` is NULL for --all, which in the store of a host means that host. */
+static void write_host_mute(const char *store, const char *host, struct run_record *r)
+{
+	const struct host_entry *own;
+	struct job_view v;
+	struct err e;
+
+	view_open(&v, store);
+	refuse_store_of_server(&v);
+	if (host != NULL && strcmp(host, own_host_name()) != 0)
+		tool_dief(
+		    TOOL_NO,
+		    "this host is %s: to mute another host, use -s with the URL of its server",
+		    own_host_name());
+	if (v.shared_dir >= 0 || (geteuid() != 0 && is_shared_by_root(v.store.dir)))
+		tool_dief(TOOL_NOPERM,
+		          "only root may mute the host; mute each of your jobs instead");
+	r->at_ns = clock_wall_ns();
+	if (run_file_write_control(open_run_dir_or_die(store), r, &e) < 0)
+		tool_fail(&e);
+	own = jobs_host_named(v.store.jobs, own_host_name());
+	if (host == NULL && own != NULL && own->receipt[0] != '\0')
+		tool_warn("only this host is muted; to mute all hosts, use -s with the URL of the "
+		          "server");
+	view_close(&v);
+}
 
 static void write_control_record(const char *store, const char *operand, struct run_record *r)
 {
@@ -23,12 +67,7 @@ static void write_control_record(const char *store, const char *operand, struct 
 	r->at_ns = clock_wall_ns();
 	if (strcmp(job->host->name, own_host_name()) != 0)
 		r->host = span_str(job->host->name);
-	if (is_store_of_server(v.store.dir))
-		tool_dief(
-		    TOOL_CONFIG,
-		    "'%s' is the store of a server: run this on %s, or send the server a request "
-		    "as vigil-serve(8) describes",
-		    v.path, job->host->name);
+	refuse_store_of_server(&v);
 	/*
 	 * Root's check applies another user's mute or forget only to that user's jobs under the
 	 * current host name.
@@ -45,17 +84,39 @@ static void write_control_record(const char *store, const char *operand, struct 
 int run_verb_mute(struct opts *o)
 {
 	struct run_record r = {.kind = RECORD_MUTE};
-	const char *store = read_store_argument(o);
+	struct job_target target = {0};
+	const char *store = NULL;
+	const char *duration;
+	bool is_all = false;
 	uint64_t ns;
 	struct err e;
 
-	opts_need(o, 2, 2, o->operand_count == 0 ? "NAME" : "DURATION");
-	if (text_duration_ns(o->operands[1], &ns, &e) < 0)
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_HOST)
+			target.host = o->arg;
+		else if (id == OPT_ALL)
+			is_all = true;
+		else
+			store = o->arg;
+	if (is_all && target.host != NULL)
+		tool_usage("--all cannot be combined with --host");
+	if (is_all || target.host != NULL)
+		opts_need(o, 1, 1, "DURATION");
+	else
+		opts_need(o, 2, 2, o->operand_count == 0 ? "NAME" : "DURATION");
+	target.job = o->operand_count == 2 ? o->operands[0] : NULL;
+	duration = o->operands[o->operand_count - 1];
+	if (text_duration_ns(duration, &ns, &e) < 0)
 		tool_usage("%s", e.msg);
 	if (ns > OPT_DURATION_MAX_NS / 10)
-		tool_usage("the duration '%s' is too long", o->operands[1]);
+		tool_usage("the duration '%s' is too long", duration);
 	r.until_ns = clock_wall_ns() + (int64_t)ns;
-	write_control_record(store, o->operands[0], &r);
+	if (store_names_server(store))
+		change_target_on_server(store, target, duration);
+	else if (target.job != NULL)
+		write_control_record(store, target.job, &r);
+	else
+		write_host_mute(store, target.host, &r);
 	return TOOL_OK;
 }
 
@@ -65,6 +126,9 @@ int run_verb_forget(struct opts *o)
 	const char *store = read_store_argument(o);
 
 	opts_need(o, 1, 1, "NAME");
-	write_control_record(store, o->operands[0], &r);
+	if (store_names_server(store))
+		change_target_on_server(store, (struct job_target){.job = o->operands[0]}, NULL);
+	else
+		write_control_record(store, o->operands[0], &r);
 	return TOOL_OK;
 }

@@ -37,10 +37,11 @@ static void complete_pending_problems(struct run_notices *n)
 static void on_problem_notice(struct job_listener *l, const struct job_notice *notice)
 {
 	struct run_notices *n = container_of(l, struct run_notices, listener);
-	const struct listed_problem p = {.id = notice->label,
-	                                 .text = notice->text,
-	                                 .is_partial = notice->kind == JOB_PARTIAL_PROBLEM};
+	struct listed_problem p = {.scope = notice->label,
+	                           .text = notice->text,
+	                           .is_partial = notice->kind == JOB_PARTIAL_PROBLEM};
 
+	(void)span_next_line(&p.scope, &p.id);
 	if (notice->number == 0)
 		begin_pending_problems(n);
 	n->has_gap |= notice->number != n->pending_count;

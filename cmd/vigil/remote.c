@@ -1,4 +1,5 @@
-/* remote: fetches and prints the job table of a server, for vigil ls. */
+/* remote: the requests to a server of vigil ls, vigil mute and vigil forget. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/json.h"
@@ -10,6 +11,7 @@
 #include "tool/store/daemon_client.h"
 #include "tool/table.h"
 #include "vigil.h"
+#include "vigil/member.h"
 
 /* ---- The server. */
 
@@ -18,8 +20,7 @@ static int classify_vigil_reply(const struct http_in *in, enum httpc_outcome out
 	unsigned status = http_in_status(in);
 
 	(void)outcome;
-	(void)writes;
-	if (status == 200)
+	if (status == 200 || (status == 404 && writes))
 		return 0;
 	if (status == 401 || status == 403)
 		return EPERM;
@@ -145,4 +146,84 @@ int list_jobs_of_server(const char *given, bool as_json)
 	remote_request_done(&q);
 	client_close(&st);
 	return TOOL_OK;
+}
+
+/* ---- Mute and forget. */
+
+static void add_name_param(struct remote_request *q, const char *key, struct span name)
+{
+	char text[RECORD_NAME_MAX + 1];
+
+	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.p);
+	remote_request_param(q, key, text);
+}
+
+static bool read_remote_job_names(struct span line, struct run_record *ret)
+{
+	struct json_doc row;
+	struct err ignored;
+
+	return json_scan(line.p, line.len, &row, &ignored) == 0 &&
+	       member_get_text(&row, "host", RECORD_HOST_MAX, &ret->host, &ignored) == 0 &&
+	       member_get_text(&row, "user", RECORD_USER_MAX, &ret->user, &ignored) == 0 &&
+	       member_get_text(&row, "job", RECORD_NAME_MAX, &ret->job, &ignored) == 0 &&
+	       ret->host.len > 0 && ret->user.len > 0 && ret->job.len > 0;
+}
+
+/* Asks the server which job the operand refers to, and adds its names to the request. */
+static void add_remote_job_params(struct daemon_client *st, struct remote_request *to,
+                                  const char *operand)
+{
+	const char *colon = strrchr(operand, ':');
+	struct remote_request q = {0};
+	struct run_record found = {0};
+	struct span lines;
+
+	remote_request_begin(&q, "GET", "/v1/jobs", span_str(""));
+	remote_request_param(&q, "lines", NULL);
+	add_name_param(&q, "find", span_str(colon != NULL ? colon + 1 : operand));
+	lines = http_in_body(client_request_or_die(st, &q));
+	for (struct span line; span_next_line(&lines, &line);) {
+		struct run_record r = {0};
+
+		if (!read_remote_job_names(line, &r) || !job_names_match(&r, operand))
+			continue;
+		if (found.job.len > 0)
+			tool_usage(
+			    "several jobs are named '%s': specify one, such as %.*s:%.*s:%.*s",
+			    operand, (int)r.host.len, r.host.p, (int)r.user.len, r.user.p,
+			    (int)r.job.len, r.job.p);
+		found = r;
+	}
+	if (found.job.len == 0)
+		tool_dief(TOOL_NO, "there is no job '%s'", operand);
+	add_name_param(to, "host", found.host);
+	add_name_param(to, "user", found.user);
+	add_name_param(to, "job", found.job);
+	remote_request_done(&q);
+}
+
+void change_target_on_server(const char *given, struct job_target target, const char *duration)
+{
+	struct daemon_client st = {.given = given};
+	struct remote_request q = {.writes = true, .idempotent = true};
+
+	client_init(&st, &vigil_server);
+	remote_request_begin(&q, "POST", duration != NULL ? "/v1/mute" : "/v1/forget",
+	                     span_str(""));
+	if (target.job != NULL)
+		add_remote_job_params(&st, &q, target.job);
+	else
+		remote_request_param(&q, target.host != NULL ? "host" : "all", target.host);
+	if (duration != NULL)
+		remote_request_param(&q, "for", duration);
+	if (http_in_status(client_request_or_die(&st, &q)) == 404)
+		tool_dief(
+		    TOOL_NO,
+		    "the server does not know %s, or is too old to mute hosts; see 'vigil ls'",
+		    target.job != NULL    ? target.job
+		    : target.host != NULL ? target.host
+					  : "--all");
+	remote_request_done(&q);
+	client_close(&st);
 }

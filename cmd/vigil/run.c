@@ -19,12 +19,27 @@
 #include "tool/wrapped.h"
 #include "vigil.h"
 #include "vigil/run_file.h"
+#include "vigil/success_rules.h"
 
-enum { OPT_SHARED = OPT_LONG + 64 };
+enum {
+	OPT_SHARED = OPT_LONG + 64,
+	OPT_OK,
+	OPT_MIN_TIME,
+	OPT_MAX_TIME,
+	OPT_VALUE,
+	OPT_MIN_VALUE,
+	OPT_MAX_VALUE
+};
 
 const struct opt run_options[] = {
     JOB_OPTIONS,
     {OPT_TIMEOUT, "timeout", "DURATION", NULL, "stop the command after this time"},
+    {OPT_MAX_TIME, "max-time", "DURATION", NULL, "alert after this time, but let the command run"},
+    {OPT_MIN_TIME, "min-time", "DURATION", NULL, "a shorter run counts as failed"},
+    {OPT_OK, "ok", "STATUSES", NULL, "these exit statuses also count as success, such as 1,24"},
+    {OPT_VALUE, "value", NULL, NULL, "record the last line of output as a number"},
+    {OPT_MAX_VALUE, "max", "NUMBER", NULL, "a greater number counts as a failure; implies --value"},
+    {OPT_MIN_VALUE, "min", "NUMBER", NULL, "a smaller number counts as a failure; implies --value"},
     {OPT_NO_OUTPUT, "no-output", NULL, NULL, "do not store any output"},
     {OPT_SHARED, "shared", NULL, NULL, "status 75 means that another host runs the job"},
     {0},
@@ -35,6 +50,8 @@ struct wrapper {
 	int64_t timeout_ns;  /* The value of --timeout, or 0 for no timeout. */
 	bool records_output; /* True if the output is to be recorded. */
 	bool is_shared;
+	int64_t max_time_ns; /* The value of --max-time, or 0. */
+	struct success_rules rules;
 
 	struct command command;
 	struct buf job; /* The environment entry VIGIL_JOB=NAME. */
@@ -95,7 +112,7 @@ static void read_span_tree(struct buf *json)
 
 static void finish_wrapper_run_file(struct wrapper *w)
 {
-	struct buf tree = {0};
+	struct buf tree = {0}, rule = {0};
 	struct run_record *r = &w->record;
 	struct rusage use = {0};
 	struct err ignored;
@@ -108,6 +125,7 @@ static void finish_wrapper_run_file(struct wrapper *w)
 	r->took_ns = clock_mono_ns() - w->mono_ns;
 	r->cpu_ns = cpu_time_to_ns(&use.ru_utime) + cpu_time_to_ns(&use.ru_stime);
 	r->memory = (uint64_t)use.ru_maxrss * 1024;
+	success_rules_apply(&w->rules, r, (struct span){w->output.line, w->output.line_len}, &rule);
 	read_span_tree(&tree);
 	r->tree = (struct span){tree.data, tree.failed ? 0 : tree.len};
 	if (run_file_end(&w->file, r, job_output_tail(&w->output), &ignored) < 0 &&
@@ -115,6 +133,7 @@ static void finish_wrapper_run_file(struct wrapper *w)
 		run_file_remove(&w->file);
 	run_file_close(&w->file);
 	buf_done(&tree);
+	buf_done(&rule);
 }
 
 /* ---- The command. */
@@ -125,6 +144,7 @@ static int write_run_begin(void *arg, struct err *e)
 	struct wrapper *w = arg;
 
 	w->record = make_run_begin_record(&w->args, clock_wall_ns());
+	w->record.limit_ns = w->max_time_ns > 0 ? w->record.at_ns + w->max_time_ns : 0;
 	w->mono_ns = clock_mono_ns();
 	if (w->file.fd >= 0)
 		(void)run_file_begin(&w->file, &w->record, e);
@@ -135,7 +155,7 @@ static int start_job_command(struct wrapper *w, char **argv, struct err *e)
 {
 	buf_printf(&w->job, "VIGIL_JOB=%.*s", (int)w->args.name.len, w->args.name.p);
 	if (buf_ok(&w->job, e) < 0 || command_open_signals(&w->sig, e) < 0 ||
-	    job_output_open(&w->output, w->records_output, e) < 0)
+	    job_output_open(&w->output, w->records_output, w->rules.bounds.is_expected, e) < 0)
 		return -1;
 	w->env[0] = w->job.data;
 	w->env[1] = w->notices.listener.variable;
@@ -212,9 +232,36 @@ static int run_and_record_command(struct wrapper *w, char **argv)
 	return wrapped_status(end);
 }
 
+static double parse_bound_option(const struct opts *o)
+{
+	double bound;
+
+	if (!measurement_parse_number(span_str(o->arg), &bound))
+		opts_bad(o, "'%s' is not a decimal number", o->arg);
+	return bound;
+}
+
+static void parse_rule_option(struct success_rules *rules, const struct opts *o, int id)
+{
+	struct err e;
+
+	if (id == OPT_OK && success_rules_add_statuses(rules, o->arg, &e) < 0)
+		opts_bad(o, "%s", e.msg);
+	if (id == OPT_MIN_TIME)
+		rules->min_ns = opts_duration_ns(o);
+	if (id == OPT_MIN_VALUE)
+		rules->bounds.min = parse_bound_option(o);
+	if (id == OPT_MAX_VALUE)
+		rules->bounds.max = parse_bound_option(o);
+	rules->bounds.has_min |= id == OPT_MIN_VALUE;
+	rules->bounds.has_max |= id == OPT_MAX_VALUE;
+	rules->bounds.is_expected |= id == OPT_VALUE || id == OPT_MIN_VALUE || id == OPT_MAX_VALUE;
+}
+
 int run_verb_run(struct opts *o)
 {
 	static struct wrapper w = {.args = {.grace_ns = -1}, .records_output = true};
+	const struct measurement *bounds = &w.rules.bounds;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_TIMEOUT)
@@ -223,8 +270,16 @@ int run_verb_run(struct opts *o)
 			w.records_output = false;
 		else if (id == OPT_SHARED)
 			w.is_shared = true;
+		else if (id == OPT_MAX_TIME)
+			w.max_time_ns = opts_duration_ns(o);
+		else if (id >= OPT_OK && id <= OPT_MAX_VALUE)
+			parse_rule_option(&w.rules, o, id);
 		else
 			parse_job_option(&w.args, o, id);
+	if (bounds->has_min && bounds->has_max && bounds->min > bounds->max)
+		tool_usage("--min is greater than --max, so every run would fail");
+	if (w.max_time_ns > OPT_DURATION_MAX_NS / 10)
+		tool_usage("the duration of --max-time is too long");
 	opts_need_command(o);
 	parse_job_operands(&w.args, o);
 	return run_and_record_command(&w, o->command);

@@ -13,6 +13,15 @@ extern const struct opt serve_options[];
 bool store_names_server(const char *given);
 int list_jobs_of_server(const char *given, bool as_json);
 
+/* The target of a mute or a removal.  If both names are NULL, the target is all hosts. */
+struct job_target {
+	const char *job; /* NAME, USER:NAME or HOST:USER:NAME. */
+	const char *host;
+};
+
+/* Mutes the target on a server for `duration`, or forgets it if that is NULL.  Exits on failure. */
+void change_target_on_server(const char *given, struct job_target target, const char *duration);
+
 int run_verb_join(struct opts *o);
 extern const struct opt join_options[];
 

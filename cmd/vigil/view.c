@@ -42,7 +42,10 @@ void complete_run_record(struct run_record *r, const struct run_found *found, in
 	 */
 	if ((found->uid != geteuid() && !found->may_name_user) || r->host.len == 0)
 		r->host = span_str(own_host_name());
-	if ((found->uid != 0 && !found->may_name_user) || r->user.len == 0)
+	/* The collector rejects a mute of the host that has a user. */
+	if (r->job.len == 0 && (found->uid == 0 || found->uid == geteuid() || found->may_name_user))
+		r->user = (struct span){0};
+	else if ((found->uid != 0 && !found->may_name_user) || r->user.len == 0)
 		r->user = user_name_of(found->uid);
 	if (r->kind != RECORD_BEGAN || found->is_locked || r->is_open)
 		return;
@@ -150,18 +153,16 @@ int view_run(struct job_view *v, const struct job_entry *job, const char *id, jo
 	                               : job_store_visit_run(&v->store, job, id, fn, arg, e);
 }
 
-/* Returns true if the operand, which is NAME, USER:NAME or HOST:USER:NAME, refers to this job. */
-static bool job_matches_operand(const struct job_entry *job, const char *operand)
+bool job_names_match(const struct run_record *names, const char *operand)
 {
-	const char *parts[] = {job->name, job->user, job->host->name};
+	const struct span parts[] = {names->job, names->user, names->host};
 	size_t len = strlen(operand);
 
 	for (int i = 0; i < 3; i++) {
-		size_t part = strlen(parts[i]);
-
-		if (len < part || memcmp(operand + len - part, parts[i], part) != 0)
+		if (len < parts[i].len ||
+		    !span_is((struct span){operand + len - parts[i].len, parts[i].len}, parts[i]))
 			return false;
-		len -= part;
+		len -= parts[i].len;
 		if (len == 0)
 			return true;
 		if (operand[--len] != ':')
@@ -176,8 +177,9 @@ const struct job_entry *view_find_job(const struct job_view *v, const char *oper
 
 	for (size_t i = 0; i < jobs_count(v->store.jobs); i++) {
 		const struct job_entry *job = jobs_at(v->store.jobs, i);
+		const struct run_record names = job_make_record(job, RECORD_MUTE, 0);
 
-		if (!job_matches_operand(job, operand))
+		if (!job_names_match(&names, operand))
 			continue;
 		if (found != NULL)
 			tool_usage("several jobs are named '%s': specify one, such as %s:%s:%s",

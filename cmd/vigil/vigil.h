@@ -122,6 +122,8 @@ int view_visit_run_files(const struct job_view *v, run_found_fn *fn, void *arg, 
  * matches, or with status 64 if several do.
  */
 const struct job_entry *view_find_job(const struct job_view *v, const char *operand);
+/* Returns true if such an operand refers to the host, user and job of the record. */
+bool job_names_match(const struct run_record *names, const char *operand);
 
 /*
  * view_each() calls fn for the records of a job, or of all jobs if `job` is NULL, newest first,
@@ -191,6 +193,7 @@ int run_verb_show(struct opts *o);
 int run_verb_log(struct opts *o);
 extern const struct opt log_options[];
 int run_verb_mute(struct opts *o);
+extern const struct opt mute_options[];
 int run_verb_forget(struct opts *o);
 int run_verb_adopt(struct opts *o);
 

@@ -188,6 +188,7 @@ void alertmanagers_send(struct vigild *d)
 
 	if (m->count == 0)
 		return;
+	jobs_merge_shared_problems(d->store.jobs);
 	/* If memory runs out, skip this round.  The next round has the same alerts. */
 	if (add_open_alerts(&next, d, now_ns, &e) < 0 ||
 	    add_alerts_of_previous_round(&next, m, now_ns, &e) < 0) {

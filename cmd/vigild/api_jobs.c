@@ -173,8 +173,9 @@ static void put_job_row(struct buf *b, const struct job_entry *job)
 		put_skip_members(b, job);
 	if (job_count_problems(job) > 0)
 		put_open_job_problems(b, job);
-	if (job->muted_ns > job->host->time_ns)
-		member_put_time(b, "muted", job->muted_ns);
+	measurement_put(b, &job->measured);
+	if (job_is_muted(job))
+		member_put_time(b, "muted", job_muted_until(job));
 	buf_add_char(b, '}');
 }
 
@@ -399,22 +400,6 @@ static void submit_control_record(const struct api_request *r, const struct job_
 	intake_wait_for(in, w, r->call);
 }
 
-void api_mute(const struct api_request *r)
-{
-	struct job_key key;
-	uint64_t for_ns;
-	char text[64];
-	struct err e;
-
-	if (find_requested_job(r, &key) == NULL || get_query_text(r, "for", text, sizeof(text)) < 0)
-		return;
-	if (text_duration_ns(text, &for_ns, &e) < 0 || for_ns > INT64_MAX / 4) {
-		api_reply_text(r->call, 400, "for: expected a duration, such as 2h");
-		return;
-	}
-	submit_control_record(r, &key, RECORD_MUTE, clock_wall_ns() + (int64_t)for_ns);
-}
-
 /*
  * Returns true if the request's parameters name a known host, or false after replying with an
  * error.
@@ -427,6 +412,37 @@ static bool find_requested_host(const struct api_request *r, struct job_key *k)
 		return true;
 	api_reply_text(r->call, 404, "there is no such host; specify one with ?host=");
 	return false;
+}
+
+/* Returns true if the request names a job, a host or all hosts, or false after an error reply. */
+static bool find_mute_target(const struct api_request *r, struct job_key *k)
+{
+	const bool names_job =
+	    consul_query_has(&r->query, "job") || consul_query_has(&r->query, "user");
+	const bool names_host = consul_query_has(&r->query, "host");
+
+	if (names_host && !names_job)
+		return find_requested_host(r, k);
+	if (names_job || !consul_query_has(&r->query, "all"))
+		return find_requested_job(r, k) != NULL;
+	*k = (struct job_key){.host = RECORD_ALL_HOSTS};
+	return true;
+}
+
+void api_mute(const struct api_request *r)
+{
+	struct job_key key;
+	uint64_t for_ns;
+	char text[64];
+	struct err e;
+
+	if (!find_mute_target(r, &key) || get_query_text(r, "for", text, sizeof(text)) < 0)
+		return;
+	if (text_duration_ns(text, &for_ns, &e) < 0 || for_ns > INT64_MAX / 4) {
+		api_reply_text(r->call, 400, "for: expected a duration, such as 2h");
+		return;
+	}
+	submit_control_record(r, &key, RECORD_MUTE, clock_wall_ns() + (int64_t)for_ns);
 }
 
 void api_forget(const struct api_request *r)

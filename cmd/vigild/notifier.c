@@ -96,7 +96,7 @@ static int make_notification(struct new_notification *m, struct err *e)
 
 void notifier_poll(struct vigild *d)
 {
-	struct new_notification m = {.d = d, .count = count_pending_incidents(d->store.jobs)};
+	struct new_notification m = {.d = d};
 	int64_t now_ns = clock_mono_ns();
 	struct err e;
 
@@ -106,6 +106,8 @@ void notifier_poll(struct vigild *d)
 	 */
 	if (d->intake.has_records)
 		return;
+	jobs_merge_shared_problems(d->store.jobs);
+	m.count = count_pending_incidents(d->store.jobs);
 	if (m.count == 0 || d->intake.failed) {
 		d->notifier.since_ns = 0;
 		return;

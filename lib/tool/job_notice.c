@@ -121,12 +121,15 @@ bool job_notice_wants_problems(void)
 	return is_listening(TO_VIGIL);
 }
 
-void job_notice_problem(const char *id, const char *text, bool is_partial)
+void job_notice_problem(const char *id, const char *scope, const char *text, bool is_partial)
 {
+	char label[JOB_NOTICE_LABEL_MAX + 1];
+
+	snprintf(label, sizeof(label), "%s%s%s", id, scope[0] != '\0' ? "\n" : "", scope);
 	send_notice(TO_VIGIL,
 	            &(struct job_notice){.kind = is_partial ? JOB_PARTIAL_PROBLEM : JOB_PROBLEM,
 	                                 .number = problem_count++,
-	                                 .label = span_str(id),
+	                                 .label = span_str(label),
 	                                 .text = span_str(text)});
 }
 

@@ -43,8 +43,11 @@ void job_notice_verdict(const struct job_verdict *v);
 /* Returns true if a vigil run around this process collects problems. */
 bool job_notice_wants_problems(void);
 
-/* Adds a problem to the list of this process; vigil/problem_list.h describes the arguments. */
-void job_notice_problem(const char *id, const char *text, bool is_partial);
+/*
+ * Adds a problem to the list of this process.  vigil/problem_list.h describes the arguments, of
+ * which `scope` may be empty.
+ */
+void job_notice_problem(const char *id, const char *scope, const char *text, bool is_partial);
 
 /* Completes the list, which may be empty.  A list that is not completed is ignored. */
 void job_notice_problems_done(void);

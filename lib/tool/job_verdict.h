@@ -8,7 +8,8 @@
  *	SECRET KIND NUMBER LABEL-LENGTH LABEL TEXT
  *
  * NUMBER is an exit status, or the index of a problem in its list.  LABEL is the name of a skip
- * reason, or the id of a problem.  A receiver ignores kinds that it does not know.
+ * reason, or the id of a problem, which a newline and its scope may follow.  A receiver ignores
+ * kinds that it does not know.
  */
 #ifndef SHOAL_TOOL_JOB_VERDICT_H
 #define SHOAL_TOOL_JOB_VERDICT_H

@@ -18,6 +18,7 @@ static void free_job(struct job_entry *job)
 {
 	free(job->name); /* The user name is in the same allocation. */
 	free(job->problems);
+	week_done(&job->week);
 	free(job);
 }
 
@@ -151,6 +152,7 @@ struct host_entry *jobs_find_or_add_host(struct jobs *j, struct span name, struc
 		free(host);
 		return NULL;
 	}
+	host->table = j;
 	host->name = copy;
 	hosts[at] = host;
 	j->hosts = hosts;
@@ -434,9 +436,12 @@ static int apply_record_to_job(struct jobs *j, struct job_entry *job, const stru
 
 int jobs_apply_record(struct jobs *j, const struct run_record *r, struct err *e)
 {
-	struct host_entry *host = jobs_find_or_add_host(j, r->host, e);
+	struct host_entry *host;
 	struct job_entry *job;
 
+	if (r->kind == RECORD_MUTE && r->job.len == 0 && r->user.len == 0)
+		return jobs_apply_host_mute(j, r, e);
+	host = jobs_find_or_add_host(j, r->host, e);
 	if (host == NULL)
 		return -1;
 	if (r->kind == RECORD_NOTIFIED && r->job.len == 0)
@@ -453,5 +458,8 @@ int jobs_apply_record(struct jobs *j, const struct run_record *r, struct err *e)
 		return -1;
 	}
 	job = jobs_find_or_add_job(j, host, r->user, r->job, e);
-	return job == NULL ? -1 : apply_record_to_job(j, job, r, e);
+	if (job == NULL || apply_record_to_job(j, job, r, e) < 0)
+		return -1;
+	job_note_incident(job);
+	return 0;
 }

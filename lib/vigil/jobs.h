@@ -39,6 +39,7 @@
 #include "base/span.h"
 #include "vigil/problem_list.h"
 #include "vigil/run_record.h"
+#include "vigil/week.h"
 
 /* Maximum number of jobs in a table.  Adding another job fails with ENOSPC. */
 #define JOBS_MAX               100000
@@ -51,6 +52,7 @@
 /* Maximum number of concurrent runs of one job that are tracked.  The oldest runs are kept. */
 #define JOBS_RUNNING_MAX       8
 #define JOBS_HISTORY           32 /* Number of recent runs in the history of a job. */
+#define JOBS_PAST_INCIDENTS    8  /* Number of recent incidents that a job remembers. */
 #define JOBS_HOST_PROBLEMS_MAX 16 /* Maximum number of problems of one host, such as a full disk. */
 /*
  * Maximum number of listed problems of all jobs of one user on a host.  The count includes resolved
@@ -71,8 +73,8 @@
 struct incident {
 	enum incident_kind kind;
 	int64_t since_ns;
-	int64_t resolved_ns; /* When the incident was resolved, or 0 while it is open. */
-	int64_t notified_ns; /* When the alert was sent, or 0 if it has not been sent yet. */
+	int64_t resolved_ns;         /* When the incident was resolved, or 0 while it is open. */
+	int64_t notified_ns;         /* When the alert or its last reminder was sent, or 0. */
 	char run[RECORD_ID_MAX + 1]; /* Id of the run that revealed the problem, or "". */
 };
 
@@ -94,12 +96,28 @@ struct job_failure {
 	int status, signal;
 	uint32_t count; /* Consecutive failures, including this run. */
 	int64_t begin_ns, end_ns, took_ns;
+	char broken_rule[RECORD_RULE_MAX + 1];
+};
+
+/* A recent incident of a job, which may still be open.  The members are as in struct incident. */
+struct past_incident {
+	enum incident_kind kind;
+	int64_t since_ns, resolved_ns;
+};
+
+/* The result of jobs_merge_shared_problems(), which is not saved with the table. */
+enum problem_role {
+	PROBLEM_ON_ITS_OWN,
+	PROBLEM_IS_COVERED,     /* The alert of another host's problem stands for this problem. */
+	PROBLEM_LASTS_ELSEWHERE /* It is resolved here, but its alert stays open for other hosts. */
 };
 
 /* A problem that a run of a job has listed; see vigil/problem_list.h. */
 struct job_problem {
 	char id[PROBLEM_ID_MAX + 1];
 	char text[PROBLEM_TEXT_MAX + 1];
+	char scope[PROBLEM_SCOPE_MAX + 1];
+	enum problem_role role;
 	/* Its kind is INCIDENT_LISTED.  The kind INCIDENT_NONE marks an unused entry. */
 	struct incident incident;
 };
@@ -154,8 +172,13 @@ struct job_entry {
 	uint32_t history_len;
 	struct job_run running[JOBS_RUNNING_MAX]; /* Runs in progress, newest last. */
 	uint32_t running_count;
-	int64_t muted_ns; /* No notifications are sent for the job until this time. */
+	/* The number and the bounds of the last run that was not skipped. */
+	struct measurement measured;
+	struct week week;
+	int64_t muted_ns; /* The end of the job's own mute; see job_muted_until(). */
 	struct incident incident;
+	/* Its incidents, newest first.  Unused entries have the kind INCIDENT_NONE. */
+	struct past_incident past[JOBS_PAST_INCIDENTS];
 	struct job_problem *problems;
 	uint32_t problem_count;
 };
@@ -169,7 +192,9 @@ struct host_problem {
 };
 
 struct host_entry {
+	const struct jobs *table;
 	char *name;
+	int64_t muted_ns;    /* The end of the host's own mute; see host_muted_until(). */
 	int64_t received_ns; /* When the last heartbeat arrived, by our own clock. */
 	/* The host's own clocks, as of its last heartbeat: */
 	int64_t time_ns;
@@ -271,11 +296,34 @@ void jobs_tick(struct jobs *j, int64_t now_ns);
 void jobs_set_silence_timeout(struct jobs *j, int64_t silence_ns);
 
 /*
+ * Makes jobs_next_to_notify() repeat the alerts of open incidents after interval_ns, or never if
+ * that is 0.  The value is not saved with the table.
+ */
+void jobs_set_reminder_interval(struct jobs *j, int64_t interval_ns);
+
+/*
+ * Gives the problems that several hosts have found in one store a single alert and a single
+ * resolution.  A server calls this before it iterates over the incidents.
+ */
+void jobs_merge_shared_problems(struct jobs *j);
+
+/*
+ * These functions return when a mute ends, which may be in the past.  A mute of the table applies
+ * to all hosts, and a mute of a host applies to its jobs.
+ */
+int64_t jobs_muted_until(const struct jobs *j);
+int64_t host_muted_until(const struct host_entry *host);
+int64_t job_muted_until(const struct job_entry *job);
+bool host_is_muted(const struct host_entry *host);
+bool job_is_muted(const struct job_entry *job);
+
+/*
  * An incident together with the host or job that it belongs to.  The pointers point into the table.
  */
 struct incident_ref {
 	enum incident_kind kind;
 	bool is_resolved; /* True if the incident has been resolved. */
+	bool is_reminder; /* True if the incident is open, and its alert is to be sent again. */
 	const struct incident *incident;
 	const struct host_entry *host;
 	const struct job_entry *job; /* NULL for an incident of the host. */
@@ -286,8 +334,8 @@ struct incident_ref {
 
 /*
  * Gets the next incident whose alert or resolution has yet to be sent.  *at is the iterator and
- * must be 0 for the first call.  Hosts come before jobs.  Jobs that are muted, or whose host is
- * gone, are skipped.  Returns false at the end.
+ * must be 0 for the first call.  Hosts come before jobs.  Muted hosts and jobs, and the jobs of a
+ * host that is gone, are skipped.  Returns false at the end.
  */
 bool jobs_next_to_notify(const struct jobs *j, size_t *at, struct incident_ref *ret);
 

@@ -6,7 +6,7 @@
 
 static int copy_job_state(struct job_entry *to, const struct job_entry *from, struct err *e)
 {
-	const struct job_entry own = *to;
+	struct job_entry own = *to;
 	struct job_entry copy = *from;
 
 	copy.problems = NULL;
@@ -20,7 +20,11 @@ static int copy_job_state(struct job_entry *to, const struct job_entry *from, st
 		}
 		*problem = from->problems[i];
 	}
+	copy.week = (struct week){0};
+	for (uint32_t i = 0; i < from->week.count; i++)
+		week_add(&copy.week, from->week.hours[i]);
 	free(own.problems);
+	week_done(&own.week);
 	*to = copy;
 	to->host = own.host;
 	to->user = own.user;

@@ -98,7 +98,8 @@ static void replace_host_problems(struct host_entry *host, const struct heartbea
 		 */
 		if (k == hb->problem_count && !has_name_clash(host) &&
 		    !(may_be_at_limit && strcmp(problem->name, LIMIT_PROBLEM) == 0))
-			incident_resolve(&problem->incident, hb->time_ns, false);
+			incident_resolve(&problem->incident, hb->time_ns,
+			                 hb->time_ns < host_muted_until(host));
 	}
 	for (size_t i = 0; i < hb->problem_count; i++) {
 		struct host_problem *problem =
@@ -161,7 +162,7 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 	host->source = hb->source;
 	host->uid = hb->uid;
 	host->is_resyncing = false;
-	incident_resolve(&host->gone, hb->received_ns, false);
+	incident_resolve(&host->gone, hb->received_ns, hb->received_ns < host_muted_until(host));
 	apply_heartbeat_problems(host, hb, jobs_may_be_at_limit(j, host));
 	for (size_t i = jobs_first_index_of_host(j, host); i < j->count && j->jobs[i]->host == host;
 	     i++) {
@@ -170,6 +171,7 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 		job_clamp_future_times(j->jobs[i], hb->time_ns);
 		job_check_late_or_hung(j, j->jobs[i]);
 		job_resolve_failed_slot(j, j->jobs[i]);
+		job_note_incident(j->jobs[i]);
 	}
 	return 0;
 }

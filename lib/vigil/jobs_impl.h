@@ -11,6 +11,9 @@
  *	jobs_clock.c     clock jumps
  *	jobs_host.c      heartbeats, and hosts that are silent
  *	jobs_adopt.c     hosts that have changed their name
+ *	jobs_mute.c      muted hosts
+ *	jobs_shared.c    problems that several hosts have found
+ *	jobs_history.c   the week of samples and the past incidents
  *	jobs_incident.c  iteration over incidents
  *	jobs_summary.c   the texts of alerts and resolutions
  *	jobs_json.c      a job as JSON for users
@@ -57,6 +60,8 @@ struct jobs {
 	int64_t tick_ns;     /* Time of the last jobs_tick(). */
 	int64_t up_since_ns; /* Since this time, jobs_tick() has been called without a long gap. */
 	int64_t silence_ns;  /* How long a host may be silent, or 0 for JOBS_GONE_NS. */
+	int64_t reminder_ns; /* The interval between reminders, or 0. */
+	int64_t muted_ns;    /* All hosts are muted until this time. */
 };
 
 /*
@@ -166,6 +171,14 @@ void job_resolve_shared(const struct jobs *j, struct job_entry *job);
  * resolves the other host's incident for that slot.
  */
 void job_resolve_failed_slot(struct jobs *j, const struct job_entry *job);
+
+/* Applies a RECORD_MUTE that names no job. */
+int jobs_apply_host_mute(struct jobs *j, const struct run_record *r, struct err *e);
+
+/* Adds a run that has ended to job->week, and sets job->measured. */
+void job_add_run_to_week(struct job_entry *job, const struct run_record *r);
+/* Updates job->past after job->incident may have changed. */
+void job_note_incident(struct job_entry *job);
 
 /* Applies the begin or the end of a run to a job. */
 void job_apply_run(struct job_entry *job, const struct run_record *r);

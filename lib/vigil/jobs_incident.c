@@ -8,12 +8,15 @@
  */
 #define SLOTS (1 + JOBS_PROBLEMS_MAX)
 
+/* A check from cron may start a moment earlier than the check that sent the alert did. */
+#define REMINDER_SLACK_NS (10 * JOBS_S)
+
 enum incident_filter { ONLY_TO_NOTIFY, ALL_OPEN };
 
 /* Gets the incident in a slot of a host.  Returns false if the host has no such slot. */
 static bool get_host_slot(const struct host_entry *host, size_t slot, struct incident_ref *ret)
 {
-	if (slot > host->problem_count)
+	if (slot > host->problem_count || host_is_muted(host))
 		return false;
 	*ret = (struct incident_ref){.host = host,
 	                             .host_problem = slot > 0 ? &host->problems[slot - 1] : NULL};
@@ -23,7 +26,7 @@ static bool get_host_slot(const struct host_entry *host, size_t slot, struct inc
 
 static bool get_job_slot(const struct job_entry *job, size_t slot, struct incident_ref *ret)
 {
-	if (slot > job->problem_count || job->muted_ns > job->host->time_ns)
+	if (slot > job->problem_count || job_is_muted(job))
 		return false;
 	*ret = (struct incident_ref){
 	    .host = job->host, .job = job, .problem = slot > 0 ? &job->problems[slot - 1] : NULL};
@@ -31,15 +34,32 @@ static bool get_job_slot(const struct job_entry *job, size_t slot, struct incide
 	return true;
 }
 
-static bool incident_matches_filter(const struct incident_ref *ref, enum incident_filter filter)
+static bool is_reminder_due(const struct jobs *j, const struct incident *t)
+{
+	const int64_t slack_ns = jobs_clamp(j->reminder_ns / 10, 0, REMINDER_SLACK_NS);
+
+	return j->reminder_ns > 0 && t->notified_ns != 0 &&
+	       j->tick_ns - t->notified_ns >= j->reminder_ns - slack_ns;
+}
+
+/* Completes the reference, and returns true if its incident is to be listed. */
+static bool select_incident(const struct jobs *j, struct incident_ref *ref,
+                            enum incident_filter filter)
 {
 	const struct incident *t = ref->incident;
+	const enum problem_role role =
+	    ref->problem != NULL ? ref->problem->role : PROBLEM_ON_ITS_OWN;
 
+	if (t->kind == INCIDENT_NONE || role == PROBLEM_IS_COVERED)
+		return false;
+	ref->kind = t->kind;
+	ref->is_resolved = t->resolved_ns != 0 && role != PROBLEM_LASTS_ELSEWHERE;
 	if (filter == ALL_OPEN)
-		return incident_is_open(t);
+		return !ref->is_resolved;
 	if (ref->job != NULL && (incident_is_open(&ref->host->gone) || ref->host->is_resyncing))
 		return false;
-	return t->kind != INCIDENT_NONE && (t->notified_ns == 0 || t->resolved_ns != 0);
+	ref->is_reminder = !ref->is_resolved && is_reminder_due(j, t);
+	return t->notified_ns == 0 || ref->is_resolved || ref->is_reminder;
 }
 
 static bool next_matching_incident(const struct jobs *j, enum incident_filter filter, size_t *at,
@@ -52,13 +72,15 @@ static bool next_matching_incident(const struct jobs *j, enum incident_filter fi
 		                        : get_job_slot(j->jobs[i - j->host_count], slot, ret);
 
 		*at = exists ? *at + 1 : (i + 1) * SLOTS;
-		if (exists && incident_matches_filter(ret, filter)) {
-			ret->kind = ret->incident->kind;
-			ret->is_resolved = ret->incident->resolved_ns != 0;
+		if (exists && select_incident(j, ret, filter))
 			return true;
-		}
 	}
 	return false;
+}
+
+void jobs_set_reminder_interval(struct jobs *j, int64_t interval_ns)
+{
+	j->reminder_ns = interval_ns;
 }
 
 bool jobs_next_to_notify(const struct jobs *j, size_t *at, struct incident_ref *ret)

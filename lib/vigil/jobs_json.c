@@ -106,8 +106,9 @@ void job_put_json(struct buf *b, const struct job_entry *job)
 		json_add_u64(b, "memory_kb", job->memory / 1024);
 	}
 	json_add_u64(b, "failed", job->failed);
-	if (job->muted_ns > job->host->time_ns)
-		member_put_time(b, "muted", job->muted_ns);
+	measurement_put(b, &job->measured);
+	if (job_is_muted(job))
+		member_put_time(b, "muted", job_muted_until(job));
 	put_open_incidents(b, job);
 	put_job_history(b, job);
 	buf_add_char(b, '}');

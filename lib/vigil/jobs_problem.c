@@ -105,6 +105,7 @@ static int open_listed_problems(const struct jobs *j, struct job_entry *job, str
 			return err_set(e, ENOMEM, "out of memory");
 		jobs_copy_text(problem->id, sizeof(problem->id), listed.id);
 		jobs_copy_text(problem->text, sizeof(problem->text), listed.text);
+		jobs_copy_text(problem->scope, sizeof(problem->scope), listed.scope);
 		/*
 		 * If a problem returns before its resolution was sent, the same incident continues.
 		 */
@@ -119,7 +120,8 @@ int job_update_problems(const struct jobs *j, struct job_entry *job, struct span
 {
 	for (uint32_t i = 0; i < job->problem_count; i++)
 		if (!problem_may_still_exist(&job->problems[i], list))
-			incident_resolve(&job->problems[i].incident, at_ns, at_ns < job->muted_ns);
+			incident_resolve(&job->problems[i].incident, at_ns,
+			                 at_ns < job_muted_until(job));
 	remove_finished_problems(job);
 	return open_listed_problems(j, job, list, at_ns, e);
 }

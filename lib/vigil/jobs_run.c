@@ -203,7 +203,8 @@ static void update_incident_after_run(struct job_entry *job)
 		return;
 	if (job->end == RUN_SUCCEEDED) {
 		if (!has_open_incident(job, INCIDENT_FLAPPING) || has_steady_successes(job))
-			incident_resolve(&job->incident, job->end_ns, job->end_ns < job->muted_ns);
+			incident_resolve(&job->incident, job->end_ns,
+			                 job->end_ns < job_muted_until(job));
 		return;
 	}
 	if (job->failure.count < job->fails)
@@ -272,6 +273,7 @@ static void count_failure(struct job_entry *job, const struct run_record *r)
 	                                    .begin_ns = r->at_ns,
 	                                    .end_ns = r->end_ns,
 	                                    .took_ns = r->took_ns};
+	jobs_copy_text(job->failure.broken_rule, sizeof(job->failure.broken_rule), r->broken_rule);
 }
 
 static void track_other_host_result(struct job_entry *job, const struct run_record *r)
@@ -294,6 +296,14 @@ static void track_other_host_result(struct job_entry *job, const struct run_reco
 	}
 }
 
+/* A run may pass its time limit and end between two checks, which must be reported all the same. */
+static void open_incident_for_long_run(struct job_entry *job, const struct run_record *r)
+{
+	if (r->limit_ns != 0 && !r->is_open && r->end == RUN_SUCCEEDED &&
+	    job->incident.kind == INCIDENT_NONE && r->took_ns > r->limit_ns - r->at_ns)
+		incident_open(&job->incident, INCIDENT_HUNG, r->limit_ns, job->last);
+}
+
 static void apply_run_end(struct job_entry *job, const struct run_record *r)
 {
 	const bool was_refused = job_is_refused(job);
@@ -304,6 +314,8 @@ static void apply_run_end(struct job_entry *job, const struct run_record *r)
 	if (r->at_ns == job->begin_ns || (job->due_ns != 0 && r->next_ns > job->due_ns))
 		job->due_ns = due_time_after_run(r);
 	copy_run_result(job, r);
+	job_add_run_to_week(job, r);
+	open_incident_for_long_run(job, r);
 	if (r->end != RUN_SKIPPED)
 		job->ran_due_ns = job->due_ns;
 	/*

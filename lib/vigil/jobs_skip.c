@@ -117,7 +117,7 @@ static bool resolve_if_other_succeeded(struct job_entry *job, const struct job_e
 	if (!incident_is_open(&job->incident) || other->ok_ns <= job_last_problem_ns(job) ||
 	    !is_same_job_elsewhere(job, other))
 		return false;
-	incident_resolve(&job->incident, other->ok_ns, other->ok_ns < job->muted_ns);
+	incident_resolve(&job->incident, other->ok_ns, other->ok_ns < job_muted_until(job));
 	job->failed = job->other_failed = 0;
 	return true;
 }

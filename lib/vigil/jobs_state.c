@@ -88,6 +88,7 @@ static const struct struct_field job_fields[] = {
     TIME("failure_begin", job_entry, failure.begin_ns),
     TIME("failure_end", job_entry, failure.end_ns),
     SPAN("failure_took", job_entry, failure.took_ns),
+    TEXT("failure_rule", job_entry, failure.broken_rule),
     FIELD("failed", job_entry, failed, FIELD_U32, INT32_MAX),
     TIME("muted", job_entry, muted_ns),
     {0},
@@ -99,9 +100,17 @@ static const struct struct_field run_fields[] = {
     TIME("limit", job_run, limit_ns), {0},
 };
 
+static const struct struct_field past_fields[] = {
+    ENUM("kind", past_incident, kind, INCIDENT_KINDS, incident_kind_field_name),
+    TIME("since", past_incident, since_ns),
+    TIME("resolved", past_incident, resolved_ns),
+    {0},
+};
+
 static const struct struct_field problem_fields[] = {
     TEXT("id", job_problem, id),
     TEXT("text", job_problem, text),
+    TEXT("scope", job_problem, scope),
     {0},
 };
 
@@ -121,6 +130,7 @@ static const struct struct_field host_fields[] = {
     TIME("changed", host_entry, changed_ns),
     TIME("clash", host_entry, clash_ns),
     TEXT("receipt", host_entry, receipt),
+    TIME("muted", host_entry, muted_ns),
     {0},
 };
 
@@ -149,11 +159,24 @@ static void put_state_array_element(struct buf *b, uint32_t index,
  */
 #define HISTORY_ENDS 4
 
+static void put_week_and_past_incidents(struct buf *b, const struct job_entry *job)
+{
+	json_out_key(b, "week");
+	buf_add_char(b, '"');
+	week_encode(b, &job->week);
+	buf_add_char(b, '"');
+	member_begin_array(b, "past");
+	for (uint32_t i = 0; i < JOBS_PAST_INCIDENTS && job->past[i].kind != INCIDENT_NONE; i++)
+		put_state_array_element(b, i, past_fields, &job->past[i], NULL);
+	buf_add_char(b, ']');
+}
+
 void job_put_state(struct buf *b, const struct job_entry *job)
 {
 	buf_add_char(b, '{');
 	fields_put(b, job_fields, job);
 	fields_put(b, incident_fields, &job->incident);
+	measurement_put(b, &job->measured);
 	member_begin_array(b, "history");
 	for (uint32_t i = 0; i < job->history_len; i++) {
 		if (i > 0)
@@ -170,7 +193,9 @@ void job_put_state(struct buf *b, const struct job_entry *job)
 	for (uint32_t i = 0; i < job->problem_count; i++)
 		put_state_array_element(b, i, problem_fields, &job->problems[i],
 		                        &job->problems[i].incident);
-	buf_add_str(b, "]}");
+	buf_add_char(b, ']');
+	put_week_and_past_incidents(b, job);
+	buf_add_char(b, '}');
 }
 
 void host_put_state(struct buf *b, const struct host_entry *host)
@@ -230,6 +255,19 @@ void host_read_state(struct host_entry *host, const struct json_value *state)
 	}
 }
 
+static void read_week_and_past_incidents(struct job_entry *job, const struct json_value *state)
+{
+	const struct json_value week = json_each_find(state, "week");
+	struct json_member m;
+	struct json_each it;
+
+	if (week.type == JSON_STRING)
+		week_decode(&job->week, (struct span){week.p + 1, week.len - 2});
+	iterate_state_array(&it, state, "past");
+	for (size_t i = 0; i < JOBS_PAST_INCIDENTS && json_each_next(&it, &m); i++)
+		fields_read(past_fields, &m.value, &job->past[i]);
+}
+
 int job_read_state(struct job_entry *job, const struct json_value *state, struct err *e)
 {
 	struct json_member m;
@@ -238,6 +276,8 @@ int job_read_state(struct job_entry *job, const struct json_value *state, struct
 
 	fields_read(job_fields, state, job);
 	read_incident_fields(&job->incident, state, JOB_KINDS);
+	job->measured = measurement_read(state);
+	read_week_and_past_incidents(job, state);
 	iterate_state_array(&it, state, "history");
 	while (job->history_len < JOBS_HISTORY && json_each_next(&it, &m) &&
 	       json_get_i64(&m.value, &run) && run >= 0) {
@@ -286,8 +326,8 @@ static int merge_problems(const struct jobs *j, struct job_entry *job, const str
 
 	for (uint32_t i = 0; i < sent->problem_count; i++) {
 		const struct job_problem *p = &sent->problems[i];
-		const struct listed_problem listed = {.id = span_str(p->id),
-		                                      .text = span_str(p->text)};
+		const struct listed_problem listed = {
+		    .id = span_str(p->id), .text = span_str(p->text), .scope = span_str(p->scope)};
 
 		if (incident_is_open(&p->incident))
 			problem_list_add(&list, &listed);
@@ -323,17 +363,30 @@ static bool job_is_superseded(const struct job_entry *job)
 	return job->incident.notified_ns != 0 && job->other_done_ns > since_ns;
 }
 
+/* Takes over the history in *own, which an older version or an emptied host does not send. */
+static void merge_job_history(struct job_entry *job, struct job_entry *own)
+{
+	if (job->measured.is_expected == own->measured.is_expected)
+		for (uint32_t i = 0; i < own->week.count; i++)
+			week_add(&job->week, own->week.hours[i]);
+	week_done(&own->week);
+	if (own->past[0].kind != INCIDENT_NONE)
+		memcpy(job->past, own->past, sizeof(job->past));
+}
+
 int job_merge_state(const struct jobs *j, struct job_entry *job, const struct run_record *r,
                     struct err *e)
 {
 	const struct json_value state = {.p = r->state.p, .len = r->state.len, .type = JSON_OBJECT};
-	const struct job_entry own = *job;
+	struct job_entry own = *job;
 	struct job_entry sent = {
 	    .host = job->host, .user = job->user, .name = job->name, .fails = 1};
 	int result = job_read_state(&sent, &state, e);
 
 	if (result == 0) {
 		*job = sent;
+		sent.week = (struct week){0};
+		merge_job_history(job, &own);
 		job->problems = own.problems;
 		job->problem_count = own.problem_count;
 		job->incident = own.incident;
@@ -361,5 +414,6 @@ int job_merge_state(const struct jobs *j, struct job_entry *job, const struct ru
 		result = merge_problems(j, job, &sent, r->at_ns, e);
 	}
 	free(sent.problems);
+	week_done(&sent.week);
 	return result;
 }

@@ -79,7 +79,9 @@ static void put_job_failure(struct buf *b, const struct job_failure *f, zone_fn 
 		put_labeled_time(b, "; it began at ", f->begin_ns, east_s);
 		return;
 	}
-	if (f->timed_out)
+	if (f->broken_rule[0] != '\0')
+		buf_add_str(b, f->broken_rule);
+	else if (f->timed_out)
 		buf_add_str(b, "ended by its time limit");
 	else if (f->signal != 0)
 		buf_printf(b, "ended by signal %d", f->signal);
@@ -253,6 +255,8 @@ static void put_host_summary(struct buf *b, const struct jobs *j, const struct i
 void jobs_put_alert_summary(struct buf *b, const struct jobs *j, const struct incident_ref *ref,
                             zone_fn *east_s)
 {
+	if (ref->is_reminder)
+		buf_add_str(b, "reminder: ");
 	if (ref->job == NULL) {
 		put_host_summary(b, j, ref, east_s);
 		return;

@@ -10,6 +10,9 @@
  * An id stays the same for as long as the problem lasts.  The id up to its first '/' names the part
  * of the system that was examined.  "partial":true means that this part could not be examined
  * completely, so its earlier problems are not resolved.
+ *
+ * "scope" identifies a store that other hosts may examine too.  A server sends one alert for all
+ * problems with the same scope and id.
  */
 #ifndef SHOAL_VIGIL_PROBLEM_LIST_H
 #define SHOAL_VIGIL_PROBLEM_LIST_H
@@ -21,12 +24,13 @@
 #include "base/json_each.h"
 #include "base/span.h"
 
-#define PROBLEMS_MAX     100 /* Maximum number of problems in one list. */
-#define PROBLEM_ID_MAX   120 /* Longest id, in bytes. */
-#define PROBLEM_TEXT_MAX 400
+#define PROBLEMS_MAX      100 /* Maximum number of problems in one list. */
+#define PROBLEM_ID_MAX    120 /* Longest id, in bytes. */
+#define PROBLEM_TEXT_MAX  400
+#define PROBLEM_SCOPE_MAX 16
 
 struct listed_problem {
-	struct span id, text;
+	struct span id, text, scope;
 	bool is_partial;
 };
 

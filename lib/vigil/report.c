@@ -221,11 +221,14 @@ int report_next_record(struct host_report *r, struct run_record *ret, struct err
 		return err_set(e, EBADMSG,
 		               "line %zu: only the server may write records of this type", r->line);
 	/*
-	 * The key that hosts use only allows adding records.  Removing a host requires write
-	 * access.
+	 * The key that hosts use only allows adding records.  Removing a host or muting all
+	 * hosts requires write access.
 	 */
-	if (ret->job.len == 0)
-		return err_set(e, EBADMSG, "line %zu: a report cannot remove a host", r->line);
+	if (ret->job.len == 0 &&
+	    (ret->kind != RECORD_MUTE || span_is(ret->host, span_str(RECORD_ALL_HOSTS))))
+		return err_set(e, EBADMSG,
+		               "line %zu: a report cannot remove a host or mute all hosts",
+		               r->line);
 	if (!span_is(ret->host, r->heartbeat.host))
 		return err_set(e, EBADMSG, "line %zu belongs to another host", r->line);
 	ret->id = id;

@@ -32,45 +32,6 @@ const char *run_end_name(enum run_end end)
 	return names[end];
 }
 
-/* ---- Names */
-
-static bool is_name_alnum(char c)
-{
-	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-}
-
-int record_check_name(const char *what, struct span name, size_t max, struct err *e)
-{
-	if (name.len == 0)
-		return err_set(e, EINVAL, "the name of the %s is empty", what);
-	if (name.len > max)
-		return err_set(e, EINVAL, "the name of the %s has %zu bytes; the limit is %zu",
-		               what, name.len, max);
-	for (size_t i = 0; i < name.len; i++) {
-		char c = name.p[i];
-
-		if (is_name_alnum(c) || c == '_' || c == '+' || c == '@' ||
-		    (i > 0 && (c == '.' || c == '-')))
-			continue;
-		return err_set(e, EINVAL,
-		               "invalid %s name '%.*s': use only letters, digits and . _ - + @, "
-		               "and do not begin with . or -",
-		               what, (int)name.len, name.p);
-	}
-	return 0;
-}
-
-void record_put_stream(struct buf *b, const struct run_record *r)
-{
-	buf_add(b, r->host.p, r->host.len);
-	if (r->job.len == 0)
-		return;
-	buf_add_char(b, ':');
-	buf_add(b, r->user.p, r->user.len);
-	buf_add_char(b, ':');
-	buf_add(b, r->job.p, r->job.len);
-}
-
 /* ---- Writing. */
 
 /*
@@ -118,6 +79,17 @@ static void put_raw_json_member(struct buf *b, const char *key, struct span json
 	buf_add(b, json.p, json.len);
 }
 
+static void put_status_members(struct buf *b, const struct run_record *r)
+{
+	const bool is_overruled = r->is_status_ok || r->broken_rule.len > 0;
+
+	json_add_u64(b, "status", is_overruled ? r->end == RUN_FAILED : (uint64_t)r->status);
+	if (is_overruled)
+		json_add_u64(b, "exit", (uint64_t)r->status);
+	member_put_plain(b, "broken_rule", r->broken_rule, RECORD_RULE_MAX);
+	measurement_put(b, &r->measured);
+}
+
 static void put_end_members(struct buf *b, const struct run_record *r)
 {
 	member_put_time(b, "end", r->end_ns);
@@ -127,7 +99,7 @@ static void put_end_members(struct buf *b, const struct run_record *r)
 		return;
 	}
 	member_put_ms(b, "took_ms", r->took_ns);
-	json_add_u64(b, "status", (uint64_t)r->status);
+	put_status_members(b, r);
 	if (r->signal != 0)
 		json_add_u64(b, "signal", (uint64_t)r->signal);
 	member_put_true(b, "timeout", r->timed_out);
@@ -284,6 +256,8 @@ enum run_end record_classify_end(const struct run_record *r)
 {
 	const bool has_problems = r->problems.len > strlen("[]");
 
+	if (r->broken_rule.len > 0 || r->is_status_ok)
+		return r->broken_rule.len > 0 ? RUN_FAILED : RUN_SUCCEEDED;
 	if (r->skip != SKIP_NONE || r->status == STATUS_TEMPFAIL)
 		return RUN_SKIPPED;
 	if (has_problems && (r->status == 1 || r->status == STATUS_IOERR))
@@ -309,6 +283,16 @@ static int get_notice_members(const struct json_doc *d, struct run_record *r, st
 	return 0;
 }
 
+static int get_rule_members(const struct json_doc *d, struct run_record *r, struct err *e)
+{
+	r->is_status_ok = r->status == 0 && json_find(d, "exit") != NULL;
+	if (member_is_true(d, "measures"))
+		r->measured = measurement_read(&d->value);
+	return member_get_int(d, "exit", 255, &r->status, e) < 0
+	           ? -1
+	           : member_get_text(d, "broken_rule", RECORD_RULE_MAX, &r->broken_rule, e);
+}
+
 /*
  * Reads the end of a run.  `d` is the second line of a file, or an event that contains both lines.
  */
@@ -327,7 +311,8 @@ static int get_end_members(const struct json_doc *d, struct run_record *r, struc
 		return err_set(e, EBADMSG, "a finished run needs \"end\"");
 	if (get_raw_string_member(d, "output", &r->output, e) < 0 ||
 	    get_raw_string_member(d, "tree", &r->tree, e) < 0 ||
-	    member_get_time(d, "next", &r->next_ns, e) < 0 || get_notice_members(d, r, e) < 0)
+	    member_get_time(d, "next", &r->next_ns, e) < 0 || get_notice_members(d, r, e) < 0 ||
+	    get_rule_members(d, r, e) < 0)
 		return -1;
 	r->memory = (uint64_t)memory * 1024;
 	r->timed_out = member_is_true(d, "timeout");
@@ -383,10 +368,10 @@ static int get_control_members(const struct json_doc *d, enum run_record_kind ki
 	if (!span_is(word, span_str(control_names[kind])))
 		return err_set(e, EBADMSG, "\"order\" is not \"%s\"", control_names[kind]);
 	/*
-	 * "job" may be missing if the record is about a host: a notification, or a server
+	 * "job" may be missing if the record is about a host: a notification, a mute, or a server
 	 * forgetting the whole host.
 	 */
-	if (r->at_ns == 0 || (r->job.len == 0 && kind != RECORD_NOTIFIED &&
+	if (r->at_ns == 0 || (r->job.len == 0 && kind != RECORD_NOTIFIED && kind != RECORD_MUTE &&
 	                      (kind != RECORD_FORGET || r->host.len == 0)))
 		return err_set(e, EBADMSG, "a control record needs \"job\" and \"at\"");
 	r->kind = kind;
@@ -471,7 +456,8 @@ int record_read_event(struct span type, struct span data, struct run_record *ret
 	    get_name_member(&d, "user", RECORD_USER_MAX, &ret->user, e) < 0)
 		return -1;
 	if (ret->host.len == 0 ||
-	    (ret->user.len == 0 && kind != RECORD_NOTIFIED && kind != RECORD_FORGET))
+	    (ret->user.len == 0 && kind != RECORD_NOTIFIED && kind != RECORD_FORGET &&
+	     (kind != RECORD_MUTE || json_find(&d, "job") != NULL)))
 		return err_set(e, EBADMSG, "an event needs \"host\" and \"user\"");
 	if (kind != RECORD_BEGAN && kind != RECORD_ENDED)
 		return get_control_members(&d, kind, ret, e);

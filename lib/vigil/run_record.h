@@ -10,6 +10,9 @@
  *	{"end":"2026-11-23T02:04:12.000000Z","took_ms":252000,"status":0,"cpu_ms":9000,
  *	 "memory_kb":30120,"output":"..."}
  *
+ * If a rule of vigil/success_rules.h has changed the result, "status" is 0 or 1, so that older
+ * versions come to the same result, and "exit" is the status of the command.
+ *
  * A traced run has "trace":"ID" in the first line, for use with span tree, and the output of that
  * command as "tree":"..."  in the second line.
  *
@@ -40,6 +43,7 @@
 #include "base/err.h"
 #include "base/skip_reason.h"
 #include "base/span.h"
+#include "vigil/measurement.h"
 
 #define RECORD_NAME_MAX   100 /* Longest job name, in bytes. */
 #define RECORD_HOST_MAX   64
@@ -48,6 +52,8 @@
 #define RECORD_ID_MAX     40
 #define RECORD_ZONE_MAX   64
 #define RECORD_DETAIL_MAX 200
+#define RECORD_RULE_MAX   95
+#define RECORD_ALL_HOSTS  "@all" /* The host of a RECORD_MUTE for the whole table. */
 /* A record keeps this many bytes from the end of the command's output. */
 #define RECORD_OUTPUT_MAX (64u << 10)
 #define RECORD_TREE_MAX   8192u
@@ -60,7 +66,8 @@
 enum run_record_kind {
 	RECORD_BEGAN, /* A run whose command is still running. */
 	RECORD_ENDED, /* A run that has ended; `end` has the result. */
-	RECORD_MUTE,  /* Suppresses notifications about the job until until_ns. */
+	/* Suppresses notifications until until_ns.  If `job` is empty, it applies to the host. */
+	RECORD_MUTE,
 	/* Removes the job until it runs again.  If `job` is empty, removes the host. */
 	RECORD_FORGET,
 	/* An alert or resolution was sent (vigil/jobs.h).  Only in event stores. */
@@ -164,6 +171,10 @@ struct run_record {
 	struct span skip_detail;
 	/* A JSON array (see vigil/problem_list.h), or empty if the run sent no list. */
 	struct span problems;
+	struct measurement measured;
+	bool is_status_ok; /* The status is not 0, but counts as success. */
+	/* Why the run failed despite its status, such as "it took less than 1m", or empty. */
+	struct span broken_rule;
 
 	/* For RECORD_LOGGED: id of the run that logged the output, or empty if unknown. */
 	struct span run;
