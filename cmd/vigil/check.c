@@ -27,6 +27,7 @@
 #include "pending.h"
 #include "send.h"
 #include "store_path.h"
+#include "tool/env_duration.h"
 #include "tool/json_row.h"
 #include "tool/store/location.h"
 #include "tool/store/store_timeout.h"
@@ -47,6 +48,7 @@ const struct opt check_options[] = {
     {OPT_SERVER, "server", "URL", NULL, "report to this server"},
     {OPT_KEY_FILE, "key-file", "FILE", "file", "the hosts' key, or a token for https://"},
     RECEIVERS_OPTION,
+    {OPT_REMIND, "remind", "DURATION", NULL, "repeat an alert at this interval while it lasts"},
     {0},
 };
 
@@ -57,6 +59,7 @@ struct host_check {
 	int64_t now_ns;
 	struct collector runs;
 	bool json;
+	int64_t reminder_ns;
 	const char *receivers_file; /* The argument of --receivers, or NULL. */
 	struct check_receivers receivers;
 	/*
@@ -128,6 +131,8 @@ static int print_notification_json(struct host_check *c, const struct incident_r
 		json_row_str(&row, "job", ref->job->name);
 	}
 	json_row_bool(&row, "resolved", ref->is_resolved);
+	if (ref->is_reminder)
+		json_row_bool(&row, "reminder", true);
 	json_row_time(&row, "since", ref->incident->since_ns);
 	json_row_text(&row, "text", buf_span(&text));
 	if (ref->incident->run[0] != '\0' && ref->incident->notified_ns == 0 &&
@@ -232,6 +237,7 @@ static int print_and_record_notifications(struct host_check *c, bool prints, str
 	bool any = false;
 	size_t at = 0;
 
+	jobs_set_reminder_interval(c->store.jobs, prints ? c->reminder_ns : 0);
 	c->cannot_save_table = c->runs.full.code != 0 && job_store_save(&c->store, e) < 0;
 	while (!job_store_batch_is_full(&c->store) &&
 	       jobs_next_to_notify(c->store.jobs, &at, &ref)) {
@@ -348,6 +354,8 @@ static const char *parse_check_options(struct opts *o, struct host_limits *l, st
 			c->server.url = o->arg;
 		else if (id == OPT_RECEIVERS)
 			c->receivers_file = o->arg;
+		else if (id == OPT_REMIND)
+			c->reminder_ns = opts_duration_ns(o);
 		else if (id == OPT_KEY_FILE)
 			read_server_secret(c, o->arg);
 		else
@@ -381,7 +389,8 @@ int run_verb_check(struct opts *o)
 	                             .memory = PERCENT_WHOLE / 100 * 95,
 	                             .load = 400,
 	                             .clock_ns = 60 * CLOCK_NS_PER_SEC};
-	struct host_check c = {.receivers = {.dir = -1}};
+	struct host_check c = {.reminder_ns = env_duration_ns("VIGIL_REMIND"),
+	                       .receivers = {.dir = -1}};
 	const char *store = parse_check_options(o, &limits, &c);
 	char *path = store_path_for_check(store, &c.runs.shared_dir);
 	struct err e;

@@ -27,6 +27,7 @@ enum {
 	OPT_SERVER,
 	OPT_KEY_FILE,
 	OPT_RECEIVERS,
+	OPT_REMIND,
 };
 
 /* ---- store_path.c: finding the store */

@@ -15,6 +15,7 @@
 #include "os/file.h"
 #include "ping_job.h"
 #include "tool/config_file.h"
+#include "tool/env_duration.h"
 #include "tool/log_env.h"
 #include "tool/store/location.h"
 #include "tool/store/workdir.h"
@@ -226,6 +227,7 @@ static void open_vigild_data(void *ctx)
 	    uuids_open(&d->uuids, d->dir.data, &d->service.serve.log, &e) < 0)
 		tool_fail(&e);
 	jobs_set_silence_timeout(d->store.jobs, d->silence_ns);
+	jobs_set_reminder_interval(d->store.jobs, d->notifier.reminder_ns);
 }
 
 /* Sets the URL of the web page, which notifications link to. */
@@ -334,6 +336,9 @@ static void parse_vigild_option(void *ctx, struct opts *o, int c)
 		if (ping_set_grace(&d->ping_defaults, o->arg, &e) < 0)
 			opts_bad(o, "%s", e.msg);
 		break;
+	case SERVE_REMIND:
+		d->notifier.reminder_ns = opts_duration_ns(o);
+		break;
 	case SERVE_GATHER:
 		d->notifier.gather_ns = opts_duration_ns(o);
 		break;
@@ -399,6 +404,7 @@ static int run_server(struct opts *o)
 	    .notifier = {.gather_ns = NOTIFIER_GATHER_NS},
 	    .ping_defaults = {.every = PING_EVERY, .grace_ns = PING_GRACE_NS}};
 
+	d.notifier.reminder_ns = env_duration_ns("VIGIL_REMIND");
 	service_parse_options(&d.service, &service, o, &d);
 	read_receivers(&d.targets);
 	warn_about_risky_options(&d);

@@ -16,6 +16,7 @@ struct vigild;
 
 struct notifier {
 	int64_t gather_ns;
+	int64_t reminder_ns; /* The interval between reminders, or 0. */
 	/*
 	 * The value of clock_mono_ns() when the first pending alert was seen, or 0 if nothing is
 	 * pending.

@@ -18,6 +18,7 @@ enum {
 	SERVE_ALERTMANAGER,
 	SERVE_PEER,
 	SERVE_GATHER,
+	SERVE_REMIND,
 	SERVE_SILENCE,
 	SERVE_PING_EVERY,
 	SERVE_PING_GRACE,
@@ -37,6 +38,8 @@ enum {
 	 "another server; each alerts when the other is down; may be repeated"}, \
 	{SERVE_GATHER, "gather", "DURATION", NULL, \
 	 "wait this long to group alerts into one notification (10s)"}, \
+	{SERVE_REMIND, "remind", "DURATION", NULL, \
+	 "repeat an alert at this interval while it lasts"}, \
 	{SERVE_SILENCE, "silence", "DURATION", NULL, \
 	 "report a host as gone after this long without a heartbeat (5m)"}, \
 	{SERVE_PING_EVERY, "ping-every", "EVERY", NULL, \
