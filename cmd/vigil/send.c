@@ -210,7 +210,7 @@ static bool should_send_frame(const struct sender *x, const struct frame *f)
 	    (span_is(f->type, span_str("JobScheduled")) || span_is(f->type, span_str("JobState"))))
 		return false;
 	if (span_is(f->stream, x->heartbeat.host))
-		return span_is(f->type, span_str("JobMuted"));
+		return x->receipt[0] != '\0' && span_is(f->type, span_str("JobMuted"));
 	/* A server rejects records that have an earlier name of this host. */
 	return is_frame_of_host(f, x->heartbeat.host);
 }

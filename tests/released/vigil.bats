@@ -128,3 +128,20 @@ upgrade_during_run() {
 @test "a host is upgraded while a job is running, and downgraded" {
 	each_old upgrade_during_run vigil
 }
+
+new_options_old_server() {
+	start_server with_old
+	vigil run sync 1h --ok 24 -- sh -c 'exit 24' || :
+	vigil run queue 1h --max 100 -- echo 150
+	vigil mute --host web1 1h
+	host_reports
+	[ "$(state_of sync) $(state_of queue)" = 'ok FAILED' ]
+	wait_for 60 sent_are 'queue failed'
+	run -1 vigil mute -s "$at" --all 1h
+	[[ $output == *'too old to mute hosts'* ]]
+	stop "$server"
+}
+
+@test "a released server follows the rules of a run, and does not get the mute of a host" {
+	each_old new_options_old_server vigil
+}
