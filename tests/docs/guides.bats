@@ -67,6 +67,17 @@ program() { # NAME SCRIPT
 	[[ $output == *"backup on "*" failed: exit 3"* ]]
 }
 
+@test "the guide to alerts runs, and its crontab watches a number" {
+	GUIDE_TEST=$BATS_TEST_TMPDIR run_examples "$docs/vigil/alerts.md" 3>&-
+	wait_for 60 no_guide_processes
+	tally set queue_length 150
+	grep '^\* .*tally get' "$docs/vigil/alerts.md" >table
+	for _ in 1 2 3 4; do run_crontab <table; done
+	[ -z "$(vigil check --no-host)" ]
+	run_crontab <table
+	[[ $(vigil check --no-host) == 'queue on '*'the value 150 is above the maximum 100'* ]]
+}
+
 @test "the dlock guide runs, and its crontab runs the job once on two hosts" {
 	run_guide dlock
 	local address host
