@@ -3,6 +3,7 @@
 
 #include "base/json_each.h"
 #include "base/printable.h"
+#include "base/text.h"
 #include "job_groups.h"
 #include "os/clock.h"
 #include "shoal.h"
@@ -11,6 +12,8 @@
 
 /* A worker that is restarted, or that cron starts every few minutes, must not cause an alert. */
 #define NO_WORKER_GRACE_NS (300 * CLOCK_NS_PER_SEC)
+/* The next checks retry a message, so a short outage of a receiver is not a problem. */
+#define PENDING_GRACE_NS   (600 * CLOCK_NS_PER_SEC)
 
 uint64_t max_lag = 1000;
 bool is_under_vigil;
@@ -438,6 +441,21 @@ static void add_job_problem(struct part_report *r, const struct json_doc *d)
 	buf_done(&name);
 }
 
+static void add_receiver_problem(struct part_report *r, const struct json_doc *d)
+{
+	const struct span since = raw_string_member(d, "since");
+	struct problem *p;
+	struct err ignored;
+	int64_t since_ns;
+
+	if (text_get_time(since.p, since.len, &since_ns, &ignored) < 0 ||
+	    since_ns > clock_wall_ns() - PENDING_GRACE_NS)
+		return;
+	p = add_named_problem(r, "receiver", "receiver", d, "receiver");
+	buf_add_str(&p->text, " does not accept its messages: ");
+	add_printable_member(&p->text, d, "error");
+}
+
 void assess_vigil(struct part_report *r, const struct tool_call q[2])
 {
 	const char *rest = q[0].out;
@@ -449,6 +467,8 @@ void assess_vigil(struct part_report *r, const struct tool_call q[2])
 			bad++;
 			add_job_problem(r, &d);
 		}
+	for (rest = q[1].out; next_tool_output_object(&rest, &d);)
+		add_receiver_problem(r, &d);
 	if (check_listing(r, &q[0], all))
 		buf_printf(&r->state, "%zu job%s, %zu with problems", all, count_plural_suffix(all),
 		           bad);

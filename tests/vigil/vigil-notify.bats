@@ -51,6 +51,39 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[ "$(vigil notify --json)" = '' ]
 }
 
+@test "shoal doctor reports a message that has been pending for ten minutes" {
+	local queue
+	export STATE_DIRECTORY=$PWD/state
+	receivers 'command test -e up || { echo down >&2; false; }'
+	fail_job one
+	check
+	vigil forget one
+	run -0 shoal doctor
+	# The name of a message is the time at which it was queued.
+	queue=$(echo store/pending/*)
+	mv "$queue"/0* "$queue/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
+	run -1 shoal doctor --json
+	[ "$(jq -r '"\(.id): \(.text)"' <<<"$output")" = \
+	    'vigil/receiver/command-1: receiver command-1 does not accept its messages: exit 1: down' ]
+	touch up
+	check
+	shoal doctor
+}
+
+@test "a backup contains the receivers file only with --keys, and no pending message" {
+	export STATE_DIRECTORY=$PWD/state SHOAL_ENV=$PWD/settings/env
+	mkdir settings
+	: >settings/env
+	(umask 077 && echo 'command false SECRET' >settings/vigil-receivers)
+	fail_job one
+	check
+	shoal backup plain
+	run -1 grep -r SECRET plain
+	shoal backup --keys full
+	[ "$(stat -c %a "$(grep -rl SECRET full)")" = 600 ]
+	[ -z "$(find full -name 'command-*')" ]
+}
+
 @test "a receiver that hangs delays neither other receivers nor the next check" {
 	receivers 'command touch began; until [ -e released ]; do sleep 0.1; done; cat >>slow' \
 	    'command cat >>fast'

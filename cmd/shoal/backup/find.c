@@ -12,11 +12,13 @@
 #include "base/url.h"
 #include "dlock/fence.h"
 #include "shoal.h"
+#include "tool/config_file.h"
 #include "tool/control_chars.h"
 #include "tool/out.h"
 #include "tool/settings.h"
 #include "tool/store/store_variable.h"
 #include "tool/tool.h"
+#include "vigil/receiver_list.h"
 
 #define USER_STATE   "/.local/state/shoal"
 #define USER_CONFIG  "/.config/shoal"
@@ -246,6 +248,16 @@ static void add_settings_dir(struct store_search *s, struct candidate c)
 
 /* ---- The caller's own stores. */
 
+/* Unless a variable moves the file, it is in a directory whose keys are saved anyway. */
+static void add_named_receivers_file(struct store_search *s)
+{
+	char found[PATH_MAX];
+	const char *path = config_file_find(RECEIVERS_VARIABLE, RECEIVERS_FILE, found);
+
+	if (path != NULL && (path != found || tool_env("SHOAL_ENV") != NULL))
+		add_single_file_store(s, KIND_KEYS, format_permanent("%s", path));
+}
+
 static void add_callers_settings(struct store_search *s)
 {
 	static const char *const key_variables[] = {"SHOAL_KEY_FILE", "SHOAL_TOKEN_FILE",
@@ -256,6 +268,7 @@ static void add_callers_settings(struct store_search *s)
 
 	if (named != NULL && *named != '\0')
 		add_single_file_store(s, KIND_SETTINGS, named);
+	add_named_receivers_file(s);
 	if (config != NULL && *config == '/')
 		c.path = format_permanent("%s/shoal", config);
 	else if (home != NULL && *home == '/')

@@ -91,6 +91,7 @@ removal() {
 
 purge_spares() {
 	raftctl keygen /etc/shoal/key
+	install -m 600 /dev/null /etc/shoal/vigil-receivers
 	echo 'table inet shoal {}' >/etc/shoal/firewall
 	echo '0 * * * * root vigil check' >/etc/cron.d/vigil
 	evlog append -q order-42 -t Placed <<<1
