@@ -425,6 +425,7 @@ int run_verb_check(struct opts *o)
 	    apply_own_heartbeat(c.store.jobs, path, &limits, &e) < 0)
 		tool_fail(&e);
 	check_receivers_open(&c.receivers, c.receivers_file, path, c.now_ns);
+	check_receivers_enqueue_forgotten(&c.receivers, c.store.jobs, c.now_ns);
 	if (report_and_notify(&c, &e) < 0 ||
 	    (job_store_maintain(&c.store, c.now_ns, &e) < 0 && !file_is_full(&e)))
 		tool_fail(&e);

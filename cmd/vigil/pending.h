@@ -12,6 +12,7 @@
 #ifndef SHOAL_CMD_VIGIL_PENDING_H
 #define SHOAL_CMD_VIGIL_PENDING_H
 
+#include "vigil/jobs_forgotten.h"
 #include "vigil/receiver_list.h"
 
 #define PENDING_MESSAGES_MAX 1000
@@ -77,6 +78,8 @@ struct check_receivers {
  */
 void check_receivers_open(struct check_receivers *c, const char *given, const char *store,
                           int64_t now_ns);
+/* Queues the resolutions of forgotten jobs and hosts for the receivers that track incidents. */
+void check_receivers_enqueue_forgotten(struct check_receivers *c, struct jobs *j, int64_t now_ns);
 /* Adds c->message to the queues. */
 void check_receivers_enqueue(struct check_receivers *c, int64_t now_ns);
 /* Delivers the messages of all queues in parallel, and waits for the results. */

@@ -83,6 +83,26 @@ void check_receivers_enqueue(struct check_receivers *c, int64_t now_ns)
 		enqueue_for_missing_receivers(c, now_ns);
 }
 
+void check_receivers_enqueue_forgotten(struct check_receivers *c, struct jobs *j, int64_t now_ns)
+{
+	struct buf message = {0};
+	struct err e;
+
+	if (!jobs_take_forgotten(j, &message, now_ns))
+		return;
+	for (size_t i = 0; i < c->all.count; i++) {
+		const struct receiver *r = &c->all.list[i];
+
+		if (!receiver_tracks_incidents(r) || c->queue[i] < 0)
+			continue;
+		if (buf_ok(&message, &e) < 0 ||
+		    pending_add_message(c->queue[i], r->label, buf_span(&message), now_ns, &e) < 0)
+			tool_warn("cannot resolve the incidents of forgotten jobs in %s: %s",
+			          r->label, e.msg);
+	}
+	buf_done(&message);
+}
+
 void check_receivers_close(struct check_receivers *c)
 {
 	for (size_t i = 0; i < c->all.count; i++)

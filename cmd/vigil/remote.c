@@ -148,6 +148,30 @@ int list_jobs_of_server(const char *given, bool as_json)
 	return TOOL_OK;
 }
 
+uint64_t count_pending_messages_of_server(const char *given)
+{
+	struct daemon_client st = {.given = given};
+	struct remote_request q = {.method = "GET"};
+	const struct json_value *pending;
+	struct json_doc doc;
+	struct span body;
+	uint64_t count;
+	struct err e;
+
+	client_init(&st, &vigil_server);
+	remote_request_begin(&q, "GET", "/v1/jobs", span_str(""));
+	remote_request_param(&q, "max", "0");
+	body = http_in_body(client_request_or_die(&st, &q));
+	if (json_scan(body.p, body.len, &doc, &e) < 0)
+		tool_die(TOOL_DATA, &e);
+	pending = json_find(&doc, "untold");
+	if (pending == NULL || json_get_u64(pending, &count, &e) < 0)
+		tool_dief(TOOL_DATA, "the server's reply lacks the number of pending messages");
+	remote_request_done(&q);
+	client_close(&st);
+	return count;
+}
+
 /* ---- Mute and forget. */
 
 static void add_name_param(struct remote_request *q, const char *key, struct span name)

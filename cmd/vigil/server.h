@@ -3,6 +3,7 @@
 #define SHOAL_CMD_VIGIL_SERVER_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "tool/opt.h"
 
@@ -12,6 +13,8 @@ extern const struct opt serve_options[];
 /* Returns true if the argument of -s, or else VIGIL_STORE, is the URL of a server. */
 bool store_names_server(const char *given);
 int list_jobs_of_server(const char *given, bool as_json);
+/* Returns how many messages the slowest receiver of a server has yet to accept. */
+uint64_t count_pending_messages_of_server(const char *given);
 
 /* The target of a mute or a removal.  If both names are NULL, the target is all hosts. */
 struct job_target {

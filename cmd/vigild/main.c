@@ -163,6 +163,7 @@ static void do_periodic_work(struct vigild *d, int64_t now_ns)
 	int64_t before_ns = d->worked_ns;
 
 	d->worked_ns = now_ns;
+	targets_enqueue_forgotten(d);
 	if (has_interval_elapsed(before_ns, now_ns, SELF_SECONDS))
 		check_own_health(d);
 	check_hosts_for_silence(d, now_ns);
@@ -278,6 +279,7 @@ static void close_vigild_data(void *ctx)
 {
 	struct vigild *d = ctx;
 
+	targets_enqueue_forgotten(d);
 	save_job_table(d);
 	targets_close(&d->targets);
 	alertmanagers_close(&d->managers);

@@ -8,6 +8,7 @@
 #include "net/post.h"
 #include "os/clock.h"
 #include "tool/tool.h"
+#include "vigil/jobs_forgotten.h"
 #include "vigild.h"
 
 static void add_targets(struct targets *t, const struct receiver_list *from)
@@ -379,6 +380,20 @@ static void skip_unreadable_notification(struct notify_target *t)
 	advance_target_cursor(t, t->sequence);
 }
 
+/* A notification that the target skips would not show whether the target works. */
+static int load_following_notification(const struct notify_target *t, uint64_t *ret_sequence,
+                                       struct buf *to, struct err *e)
+{
+	int r;
+
+	*ret_sequence = t->sequence;
+	do {
+		buf_clear(to);
+		r = outbox_next(&t->d->outbox, *ret_sequence, ret_sequence, to, e);
+	} while (r > 0 && !delivery_is_wanted(t->receiver, buf_span(to)));
+	return r;
+}
+
 /*
  * Loads the next notification to deliver.  After every TARGETS_TRIES failures, loads the following
  * notification instead, to find out whether the target works at all.
@@ -395,7 +410,7 @@ static int load_next_notification(struct notify_target *t, struct err *e)
 	if (r <= 0 || t->delivered_ahead != 0 || t->tries == 0 || t->tries % TARGETS_TRIES != 0 ||
 	    !t->delivery.is_rejected)
 		return r;
-	if (outbox_next(&t->d->outbox, t->sequence, &following, &other, e) > 0) {
+	if (load_following_notification(t, &following, &other, e) > 0) {
 		buf_done(&t->message);
 		t->message = other;
 		t->sequence = following;
@@ -430,6 +445,24 @@ void targets_deliver_pending(struct vigild *d)
 		t->is_busy = uv_queue_work(&d->service.serve.loop, &t->work, deliver_on_worker,
 		                           on_delivery_done) == 0;
 	}
+}
+
+void targets_enqueue_forgotten(struct vigild *d)
+{
+	const int64_t now_ns = clock_wall_ns();
+	struct buf message = {0};
+	bool is_wanted = false;
+	struct err e;
+
+	if (!jobs_take_forgotten(d->store.jobs, &message, now_ns))
+		return;
+	for (size_t i = 0; i < d->targets.count; i++)
+		is_wanted |= receiver_tracks_incidents(d->targets.list[i].receiver);
+	if (is_wanted && (buf_ok(&message, &e) < 0 ||
+	                  outbox_put(&d->outbox, buf_span(&message), now_ns, &e) < 0))
+		vigild_log_error(d, LOG_ERROR, "cannot resolve the incidents of forgotten jobs",
+		                 &e);
+	buf_done(&message);
 }
 
 /* ---- Shutdown */

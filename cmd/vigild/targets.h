@@ -87,6 +87,8 @@ int targets_open(struct vigild *d, struct err *e);
  * Starts a delivery for each idle target that has a notification waiting.  Call this periodically.
  */
 void targets_deliver_pending(struct vigild *d);
+/* Puts the resolutions of forgotten jobs and hosts into the outbox, if a target needs them. */
+void targets_enqueue_forgotten(struct vigild *d);
 /* Cancels the deliveries in progress.  Call targets_close() after the event loop has ended. */
 void targets_stop(struct targets *t);
 void targets_close(struct targets *t);

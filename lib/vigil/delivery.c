@@ -7,7 +7,11 @@
 #include "net/smtp.h"
 #include "os/clock.h"
 #include "os/secret.h"
+#include "os/wait.h"
 #include "vigil/message_format.h"
+
+/* Slack and Telegram ask for at most one message per second in a channel. */
+#define CHAT_INTERVAL_NS CLOCK_NS_PER_SEC
 
 /* ---- HTTP */
 
@@ -34,10 +38,10 @@ static int set_request_headers(struct post_headers *h, const struct receiver *to
 	struct buf value = {0};
 	int r = to->kind == RECEIVER_NTFY ? set_ntfy_headers(h, n, e) : 0;
 
-	/* Discord may block a request that does not name its client. */
+	/* Discord may block a request that does not name its client in this form. */
 	if (r == 0 && to->kind == RECEIVER_DISCORD)
 		r = post_headers_set(h, span_str("User-Agent"),
-		                     span_str("shoal-vigil/" SHOAL_VERSION), e);
+		                     span_str("DiscordBot (shoal-vigil, " SHOAL_VERSION ")"), e);
 	if (r < 0 || to->option[RECEIVER_TOKEN] == NULL)
 		return r;
 	buf_printf(&value, "Bearer %s", to->option[RECEIVER_TOKEN]);
@@ -56,6 +60,25 @@ static bool status_rejects_message(const struct receiver *r, unsigned status)
 	return status == 400 || status == 413 || status == 422;
 }
 
+static void classify_failed_request(struct alert_delivery *d, const struct post_request *p)
+{
+	d->wait_ns =
+	    message_retry_wait_ns(p->retry_after, buf_span(p->error_body), clock_wall_ns());
+	d->is_rejected = status_rejects_message(d->receiver, p->status);
+	/* Discord blocks an address that keeps using a deleted webhook or an invalid token. */
+	if (d->receiver->kind == RECEIVER_DISCORD && (p->status == 401 || p->status == 404))
+		d->wait_ns = MESSAGE_WAIT_MAX_NS;
+}
+
+static void wait_for_chat_interval(const struct alert_delivery *d)
+{
+	const enum receiver_kind kind = d->receiver->kind;
+	struct err ignored;
+
+	if (d->accepted_ns != 0 && (kind == RECEIVER_SLACK || kind == RECEIVER_TELEGRAM))
+		(void)wait_ready(NULL, 0, d->accepted_ns + CHAT_INTERVAL_NS, &ignored);
+}
+
 static int send_remaining_requests(struct alert_delivery *d, struct post_request *p,
                                    struct span bodies, struct err *e)
 {
@@ -64,16 +87,16 @@ static int send_remaining_requests(struct alert_delivery *d, struct post_request
 	for (size_t i = 0; span_next_name(bodies, &body); i++) {
 		if (i < d->requests_done)
 			continue;
+		wait_for_chat_interval(d);
 		if (d->stop != NULL && atomic_load(d->stop))
 			return err_set(e, ECANCELED, "the server is shutting down");
 		p->body = span_str(body);
 		if (post_send(p, e) < 0) {
-			d->wait_ns = message_retry_wait_ns(p->retry_after, buf_span(p->error_body),
-			                                   clock_wall_ns());
-			d->is_rejected = status_rejects_message(d->receiver, p->status);
+			classify_failed_request(d, p);
 			return -1;
 		}
 		d->requests_done++;
+		d->accepted_ns = clock_mono_ns();
 	}
 	return 0;
 }
@@ -140,6 +163,28 @@ static int deliver_by_mail(struct alert_delivery *d, const struct notification *
 	return r;
 }
 
+static bool receiver_wants(const struct receiver *r, const struct notification *n)
+{
+	return !n->is_forgotten || receiver_tracks_incidents(r);
+}
+
+bool delivery_is_wanted(const struct receiver *r, struct span json)
+{
+	struct notification n;
+	struct err ignored;
+	const bool is_wanted = notification_parse(&n, json, &ignored) < 0 || receiver_wants(r, &n);
+
+	notification_done(&n);
+	return is_wanted;
+}
+
+static int deliver_by_kind(struct alert_delivery *d, const struct notification *n, struct err *e)
+{
+	if (d->receiver->kind == RECEIVER_COMMAND)
+		return delivery_run_command(d->receiver->address, n, d->stop, e);
+	return (d->receiver->kind == RECEIVER_SMTP ? deliver_by_mail : deliver_by_http)(d, n, e);
+}
+
 int delivery_send(struct alert_delivery *d, struct span json, struct err *e)
 {
 	struct notification n;
@@ -147,12 +192,8 @@ int delivery_send(struct alert_delivery *d, struct span json, struct err *e)
 
 	d->wait_ns = 0;
 	d->is_rejected = r < 0 || d->receiver->kind == RECEIVER_COMMAND;
-	if (r == 0 && d->receiver->kind == RECEIVER_COMMAND)
-		r = delivery_run_command(d->receiver->address, &n, d->stop, e);
-	else if (r == 0 && d->receiver->kind == RECEIVER_SMTP)
-		r = deliver_by_mail(d, &n, e);
-	else if (r == 0)
-		r = deliver_by_http(d, &n, e);
+	if (r == 0 && receiver_wants(d->receiver, &n))
+		r = deliver_by_kind(d, &n, e);
 	notification_done(&n);
 	return r;
 }

@@ -25,6 +25,7 @@ struct alert_delivery {
 	 * and updates the count, so that a long series of requests can pass a rate limit.
 	 */
 	size_t requests_done;
+	int64_t accepted_ns; /* When the last request was accepted, by clock_mono_ns(), or 0. */
 
 	/* The following members are results of a failed delivery. */
 	int64_t wait_ns; /* How long the receiver has asked us to wait, or 0. */
@@ -35,7 +36,10 @@ struct alert_delivery {
 	bool is_rejected;
 };
 
-/* Delivers a stored notification (vigil/notification.h). */
+/* Returns false for the notification about forgotten jobs, unless the receiver needs it. */
+bool delivery_is_wanted(const struct receiver *r, struct span json);
+
+/* Delivers a stored notification (vigil/notification.h), or skips it if it is not wanted. */
 int delivery_send(struct alert_delivery *d, struct span json, struct err *e);
 
 /*

@@ -34,6 +34,8 @@ void jobs_free(struct jobs *j)
 	}
 	free(j->jobs);
 	free(j->hosts);
+	buf_done(&j->forgotten);
+	arena_done(&j->forgotten_texts);
 	free(j);
 }
 
@@ -324,6 +326,7 @@ static void forget_job(struct jobs *j, const struct run_record *r)
 
 	if (!found || j->jobs[at]->begin_ns > r->at_ns)
 		return;
+	jobs_note_forgotten_job(j, j->jobs[at]);
 	free_job(j->jobs[at]);
 	for (j->count--; at < j->count; at++)
 		j->jobs[at] = j->jobs[at + 1];
@@ -336,8 +339,11 @@ static void forget_host(struct jobs *j, struct host_entry *host)
 	size_t end = first;
 	size_t at = 0;
 
-	while (end < j->count && j->jobs[end]->host == host)
-		free_job(j->jobs[end++]);
+	jobs_note_forgotten_host(j, host);
+	for (; end < j->count && j->jobs[end]->host == host; end++) {
+		jobs_note_forgotten_job(j, j->jobs[end]);
+		free_job(j->jobs[end]);
+	}
 	memmove(j->jobs + first, j->jobs + end, (j->count - end) * sizeof(struct job_entry *));
 	j->count -= end - first;
 	while (j->hosts[at] != host)

@@ -15,6 +15,7 @@
  *	jobs_shared.c    problems that several hosts have found
  *	jobs_history.c   the week of samples and the past incidents
  *	jobs_incident.c  iteration over incidents
+ *	jobs_forgotten.c the incidents of jobs and hosts that were removed
  *	jobs_summary.c   the texts of alerts and resolutions
  *	jobs_json.c      a job as JSON for users
  *	jobs_state.c     entries as JSON for the table's file and for servers
@@ -23,6 +24,7 @@
 #ifndef SHOAL_VIGIL_JOBS_IMPL_H
 #define SHOAL_VIGIL_JOBS_IMPL_H
 
+#include "base/arena.h"
 #include "vigil/jobs.h"
 
 #define JOBS_S      INT64_C(1000000000)
@@ -62,7 +64,14 @@ struct jobs {
 	int64_t silence_ns;  /* How long a host may be silent, or 0 for JOBS_GONE_NS. */
 	int64_t reminder_ns; /* The interval between reminders, or 0. */
 	int64_t muted_ns;    /* All hosts are muted until this time. */
+	/* The array of struct alert for jobs_take_forgotten(), and the owner of its texts. */
+	struct buf forgotten;
+	struct arena forgotten_texts;
 };
+
+/* Keep the incidents of a job or of a host itself for jobs_take_forgotten(). */
+void jobs_note_forgotten_job(struct jobs *j, const struct job_entry *job);
+void jobs_note_forgotten_host(struct jobs *j, const struct host_entry *host);
 
 /*
  * These functions find a host or a job, and create it if it is missing.  They return NULL and set

@@ -11,7 +11,7 @@
 #include "net/http_date.h"
 #include "vigil/message_text.h"
 
-/* Slack splits a longer text into several messages. */
+/* Slack recommends this limit, and truncates a text that is ten times as long. */
 #define SLACK_TEXT_MAX        4000
 #define DISCORD_TEXT_MAX      2000
 #define TELEGRAM_TEXT_MAX     4096

@@ -54,6 +54,8 @@ void notification_put(struct buf *b, const struct alert *alerts, size_t count, c
 	put_common_host_and_job(b, alerts, count);
 	json_add_u64_string(b, "created_ns", (uint64_t)now_ns);
 	put_unreported_indexes(b, alerts, count);
+	if (alerts->is_forgotten)
+		json_add_bool(b, "forgotten", true);
 	json_out_key(b, "body");
 	alert_put_webhook(b, alerts, count, url);
 	buf_add_char(b, '}');
@@ -85,6 +87,7 @@ int notification_parse(struct notification *n, struct span json, struct err *e)
 	n->unreported = json_each_find(&doc.value, "unreported");
 	status = json_each_find(&n->body, "status");
 	n->is_resolved = json_string_is(&status, "resolved");
+	n->is_forgotten = json_find(&doc, "forgotten") != NULL;
 	created = json_each_find(&doc.value, "created_ns");
 	if (created.type == JSON_STRING && json_get_u64(&created, &ns, &ignored) == 0 &&
 	    ns <= INT64_MAX)

@@ -5,6 +5,7 @@
  *	host, job     present if all alerts share them
  *	created_ns    when the notification was made
  *	unreported    the indexes of the resolutions whose alerts were never sent
+ *	forgotten     present if it resolves the incidents of removed jobs and hosts
  *	body          the alerts, as the body of a webhook
  *
  * Pure.  Notifications that earlier versions have stored lack created_ns and unreported.
@@ -24,7 +25,8 @@ struct notification {
 	struct span json;
 	struct buf title, text, host, job, url;
 	struct json_value body, alerts, unreported;
-	bool is_resolved;   /* True if all of its alerts are resolutions. */
+	bool is_resolved; /* True if all of its alerts are resolutions. */
+	bool is_forgotten;
 	int64_t created_ns; /* 0 if the time is unknown. */
 };
 

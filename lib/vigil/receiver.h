@@ -60,6 +60,12 @@ const char *receiver_kind_name(enum receiver_kind kind);
  */
 int receiver_parse(char *line, struct receiver *ret, struct err *e);
 
+/* Returns true if the receiver keeps an incident open until it gets a resolution. */
+static inline bool receiver_tracks_incidents(const struct receiver *r)
+{
+	return r->kind == RECEIVER_PAGERDUTY;
+}
+
 /* Returns the URL that requests go to or begin with, or NULL if the receiver does not use HTTP. */
 const char *receiver_http_url(const struct receiver *r);
 

@@ -163,3 +163,21 @@ later_alerts_are() {
 	    'JobProblem doctor sagarun/stuck/7, JobProblem doctor raftd/leader' ]
 	[ "$(<job)" = doctor ]
 }
+
+was_tried_often() {
+	pass_minutes 2
+	[ "$(grep -c '^POST' down)" -gt 11 ]
+}
+
+@test "the resolution of a forgotten job does not make a failing webhook lose its message" {
+	receiver pager 202
+	(umask 077 && printf 'pagerduty %032d url=http://%s/\n' 0 "$receiver" >receivers)
+	receiver down 500
+	serve_with_clock --receivers receivers --webhook "http://$receiver/" --silence 1d
+	fails backup
+	wait_for 60 grep -qs '"trigger"' pager
+	vigil forget -s "$at" db1:root:backup
+	wait_for 60 grep -q '"resolve"' pager
+	wait_for 120 was_tried_often
+	run -1 grep 'skipping\|no longer monitored' log down
+}

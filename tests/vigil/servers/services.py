@@ -6,6 +6,9 @@ usage: services.py http
 The server listens on loopback and writes its port to http.port or NAME.port.  Each accepted message
 becomes a line of JSON in SERVICE.log or NAME.log.  The mocks refuse what the services document as
 invalid.  They also refuse text that the service would accept but show as a mention or as markup.
+The status of each refusal goes to SERVICE.refused.
+
+Each mock names its sources.  Errors that the sources do not spell out have an invented body.
 
 If the file SERVICE.limit holds "COUNT SECONDS", the mock accepts COUNT more requests and then
 replies 429 for that many seconds.  Requests that ignore the announced time go to SERVICE.early.
@@ -64,21 +67,29 @@ def require_entities(text):
 
 
 def slack(request, path, body):
+    """https://docs.slack.dev/messaging/sending-messages-using-incoming-webhooks
+    https://docs.slack.dev/reference/methods/chat.postMessage (mrkdwn, and the length of text)
+    https://docs.slack.dev/apis/web-api/rate-limits
+    """
     require(path == "/services/T1/B1/SECRETSECRET", 404, "no_service")
     message = read_json(request, body)
     require(message.get("text"), 400, "no_text")
-    require(len(message["text"]) <= 4000, 400, "the text would be split")
+    require(len(message["text"]) <= 4000, 400, "the text is longer than recommended")
     require(message.get("mrkdwn") is False, 400, "the text would be read as markup")
     require_entities(message["text"])
     return 200, "ok", {"text": html.unescape(message["text"])}
 
 
 def discord(request, path, body):
-    require(path == "/api/webhooks/1/SECRETSECRET?wait=true", 401, '{"code":50027}')
-    require(request.headers["User-Agent"], 403, '{"code":40333}')
+    """These pages of https://github.com/discord/discord-api-docs: docs/resources/webhook.mdx
+    (Execute Webhook), docs/reference.mdx (User Agent) and docs/topics/rate-limits.md.
+    """
+    require(path == "/api/webhooks/1/SECRETSECRET?wait=true", 404, '{"message":"Unknown Webhook"}')
+    require(re.match(r"DiscordBot \(\S+, \S+\)", request.headers["User-Agent"] or ""), 403, "agent")
     message = read_json(request, body)
     content = message.get("content", "")
     require(0 < utf16_length(content) <= 2000, 400, '{"code":50035}')
+    require(message.get("flags", 0) & ~4 == 0, 400, "a flag other than SUPPRESS_EMBEDS is set")
     require(message.get("allowed_mentions") == {"parse": []}, 400, "mentions would notify")
     block = re.fullmatch("```\n(.*)```", content, re.S)
     require(block and "``" not in block[1] + "`", 400, "the text would be read as markup")
@@ -86,6 +97,7 @@ def discord(request, path, body):
 
 
 def telegram(request, path, body):
+    """https://core.telegram.org/bots/api: sendMessage, HTML style and ResponseParameters."""
     require(path == "/bot12:SECRETSECRET/sendMessage", 401, '{"ok":false,"error_code":401}')
     message = read_json(request, body)
     require(str(message.get("chat_id")) == "-100", 400, '{"ok":false,"error_code":400}')
@@ -98,10 +110,13 @@ def telegram(request, path, body):
 
 
 def ntfy(request, path, body):
+    """These files of https://github.com/binwiederhier/ntfy: docs/publish.md, and server/errors.go
+    for the codes.  The manual allows 4096 bytes, but the server treats them as an attachment.
+    """
     require(re.fullmatch("/[-_A-Za-z0-9]{1,64}", path), 404, '{"code":40401}')
     require(request.headers["Authorization"] == "Bearer tk_SECRETSECRET", 403, '{"code":40301}')
     text = body.decode(errors="replace")
-    require(len(body) < 4096 and text.encode() == body, 400, '{"error":"attachments not allowed"}')
+    require(len(body) < 4096 and text.encode() == body, 400, '{"code":40014}')
     priority = request.headers.get("X-Priority", "3")
     require(priority in list("12345"), 400, '{"code":40007}')
     title = str(email.header.make_header(email.header.decode_header(request.headers["X-Title"])))
@@ -109,6 +124,7 @@ def ntfy(request, path, body):
 
 
 def pagerduty(request, path, body):
+    """https://github.com/PagerDuty/developer-docs: docs/events-API-v2/02-Trigger-Events.md"""
     require(path == "/v2/enqueue", 404, "not found")
     require(len(body) <= 512 * 1024, 400, "the event is too large")
     event = read_json(request, body)
@@ -141,10 +157,13 @@ def apply_rate_limit(service):
     if service == "slack":
         raise Refusal(429, "rate_limited", {"Retry-After": seconds})
     if service == "discord":
-        raise Refusal(429, json.dumps({"retry_after": seconds + 0.25, "global": False}))
+        reply = {"message": "rate limited", "retry_after": float(seconds), "global": False}
+        raise Refusal(429, json.dumps(reply), {"Retry-After": seconds})
     if service == "telegram":
-        raise Refusal(429, json.dumps({"ok": False, "parameters": {"retry_after": seconds}}))
-    raise Refusal(429, "too many requests")
+        reply = {"ok": False, "error_code": 429, "parameters": {"retry_after": seconds}}
+        raise Refusal(429, json.dumps(reply))
+    # The other two services name no time.
+    raise Refusal(429, '{"code":42901}' if service == "ntfy" else "too many requests")
 
 
 class Services(http.server.BaseHTTPRequestHandler):
@@ -155,9 +174,10 @@ class Services(http.server.BaseHTTPRequestHandler):
         try:
             apply_rate_limit(name)
             status, reply, record = service(self, "/" + path, body)
-            append(name + ".log", record)
+            append(name + ".log", {**record, "received": time.monotonic()})
             self.reply(status, reply)
         except Refusal as refusal:
+            append(name + ".refused", refusal.args[0])
             self.reply(*refusal.args)
 
     def reply(self, status, text, headers=None):

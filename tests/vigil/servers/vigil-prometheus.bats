@@ -123,3 +123,12 @@ has_hooked() { [ "$(wc -l <hooked)" -ge "$1" ]; }
 	manager_has '[.[].labels | .name // .alertname] | sort | join(" ")' 'HostGone backup sync'
 	run -1 grep '"status":"resolved"' hooked
 }
+
+@test "an Alertmanager passes on the alert of vigil notify --test" {
+	start_manager
+	run -0 vigil notify --test --alertmanager "$manager"
+	[ "$output" = 'alertmanager-1: delivered' ]
+	wait_for 60 grep -q '"status":"firing".*"summary":"test message from vigil' hooked
+	run -69 vigil notify --test --alertmanager "$manager/SECRET" --notify true
+	[[ $output == $'command-1: delivered\nalertmanager-1: failed: '*404* && $output != *SECRET* ]]
+}

@@ -109,6 +109,83 @@ actions() { jq -r .event_action pagerduty.log | xargs; }
 	[ -z "$(find . -name '*.early')" ]
 }
 
+@test "a backlog goes to Slack at one message per second, and to ntfy after its limit has ended" {
+	start_mocks
+	sed -i '/^slack\|^ntfy/!d' receivers
+	cp receivers working
+	sed -i '/^slack/s/SECRETSECRET/WRONG/' receivers
+	echo 0 0 >ntfy.limit
+	fail_job one
+	check
+	[[ $(vigil notify) == *'ntfy-1: 1 message is pending: the server replied 429'* ]]
+	cat working >receivers
+	fail_job two
+	check
+	has_lines ntfy.log 2
+	jq -se 'length == 2 and .[1].received - .[0].received >= 1' slack.log
+}
+
+@test "a deleted webhook of Discord gets no further request until its line is corrected" {
+	start_mocks
+	sed -i '/^discord/!d; s/SECRETSECRET/DELETED/' receivers
+	fail_job one
+	check
+	check
+	[ "$(<discord.refused)" = 404 ]
+	sed -i 's/DELETED/SECRETSECRET/' receivers
+	check
+	has_lines discord.log 1
+}
+
+# open_incidents: the summaries of the incidents that PagerDuty would show as open.
+open_incidents() {
+	jq -sr 'reduce .[] as $e ({}; .[$e.dedup_key] = $e.payload.summary) | .[] | values' \
+	    pagerduty.log | cut -d ' ' -f 1-3 | sort | paste -sd ,
+}
+open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
+
+@test "forgetting a job resolves its incident in PagerDuty, and sends nothing to others" {
+	start_mocks
+	fail_job one
+	fail_job two
+	fail_job three
+	check
+	vigil forget one
+	vigil forget three
+	run -0 check
+	[ -z "$output" ]
+	check
+	[ "$(actions)" = 'trigger trigger trigger resolve resolve' ]
+	open_incidents_are 'two on db1'
+	has_lines slack.log 1
+
+	# The job is back, and has failed again, before a check has seen that it was forgotten.
+	vigil forget two
+	fail_job two
+	check
+	open_incidents_are 'two on db1'
+}
+
+@test "forgetting a job or a host on a server resolves its incidents in PagerDuty" {
+	start_mocks
+	serve
+	{ word db1 && ended db1 one -60 1 1 && ended db1 two -60 1 1; } | report
+	{ word db2 '"notes":[{"name":"memory","text":"full"}]' && ended db2 one -60 1 1; } | report
+	wait_for 60 open_incidents_are 'db2: memory: full,one on db1,one on db2,two on db1'
+	vigil forget -s "$at" db1:root:one
+	wait_for 60 open_incidents_are 'db2: memory: full,one on db2,two on db1'
+
+	# The resolutions survive a server that is killed before it has sent them.
+	curl -fsS -X POST "$at/v1/forget?host=db2"
+	kill -KILL "$server"
+	wait "$server" || :
+	serve
+	wait_for 60 open_incidents_are 'two on db1'
+	{ word db1 && ended db1 two -30 1 0; } | report
+	wait_for 60 grep -q 'two on db1 is well' slack.log
+	run -1 grep 'no longer monitored' slack.log
+}
+
 @test "the test message reports each receiver, and no error shows a secret" {
 	start_mocks
 	run -0 vigil notify --test
@@ -119,7 +196,7 @@ actions() { jq -r .event_action pagerduty.log | xargs; }
 	sed -i 's/SECRETSECRET/SECRETWRONG/; s/SECRET0/SECRET1/' receivers
 	run -69 vigil notify --test --json
 	[ "$(jq -r '.error | scan("replied ([0-9]+)")[0]' <<<"$output" | xargs)" = \
-	    '404 401 401 403 400' ]
+	    '404 404 401 403 400' ]
 	[[ $output != *SECRET* ]]
 }
 
@@ -142,6 +219,8 @@ actions() { jq -r .event_action pagerduty.log | xargs; }
 	[[ $(jq -r .text plain.log) == *"$at/" ]]
 	[ "$(json .untold)" = 2 ]
 	[ -z "$(find . -name '*.early')" ]
+	[[ $(vigil notify -s "$at") == '2 messages are pending'* ]]
+	[ "$(vigil notify -s "$at" --json)" = '{"pending":2}' ]
 	grep -q 'target="slack-1, http://127.0.0.1.*429' log
 	curl -sS "$at/metrics" "$at/v1/jobs" "$at/" >replies
 	run -1 grep -r SECRET log replies store
