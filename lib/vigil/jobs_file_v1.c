@@ -106,7 +106,8 @@ static int v1_load_host(struct jobs *j, struct span *from, struct err *e)
 	host = jobs_find_or_add_host(j, name, e);
 	if (host == NULL)
 		return -1;
-	*host = (struct host_entry){.name = host->name,
+	*host = (struct host_entry){.table = j,
+	                            .name = host->name,
 	                            .received_ns = old.received_ns,
 	                            .time_ns = old.time_ns,
 	                            .boot_ns = old.boot_ns,
