@@ -122,22 +122,28 @@ static void bypass_breaker(struct guarded_call *call, const struct err *e)
 	call->is_bypassed = true;
 }
 
-static void report_breaker_change(const struct guarded_call *call, enum breaker_change change)
+void set_breaker_metrics(const char *name, const struct breaker *b, enum breaker_change change)
 {
 	static const struct metric_name is_open = {
 	    "breaker_open", "1 if the breaker's last change was to open, 0 if it was to close."};
 	static const struct metric_name opened = {"breaker_opened_total",
 	                                          "How often a breaker was opened by failures."};
-	const char *labels[] = {"name", call->b->name, NULL};
+	const char *labels[] = {"name", name, NULL};
+
+	metrics_add(&is_open, b->state != BREAKER_CLOSED, labels);
+	metrics_add(&opened, change == BREAKER_OPENED, labels);
+}
+
+static void report_breaker_change(const struct guarded_call *call, enum breaker_change change)
+{
 	struct status *st = &call->c->status;
 
+	set_breaker_metrics(call->b->name, &call->breaker.file.b, change);
 	if (change == BREAKER_SAME)
 		return;
 	status_begin(st, change == BREAKER_OPENED ? "opened" : "closed");
 	status_text(st, "name", call->b->name);
 	chain_write_status(call->c);
-	metrics_add(&is_open, change == BREAKER_OPENED, labels);
-	metrics_add(&opened, change == BREAKER_OPENED, labels);
 }
 
 static void record_breaker_call(struct guarded_call *call, bool has_failed)
@@ -198,6 +204,7 @@ static void refuse_breaker_call(const struct guarded_call *call, struct guard_re
 	struct err why;
 
 	count_breaker_call(call, "refused");
+	set_breaker_metrics(b->name, &call->breaker.file.b, BREAKER_SAME);
 	breaker_explain_refusal(&call->breaker, &why);
 	write_refusal_status(call->c, b->name, wait_ns, why.msg);
 	if (b->last_output_path == NULL ||

@@ -36,6 +36,13 @@ bool parse_breaker_rule_option(struct breaker_rules *rules, const struct opts *o
 /* Makes the rules consistent with each other, after all options have been parsed. */
 void normalize_breaker_rules(struct breaker_rules *rules);
 
+/*
+ * Updates the state of a breaker for --metrics-file.  It is also called if nothing has changed,
+ * because a process without that option may have changed the state, and so that the counter of
+ * openings starts at 0.
+ */
+void set_breaker_metrics(const char *name, const struct breaker *b, enum breaker_change change);
+
 extern const struct tool_spec breaker_verbs;
 
 /* ---- breaker_status.c */

@@ -6,8 +6,9 @@
 #include "base/deadline.h"
 #include "breaker.h"
 #include "os/clock.h"
+#include "tool/metrics.h"
 
-enum { OPT_JSON = BREAKER_OPTIONS, OPT_ALL };
+enum { OPT_JSON = BREAKER_OPTIONS, OPT_ALL, OPT_METRICS };
 
 /* Opens and locks the breaker that the first operand names.  Exits on failure. */
 static void lock_named_breaker(const struct opts *o, const char *store, bool create,
@@ -32,36 +33,53 @@ static void lock_named_breaker(const struct opts *o, const char *store, bool cre
 	}
 }
 
-static void save_and_close_breaker(struct breaker_file *f)
+static void save_and_close_breaker(const struct opts *o, struct breaker_file *f,
+                                   enum breaker_change change)
 {
 	struct err e;
 
 	if (breaker_unlock(f, true, &e) < 0)
 		tool_fail(&e);
+	set_breaker_metrics(o->operands[0], &f->b, change);
 	breaker_close(f);
+	metrics_write();
+}
+
+/* Parses the arguments of `trip` or `reset`, and returns the store. */
+static const char *parse_manual_change(struct opts *o)
+{
+	const char *store = NULL;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_METRICS)
+			metrics_option(o);
+		else
+			store = o->arg;
+	opts_need(o, 1, 1, "NAME");
+	return store;
 }
 
 static int run_breaker_trip(struct opts *o)
 {
-	const char *store = parse_store_and_name(o);
+	const char *store = parse_manual_change(o);
 	const struct breaker_time now = breaker_now();
 	struct breaker_file f;
 
 	lock_named_breaker(o, store, true, &f);
 	breaker_trip(&f.b, &now);
-	save_and_close_breaker(&f);
+	save_and_close_breaker(o, &f, BREAKER_SAME);
 	return TOOL_OK;
 }
 
 static int run_breaker_reset(struct opts *o)
 {
-	const char *store = parse_store_and_name(o);
+	const char *store = parse_manual_change(o);
 	const struct breaker_time now = breaker_now();
 	struct breaker_file f;
 
 	lock_named_breaker(o, store, false, &f);
 	breaker_reset(&f.b, &now);
-	save_and_close_breaker(&f);
+	save_and_close_breaker(o, &f, BREAKER_SAME);
 	return TOOL_OK;
 }
 
@@ -100,7 +118,9 @@ static int run_breaker_record(struct opts *o)
 	bool has_failed;
 
 	for (int id; (id = opts_next(o)) != -1;)
-		if (!parse_breaker_rule_option(&rules, o, id))
+		if (id == OPT_METRICS)
+			metrics_option(o);
+		else if (!parse_breaker_rule_option(&rules, o, id))
 			store = o->arg;
 	normalize_breaker_rules(&rules);
 	opts_need(o, 2, 2, o->operand_count == 0 ? "NAME" : "ok or failed");
@@ -114,8 +134,7 @@ static int run_breaker_record(struct opts *o)
 	 */
 	if (breaker_decide(&f.b, now.boot_ns, &ticket, &wait_ns) == BREAKER_REFUSED)
 		ticket.generation--;
-	(void)breaker_record(&f.b, &rules, &ticket, has_failed, &now);
-	save_and_close_breaker(&f);
+	save_and_close_breaker(o, &f, breaker_record(&f.b, &rules, &ticket, has_failed, &now));
 	return TOOL_OK;
 }
 
@@ -165,6 +184,12 @@ static const struct opt watch_options[] = {
 
 static const struct opt record_options[] = {
     BREAKER_RULES,
+    METRICS_OPTION(OPT_METRICS),
+    {0},
+};
+
+static const struct opt manual_options[] = {
+    METRICS_OPTION(OPT_METRICS),
     {0},
 };
 
@@ -173,9 +198,10 @@ static const struct verb verbs[] = {
      "@breaker"},
     {"watch", run_breaker_watch, "[NAME]... [--json]", "print a line for each change",
      watch_options, 0, "@breaker"},
-    {"trip", run_breaker_trip, "NAME", "open a breaker until it is reset", NULL, 0, "@breaker, -"},
-    {"reset", run_breaker_reset, "NAME", "close a breaker, and forget its recent calls", NULL, 0,
+    {"trip", run_breaker_trip, "NAME", "open a breaker until it is reset", manual_options, 0,
      "@breaker, -"},
+    {"reset", run_breaker_reset, "NAME", "close a breaker, and forget its recent calls",
+     manual_options, 0, "@breaker, -"},
     {"check", run_breaker_check, "NAME", "check whether a call may run now", NULL, 0,
      "@breaker, -"},
     {"record", run_breaker_record, "[OPTION]... NAME ok|failed", "record the result of a call",

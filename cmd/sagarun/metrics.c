@@ -17,8 +17,11 @@ void metrics_count_record(const struct saga *s, const struct saga_record *r)
 	const char *phase = saga_phase_words[r->phase];
 	const char *step;
 
-	if (r->kind == SAGA_BEGUN)
+	if (r->kind == SAGA_BEGUN) {
 		metrics_add(&begun, 1, (const char *[]){"saga", name, NULL});
+		/* Prometheus sees no increase in a counter that first appears with the value 1. */
+		metrics_add(&stuck, 0, (const char *[]){"saga", name, NULL});
+	}
 	if (r->kind == SAGA_FINISHED)
 		metrics_add(&ended, 1,
 		            (const char *[]){"saga", name, "outcome",

@@ -93,3 +93,21 @@ has_line_with() { grep -qsF -e "$2" "$1"; }
 	grep -qx '# TYPE breaker_open gauge' m.prom
 	! command -v promtool || [ -z "$(promtool check metrics <m.prom 2>&1)" ]
 }
+
+@test "breaker_open follows trip, reset and record, and the counter of openings starts at 0" {
+	state() { sed -n 's/^breaker_open.*} //p' m.prom | paste -sd /; }
+	breaker -N api --metrics-file m.prom -- true
+	[ "$(state)" = 0/0 ]
+	breaker record --in-a-row 1 --metrics-file m.prom api failed
+	[ "$(state)" = 1/1 ]
+	breaker reset api --metrics-file m.prom
+	[ "$(state)" = 1/0 ]
+	breaker trip api --metrics-file m.prom
+	[ "$(state)" = 1/1 ]
+	breaker reset api
+	breaker -N api --metrics-file m.prom -- true
+	[ "$(state)" = 1/0 ]
+	breaker trip api
+	run -75 breaker -N api --metrics-file m.prom -- true
+	[ "$(state)" = 1/1 ]
+}

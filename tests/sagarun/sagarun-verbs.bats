@@ -679,6 +679,9 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	# HELP sagarun_sagas_ended_total Sagas that have ended.
 	# TYPE sagarun_sagas_ended_total counter
 	sagarun_sagas_ended_total{saga="s",outcome="committed"} 3
+	# HELP sagarun_sagas_stuck_total Times that a saga became stuck and needed an operator.
+	# TYPE sagarun_sagas_stuck_total counter
+	sagarun_sagas_stuck_total{saga="s"} 0
 	END
 	run -0 --separate-stderr sagarun run s.json --metrics-file none/saga.prom
 	[[ $stderr == *"sagarun: metrics: "*"none"* ]]
