@@ -10,10 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "metrics/textfile.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/secret.h"
 #include "span.h"
+#include "tool/control_chars.h"
 #include "tool/store/state_store.h"
 #include "tool/trace/otlp_post.h"
 #include "tool/trace/otlp_self.h"
@@ -107,6 +109,21 @@ static void record_send_metrics(const struct delivery *d)
 	                    "Age of the oldest span not yet sent to a collector.");
 }
 
+static void export_send_metrics(int tally)
+{
+	const char *dir = tool_env("TALLY_TEXTFILE");
+	struct err e;
+	int r;
+
+	if (dir == NULL || tally < 0)
+		return;
+	r = location_check("TALLY_TEXTFILE", dir, &e);
+	for (size_t i = 0; r == 0 && trace_metric_names[i] != NULL; i++)
+		r = textfile_export(dir, tally, trace_metric_names[i], &e);
+	if (r < 0)
+		tool_warn("the files for node_exporter were not updated: %s", e.msg);
+}
+
 static void send_trace_store(struct delivery *d)
 {
 	struct err e;
@@ -128,6 +145,7 @@ static void send_trace_store(struct delivery *d)
 		          "store was full or could not be written; see span(1)",
 		          lost);
 	record_send_metrics(d);
+	export_send_metrics(d->tally);
 	file_close(&io_os, d->tally);
 	file_close(&io_os, lock);
 }

@@ -1,6 +1,7 @@
 /* count: the verbs that update a metric: inc, set, observe and time. */
 #include <string.h>
 
+#include "metrics/textfile.h"
 #include "os/clock.h"
 #include "tally.h"
 #include "tool/control_chars.h"

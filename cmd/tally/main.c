@@ -3,6 +3,7 @@
 
 #include "os/proc/proc.h"
 #include "tally.h"
+#include "tool/control_chars.h"
 
 static const struct verb verbs[] = {
     {"inc", tally_inc, "NAME [N] [LABEL=VALUE]...", "add to a counter", change_options, 0,
@@ -63,6 +64,11 @@ static const struct tool_spec spec = {
     .statuses = statuses,
     .only_watches = true,
 };
+
+const char *textfile_dir(const char *given)
+{
+	return given != NULL ? given : location_env("TALLY_TEXTFILE");
+}
 
 void die_metric_error(const char *name, const struct err *e)
 {

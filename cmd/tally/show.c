@@ -5,6 +5,7 @@
 
 #include "base/json_out.h"
 #include "base/prometheus.h"
+#include "metrics/textfile.h"
 #include "os/clock.h"
 #include "os/state_file.h"
 #include "tally.h"
@@ -102,8 +103,8 @@ static void put_series_json(const struct buf *file, const char *name, struct buf
 }
 
 /*
- * Appends a metric to the output, or writes its node_exporter file.  Returns false if the metric
- * does not exist.
+ * Appends a metric to the output, or writes its node_exporter file.  The file of a removed metric
+ * is removed.  Returns false if the metric does not exist.
  */
 static bool show_metric(struct show_command *s, const char *name)
 {
@@ -123,7 +124,7 @@ static bool show_metric(struct show_command *s, const char *name)
 	exists = f.bytes.len > 0;
 	if (s->textfile == NULL && exists) {
 		(s->json ? put_series_json : series_put_text)(&f.bytes, name, &s->text);
-	} else if (exists && textfile_write(s->textfile, name, &f.bytes, &e) < 0) {
+	} else if (s->textfile != NULL && textfile_write(s->textfile, name, &f.bytes, &e) < 0) {
 		tool_warn("%s", e.msg);
 		s->has_failed = true;
 	}

@@ -37,18 +37,13 @@ int tally_rm(struct opts *o);
 extern const struct opt push_options[];
 int tally_push(struct opts *o);
 
-/* ---- textfile.c: the files DIR/tally-NAME.prom for node_exporter */
+/* ---- main.c */
 
 /*
  * Returns the textfile directory: `given` if the option was used, else $TALLY_TEXTFILE, or NULL if
  * neither is set.
  */
 const char *textfile_dir(const char *given);
-
-/* Writes the node_exporter file of a metric, or removes that file if the metric has no series. */
-int textfile_write(const char *dir, const char *name, const struct buf *series, struct err *e);
-
-/* ---- main.c */
 
 /* Prints the error for the metric `name` and exits with the matching status. */
 _Noreturn void die_metric_error(const char *name, const struct err *e);

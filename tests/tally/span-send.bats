@@ -289,3 +289,14 @@ shares_a_store() {
 	run -0 span send "$at"
 	[[ $output == *'may be sent twice'* ]]
 }
+
+@test "send writes its metrics to the directory in TALLY_TEXTFILE" {
+	mkdir prom
+	traces a b
+	collector 400 400 '200 {}'
+	TALLY_TEXTFILE=prom span send "$at"
+	[ "$(grep -hv '^#' prom/tally-*.prom | paste -sd ,)" = \
+	    'spans_lost_total 1,spans_oldest_unsent_seconds 0,spans_sent_total 1' ]
+	TALLY_TEXTFILE=missing run -0 span send "$at"
+	[[ $output == *'the files for node_exporter were not updated'* ]]
+}

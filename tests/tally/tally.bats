@@ -305,3 +305,14 @@ teardown() { [ -z "${server-}" ] || stop "$server"; }
 	run -1 tally get queue_length --max-age 1h
 	[[ $output == *'its age is unknown'* ]]
 }
+
+@test "show --textfile removes the file of a removed metric" {
+	mkdir prom
+	tally set queue_length 5
+	tally set load 1
+	tally show --textfile prom
+	[ -e prom/tally-queue_length.prom ]
+	tally rm queue_length
+	tally show --textfile prom
+	[ "$(ls prom)" = tally-load.prom ]
+}

@@ -124,6 +124,9 @@ int trace_lock_sending(int dir, int64_t timeout_ms, struct err *e)
 
 /* ---- Metrics. */
 
+const char *const trace_metric_names[] = {"spans_lost_total", "spans_oldest_unsent_seconds",
+                                          "spans_sent_total", NULL};
+
 void trace_update_metric(int dir, const char *name, double value, const char *about)
 {
 	const struct series_change c = {.type = strstr(name, "_total") != NULL ? METRIC_COUNTER

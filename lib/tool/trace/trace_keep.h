@@ -57,4 +57,7 @@ int trace_open_daemon_dir(struct err *e);
 void trace_update_metric(int tally, const char *name, double value, const char *about);
 void trace_count_lost(int tally, size_t count);
 
+/* The names of the metrics about spans, terminated by NULL. */
+extern const char *const trace_metric_names[];
+
 #endif
