@@ -7,6 +7,7 @@
 #include "daemon/page.h"
 #include "daemon/prometheus.h"
 #include "daemon/request_spans.h"
+#include "net/conn_errors.h"
 
 #define PROMETHEUS_TEXT "text/plain; version=0.0.4; charset=utf-8"
 #define OPEN_BODY_MAX   4096
@@ -199,12 +200,24 @@ static void put_traffic_metric(struct buf *to, const char *daemon, const char *n
 	prometheus_put_value(to, full, type, help, v);
 }
 
+static void put_build_info(struct buf *to, const char *daemon)
+{
+	char name[80];
+
+	snprintf(name, sizeof(name), "%s_build_info", daemon);
+	prometheus_put_head(to, name, "gauge", "Always 1; the labels describe the running build.");
+	buf_printf(to, "%s{", name);
+	prometheus_put_label(to, "version", SHOAL_VERSION);
+	buf_add_str(to, "} 1\n");
+}
+
 void dispatch_put_traffic(struct buf *to, const struct api_request *r)
 {
 	const char *daemon = r->spec->name;
 	struct http_server_stat s;
 
 	http_server_get_stat(r->serve->server, &s);
+	put_build_info(to, daemon);
 	put_traffic_metric(to, daemon, "connections", "gauge", "Open connections.", s.connections);
 	put_traffic_metric(to, daemon, "requests_total", "counter", "HTTP requests.", s.requests);
 	put_traffic_metric(to, daemon, "bad_requests_total", "counter",
@@ -226,6 +239,24 @@ static void put_loop_turn_metric(struct buf *to, const struct api_request *r)
 	buf_add_char(to, '\n');
 }
 
+/*
+ * The statuses that matter for alerts are listed even before they occur, because Prometheus sees no
+ * increase in a counter that first appears with the value 1.
+ */
+static void put_error_reply_metrics(struct buf *to, const struct api_request *r)
+{
+	char name[80];
+
+	snprintf(name, sizeof(name), "%s_http_errors_total", r->spec->name);
+	prometheus_put_head(to, name, "counter", "Replies with an error status.");
+	for (unsigned status = HTTP_ERROR_FIRST; status <= HTTP_ERROR_LAST; status++) {
+		const uint64_t count = http_server_error_count(r->serve->server, status);
+
+		if (count > 0 || status == 403 || status == 429 || status == 500 || status == 503)
+			buf_printf(to, "%s{status=\"%u\"} %ju\n", name, status, (uintmax_t)count);
+	}
+}
+
 void dispatch_metrics(const struct api_request *r)
 {
 	struct buf text = {0};
@@ -234,6 +265,7 @@ void dispatch_metrics(const struct api_request *r)
 		r->spec->put_metrics(&text, r);
 	else
 		dispatch_put_traffic(&text, r);
+	put_error_reply_metrics(&text, r);
 	put_loop_turn_metric(&text, r);
 	prometheus_put_process(&text, r->serve->started_ns);
 	api_send_buffer(r->call, PROMETHEUS_TEXT, &text);

@@ -139,7 +139,7 @@ api_route_fn dispatch_page; /* Serves /, the status page. */
 /* A check for /readyz that fails while the process is shutting down. */
 void dispatch_check_process(const struct api_request *r, struct buf *why);
 
-/* Appends the metrics about connections and requests, such as NAME_connections. */
+/* Appends NAME_build_info, and metrics about connections and requests such as NAME_connections. */
 void dispatch_put_traffic(struct buf *to, const struct api_request *r);
 
 #endif

@@ -14,6 +14,7 @@
 #include "base/buf.h"
 #include "net/channel.h"
 #include "net/conn.h"
+#include "net/conn_errors.h"
 #include "net/tls.h"
 
 #define CONN_READ_SIZE           (64u << 10)
@@ -189,6 +190,7 @@ struct http_server {
 	uint64_t begun; /* Number of connections so far that started as unauthenticated. */
 	struct http_call *dirty;
 	struct http_server_stat stat;
+	uint64_t error_counts[HTTP_ERROR_LAST - HTTP_ERROR_FIRST + 1];
 	const struct http_field *fields; /* Headers that are sent with every reply. */
 	size_t field_count;
 	uv_timer_t timer;
@@ -340,5 +342,7 @@ void conn_flush(struct http_call *c);
  * complete reply was sent.
  */
 void conn_notify_replied(struct http_call *c, unsigned status);
+/* Counts a reply for http_server_error_count(), if its status is an error. */
+void conn_count_error(struct http_server *s, unsigned status);
 
 #endif

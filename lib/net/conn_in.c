@@ -12,6 +12,7 @@ void conn_send_error_and_close(struct http_call *c, unsigned status, const char 
 
 	if (!c->refused)
 		s->stat.bad_requests++;
+	conn_count_error(s, status);
 	conn_acquire_buf(s, &c->out);
 	for (size_t i = 0; i < s->field_count; i++)
 		fields[1 + i] = s->fields[i];

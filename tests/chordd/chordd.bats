@@ -122,6 +122,7 @@ etag() { sed -n 's/^ETag: "\(.*\)"\r$/\1/p' head; }
 	lint_metrics metrics
 	grep -qx 'chordd_records 1' metrics
 	grep -qx 'chordd_settled 1' metrics
+	grep -qx "chordd_build_info{version=\"$(chordd --version | sed 's/.* //')\"} 1" metrics
 }
 
 @test "tokens: read and write rights are enforced" {

@@ -35,6 +35,30 @@ value() { awk -v name="$1" '$1 == name { print $2 }' metrics; }
 	done
 }
 
+@test "metrics count error replies by status, and report free disk space" {
+	answer GET /v1/kv/missing 404
+	answer GET /v1/kv/missing 404
+	answer GET /metrics 200 >metrics
+	[ "$(value 'raftd_http_errors_total{status="404"}')" = 2 ]
+	[ "$(value 'raftd_http_errors_total{status="403"}')" = 0 ]
+	[ "$(value raftd_disk_free_bytes)" -gt 0 ]
+	[ "$(value raftd_disk_free_bytes)" -le "$(value raftd_disk_size_bytes)" ]
+}
+
+# leader_has PATTERN: the metrics of the current leader have such a line.
+leader_has() { answer_of "$(leader)" GET /metrics 200 | grep -Ex "$1"; }
+
+@test "the leader's metrics show a member that is down, and its lag" {
+	start_cluster 3
+	wait_for 60 leader_has 'raftd_raft_members_up 3'
+	kill_node c
+	RAFTD_STORE=http://${address[a]},${address[b]} wait_for 60 raftctl put key value
+	wait_for 60 leader_has 'raftd_raft_members_up 2'
+	wait_for 60 leader_has 'raftd_raft_member_up\{member="c",.*\} 0'
+	wait_for 60 leader_has 'raftd_raft_member_lag_entries\{member="c",.*\} [1-9][0-9]{0,2}'
+	wait_for 60 leader_has 'raftd_raft_member_lag_entries\{member="a",.*\} 0'
+}
+
 @test "metrics report the process's memory, time and descriptors" {
 	answer GET /metrics 200 >metrics
 	# The connection that asked is one of them, and may be gone by now.

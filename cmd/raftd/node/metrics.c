@@ -2,7 +2,9 @@
 
 #include "base/json_out.h"
 #include "base/text.h"
+#include "cluster/members.h"
 #include "daemon/prometheus.h"
+#include "os/disk_space.h"
 
 enum metric {
 	M_TERM,
@@ -194,6 +196,52 @@ static void put_duration_histograms(struct buf *to, const struct raftd_api *api)
 	    &s.read_times);
 }
 
+/* The id is needed as a label, because a member that is being replaced shares its name. */
+static void put_member_sample(struct buf *to, const char *name, const struct member *m, uint64_t v)
+{
+	buf_printf(to, "%s{", name);
+	prometheus_put_label(to, "member", m->name);
+	buf_add_char(to, ',');
+	prometheus_put_label(to, "node", m->id);
+	buf_printf(to, "} %ju\n", (uintmax_t)v);
+}
+
+static void put_member_metrics(struct buf *to, const struct raftd_api *api)
+{
+	static const char up[] = "raftd_raft_member_up", lag[] = "raftd_raft_member_lag_entries";
+	struct members all;
+	size_t up_count = 0;
+
+	members_get(api, &all);
+	prometheus_put_head(to, up, "gauge", "1 when this node can reach the member.");
+	for (const struct member *m = all.member; m < all.member + all.count; m++) {
+		up_count += m->link_error[0] == '\0';
+		put_member_sample(to, up, m, m->link_error[0] == '\0');
+	}
+	prometheus_put_value(to, "raftd_raft_members_up", "gauge",
+	                     "Members that this node can reach, including itself.", up_count);
+	if (all.raft.role != RAFT_LEADER)
+		return;
+	prometheus_put_head(to, lag, "gauge",
+	                    "Log entries that the member has not acknowledged to this leader.");
+	for (const struct member *m = all.member; m < all.member + all.count; m++)
+		put_member_sample(to, lag, m, all.raft.last.index - m->last_index);
+}
+
+static void put_disk_metrics(struct buf *to, const struct raftd_api *api)
+{
+	struct disk_space disk;
+	struct err ignored;
+
+	if (api->dir == NULL || disk_space_read(api->dir, &disk, &ignored) < 0)
+		return;
+	prometheus_put_value(to, "raftd_disk_free_bytes", "gauge",
+	                     "Free space on the file system of the data directory.", disk.free);
+	prometheus_put_value(to, "raftd_disk_size_bytes", "gauge",
+	                     "Used and free space on the file system of the data directory.",
+	                     disk.free + disk.used);
+}
+
 void metrics_put_prometheus(struct buf *to, const struct api_request *r)
 {
 	const struct raftd_api *api = r->api;
@@ -217,6 +265,8 @@ void metrics_put_prometheus(struct buf *to, const struct api_request *r)
 		put_metric_value(to, d, v[m]);
 		buf_add_char(to, '\n');
 	}
+	put_member_metrics(to, api);
+	put_disk_metrics(to, api);
 	put_duration_histograms(to, api);
 }
 
