@@ -30,8 +30,7 @@ static bool next_tool_output_line(const char **rest, struct span *ret)
 	return len > 0 || **rest != '\0';
 }
 
-/* Parses the next line that is a JSON object, skipping other lines.  Returns false at the end. */
-static bool next_tool_output_object(const char **rest, struct json_doc *d)
+bool next_tool_output_object(const char **rest, struct json_doc *d)
 {
 	struct span line;
 	struct err ignored;
@@ -54,18 +53,14 @@ static bool is_member_true(const struct json_doc *d, const char *key)
 	return has_member_of_type(d, key, JSON_BOOL) && *json_find(d, key)->p == 't';
 }
 
-static bool member_equals_string(const struct json_doc *d, const char *key, const char *text)
+bool member_equals_string(const struct json_doc *d, const char *key, const char *text)
 {
 	const struct json_value *v = json_find(d, key);
 
 	return v != NULL && json_string_is(v, text);
 }
 
-/*
- * Returns a string member without its quotes but still escaped, or an empty byte span if there is
- * no such string.
- */
-static struct span raw_string_member(const struct json_doc *d, const char *key)
+struct span raw_string_member(const struct json_doc *d, const char *key)
 {
 	const struct json_value *v = json_find(d, key);
 
@@ -74,11 +69,7 @@ static struct span raw_string_member(const struct json_doc *d, const char *key)
 	return (struct span){v->p + 1, v->len - 2};
 }
 
-/*
- * Appends a string member in printable form, or "-" if it is missing or empty.  The text may come
- * from another host and is shown on a terminal.
- */
-static void add_printable_member(struct buf *b, const struct json_doc *d, const char *key)
+void add_printable_member(struct buf *b, const struct json_doc *d, const char *key)
 {
 	struct buf text = {0};
 

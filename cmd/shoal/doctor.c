@@ -16,7 +16,6 @@
 #include "tool/table.h"
 #include "vigil/watched_disks.h"
 
-#define PARTS_MAX         10 /* The entries of parts[], and then PostgreSQL. */
 #define SERVER_TIMEOUT_MS 30000
 /* Longer, because a local store may be large and is read completely. */
 #define DIR_TIMEOUT_MS    240000
@@ -31,13 +30,6 @@ const struct opt doctor_options[] = {
 const struct opt status_options[] = {
     {OPT_JSON, "json", NULL, NULL, "print a JSON object for each part"},
     {0},
-};
-
-struct part_view {
-	const struct host_part *part; /* NULL if the part is not in use on this host. */
-	struct buf store;
-	struct tool_call q[2];
-	struct part_report report;
 };
 
 static bool is_nearly_full(uint64_t free, uint64_t used)
@@ -152,15 +144,14 @@ static void examine_postgresql(struct part_view *l)
 	check_report_memory(&l->report);
 }
 
-static void examine_all_parts(struct part_view views[PARTS_MAX])
+void examine_all_parts(struct part_view views[PARTS_MAX])
 {
 	const int64_t deadline = wait_deadline_ms(SERVER_TIMEOUT_MS);
 	const int64_t dir_deadline = wait_deadline_ms(DIR_TIMEOUT_MS);
-	bool is_dir[PARTS_MAX] = {0};
 	struct disks disks = {0};
 
 	for (size_t i = 0; parts[i].name != NULL; i++) {
-		if (!part_is_used(&parts[i], &views[i].store, &is_dir[i]))
+		if (!part_is_used(&parts[i], &views[i].store, &views[i].is_dir))
 			continue;
 		views[i].part = &parts[i];
 		start_part_commands(&views[i]);
@@ -172,19 +163,19 @@ static void examine_all_parts(struct part_view views[PARTS_MAX])
 		if (l->part == NULL)
 			continue;
 		for (size_t k = 0; k < 2 && l->q[k].argv[0] != NULL; k++)
-			tool_call_wait(&l->q[k], is_dir[i] ? dir_deadline : deadline);
+			tool_call_wait(&l->q[k], l->is_dir ? dir_deadline : deadline);
 		if (is_missing_schema(l)) {
 			l->part = NULL;
 			continue;
 		}
 		l->part->assess(&l->report, l->q);
-		if (is_dir[i])
+		if (l->is_dir)
 			check_part_disk(l, &disks);
 		check_report_memory(&l->report);
 	}
 }
 
-static void free_part_views(struct part_view views[PARTS_MAX])
+void free_part_views(struct part_view views[PARTS_MAX])
 {
 	for (size_t i = 0; i < PARTS_MAX; i++) {
 		buf_done(&views[i].store);
@@ -195,7 +186,7 @@ static void free_part_views(struct part_view views[PARTS_MAX])
 	}
 }
 
-static const char *part_problem_id(const struct part_view *l, const struct problem *p)
+const char *part_problem_id(const struct part_view *l, const struct problem *p)
 {
 	return format_permanent("%s/%s", l->part->name, p->id.data);
 }

@@ -29,6 +29,8 @@ static const struct verb verbs[] = {
      0, NULL},
     {"doctor", shoal_doctor, "[--json] [--max-lag N]", "print problems, and nothing if all is well",
      doctor_options, 0, NULL},
+    {"metrics", shoal_metrics, "[--textfile DIR]", "print the state of the stores for Prometheus",
+     metrics_options, 0, NULL},
     {"backup", shoal_backup, "[--keep N] [--keys] [--shared] DIR",
      "back up the stores of this host", backup_options, 0, "dir"},
     {"restore", shoal_restore, "[OPTION]... DIR", "restore the stores of this host from a backup",

@@ -70,6 +70,19 @@ extern uint64_t max_lag;
 /* True if doctor runs under `vigil run`.  It then omits the problems that `vigil check` reports. */
 extern bool is_under_vigil;
 
+/* Parses the next line that is a JSON object, skipping other lines.  Returns false at the end. */
+bool next_tool_output_object(const char **rest, struct json_doc *d);
+bool member_equals_string(const struct json_doc *d, const char *key, const char *text);
+/*
+ * Returns a string member without its quotes but still escaped, or an empty byte span if there is
+ * no such string.
+ */
+struct span raw_string_member(const struct json_doc *d, const char *key);
+/*
+ * Appends a string member in printable form, or "-" if it is missing or empty.  The text may come
+ * from another host and is shown on a terminal.
+ */
+void add_printable_member(struct buf *b, const struct json_doc *d, const char *key);
 /* Returns the number in the member `key`, or 0 if that member is missing or invalid. */
 uint64_t number_member_or_zero(const struct json_doc *d, const char *key);
 
@@ -131,15 +144,36 @@ bool part_store_dir(const struct host_part *p, struct buf *path);
 /* Returns true if the part's default directory, stored in *dir, has events that no part uses. */
 bool part_has_unused_store(const struct host_part *p, struct buf *dir);
 
+/* ---- doctor.c */
+
+#define PARTS_MAX 10 /* The entries of parts[], and then PostgreSQL. */
+
+struct part_view {
+	const struct host_part *part; /* NULL if the part is not in use on this host. */
+	struct buf store;
+	bool is_dir; /* The store is a directory. */
+	struct tool_call q[2];
+	struct part_report report;
+};
+
+/* Examines all parts in parallel.  The caller zero-initializes the views. */
+void examine_all_parts(struct part_view views[PARTS_MAX]);
+void free_part_views(struct part_view views[PARTS_MAX]);
+
+/* Returns the full id of a problem, which begins with the name of its part. */
+const char *part_problem_id(const struct part_view *l, const struct problem *p);
+
 /* ---- The verbs. */
 
 int shoal_doctor(struct opts *o);
 int shoal_status(struct opts *o);
+int shoal_metrics(struct opts *o);
 int shoal_backup(struct opts *o);
 int shoal_restore(struct opts *o);
 
 extern const struct opt doctor_options[];
 extern const struct opt status_options[];
+extern const struct opt metrics_options[];
 extern const struct opt backup_options[];
 extern const struct opt restore_options[];
 
@@ -151,6 +185,7 @@ enum {
 	OPT_MAX_LAG,
 	OPT_ONLY,
 	OPT_SHARED,
+	OPT_TEXTFILE,
 	OPT_TRUST_BACKUP,
 };
 

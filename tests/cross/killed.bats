@@ -16,9 +16,9 @@ evlog verify|evlog version
 raftctl doctor|raftctl export|raftctl get|raftctl key status|raftctl ls
 raftctl session info|raftctl session ls|raftctl snapshot verify|raftctl status|raftctl token ls
 raftctl wal check
-span tree|tally push|tally show
+span tree|tally get|tally push|tally show
 sagarun check|sagarun graph|sagarun list|sagarun log|sagarun plan|sagarun status|sagarun test
-shoal doctor|shoal jobs|shoal status
+shoal doctor|shoal jobs|shoal metrics|shoal status
 vigil crontab|vigil log|vigil ls|vigil notify|vigil show|vigil top
 '
 

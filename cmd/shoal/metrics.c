@@ -1,0 +1,318 @@
+/*
+ * metrics: the verb that prints the current state of this host's stores as Prometheus gauges.
+ *
+ * The label `store` has the same value on all hosts that share a store, so that an alerting rule
+ * can merge their samples into one alert.
+ */
+#include "metrics.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "backup/store.h"
+#include "base/printable.h"
+#include "base/prometheus.h"
+#include "base/url.h"
+#include "metrics/series_file.h"
+#include "metrics/textfile.h"
+#include "os/clock.h"
+#include "os/state_file.h"
+#include "tool/out.h"
+#include "tool/store/state_store.h"
+#include "tool/trace/trace_keep.h"
+
+const struct opt metrics_options[] = {
+    {OPT_TEXTFILE, "textfile", "DIR", "dir", "write files for node_exporter to this directory"},
+    {0},
+};
+
+void gauge_put(struct gauge *g, double value, const char *const *labels)
+{
+	if (!g->has_samples)
+		prometheus_put_head(g->to, g->name, "gauge", g->help);
+	g->has_samples = true;
+	buf_add_str(g->to, g->name);
+	for (const char *const *l = labels; *l != NULL; l += 2) {
+		buf_add_char(g->to, l == labels ? '{' : ',');
+		prometheus_put_label(g->to, l[0], l[1]);
+	}
+	buf_add_str(g->to, *labels != NULL ? "} " : " ");
+	prometheus_put_number(g->to, value);
+	buf_add_char(g->to, '\n');
+}
+
+/* ---- The label `store`. */
+
+static void put_host_prefix(struct buf *to)
+{
+	char own[HOST_NAME_MAX + 1] = "";
+	const char *named = tool_env("VIGIL_HOST");
+
+	if (named == NULL)
+		named = gethostname(own, sizeof(own) - 1) == 0 ? own : "localhost";
+	buf_printf(to, "%s:", named);
+}
+
+/*
+ * Appends a URL without its user and its connection parameters.  They may differ between hosts, and
+ * they may name files with secrets.
+ */
+static void put_store_url(struct buf *to, const char *text)
+{
+	struct url url = {0};
+	struct err ignored;
+	size_t kept = 0;
+
+	if (url_parse(&url, text, &ignored) < 0)
+		return;
+	url.user = NULL;
+	for (size_t i = 0; i < url.params; i++)
+		if (strcmp(url.param[i].name, "store") == 0)
+			url.param[kept++] = url.param[i];
+	url.params = kept;
+	if (url.hosts == 0 || url.host[0].name[0] == '/') /* A socket belongs to one host. */
+		put_host_prefix(to);
+	if (url.scheme == URL_UNIX)
+		buf_add_str(to, url.path);
+	else
+		url_put(to, &url);
+	url_done(&url);
+}
+
+static const char *format_store_label(const struct part_view *l)
+{
+	struct buf raw = {0}, label = {0};
+	const char *result;
+
+	if (l->is_dir) {
+		put_host_prefix(&raw);
+		buf_add_str(&raw, l->store.data);
+	}
+	/* The part "postgresql" has a list of URLs. */
+	for (const char *at = l->store.data; !l->is_dir && *at != '\0'; at += strspn(at, " ")) {
+		const size_t len = strcspn(at, " ");
+
+		buf_add_str(&raw, raw.len > 0 ? " " : "");
+		put_store_url(&raw, format_permanent("%.*s", (int)len, at));
+		at += len;
+	}
+	out_check_memory(&raw);
+	printable_add(&label, raw.data, raw.len);
+	buf_add_char(&label, '\0');
+	out_check_memory(&label);
+	result = format_permanent("%s", label.data);
+	buf_done(&raw);
+	buf_done(&label);
+	return result;
+}
+
+/* ---- The parts. */
+
+static void put_problem_metrics(struct buf *to, struct part_view views[PARTS_MAX])
+{
+	struct buf named = {0};
+	struct gauge count = {.to = to,
+	                      .name = "shoal_problems",
+	                      .help = "Problems that shoal doctor finds in a part."};
+	struct gauge each = {.to = &named,
+	                     .name = "shoal_problem",
+	                     .help = "1 for each problem that shoal doctor finds."};
+
+	for (struct part_view *l = views; l < views + PARTS_MAX; l++) {
+		struct problems *list = &l->report.problems;
+		const char *store;
+
+		if (l->part == NULL)
+			continue;
+		store = format_store_label(l);
+		problems_merge(list);
+		gauge_put(&count, (double)list->count,
+		          (const char *[]){"store", store, "part", l->part->name, NULL});
+		problems_limit(list);
+		for (size_t i = 0; i < list->count; i++)
+			gauge_put(&each, 1,
+			          (const char *[]){"store", store, "part", l->part->name, "id",
+			                           part_problem_id(l, &list->items[i]), NULL});
+	}
+	out_check_memory(&named);
+	buf_add(to, named.data, named.len);
+	buf_done(&named);
+}
+
+/* Appends a sample for an object of a listing, with the object's name as the label `label`. */
+static void put_named_sample(struct gauge *g, double value, const char *store, const char *label,
+                             const struct json_doc *d)
+{
+	struct buf name = {0};
+
+	add_printable_member(&name, d, "name");
+	buf_add_char(&name, '\0');
+	out_check_memory(&name);
+	gauge_put(g, value, (const char *[]){"store", store, label, name.data, NULL});
+	buf_done(&name);
+}
+
+static void put_consumer_gauge(struct gauge *g, const char *store, const char *rest,
+                               const char *key)
+{
+	struct json_doc d;
+
+	while (next_tool_output_object(&rest, &d))
+		if (json_find(&d, key) != NULL) /* A damaged cursor has no lag. */
+			put_named_sample(g, (double)number_member_or_zero(&d, key), store,
+			                 "consumer", &d);
+}
+
+static void put_evlog_metrics(struct buf *to, const char *store, const struct tool_call q[2])
+{
+	struct gauge events = {.to = to, .name = "evlog_events", .help = "Events in the store."};
+	struct gauge lag = {.to = to,
+	                    .name = "evlog_consumer_lag_events",
+	                    .help = "Events in the store after the consumer's cursor."};
+	struct gauge parked = {.to = to,
+	                       .name = "evlog_parked_events",
+	                       .help = "Events that the consumer has parked."};
+	const char *rest = q[0].out;
+	struct json_doc d;
+
+	if (next_tool_output_object(&rest, &d))
+		gauge_put(&events, (double)number_member_or_zero(&d, "events"),
+		          (const char *[]){"store", store, NULL});
+	put_consumer_gauge(&lag, store, q[1].out, "lag");
+	put_consumer_gauge(&parked, store, q[1].out, "parked");
+}
+
+/*
+ * The name differs from breaker_open, which `breaker --metrics-file` may write to the same
+ * directory: node_exporter refuses a metric that two files describe differently.
+ */
+static void put_breaker_metrics(struct buf *to, const char *store, const char *rest)
+{
+	struct gauge is_open = {.to = to,
+	                        .name = "shoal_breaker_open",
+	                        .help = "1 if the breaker is open, half-open or tripped."};
+	struct json_doc d;
+
+	while (next_tool_output_object(&rest, &d))
+		put_named_sample(&is_open, !member_equals_string(&d, "state", "closed"), store,
+		                 "name", &d);
+}
+
+static void put_part_metrics(struct buf *to, const struct part_view *l)
+{
+	if (l->part->assess == assess_evlog)
+		put_evlog_metrics(to, format_store_label(l), l->q);
+	else if (l->part->assess == assess_sagarun)
+		put_saga_metrics(to, format_store_label(l), l->q[0].out);
+	else if (l->part->assess == assess_breaker)
+		put_breaker_metrics(to, format_store_label(l), l->q[0].out);
+}
+
+/* ---- The store of tally.  A metric that cannot be read is left out with a warning. */
+
+static bool open_tally_metric(struct series_file *f, int tally, const char *name)
+{
+	struct err e;
+
+	if (series_file_open(f, tally, name, false, &e) == 0)
+		return true;
+	if (e.code != ENOENT)
+		tool_warn("the metric '%s' is left out: %s", name, e.msg);
+	return false;
+}
+
+static void close_tally_metric(struct series_file *f)
+{
+	struct err ignored;
+
+	/* Cannot fail, because the file was not changed. */
+	(void)series_file_close(f, clock_boot_ns(), &ignored);
+}
+
+static void put_update_times(struct buf *to, int tally)
+{
+	struct gauge updated = {.to = to,
+	                        .name = "tally_updated_timestamp_seconds",
+	                        .help = "When the stalest series of a tally gauge was last set."};
+	struct buf names = {0};
+	struct series_file f;
+	struct err e;
+
+	if (state_file_list(tally, SERIES_ENDING, &names, &e) < 0)
+		tool_warn("the gauges of tally are left out: %s", e.msg);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		int64_t updated_s = 0;
+
+		if (!open_tally_metric(&f, tally, name))
+			continue;
+		if (f.bytes.len > 0 && series_head_of(&f.bytes)->type == METRIC_GAUGE)
+			updated_s = series_sum_matching(&f.bytes, span_str("")).updated_s;
+		close_tally_metric(&f);
+		if (updated_s > 0)
+			gauge_put(&updated, (double)updated_s,
+			          (const char *[]){"name", name, NULL});
+	}
+	buf_done(&names);
+}
+
+static void put_span_metric(struct buf *to, int tally, const char *name, const char *textfile)
+{
+	struct series_file f;
+	struct err e;
+
+	if (textfile != NULL) {
+		if (textfile_export(textfile, tally, name, &e) < 0)
+			tool_warn("the metric '%s' is left out: %s", name, e.msg);
+	} else if (open_tally_metric(&f, tally, name)) {
+		if (f.bytes.len > 0)
+			series_put_text(&f.bytes, name, to);
+		close_tally_metric(&f);
+	}
+}
+
+static void put_tally_metrics(struct buf *to, const char *textfile)
+{
+	struct state_store tally;
+
+	state_store_find(&tally, "tally", NULL, STORE_DIR);
+	if (tally.dir >= 0)
+		put_update_times(to, tally.dir);
+	for (size_t i = 0; tally.dir >= 0 && trace_metric_names[i] != NULL; i++)
+		put_span_metric(to, tally.dir, trace_metric_names[i], textfile);
+	state_store_close(&tally);
+}
+
+/* ---- The verb. */
+
+int shoal_metrics(struct opts *o)
+{
+	struct part_view views[PARTS_MAX] = {0};
+	const char *textfile = NULL;
+	struct buf text = {0};
+	struct gauge time = {.to = &text,
+	                     .name = "shoal_metrics_timestamp_seconds",
+	                     .help = "When shoal metrics read the stores."};
+	const int64_t now_s = clock_wall_ns() / CLOCK_NS_PER_SEC;
+	struct err e;
+
+	while (opts_next(o) != -1)
+		textfile = o->arg;
+	opts_need(o, 0, 0, NULL);
+	examine_all_parts(views);
+	put_problem_metrics(&text, views);
+	for (size_t i = 0; i < PARTS_MAX; i++)
+		if (views[i].part != NULL)
+			put_part_metrics(&text, &views[i]);
+	free_part_views(views);
+	put_tally_metrics(&text, textfile);
+	gauge_put(&time, (double)now_s, (const char *[]){NULL});
+	out_check_memory(&text);
+	if (textfile == NULL)
+		tool_show(text.data, text.len);
+	else if (textfile_replace(textfile, "shoal.prom", &text, &e) < 0)
+		tool_dief(TOOL_CANTCREAT, "cannot write the metrics: %s; check --textfile", e.msg);
+	buf_done(&text);
+	return TOOL_OK;
+}

@@ -1,0 +1,23 @@
+/* metrics: declarations shared by the files of `shoal metrics`. */
+#ifndef SHOAL_CMD_SHOAL_METRICS_H
+#define SHOAL_CMD_SHOAL_METRICS_H
+
+#include "shoal.h"
+
+/* A gauge whose samples are being appended to a buffer. */
+struct gauge {
+	struct buf *to;
+	const char *name, *help;
+	bool has_samples;
+};
+
+/*
+ * Appends a sample, preceded by the HELP and TYPE lines if it is the first.  `labels` holds
+ * alternating names and values, and ends with NULL.
+ */
+void gauge_put(struct gauge *g, double value, const char *const *labels);
+
+/* Appends the gauges of sagas and jobs, from the output of `sagarun list --json`. */
+void put_saga_metrics(struct buf *to, const char *store, const char *listing);
+
+#endif

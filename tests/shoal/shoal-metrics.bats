@@ -1,0 +1,117 @@
+# shoal metrics: gauges that are read from the stores.
+
+load ../lib/common
+load lib/doctor
+
+setup() {
+	cd "$BATS_TEST_TMPDIR" || return
+	doctor_setup
+	export TALLY_STORE=$PWD/counts SPAN_STORE=$PWD/traces
+}
+
+# samples PATTERN: the samples whose names match, without the label "store".
+samples() { shoal metrics | grep -E "^($1)[{ ]" | sed -E 's/store="[^"]*",?//'; }
+
+# bats test_tags=quick
+@test "metrics prints only its time on a host that uses no stores" {
+	run -0 shoal metrics
+	[ ${#lines[@]} -eq 3 ]
+	[[ ${lines[2]} == 'shoal_metrics_timestamp_seconds '[1-9]* ]]
+	[ -z "$(ls)" ]
+}
+
+@test "a stuck saga is a problem and a gauge until it is repaired" {
+	stuck_saga x
+	diff <(samples 'shoal_problems?|sagarun_sagas' | grep -v ' 0$') - <<-'END'
+	shoal_problems{part="sagarun"} 1
+	shoal_problem{part="sagarun",id="sagarun/stuck/x"} 1
+	sagarun_sagas{saga="s",state="stuck"} 1
+	END
+	shoal metrics | grep -Fx "shoal_problems{store=\"db1:$PWD/sagas\",part=\"sagarun\"} 1"
+	resolve_saga x
+	[ -z "$(samples shoal_problem)" ]
+	samples shoal_problems | grep -Fx 'shoal_problems{part="sagarun"} 0'
+	samples sagarun_sagas | grep -Fx 'sagarun_sagas{saga="s",state="stuck"} 0'
+	[ "$(samples sagarun_oldest_open_seconds)" = 'sagarun_oldest_open_seconds{saga="s"} 0' ]
+}
+
+@test "a queue has its length, and the number and the age of jobs without a worker" {
+	needs faketime
+	faketime -f -2h sagarun submit -q thumb
+	sagarun submit -q thumb
+	sagarun submit -q thumb --in 9h
+	samples sagarun_sagas | grep -Fx 'sagarun_sagas{saga="thumb",state="queued"} 3'
+	[ "$(samples sagarun_jobs_without_worker)" = 'sagarun_jobs_without_worker{saga="thumb"} 2' ]
+	[ "$(samples sagarun_no_worker_seconds | cut -d ' ' -f 2)" -ge 7200 ]
+	[ "$(samples sagarun_oldest_open_seconds)" = 'sagarun_oldest_open_seconds{saga="thumb"} 0' ]
+	sagarun work --drain thumb -- true
+	[ "$(samples sagarun_no_worker_seconds)" = 'sagarun_no_worker_seconds{saga="thumb"} 0' ]
+}
+
+@test "sagas with more than 200 names are merged, and none is lost" {
+	mkdir bin sagas
+	touch sagas/FORMAT
+	cp "$B/bin/shoal" bin
+	cat >bin/sagarun <<-'END'
+		#!/bin/sh
+		seq -f '{"saga":"n%g","state":"waiting","since":"2020-01-01T00:00:00Z"}' 500
+	END
+	chmod +x bin/sagarun
+	PATH=$PWD/bin:$PATH samples 'sagarun_sagas|sagarun_oldest_open_seconds' >seen
+	[ "$(grep -c 'state="waiting"} 1$' seen)" -eq 200 ]
+	grep -Fx 'sagarun_sagas{saga="(other)",state="waiting"} 300' seen
+	grep -Ex 'sagarun_oldest_open_seconds\{saga="n1"\} [0-9]{9,}' seen
+}
+
+@test "consumers and breakers have gauges that follow their stores" {
+	seq 20 | evlog append -q s -t T
+	evlog cursor set slow 5
+	echo 1 | evlog append -q other -t T
+	evlog consume bad other -- sh -c 'exit 65' 2>/dev/null
+	breaker trip api
+	diff <(samples 'evlog_[a-z_]*|shoal_breaker_open') - <<-'END'
+	evlog_events{} 22
+	evlog_consumer_lag_events{consumer="bad"} 0
+	evlog_consumer_lag_events{consumer="slow"} 17
+	evlog_parked_events{consumer="bad"} 1
+	evlog_parked_events{consumer="slow"} 0
+	shoal_breaker_open{name="api"} 1
+	END
+	breaker reset api
+	[ "$(samples shoal_breaker_open)" = 'shoal_breaker_open{name="api"} 0' ]
+}
+
+@test "a store that cannot be read is a problem, and has no other samples" {
+	touch sagas
+	[ "$(samples 'shoal_problem|sagarun_[a-z_]*')" = \
+	    'shoal_problem{part="sagarun",id="sagarun/unavailable"} 1' ]
+}
+
+@test "the label of a store is valid text, and has no user or connection parameters" {
+	BREAKER_STORE=$PWD/$'a"b\xff'
+	breaker trip api
+	shoal metrics | grep -F 'shoal_breaker_open{store="db1:'"$PWD"'/a\"b\\xff",name="api"} 1'
+	echo secret >password
+	address=127.0.0.1:$(free_port)
+	EVLOG_STORE="postgres://ann@$address/shop?password-file=$PWD/password&store=s" \
+	    shoal metrics >seen
+	grep -F "shoal_problems{store=\"postgresql://$address/shop?store=s\",part=\"evlog\"} 1" seen
+	run -1 grep 'ann@\|password' seen
+}
+
+@test "--textfile replaces one file, and shares the files of the span metrics with tally" {
+	mkdir prom
+	tally inc spans_lost_total 3
+	tally set queue_length 5
+	tally inc orders_total
+	[ "$(samples spans_lost_total)" = 'spans_lost_total 3' ]
+	run -0 shoal metrics --textfile prom
+	[ -z "$output" ]
+	[ "$(echo prom/*)" = 'prom/shoal.prom prom/tally-spans_lost_total.prom' ]
+	[ "$(stat -c %a prom/shoal.prom)" = 644 ]
+	run -0 grep ^tally_ prom/shoal.prom
+	[[ $output =~ ^'tally_updated_timestamp_seconds{name="queue_length"} '[1-9][0-9]{9}$ ]]
+	run -1 grep spans_ prom/shoal.prom
+	run -73 shoal metrics --textfile missing
+	run -64 shoal metrics prom
+}
