@@ -1,7 +1,7 @@
 # Installation, static programs, Debian packages and the archive of a release.
 
 MAN := $(wildcard man/*.[1-8])
-DATA := $(patsubst %/.,,$(wildcard share/*.*))
+DATA := $(patsubst %/.,,$(wildcard share/*.* share/prometheus/* share/grafana/*))
 # The pages keep their places relative to each other, so that their links work.  examples/fleet
 # reads the cron file.
 DOCS = $(wildcard README.md NEWS.md SECURITY.md HACKING.md LICENSE share/cron/shoal) \
@@ -66,7 +66,7 @@ uninstall:	## remove what install wrote, under the same $(DESTDIR)$(PREFIX)
 	find share/doc/shoal -type d -empty -delete 2>/dev/null; \
 	[ . -ef / ] || [ . -ef /usr ] || [ . -ef /usr/local ] || \
 	    rmdir -p $(sort $(patsubst %/,%,$(dir $(INSTALLED)))) 2>/dev/null; \
-	rmdir libexec/shoal share/shoal 2>/dev/null; \
+	rmdir libexec/shoal share/shoal/prometheus share/shoal/grafana share/shoal 2>/dev/null; \
 	printf 'removed shoal from %s\n' "$$root"
 
 # These run on any Linux with the same processor.  glibc finds hosts by /etc/hosts and name servers;
