@@ -120,6 +120,27 @@ static void put_job_metrics(struct buf *b, const struct jobs *jobs)
 	}
 }
 
+/* This gauge is not in families[], because a value may be negative or have any precision. */
+static void put_job_value_metrics(struct buf *b, const struct jobs *jobs)
+{
+	static const char name[] = "job_last_value";
+	size_t samples = 0;
+
+	for (size_t i = 0; i < jobs_count(jobs); i++) {
+		const struct job_entry *job = jobs_at(jobs, i);
+
+		if (!job->measured.has_value)
+			continue;
+		if (samples++ == 0)
+			prometheus_put_head(b, name, "gauge",
+			                    "The number that the job's last run printed.");
+		put_job_series(b, name, job);
+		buf_add_str(b, "} ");
+		prometheus_put_number(b, job->measured.value);
+		buf_add_char(b, '\n');
+	}
+}
+
 static const char *incident_kind_label(const struct incident_ref *ref)
 {
 	if (ref->problem != NULL)
@@ -217,7 +238,9 @@ void vigild_put_metrics(struct buf *to, const struct api_request *r)
 {
 	const struct vigild *d = vigild_of(r);
 
+	jobs_merge_shared_problems(d->store.jobs);
 	put_job_metrics(to, d->store.jobs);
+	put_job_value_metrics(to, d->store.jobs);
 	put_job_alert_metrics(to, d->store.jobs);
 	put_host_metrics(to, d->store.jobs);
 	put_host_alert_metrics(to, d->store.jobs);

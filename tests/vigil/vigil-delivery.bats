@@ -181,3 +181,16 @@ was_tried_often() {
 	wait_for 120 was_tried_often
 	run -1 grep 'skipping\|no longer monitored' log down
 }
+
+@test "the metrics have the number that a job's last run printed" {
+	values() { curl -s "$at/metrics" | sed -n 's/^job_last_value{name="\([a-z]*\)".*}/\1/p'; }
+	serve
+	{
+		word db1
+		ended db1 cold -60 1 0 | with '{measures: true, value: -2.5}'
+		ended db1 plain -60 1 0
+	} | report
+	[ "$(values)" = 'cold -2.5' ]
+	{ word db1 && ended db1 cold -30 1 1 | with '{measures: true}'; } | report
+	[ -z "$(values)" ]
+}
