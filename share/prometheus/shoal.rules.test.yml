@@ -188,6 +188,10 @@ tests:
 - name: the problems of a shared store are one alert each, and last through an outage of its server
   interval: 1m
   input_series:
+  - series: 'shoal_problems{instance="h1", store="postgresql://db/shop", part="sagarun"}'
+    values: 1x24 0x5
+  - series: 'shoal_problems{instance="h1", store="postgresql://db/shop", part="evlog"}'
+    values: 1x24 0x5
   - series: 'shoal_problem{instance="h1", store="postgresql://db/shop", part="sagarun", id="sagarun/stuck/x"}'
     values: 1x9 stale _x9 1x4 stale
   - series: 'sagarun_no_worker_seconds{instance="h1", store="postgresql://db/shop", saga="mail"}'
@@ -243,7 +247,8 @@ tests:
     - labels: '{alertname="ConsumerLagging", store="postgresql://db/shop", consumer="slow"}'
       value: 1
     - {labels: '{alertname="EventsParked", store="postgresql://db/shop", consumer="bad"}', value: 1}
-    - labels: '{alertname="ShoalProblem", store="postgresql://db/shop", id="postgresql/unavailable"}'
+    - labels: '{alertname="ShoalProblem", store="postgresql://db/shop", part="postgresql",
+        id="postgresql/unavailable"}'
       value: 1
   - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
     eval_time: 21m
@@ -258,6 +263,86 @@ tests:
   - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
     eval_time: 25m
     exp_samples: []
+
+- name: a host that cannot read a shared store does not delay a resolution
+  interval: 1m
+  input_series:
+  - {series: 'shoal_problems{instance="h1", store="db", part="sagarun"}', values: 1x1 0x3}
+  - series: 'shoal_problem{instance="h1", store="db", part="sagarun", id="sagarun/stuck/x"}'
+    values: 1x1 stale
+  - {series: 'shoal_problems{instance="h2", store="db", part="sagarun"}', values: 1x5}
+  - series: 'shoal_problem{instance="h2", store="db", part="sagarun", id="sagarun/denied"}'
+    values: 1x5
+  promql_expr_test:
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 1m
+    exp_samples:
+    - labels: '{alertname="SagaStuck", store="db", id="sagarun/stuck/x"}'
+      value: 1
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 2m
+    exp_samples: []
+
+- name: the alerts of a host that cannot be scraped last for a quarter of an hour
+  interval: 1m
+  input_series:
+  - {series: 'shoal_problems{instance="h1", store="h1:/b", part="breaker"}', values: 1x6 stale}
+  - {series: 'shoal_breaker_open{instance="h1", store="h1:/b", name="api"}', values: 1x6 stale}
+  - {series: 'shoal_problems{instance="h1", store="h1:/e", part="evlog"}', values: 1x6 stale}
+  - series: 'shoal_problem{instance="h1", store="h1:/e", part="evlog", id="evlog/damaged"}'
+    values: 1x6 stale
+  promql_expr_test:
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 20m
+    exp_samples:
+    - labels: '{alertname="BreakerOpen", store="h1:/b", name="api"}'
+      value: 1
+    - labels: '{alertname="ShoalProblem", store="h1:/e", part="evlog", id="evlog/damaged"}'
+      value: 1
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 23m
+    exp_samples: []
+
+- name: a failed scrape of vigil or of the ring resolves no alert
+  interval: 1m
+  input_series:
+  - {series: 'up{job="vigil", instance="m"}', values: 1x5 0 1x3}
+  - series: 'job_alert{instance="m", name="queue", host="h1", kind="failed"}'
+    values: 1x5 stale 1 stale
+  - {series: 'vigil_host_alert{instance="m", host="h2", note="gone"}', values: 1x5 stale 1 stale}
+  - {series: 'up{job="chordd", instance="a"}', values: 1x5 0 1x3}
+  - {series: 'chordd_copied{job="chordd", instance="a"}', values: 0x5 stale 0 1}
+  - {series: 'chordd_lost_arcs{job="chordd", instance="a"}', values: 1x5 stale 1 0}
+  promql_expr_test:
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 6m
+    exp_samples:
+    - labels: '{alertname="VigilJobAlert", name="queue", host="h1", kind="failed"}'
+      value: 1
+    - labels: '{alertname="VigilHostAlert", host="h2", note="gone"}'
+      value: 1
+    - labels: '{alertname="ChorddCopiesMissing", job="chordd"}'
+      value: 1
+    - labels: '{alertname="ChorddRecordsLost", job="chordd"}'
+      value: 1
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 8m
+    exp_samples: []
+
+- name: locks in a cluster without a leader are not a second alert
+  interval: 1m
+  input_series:
+  - {series: 'up{job="raftd", instance="a"}', values: 0x10}
+  - series: 'shoal_problem{instance="h1", store="http://a,b", part="raftd", id="raftd/no-leader"}'
+    values: 1x10
+  - series: 'shoal_problem{instance="h1", store="http://a,b", part="dlock", id="dlock/unavailable"}'
+    values: 1x10
+  promql_expr_test:
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 6m
+    exp_samples:
+    - labels: '{alertname="RaftdNoLeader", job="raftd"}'
+      value: 1
 
 - name: the same problem in the directories of two hosts is two alerts
   interval: 1m
@@ -276,8 +361,10 @@ tests:
   - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
     eval_time: 6m
     exp_samples:
-    - {labels: '{alertname="ShoalProblem", store="h1:/e", id="evlog/damaged"}', value: 1}
-    - {labels: '{alertname="ShoalProblem", store="h2:/e", id="evlog/damaged"}', value: 1}
+    - labels: '{alertname="ShoalProblem", store="h1:/e", part="evlog", id="evlog/damaged"}'
+      value: 1
+    - labels: '{alertname="ShoalProblem", store="h2:/e", part="evlog", id="evlog/damaged"}'
+      value: 1
 
 - name: a breaker is an alert if it stays open for five minutes
   interval: 1m

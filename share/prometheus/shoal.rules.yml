@@ -39,6 +39,7 @@ groups:
         raftd_raft_member_up == 0 and on (job, instance) raftd_raft_is_leader == 1)
       or
       max by (job, member) (ALERTS{alertname="RaftdMemberDown", alertstate="firing"})
+        and on (job) up
         unless on (job) raftd_raft_is_leader == 1
     for: 2m
     labels: {severity: warning}
@@ -68,14 +69,22 @@ groups:
       summary: The disk of raftd at {{ $labels.instance }} has less than 5% free space.
 
   - alert: ChorddCopiesMissing
-    expr: min by (job) (chordd_copied) == 0
+    expr: |
+      min by (job) (chordd_copied) == 0
+      or
+      max by (job) (ALERTS{alertname="ChorddCopiesMissing", alertstate="firing"})
+        and on (job) max by (job) (up) == 0
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: Records of the ring {{ $labels.job }} have too few copies. Run 'chordctl check'.
 
   - alert: ChorddRecordsLost
-    expr: max by (job) (chordd_lost_arcs) > 0
+    expr: |
+      max by (job) (chordd_lost_arcs) > 0
+      or
+      max by (job) (ALERTS{alertname="ChorddRecordsLost", alertstate="firing"})
+        and on (job) max by (job) (up) == 0
     labels: {severity: critical}
     annotations:
       summary: The ring {{ $labels.job }} has lost records. Run 'chordctl check'.
@@ -87,12 +96,19 @@ groups:
     expr: |
       max by (name, host, user, kind, note) (
         job_alert unless job_alert{name="shoal-doctor", kind="problem"})
+      or
+      max by (name, host, user, kind, note) (ALERTS{alertname="VigilJobAlert", alertstate="firing"})
+        and on () max(up{job=~"vigil.*"}) == 0
     labels: {severity: warning}
     annotations:
       summary: "The job {{ $labels.name }} on {{ $labels.host }} has an alert: {{ $labels.kind }}."
 
   - alert: VigilHostAlert
-    expr: max by (host, note) (vigil_host_alert)
+    expr: |
+      max by (host, note) (vigil_host_alert)
+      or
+      max by (host, note) (ALERTS{alertname="VigilHostAlert", alertstate="firing"})
+        and on () max(up{job=~"vigil.*"}) == 0
     labels: {severity: warning}
     annotations:
       summary: "The host {{ $labels.host }} has an alert: {{ $labels.note }}."
@@ -106,12 +122,20 @@ groups:
 
 - name: shoal-stores
   rules:
+  # This series exists while no host can examine a store, or no host that uses it can be scraped.
+  # A store that no host has reported for 15 minutes counts as removed.
+  - record: store_part:shoal_unreadable
+    expr: |
+      group by (store, part) (last_over_time(shoal_problems[15m]))
+        unless on (store, part) (
+          shoal_problems unless ignoring (id) shoal_problem{id=~"[^/]*/(unavailable|denied|config)"})
+
   - alert: SagaStuck
     expr: |
       max by (store, id) (shoal_problem{id=~"sagarun/stuck(-jobs)?/.*"})
       or
       max by (store, id) (ALERTS{alertname="SagaStuck", alertstate="firing"})
-        and on (store) shoal_problem{id=~"sagarun/(unavailable|denied|config)"}
+        and on (store) store_part:shoal_unreadable{part="sagarun"}
     labels: {severity: critical}
     annotations:
       summary: A saga needs an operator ({{ $labels.id }}). Run 'shoal doctor'.
@@ -121,7 +145,7 @@ groups:
       max by (store, saga) (sagarun_no_worker_seconds) > 300
       or
       max by (store, saga) (ALERTS{alertname="QueueWithoutWorker", alertstate="firing"})
-        and on (store) shoal_problem{id=~"sagarun/(unavailable|denied|config)"}
+        and on (store) store_part:shoal_unreadable{part="sagarun"}
     labels: {severity: critical}
     annotations:
       summary: Jobs of {{ $labels.saga }} have had no worker for five minutes.
@@ -131,7 +155,7 @@ groups:
       max by (store, consumer) (evlog_consumer_lag_events) > 1000
       or
       max by (store, consumer) (ALERTS{alertname="ConsumerLagging", alertstate="firing"})
-        and on (store) shoal_problem{id=~"evlog/(unavailable|denied|config)"}
+        and on (store) store_part:shoal_unreadable{part="evlog"}
     for: 5m
     labels: {severity: warning}
     annotations:
@@ -142,30 +166,41 @@ groups:
       max by (store, consumer) (evlog_parked_events) > 0
       or
       max by (store, consumer) (ALERTS{alertname="EventsParked", alertstate="firing"})
-        and on (store) shoal_problem{id=~"evlog/(unavailable|denied|config)"}
+        and on (store) store_part:shoal_unreadable{part="evlog"}
     labels: {severity: warning}
     annotations:
       summary: The consumer {{ $labels.consumer }} has parked events. Run 'shoal doctor'.
 
   - alert: BreakerOpen
-    expr: max by (store, name) (shoal_breaker_open) == 1
+    expr: |
+      max by (store, name) (shoal_breaker_open) == 1
+      or
+      max by (store, name) (ALERTS{alertname="BreakerOpen", alertstate="firing"})
+        and on (store) store_part:shoal_unreadable{part="breaker"}
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: The breaker {{ $labels.name }} in {{ $labels.store }} is open.
 
   # This rule covers the problems that have no rule of their own.  A PostgreSQL server that is down
-  # is one problem, although it makes several stores unavailable.
+  # is one problem, although it makes several stores unavailable, and so is a cluster without a
+  # leader that holds the locks.
   - alert: ShoalProblem
     expr: |
-      max by (store, id) (
+      max by (store, part, id) (
         shoal_problem{
           part!~"raftd|chordd",
           id!~"sagarun/(stuck|stuck-jobs|no-worker)/.*|evlog/(lag|parked)/.*",
           id!~"breaker/open/.*|vigil/job/.*|(evlog|breaker|vigil)/more"}
         unless (
-          shoal_problem{part!="postgresql", store=~".*postgresql://.*", id=~".*/unavailable"}
-            and on (instance) shoal_problem{id="postgresql/unavailable"}))
+          shoal_problem{part!="postgresql", store=~".*postgresql://.*", id=~"[^/]*/unavailable"}
+            and on (instance) shoal_problem{id="postgresql/unavailable"})
+        unless (
+          shoal_problem{id="dlock/unavailable"}
+            and on (instance, store) shoal_problem{id="raftd/no-leader"}))
+      or
+      max by (store, part, id) (ALERTS{alertname="ShoalProblem", alertstate="firing"})
+        and on (store, part) store_part:shoal_unreadable
     for: 5m
     labels: {severity: warning}
     annotations:
