@@ -1,7 +1,7 @@
 # incidents: a fleet of three hosts, and functions that cause and repair real incidents in it.
 #
 # The hosts share a raftd cluster, a chordd ring, and events and sagas in PostgreSQL.  Each host has
-# its own stores for vigil, tally and breakers.  Call postgres_start before fleet_setup.
+# its own stores for vigil, tally and breakers.  Call fleet_start_postgres in setup_file.
 # shellcheck disable=SC2034 # the suite reads the variables
 
 # shellcheck source=tests/raftd/lib/raftd.bash
@@ -13,12 +13,16 @@ source "${BASH_SOURCE[0]%/*}/doctor.bash"
 
 hosts=(h1 h2 h3)
 
+# A server on 127.0.0.1 would count as a separate server on each host.
+fleet_start_postgres() { postgres_start fsync=on "listen_addresses='127.0.0.1,127.0.0.2'"; }
+
 fleet_setup() {
 	raftd_setup
 	mkdir "${hosts[@]}"
 	export HOME=$PWD STATE_DIRECTORY=$PWD/state
-	SHOAL_STORE=$(postgres_store all)
-	export SHOAL_STORE SAGARUN_STORE=${SHOAL_STORE}_sagas
+	# SHOAL_STORE would move the locks too, and their checks depend on the speed and the clock.
+	EVLOG_STORE=$(POSTGRES_URL=${POSTGRES_URL/127.0.0.1/127.0.0.2} postgres_store)
+	export EVLOG_STORE SAGARUN_STORE=${EVLOG_STORE}_sagas
 	evlog init
 	start_fleet_ring
 	use_cluster
@@ -90,7 +94,12 @@ report_to_vigil() { vigil check --no-host --server "http://$vigil"; }
 
 # ---- The incidents.  Each function returns when the change has taken effect in the fleet.
 
+# The member b leads, so that stopping c causes no election, and stopping b ends the leadership at
+# once.  Otherwise a slow election would be one more incident.
+b_leads() { [ "$(leader)" = b ] || raftctl transfer b >/dev/null; }
 stop_member() {
+	wait_for 60 b_leads
+	cluster_settles
 	kill_node c
 	cluster_settles raftd/member/c
 }
@@ -116,36 +125,41 @@ kill_ring_node() {
 	done
 	kill -9 "${ring_pid[3]}"
 	wait "${ring_pid[3]}" || :
-	wait_for 60 ids_are "chordd/node/${ring[3]}" chordd/too-few-nodes
+	RAFTD_STORE='' wait_for 60 ids_are "chordd/node/${ring[3]}" chordd/too-few-nodes
 }
 restart_ring_node() {
 	start_ring_node 3
 	chordctl check -q -w 60s
-	wait_for 60 ids_are
+	RAFTD_STORE='' wait_for 60 ids_are
 }
 
 # PostgreSQL sets the time of a job, so the five minutes of grace pass on the observers' clocks.
 # The suite puts ${clock[@]} in front of the observing command.
 submit_job_without_worker() {
-	sagarun submit -q mail
+	sagarun submit -q mail >/dev/null
 	# shellcheck disable=SC2016 # the loader expands $LIB
 	clock=(env 'LD_PRELOAD=/usr/$LIB/faketime/libfaketime.so.1' FAKETIME=+6m
 	    "ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0")
 }
-run_worker() { sagarun work --drain mail -- true; }
-reset_clock() { clock=(); }
 
 let_consumer_lag() {
 	seq 1002 | evlog append -q orders -t Placed
 	evlog cursor set mailer 1
 }
-let_consumer_catch_up() { evlog cursor set mailer 1002; }
 
 open_breaker() { on h2 exits_with 1 breaker -N api --in-a-row 1 -- false; }
-close_breaker() { on h2 breaker reset api; }
 
-# measure_queue LENGTH STATUS: sets a gauge on h3, and runs the job that checks it.
+# measure_queue LENGTH: sets a gauge on h3, and runs the job that checks it.
 measure_queue() {
 	on h3 tally set queue_length "$1"
-	on h3 exits_with "$2" vigil run queue 1h --max 100 -- tally get queue_length --max-age 1h
+	on h3 vigil run queue 1h --max 100 -- tally get queue_length --max-age 1h
+}
+
+# Repairs the stuck saga, the queue, the consumer, the breaker and the number.
+repair_applications() {
+	resolve_saga order-7
+	sagarun work --drain mail -- true
+	evlog cursor set mailer 1002
+	on h2 breaker reset api
+	measure_queue 17
 }

@@ -4,7 +4,7 @@
 
 load ../lib/incidents
 
-setup_file() { postgres_start fsync=on; }
+setup_file() { fleet_start_postgres; }
 teardown_file() { postgres_stop; }
 
 setup() {
@@ -24,13 +24,18 @@ received() {
 }
 has_received_enough() { [ "$(received | wc -l)" -ge "$(wc -l <expected)" ]; }
 
-# expect LINE...: the hosts observe the fleet, and the webhook then gets exactly these lines.  All
-# earlier lines are compared again, so a late duplicate fails the next step.
-expect() {
+# expect_received LINE...: the webhook gets exactly these lines.  All earlier lines are compared
+# again, so a late duplicate fails the next step.
+expect_received() {
 	[ $# -eq 0 ] || printf '%s\n' "$@" >>expected
-	on_all_hosts "$observer"
 	wait_for 90 has_received_enough || :
 	diff <(sort expected) <(received)
+}
+
+# expect LINE...: all hosts observe the fleet, and the webhook then gets exactly these lines.
+expect() {
+	on_all_hosts "$observer"
+	expect_received "$@"
 }
 
 run_doctor_and_report() {
@@ -38,12 +43,13 @@ run_doctor_and_report() {
 	report_to_vigil
 }
 
-vigil_is_idle() { curl -sf "http://$vigil/metrics" | grep -x 'vigil_messages_waiting 0'; }
+vigil_metrics() { curl -sf "http://$vigil/metrics"; }
+vigil_is_idle() { vigil_metrics | grep -x 'vigil_messages_waiting 0'; }
 
 @test "vigil alone sends one alert and one resolution for each problem" {
 	observer=run_doctor_and_report
 	start_vigil_server --webhook "$webhook"
-	measure_queue 17 0
+	measure_queue 17
 	expect
 
 	stop_member
@@ -62,33 +68,25 @@ vigil_is_idle() { curl -sf "http://$vigil/metrics" | grep -x 'vigil_messages_wai
 
 	stuck_saga order-7
 	expect 'firing JobProblem sagarun/stuck/order-7'
-	expect
-	resolve_saga order-7
-	expect 'resolved JobProblem sagarun/stuck/order-7'
-
 	submit_job_without_worker
 	expect 'firing JobProblem sagarun/no-worker/mail'
-	run_worker
-	expect 'resolved JobProblem sagarun/no-worker/mail'
-	reset_clock
-
 	let_consumer_lag
 	expect 'firing JobProblem evlog/lag/mailer'
-	let_consumer_catch_up
-	expect 'resolved JobProblem evlog/lag/mailer'
-
 	open_breaker
 	expect 'firing JobProblem breaker/open/api'
-	close_breaker
-	expect 'resolved JobProblem breaker/open/api'
-
-	measure_queue 150 1
+	measure_queue 150
 	expect 'firing JobFailed queue'
-	measure_queue 17 0
-	expect 'resolved JobFailed queue'
+
+	# The three problems of shared stores last until h1, too, has seen the repair.
+	repair_applications
+	on h2 run_doctor_and_report
+	on h3 run_doctor_and_report
+	expect_received 'resolved JobProblem breaker/open/api' 'resolved JobFailed queue'
+	[ "$(vigil_metrics | grep -c '^job_alert{')" -eq 3 ]
+	expect 'resolved JobProblem '{sagarun/stuck/order-7,sagarun/no-worker/mail,evlog/lag/mailer}
 
 	wait_for 60 vigil_is_idle
-	expect
+	expect_received
 }
 
 # ---- Prometheus
@@ -172,7 +170,7 @@ all_metrics_pass_promtool() {
 		promtool check metrics <metrics
 	done
 	promtool check metrics <h2/prom/shoal.prom
-	has_data 'sum(node_textfile_scrape_error) == 0'
+	wait_for 60 has_data 'sum(node_textfile_scrape_error) == 0'
 }
 
 @test "Prometheus and Alertmanager send one alert and one resolution for each problem" {
@@ -183,58 +181,48 @@ all_metrics_pass_promtool() {
 	start_alertmanager
 	on h1 span run job -- true
 	on h1 span send "$webhook"
-	measure_queue 17 0
+	measure_queue 17
 	expect
 	start_prometheus
 
+	# These two incidents overlap, because their rules wait for several seconds.
 	stop_member
-	expect 'firing RaftdMemberDown c'
+	kill_ring_node
+	expect 'firing RaftdMemberDown c' "firing ShoalTargetDown ${ring[3]}" \
+	    'firing ChorddCopiesMissing chordd'
+	restart_ring_node
 	stop_second_member
-	expect 'firing RaftdNoLeader raftd'
+	expect "resolved ShoalTargetDown ${ring[3]}" 'resolved ChorddCopiesMissing chordd' \
+	    'firing RaftdNoLeader raftd'
 	restart_second_member
 	expect 'resolved RaftdNoLeader raftd'
 	restart_member
 	expect 'resolved RaftdMemberDown c'
 
-	kill_ring_node
-	expect "firing ShoalTargetDown ${ring[3]}" 'firing ChorddCopiesMissing chordd'
-	restart_ring_node
-	expect "resolved ShoalTargetDown ${ring[3]}" 'resolved ChorddCopiesMissing chordd'
-
 	stuck_saga order-7
 	expect 'firing SagaStuck sagarun/stuck/order-7'
-	wait_for 60 has_data 'count(shoal_problem{id="sagarun/stuck/order-7"}) == 3'
-	resolve_saga order-7
-	expect 'resolved SagaStuck sagarun/stuck/order-7'
-
 	submit_job_without_worker
 	expect 'firing QueueWithoutWorker mail'
-	wait_for 60 has_data 'count(sagarun_no_worker_seconds > 300) == 3'
-	run_worker
-	expect 'resolved QueueWithoutWorker mail'
-	reset_clock
-
 	let_consumer_lag
 	expect 'firing ConsumerLagging mailer'
-	wait_for 60 has_data 'count(evlog_consumer_lag_events == 1001) == 3'
-	let_consumer_catch_up
-	expect 'resolved ConsumerLagging mailer'
-
 	open_breaker
 	expect 'firing BreakerOpen api'
-	close_breaker
-	expect 'resolved BreakerOpen api'
-
-	measure_queue 150 1
+	measure_queue 150
 	expect 'firing VigilJobAlert queue'
-	has_data 'job_last_value{name="queue", host="h3"} == 150'
-	measure_queue 17 0
-	expect 'resolved VigilJobAlert queue'
+
+	# All three hosts have noticed the problems of the shared stores.
+	wait_for 60 has_data 'count(shoal_problem{id="sagarun/stuck/order-7"}) == 3'
+	wait_for 60 has_data 'count(sagarun_no_worker_seconds > 300) == 3'
+	wait_for 60 has_data 'count(evlog_consumer_lag_events == 1001) == 3'
+	wait_for 60 has_data 'job_last_value{name="queue", host="h3"} == 150'
+	repair_applications
+	expect 'resolved '{'SagaStuck sagarun/stuck/order-7','QueueWithoutWorker mail'} \
+	    'resolved '{'ConsumerLagging mailer','BreakerOpen api','VigilJobAlert queue'}
 
 	# The dashboard is checked here, because this fleet has used every tool.
 	raftctl put key value
 	all_panels_have_data
 	all_metrics_pass_promtool
 	has_data 'absent(ALERTS{alertstate="firing"})'
-	expect
+	expect_received
 }
