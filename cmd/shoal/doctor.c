@@ -11,6 +11,7 @@
 #include "os/disk_space.h"
 #include "os/wait.h"
 #include "shoal.h"
+#include "store_identity.h"
 #include "tool/job_notice.h"
 #include "tool/out.h"
 #include "tool/table.h"
@@ -228,6 +229,21 @@ static void print_part_problems(struct part_view *l, bool json)
 	buf_done(&b);
 }
 
+static bool has_problem_id(const struct part_view *l, const struct problem *p, const char *id)
+{
+	return strcmp(part_problem_id(l, p), id) == 0;
+}
+
+/* Returns true if the store is a cluster that has no leader. */
+static bool is_leaderless_cluster(const struct part_view views[PARTS_MAX], const char *store)
+{
+	for (const struct part_view *l = views; l < views + PARTS_MAX; l++)
+		for (size_t k = 0; k < l->report.problems.count; k++)
+			if (has_problem_id(l, &l->report.problems.items[k], "raftd/no-leader"))
+				return strcmp(store_identity_label(l), store) == 0;
+	return false;
+}
+
 /*
  * Passes the problems of all parts to `vigil run`.  Six parts have named problems, and no part has
  * more than five unnamed problems.  Limiting each part separately therefore keeps the total below
@@ -235,15 +251,20 @@ static void print_part_problems(struct part_view *l, bool json)
  */
 static void send_problems_to_vigil(struct part_view views[PARTS_MAX])
 {
-	for (size_t i = 0; i < PARTS_MAX; i++) {
-		struct problems *list = &views[i].report.problems;
+	for (struct part_view *l = views; l < views + PARTS_MAX; l++) {
+		struct problems *list = &l->report.problems;
 
 		problems_limit(list);
-		for (size_t k = 0; k < list->count; k++)
-			job_notice_problem(part_problem_id(&views[i], &list->items[k]),
-			                   problem_scope_of_store(views[i].store.data),
-			                   part_problem_text(&views[i], &list->items[k]),
-			                   list->items[k].is_partial);
+		for (size_t k = 0; k < list->count; k++) {
+			const struct problem *p = &list->items[k];
+
+			/* An outage of the cluster must not give two alerts. */
+			if (has_problem_id(l, p, "dlock/unavailable") &&
+			    is_leaderless_cluster(views, store_identity_label(l)))
+				continue;
+			job_notice_problem(part_problem_id(l, p), store_identity_scope(l),
+			                   part_problem_text(l, p), p->is_partial);
+		}
 	}
 	job_notice_problems_done();
 }

@@ -7,18 +7,13 @@
 #include "metrics.h"
 
 #include <errno.h>
-#include <limits.h>
-#include <string.h>
-#include <unistd.h>
 
-#include "backup/store.h"
-#include "base/printable.h"
 #include "base/prometheus.h"
-#include "base/url.h"
 #include "metrics/series_file.h"
 #include "metrics/textfile.h"
 #include "os/clock.h"
 #include "os/state_file.h"
+#include "store_identity.h"
 #include "tool/out.h"
 #include "tool/store/state_store.h"
 #include "tool/trace/trace_keep.h"
@@ -43,71 +38,6 @@ void gauge_put(struct gauge *g, double value, const char *const *labels)
 	buf_add_char(g->to, '\n');
 }
 
-/* ---- The label `store`. */
-
-static void put_host_prefix(struct buf *to)
-{
-	char own[HOST_NAME_MAX + 1] = "";
-	const char *named = tool_env("VIGIL_HOST");
-
-	if (named == NULL)
-		named = gethostname(own, sizeof(own) - 1) == 0 ? own : "localhost";
-	buf_printf(to, "%s:", named);
-}
-
-/*
- * Appends a URL without its user and its connection parameters.  They may differ between hosts, and
- * they may name files with secrets.
- */
-static void put_store_url(struct buf *to, const char *text)
-{
-	struct url url = {0};
-	struct err ignored;
-	size_t kept = 0;
-
-	if (url_parse(&url, text, &ignored) < 0)
-		return;
-	url.user = NULL;
-	for (size_t i = 0; i < url.params; i++)
-		if (strcmp(url.param[i].name, "store") == 0)
-			url.param[kept++] = url.param[i];
-	url.params = kept;
-	if (url.hosts == 0 || url.host[0].name[0] == '/') /* A socket belongs to one host. */
-		put_host_prefix(to);
-	if (url.scheme == URL_UNIX)
-		buf_add_str(to, url.path);
-	else
-		url_put(to, &url);
-	url_done(&url);
-}
-
-static const char *format_store_label(const struct part_view *l)
-{
-	struct buf raw = {0}, label = {0};
-	const char *result;
-
-	if (l->is_dir) {
-		put_host_prefix(&raw);
-		buf_add_str(&raw, l->store.data);
-	}
-	/* The part "postgresql" has a list of URLs. */
-	for (const char *at = l->store.data; !l->is_dir && *at != '\0'; at += strspn(at, " ")) {
-		const size_t len = strcspn(at, " ");
-
-		buf_add_str(&raw, raw.len > 0 ? " " : "");
-		put_store_url(&raw, format_permanent("%.*s", (int)len, at));
-		at += len;
-	}
-	out_check_memory(&raw);
-	printable_add(&label, raw.data, raw.len);
-	buf_add_char(&label, '\0');
-	out_check_memory(&label);
-	result = format_permanent("%s", label.data);
-	buf_done(&raw);
-	buf_done(&label);
-	return result;
-}
-
 /* ---- The parts. */
 
 static void put_problem_metrics(struct buf *to, struct part_view views[PARTS_MAX])
@@ -126,7 +56,7 @@ static void put_problem_metrics(struct buf *to, struct part_view views[PARTS_MAX
 
 		if (l->part == NULL)
 			continue;
-		store = format_store_label(l);
+		store = store_identity_label(l);
 		problems_merge(list);
 		gauge_put(&count, (double)list->count,
 		          (const char *[]){"store", store, "part", l->part->name, NULL});
@@ -203,11 +133,11 @@ static void put_breaker_metrics(struct buf *to, const char *store, const char *r
 static void put_part_metrics(struct buf *to, const struct part_view *l)
 {
 	if (l->part->assess == assess_evlog)
-		put_evlog_metrics(to, format_store_label(l), l->q);
+		put_evlog_metrics(to, store_identity_label(l), l->q);
 	else if (l->part->assess == assess_sagarun)
-		put_saga_metrics(to, format_store_label(l), l->q[0].out);
+		put_saga_metrics(to, store_identity_label(l), l->q[0].out);
 	else if (l->part->assess == assess_breaker)
-		put_breaker_metrics(to, format_store_label(l), l->q[0].out);
+		put_breaker_metrics(to, store_identity_label(l), l->q[0].out);
 }
 
 /* ---- The store of tally.  A metric that cannot be read is left out with a warning. */

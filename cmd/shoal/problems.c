@@ -3,9 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backup/store.h"
 #include "base/hash.h"
-#include "base/url.h"
 #include "tool/out.h"
 #include "tool/tool.h"
 #include "vigil/problem_list.h"
@@ -169,39 +167,4 @@ void problems_done(struct problems *list)
 		free_problem(&list->items[i]);
 	free(list->items);
 	*list = (struct problems){0};
-}
-
-static bool is_own_machine(const char *host)
-{
-	return host[0] == '\0' || host[0] == '/' || strcmp(host, "localhost") == 0 ||
-	       strcmp(host, "127.0.0.1") == 0 || strcmp(host, "::1") == 0;
-}
-
-static uint64_t hash_scope_text(const char *text)
-{
-	static const unsigned char key[HASH_SIP_KEY_LEN];
-
-	return hash_sip(key, text, strlen(text));
-}
-
-const char *problem_scope_of_store(const char *location)
-{
-	uint64_t scope = 0;
-	struct err ignored;
-	struct url url;
-
-	if (url_parse(&url, location, &ignored) < 0)
-		return "";
-	if (url.hosts > 1 || (url.hosts == 1 && !is_own_machine(url.host[0].name))) {
-		const char *schema = url_param(&url, "store");
-
-		/* A sum does not depend on the order in which a host lists the servers. */
-		scope = hash_scope_text(
-		    format_permanent("%s?%s", url.path, schema != NULL ? schema : ""));
-		for (size_t i = 0; i < url.hosts; i++)
-			scope += hash_scope_text(
-			    format_permanent("%s:%u", url.host[i].name, url.host[i].port));
-	}
-	url_done(&url);
-	return scope != 0 ? format_permanent("%016jx", (uintmax_t)scope) : "";
 }

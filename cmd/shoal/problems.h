@@ -46,11 +46,4 @@ void problems_limit(struct problems *list);
 
 void problems_done(struct problems *list);
 
-/*
- * Returns the scope (vigil/problem_list.h) for the problems of a store.  It is empty for a
- * directory or a server on this machine, because the same location means another store on another
- * host.
- */
-const char *problem_scope_of_store(const char *location);
-
 #endif

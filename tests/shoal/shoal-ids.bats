@@ -57,6 +57,12 @@ teardown() { raftd_teardown; }
 	RAFTD_STORE=redis://127.0.0.1:1 ids_are raftd/config
 }
 
+@test "vigil gets one problem if the cluster that holds the locks has no leader" {
+	export DLOCK_STORE=unix:$PWD/socket RAFTD_STORE=unix:$PWD/socket
+	[ "$(sent)" = raftd/no-leader ]
+	[ "$(DLOCK_STORE=unix:$PWD/other sent)" = 'raftd/no-leader dlock/unavailable' ]
+}
+
 @test "a breaker is one problem from when it opens until it closes" {
 	breaker -N fine -- true
 	shoal doctor

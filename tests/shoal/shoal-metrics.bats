@@ -69,9 +69,10 @@ samples() { shoal metrics | grep -E "^($1)[{ ]" | sed -E 's/store="[^"]*",?//'; 
 	echo 1 | evlog append -q other -t T
 	evlog consume bad other -- sh -c 'exit 65' 2>/dev/null
 	breaker trip api
+	# Parking has appended an event of its own.
 	diff <(samples 'evlog_[a-z_]*|shoal_breaker_open') - <<-'END'
 	evlog_events{} 22
-	evlog_consumer_lag_events{consumer="bad"} 0
+	evlog_consumer_lag_events{consumer="bad"} 1
 	evlog_consumer_lag_events{consumer="slow"} 17
 	evlog_parked_events{consumer="bad"} 1
 	evlog_parked_events{consumer="slow"} 0
@@ -88,15 +89,34 @@ samples() { shoal metrics | grep -E "^($1)[{ ]" | sed -E 's/store="[^"]*",?//'; 
 }
 
 @test "the label of a store is valid text, and has no user or connection parameters" {
-	BREAKER_STORE=$PWD/$'a"b\xff'
+	export BREAKER_STORE=$PWD/$'a"b\xff'
 	breaker trip api
-	shoal metrics | grep -F 'shoal_breaker_open{store="db1:'"$PWD"'/a\"b\\xff",name="api"} 1'
+	shoal metrics | grep -F 'shoal_breaker_open{store="db1:'"$PWD"'/a\"b?",name="api"} 1'
 	echo secret >password
-	address=127.0.0.1:$(free_port)
+	address=127.0.0.2:$(free_port)
 	EVLOG_STORE="postgres://ann@$address/shop?password-file=$PWD/password&store=s" \
 	    shoal metrics >seen
 	grep -F "shoal_problems{store=\"postgresql://$address/shop?store=s\",part=\"evlog\"} 1" seen
 	run -1 grep 'ann@\|password' seen
+}
+
+# identity HOST URL: the label "store" and the scope that a host gives to a cluster that is down.
+identity() {
+	local -x VIGIL_HOST=$1 VIGIL_STORE=$PWD/$1 RAFTD_STORE=$2
+	shoal metrics | sed -n 's/^shoal_problems{store="\(.*\)",part="raftd".*/\1/p'
+	sent '.scope // "none"'
+}
+
+@test "hosts give a shared store one identity, and a server on localhost an identity each" {
+	local one two
+	one=127.0.0.2:$(free_port) two=127.0.0.3:$(free_port)
+	run -0 identity h1 "http://$one,$two"
+	[[ $output =~ ^"http://$one,$two"$'\n'[0-9a-f]{16}$ ]]
+	[ "$(identity h2 "http://$two,$one")" = "$output" ]
+	[ "$(identity h3 "http://$one" | tail -n 1)" != "${lines[1]}" ]
+	one=127.0.0.1:$(free_port)
+	[ "$(identity h4 "http://$one" | xargs)" = "h4:http://$one none" ]
+	[ "$(identity h5 "unix:$PWD/socket" | xargs)" = "h5:$PWD/socket none" ]
 }
 
 @test "--textfile replaces one file, and shares the files of the span metrics with tally" {

@@ -166,8 +166,8 @@ all_panels_have_data() {
 all_metrics_pass_promtool() {
 	local target
 	for target in "${address[@]}" "${ring[1]}" "$vigil"; do
-		curl -sf "http://$target/metrics" >metrics
-		promtool check metrics <metrics
+		curl -sf "http://$target/metrics" >scraped
+		promtool check metrics <scraped
 	done
 	promtool check metrics <h2/prom/shoal.prom
 	wait_for 60 has_data 'sum(node_textfile_scrape_error) == 0'

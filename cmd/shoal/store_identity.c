@@ -1,0 +1,130 @@
+#include "store_identity.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "backup/store.h"
+#include "base/hash.h"
+#include "base/printable.h"
+#include "base/url.h"
+#include "tool/out.h"
+
+#define POSTGRESQL_PORT 5432
+
+struct identity {
+	struct buf text;
+	bool is_local; /* At least one of the locations belongs to this host. */
+};
+
+static void put_host_prefix(struct identity *id)
+{
+	char own[HOST_NAME_MAX + 1] = "";
+	const char *named = tool_env("VIGIL_HOST");
+
+	if (named == NULL)
+		named = gethostname(own, sizeof(own) - 1) == 0 ? own : "localhost";
+	buf_printf(&id->text, "%s:", named);
+	id->is_local = true;
+}
+
+static bool is_local_url(const struct url *url)
+{
+	const char *host = url->hosts > 0 ? url->host[0].name : "";
+
+	return url->hosts <= 1 &&
+	       (host[0] == '\0' || host[0] == '/' || strcmp(host, "localhost") == 0 ||
+	        strcmp(host, "127.0.0.1") == 0 || strcmp(host, "::1") == 0);
+}
+
+static int compare_url_hosts(const void *a, const void *b)
+{
+	const struct url_host *x = a, *y = b;
+	const int order = strcmp(x->name, y->name);
+
+	return order != 0 ? order : x->port - y->port;
+}
+
+/*
+ * Removes what may differ between hosts: the order of the servers, the user and the connection
+ * parameters.  The parameters may also name files with secrets.
+ */
+static void normalize_store_url(struct url *url)
+{
+	size_t kept = 0;
+
+	url->user = NULL;
+	for (size_t i = 0; i < url->params; i++)
+		if (strcmp(url->param[i].name, "store") == 0)
+			url->param[kept++] = url->param[i];
+	url->params = kept;
+	for (size_t i = 0; i < url->hosts; i++)
+		if (url->scheme == URL_POSTGRESQL && url->host[i].port == POSTGRESQL_PORT)
+			url->host[i].port = 0;
+	qsort(url->host, url->hosts, sizeof(*url->host), compare_url_hosts);
+}
+
+static void put_store_url(struct identity *id, const char *text)
+{
+	struct url url;
+	struct err ignored;
+
+	/* An invalid URL is left out, because it may contain a password. */
+	if (url_parse(&url, text, &ignored) < 0) {
+		put_host_prefix(id);
+		return;
+	}
+	normalize_store_url(&url);
+	if (is_local_url(&url))
+		put_host_prefix(id);
+	if (url.hosts == 0)
+		buf_add_str(&id->text, url.path);
+	else
+		url_put(&id->text, &url);
+	url_done(&url);
+}
+
+/* The part "postgresql", which has no variable, has a list of URLs that spaces separate. */
+static struct identity identify_store(const struct part_view *l)
+{
+	struct identity id = {0};
+
+	if (l->is_dir) {
+		put_host_prefix(&id);
+		buf_add_str(&id.text, l->store.data);
+	}
+	for (const char *at = l->store.data; !l->is_dir && *at != '\0'; at += strspn(at, " ")) {
+		const size_t len = strcspn(at, l->part->variable == NULL ? " " : "");
+
+		buf_add_str(&id.text, id.text.len > 0 ? " " : "");
+		put_store_url(&id, format_permanent("%.*s", (int)len, at));
+		at += len;
+	}
+	out_check_memory(&id.text);
+	return id;
+}
+
+const char *store_identity_label(const struct part_view *l)
+{
+	struct identity id = identify_store(l);
+	struct buf label = {0};
+	const char *result;
+
+	printable_add(&label, id.text.data, id.text.len);
+	out_check_memory(&label);
+	result = format_permanent("%.*s", (int)label.len, label.data);
+	buf_done(&id.text);
+	buf_done(&label);
+	return result;
+}
+
+const char *store_identity_scope(const struct part_view *l)
+{
+	static const unsigned char key[HASH_SIP_KEY_LEN];
+	struct identity id = identify_store(l);
+	const uint64_t hash = hash_sip(key, id.text.data, id.text.len);
+
+	buf_done(&id.text);
+	return id.is_local ? "" : format_permanent("%016jx", (uintmax_t)hash);
+}
