@@ -14,6 +14,9 @@ run_make() {
 	run_make install
 	docs_are_complete "$docs"
 	[ -f "$docs/examples/fleet/../../share/cron/shoal" ]
+	diff -r "$docs_top/share/prometheus" "$docs/../../shoal/prometheus"
+	diff -r "$docs_top/share/grafana" "$docs/../../shoal/grafana"
 	run_make uninstall
 	[ ! -e "$docs" ]
+	[ ! -e "${docs%/doc/shoal}/shoal" ]
 }

@@ -21,7 +21,7 @@ fleet_setup() {
 	mkdir "${hosts[@]}"
 	export HOME=$PWD STATE_DIRECTORY=$PWD/state
 	# SHOAL_STORE would move the locks too, and their checks depend on the speed and the clock.
-	EVLOG_STORE=$(POSTGRES_URL=${POSTGRES_URL/127.0.0.1/127.0.0.2} postgres_store)
+	EVLOG_STORE=$(POSTGRES_URL=${POSTGRES_URL/127.0.0.1/127.0.0.2} postgres_store all)
 	export EVLOG_STORE SAGARUN_STORE=${EVLOG_STORE}_sagas
 	evlog init
 	start_fleet_ring

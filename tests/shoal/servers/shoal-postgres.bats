@@ -111,12 +111,12 @@ configure() {
 	seq 3 | evlog append a -q -t T
 	evlog cursor set slow 1
 	stuck_saga x
-	VIGIL_HOST=db1 shoal metrics >metrics
-	lint_metrics metrics
-	grep -Fx "evlog_consumer_lag_events{store=\"$store\",consumer=\"slow\"} 2" metrics
-	grep -Fx "sagarun_sagas{store=\"${store}_sagas\",saga=\"s\",state=\"stuck\"} 1" metrics
-	grep -Fx "shoal_problems{store=\"${store%\?*}\",part=\"postgresql\"} 1" metrics
-	grep -F "shoal_problems{store=\"$store\",part=\"dlock\"} " metrics
-	grep -F 'part="sagarun",id="sagarun/stuck/x"} 1' metrics
-	grep -F 'part="postgresql",id="postgresql/fsync"} 1' metrics
+	VIGIL_HOST=db1 shoal metrics >seen
+	lint_metrics seen
+	grep -Fx "evlog_consumer_lag_events{store=\"$store\",consumer=\"slow\"} 2" seen
+	grep -Fx "sagarun_sagas{store=\"${store}_sagas\",saga=\"s\",state=\"stuck\"} 1" seen
+	grep -Fx "shoal_problems{store=\"${store%\?*}\",part=\"postgresql\"} 1" seen
+	grep -F "shoal_problems{store=\"$store\",part=\"dlock\"} " seen
+	grep -F 'part="sagarun",id="sagarun/stuck/x"} 1' seen
+	grep -F 'part="postgresql",id="postgresql/fsync"} 1' seen
 }
