@@ -19,7 +19,7 @@
 #define STATUS_MAX      8192
 #define MESSAGE_MAX     (64u << 20)
 #define QUEUE_NAME_SIZE (RECEIVER_LABEL_SIZE + 17)
-#define UNUSED_QUEUE_S  (7 * 86400)
+#define UNUSED_QUEUE_S  (7 * INT64_C(86400))
 
 /* ---- Messages */
 

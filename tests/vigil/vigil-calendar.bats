@@ -30,7 +30,8 @@ install_zone() {
 	export TZ=CET-1CEST,M3.5.0,M10.5.0/3
 	for day in 03-{26..31} 04-01; do
 		case $day in 03-26 | 03-29 | 03-31 | 04-01)
-			later "@2027-$day 06:00:01" vigil run report 'Mon..Fri 06:00' --grace 10m -- true
+			later "@2027-$day 06:00:01" vigil run report 'Mon..Fri 06:00' \
+			    --grace 10m -- true
 			;;
 		esac
 		for hour in 06:05 06:20 07:30 23:00; do

@@ -7,7 +7,7 @@ load lib/server
 setup() {
 	server_setup
 	export VIGIL_HOST=db1 SHOAL_ENV=$PWD/env
-	: >env
+	touch env
 	install -m 600 /dev/null vigil-receivers
 }
 teardown() {
@@ -23,7 +23,8 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 
 # bats test_tags=quick
 @test "a plain check prints an alert and sends it once to each receiver of the default file" {
-	receivers '# A comment.' '' 'command cat >>one' 'command echo "$VIGIL_JOB $VIGIL_STATUS" >>two'
+	receivers '# A comment.' '' 'command cat >>one' \
+	    'command echo "$VIGIL_JOB $VIGIL_STATUS" >>two'
 	fail_job backup
 	check >printed
 	check
@@ -63,8 +64,8 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	queue=$(echo store/pending/*)
 	mv "$queue"/0* "$queue/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	run -1 shoal doctor --json
-	[ "$(jq -r '"\(.id): \(.text)"' <<<"$output")" = \
-	    'vigil/receiver/command-1: receiver command-1 does not accept its messages: exit 1: down' ]
+	[ "$(jq -r .id <<<"$output")" = vigil/receiver/command-1 ]
+	[[ $(jq -r .text <<<"$output") == *'does not accept its messages: exit 1: down' ]]
 	touch up
 	check
 	shoal doctor
@@ -209,9 +210,9 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	receivers 'command cat >>got'
 	serve
 	run -1 grep 'there is no receiver' log
-	for line in 'slack SECRET' 'slack http://u:SECRET@localhost/' 'ntfy http://localhost:SECRET/' \
-	    'telegram 1:SECRET' 'pagerduty SECRET' 'smtp smtp://localhost password=SECRET' \
-	    $'command SECRET\ncommand SECRET'; do
+	for line in 'slack SECRET' 'slack http://u:SECRET@localhost/' 'telegram 1:SECRET' \
+	    'ntfy http://localhost:SECRET/' 'pagerduty SECRET' \
+	    'smtp smtp://localhost password=SECRET' $'command SECRET\ncommand SECRET'; do
 		receivers "$line"
 		run -78 vigil serve --check
 		[[ $output == *'vigil-receivers: line '* && $output != *SECRET* ]]

@@ -130,5 +130,6 @@ has_hooked() { [ "$(wc -l <hooked)" -ge "$1" ]; }
 	[ "$output" = 'alertmanager-1: delivered' ]
 	wait_for 60 grep -q '"status":"firing".*"summary":"test message from vigil' hooked
 	run -69 vigil notify --test --alertmanager "$manager/SECRET" --notify true
-	[[ $output == $'command-1: delivered\nalertmanager-1: failed: '*404* && $output != *SECRET* ]]
+	[[ $output == $'command-1: delivered\nalertmanager-1: failed: '*404* ]]
+	[[ $output != *SECRET* ]]
 }

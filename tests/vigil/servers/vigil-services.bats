@@ -204,7 +204,8 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 	local name
 	start_mocks
 	start_smtp plain
-	echo "smtp smtp://127.0.0.1:$port tls=off from=vigil@example.org to=a@example.org" >>receivers
+	echo "smtp smtp://127.0.0.1:$port tls=off from=vigil@example.org to=a@example.org" \
+	    >>receivers
 	echo 0 3000 >slack.limit
 	echo 0 1 >telegram.limit
 	echo 1 0 >pagerduty.limit
@@ -215,7 +216,8 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 	for name in discord telegram ntfy plain; do wait_for 60 has_lines "$name.log" 2; done
 	wait_for 60 has_lines pagerduty.log 3
 	[ "$(actions)" = 'trigger trigger resolve' ]
-	[ "$(jq -sc 'map(.dedup_key) | [.[0] == .[1], .[0] == .[2]]' pagerduty.log)" = '[false,true]' ]
+	[ "$(jq -sc 'map(.dedup_key) | [.[0] == .[1], .[0] == .[2]]' pagerduty.log)" = \
+	    '[false,true]' ]
 	[[ $(jq -r .text plain.log) == *"$at/" ]]
 	[ "$(json .untold)" = 2 ]
 	[ -z "$(find . -name '*.early')" ]
@@ -247,7 +249,8 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 @test "a wrong password, an unknown recipient and a server without STARTTLS are reported" {
 	local from=from=vigil@example.org
 	start_smtp starttls
-	echo "smtp smtp://127.0.0.1:$port $from to=a@example.org user=vigil password=SECRET" >>receivers
+	echo "smtp smtp://127.0.0.1:$port $from to=a@example.org user=vigil password=SECRET" \
+	    >>receivers
 	start_smtp plain
 	echo "smtp smtp://127.0.0.1:$port $from to=a@example.org" >>receivers
 	echo "smtp smtp://127.0.0.1:$port $from to=nobody@example.org tls=off" >>receivers
