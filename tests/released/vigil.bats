@@ -106,6 +106,69 @@ new_host_old_server() {
 	each_old new_host_old_server vigil
 }
 
+calendar_and_old_server() {
+	start_server with_old
+	vigil run backup 24h -- true
+	vigil run report 'Mon..Fri 06:30; Sat 11:00' -- true
+	vigil run certs 'daily UTC' -- sh -c 'echo no reply; exit 3' || :
+	vigil run sync 24h -- false || :
+	host_reports
+	wait_for 60 sent_are 'certs failed,sync failed'
+	[ "$(state_of backup) $(state_of report)" = 'ok ok' ]
+	[ "$(json .job.due "/v1/job?host=web1&user=$(id -un)&job=report")" = \
+	    "$(vigil ls --json | jq -r 'select(.job == "report") | .due')" ]
+
+	# The server does not know the syntax, and uses the due time that the host has sent.
+	vigil run tick '*:*:*' --grace 1s -- true
+	wait_for 60 is_late_after_report tick
+	vigil forget tick
+	vigil run certs 'daily UTC' -- true
+	host_reports
+	wait_for 60 sent_are 'certs failed,sync failed,certs is well'
+
+	# The server can read its own records of these jobs again.
+	stop "$server"
+	rm server/server/table
+	start_server with_old
+	host_reports
+	[ "$(json '.list[] | "\(.job) \(.state)"' | sort | xargs)" = \
+	    'backup ok certs ok report ok sync FAILED' ]
+	run ! grep -E 'level=(warn|error)' log
+	stop "$server"
+}
+is_late_after_report() {
+	vigil check --no-host --server "$at" --key-file key
+	[ "$(state_of "$1")" = LATE ]
+}
+
+@test "a released server monitors jobs with calendar schedules, and the other jobs of their host" {
+	each_old calendar_and_old_server vigil
+}
+
+old_states() { with_old vigil ls --json | jq -r '"\(.job) \(.state)"' | sort | xargs; }
+
+calendar_after_downgrade() {
+	export VIGIL_STORE=$PWD/host
+	vigil run backup 24h -- true
+	vigil run report 'Mon..Fri 06:30' -- true
+	vigil check --no-host
+	vigil run certs daily -- false || :
+	vigil run sync 24h -- false || :
+	with_old vigil check --no-host >messages
+	sent_are 'certs failed,sync failed'
+	[ "$(old_states)" = 'backup ok certs FAILED report ok sync FAILED' ]
+	with_old vigil show report | grep -F 'Mon..Fri 06:30'
+	rm host/table
+	[ -z "$(with_old vigil check --no-host)" ]
+	[ "$(old_states)" = 'backup ok certs FAILED report ok sync FAILED' ]
+	[ -z "$(vigil check --no-host)" ]
+	run -64 with_old vigil run certs daily -- true
+}
+
+@test "a released vigil opens a store that has calendar schedules" {
+	each_old calendar_after_downgrade vigil
+}
+
 upgrade_during_run() {
 	export VIGIL_STORE=$PWD/host
 	with_old vigil run long 24h -- sh -c 'touch began; until [ -e finish ]; do sleep 0.05; done

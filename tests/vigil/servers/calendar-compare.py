@@ -17,6 +17,7 @@ import sys
 import zoneinfo
 
 STARTS = 6
+LENGTH_MAX = 100
 ZONES = ["UTC", "Europe/Berlin", "America/New_York", "America/Santiago", "Australia/Lord_Howe",
          "Asia/Kathmandu", "Pacific/Auckland", "Antarctica/Troll"]
 WEEKDAYS = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"]
@@ -50,25 +51,22 @@ def systemd_starts(expression, zone, base):
 
 
 def random_field(rand, low, high, stars, from_end=False):
-    """Returns a field twice: as generated, and with an end added to each open repetition."""
     if rand.random() < stars:
-        return "*", "*"
+        return "*"
     items = []
     for _ in range(rand.choice([1, 1, 1, 2, 3])):
         first, last = sorted(rand.sample(range(low, high + 1), 2))
         step = rand.randint(1, last - first)
         form = rand.randrange(6)
         if form < 3:
-            items.append((f"{rand.choice([first, last]):0{rand.randint(1, 2)}}",) * 2)
+            items.append(f"{rand.choice([first, last]):0{rand.randint(1, 2)}}")
         elif form == 3:
-            items.append((f"{first}..{last}",) * 2)
+            items.append(f"{first}..{last}")
         elif form == 4:
-            items.append((f"{first}..{last}/{step}",) * 2)
-        elif from_end:
-            items.append((f"{last}/{step}", f"{(last - 1) % step + 1}..{last}/{step}"))
+            items.append(f"{first}..{last}/{step}")
         else:
-            items.append((f"{first}/{step}", f"{first}..{2199 if low > 59 else high}/{step}"))
-    return tuple(",".join(item[i] for item in items) for i in range(2))
+            items.append(f"{last if from_end else first}/{step}")
+    return ",".join(items)
 
 
 def random_weekdays(rand):
@@ -80,25 +78,24 @@ def random_weekdays(rand):
 
 
 def random_expression(rand):
-    """Returns an expression in the two forms of random_field()."""
     if rand.random() < 0.08:
-        return (rand.choice(SHORTHANDS),) * 2
-    parts = [(random_weekdays(rand) + " ",) * 2] if rand.random() < 0.3 else []
+        return rand.choice(SHORTHANDS)
+    parts = [random_weekdays(rand), " "] if rand.random() < 0.3 else []
     has_date = rand.random() < 0.5
     if has_date:
         from_end = rand.random() < 0.3
         if rand.random() < 0.7:
-            parts += [random_field(rand, 2026, 2045, 0.6), "--"]
-        parts += [random_field(rand, 1, 12, 0.5), "~~" if from_end else "--",
-                  random_field(rand, 1, 22 if from_end else 31, 0.2, from_end), "  "]
+            parts += [random_field(rand, 2026, 2045, 0.6), "-"]
+        parts += [random_field(rand, 1, 12, 0.5), "~" if from_end else "-",
+                  random_field(rand, 1, 22 if from_end else 31, 0.2, from_end), " "]
     if not has_date or rand.random() < 0.8:
         # Daylight saving time begins and ends in the first hours of a day.
-        early = (str(rand.randrange(4)),) * 2
+        early = str(rand.randrange(4))
         hour = early if rand.random() < 0.3 else random_field(rand, 0, 23, 0.4)
-        parts += [hour, "::", random_field(rand, 0, 59, 0.1)]
+        parts += [hour, ":", random_field(rand, 0, 59, 0.1)]
         if rand.random() < 0.3:
-            parts += ["::", random_field(rand, 0, 59, 0.1)]
-    return tuple("".join(part[i] for part in parts).strip() for i in range(2))
+            parts += [":", random_field(rand, 0, 59, 0.1)]
+    return "".join(parts).strip()
 
 
 def utc_offset(zone, time):
@@ -132,45 +129,68 @@ def local_times(starts, expression, zone):
     return [datetime.datetime.fromtimestamp(time, info).replace(tzinfo=None) for time in starts]
 
 
-def classify(expression, bounded, zone, base):
-    """`bounded` is the second form from random_expression(), or None after damage()."""
+def bound_field(field, high):
+    """Gives each open repetition an end.  `high` is None for days from the end of the month."""
+    def bound(match):
+        first, step = int(match[1]), int(match[2])
+        if high is None:
+            return f"{(first - 1) % step + 1}..{first}/{step}"
+        return f"{first}..{high}/{step}"
+
+    return re.sub(r"(?<![\d.])(\d+)/(\d+)", bound, field)
+
+
+def bound_word(word):
+    if word[0].isalpha():
+        return word
+    parts = re.split("([-~:])", word)
+    fields = parts[::2]
+    highs = ([23, 59, 59] if ":" in word
+             else [2199, 12, None if "~" in word else 31][-len(fields):])
+    parts[::2] = map(bound_field, fields, highs)
+    return "".join(parts)
+
+
+def classify(expression, zone, base, is_damaged):
     ours = vigil_starts(expression, zone, base)
     theirs = systemd_starts(expression, zone, base)
-    if ours is not None and ours == theirs:
-        return "equal"
-    if bounded is None and ours is None and theirs is None:
+    if ours is None and len(expression) > LENGTH_MAX:
+        return "too long for vigil"
+    if ours is None and theirs is None and is_damaged:
         return "rejected by both"
-    if ours and theirs and (local_times(ours, expression, zone)
-                            == local_times(theirs, expression, zone)):
-        return "systemd chooses the other pass of a repeated hour"
-    if bounded is None and ours is not None and theirs is None:
+    if ours is not None and theirs is None and is_damaged:
         return "only vigil accepts"
-    if bounded is None and ours is not None and "/" in expression:
-        return "both accept a damaged repetition"
-    has_open_repetition = bounded not in (None, expression)
-    if ours and has_open_repetition and ours == systemd_starts(bounded, zone, base):
-        return "systemd skips a start after an open repetition"
+    if ours is not None and theirs is not None:
+        if ours == theirs:
+            return "equal"
+        times = local_times(ours, expression, zone)
+        if times == local_times(theirs, expression, zone):
+            return "systemd chooses the other pass of a repeated hour"
+        bounded = systemd_starts(" ".join(map(bound_word, expression.split())), zone, base)
+        if bounded and times == local_times(bounded, expression, zone):
+            return "systemd is right only if each repetition has an end"
     print(f"TZ={zone} base=@{base} '{expression}'\n  vigil   {ours}\n  systemd {theirs}")
     return "unexplained"
 
 
 def random_cases(rand, count):
     for _ in range(count):
-        expression, bounded = random_expression(rand)
+        expression = random_expression(rand)
         local = zone = rand.choice(ZONES)
-        if rand.random() < 0.15:
-            expression, bounded = damage(rand, expression), None
+        is_damaged = rand.random() < 0.15
+        if is_damaged:
+            expression = damage(rand, expression)
         elif rand.random() < 0.3:
             local = rand.choice(ZONES)
-            expression, bounded = f"{expression} {zone}", f"{bounded} {zone}"
-        yield expression, bounded, local, random_base(rand, zone)
+            expression += " " + zone
+        yield expression, local, random_base(rand, zone), is_damaged
 
 
 def listed_cases():
     rand = random.Random(1)
     for expression in sys.stdin.read().splitlines():
         for zone in ZONES[:4]:
-            yield expression, expression, zone, random_base(rand, zone)
+            yield expression, zone, random_base(rand, zone), False
 
 
 def main():
