@@ -30,7 +30,7 @@ static bool get_job_slot(const struct job_entry *job, size_t slot, struct incide
 		return false;
 	*ret = (struct incident_ref){
 	    .host = job->host, .job = job, .problem = slot > 0 ? &job->problems[slot - 1] : NULL};
-	ret->incident = slot > 0 ? &ret->problem->incident : &job->incident;
+	ret->incident = ret->problem != NULL ? &ret->problem->incident : &job->incident;
 	return true;
 }
 

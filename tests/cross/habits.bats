@@ -232,7 +232,7 @@ reports() {
 # bats test_tags=quick
 @test "every verb has --json, unless it is listed here as printing no report" {
 	local tool verb
-	# These act, run a command, draw a screen, or print a stored value or shell code.
+	# These act, run a command, draw a screen, or print a value, shell code or a fixed format.
 	local -A silent=(
 		[breaker]='trip reset check record'
 		[chordctl]='put add cat del import leave keygen'
@@ -243,9 +243,9 @@ reports() {
 		[raftctl]='put cas del elect import member transfer recover keygen'
 		[ratelimit]='check lines reset'
 		[sagarun]='run resume signal undo abort retry skip done fail gc'
-		[shoal]='backup'
+		[shoal]='backup metrics'
 		[span]='run start end event send'
-		[tally]='inc set observe time rm push'
+		[tally]='inc set get observe time rm push'
 		[vigil]='run start end ping top mute forget adopt setup serve join keygen'
 	)
 	silent[sagarun]+=' begin step pivot commit work'

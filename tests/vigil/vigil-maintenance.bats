@@ -26,8 +26,8 @@ mailed() { grep -qs "$1" mail; }
 @test "check repeats an alert at the interval of the settings file" {
 	needs_faketime
 	check_at() { later "$1" vigil check --no-host "${@:2}"; }
-	export SHOAL_ENV=$PWD/env
-	echo VIGIL_REMIND=4h >env
+	export SHOAL_ENV=$PWD/settings
+	echo VIGIL_REMIND=4h >settings
 	run -1 later +0 vigil run backup -- false
 	[[ $(check_at +0) == 'backup on '*' failed: exit 1'* ]]
 	[ -z "$(check_at +3h)" ]
@@ -102,7 +102,7 @@ mailed() { grep -qs "$1" mail; }
 	on web1 run backup -- true
 	send_report db1
 	send_report web1
-	SHOAL_TOKEN_FILE=read run -77 vigil mute -s "$at" --all 1h
+	SHOAL_TOKEN_FILE=./read run -77 vigil mute -s "$at" --all 1h
 	SHOAL_KEY_FILE=hosts.key run -77 vigil mute -s "$at" --all 1h
 	export SHOAL_TOKEN_FILE=write
 	run -64 vigil mute -s "$at" backup 1h

@@ -39,10 +39,10 @@ static const char *observe(struct observer *o, const char *gone, char successor,
 		absent_add_suspect(&o->absent, &p, o->now_ms);
 	}
 	absent_classify_suspects(&o->absent, &v, o->now_ms);
-	for (char name = 'A'; name < 'E'; name++)
+	for (int name = 'A'; name < 'E'; name++)
 		for (size_t i = 0; i < o->absent.count; i++)
 			if (o->absent.node[i].at.port == (uint16_t)name)
-				o->names[count++] = name;
+				o->names[count++] = (char)name;
 	o->names[count] = '\0';
 	return o->names;
 }

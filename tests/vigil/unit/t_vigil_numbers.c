@@ -93,7 +93,7 @@ static void a_month_of_runs_leaves_the_extremes_of_the_last_week(void **state)
 	struct buf text = {0};
 
 	(void)state;
-	for (int64_t run = 0; run < HOURS * 6; run++) {
+	for (int64_t run = 0; run < INT64_C(6) * HOURS; run++) {
 		const double value = (double)seeded_below(&rand, 2001) - 1000;
 		const int64_t hour = run / 6;
 
@@ -147,7 +147,7 @@ static void a_job_remembers_its_latest_incidents(void **state)
 
 	(void)state;
 	begin_story(&s);
-	for (int64_t i = 0; i < 6 * (JOBS_PAST_INCIDENTS + 2); i++) {
+	for (int64_t i = 0; i < INT64_C(6) * (JOBS_PAST_INCIDENTS + 2); i++) {
 		runs(&s, "backup", i * HOUR, 0, i % 6 == 0 ? RUN_FAILED : RUN_SUCCEEDED);
 		(void)check_host(&s, i * HOUR + MIN);
 	}
