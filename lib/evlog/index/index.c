@@ -103,7 +103,7 @@ int index_push_run(struct evlog *s, enum run_family family, struct run_range wan
 		return err_set(e, ENOMEM, "out of memory");
 	s->runs[family] = v;
 	run_name(name, family, want.first, want.last);
-	if (run_open(&v[n], s->index_dir, name, e) < 0)
+	if ((s->is_low_memory ? run_open_unmapped : run_open)(&v[n], s->index_dir, name, e) < 0)
 		return -1;
 	if (v[n].first != want.first || v[n].last != want.last) {
 		run_close(&v[n]);

@@ -14,9 +14,10 @@
 #include "base/text.h"
 #include "os/untrusted.h"
 
-#define RUN_MAGIC   "evlidx1"
-#define BLOCK_SLOTS ((RUN_BLOCK - 16) / sizeof(struct active_slot))
-#define WRITE_BATCH 64 /* Number of blocks written per system call. */
+#define RUN_MAGIC     "evlidx1"
+#define BLOCK_SLOTS   ((RUN_BLOCK - 16) / sizeof(struct active_slot))
+#define WRITE_BATCH   64        /* Number of blocks written per system call. */
+#define SMALL_RUN_MAX (1 << 20) /* run_open_unmapped() still maps runs of up to this size. */
 
 /* The header at the start of block 0. Every block ends with a struct run_trailer. */
 struct run_head {
@@ -28,6 +29,13 @@ struct run_trailer {
 	uint64_t number;
 	uint32_t zero;
 	uint32_t crc; /* CRC32C of all preceding bytes of the block. */
+};
+
+struct block_reader {
+	int fd;
+	uint64_t
+	    number; /* The number of the block in `block`, or UINT64_MAX if it holds no block. */
+	unsigned char block[RUN_BLOCK];
 };
 
 static const char *const family_names[] = {"heads", "ids"};
@@ -70,11 +78,45 @@ static bool run_block_is_valid(const unsigned char block[RUN_BLOCK], uint64_t nu
 	return t.number == number && t.crc == crc32c(1, block, RUN_BLOCK - sizeof(t.crc));
 }
 
-int run_open(struct run *r, int dir, const char *name, struct err *e)
+/* Returns a block of the run, which is valid until the next call, or NULL on error. */
+static const unsigned char *get_run_block(const struct run *r, uint64_t number, struct err *e)
 {
+	struct block_reader *in = r->reader;
+	ssize_t n;
+
+	if (in == NULL)
+		return r->map + number * RUN_BLOCK;
+	if (in->number == number)
+		return in->block;
+	n = file_read_at(&io_os, in->fd, in->block, RUN_BLOCK, (off_t)(number * RUN_BLOCK), e);
+	in->number = n == RUN_BLOCK ? number : UINT64_MAX;
+	if (n >= 0 && n != RUN_BLOCK)
+		err_set(e, EBADMSG, "index block %llu is truncated", (unsigned long long)number);
+	return n == RUN_BLOCK ? in->block : NULL;
+}
+
+/* Maps the file or gives the run a reader for it, and takes over the descriptor. */
+static int attach_run_file(struct run *r, int fd, bool is_mapped)
+{
+	void *map;
+
+	if (!is_mapped && (r->reader = malloc(sizeof(*r->reader))) != NULL) {
+		*r->reader = (struct block_reader){.fd = fd, .number = UINT64_MAX};
+		return 0;
+	}
+	map = mmap(NULL, r->size, PROT_READ, MAP_SHARED, fd, 0);
+	close(fd);
+	if (map == MAP_FAILED)
+		return -1;
+	r->map = map;
+	return 0;
+}
+
+static int open_run_file(struct run *r, int dir, const char *name, size_t map_max, struct err *e)
+{
+	const unsigned char *block;
 	struct run_head h;
 	struct stat st;
-	void *map;
 	int fd = untrusted_open(&io_os, dir, name, O_RDONLY, 0, e);
 
 	*r = (struct run){0};
@@ -85,16 +127,18 @@ int run_open(struct run *r, int dir, const char *name, struct err *e)
 		return err_set(e, EBADMSG, "'index/%s' has an invalid size for an index file",
 		               name);
 	}
-	map = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
-	close(fd);
-	if (map == MAP_FAILED)
-		return err_sys(e, "map 'index/%s'", name);
-	r->map = map;
 	r->size = (size_t)st.st_size;
-	memcpy(&h, map, sizeof(h));
+	if (attach_run_file(r, fd, r->size <= map_max) < 0)
+		return err_sys(e, "map 'index/%s'", name);
+	block = get_run_block(r, 0, e);
+	if (block == NULL) {
+		run_close(r);
+		return err_wrap(e, "'index/%s'", name);
+	}
+	memcpy(&h, block, sizeof(h));
 	r->verified = calloc(r->size / RUN_BLOCK / 8 + 1, 1);
 	if (r->verified == NULL || memcmp(h.magic, RUN_MAGIC, sizeof(h.magic)) != 0 ||
-	    !run_block_is_valid(r->map, 0) || h.slots != (r->size / RUN_BLOCK - 1) * BLOCK_SLOTS) {
+	    !run_block_is_valid(block, 0) || h.slots != (r->size / RUN_BLOCK - 1) * BLOCK_SLOTS) {
 		run_close(r);
 		return err_set(e, EBADMSG, "'index/%s' is damaged", name);
 	}
@@ -105,8 +149,21 @@ int run_open(struct run *r, int dir, const char *name, struct err *e)
 	return 0;
 }
 
+int run_open(struct run *r, int dir, const char *name, struct err *e)
+{
+	return open_run_file(r, dir, name, SIZE_MAX, e);
+}
+
+int run_open_unmapped(struct run *r, int dir, const char *name, struct err *e)
+{
+	return open_run_file(r, dir, name, SMALL_RUN_MAX, e);
+}
+
 void run_close(struct run *r)
 {
+	if (r->reader != NULL)
+		close(r->reader->fd);
+	free(r->reader);
 	if (r->map != NULL)
 		munmap((void *)(uintptr_t)r->map, r->size);
 	free(r->verified);
@@ -127,8 +184,11 @@ static uint64_t home_slot(uint64_t slots, uint64_t key)
 static int read_run_slot(const struct run *r, uint64_t i, struct active_slot *s, struct err *e)
 {
 	uint64_t number = i / BLOCK_SLOTS + 1;
-	const unsigned char *block = r->map + number * RUN_BLOCK;
+	const unsigned char *block =
+	    r->map != NULL ? r->map + number * RUN_BLOCK : get_run_block(r, number, e);
 
+	if (block == NULL)
+		return -1;
 	if ((r->verified[number / 8] >> (number % 8) & 1) == 0) {
 		if (!run_block_is_valid(block, number))
 			return err_set(e, EBADMSG, "index block %llu is damaged",
@@ -175,6 +235,8 @@ void run_prefetch(const struct run *r, uint64_t key)
 {
 	uint64_t i = home_slot(r->slots, key);
 
+	if (r->map == NULL)
+		return;
 	__builtin_prefetch(r->map + (i / BLOCK_SLOTS + 1) * RUN_BLOCK +
 	                   i % BLOCK_SLOTS * sizeof(struct active_slot));
 }

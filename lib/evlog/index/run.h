@@ -29,7 +29,8 @@
 enum run_family { RUN_HEADS, RUN_IDS };
 
 struct run {
-	const unsigned char *map;
+	const unsigned char *map; /* NULL if the run is read through `reader`. */
+	struct block_reader *reader;
 	size_t size;
 	uint64_t first, last; /* The range of sequences that the run covers. */
 	uint64_t entries;
@@ -47,6 +48,11 @@ bool run_parse_name(const char *name, enum run_family *f, uint64_t *first, uint6
 
 /* Opens and maps a run.  Fails with EBADMSG if the file is not a valid run. */
 int run_open(struct run *r, int dir, const char *name, struct err *e);
+/*
+ * Works like run_open(), but a large run keeps its descriptor and is read block by block.  Lookups
+ * are spread over the whole file, so all of a mapping would soon be resident.
+ */
+int run_open_unmapped(struct run *r, int dir, const char *name, struct err *e);
 void run_close(struct run *r);
 
 /*

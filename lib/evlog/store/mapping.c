@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "evlog/store/low_memory.h"
 #include "evlog/store/store_impl.h"
 #include "os/limit.h"
 #include "os/untrusted.h"
@@ -46,8 +47,9 @@ void mapping_detect_gaps(const struct evlog *s, struct mapping *m)
 
 /*
  * Unmaps the least recently used segments to make room for `size` more bytes.  This matters only if
- * the address space is limited (ulimit -v).  The two most recently used segments always stay
- * mapped, because the caller may still hold a frame from the previous segment.
+ * the address space is limited (ulimit -v), or after evlog_use_low_memory().  The two most recently
+ * used segments always stay mapped, because the caller may still hold a frame from the previous
+ * segment.
  */
 static void evict_mappings(struct evlog *s, const struct segment *wanted, size_t size)
 {
@@ -73,6 +75,28 @@ static void evict_mappings(struct evlog *s, const struct segment *wanted, size_t
 	}
 }
 
+void evlog_use_low_memory(struct evlog *s)
+{
+	s->is_low_memory = true;
+	s->map_max = 1;
+}
+
+/*
+ * Drops the pages of the segments that evict_mappings() has kept.  Pointers into them stay valid,
+ * because the kernel reads a page again when it is used.
+ */
+static void drop_resident_pages(const struct evlog *s)
+{
+	for (size_t i = 0; i < s->segment_count; i++) {
+		const struct mapping *m = s->segments[i].map;
+
+		if (m != NULL)
+			(void)madvise((void *)(uintptr_t)m->p, m->size, MADV_DONTNEED);
+	}
+	if (s->log_map != NULL)
+		(void)madvise((void *)(uintptr_t)s->log_map, s->log_map_size, MADV_DONTNEED);
+}
+
 int segment_map(struct evlog *s, struct segment *g, struct err *e)
 {
 	char name[SEGMENT_NAME_MAX];
@@ -94,6 +118,8 @@ int segment_map(struct evlog *s, struct segment *g, struct err *e)
 		               name);
 	}
 	evict_mappings(s, g, (size_t)st.st_size);
+	if (s->is_low_memory)
+		drop_resident_pages(s);
 	m = calloc(1, sizeof(*m));
 	p = m == NULL ? MAP_FAILED : mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
 	close(fd);

@@ -167,6 +167,7 @@ struct evlog {
 	uint64_t use_clock; /* Logical clock that advances whenever a different segment is used. */
 	/* Limit on the bytes of sealed segments that are mapped, or 0 if not computed yet. */
 	size_t map_max;
+	bool is_low_memory; /* See evlog_use_low_memory(). */
 
 	/* The open index runs of each family (enum run_family), oldest first. */
 	struct run *runs[2];

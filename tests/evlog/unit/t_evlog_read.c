@@ -15,6 +15,7 @@
 
 #include "evlog/admin/admin.h"
 #include "evlog/read/read.h"
+#include "evlog/store/low_memory.h"
 #include "evlog/store/store_impl.h"
 #include "evlog/write/append.h"
 #include "evlog_check.h"
@@ -27,7 +28,7 @@ struct read_place {
 	char *dir;
 	struct evlog *s;
 	uint64_t mask;
-	size_t map_max; /* 0: as the process may */
+	bool is_low_memory;
 	struct err e;
 	struct acks acks; /* all events, by sequence */
 	unsigned selected;
@@ -39,7 +40,8 @@ static void open_store(struct read_place *p)
 	if (p->s == NULL)
 		fail_msg("%s", p->e.msg);
 	p->s->key_mask = p->mask;
-	p->s->map_max = p->map_max;
+	if (p->is_low_memory)
+		evlog_use_low_memory(p->s);
 }
 
 static struct read_place make_place(uint64_t mask)
@@ -282,12 +284,14 @@ static void note_progress(uint64_t done)
 	progress = done;
 }
 
-static void run_model(uint64_t mask, size_t map_max, int steps)
+static void run_model(uint64_t mask, bool is_low_memory, int steps)
 {
 	struct read_place p = make_place(mask);
 	uint64_t rng = seeded();
 
-	p.map_max = p.s->map_max = map_max;
+	p.is_low_memory = is_low_memory;
+	if (is_low_memory)
+		evlog_use_low_memory(p.s);
 	for (int i = 0; i < steps; i++) {
 		put_some(&p, &rng);
 		if (seeded_next(&rng) % 10 == 0 && evlog_maintain_index(p.s, &p.e) < 0)
@@ -313,26 +317,26 @@ static void run_model(uint64_t mask, size_t map_max, int steps)
 	assert_all(&p, &rng);
 	assert_known(&p, &rng);
 	assert_true(p.selected > 0);
-	assert_true(map_max == 0 || count_mapped(&p) <= 3);
+	assert_true(!is_low_memory || count_mapped(&p) <= 3);
 	close_place(&p);
 }
 
 static void a_long_random_history_reads_back_by_every_way(void **state)
 {
 	(void)state;
-	run_model(UINT64_MAX, 0, 500);
+	run_model(UINT64_MAX, false, 500);
 }
 
-static void few_segments_are_mapped_where_the_address_space_is_limited(void **state)
+static void few_segments_are_mapped_with_low_memory(void **state)
 {
 	(void)state;
-	run_model(UINT64_MAX, 1, 300);
+	run_model(UINT64_MAX, true, 300);
 }
 
 static void streams_and_ids_whose_keys_collide_are_told_apart(void **state)
 {
 	(void)state;
-	run_model(0xf, 0, 300);
+	run_model(0xf, false, 300);
 }
 
 static void merged_indexes_answer_like_the_log(void **state)
@@ -477,7 +481,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_long_random_history_reads_back_by_every_way),
-	    cmocka_unit_test(few_segments_are_mapped_where_the_address_space_is_limited),
+	    cmocka_unit_test(few_segments_are_mapped_with_low_memory),
 	    cmocka_unit_test(streams_and_ids_whose_keys_collide_are_told_apart),
 	    cmocka_unit_test(merged_indexes_answer_like_the_log),
 	    cmocka_unit_test(a_scan_from_any_sequence_gives_the_rest_in_order),

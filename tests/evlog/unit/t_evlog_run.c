@@ -96,6 +96,33 @@ static void assert_holds(const struct run *r, const struct active_slot *v, size_
 	run_prefetch(r, UINT64_MAX);
 }
 
+static void a_large_run_is_read_without_a_mapping(void **state)
+{
+	const size_t n = 60000;
+	struct run_place p = begin();
+	uint64_t s = seeded(), at = 0;
+	struct active_slot x, *v = make(n, 1, 0, &s);
+	struct run r = write_and_open(&p, RUN_IDS, 1, n, v, n);
+	char name[RUN_NAME_MAX];
+	int fd;
+
+	(void)state;
+	run_close(&r);
+	run_name(name, RUN_IDS, 1, n);
+	assert_int_equal(run_open_unmapped(&r, p.fd, name, &e), 0);
+	assert_null(r.map);
+	assert_holds(&r, v, n);
+
+	fd = openat(p.fd, name, O_WRONLY | O_CLOEXEC);
+	assert_int_equal(ftruncate(fd, RUN_BLOCK + 100), 0);
+	assert_int_equal(run_file_next_entry(&r, &at, &x, &e), -1);
+	assert_int_equal(e.code, EBADMSG);
+	close(fd);
+	run_close(&r);
+	free(v);
+	end(&p);
+}
+
 static void a_run_gives_back_all_entries_of_every_size_and_key_pattern(void **state)
 {
 	static const size_t sizes[] = {0, 1, 2, 190, 254, 255, 256, 1000, 20000};
@@ -307,6 +334,7 @@ static void a_run_that_could_not_be_written_has_no_name(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(a_large_run_is_read_without_a_mapping),
 	    cmocka_unit_test(a_run_gives_back_all_entries_of_every_size_and_key_pattern),
 	    cmocka_unit_test(a_merge_keeps_the_newest_heads_and_all_ids),
 	    cmocka_unit_test(a_damaged_block_is_found_wherever_it_is),
