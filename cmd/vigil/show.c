@@ -8,12 +8,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/prometheus.h"
 #include "os/clock.h"
 #include "tool/json_row.h"
 #include "tool/out.h"
+#include "tool/table.h"
 #include "vigil.h"
+#include "vigil/week_graph.h"
 
 #define SHOW_LINES 1000 /* Maximum number of lines of the last run's output that are shown. */
+#define PIPE_WIDTH 80   /* The width for the graph if stdout is not a terminal. */
 
 const struct opt log_options[] = {
     {'n', "count", "N", NULL, "how many runs to list (20)"},
@@ -22,6 +26,11 @@ const struct opt log_options[] = {
 };
 
 /* ---- A job. */
+
+static bool locale_is_utf8(void)
+{
+	return setlocale(LC_CTYPE, "") != NULL && strcmp(nl_langinfo(CODESET), "UTF-8") == 0;
+}
 
 /*
  * Appends a bar graph with a column for each run, newest last.  The height shows the duration, 'x'
@@ -32,11 +41,9 @@ static void put_duration_graph(struct buf *b, const struct job_entry *job)
 	static const char *const blocks[] = {"\u2581", "\u2582", "\u2583", "\u2584",
 	                                     "\u2585", "\u2586", "\u2587", "\u2588"};
 	static const char *const letters[] = {".", ":", "-", "=", "+", "*", "#", "@"};
-	const char *const *levels = letters;
+	const char *const *levels = locale_is_utf8() ? blocks : letters;
 	uint32_t most = 1;
 
-	if (setlocale(LC_CTYPE, "") != NULL && strcmp(nl_langinfo(CODESET), "UTF-8") == 0)
-		levels = blocks;
 	for (uint32_t i = 0; i < job->history_len; i++)
 		if (job->history[i].took_ms > most)
 			most = job->history[i].took_ms;
@@ -85,55 +92,94 @@ static void print_last_run_result(const struct job_entry *job)
 	buf_done(&b);
 }
 
+static void put_labeled_number(struct buf *b, const char *label, bool is_set, double number)
+{
+	if (!is_set)
+		return;
+	buf_add_str(b, label);
+	prometheus_put_number(b, number);
+}
+
+static void put_value_and_bounds(struct buf *b, const struct measurement *m)
+{
+	if (!m->is_expected)
+		return;
+	buf_add_str(b, m->has_value ? "value    " : "value    missing");
+	put_labeled_number(b, "", m->has_value, m->value);
+	put_labeled_number(b, ", at least ", m->has_min, m->min);
+	put_labeled_number(b, ", at most ", m->has_max, m->max);
+	buf_add_char(b, '\n');
+}
+
 struct wanted_run {
 	const char *id;
 	struct buf *row; /* With --json, the job's JSON object.  Otherwise NULL. */
-	bool printed;
+	bool is_found;
+	struct buf text;  /* Without --json, the trace and the output of the run. */
+	int64_t limit_ns; /* The run's --max-time, or 0. */
 };
 
-static int print_run_details(const struct run_record *r, void *arg, struct err *e)
+static int put_run_details(const struct run_record *r, void *arg, struct err *e)
 {
 	struct wanted_run *w = arg;
 
 	(void)e;
 	if (w->row != NULL) {
-		if (!w->printed && r->trace.len > 0)
+		if (!w->is_found && r->trace.len > 0)
 			json_row_text(w->row, "trace", r->trace);
-		if (!w->printed && r->output.len > 0)
+		if (!w->is_found && r->output.len > 0)
 			json_row_raw(w->row, "output", r->output);
-		w->printed = true;
+		w->is_found = true;
 		return 0;
 	}
 	if (r->trace.len > 0)
-		tool_printf("trace    span tree %.*s\n", (int)r->trace.len, r->trace.p);
+		buf_printf(&w->text, "trace    span tree %.*s\n", (int)r->trace.len, r->trace.p);
 	if (r->output.len > 2)
-		tool_print("\n");
-	print_run_output(r, &(const struct output_format){.lines_max = SHOW_LINES});
-	w->printed = true;
+		buf_add_char(&w->text, '\n');
+	(void)output_text_put_json(&w->text, r->output,
+	                           &(const struct output_format){.lines_max = SHOW_LINES});
+	w->limit_ns = r->limit_ns > r->at_ns ? r->limit_ns - r->at_ns : 0;
+	w->is_found = true;
 	return 0;
 }
 
 /*
- * Prints a run file if it is the wanted run.  The last run may not have been collected into the
+ * Uses a run file if it is the wanted run.  The last run may not have been collected into the
  * store yet.
  */
-static int print_run_file_if_wanted(const struct run_found *found, void *arg, struct err *e)
+static int put_run_file_if_wanted(const struct run_found *found, void *arg, struct err *e)
 {
 	struct wanted_run *w = arg;
 
-	return strcmp(found->name, w->id) == 0 ? print_run_details(&found->record, w, e) : 0;
+	return strcmp(found->name, w->id) == 0 ? put_run_details(&found->record, w, e) : 0;
 }
 
-static void print_last_run(struct job_view *v, const struct job_entry *job, struct buf *row)
+static void read_last_run(struct job_view *v, const struct job_entry *job, struct wanted_run *w)
 {
-	struct wanted_run w = {.id = job->last, .row = row};
 	struct err e;
 
+	w->id = job->last;
 	if (job->last[0] == '\0')
 		return;
-	if (view_run(v, job, job->last, print_run_details, &w, &e) < 0 ||
-	    (!w.printed && view_visit_run_files(v, print_run_file_if_wanted, &w, &e) < 0))
+	if (view_run(v, job, job->last, put_run_details, w, &e) < 0 ||
+	    (!w->is_found && view_visit_run_files(v, put_run_file_if_wanted, w, &e) < 0))
 		tool_fail(&e);
+}
+
+static void put_graph_of_week(struct buf *b, const struct job_entry *job, int64_t limit_ns)
+{
+	const size_t width = table_terminal_width();
+	struct week_graph g = {.week = &job->week,
+	                       .bounds = job->measured,
+	                       .now_ns = clock_wall_ns(),
+	                       .east_s = clock_utc_offset_s,
+	                       .width = width > 0 ? width : PIPE_WIDTH,
+	                       .is_utf8 = locale_is_utf8()};
+
+	if (!job->measured.is_expected)
+		g.bounds = (struct measurement){.has_max = limit_ns > 0,
+		                                .max = (double)limit_ns / (double)CLOCK_NS_PER_SEC};
+	week_graph_put(b, &g);
 }
 
 static void print_job_json(struct job_view *v, const struct job_entry *job)
@@ -143,12 +189,13 @@ static void print_job_json(struct job_view *v, const struct job_entry *job)
 	job_put_json(&row, job);
 	out_check_memory(&row);
 	row.len--; /* Remove the closing brace, so that more members can be added. */
-	print_last_run(v, job, &row);
+	read_last_run(v, job, &(struct wanted_run){.row = &row});
 	json_row_print(&row);
 }
 
 static void print_job_details(struct job_view *v, const struct job_entry *job)
 {
+	struct wanted_run last = {0};
 	struct buf b = {0};
 
 	tool_printf("%s on %s, user %s%s%s\n", job->name, job->host->name, job->user,
@@ -159,11 +206,20 @@ static void print_job_details(struct job_view *v, const struct job_entry *job)
 	print_labeled_job_time("last ok", job->ok_ns);
 	print_labeled_job_time("due", job->due_ns);
 	print_labeled_job_time("late at", job_late_at_ns(job));
-	put_duration_graph(&b, job);
-	if (b.len > 0)
-		tool_printf("runs     %.*s\n", (int)b.len, b.data);
+	put_value_and_bounds(&b, &job->measured);
+	if (job->history_len > 0) {
+		buf_add_str(&b, "runs     ");
+		put_duration_graph(&b, job);
+		buf_add_char(&b, '\n');
+	}
+	read_last_run(v, job, &last);
+	put_graph_of_week(&b, job, last.limit_ns);
+	out_check_memory(&last.text);
+	buf_add(&b, last.text.data, last.text.len);
+	out_check_memory(&b);
+	tool_write(b.data, b.len);
+	buf_done(&last.text);
 	buf_done(&b);
-	print_last_run(v, job, NULL);
 }
 
 int run_verb_show(struct opts *o)

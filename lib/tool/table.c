@@ -49,8 +49,7 @@ static void measure_columns(const struct table *t, size_t width[TABLE_COLUMNS_MA
 	}
 }
 
-/* Returns the width of the terminal, or 0 (no limit) if stdout is not a terminal. */
-static size_t terminal_width(void)
+size_t table_terminal_width(void)
 {
 	struct winsize size;
 
@@ -162,7 +161,7 @@ void table_print(struct table *t)
 {
 	struct buf text = {0};
 
-	put_table(t, &text, terminal_width());
+	put_table(t, &text, table_terminal_width());
 	out_check_memory(&text);
 	tool_write(text.data, text.len);
 	buf_done(&text);

@@ -37,4 +37,7 @@ void table_add_str(struct table *t, const char *s);
 void table_print(struct table *t);
 void table_put(struct table *t, struct buf *to);
 
+/* Returns the width of the terminal, or 0 (no limit) if stdout is not a terminal. */
+size_t table_terminal_width(void);
+
 #endif

@@ -28,7 +28,7 @@ struct week_hour week_make_hour(int64_t end_ns, const double *sample, bool has_f
 	return entry;
 }
 
-static void merge_week_hour(struct week_hour *to, struct week_hour from)
+void week_merge_hour(struct week_hour *to, struct week_hour from)
 {
 	if (from.has_sample && (!to->has_sample || from.low < to->low))
 		to->low = from.low;
@@ -58,7 +58,7 @@ void week_add(struct week *w, struct week_hour entry)
 	for (at = w->count; at > 0 && w->hours[at - 1].hour > entry.hour;)
 		at--;
 	if (at > 0 && w->hours[at - 1].hour == entry.hour) {
-		merge_week_hour(&w->hours[at - 1], entry);
+		week_merge_hour(&w->hours[at - 1], entry);
 		return;
 	}
 	/* A full week then has later entries, which come from a clock that was ahead. */

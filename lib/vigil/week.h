@@ -36,6 +36,9 @@ struct week {
 /* Returns an entry for one run.  `sample` is NULL if the run has no sample. */
 struct week_hour week_make_hour(int64_t end_ns, const double *sample, bool has_failed);
 
+/* Extends `to` by the samples and the failure of `from`.  Its hour stays the same. */
+void week_merge_hour(struct week_hour *to, struct week_hour from);
+
 /* Merges an entry, and drops those that are a week older.  If memory runs out, does nothing. */
 void week_add(struct week *w, struct week_hour entry);
 void week_done(struct week *w);
