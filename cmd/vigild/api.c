@@ -45,6 +45,8 @@ static const struct route routes[] = {
     {"ping/", "GET,POST", ROUTE_PING, api_ping},
     {"v1/jobs", "GET", ROUTE_READ, api_jobs},
     {"v1/job", "GET", ROUTE_READ, api_job},
+    {"v1/run", "GET", ROUTE_READ, api_run},
+    {"v1/problems", "GET", ROUTE_READ, api_problems},
     {"v1/mute", "POST", ROUTE_WRITE, api_mute},
     {"v1/forget", "POST", ROUTE_WRITE, api_forget},
     {"v1/schedule", "POST", ROUTE_WRITE, api_set_schedule},

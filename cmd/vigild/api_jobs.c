@@ -1,14 +1,11 @@
 /*
- * api_jobs: the routes that list the job table, show one job with its output, and mute or forget
- * jobs.
+ * api_jobs: the route that lists the job table, and the parsing of query parameters.
  */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/json_out.h"
 #include "base/text.h"
-#include "job_detail.h"
 #include "os/clock.h"
 #include "vigil/member.h"
 #include "vigild.h"
@@ -79,6 +76,11 @@ static int compare_ranked_jobs(const void *a, const void *b)
 	return order != 0 ? order : strcmp(x->user, y->user);
 }
 
+struct job_query {
+	char find[FIND_MAX + 1], host[RECORD_HOST_MAX + 1]; /* "" matches all jobs. */
+	uint64_t skip, rows;
+};
+
 struct found_jobs {
 	struct ranked_job *jobs;
 	size_t count, total;
@@ -92,7 +94,8 @@ static bool job_matches_search(const struct job_entry *job, const char *find)
 	       strcasecmp(job_state_name(job), find) == 0;
 }
 
-static int select_and_sort_jobs(struct found_jobs *v, const struct jobs *jobs, const char *find)
+static int select_and_sort_jobs(struct found_jobs *v, const struct jobs *jobs,
+                                const struct job_query *q)
 {
 	size_t n = jobs_count(jobs);
 
@@ -106,7 +109,8 @@ static int select_and_sort_jobs(struct found_jobs *v, const struct jobs *jobs, c
 		v->running += ranked.rank == RANK_RUNNING;
 		v->with_incident += ranked.rank == RANK_INCIDENT;
 		v->skipped += ranked.rank == RANK_SKIPPED;
-		if (job_matches_search(job, find))
+		if ((q->host[0] == '\0' || strcmp(job->host->name, q->host) == 0) &&
+		    job_matches_search(job, q->find))
 			v->jobs[v->count++] = ranked;
 	}
 	qsort(v->jobs, v->count, sizeof(*v->jobs), compare_ranked_jobs);
@@ -146,6 +150,17 @@ static void put_open_job_problems(struct buf *b, const struct job_entry *job)
 	buf_add_char(b, ']');
 }
 
+static void put_recent_results(struct buf *b, const struct job_entry *job)
+{
+	static const char letters[] = {
+	    [RUN_SUCCEEDED] = 'o', [RUN_FAILED] = 'x', [RUN_SKIPPED] = '-', [RUN_LOST] = 'x'};
+	char text[JOBS_HISTORY];
+
+	for (uint32_t i = 0; i < job->history_len; i++)
+		text[job->history_len - 1 - i] = letters[job->history[i].end];
+	json_add_span(b, "recent", (struct span){text, job->history_len});
+}
+
 /* Appends a job as a row of the list.  /v1/job has the full details. */
 static void put_job_row(struct buf *b, const struct job_entry *job)
 {
@@ -174,6 +189,7 @@ static void put_job_row(struct buf *b, const struct job_entry *job)
 	if (job_count_problems(job) > 0)
 		put_open_job_problems(b, job);
 	measurement_put(b, &job->measured);
+	put_recent_results(b, job);
 	if (job_is_muted(job))
 		member_put_time(b, "muted", job_muted_until(job));
 	buf_add_char(b, '}');
@@ -221,7 +237,7 @@ static void put_open_host_problems(struct buf *b, const struct jobs *jobs)
 }
 
 static void put_job_list_json(struct buf *b, const struct vigild *d, const struct found_jobs *v,
-                              uint64_t rows)
+                              const struct job_query *q)
 {
 	const struct jobs *jobs = d->store.jobs;
 
@@ -239,8 +255,8 @@ static void put_job_list_json(struct buf *b, const struct vigild *d, const struc
 	put_gone_hosts(b, jobs);
 	put_open_host_problems(b, jobs);
 	member_begin_array(b, "list");
-	for (size_t i = 0; i < v->count && i < rows; i++) {
-		if (i > 0)
+	for (uint64_t i = q->skip; i < v->count && i < q->skip + q->rows; i++) {
+		if (i > q->skip)
 			buf_add_char(b, ',');
 		put_job_row(b, v->jobs[i].job);
 	}
@@ -270,187 +286,69 @@ int api_get_text(const struct api_request *r, const char *name, char *to, size_t
 	return n;
 }
 
-static int get_query_text(const struct api_request *r, const char *name, char *to, size_t size)
+int api_get_query_text(const struct api_request *r, const char *name, char *to, size_t size)
 {
 	return api_get_text(r, name, to, size, "must be");
 }
 
-/* Replies with all matching jobs, one JSON object per line, in the full form of vigil ls --json. */
+int api_get_count(const struct api_request *r, const char *name, uint64_t max, uint64_t *count)
+{
+	char text[TEXT_U64_LEN + 1];
+	struct err e;
+	const int given = api_get_query_text(r, name, text, sizeof(text));
+
+	if (given <= 0 || text_u64(text, 0, max, count, &e) == 0)
+		return given;
+	api_reply_textf(r->call, 400, "%s: %s", name, e.msg);
+	return -1;
+}
+
+/*
+ * Replies with all matching jobs, one JSON object per line, in the full form of vigil ls --json.
+ * The reply is chunked, because a complete body of many megabytes would be in memory twice.
+ */
 static void reply_with_job_lines(const struct api_request *r, const struct found_jobs *v,
                                  struct buf *b)
 {
 	struct api_head head = {0};
-	struct err e;
 
+	api_head_add(&head, "Content-Type", "application/x-ndjson");
+	http_call_begin(r->call, &(struct http_server_reply){200, head.fields, head.count, {0}});
 	for (size_t i = 0; i < v->count; i++) {
+		buf_clear(b);
 		job_put_json(b, v->jobs[i].job);
 		buf_add_char(b, '\n');
+		if (b->failed) {
+			http_call_abort(r->call);
+			return;
+		}
+		http_call_write(r->call, buf_span(b));
 	}
-	api_head_add(&head, "Content-Type", "application/x-ndjson");
-	if (buf_ok(b, &e) < 0)
-		api_reply_text(r->call, 503, e.msg);
-	else
-		api_send(r->call, 200, &head, buf_span(b));
+	http_call_end(r->call);
 }
 
 void api_jobs(const struct api_request *r)
 {
 	const struct vigild *d = vigild_of(r);
-	char find[FIND_MAX + 1], max[TEXT_U64_LEN + 1];
-	uint64_t rows = ROWS_DEFAULT;
+	struct job_query q = {.rows = ROWS_DEFAULT};
 	struct buf b = {0};
 	struct found_jobs view;
-	struct err e;
-	int given;
 
-	if (get_query_text(r, "find", find, sizeof(find)) < 0 ||
-	    (given = get_query_text(r, "max", max, sizeof(max))) < 0)
+	if (api_get_query_text(r, "find", q.find, sizeof(q.find)) < 0 ||
+	    api_get_query_text(r, "host", q.host, sizeof(q.host)) < 0 ||
+	    api_get_count(r, "max", ROWS_MAX, &q.rows) < 0 ||
+	    api_get_count(r, "skip", ROWS_MAX, &q.skip) < 0)
 		return;
-	if (given > 0 && text_u64(max, 0, ROWS_MAX, &rows, &e) < 0) {
-		api_reply_textf(r->call, 400, "max: %s", e.msg);
-		return;
-	}
-	if (select_and_sort_jobs(&view, d->store.jobs, find) < 0) {
+	if (select_and_sort_jobs(&view, d->store.jobs, &q) < 0) {
 		api_reply_text(r->call, 503, "out of memory");
 		return;
 	}
 	if (consul_query_has(&r->query, "lines")) {
 		reply_with_job_lines(r, &view, &b);
 	} else {
-		put_job_list_json(&b, d, &view, rows);
+		put_job_list_json(&b, d, &view, &q);
 		api_send_json(r->call, &b);
 	}
 	buf_done(&b);
 	free(view.jobs);
-}
-
-/* ---- One job. */
-
-struct job_key {
-	char host[RECORD_HOST_MAX + 1], user[RECORD_USER_MAX + 1], job[RECORD_NAME_MAX + 1];
-};
-
-static int get_job_key_params(const struct api_request *r, struct job_key *k)
-{
-	if (get_query_text(r, "host", k->host, sizeof(k->host)) < 0 ||
-	    get_query_text(r, "user", k->user, sizeof(k->user)) < 0 ||
-	    get_query_text(r, "job", k->job, sizeof(k->job)) < 0)
-		return -1;
-	return 0;
-}
-
-/* Returns the job that the request's parameters name, or NULL after replying with an error. */
-static const struct job_entry *find_requested_job(const struct api_request *r, struct job_key *k)
-{
-	const struct job_entry *job;
-
-	if (get_job_key_params(r, k) < 0)
-		return NULL;
-	job = jobs_find(vigild_of(r)->store.jobs, span_str(k->host), span_str(k->user),
-	                span_str(k->job));
-	if (job == NULL)
-		api_reply_text(r->call, 404,
-		               "there is no such job; specify one with ?host=, ?user= and ?job=");
-	return job;
-}
-
-void api_job(const struct api_request *r)
-{
-	struct buf b = {0};
-	struct job_key key;
-	const struct job_entry *job = find_requested_job(r, &key);
-
-	if (job == NULL)
-		return;
-	job_detail_put(&b, &vigild_of(r)->store, job);
-	api_send_json(r->call, &b);
-	buf_done(&b);
-}
-
-/* ---- Mute and forget */
-
-static void reply_to_control_request(struct vigild *d, struct intake_wait *w)
-{
-	(void)d;
-	api_reply_text(w->pending.call, 200, "done");
-}
-
-static void submit_control_record(const struct api_request *r, const struct job_key *key,
-                                  enum run_record_kind kind, int64_t until_ns)
-{
-	struct intake *in = &vigild_of(r)->intake;
-	struct intake_wait *w = calloc(1, sizeof(*w));
-	struct err e = {.code = ENOMEM, .msg = "out of memory"};
-	char id[ID_UUID_LEN];
-	const struct run_record record = {.kind = kind,
-	                                  .host = span_str(key->host),
-	                                  .user = span_str(key->user),
-	                                  .job = span_str(key->job),
-	                                  .id = {id, sizeof(id)},
-	                                  .at_ns = clock_wall_ns(),
-	                                  .until_ns = until_ns,
-	                                  .fails = 1};
-
-	if (w == NULL || rand_uuid7(id, record.at_ns, &e) < 0 || intake_add(in, &record, &e) < 0) {
-		api_reply_store_error(r->call, &e);
-		free(w);
-		return;
-	}
-	w->done = reply_to_control_request;
-	intake_wait_for(in, w, r->call);
-}
-
-/*
- * Returns true if the request's parameters name a known host, or false after replying with an
- * error.
- */
-static bool find_requested_host(const struct api_request *r, struct job_key *k)
-{
-	if (get_job_key_params(r, k) < 0)
-		return false;
-	if (jobs_host_named(vigild_of(r)->store.jobs, k->host) != NULL)
-		return true;
-	api_reply_text(r->call, 404, "there is no such host; specify one with ?host=");
-	return false;
-}
-
-/* Returns true if the request names a job, a host or all hosts, or false after an error reply. */
-static bool find_mute_target(const struct api_request *r, struct job_key *k)
-{
-	const bool names_job =
-	    consul_query_has(&r->query, "job") || consul_query_has(&r->query, "user");
-	const bool names_host = consul_query_has(&r->query, "host");
-
-	if (names_host && !names_job)
-		return find_requested_host(r, k);
-	if (names_job || !consul_query_has(&r->query, "all"))
-		return find_requested_job(r, k) != NULL;
-	*k = (struct job_key){.host = RECORD_ALL_HOSTS};
-	return true;
-}
-
-void api_mute(const struct api_request *r)
-{
-	struct job_key key;
-	uint64_t for_ns;
-	char text[64];
-	struct err e;
-
-	if (!find_mute_target(r, &key) || get_query_text(r, "for", text, sizeof(text)) < 0)
-		return;
-	if (text_duration_ns(text, &for_ns, &e) < 0 || for_ns > INT64_MAX / 4) {
-		api_reply_text(r->call, 400, "for: expected a duration, such as 2h");
-		return;
-	}
-	submit_control_record(r, &key, RECORD_MUTE, clock_wall_ns() + (int64_t)for_ns);
-}
-
-void api_forget(const struct api_request *r)
-{
-	struct job_key key;
-	bool is_host = !consul_query_has(&r->query, "job");
-
-	if (is_host ? !find_requested_host(r, &key) : find_requested_job(r, &key) == NULL)
-		return;
-	submit_control_record(r, &key, RECORD_FORGET, 0);
 }

@@ -2,6 +2,7 @@
 
 #include "base/json_out.h"
 #include "job_log.h"
+#include "vigil/member.h"
 #include "vigil/output_text.h"
 
 static const struct output_format page_format = {.lines_max = 200, .line_max = 4000};
@@ -10,6 +11,7 @@ struct job_detail {
 	struct buf *b;
 	struct buf texts; /* The JSON object "text", which is appended after the records. */
 	const struct job_entry *job;
+	size_t run_count, runs_max;
 };
 
 static void put_detail_text(struct job_detail *d, const char *key, struct buf *lines,
@@ -83,21 +85,134 @@ static void put_logged_text(struct job_detail *d, struct job_store *store)
 	buf_done(&logged);
 }
 
-void job_detail_put(struct buf *b, struct job_store *store, const struct job_entry *job)
+static void begin_array_object(struct buf *b, size_t index)
 {
-	struct job_detail d = {.b = b, .job = job};
+	buf_add_str(b, index > 0 ? ",{" : "{");
+}
+
+static void put_hour_sample(struct buf *b, const char *key, float sample)
+{
+	/* More digits would show only the rounding error of a float. */
+	json_out_key(b, key);
+	buf_printf(b, "%.7g", (double)sample);
+}
+
+static void put_job_week(struct buf *b, const struct week *week, int64_t now_ns)
+{
+	const int64_t now_hour = now_ns / WEEK_HOUR_NS;
+	size_t count = 0;
+
+	member_begin_array(b, "week");
+	for (uint32_t i = 0; i < week->count; i++) {
+		const struct week_hour *h = &week->hours[i];
+		const int64_t hour = h->hour;
+
+		if (hour > now_hour || hour <= now_hour - WEEK_HOURS)
+			continue;
+		begin_array_object(b, count++);
+		member_put_time(b, "hour", hour * WEEK_HOUR_NS);
+		if (h->has_sample) {
+			put_hour_sample(b, "low", h->low);
+			put_hour_sample(b, "high", h->high);
+		}
+		member_put_true(b, "failed", h->has_failed);
+		buf_add_char(b, '}');
+	}
+	buf_add_char(b, ']');
+}
+
+static void put_past_incidents(struct buf *b, const struct job_entry *job)
+{
+	member_begin_array(b, "incidents");
+	for (size_t i = 0; i < JOBS_PAST_INCIDENTS && job->past[i].kind != INCIDENT_NONE; i++) {
+		begin_array_object(b, i);
+		json_add_str(b, "kind", incident_kind_name(job->past[i].kind));
+		member_put_time(b, "since", job->past[i].since_ns);
+		member_put_time(b, "resolved", job->past[i].resolved_ns);
+		buf_add_char(b, '}');
+	}
+	buf_add_char(b, ']');
+}
+
+static int put_run_summary(const struct run_record *run, void *arg, struct err *e)
+{
+	struct job_detail *d = arg;
+
+	(void)e;
+	if (run->kind != RECORD_ENDED)
+		return 0;
+	if (d->run_count == d->runs_max)
+		return 1;
+	begin_array_object(d->b, d->run_count++);
+	json_add_span(d->b, "id", run->id);
+	json_add_str(d->b, "result", run_end_name(run->end));
+	member_put_time(d->b, "begin", run->at_ns);
+	if (run->end != RUN_LOST) {
+		member_put_ms(d->b, "took_ms", run->took_ns);
+		json_add_u64(d->b, "status", (uint64_t)run->status);
+	}
+	measurement_put(d->b, &run->measured);
+	buf_add_char(d->b, '}');
+	return 0;
+}
+
+static int put_run_summaries(struct job_detail *d, struct job_store *store, struct err *e)
+{
+	int r;
+
+	member_begin_array(d->b, "runs");
+	r = job_store_each(store, d->job, JOB_STORE_RUNS, put_run_summary, d, e);
+	buf_add_char(d->b, ']');
+	member_put_true(d->b, "more_runs", r == 1);
+	return r;
+}
+
+static void end_detail_with_texts(struct job_detail *d)
+{
+	struct buf *b = d->b;
+
+	json_out_key(b, "text");
+	buf_add(b, d->texts.data, d->texts.len);
+	buf_add_str(b, "}}");
+	b->failed |= d->texts.failed;
+	buf_done(&d->texts);
+}
+
+void job_detail_put(struct buf *b, struct job_store *store, const struct job_entry *job,
+                    size_t runs_max, int64_t now_ns)
+{
+	struct job_detail d = {.b = b, .job = job, .runs_max = runs_max};
 	struct err e;
 
 	buf_add_char(b, '{');
 	buf_add_char(&d.texts, '{');
 	json_out_key(b, "job");
 	job_put_json(b, job);
-	if (put_last_and_failed_runs(&d, store, &e) < 0)
+	put_job_week(b, &job->week, now_ns);
+	put_past_incidents(b, job);
+	if (put_run_summaries(&d, store, &e) < 0 || put_last_and_failed_runs(&d, store, &e) < 0)
 		json_add_str(b, "error", e.msg);
 	put_logged_text(&d, store);
-	json_out_key(b, "text");
-	buf_add(b, d.texts.data, d.texts.len);
-	buf_add_str(b, "}}");
-	b->failed |= d.texts.failed;
-	buf_done(&d.texts);
+	end_detail_with_texts(&d);
+}
+
+static int put_requested_run(const struct run_record *run, void *arg, struct err *e)
+{
+	(void)e;
+	put_detail_run(arg, "run", run);
+	put_detail_text_from_json(arg, "tree", run->tree);
+	return 1;
+}
+
+int job_detail_put_run(struct buf *b, struct job_store *store, const struct job_entry *job,
+                       const char *id, struct err *e)
+{
+	struct job_detail d = {.b = b, .job = job};
+	int found;
+
+	buf_add_char(b, '{');
+	buf_add_char(&d.texts, '{');
+	found = job_store_visit_run(store, job, id, put_requested_run, &d, e);
+	end_detail_with_texts(&d);
+	return found;
 }

@@ -116,11 +116,18 @@ api_route_fn api_revoke_uuids;  /* DELETE /v1/uuids */
  */
 int api_get_text(const struct api_request *r, const char *name, char *to, size_t size,
                  const char *rule);
+/* Works like api_get_text(), with the usual wording. */
+int api_get_query_text(const struct api_request *r, const char *name, char *to, size_t size);
+/* Works like api_get_text() for a number.  If the parameter is missing, *count is unchanged. */
+int api_get_count(const struct api_request *r, const char *name, uint64_t max, uint64_t *count);
 
-api_route_fn api_jobs;   /* /v1/jobs */
-api_route_fn api_job;    /* /v1/job */
-api_route_fn api_mute;   /* POST /v1/mute */
-api_route_fn api_forget; /* POST /v1/forget */
+api_route_fn api_jobs; /* /v1/jobs */
+/* api_job.c */
+api_route_fn api_problems; /* /v1/problems */
+api_route_fn api_run;      /* /v1/run */
+api_route_fn api_job;      /* /v1/job */
+api_route_fn api_mute;     /* POST /v1/mute */
+api_route_fn api_forget;   /* POST /v1/forget */
 /* Defined in api_report.c and metrics.c. */
 /* Replies with status 507 if the disk is full, and with 503 for any other error. */
 void api_reply_store_error(struct http_call *c, const struct err *why);
