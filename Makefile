@@ -130,8 +130,9 @@ $(TESTLIB): $(call obj,$(TESTLIB_SRCS)) $(B)/.files
 	$(call say,AR)$(AR) rcs $@ $(filter %.o,$^)
 
 # A line that names one of the shared parts stands for it; the HTML parts name the other two.
+# A large page includes its own style and scripts in the same way.
 page_html := $(patsubst %,lib/daemon/page_%.html,head body foot)
-page_parts := lib/daemon/page.css lib/daemon/page.js
+page_parts := lib/daemon/page.css lib/daemon/page.js $(wildcard cmd/*/page*.css cmd/*/page*.js)
 $(B)/cmd/%/page.html.c: cmd/%/page.html $(page_html) $(page_parts)
 	@mkdir -p $(@D)
 	$(call say,GEN){ echo '#include "daemon/page.h"'; \

@@ -34,3 +34,6 @@ take_screenshot() {
 	# A screenshot of a blank page of this size takes 5 KB.
 	[ "$(stat -c %s "$file")" -gt 20000 ]
 }
+
+# drive <SCRIPT: operates the page with mouse and keyboard; see browser_driver.js.
+drive() { timeout 900 node "${BASH_SOURCE[0]%/*}/browser_driver.js" 3>&-; }

@@ -1,4 +1,4 @@
-# The page of vigil serve in a browser: what it says, and pictures of it in $B/screenshots.
+# The page of vigil serve in a browser.  Screenshots are saved in $B/screenshots.
 bats_require_minimum_version 1.5.0
 
 load ../lib/server
@@ -7,106 +7,235 @@ load ../../lib/browser
 
 setup() {
 	browser_setup
+	needs node
 	server_setup
+	export at
 }
 teardown() { server_teardown; }
 
-some_jobs() {
-	{
-		word db1 '"notes":[{"name":"disk /","text":"91% full, 3.1 GiB free"}]'
-		for day in {20..1}; do
-			ended db1 backup $((-day * 86400 + 3600)) $((200 + day * 7 % 90)) \
-			    $((day == 9)) 'copied 4123 files'
-		done
-		ended db1 fetch-rates -3600 1 1 \
-		    'curl: (28) timed out\n\u001b[31mno rates\u001b[0m for <b id=\"evil\">today</b>'
-	} | report
-	{
-		word web1
-		for job in certs logrotate sitemap newsletter thumbnails; do
-			ended web1 $job $((-${#job} * 5000)) $((${#job} * 31)) 0
-		done
-		ended web1 report -180000 3 0
-		printf '{"type":"RunBegan","id":"r","data":{"host":"web1","user":"www-data"'
-		printf ',"job":"import","begin":"%s"}}\n' "$(stamp -500)"
-	} | report
+@test "the page lists each problem once, and every view has a URL" {
+	serve --silence 24h
+	node "$BATS_TEST_DIRNAME/../lib/fleet.js" "$at"
+	drive <<-'JS'
+	await page.open(env.at);
+	await page.shows("5 problems, the oldest since");
+	await page.shows("This server has no receiver");
+	assert.deepEqual(await page.texts(".problems .name"), ["disk /",
+		"raftd: member node3 is down", "renew-certs", "mail-queue",
+		"sagarun: saga order-4711 is stuck in step charge-card"]);
+	await page.shows("found by shoal-doctor on db1, web1, web2");
+	assert.equal((await page.texts(".strip")).length, 10);
+	assert((await page.texts(".strip")).includes("32 recent runs: 9 failed, 0 skipped"));
+
+	await page.click(".jobs a", "web2");
+	await page.shows("3 problems");
+	assert.equal((await page.texts(".strip")).length, 4);
+	await page.click(".jobs a", "fetch-rates");
+	await page.shows("fetch-rates is well");
+	assert.deepEqual(await page.texts("text.limit"), ["limit 45s"]);
+	assert.deepEqual(await page.texts(".incidents .badge"), ["FAILED", "FAILED"]);
+	assert.equal((await page.texts(".runs a")).length, 20);
+	await page.click("a", "Show earlier runs");
+	await page.until(() => document.querySelectorAll(".runs a").length === 168);
+	await page.click(".runs tr:has(.bad) a");
+	await page.lacks("fetched 168 rates");
+	await page.reload();
+	await page.shows("curl: (28) Operation timed out");
+	assert.match(await page.text(), /^Run: .*\nexit 28 after 30s$/m);
+	for (const text of ["fetched 168 rates", "Show earlier runs", "3 problems",
+		"5 problems"]) {
+		await page.back();
+		await page.shows(text);
+	}
+
+	await page.open(env.at + "/#host=web2&user=root&job=mail-queue");
+	await page.shows("The value is 165, above 100; 9 times in a row.");
+	assert.deepEqual(await page.texts("text.limit"), ["max 100"]);
+	/* Exactly the hours with a failure reach above the limit. */
+	assert(await page.evaluate(() => [...document.querySelectorAll(".hour")].every((h) =>
+		h.matches(".bad") === +h.querySelector(".high, .low").getAttribute("y") <
+		document.querySelector("line.limit").getAttribute("y1"))));
+	for (const [fragment, text] of [["host=db9", "There is no such host"],
+		["host=db1&user=root&job=x", "There is no such job"],
+		["host=db1&user=root&job=backup&run=x", "This run is no longer stored"]]) {
+		await page.evaluate((f) => location.hash = f, fragment);
+		await page.shows(text);
+	}
+
+	for (const [view, fragment, text] of [["fleet", "", "sitemap"],
+		["job", "host=web2&user=root&job=mail-queue", "Incidents"]]) {
+		await page.evaluate((f) => location.hash = f, fragment);
+		await page.shows(text);
+		assert.doesNotMatch(await page.text(), /NaN|undefined|Invalid|\bfalse\b/);
+		for (const [name, scheme, width] of [["light", "light", 1280],
+			["dark", "dark", 1280], ["phone", "dark", 360]]) {
+			await page.emulate(scheme, width, 1100);
+			assert(await page.evaluate(() =>
+				document.documentElement.scrollWidth <= innerWidth));
+			await page.screenshot(`${env.B}/screenshots/vigil-${view}-${name}.png`);
+		}
+	}
+	JS
 }
 
-@test "the page lists problems first, and escapes HTML in job output" {
-	serve
-	read_page "$at" >empty
-	grep -qx 'No job has reported yet' empty
-	some_jobs
-	fetch='#host=db1&user=root&job=fetch-rates'
-	read_page "$at$fetch" >text
-	grep -qx '2 jobs need attention' text
-	grep -qx 'Monitoring 9 jobs on 2 hosts.' text
-	[ "$(grep -nx -e fetch-rates -e report -e 'disk /' -e import -e backup text |
-	    cut -d : -f 2 | paste -sd ' ')" = 'fetch-rates report disk / import backup' ]
-	grep -qx 'curl: (28) timed out' text
-	grep -qx 'no rates for &lt;b id="evil"&gt;today&lt;/b&gt;' text
-	run -1 grep -i 'does not respond\|NaN\|undefined\|Invalid' text
-	browse "$at#host=db1&user=root&job=backup" --dump-dom | grep -o '<rect' >bars
-	[ "$(wc -l <bars)" = 20 ]
-	take_screenshot vigil-light "$at#host=db1&user=root&job=backup" light 1280,1000
-	take_screenshot vigil-dark "$at$fetch" dark 1280,900
-	take_screenshot vigil-phone "$at$fetch" dark 390,900
-	take_screenshot vigil-wall "$at" dark 1920,1080
+@test "the keyboard reaches search, pages, jobs and muting, and a poll keeps the focus" {
+	local i
+	serve --silence 24h
+	{
+		word db1
+		for i in {100..220}; do ended db1 "job$i" -60 1 0; done
+	} | report
+	drive <<-'JS'
+	const tabTo = async (text) => {
+		for (let i = 0; i < 30; i++) {
+			await page.press("Tab");
+			if (await page.evaluate((t) => document.activeElement.textContent === t,
+				text)) return;
+		}
+		assert.fail("the Tab key does not reach " + text);
+	};
+	await page.open(env.at);
+	await page.shows("All is well");
+	await page.click("a", "Next");
+	await page.shows("101 to 121 of 121");
+	await page.press("/");
+	await page.type("job21");
+	await page.until(() => document.querySelectorAll(".strip").length === 10);
+	await page.reload();
+	await page.shows("job219");
+	assert.equal(await page.evaluate(() => document.querySelector("#find").value), "job21");
+	await page.press("/");
+	await tabTo("job212");
+	await fetch(env.at + "/v1/forget?host=db1&user=root&job=job210", {method: "POST"});
+	await page.lacks("job210");
+	await page.press("Enter");
+	await page.shows("job212 is well");
+	await page.until(() => document.activeElement.id === "name");
+	await tabTo("Mute job");
+	await page.press("Enter");
+	await page.press("ArrowDown");
+	await tabTo("Mute");
+	await page.press("Enter");
+	await page.shows("This job is muted until");
+	JS
+	[ "$(json '[.list[] | select(.muted).job] | join(" ")')" = job212 ]
+	json '(.mutes.job[:19] + "Z" | fromdate) - now | . > 7 * 3600 and . <= 8 * 3600' \
+	    '/v1/problems?host=db1&user=root&job=job212' | grep -x true
+}
+
+@test "muting a job, a host or everything requires a token with the right to write" {
+	make_tokens
+	serve --silence 24h --token-file tokens
+	[[ $(curl -sS "$at/") == vigil:* ]]
+	{ word db1 && ended db1 backup -60 1 1; } >db1
+	[ "$(call POST /v1/report --data-binary @db1)" = 200 ]
+	drive <<-'JS'
+	const mutes = async () => (await (await fetch(
+		env.at + "/v1/problems?host=db1&user=root&job=backup",
+		{headers: {Authorization: "Bearer read"}})).json()).mutes;
+	const enter = async (field, text) => {
+		await page.click(field);
+		await page.type(text);
+		await page.press("Enter");
+	};
+	const change = async (button, verb) => {
+		await page.click("header button", button);
+		await page.click("dialog button", verb);
+	};
+	await page.open(env.at);
+	await page.shows("A token is needed");
+	await enter("#token", "read");
+	await page.shows("1 problem since");
+
+	for (const wrong of ["read", "guess", "\u20ac"]) {
+		await change("Mute everything", "Mute");
+		await page.shows("This change requires a token");
+		await enter("#mute-token", wrong);
+		await page.shows("This token does not have the right to write");
+		await page.press("Escape");
+	}
+	assert.deepEqual(await mutes(), {hosts: {}});
+	await page.reload();
+	await change("Mute everything", "Mute");
+	await enter("#mute-token", "write");
+	await page.shows("Everything is muted until");
+	await page.shows("All problems are muted");
+	assert((await mutes()).all);
+	await change("Unmute everything", "Unmute");
+	await page.shows("1 problem since");
+
+	await page.click(".jobs a", "db1");
+	await change("Mute host", "Mute");
+	await page.shows("Host db1 is muted until");
+	await page.click(".jobs a", "backup");
+	await change("Mute job", "Mute");
+	await page.shows("This job is muted until");
+	await page.click(".notice button[aria-label='Unmute host db1']");
+	await page.click("dialog button", "Unmute");
+	await page.lacks("Host db1 is muted");
+	assert.deepEqual(Object.keys(await mutes()), ["job", "hosts"]);
+	await change("Unmute job", "Unmute");
+	await page.lacks("This job is muted");
+	assert.deepEqual(await mutes(), {hosts: {}});
+	JS
+}
+
+@test "hostile text in runs, problems and URLs stays text" {
+	export evil='<img src=x onerror=alert(1)></script><i>'
+	serve --silence 24h
+	{
+		word __proto__ "\"notes\":[{\"name\":\"<i>disk\",\"text\":\"$evil\"}]"
+		ended __proto__ a+b -90 1 1 "\\u001b[31mout $evil\\u202e" "$evil" |
+		    with '{broken_rule: env.evil, tree: "tree \(env.evil)\n", measures: true,
+			value: -1e300, min: -1e308, max: 1e308}'
+		ended __proto__ doctor -60 1 1 |
+		    with '{problems: [{id: env.evil, text: (env.evil + "w" * 300)}]}'
+		ended __proto__ fetch -60 1 75 |
+		    with '{skipped: "breaker-open", skip_detail: env.evil}'
+	} | report | jq -e '.refused == 0'
+	drive <<-'JS'
+	const check = async (...texts) => {
+		for (const text of texts) await page.shows(text);
+		assert.deepEqual(await page.texts("body img, body i"), []);
+		assert.doesNotMatch(await page.evaluate(() =>
+			document.querySelector("main").innerHTML), /NaN|Infinity|undefined|\u202e/);
+		assert(await page.evaluate(() =>
+			document.documentElement.scrollWidth <= innerWidth));
+	};
+	await page.emulate("light", 360, 800);
+	await page.open(env.at);
+	await check("<i>disk", env.evil + "www", "(" + env.evil + ")");
+	await page.click(".jobs a", "a+b");
+	await page.click("summary");
+	await check("out " + env.evil + "?", "tree " + env.evil);
+	await page.click("h1 a", "__proto__");
+	await check("Mute host");
+	await page.click(".jobs a", "doctor");
+	await check("doctor has been finding problems", env.evil + "www");
+	for (const [key, text] of [["host", "no such host"], ["find", "No job, host or state"],
+		["job", "no such job"]]) {
+		await page.open(`${env.at}/#${key}=${encodeURIComponent(env.evil)}`);
+		await check(text);
+	}
+	JS
 }
 
 has_gone_host() { [ "$(json '.gone | length')" = 1 ]; }
+has_pending_message() { [ "$(json .pending /v1/problems)" -gt 0 ]; }
 
-@test "the page shows problems, skips, missing schedules, a gone host and an earlier failure" {
-	local page
-	serve_with_clock
-	{ word old-db7 && ended old-db7 vacuum -600 40 0; } | report
-	pass_minutes 4
-	some_jobs
+@test "the page shows an empty server, a gone host, pending messages and a missing schedule" {
+	serve --silence 1s --notify false
+	read_page "$at" | grep -x 'No job has reported yet'
 	{
-		word web2
-		ended web2 shoal-doctor -60 1 1 | with '{problems: [range(5) | {id: "saga/\(.)",
-		    text: "saga <i>order-\(.)</i> is stuck in step charge-card"}]}'
-		ended web2 fetch -60 1 75 | with '{skipped: "breaker-open", skip_detail: "api"}'
-		ended web2 nightly -60 0 0 | with '{skipped: "slot-done"}'
-		ended web2 adhoc -60 1 0 | jq -c 'del(.data.every, .data.due)'
-		ended web2 sync -90 1 23 '5%\r\u001b]0;title\u0007rsync: no route'
-		ended web2 sync -30 4 0 'sent 12 files'
+		word old-db7
+		ended old-db7 adhoc -60 1 0 | jq -c 'del(.data.every, .data.due)'
 	} | report
-	pass_minutes 2
 	wait_for 60 has_gone_host
-	page="$at#host=web2&user=root&job=sync"
-	read_page "$page" >text
-	grep -qx '3 jobs and 1 host need attention' text
-	grep -qx 'does not report' text
-	grep -qx 'saga &lt;i&gt;order-0&lt;/i&gt; is stuck in step charge-card' text
-	grep -qx 'and 2 more' text
-	grep -A 9 -x fetch text | grep -x 'last run skipped: .*breaker.*api.*'
-	grep -A 9 -x fetch text | grep -x skipped
-	grep -A 5 -x adhoc text | grep -x 'no schedule'
-	grep -A 1 -x 'Last run' text | grep -x 'sent 12 files'
-	grep -A 1 -x 'Last failed run: .*, exit 23' text | grep -x 'rsync: no route'
-	run -1 grep -i 'NaN\|undefined\|Invalid' text
-	take_screenshot vigil-states "$page" light 1280,1500
-	take_screenshot vigil-states-phone "$page" light 390,2000
-}
-
-@test "the page shows the span tree of a traced run after a click" {
-	serve
-	{
-		word db1
-		ended db1 nightly -60 5 0 'all done' |
-		    jq -c '.data += {trace: "0af7651916cd43dd8448eb211c80319c",
-			tree: "dlock till  3 ms  ok\n  <b>upload</b>  2 s  exit 1\n"}'
-	} | report
-	browse "$at#host=db1&user=root&job=nightly" --dump-dom >dom
-	grep -A 1 '<details><summary>Trace of this run</summary><pre><span>dlock till' dom |
-	    grep '^<span>  &lt;b&gt;upload&lt;/b&gt;  2 s  exit 1</span>$'
-	take_screenshot vigil-trace "$at#host=db1&user=root&job=nightly" light 1280,500
-}
-
-@test "curl gets plain text, and the page asks for a token if it has no token" {
-	printf 'read %s x\n' "$(printf secret | b2sum -l 256 | cut -d ' ' -f 1)" >tokens
-	serve --token-file tokens
-	[[ $(curl -sS "$at/") == vigil:* ]]
-	read_page "$at" | grep -qx 'A token is needed'
+	wait_for 60 has_pending_message
+	read_page "$at" >text
+	grep -x '1 problem since .*' text
+	grep -A 1 -x old-db7 text | grep -x 'does not report'
+	grep '^1 message is pending' text
+	grep -A 1 -x adhoc text | grep -x 'no schedule'
+	run -1 grep 'no receiver' text
 }
