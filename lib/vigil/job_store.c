@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "evlog/read/read.h"
 #include "evlog/shrink/retain.h"
+#include "evlog/store/low_memory.h"
 #include "os/dir_lock.h"
 #include "os/file.h"
 #include "os/owner.h"
@@ -116,6 +117,8 @@ struct evlog *job_store_open_log(const char *path, int64_t now_ns, struct err *e
 	struct evlog *events = evlog_open(path, &cfg, &note, e);
 
 	buf_done(&note);
+	if (events != NULL)
+		evlog_use_low_memory(events);
 	return events;
 }
 
@@ -180,6 +183,7 @@ int job_store_open(struct job_store *s, const char *dir, bool writes, int64_t no
 	if (writes && evlog_durable(s->events) == 0 && add_job_retention_rule(s, now_ns, e) < 0)
 		return -1;
 	s->jobs = job_store_load(s, e);
+	buf_done(&s->text); /* It holds the whole file of the table. */
 	if (s->jobs == NULL) {
 		s->jobs = jobs_new();
 		s->applied_sequence = 0;
@@ -356,6 +360,11 @@ int job_store_commit(struct job_store *s, int64_t now_ns, struct err *e)
 		s->is_disk_full = result < 0 && file_is_full(e);
 	commit_clear(s->commit);
 	s->bytes = 0;
+	/*
+	 * Each full segment adds index files.  If they cannot be merged, lookups are only slower.
+	 */
+	if (result == 0)
+		(void)evlog_maintain_index(s->events, &ignored);
 	return result;
 }
 

@@ -18,11 +18,13 @@
 #include "os/owner.h"
 #include "os/untrusted.h"
 #include "vigil/job_store_impl.h"
+#include "vigil/jobs_file.h"
 
 #define TABLE         "table"
 #define TABLE_MAX     (1u << 30)
 /* Bytes reserved after the end of the file, so that the table can grow on a full disk. */
 #define TABLE_SPARE   (64 << 10)
+#define TABLE_PART    (256u << 10) /* The table is written in parts of about this size. */
 #define UNSTORED_MAX  10000
 /* Marks a file that has unstored runs.  The table itself never ends with these bytes. */
 #define UNSTORED_MARK "\nAHEAD\n"
@@ -199,40 +201,80 @@ static void put_unstored_runs(struct buf *b, const struct job_store *s)
 }
 
 /*
- * Reserves disk space after the end of a newly written table file.  The space is used only if the
- * disk becomes full.
+ * Writes the table to fd and returns its size, or -1.  If fd is negative, only computes the size.
  */
-static void reserve_table_space(const struct job_store *s)
+static off_t write_table_parts(struct job_store *s, int fd, struct err *e)
 {
-	struct err ignored;
-	int fd = untrusted_open(&io_os, s->dir, TABLE, O_WRONLY, 0, &ignored);
+	struct table_position position = {.applied_sequence = s->applied_sequence,
+	                                  .compacted_ns = s->compacted_ns};
+	struct jobs_saver saver = {.jobs = s->jobs};
+	struct buf *b = &s->text;
+	off_t size = 0;
 
-	if (fd >= 0)
-		(void)file_allocate(&io_os, fd, (off_t)s->text.len, TABLE_SPARE, &ignored);
-	file_close(&io_os, fd);
+	memcpy(position.uuid, evlog_uuid(s->events), sizeof(position.uuid));
+	buf_clear(b);
+	buf_add(b, &position, sizeof(position));
+	for (bool has_more = true; has_more; buf_clear(b)) {
+		has_more = jobs_save_part(&saver, b, TABLE_PART);
+		if (!has_more)
+			put_unstored_runs(b, s);
+		if (buf_ok(b, e) < 0 ||
+		    (fd >= 0 && file_write_all(&io_store, fd, b->data, b->len, size, e) < 0))
+			return -1;
+		size += (off_t)b->len;
+	}
+	if (fd >= 0 &&
+	    file_write_all(&io_store, fd, &saver.crc, sizeof(saver.crc), sizeof(position), e) < 0)
+		return -1;
+	return size;
+}
+
+/*
+ * Replaces the table file, without a sync.  Also reserves disk space after the end of the new file,
+ * which is used only if the disk becomes full.
+ */
+static int replace_table_file(struct job_store *s, struct err *e)
+{
+	char temp[FILE_TEMP_MAX];
+	struct err ignored;
+	off_t size;
+	int fd;
+
+	if (file_temp_name(temp, TABLE, e) < 0 ||
+	    (fd = file_open_new(&io_store, s->dir, temp, 0600, e)) < 0)
+		return err_wrap(e, "replace '%s'", TABLE);
+	size = write_table_parts(s, fd, e);
+	if (size >= 0 && io_store.renameat(s->dir, temp, s->dir, TABLE) < 0)
+		size = err_sys(e, "rename '%s'", temp);
+	if (size >= 0)
+		(void)file_allocate(&io_os, fd, size, TABLE_SPARE, &ignored);
+	else
+		(void)io_store.unlinkat(s->dir, temp);
+	file_close(&io_store, fd);
+	return size < 0 ? err_wrap(e, "replace '%s'", TABLE) : 0;
 }
 
 /*
  * Overwrites the table file in place.  If there is not enough space for the whole table, the file
  * stays unchanged.  A kill during the write loses the table.
  */
-static int write_table_in_place(const struct job_store *s, struct err *e)
+static int write_table_in_place(struct job_store *s, struct err *e)
 {
-	int fd = untrusted_open(&io_os, s->dir, TABLE, O_WRONLY, 0, e);
+	const off_t size = write_table_parts(s, -1, e);
+	const int fd = size < 0 ? -1 : untrusted_open(&io_os, s->dir, TABLE, O_WRONLY, 0, e);
 	struct stat st;
 	int r;
 
 	if (fd < 0)
 		return -1;
-	r = file_allocate(&io_os, fd, 0, (off_t)s->text.len, e);
-	if (r == 0)
-		r = file_write_all(&io_os, fd, s->text.data, s->text.len, 0, e);
+	r = file_allocate(&io_os, fd, 0, size, e);
+	if (r == 0 && write_table_parts(s, fd, e) < 0)
+		r = -1;
 	/*
 	 * Truncate only if the table has shrunk, because truncating also releases the reserved
 	 * space.
 	 */
-	if (r == 0 && fstat(fd, &st) == 0 && st.st_size > (off_t)s->text.len &&
-	    io_os.ftruncate(fd, (off_t)s->text.len) < 0)
+	if (r == 0 && fstat(fd, &st) == 0 && st.st_size > size && io_os.ftruncate(fd, size) < 0)
 		r = err_sys(e, "truncate '%s'", TABLE);
 	file_close(&io_os, fd);
 	return r;
@@ -240,23 +282,7 @@ static int write_table_in_place(const struct job_store *s, struct err *e)
 
 int job_store_save(struct job_store *s, struct err *e)
 {
-	struct table_position position = {.applied_sequence = s->applied_sequence,
-	                                  .compacted_ns = s->compacted_ns};
-	int r;
-
-	memcpy(position.uuid, evlog_uuid(s->events), sizeof(position.uuid));
-	buf_clear(&s->text);
-	buf_add(&s->text, &position, sizeof(position));
-	jobs_save(s->jobs, NULL, &s->text);
-	put_unstored_runs(&s->text, s);
-	if (buf_ok(&s->text, e) < 0)
-		return -1;
-	r = file_replace_unsynced(&io_store, s->dir, TABLE, s->text.data, s->text.len, 0600, e);
-	if (r == 0)
-		reserve_table_space(s);
-	else if (file_is_full(e))
-		r = write_table_in_place(s, e);
-	if (r < 0)
+	if (replace_table_file(s, e) < 0 && (!file_is_full(e) || write_table_in_place(s, e) < 0))
 		return -1;
 	return evlog_maintain_index(s->events, e) < 0 && !file_is_full(e) ? -1 : 0;
 }

@@ -4,6 +4,8 @@
  * The format is a checksum and a version, followed by one JSON object per line: first the times of
  * the table, then the hosts, then the jobs.
  */
+#include "vigil/jobs_file.h"
+
 #include <errno.h>
 #include <string.h>
 
@@ -44,24 +46,43 @@ static void put_table_entry_line(struct buf *b, const struct host_entry *host,
 	buf_add_str(b, "}\n");
 }
 
-void jobs_save(const struct jobs *j, const char *user, struct buf *b)
+bool jobs_save_part(struct jobs_saver *s, struct buf *b, size_t len)
 {
-	struct table_head head = {.version = TABLE_OF_JSON};
+	const struct jobs *j = s->jobs;
+	const struct table_head head = {.version = TABLE_OF_JSON};
+	const size_t count = j->host_count + j->count;
 	size_t start = b->len;
 
-	buf_add(b, &head, sizeof(head));
-	buf_add_char(b, '{');
-	fields_put(b, table_fields, j);
-	buf_add_str(b, "}\n");
-	for (size_t i = 0; i < j->host_count; i++)
-		put_table_entry_line(b, j->hosts[i], NULL);
-	for (size_t i = 0; i < j->count; i++)
-		if (user == NULL || strcmp(j->jobs[i]->user, user) == 0)
-			put_table_entry_line(b, j->jobs[i]->host, j->jobs[i]);
-	if (b->failed)
-		return;
-	head.crc = crc32c(0, b->data + start + sizeof(head.crc), b->len - start - sizeof(head.crc));
-	memcpy(b->data + start, &head, sizeof(head.crc));
+	if (!s->has_begun) {
+		start += sizeof(head.crc);
+		buf_add(b, &head, sizeof(head));
+		buf_add_char(b, '{');
+		fields_put(b, table_fields, j);
+		buf_add_str(b, "}\n");
+		s->has_begun = true;
+	}
+	for (; s->at < count && b->len < len; s->at++) {
+		const struct job_entry *job =
+		    s->at < j->host_count ? NULL : j->jobs[s->at - j->host_count];
+
+		if (job == NULL)
+			put_table_entry_line(b, j->hosts[s->at], NULL);
+		else if (s->user == NULL || strcmp(job->user, s->user) == 0)
+			put_table_entry_line(b, job->host, job);
+	}
+	if (!b->failed)
+		s->crc = crc32c(s->crc, b->data + start, b->len - start);
+	return s->at < count;
+}
+
+void jobs_save(const struct jobs *j, const char *user, struct buf *b)
+{
+	struct jobs_saver s = {.jobs = j, .user = user};
+	const size_t start = b->len;
+
+	(void)jobs_save_part(&s, b, SIZE_MAX);
+	if (!b->failed)
+		memcpy(b->data + start, &s.crc, sizeof(s.crc));
 }
 
 static int load_table_line(struct jobs *j, const struct json_doc *line, struct err *e)

@@ -204,6 +204,36 @@ static void a_job_whose_stream_was_deleted_for_good_stops_no_other(void **state)
 	tmp_dir_free(dir);
 }
 
+static void a_table_that_is_saved_in_several_parts_is_loaded_again(void **state)
+{
+	char *dir = tmp_dir_new();
+	struct buf before = {0}, after = {0};
+	struct job_store s;
+	char name[16];
+
+	(void)state;
+	open_store(&s, dir);
+	for (int i = 0; i < 2000; i++) {
+		snprintf(name, sizeof(name), "job%d", i);
+		add_failure(&s, name, 0);
+		if (i % 100 == 99)
+			assert_int_equal(job_store_commit(&s, day, &e), 0);
+	}
+	/* A heartbeat is not an event, so replaying the events would give another table. */
+	hear_host(&s, MIN);
+	jobs_save(s.jobs, NULL, &before);
+	assert_true(before.len > 512 << 10);
+	assert_int_equal(job_store_save(&s, &e), 0);
+	job_store_close(&s);
+	open_store(&s, dir);
+	jobs_save(s.jobs, NULL, &after);
+	assert_true(span_is(buf_span(&before), buf_span(&after)));
+	job_store_close(&s);
+	buf_done(&before);
+	buf_done(&after);
+	tmp_dir_free(dir);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -211,6 +241,7 @@ int main(void)
 	    cmocka_unit_test(a_trouble_that_comes_again_is_told_once_more),
 	    cmocka_unit_test(any_name_of_a_trouble_is_told_once),
 	    cmocka_unit_test(a_job_whose_stream_was_deleted_for_good_stops_no_other),
+	    cmocka_unit_test(a_table_that_is_saved_in_several_parts_is_loaded_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
