@@ -127,8 +127,8 @@ teardown() { server_teardown; }
 	make_tokens
 	serve --silence 24h --token-file tokens
 	[[ $(curl -sS "$at/") == vigil:* ]]
-	{ word db1 && ended db1 backup -60 1 1; } >db1
-	[ "$(call POST /v1/report --data-binary @db1)" = 200 ]
+	{ word db1 && ended db1 backup -60 1 1; } >runs
+	[ "$(call POST /v1/report --data-binary @runs)" = 200 ]
 	drive <<-'JS'
 	const mutes = async () => (await (await fetch(
 		env.at + "/v1/problems?host=db1&user=root&job=backup",
