@@ -83,6 +83,11 @@ static void add_selected_findings(struct finding_list *list, const struct jobs *
 
 /* ---- Merging and sorting */
 
+static bool is_shared_finding(const struct problem_finding *f)
+{
+	return f->ref.problem != NULL && f->ref.problem->scope[0] != '\0';
+}
+
 static const char *scope_of_finding(const struct problem_finding *f)
 {
 	return f->ref.problem != NULL ? f->ref.problem->scope : "";
@@ -92,7 +97,7 @@ static int compare_scopes_and_ids(const struct problem_finding *x, const struct 
 {
 	const int order = strcmp(scope_of_finding(x), scope_of_finding(y));
 
-	if (order != 0 || scope_of_finding(x)[0] == '\0')
+	if (order != 0 || !is_shared_finding(x) || !is_shared_finding(y))
 		return order;
 	return strcmp(x->ref.problem->id, y->ref.problem->id);
 }
@@ -147,8 +152,7 @@ static size_t merge_findings(struct finding_list *list, int64_t now_ns, struct f
 	for (size_t i = 0; i < list->count; i++) {
 		const struct problem_finding *f = &list->items[i];
 
-		if (i == 0 || scope_of_finding(f)[0] == '\0' ||
-		    compare_scopes_and_ids(f, f - 1) != 0)
+		if (i == 0 || !is_shared_finding(f) || compare_scopes_and_ids(f, f - 1) != 0)
 			ret[count++].findings = f;
 		merge_finding(&ret[count - 1], &f->ref, now_ns);
 	}

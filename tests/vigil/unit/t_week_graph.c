@@ -22,7 +22,7 @@ static int64_t utc(int64_t wall_ns)
 static int64_t six_hours_east(int64_t wall_ns)
 {
 	(void)wall_ns;
-	return 6 * 3600;
+	return INT64_C(6) * 3600;
 }
 
 static void add_sample(struct week *w, int hours_ago, double sample, bool has_failed)
