@@ -41,10 +41,11 @@ function drawDays(svg, beginMs) {
 }
 
 /* A bar is solid up to the least sample of its hour, and lighter up to the greatest. */
-function drawHour(h, {beginMs, yOf, format, now}) {
-	const slot = (new Date(h.hour) - beginMs) / HOUR_MS, group = draw("g", {class: h.failed ? "hour bad" : "hour busy"});
+function drawHour(h, {beginMs, barHours, yOf, format, now}) {
+	const middle = (new Date(h.hour) - beginMs) / HOUR_MS + .5, width = .8 * barHours;
+	const group = draw("g", {class: h.failed ? "hour bad" : "hour busy"});
 	const addRect = (name, y, height) => group.append(draw("rect",
-		{class: name, x: percent((slot + .1) / WEEK_HOURS), width: percent(.8 / WEEK_HOURS), y, height}));
+		{class: name, x: percent((middle - width / 2) / WEEK_HOURS), width: percent(width / WEEK_HOURS), y, height}));
 	const addBar = (name, value) => {
 		const height = Math.max(PLOT_BOTTOM - yOf(value), 1.5);
 		addRect(name, PLOT_BOTTOM - height, height);
@@ -79,7 +80,9 @@ function drawWeek({job, last, week}, now) {
 		svg.append(drawLevel("grid", tick), drawText("text", {class: "tick", x: -8, y: yOf(tick) + 4},
 			job.measures || tick === 0 ? formatTick(tick) : format(tick)));
 	drawDays(svg, beginMs);
-	svg.append(...week.map((h) => drawHour(h, {beginMs, yOf, format, now})));
+	/* A job that runs seldom has room for wider bars, which are easier to see on a phone. */
+	const barHours = Math.min(4, ...week.slice(1).map((h, i) => (new Date(h.hour) - new Date(week[i].hour)) / HOUR_MS));
+	svg.append(...week.map((h) => drawHour(h, {beginMs, barHours, yOf, format, now})));
 	/* The second label is further right, because the two limits may be close together. */
 	limits.forEach(([value, label], i) => svg.append(drawLevel("limit", value),
 		drawText("text", {class: "limit", x: percent(i * .4), dx: 6, y: yOf(value) - 6}, label)));
