@@ -34,6 +34,8 @@ static void write_host_mute(const char *store, const char *host, struct run_reco
 	struct job_view v;
 	struct err e;
 
+	/* This creates the store, so that a host can be muted before its first run. */
+	(void)close(open_run_dir_or_die(store));
 	view_open(&v, store);
 	refuse_store_of_server(&v);
 	if (host != NULL && strcmp(host, own_host_name()) != 0)

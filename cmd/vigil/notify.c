@@ -234,6 +234,9 @@ int run_verb_notify(struct opts *o)
 		else
 			store = o->arg;
 	opts_need(o, 0, 0, NULL);
+	if (is_test && store != NULL && store_names_server(store))
+		tool_usage(
+		    "--test cannot use a server: run it on the server's machine, without -s");
 	if (is_test)
 		return test_all_targets(&t, o->json);
 	if (t.file != NULL || count_test_targets(&t) > 0)

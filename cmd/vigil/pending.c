@@ -212,8 +212,9 @@ static const char *find_existing_queue(struct span names, const struct receiver_
 	for (const char *name = NULL; span_next_name(names, &name);) {
 		if (queue_has_hash_of(name, r))
 			return name;
-		if (span_is(queue_label(name), span_str(r->label)) &&
-		    !pending_queue_is_used(name, all))
+		if (strcmp(name, PENDING_UNASSIGNED) == 0 ||
+		    (span_is(queue_label(name), span_str(r->label)) &&
+		     !pending_queue_is_used(name, all)))
 			replaced = name;
 	}
 	return replaced;

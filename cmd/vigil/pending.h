@@ -17,6 +17,8 @@
 
 #define PENDING_MESSAGES_MAX 1000
 #define PENDING_NAME_LEN     20 /* A message's name is its time in nanoseconds, as digits. */
+/* The queue for messages from before the first valid receiver, which takes it over. */
+#define PENDING_UNASSIGNED   "unassigned"
 
 /* ---- pending.c: the files */
 

@@ -33,7 +33,10 @@ void check_receivers_open(struct check_receivers *c, const char *given, const ch
 	c->is_file_invalid = path != NULL && receiver_list_read(&c->all, path, &e) < 0;
 	if (c->is_file_invalid)
 		tool_warn("%s", e.msg);
-	c->dir = pending_open(store, c->all.count > 0, &e);
+	/* A full log file must not keep the alerts from the receivers. */
+	if (c->all.count > 0)
+		tool_defer_output_error(true);
+	c->dir = pending_open(store, c->all.count > 0 || c->is_file_invalid, &e);
 	for (size_t i = 0; i < c->all.count; i++) {
 		const struct receiver *r = &c->all.list[i];
 
@@ -55,7 +58,9 @@ static void enqueue_for_missing_receivers(const struct check_receivers *c, int64
 	struct buf names = {0};
 	struct err ignored;
 
-	(void)file_list(&io_os, c->dir, &names, &ignored);
+	if (file_list(&io_os, c->dir, &names, &ignored) == 0 && names.len == 0 &&
+	    io_os.mkdirat(c->dir, PENDING_UNASSIGNED, 0700) == 0)
+		buf_add(&names, PENDING_UNASSIGNED, sizeof(PENDING_UNASSIGNED));
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
 		int queue = pending_queue_is_used(name, &c->all)
 		                ? -1
@@ -105,6 +110,8 @@ void check_receivers_enqueue_forgotten(struct check_receivers *c, struct jobs *j
 
 void check_receivers_close(struct check_receivers *c)
 {
+	if (c->all.count > 0)
+		tool_defer_output_error(false);
 	for (size_t i = 0; i < c->all.count; i++)
 		file_close(&io_os, c->queue[i]);
 	file_close(&io_os, c->dir);
@@ -121,8 +128,8 @@ struct queue_sender {
 	unsigned short_waits;
 };
 
-/* Sends a message, starting after `requests_done` of its requests, and removes it on success. */
-static int send_queued_message(struct queue_sender *s, uint64_t message, size_t requests_done,
+/* Sends a message, starting after `requests_done` of its requests. */
+static int send_stored_message(struct queue_sender *s, uint64_t message, size_t requests_done,
                                struct err *e)
 {
 	struct buf json = {0};
@@ -134,24 +141,34 @@ static int send_queued_message(struct queue_sender *s, uint64_t message, size_t 
 	if (r == 0)
 		r = delivery_send(&s->delivery, buf_span(&json), e);
 	buf_done(&json);
-	return r < 0 ? -1 : pending_remove_message(s->queue, message, e);
+	return r;
+}
+
+static int send_and_remove_first(struct queue_sender *s, const struct queue_listing *l,
+                                 struct err *e)
+{
+	if (send_stored_message(s, l->first, s->status.requests_done, e) < 0)
+		return -1;
+	return pending_remove_message(s->queue, l->first, e);
 }
 
 /*
  * Finds out whether the receiver rejects only the first message, by sending the second.  If that
- * succeeds, the receiver may just have recovered, so the first message gets a last attempt.
- * Returns true if both messages have left the queue.
+ * succeeds, the receiver may just have recovered, so the first message gets a last attempt.  If it
+ * is accepted now, the second stays in the queue, so that the receiver ends with the newer state.
+ * Returns true if the first message has left the queue.
  */
 static bool pass_rejected_message(struct queue_sender *s, const struct queue_listing *l)
 {
 	struct err e, ignored;
 
-	if (send_queued_message(s, l->second, 0, &e) < 0)
+	if (send_stored_message(s, l->second, 0, &e) < 0)
 		return false;
-	if (send_queued_message(s, l->first, s->status.requests_done, &e) == 0)
+	if (send_and_remove_first(s, l, &e) == 0)
 		return true;
 	if (!s->delivery.is_rejected || pending_remove_message(s->queue, l->first, &ignored) < 0)
 		return false;
+	(void)pending_remove_message(s->queue, l->second, &ignored);
 	tool_warn("discarded a message that %s keeps rejecting: %s", s->delivery.receiver->label,
 	          e.msg);
 	return true;
@@ -204,8 +221,7 @@ static void deliver_queue(struct queue_sender *s)
 			s->status = (struct queue_status){.message = l.first};
 		if (l.count == 0 || clock_mono_ns() > end_ns)
 			break;
-		if (send_queued_message(s, l.first, s->status.requests_done, &e) < 0 &&
-		    !handle_failed_message(s, &l, &e))
+		if (send_and_remove_first(s, &l, &e) < 0 && !handle_failed_message(s, &l, &e))
 			break;
 	}
 	pending_write_status(s->queue, &s->status);

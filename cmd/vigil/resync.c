@@ -62,6 +62,21 @@ static int emit_job_state(struct resync_walk *w, const struct job_entry *job, st
 	return emit_resync_record(&r, w, e);
 }
 
+static int emit_host_mute(struct resync_walk *w, struct err *e)
+{
+	const struct host_entry *host = jobs_host_named(w->store->jobs, w->host);
+	char id[ID_UUID_LEN];
+	struct run_record r = {.kind = RECORD_MUTE,
+	                       .host = span_str(w->host),
+	                       .id = {id, sizeof(id)},
+	                       .at_ns = clock_wall_ns()};
+
+	if (host == NULL || host->muted_ns <= r.at_ns)
+		return 0;
+	r.until_ns = host->muted_ns;
+	return rand_uuid7(id, r.at_ns, e) < 0 ? -1 : emit_resync_record(&r, w, e);
+}
+
 static int emit_job_records(struct resync_walk *w, const struct job_entry *job, struct err *e)
 {
 	const char *failed = incident_is_open(&job->incident) ? job->incident.run : "";
@@ -80,6 +95,8 @@ int resync_each(struct job_store *s, const char *host, resync_line_fn *fn, void 
 	struct resync_walk w = {.store = s, .host = host, .fn = fn, .arg = arg};
 	int result = job_store_each_last(s, emit_job_removal, &w, e);
 
+	if (result == 0)
+		result = emit_host_mute(&w, e);
 	for (size_t i = 0; i < jobs_count(s->jobs) && result == 0; i++)
 		if (strcmp(jobs_at(s->jobs, i)->host->name, host) == 0)
 			result = emit_job_records(&w, jobs_at(s->jobs, i), e);

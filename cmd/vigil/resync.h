@@ -4,7 +4,8 @@
  *
  * Sending the whole history instead would repeat old alerts, and would miss jobs whose events have
  * expired.  First come all removals of jobs, because a restored server may still have those jobs.
- * Then, for each job, come its last runs, which carry their output, and its state.
+ * Then come the mute of the host and, for each job, its last runs, which carry their output, and
+ * its state.
  */
 #ifndef SHOAL_CMD_VIGIL_RESYNC_H
 #define SHOAL_CMD_VIGIL_RESYNC_H

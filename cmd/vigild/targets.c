@@ -329,7 +329,8 @@ static void handle_delivery_success(struct notify_target *t)
 		t->retry_at_ns = 0;
 		return;
 	}
-	advance_target_cursor(t, t->delivered_ahead != 0 ? t->delivered_ahead : t->sequence);
+	/* A notification that was delivered ahead is repeated, because it has the newer state. */
+	advance_target_cursor(t, t->sequence);
 }
 
 static void handle_delivery_failure(struct notify_target *t)

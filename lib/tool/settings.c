@@ -38,7 +38,7 @@ static struct setting {
     {"SHOAL_LOG", NULL},        {"SHOAL_LOG_FORMAT", NULL},      {"SHOAL_STORE", NULL},
     {"SHOAL_TOKEN_FILE", NULL}, {"SHOAL_TRACE", NULL},           {"SPAN_STORE", NULL},
     {"TALLY_STORE", NULL},      {"TALLY_TEXTFILE", NULL},        {"VIGIL_HOST", NULL},
-    {"VIGIL_RECEIVERS", NULL},  {"VIGIL_REMIND", NULL},          {"VIGIL_STORE", NULL},
+    {"VIGIL_REMIND", NULL},     {"VIGIL_STORE", NULL},
 };
 
 #define SETTING_COUNT COUNT(settings)

@@ -156,13 +156,34 @@ static _Noreturn void die_of_stdout_error(void)
 	_exit(TOOL_IOERR);
 }
 
+static bool defers_stdout_error;
+static int deferred_errno;
+
+static void write_stdout(const void *p, size_t n)
+{
+	if (deferred_errno != 0 || wait_write(STDOUT_FILENO, p, n) >= 0)
+		return;
+	if (!defers_stdout_error)
+		die_of_stdout_error();
+	deferred_errno = errno;
+}
+
+void tool_defer_output_error(bool defers)
+{
+	tool_flush();
+	defers_stdout_error = defers;
+	signal(SIGPIPE, defers ? SIG_IGN : SIG_DFL);
+	errno = deferred_errno;
+	if (!defers && deferred_errno != 0)
+		die_of_stdout_error();
+}
+
 void tool_flush(void)
 {
 	size_t n = out_len;
 
 	out_len = 0;
-	if (wait_write(STDOUT_FILENO, out, n) < 0)
-		die_of_stdout_error();
+	write_stdout(out, n);
 }
 
 void tool_write(const void *p, size_t n)
@@ -175,8 +196,8 @@ void tool_write(const void *p, size_t n)
 	if (n < OUT_MAX) {
 		memcpy(out + out_len, p, n);
 		out_len += n;
-	} else if (wait_write(STDOUT_FILENO, p, n) < 0) {
-		die_of_stdout_error();
+	} else {
+		write_stdout(p, n);
 	}
 }
 

@@ -98,6 +98,11 @@ void tool_printf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
  * acknowledgement must be visible immediately.
  */
 void tool_flush(void);
+/*
+ * For work that matters more than its output.  While `defers` is true, a failed write only discards
+ * the output.  A later call with false then ends the process as that write would have.
+ */
+void tool_defer_output_error(bool defers);
 
 /*
  * Sets a deadline, on clock_mono_ns(), for writing messages.  A message is dropped if stderr is

@@ -52,11 +52,11 @@ static int set_request_headers(struct post_headers *h, const struct receiver *to
 	return r;
 }
 
-/* Nothing is known about the statuses that a webhook uses, except for that of a rate limit. */
+/* Nothing is known about the statuses of a webhook, except those of a rate limit or an outage. */
 static bool status_rejects_message(const struct receiver *r, unsigned status)
 {
 	if (r->kind == RECEIVER_WEBHOOK)
-		return status != 429;
+		return status != 429 && (status < 502 || status > 504);
 	return status == 400 || status == 413 || status == 422;
 }
 

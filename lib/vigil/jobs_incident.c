@@ -1,4 +1,6 @@
 /* jobs_incident: iterates over the incidents of the table. */
+#include <stdlib.h>
+
 #include "vigil/jobs_impl.h"
 
 /*
@@ -38,8 +40,9 @@ static bool is_reminder_due(const struct jobs *j, const struct incident *t)
 {
 	const int64_t slack_ns = jobs_clamp(j->reminder_ns / 10, 0, REMINDER_SLACK_NS);
 
+	/* The last alert lies in the future if the clock was set back. */
 	return j->reminder_ns > 0 && t->notified_ns != 0 &&
-	       j->tick_ns - t->notified_ns >= j->reminder_ns - slack_ns;
+	       llabs(j->tick_ns - t->notified_ns) >= j->reminder_ns - slack_ns;
 }
 
 /* Completes the reference, and returns true if its incident is to be listed. */

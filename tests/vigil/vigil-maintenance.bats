@@ -35,6 +35,7 @@ mailed() { grep -qs "$1" mail; }
 	[ -z "$(check_at +7h)" ]
 	[ -z "$(check_at +9h --remind 0)" ]
 	[ "$(check_at +9h --json | jq -c '[.reminder, .resolved]')" = '[true,false]' ]
+	[[ $(check_at +1h) == 'reminder: '* ]] # The clock was set back.
 	later +10h vigil run backup -- true
 	[[ $(check_at +20h) == 'backup on '*' is well again'* ]]
 	[ -z "$(check_at +30h)" ]
@@ -109,4 +110,18 @@ mailed() { grep -qs "$1" mail; }
 	vigil mute -s "$at" "db1:$(id -un):backup" 1h
 	vigil forget -s "$at" "web1:$(id -un):backup"
 	[ "$(vigil ls -s "$at" --json | jq -r '"\(.host) \(.muted != null)"')" = 'db1 true' ]
+}
+
+@test "a new or emptied server learns of the mute of a host" {
+	start_server
+	on db1 mute --host db1 1h
+	fail_on db1 backup
+	stop "$server"
+	mv mon mon.old
+	start_server
+	send_report db1
+	fail_on web1 deploy
+	wait_for 60 mailed '^deploy on web1 failed'
+	run ! mailed db1
+	[ "$(vigil ls -s "$at" | grep muted | cut -d ' ' -f 1)" = db1 ]
 }

@@ -114,6 +114,35 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[ "$(vigil notify --json)" = '' ]
 }
 
+@test "a receiver that recovers between two messages gets the newer message last" {
+	receivers 'command echo >>calls; [ "$(wc -l <calls)" -gt 5 ] && cat >>got'
+	fail_job one
+	check
+	vigil run one -- true
+	for _ in 2 3 4 5; do check; done
+	[[ $(grep -c 'one on .* failed' got) == 1 && $(tail -n 1 got) == *'is well again'* ]]
+	[ "$(vigil notify --json)" = '' ]
+}
+
+@test "receivers get an alert once although the output of the check cannot be written" {
+	receivers 'command cat >>got'
+	fail_job one
+	run -74 sh -c 'vigil check --no-host >/dev/full'
+	fail_job two
+	run -74 sh -c 'vigil check --no-host >&-'
+	check
+	[ "$(jobs_in got)" = 'one two' ]
+}
+
+@test "alerts wait for a receivers file that has never been valid" {
+	receivers 'comand cat >>got'
+	fail_job one
+	run -78 vigil check --no-host
+	receivers 'command cat >>got'
+	check
+	[ "$(jobs_in got)" = one ]
+}
+
 @test "an outage of a service never changes the order of its messages" {
 	receiver hook 503 503 503 503 503 200
 	receivers "slack http://$receiver/hook"
