@@ -33,8 +33,7 @@ struct run_trailer {
 
 struct block_reader {
 	int fd;
-	uint64_t
-	    number; /* The number of the block in `block`, or UINT64_MAX if it holds no block. */
+	uint64_t number; /* The number of the block below, or UINT64_MAX if it is empty. */
 	unsigned char block[RUN_BLOCK];
 };
 
