@@ -71,10 +71,14 @@ static int emit_host_mute(struct resync_walk *w, struct err *e)
 	                       .id = {id, sizeof(id)},
 	                       .at_ns = clock_wall_ns()};
 
-	if (host == NULL || host->muted_ns <= r.at_ns)
+	if (host == NULL || host->local_mute.until_ns <= r.at_ns)
 		return 0;
-	r.until_ns = host->muted_ns;
-	return rand_uuid7(id, r.at_ns, e) < 0 ? -1 : emit_resync_record(&r, w, e);
+	if (rand_uuid7(id, r.at_ns, e) < 0)
+		return -1;
+	/* With its original time, the mute does not override a later change on the server. */
+	r.until_ns = host->local_mute.until_ns;
+	r.at_ns = r.until_ns - host->local_mute.length_ns;
+	return emit_resync_record(&r, w, e);
 }
 
 static int emit_job_records(struct resync_walk *w, const struct job_entry *job, struct err *e)

@@ -278,6 +278,9 @@ int run_verb_run(struct opts *o)
 			parse_job_option(&w.args, o, id);
 	if (bounds->has_min && bounds->has_max && bounds->min > bounds->max)
 		tool_usage("--min is greater than --max, so every run would fail");
+	if (w.max_time_ns > 0 && w.rules.min_ns > w.max_time_ns)
+		tool_usage(
+		    "--min-time is longer than --max-time, so every run would cause an alert");
 	if (w.max_time_ns > OPT_DURATION_MAX_NS / 10)
 		tool_usage("the duration of --max-time is too long");
 	opts_need_command(o);

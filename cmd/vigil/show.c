@@ -206,6 +206,7 @@ static void print_job_details(struct job_view *v, const struct job_entry *job)
 	print_labeled_job_time("last ok", job->ok_ns);
 	print_labeled_job_time("due", job->due_ns);
 	print_labeled_job_time("late at", job_late_at_ns(job));
+	print_labeled_job_time("muted to", job_is_muted(job) ? job_muted_until(job) : 0);
 	put_value_and_bounds(&b, &job->measured);
 	if (job->history_len > 0) {
 		buf_add_str(&b, "runs     ");

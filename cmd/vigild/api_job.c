@@ -114,14 +114,14 @@ static void put_active_mutes(struct buf *b, const struct jobs *jobs, const struc
 	buf_add_char(b, '{');
 	put_mute_if_active(b, "all", jobs_muted_until(jobs), q->now_ns);
 	if (q->job != NULL)
-		put_mute_if_active(b, "job", q->job->muted_ns, q->now_ns);
+		put_mute_if_active(b, "job", q->job->mute.until_ns, q->now_ns);
 	json_out_key(b, "hosts");
 	buf_add_char(b, '{');
 	for (size_t i = 0; i < jobs_host_count(jobs); i++) {
 		const struct host_entry *host = jobs_host_at(jobs, i);
 
 		if (q->host == NULL || q->host == host)
-			put_mute_if_active(b, host->name, host->muted_ns, q->now_ns);
+			put_mute_if_active(b, host->name, host_own_mute_until(host), q->now_ns);
 	}
 	buf_add_str(b, "}}");
 }
@@ -190,6 +190,7 @@ static void submit_control_record(const struct api_request *r, const struct job_
 	                                  .id = {id, sizeof(id)},
 	                                  .at_ns = clock_wall_ns(),
 	                                  .until_ns = until_ns,
+	                                  .is_from_server = kind == RECORD_MUTE,
 	                                  .fails = 1};
 
 	if (w == NULL || rand_uuid7(id, record.at_ns, &e) < 0 || intake_add(in, &record, &e) < 0) {

@@ -55,7 +55,7 @@ static int renew_expiring_jobs(struct job_store *s, int64_t now_ns, struct err *
 		const struct job_entry *job = jobs_at(s->jobs, i);
 		const bool is_idle = job->begin_ns != 0 && now_ns - job->begin_ns > IDLE_NS;
 
-		if ((is_idle || job->muted_ns > now_ns) &&
+		if ((is_idle || job->mute.until_ns > now_ns) &&
 		    add_job_state_record(s, job, now_ns, e) < 0)
 			return -1;
 	}

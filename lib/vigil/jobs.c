@@ -420,7 +420,7 @@ static int apply_record_to_job(struct jobs *j, struct job_entry *job, const stru
 {
 	switch (r->kind) {
 	case RECORD_MUTE:
-		job->muted_ns = r->until_ns;
+		job->mute = mute_of_record(r);
 		return 0;
 	case RECORD_NOTIFIED:
 		mark_job_notified(job, r);

@@ -83,6 +83,13 @@ static inline bool incident_is_open(const struct incident *t)
 	return t->kind != INCIDENT_NONE && t->resolved_ns == 0;
 }
 
+/* A time without notifications. */
+struct mute {
+	int64_t until_ns;
+	/* The requested duration, which limits a mute from a clock that was ahead; 0 if unknown. */
+	int64_t length_ns;
+};
+
 /* A run that has begun and not yet ended.  The members are as in struct run_record. */
 struct job_run {
 	char id[RECORD_ID_MAX + 1];
@@ -175,7 +182,7 @@ struct job_entry {
 	/* The number and the bounds of the last run that was not skipped. */
 	struct measurement measured;
 	struct week week;
-	int64_t muted_ns; /* The end of the job's own mute; see job_muted_until(). */
+	struct mute mute; /* The job's own mute; see job_muted_until(). */
 	struct incident incident;
 	/* Its incidents, newest first.  Unused entries have the kind INCIDENT_NONE. */
 	struct past_incident past[JOBS_PAST_INCIDENTS];
@@ -194,7 +201,11 @@ struct host_problem {
 struct host_entry {
 	const struct jobs *table;
 	char *name;
-	int64_t muted_ns;    /* The end of the host's own mute; see host_muted_until(). */
+	/*
+	 * The mutes that were set on the host and on the server.  They are separate, so that a
+	 * short mute in a reboot script does not end an operator's maintenance.
+	 */
+	struct mute local_mute, server_mute;
 	int64_t received_ns; /* When the last heartbeat arrived, by our own clock. */
 	/* The host's own clocks, as of its last heartbeat: */
 	int64_t time_ns;
@@ -312,6 +323,7 @@ void jobs_merge_shared_problems(struct jobs *j);
  * to all hosts, and a mute of a host applies to its jobs.
  */
 int64_t jobs_muted_until(const struct jobs *j);
+int64_t host_own_mute_until(const struct host_entry *host);
 int64_t host_muted_until(const struct host_entry *host);
 int64_t job_muted_until(const struct job_entry *job);
 bool host_is_muted(const struct host_entry *host);

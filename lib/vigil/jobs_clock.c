@@ -129,7 +129,7 @@ void job_adjust_for_clock_jump(struct job_entry *job, int64_t by_ns, int64_t las
 			shift_run_times(job, &job->running[i], by_ns, now_ns);
 	if (!is_time_in_range(job->ok_ns, last_ns, now_ns))
 		shift_time_if_set(&job->ok_ns, by_ns);
-	shift_time_if_set(&job->muted_ns, by_ns);
+	shift_time_if_set(&job->mute.until_ns, by_ns);
 	if (!is_time_in_range(due_computed_at(job), last_ns, now_ns)) {
 		shift_schedule_times(job, by_ns, now_ns);
 		set_latest_run_after_clock_rewind(job, last_ns, now_ns);
@@ -147,6 +147,7 @@ void job_clamp_future_times(struct job_entry *job, int64_t now_ns)
 		if (job->running[i].begin_ns > limit_ns)
 			shift_run_times(job, &job->running[i], now_ns - job->running[i].begin_ns,
 			                now_ns);
+	mute_limit(&job->mute, now_ns);
 	if (job->ok_ns > limit_ns)
 		job->ok_ns = now_ns;
 	if (due_computed_at(job) > limit_ns) {

@@ -25,7 +25,8 @@ struct table_head {
 static const struct struct_field table_fields[] = {
     {"tick", offsetof(struct jobs, tick_ns), FIELD_COUNT, JOBS_TIME_MAX, NULL},
     {"here", offsetof(struct jobs, up_since_ns), FIELD_COUNT, JOBS_TIME_MAX, NULL},
-    {"muted", offsetof(struct jobs, muted_ns), FIELD_COUNT, JOBS_TIME_MAX, NULL},
+    {"muted", offsetof(struct jobs, mute.until_ns), FIELD_COUNT, JOBS_TIME_MAX, NULL},
+    {"muted_for", offsetof(struct jobs, mute.length_ns), FIELD_COUNT, JOBS_TIME_MAX, NULL},
     {0},
 };
 

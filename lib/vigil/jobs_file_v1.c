@@ -170,7 +170,7 @@ static void v1_convert_job(struct job_entry *job, const struct v1_job *old)
 	job->timed_out = old->timed_out != 0;
 	job->ok_ns = old->ok_ns;
 	job->failed = old->failed;
-	job->muted_ns = old->muted_ns;
+	job->mute.until_ns = old->muted_ns;
 	v1_convert_incident(&job->incident, &old->incident);
 	v1_convert_runs(job, old);
 }

@@ -162,6 +162,7 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 	host->source = hb->source;
 	host->uid = hb->uid;
 	host->is_resyncing = false;
+	mute_limit(&host->local_mute, hb->time_ns);
 	incident_resolve(&host->gone, hb->received_ns, hb->received_ns < host_muted_until(host));
 	apply_heartbeat_problems(host, hb, jobs_may_be_at_limit(j, host));
 	for (size_t i = jobs_first_index_of_host(j, host); i < j->count && j->jobs[i]->host == host;
@@ -204,6 +205,7 @@ void jobs_tick(struct jobs *j, int64_t now_ns)
 	if (now_ns < j->tick_ns || now_ns - j->tick_ns > JOBS_DOWNTIME_NS)
 		j->up_since_ns = now_ns;
 	j->tick_ns = now_ns;
+	mute_limit(&j->mute, now_ns);
 	for (size_t i = 0; i < j->host_count; i++) {
 		struct host_entry *host = j->hosts[i];
 		/*
@@ -213,6 +215,7 @@ void jobs_tick(struct jobs *j, int64_t now_ns)
 		bool is_after = host->received_ns > j->up_since_ns && host->received_ns <= now_ns;
 		int64_t silent_since_ns = is_after ? host->received_ns : j->up_since_ns;
 
+		mute_limit(&host->server_mute, now_ns);
 		/*
 		 * received_ns is 0 for a host that has sent no heartbeat since the table was lost.
 		 */

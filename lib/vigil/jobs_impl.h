@@ -11,7 +11,7 @@
  *	jobs_clock.c     clock jumps
  *	jobs_host.c      heartbeats, and hosts that are silent
  *	jobs_adopt.c     hosts that have changed their name
- *	jobs_mute.c      muted hosts
+ *	jobs_mute.c      mutes
  *	jobs_shared.c    problems that several hosts have found
  *	jobs_history.c   the week of samples and the past incidents
  *	jobs_incident.c  iteration over incidents
@@ -63,7 +63,7 @@ struct jobs {
 	int64_t up_since_ns; /* Since this time, jobs_tick() has been called without a long gap. */
 	int64_t silence_ns;  /* How long a host may be silent, or 0 for JOBS_GONE_NS. */
 	int64_t reminder_ns; /* The interval between reminders, or 0. */
-	int64_t muted_ns;    /* All hosts are muted until this time. */
+	struct mute mute;    /* The mute of all hosts. */
 	/* The array of struct alert for jobs_take_forgotten(), and the owner of its texts. */
 	struct buf forgotten;
 	struct arena forgotten_texts;
@@ -182,6 +182,9 @@ void job_resolve_shared(const struct jobs *j, struct job_entry *job);
 void job_resolve_failed_slot(struct jobs *j, const struct job_entry *job);
 
 /* Applies a RECORD_MUTE that names no job. */
+struct mute mute_of_record(const struct run_record *r);
+/* Shortens a mute that would last longer from now on than was requested. */
+void mute_limit(struct mute *m, int64_t now_ns);
 int jobs_apply_host_mute(struct jobs *j, const struct run_record *r, struct err *e);
 
 /* Adds a run that has ended to job->week, and sets job->measured. */

@@ -90,7 +90,8 @@ static const struct struct_field job_fields[] = {
     SPAN("failure_took", job_entry, failure.took_ns),
     TEXT("failure_rule", job_entry, failure.broken_rule),
     FIELD("failed", job_entry, failed, FIELD_U32, INT32_MAX),
-    TIME("muted", job_entry, muted_ns),
+    TIME("muted", job_entry, mute.until_ns),
+    TIME("muted_for", job_entry, mute.length_ns),
     {0},
 };
 
@@ -130,7 +131,10 @@ static const struct struct_field host_fields[] = {
     TIME("changed", host_entry, changed_ns),
     TIME("clash", host_entry, clash_ns),
     TEXT("receipt", host_entry, receipt),
-    TIME("muted", host_entry, muted_ns),
+    TIME("muted", host_entry, local_mute.until_ns),
+    TIME("muted_for", host_entry, local_mute.length_ns),
+    TIME("server_muted", host_entry, server_mute.until_ns),
+    TIME("server_muted_for", host_entry, server_mute.length_ns),
     {0},
 };
 
@@ -390,8 +394,8 @@ int job_merge_state(const struct jobs *j, struct job_entry *job, const struct ru
 		job->problems = own.problems;
 		job->problem_count = own.problem_count;
 		job->incident = own.incident;
-		if (own.muted_ns > sent.muted_ns)
-			job->muted_ns = own.muted_ns;
+		if (own.mute.until_ns > sent.mute.until_ns)
+			job->mute = own.mute;
 		if (own.incident.notified_ns == 0 && job_is_superseded(&sent))
 			sent.incident = (struct incident){0};
 		/*

@@ -117,6 +117,7 @@ static void put_control_members(struct buf *b, const struct run_record *r)
 	member_put_text(b, "order", span_str(control_names[r->kind]));
 	member_put_time(b, "at", r->at_ns);
 	member_put_time(b, "until", r->until_ns);
+	member_put_true(b, "server", r->is_from_server);
 	if (r->kind == RECORD_LOGGED) {
 		member_put_text(b, "run", r->run);
 		put_raw_json_member(b, "output", r->output);
@@ -375,6 +376,7 @@ static int get_control_members(const struct json_doc *d, enum run_record_kind ki
 	                      (kind != RECORD_FORGET || r->host.len == 0)))
 		return err_set(e, EBADMSG, "a control record needs \"job\" and \"at\"");
 	r->kind = kind;
+	r->is_from_server = member_is_true(d, "server");
 	if (kind == RECORD_STATE)
 		return get_state_members(d, r, e);
 	if (kind == RECORD_SCHEDULED) {

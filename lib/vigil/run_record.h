@@ -178,7 +178,8 @@ struct run_record {
 
 	/* For RECORD_LOGGED: id of the run that logged the output, or empty if unknown. */
 	struct span run;
-	int64_t until_ns; /* For RECORD_MUTE: when the mute ends. */
+	int64_t until_ns;    /* For RECORD_MUTE: when the mute ends. */
+	bool is_from_server; /* For RECORD_MUTE: it was requested from a server, not on the host. */
 	/* For RECORD_STATE: a JSON object; see job_put_state() in vigil/jobs.h. */
 	struct span state;
 	/* Members for RECORD_NOTIFIED: */

@@ -59,7 +59,8 @@ setup() { vigil_setup; }
 }
 
 @test "wrong rules are usage errors" {
-	for words in '--ok 256' '--ok 3-2' '--ok 1,' '--max 0x10' '--max inf' '--min 2 --max 1'; do
+	for words in '--ok 256' '--ok 3-2' '--ok 1,' '--max 0x10' '--max inf' '--min 2 --max 1' \
+	    '--min-time 2h --max-time 1h'; do
 		# shellcheck disable=SC2086 # words
 		run -64 vigil run job $words -- touch ran
 	done
@@ -75,6 +76,7 @@ setup() { vigil_setup; }
 	vigil run passing -- true
 	[ -z "$(check)" ]
 	[ "$(vigil ls | grep -c muted)" -eq 2 ]
+	vigil show lasting | grep "^muted to 20"
 	run -1 vigil mute --host another-host 1h
 	vigil mute --all 0
 	[ "$(check)" = 'lasting on HOST failed: exit 1 at TIME, after TOOK' ]

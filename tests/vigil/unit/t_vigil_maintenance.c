@@ -42,6 +42,15 @@ static void mute_host(struct job_story *s, const char *host, int64_t at, int64_t
 	                                    .until_ns = day + until * S});
 }
 
+static void mute_on_server(struct job_story *s, int64_t at, int64_t until)
+{
+	take_record(s, &(struct run_record){.kind = RECORD_MUTE,
+	                                    .host = span_str("db1"),
+	                                    .at_ns = day + at * S,
+	                                    .until_ns = day + until * S,
+	                                    .is_from_server = true});
+}
+
 static void reload_table(struct job_story *s)
 {
 	struct buf b = {0};
@@ -121,6 +130,45 @@ static void a_host_that_does_not_return_is_reported_when_its_mute_ends(void **st
 	end_story(&s);
 }
 
+static void the_mute_of_a_host_does_not_undo_a_request_to_the_server(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	mute_on_server(&s, MIN, 4 * HOUR);
+	reload_table(&s);
+	mute_host(&s, "db1", 0, 10 * MIN);
+	mute_host(&s, "db1", HOUR, HOUR + MIN);
+	assert_int_equal(host_muted_until(jobs_host_at(s.j, 0)), day + 4 * HOUR * S);
+	mute_host(&s, "db1", HOUR, 5 * HOUR);
+	assert_int_equal(host_muted_until(jobs_host_at(s.j, 0)), day + 5 * HOUR * S);
+	mute_on_server(&s, 2 * HOUR, 2 * HOUR);
+	mute_host(&s, "db1", 2 * HOUR - MIN, 9 * HOUR);
+	assert_int_equal(host_muted_until(jobs_host_at(s.j, 0)), day + 2 * HOUR * S);
+	end_story(&s);
+}
+
+static void mutes_from_a_clock_that_was_ahead_last_only_as_long_as_requested(void **state)
+{
+	struct job_story s;
+	struct run_record r;
+
+	(void)state;
+	begin_story(&s);
+	runs(&s, "backup", 0, 0, RUN_FAILED);
+	mute_on_server(&s, 29 * DAY, 29 * DAY + HOUR);
+	mute_host(&s, "db1", 30 * DAY, 30 * DAY + HOUR);
+	mute_host(&s, RECORD_ALL_HOSTS, 30 * DAY, 30 * DAY + HOUR);
+	r = job_make_record(jobs_at(s.j, 0), RECORD_MUTE, day + 30 * DAY * S);
+	r.until_ns = r.at_ns + HOUR * S;
+	take_record(&s, &r);
+	reload_table(&s);
+	for (int64_t at = 0; at < 2 * HOUR; at += MIN)
+		assert_string_equal(report_and_poll(&s, at), at == HOUR ? "failed backup;" : "");
+	end_story(&s);
+}
+
 static void list_problems(struct job_story *s, const char *host, int64_t at, const char *list)
 {
 	s->host = host;
@@ -177,6 +225,8 @@ int main(void)
 	    cmocka_unit_test(a_mute_holds_back_reminders),
 	    cmocka_unit_test(a_host_that_returns_during_its_mute_causes_no_message),
 	    cmocka_unit_test(a_host_that_does_not_return_is_reported_when_its_mute_ends),
+	    cmocka_unit_test(the_mute_of_a_host_does_not_undo_a_request_to_the_server),
+	    cmocka_unit_test(mutes_from_a_clock_that_was_ahead_last_only_as_long_as_requested),
 	    cmocka_unit_test(problems_of_different_stores_are_not_merged),
 	    cmocka_unit_test(a_shared_problem_has_one_alert_and_one_resolution),
 	};
