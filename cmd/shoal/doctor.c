@@ -254,7 +254,7 @@ static void send_problems_to_vigil(struct part_view views[PARTS_MAX])
 	for (struct part_view *l = views; l < views + PARTS_MAX; l++) {
 		struct problems *list = &l->report.problems;
 
-		problems_limit(list);
+		problems_limit(list, NAMED_PROBLEMS_MAX);
 		for (size_t k = 0; k < list->count; k++) {
 			const struct problem *p = &list->items[k];
 

@@ -52,7 +52,6 @@ static void add_job_group_problem(const struct affected_job *oldest, size_t coun
 	printable_add(&p->text, oldest->name.p, oldest->name.len);
 	buf_printf(&p->text, "' %s: sagarun status ", count == 1 ? s->singular : s->plural);
 	printable_add(&p->text, oldest->id.p, oldest->id.len);
-	buf_add(&p->since, oldest->since.p, oldest->since.len);
 }
 
 void job_groups_report(struct job_groups *g, const struct job_symptom *s, struct problems *to)

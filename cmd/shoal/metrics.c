@@ -18,6 +18,8 @@
 #include "tool/store/state_store.h"
 #include "tool/trace/trace_keep.h"
 
+#define PROBLEM_SERIES_MAX 1000 /* Maximum number of named problems of one part. */
+
 const struct opt metrics_options[] = {
     {OPT_TEXTFILE, "textfile", "DIR", "dir", "write files for node_exporter to this directory"},
     {0},
@@ -60,7 +62,7 @@ static void put_problem_metrics(struct buf *to, struct part_view views[PARTS_MAX
 		problems_merge(list);
 		gauge_put(&count, (double)list->count,
 		          (const char *[]){"store", store, "part", l->part->name, NULL});
-		problems_limit(list);
+		problems_limit(list, PROBLEM_SERIES_MAX);
 		for (size_t i = 0; i < list->count; i++)
 			gauge_put(&each, 1,
 			          (const char *[]){"store", store, "part", l->part->name, "id",

@@ -130,9 +130,9 @@ static int compare_problem_priority(const void *a, const void *b)
 	return order != 0 ? order : compare_problem_ids(a, b);
 }
 
-void problems_limit(struct problems *list)
+void problems_limit(struct problems *list, size_t named_max)
 {
-	size_t kept = NAMED_PROBLEMS_MAX;
+	size_t kept = named_max;
 	size_t left_out;
 	bool is_partial = false;
 	struct problem *summary;
@@ -144,13 +144,14 @@ void problems_limit(struct problems *list)
 		return;
 	qsort(list->items, list->count, sizeof(*list->items), compare_problem_priority);
 	left_out = list->count - kept;
+	/*
+	 * A problem of unknown age may displace a problem that was reported earlier.  Marking the
+	 * summary as partial keeps vigil from treating that problem as resolved.
+	 */
+	for (size_t i = 0; i < list->count; i++)
+		is_partial |= is_named_problem(&list->items[i]) && list->items[i].since.len == 0;
 	for (size_t i = kept; i < list->count; i++) {
-		/*
-		 * A problem of unknown age may have been reported earlier and then displaced.
-		 * Marking the summary as partial keeps vigil from treating that problem as
-		 * resolved.
-		 */
-		is_partial |= list->items[i].is_partial || list->items[i].since.len == 0;
+		is_partial |= list->items[i].is_partial;
 		free_problem(&list->items[i]);
 	}
 	list->count = kept;

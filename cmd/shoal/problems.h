@@ -39,10 +39,10 @@ struct problem *problems_add(struct problems *list, struct span kind, struct spa
 void problems_merge(struct problems *list);
 
 /*
- * Merges the list, keeps at most NAMED_PROBLEMS_MAX named problems, and replaces the rest with one
+ * Merges the list, keeps at most named_max named problems, and replaces the rest with one
  * summary.  Unnamed problems concern the whole part and are always kept.
  */
-void problems_limit(struct problems *list);
+void problems_limit(struct problems *list, size_t named_max);
 
 void problems_done(struct problems *list);
 

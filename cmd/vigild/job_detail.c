@@ -126,7 +126,10 @@ static void put_past_incidents(struct buf *b, const struct job_entry *job)
 	member_begin_array(b, "incidents");
 	for (size_t i = 0; i < JOBS_PAST_INCIDENTS && job->past[i].kind != INCIDENT_NONE; i++) {
 		begin_array_object(b, i);
-		json_add_str(b, "kind", incident_kind_name(job->past[i].kind));
+		json_add_str(b, "kind",
+		             job->past[i].kind == INCIDENT_LISTED
+		                 ? "problem"
+		                 : incident_kind_name(job->past[i].kind));
 		member_put_time(b, "since", job->past[i].since_ns);
 		member_put_time(b, "resolved", job->past[i].resolved_ns);
 		buf_add_char(b, '}');

@@ -116,7 +116,7 @@ struct past_incident {
 enum problem_role {
 	PROBLEM_ON_ITS_OWN,
 	PROBLEM_IS_COVERED,     /* The alert of another host's problem stands for this problem. */
-	PROBLEM_LASTS_ELSEWHERE /* It is resolved here, but its alert stays open for other hosts. */
+	PROBLEM_LASTS_ELSEWHERE /* Its alert stays open for other hosts, whatever this host does. */
 };
 
 /* A problem that a run of a job has listed; see vigil/problem_list.h. */

@@ -24,9 +24,23 @@ void job_add_run_to_week(struct job_entry *job, const struct run_record *r)
 	week_add(&job->week, week_make_hour(r->end_ns, sample, run_end_is_failure(r->end)));
 }
 
+/* The history has one incident for a period in which the runs of a job have listed problems. */
+static struct incident incident_for_history(const struct job_entry *job)
+{
+	const struct past_incident *last = &job->past[0];
+
+	if (job->incident.kind != INCIDENT_NONE || job_count_problems(job) == 0)
+		return job->incident;
+	return (struct incident){.kind = INCIDENT_LISTED,
+	                         .since_ns = last->kind == INCIDENT_LISTED && last->resolved_ns == 0
+	                                         ? last->since_ns
+	                                         : job->end_ns};
+}
+
 void job_note_incident(struct job_entry *job)
 {
-	const struct incident *t = &job->incident;
+	const struct incident current = incident_for_history(job);
+	const struct incident *t = &current;
 	struct past_incident *last = &job->past[0];
 
 	if (last->kind == t->kind && last->since_ns == t->since_ns) {

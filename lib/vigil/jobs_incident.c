@@ -28,7 +28,7 @@ static bool get_host_slot(const struct host_entry *host, size_t slot, struct inc
 
 static bool get_job_slot(const struct job_entry *job, size_t slot, struct incident_ref *ret)
 {
-	if (slot > job->problem_count || job_is_muted(job))
+	if (slot > job->problem_count)
 		return false;
 	*ret = (struct incident_ref){
 	    .host = job->host, .job = job, .problem = slot > 0 ? &job->problems[slot - 1] : NULL};
@@ -45,6 +45,19 @@ static bool is_reminder_due(const struct jobs *j, const struct incident *t)
 	       llabs(j->tick_ns - t->notified_ns) >= j->reminder_ns - slack_ns;
 }
 
+/* Other hosts can keep a shared problem open or resolve it while its own host is gone. */
+static bool is_held_back_by_host(const struct incident_ref *ref)
+{
+	const struct job_problem *p = ref->problem;
+
+	if (ref->host->is_resyncing)
+		return true;
+	if (p != NULL && p->scope[0] != '\0' &&
+	    (ref->is_resolved || p->role == PROBLEM_LASTS_ELSEWHERE))
+		return false;
+	return incident_is_open(&ref->host->gone);
+}
+
 /* Completes the reference, and returns true if its incident is to be listed. */
 static bool select_incident(const struct jobs *j, struct incident_ref *ref,
                             enum incident_filter filter)
@@ -55,11 +68,13 @@ static bool select_incident(const struct jobs *j, struct incident_ref *ref,
 
 	if (t->kind == INCIDENT_NONE || role == PROBLEM_IS_COVERED)
 		return false;
+	if (ref->job != NULL && role != PROBLEM_LASTS_ELSEWHERE && job_is_muted(ref->job))
+		return false;
 	ref->kind = t->kind;
 	ref->is_resolved = t->resolved_ns != 0 && role != PROBLEM_LASTS_ELSEWHERE;
 	if (filter == ALL_OPEN)
 		return !ref->is_resolved;
-	if (ref->job != NULL && (incident_is_open(&ref->host->gone) || ref->host->is_resyncing))
+	if (ref->job != NULL && is_held_back_by_host(ref))
 		return false;
 	ref->is_reminder = !ref->is_resolved && is_reminder_due(j, t);
 	return t->notified_ns == 0 || ref->is_resolved || ref->is_reminder;

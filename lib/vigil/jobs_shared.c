@@ -12,19 +12,14 @@
 struct group_member {
 	struct job_problem *problem;
 	size_t position; /* The order in the table. */
+	bool is_current; /* The member's view of the store counts for the group. */
 };
 
-/*
- * A job that has stopped reporting would keep its group open, and would hide the next occurrence of
- * the problem.  So would a resolution that a mute holds back.
- */
-static bool may_join_group(const struct job_entry *job, const struct job_problem *p)
+/* A job that has stopped reporting, or is under maintenance, must not keep its group open. */
+static bool is_current_observer(const struct job_entry *job)
 {
-	if (p->scope[0] == '\0' || p->incident.kind == INCIDENT_NONE ||
-	    incident_is_open(&job->host->gone) || incident_is_open(&job->incident))
-		return false;
-	return !job_is_muted(job) ||
-	       (incident_is_open(&p->incident) && p->incident.notified_ns != 0);
+	return !incident_is_open(&job->host->gone) && !incident_is_open(&job->incident) &&
+	       !job_is_muted(job);
 }
 
 /* Resets all roles, and returns the number of members.  Lists them unless `ret` is NULL. */
@@ -37,10 +32,11 @@ static size_t list_group_members(struct jobs *j, struct group_member *ret)
 			struct job_problem *p = &j->jobs[i]->problems[k];
 
 			p->role = PROBLEM_ON_ITS_OWN;
-			if (!may_join_group(j->jobs[i], p))
+			if (p->scope[0] == '\0' || p->incident.kind == INCIDENT_NONE)
 				continue;
 			if (ret != NULL)
-				ret[count] = (struct group_member){p, count};
+				ret[count] = (struct group_member){p, count,
+				                                   is_current_observer(j->jobs[i])};
 			count++;
 		}
 	return count;
@@ -53,7 +49,10 @@ static int compare_problem_groups(const struct job_problem *a, const struct job_
 	return order != 0 ? order : strcmp(a->id, b->id);
 }
 
-/* Sorts by group, and puts the speaker first: a member whose alert was sent, or an open member. */
+/*
+ * Sorts by group, and puts the speaker first: a member whose alert was sent, or else a current
+ * member.
+ */
 static int compare_group_members(const void *a, const void *b)
 {
 	const struct group_member *x = a, *y = b;
@@ -63,25 +62,45 @@ static int compare_group_members(const void *a, const void *b)
 	if (order == 0)
 		order = (t->notified_ns != 0) - (s->notified_ns != 0);
 	if (order == 0)
+		order = y->is_current - x->is_current;
+	if (order == 0)
 		order = incident_is_open(t) - incident_is_open(s);
 	return order != 0 ? order : (x->position > y->position) - (x->position < y->position);
+}
+
+/* Returns when the current members last resolved the problem, or 0 if it is not over. */
+static int64_t group_resolved_at(const struct group_member *members, size_t count)
+{
+	int64_t resolved_ns = 0;
+
+	for (size_t i = 0; i < count; i++) {
+		const struct incident *t = &members[i].problem->incident;
+
+		if (members[i].is_current && incident_is_open(t))
+			return 0;
+		if (members[i].is_current && t->resolved_ns > resolved_ns)
+			resolved_ns = t->resolved_ns;
+	}
+	return resolved_ns;
 }
 
 /* Each member whose alert was sent still sends its resolution, so that no alert stays open. */
 static void assign_group_roles(const struct group_member *members, size_t count)
 {
-	struct job_problem *speaker = members[0].problem;
+	const int64_t resolved_ns = group_resolved_at(members, count);
 
-	for (size_t i = 1; i < count; i++) {
+	for (size_t i = 0; i < count; i++) {
 		struct job_problem *p = members[i].problem;
 
-		if (p->incident.notified_ns != 0)
+		if (resolved_ns != 0)
+			incident_resolve(&p->incident, resolved_ns, false);
+		if (i == 0 || p->incident.notified_ns != 0)
 			continue;
 		p->role = PROBLEM_IS_COVERED;
 		if (!incident_is_open(&p->incident))
 			p->incident = (struct incident){0};
-		else if (!incident_is_open(&speaker->incident))
-			speaker->role = PROBLEM_LASTS_ELSEWHERE;
+		else if (members[i].is_current)
+			members[0].problem->role = PROBLEM_LASTS_ELSEWHERE;
 	}
 }
 

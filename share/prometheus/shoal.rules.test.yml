@@ -283,6 +283,24 @@ tests:
     eval_time: 2m
     exp_samples: []
 
+- name: a stale host keeps only the alerts of stores that no other host examines
+  interval: 1m
+  input_series:
+  - {series: 'shoal_metrics_timestamp_seconds{instance="h1"}', values: 0x40}
+  - {series: 'shoal_problems{instance="h1", store="db", part="sagarun"}', values: 1x40}
+  - series: 'shoal_problem{instance="h1", store="db", part="sagarun", id="sagarun/stuck/x"}'
+    values: 1x40
+  - {series: 'shoal_problems{instance="h1", store="h1:/b", part="breaker"}', values: 1x40}
+  - {series: 'shoal_breaker_open{instance="h1", store="h1:/b", name="api"}', values: 1x40}
+  - {series: 'shoal_metrics_timestamp_seconds{instance="h2"}', values: 0+60x40}
+  - {series: 'shoal_problems{instance="h2", store="db", part="sagarun"}', values: 0x40}
+  promql_expr_test:
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 40m
+    exp_samples:
+    - {labels: '{alertname="BreakerOpen", store="h1:/b", name="api"}', value: 1}
+    - {labels: '{alertname="ShoalMetricsStale", instance="h1"}', value: 1}
+
 - name: the alerts of a host that cannot be scraped last for a quarter of an hour
   interval: 1m
   input_series:

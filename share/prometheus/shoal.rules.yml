@@ -122,17 +122,24 @@ groups:
 
 - name: shoal-stores
   rules:
+  # node_exporter keeps serving the last file of a host on which 'shoal metrics' no longer runs.
+  - record: instance:shoal_stale
+    expr: time() - shoal_metrics_timestamp_seconds > 600
+
   # This series exists while no host can examine a store, or no host that uses it can be scraped.
   # A store that no host has reported for 15 minutes counts as removed.
   - record: store_part:shoal_unreadable
     expr: |
       group by (store, part) (last_over_time(shoal_problems[15m]))
         unless on (store, part) (
-          shoal_problems unless ignoring (id) shoal_problem{id=~"[^/]*/(unavailable|denied|config)"})
+          shoal_problems
+            unless ignoring (id) shoal_problem{id=~"[^/]*/(unavailable|denied|config)"}
+            unless on (instance) instance:shoal_stale)
 
   - alert: SagaStuck
     expr: |
-      max by (store, id) (shoal_problem{id=~"sagarun/stuck(-jobs)?/.*"})
+      max by (store, id) (
+        shoal_problem{id=~"sagarun/stuck(-jobs)?/.*"} unless on (instance) instance:shoal_stale)
       or
       max by (store, id) (ALERTS{alertname="SagaStuck", alertstate="firing"})
         and on (store) store_part:shoal_unreadable{part="sagarun"}
@@ -142,7 +149,8 @@ groups:
 
   - alert: QueueWithoutWorker
     expr: |
-      max by (store, saga) (sagarun_no_worker_seconds) > 300
+      max by (store, saga) (
+        sagarun_no_worker_seconds unless on (instance) instance:shoal_stale) > 300
       or
       max by (store, saga) (ALERTS{alertname="QueueWithoutWorker", alertstate="firing"})
         and on (store) store_part:shoal_unreadable{part="sagarun"}
@@ -152,7 +160,8 @@ groups:
 
   - alert: ConsumerLagging
     expr: |
-      max by (store, consumer) (evlog_consumer_lag_events) > 1000
+      max by (store, consumer) (
+        evlog_consumer_lag_events unless on (instance) instance:shoal_stale) > 1000
       or
       max by (store, consumer) (ALERTS{alertname="ConsumerLagging", alertstate="firing"})
         and on (store) store_part:shoal_unreadable{part="evlog"}
@@ -163,7 +172,8 @@ groups:
 
   - alert: EventsParked
     expr: |
-      max by (store, consumer) (evlog_parked_events) > 0
+      max by (store, consumer) (
+        evlog_parked_events unless on (instance) instance:shoal_stale) > 0
       or
       max by (store, consumer) (ALERTS{alertname="EventsParked", alertstate="firing"})
         and on (store) store_part:shoal_unreadable{part="evlog"}
@@ -173,7 +183,8 @@ groups:
 
   - alert: BreakerOpen
     expr: |
-      max by (store, name) (shoal_breaker_open) == 1
+      max by (store, name) (
+        shoal_breaker_open unless on (instance) instance:shoal_stale) == 1
       or
       max by (store, name) (ALERTS{alertname="BreakerOpen", alertstate="firing"})
         and on (store) store_part:shoal_unreadable{part="breaker"}
@@ -192,6 +203,7 @@ groups:
           part!~"raftd|chordd",
           id!~"sagarun/(stuck|stuck-jobs|no-worker)/.*|evlog/(lag|parked)/.*",
           id!~"breaker/open/.*|vigil/job/.*|(evlog|breaker|vigil)/more"}
+        unless on (instance) instance:shoal_stale
         unless (
           shoal_problem{part!="postgresql", store=~".*postgresql://.*", id=~"[^/]*/unavailable"}
             and on (instance) shoal_problem{id="postgresql/unavailable"})
@@ -207,7 +219,7 @@ groups:
       summary: "{{ $labels.store }} has the problem {{ $labels.id }}. Run 'shoal doctor'."
 
   - alert: ShoalMetricsStale
-    expr: time() - shoal_metrics_timestamp_seconds > 600
+    expr: instance:shoal_stale
     labels: {severity: warning}
     annotations:
       summary: The command 'shoal metrics' has not run at {{ $labels.instance }} for ten minutes.

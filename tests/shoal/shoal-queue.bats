@@ -48,6 +48,17 @@ sagarun: 3 jobs of 'thumb' have no worker: sagarun status oldest" ]
 	ids_are sagarun/no-worker/mail
 }
 
+@test "a queue without a worker does not resolve the stuck saga that it displaces" {
+	needs_faketime
+	for i in {10..19}; do stuck_saga "s$i"; done
+	[ "$(alerts | grep -c 'is stuck')" -eq 10 ]
+	submit_earlier 7 mail
+	alerts >mail
+	grep -q "'mail' has no worker" mail
+	[ "$(grep -c resolved mail)" -eq 0 ]
+	[ "$(shoal metrics | grep -c '^shoal_problem{.*sagarun/stuck/')" -eq 10 ]
+}
+
 @test "status counts new jobs without a worker at once, but not delayed jobs" {
 	echo '{"saga":"s","steps":[{"id":"a","run":["true"]}]}' | sagarun run - -q
 	[ "$(state_line)" = '1 saga, 0 in progress, 0 stuck' ]

@@ -192,6 +192,44 @@ static void problems_of_different_stores_are_not_merged(void **state)
 	end_story(&s);
 }
 
+static void muting_the_host_that_has_alerted_repeats_nothing(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	list_problems(&s, "a", 0, LEADER("1"));
+	list_problems(&s, "b", 0, LEADER("1"));
+	assert_string_equal(poll_server(&s, 1), "host raftd/leader;");
+	mute_host(&s, "a", 1, 2 * MIN);
+	list_problems(&s, "a", 10, "[]");
+	assert_string_equal(poll_server(&s, 11), "");
+	list_problems(&s, "b", 20, "[]");
+	assert_string_equal(poll_server(&s, 21), "");
+	assert_string_equal(poll_server(&s, 2 * MIN), "host raftd/leader over;");
+	assert_int_equal(jobs_at(s.j, 1)->past[0].kind, INCIDENT_LISTED);
+	assert_int_equal(jobs_at(s.j, 1)->past[0].resolved_ns, day + 21 * S);
+	end_story(&s);
+}
+
+static void other_hosts_resolve_the_alert_of_a_host_that_is_gone(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_story(&s);
+	list_problems(&s, "a", 0, LEADER("1"));
+	assert_string_equal(poll_server(&s, 1), "host raftd/leader;");
+	for (int64_t at = MIN; at <= 10 * MIN; at += MIN) {
+		list_problems(&s, "b", at, at < 9 * MIN ? LEADER("1") : "[]");
+		assert_string_equal(poll_server(&s, at + 1), at == 6 * MIN ? "gone a;"
+		                                             : at == 9 * MIN
+		                                                 ? "host raftd/leader over;"
+		                                                 : "");
+	}
+	end_story(&s);
+}
+
 /* The alert is open exactly while some host lists the problem, whichever hosts those are. */
 static void a_shared_problem_has_one_alert_and_one_resolution(void **state)
 {
@@ -228,6 +266,8 @@ int main(void)
 	    cmocka_unit_test(the_mute_of_a_host_does_not_undo_a_request_to_the_server),
 	    cmocka_unit_test(mutes_from_a_clock_that_was_ahead_last_only_as_long_as_requested),
 	    cmocka_unit_test(problems_of_different_stores_are_not_merged),
+	    cmocka_unit_test(muting_the_host_that_has_alerted_repeats_nothing),
+	    cmocka_unit_test(other_hosts_resolve_the_alert_of_a_host_that_is_gone),
 	    cmocka_unit_test(a_shared_problem_has_one_alert_and_one_resolution),
 	};
 
