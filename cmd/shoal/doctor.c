@@ -12,6 +12,7 @@
 #include "os/wait.h"
 #include "shoal.h"
 #include "store_identity.h"
+#include "tool/control_chars.h"
 #include "tool/job_notice.h"
 #include "tool/out.h"
 #include "tool/table.h"
@@ -245,6 +246,18 @@ static bool is_leaderless_cluster(const struct part_view views[PARTS_MAX], const
 }
 
 /*
+ * A store that the settings name may not have been created yet, so its absence is not a problem.
+ * But it may also be on a disk that is not mounted, so its earlier problems must stay open.
+ */
+static void keep_problems_of_missing_stores(const struct part_view views[PARTS_MAX])
+{
+	for (size_t i = 0; parts[i].name != NULL; i++)
+		if (views[i].part == NULL && parts[i].is_events &&
+		    location_env(parts[i].variable) != NULL)
+			job_notice_problem(format_permanent("%s/", parts[i].name), "", "", true);
+}
+
+/*
  * Passes the problems of all parts to `vigil run`.  Six parts have named problems, and no part has
  * more than five unnamed problems.  Limiting each part separately therefore keeps the total below
  * PROBLEMS_MAX, so that no part can crowd out another.
@@ -266,6 +279,7 @@ static void send_problems_to_vigil(struct part_view views[PARTS_MAX])
 			                   part_problem_text(l, p), p->is_partial);
 		}
 	}
+	keep_problems_of_missing_stores(views);
 	job_notice_problems_done();
 }
 

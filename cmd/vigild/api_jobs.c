@@ -91,7 +91,8 @@ static bool job_matches_search(const struct job_entry *job, const char *find)
 {
 	return find[0] == '\0' || strcasestr(job->name, find) != NULL ||
 	       strcasestr(job->host->name, find) != NULL || strcasestr(job->user, find) != NULL ||
-	       strcasecmp(job_state_name(job), find) == 0;
+	       strcasecmp(job_state_name(job), find) == 0 ||
+	       (strcasecmp(find, "problem") == 0 && job_count_problems(job) > 0);
 }
 
 static int select_and_sort_jobs(struct found_jobs *v, const struct jobs *jobs,

@@ -72,7 +72,7 @@ function describeEnd(run) {
 }
 
 function makeRunOutput(title, run, [text, tree], now) {
-	const problems = Array.isArray(run.problems) ? run.problems.filter((p) => typeof p?.text === "string") : [];
+	const problems = Array.isArray(run.problems) ? run.problems.filter((p) => typeof p?.text === "string" && p.text) : [];
 	return withKey(title, element("article", "",
 		element("h3", "", title + ": " + formatTime(run.begin || run.at, now), make("small", describeEnd(run), "soft")),
 		problems.length > 0 && element("ul", "", ...problems.map((p) => make("li", p.text))),

@@ -39,6 +39,7 @@ void alert_from_incident(struct alert *ret, const struct incident_ref *ref)
 	                      .host = span_str(ref->host->name),
 	                      .since_ns = ref->incident->since_ns,
 	                      .resolved_ns = ref->is_resolved ? ref->incident->resolved_ns : 0};
+	ret->is_reminder = ref->is_reminder;
 	ret->is_unreported = ref->is_resolved && ref->incident->notified_ns == 0;
 	if (ref->job != NULL) {
 		ret->job = span_str(ref->job->name);

@@ -99,6 +99,8 @@ static int open_listed_problems(const struct jobs *j, struct job_entry *job, str
 	while (problem_list_next(&reader, &listed)) {
 		struct job_problem *problem = job_find_problem(job, listed.id);
 
+		if (listed_problem_is_marker(&listed))
+			continue;
 		if (problem == NULL && count++ >= JOBS_PROBLEMS_MAX)
 			continue;
 		if (problem == NULL && (problem = job_append_problem(job)) == NULL)

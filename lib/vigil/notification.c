@@ -41,8 +41,8 @@ static void put_unreported_indexes(struct buf *b, const struct alert *alerts, si
 	buf_add_char(b, ']');
 }
 
-void notification_put(struct buf *b, const struct alert *alerts, size_t count, const char *url,
-                      int64_t now_ns)
+static void put_sorted_alerts(struct buf *b, const struct alert *alerts, size_t count,
+                              const char *url, int64_t now_ns)
 {
 	struct buf title = {0}, text = {0};
 
@@ -59,6 +59,30 @@ void notification_put(struct buf *b, const struct alert *alerts, size_t count, c
 	json_out_key(b, "body");
 	alert_put_webhook(b, alerts, count, url);
 	buf_add_char(b, '}');
+}
+
+enum urgency { NEW_ALERT, UNREPORTED_ALERT, REMINDER, RESOLUTION };
+
+static enum urgency urgency_of(const struct alert *a)
+{
+	if (a->resolved_ns == 0)
+		return a->is_reminder ? REMINDER : NEW_ALERT;
+	return a->is_unreported ? UNREPORTED_ALERT : RESOLUTION;
+}
+
+/* The most urgent alerts come first, because a service may cut off the end of the message. */
+void notification_put(struct buf *b, const struct alert *alerts, size_t count, const char *url,
+                      int64_t now_ns)
+{
+	struct buf sorted = {0};
+
+	for (enum urgency u = NEW_ALERT; u <= RESOLUTION; u++)
+		for (size_t i = 0; i < count; i++)
+			if (urgency_of(&alerts[i]) == u)
+				buf_add(&sorted, &alerts[i], sizeof(alerts[i]));
+	put_sorted_alerts(b, sorted.len > 0 && !sorted.failed ? (const void *)sorted.data : alerts,
+	                  count, url, now_ns);
+	buf_done(&sorted);
 }
 
 void notification_put_member(struct buf *to, const struct json_value *object, const char *key)

@@ -58,3 +58,20 @@ bool problem_list_next(struct problem_reader *r, struct listed_problem *ret)
 	}
 	return false;
 }
+
+bool listed_problem_is_marker(const struct listed_problem *p)
+{
+	return p->id.p[p->id.len - 1] == '/';
+}
+
+bool problem_list_has_problems(struct span list)
+{
+	struct problem_reader reader;
+	struct listed_problem listed;
+
+	problem_list_begin(&reader, list);
+	while (problem_list_next(&reader, &listed))
+		if (!listed_problem_is_marker(&listed))
+			return true;
+	return false;
+}

@@ -9,7 +9,8 @@
  *
  * An id stays the same for as long as the problem lasts.  The id up to its first '/' names the part
  * of the system that was examined.  "partial":true means that this part could not be examined
- * completely, so its earlier problems are not resolved.
+ * completely, so its earlier problems are not resolved.  An id that ends with '/' says only that,
+ * and is not a problem itself.
  *
  * "scope" identifies a store that other hosts may examine too.  A server sends one alert for all
  * problems with the same scope and id.
@@ -56,5 +57,10 @@ void problem_list_begin(struct problem_reader *r, struct span list);
  * list or after PROBLEMS_MAX problems.
  */
 bool problem_list_next(struct problem_reader *r, struct listed_problem *ret);
+
+/* Returns true if the entry only says that a part was not examined. */
+bool listed_problem_is_marker(const struct listed_problem *p);
+/* Returns true if the list has an entry that is not such a marker. */
+bool problem_list_has_problems(struct span list);
 
 #endif

@@ -255,13 +255,11 @@ static int get_begin_members(const struct json_doc *d, struct run_record *r, str
 
 enum run_end record_classify_end(const struct run_record *r)
 {
-	const bool has_problems = r->problems.len > strlen("[]");
-
 	if (r->broken_rule.len > 0 || r->is_status_ok)
 		return r->broken_rule.len > 0 ? RUN_FAILED : RUN_SUCCEEDED;
 	if (r->skip != SKIP_NONE || r->status == STATUS_TEMPFAIL)
 		return RUN_SKIPPED;
-	if (has_problems && (r->status == 1 || r->status == STATUS_IOERR))
+	if ((r->status == 1 || r->status == STATUS_IOERR) && problem_list_has_problems(r->problems))
 		return RUN_SUCCEEDED;
 	return r->status == 0 ? RUN_SUCCEEDED : RUN_FAILED;
 }

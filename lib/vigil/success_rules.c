@@ -7,6 +7,9 @@
 #include "base/text.h"
 #include "vigil/jobs.h"
 
+#define STATUS_CANNOT_EXECUTE 126
+#define STATUS_NOT_FOUND      127
+
 static int add_status_range(struct success_rules *rules, struct span item, struct err *e)
 {
 	const char *dash = memchr(item.p, '-', item.len);
@@ -37,11 +40,15 @@ int success_rules_add_statuses(struct success_rules *rules, const char *list, st
 	}
 }
 
-/* A status that comes from a signal, a timeout or a wrapper's refusal is not the command's own. */
+/*
+ * A status that comes from a signal, a timeout, a refusal or a failed start is not the command's
+ * own.
+ */
 static bool is_listed_as_ok(const struct success_rules *rules, const struct run_record *r)
 {
 	return r->end != RUN_SUCCEEDED && r->status > 0 && r->status <= RULES_STATUS_MAX &&
 	       rules->is_ok[r->status] && r->signal == 0 && !r->timed_out &&
+	       r->status != STATUS_CANNOT_EXECUTE && r->status != STATUS_NOT_FOUND &&
 	       (r->skip == SKIP_NONE || r->skip == SKIP_TEMPFAIL);
 }
 

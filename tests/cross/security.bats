@@ -194,7 +194,7 @@ code() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 	[ "$(VIGIL_STORE=v/server vigil ls --json | jq -r .job)" = a ]
 	stop "$server"
 	more "the hosts' key allows adding records, but not remote reading" \
-	    'the page lists problems first, and escapes HTML in job output'
+	    'hostile text in runs, problems and URLs stays text'
 }
 
 @test "a killed process, a full disk or a power cut" {

@@ -73,6 +73,17 @@ expect() {
 	expect 'db1: resolved: sagarun: saga s10 is stuck*' 'db1: sagarun: saga s20 is stuck*'
 }
 
+@test "a store that disappears does not resolve its problems" {
+	stuck_saga x
+	expect 'db1: sagarun: saga x is stuck*'
+	mv sagas unmounted
+	expect
+	mv unmounted sagas
+	expect
+	resolve_saga x
+	expect 'db1: resolved: sagarun: saga x is stuck*'
+}
+
 @test "a failed job is reported once, and mute silences it everywhere" {
 	vigil run certs 24h -- false || :
 	expect 'certs on db1 failed*'

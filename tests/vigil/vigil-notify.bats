@@ -143,6 +143,17 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[ "$(jobs_in got)" = one ]
 }
 
+@test "a new alert comes before reminders and resolutions, which a size limit may cut off" {
+	receivers 'command cat >got'
+	fail_job a
+	fail_job b
+	check
+	vigil run a -- true
+	fail_job c
+	check --remind 1ms
+	[ "$(grep -o '^[a-z: ]* on ' got | paste -sd ,)" = 'c on ,reminder: b on ,a on ' ]
+}
+
 @test "an outage of a service never changes the order of its messages" {
 	receiver hook 503 503 503 503 503 200
 	receivers "slack http://$receiver/hook"

@@ -19,6 +19,11 @@ setup() { vigil_setup; }
 	[[ $(check) == *'ended by its time limit'* ]]
 }
 
+@test "--ok does not excuse a command that cannot be started" {
+	run -127 vigil run typo --ok 1-255 -- ./missing
+	[ "$(state typo)" = FAILED ]
+}
+
 @test "--min-time reports a run that ends too early" {
 	vigil run backup 1d --min-time 1h -- true
 	[[ $(check) == 'backup on HOST failed: it took less than 1h at TIME'* ]]
