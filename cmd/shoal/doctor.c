@@ -235,14 +235,38 @@ static bool has_problem_id(const struct part_view *l, const struct problem *p, c
 	return strcmp(part_problem_id(l, p), id) == 0;
 }
 
-/* Returns true if the store is a cluster that has no leader. */
-static bool is_leaderless_cluster(const struct part_view views[PARTS_MAX], const char *store)
+/* Returns the part that has this problem, or NULL. */
+static const struct part_view *find_part_with_problem(const struct part_view views[PARTS_MAX],
+                                                      const char *id)
 {
 	for (const struct part_view *l = views; l < views + PARTS_MAX; l++)
 		for (size_t k = 0; k < l->report.problems.count; k++)
-			if (has_problem_id(l, &l->report.problems.items[k], "raftd/no-leader"))
-				return strcmp(store_identity_label(l), store) == 0;
-	return false;
+			if (has_problem_id(l, &l->report.problems.items[k], id))
+				return l;
+	return NULL;
+}
+
+/* Returns true if the problem follows from an outage of the server, which has its own alert. */
+static bool is_caused_by_outage(const struct part_view views[PARTS_MAX], const struct part_view *l,
+                                const struct problem *p)
+{
+	const struct part_view *server;
+
+	if (strcmp(p->id.data, "unavailable") != 0)
+		return false;
+	if (url_is_postgresql(l->store.data)) {
+		server = find_part_with_problem(views, "postgresql/unavailable");
+		return server != NULL && server != l;
+	}
+	server = find_part_with_problem(views, "raftd/no-leader");
+	return server != NULL && has_problem_id(l, p, "dlock/unavailable") &&
+	       strcmp(store_identity_label(server), store_identity_label(l)) == 0;
+}
+
+/* Makes vigil keep the earlier problems of a part open, without a new alert. */
+static void send_unexamined_marker(const struct host_part *part)
+{
+	job_notice_problem(format_permanent("%s/", part->name), "", "", true);
 }
 
 /*
@@ -254,7 +278,7 @@ static void keep_problems_of_missing_stores(const struct part_view views[PARTS_M
 	for (size_t i = 0; parts[i].name != NULL; i++)
 		if (views[i].part == NULL && parts[i].is_events &&
 		    location_env(parts[i].variable) != NULL)
-			job_notice_problem(format_permanent("%s/", parts[i].name), "", "", true);
+			send_unexamined_marker(&parts[i]);
 }
 
 /*
@@ -271,12 +295,11 @@ static void send_problems_to_vigil(struct part_view views[PARTS_MAX])
 		for (size_t k = 0; k < list->count; k++) {
 			const struct problem *p = &list->items[k];
 
-			/* An outage of the cluster must not give two alerts. */
-			if (has_problem_id(l, p, "dlock/unavailable") &&
-			    is_leaderless_cluster(views, store_identity_label(l)))
-				continue;
-			job_notice_problem(part_problem_id(l, p), store_identity_scope(l),
-			                   part_problem_text(l, p), p->is_partial);
+			if (is_caused_by_outage(views, l, p))
+				send_unexamined_marker(l->part);
+			else
+				job_notice_problem(part_problem_id(l, p), store_identity_scope(l),
+				                   part_problem_text(l, p), p->is_partial);
 		}
 	}
 	keep_problems_of_missing_stores(views);

@@ -32,7 +32,7 @@ resolve_saga() {
 # cron_line: runs the command of the shipped line for doctor, as cron does.
 cron_line() {
 	local line
-	line=$(grep 'shoal doctor' "$BATS_TEST_DIRNAME/../../share/cron/shoal")
+	line=$(grep 'shoal doctor' "${BASH_SOURCE[0]%/*}/../../../share/cron/shoal")
 	sh -c "${line#* root }" || [ $? -eq 1 ]
 }
 
@@ -46,7 +46,8 @@ alerts() {
 # sent [FILTER]: of each problem that the next run of that line passes to vigil; by default the id.
 sent() {
 	cron_line
-	vigil log -n 1 --json shoal-doctor | jq -r ".problems[]? | ${1-.id}" | paste -sd ' '
+	vigil log -n 1 --json shoal-doctor |
+	    jq -r ".problems[]? | select(.text) | ${1-.id}" | paste -sd ' '
 }
 
 # For suites that load raftd/lib/raftd.

@@ -73,6 +73,17 @@ configure() {
 	SHOAL_STORE=${POSTGRES_URL%shop}missing ids_are postgresql/config
 }
 
+@test "an outage of the server is one alert, and resolves no problem of its stores" {
+	unset DLOCK_STORE EVLOG_STORE SAGARUN_STORE
+	export VIGIL_HOST=db1
+	stuck_saga x
+	alerts | grep 'saga x is stuck'
+	SHOAL_STORE="postgresql:///shop?host=$PWD" alerts >mail
+	cat mail
+	[[ $(grep -v 'resolved: postgresql' mail) == 'db1: postgresql: '* ]]
+	[ "$(grep -c 'evlog:\|sagarun:\|dlock:' mail)" -eq 0 ]
+}
+
 @test "a transaction that blocks appends is a problem, and doctor names its process" {
 	evlog init
 	mkfifo statements
