@@ -263,22 +263,22 @@ static bool is_caused_by_outage(const struct part_view views[PARTS_MAX], const s
 	       strcmp(store_identity_label(server), store_identity_label(l)) == 0;
 }
 
-/* Makes vigil keep the earlier problems of a part open, without a new alert. */
-static void send_unexamined_marker(const struct host_part *part)
+/* Makes vigil keep earlier problems of a part open without a new alert; see problem_list.h. */
+static void send_marker(const struct host_part *part, bool is_partial)
 {
-	job_notice_problem(format_permanent("%s/", part->name), "", "", true);
+	job_notice_problem(format_permanent("%s/", part->name), "", "", is_partial);
 }
 
 /*
  * A store that the settings name may not have been created yet, so its absence is not a problem.
- * But it may also be on a disk that is not mounted, so its earlier problems must stay open.
+ * But it may also be on a disk that is not mounted, so a stuck saga in it must stay reported.
  */
 static void keep_problems_of_missing_stores(const struct part_view views[PARTS_MAX])
 {
 	for (size_t i = 0; parts[i].name != NULL; i++)
 		if (views[i].part == NULL && parts[i].is_events &&
 		    location_env(parts[i].variable) != NULL)
-			send_unexamined_marker(&parts[i]);
+			send_marker(&parts[i], false);
 }
 
 /*
@@ -296,7 +296,7 @@ static void send_problems_to_vigil(struct part_view views[PARTS_MAX])
 			const struct problem *p = &list->items[k];
 
 			if (is_caused_by_outage(views, l, p))
-				send_unexamined_marker(l->part);
+				send_marker(l->part, true);
 			else
 				job_notice_problem(part_problem_id(l, p), store_identity_scope(l),
 				                   part_problem_text(l, p), p->is_partial);

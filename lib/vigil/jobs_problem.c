@@ -41,9 +41,15 @@ static struct span problem_id_prefix(struct span id)
 	return (struct span){id.p, slash != NULL ? (size_t)(slash - id.p) : id.len};
 }
 
+/* Returns true for an id such as "sagarun/stuck/7", which is about a thing inside a store. */
+static bool names_item_of_store(const char *id)
+{
+	return strchr(id, '/') != strrchr(id, '/');
+}
+
 /*
- * Returns true if the new list contains the problem, or says that the problem's part could not be
- * examined completely.
+ * Returns true if the new list contains the problem, or says that the problem could not be
+ * examined.
  */
 static bool problem_may_still_exist(const struct job_problem *problem, struct span list)
 {
@@ -52,11 +58,14 @@ static bool problem_may_still_exist(const struct job_problem *problem, struct sp
 	struct listed_problem listed;
 
 	problem_list_begin(&reader, list);
-	while (problem_list_next(&reader, &listed))
+	while (problem_list_next(&reader, &listed)) {
+		const bool keeps = listed.is_partial || (listed_problem_is_marker(&listed) &&
+		                                         names_item_of_store(problem->id));
+
 		if (span_is(listed.id, id) ||
-		    (listed.is_partial &&
-		     span_is(problem_id_prefix(listed.id), problem_id_prefix(id))))
+		    (keeps && span_is(problem_id_prefix(listed.id), problem_id_prefix(id))))
 			return true;
+	}
 	return false;
 }
 

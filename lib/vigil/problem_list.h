@@ -9,8 +9,11 @@
  *
  * An id stays the same for as long as the problem lasts.  The id up to its first '/' names the part
  * of the system that was examined.  "partial":true means that this part could not be examined
- * completely, so its earlier problems are not resolved.  An id that ends with '/' says only that,
- * and is not a problem itself.
+ * completely, so its earlier problems are not resolved.
+ *
+ * An entry whose id ends with '/' is a marker, and is not a problem itself.  Without "partial" it
+ * says that the part's store is missing.  The problems of things inside that store, whose ids have
+ * a second '/', then stay open, and the problems of the store itself are resolved.
  *
  * "scope" identifies a store that other hosts may examine too.  A server sends one alert for all
  * problems with the same scope and id.
