@@ -34,15 +34,19 @@ static void write_host_mute(const char *store, const char *host, struct run_reco
 	struct job_view v;
 	struct err e;
 
-	/* This creates the store, so that a host can be muted before its first run. */
-	(void)close(open_run_dir_or_die(store));
-	view_open(&v, store);
-	refuse_store_of_server(&v);
 	if (host != NULL && strcmp(host, own_host_name()) != 0)
 		tool_dief(
 		    TOOL_NO,
 		    "this host is %s: to mute another host, use -s with the URL of its server",
 		    own_host_name());
+	/*
+	 * The host's store is created, so that a host can be muted before its first run.  A missing
+	 * store that -s names is more likely a typing mistake, and would mute nothing.
+	 */
+	if (store == NULL)
+		(void)close(open_run_dir_or_die(store));
+	view_open(&v, store);
+	refuse_store_of_server(&v);
 	if (v.shared_dir >= 0 || (geteuid() != 0 && is_shared_by_root(v.store.dir)))
 		tool_dief(TOOL_NOPERM,
 		          "only root may mute the host; mute each of your jobs instead");

@@ -43,8 +43,7 @@ setup() { vigil_setup; }
 }
 
 @test "--max-time also reports a long run that ends between two checks" {
-	vigil run build --max-time 1ms -- timeout --preserve-status 0.05 sh -c \
-	    'trap "exit 0" TERM; sleep 600 & wait'
+	vigil run build --max-time 1ms -- sh -c 'timeout 0.05 sleep 600 || :'
 	[[ $(check) == 'build on HOST ran too long at TIME, and is well again'* ]]
 }
 
@@ -85,4 +84,10 @@ setup() { vigil_setup; }
 	run -1 vigil mute --host another-host 1h
 	vigil mute --all 0
 	[ "$(check)" = 'lasting on HOST failed: exit 1 at TIME, after TOOK' ]
+}
+
+@test "a mute of the host fails for a mistyped store, and creates nothing when it is refused" {
+	run -66 vigil mute -s typo --all 1h
+	run -1 vigil mute --host another-host 1h
+	[[ ! -e typo && ! -e store ]]
 }
