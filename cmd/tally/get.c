@@ -64,20 +64,13 @@ int tally_get(struct opts *o)
 	int64_t max_age_ns = -1;
 	struct state_store place;
 	struct series_sum sum;
-	struct err e;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 's')
 			store = o->arg;
 		else
 			max_age_ns = opts_duration_ns(o);
-	opts_need(o, 1, -1, "NAME");
-	name = o->operands[0];
-	if (metric_parse_labels(o->operands + 1, (size_t)o->operand_count - 1, &labels, &e) < 0)
-		tool_fail(&e);
-	/* An empty shell variable must not silently select all series. */
-	if (labels.len == 0 && o->operand_count > 1)
-		tool_usage("at least one label must have a non-empty value");
+	name = parse_series_selector(o, &labels);
 	state_store_find(&place, "tally", store, STORE_DIR);
 	sum = read_metric_sum(place.dir, name, buf_span(&labels));
 	state_store_close(&place);

@@ -206,22 +206,29 @@ static int remove_metric(int dir, const char *name, const char *textfile)
 	return n;
 }
 
+const char *parse_series_selector(struct opts *o, struct buf *labels)
+{
+	struct err e;
+
+	opts_need(o, 1, -1, "NAME");
+	if (metric_parse_labels(o->operands + 1, (size_t)o->operand_count - 1, labels, &e) < 0)
+		tool_fail(&e);
+	/* An empty shell variable must not silently select all series. */
+	if (labels->len == 0 && o->operand_count > 1)
+		tool_usage("at least one label must have a non-empty value");
+	return o->operands[0];
+}
+
 int tally_rm(struct opts *o)
 {
 	struct buf labels = {0};
 	const char *name;
 	struct show_command s;
-	struct err e;
 	int n = 0;
 
 	parse_metric_show_options(&s, o);
 	s.textfile = textfile_dir(s.textfile);
-	opts_need(o, 1, -1, "NAME");
-	name = o->operands[0];
-	if (metric_parse_labels(o->operands + 1, (size_t)o->operand_count - 1, &labels, &e) < 0)
-		tool_fail(&e);
-	if (labels.len == 0 && o->operand_count > 1)
-		tool_usage("at least one label must have a non-empty value");
+	name = parse_series_selector(o, &labels);
 	if (s.place.dir >= 0 && o->operand_count > 1)
 		n = remove_series(s.place.dir, name, buf_span(&labels), s.textfile);
 	else if (s.place.dir >= 0)
