@@ -203,7 +203,7 @@ bool pending_queue_is_used(const char *name, const struct receiver_list *all)
 	return false;
 }
 
-/* Returns the name of the existing queue that the receiver continues, or NULL if there is none. */
+/* Returns the name of the receiver's own queue or of a queue to take over, or else NULL. */
 static const char *find_existing_queue(struct span names, const struct receiver_list *all,
                                        const struct receiver *r)
 {
