@@ -48,6 +48,8 @@ const char *textfile_dir(const char *given);
 /* Prints the error for the metric `name` and exits with the matching status. */
 _Noreturn void die_metric_error(const char *name, const struct err *e);
 
+/* ---- show.c */
+
 /* Reads the operands NAME [LABEL=VALUE]... into `labels`, and returns NAME.  Exits on an error. */
 const char *parse_series_selector(struct opts *o, struct buf *labels);
 
