@@ -51,6 +51,22 @@ teardown() {
 	end_cluster
 }
 
+# Clients still reach the old leader, which is replaced before its own timeout has passed.
+@test "histories stay linearizable when all connections of a live leader are reset" {
+	begin_cluster 5
+	for ((i = $(rounds 2); i > 0; i--)); do
+		old=$(wait_for 60 leader)
+		new=$(other_than "$old")
+		link cut "$old"
+		link cut "*" from "X-Raftd-Name: $old"
+		wait_for 60 leads_another "$new" "$old"
+		works "$new"
+		link pass "*"
+		works "$old"
+	done
+	end_cluster
+}
+
 @test "doctor distinguishes a partitioned member from a cluster without a leader" {
 	found_cluster 3
 	local leads cut

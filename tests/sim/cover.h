@@ -39,6 +39,8 @@
 	X(ASIDE, "leaders that one follower did not hear")      \
 	X(ISOLATED, "leaders isolated")                         \
 	X(FLAP, "links that flapped")                           \
+	X(DISCONNECT, "connections closed")                     \
+	X(RESET, "connections of live nodes reset")             \
 	X(SLOW_LINK, "slow links")                              \
 	X(LOST, "messages lost")                                \
 	X(DOUBLED, "messages doubled")                          \

@@ -97,6 +97,18 @@ void net_send(struct world *w, uint32_t from_place, uint64_t to, struct span byt
 	}
 }
 
+void net_disconnect(struct world *w, uint32_t from, uint32_t to)
+{
+	if (from == to || w->nodes[to].state != NODE_UP || !net_open(w, from, to))
+		return;
+	w->cover.count[COVER_DISCONNECT]++;
+	world_happen(w, arrival(w, &w->net.links[from][to], 0),
+	             (struct happening){.kind = HAPPEN_DISCONNECT,
+	                                .slot = to,
+	                                .life = w->nodes[to].life,
+	                                .n = w->nodes[from].id});
+}
+
 /*
  * A backlog of many seconds is one of a connection that nobody would keep: no order holds for it.
  */

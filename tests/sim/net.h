@@ -44,6 +44,8 @@ struct packet {
 };
 
 void net_send(struct world *w, uint32_t from_place, uint64_t to, struct span bytes);
+/* Closes a connection.  Unless the link is cut, the receiver sees that after a delay. */
+void net_disconnect(struct world *w, uint32_t from, uint32_t to);
 void packet_drop(struct packet *p);
 
 /* Is the link open now? */

@@ -116,6 +116,9 @@ void sim_node_end(struct world *w, struct sim_node *n, bool power, uint64_t down
 		sim_disk_kill(n->disk);
 	sim_node_done(n);
 	n->state = NODE_DOWN;
+	/* A machine that loses power does not close its connections. */
+	for (uint32_t to = 0; to < SLOTS && !power; to++)
+		net_disconnect(w, sim_node_place(w, n), to);
 	start_later(w, n, down_ns);
 }
 

@@ -275,6 +275,16 @@ static void deliver(struct world *w, const struct happening *x)
 	packet_drop(p);
 }
 
+static void deliver_disconnect(struct world *w, const struct happening *x)
+{
+	struct sim_node *n = &w->nodes[x->slot];
+
+	if (n->state != NODE_UP || n->life != x->life)
+		return;
+	chart_note(&w->chart, w->now, n->id, "the connection from %" PRIu64 " closes", x->n);
+	sim_node_event(w, n, &(struct raft_event){.type = RAFT_DISCONNECTED, .node = x->n}, NULL);
+}
+
 /* What is meant for a paused node waits for it. */
 static bool waits(struct world *w, const struct happening *x)
 {
@@ -284,6 +294,7 @@ static bool waits(struct world *w, const struct happening *x)
 	switch (x->kind) {
 	case HAPPEN_TICK:
 	case HAPPEN_DELIVER:
+	case HAPPEN_DISCONNECT:
 	case HAPPEN_WORK:
 		n = &w->nodes[x->slot];
 		break;
@@ -315,6 +326,9 @@ static void handle(struct world *w, struct happening *x)
 		break;
 	case HAPPEN_WORK:
 		sim_node_work(w, n, (enum replica_queue)x->n, x->life);
+		break;
+	case HAPPEN_DISCONNECT:
+		deliver_disconnect(w, x);
 		break;
 	case HAPPEN_START:
 		if (n->life == x->life && (w->left_out >> x->slot & 1) == 0)

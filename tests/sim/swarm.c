@@ -197,6 +197,17 @@ static void put_aside(struct world *w)
 	        place(w, leader));
 }
 
+/* Resets most of the node's connections, and usually schedules the next reset. */
+static void reset_connections(struct world *w, const struct sim_node *n)
+{
+	for (uint32_t to = 0; to < SLOTS; to++)
+		if (draw(w, 4) != 0)
+			net_disconnect(w, place(w, n), to);
+	w->cover.count[COVER_RESET]++;
+	if (draw(w, 4) != 0)
+		mend_at(w, draw_log(w, 5 * MS, 500 * MS), FAULT_RESET, place(w, n));
+}
+
 static void net_fault(struct world *w, enum swarm_fault kind)
 {
 	struct sim_node *n = leader_or_any(w);
@@ -222,6 +233,8 @@ static void net_fault(struct world *w, enum swarm_fault kind)
 	case FAULT_ISOLATE:
 		n = world_leader(w) != NULL ? world_leader(w) : n;
 		w->cover.count[COVER_ISOLATED]++;
+		if (draw(w, 2) == 0)
+			reset_connections(w, n);
 		cut_set(w, 1u << place(w, n), true, true);
 		break;
 	case FAULT_FLAP:
@@ -232,6 +245,9 @@ static void net_fault(struct world *w, enum swarm_fault kind)
 		w->cover.count[COVER_SLOW_LINK]++;
 		each_link(w, n, false, (uint32_t)draw_log(w, 2000, 200000));
 		break;
+	case FAULT_RESET:
+		reset_connections(w, n);
+		return;
 	case FAULT_ASIDE:
 		put_aside(w);
 		return;
@@ -473,6 +489,9 @@ void swarm_mend(struct world *w, const struct happening *x)
 	case FAULT_FLAP:
 	case FAULT_SLOW_LINK:
 		each_link(w, n, false, 0);
+		break;
+	case FAULT_RESET:
+		reset_connections(w, n);
 		break;
 	case FAULT_ASIDE:
 		swarm_deafen(w, n);

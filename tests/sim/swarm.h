@@ -30,6 +30,7 @@ enum swarm_fault {
 	FAULT_BRIDGE,
 	FAULT_ISOLATE,
 	FAULT_FLAP,
+	FAULT_RESET, /* Connections of a live node are reset repeatedly. */
 	FAULT_SLOW_LINK,
 	FAULT_ASIDE, /* a follower does not hear the leader; then the leader hears nobody */
 	FAULT_NOISE, /* a time of losses, doubles, late and overtaking messages */

@@ -31,16 +31,17 @@
 #define CLUSTER     UINT64_C(0xc1)
 
 enum happening_kind {
-	HAPPEN_TICK = 1, /* a node's deadline */
-	HAPPEN_DELIVER,  /* p: a packet */
-	HAPPEN_WORK,     /* n: the queue; the next turn of its job */
-	HAPPEN_START,    /* a node that is down starts */
-	HAPPEN_RESUME,   /* a node that was paused goes on */
-	HAPPEN_FAULT,    /* n: enum swarm_fault; the next one of its kind */
-	HAPPEN_MEND,     /* n: enum swarm_fault; slot: what of it ends */
-	HAPPEN_CLIENT,   /* slot: a client that has thought, or whose patience ends */
-	HAPPEN_REQUEST,  /* p: a request that reaches a node */
-	HAPPEN_ANSWER,   /* p: an answer that reaches a client */
+	HAPPEN_TICK = 1,   /* a node's deadline */
+	HAPPEN_DELIVER,    /* p: a packet */
+	HAPPEN_WORK,       /* n: the queue; the next turn of its job */
+	HAPPEN_START,      /* a node that is down starts */
+	HAPPEN_RESUME,     /* a node that was paused goes on */
+	HAPPEN_FAULT,      /* n: enum swarm_fault; the next one of its kind */
+	HAPPEN_MEND,       /* n: enum swarm_fault; slot: what of it ends */
+	HAPPEN_CLIENT,     /* slot: a client that has thought, or whose patience ends */
+	HAPPEN_REQUEST,    /* p: a request that reaches a node */
+	HAPPEN_ANSWER,     /* p: an answer that reaches a client */
+	HAPPEN_DISCONNECT, /* n: the id of the node whose connection has closed */
 	HAPPEN_OPERATOR,
 	HAPPEN_PHASE
 };

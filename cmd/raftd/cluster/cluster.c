@@ -20,14 +20,14 @@ static void on_cluster_peer_frame(void *ctx, uint64_t from, enum frame_type type
 		node_receive(cl->node, from, type, payload);
 }
 
-static void on_cluster_peer_down(void *ctx, uint64_t id)
+static void on_cluster_peer_down(void *ctx, uint64_t id, enum link_loss loss)
 {
 	struct cluster *cl = ctx;
 
 	if (cl->node == NULL)
 		return;
 	cluster_record_progress(cl);
-	node_on_link_lost(cl->node, id);
+	node_on_link_lost(cl->node, id, loss);
 }
 
 static void on_cluster_peer_connected(void *ctx, uint64_t id)

@@ -87,7 +87,7 @@ static void on_outbound_link_lost(void *ctx, bool was_up)
 	const struct cluster_peer *peer = ctx;
 
 	if (was_up)
-		peer->peers->cfg.down(peer->peers->cfg.ctx, peer->id);
+		peer->peers->cfg.down(peer->peers->cfg.ctx, peer->id, LINK_SEND_FAILED);
 }
 
 static void dial_cluster_peer(struct cluster_peer *peer)
@@ -168,7 +168,7 @@ void cluster_peers_flush(struct cluster_peers *peers)
 
 		if (peer->overflowed) {
 			peer->overflowed = false;
-			peers->cfg.down(peers->cfg.ctx, peer->id);
+			peers->cfg.down(peers->cfg.ctx, peer->id, LINK_SEND_FAILED);
 		}
 		if (peer->to != NULL)
 			peer_flush(peer->to);
@@ -203,7 +203,7 @@ static void on_inbound_link_closed(void *ctx)
 {
 	const struct cluster_peer *peer = ctx;
 
-	peer->peers->cfg.down(peer->peers->cfg.ctx, peer->id);
+	peer->peers->cfg.down(peer->peers->cfg.ctx, peer->id, LINK_INBOUND_CLOSED);
 }
 
 static const struct inbound_calls inbound = {.payload_max = FRAME_MAX,
@@ -227,6 +227,12 @@ void cluster_peers_update(struct cluster_peers *peers, const struct hello *from)
 
 	if (peer == NULL || (peer->from.call != NULL && is_different_process(peer, from)))
 		return;
+	/*
+	 * Skip the reconnect delay for a node that has restarted.  If the leader died during that
+	 * delay, the election would have to wait for this link.
+	 */
+	if (is_different_process(peer, from) && peer->to != NULL && !peer_is_up(peer->to))
+		dial_cluster_peer(peer);
 	peer->hello = *from;
 	set_cluster_peer_address(peer, from->address);
 }

@@ -45,6 +45,12 @@ enum frame_type {
 /* A peer that has proven to be alive by reconnecting is not tested again for this long. */
 #define CLUSTER_PEERS_PROVEN_MS 10000
 
+enum link_loss {
+	LINK_SEND_FAILED, /* Our link to the node has closed, or its queue has overflowed. */
+	/* The node's link to us has closed, after all of its frames that arrived were delivered. */
+	LINK_INBOUND_CLOSED,
+};
+
 struct cluster_peers;
 
 struct cluster_peers_config {
@@ -60,7 +66,7 @@ struct cluster_peers_config {
 	 */
 	void (*receive)(void *ctx, uint64_t from, enum frame_type type, struct span payload);
 	/* Called when the latest messages to or from the node `id` may have been lost. */
-	void (*down)(void *ctx, uint64_t id);
+	void (*down)(void *ctx, uint64_t id, enum link_loss loss);
 	/*
 	 * Called when the node `id` has opened a link to us.  cluster_peers_hello() returns its
 	 * hello.

@@ -149,8 +149,11 @@ static void handle_raft_change(struct raftd_node *n)
 	struct raft_view v;
 
 	raft_get_view(node_raft(n), &v);
-	if (v.leader != 0 && v.leader != n->leader)
+	/* A leader that reconnects in the same term is not a new leader. */
+	if (v.leader != 0 && v.term != n->leader_term) {
+		n->leader_term = v.term;
 		n->stat.leader_changes++;
+	}
 	/*
 	 * The leader has changed, so resume the requests that were held back while there was no
 	 * leader.
@@ -212,9 +215,10 @@ void node_on_data_loss(struct raftd_node *n)
 		node_step(n, &event, NULL);
 }
 
-void node_on_link_lost(struct raftd_node *n, uint64_t id)
+void node_on_link_lost(struct raftd_node *n, uint64_t id, enum link_loss loss)
 {
-	struct raft_event event = {.type = RAFT_UNREACHABLE, .node = id};
+	struct raft_event event = {
+	    .type = loss == LINK_INBOUND_CLOSED ? RAFT_DISCONNECTED : RAFT_UNREACHABLE, .node = id};
 
 	forward_on_link_lost(n, id);
 	if (!n->failed)

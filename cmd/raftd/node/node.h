@@ -165,7 +165,7 @@ void node_receive(struct raftd_node *n, uint64_t from, enum frame_type type, str
  */
 void node_on_data_loss(struct raftd_node *n);
 /* Informs the node that the latest messages to or from the node `id` may have been lost. */
-void node_on_link_lost(struct raftd_node *n, uint64_t id);
+void node_on_link_lost(struct raftd_node *n, uint64_t id, enum link_loss loss);
 
 /* ---- Inspection */
 

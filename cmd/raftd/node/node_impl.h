@@ -131,6 +131,7 @@ struct raftd_node {
 	 */
 	bool tick_pending;
 	uint64_t last_contact_ns;
+	uint64_t leader_term; /* The latest term in which a leader was known. */
 	/* Id of the leader as of the last handle_raft_change(), or 0 if there was no leader. */
 	uint64_t leader;
 	struct raftd_node_stat stat;

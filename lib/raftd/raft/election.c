@@ -17,6 +17,8 @@
  *
  * A node also ignores vote requests for one election timeout after it starts, because it may have
  * acknowledged a lease just before it stopped.
+ *
+ * failover.c shortens these waits when the leader's connection closes.
  */
 #include "raftd/raft/raft_impl.h"
 
@@ -35,6 +37,7 @@ static void enter_term(struct raft *r, uint64_t term, uint64_t vote)
 	r->verified = r->commit;
 	r->ack_due = r->ack_waits = false;
 	r->last_acked = r->ack_context = 0;
+	r->failover.state = RAFT_FAILOVER_OFF;
 }
 
 static void stop_leading(struct raft *r)
@@ -64,17 +67,21 @@ void raft_on_leader_contact(struct raft *r, uint64_t leader)
 	if (r->role != RAFT_FOLLOWER || r->leader != leader)
 		raft_become_follower(r, r->term, leader);
 	r->last_contact = r->now;
+	r->leader_disconnected = false;
+	r->failover.state = RAFT_FAILOVER_OFF;
 	raft_reset_election_timer(r);
 }
 
 /*
- * Returns true if the current leader was known to be alive within the last election timeout.  Vote
- * requests are ignored in that case (thesis, 4.2.3).
+ * Returns true if the current leader was known to be alive within the last election timeout, and
+ * its connection has not closed since.  Vote requests are ignored in that case (thesis, 4.2.3).
  */
 static bool raft_leader_seems_alive(const struct raft *r)
 {
 	uint64_t since = r->role == RAFT_LEADER ? raft_last_quorum_contact(r) : r->last_contact;
 
+	if (r->role != RAFT_LEADER && r->leader_disconnected)
+		return false;
 	return r->now - since < r->cfg.election_ns;
 }
 
@@ -145,6 +152,19 @@ static void tally_votes(struct raft *r)
 	}
 }
 
+void raft_send_prevote_requests(struct raft *r)
+{
+	send_vote_requests(r, RAFT_PREVOTE, r->term + 1);
+}
+
+void raft_begin_prevote(struct raft *r)
+{
+	raft_fail_pending_reads(r);
+	begin_vote_round(r, RAFT_PRECANDIDATE);
+	raft_send_prevote_requests(r);
+	tally_votes(r);
+}
+
 void raft_election_tick(struct raft *r)
 {
 	if (r->role == RAFT_LEADER || r->now < r->election_at)
@@ -158,10 +178,7 @@ void raft_election_tick(struct raft *r)
 		raft_reset_election_timer(r);
 		return;
 	}
-	raft_fail_pending_reads(r);
-	begin_vote_round(r, RAFT_PRECANDIDATE);
-	send_vote_requests(r, RAFT_PREVOTE, r->term + 1);
-	tally_votes(r);
+	raft_begin_prevote(r);
 }
 
 void raft_on_timeout_now(struct raft *r, const struct raft_message *m)
@@ -202,7 +219,9 @@ void raft_on_prevote(struct raft *r, const struct raft_message *m)
 		return;
 	}
 	may_vote = m->term > r->term || r->vote == m->from || (r->vote == 0 && r->leader == 0);
-	send_vote_reply(r, m, RAFT_PREVOTE_REPLY, may_vote && candidate_is_up_to_date(r, m->prev));
+	send_vote_reply(r, m, RAFT_PREVOTE_REPLY,
+	                may_vote && candidate_is_up_to_date(r, m->prev) &&
+	                    raft_failover_support_candidate(r, m));
 }
 
 void raft_on_prevote_reply(struct raft *r, const struct raft_message *m)

@@ -11,6 +11,7 @@
  *
  *	receive.c    term rules for incoming messages   paper 5.1
  *	election.c   elections and pre-vote             paper 5.2, 5.4.1; thesis 9.6
+ *	failover.c   elections after a disconnect       an extension of Raft
  *	replicate.c  replication and commit (leader)    paper 5.3, 5.4.2
  *	follower.c   replication (follower)             paper 5.3
  *	progress.c   per-follower state, pipelining     thesis 4.2.1, 10.2.2
@@ -318,6 +319,7 @@ static void run_raft_timers(struct raft *r)
 	raft_leader_tick(r);
 	raft_reads_tick(r);
 	raft_election_tick(r);
+	raft_failover_tick(r);
 }
 
 static void dispatch_raft_event(struct raft *r, const struct raft_event *event,
@@ -359,6 +361,9 @@ static void dispatch_raft_event(struct raft *r, const struct raft_event *event,
 		break;
 	case RAFT_UNREACHABLE:
 		raft_on_peer_unreachable(r, event->node);
+		break;
+	case RAFT_DISCONNECTED:
+		raft_on_peer_disconnected(r, event->node);
 		break;
 	case RAFT_DATA_LOST:
 		raft_recovery_begin(r, true);

@@ -30,7 +30,8 @@
  * between snapshots.  If memory runs out, raft_step() fails and the node stops.
  *
  * For election_ns after it starts, a node votes for no candidate except the target of a leadership
- * transfer, because it may have acknowledged a leader's lease just before it stopped.
+ * transfer, because it may have acknowledged a leader's lease just before it stopped.  Without
+ * leases, RAFT_DISCONNECTED can end that time early.
  *
  * Times are in nanoseconds on a monotonic clock that also runs while the machine sleeps
  * (CLOCK_BOOTTIME).  An event with an earlier time than the previous event is treated as
@@ -69,7 +70,8 @@ struct raft_config {
 	uint64_t stall_ns;
 	/*
 	 * If set, the leader serves reads under its lease, without first confirming its leadership
-	 * by a round of heartbeats.  This requires the same election_ns on all nodes.
+	 * by a round of heartbeats.  This requires the same election_ns and lease_reads on all
+	 * nodes, and disables the early election after RAFT_DISCONNECTED.
 	 */
 	bool lease_reads;
 	/* How much faster another node's clock may run, in parts per million (default 10000). */
@@ -170,6 +172,12 @@ enum raft_event_type {
 	 * raft_start.may_have_lost_data.
 	 */
 	RAFT_DATA_LOST,
+	/*
+	 * The connection on which `node` sends to us has closed, so its process may have died.
+	 * Implies RAFT_UNREACHABLE.  If `node` is the leader, an election starts early; see
+	 * failover.c.  A false report is safe.
+	 */
+	RAFT_DISCONNECTED,
 };
 
 struct raft_event {

@@ -215,6 +215,23 @@ struct raft_recovery {
 	uint64_t alone_at;
 };
 
+enum raft_failover_state {
+	RAFT_FAILOVER_OFF,
+	RAFT_FAILOVER_WAITING,     /* Voters with lower ids may campaign first. */
+	RAFT_FAILOVER_CAMPAIGNING, /* This node has requested pre-votes. */
+	RAFT_FAILOVER_SUPPORTING,  /* This node has granted a pre-vote to another node. */
+};
+
+/* The state of an early election; see failover.c. */
+struct raft_failover {
+	enum raft_failover_state state;
+	uint64_t since;      /* Time at which the leader's connection closed. */
+	uint64_t request_at; /* Time of our next request for pre-votes. */
+	/* The best candidate so far, or 0, and the end of its log.  It may be this node. */
+	uint64_t best_id;
+	struct raft_point best_log;
+};
+
 struct raft_round {
 	uint64_t number;
 	uint64_t sent;
@@ -259,6 +276,8 @@ struct raft {
 	 * election_ns after this time.
 	 */
 	uint64_t last_contact;
+	bool leader_disconnected; /* The leader's connection has closed since last_contact. */
+	struct raft_failover failover;
 	/* State of a candidate. */
 	/* Random id of the current vote request, sent as the message's context. */
 	uint64_t request_id;
@@ -424,6 +443,10 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader);
 void raft_on_leader_contact(struct raft *r, uint64_t leader);
 void raft_reset_election_timer(struct raft *r);
 void raft_election_tick(struct raft *r);
+/* Becomes a pre-candidate and requests pre-votes under a new request id. */
+void raft_begin_prevote(struct raft *r);
+/* Sends the requests of the current pre-vote.  Replies to earlier copies remain valid. */
+void raft_send_prevote_requests(struct raft *r);
 void raft_on_prevote(struct raft *r, const struct raft_message *m);
 void raft_on_prevote_reply(struct raft *r, const struct raft_message *m);
 void raft_on_vote(struct raft *r, const struct raft_message *m);
@@ -434,6 +457,18 @@ void raft_on_timeout_now(struct raft *r, const struct raft_message *m);
  * durable.  Called after each event.
  */
 void raft_send_durable_votes(struct raft *r);
+
+/* ---- failover.c */
+
+void raft_on_peer_disconnected(struct raft *r, uint64_t node);
+void raft_failover_tick(struct raft *r);
+/* Returns the time at which raft_failover_tick() is next due, or UINT64_MAX. */
+uint64_t raft_failover_deadline(const struct raft *r);
+/*
+ * Called before the pre-vote `m` is granted.  Returns false if an early election already has a
+ * better candidate.  Otherwise, ends this node's own early campaign and returns true.
+ */
+bool raft_failover_support_candidate(struct raft *r, const struct raft_message *m);
 
 /* ---- follower.c */
 

@@ -26,7 +26,8 @@ uint64_t raft_deadline(const struct raft *r)
 		return leader_deadline(r);
 	if (r->conf.count == 0 && r->leader == 0)
 		return UINT64_MAX;
-	return earlier_deadline(r->election_at, raft_reads_deadline(r));
+	return earlier_deadline(earlier_deadline(r->election_at, raft_failover_deadline(r)),
+	                        raft_reads_deadline(r));
 }
 
 const struct raft_entry *raft_entry(const struct raft *r, uint64_t index)

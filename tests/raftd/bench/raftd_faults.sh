@@ -4,6 +4,8 @@
 # the cost of one write from a shell.  `make bench` runs it.
 #
 # FAILOVERS=20     kills of raftd's leader, and a quarter of it of etcd's; figures are medians
+# NODES=3          size of raftd's cluster
+# PART=failover    measure only the kills
 # BESIDE=60        seconds of writes beside `make -j2`
 # KEYS=1000000     keys at the start
 # COMMANDS=50      writes from a shell
@@ -14,7 +16,7 @@
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${FAILOVERS:=3}" "${BESIDE:=5}" "${KEYS:=100000}"
-: "${FAILOVERS:=20}" "${BESIDE:=60}" "${KEYS:=1000000}" "${COMMANDS:=50}"
+: "${FAILOVERS:=20}" "${BESIDE:=60}" "${KEYS:=1000000}" "${COMMANDS:=50}" "${NODES:=3}"
 : "${TMPDIR:?is set by scripts/with-build}"
 
 scripts/deps servers || exit
@@ -43,10 +45,10 @@ spread() {
 	    END { printf "%s (%s to %s)", v[int((NR + 1) / 2)], v[1], v[NR] }'
 }
 
-# until_written COMMAND...: how long it takes until that succeeds.
+# until_written BEGIN COMMAND...: prints the milliseconds from BEGIN until the command succeeds.
 until_written() {
-	local begin
-	begin=$(now_ms)
+	local begin=$1
+	shift
 	wait_for 60 "$@" || die "no write in 60 s"
 	echo $(($(now_ms) - begin))
 }
@@ -65,14 +67,36 @@ put_raftd() { # ADDRESS...
 # has KEY VALUE ADDRESS: by itself, whoever leads.
 has() { [ "$(curl -s -m 5 "http://$3/v1/kv/$1?raw&stale")" = "$2" ]; }
 
-kill_raftd() {
+# write_after_kill LEADER ADDRESS...: times a write that starts after the kill.
+write_after_kill() {
+	local begin
+	begin=$(now_ms)
+	kill_node "$1" 2>/dev/null
+	until_written "$begin" put_raftd "${@:2}"
+}
+
+# request_during_kill LEADER ADDRESS...: times the command in the array `client`.  The leader is
+# stopped first, so that it dies while the command's first request is in progress.
+request_during_kill() {
+	local begin pid store=http://$2,$3
+	kill -STOP "${pid_of[$1]}"
+	RAFTD_STORE=$store DLOCK_STORE=$store "${client[@]}" >/dev/null &
+	pid=$!
+	sleep 0.02
+	begin=$(now_ms)
+	kill_node "$1" 2>/dev/null
+	wait "$pid" || die "${client[0]} failed"
+	echo $(($(now_ms) - begin))
+}
+
+kill_raftd() { # MEASUREMENT
 	local old n others
 	old=$(leader) || die "raftd has no leader"
 	others=()
-	for n in a b c; do [ "$n" = "$old" ] || others+=("${address[$n]}"); done
-	kill_node "$old" 2>/dev/null
-	until_written put_raftd "${others[@]}"
-	start_node "$old" >&2 || die "a node did not come back"
+	for n in "${!address[@]}"; do [ "$n" = "$old" ] || others+=("${address[$n]}"); done
+	"$1" "$old" "${others[@]}"
+	wait_for 60 put_raftd "${others[@]}" || die "no write in 60 s"
+	start_node "$old" --listen "${address[$old]}" >&2 || die "a node did not come back"
 	n=$(curl -s -m 5 "http://${others[0]}/v1/kv/k?raw")
 	wait_for 60 has k "$n" "${address[$old]}" || die "a node did not catch up"
 }
@@ -86,32 +110,39 @@ put_etcd() { # MEMBER...
 	return 1
 }
 kill_etcd() {
-	local old i others=() command
+	local old i others=() command begin
 	old=$(etcd_leader) || die "etcd has no leader"
 	for i in 0 1 2; do [ "$i" = "$old" ] || others+=("$i"); done
 	mapfile -d '' command <"/proc/${etcd_pids[old]}/cmdline"
+	begin=$(now_ms)
 	kill -9 "${etcd_pids[old]}"
 	wait "${etcd_pids[old]}" 2>/dev/null
-	until_written put_etcd "${others[@]}"
+	until_written "$begin" put_etcd "${others[@]}"
 	"${command[@]}" 2>>etcd.log &
 	etcd_pids[old]=$!
 	wait_for 60 put_etcd "$old" || die "a member of etcd did not come back"
 }
 
 # Functions that change what they know of the nodes run in this shell.
-repeat() { # N FILE COMMAND
+repeat() { # N FILE COMMAND...
 	local i
-	for ((i = 0; i < $1; i++)); do "$3" >>"$2"; done
+	for ((i = 0; i < $1; i++)); do "${@:3}" >>"$2"; done
 }
 
 failover() {
-	start_cluster 3 || die "raftd did not start"
+	start_cluster "$NODES" || die "raftd did not start"
 	start_etcd 3 || die "etcd did not start"
-	repeat "$FAILOVERS" raftd.ms kill_raftd
+	repeat "$FAILOVERS" raftd.ms kill_raftd write_after_kill
 	repeat $(((FAILOVERS + 3) / 4)) etcd.ms kill_etcd
 	echo "kill -9 of the leader to the next write, ms:" \
 	    "raftd $(spread raftd.ms), etcd $(spread etcd.ms)"
 	stop_etcd
+	client=(raftctl put k v)
+	repeat "$FAILOVERS" raftctl.ms kill_raftd request_during_kill
+	client=(dlock -w 60s job true)
+	repeat "$FAILOVERS" dlock.ms kill_raftd request_during_kill
+	echo "kill -9 of the leader to the end of an interrupted command, ms:" \
+	    "raftctl put $(spread raftctl.ms), dlock $(spread dlock.ms)"
 }
 
 # ---- Beside a compiler.
@@ -174,6 +205,7 @@ from_a_shell() {
 
 echo "# load of the machine by others: $(cut -d ' ' -f 1-3 /proc/loadavg)"
 failover
+[ "${PART-}" != failover ] || exit 0
 beside_make
 raftd_teardown
 nodes=()

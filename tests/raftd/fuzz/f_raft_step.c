@@ -296,6 +296,8 @@ static bool ask(struct raft_fuzz_world *w)
 		break;
 	default:
 		event.type = b == 254 ? RAFT_DATA_LOST : b & 64 ? RAFT_TRANSFER : RAFT_UNREACHABLE;
+		if (event.type == RAFT_UNREACHABLE && (b & 32) != 0)
+			event.type = RAFT_DISCONNECTED;
 		break;
 	}
 	return step(w, event);

@@ -45,6 +45,7 @@
  *	snapshot N                       of what is applied
  *	lose-snapshot N                  its file cannot be read any more
  *	unreachable N PEER
+ *	disconnected N PEER              N sees the connection from PEER close
  *	forge TYPE FIELD=N ...           a message that nobody sent arrives: see
  *	                                 raft_story_command_net.c
  *	status [N]                       print a node, or all

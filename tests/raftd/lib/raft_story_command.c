@@ -325,6 +325,12 @@ static const char *do_unreachable(struct story *s, int n, char **word)
 	return do_about(s, word[1], word[2], RAFT_UNREACHABLE);
 }
 
+static const char *do_disconnected(struct story *s, int n, char **word)
+{
+	(void)n;
+	return do_about(s, word[1], word[2], RAFT_DISCONNECTED);
+}
+
 /* ---- Disk */
 
 static const char *do_persist(struct story *s, int n, char **word)
@@ -456,6 +462,7 @@ const char *story_command(struct story *s, int n, char **word)
 	    {"snapshot", 2, do_snapshot},
 	    {"lose-snapshot", 2, do_lose_snapshot},
 	    {"unreachable", 3, do_unreachable},
+	    {"disconnected", 3, do_disconnected},
 	    {"forge", 5, story_forge},
 	    {"forge-snapshot", 5, story_forge_snapshot},
 	    {"status", 1, do_status},

@@ -111,7 +111,7 @@ static void one_wish(struct storm *s, uint64_t n)
 		break;
 	case 2:
 		net_step(s->net, n,
-		         (struct raft_event){.type = RAFT_UNREACHABLE, .node = below(s, 7)});
+		         (struct raft_event){.type = RAFT_DISCONNECTED, .node = below(s, 7)});
 		break;
 	case 3:
 	case 4:
