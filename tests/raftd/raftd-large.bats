@@ -76,3 +76,37 @@ indexes_agree() { [ "$(prefix_indexes | wc -l)" -eq 1 ]; }
 	[ -z "$(tr -d true <written-beside)" ]
 	[ "$(status_of a .Term)" = "$term" ]
 }
+
+# txn_body VERB KEY...
+txn_body() {
+	local ops
+	printf -v ops '{"KV":{"Verb":"%s","Key":"%s"}},' "$@"
+	echo "[${ops%,}]"
+}
+
+@test "every node streams a transaction's result that is larger than a frame" {
+	start_cluster 3 --election-timeout 4s
+	seq 1000 1999 | awk '{ printf "{\"key\":\"k/%d\",\"value\":\"%05000d\"}\n", $1, $1 }' >lines
+	for name in a b c; do
+		url=http://${address[$name]}
+		raftctl -s "$url" import lines
+		answer GET '/v1/kv/k/?recurse' 200 |
+		    jq --indent 4 '{Results: map({KV: .}), Errors: null}' >want
+		answer PUT '/v1/txn?pretty' 200 -d "$(txn_body get-tree k/)" | cmp - want
+		[ "$(header Transfer-Encoding)" = chunked ]
+		[ "$(header X-Consul-KnownLeader)" = true ]
+		answer PUT /v1/txn 200 -d "$(txn_body get-tree k/ delete-tree k/ get-tree k/)" |
+		    jq --indent 4 . | cmp - want
+		answer GET '/v1/kv/k/?keys' 404
+	done
+}
+
+@test "a transaction takes effect although its client reads only part of the result" {
+	start_raftd
+	head -c 500000 /dev/zero | answer PUT /v1/kv/k 200 --data-binary @-
+	reads=()
+	for _ in {1..30}; do reads+=(get k); done
+	curl -s -X PUT -d "$(txn_body "${reads[@]}" delete k)" "$url/v1/txn" | head -c 11 >start
+	[ "$(<start)" = '{"Results":' ]
+	answer GET /v1/kv/k 404
+}

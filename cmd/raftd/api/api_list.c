@@ -9,9 +9,7 @@
 struct list_reply {
 	struct consul_list entries;
 	struct buf separator;
-	struct buf json, pretty;
-	unsigned depth; /* Current nesting depth of the pretty-printed output. */
-	bool is_pretty;
+	struct api_json_chunk chunk;
 };
 
 struct list_call {
@@ -23,8 +21,7 @@ static void free_list_reply(struct list_reply *l)
 {
 	consul_list_end(&l->entries);
 	buf_done(&l->separator);
-	buf_done(&l->json);
-	buf_done(&l->pretty);
+	api_json_chunk_done(&l->chunk);
 }
 
 /* Builds the next chunk of the list in *ret.  Returns true if more chunks follow. */
@@ -32,22 +29,10 @@ static bool build_list_chunk(struct list_reply *l, struct span *ret)
 {
 	bool more;
 
-	buf_clear(&l->json);
-	more = consul_list_put(&l->entries, &l->json, API_STREAM_CHUNK);
-	*ret = buf_span(&l->json);
-	if (!l->is_pretty)
-		return more;
-	buf_clear(&l->pretty);
-	consul_pretty_piece(&l->pretty, *ret, &l->depth);
-	if (!more)
-		buf_add_char(&l->pretty, '\n');
-	*ret = buf_span(&l->pretty);
+	buf_clear(&l->chunk.json);
+	more = consul_list_put(&l->entries, &l->chunk.json, API_STREAM_CHUNK);
+	*ret = api_json_chunk_format(&l->chunk, !more);
 	return more;
-}
-
-static bool list_ran_out_of_memory(const struct list_reply *l)
-{
-	return l->json.failed || l->pretty.failed;
 }
 
 static enum api_chunk_result write_list_chunk(struct api_stream *stream)
@@ -56,7 +41,7 @@ static enum api_chunk_result write_list_chunk(struct api_stream *stream)
 	struct span chunk;
 	bool more = build_list_chunk(l, &chunk);
 
-	if (list_ran_out_of_memory(l))
+	if (l->chunk.json.failed)
 		return API_CHUNK_ABORT;
 	http_call_write(stream->wait.call, chunk);
 	return more ? API_CHUNK_MORE : API_CHUNK_END;
@@ -109,7 +94,7 @@ void api_reply_kv_list(struct api_read *r)
 	struct kv *kv = node_kv(api->node);
 	const struct consul_query *q = &r->query;
 	bool keys = consul_query_has(q, "keys");
-	struct list_reply l = {.is_pretty = q->pretty};
+	struct list_reply l = {.chunk.is_pretty = q->pretty};
 	struct api_head h = {0};
 	struct http_call *c;
 	struct span chunk;
@@ -130,7 +115,7 @@ void api_reply_kv_list(struct api_read *r)
 	c = api_wait_end(&r->wait);
 	if (failed) {
 		api_reply_text(c, e.code == ENOMEM ? 500 : 400, e.msg);
-	} else if (list_ran_out_of_memory(&l)) {
+	} else if (l.chunk.json.failed) {
 		api_reply_text(c, 500, "out of memory");
 	} else if (chunk.len == 0) {
 		api_send(c, 404, &h, chunk);

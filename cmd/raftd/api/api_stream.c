@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "raftd/consul/entry.h"
+
 static void on_api_stream_handle_closed(uv_handle_t *handle)
 {
 	struct api_stream *s = handle->data;
@@ -101,4 +103,22 @@ void api_stream_begin(struct api_stream *s)
 {
 	uv_check_start(&s->check, on_api_stream_check);
 	uv_idle_start(&s->idle, on_api_stream_idle);
+}
+
+struct span api_json_chunk_format(struct api_json_chunk *c, bool is_last)
+{
+	if (!c->is_pretty)
+		return buf_span(&c->json);
+	buf_clear(&c->pretty);
+	consul_pretty_piece(&c->pretty, buf_span(&c->json), &c->depth);
+	if (is_last)
+		buf_add_char(&c->pretty, '\n');
+	c->json.failed = c->json.failed || c->pretty.failed;
+	return buf_span(&c->pretty);
+}
+
+void api_json_chunk_done(struct api_json_chunk *c)
+{
+	buf_done(&c->json);
+	buf_done(&c->pretty);
 }

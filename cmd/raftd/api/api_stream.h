@@ -60,4 +60,16 @@ void api_stream_begin(struct api_stream *s);
  */
 void api_stream_send_headers(struct api_stream *s, const struct api_head *h);
 
+/* The buffers for the chunks of a JSON reply, which is indented if the query has ?pretty. */
+struct api_json_chunk {
+	struct buf json; /* The route replaces this with the compact JSON of each chunk. */
+	struct buf pretty;
+	unsigned depth; /* Current nesting depth of the pretty-printed output. */
+	bool is_pretty;
+};
+
+/* Returns the bytes to send for c->json.  Sets c->json.failed if memory runs out. */
+struct span api_json_chunk_format(struct api_json_chunk *c, bool is_last);
+void api_json_chunk_done(struct api_json_chunk *c);
+
 #endif

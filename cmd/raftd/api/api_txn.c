@@ -1,11 +1,13 @@
 /*
  * api_txn: serves /v1/txn, which runs several operations atomically.
  *
- * A read-only transaction is handled like any other read and adds no entry to the log.
+ * A read-only transaction is handled like any other read and adds no entry to the log.  A long
+ * result (raftd/kv/long_result.h) is streamed in chunks.
  */
 #include <stdlib.h>
 
 #include "api_route.h"
+#include "api_stream.h"
 #include "raftd/consul/txn.h"
 
 struct txn {
@@ -23,7 +25,55 @@ static void free_txn(struct api_wait *w)
 	free(t);
 }
 
-static void send_txn_reply(struct txn *t, struct span result, bool was_read)
+struct txn_stream {
+	struct api_stream stream;
+	struct consul_txn_pieces pieces;
+	struct api_json_chunk chunk;
+};
+
+static enum api_chunk_result write_txn_chunk(struct api_stream *stream)
+{
+	struct txn_stream *s = (struct txn_stream *)(void *)stream;
+	struct span chunk;
+	struct err e;
+	int more;
+
+	buf_clear(&s->chunk.json);
+	more = consul_txn_put_piece(&s->chunk.json, &s->pieces, API_STREAM_CHUNK, &e);
+	chunk = api_json_chunk_format(&s->chunk, more == 0);
+	if (more < 0 || s->chunk.json.failed)
+		return API_CHUNK_ABORT;
+	http_call_write(stream->wait.call, chunk);
+	return more > 0 ? API_CHUNK_MORE : API_CHUNK_END;
+}
+
+static void free_txn_stream(struct api_stream *stream)
+{
+	struct txn_stream *s = (struct txn_stream *)(void *)stream;
+
+	kv_long_result_drop(s->pieces.result);
+	api_json_chunk_done(&s->chunk);
+}
+
+static void stream_txn_reply(struct txn *t, struct api_head *h, struct kv_long_result *result)
+{
+	struct api_request r = t->request;
+	struct kv_offset offset = t->parsed.offset;
+	struct txn_stream *s;
+
+	api_wait_end(&t->read.wait);
+	s = api_stream_new(&r, sizeof(*s), write_txn_chunk, free_txn_stream);
+	if (s == NULL)
+		return;
+	s->pieces.result = kv_long_result_retain(result);
+	s->pieces.offset = offset;
+	s->chunk.is_pretty = r.query.pretty;
+	api_head_add(h, "Content-Type", "application/json");
+	api_stream_send_headers(&s->stream, h);
+	api_stream_begin(&s->stream);
+}
+
+static void send_txn_reply(struct txn *t, struct span result, struct kv_long_result *long_result)
 {
 	struct api_request r = t->request;
 	struct api_head h = {0};
@@ -35,27 +85,31 @@ static void send_txn_reply(struct txn *t, struct span result, bool was_read)
 	 * An entry before this transaction may have raised the offsets since the request arrived.
 	 */
 	t->parsed.offset = kv_offset_get(node_kv(raftd_api_of(&r)->node));
+	/* Omit X-Consul-Index, because a client cannot block on a transaction. */
+	if (t->parsed.reads)
+		api_add_read_headers(&h, r.api, &r.query, 0);
+	if (long_result != NULL) {
+		stream_txn_reply(t, &h, long_result);
+		return;
+	}
 	status = consul_txn_put_reply(&json, &t->parsed, result, &e);
 	api_wait_end(&t->read.wait);
-	if (status < 0) {
+	if (status < 0)
 		api_reply_err(&r, &e);
-	} else {
-		/* Omit X-Consul-Index, because a client cannot block on a transaction. */
-		if (was_read)
-			api_add_read_headers(&h, r.api, &r.query, 0);
+	else
 		api_reply_json_headers(r.call, &r.query, (unsigned)status, &h, buf_span(&json));
-	}
 	buf_done(&json);
 }
 
 static void on_txn_applied(void *arg, enum node_outcome outcome, uint64_t index, struct span result)
 {
 	struct txn *t = arg;
+	struct kv_long_result *long_result = node_long_result(t->read.wait.ticket);
 
 	(void)index;
 	t->read.wait.ticket = NULL;
 	if (outcome == NODE_DONE)
-		send_txn_reply(t, result, false);
+		send_txn_reply(t, result, long_result);
 	else
 		api_reply_outcome(api_wait_end(&t->read.wait), outcome);
 }
@@ -63,15 +117,14 @@ static void on_txn_applied(void *arg, enum node_outcome outcome, uint64_t index,
 static void reply_to_read_only_txn(struct api_read *read)
 {
 	struct txn *t = (struct txn *)(void *)read;
-	struct buf result = {0};
+	struct kv_output out = {0};
 	struct err e;
 
-	if (kv_query(node_kv(raftd_api_of(&t->request)->node), &t->parsed.command, &result, &e) ==
-	    0)
-		send_txn_reply(t, buf_span(&result), true);
+	if (kv_query(node_kv(raftd_api_of(&t->request)->node), &t->parsed.command, &out, &e) == 0)
+		send_txn_reply(t, buf_span(&out.result), out.long_result);
 	else
 		api_reply_text(api_wait_end(&t->read.wait), 500, e.msg);
-	buf_done(&result);
+	kv_output_done(&out);
 }
 
 static void start_read_only_txn(struct txn *t)

@@ -39,7 +39,7 @@ static void hook_send(void *ctx, const struct raft_message *m, struct span bytes
 static void hook_applied(void *ctx, const struct raft_entry *entry, const struct kv_output *out)
 {
 	tickets_wake_watches(out);
-	propose_on_entry_applied(ctx, entry, buf_span(&out->result));
+	propose_on_entry_applied(ctx, entry, out);
 }
 
 static void hook_read(void *ctx, uint64_t context, bool granted)
@@ -85,6 +85,7 @@ static void on_node_timer(uv_timer_t *timer)
 
 	n->timer_ns = UINT64_MAX;
 	tickets_expire(n, now);
+	result_parts_send_due(n, now);
 	if (replica_deadline(n->replica) <= now) {
 		struct raft_event tick = {.type = RAFT_TICK};
 
@@ -123,6 +124,8 @@ void node_arm_timer(struct raftd_node *n)
 
 	if (first != NULL)
 		at = earlier_time_ns(at, first->key);
+	if (n->sending.first != NULL)
+		at = earlier_time_ns(at, n->next_part_ns);
 	if (n->retry_at != 0)
 		at = earlier_time_ns(at, n->retry_at);
 	/*

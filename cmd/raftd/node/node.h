@@ -109,9 +109,14 @@ struct node_ticket;
 /*
  * Reports the outcome of a request.  `index` is the index of its log entry.  `result` is encoded as
  * in raftd/kv/result.h and is borrowed for the duration of the call.  The request's ticket must not
- * be used once this callback has been called.
+ * be used once this callback has been called, except that the callback may call node_long_result().
  */
 typedef void node_done_fn(void *arg, enum node_outcome outcome, uint64_t index, struct span result);
+/*
+ * Returns the borrowed long result of a transaction that is completing with NODE_DONE, or NULL if
+ * the result is in the callback's `result`.
+ */
+struct kv_long_result *node_long_result(const struct node_ticket *t);
 
 /*
  * Proposes a command (raftd/kv/command.h), which is copied.  Returns the ticket, or NULL if memory

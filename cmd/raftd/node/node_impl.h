@@ -43,7 +43,8 @@ enum ticket_state {
 	/* The request was passed to the core or, if it is a watch, registered with the store. */
 	TICKET_SUBMITTED,
 	TICKET_FORWARDED, /* The request was forwarded to the leader. */
-	TICKET_READY,     /* The outcome is known, and the next tickets_flush() reports it. */
+	TICKET_SENDING, /* The long result is being sent to the node that forwarded the request. */
+	TICKET_READY,   /* The outcome is known, and the next tickets_flush() reports it. */
 };
 
 struct node_ticket {
@@ -74,7 +75,10 @@ struct node_ticket {
 	uint64_t leader;
 	/* Id of the node that forwarded the request to us, or 0 if the request is local. */
 	uint64_t origin;
-	uint64_t request_id; /* Matches a forwarded request with its reply. */
+	uint64_t request_id;                /* Matches a forwarded request with its reply. */
+	struct kv_long_result *long_result; /* An owned reference, or NULL. */
+	uint32_t parts_sent;                /* Bytes of the long result that were sent so far. */
+	struct buf parts;                   /* The parts of a long result that have arrived. */
 	size_t len;
 	/*
 	 * The encoded command, membership change or leadership transfer (`len` bytes); see
@@ -116,10 +120,12 @@ struct raftd_node {
 	/* Commands and membership changes that the core has accepted, sorted by log index. */
 	struct ticket_list proposed;
 	struct ticket_list transfers; /* Leadership transfers that the core has accepted. */
-	/* Requests that were forwarded to the leader, in the order of their request ids. */
+	/* Requests that were forwarded to the leader. */
 	struct ticket_list forwarded;
 	/* Reads that were passed to the core, in the order of their rounds. */
 	struct ticket_list rounds;
+	struct ticket_list sending; /* Tickets in the state TICKET_SENDING. */
+	uint64_t next_part_ns;      /* Time at which their next parts are due. */
 	struct heap timeouts;
 	uint64_t round;      /* Number of the latest read round. */
 	uint64_t request_id; /* Id of the latest request that was forwarded to a leader. */
@@ -196,7 +202,10 @@ struct node_ticket *ticket_enqueue(struct node_ticket *t);
  * ticket must not be in any list.
  */
 void ticket_retry(struct node_ticket *t);
-/* Calls the ticket's done() callback and frees the ticket, which must not be in any list. */
+/*
+ * Calls the ticket's done() callback and frees the ticket, which must not be in any list.  If the
+ * leader has sent only a part of the result, the ticket waits for the next part instead.
+ */
 void ticket_complete(struct node_ticket *t, enum node_outcome outcome, uint64_t index,
                      struct span result);
 /*
@@ -232,12 +241,28 @@ void propose_queued_requests(struct raftd_node *n);
  * applied.
  */
 void propose_on_entry_applied(struct raftd_node *n, const struct raft_entry *entry,
-                              struct span result);
+                              const struct kv_output *out);
 /*
  * Handles a snapshot from the leader that covers the log up to `at`: the outcome of our proposals
  * up to that index is unknown.
  */
 void propose_on_snapshot_installed(struct raftd_node *n, struct raft_point at);
+
+/* ---- node_parts.c */
+
+/*
+ * Starts to send t->long_result to the node that forwarded the request, and completes the ticket
+ * afterward.  The ticket must not be in any list.
+ */
+void result_parts_start(struct node_ticket *t);
+/* Sends the next part of each long result, if it is time for that. */
+void result_parts_send_due(struct raftd_node *n, uint64_t now);
+/*
+ * Examines a result from the leader.  Returns 1 if it is a part that further parts will follow, 0
+ * if the result is complete, or -1 if a part was lost or memory ran out.  The last part sets
+ * t->long_result.
+ */
+int result_parts_collect(struct node_ticket *t, struct span result);
 
 /* ---- node_forward.c */
 

@@ -56,6 +56,8 @@ struct ticket_list *ticket_list_of(struct raftd_node *n, const struct node_ticke
 		return &n->ready;
 	if (t->state == TICKET_FORWARDED)
 		return &n->forwarded;
+	if (t->state == TICKET_SENDING)
+		return &n->sending;
 	switch (t->kind) {
 	case TICKET_COMMAND:
 		return t->state == TICKET_QUEUED ? &n->proposals : &n->proposed;

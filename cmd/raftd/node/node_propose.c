@@ -228,15 +228,24 @@ void propose_queued_requests(struct raftd_node *n)
 
 /* ---- Results from the core */
 
+static void deliver_command_result(struct node_ticket *t, const struct kv_output *out)
+{
+	t->long_result = kv_long_result_retain(out->long_result);
+	if (t->long_result != NULL && t->origin != 0)
+		result_parts_start(t);
+	else
+		ticket_complete(t, NODE_DONE, t->at.index, buf_span(&out->result));
+}
+
 void propose_on_entry_applied(struct raftd_node *n, const struct raft_entry *entry,
-                              struct span result)
+                              const struct kv_output *out)
 {
 	struct node_ticket *t;
 
 	while ((t = n->proposed.first) != NULL && t->at.index <= entry->index) {
 		(void)ticket_list_pop(&n->proposed);
 		if (t->at.index == entry->index && t->at.term == entry->term)
-			ticket_complete(t, NODE_DONE, entry->index, result);
+			deliver_command_result(t, out);
 		else
 			/*
 			 * Another entry was committed at this index, so the proposed entry never

@@ -24,6 +24,13 @@ struct node_ticket *ticket_new(struct raftd_node *n, enum ticket_kind kind, size
 	return t;
 }
 
+static void ticket_free(struct node_ticket *t)
+{
+	kv_long_result_drop(t->long_result);
+	buf_done(&t->parts);
+	free(t);
+}
+
 struct node_ticket *ticket_enqueue(struct node_ticket *t)
 {
 	struct raftd_node *n = t->node;
@@ -31,7 +38,7 @@ struct node_ticket *ticket_enqueue(struct node_ticket *t)
 	t->since_ns = node_now();
 	if (!heap_add(&n->timeouts, &t->timeout,
 	              t->since_ns + (n->leader == 0 ? NODE_LEADER_WAIT_NS : NODE_REPLY_WAIT_NS))) {
-		free(t);
+		ticket_free(t);
 		return NULL;
 	}
 	t->state = TICKET_QUEUED;
@@ -44,7 +51,7 @@ void ticket_retry(struct node_ticket *t)
 {
 	if (t->done == NULL) {
 		heap_remove(&t->node->timeouts, &t->timeout);
-		free(t);
+		ticket_free(t);
 		return;
 	}
 	t->state = TICKET_QUEUED;
@@ -66,12 +73,22 @@ static void record_ticket_latency(struct node_ticket *t)
 void ticket_complete(struct node_ticket *t, enum node_outcome outcome, uint64_t index,
                      struct span result)
 {
+	if (outcome == NODE_DONE && t->state == TICKET_FORWARDED) {
+		int more = result_parts_collect(t, result);
+
+		if (more > 0) {
+			ticket_list_append(&t->node->forwarded, t, TICKET_FORWARDED);
+			return;
+		}
+		if (more < 0)
+			outcome = NODE_UNKNOWN;
+	}
 	if (outcome == NODE_DONE)
 		record_ticket_latency(t);
 	heap_remove(&t->node->timeouts, &t->timeout);
 	if (t->done != NULL)
 		t->done(t->arg, outcome, index, result);
-	free(t);
+	ticket_free(t);
 }
 
 void ticket_mark_ready(struct node_ticket *t, enum node_outcome outcome)
@@ -103,7 +120,7 @@ void node_cancel(struct raftd_node *n, struct node_ticket *t)
 		kv_watch_remove(node_kv(n), t->watch);
 	ticket_list_remove(ticket_list_of(n, t), t);
 	heap_remove(&n->timeouts, &t->timeout);
-	free(t);
+	ticket_free(t);
 }
 
 /* ---- Reads */
@@ -198,7 +215,7 @@ struct node_ticket *node_watch(struct raftd_node *n, const struct kv_watch_spec 
 	    !heap_add(&n->timeouts, &t->timeout, node_now() + wait_ms * UINT64_C(1000000))) {
 		if (r == 0)
 			kv_watch_remove(node_kv(n), t->watch);
-		free(t);
+		ticket_free(t);
 		return NULL;
 	}
 	ticket_list_append(&n->watches, t, TICKET_SUBMITTED);
@@ -293,7 +310,7 @@ void tickets_on_leader_lost(struct raftd_node *n)
 
 static enum node_outcome timeout_outcome(const struct node_ticket *t)
 {
-	if (t->kind == TICKET_WATCH || t->state == TICKET_FORWARDED)
+	if (t->kind == TICKET_WATCH || t->state == TICKET_FORWARDED || t->state == TICKET_SENDING)
 		return NODE_UNKNOWN;
 	if (t->state == TICKET_SUBMITTED && t->kind != TICKET_READ)
 		return NODE_UNKNOWN;
@@ -340,9 +357,10 @@ void node_propose_expiry_tick(struct raftd_node *n, uint64_t now)
 
 void tickets_stop_all(struct raftd_node *n)
 {
-	struct ticket_list *const all[] = {
-	    &n->proposals, &n->admin_requests, &n->reads,     &n->watches, &n->ready,
-	    &n->proposed,  &n->transfers,      &n->forwarded, &n->rounds,  &n->deferred_waits};
+	struct ticket_list *const all[] = {&n->proposals,      &n->admin_requests, &n->reads,
+	                                   &n->watches,        &n->ready,          &n->proposed,
+	                                   &n->transfers,      &n->forwarded,      &n->rounds,
+	                                   &n->deferred_waits, &n->sending};
 	struct node_ticket *t;
 
 	for (size_t i = 0; i < COUNT(all); i++)

@@ -321,6 +321,18 @@ static int put_txn_failures(struct buf *to, const struct consul_txn *t, struct k
 	return more;
 }
 
+#define RESULTS_BEGIN "{\"Results\":["
+#define RESULTS_END   "],\"Errors\":null}"
+
+static void put_txn_result(struct buf *to, const struct kv_offset *offset, struct kv_entry *entry,
+                           uint32_t position)
+{
+	buf_add_str(to, position > 0 ? ",{\"KV\":" : "{\"KV\":");
+	kv_offset_translate_entry(offset, entry);
+	consul_entry_put(to, entry);
+	buf_add_char(to, '}');
+}
+
 static int put_txn_results(struct buf *to, const struct consul_txn *t, struct kv_result *r,
                            struct err *e)
 {
@@ -328,14 +340,27 @@ static int put_txn_results(struct buf *to, const struct consul_txn *t, struct kv
 	uint8_t op;
 	int more;
 
-	buf_add_str(to, "{\"Results\":[");
-	for (unsigned n = 0; (more = kv_result_next_entry(r, &entry, &op, e)) == 1; n++) {
-		buf_add_str(to, n > 0 ? ",{\"KV\":" : "{\"KV\":");
-		kv_offset_translate_entry(&t->offset, &entry);
-		consul_entry_put(to, &entry);
-		buf_add_char(to, '}');
+	buf_add_str(to, RESULTS_BEGIN);
+	for (uint32_t n = 0; (more = kv_result_next_entry(r, &entry, &op, e)) == 1; n++)
+		put_txn_result(to, &t->offset, &entry, n);
+	buf_add_str(to, RESULTS_END);
+	return more;
+}
+
+int consul_txn_put_piece(struct buf *to, struct consul_txn_pieces *p, size_t n, struct err *e)
+{
+	struct kv_entry entry;
+	uint8_t op;
+	int more;
+
+	if (p->count == 0)
+		buf_add_str(to, RESULTS_BEGIN);
+	while ((more = kv_long_result_next(p->result, &entry, &op, e)) == 1) {
+		put_txn_result(to, &p->offset, &entry, p->count++);
+		if (to->len >= n)
+			return 1;
 	}
-	buf_add_str(to, "],\"Errors\":null}");
+	buf_add_str(to, RESULTS_END);
 	return more;
 }
 

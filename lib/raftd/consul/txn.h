@@ -17,6 +17,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "raftd/kv/command.h"
+#include "raftd/kv/long_result.h"
 #include "raftd/kv/offset.h"
 
 struct consul_txn_limits {
@@ -60,5 +61,18 @@ void consul_txn_put_errors(struct buf *to, const struct consul_txn *t);
  */
 int consul_txn_put_reply(struct buf *to, const struct consul_txn *t, struct span result,
                          struct err *e);
+
+/* The reply for a long result, which is built in pieces.  Its status is 200. */
+struct consul_txn_pieces {
+	struct kv_long_result *result; /* Borrowed. */
+	struct kv_offset offset;
+	uint32_t count; /* Number of entries written so far. */
+};
+
+/*
+ * Appends the next piece of the reply, up to the first entry that makes `to` at least `n` bytes
+ * long.  Returns 1 if more pieces follow, 0 after the last piece, or -1 with EBADMSG.
+ */
+int consul_txn_put_piece(struct buf *to, struct consul_txn_pieces *p, size_t n, struct err *e);
 
 #endif

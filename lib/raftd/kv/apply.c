@@ -37,8 +37,17 @@ void kv_free(struct kv *kv)
 	free(kv);
 }
 
+void kv_output_clear(struct kv_output *out)
+{
+	kv_long_result_drop(out->long_result);
+	out->long_result = NULL;
+	buf_clear(&out->result);
+	buf_clear(&out->due);
+}
+
 void kv_output_done(struct kv_output *out)
 {
+	kv_output_clear(out);
 	buf_done(&out->result);
 	buf_done(&out->due);
 }
@@ -90,7 +99,7 @@ static uint8_t run_single_op(struct kv *kv, const struct kv_command *c, struct b
  * Runs a command that can fail after changing the state.  On failure, rolls back by restoring the
  * old tree roots.
  */
-static void run_with_rollback(struct kv *kv, const struct kv_command *c, struct buf *result)
+static void run_with_rollback(struct kv *kv, const struct kv_command *c, struct kv_output *out)
 {
 	struct kv_state before = kv_state_retain(&kv->s);
 	size_t changed = kv->changed.len;
@@ -99,9 +108,9 @@ static void run_with_rollback(struct kv *kv, const struct kv_command *c, struct 
 	uint8_t code;
 
 	if (c->type == KV_ONE)
-		code = run_single_op(kv, c, result);
+		code = run_single_op(kv, c, &out->result);
 	else
-		code = kv_txn_run(kv, c, c->has_once ? KV_ONCE_RESULT_MAX : KV_RESULT_MAX, result);
+		code = kv_txn_run(kv, c, c->has_once ? KV_ONCE_RESULT_MAX : KV_RESULT_MAX, out);
 	if (code != KV_OK) {
 		struct kv_state undone = kv->s;
 
@@ -114,17 +123,19 @@ static void run_with_rollback(struct kv *kv, const struct kv_command *c, struct 
 	kv_state_drop(&kv->mem, &before);
 }
 
-static void execute_kv_command(struct kv *kv, const struct kv_command *c, struct buf *result)
+static void execute_kv_command(struct kv *kv, const struct kv_command *c, struct kv_output *out)
 {
+	struct buf *result = &out->result;
+
 	switch (c->type) {
 	case KV_ONE:
 		if (c->has_once && c->want_entry)
-			run_with_rollback(kv, c, result);
+			run_with_rollback(kv, c, out);
 		else
 			(void)run_single_op(kv, c, result);
 		return;
 	case KV_TXN:
-		run_with_rollback(kv, c, result);
+		run_with_rollback(kv, c, out);
 		return;
 	case KV_SESSION_CREATE:
 		put_code_only_result(result, kv_session_create(kv, &c->session));
@@ -148,12 +159,14 @@ static void execute_kv_command(struct kv *kv, const struct kv_command *c, struct
 }
 
 static void execute_exactly_once(struct kv *kv, const struct kv_command *c, struct span p,
-                                 struct buf *result)
+                                 struct kv_output *out)
 {
+	struct buf *result = &out->result;
+
 	kv_offset_record_raise(kv, &c->once);
 	if (kv_once_check_duplicate(kv, &c->once, p, result))
 		return;
-	execute_kv_command(kv, c, result);
+	execute_kv_command(kv, c, out);
 	if (!result->failed)
 		kv_once_store_result(kv, &c->once, p, buf_span(result));
 }
@@ -179,8 +192,7 @@ int kv_apply(struct kv *kv, const struct kv_input *in, struct kv_output *out, st
 	bool is_command;
 	size_t old_work_len = kv->tombstone_work.all.len;
 
-	buf_clear(&out->result);
-	buf_clear(&out->due);
+	kv_output_clear(out);
 	if (kv->is_broken)
 		return err_set(
 		    e, ENOMEM,
@@ -201,9 +213,9 @@ int kv_apply(struct kv *kv, const struct kv_input *in, struct kv_output *out, st
 	if (!is_command)
 		put_code_only_result(&out->result, KV_BAD_COMMAND);
 	else if (c.has_once)
-		execute_exactly_once(kv, &c, in->command, &out->result);
+		execute_exactly_once(kv, &c, in->command, out);
 	else
-		execute_kv_command(kv, &c, &out->result);
+		execute_kv_command(kv, &c, out);
 	if (kv->is_replaced)
 		kv_watch_wake_all(kv, &out->due);
 	kv->is_replaced = false;
@@ -214,7 +226,7 @@ int kv_apply(struct kv *kv, const struct kv_input *in, struct kv_output *out, st
 	return kv->is_broken ? err_set(e, ENOMEM, "apply: out of memory") : 0;
 }
 
-int kv_query(struct kv *kv, const struct kv_command *c, struct buf *result, struct err *e)
+int kv_query(struct kv *kv, const struct kv_command *c, struct kv_output *out, struct err *e)
 {
 	bool only_reads = c->type == KV_TXN && !c->has_once;
 
@@ -222,6 +234,7 @@ int kv_query(struct kv *kv, const struct kv_command *c, struct buf *result, stru
 		only_reads = only_reads && kv_verb_is_read_only(c->ops[i].verb);
 	if (!only_reads)
 		return err_set(e, EINVAL, "query: not a read-only transaction");
-	(void)kv_txn_run(kv, c, KV_RESULT_MAX, result);
-	return buf_ok(result, e);
+	kv_output_clear(out);
+	(void)kv_txn_run(kv, c, KV_RESULT_MAX, out);
+	return buf_ok(&out->result, e);
 }

@@ -27,7 +27,7 @@ void kv_mem_free(struct kv_mem *m, void *p, size_t n)
 
 static size_t kv_item_alloc_size(const struct kv_item *it)
 {
-	return sizeof(*it) + kv_item_lock_len(it) + it->key_len + it->value_len;
+	return sizeof(*it) + kv_item_data_len(it);
 }
 
 struct kv_item *kv_item_new(struct kv_mem *m, const struct kv_item_spec *spec)

@@ -76,6 +76,12 @@ static inline size_t kv_item_lock_len(const struct kv_item *it)
 	return it->has_lock ? sizeof(struct kv_lock_part) : 0;
 }
 
+/* Returns the size of the lock part, the key and the value together. */
+static inline size_t kv_item_data_len(const struct kv_item *it)
+{
+	return kv_item_lock_len(it) + it->key_len + it->value_len;
+}
+
 static inline struct span kv_item_key(const struct kv_item *it)
 {
 	return (struct span){it->bytes + kv_item_lock_len(it), it->key_len};

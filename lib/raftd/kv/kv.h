@@ -41,6 +41,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "raftd/kv/command.h"
+#include "raftd/kv/long_result.h"
 #include "raftd/kv/result.h"
 
 /* Limits of command version 1. They must be the same on all nodes. */
@@ -77,12 +78,19 @@ struct kv_input {
 struct kv_output {
 	struct buf result; /* The encoded result; see raftd/kv/result.h. */
 	/*
+	 * After kv_enable_deferred_work(), a transaction that reads much data has its result here,
+	 * and `result` is empty.  Otherwise this is NULL.
+	 */
+	struct kv_long_result *long_result;
+	/*
 	 * The cookies of the triggered watches, as uint64_t values; see
 	 * kv_output_triggered_watch().
 	 */
 	struct buf due;
 };
 
+/* Empties the output, which releases the keys that a long result refers to. */
+void kv_output_clear(struct kv_output *out);
 void kv_output_done(struct kv_output *out);
 size_t kv_output_triggered_count(const struct kv_output *out);
 uint64_t kv_output_triggered_watch(const struct kv_output *out, size_t i);
@@ -129,10 +137,10 @@ int kv_run_deferred(struct kv *kv, size_t steps, struct err *e);
 
 /*
  * Runs a read-only transaction (kv_verb_is_read_only() holds for all its verbs) on the current
- * state, without a log entry, and appends its result.  Fails with EINVAL for any other command, or
- * with ENOMEM, which is not fatal here.
+ * state, without a log entry, and replaces the result in `out`.  Fails with EINVAL for any other
+ * command, or with ENOMEM, which is not fatal here.
  */
-int kv_query(struct kv *kv, const struct kv_command *c, struct buf *result, struct err *e);
+int kv_query(struct kv *kv, const struct kv_command *c, struct kv_output *out, struct err *e);
 
 /* ---- Reading; borrowed data is valid until the next apply or restore */
 

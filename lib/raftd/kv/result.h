@@ -37,6 +37,9 @@
  */
 #define KV_ONCE_RESULT_MAX (64u << 10)
 
+/* Encoded size of an entry that has a value, without its key, value and lock part. */
+#define KV_RESULT_ENTRY_FIXED 24
+
 /* Result codes.  The numbers are stored in snapshots and must never change. */
 enum kv_code {
 	KV_OK = 0,

@@ -158,10 +158,29 @@ void kv_expire(struct kv *kv);
 /* ---- Transactions (txn.c) */
 
 /*
- * Executes a transaction and appends its result.  Returns the result's code.  The caller must roll
- * back the state if that is not KV_OK.
+ * Executes a transaction and stores its result in `out`, which must be empty.  Returns the result's
+ * code.  The caller must roll back the state if that is not KV_OK.
  */
 uint8_t kv_txn_run(struct kv *kv, const struct kv_command *c, size_t result_max,
-                   struct buf *result);
+                   struct kv_output *out);
+
+/* ---- Reads that a transaction has not encoded (long_result.c) */
+
+struct kv_read_range {
+	struct tree tree;        /* An owned reference to the keys that the operation saw. */
+	struct tree_range range; /* The unread items.  It is not empty at first. */
+	uint32_t position;       /* Number of entries that precede the range in the result. */
+	uint8_t op;
+};
+
+struct kv_read_ranges {
+	struct kv_mem *mem;
+	unsigned count;
+	struct kv_read_range all[KV_OPS_MAX];
+};
+
+/* Moves the ranges into a new long result, whose header must already count their entries. */
+void kv_long_result_take_ranges(struct kv_long_result *l, struct kv_read_ranges *ranges);
+void kv_read_ranges_drop(struct kv_read_ranges *ranges);
 
 #endif

@@ -262,6 +262,25 @@ struct tree_range tree_prefix_range(const struct tree *t, struct span prefix)
 	                           count_items_before_prefix(t, prefix, 1)};
 }
 
+static uint64_t count_bytes_before_rank(const struct tree *t, uint64_t rank)
+{
+	struct tree_iter i;
+	uint64_t bytes = 0;
+
+	if (rank == t->count)
+		return t->root != NULL ? t->root->bytes : 0;
+	tree_seek_rank(&i, t, rank);
+	for (unsigned level = 0; level < i.height; level++)
+		for (unsigned pos = 0; pos < i.path[level].pos; pos++)
+			bytes += tree_slot_bytes(i.path[level].node, pos);
+	return bytes;
+}
+
+uint64_t tree_range_bytes(const struct tree *t, struct tree_range range)
+{
+	return count_bytes_before_rank(t, range.end) - count_bytes_before_rank(t, range.begin);
+}
+
 static void update_max_index(uint64_t *max, uint64_t v)
 {
 	if (v > *max)

@@ -6,9 +6,9 @@
  * unchanged (Rodeh, "B-trees, shadowing, and clones", ACM TOS 2008).  Unshared nodes are changed in
  * place.
  *
- * Each node stores the highest `modify` index and the number of items below it.  Finding the
- * highest index under a prefix, seeking an item by its rank, and removing a prefix therefore take
- * O(log n).
+ * Each node stores the highest `modify` index and the number and size of the items below it.
+ * Finding the highest index under a prefix, seeking an item by its rank, measuring a range and
+ * removing a prefix therefore take O(log n).
  *
  * If memory runs out, a change does nothing, an item that was to be inserted is dropped, and the
  * failure is recorded in struct kv_mem.  Neighboring nodes are merged when they fit into three
@@ -78,6 +78,8 @@ struct tree_range {
 };
 /* Returns the range of the items whose keys start with `prefix`. */
 struct tree_range tree_prefix_range(const struct tree *t, struct span prefix);
+/* Returns the sum of kv_item_data_len() over a range. */
+uint64_t tree_range_bytes(const struct tree *t, struct tree_range range);
 
 /*
  * Returns the highest `modify` index among the keys that start with `prefix`, or 0 if there are

@@ -20,6 +20,7 @@ static struct tree_node *new_tree_node(struct kv_mem *m, unsigned height)
 		n->height = (uint16_t)height;
 		n->max = 0;
 		n->items = 0;
+		n->bytes = 0;
 	}
 	return n;
 }
@@ -29,12 +30,14 @@ static uint64_t slot_max_index(const struct tree_node *n, unsigned pos)
 	return n->height > 0 ? n->slot[pos].node->max : n->slot[pos].item->modify;
 }
 
-/* Recomputes a node's highest index and item count from its slots. */
+/* Recomputes a node's highest index, item count and size from its slots. */
 static void recompute_node_totals(struct tree_node *n)
 {
 	n->max = 0;
 	n->items = 0;
+	n->bytes = 0;
 	for (unsigned i = 0; i < n->count; i++) {
+		n->bytes += tree_slot_bytes(n, i);
 		if (slot_max_index(n, i) > n->max)
 			n->max = slot_max_index(n, i);
 		if (n->height > 0)
@@ -83,6 +86,7 @@ static struct tree_node *unshare_tree_node(struct kv_mem *m, struct tree_node **
 	copy->count = n->count;
 	copy->max = n->max;
 	copy->items = n->items;
+	copy->bytes = n->bytes;
 	for (unsigned i = 0; i < n->count; i++)
 		if (n->height > 0)
 			n->slot[i].node->refs++;
@@ -146,6 +150,13 @@ static void update_ancestor_nodes(struct tree_path *w, unsigned level, uint64_t 
 	}
 }
 
+/* Updates the size of each node of the path after bytes were removed from or added to its end. */
+static void update_path_bytes(struct tree_path *w, uint64_t removed, uint64_t added)
+{
+	for (unsigned level = 0; level <= w->last; level++)
+		w->node[level]->bytes = w->node[level]->bytes - removed + added;
+}
+
 /* ---- Insertion */
 
 static void insert_slot(struct tree_node *n, unsigned pos, union tree_slot slot)
@@ -158,6 +169,7 @@ static void insert_slot(struct tree_node *n, unsigned pos, union tree_slot slot)
 		n->items += tree_node_item_count(slot.node);
 	}
 	n->count++;
+	n->bytes += tree_slot_bytes(n, pos);
 	if (slot_max_index(n, pos) > n->max)
 		n->max = slot_max_index(n, pos);
 }
@@ -218,7 +230,7 @@ static void insert_item_at_path(struct tree *t, struct tree_path *w, struct kv_i
 {
 	union tree_slot slot = {.item = it};
 	unsigned level = w->last;
-	uint64_t items;
+	uint64_t items, bytes;
 
 	for (unsigned i = 0; i < w->spares; i++, level--) {
 		struct tree_node *n = w->node[level];
@@ -247,10 +259,14 @@ static void insert_item_at_path(struct tree *t, struct tree_path *w, struct kv_i
 	 * counted.
 	 */
 	items = w->node[level]->items + 1;
+	bytes = w->node[level]->bytes + kv_item_data_len(it);
 	insert_slot(w->node[level], level == w->last ? w->pos[level] : w->pos[level] + 1, slot);
 	w->node[level]->items = items;
-	for (unsigned i = 0; i < level; i++)
+	w->node[level]->bytes = bytes;
+	for (unsigned i = 0; i < level; i++) {
 		w->node[i]->items++;
+		w->node[i]->bytes += kv_item_data_len(it);
+	}
 	update_node_max(w->node[level], 0, it->modify);
 	update_ancestor_nodes(w, level, 0, it->modify);
 }
@@ -281,6 +297,7 @@ struct kv_item *tree_put(struct kv_mem *m, struct tree *t, struct kv_item *it)
 		return NULL;
 	}
 	leaf->slot[w.pos[w.last]].item = it;
+	update_path_bytes(&w, kv_item_data_len(old), kv_item_data_len(it));
 	update_node_max(leaf, old->modify, it->modify);
 	update_ancestor_nodes(&w, w.last, old->modify, it->modify);
 	return old;
@@ -312,6 +329,7 @@ static void merge_with_neighbor(struct kv_mem *m, struct tree_node *parent, unsi
 	move_slots(left, left->count, right, 0, right->count);
 	left->count = (uint16_t)(left->count + right->count);
 	left->items += right->items;
+	left->bytes += right->bytes;
 	if (right->max > left->max)
 		left->max = right->max;
 	kv_mem_free(m, right, tree_node_size(right->height));
@@ -375,6 +393,7 @@ struct kv_item *tree_remove(struct kv_mem *m, struct tree *t, struct span key)
 	remove_slot(w.node[w.last], w.pos[w.last]);
 	for (unsigned level = 0; level < w.last; level++)
 		w.node[level]->items--;
+	update_path_bytes(&w, kv_item_data_len(it), 0);
 	t->count--;
 	rebalance_after_removal(m, &w, it->modify);
 	collapse_tree_root(m, t);
@@ -382,14 +401,16 @@ struct kv_item *tree_remove(struct kv_mem *m, struct tree *t, struct span key)
 }
 
 /*
- * Drops the slots from `from` up to, but not including, `to`.  Returns the number of items that
- * they held.
+ * Drops the slots of the path's last node from `from` up to, but not including, `to`.  Returns the
+ * number of items that they held.
  */
-static uint64_t drop_slots(struct kv_mem *m, struct tree_node *n, unsigned from, unsigned to)
+static uint64_t drop_slots(struct kv_mem *m, struct tree_path *w, unsigned from, unsigned to)
 {
+	struct tree_node *n = w->node[w->last];
 	uint64_t removed = 0;
 
 	for (unsigned i = from; i < to; i++) {
+		update_path_bytes(w, tree_slot_bytes(n, i), 0);
 		removed += n->height > 0 ? tree_node_item_count(n->slot[i].node) : 1;
 		if (n->height > 0)
 			tree_drop_node(m, n->slot[i].node);
@@ -431,7 +452,7 @@ static uint64_t drop_prefix_subtrees(struct kv_mem *m, struct tree_path *w, stru
 		}
 		if (from < to) {
 			w->last = level;
-			return drop_slots(m, n, from, to);
+			return drop_slots(m, w, from, to);
 		}
 		all = next;
 	}
@@ -463,6 +484,7 @@ static bool tree_node_is_valid(const struct tree_node *n, bool is_root)
 {
 	uint64_t max = 0;
 	uint64_t items = 0;
+	uint64_t bytes = 0;
 
 	if (n->refs == 0 || n->count > TREE_FAN || n->count < (is_root && n->height > 0 ? 2 : 1))
 		return false;
@@ -472,9 +494,10 @@ static bool tree_node_is_valid(const struct tree_node *n, bool is_root)
 			return false;
 		if (slot_max_index(n, i) > max)
 			max = slot_max_index(n, i);
+		bytes += tree_slot_bytes(n, i);
 		items += n->height > 0 ? tree_node_item_count(n->slot[i].node) : 1;
 	}
-	return max == n->max && items == tree_node_item_count(n);
+	return max == n->max && items == tree_node_item_count(n) && bytes == n->bytes;
 }
 
 bool tree_check(const struct tree *t)

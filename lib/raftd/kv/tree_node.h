@@ -27,6 +27,7 @@ struct tree_node {
 	union tree_slot slot[TREE_FAN];
 	/* Number of items in an inner node's subtree.  A leaf uses `count` instead. */
 	uint64_t items;
+	uint64_t bytes; /* Sum of kv_item_data_len() in this subtree. */
 	/*
 	 * The smallest item of each child, borrowed from that child.  Leaves do not have this
 	 * array.
@@ -42,6 +43,11 @@ static inline size_t tree_node_size(unsigned height)
 static inline struct kv_item *tree_slot_first_item(const struct tree_node *n, unsigned pos)
 {
 	return n->height > 0 ? n->min[pos] : n->slot[pos].item;
+}
+
+static inline uint64_t tree_slot_bytes(const struct tree_node *n, unsigned pos)
+{
+	return n->height > 0 ? n->slot[pos].node->bytes : kv_item_data_len(n->slot[pos].item);
 }
 
 static inline uint64_t tree_node_item_count(const struct tree_node *n)

@@ -11,10 +11,11 @@
 struct txn_run {
 	struct kv *kv;
 	struct buf *out;
-	size_t begin; /* Offset in `out` at which the result starts. */
 	size_t max;
 	struct kv_result head;
 	struct buf errors;
+	struct kv_read_ranges ranges;
+	uint64_t range_bytes; /* Size that `ranges` would have if they were encoded. */
 	bool is_too_large;
 };
 
@@ -22,7 +23,40 @@ static void add_txn_result_entry(struct txn_run *r, const struct kv_entry *entry
 {
 	kv_result_put_entry(r->out, entry, (uint8_t)op);
 	r->head.entry_count++;
-	r->is_too_large = r->is_too_large || r->out->len - r->begin > r->max;
+	r->is_too_large = r->is_too_large || r->out->len + r->range_bytes > r->max;
+}
+
+static bool should_defer_read(const struct txn_run *r, uint64_t size)
+{
+	return r->kv->defers && size > 0 && r->out->len + size > KV_SHORT_RESULT_MAX;
+}
+
+/*
+ * Adds a range of keys to the result.  The computed size must equal the encoded size exactly,
+ * because all nodes of all versions must agree on whether the transaction fails with KV_TOO_LARGE.
+ */
+static void add_txn_result_range(struct txn_run *r, struct tree_range range, unsigned op)
+{
+	const struct tree *keys = &r->kv->s.t[T_ENTRY];
+	uint64_t count = range.end - range.begin;
+	uint64_t size = count * KV_RESULT_ENTRY_FIXED + tree_range_bytes(keys, range);
+	struct kv_entry entry;
+	struct tree_iter i;
+
+	r->is_too_large = r->out->len + r->range_bytes + size > r->max;
+	if (r->is_too_large)
+		return;
+	if (should_defer_read(r, size)) {
+		r->ranges.all[r->ranges.count++] = (struct kv_read_range){
+		    tree_retain(keys), range, r->head.entry_count, (uint8_t)op};
+		r->range_bytes += size;
+		r->head.entry_count += (uint32_t)count;
+		return;
+	}
+	for (tree_seek_rank(&i, keys, range.begin); count > 0; count--) {
+		kv_entry_from_item(tree_next(&i), &entry);
+		add_txn_result_entry(r, &entry, op);
+	}
 }
 
 static uint8_t run_txn_get(struct txn_run *r, const struct kv_op *op, unsigned n)
@@ -31,22 +65,11 @@ static uint8_t run_txn_get(struct txn_run *r, const struct kv_op *op, unsigned n
 
 	if (!kv_get(r->kv, op->key, &entry) && op->verb == KV_GET)
 		return KV_ABSENT;
-	add_txn_result_entry(r, &entry, n);
-	return KV_OK;
-}
+	if (should_defer_read(r, entry.value.len)) {
+		uint64_t rank = tree_prefix_range(&r->kv->s.t[T_ENTRY], op->key).begin;
 
-static uint8_t run_txn_get_tree(struct txn_run *r, struct span prefix, unsigned n)
-{
-	struct tree_iter i;
-	struct kv_item *it;
-
-	tree_seek(&i, &r->kv->s.t[T_ENTRY], prefix);
-	while (!r->is_too_large && (it = tree_next(&i)) != NULL) {
-		struct kv_entry entry;
-
-		if (!kv_begins_with(kv_item_key(it), prefix))
-			break;
-		kv_entry_from_item(it, &entry);
+		add_txn_result_range(r, (struct tree_range){rank, rank + 1}, n);
+	} else {
 		add_txn_result_entry(r, &entry, n);
 	}
 	return KV_OK;
@@ -100,7 +123,7 @@ static void run_txn_op(struct txn_run *r, const struct kv_op *op, unsigned n)
 	else if (op->verb == KV_GET || op->verb == KV_GET_OR_EMPTY)
 		error.code = run_txn_get(r, op, n);
 	else if (op->verb == KV_GET_TREE)
-		error.code = run_txn_get_tree(r, op->key, n);
+		add_txn_result_range(r, tree_prefix_range(&r->kv->s.t[T_ENTRY], op->key), n);
 	else
 		error.code = run_txn_check(r, op, &error);
 	if (error.code == KV_OK)
@@ -109,9 +132,22 @@ static void run_txn_op(struct txn_run *r, const struct kv_op *op, unsigned n)
 	r->head.error_count++;
 }
 
-uint8_t kv_txn_run(struct kv *kv, const struct kv_command *c, size_t result_max, struct buf *result)
+static void make_result_long(struct txn_run *r, struct kv_output *out)
 {
-	struct txn_run r = {.kv = kv, .out = result, .begin = result->len, .max = result_max};
+	struct err e;
+
+	out->long_result = kv_long_result_new(&out->result, &e);
+	if (out->long_result != NULL)
+		kv_long_result_take_ranges(out->long_result, &r->ranges);
+	else
+		out->result.failed = true;
+}
+
+uint8_t kv_txn_run(struct kv *kv, const struct kv_command *c, size_t result_max,
+                   struct kv_output *out)
+{
+	struct buf *result = &out->result;
+	struct txn_run r = {.kv = kv, .out = result, .max = result_max, .ranges.mem = &kv->mem};
 
 	kv_result_put_header(result, &r.head);
 	for (unsigned i = 0; i < c->op_count && !r.is_too_large; i++)
@@ -122,13 +158,16 @@ uint8_t kv_txn_run(struct kv *kv, const struct kv_command *c, size_t result_max,
 		r.head.code = KV_TXN_FAILED;
 	if (r.head.code != KV_OK) {
 		r.head.entry_count = 0;
-		result->len = r.begin;
+		result->len = 0;
 		kv_result_put_header(result, &r.head);
 	}
 	if (r.head.code == KV_TXN_FAILED)
 		buf_add(result, r.errors.data, r.errors.len);
-	kv_result_set_header(result, r.begin, &r.head);
+	kv_result_set_header(result, 0, &r.head);
 	result->failed = result->failed || r.errors.failed;
+	if (r.head.code == KV_OK && r.ranges.count > 0)
+		make_result_long(&r, out);
+	kv_read_ranges_drop(&r.ranges);
 	buf_done(&r.errors);
 	return r.head.code;
 }

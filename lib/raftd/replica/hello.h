@@ -17,6 +17,7 @@
  *	X-Raftd-Start: 12 3f1c... 0     the sender's start count and incarnation (others.h)
  *	X-Raftd-Seen: 7 8ab0... 40517   the sender's record of the receiver
  *	X-Raftd-Offsets: 1              the sender supports raftd/kv/offset.h
+ *	X-Raftd-Result-Parts: 1         the sender accepts a long result in several frames
  *
  * The reply is 101 Switching Protocols, or 409 with the reason as text and possibly these headers:
  *
@@ -59,6 +60,7 @@ struct hello {
 	 * node always announces support.
 	 */
 	bool has_offsets;
+	bool has_result_parts; /* Likewise, set if the sender accepts a long result in parts. */
 	char address[HELLO_ADDRESS_MAX + 1];
 	char name[HELLO_NAME_MAX + 1];
 	/* The sender's start count and incarnation.  The count is 0 if they were not given. */

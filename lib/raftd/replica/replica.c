@@ -199,6 +199,7 @@ static int apply_committed(struct replica *r, struct err *e)
 		r->applied = entry->index;
 		r->since_bytes += entry->data.len;
 		r->cfg.hooks.applied(r->cfg.hooks.ctx, entry, &r->out);
+		kv_output_clear(&r->out);
 		if (should_pause_applying(r, entry))
 			return 0;
 	}

@@ -1,9 +1,10 @@
 #!/bin/bash
 # What a request for very much costs the others: three nodes with many keys, a small write every
-# 20 ms through a follower, and meanwhile a ?recurse, an export, a watch of the prefix, `del --all`
-# and a restore at the leader.  `make bench` runs it.
+# 20 ms through a follower, and meanwhile a ?recurse, an export, a watch of the prefix,
+# transactions with get-tree and delete-tree, `del --all` and a restore.  `make bench` runs it.
 #
 # KEYS=1000000   keys
+# ONLY=REGEX     only the cases with matching names
 # QUICK=1        a smoke run: 100,000 keys
 #
 # No time is asserted: the exit status is 0 unless something did not run.
@@ -40,6 +41,7 @@ term() { status_of a .Term; }
 beside() {
 	local name=$1 term writer
 	shift
+	[[ $name =~ ${ONLY-} ]] || return 0
 	term=$(term)
 	curl -s --rate 50/s -X PUT -d x -w '%{stderr}%{time_total}\n' \
 	    "http://$follower/v1/kv/small/[1-100000]" >/dev/null 2>slow &
@@ -65,6 +67,17 @@ watch_changes() {
 	kill $!
 }
 
+# txn ADDRESS STATUS VERB KEY...: runs a transaction, and fails unless the reply has that status.
+txn() {
+	local ops
+	printf -v ops '{"KV":{"Verb":"%s","Key":"%s"}},' "${@:3}"
+	[ "$(curl -sS -o /dev/null -w '%{http_code}' -X PUT -d "[${ops%,}]" \
+	    "http://$1/v1/txn")" = "$2" ]
+}
+# These prefixes have 300,000 keys, which nearly fill the largest possible result.
+trees=(get-tree many/00 get-tree many/01 get-tree many/02)
+too_many=(get-tree many/ get-tree many/ get-tree many/ get-tree many/)
+
 start_cluster 3 || die "no cluster"
 leads=${address[$(leader)]}
 follower=$(printf '%s\n' "${address[@]}" | grep -vxF "$leads" | head -n 1)
@@ -79,6 +92,12 @@ beside '?recurse' curl -sS "http://$leads/v1/kv/?recurse"
 beside export raftctl -s "http://$leads" export
 beside 'watch PREFIX/' watch_changes
 beside 'snapshot save' raftctl -s "http://$leads" snapshot save again
+beside get-tree txn "$leads" 200 "${trees[@]}"
+beside 'get-tree and set' txn "$leads" 200 "${trees[@]}" set one
+beside 'get-tree and set, follower' txn "$follower" 200 "${trees[@]}" set two
+((KEYS < 100000)) || beside 'get-tree, too large' txn "$leads" 500 "${too_many[@]}" set three
+beside 'delete-tree, rolled back' txn "$leads" 409 delete-tree many/ get absent
 beside 'del --all' raftctl -s "http://$leads" del --all
 beside 'snapshot restore' raftctl -s "http://$leads" snapshot restore backup
 beside 'restore over all' raftctl -s "http://$leads" snapshot restore backup
+beside 'delete-tree and set' txn "$leads" 200 delete-tree many/ set four

@@ -244,32 +244,31 @@ static void a_result_that_is_too_large_fails_the_transaction(void **state)
 static void a_query_reads_without_an_entry_in_the_log(void **state)
 {
 	struct kv_result result;
-	struct buf b = {0};
+	struct kv_output out = {0};
 	struct err e;
 
 	(void)state;
 	kv_run_set(&r, "a", "1");
 	add(KV_GET, "a");
 	add(KV_GET_TREE, "");
-	assert_int_equal(kv_query(r.kv, &c, &b, &e), 0);
-	assert_int_equal(kv_result_get(&result, (struct span){b.data, b.len}, &e), 0);
+	assert_int_equal(kv_query(r.kv, &c, &out, &e), 0);
+	assert_int_equal(kv_result_get(&result, buf_span(&out.result), &e), 0);
 	assert_int_equal(result.code, KV_OK);
 	assert_entries(&result, "0:a=1@1 1:a=1@1 ");
 	assert_int_equal(kv_applied_index(r.kv), 1);
-	b.len = 0;
 	add(KV_GET, "none");
-	assert_int_equal(kv_query(r.kv, &c, &b, &e), 0);
-	assert_int_equal(kv_result_get(&result, (struct span){b.data, b.len}, &e), 0);
+	assert_int_equal(kv_query(r.kv, &c, &out, &e), 0);
+	assert_int_equal(kv_result_get(&result, buf_span(&out.result), &e), 0);
 	assert_int_equal(result.code, KV_TXN_FAILED);
 	/* What writes is not for it. */
 	add(KV_SET, "b");
-	assert_int_equal(kv_query(r.kv, &c, &b, &e), -1);
+	assert_int_equal(kv_query(r.kv, &c, &out, &e), -1);
 	assert_int_equal(e.code, EINVAL);
 	c = (struct kv_command){.type = KV_TICK};
-	assert_int_equal(kv_query(r.kv, &c, &b, &e), -1);
+	assert_int_equal(kv_query(r.kv, &c, &out, &e), -1);
 	c = (struct kv_command){.type = KV_TXN, .has_once = true};
-	assert_int_equal(kv_query(r.kv, &c, &b, &e), -1);
-	buf_done(&b);
+	assert_int_equal(kv_query(r.kv, &c, &out, &e), -1);
+	kv_output_done(&out);
 }
 
 /* ---- The words. */
