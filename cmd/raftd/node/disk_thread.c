@@ -5,7 +5,15 @@
 #include <time.h>
 
 #include "os/clock.h"
-#include "os/file.h"
+#include "os/file_gradual.h"
+
+static _Thread_local bool is_snapshot_thread;
+
+int disk_thread_unlink(int dir, const char *name)
+{
+	return is_snapshot_thread ? file_unlink_gradually(&io_os, dir, name)
+	                          : io_os.unlinkat(dir, name);
+}
 
 /*
  * Reports the full disk and sleeps until the next retry.  Returns false if the thread must stop
@@ -55,6 +63,7 @@ static void *disk_thread_main(void *arg)
 {
 	struct disk_thread *t = arg;
 
+	is_snapshot_thread = t->which != REPLICA_LOG;
 	pthread_mutex_lock(&t->mutex);
 	while (!t->stop || t->state == DISK_THREAD_WORKING) {
 		int64_t began;

@@ -64,4 +64,10 @@ bool disk_thread_is_full(struct disk_thread *t, struct err *ret_why);
 /* Waits for the current job and stops the thread.  A job that waits for disk space is abandoned. */
 void disk_thread_stop(struct disk_thread *t);
 
+/*
+ * The unlinkat() for the replica's struct io.  The snapshot thread deletes files gradually, so that
+ * the log can be synced meanwhile.  Other threads delete at once, because requests wait for them.
+ */
+int disk_thread_unlink(int dir, const char *name);
+
 #endif

@@ -330,7 +330,7 @@ static int open_replica(struct raftd_node *n, struct buf *note, struct err *e)
 	             .heartbeat_ns = n->cfg.heartbeat_ns,
 	             .election_ns = n->cfg.election_ns,
 	             .trailing = (n->cfg.snapshot_entries + 9) / 10},
-	    .wal = {.io = &io_os,
+	    .wal = {.io = &n->io,
 	            .dir = n->dir,
 	            .mode = 0600,
 	            .pid = (uint64_t)uv_os_getpid(),
@@ -383,6 +383,8 @@ struct raftd_node *node_open(const struct raftd_node_config *cfg, struct buf *no
 		return NULL;
 	}
 	n->cfg = *cfg;
+	n->io = io_os;
+	n->io.unlinkat = disk_thread_unlink;
 	n->dir = -1;
 	n->timer_ns = UINT64_MAX;
 	if (open_log_dir(n, e) < 0 || open_replica(n, note, e) < 0) {

@@ -95,7 +95,8 @@ struct ticket_list {
 struct raftd_node {
 	struct raftd_node_config cfg;
 	struct replica *replica;
-	int dir; /* File descriptor of the log directory. */
+	struct io io; /* The replica's file operations. */
+	int dir;      /* File descriptor of the log directory. */
 	struct disk_thread threads[REPLICA_QUEUES];
 	/* Signalled by a disk thread when a job has finished or the disk is full. */
 	uv_async_t wake;

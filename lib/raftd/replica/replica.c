@@ -9,7 +9,7 @@
 
 #define SNAPSHOT_ENTRIES 100000
 #define SNAPSHOT_BYTES   ((uint64_t)64 << 20)
-#define PIECE_BYTES      ((uint32_t)1 << 20)
+#define PIECE_BYTES      ((uint32_t)256 << 10)
 
 /* Units of the state machine's deferred work to do per call.  This takes a millisecond or less. */
 #define SETTLE_STEPS 8000

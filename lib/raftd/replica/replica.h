@@ -101,7 +101,7 @@ struct replica_config {
 	 * selects 64 MiB).
 	 */
 	uint64_t snapshot_bytes;
-	uint32_t piece_bytes; /* Bytes of a snapshot that one job writes (0 selects 1 MiB). */
+	uint32_t piece_bytes; /* Bytes of a snapshot that one job writes (0 selects 256 KiB). */
 	struct replica_hooks hooks;
 };
 

@@ -23,8 +23,8 @@
 #define SNAPFILE_HEAD 4096u
 #define SNAPFILE_STEP (SNAPFILE_BLOCK + 4)
 
-/* A local snapshot is synced after this many blocks (2 MiB). */
-#define SNAPFILE_SYNC_EVERY 32u
+/* A local snapshot is synced after this many blocks (512 KiB). */
+#define SNAPFILE_SYNC_EVERY 8u
 
 /* Enough for a name such as "0000000000000001-0000000000000001.snap". */
 #define SNAPFILE_NAME_MAX 48

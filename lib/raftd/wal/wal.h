@@ -70,7 +70,7 @@
  * Minimum and maximum number of bytes of the next segment that a call of wal_prepare_next_segment()
  * writes.
  */
-#define WAL_PREPARE_SLICE ((size_t)1 << 20)
+#define WAL_PREPARE_SLICE ((size_t)256 << 10)
 #define WAL_PREPARE_MAX   ((size_t)8 << 20)
 
 /* Error codes besides errno values. */
