@@ -84,20 +84,24 @@ txn_body() {
 	echo "[${ops%,}]"
 }
 
+read_and_delete_tree() { # NODE
+	local url=http://${address[$1]}
+	raftctl -s "$url" import lines
+	answer GET '/v1/kv/k/?recurse' 200 |
+	    jq --indent 4 '{Results: map({KV: .}), Errors: null}' >want
+	answer PUT '/v1/txn?pretty' 200 -d "$(txn_body get-tree k/)" | cmp - want
+	[ "$(header Transfer-Encoding)" = chunked ]
+	[ "$(header X-Consul-KnownLeader)" = true ]
+	answer PUT /v1/txn 200 -d "$(txn_body get-tree k/ delete-tree k/ get-tree k/)" |
+	    jq --indent 4 . | cmp - want
+	answer GET '/v1/kv/k/?keys' 404
+}
+
 @test "every node streams a transaction's result that is larger than a frame" {
 	start_cluster 3 --election-timeout 4s
 	seq 1000 1999 | awk '{ printf "{\"key\":\"k/%d\",\"value\":\"%05000d\"}\n", $1, $1 }' >lines
 	for name in a b c; do
-		url=http://${address[$name]}
-		raftctl -s "$url" import lines
-		answer GET '/v1/kv/k/?recurse' 200 |
-		    jq --indent 4 '{Results: map({KV: .}), Errors: null}' >want
-		answer PUT '/v1/txn?pretty' 200 -d "$(txn_body get-tree k/)" | cmp - want
-		[ "$(header Transfer-Encoding)" = chunked ]
-		[ "$(header X-Consul-KnownLeader)" = true ]
-		answer PUT /v1/txn 200 -d "$(txn_body get-tree k/ delete-tree k/ get-tree k/)" |
-		    jq --indent 4 . | cmp - want
-		answer GET '/v1/kv/k/?keys' 404
+		read_and_delete_tree "$name"
 	done
 }
 
@@ -109,4 +113,14 @@ txn_body() {
 	curl -s -X PUT -d "$(txn_body "${reads[@]}" delete k)" "$url/v1/txn" | head -c 11 >start
 	[ "$(<start)" = '{"Results":' ]
 	answer GET /v1/kv/k 404
+}
+
+@test "a long list of sessions is streamed" {
+	start_raftd --name here
+	curl -sS -X PUT "$url/v1/session/create?n=[1-500]" | jq -r .ID | LC_ALL=C sort >want
+	for list in list 'list?pretty' node/here; do
+		answer GET "/v1/session/$list" 200 | jq -r '.[].ID' | cmp - want
+		[ "$(header Transfer-Encoding)" = chunked ]
+	done
+	[ "$(answer GET /v1/session/node/elsewhere 200)" = '[]' ]
 }

@@ -49,6 +49,32 @@ works_for_clients() {
 	each_old_in_soak upgrade_and_back
 }
 
+long_results_cross_versions() {
+	local name leads
+	with_old start_cluster 2
+	stop_node b
+	start_node b --listen "${address[b]}"
+	wait_for 60 has_leader "${address[b]}"
+	head -c 300000 /dev/zero >value
+	raftctl -s "http://${address[b]}" put k - <value
+	for leads in a b; do
+		[ "$(leader)" = "$leads" ] ||
+		    answer_of b POST /v1/operator/raft/transfer-leader 200
+		for name in a b; do
+			answer_of "$name" PUT /v1/txn 200 \
+			    -d '[{"KV":{"Verb":"get-tree","Key":"k"}},
+			        {"KV":{"Verb":"set","Key":"x"}}]' |
+			    jq -r '.Results[0].KV.Value' | base64 -d | cmp - value
+		done
+	done
+	raftd_teardown
+	raftd_setup
+}
+
+@test "a long result of a transaction reaches a follower of the other version" {
+	each_old_in_soak long_results_cross_versions
+}
+
 # The leader of the one version feeds members that the other one has: entries and snapshots.
 mixed_members_fail() {
 	with_old begin_cluster 3

@@ -8,32 +8,10 @@
 #include <string.h>
 
 #include "api_route.h"
-#include "base/json_out.h"
+#include "api_session_list.h"
 #include "os/rand.h"
 #include "raftd/consul/entry.h"
 #include "raftd/consul/session.h"
-#include "raftd/kv/offset.h"
-
-/*
- * Appends a session as JSON.  Unlike Consul, it adds "LeftMs", the time until the session expires
- * unless it is renewed.
- */
-static void put_session_json(struct buf *to, struct raftd_node *node, const struct kv_session *s)
-{
-	uint64_t now = raft_clock(node_raft(node), node_now());
-
-	struct kv_offset offset = kv_offset_get(node_kv(node));
-	struct kv_session shown = *s;
-
-	shown.create = kv_offset_to_client(offset.index, s->create);
-	shown.modify = kv_offset_to_client(offset.index, s->modify);
-	consul_session_put(to, &shown);
-	if (s->expires_ns == UINT64_MAX || to->len == 0)
-		return;
-	to->len--; /* Remove the closing brace in order to add a field. */
-	json_add_u64(to, "LeftMs", s->expires_ns > now ? (s->expires_ns - now) / 1000000 : 0);
-	buf_add_char(to, '}');
-}
 
 /* ---- Proposing session commands and replying with their results */
 
@@ -78,7 +56,7 @@ static void send_session_renewed(const struct api_request *r, const unsigned cha
 		return;
 	}
 	buf_add_char(&json, '[');
-	put_session_json(&json, raftd_api_of(r)->node, &s);
+	api_put_session(&json, raftd_api_of(r)->node, &s);
 	buf_add_char(&json, ']');
 	api_reply_json_buf(r, 200, 0, &json);
 }
@@ -242,28 +220,9 @@ struct session_read {
 	 * matches no session.
 	 */
 	unsigned char id[ID_LEN];
-	bool by_node; /* Lists only the sessions of the node whose name is in read.room. */
 };
 
-static void put_matching_sessions(struct buf *to, const struct session_read *l)
-{
-	struct kv *kv = node_kv(raftd_api_of(&l->request)->node);
-	struct kv_session s;
-	const unsigned char *after = NULL;
-	unsigned char last[ID_LEN];
-
-	while (kv_session_next(kv, after, &s)) {
-		memcpy(last, s.spec.id, ID_LEN);
-		after = last;
-		if (l->by_node && !span_is(s.spec.node, buf_span(&l->read.room)))
-			continue;
-		if (to->len > 1)
-			buf_add_char(to, ',');
-		put_session_json(to, raftd_api_of(&l->request)->node, &s);
-	}
-}
-
-static void send_session_list(struct api_read *read)
+static void send_session_info(struct api_read *read)
 {
 	struct session_read *l = (struct session_read *)(void *)read;
 	struct api_request r = l->request;
@@ -273,11 +232,9 @@ static void send_session_list(struct api_read *read)
 	struct kv_session s;
 
 	buf_add_char(&json, '[');
-	if (read->watch.kind == KV_WATCH_SESSIONS) {
-		put_matching_sessions(&json, l);
-	} else if (kv_session_get(kv, l->id, &s)) {
+	if (kv_session_get(kv, l->id, &s)) {
 		index = s.modify;
-		put_session_json(&json, raftd_api_of(&r)->node, &s);
+		api_put_session(&json, raftd_api_of(&r)->node, &s);
 	}
 	buf_add_char(&json, ']');
 	api_wait_end(&read->wait);
@@ -292,7 +249,7 @@ static struct session_read *new_session_read(const struct api_request *r, enum k
 		return NULL;
 	l->request = *r;
 	l->read.watch = (struct kv_watch_spec){.kind = kind, .key = {(const char *)l->id, ID_LEN}};
-	l->read.reply = send_session_list;
+	l->read.reply = kind == KV_WATCH_SESSIONS ? api_reply_session_list : send_session_info;
 	return l;
 }
 
@@ -327,7 +284,6 @@ static void serve_sessions_of_node(const struct api_request *r)
 	l = new_session_read(r, KV_WATCH_SESSIONS);
 	if (l == NULL)
 		return;
-	l->by_node = true;
 	if (http_percent_decode(&l->read.room, r->rest, false, &e) < 0)
 		api_reply_text(api_wait_end(&l->read.wait), 400, "invalid URL escape");
 	else

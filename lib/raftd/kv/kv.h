@@ -195,6 +195,9 @@ bool kv_session_get(const struct kv *kv, const unsigned char id[ID_LEN], struct 
  */
 bool kv_session_next(const struct kv *kv, const unsigned char after[ID_LEN],
                      struct kv_session *ret);
+/* Work like kv_scan() and kv_cursor_next(), but iterate over all sessions in the order of ids. */
+void kv_scan_sessions(struct kv *kv, struct kv_cursor *c);
+bool kv_cursor_next_session(struct kv_cursor *c, struct kv_session *ret);
 
 /* ---- Watches, which are local to this node and not part of snapshots */
 

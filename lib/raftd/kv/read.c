@@ -184,6 +184,21 @@ bool kv_session_next(const struct kv *kv, const unsigned char after[ID_LEN], str
 	return it != NULL && kv_session_from_item(it, ret);
 }
 
+void kv_scan_sessions(struct kv *kv, struct kv_cursor *cursor)
+{
+	struct range_cursor *c = (struct range_cursor *)(void *)cursor->opaque;
+
+	*c = (struct range_cursor){.kv = kv, .tree = tree_retain(&kv->s.t[T_SESSION])};
+	tree_seek_rank(&c->i, &c->tree, 0);
+}
+
+bool kv_cursor_next_session(struct kv_cursor *cursor, struct kv_session *ret)
+{
+	struct kv_item *it = tree_next(&((struct range_cursor *)(void *)cursor->opaque)->i);
+
+	return it != NULL && kv_session_from_item(it, ret);
+}
+
 /* ---- Hash and statistics */
 
 uint64_t kv_hash(struct kv *kv)

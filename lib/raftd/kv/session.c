@@ -136,7 +136,9 @@ void kv_held_remove_prefix(struct kv *kv, struct span prefix)
 		memcpy(bytes, kv_item_key(held).p, at.len);
 		if (!kv_begins_with(key, prefix))
 			continue;
-		kv_remove(kv, T_HELD, at);
+		/* Remove all of this session's keys with the prefix in one step. */
+		tree_remove_prefix(&kv->mem, &kv->s.t[T_HELD],
+		                   (struct span){bytes, ID_LEN + prefix.len});
 		tree_seek(&i, &kv->s.t[T_HELD], at);
 	}
 }

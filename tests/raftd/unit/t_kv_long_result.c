@@ -34,7 +34,7 @@ static void fill_store(struct kv_run *r)
 	}
 }
 
-static int begin(void **state)
+static int open_stores(void **state)
 {
 	(void)state;
 	fill_store(&eager);
@@ -44,7 +44,7 @@ static int begin(void **state)
 	return 0;
 }
 
-static int end(void **state)
+static int close_stores(void **state)
 {
 	(void)state;
 	kv_run_end(&eager);
@@ -139,7 +139,7 @@ static void the_limit_is_exact(void **state)
 
 int main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
+#define TEST(f) cmocka_unit_test_setup_teardown(f, open_stores, close_stores)
 	const struct CMUnitTest tests[] = {
 	    TEST(each_read_sees_the_state_at_its_position),
 	    TEST(a_failed_transaction_has_only_its_errors),
