@@ -28,6 +28,18 @@ int proc_child_reap(pid_t pid)
 }
 
 /*
+ * Returns true if a descriptor has its final number and no other descriptor will overwrite it.  It
+ * is then not copied: closing a copy of a lock file makes the kernel check all locks of the file.
+ */
+static bool is_fd_in_place(const struct proc_fd *fds, size_t index)
+{
+	for (size_t i = 0; i < index; i++)
+		if (fds[i].to == fds[index].to)
+			return false;
+	return fds[index].from == fds[index].to;
+}
+
+/*
  * Gives the child's descriptors their final numbers.  All are first copied above the highest
  * target, so that `from` and `to` may overlap.  *keep is moved out of the way, too.
  */
@@ -45,13 +57,18 @@ static int map_fds(const struct proc_fd *fds, size_t count, int *keep)
 		return -1;
 	*keep = kept;
 	for (size_t i = 0; i < count; i++) {
-		copies[i] = fcntl(fds[i].from, F_DUPFD_CLOEXEC, above);
+		copies[i] = is_fd_in_place(fds, i) ? fds[i].from
+		                                   : fcntl(fds[i].from, F_DUPFD_CLOEXEC, above);
 		if (copies[i] < 0)
 			return -1;
 	}
-	for (size_t i = 0; i < count; i++)
-		if (dup2(copies[i], fds[i].to) < 0) /* dup2() clears close-on-exec */
+	for (size_t i = 0; i < count; i++) {
+		const int to = fds[i].to;
+
+		/* Both calls clear close-on-exec. */
+		if ((copies[i] == to ? fcntl(to, F_SETFD, 0) : dup2(copies[i], to)) < 0)
 			return -1;
+	}
 	return 0;
 }
 
@@ -116,6 +133,20 @@ static _Noreturn void run_child(const struct proc *p, const struct proc_spec *sp
 	_exit(1);
 }
 
+struct child_arguments {
+	const struct proc *p;
+	const struct proc_spec *spec;
+	const char *const *env;
+	int fd;
+};
+
+static void run_spawned_child(const void *arg)
+{
+	const struct child_arguments *a = arg;
+
+	run_child(a->p, a->spec, a->env, a->fd);
+}
+
 /*
  * Forks the child, with vfork(2) if possible because that copies no memory.  vfork() blocks us
  * until the exec, so it is not used if Ctrl-Z can reach the child: the child could stop before the
@@ -124,9 +155,13 @@ static _Noreturn void run_child(const struct proc *p, const struct proc_spec *sp
 static pid_t fork_child(struct proc *p, const struct proc_spec *spec, const char *const *env,
                         int fd)
 {
+	const bool may_vfork = spec->own_group && spec->user == NULL;
 	pid_t pid;
 
-	if (spec->own_group && p->cgroup.dir < 0 && spec->user == NULL)
+	if (may_vfork && p->cgroup.dir >= 0)
+		return cgroup_spawn(&p->cgroup, run_spawned_child,
+		                    &(struct child_arguments){p, spec, env, fd});
+	if (may_vfork)
 		pid = vfork(); /* NOLINT(clang-analyzer-*): run_child() changes nothing of ours */
 	else
 		pid = cgroup_fork(&p->cgroup);

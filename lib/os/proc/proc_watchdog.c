@@ -120,12 +120,15 @@ static bool is_dismissed(void)
  * The exception is a wrapper that gives up on processes of another user: it waits for our exit, so
  * we give up, too.
  */
-static _Noreturn void stop_command_and_exit(const struct proc_descendants *r,
+static _Noreturn void stop_command_and_exit(struct proc_descendants *r, struct cgroup *cgroup,
                                             const struct proc_spec *spec, int64_t kill_ns,
                                             const int *pipes)
 {
 	const int signal = spec->stop_signal != 0 ? spec->stop_signal : SIGTERM;
 
+	/* The control group was created after our fork, and is not needed before this point. */
+	cgroup_reopen(cgroup);
+	r->cgroup = cgroup->dir >= 0 ? cgroup : NULL;
 	if (clock_boot_ns() < kill_ns) {
 		proc_descendants_signal(r, signal);
 		proc_descendants_signal(r, SIGCONT);
@@ -141,19 +144,15 @@ static _Noreturn void stop_command_and_exit(const struct proc_descendants *r,
 }
 
 /*
- * Records the command that has just started, and opens its control group, which was created after
- * our fork.  The wrapper may have made us a process group leader, and setsid() fails for a leader,
- * so we first move to the command's group.
+ * Records the command that has just started.  The wrapper may have made us a process group leader,
+ * and setsid() fails for a leader, so we first move to the command's group.
  */
-static void record_watched_command(struct proc_descendants *r, const struct watchdog_message *w,
-                                   struct cgroup *cgroup)
+static void record_watched_command(struct proc_descendants *r, const struct watchdog_message *w)
 {
 	struct err ignored;
 
 	if (setpgid(0, w->pid) == 0)
 		setsid();
-	cgroup_reopen(cgroup);
-	r->cgroup = cgroup->dir >= 0 ? cgroup : NULL;
 	r->pid = w->pid;
 	r->pidfd = w->type == ATTACHED ? wait_open_pid(r->pid, &ignored) : 0;
 	if (r->pidfd < 0) /* the command has ended already */
@@ -197,14 +196,15 @@ static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, p
 			continue;
 		}
 		if (fds[0].revents == 0)
-			stop_command_and_exit(&r, spec, kill_ns, NULL);
+			stop_command_and_exit(&r, cgroup, spec, kill_ns, NULL);
 		if (!receive_message(0, &w)) {
 			int64_t soon_ns = clock_boot_ns() + grace_ns;
 
 			if (r.pid == 0)
 				_exit(0); /* no command was ever started */
 			reopen_pipes(spec->output_pipes, O_RDONLY | O_NONBLOCK);
-			stop_command_and_exit(&r, spec, soon_ns < kill_ns ? soon_ns : kill_ns,
+			stop_command_and_exit(&r, cgroup, spec,
+			                      soon_ns < kill_ns ? soon_ns : kill_ns,
 			                      spec->output_pipes);
 		}
 		if (w.type == GOODBYE)
@@ -212,7 +212,7 @@ static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, p
 		if (w.type == RELEASE)
 			return;
 		if (w.type == COMMAND || w.type == ATTACHED)
-			record_watched_command(&r, &w, cgroup);
+			record_watched_command(&r, &w);
 		if (r.pid != 0 && spec->lease_fd != 0)
 			fds[2].fd = spec->lease_fd;
 		if (w.stop_ns == 0)
