@@ -124,7 +124,7 @@ static bool waiters_reach_limit(const struct bulkhead_place *p)
 	struct err ignored;
 	int n = 0;
 
-	if (p->b->queue_max != UINT32_MAX)
+	if (p->b->queue_max != UINT32_MAX && lock_may_have_waiters(p->lock, p->b->queue_max))
 		n = lock_waiters(p->lock, &lines, chain_request_deadline_ns(p->c), &ignored);
 	buf_done(&lines);
 	return n >= 0 && (uint32_t)n >= p->b->queue_max;

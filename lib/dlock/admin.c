@@ -9,6 +9,11 @@ int lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct er
 	return l->store->waiters(l, ret, deadline_ns, e);
 }
 
+bool lock_may_have_waiters(struct lock *l, uint32_t count)
+{
+	return l->store->may_have_waiters == NULL || l->store->may_have_waiters(l, count);
+}
+
 int lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
 	if (l->store->list == NULL)

@@ -24,6 +24,12 @@
  */
 int lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 
+/*
+ * Returns false if lock_waiters() would certainly list fewer than `count` waiters.  It reads no
+ * waiter, so it is fast even if the queue is long.
+ */
+bool lock_may_have_waiters(struct lock *l, uint32_t count);
+
 /* Lists the holders of all locks in the format of lock_holders(), in no particular order. */
 int lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 

@@ -55,6 +55,7 @@ struct lock_store {
 	int (*write_runs)(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e);
 
 	int (*waiters)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+	bool (*may_have_waiters)(struct lock *l, uint32_t count);
 	int (*list)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 	int (*watch)(struct lock *l, int64_t deadline_ns, struct err *e);
 	int (*force_release)(struct lock *l, struct span record, int64_t deadline_ns,

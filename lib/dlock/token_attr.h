@@ -17,7 +17,7 @@ uint64_t token_attr_get(int fd);
 
 /*
  * Stores the token in an extended attribute and removes the attributes of other tokens.  The file
- * must be locked, and the token must already be durable in the file's contents.
+ * must be locked, and the token or a greater number must already be durable in its contents.
  */
 void token_attr_set(int fd, uint64_t token);
 

@@ -502,6 +502,13 @@ bool file_is_locked(int fd, off_t byte)
 	return file_find_locked(fd, byte, byte + 1) >= 0;
 }
 
+bool file_is_locked_exclusively(int fd, off_t byte)
+{
+	struct flock l = {.l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = byte, .l_len = 1};
+
+	return fcntl(fd, F_OFD_GETLK, &l) == 0 && l.l_type != F_UNLCK;
+}
+
 void file_unlock(int fd, off_t byte)
 {
 	(void)lock_retrying_eintr(fd, F_OFD_SETLK, F_UNLCK, byte);

@@ -255,6 +255,8 @@ int file_try_lock(int fd, off_t byte, enum file_lock kind, struct err *e);
  * works with any access mode.
  */
 bool file_is_locked(int fd, off_t byte);
+/* Like file_is_locked(), but ignores shared locks. */
+bool file_is_locked_exclusively(int fd, off_t byte);
 
 /*
  * Returns the offset of some locked byte in [from, to), not necessarily the first, or -1 if no byte

@@ -46,6 +46,7 @@ bystander() {
 	cat >script <<-'END'
 		eval "$(dlock hold job --pid $$ || echo exit 75)"
 		dd if=other/job.lock of=locks/job.lock bs=4096 count=2 conv=notrunc status=none
+		dd if=other/job.lock of=locks/job.lock bs=4k skip=3 seek=3 conv=notrunc status=none
 		dlock --store locks release job
 		echo "status $?"
 		dlock assert job && echo held

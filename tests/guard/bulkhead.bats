@@ -84,6 +84,47 @@ waiting() { [ "$(dlock who "$1" | grep -c ^waits)" -eq "$2" ]; }
 	[ "$(paste -sd ' ' order)" = "1 2 3" ]
 }
 
+@test "a waiter joins a long queue without checking every other waiter" {
+	local i pids=()
+	strace -o /dev/null true || skip "by design: strace cannot be used here"
+	hold disk 1 gate
+	for ((i = 0; i < 100; i++)); do
+		bulkhead -N disk -j 1 -- true 3>&- &
+		started $!
+		pids+=($!)
+	done
+	wait_for 120 waiting disk 100
+	# LeakSanitizer does not work in a traced process.
+	ASAN_OPTIONS=detect_leaks=0 strace -o calls -e fcntl \
+	    bulkhead -N disk -j 1 --queue 200 -- true 3>&- &
+	started $!
+	pids+=($!)
+	wait_for 60 waiting disk 101
+	[ "$(grep -c F_OFD_ calls)" -lt 100 ]
+	run -75 bulkhead -N disk -j 1 --queue 101 -- true
+	echo >gate
+	wait "${pids[@]}"
+}
+
+@test "the order is kept when waiters are killed or stopped" {
+	local i pids=()
+	hold disk 1 gate
+	for i in 1 2 3 4 5 6; do
+		bulkhead -N disk -j 1 -- sh -c "echo $i >>order" 3>&- &
+		started $!
+		pids[i]=$!
+		wait_for 60 waiting disk $i
+	done
+	kill -KILL "${pids[1]}" "${pids[3]}"
+	kill -STOP "${pids[4]}" "${pids[5]}"
+	echo >gate
+	wait "${pids[2]}"
+	kill -KILL "${pids[4]}"
+	kill -CONT "${pids[5]}"
+	wait "${pids[5]}" "${pids[6]}"
+	[ "$(xargs <order)" = '2 5 6' ]
+}
+
 @test "a place is free when the last descendant has ended, also when bulkhead was killed" {
 	mkfifo go
 	bulkhead -N disk -j 1 -- sh -c 'sh -c "touch ready; read -r _ <go" &' 3>&-

@@ -9,6 +9,7 @@ setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 teardown() {
 	touch stop
 	dlock_teardown
+	[ -z "${disk-}" ] || ! mountpoint -q "$disk" || umount "$disk"
 }
 
 # take_turns WHOSE OPTION...: again and again, until there is a file stop.  Two inside at once are
@@ -67,6 +68,63 @@ excludes() {
 	store="file" DLOCK_STORE=$PWD/locks
 	export DLOCK_STORE
 	each_old excludes
+}
+
+log_token() { dlock --store "$locks" "$@" job printenv DLOCK_TOKEN >>tokens; }
+
+shares_tokens() {
+	local option
+	local locks=$PWD/locks
+	for option in -x -s; do
+		log_token $option
+		log_token $option
+		log_token $option
+		with_old log_token $option
+	done
+	log_token
+	log_token
+	# A released dlock must recognize a holder whose token is from a reserved range.
+	DLOCK_STORE=$locks dlock job \
+	    sh -c 'echo $DLOCK_TOKEN >>tokens; "$0" -n job printenv DLOCK_TOKEN >inner' \
+	    "$released/$release/bin/dlock"
+	[ "$(<inner)" = "$(tail -n 1 tokens)" ]
+	log_token
+	sort -c -n -u tokens
+}
+
+@test "tokens in a directory increase when released and current dlock take turns" {
+	each_old shares_tokens
+}
+
+# A copy of the device of a mounted file system lacks the unsynced writes, as after a power loss.
+cut_power() {
+	cp --sparse=always image crashed
+	umount "$disk"
+	mv crashed image
+	mount -o loop image "$disk"
+}
+
+survives_power_loss() {
+	local first i
+	disk=$PWD/disk
+	mkdir "$disk"
+	truncate -s 16M image
+	mkfs.ext4 -q image || skip "by design: no mkfs.ext4 here"
+	mount -o loop image "$disk" || skip "by design: no loop devices here"
+	local locks=$disk/locks
+	for first in with_old ''; do
+		for i in 1 2 3; do log_token; done
+		sync "$locks/job.lock" # The disk now has a grant that will be out of date.
+		for i in 1 2 3; do log_token; done
+		cut_power
+		$first log_token
+	done
+	umount "$disk"
+	sort -c -n -u tokens
+}
+
+@test "tokens increase whichever version runs first after a power loss" {
+	each_old survives_power_loss
 }
 
 excludes_in_old_raftd() {

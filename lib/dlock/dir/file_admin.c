@@ -15,6 +15,7 @@
 
 #include "base/count.h"
 #include "dlock/dir/file_identity.h"
+#include "dlock/dir/file_token.h"
 #include "dlock/replaced.h"
 #include "os/clock.h"
 #include "os/untrusted.h"
@@ -27,6 +28,36 @@
 #define RECHECKS    9
 #define EVENTS_SIZE 4096
 
+/*
+ * The grant slot is the best source for an exclusive holder, because the list of shared holders is
+ * a separate file that may have been replaced.  The token slots are the last resort, because they
+ * may contain the limit of a range.
+ */
+static int list_current_holders(struct dir_lock *f, struct buf *ret, struct err *e)
+{
+	char bytes[SLOT_SIZE];
+	struct file_grant grant;
+	struct err slot_error;
+	const bool has_slots = dir_lock_read_slots(f, &slot_error) == 0;
+	const bool has_grant = has_slots && dir_lock_read_grant(f, bytes, &grant);
+
+	if (!has_grant || !file_is_locked_exclusively(f->lock.fd, LOCK_BYTE)) {
+		const int n = file_presence_list(PRESENCE_SHARES, f, ret, e);
+
+		if (n != 0)
+			return n;
+	}
+	if (!has_slots) {
+		*e = slot_error;
+		return -1;
+	}
+	if (has_grant)
+		lock_format_holder(ret, grant.token, -1, grant.holder);
+	else
+		lock_format_holder(ret, f->last_token, -1, f->holder);
+	return buf_ok(ret, e) < 0 ? -1 : 1;
+}
+
 int dir_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
 	struct dir_lock *f = (struct dir_lock *)l;
@@ -37,13 +68,7 @@ int dir_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struc
 		return n;
 	if (!file_is_locked(l->fd, LOCK_BYTE))
 		return 0;
-	n = file_presence_list(PRESENCE_SHARES, f, ret, e);
-	if (n != 0)
-		return n;
-	if (dir_lock_read_slots(f, e) < 0)
-		return -1;
-	lock_format_holder(ret, f->last_token, -1, f->holder);
-	return buf_ok(ret, e) < 0 ? -1 : 1;
+	return list_current_holders(f, ret, e);
 }
 
 int dir_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
@@ -56,6 +81,11 @@ int dir_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struc
 	if (n <= 0)
 		return n;
 	return file_presence_list(PRESENCE_WAITS, f, ret, e);
+}
+
+bool dir_lock_may_have_waiters(struct lock *l, uint32_t count)
+{
+	return l->fd < 0 || file_presence_may_reach(PRESENCE_WAITS, l->fd, count);
 }
 
 /* ---- Listing all locks */

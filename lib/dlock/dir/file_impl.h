@@ -47,9 +47,9 @@ struct dir_lock {
 	int64_t poll_since_ns; /* When we started to poll for a free seat, or 0 if we have not. */
 	char name[FILE_NAME_SIZE];
 	char bytes[FILE_SIZE];  /* Contents of both slots when they were last read. */
-	unsigned newest_slot;   /* Index of the slot that records the latest grant. */
+	unsigned newest_slot;   /* Index of the slot that has the greater number. */
 	uint64_t last_token;    /* Upper bound of the fencing tokens that have been issued. */
-	uint64_t written_token; /* The fencing token that we wrote last. */
+	uint64_t written_token; /* The number that we last wrote to a token slot. */
 	bool needs_sync;        /* Our token is in the other slot, but may not be on disk yet. */
 	/*
 	 * The file's identity slot or second name is missing or out of date; see
@@ -67,6 +67,12 @@ struct dir_lock {
 	unsigned rechecks_left;
 };
 
+/* Returns true if other processes can hold the lock together with us. */
+static inline bool dir_lock_is_shared(const struct dir_lock *f)
+{
+	return f->lock.options.shared || f->lock.options.seats > 0;
+}
+
 void dir_lock_file_name(char to[FILE_NAME_SIZE], const char *name);
 
 /* Builds the name of a file that belongs to the lock, by replacing FILE_SUFFIX with `suffix`. */
@@ -80,12 +86,10 @@ int dir_lock_open_existing(struct dir_lock *f, struct err *e);
 /* Opens the lock file, creating it and its directory if necessary. */
 int dir_lock_open_or_create(struct dir_lock *f, struct err *e);
 
-/* Reads both slots of the lock file, and sets f->newest_slot, f->last_token and f->holder. */
-int dir_lock_read_slots(struct dir_lock *f, struct err *e);
-
 /* These functions implement the operations of struct lock_store (dlock/store.h) for a directory. */
 int dir_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int dir_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+bool dir_lock_may_have_waiters(struct lock *l, uint32_t count);
 int dir_lock_list_all(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int dir_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e);
 int dir_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);

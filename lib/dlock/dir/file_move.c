@@ -6,7 +6,7 @@
 
 #include "base/json.h"
 #include "dlock/dir/file_floor.h"
-#include "dlock/dir/file_impl.h"
+#include "dlock/dir/file_token.h"
 #include "os/clock.h"
 
 static bool has_file_suffix(const char *file, const char *suffix)

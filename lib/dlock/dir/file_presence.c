@@ -2,9 +2,13 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/xattr.h>
 
 #include "dlock/dir/file_impl.h"
 #include "os/tmpfiles.h"
+
+/* An optional extended attribute of a list, with the page after the one that was taken last. */
+#define HINT_NAME "user.shoal.next-page"
 
 static const char *const suffixes[] = {".waits", ".shares"};
 
@@ -51,26 +55,78 @@ static bool claim_presence_file(const struct dir_lock *f, int fd)
 	return true;
 }
 
+static bool try_lock_page(enum presence_kind kind, int lock_fd, int page)
+{
+	const off_t byte = presence_lock_byte(kind, page);
+	struct err ignored;
+
+	return file_try_lock(lock_fd, byte, FILE_LOCK_EXCLUSIVE, &ignored) == 1;
+}
+
+/* Bisects for a free page that follows a used page.  Returns PRESENCE_MAX if it finds none. */
+static int find_free_page(enum presence_kind kind, int lock_fd)
+{
+	int used = 0;
+	int unused = 1;
+
+	while (unused < PRESENCE_MAX && file_is_locked(lock_fd, presence_lock_byte(kind, unused))) {
+		used = unused;
+		unused *= 2;
+	}
+	while (unused - used > 1) {
+		const int middle = (used + unused) / 2;
+
+		if (file_is_locked(lock_fd, presence_lock_byte(kind, middle)))
+			used = middle;
+		else
+			unused = middle;
+	}
+	return unused;
+}
+
+/*
+ * Locks a free page of the list `fd` and returns its index, or -1 if all pages are in use.  Each
+ * attempt makes the kernel walk through all locks of the file, so trying the pages in turn is the
+ * last resort.  The hint is ignored if the middle of the list is free, to keep the file short.
+ */
+static int lock_free_page(enum presence_kind kind, int lock_fd, int fd)
+{
+	uint16_t hint;
+	int first;
+
+	if (try_lock_page(kind, lock_fd, 0))
+		return 0;
+	if (fgetxattr(fd, HINT_NAME, &hint, sizeof(hint)) == sizeof(hint) && hint < PRESENCE_MAX &&
+	    file_is_locked(lock_fd, presence_lock_byte(kind, hint / 2)) &&
+	    try_lock_page(kind, lock_fd, hint))
+		return hint;
+	first = find_free_page(kind, lock_fd);
+	for (int i = first; i < first + PRESENCE_MAX; i++)
+		if (try_lock_page(kind, lock_fd, i % PRESENCE_MAX))
+			return i % PRESENCE_MAX;
+	return -1;
+}
+
 void file_presence_add(struct file_presence *c, const struct dir_lock *f, uint64_t number)
 {
 	char bytes[SLOT_SIZE];
 	struct err ignored;
-	int page = 0;
 	int fd;
 
 	if (c->page >= 0)
 		return;
-	while (page < PRESENCE_MAX && file_try_lock(f->lock.fd, presence_lock_byte(c->kind, page),
-	                                            FILE_LOCK_EXCLUSIVE, &ignored) != 1)
-		page++;
-	if (page == PRESENCE_MAX)
-		return;
-	c->page = page;
 	slot_encode(bytes, number, f->lock.options.holder);
 	fd = open_presence_file(c->kind, f, O_RDWR | O_CREAT, &ignored);
-	if (fd < 0 || !claim_presence_file(f, fd) ||
-	    file_write_all(f->io, fd, bytes, SLOT_SIZE, (off_t)page * SLOT_SIZE, &ignored) < 0)
+	if (fd >= 0 && claim_presence_file(f, fd))
+		c->page = lock_free_page(c->kind, f->lock.fd, fd);
+	if (c->page >= 0 &&
+	    file_write_all(f->io, fd, bytes, SLOT_SIZE, (off_t)c->page * SLOT_SIZE, &ignored) < 0)
 		file_presence_remove(c, f->lock.fd);
+	if (c->page > 0) {
+		const uint16_t hint = (uint16_t)(c->page + 1);
+
+		(void)fsetxattr(fd, HINT_NAME, &hint, sizeof(hint), 0);
+	}
 	file_close(f->io, fd);
 }
 
@@ -79,6 +135,14 @@ void file_presence_remove(struct file_presence *c, int lock_fd)
 	if (c->page >= 0)
 		file_unlock(lock_fd, presence_lock_byte(c->kind, c->page));
 	c->page = -1;
+}
+
+bool file_presence_may_reach(enum presence_kind kind, int lock_fd, uint32_t count)
+{
+	if (count == 0 || count > PRESENCE_MAX)
+		return count == 0;
+	return file_find_locked(lock_fd, presence_lock_byte(kind, (int)count - 1),
+	                        presence_lock_byte(kind, PRESENCE_MAX)) >= 0;
 }
 
 static int compare_presence_pages(const void *a, const void *b)

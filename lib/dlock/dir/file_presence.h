@@ -5,7 +5,7 @@
  * dlock/dir/file_slot.h.  A page is valid while its process keeps the corresponding byte of
  * NAME.lock locked, through the descriptor with which it waits for or holds the lock.  When that
  * descriptor is closed, even by kill -9, the process disappears from the list and its page can be
- * reused.
+ * reused.  An exclusive holder whose token is from a reserved range is also listed in NAME.shares.
  *
  * The lists are for display only.  No lock depends on them, so nothing is synced, and a process is
  * not listed if the disk is full or all PRESENCE_MAX pages are in use.
@@ -13,6 +13,7 @@
 #ifndef SHOAL_DLOCK_DIR_FILE_PRESENCE_H
 #define SHOAL_DLOCK_DIR_FILE_PRESENCE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"
@@ -42,6 +43,9 @@ struct file_presence {
 void file_presence_add(struct file_presence *c, const struct dir_lock *f, uint64_t number);
 
 void file_presence_remove(struct file_presence *c, int lock_fd);
+
+/* Returns false if the pages in use show that fewer than `count` other processes are listed. */
+bool file_presence_may_reach(enum presence_kind kind, int lock_fd, uint32_t count);
 
 /*
  * Appends a line in the format of lock_format_holder() for every other process in the list.

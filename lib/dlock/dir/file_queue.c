@@ -4,6 +4,9 @@
 #include "os/clock.h"
 #include "os/wait.h"
 
+/* The search for the previous waiter begins with the waiters that arrived within this time. */
+#define RECENT_NS (4 * CLOCK_NS_PER_MS)
+
 /* The first attempt needs no timer, and nearly always succeeds. */
 int file_queue_lock_slot(int fd, int64_t deadline_ns, struct err *e)
 {
@@ -35,20 +38,44 @@ static int file_queue_join(struct file_queue *q, int fd, int64_t deadline_ns, st
 	return r < 0 ? -1 : 1;
 }
 
+/*
+ * Returns the greatest locked byte before ours, or 0 if there is no such byte.  For each query the
+ * kernel walks through all locks of the file and reports an arbitrary match, usually the oldest.
+ * The search therefore looks back in growing steps and then bisects, instead of visiting every
+ * waiter.
+ */
+static off_t find_previous_waiter(const struct file_queue *q, int fd)
+{
+	off_t end = q->own_byte;
+	off_t step = RECENT_NS;
+	off_t found = 0;
+
+	for (off_t at = q->base; (at = file_find_locked(fd, at, end)) >= 0; at = found + 1) {
+		const off_t half = (end - at) / 2;
+		const off_t from = end - (step < half ? step : half);
+		const off_t later = file_find_locked(fd, from, end);
+
+		found = later >= 0 ? later : at;
+		if (later < 0) {
+			step = 4 * (end - from);
+			end = from;
+		}
+	}
+	return found;
+}
+
 int file_queue_is_first(struct file_queue *q, int fd, int64_t deadline_ns, struct err *e)
 {
 	const int joined = q->own_byte != 0 ? 1 : file_queue_join(q, fd, deadline_ns, e);
-	off_t at = q->base;
 
-	if (joined <= 0)
+	if (joined <= 0 || q->is_first)
 		return joined;
 	/* Waiting for the previous waiter's byte has locked it, so unlock it again. */
 	if (q->previous_byte != 0)
 		file_unlock(fd, q->previous_byte);
-	q->previous_byte = 0;
-	while ((at = file_find_locked(fd, at, q->own_byte)) >= 0)
-		q->previous_byte = at++;
-	return q->previous_byte == 0;
+	q->previous_byte = find_previous_waiter(q, fd);
+	q->is_first = q->previous_byte == 0;
+	return q->is_first;
 }
 
 void file_queue_leave(struct file_queue *q, int fd)

@@ -8,6 +8,7 @@
 #ifndef SHOAL_DLOCK_DIR_FILE_QUEUE_H
 #define SHOAL_DLOCK_DIR_FILE_QUEUE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -17,6 +18,7 @@ struct file_queue {
 	off_t base;          /* Offset at which the byte range of this queue starts. */
 	off_t own_byte;      /* Offset of our byte, or 0 if we are not in the queue. */
 	off_t previous_byte; /* Offset of the previous waiter's byte, or 0 if we are the first. */
+	bool is_first;       /* We were found to be the first, which lasts until we leave. */
 };
 
 /*

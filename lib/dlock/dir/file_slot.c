@@ -10,6 +10,8 @@
 #define MAGIC_LEN 7
 #define CRC_AT    (MAGIC_LEN + TEXT_U64_LEN + 1)
 #define CRC_LEN   8
+#define SPACES    "        "
+#define WORD_LEN  (sizeof(SPACES) - 1)
 
 _Static_assert(SLOT_HEAD == CRC_AT + CRC_LEN + 1, "the head of a slot");
 
@@ -42,6 +44,9 @@ bool slot_decode(const char from[SLOT_SIZE], uint64_t *ret_token, struct span *r
 	    text_get_hex(from + CRC_AT, CRC_LEN, &crc) < 0 || crc != slot_checksum(from) ||
 	    text_get_u64(from + MAGIC_LEN, TEXT_U64_LEN, 0, UINT64_MAX, ret_token, &ignored) < 0)
 		return false;
+	/* Most of a slot is padding, so it is skipped a word at a time. */
+	while (len >= WORD_LEN && memcmp(from + SLOT_HEAD + len - WORD_LEN, SPACES, WORD_LEN) == 0)
+		len -= WORD_LEN;
 	while (len > 0 && from[SLOT_HEAD + len - 1] == ' ')
 		len--;
 	*ret_holder = (struct span){from + SLOT_HEAD, len};

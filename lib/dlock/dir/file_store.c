@@ -1,8 +1,8 @@
 /*
  * file_store: keeps locks as files in a directory, for the processes of one user on one machine.
  *
- * The lock NAME is the file NAME.lock.  The file is not removed on release, because its two slots
- * (dlock/dir/file_slot.h) hold the fencing token of the last grant.  It is written under a
+ * The lock NAME is the file NAME.lock.  The file is not removed on release, because its slots
+ * record the fencing tokens that were issued (dlock/dir/file_token.h).  It is written under a
  * temporary name and then linked into place, so it never appears incomplete.  Its directory entry
  * and that of the directory are synced before the first token is issued.
  *
@@ -18,9 +18,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "dlock/dir/file_floor.h"
 #include "dlock/dir/file_identity.h"
-#include "dlock/token_attr.h"
+#include "dlock/dir/file_token.h"
 #include "os/clock.h"
 #include "os/owner.h"
 #include "os/tmpfiles.h"
@@ -179,130 +178,11 @@ int dir_lock_open_or_create(struct dir_lock *f, struct err *e)
 	return found > 0 ? 0 : -1;
 }
 
-/* ---- Fencing tokens */
-
-int dir_lock_read_slots(struct dir_lock *f, struct err *e)
-{
-	ssize_t n = file_read_at(f->io, f->lock.fd, f->bytes, FILE_SIZE, 0, e);
-	unsigned found = 0;
-
-	if (n < 0)
-		return err_wrap(e, "'%s'", f->name);
-	for (unsigned i = 0; i < SLOTS && n == (ssize_t)FILE_SIZE; i++) {
-		struct span holder;
-		uint64_t token;
-
-		if (!slot_decode(f->bytes + (size_t)i * SLOT_SIZE, &token, &holder) ||
-		    (found++ > 0 && token <= f->last_token))
-			continue;
-		f->newest_slot = i;
-		f->last_token = token;
-		f->holder = holder;
-	}
-	/*
-	 * Only one slot is valid.  The other slot was either written incompletely, or held the next
-	 * token and was corrupted later, so that token must be skipped.
-	 */
-	if (found == 1 && f->last_token < UINT64_MAX)
-		f->last_token++;
-	if (found > 0)
-		return 0;
-	return err_set(e, LOCK_DAMAGED,
-	               "'%s' is damaged, so its last fencing token is not known; remove it and "
-	               "'.%.*s.last', and tokens begin at 1 again",
-	               f->name, (int)(strlen(f->name) - strlen(FILE_SUFFIX)), f->name);
-}
-
-/*
- * Restores the previous bytes of the slot that we failed to write or sync, and returns -1.
- *
- * After a failed sync the page looks clean although the disk may still have the old slot.  The next
- * holder would take our slot for the newest and overwrite the other slot, which is the only durable
- * copy.  With the old bytes restored, it overwrites our slot instead.
- */
-static int restore_token_slot(struct dir_lock *f, struct err *e)
-{
-	off_t at = (off_t)(1 - f->newest_slot) * SLOT_SIZE;
-	struct err ignored;
-
-	(void)file_write_all(f->io, f->lock.fd, f->bytes + at, SLOT_SIZE, at, &ignored);
-	return err_wrap(e, "'%s'", f->name);
-}
-
-/* Syncs the slot that we wrote, because a fencing token may be issued only once it is on disk. */
-static int dir_lock_sync_token(struct lock *l, struct err *e)
-{
-	struct dir_lock *f = (struct dir_lock *)l;
-
-	if (!f->needs_sync)
-		return 0;
-	f->needs_sync = false;
-	if (f->io->fdatasync(l->fd) == 0) {
-		file_identity_update(f);
-		if (l->options.restores_file)
-			token_attr_set(l->fd, f->written_token);
-		return 0;
-	}
-	err_sys(e, "sync");
-	return restore_token_slot(f, e);
-}
-
-static int write_token_slot(struct dir_lock *f, uint64_t token, struct err *e)
-{
-	off_t at = (off_t)(1 - f->newest_slot) * SLOT_SIZE;
-	char bytes[SLOT_SIZE];
-
-	slot_encode(bytes, token, f->lock.options.holder);
-	if (file_write_all(f->io, f->lock.fd, bytes, SLOT_SIZE, at, e) < 0)
-		return restore_token_slot(f, e);
-	f->needs_sync = true;
-	f->written_token = token;
-	/*
-	 * Start writing the slot to disk now.  dir_lock_sync_token() waits for the write and
-	 * reports errors.
-	 */
-	(void)sync_file_range(f->lock.fd, at, SLOT_SIZE, SYNC_FILE_RANGE_WRITE);
-	return 0;
-}
-
-static bool allows_other_holders(const struct dir_lock *f)
-{
-	return f->lock.options.shared || f->lock.options.seats > 0;
-}
-
-static int issue_next_token(struct dir_lock *f, struct err *e)
-{
-	uint64_t floor;
-
-	if (dir_lock_read_slots(f, e) < 0 || file_identity_raise_token(f, e) < 0)
-		return -1;
-	if (file_floor_read(f->dir, &floor, e) < 0)
-		return err_wrap(e, "'%s'", f->path);
-	if (f->last_token == 0 &&
-	    (file_sync_dir(f->io, f->dir, e) < 0 || file_sync_parent(f->io, f->path, e) < 0))
-		return -1;
-	if (f->last_token < floor)
-		f->last_token = floor;
-	if (f->last_token == UINT64_MAX)
-		return err_set(e, LOCK_DAMAGED, "'%s' has used up all fencing tokens", f->name);
-	if (write_token_slot(f, f->last_token + 1, e) < 0)
-		return -1;
-	/*
-	 * If there can be other holders, the next one may write its slot as soon as SLOT_BYTE is
-	 * free, so the sync cannot be deferred.
-	 */
-	if ((!f->lock.options.defers_token_sync || allows_other_holders(f)) &&
-	    dir_lock_sync_token(&f->lock, e) < 0)
-		return -1;
-	f->lock.token = f->last_token + 1;
-	return 0;
-}
-
 /* ---- Acquiring, waiting and releasing */
 
 static enum file_lock required_file_lock_mode(const struct dir_lock *f)
 {
-	return allows_other_holders(f) ? FILE_LOCK_SHARED : FILE_LOCK_EXCLUSIVE;
+	return dir_lock_is_shared(f) ? FILE_LOCK_SHARED : FILE_LOCK_EXCLUSIVE;
 }
 
 /*
@@ -319,6 +199,14 @@ static int try_lock_free_seat(struct dir_lock *f, struct err *e)
 	}
 	f->must_poll = r == 0;
 	return r;
+}
+
+static bool has_free_seat(const struct dir_lock *f)
+{
+	for (unsigned i = 0; i < f->lock.options.seats; i++)
+		if (!file_is_locked(f->lock.fd, SEAT_BYTE + i))
+			return true;
+	return false;
 }
 
 static int try_lock_open_file(struct dir_lock *f, int64_t deadline_ns, struct err *e)
@@ -344,6 +232,9 @@ static int try_lock_open_file(struct dir_lock *f, int64_t deadline_ns, struct er
  */
 static int try_lock_current_file(struct dir_lock *f, int64_t deadline_ns, struct err *e)
 {
+	/* A full attempt costs much more, because the kernel checks the locks of all waiters. */
+	if (f->must_poll && f->lock.options.seats > 0 && !has_free_seat(f))
+		return 0;
 	f->must_poll = false;
 	for (unsigned i = 0; i < REOPEN_MAX; i++) {
 		int r =
@@ -380,7 +271,7 @@ static void adopt_copied_lock_file(struct dir_lock *f)
 	if (!f->needs_identity ||
 	    file_try_lock(f->lock.fd, SLOT_BYTE, FILE_LOCK_EXCLUSIVE, &ignored) != 1)
 		return;
-	(void)issue_next_token(f, &ignored);
+	(void)dir_lock_issue_token(f, &ignored);
 	f->lock.token = 0;
 	file_unlock(f->lock.fd, SLOT_BYTE);
 }
@@ -396,10 +287,11 @@ static int dir_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err 
 		adopt_copied_lock_file(f);
 	r = l->options.no_token ? 1 : file_queue_lock_slot(l->fd, deadline_ns, e);
 	if (r > 0 && !l->options.no_token) {
-		r = issue_next_token(f, e) < 0 ? -1 : 1;
+		r = dir_lock_issue_token(f, e) < 0 ? -1 : 1;
 		file_unlock(l->fd, SLOT_BYTE);
 	}
 	if (r <= 0) {
+		file_presence_remove(&f->sharer_entry, l->fd);
 		if (l->options.seats > 0)
 			file_unlock(l->fd, SEAT_BYTE + f->seat);
 		file_unlock(l->fd, LOCK_BYTE);
@@ -408,7 +300,7 @@ static int dir_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err 
 	file_queue_leave(&f->queue, l->fd);
 	file_queue_leave(&f->poll_queue, l->fd);
 	file_presence_remove(&f->waiter_entry, l->fd);
-	if (allows_other_holders(f))
+	if (dir_lock_is_shared(f))
 		file_presence_add(&f->sharer_entry, f, l->token);
 	return 1;
 }
@@ -540,6 +432,7 @@ const struct lock_store file_store = {
     .seats = true,
     .in_order = true,
     .waiters = dir_lock_waiters,
+    .may_have_waiters = dir_lock_may_have_waiters,
     .list = dir_lock_list_all,
     .watch = dir_lock_watch,
     .force_release = dir_lock_force_release,

@@ -63,10 +63,9 @@ holding() {
 	wait $dlock
 }
 
-echo "median of $RUNS runs by turns; every dlock with its guard, and a token that is on disk or at"
-echo "the server; redis without appendfsync, raftd and etcd as they come: synced"
-# What a token on disk costs at least, to be added to flock.  Each of many writes in a row costs
-# less: most of them find the time of the file unchanged.
+echo "median of $RUNS runs by turns; every dlock with its guard, and a durable token;"
+echo "redis without appendfsync, raftd and etcd as they come: synced"
+# A directory store pays for this sync with every token if it cannot reserve ranges of tokens.
 write=(dd if=/dev/zero of=synced bs=4096 count=1 status=none)
 "${write[@]}" conv=fsync || exit
 bench_time -n "$RUNS" -o times true -- "${write[@]}" conv=notrunc -- \

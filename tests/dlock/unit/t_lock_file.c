@@ -15,7 +15,7 @@
 
 #include "assert_range.h"
 #include "dlock/admin.h"
-#include "dlock/dir/file_slot.h"
+#include "dlock/dir/file_token.h"
 #include "dlock/lock.h"
 #include "fault_io.h"
 #include "os/clock.h"
@@ -235,6 +235,7 @@ static void a_file_that_is_removed_comes_back_with_its_holder(void **state)
 	struct lock *a = open_lock(dir, "a", false);
 	struct lock *b = open_lock(dir, "a", false);
 	struct buf text = {0};
+	uint64_t token;
 	struct err e;
 
 	(void)state;
@@ -249,9 +250,10 @@ static void a_file_that_is_removed_comes_back_with_its_holder(void **state)
 	buf_done(&text);
 	/* The second name alone is no loss, either. */
 	run(dir, "rm .a.last");
-	assert_int_equal(take_once(dir, "a"), 3);
+	token = take_once(dir, "a");
+	assert_uint_in_range(token, 3, 3 + TOKENS_PER_RANGE);
 	run(dir, "rm a.lock");
-	assert_int_equal(take_once(dir, "a"), 4);
+	assert_int_equal(take_once(dir, "a"), token + 1);
 	tmp_dir_free(dir);
 }
 
@@ -287,11 +289,11 @@ static void an_older_file_counts_on_and_is_protected_from_then_on(void **state)
 	assert_int_equal(take_once(dir, "a"), 1);
 	run(dir, "truncate -s 8192 a.lock && rm .a.last");
 	assert_int_equal(take_once(dir, "a"), 2);
-	run(dir, "test $(stat -c %s a.lock) = 12288 && rm a.lock");
+	run(dir, "test $(stat -c %s a.lock) -ge 12288 && rm a.lock");
 	assert_int_equal(take_once(dir, "a"), 3);
 	/* It was removed and made anew by one: the greater number counts. */
 	run(dir, "cp a.lock x && rm a.lock && head -c 8192 x >a.lock && truncate -s 0 x && rm x");
-	assert_int_equal(take_once(dir, "a"), 5);
+	assert_uint_in_range(take_once(dir, "a"), 5, 5 + TOKENS_PER_RANGE);
 	tmp_dir_free(dir);
 }
 
@@ -320,6 +322,7 @@ static void one_damaged_slot_is_survived_and_two_are_told(void **state)
 
 	(void)state;
 	assert_int_equal(take_once(dir, "a"), 1);
+	run(dir, "truncate -s 12288 a.lock");     /* Without a grant slot, no range is reserved. */
 	assert_int_equal(take_once(dir, "a"), 2); /* its slot is the second to be written */
 	change_byte(dir, 10);
 	assert_int_equal(take_once(dir, "a"), 3);
@@ -332,9 +335,12 @@ static void one_damaged_slot_is_survived_and_two_are_told(void **state)
 	tmp_dir_free(dir);
 }
 
+/* Makes open_long() sync every token.  t_lock_range has more power losses with ranges. */
+static bool avoids_ranges;
+
 /*
  * Holders that differ from byte to byte, so that a half of one beside a half of another shows.
- * Every other one waits for its number by itself.
+ * Every second holder syncs its token itself.
  */
 static struct lock *open_long(const struct io *io, const char *dir, char letter, struct err *e)
 {
@@ -347,7 +353,7 @@ static struct lock *open_long(const struct io *io, const char *dir, char letter,
 	                 &(struct lock_options){.name = "a",
 	                                        .holder = {holder, sizeof(holder)},
 	                                        .defers_token_sync = letter % 2 == 0,
-	                                        .restores_file = true,
+	                                        .restores_file = !avoids_ranges,
 	                                        .io = io},
 	                 e);
 }
@@ -438,7 +444,7 @@ static int check_next(const struct record_image *im, void *arg, struct err *e)
 	return r < 0 ? -1 : 0;
 }
 
-static void record(enum fault_call failing)
+static void check_power_losses(enum fault_call failing, bool has_ranges)
 {
 	char *dir = tmp_dir_new();
 	struct record_options o = RECORD_OPTIONS_DEFAULT;
@@ -453,8 +459,10 @@ static void record(enum fault_call failing)
 		fail_msg("%s", e.msg);
 	if (failing != FAULT_ANY)
 		fault_io_add((struct fault){.call = failing, .nth = 2, .error = EIO});
+	avoids_ranges = !has_ranges;
 	(void)take_three(io, dir, &acked, r);
 	(void)take_three(io, dir, &acked, r);
+	avoids_ranges = false;
 	assert_true(acked >= 3);
 	if (record_io_images(r, &o, check_next, NULL, &e) < 0)
 		fail_msg("%s", e.msg);
@@ -465,13 +473,15 @@ static void record(enum fault_call failing)
 static void numbers_rise_over_a_power_loss(void **state)
 {
 	(void)state;
-	record(FAULT_ANY);
+	check_power_losses(FAULT_ANY, false);
+	check_power_losses(FAULT_ANY, true);
 }
 
 static void and_after_a_sync_that_failed(void **state)
 {
 	(void)state;
-	record(FAULT_FDATASYNC);
+	check_power_losses(FAULT_FDATASYNC, false);
+	check_power_losses(FAULT_FDATASYNC, true);
 }
 
 int main(void)

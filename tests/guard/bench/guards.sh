@@ -4,13 +4,15 @@
 #
 # RUNS=300       runs of each command, by turns
 # chrt -r 1 before it keeps other work of a busy machine off the processors.
-# QUICK=1        a smoke run: 10 runs
+# WAITERS=1000   length of a bulkhead queue, whose CPU time is compared with a quarter of it
+# PAIRS=5        number of such comparisons
+# QUICK=1        a smoke run: 10 runs and 40 waiters
 #
 # No time is asserted: the exit status is 0 unless something did not run.
 set -u -o pipefail
 
-[ -z "${QUICK-}" ] || : "${RUNS:=10}"
-: "${RUNS:=300}" "${TMPDIR:?is set by scripts/with-build}"
+[ -z "${QUICK-}" ] || : "${RUNS:=10}" "${WAITERS:=40}" "${PAIRS:=1}"
+: "${RUNS:=300}" "${WAITERS:=1000}" "${PAIRS:=5}" "${TMPDIR:?is set by scripts/with-build}"
 dir=$TMPDIR/bench-guards
 mkdir -p "$dir" && cd "$dir" || exit
 trap 'rm -rf "$dir"' EXIT
@@ -53,3 +55,27 @@ jobs_of() {
 }
 jobs_of 24 0.2
 jobs_of 200 0.02
+
+# waiters_cpu COUNT: prints the CPU seconds that COUNT commands use to queue for one place and run.
+waiters_cpu() {
+	local TIMEFORMAT='%U %S' end=$((SECONDS + 300)) status=0 waits=$DLOCK_STORE/queue.waits
+	: >"$waits"
+	bulkhead -N queue -j 1 -- sh -c 'echo >held; read -r _ <gate' &
+	read -r _ <held
+	# xargs starts the waiters, because the cost of a job in bash grows with the number of jobs.
+	{ time xargs -P 0 -n 1 -a <(seq "$1") bulkhead -N queue -j 1 -- true; } 2>cpu &
+	# The list of waiters has 4096 bytes for each waiter.  Reading it would slow them down.
+	until [ "$(stat -c %s "$waits")" -ge $(($1 * 4096)) ]; do
+		[ "$SECONDS" -lt "$end" ] || { status=1 && break; }
+		sleep 0.05
+	done
+	echo >gate
+	wait $! && [ $status -eq 0 ] && awk '{ print $1 + $2 }' cpu
+}
+mkfifo held gate
+for ((i = 0; i < PAIRS; i++)); do
+	few=$(waiters_cpu $((WAITERS / 4))) && many=$(waiters_cpu "$WAITERS") || exit
+	awk -v few="$few" -v many="$many" 'BEGIN { print many / few, few, many }'
+done | sort -n | awk -v n="$WAITERS" -v rounds="$PAIRS" 'NR == int((rounds + 1) / 2) {
+	printf "CPU for %d bulkhead waiters: %.2f s, for %d: %.2f s, ratio %.2f (median of %d)\n",
+	    n / 4, $2, n, $3, $1, rounds }'
