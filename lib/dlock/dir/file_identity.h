@@ -56,8 +56,8 @@ void file_identity_unlink_second(const struct dir_lock *f);
 
 /*
  * Raises f->last_token to cover the tokens that a removed or replaced file may have issued.  The
- * caller must hold SLOT_BYTE.  If this sets f->needs_identity, call file_identity_update() once the
- * next token is on disk.
+ * caller must hold the lock exclusively, or SLOT_BYTE.  If this sets f->needs_identity, call
+ * file_identity_update() once the next token is on disk.
  */
 int file_identity_raise_token(struct dir_lock *f, struct err *e);
 /* Rewrites the identity slot and the second name, if f->needs_identity is set. */

@@ -9,7 +9,7 @@
  * Holding the lock means holding an open file description lock on byte 0 (LOCK_BYTE).  The command
  * inherits the descriptor, so the kernel keeps other processes out until the last process of the
  * command has exited, even if dlock itself dies.  Byte 1 (SLOT_BYTE) is locked briefly while a
- * holder writes its slot, because several shared holders may arrive at the same time.
+ * shared holder writes its slot, because several of them may arrive at the same time.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -276,6 +276,23 @@ static void adopt_copied_lock_file(struct dir_lock *f)
 	file_unlock(f->lock.fd, SLOT_BYTE);
 }
 
+/*
+ * Returns 1 on success, 0 at the deadline, or -1 on error.  An exclusive holder does not need
+ * SLOT_BYTE.  The kernel would merge it with LOCK_BYTE, and wake every waiter when it is unlocked.
+ */
+static int issue_holder_token(struct dir_lock *f, int64_t deadline_ns, struct err *e)
+{
+	const bool is_shared = dir_lock_is_shared(f);
+	int r = is_shared ? file_queue_lock_slot(f->lock.fd, deadline_ns, e) : 1;
+
+	if (r <= 0)
+		return r;
+	r = dir_lock_issue_token(f, e) < 0 ? -1 : 1;
+	if (is_shared)
+		file_unlock(f->lock.fd, SLOT_BYTE);
+	return r;
+}
+
 static int dir_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct dir_lock *f = (struct dir_lock *)l;
@@ -285,11 +302,8 @@ static int dir_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err 
 		return r;
 	if (l->options.no_token)
 		adopt_copied_lock_file(f);
-	r = l->options.no_token ? 1 : file_queue_lock_slot(l->fd, deadline_ns, e);
-	if (r > 0 && !l->options.no_token) {
-		r = dir_lock_issue_token(f, e) < 0 ? -1 : 1;
-		file_unlock(l->fd, SLOT_BYTE);
-	}
+	else
+		r = issue_holder_token(f, deadline_ns, e);
 	if (r <= 0) {
 		file_presence_remove(&f->sharer_entry, l->fd);
 		if (l->options.seats > 0)

@@ -26,7 +26,7 @@ int dir_lock_read_slots(struct dir_lock *f, struct err *e);
  */
 bool dir_lock_read_grant(const struct dir_lock *f, char bytes[SLOT_SIZE], struct file_grant *ret);
 
-/* Sets f->lock.token to the next token.  The caller must hold the lock and SLOT_BYTE. */
+/* Sets f->lock.token to the next token.  A shared holder must also hold SLOT_BYTE. */
 int dir_lock_issue_token(struct dir_lock *f, struct err *e);
 
 /* Completes the sync that lock_options.defers_token_sync has deferred, if there is one. */
