@@ -88,6 +88,8 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 	if (prepare_attempt_streams(t, e) < 0)
 		return -1;
 	c->attempt = t->state.tries + 1;
+	if (t->b->between != NULL)
+		c->attempt_id = t->b->attempt_id;
 	c->in = t->in.fd;
 	if (t->b->reads_retry_after)
 		retry_after_open(&t->after);
@@ -95,6 +97,7 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 	if (t->b->reads_retry_after)
 		t->asked_ns = retry_after_close(&t->after);
 	c->attempt = saved.attempt;
+	c->attempt_id = saved.attempt_id;
 	c->in = saved.in;
 	is_final = attempt_output_overflowed(t, ret) || ret->has_lost_reader ||
 	           (!ret->ran && !ret->refused);

@@ -13,7 +13,8 @@ struct backoff_link {
 	struct retry_rules rules;
 	struct budget_option budget;
 	regex_t pattern; /* The compiled pattern of --on-output, valid if rules.on_output is set. */
-	const char *between; /* The shell command of --between, or NULL. */
+	const char *between;             /* The shell command of --between, or NULL. */
+	char attempt_id[ID_HEX_LEN + 1]; /* Only with --between; see struct chain. */
 	bool keeps_input, shows_all, reads_retry_after;
 };
 

@@ -136,6 +136,7 @@ static bool parse_backoff_option(struct backoff_link *b, const struct opts *o, i
 		if (b->between != NULL)
 			opts_bad(o, "given more than once; join the commands with '&&'");
 		b->between = o->arg;
+		chain_make_id(b->attempt_id);
 		break;
 	case OPT_ON:
 		/* Released versions use only the last list, and scripts may rely on that. */

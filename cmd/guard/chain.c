@@ -227,16 +227,26 @@ static void warn_about_guard_order(const struct chain *c)
 	}
 }
 
-static void open_chain(struct chain *c)
+void chain_make_id(char ret[ID_HEX_LEN + 1])
 {
 	unsigned char id[ID_LEN];
 	struct err e;
 
+	if (rand_bytes(id, sizeof(id), &e) < 0)
+		tool_fail(&e);
+	id_put_hex(ret, id);
+	ret[ID_HEX_LEN] = '\0';
+}
+
+static void open_chain(struct chain *c)
+{
+	struct err e;
+
 	wrapped_ignore_write_signals();
 	c->has_listener = job_notice_has_listener();
-	if (rand_bytes(id, sizeof(id), &e) < 0 || command_open_signals(&c->sig, &e) < 0)
+	if (command_open_signals(&c->sig, &e) < 0)
 		tool_fail(&e);
-	id_put_hex(c->id, id);
+	chain_make_id(c->id);
 	c->inherited_due_ns = tool_due_ns();
 	c->limit = (struct time_limit){.end_ns = DEADLINE_NEVER, .due_ns = c->inherited_due_ns};
 	handoff_accept(c);

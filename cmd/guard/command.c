@@ -32,8 +32,11 @@ static void build_guarded_environ(const struct supervised *s, struct buf *b,
 	const char *inherited = tool_env("SHOAL_GUARDS");
 	size_t count = 0;
 
-	buf_printf(b, "SHOAL_GUARDS=%s%s%s%c", inherited != NULL ? inherited : "",
-	           inherited != NULL ? " " : "", c->id, '\0');
+	buf_printf(b, "SHOAL_GUARDS=%s%s%s", inherited != NULL ? inherited : "",
+	           inherited != NULL ? " " : "", c->id);
+	if (c->limit.mark != NULL)
+		buf_printf(b, " %s", c->limit.mark);
+	buf_add_char(b, '\0');
 	if (c->limit.due_ns != DEADLINE_NEVER && !c->hides_deadline)
 		buf_printf(b, "DEADLINE=%jd%c", (intmax_t)(c->limit.due_ns / CLOCK_NS_PER_MS),
 		           '\0');
@@ -77,7 +80,7 @@ static int start_guarded_command(struct supervised *s, struct err *e)
 	spec->fds = fds;
 	spec->env = env;
 	spec->watchdog_more_fds = c->keep;
-	spec->mark = c->id;
+	spec->mark = c->limit.mark != NULL ? c->limit.mark : c->id;
 	spec->spares_daemons = c->spares_daemons;
 	spec->leaves_survivors = true;
 	r = command_start(&s->command, e);

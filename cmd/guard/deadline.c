@@ -56,6 +56,7 @@ static void run_deadline(struct chain *c, struct chain_link *l, struct guard_res
 
 	if (is_tightest) {
 		c->limit.end_ns = end_ns;
+		c->limit.mark = c->attempt_id;
 		c->limit.stop_signal = d->stop_signal;
 		c->limit.kill_after_ns = d->kill_after_ns;
 	}

@@ -63,6 +63,8 @@ struct time_limit {
 	int64_t end_ns;  /* When the command is stopped, by clock_boot_ns(), or DEADLINE_NEVER. */
 	int stop_signal; /* The first signal that the command gets at end_ns, or 0 for TERM. */
 	int64_t kill_after_ns;
+	const char
+	    *mark; /* The id of the processes to stop at end_ns, or NULL for the whole chain. */
 	/*
 	 * The value of the DEADLINE variable, by clock_wall_ns(): our limit or an earlier inherited
 	 * deadline, or DEADLINE_NEVER.
@@ -108,6 +110,11 @@ struct chain {
 	int in;           /* Descriptor of the command's standard input. */
 	/* Provides the command's stdout and stderr, or NULL if it uses ours. */
 	struct relay *relay;
+	/*
+	 * A second id that attempts have and the command of --between lacks, or NULL.  A deadline
+	 * for each attempt uses it, and so spares a service that --between has restarted.
+	 */
+	const char *attempt_id;
 	bool spares_daemons;
 	bool hides_deadline; /* Do not set DEADLINE in the command's environment. */
 };
@@ -121,6 +128,8 @@ struct chain_link {
 };
 
 /* ---- chain.c */
+
+void chain_make_id(char ret[ID_HEX_LEN + 1]);
 
 /*
  * Appends a guard to the chain after its options have been parsed.  If `command` starts with

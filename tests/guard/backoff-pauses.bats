@@ -132,6 +132,14 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 	[ "${lines[0]}" = none ]
 }
 
+@test "a deadline for each attempt spares a daemon that --between has started" {
+	run -124 backoff -n 2 --delay 0 \
+	    --between 'setsid sleep 1000 >/dev/null 2>&1 3>&- & echo $! >daemon' -- \
+	    deadline 0.1 -- sleep 1000
+	run ! gone "$(<daemon)"
+	kill "$(<daemon)"
+}
+
 @test "--between: a signal ends it and the retries" {
 	for trap in '' 'trap "exit 0" TERM;'; do
 		rm -f ran tries
