@@ -233,9 +233,14 @@ static int receive_link_input(struct links *l, size_t i, struct err *e)
  */
 static void drain_stale_replies(struct links *l, size_t i)
 {
+	const struct links_server *k = &l->servers[i];
 	struct err ignored;
+	int r = receive_link_input(l, i, &ignored);
 
-	if (receive_link_input(l, i, &ignored) < 0 || l->servers[i].stale > STALE_REPLIES_MAX)
+	/* With TLS, the first read gets the closing alert, and only the second the end of file. */
+	if (r == 0 && k->tls != NULL)
+		r = receive_link_input(l, i, &ignored);
+	if (r < 0 || k->stale > STALE_REPLIES_MAX)
 		links_disconnect(l, i);
 }
 

@@ -15,6 +15,19 @@ start_tls() {
 	use_url "$bare?ca-file=$PWD/ca.pem"
 }
 
+@test "a request that must not be repeated is not sent on a connection that the server has closed" {
+	start_tls
+	{
+		echo incr n 1
+		wait_for 60 test -s replies
+		redis_cli r1 client kill type normal >killed
+		echo incr n 1
+	} | increment_through_pipe
+	[ "$(<killed)" -ge 1 ]
+	[ "$(dcache get n)" = 2 ]
+}
+increment_through_pipe() { dcache pipe >replies; }
+
 @test "a private CA can be named in the URL, in SHOAL_CA_FILE, or in OpenSSL's variables" {
 	start_tls
 	all_work
