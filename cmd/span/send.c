@@ -172,7 +172,8 @@ int span_send(struct opts *o)
 	state_store_close(&place);
 	otlp_sender_done(&d.sender);
 	if (d.status != TOOL_OK)
-		tool_dief(d.status, "%zu spans are kept for the next send: %s%s", d.kept,
-		          d.error.msg, get_send_error_hint(&d));
+		tool_dief(d.status, "%zu %s kept for the next send: %s%s", d.kept,
+		          d.kept == 1 ? "span is" : "spans are", d.error.msg,
+		          get_send_error_hint(&d));
 	return TOOL_OK;
 }

@@ -268,7 +268,8 @@ static void post_metrics(struct push *p, struct span body)
 		          "the push failed, but the next push will include all the data: %s",
 		          e.msg);
 	if (rejected > 0)
-		tool_warn("the collector rejected %" PRIu64 " data points: %s", rejected, e.msg);
+		tool_warn("the collector rejected %" PRIu64 " data point%s: %s", rejected,
+		          rejected == 1 ? "" : "s", e.msg);
 	else if (e.msg[0] != '\0')
 		tool_warn("the collector warns: %s", e.msg);
 }

@@ -112,7 +112,7 @@ send_both() {
 	tally inc a_total
 	collector '429 Retry-After: 99999999999999999999999' '429 Retry-After: 900' '200 {}'
 	run -69 span send "$at"
-	[[ $output == *'1 spans are kept'*'pause, which ends in 3600 s'*429* ]]
+	[[ $output == *'1 span is kept'*'pause, which ends in 3600 s'*429* ]]
 	run -65 tally push "$at"
 	run -69 span send "$at"
 	[[ $output == *'no request was made' ]]

@@ -27,7 +27,7 @@ teardown() { collector_stop; }
 	collector '200 {"partialSuccess":{"rejectedDataPoints":1,"errorMessage":"too old"}}' \
 	    '400 no'
 	run -0 tally push "$at"
-	[ "$output" = 'tally: the collector rejected 1 data points: too old' ]
+	[ "$output" = 'tally: the collector rejected 1 data point: too old' ]
 	run -65 tally push "$at/metrics/job/a"
 	[[ $output == 'tally: the server refused the push: '*400* ]]
 }

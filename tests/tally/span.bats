@@ -177,7 +177,7 @@ span_attributes() { span tree --json | attributes '.resourceSpans[].scopeSpans[]
 	collector '503 busy' '200 {}' '400 no' '400 no' '400 no' '200 {}' '400 no'
 	run -3 span run a x=1 -- sh -c 'span event e y=2; exit 3'
 	run -69 span send "$at"
-	[[ $output == 'span: 1 spans are kept for the next send: '*503* ]]
+	[[ $output == 'span: 1 span is kept for the next send: '*503* ]]
 	[ "$(metric spans_sent_total)" = "" ]
 	span send "$at"
 	span send "$at" # there is nothing
