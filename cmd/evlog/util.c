@@ -50,13 +50,6 @@ char *directory_of_path(const char *path)
 	return copy_string_or_die(path, slash == path ? 1 : (size_t)(slash - path));
 }
 
-int compare_spans(struct span a, struct span b)
-{
-	int order = memcmp(a.p, b.p, a.len < b.len ? a.len : b.len);
-
-	return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 struct span require_stream_name(struct span name)
 {
 	struct err e;

@@ -29,9 +29,6 @@ char *copy_string_or_die(const char *p, size_t len);
 /* Returns the directory part of a path as a malloc'ed string, or "." if the path has no slash. */
 char *directory_of_path(const char *path);
 
-/* Orders two byte strings like memcmp(), with a prefix before the longer string. */
-int compare_spans(struct span a, struct span b);
-
 /* Return the name, or exit with a usage error if it is not a valid name of its kind. */
 struct span require_stream_name(struct span name);
 const char *require_cursor_name(const char *name);

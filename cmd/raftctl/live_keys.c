@@ -9,19 +9,15 @@
 #define NOTE_KEYS "dlock,note/"
 #define RUNS_KEYS "dlock,runs/"
 
-static bool live_key_has_prefix(struct span key, const char *prefix)
-{
-	return key.len >= strlen(prefix) && memcmp(key.p, prefix, strlen(prefix)) == 0;
-}
-
 bool key_belongs_to_dlock(struct span key)
 {
-	return live_key_has_prefix(key, "dlock/") || live_key_has_prefix(key, "dlock,");
+	return span_has_prefix(key, span_str("dlock/")) || span_has_prefix(key, span_str("dlock,"));
 }
 
 bool key_is_job_record(struct span key)
 {
-	return live_key_has_prefix(key, NOTE_KEYS) || live_key_has_prefix(key, RUNS_KEYS);
+	return span_has_prefix(key, span_str(NOTE_KEYS)) ||
+	       span_has_prefix(key, span_str(RUNS_KEYS));
 }
 
 static size_t live_key_count(const struct live_keys *list)
@@ -134,7 +130,7 @@ static int restore_job_record(struct daemon_client *st, const struct key_entry *
 	 * Only valid slot records are merged.  The run history for `dlock jobs` and damaged records
 	 * are replaced with the old value.
 	 */
-	if (!live_key_has_prefix(key, NOTE_KEYS) ||
+	if (!span_has_prefix(key, span_str(NOTE_KEYS)) ||
 	    once_merge(buf_span(&old->value), buf_span(&now.value), &value, &ignored) < 0) {
 		buf_clear(&value);
 		buf_add(&value, old->value.data, old->value.len);
@@ -144,7 +140,7 @@ static int restore_job_record(struct daemon_client *st, const struct key_entry *
 		result = 1;
 	} else if (result >= 0) {
 		result = raftd_put(&st->remote, key, buf_span(&value), &w, e);
-		if (result > 0 && live_key_has_prefix(key, NOTE_KEYS))
+		if (result > 0 && span_has_prefix(key, span_str(NOTE_KEYS)))
 			tool_warn(
 			    "job '%.*s' of dlock --once has run since the backup; its slots remain "
 			    "finished, but a run that started during the restore is not stopped",
@@ -166,7 +162,7 @@ void restore_job_records(struct daemon_client *st, const struct live_keys *befor
 
 		while (result >= 0 && (result = restore_job_record(st, old, &e)) == 0)
 			;
-		if (result < 0 && live_key_has_prefix(buf_span(&old->key), NOTE_KEYS))
+		if (result < 0 && span_has_prefix(buf_span(&old->key), span_str(NOTE_KEYS)))
 			tool_warn(
 			    "job '%.*s' of dlock --once may run again in a slot that it has "
 			    "finished, because its record could not be written back (%s): pause "

@@ -32,6 +32,20 @@ static inline bool span_is_nocase(struct span a, struct span b)
 	return a.len == b.len && (a.len == 0 || __builtin_strncasecmp(a.p, b.p, a.len) == 0);
 }
 
+/* Compares two spans byte by byte, like strcmp().  A prefix sorts before the longer span. */
+static inline int span_compare(struct span a, struct span b)
+{
+	size_t common = a.len < b.len ? a.len : b.len;
+	int order = common == 0 ? 0 : __builtin_memcmp(a.p, b.p, common);
+
+	return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
+
+static inline bool span_has_prefix(struct span s, struct span prefix)
+{
+	return s.len >= prefix.len && span_is((struct span){s.p, prefix.len}, prefix);
+}
+
 /* Removes the first n bytes from *rest and returns them.  n must not exceed rest->len. */
 static inline struct span span_take(struct span *rest, size_t n)
 {

@@ -4,11 +4,6 @@
 
 #include "vigil/shell_words.h"
 
-static bool token_begins_with(struct span s, const char *text)
-{
-	return s.len >= strlen(text) && memcmp(s.p, text, strlen(text)) == 0;
-}
-
 /*
  * Returns false for a command that we cannot tokenize reliably, because it has a here-document or a
  * double backslash.  cron turns two backslashes into one, so the shell would see different tokens.
@@ -94,8 +89,8 @@ bool cron_command_has_nonblocking_flock(struct span command)
 		    is_flock &&
 		    shell_is_listed(
 			t.text, " -n -xn -nx --nb --nonblock --nonblocking -w --wait --timeout ");
-		has_status |= is_flock && (token_begins_with(t.text, "-E") ||
-		                           token_begins_with(t.text, "--conflict"));
+		has_status |= is_flock && (span_has_prefix(t.text, span_str("-E")) ||
+		                           span_has_prefix(t.text, span_str("--conflict")));
 		is_flock |= shell_is_listed(t.text, " flock /usr/bin/flock /bin/flock ");
 	}
 	return gives_up && !has_status;
@@ -153,7 +148,7 @@ static bool find_output_redirections(struct span rest, bool is_bash,
 	while (shell_next_token(&rest, &t)) {
 		const char *from = t.text.p;
 
-		if (t.kind == SHELL_BACKGROUND && is_bash && token_begins_with(rest, ">"))
+		if (t.kind == SHELL_BACKGROUND && is_bash && span_has_prefix(rest, span_str(">")))
 			(void)shell_next_token(&rest, &t);
 		/*
 		 * The shell keyword `time` prints to the shell's own stderr, which the command's
@@ -179,7 +174,7 @@ static bool redirects_to_file(struct span r, const char *fd)
 {
 	const size_t len = strlen(fd);
 
-	return token_begins_with(r, fd) && r.len > len + 1 && r.p[len] == '>' &&
+	return span_has_prefix(r, span_str(fd)) && r.len > len + 1 && r.p[len] == '>' &&
 	       r.p[len + 1] != '&' && strchr("\\> \t", r.p[r.len - 1]) == NULL;
 }
 

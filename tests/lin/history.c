@@ -23,20 +23,10 @@ static int read_lines(struct history_reader *r, const char *p, size_t len, struc
 	return 0;
 }
 
-static int compare_spans(const struct span *a, const struct span *b)
-{
-	size_t n = a->len < b->len ? a->len : b->len;
-	int order = n > 0 ? memcmp(a->p, b->p, n) : 0;
-
-	if (order != 0)
-		return order;
-	return a->len < b->len ? -1 : a->len > b->len;
-}
-
 static int by_name(const void *a, const void *b)
 {
-	return compare_spans(&((const struct history_use *)a)->name,
-	                     &((const struct history_use *)b)->name);
+	return span_compare(((const struct history_use *)a)->name,
+	                    ((const struct history_use *)b)->name);
 }
 
 static void set_name(struct lin_op *op, enum history_place place, uint64_t number)

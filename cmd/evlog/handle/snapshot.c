@@ -81,7 +81,7 @@ static int compare_snapshot_lines(const void *left, const void *right, void *tex
 	const struct shown_line *b = right;
 	const char *p = text;
 
-	return compare_spans((struct span){p + a->at, a->len}, (struct span){p + b->at, b->len});
+	return span_compare((struct span){p + a->at, a->len}, (struct span){p + b->at, b->len});
 }
 
 static void print_snapshot_lines(const struct snapshot_selection *sel)

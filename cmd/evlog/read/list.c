@@ -97,8 +97,8 @@ static int compare_streams_by_name(const void *left, const void *right, void *na
 	const struct listed_stream *b = right;
 	const char *text = names;
 
-	return compare_spans((struct span){text + a->at, a->len},
-	                     (struct span){text + b->at, b->len});
+	return span_compare((struct span){text + a->at, a->len},
+	                    (struct span){text + b->at, b->len});
 }
 
 static void print_stream_names(const struct streams *all)
@@ -265,8 +265,8 @@ static int compare_types_by_count(const void *left, const void *right, void *nam
 
 	if (a->count != b->count)
 		return a->count < b->count ? 1 : -1;
-	return compare_spans((struct span){text + a->at, a->len},
-	                     (struct span){text + b->at, b->len});
+	return span_compare((struct span){text + a->at, a->len},
+	                    (struct span){text + b->at, b->len});
 }
 
 static int count_all_types(struct types *all, struct evlog *s)
