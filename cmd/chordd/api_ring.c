@@ -1,6 +1,5 @@
 /* api_ring: the HTTP routes that show a node's view of the ring, trace lookups, and list names. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "api.h"
 #include "base/container_of.h"
@@ -218,12 +217,6 @@ void api_sum(const struct api_request *r)
 	api_send_json(r->call, &b);
 }
 
-static bool name_has_prefix(struct span text, const struct buf *begin)
-{
-	return text.len >= begin->len &&
-	       (begin->len == 0 || memcmp(text.p, begin->data, begin->len) == 0);
-}
-
 static void put_name_line(struct buf *b, const struct chord_record *record)
 {
 	char version[CHORD_VERSION_TEXT];
@@ -242,31 +235,27 @@ static void put_name_line(struct buf *b, const struct chord_record *record)
  * Appends one page of the names in an arc that start with `prefix`, in id order.  Sets *ret_next to
  * the position at which the next page starts.
  */
-static void put_names_page(struct ring_node *n, const struct chord_arc *arc,
-                           const struct buf *prefix, struct buf *lines, struct chord_id *ret_next)
+static void put_names_page(struct ring_node *n, const struct chord_arc *arc, struct span prefix,
+                           struct buf *lines, struct chord_id *ret_next)
 {
 	const struct chord_index *ix = chord_store_index(n->disk.store);
-	const struct chord_entry *at = chord_index_first(ix, arc);
+	struct chord_arc rest = *arc;
 	uint64_t now = ring_node_wall_ms();
 	struct buf room = {0};
 	struct chord_record record;
 	size_t count = 0;
 
-	*ret_next = arc->to;
-	while (at != NULL && count < NAMES_MAX) {
-		const struct chord_id id = at->id;
+	do {
+		const struct chord_entry *at = chord_index_first_named(ix, &rest, prefix);
 
-		if (at->kind == CHORD_NAME && !at->deleted &&
-		    !chord_has_expired(at->expires_ms, now)) {
+		rest.from = at != NULL ? at->id : rest.to;
+		if (at != NULL && !chord_has_expired(at->expires_ms, now) &&
+		    disk_read(&n->disk, &rest.from, &room, &record)) {
+			put_name_line(lines, &record);
 			count++;
-			if (disk_read(&n->disk, &id, &room, &record) &&
-			    name_has_prefix(record.name, prefix))
-				put_name_line(lines, &record);
 		}
-		at = chord_index_next(ix, arc, &id);
-		if (at != NULL && count == NAMES_MAX)
-			*ret_next = id;
-	}
+	} while (count < NAMES_MAX && !chord_id_equal(&rest.from, &rest.to));
+	*ret_next = rest.from;
 	buf_done(&room);
 }
 
@@ -278,7 +267,7 @@ void api_names(const struct api_request *r)
 	struct buf lines = {0};
 
 	if (parse_arc_params(r, &arc) && dispatch_get_param(r, "prefix", &prefix) >= 0) {
-		put_names_page(chordd_api_of(r)->node, &arc, &prefix, &lines, &next);
+		put_names_page(chordd_api_of(r)->node, &arc, buf_span(&prefix), &lines, &next);
 		api_send_lines(r, &lines, &arc, &next);
 	}
 	buf_done(&lines);

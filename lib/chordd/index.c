@@ -98,8 +98,10 @@ static uint32_t search_index_bucket(const struct chord_bucket *b, const struct c
 
 void chord_index_done(struct chord_index *ix)
 {
-	for (size_t i = 0; i < CHORD_INDEX_BUCKETS; i++)
+	for (size_t i = 0; i < CHORD_INDEX_BUCKETS; i++) {
 		free(ix->bucket[i].entry);
+		name_order_done(&ix->bucket[i].names);
+	}
 	memset(ix, 0, sizeof(*ix));
 }
 
@@ -111,12 +113,15 @@ struct chord_entry *chord_index_find(const struct chord_index *ix, const struct 
 	return at < b->count && chord_id_equal(&b->entry[at].id, id) ? &b->entry[at] : NULL;
 }
 
-struct chord_entry *chord_index_put(struct chord_index *ix, const struct chord_entry *entry)
+struct chord_entry *chord_index_put(struct chord_index *ix, const struct chord_entry *entry,
+                                    struct span name)
 {
 	struct chord_bucket *b = &ix->bucket[index_bucket_of_id(&entry->id)];
 	uint32_t at = search_index_bucket(b, &entry->id, false);
 
 	if (at < b->count && chord_id_equal(&b->entry[at].id, &entry->id)) {
+		if (!name_order_set(&b->names, at, name))
+			return NULL;
 		subtract_entry_checksum(&b->sum, &b->entry[at]);
 		b->entry[at] = *entry;
 		chord_sum_add(&b->sum, &entry->id, &entry->version);
@@ -131,6 +136,11 @@ struct chord_entry *chord_index_put(struct chord_index *ix, const struct chord_e
 			return NULL;
 		b->entry = grown;
 		b->capacity = room;
+	}
+	name_order_insert_position(&b->names, at);
+	if (!name_order_set(&b->names, at, name)) {
+		name_order_remove_position(&b->names, at);
+		return NULL;
 	}
 	memmove(&b->entry[at + 1], &b->entry[at], (b->count - at) * sizeof(b->entry[0]));
 	b->entry[at] = *entry;
@@ -147,6 +157,7 @@ void chord_index_remove(struct chord_index *ix, struct chord_entry *entry)
 	size_t at = (size_t)(entry - b->entry);
 
 	subtract_entry_checksum(&b->sum, entry);
+	name_order_remove_position(&b->names, (uint32_t)at);
 	b->count--;
 	ix->count--;
 	memmove(entry, entry + 1, (b->count - at) * sizeof(b->entry[0]));
@@ -186,6 +197,25 @@ struct chord_entry *chord_index_next(const struct chord_index *ix, const struct 
 	const struct chord_arc rest = {*after, arc->to};
 
 	return chord_id_equal(after, &arc->to) ? NULL : chord_index_first(ix, &rest);
+}
+
+struct chord_entry *chord_index_first_named(const struct chord_index *ix,
+                                            const struct chord_arc *arc, struct span prefix)
+{
+	size_t first = index_bucket_of_id(&arc->from);
+	size_t last = index_bucket_of_id(&arc->to);
+	uint32_t from = search_index_bucket(&ix->bucket[first], &arc->from, true);
+
+	if (!chord_id_less(&arc->from, &arc->to))
+		last += CHORD_INDEX_BUCKETS;
+	for (size_t i = first; i <= last; i++, from = 0) {
+		const struct chord_bucket *b = &ix->bucket[i % CHORD_INDEX_BUCKETS];
+		uint32_t at = name_order_find(&b->names, prefix, from);
+
+		if (at != NAME_ORDER_NONE)
+			return chord_arc_contains(arc, &b->entry[at].id) ? &b->entry[at] : NULL;
+	}
+	return NULL;
 }
 
 void chord_index_sum(const struct chord_index *ix, const struct chord_arc *arc, uint64_t now_ms,

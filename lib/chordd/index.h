@@ -5,7 +5,7 @@
  * buckets.  Each bucket is a short sorted array, and an entry takes 80 bytes.
  *
  * Each bucket keeps a checksum of its records' versions, so the checksum of any arc is cheap to
- * compute.
+ * compute.  It also keeps their names (name_order.h).
  */
 #ifndef SHOAL_CHORDD_INDEX_H
 #define SHOAL_CHORDD_INDEX_H
@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "chordd/id.h"
+#include "chordd/name_order.h"
 #include "chordd/record.h"
 
 #define CHORD_INDEX_BUCKETS 4096
@@ -46,6 +47,7 @@ struct chord_index {
 	struct chord_bucket {
 		struct chord_entry *entry;
 		uint32_t count, capacity;
+		struct name_order names;
 		struct chord_sum sum; /* The checksum of all entries in the bucket. */
 		/*
 		 * The time at which the first entry is forgotten and `sum` can no longer be used,
@@ -62,9 +64,10 @@ void chord_index_done(struct chord_index *ix);
 struct chord_entry *chord_index_find(const struct chord_index *ix, const struct chord_id *id);
 /*
  * Inserts an entry, or overwrites the entry with the same id.  Returns the stored entry, or NULL if
- * out of memory.
+ * out of memory.  `name` is copied; it is empty for a record that is not listed by name.
  */
-struct chord_entry *chord_index_put(struct chord_index *ix, const struct chord_entry *entry);
+struct chord_entry *chord_index_put(struct chord_index *ix, const struct chord_entry *entry,
+                                    struct span name);
 void chord_index_remove(struct chord_index *ix, struct chord_entry *entry);
 
 /*
@@ -87,6 +90,10 @@ static inline bool chord_arc_contains(const struct chord_arc *a, const struct ch
 struct chord_entry *chord_index_first(const struct chord_index *ix, const struct chord_arc *arc);
 struct chord_entry *chord_index_next(const struct chord_index *ix, const struct chord_arc *arc,
                                      const struct chord_id *after);
+
+/* Returns the first entry in the arc that has a name starting with `prefix`, or NULL. */
+struct chord_entry *chord_index_first_named(const struct chord_index *ix,
+                                            const struct chord_arc *arc, struct span prefix);
 
 /* Computes the checksum of all records in the arc, except forgotten records (see record.h). */
 void chord_index_sum(const struct chord_index *ix, const struct chord_arc *arc, uint64_t now_ms,

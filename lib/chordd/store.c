@@ -98,12 +98,14 @@ void chord_store_remove_entry(struct chord_store *s, struct chord_entry *entry)
 	s->stat.records = s->index.count;
 }
 
-int chord_store_index_entry(struct chord_store *s, const struct chord_entry *entry, struct err *e)
+int chord_store_index_entry(struct chord_store *s, const struct chord_entry *entry,
+                            struct span name, struct err *e)
 {
 	const struct chord_entry *old = chord_index_find(&s->index, &entry->id);
 	uint64_t freed = old == NULL || old->expired ? 0 : old->len;
+	bool is_listed = entry->kind == CHORD_NAME && !entry->deleted;
 
-	if (chord_index_put(&s->index, entry) == NULL)
+	if (chord_index_put(&s->index, entry, is_listed ? name : span_str("")) == NULL)
 		return err_set(e, ENOMEM, "out of memory");
 	s->stat.live_bytes += entry->len - freed;
 	s->stat.records = s->index.count;
@@ -136,7 +138,7 @@ int chord_store_append(struct chord_store *s, const struct chord_record *r, stru
 	at->dirty = true;
 	s->stat.bytes += s->frame.len;
 	s->stat.written++;
-	return chord_store_index_entry(s, &entry, e);
+	return chord_store_index_entry(s, &entry, r->name, e);
 }
 
 int chord_store_put(struct chord_store *s, const struct chord_record *r, struct err *e)

@@ -95,7 +95,8 @@ int chord_store_append(struct chord_store *s, const struct chord_record *r, stru
  * Inserts the entry into the index, replacing any entry with the same id, and updates the
  * statistics.
  */
-int chord_store_index_entry(struct chord_store *s, const struct chord_entry *entry, struct err *e);
+int chord_store_index_entry(struct chord_store *s, const struct chord_entry *entry,
+                            struct span name, struct err *e);
 void chord_store_remove_entry(struct chord_store *s, struct chord_entry *entry);
 
 #endif

@@ -136,7 +136,7 @@ static int index_recovered_record(struct chord_store *s, const struct record_seg
 	 */
 	if (old != NULL && chord_version_compare(&old->version, &r->version) > 0)
 		return 0;
-	return chord_store_index_entry(s, &entry, e);
+	return chord_store_index_entry(s, &entry, r->name, e);
 }
 
 /*

@@ -17,6 +17,24 @@ put_many() {
 	curl -Z --no-progress-meter -K many
 }
 
+read_calls_of() { awk '$1 == "syscr:" { print $2 }' "/proc/${pid[$1]}/io"; }
+
+@test "ls PREFIX reads only the records that it lists, also after a restart" {
+	local before
+	start_ring 1 --replicas 1
+	put_many 1500
+	chordctl del m/1234
+	kill_nodes 1
+	start_node 1 --replicas 1
+	use_all
+	chordctl check -w 60s
+	before=$(read_calls_of 1)
+	[ "$(chordctl ls m/123 | xargs)" = "$(echo m/123 m/123{0,1,2,3,5,6,7,8,9})" ]
+	[ $(($(read_calls_of 1) - before)) -lt 500 ]
+	# The whole list needs two pages.
+	chordctl ls m/ | diff - <(seq -f m/%g 1500 | grep -vx m/1234 | sort)
+}
+
 @test "many records move when nodes join and leave, and surplus copies are dropped" {
 	local n=1500
 	start_ring 3 --compare-every 1s

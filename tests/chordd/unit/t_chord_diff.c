@@ -38,8 +38,8 @@ static struct chord_id any_id(void)
 
 static void put(struct chord_index *ix, const struct chord_id *id, uint64_t time)
 {
-	assert_non_null(
-	    chord_index_put(ix, &(struct chord_entry){.id = *id, .version = {time, 0}}));
+	assert_non_null(chord_index_put(ix, &(struct chord_entry){.id = *id, .version = {time, 0}},
+	                                span_str("")));
 }
 
 static void done(void)
@@ -93,7 +93,7 @@ static void level(const struct chord_arc *arc)
 		assert_non_null(newer);
 		assert_true(older == NULL ||
 		            chord_version_compare(&newer->version, &older->version) > 0);
-		assert_non_null(chord_index_put(to, newer));
+		assert_non_null(chord_index_put(to, newer, span_str("")));
 		p.moved++;
 	}
 }
@@ -238,7 +238,7 @@ static void sums_are_of_what_is_there(void **state)
 		id[i] = entry.id;
 		if (i % 5 == 0)
 			entry.expires_ms = NOW - seeded_below(&rand_state, 2 * CHORD_GRACE_MS);
-		assert_non_null(chord_index_put(&p.own, &entry));
+		assert_non_null(chord_index_put(&p.own, &entry, span_str("")));
 		if (i % 7 == 0)
 			chord_index_remove(&p.own, chord_index_find(&p.own, &id[i / 2]));
 		if (i % 7 == 0)

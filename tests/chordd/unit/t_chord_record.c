@@ -158,7 +158,8 @@ static void arcs_are_walked_in_order(void **state)
 	(void)state;
 	for (size_t i = 0; i < ENTRIES; i++) {
 		id[i] = random_id(&random);
-		assert_non_null(chord_index_put(&ix, &(struct chord_entry){.id = id[i]}));
+		assert_non_null(
+		    chord_index_put(&ix, &(struct chord_entry){.id = id[i]}, span_str("")));
 	}
 	assert_int_equal(ix.count, ENTRIES);
 	for (unsigned round = 0; round < seeded_rounds(200); round++) {
