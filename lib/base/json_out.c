@@ -3,7 +3,9 @@
 #include "base/json_string.h"
 #include "base/text.h"
 
-#define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD, the replacement character, in UTF-8. */
+#define REPLACEMENT      "\xef\xbf\xbd" /* U+FFFD, the replacement character, in UTF-8. */
+/* Most strings are names and ids of at most this length, and have nothing to escape. */
+#define SHORT_STRING_MAX 64
 
 static void put_json_escape(struct buf *b, unsigned char c)
 {
@@ -44,7 +46,7 @@ static const char *put_special_char(struct buf *b, const char *p, const char *en
 	return p + 1;
 }
 
-void json_out_string(struct buf *b, const char *p, size_t len)
+static __attribute__((noinline)) void put_any_string(struct buf *b, const char *p, size_t len)
 {
 	const char *end = len == 0 ? p : p + len; /* p may be NULL if len is 0. */
 	const char *from;
@@ -58,6 +60,34 @@ void json_out_string(struct buf *b, const char *p, size_t len)
 			p = put_special_char(b, p, end);
 	}
 	buf_add_char(b, '"');
+}
+
+/*
+ * Copies at least 8 bytes, and returns true if no byte needs an escape.  The last word overlaps the
+ * previous word, so there is no loop over single bytes.
+ */
+static bool copy_plain_words(char *to, const char *p, size_t len)
+{
+	uint64_t special = json_string_word_mask(p + len - 8);
+
+	for (size_t i = 0; i < len - 8; i += 8) {
+		special |= json_string_word_mask(p + i);
+		memcpy(to + i, p + i, 8);
+	}
+	memcpy(to + len - 8, p + len - 8, 8);
+	return special == 0;
+}
+
+void json_out_string(struct buf *b, const char *p, size_t len)
+{
+	char *to = len >= 8 && len <= SHORT_STRING_MAX ? buf_reserve(b, len + 2) : NULL;
+
+	if (to == NULL || !copy_plain_words(to + 1, p, len)) {
+		put_any_string(b, p, len);
+		return;
+	}
+	to[0] = to[len + 1] = '"';
+	b->len += len + 2;
 }
 
 void json_out_key(struct buf *b, const char *name)

@@ -26,6 +26,32 @@ static inline bool json_string_is_special(char c)
 	return (signed char)c < ' ' || c == '"' || c == '\\';
 }
 
+/*
+ * Returns a mask in which bit 7 is set for each zero byte of x.  Bytes above the lowest zero byte
+ * may be false positives.
+ */
+static inline uint64_t json_string_zero_mask(uint64_t x)
+{
+	return (x - 0x0101010101010101) & ~x & 0x8080808080808080;
+}
+
+/*
+ * Returns a mask for the 8 bytes at p, in which bit 7 of the first special byte is set.  Higher
+ * bits are undefined.
+ */
+static inline uint64_t json_string_word_mask(const char *p)
+{
+	uint64_t x;
+
+	memcpy(&x, p, sizeof(x));
+#if __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__
+	x = __builtin_bswap64(x);
+#endif
+	return (x & 0x8080808080808080) | ((x - 0x2020202020202020) & ~x & 0x8080808080808080) |
+	       json_string_zero_mask(x ^ 0x2222222222222222) |
+	       json_string_zero_mask(x ^ 0x5c5c5c5c5c5c5c5c);
+}
+
 #ifdef __SSE2__
 #define JSON_STRING_STEP 16
 
@@ -45,30 +71,9 @@ static inline uint64_t json_string_special_mask(const char *p)
 #else
 #define JSON_STRING_STEP 8
 
-/*
- * Returns a mask in which bit 7 is set for each zero byte of x.  Bytes above the lowest zero byte
- * may be false positives.
- */
-static inline uint64_t json_string_zero_mask(uint64_t x)
-{
-	return (x - 0x0101010101010101) & ~x & 0x8080808080808080;
-}
-
-/*
- * Returns a mask for the 8 bytes at p, in which bit 7 of the first special byte is set.  Higher
- * bits are undefined.
- */
 static inline uint64_t json_string_special_mask(const char *p)
 {
-	uint64_t x;
-
-	memcpy(&x, p, sizeof(x));
-#if __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__
-	x = __builtin_bswap64(x);
-#endif
-	return (x & 0x8080808080808080) | ((x - 0x2020202020202020) & ~x & 0x8080808080808080) |
-	       json_string_zero_mask(x ^ 0x2222222222222222) |
-	       json_string_zero_mask(x ^ 0x5c5c5c5c5c5c5c5c);
+	return json_string_word_mask(p);
 }
 
 #define JSON_STRING_BITS 8

@@ -178,9 +178,10 @@ static inline int text_hex_decode8(uint64_t x, uint64_t *ret)
 /*
  * Parses exactly `width` lower-case hex digits.  Returns 0, or -1 if any character is invalid.
  * There is no struct err, because the caller knows the field's name and checks the results of all
- * fields together.
+ * fields together.  It is always inlined, because a constant width removes half of the work.
  */
-static inline int text_get_hex(const char *from, int width, uint64_t *ret)
+static inline __attribute__((always_inline)) int text_get_hex(const char *from, int width,
+                                                              uint64_t *ret)
 {
 	uint64_t digits = 0x3030303030303030;
 	uint64_t high = 0;

@@ -1,6 +1,7 @@
 #include "os/wait.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <time.h>
@@ -93,6 +94,14 @@ int wait_write(int fd, const void *p, size_t n)
 		}
 	}
 	return 0;
+}
+
+void wait_enlarge_pipe(int fd, int bytes)
+{
+	int size = fcntl(fd, F_GETPIPE_SZ);
+
+	if (size >= 0 && size < bytes)
+		(void)fcntl(fd, F_SETPIPE_SZ, bytes);
 }
 
 int wait_open_timer(struct err *e)

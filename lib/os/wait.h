@@ -51,6 +51,12 @@ ssize_t wait_read(int fd, void *p, size_t n);
 int wait_write(int fd, const void *p, size_t n);
 
 /*
+ * Lets a pipe hold at least `bytes`, so that its writer waits less often.  Does nothing if the
+ * descriptor is not a pipe or the system refuses, because a smaller pipe works too.
+ */
+void wait_enlarge_pipe(int fd, int bytes);
+
+/*
  * Creates a close-on-exec timer descriptor, which becomes readable at a time that wait_set_timer()
  * sets.  The time is that of clock_boot_ns(), which keeps running while the machine is suspended.
  * A new timer is not set, and INT64_MAX means never.

@@ -8,6 +8,7 @@
 #include "append/append.h"
 #include "base/text.h"
 #include "evlog.h"
+#include "os/wait.h"
 #include "read.h"
 #include "store_option.h"
 #include "tool/out.h"
@@ -15,6 +16,13 @@
 #include "util.h"
 
 #define NAMES_AT_ONCE 64 /* Number of stream names that "read -" looks up together. */
+
+/*
+ * If a whole write fits into the pipe, evlog formats the next events while the reader works.  Short
+ * outputs keep the default size, because Linux limits the total size of a user's pipes.
+ */
+#define LONG_OUTPUT_EVENTS     4096
+#define LONG_OUTPUT_PIPE_BYTES (512 << 10)
 
 const struct opt read_options[] = {
     {OPT_ALL, "all", NULL, NULL, "events of all streams, in the order of the store"},
@@ -42,6 +50,8 @@ static void print_event_with_progress(const struct frame *f, void *arg)
 	struct printer *p = arg;
 
 	printer_put(p, f);
+	if (p->count == LONG_OUTPUT_EVENTS)
+		wait_enlarge_pipe(STDOUT_FILENO, LONG_OUTPUT_PIPE_BYTES);
 	progress_at(p->count);
 }
 

@@ -50,7 +50,7 @@ static char *emit_json_name(struct buf *out, char *to, struct span s)
 }
 
 /* Writes v as n decimal digits, two at a time.  n must be even. */
-static char *emit_digits(char *to, uint64_t v, int n)
+static inline char *emit_digits(char *to, uint32_t v, int n)
 {
 	static const char pairs[] = "00010203040506070809101112131415161718192021222324"
 				    "25262728293031323334353637383940414243444546474849"
@@ -58,7 +58,7 @@ static char *emit_digits(char *to, uint64_t v, int n)
 				    "75767778798081828384858687888990919293949596979899";
 
 	for (int i = n - 2; i >= 0; i -= 2) {
-		memcpy(to + i, pairs + v % 100 * 2, 2);
+		memcpy(to + i, pairs + (size_t)(v % 100) * 2, 2);
 		v /= 100;
 	}
 	return to + n;
@@ -66,8 +66,12 @@ static char *emit_digits(char *to, uint64_t v, int n)
 
 static char *emit_padded_sequence(char *to, uint64_t seq)
 {
-	to = emit_digits(to, seq / 10000000000, 10);
-	return emit_digits(to, seq % 10000000000, 10);
+	_Static_assert(FRAME_SEQ_MAX < 10000000000000000, "a sequence has at most 16 digits");
+
+	to = PUT(to, "0000");
+	to =
+	    seq < 100000000 ? PUT(to, "00000000") : emit_digits(to, (uint32_t)(seq / 100000000), 8);
+	return emit_digits(to, (uint32_t)(seq % 100000000), 8);
 }
 
 /*
@@ -87,7 +91,7 @@ static char *emit_timestamp(char *to, struct event_writer *w, uint64_t ns)
 	}
 	*to++ = '"';
 	to = emit_bytes(to, w->date, SECOND_LEN);
-	to = emit_digits(to, ns % TEXT_NS_PER_S / 1000, 6);
+	to = emit_digits(to, (uint32_t)(ns % TEXT_NS_PER_S / 1000), 6);
 	return PUT(to, "Z\"");
 }
 

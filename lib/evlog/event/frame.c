@@ -54,7 +54,8 @@ void frame_seal(char *line, size_t data_at, const struct frame *f, uint32_t salt
 	line[f->len - 1] = '\n';
 }
 
-static bool parse_hex_column(const char *p, int width, uint32_t *ret)
+static inline __attribute__((always_inline)) bool parse_hex_column(const char *p, int width,
+                                                                   uint32_t *ret)
 {
 	uint64_t v;
 

@@ -42,7 +42,7 @@ static int make_half_nonblocking_pipe(int ret[2], int mine, struct err *e)
 {
 	if (proc_pipe(ret, e) < 0)
 		return -1;
-	(void)fcntl(ret[0], F_SETPIPE_SZ, PIPE_BYTES); /* a smaller pipe works, too */
+	wait_enlarge_pipe(ret[0], PIPE_BYTES);
 	if (fcntl(ret[mine], F_SETFL, O_NONBLOCK) < 0) {
 		err_sys(e, "create a pipe");
 		file_close_and_clear(&ret[0]);

@@ -43,6 +43,23 @@ static void a_string_has_quotes_and_the_shortest_escapes(void **state)
 	             "\"a longer text, \\\"with quotes\\\" inside\\n\"");
 }
 
+static void an_escape_is_found_at_every_position_of_a_short_string(void **state)
+{
+	char text[70], want[sizeof(text) + 4];
+
+	(void)state;
+	for (size_t len = 1; len <= sizeof(text); len++)
+		for (size_t at = 0; at < len; at++) {
+			memset(text, 'n', len);
+			text[at] = '\n';
+			memset(want, 'n', sizeof(want));
+			want[0] = want[len + 2] = '"';
+			want[at + 1] = '\\';
+			want[len + 3] = '\0';
+			check_string(text, len, want);
+		}
+}
+
 static void valid_utf8_is_kept_as_it_is(void **state)
 {
 	static const char text[] = "\xc3\x86r\xc3\xb8 \xe2\x82\xac \xf0\x9f\x98\x80";
@@ -154,6 +171,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_string_has_quotes_and_the_shortest_escapes),
+	    cmocka_unit_test(an_escape_is_found_at_every_position_of_a_short_string),
 	    cmocka_unit_test(valid_utf8_is_kept_as_it_is),
 	    cmocka_unit_test(each_bad_byte_becomes_a_replacement_character),
 	    cmocka_unit_test(keys_bring_their_own_commas),
