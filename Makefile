@@ -356,6 +356,9 @@ modules:	## regenerate docs/modules.md after a change of headers
 reference:	## regenerate docs/reference/ after a change of man pages
 	@scripts/reference
 
+bench-page:	## write the figures of the last complete `make bench` into docs/
+	@scripts/bench-page $(call quote,$(B)/figures.tsv)
+
 screenshots: all	## regenerate docs/images/ after a change of the web pages; needs Chromium
 	@$(call settings,B) scripts/with-build scripts/screenshots
 
@@ -376,7 +379,7 @@ help:	## this list
 
 FORCE:
 .PHONY: all FORCE completions modules reference screenshots deps deps-servers check check-all \
-	check-paper check-servers \
+	bench-page check-paper check-servers \
 	check-released soak demo bench fuzz sim bugs lint coverage run-check run-check-paper \
 	run-coverage run-sim run-demo run-bench run-fuzz tests benches clean help
 .DELETE_ON_ERROR:

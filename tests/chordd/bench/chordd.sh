@@ -60,6 +60,8 @@ by_curl() {
 }
 by_curl 0 "$(printf 'request = PUT\ndata = "%s"' "$hundred")" >c.put || exit
 by_curl 1 >c.get || exit
+curl -fsS -w '%{stderr}%{time_total}\n' "http://${at[1]}/healthz?[1-$RUNS]" 2>&1 >/dev/null |
+    awk '{ print $1 * 1000 }' >c.ping || exit
 c_mib=$(curl -sS -T mib -o mib.answer -w '%{time_total}' "http://${at[0]}/v1/kv/mib") || exit
 chordctl get mib | cmp - mib || exit
 kill_now "${pids[0]}"
@@ -128,3 +130,6 @@ row "put, median ms (two disks; memory)" "$(median c.put)" "$(median d.put)"
 row "get at another node, median ms" "$(median c.get)" "$(median d.get)"
 row "of them there after the putter was killed" "$c_alive" "$d_alive"
 row "put of 1 MiB, ms" "$(awk -v s="$c_mib" 'BEGIN { print s * 1000 }')" "${d_mib:-not in 20 s}"
+figure chordd put ms "$(median c.put)" dhtnode "$(median d.put)" 'one request' "$(median c.ping)"
+figure chordd 'get from another node' ms "$(median c.get)" dhtnode "$(median d.get)" \
+    'one request' "$(median c.ping)"

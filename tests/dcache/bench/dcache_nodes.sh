@@ -73,3 +73,6 @@ printf '%s\n' "${names[@]}" | paste times - | awk -F '\t' '
   cpu[NR] = (value[4] + value[5]) * 1000 }
 END { for (i = 1; i <= NR; i++)
 	printf "%-24s %7.2f %7.2f %7.2f\n", name[i], ms[i], ms[i] - ms[1], cpu[i] }'
+command_figure dcache 'a hit from memcached' 2 memccat 4
+command_figure dcache 'a hit from Redis' 5 'redis-cli get' 7
+command_figure dcache 'a hit from Redis with TLS' 8 'redis-cli --tls get' 10

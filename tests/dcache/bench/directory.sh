@@ -39,6 +39,7 @@ printf '%s\n' true 'dcache run' 'dcache run, 1 MB' 'find and cat in sh' | paste 
     awk -F '\t' '
 { split($1, value, " "); ms[NR] = value[1] * 1000; name[NR] = $2 }
 END { for (i = 1; i <= NR; i++) printf "%-20s %7.2f %7.2f\n", name[i], ms[i], ms[i] - ms[1] }'
+command_figure dcache 'a hit from a directory' 2 'find and cat in sh' 4
 
 for way in by-dcache by-hand; do
 	rm -rf cache kept ran answers

@@ -37,12 +37,14 @@ row() {
 		fi
 		chaos "$fault"
 		printf ' %9s' "$(overlap)"
+		echo "$2 $fault $(overlap)" >>"$top/overlaps"
 		late=$((late + $(count refused) + 0))
 		in_order || echo "a late write got through"
 	done
 	[ "$store" = "file" ] || restart_store
 	crowd "$CROWD"
 	printf ' %9s %9s\n' "$(overlap)" "$late"
+	echo "$2 crowd $(overlap)" >>"$top/overlaps"
 	dlock_teardown
 	children=()
 } 2>"$top/err"
@@ -70,3 +72,13 @@ else
 fi
 row "etcdctl lock" etcdctl etcd
 row "flock" flock file
+
+longest_overlap() { sed -n "s/^$1 $2 //p" "$top/overlaps" | sort -n | tail -n 1; } # LOCKER FAULT
+declare -A titles=([killed]='the holder is killed' [stopped]='the holder is stopped'
+    [frozen]='the holder, its watchdog and its command are stopped' [hung]='the store hangs'
+    [restarted]='the store is killed' [cut]='the link is cut' [clock]='the clock jumps by an hour'
+    [crowd]="$CROWD processes request the lock at once")
+for fault in $faults crowd; do
+	figure overlaps "${titles[$fault]}" ms "$(longest_overlap dlock "$fault")" \
+	    'etcdctl lock' "$(longest_overlap etcdctl "$fault")"
+done

@@ -3,7 +3,7 @@
 # figure in the same run, in turn, as medians over ROUNDS.  `make bench` runs it.
 #
 # ROUNDS=3            rounds
-# EVENTS=1000000      events of the bulk loads and reads
+# EVENTS=500000       events of the bulk loads and reads
 # EVENTS10M=10000000  events of the big store; 0: without it
 # WRITERS=16          processes that write at once, for
 # SECONDS_EACH=4      seconds on each side
@@ -18,7 +18,7 @@ if [ -n "${QUICK-}" ]; then
 	: "${ROUNDS:=1}" "${EVENTS:=100000}" "${EVENTS10M:=0}" "${SECONDS_EACH:=1}"
 	: "${RUNS:=51}" "${FOLLOWED:=200}"
 fi
-: "${ROUNDS:=3}" "${EVENTS:=1000000}" "${EVENTS10M:=10000000}" "${SECONDS_EACH:=4}"
+: "${ROUNDS:=3}" "${EVENTS:=500000}" "${EVENTS10M:=10000000}" "${SECONDS_EACH:=4}"
 : "${RUNS:=301}" "${FOLLOWED:=1000}" "${WRITERS:=16}" "${SEED:=1}" "${MEASURE:=.}"
 : "${B:?is set by scripts/with-build}" "${TMPDIR:?is set by scripts/with-build}"
 
@@ -73,6 +73,17 @@ rate_row() {
 	    "$(peak "$2") / $(peak "$3") MiB" "$(calc '%.2f / %.2f s' "$(cpu "$2"), $(cpu "$3")")"
 }
 
+# rate_figure CASE COUNT UNIT SIDE [NAME SIDE]...: records the rates of evlog, a peer and a limit.
+rate_figure() {
+	local title=$1 count=$2 values=()
+	shift 2
+	while [ $# -gt 0 ]; do
+		values+=("$1" "$count / $(median "$2")")
+		shift 2
+	done
+	figure evlog "$title" "${values[@]}"
+}
+
 # ---- Stores.
 
 new_store() { rm -rf "$1" && must evlog init -s "$1"; }
@@ -101,8 +112,12 @@ bulk() {
 		# shellcheck disable=SC2002
 		cat "$2" | timed "$2.peer" sqlite_peer load "$2.db" $commit
 		same_count "$2.store" "$2.db" "$EVENTS"
+		settle
+		timed "$2.dd" dd if="$2" of=copy bs=$((commit * 200)) oflag=dsync status=none
+		rm copy
 	done
 	rate_row "$1" "$2.ours" "$2.peer" "$EVENTS" "$3"
+	rate_figure "bulk $1" "$EVENTS" events/s "$2.ours" SQLite "$2.peer" 'synced dd' "$2.dd"
 }
 
 # ---- The measures, in the order of the table.
@@ -161,6 +176,8 @@ measure_4_writers() {
 	ours=$(median writers.ours) peer=$(median writers.peer)
 	row "$WRITERS writers, a commit each line" "$ours/s" "$peer/s" \
 	    "$(calc '%.1f' "$ours / $peer")" '>= 3'
+	figure evlog "$WRITERS writers, a commit for each event" events/s "$ours" SQLite "$peer" \
+	    "$WRITERS in each sync" "$WRITERS * 1e6 / $(bench_floor syncs "$RUNS" | cut -d' ' -f1)"
 	row '  worst wait of a commit' "$(most writers.ours 2) ms" \
 	    "$(most writers.peer 2) ms"
 	row '  slowest process' "$(least writers.ours 3)/s" "$(least writers.peer 3)/s" '' '> 0'
@@ -184,13 +201,18 @@ json='SELECT e.seq, e.version, e.id, e.type, e.time, e.data, s.name FROM events 
 measure_5_read_all() {
 	local round
 	to_read
+	must evlog read -s events.store --all >all.out
+	settle
 	for ((round = 0; round < ROUNDS; round++)); do
 		timed all.ours evlog read -s events.store --all | cat >/dev/null
 		timed all.json sqlite3 -json -cmd 'PRAGMA cache_size=-262144' events.db "$json" |
 		    cat >/dev/null
 		timed all.peer sqlite_peer scan events.db | cat >/dev/null
+		timed all.cat cat all.out | cat >/dev/null
 	done
-	rate_row 'read --all; sqlite3 -json' all.ours all.json "$EVENTS" '>= 2'
+	rate_row 'read --all; sqlite3 -json' all.ours all.json "$EVENTS" '>= 5'
+	rate_row '  beside cat of the same bytes' all.ours all.cat "$EVENTS" ''
+	rate_figure 'read --all' "$EVENTS" events/s all.ours 'sqlite3 -json' all.json cat all.cat
 	rate_row '  beside sqlite_peer scan' all.ours all.peer "$EVENTS" ''
 }
 
@@ -208,6 +230,8 @@ measure_6_read_streams() {
 	cmp -s ours.lines peer.lines || die "read -: not as many events as the peer's"
 	rate_row "read - of $names random streams" names.ours names.peer "$names" '>= 5'
 	rate_row '  beside a peer with mmap_size' names.ours names.mmap "$names" ''
+	rate_figure 'read random streams' "$names" streams/s names.ours \
+	    'SQLite with mmap' names.mmap
 }
 
 ms() { calc '%.3f ms' "($1) * 1000"; }
@@ -227,6 +251,8 @@ measure_7_one_append() {
 	processes -i one evlog append -s single order-1 -- bench_floor floor -- bench_floor -- \
 	    evlog version -s single order-1 -- sqlite_peer each single.db order-1
 	row 'one append; empty program + fdatasync' "$(ms "${p50[0]}")" "$(ms "${p50[1]}")"
+	figure evlog 'one append from a shell' ms "${p50[0]} * 1e3" SQLite "${p50[4]} * 1e3" \
+	    'a start and a sync' "${p50[1]} * 1e3"
 	row '  difference' "$(ms "${p50[0]} - ${p50[1]}")" '' '' '< 1 ms'
 	row '  one version; empty program' "$(ms "${p50[3]}")" "$(ms "${p50[2]}")"
 	row '  beside one sqlite_peer' '' "$(ms "${p50[4]}")" \

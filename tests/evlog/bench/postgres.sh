@@ -38,9 +38,18 @@ trap 'stop_started; postgres_stop' EXIT
 postgres_start fsync=on shared_buffers=256MB max_wal_size=4GB
 export SHOAL_STORE=$POSTGRES_URL
 
-# compare COUNT UNIT OURS PEER...: runs the functions in turn, and prints their rates.
+declare -A peer_titles=([peer_with_one_category]="message-db's method"
+    [peer_with_16_categories]='that method with 16 categories' [copy_in]=COPY [copy_out]=COPY
+    [psql_from_the_shell]=psql [graphile_worker]='graphile-worker 0.16'
+    [parallel_in_SQL_mode]="GNU parallel's SQL mode" [append_to_small]='shoal with 10000'
+    [read_from_small]='shoal with 10000' [append_without_it]='shoal without it'
+    [jobs_without_it]='shoal without it')
+
+# compare TITLE COUNT UNIT OURS PEER...: runs the functions in turn, and prints their rates.
 compare() {
-	local run name
+	local run name title=$1
+	shift
+	echo "$title"
 	for ((run = 0; run < RUNS; run++)); do
 		for name in "${@:3}"; do timed "$name.us" "$name"; done
 	done
@@ -48,6 +57,10 @@ compare() {
 		report "  %-26s %8.0f $2 a second; shoal has %5.2f times this rate" \
 		    "\"${name//_/ }\", $1 * 1e6 / $(median "$name.us"),
 		    $(median "$name.us") / $(median "$3.us")"
+	done
+	for name in "${@:4}"; do
+		figure "${table-PostgreSQL}" "$title" "$2/s" "$1 * 1e6 / $(median "$3.us")" \
+		    "${peer_titles[$name]}" "$1 * 1e6 / $(median "$name.us")"
 	done
 	rm ./*.us
 }
@@ -95,12 +108,12 @@ peer_with_16_categories() { run_peer_writers "'order' || :client_id || '-1'"; }
 compare_writers() { # DESCRIPTION
 	writers=16
 	repeat_line $((COMMITS / writers)) "$data" >lines
-	echo "16 writers, one event in each commit$1"
-	compare "$COMMITS" events evlog_writers peer_with_one_category peer_with_16_categories
+	compare "16 writers$1" \
+	    "$COMMITS" events evlog_writers peer_with_one_category peer_with_16_categories
 	writers=1
 	repeat_line "$COMMITS" "$data" >lines
-	echo "one writer, one event in each commit$1"
-	compare "$COMMITS" events evlog_writers peer_with_one_category
+	compare "one writer$1" \
+	    "$COMMITS" events evlog_writers peer_with_one_category
 }
 
 # With commit_siblings=0, commit_delay lengthens every flush, as a network disk or a standby does.
@@ -128,10 +141,10 @@ case_bulk() {
 	for run in $(seq 0 "$RUNS"); do evlog init "$SHOAL_STORE?store=bulk$run"; done
 	evlog_append
 	sql -c "copy bulk$run.log to stdout" >rows
-	echo "loading $BULK events"
-	compare "$BULK" events evlog_append copy_in
-	echo "reading them"
-	compare "$BULK" events evlog_read copy_out
+	compare "loading $BULK events" \
+	    "$BULK" events evlog_append copy_in
+	compare "reading them" \
+	    "$BULK" events evlog_read copy_out
 }
 
 # ---- One append from the shell.
@@ -146,8 +159,8 @@ psql_from_the_shell() {
 }
 
 case_shell() {
-	echo "a process for each event"
-	compare "$SAMPLES" events evlog_from_the_shell psql_from_the_shell
+	compare "a process for each event" \
+	    "$SAMPLES" events evlog_from_the_shell psql_from_the_shell
 }
 
 # ---- Jobs, from the first submission until the last job has ended.  Workers are already running,
@@ -185,8 +198,8 @@ case_jobs() {
 	sagarun work -j 4 noop -- true &
 	started $!
 	wait_for 60 sagarun submit -q noop --wait
-	echo "$JOBS jobs of true in 4 slots"
-	compare "$JOBS" jobs sagarun_work graphile_worker parallel_in_SQL_mode
+	compare "$JOBS jobs of true in 4 slots" \
+	    "$JOBS" jobs sagarun_work graphile_worker parallel_in_SQL_mode
 }
 
 # ---- A large store.  The events of the stream "probe" are spread over the whole log.
@@ -210,13 +223,15 @@ read_from_large() { read_from large; }
 read_from_small() { read_from small; }
 
 case_large() {
+	local table='PostgreSQL at scale'
 	fill_store large "$LARGE"
 	fill_store small 10000
 	admin_sql -c checkpoint
 	repeat_line $((COMMITS / 4)) "$data" >lines
-	echo "a store with $LARGE events, and a store with 10000"
-	compare $((COMMITS / 4)) events append_to_large append_to_small
-	compare "$SAMPLES" reads read_from_large read_from_small
+	compare "appends to $LARGE events" \
+	    $((COMMITS / 4)) events append_to_large append_to_small
+	compare "reads of one stream among them" \
+	    "$SAMPLES" reads read_from_large read_from_small
 }
 
 # ---- An open transaction.  It keeps dead rows only in its own database, so both databases can get
@@ -230,7 +245,7 @@ jobs_beside_transaction() { jobs_in held; }
 jobs_without_it() { jobs_in free; }
 
 case_open() {
-	local name session rounds=0 end
+	local name session rounds=0 end table='PostgreSQL at scale'
 	for name in held free; do
 		admin_sql -c "create database $name owner shoal"
 		evlog init "${POSTGRES_URL%/*}/$name"
@@ -245,8 +260,10 @@ case_open() {
 		for name in held free; do append_in "$name" && jobs_in "$name"; done
 	done
 	echo "after $((rounds * JOBS)) jobs in each database, and $OPEN s with an open transaction"
-	compare $((COMMITS / 4)) events append_beside_transaction append_without_it
-	compare "$JOBS" jobs jobs_beside_transaction jobs_without_it
+	compare "appends beside a transaction open for $OPEN s" \
+	    $((COMMITS / 4)) events append_beside_transaction append_without_it
+	compare "jobs beside that transaction" \
+	    "$JOBS" jobs jobs_beside_transaction jobs_without_it
 	exec {session}>&-
 }
 

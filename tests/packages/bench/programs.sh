@@ -18,6 +18,7 @@ PATH=$PATH:$PWD/build/consul/bin
 bin=$(cd "$B/bin" && pwd)
 dir=$TMPDIR/bench-programs
 daemon=
+declare -A size_mb start_ms
 mkdir -p "$dir" && cd "$dir" || exit
 trap '[ -z "$daemon" ] || kill "$daemon"; cd /; rm -rf "$dir"' EXIT
 
@@ -97,6 +98,7 @@ start() {
 	for ((i = 0; i < STARTS; i++)); do start_once "$@" >>starts; done
 	printf '%-24s %9s %9s %9.1f\n' "$name" "$(installed program)" "$(median 1)" \
 	    "$(median 2 | awk '{ print $1 / 1024 }')"
+	size_mb[$name]=$(installed program) start_ms[$name]=$(median 1)
 }
 
 tools
@@ -115,3 +117,6 @@ start "consul agent -dev" /v1/kv/?keys= consul agent -dev -http-port PORT \
 : >prometheus.yml
 start prometheus /-/ready prometheus --config.file prometheus.yml --storage.tsdb.path data \
     --web.listen-address ADDRESS
+[ -n "${size_mb[etcd]-}" ] || exit 0
+figure raftd 'size of the stripped program' MB "${size_mb[raftd]}" etcd "${size_mb[etcd]}"
+figure raftd 'start of a new node' ms "${start_ms[raftd]}" etcd "${start_ms[etcd]}"

@@ -111,6 +111,13 @@ compare_throughput() {
 		    "\"${titles[$variant]}\", $JOBS * 1e6 / $(median "$variant.us"),
 		    $(median "$base.us") / $(median "$variant.us")"
 	done
+	[ -n "$has_spooler" ] || return 0
+	for variant in lines submits; do
+		figure sagarun "$JOBS jobs, ${titles[$variant]#*, }" jobs/s \
+		    "$JOBS * 1e6 / $(median "$variant.us")" \
+		    task-spooler "$JOBS * 1e6 / $(median spooler.us)" \
+		    xargs "$JOBS * 1e6 / $(median xargs.us)"
+	done
 }
 
 # ---- The length of the queue.
@@ -143,6 +150,8 @@ compare_backlogs() {
 	short=$(median short.us) long=$(median long.us)
 	report "a job costs %.3f ms with $FEW queued, and %.3f ms with $QUEUED: %.2f times" \
 	    "$short / 1e3, $long / 1e3, $long / $short"
+	figure sagarun "a job with $QUEUED queued" ms "$long / 1e3" \
+	    "shoal with $FEW" "$short / 1e3"
 	report "PSS of all worker processes: %.1f MB with $FEW queued, %.1f MB with $QUEUED" \
 	    "$(median short.kib) * 1024 / 1e6, $(median long.kib) * 1024 / 1e6"
 }
@@ -168,6 +177,8 @@ measure_idle_worker() {
 	report "from starting submit until the job runs: median %.1f ms, at most %.1f ms" \
 	    "$(median delay.us) / 1e3, $(sort -g delay.us | tail -n 1) / 1e3"
 	report "the same command, started by the shell: median %.1f ms" "$(median direct.us) / 1e3"
+	figure sagarun 'from submit until an idle worker runs the job' ms \
+	    "$(median delay.us) / 1e3" '' '' 'the shell' "$(median direct.us) / 1e3"
 	# A watcher that exits during the measurement would take its ticks out of the sum.
 	while [[ $(worker_files comm) == *shoal-step* ]]; do sleep 0.1; done
 	ticks=$(worker_ticks)

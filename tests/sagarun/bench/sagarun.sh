@@ -50,6 +50,8 @@ END {
 		printf "%-30s %7.2f ms a step %7.2f times sagarun %7.1f MB\n", name[i - 1],
 		    ms[i] / steps, ms[i] / ms[2], kib[i] / 1024
 }' times
+figure sagarun 'a step of a saga' ms "($(median_ms 2) - $(median_ms 1)) / ($STEPS - 1)" \
+    'bash with echo and sync' "$(median_ms 5) / $STEPS" make "$(median_ms 3) / $STEPS"
 if command -v strace >/dev/null; then
 	syncs() {
 		strace -f -c -e trace=fdatasync,fsync "$@" 2>&1 |

@@ -46,6 +46,9 @@ echo "median of $RUNS runs by turns, each by a shell that becomes it: ms, and ms
 printf '%s\n' "${names[@]}" | paste times - | awk -F '\t' '
 { split($1, value, " "); ms[NR] = value[1] * 1000; name[NR] = $2 }
 END { for (i = 1; i <= NR; i++) printf "%-24s %7.2f %7.2f\n", name[i], ms[i], ms[i] - ms[1] }'
+command_figure monitoring 'tally inc' 2 'curl to a Pushgateway' 3
+command_figure monitoring 'jlog info, to a file' 6 logger 7
+command_figure monitoring 'span run' 4 'env, which records nothing' 5
 
 pids=()
 begin=$EPOCHREALTIME
@@ -57,5 +60,5 @@ done
 wait "${pids[@]}" || exit
 counted=$(tally show all_total | awk '$1 == "all_total" { print $2 }')
 printf '8 processes have counted to %s of %d in %.1f s\n' "$counted" $((COUNT / 8 * 8)) \
-    "$(bc <<<"$EPOCHREALTIME - $begin")"
+    "$(awk "BEGIN { print $EPOCHREALTIME - $begin }")"
 [ "$counted" -eq $((COUNT / 8 * 8)) ]

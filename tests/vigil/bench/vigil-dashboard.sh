@@ -39,6 +39,8 @@ print_memory() {
 	awk -v what="$1" '{ mb[$1] = $2 * 1024 / 1e6 }
 	END { printf "%-44s %6.1f MB resident, %6.1f MB at the peak\n", what, mb["VmRSS:"],
 	    mb["VmHWM:"] }' "/proc/$server/status"
+	figure 'vigil serve' "peak memory $1" MB \
+	    "$(awk '$1 == "VmHWM:" { print $2 }' "/proc/$server/status") * 1024 / 1e6"
 }
 
 # The time runs from the start of the navigation until the view has been painted, by the page's own
@@ -83,7 +85,9 @@ start_server --notify true
 node "$tests/vigil/lib/fleet.js" "$at" "$HOSTS"
 curl -fsS "$at/v1/jobs?max=0" | jq -r '"\(.jobs) jobs, \(.jobs * 168) runs"'
 print_memory 'after the week of reports'
-print_page_times
+print_page_times | tee loads
+figure 'vigil serve' 'Chromium paints the overview, slowest of 5 loads' ms \
+    "$(sed -n '/^overview/ s/.*: //p' loads | grep -oE '[0-9]+' | sort -n | tail -n 1)"
 for path in metrics 'v1/jobs?lines'; do curl -fsS "$at/$path" >/dev/null; done
 for ((i = 1; i <= HOSTS; i += 10)); do
 	curl -fsS "$at/v1/job?host=host$i&user=root&job=job1&runs=500" >/dev/null

@@ -31,6 +31,7 @@ printf '%s\n' true 'env true' 'timeout 5 true' 'vigil run' 'vigil run --no-outpu
     paste times - | awk -F '\t' '
 { split($1, value, " "); ms[NR] = value[1] * 1000; name[NR] = $2 }
 END { for (i = 1; i <= NR; i++) printf "%-28s %7.2f %7.2f\n", name[i], ms[i], ms[i] - ms[1] }'
+command_figure monitoring 'vigil run' 4 'timeout, which records nothing' 3
 
 vigil check --no-host
 for ((i = 0; i < JOBS; i++)); do vigil ping "job$((i % 100))" 24h; done

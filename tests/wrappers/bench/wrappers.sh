@@ -40,6 +40,8 @@ compare_wrapper() {
 	awk -v name="$name" '{ ms[NR] = $1 * 1000 } END {
 		printf "%-14s %9.3f %9.3f %+11.3f %7.2f\n", name, ms[1], ms[2], ms[3],
 		    ms[2] / ms[1] }' times
+	figure wrappers "${name/<file/with a file as input}" ms "$(median_ms 2)" \
+	    "shoal $RELEASE" "$(median_ms 1)"
 }
 
 echo "each wrapper around true: medians of $RUNS runs by turns and of their differences, in ms"
@@ -67,7 +69,7 @@ INPUT=input compare_wrapper 'dcache <file' dcache run 1h -- true input {} </dev/
 # Both programs add steps to one saga, so they read a journal of the same length.
 evlog -s "$SAGARUN_STORE" init || exit
 export -f compare_wrapper
-export old new RUNS
+export old new RUNS RELEASE
 # shellcheck disable=SC2016 # for the inner shell
 bash -c 'eval "$("$old/sagarun" begin -i bench || echo exit 75)"
     compare_wrapper "sagarun step" sagarun step {} -- true && "$old/sagarun" commit' ||
