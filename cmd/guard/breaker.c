@@ -364,6 +364,7 @@ static void parse_breaker_option(struct breaker_link *b, const struct opts *o, i
 		break;
 	case OPT_ON:
 	case OPT_OK:
+		b->successes.allows_zero = true;
 		if (retry_add_list(id == OPT_ON ? &b->failures : &b->successes, o->arg, &e) < 0)
 			opts_bad(o, "%s", e.msg);
 		break;

@@ -20,6 +20,8 @@ static int parse_retry_item(struct retry_rules *rules, struct span word, struct 
 		rules->on_status[STATUS_TIMEOUT] = true;
 	else if (span_is(word, span_str("signal")))
 		rules->on_signal = true;
+	else if (rules->allows_zero && span_is(word, span_str("0")))
+		return 0;
 	else if (text_get_u64(word.p, word.len, 1, RETRY_STATUS_MAX, &status, &why) == 0)
 		rules->on_status[status] = true;
 	else

@@ -36,6 +36,7 @@ struct retry_rules {
 	 * wrappers and shells report that the command could not be run.
 	 */
 	bool has_list;
+	bool allows_zero; /* The list may name the status 0, which has no effect. */
 	bool on_signal;
 	/*
 	 * Retry an attempt whose output matched (retry_end.has_match).  This also turns off the

@@ -111,7 +111,7 @@ teardown() { guard_teardown; }
 @test "--ok: the listed statuses count as successes, and are still the exit status" {
 	echo hay >stack
 	fail 1 --in-a-row 2
-	run -1 breaker -N api --in-a-row 1 --ok 1 -- grep needle stack
+	run -1 breaker -N api --in-a-row 1 --ok 0,1 -- grep needle stack
 	fail 1 --in-a-row 2 --ok 1
 	run -126 breaker -N api --ok 1,126 --on 126 -- sh -c 'exit 126'
 	[ "$(counts)" = 'closed 4 2 0' ]
