@@ -235,6 +235,16 @@ static struct span redis_info_field(const redisReply *reply, const char *name)
 	return (struct span){at, strcspn(at, "\r\n")};
 }
 
+/* With an eviction policy, a server normally stays at its limit and still accepts writes. */
+static bool is_redis_memory_full(const redisReply *info)
+{
+	long long limit = strtoll(redis_info_field(info, "\nmaxmemory:").p, NULL, 10);
+
+	return limit > 0 &&
+	       span_is(redis_info_field(info, "maxmemory_policy:"), span_str("noeviction")) &&
+	       strtoll(redis_info_field(info, "\nused_memory:").p, NULL, 10) > limit;
+}
+
 const char redis_time_script[] = REDIS_NOW "return string.format('%.0f', now)";
 
 static void read_redis_info(const redisReply *reply, struct lock_health *ret)
@@ -258,6 +268,10 @@ static void read_redis_info(const redisReply *reply, struct lock_health *ret)
 		ret->problem = "the server may evict locks when its memory is full";
 		ret->remedy = "set maxmemory-policy to noeviction or volatile-lru, or give locks a "
 			      "server of their own";
+	} else if (is_redis_memory_full(reply)) {
+		ret->problem_id = "memory";
+		ret->problem = "the server's memory is full, so it refuses most writes";
+		ret->remedy = "raise maxmemory, or remove keys that are no longer needed";
 	}
 }
 

@@ -33,6 +33,14 @@ start_other() {
 }
 other() { redis-cli -s other.sock "$@"; }
 
+@test "doctor reports a server whose memory is full" {
+	redis config set maxmemory 1
+	run ! shoal doctor
+	[[ $output == *"the server's memory is full"* ]]
+	redis config set maxmemory 1gb
+	run -0 shoal doctor
+}
+
 @test "nothing is sent after a failed SELECT" {
 	redis set cart other-app
 	redis config resetstat
