@@ -2,14 +2,14 @@
 # `dlock NAME true` on each store beside what people use there.  `make bench` runs it; the servers
 # are those of `make deps-servers`, and what is not installed is left out.
 #
-# RUNS=100       runs of each command, by turns
+# RUNS=300       runs of each command, by turns
 # QUICK=1        a smoke run: 10 runs
 #
 # No time is asserted: the exit status is 0 unless something did not run.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${RUNS:=10}"
-: "${RUNS:=100}" "${TMPDIR:?is set by scripts/with-build}"
+: "${RUNS:=300}" "${TMPDIR:?is set by scripts/with-build}"
 dir=$TMPDIR/bench-dlock
 mkdir -p "$dir" && cd "$dir" || exit
 servers=()
@@ -36,7 +36,9 @@ beside() {
 	while [ "$1" != -- ]; do peer+=("$1") && shift; done
 	rm -f times
 	bench_time -n "$RUNS" -o times "${peer[@]}" -- \
-	    dlock --store "$2" job true >/dev/null || exit
+	    dlock --store "$2" job true -- true >/dev/null || exit
+	figure dlock "${label%%;*}" ms "$(median_ms 2)" "${label#*; }" "$(median_ms 1)" \
+	    true "$(median_ms 3)"
 	awk -v label="$label" '
 	{ ms[NR] = $1 * 1000; kib[NR] = $3 }
 	END { printf "%-34s %7.2f %7.2f %7.2f %8.1f %8.1f\n", label, ms[2], ms[1], ms[1] / ms[2],

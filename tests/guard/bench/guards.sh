@@ -33,6 +33,8 @@ echo "median of $RUNS runs by turns, each by a shell that becomes it: ms, and ms
 printf '%s\n' true 'timeout 5' "${guards[@]}" 'all five in a row' | paste times - | awk -F '\t' '
 { split($1, value, " "); ms[NR] = value[1] * 1000; name[NR] = $2 }
 END { for (i = 1; i <= NR; i++) printf "%-28s %7.2f %7.2f\n", name[i], ms[i], ms[i] - ms[2] }'
+for i in "${!guards[@]}"; do command_figure guards "${guards[i]%% *}" $((i + 3)) timeout 2; done
+command_figure guards 'all five, nested' 8 timeout 2
 
 # jobs_of COUNT SECONDS: the time of as many jobs, four at once, beside xargs.
 jobs_of() {
@@ -49,6 +51,8 @@ jobs_of() {
 	seq "$1" | xargs -P 4 -I{} sleep "$2" || exit
 	to=$(date +%s%N)
 	peer=$((to - from))
+	figure guards "bulkhead -j 4 for $1 commands of $2 s" s "$own / 1e9" \
+	    'xargs -P4' "$peer / 1e9" 'the commands' "$1 * $2 / 4"
 	awk -v own=$own -v peer=$peer -v n="$1" -v s="$2" 'BEGIN {
 		printf "%d jobs of %s s, 4 at once: %.2f s, xargs -P4 %.2f s, ratio %.2f\n", n, s,
 		    own / 1e9, peer / 1e9, own / peer }'
@@ -76,6 +80,9 @@ mkfifo held gate
 for ((i = 0; i < PAIRS; i++)); do
 	few=$(waiters_cpu $((WAITERS / 4))) && many=$(waiters_cpu "$WAITERS") || exit
 	awk -v few="$few" -v many="$many" 'BEGIN { print many / few, few, many }'
-done | sort -n | awk -v n="$WAITERS" -v rounds="$PAIRS" 'NR == int((rounds + 1) / 2) {
-	printf "CPU for %d bulkhead waiters: %.2f s, for %d: %.2f s, ratio %.2f (median of %d)\n",
-	    n / 4, $2, n, $3, $1, rounds }'
+done | sort -n >ratios || exit
+read -r ratio few many < <(sed -n "$(((PAIRS + 1) / 2))p" ratios)
+printf 'CPU for %d bulkhead waiters: %.2f s, for %d: %.2f s, ratio %.2f (median of %d)\n' \
+    $((WAITERS / 4)) "$few" "$WAITERS" "$many" "$ratio" "$PAIRS"
+figure guards "CPU for each of $WAITERS bulkhead waiters" ms "1e3 * $many / $WAITERS" \
+    "shoal with $((WAITERS / 4))" "4e3 * $few / $WAITERS"

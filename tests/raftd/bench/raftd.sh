@@ -112,6 +112,14 @@ row() { # NODES CONNECTIONS OP
 	    "$(median "$c" 1)" "$(ratio "$a" "$c")" "$(median "$d" 1)" "$(ratio "$a" "$d")" \
 	    "$(three 2 %.2f "$a" "$b" "$c")" "$(three 3 %.1f "$a" "$b" "$c")" \
 	    "$(errors "$a")/$(errors "$b")/$(errors "$c")"
+	[[ $1 == 3 && $2 != 256 ]] || return 0
+	peer_figure "$2" "$3" 'etcd, gRPC' "$c"
+	[ "$2" = 1 ] || peer_figure "$2" "$3" 'etcd, JSON' "$b"
+}
+peer_figure() { # CONNECTIONS OP PEER FILE
+	local -A units=([put]=writes [get]=reads)
+	figure raftd "${units[$2]}, $1 at a time" "${units[$2]}/s" "$(median "raftd-3-$1-$2" 1)" \
+	    "$3" "$(median "$4" 1)" 'without Raft' "$(median "bare-$1-$2" 1)"
 }
 
 start_sides() { # NODES
@@ -146,6 +154,8 @@ measure() { # NODES
 		for c in $CONNECTIONS; do row "$n" "$c" $op; done
 	done
 	sums "$n"
+	[ "$n" != 3 ] || figure raftd 'peak memory of the leader' MiB "$(peak_mib "$our_pid")" \
+	    etcd "$(peak_mib "$their_pid")"
 	raftd_teardown || die "raftd ended badly"
 	nodes=()
 	stop_etcd

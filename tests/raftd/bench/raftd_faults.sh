@@ -22,6 +22,7 @@ set -u -o pipefail
 scripts/deps servers || exit
 root=$PWD lua=$PWD/tests/raftd/bench/raftd.lua
 source tests/raftd/lib/raftd.bash && source tests/dlock/lib/etcd.bash || exit
+source tests/lib/measure.bash || exit
 
 dir=$TMPDIR/bench-raftd-faults
 mkdir -p "$dir" && cd "$dir" || exit
@@ -136,6 +137,8 @@ failover() {
 	repeat $(((FAILOVERS + 3) / 4)) etcd.ms kill_etcd
 	echo "kill -9 of the leader to the next write, ms:" \
 	    "raftd $(spread raftd.ms), etcd $(spread etcd.ms)"
+	figure raftd 'from kill -9 of the leader to the next write' ms "$(median raftd.ms)" \
+	    etcd "$(median etcd.ms)"
 	stop_etcd
 	client=(raftctl put k v)
 	repeat "$FAILOVERS" raftctl.ms kill_raftd request_during_kill
@@ -200,6 +203,8 @@ from_a_shell() {
 	done
 	echo "one write from a shell, us: raftctl put $(spread raftctl.us)," \
 	    "etcdctl put $(spread etcdctl.us)"
+	figure raftd 'one write from a shell, one node' ms "$(median raftctl.us) / 1e3" \
+	    etcdctl "$(median etcdctl.us) / 1e3"
 	stop_etcd
 }
 

@@ -55,6 +55,7 @@ beside() {
 	    "$(sort -g slow | awk '{ v[NR] = 1000 * $1 } END { print v[int((NR + 1) / 2)] }')" \
 	    "$(sort -g slow | awk 'END { print 1000 * $1 }')" "$(longest)" \
 	    $(($(term) - term))
+	figure 'large requests' "$name" ms "1000 * $(sort -g slow | tail -n 1)"
 }
 
 watch_changes() {
