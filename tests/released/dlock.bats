@@ -148,6 +148,7 @@ excludes_in_old_raftd() {
 @test "released and current dlock exclude each other on a lock in a majority of Redis servers" {
 	store=quorum
 	start_quorum
+	started "$server"
 	each_old_in_soak excludes
 }
 
