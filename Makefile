@@ -341,7 +341,7 @@ run-coverage:
 run-demo: all
 	@$(call settings,B DEMO) scripts/with-build scripts/demo
 
-run-bench: all benches
+run-bench: all benches $(FAULTS) $(PRELOADS)
 	@$(call settings,B BENCH) scripts/with-build scripts/bench
 
 run-fuzz: $(FUZZERS)
