@@ -18,7 +18,7 @@
 static bool starts_with_any_of(struct span text, const char *const *of)
 {
 	for (; *of != NULL; of++)
-		if (text.len >= strlen(*of) && memcmp(text.p, *of, strlen(*of)) == 0)
+		if (span_has_prefix(text, span_str(*of)))
 			return true;
 	return false;
 }

@@ -78,7 +78,7 @@ bool kv_changes_next(struct kv_changes *c, struct kv_change *ret)
 	for (int skipped = 0; skipped < PASS_MAX;) {
 		struct kv_item *it = tree_next_newer(&c->i, c->since);
 
-		if (it != NULL && kv_begins_with(kv_item_key(it), c->prefix)) {
+		if (it != NULL && span_has_prefix(kv_item_key(it), c->prefix)) {
 			if (c->at == REMOVED && removed_key_is_superseded(c, kv_item_key(it))) {
 				skipped++;
 				continue;

@@ -101,20 +101,4 @@ static inline struct kv_lock_part kv_item_lock_part(const struct kv_item *it)
 	return lock;
 }
 
-/*
- * Compares two keys bytewise, like memcmp().  A prefix sorts before any longer key that starts with
- * it.
- */
-static inline int kv_compare(struct span a, struct span b)
-{
-	int c = memcmp(a.p, b.p, a.len < b.len ? a.len : b.len);
-
-	return c != 0 ? c : (a.len > b.len) - (a.len < b.len);
-}
-
-static inline bool kv_begins_with(struct span key, struct span prefix)
-{
-	return key.len >= prefix.len && memcmp(key.p, prefix.p, prefix.len) == 0;
-}
-
 #endif

@@ -47,7 +47,7 @@ unsigned kv_once_result_count(const struct kv *kv, struct span id)
 
 	tree_seek(&i, &kv->s.t[T_RESULT], id);
 	for (struct kv_item *it; (it = tree_next(&i)) != NULL; n++)
-		if (!kv_begins_with(kv_item_key(it), id))
+		if (!span_has_prefix(kv_item_key(it), id))
 			break;
 	return n;
 }

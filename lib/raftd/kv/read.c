@@ -85,7 +85,7 @@ static struct kv_item *next_item_with_prefix(struct range_cursor *c)
 {
 	struct kv_item *it = tree_next(&c->i);
 
-	if (it != NULL && kv_begins_with(kv_item_key(it), c->prefix))
+	if (it != NULL && span_has_prefix(kv_item_key(it), c->prefix))
 		return it;
 	c->i.height = 0;
 	return NULL;

@@ -183,7 +183,7 @@ static int parse_snapshot_item(struct kv_restore *r, const char *p, size_t n, st
 		spec.lock = parse_lock_part(&in);
 	spec.key = le_read_bytes(&in, le_get16(p + 1));
 	spec.value = le_read_bytes(&in, le_get32(p + 3));
-	if (r->last.p != NULL && kv_compare(r->last, spec.key) >= 0)
+	if (r->last.p != NULL && span_compare(r->last, spec.key) >= 0)
 		return invalid_snapshot_error(e, "keys are not in order");
 	it = kv_item_new(&r->kv->mem, &spec);
 	if (it != NULL && it->has_lock != (p[0] != 0)) {

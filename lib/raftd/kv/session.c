@@ -134,7 +134,7 @@ void kv_held_remove_prefix(struct kv *kv, struct span prefix)
 		struct span key = {bytes + ID_LEN, at.len - (size_t)ID_LEN};
 
 		memcpy(bytes, kv_item_key(held).p, at.len);
-		if (!kv_begins_with(key, prefix))
+		if (!span_has_prefix(key, prefix))
 			continue;
 		/* Remove all of this session's keys with the prefix in one step. */
 		tree_remove_prefix(&kv->mem, &kv->s.t[T_HELD],

@@ -204,7 +204,7 @@ static int compare_prefix(struct span key, struct span prefix)
 {
 	if (key.len > prefix.len)
 		key.len = prefix.len;
-	return kv_compare(key, prefix);
+	return span_compare(key, prefix);
 }
 
 unsigned tree_prefix_rank(const struct tree_node *n, struct span prefix, int limit)
@@ -253,7 +253,7 @@ struct kv_item *tree_first_with_prefix(const struct tree *t, struct span prefix)
 
 	tree_seek(&i, t, prefix);
 	it = tree_next(&i);
-	return it != NULL && kv_begins_with(kv_item_key(it), prefix) ? it : NULL;
+	return it != NULL && span_has_prefix(kv_item_key(it), prefix) ? it : NULL;
 }
 
 struct tree_range tree_prefix_range(const struct tree *t, struct span prefix)

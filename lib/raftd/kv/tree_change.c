@@ -447,7 +447,7 @@ static uint64_t drop_prefix_subtrees(struct kv_mem *m, struct tree_path *w, stru
 			if (to < n->count || !all)
 				to--;
 			if (!next ||
-			    !kv_begins_with(kv_item_key(tree_slot_first_item(n, from)), prefix))
+			    !span_has_prefix(kv_item_key(tree_slot_first_item(n, from)), prefix))
 				from++;
 		}
 		if (from < to) {
@@ -517,7 +517,7 @@ bool tree_check(const struct tree *t)
 		it = tree_next(&i);
 		if (it == NULL)
 			return count == t->count;
-		if (before != NULL && kv_compare(kv_item_key(before), kv_item_key(it)) >= 0)
+		if (before != NULL && span_compare(kv_item_key(before), kv_item_key(it)) >= 0)
 			return false;
 		before = it;
 		count++;

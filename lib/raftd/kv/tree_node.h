@@ -66,7 +66,7 @@ static inline unsigned tree_rank(const struct tree_node *n, struct span key, boo
 
 	while (low < high) {
 		unsigned mid = (low + high) / 2;
-		int c = kv_compare(kv_item_key(tree_slot_first_item(n, mid)), key);
+		int c = span_compare(kv_item_key(tree_slot_first_item(n, mid)), key);
 
 		if (c < 0 || (c == 0 && or_equal))
 			low = mid + 1;

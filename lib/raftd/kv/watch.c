@@ -260,7 +260,7 @@ static void wake_groups_under_prefix(struct kv *kv, char kind, const struct tree
 	struct kv_item *it;
 
 	tree_seek(&i, &kv->watches, first);
-	while ((it = tree_next(&i)) != NULL && kv_begins_with(kv_item_key(it), first)) {
+	while ((it = tree_next(&i)) != NULL && span_has_prefix(kv_item_key(it), first)) {
 		struct span at = {at_bytes, it->key_len};
 		struct span key = {at_bytes + 1, at.len - 1};
 
