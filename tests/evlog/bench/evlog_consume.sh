@@ -35,6 +35,7 @@ median() { sort -g "$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }
 timed() {
 	local side=$1
 	shift
+	rm -f once
 	must bench_time -o once "$@" >"$side.out"
 	cut -d' ' -f1 once >>"$side"
 }

@@ -23,8 +23,14 @@ set -u -o pipefail
 scripts/deps bench || exit
 # Built once: etcd's client takes the compiler half a minute.
 grpc=$B/tests/bench/etcd_grpc
-[ "$grpc" -nt tests/raftd/bench/etcd_grpc.go ] || GO111MODULE=off GOPATH=/usr/share/gocode \
-    GOCACHE=$TMPDIR/go go build -o "$grpc" tests/raftd/bench/etcd_grpc.go || exit
+if [ ! "$grpc" -nt tests/raftd/bench/etcd_grpc.go ]; then
+	# etcd 3.5 has moved the client's package.
+	package=etcd/client/v3
+	[ -d /usr/share/gocode/src/go.etcd.io/$package ] || package=etcd/clientv3
+	sed "s,etcd/clientv3,$package," tests/raftd/bench/etcd_grpc.go >"$grpc.go"
+	GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=$TMPDIR/go \
+	    go build -o "$grpc" "$grpc.go" || exit
+fi
 lua=$PWD/tests/raftd/bench/raftd.lua
 source tests/raftd/lib/raftd.bash && source tests/dlock/lib/etcd.bash || exit
 

@@ -50,7 +50,7 @@ start_raftd() {
 	}
 	url=http://127.0.0.1:$(<port)
 	export RAFTD_STORE=$url
-	[[ $BATS_TEST_FILENAME != *-hosts.bats ]] ||
+	[[ ${BATS_TEST_FILENAME-} != *-hosts.bats ]] ||
 		RAFTD_STORE+=$(printf ',%s' "${url#http://}"{,})
 }
 
