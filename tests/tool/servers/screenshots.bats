@@ -6,12 +6,12 @@ load ../../lib/common
 # png_size FILE: the width and the height in the header of a PNG file.
 png_size() { od -An --endian=big -tu4 -j 16 -N 8 "$1" | tr -s ' '; }
 
-@test "the screenshot script reproduces each image in docs/images at the same size" {
+@test "the screenshot script reproduces each PNG in docs/images at the same size" {
 	local root=$BATS_TEST_DIRNAME/../../.. picture
 	needs chromium
 	cd "$BATS_TEST_TMPDIR" || return
 	"$root/scripts/screenshots" images 3>&-
-	[ "$(ls images)" = "$(ls "$root/docs/images")" ]
+	[ "$(ls images)" = "$(cd "$root/docs/images" && ls -- *.png)" ]
 	for picture in images/*; do
 		[ "$(png_size "$picture")" = "$(png_size "$root/docs/$picture")" ]
 		# An empty page of that size has 5 KB.
