@@ -263,6 +263,8 @@ bool file_is_locked_exclusively(int fd, off_t byte);
  * is locked.
  */
 off_t file_find_locked(int fd, off_t from, off_t to);
+/* Like file_find_locked(), but ignores shared locks. */
+off_t file_find_locked_exclusively(int fd, off_t from, off_t to);
 
 /* Releases a lock.  Does nothing if the lock is not held. */
 void file_unlock(int fd, off_t byte);

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "os/clock.h"
 #include "os/file.h"
 #include "os/linux.h"
 #include "os/wait.h"
@@ -40,7 +41,7 @@ static int start_timer(timer_t *timer, int64_t timeout_ms, struct err *e)
 	return err_sys(e, "set a timer");
 }
 
-int file_lock_within(int fd, off_t byte, enum file_lock kind, int64_t timeout_ms, struct err *e)
+static int lock_within(int fd, off_t byte, enum file_lock kind, int64_t timeout_ms, struct err *e)
 {
 	const struct sigaction waking = {.sa_handler = on_wake_signal};
 	struct sigaction old;
@@ -49,8 +50,6 @@ int file_lock_within(int fd, off_t byte, enum file_lock kind, int64_t timeout_ms
 	timer_t timer;
 	int r;
 
-	if (timeout_ms <= 0)
-		return file_try_lock(fd, byte, kind, e);
 	sigaction(WAKE_SIGNAL, &waking, &old);
 	sigemptyset(&set);
 	sigaddset(&set, WAKE_SIGNAL);
@@ -63,6 +62,17 @@ int file_lock_within(int fd, off_t byte, enum file_lock kind, int64_t timeout_ms
 	}
 	sigprocmask(SIG_SETMASK, &mask, NULL);
 	sigaction(WAKE_SIGNAL, &old, NULL);
+	return r;
+}
+
+int file_lock_until(int fd, off_t byte, enum file_lock kind, int64_t deadline_ns, struct err *e)
+{
+	int r = 0;
+
+	if (deadline_ns == WAIT_FOREVER)
+		return file_lock(fd, byte, kind, -1, e) < 0 ? -1 : 1;
+	for (int64_t now_ns; r == 0 && (now_ns = clock_mono_ns()) < deadline_ns;)
+		r = lock_within(fd, byte, kind, (deadline_ns - now_ns) / CLOCK_NS_PER_MS + 1, e);
 	return r;
 }
 

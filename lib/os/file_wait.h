@@ -12,11 +12,11 @@
 #include "os/file.h"
 
 /*
- * Waits up to timeout_ms for a lock, without a helper process.  Returns 1 if we got the lock, 0 if
- * not, or -1 on error.  Only for single-threaded processes, because a real-time signal ends the
- * wait.
+ * Waits for a lock until a time of clock_mono_ns() or WAIT_FOREVER.  Returns 1 if we got the lock,
+ * 0 at the deadline, or -1 on error.  Without a helper process, a suspended caller cannot take the
+ * lock.  Other threads must block all signals, because a real-time signal ends the wait.
  */
-int file_lock_within(int fd, off_t byte, enum file_lock kind, int64_t timeout_ms, struct err *e);
+int file_lock_until(int fd, off_t byte, enum file_lock kind, int64_t deadline_ns, struct err *e);
 
 /* A lock wait in a helper process.  A zeroed struct means that no wait is in progress. */
 struct file_wait {

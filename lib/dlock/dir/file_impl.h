@@ -6,7 +6,7 @@
 #include "dlock/dir/file_queue.h"
 #include "dlock/dir/file_slot.h"
 #include "dlock/store.h"
-#include "os/file_wait.h"
+#include "os/file.h"
 
 #define LOCK_BYTE       0
 #define SLOT_BYTE       1
@@ -33,7 +33,6 @@ struct dir_lock {
 	const struct io *io;
 	int dir;          /* Descriptor of the store's directory, or -1 if it does not exist. */
 	const char *path; /* Path of the directory, borrowed from the store's URL. */
-	struct file_wait wait;
 	struct file_presence waiter_entry; /* Our entry in the list of waiters. */
 	struct file_presence sharer_entry; /* Our entry in the list of shared holders. */
 	struct file_queue queue;

@@ -4,10 +4,11 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
+#include "base/json.h"
 #include "dlock/dir/file_impl.h"
 #include "os/tmpfiles.h"
 
-/* An optional extended attribute of a list, with the page after the one that was taken last. */
+/* An optional extended attribute of a list: the index of its newest page, plus one. */
 #define HINT_NAME "user.shoal.next-page"
 
 static const char *const suffixes[] = {".waits", ".shares"};
@@ -145,6 +146,56 @@ bool file_presence_may_reach(enum presence_kind kind, int lock_fd, uint32_t coun
 	                        presence_lock_byte(kind, PRESENCE_MAX)) >= 0;
 }
 
+static bool read_presence_page(const struct dir_lock *f, int fd, int page, struct presence_page *p)
+{
+	struct err ignored;
+	const off_t at = (off_t)page * SLOT_SIZE;
+
+	return file_read_at(f->io, fd, p->bytes, SLOT_SIZE, at, &ignored) == SLOT_SIZE &&
+	       slot_decode(p->bytes, &p->number, &p->holder);
+}
+
+static pid_t pid_of_presence_page(const struct presence_page *p)
+{
+	const struct json_value *member;
+	struct json_doc d;
+	struct err ignored;
+	uint64_t pid;
+
+	if (json_scan(p->holder.p, p->holder.len, &d, &ignored) < 0 || d.value.type != JSON_OBJECT)
+		return 0;
+	member = json_find(&d, "pid");
+	if (member == NULL || json_get_u64(member, &pid, &ignored) < 0 || pid > INT32_MAX)
+		return 0;
+	return (pid_t)pid;
+}
+
+/* The search runs backwards from our page or the newest page, so it usually reads one page. */
+pid_t file_presence_find_waiter(const struct dir_lock *f, uint64_t number)
+{
+	struct presence_page p;
+	struct err ignored;
+	const int fd = open_presence_file(PRESENCE_WAITS, f, O_RDONLY, &ignored);
+	uint16_t start = 0;
+	pid_t pid = 0;
+	int pages = 0;
+	off_t size;
+
+	if (fd < 0)
+		return 0;
+	if (f->io->size(fd, &size) == 0)
+		pages = size / SLOT_SIZE < PRESENCE_MAX ? (int)(size / SLOT_SIZE) : PRESENCE_MAX;
+	if (f->waiter_entry.page >= 0)
+		start = (uint16_t)f->waiter_entry.page;
+	else
+		(void)fgetxattr(fd, HINT_NAME, &start, sizeof(start));
+	for (int i = pages - 1; i >= 0 && pid == 0; i--)
+		if (read_presence_page(f, fd, (start + i) % pages, &p) && p.number == number)
+			pid = pid_of_presence_page(&p);
+	file_close(f->io, fd);
+	return pid;
+}
+
 static int compare_presence_pages(const void *a, const void *b)
 {
 	const struct presence_page *x = *(struct presence_page *const *)a;
@@ -171,9 +222,7 @@ static int read_presence_pages(enum presence_kind kind, const struct dir_lock *f
 			continue;
 		if (p == NULL && (p = calloc(1, sizeof(*p))) == NULL)
 			break;
-		if (file_read_at(f->io, fd, p->bytes, SLOT_SIZE, (off_t)page * SLOT_SIZE, e) !=
-		        SLOT_SIZE ||
-		    !slot_decode(p->bytes, &p->number, &p->holder))
+		if (!read_presence_page(f, fd, page, p))
 			continue;
 		ret[count++] = p;
 		p = NULL;

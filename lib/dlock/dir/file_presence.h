@@ -7,14 +7,15 @@
  * descriptor is closed, even by kill -9, the process disappears from the list and its page can be
  * reused.  An exclusive holder whose token is from a reserved range is also listed in NAME.shares.
  *
- * The lists are for display only.  No lock depends on them, so nothing is synced, and a process is
- * not listed if the disk is full or all PRESENCE_MAX pages are in use.
+ * Mutual exclusion does not depend on the lists, so nothing is synced, and a process is not listed
+ * if the disk is full or all PRESENCE_MAX pages are in use.
  */
 #ifndef SHOAL_DLOCK_DIR_FILE_PRESENCE_H
 #define SHOAL_DLOCK_DIR_FILE_PRESENCE_H
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -46,6 +47,12 @@ void file_presence_remove(struct file_presence *c, int lock_fd);
 
 /* Returns false if the pages in use show that fewer than `count` other processes are listed. */
 bool file_presence_may_reach(enum presence_kind kind, int lock_fd, uint32_t count);
+
+/*
+ * Returns the process id of the waiter that was added with `number`, or 0 if it is not listed.  The
+ * process may have ended, and the id may belong to another PID namespace.
+ */
+pid_t file_presence_find_waiter(const struct dir_lock *f, uint64_t number);
 
 /*
  * Appends a line in the format of lock_format_holder() for every other process in the list.

@@ -3,7 +3,8 @@
  *
  * The kernel gives a free lock to whichever process requests it at that moment.  For a fair order,
  * each waiter locks one byte of the lock file, at an offset that is its arrival time, and yields to
- * the waiters at lower offsets.  When a waiter gives up or dies, the kernel unlocks its byte.
+ * the waiters at lower offsets.  When a waiter gives up or dies, the kernel unlocks its byte.  A
+ * suspended waiter keeps its byte, but later waiters pass it until it is resumed.
  */
 #ifndef SHOAL_DLOCK_DIR_FILE_QUEUE_H
 #define SHOAL_DLOCK_DIR_FILE_QUEUE_H
@@ -14,10 +15,13 @@
 
 #include "base/err.h"
 
+struct dir_lock;
+
 struct file_queue {
 	off_t base;          /* Offset at which the byte range of this queue starts. */
 	off_t own_byte;      /* Offset of our byte, or 0 if we are not in the queue. */
 	off_t previous_byte; /* Offset of the previous waiter's byte, or 0 if we are the first. */
+	pid_t previous_pid;  /* Process id of the previous waiter, or 0 if it is unknown. */
 	bool is_first;       /* We were found to be the first, which lasts until we leave. */
 };
 
@@ -33,6 +37,15 @@ int file_queue_lock_slot(int fd, int64_t deadline_ns, struct err *e);
  * passed before we could join.
  */
 int file_queue_is_first(struct file_queue *q, int fd, int64_t deadline_ns, struct err *e);
+
+/* Moves q->previous_byte past suspended waiters.  Returns true if we are then the first waiter. */
+bool file_queue_pass_suspended(struct file_queue *q, const struct dir_lock *f);
+
+/* Waits until the previous waiter has left or is suspended, or until the deadline. */
+int file_queue_wait(const struct file_queue *q, int fd, int64_t deadline_ns, struct err *e);
+
+/* Returns the time of clock_boot_ns() at which we joined, or the current time if we have not. */
+uint64_t file_queue_arrival_ns(const struct file_queue *q);
 
 void file_queue_leave(struct file_queue *q, int fd);
 

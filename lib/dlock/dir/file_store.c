@@ -21,6 +21,7 @@
 #include "dlock/dir/file_identity.h"
 #include "dlock/dir/file_token.h"
 #include "os/clock.h"
+#include "os/file_wait.h"
 #include "os/owner.h"
 #include "os/tmpfiles.h"
 #include "os/wait.h"
@@ -209,11 +210,30 @@ static bool has_free_seat(const struct dir_lock *f)
 	return false;
 }
 
+static bool may_be_available(const struct dir_lock *f)
+{
+	if (f->lock.options.seats > 0)
+		return has_free_seat(f);
+	return !file_is_locked_exclusively(f->lock.fd, LOCK_BYTE);
+}
+
+/*
+ * Returns 1 if no running waiter is ahead of us, 0 otherwise, or -1 on error.  A new waiter for a
+ * busy lock postpones the search for suspended waiters, which is slow while a crowd is arriving.
+ */
+static int is_next_in_queue(struct dir_lock *f, int64_t deadline_ns, struct err *e)
+{
+	const bool is_new = f->queue.own_byte == 0;
+	const int r = file_queue_is_first(&f->queue, f->lock.fd, deadline_ns, e);
+
+	if (r != 0 || (is_new && !may_be_available(f)))
+		return r;
+	return file_queue_pass_suspended(&f->queue, f);
+}
+
 static int try_lock_open_file(struct dir_lock *f, int64_t deadline_ns, struct err *e)
 {
-	int r = f->lock.options.in_order
-	            ? file_queue_is_first(&f->queue, f->lock.fd, deadline_ns, e)
-	            : 1;
+	int r = f->lock.options.in_order ? is_next_in_queue(f, deadline_ns, e) : 1;
 
 	if (r == 1)
 		r = file_try_lock(f->lock.fd, LOCK_BYTE, required_file_lock_mode(f), e);
@@ -239,11 +259,9 @@ static int try_lock_current_file(struct dir_lock *f, int64_t deadline_ns, struct
 	for (unsigned i = 0; i < REOPEN_MAX; i++) {
 		int r =
 		    dir_lock_open_or_create(f, e) < 0 ? -1 : try_lock_open_file(f, deadline_ns, e);
-		struct err ignored;
 
 		if (r <= 0 || file_identity_confirm(f))
 			return r;
-		(void)file_wait_end(&f->wait, &ignored);
 		file_queue_leave(&f->queue, f->lock.fd);
 		file_queue_leave(&f->poll_queue, f->lock.fd);
 		file_presence_remove(&f->waiter_entry, f->lock.fd);
@@ -341,44 +359,30 @@ static int64_t next_seat_poll_ns(struct dir_lock *f)
  */
 static int wait_for_turn_to_poll(struct dir_lock *f, int64_t deadline_ns, struct err *e)
 {
-	int64_t left_ms = (deadline_ns - clock_mono_ns()) / CLOCK_NS_PER_MS;
-	int n = file_queue_is_first(&f->poll_queue, f->lock.fd, deadline_ns, e);
+	const int64_t until_ns = lock_min_ns(deadline_ns, wait_deadline_ms(TURN_MS));
+	const int n = file_queue_is_first(&f->poll_queue, f->lock.fd, deadline_ns, e);
 
 	if (n != 0 || f->poll_queue.previous_byte == 0)
 		return n;
-	n = file_lock_within(f->lock.fd, f->poll_queue.previous_byte, FILE_LOCK_SHARED,
-	                     left_ms < TURN_MS ? left_ms : TURN_MS, e);
-	if (n > 0)
-		file_unlock(f->lock.fd, f->poll_queue.previous_byte);
-	f->poll_queue.previous_byte = 0;
-	return n < 0 ? -1 : 0;
+	return file_queue_wait(&f->poll_queue, f->lock.fd, until_ns, e);
 }
 
-/*
- * Waits until the lock may be free.  No system call can wait for a file lock with a deadline, so in
- * that case a child process blocks in the kernel and we wait for the child.
- */
 static int dir_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct dir_lock *f = (struct dir_lock *)l;
-	off_t byte = f->queue.previous_byte > 0 ? f->queue.previous_byte : LOCK_BYTE;
-	enum file_lock kind =
-	    f->queue.previous_byte > 0 ? FILE_LOCK_SHARED : required_file_lock_mode(f);
 	int n;
 
-	file_presence_add(&f->waiter_entry, f, (uint64_t)clock_boot_ns());
+	file_presence_add(&f->waiter_entry, f, file_queue_arrival_ns(&f->queue));
 	if (f->must_poll) {
 		n = l->options.in_order ? 1 : wait_for_turn_to_poll(f, deadline_ns, e);
 		if (n <= 0)
 			return n;
 		return wait_ready(NULL, 0, lock_min_ns(next_seat_poll_ns(f), deadline_ns), e);
 	}
-	if (f->wait.pid == 0 && deadline_ns == WAIT_FOREVER)
-		return file_lock(l->fd, byte, kind, -1, e);
-	if (f->wait.pid == 0 && file_wait_start(&f->wait, l->fd, byte, kind, e) < 0)
-		return -1;
-	n = wait_readable(f->wait.pidfd, deadline_ns, e);
-	return n > 0 ? file_wait_end(&f->wait, e) : n;
+	if (f->queue.previous_byte != 0)
+		return file_queue_wait(&f->queue, l->fd, deadline_ns, e);
+	n = file_lock_until(l->fd, LOCK_BYTE, required_file_lock_mode(f), deadline_ns, e);
+	return n < 0 ? -1 : 0;
 }
 
 /*
@@ -397,9 +401,7 @@ static int dir_lock_release(struct lock *l, int64_t deadline_ns, struct err *e)
 static void dir_lock_close(struct lock *l)
 {
 	struct dir_lock *f = (struct dir_lock *)l;
-	struct err ignored;
 
-	(void)file_wait_end(&f->wait, &ignored);
 	if (f->inotify_fd >= 0)
 		close(f->inotify_fd);
 	file_close(f->io, l->fd);

@@ -206,3 +206,11 @@ bool lock_is_held_by(pid_t pid, int fd, off_t byte)
 	snprintf(name, sizeof(name), "%d", (int)pid);
 	return fstat(fd, &wanted.file) == 0 && has_lock(name, &wanted);
 }
+
+bool lock_is_held_by_stopped(pid_t pid, int fd, off_t byte)
+{
+	char stat[PROC_STAT_MAX];
+
+	proc_stat_read_pid(pid, stat);
+	return *proc_stat_field(stat, 3) == 'T' && lock_is_held_by(pid, fd, byte);
+}

@@ -32,4 +32,7 @@ void lock_holder_find(int fd, off_t byte, struct lock_holder *ret);
 /* Returns true if the process has locked this byte of the open file, under any of its names. */
 bool lock_is_held_by(pid_t pid, int fd, off_t byte);
 
+/* Like lock_is_held_by(), but only if a signal has stopped the process.  It is cheap otherwise. */
+bool lock_is_held_by_stopped(pid_t pid, int fd, off_t byte);
+
 #endif

@@ -18,6 +18,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/file_wait.h"
+#include "os/wait.h"
 #include "place.h"
 
 static void one_byte_is_one_lock_of_one_open_file(void **state)
@@ -150,11 +151,11 @@ static void a_wait_within_a_time_ends_and_leaves_alarms_alone(void **state)
 	alarm(1000);
 	assert_int_equal(file_lock(a, 7, FILE_LOCK_EXCLUSIVE, -1, &e), 0);
 	before = clock_boot_ns();
-	assert_int_equal(file_lock_within(b, 7, FILE_LOCK_SHARED, 30, &e), 0);
+	assert_int_equal(file_lock_until(b, 7, FILE_LOCK_SHARED, wait_deadline_ms(30), &e), 0);
 	assert_true(clock_boot_ns() - before >= 30 * CLOCK_NS_PER_MS);
-	assert_int_equal(file_lock_within(b, 7, FILE_LOCK_SHARED, -1, &e), 0);
+	assert_int_equal(file_lock_until(b, 7, FILE_LOCK_SHARED, 0, &e), 0);
 	file_unlock(a, 7);
-	assert_int_equal(file_lock_within(b, 7, FILE_LOCK_SHARED, 1000000, &e), 1);
+	assert_int_equal(file_lock_until(b, 7, FILE_LOCK_SHARED, wait_deadline_ms(1000000), &e), 1);
 	assert_true(file_is_locked(a, 7));
 	assert_true(alarm(0) > 0);
 	close(a);
