@@ -123,13 +123,19 @@ void ring_walk_done(struct ring_walk *w);
 void ring_walk_put_arc(const struct ring_walk *w, size_t i, struct remote_request *a);
 const struct chord_id *ring_walk_arc_start(const struct ring_walk *w, size_t i);
 
+struct arc_reader {
+	const char *path;
+	const char *prefix; /* Filters the names, or is NULL if the route has no such parameter. */
+	void (*on_page)(void *arg, struct span lines);
+	void *arg;
+};
+
 /*
- * Requests `path` from node number i for its whole arc, page by page, and passes the lines of each
- * page to on_page().  `prefix` filters the names, and is NULL if the route has no such parameter.
+ * Reads the whole arc of node number i, page by page.  Returns an exit status, which is
+ * TOOL_TEMPFAIL if the node may lack some of the records.
  */
-void ring_walk_read_arc(const struct daemon_client *st, const struct ring_walk *w, size_t i,
-                        const char *path, const char *prefix,
-                        void (*on_page)(void *arg, struct span lines), void *arg);
+int ring_walk_read_arc(const struct daemon_client *st, const struct ring_walk *w, size_t i,
+                       const struct arc_reader *reader, struct err *e);
 
 /* Number of hex digits in an abbreviated id for display. */
 #define SHORT_ID 8

@@ -28,6 +28,7 @@ static void write_export_page(void *arg, struct span lines)
 
 int chordctl_export(struct opts *o)
 {
+	const struct arc_reader reader = {.path = "/v1/records", .on_page = write_export_page};
 	struct daemon_client st = {0};
 	struct ring_walk w = {0};
 
@@ -45,8 +46,13 @@ int chordctl_export(struct opts *o)
 			    "%s reports that records are lost: bring back a node that had them, or "
 			    "run 'chordctl check --forget' and export the remaining records",
 			    w.nodes[i].address);
-	for (size_t i = 0; i < w.count; i++)
-		ring_walk_read_arc(&st, &w, i, "/v1/records", NULL, write_export_page, NULL);
+	for (size_t i = 0; i < w.count; i++) {
+		struct err e;
+		const int status = ring_walk_read_arc(&st, &w, i, &reader, &e);
+
+		if (status != TOOL_OK)
+			tool_die(status, &e);
+	}
 	ring_walk_done(&w);
 	client_close(&st);
 	return TOOL_OK;

@@ -1,5 +1,4 @@
-/* ring: the verbs that concern the ring as a whole: ring, ls, trace and leave. */
-#include <stdlib.h>
+/* ring: the verbs that concern the ring as a whole: ring, trace and leave. */
 #include <string.h>
 
 #include "base/json_each.h"
@@ -10,11 +9,6 @@
 
 const struct opt ring_options[] = {
     {'o', "output", "FORMAT", "text dot json", "text, dot (for Graphviz) or json"},
-    {0},
-};
-const struct opt ls_options[] = {
-    {OPT_JSON, "json", NULL, NULL, "print lines of JSON, with versions and sizes"},
-    {'0', "null", NULL, NULL, "end names with NUL"},
     {0},
 };
 const struct opt trace_options[] = {
@@ -110,106 +104,6 @@ int chordctl_ring(struct opts *o)
 		print_ring_json(&w);
 	if (w.problems.len > 0)
 		tool_warn("%s", ring_walk_summary(&w));
-	ring_walk_done(&w);
-	client_close(&st);
-	return TOOL_OK;
-}
-
-/* ---- ls */
-
-struct ring_names {
-	struct buf text; /* The JSON lines, each terminated by a NUL. */
-	struct name_line {
-		size_t at;   /* Offset of the line in `text`. */
-		size_t name; /* Offset of the line's name in `decoded`. */
-	} * line;
-	size_t count, room;
-	struct buf decoded; /* The unescaped names, each terminated by a NUL. */
-};
-
-/* The unescaped names, for the qsort() callback compare_name_lines(). */
-static const char *decoded;
-
-static int compare_name_lines(const void *a, const void *b)
-{
-	return strcmp(decoded + ((const struct name_line *)a)->name,
-	              decoded + ((const struct name_line *)b)->name);
-}
-
-static void add_name_line(struct ring_names *n, struct span text)
-{
-	struct json_value name;
-	struct json_doc d;
-	struct err e;
-
-	if (json_scan(text.p, text.len, &d, &e) < 0)
-		tool_dief(TOOL_CONFIG, "a node returned an invalid list of names: %s", e.msg);
-	if (n->count == n->room) {
-		n->line = tool_grow_array(n->line, n->room, n->room * 2 + 64, sizeof(*n->line));
-		n->room = n->room * 2 + 64;
-	}
-	n->line[n->count++] = (struct name_line){n->text.len, n->decoded.len};
-	buf_add(&n->text, text.p, text.len);
-	buf_add_char(&n->text, '\0');
-	name = json_each_find(&d.value, "name");
-	out_add_json_text(&n->decoded, &name);
-	buf_add_char(&n->decoded, '\0');
-}
-
-static void add_name_lines(void *names, struct span lines)
-{
-	for (const char *nl; lines.len > 0 && (nl = memchr(lines.p, '\n', lines.len)) != NULL;) {
-		size_t len = (size_t)(nl - lines.p);
-
-		add_name_line(names, (struct span){lines.p, len});
-		lines = (struct span){nl + 1, lines.len - len - 1};
-	}
-}
-
-int chordctl_ls(struct opts *o)
-{
-	struct daemon_client st = {0};
-	struct ring_walk w = {0};
-	struct ring_names n = {0};
-	const char *prefix;
-	bool json = false;
-	char end = '\n';
-
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_JSON)
-			json = true;
-		else if (id == '0')
-			end = '\0';
-		else
-			client_option(&st, o, id);
-	opts_need(o, 0, 1, NULL);
-	prefix = o->operand_count > 0 ? o->operands[0] : "";
-	chordd_open_for_walk(&st);
-	ring_walk_all(&st, &w);
-	/* Fail instead of printing a list that may be incomplete. */
-	if (w.problems.len > 0)
-		tool_dief(TOOL_TEMPFAIL, "%s", ring_walk_summary(&w));
-	if (w.nodes[0].ring[0] == '\0')
-		tool_dief(TOOL_TEMPFAIL, "%s has not joined a ring yet", w.nodes[0].address);
-	for (size_t i = 0; i < w.count; i++)
-		ring_walk_read_arc(&st, &w, i, "/v1/names", prefix, add_name_lines, &n);
-	out_check_memory(&n.text);
-	out_check_memory(&n.decoded);
-	decoded = n.decoded.data;
-	if (n.count > 0)
-		qsort(n.line, n.count, sizeof(n.line[0]), compare_name_lines);
-	for (size_t i = 0; i < n.count; i++) {
-		const char *line = json ? n.text.data + n.line[i].at : decoded + n.line[i].name;
-
-		if (end == '\0')
-			tool_write(line, strlen(line));
-		else
-			tool_show(line, strlen(line));
-		tool_write(&end, 1);
-	}
-	free(n.line);
-	buf_done(&n.text);
-	buf_done(&n.decoded);
 	ring_walk_done(&w);
 	client_close(&st);
 	return TOOL_OK;

@@ -1,6 +1,7 @@
 /*
  * walk: visits all nodes of the ring by following successors until the first node is reached again.
  */
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -288,41 +289,57 @@ void ring_walk_put_arc(const struct ring_walk *w, size_t i, struct remote_reques
 	remote_request_param(a, "to", id);
 }
 
-void ring_walk_read_arc(const struct daemon_client *st, const struct ring_walk *w, size_t i,
-                        const char *path, const char *prefix,
-                        void (*on_page)(void *arg, struct span lines), void *arg)
+static int request_arc_page(struct daemon_client *node, const struct remote_request *a,
+                            const char *path, const struct http_in **ret, struct err *e)
+{
+	int status;
+
+	client_restart_timeout(node);
+	status = client_try_request(node, a, ret, e);
+	if (status != TOOL_OK)
+		return status;
+	if (http_in_status(*ret) == 404)
+		tool_dief(TOOL_CONFIG, "'%s' runs an older chordd that does not support %s",
+		          httpc_host(node->remote.http), path);
+	if (http_in_status(*ret) != 200)
+		chordd_die_unexpected_reply(node, *ret);
+	if (http_in_header(*ret, "X-Chordd-Partial").len == 0)
+		return TOOL_OK;
+	err_set(e, EAGAIN, "records are moving to or from %s", httpc_host(node->remote.http));
+	return TOOL_TEMPFAIL;
+}
+
+int ring_walk_read_arc(const struct daemon_client *st, const struct ring_walk *w, size_t i,
+                       const struct arc_reader *reader, struct err *e)
 {
 	char from[CHORD_ID_TEXT + 1] = "";
 	char to[CHORD_ID_TEXT + 1] = "";
+	struct remote_request a = {0};
 	struct daemon_client node;
-	struct span next;
+	int status;
 
 	chordd_open_at(&node, st, w->nodes[i].address);
 	chord_id_print(from, ring_walk_arc_start(w, i));
 	chord_id_print(to, &w->nodes[i].at.id);
-	do {
-		struct remote_request a = {0};
+	for (;;) {
 		const struct http_in *in;
+		struct span next;
 
-		client_restart_timeout(&node);
-		remote_request_begin(&a, "GET", path, span_str(""));
+		remote_request_begin(&a, "GET", reader->path, span_str(""));
 		remote_request_param(&a, "from", from);
 		remote_request_param(&a, "to", to);
-		if (prefix != NULL)
-			remote_request_param(&a, "prefix", prefix);
-		in = client_request_or_die(&node, &a);
-		if (http_in_status(in) == 404)
-			tool_dief(TOOL_CONFIG, "'%s' runs an older chordd that does not support %s",
-			          w->nodes[i].address, path);
-		if (http_in_status(in) != 200)
-			chordd_die_unexpected_reply(&node, in);
-		on_page(arg, http_in_body(in));
+		if (reader->prefix != NULL)
+			remote_request_param(&a, "prefix", reader->prefix);
+		status = request_arc_page(&node, &a, reader->path, &in, e);
+		if (status != TOOL_OK)
+			break;
+		reader->on_page(reader->arg, http_in_body(in));
 		next = http_in_header(in, "X-Chordd-Next");
-		if (next.len == CHORD_ID_TEXT)
-			memcpy(from, next.p, CHORD_ID_TEXT);
-		/* The pointer refers to the reply, and must not be used after this. */
-		next.p = NULL;
-		remote_request_done(&a);
-	} while (next.len == CHORD_ID_TEXT);
+		if (next.len != CHORD_ID_TEXT)
+			break;
+		memcpy(from, next.p, CHORD_ID_TEXT);
+	}
+	remote_request_done(&a);
 	client_close(&node);
+	return status;
 }

@@ -49,6 +49,8 @@ void api_send_lines(const struct api_request *r, const struct buf *lines,
 		chord_id_print(text, next);
 		api_head_add_span(&h, "X-Chordd-Next", (struct span){text, sizeof(text)});
 	}
+	if (!replicator_arc_is_settled(&chordd_api_of(r)->node->replicator, arc))
+		api_head_add(&h, "X-Chordd-Partial", "true");
 	if (buf_ok(lines, &e) < 0)
 		api_reply_text(r->call, 500, e.msg);
 	else

@@ -47,7 +47,8 @@ bool api_get_id(const struct api_request *r, const char *name, struct chord_id *
 
 /*
  * Sends one page of JSON lines about an arc.  Unless `next` is the end of the arc, the header
- * X-Chordd-Next tells the client where the next page starts.
+ * X-Chordd-Next tells the client where the next page starts.  The header X-Chordd-Partial warns
+ * that this node may lack records of the arc.
  */
 void api_send_lines(const struct api_request *r, const struct buf *lines,
                     const struct chord_arc *arc, const struct chord_id *next);

@@ -164,7 +164,8 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 			exits_with 1 is_named "$id"
 		fi
 	done <keys
-	[ "$(chordctl ls k/ | wc -l)" -eq $((keys - doomed)) ]
+	[ "$(chordctl ls k/ 2>warning | wc -l)" -eq $((keys - doomed)) ]
+	grep 'names may be missing' warning
 	exits_with 75 chordctl export
 	# Those that say so remember it over a restart, until somebody has dealt with it.
 	cp lost lost.before

@@ -35,6 +35,44 @@ read_calls_of() { awk '$1 == "syscr:" { print $2 }' "/proc/${pid[$1]}/io"; }
 	chordctl ls m/ | diff - <(seq -f m/%g 1500 | grep -vx m/1234 | sort)
 }
 
+@test "ls lists all names while nodes join, and after nodes have died" {
+	local i lister
+	start_ring 3
+	put_many 3000
+	until [ -e stop ] || gone "${pid[1]}"; do
+		chordctl ls --timeout 60s | wc -l
+	done >counts 3>&- &
+	lister=$!
+	for i in 4 5 6; do
+		start_node "$i"
+		chordctl check -q -w 60s --nodes "$i"
+	done
+	touch stop
+	wait "$lister"
+	[ "$(sort -u counts)" = 3000 ]
+	kill_nodes 2 5
+	[ "$(chordctl ls --timeout 60s | wc -l)" -eq 3000 ]
+}
+
+@test "ls lists all names on the last surviving node" {
+	start_ring 3
+	put_many 50
+	chordctl check -q -w 60s
+	kill_nodes 2 3
+	[ "$(chordctl ls --timeout 60s | wc -l)" -eq 50 ]
+}
+
+@test "/v1/names marks the list of another node's arc as partial" {
+	local own other
+	start_ring 2 --replicas 2
+	own=$(node_says 1 /v1/node | jq -r .node.id)
+	other=$(node_says 2 /v1/node | jq -r .node.id)
+	http GET "/v1/names?from=$own&to=$other" 200
+	grep '^X-Chordd-Partial: true' head
+	http GET "/v1/names?from=$other&to=$own" 200
+	run ! grep X-Chordd-Partial head
+}
+
 @test "many records move when nodes join and leave, and surplus copies are dropped" {
 	local n=1500
 	start_ring 3 --compare-every 1s

@@ -1,0 +1,178 @@
+/* ls: lists the names on all nodes, or fails if the list may be incomplete. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/json_each.h"
+#include "chordctl.h"
+#include "os/wait.h"
+
+const struct opt ls_options[] = {
+    {OPT_JSON, "json", NULL, NULL, "print lines of JSON, with versions and sizes"},
+    {'0', "null", NULL, NULL, "end names with NUL"},
+    {0},
+};
+
+struct ring_names {
+	struct buf text; /* The JSON lines, each terminated by a NUL. */
+	struct name_line {
+		size_t at;   /* Offset of the line in `text`. */
+		size_t name; /* Offset of the line's name in `decoded`. */
+	} * line;
+	size_t count, room;
+	struct buf decoded; /* The unescaped names, each terminated by a NUL. */
+};
+
+/* The unescaped names, for the qsort() callback compare_name_lines(). */
+static const char *decoded;
+
+static int compare_name_lines(const void *a, const void *b)
+{
+	return strcmp(decoded + ((const struct name_line *)a)->name,
+	              decoded + ((const struct name_line *)b)->name);
+}
+
+static void add_name_line(struct ring_names *n, struct span text)
+{
+	struct json_value name;
+	struct json_doc d;
+	struct err e;
+
+	if (json_scan(text.p, text.len, &d, &e) < 0)
+		tool_dief(TOOL_CONFIG, "a node returned an invalid list of names: %s", e.msg);
+	if (n->count == n->room) {
+		n->line = tool_grow_array(n->line, n->room, n->room * 2 + 64, sizeof(*n->line));
+		n->room = n->room * 2 + 64;
+	}
+	n->line[n->count++] = (struct name_line){n->text.len, n->decoded.len};
+	buf_add(&n->text, text.p, text.len);
+	buf_add_char(&n->text, '\0');
+	name = json_each_find(&d.value, "name");
+	out_add_json_text(&n->decoded, &name);
+	buf_add_char(&n->decoded, '\0');
+}
+
+static void add_name_lines(void *names, struct span lines)
+{
+	for (const char *nl; lines.len > 0 && (nl = memchr(lines.p, '\n', lines.len)) != NULL;) {
+		size_t len = (size_t)(nl - lines.p);
+
+		add_name_line(names, (struct span){lines.p, len});
+		lines = (struct span){nl + 1, lines.len - len - 1};
+	}
+}
+
+/* Nodes of version 0.1.0 do not mark a partial list, so their state is checked in advance. */
+static int check_ring_is_settled(struct ring_walk *w, struct err *e)
+{
+	if (w->problems.len > 0)
+		return err_set(e, EAGAIN, "%s", ring_walk_summary(w));
+	for (size_t i = 0; i < w->count; i++) {
+		const struct walked_node *p = &w->nodes[i];
+
+		if (!p->settled ||
+		    (p->has_pred && !chord_id_equal(&p->pred.id, ring_walk_arc_start(w, i))))
+			return err_set(e, EAGAIN, "records are moving to or from %s", p->address);
+	}
+	return 0;
+}
+
+static void warn_about_lost_names(const struct ring_walk *w)
+{
+	for (size_t i = 0; i < w->count; i++)
+		if (w->nodes[i].lost_count > 0) {
+			tool_warn("names may be missing, because %s reports lost records; run "
+			          "'chordctl check'",
+			          w->nodes[i].address);
+			return;
+		}
+}
+
+/* Walks around the ring once, and returns an exit status. */
+static int try_collect_ring_names(struct daemon_client *st, const char *prefix,
+                                  struct ring_names *n, struct err *e)
+{
+	const struct arc_reader reader = {"/v1/names", prefix, add_name_lines, n};
+	struct ring_walk w = {0};
+	int status;
+
+	n->count = 0;
+	buf_clear(&n->text);
+	buf_clear(&n->decoded);
+	client_restart_timeout(st);
+	ring_walk_all(st, &w);
+	if (w.problems.len == 0 && w.nodes[0].ring[0] == '\0')
+		tool_dief(TOOL_TEMPFAIL, "%s has not joined a ring yet", w.nodes[0].address);
+	status = check_ring_is_settled(&w, e) < 0 ? TOOL_TEMPFAIL : TOOL_OK;
+	for (size_t i = 0; status == TOOL_OK && i < w.count; i++)
+		status = ring_walk_read_arc(st, &w, i, &reader, e);
+	if (status == TOOL_OK)
+		warn_about_lost_names(&w);
+	ring_walk_done(&w);
+	return status;
+}
+
+/* Each retry starts with a new walk, because the arcs change when a node joins or dies. */
+static void collect_ring_names(struct daemon_client *st, const char *prefix, struct ring_names *n)
+{
+	static const struct backoff pauses = {20 * CLOCK_NS_PER_MS, 500 * CLOCK_NS_PER_MS};
+	const int64_t deadline_ns = st->remote.deadline_ns;
+	struct err e;
+
+	for (uint32_t attempt = 1;; attempt++) {
+		const int status = try_collect_ring_names(st, prefix, n, &e);
+		int64_t next_ns;
+
+		if (status == TOOL_OK)
+			return;
+		if (status != TOOL_TEMPFAIL && status != TOOL_UNAVAILABLE)
+			tool_die(status, &e);
+		next_ns = clock_mono_ns() + backoff_delay_ns(&pauses, attempt, remote_random());
+		if (next_ns >= deadline_ns)
+			tool_dief(status,
+			          "cannot list all names: %s; try again, or raise --timeout",
+			          e.msg);
+		(void)wait_ready(NULL, 0, next_ns, &e);
+	}
+}
+
+int chordctl_ls(struct opts *o)
+{
+	struct daemon_client st = {0};
+	struct ring_names n = {0};
+	const char *prefix;
+	bool json = false;
+	char end = '\n';
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_JSON)
+			json = true;
+		else if (id == '0')
+			end = '\0';
+		else
+			client_option(&st, o, id);
+	opts_need(o, 0, 1, NULL);
+	prefix = o->operand_count > 0 ? o->operands[0] : "";
+	chordd_open_for_walk(&st);
+	collect_ring_names(&st, prefix, &n);
+	out_check_memory(&n.text);
+	out_check_memory(&n.decoded);
+	decoded = n.decoded.data;
+	if (n.count > 0)
+		qsort(n.line, n.count, sizeof(n.line[0]), compare_name_lines);
+	for (size_t i = 0; i < n.count; i++) {
+		const char *line = json ? n.text.data + n.line[i].at : decoded + n.line[i].name;
+
+		if (end == '\0')
+			tool_write(line, strlen(line));
+		else
+			tool_show(line, strlen(line));
+		tool_write(&end, 1);
+	}
+	free(n.line);
+	buf_done(&n.text);
+	buf_done(&n.decoded);
+	client_close(&st);
+	return TOOL_OK;
+}
