@@ -1,4 +1,6 @@
 /* raft/log: the in-memory array of log entries. */
+#include "raftd/raft/log.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
