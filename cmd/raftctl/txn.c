@@ -3,6 +3,7 @@
  * the output is one line of JSON per result.
  */
 
+#include "raftd/consul/txn.h"
 #include "base/json_out.h"
 #include "base/text_file.h"
 #include "raftctl.h"
@@ -16,6 +17,19 @@ static void check_txn_input(struct span text)
 		tool_dief(TOOL_DATA, "stdin: %s", e.msg);
 	if (d.value.type != JSON_ARRAY)
 		tool_dief(TOOL_DATA, "stdin: expected a JSON array of operations");
+}
+
+/* A transaction that cannot be parsed here counts as a write, because Consul has further verbs. */
+static bool txn_may_write(struct span text)
+{
+	const struct consul_txn_limits limits = {0};
+	struct consul_txn txn = {0};
+	struct err ignored;
+	const bool only_reads = consul_txn_parse(&txn, text, &limits, &ignored) == 0 &&
+	                        txn.errors.len == 0 && txn.reads;
+
+	consul_txn_done(&txn);
+	return !only_reads;
 }
 
 static void print_txn_results(const struct daemon_client *st, const struct json_value *results)
@@ -83,7 +97,7 @@ static int print_txn_reply(const struct daemon_client *st, const struct http_in 
 int raftctl_txn(struct opts *o)
 {
 	struct daemon_client st = {.given = NULL};
-	struct remote_request a = {.writes = true};
+	struct remote_request a = {0};
 	struct buf input = {0};
 	int status;
 
@@ -92,6 +106,7 @@ int raftctl_txn(struct opts *o)
 	opts_need(o, 0, 0, NULL);
 	a.body = text_file_skip_bom(read_value_operand("-", RAFTCTL_INPUT_MAX, &input));
 	check_txn_input(a.body);
+	a.writes = txn_may_write(a.body);
 	raftd_open(&st);
 	remote_request_begin(&a, "PUT", "/v1/txn", (struct span){NULL, 0});
 	status = print_txn_reply(&st, client_request_or_die(&st, &a));

@@ -115,6 +115,24 @@ read_and_delete_tree() { # NODE
 	answer GET /v1/kv/k 404
 }
 
+@test "raftctl txn exits with status 65 if the result is too large" {
+	start_raftd
+	head -c 500000 /dev/zero | answer PUT /v1/kv/k 200 --data-binary @-
+	reads=()
+	for _ in {1..40}; do reads+=(get k); done
+	txn_body "${reads[@]}" | exits_with 65 raftctl -s "$url" txn
+	txn_body "${reads[@]}" delete k | exits_with 65 raftctl -s "$url" txn
+	[ "$(answer GET '/v1/kv/k?raw' 200 | wc -c)" -eq 500000 ]
+}
+
+@test "raftctl txn reports an unknown outcome only for a transaction that writes" {
+	start_raftd
+	kill -STOP "$raftd"
+	txn_body get k | exits_with 75 raftctl -s "$url" --timeout 500ms txn
+	txn_body get k delete k | exits_with 76 raftctl -s "$url" --timeout 500ms txn
+	wake "$raftd"
+}
+
 @test "a long list of sessions is streamed" {
 	start_raftd --name here
 	curl -sS -X PUT "$url/v1/session/create?n=[1-500]" | jq -r .ID | LC_ALL=C sort >want

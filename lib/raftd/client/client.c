@@ -31,10 +31,11 @@ static int classify_server_error(struct span text, enum httpc_outcome outcome, b
 {
 	static const char *const not_now[] = {"No cluster leader", "Not ready to serve",
 	                                      "RPC rate limit exceeded", NULL};
-	static const char *const wrong[] = {
-	    "invalid session", "Invalid Session",    "missing session",
-	    "Session TTL",     "Invalid Behavior",   "Missing node",
-	    "Missing check",   "Session lock delay", NULL};
+	static const char *const wrong[] = {"invalid session",         "Invalid Session",
+	                                    "missing session",         "Session TTL",
+	                                    "Invalid Behavior",        "Missing node",
+	                                    "Missing check",           "Session lock delay",
+	                                    "the result is too large", NULL};
 
 	if (starts_with_any_of(text, wrong))
 		return REMOTE_REFUSED;
