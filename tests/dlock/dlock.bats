@@ -324,8 +324,11 @@ teardown() { dlock_teardown; }
 	printf xx | dd of=locks/job.lock bs=1 seek=9 conv=notrunc status=none
 	printf xx | dd of=locks/job.lock bs=1 seek=4105 conv=notrunc status=none
 	run -74 --separate-stderr dlock job touch ran
-	[[ $stderr == *"'job.lock' is damaged"* ]]
+	[[ $stderr == *"'job.lock' is damaged"*"'date +%s000' to '.floor'"*increasing ]]
 	[ ! -e ran ]
+	rm locks/job.lock locks/.job.last
+	date +%s000 >locks/.floor
+	[ "$(dlock job printenv DLOCK_TOKEN)" -gt "$(<locks/.floor)" ]
 }
 
 @test "an inner dlock that cannot identify the holder exits with status 74 instead of waiting" {
