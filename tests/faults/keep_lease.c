@@ -67,7 +67,7 @@ static int perform_keeper_action(struct lock_keeper *k, struct lock *l, char **a
 
 int main(int argc, char **argv)
 {
-	struct lock_keeper k;
+	struct lock_keeper k = {0};
 	struct url url;
 	struct lock *l;
 	struct pg *pg;

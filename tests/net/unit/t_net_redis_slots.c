@@ -40,7 +40,7 @@ static void the_search_for_a_numeric_tag_ends_for_every_slot(void **state)
 		snprintf(number, sizeof(number), "%d", n);
 		is_seen[slot_of(number)] = true;
 	}
-	assert_null(memchr(is_seen, false, sizeof(is_seen)));
+	assert_null(memchr(is_seen, 0, sizeof(is_seen)));
 }
 
 static void a_tag_puts_a_key_into_the_slot_of_any_other_key(void **state)

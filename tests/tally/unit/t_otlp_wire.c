@@ -85,7 +85,7 @@ static void the_newest_removals_are_remembered(void **state)
 	struct series_change c = {.type = METRIC_COUNTER, .value = 1, .now_ns = 1};
 	struct buf file = {0}, removals = {0};
 	struct series_result result;
-	char labels[16];
+	char labels[16] = "";
 	struct err e;
 
 	(void)state;
