@@ -120,6 +120,7 @@ start_three() { # [OPTION...]
 	one_of_three 1 "$@" | one_of_three 2 "$@" | one_of_three 3 "$@" &
 	set +m
 	server=-$(jobs -p %%)
+	started "$server"
 	for i in 1 2 3; do wait_for 60 redis_serves redis$i; done
 }
 one_of_three() { # I [OPTION...]
