@@ -134,6 +134,14 @@ breaker_goes_on() {
 @test "deadline" {
 	world() { mkfifo never; }
 	victim() { deadline -k 0.1 0.2 -- bash -c 'setsid cat never & read -r _ <never'; }
-	promise() { [ "$status" -ne 0 ]; }
+	promise() {
+		[ "$status" -ne 0 ]
+		# TERM is passed on to the command's process group only, as shoal(7) says.  If that
+		# ends the command before the limit, its daemon remains, and exits at end of file.
+		if [[ $KILL_MODE == "-s 15" && $status -eq 143 ]]; then
+			: >empty
+			mv empty never <>./never
+		fi
+	}
 	killed_at_each_call
 }
