@@ -96,17 +96,19 @@ tell() { # SCENARIO MS
 	[ ! -e ran ]
 }
 
-# The way is cut when the lock is given, before dlock has seen what is done, until the lock is over.
+# The link is blocked after the lock is granted and before dlock has read the completed runs.  On a
+# busy machine the command may start before the link is blocked, and the test is then repeated.
 @test "--once: a lock that expires before the command can start is taken again" {
 	[ -n "${SOAK-}" ] || skip "by design: takes 10 seconds; SOAK=1"
 	[ "$store" = raftd ] || skip "by design: one store tells it"
 	make_way
 	link delay=200 'store*' up
-	dlock --store "$way" --once --ttl 2 job dlock assert 3>&- &
+	dlock --store "$way" --once --ttl 2 job sh -c ': >began; dlock assert' 3>&- &
 	started $!
 	wait_for 60 dlock who job >/dev/null
 	link hold 'store*'
 	hold_fault_for 7
+	[ ! -e began ] || suspect_expiry
 	link pass 'store*'
 	wait $!
 }
