@@ -22,11 +22,14 @@ node() {
 	export RAFTD_STORE
 }
 
-# put_all FROM TO TIMEOUT: says what was acknowledged.
+# put_all FROM TO TIMEOUT: prints the numbers of the acknowledged writes.  It stops at the first
+# failure, because each further write to a dead node would wait for the timeout.
 put_all() {
 	local i
 	for ((i = $1; i <= $2; i++)); do
-		if raftctl --timeout "$3" put "k$i" "v$i"; then echo "$i"; fi
+		kill -0 "$node" 2>/dev/null || break
+		raftctl --timeout "$3" put "k$i" "v$i" || break
+		echo "$i"
 	done
 }
 has_all() {
