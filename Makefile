@@ -368,6 +368,10 @@ benches: $(BENCHES)
 
 include mk/install.mk
 
+# These goals build in a second make.  With -j it must not write the same files as this make.
+$(filter static check check-% soak soak-% demo demo-% bench sim bugs,$(MAKECMDGOALS)): \
+	| $(filter all tests benches,$(MAKECMDGOALS))
+
 clean:	## remove this variant's build tree
 	rm -rf $(call quote,$(B))
 

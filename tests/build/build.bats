@@ -52,6 +52,14 @@ source_file() {
 	build B=build-other && [ -x build-other/bin/tool ]
 }
 
+@test "make -j: a goal that starts a second make waits for the build of the first" {
+	small_tree
+	build -j8 all static >log
+	[ -x build-static/bin/tool ]
+	[ "$(grep -c ' CC ' log)" -eq 3 ]
+	[ "$(grep -c ' AR ' log)" -eq 1 ]
+}
+
 @test "make: without a compiler it prints the apt command to install one" {
 	small_tree
 	run make MAKEFLAGS= CC=no-such-compiler
