@@ -297,7 +297,7 @@ demo-%:	## a longer demo; demo-all runs those that need no server, unlike demo-p
 bench: deps	## measure against the peers, printed as ratios; BENCH=PATTERN for some
 	@$(MAKE) --no-print-directory $(jobs) run-bench
 
-fuzz: deps	## fuzz every parser for FUZZ_SECONDS each (60); FUZZ_TARGET=f_NAME for one
+fuzz: deps	## fuzz every parser for FUZZ_SECONDS each (60); FUZZ_TARGET=PATTERN for some
 	@scripts/deps lint
 	@$(MAKE) --no-print-directory $(jobs) run-fuzz FUZZ=1 CC=clang SAN=address,undefined
 

@@ -60,6 +60,22 @@ source_file() {
 	[ "$(grep -c ' AR ' log)" -eq 1 ]
 }
 
+@test "fuzz: runs the chosen targets, and fails after the others if a target crashes" {
+	local name
+	mkdir -p {.,build}/tests/base/fuzz
+	for name in a ab b; do
+		: >"tests/base/fuzz/f_$name.c"
+		printf '#!/bin/sh\necho stat::number_of_executed_units: 7\n[ %s != ab ]\n' "$name" |
+		    install /dev/stdin "build/tests/base/fuzz/f_$name"
+	done
+	fuzz() { B=build TMPDIR=$PWD/tmp FUZZ_SECONDS=1 FUZZ_TARGET=$1 "$root/scripts/fuzz"; }
+	run -0 fuzz 'f_a|f_b'
+	[ "$(sort <<<"$output")" = $'f_a: 7 inputs, no crash\nf_b: 7 inputs, no crash' ]
+	run -1 fuzz ''
+	[[ $output == *'f_ab: FAILED'* && $output == *'f_b: 7 inputs'* ]]
+	run -66 fuzz f_c
+}
+
 @test "make: without a compiler it prints the apt command to install one" {
 	small_tree
 	run make MAKEFLAGS= CC=no-such-compiler
