@@ -43,3 +43,11 @@ bench_page() { "$BATS_TEST_DIRNAME/../../scripts/bench-page" figures docs; }
 	[[ $output == *"no figures for 'absent'"* ]]
 	cmp old docs/benchmarks.md
 }
+
+@test "the description of a run names the settings that were changed" {
+	mkdir -p tests/tool/bench
+	ln -s "$BATS_TEST_DIRNAME/../lib" tests/lib
+	echo ': "${RUNS:=9}" "${WIDTH:=9}"' >tests/tool/bench/tool.sh
+	env -i PATH="$PATH" B=. TMPDIR="$PWD/tmp" RUNS=2 "$BATS_TEST_DIRNAME/../../scripts/bench"
+	grep -F '`make bench RUNS=2`' figures.tsv
+}
