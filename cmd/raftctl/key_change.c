@@ -39,10 +39,11 @@ const struct opt key_change_options[] = {
     {0},
 };
 
-static const char *const step_descriptions[] = {[NEWKEY_NONE] = "does not know the new key",
-                                                [NEWKEY_ADDED] = "accepts the new key",
-                                                [NEWKEY_FIRST] = "uses the new key",
-                                                [NEWKEY_ONLY] = "has the new key only"};
+static const char *const step_descriptions[] = {
+    [NEWKEY_NONE] = "does not know the new key",
+    [NEWKEY_ADDED] = "accepts the new key",
+    [NEWKEY_FIRST] = "uses the new key, and still accepts the old key",
+    [NEWKEY_ONLY] = "has the new key only"};
 
 struct key_change {
 	struct newkey k;

@@ -163,6 +163,11 @@ static int apply_rotation_step(struct serve *s, struct keychange *g, enum keycha
 	r = check_key_file_state(s, g, e);
 	if (r < 0)
 		return -1;
+	/* Even if the copy were writable, the next start would restore the old key. */
+	if (r > 0 && secret_is_credential(s->cfg.key_file))
+		return err_set(e, EROFS,
+		               "the node's key file is a copy that systemd made: follow \"Change "
+		               "the cluster key\" in shoal-fleet(7)");
 	if (r > 0 &&
 	    keyfile_replace(s->cfg.key_file, g->first, step == ONLY ? NULL : g->second, &why) < 0)
 		return err_set(e, why.code,

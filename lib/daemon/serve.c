@@ -12,6 +12,7 @@
 #include "os/clock.h"
 #include "os/limit.h"
 #include "os/proc/sig.h"
+#include "os/secret.h"
 
 /*
  * Number of file descriptors reserved for uses other than clients: links to other nodes, logs and
@@ -136,6 +137,11 @@ static void reload_key(struct serve *s)
 
 	if (keychange_reload(s, &e) < 0)
 		log_failed_reload(s, "reload failed; keeping the old cluster key", &e);
+	else if (secret_is_credential(s->cfg.key_file))
+		log_event(&s->log, LOG_WARN,
+		          "the cluster key was read from a copy that systemd made; restart the "
+		          "unit if the original file has changed",
+		          NULL, 0);
 	else
 		log_event(&s->log, LOG_INFO, "cluster key reloaded", NULL, 0);
 }

@@ -49,11 +49,7 @@ static bool has_acl_for_us(int fd)
 	return true;
 }
 
-/*
- * Returns true if the file is below $CREDENTIALS_DIRECTORY.  Only we can enter that directory, so
- * the modes of its files matter less.
- */
-static bool is_credential(const char *path)
+bool secret_is_credential(const char *path)
 {
 	const char *given = getenv("CREDENTIALS_DIRECTORY");
 	char *dir = given != NULL && given[0] == '/' ? realpath(given, NULL) : NULL;
@@ -80,7 +76,8 @@ static int check_owner(int fd, const char *path, struct err *e)
 		return 0;
 	if ((st.st_mode & 037) == 0 && (is_ours || st.st_uid == 0) && has_acl_for_us(fd))
 		return 0;
-	if ((st.st_mode & 022) == 0 && is_credential(path))
+	/* Only we can enter the directory of credentials, so the modes of its files matter less. */
+	if ((st.st_mode & 022) == 0 && secret_is_credential(path))
 		return 0;
 	if (!is_ours)
 		return err_set(e, EPERM, "'%s' belongs to another user", path);

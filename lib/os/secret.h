@@ -8,6 +8,7 @@
 #ifndef SHOAL_OS_SECRET_H
 #define SHOAL_OS_SECRET_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"
@@ -33,6 +34,9 @@ int secret_read_for_url(const struct url *url, struct buf *b, struct err *e);
  */
 #define SECRET_PASSWORDS "SHOAL_PASSWORDS"
 int secret_keep_password(const struct url *url, struct span password, struct err *e);
+
+/* Returns true if the file is below $CREDENTIALS_DIRECTORY, and thus a copy made by systemd. */
+bool secret_is_credential(const char *path);
 
 /* Overwrites the buffer's bytes and then frees them. */
 void secret_done(struct buf *b);

@@ -47,6 +47,16 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 		on "$n" dpkg-query -W shoal-server | grep '+1$'
 	done
 
+	# The service keeps its lock while the key changes.
+	on 2 systemctl reload raftd chordd
+	on 2 cp -p /etc/shoal/key old.key
+	change_cluster_key 1 2 3
+	on 2 raftctl key status
+	run ! on 2 sh -c 'journalctl -u dlock@clock | grep lost'
+	on 2 sh -c 'cat old.key >>/etc/shoal/key'
+	run ! on 2 systemctl reload raftd
+	on 2 sed -i 2d /etc/shoal/key
+
 	on 2 raftctl put a 1
 	lose_host 3
 	on 1 raftctl put a 2 --timeout 60s

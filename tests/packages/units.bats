@@ -76,6 +76,32 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[ "$output" = "$PWD/receivers" ]
 }
 
+@test "a reload fails if a credential that the daemon uses has changed" {
+	check() { "$top/share/systemd/unit" --check-copies x.service copies key:key own-key:own; }
+	mkdir copies
+	echo none | tee copies/key >copies/own-key
+	check
+	echo old | tee key >copies/key
+	check
+	echo new >key
+	run -1 check
+	[[ $output == "key has changed, "*"'systemctl restart x.service'" ]]
+	OPTIONS='--key-file other' check
+	echo own | tee own >copies/own-key
+	check
+	echo new >own
+	run -1 check
+}
+
+@test "each unit checks all of its credentials at a reload" {
+	local file credential count=0
+	while IFS=: read -r file credential; do
+		grep -E "^ExecReload=.*--check-copies .* ${credential#*=}( |$)" "$file"
+		count=$((count + 1))
+	done < <(grep ^LoadCredential= "$top"/share/systemd/*.service)
+	[ "$count" -gt 0 ]
+}
+
 @test "the units are valid, and systemd-analyze rates the daemons as well sandboxed" {
 	local name score
 	needs systemd-analyze

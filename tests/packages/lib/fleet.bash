@@ -55,3 +55,15 @@ cron_runs() {
 		env -i HOME=/root LOGNAME=root SHELL=/bin/sh PATH="${path:-/usr/bin:/bin}" \
 		    /bin/sh -c "$command"' - "$2"
 }
+
+# change_cluster_key N...: follows "Change the cluster key" on these hosts.
+change_cluster_key() {
+	local section='Change the cluster key' round n
+	run_lines 1 "$section" -e ^cd -e keygen
+	for n in "${@:2}"; do on 1 scp -p /etc/shoal/key.{old,new} "root@10.0.0.$n:/etc/shoal/"; done
+	for round in 1 2 3; do
+		for n; do
+			run_lines "$n" "$section" -e ^cd -e "# $round:" -e ^systemctl -e ^until
+		done
+	done
+}

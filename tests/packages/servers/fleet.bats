@@ -124,11 +124,6 @@ all_jobs() { run_lines 1 "Hear of jobs that did not run" 'vigil ls'; }
 	[ "$(on 4 shoal status | grep -c '3 of 3')" -eq 1 ]
 }
 
-# The tests that use this come last, because chordd keeps the old key.
-change_cluster_key() {
-	on 2 raftctl key change && on 2 scp -p /etc/shoal/key root@10.0.0.1:/etc/shoal/
-}
-
 # reports N JOB: a run on that host reaches the server.
 reports() {
 	on "$1" vigil run "$2" 24h -- true
@@ -139,8 +134,13 @@ reports() {
 @test "fleet: vigil's key does not open the cluster, and a new cluster key does not affect vigil" {
 	on 2 raftctl put secret 1
 	run ! on 2 env SHOAL_KEY_FILE=/etc/shoal/vigil.key raftctl get secret --timeout 2s
-	run -0 change_cluster_key
-	[[ $output != *vigil* ]]
+	on 2 cp -p /etc/shoal/key old.key
+	run -75 on 1 raftctl key change
+	[[ $output == *'"Change the cluster key" in shoal-fleet(7)'* && $output != *vigil* ]]
+	change_cluster_key 1 2 4
+	on 2 raftctl key status
+	run ! on 2 env SHOAL_KEY_FILE=old.key raftctl get secret --timeout 2s
+	run ! on 2 env SHOAL_KEY_FILE=old.key chordctl ls --timeout 2s
 	on 1 systemctl try-restart vigil
 	reports 2 after-change
 }
@@ -151,7 +151,7 @@ reports() {
 	on 1 systemctl try-restart vigil
 	for n in 1 2; do on "$n" sh -c 'vigil join http://10.0.0.1:8520 </etc/shoal/key'; done
 	reports 2 shared-key
-	run -0 change_cluster_key
+	run -75 on 2 raftctl key change
 	[[ $output == *'/etc/shoal/vigil.key'*'"Change the key of vigil"'* ]]
 	run_lines 1 "Change the key of vigil"
 	for n in 1 2; do run_lines "$n" "Hear of jobs that did not run" 'vigil join'; done
