@@ -21,6 +21,7 @@ static const struct backoff pauses = {CLOCK_NS_PER_SEC, 30 * CLOCK_NS_PER_SEC};
 struct round_result {
 	const char *outcome;
 	int status;
+	int code;      /* The exit status of the command itself. */
 	int signal;    /* The signal that ended the command, or 0. */
 	bool restarts; /* With --restart, another round follows. */
 	bool ran;      /* The command was started. */
@@ -110,8 +111,11 @@ static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struc
 		(void)lock_set_release(g, &e);
 		return;
 	}
-	*end = (struct round_result){
-	    .outcome = "command", .status = held.code, .signal = held.signal, .ran = true};
+	*end = (struct round_result){.outcome = "command",
+	                             .status = held.code,
+	                             .code = held.code,
+	                             .signal = held.signal,
+	                             .ran = true};
 	if (held.late) {
 		end->outcome = "late";
 		end->status = TOOL_TIMEOUT;
@@ -209,6 +213,15 @@ static void run_lock_round(struct dlock_job *job, const struct store_target *tar
 
 /* ---- --restart */
 
+/* A service manager does not see these failures, so its log would otherwise not show them. */
+static void warn_about_failed_service(const struct dlock_job *job, const struct round_result *end,
+                                      int64_t pause_ns)
+{
+	dlock_warn(job, "'%s' %s %d; restarting in %.1f s", job->command[0],
+	           end->signal != 0 ? "was killed by signal" : "ended with status",
+	           end->signal != 0 ? end->signal : end->code, (double)pause_ns / CLOCK_NS_PER_SEC);
+}
+
 static int wait_before_restart(struct dlock_job *job, const struct round_result *end,
                                uint32_t failures)
 {
@@ -221,6 +234,8 @@ static int wait_before_restart(struct dlock_job *job, const struct round_result 
 	pause_ns = backoff_delay_ns(&pauses, failures, random);
 	if (end->has_error)
 		dlock_warn(job, "%s", end->error.msg);
+	else
+		warn_about_failed_service(job, end, pause_ns);
 	report_restart_delay(job, pause_ns);
 	return wait_ready(NULL, 0, clock_mono_ns() + pause_ns, &e);
 }

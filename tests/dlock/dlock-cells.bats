@@ -650,7 +650,9 @@ teardown() { dlock_teardown; }
 }
 
 @test "--restart: the command runs again after a failure, but not after a success" {
-	dlock --restart --status-fd 4 job sh -c 'echo >>runs; [ "$(wc -l <runs)" -eq 2 ]' 4>status
+	dlock --restart --status-fd 4 job sh -c 'echo >>runs; [ "$(wc -l <runs)" -eq 2 ]' \
+	    4>status 2>err
+	grep -x "dlock: 'sh' ended with status 1; restarting in [0-9.]* s" err
 	[ "$(jq -r .event status | paste -sd ' ')" = "taken again taken ended" ]
 	run -127 dlock --restart job no-such-command
 	hold job

@@ -35,6 +35,7 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	done
 	wait_for 60 holds 1 clock
 	on 1 systemctl stop dlock@clock
+	run ! on 1 systemctl is-failed dlock@clock
 	wait_for 60 holds 2 clock
 
 	# cron of that host tells vigil of this one, whose unit lets a setuid program send mail.
