@@ -1,11 +1,13 @@
 #include "backup/store.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/count.h"
 #include "base/text.h"
 #include "dcache/dir/dir_impl.h"
 #include "os/untrusted.h"
@@ -21,9 +23,14 @@ static bool store_file_has_suffix(const char *file, const char *end)
 
 static bool is_daemon_settings(int dir, const char *file)
 {
+	static const char *const units[] = {"raftd",   "chordd",          "vigil",
+	                                    "dlock@*", "raftctl-watch@*", "sagarun-work@*"};
+
 	(void)dir;
-	return strcmp(file, "raftd") == 0 || strcmp(file, "chordd") == 0 ||
-	       strcmp(file, "vigil") == 0;
+	for (size_t i = 0; i < COUNT(units); i++)
+		if (fnmatch(units[i], file, 0) == 0)
+			return true;
+	return false;
 }
 
 static bool is_key_dir_file(int dir, const char *file)

@@ -62,15 +62,20 @@ all_jobs() { run_lines 1 "Hear of jobs that did not run" 'vigil ls'; }
 	on 2 vigil run sweep 24h -- true
 	[ -z "$(cron_runs 2 'vigil check --server')" ]
 	on 2 raftctl put kept 1
+	units=("$BATS_TEST_DIRNAME"/../../../share/systemd/*@.service)
+	units=("${units[@]/*\//h2/etc/default/}")
+	echo COMMAND=true | tee "${units[@]/%.service/job}"
 	[ -z "$(cron_runs 2 'shoal backup')" ]
 	run_lines 2 "Backup" mkdir
 	[ -z "$(cron_runs 2 'shoal backup')" ]
 	on 2 mv /var/lib/shoal/evlog /root/
 	on 2 raftctl put kept 2
+	rm "${units[@]/%.service/job}"
 	# Runs are there already, and stay.
 	exits_with 73 run_lines 2 "Backup" restore
 	[ "$(on 2 evlog read order-42 -o data)" = 30 ]
 	[ "$(on 2 raftctl get kept)" = 2 ]
+	ls "${units[@]/%.service/job}"
 	on 2 rm -r /var/lib/shoal/evlog
 	exits_with 73 on 2 shoal restore --shared /srv/backup/shoal
 	[ "$(on 2 raftctl get kept)" = 1 ]
