@@ -22,6 +22,9 @@
  */
 #define ROOM_MIN         (1u << 20)
 
+/* The load varies more than other usage, so it must fall below this share of its limit. */
+#define LOAD_RESOLVED_SHARE 0.8
+
 struct host_problem_list {
 	struct host_problem items[JOBS_HOST_PROBLEMS_MAX];
 	size_t count;
@@ -179,9 +182,11 @@ static void check_load_average(struct host_problem_list *list, uint32_t limit)
 {
 	double loads[3] = {0};
 	long processors = sysconf(_SC_NPROCESSORS_ONLN);
+	double threshold = (double)limit * (double)processors;
 
-	if (getloadavg(loads, 3) != 3 || processors < 1 ||
-	    loads[2] * 100 < (double)limit * (double)processors)
+	if (find_open_host_problem(list, "load") != NULL)
+		threshold *= LOAD_RESOLVED_SHARE;
+	if (getloadavg(loads, 3) != 3 || processors < 1 || loads[2] * 100 < threshold)
 		return;
 	add_host_problem(list, "load", "%.1f over 15 minutes, on %ld processors", loads[2],
 	                 processors);

@@ -121,6 +121,19 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 	[ "$(files)" -eq 0 ]
 }
 
+@test "a load that varies around its limit causes one alert" {
+	check_with_load() {
+		LD_PRELOAD=$B/tests/faults/loadavg_preload.so LOAD_PER_PROCESSOR=$1 \
+		    ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 \
+		    vigil check --disk 100% --memory 100%
+	}
+	[ -z "$(check_with_load 3.9)" ]
+	[[ $(check_with_load 4.1) == *': load: '* ]]
+	[ -z "$(check_with_load 3.9)" ]
+	[ -z "$(check_with_load 4.1)" ]
+	[[ $(check_with_load 3.1) == *': load: '*'well again'* ]]
+}
+
 @test "host alerts use configurable limits for disk, memory and load" {
 	vigil check --disk 0% --memory 100% --load 10000 >mail
 	grep -qE '^[^ ]+: disk /: [0-9]+% full, [0-9.]+ GiB free$' mail
