@@ -282,8 +282,8 @@ static void keep_problems_of_missing_stores(const struct part_view views[PARTS_M
 }
 
 /*
- * Passes the problems of all parts to `vigil run`.  Six parts have named problems, and no part has
- * more than five unnamed problems.  Limiting each part separately therefore keeps the total below
+ * Passes the problems of all parts to `vigil run`.  Six parts have named problems, and each part
+ * has only a few unnamed problems.  Limiting each part separately therefore keeps the total below
  * PROBLEMS_MAX, so that no part can crowd out another.
  */
 static void send_problems_to_vigil(struct part_view views[PARTS_MAX])

@@ -9,6 +9,7 @@
 #include "shoal.h"
 #include "tool/control_chars.h"
 #include "tool/out.h"
+#include "tool/settings.h"
 #include "tool/store/store_variable.h"
 #include "tool/tool.h"
 
@@ -150,6 +151,16 @@ static void check_unused_store(struct part_report *r, const struct host_part *p)
 	buf_done(&dir);
 }
 
+/* Hosts that do not have SHOAL_STORE yet still take the same locks in raftd. */
+static void check_fleet_locks(struct part_report *r)
+{
+	if (settings_hide_fleet_locks())
+		buf_add_str(
+		    &problems_add(&r->problems, span_str("fleet-locks"), span_str(""))->text,
+		    "SHOAL_STORE overrides FLEET=1, so this host ignores the locks in raftd: set "
+		    "DLOCK_STORE to the same store on all hosts");
+}
+
 static bool has_schema_parameter(const char *text)
 {
 	struct url url;
@@ -208,6 +219,7 @@ bool assess_postgresql(struct part_report *r, struct buf *ret_urls)
 		buf_add_str(&r->state, i > 0 ? "; " : "");
 		are_usable &= assess_database_server(r, urls[i]);
 	}
+	check_fleet_locks(r);
 	assess_event_stores(r, are_usable);
 	out_check_memory(ret_urls);
 	return count > 0;

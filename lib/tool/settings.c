@@ -417,6 +417,14 @@ const char *settings_get(const char *name)
 	return value;
 }
 
+bool settings_hide_fleet_locks(void)
+{
+	const char *fleet = settings_get("FLEET");
+
+	return fleet != NULL && strcmp(fleet, "1") == 0 && read_shoal_store() != NULL &&
+	       getenv("DLOCK_STORE") == NULL && setting_value("DLOCK_STORE") == NULL;
+}
+
 int settings_of_system(const char *root, const char *name, struct buf *ret, struct err *e)
 {
 	struct env_file_line line = {0};

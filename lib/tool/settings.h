@@ -24,6 +24,9 @@
  */
 const char *settings_get(const char *name);
 
+/* Returns true if SHOAL_STORE selects the lock store although the settings have FLEET=1. */
+bool settings_hide_fleet_locks(void);
+
 /*
  * Makes invalid settings lines and files a warning instead of a fatal error.  This is for tools
  * that monitor a command, where running the command matters more than recording it.

@@ -117,6 +117,14 @@ configure() {
 	server_ids_are postgresql/fsync
 }
 
+@test "SHOAL_STORE beside FLEET=1 is a problem until DLOCK_STORE chooses a store" {
+	export SHOAL_ENV=$PWD/settings
+	echo FLEET=1 >settings
+	server_ids_are postgresql/fleet-locks postgresql/fsync
+	echo "DLOCK_STORE=$PWD/locks" >>settings
+	server_ids_are postgresql/fsync
+}
+
 @test "metrics reads the stores in PostgreSQL, and has the problems that doctor finds" {
 	local store="db1:${SHOAL_STORE/shoal@/}"
 	seq 3 | evlog append a -q -t T
