@@ -355,6 +355,17 @@ teardown() { dlock_teardown; }
 	[ "$(dlock job sh -c 'echo $DLOCK_TOKEN')" = 3 ]
 }
 
+# A lock file that was replaced has no reserved range, so its token is synced while the command is
+# being prepared.
+@test "the command does not start if the sync of a single token fails" {
+	dlock job true
+	cp locks/job.lock copy
+	mv copy locks/job.lock
+	set_disk_faults locks fail
+	with_faulty_disk locks run -74 dlock job touch ran
+	[ ! -e ran ]
+}
+
 @test "the examples of the man page run" {
 	run_examples "$BATS_TEST_DIRNAME/../../man/dlock.1"
 }
