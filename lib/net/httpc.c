@@ -132,7 +132,19 @@ static bool reload_cluster_key(struct httpc *c)
 	return is_new;
 }
 
-static int connect_once(struct httpc *c, int64_t deadline_ns, struct err *e)
+static int dial_current_host(const struct httpc *c, struct exchange *x, int64_t deadline_ns,
+                             struct err *e)
+{
+	const int64_t early_ns = wait_deadline_ms(HTTPC_FIRST_DIAL_MS);
+	const bool ends_early = x->may_postpone && early_ns < deadline_ns;
+	const int fd =
+	    httpc_dial(c->cfg.url, c->at, c->cfg.port, ends_early ? early_ns : deadline_ns, e);
+
+	x->is_postponed = ends_early && fd < 0 && clock_mono_ns() >= early_ns;
+	return fd;
+}
+
+static int connect_once(struct httpc *c, struct exchange *x, int64_t deadline_ns, struct err *e)
 {
 	int64_t connect_deadline_ns = wait_deadline_ms(HTTPC_CONNECT_MS);
 
@@ -143,7 +155,7 @@ static int connect_once(struct httpc *c, int64_t deadline_ns, struct err *e)
 		return err_set(e, ENOMEM, "out of memory");
 	if (deadline_ns < connect_deadline_ns)
 		connect_deadline_ns = deadline_ns;
-	c->fd = httpc_dial(c->cfg.url, c->at, c->cfg.port, connect_deadline_ns, e);
+	c->fd = dial_current_host(c, x, connect_deadline_ns, e);
 	if (c->fd < 0 || c->cfg.key == NULL)
 		return c->fd < 0 ? -1 : 0;
 	c->channel = httpc_open_channel(c->fd, c->cfg.key, &c->ciphertext, connect_deadline_ns, e);
@@ -153,12 +165,12 @@ static int connect_once(struct httpc *c, int64_t deadline_ns, struct err *e)
 	return -1;
 }
 
-static int connect_host(struct httpc *c, int64_t deadline_ns, struct err *e)
+static int connect_host(struct httpc *c, struct exchange *x, int64_t deadline_ns, struct err *e)
 {
-	int r = connect_once(c, deadline_ns, e);
+	int r = connect_once(c, x, deadline_ns, e);
 
 	if (r < 0 && e->code == EKEYREJECTED && reload_cluster_key(c))
-		r = connect_once(c, deadline_ns, e);
+		r = connect_once(c, x, deadline_ns, e);
 	return r;
 }
 
@@ -457,7 +469,7 @@ int httpc_try_host(struct httpc *c, struct exchange *x, size_t hosts_left, struc
 		return -1;
 	if (c->fd >= 0)
 		http_in_next(c->in);
-	else if (connect_host(c, host_share_deadline(x->r, hosts_left), e) < 0)
+	else if (connect_host(c, x, host_share_deadline(x->r, hosts_left), e) < 0)
 		return -1;
 	if (c->channel != NULL)
 		channel_encrypt(c->channel, buf_span(&c->out), &c->ciphertext);

@@ -20,6 +20,10 @@
  * gives up on a host that is only waiting as requested.  Names are resolved by getaddrinfo(3),
  * which has no deadline; numeric addresses are not resolved.
  *
+ * A host that is switched off does not refuse connections.  If the first of several hosts has not
+ * accepted the connection after HTTPC_FIRST_DIAL_MS, it is therefore tried again after the others.
+ * This does not apply to libcurl's connections.
+ *
  * Clusters: with `is_cluster`, a reply is accepted only if its X-Raftd-Cluster header names the
  * cluster that replied first, and each request names the cluster that it is for.  The hosts of a
  * URL might belong to two clusters.  Before it returns the first reply, the client therefore probes
@@ -43,7 +47,8 @@
 #include "base/url.h"
 #include "net/http.h"
 
-#define HTTPC_CONNECT_MS 5000
+#define HTTPC_CONNECT_MS    5000
+#define HTTPC_FIRST_DIAL_MS 300
 
 /* Size of a buffer for a host name plus "[", "]:65535" and a NUL. */
 #define HTTPC_HOST_MAX         (URL_HOST_LEN_MAX + 9)

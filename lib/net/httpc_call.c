@@ -112,6 +112,7 @@ static int call_with_failover(struct httpc *c, const struct httpc_request *r,
 {
 	size_t left = c->hosts;
 	bool got_error_reply = false;
+	bool may_postpone = c->hosts > 1;
 	struct exchange x;
 	int code = 0;
 
@@ -123,10 +124,15 @@ static int call_with_failover(struct httpc *c, const struct httpc_request *r,
 		bool reused = c->fd >= 0;
 		int status;
 
-		x = (struct exchange){.r = r};
+		x = (struct exchange){.r = r, .may_postpone = may_postpone};
+		may_postpone = false;
 		status = call_current_host(c, &x, left, outcome, e);
 		if (status > 0)
 			return 0;
+		if (x.is_postponed && may_resend_request(&x, *outcome, e)) {
+			httpc_next_host(c);
+			continue;
+		}
 		/*
 		 * A reused connection can end at any time without its host being at fault, so retry
 		 * the same host on a new connection.

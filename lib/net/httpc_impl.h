@@ -43,6 +43,8 @@ struct exchange {
 	 * The connection cannot be reused, because it ended or unexpected bytes followed the reply.
 	 */
 	bool must_close;
+	bool may_postpone;    /* The host gets only HTTPC_FIRST_DIAL_MS to accept the connection. */
+	bool is_postponed;    /* That time has passed, so the host is to be tried again later. */
 	bool cluster_checked; /* The cluster that the reply names has been checked. */
 };
 

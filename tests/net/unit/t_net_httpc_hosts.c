@@ -112,6 +112,32 @@ static void the_next_host_is_asked_when_one_is_away(void **state)
 	close(fd);
 }
 
+/* The error lists the hosts in the order in which they were given up. */
+static void a_host_that_drops_packets_is_tried_last(void **state)
+{
+	struct httpc_request put = make_put_request("/a", "x");
+	struct checked_client k = {.in = NULL};
+	uint16_t dropping, refusing;
+	const int listener = dead_port(&dropping), closed = dead_port(&refusing);
+	char last[32];
+	int queued;
+
+	(void)state;
+	open_two(&k, dropping, refusing, 0);
+	/* Linux drops requests for a connection while the listener's queue is full. */
+	assert_int_equal(listen(listener, 0), 0);
+	queued = httpc_dial(&k.url, 0, 0, wait_deadline_ms(60000), &k.e);
+	assert_true(queued >= 0);
+	put.deadline_ns = wait_deadline_ms(60000);
+	expect_failure(&k, put, ETIMEDOUT, HTTPC_NOT_DONE);
+	snprintf(last, sizeof(last), "; '127.0.0.1:%u'", dropping);
+	assert_non_null(strstr(k.e.msg, last));
+	client_done(&k);
+	close(queued);
+	close(closed);
+	close(listener);
+}
+
 static void two_servers(struct script_server *a, const struct script *of_a, struct script_server *b,
                         const struct script *of_b)
 {
@@ -362,6 +388,7 @@ int main(void)
 	    cmocka_unit_test(nobody_there_is_nothing_done),
 	    cmocka_unit_test(a_host_that_dies_in_silence_is_noticed),
 	    cmocka_unit_test(the_next_host_is_asked_when_one_is_away),
+	    cmocka_unit_test(a_host_that_drops_packets_is_tried_last),
 	    cmocka_unit_test(a_silent_host_has_its_share_of_the_time),
 	    cmocka_unit_test(a_host_has_the_time_to_say_that_it_cannot),
 	    cmocka_unit_test(somebody_who_is_silent_is_not_nobody),
