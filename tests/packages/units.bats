@@ -77,8 +77,16 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 }
 
 @test "a reload fails if a credential that the daemon uses has changed" {
-	check() { "$top/share/systemd/unit" --check-copies x.service copies key:key own-key:own; }
+	check() { "$top/share/systemd/unit" --reload x.service copies key:key own-key:own; }
 	mkdir copies
+	raftctl keygen copies/key
+	CREDENTIALS_DIRECTORY=$PWD/copies raftd --dev --listen 127.0.0.1:0 --port-file port \
+	    --key-file copies/key 2>log 3>&- &
+	export MAINPID=$!
+	started $!
+	wait_for 60 test -s port
+	check
+	wait_for 60 grep -q 'restart the unit if the original file has changed' log
 	echo none | tee copies/key >copies/own-key
 	check
 	echo old | tee key >copies/key
@@ -96,7 +104,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 @test "each unit checks all of its credentials at a reload" {
 	local file credential count=0
 	while IFS=: read -r file credential; do
-		grep -E "^ExecReload=.*--check-copies .* ${credential#*=}( |$)" "$file"
+		grep -E "^ExecReload=.*--reload .* ${credential#*=}( |$)" "$file"
 		count=$((count + 1))
 	done < <(grep ^LoadCredential= "$top"/share/systemd/*.service)
 	[ "$count" -gt 0 ]

@@ -60,7 +60,9 @@ cron_runs() {
 change_cluster_key() {
 	local section='Change the cluster key' round n
 	run_lines 1 "$section" -e ^cd -e keygen
-	for n in "${@:2}"; do on 1 scp -p /etc/shoal/key.{old,new} "root@10.0.0.$n:/etc/shoal/"; done
+	for n in "${@:2}"; do
+		on 1 scp -p /etc/shoal/key.{old,new} "root@10.0.0.$n:/etc/shoal/"
+	done
 	for round in 1 2 3; do
 		for n; do
 			run_lines "$n" "$section" -e ^cd -e "# $round:" -e ^systemctl -e ^until
