@@ -15,7 +15,9 @@ teardown() { killed_teardown; }
 node() {
 	rm -f port
 	[ -p never ] || mkfifo never
-	raftd --data d --listen 127.0.0.1:0 --port-file port --snapshot-entries 4 2>>log &
+	# A node that starts on a copied directory first waits for several election timeouts.
+	raftd --data d --listen 127.0.0.1:0 --port-file port --snapshot-entries 4 \
+	    --election-timeout 100ms 2>>log &
 	node=$!
 	until [ -e port ] || ! kill -0 "$node" 2>/dev/null; do read -rt 0.01 <>never || :; done
 	[ ! -e port ] || RAFTD_STORE=http://127.0.0.1:$(<port)
