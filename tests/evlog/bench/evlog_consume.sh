@@ -59,12 +59,11 @@ printf 'ours: the cursor on disk after each batch; %s\n' "$(jq --version)"
 printf '%-34s %12s %12s %6s %6s\n' measure ours peer ratio target
 
 for ((round = 0; round < ROUNDS; round++)); do
-	rm -rf store/cursors
 	sync -f .
-	timed batch sh -c "exec evlog consume jq -n $BATCH -- jq -c '$filter'"
+	timed batch sh -c "exec evlog consume jq$round -n $BATCH -- jq -c '$filter'"
 	timed split split -l "$BATCH" --filter="jq -c '$filter'" lines
 	cmp -s batch.out split.out || die 'consume and split gave other results'
-	timed stream sh -c "exec evlog consume stream -n $BATCH --stream -- evlog_worker"
+	timed stream sh -c "exec evlog consume stream$round -n $BATCH --stream -- evlog_worker"
 	timed bare sh -c 'exec evlog_worker -q <lines'
 	cmp -s stream.out bare.out || die 'consume --stream and the program gave other results'
 done
