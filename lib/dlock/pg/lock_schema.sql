@@ -21,7 +21,9 @@ create table @s.lock_holds (
   until timestamptz not null,
   holder text not null,
   primary key (name, owner));
-create index on @s.lock_holds (owner);
+-- The condition is always true, and reserves the index for the queries that repeat it.  Otherwise
+-- the lookup of a single lock could use it, and would read all dead rows of the lock's owner.
+create index on @s.lock_holds (owner) where token >= 0;
 
 -- Waiters refresh their rows every few seconds, so the table need not survive a crash.
 create unlogged table @s.lock_waits (
@@ -220,9 +222,10 @@ create procedure @s.lock_renew_all(lock_owner text, ttl_ms bigint,
 begin
   call @s.lock_begin(' owner,' || lock_owner, true);
   update @s.lock_holds set until = clock_timestamp() + ttl_ms * interval '1 ms'
-    where owner = lock_owner and until > clock_timestamp();
+    where owner = lock_owner and token >= 0 and until > clock_timestamp();
   is_held := not exists (
-    select from @s.lock_holds where owner = lock_owner and until <= clock_timestamp());
+    select from @s.lock_holds
+    where owner = lock_owner and token >= 0 and until <= clock_timestamp());
 end $$;
 
 -- A release need not be durable: if a crash undoes it, the lease expires.  The exception is an
@@ -247,7 +250,9 @@ declare
   hold record;
 begin
   call @s.lock_begin(' owner,' || lock_owner, false);
-  for hold in delete from @s.lock_holds where owner = lock_owner returning name, token loop
+  for hold in
+    delete from @s.lock_holds where owner = lock_owner and token >= 0 returning name, token
+  loop
     perform @s.lock_announce(hold.name, hold.token > 0);
   end loop;
 end $$;

@@ -39,6 +39,15 @@ expire_leases() { sql -c "update $schema.lock_holds set until = clock_timestamp(
 
 # --- the store ---
 
+# Beside an old snapshot, the index of owners keeps an entry for each job that a worker has run.
+@test "a single lock is not looked up among all locks of its owner" {
+	dlock job true
+	acquire job worker 1
+	run -0 sql -c "analyze $schema.lock_holds" -c 'set enable_seqscan = off' \
+	    -c "explain select * from $schema.lock_holds where name = 'job' and owner = 'worker'"
+	[[ $output == *lock_holds_pkey* ]]
+}
+
 @test "concurrent first users create the schema, and get the lock one at a time" {
 	local i pids=()
 	for i in 1 2 3 4 5 6; do
