@@ -37,6 +37,10 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	on 1 systemctl stop dlock@clock
 	run ! on 1 systemctl is-failed dlock@clock
 	wait_for 60 holds 2 clock
+	wait_for 60 on 2 sh -c 'grep -qsx sleep /proc/[0-9]*/comm'
+	on 2 systemctl kill --kill-who=main dlock@clock
+	wait_for 60 on 2 sh -c 'systemctl show -P NRestarts dlock@clock | grep -qx 1'
+	wait_for 60 holds 2 clock
 
 	# cron of that host tells vigil of this one, whose unit lets a setuid program send mail.
 	exits_with 3 on 2 vigil run report 24h -- sh -c 'echo no paper; exit 3'
