@@ -99,6 +99,9 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	check
 	echo new >own
 	run -1 check
+	rm own
+	run -0 check
+	[[ $output == "own does not exist; "* ]]
 }
 
 @test "each unit checks all of its credentials at a reload" {
