@@ -104,6 +104,22 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[[ $output == "own does not exist; "* ]]
 }
 
+@test "a reload succeeds if the daemon was set up with another file" {
+	check() { "$top/share/systemd/unit" --reload x.service copies "$1:$1"; }
+	raftd --dev --listen 127.0.0.1:0 --port-file port 2>log 3>&- &
+	export MAINPID=$!
+	started $!
+	wait_for 60 test -s port
+	mkdir copies
+	echo used | tee copies/key >copies/receivers
+	echo unused | tee key >receivers
+	run -1 check receivers
+	VIGIL_RECEIVERS=other check receivers
+	touch -d '+1 hour' copies/key
+	run -0 check key
+	[[ $output == "x.service does not use key; "* ]]
+}
+
 @test "each unit checks all of its credentials at a reload" {
 	local file credential count=0
 	while IFS=: read -r file credential; do
