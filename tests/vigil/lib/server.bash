@@ -12,6 +12,10 @@ server_setup() {
 }
 server_teardown() {
 	local pid
+	if [ -z "${BATS_TEST_COMPLETED-}${BATS_TEST_SKIPPED-}" ] && [ -n "${at-}" ]; then
+		curl -s -m 2 "$at/v1/jobs" | jq -c '{untold, notes, jobs: .list[:5]}' || :
+		tail -n 20 log || :
+	fi
 	for pid in "${servers[@]}"; do stop "$pid"; done
 }
 
