@@ -8,11 +8,13 @@
 
 #include "base/json_out.h"
 #include "base/printable.h"
+#include "crashes.h"
 #include "dlock.h"
 #include "os/clock.h"
 #include "os/proc/cgroup.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "tool/out.h"
 
 #define PROBE             "dlock-doctor" /* Name of the lock that is acquired as a test. */
 #define ROUNDS            5
@@ -372,6 +374,29 @@ static void check_cgroup(struct doctor *d)
 	cgroup_close(&c);
 }
 
+/*
+ * A failing service does not change the exit status, because a script may start that service only
+ * if this verb succeeds.
+ */
+static void check_restarted_services(struct doctor *d)
+{
+	const int status = d->status;
+	struct buf names = {0};
+
+	crashes_list(&names);
+	out_check_memory(&names);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		char id[ERR_MSG_MAX];
+
+		snprintf(id, sizeof(id), "service/%s", name);
+		print_dlock_finding(d, outcome_bad("service", id),
+		                    "read its log; for a unit, use journalctl -u 'dlock@*'",
+		                    "'%s' has failed repeatedly under --restart", name);
+	}
+	buf_done(&names);
+	d->status = status;
+}
+
 int run_doctor(struct opts *o)
 {
 	const char *store = tool_env("DLOCK_STORE");
@@ -392,6 +417,7 @@ int run_doctor(struct opts *o)
 	if (check_locks(&d))
 		check_server(&d);
 	check_cgroup(&d);
+	check_restarted_services(&d);
 	store_target_done(&d.target);
 	return d.status;
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/backoff.h"
+#include "crashes.h"
 #include "dlock.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
@@ -261,6 +262,7 @@ static void notify_wrapper_of_error(const struct dlock_job *job, const struct er
 int run_dlock_job(struct dlock_job *job)
 {
 	struct round_result end = {0};
+	struct crash_series crashes = {0};
 	uint32_t failures = 0;
 	uint32_t rounds = 0;
 	struct store_target target;
@@ -283,6 +285,8 @@ int run_dlock_job(struct dlock_job *job)
 		if (!job->restart || !end.restarts)
 			break;
 		failures = clock_mono_ns() - from_ns > pauses.max_ns && end.ran ? 1 : failures + 1;
+		if (!end.has_error)
+			crashes_add(&crashes, job->names.name[0]);
 		if (wait_before_restart(job, &end, failures) < 0)
 			break;
 	}

@@ -176,3 +176,28 @@ teardown() { raftd_teardown; }
 	set_disk_faults c
 	cluster_settles
 }
+
+@test "a service that keeps failing under dlock --restart gives an alert and a resolution" {
+	local as=()
+	[ "$(id -u)" != 0 ] || as=(unshare --user --map-user=1000 --map-group=1000)
+	"${as[@]}" true || skip 'needs user namespaces'
+	unset STATE_DIRECTORY
+	crash() { # NAME TIMES
+		"${as[@]}" dlock --restart "$1" \
+		    sh -c 'echo >>"$0"; [ "$(wc -l <"$0")" -gt "$1" ] || kill -9 $$' "$@" 2>err
+	}
+	check() {
+		"${as[@]}" vigil run shoal-doctor 5m -- shoal doctor >/dev/null || :
+		"${as[@]}" vigil check --no-host
+	}
+	crash once 1
+	grep "'sh' was killed by signal 9; restarting in " err
+	[ -z "$(check)" ]
+	crash web 3
+	[ "$("${as[@]}" shoal doctor --json | jq -r .id)" = dlock/service/web ]
+	"${as[@]}" dlock doctor -q
+	check | grep "'web' has failed repeatedly"
+	[ -z "$(check)" ]
+	touch -d '-11 minutes' .local/state/shoal/dlock-crashes/*
+	check | grep resolved
+}

@@ -1,0 +1,26 @@
+/*
+ * crashes: records the services of --restart that keep failing, so that doctor can report them.
+ *
+ * dlock restarts such a service itself, so its service manager sees no failure.  Each service has a
+ * file that contains its lock name and whose modification time is that of the last failure.
+ */
+#ifndef SHOAL_CMD_DLOCK_CRASHES_H
+#define SHOAL_CMD_DLOCK_CRASHES_H
+
+#include <stdint.h>
+
+#include "base/buf.h"
+
+/* A zero-initialized series has no failures. */
+struct crash_series {
+	uint32_t count;
+	int64_t last_ns;
+};
+
+/* Counts a failure.  Errors are ignored, because they must not prevent the restart. */
+void crashes_add(struct crash_series *s, const char *lock_name);
+
+/* Appends the lock names of this user's failing services, as C strings. */
+void crashes_list(struct buf *ret);
+
+#endif
