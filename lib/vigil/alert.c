@@ -140,9 +140,24 @@ static void put_alert_counts(struct buf *b, const struct alert *alerts, size_t c
 		buf_printf(b, "%s%zu well again", comma, over);
 }
 
+static struct span alert_subject_name(const struct alert *a)
+{
+	return a->job.len > 0 ? a->job : a->note;
+}
+
+/* A job can have several alerts, for example if doctor has found several problems. */
+static bool is_subject_repeated(const struct alert *alerts, size_t i)
+{
+	for (size_t k = 0; k < i; k++)
+		if (span_is(alerts[k].host, alerts[i].host) &&
+		    span_is(alert_subject_name(&alerts[k]), alert_subject_name(&alerts[i])))
+			return true;
+	return false;
+}
+
 static void put_alert_subject(struct buf *b, const struct alert *a)
 {
-	const struct span name = a->job.len > 0 ? a->job : a->note;
+	const struct span name = alert_subject_name(a);
 
 	if (name.len > 0)
 		buf_printf(b, "%.*s on ", (int)name.len, name.p);
@@ -168,6 +183,8 @@ void alert_put_title(struct buf *b, const struct alert *alerts, size_t count)
 	} else {
 		put_alert_counts(&text, alerts, count);
 		for (size_t i = 0; i < count && text.len < ALERT_TITLE_MAX; i++) {
+			if (is_subject_repeated(alerts, i))
+				continue;
 			buf_add_str(&text, i == 0 ? ": " : ", ");
 			put_alert_subject(&text, &alerts[i]);
 		}

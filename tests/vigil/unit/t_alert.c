@@ -63,11 +63,14 @@ static void a_title_is_one_line(void **state)
 		many[i] = failed;
 	many[0].word = "late";
 	many[2].resolved_ns = 1;
+	many[1].host = span_str("db2");
 	alert_put_title(&b, many, 3);
 	assert_string_equal(text_of(&b), "1 late, 1 failed, 1 well again: backup on db1, "
-	                                 "backup on db1, backup on db1");
+	                                 "backup on db2");
 	buf_clear(&b);
 	many[1].job = (struct span)S("evil\r\nBcc: x\xc3\xa4");
+	for (size_t i = 2; i < 26; i++)
+		many[i].job = (struct span){"abcdefghijklmnopqrstuvwxyz", i};
 	alert_put_title(&b, many, 300);
 	assert_int_equal(b.len, ALERT_TITLE_MAX);
 	assert_null(memchr(b.data, '\n', b.len));
