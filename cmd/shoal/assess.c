@@ -432,6 +432,17 @@ static void add_job_problem(struct part_report *r, const struct json_doc *d)
 	buf_done(&name);
 }
 
+static void add_vigil_server_problem(struct part_report *r, const struct json_doc *d)
+{
+	struct problem *p;
+
+	if (is_under_vigil)
+		return;
+	p = problems_add(&r->problems, span_str("server"), span_str(""));
+	buf_add_str(&p->text, "the server does not accept this host's reports: ");
+	add_printable_member(&p->text, d, "error");
+}
+
 static void add_receiver_problem(struct part_report *r, const struct json_doc *d)
 {
 	const struct span since = raw_string_member(d, "since");
@@ -439,6 +450,10 @@ static void add_receiver_problem(struct part_report *r, const struct json_doc *d
 	struct err ignored;
 	int64_t since_ns;
 
+	if (member_equals_string(d, "receiver", "server")) {
+		add_vigil_server_problem(r, d);
+		return;
+	}
 	if (text_get_time(since.p, since.len, &since_ns, &ignored) < 0 ||
 	    since_ns > clock_wall_ns() - PENDING_GRACE_NS)
 		return;

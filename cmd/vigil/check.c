@@ -24,6 +24,7 @@
 #include "os/dir_lock.h"
 #include "os/file.h"
 #include "os/secret.h"
+#include "outage.h"
 #include "pending.h"
 #include "send.h"
 #include "store_path.h"
@@ -271,6 +272,8 @@ static int report_and_notify(struct host_check *c, struct err *e)
 
 	if (c->server.url != NULL)
 		sent = send_reports(&c->store, &c->server, own_host_name(), &why);
+	if (c->server.url == NULL || sent == SENT_ALL)
+		outage_end(c->store.dir);
 	if (c->json)
 		print_server_status_json(buf_span(&why));
 	else

@@ -10,6 +10,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/untrusted.h"
+#include "outage.h"
 #include "tool/json_row.h"
 #include "tool/tool.h"
 #include "vigil/notification.h"
@@ -325,10 +326,10 @@ size_t pending_print(const char *store, bool as_json)
 	struct buf names = {0};
 	struct err ignored;
 	int pending = pending_open(store, false, &ignored);
-	size_t count = 0;
+	size_t count = outage_print(store, as_json) ? 1 : 0;
 
 	if (pending < 0)
-		return 0;
+		return count;
 	(void)file_list(&io_os, pending, &names, &ignored);
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
 		int queue = untrusted_open_dir(&io_os, pending, name, &ignored);

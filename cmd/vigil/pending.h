@@ -59,7 +59,7 @@ int pending_remove_message(int queue, uint64_t message, struct err *e);
 void pending_read_status(int queue, struct queue_status *ret);
 void pending_write_status(int queue, const struct queue_status *status);
 
-/* Prints a line for each queue that has messages.  Returns the number of such queues. */
+/* Prints a line for each queue with messages and for a server outage.  Returns the line count. */
 size_t pending_print(const char *store, bool as_json);
 
 /* ---- pending_send.c: the part of a check that uses receivers */

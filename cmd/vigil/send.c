@@ -17,6 +17,7 @@
 #include "os/keyfile.h"
 #include "os/secret.h"
 #include "os/wait.h"
+#include "outage.h"
 #include "resync.h"
 #include "vigil/member.h"
 #include "vigil/report.h"
@@ -326,8 +327,10 @@ enum send_result send_reports(struct job_store *s, const struct server_link *to,
 	}
 	was_reported = cursor_state(c)->tries > 0;
 	if (load_heartbeat_from_table(&x, s, host, problems, &e) < 0 ||
-	    open_sender(&x, to, &e) < 0 || send_new_events(s, &x, c, &e) < 0)
+	    open_sender(&x, to, &e) < 0 || send_new_events(s, &x, c, &e) < 0) {
+		outage_begin(s->dir, &e);
 		result = handle_report_failure(c, to, &e, why);
+	}
 	/*
 	 * Clear the receipt to force a resync when the server is back.  The resync keeps the server
 	 * from alerting about incidents that this host has already resolved.

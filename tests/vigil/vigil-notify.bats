@@ -52,6 +52,27 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[ "$(vigil notify --json)" = '' ]
 }
 
+@test "ls and shoal doctor show that the server is down, until a report succeeds" {
+	export STATE_DIRECTORY=$PWD/state
+	serve -s other
+	check --server "$at"
+	shoal doctor
+	stop "$server"
+	check --server "$at"
+	vigil ls | grep "^the server does not accept this host's reports: .*refused"
+	run -1 shoal doctor --json
+	[ "$(jq -r .id <<<"$output")" = vigil/server ]
+	# The check sends its own alert about a long outage.
+	vigil run shoal-doctor 5m -- shoal doctor
+	serve -s other
+	check --server "$at"
+	shoal doctor
+	stop "$server"
+	check --server "$at"
+	check
+	shoal doctor
+}
+
 @test "shoal doctor reports a message that has been pending for ten minutes" {
 	local queue
 	export STATE_DIRECTORY=$PWD/state
