@@ -262,6 +262,8 @@ struct supervise_result {
 	bool stopped; /* A signal from outside stopped dlock or the command. */
 	int code;     /* Exit status of the command. */
 	int signal;   /* The signal that ended the command, or 0. */
+	/* The command got SIGKILL, as from the OOM killer, and dlock was not asked to stop. */
+	bool was_killed;
 };
 
 /*

@@ -139,7 +139,7 @@ static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struc
 	verdict = locked_command_verdict(g, &held, end->status);
 	if (g->job->pid == 0)
 		job_notice_verdict(&verdict);
-	end->restarts = end->status != TOOL_OK && !held.stopped;
+	end->restarts = end->status != TOOL_OK && (!held.stopped || held.was_killed);
 }
 
 /*

@@ -210,6 +210,7 @@ static void record_command_result(struct supervisor *k)
 	/* We did not stop the command ourselves. */
 	if (!result->late && (!result->lost || k->g->job->continues_if_lost))
 		result->stopped |= sig_is_termination(c->proc.signal) || c->proc.signal == SIGKILL;
+	result->was_killed = c->stop_request == 0 && c->proc.signal == SIGKILL;
 }
 
 int supervise_locked_command(struct lock_set *g, const struct sig *sig,
