@@ -327,7 +327,7 @@ static bool is_server_drained(const struct serve *s)
 	if (uv_now(&s->loop) >= s->drain_until)
 		return true;
 	if (s->calls->is_drained != NULL)
-		return s->calls->is_drained(s->ctx);
+		return s->calls->is_drained(s->ctx) && !http_server_is_sending(s->server);
 	http_server_get_stat(s->server, &stat);
 	return stat.connections == 0;
 }

@@ -380,6 +380,16 @@ void http_server_drain(struct http_server *s)
 	}
 }
 
+bool http_server_is_sending(const struct http_server *s)
+{
+	for (size_t i = 0; i < CONN_WAITS; i++)
+		for (const struct http_call *c = s->list[i].first; c != NULL; c = c->next)
+			if (c->link.data == NULL &&
+			    ((c->in_call && c->begun) || c->send != NULL || c->out.len > 0))
+				return true;
+	return false;
+}
+
 void http_server_close(struct http_server *s, void (*closed)(void *ctx))
 {
 	assert(!s->closing);

@@ -131,6 +131,8 @@ struct http_key_use http_server_key_use(const struct http_server *s, uint64_t ke
  * in progress continue.
  */
 void http_server_drain(struct http_server *s);
+/* Returns true if closing the server now would truncate a reply. */
+bool http_server_is_sending(const struct http_server *s);
 /*
  * Closes all listeners and connections, calling gone() for unfinished calls.  Later, from the loop,
  * frees s and calls closed().

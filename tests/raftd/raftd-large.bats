@@ -115,6 +115,21 @@ read_and_delete_tree() { # NODE
 	answer GET /v1/kv/k 404
 }
 
+@test "a long reply is completed after TERM" {
+	local i
+	start_raftd
+	for i in {1..40}; do head -c 500000 /dev/zero | raftctl put "k/$i" - >/dev/null; done
+	is_refused() { ! curl -s -m 60 -o /dev/null "$url/v1/status/leader"; }
+	curl -sS "$url/v1/kv/k/?recurse" | {
+		dd bs=1 count=1 status=none
+		kill "$raftd"
+		wait_for 60 is_refused
+		cat
+	} >reply
+	[ "$(jq length reply)" = 40 ]
+	wait "$raftd"
+}
+
 @test "raftctl txn exits with status 65 if the result is too large" {
 	start_raftd
 	head -c 500000 /dev/zero | answer PUT /v1/kv/k 200 --data-binary @-

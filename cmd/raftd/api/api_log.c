@@ -42,6 +42,10 @@ static enum api_chunk_result write_log_chunk(struct api_stream *stream)
 	uint64_t upto = applied < s->last ? applied : s->last;
 	enum api_chunk_result p = API_CHUNK_WAIT;
 
+	/* A stopping node waits for its replies to end, and this reply has no end. */
+	if (s->last == UINT64_MAX && s->next > upto && s->stream.wait.api->serve->is_draining &&
+	    http_call_queued(s->stream.wait.call) == 0)
+		return API_CHUNK_ABORT;
 	buf_clear(&s->lines);
 	while (s->next <= upto && s->lines.len < API_STREAM_CHUNK && p == API_CHUNK_WAIT) {
 		const struct raft_entry *entry = raft_entry(node_raft(node), s->next);
