@@ -153,7 +153,8 @@ pid_t cgroup_fork(struct cgroup *c)
 /*
  * The C library cannot call clone3(2) with shared memory.  syscall(2) does not work either: the
  * child would return from it and overwrite the return address that the parent still needs.
- * Sanitizers have to intercept such calls, so their builds use the fallback.
+ * Sanitizers have to intercept such calls, so their builds use the fallback.  Not copying the
+ * memory saves about 6% of the time of `dlock NAME true`.
  */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define HAS_SANITIZER
