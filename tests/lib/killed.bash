@@ -105,7 +105,9 @@ run_victim() {
 	}
 	cd .. || return
 	flock calls true
-	mapfile -t files < <(shopt -s globstar dotglob && cd here && printf '%s\n' **)
+	# A process substitution is avoided: bash remembers its pid, which a long soak run reuses.
+	(shopt -s globstar dotglob && cd here && printf '%s\n' **) >listing
+	mapfile -t files <listing
 	! grep -E '^(hangs|left) ' calls
 }
 

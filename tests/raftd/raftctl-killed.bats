@@ -106,10 +106,13 @@ acked() { [ "$status" -eq 0 ]; }
 		raftctl session destroy "$id"
 	}
 	promise() {
-		# What was begun is there to be ended.
-		for id in $(raftctl session ls); do raftctl session destroy "$id"; done
 		victim
+		raftctl session ls >left
+		# The killed client may have left a session, which can still be destroyed.
+		[ "$(grep -cx "$id" left)" = 0 ]
+		for id in $(<left); do raftctl session destroy "$id"; done
 		[ -z "$(raftctl session ls)" ]
+		rm left
 	}
 	killed_at_each_call
 }
@@ -295,8 +298,11 @@ several() {
 	promise() {
 		raftctl --timeout 30s member rm "$key" || [ $? -eq 1 ]
 		kill "$(<pid)" || :
-		[ "$(raftctl status --json | jq '.members | length')" = 1 ]
+		while pgrep -r R,S,D,t -F pid >/dev/null; do read -rt 0.01 <>never || :; done
 		raftctl put "$key" new
+		# The leader may have completed the killed client's request after the first removal.
+		raftctl --timeout 30s member rm "$key" || [ $? -eq 1 ]
+		[ "$(raftctl status --json | jq '.members | length')" = 1 ]
 	}
 	killed_at_each_call
 }
