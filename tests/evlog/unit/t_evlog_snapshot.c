@@ -328,7 +328,8 @@ static int check_image(const struct record_image *im, void *arg, struct err *e)
 	if (s == NULL)
 		return -1;
 	r = snapshot_load(s, &key, UINT32_MAX, evlog_durable(s), &version, &state, e);
-	if (r > 0 && (state.len != 400 || strspn(state.data, version == 3 ? "3" : "4") < 400))
+	buf_add_char(&state, '\0');
+	if (r > 0 && (state.len != 401 || strspn(state.data, version == 3 ? "3" : "4") < 400))
 		r = err_set(e, EIO, "a state that was never kept");
 	buf_done(&state);
 	evlog_close(s);
