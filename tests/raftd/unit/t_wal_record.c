@@ -221,7 +221,20 @@ static void a_head_is_read_back(void **state)
 	(void)state;
 	wal_header_put(p, &h);
 	assert_int_equal(wal_header_get(p, sizeof(p), &got), WAL_HEAD_OK);
-	assert_memory_equal(&got.prev, &h.prev, sizeof(h) - offsetof(struct wal_header, prev));
+	assert_int_equal(got.prev, h.prev);
+	assert_int_equal(got.salt, h.salt);
+	assert_int_equal(got.seq, h.seq);
+	assert_int_equal(got.durable, h.durable);
+	assert_int_equal(got.cluster, h.cluster);
+	assert_int_equal(got.node, h.node);
+	assert_int_equal(got.segment, h.segment);
+	assert_int_equal(got.first, h.first);
+	assert_int_equal(got.term, h.term);
+	assert_int_equal(got.vote, h.vote);
+	assert_int_equal(got.last.index, h.last.index);
+	assert_int_equal(got.last.term, h.last.term);
+	assert_int_equal(got.snapshot.index, h.snapshot.index);
+	assert_int_equal(got.snapshot.term, h.snapshot.term);
 	assert_int_equal(got.crc, h.crc);
 	for (size_t n = 0; n < sizeof(p); n++)
 		assert_int_equal(wal_header_get(p, n, &got), WAL_HEAD_BAD);
