@@ -282,7 +282,7 @@ static void add_any_command(struct buf *b, uint64_t *rand)
 	    "b",
 	    ";",
 	    "#",
-	    "&&",
+	    " &&", /* Directly after a backslash, this would start a racing background job. */
 	    "\\\\",
 	    "*",
 	    "\t",
@@ -356,6 +356,7 @@ static void a_wrapped_line_does_what_the_line_did(void **state)
 	    "@daily test -d /none && echo a",
 	    "@daily test -d /none && echo a || echo b",
 	    "@daily test -d /none && echo a; echo b",
+	    "@daily test -d /none && echo a\\&&echo b",
 	    "@daily cd /usr && test -d bin && { pwd; exit 4; }",
 	    "@daily echo a 2>/dev/null b",
 	    "@daily ls /none >/dev/stdout 2>&1 # comment",
