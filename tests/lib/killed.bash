@@ -137,7 +137,7 @@ check_kill_point() {
 
 killed_at_each_call() {
 	local -A usual=()
-	local files=() points=() point seed=${SEED-${KILL_SEED-$RANDOM}} failed=0 turn=0
+	local files=() points=() point seed=${SEED-$RANDOM} failed=0 turn=0
 	mkdir here
 	declare -f world victim promise "${helpers[@]}" >row
 	(cd here && run_callback world) 3>&-
