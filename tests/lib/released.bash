@@ -24,14 +24,14 @@ built_releases() {
 # must not be called in a condition or before ||, where bash would ignore each command that fails in
 # it.
 with_release() {
-	local release=$1
+	local release=$1 parent_dir=$PWD
 	[ -d "$released/$release/bin" ] ||
 	    skip "by design: this clone has no history to build $release from"
 	echo "beside $release"
 	mkdir -p "$release"
 	cd "$release" || return
 	"$2"
-	cd .. || return
+	cd "$parent_dir" || return
 }
 
 # each_old FUNCTION [PROGRAM]: runs the function for each release, or for each that has the program.
