@@ -152,11 +152,13 @@ setup() { cd "$BATS_TEST_TMPDIR" || return; }
 	END
 }
 
+# Reading "release" keeps the command running, even if a wrapper stores all of its output.
 @test "stalled-term: TERM ends a command whose reader has stalled" {
 	compare 'status 143' <<-'END'
 		mkfifo stalled
 		exec 6<>stalled
-		$W sh -c 'seq 5000; : >ready; exec seq 300000' >stalled 2>&1 6<&- &
+		seq 300000 >lines
+		$W sh -c 'seq 5000; : >ready; exec cat lines release' >stalled 2>&1 6<&- &
 		pid=$!
 		await test -e ready
 		kill $pid
