@@ -44,7 +44,7 @@ first=${!pid[*]}
 show "for n in {2..10}; do node \$n --join $first; done"
 CHORDD_STORE=$(all_addresses)
 export CHORDD_STORE
-show "chordctl check -w 20s"
+show "chordctl check -w 20s --nodes 10"
 
 say "A hundred names, and a file by its hash, which b2sum computes, too."
 show "for i in {1..100}; do chordctl put order/\$i \"paid \$i\"; done"

@@ -127,7 +127,8 @@ c = s.accept()[0]; c.recv(9999); c.sendall(open("lie", "rb").read())' >lying 3>&
 	kill_nodes 2
 	run chordctl check
 	[ "$status" -eq 1 ]
-	wait_for 60 grep -q '^too few nodes for 3 copies: the ring has 2$' <(chordctl check)
+	check_prints() { chordctl check | grep -qx "$1"; }
+	wait_for 60 check_prints 'too few nodes for 3 copies: the ring has 2'
 	start_node 4
 	use_all
 	chordctl check -w 60s

@@ -36,7 +36,7 @@ acked_more() {
 clean_after() {
 	local began=$EPOCHREALTIME what=$1
 	shift
-	[ $# -gt 0 ] || set -- chordctl check
+	[ $# -gt 0 ] || set -- chordctl check --nodes ${#pid[@]}
 	wait_for 60 "$@"
 	[ -z "${SOAK-}" ] || awk -v what="$what" -v from="$began" -v to="$EPOCHREALTIME" \
 	    'BEGIN { printf "# after %s: clean again in %.1f s\n", what, to - from }' >&3
@@ -75,7 +75,7 @@ put_keys() {
 	local order
 	start_ring "$(nodes)"
 	put_keys 60
-	chordctl check -w 60s
+	wait_for_ring
 	mapfile -t order < <(in_order)
 	kill_nodes "${order[1]}" "${order[2]}"
 	nothing_lost
@@ -147,7 +147,7 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 	mapfile -t order < <(in_order)
 	who_dies 1 2 3
 	put_keys "$keys"
-	chordctl check -w 60s
+	wait_for_ring
 	look_up "$keys"
 	for i in "${!dies[@]}"; do dead+=("${order[i]}"); done
 	kill_nodes "${dead[@]}"
@@ -182,7 +182,7 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 	local order i dead=()
 	start_ring 5
 	put_keys 20
-	chordctl check -w 60s
+	wait_for_ring
 	mapfile -t order < <(in_order)
 	for i in "${order[@]:2:2}"; do dead+=("${address[i]}"); done
 	wait_for_neighbours
@@ -258,7 +258,7 @@ has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 	chordctl leave "$gone" --timeout 60s
 	wait "${pid[5]}"
 	forget_nodes 5
-	chordctl check -q -w 60s
+	wait_for_ring -q
 	wait_for 60 all_noted disappeared 1 1 2 3 4
 	run chordctl check
 	[[ $status -eq 0 && $output != *"has been unreachable"* && $output != *lost* ]]
@@ -267,10 +267,10 @@ has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 	set_address 5 "$gone"
 	start_node 5
 	use_all
-	chordctl check -q -w 60s
+	wait_for_ring -q
 	wait_for 60 all_noted appeared 2 1 2 3 4
 	kill_nodes 5
-	chordctl check -q -w 60s
+	wait_for_ring -q
 	wait_for 60 names "$gone"
 	exits_with 1 chordctl check --nodes 5
 	run -1 shoal doctor
@@ -303,6 +303,6 @@ names() { chordctl check -q 2>&1 | grep -q "$1 has been unreachable since 20"; }
 	chordctl leave "${address[2]}" --timeout 60s
 	wait "${pid[2]}"
 	forget_nodes 2
-	chordctl check -w 60s
+	wait_for_ring
 	nothing_lost
 }

@@ -66,5 +66,5 @@ alone() {
 	grep -q "records directory was missing: fetching the records from the other nodes" log2
 	use_all
 	[ "$(chordctl get x)" = kept ]
-	chordctl check -w 60s
+	wait_for_ring
 }

@@ -27,7 +27,7 @@ read_calls_of() { awk '$1 == "syscr:" { print $2 }' "/proc/${pid[$1]}/io"; }
 	kill_nodes 1
 	start_node 1 --replicas 1
 	use_all
-	chordctl check -w 60s
+	wait_for_ring
 	before=$(read_calls_of 1)
 	[ "$(chordctl ls m/123 | xargs)" = "$(echo m/123 m/123{0,1,2,3,5,6,7,8,9})" ]
 	[ $(($(read_calls_of 1) - before)) -lt 500 ]
@@ -57,7 +57,7 @@ read_calls_of() { awk '$1 == "syscr:" { print $2 }' "/proc/${pid[$1]}/io"; }
 @test "ls lists all names on the last surviving node" {
 	start_ring 3
 	put_many 50
-	chordctl check -q -w 60s
+	wait_for_ring -q
 	kill_nodes 2 3
 	[ "$(chordctl ls --timeout 60s | wc -l)" -eq 50 ]
 }
@@ -85,14 +85,14 @@ read_calls_of() { awk '$1 == "syscr:" { print $2 }' "/proc/${pid[$1]}/io"; }
 	wait_for 60 curl -fsS "http://${address[5]}/readyz"
 	[ "$(chordctl ls m/ | wc -l)" -eq "$n" ]
 	use_all
-	chordctl check -w 60s | grep "^5 nodes, $n records, 3 copies of each$"
+	wait_for_ring | grep "^5 nodes, $n records, 3 copies of each$"
 	wait_for 60 has_copies $((3 * n))
 	[ "$(chordctl ls m/ | wc -l)" -eq "$n" ]
 	chordctl leave "${address[1]}"
 	wait "${pid[1]}"
 	forget_nodes 1
 	[ "$(chordctl ls m/ | wc -l)" -eq "$n" ]
-	chordctl check -w 60s
+	wait_for_ring
 }
 has_copies() { [ "$(chordctl ring -o json | jq -s 'map(.records) | add')" -eq "$1" ]; }
 
@@ -107,13 +107,13 @@ compared_bytes() {
 	local before n=3000
 	start_ring 3 --compare-every 1h
 	put_many "$n"
-	chordctl check -w 60s
+	wait_for_ring
 	kill_nodes 2
 	chordctl put x missed
 	before=$(compared_bytes)
 	start_node 2 --compare-every 1h
 	use_all
-	chordctl check -w 60s | grep "^3 nodes, $((n + 1)) records"
+	wait_for_ring | grep "^3 nodes, $((n + 1)) records"
 	# Two lists of its 3000 versions alone would be ten times as much.
 	[ $(($(compared_bytes) - before)) -lt 30000 ]
 }
@@ -130,7 +130,7 @@ compared_bytes() {
 		start_node 2 --compare-every 1h
 		wait $puts
 		use_all
-		chordctl check -q -w 60s
+		wait_for_ring -q
 	done
 }
 
@@ -157,7 +157,7 @@ compared_bytes() {
 	wait "${pid[2]}"
 	forget_nodes 2
 	nothing_lost
-	chordctl check -w 60s
+	wait_for_ring
 }
 
 @test "a ring that went down as a whole comes back with all records" {
@@ -179,7 +179,7 @@ compared_bytes() {
 		fi
 	done
 	use_all
-	chordctl check -w 60s
+	wait_for_ring
 	nothing_lost
 }
 
@@ -191,7 +191,7 @@ compared_bytes() {
 	exits_with 75 chordctl -s "http://${address[1]}" export --timeout 300ms
 	for i in 2 3 4; do start_node "$i" --bootstrap-expect 4; done
 	use_all
-	chordctl check -w 60s | grep '^4 nodes'
+	wait_for_ring | grep '^4 nodes'
 	[ "$(for i in 1 2 3 4; do node_says "$i" /v1/node | jq -r .ring; done |
 	    sort -u | wc -l)" -eq 1 ]
 }
@@ -235,7 +235,7 @@ use_key() { export SHOAL_KEY_FILE=$PWD/$1; }
 		kill_nodes 2
 		set_address 2 "$old"
 		start_node 2
-		chordctl check -q -w 60s
+		wait_for_ring -q
 		[ "$(chordctl get x)" = 1 ]
 	done
 	SHOAL_KEY_FILE=$PWD/old run -78 chordctl get x
@@ -250,5 +250,5 @@ has_read_key() { [ "$(grep -c 'cluster key reloaded' "log$1")" -eq "$2" ]; }
 	start_node 2 --compare-every 1h
 	use_all
 	[ "$(chordctl get x)" = kept ]
-	chordctl check -w 60s
+	wait_for_ring
 }

@@ -46,7 +46,7 @@ for i in {0..19}; do
 	at+=("127.0.0.$((i + 1)):$(<"port$i")")
 done
 export CHORDD_STORE="http://${at[1]}"
-up chordctl check
+up chordctl check --nodes 20
 
 # by_curl NODE [LINE]: the times in ms of RUNS requests on one connection.
 by_curl() {

@@ -9,6 +9,9 @@
 # shellcheck source=tests/lib/common.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/common.bash"
 
+# The first release has no `check --nodes`, so its rings are also checked with the current program.
+current_chordctl=$(command -v chordctl)
+
 chordd_setup() {
 	cd "$BATS_TEST_TMPDIR" || return
 	declare -ga pid=() address=()
@@ -65,8 +68,12 @@ start_ring() {
 		start_node "$i" "$@" || return
 	done
 	use_all
-	chordctl check -q -w 60s
+	wait_for_ring -q
 }
+
+# Waits until all running nodes are members of a healthy ring.  Without --nodes, the check passes
+# while a node is still joining, as soon as the other nodes can hold all copies.
+wait_for_ring() { "$current_chordctl" check -w 60s --nodes ${#pid[@]} "$@"; }
 
 # Clients know all nodes that run, or as many as a store's URL may name.
 use_all() {
