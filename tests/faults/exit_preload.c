@@ -3,7 +3,8 @@
  *
  *	LD_PRELOAD=exit_preload.so SLOW_EXIT_PROGRAM=sagarun SLOW_EXIT_FILE=/path/hold  sagarun ...
  *
- * In processes of that program, _exit(2) waits for as long as the file exists.
+ * In direct children of that program, _exit(2) waits for as long as the file exists.  Their own
+ * helper processes are not delayed, because a child may wait for a helper before it can finish.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -14,11 +15,19 @@
 
 #define POLL_NS 10000000
 
+static pid_t program_pid;
+
+__attribute__((constructor)) static void save_program_pid(void)
+{
+	program_pid = getpid();
+}
+
 __attribute__((visibility("default"))) void _exit(int status)
 {
 	const char *program = getenv("SLOW_EXIT_PROGRAM"), *file = getenv("SLOW_EXIT_FILE");
 
-	if (program != NULL && file != NULL && strcmp(program, program_invocation_short_name) == 0)
+	if (program != NULL && file != NULL &&
+	    strcmp(program, program_invocation_short_name) == 0 && getppid() == program_pid)
 		while (access(file, F_OK) == 0)
 			nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
 	for (;;)
