@@ -23,7 +23,11 @@ static void put_url(struct buf *b, const struct url *u)
 	for (size_t i = 0; i < u->hosts; i++) {
 		const char *name = u->host[i].name;
 
-		CHECK(name[0] != '\0' && strlen(name) <= URL_HOST_LEN_MAX);
+		CHECK(strlen(name) <= URL_HOST_LEN_MAX);
+		/* For libpq, a host can also be empty or be the directory of a socket. */
+		if (u->scheme == URL_POSTGRESQL && (name[0] == '\0' || name[0] == '/'))
+			continue;
+		CHECK(name[0] != '\0');
 		CHECK(strpbrk(name, " /?,@[]#") == NULL);
 	}
 	if (u->scheme != URL_FILE && u->scheme != URL_UNIX) {
@@ -68,7 +72,8 @@ static void check_parsed(const struct url *u)
 	struct err e;
 
 	CHECK(u->hosts <= URL_HOSTS_MAX && u->params <= URL_PARAMS_MAX);
-	CHECK(local ? u->hosts == 0 && u->path[0] != '\0' : u->hosts > 0);
+	CHECK(local ? u->hosts == 0 && u->path[0] != '\0'
+	            : u->hosts > 0 || u->scheme == URL_POSTGRESQL);
 	CHECK(local || u->path[0] == '\0' || u->path[0] == '/');
 	for (size_t i = 0; i < u->params; i++)
 		CHECK(strcasecmp(u->param[i].name, "password") != 0);

@@ -27,7 +27,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		CHECK(got.slug.len == 0);
 		return 0;
 	}
-	CHECK(got.slug.p == p + got.key.len + 1 && got.slug.len > 0);
-	CHECK(got.slug.len <= PING_SLUG_MAX && got.key.len + 1 + got.slug.len <= path.len);
+	CHECK(got.slug.p > p + got.key.len && got.slug.len > 0);
+	CHECK(got.slug.len <= PING_SLUG_MAX && got.slug.p + got.slug.len <= p + path.len);
+	for (const char *at = p + got.key.len; at < got.slug.p; at++)
+		CHECK(*at == '/');
 	return 0;
 }
