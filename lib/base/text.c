@@ -433,9 +433,9 @@ size_t text_utf8_len(const char *p, size_t len)
 
 bool text_is_utf8(const char *p, size_t len)
 {
-	const char *end = p + len;
-
-	while (p < end) {
+	if (len == 0) /* p may be NULL, which does not allow pointer arithmetic. */
+		return true;
+	for (const char *end = p + len; p < end;) {
 		uint64_t eight;
 		size_t n;
 
