@@ -80,8 +80,10 @@ redis_monitor() {
 
 # redis_join NAME NAME NAME [NAME...]: forms a Cluster whose first three nodes get the slots.
 redis_join() {
-	local name
+	local name epoch=0
 	if ! redis_says "$1" slots_assigned:16384 cluster info; then
+		# Nodes with equal epochs keep raising them for a while, which can undo a takeover.
+		for name; do redis_cli "$name" cluster set-config-epoch $((++epoch)); done
 		redis_cli "$1" cluster addslotsrange 0 5460
 		redis_cli "$2" cluster addslotsrange 5461 10922
 		redis_cli "$3" cluster addslotsrange 10923 16383
