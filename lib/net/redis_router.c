@@ -156,7 +156,7 @@ static enum next_step handle_failed_link(struct redis_router *r, size_t i)
 		return STEP_FAIL;
 	r->last_error.code = EAGAIN;
 	if (!links_has_sent_request(&r->nodes.links.all, i) ||
-	    (r->may_resend && (k->is_reused || is_replaced)))
+	    (r->may_resend && (is_replaced || (k->is_reused && r->lookups == 0))))
 		return is_replaced ? STEP_REDIRECT : STEP_LOOKUP; /* A new map could be older. */
 	distrust_map(r);
 	return STEP_FAIL;
@@ -250,7 +250,6 @@ static void fail_request(struct redis_router *r)
 static void retry_after_lookup(struct redis_router *r)
 {
 	distrust_map(r);
-	r->may_resend = false;
 	if (r->lookups++ < LOOKUPS_MAX)
 		begin_round(r);
 	else if (r->owner->waits_for_failover)

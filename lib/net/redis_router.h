@@ -73,7 +73,7 @@ struct redis_router {
 	int64_t recheck_ns; /* When to ask the seeds whether the silent nodes have been replaced. */
 	bool is_rechecking;
 	unsigned lookups, redirects, pauses;
-	bool may_resend;       /* A command that may have run can still be sent once more. */
+	bool may_resend;       /* A command that may have run can be sent again. */
 	struct err last_error; /* The reason for the last retry. */
 	struct routed_command command[REDIS_LINKS_REPLIES];
 };

@@ -134,6 +134,28 @@ end_move() {
 	outlive_hung_primary r1 r4 promote
 }
 
+# shellcheck disable=SC2154 # lib/redis sets redis_pid
+@test "a request is repeated on the successor even after it had to search for the primary again" {
+	local client
+	start_members r1 r2 r3 r4
+	redis_says r4 OK cluster replicate "$(node_id r1)"
+	use_url "$(redis_url +cluster '' r2)"
+	dcache set '{b}' 1h value
+	wait_for 60 redis_says r4 '^1$' dbsize
+	kill -STOP "${redis_pid[r1]}"
+	# The first map has no owner for the key, and the second map names the hung primary.
+	redis_says r2 OK cluster delslots "$(redis_cli r2 cluster keyslot '{b}')"
+	redis_says r2 OK config resetstat
+	dcache get '{b}' >value 3>&- &
+	client=$!
+	started $client
+	# While the reply is overdue, the client asks r2 for the map again.
+	wait_for 60 redis_says r2 'slots:calls=[2-9]' info commandstats
+	redis_says r4 OK cluster failover takeover
+	wait $client
+	[ "$(<value)" = value ]
+}
+
 @test "eviction policies are reported, whichever node has them" {
 	start_members r1 r2 r3
 	redis_cli r3 config set maxmemory 1gb maxmemory-policy allkeys-lru
