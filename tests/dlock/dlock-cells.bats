@@ -154,6 +154,7 @@ teardown() { dlock_teardown; }
 	started $!
 	kill "$(cat pid)"
 	wait_for 60 test -e came
+	wait_for 60 grep -q ended status # dlock writes this event after it has released the lock.
 	[ "$(jq -r .event status | paste -sd ' ')" = "taken ended" ]
 	has_places || return 0
 	dlock --holders 2 "$name" dlock -n --holders 2 "$name" true
