@@ -190,7 +190,10 @@ static inline __attribute__((always_inline)) int text_get_hex(const char *from, 
 
 	assert(width >= 1 && width <= 16);
 	if (width < 8) {
-		memcpy((char *)&digits + 8 - width, from, (size_t)width);
+		/* Without the modulo, gcc -O0 warns about widths that never get here. */
+		const size_t len = (size_t)width % 8;
+
+		memcpy((char *)&digits + 8 - len, from, len);
 	} else {
 		/*
 		 * Read the first eight and the last eight digits.  They overlap if width is less
