@@ -48,15 +48,11 @@ bool text_file_next_line(struct span *rest, struct span *ret, size_t *number)
 void text_file_clean(struct buf *b)
 {
 	struct span text = text_file_skip_bom(buf_span(b));
-	const char *end = text.p + text.len;
-	char *to = b->data;
 
-	if (b->len == 0)
-		return;
-	for (const char *p = text.p; p < end; p++)
-		if (*p != '\r' || (p + 1 < end && p[1] != '\n'))
-			*to++ = *p;
-	b->len = (size_t)(to - b->data);
+	b->len = 0;
+	for (size_t i = 0; i < text.len; i++)
+		if (text.p[i] != '\r' || (i + 1 < text.len && text.p[i + 1] != '\n'))
+			b->data[b->len++] = text.p[i];
 }
 
 /* ---- Recognizing other formats */

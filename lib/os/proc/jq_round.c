@@ -18,7 +18,7 @@ bool jq_would_round(struct span json)
 {
 	size_t len;
 
-	return json_number_find_inexact(json.p, json.len, &len) != NULL;
+	return json.len > 0 && json_number_find_inexact(json.p, json.len, &len) != NULL;
 }
 
 /* Parses a number as jq does: a number that is too large becomes the largest double. */
