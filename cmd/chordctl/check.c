@@ -9,6 +9,7 @@
 #include "chordctl.h"
 #include "chordd/holders.h"
 #include "chordd/request.h"
+#include "net/httpc_dial.h"
 #include "os/wait.h"
 #include "tool/finding.h"
 
@@ -241,6 +242,21 @@ static void print_findings_json(const struct ring_walk *w)
 	}
 }
 
+/* This is only a warning, because the ring is healthy without these hosts. */
+static void warn_about_joining_hosts(const struct ring_check *c)
+{
+	char host[HTTPC_HOST_MAX];
+
+	for (size_t i = 0; i < c->st.store.url.hosts; i++) {
+		if (!c->w.is_joining[i])
+			continue;
+		httpc_host_name(host, &c->st.store.url, i, c->st.kind->port);
+		tool_warn("%s is in the URL, but has not joined the ring; see its log, or wait for "
+		          "it with -w and --nodes",
+		          host);
+	}
+}
+
 static void print_ring_check_result(const struct ring_check *c)
 {
 	const uintmax_t records = c->records, copies = c->w.nodes[0].replicas;
@@ -255,6 +271,8 @@ static void print_ring_check_result(const struct ring_check *c)
 		tool_write(c->w.problems.data, c->w.problems.len);
 	if (!c->forgets)
 		report_absent_nodes(&c->w, c->json);
+	if (has_summary)
+		warn_about_joining_hosts(c);
 	if (!c->json && has_summary)
 		tool_printf("%zu nodes, %ju records, %ju copies of each\n", c->w.count, records,
 		            copies);

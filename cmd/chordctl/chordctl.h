@@ -100,6 +100,8 @@ struct ring_walk {
 	struct buf problems; /* The descriptions of the problems that were found, one per line. */
 	/* An array with one struct ring_finding for each line in `problems`. */
 	struct buf findings;
+	/* For each host of the URL: it replies, but the ring does not include it yet. */
+	bool is_joining[URL_HOSTS_MAX];
 };
 
 /* Returns the first problem as an error message, with a hint if there are more. */

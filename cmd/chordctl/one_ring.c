@@ -149,6 +149,7 @@ void one_ring_check_walk(const struct daemon_client *st, struct ring_walk *w)
 		    !fetch_host_node_info(st, i, &node))
 			continue;
 		memcpy(h->id, node.ring, sizeof(h->id));
+		w->is_joining[i] = find_walked_node(w, node.address) == NULL;
 		if (node.is_member && !is_connected_to_walk(w, &node))
 			ring_walk_add_problem(w, RING_INCONSISTENT, "",
 			                      "the ring is split: %s and %s are not connected",

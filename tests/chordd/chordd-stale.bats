@@ -178,3 +178,16 @@ has_returned() {
 	grep -q precious d1/records/*.damaged-*
 	[ "$(cat d1/history d1/records/notes d1/records/old.records | grep -c mine)" = 3 ]
 }
+
+@test "check warns about a host of the URL that has not joined the ring" {
+	start_ring 1 --replicas 1
+	start_node 2 --replicas 1 --join "127.0.0.3:$(free_port)"
+	use_all
+	# A check that starts at the second host fails, so it is repeated.
+	passes() { chordctl check "$@" >summary 2>warnings; }
+	wait_for 60 passes
+	[[ $(<summary) == "1 nodes, "* ]]
+	[[ $(<warnings) == *"${address[2]} is in the URL, but has not joined the ring"* ]]
+	wait_for 60 passes -q
+	[ ! -s warnings ]
+}
