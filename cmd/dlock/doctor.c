@@ -187,6 +187,8 @@ static const char *remedy_for_lock_error(const struct doctor *d, const struct er
 	switch (tool_status_of(e)) {
 	case TOOL_UNAVAILABLE:
 		return "start the server, or check the URL and the network";
+	case TOOL_TEMPFAIL:
+		return "try again; in a cluster, check that a majority of the servers is running";
 	case TOOL_NOPERM:
 		if (d->target.url.scheme == URL_REDIS || d->target.url.scheme == URL_REDIS_QUORUM)
 			return "check the password and certificates (see shoal-redis(7)), and that "

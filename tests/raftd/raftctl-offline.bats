@@ -160,6 +160,8 @@ spoil() {
 	[[ $output != *"member rm"* && $output == *"start the members that are missing"* ]]
 	run -75 --separate-stderr raftctl get k
 	[[ $stderr == *"No cluster leader"*"1 of 3 voters reachable, need 2" ]]
+	DLOCK_STORE=$RAFTD_STORE run -75 dlock doctor
+	[[ $output == *"check that a majority of the servers is running"* ]]
 }
 
 @test "doctor suggests no action that loses data when all members have changed address" {
