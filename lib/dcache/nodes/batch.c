@@ -135,6 +135,17 @@ static void record_node_error(struct cache_nodes *n, size_t i, int code, struct 
 		        len > 0 ? reason.p : "");
 }
 
+/* Records why a node has not replied, unless a more specific error is already known. */
+static void record_missing_reply(struct cache_nodes *n, size_t i, const char *reason)
+{
+	char name[NODES_NAME_MAX];
+
+	if (n->why.code != 0)
+		return;
+	nodes_format_name(n, i, name);
+	err_set(&n->why, CACHE_UNAVAILABLE, "'%s': %s", name, reason);
+}
+
 static void parse_node_replies(struct cache_nodes *n, size_t i)
 {
 	for (unsigned k = 0; k < n->ops[i]; k++) {
@@ -163,8 +174,13 @@ static unsigned collect_node_results(struct cache_nodes *n,
 		const struct links_server *k = &n->links->servers[i];
 		bool had_time = now_ns >= node_silence_deadline(n, i, &progress[i]);
 
-		if (!progress[i].is_sent)
+		if (!progress[i].is_sent) {
+			if (n->ops[i] > 0)
+				record_missing_reply(n, i, "skipped after a recent timeout");
 			continue;
+		}
+		if (k->state == LINK_PENDING && !had_time)
+			record_missing_reply(n, i, "no complete reply before the deadline");
 		if (k->state == LINK_FAILED || (k->state == LINK_PENDING && had_time))
 			n->was_refused = false;
 		if (k->state == LINK_FAILED)

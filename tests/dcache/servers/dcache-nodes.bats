@@ -410,6 +410,17 @@ counts() {
 	wait_for 60 all_up
 }
 
+@test "the error names a silent node, also while the node is being skipped" {
+	start_nodes memcached 1 'timeout=200ms'
+	export DCACHE_STORE=$nodes_store
+	link hold node0
+	is_skipped() {
+		run dcache get k
+		[[ $status -eq 69 && $output == *"replies: '"*"': skipped after a recent timeout" ]]
+	}
+	wait_for 60 is_skipped
+}
+
 all_up() { [ "$(dcache nodes --json | grep -c '"state":"up"')" -eq 2 ]; }
 
 @test "if the server is full, the command runs and its result is passed on" {
