@@ -193,6 +193,15 @@ source_file() {
 	[ "$status" -eq 1 ]
 }
 
+@test "a search by the name of a test starts only the files that have such a test" {
+	mkdir -p tests/base
+	printf '@test "%s" { true; }\n' 'a red test' 'a blue test' >tests/base/a.bats
+	printf '@test "%s" { true; }\n' 'a green test' >tests/base/b.bats
+	runner TEST='^a (red|pink) test$'
+	[ "${lines[-1]}" = "1 passed, 0 failed" ]
+	[ "$(find build -name '*.bats.log' -printf %f)" = a.bats.log ]
+}
+
 @test "tests with real servers run when their directory is named" {
 	program t_a <<<'true'
 	mkdir -p tests/dlock/servers

@@ -43,6 +43,17 @@ choose_bats_files() {
 	done
 }
 
+# bats is slow to start, so it gets only the files in which the name of a test matches.
+choose_by_test_name() {
+	local file
+	filter=$TEST
+	for file in "${every_bats[@]}"; do
+		if grep -qE -e "$filter" <(sed -n 's/^@test "\(.*\)" {.*/\1/p' "tests/$file"); then
+			bats+=("$file")
+		fi
+	done
+}
+
 choose_shard() {
 	if [[ ! $SHARD =~ ^([1-9][0-9]*)/([1-9][0-9]*)$ ]] ||
 	    [ "${BASH_REMATCH[1]}" -gt "${BASH_REMATCH[2]}" ]; then
@@ -67,8 +78,7 @@ choose_parts() {
 	choose_bats_files
 	[ -z "${SHARD-}" ] || choose_shard
 	if [[ -n ${TEST-} && -z ${unit[*]}${fuzz[*]}${crash[*]}${bats[*]} ]]; then
-		bats=("${every_bats[@]}")
-		filter=$TEST
+		choose_by_test_name
 	fi
 }
 
