@@ -82,7 +82,7 @@ redis_monitor() {
 redis_join() {
 	local name epoch=0
 	if ! redis_says "$1" slots_assigned:16384 cluster info; then
-		# Nodes with equal epochs keep raising them for a while, which can undo a takeover.
+		# With distinct epochs, the nodes have no collisions to resolve during the test.
 		for name; do redis_cli "$name" cluster set-config-epoch $((++epoch)); done
 		redis_cli "$1" cluster addslotsrange 0 5460
 		redis_cli "$2" cluster addslotsrange 5461 10922
