@@ -12,6 +12,9 @@ needs_released() {
 # with_old COMMAND...: the tools found on PATH are those of $release.
 with_old() { PATH=$released/$release/bin:$PATH "$@"; }
 
+# Succeeds if $release is one of the two releases of version 0.1.0.
+is_version_0_1() { [[ $release == cc249fb || $release == b2da2d5 ]]; }
+
 # built_releases [PROGRAM]: prints the releases that are built and have the program, oldest first.
 built_releases() {
 	local revision

@@ -11,8 +11,9 @@ use_own_stores() {
 	export VIGIL_STORE=$PWD/jobs
 }
 
-@test "a released backup restores, and its sagas need --trust-store" {
+@test "a released backup restores, and only sagas from 0.1.0 need --trust-store" {
 	check() {
+		local trust=()
 		use_own_stores
 		seq 3 | with_old evlog append -q s -t T
 		echo '{"saga":"s","steps":[{"id":"ok","wait":{"signal":"go"}},
@@ -26,10 +27,13 @@ use_own_stores() {
 		shoal restore b
 		evlog export | cmp - before
 		[ "$(vigil ls --json | jq -r .job)" = job ]
-		run -77 sagarun resume s1
-		[[ $output == *--trust-store* ]]
-		sagarun signal --trust-store s1 go
-		sagarun resume --trust-store s1
+		if is_version_0_1; then
+			run -77 sagarun resume s1
+			[[ $output == *--trust-store* ]]
+			trust=(--trust-store)
+		fi
+		sagarun signal "${trust[@]}" s1 go
+		sagarun resume "${trust[@]}" s1
 		[ -e shipped ]
 	}
 	each_old check shoal

@@ -60,8 +60,9 @@ leaves_jobs_alone() {
 	[ -e command-ran ]
 }
 
-@test "a release reports an error for jobs, and does not run, change or remove them" {
-	each_old leaves_jobs_alone sagarun
+@test "version 0.1.0 reports an error for jobs, and does not run, change or remove them" {
+	with_release cc249fb leaves_jobs_alone
+	with_release b2da2d5 leaves_jobs_alone
 }
 
 handles_other_sagas() {

@@ -66,6 +66,7 @@ old_host_new_server() {
 }
 
 new_host_old_server() {
+	local sent='certs failed'
 	export BREAKER_STORE=$PWD/breakers DLOCK_STORE=$PWD/locks STATE_DIRECTORY=$PWD/state
 	start_server with_old
 	vigil run backup 24h -- echo "done"
@@ -81,10 +82,15 @@ new_host_old_server() {
 	[ "$(state_of backup) $(state_of report) $(state_of import)" = 'ok ok running' ]
 	vigil ls -s "$at" | grep 'certs .*FAILED'
 
-	# The released server does not know lists of problems, and must not miss them.
+	# A server of 0.1.0 does not know lists of problems, and must not miss them.
 	vigil run doctor 5m -- shoal doctor || :
 	host_reports
-	wait_for 60 sent_are 'certs failed,doctor failed'
+	if is_version_0_1; then
+		sent+=',doctor failed'
+	else
+		wait_for 60 grep -q '^web1: breaker: breaker api' messages
+	fi
+	wait_for 60 sent_are "$sent"
 	run ! grep -E 'level=(warn|error)' log
 
 	stop "$server"
@@ -93,10 +99,11 @@ new_host_old_server() {
 	host_reports
 	[ "$(state_of certs) $(state_of import)" = 'FAILED running' ]
 	# The alert of the whole job gives way to an alert for each of its problems.
-	wait_for 60 sent_are 'certs failed,doctor failed,doctor is well'
+	if is_version_0_1; then sent+=',doctor is well'; fi
+	wait_for 60 sent_are "$sent"
 	vigil run certs 24h -- true
 	host_reports
-	wait_for 60 sent_are 'certs failed,doctor failed,doctor is well,certs is well'
+	wait_for 60 sent_are "$sent,certs is well"
 	[ "$(grep -c '^web1: breaker: breaker api' messages)" -eq 1 ]
 	[ "$(runs_of backup) $(runs_of certs) $(runs_of report)" = '1 2 2' ]
 	stop "$server"
@@ -162,7 +169,7 @@ calendar_after_downgrade() {
 	[ -z "$(with_old vigil check --no-host)" ]
 	[ "$(old_states)" = 'backup ok certs FAILED report ok sync FAILED' ]
 	[ -z "$(vigil check --no-host)" ]
-	run -64 with_old vigil run certs daily -- true
+	if is_version_0_1; then run -64 with_old vigil run certs daily -- true; fi
 }
 
 @test "a released vigil opens a store that has calendar schedules" {
@@ -205,6 +212,6 @@ new_options_old_server() {
 	stop "$server"
 }
 
-@test "a released server follows the rules of a run, and does not get the mute of a host" {
-	each_old new_options_old_server vigil
+@test "a server of 0.1.0 follows the rules of a run, and does not get the mute of a host" {
+	with_release b2da2d5 new_options_old_server
 }

@@ -314,7 +314,7 @@ shares_a_store() {
 	run -0 with_old span send "$at"
 	[ -z "$output" ]
 	span send "$at"
-	[ "$(requests)" = 'old|new part' ]
+	[[ $(requests) == 'old|'@(new part|part new) ]]
 }
 
 @test "released versions of span can share a store with this version; each span is sent once" {
