@@ -36,7 +36,7 @@ mkdir -p "$TMPDIR/bench-postgres"
 cd "$TMPDIR/bench-postgres"
 trap 'stop_started; postgres_stop' EXIT
 postgres_start fsync=on shared_buffers=256MB max_wal_size=4GB
-export SHOAL_STORE=$POSTGRES_URL
+export SHOAL_STORE=$POSTGRES_URL SAGARUN_KEYS=$PWD/keys
 
 declare -A peer_titles=([peer_with_one_category]="message-db's method"
     [peer_with_16_categories]='that method with 16 categories' [copy_in]=COPY [copy_out]=COPY

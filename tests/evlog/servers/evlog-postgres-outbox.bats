@@ -12,6 +12,7 @@ setup() {
 	s=$(postgres_schema)
 	EVLOG_STORE=$(postgres_store)
 	export EVLOG_STORE SAGARUN_STORE=$EVLOG_STORE STATE_DIRECTORY=$PWD/state
+	export SAGARUN_KEYS=$PWD/keys
 	evlog init >/dev/null
 }
 

@@ -19,7 +19,7 @@ fleet_start_postgres() { postgres_start fsync=on "listen_addresses='127.0.0.1,12
 fleet_setup() {
 	raftd_setup
 	mkdir "${hosts[@]}"
-	export HOME=$PWD STATE_DIRECTORY=$PWD/state
+	export HOME=$PWD STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys
 	# SHOAL_STORE would move the locks too, and their checks depend on the speed and the clock.
 	EVLOG_STORE=$(POSTGRES_URL=${POSTGRES_URL/127.0.0.1/127.0.0.2} postgres_store all)
 	export EVLOG_STORE SAGARUN_STORE=${EVLOG_STORE}_sagas
