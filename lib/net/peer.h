@@ -134,5 +134,7 @@ const char *peer_error(const struct peer *p);
  */
 struct buf *peer_out(struct peer *p);
 void peer_flush(struct peer *p);
+/* Returns true if earlier output is waiting for room in the socket or for a new connection. */
+bool peer_is_congested(const struct peer *p);
 
 #endif

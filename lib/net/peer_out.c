@@ -89,6 +89,11 @@ struct buf *peer_out(struct peer *p)
 	return p->up && out->len < PEER_QUEUE_MAX ? out : NULL;
 }
 
+bool peer_is_congested(const struct peer *p)
+{
+	return p->old != NULL || (p->dial != NULL && p->dial->sending.len > 0);
+}
+
 void peer_reconnect(struct peer *p)
 {
 	/*

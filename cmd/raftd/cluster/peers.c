@@ -161,6 +161,13 @@ bool cluster_peers_send(struct cluster_peers *peers, uint64_t to, enum frame_typ
 	return true;
 }
 
+bool cluster_peers_is_congested(struct cluster_peers *peers, uint64_t id)
+{
+	const struct cluster_peer *peer = find_cluster_peer(peers, id);
+
+	return peer != NULL && peer->to != NULL && peer_is_congested(peer->to);
+}
+
 void cluster_peers_flush(struct cluster_peers *peers)
 {
 	for (size_t i = 0; i < CLUSTER_PEERS_MAX; i++) {

@@ -119,6 +119,8 @@ const struct hello *cluster_peers_hello(struct cluster_peers *peers, uint64_t id
 /* Sends one frame whose payload is `a` followed by `b`.  Returns false if the frame was dropped. */
 bool cluster_peers_send(struct cluster_peers *peers, uint64_t to, enum frame_type type,
                         struct span a, struct span b);
+/* Returns true if the link to the node `id` has a backlog, so that bulk data should wait. */
+bool cluster_peers_is_congested(struct cluster_peers *peers, uint64_t id);
 /* Writes the queued frames to all links.  Must be called at the end of each loop iteration. */
 void cluster_peers_flush(struct cluster_peers *peers);
 /* Reconnects all outbound links.  Must be called after the cluster key has changed. */

@@ -42,6 +42,11 @@ static void send_result_part(struct node_ticket *t)
 	struct err e;
 	int more;
 
+	/* On a slow link the parts would fill the queue, and other frames would be dropped. */
+	if (cluster_peers_is_congested(t->node->cfg.peers, t->origin)) {
+		ticket_list_append(&t->node->sending, t, TICKET_SENDING);
+		return;
+	}
 	le_add8(&part, PART_MORE);
 	le_add32(&part, t->parts_sent);
 	more = kv_long_result_encode(t->long_result, &part, PART_BYTES, &e);
