@@ -2,6 +2,7 @@
  * chordd: a node of a distributed hash table.  This file starts and stops the node; node.h
  * describes its parts.
  */
+#include <inttypes.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,6 +19,8 @@
 #define DRAIN_MS     100
 #define CONTACTS_MAX 64
 #define RING_DIGITS  16
+/* Time that systemd is to allow for closing the store after --leave-timeout has passed. */
+#define CLOSE_US     10000000
 
 struct chordd {
 	struct service service;
@@ -75,6 +78,16 @@ static void on_leave_timeout(uv_timer_t *timer)
 	leave_ring(d, TOOL_TEMPFAIL);
 }
 
+/* Without this request, systemd would kill the node after TimeoutStopSec, during the handover. */
+static void extend_stop_timeout(const struct chordd *d)
+{
+	char state[64];
+
+	(void)snprintf(state, sizeof state, "EXTEND_TIMEOUT_USEC=%" PRIu64,
+	               d->set.leave_ns / 1000 + CLOSE_US);
+	serve_notify(&d->service.serve, state);
+}
+
 /* Starts a graceful shutdown: the node hands over its records and then leaves the ring. */
 static void start_graceful_leave(void *ctx)
 {
@@ -84,6 +97,7 @@ static void start_graceful_leave(void *ctx)
 		return;
 	d->api.leaving = true;
 	serve_notify(&d->service.serve, "STOPPING=1");
+	extend_stop_timeout(d);
 	uv_update_time(&d->service.serve.loop);
 	uv_timer_start(&d->leave_timer, on_leave_timeout, d->set.leave_ns / 1000000, 0);
 	replicator_leave(&d->node.replicator, on_records_handed_over, d);

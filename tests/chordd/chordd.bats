@@ -4,7 +4,10 @@ bats_require_minimum_version 1.5.0
 load lib/chordd
 
 setup() { chordd_setup; }
-teardown() { chordd_teardown; }
+teardown() {
+	stop_started
+	chordd_teardown
+}
 
 etag() { sed -n 's/^ETag: "\(.*\)"\r$/\1/p' head; }
 
@@ -144,6 +147,39 @@ etag() { sed -n 's/^ETag: "\(.*\)"\r$/\1/p' head; }
 	wait_for 30 chordctl put x 1
 	[ "$(chordctl get x)" = 1 ]
 	[ "$(stat -c %a socket)" = 600 ]
+}
+
+@test "a client that does not read cannot keep a node from leaving, and gets an error" {
+	start_node 1 --dev --listen "unix:$PWD/socket"
+	head -c 1048576 /dev/zero >value
+	wait_for 30 eval 'chordctl -s "unix:$PWD/socket" put x - <value'
+	{ curl -s --unix-socket socket http://localhost/v1/kv/x || echo $? >failure; } | {
+		dd bs=1 count=1 status=none
+		kill "${pid[1]}"
+		wait_for 60 gone "${pid[1]}"
+		cat
+	} >reply
+	wait "${pid[1]}"
+	[ "$(<failure)" = 18 ] # This is curl's status for a partial transfer.
+}
+
+@test "a leaving node asks systemd to wait for longer than --leave-timeout" {
+	command -v python3 >/dev/null || skip "by design: no python3 to listen with"
+	cat >manager.py <<-'END'
+		import socket
+		s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+		s.bind("notify")
+		while True:
+		    print(s.recv(100).decode(), flush=True)
+	END
+	python3 manager.py >states 3>&- &
+	started $!
+	wait_for 20 test -S notify
+	NOTIFY_SOCKET=notify start_node 1 --dev --leave-timeout 5m
+	wait_for 30 grep -qx READY=1 states
+	kill "${pid[1]}"
+	wait "${pid[1]}"
+	wait_for 20 grep -qx EXTEND_TIMEOUT_USEC=310000000 states
 }
 
 @test "chordd rejects invalid usage and invalid configuration" {
