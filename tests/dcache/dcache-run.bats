@@ -189,6 +189,9 @@ teardown() {
 
 @test "100 concurrent callers share one run, and one more if the lease holder is killed" {
 	local i pids=() leader
+	# On a busy machine, 200 TLS handshakes can take longer than the usual timeout.  The late
+	# callers would then share a second run without the cache.
+	DCACHE_STORE=${DCACHE_STORE/timeout=5/timeout=60}
 	mkfifo go
 	cat >slow <<-'END'
 	echo $PPID >>ran
@@ -196,7 +199,8 @@ teardown() {
 	echo answer
 	END
 	for ((i = 0; i < 100; i++)); do
-		dcache run 1h --status-fd 3 -- bash slow 3>"status$i" >"got$i" 2>/dev/null 4>&- &
+		dcache run 1h --status-fd 3 -- bash slow 3>"status$i" >"got$i" 4>&- &
+		started $!
 		pids+=($!)
 	done
 	wait_for 60 eval '[ "$(grep -l event.:.wait status* | wc -l)" -eq 99 ]'
