@@ -8,6 +8,8 @@ dcache_setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	unset DEADLINE SHOAL_GUARDS DCACHE_SIGN DCACHE_TRUST
 	export DCACHE_STORE=$PWD/cache
+	# With servers, `why` reads the last run of a command from the user's own directory.
+	export STATE_DIRECTORY=$BATS_TEST_TMPDIR/own-state
 	# The command of most tests: it says how often it ran.
 	cat >count <<-'END'
 	echo run >>ran
