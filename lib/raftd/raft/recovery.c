@@ -19,9 +19,12 @@
  *   entry that was committed with this node's help is in one of their logs.  This condition covers
  *   a cluster in which every node was restored from a copy.
  *
- * A copy may date from a time when the node was the only member, although the cluster has grown
- * since.  A sole voter therefore continues only after a waiting period in which no other member has
- * contacted it.  If all other members are down for that long, the loss cannot be detected.
+ * The second condition assumes that the node knows all voters.  But a node that was once the only
+ * voter may have added members that no log within its reach names, and a leader that removes itself
+ * is missing from the newest configuration.  If the node is the only voter in its copy, or a reply
+ * shows that the voters have changed, the second condition therefore also needs a waiting period,
+ * in which such members can contact the node.  If they are unreachable for that long, the loss
+ * cannot be detected.
  *
  * Afterward, the node accepts and acknowledges entries normally.  The log position that it has
  * learned is its `floor`.  Until its durable log reaches the floor, it compares candidates' logs
@@ -30,10 +33,10 @@
 #include "raftd/raft/raft_impl.h"
 
 /*
- * The number of election timeouts that a sole voter waits before it continues alone.  Other members
- * try to connect at least once in that time.
+ * The number of election timeouts that a node waits for members that it may not know.  They try to
+ * connect at least once in that time.
  */
-#define SOLE_VOTER_WAIT_TIMEOUTS 10
+#define UNKNOWN_MEMBER_WAIT_TIMEOUTS 10
 
 static bool is_more_up_to_date(struct raft_point a, struct raft_point b)
 {
@@ -88,6 +91,36 @@ bool raft_recovery_has_reply_from(const struct raft *r, uint64_t id)
 	return false;
 }
 
+static void wait_for_unknown_members(struct raft *r)
+{
+	r->recovery.wait_until = r->now + UNKNOWN_MEMBER_WAIT_TIMEOUTS * r->cfg.election_ns;
+}
+
+/* Returns true if each voter of `part` is a voter of `all`.  Only the new voters are compared. */
+static bool includes_voters(const struct raft_conf *all, const struct raft_conf *part)
+{
+	for (uint32_t i = 0; i < part->count; i++) {
+		const struct raft_member *m = conf_find(all, part->member[i].id);
+
+		if (part->member[i].voter && (m == NULL || !m->voter))
+			return false;
+	}
+	return true;
+}
+
+static bool have_same_voters(const struct raft_conf *a, const struct raft_conf *b)
+{
+	return a->joint == b->joint && includes_voters(a, b) && includes_voters(b, a);
+}
+
+static bool has_other_new_voter(const struct raft *r)
+{
+	for (uint32_t i = 0; i < r->conf.count; i++)
+		if (r->conf.member[i].id != r->cfg.self && r->conf.member[i].voter)
+			return true;
+	return false;
+}
+
 /*
  * Stops querying if all other voters have replied.  The voters are taken from the configuration of
  * the most up-to-date log that is known.
@@ -103,8 +136,8 @@ static void check_recovery_replies(struct raft *r)
 		    !raft_recovery_has_reply_from(r, m->id))
 			return;
 	}
-	if (conf->count > 0 && (r->recovery.count > 0 ||
-	                        (!r->recovery.has_met_peer && r->now >= r->recovery.alone_at)))
+	if (conf->count > 0 && r->now >= r->recovery.wait_until &&
+	    (r->recovery.count > 0 || !r->recovery.has_met_peer))
 		finish_recovery_queries(r, r->recovery.term);
 }
 
@@ -120,7 +153,9 @@ void raft_recovery_begin(struct raft *r, bool met)
 	r->recovery.count = 0;
 	r->recovery.term = r->term;
 	r->recovery.has_met_peer = met;
-	r->recovery.alone_at = r->now + SOLE_VOTER_WAIT_TIMEOUTS * r->cfg.election_ns;
+	r->recovery.wait_until = 0;
+	if (!has_other_new_voter(r))
+		wait_for_unknown_members(r);
 	r->election_at = r->now;
 }
 
@@ -138,14 +173,17 @@ void raft_recovery_tick(struct raft *r)
 
 /*
  * Also sends a recovery request to a sender that is not in our configuration, because our
- * configuration may be outdated.
+ * configuration may be outdated.  If that sender is a leader, the waiting period starts again.
  */
 void raft_recovery_drop_message(struct raft *r, const struct raft_message *m)
 {
 	r->drop = RAFT_DROP_RECOVERING;
 	r->recovery.has_met_peer = true;
-	if (conf_find(raft_effective_conf(r), m->from) == NULL)
-		raft_new_message(r, RAFT_RECOVERY, m->from)->context = r->recovery.request_id;
+	if (conf_find(raft_effective_conf(r), m->from) != NULL)
+		return;
+	raft_new_message(r, RAFT_RECOVERY, m->from)->context = r->recovery.request_id;
+	if (m->type == RAFT_APPEND)
+		wait_for_unknown_members(r);
 }
 
 void raft_on_recovery_reply(struct raft *r, const struct raft_message *m)
@@ -172,6 +210,8 @@ void raft_on_recovery_reply(struct raft *r, const struct raft_message *m)
 		finish_recovery_queries(r, c->term);
 		return;
 	}
+	if (c->wait_until == 0 && !have_same_voters(&r->conf, m->conf))
+		wait_for_unknown_members(r);
 	if (!raft_recovery_has_reply_from(r, m->from) && c->count < RAFT_RECOVERY_REPLIES_MAX)
 		c->replied[c->count++] = m->from;
 	check_recovery_replies(r);

@@ -128,8 +128,8 @@ struct raft_recovery {
 	uint64_t replied[RAFT_RECOVERY_REPLIES_MAX];
 	uint32_t count;
 	bool has_met_peer; /* Set once another member is known to exist. */
-	/* If no other member is in contact by this time, a sole voter may continue alone. */
-	uint64_t alone_at;
+	/* The end of the wait for members that this node may not know, or 0 if it need not wait. */
+	uint64_t wait_until;
 };
 
 enum raft_failover_state {
