@@ -149,10 +149,11 @@ spoil() {
 	kill_node c
 	ill() {
 		run raftctl doctor
-		[[ $status -eq 1 && $output == *"c at ${address[c]} cannot be reached"* ]]
+		[[ $status -eq 1 && $output == *"c at ${address[c]} cannot be reached"* ]] &&
+		    [[ $output == *"2 of 3 voters are up: one more failure stops writes"* ]]
 	}
+	# If c was the leader, the voters are counted only after the election.
 	wait_for 60 ill
-	[[ $output == *"2 of 3 voters are up: one more failure stops writes"* ]]
 	kill_node b
 	dead() { run raftctl doctor; [[ $status -eq 1 && $output == *"there is no leader: "* ]]; }
 	wait_for 60 dead
