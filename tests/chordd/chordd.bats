@@ -164,22 +164,15 @@ etag() { sed -n 's/^ETag: "\(.*\)"\r$/\1/p' head; }
 }
 
 @test "a leaving node asks systemd to wait for longer than --leave-timeout" {
-	command -v python3 >/dev/null || skip "by design: no python3 to listen with"
-	cat >manager.py <<-'END'
-		import socket
-		s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-		s.bind("notify")
-		while True:
-		    print(s.recv(100).decode(), flush=True)
-	END
-	python3 manager.py >states 3>&- &
+	needs socat
+	socat -u UNIX-RECV:notify - >states 3>&- &
 	started $!
 	wait_for 20 test -S notify
 	NOTIFY_SOCKET=notify start_node 1 --dev --leave-timeout 5m
-	wait_for 30 grep -qx READY=1 states
+	wait_for 30 grep -q ^READY=1 states
 	kill "${pid[1]}"
 	wait "${pid[1]}"
-	wait_for 20 grep -qx EXTEND_TIMEOUT_USEC=310000000 states
+	wait_for 20 grep -q -E 'EXTEND_TIMEOUT_USEC=310000000([A-Z]|$)' states
 }
 
 @test "chordd rejects invalid usage and invalid configuration" {

@@ -9,6 +9,7 @@ setup() {
 }
 
 teardown() {
+	stop_started
 	raftd_teardown
 }
 
@@ -152,25 +153,15 @@ serves_on_a_socket() {
 }
 
 @test "raftd notifies a service manager when it is ready and when it stops" {
-	command -v python3 >/dev/null || skip "by design: no python3 to listen with"
-	cat >manager.py <<-'END'
-		import socket, sys
-		s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-		s.bind("notify")
-		for want in (b"READY=1", b"STOPPING=1"):
-		    got = s.recv(100)
-		    if got != want:
-		        sys.exit(f"{got} instead of {want}")
-		    open(want.decode()[:5], "w").close()
-	END
-	python3 manager.py 3>&- &
-	manager=$!
+	needs socat
+	socat -u UNIX-RECV:notify - >states 3>&- &
+	started $!
 	wait_for 20 test -S notify
 	NOTIFY_SOCKET=notify start_raftd
-	wait_for 20 test -e READY
+	wait_for 20 grep -qx READY=1 states
 	kill "$raftd"
 	exits_with 0 wait "$raftd"
-	exits_with 0 wait "$manager"
+	wait_for 20 grep -q ^READY=1STOPPING=1 states # socat joins the datagrams.
 }
 
 @test "the examples of raftd(8) do what they say" {
