@@ -171,7 +171,9 @@ void raft_election_tick(struct raft *r)
 		return;
 	if (r->recovery.waiting) {
 		raft_recovery_tick(r);
-		return;
+		/* A sole voter whose wait has just ended campaigns in the same tick. */
+		if (r->now < r->election_at)
+			return;
 	}
 	if (!raft_may_campaign(r)) {
 		raft_become_follower(r, r->term, 0);

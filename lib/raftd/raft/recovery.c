@@ -173,7 +173,8 @@ void raft_recovery_tick(struct raft *r)
 
 /*
  * Also sends a recovery request to a sender that is not in our configuration, because our
- * configuration may be outdated.  If that sender is a leader, the waiting period starts again.
+ * configuration may be outdated.  If that sender is a leader, the waiting period starts again.  A
+ * leader sends RAFT_APPEND as its heartbeat even during a snapshot transfer.
  */
 void raft_recovery_drop_message(struct raft *r, const struct raft_message *m)
 {
