@@ -142,3 +142,27 @@ is_whole() { [ "$(status_of "$1" .Applied)" = "$(status_of "$(leader)" .Commit)"
 	wait_for 60 votes a 2
 	[ "$(answer_of a GET '/v1/kv/k?raw' 200)" = new ]
 }
+
+@test "copies with different voters wait for an unknown leader, and say so" {
+	start_cluster 3
+	wait_for 60 votes b
+	stop_node b
+	cp -r b old
+	again b
+	raftctl --store "http://$(address_of a)" member rm c --timeout 60s
+	answer_of a PUT /v1/kv/k 200 -d v
+	kill_node a
+	kill_node b
+	rm -r b
+	mv old b
+	again a
+	start_node b --listen "$(address_of b)" --election-timeout 1m
+	waits() { [[ $(status_of b .Why) == *'members that the copy does not name'* ]]; }
+	wait_for 60 waits
+	answer_of a GET /v1/kv/k 500
+
+	stop_node b
+	again b
+	wait_for 60 has_leader "$(address_of b)"
+	[ "$(answer_of b GET '/v1/kv/k?raw' 200)" = v ]
+}

@@ -108,8 +108,11 @@ void cluster_sync_unsure_flag(struct cluster *cl, const struct raft_view *v)
 
 void cluster_explain_unsure(struct cluster *cl, const struct raft_view *v, struct buf *to)
 {
-	buf_add_str(to, "the data directory may be an old copy: this node is waiting for a leader, "
-	                "or for replies from all other members");
+	buf_add_str(to, "the data directory may be an old copy: this node is waiting for a leader");
+	buf_add_str(to, v->waits_for_unknown_members
+	                    ? " for ten election timeouts, because the cluster may have members "
+	                      "that the copy does not name"
+	                    : ", or for replies from all other members");
 	for (uint32_t i = 0; i < v->conf->count; i++) {
 		const struct raft_member *m = &v->conf->member[i];
 		const char *link_error = cluster_peers_link_error(cl->peers, m->id);

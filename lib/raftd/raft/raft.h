@@ -378,6 +378,8 @@ struct raft_view {
 	 * neither votes nor accepts entries during that time.
 	 */
 	bool is_querying;
+	/* Set while replies from all known members would not yet end those queries. */
+	bool waits_for_unknown_members;
 	const struct raft_conf *conf; /* Valid until the next step. */
 	uint64_t conf_index;
 	uint32_t peer_count;

@@ -92,6 +92,7 @@ void raft_get_view(const struct raft *r, struct raft_view *ret)
 	    .transfer_to = r->transfer_to,
 	    .may_have_lost_data = raft_is_recovering(r),
 	    .is_querying = r->recovery.waiting,
+	    .waits_for_unknown_members = r->recovery.waiting && r->now < r->recovery.wait_until,
 	    .conf = &r->conf,
 	    .conf_index = r->conf_index,
 	};
