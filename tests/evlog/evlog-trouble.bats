@@ -363,6 +363,39 @@ forget_boot() { rm -f s/ctl; }
 	run -1 evlog get a@2
 }
 
+@test "repair replaces more missing events than one segment can hold" {
+	evlog init --segment-size 1M
+	seq 1100000 | evlog append a -q -t T
+	files=(s/log/*.evl)
+	first=$((16#$(basename "${files[1]}" .evl)))
+	last=$((16#$(basename "${files[-1]}" .evl) - 1))
+	[ $((last - first)) -gt $((1 << 20)) ]
+	rm "${files[@]:1:${#files[@]}-2}"
+	evlog repair >findings
+	[ "$(jq -sr '"\(.[0].first) \(.[-1].last)"' findings)" = "$first $last" ]
+	evlog append a -q -t T -x 1099999 <<<1100001
+	evlog verify --deep
+	evlog read --all -o data | cmp - <(seq 1100001 | sed "$first,${last}d")
+}
+
+@test "repair refuses the huge gap before a stray file, and works after its removal" {
+	fill a 1 3
+	touch s/log/0000202612310000.evl
+	run -8 evlog reindex
+	sha256sum s/log/* >before
+	run -8 timeout 60 evlog repair
+	[[ $output == *'too many events are missing'* ]]
+	sha256sum s/log/* | cmp - before
+	run -8 --separate-stderr evlog export
+	[ ${#lines[@]} -eq 3 ]
+
+	rm s/log/0000202612310000.evl
+	evlog repair
+	evlog append a -q -t T -x 2 <<<'{"n":4}'
+	evlog verify --deep
+	[ "$(evlog read a -o data | digits)" = "1 2 3 4" ]
+}
+
 @test "repair of an intact store changes nothing" {
 	fill a 1 5
 	find s/log s/FORMAT -type f -exec sha256sum {} + >before

@@ -19,6 +19,9 @@
 #include "evlog/write/append.h"
 #include "os/untrusted.h"
 
+/* The stubs for a longer gap would need over 11 GB.  A stray file is a likelier cause of it. */
+#define REPAIR_GAP_MAX 100000000
+
 /* The state of rewriting one damaged segment. */
 struct segment_repair {
 	struct evlog *s;
@@ -184,7 +187,7 @@ static void put_repaired_seal(struct segment_repair *m, uint64_t base)
 /* Reads a whole segment into *b.  A missing file counts as empty. */
 static int read_whole_segment(struct evlog *s, const char *name, struct buf *b, struct err *e)
 {
-	if (untrusted_read(s->log_dir, name, EVLOG_SEGMENT_MAX + FRAME_MAX, b, e) == 0)
+	if (untrusted_read(s->log_dir, name, SEGMENT_FILE_MAX, b, e) == 0)
 		return 0;
 	return e->code == ENOENT ? 0 : -1;
 }
@@ -249,6 +252,30 @@ out:
 	return r;
 }
 
+static int refuse_gap(uint64_t first, uint64_t last, struct err *e)
+{
+	return err_set(e, EVLOG_DAMAGED,
+	               "cannot repair sequences %llu-%llu: too many events are missing; restore "
+	               "the missing segments, or remove files that do not belong in 'log'; "
+	               "'evlog export' prints the remaining events",
+	               (unsigned long long)first, (unsigned long long)last);
+}
+
+/*
+ * Repairs the sequences from `base` up to the segment that begins at `next_base`.  If segments are
+ * missing in between, their stubs may need several files.
+ */
+static int repair_sealed_range(struct segment_repair *m, uint64_t base, uint64_t next_base,
+                               struct err *e)
+{
+	if (next_base - base > REPAIR_GAP_MAX)
+		return refuse_gap(base, next_base - 1, e);
+	for (; next_base - base > ACTIVE_EVENTS_MAX; base += ACTIVE_EVENTS_MAX)
+		if (repair_segment(m, base, base + ACTIVE_EVENTS_MAX - 1, true, e) < 0)
+			return -1;
+	return repair_segment(m, base, next_base - 1, true, e);
+}
+
 /*
  * Returns the last sequence of the last complete commit in the newest segment, even if there is
  * damage before it.  If the segment was compacted, it must be a sealed segment without a successor,
@@ -287,15 +314,17 @@ static int repair_all_segments(struct evlog *s, finding_fn *fn, void *arg, struc
 	uint64_t last;
 	int r = n < 0 ? -1 : 0;
 
-	/* If the oldest segments are missing, replace them with a segment of stubs. */
+	/* If the oldest segments are missing, replace them with stubs. */
 	if (n > 0 && base[0] > 1)
-		r = repair_segment(&m, 1, base[0] - 1, true, e);
+		r = repair_sealed_range(&m, 1, base[0], e);
 	for (ssize_t i = 0; r == 0 && i + 1 < n; i++)
-		r = repair_segment(&m, base[i], base[i + 1] - 1, true, e);
+		r = repair_sealed_range(&m, base[i], base[i + 1], e);
 	if (r == 0 && n > 0) {
 		segment_name(name, base[n - 1]);
 		r = read_whole_segment(s, name, &b, e);
 		last = r == 0 ? last_complete_commit(s, base[n - 1], &b, &sealed) : 0;
+		if (r == 0 && last >= base[n - 1] + ACTIVE_EVENTS_MAX)
+			r = refuse_gap(base[n - 1], last, e);
 		if (r == 0)
 			r = repair_segment(&m, base[n - 1], last, sealed, e);
 	}

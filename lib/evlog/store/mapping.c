@@ -112,7 +112,7 @@ int segment_map(struct evlog *s, struct segment *g, struct err *e)
 	fd = untrusted_open(&io_os, s->log_dir, name, O_RDONLY, 0, e);
 	if (fd < 0)
 		return -1;
-	if (fstat(fd, &st) < 0 || st.st_size < FRAME_HEAD_LEN || st.st_size > UINT32_MAX) {
+	if (fstat(fd, &st) < 0 || st.st_size < FRAME_HEAD_LEN || st.st_size > SEGMENT_FILE_MAX) {
 		close(fd);
 		return err_set(e, EVLOG_DAMAGED, "'log/%s' has an invalid size for a segment",
 		               name);

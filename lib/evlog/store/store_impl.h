@@ -45,6 +45,9 @@ enum store_lock { LOCK_WRITER = 0, LOCK_MAINTAIN = 1, LOCK_SYNC = 2, LOCK_COMPAC
 /* First of the 2^32 bytes of the lock file that serve as per-stream retry locks (retry_lock.h). */
 #define LOCK_RETRY_FIRST ((off_t)1 << 32)
 
+/* Offsets in a segment have 32 bits.  A repair by version 0.1.0 could write such large files. */
+#define SEGMENT_FILE_MAX UINT32_MAX
+
 /* Buffer size for a segment's file name, such as 0000000000000001.evl. */
 #define SEGMENT_NAME_MAX 24
 #define POISON_NAME      "poisoned"

@@ -49,6 +49,18 @@ static size_t data_offset(const char *p, size_t n)
 	return at;
 }
 
+/*
+ * A repair writes a stub for each missing sequence, up to the size limit of a segment.  That takes
+ * too long for the fuzzer, so sequences must be either small or beyond that limit.
+ */
+static void avoid_slow_sequence(char *hex, int width)
+{
+	uint64_t seq;
+
+	if (text_get_hex(hex, width, &seq) == 0 && seq <= ACTIVE_EVENTS_MAX)
+		text_put_hex(hex, seq % 4096, width);
+}
+
 static void make_sound(char *line, size_t n, uint32_t salt)
 {
 	size_t at;
@@ -56,11 +68,13 @@ static void make_sound(char *line, size_t n, uint32_t salt)
 	if (n >= 2 && line[n - 2] == '!')
 		return;
 	if (n == FRAME_SEAL_LEN && line[0] == '#') {
+		avoid_slow_sequence(line + 23, 16);
 		text_put_hex(line + FRAME_SEAL_LEN - 9, crc32c(salt, line, FRAME_SEAL_LEN - 9), 8);
 		return;
 	}
 	if (n < FRAME_MIN || (at = data_offset(line, n)) >= n)
 		return;
+	avoid_slow_sequence(line + 38, 12);
 	text_put_hex(line + 13, n, 8);
 	text_put_hex(line + 22, crc32c(0, line + at, n - 1 - at), 8);
 	line[8] = line[12] = ' ';
