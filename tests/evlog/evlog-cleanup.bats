@@ -62,7 +62,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 @test "a rebuild keeps a table of an unrecorded schema, and a query ignores it" {
 	sum_model
 	into_db --once
-	sqlite3 app.db 'drop index "evlog_projection owns a"' # as in the last release
+	sqlite3 app.db 'drop index "evlog_projection owns a"' # as in version 0.1.0
 	sed -i 's/"a"/"b"/' a.jq
 	sed -i 's/table a/table b/' a.sql
 	run -0 --separate-stderr into_db --rebuild

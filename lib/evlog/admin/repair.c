@@ -15,6 +15,7 @@
 
 #include "base/hash.h"
 #include "evlog/admin/admin.h"
+#include "evlog/admin/stray.h"
 #include "evlog/store/store_impl.h"
 #include "evlog/write/append.h"
 #include "os/untrusted.h"
@@ -481,9 +482,16 @@ int evlog_reindex(struct evlog *s, struct err *e)
 	return r < 0 ? -1 : evlog_maintain_index(s, e);
 }
 
+/* Repairing around a stray file would invent lost events, or cut off real events. */
+static int refuse_stray_file(const struct finding *f, void *arg, struct err *e)
+{
+	(void)arg;
+	return err_set(e, EVLOG_DAMAGED, "cannot repair '%s': %s", f->where.file, f->text);
+}
+
 int evlog_repair(struct evlog *s, finding_fn *fn, void *arg, struct err *e)
 {
-	int r = 0;
+	int r;
 
 	if (store_require_directory(
 		s, "repair", "check the database with pg_amcheck, and restore it with pg_restore",
@@ -495,7 +503,8 @@ int evlog_repair(struct evlog *s, finding_fn *fn, void *arg, struct err *e)
 		compact_unlock(s);
 		return -1;
 	}
-	if (ctl_get32(&s->ctl->poison) != 0)
+	r = evlog_each_stray_file(s, refuse_stray_file, NULL, e);
+	if (r == 0 && ctl_get32(&s->ctl->poison) != 0)
 		r = truncate_unsynced(s, fn, arg, e);
 	if (r == 0)
 		r = clear_poison(s, e);

@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "evlog/admin/admin.h"
+#include "evlog/admin/stray.h"
 #include "evlog/event/event.h"
 #include "evlog/event/same.h"
 #include "evlog/pg/pg_admin.h"
@@ -282,8 +283,7 @@ static int verify_sealed_segment(struct verify *v, struct segment *g)
 	if (segment_map(s, g, v->e) < 0)
 		return report_verify_finding(v, FINDING_DAMAGE, &d, "%.140s", v->e->msg);
 	m = g->map;
-	if (!frame_get_head(m->p, m->size, &h) || h.base != g->base ||
-	    memcmp(h.uuid, s->uuid, sizeof(h.uuid)) != 0)
+	if (!segment_parse_header(s, g->base, m->p, m->size, &h))
 		return report_verify_finding(
 		    v, FINDING_DAMAGE, &d, "the first line is not a segment header of this store");
 	if (m->size < FRAME_HEAD_LEN + FRAME_SEAL_LEN ||
@@ -327,8 +327,7 @@ static int verify_active_segment(struct verify *v)
 	if (fstat(s->log_fd, &st) < 0)
 		return err_sys(v->e, "stat '%s'", d.file);
 	if (file_read_at(&io_os, s->log_fd, head, sizeof(head), 0, v->e) < (ssize_t)sizeof(head) ||
-	    !frame_get_head(head, sizeof(head), &h) || h.base != s->log_base ||
-	    memcmp(h.uuid, s->uuid, sizeof(h.uuid)) != 0)
+	    !segment_parse_header(s, s->log_base, head, sizeof(head), &h))
 		if (report_verify_finding(
 			v, FINDING_DAMAGE, &(struct damage){.first = s->log_base},
 			"%s: the first line is not a segment header of this store", d.file) < 0)
@@ -426,7 +425,8 @@ int64_t evlog_verify(struct evlog *s, bool deep, finding_fn *fn, void *arg, stru
 		"a sync failed (%s): writes are refused until 'evlog repair' is run",
 		strerror((int)s->ctl->poison)) < 0)
 		return -1;
-	if (evlog_each_open_loss(s, report_fault, &v, e) < 0 || verify_active_segment(&v) < 0 ||
+	if (evlog_each_open_loss(s, report_fault, &v, e) < 0 ||
+	    evlog_each_stray_file(s, report_fault, &v, e) < 0 || verify_active_segment(&v) < 0 ||
 	    verify_sealed_segments(&v) < 0 || verify_all_events(&v, last, deep) < 0)
 		return -1;
 	return v.faults;

@@ -398,7 +398,8 @@ int store_recover(struct evlog *s, struct err *e)
 	restore_time_from_seal(s, &w);
 	if (w.base != base)
 		before = base;
-	if (before != 0)
+	/* If the newest file is a stray file, the segment before it must stay writable. */
+	if (before != 0 && (!w.damaged || w.base != base))
 		segment_protect(s, before);
 	ctl_set(&c->durable, w.durable);
 	memcpy(c->magic, CTL_MAGIC, 8);

@@ -78,6 +78,13 @@ ssize_t segment_list_bases(int log_dir, uint64_t **ret, struct err *e)
 	return (ssize_t)bases.len;
 }
 
+bool segment_parse_header(const struct evlog *s, uint64_t base, const char *p, size_t n,
+                          struct frame_head *ret)
+{
+	return frame_get_head(p, n, ret) && ret->base == base &&
+	       memcmp(ret->uuid, s->uuid, sizeof(ret->uuid)) == 0;
+}
+
 /* Creates a segment atomically: the file appears with a complete, durable header or not at all. */
 int segment_create(struct evlog *s, uint64_t base, struct err *e)
 {

@@ -45,7 +45,7 @@ enum store_lock { LOCK_WRITER = 0, LOCK_MAINTAIN = 1, LOCK_SYNC = 2, LOCK_COMPAC
 /* First of the 2^32 bytes of the lock file that serve as per-stream retry locks (retry_lock.h). */
 #define LOCK_RETRY_FIRST ((off_t)1 << 32)
 
-/* Offsets in a segment have 32 bits.  A repair by version 0.1.0 could write such large files. */
+/* The size of the largest segment that can be read, because offsets have 32 bits. */
 #define SEGMENT_FILE_MAX UINT32_MAX
 
 /* Buffer size for a segment's file name, such as 0000000000000001.evl. */
@@ -328,6 +328,9 @@ int segment_open(const struct evlog *s, const struct io *io, uint64_t base, int 
 /* Gets the status of a segment's file without following links.  Returns false on error. */
 bool segment_stat(const struct evlog *s, uint64_t base, struct stat *ret);
 bool segment_parse_name(const char *name, uint64_t *base);
+/* Returns true if p begins with the header of this store's segment `base`. */
+bool segment_parse_header(const struct evlog *s, uint64_t base, const char *p, size_t n,
+                          struct frame_head *ret);
 /*
  * Stores the first sequence of each segment in log/ in *ret, a malloc'ed array in ascending order.
  * Returns their number, or -1 on error.
