@@ -127,8 +127,11 @@ wake() { ! grep -qs '^State:.T (stopped)' "/proc/$1/status" || kill -CONT "$1" 2
 
 # stop PID: terminates a background process of this test and waits for it.  -PID kills a group.
 stop() {
+	local signal=TERM
 	wake "$1"
-	if [[ $1 == -* ]]; then kill -KILL -- "$1"; else kill "$1"; fi 2>/dev/null || :
+	# Consul ignores a SIGTERM during its startup, which ends some time after its first replies.
+	if [[ $1 == -* ]] || grep -qsx consul "/proc/$1/comm"; then signal=KILL; fi
+	kill -"$signal" -- "$1" 2>/dev/null || :
 	wait "${1#-}" 2>/dev/null || :
 }
 

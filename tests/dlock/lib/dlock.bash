@@ -67,11 +67,6 @@ dlock_teardown() {
 	stop_started
 	repeat_if_lease_expired
 	end_proxy
-	# Consul may not end by SIGTERM.
-	[ "$store" != consul ] || {
-		kill -9 "$server" 2>/dev/null
-		wait "$server" 2>/dev/null
-	} || :
 }
 
 # --- servers: $server is the pid ---
@@ -156,6 +151,7 @@ start_consul() { # [OPTION...]
 	    -hcl 'performance { raft_multiplier = 1 }' -hcl 'session_ttl_min = "500ms"' \
 	    -hcl 'disable_update_check = true' >>consul.log 2>&1 3>&- &
 	server=$!
+	started $server
 	export DLOCK_STORE=unix:$PWD/consul.sock
 	wait_for 60 consul_serves
 }

@@ -51,7 +51,6 @@ waiting() { [ "$(dlock who "$1" | grep -c ^waits)" -eq "$2" ]; }
 
 # The TCP port of a stopped raftd can go to the raftd of another test, so it is not used again.
 remove_server() {
-	kill -- "$server"
-	wait "${server#-}" || :
+	stop "$server"
 	[ "$store" != raftd ] || export {DLOCK,RATELIMIT}_STORE=http://127.0.0.1:1
 }

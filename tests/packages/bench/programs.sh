@@ -20,7 +20,7 @@ dir=$TMPDIR/bench-programs
 daemon=
 declare -A size_mb start_ms
 mkdir -p "$dir" && cd "$dir" || exit
-trap '[ -z "$daemon" ] || kill "$daemon"; cd /; rm -rf "$dir"' EXIT
+trap '[ -z "$daemon" ] || stop "$daemon"; cd /; rm -rf "$dir"' EXIT
 
 die() {
 	echo "programs.sh: $*" >&2
@@ -75,8 +75,7 @@ start_once() {
 	echo $(((${EPOCHREALTIME/[.,]/} - from) / 1000)) \
 	    "$(awk '$1 == "VmRSS:" { print $2 }' "/proc/$daemon/status")"
 	cp "/proc/$daemon/exe" program
-	kill "$daemon"
-	wait "$daemon"
+	stop "$daemon"
 	daemon=
 }
 

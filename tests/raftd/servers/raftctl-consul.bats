@@ -4,8 +4,6 @@ load ../../dlock/lib/dlock
 
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
-	# shellcheck disable=SC2034 # teardown asks
-	store=consul
 	start_consul
 	export RAFTD_STORE=$DLOCK_STORE
 }

@@ -7,8 +7,6 @@ load ../../lib/faults
 
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
-	# shellcheck disable=SC2034 # teardown asks
-	store=consul
 	start_consul -server -bootstrap-expect 1 -data-dir "$PWD/consul"
 	wait_for 60 raftctl -s "$DLOCK_STORE" put alive yes
 }
@@ -49,7 +47,5 @@ is_well() {
 	# Nobody listens at the second one.
 	raftctl -s "$store,127.0.0.1:1" snapshot restore "$old"
 	[ "$(raftctl -s "$store" get a)" = 40 ]
-	# shellcheck disable=SC2034 # is_well asks, by the ways of the store
-	store=consul
 	is_well
 }

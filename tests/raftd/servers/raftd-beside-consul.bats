@@ -5,8 +5,6 @@ load ../../dlock/lib/dlock
 load ../lib/raftd
 
 setup() {
-	# shellcheck disable=SC2034 # dlock_teardown asks
-	store=consul
 	raftd_setup
 }
 teardown() {
