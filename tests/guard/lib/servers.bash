@@ -8,11 +8,11 @@ source "${BASH_SOURCE[0]%/*}/../../dlock/lib/dlock.bash"
 # These two functions replace those of dlock.bash, which know only the suites of dlock.
 setup_file() {
 	[[ ${BATS_TEST_FILENAME##*/} == guard-@(postgres|pgbouncer).bats ]] || return 0
-	is_postgres_suite_due || return 0
+	is_postgres_test_due || return 0
 	postgres_start
 	[[ ${BATS_TEST_FILENAME##*/} != guard-pgbouncer.bats ]] || pgbouncer_start
 }
-is_postgres_suite_due() {
+is_postgres_test_due() {
 	[ -z "${SOAK-}" ] || return 0
 	# The tests of an unreachable server spend their time waiting.
 	[[ ${BATS_TEST_FILENAME##*/} == guard-postgres.bats &&
