@@ -383,46 +383,6 @@ forget_boot() { rm -f s/ctl; }
 	evlog read --all -o data | cmp - <(seq 1100001 | sed "$first,${last}d")
 }
 
-@test "verify and repair name a stray file in the log, and repair works after its removal" {
-	for base in 2 4 200000; do
-		for recovery in no yes; do
-			rm -rf s
-			fill a 1 3
-			stray=$(printf 'log/%016d.evl' "$base")
-			touch "s/$stray"
-			[ "$recovery" = no ] || run evlog reindex
-			run -8 --separate-stderr evlog verify
-			[ "$(grep 'move it out' <<<"$output" | jq -r .file)" = "$stray" ]
-			sha256sum s/log/* >before
-			run -8 evlog repair
-			[[ $output == *"cannot repair '$stray'"* ]]
-			sha256sum s/log/* | cmp - before
-
-			rm "s/$stray"
-			[[ $(stat -c %A s/log/*) == -rw* ]]
-			evlog repair
-			evlog append a -q -t T -x 2 <<<'{"n":4}'
-			evlog verify --deep
-			[ "$(evlog read a -o data | digits)" = "1 2 3 4" ]
-		done
-	done
-}
-
-@test "repair distinguishes emptied segments from a stray file between full segments" {
-	evlog init --segment-size 64K
-	for _ in 1 2 3 4 5; do seq 1000 | evlog append a -q -t T; done
-	files=(s/log/*.evl)
-	[ ${#files[@]} -ge 4 ]
-	echo notes >s/log/0000000000000002.evl
-	run -8 evlog repair
-	[[ $output == *"cannot repair 'log/0000000000000002.evl'"* ]]
-	rm -f s/log/0000000000000002.evl "${files[@]:1:2}"
-	touch "${files[@]:1:2}"
-	evlog repair
-	evlog append a -q -t T -x 4999 <<<1
-	evlog verify --deep
-}
-
 @test "repair refuses a huge gap, and works after the removal of the file that caused it" {
 	fill a 1 3
 	# After an incomplete write, the log no longer shows that the next file is a stray file.

@@ -27,6 +27,7 @@
 #include "evlog/admin/backup_impl.h"
 #include "evlog/admin/origin.h"
 #include "evlog/store/store_impl.h"
+#include "evlog/store/stray.h"
 #include "os/untrusted.h"
 
 #define END_COMPARED 4096
@@ -426,6 +427,9 @@ int evlog_backup(struct evlog *s, const char *to, bool copy, uint64_t *ret_last,
 		goto out;
 	last = evlog_durable(s);
 	if (store_refresh(s, e) < 0)
+		goto out;
+	/* A backup that includes a stray file could not be restored. */
+	if (stray_refuse_files(s, 1, s->log_base, e) < 0)
 		goto out;
 	id_put_hex(uuid, s->uuid);
 	b.block = malloc(COPY_BLOCK);

@@ -15,8 +15,8 @@
 
 #include "base/hash.h"
 #include "evlog/admin/admin.h"
-#include "evlog/admin/stray.h"
 #include "evlog/store/store_impl.h"
+#include "evlog/store/stray.h"
 #include "evlog/write/append.h"
 #include "os/untrusted.h"
 
@@ -482,13 +482,6 @@ int evlog_reindex(struct evlog *s, struct err *e)
 	return r < 0 ? -1 : evlog_maintain_index(s, e);
 }
 
-/* Repairing around a stray file would invent lost events, or cut off real events. */
-static int refuse_stray_file(const struct finding *f, void *arg, struct err *e)
-{
-	(void)arg;
-	return err_set(e, EVLOG_DAMAGED, "cannot repair '%s': %s", f->where.file, f->text);
-}
-
 int evlog_repair(struct evlog *s, finding_fn *fn, void *arg, struct err *e)
 {
 	int r;
@@ -503,7 +496,8 @@ int evlog_repair(struct evlog *s, finding_fn *fn, void *arg, struct err *e)
 		compact_unlock(s);
 		return -1;
 	}
-	r = evlog_each_stray_file(s, refuse_stray_file, NULL, e);
+	/* Repairing around a stray file would invent lost events, or cut off real events. */
+	r = stray_refuse_files(s, 1, FRAME_SEQ_MAX, e);
 	if (r == 0 && ctl_get32(&s->ctl->poison) != 0)
 		r = truncate_unsynced(s, fn, arg, e);
 	if (r == 0)

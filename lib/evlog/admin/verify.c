@@ -10,12 +10,12 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "evlog/admin/admin.h"
-#include "evlog/admin/stray.h"
 #include "evlog/event/event.h"
 #include "evlog/event/same.h"
 #include "evlog/pg/pg_admin.h"
 #include "evlog/read/scan_impl.h"
 #include "evlog/store/store_impl.h"
+#include "evlog/store/stray.h"
 #include "os/untrusted.h"
 
 #define CLOCK_AHEAD_NS   (60 * (uint64_t)TEXT_NS_PER_S)
@@ -53,6 +53,15 @@ __attribute__((format(printf, 4, 5))) static int report_verify_finding(struct ve
 	if (finding_is_fault(kind))
 		v->faults++;
 	return v->fn(&f, v->arg, v->e);
+}
+
+static int report_stray_file(const struct stray_file *f, void *arg, struct err *e)
+{
+	struct damage d = {0};
+
+	(void)e;
+	segment_path(d.file, sizeof(d.file), f->base);
+	return report_verify_finding(arg, FINDING_DAMAGE, &d, "%s", f->text);
 }
 
 static int report_frame(struct verify *v, enum finding_kind kind, const struct frame *f,
@@ -426,7 +435,7 @@ int64_t evlog_verify(struct evlog *s, bool deep, finding_fn *fn, void *arg, stru
 		strerror((int)s->ctl->poison)) < 0)
 		return -1;
 	if (evlog_each_open_loss(s, report_fault, &v, e) < 0 ||
-	    evlog_each_stray_file(s, report_fault, &v, e) < 0 || verify_active_segment(&v) < 0 ||
+	    stray_each_file(s, report_stray_file, &v, e) < 0 || verify_active_segment(&v) < 0 ||
 	    verify_sealed_segments(&v) < 0 || verify_all_events(&v, last, deep) < 0)
 		return -1;
 	return v.faults;

@@ -18,6 +18,7 @@
 #include "evlog/shrink/compact_impl.h"
 #include "evlog/shrink/parked.h"
 #include "evlog/store/remote.h"
+#include "evlog/store/stray.h"
 #include "evlog/write/append.h"
 
 #define TEMP_SUFFIX ".new"
@@ -333,6 +334,8 @@ int evlog_compact(struct evlog *s, bool dry_run, bool force, const struct compac
 
 	*ret = (struct compact_total){0};
 	if (evlog_refresh(s, e) < 0)
+		return -1;
+	if (s->pg == NULL && stray_refuse_files(s, 1, FRAME_SEQ_MAX, e) < 0)
 		return -1;
 	if (dry_run || s->pg != NULL)
 		return run_compaction(s, dry_run, force, hooks, ret, e);

@@ -39,6 +39,7 @@
 #include <unistd.h>
 
 #include "evlog/store/store_impl.h"
+#include "evlog/store/stray.h"
 #include "evlog/store/walk_impl.h"
 #include "os/untrusted.h"
 
@@ -240,7 +241,8 @@ out:
 
 /*
  * Sets *ret to the first sequence of the newest segment, and *ret_before to that of the previous
- * segment, or 0 if there is only one.  Fails if the log has no segment.
+ * segment, or 0 if there is only one.  Fails if the log has no segment, or if the newest file is a
+ * stray file, because recovery would then take the wrong sequence as the end of the log.
  */
 static int find_newest_segments(struct evlog *s, uint64_t *ret, uint64_t *ret_before, struct err *e)
 {
@@ -252,7 +254,7 @@ static int find_newest_segments(struct evlog *s, uint64_t *ret, uint64_t *ret_be
 	*ret = n > 0 ? base[n - 1] : 0;
 	*ret_before = n > 1 ? base[n - 2] : 0;
 	free(base);
-	return n == 0 ? log_missing_error(e) : 0;
+	return n == 0 ? log_missing_error(e) : stray_refuse_files(s, *ret, *ret, e);
 }
 
 /*
@@ -398,7 +400,7 @@ int store_recover(struct evlog *s, struct err *e)
 	restore_time_from_seal(s, &w);
 	if (w.base != base)
 		before = base;
-	/* If the newest file is a stray file, the segment before it must stay writable. */
+	/* A damaged file may be a stray file, so the segment before it must stay writable. */
 	if (before != 0 && (!w.damaged || w.base != base))
 		segment_protect(s, before);
 	ctl_set(&c->durable, w.durable);
