@@ -74,6 +74,20 @@ spoil() {
 	[ "$(raftctl get k3)" = 'value 3' ]
 }
 
+@test "raftd names a misnamed copy of a segment, and has all keys after its removal" {
+	start_raftd --data d
+	raftctl put k v
+	stop_node_of_pid
+	cp d/log/000000000000000{1,9}.wal
+	run -8 raftd --data d --listen 127.0.0.1:0
+	[[ $output == *"'0000000000000009.wal'"*"move it out"* ]]
+	run -8 raftctl wal repair --yes d
+	[[ $output == *"move it out"* ]]
+	rm d/log/0000000000000009.wal
+	start_raftd --data d
+	[ "$(raftctl get k)" = v ]
+}
+
 @test "wal repair: a cluster member starts empty, and gets all data from the other members" {
 	start_cluster 3
 	export RAFTD_STORE=http://${address[a]}

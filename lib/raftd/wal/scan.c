@@ -137,7 +137,9 @@ static int check_segment_owner(const struct wal *w, uint64_t number, const struc
 	if (h->segment != number)
 		return wal_damaged_error(
 		    (struct wal_position){.segment = number, .index = h->last.index + 1},
-		    "it has the header of another segment", e);
+		    "it has the header of another segment (if it is an extra copy that replaced no "
+		    "segment, move it out of the directory and start raftd again)",
+		    e);
 	return 0;
 }
 
