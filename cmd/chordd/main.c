@@ -2,6 +2,7 @@
  * chordd: a node of a distributed hash table.  This file starts and stops the node; node.h
  * describes its parts.
  */
+#include <errno.h>
 #include <inttypes.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -106,8 +107,13 @@ static void start_graceful_leave(void *ctx)
 #define STATUS_LOST 8
 
 static const struct error_status statuses[] = {
-    {DIR_LOCK_BUSY, TOOL_TEMPFAIL}, {DIR_LOST, STATUS_LOST},  {DIR_NEWER, TOOL_CONFIG},
-    {DIR_MIXED, TOOL_CONFIG},       {DIR_STALE, TOOL_CONFIG}, {0},
+    {DIR_LOCK_BUSY, TOOL_TEMPFAIL},
+    {DIR_LOST, STATUS_LOST},
+    {DIR_NEWER, TOOL_CONFIG},
+    {DIR_MIXED, TOOL_CONFIG},
+    {DIR_STALE, TOOL_CONFIG},
+    {EXDEV, TOOL_CONFIG},
+    {0},
 };
 
 static void on_ring_node_failed(void *ctx, const struct err *e)

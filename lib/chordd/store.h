@@ -81,7 +81,8 @@ struct chord_store;
 
 /*
  * Opens the store and recovers it after a crash.  Returns NULL with an errno code in `e` on
- * failure.  The code is ENOTSUP if a segment has a newer format.
+ * failure.  The code is ENOTSUP if a segment has a newer format, and EXDEV if the segments belong
+ * to different stores.
  */
 struct chord_store *chord_store_open(const struct chord_store_config *cfg, struct err *e);
 /* Closes the store.  Records that were not synced may be lost.  `s` may be NULL. */

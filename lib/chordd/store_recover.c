@@ -88,6 +88,18 @@ static int read_record_segment_header(const struct chord_store *s, const struct 
 	return 0;
 }
 
+static int mixed_segments_error(uint64_t number, uint64_t other_number, struct err *e)
+{
+	char name[SEGMENT_NAME_LEN + 1], other_name[SEGMENT_NAME_LEN + 1];
+
+	chord_segment_name(name, number);
+	chord_segment_name(other_name, other_number);
+	return err_set(e, EXDEV,
+	               "the segments '%s' and '%s' belong to different stores; move the files that "
+	               "were copied from elsewhere out of 'records'",
+	               name, other_name);
+}
+
 /*
  * Reads the store's salt from any valid segment header; all segments have the same salt.  Without
  * it, records cannot be distinguished from garbage.  No header is valid if a crash interrupted the
@@ -95,6 +107,8 @@ static int read_record_segment_header(const struct chord_store *s, const struct 
  */
 static int find_salt(struct chord_store *s, bool *ret_found, struct err *e)
 {
+	uint64_t source = 0;
+
 	*ret_found = false;
 	for (size_t i = 0; i < s->segments; i++) {
 		enum head head;
@@ -106,10 +120,14 @@ static int find_salt(struct chord_store *s, bool *ret_found, struct err *e)
 			return err_set(e, ENOTSUP,
 			               "the records were written in a newer format that this "
 			               "version cannot read");
-		if (head == HEAD_OK) {
-			s->cfg.salt = salt;
-			*ret_found = true;
-		}
+		if (head != HEAD_OK)
+			continue;
+		/* With the wrong salt, compaction would remove all records as garbage. */
+		if (*ret_found && salt != s->cfg.salt)
+			return mixed_segments_error(source, s->segment[i].number, e);
+		source = s->segment[i].number;
+		s->cfg.salt = salt;
+		*ret_found = true;
 	}
 	return 0;
 }

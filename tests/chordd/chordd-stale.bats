@@ -191,3 +191,20 @@ has_returned() {
 	wait_for 60 passes -q
 	[ ! -s warnings ]
 }
+
+@test "a node refuses a segment of another node, and has its records after that file's removal" {
+	local stray=d1/records/0000000000000002.records
+	start_ring 1 --replicas 1
+	chordctl put a precious
+	start_node 2 --replicas 1 --join "127.0.0.3:$(free_port)"
+	crash_nodes 1
+	cp d2/records/0000000000000001.records "$stray"
+	sha256sum d1/records/* >before
+	run -78 timeout 30 chordd --data d1 --replicas 1 --listen "${address[1]}"
+	[[ $output == *"'0000000000000001.records' and '${stray##*/}'"*"move"* ]]
+	sha256sum d1/records/* | cmp - before
+	rm "$stray"
+	start_node 1 --replicas 1 --bootstrap-expect 1
+	chordctl check -q -w 60s
+	[ "$(chordctl get a)" = precious ]
+}
