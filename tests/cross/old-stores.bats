@@ -4,6 +4,7 @@ bats_require_minimum_version 1.5.0
 
 load ../lib/common
 load ../lib/released_stores
+load ../lib/sample_stores
 
 setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 teardown() {
@@ -47,6 +48,14 @@ opens_sagarun() {
 
 # bats test_tags=quick
 @test "sagas written by a release still work" { each_release opens_sagarun; }
+
+opens_job_queue() {
+	cd job-queue || return
+	SAGARUN_STORE=$PWD/store check_sample_jobs
+}
+
+# bats test_tags=quick
+@test "jobs written by a release still work" { each_release opens_job_queue job-queue; }
 
 opens_dlock() {
 	export DLOCK_STORE=$PWD/dlock

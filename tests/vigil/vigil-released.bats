@@ -115,3 +115,14 @@ server_goes_on() {
 	needs_faketime
 	each_release server_goes_on vigil-server
 }
+
+accepts_registered_uuid() {
+	trap server_teardown EXIT
+	serve -s vigil-server
+	curl -fsS "$at/ping/$(<feed.uuid)" -d '8 items'
+	[ "$(json .last.output '/v1/job?host=ping&user=ping&job=feed')" = '8 items' ]
+}
+
+@test "an upgraded server accepts pings for the UUIDs that were registered" {
+	each_release accepts_registered_uuid feed.uuid
+}

@@ -2,6 +2,7 @@
 bats_require_minimum_version 1.5.0
 
 load ../../lib/postgres
+load ../../lib/released_stores
 load ../../lib/sample_stores
 
 setup() {
@@ -18,4 +19,31 @@ teardown() { postgres_stop; }
 	check_sample_database
 	# The sample and its check have each used one of the day's two turns.
 	run -75 ratelimit -N mail --burst 2 -w 0 1/24h -- true
+}
+
+empty_database() {
+	admin_sql -d postgres -c 'drop database shop (force)' -c 'create database shop owner shoal'
+}
+
+# pg_dump writes a random key into its \restrict lines.
+print_definitions() {
+	"$POSTGRES_BIN/pg_dump" --schema-only -n 'shoal_*' "$POSTGRES_URL" |
+	    grep -vE '^( *--|\\(un)?restrict )'
+}
+
+restores_released_dump() {
+	cd postgres || return
+	empty_database
+	check_sample_database
+	print_definitions | diff -u - "$BATS_TEST_TMPDIR/definitions"
+}
+
+# The SQL files in lib run only when a store is created.  A difference therefore means that a change
+# to these files needs a migration to reach existing databases.
+@test "schemas written by a release still work, and have the same definitions as new schemas" {
+	write_sample_database
+	empty_database
+	check_sample_database
+	print_definitions >definitions
+	each_release restores_released_dump postgres
 }
