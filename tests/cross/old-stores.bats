@@ -183,6 +183,13 @@ restores_backup() {
 	[ "$(vigil ls --json | jq -r 'select(.job == "certs").status')" = 3 ]
 	[ "$(raftctl get k/60)" = value-60 ]
 	[ "$(chordctl get name-20)" = value-20 ]
+	# Backups of version 0.1.0 have no list of contents, and no counters.
+	if [ -e "${backup[0]}/CONTENTS" ]; then
+		TALLY_STORE=../state tally show | grep -x 'orders_total{shop="a"} 3'
+		[ "$(dcache incr visits)" = 42 ]
+		exits_with 75 breaker -N stopped -- true
+		[ "$(ratelimit status mail --json | jq .burst)" = 2 ]
+	fi
 	stop "$raftd"
 	stop "$daemon"
 	trap - EXIT

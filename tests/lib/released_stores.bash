@@ -15,6 +15,8 @@ each_release() {
 		(
 			trap 'echo "failed in line $LINENO: $BASH_COMMAND"' ERR
 			cd "$release" || exit
+			# A restore writes to the default stores, which all suites would share.
+			export STATE_DIRECTORY=$PWD/state
 			"$1"
 		)
 		ran=$((ran + 1))
