@@ -32,8 +32,9 @@ reported() { check | sed -n 's/ on HOST \(failed\|is [a-z]*\).*/ \1/p' | sort | 
 knows_all_jobs() {
 	use_host_store
 	vigil check --no-host >/dev/null
-	[ "$(vigil ls --json | jq -r .job | sort | xargs)" = \
-	    'archive backup certs copy import ledger noisy report sync upload' ]
+	# For an ordinary user, "import" appears twice: as root's job, and with the moved run.
+	[ "$(vigil ls --json | jq -r 'select(.job != "import" or .user == "root").job' |
+	    sort | xargs)" = 'archive backup certs copy import ledger noisy report sync upload' ]
 	job_is certs '"\(.host) \(.user) \(.every) \(.status) \(.state)"' 'db1 root 24h 3 FAILED'
 	evlog -s vigil/events verify --deep
 }
