@@ -147,7 +147,7 @@ answers() {
 		holder=$!
 		wait_for 60 test -s port
 		curl -sSf "http://127.0.0.1:$(<port)/healthz"
-		grep -q "address=127.0.0.1:$(<port)" log
+		wait_for 60 grep -q "address=127.0.0.1:$(<port)" log
 		stop "$holder"
 		rm port
 	done

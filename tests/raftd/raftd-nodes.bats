@@ -61,8 +61,8 @@ has_members() { [ "$(members_of "$1" "$3")" = "$2" ]; }
 	reread_tokens b
 	wait_for 60 has_members a 2 secret
 	wait_for 60 has_members b 2 other
-	grep -q "a member has joined.* name=b address=${address[b]}" log.a
-	grep -q "a member has joined.* name=a address=${address[a]}" log.b
+	wait_for 60 grep -q "a member has joined.* name=b address=${address[b]}" log.a
+	wait_for 60 grep -q "a member has joined.* name=a address=${address[a]}" log.b
 }
 
 gets_nothing() { # CURL-ARGUMENT...
