@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "chordctl.h"
 #include "chordd/holders.h"
 #include "chordd/request.h"

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/base64.h"
-#include "base/json_each.h"
-#include "base/json_lines.h"
+#include "base/json/json_each.h"
+#include "base/json/json_lines.h"
 #include "base/text.h"
 #include "base/text_file.h"
 #include "chordctl.h"

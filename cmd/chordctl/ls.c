@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "chordctl.h"
 #include "os/wait.h"
 

@@ -1,8 +1,8 @@
 /* ring: the verbs that concern the ring as a whole: ring, trace and leave. */
 #include <string.h>
 
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "chordctl.h"
 #include "os/wait.h"
 #include "tool/control_chars.h"

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "base/text.h"
 #include "chordctl.h"
 

@@ -1,6 +1,6 @@
 #include "api.h"
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "chordd/address.h"
 
 /* ---- Helpers for requests and replies. */

@@ -1,7 +1,7 @@
 /* api_export: serves the complete records of this node's arc, for a backup of the ring. */
 #include "api.h"
 #include "base/base64.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 
 /* A reply ends once it has reached this size.  The last record may exceed the limit. */

@@ -3,7 +3,7 @@
 
 #include "api.h"
 #include "base/container_of.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 
 #define NAMES_MAX 1000 /* Maximum number of names that one reply covers. */
 

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "dcache.h"
 #include "dcache/pipe_line.h"
 #include "os/clock.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/deadline.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "cached.h"
 #include "os/clock.h"
 #include "tool/out.h"

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "base/count.h"
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "dlock.h"
 #include "os/clock.h"

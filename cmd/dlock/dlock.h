@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 #include "base/id.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "dlock/admin.h"
 #include "dlock/lease.h"
 #include "dlock/lock.h"

@@ -1,5 +1,5 @@
 /* watch: the verb `dlock watch`, which prints a line whenever a lock is acquired or released. */
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "dlock.h"
 #include "os/wait.h"
 

@@ -39,7 +39,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/span.h"
 
 #define CHECKPOINT_TABLE "evlog_projection"

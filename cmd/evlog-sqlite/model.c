@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "helper.h"
 #include "tool/tool.h"
 

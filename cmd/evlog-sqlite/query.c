@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "evlog/projection/sql.h"
 #include "helper.h"
 #include "tool/tool.h"

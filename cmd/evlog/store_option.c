@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/url.h"
+#include "base/url/url.h"
 #include "evlog/write/append.h"
 #include "os/clock.h"
 #include "os/rand.h"

@@ -11,7 +11,7 @@
 
 #include "base/container_of.h"
 #include "base/deadline.h"
-#include "base/percent.h"
+#include "base/url/percent.h"
 #include "guard/retry.h"
 #include "os/clock.h"
 #include "streams.h"

@@ -10,7 +10,7 @@
 
 #include "base/count.h"
 #include "base/deadline.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "breaker.h"
 #include "os/clock.h"

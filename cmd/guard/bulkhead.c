@@ -6,7 +6,7 @@
 
 #include "base/container_of.h"
 #include "base/deadline.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "bulkhead.h"
 #include "dlock/admin.h"

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/deadline.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "bulkhead.h"
 #include "os/clock.h"
 #include "os/file.h"

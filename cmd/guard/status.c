@@ -8,9 +8,9 @@
 
 #include "base/count.h"
 #include "base/deadline.h"
-#include "base/json.h"
-#include "base/json_out.h"
-#include "base/percent.h"
+#include "base/json/json.h"
+#include "base/json/json_out.h"
+#include "base/url/percent.h"
 #include "breaker.h"
 #include "bulkhead.h"
 #include "dlock/admin.h"

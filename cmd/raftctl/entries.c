@@ -2,7 +2,7 @@
  * entries: streams all entries under a prefix to a callback, so that the reply is never held in
  * memory as a whole.
  */
-#include "base/json_split.h"
+#include "base/json/json_split.h"
 #include "raftctl.h"
 #include "raftd/consul/dump.h"
 

@@ -1,6 +1,6 @@
 /* entry: parses an entry in Consul's JSON format, and prints it in raftctl's JSON format. */
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "raftctl.h"
 #include "raftd/consul/dump.h"
 

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/printable.h"
 #include "net/channel.h"
 #include "newkey.h"

@@ -13,10 +13,10 @@
 
 #include "base/buf.h"
 #include "base/crypt.h"
-#include "base/json.h"
-#include "base/json_each.h"
+#include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "base/span.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "dlock/store_retry.h"
 #include "net/http.h"
 #include "net/httpc.h"

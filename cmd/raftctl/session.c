@@ -1,7 +1,7 @@
 /* session: implements `raftctl session`, which creates, renews, destroys and lists sessions. */
 #include <string.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "raftctl.h"
 

@@ -3,7 +3,7 @@
  */
 
 #include "base/count.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "cluster.h"

@@ -4,7 +4,7 @@
  */
 
 #include "raftd/consul/txn.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text_file.h"
 #include "raftctl.h"
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "os/proc/coproc.h"
 #include "os/wait.h"
 #include "raftd/consul/dump.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "sagarun.h"
 #include "tool/eval.h"
 #include "tool/helper.h"

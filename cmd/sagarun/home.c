@@ -8,7 +8,7 @@
 
 #include "base/count.h"
 #include "base/id.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "dlock/lease.h"
 #include "net/pg/pg.h"
 #include "os/clock.h"

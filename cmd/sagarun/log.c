@@ -1,5 +1,5 @@
 /* log: the verb `log`, which prints one line for each record of a saga. */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "os/clock.h"

@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/json.h"
-#include "base/json_out.h"
+#include "base/json/json.h"
+#include "base/json/json_out.h"
 #include "sagarun.h"
 
 enum { OPT_WHY = OPT_LONG, OPT_TRUST };

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/id.h"
-#include "base/json.h"
-#include "base/json_out.h"
+#include "base/json/json.h"
+#include "base/json/json_out.h"
 #include "base/text_file.h"
 #include "job/job.h"
 #include "os/clock.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "os/wait.h"
 #include "sagarun.h"
 #include "sagarun/placeholder.h"

@@ -1,5 +1,5 @@
 /* step_settings: the options for timeouts and retries, and the keys of a step that they become. */
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "os/clock.h"
 #include "sagarun.h"
 

@@ -1,7 +1,7 @@
 /* assess: derives the state and the problems of each part from the output of its tools. */
 #include <string.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "job_groups.h"

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "backup/store.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/printable.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "os/disk_space.h"
 #include "os/wait.h"
 #include "shoal.h"

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "backup/store.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "os/file.h"
 #include "shoal.h"
 #include "tool/control_chars.h"

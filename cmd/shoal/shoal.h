@@ -7,7 +7,7 @@
 
 #include "backup/account.h"
 #include "base/buf.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "os/proc/proc.h"
 #include "problems.h"
 #include "tool/opt.h"

@@ -8,7 +8,7 @@
 #include "backup/store.h"
 #include "base/hash.h"
 #include "base/printable.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "tool/out.h"
 
 #define POSTGRESQL_PORT 5432

@@ -3,7 +3,7 @@
 #include <math.h>
 #include <string.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/prometheus.h"
 #include "metrics/textfile.h"
 #include "os/clock.h"

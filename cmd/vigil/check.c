@@ -16,8 +16,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/percent.h"
 #include "base/text_file.h"
+#include "base/url/percent.h"
 #include "collect.h"
 #include "cron_expect.h"
 #include "os/clock.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/env_file.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "host_files.h"
 #include "os/file.h"
 

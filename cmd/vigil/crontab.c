@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/utf8_cut.h"
 #include "cron_file.h"
 #include "cron_sources.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/percent.h"
+#include "base/url/percent.h"
 #include "os/clock.h"
 #include "os/disk_space.h"
 #include "os/file.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/text_file.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "host_files.h"
 #include "os/file.h"
 #include "os/keyfile.h"

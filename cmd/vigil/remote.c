@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json.h"
-#include "base/json_each.h"
+#include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "server.h"

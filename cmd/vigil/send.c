@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/text_file.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "evlog/cursor/cursor.h"
 #include "evlog/read/read.h"
 #include "net/httpc.h"

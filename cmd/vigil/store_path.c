@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/url.h"
+#include "base/url/url.h"
 #include "host_files.h"
 #include "os/clock.h"
 #include "os/file.h"

@@ -84,7 +84,7 @@ int64_t find_next_due_ns(const struct schedule *s, const struct run_record *r);
 /* ---- host.c: the heartbeat of this host */
 
 struct host_limits {
-	uint32_t disk, memory; /* Alert thresholds for usage, in millionths (base/percent.h). */
+	uint32_t disk, memory; /* Alert thresholds for usage, in millionths (base/url/percent.h). */
 	uint32_t load;         /* Alert threshold for the load per processor, in hundredths. */
 	int64_t clock_ns;      /* Alert threshold for a jump of the clock. */
 	bool skip_host_checks; /* True if the host itself is not to be checked (--no-host). */

@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "fleet_problems.h"
 #include "job_detail.h"

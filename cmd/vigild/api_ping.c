@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "job_log.h"
 #include "os/clock.h"
 #include "ping_job.h"

@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "vigil/member.h"

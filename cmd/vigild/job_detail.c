@@ -1,6 +1,6 @@
 #include "job_detail.h"
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "job_log.h"
 #include "vigil/member.h"
 #include "vigil/output_text.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 #define SCAN_MAX 500 /* Maximum number of records of a job that are searched. */
 

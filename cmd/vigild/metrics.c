@@ -8,7 +8,7 @@
 #include <fcntl.h>
 
 #include "base/count.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "daemon/prometheus.h"
 #include "metrics/series_file.h"
 #include "os/clock.h"

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json.h"
-#include "base/url.h"
+#include "base/json/json.h"
+#include "base/url/url.h"
 #include "deliver.h"
 #include "os/clock.h"
 #include "vigil/report.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/count.h"
-#include "base/json.h"
+#include "base/json/json.h"
 
 #define BOM         "\xef\xbb\xbf"
 #define BOM_LEN     3

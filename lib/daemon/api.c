@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/printable.h"
 
 #define TEXT_PLAIN "text/plain; charset=utf-8"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "daemon/api.h"
 #include "net/channel.h"
 #include "os/keyfile.h"

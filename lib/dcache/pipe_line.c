@@ -5,8 +5,8 @@
 
 #include "base/base64.h"
 #include "base/count.h"
-#include "base/json.h"
-#include "base/json_out.h"
+#include "base/json/json.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 
 /* The verbs, indexed by enum cache_verb. */

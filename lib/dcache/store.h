@@ -37,7 +37,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/span.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "dcache/result.h"
 #include "dcache/value.h"
 

@@ -33,7 +33,7 @@
 #include "base/crypt.h"
 #include "base/err.h"
 #include "base/span.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "dlock/error.h"
 #include "os/file.h"
 

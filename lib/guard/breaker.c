@@ -7,7 +7,7 @@
 #include "base/backoff.h"
 #include "base/deadline.h"
 #include "base/hash.h"
-#include "base/percent.h"
+#include "base/url/percent.h"
 
 #define MAGIC     0x31726b62u /* "bkr1" on a little-endian machine */
 /* The bits of MAGIC that are the same in all versions of the format. */

@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/percent.h"
+#include "base/url/percent.h"
 
 /* Maximum number of retries that can be saved up.  A new budget starts with this many. */
 #define BUDGET_TRIES_MAX 10

@@ -1,8 +1,8 @@
 #include "guard/rate_json.h"
 
 #include "base/id.h"
-#include "base/json.h"
-#include "base/json_out.h"
+#include "base/json/json.h"
+#include "base/json/json_out.h"
 
 void rate_to_json(struct buf *to, const struct rate *r)
 {

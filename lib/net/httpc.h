@@ -44,7 +44,7 @@
 #include "base/crypt.h"
 #include "base/err.h"
 #include "base/span.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "net/http.h"
 
 #define HTTPC_CONNECT_MS    5000

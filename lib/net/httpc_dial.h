@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 
 #include "base/err.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "net/httpc.h"
 
 /* Formats a host of the URL as "name:port", "[::1]:port" or the path of a Unix socket. */

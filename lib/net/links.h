@@ -28,7 +28,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "net/httpc_dial.h"
 #include "net/tls_client.h"
 

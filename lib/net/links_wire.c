@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/host_port.h"
+#include "base/url/host_port.h"
 #include "os/file.h"
 
 #define READ_MIN  (4u << 10) /* Initial size of a read, in bytes. */

@@ -8,7 +8,7 @@
 
 #include "base/base64.h"
 #include "base/buf.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "net/httpc.h"
 #include "net/remote.h"
 #include "os/secret.h"

@@ -28,7 +28,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/span.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "net/links.h"
 #include "net/redis_slots.h"
 #include "net/redis_url.h"

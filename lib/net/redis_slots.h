@@ -12,7 +12,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/span.h"
-#include "base/url.h"
+#include "base/url/url.h"
 
 #define REDIS_SLOTS     16384
 #define REDIS_NODES_MAX 1024 /* Maximum number of primaries in a Cluster. */

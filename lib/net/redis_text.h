@@ -12,7 +12,7 @@
 
 #include "base/err.h"
 #include "base/span.h"
-#include "base/url.h"
+#include "base/url/url.h"
 
 #define REDIS_LOGIN_ARGS 3
 

@@ -10,7 +10,7 @@
 
 #include "base/err.h"
 #include "base/span.h"
-#include "base/url.h"
+#include "base/url/url.h"
 
 #define REDIS_PORT          6379
 #define REDIS_SENTINEL_PORT 26379

@@ -10,7 +10,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "base/host_port.h"
+#include "base/url/host_port.h"
 #include "os/wait.h"
 
 /*

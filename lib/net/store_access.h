@@ -7,7 +7,7 @@
 #include "base/crypt.h"
 #include "base/err.h"
 #include "base/span.h"
-#include "base/url.h"
+#include "base/url/url.h"
 
 /* All pointers in this struct are borrowed. */
 struct store_access {

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/host_port.h"
-#include "base/url.h"
+#include "base/url/host_port.h"
+#include "base/url/url.h"
 #include "net/tls_impl.h"
 
 /* ---- Trusted certificates. */

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "os/clock.h"

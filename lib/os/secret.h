@@ -13,7 +13,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/url.h"
+#include "base/url/url.h"
 
 /*
  * Appends the contents of a secret file to b.  Fails with EPERM if other users may read the file,

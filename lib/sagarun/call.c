@@ -4,9 +4,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/json.h"
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "net/http.h"
 #include "sagarun/call_args.h"
 #include "sagarun/placeholder.h"

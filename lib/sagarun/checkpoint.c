@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 
 void job_checkpoint_encode(struct buf *to, const struct job_checkpoint *c)
 {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "sagarun/def_impl.h"
 #include "sagarun/step.h"
 

@@ -1,7 +1,7 @@
 /* def_graph: builds and checks the dependency graph of the steps. */
 #include <errno.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "sagarun/def_impl.h"
 
 struct graph {

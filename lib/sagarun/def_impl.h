@@ -8,7 +8,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "sagarun/def.h"
 
 /* A placeholder for the output of a step.  It is checked when the order of the steps is known. */

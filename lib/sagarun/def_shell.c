@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/count.h"
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "sagarun/def_impl.h"
 #include "sagarun/shell_text.h"
 

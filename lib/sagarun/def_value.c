@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "base/text.h"
 #include "sagarun/def_impl.h"
 

@@ -12,7 +12,7 @@
 #define SHOAL_SAGARUN_JOB_H
 
 #include "base/buf.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "sagarun/def.h"
 
 #define JOB_PRIORITY_MAX 1000   /* Priorities range from the negative of this number to it. */

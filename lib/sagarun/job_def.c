@@ -5,8 +5,8 @@
 
 #include "base/count.h"
 #include "base/hash.h"
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "base/le.h"
 #include "base/text.h"
 #include "sagarun/placeholder.h"

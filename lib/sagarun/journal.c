@@ -7,7 +7,7 @@
 
 #include "base/array_grow.h"
 #include "base/count.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "evlog/read/read.h"
 #include "sagarun/journal_impl.h"
 #include "sagarun/step.h"

@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "evlog/read/read.h"
 #include "os/clock.h"
 #include "sagarun/journal_impl.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "os/untrusted.h"
 #include "sagarun/placeholder.h"

@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 
 /* Compares the names of two words of the form NAME=VALUE, like strcmp(). */
 static int compare_param_names(const char *a, const char *b)

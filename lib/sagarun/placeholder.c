@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/json.h"
-#include "base/json_each.h"
+#include "base/json/json.h"
+#include "base/json/json_each.h"
 
 static bool consume_span_prefix(struct span *s, const char *word)
 {

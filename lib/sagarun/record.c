@@ -5,8 +5,8 @@
 
 #include "base/count.h"
 #include "base/hash.h"
-#include "base/json.h"
-#include "base/json_out.h"
+#include "base/json/json.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 
 const char *const saga_phase_words[] = {"run", "check", "undo", NULL};

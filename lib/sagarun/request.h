@@ -2,7 +2,7 @@
 #ifndef SHOAL_SAGARUN_REQUEST_H
 #define SHOAL_SAGARUN_REQUEST_H
 
-#include "base/url.h"
+#include "base/url/url.h"
 #include "net/http.h"
 #include "sagarun/call.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/array_grow.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "os/clock.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"

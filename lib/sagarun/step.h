@@ -10,7 +10,7 @@
 #ifndef SHOAL_SAGARUN_STEP_H
 #define SHOAL_SAGARUN_STEP_H
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "sagarun/call_args.h"
 #include "sagarun/saga.h"
 

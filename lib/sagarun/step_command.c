@@ -1,7 +1,7 @@
 /* step_command: the kind of step that runs a command or shell code. */
 #include <errno.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "sagarun/def_impl.h"
 #include "sagarun/step.h"
 #include "sagarun/watch.h"

@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "sagarun/def_impl.h"
 #include "sagarun/request.h"
 #include "sagarun/step.h"

@@ -1,5 +1,5 @@
 /* step_saga: the kind of step that runs another saga, called the inner saga. */
-#include "base/url.h"
+#include "base/url/url.h"
 #include "sagarun/def_impl.h"
 #include "sagarun/step.h"
 #include "sagarun/watch.h"

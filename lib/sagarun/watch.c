@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json.h"
-#include "base/json_out.h"
+#include "base/json/json.h"
+#include "base/json/json_out.h"
 #include "base/utf8_cut.h"
 #include "evlog/write/append.h"
 #include "net/pg/pg.h"

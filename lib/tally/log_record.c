@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 enum { FIELD_TS, FIELD_LEVEL, FIELD_MSG, HEAD_FIELDS };
 

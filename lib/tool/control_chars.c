@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/buf.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "os/file.h"
 #include "tool/complete/complete_shell.h"
 #include "tool/tool.h"

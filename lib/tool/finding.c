@@ -1,6 +1,6 @@
 #include "tool/finding.h"
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "tool/out.h"
 
 void finding_print_json(const struct tool_finding *f)

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "tool/out.h"
 #include "tool/tool.h"

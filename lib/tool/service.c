@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/host_port.h"
 #include "base/text.h"
+#include "base/url/host_port.h"
 #include "daemon/request_spans.h"
 #include "tool/control_chars.h"
 #include "tool/log_env.h"

@@ -5,7 +5,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "os/wait.h"
 
 void status_option(struct status *st, const struct opts *o)

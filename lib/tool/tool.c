@@ -12,7 +12,7 @@
 
 #include "base/array_grow.h"
 #include "base/printable.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "os/file.h"
 #include "os/wait.h"
 #include "tool/control_chars.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "base/le_buf.h"
 #include "base/protobuf.h"
 #include "base/text.h"

@@ -2,7 +2,7 @@
 
 #include <strings.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "base/protobuf.h"
 
 /* Field numbers, which are the same for traces and metrics. */

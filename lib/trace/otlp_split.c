@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "trace/otlp.h"
 
 static struct json_value find_first_element(const struct json_value *object, const char *key)

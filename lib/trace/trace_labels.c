@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "base/utf8_cut.h"
 #include "trace/otlp.h"

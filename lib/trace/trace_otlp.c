@@ -6,8 +6,8 @@
 
 #include "base/array_grow.h"
 #include "base/hash.h"
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "trace/otlp.h"
 

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "vigil/member.h"

@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "base/json.h"
+#include "base/json/json.h"
 
 enum field_type {
 	FIELD_I64,   /* An int64_t from -max to max. */

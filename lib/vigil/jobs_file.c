@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "vigil/fields.h"
 #include "vigil/jobs_impl.h"
 #include "vigil/member.h"

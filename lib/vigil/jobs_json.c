@@ -1,5 +1,5 @@
 /* jobs_json: formats a job as vigil ls --json and the server's API show it. */
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "vigil/jobs_impl.h"
 #include "vigil/member.h"
 

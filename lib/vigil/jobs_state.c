@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "vigil/fields.h"
 #include "vigil/jobs_impl.h"
 #include "vigil/member.h"

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 
 #include "base/buf.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/span.h"
 
 #define MEASUREMENT_TEXT_MAX 64 /* The longest number, in bytes. */

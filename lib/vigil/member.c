@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/text.h"
 

@@ -13,7 +13,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/span.h"
 
 void member_put_text(struct buf *b, const char *key, struct span text);

@@ -2,8 +2,8 @@
 
 #include <errno.h>
 
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 
 /* Appends a text as a member, and frees the text. */
 static void put_buf_member(struct buf *b, const char *key, struct buf *text)

@@ -13,7 +13,7 @@
 #ifndef SHOAL_VIGIL_NOTIFICATION_H
 #define SHOAL_VIGIL_NOTIFICATION_H
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "vigil/alert.h"
 
 /* Appends a notification for at least one alert.  `url` is the address of the web page, or "". */

@@ -3,7 +3,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "base/utf8_cut.h"

@@ -25,7 +25,7 @@
 #include <stddef.h>
 
 #include "base/buf.h"
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "base/span.h"
 
 #define PROBLEMS_MAX      100 /* Maximum number of problems in one list. */

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/id.h"
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "base/utf8_cut.h"
 #include "vigil/member.h"
 

@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/json.h"
-#include "base/json_each.h"
+#include "base/json/json.h"
+#include "base/json/json_each.h"
 
 #define TIME_MAX ((uint64_t)INT64_MAX)
 

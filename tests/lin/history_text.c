@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "history.h"
 
 #define EXACT_MAX (UINT64_C(1) << 53) /* below it every reader of JSON has the number as it is */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "admin.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "evlog.h"
 #include "evlog/admin/admin.h"
 #include "os/file.h"

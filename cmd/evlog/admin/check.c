@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "admin.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "evlog.h"
 #include "evlog/admin/admin.h"

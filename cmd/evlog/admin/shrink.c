@@ -6,7 +6,7 @@
 #include "admin.h"
 #include "admin/saga_journals.h"
 #include "append/append.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "evlog.h"
 #include "evlog/cursor/cursor.h"
 #include "evlog/projection/modelref.h"

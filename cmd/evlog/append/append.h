@@ -8,8 +8,8 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/json_each.h"
-#include "base/json_lines.h"
+#include "base/json/json_each.h"
+#include "base/json/json_lines.h"
 #include "base/span.h"
 #include "evlog/event/event.h"
 #include "evlog/event/model.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "append/move.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "evlog.h"
 #include "evlog/cursor/cursor.h"

@@ -10,7 +10,7 @@
 #include "append.h"
 #include "append/interrupt.h"
 #include "base/id.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "evlog/store/remote.h"
 #include "os/clock.h"
 #include "read/read.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 /*
  * Appends a string attribute of an event as the value of a variable.  Returns false if the

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "base/utf8_cut.h"
 #include "evlog/write/append.h"

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text_file.h"
 #include "os/wait.h"
 #include "tool/tool.h"

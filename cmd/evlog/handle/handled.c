@@ -1,6 +1,6 @@
 #include "handled.h"
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "evlog/read/read.h"
 #include "tool/exit_status.h"
 #include "tool/out.h"

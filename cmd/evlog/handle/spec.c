@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "append/append.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text_file.h"
 #include "evlog.h"
 #include "handle.h"

@@ -9,7 +9,7 @@
 #ifndef SHOAL_EVLOG_CMD_SPEC_H
 #define SHOAL_EVLOG_CMD_SPEC_H
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "decide.h"
 #include "fold.h"
 

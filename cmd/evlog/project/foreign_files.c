@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "evlog/projection/row.h"
 #include "evlog/projection/rowdir.h"
 #include "os/untrusted.h"

@@ -6,7 +6,7 @@
 #ifndef SHOAL_EVLOG_CMD_HELPER_H
 #define SHOAL_EVLOG_CMD_HELPER_H
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "evlog/projection/checkpoint.h"
 #include "os/proc/coproc.h"
 #include "tool/helper.h"

@@ -10,7 +10,7 @@
 
 #include "base/count.h"
 #include "base/id.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "consume/retry_delay.h"
 #include "evlog.h"
 #include "evlog/projection/modelref.h"

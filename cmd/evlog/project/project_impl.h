@@ -11,7 +11,7 @@
 #ifndef SHOAL_EVLOG_CMD_PROJECT_IMPL_H
 #define SHOAL_EVLOG_CMD_PROJECT_IMPL_H
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "consume/feed.h"
 #include "evlog/projection/checkpoint.h"
 #include "os/clock.h"

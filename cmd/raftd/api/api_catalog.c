@@ -10,7 +10,7 @@
 
 #include "api_route.h"
 #include "base/count.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "cluster/members.h"
 #include "raftd/consul/filter.h"
 

@@ -6,7 +6,7 @@
 #include "api_route.h"
 #include "base/hash.h"
 #include "base/id.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "raftd/consul/entry.h"
 #include "raftd/kv/command.h"
 #include "raftd/kv/offset.h"

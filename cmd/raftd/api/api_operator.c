@@ -3,7 +3,7 @@
  */
 #include "api_member.h"
 #include "api_route.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "cluster/members.h"
 #include "net/consul_query.h"
 

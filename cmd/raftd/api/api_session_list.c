@@ -1,7 +1,7 @@
 #include "api_session_list.h"
 
 #include "api_stream.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "raftd/consul/session.h"
 #include "raftd/kv/offset.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "api_route.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "cluster/members.h"
 #include "os/clock.h"
 

@@ -1,7 +1,7 @@
 #include "elections.h"
 
 #include "api/api_route.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "members.h"
 
 void elections_record(struct elections *all, const struct election *e)

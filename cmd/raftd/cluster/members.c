@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "base/id.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/le.h"
 
 /*

@@ -1,6 +1,6 @@
 #include "metrics.h"
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "cluster/members.h"
 #include "daemon/prometheus.h"

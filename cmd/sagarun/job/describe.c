@@ -1,6 +1,6 @@
 /* describe: shows what a job was submitted with. */
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "base/utf8_cut.h"

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "job/job.h"
 #include "os/clock.h"
 #include "os/wait.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "job/worker.h"
 #include "os/clock.h"
 #include "tool/out.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "job/worker.h"
 #include "os/wait.h"
 #include "sagarun/params.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/count.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "evlog/admin/backup_impl.h"
 #include "os/untrusted.h"
 #include "shoal.h"

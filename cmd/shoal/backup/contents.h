@@ -10,7 +10,7 @@
 #include "backup/store.h"
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/span.h"
 
 #define CONTENTS_FILE "CONTENTS"

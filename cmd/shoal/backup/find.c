@@ -9,7 +9,7 @@
 #include "backup/candidate.h"
 #include "base/count.h"
 #include "base/env_file.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "dlock/fence.h"
 #include "shoal.h"
 #include "tool/config_file.h"

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/count.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/le.h"
 #include "base/text.h"
 #include "dcache/dir/dir_impl.h"

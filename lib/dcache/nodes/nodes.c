@@ -9,7 +9,7 @@
 
 #include "base/count.h"
 #include "base/hash.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/prng.h"
 #include "base/text.h"
 #include "dcache/nodes/nodes_impl.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "dlock/dir/file_floor.h"
 #include "dlock/dir/file_token.h"
 #include "os/clock.h"

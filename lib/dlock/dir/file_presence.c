@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "dlock/dir/file_impl.h"
 #include "os/tmpfiles.h"
 

@@ -11,7 +11,7 @@
 #ifndef SHOAL_DLOCK_ETCD_ETCD_LINK_H
 #define SHOAL_DLOCK_ETCD_ETCD_LINK_H
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "dlock/lock.h"
 #include "net/httpc.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "dlock/etcd/etcd_impl.h"
 
 #define NOTE     "dlock-note/"

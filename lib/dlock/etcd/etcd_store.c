@@ -27,7 +27,7 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "base/text.h"
 #include "dlock/etcd/etcd_impl.h"
 #include "os/clock.h"

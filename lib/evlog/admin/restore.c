@@ -13,7 +13,7 @@
 
 #include "base/id.h"
 #include "base/text.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "evlog/admin/admin.h"
 #include "evlog/admin/backup_cursor.h"
 #include "evlog/admin/backup_impl.h"

@@ -20,7 +20,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "evlog/event/model.h"
 
 #define EVENT_LINE_MAX (8u << 20) /* Longest input line in bytes. */

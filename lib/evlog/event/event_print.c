@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "evlog/event/attrs.h"
 #include "evlog/event/event.h"

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/json_each.h"
-#include "base/json_number.h"
+#include "base/json/json_each.h"
+#include "base/json/json_number.h"
 
 /*
  * Parses the next key of a path, .key or ."any key", and advances *rest.  *key is the text without

@@ -8,7 +8,7 @@
 #ifndef SHOAL_EVLOG_EVENT_ID_FROM_H
 #define SHOAL_EVLOG_EVENT_ID_FROM_H
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/span.h"
 #include "evlog/event/model.h"
 

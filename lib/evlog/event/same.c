@@ -2,8 +2,8 @@
 
 #include <errno.h>
 
-#include "base/json_equal.h"
-#include "base/json_string.h"
+#include "base/json/json_equal.h"
+#include "base/json/json_string.h"
 #include "evlog/event/attrs.h"
 
 static bool escaped_has_prefix(struct span text, const char *with)

@@ -8,7 +8,7 @@
  * explicit.  An event thus keeps its identity when its store is moved, copied or exported.
  *
  * A duplicate must also have the same type and data.  Data is compared as JSON values
- * (base/json_equal.h), because a retry may format the same value differently.
+ * (base/json/json_equal.h), because a retry may format the same value differently.
  */
 #ifndef SHOAL_EVLOG_EVENT_SAME_H
 #define SHOAL_EVLOG_EVENT_SAME_H

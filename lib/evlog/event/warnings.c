@@ -1,7 +1,7 @@
 #include "evlog/event/warnings.h"
 
 #include "base/count.h"
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 
 static bool is_well_known_attribute(const struct json_member *m)
 {

@@ -7,7 +7,7 @@
 #ifndef SHOAL_EVLOG_EVENT_WARNINGS_H
 #define SHOAL_EVLOG_EVENT_WARNINGS_H
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/span.h"
 
 /*

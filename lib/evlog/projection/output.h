@@ -21,8 +21,8 @@
 #include <stddef.h>
 
 #include "base/err.h"
-#include "base/json.h"
-#include "base/json_each.h"
+#include "base/json/json.h"
+#include "base/json/json_each.h"
 
 #define OUTPUT_KEYS_MAX    16u /* Most columns in a key. */
 /* Most columns in key, set and add together, and most arguments of an SQL statement. */

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "base/utf8_cut.h"
 

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "base/url.h"
+#include "base/url/url.h"
 #include "evlog/read/removed.h"
 #include "evlog/store/store_impl.h"
 #include "evlog/write/commit_impl.h"

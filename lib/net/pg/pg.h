@@ -32,7 +32,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/url.h"
+#include "base/url/url.h"
 
 #define PG_PARAMS_MAX 128
 

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_each.h"
-#include "base/json_number.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_number.h"
+#include "base/json/json_out.h"
 
 #define NUMBER_SHOWN 40 /* digits of a number that a message shows */
 

@@ -22,7 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "base/span.h"
 #include "net/remote.h"
 

@@ -1,7 +1,7 @@
 /* entry: parses a key and its metadata from a reply of raftd or Consul. */
 #include "base/base64.h"
 #include "base/count.h"
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "raftd/client/client.h"
 
 static int invalid_entry_field_error(const char *what, struct err *e)

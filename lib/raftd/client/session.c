@@ -1,7 +1,7 @@
 /* session: client calls for sessions, the leases under which clients lock keys. */
 #include <string.h>
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "raftd/client/client.h"
 
 #define SESSION   "/v1/session/"

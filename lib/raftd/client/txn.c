@@ -1,6 +1,6 @@
 /* txn: builds and sends a transaction, whose operations take effect together or not at all. */
 #include "base/base64.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "raftd/client/client.h"
 
 void raftd_txn_add(struct raftd_txn *t, const struct raftd_operation *o)

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/types.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "raftd/consul/archive_impl.h"
 
 /*

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 #include "base/text_file.h"
 

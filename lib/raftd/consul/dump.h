@@ -21,8 +21,8 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "base/json_lines.h"
-#include "base/json_split.h"
+#include "base/json/json_lines.h"
+#include "base/json/json_split.h"
 #include "base/span.h"
 
 /* Appends "name":"text", or "name_base64":"..."  if the bytes are not UTF-8. */

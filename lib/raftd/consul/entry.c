@@ -2,7 +2,7 @@
 
 #include "base/base64.h"
 #include "base/id.h"
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "base/text.h"
 
 /*

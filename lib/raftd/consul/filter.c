@@ -5,7 +5,7 @@
 
 #include "base/buf.h"
 #include "base/count.h"
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 
 #define SHOWN_MAX 80 /* Maximum number of bytes of an expression to quote in an error message. */
 

@@ -13,7 +13,7 @@
 #define SHOAL_RAFTD_CONSUL_FILTER_H
 
 #include "base/err.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/span.h"
 
 /* Maximum number of operators that can be waiting for an operand. */

@@ -1,6 +1,6 @@
 #include "raftd/consul/logline.h"
 
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 #include "net/consul_query.h"
 #include "raftd/consul/entry.h"
 #include "raftd/kv/command.h"

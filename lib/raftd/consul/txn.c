@@ -4,8 +4,8 @@
 #include <errno.h>
 
 #include "base/base64.h"
-#include "base/json_each.h"
-#include "base/json_out.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
 #include "raftd/consul/entry.h"
 #include "raftd/kv/result.h"
 

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 #include "base/buf.h"
-#include "base/url.h"
+#include "base/url/url.h"
 
 /*
  * Appends the value of the Authorization header, with the access token from $SHOAL_TOKEN_FILE.

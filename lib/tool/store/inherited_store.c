@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/url.h"
+#include "base/url/url.h"
 #include "tool/settings.h"
 #include "tool/tool.h"
 

@@ -7,7 +7,7 @@
 #include <strings.h>
 #include <sys/stat.h>
 
-#include "base/host_port.h"
+#include "base/url/host_port.h"
 #include "os/secret.h"
 #include "tool/complete/complete_names.h"
 #include "tool/control_chars.h"

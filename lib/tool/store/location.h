@@ -16,7 +16,7 @@
 
 #include "base/buf.h"
 #include "base/crypt.h"
-#include "base/url.h"
+#include "base/url/url.h"
 
 enum store_kinds {
 	STORE_DIR = 1,    /* a path or file:DIR */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/count.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "os/secret.h"
 #include "tool/tool.h"
 

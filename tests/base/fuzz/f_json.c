@@ -10,11 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json.h"
-#include "base/json_each.h"
-#include "base/json_equal.h"
-#include "base/json_number.h"
-#include "base/json_out.h"
+#include "base/json/json.h"
+#include "base/json/json_each.h"
+#include "base/json/json_equal.h"
+#include "base/json/json_number.h"
+#include "base/json/json_out.h"
 #include "fuzz.h"
 
 /* Both have these names. */

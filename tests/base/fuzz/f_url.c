@@ -6,7 +6,7 @@
 #include <strings.h>
 
 #include "base/buf.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "fuzz.h"
 
 static void put_escaped(struct buf *b, const char *s, const char *plain)

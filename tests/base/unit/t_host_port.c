@@ -1,5 +1,5 @@
 /* host_port: the form of an address, and what a wrong one lacks. */
-#include "base/host_port.h"
+#include "base/url/host_port.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* json_equal and json_number: the same value in other words, and another value in similar ones. */
-#include "base/json_equal.h"
+#include "base/json/json_equal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "base/count.h"
-#include "base/json_number.h"
+#include "base/json/json_number.h"
 #include "base/text.h"
 #include "seeded.h"
 

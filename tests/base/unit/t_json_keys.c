@@ -1,5 +1,5 @@
 /* The limits of json_scan(): equal keys, many members, depth. */
-#include "base/json.h"
+#include "base/json/json.h"
 
 #include <errno.h>
 #include <stdio.h>

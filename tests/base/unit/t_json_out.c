@@ -1,8 +1,8 @@
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 
 #include <string.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/text.h"
 
 #include <setjmp.h>

@@ -1,4 +1,4 @@
-#include "base/json_split.h"
+#include "base/json/json_split.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/buf.h"
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 #include "seeded.h"
 
 /* "element;" for each, or "element;!" before what is wrong; `size` bytes come at a time. */

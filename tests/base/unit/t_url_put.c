@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/count.h"
-#include "base/url.h"
+#include "base/url/url.h"
 #include "seeded.h"
 
 #define ROUNDS   5000

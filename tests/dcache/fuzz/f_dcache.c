@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/le.h"
 #include "dcache/pipe_line.h"
 #include "dcache/result.h"

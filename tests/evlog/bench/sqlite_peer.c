@@ -26,8 +26,8 @@
 
 #include "base/buf.h"
 #include "base/id.h"
-#include "base/json.h"
-#include "base/json_out.h"
+#include "base/json/json.h"
+#include "base/json/json_out.h"
 #include "bench/bench.h"
 #include "evlog/event/event.h"
 #include "evlog/write/append.h"

@@ -19,7 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "crash.h"
 #include "evlog/read/read.h"
 #include "evlog/write/append.h"

@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "crash.h"
 #include "evlog/admin/admin.h"
 #include "evlog/projection/rowdir.h"

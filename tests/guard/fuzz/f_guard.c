@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/deadline.h"
-#include "base/percent.h"
+#include "base/url/percent.h"
 #include "fuzz.h"
 #include "guard/breaker_text.h"
 #include "guard/rate_json.h"

@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 #include "assert_range.h"
-#include "base/percent.h"
+#include "base/url/percent.h"
 #include "guard/breaker_file.h"
 #include "seeded.h"
 #include "tmp_dir.h"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "base/percent.h"
+#include "base/url/percent.h"
 #include "guard/breaker_text.h"
 #include "seeded.h"
 

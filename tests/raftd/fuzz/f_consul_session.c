@@ -2,7 +2,7 @@
  * consul_session: any body is refused with a status or asks for a session that the store takes;
  * any note is told as JSON.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 #include "fuzz.h"
 #include "raftd/consul/session.h"
 

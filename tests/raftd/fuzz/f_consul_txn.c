@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "fuzz.h"
 #include "raftd/consul/txn.h"
 #include "raftd/kv/kv.h"

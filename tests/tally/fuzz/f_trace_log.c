@@ -1,7 +1,7 @@
 /* trace_log: the lines of a trace, and labels.  Any file can be sent in both encodings. */
 #include <string.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "fuzz.h"
 #include "trace/otlp_protobuf.h"
 #include "trace/trace_otlp.h"

@@ -10,8 +10,8 @@
  * element but does not validate it, so the caller must scan each element.  Time is linear in the
  * length of the text.
  */
-#ifndef SHOAL_BASE_JSON_SPLIT_H
-#define SHOAL_BASE_JSON_SPLIT_H
+#ifndef SHOAL_BASE_JSON_JSON_SPLIT_H
+#define SHOAL_BASE_JSON_JSON_SPLIT_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,8 +1,8 @@
-#include "base/json_each.h"
+#include "base/json/json_each.h"
 
 #include <assert.h>
 
-#include "base/json_string.h"
+#include "base/json/json_string.h"
 
 void json_each_begin(struct json_each *it, const struct json_value *v)
 {

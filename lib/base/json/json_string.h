@@ -1,12 +1,12 @@
 /*
- * json_string: scans and decodes the contents of JSON strings; internal to lib/base/json*.c.
+ * json_string: scans and decodes the contents of JSON strings; internal to lib/base/json/json*.c.
  *
  * Pure.  The search for special bytes is the inner loop of both reading and writing JSON.  It
  * handles sixteen bytes per step with SSE2, which every x86-64 processor has, and eight bytes
  * elsewhere.
  */
-#ifndef SHOAL_BASE_JSON_STRING_H
-#define SHOAL_BASE_JSON_STRING_H
+#ifndef SHOAL_BASE_JSON_JSON_STRING_H
+#define SHOAL_BASE_JSON_JSON_STRING_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -16,8 +16,8 @@
  * Pure.  Memory is allocated only if the open objects have more than about a hundred keys in total.
  * An object with n keys takes O(n log n) time.
  */
-#ifndef SHOAL_BASE_JSON_H
-#define SHOAL_BASE_JSON_H
+#ifndef SHOAL_BASE_JSON_JSON_H
+#define SHOAL_BASE_JSON_JSON_H
 
 #include <stdbool.h>
 #include <stddef.h>

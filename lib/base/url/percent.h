@@ -3,8 +3,8 @@
  *
  * Pure.  The second form is for crontab(5), where % ends the command.
  */
-#ifndef SHOAL_BASE_PERCENT_H
-#define SHOAL_BASE_PERCENT_H
+#ifndef SHOAL_BASE_URL_PERCENT_H
+#define SHOAL_BASE_URL_PERCENT_H
 
 #include <stdint.h>
 

@@ -9,10 +9,10 @@
  * end of each value.  It finds all members, including those beyond JSON_MEMBERS_MAX.  Iterating
  * over a value takes time linear in its length.  Keys and values point into the text.
  */
-#ifndef SHOAL_BASE_JSON_EACH_H
-#define SHOAL_BASE_JSON_EACH_H
+#ifndef SHOAL_BASE_JSON_JSON_EACH_H
+#define SHOAL_BASE_JSON_JSON_EACH_H
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 struct json_each {
 	const char *p;

@@ -8,8 +8,8 @@
  *
  * Pure.  These functions do not return errors; use buf_ok() to check for an allocation failure.
  */
-#ifndef SHOAL_BASE_JSON_OUT_H
-#define SHOAL_BASE_JSON_OUT_H
+#ifndef SHOAL_BASE_JSON_JSON_OUT_H
+#define SHOAL_BASE_JSON_JSON_OUT_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "base/url.h"
+#include "base/url/url.h"
 
 #include <errno.h>
 #include <stdbool.h>
@@ -9,7 +9,7 @@
 
 #include "base/count.h"
 #include "base/text.h"
-#include "base/url_redis.h"
+#include "base/url/url_redis.h"
 
 /*
  * Maximum number of strings in a URL, each of which needs a NUL: the user, the path, the hosts, and

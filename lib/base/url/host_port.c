@@ -1,4 +1,4 @@
-#include "base/host_port.h"
+#include "base/url/host_port.h"
 
 #include <errno.h>
 #include <string.h>

@@ -5,8 +5,8 @@
  *
  * Host names are not resolved, so a valid address may name a host that does not exist.  Pure.
  */
-#ifndef SHOAL_BASE_HOST_PORT_H
-#define SHOAL_BASE_HOST_PORT_H
+#ifndef SHOAL_BASE_URL_HOST_PORT_H
+#define SHOAL_BASE_URL_HOST_PORT_H
 
 #include <stdbool.h>
 

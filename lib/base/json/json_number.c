@@ -1,11 +1,11 @@
-#include "base/json_number.h"
+#include "base/json/json_number.h"
 
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_string.h"
+#include "base/json/json_string.h"
 #include "base/text.h"
 
 #define EXPONENT_DIGITS 18 /* Any exponent with up to this many digits fits into an int64_t. */

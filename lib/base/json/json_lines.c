@@ -1,8 +1,8 @@
-#include "base/json_lines.h"
+#include "base/json/json_lines.h"
 
 #include <string.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 #include "base/text_file.h"
 
 #define COLUMN "column "

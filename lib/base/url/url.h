@@ -26,8 +26,8 @@
  *
  * Pure.  A struct url owns copies of its strings, which url_done() frees.
  */
-#ifndef SHOAL_BASE_URL_H
-#define SHOAL_BASE_URL_H
+#ifndef SHOAL_BASE_URL_URL_H
+#define SHOAL_BASE_URL_URL_H
 
 #include <stdbool.h>
 #include <stddef.h>

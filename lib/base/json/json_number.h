@@ -3,13 +3,13 @@
  *
  * Pure.  All numbers must have been accepted by json_scan().  Time is linear in their length.
  */
-#ifndef SHOAL_BASE_JSON_NUMBER_H
-#define SHOAL_BASE_JSON_NUMBER_H
+#ifndef SHOAL_BASE_JSON_JSON_NUMBER_H
+#define SHOAL_BASE_JSON_JSON_NUMBER_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 /*
  * Returns true if two numbers have the same value.  For example, 1, 1.0, 10e-1 and 1E0 are equal,

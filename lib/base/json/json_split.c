@@ -1,8 +1,8 @@
-#include "base/json_split.h"
+#include "base/json/json_split.h"
 
 #include <errno.h>
 
-#include "base/json_string.h"
+#include "base/json/json_string.h"
 
 /*
  * Handles one character outside the elements.  A bracket or comma is consumed, but the first

@@ -8,10 +8,10 @@
  * Objects whose members are in the same order are compared without allocating memory.  Otherwise
  * the members are sorted, which takes O(n log n) time even for hostile input.
  */
-#ifndef SHOAL_BASE_JSON_EQUAL_H
-#define SHOAL_BASE_JSON_EQUAL_H
+#ifndef SHOAL_BASE_JSON_JSON_EQUAL_H
+#define SHOAL_BASE_JSON_JSON_EQUAL_H
 
-#include "base/json.h"
+#include "base/json/json.h"
 
 /*
  * Compares two values from json_scan().  Returns 1 if they are equal, 0 if they differ, or -1 with

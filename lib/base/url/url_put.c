@@ -1,7 +1,7 @@
 /* url_put: writes URLs, and removes passwords from them. */
 #include <string.h>
 
-#include "base/url.h"
+#include "base/url/url.h"
 
 #define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 

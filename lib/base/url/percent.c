@@ -1,4 +1,4 @@
-#include "base/percent.h"
+#include "base/url/percent.h"
 
 #include <errno.h>
 #include <stdbool.h>

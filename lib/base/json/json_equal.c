@@ -1,12 +1,12 @@
-#include "base/json_equal.h"
+#include "base/json/json_equal.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_each.h"
-#include "base/json_number.h"
-#include "base/json_string.h"
+#include "base/json/json_each.h"
+#include "base/json/json_number.h"
+#include "base/json/json_string.h"
 
 /* State for one nesting level: two arrays or objects whose values are compared in pairs. */
 struct compare_level {

@@ -10,8 +10,8 @@
  * Pure.  This module does not validate, so the caller must scan each record.  Time is linear in the
  * length of the text.
  */
-#ifndef SHOAL_BASE_JSON_LINES_H
-#define SHOAL_BASE_JSON_LINES_H
+#ifndef SHOAL_BASE_JSON_JSON_LINES_H
+#define SHOAL_BASE_JSON_JSON_LINES_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,11 +1,11 @@
 /* Functions that copy, compare and convert the values found by json_scan(). */
-#include "base/json.h"
+#include "base/json/json.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_string.h"
+#include "base/json/json_string.h"
 #include "base/text.h"
 
 int json_compact(struct buf *out, const struct json_value *v)

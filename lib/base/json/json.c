@@ -6,13 +6,13 @@
  * earlier key.  The keys of a large object, or of an object with an escaped key, are sorted and
  * compared when the object ends.
  */
-#include "base/json.h"
+#include "base/json/json.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_string.h"
+#include "base/json/json_string.h"
 #include "base/text.h"
 
 /* Number of keys of open objects that fit without a heap allocation. */

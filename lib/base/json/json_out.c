@@ -1,6 +1,6 @@
-#include "base/json_out.h"
+#include "base/json/json_out.h"
 
-#include "base/json_string.h"
+#include "base/json/json_string.h"
 #include "base/text.h"
 
 #define REPLACEMENT      "\xef\xbf\xbd" /* U+FFFD, the replacement character, in UTF-8. */

@@ -1,4 +1,4 @@
-#include "base/url_redis.h"
+#include "base/url/url_redis.h"
 
 #include <string.h>
 #include <strings.h>
