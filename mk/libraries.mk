@@ -8,7 +8,7 @@ ifeq ($(filter llhttp http_parser,$(HTTP_PARSER)),)
 $(error HTTP_PARSER must be llhttp or http_parser)
 endif
 parser_flag = -DUSE_LLHTTP=$(if $(filter llhttp,$1),1,0)
-$(B)/lib/net/http_syntax.o: private override CPPFLAGS += $(call parser_flag,$(HTTP_PARSER))
+$(B)/lib/net/http/http_syntax.o: private override CPPFLAGS += $(call parser_flag,$(HTTP_PARSER))
 
 LIBRARY_HEADERS := sodium.h sqlite3.h uv.h $(HTTP_PARSER).h zlib.h hiredis/hiredis.h
 

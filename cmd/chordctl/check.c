@@ -9,7 +9,7 @@
 #include "chordctl.h"
 #include "chordd/holders.h"
 #include "chordd/request.h"
-#include "net/httpc_dial.h"
+#include "net/client/httpc_dial.h"
 #include "os/wait.h"
 #include "tool/finding.h"
 

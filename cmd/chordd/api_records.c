@@ -96,7 +96,7 @@ static void send_no_quorum(struct http_call *c, const struct client_request *e)
 
 	/*
 	 * This header tells our clients whether it is safe to retry on another node; see
-	 * net/httpc.h.
+	 * net/client/httpc.h.
 	 */
 	api_head_add(&h, "X-Raftd-Outcome", writes && e->reached_owner ? "unknown" : "none");
 	api_send_text(

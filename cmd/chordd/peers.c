@@ -10,8 +10,8 @@
 #include "chordd/address.h"
 #include "daemon/api.h"
 #include "daemon/inbound.h"
-#include "net/frame.h"
-#include "net/peer.h"
+#include "net/peer/frame.h"
+#include "net/peer/peer.h"
 
 #define HISTORY     "X-Chordd-History"
 #define PROTOCOL    "chordd/1"

@@ -1,7 +1,7 @@
 /*
  * peers: transports frames between the nodes of a ring.
  *
- * A ring may have too many nodes to keep a link to each.  A link (net/peer.h) is therefore opened
+ * A ring may have too many nodes to keep a link to each.  A link (net/peer/peer.h) is therefore opened
  * when there is something to send, and closed after it has been idle for a while.  Frames are
  * queued until the link is up.  Links are one-way: the recipient replies over a link of its own.
  *
@@ -34,7 +34,7 @@
 #include "base/span.h"
 #include "chordd/message.h"
 #include "daemon/peer_auth.h"
-#include "net/conn.h"
+#include "net/server/conn.h"
 #include "ring.h"
 #include "stale.h"
 

@@ -15,7 +15,7 @@
 
 #include "base/json/json_out.h"
 #include "base/printable.h"
-#include "net/channel.h"
+#include "net/secure/channel.h"
 #include "newkey.h"
 #include "os/file.h"
 #include "os/keyfile.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "net/channel.h"
+#include "net/secure/channel.h"
 #include "os/keyfile.h"
 #include "os/secret.h"
 

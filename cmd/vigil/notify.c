@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "net/post.h"
+#include "net/client/post.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "pending.h"

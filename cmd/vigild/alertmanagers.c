@@ -5,7 +5,7 @@
 
 #include "base/array_grow.h"
 #include "deliver.h"
-#include "net/post.h"
+#include "net/client/post.h"
 #include "os/clock.h"
 #include "vigil/describe.h"
 #include "vigild.h"

@@ -1,6 +1,6 @@
 #include "deliver.h"
 
-#include "net/post.h"
+#include "net/client/post.h"
 #include "tool/tool.h"
 
 int deliver_json(const char *url, const char *path, struct span body, const unsigned char *key,

@@ -8,7 +8,7 @@
 
 #include "daemon/daemon.h"
 #include "evlog/event/model.h"
-#include "net/post.h"
+#include "net/client/post.h"
 #include "options.h"
 #include "os/clock.h"
 #include "os/dir_lock.h"

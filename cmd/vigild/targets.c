@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/count.h"
-#include "net/post.h"
+#include "net/client/post.h"
 #include "os/clock.h"
 #include "tool/tool.h"
 #include "vigil/jobs_forgotten.h"

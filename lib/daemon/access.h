@@ -2,7 +2,7 @@
  * access: decides which clients may use a daemon, and which nodes may be its peers.
  *
  * Without a cluster key or TLS, a daemon listens on and serves only its own machine.  With a
- * cluster key it may listen anywhere, and a client that uses the encrypted channel (net/channel.h)
+ * cluster key it may listen anywhere, and a client that uses the encrypted channel (net/secure/channel.h)
  * may connect from anywhere.  Peers must then use the encrypted channel, even on the same machine.
  * Unencrypted clients from other machines are refused with an explanation, unless the daemon was
  * started with --allow-plaintext-clients.
@@ -25,7 +25,7 @@
 #include "base/crypt.h"
 #include "base/err.h"
 #include "daemon/tokens.h"
-#include "net/conn.h"
+#include "net/server/conn.h"
 #include "os/log.h"
 
 #define ACCESS_HOSTS_MAX 16

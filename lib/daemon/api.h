@@ -8,8 +8,8 @@
 #include "base/buf.h"
 #include "base/span.h"
 #include "base/text.h"
-#include "net/conn.h"
-#include "net/http.h"
+#include "net/http/http.h"
+#include "net/server/conn.h"
 
 /*
  * struct api_head collects the headers of a reply, up to these limits.  A zeroed struct has no

@@ -25,8 +25,8 @@
 #include "daemon/api.h"
 #include "daemon/route.h"
 #include "daemon/serve.h"
-#include "net/conn.h"
-#include "net/consul_query.h"
+#include "net/http/consul_query.h"
+#include "net/server/conn.h"
 
 /* A parsed request.  Its byte spans are borrowed from the call. */
 struct api_request {

@@ -1,7 +1,7 @@
 /*
- * inbound: receives frames (net/frame.h) at the accepting end of a link between two daemons.
+ * inbound: receives frames (net/peer/frame.h) at the accepting end of a link between two daemons.
  *
- * The dialing end is in net/peer.h.
+ * The dialing end is in net/peer/peer.h.
  */
 #ifndef SHOAL_DAEMON_INBOUND_H
 #define SHOAL_DAEMON_INBOUND_H
@@ -10,8 +10,8 @@
 #include <stdint.h>
 
 #include "base/span.h"
-#include "net/conn.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
+#include "net/server/conn.h"
 
 struct inbound_calls {
 	uint32_t payload_max; /* Maximum size of a frame's payload in bytes. */

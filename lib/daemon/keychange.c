@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/json/json_out.h"
 #include "daemon/api.h"
-#include "net/channel.h"
+#include "net/secure/channel.h"
 #include "os/keyfile.h"
 #include "os/secret.h"
 

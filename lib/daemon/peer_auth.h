@@ -17,8 +17,8 @@
 #include <stdint.h>
 
 #include "daemon/tokens.h"
-#include "net/conn.h"
-#include "net/peer.h"
+#include "net/peer/peer.h"
+#include "net/server/conn.h"
 #include "os/log.h"
 
 #define PEER_AUTH_SEEN_MAX        256

@@ -34,7 +34,7 @@
 #include "base/hash.h"
 #include "base/span.h"
 #include "daemon/tokens.h"
-#include "net/http.h"
+#include "net/http/http.h"
 
 #define PROOF_CHALLENGE "X-Shoal-Challenge"
 #define PROOF_READY     "ready"

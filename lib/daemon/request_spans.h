@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "net/http.h"
+#include "net/http/http.h"
 #include "trace/trace_log.h"
 #include "trace/trace_sampler.h"
 

@@ -21,8 +21,8 @@
 #include "daemon/loop_turn.h"
 #include "daemon/peer_auth.h"
 #include "daemon/tokens.h"
-#include "net/conn.h"
-#include "net/tls.h"
+#include "net/secure/tls.h"
+#include "net/server/conn.h"
 #include "os/log.h"
 
 #define SERVE_LISTEN_MAX  8

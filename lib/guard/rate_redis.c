@@ -16,8 +16,8 @@
 #include "base/state_name.h"
 #include "base/text.h"
 #include "guard/rate_impl.h"
-#include "net/redis_links.h"
-#include "net/redis_scan.h"
+#include "net/redis/redis_links.h"
+#include "net/redis/redis_scan.h"
 #include "os/clock.h"
 
 #define KEYS      "ratelimit:"

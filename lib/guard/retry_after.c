@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "net/http_date.h"
+#include "net/http/http_date.h"
 
 #define DURATION_LEN_MAX 63
 

@@ -5,8 +5,8 @@
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
 
+#include "net/client/remote.h"
 #include "net/links_wire.h"
-#include "net/remote.h"
 #include "net/resolver.h"
 #include "os/wait.h"
 

@@ -29,8 +29,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/url/url.h"
-#include "net/httpc_dial.h"
-#include "net/tls_client.h"
+#include "net/client/httpc_dial.h"
+#include "net/secure/tls_client.h"
 
 /* Maximum number of bytes that a server may send before its replies are complete. */
 #define LINKS_BYTES_MAX      (72u << 20)

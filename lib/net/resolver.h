@@ -8,7 +8,7 @@
 #ifndef SHOAL_NET_RESOLVER_H
 #define SHOAL_NET_RESOLVER_H
 
-#include "net/httpc_dial.h"
+#include "net/client/httpc_dial.h"
 
 /*
  * Like httpc_resolve(), but fails with ETIMEDOUT at deadline_ns, which is on the clock_mono_ns()

@@ -7,7 +7,7 @@
 #include "base/json/json.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
-#include "net/http.h"
+#include "net/http/http.h"
 #include "sagarun/call_args.h"
 #include "sagarun/placeholder.h"
 #include "sagarun/record.h"

@@ -3,7 +3,7 @@
 #define SHOAL_SAGARUN_REQUEST_H
 
 #include "base/url/url.h"
-#include "net/http.h"
+#include "net/http/http.h"
 #include "sagarun/call.h"
 
 #define SAGA_FIELDS_MAX    50u /* Maximum headers in the definition of a request. */

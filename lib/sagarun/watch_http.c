@@ -3,8 +3,8 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "net/http_date.h"
-#include "net/httpc.h"
+#include "net/client/httpc.h"
+#include "net/http/http_date.h"
 #include "os/clock.h"
 #include "os/proc/coproc.h"
 #include "os/wait.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "net/http.h"
+#include "net/http/http.h"
 
 #define GROUP_START "/metrics/"
 #define PREFIX      "exported_"

@@ -9,7 +9,7 @@
 #ifndef SHOAL_TRACE_OTLP_ENV_H
 #define SHOAL_TRACE_OTLP_ENV_H
 
-#include "net/post_headers.h"
+#include "net/client/post_headers.h"
 
 /* Maximum length of the attributes or the service name, which every span stores. */
 #define OTLP_ENV_MAX 4096

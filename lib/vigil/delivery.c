@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <time.h>
 
-#include "net/post.h"
-#include "net/smtp.h"
+#include "net/client/post.h"
+#include "net/client/smtp.h"
 #include "os/clock.h"
 #include "os/secret.h"
 #include "os/wait.h"

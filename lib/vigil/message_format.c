@@ -8,7 +8,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "base/utf8_cut.h"
-#include "net/http_date.h"
+#include "net/http/http_date.h"
 #include "vigil/message_text.h"
 
 /* Slack recommends this limit, and truncates a text that is ten times as long. */

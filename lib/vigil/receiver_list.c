@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/text_file.h"
-#include "net/post.h"
+#include "net/client/post.h"
 #include "os/secret.h"
 
 #define FILE_MAX 65536

@@ -27,7 +27,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "net/http.h"
+#include "net/http/http.h"
 
 #define LINES_MAX 100
 #define LINE_SIZE 1000

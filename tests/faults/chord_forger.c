@@ -22,7 +22,7 @@
 #include "base/le_buf.h"
 #include "chordd/message.h"
 #include "chordd/request.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 
 #define MUST(x)                                      \
 	do {                                         \

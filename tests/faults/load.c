@@ -42,7 +42,7 @@
 #include "base/text.h"
 #include "lin/history.h"
 #include "lin_check.h"
-#include "net/httpc.h"
+#include "net/client/httpc.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "seeded.h"

@@ -5,7 +5,7 @@
 #ifndef SHOAL_TESTS_LIB_CHANNEL_PAIR_H
 #define SHOAL_TESTS_LIB_CHANNEL_PAIR_H
 
-#include "net/channel.h"
+#include "net/secure/channel.h"
 
 #define MAGIC_LEN 8
 #define OPEN_LEN  40

@@ -10,8 +10,8 @@
 #ifndef SHOAL_TESTS_LIB_CONN_WORLD_H
 #define SHOAL_TESTS_LIB_CONN_WORLD_H
 
-#include "net/channel.h"
-#include "net/conn.h"
+#include "net/secure/channel.h"
+#include "net/server/conn.h"
 
 #define CONN_WORLD_CALLS   8
 #define CONN_WORLD_CLIENTS 8

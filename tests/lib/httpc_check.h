@@ -5,7 +5,7 @@
 #ifndef SHOAL_TESTS_LIB_HTTPC_CHECK_H
 #define SHOAL_TESTS_LIB_HTTPC_CHECK_H
 
-#include "net/httpc.h"
+#include "net/client/httpc.h"
 #include "script_server.h"
 
 #define LONG_MS            60000 /* A timeout that only a bug can reach. */

@@ -7,8 +7,8 @@
 #ifndef SHOAL_TESTS_LIB_PEER_WORLD_H
 #define SHOAL_TESTS_LIB_PEER_WORLD_H
 
-#include "net/conn.h"
-#include "net/peer.h"
+#include "net/peer/peer.h"
+#include "net/server/conn.h"
 
 struct peer_world {
 	/* The server's cluster keys, or NULL.  Set them before peer_world_begin(). */

@@ -5,7 +5,7 @@
 #include "api_route.h"
 #include "base/json/json_out.h"
 #include "cluster/members.h"
-#include "net/consul_query.h"
+#include "net/http/consul_query.h"
 
 #define NS_PER_MS 1000000
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "net/peer.h"
+#include "net/peer/peer.h"
 
 struct bootstrap_contact {
 	char address[HELLO_ADDRESS_MAX + 1];

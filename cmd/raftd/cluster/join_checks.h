@@ -14,7 +14,7 @@
 #include <uv.h>
 
 #include "base/err.h"
-#include "net/peer.h"
+#include "net/peer/peer.h"
 #include "raftd/replica/hello.h"
 
 #define JOIN_CHECKS_MAX 16

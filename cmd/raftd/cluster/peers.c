@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "daemon/inbound.h"
-#include "net/frame.h"
-#include "net/peer.h"
+#include "net/peer/frame.h"
+#include "net/peer/peer.h"
 
 /* The outbound and inbound link of one other node. */
 struct cluster_peer {

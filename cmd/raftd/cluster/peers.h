@@ -1,12 +1,12 @@
 /*
  * peers: carries messages between the nodes of a cluster.
  *
- * Each node dials every other node (net/peer.h) and sends only on these outbound links.  An inbound
+ * Each node dials every other node (net/peer/peer.h) and sends only on these outbound links.  An inbound
  * link reveals the sender's current address, so a node that restarts on another port is found
  * before the cluster has changed its configuration.  Messages may be lost, but they stay in order
  * while a link lasts.
  *
- * Each message is a frame (net/frame.h).
+ * Each message is a frame (net/peer/frame.h).
  */
 #ifndef SHOAL_RAFTD_PEERS_H
 #define SHOAL_RAFTD_PEERS_H
@@ -18,7 +18,7 @@
 
 #include "base/err.h"
 #include "base/span.h"
-#include "net/conn.h"
+#include "net/server/conn.h"
 #include "raftd/raft/message.h"
 #include "raftd/replica/hello.h"
 

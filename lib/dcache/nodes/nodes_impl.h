@@ -13,8 +13,8 @@
 #include "dcache/cell.h"
 #include "dcache/place.h"
 #include "dcache/store.h"
-#include "net/memcache_links.h"
-#include "net/redis_links.h"
+#include "net/memcache/memcache_links.h"
+#include "net/redis/redis_links.h"
 
 #define NODES_COPIES_MAX   4
 #define NODES_OPS_MAX      MEMCACHE_LINKS_REPLIES /* Maximum commands for one node in one batch. */

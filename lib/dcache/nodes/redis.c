@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "dcache/nodes/nodes_impl.h"
-#include "net/redis_text.h"
+#include "net/redis/redis_text.h"
 #include "os/clock.h"
 
 #define ARGS_MAX 8

@@ -13,7 +13,7 @@
 
 #include "base/json/json_each.h"
 #include "dlock/lock.h"
-#include "net/httpc.h"
+#include "net/client/httpc.h"
 
 struct etcd_link {
 	struct url url; /* The store's URL, converted for httpc.  Its strings are borrowed. */

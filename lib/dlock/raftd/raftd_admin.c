@@ -14,7 +14,7 @@
 
 #include "base/text.h"
 #include "dlock/raftd/raftd_impl.h"
-#include "net/http_date.h"
+#include "net/http/http_date.h"
 #include "os/clock.h"
 #include "os/wait.h"
 

@@ -17,8 +17,8 @@
 #define SHOAL_DLOCK_REDIS_REDIS_IMPL_H
 
 #include "dlock/store.h"
-#include "net/redis_links.h"
-#include "net/redis_scan.h"
+#include "net/redis/redis_links.h"
+#include "net/redis/redis_scan.h"
 #include "os/proc/on_death.h"
 
 #define REDIS_PREFIX           "dlock:"

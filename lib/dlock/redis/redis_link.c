@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "dlock/redis/redis_impl.h"
-#include "net/redis_text.h"
+#include "net/redis/redis_text.h"
 #include "os/clock.h"
 #include "os/wait.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "net/redis_text.h"
+#include "net/redis/redis_text.h"
 #include "os/clock.h"
 #include "os/wait.h"
 

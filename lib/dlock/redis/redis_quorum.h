@@ -15,7 +15,7 @@
 
 #include "base/text.h"
 #include "dlock/redis/redis_impl.h"
-#include "net/redis_links.h"
+#include "net/redis/redis_links.h"
 
 struct quorum_lock {
 	struct lock lock;

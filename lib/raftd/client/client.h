@@ -11,8 +11,8 @@
  *	n = raftd_put(&r, span_str("config"), span_str("new"), &unchanged, &e);
  *	raftd_client_close(&r);
  *
- * Calls block and retry, as net/remote.h describes, until r.deadline_ns, which may be changed
- * before each call.  On failure they return -1 with an error code from net/remote.h.  After
+ * Calls block and retry, as net/client/remote.h describes, until r.deadline_ns, which may be changed
+ * before each call.  On failure they return -1 with an error code from net/client/remote.h.  After
  * REMOTE_UNKNOWN, a write may have taken effect; after any other error it certainly has not.  A
  * reply that raftd would never send gives REMOTE_UNSUPPORTED.
  */
@@ -24,7 +24,7 @@
 
 #include "base/json/json_each.h"
 #include "base/span.h"
-#include "net/remote.h"
+#include "net/client/remote.h"
 
 #define RAFTD_PORT 8500
 #define RAFTD_KV   "/v1/kv/"

@@ -1,7 +1,7 @@
 #include "raftd/consul/logline.h"
 
 #include "base/json/json_out.h"
-#include "net/consul_query.h"
+#include "net/http/consul_query.h"
 #include "raftd/consul/entry.h"
 #include "raftd/kv/command.h"
 #include "raftd/raft/conf.h"

@@ -6,7 +6,7 @@
 
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
-#include "net/consul_query.h"
+#include "net/http/consul_query.h"
 #include "raftd/consul/entry.h"
 
 #define BAD_REQUEST 400

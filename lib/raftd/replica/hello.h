@@ -27,7 +27,7 @@
  * Ids have 16 hex digits.  The reply carries the replying node's X-Raftd-Cluster and X-Raftd-From,
  * and its record of the requester in X-Raftd-Seen.  A node that fails to present a required access
  * token (daemon/peer_auth.h) receives no ids.  Nodes of the first version do not send Start, Seen
- * or Twin.  After a 101 reply, the connection carries frames (net/frame.h).
+ * or Twin.  After a 101 reply, the connection carries frames (net/peer/frame.h).
  */
 #ifndef SHOAL_RAFTD_REPLICA_HELLO_H
 #define SHOAL_RAFTD_REPLICA_HELLO_H
@@ -37,9 +37,9 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "net/conn.h"
-#include "net/http.h"
-#include "net/peer.h"
+#include "net/http/http.h"
+#include "net/peer/peer.h"
+#include "net/server/conn.h"
 #include "raftd/replica/others.h"
 
 #define HELLO_PATH        "/v1/raft/link"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/text_file.h"
-#include "net/httpc_dial.h"
+#include "net/client/httpc_dial.h"
 #include "os/secret.h"
 #include "tool/control_chars.h"
 #include "tool/tool.h"

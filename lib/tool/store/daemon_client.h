@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "net/httpc_probe.h"
-#include "net/remote.h"
+#include "net/client/httpc_probe.h"
+#include "net/client/remote.h"
 #include "tool/opt.h"
 #include "tool/store/location.h"
 
@@ -73,7 +73,7 @@ int client_try_request(struct daemon_client *st, const struct remote_request *q,
 const struct http_in *client_request_or_die(struct daemon_client *st,
                                             const struct remote_request *q);
 
-/* Returns the exit status for an error of net/remote.h. */
+/* Returns the exit status for an error of net/client/remote.h. */
 int client_exit_status(const struct err *e);
 /*
  * Returns `result` if it is not negative.  Otherwise prints the error and exits with the status

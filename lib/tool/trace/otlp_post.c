@@ -5,7 +5,7 @@
 
 #include "base/backoff.h"
 #include "base/text_file.h"
-#include "net/http_date.h"
+#include "net/http/http_date.h"
 #include "os/clock.h"
 #include "os/gzip_dynamic.h"
 #include "os/rand.h"

@@ -8,7 +8,7 @@
 #ifndef SHOAL_TOOL_TRACE_OTLP_POST_H
 #define SHOAL_TOOL_TRACE_OTLP_POST_H
 
-#include "net/post.h"
+#include "net/client/post.h"
 #include "trace/otlp.h"
 
 #define OTLP_RETRY_DEFAULT_NS   (15 * INT64_C(1000000000))

@@ -16,7 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "net/httpc.h"
+#include "net/client/httpc.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/keyfile.h"

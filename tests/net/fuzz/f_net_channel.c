@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "net/channel.h"
+#include "net/secure/channel.h"
 
 #define HELLO_LEN 72
 #define PROOF_LEN 32

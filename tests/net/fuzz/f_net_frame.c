@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 
 #define PAYLOAD_MAX 64
 

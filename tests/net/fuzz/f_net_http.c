@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "net/http.h"
+#include "net/http/http.h"
 
 /* All that can be seen of a message, as text. */
 static void note(struct buf *to, const struct http_in *in)

@@ -4,7 +4,7 @@
 #include <errno.h>
 
 #include "base/text.h"
-#include "net/http_date.h"
+#include "net/http/http_date.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

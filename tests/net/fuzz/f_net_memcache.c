@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "net/memcache.h"
+#include "net/memcache/memcache.h"
 
 static void check_within(struct span all, struct span part)
 {

@@ -1,5 +1,5 @@
 /* The encrypted channel: valid data is delivered, and all other data is rejected. */
-#include "net/channel.h"
+#include "net/secure/channel.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "net/frame.h"
+#include "net/peer/frame.h"
 
 #include <string.h>
 

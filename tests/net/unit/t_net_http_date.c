@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/text.h"
-#include "net/http_date.h"
+#include "net/http/http_date.h"
 #include "seeded.h"
 
 static void any_second_is_read(void **state)

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "httpc_check.h"
-#include "net/httpc_probe.h"
+#include "net/client/httpc_probe.h"
 
 #define ONE   "0123456789abcdef"
 #define OTHER "fedcba9876543210"

@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "httpc_check.h"
-#include "net/httpc_dial.h"
+#include "net/client/httpc_dial.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "tmp_dir.h"

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/buf.h"
-#include "net/memcache.h"
+#include "net/memcache/memcache.h"
 #include "seeded.h"
 
 #define REPLIES 20

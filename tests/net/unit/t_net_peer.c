@@ -1,5 +1,5 @@
 /*
- * Links between daemons: net/peer.h dials, http_call_upgrade() of net/conn.h takes over.  All of it
+ * Links between daemons: net/peer/peer.h dials, http_call_upgrade() of net/server/conn.h takes over.  All of it
  * is done twice, in plain and with the cluster key.
  */
 #include <setjmp.h>
@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "net/channel.h"
+#include "net/secure/channel.h"
 #include "peer_world.h"
 
 static const unsigned char cluster_key[CRYPT_KEY_LEN] = "the key of this cluster";

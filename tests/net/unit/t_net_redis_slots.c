@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/count.h"
-#include "net/redis_slots.h"
+#include "net/redis/redis_slots.h"
 #include "seeded.h"
 
 static const struct redis_address sender = {"sender", 1};

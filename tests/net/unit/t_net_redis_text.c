@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
-#include "net/redis_text.h"
+#include "net/redis/redis_text.h"
 
 /* As Redis 6.2, 7.0 and 8.8 and Valkey 9.1 have said them; those about AUTH are from Redis 5. */
 static void an_error_tells_what_it_is_about(void **state)

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/count.h"
-#include "net/redis_url.h"
+#include "net/redis/redis_url.h"
 #include "seeded.h"
 
 static void read_url(const char *text, struct url *url, struct redis_settings *s)

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "net/consul_query.h"
+#include "net/http/consul_query.h"
 
 static void check_duration(struct span text)
 {

@@ -1,5 +1,5 @@
 /* consul/query: the parameters that are everywhere, and the durations of Go. */
-#include "net/consul_query.h"
+#include "net/http/consul_query.h"
 
 #include <errno.h>
 #include <setjmp.h>

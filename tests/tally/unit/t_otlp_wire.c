@@ -9,7 +9,7 @@
 
 #include "base/protobuf.h"
 #include "base/text.h"
-#include "net/http_date.h"
+#include "net/http/http_date.h"
 #include "seeded.h"
 #include "trace/otlp_reply.h"
 #include "trace/trace_sampler.h"

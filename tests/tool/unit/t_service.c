@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "net/httpc.h"
+#include "net/client/httpc.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "tmp_dir.h"

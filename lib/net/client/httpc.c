@@ -1,0 +1,487 @@
+#include "net/client/httpc.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/buf.h"
+#include "base/hash.h"
+#include "net/client/httpc_channel.h"
+#include "net/client/httpc_curl.h"
+#include "net/client/httpc_dial.h"
+#include "net/client/httpc_impl.h"
+#include "net/client/httpc_trace.h"
+#include "os/clock.h"
+#include "os/file.h"
+#include "os/wait.h"
+
+#define READ_SIZE ((size_t)32 * 1024)
+
+/* Returns true if the configuration needs libcurl: for TLS, redirects or proxies. */
+static bool needs_libcurl(const struct httpc_config *cfg)
+{
+	return cfg->url->scheme == URL_HTTPS ||
+	       (cfg->url->scheme == URL_HTTP && (cfg->redirects > 0 || cfg->proxied));
+}
+
+struct httpc *httpc_new(const struct httpc_config *cfg, struct err *e)
+{
+	struct httpc *c;
+
+	if (cfg->url->scheme != URL_HTTP && cfg->url->scheme != URL_HTTPS &&
+	    cfg->url->scheme != URL_UNIX) {
+		err_set(e, EINVAL, "%s URLs are not supported here: use an http:// or a unix: URL",
+		        url_scheme_name(cfg->url->scheme));
+		return NULL;
+	}
+	c = calloc(1, sizeof(*c));
+	if (c == NULL) {
+		err_set(e, ENOMEM, "out of memory");
+		return NULL;
+	}
+	c->cfg = *cfg;
+	c->hosts = cfg->url->hosts > 0 ? cfg->url->hosts : 1;
+	c->at = cfg->start % c->hosts;
+	c->fd = -1;
+	c->cluster.wanted = cfg->cluster;
+	httpc_host_name(c->host, cfg->url, c->at, cfg->port);
+	if (needs_libcurl(cfg)) {
+		c->curl = httpc_curl_open(e);
+		if (c->curl == NULL) {
+			httpc_free(c);
+			return NULL;
+		}
+	}
+	return c;
+}
+
+void httpc_disconnect(struct httpc *c)
+{
+	file_close_and_clear(&c->fd);
+	channel_free(c->channel);
+	c->channel = NULL;
+}
+
+/*
+ * Closes the connection with a reset, for use when the server has not read the whole request.  This
+ * discards the bytes that the kernel still holds, which would keep both sides from closing.
+ */
+static void reset_connection(struct httpc *c)
+{
+	struct linger now = {.l_onoff = 1, .l_linger = 0};
+
+	(void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &now, sizeof(now));
+	httpc_disconnect(c);
+}
+
+void httpc_free(struct httpc *c)
+{
+	if (c == NULL)
+		return;
+	httpc_disconnect(c);
+	httpc_curl_close(c->curl);
+	http_in_free(c->in);
+	buf_done(&c->out);
+	buf_done(&c->ciphertext);
+	buf_done(&c->host_errors);
+	crypt_wipe(c->reloaded_key, sizeof(c->reloaded_key));
+	free(c);
+}
+
+const char *httpc_host(const struct httpc *c)
+{
+	return c->host;
+}
+
+const char *httpc_cluster(const struct httpc *c)
+{
+	return c->cluster.id;
+}
+
+void httpc_forget_cluster(struct httpc *c)
+{
+	c->cluster.id[0] = '\0';
+	c->clusters_compared = false;
+}
+
+void httpc_next_host(struct httpc *c)
+{
+	httpc_disconnect(c);
+	c->at = (c->at + 1) % c->hosts;
+}
+
+/* ---- Connecting. */
+
+/*
+ * Reads the cluster key again.  Returns true if it has changed, and uses the new key from then on.
+ */
+static bool reload_cluster_key(struct httpc *c)
+{
+	unsigned char key[CRYPT_KEY_LEN];
+	bool is_new = c->cfg.read_key != NULL && c->cfg.read_key(key) &&
+	              !hash_is_equal(key, c->cfg.key, sizeof(key));
+
+	if (is_new) {
+		memcpy(c->reloaded_key, key, sizeof(key));
+		c->cfg.key = c->reloaded_key;
+	}
+	crypt_wipe(key, sizeof(key));
+	return is_new;
+}
+
+static int dial_current_host(const struct httpc *c, struct exchange *x, int64_t deadline_ns,
+                             struct err *e)
+{
+	const int64_t early_ns = wait_deadline_ms(HTTPC_FIRST_DIAL_MS);
+	const bool ends_early = x->may_postpone && early_ns < deadline_ns;
+	const int fd =
+	    httpc_dial(c->cfg.url, c->at, c->cfg.port, ends_early ? early_ns : deadline_ns, e);
+
+	x->is_postponed = ends_early && fd < 0 && clock_mono_ns() >= early_ns;
+	return fd;
+}
+
+static int connect_once(struct httpc *c, struct exchange *x, int64_t deadline_ns, struct err *e)
+{
+	int64_t connect_deadline_ns = wait_deadline_ms(HTTPC_CONNECT_MS);
+
+	/* A parser cannot be reused after an error, so each connection gets a new parser. */
+	http_in_free(c->in);
+	c->in = http_in_new(HTTP_RESPONSES, &c->cfg.limits);
+	if (c->in == NULL)
+		return err_set(e, ENOMEM, "out of memory");
+	if (deadline_ns < connect_deadline_ns)
+		connect_deadline_ns = deadline_ns;
+	c->fd = dial_current_host(c, x, connect_deadline_ns, e);
+	if (c->fd < 0 || c->cfg.key == NULL)
+		return c->fd < 0 ? -1 : 0;
+	c->channel = httpc_open_channel(c->fd, c->cfg.key, &c->ciphertext, connect_deadline_ns, e);
+	if (c->channel != NULL)
+		return 0;
+	httpc_disconnect(c);
+	return -1;
+}
+
+static int connect_host(struct httpc *c, struct exchange *x, int64_t deadline_ns, struct err *e)
+{
+	int r = connect_once(c, x, deadline_ns, e);
+
+	if (r < 0 && e->code == EKEYREJECTED && reload_cluster_key(c))
+		r = connect_once(c, x, deadline_ns, e);
+	return r;
+}
+
+/* ---- Deadlines. */
+
+/*
+ * Returns the deadline for the current host, which gets an equal share of the remaining time with
+ * the hosts that could be tried after it.
+ */
+static int64_t host_share_deadline(const struct httpc_request *r, size_t hosts_left)
+{
+	int64_t now = clock_mono_ns();
+
+	if (r->deadline_ns == WAIT_FOREVER || hosts_left <= 1 || r->deadline_ns <= now)
+		return r->deadline_ns;
+	return now + (r->deadline_ns - now) / (int64_t)hosts_left;
+}
+
+/*
+ * Returns the time until which the current host may stay silent.  A request that is not idempotent
+ * cannot be sent elsewhere, so it may use all of its time.
+ */
+static int64_t silence_deadline(const struct httpc_request *r, size_t hosts_left)
+{
+	int64_t now = clock_mono_ns();
+	int64_t share_ns = host_share_deadline(r, hosts_left);
+
+	if (!r->idempotent)
+		return r->deadline_ns;
+	if (r->answer_ns == 0 && r->hold_ns < r->deadline_ns - now)
+		return share_ns > now + r->hold_ns ? share_ns : now + r->hold_ns;
+	if (r->answer_ns == 0)
+		return share_ns;
+	return r->answer_ns < r->deadline_ns - now ? now + r->answer_ns : r->deadline_ns;
+}
+
+/* ---- Sending a request and reading its reply. */
+
+/*
+ * Returns a copy of the request, with an added X-Raftd-Cluster header if a certain cluster is
+ * expected.  `fields` provides the storage for the copy's headers.
+ */
+static struct httpc_request add_cluster_header(const struct httpc *c, const struct httpc_request *r,
+                                               struct http_field fields[HTTPC_FIELDS_MAX])
+{
+	struct httpc_request ret = *r;
+
+	if (!c->cfg.is_cluster || httpc_cluster_expected(&c->cluster).p == NULL)
+		return ret;
+	assert(r->count < HTTPC_FIELDS_MAX);
+	if (r->count > 0)
+		memcpy(fields, r->fields, r->count * sizeof(fields[0]));
+	fields[ret.count++] =
+	    (struct http_field){span_str("X-Raftd-Cluster"), httpc_cluster_expected(&c->cluster)};
+	ret.fields = fields;
+	return ret;
+}
+
+static int compose_request(struct httpc *c, const struct httpc_request *from, struct err *e)
+{
+	const char *name = c->cfg.url->scheme == URL_UNIX ? "localhost" : c->host;
+	struct http_field fields[HTTPC_FIELDS_MAX];
+	struct httpc_request r = add_cluster_header(c, from, fields);
+
+	buf_clear(&c->out);
+	http_put_request(&c->out, r.method, r.target, name, r.fields, r.count, (int64_t)r.body.len);
+	buf_add(&c->out, r.body.p, r.body.len);
+	return buf_ok(&c->out, e);
+}
+
+/*
+ * Returns the bytes to send: the encrypted request on an encrypted channel, otherwise the plain
+ * request.
+ */
+static const struct buf *request_wire_bytes(const struct httpc *c)
+{
+	return c->channel != NULL ? &c->ciphertext : &c->out;
+}
+
+/*
+ * Sends as much of the request as the socket accepts.  A send error is only recorded, because the
+ * server may have replied and closed before it read the whole request, and that reply must still be
+ * read.
+ */
+static void send_request_bytes(struct httpc *c, struct exchange *x)
+{
+	const struct buf *wire = request_wire_bytes(c);
+
+	while (x->sent < wire->len && !x->broken) {
+		ssize_t n = send(c->fd, wire->data + x->sent, wire->len - x->sent, MSG_NOSIGNAL);
+
+		if (n >= 0)
+			x->sent += (size_t)n;
+		else if (errno == EAGAIN)
+			return;
+		else if (errno != EINTR)
+			x->broken = true;
+	}
+}
+
+static int deliver_body_piece(struct httpc *c, struct exchange *x, struct err *e)
+{
+	struct span body;
+
+	if (x->r->on_body_piece == NULL || !http_in_has_head(c->in) ||
+	    http_in_status(c->in) / 100 != 2)
+		return 0;
+	body = http_in_body(c->in);
+	if (body.len == 0)
+		return 0;
+	x->body_delivered = true;
+	if (x->r->on_body_piece(x->r->ctx, body) != 0)
+		return err_set(e, ECANCELED, "the request was canceled by the caller");
+	http_in_discard_body(c->in);
+	return 0;
+}
+
+static int wrap_reply_parse_error(struct err *e)
+{
+	if (e->code == ENOMEM)
+		return -1;
+	e->code = e->code == 413 || e->code == 431 ? EMSGSIZE : EPROTO;
+	return err_wrap(e, "read the reply");
+}
+
+/*
+ * Checks that the reply comes from the right cluster, before any part of it is passed to the
+ * caller.
+ */
+static int check_cluster(struct httpc *c, struct exchange *x, struct err *e)
+{
+	if (!c->cfg.is_cluster || x->cluster_checked || !http_in_has_head(c->in) ||
+	    http_in_status(c->in) < 200)
+		return 0;
+	x->cluster_checked = true;
+	return httpc_cluster_check_reply(&c->cluster, c->in, e);
+}
+
+static void prepare_reply_parser(struct httpc *c, const struct exchange *x)
+{
+	if (strcmp(x->r->method, "HEAD") == 0)
+		http_in_expect_no_body(c->in);
+}
+
+/*
+ * Parses bytes of the reply.  Returns 1 if the reply is complete, 0 if more input is needed, or -1
+ * on error.
+ */
+static int parse_reply_bytes(struct httpc *c, struct exchange *x, const char *p, size_t n,
+                             struct err *e)
+{
+	while (n > 0) {
+		ssize_t consumed = http_in_feed(c->in, p, n, e);
+
+		if (consumed < 0)
+			return wrap_reply_parse_error(e);
+		if (check_cluster(c, x, e) < 0 || deliver_body_piece(c, x, e) < 0)
+			return -1;
+		if (!http_in_is_complete(c->in))
+			return 0;
+		p += consumed;
+		n -= (size_t)consumed;
+		x->must_close = n > 0;
+		/*
+		 * Skip interim replies such as 100 Continue and 103 Early Hints, which precede the
+		 * final reply.
+		 */
+		if (http_in_status(c->in) >= 200 || http_in_status(c->in) == 101)
+			return 1;
+		http_in_next(c->in);
+		prepare_reply_parser(c, x);
+	}
+	return 0;
+}
+
+/*
+ * Handles the end of the stream.  Returns 1 if that completes a reply without a length, or -1 with
+ * ECONNRESET otherwise.
+ */
+static int handle_reply_eof(struct httpc *c, struct exchange *x, struct err *e)
+{
+	if (!x->begun)
+		return err_set(e, ECONNRESET, "the server closed the connection without a reply");
+	/* An encrypted stream without its final record was truncated. */
+	if ((c->channel != NULL && !channel_has_ended(c->channel)) ||
+	    http_in_feed(c->in, NULL, 0, e) < 0 || !http_in_is_complete(c->in))
+		return err_set(e, ECONNRESET,
+		               "the server closed the connection in the middle of its reply");
+	x->must_close = true;
+	return 1;
+}
+
+static int decrypt_and_parse_reply(struct httpc *c, struct exchange *x, struct span bytes,
+                                   struct err *e)
+{
+	struct buf plain = {0};
+	int status = channel_feed(c->channel, bytes, &plain, &c->ciphertext, e);
+
+	if (status == 0 && plain.len > 0) {
+		x->begun = true;
+		status = parse_reply_bytes(c, x, plain.data, plain.len, e);
+	}
+	buf_done(&plain);
+	return status;
+}
+
+/*
+ * Reads from the socket once.  Returns 1 if the reply is complete, 0 if more input is needed, or -1
+ * on error.
+ */
+static int receive_bytes(struct httpc *c, struct exchange *x, struct err *e)
+{
+	char bytes[READ_SIZE];
+	ssize_t n = recv(c->fd, bytes, sizeof(bytes), 0);
+
+	if (n < 0 && (errno == EAGAIN || errno == EINTR))
+		return 0;
+	if (n < 0)
+		return err_sys(e, "read");
+	if (n == 0)
+		return handle_reply_eof(c, x, e);
+	if (c->channel != NULL)
+		return decrypt_and_parse_reply(c, x, (struct span){bytes, (size_t)n}, e);
+	x->begun = true;
+	return parse_reply_bytes(c, x, bytes, (size_t)n, e);
+}
+
+static int exchange_messages(struct httpc *c, struct exchange *x, size_t hosts_left, struct err *e)
+{
+	int64_t deadline_ns = silence_deadline(x->r, hosts_left);
+	int status = 0;
+
+	prepare_reply_parser(c, x);
+	while (status == 0) {
+		struct pollfd p = {.fd = c->fd, .events = POLLIN};
+		int n;
+
+		send_request_bytes(c, x);
+		if (x->sent < request_wire_bytes(c)->len && !x->broken)
+			p.events |= POLLOUT;
+		n = wait_ready(&p, 1, deadline_ns, e);
+		if (n < 0)
+			return -1;
+		if (n == 0)
+			return err_set(e, ETIMEDOUT, "timed out waiting for a reply");
+		if ((p.revents & ~POLLOUT) == 0)
+			continue;
+		status = receive_bytes(c, x, e);
+		/*
+		 * The host is making progress, so renew its deadline.  Only silence makes us move
+		 * on to the next host.
+		 */
+		deadline_ns = silence_deadline(x->r, hosts_left);
+	}
+	return status < 0 ? -1 : 0;
+}
+
+/* ---- Trying one host. */
+
+/*
+ * Sends the request once through libcurl, and parses the reply as if it had come from our own
+ * connection.
+ */
+static int try_host_with_curl(struct httpc *c, struct exchange *x, size_t hosts_left, struct err *e)
+{
+	struct http_field fields[HTTPC_FIELDS_MAX];
+	struct httpc_request r = add_cluster_header(c, x->r, fields);
+	struct httpc_curl_request a = {.cfg = &c->cfg,
+	                               .r = &r,
+	                               .host = c->host,
+	                               .deadline_ns = silence_deadline(x->r, hosts_left)};
+	int status;
+
+	buf_clear(&c->out);
+	http_in_free(c->in);
+	c->in = http_in_new(HTTP_RESPONSES, &c->cfg.limits);
+	if (c->in == NULL)
+		return err_set(e, ENOMEM, "out of memory");
+	prepare_reply_parser(c, x);
+	status = httpc_curl_call(c->curl, &a, &c->out, e);
+	x->sent = a.sent;
+	if (status < 0)
+		return -1;
+	x->begun = true;
+	return parse_reply_bytes(c, x, c->out.data, c->out.len, e) < 0 ? -1 : 0;
+}
+
+int httpc_try_host(struct httpc *c, struct exchange *x, size_t hosts_left, struct err *e)
+{
+	int status;
+
+	httpc_host_name(c->host, c->cfg.url, c->at, c->cfg.port);
+	if (c->curl != NULL)
+		return try_host_with_curl(c, x, hosts_left, e);
+	if (compose_request(c, x->r, e) < 0)
+		return -1;
+	if (c->fd >= 0)
+		http_in_next(c->in);
+	else if (connect_host(c, x, host_share_deadline(x->r, hosts_left), e) < 0)
+		return -1;
+	if (c->channel != NULL)
+		channel_encrypt(c->channel, buf_span(&c->out), &c->ciphertext);
+	if (buf_ok(&c->ciphertext, e) < 0) {
+		httpc_disconnect(c);
+		return -1;
+	}
+	status = exchange_messages(c, x, hosts_left, e);
+	if (x->sent < request_wire_bytes(c)->len)
+		reset_connection(c);
+	else if (status < 0 || x->must_close || !http_in_keeps_alive(c->in))
+		httpc_disconnect(c);
+	buf_clear(&c->ciphertext);
+	return status;
+}
