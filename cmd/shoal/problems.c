@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "tool/out.h"
 #include "tool/tool.h"
-#include "vigil/problem_list.h"
+#include "vigil/run/problem_list.h"
 
 #define PART_NAME_MAX 16 /* Room for the part's name and a slash. */
 #define CHECKSUM_LEN  9  /* The length of "~" and 8 hex digits. */

@@ -33,8 +33,8 @@
 #include "tool/store/location.h"
 #include "tool/store/store_timeout.h"
 #include "vigil.h"
-#include "vigil/describe.h"
-#include "vigil/notification.h"
+#include "vigil/notify/notification.h"
+#include "vigil/table/describe.h"
 
 #define SECRET_MAX   4096
 #define BUSY_STEPS   60

@@ -11,8 +11,8 @@
 #ifndef SHOAL_CMD_VIGIL_COLLECT_H
 #define SHOAL_CMD_VIGIL_COLLECT_H
 
-#include "vigil/claim.h"
-#include "vigil/job_store.h"
+#include "vigil/run/claim.h"
+#include "vigil/store/job_store.h"
 
 #define COLLECT_PROBLEMS_MAX 6
 
@@ -71,7 +71,7 @@ void collector_finish_problems(struct collector *c);
 /* Returns this host's table entry as the previous check left it, or NULL. */
 const struct host_entry *collector_host(const struct collector *c);
 
-/* ---- own_check.c: the two sides of a claim (vigil/claim.h) */
+/* ---- own_check.c: the two sides of a claim (vigil/run/claim.h) */
 
 /*
  * Claims the jobs for a user's check.  Returns 1 if this check now has the jobs, 0 if they stay

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "vigil/job_store.h"
+#include "vigil/store/job_store.h"
 
 /* Limits that apply when root reads the crontab of another user. */
 #define CRON_USER_TABLE_MAX    (256u << 10) /* Size in bytes.  A larger crontab is ignored. */

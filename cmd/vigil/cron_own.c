@@ -12,7 +12,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/untrusted.h"
-#include "vigil/crontab.h"
+#include "vigil/cron/crontab.h"
 
 #define COPY_NAME "crontab.copy"
 #define COPY_MARK "# copied by vigil check at version "

@@ -15,7 +15,7 @@
 #include "os/proc/coproc.h"
 #include "os/untrusted.h"
 #include "vigil.h"
-#include "vigil/crontab.h"
+#include "vigil/cron/crontab.h"
 
 #define CRONTAB_WAIT_NS (10 * CLOCK_NS_PER_SEC)
 

@@ -10,7 +10,7 @@
 
 #include "base/buf.h"
 #include "tool/opt.h"
-#include "vigil/crontab.h"
+#include "vigil/cron/crontab.h"
 
 #define CRON_TABLES_MAX 5000
 /* The directory of the users' crontabs on Debian. */

@@ -8,9 +8,9 @@
 
 #include "cron_sources.h"
 #include "store_path.h"
-#include "vigil/cron_call.h"
-#include "vigil/crontab.h"
-#include "vigil/run_record.h"
+#include "vigil/cron/cron_call.h"
+#include "vigil/cron/crontab.h"
+#include "vigil/run/run_record.h"
 
 enum cron_store_kind {
 	CRON_STORE_UNKNOWN, /* The store cannot be determined without running the line. */

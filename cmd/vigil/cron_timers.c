@@ -11,7 +11,7 @@
 #include "base/count.h"
 #include "cron_sources.h"
 #include "os/file.h"
-#include "vigil/unit_file.h"
+#include "vigil/cron/unit_file.h"
 
 #define TIMERS_MAX         5000
 #define DIRS_MAX           8

@@ -10,8 +10,8 @@
 #include "cron_store.h"
 #include "os/clock.h"
 #include "tool/out.h"
-#include "vigil/jobs.h"
-#include "vigil/schedule.h"
+#include "vigil/schedule/schedule.h"
+#include "vigil/table/jobs.h"
 
 /* ---- Lines that cron does not run. */
 

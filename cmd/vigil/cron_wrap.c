@@ -7,8 +7,8 @@
 
 #include "cron_file.h"
 #include "tool/out.h"
-#include "vigil/cron_call.h"
-#include "vigil/cron_command.h"
+#include "vigil/cron/cron_call.h"
+#include "vigil/cron/cron_command.h"
 
 #define COMMENT "# vigil: not watched: "
 

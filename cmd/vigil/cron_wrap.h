@@ -7,7 +7,7 @@
 #include <stdbool.h>
 
 #include "cron_sources.h"
-#include "vigil/job_names.h"
+#include "vigil/cron/job_names.h"
 
 /*
  * Reserves the job names that lines already use, and the names that are proposed for the crontabs

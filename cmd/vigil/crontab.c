@@ -1,5 +1,5 @@
 /* vigil crontab: lists the jobs that are not monitored, or prints a crontab in which they are. */
-#include "vigil/crontab.h"
+#include "vigil/cron/crontab.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -13,7 +13,7 @@
 #include "schedule_zone.h"
 #include "tool/out.h"
 #include "tool/table.h"
-#include "vigil/job_names.h"
+#include "vigil/cron/job_names.h"
 
 #define SHOWN_MAX 36 /* Longest command in the printed table. */
 

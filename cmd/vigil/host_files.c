@@ -13,7 +13,7 @@
 #include "os/untrusted.h"
 #include "tool/helper.h"
 #include "tool/settings.h"
-#include "vigil/run_file.h"
+#include "vigil/run/run_file.h"
 
 #define SEARCH_BY_ALL (S_IXGRP | S_IXOTH)
 

@@ -14,7 +14,7 @@
 #include "schedule_zone.h"
 #include "store_path.h"
 #include "vigil.h"
-#include "vigil/run_file.h"
+#include "vigil/run/run_file.h"
 
 const struct opt job_options[] = {JOB_OPTIONS, {0}};
 

@@ -12,7 +12,7 @@
 #include "os/file.h"
 #include "os/proc/proc_group.h"
 #include "os/wait.h"
-#include "vigil/run_record.h"
+#include "vigil/run/run_record.h"
 
 #define GROUP_POLL_MS 10
 

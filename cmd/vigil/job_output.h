@@ -12,7 +12,7 @@
 #define SHOAL_CMD_VIGIL_JOB_OUTPUT_H
 
 #include "os/proc/command.h"
-#include "vigil/measurement.h"
+#include "vigil/run/measurement.h"
 
 struct job_output {
 	struct relay relay;

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/container_of.h"
-#include "vigil/problem_list.h"
+#include "vigil/run/problem_list.h"
 
 /* The last entry of a list is reserved for a problem that says how many problems were omitted. */
 #define LISTED_MAX (PROBLEMS_MAX - 1)

@@ -7,7 +7,7 @@
 
 #include "base/buf.h"
 #include "tool/job_notice.h"
-#include "vigil/run_record.h"
+#include "vigil/run/run_record.h"
 
 struct run_notices {
 	struct job_listener listener;

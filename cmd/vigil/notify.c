@@ -14,7 +14,7 @@
 #include "tool/config_file.h"
 #include "tool/json_row.h"
 #include "vigil.h"
-#include "vigil/delivery.h"
+#include "vigil/notify/delivery.h"
 
 enum { NOTIFY_TEST = OPT_LONG + 80, NOTIFY_COMMAND, NOTIFY_WEBHOOK, NOTIFY_ALERTMANAGER };
 

@@ -13,7 +13,7 @@
 #include "outage.h"
 #include "tool/json_row.h"
 #include "tool/tool.h"
-#include "vigil/notification.h"
+#include "vigil/notify/notification.h"
 
 #define PENDING_DIR     "pending"
 #define STATUS_FILE     "status"

@@ -12,8 +12,8 @@
 #ifndef SHOAL_CMD_VIGIL_PENDING_H
 #define SHOAL_CMD_VIGIL_PENDING_H
 
-#include "vigil/jobs_forgotten.h"
-#include "vigil/receiver_list.h"
+#include "vigil/notify/receiver_list.h"
+#include "vigil/table/jobs_forgotten.h"
 
 #define PENDING_MESSAGES_MAX 1000
 #define PENDING_NAME_LEN     20 /* A message's name is its time in nanoseconds, as digits. */

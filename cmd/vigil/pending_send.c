@@ -11,8 +11,8 @@
 #include "pending.h"
 #include "tool/config_file.h"
 #include "tool/tool.h"
-#include "vigil/delivery.h"
-#include "vigil/message_format.h"
+#include "vigil/notify/delivery.h"
+#include "vigil/notify/message_format.h"
 
 /* No further message is started after this time, because the next check is about to begin. */
 #define DELIVERY_MS     45000

@@ -5,7 +5,7 @@
 #include "base/id.h"
 #include "os/clock.h"
 #include "os/rand.h"
-#include "vigil/report.h"
+#include "vigil/protocol/report.h"
 
 /*
  * After this many bytes, only runs with an alert are sent with their output, so that one check can

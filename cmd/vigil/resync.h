@@ -10,7 +10,7 @@
 #ifndef SHOAL_CMD_VIGIL_RESYNC_H
 #define SHOAL_CMD_VIGIL_RESYNC_H
 
-#include "vigil/job_store.h"
+#include "vigil/store/job_store.h"
 
 /* Called with each line for the report.  Returns 0, or -1 on error. */
 typedef int resync_line_fn(struct span line, void *arg, struct err *e);

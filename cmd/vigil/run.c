@@ -18,8 +18,8 @@
 #include "tool/trace/trace_tree.h"
 #include "tool/wrapped.h"
 #include "vigil.h"
-#include "vigil/run_file.h"
-#include "vigil/success_rules.h"
+#include "vigil/run/run_file.h"
+#include "vigil/run/success_rules.h"
 
 enum {
 	OPT_SHARED = OPT_LONG + 64,

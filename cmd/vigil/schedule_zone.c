@@ -2,7 +2,7 @@
 
 #include "os/clock.h"
 #include "tool/tool.h"
-#include "vigil/zone_file.h"
+#include "vigil/schedule/zone_file.h"
 
 /* The loaded zone is global because a schedule_east function has no argument for a zone. */
 static struct zone_file loaded;

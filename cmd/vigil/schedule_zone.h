@@ -1,8 +1,8 @@
 /* schedule_zone: the time zone in which this host interprets a schedule. */
-#ifndef SHOAL_VIGIL_SCHEDULE_ZONE_H
-#define SHOAL_VIGIL_SCHEDULE_ZONE_H
+#ifndef SHOAL_CMD_VIGIL_SCHEDULE_ZONE_H
+#define SHOAL_CMD_VIGIL_SCHEDULE_ZONE_H
 
-#include "vigil/schedule.h"
+#include "vigil/schedule/schedule.h"
 
 /*
  * Returns the zone that the schedule names, or else the local zone.  The local zone is also used if

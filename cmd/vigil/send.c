@@ -20,7 +20,7 @@
 #include "outage.h"
 #include "resync.h"
 #include "vigil/member.h"
-#include "vigil/report.h"
+#include "vigil/protocol/report.h"
 
 #define CURSOR    "server"
 #define REPLY_MAX 65536

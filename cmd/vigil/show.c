@@ -14,7 +14,7 @@
 #include "tool/out.h"
 #include "tool/table.h"
 #include "vigil.h"
-#include "vigil/week_graph.h"
+#include "vigil/table/week_graph.h"
 
 #define SHOW_LINES 1000 /* Maximum number of lines of the last run's output that are shown. */
 #define PIPE_WIDTH 80   /* The width for the graph if stdout is not a terminal. */

@@ -14,8 +14,8 @@
 #include "os/file.h"
 #include "tool/store/location.h"
 #include "vigil.h"
-#include "vigil/claim.h"
-#include "vigil/run_file.h"
+#include "vigil/run/claim.h"
+#include "vigil/run/run_file.h"
 
 #define VARIABLE "VIGIL_STORE"
 

@@ -11,7 +11,7 @@
 
 #include <sys/types.h>
 
-#include "vigil/job_store.h"
+#include "vigil/store/job_store.h"
 
 /*
  * Updates the views of all users if the store has new events.  If one view fails, continues with

@@ -5,11 +5,11 @@
 #include <stdbool.h>
 
 #include "tool/opt.h"
-#include "vigil/job_store.h"
-#include "vigil/output_text.h"
-#include "vigil/run_file.h"
-#include "vigil/run_record.h"
-#include "vigil/schedule.h"
+#include "vigil/run/output_text.h"
+#include "vigil/run/run_file.h"
+#include "vigil/run/run_record.h"
+#include "vigil/schedule/schedule.h"
+#include "vigil/store/job_store.h"
 
 /* ---- main.c */
 
@@ -33,7 +33,7 @@ enum {
 /* ---- store_path.c: finding the store */
 
 /*
- * Opens our own run directory (vigil/run_file.h) for vigil run and the other verbs that only write
+ * Opens our own run directory (vigil/run/run_file.h) for vigil run and the other verbs that only write
  * a file.  The store is that of -s, $VIGIL_STORE or the default; the default is also used if the
  * variable names a server.  A missing store is created.  Returns a descriptor, or -1, in which case
  * the run is not recorded.

@@ -7,7 +7,7 @@
 #include "deliver.h"
 #include "net/client/post.h"
 #include "os/clock.h"
-#include "vigil/describe.h"
+#include "vigil/table/describe.h"
 #include "vigild.h"
 
 #define PATH "/api/v2/alerts"

@@ -1,7 +1,7 @@
 /* api: the server's routes, and the rights that each of them requires. */
 #include <string.h>
 
-#include "vigil/report.h"
+#include "vigil/protocol/report.h"
 #include "vigild.h"
 
 /* ---- Rights. */

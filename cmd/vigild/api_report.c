@@ -1,4 +1,4 @@
-/* api_report: handles the report that each host sends once a minute; see vigil/report.h. */
+/* api_report: handles the report that each host sends once a minute; see vigil/protocol/report.h. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -6,7 +6,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "vigil/member.h"
-#include "vigil/report.h"
+#include "vigil/protocol/report.h"
 #include "vigild.h"
 
 struct waiting_report {

@@ -1,14 +1,14 @@
 /*
  * fleet_problems: lists the open problems of all hosts and jobs for /v1/problems.
  *
- * Unlike the iterators of vigil/jobs.h, the list includes muted problems.  The jobs of a host that
+ * Unlike the iterators of vigil/table/jobs.h, the list includes muted problems.  The jobs of a host that
  * is gone are omitted, because their state is outdated.
  */
 #ifndef SHOAL_VIGILD_FLEET_PROBLEMS_H
 #define SHOAL_VIGILD_FLEET_PROBLEMS_H
 
 #include "base/buf.h"
-#include "vigil/jobs.h"
+#include "vigil/table/jobs.h"
 
 /* A problem names at most this many of the hosts that have found it. */
 #define FLEET_PROBLEM_HOSTS_MAX 10

@@ -10,7 +10,7 @@
 #include <uv.h>
 
 #include "daemon/dispatch.h"
-#include "vigil/run_record.h"
+#include "vigil/run/run_record.h"
 
 #define INTAKE_PING_BUCKETS 1024
 

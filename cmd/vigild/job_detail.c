@@ -3,7 +3,7 @@
 #include "base/json/json_out.h"
 #include "job_log.h"
 #include "vigil/member.h"
-#include "vigil/output_text.h"
+#include "vigil/run/output_text.h"
 
 static const struct output_format page_format = {.lines_max = 200, .line_max = 4000};
 

@@ -3,7 +3,7 @@
 #define SHOAL_VIGILD_JOB_DETAIL_H
 
 #include "base/buf.h"
-#include "vigil/job_store.h"
+#include "vigil/store/job_store.h"
 
 /*
  * Appends the details of a job as the JSON object that vigil-serve(8) describes.  It lists at most

@@ -2,7 +2,7 @@
 #ifndef SHOAL_VIGILD_JOB_LOG_H
 #define SHOAL_VIGILD_JOB_LOG_H
 
-#include "vigil/job_store.h"
+#include "vigil/store/job_store.h"
 
 /*
  * Appends the most recent text that a run has logged, up to RECORD_OUTPUT_MAX bytes, with a newline

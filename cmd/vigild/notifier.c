@@ -2,8 +2,8 @@
 
 #include "base/arena.h"
 #include "os/clock.h"
-#include "vigil/describe.h"
-#include "vigil/notification.h"
+#include "vigil/notify/notification.h"
+#include "vigil/table/describe.h"
 #include "vigild.h"
 
 struct new_notification {

@@ -8,7 +8,7 @@
 #include "evlog/read/read.h"
 #include "evlog/shrink/retain.h"
 #include "os/rand.h"
-#include "vigil/job_store.h"
+#include "vigil/store/job_store.h"
 
 #define STREAM  "messages"
 #define SEGMENT (16u << 20)

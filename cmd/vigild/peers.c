@@ -9,7 +9,7 @@
 #include "base/url/url.h"
 #include "deliver.h"
 #include "os/clock.h"
-#include "vigil/report.h"
+#include "vigil/protocol/report.h"
 #include "vigild.h"
 
 #define PATH "/v1/report"

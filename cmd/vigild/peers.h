@@ -17,7 +17,7 @@
 #include "base/buf.h"
 #include "base/crypt.h"
 #include "base/err.h"
-#include "vigil/run_record.h"
+#include "vigil/run/run_record.h"
 
 #define PEERS_MAX   4
 /* Prefix that turns a server's name into its host name in a peer's table. */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "os/clock.h"
-#include "vigil/zone_file.h"
+#include "vigil/schedule/zone_file.h"
 #include "vigild.h"
 
 bool ping_job_find(const struct api_request *r, struct span name, struct ping_context *ret)

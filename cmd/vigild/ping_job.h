@@ -5,7 +5,7 @@
 #define SHOAL_VIGILD_PING_JOB_H
 
 #include "daemon/dispatch.h"
-#include "vigil/ping_record.h"
+#include "vigil/protocol/ping_record.h"
 
 /*
  * Initializes *ret with the current state and settings of a job, which need not exist yet.  *ret

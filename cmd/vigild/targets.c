@@ -8,7 +8,7 @@
 #include "net/client/post.h"
 #include "os/clock.h"
 #include "tool/tool.h"
-#include "vigil/jobs_forgotten.h"
+#include "vigil/table/jobs_forgotten.h"
 #include "vigild.h"
 
 static void add_targets(struct targets *t, const struct receiver_list *from)

@@ -25,8 +25,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "evlog/cursor/cursor.h"
-#include "vigil/delivery.h"
-#include "vigil/receiver_list.h"
+#include "vigil/notify/delivery.h"
+#include "vigil/notify/receiver_list.h"
 
 #define TARGETS_MAX          RECEIVERS_MAX
 #define TARGETS_PAUSE_NS     (INT64_C(5) * 1000000000) /* The pause after the first failure. */

@@ -10,7 +10,7 @@
 
 #include "base/hash.h"
 #include "os/log.h"
-#include "vigil/ping.h"
+#include "vigil/protocol/ping.h"
 
 #define UUIDS_MAX      20000
 #define UUIDS_HASH_LEN (2 * (size_t)HASH_BLAKE2B_LEN)

@@ -1,7 +1,7 @@
 /*
  * vigild: declarations that the parts of the server behind `vigil serve` share.
  *
- * Records arrive through intake.h and are stored in a job_store (vigil/job_store.h), whose table
+ * Records arrive through intake.h and are stored in a job_store (vigil/store/job_store.h), whose table
  * the HTTP routes show.  notifier.h turns new and resolved incidents into notifications, which wait
  * in the outbox until every target has accepted them.  Everything runs on the event loop's thread,
  * except for calls to other programs and servers, and compaction.
@@ -26,8 +26,8 @@
 #include "targets.h"
 #include "tool/service.h"
 #include "uuids.h"
-#include "vigil/job_store.h"
-#include "vigil/ping_record.h"
+#include "vigil/protocol/ping_record.h"
+#include "vigil/store/job_store.h"
 
 #define VIGILD_URL_MAX     320
 #define VIGILD_PROBLEM_MAX (sizeof(struct err) + 32)

@@ -44,7 +44,7 @@ void job_notice_verdict(const struct job_verdict *v);
 bool job_notice_wants_problems(void);
 
 /*
- * Adds a problem to the list of this process.  vigil/problem_list.h describes the arguments, of
+ * Adds a problem to the list of this process.  vigil/run/problem_list.h describes the arguments, of
  * which `scope` may be empty.
  */
 void job_notice_problem(const char *id, const char *scope, const char *text, bool is_partial);

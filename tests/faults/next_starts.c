@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 #include "os/clock.h"
-#include "vigil/schedule.h"
-#include "vigil/zone_file.h"
+#include "vigil/schedule/schedule.h"
+#include "vigil/schedule/zone_file.h"
 
 static struct zone_file named;
 

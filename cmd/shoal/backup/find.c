@@ -18,7 +18,7 @@
 #include "tool/settings.h"
 #include "tool/store/store_variable.h"
 #include "tool/tool.h"
-#include "vigil/receiver_list.h"
+#include "vigil/notify/receiver_list.h"
 
 #define USER_STATE   "/.local/state/shoal"
 #define USER_CONFIG  "/.config/shoal"

@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "vigil/crontab.h"
-#include "vigil/job_names.h"
-#include "vigil/unit_file.h"
+#include "vigil/cron/crontab.h"
+#include "vigil/cron/job_names.h"
+#include "vigil/cron/unit_file.h"
 
 static bool is_inside(struct span part, struct span all)
 {

@@ -1,6 +1,6 @@
 /* message: any input is handled as a receiver's line, a stored notification and an error reply. */
 #include "fuzz.h"
-#include "vigil/message_format.h"
+#include "vigil/notify/message_format.h"
 
 static void check_notification(struct span input)
 {

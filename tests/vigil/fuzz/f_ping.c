@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "vigil/ping.h"
+#include "vigil/protocol/ping.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -2,7 +2,7 @@
 #include <errno.h>
 
 #include "fuzz.h"
-#include "vigil/report.h"
+#include "vigil/protocol/report.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

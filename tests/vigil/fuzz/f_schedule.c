@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "vigil/schedule.h"
+#include "vigil/schedule/schedule.h"
 
 #define S INT64_C(1000000000)
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "vigil/jobs.h"
+#include "vigil/table/jobs.h"
 
 static int64_t utc(int64_t wall_ns)
 {

@@ -7,7 +7,7 @@
 #ifndef SHOAL_TESTS_VIGIL_LIB_JOB_STORY_H
 #define SHOAL_TESTS_VIGIL_LIB_JOB_STORY_H
 
-#include "vigil/jobs.h"
+#include "vigil/table/jobs.h"
 
 #define S    INT64_C(1000000000)
 #define MIN  INT64_C(60)

@@ -1,5 +1,5 @@
 /* Alerts as they are told: titles, texts, and JSON that others understand. */
-#include "vigil/alert.h"
+#include "vigil/notify/alert.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

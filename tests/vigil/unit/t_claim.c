@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "seeded.h"
-#include "vigil/claim.h"
+#include "vigil/run/claim.h"
 
 #define MINUTE (60 * INT64_C(1000000000))
 #define HOUR   (60 * MINUTE)

@@ -10,8 +10,8 @@
 
 #include "base/buf.h"
 #include "seeded.h"
-#include "vigil/cron_call.h"
-#include "vigil/schedule.h"
+#include "vigil/cron/cron_call.h"
+#include "vigil/schedule/schedule.h"
 
 static void put_value(struct buf *b, const char *label, struct span value)
 {

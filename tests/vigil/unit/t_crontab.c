@@ -24,8 +24,8 @@
 #include "os/file.h"
 #include "seeded.h"
 #include "tmp_dir.h"
-#include "vigil/crontab.h"
-#include "vigil/job_names.h"
+#include "vigil/cron/crontab.h"
+#include "vigil/cron/job_names.h"
 
 static char *dir;
 

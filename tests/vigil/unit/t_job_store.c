@@ -9,7 +9,7 @@
 
 #include "job_story.h"
 #include "tmp_dir.h"
-#include "vigil/job_store.h"
+#include "vigil/store/job_store.h"
 
 static struct err e;
 

@@ -1,5 +1,5 @@
 /* The lines of a receivers file, and the size limits and escaping of messages. */
-#include "vigil/message_format.h"
+#include "vigil/notify/message_format.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,7 +13,7 @@
 #include "base/count.h"
 #include "base/printable.h"
 #include "seeded.h"
-#include "vigil/message_text.h"
+#include "vigil/notify/message_text.h"
 
 #define SECOND INT64_C(1000000000)
 #define MAIL   "smtp smtp://mail:587 from=a@b to=c@d"

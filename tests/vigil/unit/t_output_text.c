@@ -1,5 +1,5 @@
 /* The output of a run as text for people. */
-#include "vigil/output_text.h"
+#include "vigil/run/output_text.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* The addresses of pings, good and bad. */
-#include "vigil/ping.h"
+#include "vigil/protocol/ping.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* The server reads a report as the host has written it. */
-#include "vigil/report.h"
+#include "vigil/protocol/report.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -13,7 +13,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "tmp_dir.h"
-#include "vigil/run_file.h"
+#include "vigil/run/run_file.h"
 
 struct looks {
 	struct rlimit all;

@@ -20,7 +20,7 @@
 #include "base/text.h"
 #include "os/clock.h"
 #include "seeded.h"
-#include "vigil/schedule.h"
+#include "vigil/schedule/schedule.h"
 
 #define S       INT64_C(1000000000)
 #define MINUTES 60

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "vigil/unit_file.h"
+#include "vigil/cron/unit_file.h"
 
 static void expect_setting(const char *text, const char *section, const char *key, const char *want)
 {

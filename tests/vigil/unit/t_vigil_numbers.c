@@ -13,7 +13,7 @@
 #include "base/count.h"
 #include "job_story.h"
 #include "seeded.h"
-#include "vigil/success_rules.h"
+#include "vigil/run/success_rules.h"
 
 static void only_finite_decimal_numbers_are_values(void **state)
 {

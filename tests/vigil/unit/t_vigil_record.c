@@ -10,7 +10,7 @@
 
 #include "base/json/json.h"
 #include "seeded.h"
-#include "vigil/run_record.h"
+#include "vigil/run/run_record.h"
 
 #define S INT64_C(1000000000)
 

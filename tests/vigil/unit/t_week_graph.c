@@ -1,5 +1,5 @@
 /* The graph of a week as text. */
-#include "vigil/week_graph.h"
+#include "vigil/table/week_graph.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

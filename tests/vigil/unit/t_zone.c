@@ -1,5 +1,5 @@
 /* zone: offsets agree with those of the C library, and no damaged file is read out of bounds. */
-#include "vigil/zone.h"
+#include "vigil/schedule/zone.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,0 +1,33 @@
+/*
+ * cron_command: finds the parts of a crontab line's command that must stay outside of vigil run.
+ *
+ * Pure.  The commands still contain cron's backslash escapes, and all returned spans point into
+ * them.
+ */
+#ifndef SHOAL_VIGIL_CRON_CRON_COMMAND_H
+#define SHOAL_VIGIL_CRON_CRON_COMMAND_H
+
+#include <stdbool.h>
+
+#include "base/span.h"
+
+/*
+ * Returns the leading conditions of a command, such as "test -x a && " in "test -x a && a", if the
+ * whole rest of the command depends on them.  Such a line exits with status 1 on purpose when a
+ * condition is false, which is not a failure of its job.
+ */
+struct span cron_command_conditions(struct span command);
+
+/* Returns true if the command uses a flock(1) that exits with status 1 when the lock is held. */
+bool cron_command_has_nonblocking_flock(struct span command);
+
+/*
+ * Returns the redirection that receives the error output of a simple command: "2>>log", or all of
+ * ">>log 2>&1".  vigil can record that output only if the redirection is moved so that it applies
+ * to vigil itself.  A separate redirection of stdout is never included, because stdout may be data
+ * such as a dump.  is_bash means that the shell understands "&>log".  The result is empty if moving
+ * the redirection could change what the command does.
+ */
+struct span cron_command_stderr_redirection(struct span command, bool is_bash);
+
+#endif

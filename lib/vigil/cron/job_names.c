@@ -1,0 +1,322 @@
+#include "vigil/cron/job_names.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/count.h"
+#include "base/hash.h"
+#include "vigil/cron/shell_words.h"
+
+#define WORDS_MAX 48 /* Maximum number of words of a command.  Further words are ignored. */
+#define WORD_MAX  200
+#define DIGITS    "0123456789"
+#define LETTERS   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
+/*
+ * The words of a command line, without their quotes.  An empty word marks the end of a simple
+ * command.
+ */
+struct command_words {
+	char word[WORDS_MAX + 1][WORD_MAX + 1];
+	size_t count;
+};
+
+/* Programs that run another command, which follows in their arguments. */
+static const struct {
+	const char *name;
+	const char *options; /* Letters of the options that take an argument. */
+	int operands;        /* Number of operands before the wrapped command. */
+} wrappers[] = {
+    {"nice", "n", 0},     {"ionice", "cnp", 0}, {"nohup", "", 0},     {"env", "uCS", 0},
+    {"time", "fo", 0},    {"timeout", "ks", 1}, {"flock", "wE", 1},   {"dlock", "wEkSs", 1},
+    {"sudo", "ughpC", 0}, {"chronic", "", 0},   {"cronic", "", 0},    {"setsid", "", 0},
+    {"exec", "a", 0},     {"command", "", 0},   {"stdbuf", "ioe", 0}, {"systemd-cat", "tp", 0},
+    {"if", "", 0},        {"then", "", 0},      {"while", "", 0},     {"do", "", 0},
+    {"!", "", 0},         {"{", "", 0},
+};
+
+/* Commands that only prepare for another command, and so do not name the job. */
+static const char preparing[] =
+    " cd test [ [[ : true sleep export . set umask ulimit source which type exit fi ";
+
+static const char interpreters[] = " sh bash dash zsh python python3 perl php ruby node ";
+
+/* ---- Splitting a command into words */
+
+static void unquote_word(struct span s, char word[WORD_MAX + 1])
+{
+	char quote = '\0';
+	size_t len = 0;
+
+	for (size_t at = 0; at < s.len; at++) {
+		char c = s.p[at];
+
+		if (quote != '\0' ? c == quote : c == '\'' || c == '"') {
+			quote = quote != '\0' ? '\0' : c;
+			continue;
+		}
+		if (c == '\\' && quote != '\'' && at + 1 < s.len)
+			c = s.p[++at];
+		if (len < WORD_MAX && c != '\0')
+			word[len++] = c;
+	}
+	word[len] = '\0';
+}
+
+static void split_command_words(struct span s, struct command_words *ret)
+{
+	struct shell_token t;
+
+	ret->count = 0;
+	while (ret->count < WORDS_MAX && shell_next_token(&s, &t)) {
+		char *word = ret->word[ret->count];
+
+		if (t.kind == SHELL_WORD || t.kind == SHELL_UNCLOSED) {
+			unquote_word(t.text, word);
+			ret->count += *word != '\0';
+		} else if (t.kind != SHELL_REDIRECTION) {
+			*word = '\0';
+			ret->count++;
+		}
+	}
+	*ret->word[ret->count] = '\0';
+}
+
+static bool is_assignment_word(const char *word)
+{
+	size_t len = strspn(word, LETTERS DIGITS "_");
+
+	return len > 0 && word[len] == '=';
+}
+
+static const char *program_base_name(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+
+	return slash != NULL && slash[1] != '\0' ? slash + 1 : path;
+}
+
+/*
+ * Returns the index of the first word from i on that is not an option or assignment.  Also skips
+ * the arguments of the options whose letters are in with_arg.
+ */
+static size_t skip_option_words(const struct command_words *w, size_t i, const char *with_arg)
+{
+	for (; *w->word[i] == '-' || is_assignment_word(w->word[i]); i++) {
+		const char *option = w->word[i];
+
+		if (*option == '-' && option[1] != '\0' && option[2] == '\0' &&
+		    strchr(with_arg, option[1]) != NULL && *w->word[i + 1] != '\0')
+			i++;
+	}
+	return i;
+}
+
+/*
+ * Returns the index of the program of the simple command that starts at word i, skipping any
+ * wrappers.  The word at that index is empty if there is no program.
+ */
+static size_t find_program_word(const struct command_words *w, size_t i)
+{
+	i = skip_option_words(w, i, "");
+	for (size_t n = 0; n < COUNT(wrappers); n++) {
+		if (strcmp(program_base_name(w->word[i]), wrappers[n].name) != 0)
+			continue;
+		i = skip_option_words(w, i + 1, wrappers[n].options);
+		for (int k = wrappers[n].operands; k > 0 && *w->word[i] != '\0'; k--)
+			i++;
+		i = skip_option_words(w, i, "");
+		n = (size_t)-1; /* Restart the search, because wrappers can be nested. */
+	}
+	return i;
+}
+
+/* ---- Deriving a name from the words */
+
+struct name_text {
+	char text[JOB_NAMES_LEN_MAX + 1];
+	size_t len;
+};
+
+/*
+ * Appends a word to the name.  A path is reduced to its last component, and a URL loses its query.
+ */
+static void append_name_part(struct name_text *to, const char *word)
+{
+	const char *scheme = strstr(word, "://");
+	char piece[WORD_MAX + 1];
+	size_t len;
+
+	snprintf(piece, sizeof(piece), "%s", scheme != NULL ? scheme + 3 : word);
+	piece[strcspn(piece, "?#")] = '\0';
+	for (len = strlen(piece); len > 0 && piece[len - 1] == '/';)
+		piece[--len] = '\0';
+	if (to->len > 0 && to->len < JOB_NAMES_LEN_MAX)
+		to->text[to->len++] = '-';
+	for (const char *p = program_base_name(piece); *p != '\0' && to->len < JOB_NAMES_LEN_MAX;
+	     p++) {
+		char c = strchr(LETTERS DIGITS "._+@", *p) != NULL ? *p : '-';
+
+		if ((c != '-' && (c != '.' || to->len > 0)) ||
+		    (to->len > 0 && to->text[to->len - 1] != '-'))
+			to->text[to->len++] = c;
+	}
+	while (to->len > 0 && strchr("-.", to->text[to->len - 1]) != NULL)
+		to->len--;
+	to->text[to->len] = '\0';
+}
+
+static bool strip_script_extension(char *word)
+{
+	static const char *const endings[] = {".sh",  ".bash", ".py", ".pl",
+	                                      ".php", ".rb",   ".js", ".cgi"};
+	size_t len = strlen(word);
+
+	for (size_t i = 0; i < COUNT(endings); i++) {
+		size_t end = strlen(endings[i]);
+
+		if (len > end && strcmp(word + len - end, endings[i]) == 0) {
+			word[len - end] = '\0';
+			return true;
+		}
+	}
+	return false;
+}
+
+/*
+ * Returns true if the program is in a system directory or has no directory.  The name of such a
+ * program says little about the job.
+ */
+static bool is_system_program(const char *path)
+{
+	const struct span dir = {path, (size_t)(program_base_name(path) - path)};
+
+	return dir.len == 0 || shell_is_listed(dir, " /bin/ /sbin/ /usr/bin/ /usr/sbin/ ");
+}
+
+/*
+ * Derives the name from the program at word i.  If that is a shell with an inline script (sh -c
+ * 'text'), copies the script to ret_text instead, for the caller to examine.
+ */
+static void derive_name_from_program(struct command_words *w, size_t i, struct name_text *ret,
+                                     char ret_text[WORD_MAX + 1])
+{
+	bool by_interpreter =
+	    shell_is_listed(span_str(program_base_name(w->word[i])), interpreters);
+	size_t operand = skip_option_words(w, i + 1, "");
+
+	if (by_interpreter && *w->word[operand] != '\0') {
+		const char *last = w->word[operand - 1];
+
+		if (*last == '-' && strchr(last, 'c') != NULL && strchr(w->word[operand], ' ')) {
+			memcpy(ret_text, w->word[operand], WORD_MAX + 1);
+			return;
+		}
+		i = operand;
+	}
+	if (!strip_script_extension(w->word[i]) && !by_interpreter &&
+	    is_system_program(w->word[i])) {
+		/* Add the first operand that is a single word without spaces. */
+		while (strchr(w->word[operand], ' ') != NULL)
+			operand = skip_option_words(w, operand + 1, "");
+		append_name_part(ret, w->word[i]);
+		if (*w->word[operand] != '\0')
+			append_name_part(ret, w->word[operand]);
+		return;
+	}
+	append_name_part(ret, w->word[i]);
+}
+
+/*
+ * Returns true if the program at word i only waits for a random time, as perl -e 'sleep
+ * int(rand(3600))' does.
+ */
+static bool is_random_delay(const struct command_words *w, size_t i)
+{
+	const char *text = w->word[skip_option_words(w, i + 1, "")];
+
+	return shell_is_listed(span_str(program_base_name(w->word[i])), interpreters) &&
+	       strncmp(text, "sleep", 5) == 0 && strstr(text, "rand") != NULL &&
+	       strpbrk(text, ";&") == NULL;
+}
+
+static void derive_name_from_command(struct span command, struct name_text *ret,
+                                     char ret_text[WORD_MAX + 1])
+{
+	struct command_words w = {.count = 0};
+	size_t first = SIZE_MAX;
+
+	split_command_words(command, &w);
+	for (size_t i = 0; i < w.count; i++) {
+		i = find_program_word(&w, i);
+		if (*w.word[i] != '\0' && !shell_is_listed(span_str(w.word[i]), preparing) &&
+		    !is_random_delay(&w, i)) {
+			derive_name_from_program(&w, i, ret, ret_text);
+			return;
+		}
+		if (*w.word[i] != '\0' && first == SIZE_MAX)
+			first = i;
+		while (*w.word[i] != '\0')
+			i++;
+	}
+	if (first != SIZE_MAX)
+		derive_name_from_program(&w, first, ret, ret_text);
+}
+
+/* ---- Names that are in use */
+
+void job_names_done(struct job_names *n)
+{
+	buf_done(&n->taken);
+}
+
+void job_names_add(struct job_names *n, struct span name)
+{
+	buf_add(&n->taken, n->user.p, n->user.len);
+	buf_add_char(&n->taken, ':');
+	buf_add(&n->taken, name.p, name.len);
+	buf_add_char(&n->taken, '\0');
+}
+
+static bool is_job_name_in_use(const struct job_names *n, const char *name)
+{
+	const size_t len = n->user.len + 1 + strlen(name) + 1;
+	const char *p = n->taken.data;
+	const char *end = p != NULL ? p + n->taken.len : NULL;
+
+	for (; p < end; p += strlen(p) + 1)
+		if ((size_t)(end - p) >= len && span_is((struct span){p, n->user.len}, n->user) &&
+		    p[n->user.len] == ':' && strcmp(p + n->user.len + 1, name) == 0)
+			return true;
+	return false;
+}
+
+int job_names_make(struct job_names *n, struct span command, struct span when,
+                   char ret[JOB_NAMES_LEN_MAX + 1], struct err *e)
+{
+	struct name_text name = {.text = ""};
+	uint32_t sum = crc32c(crc32c(0, command.p, command.len), when.p, when.len);
+	char text[WORD_MAX + 1] = "";
+	char inner[WORD_MAX + 1];
+	size_t len;
+
+	derive_name_from_command(command, &name, text);
+	for (int depth = 0; depth < 3 && name.len == 0 && *text != '\0'; depth++) {
+		memcpy(inner, text, sizeof(inner));
+		*text = '\0';
+		derive_name_from_command(span_str(inner), &name, text);
+	}
+	if (name.len == 0)
+		append_name_part(&name, "job");
+	memcpy(ret, name.text, sizeof(name.text));
+	len = name.len < JOB_NAMES_LEN_MAX - 9 ? name.len : JOB_NAMES_LEN_MAX - 9;
+	/*
+	 * While the name is in use, try another checksum suffix.  Identical lines need several
+	 * tries.
+	 */
+	for (unsigned i = 0; is_job_name_in_use(n, ret); i++, sum += i)
+		snprintf(ret + len, JOB_NAMES_LEN_MAX + 1 - len, i == 0 ? "-%04x" : "-%08x",
+		         i == 0 ? sum & 0xffff : sum);
+	job_names_add(n, span_str(ret));
+	return buf_ok(&n->taken, e);
+}

@@ -1,0 +1,336 @@
+#include "vigil/notify/alert.h"
+
+#include <string.h>
+
+#include "base/count.h"
+#include "base/json/json_out.h"
+#include "base/printable.h"
+#include "base/text.h"
+#include "base/utf8_cut.h"
+#include "vigil/member.h"
+#include "vigil/run/output_text.h"
+
+#define LABELS 7
+#define INDENT "    "
+
+struct label {
+	const char *name;
+	struct span value;
+};
+
+void alert_from_incident(struct alert *ret, const struct incident_ref *ref)
+{
+	static const struct {
+		const char *name, *word;
+		bool is_warning;
+	} kinds[INCIDENT_KINDS] = {
+	    [INCIDENT_LATE] = {"JobLate", "late", false},
+	    [INCIDENT_MISSED] = {"JobLate", "late", false},
+	    [INCIDENT_HUNG] = {"JobHung", "hanging", false},
+	    [INCIDENT_FAILED] = {"JobFailed", "failed", false},
+	    [INCIDENT_FLAPPING] = {"JobFlapping", "flapping", true},
+	    [INCIDENT_GONE] = {"HostGone", "gone", false},
+	    [INCIDENT_LISTED] = {"HostTrouble", "in trouble", true},
+	};
+
+	*ret = (struct alert){.name = kinds[ref->kind].name,
+	                      .word = kinds[ref->kind].word,
+	                      .severity = kinds[ref->kind].is_warning ? "warning" : "critical",
+	                      .host = span_str(ref->host->name),
+	                      .since_ns = ref->incident->since_ns,
+	                      .resolved_ns = ref->is_resolved ? ref->incident->resolved_ns : 0};
+	ret->is_reminder = ref->is_reminder;
+	ret->is_unreported = ref->is_resolved && ref->incident->notified_ns == 0;
+	if (ref->job != NULL) {
+		ret->job = span_str(ref->job->name);
+		ret->user = span_str(ref->job->user);
+	}
+	if (ref->host_problem != NULL)
+		ret->note = span_str(ref->host_problem->name);
+	if (ref->problem != NULL) {
+		ret->name = "JobProblem";
+		ret->severity = "critical";
+		ret->note = span_str(ref->problem->id);
+	}
+}
+
+int alert_copy_texts(struct alert *a, struct arena *memory, struct err *e)
+{
+	struct span *const texts[] = {&a->host, &a->job,     &a->user,
+	                              &a->note, &a->summary, &a->output};
+
+	for (size_t i = 0; i < COUNT(texts); i++) {
+		struct span *text = texts[i];
+
+		text->p = text->len > 0 ? arena_copy(memory, text->p, text->len, e) : "";
+		if (text->p == NULL)
+			return -1;
+	}
+	return 0;
+}
+
+/*
+ * Fills `to` with the labels of an alert, sorted by name, and returns their number.  Labels with an
+ * empty value are omitted.
+ */
+static size_t get_alert_labels(const struct alert *a, struct label to[LABELS])
+{
+	const struct label all[LABELS] = {
+	    {"alertname", span_str(a->name)},
+	    {"host", a->host},
+	    {"name", a->job},
+	    {"note", a->note},
+	    {"recovered", span_str(a->is_recovered ? "true" : "")},
+	    {"severity", span_str(a->severity)},
+	    {"user", a->user},
+	};
+	size_t n = 0;
+
+	for (size_t i = 0; i < LABELS; i++)
+		if (all[i].value.len > 0)
+			to[n++] = all[i];
+	return n;
+}
+
+static uint64_t add_to_fingerprint(uint64_t hash, const char *p, size_t len)
+{
+	for (size_t i = 0; i < len; i++)
+		hash = (hash ^ (unsigned char)p[i]) * UINT64_C(0x100000001b3);
+	return (hash ^ 0xff) * UINT64_C(0x100000001b3);
+}
+
+uint64_t alert_fingerprint(const struct alert *a)
+{
+	uint64_t hash = UINT64_C(0xcbf29ce484222325);
+	struct label labels[LABELS];
+	size_t n = get_alert_labels(a, labels);
+
+	for (size_t i = 0; i < n; i++) {
+		hash = add_to_fingerprint(hash, labels[i].name, strlen(labels[i].name));
+		hash = add_to_fingerprint(hash, labels[i].value.p, labels[i].value.len);
+	}
+	return hash;
+}
+
+/* ---- Text for people */
+
+/* Appends the number of alerts of each kind, such as "3 failed, 1 late, 1 well again". */
+static void put_alert_counts(struct buf *b, const struct alert *alerts, size_t count)
+{
+	size_t over = 0;
+	const char *comma = "";
+
+	for (size_t i = 0; i < count; i++) {
+		size_t same = 0;
+		bool is_first = alerts[i].resolved_ns == 0;
+
+		over += alerts[i].resolved_ns != 0;
+		for (size_t k = 0; k < count && is_first; k++)
+			if (alerts[k].resolved_ns == 0 &&
+			    strcmp(alerts[k].word, alerts[i].word) == 0) {
+				is_first = k >= i;
+				same++;
+			}
+		if (!is_first)
+			continue;
+		buf_printf(b, "%s%zu %s", comma, same, alerts[i].word);
+		comma = ", ";
+	}
+	if (over > 0)
+		buf_printf(b, "%s%zu well again", comma, over);
+}
+
+static struct span alert_subject_name(const struct alert *a)
+{
+	return a->job.len > 0 ? a->job : a->note;
+}
+
+/* A job can have several alerts, for example if doctor has found several problems. */
+static bool is_subject_repeated(const struct alert *alerts, size_t i)
+{
+	for (size_t k = 0; k < i; k++)
+		if (span_is(alerts[k].host, alerts[i].host) &&
+		    span_is(alert_subject_name(&alerts[k]), alert_subject_name(&alerts[i])))
+			return true;
+	return false;
+}
+
+static void put_alert_subject(struct buf *b, const struct alert *a)
+{
+	const struct span name = alert_subject_name(a);
+
+	if (name.len > 0)
+		buf_printf(b, "%.*s on ", (int)name.len, name.p);
+	buf_add(b, a->host.p, a->host.len);
+}
+
+/* Truncates an overlong title at a UTF-8 character boundary, and appends "...". */
+static void truncate_title(struct buf *b, size_t start)
+{
+	if (b->failed || b->len - start <= ALERT_TITLE_MAX)
+		return;
+	b->len = utf8_head(buf_span(b), start + ALERT_TITLE_MAX - 3).len;
+	buf_add_str(b, "...");
+}
+
+void alert_put_title(struct buf *b, const struct alert *alerts, size_t count)
+{
+	struct buf text = {0};
+	size_t start = b->len;
+
+	if (count == 1) {
+		buf_add(&text, alerts->summary.p, alerts->summary.len);
+	} else {
+		put_alert_counts(&text, alerts, count);
+		for (size_t i = 0; i < count && text.len < ALERT_TITLE_MAX; i++) {
+			if (is_subject_repeated(alerts, i))
+				continue;
+			buf_add_str(&text, i == 0 ? ": " : ", ");
+			put_alert_subject(&text, &alerts[i]);
+		}
+	}
+	printable_add(b, text.data, text.len);
+	b->failed |= text.failed;
+	buf_done(&text);
+	truncate_title(b, start);
+}
+
+void alert_put_text(struct buf *b, const struct alert *alerts, size_t count)
+{
+	/* Each line of output is indented, so that it cannot be mistaken for another alert. */
+	static const struct output_format format = {.lines_max = OUTPUT_ALERT_LINES,
+	                                            .indent = INDENT};
+	size_t outputs = 0;
+
+	for (size_t i = 0; i < count && i < ALERT_LINES_MAX; i++) {
+		printable_add(b, alerts[i].summary.p, alerts[i].summary.len);
+		buf_add_char(b, '\n');
+		if (alerts[i].output.len > 0 && outputs++ < ALERT_OUTPUTS_MAX)
+			output_text_put(b, alerts[i].output, &format);
+	}
+	if (count > ALERT_LINES_MAX)
+		buf_printf(b, "and %zu more\n", count - ALERT_LINES_MAX);
+}
+
+/* ---- JSON for programs */
+
+static void put_alert_time(struct buf *b, const char *key, int64_t ns)
+{
+	char text[TEXT_TIME_LEN];
+
+	text_put_time(text, ns);
+	json_add_span(b, key, (struct span){text, sizeof(text)});
+}
+
+/* Appends the "labels" and "annotations" members of an alert object. */
+static void put_labels_and_annotations(struct buf *b, const struct alert *a)
+{
+	struct label labels[LABELS];
+	size_t n = get_alert_labels(a, labels);
+
+	json_out_key(b, "labels");
+	buf_add_char(b, '{');
+	for (size_t i = 0; i < n; i++)
+		json_add_span(b, labels[i].name, labels[i].value);
+	buf_add_char(b, '}');
+	json_out_key(b, "annotations");
+	buf_add_char(b, '{');
+	json_add_span(b, "summary", a->summary);
+	if (a->output.len > 0)
+		json_add_span(b, "description", a->output);
+	buf_add_char(b, '}');
+}
+
+/*
+ * startsAt is limited to endsAt, because Alertmanager rejects an alert that ends before it starts.
+ * That could happen if the clock of a host is ahead.
+ */
+void alert_put_json(struct buf *b, const struct alert *a, int64_t until_ns, const char *url)
+{
+	int64_t end_ns = a->resolved_ns != 0 ? a->resolved_ns : until_ns;
+
+	buf_add_char(b, '{');
+	put_labels_and_annotations(b, a);
+	put_alert_time(b, "startsAt", a->since_ns < end_ns ? a->since_ns : end_ns);
+	put_alert_time(b, "endsAt", end_ns);
+	if (url[0] != '\0')
+		json_add_str(b, "generatorURL", url);
+	buf_add_char(b, '}');
+}
+
+static void put_webhook_alert(struct buf *b, const struct alert *a, const char *url)
+{
+	char fingerprint[16];
+
+	buf_add_char(b, '{');
+	json_add_str(b, "status", a->resolved_ns != 0 ? "resolved" : "firing");
+	put_labels_and_annotations(b, a);
+	put_alert_time(b, "startsAt", a->since_ns);
+	if (a->resolved_ns != 0)
+		put_alert_time(b, "endsAt", a->resolved_ns);
+	else
+		json_add_str(b, "endsAt", "0001-01-01T00:00:00Z");
+	json_add_str(b, "generatorURL", url);
+	text_put_hex(fingerprint, alert_fingerprint(a), 16);
+	json_add_span(b, "fingerprint", (struct span){fingerprint, sizeof(fingerprint)});
+	buf_add_char(b, '}');
+}
+
+static bool alert_has_label(const struct alert *a, const struct label *wanted)
+{
+	struct label labels[LABELS];
+	size_t n = get_alert_labels(a, labels);
+
+	for (size_t i = 0; i < n; i++)
+		if (strcmp(labels[i].name, wanted->name) == 0)
+			return span_is(labels[i].value, wanted->value);
+	return false;
+}
+
+static void put_common_labels(struct buf *b, const struct alert *alerts, size_t count)
+{
+	struct label labels[LABELS];
+	size_t n = count > 0 ? get_alert_labels(alerts, labels) : 0;
+
+	json_out_key(b, "commonLabels");
+	buf_add_char(b, '{');
+	for (size_t i = 0; i < n; i++) {
+		size_t sharing = 1;
+
+		while (sharing < count && alert_has_label(&alerts[sharing], &labels[i]))
+			sharing++;
+		if (sharing == count)
+			json_add_span(b, labels[i].name, labels[i].value);
+	}
+	buf_add_char(b, '}');
+}
+
+void alert_put_webhook(struct buf *b, const struct alert *alerts, size_t count, const char *url)
+{
+	size_t all = count;
+	size_t over = 0;
+
+	for (size_t i = 0; i < all; i++)
+		over += alerts[i].resolved_ns != 0;
+	if (count > ALERT_BODY_MAX)
+		count = ALERT_BODY_MAX;
+	buf_add_char(b, '{');
+	json_add_str(b, "version", "4");
+	json_add_str(b, "groupKey", "{}:{}");
+	json_add_u64(b, "truncatedAlerts", all - count);
+	json_add_str(b, "status", over == all ? "resolved" : "firing");
+	json_add_str(b, "receiver", "vigil");
+	json_out_key(b, "groupLabels");
+	buf_add_str(b, "{}");
+	put_common_labels(b, alerts, count);
+	json_out_key(b, "commonAnnotations");
+	buf_add_str(b, "{}");
+	json_add_str(b, "externalURL", url);
+	member_begin_array(b, "alerts");
+	for (size_t i = 0; i < count; i++) {
+		if (i > 0)
+			buf_add_char(b, ',');
+		put_webhook_alert(b, &alerts[i], url);
+	}
+	buf_add_str(b, "]}");
+}

@@ -1,0 +1,115 @@
+/* delivery_command: passes a notification to a shell command. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "os/clock.h"
+#include "os/file.h"
+#include "os/proc/coproc.h"
+#include "os/wait.h"
+#include "vigil/notify/delivery.h"
+
+#define STOP_POLL_MS 200 /* How often to check whether the server is shutting down. */
+#define JSON_FD      9
+#define VARIABLES    5
+
+static void put_notify_variable(struct buf *b, const char *name, struct span value)
+{
+	buf_add_str(b, name);
+	buf_add(b, value.p, value.len);
+	buf_add_char(b, '\0');
+}
+
+/* Appends the command's environment variables as consecutive C strings. */
+static void put_notify_environment(struct buf *b, const struct notification *n)
+{
+	put_notify_variable(b, "ALERT=", buf_span(&n->title));
+	put_notify_variable(b, "VIGIL_STATUS=", span_str(n->is_resolved ? "resolved" : "firing"));
+	put_notify_variable(b, "VIGIL_HOST=", buf_span(&n->host));
+	put_notify_variable(b, "VIGIL_JOB=", buf_span(&n->job));
+	buf_printf(b, "VIGIL_JSON=/dev/fd/%d%c", JSON_FD, '\0');
+}
+
+static int check_notify_exit_status(const struct coproc *c, struct err *e)
+{
+	size_t len = c->err.len;
+
+	if (c->command.proc.code == 0)
+		return 0;
+	while (len > 0 && c->err.data[len - 1] == '\n')
+		len--;
+	return err_set(e, EIO, "exit %d: %.*s", c->command.proc.code, (int)(len < 180 ? len : 180),
+	               len > 0 ? c->err.data + (len < 180 ? 0 : len - 180) : "");
+}
+
+static int wait_for_notify_command(struct coproc *c, const atomic_bool *stop, struct err *e)
+{
+	const int64_t end_ns = wait_deadline_ms(DELIVERY_COMMAND_MS);
+
+	for (;;) {
+		enum coproc_result r = coproc_wait(c, wait_deadline_ms(STOP_POLL_MS), e);
+
+		if (r == COPROC_READY)
+			return check_notify_exit_status(c, e);
+		if (r == COPROC_FAILED)
+			return -1;
+		if (stop != NULL && atomic_load(stop))
+			return err_set(e, ECANCELED, "the server is shutting down");
+		if (clock_mono_ns() > end_ns)
+			return err_set(e, ETIMEDOUT, "timed out after %d s",
+			               DELIVERY_COMMAND_MS / 1000);
+	}
+}
+
+static int run_notify_command(const char *command, const struct buf *environment, int json,
+                              const struct buf *input, const atomic_bool *stop, struct err *e)
+{
+	char shell[] = "/bin/sh";
+	char option[] = "-c";
+	char *text = strdup(command);
+	char *const argv[] = {shell, option, text, NULL};
+	const struct proc_fd fds[] = {{json, JSON_FD}};
+	const char *env[VARIABLES + 1] = {NULL};
+	const struct coproc_spec spec = {.argv = argv,
+	                                 .env = env,
+	                                 .no_replies = true,
+	                                 .keep_stderr = true,
+	                                 .tee_stdout = true,
+	                                 .kill_after_ms = 2000,
+	                                 .fds = fds,
+	                                 .fd_count = 1};
+	const char *p = environment->data;
+	struct coproc c;
+	int r;
+
+	if (text == NULL)
+		return err_set(e, ENOMEM, "out of memory");
+	for (size_t i = 0; i < VARIABLES; i++, p += strlen(p) + 1)
+		env[i] = p;
+	r = coproc_start(&c, &spec, e);
+	if (r == 0) {
+		coproc_send(&c, input->data, input->len);
+		coproc_end_input(&c);
+		r = wait_for_notify_command(&c, stop, e);
+		coproc_done(&c);
+	}
+	free(text);
+	return r;
+}
+
+int delivery_run_command(const char *command, const struct notification *n, const atomic_bool *stop,
+                         struct err *e)
+{
+	struct buf environment = {0};
+	int json = -1;
+	int r = -1;
+
+	put_notify_environment(&environment, n);
+	if (buf_ok(&environment, e) == 0)
+		json = file_from_bytes(n->body.p, n->body.len, e);
+	if (json >= 0)
+		r = run_notify_command(command, &environment, json, &n->text, stop, e);
+	file_close(&io_os, json);
+	buf_done(&environment);
+	return r;
+}

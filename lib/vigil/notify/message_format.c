@@ -1,0 +1,341 @@
+#include "vigil/notify/message_format.h"
+
+#include "base/base64.h"
+#include "base/count.h"
+#include "base/hash.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
+#include "base/printable.h"
+#include "base/text.h"
+#include "base/utf8_cut.h"
+#include "net/http/http_date.h"
+#include "vigil/notify/message_text.h"
+
+/* Slack recommends this limit, and truncates a text that is ten times as long. */
+#define SLACK_TEXT_MAX        4000
+#define DISCORD_TEXT_MAX      2000
+#define TELEGRAM_TEXT_MAX     4096
+/* ntfy turns a body of 4096 bytes or more into an attachment. */
+#define NTFY_TEXT_MAX         4095
+#define PAGERDUTY_SUMMARY_MAX 1024
+
+#define DISCORD_SUPPRESS_EMBEDS 4
+
+/* These sizes keep the lines of a mail within 76 columns after base64 encoding. */
+#define ENCODED_WORD_BYTES 39
+#define MAIL_LINE_BYTES    57
+
+static const unsigned char zero_key[HASH_SIP_KEY_LEN];
+
+/* ---- Chat services */
+
+struct chat_format {
+	const char *key;            /* The member that holds the text. */
+	const char *before, *after; /* Markup inside which the service shows text literally. */
+	enum message_escape escape;
+	size_t max;
+};
+
+/* The title comes first if there are several alerts, because phones show only the first line. */
+static void put_chat_text(struct buf *to, const struct notification *n, const struct chat_format *f)
+{
+	struct buf text = {0}, value = {0};
+
+	if (json_each_count(&n->alerts) > 1) {
+		buf_add(&text, n->title.data, n->title.len);
+		buf_add_char(&text, '\n');
+	}
+	buf_add(&text, n->text.data, n->text.len);
+	buf_add_str(&value, f->before);
+	message_text_put(&value, buf_span(&text), f->escape,
+	                 f->max - strlen(f->before) - strlen(f->after));
+	buf_add_str(&value, f->after);
+	json_add_span(to, f->key, buf_span(&value));
+	to->failed |= text.failed || value.failed;
+	buf_done(&text);
+	buf_done(&value);
+}
+
+static void put_slack_body(struct buf *to, const struct notification *n)
+{
+	static const struct chat_format format = {"text", "", "", MESSAGE_ENTITIES, SLACK_TEXT_MAX};
+
+	buf_add_char(to, '{');
+	put_chat_text(to, n, &format);
+	json_add_bool(to, "mrkdwn", false);
+	json_add_bool(to, "unfurl_links", false);
+	json_add_bool(to, "unfurl_media", false);
+	buf_add_char(to, '}');
+}
+
+static void put_discord_body(struct buf *to, const struct notification *n)
+{
+	static const struct chat_format format = {"content", "```\n", "```", MESSAGE_CODE_BLOCK,
+	                                          DISCORD_TEXT_MAX};
+
+	buf_add_char(to, '{');
+	put_chat_text(to, n, &format);
+	json_add_optional(to, "allowed_mentions", span_str("{\"parse\":[]}"));
+	json_add_u64(to, "flags", DISCORD_SUPPRESS_EMBEDS);
+	buf_add_char(to, '}');
+}
+
+/* Outside a <pre> element, Telegram would turn @name into a mention even in plain text. */
+static void put_telegram_body(struct buf *to, const struct notification *n, const char *chat)
+{
+	static const struct chat_format format = {"text", "<pre>", "</pre>", MESSAGE_ENTITIES,
+	                                          TELEGRAM_TEXT_MAX};
+
+	buf_add_char(to, '{');
+	json_add_str(to, "chat_id", chat);
+	put_chat_text(to, n, &format);
+	json_add_str(to, "parse_mode", "HTML");
+	json_add_optional(to, "link_preview_options", span_str("{\"is_disabled\":true}"));
+	buf_add_char(to, '}');
+}
+
+/* ---- PagerDuty */
+
+/* Appends an object's member under another name, unless the object lacks it. */
+static void copy_member(struct buf *to, const char *name, const struct json_value *object,
+                        const char *key)
+{
+	const struct json_value v = json_each_find(object, key);
+
+	json_add_optional(to, name, (struct span){v.p, v.len});
+}
+
+/*
+ * The key leaves out the alert's name.  A late job that then fails gets a second alert but only one
+ * resolution, which has to close the incident that the first alert opened.
+ */
+static void put_dedup_key(struct buf *to, const struct json_value *labels)
+{
+	static const char *const names[] = {"host", "user", "name", "note"};
+	struct buf subject = {0};
+
+	for (size_t i = 0; i < COUNT(names); i++) {
+		notification_put_member(&subject, labels, names[i]);
+		buf_add_char(&subject, '\0');
+	}
+	json_out_key(to, "dedup_key");
+	buf_printf(to, "\"vigil-%016jx\"",
+	           (uintmax_t)hash_sip(zero_key, subject.data, subject.len));
+	to->failed |= subject.failed;
+	buf_done(&subject);
+}
+
+static void put_pagerduty_payload(struct buf *to, const struct json_value *alert)
+{
+	const struct json_value labels = json_each_find(alert, "labels");
+	const struct json_value annotations = json_each_find(alert, "annotations");
+	struct buf summary = {0}, shown = {0};
+
+	notification_put_member(&summary, &annotations, "summary");
+	summary.len = printable_replace(summary.data, summary.len, '?');
+	message_text_put(&shown, buf_span(&summary), MESSAGE_PLAIN, PAGERDUTY_SUMMARY_MAX);
+	json_out_key(to, "payload");
+	buf_add_char(to, '{');
+	json_add_span(to, "summary", buf_span(&shown));
+	copy_member(to, "source", &labels, "host");
+	copy_member(to, "severity", &labels, "severity");
+	copy_member(to, "timestamp", alert, "startsAt");
+	copy_member(to, "component", &labels, "name");
+	copy_member(to, "class", &labels, "alertname");
+	json_out_key(to, "custom_details");
+	buf_add_char(to, '{');
+	copy_member(to, "user", &labels, "user");
+	copy_member(to, "note", &labels, "note");
+	copy_member(to, "output", &annotations, "description");
+	buf_add_str(to, "}}");
+	to->failed |= summary.failed || shown.failed;
+	buf_done(&summary);
+	buf_done(&shown);
+}
+
+static void put_pagerduty_event(struct buf *to, const struct receiver *r,
+                                const struct notification *n, const struct json_value *alert,
+                                bool is_trigger)
+{
+	const struct json_value labels = json_each_find(alert, "labels");
+
+	buf_add_char(to, '{');
+	json_add_str(to, "routing_key", r->address);
+	json_add_str(to, "event_action", is_trigger ? "trigger" : "resolve");
+	put_dedup_key(to, &labels);
+	if (is_trigger) {
+		put_pagerduty_payload(to, alert);
+		json_add_str(to, "client", "vigil");
+		if (n->url.len > 0)
+			json_add_span(to, "client_url", buf_span(&n->url));
+	}
+	buf_add_char(to, '}');
+	buf_add_char(to, '\0');
+}
+
+/* Returns the next number of an array, or -1 at its end. */
+static int64_t next_index(struct json_each *it)
+{
+	struct json_member m;
+	int64_t index;
+
+	return json_each_next(it, &m) && json_get_i64(&m.value, &index) ? index : -1;
+}
+
+/*
+ * PagerDuty drops the resolution of an incident that it does not know, so a problem that ended
+ * before it was reported is triggered first.
+ */
+static void put_pagerduty_events(struct buf *to, const struct receiver *r,
+                                 const struct notification *n)
+{
+	struct json_each alerts, indexes;
+	struct json_member m;
+	int64_t unreported;
+
+	json_each_begin(&alerts, &n->alerts);
+	json_each_begin(&indexes, &n->unreported);
+	unreported = next_index(&indexes);
+	for (int64_t i = 0; json_each_next(&alerts, &m); i++) {
+		const struct json_value status = json_each_find(&m.value, "status");
+		const bool is_resolved = json_string_is(&status, "resolved");
+
+		if (!is_resolved || i == unreported)
+			put_pagerduty_event(to, r, n, &m.value, true);
+		if (is_resolved)
+			put_pagerduty_event(to, r, n, &m.value, false);
+		if (i == unreported)
+			unreported = next_index(&indexes);
+	}
+}
+
+/* ---- HTTP requests and replies */
+
+void message_put_http_bodies(struct buf *to, const struct receiver *r, const struct notification *n)
+{
+	if (r->kind == RECEIVER_PAGERDUTY) {
+		put_pagerduty_events(to, r, n);
+		return;
+	}
+	if (r->kind == RECEIVER_SLACK)
+		put_slack_body(to, n);
+	else if (r->kind == RECEIVER_DISCORD)
+		put_discord_body(to, n);
+	else if (r->kind == RECEIVER_TELEGRAM)
+		put_telegram_body(to, n, r->option[RECEIVER_CHAT]);
+	else if (r->kind == RECEIVER_NTFY)
+		message_text_put(to, buf_span(&n->text), MESSAGE_PLAIN, NTFY_TEXT_MAX);
+	else
+		buf_add(to, n->body.p, n->body.len);
+	buf_add_char(to, '\0');
+}
+
+void message_put_http_url(struct buf *to, const struct receiver *r)
+{
+	const char *url = receiver_http_url(r);
+
+	buf_add_str(to, url);
+	if (r->kind == RECEIVER_TELEGRAM)
+		buf_printf(to, "%sbot%s/sendMessage", url[strlen(url) - 1] == '/' ? "" : "/",
+		           r->address);
+	/* Without this parameter, Discord reports success even if it does not store the message. */
+	if (r->kind == RECEIVER_DISCORD && strstr(url, "wait=") == NULL)
+		buf_printf(to, "%cwait=true", strchr(url, '?') != NULL ? '&' : '?');
+	buf_add_char(to, '\0');
+}
+
+/* Returns 0 for an invalid value, and at most MESSAGE_WAIT_MAX_NS. */
+static int64_t parse_wait_ns(struct span value, int64_t now_ns)
+{
+	const int64_t ns = http_retry_after_ns(value, now_ns);
+
+	return ns < 0 ? 0 : ns < MESSAGE_WAIT_MAX_NS ? ns : MESSAGE_WAIT_MAX_NS;
+}
+
+static int64_t find_wait_in_body_ns(struct span body)
+{
+	struct json_value parameters, wait;
+	struct json_doc doc;
+	struct err ignored;
+
+	if (body.len == 0 || json_scan(body.p, body.len, &doc, &ignored) < 0)
+		return 0;
+	parameters = json_each_find(&doc.value, "parameters");
+	wait = json_each_find(parameters.type == JSON_OBJECT ? &parameters : &doc.value,
+	                      "retry_after");
+	return wait.type == JSON_NUMBER ? parse_wait_ns((struct span){wait.p, wait.len}, 0) : 0;
+}
+
+int64_t message_retry_wait_ns(const char *retry_after, struct span body, int64_t now_ns)
+{
+	const int64_t body_ns = find_wait_in_body_ns(body);
+	const int64_t header_ns = parse_wait_ns(span_str(retry_after), now_ns);
+
+	return header_ns > body_ns ? header_ns : body_ns;
+}
+
+/* ---- Mail */
+
+/* A text with "=?" is not plain, because the reader would decode what follows. */
+static bool is_plain_header_value(struct span text)
+{
+	for (size_t i = 0; i < text.len; i++) {
+		const unsigned char c = (unsigned char)text.p[i];
+
+		if (c < ' ' || c > '~' || (c == '?' && i > 0 && text.p[i - 1] == '='))
+			return false;
+	}
+	return true;
+}
+
+void message_put_header_value(struct buf *to, struct span text, const char *separator)
+{
+	if (is_plain_header_value(text)) {
+		buf_add(to, text.p, text.len);
+		return;
+	}
+	while (text.len > 0) {
+		const struct span word = span_take(&text, utf8_head(text, ENCODED_WORD_BYTES).len);
+
+		buf_add_str(to, "=?UTF-8?B?");
+		base64_encode(to, word.p, word.len);
+		buf_printf(to, "?=%s", text.len > 0 ? separator : "");
+	}
+}
+
+/* Base64 passes through every server unchanged, whatever the bytes and the lengths of the lines. */
+static void put_mail_body(struct buf *to, const struct notification *n)
+{
+	struct span rest = buf_span(&n->text), line;
+	struct buf text = {0};
+
+	while (span_next_line(&rest, &line))
+		buf_printf(&text, "%.*s\r\n", (int)line.len, line.p);
+	if (n->url.len > 0)
+		buf_printf(&text, "\r\n%.*s\r\n", (int)n->url.len, n->url.data);
+	for (rest = buf_span(&text); rest.len > 0;) {
+		line = span_take(&rest, rest.len < MAIL_LINE_BYTES ? rest.len : MAIL_LINE_BYTES);
+		base64_encode(to, line.p, line.len);
+		buf_add_str(to, "\r\n");
+	}
+	to->failed |= text.failed;
+	buf_done(&text);
+}
+
+void message_put_mail(struct buf *to, const struct receiver *r, const struct notification *n,
+                      const char *date)
+{
+	const char *from = r->option[RECEIVER_FROM];
+	/* A retry has the same id, so that a mailbox can recognize a duplicate. */
+	const uint64_t id = hash_sip(zero_key, n->json.p, n->json.len) ^ receiver_hash(r);
+
+	buf_printf(to, "Date: %s\r\nFrom: %s\r\nTo: %s\r\n", date, from, r->option[RECEIVER_TO]);
+	buf_printf(to, "Message-ID: <vigil-%016jx%s>\r\nSubject: ", (uintmax_t)id,
+	           strchr(from, '@'));
+	message_put_header_value(to, buf_span(&n->title), "\r\n ");
+	buf_add_str(to, "\r\nAuto-Submitted: auto-generated\r\n"
+	                "MIME-Version: 1.0\r\n"
+	                "Content-Type: text/plain; charset=UTF-8\r\n"
+	                "Content-Transfer-Encoding: base64\r\n\r\n");
+	put_mail_body(to, n);
+}

@@ -1,0 +1,136 @@
+#include "vigil/notify/notification.h"
+
+#include <errno.h>
+
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
+
+/* Appends a text as a member, and frees the text. */
+static void put_buf_member(struct buf *b, const char *key, struct buf *text)
+{
+	json_add_span(b, key, buf_span(text));
+	b->failed |= text->failed;
+	buf_done(text);
+}
+
+static void put_common_host_and_job(struct buf *b, const struct alert *a, size_t count)
+{
+	bool same_host = true, same_job = true;
+
+	for (size_t i = 1; i < count; i++) {
+		same_host &= span_is(a[i].host, a[0].host);
+		same_job &= span_is(a[i].job, a[0].job) && span_is(a[i].user, a[0].user);
+	}
+	if (same_host)
+		json_add_span(b, "host", a->host);
+	if (same_host && same_job)
+		json_add_span(b, "job", a->job);
+}
+
+static void put_unreported_indexes(struct buf *b, const struct alert *alerts, size_t count)
+{
+	const char *comma = "";
+
+	json_out_key(b, "unreported");
+	buf_add_char(b, '[');
+	for (size_t i = 0; i < count && i < ALERT_BODY_MAX; i++)
+		if (alerts[i].is_unreported) {
+			buf_printf(b, "%s%zu", comma, i);
+			comma = ",";
+		}
+	buf_add_char(b, ']');
+}
+
+static void put_sorted_alerts(struct buf *b, const struct alert *alerts, size_t count,
+                              const char *url, int64_t now_ns)
+{
+	struct buf title = {0}, text = {0};
+
+	buf_add_char(b, '{');
+	alert_put_title(&title, alerts, count);
+	put_buf_member(b, "title", &title);
+	alert_put_text(&text, alerts, count);
+	put_buf_member(b, "text", &text);
+	put_common_host_and_job(b, alerts, count);
+	json_add_u64_string(b, "created_ns", (uint64_t)now_ns);
+	put_unreported_indexes(b, alerts, count);
+	if (alerts->is_forgotten)
+		json_add_bool(b, "forgotten", true);
+	json_out_key(b, "body");
+	alert_put_webhook(b, alerts, count, url);
+	buf_add_char(b, '}');
+}
+
+enum urgency { NEW_ALERT, UNREPORTED_ALERT, REMINDER, RESOLUTION };
+
+static enum urgency urgency_of(const struct alert *a)
+{
+	if (a->resolved_ns == 0)
+		return a->is_reminder ? REMINDER : NEW_ALERT;
+	return a->is_unreported ? UNREPORTED_ALERT : RESOLUTION;
+}
+
+/* The most urgent alerts come first, because a service may cut off the end of the message. */
+void notification_put(struct buf *b, const struct alert *alerts, size_t count, const char *url,
+                      int64_t now_ns)
+{
+	struct buf sorted = {0};
+
+	for (enum urgency u = NEW_ALERT; u <= RESOLUTION; u++)
+		for (size_t i = 0; i < count; i++)
+			if (urgency_of(&alerts[i]) == u)
+				buf_add(&sorted, &alerts[i], sizeof(alerts[i]));
+	put_sorted_alerts(b, sorted.len > 0 && !sorted.failed ? (const void *)sorted.data : alerts,
+	                  count, url, now_ns);
+	buf_done(&sorted);
+}
+
+void notification_put_member(struct buf *to, const struct json_value *object, const char *key)
+{
+	const struct json_value v = json_each_find(object, key);
+	struct err ignored;
+
+	if (v.type == JSON_STRING)
+		(void)json_unescape(to, v.p + 1, v.len - 2, &ignored);
+}
+
+int notification_parse(struct notification *n, struct span json, struct err *e)
+{
+	struct json_value status, created;
+	struct json_doc doc;
+	struct err ignored;
+	uint64_t ns;
+
+	*n = (struct notification){.json = json};
+	if (json_scan(json.p, json.len, &doc, e) < 0)
+		return err_wrap(e, "the stored message is damaged");
+	n->body = json_each_find(&doc.value, "body");
+	if (n->body.type != JSON_OBJECT)
+		return err_set(e, EBADMSG, "the stored message is damaged: it has no body");
+	n->alerts = json_each_find(&n->body, "alerts");
+	n->unreported = json_each_find(&doc.value, "unreported");
+	status = json_each_find(&n->body, "status");
+	n->is_resolved = json_string_is(&status, "resolved");
+	n->is_forgotten = json_find(&doc, "forgotten") != NULL;
+	created = json_each_find(&doc.value, "created_ns");
+	if (created.type == JSON_STRING && json_get_u64(&created, &ns, &ignored) == 0 &&
+	    ns <= INT64_MAX)
+		n->created_ns = (int64_t)ns;
+	notification_put_member(&n->title, &doc.value, "title");
+	notification_put_member(&n->text, &doc.value, "text");
+	notification_put_member(&n->host, &doc.value, "host");
+	notification_put_member(&n->job, &doc.value, "job");
+	notification_put_member(&n->url, &n->body, "externalURL");
+	if (n->title.failed || n->text.failed || n->host.failed || n->job.failed || n->url.failed)
+		return err_set(e, ENOMEM, "out of memory");
+	return 0;
+}
+
+void notification_done(struct notification *n)
+{
+	buf_done(&n->title);
+	buf_done(&n->text);
+	buf_done(&n->host);
+	buf_done(&n->job);
+	buf_done(&n->url);
+}

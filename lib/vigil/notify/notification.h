@@ -1,0 +1,40 @@
+/*
+ * notification: a group of alerts as the JSON object that is stored until receivers accept it.
+ *
+ *	title, text   the forms for people (vigil/notify/alert.h)
+ *	host, job     present if all alerts share them
+ *	created_ns    when the notification was made
+ *	unreported    the indexes of the resolutions whose alerts were never sent
+ *	forgotten     present if it resolves the incidents of removed jobs and hosts
+ *	body          the alerts, as the body of a webhook
+ *
+ * Pure.  Notifications that earlier versions have stored lack created_ns and unreported.
+ */
+#ifndef SHOAL_VIGIL_NOTIFY_NOTIFICATION_H
+#define SHOAL_VIGIL_NOTIFY_NOTIFICATION_H
+
+#include "base/json/json.h"
+#include "vigil/notify/alert.h"
+
+/* Appends a notification for at least one alert.  `url` is the address of the web page, or "". */
+void notification_put(struct buf *b, const struct alert *alerts, size_t count, const char *url,
+                      int64_t now_ns);
+
+/* A parsed notification.  The JSON values point into the text that was parsed. */
+struct notification {
+	struct span json;
+	struct buf title, text, host, job, url;
+	struct json_value body, alerts, unreported;
+	bool is_resolved; /* True if all of its alerts are resolutions. */
+	bool is_forgotten;
+	int64_t created_ns; /* 0 if the time is unknown. */
+};
+
+/* Fails with EBADMSG or ENOMEM.  Call notification_done() afterwards, even after a failure. */
+int notification_parse(struct notification *n, struct span json, struct err *e);
+void notification_done(struct notification *n);
+
+/* Appends the unescaped text of an object's member, or nothing if the member is not a string. */
+void notification_put_member(struct buf *to, const struct json_value *object, const char *key);
+
+#endif

@@ -1,0 +1,81 @@
+/*
+ * receiver: parses the lines of a receivers file, each of which names a destination for alerts.
+ *
+ *	KIND ADDRESS [NAME=VALUE]...
+ *
+ * Pure.  vigil-notify(7) lists the kinds and their options.  No error message quotes the line,
+ * because any word of a malformed line may be a secret.
+ */
+#ifndef SHOAL_VIGIL_NOTIFY_RECEIVER_H
+#define SHOAL_VIGIL_NOTIFY_RECEIVER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+#include "base/span.h"
+
+#define RECEIVER_LINE_MAX   4096
+#define RECEIVER_LABEL_SIZE 16
+/* Maximum length of the list of recipients, which has to fit into one line of a mail. */
+#define RECEIVER_TO_MAX     900
+
+enum receiver_kind {
+	RECEIVER_COMMAND,
+	RECEIVER_WEBHOOK,
+	RECEIVER_SLACK,
+	RECEIVER_DISCORD,
+	RECEIVER_TELEGRAM,
+	RECEIVER_NTFY,
+	RECEIVER_PAGERDUTY,
+	RECEIVER_SMTP,
+	RECEIVER_KINDS
+};
+
+enum receiver_option {
+	RECEIVER_URL,
+	RECEIVER_CHAT,
+	RECEIVER_TOKEN,
+	RECEIVER_TO,
+	RECEIVER_FROM,
+	RECEIVER_USER,
+	RECEIVER_PASSWORD,
+	RECEIVER_TLS,
+	RECEIVER_OPTIONS
+};
+
+/* The strings are borrowed.  All of them except the label may be secret. */
+struct receiver {
+	enum receiver_kind kind;
+	char label[RECEIVER_LABEL_SIZE];      /* The name in messages, such as "slack-1". */
+	const char *address;                  /* The command, URL, bot token or routing key. */
+	const char *option[RECEIVER_OPTIONS]; /* NULL for an option that was not given. */
+};
+
+const char *receiver_kind_name(enum receiver_kind kind);
+
+/*
+ * Parses a line, and splits it in place into the strings of *ret.  Leaves the label empty, and does
+ * not check the syntax of HTTP URLs.  Fails with EINVAL.
+ */
+int receiver_parse(char *line, struct receiver *ret, struct err *e);
+
+/* Returns true if the receiver keeps an incident open until it gets a resolution. */
+static inline bool receiver_tracks_incidents(const struct receiver *r)
+{
+	return r->kind == RECEIVER_PAGERDUTY;
+}
+
+/* Returns the URL that requests go to or begin with, or NULL if the receiver does not use HTTP. */
+const char *receiver_http_url(const struct receiver *r);
+
+/*
+ * Returns a hash of the destination, which identifies the receiver wherever its line is.  Passwords
+ * are left out, because the hash is stored and a short password could be guessed from it.
+ */
+uint64_t receiver_hash(const struct receiver *r);
+
+/* Returns true if the text contains a part of the receiver's key, token or password. */
+bool receiver_secret_is_in(const struct receiver *r, struct span text);
+
+#endif

@@ -1,0 +1,204 @@
+#include "vigil/protocol/ping.h"
+
+#include <errno.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/id.h"
+#include "base/text.h"
+
+#define CRON_FIELDS 5
+
+static const char hidden_uuid[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
+
+/*
+ * Returns the path segment up to the next '/', and advances *rest past all slashes there.  Sets
+ * rest->p to NULL if there was no slash.  Clients produce a double slash when they append an action
+ * to a URL that ends in a slash.
+ */
+static struct span next_ping_segment(struct span *rest)
+{
+	const char *slash = rest->len > 0 ? memchr(rest->p, '/', rest->len) : NULL;
+	struct span part = {rest->p, slash != NULL ? (size_t)(slash - rest->p) : rest->len};
+
+	*rest = slash != NULL ? (struct span){slash + 1, rest->len - part.len - 1}
+	                      : (struct span){NULL, 0};
+	while (rest->len > 0 && *rest->p == '/')
+		*rest = (struct span){rest->p + 1, rest->len - 1};
+	return part;
+}
+
+struct span ping_key(struct span path)
+{
+	return next_ping_segment(&path);
+}
+
+struct span ping_second_segment(struct span path)
+{
+	(void)next_ping_segment(&path);
+	return next_ping_segment(&path);
+}
+
+bool ping_is_slug(struct span s)
+{
+	if (s.len == 0 || s.len > PING_SLUG_MAX || s.p[0] == '.' || s.p[0] == '-')
+		return false;
+	for (size_t i = 0; i < s.len; i++) {
+		char c = s.p[i];
+
+		if ((c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') &&
+		    c != '-' && c != '_' && c != '.')
+			return false;
+	}
+	return true;
+}
+
+/*
+ * Parses a ping action into *ret.  Returns false and leaves *ret unchanged if the word is not an
+ * action.
+ */
+static bool parse_ping_action(struct span word, struct ping *ret)
+{
+	struct err ignored;
+	uint64_t status;
+
+	if (span_is(word, span_str("start")))
+		ret->kind = PING_START;
+	else if (span_is(word, span_str("log")))
+		ret->kind = PING_LOG;
+	else if (span_is(word, span_str("fail")))
+		ret->status = 1;
+	else if (word.len <= 3 && text_get_u64(word.p, word.len, 0, 255, &status, &ignored) == 0)
+		ret->status = (int)status;
+	else
+		return false;
+	return true;
+}
+
+enum ping_form ping_guess_form(struct span path)
+{
+	struct span first = next_ping_segment(&path);
+	struct span second = next_ping_segment(&path);
+	struct ping ignored = {0};
+
+	if (id_is_uuid(first.p, first.len) && path.len == 0 &&
+	    (second.len == 0 || parse_ping_action(second, &ignored)))
+		return PING_BY_UUID;
+	return PING_BY_SLUG;
+}
+
+/* Consumes a blank as it is written in a query. */
+static bool take_encoded_blank(struct span *s)
+{
+	const struct span head = {s->p, s->len < 3 ? s->len : 3};
+
+	if (*s->p != '+' && !span_is(head, span_str("%20")) && !span_is(head, span_str("%09")))
+		return false;
+	span_take(s, *s->p == '+' ? 1 : 3);
+	return true;
+}
+
+static bool contains_text(struct span s, const char *text)
+{
+	return memmem(s.p, s.len, text, strlen(text)) != NULL;
+}
+
+/*
+ * Returns true if a "/N" after the query is a step of its last parameter every=, and not an exit
+ * status.  This is so after the five fields of cron, and after a word of a calendar expression with
+ * a wildcard or a range.  After a plain time such as 02:00, a step would be valid too, but reading
+ * "/1" as a step would turn a failure into a success.
+ */
+static bool ends_before_step(struct span query)
+{
+	const char *amp = memrchr(query.p, '&', query.len);
+	struct span rest = query, word = {query.p, 0};
+	size_t words = 0;
+	bool is_list;
+
+	span_take(&rest, amp != NULL ? (size_t)(amp + 1 - query.p) : 0);
+	if (!span_is(span_cut(&rest, '='), span_str("every")))
+		return false;
+	is_list = rest.len > 0 && (contains_text(rest, ";") || contains_text(rest, "%3B") ||
+	                           contains_text(rest, "%3b"));
+	for (bool is_new_word = true; rest.len > 0;) {
+		if (take_encoded_blank(&rest)) {
+			is_new_word = true;
+			continue;
+		}
+		if (is_new_word) {
+			word = rest;
+			words++;
+		}
+		is_new_word = false;
+		span_take(&rest, 1);
+	}
+	if (words == CRON_FIELDS && !is_list)
+		return true;
+	return contains_text(word, "*") || contains_text(word, "%2A") ||
+	       contains_text(word, "%2a") || contains_text(word, "..");
+}
+
+static void split_action_from_query(struct ping *p)
+{
+	const char *slash = p->query.len > 0 ? memrchr(p->query.p, '/', p->query.len) : NULL;
+	struct span before, word;
+
+	if (slash == NULL)
+		return;
+	before = (struct span){p->query.p, (size_t)(slash - p->query.p)};
+	word = (struct span){slash + 1, p->query.len - before.len - 1};
+	if (word.len == 0 || (word.p[0] <= '9' && ends_before_step(before)))
+		return;
+	if (parse_ping_action(word, p))
+		p->query = before;
+}
+
+int ping_parse(struct span path, struct span query, enum ping_form form, struct ping *ret,
+               struct err *e)
+{
+	struct span action;
+
+	*ret = (struct ping){.key = next_ping_segment(&path), .query = query, .kind = PING_END};
+	if (form == PING_BY_SLUG)
+		ret->slug = next_ping_segment(&path);
+	if (form == PING_BY_SLUG ? ret->key.len == 0 || !ping_is_slug(ret->slug)
+	                         : !id_is_uuid(ret->key.p, ret->key.len))
+		return err_set(e, EINVAL,
+		               "the path must be /ping/UUID or /ping/KEY/JOB; the name of a job "
+		               "has up to %d letters, digits, '-', '_' and '.'",
+		               PING_SLUG_MAX);
+	if (path.len == 0) {
+		split_action_from_query(ret);
+		return 0;
+	}
+	/* This also accepts a trailing '/', which users often type. */
+	action = next_ping_segment(&path);
+	if (path.len > 0 || !parse_ping_action(action, ret))
+		return err_set(
+		    e, EINVAL,
+		    "the job can be followed by /start, /fail, /log or a status from /0 to /255");
+	return 0;
+}
+
+void ping_hide_uuid(char *text, size_t len, struct span uuid)
+{
+	const size_t first_hyphen = 8;
+
+	for (size_t at = 0; uuid.len == ID_UUID_LEN && at + ID_UUID_LEN <= len; at++)
+		if (text[at + first_hyphen] == '-' &&
+		    strncasecmp(text + at, uuid.p, ID_UUID_LEN) == 0)
+			memcpy(text + at, hidden_uuid, sizeof(hidden_uuid) - 1);
+}
+
+void ping_hide_key(char *text, size_t len, struct span key)
+{
+	static const char prefix[] = "/ping/";
+	const size_t prefix_len = sizeof(prefix) - 1;
+
+	for (size_t at = prefix_len; key.len > 0 && at + key.len < len; at++)
+		if (text[at + key.len] == '/' &&
+		    memcmp(text + at - prefix_len, prefix, prefix_len) == 0 &&
+		    memcmp(text + at, key.p, key.len) == 0)
+			memset(text + at, 'x', key.len);
+}

@@ -1,0 +1,474 @@
+#include "vigil/store/job_store.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "evlog/read/read.h"
+#include "evlog/shrink/retain.h"
+#include "evlog/store/low_memory.h"
+#include "os/dir_lock.h"
+#include "os/file.h"
+#include "os/owner.h"
+#include "os/rand.h"
+#include "os/untrusted.h"
+#include "vigil/store/job_store_impl.h"
+
+#define SEGMENT_SIZE (8u << 20) /* Old events are removed a whole segment at a time. */
+#define BEGIN        ".begin"   /* Appended to the id of a run to form the id of its begin event. */
+
+/* ---- Records as events */
+
+struct span job_store_run_id(struct span id)
+{
+	const size_t len = sizeof(BEGIN) - 1;
+
+	if (id.len > len && memcmp(id.p + id.len - len, BEGIN, len) == 0)
+		id.len -= len;
+	return id;
+}
+
+static bool record_from_event(struct span type, struct span id, struct span data,
+                              struct run_record *ret)
+{
+	struct err ignored;
+
+	if (record_read_event(type, data, ret, &ignored) < 0)
+		return false;
+	ret->id = job_store_run_id(id);
+	return true;
+}
+
+/*
+ * Parses a frame as a record.  Returns 1 on success, or 0 if the frame does not hold a vigil
+ * record.
+ */
+static int record_from_frame(const struct frame *f, struct run_record *ret)
+{
+	return f->kind == FRAME_EVENT && f->flag == FRAME_PLAIN && f->stream.p[0] != '$' &&
+	       record_from_event(f->type, f->id, f->data, ret);
+}
+
+/*
+ * Applies the events that are new since the last call to the table.  An event that the table
+ * rejects, for example because of a limit, is skipped and stays in the store.
+ */
+static int apply_new_events(struct job_store *s, struct err *e)
+{
+	uint64_t last = evlog_durable(s->events);
+	struct scan *scan;
+	struct frame f;
+	struct damage d;
+	int r = 1;
+
+	if (s->applied_sequence == last)
+		return 0;
+	scan = scan_new(s->events, s->applied_sequence + 1, e);
+	if (scan == NULL)
+		return -1;
+	while ((r = scan_next(scan, last, &f, &d, e)) > 0) {
+		struct run_record record;
+
+		if (r == SCAN_DAMAGE || record_from_frame(&f, &record) == 0 ||
+		    unstored_runs_remove(s, &record))
+			continue;
+		if (jobs_apply_record(s->jobs, &record, e) < 0 && e->code == ENOMEM) {
+			r = -1;
+			break;
+		}
+	}
+	scan_free(scan);
+	if (r == 0)
+		s->applied_sequence = last;
+	return r;
+}
+
+/* ---- Opening */
+
+static int add_job_retention_rule(struct job_store *s, int64_t now_ns, struct err *e)
+{
+	const struct retain_rule rule = {
+	    .selector = {"*", 1}, .max_age = span_str(JOB_STORE_AGE), .max_count = JOB_STORE_RUNS};
+	struct event ev = {.stream = span_str(RETAIN_STREAM),
+	                   .type = span_str(RETAIN_TYPE),
+	                   .id = span_str("vigil"),
+	                   .id_given = true,
+	                   .id_decides = true,
+	                   .attrs = {"-", 1}};
+	struct commit_result r;
+
+	buf_clear(&s->text);
+	retain_rule_put_json(&s->text, &rule);
+	ev.data = buf_span(&s->text);
+	if (buf_ok(&s->text, e) < 0 || commit_add(s->commit, s->events, &ev, e) < 0 ||
+	    evlog_commit(s->events, s->commit, COMMIT_EACH, now_ns, &r, e) < 0)
+		return -1;
+	commit_clear(s->commit);
+	return evlog_sync(s->events, r.sequence, e);
+}
+
+struct evlog *job_store_open_log(const char *path, int64_t now_ns, struct err *e)
+{
+	const struct evlog_config cfg = {.lock_timeout_ms = -1, .now_ns = now_ns};
+	struct buf note = {0};
+	struct evlog *events = evlog_open(path, &cfg, &note, e);
+
+	buf_done(&note);
+	if (events != NULL)
+		evlog_use_low_memory(events);
+	return events;
+}
+
+struct evlog *job_store_create_log(const char *path, uint64_t segment_size, int64_t now_ns,
+                                   struct err *e)
+{
+	struct evlog_init init = {.segment_size = segment_size, .now_ns = now_ns};
+
+	if (rand_bytes(init.uuid, sizeof(init.uuid), e) < 0 || evlog_create(path, &init, e) < 0)
+		return NULL;
+	return job_store_open_log(path, now_ns, e);
+}
+
+/*
+ * If root opens another user's store, creates the events directory for that user and checks that it
+ * is not a symbolic link.  The event store is later opened by path, which would follow a link or
+ * create a directory owned by root.
+ */
+static int prepare_other_users_events(const struct job_store *s, bool writes, struct err *e)
+{
+	struct stat st;
+	int events;
+
+	if (!owner_is_other(s->dir, &st))
+		return 0;
+	if (writes && io_store.mkdirat(s->dir, JOB_STORE_EVENTS, 0700) < 0 && errno != EEXIST)
+		return err_sys(e, "make the directory '%s'", JOB_STORE_EVENTS);
+	events = untrusted_open_dir(&io_os, s->dir, JOB_STORE_EVENTS, e);
+	file_close(&io_os, events);
+	return events < 0 && e->code != ENOENT ? -1 : 0;
+}
+
+int job_store_open(struct job_store *s, const char *dir, bool writes, int64_t now_ns, struct err *e)
+{
+	char path[PATH_MAX];
+
+	*s = (struct job_store){.dir = -1, .lock = -1};
+	s->dir = file_open_dir(&io_os, AT_FDCWD, dir, e);
+	/* Users may search root's store but not list it, so they can open it only with O_PATH. */
+	if (s->dir < 0 && e->code == EACCES && !writes)
+		s->dir = file_open(&io_os, AT_FDCWD, dir, O_PATH | O_DIRECTORY, 0, e);
+	if (s->dir < 0)
+		return -1;
+	if (snprintf(path, sizeof(path), "%s/%s", dir, JOB_STORE_EVENTS) >= (int)sizeof(path))
+		return err_set(e, ENAMETOOLONG, "the path of the store is too long");
+	if (writes && (s->lock = dir_lock(s->dir, dir, "vigil", e)) < 0)
+		return -1;
+	if (prepare_other_users_events(s, writes, e) < 0)
+		return -1;
+	s->commit = commit_new();
+	if (s->commit == NULL)
+		return err_set(e, ENOMEM, "out of memory");
+	s->events = job_store_open_log(path, now_ns, e);
+	if (s->events == NULL && writes && e->code == EVLOG_NO_STORE)
+		s->events = job_store_create_log(path, SEGMENT_SIZE, now_ns, e);
+	if (s->events == NULL)
+		return -1;
+	/*
+	 * Add the retention rule to any empty store, because the process that created the store may
+	 * have been killed before this step.
+	 */
+	if (writes && evlog_durable(s->events) == 0 && add_job_retention_rule(s, now_ns, e) < 0)
+		return -1;
+	s->jobs = job_store_load(s, e);
+	buf_done(&s->text); /* It holds the whole file of the table. */
+	if (s->jobs == NULL) {
+		s->jobs = jobs_new();
+		s->applied_sequence = 0;
+	}
+	return s->jobs == NULL ? err_set(e, ENOMEM, "out of memory") : apply_new_events(s, e);
+}
+
+void job_store_close(struct job_store *s)
+{
+	if (s->events != NULL)
+		evlog_close(s->events);
+	jobs_free(s->jobs);
+	commit_free(s->commit);
+	buf_done(&s->text);
+	free(s->unstored);
+	file_close(&io_os, s->lock);
+	file_close(&io_os, s->dir);
+	*s = (struct job_store){.dir = -1, .lock = -1};
+}
+
+/* ---- Writing. */
+
+/*
+ * Appends the event id of a record.  The id of a RECORD_NOTIFIED includes the time of the
+ * notification, because an incident can recur with the same start time, and a resolution can be
+ * sent again after a kill.  With the same id, the second event would be dropped as a duplicate and
+ * never reach the table.
+ */
+static void put_record_event_id(struct buf *b, const struct run_record *r)
+{
+	if (r->kind != RECORD_NOTIFIED) {
+		buf_add(b, r->id.p, r->id.len);
+		if (r->kind == RECORD_BEGAN)
+			buf_add_str(b, BEGIN);
+		return;
+	}
+	buf_printf(b, "%s-%jd-%jd%s", incident_kind_name(r->incident),
+	           (intmax_t)(r->since_ns / 1000), (intmax_t)(r->at_ns / 1000),
+	           r->is_resolved ? "-over" : "");
+	/* The id of a problem can be longer than an event id may be, so use its hash. */
+	if (r->job.len > 0 && r->note.len > 0) {
+		static const unsigned char key[HASH_SIP_KEY_LEN];
+
+		buf_printf(b, "-%016jx", (uintmax_t)hash_sip(key, r->note.p, r->note.len));
+		return;
+	}
+	for (size_t i = 0; i < r->note.len; i++)
+		buf_add_char(b, r->note.p[i] == ' ' ? '-' : r->note.p[i]);
+}
+
+int job_store_add(struct job_store *s, const struct run_record *r, struct err *e)
+{
+	static const char *const types[] = RECORD_TYPES;
+	struct event ev = {.type = span_str(types[r->kind]),
+	                   .id_given = true,
+	                   .id_decides = true,
+	                   .attrs = {"-", 1}};
+	size_t id_at, data_at;
+
+	/*
+	 * The id comes from a host and must be validated, because a space in it would corrupt the
+	 * log.
+	 */
+	if (r->kind != RECORD_NOTIFIED && record_check_name("run", r->id, RECORD_ID_MAX, e) < 0)
+		return -1;
+	buf_clear(&s->text);
+	record_put_stream(&s->text, r);
+	id_at = s->text.len;
+	put_record_event_id(&s->text, r);
+	data_at = s->text.len;
+	record_put_event(&s->text, r);
+	if (buf_ok(&s->text, e) < 0)
+		return -1;
+	ev.stream = (struct span){s->text.data, id_at};
+	ev.id = (struct span){s->text.data + id_at, data_at - id_at};
+	ev.data = (struct span){s->text.data + data_at, s->text.len - data_at};
+	if (commit_add(s->commit, s->events, &ev, e) < 0) {
+		if (e->code == EVLOG_BAD_EVENT)
+			e->code = EINVAL;
+		return -1;
+	}
+	s->bytes += s->text.len;
+	return 0;
+}
+
+/*
+ * Turns the error EVLOG_DELETED into "not found".  A permanently deleted stream has no records and
+ * accepts no new records.
+ */
+static int treat_deleted_as_missing(int found, const struct err *e)
+{
+	return found < 0 && e->code == EVLOG_DELETED ? 0 : found;
+}
+
+int job_store_has(struct job_store *s, const struct run_record *r, struct err *e)
+{
+	struct frame f;
+	size_t id_at;
+
+	if (s->events == NULL)
+		return 0;
+	buf_clear(&s->text);
+	record_put_stream(&s->text, r);
+	id_at = s->text.len;
+	put_record_event_id(&s->text, r);
+	if (buf_ok(&s->text, e) < 0)
+		return -1;
+	return treat_deleted_as_missing(
+	    evlog_find_by_id(s->events, (struct span){s->text.data, id_at},
+	                     (struct span){s->text.data + id_at, s->text.len - id_at},
+	                     evlog_durable(s->events), &f, e),
+	    e);
+}
+
+int job_store_has_applied(struct job_store *s, const struct run_record *r, struct err *e)
+{
+	return unstored_runs_has(s, r) ? 1 : job_store_has(s, r, e);
+}
+
+bool job_store_batch_is_full(const struct job_store *s)
+{
+	return commit_count(s->commit) >= COMMIT_EVENTS_MAX / 2 || s->bytes >= COMMIT_BYTES_MAX;
+}
+
+static bool is_event_stored(struct job_store *s, const struct event *ev)
+{
+	uint64_t last = evlog_durable(s->events);
+	struct err ignored;
+	struct frame f;
+
+	return evlog_find_by_id(s->events, ev->stream, ev->id, last, &f, &ignored) == 1;
+}
+
+/*
+ * Applies those records of the commit that were not stored to the table only.  These are the
+ * records of permanently deleted streams or, if `all` is set because the disk is full, all new
+ * records.
+ */
+static int apply_unstored_records(struct job_store *s, bool all, struct err *e)
+{
+	for (size_t i = 0; i < commit_count(s->commit); i++) {
+		struct run_record record;
+		struct event ev;
+
+		if ((!commit_get_event(s->commit, i, &ev) && !all) ||
+		    !record_from_event(ev.type, ev.id, ev.data, &record) ||
+		    (all && (is_event_stored(s, &ev) || !unstored_runs_add(s, &record))))
+			continue;
+		if (jobs_apply_record(s->jobs, &record, e) < 0 && e->code == ENOMEM)
+			return -1;
+	}
+	return 0;
+}
+
+int job_store_commit(struct job_store *s, int64_t now_ns, struct err *e)
+{
+	struct commit_result r;
+	struct err ignored;
+	int result = evlog_commit(s->events, s->commit, COMMIT_REST, now_ns, &r, e);
+
+	/*
+	 * Sync even if all events were duplicates, because their writer may have died before its
+	 * own sync.
+	 */
+	if (result == 0)
+		result = evlog_sync(s->events, evlog_written(s->events), e);
+	if (result == 0)
+		result = apply_new_events(s, e);
+	if (result == 0)
+		result = apply_unstored_records(s, false, e);
+	else if (file_is_full(e))
+		(void)apply_unstored_records(s, true, &ignored);
+	if (commit_count(s->commit) > 0)
+		s->is_disk_full = result < 0 && file_is_full(e);
+	commit_clear(s->commit);
+	s->bytes = 0;
+	/*
+	 * Each full segment adds index files.  If they cannot be merged, lookups are only slower.
+	 */
+	if (result == 0)
+		(void)evlog_maintain_index(s->events, &ignored);
+	return result;
+}
+
+/* ---- Reading. */
+
+static int put_job_stream(struct buf *b, const struct job_entry *job, struct err *e)
+{
+	const struct run_record r = job_make_record(job, RECORD_ENDED, 0);
+
+	buf_clear(b);
+	record_put_stream(b, &r);
+	return buf_ok(b, e);
+}
+
+bool job_store_has_forgotten(struct job_store *s, const struct run_record *r, int64_t since_ns)
+{
+	struct run_record head;
+	struct err ignored;
+	struct frame f;
+
+	buf_clear(&s->text);
+	record_put_stream(&s->text, r);
+	return !s->text.failed &&
+	       evlog_stream_head(s->events, buf_span(&s->text), evlog_durable(s->events), &f,
+	                         &ignored) == 1 &&
+	       record_from_frame(&f, &head) == 1 && head.kind == RECORD_FORGET &&
+	       head.at_ns > since_ns;
+}
+
+int job_store_each(struct job_store *s, const struct job_entry *job, uint32_t count,
+                   job_record_fn *fn, void *arg, struct err *e)
+{
+	uint64_t last = evlog_durable(s->events);
+	struct run_record r;
+	struct frame f;
+	int found;
+
+	if (put_job_stream(&s->text, job, e) < 0)
+		return -1;
+	found = treat_deleted_as_missing(
+	    evlog_stream_head(s->events, buf_span(&s->text), last, &f, e), e);
+	while (found == 1 && count > 0) {
+		uint64_t before = f.prev;
+
+		if (record_from_frame(&f, &r) == 1) {
+			int result = fn(&r, arg, e);
+
+			if (result != 0)
+				return result;
+			count--;
+		}
+		if (before == 0)
+			return 0;
+		found = evlog_get(s->events, before, &f, e);
+	}
+	return found < 0 ? -1 : 0;
+}
+
+int job_store_each_last(struct job_store *s, job_record_fn *fn, void *arg, struct err *e)
+{
+	for (uint64_t at = evlog_durable(s->events); at > 0; at--) {
+		struct run_record r;
+		struct frame f;
+		int result = evlog_get(s->events, at, &f, e);
+
+		if (result > 0)
+			result = record_from_frame(&f, &r) == 1 ? fn(&r, arg, e) : 0;
+		if (result != 0)
+			return result;
+	}
+	return 0;
+}
+
+int job_store_each_from_start(struct job_store *s, job_record_fn *fn, void *arg, struct err *e)
+{
+	const uint64_t last = evlog_durable(s->events);
+	struct scan *scan = scan_new(s->events, 1, e);
+	int result = scan == NULL ? -1 : 0;
+	struct run_record r;
+	struct damage d;
+	struct frame f;
+	int found = 0;
+
+	while (result == 0 && (found = scan_next(scan, last, &f, &d, e)) > 0)
+		if (found == SCAN_EVENT && record_from_frame(&f, &r) == 1)
+			result = fn(&r, arg, e);
+	scan_free(scan);
+	return found < 0 ? -1 : result;
+}
+
+int job_store_visit_run(struct job_store *s, const struct job_entry *job, const char *id,
+                        job_record_fn *fn, void *arg, struct err *e)
+{
+	struct run_record r;
+	struct frame f;
+	int found;
+
+	if (put_job_stream(&s->text, job, e) < 0)
+		return -1;
+	found = evlog_find_by_id(s->events, buf_span(&s->text), span_str(id),
+	                         evlog_durable(s->events), &f, e);
+	if (found <= 0)
+		return treat_deleted_as_missing(found, e);
+	if (record_from_frame(&f, &r) == 0)
+		return 0;
+	return fn(&r, arg, e) < 0 ? -1 : 1;
+}

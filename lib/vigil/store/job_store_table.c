@@ -1,0 +1,299 @@
+/*
+ * job_store_table: saves and loads the file of the job table, which is next to the events.
+ *
+ * The file contains the table's position in the event log, the table itself, and the hashes of any
+ * runs that are in the table but not in the log.  On a full disk the file is overwritten in place,
+ * using space that was reserved for this.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/hash.h"
+#include "os/clock.h"
+#include "os/file.h"
+#include "os/inode.h"
+#include "os/owner.h"
+#include "os/untrusted.h"
+#include "vigil/store/job_store_impl.h"
+#include "vigil/table/jobs_file.h"
+
+#define TABLE         "table"
+#define TABLE_MAX     (1u << 30)
+/* Bytes reserved after the end of the file, so that the table can grow on a full disk. */
+#define TABLE_SPARE   (64 << 10)
+#define TABLE_PART    (256u << 10) /* The table is written in parts of about this size. */
+#define UNSTORED_MAX  10000
+/* Marks a file that has unstored runs.  The table itself never ends with these bytes. */
+#define UNSTORED_MARK "\nAHEAD\n"
+
+struct table_position {
+	unsigned char uuid[16]; /* UUID of the event store. */
+	uint64_t applied_sequence;
+	int64_t compacted_ns;
+};
+
+struct table_trailer {
+	uint32_t crc, count; /* Checksum and number of the run hashes that precede this trailer. */
+	char mark[sizeof(UNSTORED_MARK)];
+};
+
+/* ---- Runs that are only in the table */
+
+static uint64_t hash_run_identity(const struct run_record *r)
+{
+	static const unsigned char zeros[HASH_SIP_KEY_LEN];
+	const struct span parts[] = {r->host, r->user, r->job, r->id};
+	uint64_t hashes[5] = {r->kind};
+
+	for (size_t i = 0; i < 4; i++)
+		hashes[i + 1] = hash_sip(zeros, parts[i].p, parts[i].len);
+	return hash_sip(zeros, hashes, sizeof(hashes));
+}
+
+static size_t search_unstored_index(const struct job_store *s, uint64_t key, bool *ret_found)
+{
+	size_t from = 0, to = s->unstored_count;
+
+	while (from < to) {
+		size_t middle = (from + to) / 2;
+
+		if (s->unstored[middle] < key)
+			from = middle + 1;
+		else
+			to = middle;
+	}
+	*ret_found = from < s->unstored_count && s->unstored[from] == key;
+	return from;
+}
+
+/*
+ * Returns true for the begin or end of a run.  Other records need no tracking, because applying
+ * them twice is harmless.
+ */
+static bool is_run_record(const struct run_record *r)
+{
+	return r->kind == RECORD_BEGAN || r->kind == RECORD_ENDED;
+}
+
+bool unstored_runs_add(struct job_store *s, const struct run_record *r)
+{
+	uint64_t key = hash_run_identity(r);
+	bool found;
+	size_t at = search_unstored_index(s, key, &found);
+	uint64_t *keys;
+
+	if (!is_run_record(r))
+		return true;
+	if (found || s->unstored_count == UNSTORED_MAX)
+		return false;
+	keys = reallocarray(s->unstored, s->unstored_count + 1, sizeof(*keys));
+	if (keys == NULL)
+		return false;
+	memmove(keys + at + 1, keys + at, (s->unstored_count - at) * sizeof(*keys));
+	keys[at] = key;
+	s->unstored = keys;
+	s->unstored_count++;
+	return true;
+}
+
+bool unstored_runs_has(const struct job_store *s, const struct run_record *r)
+{
+	bool found;
+
+	(void)search_unstored_index(s, hash_run_identity(r), &found);
+	return found;
+}
+
+bool unstored_runs_remove(struct job_store *s, const struct run_record *r)
+{
+	bool found = false;
+	size_t at;
+
+	if (s->unstored_count == 0 || !is_run_record(r))
+		return false;
+	at = search_unstored_index(s, hash_run_identity(r), &found);
+	if (found) {
+		s->unstored_count--;
+		memmove(s->unstored + at, s->unstored + at + 1,
+		        (s->unstored_count - at) * sizeof(*s->unstored));
+	}
+	return found;
+}
+
+/* ---- Loading */
+
+/*
+ * Loads the hashes of unstored runs from the end of the file, if there are any, and removes them
+ * from *bytes.
+ */
+static int load_unstored_runs(struct job_store *s, struct span *bytes, struct err *e)
+{
+	struct table_trailer end;
+	size_t len;
+
+	s->unstored_count = 0;
+	if (bytes->len < sizeof(end))
+		return 0;
+	memcpy(&end, bytes->p + bytes->len - sizeof(end), sizeof(end));
+	if (memcmp(end.mark, UNSTORED_MARK, sizeof(end.mark)) != 0)
+		return 0;
+	len = end.count * sizeof(*s->unstored);
+	if (end.count == 0 || end.count > UNSTORED_MAX || len > bytes->len - sizeof(end))
+		return err_set(e, EBADMSG, "the end of the job table is damaged");
+	bytes->len -= sizeof(end) + len;
+	if (crc32c(0, bytes->p + bytes->len, len) != end.crc)
+		return err_set(e, EBADMSG, "the end of the job table is damaged");
+	free(s->unstored);
+	s->unstored = malloc(len);
+	if (s->unstored == NULL)
+		return err_set(e, ENOMEM, "out of memory");
+	memcpy(s->unstored, bytes->p + bytes->len, len);
+	s->unstored_count = end.count;
+	return 0;
+}
+
+struct jobs *job_store_load(struct job_store *s, struct err *e)
+{
+	struct table_position position;
+	struct jobs *j = NULL;
+	struct span rest;
+
+	buf_clear(&s->text);
+	if (untrusted_read(s->dir, TABLE, TABLE_MAX, &s->text, e) < 0)
+		return NULL;
+	if (s->text.len < sizeof(position)) {
+		err_set(e, EBADMSG, "the job table is truncated");
+		return NULL;
+	}
+	memcpy(&position, s->text.data, sizeof(position));
+	if (memcmp(position.uuid, evlog_uuid(s->events), sizeof(position.uuid)) != 0 ||
+	    position.applied_sequence > evlog_durable(s->events)) {
+		err_set(e, EBADMSG, "the job table does not match the event store");
+		return NULL;
+	}
+	rest = (struct span){s->text.data + sizeof(position), s->text.len - sizeof(position)};
+	if (load_unstored_runs(s, &rest, e) == 0)
+		j = jobs_load(rest, e);
+	if (j == NULL) {
+		s->unstored_count = 0;
+		return NULL;
+	}
+	s->applied_sequence = position.applied_sequence;
+	s->compacted_ns = position.compacted_ns;
+	return j;
+}
+
+/* ---- Saving */
+
+static void put_unstored_runs(struct buf *b, const struct job_store *s)
+{
+	size_t len = s->unstored_count * sizeof(*s->unstored);
+	struct table_trailer end = {.count = (uint32_t)s->unstored_count, .mark = UNSTORED_MARK};
+
+	if (s->unstored_count == 0)
+		return;
+	end.crc = crc32c(0, s->unstored, len);
+	buf_add(b, s->unstored, len);
+	buf_add(b, &end, sizeof(end));
+}
+
+/*
+ * Writes the table to fd and returns its size, or -1.  If fd is negative, only computes the size.
+ */
+static off_t write_table_parts(struct job_store *s, int fd, struct err *e)
+{
+	struct table_position position = {.applied_sequence = s->applied_sequence,
+	                                  .compacted_ns = s->compacted_ns};
+	struct jobs_saver saver = {.jobs = s->jobs};
+	struct buf *b = &s->text;
+	off_t size = 0;
+
+	memcpy(position.uuid, evlog_uuid(s->events), sizeof(position.uuid));
+	buf_clear(b);
+	buf_add(b, &position, sizeof(position));
+	for (bool has_more = true; has_more; buf_clear(b)) {
+		has_more = jobs_save_part(&saver, b, TABLE_PART);
+		if (!has_more)
+			put_unstored_runs(b, s);
+		if (buf_ok(b, e) < 0 ||
+		    (fd >= 0 && file_write_all(&io_store, fd, b->data, b->len, size, e) < 0))
+			return -1;
+		size += (off_t)b->len;
+	}
+	if (fd >= 0 &&
+	    file_write_all(&io_store, fd, &saver.crc, sizeof(saver.crc), sizeof(position), e) < 0)
+		return -1;
+	return size;
+}
+
+/*
+ * Replaces the table file, without a sync.  Also reserves disk space after the end of the new file,
+ * which is used only if the disk becomes full.
+ */
+static int replace_table_file(struct job_store *s, struct err *e)
+{
+	char temp[FILE_TEMP_MAX];
+	struct err ignored;
+	off_t size;
+	int fd;
+
+	if (file_temp_name(temp, TABLE, e) < 0 ||
+	    (fd = file_open_new(&io_store, s->dir, temp, 0600, e)) < 0)
+		return err_wrap(e, "replace '%s'", TABLE);
+	size = write_table_parts(s, fd, e);
+	if (size >= 0 && io_store.renameat(s->dir, temp, s->dir, TABLE) < 0)
+		size = err_sys(e, "rename '%s'", temp);
+	if (size >= 0)
+		(void)file_allocate(&io_os, fd, size, TABLE_SPARE, &ignored);
+	else
+		(void)io_store.unlinkat(s->dir, temp);
+	file_close(&io_store, fd);
+	return size < 0 ? err_wrap(e, "replace '%s'", TABLE) : 0;
+}
+
+/*
+ * Overwrites the table file in place.  If there is not enough space for the whole table, the file
+ * stays unchanged.  A kill during the write loses the table.
+ */
+static int write_table_in_place(struct job_store *s, struct err *e)
+{
+	const off_t size = write_table_parts(s, -1, e);
+	const int fd = size < 0 ? -1 : untrusted_open(&io_os, s->dir, TABLE, O_WRONLY, 0, e);
+	struct stat st;
+	int r;
+
+	if (fd < 0)
+		return -1;
+	r = file_allocate(&io_os, fd, 0, size, e);
+	if (r == 0 && write_table_parts(s, fd, e) < 0)
+		r = -1;
+	/*
+	 * Truncate only if the table has shrunk, because truncating also releases the reserved
+	 * space.
+	 */
+	if (r == 0 && fstat(fd, &st) == 0 && st.st_size > size && io_os.ftruncate(fd, size) < 0)
+		r = err_sys(e, "truncate '%s'", TABLE);
+	file_close(&io_os, fd);
+	return r;
+}
+
+int job_store_save(struct job_store *s, struct err *e)
+{
+	if (replace_table_file(s, e) < 0 && (!file_is_full(e) || write_table_in_place(s, e) < 0))
+		return -1;
+	return evlog_maintain_index(s->events, e) < 0 && !file_is_full(e) ? -1 : 0;
+}
+
+int64_t job_store_saved_ns(const struct job_store *s)
+{
+	struct inode_id dir = {0};
+	struct err ignored;
+	struct stat st;
+
+	if (fstatat(s->dir, TABLE, &st, AT_SYMLINK_NOFOLLOW) == 0)
+		return st.st_mtim.tv_sec * CLOCK_NS_PER_SEC + st.st_mtim.tv_nsec;
+	return inode_get(s->dir, &dir, &ignored) < 0 ? 0 : (int64_t)dir.birth_ns;
+}

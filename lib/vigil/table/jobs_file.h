@@ -1,0 +1,23 @@
+/* jobs_file: serializes the job table in parts, so that a large table needs no large buffer. */
+#ifndef SHOAL_VIGIL_TABLE_JOBS_FILE_H
+#define SHOAL_VIGIL_TABLE_JOBS_FILE_H
+
+#include "vigil/table/jobs.h"
+
+/* The caller sets `jobs` and `user` as for jobs_save(), and the other members to 0. */
+struct jobs_saver {
+	const struct jobs *jobs;
+	const char *user;
+	/* After the last part, the caller must copy this over the first bytes of the first part. */
+	uint32_t crc;
+	bool has_begun;
+	size_t at;
+};
+
+/*
+ * Appends the next part of the bytes of jobs_save(), until the buffer has at least `len` bytes.
+ * Returns true if more parts follow.
+ */
+bool jobs_save_part(struct jobs_saver *s, struct buf *b, size_t len);
+
+#endif

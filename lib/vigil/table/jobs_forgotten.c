@@ -1,0 +1,104 @@
+#include "vigil/table/jobs_forgotten.h"
+
+#include "vigil/notify/notification.h"
+#include "vigil/table/jobs_impl.h"
+
+/* ---- Collecting */
+
+/*
+ * An incident counts even if its alert was not sent, because it may have replaced an incident whose
+ * alert was sent.
+ */
+static void add_forgotten_incident(struct jobs *j, struct incident_ref ref)
+{
+	struct alert alert;
+	struct err ignored;
+
+	ref.kind = ref.incident->kind;
+	if (ref.kind == INCIDENT_NONE || j->forgotten.len / sizeof(alert) == ALERT_BODY_MAX)
+		return;
+	alert_from_incident(&alert, &ref);
+	alert.is_forgotten = true;
+	alert.summary = span_str("no longer monitored");
+	if (alert_copy_texts(&alert, &j->forgotten_texts, &ignored) == 0)
+		buf_add(&j->forgotten, &alert, sizeof(alert));
+}
+
+void jobs_note_forgotten_job(struct jobs *j, const struct job_entry *job)
+{
+	struct incident_ref ref = {.host = job->host, .job = job, .incident = &job->incident};
+
+	add_forgotten_incident(j, ref);
+	for (uint32_t i = 0; i < job->problem_count; i++) {
+		ref.problem = &job->problems[i];
+		ref.incident = &ref.problem->incident;
+		add_forgotten_incident(j, ref);
+	}
+}
+
+void jobs_note_forgotten_host(struct jobs *j, const struct host_entry *host)
+{
+	struct incident_ref ref = {.host = host, .incident = &host->gone};
+
+	add_forgotten_incident(j, ref);
+	for (uint32_t i = 0; i < host->problem_count; i++) {
+		ref.host_problem = &host->problems[i];
+		ref.incident = &ref.host_problem->incident;
+		add_forgotten_incident(j, ref);
+	}
+}
+
+/* ---- Taking */
+
+static const struct incident *find_host_incident(const struct jobs *j, const struct alert *a)
+{
+	/* The texts of a copied alert end with a NUL. */
+	const struct host_entry *host = jobs_host_named(j, a->host.p);
+
+	for (uint32_t i = 0; host != NULL && i < host->problem_count; i++)
+		if (span_is(a->note, span_str(host->problems[i].name)))
+			return &host->problems[i].incident;
+	return host != NULL && a->note.len == 0 ? &host->gone : NULL;
+}
+
+static const struct incident *find_job_incident(const struct jobs *j, const struct alert *a)
+{
+	const struct job_entry *job = jobs_find(j, a->host, a->user, a->job);
+	const struct job_problem *problem;
+
+	if (job == NULL)
+		return NULL;
+	if (a->note.len == 0)
+		return &job->incident;
+	problem = job_find_problem(job, a->note);
+	return problem != NULL ? &problem->incident : NULL;
+}
+
+/*
+ * After a replay or the import of a job, the same subject may have an incident whose alert has been
+ * sent.  A resolution would close that incident too.
+ */
+static bool has_newer_alert(const struct jobs *j, const struct alert *a)
+{
+	const struct incident *t =
+	    a->job.len > 0 ? find_job_incident(j, a) : find_host_incident(j, a);
+
+	return t != NULL && t->kind != INCIDENT_NONE && t->notified_ns != 0;
+}
+
+bool jobs_take_forgotten(struct jobs *j, struct buf *to, int64_t now_ns)
+{
+	struct alert *alerts = (void *)j->forgotten.data;
+	size_t count = 0;
+
+	for (size_t i = 0; i < j->forgotten.len / sizeof(*alerts); i++)
+		if (!has_newer_alert(j, &alerts[i])) {
+			alerts[count] = alerts[i];
+			alerts[count++].resolved_ns = now_ns;
+		}
+	if (count > 0)
+		notification_put(to, alerts, count, "", now_ns);
+	buf_done(&j->forgotten);
+	arena_done(&j->forgotten_texts);
+	return count > 0;
+}

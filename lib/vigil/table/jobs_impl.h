@@ -1,0 +1,201 @@
+/*
+ * jobs_impl: the internals of the job table, for lib/vigil/table/jobs*.c only.
+ *
+ * Pure.
+ *
+ *	jobs.c           the table, its limits, and mute, forget and notified records
+ *	jobs_run.c       the begin and end of runs
+ *	jobs_problem.c   problems that runs have listed
+ *	jobs_time.c      jobs that are late or hung
+ *	jobs_skip.c      skipped runs, and jobs that several hosts share
+ *	jobs_clock.c     clock jumps
+ *	jobs_host.c      heartbeats, and hosts that are silent
+ *	jobs_adopt.c     hosts that have changed their name
+ *	jobs_mute.c      mutes
+ *	jobs_shared.c    problems that several hosts have found
+ *	jobs_history.c   the week of samples and the past incidents
+ *	jobs_incident.c  iteration over incidents
+ *	jobs_forgotten.c the incidents of jobs and hosts that were removed
+ *	jobs_summary.c   the texts of alerts and resolutions
+ *	jobs_json.c      a job as JSON for users
+ *	jobs_state.c     entries as JSON for the table's file and for servers
+ *	jobs_file.c      the table's file; jobs_file_v1.c reads its first format
+ */
+#ifndef SHOAL_VIGIL_TABLE_JOBS_IMPL_H
+#define SHOAL_VIGIL_TABLE_JOBS_IMPL_H
+
+#include "base/arena.h"
+#include "vigil/table/jobs.h"
+
+#define JOBS_S      INT64_C(1000000000)
+#define JOBS_MINUTE (60 * JOBS_S)
+#define JOBS_HOUR   (60 * JOBS_MINUTE)
+
+/*
+ * Times are clamped to the years 1970 to 2100, so that records can hold them and sums cannot
+ * overflow.
+ */
+#define JOBS_TIME_MIN JOBS_S
+#define JOBS_TIME_MAX (INT64_C(4102444800) * JOBS_S)
+#define JOBS_SPAN_MAX (JOBS_HOUR * 24 * 3660)
+
+/* A longer gap between two checks or ticks counts as downtime. */
+#define JOBS_DOWNTIME_NS (3 * JOBS_MINUTE)
+/* A smaller change of a clock is a normal correction, not a jump. */
+#define JOBS_JUMP_NS     JOBS_MINUTE
+
+/*
+ * A job starts flapping when its last FLAP_RUNS runs changed between success and failure
+ * FLAP_CHANGES times.  It stops flapping after FLAP_STEADY runs with the same result.
+ */
+#define FLAP_RUNS    10
+#define FLAP_CHANGES 4
+#define FLAP_STEADY  5
+
+#define LIMIT_PROBLEM "jobs" /* Name of the problem of a host that has too many jobs. */
+
+struct jobs {
+	struct job_entry **jobs; /* Sorted by host, name and user. */
+	size_t count, cap;
+	struct host_entry **hosts; /* Sorted by name. */
+	size_t host_count, host_cap;
+	int64_t tick_ns;     /* Time of the last jobs_tick(). */
+	int64_t up_since_ns; /* Since this time, jobs_tick() has been called without a long gap. */
+	int64_t silence_ns;  /* How long a host may be silent, or 0 for JOBS_GONE_NS. */
+	int64_t reminder_ns; /* The interval between reminders, or 0. */
+	struct mute mute;    /* The mute of all hosts. */
+	/* The array of struct alert for jobs_take_forgotten(), and the owner of its texts. */
+	struct buf forgotten;
+	struct arena forgotten_texts;
+};
+
+/* Keep the incidents of a job or of a host itself for jobs_take_forgotten(). */
+void jobs_note_forgotten_job(struct jobs *j, const struct job_entry *job);
+void jobs_note_forgotten_host(struct jobs *j, const struct host_entry *host);
+
+/*
+ * These functions find a host or a job, and create it if it is missing.  They return NULL and set
+ * *e on failure.
+ */
+struct host_entry *jobs_find_or_add_host(struct jobs *j, struct span name, struct err *e);
+struct job_entry *jobs_find_or_add_job(struct jobs *j, struct host_entry *host, struct span user,
+                                       struct span name, struct err *e);
+struct host_entry *jobs_find_host(const struct jobs *j, struct span name);
+/* Returns true if the table or the host has so many jobs that a user may have reached a limit. */
+bool jobs_may_be_at_limit(const struct jobs *j, const struct host_entry *host);
+/* Returns the index of the first job of a host.  The host's other jobs follow it directly. */
+size_t jobs_first_index_of_host(const struct jobs *j, const struct host_entry *host);
+
+/*
+ * Copies untrusted text to a C string.  Truncates it to fit, and replaces unprintable characters
+ * with '?'.
+ */
+void jobs_copy_text(char *to, size_t size, struct span from);
+
+/* Opens an incident, unless an incident of the same kind is already open. */
+void incident_open(struct incident *t, enum incident_kind kind, int64_t since_ns, const char *run);
+/*
+ * Resolves an open incident.  If `quiet` is true and the alert has not been sent yet, the incident
+ * is dropped without any notification.
+ */
+void incident_resolve(struct incident *t, int64_t now_ns, bool quiet);
+
+/*
+ * Returns true for an open incident of a late or missed job.  Both kinds count as the same alert.
+ */
+static inline bool incident_is_lateness(const struct incident *t)
+{
+	return incident_is_open(t) && (t->kind == INCIDENT_LATE || t->kind == INCIDENT_MISSED);
+}
+
+static inline int64_t jobs_clamp(int64_t value, int64_t min, int64_t max)
+{
+	return value < min ? min : value > max ? max : value;
+}
+
+/* Applies a RECORD_SCHEDULED, which sets the schedule of a job without a run. */
+void job_set_schedule(struct job_entry *job, const struct run_record *r);
+/*
+ * Applies a RECORD_STATE, which holds the state of the job in another table.  Fails with EBADMSG or
+ * ENOMEM.
+ */
+int job_merge_state(const struct jobs *j, struct job_entry *job, const struct run_record *r,
+                    struct err *e);
+
+/* Replaces the problems of a job with a complete list as of at_ns.  Fails with ENOMEM. */
+int job_update_problems(const struct jobs *j, struct job_entry *job, struct span list,
+                        int64_t at_ns, struct err *e);
+/*
+ * Returns the host's problem with this name, and adds it if it is missing.  Returns NULL if the
+ * host has too many problems.
+ */
+struct host_problem *host_find_or_add_problem(struct host_entry *host, struct span name);
+
+/* Returns the job's problem with this id, or NULL. */
+struct job_problem *job_find_problem(const struct job_entry *job, struct span id);
+/* Appends an unused entry to the job's problems.  Returns NULL if memory runs out. */
+struct job_problem *job_append_problem(struct job_entry *job);
+
+/*
+ * These functions convert table entries to and from JSON objects, without the entries' names.  The
+ * readers ignore unknown members.
+ */
+struct json_value;
+void host_put_state(struct buf *b, const struct host_entry *host);
+void host_read_state(struct host_entry *host, const struct json_value *state);
+int job_read_state(struct job_entry *job, const struct json_value *state, struct err *e);
+
+/* Loads a table in format 1. The caller has verified its checksum. */
+int jobs_load_v1(struct jobs *j, struct span bytes, struct err *e);
+
+/*
+ * Returns the longest time between two runs if the schedule consists of cron fields, or 0
+ * otherwise.
+ */
+int64_t job_longest_gap_ns(struct span every);
+/*
+ * Adjusts the times of a job after its host's clock has jumped by by_ns.  The clock now shows
+ * now_ns, and the previous heartbeat was at last_ns by the new clock.
+ */
+void job_adjust_for_clock_jump(struct job_entry *job, int64_t by_ns, int64_t last_ns,
+                               int64_t now_ns);
+/* Corrects times of a job that are in the future because a run saw a clock that was ahead. */
+void job_clamp_future_times(struct job_entry *job, int64_t now_ns);
+
+/*
+ * Returns the time at which a job that was due at due_ns becomes late.  Sets *ret_missed if that
+ * time is postponed because the host was down.
+ */
+int64_t job_deadline(const struct job_entry *job, int64_t due_ns, bool *ret_missed);
+/* Returns the time since which skipped runs have made the job late, or 0 if they have not. */
+int64_t job_late_by_skips_since(const struct jobs *j, const struct job_entry *job);
+/* Returns true if another host has made up for the single run that this shared job has missed. */
+bool job_ran_elsewhere(const struct jobs *j, const struct job_entry *job);
+/* Returns when the job's incident was opened, or when the job last failed if that is later. */
+int64_t job_last_problem_ns(const struct job_entry *job);
+/* Resolves the incident of a shared job that has since succeeded on another host. */
+void job_resolve_shared(const struct jobs *j, struct job_entry *job);
+/*
+ * If this job skipped a time slot in which another host had failed, and has since succeeded,
+ * resolves the other host's incident for that slot.
+ */
+void job_resolve_failed_slot(struct jobs *j, const struct job_entry *job);
+
+/* Applies a RECORD_MUTE that names no job. */
+struct mute mute_of_record(const struct run_record *r);
+/* Shortens a mute that would last longer from now on than was requested. */
+void mute_limit(struct mute *m, int64_t now_ns);
+int jobs_apply_host_mute(struct jobs *j, const struct run_record *r, struct err *e);
+
+/* Adds a run that has ended to job->week, and sets job->measured. */
+void job_add_run_to_week(struct job_entry *job, const struct run_record *r);
+/* Updates job->past after job->incident may have changed. */
+void job_note_incident(struct job_entry *job);
+
+/* Applies the begin or the end of a run to a job. */
+void job_apply_run(struct job_entry *job, const struct run_record *r);
+
+/* Checks by the host's clock whether a job is late or hung, and updates its incident. */
+void job_check_late_or_hung(const struct jobs *j, struct job_entry *job);
+
+#endif

@@ -1,0 +1,346 @@
+/*
+ * jobs_run: applies the begin and the end of runs to a job, and opens or resolves its incident for
+ * failures and flapping.
+ */
+#include <string.h>
+
+#include "vigil/table/jobs_impl.h"
+
+#define STATUS_OF_TERM (128 + 15)
+
+/* ---- Incidents */
+
+void incident_open(struct incident *t, enum incident_kind kind, int64_t since_ns, const char *run)
+{
+	if (t->kind == kind && t->resolved_ns == 0)
+		return;
+	since_ns = jobs_clamp(since_ns, JOBS_TIME_MIN, JOBS_TIME_MAX);
+	/* Round to microseconds, as the stored record does, so that the two times compare equal. */
+	*t = (struct incident){.kind = kind, .since_ns = since_ns - since_ns % 1000};
+	jobs_copy_text(t->run, sizeof(t->run), span_str(run));
+}
+
+void incident_resolve(struct incident *t, int64_t now_ns, bool quiet)
+{
+	if (!incident_is_open(t))
+		return;
+	t->resolved_ns = now_ns;
+	if (quiet && t->notified_ns == 0)
+		*t = (struct incident){0};
+}
+
+/* ---- Runs */
+
+static void remove_running_at(struct job_entry *job, uint32_t i)
+{
+	memmove(job->running + i, job->running + i + 1,
+	        (job->running_count - i - 1) * sizeof(job->running[0]));
+	job->running_count--;
+}
+
+static void remove_running_by_id(struct job_entry *job, struct span id)
+{
+	for (uint32_t i = 0; i < job->running_count; i++)
+		if (span_is(span_str(job->running[i].id), id)) {
+			remove_running_at(job, i);
+			return;
+		}
+}
+
+/*
+ * Drops open runs (those of vigil start or a ping) whose end was never reported.  Such a run has no
+ * process whose lock could be checked.  It counts as over once its time limit or next due time has
+ * passed and a later run has ended.
+ */
+static void drop_abandoned_open_runs(struct job_entry *job, const struct run_record *r)
+{
+	for (uint32_t i = job->running_count; i-- > 0;) {
+		const struct job_run *run = &job->running[i];
+		const int64_t over_ns = run->limit_ns != 0 ? run->limit_ns : run->due_ns;
+
+		if (over_ns != 0 && over_ns <= r->end_ns && run->begin_ns < r->at_ns)
+			remove_running_at(job, i);
+	}
+}
+
+static void add_running_run(struct job_entry *job, const struct run_record *r)
+{
+	struct job_run *run;
+
+	remove_running_by_id(job, r->id); /* The same begin may be reported twice. */
+	remove_running_by_id(job, r->replaces);
+	/*
+	 * If the array is full, drop the newest run.  The oldest runs are needed to detect a hung
+	 * job that starts another run every minute.
+	 */
+	if (job->running_count == JOBS_RUNNING_MAX)
+		remove_running_at(job, JOBS_RUNNING_MAX - 1);
+	run = &job->running[job->running_count++];
+	*run = (struct job_run){.begin_ns = r->at_ns, .due_ns = r->due_ns, .limit_ns = r->limit_ns};
+	jobs_copy_text(run->id, sizeof(run->id), r->id);
+	jobs_copy_text(run->rid, sizeof(run->rid), r->rid);
+}
+
+static int64_t record_period_ns(const struct run_record *r)
+{
+	return r->due_ns == 0 ? 0 : jobs_clamp(r->due_ns - r->at_ns, 0, JOBS_SPAN_MAX);
+}
+
+static void copy_schedule(struct job_entry *job, const struct run_record *r)
+{
+	job->due_ns = r->due_ns == 0 ? 0 : r->at_ns + record_period_ns(r);
+	job->period_ns = record_period_ns(r);
+	job->grace_ns = r->grace_ns;
+	job->fails = r->fails;
+	job->is_from_crontab = r->is_from_crontab;
+	jobs_copy_text(job->every, sizeof(job->every), r->every);
+	jobs_copy_text(job->zone, sizeof(job->zone), r->zone);
+}
+
+void job_set_schedule(struct job_entry *job, const struct run_record *r)
+{
+	const int64_t longest_ns = job_longest_gap_ns(r->every);
+
+	copy_schedule(job, r);
+	/*
+	 * This record can be made at any time, even after the job was due, so use its due time as
+	 * it is.
+	 */
+	job->due_ns = r->due_ns;
+	if (longest_ns != 0)
+		job->period_ns = longest_ns;
+	job->scheduled_ns = r->at_ns;
+	job->ran_due_ns = job->work_due_ns = job->begin_ns != 0 ? job->due_ns : 0;
+	/* An operator has corrected the schedule, and by the new schedule the job is not late. */
+	if (!r->is_from_crontab && incident_is_lateness(&job->incident) &&
+	    !job_is_overdue(job, r->at_ns))
+		incident_resolve(&job->incident, r->at_ns, true);
+}
+
+/*
+ * Resolves the incident of a failed @reboot job when the job starts again.  Such a job is often a
+ * service that never ends successfully, so a later crash would otherwise not be reported.  If a
+ * shutdown ended the previous run, an alert that is still unsent is dropped.
+ */
+static void resolve_on_service_restart(struct job_entry *job, const struct run_record *r)
+{
+	const bool was_shut_down = job->failure.is_lost || job->failure.status == STATUS_OF_TERM;
+
+	if (!span_is(r->every, span_str("@reboot")) || job->incident.kind != INCIDENT_FAILED ||
+	    r->at_ns <= job->failure.begin_ns)
+		return;
+	incident_resolve(&job->incident, r->at_ns, was_shut_down);
+	job->failed = 0;
+}
+
+static void apply_run_begin(struct job_entry *job, const struct run_record *r)
+{
+	if (r->at_ns < job->begin_ns)
+		return;
+	resolve_on_service_restart(job, r);
+	job->begin_ns = r->at_ns;
+	copy_schedule(job, r);
+	/*
+	 * A job whose runs are all skipped or refused must still become late, so such runs do not
+	 * advance ran_due_ns or work_due_ns, respectively.  Initialize both times when the job
+	 * first gets a due time, and clear them if it no longer has a due time.
+	 */
+	if (job->ran_due_ns == 0 || job->due_ns == 0)
+		job->ran_due_ns = job->due_ns;
+	if (job->work_due_ns == 0 || job->due_ns == 0)
+		job->work_due_ns = job->due_ns;
+}
+
+/*
+ * Returns how often the last FLAP_RUNS runs changed between success and failure.  Skipped runs are
+ * not counted.
+ */
+static int count_result_changes(const struct job_entry *job)
+{
+	int changes = 0, runs = 0, last = -1;
+
+	for (uint32_t i = 0; i < job->history_len && runs < FLAP_RUNS; i++) {
+		if (job->history[i].end == RUN_SKIPPED)
+			continue;
+		changes += last >= 0 && last != run_end_is_failure(job->history[i].end);
+		last = run_end_is_failure(job->history[i].end);
+		runs++;
+	}
+	return changes;
+}
+
+/* Returns true if the last FLAP_STEADY runs that were not skipped all succeeded. */
+static bool has_steady_successes(const struct job_entry *job)
+{
+	int runs = 0;
+
+	for (uint32_t i = 0; i < job->history_len && runs < FLAP_STEADY; i++) {
+		if (run_end_is_failure(job->history[i].end))
+			return false;
+		runs += job->history[i].end == RUN_SUCCEEDED;
+	}
+	return runs == FLAP_STEADY;
+}
+
+static bool has_open_incident(const struct job_entry *job, enum incident_kind kind)
+{
+	return job->incident.kind == kind && incident_is_open(&job->incident);
+}
+
+static bool hung_run_still_running(const struct job_entry *job)
+{
+	for (uint32_t i = 0; has_open_incident(job, INCIDENT_HUNG) && i < job->running_count; i++)
+		if (strcmp(job->running[i].id, job->incident.run) == 0)
+			return true;
+	return false;
+}
+
+static void update_incident_after_run(struct job_entry *job)
+{
+	enum incident_kind kind = INCIDENT_FAILED;
+
+	if (hung_run_still_running(job) || job->end == RUN_SKIPPED)
+		return;
+	if (job->end == RUN_SUCCEEDED) {
+		if (!has_open_incident(job, INCIDENT_FLAPPING) || has_steady_successes(job))
+			incident_resolve(&job->incident, job->end_ns,
+			                 job->end_ns < job_muted_until(job));
+		return;
+	}
+	if (job->failure.count < job->fails)
+		return;
+	if (job->fails == 1 && job->failed < FLAP_STEADY &&
+	    (has_open_incident(job, INCIDENT_FLAPPING) ||
+	     count_result_changes(job) >= FLAP_CHANGES))
+		kind = INCIDENT_FLAPPING;
+	incident_open(&job->incident, kind, job->end_ns, job->last);
+	/*
+	 * The alert describes the last failure, so the output that it quotes must come from that
+	 * same run.
+	 */
+	jobs_copy_text(job->incident.run, sizeof(job->incident.run), span_str(job->last));
+}
+
+/*
+ * Returns when the next run must begin after this run has ended.  If the run took longer than its
+ * period, it may have kept the next run from starting, so the period then counts from its end.
+ */
+static int64_t due_time_after_run(const struct run_record *r)
+{
+	if (r->due_ns == 0)
+		return 0;
+	if (r->next_ns != 0)
+		return r->next_ns;
+	return (r->end_ns < r->at_ns + record_period_ns(r) ? r->at_ns : r->end_ns) +
+	       record_period_ns(r);
+}
+
+static void copy_run_result(struct job_entry *job, const struct run_record *r)
+{
+	jobs_copy_text(job->last, sizeof(job->last), r->id);
+	job->end = r->end;
+	job->end_ns = r->end_ns;
+	job->took_ns = r->took_ns;
+	job->cpu_ns = r->cpu_ns;
+	job->memory = r->memory;
+	job->status = r->status;
+	job->signal = r->signal;
+	job->timed_out = r->timed_out;
+	job->skip = r->end == RUN_SKIPPED ? r->skip : SKIP_NONE;
+	jobs_copy_text(job->skip_detail, sizeof(job->skip_detail), r->skip_detail);
+	memmove(job->history + 1, job->history, sizeof(job->history) - sizeof(job->history[0]));
+	job->history[0].end = (uint8_t)r->end;
+	job->history[0].took_ms = (uint32_t)(r->took_ns / (JOBS_S / 1000));
+	job->history_len += job->history_len < JOBS_HISTORY;
+}
+
+/* Counts a failed or lost run, and stores it as the job's last failure. */
+static void count_failure(struct job_entry *job, const struct run_record *r)
+{
+	/*
+	 * Another host has succeeded since the earlier failure, so this failure is a new incident.
+	 */
+	if (has_open_incident(job, INCIDENT_FAILED) && job->incident.notified_ns != 0 &&
+	    job->other_done_ns > job->incident.since_ns &&
+	    job->failed + job->other_failed + 1 >= job->fails)
+		job->incident = (struct incident){0};
+	job->failed++;
+	job->failure = (struct job_failure){.is_lost = r->end == RUN_LOST,
+	                                    .timed_out = r->timed_out,
+	                                    .status = r->status,
+	                                    .signal = r->signal,
+	                                    .count = job->failed + job->other_failed,
+	                                    .begin_ns = r->at_ns,
+	                                    .end_ns = r->end_ns,
+	                                    .took_ns = r->took_ns};
+	jobs_copy_text(job->failure.broken_rule, sizeof(job->failure.broken_rule), r->broken_rule);
+}
+
+static void track_other_host_result(struct job_entry *job, const struct run_record *r)
+{
+	/*
+	 * If this host has failed and the job is not yet due again, the failed time slot is this
+	 * host's own.
+	 */
+	const bool is_own_slot = job->failed > 0 && job->ran_due_ns > r->at_ns + JOBS_MINUTE;
+
+	if (job->skip == SKIP_LOCKED_ELSEWHERE)
+		job->other_holds_ns = r->end_ns;
+	if (job->skip == SKIP_SLOT_DONE)
+		job->other_done_ns = r->end_ns;
+	if (job->skip == SKIP_SLOT_FAILED && !is_own_slot) {
+		job->other_failed_ns = r->end_ns;
+		job->other_failed++;
+	} else if (job->ok_ns > job->other_failed_ns || job->skip == SKIP_SLOT_DONE) {
+		job->other_failed_ns = 0;
+	}
+}
+
+/* A run may pass its time limit and end between two checks, which must be reported all the same. */
+static void open_incident_for_long_run(struct job_entry *job, const struct run_record *r)
+{
+	if (r->limit_ns != 0 && !r->is_open && r->end == RUN_SUCCEEDED &&
+	    job->incident.kind == INCIDENT_NONE && r->took_ns > r->limit_ns - r->at_ns)
+		incident_open(&job->incident, INCIDENT_HUNG, r->limit_ns, job->last);
+}
+
+static void apply_run_end(struct job_entry *job, const struct run_record *r)
+{
+	const bool was_refused = job_is_refused(job);
+
+	remove_running_by_id(job, r->id);
+	if (r->is_open)
+		drop_abandoned_open_runs(job, r);
+	if (r->at_ns == job->begin_ns || (job->due_ns != 0 && r->next_ns > job->due_ns))
+		job->due_ns = due_time_after_run(r);
+	copy_run_result(job, r);
+	job_add_run_to_week(job, r);
+	open_incident_for_long_run(job, r);
+	if (r->end != RUN_SKIPPED)
+		job->ran_due_ns = job->due_ns;
+	/*
+	 * The host that failed in a time slot alerts about it.  For this host, only a series of
+	 * failed slots counts as lateness.
+	 */
+	if (!job_is_refused(job) || (job->skip == SKIP_SLOT_FAILED && !was_refused))
+		job->work_due_ns = job->due_ns;
+	track_other_host_result(job, r);
+	if (r->end == RUN_SUCCEEDED || job->skip == SKIP_SLOT_DONE)
+		job->failed = job->other_failed = 0;
+	if (r->end == RUN_SUCCEEDED)
+		job->ok_ns = r->end_ns;
+	if (run_end_is_failure(r->end))
+		count_failure(job, r);
+	update_incident_after_run(job);
+}
+
+void job_apply_run(struct job_entry *job, const struct run_record *r)
+{
+	if (span_is(span_str(job->last), r->id))
+		return;
+	apply_run_begin(job, r);
+	if (r->kind == RECORD_BEGAN)
+		add_running_run(job, r);
+	else
+		apply_run_end(job, r);
+}

@@ -1,0 +1,123 @@
+/* jobs_time: decides when a job is late or hung. */
+#include "vigil/table/jobs_impl.h"
+
+/*
+ * If the host was down when the job was due, the job gets one more period after the host's return,
+ * but at most an hour, plus its grace period.
+ */
+int64_t job_deadline(const struct job_entry *job, int64_t due_ns, bool *ret_missed)
+{
+	const struct host_entry *host = job->host;
+	int64_t late_ns = due_ns + job->grace_ns;
+	int64_t postponed_ns;
+
+	*ret_missed = false;
+	if (host->downtime_end_ns == 0 || late_ns <= host->downtime_begin_ns ||
+	    due_ns > host->downtime_end_ns)
+		return late_ns;
+	postponed_ns =
+	    host->downtime_end_ns + jobs_clamp(job->period_ns, 0, JOBS_HOUR) + job->grace_ns;
+	*ret_missed = postponed_ns > late_ns;
+	return *ret_missed ? postponed_ns : late_ns;
+}
+
+int64_t job_late_at_ns(const struct job_entry *job)
+{
+	bool missed;
+
+	if (job->due_ns == 0 || job->running_count > 0)
+		return 0;
+	return job_deadline(job, job_is_refused(job) ? job->work_due_ns : job->due_ns, &missed);
+}
+
+/*
+ * Returns INCIDENT_LATE or INCIDENT_MISSED and sets *ret_since_ns if the job is late.  Otherwise
+ * returns INCIDENT_NONE.
+ */
+static enum incident_kind classify_lateness(const struct jobs *j, const struct job_entry *job,
+                                            int64_t *ret_since_ns)
+{
+	bool missed;
+
+	if (job->due_ns == 0)
+		return INCIDENT_NONE;
+	*ret_since_ns = job_deadline(job, job->due_ns, &missed);
+	if (job->running_count == 0 && job->host->time_ns > *ret_since_ns &&
+	    !(missed && job_ran_elsewhere(j, job)))
+		return missed ? INCIDENT_MISSED : INCIDENT_LATE;
+	/*
+	 * Refused runs often follow from a failure.  The open incident for that failure is more
+	 * informative than a second incident for lateness.
+	 */
+	if (incident_is_open(&job->incident))
+		return INCIDENT_NONE;
+	*ret_since_ns = job_late_by_skips_since(j, job);
+	return *ret_since_ns != 0 ? INCIDENT_LATE : INCIDENT_NONE;
+}
+
+/*
+ * Returns when a run would count as hung if its allowed time started at from_ns.  Without a time
+ * limit, that is the next due time, but at least an hour later.
+ */
+static int64_t hung_deadline_from(const struct job_run *run, int64_t from_ns)
+{
+	if (run->limit_ns != 0)
+		return from_ns + jobs_clamp(run->limit_ns - run->begin_ns, 0, JOBS_SPAN_MAX);
+	return run->due_ns > from_ns + JOBS_HOUR ? run->due_ns : from_ns + JOBS_HOUR;
+}
+
+/*
+ * Returns the time after which a run counts as hung.  If the host was asleep during the run, the
+ * allowed time starts again when the host wakes, unless it had already run out.  That exception is
+ * needed because checks that are minutes apart look like repeated downtime, which would postpone
+ * the alert forever.
+ */
+static int64_t hung_deadline(const struct host_entry *host, const struct job_run *run)
+{
+	const int64_t hung_ns = hung_deadline_from(run, run->begin_ns);
+
+	if (host->downtime_end_ns <= run->begin_ns || hung_ns <= host->downtime_begin_ns)
+		return hung_ns;
+	return hung_deadline_from(run, host->downtime_end_ns);
+}
+
+static const struct job_run *find_hung_run(const struct job_entry *job)
+{
+	for (uint32_t i = 0; i < job->running_count; i++) {
+		const struct job_run *run = &job->running[i];
+
+		if ((run->due_ns != 0 || run->limit_ns != 0) &&
+		    job->host->time_ns > hung_deadline(job->host, run))
+			return run;
+	}
+	return NULL;
+}
+
+void job_check_late_or_hung(const struct jobs *j, struct job_entry *job)
+{
+	const struct job_run *hung = find_hung_run(job);
+	enum incident_kind kind;
+	int64_t since_ns;
+
+	/* A failure that is muted, or not reported yet, must not be replaced before it is. */
+	if (incident_is_open(&job->incident) && job->incident.kind == INCIDENT_FAILED &&
+	    job->incident.notified_ns == 0) {
+		job_resolve_shared(j, job);
+		return;
+	}
+	if (hung != NULL) {
+		incident_open(&job->incident, INCIDENT_HUNG, hung_deadline(job->host, hung),
+		              hung->id);
+		return;
+	}
+	kind = classify_lateness(j, job, &since_ns);
+	if (kind == INCIDENT_NONE)
+		job_resolve_shared(j, job);
+	else if (!incident_is_lateness(&job->incident))
+		incident_open(&job->incident, kind, since_ns, "");
+}
+
+bool job_is_overdue(const struct job_entry *job, int64_t now_ns)
+{
+	return job->due_ns != 0 && now_ns > job->due_ns + job->grace_ns;
+}
