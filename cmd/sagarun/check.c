@@ -8,9 +8,9 @@
 
 #include "base/count.h"
 #include "sagarun.h"
-#include "sagarun/shell_text.h"
-#include "sagarun/step.h"
-#include "sagarun/when.h"
+#include "sagarun/definition/shell_text.h"
+#include "sagarun/step/step.h"
+#include "sagarun/step/when.h"
 #include "tool/json_row.h"
 #include "tool/out.h"
 

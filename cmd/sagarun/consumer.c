@@ -9,7 +9,7 @@
 #include "os/clock.h"
 #include "os/untrusted.h"
 #include "sagarun.h"
-#include "sagarun/step.h"
+#include "sagarun/step/step.h"
 #include "tool/out.h"
 
 /*

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "sagarun.h"
-#include "sagarun/dry_run.h"
-#include "sagarun/step.h"
+#include "sagarun/state/dry_run.h"
+#include "sagarun/step/step.h"
 #include "tool/json_row.h"
 
 static const char *const fault_names[] = {"fails", "outcome unknown", "processes killed"};

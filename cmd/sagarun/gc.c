@@ -9,7 +9,7 @@
 #include "evlog/read/read.h"
 #include "os/clock.h"
 #include "sagarun.h"
-#include "sagarun/output.h"
+#include "sagarun/journal/output.h"
 #include "tool/progress.h"
 
 #define OLDER_NS (INT64_C(30) * 86400 * CLOCK_NS_PER_SEC)

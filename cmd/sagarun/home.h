@@ -5,7 +5,7 @@
 #include "dlock/lock.h"
 #include "evlog/store/remote.h"
 #include "os/writers.h"
-#include "sagarun/journal.h"
+#include "sagarun/journal/journal.h"
 
 /* ---- home.c and home_dirs.c */
 

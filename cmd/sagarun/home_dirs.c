@@ -9,7 +9,7 @@
 #include "os/owner.h"
 #include "os/untrusted.h"
 #include "sagarun.h"
-#include "sagarun/attempt.h"
+#include "sagarun/run/attempt.h"
 
 #define LOCKS     "sagarun"
 #define ROOT_KEYS "/var/lib/shoal/sagarun-keys"

@@ -14,7 +14,7 @@
 #include "os/proc/proc.h"
 #include "os/wait.h"
 #include "sagarun.h"
-#include "sagarun/attempt.h"
+#include "sagarun/run/attempt.h"
 #include "tool/store/store_timeout.h"
 
 #define SHORT_WAIT_MS   60000 /* This is well below the time limit in tool/store/store_timeout.h. */

@@ -10,7 +10,7 @@
 #include "base/printable.h"
 #include "base/text_file.h"
 #include "sagarun.h"
-#include "sagarun/step.h"
+#include "sagarun/step/step.h"
 #include "tool/json_row.h"
 
 /* Adds a hint to a syntax error if the file looks like YAML, or like JSON with comments. */

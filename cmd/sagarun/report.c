@@ -1,7 +1,7 @@
 /* report: prints the final message after a saga has run, and chooses the exit status. */
 #include "base/text.h"
 #include "sagarun.h"
-#include "sagarun/step.h"
+#include "sagarun/step/step.h"
 
 void report_replay(const struct saga_journal *j)
 {

@@ -13,7 +13,7 @@
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"
-#include "sagarun/params.h"
+#include "sagarun/definition/params.h"
 #include "tool/out.h"
 #include "tool/trace/new_span.h"
 

@@ -8,7 +8,7 @@
 #include "os/proc/proc.h"
 #include "os/wait.h"
 #include "sagarun.h"
-#include "sagarun/shell_text.h"
+#include "sagarun/definition/shell_text.h"
 #include "tool/helper.h"
 #include "tool/store/state_store.h"
 

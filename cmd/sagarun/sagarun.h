@@ -2,7 +2,7 @@
  * sagarun: the command line of the saga engine, sagarun(1).
  *
  * This directory handles options, messages and exit statuses, and connects the modules.  The logic
- * of sagas is in lib/sagarun, and lib/sagarun/saga.h has an overview.
+ * of sagas is in lib/sagarun, and lib/sagarun/state/saga.h has an overview.
  */
 #ifndef SHOAL_CMD_SAGARUN_H
 #define SHOAL_CMD_SAGARUN_H
@@ -11,7 +11,7 @@
 #include "home.h"
 #include "os/proc/proc_life.h"
 #include "os/spool.h"
-#include "sagarun/run.h"
+#include "sagarun/run/run.h"
 #include "tool/metrics.h"
 #include "tool/opt.h"
 #include "tool/status.h"

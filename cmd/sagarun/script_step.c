@@ -8,8 +8,8 @@
 #include "base/json/json_out.h"
 #include "os/wait.h"
 #include "sagarun.h"
-#include "sagarun/placeholder.h"
-#include "sagarun/shell_text.h"
+#include "sagarun/definition/placeholder.h"
+#include "sagarun/definition/shell_text.h"
 
 enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_STDIN };
 

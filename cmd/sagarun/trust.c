@@ -1,6 +1,6 @@
 /*
  * trust: decides which sagas in a shared store belong to the caller, by the signatures of their
- * records (lib/sagarun/sign.h).
+ * records (lib/sagarun/journal/sign.h).
  *
  * The signing key of a saga is a file in the caller's private directory.  It is never in a shared
  * store, where another user could have planted it.

@@ -10,7 +10,7 @@
 
 #include "evlog/read/read.h"
 #include "os/untrusted.h"
-#include "sagarun/record.h"
+#include "sagarun/journal/record.h"
 #include "tool/tool.h"
 
 #define PREFIX_LEN (sizeof(SAGA_STREAM_PREFIX) - 1)

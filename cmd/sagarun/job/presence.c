@@ -14,7 +14,7 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "job/job.h"
-#include "sagarun/job_def.h"
+#include "sagarun/job/job_def.h"
 #include "tool/out.h"
 
 #define LOCK_NAME_SIZE   (SAGA_NAME_MAX + 16)

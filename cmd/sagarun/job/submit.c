@@ -11,7 +11,7 @@
 #include "job/batch.h"
 #include "os/clock.h"
 #include "os/wait.h"
-#include "sagarun/params.h"
+#include "sagarun/definition/params.h"
 #include "tool/out.h"
 
 #define LINE_HASH_LEN 16 /* Hex digits of a line's hash in the id of its job. */

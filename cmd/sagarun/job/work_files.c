@@ -12,7 +12,7 @@
 
 #include "evlog/admin/origin.h"
 #include "job/worker.h"
-#include "sagarun/step.h"
+#include "sagarun/step/step.h"
 #include "tool/out.h"
 
 #define FILES_MAX       200u

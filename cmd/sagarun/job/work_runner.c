@@ -6,7 +6,7 @@
 #include "base/json/json_out.h"
 #include "job/worker.h"
 #include "os/wait.h"
-#include "sagarun/params.h"
+#include "sagarun/definition/params.h"
 #include "tool/out.h"
 
 struct job_runner {

@@ -5,7 +5,7 @@
 
 #include "job/worker.h"
 #include "os/rand.h"
-#include "sagarun/checkpoint.h"
+#include "sagarun/job/checkpoint.h"
 
 /*
  * A checkpoint is written after this many events plus one for each unfinished job.  The work of a

@@ -1,7 +1,7 @@
 /*
  * worker: the parts of `sagarun work`.
  *
- * The worker process follows the log and decides which job comes next (sagarun/queue.h).  For each
+ * The worker process follows the log and decides which job comes next (sagarun/job/queue.h).  For each
  * slot it has a runner process, to which it passes one job at a time.  Runners stay small however
  * long the queue is, which matters because they fork for each attempt.
  */
@@ -9,8 +9,8 @@
 #define SHOAL_CMD_SAGARUN_WORKER_H
 
 #include "job/job.h"
-#include "sagarun/job_def.h"
-#include "sagarun/queue.h"
+#include "sagarun/job/job_def.h"
+#include "sagarun/job/queue.h"
 
 /* Where a worker gets the commands of its jobs from. */
 enum worker_kind {

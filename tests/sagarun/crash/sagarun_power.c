@@ -20,7 +20,7 @@
 #include "base/buf.h"
 #include "evlog_power.h"
 #include "os/clock.h"
-#include "sagarun/journal.h"
+#include "sagarun/journal/journal.h"
 #include "seeded.h"
 
 #define STEPS 10

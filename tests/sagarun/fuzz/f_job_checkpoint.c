@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "sagarun/checkpoint.h"
+#include "sagarun/job/checkpoint.h"
 
 #define CHECKPOINT_SEQ 10000u /* Sequence of the checkpoint's event, which limits its jobs. */
 

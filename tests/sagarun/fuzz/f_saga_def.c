@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "sagarun/record.h"
-#include "sagarun/saga.h"
-#include "sagarun/shell_text.h"
+#include "sagarun/definition/shell_text.h"
+#include "sagarun/journal/record.h"
+#include "sagarun/state/saga.h"
 
 /* Whatever is told of a text is a part of it. */
 static void check_text(const struct saga_def *d, const struct saga_command *c)

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "fuzz.h"
-#include "sagarun/record.h"
-#include "sagarun/saga.h"
+#include "sagarun/journal/record.h"
+#include "sagarun/state/saga.h"
 
 static const char definition[] =
     "{\"saga\":\"s\",\"timeout\":9,\"steps\":["

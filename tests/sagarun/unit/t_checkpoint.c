@@ -10,7 +10,7 @@
 
 #include "base/count.h"
 #include "fail_alloc.h"
-#include "sagarun/checkpoint.h"
+#include "sagarun/job/checkpoint.h"
 #include "seeded.h"
 
 #define STORE    "{\"store\":\"0f3a0000000000000000000000000000\","

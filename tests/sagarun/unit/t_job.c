@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/count.h"
-#include "sagarun/job.h"
+#include "sagarun/job/job.h"
 
 #define NAMED(members) "{\"saga\":\"s\"," members "}"
 

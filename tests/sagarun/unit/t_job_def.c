@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/count.h"
-#include "sagarun/job_def.h"
+#include "sagarun/job/job_def.h"
 
 #define SAGA(members) "{\"saga\":\"s\",\"params\":{\"p\":{}}," members "}"
 #define STEP(members) SAGA("\"steps\":[{\"id\":\"a\"," members "}]")

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/count.h"
-#include "sagarun/params.h"
+#include "sagarun/definition/params.h"
 #include "seeded.h"
 
 #define PAIRS_MAX 10u

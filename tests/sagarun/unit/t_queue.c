@@ -11,8 +11,8 @@
 #include <cmocka.h>
 
 #include "fail_alloc.h"
-#include "sagarun/job.h"
-#include "sagarun/queue.h"
+#include "sagarun/job/job.h"
+#include "sagarun/job/queue.h"
 #include "seeded.h"
 
 #define JOBS_MAX 600u /* This many jobs make the hash table grow twice. */

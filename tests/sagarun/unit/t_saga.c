@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "sagarun/dry_run.h"
-#include "sagarun/saga.h"
+#include "sagarun/state/dry_run.h"
+#include "sagarun/state/saga.h"
 
 #define S INT64_C(1000000000)
 

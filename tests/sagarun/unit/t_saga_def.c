@@ -10,8 +10,8 @@
 #include <cmocka.h>
 
 #include "fail_alloc.h"
-#include "sagarun/def.h"
-#include "sagarun/placeholder.h"
+#include "sagarun/definition/def.h"
+#include "sagarun/definition/placeholder.h"
 
 #define S INT64_C(1000000000)
 

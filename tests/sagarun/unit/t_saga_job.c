@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/count.h"
-#include "sagarun/saga.h"
+#include "sagarun/state/saga.h"
 
 #define NOW_NS INT64_C(1000000000)
 

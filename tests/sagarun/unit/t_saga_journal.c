@@ -16,7 +16,7 @@
 #include "evlog_check.h"
 #include "evlog_place.h"
 #include "os/file.h"
-#include "sagarun/journal.h"
+#include "sagarun/journal/journal.h"
 
 /* a and b side by side, then c, then d. */
 static const char definition[] =

@@ -16,7 +16,7 @@
 #include <cmocka.h>
 
 #include "base/buf.h"
-#include "sagarun/saga.h"
+#include "sagarun/state/saga.h"
 #include "seeded.h"
 
 #define STEPS   UINT64_C(12)

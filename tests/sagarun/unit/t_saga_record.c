@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "sagarun/record.h"
+#include "sagarun/journal/record.h"
 
 static const char definition[] =
     "{\"saga\":\"s\",\"steps\":[{\"id\":\"a\",\"run\":\"x\"},{\"id\":\"b\",\"run\":\"x\"}]}";

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "sagarun/sign.h"
+#include "sagarun/journal/sign.h"
 
 #define SPAN(text)                       \
 	{                                \

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "sagarun/shell_text.h"
+#include "sagarun/definition/shell_text.h"
 
 static char bash[] = "bash";
 static char options[] = "-eo";

@@ -1,0 +1,371 @@
+#include "sagarun/definition/def.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json/json_each.h"
+#include "sagarun/definition/def_impl.h"
+#include "sagarun/step/step.h"
+
+bool saga_name_is_valid(const char *p, size_t len)
+{
+	for (size_t i = 0; i < len; i++)
+		if (!((p[i] >= 'a' && p[i] <= 'z') || (p[i] >= 'A' && p[i] <= 'Z') ||
+		      (p[i] >= '0' && p[i] <= '9') || p[i] == '_' || (p[i] == '-' && i > 0)))
+			return false;
+	return len > 0 && len <= SAGA_NAME_MAX;
+}
+
+const struct saga_param *saga_def_find_param(const struct saga_def *d, struct span name)
+{
+	for (size_t i = 0; i < d->param_count; i++)
+		if (span_is(span_str(d->params[i].name), name))
+			return &d->params[i];
+	return NULL;
+}
+
+/* ---- Top-level keys.  The steps depend on the other keys, so they are parsed last. */
+
+static int parse_saga_name(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_def *d = into;
+
+	d->name = def_parse_name(r, v);
+	return d->name == NULL ? -1 : 0;
+}
+
+static int parse_param_required(struct def_reader *r, const struct json_value *v, void *into)
+{
+	bool required;
+
+	(void)into; /* A parameter is required if it has no default, regardless of this key. */
+	return def_parse_bool(r, v, &required);
+}
+
+static int parse_param_default(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_param *p = into;
+
+	p->value = def_parse_string(r, v);
+	return p->value == NULL ? -1 : 0;
+}
+
+static const struct def_key param_keys[] = {
+    {"required", parse_param_required}, {"default", parse_param_default}, {0}};
+
+static int parse_saga_params(struct def_reader *r, const struct json_value *v, void *into)
+{
+	size_t count = json_each_count(v);
+	struct saga_def *d = into;
+	struct saga_param *params;
+	struct json_each it;
+	struct json_member m;
+
+	if (v->type != JSON_OBJECT || count > SAGA_PARAMS_MAX) {
+		err_set(r->e, EBADMSG, "expected an object of at most %u parameters",
+		        SAGA_PARAMS_MAX);
+		return def_error_at(r, v->p);
+	}
+	params = arena_alloc(&d->memory, count, sizeof(*params), r->e);
+	if (params == NULL)
+		return -1;
+	json_each_begin(&it, v);
+	for (struct saga_param *p = params; json_each_next(&it, &m); p++) {
+		struct json_value key = {m.key - 1, m.key_len + 2, JSON_STRING, false, true};
+
+		p->name = def_parse_name(r, &key);
+		if (p->name == NULL || def_parse_object(r, &m.value, param_keys, p) < 0)
+			return -1;
+		if (strchr(p->name, '-') != NULL) {
+			err_set(r->e, EBADMSG,
+			        "'%s': a parameter name cannot contain '-', because it becomes a "
+			        "variable name",
+			        p->name);
+			return def_error_at(r, key.p);
+		}
+	}
+	d->params = params;
+	d->param_count = count;
+	return 0;
+}
+
+static int parse_saga_timeout(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_duration(r, v, &((struct saga_def *)into)->timeout_ns);
+}
+
+static int parse_saga_jobs(struct def_reader *r, const struct json_value *v, void *into)
+{
+	uint64_t n;
+
+	if (def_parse_number(r, v, 1, SAGA_JOBS_MAX, &n) < 0)
+		return -1;
+	((struct saga_def *)into)->jobs = (uint32_t)n;
+	return 0;
+}
+
+static int parse_saga_retry(struct def_reader *r, const struct json_value *v, void *into)
+{
+	(void)into;
+	return def_parse_retry(r, v, &r->d->inherit.retry);
+}
+
+static int parse_saga_undo_on(struct def_reader *r, const struct json_value *v, void *into)
+{
+	(void)into;
+	return def_parse_undo_on(r, v, &r->d->inherit.undo_on);
+}
+
+static int parse_undo_failure(struct def_reader *r, const struct json_value *v, void *into)
+{
+	static const char *const words[] = {"stop", "continue", NULL};
+	int word = def_parse_choice(r, v, words);
+
+	((struct saga_def *)into)->continue_undo = word == 1;
+	return word < 0 ? -1 : 0;
+}
+
+static int save_steps_value(struct def_reader *r, const struct json_value *v, void *into)
+{
+	(void)into;
+	r->list = *v;
+	return 0;
+}
+
+static int parse_saga_env(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_def *d = into;
+	const char **env;
+	struct json_each it;
+	struct json_member m;
+
+	if (v->type != JSON_OBJECT) {
+		err_set(r->e, EBADMSG, "expected an object of variables");
+		return def_error_at(r, v->p);
+	}
+	env = arena_alloc(&d->memory, json_each_count(v) + 1, sizeof(*env), r->e);
+	if (env == NULL)
+		return -1;
+	d->env = env;
+	json_each_begin(&it, v);
+	for (; json_each_next(&it, &m); env++) {
+		struct json_value key = {m.key - 1, m.key_len + 2, JSON_STRING, false, true};
+
+		*env = def_parse_assignment(r, &key, &m.value);
+		if (*env == NULL)
+			return -1;
+	}
+	return 0;
+}
+
+/*
+ * Parses `secret`: the variables whose values must not appear in records.  They are listed before
+ * the variables that steps require.
+ */
+static int parse_saga_secrets(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_def *d = into;
+	struct json_each it;
+	struct json_member m;
+
+	if (v->type != JSON_ARRAY) {
+		err_set(r->e, EBADMSG, "expected an array of names of variables");
+		return def_error_at(r, v->p);
+	}
+	json_each_begin(&it, v);
+	while (json_each_next(&it, &m)) {
+		const char *name = def_parse_name(r, &m.value);
+
+		if (name == NULL || def_require_variable(r, span_str(name), m.value.p) < 0)
+			return -1;
+	}
+	d->secret_count = d->variable_count;
+	return 0;
+}
+
+static int parse_committed_hook(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_argv(r, v, &((struct saga_def *)into)->hooks[SAGA_ON_COMMITTED]);
+}
+
+static int parse_undone_hook(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_argv(r, v, &((struct saga_def *)into)->hooks[SAGA_ON_UNDONE]);
+}
+
+static int parse_stuck_hook(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_argv(r, v, &((struct saga_def *)into)->hooks[SAGA_ON_STUCK]);
+}
+
+static int parse_waiting_hook(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_argv(r, v, &((struct saga_def *)into)->hooks[SAGA_ON_WAITING]);
+}
+
+static const struct def_key hook_keys[] = {{"committed", parse_committed_hook},
+                                           {"undone", parse_undone_hook},
+                                           {"stuck", parse_stuck_hook},
+                                           {"waiting", parse_waiting_hook},
+                                           {0}};
+
+/* Saves the value of `on`.  The hooks are parsed later, when the parameters and steps are known. */
+static int save_hooks_value(struct def_reader *r, const struct json_value *v, void *into)
+{
+	(void)into;
+	r->hooks = *v;
+	return 0;
+}
+
+static int parse_script_flag(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_bool(r, v, &((struct saga_def *)into)->script);
+}
+
+static int parse_sticky_flag(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_bool(r, v, &((struct saga_def *)into)->sticky);
+}
+
+static int parse_saga_shell(struct def_reader *r, const struct json_value *v, void *into)
+{
+	(void)into;
+	return def_parse_shell_words(r, v, &r->d->inherit.shell_words);
+}
+
+static const struct def_key saga_keys[] = {{"script", parse_script_flag},
+                                           {"on", save_hooks_value},
+                                           {"saga", parse_saga_name},
+                                           {"env", parse_saga_env},
+                                           {"secret", parse_saga_secrets},
+                                           {"params", parse_saga_params},
+                                           {"timeout", parse_saga_timeout},
+                                           {"jobs", parse_saga_jobs},
+                                           {"retry", parse_saga_retry},
+                                           {"undo_on", parse_saga_undo_on},
+                                           {"undo_failure", parse_undo_failure},
+                                           {"shell", parse_saga_shell},
+                                           {"sticky", parse_sticky_flag},
+                                           {"steps", save_steps_value},
+                                           {0}};
+
+/* ---- The steps. */
+
+static int parse_steps(struct def_reader *r, const struct json_value *v)
+{
+	size_t count = json_each_count(v);
+	struct json_each it;
+	struct json_member m;
+
+	if (v->type != JSON_ARRAY || (count == 0 && !r->d->script) || count > SAGA_STEPS_MAX) {
+		err_set(r->e, EBADMSG, "expected an array of 1 to %u steps", SAGA_STEPS_MAX);
+		return def_error_at(r, v->p);
+	}
+	r->needs = arena_alloc(&r->scratch, count, sizeof(*r->needs), r->e);
+	if (r->needs == NULL || def_reserve_steps(r->d, count, r->e) < 0)
+		return -1;
+	json_each_begin(&it, v);
+	while (json_each_next(&it, &m))
+		if (def_add_step(r, &m.value) < 0)
+			return -1;
+	/* A hook counts as coming after all steps, so it may use the output of any step. */
+	if (r->hooks.type != JSON_NONE && def_parse_object(r, &r->hooks, hook_keys, r->d) < 0)
+		return -1;
+	return def_build_graph(r);
+}
+
+/*
+ * Converts the position in an error of the JSON scanner, which counts from the start of the text,
+ * to a line and column.  Returns -1.
+ */
+static int locate_syntax_error(struct def_reader *r)
+{
+	static const char prefix[] = "column ";
+	struct err found = *r->e;
+	char *end;
+	unsigned long column;
+
+	if (found.code != EBADMSG || strncmp(found.msg, prefix, sizeof(prefix) - 1) != 0)
+		return -1;
+	column = strtoul(found.msg + sizeof(prefix) - 1, &end, 10);
+	if (column == 0 || column > r->text.len + 1 || strncmp(end, ": ", 2) != 0)
+		return -1;
+	err_set(r->e, EBADMSG, "%s", end + 2);
+	return def_error_at(r, r->text.p + column - 1);
+}
+
+static int parse_def_json(struct def_reader *r)
+{
+	struct json_doc doc;
+
+	if (json_scan(r->text.p, r->text.len, &doc, r->e) < 0)
+		return locate_syntax_error(r);
+	r->d->variables =
+	    arena_alloc(&r->d->memory, SAGA_VARIABLES_MAX, sizeof(*r->d->variables), r->e);
+	if (r->d->variables == NULL)
+		return -1;
+	if (def_parse_object(r, &doc.value, saga_keys, r->d) < 0)
+		return -1;
+	if (r->d->name != NULL && r->list.type != JSON_NONE)
+		return parse_steps(r, &r->list);
+	err_set(r->e, EBADMSG, "the key '%s' is missing", r->d->name == NULL ? "saga" : "steps");
+	return def_error_at(r, doc.value.p);
+}
+
+static struct saga_def *parse_def(struct span text, bool is_new, struct err *e)
+{
+	struct saga_def *d = calloc(1, sizeof(*d));
+	struct def_reader r = {.text = text, .is_new = is_new, .d = d, .e = e};
+	int result;
+
+	if (d == NULL) {
+		err_set(e, ENOMEM, "out of memory");
+		return NULL;
+	}
+	d->jobs = SAGA_JOBS;
+	d->pivot = SAGA_NO_STEP;
+	d->inherit =
+	    (struct saga_step_defaults){.retry = def_default_retry(), .undo_on = SAGA_UNDO_MAYBE};
+	result =
+	    text.len > SAGA_DEF_MAX
+		? err_set(e, EMSGSIZE, "the definition exceeds the limit of %u bytes", SAGA_DEF_MAX)
+		: parse_def_json(&r);
+	arena_done(&r.scratch);
+	buf_done(&r.room);
+	if (result == 0)
+		return d;
+	saga_def_free(d);
+	return NULL;
+}
+
+struct saga_def *saga_def_parse(struct span text, struct err *e)
+{
+	return parse_def(text, false, e);
+}
+
+struct saga_def *saga_def_parse_new(struct span text, struct err *e)
+{
+	return parse_def(text, true, e);
+}
+
+int saga_def_set_params(struct saga_def *d, struct span params, struct err *e)
+{
+	for (size_t i = 0; i < d->count; i++) {
+		struct saga_command *c = &d->steps[i].run;
+
+		if (c->kind->set_params != NULL && c->kind->set_params(c, params, e) < 0)
+			return err_wrap(e, "step '%s'", d->steps[i].name);
+	}
+	return 0;
+}
+
+void saga_def_free(struct saga_def *d)
+{
+	if (d == NULL)
+		return;
+	arena_done(&d->memory);
+	free(d->steps);
+	free(d->names);
+	free(d);
+}

@@ -1,0 +1,354 @@
+/* def_step: parses one step of a definition. */
+#include <errno.h>
+#include <string.h>
+
+#include "base/json/json_each.h"
+#include "base/state_name.h"
+#include "base/text.h"
+#include "sagarun/definition/def_impl.h"
+#include "sagarun/step/step.h"
+
+#define S INT64_C(1000000000)
+
+/*
+ * Checks and undos get more attempts and longer delays by default, because the saga is stuck when
+ * they give up.
+ */
+static const struct saga_retry patient_retry = {
+    .max = 8, .delay_ns = 1 * S, .cap_ns = 60 * S, .factor = 2};
+
+#define KILL_AFTER (5 * S)
+
+/* ---- Steps. */
+
+static int parse_step_id(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_step_def *s = into;
+
+	s->name = def_parse_name(r, v);
+	return s->name == NULL ? -1 : 0;
+}
+
+/* Saves the value of `needs`.  Its names are resolved when all steps are known. */
+static int save_needs_value(struct def_reader *r, const struct json_value *v, void *into)
+{
+	(void)into;
+	r->needed = *v;
+	return 0;
+}
+
+static int parse_step_kind(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_kind(r, v, false, &((struct saga_step_def *)into)->run);
+}
+
+/* Parses the parameters for an inner saga into NAME=VALUE pairs. */
+static int parse_step_params(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_step_def *s = into;
+	const char **params;
+	struct json_each it;
+	struct json_member m;
+
+	if (v->type != JSON_OBJECT) {
+		err_set(r->e, EBADMSG, "expected an object of parameters");
+		return def_error_at(r, v->p);
+	}
+	params = arena_alloc(&r->d->memory, json_each_count(v) + 1, sizeof(*params), r->e);
+	if (params == NULL)
+		return -1;
+	s->run.params = params;
+	json_each_begin(&it, v);
+	for (; json_each_next(&it, &m); params++) {
+		struct json_value key = {m.key - 1, m.key_len + 2, JSON_STRING, false, true};
+
+		*params = def_parse_assignment(r, &key, &m.value);
+		if (*params == NULL || def_check_placeholders(r, *params, m.value.p) < 0)
+			return -1;
+	}
+	return 0;
+}
+
+static int parse_step_dir(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_step_def *s = into;
+
+	s->dir = def_parse_string(r, v);
+	return s->dir == NULL ? -1 : def_check_placeholders(r, s->dir, v->p);
+}
+
+static int parse_step_lock(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_step_def *s = into;
+
+	s->lock = def_parse_string(r, v);
+	return s->lock == NULL ? -1 : def_check_placeholders(r, s->lock, v->p);
+}
+
+/* Parses "NAME:N", which describes a lock that N processes can hold at once. */
+static int parse_limit_holders(struct def_reader *r, const struct json_value *v,
+                               struct saga_step_def *s, uint64_t max)
+{
+	char *text = def_parse_string(r, v);
+	char *colon = text != NULL ? strrchr(text, ':') : NULL;
+	uint64_t n;
+
+	if (text == NULL)
+		return -1;
+	if (s->limit != NULL) {
+		err_set(r->e, EBADMSG, "a step cannot have both 'limit' and 'bulkhead'");
+		return def_error_at(r, v->p);
+	}
+	if (colon == NULL || colon == text ||
+	    text_get_u64(colon + 1, strlen(colon + 1), 1, max, &n, r->e) < 0) {
+		err_set(r->e, EBADMSG, "expected a name and a number up to %ju, as in \"mail:3\"",
+		        (uintmax_t)max);
+		return def_error_at(r, v->p);
+	}
+	*colon = '\0';
+	s->limit = text;
+	s->limit_holders = (uint32_t)n;
+	return def_check_placeholders(r, text, v->p);
+}
+
+static int parse_step_limit(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return parse_limit_holders(r, v, into, SAGA_HOLDERS_MAX);
+}
+
+static int parse_step_bulkhead(struct def_reader *r, const struct json_value *v, void *into)
+{
+	((struct saga_step_def *)into)->limit_in_order = true;
+	return parse_limit_holders(r, v, into, SAGA_BULKHEAD_MAX);
+}
+
+/*
+ * Validates the name of a breaker or rate limit.  A name with a placeholder is validated later,
+ * after it is expanded.
+ */
+static int check_step_guard_name(struct def_reader *r, const struct json_value *v, const char *name)
+{
+	struct err why;
+
+	if (strstr(name, "${") == NULL && state_name_check(name, &why) < 0) {
+		err_set(r->e, EBADMSG, "%s", why.msg);
+		return def_error_at(r, v->p);
+	}
+	return def_check_placeholders(r, name, v->p);
+}
+
+static int parse_step_breaker(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_step_def *s = into;
+
+	s->breaker = def_parse_string(r, v);
+	return s->breaker == NULL ? -1 : check_step_guard_name(r, v, s->breaker);
+}
+
+/* Parses "NAME:RATE" or "NAME:RATE:BURST". */
+static int parse_step_ratelimit(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_step_def *s = into;
+	char *text = def_parse_string(r, v);
+	char *rate = text != NULL ? strchr(text, ':') : NULL;
+	char *burst = rate != NULL ? strchr(rate + 1, ':') : NULL;
+	uint64_t n = 1;
+
+	if (text == NULL)
+		return -1;
+	if (rate != NULL)
+		*rate++ = '\0';
+	if (burst != NULL)
+		*burst++ = '\0';
+	if (rate == NULL || rate_parse(rate, &s->rate.interval_ns, r->e) < 0 ||
+	    (burst != NULL &&
+	     text_get_u64(burst, strlen(burst), 1, RATE_BURST_MAX, &n, r->e) < 0)) {
+		err_set(r->e, EBADMSG,
+		        "expected a name and a rate, as in \"mail:30/m\", and optionally a burst, "
+		        "as in \"mail:30/m:5\"");
+		return def_error_at(r, v->p);
+	}
+	s->rate.burst = (uint32_t)n;
+	s->rate_name = text;
+	return check_step_guard_name(r, v, text);
+}
+
+static int parse_step_retry(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_retry(r, v, &((struct saga_step_def *)into)->run.retry);
+}
+
+static int parse_step_timeout(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_duration(r, v, &((struct saga_step_def *)into)->run.timeout_ns);
+}
+
+static int parse_step_kill_after(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_duration(r, v, &((struct saga_step_def *)into)->run.kill_after_ns);
+}
+
+static int parse_step_check(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_command(r, v, &((struct saga_step_def *)into)->check);
+}
+
+static int parse_step_undo(struct def_reader *r, const struct json_value *v, void *into)
+{
+	int result;
+
+	r->undoes = true;
+	result = def_parse_command(r, v, &((struct saga_step_def *)into)->undo);
+	r->undoes = false;
+	return result;
+}
+
+static int parse_step_output(struct def_reader *r, const struct json_value *v, void *into)
+{
+	static const char *const words[] = {"text", "json", NULL};
+	int word = def_parse_choice(r, v, words);
+
+	((struct saga_step_def *)into)->output = (enum saga_output)(word + 1);
+	return word < 0 ? -1 : 0;
+}
+
+int def_parse_undo_on(struct def_reader *r, const struct json_value *v, enum saga_undo_on *ret)
+{
+	static const char *const words[] = {"done", "maybe", "started", NULL};
+	int word = def_parse_choice(r, v, words);
+
+	if (word < 0)
+		return -1;
+	*ret = (enum saga_undo_on)word;
+	return 0;
+}
+
+static int parse_step_undo_on(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_undo_on(r, v, &((struct saga_step_def *)into)->undo_on);
+}
+
+static int parse_step_pivot(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_bool(r, v, &((struct saga_step_def *)into)->pivot);
+}
+
+static int parse_step_once(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_bool(r, v, &((struct saga_step_def *)into)->once);
+}
+
+static int parse_step_on_unknown(struct def_reader *r, const struct json_value *v, void *into)
+{
+	static const char *const words[] = {"stop", "undo", NULL};
+	int word = def_parse_choice(r, v, words);
+
+	((struct saga_step_def *)into)->undo_if_unknown = word == 1;
+	return word < 0 ? -1 : 0;
+}
+
+static int parse_step_when(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_step_def *s = into;
+
+	s->when = def_parse_string(r, v);
+	return s->when == NULL ? -1 : 0;
+}
+
+static int parse_step_shell(struct def_reader *r, const struct json_value *v, void *into)
+{
+	return def_parse_shell_words(r, v, &((struct saga_step_def *)into)->shell_words);
+}
+
+/*
+ * Parses `x-stdin`.  Older versions ignore keys that begin with "x-", so they can still read the
+ * journal.
+ */
+static int parse_step_stdin(struct def_reader *r, const struct json_value *v, void *into)
+{
+	((struct saga_step_def *)into)->has_input = r->d->script && v->type == JSON_BOOL;
+	return 0;
+}
+
+static int parse_step_variables(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_step_def *s = into;
+
+	if (!r->d->script || v->type != JSON_STRING)
+		return 0;
+	s->variables = def_parse_string(r, v);
+	return s->variables == NULL ? -1 : 0;
+}
+
+static const struct def_key step_keys[] = {{"id", parse_step_id},
+                                           {"when", parse_step_when},
+                                           {"needs", save_needs_value},
+                                           {"params", parse_step_params},
+                                           {"dir", parse_step_dir},
+                                           {"shell", parse_step_shell},
+                                           {"lock", parse_step_lock},
+                                           {"limit", parse_step_limit},
+                                           {"breaker", parse_step_breaker},
+                                           {"bulkhead", parse_step_bulkhead},
+                                           {"ratelimit", parse_step_ratelimit},
+                                           {"check", parse_step_check},
+                                           {"undo", parse_step_undo},
+                                           {"retry", parse_step_retry},
+                                           {"timeout", parse_step_timeout},
+                                           {"kill_after", parse_step_kill_after},
+                                           {"output", parse_step_output},
+                                           {"undo_on", parse_step_undo_on},
+                                           {"pivot", parse_step_pivot},
+                                           {"once", parse_step_once},
+                                           {"x-stdin", parse_step_stdin},
+                                           {"x-variables", parse_step_variables},
+                                           {"on_unknown", parse_step_on_unknown},
+                                           {NULL, parse_step_kind}};
+
+/*
+ * Returns true if the step has exactly one kind and its keys are compatible.  Otherwise r->e has
+ * the reason.
+ */
+static bool has_compatible_keys(struct def_reader *r, const struct saga_step_def *s)
+{
+	const struct step_kind *kind = s->run.kind;
+	const char *why;
+
+	if (!def_has_one_kind(&s->run)) {
+		buf_clear(&r->room);
+		step_kind_put_names(&r->room, false);
+		err_set(r->e, EBADMSG, "a step must have exactly one of %.*s", (int)r->room.len,
+		        r->room.data);
+		return false;
+	}
+	why = kind->check != NULL ? kind->check(s) : NULL;
+	if (why == NULL && s->run.params != NULL && !kind->has_params)
+		why = "'params' is allowed only together with 'saga'";
+	if (why != NULL)
+		err_set(r->e, EBADMSG, "%s", why);
+	return why == NULL;
+}
+
+int def_parse_step(struct def_reader *r, const struct json_value *v, struct saga_step_def *s)
+{
+	const struct saga_command patient = {.retry = patient_retry, .kill_after_ns = KILL_AFTER};
+
+	*s = (struct saga_step_def){
+	    .run = {.retry = r->d->inherit.retry, .kill_after_ns = KILL_AFTER},
+	    .check = patient,
+	    .undo = patient,
+	    .undo_on = r->d->inherit.undo_on};
+	if (def_parse_object(r, v, step_keys, s) < 0)
+		return -1;
+	if (s->name == NULL)
+		err_set(r->e, EBADMSG, "a step has no 'id'");
+	if (s->name == NULL || !has_compatible_keys(r, s))
+		return def_error_at(r, v->p);
+	if (s->shell_words != NULL)
+		s->run.shell_words = s->check.shell_words = s->undo.shell_words = s->shell_words;
+	if (s->run.kind->undoes_itself) {
+		s->undo.kind = s->run.kind;
+		s->undo.spec = s->run.spec;
+	}
+	return 0;
+}

@@ -1,0 +1,170 @@
+/* def_value: parses the strings, numbers, durations and objects of a definition. */
+#include <errno.h>
+#include <string.h>
+
+#include "base/json/json_each.h"
+#include "base/text.h"
+#include "sagarun/definition/def_impl.h"
+
+#define DELAY_MAX (INT64_C(366) * 86400 * TEXT_NS_PER_S)
+
+int def_error_at(struct def_reader *r, const char *at)
+{
+	size_t line = 1;
+	const char *begin = r->text.p;
+
+	for (const char *p = begin; p < at; p++)
+		if (*p == '\n') {
+			line++;
+			begin = p + 1;
+		}
+	return err_wrap(r->e, "line %zu, column %zu", line, (size_t)(at - begin) + 1);
+}
+
+/* ---- Values. */
+
+/* A string with a NUL character is rejected, because it could not be passed to a command. */
+char *def_parse_string(struct def_reader *r, const struct json_value *v)
+{
+	char *s = NULL;
+
+	if (v->type != JSON_STRING) {
+		err_set(r->e, EBADMSG, "expected a string");
+		def_error_at(r, v->p);
+		return NULL;
+	}
+	buf_clear(&r->room);
+	if (json_unescape(&r->room, v->p + 1, v->len - 2, r->e) < 0 || buf_ok(&r->room, r->e) < 0)
+		return NULL;
+	if (r->room.len > 0 && memchr(r->room.data, '\0', r->room.len) != NULL) {
+		err_set(r->e, EBADMSG, "a string cannot contain a NUL character");
+		def_error_at(r, v->p);
+		return NULL;
+	}
+	s = arena_copy(&r->d->memory, r->room.data, r->room.len, r->e);
+	return s;
+}
+
+/* Names are restricted because they appear in idempotency keys and variables. */
+const char *def_parse_name(struct def_reader *r, const struct json_value *v)
+{
+	const char *s = def_parse_string(r, v);
+
+	if (s == NULL || saga_name_is_valid(s, strlen(s)))
+		return s;
+	err_set(r->e, EBADMSG,
+	        "'%s' is not a valid name: use 1 to %u letters, digits, '_' and '-', not starting "
+	        "with '-'",
+	        s, SAGA_NAME_MAX);
+	def_error_at(r, v->p);
+	return NULL;
+}
+
+const char *def_parse_assignment(struct def_reader *r, const struct json_value *name,
+                                 const struct json_value *v)
+{
+	const char *left = def_parse_name(r, name);
+	const char *right = left != NULL ? def_parse_string(r, v) : NULL;
+	struct buf b = {0};
+	char *pair = NULL;
+
+	if (right == NULL)
+		return NULL;
+	buf_add_str(&b, left);
+	buf_add_char(&b, '=');
+	buf_add_str(&b, right);
+	if (buf_ok(&b, r->e) == 0)
+		pair = arena_copy(&r->d->memory, b.data, b.len, r->e);
+	buf_done(&b);
+	return pair;
+}
+
+int def_parse_bool(struct def_reader *r, const struct json_value *v, bool *ret)
+{
+	if (v->type != JSON_BOOL) {
+		err_set(r->e, EBADMSG, "expected true or false");
+		return def_error_at(r, v->p);
+	}
+	*ret = *v->p == 't';
+	return 0;
+}
+
+int def_parse_number(struct def_reader *r, const struct json_value *v, uint64_t min, uint64_t max,
+                     uint64_t *ret)
+{
+	if (v->type == JSON_NUMBER && text_get_u64(v->p, v->len, min, max, ret, r->e) == 0)
+		return 0;
+	err_set(r->e, EBADMSG, "expected a number from %ju to %ju", (uintmax_t)min, (uintmax_t)max);
+	return def_error_at(r, v->p);
+}
+
+/* Accepts a string such as "1m30s", or a number of seconds. */
+int def_parse_duration(struct def_reader *r, const struct json_value *v, int64_t *ret)
+{
+	uint64_t ns = 0;
+	char text[64] = "";
+
+	if ((v->type == JSON_STRING || v->type == JSON_NUMBER) && v->len < sizeof(text) &&
+	    !v->escaped) {
+		size_t quote = v->type == JSON_STRING ? 1 : 0;
+
+		memcpy(text, v->p + quote, v->len - 2 * quote);
+	}
+	if (text_duration_ns(text, &ns, r->e) < 0 || ns > (uint64_t)DELAY_MAX) {
+		err_set(r->e, EBADMSG, "expected a duration such as \"1m30s\", at most 366 days");
+		return def_error_at(r, v->p);
+	}
+	*ret = (int64_t)ns;
+	return 0;
+}
+
+int def_parse_choice(struct def_reader *r, const struct json_value *v, const char *const *words)
+{
+	err_set(r->e, EBADMSG, "expected");
+	for (int i = 0; words[i] != NULL; i++) {
+		struct err before = *r->e;
+
+		if (v->type == JSON_STRING && json_string_is(v, words[i]))
+			return i;
+		err_set(r->e, EBADMSG, "%s%s \"%s\"", before.msg, i > 0 ? " or" : "", words[i]);
+	}
+	return def_error_at(r, v->p);
+}
+
+/* ---- Objects. */
+
+/* Returns true for the keys that are meant for human readers or other programs, and are ignored. */
+static bool is_ignored_key(const struct json_member *m)
+{
+	return json_key_is(m, "comment") || json_key_is(m, "version") ||
+	       (m->key_len >= 2 && memcmp(m->key, "x-", 2) == 0);
+}
+
+int def_parse_object(struct def_reader *r, const struct json_value *v, const struct def_key *keys,
+                     void *into)
+{
+	struct json_each it;
+	struct json_member m;
+
+	if (v->type != JSON_OBJECT) {
+		err_set(r->e, EBADMSG, "expected an object");
+		return def_error_at(r, v->p);
+	}
+	json_each_begin(&it, v);
+	while (json_each_next(&it, &m)) {
+		const struct def_key *k = keys;
+		int result;
+
+		while (k->name != NULL && !json_key_is(&m, k->name))
+			k++;
+		r->member = m;
+		result = k->parse != NULL ? k->parse(r, &m.value, into) : 1;
+		if (result < 0)
+			return -1;
+		if (result > 0 && !is_ignored_key(&m)) {
+			err_set(r->e, EBADMSG, "unknown key '%.*s'", (int)m.key_len, m.key);
+			return def_error_at(r, m.key - 1);
+		}
+	}
+	return 0;
+}

@@ -1,0 +1,82 @@
+#include "sagarun/definition/params.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
+
+/* Compares the names of two words of the form NAME=VALUE, like strcmp(). */
+static int compare_param_names(const char *a, const char *b)
+{
+	const size_t a_len = strcspn(a, "=");
+	const size_t b_len = strcspn(b, "=");
+	const int order = memcmp(a, b, a_len < b_len ? a_len : b_len);
+
+	return order != 0 ? order : (a_len > b_len) - (a_len < b_len);
+}
+
+/* Returns the last word with the least name after that of `previous`, or NULL. */
+static const char *find_next_param(const char *const *pairs, size_t count, const char *previous)
+{
+	const char *next = NULL;
+
+	for (size_t i = 0; i < count; i++)
+		if ((previous == NULL || compare_param_names(pairs[i], previous) > 0) &&
+		    (next == NULL || compare_param_names(pairs[i], next) <= 0))
+			next = pairs[i];
+	return next;
+}
+
+void saga_params_encode(struct buf *to, const char *const *pairs, size_t count)
+{
+	const char *separator = "";
+
+	buf_add_char(to, '{');
+	for (const char *p = NULL; (p = find_next_param(pairs, count, p)) != NULL;
+	     separator = ",") {
+		const size_t len = strcspn(p, "=");
+
+		buf_add_str(to, separator);
+		json_out_string(to, p, len);
+		buf_add_char(to, ':');
+		json_out_string(to, p + len + 1, strlen(p + len + 1));
+	}
+	buf_add_char(to, '}');
+}
+
+struct span saga_params_find(struct span params, const char *name)
+{
+	const struct json_value object = {.p = params.p, .len = params.len, .type = JSON_OBJECT};
+	const struct json_value v = json_each_find(&object, name);
+
+	return v.type == JSON_STRING ? (struct span){v.p, v.len} : (struct span){"", 0};
+}
+
+int saga_params_resolve(struct buf *to, const struct saga_def *d, struct span given, struct err *e)
+{
+	const struct json_value object = {.p = given.p, .len = given.len, .type = JSON_OBJECT};
+	struct json_each it;
+	struct json_member m;
+
+	json_each_begin(&it, &object);
+	while (json_each_next(&it, &m))
+		if (saga_def_find_param(d, (struct span){m.key, m.key_len}) == NULL)
+			return err_set(e, EINVAL, "'%s' has no parameter '%.*s'", d->name,
+			               (int)m.key_len, m.key);
+	buf_add_char(to, '{');
+	for (size_t i = 0; i < d->param_count; i++) {
+		const struct saga_param *p = &d->params[i];
+		const struct span value = saga_params_find(given, p->name);
+
+		if (value.len == 0 && p->value == NULL)
+			return err_set(e, EINVAL, "missing -p %s=VALUE", p->name);
+		json_out_key(to, p->name);
+		if (value.len > 0)
+			buf_add(to, value.p, value.len);
+		else
+			json_out_string(to, p->value, strlen(p->value));
+	}
+	buf_add_char(to, '}');
+	return buf_ok(to, e);
+}

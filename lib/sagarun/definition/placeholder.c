@@ -1,0 +1,150 @@
+#include "sagarun/definition/placeholder.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/json/json.h"
+#include "base/json/json_each.h"
+
+static bool consume_span_prefix(struct span *s, const char *word)
+{
+	size_t n = strlen(word);
+
+	if (s->len < n || memcmp(s->p, word, n) != 0)
+		return false;
+	*s = (struct span){s->p + n, s->len - n};
+	return true;
+}
+
+/* Returns the text up to the next dot or the end, and advances *s past the dot. */
+static struct span next_dotted_part(struct span *s)
+{
+	const char *dot = s->len > 0 ? memchr(s->p, '.', s->len) : NULL;
+	size_t n = dot != NULL ? (size_t)(dot - s->p) : s->len;
+	struct span part = {s->p, n};
+	size_t taken = dot != NULL ? n + 1 : n;
+
+	*s = (struct span){s->p + taken, s->len - taken};
+	return part;
+}
+
+/* Parses the text between the braces of a placeholder.  Returns false if it is invalid. */
+static bool parse_placeholder(struct span in, struct placeholder *ret)
+{
+	*ret = (struct placeholder){.kind = PLACEHOLDER_ID};
+	if (span_is(in, span_str("id")))
+		return true;
+	ret->kind = PLACEHOLDER_KEY;
+	if (span_is(in, span_str("key")))
+		return true;
+	ret->kind = PLACEHOLDER_FAILED_STEP;
+	if (span_is(in, span_str("failed_step")))
+		return true;
+	ret->kind = PLACEHOLDER_PARAM;
+	if (consume_span_prefix(&in, "params.")) {
+		ret->name = in;
+		return in.len > 0;
+	}
+	ret->kind = PLACEHOLDER_ENV;
+	if (consume_span_prefix(&in, "env.")) {
+		ret->name = in;
+		return in.len > 0 && memchr(in.p, '=', in.len) == NULL;
+	}
+	ret->kind = PLACEHOLDER_OUTPUT;
+	if (!consume_span_prefix(&in, "steps."))
+		return false;
+	ret->name = next_dotted_part(&in);
+	if (!consume_span_prefix(&in, "output") || (in.len > 0 && !consume_span_prefix(&in, ".")))
+		return false;
+	ret->path = in;
+	return ret->name.len > 0;
+}
+
+/* Returns the start of *word up to `end` as a piece of literal text, and advances *word. */
+static enum word_piece split_literal_piece(struct span *word, const char *end,
+                                           struct span *ret_text)
+{
+	*ret_text = (struct span){word->p, (size_t)(end - word->p)};
+	*word = (struct span){end, word->len - ret_text->len};
+	return PIECE_TEXT;
+}
+
+enum word_piece placeholder_next_piece(struct span *word, struct span *ret_text,
+                                       struct placeholder *ret_name)
+{
+	const char *p = word->p;
+	const char *at;
+	const char *close;
+
+	if (word->len == 0)
+		return PIECE_END;
+	at = memmem(p, word->len, "${", 2);
+	if (at == NULL)
+		return split_literal_piece(word, p + word->len, ret_text);
+	if (at > p && at[-1] == '$') { /* "$${" is an escaped "${". */
+		if (at - 1 > p)
+			return split_literal_piece(word, at - 1, ret_text);
+		*word = (struct span){at, word->len - 1};
+		return split_literal_piece(word, at + 2, ret_text);
+	}
+	if (at > p)
+		return split_literal_piece(word, at, ret_text);
+	close = memchr(p, '}', word->len);
+	*ret_text = (struct span){p, close != NULL ? (size_t)(close - p) + 1 : word->len};
+	if (close == NULL || !parse_placeholder((struct span){p + 2, ret_text->len - 3}, ret_name))
+		return PIECE_INVALID;
+	*word = (struct span){close + 1, word->len - ret_text->len};
+	return PIECE_PLACEHOLDER;
+}
+
+/* Returns the value of an object's member, or a value of type JSON_NONE if it is missing. */
+static struct json_value find_output_member(const struct json_value *v, struct span name,
+                                            struct buf *room)
+{
+	struct json_each it;
+	struct json_member m;
+	struct err ignored;
+
+	if (v->type != JSON_OBJECT)
+		return (struct json_value){.type = JSON_NONE};
+	json_each_begin(&it, v);
+	while (json_each_next(&it, &m)) {
+		buf_clear(room);
+		if (json_unescape(room, m.key, m.key_len, &ignored) == 0 && !room->failed &&
+		    span_is(buf_span(room), name))
+			return m.value;
+	}
+	return (struct json_value){.type = JSON_NONE};
+}
+
+int placeholder_put_member(struct buf *to, struct span json, struct span path, struct err *e)
+{
+	const struct span whole = path;
+	struct buf room = {0};
+	struct json_doc d;
+	struct json_value v;
+
+	if (json_scan(json.p, json.len, &d, e) < 0)
+		return -1;
+	v = d.value;
+	while (path.len > 0 && v.type != JSON_NONE)
+		v = find_output_member(&v, next_dotted_part(&path), &room);
+	buf_done(&room);
+	if (v.type == JSON_NONE)
+		return err_set(e, ENOENT, "the output has no member '%.*s'", (int)whole.len,
+		               whole.p);
+	if (v.type == JSON_STRING)
+		return json_unescape(to, v.p + 1, v.len - 2, e);
+	if (json_compact(to, &v) < 0)
+		return buf_ok(to, e);
+	return 0;
+}
+
+void placeholder_put_literal(struct buf *to, struct span text)
+{
+	for (size_t i = 0; i < text.len; i++) {
+		if (text.p[i] == '$' && i + 1 < text.len && text.p[i + 1] == '{')
+			buf_add_char(to, '$');
+		buf_add_char(to, text.p[i]);
+	}
+}

@@ -1,0 +1,57 @@
+/*
+ * placeholder: finds the placeholders in the words of a command.
+ *
+ *	${id}                     the id of the saga
+ *	${key}                    the step's idempotency key, the same for all attempts
+ *	${failed_step}            the step that caused the rollback, or empty
+ *	${params.NAME}            a parameter
+ *	${env.NAME}               an environment variable, as it is when the step runs
+ *	${steps.NAME.output}      the output of an earlier step
+ *	${steps.NAME.output.a.b}  a member of that output, if it is JSON
+ *
+ * "$${" stands for a literal "${", and any other '$' is literal. A word with placeholders remains
+ * one word, whatever their values are.  Pure.
+ */
+#ifndef SHOAL_SAGARUN_DEFINITION_PLACEHOLDER_H
+#define SHOAL_SAGARUN_DEFINITION_PLACEHOLDER_H
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/span.h"
+
+enum placeholder_kind {
+	PLACEHOLDER_ID,
+	PLACEHOLDER_KEY,
+	PLACEHOLDER_PARAM,
+	PLACEHOLDER_ENV,
+	PLACEHOLDER_OUTPUT,
+	PLACEHOLDER_FAILED_STEP
+};
+
+struct placeholder {
+	enum placeholder_kind kind;
+	struct span name; /* Name of the parameter, variable or step. */
+	struct span path; /* Path of a member, such as "a.b", or empty for the whole output. */
+};
+
+enum word_piece { PIECE_END, PIECE_TEXT, PIECE_PLACEHOLDER, PIECE_INVALID };
+
+/*
+ * Removes the next piece from the start of *word, which is literal text or a placeholder, and
+ * returns its kind.  Returns PIECE_INVALID for an invalid placeholder, whose text is then in
+ * *ret_text.
+ */
+enum word_piece placeholder_next_piece(struct span *word, struct span *ret_text,
+                                       struct placeholder *ret_name);
+
+/* Appends a text with each "${" escaped, so that it contains no placeholder. */
+void placeholder_put_literal(struct buf *to, struct span text);
+
+/*
+ * Appends the member at `path` of a JSON text.  A string is unescaped, and any other value is
+ * appended as compact JSON.  An empty path selects the whole text.  Fails with ENOENT if there is
+ * no such member.
+ */
+int placeholder_put_member(struct buf *to, struct span json, struct span path, struct err *e);
+
+#endif

@@ -1,0 +1,156 @@
+#include "sagarun/job/job.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
+#include "base/text.h"
+
+void job_request_encode(struct buf *to, const struct job_request *r)
+{
+	char time[TEXT_TIME_LEN];
+
+	buf_add_char(to, '{');
+	json_add_str(to, "saga", r->name);
+	json_add_optional(to, "params", r->params);
+	if (r->priority != 0)
+		buf_printf(to, ",\"priority\":%d", r->priority);
+	json_add_optional(to, "tags", r->tags);
+	if (r->at_ns != 0) {
+		text_put_time(time, r->at_ns);
+		json_add_span(to, "at", (struct span){time, sizeof(time)});
+	}
+	json_add_optional(to, "command", r->command);
+	json_add_optional(to, "dir", r->dir);
+	json_add_optional(to, "by", r->by);
+	buf_add_char(to, '}');
+}
+
+/* Returns the text between the quotes of a JSON string, or an empty span for any other value. */
+static struct span quoted_text(const struct json_value *v)
+{
+	return v->type == JSON_STRING ? (struct span){v->p + 1, v->len - 2} : (struct span){"", 0};
+}
+
+/* Returns true if v is an object or array of this type with at most `max` strings. */
+static bool is_string_collection(const struct json_value *v, enum json_type type, size_t max)
+{
+	struct json_each it;
+	struct json_member m;
+	size_t count = 0;
+
+	if (v->type != type)
+		return false;
+	json_each_begin(&it, v);
+	while (json_each_next(&it, &m))
+		if (m.value.type != JSON_STRING || ++count > max)
+			return false;
+	return count > 0 || type == JSON_OBJECT;
+}
+
+/* Returns false if the member is invalid.  Unknown members are ignored, for later releases. */
+static bool decode_request_member(const struct json_member *m, struct job_request *r)
+{
+	const struct json_value *v = &m->value;
+	const struct span json = {v->p, v->len};
+	const struct span text = quoted_text(v);
+	struct err ignored;
+	int64_t n;
+
+	if (json_key_is(m, "saga")) {
+		if (!saga_name_is_valid(text.p, text.len))
+			return false;
+		memcpy(r->name, text.p, text.len);
+	} else if (json_key_is(m, "params")) {
+		r->params = json;
+		return is_string_collection(v, JSON_OBJECT, SAGA_PARAMS_MAX);
+	} else if (json_key_is(m, "tags")) {
+		r->tags = json;
+		return is_string_collection(v, JSON_ARRAY, JOB_TAGS_MAX);
+	} else if (json_key_is(m, "command")) {
+		r->command = json;
+		return is_string_collection(v, JSON_ARRAY, SIZE_MAX);
+	} else if (json_key_is(m, "priority")) {
+		if (!json_get_i64(v, &n) || n < -JOB_PRIORITY_MAX || n > JOB_PRIORITY_MAX)
+			return false;
+		r->priority = (int)n;
+	} else if (json_key_is(m, "at")) {
+		return text_get_time(text.p, text.len, &r->at_ns, &ignored) == 0;
+	} else if (json_key_is(m, "dir") || json_key_is(m, "by")) {
+		*(json_key_is(m, "dir") ? &r->dir : &r->by) = json;
+		return v->type == JSON_STRING;
+	}
+	return true;
+}
+
+int job_request_decode(struct span data, struct job_request *ret, struct err *e)
+{
+	struct json_doc d;
+	struct json_each it;
+	struct json_member m;
+
+	*ret = (struct job_request){.params = span_str("{}")};
+	if (json_scan(data.p, data.len, &d, e) < 0)
+		return err_wrap(e, "invalid job");
+	if (d.value.type != JSON_OBJECT)
+		return err_set(e, EBADMSG, "invalid job: its record is not an object");
+	json_each_begin(&it, &d.value);
+	while (json_each_next(&it, &m))
+		if (!decode_request_member(&m, ret))
+			return err_set(e, EBADMSG, "invalid job: bad member '%.*s'", (int)m.key_len,
+			               m.key);
+	return ret->name[0] == '\0' ? err_set(e, EBADMSG, "invalid job: it has no name") : 0;
+}
+
+bool job_requests_match(const struct job_request *a, const struct job_request *b)
+{
+	return strcmp(a->name, b->name) == 0 && span_is(a->params, b->params) &&
+	       span_is(a->command, b->command) && span_is(a->dir, b->dir) &&
+	       job_tags_are_met(a->tags, b->tags) && job_tags_are_met(b->tags, a->tags);
+}
+
+bool job_tag_is_valid(struct span tag)
+{
+	for (size_t i = 0; i < tag.len; i++)
+		if (!saga_name_is_valid(&tag.p[i], 1) && tag.p[i] != '.' && tag.p[i] != '-')
+			return false;
+	return tag.len > 0 && tag.len <= JOB_TAG_MAX;
+}
+
+static bool has_tag(struct span tags, const struct json_value *tag)
+{
+	struct json_each it;
+	struct json_member m;
+
+	if (tags.len == 0)
+		return false;
+	json_each_begin(&it,
+	                &(struct json_value){.p = tags.p, .len = tags.len, .type = JSON_ARRAY});
+	while (json_each_next(&it, &m))
+		if (span_is(quoted_text(&m.value), quoted_text(tag)))
+			return true;
+	return false;
+}
+
+bool job_tags_are_met(struct span needed, struct span offered)
+{
+	struct json_each it;
+	struct json_member m;
+
+	if (needed.len == 0)
+		return true;
+	json_each_begin(&it,
+	                &(struct json_value){.p = needed.p, .len = needed.len, .type = JSON_ARRAY});
+	while (json_each_next(&it, &m))
+		if (!has_tag(offered, &m.value))
+			return false;
+	return true;
+}
+
+struct span job_worker_host(const char *worker)
+{
+	const char *colon = strrchr(worker, ':');
+
+	return (struct span){worker, colon != NULL ? (size_t)(colon - worker) : strlen(worker)};
+}

@@ -1,0 +1,58 @@
+/*
+ * job: the request with which a job is submitted, the data of the record SagaSubmitted.
+ *
+ *	{"saga":"thumb","params":{"arg":"a.jpg"},"priority":5,"tags":["gpu"],
+ *	 "at":"2026-12-24T18:00:00.000000Z","by":"ann@web1"}
+ *
+ * Pure.  A job is a saga that one process submits and a worker runs.  Its request names a
+ * definition but does not contain one: the worker takes that from its own disk.  The exception is a
+ * request with "command" and "dir", which a worker runs only if it trusts the store.
+ */
+#ifndef SHOAL_SAGARUN_JOB_JOB_H
+#define SHOAL_SAGARUN_JOB_JOB_H
+
+#include "base/buf.h"
+#include "base/json/json.h"
+#include "sagarun/definition/def.h"
+
+#define JOB_PRIORITY_MAX 1000   /* Priorities range from the negative of this number to it. */
+#define JOB_TAGS_MAX     16u    /* Maximum tags of a job or of a worker. */
+#define JOB_TAG_MAX      64u    /* Maximum bytes of a tag, which may be a host name. */
+#define JOB_VALUE_MAX    65536u /* Maximum bytes of a parameter's value. */
+#define JOB_WORKER_MAX   96u    /* Maximum bytes of a worker's name, HOST:PID. */
+
+/* The parameter that a job's command gets as its last argument. */
+#define JOB_ARGUMENT     "arg"
+/* The name of the jobs that bring their own command. */
+#define JOB_COMMAND_NAME "command"
+
+/* The spans are borrowed JSON values, and empty if absent. */
+struct job_request {
+	char name[SAGA_NAME_MAX + 1];
+	struct span params;  /* An object of strings, which is never absent. */
+	struct span tags;    /* An array of the tags that a worker needs to run the job. */
+	struct span command; /* An array with a command and its arguments. */
+	struct span dir;     /* A string with the working directory of that command. */
+	struct span by;      /* A string with the name of the submitter. */
+	int priority;        /* Jobs with a higher priority start first. */
+	int64_t at_ns;       /* The job does not start before this time, or 0 for no delay. */
+};
+
+void job_request_encode(struct buf *to, const struct job_request *r);
+
+/* Parses and validates a request.  Its spans point into `data`.  Fails with EBADMSG. */
+int job_request_decode(struct span data, struct job_request *ret, struct err *e);
+
+/* Returns true if two requests ask for the same work.  Times and priorities may differ. */
+bool job_requests_match(const struct job_request *a, const struct job_request *b);
+
+/* Returns true if this is a valid tag: 1 to JOB_TAG_MAX letters, digits and "._-". */
+bool job_tag_is_valid(struct span tag);
+
+/* Returns true if each tag in the array `needed` is also in the array `offered`. */
+bool job_tags_are_met(struct span needed, struct span offered);
+
+/* Returns the host in the name of a worker. */
+struct span job_worker_host(const char *worker);
+
+#endif

@@ -1,0 +1,226 @@
+#include "sagarun/job/job_def.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/count.h"
+#include "base/hash.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
+#include "base/le.h"
+#include "base/text.h"
+#include "sagarun/definition/placeholder.h"
+#include "sagarun/step/step.h"
+
+/* The value of `run` in the definition of a plain command. */
+#define COMMAND_MARK "[\"(the command of the job)\"]"
+
+/* ---- Checking a definition. */
+
+static bool has_value_from_store(const char *word)
+{
+	struct span rest = span_str(word);
+	enum word_piece piece;
+	struct placeholder name;
+	struct span text;
+
+	while ((piece = placeholder_next_piece(&rest, &text, &name)) != PIECE_END &&
+	       piece != PIECE_INVALID)
+		if (piece == PIECE_PLACEHOLDER && name.kind != PLACEHOLDER_ENV)
+			return true;
+	return false;
+}
+
+static bool is_shell_program(const char *word)
+{
+	static const char *const shells[] = {"sh", "ash", "bash", "dash", "ksh", "zsh"};
+	const char *slash = strrchr(word, '/');
+
+	for (size_t i = 0; i < COUNT(shells); i++)
+		if (strcmp(slash != NULL ? slash + 1 : word, shells[i]) == 0)
+			return true;
+	return false;
+}
+
+/*
+ * Returns the word that the shell in argv[0] would execute as code or as a script, or NULL.  Unless
+ * the shell is the program itself, its name may be a mere argument, so only -c counts.
+ */
+static const char *find_shell_operand(char *const *argv, bool is_program)
+{
+	bool has_code = is_program;
+
+	for (argv++; *argv != NULL && (**argv == '-' || **argv == '+'); argv++) {
+		const char *option = *argv;
+
+		if (has_value_from_store(option)) /* The value could be the letter c. */
+			return option;
+		if (option[1] == '-')
+			continue;
+		has_code |= strchr(option, 'c') != NULL;
+		if (strpbrk(option, "oO") != NULL && argv[1] != NULL)
+			argv++; /* The next word is the name of an option, as in -o pipefail. */
+	}
+	return has_code ? *argv : NULL;
+}
+
+static int check_job_command(const struct saga_command *c, struct err *e)
+{
+	if (c->kind == &step_saga && strstr(c->spec, "${") != NULL)
+		return err_set(e, EBADMSG,
+		               "a worker refuses a placeholder in the file name of an inner saga");
+	if (c->argv == NULL || c->shell)
+		return 0;
+	if (has_value_from_store(c->argv[0]))
+		return err_set(e, EBADMSG,
+		               "the program '%s' would be chosen by the job; a worker runs only "
+		               "programs that the definition names",
+		               c->argv[0]);
+	for (char *const *word = c->argv; *word != NULL; word++) {
+		const char *code =
+		    is_shell_program(*word) ? find_shell_operand(word, word == c->argv) : NULL;
+
+		if (code != NULL && has_value_from_store(code))
+			return err_set(e, EBADMSG,
+			               "%s would execute a value of the job; pass the value as an "
+			               "argument instead, as in: sh -c 'echo \"$1\"' sh VALUE",
+			               *word);
+	}
+	return 0;
+}
+
+static int check_job_step(const struct saga_step_def *s, struct err *e)
+{
+	/* The directory decides what ./build or make runs. */
+	if (s->dir != NULL && has_value_from_store(s->dir))
+		return err_set(e, EBADMSG,
+		               "the directory '%s' would be chosen by the job; pass the value to "
+		               "the command as an argument instead",
+		               s->dir);
+	for (enum saga_phase phase = SAGA_RUN; phase < SAGA_PHASES; phase++)
+		if (check_job_command(saga_phase_command(s, phase), e) < 0)
+			return -1;
+	return 0;
+}
+
+int job_def_check(const struct saga_def *d, struct err *e)
+{
+	for (size_t i = 0; i < d->count; i++)
+		if (check_job_step(&d->steps[i], e) < 0)
+			return err_wrap(e, "step '%s'", d->steps[i].name);
+	for (size_t i = 0; i < SAGA_HOOKS; i++)
+		if (check_job_command(&d->hooks[i], e) < 0)
+			return err_wrap(e, "a hook");
+	return 0;
+}
+
+/* ---- Plain commands. */
+
+void job_def_put_command(struct buf *to, const struct job_request *r, struct span settings)
+{
+	const struct json_value params = {
+	    .p = r->params.p, .len = r->params.len, .type = JSON_OBJECT};
+	const char *separator = "";
+	struct json_each it;
+	struct json_member m;
+
+	buf_printf(to, "{\"saga\":\"%s\",\"params\":{", r->name);
+	json_each_begin(&it, &params);
+	for (; json_each_next(&it, &m); separator = ",")
+		buf_printf(to, "%s\"%.*s\":{}", separator, (int)m.key_len, m.key);
+	buf_add_str(to, "},\"steps\":[{\"id\":\"command\",\"run\":" COMMAND_MARK);
+	buf_add(to, settings.p, settings.len);
+	buf_add_str(to, "}]}");
+}
+
+static bool has_only_keys(const struct json_value *object, const char *const *keys)
+{
+	size_t found = 0;
+
+	for (; *keys != NULL; keys++)
+		found += json_each_find(object, *keys).type != JSON_NONE;
+	return found == json_each_count(object);
+}
+
+bool job_def_is_command(struct span definition)
+{
+	static const char *const saga_keys[] = {"saga", "params", "steps", NULL};
+	static const char *const step_keys[] = {"id",   "run",    "timeout", "retry",
+	                                        "once", "output", NULL};
+	const struct json_value saga = {
+	    .p = definition.p, .len = definition.len, .type = JSON_OBJECT};
+	const struct json_value steps = json_each_find(&saga, "steps");
+	struct json_value run;
+	struct json_each it;
+	struct json_member step;
+
+	if (json_each_count(&steps) != 1 || !has_only_keys(&saga, saga_keys))
+		return false;
+	json_each_begin(&it, &steps);
+	if (!json_each_next(&it, &step))
+		return false;
+	run = json_each_find(&step.value, "run");
+	return span_is((struct span){run.p, run.len}, span_str(COMMAND_MARK)) &&
+	       has_only_keys(&step.value, step_keys);
+}
+
+/* Returns a JSON string as a word of the definition that expands to the string's text. */
+static char *copy_literal_word(struct saga_def *d, const struct json_value *v, struct err *e)
+{
+	struct buf text = {0};
+	struct buf word = {0};
+	char *copy = NULL;
+
+	if (json_unescape(&text, v->p + 1, v->len - 2, e) == 0) {
+		placeholder_put_literal(&word, buf_span(&text));
+		if (buf_ok(&word, e) == 0)
+			copy = arena_copy(&d->memory, word.data, word.len, e);
+	}
+	buf_done(&text);
+	buf_done(&word);
+	return copy;
+}
+
+int job_def_set_command(struct saga_def *d, struct span command, struct err *e)
+{
+	static const char argument[] = "${params." JOB_ARGUMENT "}";
+	const struct json_value words = {.p = command.p, .len = command.len, .type = JSON_ARRAY};
+	char **argv = arena_alloc(&d->memory, json_each_count(&words) + 2, sizeof(*argv), e);
+	struct json_each it;
+	struct json_member m;
+	size_t count = 0;
+
+	if (argv == NULL)
+		return -1;
+	json_each_begin(&it, &words);
+	while (json_each_next(&it, &m))
+		if ((argv[count++] = copy_literal_word(d, &m.value, e)) == NULL)
+			return -1;
+	if (saga_def_find_param(d, span_str(JOB_ARGUMENT)) != NULL &&
+	    (argv[count] = arena_copy(&d->memory, argument, sizeof(argument) - 1, e)) == NULL)
+		return -1;
+	d->steps[0].run.argv = argv;
+	return 0;
+}
+
+/* ---- Describing definitions to other processes. */
+
+void job_def_id(char ret[JOB_DEF_ID_LEN + 1], struct span definition)
+{
+	unsigned char hash[HASH_BLAKE2B_LEN] = {0};
+
+	if (!job_def_is_command(definition))
+		hash_blake2b_256(definition.p, definition.len, hash);
+	text_put_hex(ret, le_get64(hash), JOB_DEF_ID_LEN);
+	ret[JOB_DEF_ID_LEN] = '\0';
+}
+
+void job_def_put_signature(struct buf *to, const struct saga_def *d)
+{
+	buf_printf(to, "{\"saga\":\"%s\",\"params\":{", d->name);
+	for (size_t i = 0; i < d->param_count; i++) {
+		json_out_key(to, d->params[i].name);
+		buf_add_str(to, d->params[i].value != NULL ? "{\"default\":\"\"}" : "{}");
+	}
+	buf_add_str(to, "},\"script\":true,\"steps\":[]}");
+}

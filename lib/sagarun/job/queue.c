@@ -1,0 +1,230 @@
+#include "sagarun/job/queue.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/container_of.h"
+#include "sagarun/job/job.h"
+
+#define BUCKETS_MIN 256u
+#define SEQ_BITS    48 /* The sequences of a store fit into this many bits. */
+
+/* ---- The hash table. */
+
+static struct queue_job **find_bucket(const struct job_queue *q, struct span id)
+{
+	return &q->buckets[hash_sip(q->key, id.p, id.len) & (q->bucket_count - 1)];
+}
+
+static void link_job(struct job_queue *q, struct queue_job *job)
+{
+	struct queue_job **bucket = find_bucket(q, span_str(job->id));
+
+	job->next = *bucket;
+	*bucket = job;
+}
+
+/*
+ * Makes room for another job.  Both heaps get room for all jobs, so that moving a job cannot fail
+ * later.
+ */
+static bool reserve_job(struct job_queue *q)
+{
+	const size_t old_count = q->bucket_count;
+	const size_t count = old_count == 0 ? BUCKETS_MIN : 2 * old_count;
+	struct queue_job **old = q->buckets;
+	struct queue_job **buckets;
+
+	if (q->count < old_count)
+		return true;
+	if (!heap_reserve(&q->ready, count) || !heap_reserve(&q->scheduled, count))
+		return false;
+	buckets = calloc(count, sizeof(struct queue_job *));
+	if (buckets == NULL)
+		return false;
+	q->buckets = buckets;
+	q->bucket_count = count;
+	for (size_t i = 0; i < old_count; i++)
+		for (struct queue_job *job = old[i], *next; job != NULL; job = next) {
+			next = job->next;
+			link_job(q, job);
+		}
+	free(old);
+	return true;
+}
+
+struct queue_job *queue_find(const struct job_queue *q, struct span id)
+{
+	struct queue_job *job = q->count > 0 ? *find_bucket(q, id) : NULL;
+
+	while (job != NULL && !span_is(span_str(job->id), id))
+		job = job->next;
+	return job;
+}
+
+struct queue_job *queue_add(struct job_queue *q, struct span id, uint64_t seq, int priority,
+                            struct err *e)
+{
+	struct queue_job *old = queue_find(q, id);
+	struct queue_job *job = reserve_job(q) ? calloc(1, sizeof(*job) + id.len + 1) : NULL;
+
+	if (job == NULL) {
+		err_set(e, ENOMEM, "out of memory");
+		return NULL;
+	}
+	memcpy(job->id, id.p, id.len);
+	job->seq = job->last_seq = seq;
+	job->priority = priority;
+	job->place = QUEUE_FOREIGN;
+	if (old != NULL)
+		queue_remove(q, old);
+	link_job(q, job);
+	q->count++;
+	return job;
+}
+
+static void move_job(struct job_queue *q, struct queue_job *job, enum queue_place place)
+{
+	heap_remove(job->place == QUEUE_READY ? &q->ready : &q->scheduled, &job->node);
+	job->place = place;
+}
+
+void queue_remove(struct job_queue *q, struct queue_job *job)
+{
+	struct queue_job **link = find_bucket(q, span_str(job->id));
+
+	while (*link != job)
+		link = &(*link)->next;
+	*link = job->next;
+	move_job(q, job, QUEUE_FOREIGN);
+	free(job);
+	q->count--;
+}
+
+void queue_done(struct job_queue *q)
+{
+	for (size_t i = 0; i < q->bucket_count; i++)
+		for (struct queue_job *job = q->buckets[i], *next; job != NULL; job = next) {
+			next = job->next;
+			free(job);
+		}
+	free(q->buckets);
+	heap_done(&q->ready);
+	heap_done(&q->scheduled);
+	*q = (struct job_queue){0};
+}
+
+/* ---- Scheduling. */
+
+void queue_schedule(struct job_queue *q, struct queue_job *job, struct queue_time when)
+{
+	const uint64_t rank = (uint64_t)(JOB_PRIORITY_MAX - job->priority);
+
+	job->reason = when.reason;
+	if (when.ns == INT64_MAX) {
+		move_job(q, job, QUEUE_PARKED);
+	} else if (when.ns > 0) {
+		move_job(q, job, QUEUE_SCHEDULED);
+		(void)heap_add(&q->scheduled, &job->node, (uint64_t)when.ns);
+	} else {
+		move_job(q, job, QUEUE_READY);
+		(void)heap_add(&q->ready, &job->node, rank << SEQ_BITS | job->seq);
+	}
+}
+
+void queue_note_record(struct job_queue *q, struct queue_job *job, uint64_t seq,
+                       struct queue_time when)
+{
+	if (seq <= job->last_seq)
+		return;
+	job->last_seq = seq;
+	if (job->place != QUEUE_FOREIGN && job->place != QUEUE_TAKEN)
+		queue_schedule(q, job, when);
+}
+
+static struct queue_job *job_of_node(struct heap_node *node)
+{
+	return container_of(node, struct queue_job, node);
+}
+
+int64_t queue_next_ns(const struct job_queue *q)
+{
+	const struct heap_node *first = heap_first(&q->scheduled);
+
+	return first != NULL ? (int64_t)first->key : INT64_MAX;
+}
+
+struct queue_job *queue_take(struct job_queue *q, int64_t now_ns)
+{
+	struct queue_job *job;
+
+	while (q->scheduled.count > 0 && queue_next_ns(q) <= now_ns)
+		queue_schedule(q, job_of_node(heap_first(&q->scheduled)), (struct queue_time){0});
+	if (q->ready.count == 0)
+		return NULL;
+	job = job_of_node(heap_first(&q->ready));
+	move_job(q, job, QUEUE_TAKEN);
+	return job;
+}
+
+struct queue_job *queue_take_later(struct job_queue *q, int64_t now_ns, unsigned skip)
+{
+	struct queue_job *skipped[QUEUE_CHOICES];
+	struct queue_job *job = queue_take(q, now_ns);
+	unsigned count = 0;
+
+	while (job != NULL && count < skip && q->ready.count > 0 &&
+	       job_of_node(heap_first(&q->ready))->priority == job->priority) {
+		skipped[count++] = job;
+		job = queue_take(q, now_ns);
+	}
+	while (count > 0)
+		queue_schedule(q, skipped[--count], (struct queue_time){0});
+	return job;
+}
+
+void queue_put_back(struct job_queue *q, struct queue_job *job, uint64_t seen_seq,
+                    struct queue_time when)
+{
+	/* A job that another worker holds is that worker's concern, including its new records. */
+	if (job->last_seq > seen_seq && when.reason != QUEUE_HELD)
+		when.ns = 0;
+	if (job->last_seq < seen_seq)
+		job->last_seq = seen_seq;
+	queue_schedule(q, job, when);
+}
+
+bool queue_has_paused_job(const struct job_queue *q, int64_t until_ns)
+{
+	for (size_t i = 1; i <= q->scheduled.count; i++)
+		if (job_of_node(q->scheduled.nodes[i])->reason == QUEUE_PAUSED &&
+		    (int64_t)q->scheduled.nodes[i]->key <= until_ns)
+			return true;
+	return false;
+}
+
+void queue_recheck_held_jobs(struct job_queue *q)
+{
+	for (size_t i = 0; i < q->bucket_count; i++)
+		for (struct queue_job *job = q->buckets[i]; job != NULL; job = job->next)
+			if (job->place == QUEUE_SCHEDULED && job->reason == QUEUE_HELD)
+				queue_schedule(q, job, (struct queue_time){0});
+}
+
+static int compare_job_seqs(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
+}
+
+void queue_list_seqs(const struct job_queue *q, uint64_t *ret)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < q->bucket_count; i++)
+		for (const struct queue_job *job = q->buckets[i]; job != NULL; job = job->next)
+			ret[count++] = job->seq;
+	qsort(ret, count, sizeof(*ret), compare_job_seqs);
+}

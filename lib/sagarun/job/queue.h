@@ -1,0 +1,118 @@
+/*
+ * queue: a worker's table of unfinished jobs, which decides the job that a free runner gets next.
+ *
+ * Pure.  There is no queue on disk.  A worker follows the log, adds a job when it is submitted, and
+ * removes it when it has ended.  The table says only when a job is worth looking at.  The runner
+ * then claims the job and reads its journal, so a wrong guess costs time but never correctness.
+ *
+ * A job is in one of these places:
+ *
+ * - Ready: it can be taken now.  Higher priorities come first, and then older jobs.
+ * - Scheduled: it becomes ready at a certain time.
+ * - Taken: a runner of this worker has it.
+ * - Parked: nothing can happen until the job gets a new record, as when it is stuck.
+ * - Foreign: it is for other workers, and is kept only for checkpoints (checkpoint.h).
+ *
+ * All times are wall-clock times in nanoseconds.
+ */
+#ifndef SHOAL_SAGARUN_JOB_QUEUE_H
+#define SHOAL_SAGARUN_JOB_QUEUE_H
+
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/heap.h"
+#include "base/span.h"
+
+enum queue_place { QUEUE_READY, QUEUE_SCHEDULED, QUEUE_TAKEN, QUEUE_PARKED, QUEUE_FOREIGN };
+
+/* Why a job is scheduled for later. */
+enum queue_reason {
+	QUEUE_DELAYED, /* The job was submitted with a time, or may wait indefinitely. */
+	QUEUE_PAUSED,  /* The job has begun, and waits for a retry or a timer. */
+	QUEUE_HELD     /* Another worker seems to have the job, and may die. */
+};
+
+/* When to look at a job next. */
+struct queue_time {
+	int64_t ns; /* 0 means now, and INT64_MAX means after the job's next record. */
+	enum queue_reason reason;
+};
+
+struct queue_job {
+	uint64_t seq; /* Sequence of the job's SagaSubmitted. */
+	int priority;
+	enum queue_place place;
+	enum queue_reason reason;
+	unsigned crashes; /* For the caller: how many runners in a row have died with this job. */
+	unsigned lost_claims; /* For the caller: how often in a row another runner has had it. */
+	/* private: */
+	uint64_t
+	    last_seq; /* Sequence of the newest record that is known to the table or a runner. */
+	struct heap_node node;
+	struct queue_job *next; /* The next job in the same bucket of the hash table. */
+	char id[];
+};
+
+/* Zero the struct, and fill `key` with random bytes. */
+struct job_queue {
+	unsigned char key[HASH_SIP_KEY_LEN];
+	size_t count;
+	/* private: */
+	struct queue_job **buckets;
+	size_t bucket_count;
+	struct heap ready, scheduled;
+};
+
+void queue_done(struct job_queue *q);
+
+struct queue_job *queue_find(const struct job_queue *q, struct span id);
+
+/*
+ * Adds a foreign job, in place of any job with the same id.  queue_schedule() then makes it a job
+ * of this worker.  Returns NULL if out of memory.
+ */
+struct queue_job *queue_add(struct job_queue *q, struct span id, uint64_t seq, int priority,
+                            struct err *e);
+void queue_remove(struct job_queue *q, struct queue_job *job);
+
+/* Sets when to look at a job next, wherever the job is now. */
+void queue_schedule(struct job_queue *q, struct queue_job *job, struct queue_time when);
+
+/*
+ * Notes that a job has a record at `seq`, and schedules the job for `when`.  Nothing is scheduled
+ * if the job is foreign or taken, or if a runner has already seen that record.
+ */
+void queue_note_record(struct job_queue *q, struct queue_job *job, uint64_t seq,
+                       struct queue_time when);
+
+/* Returns the first job that is ready at now_ns and marks it as taken, or returns NULL. */
+struct queue_job *queue_take(struct job_queue *q, int64_t now_ns);
+
+/*
+ * Like queue_take(), but passes over up to `skip` jobs, which must be less than QUEUE_CHOICES.  It
+ * never returns a job of a lower priority than the first.  Workers that compete for the first job
+ * use this to spread over the next jobs.
+ */
+#define QUEUE_CHOICES 16u
+struct queue_job *queue_take_later(struct job_queue *q, int64_t now_ns, unsigned skip);
+
+/*
+ * Takes a job back from a runner that has read its journal up to the sequence seen_seq.  If the job
+ * has a newer record, such as an operator's decision, it is ready at once regardless of `when`.
+ */
+void queue_put_back(struct job_queue *q, struct queue_job *job, uint64_t seen_seq,
+                    struct queue_time when);
+
+/* Returns the time when the next job becomes ready, or INT64_MAX if no job is scheduled. */
+int64_t queue_next_ns(const struct job_queue *q);
+
+/* Returns true if a job that has begun will continue by the given time. */
+bool queue_has_paused_job(const struct job_queue *q, int64_t until_ns);
+
+/* Makes all jobs ready that other workers seem to have. */
+void queue_recheck_held_jobs(struct job_queue *q);
+
+/* Stores the sequences of all q->count jobs in ret, in ascending order. */
+void queue_list_seqs(const struct job_queue *q, uint64_t *ret);
+
+#endif

@@ -1,0 +1,405 @@
+#include "sagarun/journal/journal.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/array_grow.h"
+#include "base/count.h"
+#include "base/json/json.h"
+#include "evlog/read/read.h"
+#include "sagarun/journal/journal_impl.h"
+#include "sagarun/step/step.h"
+
+int journal_init(struct saga_journal *j, struct evlog *store, const char *id, struct err *e)
+{
+	*j = (struct saga_journal){.store = store};
+	memcpy(j->id, id, strlen(id) + 1);
+	j->commit = commit_new();
+	j->seqs = calloc(1, sizeof(*j->seqs));
+	return j->commit == NULL || j->seqs == NULL ? err_set(e, ENOMEM, "out of memory") : 0;
+}
+
+void journal_rewind(struct saga_journal *j)
+{
+	saga_free(j->saga);
+	saga_def_free(j->def);
+	free(j->outputs);
+	free(j->printed);
+	free(j->message);
+	free(j->texts);
+	free(j->output_order);
+	arena_done(&j->memory);
+	buf_clear(&j->definition);
+	buf_clear(&j->params);
+	buf_clear(&j->dir);
+	j->saga = NULL;
+	j->def = NULL;
+	j->outputs = j->printed = j->message = j->texts = NULL;
+	j->output_order = NULL;
+	j->capacity = j->output_count = 0;
+	j->next = 0;
+	j->last_seq = j->read_through = 0;
+	buf_done(&j->job.text);
+	j->job = (struct journal_job){0};
+	j->is_partial = j->is_outdated = false;
+}
+
+void journal_done(struct saga_journal *j)
+{
+	journal_rewind(j);
+	commit_free(j->commit);
+	if (j->seqs != NULL)
+		seqs_done(j->seqs);
+	free(j->seqs);
+	buf_done(&j->definition);
+	buf_done(&j->params);
+	buf_done(&j->dir);
+	buf_done(&j->data);
+	buf_done(&j->copy);
+	*j = (struct saga_journal){0};
+}
+
+/* ---- Reading. */
+
+void journal_stream_name(const struct saga_journal *j, struct saga_stream *ret)
+{
+	const size_t prefix = sizeof(SAGA_STREAM_PREFIX) - 1;
+	size_t len = strlen(j->id);
+
+	memcpy(ret->name, SAGA_STREAM_PREFIX, prefix);
+	memcpy(ret->name + prefix, j->id, len + 1);
+	ret->span = (struct span){ret->name, prefix + len};
+}
+
+/*
+ * Grows the arrays that have an element per step.  At least one element is allocated, because a
+ * script begins with no steps.
+ */
+static int reserve_journal_steps(struct saga_journal *j, struct err *e)
+{
+	size_t count = j->def->count;
+	size_t room = j->capacity == 0 ? count + 1 : 2 * count;
+	bool failed = false;
+
+	if (count < j->capacity)
+		return 0;
+	j->outputs = array_grow(j->outputs, j->capacity, room, sizeof(*j->outputs), &failed);
+	j->printed = array_grow(j->printed, j->capacity, room, sizeof(*j->printed), &failed);
+	j->message = array_grow(j->message, j->capacity, room, sizeof(*j->message), &failed);
+	j->texts = array_grow(j->texts, j->capacity, room, sizeof(*j->texts), &failed);
+	j->output_order =
+	    array_grow(j->output_order, j->capacity, room, sizeof(*j->output_order), &failed);
+	if (failed)
+		return err_set(e, ENOMEM, "out of memory");
+	j->capacity = room;
+	return 0;
+}
+
+/*
+ * Loads the record SagaBegun, which has the definition that is needed to parse all later records.
+ * In a job it replaces the empty definition and state of the time in the queue.
+ */
+static int load_begun_record(struct saga_journal *j, const struct saga_record *r, struct err *e)
+{
+	struct saga_def *def;
+	struct saga *saga = NULL;
+
+	buf_add(&j->definition, r->definition.p, r->definition.len);
+	buf_add(&j->params, r->params.p, r->params.len);
+	if (r->dir.len > 2 && json_unescape(&j->dir, r->dir.p + 1, r->dir.len - 2, e) < 0)
+		return -1;
+	buf_add_char(&j->dir, '\0');
+	if (buf_ok(&j->dir, e) < 0 || buf_ok(&j->definition, e) < 0 || buf_ok(&j->params, e) < 0)
+		return -1;
+	def = saga_def_parse(r->definition, e);
+	if (def != NULL && def->script && journal_is_job(j))
+		err_set(e, EBADMSG, "a job cannot be the saga of a script");
+	else if (def != NULL && saga_def_set_params(def, r->params, e) == 0 &&
+	         (saga = saga_new(def, span_str(j->id))) == NULL)
+		err_set(e, ENOMEM, "out of memory");
+	if (saga == NULL) {
+		saga_def_free(def);
+		return -1;
+	}
+	saga_free(j->saga);
+	saga_def_free(j->def);
+	j->def = def;
+	j->saga = saga;
+	saga->is_job = journal_is_job(j);
+	return reserve_journal_steps(j, e);
+}
+
+static int store_journal_json(struct saga_journal *j, struct span *at, struct span json,
+                              struct err *e)
+{
+	const char *copy = j->is_brief ? "" : arena_copy(&j->memory, json.p, json.len, e);
+
+	*at = (struct span){copy, copy != NULL && !j->is_brief ? json.len : 0};
+	return copy == NULL ? -1 : 0;
+}
+
+/* Adds a step to the saga of a script. */
+static int load_added_step(struct saga_journal *j, struct span step, struct err *e)
+{
+	if (saga_def_add_step(j->def, step, e) < 0 || reserve_journal_steps(j, e) < 0)
+		return -1;
+	if (saga_grow(j->saga) < 0)
+		return err_set(e, ENOMEM, "out of memory");
+	return store_journal_json(j, &j->texts[j->def->count - 1], step, e);
+}
+
+static int set_step_output(struct saga_journal *j, size_t step, struct span json, struct err *e)
+{
+	bool is_first = j->outputs[step].len == 0;
+
+	if (store_journal_json(j, &j->outputs[step], json, e) < 0)
+		return -1;
+	if (!is_first)
+		j->outputs_replaced++;
+	else if (j->outputs[step].len > 0)
+		j->output_order[j->output_count++] = (uint16_t)step;
+	return 0;
+}
+
+/*
+ * Stores the output of a step for later steps.  For a step that waits for a signal, the output is
+ * the data of the signal.
+ */
+static int store_record_output(struct saga_journal *j, const struct saga_record *r, struct err *e)
+{
+	if (r->kind == SAGA_ENDED && r->phase != SAGA_UNDO && r->result == SAGA_OK &&
+	    !step_needs_no_process(&j->def->steps[r->step])) {
+		if (r->printed.len > 0 &&
+		    store_journal_json(j, &j->printed[r->step], r->printed, e) < 0)
+			return -1;
+		return set_step_output(j, r->step, r->output, e);
+	}
+	for (size_t i = 0; r->kind == SAGA_SIGNALLED && i < j->def->count; i++)
+		if (saga_step_awaits_signal(&j->def->steps[i], r->name) &&
+		    set_step_output(j, i, r->output, e) < 0)
+			return -1;
+	return 0;
+}
+
+/*
+ * Returns the existing step with the same name as the step that this record adds, or SAGA_NO_STEP.
+ * Names of steps contain no escapes.
+ */
+static uint16_t find_duplicate_step(const struct saga_journal *j, const struct saga_record *r)
+{
+	const struct json_value *id = NULL;
+	struct err ignored;
+	struct json_doc d;
+
+	if (json_scan(r->definition.p, r->definition.len, &d, &ignored) == 0)
+		id = json_find(&d, "id");
+	return id == NULL || id->type != JSON_STRING
+	           ? SAGA_NO_STEP
+	           : saga_def_find_step(j->def, (struct span){id->p + 1, id->len - 2});
+}
+
+/*
+ * Returns true if a script's record is to be ignored, because its writer missed an earlier record
+ * that was not durable yet.  Such a record had no effect.
+ */
+static bool is_ignored_record(const struct saga_journal *j, const struct saga_record *r)
+{
+	enum saga_state way;
+
+	if (j->def == NULL || !j->def->script)
+		return false;
+	way = j->saga->state;
+	if (r->kind == SAGA_FINISHED)
+		return way == SAGA_COMMITTED || way == SAGA_ROLLED_BACK;
+	return r->kind == SAGA_ADDED_STEP &&
+	       (way != SAGA_FORWARD || find_duplicate_step(j, r) != SAGA_NO_STEP);
+}
+
+/*
+ * Returns true if the event is at the position for which it was written.  The id of an event
+ * contains its version, except for the end of an attempt, which may be at any position.
+ */
+static bool has_expected_version(const struct saga_journal *j, const struct frame *f)
+{
+	char id[64];
+
+	if (j->def != NULL && f->version != j->next)
+		return false;
+	if (span_is(f->type, span_str(saga_record_type(SAGA_ENDED))))
+		return j->def != NULL;
+	snprintf(id, sizeof(id), "%.*s-%u", (int)f->type.len, f->type.p, f->version);
+	return span_is(f->id, span_str(id));
+}
+
+static int fail_untrusted_journal(const struct saga_journal *j, const char *why, struct err *e)
+{
+	if (j->sign->is_restored)
+		return err_set(
+		    e, EPERM,
+		    "the saga is from a backup of a store that other users may have written, and "
+		    "its commands would run with your rights; review 'sagarun log %s', then pass "
+		    "--trust-store (in a script, to 'sagarun begin')",
+		    j->id);
+	return err_set(
+	    e, EPERM,
+	    "%s, and %s can write to the store; the saga's commands would run with your rights, so "
+	    "review 'sagarun log %s', then pass --trust-store (in a script, to 'sagarun begin')",
+	    why, j->sign->others, j->id);
+}
+
+/*
+ * The records of a job are not signed, because its submitter and its workers may be different
+ * users.  Only a worker runs a job, and it checks the definition instead.
+ */
+static bool is_job_record(const struct saga_journal *j, const struct frame *f)
+{
+	return j->def != NULL ? journal_is_job(j)
+	                      : span_is(f->type, span_str(saga_record_type(SAGA_SUBMITTED)));
+}
+
+static int verify_record_signature(const struct saga_journal *j, const struct frame *f,
+                                   struct err *e)
+{
+	const struct sign_record r = {f->stream, f->id, f->type, f->data};
+	struct saga_stream stream;
+
+	if (j->sign == NULL || j->trusts || j->is_checked_by_caller || is_job_record(j, f))
+		return 0;
+	journal_stream_name(j, &stream);
+	if (j->sign->has_key && span_is(f->stream, stream.span) && has_expected_version(j, f) &&
+	    sign_verify(f->attrs, j->sign, &r))
+		return 0;
+	return fail_untrusted_journal(j, "some records are not signed by you", e);
+}
+
+/*
+ * If other users can write the store, copies the event to private memory and points its spans
+ * there.  They cannot change the copy after it was verified.
+ */
+static int copy_event(struct saga_journal *j, struct frame *f, struct err *e)
+{
+	struct span *const parts[] = {&f->stream, &f->id, &f->type, &f->attrs, &f->data};
+	const size_t count = COUNT(parts);
+	size_t at = 0;
+
+	if (j->sign == NULL && !j->trusts && !is_job_record(j, f))
+		return 0;
+	buf_clear(&j->copy);
+	for (size_t i = 0; i < count; i++)
+		buf_add(&j->copy, parts[i]->p, parts[i]->len);
+	if (buf_ok(&j->copy, e) < 0)
+		return -1;
+	for (size_t i = 0; i < count; at += parts[i]->len, i++)
+		parts[i]->p = j->copy.data + at;
+	return 0;
+}
+
+/*
+ * Returns true if a partially read journal can apply this record.  Other kinds of records concern
+ * the whole saga or a step that may not have been read.
+ */
+static bool applies_to_partial(const struct saga_record *r)
+{
+	return r->kind == SAGA_BEGUN || r->kind == SAGA_ADDED_STEP || r->kind == SAGA_STARTED ||
+	       r->kind == SAGA_ENDED;
+}
+
+static bool is_in_valid_position(const struct saga_journal *j, const struct saga_record *r)
+{
+	if (r->kind == SAGA_BEGUN)
+		return j->def == NULL || saga_is_queued(j->saga);
+	return (r->kind == SAGA_SUBMITTED) == (j->def == NULL);
+}
+
+int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
+{
+	struct saga_record r;
+
+	if (copy_event(j, f, e) < 0 || verify_record_signature(j, f, e) < 0)
+		return -1;
+	if (saga_record_decode(f->type, f->data, j->def, &r, e) < 0)
+		return -1;
+	if (!is_in_valid_position(j, &r))
+		return err_set(e, EBADMSG,
+		               "the journal must have exactly one SagaBegun record, at its start");
+	if (j->is_partial && !applies_to_partial(&r)) {
+		j->is_outdated = true;
+		return 0;
+	}
+	if (is_ignored_record(j, &r)) {
+		j->next = f->version + 1;
+		return 0;
+	}
+	r.seq = f->seq;
+	r.time_ns = (int64_t)event_recorded_ns(f);
+	if ((r.kind == SAGA_SUBMITTED && journal_load_submission(j, f, e) < 0) ||
+	    (r.kind == SAGA_BEGUN && load_begun_record(j, &r, e) < 0) ||
+	    saga_apply(j->saga, &r, e) < 0 ||
+	    (r.kind == SAGA_ADDED_STEP && load_added_step(j, r.definition, e) < 0))
+		return -1;
+	if (store_record_output(j, &r, e) < 0)
+		return -1;
+	if (r.kind == SAGA_ENDED && store_journal_json(j, &j->message[r.step], r.message, e) < 0)
+		return -1;
+	journal_note_job_record(j, &r);
+	j->next = f->version + 1;
+	j->last_seq = f->seq;
+	if (j->on_record != NULL && f->version >= j->reported_until)
+		j->on_record(j->on_record_arg, &r);
+	if (j->reported_until < j->next)
+		j->reported_until = j->next;
+	return 0;
+}
+
+/*
+ * Compares the length of the journal with the greatest length that any process of this user has
+ * seen, to detect removed records.
+ */
+int journal_check_length(const struct saga_journal *j, struct err *e)
+{
+	if (j->sign == NULL || !j->sign->has_key || j->def == NULL || journal_is_job(j))
+		return 0;
+	if (j->next < j->sign->next && !j->trusts && !j->is_checked_by_caller)
+		return fail_untrusted_journal(j, "records are missing from the journal", e);
+	if (j->sign->keep != NULL)
+		j->sign->keep(j->sign->arg, j->next);
+	return 0;
+}
+
+static int fail_deleted_journal(const struct saga_journal *j, struct err *e)
+{
+	return err_set(
+	    e, EVLOG_DELETED,
+	    "the journal of saga '%s' was deleted with 'evlog rm --hard', so it cannot be "
+	    "shown, continued or undone; use another id for a new saga",
+	    j->id);
+}
+
+int journal_read(struct saga_journal *j, struct err *e)
+{
+	uint64_t end = evlog_durable(j->store);
+	struct saga_stream stream;
+	struct frame f;
+
+	if (end == j->read_through && evlog_is_remote(j->store))
+		return 0;
+	journal_stream_name(j, &stream);
+	j->seqs->len = 0;
+	if (evlog_stream_seqs(j->store, stream.span, j->next, UINT32_MAX, end, j->seqs, e) < 0)
+		return e->code == EVLOG_DELETED ? fail_deleted_journal(j, e)
+		                                : err_wrap(e, "read '%s'", stream.name);
+	for (size_t i = 0; i < j->seqs->len && !j->is_outdated; i++) {
+		int r = evlog_get(j->store, j->seqs->v[i], &f, e);
+
+		if (r == 0)
+			r = err_set(e, EVLOG_DAMAGED, "an event is missing");
+		if (r < 0 || journal_apply_event(j, &f, e) < 0)
+			return err_wrap(e, "read '%s'", stream.name);
+	}
+	if (journal_check_length(j, e) < 0)
+		return err_wrap(e, "read '%s'", stream.name);
+	j->read_through = end;
+	return (int)j->seqs->len;
+}

@@ -1,0 +1,130 @@
+/* journal_job: the parts of a journal that only a job has. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/count.h"
+#include "sagarun/journal/journal_impl.h"
+
+/* ---- Reading. */
+
+static void load_submitter_trace(struct journal_job *job, struct span attributes)
+{
+	const struct json_value *v;
+	struct err ignored;
+	struct json_doc d;
+
+	if (json_scan(attributes.p, attributes.len, &d, &ignored) < 0)
+		return;
+	v = json_find(&d, "traceparent");
+	if (v != NULL && v->type == JSON_STRING && v->len == TRACE_TEXT_LEN + 2)
+		memcpy(job->trace, v->p + 1, TRACE_TEXT_LEN);
+}
+
+int journal_load_submission(struct saga_journal *j, const struct frame *f, struct err *e)
+{
+	char empty[SAGA_NAME_MAX + 64];
+
+	buf_add(&j->job.text, f->data.p, f->data.len);
+	if (buf_ok(&j->job.text, e) < 0 ||
+	    job_request_decode(buf_span(&j->job.text), &j->job.request, e) < 0)
+		return -1;
+	load_submitter_trace(&j->job, f->attrs);
+	/* The parser accepts a definition without steps only for a script. */
+	snprintf(empty, sizeof(empty), "{\"saga\":\"%s\",\"script\":true,\"steps\":[]}",
+	         j->job.request.name);
+	j->def = saga_def_parse(span_str(empty), e);
+	if (j->def == NULL)
+		return -1;
+	j->def->script = false;
+	j->job.seq = f->seq;
+	j->saga = saga_new(j->def, span_str(j->id));
+	return j->saga == NULL ? err_set(e, ENOMEM, "out of memory") : 0;
+}
+
+void journal_note_job_record(struct saga_journal *j, const struct saga_record *r)
+{
+	struct journal_job *job = &j->job;
+
+	if (r->worker.len > 2)
+		snprintf(job->worker, sizeof(job->worker), "%.*s", (int)r->worker.len - 2,
+		         r->worker.p + 1);
+	if (r->kind == SAGA_BEGUN)
+		memcpy(job->first_worker, job->worker, sizeof(job->worker));
+	if (r->kind == SAGA_UNDOING && r->by.len > 0 && journal_is_job(j))
+		job->is_cancelled = true;
+}
+
+/* ---- Writing. */
+
+int journal_add_submission(const struct evlog *store, const struct job_submission *job,
+                           struct commit *c, struct err *e)
+{
+	const struct span type = span_str(saga_record_type(SAGA_SUBMITTED));
+	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
+	char attributes[TRACE_TEXT_LEN + 32] = "-";
+	char trace[TRACE_TEXT_LEN + 1];
+	struct trace_context context;
+
+	snprintf(stream, sizeof(stream), SAGA_STREAM_PREFIX "%s", job->id);
+	if (trace_context_parse(&context, job->trace)) {
+		trace_context_format(trace, &context);
+		snprintf(attributes, sizeof(attributes), "{\"traceparent\":\"%s\"}", trace);
+	}
+	return commit_add(c, store,
+	                  &(struct event){.stream = span_str(stream),
+	                                  .type = type,
+	                                  .id = type,
+	                                  .attrs = span_str(attributes),
+	                                  .data = job->request,
+	                                  .expect = {EXPECT_NONE, 0}},
+	                  e);
+}
+
+/*
+ * Adds the deletion of a journal, and appends the ids that its inner sagas would have to *inner,
+ * each terminated by NUL.
+ */
+static int remove_and_list_inner(const struct saga_journal *j, struct commit *c, struct buf *inner,
+                                 struct err *e)
+{
+	for (size_t i = 0; i < j->def->count; i++)
+		if (strlen(j->id) + 1 + strlen(j->def->steps[i].name) <= SAGA_ID_MAX)
+			buf_printf(inner, "%s.%s%c", j->id, j->def->steps[i].name, '\0');
+	return buf_ok(inner, e) < 0 ? -1 : journal_add_removal(j, c, e);
+}
+
+/* A user may have run an unrelated saga whose id only looks like that of an inner saga. */
+static bool is_ended_inner_saga(const struct saga_journal *j)
+{
+	return j->def != NULL && saga_has_ended(j->saga) &&
+	       (journal_is_job(j) || j->job.first_worker[0] != '\0');
+}
+
+int journal_add_removal_with_inner(const struct saga_journal *j, struct commit *c, struct err *e)
+{
+	struct buf ids = {0};
+	int r = remove_and_list_inner(j, c, &ids, e);
+
+	/* The list grows while it is read, because inner sagas have inner sagas too. */
+	for (size_t at = 0; r == 0 && at < ids.len; at += strlen(ids.data + at) + 1) {
+		struct saga_journal inner;
+
+		r = journal_init(&inner, j->store, ids.data + at, e);
+		inner.is_brief = true;
+		if (r == 0 && journal_read(&inner, e) < 0)
+			r = e->code == EVLOG_DELETED ? 0 : -1;
+		else if (r == 0 && is_ended_inner_saga(&inner))
+			r = remove_and_list_inner(&inner, c, &ids, e);
+		journal_done(&inner);
+	}
+	buf_done(&ids);
+	return r;
+}
+
+int journal_cancel_queued(struct saga_journal *j, const struct saga_record *undoing, struct err *e)
+{
+	const struct saga_record records[] = {*undoing, {.kind = SAGA_FINISHED}};
+
+	return journal_append_and_sync(j, records, COUNT(records), e);
+}

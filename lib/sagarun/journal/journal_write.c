@@ -1,0 +1,242 @@
+/* journal_write: appends the records of a saga to its stream as events. */
+#include <errno.h>
+#include <string.h>
+
+#include "base/json/json_out.h"
+#include "evlog/read/read.h"
+#include "os/clock.h"
+#include "sagarun/journal/journal_impl.h"
+
+/*
+ * Appends the attributes of an event: its traceparent, in which each attempt has its own span id,
+ * and its signature.
+ */
+static void put_record_attributes(const struct saga_journal *j, const struct saga_record *r,
+                                  const struct saga_def *def, const struct event *ev,
+                                  struct buf *to)
+{
+	static const char name[] = "{\"traceparent\":\"";
+	struct buf id = {0};
+
+	if (r->kind == SAGA_STARTED || r->kind == SAGA_ENDED)
+		saga_put_attempt_id(&id, span_str(j->id), def->steps[r->step].name, r->phase,
+		                    r->attempt);
+	buf_add_str(to, name);
+	saga_put_traceparent(to, j->trace, buf_span(&id));
+	if (to->len == sizeof(name) - 1)
+		buf_clear(to);
+	else
+		buf_add_char(to, '"');
+	if (j->sign != NULL && !journal_is_job(j)) {
+		buf_add_char(to, to->len == 0 ? '{' : ',');
+		sign_put_mac(to, j->sign,
+		             &(struct sign_record){ev->stream, ev->id, ev->type, ev->data});
+	}
+	buf_add_char(to, to->len == 0 ? '-' : '}');
+	buf_done(&id);
+}
+
+static int add_record_to_commit(struct saga_journal *j, const struct saga_record *r,
+                                const struct saga_def *def, struct expect expect, uint32_t version,
+                                struct err *e)
+{
+	const char *type = saga_record_type(r->kind);
+	struct saga_record named = *r;
+	struct saga_stream stream;
+	struct event ev = {.type = span_str(type), .expect = expect};
+	struct buf attributes = {0};
+	struct buf worker = {0};
+	struct buf id = {0};
+	int result;
+
+	journal_stream_name(j, &stream);
+	if (r->kind == SAGA_ENDED)
+		saga_put_attempt_id(&id, span_str(j->id), def->steps[r->step].name, r->phase,
+		                    r->attempt);
+	else
+		buf_printf(&id, "%s-%u", type, version);
+	buf_clear(&j->data);
+	if (j->worker != NULL)
+		json_out_string(&worker, j->worker, strlen(j->worker));
+	named.worker = buf_span(&worker);
+	saga_record_encode(&j->data, &named, def);
+	j->data.failed |= worker.failed;
+	buf_done(&worker);
+	ev.stream = stream.span;
+	ev.id = buf_span(&id);
+	ev.id_given = r->kind == SAGA_ENDED;
+	ev.data = buf_span(&j->data);
+	put_record_attributes(j, r, def, &ev, &attributes);
+	result = buf_ok(&id, e) < 0 || buf_ok(&attributes, e) < 0 ? -1 : buf_ok(&j->data, e);
+	ev.attrs = buf_span(&attributes);
+	if (result == 0)
+		result = commit_add(j->commit, j->store, &ev, e);
+	buf_done(&attributes);
+	buf_done(&id);
+	return result;
+}
+
+int journal_sync_store(struct evlog *store, struct err *e)
+{
+	return evlog_refresh(store, e) < 0 ? -1 : evlog_sync(store, evlog_written(store), e);
+}
+
+/*
+ * An asynchronous failover can lose records that were already read.  Every write would then be
+ * refused for ever, so the saga is given up as after a lost lease, and is read again from the
+ * start.
+ */
+static int check_records_still_exist(struct saga_journal *j, struct err *e)
+{
+	struct saga_stream stream;
+	struct frame head;
+	int n;
+
+	if (!evlog_is_remote(j->store) || j->def == NULL)
+		return 0;
+	journal_stream_name(j, &stream);
+	n = evlog_stream_head(j->store, stream.span, evlog_durable(j->store), &head, e);
+	if (n < 0 || (n > 0 && head.version + 1 >= j->next))
+		return n < 0 ? -1 : 0;
+	return err_set(e, EVLOG_LEASE_LOST,
+	               "the store has lost records of '%s', as happens in an asynchronous failover",
+	               j->id);
+}
+
+/*
+ * Commits the collected events.  Returns 1 on success, 0 on a conflict, or -1 on error.  After a
+ * conflict, the conflicting events are durable.
+ */
+static int commit_journal_events(struct saga_journal *j, struct err *e)
+{
+	struct commit_result r = {0};
+
+	if (evlog_commit(j->store, j->commit, COMMIT_ATOMIC, clock_wall_ns(), &r, e) == 0) {
+		j->put = r.sequence > j->put ? r.sequence : j->put;
+		return 1;
+	}
+	if (e->code != EVLOG_CONFLICT && e->code != EVLOG_ID_REUSED)
+		return -1;
+	/*
+	 * The faster writer may have died before its sync.  Sync its events now, so that the caller
+	 * can read them and they cannot get lost.
+	 */
+	return journal_sync_store(j->store, e) < 0 ? -1 : check_records_still_exist(j, e);
+}
+
+int journal_sync(const struct saga_journal *j, struct err *e)
+{
+	return evlog_sync(j->store, j->put, e);
+}
+
+/*
+ * Applies the records that were just written.  journal_read() would not see them, because they are
+ * not durable yet.
+ */
+static int apply_written_records(struct saga_journal *j, size_t count, struct err *e)
+{
+	struct saga_stream stream;
+	struct frame f;
+
+	journal_stream_name(j, &stream);
+	for (size_t i = 0; i < count && !j->is_outdated; i++) {
+		int r = evlog_get_version(j->store, stream.span, j->next, UINT64_MAX, &f, e);
+
+		if (r == 0)
+			r = err_set(e, EVLOG_DAMAGED, "an event is missing");
+		if (r < 0 || journal_apply_event(j, &f, e) < 0)
+			return err_wrap(e, "read '%s'", stream.name);
+	}
+	return journal_check_length(j, e);
+}
+
+int journal_append(struct saga_journal *j, const struct saga_record *records, size_t count,
+                   struct err *e)
+{
+	uint32_t version = j->next;
+	int r;
+
+	commit_clear(j->commit);
+	for (size_t i = 0; i < count; i++, version++)
+		if (add_record_to_commit(j, &records[i], j->def,
+		                         (struct expect){EXPECT_VERSION, version - 1}, version,
+		                         e) < 0)
+			return -1;
+	r = commit_journal_events(j, e);
+	return r > 0 && apply_written_records(j, count, e) < 0 ? -1 : r;
+}
+
+int journal_append_and_sync(struct saga_journal *j, const struct saga_record *records, size_t count,
+                            struct err *e)
+{
+	int r = journal_append(j, records, count, e);
+
+	return r > 0 && journal_sync(j, e) < 0 ? -1 : r;
+}
+
+int journal_begin(struct saga_journal *j, const struct saga_record *begun, struct err *e)
+{
+	struct saga_def *def = saga_def_parse(begun->definition, e);
+	struct expect expect = {EXPECT_NONE, 0};
+	struct saga_record r = *begun;
+	struct saga_stream stream;
+	uint32_t version = j->next;
+	int result = 0;
+
+	if (def == NULL)
+		return -1;
+	r.kind = SAGA_BEGUN;
+	commit_clear(j->commit);
+	journal_stream_name(j, &stream);
+	if (journal_is_job(j))
+		expect = (struct expect){EXPECT_VERSION, version - 1};
+	else /* The version is greater than 0 if a saga with this id was removed earlier. */
+		result = evlog_next_version(j->store, stream.span, &version, e);
+	if (result == 0)
+		result = add_record_to_commit(j, &r, def, expect, version, e);
+	saga_def_free(def);
+	if (result == 0)
+		result = commit_journal_events(j, e);
+	if (result > 0) {
+		j->next = version;
+		return apply_written_records(j, 1, e) < 0 ? -1 : 1;
+	}
+	return result < 0 || (!journal_is_job(j) && journal_read(j, e) < 0) ? -1 : 0;
+}
+
+static int commit_attempt_end(struct saga_journal *j, const struct saga_record *r,
+                              struct expect expect, struct err *e)
+{
+	commit_clear(j->commit);
+	return add_record_to_commit(j, r, j->def, expect, 0, e) < 0 ? -1
+	                                                            : commit_journal_events(j, e);
+}
+
+/* On a server, the first try expects a version, so that no end follows a start that was lost. */
+int journal_end_attempt(struct saga_journal *j, const struct saga_record *r, struct err *e)
+{
+	int n = 0;
+
+	if (evlog_is_remote(j->store) && j->next > 0)
+		n = commit_attempt_end(j, r, (struct expect){EXPECT_VERSION, j->next - 1}, e);
+	if (n == 0)
+		n = commit_attempt_end(j, r, (struct expect){EXPECT_EXISTS, 0}, e);
+	return n < 0 ? -1 : journal_sync(j, e);
+}
+
+int journal_add_removal(const struct saga_journal *j, struct commit *c, struct err *e)
+{
+	struct event ev = {.attrs = {"-", 1}, .expect = {EXPECT_VERSION, j->next - 1}};
+	struct saga_stream stream;
+	struct buf id = {0};
+	int r;
+
+	journal_stream_name(j, &stream);
+	buf_printf(&id, "removed-%u", j->next);
+	ev.stream = stream.span;
+	ev.id = buf_span(&id);
+	event_make_deletion(&ev, false);
+	r = buf_ok(&id, e) < 0 ? -1 : commit_add(c, j->store, &ev, e);
+	buf_done(&id);
+	return r;
+}

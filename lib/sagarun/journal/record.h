@@ -1,0 +1,81 @@
+/*
+ * record: converts between the records of a saga and the events of the stream saga-ID.
+ *
+ *	SagaSubmitted  {"saga":"order","params":{"order":"7"}}, only in a job; see job.h
+ *	SagaBegun      {"token":"1","saga":"order","dir":"/srv/shop","params":{"order":"7"},
+ *	                "definition":{...}}
+ *	StepStarted    {"token":"1","step":"charge","phase":"run","attempt":1}
+ *	StepEnded      {"step":"charge","phase":"run","attempt":1,"result":"ok","why":"exit",
+ *	                "status":0,"output":{"id":"c-9"}}
+ *	SagaUndoing    {"token":"1","step":"ship"}
+ *	               or, from an operator, {"by":"ann","said":"wrong order"}
+ *	StepRuled      {"step":"charge","verdict":"done","by":"ann","said":"seen in the bank"}
+ *	StepAdded      {"token":"1","definition":{"id":"dns",...}}, only in a script
+ *	StepLeftOut    {"token":"1","step":"gift"}
+ *	SagaSignalled  {"name":"approved","output":{"by":"ann"},"by":"ann@host"}
+ *	SagaEnded      {"token":"1","outcome":"committed"}
+ *
+ * The records that a worker writes also have its name, as in "worker":"web1:4711".
+ *
+ * Pure.  The id of a StepEnded event is the id of its attempt, KEY:NUMBER.  The store rejects
+ * duplicate ids, so an attempt ends only once even if several processes write its end.
+ */
+#ifndef SHOAL_SAGARUN_JOURNAL_RECORD_H
+#define SHOAL_SAGARUN_JOURNAL_RECORD_H
+
+#include "base/buf.h"
+#include "sagarun/state/saga.h"
+
+#define SAGA_ID_MAX        128u
+/* Maximum seconds that a server or guard can make a retry wait. */
+#define SAGA_AFTER_MAX     86400u
+#define SAGA_STREAM_PREFIX "saga-"
+
+/*
+ * Returns true if this is a valid saga id: 1 to SAGA_ID_MAX letters, digits and "._+~@=-", starting
+ * with a letter or digit.
+ */
+bool saga_id_is_valid(const char *p, size_t len);
+
+/*
+ * Appends the idempotency key ID:STEP, followed by ":check" or ":undo" for those phases.  The key
+ * is the same for all attempts.
+ */
+void saga_put_idempotency_key(struct buf *to, struct span id, const char *step,
+                              enum saga_phase phase);
+
+/* Appends the id of an attempt, KEY:ATTEMPT. */
+void saga_put_attempt_id(struct buf *to, struct span id, const char *step, enum saga_phase phase,
+                         uint32_t attempt);
+
+/*
+ * Appends the W3C traceparent of an attempt within the trace of `parent`.  The span id is a hash,
+ * so every caller gets the same value.  Appends nothing if `parent` is NULL or invalid.
+ */
+void saga_put_traceparent(struct buf *to, const char *parent, struct span attempt);
+
+const char *saga_record_type(enum saga_record_kind kind);
+
+/* Finds the kind of record for the type of an event.  Returns false if there is no such kind. */
+bool saga_record_find_kind(struct span type, enum saga_record_kind *ret);
+
+/* Returns the id in the name of a saga's stream, or an empty span for any other stream. */
+struct span saga_id_of_stream(struct span stream);
+
+/* Appends the JSON data of a record.  The definition provides the names of the steps. */
+void saga_record_encode(struct buf *to, const struct saga_record *r, const struct saga_def *def);
+
+/*
+ * Parses an event into a record, except for seq and time_ns.  The spans of the record point into
+ * `data`.  `def` may be NULL for SagaBegun.  Fails with EBADMSG.
+ */
+int saga_record_decode(struct span type, struct span data, const struct saga_def *def,
+                       struct saga_record *ret, struct err *e);
+
+/* Names of the enum values, as used in messages and records.  Each list ends with NULL. */
+extern const char *const saga_phase_words[];
+extern const char *const saga_result_words[];
+extern const char *const saga_why_words[];
+extern const char *const saga_verdict_words[];
+
+#endif

@@ -1,0 +1,156 @@
+#include "sagarun/run/attempt.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "os/file.h"
+#include "os/owner.h"
+#include "sagarun/run/watch.h"
+#include "sagarun/step/step.h"
+
+struct call_context attempt_context(const struct attempt_env *p)
+{
+	const struct saga_journal *j = p->journal;
+
+	return (struct call_context){.id = span_str(j->id),
+	                             .def = j->def,
+	                             .params = {j->params.data, j->params.len},
+	                             .outputs = j->outputs,
+	                             .failed_step = j->saga->failed_step,
+	                             .variable = p->variable,
+	                             .sagarun = p->sagarun,
+	                             .dlock = p->dlock,
+	                             .trusts = j->trusts,
+	                             .worker = j->worker,
+	                             .store = evlog_path(j->store)};
+}
+
+int attempt_open_lock_file(int dir, struct err *e)
+{
+	return file_open(&io_store, dir, ATTEMPT_LOCK_NAME, O_RDWR | O_CREAT | O_NOFOLLOW, 0600, e);
+}
+
+/*
+ * Opens the context file for the attempt's command.  Returns -1 if the attempt runs no command, or
+ * on an error, which is stored in w->setup_error.
+ */
+static int open_attempt_context(struct watcher *w)
+{
+	const struct saga_journal *j = w->place->journal;
+	const struct saga_command *c =
+	    saga_phase_command(&j->def->steps[w->end.step], w->end.phase);
+
+	struct err e;
+	int fd;
+
+	if (c->kind->put_args == NULL)
+		return -1;
+	fd = context_file_open(w->place->context, j, w->end.step, &e);
+	if (fd < 0)
+		w->setup_error = e;
+	return fd;
+}
+
+/*
+ * Returns true if the attempt needs nothing that the runner has set up for this saga alone, such as
+ * the stores of its guards.
+ */
+static bool can_reuse_watcher(const struct watcher *w)
+{
+	const struct attempt_env *p = w->place;
+
+	return p->reuse != NULL && w->context_fd >= 0 && p->breakers == NULL && p->limits == NULL;
+}
+
+/* Starts the watcher.  In a script it inherits the script's descriptors, as for <(...). */
+static int start_watcher(struct attempt *a, struct watcher *w, struct err *e)
+{
+	const int keep[] = {a->fd, open_attempt_context(w),
+	                    w->place->input != NULL ? w->place->input->fd : -1, w->lease_fd};
+	const struct detached_spec spec = {.run = watch_attempt,
+	                                   .arg = w,
+	                                   .keep = keep,
+	                                   .keep_count = 4,
+	                                   .keeps_inherited = w->place->journal->def->script};
+	int r;
+
+	w->lock_fd = keep[0];
+	w->context_fd = keep[1];
+	r = can_reuse_watcher(w) ? watcher_reuse_start(w->place->reuse, w, &a->watcher, e)
+	                         : detached_fork(&a->watcher.process, &spec, e);
+	file_close(&io_os, w->context_fd);
+	return r;
+}
+
+int attempt_start(struct attempt *a, const struct attempt_env *p, uint16_t step, struct err *e)
+{
+	struct watcher w = {.place = p,
+	                    .used = context_file_total_size(p->context, p->journal),
+	                    .lease_fd = evlog_lease_fd(p->journal->store),
+	                    .is_start_durable = evlog_is_remote(p->journal->store)};
+	int r;
+
+	evlog_get_fence(p->journal->store, &w.fence);
+	watch_set_step(&w, step);
+	*a = (struct attempt){.step = step,
+	                      .seq = w.seq,
+	                      .watcher.socket = -1,
+	                      .ours = true,
+	                      .fd = attempt_open_lock_file(p->dir, e)};
+	if (a->fd < 0)
+		return -1;
+	r = file_try_lock(a->fd, (off_t)a->seq, FILE_LOCK_EXCLUSIVE, e);
+	if (r == 0)
+		r = err_set(e, EBUSY,
+		            "cannot start the attempt: another process already holds its lock");
+	if (r > 0)
+		r = start_watcher(a, &w, e);
+	close(a->fd); /* The watcher has inherited the lock. */
+	a->fd = -1;
+	return r < 0 ? -1 : 0;
+}
+
+int attempt_find_running(struct attempt *a, const struct attempt_env *p, uint16_t step,
+                         struct err *e)
+{
+	*a = (struct attempt){
+	    .step = step, .seq = p->journal->saga->steps[step].seq, .watcher.socket = -1};
+	a->fd = attempt_open_lock_file(p->dir, e);
+	if (a->fd < 0)
+		return -1;
+	if (file_is_locked(a->fd, (off_t)a->seq) &&
+	    file_wait_start(&a->wait, a->fd, (off_t)a->seq, FILE_LOCK_EXCLUSIVE, e) == 0)
+		return 1;
+	close(a->fd);
+	a->fd = -1;
+	return 0;
+}
+
+int attempt_fd(const struct attempt *a)
+{
+	if (a->watcher.socket >= 0)
+		return a->watcher.socket;
+	return attempt_has_watcher(a) ? a->watcher.process.pidfd : a->wait.pidfd;
+}
+
+void attempt_stop(struct attempt *a)
+{
+	detached_signal(&a->watcher.process, SIGTERM);
+	a->is_stopped = true;
+}
+
+bool attempt_done(struct attempt *a, const struct attempt_env *p)
+{
+	struct err ignored;
+	int status = 0;
+
+	/* A signal that came too late for this attempt would stop the watcher's next attempt. */
+	if (a->watcher.socket >= 0)
+		watcher_reuse_finish(p->reuse, &a->watcher, !a->is_stopped);
+	else if (attempt_has_watcher(a))
+		status = detached_wait(&a->watcher.process);
+	(void)file_wait_end(&a->wait, &ignored);
+	file_close_and_clear(&a->fd);
+	return status != WATCH_NOT_RECORDED;
+}

@@ -1,0 +1,113 @@
+/*
+ * attempt: one run of a step's command, supervised by a watcher process that can outlive the
+ * runner.
+ *
+ * The watcher starts the command, stops it at its timeout, and writes its outcome to the journal.
+ * The outcome is therefore not lost if the runner dies: the next runner waits for the watcher to
+ * exit.
+ *
+ * The watcher locks one byte of the file "steps", at the offset given by the sequence of the
+ * attempt's start record.  The lock is held until the command has ended.  If the watcher is killed,
+ * the watchdog keeps the lock while it stops the command, and the outcome is unknown.  SIGTERM asks
+ * the watcher to stop the command.
+ *
+ * With a store on a server, the file is local to the host.  The watcher and the watchdog then also
+ * hold the runner's lease, so no other runner gets the saga until the command has ended.
+ */
+#ifndef SHOAL_SAGARUN_RUN_ATTEMPT_H
+#define SHOAL_SAGARUN_RUN_ATTEMPT_H
+
+#include <signal.h>
+
+#include "guard/breaker_store.h"
+#include "guard/rate_store.h"
+#include "os/file_wait.h"
+#include "sagarun/journal/output.h"
+#include "sagarun/run/watch_reuse.h"
+#include "sagarun/step/call.h"
+#include "sagarun/step/context_file.h"
+
+#define ATTEMPT_OUTPUT_MAX      OUTPUT_RECORD_MAX /* Maximum bytes of a step's output. */
+/* Maximum bytes of a command's last messages that its record keeps. */
+#define ATTEMPT_MESSAGE_MAX     1024u
+#define ATTEMPT_ALL_OUTPUTS_MAX (512u << 20) /* Maximum total bytes of the outputs of a saga. */
+
+#define ATTEMPT_LOCK_NAME "steps"
+
+/* The standard input of one step of a script. */
+struct attempt_input {
+	const char *step;
+	int fd; /* A regular file, which each attempt reads from the beginning. */
+};
+
+struct attempt_env {
+	const struct saga_journal *journal;
+	int dir; /* The directory that contains the lock file. */
+	const char *(*variable)(const char *name);
+	const char *sagarun, *dlock; /* Paths of these two programs. */
+	const sigset_t *mask;        /* Signal mask for the command. */
+	struct context_file *context;
+	const struct attempt_input *input; /* NULL if the command gets no input */
+	const char *outputs; /* Directory for the long outputs of a script, or NULL. */
+	/*
+	 * The stores for the breakers and rate limits of steps, borrowed.  If a store is NULL,
+	 * steps run without that kind of guard.
+	 */
+	const struct breaker_location *breakers;
+	const struct store_access *limits;
+	int64_t retry_ms; /* How long a watcher retries while the store's server is unavailable. */
+	struct watcher_reuse *reuse; /* For jobs, or NULL to fork a watcher for each attempt. */
+};
+
+/* An attempt that this runner has started, or has found running. */
+struct attempt {
+	uint16_t step;
+	uint64_t seq;                   /* Sequence of the record that started the attempt. */
+	struct watcher_process watcher; /* Its pid is 0 unless this runner has started it. */
+	bool is_stopped;                /* attempt_stop() has been called. */
+	/* Waits for the lock of another runner's watcher, or of a watchdog. */
+	struct file_wait wait;
+	bool ours; /* This runner has started the attempt. */
+	int fd;    /* Descriptor of the lock file. */
+};
+
+/*
+ * Opens the lock file in `dir`.  Each attempt needs its own descriptor, because a lock belongs to
+ * the open file description.
+ */
+int attempt_open_lock_file(int dir, struct err *e);
+
+/* Returns the context for the commands of this saga.  It borrows from the journal. */
+struct call_context attempt_context(const struct attempt_env *p);
+
+/*
+ * Forks the watcher for an attempt whose start record was appended, so that the step is active in
+ * the journal. The watcher does not run the command until that record is durable.
+ */
+int attempt_start(struct attempt *a, const struct attempt_env *p, uint16_t step, struct err *e);
+
+/*
+ * Checks on an attempt that another runner has started.  Returns 1 and begins to wait if it is
+ * still running, 0 if it is not, or -1 on error.
+ */
+int attempt_find_running(struct attempt *a, const struct attempt_env *p, uint16_t step,
+                         struct err *e);
+
+/* Returns a descriptor that becomes readable when the attempt has ended. */
+int attempt_fd(const struct attempt *a);
+
+/* Asks the watcher to stop the command.  Does nothing for an attempt of another runner. */
+void attempt_stop(struct attempt *a);
+
+static inline bool attempt_has_watcher(const struct attempt *a)
+{
+	return a->watcher.process.pid > 0;
+}
+
+/*
+ * Releases an attempt that has ended, or stops waiting for an attempt of another runner.  Returns
+ * false if the watcher has reported that it could not record the outcome.
+ */
+bool attempt_done(struct attempt *a, const struct attempt_env *p);
+
+#endif

@@ -1,0 +1,46 @@
+/*
+ * run: the runner's loop, which continues a saga from its journal until it ends or is blocked.
+ *
+ * Only one runner works on a saga at a time.  The caller holds the saga's lock, whose fencing token
+ * is written into the records.  A runner that reads a greater token has lost the lock, and stops.
+ * A runner may die at any moment: the next runner first waits for the attempts that are still
+ * running, and never repeats an attempt that has an outcome.
+ */
+#ifndef SHOAL_SAGARUN_RUN_RUN_H
+#define SHOAL_SAGARUN_RUN_RUN_H
+
+#include "os/proc/sig.h"
+#include "sagarun/run/attempt.h"
+
+enum saga_outcome {
+	SAGA_IS_COMMITTED,
+	SAGA_IS_UNDONE,
+	SAGA_IS_STUCK,     /* An operator must act. */
+	SAGA_IS_WAITING,   /* The next action is due later than the runner is willing to wait. */
+	SAGA_IS_SUSPENDED, /* A signal has stopped the runner. */
+	SAGA_IS_OPEN,      /* The saga's script must continue. */
+	SAGA_IS_TAKEN,     /* Another runner has taken over the lock. */
+	SAGA_IS_OUTDATED   /* The journal was read in part, and must now be read completely. */
+};
+
+struct saga_runner {
+	struct saga_journal *journal; /* The journal, which the caller has already read. */
+	uint64_t token;
+	struct attempt_env place;
+	const struct sig *sig; /* Any of these signals suspends the saga. */
+	int64_t max_wait_ns;   /* The longest time to wait while no attempt is running. */
+	/*
+	 * If this is not 0, only this signal stops the running attempts.  After any other signal of
+	 * `sig` they finish, but no further attempts start.
+	 */
+	int interrupt_signal;
+	bool stopping; /* After saga_run(): a signal has asked the runner to stop. */
+	/* private: */
+	struct attempt *attempts;
+	size_t count, capacity;
+	struct pollfd *fds; /* Poll entries for the signals and for each attempt. */
+};
+
+int saga_run(struct saga_runner *r, enum saga_outcome *ret, struct err *e);
+
+#endif

@@ -1,0 +1,506 @@
+#include "sagarun/run/watch.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/json/json.h"
+#include "base/json/json_out.h"
+#include "base/utf8_cut.h"
+#include "evlog/write/append.h"
+#include "net/pg/pg.h"
+#include "os/clock.h"
+#include "os/proc/coproc.h"
+#include "os/wait.h"
+#include "sagarun/step/step.h"
+
+/* Exit statuses from sysexits.h, which all shoal tools use. */
+#define STATUS_UNAVAILABLE 69
+#define STATUS_LOST        70
+#define STATUS_TEMPFAIL    75
+
+/* The store is closed while waiting for a command that takes longer than this. */
+#define CLOSE_STORE_AFTER_NS CLOCK_NS_PER_SEC
+#define REOPEN_PAUSE_MS      200
+
+const struct saga_step_def *watch_step_def(const struct watcher *w)
+{
+	return &w->place->journal->def->steps[w->end.step];
+}
+
+/*
+ * Replaces the values of secret variables with "***", so that no record contains a secret that a
+ * command has printed.
+ */
+static void hide_secrets(const struct watcher *w, struct buf *text)
+{
+	const struct saga_def *d = w->place->journal->def;
+
+	for (size_t i = 0; i < d->secret_count; i++) {
+		const char *value = w->place->variable(d->variables[i]);
+		size_t len = value != NULL ? strlen(value) : 0;
+		struct buf clean = {0};
+		const char *p = text->data;
+		const char *end = p + text->len;
+		const char *at;
+
+		while (len > 0 && p < end && (at = memmem(p, (size_t)(end - p), value, len))) {
+			buf_add(&clean, p, (size_t)(at - p));
+			buf_add_str(&clean, "***");
+			p = at + len;
+		}
+		buf_add(&clean, p, (size_t)(end - p));
+		buf_done(text);
+		*text = clean;
+	}
+}
+
+/* Appends the end of a text as a JSON string, without its trailing newlines. */
+static void put_message_tail(struct buf *to, const char *p, size_t len)
+{
+	struct span tail;
+
+	while (len > 0 && (p[len - 1] == '\n' || p[len - 1] == '\r'))
+		len--;
+	tail = utf8_tail((struct span){p, len}, ATTEMPT_MESSAGE_MAX);
+	if (len > 0)
+		json_out_string(to, tail.p, tail.len);
+}
+
+void watch_set_message(struct watcher *w, struct buf *text)
+{
+	hide_secrets(w, text);
+	put_message_tail(&w->message, text->data, text->len);
+}
+
+void watch_set_failure(struct watcher *w, enum saga_end_reason why, const char *message)
+{
+	w->end.why = why;
+	buf_clear(&w->message);
+	put_message_tail(&w->message, message, strlen(message));
+}
+
+static struct output_ref watcher_output_ref(const struct watcher *w)
+{
+	return (struct output_ref){w->place->journal, w->end.step, w->place->outputs};
+}
+
+/* Later steps receive compact JSON, or text without its trailing newlines, as from $(...). */
+void watch_set_output(struct watcher *w, struct span text)
+{
+	const struct output_ref place = watcher_output_ref(w);
+	struct json_doc d;
+	struct err e;
+
+	if (text.len > 0 && text.len <= OUTPUT_RECORD_MAX &&
+	    w->used + text.len > ATTEMPT_ALL_OUTPUTS_MAX) {
+		err_set(&e, EMSGSIZE, "the outputs of the saga exceed the total limit of %u MiB",
+		        ATTEMPT_ALL_OUTPUTS_MAX >> 20);
+		watch_set_failure(w, SAGA_BAD_OUTPUT, e.msg);
+		return;
+	}
+	if (w->place->journal->def->script) {
+		if (output_store(&place, text, &w->output, &w->printed, &e) < 0)
+			watch_set_failure(w, SAGA_BAD_OUTPUT, e.msg);
+		return;
+	}
+	if (watch_step_def(w)->output == SAGA_OUTPUT_JSON) {
+		if (json_scan(text.p, text.len, &d, &e) < 0) {
+			err_wrap(&e, "its output is not valid JSON");
+			watch_set_failure(w, SAGA_BAD_OUTPUT, e.msg);
+			return;
+		}
+		(void)json_compact(&w->output, &d.value);
+		return;
+	}
+	while (text.len > 0 && text.p[text.len - 1] == '\n')
+		text.len--;
+	if (!output_is_text(text))
+		watch_set_failure(w, SAGA_BAD_OUTPUT, "its output is not UTF-8 text");
+	else
+		json_out_string(&w->output, text.p, text.len);
+}
+
+/* The timeout of the whole saga also limits an attempt to run a step, until the pivot is done. */
+int64_t watch_deadline(const struct watcher *w)
+{
+	const struct saga_journal *j = w->place->journal;
+	const struct saga_command *cmd = saga_phase_command(watch_step_def(w), w->end.phase);
+	int64_t left_ns = cmd->timeout_ns > 0 ? cmd->timeout_ns : INT64_MAX;
+
+	if (j->def->timeout_ns > 0 && w->end.phase == SAGA_RUN && !j->saga->pivot_done) {
+		int64_t all_ns = j->saga->begun_ns + j->def->timeout_ns - evlog_clock_ns(j->store);
+
+		left_ns = all_ns < left_ns ? (all_ns > 0 ? all_ns : 0) : left_ns;
+	}
+	return left_ns == INT64_MAX ? WAIT_FOREVER : clock_mono_ns() + left_ns;
+}
+
+/*
+ * ---- The store.  The watcher opens its own handle, because the runner's handle must not be used
+ * after a fork.
+ */
+
+/* A short outage of the server must not lose an outcome, so this retries while the lease lasts. */
+static bool wait_to_reopen_store(const struct watcher *w, int64_t deadline_ns, const struct err *e)
+{
+	struct err ignored;
+
+	return w->lease_fd != 0 && pg_error_is_transient(e) && clock_mono_ns() < deadline_ns &&
+	       wait_readable(w->lease_fd, wait_deadline_ms(REOPEN_PAUSE_MS), &ignored) == 0;
+}
+
+int watch_open_store(struct watcher *w, struct err *e)
+{
+	const char *path = evlog_path(w->place->journal->store);
+	const int64_t deadline_ns = wait_deadline_ms(w->place->retry_ms);
+	struct evlog_config cfg = {.lock_timeout_ms = w->lease_fd != 0 ? w->place->retry_ms : -1,
+	                           .now_ns = clock_wall_ns()};
+
+	while (w->store == NULL) {
+		w->store = evlog_open(path, &cfg, &(struct buf){0}, e);
+		if (w->store == NULL && !wait_to_reopen_store(w, deadline_ns, e))
+			return -1;
+	}
+	return 0;
+}
+
+/* Closes the store, because an open handle pins files that compaction could otherwise free. */
+static void close_watcher_store(struct watcher *w)
+{
+	evlog_close(w->store);
+	w->store = NULL;
+}
+
+int watch_sync_start_record(struct watcher *w, struct err *e)
+{
+	if (w->is_start_durable)
+		return 0;
+	if (watch_open_store(w, e) < 0)
+		return -1;
+	/* Make the sync fail if a repair has removed the record since the runner wrote it. */
+	evlog_copy_sync_epoch(w->store, w->place->journal->store);
+	return evlog_sync(w->store, w->seq, e);
+}
+
+/* ---- The command. */
+
+/*
+ * Waits until the command has ended or the deadline has passed.  Its output is read only if
+ * output_max is greater than 0.
+ */
+static enum coproc_result wait_for_step_command(struct coproc *c, size_t output_max,
+                                                struct span *ret, int64_t deadline_ns,
+                                                struct err *e)
+{
+	enum coproc_result r = COPROC_READY;
+
+	if (output_max > 0)
+		r = coproc_read_rest(c, output_max, ret, deadline_ns, e);
+	return r == COPROC_READY ? coproc_wait(c, deadline_ns, e) : r;
+}
+
+/*
+ * Translates the exit statuses that come from an inner sagarun or from dlock, and not from the
+ * command that they run.
+ */
+static void translate_wrapper_status(struct watcher *w)
+{
+	const struct step_kind *kind = saga_phase_command(watch_step_def(w), w->end.phase)->kind;
+	int status = w->end.why == SAGA_EXIT ? w->end.status : 0;
+
+	if (kind->read_exit != NULL && w->end.why == SAGA_EXIT)
+		kind->read_exit(w);
+	if (saga_step_has_lock(watch_step_def(w)) && status == STATUS_LOST)
+		w->end.why = SAGA_DISCONNECTED;
+	if (saga_step_has_lock(watch_step_def(w)) && status == STATUS_UNAVAILABLE)
+		w->end.status = STATUS_TEMPFAIL;
+}
+
+static void supervise_step_command(struct watcher *w, struct coproc *c, bool has_output)
+{
+	const size_t limit = w->place->journal->def->script ? OUTPUT_FILE_MAX : ATTEMPT_OUTPUT_MAX;
+	const size_t max = has_output ? limit : 0;
+	int64_t deadline_ns = watch_deadline(w);
+	int64_t soon_ns = clock_mono_ns() + CLOSE_STORE_AFTER_NS;
+	struct span text = {"", 0};
+	struct sig_received got;
+	struct err e;
+	enum coproc_result r =
+	    wait_for_step_command(c, max, &text, soon_ns < deadline_ns ? soon_ns : deadline_ns, &e);
+
+	if (r == COPROC_TIMEOUT && soon_ns < deadline_ns) {
+		close_watcher_store(w);
+		r = wait_for_step_command(c, max, &text, deadline_ns, &e);
+	}
+	if (r == COPROC_SIGNAL) {
+		while (sig_next(&w->sig, &got) == 1)
+			;
+		/* The command may have ended at the same moment as the signal arrived. */
+		r = wait_for_step_command(c, max, &text, 0, &e);
+		if (r == COPROC_TIMEOUT)
+			r = COPROC_SIGNAL;
+	}
+	if (r == COPROC_READY) {
+		w->end.why = c->command.proc.signal != 0 ? SAGA_SIGNAL : SAGA_EXIT;
+		w->end.status =
+		    c->command.proc.signal != 0 ? c->command.proc.signal : c->command.proc.code;
+		watch_set_message(w, &c->err);
+		translate_wrapper_status(w);
+		if (has_output && w->end.why == SAGA_EXIT && w->end.status == 0)
+			watch_set_output(w, text);
+		else
+			/*
+			 * No record keeps the output of a failed command, and it often explains the
+			 * failure.
+			 */
+			(void)wait_write(STDERR_FILENO, text.p, text.len);
+		return;
+	}
+	w->end.why = r == COPROC_TIMEOUT ? SAGA_TIMEOUT : SAGA_STOPPED;
+	if (r == COPROC_FAILED && e.code == EMSGSIZE)
+		w->end.why = SAGA_BAD_OUTPUT;
+	(void)coproc_stop(c, &(struct err){0});
+	if (r == COPROC_FAILED) {
+		watch_set_failure(w, w->end.why, e.msg);
+		return;
+	}
+	watch_set_message(w, &c->err);
+	/* The output so far may name a resource that the command has created. */
+	text = coproc_unread(c);
+	if (has_output && text.len > 0 && wait_until_writable(STDERR_FILENO, 0))
+		(void)wait_write(STDERR_FILENO, text.p, text.len < PIPE_BUF ? text.len : PIPE_BUF);
+}
+
+static int sync_before_exec(void *arg, struct err *e)
+{
+	return watch_sync_start_record(arg, e);
+}
+
+/* Returns a descriptor for $SAGA_OUT: the output of the step without its final line ends. */
+static int open_output_for_undo(const struct watcher *w, const struct saga_call *c, struct err *e)
+{
+	const struct output_ref place = watcher_output_ref(w);
+	struct buf bytes = {0};
+	int fd = -1;
+
+	if (w->place->journal->printed[w->end.step].len == 0)
+		return file_from_bytes(c->out.data, c->out.len, e);
+	if (output_load(&place, &bytes, e) == 0) {
+		while (bytes.len > 0 && bytes.data[bytes.len - 1] == '\n')
+			bytes.len--;
+		fd = file_from_bytes(bytes.data, bytes.len, e);
+	}
+	buf_done(&bytes);
+	return fd;
+}
+
+/* Reopens the file with the step's input, so that this attempt has its own offset. */
+static int reopen_step_input(const struct watcher *w, struct err *e)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", w->place->input->fd);
+	return file_open(&io_os, AT_FDCWD, path, O_RDONLY, 0, e);
+}
+
+static int run_step_command(struct watcher *w, const struct saga_call *c, struct err *e)
+{
+	const struct saga_command *cmd = saga_phase_command(watch_step_def(w), w->end.phase);
+	bool has_output =
+	    watch_step_def(w)->output != SAGA_OUTPUT_NONE && w->end.phase != SAGA_UNDO;
+	bool is_undo = w->end.phase == SAGA_UNDO;
+	bool has_input = w->end.phase == SAGA_RUN && watch_step_def(w)->has_input;
+	struct proc_fd fds[2] = {{w->context_fd, CALL_CONTEXT_FD},
+	                         {-1, is_undo ? CALL_OUT_FD : STDIN_FILENO}};
+	struct coproc_spec spec = {.argv = c->argv,
+	                           .env = c->env,
+	                           .sig = &w->sig,
+	                           .no_replies = !has_output,
+	                           .tee_stderr = true,
+	                           .tee_stdout = !has_output,
+	                           .fds = fds,
+	                           .fd_count = is_undo || has_input ? 2 : 1,
+	                           .kill_after_ms = (int)(cmd->kill_after_ns / CLOCK_NS_PER_MS),
+	                           .watchdog_fd = w->lock_fd,
+	                           .lease_fd = w->lease_fd,
+	                           .spare_watchdog = w->watchdog,
+	                           .before = sync_before_exec,
+	                           .arg = w};
+	struct coproc child;
+	int r;
+
+	if (w->setup_error.code != 0) {
+		*e = w->setup_error;
+		return -1;
+	}
+	if (is_undo)
+		fds[1].from = open_output_for_undo(w, c, e);
+	else if (has_input)
+		fds[1].from = reopen_step_input(w, e);
+	if (is_undo && fds[1].from < 0 && e->code == EBADMSG) {
+		watch_set_failure(w, SAGA_BAD_OUTPUT, e->msg);
+		return 0;
+	}
+	r = spec.fd_count == 2 && fds[1].from < 0 ? -1 : coproc_start(&child, &spec, e);
+	file_close(&io_os, fds[1].from);
+	if (r < 0)
+		return -1;
+	coproc_end_input(&child);
+	supervise_step_command(w, &child, has_output);
+	coproc_done(&child);
+	return 0;
+}
+
+/*
+ * The status decides about a retry.  If something that the definition requires is missing or
+ * invalid, a retry would fail too, but a lack of resources such as processes may be temporary.
+ */
+void watch_set_not_run(struct watcher *w, const struct err *e)
+{
+	watch_set_failure(w, SAGA_NOT_RUN, e->msg);
+	if (e->code != ENOENT && e->code != EINVAL)
+		w->end.status = proc_start_error_status(e);
+}
+
+int watch_change_dir(const struct watcher *w, const struct call_context *x, struct err *e)
+{
+	const char *begun = w->place->journal->dir.data;
+	const char *own = watch_step_def(w)->dir;
+	struct buf dir = {0};
+	int r = begun[0] != '\0' && chdir(begun) < 0 ? err_sys(e, "change directory to '%s'", begun)
+	                                             : 0;
+
+	if (r == 0 && own != NULL) {
+		r = call_expand_word(&dir, x, w->end.step, own, CALL_PLAIN, e);
+		buf_add_char(&dir, '\0');
+		if (r == 0 && buf_ok(&dir, e) == 0 && chdir(dir.data) < 0)
+			r = err_sys(e, "change directory to '%s'", dir.data);
+		buf_done(&dir);
+	}
+	if (r < 0 && e->code == ENOENT)
+		e->code = EIO; /* The directory may exist later, so allow a retry. */
+	return r;
+}
+
+void watch_run_command(struct watcher *w)
+{
+	static const int stops[] = {SIGTERM, 0};
+	struct call_context x = attempt_context(w->place);
+	struct saga_call call = {0};
+	struct err e;
+
+	x.token = w->seq;
+	if (watch_change_dir(w, &x, &e) == 0 && sig_open(&w->sig, stops, &e) == 0) {
+		w->sig.before = *w->place->mask;
+		if (call_build(&call, &x, w->end.step, w->end.phase, w->end.attempt, &e) == 0 &&
+		    run_step_command(w, &call, &e) == 0)
+			e.code = 0;
+		close(w->sig.fd); /* The signal stays blocked, so that the outcome is recorded. */
+	}
+	if (e.code != 0)
+		watch_set_not_run(w, &e);
+	call_done(&call);
+}
+
+void watch_unblock_signals(const struct watcher *w)
+{
+	sigprocmask(SIG_SETMASK, w->place->mask, NULL);
+}
+
+static int write_attempt_end(struct watcher *w, struct err *e)
+{
+	const struct saga_journal *j = w->place->journal;
+	struct saga_journal mine;
+	int r;
+
+	if (watch_open_store(w, e) < 0)
+		return -1;
+	evlog_adopt_fence(w->store, &w->fence);
+	r = journal_init(&mine, w->store, j->id, e);
+	if (r == 0) {
+		mine.def = j->def;
+		mine.next = j->next;
+		mine.trace = j->trace;
+		mine.sign = j->sign;
+		r = journal_end_attempt(&mine, &w->end, e);
+	}
+	mine.def = NULL; /* It is borrowed. */
+	journal_done(&mine);
+	return r;
+}
+
+void watch_set_step(struct watcher *w, uint16_t step)
+{
+	const struct saga_step *st = &w->place->journal->saga->steps[step];
+
+	w->seq = st->seq;
+	w->end = (struct saga_record){.kind = SAGA_ENDED,
+	                              .step = step,
+	                              .phase = st->phase,
+	                              .attempt = st->attempts[st->phase]};
+}
+
+int watch_run_attempt(struct watcher *w)
+{
+	/*
+	 * Commands inherit a copy of the attempt's lock, so that the next runner waits for them
+	 * even if this process and its watchdog are killed.  The copy is placed above the
+	 * descriptors that the command receives.
+	 */
+	const int inherited_lock = fcntl(w->lock_fd, F_DUPFD, CALL_OUT_FD + 1);
+	struct step_guards guards;
+	bool is_lease_lost;
+	struct err e;
+
+	if (inherited_lock < 0)
+		err_sys(&w->setup_error, "pass on the lock of the attempt");
+	if (watch_pass_guards(w, &guards))
+		saga_phase_command(watch_step_def(w), w->end.phase)->kind->start(w);
+	/* The watchdog may have stopped the command, so even the exit status 0 proves nothing. */
+	is_lease_lost = proc_is_lease_lost(w->lease_fd);
+	if (is_lease_lost)
+		w->end.why = SAGA_LOST;
+	watch_leave_guards(w, &guards);
+	w->end.result = saga_classify(watch_step_def(w), w->end.phase, w->end.why, w->end.status);
+	w->end.output = buf_span(&w->output);
+	w->end.printed = buf_span(&w->printed);
+	w->end.message = buf_span(&w->message);
+	file_close(&io_os, inherited_lock);
+	if (is_lease_lost)
+		err_set(&e, EVLOG_LEASE_LOST, "the saga's lock could not be renewed");
+	else if (write_attempt_end(w, &e) == 0)
+		return 0;
+	dprintf(STDERR_FILENO, "sagarun: '%s': the outcome of step '%s' is not recorded: %s\n",
+	        w->place->journal->id, watch_step_def(w)->name, e.msg);
+	return -1;
+}
+
+void watch_done(struct watcher *w)
+{
+	close(w->lock_fd);
+	close(w->context_fd);
+	if (w->lease_fd != 0)
+		close(w->lease_fd);
+	buf_done(&w->output);
+	buf_done(&w->printed);
+	buf_done(&w->message);
+}
+
+/* The process exits after this function, so nothing is freed. */
+int watch_attempt(void *arg)
+{
+	struct proc_spare_watchdog watchdog = {0};
+	struct watcher w = *(const struct watcher *)arg;
+	int r;
+
+	evlog_unmap_log(w.place->journal->store);
+	/* The outcome is recorded without waiting for the watchdog to exit. */
+	w.watchdog = &watchdog;
+	r = watch_run_attempt(&w);
+	proc_spare_watchdog_close(&watchdog);
+	return r < 0 ? WATCH_NOT_RECORDED : 0;
+}

@@ -1,0 +1,117 @@
+/*
+ * watch: the watcher process, which runs one attempt and records its outcome.
+ *
+ * attempt.c forks the process, so it starts with a copy of the runner's memory.  It exits when the
+ * end of the attempt is in the journal, unless it is kept for another attempt (watch_reuse.h).
+ */
+#ifndef SHOAL_SAGARUN_RUN_WATCH_H
+#define SHOAL_SAGARUN_RUN_WATCH_H
+
+#include "guard/breaker_call.h"
+#include "os/proc/proc.h"
+#include "os/proc/sig.h"
+#include "sagarun/run/attempt.h"
+
+struct watcher {
+	const struct attempt_env *place;
+	uint64_t seq; /* Sequence of the record that started the attempt. */
+	size_t used;  /* Total bytes of the outputs of the saga so far. */
+	/* An error that prevents the command from starting, or code 0 if context_fd is ready. */
+	struct err setup_error;
+	int lock_fd, context_fd;
+	int lease_fd; /* The runner's lease on a server, or 0. */
+	struct evlog_fence
+	    fence;             /* Makes the server refuse the outcome after that lease has ended. */
+	bool is_start_durable; /* The start record is known to be durable. */
+	/* Where the command's watchdog stays afterwards, or NULL to let it exit. */
+	struct proc_spare_watchdog *watchdog;
+	/* The end record.  watch_set_step() sets step, phase and attempt. */
+	struct saga_record end;
+	/* This process's own handle of the journal's store, or NULL if not open. */
+	struct evlog *store;
+	struct buf output, printed, message;
+	struct sig sig;
+	bool is_unreachable; /* With SAGA_NOT_RUN: the server could not be reached. */
+};
+
+/* Makes the active attempt of this step the attempt to run. */
+void watch_set_step(struct watcher *w, uint16_t step);
+
+/* Runs the attempt and records its outcome.  Returns -1 if the outcome is not recorded. */
+int watch_run_attempt(struct watcher *w);
+
+/* Releases the attempt's lock and everything else in *w, except its store and its watchdog. */
+void watch_done(struct watcher *w);
+
+/* The exit status of a watcher that could not record the outcome of its attempt. */
+#define WATCH_NOT_RECORDED 1
+
+/*
+ * The main function of a watcher for one attempt, for detached_fork().  `arg` is a struct watcher.
+ * Returns the exit status.
+ */
+int watch_attempt(void *arg);
+
+/* Opens w->store, unless it is open. */
+int watch_open_store(struct watcher *w, struct err *e);
+
+/* Runs the command that put_args() builds.  Serves as start() of a step kind (step.h). */
+void watch_run_command(struct watcher *w);
+
+/* Sends the step's HTTP request.  Serves as start() of a step kind, and is in watch_http.c. */
+void watch_run_request(struct watcher *w);
+
+/* ---- watch_guards.c */
+
+struct step_guards {
+	struct breaker_store breakers;
+	struct breaker_call breaker;
+	bool has_breaker; /* The breaker has admitted the attempt, and expects its outcome. */
+	struct buf name;  /* Name of the breaker. */
+};
+
+/*
+ * Returns true if the step's guards admit the attempt.  Otherwise w->end has the reason.  Call
+ * watch_leave_guards() afterwards in either case.
+ */
+bool watch_pass_guards(struct watcher *w, struct step_guards *g);
+void watch_leave_guards(struct watcher *w, struct step_guards *g);
+
+/* ---- Helpers for the start() functions of all step kinds. */
+
+/*
+ * Waits until the attempt's start record is durable.  Call this just before any visible side
+ * effect.  Returns -1 if the record cannot be synced, in which case the attempt must not proceed.
+ */
+int watch_sync_start_record(struct watcher *w, struct err *e);
+
+const struct saga_step_def *watch_step_def(const struct watcher *w);
+
+/*
+ * Lets SIGTERM kill this process, for a start() that runs no command.  The runner then records the
+ * end of the attempt as SAGA_STOPPED, with an unknown outcome.
+ */
+void watch_unblock_signals(const struct watcher *w);
+
+/* Changes to the directory where the saga began, and from there to the step's directory. */
+int watch_change_dir(const struct watcher *w, const struct call_context *x, struct err *e);
+
+/* Returns the deadline of the attempt, on the clock of clock_mono_ns(). */
+int64_t watch_deadline(const struct watcher *w);
+
+/* Stores the end of *text as the record's message, with secrets masked.  May modify *text. */
+void watch_set_message(struct watcher *w, struct buf *text);
+
+/*
+ * Stores the output for later steps.  The attempt fails if the output does not have the format that
+ * the step's `output` key specifies.
+ */
+void watch_set_output(struct watcher *w, struct span text);
+
+/* Sets the reason why the attempt has failed, and the message for its record. */
+void watch_set_failure(struct watcher *w, enum saga_end_reason why, const char *message);
+
+/* Marks the attempt as not run, because of the error *e. */
+void watch_set_not_run(struct watcher *w, const struct err *e);
+
+#endif

@@ -1,0 +1,215 @@
+/*
+ * watch_guards: applies the breaker and rate limit of a step, whose state is shared with breaker(1)
+ * and ratelimit(1).
+ *
+ * The guards are consulted before the attempt does anything.  If a guard refuses, the attempt ends
+ * without effect, and the step's retry settings decide what happens next.
+ */
+#include <errno.h>
+#include <fcntl.h>
+
+#include "base/state_name.h"
+#include "os/clock.h"
+#include "os/file.h"
+#include "os/wait.h"
+#include "sagarun/journal/record.h"
+#include "sagarun/run/watch.h"
+
+/* A rate limit server that does not reply in this time counts as unavailable. */
+#define REPLY_TIMEOUT_MS 5000
+#define STATUS_TEMPFAIL  75
+/*
+ * If the rate limit requires a longer wait, the attempt is refused instead of keeping a process
+ * waiting.
+ */
+#define MAX_WAIT_MS      60000
+
+static void refuse_attempt(struct watcher *w, const char *guard, int64_t wait_ns,
+                           const struct err *why)
+{
+	int64_t seconds = wait_ns / CLOCK_NS_PER_SEC + (wait_ns % CLOCK_NS_PER_SEC > 0);
+	struct err words = *why;
+
+	err_wrap(&words, "%s", guard);
+	watch_set_failure(w, SAGA_REFUSED, words.msg);
+	w->end.after_s = seconds <= 0               ? 0
+	                 : seconds > SAGA_AFTER_MAX ? SAGA_AFTER_MAX
+	                                            : (uint32_t)seconds;
+}
+
+/* Expands the placeholders in the name of a guard into a C string, and validates the result. */
+static int expand_guard_name(const struct watcher *w, const char *word, struct buf *ret,
+                             struct err *e)
+{
+	const struct call_context x = attempt_context(w->place);
+
+	if (call_expand_word(ret, &x, w->end.step, word, CALL_PLAIN, e) < 0)
+		return -1;
+	buf_add_char(ret, '\0');
+	return buf_ok(ret, e) < 0 ? -1 : state_name_check(ret->data, e);
+}
+
+/* ---- The breaker. */
+
+/*
+ * Returns true if the breaker admits the attempt.  If the breaker's state cannot be accessed, the
+ * attempt is admitted too.
+ */
+static bool pass_step_breaker(struct watcher *w, struct step_guards *g)
+{
+	struct breaker_location there = *w->place->breakers;
+	struct err e;
+	int n;
+
+	if (expand_guard_name(w, watch_step_def(w)->breaker, &g->name, &e) < 0) {
+		watch_set_not_run(w, &e);
+		return false;
+	}
+	there.access.dir = -1; /* The watcher has not inherited the runner's descriptors. */
+	n = breaker_store_open(&g->breakers, &there, &e);
+	if (n == 0)
+		n = breaker_begin(&g->breaker, &g->breakers, g->name.data, &e);
+	g->has_breaker = n > 0;
+	if (n != 0)
+		return true;
+	breaker_explain_refusal(&g->breaker, &e);
+	refuse_attempt(w, "breaker", g->breaker.wait_ns, &e);
+	return false;
+}
+
+/*
+ * Classifies the attempt for the breaker.  Returns 1 for a failure, 0 for a success, or -1 if the
+ * outcome reveals nothing about the protected service.
+ */
+static int classify_for_breaker(const struct watcher *w)
+{
+	const struct saga_record *end = &w->end;
+	bool is_locked = saga_step_has_lock(watch_step_def(w));
+
+	switch (end->why) {
+	case SAGA_EXIT:
+		if (end->status >= 125 && end->status <= 127)
+			return -1;
+		if (end->phase == SAGA_CHECK && end->status == 1)
+			return 0;
+		/* With a lock, status 75 may come from dlock, which did not get the lock. */
+		return is_locked && end->status == STATUS_TEMPFAIL ? -1 : end->status != 0;
+	case SAGA_HTTP:
+		if (saga_classify(watch_step_def(w), end->phase, SAGA_HTTP, end->status) == SAGA_OK)
+			return 0;
+		return end->status >= 500 || end->status == 408 || end->status == 429;
+	case SAGA_BAD_OUTPUT:
+	case SAGA_ONGOING:
+		return 0;
+	case SAGA_SIGNAL:
+	case SAGA_TIMEOUT:
+		return 1;
+	case SAGA_DISCONNECTED:
+		return is_locked ? -1 : 1;
+	case SAGA_NOT_RUN:
+		return w->is_unreachable ? 1 : -1;
+	default:
+		return -1;
+	}
+}
+
+/* ---- The rate limit. */
+
+/*
+ * Sleeps until the time slot that the rate limit has reserved.  Returns false if SIGTERM or an
+ * error interrupts the wait.
+ */
+static bool wait_for_step_rate_slot(struct watcher *w, int64_t wait_ns)
+{
+	static const int stops[] = {SIGTERM, 0};
+	struct sig sig;
+	struct err e;
+	int n = sig_open(&sig, stops, &e);
+
+	if (n == 0) {
+		n = wait_readable(sig.fd, clock_mono_ns() + wait_ns, &e);
+		while (n > 0 && sig_next(&sig, &(struct sig_received){0}) == 1)
+			;
+		sig_close(&sig);
+	}
+	if (n == 0)
+		return true;
+	if (n > 0)
+		err_set(&e, EINTR, "interrupted by a signal while waiting for the rate limit");
+	refuse_attempt(w, "ratelimit", 0, &e);
+	return false;
+}
+
+static int reserve_step_rate_slot(const struct watcher *w, struct rate_turn *t, struct err *e)
+{
+	struct store_access there = *w->place->limits;
+	struct rate_store rates = {0};
+	int n = 0;
+
+	/* The watcher has not inherited the runner's descriptors, so it reopens the directory. */
+	if (there.url->scheme == URL_FILE)
+		n = there.dir = file_open_dir(&io_os, AT_FDCWD, there.url->path, e);
+	if (n >= 0)
+		n = rate_store_open(&rates, &there, e);
+	if (n == 0)
+		n = rate_store_reserve(&rates, t, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	rate_store_close(&rates);
+	if (there.url->scheme == URL_FILE)
+		file_close(&io_os, there.dir);
+	return n;
+}
+
+static bool pass_step_rate_limit(struct watcher *w)
+{
+	const struct saga_step_def *d = watch_step_def(w);
+	int64_t left_ns = watch_deadline(w) - clock_mono_ns();
+	int64_t max_wait_ns = MAX_WAIT_MS * CLOCK_NS_PER_MS;
+	struct rate_turn t = {.rules = d->rate,
+	                      .max_ns = left_ns < max_wait_ns ? left_ns : max_wait_ns};
+	struct buf name = {0};
+	struct err e;
+	int n = expand_guard_name(w, d->rate_name, &name, &e);
+
+	t.name = name.data;
+	if (n == 0)
+		n = reserve_step_rate_slot(w, &t, &e);
+	if (n < 0 && (e.code == RATE_UNAVAILABLE || e.code == RATE_BUSY)) {
+		refuse_attempt(w, "ratelimit", 0, &e);
+	} else if (n < 0) {
+		if (e.code == RATE_MISMATCH)
+			err_set(&e, EINVAL, "ratelimit: '%s' already exists with a different rate",
+			        t.name);
+		watch_set_not_run(w, &e);
+	} else if (n == 0) {
+		err_set(&e, EBUSY, "the rate limit does not allow this step to run yet");
+		refuse_attempt(w, "ratelimit", t.wait_ns, &e);
+	}
+	buf_done(&name);
+	return n > 0 && (t.wait_ns == 0 || wait_for_step_rate_slot(w, t.wait_ns));
+}
+
+/* ---- Applying both guards. */
+
+bool watch_pass_guards(struct watcher *w, struct step_guards *g)
+{
+	const struct saga_step_def *d = watch_step_def(w);
+
+	*g = (struct step_guards){0};
+	if (d->breaker != NULL && w->place->breakers != NULL && !pass_step_breaker(w, g))
+		return false;
+	return d->rate_name == NULL || w->place->limits == NULL || pass_step_rate_limit(w);
+}
+
+void watch_leave_guards(struct watcher *w, struct step_guards *g)
+{
+	int has_failed = g->has_breaker ? classify_for_breaker(w) : -1;
+	enum breaker_change ignored;
+	struct err e;
+
+	if (has_failed >= 0)
+		(void)breaker_report_result(&g->breaker, &breaker_defaults, has_failed != 0,
+		                            &ignored, &e);
+	breaker_end(&g->breaker);
+	breaker_store_close(&g->breakers);
+	buf_done(&g->name);
+}

@@ -1,0 +1,424 @@
+#include "sagarun/step/call.h"
+
+#include <errno.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/json/json.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
+#include "net/http/http.h"
+#include "sagarun/definition/placeholder.h"
+#include "sagarun/definition/shell_text.h"
+#include "sagarun/journal/record.h"
+#include "sagarun/step/call_args.h"
+
+#define ENV_FIXED 12 /* Slots for the variables that sagarun sets, and for the terminating NULL. */
+
+struct call_builder {
+	struct saga_call *c;
+	const struct call_context *x;
+	size_t step;
+	enum saga_phase phase;
+	struct buf scratch;
+	const char **env;
+	size_t env_count;
+	struct err *e;
+};
+
+/* Appends a JSON value as text.  A string is appended unescaped and without quotes. */
+static int put_json_as_text(struct buf *to, struct span json, struct err *e)
+{
+	if (json.len == 0)
+		return 0;
+	return placeholder_put_member(to, json, (struct span){"", 0}, e);
+}
+
+/* ---- Expanding placeholders. */
+
+const char *call_get_variable(const struct call_context *x, const char *name)
+{
+	size_t len = strlen(name);
+
+	if (strcmp(name, CALL_RELEASE_VARIABLE) == 0)
+		return "";
+	for (const char *const *p = x->def->env; p != NULL && *p != NULL; p++)
+		if (strncmp(*p, name, len) == 0 && (*p)[len] == '=')
+			return *p + len + 1;
+	return x->variable(name);
+}
+
+static int expand_env_placeholder(struct buf *to, const struct call_context *x, struct span name,
+                                  struct err *e)
+{
+	struct buf room = {0};
+	const char *value;
+	int r;
+
+	buf_add(&room, name.p, name.len);
+	buf_add_char(&room, '\0');
+	r = buf_ok(&room, e);
+	value = r == 0 ? call_get_variable(x, room.data) : NULL;
+	if (value != NULL)
+		buf_add_str(to, value);
+	else if (r == 0)
+		r = err_set(e, ENOENT, "the variable '%s' is not set", room.data);
+	buf_done(&room);
+	return r;
+}
+
+static int expand_placeholder(struct buf *to, const struct call_context *x, size_t step,
+                              const struct placeholder *name, struct err *e)
+{
+	uint16_t of;
+
+	switch (name->kind) {
+	case PLACEHOLDER_ID:
+		buf_add(to, x->id.p, x->id.len);
+		return 0;
+	case PLACEHOLDER_KEY:
+		if (step >= x->def->count)
+			return err_set(e, ENOENT, "${key} is available only in a step");
+		saga_put_idempotency_key(to, x->id, x->def->steps[step].name, SAGA_RUN);
+		return 0;
+	case PLACEHOLDER_FAILED_STEP:
+		if (x->failed_step != SAGA_NO_STEP)
+			buf_add_str(to, x->def->steps[x->failed_step].name);
+		return 0;
+	case PLACEHOLDER_PARAM:
+		return placeholder_put_member(to, x->params, name->name, e);
+	case PLACEHOLDER_ENV:
+		return expand_env_placeholder(to, x, name->name, e);
+	case PLACEHOLDER_OUTPUT:
+		break;
+	}
+	of = saga_def_find_step(x->def, name->name);
+	if (x->outputs[of].len == 0)
+		/* The step was skipped, or is being undone without ever having succeeded. */
+		return 0;
+	if (placeholder_put_member(to, x->outputs[of], name->path, e) < 0)
+		return err_wrap(e, "step '%s'", x->def->steps[of].name);
+	return 0;
+}
+
+/* Appends a value escaped as a JSON string, but without the surrounding quotes. */
+static void put_json_escaped(struct buf *to, struct span value)
+{
+	struct buf quoted = {0};
+
+	json_out_string(&quoted, value.p, value.len);
+	if (quoted.len > 1)
+		buf_add(to, quoted.data + 1, quoted.len - 2);
+	to->failed |= quoted.failed;
+	buf_done(&quoted);
+}
+
+/* The segment of a URL's path that is being built. */
+struct url_segment {
+	size_t begin;
+	bool filled; /* The segment contains the value of a placeholder. */
+	bool over;   /* The path has ended, so no further segments are checked. */
+};
+
+/* Returns true for "."  and "..", even if a dot is written as %2e. */
+static bool is_dot_segment(const char *p, const char *end)
+{
+	int dots = 0;
+
+	for (; p < end; dots++)
+		if (*p == '.')
+			p++;
+		else if (end - p >= 3 && strncasecmp(p, "%2e", 3) == 0)
+			p += 3;
+		else
+			return false;
+	return dots == 1 || dots == 2;
+}
+
+/*
+ * Fails if a placeholder has turned a path segment into "."  or "..".  Checks the segments that end
+ * at or after offset `from`, including the last segment if `end` is set.
+ */
+static int check_url_segments(struct url_segment *s, const struct buf *url, size_t from, bool end,
+                              struct err *e)
+{
+	for (size_t at = from; at < url->len + end && !s->over; at++) {
+		bool is_last = at == url->len || strchr("?#", url->data[at]) != NULL;
+
+		if (!is_last && url->data[at] != '/')
+			continue;
+		if (s->filled && is_dot_segment(url->data + s->begin, url->data + at))
+			return err_set(e, EINVAL,
+			               "a placeholder puts the segment '%.*s' into the URL's path, "
+			               "so the request would go to a different path",
+			               (int)(at - s->begin), url->data + s->begin);
+		*s = (struct url_segment){.begin = at + 1, .over = is_last};
+	}
+	return 0;
+}
+
+int call_expand_word(struct buf *to, const struct call_context *x, size_t step, const char *word,
+                     enum call_escaping form, struct err *e)
+{
+	struct url_segment segment = {.begin = to->len, .over = form != CALL_IN_URL};
+	struct span rest = span_str(word);
+	struct buf value = {0};
+	enum word_piece piece;
+	struct placeholder name;
+	struct span text;
+	int r = 0;
+
+	while (r == 0 && (piece = placeholder_next_piece(&rest, &text, &name)) != PIECE_END) {
+		size_t before = to->len;
+		struct span got;
+
+		if (piece == PIECE_TEXT) {
+			buf_add(to, text.p, text.len);
+			r = check_url_segments(&segment, to, before, false, e);
+			continue;
+		}
+		buf_clear(&value);
+		r = expand_placeholder(&value, x, step, &name, e);
+		got = buf_span(&value);
+		if (got.len > 0 && memchr(got.p, '\0', got.len) != NULL)
+			r = err_set(e, EINVAL, "%.*s has a NUL character", (int)text.len, text.p);
+		if (form == CALL_IN_JSON)
+			put_json_escaped(to, got);
+		else if (form == CALL_IN_URL && text.p > word) {
+			http_percent_encode(to, got);
+			segment.filled = true;
+		} else
+			buf_add(to, got.p, got.len);
+		to->failed |= value.failed;
+		if (r == 0)
+			r = check_url_segments(&segment, to, before, false, e);
+	}
+	if (r == 0)
+		r = check_url_segments(&segment, to, to->len, true, e);
+	buf_done(&value);
+	return r < 0 ? -1 : buf_ok(to, e);
+}
+
+/* ---- Arguments. */
+
+/*
+ * Returns true if the shell code uses a variable that was set when its step ran but is not set now.
+ * An undo such as `rm -rf d/$DEST` must not run in that case.  Only the shell knows whether the
+ * variable is really expanded, so it then gets the option -u.
+ */
+static bool has_lost_variable(struct call_builder *m, const struct saga_command *cmd)
+{
+	struct span name;
+
+	if (!cmd->shell || m->step == SAGA_NO_STEP)
+		return false;
+	for (const char *at = cmd->argv[0]; shell_text_next_variable(m->x->def, &at, &name);) {
+		if (!shell_text_was_set(&m->x->def->steps[m->step], name) ||
+		    shell_text_tests_variable(cmd->argv[0], name))
+			continue;
+		buf_clear(&m->scratch);
+		buf_printf(&m->scratch, "%.*s%c", (int)name.len, name.p, '\0');
+		if (m->scratch.failed || call_get_variable(m->x, m->scratch.data) == NULL)
+			return true;
+	}
+	return false;
+}
+
+static int build_call_argv(struct call_builder *m, const struct saga_command *cmd)
+{
+	struct call_args args = {
+	    .x = m->x, .step = m->step, .phase = m->phase, .memory = &m->c->memory, .e = m->e};
+
+	args.forbids_unset = has_lost_variable(m, cmd);
+	return call_args_build(&args, cmd, &m->c->argv);
+}
+
+/* ---- Environment. */
+
+/*
+ * Adds the entry in the scratch buffer to the environment.  A name without "=" unsets the variable.
+ */
+static int add_call_env_entry(struct call_builder *m)
+{
+	if (buf_ok(&m->scratch, m->e) < 0)
+		return -1;
+	m->env[m->env_count] = arena_copy(&m->c->memory, m->scratch.data, m->scratch.len, m->e);
+	return m->env[m->env_count++] == NULL ? -1 : 0;
+}
+
+static int set_call_variable(struct call_builder *m, const char *name, const char *value)
+{
+	buf_clear(&m->scratch);
+	buf_add_str(&m->scratch, name);
+	if (value != NULL) {
+		buf_add_char(&m->scratch, '=');
+		buf_add_str(&m->scratch, value);
+	}
+	return add_call_env_entry(m);
+}
+
+static int set_param_variables(struct call_builder *m)
+{
+	for (size_t i = 0; i < m->x->def->param_count; i++) {
+		struct span name = span_str(m->x->def->params[i].name);
+
+		buf_clear(&m->scratch);
+		buf_add_str(&m->scratch, "SAGA_PARAM_");
+		buf_add(&m->scratch, name.p, name.len);
+		buf_add_char(&m->scratch, '=');
+		if (placeholder_put_member(&m->scratch, m->x->params, name, m->e) < 0 ||
+		    add_call_env_entry(m) < 0)
+			return -1;
+	}
+	return 0;
+}
+
+static int set_traceparent_variable(struct call_builder *m, uint32_t attempt)
+{
+	static const char name[] = "TRACEPARENT=";
+	struct buf id = {0};
+	int r;
+
+	saga_put_attempt_id(&id, m->x->id, m->x->def->steps[m->step].name, m->phase, attempt);
+	buf_clear(&m->scratch);
+	buf_add_str(&m->scratch, name);
+	saga_put_traceparent(&m->scratch, m->x->variable("TRACEPARENT"), buf_span(&id));
+	r = m->scratch.len > sizeof(name) - 1 ? add_call_env_entry(m) : buf_ok(&id, m->e);
+	buf_done(&id);
+	return r;
+}
+
+/* Sets the variables that a step gets and a hook does not. */
+static int set_step_variables(struct call_builder *m, uint32_t attempt)
+{
+	const char *step = m->x->def->steps[m->step].name;
+
+	buf_clear(&m->scratch);
+	buf_add_str(&m->scratch, "SAGA_KEY=");
+	saga_put_idempotency_key(&m->scratch, m->x->id, step, SAGA_RUN);
+	if (add_call_env_entry(m) < 0)
+		return -1;
+	if (set_traceparent_variable(m, attempt) < 0)
+		return -1;
+	buf_clear(&m->scratch);
+	buf_printf(&m->scratch, "SAGA_TOKEN=%ju", (uintmax_t)m->x->token);
+	if (add_call_env_entry(m) < 0)
+		return -1;
+	buf_clear(&m->scratch);
+	buf_printf(&m->scratch, "SAGA_ATTEMPT=%u", attempt);
+	if (add_call_env_entry(m) < 0 || set_call_variable(m, "SAGA_STEP", step) < 0)
+		return -1;
+	return set_call_variable(m, "SAGA_OUT", m->phase == SAGA_UNDO ? "/dev/fd/9" : NULL);
+}
+
+static int build_call_env(struct call_builder *m)
+{
+	const struct saga_def *def = m->x->def;
+	uint16_t failed_step = m->x->failed_step;
+	size_t own = 0;
+
+	while (def->env != NULL && def->env[own] != NULL)
+		own++;
+	m->env =
+	    arena_alloc(&m->c->memory, ENV_FIXED + def->param_count + own, sizeof(*m->env), m->e);
+	if (m->env == NULL)
+		return -1;
+	m->c->env = m->env;
+	for (size_t i = 0; i < own; i++)
+		m->env[m->env_count++] = def->env[i];
+	buf_clear(&m->scratch);
+	buf_add_str(&m->scratch, "SAGA_ID=");
+	buf_add(&m->scratch, m->x->id.p, m->x->id.len);
+	if (add_call_env_entry(m) < 0 || set_call_variable(m, "SAGA_NAME", def->name) < 0 ||
+	    set_call_variable(m, "SAGA_CONTEXT", "/dev/fd/8") < 0 ||
+	    set_call_variable(m, "SAGA_FAILED_STEP",
+	                      failed_step != SAGA_NO_STEP ? def->steps[failed_step].name : NULL) <
+	        0)
+		return -1;
+	return set_param_variables(m);
+}
+
+/* ---- Context. */
+
+void call_put_context_head(struct buf *to, const struct call_context *x)
+{
+	buf_add_char(to, '{');
+	json_add_span(to, "id", x->id);
+	json_add_str(to, "saga", x->def->name);
+	json_out_key(to, "params");
+	buf_add(to, x->params.p, x->params.len);
+	json_out_key(to, "steps");
+	buf_add_char(to, '{');
+}
+
+void call_put_output(struct buf *to, const struct call_context *x, size_t step)
+{
+	const char *name = x->def->steps[step].name;
+
+	json_out_string(to, name, strlen(name));
+	buf_add_str(to, ":{\"output\":");
+	buf_add(to, x->outputs[step].p, x->outputs[step].len);
+	buf_add_char(to, '}');
+}
+
+void call_put_context(struct buf *to, const struct call_context *x)
+{
+	bool is_first = true;
+
+	call_put_context_head(to, x);
+	for (size_t i = 0; i < x->def->count; i++) {
+		if (x->outputs[i].len == 0)
+			continue;
+		if (!is_first)
+			buf_add_char(to, ',');
+		is_first = false;
+		call_put_output(to, x, i);
+	}
+	buf_add_str(to, "}}\n");
+}
+
+int call_build(struct saga_call *c, const struct call_context *x, size_t step,
+               enum saga_phase phase, uint32_t attempt, struct err *e)
+{
+	struct call_builder m = {.c = c, .x = x, .step = step, .phase = phase, .e = e};
+	int r;
+
+	*c = (struct saga_call){0};
+	r = build_call_argv(&m, saga_phase_command(&x->def->steps[step], phase));
+	if (r == 0)
+		r = build_call_env(&m);
+	if (r == 0)
+		r = set_step_variables(&m, attempt);
+	if (r == 0 && phase == SAGA_UNDO)
+		r = put_json_as_text(&c->out, x->outputs[step], e);
+	if (r == 0)
+		r = buf_ok(&c->out, e);
+	buf_done(&m.scratch);
+	return r;
+}
+
+int call_build_hook(struct saga_call *c, const struct call_context *x, enum saga_hook hook,
+                    struct err *e)
+{
+	static const char *const outcomes[] = {"committed", "undone", "stuck", "waiting"};
+	struct call_builder m = {.c = c, .x = x, .step = SAGA_NO_STEP, .e = e};
+	int r;
+
+	*c = (struct saga_call){0};
+	r = build_call_argv(&m, &x->def->hooks[hook]);
+	if (r == 0)
+		r = build_call_env(&m);
+	if (r == 0)
+		r = set_call_variable(&m, "SAGA_OUTCOME", outcomes[hook]);
+	if (r == 0 && x->signal != NULL)
+		r = set_call_variable(&m, "SAGA_SIGNAL", x->signal);
+	buf_done(&m.scratch);
+	return r;
+}
+
+void call_done(struct saga_call *c)
+{
+	buf_done(&c->out);
+	arena_done(&c->memory);
+	*c = (struct saga_call){0};
+}

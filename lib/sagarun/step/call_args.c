@@ -1,0 +1,103 @@
+#include "sagarun/step/call_args.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "sagarun/step/step.h"
+
+#define INITIAL_CAPACITY 16
+
+/* The longest argument that Linux accepts: MAX_ARG_STRLEN (32 pages) minus the NUL. */
+#define ARG_LEN_MAX 131071u
+
+/* Reserves space for one more argument and the terminating NULL.  Returns false after an error. */
+static bool reserve_call_arg(struct call_args *a)
+{
+	size_t room = a->room == 0 ? INITIAL_CAPACITY : 2 * a->room;
+	char **v;
+
+	if (a->failed || a->count + 1 < a->room)
+		return !a->failed;
+	v = arena_alloc(a->memory, room, sizeof(*v), a->e);
+	a->failed = v == NULL;
+	if (v == NULL)
+		return false;
+	if (a->count > 0)
+		memcpy(v, a->v, a->count * sizeof(*v));
+	a->v = v;
+	a->room = room;
+	return true;
+}
+
+/* The cast drops const because execvp(3) takes non-const strings, which it does not modify. */
+void call_args_add(struct call_args *a, const char *arg)
+{
+	if (reserve_call_arg(a))
+		a->v[a->count++] = (char *)(uintptr_t)arg;
+}
+
+void call_args_add_buf(struct call_args *a, struct buf *text)
+{
+	const char *arg = NULL;
+
+	if (!a->failed && buf_ok(text, a->e) == 0)
+		arg = arena_copy(a->memory, text->data, text->len, a->e);
+	buf_done(text);
+	a->failed |= arg == NULL;
+	call_args_add(a, arg);
+}
+
+void call_args_add_expanded(struct call_args *a, const char *word)
+{
+	struct buf text = {0};
+
+	if (!a->failed)
+		a->failed = call_expand_word(&text, a->x, a->step, word, CALL_PLAIN, a->e) < 0;
+	if (!a->failed && text.len > ARG_LEN_MAX) {
+		err_set(a->e, EINVAL,
+		        "an argument of %zu bytes exceeds the system limit of %u; read large "
+		        "outputs from the file $SAGA_CONTEXT instead",
+		        text.len, ARG_LEN_MAX);
+		a->failed = true;
+	}
+	call_args_add_buf(a, &text);
+}
+
+/*
+ * Adds the dlock wrappers of a step.  The lock is acquired before the limit, so that a command that
+ * waits for the lock does not occupy a slot of the limit.
+ */
+static void add_dlock_wrappers(struct call_args *a, const struct saga_step_def *d)
+{
+	struct buf holders = {0};
+
+	if (d->lock != NULL) {
+		call_args_add(a, a->x->dlock);
+		call_args_add(a, "--lock");
+		call_args_add_expanded(a, d->lock);
+		call_args_add(a, "--");
+	}
+	if (d->limit != NULL) {
+		call_args_add(a, a->x->dlock);
+		buf_printf(&holders, "--holders=%u", d->limit_holders);
+		call_args_add_buf(a, &holders);
+		if (d->limit_in_order)
+			call_args_add(a, "--fair");
+		call_args_add(a, "--lock");
+		call_args_add_expanded(a, d->limit);
+		call_args_add(a, "--");
+	}
+}
+
+int call_args_build(struct call_args *a, const struct saga_command *c, char *const **ret)
+{
+	if (a->step < a->x->def->count)
+		add_dlock_wrappers(a, &a->x->def->steps[a->step]);
+	if (c->kind != NULL && c->kind->put_args != NULL)
+		c->kind->put_args(a, c);
+	if (!reserve_call_arg(a))
+		return -1;
+	a->v[a->count] = NULL;
+	*ret = a->v;
+	return 0;
+}

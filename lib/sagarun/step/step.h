@@ -1,0 +1,97 @@
+/*
+ * step: the interface that each kind of step implements (command, HTTP request, inner saga, wait).
+ *
+ * To add a kind, create a file step_NAME.c with a struct step_kind, and add a line to STEP_KINDS.
+ * Other modules use this interface instead of testing for a kind.  Keys that several kinds share,
+ * such as retry and lock, are parsed in def_step.c.
+ *
+ * Pure, except for start(), which only the watcher of an attempt calls (watch.h).
+ */
+#ifndef SHOAL_SAGARUN_STEP_STEP_H
+#define SHOAL_SAGARUN_STEP_STEP_H
+
+#include "base/json/json.h"
+#include "sagarun/state/saga.h"
+#include "sagarun/step/call_args.h"
+
+struct def_reader;
+struct watcher;
+
+/* The operations of a kind of step.  A pointer is NULL if the kind does not need that operation. */
+struct step_kind {
+	const char *name; /* The key in the definition that selects this kind. */
+	bool for_undo;    /* `check` and `undo` may be of this kind too. */
+	/* The step has no `undo` key, because an attempt of the same kind undoes it. */
+	bool undoes_itself;
+	bool has_params; /* The key `params` is allowed. */
+	/* After SAGA_ONGOING, poll with the maximum retry delay instead of the first. */
+	bool has_long_pauses;
+
+	/*
+	 * Parses the value of the key into *c, like the parsers in def_impl.h.  c->kind is already
+	 * set.
+	 */
+	int (*parse)(struct def_reader *r, const struct json_value *v, struct saga_command *c);
+
+	/* Validates a step after all its keys are parsed.  Returns an error message, or NULL. */
+	const char *(*check)(const struct saga_step_def *s);
+
+	/* Appends a description for `sagarun plan`, such as " POST http://...". */
+	void (*describe)(struct buf *to, const struct saga_command *c);
+
+	/* Implements saga_classify().  If NULL, saga_classify_command() is used. */
+	enum saga_result (*classify)(const struct saga_step_def *d, enum saga_phase phase,
+	                             enum saga_end_reason why, int status);
+
+	/* Receives the saga's parameters, a JSON object of strings.  Fails with EBADMSG. */
+	int (*set_params)(struct saga_command *c, struct span params, struct err *e);
+
+	/*
+	 * Returns the latest end time of a step that needs no process, or INT64_MAX if only its
+	 * signal ends it.  A kind with this operation has none of the following operations.
+	 */
+	int64_t (*end_ns)(const struct saga_command *c, int64_t now_ns);
+
+	/* Runs the attempt, and stores its result in w->end, w->output and w->message. */
+	void (*start)(struct watcher *w);
+
+	/*
+	 * For watch_run_command(): put_args() builds the command, and read_exit() interprets exit
+	 * statuses that have a special meaning for this kind.
+	 */
+	void (*put_args)(struct call_args *a, const struct saga_command *c);
+	void (*read_exit)(struct watcher *w);
+};
+
+/* All kinds, in the order in which messages list them. */
+#define STEP_KINDS(ROW)   \
+	ROW(step_command) \
+	ROW(step_http)    \
+	ROW(step_saga)    \
+	ROW(step_wait)
+
+#define STEP_KIND_DECLARE(kind) extern const struct step_kind kind;
+STEP_KINDS(STEP_KIND_DECLARE)
+
+/*
+ * Returns the kind that a key selects, or NULL.  With for_undo, only the kinds that can serve as a
+ * check or undo are considered.
+ */
+const struct step_kind *step_kind_find(const struct json_member *key, bool for_undo);
+
+/* Appends the names of the kinds for a message, such as "'run', 'http' or 'wait'". */
+void step_kind_put_names(struct buf *to, bool for_undo);
+
+/* Returns true if the step ends at a time or on a signal, without running a process. */
+static inline bool step_needs_no_process(const struct saga_step_def *d)
+{
+	return d->run.kind->end_ns != NULL;
+}
+
+/*
+ * Returns true if the step has a check, undo, lock or guard.  These keys are only valid for
+ * commands and HTTP requests.
+ */
+bool step_has_command_keys(const struct saga_step_def *s);
+
+#endif
