@@ -6,7 +6,7 @@
 #include "tool/store/key.h"
 #include "vigil.h"
 
-#include "cron_sources.h"
+#include "cron/cron_sources.h"
 
 static const struct verb verbs[] = {
     {"run", run_verb_run, "NAME [EVERY] [OPTION]... -- COMMAND [ARGUMENT]...",

@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "base/url/url.h"
-#include "host_files.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "setup/host_files.h"
 #include "tool/store/location.h"
 #include "vigil.h"
 #include "vigil/run/claim.h"

@@ -1,0 +1,444 @@
+/*
+ * check: collects runs into the store, prints new alerts and resolutions, and sends them to the
+ * receivers (pending.h).
+ *
+ * A run is durable before its file is removed, and a notification is printed and queued before it
+ * is recorded as sent.  After a kill in between, the run is recognized by its id, and the
+ * notification is printed once more.
+ *
+ * On a full disk, the run files stay until there is space, and only the table knows the runs and
+ * which notifications were sent.  If even the table cannot be saved, each notification is repeated
+ * at growing intervals.
+ */
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/text_file.h"
+#include "base/url/percent.h"
+#include "check/collect.h"
+#include "client/outage.h"
+#include "client/send.h"
+#include "cron/cron_expect.h"
+#include "notify/pending.h"
+#include "os/clock.h"
+#include "os/dir_lock.h"
+#include "os/file.h"
+#include "os/secret.h"
+#include "store_path.h"
+#include "tool/env_duration.h"
+#include "tool/json_row.h"
+#include "tool/store/location.h"
+#include "tool/store/store_timeout.h"
+#include "vigil.h"
+#include "vigil/notify/notification.h"
+#include "vigil/table/describe.h"
+
+#define SECRET_MAX   4096
+#define BUSY_STEPS   60
+#define BUSY_STEP_US 50000
+
+const struct opt check_options[] = {
+    {OPT_DISK, "disk", "SHARE", NULL, "report a disk that is this full (90%)"},
+    {OPT_MEMORY, "memory", "SHARE", NULL, "report memory that is this full (95%)"},
+    {OPT_LOAD, "load", "N", NULL, "report this load per processor (4)"},
+    {OPT_CLOCK, "clock", "DURATION", NULL, "report a clock jump of this size (1m)"},
+    {OPT_NO_HOST, "no-host", NULL, NULL, "do not check the host itself"},
+    {OPT_SERVER, "server", "URL", NULL, "report to this server"},
+    {OPT_KEY_FILE, "key-file", "FILE", "file", "the hosts' key, or a token for https://"},
+    RECEIVERS_OPTION,
+    {OPT_REMIND, "remind", "DURATION", NULL, "repeat an alert at this interval while it lasts"},
+    {0},
+};
+
+struct host_check {
+	struct job_store store;
+	struct server_link server; /* Its url is NULL if this host has no server. */
+	struct buf secret;
+	int64_t now_ns;
+	struct collector runs;
+	bool json;
+	int64_t reminder_ns;
+	const char *receivers_file; /* The argument of --receivers, or NULL. */
+	struct check_receivers receivers;
+	/*
+	 * The alerts for the receivers, as an array of struct alert, and the owner of their texts.
+	 */
+	struct buf alerts;
+	struct arena alert_texts;
+	/*
+	 * True if even the table cannot be saved, so the next check will not know what this check
+	 * has printed.
+	 */
+	bool cannot_save_table;
+};
+
+/* ---- Notifications */
+
+/*
+ * Decides whether to print a notification when we cannot record that it was printed.  The decision
+ * depends only on the time since since_ns, which is the time of the incident or of the last saved
+ * table.  Returns true in the first minute, and after 1, 2, 4, 8 minutes and so on.
+ */
+static bool is_time_to_repeat(const struct host_check *c, int64_t since_ns)
+{
+	int64_t minutes = (c->now_ns - since_ns) / (60 * CLOCK_NS_PER_SEC);
+
+	return since_ns == 0 || minutes < 0 || (minutes & (minutes - 1)) == 0;
+}
+
+static bool should_repeat_notification(const struct host_check *c, const struct incident_ref *ref)
+{
+	if (ref->job == NULL)
+		return is_time_to_repeat(c, job_store_saved_ns(&c->store));
+	return is_time_to_repeat(c, ref->is_resolved ? ref->incident->resolved_ns
+	                                             : ref->incident->since_ns);
+}
+
+static int print_alert_output(const struct run_record *r, void *arg, struct err *e)
+{
+	static const struct output_format format = {
+	    .lines_max = OUTPUT_ALERT_LINES, .line_max = OUTPUT_ALERT_LINE_MAX, .indent = "    "};
+
+	(void)arg;
+	(void)e;
+	print_run_output(r, &format);
+	return 0;
+}
+
+static int add_output_to_row(const struct run_record *r, void *row, struct err *e)
+{
+	(void)e;
+	if (r->output.len > 0)
+		json_row_raw(row, "output", r->output);
+	return 0;
+}
+
+static int print_notification_json(struct host_check *c, const struct incident_ref *ref,
+                                   struct err *e)
+{
+	struct buf text = {0}, row = {0};
+	struct err why;
+
+	jobs_put_alert_summary(&text, c->store.jobs, ref, clock_utc_offset_s);
+	if (buf_ok(&text, e) < 0)
+		return -1;
+	json_row_str(&row, "kind", incident_kind_name(ref->kind));
+	json_row_str(&row, "host", ref->host->name);
+	if (ref->job != NULL) {
+		json_row_str(&row, "user", ref->job->user);
+		json_row_str(&row, "job", ref->job->name);
+	}
+	json_row_bool(&row, "resolved", ref->is_resolved);
+	if (ref->is_reminder)
+		json_row_bool(&row, "reminder", true);
+	json_row_time(&row, "since", ref->incident->since_ns);
+	json_row_text(&row, "text", buf_span(&text));
+	if (ref->incident->run[0] != '\0' && ref->incident->notified_ns == 0 &&
+	    job_store_visit_run(&c->store, ref->job, ref->incident->run, add_output_to_row, &row,
+	                        &why) < 0)
+		json_row_str(&row, "output_error", why.msg);
+	json_row_print(&row);
+	buf_done(&text);
+	return 0;
+}
+
+static void print_server_status_json(struct span lines)
+{
+	struct span line;
+
+	for (size_t number = 0; text_file_next_line(&lines, &line, &number);) {
+		struct buf row = {0};
+
+		json_row_str(&row, "kind", "server");
+		json_row_text(&row, "text", line);
+		json_row_print(&row);
+	}
+}
+
+static int print_notification(struct host_check *c, const struct incident_ref *ref, struct err *e)
+{
+	struct buf line = {0};
+	struct err why;
+
+	jobs_put_alert_summary(&line, c->store.jobs, ref, clock_utc_offset_s);
+	buf_add_char(&line, '\n');
+	if (buf_ok(&line, e) < 0)
+		return -1;
+	tool_show(line.data, line.len);
+	buf_clear(&line);
+	if (ref->incident->run[0] != '\0' && ref->incident->notified_ns == 0 &&
+	    job_store_visit_run(&c->store, ref->job, ref->incident->run, print_alert_output, NULL,
+	                        &why) < 0)
+		buf_printf(&line, "    (the job's output cannot be read: %s)\n", why.msg);
+	tool_show(line.data, line.len);
+	buf_done(&line);
+	return 0;
+}
+
+static bool has_receivers(const struct host_check *c)
+{
+	return c->receivers.all.count > 0 || c->receivers.is_file_invalid;
+}
+
+static int add_incident_alert(struct host_check *c, struct describer *describer,
+                              const struct incident_ref *ref, struct err *e)
+{
+	struct alert alert;
+
+	if (describe_alert(describer, ref, &alert, e) < 0)
+		return -1;
+	buf_add(&c->alerts, &alert, sizeof(alert));
+	return 0;
+}
+
+/* Adds an alert about the server.  Its summary is borrowed from the lines of send_reports(). */
+static void add_server_alert(struct host_check *c, struct span lines, bool is_silent)
+{
+	struct span rest = lines, last = {0};
+	struct alert alert = {.name = "HostTrouble",
+	                      .word = "in trouble",
+	                      .severity = "warning",
+	                      .host = span_str(own_host_name()),
+	                      .note = span_str("server"),
+	                      .since_ns = c->now_ns,
+	                      .resolved_ns = is_silent ? 0 : c->now_ns};
+
+	while (span_next_line(&rest, &last))
+		alert.summary = last;
+	buf_add(&c->alerts, &alert, sizeof(alert));
+}
+
+static int enqueue_alerts(struct host_check *c, struct err *e)
+{
+	if (buf_ok(&c->alerts, e) < 0)
+		return -1;
+	if (c->alerts.len == 0)
+		return 0;
+	notification_put(&c->receivers.message, (const void *)c->alerts.data,
+	                 c->alerts.len / sizeof(struct alert), "", c->now_ns);
+	if (buf_ok(&c->receivers.message, e) < 0)
+		return -1;
+	check_receivers_enqueue(&c->receivers, c->now_ns);
+	return 0;
+}
+
+/*
+ * Records all pending notifications as sent, after printing and queueing them if `prints` is true.
+ * That comes first, so that a kill cannot lose a notification.  `prints` is false if a server sends
+ * the notifications instead.
+ */
+static int print_and_record_notifications(struct host_check *c, bool prints, struct err *e)
+{
+	struct describer describer = {&c->store, &c->alert_texts, ALERT_OUTPUTS_MAX};
+	struct incident_ref ref;
+	struct run_record notified;
+	bool any = false;
+	size_t at = 0;
+
+	jobs_set_reminder_interval(c->store.jobs, prints ? c->reminder_ns : 0);
+	c->cannot_save_table = c->runs.full.code != 0 && job_store_save(&c->store, e) < 0;
+	while (!job_store_batch_is_full(&c->store) &&
+	       jobs_next_to_notify(c->store.jobs, &at, &ref)) {
+		if (c->cannot_save_table && !should_repeat_notification(c, &ref))
+			continue;
+		if (prints &&
+		    (c->json ? print_notification_json : print_notification)(c, &ref, e) < 0)
+			return -1;
+		if (prints && has_receivers(c) && add_incident_alert(c, &describer, &ref, e) < 0)
+			return -1;
+		jobs_make_notified_record(&ref, c->now_ns, &notified);
+		if (job_store_add(&c->store, &notified, e) < 0)
+			return -1;
+		any = true;
+	}
+	tool_flush();
+	if (enqueue_alerts(c, e) < 0)
+		return -1;
+	return any ? collector_commit(&c->runs, e) : 0;
+}
+
+/*
+ * Reports to the server, if there is a server, and then handles the notifications.  This host
+ * prints alerts only while no server accepts its reports.
+ */
+static int report_and_notify(struct host_check *c, struct err *e)
+{
+	enum send_result sent = SENT_NOTHING;
+	struct buf why = {0};
+	int r = 0;
+
+	if (c->server.url != NULL)
+		sent = send_reports(&c->store, &c->server, own_host_name(), &why);
+	if (c->server.url == NULL || sent == SENT_ALL)
+		outage_end(c->store.dir);
+	if (c->json)
+		print_server_status_json(buf_span(&why));
+	else
+		tool_show(why.data, why.len);
+	if (why.len > 0 && has_receivers(c))
+		add_server_alert(c, buf_span(&why), sent == SENT_NOTHING);
+	if (sent != SENT_LATER)
+		r = print_and_record_notifications(c, sent == SENT_NOTHING, e);
+	buf_done(&why);
+	buf_done(&c->alerts);
+	arena_done(&c->alert_texts);
+	return r;
+}
+
+/*
+ * Forgets an earlier name of this host that has no jobs left.  It would otherwise stay in the table
+ * as a host that is gone.
+ */
+static int forget_earlier_names(struct host_check *c, struct err *e)
+{
+	const struct jobs *j = c->store.jobs;
+	size_t job = 0;
+
+	for (size_t i = 0; i < jobs_host_count(j); i++) {
+		const struct host_entry *host = jobs_host_at(j, i);
+		const size_t first = job;
+		char id[RECORD_ID_MAX];
+		struct run_record r = {
+		    .kind = RECORD_FORGET, .host = span_str(host->name), .at_ns = c->now_ns};
+
+		while (job < jobs_count(j) && jobs_at(j, job)->host == host)
+			job++;
+		if (job > first || strcmp(host->name, own_host_name()) == 0)
+			continue;
+		snprintf(id, sizeof(id), "forget-%jd", (intmax_t)c->now_ns);
+		r.id = span_str(id);
+		if (job_store_add(&c->store, &r, e) < 0)
+			return -1;
+		return collector_commit(&c->runs, e);
+	}
+	return 0;
+}
+
+/* ---- The verb. */
+
+static uint32_t parse_percent_option(const struct opts *o)
+{
+	uint32_t share;
+	struct err e;
+
+	if (percent_parse(o->arg, &share, &e) < 0)
+		opts_bad(o, "%s", e.msg);
+	return share;
+}
+
+static void read_server_secret(struct host_check *c, const char *path)
+{
+	struct err e;
+
+	if (secret_read(path, SECRET_MAX, &c->secret, &e) < 0)
+		tool_die(TOOL_CONFIG, &e);
+	c->server.secret = buf_span(&c->secret);
+}
+
+static const char *parse_check_options(struct opts *o, struct host_limits *l, struct host_check *c)
+{
+	const char *store = NULL;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_DISK)
+			l->disk = parse_percent_option(o);
+		else if (id == OPT_MEMORY)
+			l->memory = parse_percent_option(o);
+		else if (id == OPT_LOAD)
+			l->load = (uint32_t)opts_u64(o, 1, 10000) * 100;
+		else if (id == OPT_CLOCK)
+			l->clock_ns = opts_duration_ns(o);
+		else if (id == OPT_NO_HOST)
+			l->skip_host_checks = true;
+		else if (id == OPT_SERVER)
+			c->server.url = o->arg;
+		else if (id == OPT_RECEIVERS)
+			c->receivers_file = o->arg;
+		else if (id == OPT_REMIND)
+			c->reminder_ns = opts_duration_ns(o);
+		else if (id == OPT_KEY_FILE)
+			read_server_secret(c, o->arg);
+		else
+			store = o->arg;
+	opts_need(o, 0, 0, NULL);
+	c->json = o->json;
+	return store;
+}
+
+/*
+ * Waiting is needed because the shipped cron file and a user's crontab may both start a check at
+ * the same moment.
+ */
+int open_store_to_write(struct job_store *s, const char *path, int64_t *ret_now_ns, struct err *e)
+{
+	*ret_now_ns = clock_wall_ns();
+	for (int step = 0; job_store_open(s, path, true, *ret_now_ns, e) < 0; step++) {
+		if (e->code != DIR_LOCK_BUSY || step == BUSY_STEPS)
+			return -1;
+		job_store_close(s);
+		usleep(BUSY_STEP_US);
+		*ret_now_ns = clock_wall_ns();
+	}
+	return 0;
+}
+
+int run_verb_check(struct opts *o)
+{
+	char runs_dir[32];
+	struct host_limits limits = {.disk = PERCENT_WHOLE / 10 * 9,
+	                             .memory = PERCENT_WHOLE / 100 * 95,
+	                             .load = 400,
+	                             .clock_ns = 60 * CLOCK_NS_PER_SEC};
+	struct host_check c = {.reminder_ns = env_duration_ns("VIGIL_REMIND"),
+	                       .receivers = {.dir = -1}};
+	const char *store = parse_check_options(o, &limits, &c);
+	char *path = store_path_for_check(store, &c.runs.shared_dir);
+	struct err e;
+	int expected;
+
+	if (path == NULL)
+		return TOOL_OK;
+	store_timeout_start(path);
+	if (open_store_to_write(&c.store, path, &c.now_ns, &e) < 0) {
+		if (file_is_full(&e) && c.store.dir >= 0 &&
+		    !is_time_to_repeat(&c, job_store_saved_ns(&c.store)))
+			return tool_status_of(&e);
+		tool_fail(&e);
+	}
+	c.runs.store = &c.store;
+	c.runs.path = path;
+	c.runs.now_ns = c.now_ns;
+	c.runs.has_server = c.server.url != NULL;
+	if (collect_runs(&c.runs, &e) < 0)
+		tool_fail(&e);
+	if (c.runs.is_left_to_root)
+		goto out;
+	expected = cron_expect_jobs(&c.store, path, c.now_ns, &e);
+	if (expected < 0 || (expected > 0 && collector_commit(&c.runs, &e) < 0))
+		tool_fail(&e);
+	snprintf(runs_dir, sizeof(runs_dir), "/proc/self/fd/%d", c.runs.shared_dir);
+	limits.runs_dir = c.runs.shared_dir >= 0 ? runs_dir : NULL;
+	limits.problems = c.runs.problems;
+	limits.problem_count = c.runs.problem_count;
+	limits.store = c.runs.full.code != 0 ? c.runs.full.msg : NULL;
+	if (forget_earlier_names(&c, &e) < 0 ||
+	    apply_own_heartbeat(c.store.jobs, path, &limits, &e) < 0)
+		tool_fail(&e);
+	check_receivers_open(&c.receivers, c.receivers_file, path, c.now_ns);
+	check_receivers_enqueue_forgotten(&c.receivers, c.store.jobs, c.now_ns);
+	if (report_and_notify(&c, &e) < 0 ||
+	    (job_store_maintain(&c.store, c.now_ns, &e) < 0 && !file_is_full(&e)))
+		tool_fail(&e);
+	collect_finish(&c.runs);
+out:
+	job_store_close(&c.store);
+	store_timeout_stop();
+	check_receivers_deliver(&c.receivers);
+	check_receivers_close(&c.receivers);
+	secret_done(&c.secret);
+	free(path);
+	return c.receivers.is_file_invalid ? TOOL_CONFIG : TOOL_OK;
+}

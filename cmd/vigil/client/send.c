@@ -1,0 +1,365 @@
+#include "client/send.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/hash.h"
+#include "base/json/json.h"
+#include "base/text_file.h"
+#include "base/url/url.h"
+#include "client/outage.h"
+#include "client/resync.h"
+#include "evlog/cursor/cursor.h"
+#include "evlog/read/read.h"
+#include "net/client/httpc.h"
+#include "net/client/remote.h"
+#include "os/clock.h"
+#include "os/keyfile.h"
+#include "os/secret.h"
+#include "os/wait.h"
+#include "vigil/member.h"
+#include "vigil/protocol/report.h"
+
+#define CURSOR    "server"
+#define REPLY_MAX 65536
+
+/* ---- The connection. */
+
+struct sender {
+	struct url url;
+	struct httpc *http;
+	unsigned char key[CRYPT_KEY_LEN];
+	struct buf bearer; /* Value of the Authorization header, or empty. */
+	int64_t deadline_ns;
+	struct buf body;
+	struct buf events; /* The event lines for the next report. */
+	struct buf *why;   /* Receives a line for the user when the server rejects records. */
+	struct heartbeat heartbeat;
+	char receipt[JOBS_RECEIPT_MAX + 1]; /* The server's last receipt, or "". */
+	bool must_resync;
+};
+
+static void close_sender(struct sender *x)
+{
+	httpc_free(x->http);
+	url_done(&x->url);
+	crypt_wipe(x->key, sizeof(x->key));
+	secret_done(&x->bearer);
+	buf_done(&x->body);
+	buf_done(&x->events);
+}
+
+static int set_bearer_token(struct sender *x, struct span token, struct err *e)
+{
+	for (size_t i = 0; i < token.len; i++)
+		if ((unsigned char)token.p[i] <= ' ')
+			return err_set(e, EBADMSG, "the access token must be a single word");
+	buf_add_str(&x->bearer, "Bearer ");
+	buf_add(&x->bearer, token.p, token.len);
+	return buf_ok(&x->bearer, e);
+}
+
+/*
+ * Sets up the HTTP client.  Reports use the encrypted channel with the shared key, or TLS with an
+ * access token.
+ */
+static int open_sender(struct sender *x, const struct server_link *to, struct err *e)
+{
+	struct httpc_config cfg = {
+	    .url = &x->url, .port = VIGIL_PORT, .limits = {.body_max = REPLY_MAX}};
+	struct span rest = to->secret;
+	struct span secret = {0};
+	size_t number = 0;
+
+	/* Use only the first line.  The file has a second line while the key is being rotated. */
+	(void)text_file_next_line(&rest, &secret, &number);
+	x->deadline_ns = wait_deadline_ms(SEND_MS);
+	if (url_parse(&x->url, to->url, e) < 0)
+		return -1;
+	if (x->url.scheme == URL_HTTPS) {
+		if (secret.len > 0 && set_bearer_token(x, secret, e) < 0)
+			return -1;
+	} else if (to->secret.len > 0) {
+		if (!keyfile_parse(secret, x->key))
+			return err_set(e, EBADMSG, "the hosts' key is not 64 hex digits");
+		cfg.key = x->key;
+	}
+	cfg.start = (uint32_t)remote_random();
+	x->http = httpc_new(&cfg, e);
+	return x->http == NULL ? -1 : 0;
+}
+
+/*
+ * Stores the receipt from a reply.  If the server requests a resync, the old receipt is kept, so
+ * that an interrupted resync is repeated.
+ */
+static void read_reply_receipt(struct sender *x, const struct json_doc *reply)
+{
+	struct span receipt;
+	struct err ignored;
+
+	x->must_resync = member_is_true(reply, "resync");
+	if (x->must_resync ||
+	    member_get_text(reply, "receipt", JOBS_RECEIPT_MAX, &receipt, &ignored) < 0)
+		return;
+	snprintf(x->receipt, sizeof(x->receipt), "%.*s", (int)receipt.len,
+	         receipt.len > 0 ? receipt.p : "");
+}
+
+static int post_report_body(struct sender *x, struct err *e)
+{
+	const struct http_field bearer = {span_str("Authorization"),
+	                                  {x->bearer.data, x->bearer.len}};
+	const struct httpc_request request = {.method = "POST",
+	                                      .target = span_str("/v1/report"),
+	                                      .fields = &bearer,
+	                                      .count = x->bearer.len > 0,
+	                                      .body = {x->body.data, x->body.len},
+	                                      .idempotent = true,
+	                                      .deadline_ns = x->deadline_ns};
+	enum httpc_outcome outcome;
+	const struct json_value *refused;
+	const struct http_in *reply;
+	struct json_doc doc;
+	struct err ignored;
+	struct span text;
+	uint64_t n;
+
+	if (buf_ok(&x->body, e) < 0 || httpc_call(x->http, &request, &reply, &outcome, e) < 0)
+		return -1;
+	text = http_in_body(reply);
+	if (http_in_status(reply) != 200) {
+		text = remote_reply_text(reply);
+		return err_set(e, EPROTO, "the server replied %u %s: %.*s", http_in_status(reply),
+		               http_reason(http_in_status(reply)), (int)text.len, text.p);
+	}
+	/* Check the reply, because a different service may listen at this address. */
+	if (json_scan(text.p, text.len, &doc, &ignored) < 0 || json_find(&doc, "taken") == NULL)
+		return err_set(e, EPROTO, "the reply is not from a vigil server");
+	refused = json_find(&doc, "refused");
+	if (refused != NULL && json_get_u64(refused, &n, &ignored) == 0 && n > 0)
+		buf_printf(x->why, "the server has refused %llu records: %.*s\n",
+		           (unsigned long long)n, (int)text.len, text.p);
+	read_reply_receipt(x, &doc);
+	return 0;
+}
+
+/* Posts a report with the heartbeat and x->events, and clears x->events. */
+static int post_report(struct sender *x, bool is_complete, struct err *e)
+{
+	x->heartbeat.receipt = span_str(x->receipt);
+	buf_clear(&x->body);
+	report_put_heartbeat(&x->body, &x->heartbeat, is_complete);
+	buf_add(&x->body, x->events.data, x->events.len);
+	x->body.failed |= x->events.failed;
+	buf_clear(&x->events);
+	return post_report_body(x, e);
+}
+
+/* ---- The reports. */
+
+/* Builds the heartbeat from the host's entry in the table.  Resolved problems are omitted. */
+static int load_heartbeat_from_table(struct sender *x, const struct job_store *s, const char *host,
+                                     struct host_problem problems[JOBS_HOST_PROBLEMS_MAX],
+                                     struct err *e)
+{
+	const struct host_entry *own = jobs_host_named(s->jobs, host);
+
+	if (own == NULL)
+		return err_set(e, ENOENT, "this host is not in the job table");
+	x->heartbeat = (struct heartbeat){.host = span_str(host),
+	                                  .time_ns = own->time_ns,
+	                                  .boot_ns = own->boot_ns,
+	                                  .downtime_begin_ns = own->downtime_begin_ns,
+	                                  .downtime_end_ns = own->downtime_end_ns,
+	                                  .jumped_ns = own->jumped_ns,
+	                                  .problems = problems,
+	                                  .source = hash_sip(evlog_uuid(s->events), "", 0) | 1,
+	                                  .uid = geteuid()};
+	memcpy(x->heartbeat.boot_id, own->boot_id, sizeof(x->heartbeat.boot_id));
+	memcpy(x->receipt, own->receipt, sizeof(x->receipt));
+	for (uint32_t i = 0; i < own->problem_count; i++)
+		if (own->problems[i].incident.resolved_ns == 0)
+			problems[x->heartbeat.problem_count++] = own->problems[i];
+	return 0;
+}
+
+static bool is_frame_of_host(const struct frame *f, struct span host)
+{
+	return f->stream.len > host.len && memcmp(f->stream.p, host.p, host.len) == 0 &&
+	       f->stream.p[host.len] == ':';
+}
+
+static bool should_send_frame(const struct sender *x, const struct frame *f)
+{
+	/*
+	 * Skip RECORD_NOTIFIED events, because the server keeps its own record of the notifications
+	 * that it has sent.
+	 */
+	if (f->kind != FRAME_EVENT || f->flag != FRAME_PLAIN || f->stream.p[0] == '$' ||
+	    span_is(f->type, span_str("TroubleTold")))
+		return false;
+	if (span_is(f->type, span_str("JobState")) && f->id.len >= strlen(JOB_STORE_KEPT_ID) &&
+	    memcmp(f->id.p, JOB_STORE_KEPT_ID, strlen(JOB_STORE_KEPT_ID)) == 0)
+		return false;
+	/*
+	 * A server that gives no receipts is release b2da2d5, which would reject these event types.
+	 */
+	if (x->receipt[0] == '\0' &&
+	    (span_is(f->type, span_str("JobScheduled")) || span_is(f->type, span_str("JobState"))))
+		return false;
+	if (span_is(f->stream, x->heartbeat.host))
+		return x->receipt[0] != '\0' && span_is(f->type, span_str("JobMuted"));
+	/* A server rejects records that have an earlier name of this host. */
+	return is_frame_of_host(f, x->heartbeat.host);
+}
+
+/*
+ * Fills x->events from the scan, and sets *at to the last event that was read.  Returns 1 if more
+ * events remain, 0 if all were read, or -1 on error.
+ */
+static int read_events_for_report(struct sender *x, struct scan *scan, uint64_t last, uint64_t *at,
+                                  struct err *e)
+{
+	struct damage d;
+	struct frame f;
+	int r = 1;
+
+	while (x->events.len < REPORT_FILL && (r = scan_next(scan, last, &f, &d, e)) > 0) {
+		if (r == SCAN_EVENT) {
+			*at = f.seq;
+			if (should_send_frame(x, &f))
+				report_put_event(&x->events, f.type, job_store_run_id(f.id),
+				                 f.data);
+		}
+	}
+	if (r == SCAN_END)
+		*at = last;
+	return r > 0 ? 1 : r;
+}
+
+static int add_resync_line(struct span line, void *arg, struct err *e)
+{
+	struct sender *x = arg;
+
+	if (x->events.len >= REPORT_FILL && post_report(x, false, e) < 0)
+		return -1;
+	buf_add(&x->events, line.p, line.len);
+	return 0;
+}
+
+static int send_resync(struct job_store *s, struct sender *x, struct err *e)
+{
+	x->heartbeat.is_resync = true;
+	return resync_each(s, x->heartbeat.host.p, add_resync_line, x, e) < 0
+	           ? -1
+	           : post_report(x, true, e);
+}
+
+static int save_server_cursor(struct cursor *c, uint64_t sequence, struct err *e)
+{
+	cursor_state(c)->sequence = sequence;
+	cursor_state(c)->tries = 0;
+	return cursor_save(c, clock_wall_ns(), e);
+}
+
+static int send_new_events(struct job_store *s, struct sender *x, struct cursor *c, struct err *e)
+{
+	uint64_t last = evlog_durable(s->events);
+	uint64_t at = cursor_state(c)->sequence;
+	struct scan *scan = scan_new(s->events, at + 1, e);
+	int r = scan == NULL ? -1 : 1;
+
+	while (r > 0) {
+		r = read_events_for_report(x, scan, last, &at, e);
+		if (r < 0 || post_report(x, r == 0, e) < 0 ||
+		    (r == 0 && x->must_resync && send_resync(s, x, e) < 0) ||
+		    save_server_cursor(c, at, e) < 0)
+			r = -1;
+	}
+	scan_free(scan);
+	jobs_set_receipt(s->jobs, x->heartbeat.host.p, span_str(x->receipt));
+	return r;
+}
+
+/*
+ * Decides what to do after a report has failed.  Once the server has accepted nothing for
+ * SEND_SILENT_NS, informs the user, only once, and returns SENT_NOTHING.
+ */
+static enum send_result handle_report_failure(struct cursor *c, const struct server_link *to,
+                                              const struct err *e, struct buf *why)
+{
+	struct cursor_state *state = cursor_state(c);
+	int64_t now_ns = clock_wall_ns();
+	int64_t since_ns = state->time_ns;
+	struct err ignored;
+
+	if (state->tries > 0)
+		return SENT_NOTHING;
+	if (since_ns != 0 && now_ns - since_ns < SEND_SILENT_NS)
+		return SENT_LATER;
+	buf_printf(why,
+	           "the server %s has accepted no reports for an hour, so this host sends its own "
+	           "alerts until it does: %s\n",
+	           to->url, e->msg);
+	state->tries = 1;
+	(void)cursor_save(c, now_ns, &ignored);
+	return SENT_NOTHING;
+}
+
+enum send_result send_reports(struct job_store *s, const struct server_link *to, const char *host,
+                              struct buf *why)
+{
+	static const struct cursor_id id = {.name = CURSOR};
+	struct host_problem problems[JOBS_HOST_PROBLEMS_MAX];
+	enum send_result result = SENT_ALL;
+	struct sender x = {.why = why};
+	struct err e;
+	bool is_new, was_reported;
+	struct cursor *c = cursor_open(s->events, &id, 0, &is_new, &e);
+
+	if (c == NULL || (is_new && save_server_cursor(c, 0, &e) < 0)) {
+		buf_printf(why, "cannot send reports to the server: %s\n", e.msg);
+		cursor_close(c);
+		return SENT_NOTHING;
+	}
+	was_reported = cursor_state(c)->tries > 0;
+	if (load_heartbeat_from_table(&x, s, host, problems, &e) < 0 ||
+	    open_sender(&x, to, &e) < 0 || send_new_events(s, &x, c, &e) < 0) {
+		outage_begin(s->dir, &e);
+		result = handle_report_failure(c, to, &e, why);
+	}
+	/*
+	 * Clear the receipt to force a resync when the server is back.  The resync keeps the server
+	 * from alerting about incidents that this host has already resolved.
+	 */
+	if (result == SENT_NOTHING)
+		jobs_set_receipt(s->jobs, host, span_str(""));
+	if (was_reported && cursor_state(c)->tries == 0)
+		buf_printf(
+		    why, "the server %s accepts reports again, and sends the alerts from now on\n",
+		    to->url);
+	close_sender(&x);
+	cursor_close(c);
+	return result;
+}
+
+int send_test_report(const struct server_link *to, const char *host, struct err *e)
+{
+	struct buf ignored = {0};
+	struct sender x = {.heartbeat = {.host = span_str(host),
+	                                 .time_ns = clock_wall_ns(),
+	                                 .boot_ns = clock_boot_ns()},
+	                   .why = &ignored};
+	int r = open_sender(&x, to, e);
+
+	if (r == 0)
+		r = clock_boot_id(x.heartbeat.boot_id, e);
+	if (r == 0)
+		r = post_report(&x, false, e);
+	buf_done(&ignored);
+	close_sender(&x);
+	return r;
+}

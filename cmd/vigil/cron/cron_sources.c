@@ -1,0 +1,287 @@
+/* cron_sources: reads the crontabs of a host. */
+#include <errno.h>
+#include <fcntl.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/container_of.h"
+#include "base/count.h"
+#include "cron/cron_sources.h"
+#include "os/clock.h"
+#include "os/file.h"
+#include "os/proc/coproc.h"
+#include "os/untrusted.h"
+#include "vigil.h"
+#include "vigil/cron/crontab.h"
+
+#define CRONTAB_WAIT_NS (10 * CLOCK_NS_PER_SEC)
+
+#define OWN_TABLE "crontab"
+
+const char *sources_own_user(void)
+{
+	const struct passwd *user = getpwuid(geteuid());
+
+	return user != NULL ? user->pw_name : "";
+}
+
+static int compare_dir_names(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+void dir_names_read(struct dir_names *n, const char *path)
+{
+	struct err e;
+
+	*n = (struct dir_names){.dir = file_open_dir(&io_os, AT_FDCWD, path, &e)};
+	if (n->dir < 0 || file_list(&io_os, n->dir, &n->text, &e) < 0)
+		return;
+	n->name = tool_alloc(n->text.len + 1, sizeof(*n->name));
+	for (char *p = n->text.data; p < n->text.data + n->text.len; p += strlen(p) + 1)
+		n->name[n->count++] = p;
+	qsort(n->name, n->count, sizeof(*n->name), compare_dir_names);
+}
+
+void dir_names_done(struct dir_names *n)
+{
+	file_close(&io_os, n->dir);
+	free(n->name);
+	buf_done(&n->text);
+}
+
+/* ---- Crontabs in files */
+
+void cron_table_done(struct cron_table *t)
+{
+	free(t->where);
+	free(t->user);
+	buf_done(&t->text);
+}
+
+struct crontab cron_table_lines(const struct cron_table *t)
+{
+	return (struct crontab){.text = {t->text.data, t->text.len}, .has_users = t->user == NULL};
+}
+
+struct span cron_table_user(const struct cron_table *t, const struct crontab_line *job)
+{
+	return t->user != NULL ? span_str(t->user) : job->user;
+}
+
+static bool is_valid_cron_file_name(const char *name)
+{
+	for (; *name != '\0'; name++)
+		if (*name != '-' && *name != '_' && (*name < '0' || *name > '9') &&
+		    ((*name | 0x20) < 'a' || (*name | 0x20) > 'z'))
+			return false;
+	return true;
+}
+
+/*
+ * Returns true for the name of a backup file.  Editors and dpkg leave such files, and cron is not
+ * expected to read them.
+ */
+static bool is_backup_name(const char *name)
+{
+	static const char *const marks[] = {"~",     ".dpkg-", ".ucf-",     ".rpm", ".bak",
+	                                    ".orig", ".old",   ".disabled", ".off", ".save"};
+
+	for (size_t i = 0; i < COUNT(marks); i++)
+		if (strstr(name, marks[i]) != NULL)
+			return true;
+	return *name == '.' || *name == '#';
+}
+
+/* Returns the reason why Debian's cron ignores a system crontab, or NULL if cron reads it. */
+static const char *why_cron_ignores_file(const struct table_reader *r, const char *name,
+                                         const struct stat *st)
+{
+	const char *slash = strrchr(name, '/');
+
+	if (!is_valid_cron_file_name(slash != NULL ? slash + 1 : name))
+		return "its name has characters other than letters, digits, '_' and '-'";
+	/*
+	 * Skip the remaining checks for a system image, whose files often get their owner and mode
+	 * later.
+	 */
+	if (*r->root != '\0')
+		return NULL;
+	if (st->st_uid != 0)
+		return "root does not own it";
+	return (st->st_mode & (S_IWGRP | S_IWOTH)) != 0 ? "its group or others can write to it"
+	                                                : NULL;
+}
+
+/*
+ * Reads one crontab file.  It is opened without blocking, in case it has been replaced by a FIFO.
+ * Only system crontabs may be symbolic links.
+ */
+static void read_crontab_file(struct table_reader *r, int dir, const char *name, const char *where,
+                              bool is_of_user)
+{
+	const size_t size_max =
+	    is_of_user && strcmp(name, "root") != 0 ? r->user_size_max : CRONTAB_SIZE_MAX;
+	struct cron_table t = {0};
+	struct stat st;
+	struct err e;
+	int fd = is_of_user ? untrusted_open(&io_os, dir, name, O_RDONLY, 0, &e)
+	                    : file_open(&io_os, dir, name, O_RDONLY | O_NONBLOCK, 0, &e);
+
+	if (fd >= 0 && (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))) {
+		file_close(&io_os, fd);
+		return;
+	}
+	if (fd >= 0 && file_read_fd(fd, name, size_max, &t.text, &e) == 0) {
+		t.where = strdup_or_die(where);
+		t.user = is_of_user ? strdup_or_die(name) : NULL;
+		t.changed_ns = st.st_mtim.tv_sec < INT32_MAX * INT64_C(4) && st.st_mtim.tv_sec > 0
+		                   ? st.st_mtim.tv_sec * CLOCK_NS_PER_SEC + st.st_mtim.tv_nsec
+		                   : 0;
+		t.ignored = is_of_user ? NULL : why_cron_ignores_file(r, name, &st);
+		r->on_table(r, &t);
+	} else {
+		buf_done(&t.text);
+		if (e.code != ENOENT && e.code != EISDIR)
+			r->on_error(r, where, &e);
+	}
+	file_close(&io_os, fd);
+}
+
+/* Reads all crontabs in a directory.  If of_users is true, each file is named after its user. */
+static void read_crontab_dir(struct table_reader *r, const char *dir, bool of_users)
+{
+	char path[PATH_MAX];
+	char where[PATH_MAX + NAME_MAX + 1];
+	struct dir_names n;
+
+	snprintf(path, sizeof(path), "%s%s", r->root, dir);
+	dir_names_read(&n, path);
+	for (size_t i = 0; i < n.count; i++) {
+		if (!of_users && is_backup_name(n.name[i]))
+			continue;
+		snprintf(where, sizeof(where), "%s/%s", path, n.name[i]);
+		read_crontab_file(r, n.dir, n.name[i], where, of_users);
+	}
+	dir_names_done(&n);
+}
+
+void sources_read_system_tables(struct table_reader *r)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/etc/crontab", r->root);
+	read_crontab_file(r, AT_FDCWD, path, path, false);
+	read_crontab_dir(r, "/etc/cron.d", false);
+}
+
+void sources_read_user_tables(struct table_reader *r, const char *dir)
+{
+	read_crontab_dir(r, dir, true);
+}
+
+/* ---- All crontabs of a host */
+
+int sources_read_own_crontab(struct buf *text, struct err *e)
+{
+	char program[] = "crontab";
+	char option[] = "-l";
+	char *argv[] = {program, option, NULL};
+	const struct coproc_spec spec = {.argv = argv, .keep_stderr = true, .kill_after_ms = 1000};
+	const int64_t deadline_ns = clock_mono_ns() + CRONTAB_WAIT_NS;
+	struct coproc c = {0};
+	struct span all = {NULL, 0};
+	int r = -1;
+
+	if (coproc_start(&c, &spec, e) < 0)
+		return err_set(e, e->code == PROC_NOT_FOUND ? ENOENT : e->code, "crontab -l: %s",
+		               "cannot be run");
+	coproc_end_input(&c);
+	if (coproc_read_rest(&c, CRONTAB_SIZE_MAX, &all, deadline_ns, e) == COPROC_FAILED)
+		goto out;
+	buf_add(text, all.p, all.len);
+	if (coproc_wait(&c, deadline_ns, e) != COPROC_READY)
+		err_set(e, ETIMEDOUT, "crontab -l: timed out");
+	else if (c.command.proc.code != 0)
+		err_set(e, ENOENT, "crontab -l: %.*s", (int)(c.err.len > 0 ? c.err.len - 1 : 0),
+		        c.err.data);
+	else
+		r = buf_ok(text, e);
+out:
+	coproc_done(&c);
+	return r;
+}
+
+struct table_list {
+	struct table_reader reader;
+	struct cron_sources *sources;
+	bool warns;
+};
+
+void sources_add(struct cron_sources *s, const struct cron_table *t)
+{
+	if (s->tables == NULL)
+		s->tables = tool_alloc(CRON_TABLES_MAX, sizeof(*s->tables));
+	if (s->table_count == CRON_TABLES_MAX)
+		tool_dief(TOOL_DATA, "there are more than %d crontabs", CRON_TABLES_MAX);
+	s->tables[s->table_count++] = *t;
+}
+
+static void add_table_to_sources(struct table_reader *r, struct cron_table *t)
+{
+	struct cron_sources *s = container_of(r, struct table_list, reader)->sources;
+
+	/* Skip the user's own crontab if it has already been read with crontab -l. */
+	if (s->table_count > 0 && t->user != NULL && strcmp(s->tables[0].where, OWN_TABLE) == 0 &&
+	    strcmp(t->user, s->tables[0].user) == 0)
+		cron_table_done(t);
+	else
+		sources_add(s, t);
+}
+
+static void warn_unreadable_table(struct table_reader *r, const char *where, const struct err *e)
+{
+	if (container_of(r, struct table_list, reader)->warns)
+		tool_warn("%s: %s", where, e->msg);
+}
+
+void sources_find(struct cron_sources *s, const char *root, bool warns)
+{
+	/* The spool directories of Debian, SUSE and Red Hat. */
+	static const char *const spools[] = {CRON_SPOOL, "/var/spool/cron/tabs", "/var/spool/cron"};
+	struct table_list list = {
+	    {root, CRONTAB_SIZE_MAX, add_table_to_sources, warn_unreadable_table}, s, warns};
+	struct cron_table own = {0};
+	struct err e;
+
+	*s = (struct cron_sources){0};
+	if (*root == '\0' && sources_read_own_crontab(&own.text, &e) == 0) {
+		own.where = strdup_or_die(OWN_TABLE);
+		own.user = strdup_or_die(sources_own_user());
+		add_table_to_sources(&list.reader, &own);
+	} else {
+		cron_table_done(&own);
+	}
+	sources_read_system_tables(&list.reader);
+	/* Only root can read the crontabs of other users, so do not warn other users about them. */
+	list.warns &= geteuid() == 0 || *root != '\0';
+	for (size_t i = 0; i < COUNT(spools); i++)
+		sources_read_user_tables(&list.reader, spools[i]);
+	sources_find_timers(s, root);
+}
+
+void sources_done(struct cron_sources *s)
+{
+	for (size_t i = 0; i < s->table_count; i++)
+		cron_table_done(&s->tables[i]);
+	for (size_t i = 0; i < s->timer_count; i++) {
+		free(s->timers[i].unit);
+		buf_done(&s->timers[i].when);
+		buf_done(&s->timers[i].command);
+	}
+	free(s->tables);
+	free(s->timers);
+}

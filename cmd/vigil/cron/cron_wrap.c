@@ -1,0 +1,153 @@
+#include "cron/cron_wrap.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cron/cron_file.h"
+#include "tool/out.h"
+#include "vigil/cron/cron_call.h"
+#include "vigil/cron/cron_command.h"
+
+#define COMMENT "# vigil: not watched: "
+
+/* ---- Names. */
+
+static void reserve_call_name(const struct cron_call *call, void *arg)
+{
+	if (call->verb != CRON_CHECK && call->name.len > 0)
+		job_names_add(arg, call->name);
+}
+
+bool cron_propose_name(struct job_names *n, const struct cron_table *t, const struct crontab *c,
+                       const struct crontab_line *line, char ret[JOB_NAMES_LEN_MAX + 1])
+{
+	struct err e;
+
+	if (line->kind != CRONTAB_JOB || crontab_is_monitored(line->command, &c->settings))
+		return false;
+	n->user = cron_table_user(t, line);
+	if (job_names_make(n, line->command, line->when, ret, &e) < 0)
+		tool_die(TOOL_OSERR, &e);
+	return true;
+}
+
+void cron_reserve_names(struct job_names *n, const struct cron_sources *s,
+                        const struct cron_table *table)
+{
+	char name[JOB_NAMES_LEN_MAX + 1];
+	struct crontab_line line;
+
+	for (size_t i = 0; i < s->table_count; i++) {
+		struct crontab c = cron_table_lines(&s->tables[i]);
+
+		while (s->tables[i].ignored == NULL && crontab_next(&c, &line)) {
+			n->user = cron_table_user(&s->tables[i], &line);
+			if (line.kind == CRONTAB_JOB)
+				cron_calls_each(line.command, &c.settings, reserve_call_name, n);
+		}
+	}
+	for (const struct cron_table *t = s->tables; table != NULL && t < table; t++) {
+		struct crontab c = cron_table_lines(t);
+
+		while (t->ignored == NULL && crontab_next(&c, &line))
+			(void)cron_propose_name(n, t, &c, &line, name);
+	}
+}
+
+/* ---- Rewriting a crontab */
+
+struct table_wrapper {
+	const struct cron_table *table;
+	struct crontab lines;
+	struct job_names names;
+	char self[PATH_MAX];
+	struct span before; /* The previous line. */
+	struct buf out;
+};
+
+/*
+ * Returns the command by which a line should call vigil: its full path if cron would not find it in
+ * PATH.
+ */
+static const char *vigil_command_for_path(struct span path, const char *self)
+{
+	if (cron_is_in_path(path.p != NULL ? path : span_str(CRONTAB_PATH), span_str("vigil")))
+		return "vigil";
+	/*
+	 * Do not use a path that would need quoting.  It is better for the user to add its
+	 * directory to PATH.
+	 */
+	return self[strspn(self, "/abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	                         "0123456789._+-")] == '\0'
+	           ? self
+	           : "vigil";
+}
+
+static void put_unwrapped_line(struct table_wrapper *w, const struct crontab_line *line,
+                               const char *why)
+{
+	struct buf comment = {0};
+
+	tool_warn("%s:%zu: not wrapped: %s", w->table->where, line->number, why);
+	buf_printf(&comment, COMMENT "%s", why);
+	if (!span_is(w->before, buf_span(&comment))) {
+		buf_add(&w->out, comment.data, comment.len);
+		buf_add_char(&w->out, '\n');
+	}
+	buf_add(&w->out, line->text.p, line->text.len);
+	buf_done(&comment);
+}
+
+static void put_wrapped_job(struct table_wrapper *w, const struct crontab_line *line,
+                            const char *name)
+{
+	const struct crontab *c = &w->lines;
+	const struct crontab_wrapping how = {vigil_command_for_path(c->path, w->self), name,
+	                                     c->shell, c->zone.p != NULL};
+	struct err e;
+	int result;
+
+	if (!c->has_users && cron_begins_with_user(c, line))
+		result = err_set(&e, EINVAL,
+		                 "its command begins with the name of a user; use --system for a "
+		                 "table like /etc/crontab");
+	else
+		result = crontab_wrap(&w->out, line, &how, &e);
+	if (result < 0)
+		put_unwrapped_line(w, line, e.msg);
+	else if (result == CRONTAB_WRAPPED_CONDITIONAL)
+		tool_warn("%s:%zu: '%s' runs only if a condition holds, so it gets no schedule and "
+		          "is never late; add EVERY after the name if you know how often it runs",
+		          w->table->where, line->number, name);
+	if (result >= 0 && cron_command_has_nonblocking_flock(line->command))
+		tool_warn("%s:%zu: '%s' is reported as failed whenever its lock is held; add '-E "
+		          "75' after flock to record that as a skip",
+		          w->table->where, line->number, name);
+}
+
+void cron_wrap_table(const struct cron_sources *s, struct cron_table *t)
+{
+	struct table_wrapper w = {.table = t, .lines = cron_table_lines(t), .self = "vigil"};
+	const ssize_t len = readlink("/proc/self/exe", w.self, sizeof(w.self) - 1);
+	char name[JOB_NAMES_LEN_MAX + 1];
+	struct crontab_line line;
+
+	if (len > 0)
+		w.self[len] = '\0';
+	cron_reserve_names(&w.names, s, t);
+	for (; crontab_next(&w.lines, &line); w.before = line.text) {
+		if (line.kind == CRONTAB_BAD)
+			put_unwrapped_line(&w, &line, "cron does not understand this line");
+		else if (cron_propose_name(&w.names, t, &w.lines, &line, name))
+			put_wrapped_job(&w, &line, name);
+		else
+			buf_add(&w.out, line.text.p, line.text.len);
+		buf_add_char(&w.out, '\n');
+	}
+	out_check_memory(&w.out);
+	job_names_done(&w.names);
+	buf_done(&t->text);
+	t->text = w.out;
+}

@@ -1,0 +1,256 @@
+/* vigil crontab: lists the jobs that are not monitored, or prints a crontab in which they are. */
+#include "vigil/cron/crontab.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json/json_out.h"
+#include "base/utf8_cut.h"
+#include "cron/cron_file.h"
+#include "cron/cron_sources.h"
+#include "cron/cron_warn.h"
+#include "cron/cron_wrap.h"
+#include "schedule_zone.h"
+#include "tool/out.h"
+#include "tool/table.h"
+#include "vigil/cron/job_names.h"
+
+#define SHOWN_MAX 36 /* Longest command in the printed table. */
+
+enum { OPT_WRAP = OPT_LONG + 200, OPT_SYSTEM, OPT_ROOT, OPT_AS_JSON };
+
+const struct opt crontab_options[] = {
+    {OPT_WRAP, "wrap", NULL, NULL, "print the crontab with 'vigil run' added"},
+    {OPT_SYSTEM, "system", NULL, NULL, "FILE has user names, like /etc/crontab"},
+    {OPT_ROOT, "root", "DIR", "dir", "the root directory of the system to check"},
+    {OPT_AS_JSON, "json", NULL, NULL, "print a JSON object for each job"},
+    {0},
+};
+
+/* ---- Listing the jobs that are not monitored */
+
+struct job_list {
+	bool as_json;
+	struct table table;
+	struct job_names names;
+	size_t count;
+};
+
+struct found_job {
+	const char *where;
+	size_t line; /* The line number, or 0 for a timer. */
+	struct span user;
+	struct span when;
+	const char *name;
+	struct span command;
+	const char *grace; /* The value for --grace that a timer needs, or NULL. */
+};
+
+static void print_found_job_json(const struct found_job *j)
+{
+	struct buf b = {0};
+
+	buf_add_char(&b, '{');
+	json_add_str(&b, "where", j->where);
+	if (j->line > 0)
+		json_add_u64(&b, "line", j->line);
+	if (j->user.len > 0)
+		json_add_span(&b, "user", j->user);
+	json_add_span(&b, "when", j->when);
+	if (j->grace != NULL)
+		json_add_str(&b, "grace", j->grace);
+	json_add_str(&b, "name", j->name);
+	json_add_span(&b, "command", j->command);
+	buf_add_char(&b, '}');
+	out_line(&b, '\n');
+	buf_done(&b);
+}
+
+/*
+ * Adds a table cell, with each run of spaces and tabs collapsed to one space, and truncated to
+ * `max` bytes.
+ */
+static void add_collapsed_cell(struct table *t, struct span text, size_t max)
+{
+	struct buf b = {0};
+
+	for (size_t i = 0; i < text.len; i++)
+		if (text.p[i] != ' ' && text.p[i] != '\t')
+			buf_add_char(&b, text.p[i]);
+		else if (b.len > 0 && b.data[b.len - 1] != ' ')
+			buf_add_char(&b, ' ');
+	if (b.len > max) {
+		b.len = utf8_head(buf_span(&b), max - 3).len;
+		buf_add_str(&b, "...");
+	}
+	table_add(t, b.data, b.len);
+	buf_done(&b);
+}
+
+static void list_found_job(struct job_list *l, const struct found_job *j)
+{
+	static const char *const heading[] = {"WHERE", "WHEN", "JOB", "COMMAND"};
+	struct buf where = {0};
+	struct buf when = {0};
+
+	if (l->as_json) {
+		print_found_job_json(j);
+		return;
+	}
+	l->table.columns = 4;
+	for (size_t i = 0; l->count == 0 && i < 4; i++)
+		table_add_str(&l->table, heading[i]);
+	l->count++;
+	buf_add_str(&where, j->where);
+	if (j->line > 0)
+		buf_printf(&where, ":%zu", j->line);
+	table_add(&l->table, where.data, where.len);
+	buf_add(&when, j->when.p, j->when.len);
+	if (j->grace != NULL)
+		buf_printf(&when, " (--grace %s)", j->grace);
+	add_collapsed_cell(&l->table, buf_span(&when), SIZE_MAX);
+	table_add_str(&l->table, j->name);
+	add_collapsed_cell(&l->table, j->command, SHOWN_MAX);
+	buf_done(&where);
+	buf_done(&when);
+}
+
+/*
+ * Lists the unmonitored jobs of a crontab.  shows_user is false for a FILE operand, whose user is
+ * only a guess.
+ */
+static void list_crontab_jobs(struct job_list *l, const struct cron_table *t, bool shows_user)
+{
+	struct crontab c = cron_table_lines(t);
+	char name[JOB_NAMES_LEN_MAX + 1];
+	struct crontab_line line;
+
+	cron_warn_about_schedules(t);
+	while (t->ignored == NULL && crontab_next(&c, &line)) {
+		struct found_job j = {t->where, line.number,  line.user, line.when,
+		                      name,     line.command, NULL};
+
+		if (!cron_propose_name(&l->names, t, &c, &line, name))
+			continue;
+		if (shows_user)
+			j.user = cron_table_user(t, &line);
+		list_found_job(l, &j);
+	}
+}
+
+static void warn_about_timer_schedule(const struct cron_timer *t)
+{
+	struct schedule s;
+	struct err e;
+
+	if (schedule_zone_read(t->when.data, &s, &e) < 0)
+		tool_warn("%s: vigil cannot use this schedule: %s", t->unit, e.msg);
+	else
+		schedule_zone_warn_if_over(&s, t->unit, t->when.data);
+}
+
+static void format_minutes(char *ret, size_t size, long long minutes)
+{
+	if (minutes < 60)
+		snprintf(ret, size, "%lldm", minutes);
+	else
+		snprintf(ret, size, "%lldh%lldm", minutes / 60, minutes % 60);
+}
+
+static void list_timer_job(struct job_list *l, const struct cron_timer *t)
+{
+	/* The name is based on the unit without its suffix, such as "certbot" for certbot.timer. */
+	const struct span stem = {t->unit, strlen(t->unit) - strlen(".timer")};
+	char name[JOB_NAMES_LEN_MAX + 1];
+	char grace[48];
+	struct found_job j = {.where = t->unit,
+	                      .grace = t->grace_minutes > 0 ? grace : NULL,
+	                      .when = span_str(t->when.data),
+	                      .name = name,
+	                      .command = span_str(t->command.data)};
+	struct err e;
+
+	if (crontab_is_monitored(j.command, NULL))
+		return;
+	if (t->is_calendar)
+		warn_about_timer_schedule(t);
+	format_minutes(grace, sizeof(grace), t->grace_minutes);
+	l->names.user = span_str("root");
+	if (job_names_make(&l->names, stem, j.when, name, &e) < 0)
+		tool_die(TOOL_OSERR, &e);
+	list_found_job(l, &j);
+}
+
+/*
+ * Lists the unmonitored jobs of the crontab `only`, or of all crontabs and timers if that is NULL.
+ */
+static void list_unmonitored_jobs(const struct cron_sources *s, const struct cron_table *only,
+                                  bool as_json)
+{
+	struct job_list l = {.as_json = as_json};
+
+	cron_reserve_names(&l.names, s, only);
+	if (only != NULL)
+		list_crontab_jobs(&l, only, false);
+	for (size_t i = 0; only == NULL && i < s->table_count; i++)
+		list_crontab_jobs(&l, &s->tables[i], true);
+	for (size_t i = 0; only == NULL && i < s->timer_count; i++)
+		list_timer_job(&l, &s->timers[i]);
+	if (l.count > 0)
+		table_print(&l.table);
+	job_names_done(&l.names);
+}
+
+/* ---- The command line */
+
+static void list_host_jobs(const char *root, bool as_json)
+{
+	struct cron_sources s = {0};
+
+	sources_find(&s, root, true);
+	list_unmonitored_jobs(&s, NULL, as_json);
+	tool_flush();
+	cron_warn_about_wrapped_lines(&s, NULL, root);
+	sources_done(&s);
+}
+
+int run_verb_crontab(struct opts *o)
+{
+	struct cron_file file;
+	const char *root = "";
+	bool wraps = false;
+	bool is_system = false;
+	bool as_json = false;
+
+	for (int c; (c = opts_next(o)) != -1;)
+		if (c == OPT_WRAP)
+			wraps = true;
+		else if (c == OPT_SYSTEM)
+			is_system = true;
+		else if (c == OPT_ROOT)
+			root = o->arg;
+		else if (c == OPT_AS_JSON)
+			as_json = true;
+	opts_need(o, 0, 1, "FILE");
+	if (o->operand_count == 0 && is_system)
+		tool_usage("--system requires a FILE");
+	if ((wraps || o->operand_count > 0) && *root != '\0')
+		tool_usage("--root cannot be combined with --wrap or a FILE");
+	if (wraps && as_json)
+		tool_usage("--wrap cannot be combined with --json");
+	if (!wraps && o->operand_count == 0) {
+		list_host_jobs(root, as_json);
+		return TOOL_OK;
+	}
+	cron_file_open(&file, o->operands[0], is_system);
+	if (wraps) {
+		cron_wrap_table(&file.host, file.table);
+		tool_write(file.table->text.data, file.table->text.len);
+	} else {
+		list_unmonitored_jobs(&file.host, file.table, as_json);
+	}
+	tool_flush();
+	cron_warn_about_wrapped_lines(&file.host, file.table, file.root);
+	sources_done(&file.host);
+	return TOOL_OK;
+}

@@ -1,0 +1,289 @@
+/*
+ * run: runs the command of a job, and records the run in a file.
+ *
+ * Errors in recording the run are not reported and do not affect the command, because a job must
+ * also run on a full disk or without a home directory.
+ */
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "base/json/json_out.h"
+#include "os/clock.h"
+#include "os/wait.h"
+#include "run/job_output.h"
+#include "run/notices.h"
+#include "tool/trace/new_span.h"
+#include "tool/trace/trace_keep.h"
+#include "tool/trace/trace_tree.h"
+#include "tool/wrapped.h"
+#include "vigil.h"
+#include "vigil/run/run_file.h"
+#include "vigil/run/success_rules.h"
+
+enum {
+	OPT_SHARED = OPT_LONG + 64,
+	OPT_OK,
+	OPT_MIN_TIME,
+	OPT_MAX_TIME,
+	OPT_VALUE,
+	OPT_MIN_VALUE,
+	OPT_MAX_VALUE
+};
+
+const struct opt run_options[] = {
+    JOB_OPTIONS,
+    {OPT_TIMEOUT, "timeout", "DURATION", NULL, "stop the command after this time"},
+    {OPT_MAX_TIME, "max-time", "DURATION", NULL, "alert after this time, but let the command run"},
+    {OPT_MIN_TIME, "min-time", "DURATION", NULL, "a shorter run counts as failed"},
+    {OPT_OK, "ok", "STATUSES", NULL, "these exit statuses also count as success, such as 1,24"},
+    {OPT_VALUE, "value", NULL, NULL, "record the last line of output as a number"},
+    {OPT_MAX_VALUE, "max", "NUMBER", NULL, "a greater number counts as a failure; implies --value"},
+    {OPT_MIN_VALUE, "min", "NUMBER", NULL, "a smaller number counts as a failure; implies --value"},
+    {OPT_NO_OUTPUT, "no-output", NULL, NULL, "do not store any output"},
+    {OPT_SHARED, "shared", NULL, NULL, "status 75 means that another host runs the job"},
+    {0},
+};
+
+struct wrapper {
+	struct job_args args;
+	int64_t timeout_ns;  /* The value of --timeout, or 0 for no timeout. */
+	bool records_output; /* True if the output is to be recorded. */
+	bool is_shared;
+	int64_t max_time_ns; /* The value of --max-time, or 0. */
+	struct success_rules rules;
+
+	struct command command;
+	struct buf job; /* The environment entry VIGIL_JOB=NAME. */
+	const char *env[3];
+	struct run_notices notices;
+	struct sig sig;
+	struct job_output output;
+	struct run_file file;
+	struct run_record record;
+	int64_t mono_ns; /* Monotonic time at which the run began, or 0 before that. */
+};
+
+/* ---- The record. */
+
+static void create_wrapper_run_file(struct wrapper *w)
+{
+	struct err ignored;
+	int dir = store_open_run_dir(w->args.store, &ignored);
+
+	w->file.fd = -1;
+	if (dir >= 0)
+		(void)run_file_create(&w->file, dir, &ignored);
+}
+
+static int64_t cpu_time_to_ns(const struct timeval *t)
+{
+	return t->tv_sec * CLOCK_NS_PER_SEC + t->tv_usec * CLOCK_NS_PER_US;
+}
+
+/*
+ * Appends the tree of spans below this run as a JSON string.  Lines beyond RECORD_TREE_MAX bytes
+ * are dropped.
+ */
+static void read_span_tree(struct buf *json)
+{
+	struct buf text = {0}, tree = {0};
+	struct trace_log log;
+	struct err ignored;
+	int dir;
+	const struct new_span *self = own_span(&dir);
+
+	if (self == NULL || trace_load(dir, self->place.trace, &log, &text, &ignored) < 0) {
+		buf_done(&text);
+		return;
+	}
+	trace_tree_put(&tree, &log, self->place.span);
+	if (tree.len > RECORD_TREE_MAX) {
+		const char *end = memrchr(tree.data, '\n', RECORD_TREE_MAX);
+
+		tree.len = end != NULL ? (size_t)(end - tree.data) + 1 : 0;
+	}
+	if (tree.len > 0)
+		json_out_string(json, tree.data, tree.len - 1); /* Omit the final newline. */
+	trace_log_done(&log);
+	buf_done(&text);
+	buf_done(&tree);
+}
+
+static void finish_wrapper_run_file(struct wrapper *w)
+{
+	struct buf tree = {0}, rule = {0};
+	struct run_record *r = &w->record;
+	struct rusage use = {0};
+	struct err ignored;
+
+	if (w->file.fd < 0)
+		return;
+	(void)getrusage(RUSAGE_CHILDREN, &use);
+	r->end_ns = clock_wall_ns();
+	r->next_ns = find_next_due_ns(&w->args.schedule, r);
+	r->took_ns = clock_mono_ns() - w->mono_ns;
+	r->cpu_ns = cpu_time_to_ns(&use.ru_utime) + cpu_time_to_ns(&use.ru_stime);
+	r->memory = (uint64_t)use.ru_maxrss * 1024;
+	success_rules_apply(&w->rules, r, (struct span){w->output.line, w->output.line_len}, &rule);
+	read_span_tree(&tree);
+	r->tree = (struct span){tree.data, tree.failed ? 0 : tree.len};
+	if (run_file_end(&w->file, r, job_output_tail(&w->output), &ignored) < 0 &&
+	    w->file.first_line_len == 0)
+		run_file_remove(&w->file);
+	run_file_close(&w->file);
+	buf_done(&tree);
+	buf_done(&rule);
+}
+
+/* ---- The command. */
+
+/* Writes the first line of the record.  This is called while the watchdog process is starting. */
+static int write_run_begin(void *arg, struct err *e)
+{
+	struct wrapper *w = arg;
+
+	w->record = make_run_begin_record(&w->args, clock_wall_ns());
+	w->record.limit_ns = w->max_time_ns > 0 ? w->record.at_ns + w->max_time_ns : 0;
+	w->mono_ns = clock_mono_ns();
+	if (w->file.fd >= 0)
+		(void)run_file_begin(&w->file, &w->record, e);
+	return 0;
+}
+
+static int start_job_command(struct wrapper *w, char **argv, struct err *e)
+{
+	buf_printf(&w->job, "VIGIL_JOB=%.*s", (int)w->args.name.len, w->args.name.p);
+	if (buf_ok(&w->job, e) < 0 || command_open_signals(&w->sig, e) < 0 ||
+	    job_output_open(&w->output, w->records_output, w->rules.bounds.is_expected, e) < 0)
+		return -1;
+	w->env[0] = w->job.data;
+	w->env[1] = w->notices.listener.variable;
+	w->command = wrapped_command(argv, &w->sig);
+	w->command.spec.env = w->env;
+	w->command.spec.watchdog_fd = w->file.fd > 0 ? w->file.fd : 0;
+	w->command.relay = &w->output.relay;
+	w->command.end_ns = w->timeout_ns > 0 ? clock_boot_ns() + w->timeout_ns : 0;
+	w->command.before = write_run_begin;
+	w->command.arg = w;
+	return command_start(&w->command, e);
+}
+
+static int await_job_command(struct wrapper *w, struct err *e)
+{
+	struct pollfd notices = {.fd = w->notices.listener.fd, .events = POLLIN};
+	enum command_event event;
+
+	while ((event = command_wait(&w->command, &notices, 1, WAIT_FOREVER, e)) == COMMAND_READY)
+		if (notices.revents != 0)
+			job_listener_read(&w->notices.listener);
+	return event == COMMAND_ENDED ? 0 : -1;
+}
+
+static _Noreturn void record_failure_and_exit(struct wrapper *w, const struct err *e)
+{
+	struct err ignored;
+
+	if (w->mono_ns == 0)
+		(void)write_run_begin(w, &ignored);
+	w->record.status = tool_status_of(e);
+	notices_finish(&w->notices, false, &w->record);
+	finish_wrapper_run_file(w);
+	tool_fail(e);
+}
+
+/*
+ * Flushes the relayed output.  This must happen before the record is written, because a run whose
+ * output was lost counts as failed.
+ */
+static void flush_job_output(struct wrapper *w, struct wrapped_end *end)
+{
+	const int status = end->status;
+
+	wrapped_flush(&w->output.relay, &w->sig, w->record.timed_out ? 0 : WAIT_FOREVER, end);
+	if (end->status != TOOL_IOERR || status == TOOL_IOERR)
+		return;
+	w->record.status = TOOL_IOERR;
+	w->record.signal = 0;
+	job_output_add_error(&w->output);
+}
+
+static int run_and_record_command(struct wrapper *w, char **argv)
+{
+	struct wrapped_end end;
+	struct err e;
+
+	wrapped_ignore_write_signals();
+	notices_open(&w->notices);
+	create_wrapper_run_file(w);
+	if (start_job_command(w, argv, &e) < 0 || await_job_command(w, &e) < 0)
+		record_failure_and_exit(w, &e);
+	end = wrapped_end_of(&w->command);
+	w->record.status = end.status;
+	w->record.signal = end.signal;
+	w->record.timed_out = w->command.timed_out;
+	job_listener_close(&w->notices.listener);
+	wrapped_set_signal(&end, job_output_collect(&w->output, &w->command));
+	flush_job_output(w, &end);
+	notices_finish(&w->notices, w->is_shared, &w->record);
+	finish_wrapper_run_file(w);
+	notices_done(&w->notices);
+	command_done(&w->command);
+	return wrapped_status(end);
+}
+
+static double parse_bound_option(const struct opts *o)
+{
+	double bound;
+
+	if (!measurement_parse_number(span_str(o->arg), &bound))
+		opts_bad(o, "'%s' is not a decimal number", o->arg);
+	return bound;
+}
+
+static void parse_rule_option(struct success_rules *rules, const struct opts *o, int id)
+{
+	struct err e;
+
+	if (id == OPT_OK && success_rules_add_statuses(rules, o->arg, &e) < 0)
+		opts_bad(o, "%s", e.msg);
+	if (id == OPT_MIN_TIME)
+		rules->min_ns = opts_duration_ns(o);
+	if (id == OPT_MIN_VALUE)
+		rules->bounds.min = parse_bound_option(o);
+	if (id == OPT_MAX_VALUE)
+		rules->bounds.max = parse_bound_option(o);
+	rules->bounds.has_min |= id == OPT_MIN_VALUE;
+	rules->bounds.has_max |= id == OPT_MAX_VALUE;
+	rules->bounds.is_expected |= id == OPT_VALUE || id == OPT_MIN_VALUE || id == OPT_MAX_VALUE;
+}
+
+int run_verb_run(struct opts *o)
+{
+	static struct wrapper w = {.args = {.grace_ns = -1}, .records_output = true};
+	const struct measurement *bounds = &w.rules.bounds;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_TIMEOUT)
+			w.timeout_ns = opts_duration_ns(o);
+		else if (id == OPT_NO_OUTPUT)
+			w.records_output = false;
+		else if (id == OPT_SHARED)
+			w.is_shared = true;
+		else if (id == OPT_MAX_TIME)
+			w.max_time_ns = opts_duration_ns(o);
+		else if (id >= OPT_OK && id <= OPT_MAX_VALUE)
+			parse_rule_option(&w.rules, o, id);
+		else
+			parse_job_option(&w.args, o, id);
+	if (bounds->has_min && bounds->has_max && bounds->min > bounds->max)
+		tool_usage("--min is greater than --max, so every run would fail");
+	if (w.max_time_ns > 0 && w.rules.min_ns > w.max_time_ns)
+		tool_usage(
+		    "--min-time is longer than --max-time, so every run would cause an alert");
+	if (w.max_time_ns > OPT_DURATION_MAX_NS / 10)
+		tool_usage("the duration of --max-time is too long");
+	opts_need_command(o);
+	parse_job_operands(&w.args, o);
+	return run_and_record_command(&w, o->command);
+}

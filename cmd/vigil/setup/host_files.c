@@ -1,0 +1,258 @@
+#include "setup/host_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/url/url.h"
+#include "os/file.h"
+#include "os/untrusted.h"
+#include "tool/helper.h"
+#include "tool/settings.h"
+#include "vigil/run/run_file.h"
+
+#define SEARCH_BY_ALL (S_IXGRP | S_IXOTH)
+
+/* ---- Directories. */
+
+static int concat_host_path(char to[PATH_MAX], const char *first, const char *second, struct err *e)
+{
+	if (snprintf(to, PATH_MAX, "%s%s", first, second) >= PATH_MAX)
+		return err_set(e, ENAMETOOLONG, "the path is too long: '%s%s'", first, second);
+	return 0;
+}
+
+static int make_public_dir(const char *path, struct err *e)
+{
+	mode_t mask = umask(0);
+	int made = io_os.mkdirat(AT_FDCWD, path, 0755);
+
+	umask(mask);
+	if (made == 0)
+		return file_sync_parent(&io_os, path, e);
+	return errno == EEXIST ? 0 : err_sys(e, "create '%s'", path);
+}
+
+int host_dir_make(const char *root, const char *path, struct err *e)
+{
+	char full[PATH_MAX];
+
+	if (concat_host_path(full, root, path, e) < 0)
+		return -1;
+	for (char *slash = full; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
+		*slash = '\0';
+		if (make_public_dir(full, e) < 0)
+			return -1;
+	}
+	return make_public_dir(full, e) < 0 ? -1 : file_open_dir(&io_os, AT_FDCWD, full, e);
+}
+
+/* ---- The store. */
+
+int host_store_path(const char *root, struct buf *ret, struct err *e)
+{
+	struct url url = {0};
+	struct err ignored;
+	bool is_named;
+
+	if (settings_of_system(root, "VIGIL_STORE", ret, e) < 0)
+		return -1;
+	is_named = ret->data[0] != '\0' && url_parse(&url, ret->data, &ignored) == 0 &&
+	           url.scheme == URL_FILE;
+	buf_clear(ret);
+	buf_printf(ret, "%s%c", is_named ? url.path : HOST_STORE, '\0');
+	url_done(&url);
+	return buf_ok(ret, e);
+}
+
+bool host_store_is_shared(int dir, const char *path)
+{
+	char runs[PATH_MAX];
+	struct err ignored;
+	struct stat st;
+
+	return concat_host_path(runs, path, "/" RUN_DIR, &ignored) == 0 &&
+	       fstatat(dir, runs, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode) &&
+	       st.st_uid == 0 && (st.st_mode & 01777) == 01777;
+}
+
+/*
+ * Makes sure that all users can search the directories above the store.  Only the mode of shoal's
+ * own state directory is changed.  That is safe, as a umask has closed it and each store in it has
+ * mode 0700.
+ */
+static int allow_search_above(const char *root, const char *store, struct err *e)
+{
+	char full[PATH_MAX];
+	char *path = full + strlen(root);
+	struct stat st;
+
+	if (concat_host_path(full, root, store, e) < 0)
+		return -1;
+	for (char *slash = path; (slash = strchr(slash + 1, '/')) != NULL && slash[1] != '\0';
+	     *slash = '/') {
+		*slash = '\0';
+		if (stat(full, &st) < 0 || (st.st_mode & S_IXOTH) != 0)
+			continue;
+		if (strcmp(path, HOST_STATE_DIR) != 0)
+			return err_set(e, EPERM,
+			               "users cannot reach the store '%s': run 'chmod a+x %s', or "
+			               "change VIGIL_STORE in " HOST_KEY_DIR "/env",
+			               store, path);
+		if (chmod(full, (st.st_mode & 07777) | SEARCH_BY_ALL) < 0)
+			return err_sys(e, "change the mode of '%s'", full);
+	}
+	return 0;
+}
+
+static int chmod_if_owned(int dir, const char *store, mode_t mode, struct err *e)
+{
+	struct stat st;
+
+	if (fstat(dir, &st) < 0)
+		return err_sys(e, "examine the store '%s'", store);
+	if (st.st_uid != geteuid())
+		return err_set(e, EPERM,
+		               "the store '%s' belongs to user %ju: give it to root, or change "
+		               "VIGIL_STORE in " HOST_KEY_DIR "/env",
+		               store, (uintmax_t)st.st_uid);
+	return fchmod(dir, mode) < 0 ? err_sys(e, "change the mode of the store '%s'", store) : 0;
+}
+
+/*
+ * Sets the modes of the store and runs/, so that users can reach only their own run directories and
+ * views.
+ */
+static int share_store_dirs(int dir, const char *store, struct err *e)
+{
+	int runs, result;
+
+	if (chmod_if_owned(dir, store, 0711, e) < 0)
+		return -1;
+	if (io_os.mkdirat(dir, RUN_DIR, 0700) < 0 && errno != EEXIST)
+		return err_sys(e, "create '%s/" RUN_DIR "'", store);
+	runs = untrusted_open_dir(&io_os, dir, RUN_DIR, e);
+	if (runs < 0)
+		return -1;
+	result = chmod_if_owned(runs, store, 01777, e);
+	file_close(&io_os, runs);
+	return result;
+}
+
+static int share_store_at_path(const char *root, const char *store, struct err *e)
+{
+	int dir, result;
+
+	if (store[0] != '/')
+		return err_set(e, EPERM,
+		               "VIGIL_STORE in " HOST_KEY_DIR "/env is the relative path '%s', "
+		               "which differs for each user: make it absolute",
+		               store);
+	if (allow_search_above(root, store, e) < 0)
+		return -1;
+	dir = host_dir_make(root, store, e);
+	if (dir < 0)
+		return -1;
+	result = share_store_dirs(dir, store, e);
+	file_close(&io_os, dir);
+	return result;
+}
+
+int host_store_share(const char *root, struct err *e)
+{
+	struct buf store = {0};
+	int result =
+	    host_store_path(root, &store, e) < 0 ? -1 : share_store_at_path(root, store.data, e);
+
+	buf_done(&store);
+	return result;
+}
+
+int host_vigil_path(const char *root, struct buf *ret, struct err *e)
+{
+	char image[PATH_MAX];
+	size_t len;
+
+	if (tool_sibling_path("vigil", ret, e) < 0)
+		return -1;
+	if (root[0] == '\0' || realpath(root, image) == NULL)
+		return 0;
+	len = strlen(image);
+	if (strncmp(ret->data, image, len) == 0 && ret->data[len] == '/')
+		buf_consume(ret, len);
+	return 0;
+}
+
+/* ---- Hosts that were joined by version 0.1.0 */
+
+bool host_has_old_join(void)
+{
+	/*
+	 * In the cron file of 0.1.0, the job line directly follows the mark.  Later versions write
+	 * a second comment line.
+	 */
+	static const char start[] = JOIN_MARK "* ";
+	struct buf text = {0};
+	struct err e;
+	bool is_old =
+	    file_read(AT_FDCWD, HOST_CRON_DIR "/" JOIN_CRON_NAME, HOST_CRON_MAX, &text, &e) == 0 &&
+	    text.len >= sizeof(start) && memcmp(text.data, start, sizeof(start) - 1) == 0;
+
+	buf_done(&text);
+	return is_old;
+}
+
+/*
+ * Returns true if the directory has a file that only the directory's mode keeps private.  The owner
+ * may rely on that mode for a secret that was added later.
+ */
+static bool protects_other_files(int dir)
+{
+	struct buf names = {0};
+	struct err ignored;
+	struct stat st;
+	bool protects = file_list(&io_os, dir, &names, &ignored) < 0;
+
+	for (const char *name = NULL; !protects && span_next_name(buf_span(&names), &name);)
+		protects = strcmp(name, "env") != 0 &&
+		           (fstatat(dir, name, &st, 0) < 0 || (st.st_mode & 077) != 0);
+	buf_done(&names);
+	return protects;
+}
+
+static void repair_key_dir(void)
+{
+	struct err ignored;
+	struct stat st;
+	int dir = file_open_dir(&io_os, AT_FDCWD, HOST_KEY_DIR, &ignored);
+
+	if (dir >= 0 && fstat(dir, &st) == 0 && st.st_uid == 0 && (st.st_mode & 07777) == 0700 &&
+	    !protects_other_files(dir))
+		(void)fchmod(dir, 0755);
+	file_close(&io_os, dir);
+}
+
+void host_repair_old_join(const char *store)
+{
+	struct buf in_use = {0};
+	struct err ignored;
+
+	if (geteuid() != 0 || host_store_path("", &in_use, &ignored) < 0 ||
+	    strcmp(store, in_use.data) != 0 || !host_has_old_join())
+		goto out;
+	repair_key_dir();
+	/*
+	 * The old join always opened the default store to all users.  If that store is closed, the
+	 * owner has closed it on purpose.
+	 */
+	if (host_store_is_shared(AT_FDCWD, store))
+		(void)allow_search_above("", store, &ignored);
+	else if (host_store_is_shared(AT_FDCWD, HOST_STORE))
+		(void)share_store_at_path("", store, &ignored);
+out:
+	buf_done(&in_use);
+}

@@ -1,0 +1,275 @@
+/* list: vigil ls and vigil top, which print the table of all jobs once or every second. */
+#include <string.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "notify/pending.h"
+#include "os/clock.h"
+#include "os/proc/sig.h"
+#include "os/wait.h"
+#include "server.h"
+#include "tool/out.h"
+#include "tool/table.h"
+#include "vigil.h"
+
+#define DAY_NS       (86400 * CLOCK_NS_PER_SEC)
+#define END_OF_INPUT 4 /* Ctrl-D */
+
+const struct opt ls_options[] = {
+    {OPT_JSON, "json", NULL, NULL, "print a JSON object for each job"},
+    {0},
+};
+
+/* ---- Cells. */
+
+void add_job_time_cell(struct table *t, int64_t wall_ns, int64_t now_ns)
+{
+	struct buf b = {0};
+	int64_t day = (wall_ns + clock_utc_offset_s(wall_ns) * CLOCK_NS_PER_SEC) / DAY_NS;
+	int64_t today = (now_ns + clock_utc_offset_s(now_ns) * CLOCK_NS_PER_SEC) / DAY_NS;
+
+	if (wall_ns != 0)
+		jobs_put_local_time(&b, wall_ns, clock_utc_offset_s);
+	if (b.len == 0)
+		table_add_str(t, "");
+	else if (day == today)
+		table_add(t, b.data + 11, 5);
+	else if (day == today - 1)
+		table_add_str(t, "yesterday");
+	else
+		table_add(t, b.data, 10);
+	buf_done(&b);
+}
+
+static void add_last_run_cells(struct table *t, const struct job_entry *job)
+{
+	struct buf b = {0};
+
+	if (job->end_ns == 0 || job->end == RUN_LOST) {
+		table_add_str(t, "");
+		table_add_str(t, job->end_ns == 0 ? "" : "?");
+		return;
+	}
+	jobs_put_duration(&b, job->took_ns);
+	table_add(t, b.data, b.len);
+	buf_clear(&b);
+	buf_printf(&b, "%d", job->status);
+	table_add(t, b.data, b.len);
+	buf_done(&b);
+}
+
+/*
+ * Appends when an open incident began and when its alert was sent, as in "FAILED since 03:00,
+ * alerted 03:01".
+ */
+static void put_incident_times(struct buf *b, const struct incident *t)
+{
+	struct buf at = {0};
+
+	if (!incident_is_open(t))
+		return;
+	buf_add_str(b, " since ");
+	jobs_put_local_time(b, t->since_ns, clock_utc_offset_s);
+	if (t->notified_ns != 0) {
+		jobs_put_local_time(&at, t->notified_ns, clock_utc_offset_s);
+		buf_printf(b, ", alerted %.*s", (int)at.len - 11, at.data + 11);
+	}
+	buf_done(&at);
+}
+
+static void add_job_state_cell(struct table *t, const struct job_entry *job)
+{
+	const size_t problems = job_count_problems(job);
+	struct buf b = {0};
+
+	buf_add_str(&b, job_state_name(job));
+	put_incident_times(&b, &job->incident);
+	if (problems > 0)
+		buf_printf(&b, ", %zu problem%s", problems, problems > 1 ? "s" : "");
+	if (job->skip != SKIP_NONE)
+		buf_printf(&b, "%s: %s",
+		           strcmp(job_state_name(job), "skipped") == 0 ? "" : ", skipped",
+		           skip_reason_text(job->skip));
+	if (job_is_muted(job))
+		buf_add_str(&b, ", muted");
+	table_add(t, b.data, b.len);
+	buf_done(&b);
+}
+
+/* ---- The table. */
+
+static bool has_several_users(const struct jobs *j)
+{
+	for (size_t i = 1; i < jobs_count(j); i++)
+		if (strcmp(jobs_at(j, i)->user, jobs_at(j, 0)->user) != 0)
+			return true;
+	return false;
+}
+
+static void add_gone_host_row(struct table *t, const struct host_entry *host, bool users)
+{
+	struct buf b = {0};
+
+	if (!incident_is_open(&host->gone))
+		return;
+	table_add_str(t, host->name);
+	for (int i = 0; i < (users ? 5 : 4); i++)
+		table_add_str(t, "");
+	buf_add_str(&b, "GONE");
+	put_incident_times(&b, &host->gone);
+	table_add(t, b.data, b.len);
+	buf_done(&b);
+}
+
+void add_job_heading(struct table *t, bool users)
+{
+	static const char *const heads[] = {"HOST", "USER", "JOB",  "LAST OK",
+	                                    "TOOK", "EXIT", "STATE"};
+
+	t->columns = users ? 7 : 6;
+	for (int i = 0; i < 7; i++)
+		if (i != 1 || users)
+			table_add_str(t, heads[i]);
+}
+
+static void print_job_table(const struct jobs *j)
+{
+	const bool users = has_several_users(j);
+	const int64_t now_ns = clock_wall_ns();
+	struct table t = {0};
+
+	add_job_heading(&t, users);
+	for (size_t i = 0; i < jobs_host_count(j); i++)
+		add_gone_host_row(&t, jobs_host_at(j, i), users);
+	for (size_t i = 0; i < jobs_count(j); i++) {
+		const struct job_entry *job = jobs_at(j, i);
+
+		table_add_str(&t, job->host->name);
+		if (users)
+			table_add_str(&t, job->user);
+		table_add_str(&t, job->name);
+		add_job_time_cell(&t, job->ok_ns, now_ns);
+		add_last_run_cells(&t, job);
+		add_job_state_cell(&t, job);
+	}
+	table_print(&t);
+}
+
+void print_job_problems(const struct job_entry *job, const char *label, const char *separator)
+{
+	for (uint32_t i = 0; i < job->problem_count; i++)
+		if (incident_is_open(&job->problems[i].incident))
+			tool_printf("%s%s%s\n", label, separator, job->problems[i].text);
+}
+
+static void print_open_problems(const struct jobs *j)
+{
+	for (size_t i = 0; i < jobs_host_count(j); i++) {
+		const struct host_entry *host = jobs_host_at(j, i);
+
+		for (uint32_t k = 0; k < host->problem_count; k++)
+			if (host->problems[k].incident.resolved_ns == 0)
+				tool_printf("%s: %s: %s\n", host->name, host->problems[k].name,
+				            host->problems[k].text);
+	}
+	for (size_t i = 0; i < jobs_count(j); i++)
+		print_job_problems(jobs_at(j, i), jobs_at(j, i)->name, ": ");
+}
+
+static void print_jobs_as_json(const struct jobs *j)
+{
+	struct buf b = {0};
+
+	for (size_t i = 0; i < jobs_count(j); i++) {
+		job_put_json(&b, jobs_at(j, i));
+		out_line(&b, '\n');
+	}
+	buf_done(&b);
+}
+
+int run_verb_ls(struct opts *o)
+{
+	const char *store = NULL;
+	bool as_json = false;
+	struct job_view v;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_JSON)
+			as_json = true;
+		else
+			store = o->arg;
+	opts_need(o, 0, 0, NULL);
+	if (store_names_server(store))
+		return list_jobs_of_server(store, as_json);
+	view_open(&v, store);
+	if (as_json) {
+		print_jobs_as_json(v.store.jobs);
+	} else if (jobs_count(v.store.jobs) == 0) {
+		explain_no(
+		    "no job has run yet: put 'vigil run NAME EVERY --' in front of a command");
+	} else {
+		print_job_table(v.store.jobs);
+		print_open_problems(v.store.jobs);
+	}
+	if (!as_json)
+		(void)pending_print(v.path, false);
+	view_close(&v);
+	return TOOL_OK;
+}
+
+/* ---- vigil top */
+
+static void redraw_top_screen(const char *store)
+{
+	struct job_view v;
+
+	view_open(&v, store);
+	tool_print("\033[H\033[2J");
+	print_job_table(v.store.jobs);
+	print_open_problems(v.store.jobs);
+	(void)pending_print(v.path, false);
+	tool_flush();
+	view_close(&v);
+}
+
+/* Waits up to a second for a key or a signal. Returns false if vigil top should exit. */
+static bool wait_for_top_refresh(const struct sig *sig)
+{
+	struct pollfd fds[] = {{.fd = 0, .events = POLLIN}, {.fd = sig->fd, .events = POLLIN}};
+	struct sig_received got;
+	struct err e;
+	char key;
+
+	if (wait_ready(fds, 2, wait_deadline_ms(1000), &e) < 0)
+		return false;
+	if (fds[0].revents != 0 && (read(0, &key, 1) != 1 || key == 'q' || key == END_OF_INPUT))
+		return false;
+	while (fds[1].revents != 0 && sig_next(sig, &got) == 1)
+		if (got.signal != SIGWINCH && got.signal != SIGCONT)
+			return false;
+	return true;
+}
+
+int run_verb_top(struct opts *o)
+{
+	const char *store = NULL;
+	struct termios before, raw;
+	struct sig sig;
+	struct err e;
+
+	if (!tool_is_terminal(1) || !tool_is_terminal(0) || tcgetattr(0, &before) < 0)
+		return run_verb_ls(o);
+	store = read_store_argument(o);
+	opts_need(o, 0, 0, NULL);
+	if (sig_open(&sig, sig_forwarded, &e) < 0)
+		tool_fail(&e);
+	raw = before;
+	raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
+	(void)tcsetattr(0, TCSANOW, &raw);
+	do
+		redraw_top_screen(store);
+	while (wait_for_top_refresh(&sig));
+	(void)tcsetattr(0, TCSANOW, &before);
+	sig_close(&sig);
+	return TOOL_OK;
+}

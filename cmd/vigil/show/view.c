@@ -1,0 +1,204 @@
+/*
+ * view: the job table for verbs that only read, including the runs that no check has collected yet.
+ */
+#include <errno.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "check/user_view.h"
+#include "os/clock.h"
+#include "os/file.h"
+#include "store_path.h"
+#include "vigil.h"
+
+/* ---- Records from run files */
+
+struct span user_name_of(uid_t uid)
+{
+	static char name[RECORD_USER_MAX + 1];
+	static uid_t last;
+	const struct passwd *user;
+	struct err ignored;
+
+	if (name[0] != '\0' && uid == last)
+		return span_str(name);
+	last = uid;
+	user = getpwuid(uid);
+	snprintf(name, sizeof(name), "%s", user != NULL ? user->pw_name : "");
+	if (record_check_name("user", span_str(name), RECORD_USER_MAX, &ignored) < 0)
+		snprintf(name, sizeof(name), "%ju", (uintmax_t)uid);
+	return span_str(name);
+}
+
+void complete_run_record(struct run_record *r, const struct run_found *found, int64_t now_ns)
+{
+	*r = found->record;
+	/*
+	 * Only our own files and those of the store's owner may name another host, to mute or
+	 * forget the jobs of an earlier host name.
+	 */
+	if ((found->uid != geteuid() && !found->may_name_user) || r->host.len == 0)
+		r->host = span_str(own_host_name());
+	/* The collector rejects a mute of the host that has a user. */
+	if (r->job.len == 0 && (found->uid == 0 || found->uid == geteuid() || found->may_name_user))
+		r->user = (struct span){0};
+	else if ((found->uid != 0 && !found->may_name_user) || r->user.len == 0)
+		r->user = user_name_of(found->uid);
+	if (r->kind != RECORD_BEGAN || found->is_locked || r->is_open)
+		return;
+	r->kind = RECORD_ENDED;
+	r->end = RUN_LOST;
+	r->end_ns = now_ns;
+}
+
+/* ---- The view. */
+
+static int apply_run_file_to_view(const struct run_found *found, void *arg, struct err *e)
+{
+	struct job_view *v = arg;
+	struct run_record r;
+	struct err ignored;
+	int known;
+
+	complete_run_record(&r, found, clock_wall_ns());
+	known = job_store_has_applied(&v->store, &r, e);
+	if (known == 0)
+		/* Ignore errors, such as a full table. */
+		(void)jobs_apply_record(v->store.jobs, &r, &ignored);
+	return known < 0 ? -1 : 0;
+}
+
+int view_visit_run_files(const struct job_view *v, run_found_fn *fn, void *arg, struct err *e)
+{
+	if (run_files_visit_all(v->store.dir, fn, NULL, arg, e) < 0)
+		return -1;
+	return v->shared_dir >= 0 ? run_files_visit_own(v->shared_dir, fn, arg, e) : 0;
+}
+
+void view_open(struct job_view *v, const char *given)
+{
+	struct err e;
+
+	v->own = (struct buf){0};
+	v->path = store_path_for_reading(given, &v->shared_dir);
+	if (job_store_open(&v->store, v->path, false, clock_wall_ns(), &e) < 0) {
+		if (v->store.dir >= 0)
+			v->store.jobs = user_view_read(v->store.dir, &v->own);
+		if (v->store.dir < 0 && e.code == ENOENT)
+			tool_dief(TOOL_NOINPUT,
+			          "no runs are recorded in '%s': put 'vigil run NAME EVERY --' in "
+			          "front of a command",
+			          v->path);
+		if (v->store.jobs == NULL && e.code != EVLOG_NO_STORE &&
+		    !is_shared_by_root(v->store.dir))
+			tool_fail(&e);
+		if (v->store.jobs == NULL)
+			v->store.jobs = jobs_new();
+		if (v->store.jobs == NULL)
+			tool_dief(TOOL_OSERR, "out of memory");
+	}
+	if (v->store.dir >= 0 && (view_visit_run_files(v, apply_run_file_to_view, v, &e) < 0 ||
+	                          (jobs_count(v->store.jobs) > 0 &&
+	                           apply_own_heartbeat(v->store.jobs, v->path, NULL, &e) < 0)))
+		tool_fail(&e);
+}
+
+void view_close(struct job_view *v)
+{
+	job_store_close(&v->store);
+	file_close(&io_os, v->shared_dir);
+	buf_done(&v->own);
+	free(v->path);
+}
+
+struct record_filter {
+	const struct jobs *jobs;
+	const struct job_entry *job;
+	job_record_fn *fn;
+	void *arg;
+};
+
+static int filter_by_job_name(const struct run_record *r, void *arg, struct err *e)
+{
+	const struct record_filter *f = arg;
+
+	return f->job != NULL && !span_is(r->job, span_str(f->job->name)) ? 0 : f->fn(r, f->arg, e);
+}
+
+static int filter_out_adopted(const struct run_record *r, void *arg, struct err *e)
+{
+	const struct record_filter *f = arg;
+
+	return is_adopted_record(f->jobs, r) ? 0 : f->fn(r, f->arg, e);
+}
+
+int view_each(struct job_view *v, const struct job_entry *job, job_record_fn *fn, void *arg,
+              struct err *e)
+{
+	struct record_filter f = {v->store.jobs, job, fn, arg};
+
+	if (v->store.events == NULL)
+		return user_view_each(&v->own, NULL, filter_by_job_name, &f, e);
+	return job != NULL ? job_store_each(&v->store, job, UINT32_MAX, fn, arg, e)
+	                   : job_store_each_last(&v->store, filter_out_adopted, &f, e);
+}
+
+int view_run(struct job_view *v, const struct job_entry *job, const char *id, job_record_fn *fn,
+             void *arg, struct err *e)
+{
+	return v->store.events == NULL ? user_view_each(&v->own, id, fn, arg, e)
+	                               : job_store_visit_run(&v->store, job, id, fn, arg, e);
+}
+
+bool job_names_match(const struct run_record *names, const char *operand)
+{
+	const struct span parts[] = {names->job, names->user, names->host};
+	size_t len = strlen(operand);
+
+	for (int i = 0; i < 3; i++) {
+		if (len < parts[i].len ||
+		    !span_is((struct span){operand + len - parts[i].len, parts[i].len}, parts[i]))
+			return false;
+		len -= parts[i].len;
+		if (len == 0)
+			return true;
+		if (operand[--len] != ':')
+			return false;
+	}
+	return false;
+}
+
+const struct job_entry *view_find_job(const struct job_view *v, const char *operand)
+{
+	const struct job_entry *found = NULL;
+
+	for (size_t i = 0; i < jobs_count(v->store.jobs); i++) {
+		const struct job_entry *job = jobs_at(v->store.jobs, i);
+		const struct run_record names = job_make_record(job, RECORD_MUTE, 0);
+
+		if (!job_names_match(&names, operand))
+			continue;
+		if (found != NULL)
+			tool_usage("several jobs are named '%s': specify one, such as %s:%s:%s",
+			           operand, job->host->name, job->user, job->name);
+		found = job;
+	}
+	if (found == NULL)
+		tool_dief(TOOL_NO, "there is no job '%s'", operand);
+	return found;
+}
+
+/* ---- Output. */
+
+void print_run_output(const struct run_record *r, const struct output_format *format)
+{
+	struct buf text = {0};
+
+	(void)output_text_put_json(&text, r->output, format);
+	if (!text.failed)
+		tool_write(text.data, text.len);
+	buf_done(&text);
+}
