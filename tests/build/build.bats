@@ -301,9 +301,9 @@ source_file() {
 	    source_file lib/evlog/x.c
 	run "$root/scripts/lint-style" lib/evlog/x.c
 	[[ $output == *"61 lines"* ]]
-	seq -f 'int x%.0f;' 501 | source_file lib/evlog/x.c
+	seq -f 'int x%.0f;' 1001 | source_file lib/evlog/x.c
 	run "$root/scripts/lint-style" lib/evlog/x.c
-	[[ $output == *"501 lines"* ]]
+	[[ $output == *"1001 lines"* ]]
 	printf '%0101d\n' 0 | source_file lib/evlog/x.c
 	run "$root/scripts/lint-style" lib/evlog/x.c
 	[[ $output == *"over 100 columns"* ]]
@@ -473,16 +473,16 @@ source_file() {
 	small_tree
 	export GIT_{AUTHOR,COMMITTER}_NAME=a GIT_{AUTHOR,COMMITTER}_EMAIL=a@b
 	git init -q -b main .
-	seq -f 'int x%.0f;' 501 >lib/base/old.c
+	seq -f 'int x%.0f;' 1001 >lib/base/old.c
 	git add . && git commit -qm old
 	git switch -qc mine
-	seq -f 'int y%.0f;' 501 >lib/base/mine.c
+	seq -f 'int y%.0f;' 1001 >lib/base/mine.c
 	git add . && git commit -qm mine
 	run scripts/lint style
 	[ "$status" -eq 1 ]
-	[[ $output == "lib/base/mine.c: 501 lines"* && $output != *old.c* ]]
+	[[ $output == "lib/base/mine.c: 1001 lines"* && $output != *old.c* ]]
 	git switch -q main
-	seq -f 'int z%.0f;' 501 >lib/base/others.c
+	seq -f 'int z%.0f;' 1001 >lib/base/others.c
 	git add . && git commit -qm others
 	git switch -q mine
 	[[ $(scripts/lint style) != *others.c* ]]
@@ -490,7 +490,7 @@ source_file() {
 	scripts/lint style
 	SINCE=HEAD~1 scripts/lint style
 	run scripts/lint --all style
-	[[ $status -eq 1 && $output == *"old.c: 501 lines"* ]]
+	[[ $status -eq 1 && $output == *"old.c: 1001 lines"* ]]
 }
 
 @test "a planted bug is caught, survives, or does not apply" {
