@@ -350,9 +350,6 @@ run-fuzz: $(FUZZERS)
 completions: all	## regenerate completions/ after a change of options or verbs
 	@rm -rf completions && cp -r $(call quote,$(B)/completions) completions
 
-modules:	## regenerate docs/modules.md after a change of headers
-	@scripts/modules >docs/modules.md
-
 reference:	## regenerate docs/reference/ after a change of man pages
 	@scripts/reference
 
@@ -382,7 +379,7 @@ help:	## this list
 -include $(OBJS:.o=.d)
 
 FORCE:
-.PHONY: all FORCE completions modules reference screenshots deps deps-servers check check-all \
+.PHONY: all FORCE completions reference screenshots deps deps-servers check check-all \
 	bench-page check-paper check-servers \
 	check-released soak demo bench fuzz sim bugs lint coverage run-check run-check-paper \
 	run-coverage run-sim run-demo run-bench run-fuzz tests benches clean help

@@ -4,7 +4,7 @@ MAN := $(wildcard man/*.[1-8])
 DATA := $(patsubst %/.,,$(wildcard share/*.* share/prometheus/* share/grafana/*))
 # The pages keep their places relative to each other, so that their links work.  examples/fleet
 # reads the cron file.
-DOCS = $(wildcard README.md NEWS.md SECURITY.md HACKING.md LICENSE share/cron/shoal) \
+DOCS = $(wildcard README.md NEWS.md SECURITY.md CONTRIBUTING.md LICENSE share/cron/shoal) \
 	$(foreach d,$(wildcard docs examples),$(shell find $d -type f ! -name '.*' ! -name '*~'))
 # The sources are not installed, so a link to one of them becomes plain text.
 source_dirs := lib|cmd|tests|scripts|mk|man|share|debian|completions

@@ -270,13 +270,11 @@ pages() { (cd "$root" && printf '%s\n' *.md docs/*.md docs/*/*.md); }
 	END { exit bad }' "$BATS_TEST_TMPDIR/files" $(pages | grep ^docs/ | grep -v /reference/)
 }
 
-@test "each docs page has at most 160 lines, and the module list matches the headers" {
+@test "each docs page has at most 160 lines" {
 	local wrong=() page
 	while read -r page; do
 		[ "$(wc -l <"$root/$page")" -le 160 ] || wrong+=("$page has more than 160 lines")
-	done < <(pages | grep ^docs/ | grep -v -e ^docs/modules.md -e ^docs/reference/)
-	(cd "$root" && scripts/modules) >modules.md || wrong+=("a header has no first sentence")
-	diff "$root/docs/modules.md" modules.md || wrong+=("make modules writes it anew")
+	done < <(pages | grep ^docs/ | grep -v ^docs/reference/)
 	nothing_wrong "${wrong[@]}"
 }
 
