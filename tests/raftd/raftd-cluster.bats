@@ -42,9 +42,13 @@ teardown() { raftd_teardown; }
 	answer_of a GET /healthz 200
 	start_node b --bootstrap-expect 3 --join "$(address_of a)"
 	says() { [[ "$(status_of "$1" .Why)" == "$2"* ]]; }
+	# The node with the lower id, which is random, creates the cluster once the nodes have met.
+	have_met() {
+		read -r first second <<<"$second $first"
+		says "$first" 'waiting for 1 more of 3 nodes to create a cluster'
+	}
 	first=a second=b
-	[[ "$(status_of a .Why)" != "waiting for "*" to add this node"* ]] || first=b second=a
-	wait_for 60 says "$first" 'waiting for 1 more of 3 nodes to create a cluster'
+	wait_for 60 have_met
 	wait_for 60 says "$second" "waiting for $(address_of "$first") to add this node"
 	[ "$(status_of a .State)" = waiting ]
 }
