@@ -11,6 +11,7 @@ setup() {
 
 teardown() { chordd_teardown; }
 
+# bats test_tags=quick
 @test "the page draws the ring, and names all nodes and their relation to this node" {
 	start_ring 5
 	export CHORDD_STORE=http://${address[1]}

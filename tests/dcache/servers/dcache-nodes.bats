@@ -65,6 +65,7 @@ nine_steps() {
 	nine_steps redis
 }
 
+# bats test_tags=quick
 @test "valkey: outdated results on a node that rejoins are not returned" {
 	nine_steps valkey
 }

@@ -376,6 +376,7 @@ replies() {
 	[[ $output == *'allows the next call in 3'* ]]
 }
 
+# bats test_tags=quick
 @test "PgBouncer: limits work, and its errors have the usual exit statuses" {
 	pgbouncer_start
 	works "$POSTGRES_URL"

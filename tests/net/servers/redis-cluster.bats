@@ -33,6 +33,7 @@ end_move() {
 	done
 }
 
+# bats test_tags=quick
 @test "all tools use and list the keys of all nodes, over TLS and with the documented ACL" {
 	local name
 	redis_tls=1

@@ -24,6 +24,7 @@ fail_over() {
 	wait_for 60 redis_says s1 "^$(redis_port r2)$" sentinel get-master-addr-by-name main
 }
 
+# bats test_tags=quick
 @test "a holder and a waiter follow a failover over TLS" {
 	redis_tls=1
 	start_pair

@@ -42,6 +42,7 @@ names() {
 	[ -z "$(tally show | promtool check metrics 2>&1)" ]
 }
 
+# bats test_tags=quick
 @test "a node_exporter and a Prometheus show what was counted" {
 	needs prometheus prometheus-node-exporter
 	local at port

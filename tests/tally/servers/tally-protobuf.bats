@@ -23,6 +23,7 @@ encodings() {
 	jq -r '.headers | .["content-type"][12:] + "/" + .["content-encoding"]' received | xargs
 }
 
+# bats test_tags=quick
 @test "spans decode to the same message from JSON, protobuf and gzip" {
 	run -3 env SHOAL_TRACE=1 OTEL_SERVICE_NAME=shop \
 	    span run build team=$'"a" \\ é\n' empty= "long=$(printf %0300d 1)" -- sh -c '

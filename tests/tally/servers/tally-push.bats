@@ -12,6 +12,7 @@ setup() {
 }
 teardown() { metrics_teardown; }
 
+# bats test_tags=quick
 @test "a Pushgateway shows the pushed metrics, and drops removed metrics" {
 	needs prometheus-pushgateway
 	prometheus-pushgateway --web.listen-address="$at" --persistence.file= 2>log 3>&- &
@@ -46,6 +47,7 @@ teardown() { metrics_teardown; }
 	grep -Fx 'runs_total{exported_job="report",instance="b",job="cron"} 2' all
 }
 
+# bats test_tags=quick
 @test "VictoriaMetrics shows the pushed metrics" {
 	needs victoria-metrics
 	victoria-metrics -httpListenAddr="$at" -storageDataPath="$PWD/data" \

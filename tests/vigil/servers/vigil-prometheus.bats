@@ -124,6 +124,7 @@ has_hooked() { [ "$(wc -l <hooked)" -ge "$1" ]; }
 	run -1 grep '"status":"resolved"' hooked
 }
 
+# bats test_tags=quick
 @test "an Alertmanager passes on the alert of vigil notify --test" {
 	start_manager
 	run -0 vigil notify --test --alertmanager "$manager"

@@ -228,6 +228,7 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 	run -1 grep -r SECRET log replies store
 }
 
+# bats test_tags=quick
 @test "mail is sent with STARTTLS or smtps and a login, and a job cannot add headers" {
 	local mode login="from=vigil@example.org user=vigil password='open SECRET'"
 	start_smtp starttls
