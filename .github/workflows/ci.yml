@@ -1,0 +1,49 @@
+# Both levels of CI; see docs/dev/ci.md.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: '17 3 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: debian:12
+      # Tests create namespaces and mounts, and need a process 1 that reaps orphans.
+      options: --privileged --init
+    env:
+      FULL: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+    steps:
+      - name: Install git and make
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends bzip2 ca-certificates curl git make
+          git config --system --add safe.directory '*'
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # CI compares with earlier commits, and builds past releases.
+          persist-credentials: false
+      - name: Install micromamba, for the programs that Debian lacks
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Check the changes
+        if: env.FULL != 'true'
+        run: .ci/run
+      - name: Check everything
+        if: env.FULL == 'true'
+        run: .ci/run full
