@@ -4,6 +4,7 @@
 VERSION := $(file <VERSION)
 PREFIX ?= /usr/local
 FUZZ_SECONDS ?= 60
+MINUTES ?= 60
 
 # One build tree per variant, so that a sanitizer build leaves no stale object in the plain one.
 comma := ,
@@ -19,7 +20,8 @@ endif
 
 # With sanitizers, -Og -g1 compiles in less than half the time and still gives reports their lines.
 # The fuzzers run for a long time, so they are optimized more.
-DEBUG_INFO ?= -g
+# Line tables are enough for stack traces and profiles, and compile a fifth faster than -g.
+DEBUG_INFO ?= -g1
 CFLAGS ?= $(if $(COV),-O0 -g,$(if $(SAN),$(if $(FUZZ),-O1,-Og) -g1,-O2 $(DEBUG_INFO)))
 # gold links a test program in a third of the time that the default linker takes.
 fast_linker := $(if $(SAN),$(if $(FUZZ),,$(if $(shell command -v ld.gold),-fuse-ld=gold)))
@@ -84,6 +86,8 @@ say = $(if $(V),,@printf '  %-5s %s\n' $1 '$@';)
 link = $(call say,LD)$(CC) $(CFLAGS) $(LDFLAGS) -o $@
 # Several processes for the inner make when the caller has not said how many.
 jobs = $(if $(filter -j%,$(MAKEFLAGS)),,-j$(or $(shell nproc 2>/dev/null),2))
+# Builds goals in an inner make that prints its progress instead of each file.
+build_briefly = $(if $(V),,scripts/build-progress) $(MAKE) --no-print-directory $(jobs)
 
 all: $(LIB) $(BINS) $(COMPLETIONS)	## build every tool (the default); V=1 shows the commands
 
@@ -121,7 +125,7 @@ $(OBJS): $(B)/%.o: %.c $(B)/.flags
 	@mkdir -p $(@D)
 	$(call say,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
-$(LIB): $(call obj,$(LIB_SRCS)) $(SQL_OBJS) $(B)/.files
+$(LIB): $(call obj,$(filter-out $(OMITTED_SRCS),$(LIB_SRCS))) $(SQL_OBJS) $(B)/.files
 	@rm -f $@
 	$(call say,AR)$(AR) rcs $@ $(filter %.o,$^)
 
@@ -251,11 +255,19 @@ deps-servers:	## install the servers and clients that check-servers needs
 	@[ -x build/redis/bin/redis-server ] || ! command -v micromamba >/dev/null || \
 	    micromamba create -y -q -p build/redis -c conda-forge 'redis-server>=8' >/dev/null
 
+deps-lint: deps
+	@scripts/deps lint
+	@[ -n "$(NO_INSTALL)" ] || [ -x build/actionlint/bin/actionlint ] || \
+	    command -v actionlint >/dev/null || ! command -v micromamba >/dev/null || \
+	    micromamba create -y -q -p build/actionlint -c conda-forge actionlint >/dev/null
+
 check: deps	## the unit tests and the main tests of each verb; TEST=PATTERN runs any others
-	@$(MAKE) --no-print-directory $(jobs) run-check $(if $(TEST),,SUITE=quick)
+	+@$(build_briefly) check-programs $(if $(TEST),,SUITE=quick)
+	@$(MAKE) --no-print-directory run-check $(if $(TEST),,SUITE=quick)
 
 check-all: deps	## all tests that need no server; SAN=address,undefined for sanitizers
-	@$(MAKE) --no-print-directory $(jobs) run-check
+	+@$(build_briefly) check-programs
+	@$(MAKE) --no-print-directory run-check
 
 check-servers: deps deps-servers	## the tests with real servers and clients; TEST=PATTERN
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,/servers/.*$(TEST))
@@ -264,13 +276,26 @@ check-released: deps	## the released programs beside these, in one cluster and o
 	@scripts/released
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,^released/.*$(TEST))
 
-soaked := $(or $(TEST),/crash/|^sim/|faults|killed|month|^packages/|^docs/demo)
-soak: deps	## kills, power loss, faults and the simulator at full length; as root the packages
-	$(if $(findstring month,$(soaked)),@[ "$$(id -u)" -ne 0 ] || scripts/deps month)
-	$(if $(findstring packages,$(soaked)),@[ "$$(id -u)" -ne 0 ] || scripts/deps machines)
-	@$(MAKE) --no-print-directory $(jobs) run-check SOAK=1 TEST=$(call quote,$(soaked))
-	$(if $(TEST),,@$(MAKE) --no-print-directory check-released SOAK=1)
-	$(if $(TEST),,@$(MAKE) --no-print-directory soak-redis)
+check-compat: deps	## the bats tests of the last release against these programs
+	+@$(build_briefly) -s all $(FAULTS) $(PRELOADS)
+	@$(call settings,B TEST) scripts/compat
+
+check-packages:	## as root: build, install and upgrade the Debian packages
+	@[ "$$(id -u)" -eq 0 ] || { echo 'make: the package tests need root' >&2; exit 77; }
+	@$(MAKE) --no-print-directory soak TEST='^packages/(deb|fleet|upgrade)'
+
+fuzz_variant := FUZZ=1 CC=clang SAN=address,undefined
+soak: deps	## planted bugs, long tests and fuzzing for MINUTES (60); TEST=PATTERN in full
+ifeq ($(TEST),)
+	@$(MAKE) --no-print-directory deps-servers deps-lint
+	+@$(build_briefly) -s all tests
+	+@$(build_briefly) -s fuzzers $(fuzz_variant)
+	@$(call settings,B MINUTES) scripts/soak
+else
+	$(if $(findstring month,$(TEST)),@[ "$$(id -u)" -ne 0 ] || scripts/deps month)
+	$(if $(findstring packages,$(TEST)),@[ "$$(id -u)" -ne 0 ] || scripts/deps machines)
+	@$(MAKE) --no-print-directory $(jobs) run-check SOAK=1
+endif
 
 # These suites keep their usual number of rounds, because their long forms overload two cores.
 redis_soaked := ^(dlock|guard|dcache|net)/servers/.*(redis|sentinel|cluster)
@@ -283,12 +308,16 @@ soak-redis: deps deps-servers	## all forms of Redis, with each installed version
 	    $(MAKE) --no-print-directory run-check SOAK=1 TEST=net/servers/soak/failovers || exit; \
 	done
 
+# The demo's programs are linked with a part of the library.  A later `make` reuses the objects.
+demo_tools := dlock raftctl raftd sagarun vigil
+demo_omits := $(patsubst %,lib/%/%,chordd dcache tally evlog/projection)
 demo:	## three hosts, a killed leader, a job that runs once, a rollback and an alert
 	@scripts/deps demo
-	@$(MAKE) --no-print-directory -q all 2>/dev/null || \
-	    echo 'Building shoal, which takes about two minutes on two cores.'
-	@$(MAKE) --no-print-directory $(jobs) all >/dev/null
-	@$(MAKE) --no-print-directory $(jobs) run-demo
+	+@$(build_briefly) demo-programs LIB=$(B)/libdemo.a OMITTED_SRCS='$(demo_omits)'
+	@$(call settings,B) scripts/with-build scripts/demo
+
+demo-programs: $(demo_tools:%=$(B)/bin/%)
+	@:
 
 demo-%:	## a longer demo; demo-all runs those that need no server, unlike demo-postgres
 	@scripts/deps $(if $(filter postgres,$*),demo-postgres,demos)
@@ -299,23 +328,21 @@ bench: deps	## measure against the peers, printed as ratios; BENCH=PATTERN for s
 
 fuzz: deps	## fuzz every parser for FUZZ_SECONDS each (60); FUZZ_TARGET=PATTERN for some
 	@scripts/deps lint
-	@$(MAKE) --no-print-directory $(jobs) run-fuzz FUZZ=1 CC=clang SAN=address,undefined
+	@$(MAKE) --no-print-directory $(jobs) run-fuzz $(fuzz_variant)
 
-sim: deps	## simulated clusters: SEED= SEEDS=
+sim: deps	## simulated clusters: SEED=FIRST, and SEEDS=COUNT or SIM_SECONDS=TIME
 	@$(MAKE) --no-print-directory $(jobs) run-sim
 
 check-paper: deps	## the figures of the Chord papers beside those of chordsim, some minutes
 	@$(MAKE) --no-print-directory $(jobs) run-check-paper
 
-bugs: deps	## plant each bug and demand that the tests catch it; ONLY=NN, CHANGED=1 or PICK=N
-	@$(call settings,B ONLY CHANGED PICK) MAKE='$(MAKE)' scripts/bugs
+bugs: deps	## plant each bug and demand that the tests catch it; ONLY=NN for one bug
+	@$(call settings,B ONLY) MAKE='$(MAKE)' scripts/bugs
 
-lint: deps	## check the changed files; ALL=1: all, SINCE=REV: since then; lint-quick in seconds
-	@scripts/deps lint
+lint: deps-lint	## check the changed files; ALL=1: all, SINCE=REV: since then; lint-quick in seconds
 	@$(call settings,B SINCE WARN) scripts/lint $(if $(ALL),--all)
 
-lint-%: deps
-	@scripts/deps lint
+lint-%: deps-lint
 	@$(call settings,B SINCE WARN) scripts/lint $(if $(ALL),--all) $(call quote,$*)
 
 coverage: deps	## the lines and branches that the tests reach; TEST=PATTERN, DIR=FOLDER for some
@@ -324,13 +351,19 @@ coverage: deps	## the lines and branches that the tests reach; TEST=PATTERN, DIR
 
 # The runner lists the programs that the chosen tests need, and "tools" if they start the tools.
 runner_settings = $(call settings,B ROUNDS SHARD SOAK SUITE TEST) SHOAL_SAN=$(call quote,$(SAN))
-needed := $(if $(filter run-check,$(MAKECMDGOALS)),$(shell $(runner_settings) tests/run --needs))
-run-check: $(filter $(TESTS),$(needed)) $(if $(filter tools,$(needed)),all $(FAULTS) $(PRELOADS))
+needed := $(if $(filter run-check check-programs,$(MAKECMDGOALS)), \
+	$(shell $(runner_settings) tests/run --needs))
+check-programs: $(filter $(TESTS),$(needed)) \
+	$(if $(filter tools,$(needed)),all $(FAULTS) $(PRELOADS))
+	@:
+
+run-check: check-programs
 	$(if $(COV),@find $(B) -name '*.gcda' -delete)
 	@$(runner_settings) scripts/with-build tests/run
 
 run-sim: $(SIM)
-	@$(SIM) $(or $(SEED),$$(date +%s)) $(or $(SEEDS),100)
+	@$(SIM) $(SIM_SECONDS:%=-t %) $(or $(SEED),$$(date +%s)) \
+	    $(or $(SEEDS),$(if $(SIM_SECONDS),100000000,100))
 
 run-check-paper: $(B)/bin/chordsim
 	@$< paper $(if $(SEED),--seed $(SEED))
@@ -363,6 +396,8 @@ tests: $(TESTS) $(FAULTS) $(PRELOADS)	## build the test programs only
 
 benches: $(BENCHES)
 
+fuzzers: $(FUZZERS)
+
 include mk/install.mk
 
 # These goals build in a second make.  With -j it must not write the same files as this make.
@@ -380,7 +415,8 @@ help:	## this list
 
 FORCE:
 .PHONY: all FORCE completions reference screenshots deps deps-servers check check-all \
-	bench-page check-paper check-servers \
+	bench-page check-paper check-programs check-servers check-compat check-packages \
+	demo-programs deps-lint fuzzers soak-redis \
 	check-released soak demo bench fuzz sim bugs lint coverage run-check run-check-paper \
 	run-coverage run-sim run-demo run-bench run-fuzz tests benches clean help
 .DELETE_ON_ERROR:

@@ -185,6 +185,58 @@ source_file() {
 	[[ $output == *"failed: base/unit/t_signal: (exit status 137)"* ]]
 }
 
+@test "RETRY repeats a failed file once after all others, and lists it as flaky if it passes" {
+	program t_flaky <<<'echo flaky >>ran; ! mkdir tried'
+	program t_good <<<'echo good >>ran'
+	runner RETRY=1
+	[ "$status $(wc -l <ran) $(tail -n 1 ran)" = '0 3 flaky' ]
+	[ "${lines[-2]}" = 'flaky: base/unit/t_flaky: (exit status 1)' ]
+	[ "${lines[-1]}" = '2 passed, 0 failed' ]
+	rmdir tried
+	runner
+	[ "$status ${lines[-1]}" = '1 1 passed, 1 failed' ]
+	program t_broken <<<'echo broken >>ran; false'
+	runner RETRY=1
+	[ "$status $(grep -c broken ran) ${lines[-1]}" = '1 2 2 passed, 1 failed' ]
+	[[ $output != *flaky:* ]]
+}
+
+@test "the quick suite prints only its progress, its failures and its totals" {
+	local i
+	for i in {1..25}; do program "t_$i" <<<'echo 1..2; echo ok 1; echo "ok 2 # skip"'; done
+	runner SUITE=quick
+	[ "$status ${#lines[@]}" = '0 12' ]
+	[[ ${lines[9]} == 'tested 25 of 25 files'* ]]
+	[ "$(grep -c '^skipped: ' build/tests/log/summary)" -eq 25 ]
+	program t_1 <<<'echo the cause; false'
+	runner SUITE=quick
+	[[ $output == *'the cause'*'failed: base/unit/t_1'* ]]
+}
+
+@test "each part has its own session, and no cluster runs beside a test of power loss" {
+	local name
+	mkdir -p tests/raftd
+	echo '@test cluster { [ -e "$B/tests/log/base/unit/t_power.end" ]; }' >tests/raftd/a.bats
+	for name in a b; do program "t_$name" <<<'ps -o sid= $$ >>sessions'; done
+	# t_b is the last part in the order of starting.
+	program t_power <<-END
+	source '$root/tests/lib/common.bash'
+	wait_for 60 test -e build/tests/log/base/unit/t_b.end && [ ! -e build/tests/log/raftd ]
+	END
+	runner
+	[ "${lines[-1]}" = '4 passed, 0 failed' ]
+	[ "$(sort -u sessions | wc -l)" -eq 2 ]
+}
+
+@test "a brief build counts its files, and passes on errors" {
+	small_tree
+	run -0 scripts/build-progress make build/bin/tool
+	[ "$output" = 'building 5 files' ]
+	echo 'not C' >cmd/tool.c
+	run -2 scripts/build-progress make build/bin/tool
+	[[ $output == *'cmd/tool.c:1:1: error'* ]]
+}
+
 @test "the runner fails if there are no tests" {
 	runner
 	[ "$status" -eq 1 ]
@@ -469,13 +521,14 @@ source_file() {
 	[[ $status -eq 1 && $output == "cmd/evlog/x.c:1: -s is --shared"* ]]
 }
 
-@test "lint: commits on the current branch count as changes, and commits on main do not" {
+@test "lint: only the commits after the last full run count as changes" {
 	small_tree
 	export GIT_{AUTHOR,COMMITTER}_NAME=a GIT_{AUTHOR,COMMITTER}_EMAIL=a@b
 	git init -q -b main .
 	seq -f 'int x%.0f;' 1001 >lib/base/old.c
 	git add . && git commit -qm old
 	git switch -qc mine
+	mkdir .ci && git rev-parse HEAD >.ci/last-full
 	seq -f 'int y%.0f;' 1001 >lib/base/mine.c
 	git add . && git commit -qm mine
 	run scripts/lint style
@@ -491,6 +544,9 @@ source_file() {
 	SINCE=HEAD~1 scripts/lint style
 	run scripts/lint --all style
 	[[ $status -eq 1 && $output == *"old.c: 1001 lines"* ]]
+	echo 0123456789 >.ci/last-full
+	run -1 scripts/lint style
+	[[ $output == *"old.c: 1001 lines"* ]]
 }
 
 @test "a planted bug is caught, survives, or does not apply" {
@@ -532,17 +588,17 @@ source_file() {
 	scripts/lint --all bugs
 	sed -i 's/^3$/three/' lib/base/one.c
 	run scripts/lint --all bugs
-	[[ $status -eq 1 && $output == "tests/bugs/07-bug.patch: does not apply"* ]]
+	[[ $status -eq 1 && $output == *"tests/bugs/07-bug.patch: does not apply"* ]]
 	scripts/bugs --renew
 	scripts/lint --all bugs
 	grep -qx 'Budget: 1s' tests/bugs/07-bug.patch; grep -qx +bad tests/bugs/07-bug.patch
 	grep -qx 5 lib/base/one.c
 	cp tests/bugs/07-bug.patch tests/bugs/07-other.patch
 	run scripts/lint --all bugs
-	[[ $status -eq 1 && $output == "two planted bugs have one number"* ]]
+	[[ $status -eq 1 && $output == *"two planted bugs have one number"* ]]
 	rm tests/bugs/07-other.patch && sed -i 's/^5$/five/' lib/base/one.c
 	run scripts/bugs --renew
-	[[ $status -eq 1 && $output == *"07-bug.patch: write it anew by hand" ]]
+	[[ $status -eq 1 && $output == *"07-bug.patch: cannot be applied; rewrite it by hand" ]]
 }
 
 @test "examples: output, exit status and continuation lines are compared" {
