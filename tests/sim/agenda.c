@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-/* Four children each: half the depth of a binary heap, and a family in three cache lines. */
+/* A 4-ary heap has half the depth of a binary heap, and four siblings fill three cache lines. */
 #define CHILDREN 4
 
 static bool before(const struct happening *a, const struct happening *b)

@@ -15,8 +15,8 @@ struct happening {
 	uint64_t at;   /* ns of the world's time */
 	uint64_t turn; /* set by agenda_push() */
 	uint32_t kind;
-	uint32_t slot; /* whom it is about */
-	uint64_t life; /* of that one: what belongs to a former life is void */
+	uint32_t slot; /* the node or client that the event is for */
+	uint64_t life; /* the node's incarnation; events for an earlier one are ignored */
 	uint64_t n;
 	void *p;
 };
@@ -29,7 +29,7 @@ struct agenda {
 };
 
 void agenda_push(struct agenda *h, struct happening x);
-/* The first, or false when nothing is left. */
+/* Removes the earliest event into *ret.  Returns false if the agenda is empty. */
 bool agenda_pop(struct agenda *h, struct happening *ret);
 void agenda_done(struct agenda *h);
 

@@ -1,7 +1,7 @@
 /*
- * chart: the last things that happened, to be printed when an invariant does not hold.
+ * chart: a ring buffer of recent events, which is printed when an invariant is violated.
  *
- * What is noted is a few numbers; it becomes text when it is printed.
+ * Messages are stored as numbers, and are formatted only when they are printed.
  */
 #ifndef SHOAL_SIM_CHART_H
 #define SHOAL_SIM_CHART_H
@@ -17,8 +17,8 @@
 
 struct chart_line {
 	uint64_t at;
-	uint64_t from, to; /* ids of nodes; to 0: a note about from */
-	bool sent;         /* else received */
+	uint64_t from, to; /* node ids; if `to` is 0, the line is a note about `from` */
+	bool sent;         /* false if received */
 	struct chart_message {
 		uint8_t type;
 		bool granted, forced;
@@ -30,9 +30,9 @@ struct chart_line {
 
 struct chart {
 	struct chart_line *lines;
-	uint64_t count; /* of all that came */
+	uint64_t count; /* all lines added, including overwritten lines */
 	FILE *follow;   /* print each line at once; or NULL */
-	uint64_t last;  /* print so many at the end */
+	uint64_t last;  /* the number of lines that chart_print() prints */
 };
 
 void chart_message(struct chart *c, uint64_t at, const struct raft_message *m, bool sent);

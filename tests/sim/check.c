@@ -127,7 +127,7 @@ static void commit_conf(struct world *w, const struct sim_node *n, uint64_t inde
 	}
 }
 
-/* The configuration of a node's log before an index; NULL: none is known. */
+/* Returns the last configuration before this index in a node's log, or NULL if unknown. */
 static const struct raft_conf *conf_before(const struct world *w, const struct sim_node *n,
                                            uint64_t index)
 {
@@ -141,8 +141,9 @@ static const struct raft_conf *conf_before(const struct world *w, const struct s
 }
 
 /*
- * Committed entries are on the disks of a quorum; a member whose disk is gone, or put back, had
- * them.  What a leader appends in the same step, it appends because of the commit.
+ * Checks that a committed entry is durable on a quorum.  A member whose disk was lost or rolled
+ * back counts as having it.  A configuration that is appended in the same step is ignored, because
+ * it results from this commit.
  */
 static void check_quorum(struct world *w, struct sim_node *n, const struct raft_output *out)
 {
@@ -324,7 +325,7 @@ static void check_view(struct world *w, struct sim_node *n)
 	check_conf(w, n, &v);
 }
 
-/* ---- What others call. */
+/* ---- Entry points. */
 
 void check_stepped(struct world *w, struct sim_node *n, const struct raft_event *event,
                    const struct raft_output *out)
@@ -399,7 +400,7 @@ void check_acked(struct world *w, struct raft_point at)
 		           at.index, at.term);
 }
 
-/* The log as it came back, into the books. */
+/* Copies a node's recovered log into the checker's records. */
 static void read_log(struct world *w, struct sim_node *n, const struct raft_view *v)
 {
 	struct check_node *c = &n->check;

@@ -1,10 +1,10 @@
 /*
- * check: the invariants, looked at after each step of a node, and only at what the step touched.
+ * check: checks the invariants after each step of a node, for the state that the step has changed.
  *
- * The simulator keeps books of its own: of each node's log in memory and on disk (term and a hash
- * of all up to there, for each index), of what was committed first by anybody, of the state's hash
- * after each entry.  The invariants are those of the Raft paper (figure 3) and of Ongaro's thesis,
- * and what the store promises of sessions, locks and commands that are done once.
+ * The checker keeps its own records: each node's log in memory and on disk (a term and a cumulative
+ * hash for each index), the first entry committed at each index, and the state hash after each
+ * entry.  The invariants come from the Raft paper (figure 3), Ongaro's thesis, and the store's
+ * guarantees for sessions, locks and deduplicated commands.
  */
 #ifndef SHOAL_SIM_CHECK_H
 #define SHOAL_SIM_CHECK_H
@@ -25,14 +25,14 @@ struct check_mark {
 	uint64_t hash;
 };
 
-/* marks[i] is that of index base + i; marks[0] that of the base. */
+/* The marks of a log.  at[i] is the mark for index base + i. */
 struct marks {
 	uint64_t base;
 	struct check_mark *at;
 	size_t count, cap;
 };
 
-/* What was given out to write and is not reported durable. */
+/* A write that the core has requested, and that is not yet reported as durable. */
 struct check_write {
 	struct check_write *next;
 	uint64_t number;
@@ -60,21 +60,21 @@ struct check_node {
 	enum raft_role role;
 	uint64_t term, vote, leader;
 	uint64_t commit, applied, snapshot;
-	bool snapshot_begun;    /* bytes of one that is received are on disk, not all */
-	uint64_t kept_snapshot; /* the newest that was reported durable, over restarts */
+	bool snapshot_begun;    /* an incoming snapshot is partly stored */
+	uint64_t kept_snapshot; /* index of the newest durable snapshot; survives restarts */
 	uint32_t confs[CHECK_CONFS_MAX];
 	unsigned conf_count;
 };
 
 struct committed {
 	struct check_mark mark;
-	uint64_t term;  /* of the node that knew it first: a leader */
-	uint64_t at;    /* when */
-	uint64_t state; /* kv_hash() when it was applied; 0: nobody has yet */
+	uint64_t term;  /* the term of the leader that first committed the entry */
+	uint64_t at;    /* the time of that commit */
+	uint64_t state; /* kv_hash() after the entry, or 0 if no node has applied it */
 	uint64_t clock_ns;
 };
 
-/* Of each session, by its number. */
+/* The expected state of a session. */
 struct check_session {
 	bool made, alive;
 	uint64_t ttl_ns;
@@ -84,7 +84,7 @@ struct check_session {
 
 struct check_seen {
 	uint64_t term, hash;
-	uint32_t next; /* of the same index; 0: none */
+	uint32_t next; /* the next record for the same index, or 0 */
 };
 
 #define CHECK_KEYS     64
@@ -95,16 +95,16 @@ struct check {
 	uint64_t *leader_of; /* by term; 0: none was seen */
 	size_t terms;
 	struct committed *committed; /* by index; [0] is before the first */
-	uint64_t commit;             /* the highest */
+	uint64_t commit;             /* the highest commit index of any node */
 	size_t committed_cap;
-	uint64_t applied; /* the highest */
+	uint64_t applied; /* the highest index that any node has applied */
 	uint32_t *heads;  /* by index, into seen */
 	size_t heads_cap;
 	struct check_seen *seen;
 	uint32_t seen_count, seen_cap;
 	struct check_conf *confs;
 	uint32_t conf_count, conf_cap;
-	uint32_t *conf_committed; /* numbers of confs, by their index */
+	uint32_t *conf_committed; /* positions in `confs`, in commit order */
 	uint32_t conf_committed_count;
 	struct check_session *sessions;
 	uint64_t session_count; /* alive */
@@ -118,20 +118,20 @@ void check_begin(struct world *w);
 void check_done(struct world *w);
 void check_node_done(struct check_node *c);
 
-/* A node has started: what it has must be what its disk promised. */
+/* Checks that a node has recovered all of its durable state at its start. */
 void check_started(struct world *w, struct sim_node *n);
-/* A step of the core, before anything comes of it. */
+/* Checks a step of the core, before its output is carried out. */
 void check_stepped(struct world *w, struct sim_node *n, const struct raft_event *event,
                    const struct raft_output *out);
-/* A message that leaves. */
+/* Checks that an outgoing message relies only on durable state. */
 void check_sent(struct world *w, struct sim_node *n, const struct raft_message *m);
 void check_applied(struct world *w, struct sim_node *n, const struct raft_entry *entry,
                    const struct kv_output *out);
 void check_installed(struct world *w, struct sim_node *n, struct raft_point at);
-/* A client was told that its proposal is done. */
+/* Checks that a proposal is committed when it is acknowledged to a client. */
 void check_acked(struct world *w, struct raft_point at);
 
-/* ---- Between the parts. */
+/* ---- Shared by the check*.c files. */
 
 const struct check_mark *marks_at(const struct marks *m, uint64_t index); /* or NULL */
 uint64_t marks_last(const struct marks *m);
@@ -142,17 +142,17 @@ struct check_mark mark_entry(struct check_mark before, const struct raft_entry *
 
 /* Log matching: one (index, term) has one hash. */
 void check_seen(struct world *w, const struct sim_node *n, uint64_t index, struct check_mark m);
-/* The configuration of an entry, by its number in check.confs. */
+/* Returns the position of an entry's configuration in check.confs, and adds it if it is new. */
 uint32_t check_conf_number(struct world *w, const struct raft_entry *entry);
-/* A node's log has that configuration as its last one; of too many the oldest is forgotten. */
+/* Appends a configuration to a node's list.  If the list is full, the oldest is dropped. */
 void check_conf_add(struct check_node *c, uint32_t number);
 void check_written(struct world *w, struct sim_node *n, const struct raft_output *out);
 void check_durable(struct sim_node *n, uint64_t number);
 void check_recovered(struct world *w, struct sim_node *n, const struct raft_view *view);
-/* The first apply of an entry by anybody. */
+/* Checks the state machine when the first node applies an entry. */
 void check_state(struct world *w, struct sim_node *n, const struct raft_entry *entry,
                  const struct kv_output *out);
-/* The conf in force up to an index: a number, or UINT32_MAX. */
+/* Returns the number of the last committed configuration up to an index, or UINT32_MAX. */
 uint32_t check_conf_at(const struct world *w, uint64_t index);
 void *check_grow(void *p, size_t *cap, size_t want, size_t size);
 

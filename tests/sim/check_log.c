@@ -1,6 +1,4 @@
-/*
- * The books of the logs: in memory, on disk, and what a crash may leave.
- */
+/* Tracks each node's log in memory and on disk, and checks its recovery after a crash. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,7 +78,7 @@ struct check_mark mark_entry(struct check_mark before, const struct raft_entry *
 	return (struct check_mark){.term = entry->term, .hash = mix(h, x)};
 }
 
-/* ---- What is written. */
+/* ---- Requested writes. */
 
 static void take_append(struct world *w, struct sim_node *n, const struct raft_entry *e,
                         struct check_mark *ret)
@@ -205,9 +203,12 @@ void check_written(struct world *w, struct sim_node *n, const struct raft_output
 	c->writes_end = &x->next;
 }
 
-/* ---- What is on disk. */
+/* ---- Durable state. */
 
-/* The k-th change of a write, of 3 + count; false when it has no such change. */
+/*
+ * Applies part k of a write to the recorded disk.  The parts are the hard state, the reset, the
+ * truncation, and then each entry.  Returns false if the write lacks that part.
+ */
 static bool change_disk(struct check_node *c, const struct check_write *x, size_t k)
 {
 	switch (k) {
@@ -252,7 +253,10 @@ void check_durable(struct sim_node *n, uint64_t number)
 	}
 }
 
-/* Is what was recovered what the disk has in the books, as a snapshot at this point cuts it? */
+/*
+ * Returns true if the recovered state matches the recorded disk.  A snapshot that is ahead of the
+ * log, or conflicts with it, replaces the log.
+ */
 static bool is_recovered(const struct check_node *c, const struct raft_view *v)
 {
 	const struct check_mark *at = marks_at(&c->disk, v->snapshot.index);

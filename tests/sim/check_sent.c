@@ -1,13 +1,11 @@
-/*
- * What leaves a node: nothing that vouches for what is not on its disk.
- */
+/* Checks that a node sends no message that relies on state that is not yet durable. */
 #include <inttypes.h>
 
 #include "world.h"
 
 /*
- * A message of whose truth others make use; the others say what is known, durable or not.  A
- * snapshot that is installed is committed, whatever becomes of the term in which that is said.
+ * Returns true if the receiver relies on the sender's state being durable.  A snapshot reply is
+ * exempt, because an installed snapshot is committed even if the sender loses its current term.
  */
 static bool vouches(const struct raft_message *m)
 {

@@ -1,6 +1,6 @@
 /*
- * What the state machine promises, looked at when an entry is applied for the first time by
- * anybody: locks, sessions, and commands that are done once.
+ * Checks the guarantees for locks, sessions and deduplicated commands, when the first node applies
+ * an entry.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -29,7 +29,7 @@ static void check_fence(struct world *w, const struct kv_op *op, const struct kv
 	*fence = r->fence;
 }
 
-/* One that was applied already keeps the answer of the first time. */
+/* A retried command must not be applied again, and must get its original result. */
 static void check_once(struct world *w, const struct kv_command *cmd, const struct kv_result *r,
                        uint64_t index)
 {
@@ -64,7 +64,7 @@ static struct check_session *session_of(struct world *w, const unsigned char *id
 	return &w->check.sessions[le_get64(id) % CHECK_SESSIONS];
 }
 
-/* Sessions that are gone: by this command, or because their time was over. */
+/* Checks that each session that has ended was destroyed by this command, or had reached its TTL. */
 static void check_ended(struct world *w, const struct sim_node *n, const struct kv_command *cmd,
                         const struct raft_entry *entry)
 {

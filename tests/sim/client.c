@@ -8,7 +8,7 @@
 
 #define TRIES_MAX      12
 #define CLIENT_NET_MAX (4 * MS)
-#define GUESS_FOR      (10 * SEC) /* without an answer; then it asks all in turn */
+#define GUESS_FOR      (10 * SEC) /* after this long without success, try all nodes in turn */
 
 void clients_new(struct world *w)
 {
@@ -47,7 +47,7 @@ void clients_free(struct world *w)
 
 static void think(struct world *w, struct sim_client *c)
 {
-	/* While two believe that they lead, a stale read is near: make haste. */
+	/* Clients speed up while two nodes act as leader, to provoke a stale read. */
 	uint64_t ns = draw(w, world_old_leader(w) != NULL ? 20 * MS : 2 * w->swarm.think_ns);
 
 	world_happen(w, w->now + ns, (struct happening){.kind = HAPPEN_CLIENT, .slot = c->place});
@@ -64,7 +64,7 @@ static uint64_t any_node(struct world *w)
 	return 1;
 }
 
-/* Whoever hangs is left for the next one: all are asked before one is asked again. */
+/* Returns the next node in round-robin order, so that a hung node cannot trap a client. */
 static uint64_t next_node(const struct world *w, uint64_t id)
 {
 	int place = sim_node_slot(w, id);
@@ -79,7 +79,7 @@ static uint64_t next_node(const struct world *w, uint64_t id)
 	return id;
 }
 
-/* The operation goes to the node that the client believes in. */
+/* Sends the operation to the presumed leader.  A read may go to a random node or an old leader. */
 static void send(struct world *w, struct sim_client *c)
 {
 	bool reads = c->kind == OP_GET || c->kind == OP_GET_LOCK || c->kind == OP_STALE;
@@ -113,7 +113,7 @@ static void send(struct world *w, struct sim_client *c)
 
 static void send_later(struct world *w, struct sim_client *c, uint64_t ns)
 {
-	/* A pause before the next try is patience that ends soon. */
+	/* The pause uses the same event as a timeout.  Bit 32 of `life` distinguishes them. */
 	c->tries++;
 	world_happen(w, w->now + ns,
 	             (struct happening){.kind = HAPPEN_CLIENT,
@@ -135,7 +135,7 @@ void client_happens(struct world *w, const struct happening *x)
 	}
 	if (x->n == 0 || c->op != x->n || (uint32_t)x->life != c->tries)
 		return;
-	if (x->life >> 32 != 0) { /* nothing was done yet */
+	if (x->life >> 32 != 0) { /* The pause after a refusal has ended. */
 		if (c->tries > 4 * TRIES_MAX) {
 			if (c->may_be_done)
 				op_unknown(w, c);
@@ -224,7 +224,7 @@ void client_request(struct world *w, struct happening *x)
 	uint64_t life;
 
 	if (place < 0 || n->state != NODE_UP) {
-		if (draw(w, 2) == 0) /* connection refused; else it seems to hang */
+		if (draw(w, 2) == 0) /* The connection is refused, or the request times out. */
 			answer(w, x->slot,
 			       (struct client_answer){.op = r->op, .outcome = OUTCOME_REFUSED});
 		free(r);
@@ -325,9 +325,9 @@ void client_answer(struct world *w, struct happening *x)
 		think(w, c);
 		return;
 	}
-	/* Refused: but an earlier try of the same may have been taken, and then only time tells. */
+	/* This attempt was refused, but an earlier attempt may still take effect. */
 	node = a.leader != 0 && draw(w, 4) != 0 ? a.leader : any_node(w);
-	/* Luck alone may keep it away from all that serve. */
+	/* Random choices alone could keep missing the nodes that work. */
 	c->guess = w->now > c->served + GUESS_FOR ? next_node(w, c->guess) : node;
 	send_later(w, c, draw_range(w, 5 * MS, 150 * MS));
 }

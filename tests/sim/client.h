@@ -1,7 +1,4 @@
-/*
- * client: those who use the simulated cluster, one operation at a time each, and the history of
- * what they were told.
- */
+/* client: the simulated clients, which each run one operation at a time, and their histories. */
 #ifndef SHOAL_SIM_CLIENT_H
 #define SHOAL_SIM_CLIENT_H
 
@@ -42,22 +39,22 @@ struct client_history {
 struct sim_client {
 	unsigned place;
 	uint64_t name; /* in the history: a new one after each unknown outcome */
-	uint64_t op;   /* the number of the one under way; 0: none */
+	uint64_t op;   /* the number of the current operation, or 0 */
 	enum op_kind kind;
-	unsigned key, key2; /* numbers of histories: locks behind keys */
-	size_t at, at2;     /* in their histories */
+	unsigned key, key2; /* indexes of histories; the locks follow the keys */
+	size_t at, at2;     /* the operation's positions in these histories */
 	uint64_t value;
 	uint64_t begun, sent, patience_ns;
 	unsigned tries;
-	bool may_be_done; /* an earlier try had no answer */
-	uint64_t guess;   /* a node's id */
+	bool may_be_done; /* an earlier attempt got no reply */
+	uint64_t guess;   /* the id of the presumed leader */
 	struct buf command;
 	uint64_t versions[KEYS];                   /* as read last */
-	uint64_t session, session_ttl_ns, renewed; /* 0: none */
-	uint64_t ending;                           /* a session that may still end */
-	int lock;                                  /* that it holds, or -1 */
+	uint64_t session, session_ttl_ns, renewed; /* session is 0 without a session */
+	uint64_t ending;                           /* the session last requested */
+	int lock;                                  /* the key of the held lock, or -1 */
 	uint64_t once_name, once_seq;
-	uint64_t served; /* when it last asked for what then was done */
+	uint64_t served; /* when the last completed request was sent */
 };
 
 struct clients {
@@ -67,10 +64,10 @@ struct clients {
 	uint64_t next_op, next_value, next_session, next_once, next_name;
 	unsigned last_key; /* of the last write that was done */
 	bool stop;
-	size_t pad; /* the most bytes of a value behind its number */
+	size_t pad; /* the maximum padding after the number in a value */
 };
 
-/* What travels between clients and nodes. */
+/* A request from a client to a node. */
 struct request {
 	uint64_t op;
 	uint64_t node; /* its id */
@@ -82,8 +79,8 @@ struct request {
 
 enum client_outcome {
 	OUTCOME_DONE,
-	OUTCOME_REFUSED, /* nothing was done; ask another */
-	OUTCOME_NEVER    /* another leader's entry has its place */
+	OUTCOME_REFUSED, /* the request had no effect; retry at another node */
+	OUTCOME_NEVER    /* another leader has overwritten the entry */
 };
 
 struct client_answer {
@@ -105,13 +102,13 @@ struct pending {
 /* The name of a key or lock, by its number. */
 struct span client_key(unsigned number, char name[8]);
 
-/* op.c: make the next operation: its command, and where it stands in the histories. */
+/* op.c: chooses the next operation, encodes its command, and adds it to the histories. */
 void op_choose(struct world *w, struct sim_client *c);
-/* What its answer means. */
+/* Records the reply in the history and in the client's state. */
 void op_done(struct world *w, struct sim_client *c, const struct client_answer *a);
-/* It gets no answer. */
+/* Abandons an operation whose outcome is unknown. */
 void op_unknown(struct world *w, struct sim_client *c);
-/* It was never done, and is not tried again. */
+/* Abandons an operation that is known to have had no effect. */
 void op_drop(struct world *w, struct sim_client *c);
 
 #endif

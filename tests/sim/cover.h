@@ -1,5 +1,5 @@
 /*
- * cover: how often each class of things was reached, over a run of many seeds.
+ * cover: counts how often each kind of event has occurred, over a run of many seeds.
  */
 #ifndef SHOAL_SIM_COVER_H
 #define SHOAL_SIM_COVER_H
@@ -94,7 +94,7 @@ struct cover {
 };
 
 void cover_add(struct cover *to, const struct cover *from);
-/* All of them, as comment lines; how many were never reached. */
+/* Prints all counts as comment lines, and returns the number of classes never reached. */
 unsigned cover_print(const struct cover *c, FILE *f);
 void cover_print_missing(const struct cover *c, FILE *f);
 

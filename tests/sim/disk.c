@@ -13,7 +13,7 @@ static size_t sectors(size_t n)
 	return (n + DISK_SECTOR - 1) / DISK_SECTOR;
 }
 
-/* Words of 64 sectors, as bytes. */
+/* Returns the size of the dirty bitmap, rounded up to whole 64-bit words. */
 static size_t bitmap_bytes(size_t cap)
 {
 	return (sectors(cap) + 63) / 64 * sizeof(uint64_t);
@@ -109,7 +109,7 @@ static size_t lost_size(struct sim_disk *d, const struct inode *f)
 
 void sim_disk_inode_lose(struct sim_disk *d, struct inode *f)
 {
-	/* All, none, or a share of them, so that both ends are seen often. */
+	/* The surviving percentage is a multiple of 20, so that 0 and 100 occur often. */
 	uint64_t keep = seeded_below(&d->rand, 6) * 20;
 	size_t size = f->size == f->platter_size ? f->size : lost_size(d, f);
 
@@ -326,7 +326,7 @@ void sim_disk_dir_lose(struct sim_disk *d, struct inode *dir)
 	dir->change_count = 0;
 }
 
-/* ---- Looking. */
+/* ---- Inspecting and corrupting files. */
 
 static const char *name_in(const struct inode *dir, const struct inode *f)
 {

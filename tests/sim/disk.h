@@ -1,14 +1,13 @@
 /*
- * disk: a simulated disk, in memory, behind the table of I/O calls.
+ * disk: a simulated disk in memory, which implements struct io.
  *
- * Each disk has one process on it at a time.  A file is bytes in the page cache and bytes on the
- * platter, in sectors of 512; a write goes to the cache and makes sectors dirty, a sync brings them
- * to the platter.  A name is in the directory at once and on the platter after an fsync of the
- * directory.  The loss of power leaves of what was not synced a random subset: each dirty sector,
- * the new size or the old one or one between (with zeros where no data came), each change of a
- * name.
+ * One process uses a disk at a time.  A file has contents in the page cache and on the platter, in
+ * sectors of 512 bytes.  A write makes cached sectors dirty, and a sync copies them to the platter.
+ * A change to a name is visible at once, and durable after an fsync of its directory.  A power loss
+ * keeps a random subset of the dirty sectors and unsynced name changes.  A file's size is then old,
+ * new or in between, with zeros where no data was stored.
  *
- * fds are numbers that the kernel does not know; there is one table of them for the program.
+ * Descriptors are not kernel descriptors.  All disks share one table of them.
  */
 #ifndef SHOAL_SIM_DISK_H
 #define SHOAL_SIM_DISK_H
@@ -26,8 +25,8 @@ extern const struct io disk_io;
 
 /* Calls that fail; each is armed for the n-th call from now, once. */
 enum disk_fault {
-	DISK_SYNC_EIO,   /* fdatasync or fsync: what was dirty is dropped, or reached the platter */
-	DISK_WRITE_FULL, /* pwrite, fallocate: ENOSPC */
+	DISK_SYNC_EIO,    /* fdatasync, fsync: EIO; dirty data is kept or lost at random */
+	DISK_WRITE_FULL,  /* pwrite, fallocate: ENOSPC */
 	DISK_WRITE_SHORT, /* pwrite: some of the bytes */
 	DISK_READ_EIO,    /* pread */
 	DISK_FAULTS
@@ -41,13 +40,13 @@ void sim_disk_free(struct sim_disk *d);
 /* The fd of the root directory; all fds are gone after sim_disk_kill(). */
 int sim_disk_root(struct sim_disk *d);
 
-/* The process is gone: its fds are closed, the cache stays. */
+/* Simulates a kill of the process: closes its descriptors, and keeps the page cache. */
 void sim_disk_kill(struct sim_disk *d);
 
-/* The power is gone, and the process with it. */
+/* Simulates a power loss, which also closes all descriptors. */
 void sim_disk_power_loss(struct sim_disk *d);
 
-/* All is lost. */
+/* Removes all files. */
 void sim_disk_wipe(struct sim_disk *d);
 
 void sim_disk_arm(struct sim_disk *d, enum disk_fault f, unsigned nth);
@@ -56,21 +55,21 @@ void sim_disk_disarm(struct sim_disk *d);
 unsigned sim_disk_hits(const struct sim_disk *d, enum disk_fault f);
 
 /*
- * The files, of this directory and those below, in the order of their making: their names (valid
- * until the next change) and sizes, or false when there is no i-th.
+ * Gets the name and size of the i-th file on the disk, in order of creation.  The name is valid
+ * until the next change.  Returns false if there is no such file.
  */
 bool sim_disk_file(const struct sim_disk *d, unsigned i, struct span *ret_name, size_t *ret_size);
 
 /* Flip a bit of the i-th file, in the cache and on the platter. */
 void sim_disk_rot(struct sim_disk *d, unsigned i, size_t at, unsigned bit);
 
-/* sim_disk_copy.c: the files of the root directory, as a process sees them now. */
+/* Returns a new disk with durable copies of the files that are now in the root directory. */
 struct sim_disk *sim_disk_copy(const struct sim_disk *d, uint64_t seed);
-/* The i-th name of the root directory is gone, for good; how many there are. */
+/* sim_disk_remove() durably removes the root's i-th entry.  sim_disk_names() counts the entries. */
 void sim_disk_remove(struct sim_disk *d, unsigned i);
 unsigned sim_disk_names(const struct sim_disk *d);
 
-/* A byte of a file; 0 behind the end. */
+/* Returns a byte of the i-th file, or 0 past its end. */
 unsigned char sim_disk_byte(const struct sim_disk *d, unsigned i, size_t at);
 
 /* Bytes that are not on the platter yet. */

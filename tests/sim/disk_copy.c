@@ -1,6 +1,4 @@
-/*
- * Things that people do to disks: a directory is copied, and put back; files of it are removed.
- */
+/* Simulates an operator who copies a data directory or removes files from it. */
 #include <stdlib.h>
 #include <string.h>
 

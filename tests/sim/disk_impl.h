@@ -1,5 +1,5 @@
 /*
- * disk_impl: what the halves of the simulated disk share.
+ * disk_impl: the internals that the disk*.c files share.
  */
 #ifndef SHOAL_SIM_DISK_IMPL_H
 #define SHOAL_SIM_DISK_IMPL_H
@@ -9,13 +9,13 @@
 #define DISK_NAME_MAX 63
 
 struct inode {
-	struct inode *next; /* the disk's list, in the order of making */
+	struct inode *next; /* the disk's list, in order of creation */
 	bool is_dir;
-	bool seen;     /* by the search for what nobody refers to */
+	bool seen;     /* marked as reachable by sim_disk_collect() */
 	int locked_by; /* an fd, or -1 */
 	unsigned opens;
 
-	/* A file.  Both arrays have room for cap bytes, zero behind the sizes. */
+	/* A file.  Both arrays have room for cap bytes, and are zero past their sizes. */
 	unsigned char *cache, *platter;
 	size_t size, platter_size, cap;
 	uint64_t *dirty; /* a bit for each sector */
@@ -32,7 +32,7 @@ struct entry {
 	struct inode *inode;
 };
 
-/* What is not on the platter yet: a name that is taken, or one that is gone, or both at once. */
+/* An unsynced directory change: a created name, a removed name, or both for a rename. */
 struct sim_disk_change {
 	char gone[DISK_NAME_MAX + 1];
 	char made[DISK_NAME_MAX + 1];
@@ -51,10 +51,10 @@ struct sim_disk {
 bool sim_disk_is_due(struct sim_disk *d, enum disk_fault f);
 
 struct inode *sim_disk_inode_new(struct sim_disk *d, bool is_dir);
-/* Room for bytes up to n; 0 or -1. */
+/* Grows the file's arrays to at least n bytes.  Returns 0, and aborts if memory runs out. */
 int sim_disk_inode_reserve(struct inode *f, size_t n);
 void sim_disk_inode_mark(struct inode *f, size_t from, size_t to);
-/* The dirty sectors reach the platter, or each with a chance of one half. */
+/* A sync makes all dirty sectors durable.  sim_disk_inode_lose() keeps only a random subset. */
 void sim_disk_inode_sync(struct inode *f);
 void sim_disk_inode_lose(struct sim_disk *d, struct inode *f);
 /* Inodes without a name and an open fd are freed. */
@@ -63,7 +63,7 @@ void sim_disk_collect(struct sim_disk *d);
 void sim_disk_close_all(struct sim_disk *d);
 
 struct entry *sim_disk_find(struct inode *dir, const char *name);
-/* `gone` leaves the directory, `made` is in it; either may be NULL. */
+/* Removes the name `gone` and adds the name `made`.  Either may be NULL. */
 int sim_disk_change(struct inode *dir, const char *gone, const char *made, struct inode *inode);
 void sim_disk_dir_sync(struct inode *dir);
 void sim_disk_dir_lose(struct sim_disk *d, struct inode *dir);

@@ -87,7 +87,7 @@ static struct inode *dir_of(int fd, const char *name, struct sim_disk **ret_d)
 		return NULL;
 	}
 	if (strlen(name) > DISK_NAME_MAX || strchr(name, '/') != NULL) {
-		errno = EINVAL; /* the simulated disk takes one directory at a time */
+		errno = EINVAL; /* Paths with several components are not supported. */
 		return NULL;
 	}
 	return dir;

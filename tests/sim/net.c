@@ -8,7 +8,7 @@
 #define LATE_MAX    (30 * SEC)
 #define BACKLOG_MAX (100 * MS)
 
-/* Exponential, near enough: the mean times -ln of a draw, by halvings. */
+/* Returns a roughly exponential delay.  The leading zeros of a random word approximate -log2. */
 static uint64_t spread(struct world *w, uint64_t mean)
 {
 	uint64_t r = seeded_next(&w->rand);
@@ -109,9 +109,7 @@ void net_disconnect(struct world *w, uint32_t from, uint32_t to)
 	                                .n = w->nodes[from].id});
 }
 
-/*
- * A backlog of many seconds is one of a connection that nobody would keep: no order holds for it.
- */
+/* New messages may overtake a long backlog, because a real connection would have been reset. */
 static void heal_link(const struct world *w, struct link *l)
 {
 	uint64_t last = l->last_at <= w->now + BACKLOG_MAX ? l->last_at : 0;

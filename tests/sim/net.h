@@ -1,6 +1,6 @@
 /*
- * net: the simulated network: for each pair of places a link with its delay, its order, its
- * bandwidth, and what goes wrong on it.
+ * net: the simulated network.  Each ordered pair of node slots has a link with its own delivery
+ * order, bandwidth and faults.
  */
 #ifndef SHOAL_SIM_NET_H
 #define SHOAL_SIM_NET_H
@@ -18,23 +18,23 @@ struct raft_message;
 
 struct link {
 	bool cut;
-	bool flaps;           /* cut and whole in turn, by the clock */
+	bool flaps;           /* alternates between up and down every flap_ns */
 	uint32_t bytes_per_s; /* 0: no limit */
 	uint64_t busy_until;
-	uint64_t last_at; /* of the delivery before; order is kept from it on */
+	uint64_t last_at; /* the last delivery time; ordered messages arrive after it */
 };
 
 struct net {
 	struct link links[NET_PLACES][NET_PLACES]; /* from, to */
-	uint64_t delay_ns;                         /* the least */
-	uint64_t spread_ns;                        /* the mean of what comes on top */
+	uint64_t delay_ns;                         /* the minimum delay */
+	uint64_t spread_ns;                        /* the mean additional delay */
 	uint32_t lose_ppm, double_ppm, late_ppm, reorder_ppm;
-	size_t big; /* messages above it are cut off, at big_ppm; 0: none */
+	size_t big; /* larger messages are dropped at the rate big_ppm; 0 disables this */
 	uint32_t big_ppm;
 	uint64_t flap_ns;
 };
 
-/* A message under way; shared by its doubles. */
+/* A message in transit.  Duplicates share the packet. */
 struct packet {
 	unsigned refs;
 	uint32_t from_place;
@@ -51,7 +51,7 @@ void packet_drop(struct packet *p);
 /* Is the link open now? */
 bool net_open(const struct world *w, uint32_t from, uint32_t to);
 void net_cut(struct world *w, uint32_t from, uint32_t to, bool cut);
-/* All links between these places (bits) are whole, fast and in order. */
+/* Removes cuts, flapping and rate limits from the links between the slots in this bit mask. */
 void net_heal(struct world *w, uint64_t places);
 
 #endif

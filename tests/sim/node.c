@@ -29,7 +29,7 @@ static uint64_t world_time(const struct sim_node *n, uint64_t local)
 {
 	uint64_t ns = local <= n->local_base ? 0 : local - n->local_base;
 
-	/* Deadlines are near; one so far away that this would overflow never comes. */
+	/* A deadline so distant that the conversion would overflow is never reached. */
 	return ns > UINT64_MAX / 2000000 ? UINT64_MAX
 	                                 : n->world_base + (ns * 1000000 + n->rate - 1) / n->rate;
 }
@@ -210,7 +210,7 @@ static void begin_jobs(struct world *w, struct sim_node *n)
 	}
 }
 
-/* A copy that has learned what it lacked, and has it, is the node itself from now on. */
+/* Clears n->unsure once a node that was restored from a copy has recovered its missing data. */
 static void be_sure(struct world *w, struct sim_node *n)
 {
 	struct raft_view v;
@@ -225,7 +225,6 @@ static void be_sure(struct world *w, struct sim_node *n)
 	n->unsure = false;
 }
 
-/* After each step: the jobs that came of it, the next deadline, and a death that was due. */
 void sim_node_after(struct world *w, struct sim_node *n)
 {
 	uint64_t at;
@@ -288,7 +287,7 @@ void sim_node_tick(struct world *w, struct sim_node *n, uint64_t life)
 		sim_node_after(w, n);
 }
 
-/* A disk's failure ends the process; a full one is tried again. */
+/* A write to a full disk is retried.  Any other disk error ends the node's process. */
 static void work_failed(struct world *w, struct sim_node *n, enum replica_queue queue,
                         const struct err *e)
 {
@@ -317,7 +316,7 @@ static uint64_t sync_time(struct world *w, const struct sim_node *n)
 	return at > n->stalls_until ? at : n->stalls_until;
 }
 
-/* 1: the job's next turn is in the agenda; 0: it is synced; -1: the process is gone. */
+/* Returns 0 if the job can finish now, 1 if it was rescheduled, or -1 if the sync failed. */
 static int sync_job(struct world *w, struct sim_node *n, struct happening next)
 {
 	enum replica_queue queue = (enum replica_queue)next.n;

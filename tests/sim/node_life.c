@@ -1,6 +1,4 @@
-/*
- * How a node comes to life, and how it ends.
- */
+/* Creates, starts, pauses and stops nodes. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -38,7 +36,7 @@ static void start_later(struct world *w, struct sim_node *n, uint64_t ns)
 			 .kind = HAPPEN_START, .slot = sim_node_place(w, n), .life = n->life});
 }
 
-/* What a start that failed means: a damaged disk, which only rot explains, or one to try again. */
+/* A node may refuse to start only after injected damage.  After an I/O error, it retries. */
 static void start_failed(struct world *w, struct sim_node *n, const struct err *e)
 {
 	chart_note(&w->chart, w->now, n->id, "does not start: %s", e->msg);
@@ -122,7 +120,7 @@ void sim_node_end(struct world *w, struct sim_node *n, bool power, uint64_t down
 	start_later(w, n, down_ns);
 }
 
-/* Free what a process has; its disk stays. */
+/* Frees the state of the node's process, and keeps its disk. */
 void sim_node_done(struct sim_node *n)
 {
 	n->life++;
@@ -170,7 +168,7 @@ void sim_node_put_back(struct world *w, struct sim_node *n)
 	n->copy = NULL;
 	n->rotten = n->rotten_copy;
 	n->unsure = true;
-	/* The books of what it had are not those of the copy. */
+	/* The checker's records describe the old disk, not the copy. */
 	check_node_done(&n->check);
 }
 

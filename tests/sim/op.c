@@ -1,6 +1,4 @@
-/*
- * The operations of clients: what they ask, and what the answer means for the history.
- */
+/* Builds the requests of clients, and records their replies in the histories. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,7 +32,7 @@ static struct lin_op *noted(struct world *w, unsigned key, size_t at)
 	return &w->clients->history[key].ops[at];
 }
 
-/* One that never happened: a read without an answer, which the checker passes over. */
+/* Cancels an operation by turning it into a read without a reply, which the checker ignores. */
 static void forget_op(struct world *w, unsigned key, size_t at)
 {
 	if (at != NO_PLACE)
@@ -51,7 +49,7 @@ static void note_end(struct world *w, struct sim_client *c, uint64_t session)
 	}
 }
 
-/* ---- Asking. */
+/* ---- Requests. */
 
 static void put_value(struct world *w, struct sim_client *c, struct kv_op *op, char *room)
 {
@@ -88,7 +86,7 @@ static void ask_write(struct world *w, struct sim_client *c, struct kv_command *
 		op->index = h->expect = c->versions[c->key];
 }
 
-/* Set two keys if the first one is as it was read. */
+/* Builds a transaction that sets two keys if the first key still has the version last seen. */
 static void ask_txn(struct world *w, struct sim_client *c, struct kv_command *cmd, char *room,
                     char name2[8])
 {
@@ -183,7 +181,7 @@ static void encode(struct sim_client *c, const struct kv_command *cmd)
 
 void op_choose(struct world *w, struct sim_client *c)
 {
-	static char room[8 + (64 << 10)]; /* zeros behind the number */
+	static char room[8 + (64 << 10)]; /* a value: its number, and then zeros */
 	struct kv_command cmd;
 	char name[8], name2[8];
 
@@ -237,7 +235,7 @@ void op_choose(struct world *w, struct sim_client *c)
 	encode(c, &cmd);
 }
 
-/* ---- Answers. */
+/* ---- Replies. */
 
 static void note_answer(struct world *w, struct sim_client *c, const struct client_answer *a)
 {
@@ -307,7 +305,7 @@ static void done_txn(struct world *w, struct sim_client *c, const struct client_
 	}
 }
 
-/* A session is over for its client; when it ends, the cluster decides. */
+/* The client stops using its session, which may still exist in the cluster until it expires. */
 static void leave_session(struct sim_client *c)
 {
 	c->session = 0;
@@ -408,7 +406,7 @@ void op_unknown(struct world *w, struct sim_client *c)
 		leave_session(c);
 	if (c->kind == OP_LOCK)
 		c->lock = -1;
-	/* A number after a gap is refused from a client that is not known yet. */
+	/* Use a new client id, because the store refuses an unknown client that skips a number. */
 	if (c->kind == OP_ONCE) {
 		c->once_name = w->clients->next_once++;
 		c->once_seq = 0;

@@ -1,14 +1,12 @@
-/*
- * The operator: changes who is in the cluster, replaces what is broken, hands leadership over.
- */
+/* The simulated operator changes the membership, replaces broken nodes and transfers leadership. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "world.h"
 
-#define JOIN_TIME (20 * SEC) /* a new node that is no member by then is given up */
+#define JOIN_TIME (20 * SEC) /* a new node is wiped if it is not a member by then */
 
-/* ---- Who may be lost. */
+/* ---- Which nodes the cluster can lose. */
 
 static bool is_well(const struct world *w, uint64_t id, uint64_t lost)
 {
@@ -18,7 +16,7 @@ static bool is_well(const struct world *w, uint64_t id, uint64_t lost)
 	       !w->nodes[place].rotten && !w->nodes[place].unsure;
 }
 
-/* Also when the leader, which does not know, makes voters of learners that are lost. */
+/* Returns true if a quorum remains without `lost`, even if the leader promotes lost learners. */
 static bool has_quorum(const struct world *w, const struct raft_conf *conf, uint64_t lost)
 {
 	struct raft_conf c = *conf;
@@ -42,7 +40,7 @@ static const struct check_conf *committed_conf(const struct world *w)
 	           : &c->confs[c->conf_committed[c->conf_committed_count - 1]];
 }
 
-/* Those in force are the newest committed one, and what is in anybody's log behind it. */
+/* Checks the newest committed configuration, and each later configuration in any node's log. */
 bool operator_can_lose(const struct world *w, uint64_t places)
 {
 	const struct check_conf *base = committed_conf(w);
@@ -80,9 +78,9 @@ static bool is_member(const struct world *w, uint64_t id)
 	return false;
 }
 
-/* ---- What is done. */
+/* ---- Actions. */
 
-/* Nodes that are out, for long or by damage, are taken away. */
+/* Wipes broken nodes, and nodes that were removed or did not join in time. */
 static void clean(struct world *w)
 {
 	for (unsigned i = 0; i < SLOTS; i++) {
@@ -121,7 +119,7 @@ static enum raft_status change(struct world *w, struct sim_node *leader, struct 
 	return a.status;
 }
 
-/* A new node that becomes a voter; in the place of `old` where that is not 0. */
+/* Adds a new node, usually to be promoted to voter.  It replaces the member `old`, unless 0. */
 static void add(struct world *w, struct sim_node *leader, uint64_t old)
 {
 	struct sim_node *n = sim_node_make(w, false);
@@ -144,7 +142,7 @@ static void add(struct world *w, struct sim_node *leader, uint64_t old)
 	sim_node_start(w, n);
 }
 
-/* May this one leave, and is there a quorum of what stays? */
+/* Returns true if a healthy quorum remains during and after the removal of this member. */
 static bool can_leave(const struct world *w, const struct raft_conf *conf, uint64_t id)
 {
 	struct raft_change c = {.type = RAFT_REMOVE, .id = id};
@@ -169,7 +167,7 @@ static void remove_member(struct world *w, struct sim_node *leader, const struct
 	uint32_t voters = 0;
 
 	if (member == NULL)
-		return; /* a leader on its way out */
+		return; /* The leader is already being removed. */
 	for (uint32_t i = 0; i < conf->count; i++)
 		voters += conf->member[i].voter;
 	if ((voters <= 3 && member->voter) || !can_leave(w, conf, id))
@@ -188,12 +186,12 @@ static void transfer(struct world *w, struct sim_node *leader, const struct raft
 	if (a.status != RAFT_OK)
 		return;
 	w->cover.count[COVER_TRANSFER]++;
-	/* It does not hear that it was voted out: a lease that it kept would be seen. */
+	/* If the old leader misses the election and wrongly keeps its lease, reads become stale. */
 	if (draw(w, 3) == 0)
 		swarm_deafen(w, leader);
 }
 
-/* A member that is no more, or 0. */
+/* Returns the id of a member whose node was wiped, or 0. */
 static uint64_t ghost(const struct world *w, const struct raft_conf *conf)
 {
 	for (uint32_t i = 0; i < conf->count; i++)

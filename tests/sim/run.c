@@ -1,5 +1,6 @@
 /*
- * One seed: faults; then a majority is healed and has to make progress; then all are.
+ * Runs one seed: injects faults, heals a majority, which must make progress, and then heals all
+ * nodes.
  */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -17,7 +18,7 @@
 #define SERVE_LIMIT   (30 * SEC) /* for each client to get something done */
 #define SETTLE_LIMIT  (30 * SEC) /* for all nodes to have one state */
 #define LOOK_AGAIN    (50 * MS)
-#define LEADER_LIMIT  10 /* election timeouts, of the longest that may be drawn */
+#define LEADER_LIMIT  10 /* for an election, in maximum election timeouts */
 
 void world_happen(struct world *w, uint64_t at, struct happening x)
 {
@@ -69,7 +70,7 @@ static void heal(struct world *w, uint64_t places)
 
 #define ALL_PLACES ((UINT64_C(1) << SLOTS) - 1)
 
-/* Some are left out: as many as every configuration in force can do without. */
+/* Chooses random nodes that stay faulty, while every active configuration keeps a quorum. */
 static void choose_left_out(struct world *w)
 {
 	w->left_out = 0;
@@ -113,7 +114,7 @@ static struct sim_node *working_leader(struct world *w)
 	return n != NULL && leads_and_commits(w, n) ? n : NULL;
 }
 
-/* Have all members that are healed applied the same, all of it? */
+/* Returns true if all healed members have applied the leader's whole log. */
 static bool is_settled(struct world *w)
 {
 	struct sim_node *leader = working_leader(w);
@@ -257,7 +258,7 @@ static void look(struct world *w)
 	world_happen(w, w->now + LOOK_AGAIN, (struct happening){.kind = HAPPEN_PHASE});
 }
 
-/* ---- What happens. */
+/* ---- Event dispatch. */
 
 static void keep_late(struct sim_node *n, const struct happening *x)
 {
@@ -285,7 +286,7 @@ static void deliver_disconnect(struct world *w, const struct happening *x)
 	sim_node_event(w, n, &(struct raft_event){.type = RAFT_DISCONNECTED, .node = x->n}, NULL);
 }
 
-/* What is meant for a paused node waits for it. */
+/* Defers an event for a paused node until the node resumes.  Returns true if it was deferred. */
 static bool waits(struct world *w, const struct happening *x)
 {
 	struct sim_node *n = NULL;

@@ -1,12 +1,14 @@
 /*
- * sim: run simulated clusters, one for each seed, and print what was seen.
+ * sim: simulates a cluster for each seed, and prints the coverage.
  *
  * usage: sim [-v] [-n LINES] [-j PROCESSES] [-t SECONDS] [SEED [SEEDS]]
  *
- * Seeds SEED to SEED + SEEDS - 1, of which each 50th runs twice; without them as many from $SEED
- * (or the time) as a test is to run, or, with SOAK in the environment, those of an hour.  -t ends
- * the run after a time, -v prints all that happens, for one seed.  Exit 1 when an invariant does
- * not hold, or when a class of things was never reached in a run of ALL_CLASSES seeds or more.
+ * Runs the seeds SEED to SEED + SEEDS - 1.  Every 50th seed runs twice, to check determinism.
+ * Without operands, it starts at $SEED or the current time, and runs a default number of seeds, or
+ * for an hour if SOAK is set.  -t sets a time limit, and -v prints every event.
+ *
+ * Exits with status 1 if an invariant is violated, or if a run of at least ALL_CLASSES seeds misses
+ * a coverage class.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -20,9 +22,9 @@
 #include "world.h"
 
 #define PROCESSES_MAX 64
-#define TWICE         50   /* each such seed runs twice */
+#define TWICE         50   /* one in this many seeds runs twice */
 #define ALL_CLASSES   1000 /* seeds after which every class has to be reached */
-#define SEEDS         500  /* of a test */
+#define SEEDS         500  /* the default, which seeded_rounds() scales */
 #define SOAK_SECONDS  3600
 #define LINES         200
 #define LIN_STEPS     UINT64_C(3000000)
@@ -32,18 +34,18 @@ struct options {
 	uint64_t seed, seeds;
 	unsigned processes;
 	uint64_t lines;
-	uint64_t until_ms; /* of the clock below */
+	uint64_t until_ms; /* the deadline, in the time of wall_ms() */
 	bool verbose;
 };
 
-/* What a process tells at its end. */
+/* The totals that a child process reports before it exits. */
 struct summary {
 	struct cover cover;
 	uint64_t seeds, failed, simulated_ms, happened, gave_up, short_ones, slowest_ms;
 	uint64_t slowest_seed;
 };
 
-/* The seed that each process runs, for the one who sees it end over an assertion. */
+/* Shared memory with each child's current seed, so that the parent can report it after a crash. */
 static uint64_t *running;
 
 static uint64_t wall_ms(void)
@@ -54,7 +56,7 @@ static uint64_t wall_ms(void)
 	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-/* The trace of a seed; its counts go to the summary. */
+/* Runs a seed, adds its counts to the summary, and returns the hash of its events. */
 static uint64_t run_seed(const struct options *o, uint64_t seed, struct lin *lin, struct summary *s)
 {
 	struct world *w = calloc(1, sizeof(*w));
@@ -142,7 +144,7 @@ static int child(const struct options *o, unsigned which, int fd)
 	return write(fd, &s, sizeof(s)) == (ssize_t)sizeof(s) ? 0 : 1;
 }
 
-/* All shares, each in a process; false when one did not come to its end. */
+/* Divides the seeds among child processes.  Returns false if a child did not report its totals. */
 static bool run_all(const struct options *o, struct summary *total)
 {
 	int pipes[PROCESSES_MAX][2];

@@ -4,16 +4,16 @@
 
 #include "world.h"
 
-/* How long what a fault does lasts, at most. */
+/* The maximum durations of faults. */
 #define CUT_MAX   (8 * SEC)
 #define PAUSE_MAX (20 * SEC)
 #define STALL_MAX (30 * SEC)
 
-/* Faults of which a seed has all that it can take: at least so many are expected. */
+/* Fault rates are raised so that a seed expects about this many faults in FAULT_TIME, or more. */
 #define EXPECTED   40
 #define FAULT_TIME 50 /* s */
 
-/* Between low and high, with as many small ones as large ones. */
+/* Returns a random number from low to high (at most 128 * low), biased towards small values. */
 static uint64_t draw_log(struct world *w, uint64_t low, uint64_t high)
 {
 	uint64_t top = low << draw(w, 8);
@@ -31,7 +31,9 @@ static void draw_rates(struct world *w)
 		if (i == FAULT_POWER_ALL && s->mean_ns[i] != 0)
 			s->mean_ns[i] *= 3;
 	}
-	/* Clocks that rush have no place where a lease counts on them; what a lease fears does. */
+	/*
+	 * Leases assume bounded drift, so disable clock jumps and enable faults that test leases.
+	 */
 	if (s->leases) {
 		s->mean_ns[FAULT_CLOCK_JUMP] = 0;
 		s->mean_ns[FAULT_ISOLATE] = 6 * SEC;
@@ -100,14 +102,14 @@ static void mend_at(struct world *w, uint64_t ns, enum swarm_fault kind, uint64_
 	             (struct happening){.kind = HAPPEN_MEND, .n = kind, .life = what});
 }
 
-/* ---- Whom. */
+/* ---- Choosing a node. */
 
 static struct sim_node *any_up(struct world *w)
 {
 	for (unsigned i = 0; i < 4 * SLOTS; i++) {
 		struct sim_node *n = &w->nodes[draw(w, SLOTS)];
 
-		/* One that receives a snapshot is worth another look. */
+		/* Prefer a node that is receiving a snapshot. */
 		if (n->state == NODE_UP &&
 		    (n->check.snapshot_begun || i >= 2 * SLOTS || i % 2 == 1))
 			return n;
@@ -129,7 +131,7 @@ static uint32_t place(const struct world *w, const struct sim_node *n)
 
 /* ---- Links. */
 
-/* Cut all links between a set of places and the others; the bits go to the mend. */
+/* Cuts the outgoing or incoming links between the slots in the bit mask and all other slots. */
 static void cut_set(struct world *w, uint64_t set, bool out, bool in)
 {
 	for (uint32_t a = 0; a < SLOTS; a++)
@@ -154,7 +156,7 @@ static void bridge(struct world *w)
 				net_cut(w, a, b, true);
 }
 
-/* All links but those with a place that is left out are whole again. */
+/* Restores all links that were cut. */
 static void mend_cuts(struct world *w)
 {
 	for (uint32_t a = 0; a < SLOTS; a++)
@@ -180,8 +182,8 @@ void swarm_deafen(struct world *w, struct sim_node *n)
 }
 
 /*
- * A follower that does not hear the leader begins to ask for votes; some time later the leader
- * hears nobody any more, and does not know whether it was voted out.
+ * Cuts a follower off from the leader, so that it requests votes.  Later, all messages to the
+ * leader are dropped, so that it cannot learn whether it was replaced.
  */
 static void put_aside(struct world *w)
 {
@@ -276,8 +278,8 @@ static bool is_kind(struct span name, enum swarm_fault kind, unsigned segments)
 }
 
 /*
- * A bit that was durable flips.  In a segment behind which others are, or in a snapshot, or in the
- * head of the oldest segment; never where nobody could tell it from a torn tail.
+ * Flips a bit in a snapshot, or in the header or body of an older segment.  The last two segments
+ * are spared, because damage there could look like a torn write.  Returns false if no file fits.
  */
 static bool flip(struct world *w, struct sim_node *n, enum swarm_fault kind)
 {
@@ -344,7 +346,7 @@ static void disk_fault(struct world *w, enum swarm_fault kind)
 		w->cover.count[kind == FAULT_HANG ? COVER_HANG : COVER_STALL]++;
 		if (n->stalls_until < w->now + length)
 			n->stalls_until = w->now + length;
-		if (kind == FAULT_HANG) /* until somebody takes the power away */
+		if (kind == FAULT_HANG) /* The disk hangs until the node is power-cycled. */
 			mend_at(w, draw_log(w, SEC, 10 * SEC), kind, place(w, n));
 		break;
 	default:
@@ -384,7 +386,8 @@ static void orderly(struct world *w, struct sim_node *n)
 }
 
 /*
- * A copy from a time when the node was alone could not know of the others: raftd/raft/recovery.c.
+ * A sole member is not copied, because the restored node would not know which peers to recover
+ * from; see raftd/raft/recovery.c.
  */
 static void make_copy(struct world *w, struct sim_node *n)
 {
@@ -397,8 +400,8 @@ static void make_copy(struct world *w, struct sim_node *n)
 }
 
 /*
- * A directory is changed while its node is down.  A node that is not sure of itself counts as lost
- * until it is: a cluster does not have to bear that all are, at once.
+ * Stops a node, and removes files from its directory or restores an old copy.  The node counts as
+ * lost until it has recovered, because a cluster need not survive data loss on a quorum.
  */
 static void directory_fault(struct world *w, struct sim_node *n, enum swarm_fault kind,
                             uint64_t down)

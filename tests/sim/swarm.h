@@ -1,7 +1,7 @@
 /*
  * swarm: which faults a seed has, and how often (swarm testing: Groce and others, ISSTA 2012).
  *
- * Each seed draws a subset of the faults and a rate for each, so that one that hides another is
+ * Each seed draws a subset of the faults and a rate for each, so that a fault that masks a bug is
  * absent in half of the seeds.
  */
 #ifndef SHOAL_SIM_SWARM_H
@@ -32,8 +32,8 @@ enum swarm_fault {
 	FAULT_FLAP,
 	FAULT_RESET, /* Connections of a live node are reset repeatedly. */
 	FAULT_SLOW_LINK,
-	FAULT_ASIDE, /* a follower does not hear the leader; then the leader hears nobody */
-	FAULT_NOISE, /* a time of losses, doubles, late and overtaking messages */
+	FAULT_ASIDE, /* the leader loses one follower, and then all incoming messages */
+	FAULT_NOISE, /* messages are lost, duplicated, delayed and reordered */
 	FAULT_BIG_CUT,
 	FAULT_SYNC_EIO,
 	FAULT_FULL,
@@ -51,14 +51,14 @@ enum swarm_fault {
 };
 
 struct swarm {
-	uint64_t mean_ns[FAULT_KINDS]; /* between two of a kind; 0: off */
-	bool leases;                   /* then clocks keep within the drift that a lease allows */
+	uint64_t mean_ns[FAULT_KINDS]; /* the mean interval of each fault, or 0 if disabled */
+	bool leases;                   /* lease reads are on, so clock drift is bounded */
 	bool jumps;
 	uint64_t rate_max; /* ppm of real time */
 	unsigned nodes;
 	unsigned clients;
-	size_t value_pad;  /* the most bytes of a value behind its number */
-	uint64_t think_ns; /* of a client, on average */
+	size_t value_pad;  /* the maximum padding after the number in a value */
+	uint64_t think_ns; /* a client's mean pause between operations */
 	uint64_t operator_ns;
 	uint64_t sync_ns;
 	uint32_t heartbeat_ms, election_ms;
@@ -67,11 +67,11 @@ struct swarm {
 	uint64_t uncommitted_bytes;
 };
 
-/* Draw it all, and let the first faults happen. */
+/* swarm_draw() chooses the parameters of a seed.  swarm_begin() schedules its first faults. */
 void swarm_draw(struct world *w);
 void swarm_begin(struct world *w);
 
-/* This node hears nobody for a while. */
+/* Drops all messages from other nodes to this node for a random time. */
 void swarm_deafen(struct world *w, struct sim_node *n);
 
 void swarm_fault(struct world *w, const struct happening *x);

@@ -1,7 +1,6 @@
 /*
- * Watches of keys at each node.  After each apply, one that fired has to have seen its own key
- * change, and the key of one that did not has to be as it was: no wake by a foreign key, no change
- * that is missed.
+ * Keeps watches on keys at each node.  After each applied entry, a watch must have fired if and
+ * only if its key has changed.  Installing a snapshot must fire all watches.
  */
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,9 +1,9 @@
 /*
- * world: a simulated cluster: nodes with clocks and disks, a network, clients, an operator, and
- * what goes wrong.
+ * world: a simulated cluster, with nodes, clocks, disks, a network, clients, an operator and
+ * faults.
  *
- * One run is one seed: all randomness is drawn from it, and time is a number.  What happens is a
- * agenda of happenings; each is handled at its time, and whatever it touched is checked (check.h).
+ * A run draws all randomness from one seed, and uses simulated time.  Events are taken from an
+ * agenda in order of time, and the state that each event changes is checked (check.h).
  */
 #ifndef SHOAL_SIM_WORLD_H
 #define SHOAL_SIM_WORLD_H
@@ -27,7 +27,7 @@
 #define SEC UINT64_C(1000000000)
 
 #define SLOTS       12 /* places for nodes; a wiped or removed one frees its place */
-#define MEMBERS_MAX 7  /* that the operator makes */
+#define MEMBERS_MAX 7  /* the operator grows the cluster up to this size */
 #define CLUSTER     UINT64_C(0xc1)
 
 enum happening_kind {
@@ -36,11 +36,11 @@ enum happening_kind {
 	HAPPEN_WORK,       /* n: the queue; the next turn of its job */
 	HAPPEN_START,      /* a node that is down starts */
 	HAPPEN_RESUME,     /* a node that was paused goes on */
-	HAPPEN_FAULT,      /* n: enum swarm_fault; the next one of its kind */
-	HAPPEN_MEND,       /* n: enum swarm_fault; slot: what of it ends */
-	HAPPEN_CLIENT,     /* slot: a client that has thought, or whose patience ends */
+	HAPPEN_FAULT,      /* n: the enum swarm_fault to inject */
+	HAPPEN_MEND,       /* n: the enum swarm_fault to end or continue; life: the node's slot */
+	HAPPEN_CLIENT,     /* slot: a client whose pause or timeout has ended */
 	HAPPEN_REQUEST,    /* p: a request that reaches a node */
-	HAPPEN_ANSWER,     /* p: an answer that reaches a client */
+	HAPPEN_ANSWER,     /* p: a reply that reaches a client */
 	HAPPEN_DISCONNECT, /* n: the id of the node whose connection has closed */
 	HAPPEN_OPERATOR,
 	HAPPEN_PHASE
@@ -53,7 +53,7 @@ enum node_state {
 	NODE_BROKEN, /* refuses to start: its disk is damaged */
 };
 
-/* A job of a queue: written at its first turn, synced at its second, told at its third. */
+/* The next stage of a disk job: write, sync, and then report the result to the replica. */
 enum job_turn { JOB_NONE, JOB_WRITE, JOB_SYNC, JOB_TELL };
 
 #define WATCHES 3
@@ -76,31 +76,31 @@ struct sim_node {
 
 	/* Its clock: local = local_base + (now - world_base) * rate / 1000000. */
 	uint64_t local_base, world_base, rate;
-	uint64_t tick_at; /* the happening that is under way, or UINT64_MAX */
+	uint64_t tick_at; /* the time of the scheduled tick, or UINT64_MAX */
 	bool paused;
-	struct happening *late; /* what came while it was paused */
+	struct happening *late; /* events deferred during a pause */
 	size_t late_count, late_cap;
 
 	enum job_turn job[REPLICA_QUEUES];
-	uint64_t stalls_until; /* its disk */
+	uint64_t stalls_until; /* syncs block until this time */
 	uint64_t begun;        /* when it was started last */
-	bool rotten;           /* a bit of its disk was flipped */
+	bool rotten;           /* its disk has a flipped bit or has lost files */
 	bool founder;          /* starts with the members of the new cluster */
 	bool joined;           /* it has started once: its log has to be there */
 	bool unsure;           /* its directory is a copy, and may be old */
-	struct sim_disk *copy; /* of its disk, from earlier; or NULL */
-	bool rotten_copy;      /* a bit was flipped in that, too */
-	bool resumes;          /* it went down in the middle of a snapshot that it received */
+	struct sim_disk *copy; /* an earlier copy of its disk, or NULL */
+	bool rotten_copy;      /* `rotten` at the time of the copy */
+	bool resumes;          /* it stopped while receiving a snapshot */
 	bool was_member;
-	uint64_t outside_since; /* it is in no configuration */
-	int sends_left;         /* messages until it crashes in the middle of a step; -1: not */
-	bool dies;              /* once the step is over */
+	uint64_t outside_since; /* when it was created, or last seen as a member */
+	int sends_left;         /* messages until it crashes within a step, or -1 */
+	bool dies;              /* it crashes at the end of the current step */
 	bool orderly;           /* it closes its log before it ends */
-	bool power;             /* with the power, else by a signal */
+	bool power;             /* the crash within a step is a power loss, not a kill */
 
 	struct watch watches[WATCHES];
 
-	/* What its clients wait for. */
+	/* The proposals whose clients wait for a reply. */
 	struct pending *pending;
 	size_t pending_count, pending_cap;
 };
@@ -131,7 +131,7 @@ struct world {
 	char why[1024];
 };
 
-/* Draw from the world's randomness. */
+/* Returns a random number below n. */
 static inline uint64_t draw(struct world *w, uint64_t n)
 {
 	return seeded_below(&w->rand, n);
@@ -142,7 +142,7 @@ static inline bool chance(struct world *w, uint32_t ppm)
 	return ppm != 0 && seeded_below(&w->rand, 1000000) < ppm;
 }
 
-/* Between low and high. */
+/* Returns a random number from low to high, inclusive. */
 static inline uint64_t draw_range(struct world *w, uint64_t low, uint64_t high)
 {
 	return high <= low ? low : low + seeded_below(&w->rand, high - low + 1);
@@ -150,7 +150,7 @@ static inline uint64_t draw_range(struct world *w, uint64_t low, uint64_t high)
 
 void world_happen(struct world *w, uint64_t at, struct happening x);
 
-/* An invariant does not hold: the first one is kept, and the run ends. */
+/* Reports a violated invariant and ends the run.  Only the first message is kept. */
 void world_fail(struct world *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 /* node.c and node_life.c */
@@ -158,19 +158,19 @@ uint64_t sim_node_now(const struct world *w, const struct sim_node *n);
 void sim_node_set_clock(struct world *w, struct sim_node *n, uint64_t rate, uint64_t jump);
 uint32_t sim_node_place(const struct world *w, const struct sim_node *n);
 struct replica_config sim_node_config(struct world *w, struct sim_node *n);
-/* After each step: the jobs that came of it, the next deadline, and a death that was due. */
+/* Call this after each step.  It performs a due crash, or starts disk jobs and schedules a tick. */
 void sim_node_after(struct world *w, struct sim_node *n);
 int sim_node_slot(const struct world *w, uint64_t id); /* or -1 */
-/* A place for a new node, not started; NULL: none is free. */
+/* Creates a node without starting it.  Returns NULL if no slot is free. */
 struct sim_node *sim_node_make(struct world *w, bool founder);
 void sim_node_start(struct world *w, struct sim_node *n);
-/* Ends now; power: what is not on the platter may be lost.  It starts again after a while. */
+/* Stops the node, which restarts after down_ns.  With `power`, unsynced data may be lost. */
 void sim_node_end(struct world *w, struct sim_node *n, bool power, uint64_t down_ns);
-/* Some of its files are lost.  It is down. */
+/* Removes random files of a node that is down. */
 void sim_node_lose(struct world *w, struct sim_node *n);
-/* Its disk is what it was when the copy was made; it is down, and will know that it is a copy. */
+/* Replaces the disk of a stopped node with n->copy.  It restarts with may_have_lost_data set. */
 void sim_node_put_back(struct world *w, struct sim_node *n);
-/* Its disk is lost, and its place is free. */
+/* Destroys the node and its disk, and frees its slot. */
 void sim_node_wipe(struct world *w, struct sim_node *n);
 void sim_node_pause(struct world *w, struct sim_node *n, uint64_t ns);
 void sim_node_resume(struct world *w, struct sim_node *n);
@@ -180,8 +180,8 @@ void sim_node_deliver(struct world *w, struct sim_node *n, struct span bytes);
 void sim_node_tick(struct world *w, struct sim_node *n, uint64_t life);
 void sim_node_work(struct world *w, struct sim_node *n, enum replica_queue queue, uint64_t life);
 void sim_node_done(struct sim_node *n);
-struct sim_node *world_leader(struct world *w); /* that of the highest term, or NULL */
-/* One that still believes that it leads, beside one of a higher term; or NULL. */
+struct sim_node *world_leader(struct world *w); /* the leader with the highest term, or NULL */
+/* Returns a node that still acts as leader although a later term has a leader, or NULL. */
 struct sim_node *world_old_leader(struct world *w);
 
 /* watch.c */
@@ -202,7 +202,7 @@ void client_read(struct sim_node *n, uint64_t context, bool granted);
 void client_forget(struct sim_node *n);
 /* At the end: is the history of each key linearizable? */
 void clients_check(struct world *w);
-/* Have all clients got an answer since then? */
+/* Returns true if every client has completed a request that it sent at or after `since`. */
 bool clients_served(const struct world *w, uint64_t since);
 void clients_stop(struct world *w);
 bool clients_idle(const struct world *w);
