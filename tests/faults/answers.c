@@ -1,21 +1,21 @@
 /*
- * answers: an HTTP server that answers as a file says.
+ * answers: an HTTP server that sends the replies listed in a file.
  *
  * usage: answers PORT SCRIPT LOG
  *
- * It listens on a port of 127.0.0.1, whose number is in the file PORT once it does.  Each request
- * takes the next line of SCRIPT, and the last line is for all that follow:
+ * It listens on a port of 127.0.0.1, and then writes its number to the file PORT.  Each request
+ * takes the next line of SCRIPT, and the last line repeats for all later requests:
  *
  *	201 {"id":7}              a status, and the body
- *	429 Retry-After: 1        a status, and a header (by its ':' before any brace)
+ *	429 Retry-After: 1        a status, and a header (recognized by a ':' before any brace)
  *	reset                     the request is read, then the connection is reset
- *	hang                      no answer, until the client has closed
- *	late 201 {"id":7}         the answer comes when the file SCRIPT is gone
+ *	hang                      no reply; waits until the client closes
+ *	late 201 {"id":7}         replies after the file SCRIPT is removed
  *	keep 201 {"id":7}         the connection stays open for the next request
  *
- * LOG gets a line for each request before it is answered: method, target, Idempotency-Key and body.
+ * LOG gets a line for each request before the reply: method, target, Idempotency-Key and body.
  * With $ANSWERS_LOG_AUTHORIZATION that header follows on a line of its own.
- * It ends by a signal.
+ * The server runs until it is killed.
  */
 #include <arpa/inet.h>
 #include <netinet/in.h>

@@ -1,16 +1,15 @@
 /*
- * beat: notes when it runs, so that one can see afterwards whether two did at the same time.
+ * beat: records when it runs, so that a test can check whether two processes ran at the same time.
  *
  * usage: beat FILE MS
  *        beat -o FILE...
  *
- * Runs for MS milliseconds and looks at the clock after each.  FILE gets a line "FROM TO" for each
- * stretch of time without a pause of more than 20 ms, in microseconds of the boot clock, which
- * libfaketime does not get to see.  The last line is brought up to date each time, so that KILL
- * loses no more than that.
+ * Runs for MS milliseconds and reads the clock every millisecond.  FILE gets a line "FROM TO" for
+ * each period without a pause of more than 20 ms.  The times are microseconds of the boot clock,
+ * read with a raw system call to bypass libfaketime.  The last line is updated after each reading,
+ * so that KILL loses at most one reading.
  *
- * With -o: for how long at least two of these files were being written, in milliseconds, rounded
- * up.
+ * With -o, prints how long the periods in these files overlap, in milliseconds, rounded up.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -77,7 +76,7 @@ static int run(const char *path, int64_t ms)
 
 struct edge {
 	int64_t at;
-	int step; /* 1: one more runs; -1: one less */
+	int step; /* 1 at the start of a period, -1 at its end */
 };
 
 static int by_time(const void *a, const void *b)
@@ -87,7 +86,7 @@ static int by_time(const void *a, const void *b)
 
 	if (x->at != y->at)
 		return x->at < y->at ? -1 : 1;
-	return x->step - y->step; /* who ends as the next one begins was not beside it */
+	return x->step - y->step; /* Ends sort first, so adjacent periods do not overlap. */
 }
 
 static int add_file(const char *path, struct edge **edges, size_t *count)

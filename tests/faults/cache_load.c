@@ -1,21 +1,18 @@
 /*
- * cache_load: clients on several hosts that share a cache, and a checker of
- *what they are given.
+ * cache_load: runs clients on several hosts that share a cache, and checks for stale results.
  *
  * usage: cache_load HOSTS DIR STORE
  *
- * HOSTS processes, each with a directory below DIR for the health of the nodes
- *as a host of its own, read, make and remove the answers of a few keys, until
- *"end" or the end of stdin.  Commands come on stdin, one a line, and are
- *repeated on stdout when they are in force:
+ * Each of HOSTS processes acts as a host, and records the health of the nodes in its own directory
+ * below DIR.  The processes read, write and remove the results of a few keys, until the command
+ * "end" or the end of stdin.  Each line of stdin is a command, which is echoed once it applies:
  *
- *	down N	the N-th node of STORE, from 0, is going to be out of reach
- *	up N	it is well again: repeated when each process has seen that
+ *      down N  node N of STORE, counted from 0, is about to become unreachable
+ *      up N    node N has recovered; echoed after every process has seen that
  *
- * At the end a line of JSON has the counts.  `broken` are answers that were
- *given after they had been replaced or removed, while one of their nodes was in
- *reach of all hosts from the time when they were made: exit 1.  `beyond` are
- *the same without such a node.
+ * The final line has the counts as JSON.  A read is stale if its result had already been replaced
+ * or removed.  It counts as `broken` if all hosts could reach one of the key's nodes ever since the
+ * result was computed, and otherwise as `beyond`.  Exits with status 1 if `broken` is not 0.
  */
 #include <signal.h>
 #include <stdatomic.h>
@@ -38,22 +35,22 @@
 
 #define HOSTS_MAX  16
 #define KEYS       8
-#define MADE_MAX   (1u << 22) /* answers of one run */
+#define MADE_MAX   (1u << 22) /* the maximum number of results in a run */
 #define COPIES_MAX 8
 #define CALL_MS    20000
-#define LOOK_MS    INT64_C(100) /* shorter than anybody leaves a node out */
+#define LOOK_MS    INT64_C(100) /* shorter than the time for which a failed node is skipped */
 #define KEEP_NS    (600 * CLOCK_NS_PER_SEC)
 
 struct answer_times {
-	_Atomic int64_t begin, end; /* when its leader began, and had written it */
+	_Atomic int64_t begin, end; /* when the writer had acquired the key, and when it finished */
 };
 
 static struct load_state {
 	_Atomic bool is_over;
 	_Atomic unsigned epoch, seen[HOSTS_MAX];
-	_Atomic int64_t up_since[URL_HOSTS_MAX]; /* INT64_MAX: it is not */
-	_Atomic int64_t missed[URL_HOSTS_MAX];   /* when a host has last found it away */
-	/* When the last one began that is done. */
+	_Atomic int64_t up_since[URL_HOSTS_MAX]; /* INT64_MAX while the node is down */
+	_Atomic int64_t missed[URL_HOSTS_MAX];   /* when a host last found it unreachable */
+	/* For each key, the latest start time of a completed write and of a completed removal. */
 	_Atomic int64_t replaced[KEYS], removed[KEYS];
 	_Atomic uint32_t count;
 	_Atomic uint64_t reads, hits, writes, removes, failures, broken, beyond;
@@ -97,7 +94,7 @@ static int64_t deadline(void)
 	return wait_deadline_ms(CALL_MS);
 }
 
-/* Ask all nodes: false when one is away, or left out as it was away just now. */
+/* Probes all nodes.  Returns false if a node is unreachable, or is skipped after a failure. */
 static bool sees_all(struct host *h)
 {
 	struct buf lines = {0};
@@ -126,8 +123,8 @@ static bool sees_all(struct host *h)
 }
 
 /*
- * Was one of its nodes there since then, for everybody?  On a busy machine a host may give up a
- * node that is well; all look often enough to notice that.
+ * Returns true if all hosts could reach one of the key's nodes ever since the given time.  On a
+ * busy machine a host may give up on a healthy node, so this waits for the probes of all hosts.
  */
 static bool had_node(struct host *h, const char *id, int64_t since)
 {
@@ -149,7 +146,7 @@ static bool had_node(struct host *h, const char *id, int64_t since)
 }
 
 /*
- * The bytes behind the head of an answer are its number, again and again.  Some answers are in
+ * Builds a result whose body repeats its number.  A few results are large enough to be stored in
  * pieces.
  */
 static void put_answer(struct host *h, uint32_t number, struct buf *ret)

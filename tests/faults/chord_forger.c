@@ -1,15 +1,15 @@
 /*
- * chord_forger: a node of a ring without a cluster key that tells lies.
+ * chord_forger: sends forged messages to a ring that has no cluster key.
  *
  * usage: chord_forger PORT RING REPLICAS
  *
  * It opens a link to the chordd on that port of 127.0.0.1, as a node of its ring, and sends
  *
  *	the value "lie" under the id of "truth"
- *	a name "thief" with the id of the name "victim", and the newest version there can be
- *	that a node which does not exist is the predecessor, and where that one would be
- *	questions with ids that are cut short, too long or followed by more
- *	the value "marker", which is sound: when it is there all else was heard
+ *	a name "thief" with the id of the name "victim", and the highest possible version
+ *	a notification that names a nonexistent node as the predecessor
+ *	requests with ids that are truncated, too long or followed by extra bytes
+ *	the valid value "marker"; once it is stored, the node has received all other messages
  */
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -61,7 +61,7 @@ static void put_records(struct buf *out)
 	put_ask(out, &a);
 }
 
-/* 127.0.0.1:1, where nobody is, with an id of its choice. */
+/* Announces a predecessor with an invented id at 127.0.0.1:1, where no node listens. */
 static void put_neighbour(struct buf *out, uint64_t ring)
 {
 	struct chord_message m = {.type = CHORD_NOTIFY, .ring = ring};
@@ -129,7 +129,7 @@ int main(int argc, char **argv)
 	put_ask(&out, &marker);
 	MUST(write(fd, out.data, out.len) == (ssize_t)out.len);
 	buf_done(&out);
-	/* The node hangs up at its end, or it has heard all. */
+	/* Wait until the node closes the link, at the latest after it has read all messages. */
 	MUST(shutdown(fd, SHUT_WR) == 0);
 	while (read(fd, answer, sizeof(answer)) > 0)
 		;

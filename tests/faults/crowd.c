@@ -1,13 +1,12 @@
 /*
- * crowd: connections that have nothing to say, to one port of this machine.
+ * crowd: opens many idle or slow connections to a local port.
  *
  * usage: crowd [-s | -t] COUNT PORT
  *
- * So many connections to 127.0.0.1:PORT, one after the other, each as soon as the one before it is
- * connected.  They stay silent; with -s each says the beginning of a request and then a byte of its
- * head in each round, as often as all of them can be written to, and with -t of a TLS handshake.
- * None is closed before SIGTERM, or the end of stdin.  "COUNT connected" is written when the last
- * one is; what the server has closed by then, or refuses later, is not told.
+ * Opens COUNT connections to 127.0.0.1:PORT in sequence, and then prints "COUNT connected".  By
+ * default they send nothing.  With -s, each sends the start of an HTTP request, and then another
+ * header byte every ROUND_MS.  -t does the same with a TLS handshake.  The connections stay open
+ * until SIGTERM or the end of stdin.  Connections that the server closes are not reported.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -25,10 +24,10 @@
 #define ROUND_MS 200
 
 static const char head[] = "PUT /v1/kv/x HTTP/1.1\r\nHost: a\r\nX-Slow: ";
-/* A record of 256 bytes, and in it a ClientHello of 252. */
+/* The start of a TLS record of 256 bytes, which holds a ClientHello of 252 bytes. */
 static const char hello[] = "\x16\3\1\1\0\1\0\0\xfc\3\3";
 
-/* From an address of its own for each 20000, as each has only so many ports. */
+/* The source address changes every 20000 connections, to avoid running out of ephemeral ports. */
 static int dial(int port, size_t i)
 {
 	const struct sockaddr_in from = {.sin_family = AF_INET,

@@ -1,22 +1,22 @@
 /*
- * disk: a disk that fails when a test says so, for a process that is started with this library.
+ * disk_preload: injects disk and clock faults into a process that preloads this library.
  *
  *	LD_PRELOAD=disk_preload.so FAULT_DIR=/path/of/data FAULT_FILE=/path/faults  raftd ...
  *
- * The file FAULT_FILE is read at each call that it may be about, so a running process can be
- * changed; a file that is not there is a sound disk.  Replace it by rename(2): half a line is one,
- * too.  Only files below FAULT_DIR are concerned.  A line is a word, some with a number:
+ * FAULT_FILE is read at each affected call, so a test can change the faults of a running process.
+ * Without the file, there are no faults.  Replace it with rename(2), because a partial line would
+ * take effect.  Only files below FAULT_DIR are affected.  Each line names a fault:
  *
- *	fail          one sync fails with EIO, and those after it succeed, as Linux has it
- *	hang          syncs wait until the word is gone
- *	slow MS       syncs take so much longer
- *	full BYTES    the disk has room for so many more bytes; then writes fail with ENOSPC,
- *	              the one that meets the end of the room after a part of it, also in place: as
- *	              on file systems that never write in place
- *	wall SECONDS  the clock of the wall is so much ahead, or behind with a minus; other clocks
- *	              go on as they do when somebody sets it
+ *	fail          one sync fails with EIO, and later syncs succeed, as on Linux
+ *	hang          syncs block until this line is removed
+ *	slow MS       syncs take MS milliseconds longer
+ *	full BYTES    writes fail with ENOSPC after BYTES more bytes;
+ *	              the write that reaches the limit is short, and overwrites count too, as
+ *	              on copy-on-write file systems
+ *	wall SECONDS  the wall clock is shifted by SECONDS, which may be negative; other clocks
+ *	              are not affected
  *
- * "fail" and the room of "full" begin anew with each new file.
+ * Each new FAULT_FILE rearms "fail" and resets the byte count of "full".
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -35,7 +35,7 @@
 
 #define POLL_NS 10000000
 
-/* The names of libc that are taken over; their headers declare them without visibility. */
+/* Exports a function that overrides libc, whose headers declare no visibility. */
 #define SHOWN __attribute__((visibility("default")))
 
 struct faults {
@@ -45,9 +45,9 @@ struct faults {
 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-static struct stat seen;    /* the file that the next two are about */
-static bool has_failed;     /* a sync */
-static uint64_t has_filled; /* bytes */
+static struct stat seen;    /* the FAULT_FILE that the next two variables refer to */
+static bool has_failed;     /* a sync has already failed */
+static uint64_t has_filled; /* bytes written since "full" was set */
 
 static void read_line(struct faults *f, const char *line)
 {
@@ -163,7 +163,7 @@ SHOWN int fsync(int fd)
 
 /* ---- Writes. */
 
-/* How many of n bytes there is room for. */
+/* Reserves space for up to n bytes, and returns how many of them fit. */
 static size_t take_room(int fd, size_t n)
 {
 	int was = errno;

@@ -1,26 +1,24 @@
 /*
- * kill_at: runs a command and kills one of its processes at a chosen call.
+ * kill_at: runs a command and kills one of its processes at a chosen system call.
  *
  * usage: kill_at [-d PATH] [-t SECONDS] [-a] [-s SIGNAL] FILE PROCESS:N|- COMMAND [ARGUMENT]...
  *
- * Counted are the system calls that change something or wait for something, also those of static
- * programs.  A process is named by the way to it: 0 is the command, 0.1 the second one that it has
- * started, and threads are named like processes.  So 0.1:17 is the 17th such call of that process,
- * which is killed in its place: the call does nothing any more.
+ * It counts the system calls that change state or may block, also in static programs.  A process or
+ * thread is named by its ancestry: 0 is the command, and 0.1 is its second child.  0.1:17 kills
+ * that child at its 17th counted call, before the call takes effect.
  *
- *	-d PATH     count only while a process runs this program, or one below this directory
- *	-t SECONDS  how long the command may take, and then what it has left running (20)
- *	-a          kill all processes of the command at once
- *	-s SIGNAL   send the process this one instead, by its number
+ *      -d PATH     count only while a process runs this program, or one below this directory
+ *      -t SECONDS  the time limit for the command, and again for its leftover processes (20)
+ *      -a          kill all processes of the command at once
+ *      -s SIGNAL   send the signal with this number instead of KILL
  *
- * FILE is written anew.  With - nobody is killed, and it gets a line for each call,
- * "PROCESS:N CALL PROGRAM".  Otherwise it gets such a line behind the word killed, when there was
- * this call.  A line "hangs PID PROGRAM" or "left PID PROGRAM" names a process that was still there
- * after its time, and was killed.
+ * FILE is overwritten.  With -, no process is killed, and FILE gets a line "PROCESS:N CALL PROGRAM"
+ * for each call.  Otherwise it gets "killed PROCESS:N CALL PROGRAM" if the call was reached.
+ * "hangs PID PROGRAM" or "left PID PROGRAM" names a process that was killed at the time limit.
  *
- * Ends with the command's status, 128 more than the signal's number when a signal has ended it, 124
- * when it hangs.  What the command has left running goes on; until all of that has ended, FILE is
- * locked as by flock(1).  So `flock FILE cat FILE` waits for the whole account.
+ * Exits with the command's status, with 128 + N after signal N, or with 124 if the command hangs.
+ * Leftover processes keep running, and FILE stays locked until they have all exited, so `flock FILE
+ * cat FILE` waits for the complete report.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -49,7 +47,7 @@
 
 struct task {
 	pid_t pid;            /* 0: ended */
-	char name[NAME_SIZE]; /* empty: its parent has not told of it yet */
+	char name[NAME_SIZE]; /* empty until the parent's fork event arrives */
 	unsigned started, calls;
 	bool is_counted, waits_for_name;
 };
@@ -64,8 +62,8 @@ static struct {
 	int signal;
 	int fd;    /* of FILE */
 	pid_t pid; /* of the command */
-	int front; /* gets the command's status */
-	bool ends; /* all have been killed, and so is who was about to be born */
+	int front; /* the pipe that passes the command's status to main() */
+	bool ends; /* kill_all() has run, so new processes are killed too */
 } set = {.point = "-", .seconds = 20, .signal = SIGKILL};
 
 static volatile sig_atomic_t is_late;
@@ -122,7 +120,7 @@ static pid_t parent_of(pid_t pid)
 	return line == NULL ? 0 : (pid_t)strtol(line + 7, NULL, 10);
 }
 
-/* The program's name, as it has set it itself. */
+/* Reads the name of a process, which it may have changed with prctl(). */
 static void read_name(pid_t pid, char name[NAME_SIZE])
 {
 	char path[64];
@@ -148,7 +146,7 @@ static void look_at_program(struct task *t)
 	                                     strncmp(path, set.path, strlen(set.path)) == 0);
 }
 
-/* A read waits where what is read is no file. */
+/* Returns true if a read may block: its descriptor is not a regular file or character device. */
 static bool waits(pid_t pid)
 {
 	struct __ptrace_syscall_info info;
@@ -214,7 +212,7 @@ static void at_start(struct task *t, pid_t pid)
 	child->waits_for_name = false;
 }
 
-/* Nobody tells of a process whose parent has been killed right after it had begun it. */
+/* Resumes new processes whose parent was killed before its fork event could be reported. */
 static void free_orphans(void)
 {
 	for (size_t i = 0; i < tasks_count; i++) {
@@ -244,7 +242,7 @@ static void at_stop(struct task *t, int status)
 			free_orphans();
 		} else if (WSTOPSIG(status) == SIGTRAP)
 			go_on(t->pid, 0);
-		else /* by a signal that stops, until CONT comes */
+		else /* A stop signal keeps the process stopped until CONT. */
 			(void)ptrace(PTRACE_LISTEN, t->pid, 0, 0);
 		return;
 	}
@@ -264,7 +262,7 @@ static void at_stop(struct task *t, int status)
 
 /* ---- The command. */
 
-/* Again and again, as one signal may come right before the tracer begins to wait. */
+/* The timer repeats, because a single signal could arrive just before waitpid() blocks. */
 static void start_clock(void)
 {
 	const struct itimerval t = {{1, 0}, {(time_t)set.seconds, 0}};
@@ -289,7 +287,10 @@ static void on_alarm(int signal)
 	is_late = 1;
 }
 
-/* Until all have ended.  Who has killed all of them says so when none has a lock any more. */
+/*
+ * Traces until all processes have exited.  After kill_all(), the status is reported only at the
+ * end, so that no dying process still holds a lock when the caller continues.
+ */
 static void trace(void)
 {
 	int ended = 0, status;
@@ -324,7 +325,7 @@ static _Noreturn void become(char **argv, int ready)
 {
 	char byte;
 
-	if (read(ready, &byte, 1) != 1) /* the tracer has come */
+	if (read(ready, &byte, 1) != 1) /* Waits until the tracer has attached. */
 		_exit(71);
 	close(ready);
 	if (call_filter() < 0)
@@ -349,7 +350,7 @@ static _Noreturn void be_tracer(char **argv)
 	if (ptrace(PTRACE_SEIZE, set.pid, 0, options) < 0)
 		fail("ptrace");
 	find_task(set.pid)->name[0] = '0';
-	/* The caller may wait for the end of a pipe: it is not kept open from here on. */
+	/* The tracer releases the standard streams, because the caller may wait for their EOF. */
 	for (int fd = 0; fd < 3; fd++)
 		dup2(set.fd, fd);
 	sigaction(SIGALRM, &late, NULL);

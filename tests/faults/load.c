@@ -1,29 +1,30 @@
 /*
- * load: clients of raftd (or of Consul's KV) that write down what they did, and a judge.
+ * load: runs clients against raftd or Consul's KV, and checks their history for linearizability.
  *
  * usage: load [-c CLIENTS] [-n OPERATIONS] [-s SECONDS] [-p MS] [-t MS] [-k PREFIX] HISTORY URL...
  *
- * So many clients (-c, 8), each with connections of its own, put, get, compare-and-set, delete,
- * lock and unlock a few keys, with a pause of -p MS (1) on average between two operations, until
- * there are -n of them (no limit), -s seconds have passed (10), or SIGTERM.  Each URL is a server
- * of one cluster (http://HOST:PORT or unix:PATH); a client goes to the next one when its server
- * does not answer in -t MS (3000), refuses, or says that it did nothing.
+ * The clients (-c, default 8) each have their own connections.  They put, get, compare-and-set,
+ * delete, lock and unlock a few keys, with an average pause of -p MS (1).  They stop after -n
+ * operations (no limit), after -s seconds (10), or on SIGTERM.  The URLs (http://HOST:PORT or
+ * unix:PATH) are servers of one cluster.  A client moves to the next server after a failed request,
+ * or a timeout of -t MS (3000).
  *
- * An answer that did not come, or says "X-Raftd-Outcome: unknown", is an unknown outcome.  Every
- * second client does not leave it at that: it repeats the request with the same Idempotency-Key
- * until it is answered, and takes that for the answer to the first one.
+ * The outcome is unknown if there is no reply, or the reply has "X-Raftd-Outcome: unknown".  Every
+ * second client then retries a write with the same Idempotency-Key until it gets a result, which it
+ * records for the original request.
  *
- * The keys begin with PREFIX (-k, "k") and change with time, so that a key has some hundred
- * operations and can be checked.  In the end all of them are read once more, for which the cluster
- * has a minute: what was acknowledged at any time has to be there.  All is written to HISTORY as
- * in tests/lin/history.h, with CLOCK_MONOTONIC, and checked.  Exit 0: linearizable; 1: not, with
- * the reason on stdout; 2: no cluster, or an answer that makes no sense.  The last line on stdout
- * has the figures:
+ * The keys begin with PREFIX (-k, "k") and change over time, so that the history of each key stays
+ * short enough to check.  At the end, all keys must be read within a minute, which detects lost
+ * writes.  HISTORY gets all operations in the format of tests/lin/history.h, with times from
+ * CLOCK_MONOTONIC.
  *
- *	# operations=5210 unknown=12 refused=40 keys=52 silence_ms=310
+ * Exits with status 0 if the history is linearizable, 1 if it is not (stdout explains why), and 2
+ * on an error such as an unreachable cluster or an invalid reply.  The last line has the counts:
  *
- * refused: nothing was done, and the client knew; silence: the longest time without a write that
- * was acknowledged.
+ *      # operations=5210 unknown=12 refused=40 keys=52 silence_ms=310
+ *
+ * `refused` counts the requests that are known to have had no effect.  `silence_ms` is the longest
+ * time between two acknowledged writes.
  */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -50,7 +51,7 @@
 #define CLIENTS_MAX    64
 #define SERVERS_MAX    16
 #define KEYS_AT_A_TIME 5
-#define KEY_OPS        100 /* of all clients, until a new key takes the place of the oldest */
+#define KEY_OPS        100 /* operations of all clients after which the oldest key is replaced */
 #define LAST_MS        60000
 #define ANSWER_MAX     4096
 
@@ -61,12 +62,11 @@ struct load_client {
 	size_t at;
 	char session[ID_UUID_LEN + 1];
 	uint64_t written;                 /* values so far */
-	uint64_t version[KEYS_AT_A_TIME]; /* that it saw last, by key modulo */
+	uint64_t version[KEYS_AT_A_TIME]; /* last read, by key % KEYS_AT_A_TIME */
 	struct buf history;
 	pthread_t thread;
 };
 
-/* What a server said. */
 struct load_answer {
 	enum { DONE, NOT_DONE, UNKNOWN } outcome;
 	unsigned status;
@@ -127,7 +127,7 @@ static void read_answer(struct load_answer *a, const struct http_in *in, const c
 		die(target, a->body);
 }
 
-/* Once, to the server that the client is at; it goes on to the next one if that did not do. */
+/* Sends one request to the client's current server, and moves to the next server on failure. */
 static void ask(struct load_client *c, const char *method, const char *target, const char *once,
                 const char *body, struct load_answer *ret)
 {
@@ -164,7 +164,7 @@ static void note_write(uint64_t now)
 		;
 }
 
-/* An operation of the history; op says what it is, and gets its times and whether it was done. */
+/* Performs the operation, and stores its call and return times in *op and its outcome in *a. */
 static void act(struct load_client *c, struct lin_op *op, uint64_t key, const char *query,
                 struct load_answer *a)
 {
@@ -186,7 +186,7 @@ static void act(struct load_client *c, struct lin_op *op, uint64_t key, const ch
 	if (a->outcome == UNKNOWN) {
 		while (insists && a->outcome != DONE && !ending)
 			ask(c, method, target, once, body, a);
-		/* "Nothing was done" is about the repetition. */
+		/* A refused retry does not show whether the first attempt took effect. */
 		if (a->outcome != DONE)
 			a->outcome = UNKNOWN;
 	}
@@ -195,7 +195,7 @@ static void act(struct load_client *c, struct lin_op *op, uint64_t key, const ch
 		note_write(op->ret_ns);
 }
 
-/* ---- What an answer says. */
+/* ---- Parsing replies. */
 
 static uint64_t number_after(const char *text, const char *name)
 {
@@ -306,7 +306,7 @@ static void change(struct load_client *c, uint64_t key, struct load_answer *a)
 	write_down(c, &op, key, a);
 }
 
-/* The id of a session that is not used is nobody's, so this may be asked for again. */
+/* Retrying is safe, because a session whose reply was lost is never used. */
 static void open_session(struct load_client *c)
 {
 	int64_t until = clock_mono_ns() + LAST_MS * CLOCK_NS_PER_MS;
@@ -338,7 +338,7 @@ static void *run_client(void *arg)
 	return NULL;
 }
 
-/* ---- The end. */
+/* ---- The final check. */
 
 static void read_all(struct load_client *c)
 {

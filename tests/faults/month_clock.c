@@ -204,7 +204,7 @@ int main(int argc, char **argv)
 	for (int i = 4; i < argc; i++)
 		add_host(argv[i], from < until);
 	for (time_t minute = from; minute < until; minute += 60) {
-		alarm(120); /* a job that hangs without being told to ends the test */
+		alarm(120); /* An unexpected hang of a job ends the test. */
 		write_label(label, first, minute);
 		set_clocks(minute, SECOND_JOBS);
 		run_phase(MONTH_JOBS);

@@ -1,26 +1,26 @@
 /*
- * proxy: TCP links on 127.0.0.1 that a test can cut, deafen, delay and slow.
+ * proxy: TCP links on 127.0.0.1 that a test can cut, black-hole, delay and throttle.
  *
  * usage: proxy PORTS NAME=TARGET...
  *
  * Each link listens on a port of its own and goes to its TARGET, HOST:PORT (an IPv4 address) or
- * unix:PATH, which need not be there yet.  The file PORTS gets a line "NAME PORT" for each, when
- * all of them listen.  Commands come on stdin, one a line, until its end; each is repeated on
- * stdout once it is in force:
+ * unix:PATH, which need not exist yet.  The file PORTS gets a line "NAME PORT" for each, when
+ * all of them listen.  The proxy reads one command per line until the end of stdin, and echoes each
+ * command after applying it:
  *
- *	pass LINK                  all is well again
- *	cut LINK                   reset what is connected, and who connects
- *	drop LINK [up|down]        take bytes and forget them; connecting works
- *	hold LINK [up|down]        take them later, when another command says so: they come late
- *	delay=MS LINK [up|down]    each byte that long after it came
- *	slow=BYTES LINK [up|down]  so many bytes a second
+ *	pass LINK                  forward normally
+ *	cut LINK                   reset existing and new connections
+ *	drop LINK [up|down]        discard the bytes; connecting works
+ *	hold LINK [up|down]        queue the bytes until another command releases them
+ *	delay=MS LINK [up|down]    delay each byte by MS milliseconds
+ *	slow=BYTES LINK [up|down]  limit the rate to BYTES per second
  *
- * LINK is a name or a pattern of the shell ("*").  "up" is towards the target, and both is meant
- * where neither is said.  "from TEXT" at the end of a command means only connections that have TEXT
- * in the first bytes from their client: "drop b up from X-Raftd-Name: a" keeps a from telling b
- * anything.  The last command that fits a connection counts, and "pass" without "from" ends all
- * earlier ones of its links.  A connection that has lost bytes is reset as soon as it would pass on
- * again, because its stream has a hole.
+ * LINK is a name or a shell pattern ("*").  "up" is towards the target, and the default is both
+ * directions.  "from TEXT" at the end of a command selects only connections that have TEXT
+ * in the first bytes from their client: "drop b up from X-Raftd-Name: a" drops the bytes that a
+ * sends to b.  The last matching command applies, and "pass" without "from" cancels all earlier
+ * commands for its links.  A connection that has lost bytes is reset when forwarding resumes,
+ * because its stream has a gap.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -47,7 +47,7 @@
 #define CONNS_MAX   1024
 #define RULES_MAX   256
 #define HEAD_MAX    1024        /* first bytes that "from" looks at */
-#define QUEUE_MAX   (4u << 20)  /* bytes on their way; a sender that has more waits */
+#define QUEUE_MAX   (4u << 20)  /* queued bytes at which the proxy stops reading */
 #define PIECE       (64u << 10) /* of one read */
 #define FROM_MAX    80
 #define COUNT_OF(a) (sizeof(a) / sizeof((a)[0]))
@@ -81,8 +81,8 @@ struct flow {
 	struct proxy_piece *first, *last;
 	size_t queued;
 	int64_t last_due_ns;
-	bool has_ended; /* the sender will send no more */
-	bool has_told;  /* ... and the receiver knows */
+	bool has_ended; /* the sender has shut down its side */
+	bool has_told;  /* the shutdown was forwarded to the receiver */
 	bool has_hole;
 };
 
@@ -90,7 +90,7 @@ enum proxy_way { UP, DOWN };
 
 struct conn {
 	const struct proxy_link *link;
-	int fd[2];           /* from which UP and DOWN come: the client, the target */
+	int fd[2];           /* the sources of UP and DOWN: client and target */
 	struct flow flow[2]; /* UP, DOWN */
 	char head[HEAD_MAX + 1];
 	size_t head_len;
@@ -125,7 +125,7 @@ static const struct proxy_rule *rule_of(const struct conn *c, enum proxy_way way
 	return &none;
 }
 
-/* A "pass" for all clients leaves no rule of these links; patterns are compared as text. */
+/* Removes the rules that a plain "pass" cancels.  Patterns other than "*" are compared as text. */
 static void forget_rules(const struct proxy_rule *by)
 {
 	size_t kept = 0;
@@ -272,7 +272,7 @@ static void queue(struct flow *f, const struct proxy_rule *r, const char *p, siz
 	f->queued += n;
 }
 
-/* false: the connection is broken. */
+/* Reads from one end, and queues or drops the bytes.  Returns false if the connection must end. */
 static bool take_bytes(struct conn *c, enum proxy_way way)
 {
 	static char room[PIECE];
@@ -329,7 +329,7 @@ static bool give_bytes(struct conn *c, enum proxy_way way)
 	return true;
 }
 
-/* What a rule does to a connection that is there; false: it has to end. */
+/* Forwards queued bytes if the current rule allows.  Returns false if the connection must end. */
 static bool carry(struct conn *c, enum proxy_way way)
 {
 	const struct proxy_rule *r = rule_of(c, way);
@@ -346,7 +346,7 @@ static bool carry(struct conn *c, enum proxy_way way)
 
 /* ---- The loop. */
 
-/* An end that has hung up says so without being asked, and for ever: then it is left out. */
+/* An end with no wanted events is left out, because poll() would keep reporting its POLLHUP. */
 static struct pollfd to_poll(const struct conn *c, int end)
 {
 	const struct flow *in = &c->flow[end];
@@ -385,7 +385,7 @@ static bool serve(struct conn *c, const struct pollfd fds[2])
 	return carry(c, UP) && carry(c, DOWN) && !(c->flow[UP].has_told && c->flow[DOWN].has_told);
 }
 
-/* Commands that have come whole; false: no more will come. */
+/* Reads stdin and applies each complete command.  Returns false at the end of the input. */
 static bool take_commands(struct buf *in)
 {
 	char *room = buf_reserve(in, PIECE);

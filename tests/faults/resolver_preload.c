@@ -1,10 +1,10 @@
 /*
- * resolver_preload: a name server that does not answer, or knows no name.
+ * resolver_preload: simulates a name server that times out, or that knows no names.
  *
  * usage: [FAULT_NAMES=none] LD_PRELOAD=resolver_preload.so COMMAND
  *
- * Every question for a name takes two minutes, and then there is none; with FAULT_NAMES=none the
- * answer comes at once, that there is no such name.
+ * Each lookup fails with EAI_AGAIN after two minutes.  With FAULT_NAMES=none, it fails at once with
+ * EAI_NONAME.
  */
 #include <netdb.h>
 #include <stdlib.h>

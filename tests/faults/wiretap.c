@@ -1,11 +1,11 @@
 /*
- * wiretap: passes a connection on, and keeps what each side has said.
+ * wiretap: forwards TCP connections, and records the bytes in both directions.
  *
  * usage: wiretap PORT-FILE TARGET-PORT
  *
- * It listens on a port of 127.0.0.1, which it writes to PORT-FILE, and takes one connection after
- * the other to the target's port.  What the client of connection N (from 0 on) has said is in the
- * file up.N, what it was told in down.N; both are complete when the client has seen the end.
+ * It listens on a port of 127.0.0.1, which it writes to PORT-FILE, and forwards one connection at a
+ * time.  For connection N, counted from 0, the file up.N gets the client's bytes and down.N the
+ * server's bytes.  Both files are complete when the client sees the connection close.
  */
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -60,7 +60,7 @@ static int record(const char *way, unsigned n)
 	return fd;
 }
 
-/* 0 at the end of what comes. */
+/* Records and forwards the available bytes.  Returns 0 if either side has closed. */
 static int pass(int from, int to, int file)
 {
 	char bytes[65536];
@@ -68,7 +68,7 @@ static int pass(int from, int to, int file)
 
 	if (n > 0)
 		MUST(write(file, bytes, (size_t)n) == n);
-	/* Who has left misses nothing. */
+	/* A failed send is not an error, because the receiver may have closed. */
 	return n > 0 && send(to, bytes, (size_t)n, MSG_NOSIGNAL) == n;
 }
 

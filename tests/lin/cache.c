@@ -47,8 +47,8 @@ static void move_slots(struct lin_cache *c, const uint64_t *old, size_t old_n)
 }
 
 /*
- * Slots for twice as many entries, or the first ones.  The memory of a search that
- * is over serves the next one, from few slots on again: a small history clears few.
+ * Doubles the hash table, or initializes it.  A new search reuses the memory but starts again at
+ * SLOTS_MIN, so that a small history does not have to clear a large table.
  */
 static int grow_slots(struct lin_cache *c)
 {
@@ -89,7 +89,7 @@ static bool same(const struct lin_cache *c, size_t place, const struct lin_confi
 	       memcmp(w + ENTRY_WORDS, x->missing, x->missing_n * sizeof(*x->missing)) == 0;
 }
 
-/* The place of a copy, or 0. */
+/* Appends the configuration to c->words.  Returns its offset, or 0 if there is no room. */
 static size_t put(struct lin_cache *c, const struct lin_config *x)
 {
 	size_t place = c->len > 0 ? c->len : 1;

@@ -1,10 +1,10 @@
 /*
- * cache: the configurations that a search has already been in.
+ * cache: the configurations that a search has already visited.
  *
- * Pure.  A configuration is a set of operations and the state that they lead to.  The set is told
- * by the greatest number in it and the numbers below that one which are missing: few, because
- * only operations that overlap can be missing (Porcupine keeps a bitset of all, which is quadratic
- * for long histories).  Compared as a whole, so that a collision of hashes hides nothing.
+ * Pure.  A configuration is a set of operations and the state that they lead to.  The set is stored
+ * as its greatest number and the smaller numbers that are missing.  That list is short, because
+ * only overlapping operations can be missing.  (Porcupine's bitset is quadratic for long
+ * histories.) Entries are compared in full, so a hash collision cannot prune the search.
  */
 #ifndef SHOAL_LIN_CACHE_H
 #define SHOAL_LIN_CACHE_H
@@ -15,11 +15,11 @@
 #include "model.h"
 
 struct lin_cache {
-	uint64_t *slots; /* hash of the entry, and behind it its place: two words each */
-	size_t mask;     /* of the slots in use, a power of two less one */
+	uint64_t *slots; /* two words per slot: the entry's hash, and its offset in `words` */
+	size_t mask;     /* the number of slots, a power of two, minus 1 */
 	size_t slots_cap;
 	size_t entries;
-	uint32_t *words; /* the entries, one behind the other; place 0 is none */
+	uint32_t *words; /* the entries, packed; offset 0 is unused */
 	size_t len;
 	size_t cap;
 	size_t bytes_max; /* for both arrays */

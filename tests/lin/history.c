@@ -47,8 +47,8 @@ static void set_name(struct lin_op *op, enum history_place place, uint64_t numbe
 }
 
 /*
- * Names get their numbers by sorting: a table of hashes would need a secret against names that
- * somebody chose.  key_of[op] is the number of its key's name.
+ * Numbers the names by sorting them, because a hash table would need a secret key against crafted
+ * names.  Sets key_of[op] to the number of the operation's key.
  */
 static void number_names(struct history *h, struct history_reader *r, uint32_t *key_of)
 {
@@ -68,7 +68,7 @@ static void number_names(struct history *h, struct history_reader *r, uint32_t *
 	}
 }
 
-/* The operations of each key side by side, else as they were. */
+/* Groups the operations by key, with a stable counting sort. */
 static void group_by_key(struct history *h, const struct history_reader *r, const uint32_t *key_of,
                          size_t *begin_of)
 {

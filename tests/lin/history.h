@@ -6,22 +6,22 @@
  *	{"c":1,"op":"cas","k":"x","in":[7,8],"out":false,"t0":31,"t1":40}
  *	{"c":2,"op":"del","k":"x","t0":35,"t1":null}
  *
- *	c    who, for the reader of a failure; a session of its own unless "s" says otherwise
+ *	c    the client, for failure reports; also the session if "s" is missing
  *	op   get, put, cas, del, acquire, release, drop (see lin/model.h)
- *	k    the key; operations on two keys have nothing to do with each other
+ *	k    the key; operations on different keys are independent
  *	in   the value written; of a cas [expected,value], and null is "absent"; of acquire, release
  *	     and drop it may be missing, and the value stays
- *	out  true or false; of a get the value, null when there was none
- *	t0   when it was called; t1 when it was answered, null (or missing) when it was not and its
- *	     outcome is unknown.  Any unit, any zero, one clock
+ *	out  true or false; of a get the value, or null if the key was absent
+ *	t0   the time of the call; t1 is the time of the reply, or is null or missing if the
+ *	     outcome is unknown.  All times come from one clock, with any unit and epoch
  *	if   of cas and del: the version that is expected, 0 for absent; "in" is then just the value
- *	v    the version that the answer named
- *	s    the session that acquires, releases or is dropped; of a get, who held the lock in the
- *	     answer (null: nobody)
+ *	v    the version in the reply
+ *	s    the session that acquires, releases or is dropped; of a get, the lock's holder in the
+ *	     reply, or null if the lock was free
  *
  * Values, keys, clients and sessions are strings, numbers, true or false; a number and the string
  * of its digits are the same.  t0, t1, v and if are whole numbers below 2^63, as numbers or, where
- * a reader like jq would round them, as strings.  Other members are passed over; so are empty
+ * a reader like jq would round them, as strings.  Other members are ignored; so are empty
  * lines and lines that begin with '#'.
  *
  * Pure.  The text has to stay valid only during history_read().
@@ -41,14 +41,14 @@
 
 struct history_key {
 	struct span name;
-	struct lin_op *ops; /* as they stood in the text */
+	struct lin_op *ops; /* in the order of the input */
 	size_t ops_n;
 };
 
 struct history {
 	struct history_key *keys; /* sorted by name */
 	size_t keys_n;
-	struct span *names; /* of value, owner, client: n is names[n - 1] */
+	struct span *names; /* the name with the number n is names[n - 1] */
 	size_t names_n;
 	struct lin_op *ops; /* of all keys */
 	size_t ops_n;
@@ -56,24 +56,22 @@ struct history {
 };
 
 /*
- * Read a history into *h, whatever was there.  Fails with EBADMSG and the line's number ("line 3:
- * ...") or ENOMEM; *h is then empty.  End it with
- * history_done() in any case.
+ * Parses a history and overwrites *h.  Fails with ENOMEM, or with EBADMSG and a message that names
+ * the line; *h is then empty.  Call history_done() in either case.
  */
 int history_read(struct history *h, const char *p, size_t len, struct err *e);
 void history_done(struct history *h);
 
 /*
- * Append one operation as a line.  names may be NULL, or lack some: a number without a name stands
- * as itself.
+ * Appends an operation as a JSON line.  A number is printed as it is if `names` is NULL or has no
+ * name for it.
  */
 void history_put_op(struct buf *to, const struct history *names, struct span key,
                     const struct lin_op *op);
 
 /*
- * Append, for a reader, why a key's history is not linearizable, from a report that says BAD:
- * the end of the longest order that was possible with the state after each operation, and what
- * cannot follow it.
+ * Appends an explanation of a LIN_BAD report: the end of the longest valid order, the state after
+ * each of its operations, and the operations that cannot follow it.
  */
 void history_explain(struct buf *to, const struct history *names, const struct history_key *key,
                      const struct lin_state *begin, const struct lin_report *report);

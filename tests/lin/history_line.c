@@ -65,7 +65,7 @@ static int add_use(struct history_reader *r, const struct json_value *v, enum hi
 	return buf_ok(&r->text, e);
 }
 
-/* A name or null, which is LIN_NONE; missing, it leaves *to. */
+/* Records the use of a name.  JSON null gives LIN_NONE, and a missing member leaves *to alone. */
 static int get_name(struct history_reader *r, const struct json_value *v, enum history_place place,
                     uint64_t *to, struct err *e)
 {
@@ -75,7 +75,7 @@ static int get_name(struct history_reader *r, const struct json_value *v, enum h
 	return v->type == JSON_NULL ? 0 : add_use(r, v, place, e);
 }
 
-/* 1, or 0 when it is not there: then *ret stays. */
+/* Returns 1 and sets *ret, 0 if the member is missing or null, or -1 if it is invalid. */
 static int get_number(const struct json_doc *d, const char *name, uint64_t *ret, struct err *e)
 {
 	const struct json_value *v = json_find(d, name);
@@ -90,7 +90,7 @@ static int get_number(const struct json_doc *d, const char *name, uint64_t *ret,
 	return 1;
 }
 
-/* "in" of a compare by value. */
+/* Parses "in" as [expected,value], for a cas that compares values. */
 static int get_pair(struct history_reader *r, const struct line *l, struct err *e)
 {
 	struct json_value v[2];
@@ -111,7 +111,7 @@ static int get_pair(struct history_reader *r, const struct line *l, struct err *
 	return 0;
 }
 
-/* "in" of what writes one value. */
+/* Parses "in" as the single value that the operation writes. */
 static int get_value(struct history_reader *r, const struct line *l, struct err *e)
 {
 	bool needed = l->to->kind == LIN_PUT || l->to->kind == LIN_CAS_VERSION;
@@ -143,7 +143,7 @@ static int get_kind(struct line *l, struct err *e)
 	return err_set(e, EBADMSG, "\"op\" is not get, put, cas, del, acquire, release or drop");
 }
 
-/* The answer of what has t1. */
+/* Parses "out", for an operation that got a reply. */
 static int get_out(struct history_reader *r, const struct line *l, struct err *e)
 {
 	struct lin_op *op = l->to;

@@ -1,7 +1,7 @@
 /*
  * history_line: one line of a history, for history.c.
  *
- * Pure.  Names stay text until all lines are read; a use says whose they are.
+ * Pure.  Names stay text until all lines are read; a history_use links each to its operation.
  */
 #ifndef SHOAL_LIN_HISTORY_LINE_H
 #define SHOAL_LIN_HISTORY_LINE_H
@@ -22,7 +22,7 @@ struct history_use {
 	enum history_place place;
 };
 
-/* What is read before names have numbers.  Zeroed it is empty; its owner frees all three. */
+/* The parsed lines, before names are numbered.  Zero it first, and free ops, uses and text. */
 struct history_reader {
 	struct lin_op *ops;
 	size_t ops_n;
@@ -33,7 +33,7 @@ struct history_reader {
 	struct buf text;
 };
 
-/* An array with room for need elements: p, or what it became; NULL when out of memory. */
+/* Returns the array p, reallocated if it cannot hold `need` elements, or NULL if that fails. */
 void *history_grow(void *p, size_t *cap, size_t need, size_t size);
 
 /* Read one line, without its newline, as the next of r->ops.  Fails with EBADMSG or ENOMEM. */

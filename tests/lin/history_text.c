@@ -1,5 +1,5 @@
 /*
- * history_text: operations as JSON lines, and what is wrong with them as text for a reader.
+ * history_text: formats operations as JSON lines, and explains violations as text.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -8,9 +8,9 @@
 #include "base/json/json_out.h"
 #include "history.h"
 
-#define EXACT_MAX (UINT64_C(1) << 53) /* below it every reader of JSON has the number as it is */
+#define EXACT_MAX (UINT64_C(1) << 53) /* JSON parsers may round larger numbers */
 
-/* So many operations are shown of a long order, and of those that cannot follow it. */
+/* The maximum number of operations in each list of an explanation. */
 #define SHOWN_MAX 20
 
 static const char *kind_name(const struct lin_op *op)
@@ -175,7 +175,7 @@ static void tell(struct buf *to, const struct history *names, const struct lin_o
 	tell_answer(to, names, op);
 }
 
-/* The order with the state after each; *s goes along. */
+/* Appends the order with the state after each operation, and advances *s to the final state. */
 static void explain_order(struct buf *to, const struct history *names,
                           const struct history_key *key, const struct lin_report *report,
                           struct lin_state *s)
@@ -199,7 +199,7 @@ static void explain_order(struct buf *to, const struct history *names,
 	}
 }
 
-/* What has no place yet and was called before the one that is stuck returned. */
+/* Appends the unplaced operations that were called before the stuck operation returned. */
 static void explain_rest(struct buf *to, const struct history *names, const struct history_key *key,
                          const struct lin_report *report, const struct lin_state *s)
 {

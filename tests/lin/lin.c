@@ -12,24 +12,24 @@
  */
 #define END(l) ((uint32_t)(2 * (l)->ops_n))
 
-struct lin_item { /* a node before it has its number */
+struct lin_item { /* a call or return, before operations are numbered */
 	uint64_t time_ns;
 	uint32_t op;
 	uint32_t is_return;
 };
 
-struct placed { /* an operation that was lifted, and what was before */
+struct placed { /* a placed operation, and the state to restore when backtracking */
 	struct lin_state state;
 	uint32_t number;
 	uint32_t top;
-	bool forced; /* nothing else needs to be tried in its stead */
+	bool forced; /* no alternative has to be tried at this position */
 };
 
 struct lin {
 	struct lin_limits limits;
 	struct lin_cache cache;
 
-	/* Arrays for room operations, one allocation each. */
+	/* Each array is allocated separately, with capacity for `room` operations. */
 	size_t room;
 	struct lin_item *items; /* 2 room */
 	uint32_t *next;         /* 2 room + 1 */
@@ -42,17 +42,17 @@ struct lin {
 
 	/* The search under way. */
 	const struct lin_op *ops;
-	size_t ops_n; /* of those that take part */
+	size_t ops_n; /* without reads of unknown outcome */
 	struct lin_state state;
 	uint64_t hash; /* of the set of operations placed */
 	uint32_t top;  /* the greatest number placed, when any is */
 	size_t placed_n;
-	size_t owed; /* operations with an answer that have no place yet */
+	size_t owed; /* operations with a reply that are not placed yet */
 	uint64_t steps;
 
 	size_t best_owed; /* of the longest order so far */
 	size_t best_n;
-	size_t best_valid; /* so many of placed[] are in order[] already */
+	size_t best_valid; /* the length of the prefix of placed[] that is in order[] */
 	uint32_t best_stuck;
 };
 
@@ -211,7 +211,7 @@ static void relink_node(struct lin *l, uint32_t node)
 	l->prev[l->next[node]] = node;
 }
 
-/* Give the operation its place; *after is the state then. */
+/* Appends the operation to the order, and removes it from the list.  *after is the new state. */
 static void lift(struct lin *l, uint32_t number, const struct lin_state *after, bool forced)
 {
 	l->placed[l->placed_n++] = (struct placed){l->state, number, l->top, forced};
@@ -226,7 +226,7 @@ static void lift(struct lin *l, uint32_t number, const struct lin_state *after, 
 	}
 }
 
-/* Take back the operation that was placed last. */
+/* Undoes the last lift(). */
 static const struct placed *unlift(struct lin *l)
 {
 	const struct placed *last = &l->placed[--l->placed_n];
@@ -245,8 +245,8 @@ static const struct placed *unlift(struct lin *l)
 }
 
 /*
- * Is this the longest order so far?  Only what changed since the last one is copied: else a long
- * history that backtracks a little at every step would be quadratic.
+ * Saves the current order if it is the longest so far.  Only the changed suffix is copied, because
+ * a long history that backtracks a little at every step would otherwise take quadratic time.
  */
 static void note_order(struct lin *l)
 {
@@ -263,22 +263,22 @@ static enum lin_cache_result remember(struct lin *l)
 	struct lin_config x = {.hash = l->hash, .state = l->state, .missing = l->missing};
 
 	x.top = l->top;
-	/* No return stands before the call of one that is placed: it would have had to be first. */
+	/* The scan can stop at the first return, because no call after it can have been placed. */
 	for (uint32_t at = l->next[END(l)]; at < l->ops_n && at < l->top; at = l->next[at])
 		l->missing[x.missing_n++] = at;
 	return lin_cache_add(&l->cache, &x);
 }
 
-/* Whenever it happens, it changes nothing (but may fix a version that nobody had named yet). */
+/* Returns true for a read or a refusal.  It writes nothing, but may reveal an unknown version. */
 static bool only_looks(const struct lin_op *op)
 {
 	return op->kind == LIN_GET || op->result == LIN_NO;
 }
 
 /*
- * The next operation to place, from the call `at` on up to the first return: the first that fits,
- * and of a fresh configuration rather one that only looks and leaves the state as it is.  False if
- * there is none; *ret_stop is then that return.
+ * Chooses the next operation among the calls from `at` up to the first return.  It takes the first
+ * call that fits, but in a fresh configuration prefers a read or refusal that leaves the state
+ * unchanged.  If no call fits, returns false and sets *ret_stop to that return.
  */
 static bool choose(struct lin *l, uint32_t at, bool fresh, struct placed *ret, uint32_t *ret_stop)
 {
@@ -305,7 +305,10 @@ static bool choose(struct lin *l, uint32_t at, bool fresh, struct placed *ret, u
 	return found;
 }
 
-/* Take back to where something else may be tried: behind *ret_at.  False at the very beginning. */
+/*
+ * Undoes placements up to the last free choice, and sets *ret_at to the next node to try.  Returns
+ * false if no choice is left.
+ */
 static bool backtrack(struct lin *l, uint32_t *ret_at)
 {
 	while (l->placed_n > 0) {

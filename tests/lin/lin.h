@@ -1,21 +1,21 @@
 /*
  * lin: is a history of operations on one key linearizable?
  *
- * Pure.  That is (Herlihy and Wing, TOPLAS 1990): is there an order of the operations in which
- * each has the answer it had, and in which none comes before another that had returned before it
- * was called?  The search is Wing and Gong's (JPDC 1993) with Lowe's memory of the configurations
- * it has been in (CCPE 2017), as in Porcupine: a list of calls and returns in the order of time,
+ * Pure.  A history is linearizable (Herlihy and Wing, TOPLAS 1990) if some order of its operations
+ * gives each its recorded result, and puts each after all operations that returned before it was
+ * called.  The search is Wing and Gong's (JPDC 1993) with Lowe's cache of visited
+ * configurations (CCPE 2017), as in Porcupine: a list of calls and returns in the order of time,
  * from which an operation is lifted when it takes its place in the order.  Two additions:
  *
- * - A read or a refusal that fits takes its place at once and for good: it changes nothing, so that
- *   no order is lost by it.
- * - An operation of unknown outcome takes a place when it changes something and never has to.
+ * - A read or a refusal that fits is placed at once, without alternatives: it changes nothing, so
+ *   no valid order is lost.
+ * - An operation of unknown outcome is optional, and is placed only where it changes the state.
  *
- * The question is NP-complete.  What makes it easy is that few operations overlap; what makes it
- * hard are many of unknown outcome, which overlap with everything after them.  So a search has
- * limits, and LIN_GAVE_UP is an answer.
+ * The problem is NP-complete.  The search is fast if few operations overlap, but an operation of
+ * unknown outcome overlaps with all later operations.  A search therefore has limits, and returns
+ * LIN_GAVE_UP when it exceeds them.
  *
- * Keys are independent: call lin_check() once for each (lin/history.h does).  A checker keeps its
+ * Keys are independent: call lin_check() once for each (see lin/history.h).  A checker keeps its
  * memory from call to call, so that a small history costs no allocation.
  */
 #ifndef SHOAL_LIN_LIN_H
@@ -28,13 +28,13 @@
 
 #define LIN_OPS_MAX (1u << 30)
 
-/* What a search may use, where lin_new() is given none. */
+/* The limits of a search if lin_new() gets NULL. */
 #define LIN_STEPS_DEFAULT UINT64_C(1000000000)
 #define LIN_BYTES_DEFAULT ((size_t)1 << 30)
 
 struct lin_limits {
-	uint64_t steps; /* of the model */
-	size_t bytes;   /* of the memory of configurations */
+	uint64_t steps; /* calls of lin_step() */
+	size_t bytes;   /* the size of the configuration cache */
 };
 
 enum lin_answer {
@@ -44,10 +44,10 @@ enum lin_answer {
 };
 
 /*
- * What a search found; order is borrowed from the checker and valid until its next call.
- * GOOD: an order of all operations that have an answer, and of those without one that have to
- * have happened.  BAD: the longest order that was possible, and the operation which it could not
- * be continued over: it returned, and nothing that can still come before it makes it fit.
+ * The result of a search.  `order` is borrowed from the checker, and is valid until its next call.
+ * With LIN_GOOD, it has all operations that got a reply, and the others that the search assumed to
+ * have taken effect.  With LIN_BAD, it is the longest valid order, and `stuck` is an operation that
+ * has returned but fits in no continuation of that order.
  */
 struct lin_report {
 	enum lin_answer answer;
@@ -60,13 +60,13 @@ struct lin_report {
 
 struct lin;
 
-/* NULL limits: the defaults.  NULL when out of memory. */
+/* Returns a new checker, or NULL if out of memory.  NULL limits select the defaults. */
 struct lin *lin_new(const struct lin_limits *limits);
 void lin_free(struct lin *l);
 
 /*
- * Check ops[0..n), in any order, n <= LIN_OPS_MAX, of a key that began as *begin.  Reads without
- * an answer are passed over.
+ * Checks the operations of a key whose initial state is *begin.  They may be in any order, and n is
+ * at most LIN_OPS_MAX.  Reads without a reply are ignored.
  */
 void lin_check(struct lin *l, const struct lin_op *ops, size_t n, const struct lin_state *begin,
                struct lin_report *ret);

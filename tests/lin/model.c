@@ -15,7 +15,7 @@ static bool set_version(struct lin_state *s, uint64_t n)
 
 static bool write_value(const struct lin_op *op, struct lin_state *s)
 {
-	/* A put that changes nothing may be no write: it may keep the version. */
+	/* A store may keep the version if a put does not change the value. */
 	bool same = s->value == op->value;
 
 	if (s->version != LIN_ANY && s->value != LIN_NONE)
@@ -27,7 +27,7 @@ static bool write_value(const struct lin_op *op, struct lin_state *s)
 	return true;
 }
 
-/* Is the key's version n?  Where nobody knows it, it may be: then it is from here on. */
+/* Returns true if the key's version can be n.  An unknown version then becomes n. */
 static bool version_may_be(struct lin_state *s, uint64_t n)
 {
 	if (s->value == LIN_NONE || n == 0)

@@ -1,16 +1,14 @@
 /*
- * model: one key of a store as a register that an operation steps through.
+ * model: the sequential specification of one key of a store.
  *
- * Pure.  A key has a value, a version and, where it serves as a lock, an owner.  All three are
- * numbers here: whoever makes the operations interns what they stand for.  Two numbers are taken:
- * LIN_NONE, which means no value (the key is absent) and no owner, and LIN_ANY, which means that
- * nobody said.  The model is raftd's KV for single keys, and so Consul's; that of etcd fits too.
+ * Pure.  A key has a value, a version and, if it is a lock, an owner.  All three are numbers, so
+ * the caller interns strings.  Two numbers are reserved: LIN_NONE means an absent key or no owner,
+ * and LIN_ANY means unknown.  The model matches single keys of raftd, Consul and etcd.
  *
- * Versions rise: a write whose answer names one must name a greater one than all that were named
- * before it, or the same one when it changed nothing.  A write whose version nobody named leaves it
- * at LIN_ANY above a floor, and the next answer that names one fixes it.  (A refused compare on
- * version n that meets LIN_ANY fits and fixes nothing; there the model allows a little more than
- * the store does.)
+ * The version in the reply to a write must be greater than all earlier versions, or may be equal if
+ * the write changed nothing.  If the reply has no version, the key's version becomes LIN_ANY with a
+ * lower bound, until a later reply reveals it.  A refused compare of versions always fits LIN_ANY
+ * and reveals nothing, so in that case the model allows a little more than the store does.
  */
 #ifndef SHOAL_LIN_MODEL_H
 #define SHOAL_LIN_MODEL_H
@@ -20,14 +18,14 @@
 
 #define LIN_NONE  UINT64_C(0)
 #define LIN_ANY   UINT64_MAX
-#define LIN_NEVER UINT64_MAX /* a time: it did not return */
+#define LIN_NEVER UINT64_MAX /* the return time of an operation without a reply */
 
 /*
- * "Writes value" below: the key then has op->value and the version that the answer named.  In an
+ * "Writes value" below: the key then has op->value and the version from the reply.  In an
  * acquire, a release and a drop, LIN_ANY as the value leaves value and version as they are.
  */
 enum lin_kind {
-	LIN_GET,            /* the answer is value, version and owner, each LIN_ANY if not told */
+	LIN_GET,            /* returns value, version and owner, each LIN_ANY if unknown */
 	LIN_PUT,            /* writes value */
 	LIN_CAS,            /* if the key's value is `expect` (LIN_NONE: absent), writes value */
 	LIN_CAS_VERSION,    /* the same with its version (0: absent) */
@@ -35,27 +33,27 @@ enum lin_kind {
 	LIN_DELETE_VERSION, /* if the version is `expect`; LIN_OK also when it was absent */
 	LIN_ACQUIRE,        /* if `owner` or nobody owns it: owner = op->owner, writes value */
 	LIN_RELEASE,        /* if `owner` owns it: no owner, writes value */
-	LIN_DROP,           /* the end of a session: as release, and fits where it owns nothing */
+	LIN_DROP,           /* a session ends: like release, but also fits a non-owner */
 	LIN_KINDS
 };
 
 enum lin_result {
-	LIN_UNKNOWN, /* no answer came: it may have happened, may yet happen, or never will */
+	LIN_UNKNOWN, /* no reply: it may take effect at any time after its call, or never */
 	LIN_OK,
-	LIN_NO, /* answered, refused, nothing was changed */
+	LIN_NO, /* refused, without any change */
 };
 
 /*
- * One operation: called at call_ns, answered at ret_ns.  It took effect at one moment of that
- * closed interval; two operations that share a stamp are concurrent.  `client` is for people only.
+ * An operation, which took effect at one moment in the closed interval [call_ns, ret_ns].  Two
+ * operations that share a timestamp are concurrent.  `client` is used only in reports.
  */
 struct lin_op {
 	uint64_t call_ns;
 	uint64_t ret_ns;  /* >= call_ns; not looked at when the result is LIN_UNKNOWN */
-	uint64_t value;   /* what is written, or what a get answered */
+	uint64_t value;   /* the value written, or the value that a get returned */
 	uint64_t expect;  /* of a compare */
-	uint64_t version; /* that the answer named, or LIN_ANY */
-	uint64_t owner;   /* who acquires or releases; of a get, the owner in the answer */
+	uint64_t version; /* the version in the reply, or LIN_ANY */
+	uint64_t owner;   /* the acquiring or releasing session, or the owner that a get saw */
 	uint64_t client;
 	uint8_t kind;   /* enum lin_kind */
 	uint8_t result; /* enum lin_result */
@@ -64,11 +62,11 @@ struct lin_op {
 struct lin_state {
 	uint64_t value;
 	uint64_t version; /* 0 of an absent key; LIN_ANY: not known, but above floor */
-	uint64_t floor;   /* of versions to come; 0 where the version is known */
+	uint64_t floor;   /* later versions must exceed it; 0 if the version is known */
 	uint64_t owner;
 };
 
-/* An operation that was called and not answered yet; everything else is LIN_ANY. */
+/* Returns an operation that has no reply yet, with its values set to LIN_ANY. */
 static inline struct lin_op lin_op(enum lin_kind kind, uint64_t client, uint64_t call_ns)
 {
 	return (struct lin_op){
@@ -97,9 +95,9 @@ static inline bool lin_state_is(const struct lin_state *a, const struct lin_stat
 }
 
 /*
- * May the operation happen in this state, with this answer?  If so, *s is the state after it.  If
- * not, *s stays.  An unknown outcome is stepped through as one that changed something: where it
- * can change nothing it does not fit, for then it is as if it had never happened.
+ * Returns true and updates *s if the operation can have its result in this state.  Otherwise *s is
+ * unchanged.  An operation of unknown outcome fits only if it changes the state, because it is
+ * otherwise equivalent to an operation that never happened.
  */
 bool lin_step(const struct lin_op *op, struct lin_state *s);
 
