@@ -6,11 +6,11 @@
 
 #include "evlog/event/event.h"
 
-#define SHOP "/evlog/shop" /* the source of the store */
+#define SHOP "/evlog/shop" /* the source attribute of the store's events */
 
 void assert_span(struct span s, const char *want);
 
-/* For the stream "a", and EVENT_DATA of the type "T". */
+/* Returns a parser that uses the stream "a" and the type "T" if the form needs them. */
 struct event_parser *parser_new(enum event_form form);
 void parser_free(struct event_parser *p);
 

@@ -71,16 +71,17 @@ events() {
 	seq "$1" "$2" | sed 's/.*/{"id":"e-&","type":"T","data":{"n":&}}/'
 }
 
-# endless: data that never ends, in long lines, so that few of them are in a pipe.
+# endless: prints data forever.  The lines are long, so that a pipe buffers only a few of them.
 endless() { yes "\"$(printf 'x%.0s' {1..2000})\""; }
 
-# fill STREAM FROM TO [N]: append events quietly, N (10) a commit, making the store if need be.
+# fill STREAM FROM TO [N]: appends events, N per commit (default 10).  Creates a missing store.
 fill() { events "$2" "$3" | evlog append "$1" -q --commit "${4-10}" 2>/dev/null; }
 
 # tsv SELECTOR...: stream, version, type and data of what read prints, separated by spaces.
 tsv() { evlog read "$@" -o tsv | cut -f 2-4,6 | tr '\t' ' '; }
 
-# digits: the numbers of some lines of data, in one line; numbers SELECTOR...: of events.
+# digits: prints the number in each line of stdin, all on one line.
+# numbers SELECTOR...: does the same for the data of the selected events.
 digits() { sed 's/[^0-9]//g' | paste -sd ' '; }
 numbers() { evlog read "$@" -o data | digits; }
 
@@ -101,18 +102,18 @@ assert_dense() {
 	END { exit bad }'
 }
 
-# The file of the log that was made last.
+# Prints the path of the newest segment.
 segment() {
 	local files=("$EVLOG_STORE"/log/*.evl)
 	echo "${files[-1]}"
 }
 
-# offset_of SEQ [FILE]: where the event begins in its file.
+# offset_of SEQ [FILE]: prints the byte offset of an event in its segment.
 offset_of() {
 	LC_ALL=C grep -ab "^.\{38\}$(printf '%012x' "$1") " "${2-$(segment)}" | cut -d: -f1
 }
 
-# mounted COMMAND...: run it where it may mount file systems; they vanish at its end.
+# mounted COMMAND...: runs the command in a private mount namespace.
 mounted() {
 	if [ "$(id -u)" -eq 0 ]; then
 		unshare -m "$@"
@@ -127,15 +128,15 @@ needs_mount() {
 	    skip "by design: mounting is not permitted here"
 }
 
-# hold_lock [BYTE]: another process has the writer lock, or that byte of the lock file, until it is
-# stopped; its id in $holder.
+# hold_lock [BYTE]: starts a process that holds the writer lock, or that byte of the lock file,
+# until it is stopped.  Sets $holder to its pid.
 hold_lock() {
 	if on_postgres; then
 		hold_postgres_lock
 		return
 	fi
 	command -v perl >/dev/null || skip "by design: perl is not installed"
-	# F_OFD_SETLK with F_WRLCK; a struct flock of 64 bits.
+	# The call is F_OFD_SETLK with F_WRLCK, and the 64-bit layout of struct flock.
 	perl -e 'open F, "+<", $ARGV[0] or die; my $lock = pack("ssx4qqix4", 1, 0, $ARGV[1], 1, 0);
 	    fcntl(F, 37, $lock) or die; $| = 1; print "held\n"; sleep 600' \
 	    s/lock "${1-0}" >held 3>&- &
@@ -155,7 +156,7 @@ hold_postgres_lock() {
 	wait_for 60 test -s held
 }
 
-# on_small_disk SIZE SCRIPT: run it in a directory on a file system of that size.
+# on_small_disk SIZE SCRIPT: runs the script on a tmpfs of this size.
 on_small_disk() {
 	needs_mount
 	mkdir -p disk
@@ -165,7 +166,8 @@ on_small_disk() {
 	    export EVLOG_STORE=$PWD/s && eval "$SCRIPT"'
 }
 
-# on_read_only SCRIPT: run it while the store cannot be written: root needs a mount for that.
+# on_read_only SCRIPT: runs the script while the store is read-only.  Root ignores file modes, so it
+# needs a read-only mount.
 on_read_only() {
 	! declare -F run_examples >/dev/null || export -f run_examples
 	if [ "$(id -u)" -eq 0 ]; then
@@ -178,8 +180,8 @@ on_read_only() {
 	fi
 }
 
-# bad_line LINE [OPTION...]: a good line, then this one: exit 65 that names line 2; the good one
-# was committed and acknowledged.
+# bad_line LINE [OPTION...]: appends a valid line and then LINE.  Asserts that evlog commits and
+# acknowledges the valid line, reports line 2, and exits with status 65.
 bad_line() {
 	local before line=$1
 	shift

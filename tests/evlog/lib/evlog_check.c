@@ -121,7 +121,7 @@ int check_fill(struct evlog *s, struct commit *c, const char *words, struct err 
 	struct buf data = {0};
 	int r = 0;
 
-	/* Ids of our own are numbered by sequence; two processes must not write them at once. */
+	/* Generated ids contain the sequence, so concurrent writers must give explicit ids. */
 	for (const char *p = words; r == 0 && *p != '\0';) {
 		size_t n = strcspn(p, " ");
 		struct check_word w;
@@ -223,7 +223,7 @@ struct check_walk {
 	uint64_t *heads, *ids; /* hash tables of sequences */
 	size_t mask;
 	uint64_t time_ns;
-	bool shrunk; /* beginnings of streams may be gone */
+	bool shrunk; /* compaction may have removed the oldest events of a stream */
 	struct err *e;
 };
 
@@ -283,7 +283,10 @@ static int wrong(const struct check_walk *w, const struct frame *f, const char *
 	               (int)f->id.len, f->id.p, what);
 }
 
-/* What is wrong with its place in the stream, or NULL; prev: the stream's event before it, or 0. */
+/*
+ * Checks the version, prev and jump of a frame, and returns an error message or NULL.  `prev` is
+ * the sequence of the stream's previous event, or 0.
+ */
 static const char *wrong_place(const struct check_walk *w, const struct frame *f, uint64_t prev,
                                uint64_t floor)
 {
@@ -291,7 +294,7 @@ static const char *wrong_place(const struct check_walk *w, const struct frame *f
 	uint64_t jump = prev;
 
 	if (w->shrunk && prev == 0) {
-		/* The first one that is there. */
+		/* This is the oldest remaining event of its stream. */
 		if (f->prev != 0 && !w->seen[f->prev - 1].gone)
 			return "its previous event is another stream's";
 		return f->jump != 0 && !w->seen[f->jump - 1].gone ? "it jumps over what is gone"
@@ -368,7 +371,10 @@ static int walk_store(struct check_walk *w)
 	return r;
 }
 
-/* Only of the beginning of a stream: its newest event is there, and has a higher version. */
+/*
+ * Returns true if the event is missing and is older than all remaining events of its stream.
+ * Compaction removes only such events, and always keeps the newest event.
+ */
 static bool is_gone(const struct check_walk *w, const struct acked *k)
 {
 	const struct span stream = {k->stream, strlen(k->stream)};
@@ -408,7 +414,7 @@ static int check_acked(const struct check_walk *w, const struct acks *a)
 	return 0;
 }
 
-/* --- what verify says, and the next append --- */
+/* --- evlog_verify() and the next append --- */
 
 static int first_fault(const struct finding *f, void *arg, struct err *e)
 {

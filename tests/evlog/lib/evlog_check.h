@@ -1,11 +1,11 @@
 /*
- * evlog_check: what every store must hold true, and small commits for its tests.
+ * evlog_check: checks the invariants of a store, and writes small commits for tests.
  *
- * The checks report by -1 and *e and never jump out, so that they serve in images of record_io and
- * in programs without cmocka.  A commit is a line of words, one event each:
+ * The checks return -1 and fill in *e instead of failing the test, so they also work on images of
+ * record_io and without cmocka.  A commit is a line of words, one event each:
  *
  *	STREAM[=ID][*BYTES][?EXPECT]	"a", "a=id-1?none", "b*5000", "c?7"
- *	~STREAM, !STREAM		the stream is deleted, or for good
+ *	~STREAM, !STREAM		deletes the stream; ! does so permanently
  *
  * The data of an event is made from its id and BYTES (20 by default), so the same word is the same
  * event and another BYTES is another event under the same id.
@@ -25,13 +25,13 @@
 
 #define CHECK_NAME_MAX 48
 
-/* Recorded times of test events: this and one more ns for each. */
+/* A test commit is recorded at this time plus 1 ns for each earlier event. */
 #define CHECK_TIME_NS INT64_C(1700000000000000000)
 
-/* When a cursor is saved at a sequence. */
+/* The time that check_save_cursor() records for a sequence. */
 #define CHECK_CURSOR_NS(seq) (CHECK_TIME_NS + INT64_C(1000) * (int64_t)(seq))
 
-/* An event that somebody was told to be on disk. */
+/* An event that was acknowledged as durable. */
 struct acked {
 	uint64_t seq;
 	uint32_t version;
@@ -48,39 +48,39 @@ struct acks {
 void acks_done(struct acks *a);
 struct acked *acks_add(struct acks *a);
 
-/* A new store in an existing or new directory; all have the same uuid. */
+/* Creates a store, and its directory if necessary.  All test stores have the same uuid. */
 int check_create(const char *dir, uint64_t segment_size, const struct io *io, struct err *e);
 
-/* With notes dropped; io NULL is io_os. */
+/* Opens a store and discards the notes of evlog_open().  If io is NULL, io_os is used. */
 struct evlog *check_open(const char *dir, const struct io *io, struct err *e);
 
 /* Add the events of a line of words to a commit. */
 int check_fill(struct evlog *s, struct commit *c, const char *words, struct err *e);
 
-/* Commit the words (atomic), without a sync; r (may be NULL) without receipts. */
+/* Commits the words atomically, without a sync.  r may be NULL, and gets no receipts. */
 int check_commit(struct evlog *s, const char *words, struct commit_result *r, struct err *e);
 
-/* Commit the words and sync; what is acknowledged by that is added to a (may be NULL). */
+/* Commits the words, syncs, and adds the events to `a` unless it is NULL. */
 int check_append(struct evlog *s, const char *words, struct acks *a, struct err *e);
 
 /* Save a cursor at a sequence, for the selector --all. */
 int check_save_cursor(struct cursor *c, uint64_t seq, struct err *e);
 
-/* The events of a commit that was written by evlog_commit(), as acknowledged. */
+/* Adds the first n events of a commit to `a`.  Call it after evlog_commit(). */
 void check_note_commit(struct acks *a, const struct commit *c, size_t n);
 
 enum {
 	CHECK_DEEP = 1,    /* evlog_verify(deep) finds no fault */
-	CHECK_APPEND = 2,  /* one more append works, and is there */
-	CHECK_NO_LOSS = 4, /* nobody says that acknowledged events are lost */
+	CHECK_APPEND = 2,  /* another append succeeds and can be read back */
+	CHECK_NO_LOSS = 4, /* the store reports no lost events */
 	CHECK_ALL = 7,
-	CHECK_SHRUNK = 8 /* of each stream a beginning may be gone, also of what was acknowledged */
+	CHECK_SHRUNK = 8 /* the oldest events of a stream may be missing, even if acknowledged */
 };
 
 /*
- * Walk an open store: no damage, sequences dense from 1, versions dense in each stream, prev,
- * jump and recorded times right, ids unique in their stream, each of `a` (may be NULL) there with
- * its content, and what `checks` say.
+ * Checks that an open store is undamaged, that sequences and versions have no gaps, that prev, jump
+ * and the recorded times are correct, and that ids are unique in each stream.  Each event in `a`,
+ * which may be NULL, must be present with its content.  `checks` is a set of CHECK_ flags.
  */
 int evlog_check_store(struct evlog *s, const struct acks *a, unsigned checks, struct err *e);
 

@@ -58,7 +58,7 @@ bool model_notes(struct model *m, const char *text)
 	return m->note.len > 0 && memmem(m->note.data, m->note.len, text, strlen(text)) != NULL;
 }
 
-/* A segment's first commit begins the count anew. */
+/* m->end and m->seq cover only the newest segment, so a new segment resets the count. */
 void model_put(struct model *m, struct evlog *s, const char *words, bool sync)
 {
 	uint64_t base = ctl_get(&s->ctl->base);
@@ -85,10 +85,7 @@ struct model model_small(void)
 	return m;
 }
 
-/*
- * Four sealed segments and the active one.  Streams a (deleted, goes on), b (deleted for good) and
- * d (deleted) lose most of what they have; c and e keep all.
- */
+/* The store gets four sealed segments and the active segment. */
 struct model model_shrinkable(void)
 {
 	struct model m = model_begin();

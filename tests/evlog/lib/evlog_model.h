@@ -1,5 +1,5 @@
 /*
- * evlog_model: a small store that is made once, and copied, spoiled and opened again many times.
+ * evlog_model: a small store that is created once, and copied, damaged and reopened many times.
  *
  * For cmocka tests: each function fails the test when it cannot do its work.
  */
@@ -28,44 +28,47 @@ struct model {
 	size_t commits;
 	size_t bit; /* for messages */
 	struct err e;
-	struct buf note; /* of the last model_open() */
+	struct buf note; /* the notes from the last model_open() */
 };
 
-/* An empty store with segments of EVLOG_SEGMENT_MIN, in memory where there is such a place. */
+/* Creates an empty store with segments of EVLOG_SEGMENT_MIN, on a tmpfs if possible. */
 struct model model_begin(void);
 void model_end(struct model *m);
 
-/* Two segments: 1-2, and from 3 on single and multi event commits over several streams. */
+/*
+ * Creates a store with two segments.  The first has the sequences 1 and 2.  The second has commits
+ * of one or more events in several streams.
+ */
 struct model model_small(void);
 
 /*
- * Sealed segments and the active one.  Streams a (deleted, and goes on), b (deleted for good) and d
- * (deleted) can lose MODEL_SHRINKS events in all; c and e keep theirs.  Each commit has one event
- * of a to e in this order.
+ * Creates a store with sealed segments, from which compaction can remove MODEL_SHRINKS events.
+ * Eight commits each add an event to the streams a to e, in this order.  Then a and d are deleted,
+ * b is deleted permanently, and a and c get further events.
  */
 struct model model_shrinkable(void);
 #define MODEL_SHRINKS 25
 
 void model_must(struct model *m, int r);
 struct evlog *model_open(struct model *m, const char *dir);
-/* Did the last opening say so? */
+/* Returns true if the notes from the last model_open() contain the text. */
 bool model_notes(struct model *m, const char *text);
 
-/* One commit, with a sync and acknowledged, or without. */
+/* Writes one commit.  If `sync` is set, also syncs it and adds its events to m->acks. */
 void model_put(struct model *m, struct evlog *s, const char *words, bool sync);
-/* How many were acknowledged up to a sequence. */
+/* Returns the number of acknowledged events up to and including seq. */
 size_t model_acked(const struct model *m, uint64_t seq);
 
 enum { KEEP_CTL = 1, KEEP_INDEX = 2 };
 
-/* A new copy at m->to, with or without what is disposable. */
+/* Replaces m->to with a new copy of the store.  ctl and the index stay only if `keep` says so. */
 void model_copy(struct model *m, int keep);
 /* A file of the copy, open for reading and writing. */
 int model_file(struct model *m, const char *name);
 
-/* Compact: how many events went. */
+/* Compacts the store and returns the number of removed events. */
 uint64_t model_compact(struct model *m, struct evlog *s);
-/* The closed store in a directory is sound, but for what compactions may take. */
+/* Checks the closed store in dir.  Events that compaction can remove may be missing. */
 void model_check(struct model *m, const char *dir, unsigned checks);
 
 /* For evlog_verify() and evlog_repair(): counts faults in *(int *)arg. */

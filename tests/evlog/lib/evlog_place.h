@@ -9,7 +9,7 @@
 #include "evlog_check.h"
 
 struct evlog_place {
-	char *dir; /* is the store */
+	char *dir; /* the store's directory */
 	struct evlog *s;
 	struct acks acks;
 	struct err e;
@@ -17,10 +17,10 @@ struct evlog_place {
 
 struct evlog_place evlog_place_new(uint64_t segment_size);
 
-/* Whatever a test did, the store has to be sound in the end, with all of p->acks. */
+/* Asserts that the store is consistent and has all events of p->acks, and then removes it. */
 void evlog_place_end(struct evlog_place *p);
 
-/* The versions that are read of a stream, "3 4 5". */
+/* Reads a range of a stream, and returns its versions as text, such as "3 4 5". */
 const char *evlog_place_versions(struct evlog_place *p, const char *stream, uint32_t from,
                                  uint32_t to);
 

@@ -27,7 +27,6 @@ void power_must(struct power *p, int r)
 		fail_msg("%s", p->e.msg);
 }
 
-/* With a store that is there already, or (segment_size 0) none yet. */
 struct power power_begin(uint64_t segment_size, const char *words)
 {
 	struct power p = {.root = tmp_dir_new(), .o = RECORD_OPTIONS_DEFAULT};
@@ -65,7 +64,7 @@ void power_open(struct power *p)
 	power_must(p, p->s == NULL ? -1 : 0);
 }
 
-/* What was acknowledged up to a moment is what the last mark before it counts. */
+/* power_acked() reads this count from the last mark before the power loss. */
 void power_mark(struct power *p)
 {
 	record_io_mark(p->r, "acked %zu", p->acks.n);
@@ -100,7 +99,7 @@ void power_end(struct power *p, record_check *check)
 	tmp_dir_free(p->root);
 }
 
-/* The number of the last mark of a kind. */
+/* Returns the number in the last mark of this kind, or `before` if there is no such mark. */
 static size_t last_mark(const struct record_image *im, const char *kind, size_t before)
 {
 	size_t len = strlen(kind);

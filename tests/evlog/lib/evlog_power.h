@@ -1,7 +1,7 @@
 /*
- * evlog_power: a store under record_io, for tests of what a power loss leaves of it.
+ * evlog_power: records the I/O of a store with record_io, to check its state after a power loss.
  *
- * For cmocka tests, apart from the checks of images, which report by *e.
+ * The functions that check images return errors in *e.  The others fail the cmocka test.
  */
 #ifndef SHOAL_TESTS_LIB_EVLOG_POWER_H
 #define SHOAL_TESTS_LIB_EVLOG_POWER_H
@@ -28,35 +28,36 @@ struct power {
 	struct acks acks;
 };
 
-/* ctl and what else is written through a mapping. */
+/* Returns true for the files that record_io must treat as memory-mapped, such as ctl. */
 bool power_is_mapped(const char *path);
 void power_must(struct power *p, int r);
 
-/* With a store that is there and holds one commit, or (segment_size 0) none yet. */
+/* Creates a store with `words` as its first commit, or no store if segment_size is 0. */
 struct power power_begin(uint64_t segment_size, const char *words);
-/* Record from now on; base NULL is io_os. */
+/* Starts recording.  If base is NULL, io_os is used. */
 void power_record(struct power *p, const struct io *base);
 void power_open(struct power *p);
-/* One more commit, acknowledged. */
+/* Commits and syncs the words, and marks them as acknowledged. */
 void power_append(struct power *p, const char *words);
-/* All in p->acks has been acknowledged by now. */
+/* Marks in the recording that all events in p->acks are now acknowledged. */
 void power_mark(struct power *p);
-/* Bring the backup up to date, and mark that: its last sequence. */
+/* Updates the backup, marks that in the recording, and returns the backup's last sequence. */
 uint64_t power_back_up(struct power *p, bool copy);
 /* Check all images, and clean up. */
 void power_end(struct power *p, record_check *check);
 
-/* How many of p->acks had been acknowledged when the power went. */
+/* Returns the number of events acknowledged before the power loss, or `before` without a mark. */
 size_t power_acked(const struct record_image *im, size_t before);
-/* The first n of acks are in the store of this name in an image. */
+/* Checks the store dir/name, which must contain the first n events of acks. */
 int power_check_in(const char *dir, const char *name, const struct acks *acks, size_t n,
                    unsigned checks, struct err *e);
 /*
- * Restore the backup of an image as POWER_RESTORED, with the first *ret_acked of the acknowledged
- * events: 1, or 0 when none had been finished and what there is cannot be restored.
+ * Restores the backup of an image as POWER_RESTORED, and sets *ret_acked to the number of events
+ * that it must contain.  Returns 1 on success.  If the restore fails, returns 0 if no backup had
+ * finished, and -1 otherwise.
  */
 int power_restore(const struct record_image *im, size_t *ret_acked, struct err *e);
-/* For power_end(): the store holds what was acknowledged and goes on. */
+/* A check for power_end(): the store has all acknowledged events and accepts an append. */
 int power_check(const struct record_image *im, void *arg, struct err *e);
 
 #endif

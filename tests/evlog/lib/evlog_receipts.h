@@ -1,20 +1,20 @@
 /*
- * evlog_receipts: writers of a crash program keep the receipts of their commits in files, which
- * outlive them: "receipts.WRITER" in the program's directory (crash.h), which also says what is
- * wrong.
+ * evlog_receipts: the writers of a crash test save their receipts in files, so that the receipts
+ * survive a kill.  The files are "receipts.WRITER" in the test's directory.  Errors are reported
+ * through crash.h.
  */
 #ifndef SHOAL_TESTS_LIB_EVLOG_RECEIPTS_H
 #define SHOAL_TESTS_LIB_EVLOG_RECEIPTS_H
 
 #include "evlog_check.h"
 
-/* A descriptor to add to a writer's file.  Half a receipt, which it was killed in, is cut off. */
+/* Opens a writer's file for appending, and truncates a partial receipt that a kill has left. */
 int receipts_open(unsigned writer);
 
-/* Add those of a commit that is on disk. */
+/* Appends the receipts of a durable commit. */
 void receipts_write(int fd, const struct commit *c);
 
-/* Those of the writers 0 to count - 1. */
+/* Adds the receipts of the writers 0 to count - 1 to `a`. */
 void receipts_read(struct acks *a, unsigned count);
 
 #endif

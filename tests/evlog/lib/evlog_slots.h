@@ -1,5 +1,5 @@
 /*
- * evlog_slots: the order in which a run keeps the slots of a table, told without lib/evlog.
+ * evlog_slots: the order of the slots in an index run, implemented independently of lib/evlog.
  */
 #ifndef SHOAL_TESTS_LIB_EVLOG_SLOTS_H
 #define SHOAL_TESTS_LIB_EVLOG_SLOTS_H

@@ -1,7 +1,7 @@
 # Helpers for the suites of projections: load lib/project
 #
-# The program p.jq keeps a row for each stream: its last number, the sum of them, how many there
-# were. An event of type Gone removes it.
+# The program p.jq keeps a row for each stream, with the last number, the sum and the count of its
+# events.  An event of type Gone deletes the row.
 
 load lib/evlog
 
@@ -20,8 +20,8 @@ dir=(f -j p.jq --into file:m)
 p() { evlog project "${db[@]}" "$@"; }
 f() { evlog project "${dir[@]}" "$@"; }
 
-# rows: what is in m.db, "id last sum n" a line; files: the same of the directory m.
-# shellcheck disable=SC2120 # another database, another selector
+# rows prints the rows of m.db as lines of "id last sum n".  files does so for the directory m.
+# shellcheck disable=SC2120 # Some tests pass another database.
 rows() {
 	sqlite3 -separator ' ' "${1-m.db}" 'SELECT id, last, sum, n FROM t ORDER BY id'
 }
@@ -30,7 +30,7 @@ files() {
 	    find "${1-m}/t" -name '*.json' -exec cat {} + |
 	    jq -r '"\(.id) \(.last) \(.sum) \(.n)"' | LC_ALL=C sort
 }
-# wanted [SELECTOR]: what the events say that should be there.
+# wanted [SELECTOR]: computes the expected rows directly from the events.
 # shellcheck disable=SC2120
 # shellcheck disable=SC2120
 wanted() {
@@ -43,14 +43,15 @@ wanted() {
 position() { sqlite3 "${2-m.db}" "SELECT sequence FROM evlog_projection WHERE name='${1-m}'"; }
 state() { sed -n 's/^sequence 0*\([0-9]\)/\1/p' "${1-m}/.evlog/state"; }
 
-# poison: events 1 to 5, of which 3 is none that the program can take.
+# poison: appends five events, of which the third cannot be projected.
 poison() {
 	fill a 1 2
 	echo '{"type":"T","data":{"n":"x"}}' | evlog append b -q
 	fill a 4 5
 }
 
-# begin ARGUMENT...: a project in the background, with its status lines in `status`; its id in $pid.
+# begin ARGUMENT...: starts `evlog project` in the background, and sets $pid.  Its status lines go
+# to the file status.
 begin() {
 	: >status
 	env --default-signal=INT,HUP evlog project "$@" --status-fd 4 4>status 3>&- 9>&- &
@@ -58,7 +59,7 @@ begin() {
 	started $pid
 	wait_for 20 grep -q taken status
 }
-# at SEQUENCE [NAME]: is the database there?
+# at SEQUENCE [NAME]: succeeds if the projection in m.db is at this sequence.
 at() { [ "$(position "${2-m}" 2>/dev/null)" = "$1" ]; }
 # shellcheck disable=SC2119
 # shellcheck disable=SC2119

@@ -13,7 +13,7 @@
 #define TABLES 2
 #define KEYS   5
 
-/* One row as the outputs below make it. */
+/* The expected state of a row. */
 struct model_row {
 	bool there;
 	int64_t n;
@@ -30,7 +30,7 @@ struct rowdir_change {
 	int64_t n;
 };
 
-/* The changes of an event: 0 to 2. */
+/* Derives up to two changes from an event's sequence, and returns their count. */
 static unsigned changes_of(uint64_t seq, struct rowdir_change v[2])
 {
 	uint64_t rand = seq * 1000003;
@@ -149,7 +149,7 @@ static int check_row(const char *path, const struct rowdir_model *m, unsigned ta
 	return result;
 }
 
-/* Nothing but rows, and what a crash may leave. */
+/* Checks that a table has only row files, and hidden files, which a crash may leave. */
 static int check_names(const char *path, unsigned table, struct err *e)
 {
 	char name[500];

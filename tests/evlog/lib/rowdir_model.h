@@ -1,7 +1,7 @@
 /*
- * rowdir_model: what a model of files must hold after each event, told by a second, simple way.
+ * rowdir_model: independently computes the rows that a file projection must hold after each event.
  *
- * Events are numbers: event n changes some of a few rows of two tables in a way that n decides.
+ * An event is only a number, which determines its changes to a few rows in two tables.
  */
 #ifndef SHOAL_TESTS_LIB_ROWDIR_MODEL_H
 #define SHOAL_TESTS_LIB_ROWDIR_MODEL_H
@@ -11,15 +11,15 @@
 #include "base/err.h"
 #include "evlog/projection/rowdir.h"
 
-#define ROWDIR_MODEL_EVENTS 64 /* of a batch at most */
+#define ROWDIR_MODEL_EVENTS 64 /* the maximum per batch */
 
 struct rowdir *rowdir_model_open(const char *path, const struct io *io, struct checkpoint *ret,
                                  struct err *e);
 
-/* Apply the events (from, to] as one batch: as rowdir_apply(). */
+/* Applies the events (from, to] as one batch, and returns the result of rowdir_apply(). */
 int rowdir_model_apply(struct rowdir *d, uint64_t from, uint64_t to, struct err *e);
 
-/* Is the model at `path` just what events 1 to `seq` make?  -1 and what differs. */
+/* Returns 0 if `path` has exactly the rows of events 1 to seq, or -1 with the difference in *e. */
 int rowdir_model_check(const char *path, uint64_t seq, struct err *e);
 
 #endif

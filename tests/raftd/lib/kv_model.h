@@ -1,7 +1,7 @@
 /*
- * kv_model: the state machine of lib/raftd/kv a second time, with arrays and loops and nothing
- * clever: entries, sessions, lock-delays and all deletions that ever were.  For random tests beside
- * it.
+ * kv_model: a simple reference implementation of lib/raftd/kv, which randomized tests compare with
+ * the real state machine.  It keeps entries, sessions, lock-delays and all past deletions in
+ * arrays.
  *
  * Keys have at most KV_MODEL_KEY_MAX bytes; values are kept as their first 8 bytes.  Once-headers
  * are not modelled.
@@ -26,7 +26,7 @@ struct kv_model_key {
 struct kv_model_entry {
 	struct kv_model_key key, value;
 	uint64_t create, modify, flags, lock, fence;
-	unsigned char holder; /* the first byte of the session's id; 0: nobody */
+	unsigned char holder; /* the first byte of the session's id, or 0 if unlocked */
 };
 
 struct kv_model {
@@ -48,13 +48,13 @@ struct kv_model {
 	} deleted[KV_MODEL_DELETED];
 };
 
-/* Apply a command without once-header at index + 1: its code. */
+/* Applies a command without a once-header at index + 1, and returns its result code. */
 uint8_t kv_model_apply(struct kv_model *m, uint64_t clock_ns, const struct kv_command *c);
-/* NULL: it is not there. */
+/* Returns NULL if the key does not exist. */
 struct kv_model_entry *kv_model_find(struct kv_model *m, struct span key);
 /* The greatest index of entries and of deletions that are still remembered under a prefix, or 0. */
 uint64_t kv_model_prefix_index(const struct kv_model *m, struct span prefix);
-/* Fails the test when kv holds anything else. */
+/* Fails the test if kv differs from the model. */
 void kv_model_assert_same(struct kv_model *m, struct kv *kv);
 
 #endif

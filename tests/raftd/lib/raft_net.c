@@ -102,7 +102,7 @@ void net_deliver(struct raft_net *net, size_t at, bool stays)
 		struct span bytes = {p->bytes.data, p->bytes.len};
 
 		NET_CHECK(raft_message_get(bytes, &m, &net->room, &e) == 0);
-		/* The packet may be freed by what follows: its bytes are needed until then. */
+		/* The message points into the packet, so the packet is freed after the step. */
 		net_step(net, p->to, (struct raft_event){.type = RAFT_RECEIVE, .message = &m});
 	}
 	if (!stays)
@@ -112,7 +112,7 @@ void net_deliver(struct raft_net *net, size_t at, bool stays)
 void net_settle(struct raft_net *net)
 {
 	for (unsigned i = 0; net->packets > 0; i++) {
-		NET_CHECK(i < 100000); /* nobody talks for ever */
+		NET_CHECK(i < 100000); /* Catches an endless exchange of messages. */
 		net_deliver(net, 0, false);
 	}
 }
@@ -185,7 +185,7 @@ static void check_view(struct raft_net *net, struct net_node *node)
 		NET_CHECK(v.peers[i].match <= v.last.index && v.peers[i].next > v.peers[i].match);
 }
 
-/* The chunk is stored at once; the last one makes it a snapshot that is loaded. */
+/* Receives a snapshot chunk, and stores it at once unless keeps_chunks is set. */
 static void take_chunk(struct raft_net *net, uint64_t n, const struct raft_message *m)
 {
 	struct net_node *node = &net->node[n];
@@ -243,7 +243,7 @@ static void note_reads(const struct raft_net *net, struct net_node *node,
 	}
 }
 
-/* A core that has failed says so from then on, with the same words. */
+/* After a failure, each step of the core must return the same error and no output. */
 static void check_failed(struct net_node *node)
 {
 	struct raft_event event = {.type = RAFT_TICK, .now = UINT64_MAX};
@@ -381,7 +381,7 @@ bool net_elect(struct raft_net *net, uint64_t n)
 	return net_view(net, n).role == RAFT_LEADER;
 }
 
-/* ---- Starts and ends */
+/* ---- Starting and stopping */
 
 void net_start(struct raft_net *net, uint64_t n)
 {

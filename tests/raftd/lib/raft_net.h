@@ -1,14 +1,16 @@
 /*
- * raft_net: a few nodes of the Raft core in memory: messages in a queue, disks that sync at once or
- * when told to, one clock.
+ * raft_net: a few nodes of the Raft core in memory, with one message queue and one clock.  Disks
+ * sync at once or on request.  Every message is encoded and decoded.
  *
- * Every message goes through its bytes.  After each step these hold, or the program aborts: one
- * leader a term; commit and term do not go back; what is applied at an index is the same on all
- * nodes, for ever, restarts included; who votes or acknowledges has that on disk; a read of a
- * context below NET_READS sees all that was committed when it was asked; a core that has failed
- * gives out nothing any more.
+ * The program aborts unless these invariants hold after each step:
+ *  - Each term has at most one leader.
+ *  - A node's commit index and term never decrease.
+ *  - All nodes apply the same entry at an index, also after restarts.
+ *  - A node sends a vote or an acknowledgement only after it is durable.
+ *  - A read with a context below NET_READS sees all entries committed before the request.
+ *  - A core that has failed produces no more output.
  *
- * Nodes have the ids 1, 2, ...  `n` below is an id.
+ * Node ids start at 1.  `n` below is an id.
  */
 #ifndef SHOAL_TESTS_LIB_RAFT_NET_H
 #define SHOAL_TESTS_LIB_RAFT_NET_H
@@ -23,18 +25,18 @@
 #define NET_MS        UINT64_C(1000000)
 
 struct net_node {
-	struct raft *raft; /* NULL: it is down */
+	struct raft *raft; /* NULL while the node is down */
 	struct net_disk disk;
 	struct raft_snapshot snapshot;
 	bool has_snapshot;
 	bool disk_waits;   /* syncs only by net_sync() */
 	uint64_t received; /* bytes of an incoming snapshot */
-	uint64_t stored;   /* those that are durable */
-	bool complete;     /* the core waits for it to be installed */
-	bool keeps_chunks; /* answers chunks only by net_store() */
+	uint64_t stored;   /* how many of these bytes are durable */
+	bool complete;     /* the snapshot is received, but not yet installed */
+	bool keeps_chunks; /* only net_store() acknowledges chunks */
 	struct raft_snapshot incoming;
 	uint64_t applied;
-	uint64_t state; /* hash over what was applied */
+	uint64_t state; /* hash of the applied entries */
 	uint64_t commit, term;
 	/* The newest outputs. */
 	enum raft_status status;
@@ -62,46 +64,46 @@ struct net_packet {
 struct raft_net {
 	uint64_t now;
 	unsigned count;
-	struct raft_config cfg; /* of all; self and seed are filled in */
+	struct raft_config cfg; /* for all nodes; net_start() sets self and seed */
 	struct net_node node[NET_NODES_MAX + 1];
 	bool cut[NET_NODES_MAX + 1][NET_NODES_MAX + 1]; /* from, to */
-	bool mute[16];                                  /* types that are lost */
+	bool mute[16];                                  /* message types to drop */
 	struct net_packet *first, **end;
 	size_t packets;
 	unsigned sent[16];              /* by type */
-	struct raft_message newest[16]; /* of those; what it points to is gone */
+	struct raft_message newest[16]; /* the last sent, by type; its pointers are invalid */
 	uint64_t leaders[4096];         /* by term */
-	uint64_t state[NET_LOG_MAX];    /* by index, once somebody applied it; 0: nobody */
-	uint64_t asked[NET_READS];      /* by context: the highest commit when it was asked */
-	uint64_t commit;                /* the highest of all */
+	uint64_t state[NET_LOG_MAX];    /* the state hash by index, or 0 if not yet applied */
+	uint64_t asked[NET_READS];      /* by context: `commit` at the time of the request */
+	uint64_t commit;                /* the highest commit index of any node */
 	uint64_t seed;
 	struct raft_message_storage room;
-	uint64_t fail_alloc; /* of the next raft_step(): this allocation fails; 0: none */
+	uint64_t fail_alloc; /* the allocation to fail in the next raft_step(), or 0 */
 };
 
 /* n voters that start with the same first entry; cfg may be NULL. */
 struct raft_net *net_new(unsigned n, const struct raft_config *cfg);
 void net_free(struct raft_net *net);
 
-/* One event; its time is the net's.  Outputs are carried out. */
+/* Passes an event to node n at net->now, and carries out the core's output. */
 void net_step(struct raft_net *net, uint64_t n, struct raft_event event);
 void net_tick(struct raft_net *net, uint64_t n);
-/* Deliver the packet at a place in the queue; it is taken out, or stays as a double. */
+/* Delivers the packet at position `at`.  If `stays` is set, a duplicate remains in the queue. */
 void net_deliver(struct raft_net *net, size_t at, bool stays);
 void net_drop_packet(struct raft_net *net, size_t at);
-/* Deliver until there is none; time stands. */
+/* Delivers packets until the queue is empty, without advancing the clock. */
 void net_settle(struct raft_net *net);
-/* Let time pass: ticks at deadlines, messages at once. */
+/* Advances the clock by ns.  Nodes tick at their deadlines, and messages arrive at once. */
 void net_run(struct raft_net *net, uint64_t ns);
-/* Hand a message in as if it had come from the network. */
+/* Delivers a message directly, without the queue. */
 void net_receive(struct raft_net *net, const struct raft_message *m);
-/* A message with its head filled in. */
+/* Returns a message with only its header filled in. */
 struct raft_message net_message(const struct raft_net *net, enum raft_message_type type,
                                 uint64_t from, uint64_t to, uint64_t term);
 
-/* A command at a place. */
+/* Returns a command entry without data. */
 struct raft_entry net_entry(uint64_t index, uint64_t term);
-/* Hand an append to node 1, from a leader. */
+/* net_append() delivers an append from this leader to node 1. */
 struct net_leader {
 	uint64_t id, term;
 };
@@ -110,33 +112,33 @@ void net_append(struct raft_net *net, struct net_leader from, struct raft_point 
 
 /* A cluster that node 1 leads, in term 2; its no-op at 2 is committed. */
 struct raft_net *net_led(unsigned n, const struct raft_config *cfg);
-/* Make n a candidate at its deadline and settle; true: it leads. */
+/* Advances the clock to n's deadline and delivers all messages.  Returns true if n then leads. */
 bool net_elect(struct raft_net *net, uint64_t n);
 enum raft_status net_propose(struct raft_net *net, uint64_t n, const char *text);
 enum raft_status net_ask(struct raft_net *net, uint64_t n, uint64_t context);
 enum raft_status net_change(struct raft_net *net, uint64_t n, struct raft_change change);
 enum raft_status net_transfer(struct raft_net *net, uint64_t n, uint64_t to);
-/* Who leads in the highest term; 0: nobody. */
+/* Returns the id of the leader with the highest term, or 0 if there is no leader. */
 uint64_t net_leader(const struct raft_net *net);
 struct raft_view net_view(const struct raft_net *net, uint64_t n);
 const struct raft_peer *net_peer(const struct raft_view *v, uint64_t id);
 
-/* Between n and all others. */
+/* Cuts or restores the links between n and all other nodes. */
 void net_isolate(struct raft_net *net, uint64_t n, bool cut);
 
 /* The oldest `writes` writes of n become durable. */
 void net_sync(struct raft_net *net, uint64_t n, unsigned writes);
 void net_sync_all(struct raft_net *net, uint64_t n);
 size_t net_unsynced(const struct raft_net *net, uint64_t n);
-/* What was not synced is lost. */
+/* Stops node n and discards its unsynced writes. */
 void net_crash(struct raft_net *net, uint64_t n);
 void net_start(struct raft_net *net, uint64_t n);
-/* A node without anything, not yet a member. */
+/* Starts a node that has an empty disk and is not yet a member.  Returns its id. */
 uint64_t net_join(struct raft_net *net);
 
-/* Take a snapshot of what n has applied; `size` bytes. */
+/* Takes a snapshot of n's applied state, with a nominal size of `size` bytes. */
 void net_snapshot(struct raft_net *net, uint64_t n, uint64_t size);
-/* Report, and install, what came in; for keeps_chunks. */
+/* Reports the received chunks as stored, and installs the snapshot if it is complete. */
 void net_store(struct raft_net *net, uint64_t n);
 
 #endif

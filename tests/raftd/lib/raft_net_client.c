@@ -1,4 +1,4 @@
-/* raft_net: what is asked of its nodes, and what is seen of them. */
+/* raft_net: sends client requests to the nodes, and inspects their state. */
 #include "raft_net.h"
 
 #include <string.h>

@@ -17,7 +17,7 @@ static bool is_id(char c)
 	return c >= '1' && c <= '0' + NODES;
 }
 
-/* "A>B TEXT" or "N: TEXT": who, and what is left of the line. */
+/* Parses and removes the prefix of "A>B TEXT" or "N: TEXT".  *from and *to count from 0. */
 static bool parse(struct span *line, size_t *from, size_t *to)
 {
 	if (line->len < 8 || !is_id(line->p[4]))

@@ -88,9 +88,7 @@ static const char *new_node(struct story *s, uint64_t id, int words, char **word
 	return configure(n, words, word);
 }
 
-/*
- * It has been up for long enough to listen to a candidate, as a node does not just after a start.
- */
+/* Backdates the start by an election timeout, because a new node ignores candidates that long. */
 static void start_early(struct story *s, struct world_node *n)
 {
 	uint64_t now = n->now;
@@ -100,7 +98,7 @@ static void start_early(struct story *s, struct world_node *n)
 	n->now = now;
 }
 
-/* The first entry is on the disk of each, as an `init` leaves it. */
+/* Writes the bootstrap entry to a node's disk, as the initialization of a cluster does. */
 static void found(struct world_node *n, const struct raft_conf *conf)
 {
 	struct buf room = {0};
@@ -184,7 +182,7 @@ static const char *do_copy(struct story *s, int n, char **word)
 	return NULL;
 }
 
-/* It does not notice: the disk was put back below its files. */
+/* `unnoticed` simulates a rollback of the block device, which the node cannot detect. */
 static const char *do_put_back(struct story *s, int n, char **word)
 {
 	uint64_t id = story_number(word[1]);
@@ -200,7 +198,7 @@ static const char *do_put_back(struct story *s, int n, char **word)
 	return NULL;
 }
 
-/* ---- Time, and what is asked of a node */
+/* ---- Time and requests */
 
 static const char *do_campaign(struct story *s, int n, char **word)
 {
@@ -381,7 +379,7 @@ static const char *do_lose_snapshot(struct story *s, int n, char **word)
 	return NULL;
 }
 
-/* ---- Looking */
+/* ---- Status output */
 
 static void say_node(struct story_world *w, const struct world_node *n)
 {
@@ -424,7 +422,7 @@ static const char *do_clock(struct story *s, int n, char **word)
 	return NULL;
 }
 
-/* ---- All of them */
+/* ---- The command table */
 
 const char *story_command(struct story *s, int n, char **word)
 {

@@ -109,7 +109,6 @@ const char *story_stabilize(struct story *s, int n, char **word)
 	return NULL;
 }
 
-/* A leader's life: a heartbeat, and what comes of it, so many times. */
 const char *story_beat(struct story *s, int n, char **word)
 {
 	uint64_t count = story_number(word[2]);
@@ -128,7 +127,6 @@ const char *story_beat(struct story *s, int n, char **word)
 	return NULL;
 }
 
-/* Time goes on everywhere, in small steps. */
 const char *story_pass(struct story *s, int n, char **word)
 {
 	uint64_t ms = story_number(word[1]);
@@ -179,7 +177,7 @@ const char *story_heal(struct story *s, int n, char **word)
 	return NULL;
 }
 
-/* What may be said about a message, and the fields it goes to. */
+/* Sets a field of the message or its entry from a word NAME=NUMBER. */
 static const char *forge_field(struct raft_message *m, struct raft_entry *entry, const char *word)
 {
 	const char *eq = strchr(word, '=');

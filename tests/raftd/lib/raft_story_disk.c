@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "raft_story_world.h"
 
-/* ---- What is to be written */
+/* ---- Pending writes */
 
 static struct world_write *new_write(struct world_node *n)
 {
@@ -65,9 +65,9 @@ void world_disk_chunk(struct story_world *w, struct world_node *n, const struct 
 	x->data = world_keep(w, m->data);
 }
 
-/* ---- What is there */
+/* ---- Durable state */
 
-/* The bytes of a chunk; true when they complete the snapshot, which is on disk then. */
+/* Stores a chunk.  Returns true if it completes the snapshot, which is then on disk. */
 static bool put_chunk(struct story_world *w, struct world_node *n, const struct world_write *x)
 {
 	if (n->incoming.sum != x->snapshot.sum || x->offset == 0)

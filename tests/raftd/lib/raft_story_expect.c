@@ -1,5 +1,5 @@
 /*
- * raft_story_expect: what a story demands (raft_story.h).
+ * raft_story_expect: the `expect` command (raft_story.h).
  */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -11,7 +11,7 @@
 #include "raft_story.h"
 #include "raft_story_world.h"
 
-/* Kept by the world, for the message. */
+/* Formats an error message in memory that the world owns. */
 static const char *not_so(struct story *s, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 
@@ -78,7 +78,7 @@ static const char *expect_leader(struct story *s, uint64_t want)
 	return leader == want ? NULL : not_so(s, "the leader is %" PRIu64, leader);
 }
 
-/* The commands alone: an entry that nobody sees needs no place in a story. */
+/* Appends the applied commands, separated by spaces and without their indexes and terms. */
 static void put_applied(struct buf *to, const struct world_node *n)
 {
 	const char *p = n->applied.data;
@@ -226,7 +226,7 @@ static const char *expect_view(struct story *s, const struct world_node *n, cons
 	return "nobody knows what to look at";
 }
 
-/* What a crash of this moment would leave. */
+/* Compares the term, vote and last entry that would survive a crash now. */
 static const char *expect_on_disk(struct story *s, const struct world_node *n, const char *want)
 {
 	const struct net_disk *d = &n->disk.log;

@@ -82,7 +82,7 @@ void world_put_message(struct buf *to, const struct raft_message *m)
 
 /* ---- The queue */
 
-/* The bytes of the snapshot that the core wants sent; false when the disk has another one. */
+/* Points the message at its chunk of the snapshot.  Returns false if that snapshot is gone. */
 static bool fill_chunk(struct world_node *n, struct raft_message *m)
 {
 	const struct world_disk *d = &n->disk;
@@ -160,7 +160,7 @@ static void deliver(struct story_world *w, const struct world_message *x)
 	world_step(w, to, (struct raft_event){.type = RAFT_RECEIVE, .message = &m});
 }
 
-/* Those that match and are there now; what they cause joins the queue behind them. */
+/* Removes each matching message and passes it to `what`.  Skips messages queued meanwhile. */
 static size_t each(struct story_world *w, const struct world_filter *f,
                    void (*what)(struct story_world *w, const struct world_message *m))
 {
@@ -233,7 +233,7 @@ size_t world_release(struct story_world *w, const char *pocket)
 	return done;
 }
 
-/* ---- Until nothing moves */
+/* ---- Running until idle */
 
 static bool persist_all(struct story_world *w, unsigned nodes)
 {

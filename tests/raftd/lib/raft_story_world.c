@@ -132,7 +132,7 @@ void world_put_log(struct buf *to, const struct raft *r)
 		buf_printf(to, "%s%" PRIu64, i > v.base.index + 1 ? " " : "", raft_term_at(r, i));
 }
 
-/* ---- What must never be */
+/* ---- Invariants */
 
 static void watch_leader(struct story_world *w, const struct world_node *n,
                          const struct raft_view *v)
@@ -166,7 +166,7 @@ static void watch_applied(struct story_world *w, const struct world_node *n, uin
 		            index);
 }
 
-/* ---- What comes of a step */
+/* ---- The output of a step */
 
 static const char *text_of(const struct raft_entry *e)
 {

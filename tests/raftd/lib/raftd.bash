@@ -1,7 +1,7 @@
-# raftd: starts and ends nodes for the tests of raftd and its clients.
+# raftd: starts and stops nodes for the tests of raftd and its clients.
 #
 # bats: load lib/raftd
-#       setup() { raftd_setup; }      a directory of its own
+#       setup() { raftd_setup; }      enters the test's directory
 #       teardown() { raftd_teardown; }
 
 # shellcheck source=tests/lib/common.bash
@@ -15,7 +15,7 @@ raftd_setup() {
 	declare -gA address=() pid_of=()
 }
 
-# A node that is left ends well, too: with 0, and under sanitizers without a leak.
+# Stops the remaining nodes.  Each must exit with status 0, which under sanitizers rules out leaks.
 raftd_teardown() {
 	local pid code bad=0
 	repeat_if_lease_expired
@@ -33,9 +33,9 @@ raftd_teardown() {
 	return "$bad"
 }
 
-# start_raftd [OPTION...]: a node that serves when this returns: $raftd is its pid, $url where it
-# serves.  Without --data it is one of --dev.  Its log is in the file log.  In NAME-hosts.bats the
-# clients' URL has three hosts.
+# start_raftd [OPTION...]: starts a node, waits until it serves, and sets $raftd to its pid and $url
+# to its URL.  Without --data, the node runs with --dev.  It logs to the file log.  In
+# NAME-hosts.bats, the clients' URL names the node three times.
 start_raftd() {
 	local kind=--dev
 	[[ " $* " != *" --data "* ]] || kind=
@@ -56,9 +56,9 @@ start_raftd() {
 
 serves_or_ended() { [ -e port ] || gone "$raftd"; }
 
-# ---- Several nodes, each known by its name: NAME is its directory, port.NAME, log.NAME its files.
+# ---- Named nodes.  A node has the directory NAME and the files port.NAME and log.NAME.
 
-# start_node NAME [OPTION...]: listening when this returns.
+# start_node NAME [OPTION...]: starts a node and waits until it listens.
 start_node() {
 	local name=$1 listens
 	shift
@@ -81,7 +81,7 @@ start_node() {
 }
 node_serves() { [ -e "port.$1" ] || gone "${pid_of[$1]}"; }
 
-# start_cluster N [OPTION...]: N nodes, a, b, c ..., with a leader when this returns.
+# start_cluster N [OPTION...]: starts N nodes named a, b, c and so on, and waits for a leader.
 start_cluster() {
 	local n=$1 name
 	shift
@@ -94,14 +94,14 @@ start_cluster() {
 
 address_of() { echo "${address[$1]}"; }
 
-# has_leader ADDRESS: says the node there.
+# has_leader ADDRESS: succeeds if the node at this address knows a leader.
 has_leader() {
 	local to=(-m 5 "http://$1/v1/status/leader")
 	[[ $1 != unix:* ]] || to=(-m 5 --unix-socket "${1#unix:}" http://x/v1/status/leader)
 	[[ "$(curl -s "${to[@]}")" == '"'?*'"' ]]
 }
 
-# leader: the name of the one that leads, as far as any node that serves knows.
+# leader: prints the leader's name, according to the first node that knows a leader.
 leader() {
 	local name found
 	for name in "${!address[@]}"; do
@@ -114,10 +114,10 @@ leader() {
 	return 1
 }
 
-# status_of NAME FILTER: of its /v1/status/raft, by jq -r.
+# status_of NAME FILTER: prints the node's /v1/status/raft through a jq filter.
 status_of() { curl -sS -m 5 "http://${address[$1]}/v1/status/raft" | jq -r "$2"; }
 
-# answer_of NAME METHOD PATH STATUS [CURL-ARGUMENT...]: answer, of that node.
+# answer_of NAME METHOD PATH STATUS [CURL-ARGUMENT...]: like `answer`, for the node NAME.
 answer_of() {
 	local url=http://${address[$1]}
 	shift
@@ -142,8 +142,8 @@ forget_node() {
 	nodes=("${left[@]}")
 }
 
-# http METHOD PATH [CURL-ARGUMENT...]: the body on stdout; the file status has the status, head the
-# headers.
+# http METHOD PATH [CURL-ARGUMENT...]: sends a request to $url and prints the body of the reply.
+# Saves the status in the file status, and the headers in the file head.
 http() {
 	local method=$1 path=$2
 	shift 2
@@ -152,7 +152,7 @@ http() {
 	cat body
 }
 
-# answer METHOD PATH STATUS [CURL-ARGUMENT...]: fails unless the status is that; the body on stdout.
+# answer METHOD PATH STATUS [CURL-ARGUMENT...]: like `http`, but fails on any other status.
 answer() {
 	local method=$1 path=$2 want=$3
 	shift 3
@@ -163,7 +163,7 @@ answer() {
 	}
 }
 
-# header NAME: of the last answer.
+# header NAME: prints the value of a header of the last reply.
 header() {
 	sed -n "s/^$1: *//Ip" head | tr -d '\r'
 }

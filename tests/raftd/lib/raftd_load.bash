@@ -1,6 +1,6 @@
 # raftd_load: clusters of raftd under load, whose nodes, disks and links may fail.
 #
-# bats: load lib/raftd_load     with what lib/raftd and lib/faults have; its teardown is theirs:
+# bats: load lib/raftd_load     also loads lib/raftd and lib/faults
 #       setup() { raftd_setup; }
 #       teardown() { end_faults; raftd_teardown; }
 
@@ -9,7 +9,7 @@ source "${BASH_SOURCE[0]%/*}/raftd.bash"
 # shellcheck source=tests/lib/faults.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/faults.bash"
 
-# found_cluster N: N nodes that find each other through links.
+# found_cluster N: starts N nodes that reach each other through proxy links.
 found_cluster() {
 	local name links=()
 	members=(a b c d e)
@@ -24,7 +24,7 @@ found_cluster() {
 	wait_for 60 has_leader "${address[a]}"
 }
 
-# begin_cluster N: the same, and clients of all of them.
+# begin_cluster N: like found_cluster, and also starts client load on all nodes.
 begin_cluster() {
 	local name clients=()
 	found_cluster "$1"
@@ -32,8 +32,9 @@ begin_cluster() {
 	start_load -t 1000 "${clients[@]}"
 }
 
-# up NAME [OPTION...]: the node, on a disk that disk() can break, and with so many snapshots that
-# most of those that were away need one.  On a busy machine a leader has to have the time to speak.
+# up NAME [OPTION...]: starts a node on a disk that set_disk_faults can break.  Snapshots are
+# frequent, so that a node that was down usually needs a snapshot to catch up.  The long election
+# timeout keeps the leader stable on a busy machine.
 up() {
 	with_faulty_disk "$1" start_node "$1" --listen "127.0.0.1:$(free_port)" \
 	    --listen "unix:$1.sock" --snapshot-entries 200 --election-timeout 1s \
@@ -47,7 +48,7 @@ down() { # NAME SIGNAL
 	unset "address[$1]"
 }
 
-# One that is none of these.
+# other_than NAME...: prints a member that is not among the arguments.
 other_than() {
 	local name
 	for name in "${members[@]}"; do
@@ -58,7 +59,7 @@ other_than() {
 
 applied() { status_of "$1" .Applied 2>/dev/null; }
 
-# works NAME [ENTRIES]: the cluster acknowledges so many writes, as that member sees it.
+# works NAME [ENTRIES]: waits until the member has applied ENTRIES more entries (default 50).
 works() {
 	local from
 	from=$(applied "$1")
@@ -77,7 +78,7 @@ has_applied() {
 	[ "${now:-0}" -ge "$2" ]
 }
 
-# Somebody else leads, as NAME sees it.
+# Succeeds if NAME knows a leader other than OLD.
 leads_another() { # NAME OLD
 	local now
 	now=$(status_of "$1" .LeaderName 2>/dev/null)

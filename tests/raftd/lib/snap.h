@@ -1,5 +1,5 @@
 /*
- * snap: what the cmocka tests of snapshot files share: a snapshot to be, and where.
+ * snap: the shared fixture of the cmocka tests of snapshot files.
  */
 #ifndef SHOAL_TESTS_LIB_SNAP_H
 #define SHOAL_TESTS_LIB_SNAP_H
@@ -22,16 +22,16 @@ struct snap {
 
 extern struct snap snap;
 
-/* Fill it in; the place is that of place_open(). */
+/* Initializes `snap` for the directory of place_open(). */
 void snap_setup(void **state);
 
 void snap_must(int r);
 
-/* The bytes [from, to) of content, in pieces of `step`. */
+/* Writes the bytes [from, to) of snap.content, `step` bytes at a time. */
 void snap_write_all(struct snapfile_writer *s, uint64_t from, uint64_t to, size_t step);
 struct snapfile_writer *snap_begin(struct raft_point at);
 struct snapfile_writer *snap_receive(void);
-/* Committed, of the first `size` bytes. */
+/* Writes and commits a snapshot with the first `size` bytes of snap.content. */
 void snap_make(struct raft_point at, size_t size);
 
 void snap_assert_content(struct raft_point at, size_t size);

@@ -21,7 +21,6 @@ void log_must(int r)
 		fail_msg("%s", wl.e.msg);
 }
 
-/* A log in the test's directory, with a term and a vote. */
 void log_begin(void **state)
 {
 	struct wal_recovered r;
@@ -36,14 +35,12 @@ void log_begin(void **state)
 	log_must(wal_model_sync(&wl.model, &wl.e));
 }
 
-/* Add `n` entries in a batch of their own. */
 void log_batch(size_t n)
 {
 	wal_model_append(&wl.model, wl.model.term, n);
 	log_must(wal_model_sync(&wl.model, &wl.e));
 }
 
-/* Where the next record will stand in the segment being written. */
 uint64_t log_used(void)
 {
 	struct wal_stat st;
@@ -52,7 +49,6 @@ uint64_t log_used(void)
 	return st.used;
 }
 
-/* Open again and check that it holds what `least` ops or more make. */
 struct wal_recovered log_reopen(size_t least)
 {
 	struct wal_recovered r;
@@ -109,7 +105,6 @@ void log_flip(const char *name, uint64_t at)
 	buf_done(&b);
 }
 
-/* Opening is refused with this code, and changes no byte of this file. */
 void log_refused(int code, const char *what, const char *name)
 {
 	struct buf before = log_read_all(name);

@@ -1,6 +1,6 @@
 /*
- * wal_log: what the cmocka tests of a log's recovery share: a log in the test's directory, its
- * model, and ways to harm it.
+ * wal_log: the shared fixture of the cmocka tests of log recovery.  It has a log in the test's
+ * directory, the model of that log, and functions that damage its files.
  */
 #ifndef SHOAL_TESTS_LIB_WAL_LOG_H
 #define SHOAL_TESTS_LIB_WAL_LOG_H
@@ -19,7 +19,7 @@ struct wal_log {
 	struct err e;
 	struct wal_model model; /* of the open log */
 	struct wal_config cfg;
-	struct buf note; /* of log_reopen(), a string */
+	struct buf note; /* the notes from log_reopen(), NUL-terminated */
 };
 
 extern struct wal_log wl;
@@ -32,21 +32,21 @@ void log_end(void);
 
 /* Add n entries in a batch of their own. */
 void log_batch(size_t n);
-/* Batches until that segment is written to. */
+/* Appends batches until the log has reached this segment number. */
 void log_fill_segments(uint64_t segments);
-/* Where the next record will stand in the segment being written. */
+/* Returns the offset of the next record in the active segment. */
 uint64_t log_used(void);
 
-/* Open again, without a close, and check that it holds what `least` ops or more make. */
+/* Reopens the log without closing it.  At least the first `least` operations must survive. */
 struct wal_recovered log_reopen(size_t least);
-/* All of the model is there, and more can be added. */
+/* Asserts that the reopened log matches the whole model and accepts more entries. */
 void log_goes_on(void);
-/* Opening is refused with this code and words, and changes no byte of this file. */
+/* Asserts that wal_open() fails with this code and text, and leaves the file `name` unchanged. */
 void log_refused(int code, const char *what, const char *name);
 
 struct buf log_read_all(const char *name);
 void log_write_at(const char *name, const void *p, size_t n, uint64_t at);
-/* Another lowest bit in this byte. */
+/* Flips the lowest bit of the byte at this offset. */
 void log_flip(const char *name, uint64_t at);
 
 #endif

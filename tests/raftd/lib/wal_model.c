@@ -11,11 +11,11 @@
 
 #include "fail_alloc.h"
 
-/* What the first k ops make. */
+/* The state of the log after a prefix of the operations. */
 struct wal_model_state {
 	uint64_t term, vote;
 	struct raft_point base, last;
-	uint64_t floor; /* entries up to it may be gone */
+	uint64_t floor; /* entries up to this index may be compacted */
 	uint64_t terms[WAL_MODEL_ENTRIES + 1];
 };
 
@@ -182,7 +182,7 @@ int wal_model_snapshot(const struct io *io, int dir, struct raft_point at, struc
 	return r;
 }
 
-/* --- what was recovered --- */
+/* --- checking a recovered log --- */
 
 static bool entry_is(const struct wal_model *m, const struct raft_entry *a, uint64_t index,
                      uint64_t term)
@@ -197,7 +197,7 @@ static bool entry_is(const struct wal_model *m, const struct raft_entry *a, uint
 	return true;
 }
 
-/* As wal_open() says: a snapshot that the log does not reach or contradicts empties it. */
+/* Like wal_open(), empties a log that ends before the snapshot or conflicts with it. */
 static void reconcile(struct wal_model_state *s, struct raft_point snapshot)
 {
 	if (snapshot.index > s->last.index ||

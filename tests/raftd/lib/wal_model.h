@@ -1,11 +1,11 @@
 /*
- * wal_model: what a log ought to hold, for tests of lib/raftd/wal.
+ * wal_model: the expected contents of a log, for tests of lib/raftd/wal.
  *
- * Each call does one thing to a log and notes it.  A recovered log has to be what the first k of
- * these things make, for some k from those that were durable up to all.  The data of an entry
- * follows from its index and term.
+ * Each call applies an operation to the log and records it.  A recovered log must match a prefix of
+ * the operations that includes all durable operations.  The data of an entry is derived from its
+ * index and term.
  *
- * For cmocka tests, apart from wal_model_check(), which reports by *e.
+ * The functions use cmocka assertions, except for wal_model_check(), which only fills in *e.
  */
 #ifndef SHOAL_TESTS_LIB_WAL_MODEL_H
 #define SHOAL_TESTS_LIB_WAL_MODEL_H
@@ -36,7 +36,7 @@ struct wal_model {
 	size_t n;
 	struct raft_point last;
 	uint64_t term;
-	size_t large; /* of data, for each entry; 0: by its index and term */
+	size_t large; /* the data size of each entry; if 0, it varies with index and term */
 };
 
 /* The config of the tests: io, dir, and segments of 4 KiB. */
@@ -45,7 +45,7 @@ struct wal_config wal_model_config(const struct io *io, int dir);
 void wal_model_hard(struct wal_model *m, uint64_t term, uint64_t vote);
 void wal_model_append(struct wal_model *m, uint64_t term, size_t n);
 void wal_model_truncate(struct wal_model *m, uint64_t last);
-/* A snapshot of this point is committed, and the log begins behind it. */
+/* A snapshot of this point is committed, and the log begins after it. */
 void wal_model_reset(struct wal_model *m, struct raft_point base);
 /* A snapshot of `point` is committed, and entries up to index may be gone. */
 int wal_model_compact(struct wal_model *m, struct raft_point point, uint64_t index, struct err *e);
@@ -54,10 +54,10 @@ uint64_t wal_model_term(const struct wal_model *m, uint64_t index);
 /* Write and sync. */
 int wal_model_sync(struct wal_model *m, struct err *e);
 
-/* A snapshot whose bytes follow from its point. */
+/* Writes a snapshot whose content is derived from `at`. */
 int wal_model_snapshot(const struct io *io, int dir, struct raft_point at, struct err *e);
 
-/* 0 when what was recovered is what some first k >= least of the ops make. */
+/* Returns 0 if the recovered log matches the first k operations, for some k >= least. */
 int wal_model_check(const struct wal_model *m, size_t least, const struct wal_recovered *r,
                     struct err *e);
 

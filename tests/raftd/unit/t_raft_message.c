@@ -282,12 +282,12 @@ static void as_many_entries_as_the_limits_allow(void **state)
 	raft_message_put(&b, &m);
 	assert_int_equal(raft_message_get(as_span(&b), &got, &room, &e), 0);
 	assert_same(&m, &got);
-	/* One more, and bytes for it. */
+	/* A count above the limit is rejected, even if the message holds that many entries. */
 	le_put32(b.data + AT_COUNT, RAFT_MESSAGE_ENTRIES_MAX + 1);
 	raft_entry_put(&b, &entries[0]);
 	assert_int_equal(raft_message_get(as_span(&b), &got, &room, &e), -1);
 	assert_int_equal(e.code, EBADMSG);
-	/* A count that the bytes cannot hold asks for no memory. */
+	/* A count too large for the message is rejected before any memory is allocated. */
 	raft_message_storage_done(&room);
 	le_put32(b.data + AT_COUNT, 4000);
 	assert_int_equal(
