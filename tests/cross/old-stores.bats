@@ -2,13 +2,21 @@
 # (tests/released/write-stores), is whole for today's, and they go on with it.
 bats_require_minimum_version 1.5.0
 
-load ../lib/common
+load ../lib/faults
 load ../lib/released_stores
 load ../lib/sample_stores
 
 setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 teardown() {
 	[ -z "${daemon-}" ] || stop "$daemon"
+}
+
+# soon_after_writing FUNCTION: runs the function with the wall clock set to a minute after the
+# stores were written, because their delays and TTLs end on fixed dates.  Unlike libfaketime,
+# the fault library also works under sanitizers.
+soon_after_writing() {
+	set_disk_faults clock "wall $(($(<written) + 60 - EPOCHSECONDS))"
+	with_faulty_disk clock "$1"
 }
 
 opens_evlog() {
@@ -49,7 +57,8 @@ opens_sagarun() {
 # bats test_tags=quick
 @test "sagas written by a release still work" { each_release opens_sagarun; }
 
-opens_job_queue() {
+opens_job_queue() { soon_after_writing check_job_queue; }
+check_job_queue() {
 	cd job-queue || return
 	SAGARUN_STORE=$PWD/store check_sample_jobs
 }
@@ -132,7 +141,8 @@ opens_chordd() {
 # bats test_tags=quick
 @test "a chordd data directory written by a release still works" { each_release opens_chordd; }
 
-opens_dcache() {
+opens_dcache() { soon_after_writing check_cache; }
+check_cache() {
 	export DCACHE_STORE=$PWD/dcache
 	[ "$(dcache get greeting)" = 'hello, ä' ]
 	[ "$(dcache incr visits)" = 42 ]

@@ -31,7 +31,19 @@ print_definitions() {
 	    grep -vE '^( *--|\\(un)?restrict )'
 }
 
+# The delayed job in a dump is due on a fixed date, by the clock of the server.  This function
+# restarts the server with its clock set to a minute after the dump was written.
+restart_soon_after_writing() {
+	local offset
+	printf -v offset %+d $(($(<written) + 60 - EPOCHSECONDS))
+	postgres_ctl stop
+	as_postgres env LD_PRELOAD="$(faketime -f +0 printenv LD_PRELOAD)" FAKETIME="$offset" \
+	    "$POSTGRES_BIN/pg_ctl" -s -w -t 120 -D "$POSTGRES_DIR/data" -l "$POSTGRES_DIR/log" \
+	    start </dev/null >/dev/null 3>&-
+}
+
 restores_released_dump() {
+	restart_soon_after_writing
 	cd postgres || return
 	empty_database
 	check_sample_database
@@ -41,6 +53,7 @@ restores_released_dump() {
 # The SQL files in lib run only when a store is created.  A difference therefore means that a change
 # to these files needs a migration to reach existing databases.
 @test "schemas written by a release still work, and have the same definitions as new schemas" {
+	needs faketime
 	write_sample_database
 	empty_database
 	check_sample_database
