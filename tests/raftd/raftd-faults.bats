@@ -209,10 +209,13 @@ writes_wait() { [ "$(metric raftd_disk_stall_seconds | cut -d. -f1)" -ge 1 ]; }
 	[ "$(answer PUT /v1/kv/lock 200 -d woken)" = true ]
 	exits_with 0 wait "$waiter"
 	[ "$(jq -r '.[0].Value' waited)" = d29rZW4= ]
+	before=$EPOCHSECONDS
 	kill "$raftd"
 	ends_with 0
-	# It did jump for those who look at it.
-	[[ $(tail -n 1 log) == "ts=$(date -u -d '100000 seconds ago' +%Y-%m-%dT)"* ]]
+	# The time of the last log line shows that the clock did jump.
+	logged=$(date -d "$(sed -n '$s/^ts=\([^ ]*\).*/\1/p' log)" +%s)
+	[ "$logged" -ge $((before - 100000)) ]
+	[ "$logged" -le $(($(date +%s) - 100000)) ]
 }
 
 @test "a directory copied under load is equivalent to a directory left by a crash" {
