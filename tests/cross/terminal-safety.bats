@@ -170,6 +170,7 @@ is_refused() { curl -s "$url/readyz" | grep -qa forged; }
 
 @test "a table fits the terminal, and no cell is truncated" {
 	local name
+	use_noon_zone
 	name=$(printf 'nightly-%.0s' {1..9})
 	vigil -s runs run "$name" 1d -- false || :
 	vigil -s runs run short -- true

@@ -65,6 +65,7 @@ goes_on() {
 }
 
 @test "dlock, --once" {
+	use_noon_zone
 	world() { work; }
 	victim() { dlock -k 0.3 --once=1d job bash work one; }
 	promise() {
@@ -148,6 +149,7 @@ goes_on() {
 }
 
 @test "dlock import" {
+	use_noon_zone
 	world() {
 		dlock --store old --once=365d job sh -c 'echo "$DLOCK_TOKEN" >token'
 		dlock export --store old >exported

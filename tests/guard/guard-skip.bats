@@ -65,6 +65,7 @@ teardown() { guard_teardown; }
 }
 
 @test "the last attempt determines the reported reason" {
+	use_noon_zone
 	dlock --once=365d job true
 	echo '[ "$BACKOFF_TRY" = 2 ] || exec breaker -N open -- true
 	    dlock --once=365d job true' >try

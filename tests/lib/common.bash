@@ -163,6 +163,12 @@ faketime() {
 	LD_PRELOAD='/usr/$LIB/faketime/libfaketime'$variant.so.1 FAKETIME=$2 "${@:3}"
 }
 
+# use_noon_zone: selects a time zone in which it is about noon, so that the local date cannot change
+# during the test.  A `dlock --once` slot of any number of whole days ends at local midnight.
+# Commands on other hosts need TZ=$noon_zone, because they do not inherit the environment.
+noon_zone=NOON$((EPOCHSECONDS / 3600 % 24 - 12))
+use_noon_zone() { export TZ=$noon_zone; }
+
 # Skips the test if no pseudo-terminal is available, as can happen on a minimal system.
 needs_terminal() {
 	script -qec true /dev/null </dev/null >/dev/null 2>&1 || skip "no pseudo-terminals here"

@@ -24,8 +24,8 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	for n in 1 2 3; do run_lines "$n" "Hear of jobs that did not run" 'vigil join'; done
 
 	# One lock for all, though no variable says so.
-	on 1 dlock --once nightly true
-	on 3 dlock --once nightly false
+	on 1 env TZ="$noon_zone" dlock --once=1d nightly true
+	on 3 env TZ="$noon_zone" dlock --once=1d nightly false
 	on 2 shoal jobs | grep nightly
 
 	# A service of the fleet is on one host, and then on the other one.

@@ -152,6 +152,7 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 }
 
 @test "import and restore keep a finished slot" {
+	use_noon_zone
 	start_raftd
 	export DLOCK_STORE=$RAFTD_STORE
 	dlock --once=21000d early true

@@ -1,6 +1,7 @@
 # Released versions of dlock and this one share the slots of --once on one lock.
 bats_require_minimum_version 1.5.0
 
+load ../lib/common
 load ../lib/released
 load ../lib/verdict
 
@@ -28,5 +29,6 @@ shares_slots() {
 }
 
 @test "each version skips the slots of the other, and the outcomes are kept" {
+	use_noon_zone
 	each_old shares_slots
 }

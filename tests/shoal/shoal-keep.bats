@@ -176,6 +176,7 @@ setup() {
 }
 
 @test "stores missing from the newest backup are restored, and their alerts last until then" {
+	use_noon_zone
 	export BREAKER_STORE=$PWD/breakers
 	echo 1 | evlog append -q a -t T
 	tally inc orders_total 41

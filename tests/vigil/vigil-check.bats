@@ -164,6 +164,7 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 # bats test_tags=quick
 @test "ls, show and log include runs both before and after a check" {
 	local n
+	use_noon_zone
 	for n in 1 2; do
 		vigil run backup 24h -- echo "done $n"
 		run vigil run certs '0 3 * * *' -- false

@@ -7,6 +7,7 @@ load ../lib/verdict
 
 setup() {
 	server_setup
+	use_noon_zone
 	export DLOCK_STORE=$PWD/locks BREAKER_STORE=$PWD/breakers
 }
 teardown() {
@@ -147,6 +148,7 @@ hourly() {
 
 @test "after a run that outlasts its next start, the schedule gives the due time" {
 	needs_faketime
+	export TZ=UTC
 	echo '2026-12-18 17:50:00' >clock # a Friday
 	LD_PRELOAD=$(faketime -f +0 printenv LD_PRELOAD) FAKETIME_TIMESTAMP_FILE=$PWD/clock \
 	    FAKETIME_NO_CACHE=1 FAKETIME_DONT_FAKE_MONOTONIC=1 vigil run a '*/5 9-17 * * 1-5' -- \

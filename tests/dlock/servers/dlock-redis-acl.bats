@@ -110,6 +110,7 @@ goes_without_channels() {
 	[[ $output == *"may not use channels"*"&dlock:*"* ]]
 }
 @test "without access to channels, a lock can still be taken and passed to a waiter" {
+	use_noon_zone
 	on_each goes_without_channels
 }
 

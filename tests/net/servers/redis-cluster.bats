@@ -36,6 +36,7 @@ end_move() {
 # bats test_tags=quick
 @test "all tools use and list the keys of all nodes, over TLS and with the documented ACL" {
 	local name
+	use_noon_zone
 	redis_tls=1
 	start_members r1 r2 r3
 	for name in a b c d e f; do all_work $name; done
