@@ -42,6 +42,7 @@ is_postgres_test_due() { # [DESCRIPTION]
 
 dlock_setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
+	use_noon_zone
 	store=${BATS_TEST_FILENAME##*/dlock-}
 	store=${store%.bats}
 	store=${store%%-*}
