@@ -1,7 +1,7 @@
 # sample_stores: writes sample data for the job queue and for PostgreSQL, and checks it later.
 # tests/released/write-stores writes it with the programs of a release.  The checks must therefore
 # keep accepting the data of all earlier releases.
-# shellcheck disable=SC2016 # the variables of the commands
+# shellcheck disable=SC2016 # The inner shells expand the variables.
 
 work_on_squares() {
 	sagarun work --drain --output "$@" square -- sh -c '[ "$1" != 0 ] && echo $(($1 * $1))' sh

@@ -1,9 +1,9 @@
-# What tests/lib/trace.bash promises: a failure is reported as bats itself would.
+# Tests that tests/lib/trace.bash reports a failure exactly as bats itself does.
 bats_require_minimum_version 1.5.0
 
 load common
 
-# A file of tests that fail, each in another way.
+# Writes a file of tests that each fail in a different way.
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	cat >helpers.bash <<-'END'
@@ -18,7 +18,7 @@ setup() {
 		fails x
 	}
 	END
-	sed 's/^test/@&/' >some.bats <<-'END' # no tests of this file
+	sed 's/^test/@&/' >some.bats <<-'END' # With a literal @, bats would run these tests here.
 	load ./helpers
 	setup() { [[ $BATS_TEST_DESCRIPTION != setup ]]; }
 	teardown() { [[ $BATS_TEST_DESCRIPTION != teardown ]]; }
@@ -62,7 +62,8 @@ setup() {
 	    sed 's/^test/@&/' >file.bats
 }
 
-# report TRACE FILE: what bats says of it; it takes the caller for a test of its own suite.
+# report TRACE FILE: runs bats on the file and prints its report.  If TRACE is not empty, the tests
+# source it.
 report() {
 	env -u BATS_TEST_TIMEOUT TRACE="$1" bats --formatter tap "$2" 2>&1 3>&- |
 	    sed 's/^ *# *//; s/^  *//'

@@ -67,7 +67,7 @@ static void receive(struct chord_ring *r, struct chord_ring_letter *l)
 	step(r, l->to, (struct chord_event){.type = CHORD_RECEIVE, .message = &m});
 }
 
-/* The next thing that happens up to a time; false: nothing does. */
+/* Runs the next delivery or tick that is due before `until`.  Returns false if nothing is due. */
 static bool happens(struct chord_ring *r, uint64_t until)
 {
 	size_t letter = r->letter_count;

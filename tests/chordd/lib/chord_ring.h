@@ -1,13 +1,13 @@
 /*
  * chord_ring: a few nodes of the Chord core with a network between them.
  *
- * Every message travels as bytes and takes one to two milliseconds; a dead node answers nothing.
+ * Every message travels as bytes and takes one to two milliseconds; a dead node never replies.
  *
  *	struct chord_ring r;
- *	chord_ring_begin(&r, 5, seed);          five members that know their places
- *	n = chord_ring_join(&r, 0);             one more, by way of node 0
- *	chord_ring_run(&r, 2 * CHORD_RING_S);   time passes
- *	assert_null(chord_ring_wrong(&r));      what is not as it should be, or NULL
+ *	chord_ring_begin(&r, 5, seed);          create a stable ring of five
+ *	n = chord_ring_join(&r, 0);             join a sixth node through node 0
+ *	chord_ring_run(&r, 2 * CHORD_RING_S);   run for two seconds
+ *	assert_null(chord_ring_wrong(&r));      check the ring
  */
 #ifndef SHOAL_TESTS_LIB_CHORD_RING_H
 #define SHOAL_TESTS_LIB_CHORD_RING_H
@@ -29,7 +29,7 @@ struct chord_ring {
 	struct chord *node[CHORD_RING_NODES];
 	struct chord_peer peer[CHORD_RING_NODES];
 	bool dead[CHORD_RING_NODES];
-	unsigned changes[CHORD_RING_NODES]; /* steps that said so */
+	unsigned changes[CHORD_RING_NODES]; /* steps whose output had `changed` set */
 	struct chord_ring_letter {
 		uint64_t at;
 		unsigned to;
@@ -37,15 +37,18 @@ struct chord_ring {
 	} * letters;
 	size_t letter_count, letter_room;
 	uint64_t sent[16]; /* by type */
-	unsigned refused;  /* CHORD_QUIT */
+	unsigned refused;  /* the number of refused CHORD_QUIT events */
 
-	struct chord_lookup lookup; /* of chord_ring_find() */
+	struct chord_lookup lookup; /* the result of chord_ring_find() */
 };
 
 void chord_ring_begin(struct chord_ring *r, unsigned count, uint64_t seed);
 void chord_ring_done(struct chord_ring *r);
 
-/* A node outside of the ring, and the same at once joining by way of another. */
+/*
+ * chord_ring_add() creates a node outside the ring and returns its number.  chord_ring_enter()
+ * makes a node join through the node `by`.  chord_ring_join() does both.
+ */
 unsigned chord_ring_add(struct chord_ring *r);
 unsigned chord_ring_join(struct chord_ring *r, unsigned by);
 void chord_ring_enter(struct chord_ring *r, unsigned node, unsigned by);
@@ -53,16 +56,19 @@ void chord_ring_enter(struct chord_ring *r, unsigned node, unsigned by);
 void chord_ring_quit(struct chord_ring *r, unsigned node, bool forced);
 void chord_ring_run(struct chord_ring *r, uint64_t ns);
 
-/* The first live member at or behind an id. */
+/* Returns the first live member whose id equals or follows the key. */
 unsigned chord_ring_owner(const struct chord_ring *r, const struct chord_id *key);
 
-/* Every live member has the right successors, as many as there can be, and predecessor. */
+/*
+ * Returns NULL if every live node is a member with the correct predecessor and a full, correct
+ * successor list.  Otherwise returns a description of the first error.
+ */
 const char *chord_ring_wrong(const struct chord_ring *r);
 
-/* Look up from a node while time passes; r->lookup has the result. */
+/* Runs the ring until a lookup from the node `from` ends.  The result is in r->lookup. */
 void chord_ring_find(struct chord_ring *r, unsigned from, const struct chord_id *key);
 
-/* An id by its first word. */
+/* Returns an id with this first word, and zeros in the rest. */
 struct chord_id chord_ring_id(uint64_t first);
 
 #endif

@@ -1,10 +1,11 @@
-# chordd: starts and ends rings for the tests of chordd and chordctl.
+# chordd: starts and stops rings for the tests of chordd and chordctl.
 #
 # bats: load lib/chordd
-#       setup() { chordd_setup; }      a directory of its own
+#       setup() { chordd_setup; }      enters the test's directory
 #       teardown() { chordd_teardown; }
 #
-# Node N is on 127.0.0.N, a machine of its own to the others; its directory is dN, its log logN.
+# Node N is on 127.0.0.N, so the other nodes treat it as a separate machine.  Its directory is dN,
+# and its log is logN.
 
 # shellcheck source=tests/lib/common.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/common.bash"
@@ -17,7 +18,7 @@ chordd_setup() {
 	declare -ga pid=() address=()
 }
 
-# All that are left end at once; one that ends with a failure of its own has a bug.
+# Stops all remaining nodes at once, and fails if a node exits with a nonzero status.
 chordd_teardown() {
 	local i code bad=0
 	for i in "${!pid[@]}"; do
@@ -36,7 +37,8 @@ chordd_teardown() {
 	return "$bad"
 }
 
-# start_node N [OPTION...]: it listens when this returns.  Those behind the first join it.
+# start_node N [OPTION...]: starts node N and waits until it listens.  By default, later nodes join
+# through the first node.
 start_node() {
 	local i=$1 join=() port=${address[$1]-}
 	port=${port##*:}
@@ -56,11 +58,11 @@ start_node() {
 	address[i]=127.0.0.$i:$(<"port$i")
 }
 listens_or_ended() { [ -e "port$1" ] || gone "${pid[$1]}"; }
-# The address at which node N is to start again.
+# set_address N ADDRESS: makes the next start of node N use the port of this address.
 set_address() { address[$1]=$2; }
 first_address() { echo "${address[@]::1}"; }
 
-# start_ring N [OPTION...]: N nodes, all of which know each other and have what is theirs.
+# start_ring N [OPTION...]: starts N nodes and waits until they form a healthy ring.
 start_ring() {
 	local n=$1 i
 	shift
@@ -75,13 +77,13 @@ start_ring() {
 # while a node is still joining, as soon as the other nodes can hold all copies.
 wait_for_ring() { "$current_chordctl" check -w 60s --nodes ${#pid[@]} "$@"; }
 
-# Clients know all nodes that run, or as many as a store's URL may name.
+# Points clients at the running nodes, up to the 16 that a store's URL may name.
 use_all() {
 	local IFS=, some=("${address[@]::16}")
 	export CHORDD_STORE="http://${some[*]}"
 }
 
-# use_node N...: clients know these.
+# use_node N...: points clients at only these nodes.
 use_node() {
 	local i all=
 	for i; do all+=,${address[i]}; done
@@ -101,7 +103,7 @@ wait_for_neighbours() {
 
 has_noted() { grep -q "a neighbour has appeared.* address=$2 " "log$1"; }
 
-# kill_nodes N...: all at once.
+# kill_nodes N...: kills the nodes at the same moment.
 kill_nodes() {
 	local i all=()
 	for i; do
@@ -114,17 +116,18 @@ kill_nodes() {
 	forget_nodes "$@"
 }
 
-# forget_nodes N...: they have ended, and clients do not know them any more.
+# forget_nodes N...: removes nodes that have exited from the arrays and from the store's URL.
 forget_nodes() {
 	local i
 	for i; do unset "pid[i]" "address[i]"; done
 	use_all
 }
 
-# node_says N PATH: what a node answers there.
+# node_says N PATH: prints the reply of node N to a GET request.
 node_says() { curl -sS -m 30 "http://${address[$1]}$2"; }
 
-# http METHOD PATH STATUS [CURL-ARGUMENT...]: of node 1; the body on stdout, the headers in head.
+# http METHOD PATH STATUS [CURL-ARGUMENT...]: sends a request to node 1, and fails unless the reply
+# has this status.  Prints the body, and saves the headers in the file head.
 http() {
 	local got
 	got=$(curl -sS -m 30 -X "$1" -D head -o body -w '%{http_code}' "${@:4}" \
@@ -136,10 +139,11 @@ http() {
 	}
 }
 
-# in_order: the numbers of the nodes, as they follow each other on the ring.
+# in_order: prints the node numbers in ring order.
 in_order() { chordctl ring -o json | jq -r '.address | split(":")[0] | split(".")[3]'; }
 
-# write_until_stopped NAME: puts NAME/1, NAME/2, ... and notes each that was acknowledged.
+# write_until_stopped NAME: puts NAME/1, NAME/2, ... until the file stop exists, and records each
+# acknowledged write in acked.NAME.
 write_until_stopped() {
 	local i=0
 	until [ -e stop ]; do

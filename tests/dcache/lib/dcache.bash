@@ -10,7 +10,7 @@ dcache_setup() {
 	export DCACHE_STORE=$PWD/cache
 	# With servers, `why` reads the last run of a command from the user's own directory.
 	export STATE_DIRECTORY=$BATS_TEST_TMPDIR/own-state
-	# The command of most tests: it says how often it ran.
+	# Most tests cache this command, which prints how many times it has run.
 	cat >count <<-'END'
 	echo run >>ran
 	wc -l <ran
@@ -21,7 +21,7 @@ dcache_teardown() {
 	stop_started
 }
 
-# runs N: so often the command of `count` and the like has run.
+# runs N: succeeds if `count`, or another command that appends to the file ran, has run N times.
 runs() { [ -e ran ] && [ "$(wc -l <ran)" -eq "$1" ]; }
 
 has_event() { grep -q "\"event\":\"$2\"" "$1" 2>/dev/null; }

@@ -1,19 +1,20 @@
 # nodes: memcached or Redis servers that a test can kill, stop, cut off and start again.
 #
-# source it after faults.bash, in a directory of the test.  Each node is reached by a link of
-# tests/faults/proxy, so its port stays while the server is started anew.
+# Source it after faults.bash, in a directory of the test.  Each node is reached by a link of
+# tests/faults/proxy, so its port stays the same when the server restarts.
 
 # shellcheck source=tests/lib/redis.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/redis.bash"
-PATH+=:$(realpath "${BASH_SOURCE[0]%/*}/../../..")/build/valkey/bin # of make deps-servers
+PATH+=:$(realpath "${BASH_SOURCE[0]%/*}/../../..")/build/valkey/bin # from make deps-servers
 
-# shellcheck disable=SC2034 # what is set here is looked at there
+# shellcheck disable=SC2034 # The suites read these variables.
 node_names=()
 node_options=() # further options of the servers
 declare -gA node_pid=() # bats sources this from a function
 
-# start_nodes KIND COUNT [PARAMETERS]: memcached, redis or valkey; $nodes_store is the URL of all.
-# The kinds rediss, sentinel and cluster give a single installation of that form, without copies.
+# start_nodes KIND COUNT [PARAMETERS]: starts memcached, redis or valkey servers, and sets
+# $nodes_store to a URL that names them all.  The kinds rediss, sentinel and cluster give a single
+# installation of that form, without copies.
 start_nodes() {
 	local kind=$1 i name links=() hosts=
 	node_kind=$kind
@@ -37,7 +38,7 @@ start_nodes() {
 	nodes_store+=${3:+?$3}
 }
 
-# start_node NAME: empty.
+# start_node NAME: starts a server without any data.
 start_node() {
 	rm -f "$1.sock"
 	case $node_kind in
@@ -61,7 +62,7 @@ kill_node() {
 	wait "${node_pid[$1]}" 2>/dev/null || :
 }
 
-# For teardown.
+# Stops all servers and the proxy.  Call it in teardown.
 end_nodes() {
 	local name
 	[ -z "${redis_store-}" ] || stop "$server"

@@ -1,29 +1,29 @@
-# chaos: whether two ever hold a lock at once, when processes are killed or stopped, the store is
-# away or cut off, clocks are set, and many want it.
+# chaos: checks whether two commands ever hold a lock at once when processes are killed or stopped,
+# the store is down or cut off, clocks jump, or many clients compete.
 #
-# source it after dlock.bash, in a directory with a store.  $locker says whose lock it is: dlock,
-# etcdctl or flock.  A scenario, chaos NAME, has two that want the lock: the first one has it when
-# something happens, and the second one waits.  What they run is tests/dlock/lib/tenant.sh.  Then
-# there are, for the numbers below:
+# Source it after dlock.bash, in a directory with a store.  $locker selects the program: dlock,
+# etcdctl or flock.  Each scenario, `chaos NAME`, has two clients that run tenant.sh.  The first
+# client holds the lock when the fault occurs, and the second client waits for it.  A scenario
+# leaves these files:
 #
-#	runs/NAME    when the command ran (tests/faults/beat.c)
-#	journal      what was written by way of `dlock fence`: TOKEN WHAT RUN
-#	refused      what the fence did not let through
-#	runs.all     when a process without a lock ran: how far this machine kept anybody waiting
+#     runs/NAME  the periods in which the command ran (tests/faults/beat.c)
+#     journal    the writes that `dlock fence` allowed: TOKEN WHAT RUN
+#     refused    the writes that the fence refused
+#     runs.all   the periods in which a process without a lock ran; gaps are stalls of the machine
 
-# shellcheck disable=SC2034 # what is set here is looked at there
+# shellcheck disable=SC2034 # The suites read these variables.
 # shellcheck source=tests/lib/faults.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/faults.bash"
 
 locker=dlock
-chaos_ttl=2       # seconds; etcd has no less
-chaos_long=600000 # ms that the first one runs when nobody ends it
-chaos_short=200   # and the second one
+chaos_ttl=2       # seconds; the minimum of etcd
+chaos_long=600000 # ms that the first command runs unless it is killed
+chaos_short=200   # ms that the second command runs
 tenant=$(realpath "${BASH_SOURCE[0]%/*}/tenant.sh")
 
-# ---- Who wants the lock.
+# ---- The clients.
 
-# locked RUN MS [STORE]: in the background.
+# locked RUN MS [STORE]: runs tenant.sh under the lock, in the background.
 locked() {
 	local run=$1 ms=$2 to=${3-}
 	case $locker in
@@ -38,8 +38,8 @@ locked() {
 	started $!
 }
 
-# two [STORE]: the first one, which may use another way to the store, has the lock; its pid is in
-# $first, that of the second one in $second.
+# two [STORE]: starts the first client, waits until it holds the lock, and starts the second client.
+# Only the first client uses STORE.  Sets $first and $second to their pids.
 two() {
 	locked first "$chaos_long" "${1-}"
 	first=$!
@@ -48,20 +48,21 @@ two() {
 	second=$!
 }
 
-# The second one has got the lock, within so many seconds.
+# second_comes SECONDS: waits until the second client has acquired the lock.
 second_comes() { wait_for "$1" test -s runs/second 2>/dev/null; }
 
-# How long to wait for it when everybody is stopped: where a lock has no end, it does not come.
+# Prints how many seconds to wait for the second client while the holder is stopped.  A file lock
+# never expires, so a long wait would be wasted.
 soon() { [ "$store" = "file" ] && echo 1 || echo 30; }
 
-# tree PID: it and all that it has started, without those who left it.
+# tree PID: prints the pid and the pids of its descendants, except for reparented processes.
 tree() {
 	local child
 	echo "$1"
 	for child in $(pgrep -P "$1"); do tree "$child"; done
 }
 
-# ---- What happens.  The lock has ended by itself one second after its time.
+# ---- The faults.  A lock that is not renewed has expired one second after its TTL.
 
 fault_killed() {
 	two
@@ -76,8 +77,8 @@ fault_stopped() {
 	kill -CONT "$first"
 }
 
-# dlock, its guard and the command: nobody is left who could end it in time.  The command wakes up
-# first, as may happen when a whole machine was stopped.
+# Stops dlock, its guard and the command, so that no process can kill the command in time.  The
+# command continues first, as can happen after a whole machine was suspended.
 fault_frozen() {
 	local all woken
 	two
@@ -99,7 +100,8 @@ fault_hung() {
 	second_comes 30
 }
 
-# dlock waits for the store, too; others give up when it is away, so their second one comes later.
+# dlock keeps waiting while the store is down.  The other programs give up, so their second client
+# starts after the restart.
 fault_restarted() {
 	if [ "$locker" = dlock ]; then
 		two
@@ -123,19 +125,20 @@ fault_cut() {
 	second_comes 30
 }
 
-# The time of day goes forward by an hour, at the server too.  Who comes right then may be wrong
-# about it; who waited before is not.  With PostgreSQL, only the clocks of the clients change.
+# The wall clock jumps forward by an hour, also on the server.  A client that arrives just then may
+# take the lock for expired, but a client that was already waiting must not.  With PostgreSQL, only
+# the clocks of the clients change.
 fault_clock() {
 	set_disk_faults here
 	with_faulty_disk here restart_store
 	with_faulty_disk here two
 	[ "$locker" != dlock ] || wait_for 60 waits 1
 	set_disk_faults here "wall 3600"
-	[ "$store" != redis ] || redis publish dlock:job free >/dev/null # it looks at once
+	[ "$store" != redis ] || redis publish dlock:job free >/dev/null # wakes the waiter
 	second_comes $((chaos_ttl + 1))
 }
 
-# The same, and then the first one dies: the lock does not end an hour later.
+# Kills the holder after the clock has jumped.  The lock must not take an hour to expire.
 fault_clock_killed() {
 	fault_clock
 	kill -9 "$first"
@@ -161,8 +164,8 @@ restart_store() {
 	esac
 }
 
-# $way is a link to the store that can be cut: its URL, or an endpoint for etcdctl.  The links have
-# names that begin with "store".
+# Starts proxy links to the store, so that a test can cut them.  Their names begin with "store".
+# Sets $way to the URL through these links, or to an endpoint for etcdctl.
 make_way() {
 	if [ -n "${redis_form-}" ]; then
 		"make_way_to_$redis_form"
@@ -222,10 +225,10 @@ end_way() {
 	esac
 }
 
-# ---- All of it.
+# ---- Running and checking a scenario.
 
-# chaos SCENARIO: all of one; $came says whether the second one got the lock before the first one
-# was told to end.
+# chaos SCENARIO: runs fault_SCENARIO and cleans up.  Sets $came to yes if the second client
+# acquired the lock before the cleanup stopped the first client, and otherwise to no.
 chaos() {
 	local pids
 	rm -rf runs journal refused fence pids out.*
@@ -240,26 +243,26 @@ chaos() {
 	}
 	stop "$first"
 	wait "$second" || :
-	# What a wrapper has left running.
+	# A lock program that was killed may have left its command running.
 	mapfile -t pids <pids
 	kill -9 "${pids[@]}" 2>/dev/null || :
 	stop "$monitor"
 	end_way
 }
 
-# For how many ms two commands ran at once.
+# Prints for how many ms two commands ran at once.
 overlap() { "$B/tests/faults/beat" -o runs/*; }
 
-# Has everybody on this machine been kept from running for some time?
+# Succeeds if the whole machine stalled during the scenario.
 was_held_up() { [ "$(wc -l <runs.all)" -gt 1 ]; }
 
-# count FILE: its lines; nothing without a file.
+# count FILE: prints the number of lines, or nothing if the file does not exist.
 count() { [ ! -e "$1" ] || wc -l <"$1"; }
 
-# The journal has no write of an older holder behind one of a newer.
+# Succeeds if the tokens in the journal never decrease.
 in_order() { [ ! -e journal ] || sort -c -s -n -k 1,1 journal; }
 
-# crowd N: so many want the lock at once, and all get it.
+# crowd N: starts N clients that compete for the lock, and waits for all of them.
 crowd() {
 	local i all=()
 	rm -rf runs journal refused fence

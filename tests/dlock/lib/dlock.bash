@@ -1,14 +1,17 @@
 # Helpers for the suites of dlock: load lib/dlock
 #
-# Each test has a directory and a store of its own, $DLOCK_STORE.  Which kind of store that is says
-# the name of the file of tests: dlock-redis.bats has a redis-server, dlock-quorum.bats three of
-# them, dlock-raftd.bats a raftd, dlock-hosts.bats one with three hosts in its URL,
-# dlock-consul.bats a Consul, dlock-etcd.bats an etcd, dlock-postgres.bats a PostgreSQL,
-# dlock-pgbouncer.bats a PostgreSQL with PgBouncer, and all others have a directory.
-# dlock-rediss.bats, dlock-sentinel.bats and dlock-cluster.bats have Redis in that $redis_form.
+# Each test has its own directory and store, $DLOCK_STORE.  The name of the test file,
+# dlock-KIND.bats or dlock-KIND-TOPIC.bats, selects the kind of store:
+#
+#     redis, raftd, consul, etcd, postgres  a single server
+#     rediss, sentinel, cluster             Redis in that form, which is in $redis_form
+#     quorum                                three Redis servers
+#     hosts                                 a single raftd that the URL names three times
+#     pgbouncer                             PostgreSQL through PgBouncer
+#     any other name                        a directory
 
 bats_require_minimum_version 1.5.0
-# shellcheck disable=SC1091 # it is checked by itself
+# shellcheck disable=SC1091 # That file is checked separately.
 source "${BASH_SOURCE[0]%/*}/../../lib/faults.bash"
 # shellcheck source=tests/lib/lease.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/lease.bash"
@@ -16,7 +19,7 @@ source "${BASH_SOURCE[0]%/*}/../../lib/lease.bash"
 source "${BASH_SOURCE[0]%/*}/../../lib/postgres.bash"
 # shellcheck source=tests/lib/redis.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/redis.bash"
-PATH+=:$(realpath "${BASH_SOURCE[0]%/*}/../../..")/build/consul/bin # of make deps-servers
+PATH+=:$(realpath "${BASH_SOURCE[0]%/*}/../../..")/build/consul/bin # from make deps-servers
 
 # PostgreSQL is slow to create, so the tests of a file share a server.
 setup_file() {
@@ -72,7 +75,7 @@ dlock_teardown() {
 
 # --- servers: $server is the pid ---
 
-# shellcheck disable=SC2120 # tests do
+# shellcheck disable=SC2120 # The tests pass options.
 start_redis() { # [OPTION...]
 	if [ -n "${redis_form-}" ]; then
 		store=redis
@@ -93,11 +96,11 @@ start_rediss() { redis_form=rediss && start_redis; }
 start_sentinel() { redis_form=sentinel && start_redis; }
 start_cluster() { redis_form=cluster && start_redis; }
 
-# redis_serves SOCKET: it has loaded its data and replies, if only to ask for a password.
+# redis_serves SOCKET: the server has loaded its data and replies, if only to ask for a password.
 redis_serves() { [[ $(redis-cli -s "$1" ping 2>&1) =~ PONG|NOAUTH|NOPERM ]]; }
 
-# Three of them, by links that can be broken, as they tell no port of their own choice: s1 to s3,
-# and store1 to store3 for those who shall have a way of their own.
+# Starts three Redis servers.  Redis cannot choose a free port, so clients use the proxy links s1 to
+# s3.  The links store1 to store3 are for a client that a test cuts off separately.
 start_quorum() {
 	needs redis-server redis-cli
 	start_three
@@ -109,7 +112,7 @@ start_quorum() {
 quorum_by() { # LINKS
 	echo "redis+quorum://$(sed -n "s/^$1[1-3] /127.0.0.1:/p" ports | paste -s -d ,)"
 }
-# They are one job, so that they can be killed and stopped like one server: -PID is all of them.
+# The servers share a process group, so that a signal to $server (-PGID) reaches all three.
 start_three() { # [OPTION...]
 	local i
 	set -m
@@ -126,7 +129,7 @@ one_of_three() { # I [OPTION...]
 }
 redis_at() { redis-cli -s "redis$1" "${@:2}" 2>&1 | grep -v 'Could not connect'; }
 
-# shellcheck disable=SC2120 # tests do
+# shellcheck disable=SC2120 # The tests pass options.
 start_raftd() { # [OPTION...]
 	local kind=
 	[[ " $* " == *" --data "* ]] || kind="--dev --listen 127.0.0.1:$(free_port)"
@@ -140,8 +143,9 @@ start_raftd() { # [OPTION...]
 	export DLOCK_STORE
 }
 
-# Its members' ports cannot be left out, nor chosen by it: each test has an address of its own.
-# shellcheck disable=SC2120 # tests do
+# Consul can neither disable its cluster ports nor choose free ports, so each test binds its own
+# loopback address.
+# shellcheck disable=SC2120 # The tests pass options.
 start_consul() { # [OPTION...]
 	local n=$BASHPID
 	needs consul
@@ -160,11 +164,11 @@ consul_call() { curl -sS --unix-socket consul.sock "http://localhost/v1/$1" "${@
 # A session needs the check serfHealth, which can be registered later than the node itself.
 consul_serves() { consul_call health/state/passing 2>/dev/null | grep -q serfHealth; }
 
-# It tells no port of its own choice, so it has unix sockets.
-# shellcheck disable=SC2120 # tests do
+# etcd does not report a port that it has chosen, so it listens on Unix sockets.
+# shellcheck disable=SC2120 # The tests pass options.
 start_etcd() { # [OPTION...]
 	needs etcd
-	rm -f client:0 peer:0 # etcd does not take over what one that was killed has left
+	rm -f client:0 peer:0 # etcd does not reuse the sockets of a killed server.
 	etcd --data-dir etcd --listen-client-urls unix://client:0 \
 	    --advertise-client-urls unix://client:0 \
 	    --listen-peer-urls unix://peer:0 --initial-advertise-peer-urls unix://peer:0 \
@@ -175,7 +179,7 @@ start_etcd() { # [OPTION...]
 	wait_for 60 etcd_serves
 }
 etcd_serves() { etcd_call maintenance/status '{}' | grep -q '"leader"'; }
-# The members of a request that name all keys of a lock.
+# etcd_queue NAME: prints the JSON members that select all keys of a lock in a request.
 etcd_queue() {
 	printf '"key": "%s", "range_end": "%s"' "$(printf 'dlock/%s,' "$1" | base64)" \
 	    "$(printf 'dlock/%s-' "$1" | base64)"
@@ -207,7 +211,7 @@ redis() {
 	redis-cli "${to[@]}" "$@" 2>&1 | grep -v 'Could not connect'
 }
 
-# lose NAME: the server forgets who has it.
+# lose NAME: deletes the lock on the server, without notifying its holder.
 lose() {
 	case $store in
 	redis) redis del "dlock:$1" ;;
@@ -219,8 +223,8 @@ lose() {
 	esac
 }
 
-# What not every store can do: true, or false when it was seen that it is refused before anything
-# runs.
+# These functions succeed if the store supports a feature.  Otherwise they assert that dlock refuses
+# the option without running the command, and return 1.
 has_places() {
 	[ "$store" != quorum ] ||
 	    is_refused "this store cannot give a lock to a limited number" --holders 2
@@ -235,7 +239,7 @@ is_refused() { # MESSAGE OPTION...
 	return 1
 }
 
-# The same of tokens: there is none, and the fence does not work without.
+# Like has_places, for fencing tokens.  A quorum has no tokens, so `dlock fence` must refuse to run.
 has_tokens() {
 	[ "$store" = quorum ] || return 0
 	run -78 --separate-stderr env DLOCK_TOKEN=1 dlock job dlock fence state touch ran
@@ -243,7 +247,7 @@ has_tokens() {
 	return 1
 }
 
-# waits N: so many wait for the lock "job".
+# waits N: succeeds if exactly N clients wait for the lock "job".
 waits() {
 	if [ "$store" = etcd ]; then
 		[ "$(etcd_call kv/range "{$(etcd_queue job)}" | jq -r .count)" = $(($1 + 1)) ]
@@ -262,8 +266,8 @@ needs_server() {
 
 # --- clocks ---
 
-# at SECONDS COMMAND...: as a machine whose clock says so would run it.  faketime itself is only
-# asked for its library, because several of it at once may get into each other's way.
+# at SECONDS COMMAND...: runs the command with the wall clock at this Unix time.  It preloads the
+# library directly, because concurrent faketime processes can interfere with each other.
 at() {
 	LD_PRELOAD=$faketime FAKETIME_DONT_FAKE_MONOTONIC=1 \
 	    FAKETIME=$(date -u -d "@$1" '+%F %T') "${@:2}"
@@ -278,8 +282,8 @@ needs_faketime() {
 
 # --- dlock ---
 
-# hold NAME [OPTION...]: a dlock in the background, its pid in $holder, whose command runs until it
-# is ended; its status lines are in NAME.status, the pid of the command in NAME.pid.
+# hold NAME [OPTION...]: starts a dlock that holds the lock until it is stopped, and sets $holder to
+# its pid.  NAME.status gets its status lines, and NAME.pid the pid of its command.
 hold() {
 	local name=$1
 	shift
@@ -291,13 +295,13 @@ hold() {
 	wait_for 60 test -s "$name.pid"
 }
 
-# pid_in FILE: a number that somebody has written there.
+# pid_in FILE: waits until the file is not empty, and prints it.
 pid_in() {
 	wait_for 60 test -s "$1"
 	cat "$1"
 }
 
-# ended FILE: the process whose id is there runs no more; nobody may have reaped it.
+# ended FILE: succeeds if the process whose pid is in the file has exited, even if it is a zombie.
 ended() {
 	local stat
 	stat=$(cat "/proc/$(cat "$1")/stat" 2>/dev/null) || return 0

@@ -1,9 +1,9 @@
-# etcd: starts and ends clusters of the real one, to be compared with.
+# etcd: starts and stops real etcd clusters, for comparisons.
 #
-# Source it after tests/lib/common.bash, in the directory where its data may be.
+# Source it after tests/lib/common.bash.  The members store their data in the current directory.
 
-# start_etcd N [OPTION...]: a new cluster, with a leader when this returns; its members are in
-# etcd_pids and etcd_addresses (HOST:PORT).
+# start_etcd N [OPTION...]: starts a new cluster and waits for a leader.  Sets the arrays etcd_pids
+# and etcd_addresses (HOST:PORT).
 start_etcd() {
 	local count=$1 i port peers=() names=""
 	shift
@@ -25,7 +25,7 @@ start_etcd() {
 	wait_for 60 etcd_leader >/dev/null
 }
 
-# etcd_ask I PATH BODY: the JSON gateway of a member.
+# etcd_ask I PATH BODY: sends a request to the JSON gateway of member I.
 etcd_ask() { curl -sS -m 5 "http://${etcd_addresses[$1]}$2" -d "$3"; }
 
 # etcd_leader: the number of the member that leads.

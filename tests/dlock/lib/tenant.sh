@@ -1,10 +1,10 @@
 #!/bin/sh
-# tenant: what runs under a lock in tests/dlock/lib/chaos.bash: RUN MS
+# tenant: the command that tests/dlock/lib/chaos.bash runs under a lock.  Arguments: RUN MS
 #
-# It notes when it runs, and writes to the journal by way of the fence, as long as nobody ends it.
+# For MS milliseconds, it records when it runs and writes to the journal through `dlock fence`.
 #
-# The scenarios send CONT to its group.  LeakSanitizer stops a process that ends by STOP to search
-# it, CONT undoes that, and the two wait for each other for ever, with the lock; so it is off here.
+# Leak detection is off because the scenarios send CONT to this process group.  LeakSanitizer stops
+# an exiting process to scan it.  If CONT resumes that process, the two deadlock with the lock held.
 export ASAN_OPTIONS="${ASAN_OPTIONS-}:detect_leaks=0"
 
 run=$1

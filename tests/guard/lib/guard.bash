@@ -15,8 +15,8 @@ guard_teardown() {
 
 has_line() { grep -qxF -e "$2" "$1" 2>/dev/null; }
 
-# The command of a test: it writes its pid to the file $1, and that of a child, which has a session
-# of its own, to $1.child; both run until they are ended.
+# Creates the script `long`.  It writes its pid to the file $1, and the pid of a child in a separate
+# session to $1.child.  Both processes run until they are killed.
 long_command() {
 	cat >long <<-'END'
 	setsid sleep 1000 &
@@ -27,8 +27,8 @@ long_command() {
 	END
 }
 
-# has_ended PID: it does not run any more, also when nobody has reaped it.
+# has_ended PID: succeeds if the process has exited, even if it is a zombie.
 has_ended() { gone "$1" || grep -q '^State:.Z' "/proc/$1/status" 2>/dev/null; }
 
-# both_ended FILE: neither of the two runs any more.
+# both_ended FILE: succeeds if the script `long` and its child have both exited.
 both_ended() { has_ended "$(<"$1")" && has_ended "$(<"$1.child")"; }

@@ -19,7 +19,7 @@ strict_keeps_the_limit() {
 	[ "$(wc -l <ended)" -eq 6 ]
 	[ ! -e wrong ]
 	[ ! -s err ]
-	# The loan is refused at once while another command has it.
+	# A nested command cannot borrow the outer place while another nested command is using it.
 	mkfifo go
 	cat >outer <<-'END'
 	bulkhead -N one -j 1 --strict -- sh -c 'echo >go; read -r _ <go' &

@@ -1,6 +1,6 @@
-# Helpers for the suite of guards that have their state at a server: load lib/servers
+# Helpers for the suite of guards that keep their state on a server: load lib/servers
 #
-# The server is that of the file's name: guard-raftd.bats, guard-redis.bats, guard-etcd.bats.
+# The file's name selects the server: guard-raftd.bats, guard-redis.bats, guard-etcd.bats.
 
 # shellcheck source=tests/dlock/lib/dlock.bash
 source "${BASH_SOURCE[0]%/*}/../../dlock/lib/dlock.bash"
@@ -30,7 +30,7 @@ servers_setup() {
 	export RATELIMIT_STORE=$DLOCK_STORE BREAKER_STORE=$PWD/breakers
 }
 
-# Limits are no locks, and etcd has none.
+# Succeeds if the store supports rate limits.  With etcd, asserts the error and returns 1.
 has_limits() {
 	[ "$store" = etcd ] || return 0
 	run -78 ratelimit -N api 1/h -- touch ran
@@ -39,7 +39,7 @@ has_limits() {
 	return 1
 }
 
-# hold_place NAME N FILE: a command in one of N places that runs until the fifo FILE is written to.
+# hold_place NAME N FILE: occupies one of N places until the test writes to the FIFO FILE.
 hold_place() {
 	mkfifo "$3"
 	bulkhead -N "$1" -j "$2" -- sh -c 'touch "$1.ready"; read -r _ <"$1"' - "$3" 3>&- &

@@ -1,10 +1,10 @@
-# debian: a bare Debian 12, made once, and machines that start from it.  For `make soak`.
+# debian: creates a minimal Debian 12 once, and boots containers from it.  For `make soak`.
 #
 # bats: load lib/debian
 
 # shellcheck source=tests/packages/lib/debs.bash
 source "${BASH_SOURCE[0]%/*}/debs.bash"
-# Each suite has its own, as they run beside each other.
+# Each suite has its own root directory, because the suites run in parallel.
 debian=$B/debian/$(basename "$BATS_TEST_FILENAME" .bats)
 
 debian_can_run() {
@@ -16,7 +16,7 @@ debian_setup() {
 	debs_setup
 }
 
-# debian_for PACKAGE...: that system, with all fetched that an installation of these takes.
+# debian_for PACKAGE...: creates the system, and downloads the dependencies of these .deb files.
 debian_for() {
 	bare_debian "$debian" dbus
 	mkdir -p "$debian/debs"
@@ -26,7 +26,7 @@ debian_for() {
 	rm -r "$debian/debs"
 }
 
-# boot: a machine with systemd, which has the current directory as /mnt.
+# boot: boots a container with systemd, with the current directory mounted at /mnt.
 boot() {
 	systemd-nspawn -q --register=no --keep-unit -D "$debian" --volatile=overlay --boot \
 	    --private-network --bind="$PWD:/mnt" --machine="shoal-$$" >boot.log 2>&1 3>&- &
@@ -35,7 +35,7 @@ boot() {
 }
 is_up() { inside systemctl is-system-running 2>/dev/null | grep -q 'running\|degraded'; }
 
-# inside COMMAND...: as root on that machine; a function of the test may be the command.
+# inside COMMAND...: runs a command or shell function as root in the container.
 inside() {
 	local init
 	init=$(pgrep -P "$machine" | head -n 1)
@@ -44,7 +44,7 @@ inside() {
 	    bash -euc "$(declare -f); $(printf '%q ' "$@")" </dev/null
 }
 
-# For `inside`: the packages that are in the directory of the test, and what debian/tests takes.
+# For `inside`: installs the packages in the test's directory, and curl, which debian/tests needs.
 install_both() { apt-get install -q -y /mnt/shoal_*.deb /mnt/shoal-server_*.deb curl; }
 
 power_off() {

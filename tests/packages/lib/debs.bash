@@ -1,14 +1,14 @@
-# debs: the Debian packages, and systems to install them on, which are gone after the test.
+# debs: builds the Debian packages, and temporary systems to install them on.
 #
 # bats: load ../lib/debs
 #
-# All of it takes root.  No system has a network, and none changes the machine.
+# These helpers need root.  The systems have no network and do not change the host.
 
 # shellcheck source=tests/lib/common.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/common.bash"
 debs_top=$(cd "${BASH_SOURCE[0]%/*}/../../.." && pwd)
 
-# In setup_file nothing can be skipped: there this is a condition, and setup says the reason.
+# setup_file cannot skip tests, so it only checks this condition.  debs_setup skips with a reason.
 debs_can_run() { type dpkg-buildpackage dh && unshare -mnp -f true; } >/dev/null 2>&1
 debs_setup() {
 	needs dpkg-buildpackage dh
@@ -16,7 +16,7 @@ debs_setup() {
 	cd "$BATS_FILE_TMPDIR" || return
 }
 
-# debs_of_build DIR: packages of the programs in $B, in seconds: nothing is compiled.
+# debs_of_build DIR: packages the programs in $B without compiling them, which takes only seconds.
 debs_of_build() {
 	mkdir -p "$1/src"
 	tar -C "$debs_top" -c --exclude='./build*' --exclude=./.git --exclude=./tests . |
@@ -51,8 +51,8 @@ bootstrap_debian() {
 # bare_debian DIR PACKAGE,...: a Debian 12 with systemd and these packages.
 bare_debian() { bootstrap_debian "$1" bookworm "systemd,systemd-sysv,$2"; }
 
-# in_system ROOT FUNCTION [ARGUMENT]...: in a copy of the system in ROOT, which may be that of this
-# machine, without its state of shoal and with the current directory as /mnt.
+# in_system ROOT FUNCTION [ARGUMENT]...: runs the function in an overlay of the system in ROOT,
+# which may be /.  The overlay has no state of shoal, and has the current directory at /mnt.
 in_system() {
 	local root=$1
 	shift

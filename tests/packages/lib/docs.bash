@@ -4,7 +4,7 @@
 
 docs_top=$(cd "${BASH_SOURCE[0]%/*}/../../.." && pwd)
 
-# docs_are_complete DIR: it has every page and example, and every relative link leads to a file.
+# docs_are_complete DIR: DIR has every page and example, and every relative link leads to a file.
 docs_are_complete() {
 	local file link links=0 wrong=()
 	while read -r file; do

@@ -1,17 +1,17 @@
-# fleet: does what shoal-fleet(7) says, by its own lines, on hosts of either kind.
+# fleet: runs the commands of shoal-fleet(7), as the page prints them, on test hosts.
 #
 # bats: load lib/hosts    machines with systemd, or
 #       load lib/spaces   namespaces of this machine; either one loads this file
 #
-# Host N is hN at 10.0.0.N, and its disk is the directory hN.  All hosts see the directory that has
-# these as /mnt, by which the programs in stand_in go from one to the other.
+# Host N is hN at 10.0.0.N, and its disk is the directory hN.  All hosts see the parent of these
+# directories as /mnt, through which the programs in stand_in reach the other hosts.
 
 # shellcheck source=tests/lib/common.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/common.bash"
 fleet_lib=${BASH_SOURCE[0]%/*}
 fleet_page=$fleet_lib/../../../man/shoal-fleet.7
 
-# on N COMMAND...: as root on that host.
+# on N COMMAND...: runs a command as root on host N.
 on() {
 	local init
 	init=$(init_of "$1")
@@ -20,7 +20,7 @@ on() {
 	    PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$@"
 }
 
-# lines_of SECTION: the commands of its literal blocks.
+# lines_of SECTION: prints the commands in the literal blocks of a subsection of the page.
 lines_of() {
 	awk -v want=".Ss $1" '
 	/^\.S[hs] / { wanted = $0 == want }
@@ -31,7 +31,8 @@ lines_of() {
 	END { exit !some }' "$fleet_page"
 }
 
-# run_lines N SECTION [ARGUMENT...]: on that host; with arguments only what grep takes with them.
+# run_lines N SECTION [ARGUMENT...]: runs the commands of a section on host N.  Any arguments are
+# passed to grep, to select lines.
 run_lines() {
 	local lines
 	[ $# -gt 2 ] || set -- "$@" ""
@@ -44,7 +45,8 @@ run_lines() {
 
 is_well() { on "$1" shoal doctor; }
 
-# cron_runs N PATTERN: a line of /etc/cron.d, as cron does it.  What it says would be a mail.
+# cron_runs N PATTERN: runs the matching line of /etc/cron.d as cron does.  cron would mail any
+# output.
 cron_runs() {
 	on "$1" bash -ec '
 		file=$(grep -le "$1" /etc/cron.d/*)

@@ -17,8 +17,8 @@ hosts_can_run() {
 	needs systemd-nspawn debootstrap ip dpkg-buildpackage
 }
 
-# A system that is made once, with the packages of this build.  Mail is sent by a program that is
-# setuid, and stays in /var/mail.
+# Creates the base system once, and installs the packages of this build in it.  Its mail program is
+# setuid, and delivers to /var/mail.
 hosts_build() {
 	[[ -n ${SOAK-} && $(id -u) -eq 0 ]] || return 0
 	local base=$B/hosts/base
@@ -35,7 +35,7 @@ hosts_build() {
 	next_debs
 }
 
-# The same packages with a later version, in the home of root.
+# Repacks the packages with a higher version, into root's home directory.
 next_debs() {
 	local deb new=$B/hosts/new
 	for deb in "$base"/*.deb; do
@@ -62,7 +62,7 @@ hosts_teardown() {
 	[ -z "${bridge-}" ] || ip link del "$bridge" 2>/dev/null || :
 }
 
-# start_host N: a machine of that number, with a new disk if it has none.
+# start_host N: boots host N, and first creates its disk if that is missing.
 start_host() {
 	local n=$1 net=$bridge.$1
 	[ -d "h$n" ] || cp -a --reflink=auto "$B/hosts/base" "h$n"
@@ -84,7 +84,7 @@ is_up() { on "$1" systemctl is-system-running 2>/dev/null | grep -q 'running\|de
 
 init_of() { pgrep -P "${machine[$1]}" | head -n 1; }
 
-# lose_host N: its power is cut, and its network is gone.  The disk stays in hN.
+# lose_host N: kills the host as a power failure would, and removes its network.  hN is kept.
 lose_host() {
 	kill -9 "$(init_of "$1")" 2>/dev/null || :
 	wait "${machine[$1]}" 2>/dev/null || :

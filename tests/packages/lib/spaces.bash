@@ -1,11 +1,11 @@
 # spaces: hosts that are namespaces of this machine, with networks, names, users and disks of their
-# own.  Nothing of them can be seen or reached from outside.
+# own.  They cannot be seen or reached from outside.
 #
 # bats: load ../lib/spaces
 #       setup_file() { spaces_begin; }  teardown_file() { spaces_end; }
 #       setup() { spaces_setup; }
 #
-# In the place of systemd, ssh, mail and apt are the small programs of stand_in.
+# The scripts in stand_in replace systemctl, scp, mail and apt.
 
 # shellcheck source=tests/packages/lib/fleet.bash
 source "${BASH_SOURCE[0]%/*}/fleet.bash"
@@ -16,7 +16,7 @@ spaces_begin() {
 	needs ip nft socat nsenter setpriv
 	cd "$BATS_FILE_TMPDIR" || return
 	install_programs
-	# The cable between the hosts is in a network of its own, too.
+	# The bridge between the hosts also has its own network namespace.
 	unshare -n sh -c 'ip link add lan type bridge && ip link set lan up && : >lan.up &&
 	    exec sleep infinity' 3>&- &
 	echo $! >lan.pid
@@ -32,7 +32,7 @@ spaces_end() {
 	done
 }
 
-# What `make install` does, without the build.
+# Copies the files that `make install` would install, without building.
 install_programs() {
 	local top=$fleet_lib/../../.. unit
 	mkdir -p local/{sbin,libexec,lib/systemd/system}
@@ -45,7 +45,7 @@ install_programs() {
 	done
 }
 
-# A disk with the two packages on it.
+# new_disk DIR: creates a host's disk, as if shoal and shoal-server were installed.
 new_disk() {
 	local top=$fleet_lib/../../.. name id
 	mkdir -p "$1"/{etc/default,etc/cron.d,etc/shoal,lib,root,srv}
@@ -59,7 +59,7 @@ new_disk() {
 	done <"$top/share/systemd/sysusers.conf"
 }
 
-# start_host N [ADDRESS]: with a new disk if it has none.
+# start_host N [ADDRESS]: starts host N, and first creates its disk if that is missing.
 start_host() {
 	local name=h$1 init
 	[ -d "$name" ] || new_disk "$name"
@@ -79,7 +79,7 @@ start_host() {
 }
 init_of() { echo "$(<"h$1.init")"; }
 
-# lose_host N: its power is cut, and its network is gone.  The disk stays in hN.
+# lose_host N: kills the host as a power failure would, and removes its network.  hN is kept.
 lose_host() {
 	end_space "$(<"h$1.pid")"
 	: >"h$1.pid"

@@ -5,7 +5,7 @@
 # The hosts share the test's directory; cluster_client.sh describes the files in it.
 # shellcheck disable=SC2034,SC2153 # The POSTGRES_ variables belong to postgres.bash.
 
-# shellcheck disable=SC1091 # they are checked by themselves
+# shellcheck disable=SC1091 # Those files are checked separately.
 source "${BASH_SOURCE[0]%/*}/hosts.bash"
 
 cluster_client=${BASH_SOURCE[0]%/*}/cluster_client.sh
@@ -233,7 +233,7 @@ has_no_gaps() {
 	' "$1"
 }
 
-# follower_saw_log NAME: the follower has printed the final log, and no event that was taken back.
+# follower_saw_log NAME: the follower has printed the final log, and no event that was rolled back.
 follower_saw_log() {
 	await_lines "$(lines "$1.log")" "$1.followed"
 	diff "$1.followed" "$1.log"

@@ -3,7 +3,7 @@
 # A host is a set of processes with the same $TEST_HOST in their environment, and with a local
 # directory of their own.
 
-# shellcheck disable=SC1091 # they are checked by themselves
+# shellcheck disable=SC1091 # Those files are checked separately.
 source "${BASH_SOURCE[0]%/*}/jobs.bash"
 # shellcheck disable=SC1091
 source "${BASH_SOURCE[0]%/*}/../../lib/faults.bash"

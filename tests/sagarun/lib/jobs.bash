@@ -1,6 +1,6 @@
 # Helpers for the tests of submit, work and wait: load lib/jobs
 
-# shellcheck disable=SC1091 # it is checked by itself
+# shellcheck disable=SC1091 # That file is checked separately.
 source "${BASH_SOURCE[0]%/*}/sagarun.bash"
 
 # Creates a store and two commands for jobs.  `./note WORD` writes WORD to the file did.

@@ -3,7 +3,7 @@
 # Each test has a directory and a store of its own, $SAGARUN_STORE.
 
 bats_require_minimum_version 1.5.0
-# shellcheck disable=SC1091 # it is checked by itself
+# shellcheck disable=SC1091 # That file is checked separately.
 source "${BASH_SOURCE[0]%/*}/../../lib/common.bash"
 
 is_on_postgres() { [[ ${BATS_TEST_FILENAME##*/} == sagarun-postgres-* ]]; }
@@ -43,22 +43,21 @@ dump_store() {
 	fi
 }
 
-# Steps outlive their runner: one that waits for something in a test does so as long as there is no
-# file stop.
+# Steps outlive their runner, so each waiting step in a test also exits when the file stop exists.
 sagarun_teardown() { touch "$BATS_TEST_TMPDIR/stop"; }
 
-# define STEPS [KEYS]: the file s.json, a saga of steps that are the elements of an array.
+# define STEPS [KEYS]: writes a saga to s.json.  STEPS are JSON objects, separated by commas.
 define() {
 	printf '{"saga":"s",%s"steps":[%s]}\n' "${2:+$2,}" "$1" >s.json
 }
 
-# step ID [KEYS]: a step that writes its id to the file did, and its undo -ID.
+# step ID [KEYS]: prints a step that appends ID to the file did.  Its undo appends -ID.
 step() {
 	printf '{"id":"%s","run":"echo %s >>did","undo":"echo -%s >>did"%s}' "$1" "$1" "$1" \
 	    "${2:+,$2}"
 }
 
-# did WORD...: what the steps have written is just that, in this order.
+# did WORD...: succeeds if the steps have written exactly these words, in this order.
 did() {
 	[ "$(paste -sd ' ' did 2>/dev/null)" = "$*" ] || {
 		echo "did: $(paste -sd ' ' did), wanted: $*" >&2
@@ -66,7 +65,7 @@ did() {
 	}
 }
 
-# is ID WORD: how a saga stands.
+# is ID WORD: succeeds if the saga is in this state.
 is() { [ "$(sagarun status "$1" | sed -n '1s/.*: //p')" = "$2" ]; }
 
 # step_is ID STEP WORDS
@@ -74,14 +73,15 @@ step_is() {
 	[ "$(sagarun status "$1" --json | jq -r --arg s "$2" 'select(.step == $s).state')" = "$3" ]
 }
 
-# events ID [TYPE]: the data of the journal, a line each.
+# events ID [TYPE]: prints the data of a saga's journal records, one per line.
 events() { evlog -s "$SAGARUN_STORE" read "saga-$1" -o data ${2:+-t "$2"}; }
 
 # A step that waits for the file go, and for no longer than the test.
 # shellcheck disable=SC2034 # tests use it
 waiting='"run":"echo b >>did; until [ -e go ] || [ -e stop ]; do sleep 0.01; done; echo b. >>did"'
 
-# begin ID: run s.json in the background until a step has said b; $runner is its pid.
+# begin ID: starts s.json in the background, and waits until a step has written b.  Sets $runner to
+# the pid of sagarun.
 begin() {
 	sagarun run s.json -i "$1" 2>"$1.err" 3>&- &
 	# shellcheck disable=SC2034 # tests use it

@@ -4,7 +4,7 @@ bats_require_minimum_version 1.5.0
 # shellcheck source=tests/vigil/lib/host.bash
 source "${BASH_SOURCE[0]%/*}/../../vigil/lib/host.bash"
 
-# A backup is named after its second.
+# A backup is named after its time in seconds, so the next backup must wait for a later second.
 next_second() { [[ $(date -u +%Y%m%dT%H%M%SZ) > ${1##*/} ]]; }
 
 # back_up [OPTION]... DIR: makes a backup that succeeds, and sets $made to its name.

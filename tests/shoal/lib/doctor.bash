@@ -18,7 +18,7 @@ ids_are() {
 	}
 }
 
-# stuck_saga ID: its only step may run once, and has timed out.
+# stuck_saga ID: creates a stuck saga, whose only step may run once and has timed out.
 stuck_saga() {
 	echo '{"saga":"s","steps":[{"id":"a","run":["sleep","60"],"once":true,"timeout":"20ms"}]}' \
 	    >stuck.json
@@ -36,14 +36,15 @@ cron_line() {
 	sh -c "${line#* root }" || [ $? -eq 1 ]
 }
 
-# alerts: what the operator gets after the next run of that line, a sorted line for each alert.
+# alerts: runs cron_line, and prints the alerts that the operator would get, sorted.
 alerts() {
 	cron_line
 	vigil check --no-host |
 	    sed -E 's/resolved at [-0-9]+ [0-9]+:[0-9]+/resolved/' | LC_ALL=C sort
 }
 
-# sent [FILTER]: of each problem that the next run of that line passes to vigil; by default the id.
+# sent [FILTER]: runs cron_line, and prints each problem that it passed to vigil through a jq filter
+# (default .id).
 sent() {
 	cron_line
 	vigil log -n 1 --json shoal-doctor |

@@ -17,5 +17,5 @@ metrics_teardown() {
 	for pid in "${servers[@]}"; do stop "$pid"; done
 }
 
-# answers_at URL TEXT: the text is in the answer.
+# answers_at URL TEXT: succeeds if the reply from the URL contains the text.
 answers_at() { curl -sf -m 10 "$1" | grep -qF -- "$2"; }

@@ -1,8 +1,8 @@
 /*
- * job_story: a table of jobs that is told what happens, and what it says to that.
+ * job_story: feeds a scenario of runs and checks to a job table, and collects the resulting alerts.
  *
- * Times are seconds since a day.  job_story.h has the calls in the order of a story: runs begin and
- * end, vigil check looks each minute, and each news is told once.
+ * Times are in seconds since `day`.  In a story, runs begin and end, vigil check runs each minute,
+ * and each alert is sent once.
  */
 #ifndef SHOAL_TESTS_VIGIL_LIB_JOB_STORY_H
 #define SHOAL_TESTS_VIGIL_LIB_JOB_STORY_H
@@ -22,17 +22,17 @@ struct job_story {
 	struct err e;
 	char last[32]; /* id of the last run */
 	int runs;
-	char boot;        /* of the host */
+	char boot;        /* the first byte of the host's boot id */
 	int64_t off_ns;   /* the host's boot clock at `day` */
-	int64_t ahead_ns; /* its wall clock is ahead by that */
-	bool is_awake;    /* its checks know that the host has not slept */
+	int64_t ahead_ns; /* how far the host's wall clock is ahead */
+	bool is_awake;    /* heartbeats show that the host has not slept */
 	uint32_t fails;
-	bool is_open;          /* runs are, as those of pings */
+	bool is_open;          /* no process holds a lock for the runs, as with pings */
 	enum skip_reason skip; /* of runs that end with RUN_SKIPPED */
 	const char *every;     /* cron fields, or NULL */
-	const char *problems;  /* the list of each run that ends, or NULL */
+	const char *problems;  /* the problems that each ending run reports, or NULL */
 	const char *host;
-	bool holds_news; /* nothing is told */
+	bool holds_news; /* news() leaves all alerts pending */
 	char told[1024];
 	char text[1024]; /* the last message */
 };
@@ -47,14 +47,14 @@ void begins(struct job_story *s, const char *job, int64_t at, int64_t every);
 /* The run of s->last ends. */
 void ends(struct job_story *s, const char *job, int64_t from, int64_t every, int64_t to,
           enum run_end end);
-/* A run of a second. */
+/* Records a run that takes one second. */
 void runs(struct job_story *s, const char *job, int64_t at, int64_t every, enum run_end end);
 
-/* All that is told now, as "KIND JOB;" or "KIND JOB over;". */
+/* Marks the pending alerts as sent, and returns them as "KIND JOB;" or "KIND JOB over;". */
 const char *news(struct job_story *s, int64_t at);
-/* The same after the word of the host, as vigil check gives it. */
+/* Applies a heartbeat of the host, as vigil check does, and returns news(). */
 const char *check_host(struct job_story *s, int64_t at);
-/* A check each minute, from..to; nothing may be told. */
+/* Runs check_host() each minute from `from` to `to`, and asserts that there are no alerts. */
 void quiet(struct job_story *s, int64_t from, int64_t to);
 
 #endif

@@ -6,10 +6,9 @@
 # ping PATH [CURL-ARGUMENT...]: prints the HTTP status, and leaves the reply in the file body.
 ping() { curl -s -m 60 -o body -w '%{http_code}' "${@:2}" "$at/ping/$1"; }
 
-# serve_with_clock [OPTION...]: as serve, for pass_minutes.  Messages go to a webhook, because the
-# fork for --notify can inherit a lock of libfaketime that another thread holds.
-# Do not pass --notify: a child that is forked while another thread holds the mutex of libfaketime
-# blocks forever when it reads the clock.
+# serve_with_clock [OPTION...]: like serve, with a clock that pass_minutes moves.  Alerts go to a
+# webhook.  Do not pass --notify: a child that is forked while another thread holds the mutex of
+# libfaketime blocks forever when it reads the clock.
 serve_with_clock() {
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
 	needs faketime
@@ -63,7 +62,7 @@ job() {
 }
 state_of() { job "$1" .job.state; }
 
-# job_names: prints those of all jobs on one line.
+# job_names: prints the names of all jobs on one line.
 job_names() {
 	curl -sS -m 60 -H 'Authorization: Bearer write' "$at/v1/jobs" |
 	    jq -r '[.list[].job] | sort | join(" ")'

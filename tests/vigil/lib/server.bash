@@ -19,8 +19,8 @@ server_teardown() {
 	for pid in "${servers[@]}"; do stop "$pid"; done
 }
 
-# serve [OPTION...]: it serves at $at when this returns; its pid is in $server.  $listen is its
-# address, if it is not 127.0.0.1.
+# serve [OPTION...]: starts the server on $listen (default 127.0.0.1) and waits until it listens.
+# Sets $at to its URL and $server to its pid.
 serve() {
 	rm -f port
 	vigil serve --listen "${listen-127.0.0.1}:$(free_port)" --port-file port --gather 0 "$@" \
@@ -36,10 +36,10 @@ serve() {
 }
 serves_or_ended() { [ -s port ] || gone "$server"; }
 
-# stamp SECONDS: that many seconds from now, as records have it.
+# stamp SECONDS: prints the time that many seconds from now, in the format of records.
 stamp() { printf '%(%FT%T)T.000000Z' $((${now-EPOCHSECONDS} + $1)); }
 
-# word HOST [JSON-MEMBER...]: the first line of a report.
+# word HOST [JSON-MEMBER...]: prints a heartbeat, which is the first line of a report.
 word() {
 	local host=$1 more
 	shift
@@ -49,10 +49,10 @@ word() {
 	printf '}\n'
 }
 
-# ended HOST JOB BEGIN TOOK STATUS [OUTPUT [EVERY]]: the line of a run, each with an id of its own;
-# begin and time in seconds, output as JSON without its quotes.
+# ended HOST JOB BEGIN TOOK STATUS [OUTPUT [EVERY]]: prints a RunEnded record.  BEGIN is in seconds
+# from now, TOOK is in seconds, and OUTPUT is a JSON string without its quotes.
 ended() {
-	local now=$EPOCHSECONDS # one for all its times
+	local now=$EPOCHSECONDS # All timestamps of the record must use the same base.
 	printf '{"type":"RunEnded","id":"%s-%s%s","data":{"host":"%s","user":"root","job":"%s"' \
 	    "$2" "$EPOCHSECONDS" "$3" "$1" "$2"
 	printf ',"begin":"%s","every":"%s","due":"%s","grace_ms":3600000' \
@@ -75,8 +75,8 @@ receiver() {
 	receiver=127.0.0.1:$(<"$1.port")
 }
 
-# report: a report from stdin; the answer is on stdout.
+# report: sends stdin to the server as a report, and prints the reply.
 report() { curl -sS -m 60 --data-binary @- "$at/v1/report"; }
 
-# json PROGRAM [PATH]: what jq says about an answer.
+# json PROGRAM [PATH]: requests PATH (default /v1/jobs), and prints the reply through jq.
 json() { curl -sS -m 60 "$at${2-/v1/jobs}" | jq -r "$1"; }

@@ -9,20 +9,19 @@ vigil_setup() {
 	export TZ=UTC
 }
 
-# check: what vigil check tells of jobs, with the host's name and all times taken out.
+# check: prints the job alerts of vigil check, with placeholders for the host name and all times.
 check() {
 	vigil check --no-host "$@" |
 	    sed -E 's/ on [^ ]+/ on HOST/; s/[0-9]{4}-[0-9]{2}-[0-9]{2} [0-9:]{5}/TIME/g;
 	        s/after [0-9.a-z]+/after TOOK/'
 }
 
-# state JOB: one word.
 state() { vigil ls --json | jq -r --arg job "$1" 'select(.job == $job) | .state'; }
 
-# last JOB FILTER: of its last run.
+# last JOB FILTER: prints the job's last run through a jq filter.
 last() { vigil log -n 1 --json "$1" | jq -r "$2"; }
 
-# files: those that no check has taken.
+# files: prints the number of run files that no check has collected yet.
 files() { find store/runs -type f | wc -l; }
 
 # later OFFSET COMMAND...: runs the command with both clocks ahead by OFFSET, such as +5m.

@@ -1,4 +1,4 @@
-# What the script of a case can use.  $W is the wrapper, or empty; $1 is the script.
+# Helpers for the script of a test case.  $W is the wrapper, or empty; $1 is the script.
 
 # note TEXT...: records an observation.
 note() { echo "$*" >>notes; }
