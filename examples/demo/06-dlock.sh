@@ -27,17 +27,17 @@ END
 cron() {
 	local n
 	for n in 1 2 3 4; do
-		HOST=host$n dlock --ttl 2s --once=1h "$1" sh report &
+		HOST=host$n dlock --ttl 2s --once=1d "$1" sh report &
 	done
 }
-# A job may run for a few seconds, and the next hour is another run.
-[ $(($(date +%s) % 3600)) -le 3570 ] || say "This waits for the next full hour, up to 30 seconds."
-while [ $(($(date +%s) % 3600)) -gt 3570 ]; do sleep 1; done
+# It is noon in this zone, so the day of --once=1d cannot end during the demo.
+TZ=NOON$(($(date -u +%-H) - 12))
+export TZ
 until_so() { until eval "$1" >/dev/null 2>&1; do sleep 0.02; done; }
 
 say "The crontab of each of the four hosts:" \
-    "    0 * * * *  dlock --ttl 2s --once=1h report sh report" \
-    "It is the full hour."
+    "    0 12 * * *  dlock --ttl 2s --once=1d report sh report" \
+    "It is noon."
 cron report
 # shellcheck disable=SC2016 # it is for eval
 until_so '[ "$(dlock who report --json | wc -l)" -eq 4 ]'

@@ -341,7 +341,8 @@ teardown() { jobs_teardown; }
 	submit bad u x
 	drain u -- false
 	submit busy t busy
-	submit later t later -p n=1 --priority 5 --tag gpu --at 2099-01-01T00:00Z
+	local year=$(($(date +%Y) + 2))
+	submit later t later -p n=1 --priority 5 --tag gpu --at "$year"-01-01T00:00Z
 	start_worker t -- ./gate
 	await_line busy
 	[[ $(sagarun list --state running) == 'busy '*" running "*"  $HOSTNAME:$worker  busy" ]]
@@ -349,12 +350,12 @@ teardown() { jobs_teardown; }
 	[[ $(sagarun list --state failed) == 'bad '*' undone '*"  $HOSTNAME:"*'  x' ]]
 	job_has busy ".worker == \"$HOSTNAME:$worker\" and .no_worker_since == null"
 	[[ $(sagarun status busy) == *"worker: $HOSTNAME:$worker"$'\n'* ]]
-	diff - <(sagarun status later) <<-'END'
+	diff - <(sagarun status later) <<-END
 	t later: queued
 	job: t later n=1
 	priority: 5
 	tags: ["gpu"]
-	not before: 2099-01-01T00:00:00.000000Z
+	not before: $year-01-01T00:00:00.000000Z
 	END
 	[[ $(sagarun log busy) == *'t is submitted by '*"t begins on $HOSTNAME:$worker"* ]]
 }
