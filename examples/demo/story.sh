@@ -73,4 +73,4 @@ show 'vigil run deploy -- dlock deploy sh deploy v1; vigil check --no-host'
 
 say 'Stop the cluster.'
 show 'kill $(cat *.pid)'
-say 'Next: docs/tutorial.md. `make demo-all` runs the longer demos.'
+say 'Next: `make` builds all tools for docs/tutorial.md. `make demo-all` runs the longer demos.'

@@ -1,5 +1,5 @@
 /*
- * conn_world: a test fixture with a net/conn server and its clients, in one process and on one
+ * conn_world: a test fixture with a net/server/http_server server and its clients, in one process and on one
  * event loop.
  *
  * Clients are raw sockets, so a test controls every byte that they send, valid or not.  The server

@@ -1,5 +1,5 @@
 /*
- * httpc_check: an HTTP client with assertions, which the unit tests of lib/net/httpc run against a
+ * httpc_check: an HTTP client with assertions, which the unit tests of lib/net/client run against a
  * script_server.
  */
 #ifndef SHOAL_TESTS_LIB_HTTPC_CHECK_H
