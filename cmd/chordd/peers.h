@@ -1,9 +1,10 @@
 /*
  * peers: transports frames between the nodes of a ring.
  *
- * A ring may have too many nodes to keep a link to each.  A link (net/peer/peer.h) is therefore opened
- * when there is something to send, and closed after it has been idle for a while.  Frames are
- * queued until the link is up.  Links are one-way: the recipient replies over a link of its own.
+ * A ring may have too many nodes to keep a link to each.  A link (net/peer/peer.h) is therefore
+ * opened when there is something to send, and closed after it has been idle for a while.  Frames
+ * are queued until the link is up.  Links are one-way: the recipient replies over a link of its
+ * own.
  *
  * This module identifies nodes by address.  A frame that a node sends to itself is delivered in the
  * same iteration of the event loop, after the current callback has returned.

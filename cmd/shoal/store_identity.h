@@ -17,8 +17,8 @@
 const char *store_identity_label(const struct part_view *l);
 
 /*
- * Returns the scope (vigil/run/problem_list.h) for the problems of a part.  It is empty if the store
- * belongs to this host.
+ * Returns the scope (vigil/run/problem_list.h) for the problems of a part.  It is empty if the
+ * store belongs to this host.
  */
 const char *store_identity_scope(const struct part_view *l);
 

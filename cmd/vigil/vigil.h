@@ -33,10 +33,10 @@ enum {
 /* ---- store_path.c: finding the store */
 
 /*
- * Opens our own run directory (vigil/run/run_file.h) for vigil run and the other verbs that only write
- * a file.  The store is that of -s, $VIGIL_STORE or the default; the default is also used if the
- * variable names a server.  A missing store is created.  Returns a descriptor, or -1, in which case
- * the run is not recorded.
+ * Opens our own run directory (vigil/run/run_file.h) for vigil run and the other verbs that only
+ * write a file.  The store is that of -s, $VIGIL_STORE or the default; the default is also used if
+ * the variable names a server.  A missing store is created.  Returns a descriptor, or -1, in which
+ * case the run is not recorded.
  */
 int store_open_run_dir(const char *given, struct err *e);
 

@@ -1,4 +1,6 @@
-/* api_report: handles the report that each host sends once a minute; see vigil/protocol/report.h. */
+/*
+ * api_report: handles the report that each host sends once a minute; see vigil/protocol/report.h.
+ */
 #include <errno.h>
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 /*
  * fleet_problems: lists the open problems of all hosts and jobs for /v1/problems.
  *
- * Unlike the iterators of vigil/table/jobs.h, the list includes muted problems.  The jobs of a host that
- * is gone are omitted, because their state is outdated.
+ * Unlike the iterators of vigil/table/jobs.h, the list includes muted problems.  The jobs of a host
+ * that is gone are omitted, because their state is outdated.
  */
 #ifndef SHOAL_VIGILD_FLEET_PROBLEMS_H
 #define SHOAL_VIGILD_FLEET_PROBLEMS_H

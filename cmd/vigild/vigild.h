@@ -1,10 +1,10 @@
 /*
  * vigild: declarations that the parts of the server behind `vigil serve` share.
  *
- * Records arrive through intake.h and are stored in a job_store (vigil/store/job_store.h), whose table
- * the HTTP routes show.  notifier.h turns new and resolved incidents into notifications, which wait
- * in the outbox until every target has accepted them.  Everything runs on the event loop's thread,
- * except for calls to other programs and servers, and compaction.
+ * Records arrive through intake.h and are stored in a job_store (vigil/store/job_store.h), whose
+ * table the HTTP routes show.  notifier.h turns new and resolved incidents into notifications,
+ * which wait in the outbox until every target has accepted them.  Everything runs on the event
+ * loop's thread, except for calls to other programs and servers, and compaction.
  */
 #ifndef SHOAL_VIGILD_VIGILD_H
 #define SHOAL_VIGILD_VIGILD_H

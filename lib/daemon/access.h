@@ -2,10 +2,10 @@
  * access: decides which clients may use a daemon, and which nodes may be its peers.
  *
  * Without a cluster key or TLS, a daemon listens on and serves only its own machine.  With a
- * cluster key it may listen anywhere, and a client that uses the encrypted channel (net/secure/channel.h)
- * may connect from anywhere.  Peers must then use the encrypted channel, even on the same machine.
- * Unencrypted clients from other machines are refused with an explanation, unless the daemon was
- * started with --allow-plaintext-clients.
+ * cluster key it may listen anywhere, and a client that uses the encrypted channel
+ * (net/secure/channel.h) may connect from anywhere.  Peers must then use the encrypted channel,
+ * even on the same machine.  Unencrypted clients from other machines are refused with an
+ * explanation, unless the daemon was started with --allow-plaintext-clients.
  *
  * Clients without the cluster key can use TLS.  A TLS client from another machine may do what its
  * access token permits, or everything if it has a certificate that the daemon accepts.

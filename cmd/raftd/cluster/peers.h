@@ -1,10 +1,10 @@
 /*
  * peers: carries messages between the nodes of a cluster.
  *
- * Each node dials every other node (net/peer/peer.h) and sends only on these outbound links.  An inbound
- * link reveals the sender's current address, so a node that restarts on another port is found
- * before the cluster has changed its configuration.  Messages may be lost, but they stay in order
- * while a link lasts.
+ * Each node dials every other node (net/peer/peer.h) and sends only on these outbound links.  An
+ * inbound link reveals the sender's current address, so a node that restarts on another port is
+ * found before the cluster has changed its configuration.  Messages may be lost, but they stay in
+ * order while a link lasts.
  *
  * Each message is a frame (net/peer/frame.h).
  */

@@ -1,9 +1,9 @@
 /*
  * worker: the parts of `sagarun work`.
  *
- * The worker process follows the log and decides which job comes next (sagarun/job/queue.h).  For each
- * slot it has a runner process, to which it passes one job at a time.  Runners stay small however
- * long the queue is, which matters because they fork for each attempt.
+ * The worker process follows the log and decides which job comes next (sagarun/job/queue.h).  For
+ * each slot it has a runner process, to which it passes one job at a time.  Runners stay small
+ * however long the queue is, which matters because they fork for each attempt.
  */
 #ifndef SHOAL_CMD_SAGARUN_WORKER_H
 #define SHOAL_CMD_SAGARUN_WORKER_H

@@ -1,5 +1,6 @@
 /*
- * handover: transfers a user's jobs between root's check and that user's own check (vigil/run/claim.h).
+ * handover: transfers a user's jobs between root's check and that user's own check
+ * (vigil/run/claim.h).
  *
  * A claim and a user's view both contain lines of the form "TAG TYPE ID DATA", with one record per
  * line.  The check that takes over the jobs adds these records to its store.  It then knows when

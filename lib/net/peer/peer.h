@@ -6,7 +6,8 @@
  * The link is up once the reply has status 101. Data flows only from this end to the other.  Each
  * of two nodes opens its own link, so they need not agree on which of two connections to keep.
  * When the link ends for any reason, the peer reconnects after a backoff delay (base/backoff.h),
- * and never gives up.  With a cluster key, the link uses the encrypted channel (net/secure/channel.h).
+ * and never gives up.  With a cluster key, the link uses the encrypted channel
+ * (net/secure/channel.h).
  *
  * While the link is down, or PEER_QUEUE_MAX bytes are already waiting, peer_out() returns NULL and
  * the message is dropped.  The protocols that use links tolerate lost messages.

@@ -20,8 +20,8 @@
  * Expect: 100-continue, keep-alive and Connection: close.  All output of one loop iteration is sent
  * in one write per connection.
  *
- * With a cluster key, the same port also accepts encrypted channels (net/secure/channel.h), which are
- * recognized by their first byte.  All of the above applies to them too, and
+ * With a cluster key, the same port also accepts encrypted channels (net/secure/channel.h), which
+ * are recognized by their first byte.  All of the above applies to them too, and
  * http_call_has_cluster_key() shows that the client has the key.  With a certificate, the port also
  * accepts TLS, which is recognized in the same way.
  */

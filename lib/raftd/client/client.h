@@ -11,10 +11,10 @@
  *	n = raftd_put(&r, span_str("config"), span_str("new"), &unchanged, &e);
  *	raftd_client_close(&r);
  *
- * Calls block and retry, as net/client/remote.h describes, until r.deadline_ns, which may be changed
- * before each call.  On failure they return -1 with an error code from net/client/remote.h.  After
- * REMOTE_UNKNOWN, a write may have taken effect; after any other error it certainly has not.  A
- * reply that raftd would never send gives REMOTE_UNSUPPORTED.
+ * Calls block and retry, as net/client/remote.h describes, until r.deadline_ns, which may be
+ * changed before each call.  On failure they return -1 with an error code from net/client/remote.h.
+ * After REMOTE_UNKNOWN, a write may have taken effect; after any other error it certainly has not.
+ * A reply that raftd would never send gives REMOTE_UNSUPPORTED.
  */
 #ifndef SHOAL_RAFTD_CLIENT_CLIENT_H
 #define SHOAL_RAFTD_CLIENT_CLIENT_H

@@ -8,9 +8,9 @@
  *	 "boot_id":"0f...e1","complete":true,"notes":[{"name":"disk /","text":"91% full"}]}
  *	{"type":"RunEnded","id":"019...","data":{...}}
  *
- * The events come from the host's own store (vigil/store/job_store.h).  `complete` means that there are
- * no further events up to the heartbeat's time.  Without it, the heartbeat only names the host, and
- * more reports follow.  Unknown members are ignored.
+ * The events come from the host's own store (vigil/store/job_store.h).  `complete` means that there
+ * are no further events up to the heartbeat's time.  Without it, the heartbeat only names the host,
+ * and more reports follow.  Unknown members are ignored.
  *
  * A report of vigil check also has "uid" and "source", which identifies the host's store.  The
  * server's reply has a "receipt", which the host sends with its next report.  A server that does

@@ -1,9 +1,9 @@
 /*
  * run_file: the files of runs, which the wrapper writes and vigil check collects.
  *
- * The files are in the directory of their user (vigil/run/run_dir.h).  The wrapper locks a file before
- * it writes the first line, and keeps the lock while the command runs (vigil/run/run_record.h).
- * Nothing is synced.
+ * The files are in the directory of their user (vigil/run/run_dir.h).  The wrapper locks a file
+ * before it writes the first line, and keeps the lock while the command runs
+ * (vigil/run/run_record.h).  Nothing is synced.
  */
 #ifndef SHOAL_VIGIL_RUN_RUN_FILE_H
 #define SHOAL_VIGIL_RUN_RUN_FILE_H

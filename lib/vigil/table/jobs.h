@@ -230,7 +230,9 @@ struct host_entry {
 	 * its next complete report.
 	 */
 	bool is_resyncing;
-	/* Only on the host itself: the last receipt from its server; see vigil/protocol/report.h. */
+	/*
+	 * Only on the host itself: the last receipt from its server; see vigil/protocol/report.h.
+	 */
 	char receipt[JOBS_RECEIPT_MAX + 1];
 };
 
@@ -273,7 +275,10 @@ struct heartbeat {
 	 */
 	const struct host_problem *problems;
 	size_t problem_count;
-	/* The following members are set only in reports of vigil check; see vigil/protocol/report.h. */
+	/*
+	 * The following members are set only in reports of vigil check; see
+	 * vigil/protocol/report.h.
+	 */
 	uint64_t source; /* Identifies the host's store, or is 0 if unknown. */
 	uint32_t uid;    /* The user who ran the check. */
 	struct span receipt;

@@ -11,8 +11,8 @@
 #include "vigil/table/jobs.h"
 
 /*
- * Appends a notification (vigil/notify/notification.h) that resolves these incidents, and empties the
- * list.  Returns false and appends nothing if there is no such incident.
+ * Appends a notification (vigil/notify/notification.h) that resolves these incidents, and empties
+ * the list.  Returns false and appends nothing if there is no such incident.
  */
 bool jobs_take_forgotten(struct jobs *j, struct buf *to, int64_t now_ns);
 
