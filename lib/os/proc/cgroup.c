@@ -150,58 +150,6 @@ pid_t cgroup_fork(struct cgroup *c)
 	return pid >= 0 ? (pid_t)pid : fork();
 }
 
-/*
- * The C library cannot call clone3(2) with shared memory.  syscall(2) does not work either: the
- * child would return from it and overwrite the return address that the parent still needs.
- * Sanitizers have to intercept such calls, so their builds use the fallback.  Not copying the
- * memory saves about 6% of the time of `dlock NAME true`.
- */
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define HAS_SANITIZER
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define HAS_SANITIZER
-#endif
-#endif
-
-#if defined(__x86_64__) && !defined(HAS_SANITIZER)
-static long vfork_into(int dir, void (*run)(const void *), const void *arg)
-{
-	const struct clone_args args = {.flags = CLONE_INTO_CGROUP | CLONE_VM | CLONE_VFORK,
-	                                .exit_signal = SIGCHLD,
-	                                .cgroup = (uint64_t)dir};
-	long result = SYS_clone3;
-
-	/* The child skips the red zone, aligns the stack, and calls run(arg). */
-	__asm__ volatile("syscall\n"
-	                 "test %%rax, %%rax\n"
-	                 "jnz 1f\n"
-	                 "sub $128, %%rsp\n"
-	                 "and $-16, %%rsp\n"
-	                 "mov %%rdx, %%rdi\n"
-	                 "call *%%rbx\n"
-	                 "ud2\n"
-	                 "1:"
-	                 : "+a"(result)
-	                 : "D"(&args), "S"(sizeof(args)), "b"(run), "d"(arg)
-	                 : "rcx", "r11", "cc", "memory");
-	return result;
-}
-#else
-#define vfork_into(dir, run, arg) (-1L)
-#endif
-
-pid_t cgroup_spawn(struct cgroup *c, void (*run)(const void *), const void *arg)
-{
-	pid_t pid = (pid_t)vfork_into(c->dir, run, arg);
-
-	if (pid < 0)
-		pid = cgroup_fork(c);
-	if (pid == 0)
-		run(arg);
-	return pid;
-}
-
 static bool write_cgroup_file(int dir, const char *name, const char *text)
 {
 	int fd = openat(dir, name, O_WRONLY | O_CLOEXEC);

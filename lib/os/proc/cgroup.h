@@ -54,12 +54,6 @@ void cgroup_reopen(struct cgroup *c);
 pid_t cgroup_fork(struct cgroup *c);
 
 /*
- * Calls run(arg) in a new child in the group, and returns its pid, or -1 with errno set.  As with
- * vfork(2), the child may share our memory and block us, and run() must exec or call _exit(2).
- */
-pid_t cgroup_spawn(struct cgroup *c, void (*run)(const void *), const void *arg);
-
-/*
  * cgroup_members() appends the pids in the group as text, such as "\n12\n345\n", and appends
  * nothing if there is no group.  cgroup_has() returns true if `pid` is in such a list.
  */

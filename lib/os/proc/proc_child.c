@@ -133,34 +133,17 @@ static _Noreturn void run_child(const struct proc *p, const struct proc_spec *sp
 	_exit(1);
 }
 
-struct child_arguments {
-	const struct proc *p;
-	const struct proc_spec *spec;
-	const char *const *env;
-	int fd;
-};
-
-static void run_spawned_child(const void *arg)
-{
-	const struct child_arguments *a = arg;
-
-	run_child(a->p, a->spec, a->env, a->fd);
-}
-
 /*
  * Forks the child, with vfork(2) if possible because that copies no memory.  vfork() blocks us
  * until the exec, so it is not used if Ctrl-Z can reach the child: the child could stop before the
- * exec, and the shell would wait for us forever.
+ * exec, and the shell would wait for us forever.  vfork() also cannot create a child in a cgroup.
  */
 static pid_t fork_child(struct proc *p, const struct proc_spec *spec, const char *const *env,
                         int fd)
 {
-	const bool may_vfork = spec->own_group && spec->user == NULL;
+	const bool may_vfork = spec->own_group && spec->user == NULL && p->cgroup.dir < 0;
 	pid_t pid;
 
-	if (may_vfork && p->cgroup.dir >= 0)
-		return cgroup_spawn(&p->cgroup, run_spawned_child,
-		                    &(struct child_arguments){p, spec, env, fd});
 	if (may_vfork)
 		pid = vfork(); /* NOLINT(clang-analyzer-*): run_child() changes nothing of ours */
 	else
