@@ -10,7 +10,15 @@ endif
 parser_flag = -DUSE_LLHTTP=$(if $(filter llhttp,$1),1,0)
 $(B)/lib/net/http/http_syntax.o: private override CPPFLAGS += $(call parser_flag,$(HTTP_PARSER))
 
-LIBRARY_HEADERS := sodium.h sqlite3.h uv.h $(HTTP_PARSER).h zlib.h hiredis/hiredis.h
+# libpq is loaded at run time, so only its header is needed.  Debian keeps it in a subdirectory.
+# /usr/include is left out, because naming it with -isystem changes the order of the system headers.
+ifndef LIBPQ_INCLUDE
+LIBPQ_INCLUDE := $(or $(shell pkg-config --variable=includedir libpq 2>/dev/null), \
+	$(shell pg_config --includedir 2>/dev/null),/usr/include/postgresql)
+endif
+override CPPFLAGS += $(addprefix -isystem ,$(filter-out /usr/include,$(LIBPQ_INCLUDE)))
+
+LIBRARY_HEADERS := sodium.h sqlite3.h uv.h $(HTTP_PARSER).h zlib.h hiredis/hiredis.h libpq-fe.h
 
 # Small libraries become a part of the programs, which start up to a quarter sooner.  SHARED=1
 # loads them at each start, as does a system without their archives.

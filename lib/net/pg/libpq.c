@@ -10,7 +10,7 @@ int libpq_load(struct libpq *ret, struct err *e)
 {
 	void *library = dlopen("libpq.so.5", RTLD_LAZY | RTLD_LOCAL);
 
-#define LOAD(type, name, parameters) &&dynamic_find(library, "PQ" #name, &ret->name)
+#define LOAD(name) &&dynamic_find(library, "PQ" #name, &ret->name)
 	if (library != NULL LIBPQ_FUNCTIONS(LOAD)) {
 		(void)dynamic_find(library, "SSL_pending", &ret->ssl_pending);
 		return 0;

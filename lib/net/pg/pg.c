@@ -211,14 +211,14 @@ static int send_pg_query(struct pg *pg, const struct pg_query *q,
 
 static bool has_error_result(const struct pg *pg, const struct pg_query *q)
 {
-	return q->result != NULL && pg->lib.resultStatus(q->result) == LIBPQ_FATAL_ERROR;
+	return q->result != NULL && pg->lib.resultStatus(q->result) == PGRES_FATAL_ERROR;
 }
 
 /* Reads all results of a query, and keeps the first error or else the last result in q->result. */
 static int receive_pg_results(struct pg *pg, struct pg_query *q, struct pg_waiting w, struct err *e)
 {
 	for (;;) {
-		struct pg_result *next;
+		PGresult *next;
 		int status;
 
 		while (pg->lib.isBusy(pg->conn)) {
@@ -229,7 +229,7 @@ static int receive_pg_results(struct pg *pg, struct pg_query *q, struct pg_waiti
 		}
 		next = pg->lib.getResult(pg->conn);
 		if (next == NULL)
-			return pg->lib.status(pg->conn) == LIBPQ_CONNECTION_OK
+			return pg->lib.status(pg->conn) == CONNECTION_OK
 			           ? 0
 			           : fail_broken_connection(pg, e);
 		status = pg->lib.resultStatus(next);
@@ -239,7 +239,7 @@ static int receive_pg_results(struct pg *pg, struct pg_query *q, struct pg_waiti
 		}
 		pg->lib.clear(q->result);
 		q->result = next;
-		if (status > LIBPQ_TUPLES_OK && status != LIBPQ_FATAL_ERROR)
+		if (status > PGRES_TUPLES_OK && status != PGRES_FATAL_ERROR)
 			return err_set(e, EOPNOTSUPP,
 			               "COPY to or from the client is not supported");
 	}
@@ -251,8 +251,8 @@ static int check_pg_result(struct pg *pg, struct pg_query *q, struct err *e)
 
 	if (!has_error_result(pg, q))
 		return 0;
-	sqlstate = pg->lib.resultErrorField(q->result, LIBPQ_FIELD_SQLSTATE);
-	message = pg->lib.resultErrorField(q->result, LIBPQ_FIELD_MESSAGE);
+	sqlstate = pg->lib.resultErrorField(q->result, PG_DIAG_SQLSTATE);
+	message = pg->lib.resultErrorField(q->result, PG_DIAG_MESSAGE_PRIMARY);
 	if (sqlstate == NULL || message == NULL)
 		return fail_broken_connection(pg, e);
 	snprintf(q->sqlstate, sizeof(q->sqlstate), "%s", sqlstate);
@@ -323,12 +323,12 @@ static bool is_idle_connection_alive(struct pg *pg)
 	while (wait_readable(pg->lib.socket(pg->conn), 0, &ignored) > 0)
 		if (!pg->lib.consumeInput(pg->conn))
 			return false;
-	return pg->lib.status(pg->conn) == LIBPQ_CONNECTION_OK;
+	return pg->lib.status(pg->conn) == CONNECTION_OK;
 }
 
 static int ensure_pg_connection(struct pg *pg, int64_t deadline_ns, struct err *e)
 {
-	int transaction;
+	PGTransactionStatusType transaction;
 
 	pg_drop_unread_reply(pg, deadline_ns);
 	if (!pg_is_connected(pg))
@@ -337,7 +337,7 @@ static int ensure_pg_connection(struct pg *pg, int64_t deadline_ns, struct err *
 	if (is_idle_connection_alive(pg))
 		return 0;
 	/* The rest of a lost transaction must not run on a new connection. */
-	if (transaction == LIBPQ_TRANSACTION_OPEN || transaction == LIBPQ_TRANSACTION_FAILED)
+	if (transaction == PQTRANS_INTRANS || transaction == PQTRANS_INERROR)
 		return fail_broken_connection(pg, e);
 	pg_disconnect(pg);
 	return pg_connect(pg, deadline_ns, e);
@@ -423,10 +423,8 @@ static bool take_pg_notifications(struct pg *pg, const char *topic)
 {
 	bool has_topic = false;
 
-	for (struct pg_notification *n; (n = pg->lib.notifies(pg->conn)) != NULL;
-	     pg->lib.freemem(n))
-		has_topic |=
-		    topic == NULL || n->payload[0] == '\0' || strcmp(n->payload, topic) == 0;
+	for (PGnotify *n; (n = pg->lib.notifies(pg->conn)) != NULL; pg->lib.freemem(n))
+		has_topic |= topic == NULL || n->extra[0] == '\0' || strcmp(n->extra, topic) == 0;
 	return has_topic;
 }
 

@@ -65,10 +65,10 @@ static void list_pg_settings(struct pg_settings *s, const struct url *url, size_
 	add_pg_setting(s, "client_encoding", "UTF8");
 }
 
-static void note_pg_warning(void *arg, const struct pg_result *notice)
+static void note_pg_warning(void *arg, const PGresult *notice)
 {
 	struct pg *pg = arg;
-	const char *severity = pg->lib.resultErrorField(notice, LIBPQ_FIELD_SEVERITY);
+	const char *severity = pg->lib.resultErrorField(notice, PG_DIAG_SEVERITY_NONLOCALIZED);
 
 	pg->has_warning |= severity != NULL && strcmp(severity, "WARNING") == 0;
 }
@@ -101,14 +101,14 @@ static int check_pg_encoding(const struct pg *pg, struct err *e)
  */
 static int64_t apply_connect_timeout(const struct pg *pg, int64_t deadline_ns)
 {
-	struct libpq_option *options = pg->lib.conninfo(pg->conn);
+	PQconninfoOption *options = pg->lib.conninfo(pg->conn);
 	long seconds = CONNECT_TIMEOUT_S;
 	int64_t own_ns;
 
-	for (const struct libpq_option *o = options; o != NULL && o->name != NULL; o++)
-		if (strcmp(o->name, "connect_timeout") == 0 && o->value != NULL &&
-		    o->value[0] != '\0')
-			seconds = strtol(o->value, NULL, 10);
+	for (const PQconninfoOption *o = options; o != NULL && o->keyword != NULL; o++)
+		if (strcmp(o->keyword, "connect_timeout") == 0 && o->val != NULL &&
+		    o->val[0] != '\0')
+			seconds = strtol(o->val, NULL, 10);
 	pg->lib.conninfoFree(options);
 	own_ns = seconds > 0 && seconds < 86400 ? wait_deadline_ms(seconds * 1000) : WAIT_FOREVER;
 	return own_ns < deadline_ns ? own_ns : deadline_ns;
@@ -117,20 +117,20 @@ static int64_t apply_connect_timeout(const struct pg *pg, int64_t deadline_ns)
 static int open_pg_connection(struct pg *pg, const struct pg_settings *s, struct pg_waiting w,
                               struct err *e)
 {
-	int step = LIBPQ_POLL_WRITING;
+	PostgresPollingStatusType step = PGRES_POLLING_WRITING;
 	struct stat st = {0};
 
 	pg->conn = pg->lib.connectStartParams(s->names, s->values, 0);
 	pg->owner = getpid();
 	if (pg->conn == NULL)
 		return err_set(e, ENOMEM, "out of memory");
-	if (pg->lib.status(pg->conn) == LIBPQ_CONNECTION_BAD)
+	if (pg->lib.status(pg->conn) == CONNECTION_BAD)
 		return fail_to_connect(pg, e);
 	w.deadline_ns = apply_connect_timeout(pg, w.deadline_ns);
-	pg->lib.setErrorVerbosity(pg->conn, LIBPQ_ERRORS_VERBOSE);
+	pg->lib.setErrorVerbosity(pg->conn, PQERRORS_VERBOSE);
 	pg->lib.setNoticeReceiver(pg->conn, note_pg_warning, pg);
-	while (step == LIBPQ_POLL_READING || step == LIBPQ_POLL_WRITING) {
-		if (pg_await_socket(pg, step == LIBPQ_POLL_READING ? POLLIN : POLLOUT, w, e) < 0)
+	while (step == PGRES_POLLING_READING || step == PGRES_POLLING_WRITING) {
+		if (pg_await_socket(pg, step == PGRES_POLLING_READING ? POLLIN : POLLOUT, w, e) < 0)
 			return e->code != ETIMEDOUT
 			           ? -1
 			           : err_set(e, ECONNREFUSED,
@@ -138,7 +138,7 @@ static int open_pg_connection(struct pg *pg, const struct pg_settings *s, struct
 			                     pg->lib.host(pg->conn));
 		step = pg->lib.connectPoll(pg->conn);
 	}
-	if (step != LIBPQ_POLL_OK || pg->lib.setnonblocking(pg->conn, 1) != 0)
+	if (step != PGRES_POLLING_OK || pg->lib.setnonblocking(pg->conn, 1) != 0)
 		return fail_to_connect(pg, e);
 	(void)fstat(pg->lib.socket(pg->conn), &st);
 	pg->socket_inode = st.st_ino;

@@ -33,8 +33,8 @@ struct pg {
 	size_t first_host; /* The host to try first, which is the host that worked last. */
 
 	/* The remaining members describe the current connection. */
-	struct pg_conn *conn; /* NULL if there is no connection. */
-	pid_t owner;          /* The process that has opened it. */
+	PGconn *conn; /* NULL if there is no connection. */
+	pid_t owner;  /* The process that has opened it. */
 	ino_t socket_inode;
 	enum pg_route route;
 	struct pg_statement statements[PG_STATEMENTS_MAX];

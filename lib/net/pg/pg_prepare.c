@@ -58,7 +58,7 @@ static int prepare_pg_statement(struct pg *pg, struct pg_statement *s, struct pg
 	                         &q, w, e);
 	s->is_prepared = r == 0;
 	/* If the server rejects the text, running it unprepared reports that in the usual way. */
-	if (q.sqlstate[0] != '\0' && pg->lib.status(pg->conn) == LIBPQ_CONNECTION_OK)
+	if (q.sqlstate[0] != '\0' && pg->lib.status(pg->conn) == CONNECTION_OK)
 		r = 0;
 	pg_query_done(&q);
 	return r;
