@@ -222,7 +222,7 @@ static void set_curl_options(const struct httpc_curl *k, const struct httpc_curl
                              const struct redirect_hop *h, struct curl_response *c)
 {
 	k->set(k->easy, CURLOPT_URL, h->url.data);
-	k->set(k->easy, CURLOPT_PROTOCOLS_STR, "http,https");
+	k->set(k->easy, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
 	k->set(k->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
 	k->set(k->easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
 	k->set(k->easy, CURLOPT_NOSIGNAL, 1L);

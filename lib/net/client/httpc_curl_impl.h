@@ -2,6 +2,12 @@
 #ifndef SHOAL_NET_CLIENT_HTTPC_CURL_IMPL_H
 #define SHOAL_NET_CLIENT_HTTPC_CURL_IMPL_H
 
+/*
+ * libcurl 7.85 deprecates CURLOPT_PROTOCOLS in favour of CURLOPT_PROTOCOLS_STR.  The library that
+ * is loaded may be older than this header, and would then reject the new option and allow every
+ * protocol.  The clients therefore use the old option, which the newer versions still support.
+ */
+#define CURL_DISABLE_DEPRECATION
 #include <curl/curl.h>
 
 #include "net/client/httpc_curl.h"

@@ -37,7 +37,7 @@ static struct curl_slist *build_recipient_list(const struct httpc_curl *k, struc
 static void set_smtp_options(const struct httpc_curl *k, const struct smtp_request *s)
 {
 	k->set(k->easy, CURLOPT_URL, s->url);
-	k->set(k->easy, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
+	k->set(k->easy, CURLOPT_PROTOCOLS, (long)(CURLPROTO_SMTP | CURLPROTO_SMTPS));
 	k->set(k->easy, CURLOPT_USE_SSL,
 	       (long)(s->is_plaintext ? CURLUSESSL_NONE : CURLUSESSL_ALL));
 	k->set(k->easy, CURLOPT_NOSIGNAL, 1L);
