@@ -27,7 +27,7 @@ enum {
 	OPT_W,
 };
 
-/* ---- main.c */
+/* ---- client.c */
 
 /*
  * Initializes the client like client_init().  Exits with status 78 if the hosts in the URL belong

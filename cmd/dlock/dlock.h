@@ -345,7 +345,12 @@ void report_restart_delay(struct dlock_job *job, int64_t pause_ns);
 void report_dlock_outcome(struct dlock_job *job, const char *outcome, int status, int signal,
                           const struct err *why);
 
-/* ---- main.c */
+/* ---- command_line.c */
+
+extern const struct opt dlock_options[];
+
+/* Runs the command or the verb that the command line names.  Returns the exit status. */
+int dlock_run_command_line(struct opts *o);
 
 /* Initializes *job with the defaults of all options. */
 void dlock_job_init(struct dlock_job *job);

@@ -44,6 +44,10 @@
 
 #define CHECKPOINT_TABLE "evlog_projection"
 
+/* Writes *b as one line, and frees it. */
+void send_helper_reply(struct buf *b);
+void reply_with_sequence(uint64_t seq);
+
 /* Sends the reply {"error":status,"message":...} and exits with that status. */
 _Noreturn void reply_error_and_exit(int status, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));

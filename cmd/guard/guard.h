@@ -340,10 +340,13 @@ extern const struct tool_spec bulkhead_spec;
 extern const struct tool_spec deadline_spec;
 extern const struct tool_spec ratelimit_spec;
 
-/* ---- main.c */
+/* ---- specs.c */
 
 /* Returns the guard with the given name, or NULL if there is none. */
 const struct tool_spec *find_guard_spec(const char *name);
+
+/* Appends the names of all guards, separated by commas. */
+void put_guard_names(struct buf *to);
 
 extern const struct error_status guard_statuses[];
 

@@ -1,36 +1,7 @@
 /* main: selects the guard by the name under which the program was invoked. */
-#include <errno.h>
 #include <string.h>
 
-#include "base/count.h"
-#include "dlock/lock.h"
 #include "guard.h"
-#include "guard/rate_store.h"
-#include "os/proc/proc.h"
-
-const struct error_status guard_statuses[] = {
-    {PROC_NOT_FOUND, TOOL_NOCOMMAND},
-    {PROC_NOT_EXECUTABLE, TOOL_NOEXEC},
-    {EPROTO, TOOL_CONFIG},
-    {LOCK_UNSUPPORTED, TOOL_CONFIG},
-    {LOCK_DAMAGED, TOOL_IOERR},
-    {RATE_BUSY, TOOL_TEMPFAIL},
-    {RATE_NO_DATABASE, TOOL_NOINPUT},
-    {RATE_SERVER_ERROR, TOOL_IOERR},
-    {0},
-};
-
-static const struct tool_spec *const guards[] = {
-    &backoff_spec, &breaker_spec, &bulkhead_spec, &deadline_spec, &ratelimit_spec,
-};
-
-const struct tool_spec *find_guard_spec(const char *name)
-{
-	for (size_t i = 0; i < COUNT(guards); i++)
-		if (strcmp(guards[i]->name, name) == 0)
-			return guards[i];
-	return NULL;
-}
 
 int main(int argc, char **argv)
 {
@@ -42,8 +13,7 @@ int main(int argc, char **argv)
 	if (spec != NULL)
 		return tool_main(spec, argc, argv);
 	tool_init("guard");
-	for (size_t i = 0; i < COUNT(guards); i++)
-		buf_printf(&names, "%s%s", i > 0 ? ", " : "", guards[i]->name);
+	put_guard_names(&names);
 	tool_dief(TOOL_USAGE, "'%s' is not a name of this program; run it as one of %.*s", name,
 	          (int)names.len, names.data);
 }

@@ -3,7 +3,6 @@
 
 #include "os/proc/proc.h"
 #include "tally.h"
-#include "tool/control_chars.h"
 
 static const struct verb verbs[] = {
     {"inc", tally_inc, "NAME [N] [LABEL=VALUE]...", "add to a counter", change_options, 0,
@@ -64,19 +63,6 @@ static const struct tool_spec spec = {
     .statuses = statuses,
     .only_watches = true,
 };
-
-const char *textfile_dir(const char *given)
-{
-	return given != NULL ? given : location_env("TALLY_TEXTFILE");
-}
-
-void die_metric_error(const char *name, const struct err *e)
-{
-	if (e->code == SERIES_MISMATCH || e->code == SERIES_DAMAGED)
-		tool_dief(tool_status_of(e), "'%s': %s; run 'tally rm %s' to reset the metric",
-		          name, e->msg, name);
-	tool_dief(tool_status_of(e), "'%s': %s", name, e->msg);
-}
 
 int main(int argc, char **argv)
 {

@@ -37,7 +37,7 @@ int tally_rm(struct opts *o);
 extern const struct opt push_options[];
 int tally_push(struct opts *o);
 
-/* ---- main.c */
+/* ---- metric.c */
 
 /*
  * Returns the textfile directory: `given` if the option was used, else $TALLY_TEXTFILE, or NULL if

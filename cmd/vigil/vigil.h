@@ -11,7 +11,7 @@
 #include "vigil/schedule/schedule.h"
 #include "vigil/store/job_store.h"
 
-/* ---- main.c */
+/* ---- Options */
 
 enum {
 	OPT_GRACE = OPT_LONG,

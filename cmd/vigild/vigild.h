@@ -76,15 +76,29 @@ static inline struct vigild *vigild_of(const struct api_request *r)
 	return r->api;
 }
 
+/* Logs an event with the field "error". */
+static inline void vigild_log_error(const struct vigild *d, enum log_level level, const char *what,
+                                    const struct err *why)
+{
+	log_event(&d->service.serve.log, level, what,
+	          (const struct log_field[]){{.name = "error", .text = why->msg}}, 1);
+}
+
+/* ---- periodic.c */
+
+#define HEARTBEAT_SECONDS 60
+
+/* Does the work of one tick of the timer, which fires every second. */
+void vigild_do_periodic_work(struct vigild *d, int64_t now_ns);
+
+/* Saves the job table.  A failure is only logged, because the table can be rebuilt. */
+void vigild_save_job_table(struct vigild *d);
+
 /*
  * Does any periodic work that is due by the wall clock.  It is called at the end of each iteration
  * of the event loop, so any request makes the server catch up after its clock has jumped.
  */
 void vigild_work_if_due(struct vigild *d);
-
-/* Logs an event with the field "error". */
-void vigild_log_error(const struct vigild *d, enum log_level level, const char *what,
-                      const struct err *why);
 
 /*
  * Applies a heartbeat on behalf of a host that the server represents: the host of ping jobs, or a
@@ -97,6 +111,8 @@ void vigild_apply_proxy_heartbeat(struct vigild *d, struct span host, const char
  * problems: 0 if the text is empty, and 1 otherwise.
  */
 size_t vigild_make_server_problem(struct host_problem *problem, const char *text);
+
+/* ---- The routes */
 
 /* api_report.c */
 api_route_fn api_report; /* POST /v1/report */

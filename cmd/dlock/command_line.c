@@ -1,0 +1,414 @@
+/* command_line: parses the options and operands, and runs a command under a lock or a verb. */
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/count.h"
+#include "base/text.h"
+#include "dlock.h"
+#include "dlock/lease.h"
+#include "os/clock.h"
+#include "tool/opt.h"
+#include "tool/opt_command.h"
+#include "tool/spelling.h"
+
+#define KILL_AFTER_NS (5 * CLOCK_NS_PER_SEC)
+#define SHELL_DEFAULT "/bin/sh"
+
+enum {
+	OPT_STORE = OPT_LONG,
+	OPT_TTL,
+	OPT_LOCK,
+	OPT_STATUS_FD,
+	OPT_JSON,
+	OPT_HOLDERS,
+	OPT_FAIR,
+	OPT_NO_REENTER,
+	OPT_NO_EXPORT,
+	OPT_ONCE,
+	OPT_MIN_HOLD,
+	OPT_MAX_HOLD,
+	OPT_TAKEOVER_DELAY,
+	OPT_ON_LOST,
+	OPT_RESTART,
+	OPT_SHOW_COMMAND,
+	OPT_RERUN_FAILED,
+};
+
+const struct opt dlock_options[] = {
+    {'s', "shared", NULL, NULL, "hold the lock together with others that share it"},
+    {'x', "exclusive", NULL, NULL, "hold the lock exclusively (the default)"},
+    {'n', "nonblock", NULL, NULL, "do not wait for the lock"},
+    {'w', "wait", "DURATION", NULL, "wait no longer than this"},
+    {'E', "conflict-exit-code", "N", NULL, "exit status if the lock is not obtained; default: 75"},
+    {'o', "close", NULL, NULL, "release the lock when the command ends"},
+    {'c', "command", "STRING", NULL, "run this with the shell"},
+    {'k', "kill-after", "DURATION", NULL,
+     "time from the first signal to KILL; at most 2/5 of --ttl"},
+    {'S', "signal", "SIGNAL", NULL, "the signal that asks the command to end; default: TERM"},
+    {OPT_TTL, "ttl", "DURATION", NULL, "how long the lock outlives a dead machine; default: 10s"},
+    {OPT_HOLDERS, "holders", "N", NULL, "let up to N commands hold the lock at once"},
+    {OPT_FAIR, "fair", NULL, NULL, "serve waiting commands in order"},
+    {OPT_NO_REENTER, "no-reenter", NULL, NULL, "wait even if an enclosing command holds the lock"},
+    {OPT_NO_EXPORT, "no-export", NULL, NULL, "keep the environment variables of an enclosing lock"},
+    {OPT_ONCE, "once", "[SLOT]", NULL, "run on only one machine per SLOT; default: one minute"},
+    {OPT_RERUN_FAILED, "rerun-failed", NULL, NULL,
+     "with --once: run a slot again if it has failed"},
+    {OPT_MIN_HOLD, "min-hold", "DURATION", NULL, "keep the lock for at least this long"},
+    {OPT_MAX_HOLD, "max-hold", "DURATION", NULL, "end the command after this time"},
+    {OPT_RESTART, "restart", NULL, NULL,
+     "restart the command until it succeeds, on one machine only"},
+    {OPT_ON_LOST, "on-lost", "ACTION", "stop warn exec:", "what to do when the lock is lost"},
+    {OPT_TAKEOVER_DELAY, "takeover-delay", "DURATION", NULL,
+     "extra wait for the next holder if this holder dies"},
+    {OPT_LOCK, "lock", "NAME", NULL, "the lock's name; the first operand is then the command"},
+    {OPT_STORE, "store", "URL", "dir", "where locks are kept"},
+    {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
+    {OPT_JSON, "json", NULL, NULL, "write JSON status lines to stderr instead of messages"},
+    {OPT_SHOW_COMMAND, "show-command", NULL, NULL, "let others see the whole command line"},
+    {'v', "verbose", NULL, NULL, "report the lock's holder and the waiting time on stderr"},
+    {0},
+};
+
+/* The options of `dlock hold`.  Apart from --pid, they are a subset of the options above. */
+const struct opt hold_options[] = {
+    {OPT_PID, "pid", "PID", NULL, "the process that holds the lock: $$ in a script"},
+    {'s', "shared", NULL, NULL, "hold the lock together with others that share it"},
+    {'n', "nonblock", NULL, NULL, "do not wait for the lock"},
+    {'w', "wait", "DURATION", NULL, "wait no longer than this"},
+    {'E', "conflict-exit-code", "N", NULL, "exit status if the lock is not obtained; default: 75"},
+    {'k', "kill-after", "DURATION", NULL,
+     "time from the first signal to KILL; at most 2/5 of --ttl"},
+    {'S', "signal", "SIGNAL", NULL, "signal to send to PID if the lock is lost; default: TERM"},
+    {OPT_TTL, "ttl", "DURATION", NULL, "how long the lock outlives a dead machine; default: 10s"},
+    {'v', "verbose", NULL, NULL, "report the lock's holder and the waiting time on stderr"},
+    {0},
+};
+
+static void parse_lock_duration_option(struct dlock_job *job, const struct opts *o, int id)
+{
+	int64_t value = opts_duration_ns(o);
+
+	switch (id) {
+	case 'w':
+		job->wait_ns = value;
+		break;
+	case 'k':
+		job->kill_after_ns = value;
+		break;
+	case OPT_MIN_HOLD:
+		job->min_hold_ns = value;
+		break;
+	case OPT_MAX_HOLD:
+		if (value == 0)
+			opts_bad(o, "the duration must be greater than zero");
+		job->max_hold_ns = value;
+		break;
+	case OPT_TAKEOVER_DELAY:
+		job->takeover_ns = value;
+		break;
+	default:
+		if (value < LEASE_TTL_MIN_NS || value > LEASE_TTL_MAX_NS)
+			opts_bad(o, "'%s' is not between 500ms and 1d", o->arg);
+		job->ttl_ns = value;
+	}
+}
+
+static void parse_once_option(struct dlock_job *job, const struct opts *o)
+{
+	job->slot_ns = o->arg != NULL ? opts_duration_ns(o) : 60 * CLOCK_NS_PER_SEC;
+	if (job->slot_ns < CLOCK_NS_PER_SEC || job->slot_ns % CLOCK_NS_PER_SEC != 0)
+		opts_bad(o, "'%s' is not a whole number of seconds", o->arg);
+}
+
+static void parse_on_lost_option(struct dlock_job *job, const struct opts *o)
+{
+	job->continues_if_lost = strcmp(o->arg, "warn") == 0;
+	job->on_lost_command = strncmp(o->arg, "exec:", 5) == 0 ? o->arg + 5 : NULL;
+	if (!job->continues_if_lost && job->on_lost_command == NULL && strcmp(o->arg, "stop") != 0)
+		opts_bad(o, "'%s' is not a valid action: use stop, warn or exec:STRING", o->arg);
+}
+
+/* Returns true if the first operand is followed by a command, and not by an option of a verb. */
+static bool has_command(const struct opts *o)
+{
+	const char *word = o->rest[1];
+
+	if (o->command == NULL || strcmp(word, "-h") == 0)
+		return false;
+	return strncmp(word, "--", 2) != 0 || strcmp(word, "--") == 0 ||
+	       strcmp(word, "--command") == 0;
+}
+
+/*
+ * Returns true if the first operand is a verb, which it never is after "--" or with --lock.  The
+ * verbs `jobs`, `list`, `export` and `import` were added when locks could already have those
+ * names, so they count as verbs only if no command is given.
+ */
+static bool operand_is_dlock_verb(const char *names, const char *string, const struct opts *o)
+{
+	const char *word = o->operands[0];
+
+	if (names != NULL || o->dashes || word == NULL)
+		return false;
+	if (strcmp(word, "jobs") == 0 || strcmp(word, "list") == 0 || strcmp(word, "export") == 0 ||
+	    strcmp(word, "import") == 0)
+		return string == NULL && !has_command(o);
+	if (spelling_find_verb(dlock_verbs.verbs, word) != NULL || strcmp(word, "help") == 0)
+		return true;
+	if (string == NULL && o->command == NULL)
+		opts_check_verb_typo(o, &dlock_verbs);
+	return false;
+}
+
+/* Runs a verb.  `given` is the number of options before the verb, where only --store is allowed. */
+static int run_dlock_verb(const struct dlock_job *job, const struct opts *o, int given)
+{
+	if (given > (job->store != NULL))
+		tool_usage("'%s' is a verb, so its options must come after it; to use a lock of "
+		           "that name, write 'dlock -- %s COMMAND'",
+		           o->operands[0], o->operands[0]);
+	/*
+	 * The store is passed on in DLOCK_STORE, where an empty value would select the default
+	 * store.
+	 */
+	if (job->store != NULL && job->store[0] == '\0')
+		tool_usage("the name of the store is empty");
+	/*
+	 * Unset DLOCK_HELD_STORE, which `dlock assert` would prefer to the store that the user
+	 * named.
+	 */
+	if (job->store != NULL &&
+	    (setenv("DLOCK_STORE", job->store, 1) < 0 || unsetenv("DLOCK_HELD_STORE") < 0))
+		tool_dief(TOOL_OSERR, "out of memory");
+	return opts_run_verb(o, &dlock_verbs);
+}
+
+/*
+ * Parses the operands: NAME COMMAND [ARG]..., or NAME -c STRING.  The option parser treats the
+ * first operand as dlock's own, but with --lock it is part of the command.
+ */
+static void parse_lock_operands(struct dlock_job *job, const struct opts *o, const char *names,
+                                const char *string)
+{
+	char **command = o->command;
+	struct err e;
+
+	if (names == NULL) {
+		opts_need(o, 1, 1, "NAME");
+		names = o->operands[0];
+	} else {
+		command = o->rest;
+	}
+	if (string == NULL && command != NULL &&
+	    (strcmp(command[0], "-c") == 0 || strcmp(command[0], "--command") == 0)) {
+		if (command[1] == NULL || command[2] != NULL)
+			tool_usage("'%s' takes one string", command[0]);
+		string = command[1];
+		command = NULL;
+	}
+	if (string != NULL && command != NULL)
+		tool_usage("unexpected operand '%s': -c already gives the command", command[0]);
+	if (string == NULL && command == NULL)
+		tool_usage("missing COMMAND");
+	job->shell[2] = (char *)(uintptr_t)string;
+	job->command = string != NULL ? job->shell : command;
+	if (lock_names_parse(&job->names, names, &e) < 0)
+		tool_usage("%s", e.msg);
+}
+
+void dlock_job_validate(struct dlock_job *job)
+{
+	int64_t max = lease_kill_after_max(job->ttl_ns);
+
+	if (job->shared && job->holders > 0)
+		tool_usage("option '--holders' cannot be used with -s");
+	if (job->slot_ns != 0 && job->names.count > 1)
+		tool_usage("option '--once' cannot be used with more than one lock");
+	if (job->rerun_failed && job->slot_ns == 0)
+		tool_usage("option '--rerun-failed' needs --once");
+	if (job->rerun_failed && (job->shared || job->holders > 1))
+		tool_usage(
+		    "option '--rerun-failed' needs an exclusive lock: remove -s and --holders");
+	if (job->ttl_ns + job->takeover_ns > LEASE_TTL_MAX_NS)
+		tool_usage(
+		    "option '--takeover-delay': the delay plus --ttl must not exceed one day");
+	if (job->json && job->status.fd >= 0)
+		tool_usage("option '--json' cannot be used with --status-fd, because it means "
+		           "--status-fd 2");
+	if (job->json) {
+		signal(SIGPIPE, SIG_IGN); /* Ignore SIGPIPE, as for --status-fd. */
+		job->status.fd = STDERR_FILENO;
+	}
+	if (job->kill_after_ns < 0)
+		job->kill_after_ns = max < KILL_AFTER_NS ? max : KILL_AFTER_NS;
+	if (job->kill_after_ns > max)
+		tool_usage("option '-k': at most %.3g s is allowed with a --ttl of %.3g s",
+		           (double)max / CLOCK_NS_PER_SEC, (double)job->ttl_ns / CLOCK_NS_PER_SEC);
+}
+
+/*
+ * The option -c uses the shell from $SHELL, as flock(1) does.  The casts are safe because the
+ * strings are never modified.
+ */
+void dlock_job_init(struct dlock_job *job)
+{
+	const char *shell = tool_env("SHELL");
+
+	*job = (struct dlock_job){.wait_ns = INT64_MAX,
+	                          .ttl_ns = TTL_MS * CLOCK_NS_PER_MS,
+	                          .max_hold_ns = INT64_MAX,
+	                          .kill_after_ns = -1,
+	                          .stop_signal = SIGTERM,
+	                          .conflict_status = CONFLICT_STATUS,
+	                          .status = STATUS_NONE};
+	job->shell[0] = (char *)(uintptr_t)(shell != NULL ? shell : SHELL_DEFAULT);
+	job->shell[1] = (char *)(uintptr_t) "-c";
+}
+
+bool dlock_job_parse_option(struct dlock_job *job, const struct opts *o, int id)
+{
+	switch (id) {
+	case 's':
+	case 'x':
+		job->shared = id == 's';
+		return true;
+	case 'n':
+		job->wait_ns = 0;
+		return true;
+	case 'E':
+		job->conflict_status = (int)opts_u64(o, 0, 255);
+		return true;
+	case 'S':
+		job->stop_signal = opts_signal(o);
+		return true;
+	case 'v':
+		job->verbose = true;
+		return true;
+	case OPT_STORE:
+		job->store = o->arg;
+		return true;
+	case 'w':
+	case 'k':
+	case OPT_TTL:
+		parse_lock_duration_option(job, o, id);
+		return true;
+	default:
+		return false;
+	}
+}
+
+/* Turns on the member of *job for the option `id`.  Returns false if `id` is not such a flag. */
+static bool set_job_flag(struct dlock_job *job, int id)
+{
+	const struct {
+		int id;
+		bool *member;
+	} flags[] = {{'o', &job->close_fd},
+	             {OPT_JSON, &job->json},
+	             {OPT_SHOW_COMMAND, &job->show_command},
+	             {OPT_FAIR, &job->fair},
+	             {OPT_NO_REENTER, &job->no_reenter},
+	             {OPT_NO_EXPORT, &job->no_export},
+	             {OPT_RERUN_FAILED, &job->rerun_failed},
+	             {OPT_RESTART, &job->restart}};
+
+	for (size_t i = 0; i < COUNT(flags); i++)
+		if (flags[i].id == id) {
+			*flags[i].member = true;
+			return true;
+		}
+	return false;
+}
+
+/*
+ * Warns if the lock name after -s looks like a store, because -s selects the store in the other
+ * tools.  It is not an error, since a path is a valid lock name here, as with flock(1).
+ */
+static void warn_if_name_is_store(const struct dlock_job *job)
+{
+	const char *name = job->names.name[0];
+	const char *suffix = strrchr(name, '.');
+	struct stat st;
+	bool is_store = strstr(name, "://") != NULL || strncmp(name, "file:", 5) == 0 ||
+	                strncmp(name, "unix:", 5) == 0;
+
+	/* A URL with several hosts has been split at its commas into several names. */
+	for (size_t i = 1; i < job->names.count; i++)
+		is_store |= strstr(job->names.name[i], "://") != NULL;
+	if (!is_store && strchr(name, '/') != NULL)
+		is_store = stat(name, &st) == 0
+		               ? S_ISDIR(st.st_mode)
+		               : *name == '/' && (suffix == NULL || strcmp(suffix, ".lock") != 0);
+	if (is_store)
+		dlock_warn(job,
+		           "-s means --shared, so the path or URL after it is the name of the "
+		           "lock; write --store for a store, or --shared to avoid this warning");
+}
+
+/*
+ * Warns if the lock name looks like a duration.  The argument of --once is optional, so `--once 1d
+ * job` takes "1d" as the name.
+ */
+static void warn_if_name_is_slot(const struct dlock_job *job, const struct opts *o)
+{
+	const char *name = job->names.name[0];
+	struct err ignored;
+	uint64_t ns;
+
+	if (o->rest != NULL && strcmp(o->rest[-1], "--once") == 0 &&
+	    name[strspn(name, "0123456789")] != '\0' && text_duration_ns(name, &ns, &ignored) == 0)
+		dlock_warn(job,
+		           "'%s' is the name of the lock here, and the slot is one minute; for a "
+		           "slot of that length, write --once=%s",
+		           name, name);
+}
+
+int dlock_run_command_line(struct opts *o)
+{
+	struct dlock_job job;
+	const char *string = NULL;
+	const char *names = NULL;
+	bool has_letter_s = false;
+	int given = 0;
+
+	dlock_job_init(&job);
+	for (int id; (id = opts_next(o)) != -1; given++) {
+		has_letter_s |= id == 's' && !o->now_long;
+		if (set_job_flag(&job, id) || dlock_job_parse_option(&job, o, id))
+			continue;
+		switch (id) {
+		case 'c':
+			string = o->arg;
+			break;
+		case OPT_LOCK:
+			names = o->arg;
+			break;
+		case OPT_HOLDERS:
+			job.holders = (unsigned)opts_u64(o, 1, LOCK_SEATS_MAX);
+			break;
+		case OPT_ONCE:
+			parse_once_option(&job, o);
+			break;
+		case OPT_ON_LOST:
+			parse_on_lost_option(&job, o);
+			break;
+		case OPT_STATUS_FD:
+			status_option(&job.status, o);
+			break;
+		default:
+			parse_lock_duration_option(&job, o, id);
+		}
+	}
+	if (operand_is_dlock_verb(names, string, o))
+		return run_dlock_verb(&job, o, given);
+	parse_lock_operands(&job, o, names, string);
+	dlock_job_validate(&job);
+	if (has_letter_s && names == NULL)
+		warn_if_name_is_store(&job);
+	if (names == NULL)
+		warn_if_name_is_slot(&job, o);
+	return run_dlock_job(&job);
+}

@@ -1,0 +1,161 @@
+/* periodic: the server's timed work, such as health checks, heartbeats and saving the table. */
+#include <stdio.h>
+#include <string.h>
+
+#include "os/clock.h"
+#include "os/file.h"
+#include "ping_job.h"
+#include "vigild.h"
+
+#define SELF_SECONDS 5
+#define SAVE_SECONDS 300
+#define PROBE_BYTES  65536
+
+size_t vigild_make_server_problem(struct host_problem *problem, const char *text)
+{
+	*problem = (struct host_problem){.name = "server"};
+	snprintf(problem->text, sizeof(problem->text), "%.*s", (int)sizeof(problem->text) - 1,
+	         text);
+	return text[0] != '\0';
+}
+
+void vigild_apply_proxy_heartbeat(struct vigild *d, struct span host, const char *text,
+                                  int64_t now_ns)
+{
+	struct host_problem problem;
+	struct heartbeat hb = {.host = host,
+	                       .problems = &problem,
+	                       .problem_count = vigild_make_server_problem(&problem, text),
+	                       .received_ns = now_ns,
+	                       .time_ns = now_ns,
+	                       .boot_ns = clock_boot_ns()};
+	struct err e;
+
+	(void)clock_boot_id(hb.boot_id, &e);
+	heartbeat_compare_with_previous(&hb, d->store.jobs);
+	if (jobs_apply_heartbeat(d->store.jobs, &hb, &e) < 0)
+		vigild_log_error(d, LOG_WARN, "cannot add a host to the job table", &e);
+}
+
+void vigild_save_job_table(struct vigild *d)
+{
+	struct err e;
+
+	if (job_store_save(&d->store, &e) < 0)
+		vigild_log_error(d, LOG_WARN,
+		                 "cannot save the job table; a restart will take longer", &e);
+}
+
+/*
+ * Returns true if a test file can be written.  This detects that a full disk has space again, as
+ * the next record may not come for a day.
+ */
+static bool probe_disk_has_space(const struct vigild *d)
+{
+	static const char bytes[PROBE_BYTES];
+	struct err ignored;
+	int fd = file_open_unnamed(d->dir.data, &ignored);
+	bool ok = fd >= 0 && file_allocate(&io_os, fd, 0, sizeof(bytes), &ignored) == 0 &&
+	          file_write_all(&io_os, fd, bytes, sizeof(bytes), 0, &ignored) == 0;
+
+	file_close(&io_os, fd);
+	return ok;
+}
+
+/*
+ * Checks whether this server has a problem with its disk, and stores it in d->own_problem.  The
+ * problem is alerted about as that of a host which represents the server.  That host is added to
+ * the table at the first problem.
+ */
+static void check_own_health(struct vigild *d)
+{
+	const struct intake *in = &d->intake;
+
+	outbox_flush_held(&d->outbox, clock_wall_ns());
+	if (in->is_full && probe_disk_has_space(d))
+		d->intake.is_full = false;
+	d->own_problem[0] = '\0';
+	if (in->is_full)
+		snprintf(d->own_problem, sizeof(d->own_problem), "cannot store runs: %s",
+		         in->why.msg);
+	else if (d->outbox.held_count > 0)
+		snprintf(d->own_problem, sizeof(d->own_problem), "cannot store notifications: %s",
+		         d->outbox.why.msg);
+}
+
+/*
+ * Applies heartbeats for the hosts that the server represents, and then checks all hosts for
+ * silence.  The heartbeats have exactly the time of the tick, so these hosts are never reported as
+ * gone, however short --silence is.  This includes the names that this machine had earlier.
+ */
+static void check_hosts_for_silence(struct vigild *d, int64_t now_ns)
+{
+	const struct jobs *jobs = d->store.jobs;
+	char self[RECORD_HOST_MAX + 1];
+
+	peers_own_name(self, SELF_PREFIX);
+	if (d->own_problem[0] != '\0' || jobs_host_named(jobs, self) != NULL)
+		vigild_apply_proxy_heartbeat(d, span_str(self), d->own_problem, now_ns);
+	for (size_t i = 0; i < jobs_host_count(jobs); i++) {
+		const char *name = jobs_host_at(jobs, i)->name;
+
+		if (strcmp(name, PING_HOST) == 0 ||
+		    (strncmp(name, SELF_PREFIX, strlen(SELF_PREFIX)) == 0 &&
+		     strcmp(name, self) != 0))
+			vigild_apply_proxy_heartbeat(d, span_str(name), "", now_ns);
+	}
+	jobs_tick(d->store.jobs, now_ns);
+}
+
+/*
+ * Returns true if the two times are in different intervals of this length.  The clock may have
+ * jumped in either direction.
+ */
+static bool has_interval_elapsed(int64_t before_ns, int64_t now_ns, int64_t seconds)
+{
+	return before_ns / (seconds * CLOCK_NS_PER_SEC) != now_ns / (seconds * CLOCK_NS_PER_SEC);
+}
+
+/*
+ * Returns the interval between heartbeats to peers.  A peer must get several chances to reply
+ * within --silence.
+ */
+static int64_t peer_interval_seconds(const struct vigild *d)
+{
+	int64_t seconds = d->silence_ns / CLOCK_NS_PER_SEC / 3;
+
+	if (d->silence_ns == 0 || seconds > HEARTBEAT_SECONDS)
+		return HEARTBEAT_SECONDS;
+	return seconds > 0 ? seconds : 1;
+}
+
+void vigild_do_periodic_work(struct vigild *d, int64_t now_ns)
+{
+	int64_t before_ns = d->worked_ns;
+
+	d->worked_ns = now_ns;
+	targets_enqueue_forgotten(d);
+	if (has_interval_elapsed(before_ns, now_ns, SELF_SECONDS))
+		check_own_health(d);
+	check_hosts_for_silence(d, now_ns);
+	if (has_interval_elapsed(before_ns, now_ns, peer_interval_seconds(d)))
+		peers_send_heartbeats(d);
+	if (has_interval_elapsed(before_ns, now_ns, HEARTBEAT_SECONDS))
+		alertmanagers_send(d);
+	if (before_ns != 0 && has_interval_elapsed(before_ns, now_ns, SAVE_SECONDS)) {
+		vigild_save_job_table(d);
+		if (job_store_compaction_is_due(&d->store, now_ns))
+			compactor_start(d);
+	}
+	if (d->targets.count + d->managers.count > 0)
+		notifier_poll(d);
+	targets_deliver_pending(d);
+}
+
+void vigild_work_if_due(struct vigild *d)
+{
+	int64_t now_ns = clock_wall_ns();
+
+	if (has_interval_elapsed(d->worked_ns, now_ns, 1))
+		vigild_do_periodic_work(d, now_ns);
+}
