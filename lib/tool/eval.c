@@ -45,8 +45,3 @@ void eval_put_end(struct buf *to)
 {
 	buf_add_str(to, ".\n");
 }
-
-void eval_put_exit(struct buf *to, int status)
-{
-	buf_printf(to, "%d\n", status);
-}

@@ -34,9 +34,4 @@ void eval_put_variable(struct buf *to, const char *pair);
 /* Appends the final word that marks the output as complete and successful. */
 void eval_put_end(struct buf *to);
 
-/*
- * Ends the output so that the calling script exits with `status`.  Used instead of eval_put_end().
- */
-void eval_put_exit(struct buf *to, int status);
-
 #endif

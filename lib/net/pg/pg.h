@@ -117,7 +117,6 @@ struct span pg_text(const struct pg_query *q, size_t row, int column); /* A NUL 
 int64_t pg_int(const struct pg_query *q, size_t row, int column);
 bool pg_bool(const struct pg_query *q, size_t row, int column);
 bool pg_is_null(const struct pg_query *q, size_t row, int column);
-size_t pg_result_bytes(const struct pg_query *q); /* The memory that the result takes. */
 
 /* ---- Waiting for changes.  A notification is only a hint, so callers must also poll. */
 

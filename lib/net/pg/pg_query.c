@@ -128,8 +128,3 @@ bool pg_is_null(const struct pg_query *q, size_t row, int column)
 {
 	return row >= pg_rows(q) || q->lib->getisnull(q->result, (int)row, column);
 }
-
-size_t pg_result_bytes(const struct pg_query *q)
-{
-	return q->result != NULL ? q->lib->resultMemorySize(q->result) : 0;
-}

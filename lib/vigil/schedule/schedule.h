@@ -122,13 +122,6 @@ int64_t schedule_grace_ns(const struct schedule *s, int64_t after_ns, schedule_e
 int64_t schedule_due_ns(const struct schedule *s, int64_t begun_ns, schedule_east *east);
 
 /*
- * Returns when a job that started at begun_ns becomes late.  If grace_ns is negative,
- * schedule_grace_ns() is used.
- */
-int64_t schedule_late_ns(const struct schedule *s, int64_t begun_ns, int64_t grace_ns,
-                         schedule_east *east);
-
-/*
  * Returns the longest time between two starts, or 0 if the schedule has no regular starts.  This is
  * used for a host whose time zone is unknown.  A calendar schedule that is limited to certain years
  * has no such bound, and gives SCHEDULE_PERIOD_MAX_NS.

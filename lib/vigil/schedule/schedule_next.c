@@ -270,19 +270,6 @@ int64_t schedule_due_ns(const struct schedule *s, int64_t begun_ns, schedule_eas
 	return next_ns;
 }
 
-int64_t schedule_late_ns(const struct schedule *s, int64_t begun_ns, int64_t grace_ns,
-                         schedule_east *east)
-{
-	int64_t due_ns = schedule_due_ns(s, begun_ns, east);
-	int64_t late_ns;
-
-	if (due_ns == SCHEDULE_NEVER)
-		return SCHEDULE_NEVER;
-	if (grace_ns < 0)
-		grace_ns = schedule_grace_ns(s, begun_ns, east);
-	return __builtin_add_overflow(due_ns, grace_ns, &late_ns) ? SCHEDULE_NEVER : late_ns;
-}
-
 /*
  * Returns the largest number of days between two consecutive days with a start, in the years from
  * 1970 on.

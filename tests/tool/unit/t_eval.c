@@ -30,19 +30,15 @@ static void no_quote_is_open_but_for_a_line_end(void **state)
 	          "\\\t/\xc3\xa4 B=1'\n'2 C .\n");
 }
 
-static void the_last_word_may_be_a_status(void **state)
+static void the_first_part_fits_in_one_write(void **state)
 {
 	struct buf b = {0};
-	size_t first;
 
 	(void)state;
 	eval_put_begin(&b, "x", "y");
 	assert_true(b.len < EVAL_BEGIN_MAX);
 	assert_null(memchr(b.data, '\n', b.len));
 	assert_memory_equal(b.data + b.len - 5, "};x_ ", 5);
-	first = b.len;
-	eval_put_exit(&b, 75);
-	assert_memory_equal(b.data + first, "75\n", 3);
 	buf_done(&b);
 }
 
@@ -50,7 +46,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(no_quote_is_open_but_for_a_line_end),
-	    cmocka_unit_test(the_last_word_may_be_a_status),
+	    cmocka_unit_test(the_first_part_fits_in_one_write),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -23,8 +23,8 @@ static void check_begins(const struct schedule *s)
 		int64_t next = schedule_next_ns(s, at, summer);
 
 		CHECK(next > at);
-		CHECK(schedule_late_ns(s, at, -1, summer) >= next || i > 0 ||
-		      next == SCHEDULE_NEVER);
+		CHECK(schedule_due_ns(s, at, summer) >= next - schedule_grace_ns(s, at, summer) ||
+		      i > 0 || next == SCHEDULE_NEVER);
 		at = next;
 	}
 	CHECK(schedule_longest_ns(s) >= 0);

@@ -317,8 +317,9 @@ static void every_begin_is_that_of_cron(void **state)
 static int64_t late_after(const char *text, const char *begun)
 {
 	const struct schedule s = read_schedule(text);
+	const int64_t due_ns = schedule_due_ns(&s, utc(begun), clock_utc_offset_s);
 
-	return (schedule_late_ns(&s, utc(begun), -1, clock_utc_offset_s) - utc(begun)) / S;
+	return (due_ns + schedule_grace_ns(&s, utc(begun), clock_utc_offset_s) - utc(begun)) / S;
 }
 
 static void a_job_is_late_after_its_grace(void **state)
@@ -339,8 +340,8 @@ static void a_job_is_late_after_its_grace(void **state)
 	assert_int_equal(late_after("*/5 9-17 * * *", "2026-12-18T16:55:00Z"), 905 * 60 + 60);
 	/* cron's next one in 6 hours comes after 7 when summer time ends. */
 	assert_int_equal(late_after("6h", "2026-10-24T22:00:00Z"), 7 * 3600 + 2160);
-	assert_int_equal(schedule_late_ns(&daily, 0, 5 * S, clock_utc_offset_s), (DAY + 5) * S);
-	assert_int_equal(schedule_late_ns(&once, 0, -1, clock_utc_offset_s), SCHEDULE_NEVER);
+	assert_int_equal(schedule_due_ns(&daily, 0, clock_utc_offset_s), DAY * S);
+	assert_int_equal(schedule_due_ns(&once, 0, clock_utc_offset_s), SCHEDULE_NEVER);
 	for (int64_t hours = 12; hours < 100; hours++) {
 		struct schedule s = {.kind = SCHEDULE_PERIOD, .period_ns = hours * 3600 * S};
 
