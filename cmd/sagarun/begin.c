@@ -93,12 +93,12 @@ static void print_shell_variables(struct saga_script *s, bool has_store_option)
 	struct buf pair = {0};
 	struct err e;
 
-	if (home_open_private(&s->home, true, &e) < 0)
+	if (saga_store_open_private(&s->store, true, &e) < 0)
 		tool_fail(&e);
 	buf_printf(&pair, "SAGA_ID=%s%c", s->id, '\0');
-	if (has_store_option || !evlog_is_remote(s->home.store))
-		buf_printf(&pair, "SAGARUN_STORE=%s%c", evlog_path(s->home.store), '\0');
-	buf_printf(&pair, "saga_dir_=%s%c" SCRIPT_TRUSTS "%s%c", s->home.private_path.data, '\0',
+	if (has_store_option || !evlog_is_remote(s->store.log))
+		buf_printf(&pair, "SAGARUN_STORE=%s%c", evlog_path(s->store.log), '\0');
+	buf_printf(&pair, "saga_dir_=%s%c" SCRIPT_TRUSTS "%s%c", s->store.private_path.data, '\0',
 	           s->trusts ? "=yes" : "", '\0');
 	for (const char *p = pair.data; p < pair.data + pair.len; p += strlen(p) + 1)
 		eval_put_variable(&text, p);
@@ -118,11 +118,11 @@ static void begin_script_saga(struct saga_script *s, const char *name)
 	json_out_string(&definition, name, strlen(name));
 	buf_add_str(&definition, ",\"script\":true,\"steps\":[]}");
 	if (s->journal.def == NULL)
-		consumer_save_event(&s->home, s->id);
+		consumer_save_event(&s->store, s->id);
 	if (buf_ok(&definition, &e) < 0 ||
 	    (s->journal.def == NULL &&
-	     trust_begin_saga(&s->home, &s->journal,
-	                      &(struct saga_record){.token = home_lock_token(s->lock),
+	     trust_begin_saga(&s->store, &s->journal,
+	                      &(struct saga_record){.token = saga_store_lock_token(s->lock),
 	                                            .definition = buf_span(&definition),
 	                                            .params = span_str("{}")},
 	                      &e) < 0)) {
@@ -130,7 +130,7 @@ static void begin_script_saga(struct saga_script *s, const char *name)
 			tool_usage("%s", e.msg);
 		tool_fail(&e);
 	}
-	home_sync(&s->home);
+	saga_store_sync(&s->store);
 	if (strcmp(s->journal.def->name, name) != 0)
 		tool_dief(STATUS_CONFLICT, "the saga '%s' was started with the name '%s', not '%s'",
 		          s->id, s->journal.def->name, name);
@@ -147,9 +147,9 @@ static void check_stored_outputs(struct saga_script *s)
 	struct output_ref place = {.journal = &s->journal};
 	struct err e;
 
-	if (home_open_private(&s->home, true, &e) < 0)
+	if (saga_store_open_private(&s->store, true, &e) < 0)
 		tool_fail(&e);
-	place.dir = s->home.private_path.data;
+	place.dir = s->store.private_path.data;
 	for (; place.step < s->journal.def->count; place.step++)
 		if (output_check(&place, &e) < 0)
 			tool_dief(TOOL_IOERR,
@@ -163,7 +163,7 @@ static void check_stored_outputs(struct saga_script *s)
  * the steps of the first run while that still uses them.  A saga that has ended is safe, since a
  * script can only replay it.
  */
-static void refuse_second_run(struct saga_home *p, const char *id)
+static void refuse_second_run(struct saga_store *p, const char *id)
 {
 	struct script_shell shell;
 	struct saga_journal j;
@@ -172,7 +172,7 @@ static void refuse_second_run(struct saga_home *p, const char *id)
 
 	if (!shell_find(p, id, &shell) || !shell.is_other_run)
 		return;
-	if (journal_init(&j, p->store, id, &e) < 0 || journal_read(&j, &e) < 0)
+	if (journal_init(&j, p->log, id, &e) < 0 || journal_read(&j, &e) < 0)
 		tool_fail(&e);
 	is_active =
 	    j.def != NULL && (j.saga->state == SAGA_FORWARD || j.saga->state == SAGA_ROLLING_BACK);
@@ -188,21 +188,21 @@ static void refuse_second_run(struct saga_home *p, const char *id)
  * Checks for a second run without waiting for the lock, which the first run holds for as long as a
  * step takes.
  */
-static void refuse_second_run_early(const char *store, const char *id)
+static void refuse_second_run_early(const char *store_url, const char *id)
 {
-	struct saga_home home;
+	struct saga_store store;
 
 	if (!saga_id_is_valid(id, strlen(id)))
 		return;
-	home_open(&home, store, true);
-	refuse_second_run(&home, id);
-	home_done(&home);
+	saga_store_open(&store, store_url, true);
+	refuse_second_run(&store, id);
+	saga_store_done(&store);
 }
 
 int sagarun_begin(struct opts *o)
 {
 	struct saga_script s = {0};
-	const char *store = NULL;
+	const char *store_url = NULL;
 
 	if (atexit(print_exit_on_failure) != 0)
 		tool_dief(TOOL_OSERR, "out of memory");
@@ -210,14 +210,14 @@ int sagarun_begin(struct opts *o)
 		if (id == OPT_TRUST)
 			s.trusts = true;
 		else
-			*(id == 'i' ? &s.id : &store) = o->arg;
+			*(id == 'i' ? &s.id : &store_url) = o->arg;
 	opts_need(o, 0, 1, NULL);
 	if (s.id == NULL)
 		tool_usage("missing -i ID");
 	print_shell_prologue();
-	refuse_second_run_early(store, s.id);
-	script_open(&s, store, true);
-	refuse_second_run(&s.home, s.id);
+	refuse_second_run_early(store_url, s.id);
+	script_open(&s, store_url, true);
+	refuse_second_run(&s.store, s.id);
 	begin_script_saga(&s, o->operand_count > 0 ? o->operands[0] : "script");
 	/* An earlier run was interrupted during its rollback, so finish the rollback. */
 	if (s.journal.saga->state == SAGA_ROLLING_BACK && script_continue_saga(&s) == SAGA_IS_STUCK)
@@ -232,7 +232,7 @@ int sagarun_begin(struct opts *o)
 	else if (s.journal.def->count > 0)
 		tool_warn("'%s' continues an earlier run; its completed steps are not run again",
 		          s.id);
-	print_shell_variables(&s, store != NULL);
+	print_shell_variables(&s, store_url != NULL);
 	return script_close(&s, TOOL_OK);
 }
 
@@ -241,21 +241,21 @@ int sagarun_begin(struct opts *o)
 /* Registers the shell of a script.  The shell is our parent, and the operand lists its options. */
 int sagarun_enter(struct opts *o)
 {
-	const char *store = script_parse_store_option(o);
+	const char *store_url = script_parse_store_option(o);
 	const char *id = tool_env("SAGA_ID");
-	struct saga_home home;
-	struct home_lock *lock;
+	struct saga_store store;
+	struct saga_lock *lock;
 
 	opts_need(o, 1, 1, "OPTIONS");
 	if (id == NULL || !saga_id_is_valid(id, strlen(id)))
 		tool_usage("there is no saga: $SAGA_ID is not set or is invalid");
-	home_open(&home, store, false);
+	saga_store_open(&store, store_url, false);
 	/* Two runs that start together both pass `begin`, so the lock decides between them here. */
-	lock = lock_script_saga(&home, id);
-	refuse_second_run(&home, id);
-	shell_register(&home, id, o->operands[0]);
-	home_close_lock(lock);
-	home_done(&home);
+	lock = lock_script_saga(&store, id);
+	refuse_second_run(&store, id);
+	shell_register(&store, id, o->operands[0]);
+	saga_store_close_lock(lock);
+	saga_store_done(&store);
 	return TOOL_OK;
 }
 
@@ -271,7 +271,8 @@ static void report_not_committed(const struct saga_script *s)
 
 static void handle_script_exit(struct saga_script *s, int status)
 {
-	const bool was_stopped = status > TOOL_SIGNAL || shell_was_refused(&s->home, s->id, status);
+	const bool was_stopped =
+	    status > TOOL_SIGNAL || shell_was_refused(&s->store, s->id, status);
 	char why[64];
 
 	if (s->journal.saga->state == SAGA_FORWARD) {
@@ -302,9 +303,9 @@ int sagarun_leave(struct opts *o)
 
 	script_open_from_env(&s, script_parse_store_option(o));
 	opts_need(o, 1, 1, "STATUS");
-	if (shell_find(&s.home, s.id, &shell) && !shell.is_parent)
+	if (shell_find(&s.store, s.id, &shell) && !shell.is_parent)
 		return script_close(&s, TOOL_OK);
 	handle_script_exit(&s, (int)strtol(o->operands[0], NULL, 10));
-	shell_remove_files(&s.home, s.id);
+	shell_remove_files(&s.store, s.id);
 	return script_close(&s, TOOL_OK);
 }

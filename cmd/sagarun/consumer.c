@@ -169,7 +169,7 @@ static bool is_cursor_new(struct evlog *events, const char *store, const char *c
 }
 
 /* The saga can run without the file ID.event, so a failure to write it is only a warning. */
-void consumer_save_event(struct saga_home *p, const char *id)
+void consumer_save_event(struct saga_store *p, const char *id)
 {
 	const char *last = tool_env("EVLOG_LAST");
 	const char *cursor = tool_env("EVLOG_CURSOR");
@@ -191,7 +191,7 @@ void consumer_save_event(struct saga_home *p, const char *id)
 	buf_printf(&note, "%s%c%s%c%s%c%s%c", last, '\0', cursor, '\0', store, '\0', uuid, '\0');
 	buf_printf(&note, "%s%c", is_new ? NEW_CURSOR : "", '\0');
 	out_check_memory(&note);
-	if (home_open_private(p, true, &e) < 0 ||
+	if (saga_store_open_private(p, true, &e) < 0 ||
 	    file_replace_unsynced(&io_os, p->private_dir, name, note.data, note.len, 0600, &e) < 0)
 		tool_warn("cannot record which event started '%s', so gc may remove the saga too "
 		          "early: %s",
@@ -213,7 +213,7 @@ struct event_note {
  * Reads the file ID.event.  Returns false if it is missing or invalid.  The caller must free
  * ret->text in either case.
  */
-static bool read_event_note(struct saga_home *p, const char *id, struct event_note *ret)
+static bool read_event_note(struct saga_store *p, const char *id, struct event_note *ret)
 {
 	const struct buf *text = &ret->text;
 	char name[NAME_SIZE];
@@ -223,7 +223,7 @@ static bool read_event_note(struct saga_home *p, const char *id, struct event_no
 
 	*ret = (struct event_note){0};
 	make_event_name(id, name);
-	if (home_open_private(p, false, &ignored) < 0 ||
+	if (saga_store_open_private(p, false, &ignored) < 0 ||
 	    untrusted_read(p->private_dir, name, EVENT_MAX, &ret->text, &ignored) < 0)
 		return false;
 	for (size_t i = 0; i < text->len; i++)
@@ -261,7 +261,7 @@ static int is_event_pending(const struct event_note *n, struct err *e)
 	return r == 0 ? n->was_new : state.sequence < n->sequence;
 }
 
-bool consumer_may_redeliver(struct saga_home *p, const char *id, const char *lost_store)
+bool consumer_may_redeliver(struct saga_store *p, const char *id, const char *lost_store)
 {
 	struct event_note note;
 	struct err e;
@@ -278,7 +278,7 @@ bool consumer_may_redeliver(struct saga_home *p, const char *id, const char *los
 	return r != 0;
 }
 
-void consumer_remove_event(struct saga_home *p, const char *id)
+void consumer_remove_event(struct saga_store *p, const char *id)
 {
 	struct event_note note;
 	char name[NAME_SIZE];

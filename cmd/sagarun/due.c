@@ -14,7 +14,7 @@
  * Warns once if the script of an open saga was killed.  Nothing is undone, because the script may
  * run again, but an operator has to know about it.
  */
-static void report_killed_script(struct saga_home *p, const char *id, bool can_undo, int *status)
+static void report_killed_script(struct saga_store *p, const char *id, bool can_undo, int *status)
 {
 	struct script_shell shell;
 
@@ -35,15 +35,15 @@ static void report_killed_script(struct saga_home *p, const char *id, bool can_u
  * Returns true if the saga should be resumed.  A stuck saga is skipped.  A saga that needs an unset
  * variable is skipped too, and added to *lacking.  A saga whose script was killed is reported.
  */
-static bool should_resume_saga(struct saga_home *p, const char *id, bool only_due,
+static bool should_resume_saga(struct saga_store *p, const char *id, bool only_due,
                                struct buf *lacking, int *status)
 {
-	int64_t now_ns = evlog_clock_ns(p->store);
+	int64_t now_ns = evlog_clock_ns(p->log);
 	struct saga_journal j;
 	struct saga_todo todo;
 	bool due;
 
-	if (!list_read_saga(&j, p->store, id, status))
+	if (!list_read_saga(&j, p->log, id, status))
 		return false;
 	saga_next(j.saga, now_ns, &todo);
 	/* Only workers continue jobs and their inner sagas. */
@@ -67,11 +67,11 @@ static bool should_resume_saga(struct saga_home *p, const char *id, bool only_du
  * Runs `sagarun resume` for one saga.  Returns its exit status, which is 128 plus the signal's
  * number if this process is to stop.
  */
-static int resume_saga_in_child(const char *self, const char *store, const char *id, bool trusts,
-                                const struct sig *sig)
+static int resume_saga_in_child(const char *self, const char *store_url, const char *id,
+                                bool trusts, const struct sig *sig)
 {
 	const char *metrics = metrics_path();
-	const char *words[10] = {self, "-s", store, "resume", "-q", id};
+	const char *words[10] = {self, "-s", store_url, "resume", "-q", id};
 	size_t n = 6;
 	/*
 	 * The cast drops const because execvp(3) takes non-const strings, which it does not modify.
@@ -90,7 +90,7 @@ static int resume_saga_in_child(const char *self, const char *store, const char 
 	store_timeout_stop(); /* A saga may run for any length of time. */
 	if (proc_start(&p, &spec, &e) < 0 || proc_wait(&p, sig, WAIT_FOREVER, &e) < 0)
 		tool_fail(&e);
-	store_timeout_start(store);
+	store_timeout_start(store_url);
 	status = p.code;
 	proc_done(&p);
 	return status;
@@ -112,38 +112,38 @@ static int worse_saga_status(int a, int b)
 	return saga_status_severity(b) > saga_status_severity(a) ? b : a;
 }
 
-int resume_many_sagas(const char *store, bool only_due, bool trusts)
+int resume_many_sagas(const char *store_url, bool only_due, bool trusts)
 {
 	static const int stops[] = {SIGTERM, SIGINT, SIGHUP, 0};
 	struct buf ids = {0};
 	struct buf others = {0};
 	struct buf lacking = {0};
 	struct buf self = {0};
-	struct saga_home home;
+	struct saga_store store;
 	int result = TOOL_OK;
 	struct sig sig;
 	struct err e;
 
 	/* A crontab may call this before the first saga has created the store. */
-	if (only_due && !home_open_if_exists(&home, store))
+	if (only_due && !saga_store_open_if_exists(&store, store_url))
 		return TOOL_OK;
 	if (!only_due)
-		home_open(&home, store, false);
+		saga_store_open(&store, store_url, false);
 	if (sig_open(&sig, stops, &e) < 0 || tool_sibling_path("sagarun", &self, &e) < 0)
 		tool_fail(&e);
-	home_sync(&home);
-	list_saga_ids(home.store, &ids);
+	saga_store_sync(&store);
+	list_saga_ids(store.log, &ids);
 	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
 		int status = TOOL_OK;
 
 		if (wait_readable(sig.fd, 0, &e) > 0)
 			break;
 		/* A saga without a local key belongs to another host, which resumes it itself. */
-		if (evlog_is_remote(home.store) && !trusts && !trust_has_key(&home, id))
+		if (evlog_is_remote(store.log) && !trusts && !trust_has_key(&store, id))
 			continue;
-		if (should_resume_saga(&home, id, only_due, &lacking, &status)) {
-			if (trusts || trust_is_own_saga(&home, id))
-				status = resume_saga_in_child(self.data, evlog_path(home.store), id,
+		if (should_resume_saga(&store, id, only_due, &lacking, &status)) {
+			if (trusts || trust_is_own_saga(&store, id))
+				status = resume_saga_in_child(self.data, evlog_path(store.log), id,
 				                              trusts, &sig);
 			else
 				buf_add(&others, id, strlen(id) + 1);
@@ -151,17 +151,17 @@ int resume_many_sagas(const char *store, bool only_due, bool trusts)
 		result = worse_saga_status(result, status);
 	}
 	if (others.len > 0 &&
-	    warn_skipped_sagas_once(&home, "told", &others, &ids,
+	    warn_skipped_sagas_once(&store, "told", &others, &ids,
 	                            "other users may have written to it, here or before a restore, "
 	                            "so it needs --trust-store"))
 		result = worse_saga_status(result, TOOL_NOPERM);
-	if (warn_skipped_sagas_once(&home, "told-variables", &lacking, &lacking,
+	if (warn_skipped_sagas_once(&store, "told-variables", &lacking, &lacking,
 	                            "a variable that it needs is not set"))
 		result = worse_saga_status(result, TOOL_CONFIG);
 	buf_done(&others);
 	buf_done(&lacking);
 	buf_done(&ids);
 	buf_done(&self);
-	home_done(&home);
+	saga_store_done(&store);
 	return result;
 }

@@ -38,10 +38,10 @@ const struct opt gc_options[] = {
 #define LOCKED_MAX   1000u
 
 struct removals {
-	struct saga_home *home;
+	struct saga_store *store;
 	const char *lost_store; /* Argument of --lost-store, or NULL. */
 	struct commit *commit;
-	struct home_lock
+	struct saga_lock
 	    *locks[REMOVALS_MAX]; /* A job has no lock and no files, so its entry is NULL. */
 	char ids[REMOVALS_MAX][SAGA_ID_MAX + 1];
 	size_t count;
@@ -54,11 +54,11 @@ struct removals {
  * Deletes the files of a removed saga.  This includes the lock file, so the fencing tokens of a new
  * saga with this id start at 1 again.
  */
-static void delete_saga_files(struct saga_home *p, struct home_lock *l, const char *id)
+static void delete_saga_files(struct saga_store *p, struct saga_lock *l, const char *id)
 {
 	struct err e;
 
-	if (home_remove_lock(l, &e) < 0)
+	if (saga_store_remove_lock(l, &e) < 0)
 		tool_fail(&e);
 	shell_remove_files(p, id);
 	consumer_remove_event(p, id);
@@ -74,23 +74,22 @@ static void remove_sagas(struct removals *r)
 	struct event ignored;
 	struct err e;
 
-	if (evlog_commit(r->home->store, r->commit, COMMIT_REST, clock_wall_ns(), &result, &e) <
-	        0 ||
-	    evlog_sync(r->home->store, result.sequence, &e) < 0)
+	if (evlog_commit(r->store->log, r->commit, COMMIT_REST, clock_wall_ns(), &result, &e) < 0 ||
+	    evlog_sync(r->store->log, result.sequence, &e) < 0)
 		tool_fail(&e);
 	for (size_t i = 0; i < r->count; i++) {
 		if (!commit_get_event(r->commit, i, &ignored)) {
 			if (r->locks[i] != NULL)
-				delete_saga_files(r->home, r->locks[i], r->ids[i]);
+				delete_saga_files(r->store, r->locks[i], r->ids[i]);
 			r->removed++;
 		}
-		home_close_lock(r->locks[i]);
+		saga_store_close_lock(r->locks[i]);
 	}
 	commit_clear(r->commit);
 	r->count = 0;
 }
 
-bool has_outer_saga(struct saga_home *p, const char *id)
+bool has_outer_saga(struct saga_store *p, const char *id)
 {
 	const char *dot = strrchr(id, '.');
 	char outer[SAGA_ID_MAX + 1];
@@ -101,7 +100,7 @@ bool has_outer_saga(struct saga_home *p, const char *id)
 	if (dot == NULL)
 		return false;
 	snprintf(outer, sizeof(outer), "%.*s", (int)(dot - id), id);
-	if (journal_init(&j, p->store, outer, &e) < 0)
+	if (journal_init(&j, p->log, outer, &e) < 0)
 		tool_fail(&e);
 	j.is_brief = true;
 	if (journal_read(&j, &e) < 0)
@@ -120,11 +119,11 @@ static bool is_saga_still_needed(struct removals *r, const struct saga_journal *
 {
 	struct script_shell shell;
 
-	if (j->def->script && shell_find(r->home, j->id, &shell) && shell.life != PROC_HAS_ENDED)
+	if (j->def->script && shell_find(r->store, j->id, &shell) && shell.life != PROC_HAS_ENDED)
 		return true;
-	if (consumer_may_redeliver(r->home, j->id, r->lost_store))
+	if (consumer_may_redeliver(r->store, j->id, r->lost_store))
 		return true;
-	if (!has_outer_saga(r->home, j->id))
+	if (!has_outer_saga(r->store, j->id))
 		return false;
 	buf_add(&r->inner, j->id, strlen(j->id) + 1);
 	return true;
@@ -132,13 +131,13 @@ static bool is_saga_still_needed(struct removals *r, const struct saga_journal *
 
 static void queue_saga_removal(struct removals *r, const struct saga_journal *j, size_t number)
 {
-	struct home_lock *l = journal_is_job(j) ? NULL : lock_saga_for_removal(r->home, j->id);
+	struct saga_lock *l = journal_is_job(j) ? NULL : lock_saga_for_removal(r->store, j->id);
 	struct err e;
 
 	if (l == NULL && !journal_is_job(j))
 		return;
 	if (is_saga_still_needed(r, j)) {
-		home_close_lock(l);
+		saga_store_close_lock(l);
 		return;
 	}
 	if (journal_add_removal(j, r->commit, &e) < 0)
@@ -151,7 +150,7 @@ static void queue_saga_removal(struct removals *r, const struct saga_journal *j,
 		remove_sagas(r);
 }
 
-static bool is_saga_absent(struct saga_home *p, const char *id)
+static bool is_saga_absent(struct saga_store *p, const char *id)
 {
 	struct buf stream = {0};
 	struct frame f;
@@ -161,7 +160,7 @@ static bool is_saga_absent(struct saga_home *p, const char *id)
 	buf_printf(&stream, SAGA_STREAM_PREFIX "%s", id);
 	n = buf_ok(&stream, &e);
 	if (n == 0)
-		n = evlog_stream_head(p->store, buf_span(&stream), evlog_written(p->store), &f, &e);
+		n = evlog_stream_head(p->log, buf_span(&stream), evlog_written(p->log), &f, &e);
 	if (n < 0 && e.code != EVLOG_DELETED)
 		tool_fail(&e);
 	buf_done(&stream);
@@ -183,7 +182,7 @@ static int remove_old_sagas_once(struct removals *r, const struct buf *ids, int6
 		progress_step(n);
 		if (r->count > 0 && n - r->first >= LOCKED_MAX)
 			remove_sagas(r);
-		if (!list_read_saga(&j, r->home->store, ids->data + at, &status))
+		if (!list_read_saga(&j, r->store->log, ids->data + at, &status))
 			continue;
 		if (saga_has_ended(j.saga) && j.saga->last_ns < before_ns)
 			queue_saga_removal(r, &j, n);
@@ -195,17 +194,17 @@ static int remove_old_sagas_once(struct removals *r, const struct buf *ids, int6
 }
 
 /* Outer sagas are removed first, so an interrupted gc leaves no outer saga incomplete. */
-static int remove_all_old_sagas(struct saga_home *p, int64_t before_ns, const char *lost_store)
+static int remove_all_old_sagas(struct saga_store *p, int64_t before_ns, const char *lost_store)
 {
 	struct removals *r = tool_alloc(1, sizeof(*r));
 	int status = TOOL_OK;
 
-	r->home = p;
+	r->store = p;
 	r->lost_store = lost_store;
 	r->commit = commit_new();
 	if (r->commit == NULL)
 		tool_dief(TOOL_OSERR, "out of memory");
-	list_saga_ids(p->store, &r->inner);
+	list_saga_ids(p->log, &r->inner);
 	progress_begin("gc", "sagas", 0);
 	do {
 		struct buf ids = r->inner;
@@ -250,13 +249,13 @@ static bool extract_saga_id(const char *name, const char *prefix, const char *su
  * Locks a saga that does not exist, which keeps a new saga with that id from beginning.  Returns
  * NULL if the saga exists or its lock is held.
  */
-static struct home_lock *lock_if_saga_absent(struct saga_home *p, const char *id)
+static struct saga_lock *lock_if_saga_absent(struct saga_store *p, const char *id)
 {
-	struct home_lock *l = lock_saga_for_removal(p, id);
+	struct saga_lock *l = lock_saga_for_removal(p, id);
 
 	if (l == NULL || is_saga_absent(p, id))
 		return l;
-	home_close_lock(l);
+	saga_store_close_lock(l);
 	return NULL;
 }
 
@@ -264,14 +263,14 @@ static struct home_lock *lock_if_saga_absent(struct saga_home *p, const char *id
  * Returns true if a saga with this id has ever existed in the store.  A stream keeps its version
  * after it is removed.
  */
-static bool has_saga_ever_existed(struct saga_home *p, const char *id)
+static bool has_saga_ever_existed(struct saga_store *p, const char *id)
 {
 	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
 	uint32_t next = 0;
 	struct err e;
 
 	snprintf(stream, sizeof(stream), SAGA_STREAM_PREFIX "%s", id);
-	if (evlog_next_version(p->store, span_str(stream), &next, &e) < 0)
+	if (evlog_next_version(p->log, span_str(stream), &next, &e) < 0)
 		tool_fail(&e);
 	return next > 0;
 }
@@ -280,7 +279,7 @@ static bool has_saga_ever_existed(struct saga_home *p, const char *id)
  * Returns true if an unrelated file has the name of the saga's lock file.  Acquiring the lock would
  * overwrite that file.
  */
-static bool has_foreign_lock_file(const struct saga_home *p, const char *id)
+static bool has_foreign_lock_file(const struct saga_store *p, const char *id)
 {
 	char name[sizeof(SAGA_STREAM_PREFIX LOCK_SUFFIX) + SAGA_ID_MAX];
 	struct stat st;
@@ -295,13 +294,13 @@ static bool has_foreign_lock_file(const struct saga_home *p, const char *id)
  * prove that sagarun has created it.  The saga must also have existed in this store: copies of a
  * store share one directory of keys, so it could be running in another copy.
  */
-static void delete_if_leftover(struct saga_home *p, int dir, const char *name)
+static void delete_if_leftover(struct saga_store *p, int dir, const char *name)
 {
 	char id[SAGA_ID_MAX + 1];
 	const bool is_output = output_parse_file_name(name, id);
 	const bool is_lock = !is_output && dir == p->dir &&
 	                     extract_saga_id(name, SAGA_STREAM_PREFIX, LOCK_SUFFIX, id);
-	struct home_lock *l;
+	struct saga_lock *l;
 
 	if (!is_output && !is_lock && !extract_saga_id(name, "", KEY_FILE_SUFFIX, id))
 		return;
@@ -319,10 +318,10 @@ static void delete_if_leftover(struct saga_home *p, int dir, const char *name)
 	if (is_output)
 		(void)io_os.unlinkat(dir, name);
 	delete_saga_files(p, l, id);
-	home_close_lock(l);
+	saga_store_close_lock(l);
 }
 
-static void delete_leftover_files(struct saga_home *p, int dir)
+static void delete_leftover_files(struct saga_store *p, int dir)
 {
 	struct buf names = {0};
 	struct err e;
@@ -334,35 +333,35 @@ static void delete_leftover_files(struct saga_home *p, int dir)
 	buf_done(&names);
 }
 
-void delete_files_of_removed_sagas(struct saga_home *p)
+void delete_files_of_removed_sagas(struct saga_store *p)
 {
 	struct err e;
 
-	if (home_open_locks(p, false, &e) == 0)
+	if (saga_store_open_locks(p, false, &e) == 0)
 		delete_leftover_files(p, p->dir);
-	if (home_open_private(p, false, &e) == 0 && p->private_dir != p->dir)
+	if (saga_store_open_private(p, false, &e) == 0 && p->private_dir != p->dir)
 		delete_leftover_files(p, p->private_dir);
 }
 
 int sagarun_gc(struct opts *o)
 {
 	int64_t older_ns = OLDER_NS;
-	const char *store = NULL;
+	const char *store_url = NULL;
 	const char *lost_store = NULL;
-	struct saga_home home;
+	struct saga_store store;
 	int status;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 's')
-			store = o->arg;
+			store_url = o->arg;
 		else if (id == OPT_LOST_STORE)
 			lost_store = o->arg;
 		else
 			older_ns = opts_duration_ns(o);
 	opts_need(o, 0, 0, NULL);
-	home_open(&home, store, false);
-	status = remove_all_old_sagas(&home, evlog_clock_ns(home.store) - older_ns, lost_store);
-	delete_files_of_removed_sagas(&home);
-	home_done(&home);
+	saga_store_open(&store, store_url, false);
+	status = remove_all_old_sagas(&store, evlog_clock_ns(store.log) - older_ns, lost_store);
+	delete_files_of_removed_sagas(&store);
+	saga_store_done(&store);
 	return status;
 }

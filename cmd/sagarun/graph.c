@@ -266,13 +266,13 @@ static void print_graph(const char *format, const struct saga_def *d, const stru
 int sagarun_graph(struct opts *o)
 {
 	const char *format = NULL;
-	const char *store = NULL;
+	const char *store_url = NULL;
 	struct saga_journal j;
 	struct buf text = {0};
-	struct saga_home home;
+	struct saga_store store;
 
 	for (int id; (id = opts_next(o)) != -1;)
-		*(id == 'o' ? &format : &store) = o->arg;
+		*(id == 'o' ? &format : &store_url) = o->arg;
 	opts_need(o, 1, 1, "ID or FILE");
 	if (format == NULL)
 		format = o->json ? "json" : "text";
@@ -284,10 +284,10 @@ int sagarun_graph(struct opts *o)
 		buf_done(&text);
 		return TOOL_OK;
 	}
-	home_open(&home, store, false);
-	read_saga(&j, home.store, o->operands[0]);
+	saga_store_open(&store, store_url, false);
+	read_saga(&j, store.log, o->operands[0]);
 	print_graph(format, j.def, j.saga->steps);
 	journal_done(&j);
-	home_done(&home);
+	saga_store_done(&store);
 	return TOOL_OK;
 }

@@ -65,7 +65,7 @@ struct saga_listing {
 	const char *only; /* The argument of --state, or NULL. */
 	bool json, has_tables;
 	struct table sagas, jobs;
-	struct saga_home home;
+	struct saga_store store;
 	struct worker_list workers;
 };
 
@@ -127,7 +127,7 @@ static void print_saga_line(const struct saga_journal *j, const char *state)
 
 static void print_saga_json(struct saga_listing *l, const struct saga_journal *j, const char *state)
 {
-	const int64_t unserved_ns = job_unserved_since(&l->workers, &l->home, j);
+	const int64_t unserved_ns = job_unserved_since(&l->workers, &l->store, j);
 	const char *signal = find_awaited_signal(j);
 	struct buf row = {0};
 
@@ -163,13 +163,13 @@ static void list_one_saga(struct saga_listing *l, const struct saga_journal *j)
 int sagarun_list(struct opts *o)
 {
 	struct saga_listing l = {.sagas.columns = 4, .jobs.columns = 5};
-	const char *store = NULL;
+	const char *store_url = NULL;
 	struct buf ids = {0};
 	int status = TOOL_OK;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 's')
-			store = o->arg;
+			store_url = o->arg;
 		else if (id == OPT_STATE)
 			l.only = o->arg;
 		else
@@ -178,12 +178,12 @@ int sagarun_list(struct opts *o)
 	if (l.only != NULL && (strchr(l.only, ' ') != NULL || strstr(STATES, l.only) == NULL))
 		tool_usage("'%s' is not a state; use one of: " STATES, l.only);
 	l.has_tables = tool_is_terminal(STDOUT_FILENO);
-	home_open(&l.home, store, false);
-	list_saga_ids(l.home.store, &ids);
+	saga_store_open(&l.store, store_url, false);
+	list_saga_ids(l.store.log, &ids);
 	for (const char *name = NULL; span_next_name(buf_span(&ids), &name);) {
 		struct saga_journal j;
 
-		if (!list_read_saga(&j, l.home.store, name, &status))
+		if (!list_read_saga(&j, l.store.log, name, &status))
 			continue;
 		list_one_saga(&l, &j);
 		journal_done(&j);
@@ -196,6 +196,6 @@ int sagarun_list(struct opts *o)
 		table_print(&l.jobs);
 	buf_done(&ids);
 	buf_done(&l.workers.lines);
-	home_done(&l.home);
+	saga_store_done(&l.store);
 	return status;
 }

@@ -145,37 +145,37 @@ int sagarun_log(struct opts *o)
 {
 	struct saga_journal j;
 	struct saga_log_printer p = {.journal = &j};
-	const char *store = NULL;
-	struct saga_home home;
+	const char *store_url = NULL;
+	struct saga_store store;
 	bool follow = false;
 	struct err e;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 's')
-			store = o->arg;
+			store_url = o->arg;
 		else
 			follow = true;
 	opts_need(o, 1, 1, "ID");
 	p.json = o->json;
-	home_open(&home, store, false);
-	read_saga(&j, home.store, o->operands[0]);
+	saga_store_open(&store, store_url, false);
+	read_saga(&j, store.log, o->operands[0]);
 	journal_done(&j);
-	if (journal_init(&j, home.store, o->operands[0], &e) < 0)
+	if (journal_init(&j, store.log, o->operands[0], &e) < 0)
 		tool_fail(&e);
 	j.on_record = print_record;
 	j.on_record_arg = &p;
 	for (;;) {
-		uint64_t seen = evlog_durable(home.store);
+		uint64_t seen = evlog_durable(store.log);
 
 		if (journal_read(&j, &e) < 0)
 			tool_fail(&e);
 		if (!follow || saga_has_ended(j.saga))
 			break;
 		tool_flush();
-		(void)evlog_wait(home.store, seen, POLL_INTERVAL_MS);
+		(void)evlog_wait(store.log, seen, POLL_INTERVAL_MS);
 	}
 	buf_done(&p.line);
 	journal_done(&j);
-	home_done(&home);
+	saga_store_done(&store);
 	return TOOL_OK;
 }

@@ -88,7 +88,7 @@ void request_saga_rollback(struct saga_journal *j, const char *why)
 
 struct operator_command {
 	const char *why;
-	struct saga_home home;
+	struct saga_store store;
 	struct saga_journal journal;
 };
 
@@ -99,26 +99,26 @@ struct operator_command {
 static void open_operator_command(struct operator_command *r, struct opts *o, int operands,
                                   const char *what)
 {
-	const char *store = NULL;
+	const char *store_url = NULL;
 	bool trusts = false;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_TRUST)
 			trusts = true;
 		else
-			*(id == 's' ? &store : &r->why) = o->arg;
+			*(id == 's' ? &store_url : &r->why) = o->arg;
 	opts_need(o, operands, operands, what);
 	if (r->why == NULL || *r->why == '\0')
 		tool_usage("missing --why TEXT");
-	home_open(&r->home, store, false);
-	home_sync(&r->home);
-	trust_read_journal(&r->home, &r->journal, o->operands[0], trusts);
+	saga_store_open(&r->store, store_url, false);
+	saga_store_sync(&r->store);
+	trust_read_journal(&r->store, &r->journal, o->operands[0], trusts);
 }
 
 static int close_operator_command(struct operator_command *r)
 {
 	journal_done(&r->journal);
-	home_done(&r->home);
+	saga_store_done(&r->store);
 	return TOOL_OK;
 }
 
@@ -183,7 +183,7 @@ int sagarun_signal(struct opts *o)
 	struct buf name = {0};
 	struct buf output = {0};
 	struct operator_command to = {0};
-	const char *store = NULL;
+	const char *store_url = NULL;
 	bool trusts = false;
 	struct json_doc d;
 	struct err e;
@@ -192,15 +192,15 @@ int sagarun_signal(struct opts *o)
 		if (id == OPT_TRUST)
 			trusts = true;
 		else
-			store = o->arg;
+			store_url = o->arg;
 	opts_need(o, 2, 3, "ID and NAME");
 	if (o->operand_count == 3 &&
 	    (json_scan(o->operands[2], strlen(o->operands[2]), &d, &e) < 0 ||
 	     json_compact(&output, &d.value) < 0))
 		tool_usage("'%s' is not valid JSON: %s", o->operands[2], e.msg);
-	home_open(&to.home, store, false);
-	home_sync(&to.home);
-	trust_read_journal(&to.home, &to.journal, o->operands[0], trusts);
+	saga_store_open(&to.store, store_url, false);
+	saga_store_sync(&to.store);
+	trust_read_journal(&to.store, &to.journal, o->operands[0], trusts);
 	json_out_string(&name, o->operands[1], strlen(o->operands[1]));
 	r.name = buf_span(&name);
 	r.output = buf_span(&output);

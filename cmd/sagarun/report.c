@@ -20,7 +20,7 @@ static void report_open_saga(const struct run_report *r)
 
 	if (r->quiet)
 		return;
-	if (shell_find(r->home, r->journal->id, &shell) && shell.life == PROC_LIVES)
+	if (shell_find(r->store, r->journal->id, &shell) && shell.life == PROC_LIVES)
 		tool_warn("'%s' is open: its script is still running", r->journal->id);
 	else if (!saga_can_roll_back(r->journal->saga))
 		tool_warn("'%s' is open: run its script again", r->journal->id);

@@ -64,7 +64,7 @@ const struct opt resume_options[] = {
 };
 
 struct run_job {
-	const char *store;
+	const char *store_url;
 	const char *id;
 	char new_id[ID_UUID_LEN + 1];
 	const char **params; /* The NAME=VALUE arguments of -p. */
@@ -79,7 +79,7 @@ struct run_job {
 	bool undoes; /* The user has asked for the rollback. */
 	bool is_old; /* The saga had already ended before this run. */
 	enum saga_outcome outcome;
-	struct saga_home home;
+	struct saga_store store;
 	struct saga_journal journal;
 };
 
@@ -87,7 +87,7 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 {
 	switch (id) {
 	case 's':
-		job->store = o->arg;
+		job->store_url = o->arg;
 		break;
 	case 'i':
 		job->id = o->arg;
@@ -170,9 +170,9 @@ static void build_params_json(const struct run_job *job, const struct saga_def *
 
 /* ---- Code that the verbs share. */
 
-static struct home_lock *lock_saga_or_exit(struct run_job *job)
+static struct saga_lock *lock_saga_or_exit(struct run_job *job)
 {
-	struct home_lock *l = lock_saga(&job->home, job->id, LOCK_WAIT_MS);
+	struct saga_lock *l = lock_saga(&job->store, job->id, LOCK_WAIT_MS);
 
 	/* With -q, as from cron, stay silent: the other runner will report the outcome. */
 	if (l == NULL && job->quiet)
@@ -210,15 +210,15 @@ static void check_variables(const struct run_job *job, const struct saga_def *de
  * restored without its locks, their tokens start at 1 again, so a token greater than all in the
  * journal is used instead.  The same applies to a lock without a token.
  */
-static uint64_t choose_runner_token(const struct saga *s, const struct home_lock *l)
+static uint64_t choose_runner_token(const struct saga *s, const struct saga_lock *l)
 {
-	const uint64_t token = home_lock_token(l);
+	const uint64_t token = saga_store_lock_token(l);
 
 	return token == 0 || token < s->token ? s->token + 1 : token;
 }
 
 /* A submitted job is left to the workers.  Only `undo` waits for them. */
-static enum saga_outcome continue_or_await_saga(struct run_job *job, const struct home_lock *l)
+static enum saga_outcome continue_or_await_saga(struct run_job *job, const struct saga_lock *l)
 {
 	const struct saga *s = job->journal.saga;
 	struct context_file context = CONTEXT_FILE_NONE;
@@ -230,7 +230,7 @@ static enum saga_outcome continue_or_await_saga(struct run_job *job, const struc
 		check_variables(job, job->journal.def);
 	if (job->jobs > 0)
 		job->journal.saga->jobs = job->jobs;
-	outcome = runner_continue_saga(&job->journal, &job->home,
+	outcome = runner_continue_saga(&job->journal, &job->store,
 	                               (struct runner_task){.token = choose_runner_token(s, l),
 	                                                    .max_wait_ns = job->max_wait_ns,
 	                                                    .context = &context});
@@ -238,7 +238,7 @@ static enum saga_outcome continue_or_await_saga(struct run_job *job, const struc
 	return outcome;
 }
 
-static int run_saga_and_report(struct run_job *job, const struct home_lock *l)
+static int run_saga_and_report(struct run_job *job, const struct saga_lock *l)
 {
 	static const char *const words[] = {"committed", "undone", "stuck", "waiting",
 	                                    "suspended", "open",   "taken", "outdated"};
@@ -246,7 +246,7 @@ static int run_saga_and_report(struct run_job *job, const struct home_lock *l)
 	int status;
 
 	job->outcome = outcome;
-	status = report_outcome(&(struct run_report){.home = &job->home,
+	status = report_outcome(&(struct run_report){.store = &job->store,
 	                                             .journal = &job->journal,
 	                                             .quiet = job->quiet,
 	                                             .undoes = job->undoes,
@@ -293,7 +293,7 @@ static void read_inner_saga_of_any_host(struct run_job *job)
 		journal_rewind(j);
 		return;
 	}
-	if (!job->home.sign.has_key)
+	if (!job->store.sign.has_key)
 		j->sign = NULL;
 	dir = getcwd(NULL, 0);
 	if (dir == NULL)
@@ -308,10 +308,10 @@ static void open_job_journal(struct run_job *job)
 {
 	struct err e;
 
-	if (journal_init(&job->journal, job->home.store, job->id, &e) < 0)
+	if (journal_init(&job->journal, job->store.log, job->id, &e) < 0)
 		tool_fail(&e);
-	trust_restrict_journal(&job->home, &job->journal, job->trusts);
-	if (job->worker != NULL && job->file != NULL && evlog_is_remote(job->home.store))
+	trust_restrict_journal(&job->store, &job->journal, job->trusts);
+	if (job->worker != NULL && job->file != NULL && evlog_is_remote(job->store.log))
 		read_inner_saga_of_any_host(job);
 	if (journal_read(&job->journal, &e) < 0)
 		tool_fail(&e);
@@ -324,7 +324,7 @@ static void open_job_journal(struct run_job *job)
 		tool_dief(STATUS_CONFLICT, "the saga '%s' exists, but was not begun by a job",
 		          job->id);
 	/* Such a writer could also replace a signed saga by a job, whose records are not signed. */
-	if (journal_is_job(&job->journal) && job->home.sign.has_key && !job->trusts)
+	if (journal_is_job(&job->journal) && job->store.sign.has_key && !job->trusts)
 		tool_dief(TOOL_NOPERM,
 		          "your saga '%s' has been replaced by a job; review 'sagarun log %s', "
 		          "then pass --trust-store",
@@ -333,11 +333,11 @@ static void open_job_journal(struct run_job *job)
 	report_saga_records(&job->journal, job->verbose, &job->status);
 }
 
-static int close_job(struct run_job *job, struct home_lock *l, int status)
+static int close_job(struct run_job *job, struct saga_lock *l, int status)
 {
-	home_close_lock(l);
+	saga_store_close_lock(l);
 	journal_done(&job->journal);
-	home_done(&job->home);
+	saga_store_done(&job->store);
 	free(job->params);
 	return status;
 }
@@ -359,7 +359,7 @@ void put_current_dir_json(struct buf *to)
  * Begins the saga unless its id already exists.  An existing saga must have the same definition and
  * parameters, and is then continued.
  */
-static void begin_or_match_saga(struct run_job *job, const struct home_lock *l,
+static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
                                 struct saga_def *def, const struct buf *definition,
                                 const struct err *new)
 {
@@ -378,11 +378,11 @@ static void begin_or_match_saga(struct run_job *job, const struct home_lock *l,
 	if (j->def == NULL)
 		consumer_check_commands(def);
 	if (j->def == NULL && job->id != job->new_id)
-		consumer_save_event(&job->home, job->id);
+		consumer_save_event(&job->store, job->id);
 	if (buf_ok(&params, &e) < 0 || buf_ok(&dir, &e) < 0 ||
 	    (j->def == NULL &&
-	     trust_begin_saga(&job->home, j,
-	                      &(struct saga_record){.token = home_lock_token(l),
+	     trust_begin_saga(&job->store, j,
+	                      &(struct saga_record){.token = saga_store_lock_token(l),
 	                                            .definition = buf_span(definition),
 	                                            .params = buf_span(&params),
 	                                            .dir = buf_span(&dir)},
@@ -423,7 +423,7 @@ int sagarun_run(struct opts *o)
 	struct buf definition = {0};
 	struct err new = {0};
 	struct saga_def *def;
-	struct home_lock *l;
+	struct saga_lock *l;
 	int status;
 
 	for (int id; (id = opts_next(o)) != -1;)
@@ -437,7 +437,7 @@ int sagarun_run(struct opts *o)
 	check_saga_id(job.id);
 	job.file = o->operands[0];
 	def = read_compact_definition(job.file, &definition, &new);
-	home_open(&job.home, job.store, true);
+	saga_store_open(&job.store, job.store_url, true);
 	l = lock_saga_or_exit(&job);
 	open_job_journal(&job);
 	begin_or_match_saga(&job, l, def, &definition, &new);
@@ -460,14 +460,14 @@ int sagarun_run(struct opts *o)
 /* ---- resume */
 
 /* Locks an existing saga and reads its journal. */
-static struct home_lock *open_existing_saga(struct run_job *job)
+static struct saga_lock *open_existing_saga(struct run_job *job)
 {
-	struct home_lock *l;
+	struct saga_lock *l;
 
 	check_saga_id(job->id);
-	home_open(&job->home, job->store, false);
-	home_sync(&job->home);
-	read_saga(&job->journal, job->home.store, job->id);
+	saga_store_open(&job->store, job->store_url, false);
+	saga_store_sync(&job->store);
+	read_saga(&job->journal, job->store.log, job->id);
 	journal_done(&job->journal);
 	l = lock_saga_or_exit(job);
 	open_job_journal(job);
@@ -478,7 +478,7 @@ int sagarun_resume(struct opts *o)
 {
 	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = DEFAULT_WAIT_NS};
 	bool many = false, due = false;
-	struct home_lock *l;
+	struct saga_lock *l;
 	int status;
 
 	for (int id; (id = opts_next(o)) != -1;)
@@ -490,7 +490,7 @@ int sagarun_resume(struct opts *o)
 		}
 	opts_need(o, !many, !many, "ID");
 	if (many)
-		return resume_many_sagas(job.store, due, job.trusts);
+		return resume_many_sagas(job.store_url, due, job.trusts);
 	/* The span begins only here, so that the periodic runs of --due create no traces. */
 	own_span_begin(o->spec->name, o->verb->name, true);
 	job.id = o->operands[0];
@@ -513,7 +513,7 @@ int sagarun_undo(struct opts *o)
 {
 	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = DEFAULT_WAIT_NS};
 	const char *why = NULL;
-	struct home_lock *l;
+	struct saga_lock *l;
 	int status;
 
 	for (int id; (id = opts_next(o)) != -1;)

@@ -269,12 +269,12 @@ static void close_guard_stores(struct saga_guards *g)
 	state_store_close(&g->limits);
 }
 
-void runner_open(struct runner *r, struct saga_home *p, int interrupt_signal)
+void runner_open(struct runner *r, struct saga_store *p, int interrupt_signal)
 {
 	const int stops[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, interrupt_signal, 0};
 	struct err e;
 
-	*r = (struct runner){.home = p, .interrupt_signal = interrupt_signal};
+	*r = (struct runner){.store = p, .interrupt_signal = interrupt_signal};
 	if (sig_open(&r->sig, stops, &e) < 0 || tool_sibling_path("sagarun", &r->sagarun, &e) < 0)
 		tool_fail(&e);
 	/* dlock is only needed if a step has a lock, so this is not an error yet. */
@@ -289,7 +289,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	struct saga_runner run = {.journal = j,
 	                          .token = task.token,
 	                          .place = {.journal = j,
-	                                    .dir = r->home->dir,
+	                                    .dir = r->store->dir,
 	                                    .variable = tool_env,
 	                                    .sagarun = r->sagarun.data,
 	                                    .dlock = r->dlock.data,
@@ -297,7 +297,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	                                    .context = task.context,
 	                                    .input = task.input,
 	                                    .reuse = r->reuse,
-	                                    .retry_ms = home_retry_ms(r->home)},
+	                                    .retry_ms = saga_store_retry_ms(r->store)},
 	                          .sig = &r->sig,
 	                          .max_wait_ns = task.max_wait_ns,
 	                          .interrupt_signal = r->interrupt_signal};
@@ -307,8 +307,8 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	enum saga_outcome outcome;
 	struct err e;
 
-	if (j->def->script && home_open_private(r->home, false, &e) == 0)
-		run.place.outputs = r->home->private_path.data;
+	if (j->def->script && saga_store_open_private(r->store, false, &e) == 0)
+		run.place.outputs = r->store->private_path.data;
 	open_guard_stores(&guards, j->def, &run.place);
 	if (saga_run(&run, &outcome, &e) < 0)
 		tool_fail(&e);
@@ -326,7 +326,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	return outcome;
 }
 
-enum saga_outcome runner_continue_saga(struct saga_journal *j, struct saga_home *p,
+enum saga_outcome runner_continue_saga(struct saga_journal *j, struct saga_store *p,
                                        struct runner_task task)
 {
 	enum saga_outcome outcome;

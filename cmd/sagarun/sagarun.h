@@ -8,10 +8,10 @@
 #define SHOAL_CMD_SAGARUN_H
 
 #include "guard/retry.h"
-#include "home.h"
 #include "os/proc/proc_life.h"
 #include "os/spool.h"
 #include "sagarun/run/run.h"
+#include "store.h"
 #include "tool/metrics.h"
 #include "tool/opt.h"
 #include "tool/status.h"
@@ -50,14 +50,14 @@ void consumer_check_commands(const struct saga_def *def);
 bool consumer_is_saga_broken(const struct saga *s);
 
 /* Under a consumer, records which event has started a new saga. */
-void consumer_save_event(struct saga_home *p, const char *id);
+void consumer_save_event(struct saga_store *p, const char *id);
 
 /*
  * Returns true if the consumer has not yet passed the event that started the saga.  If the event's
  * store cannot be read, returns true unless its path is lost_store.
  */
-bool consumer_may_redeliver(struct saga_home *p, const char *id, const char *lost_store);
-void consumer_remove_event(struct saga_home *p, const char *id);
+bool consumer_may_redeliver(struct saga_store *p, const char *id, const char *lost_store);
+void consumer_remove_event(struct saga_store *p, const char *id);
 
 /* ---- runner.c */
 
@@ -76,7 +76,7 @@ void write_final_status_line(const char *outcome, int status);
 
 /* The state of a process that runs sagas.  While it is open, its stop signals are blocked. */
 struct runner {
-	struct saga_home *home;
+	struct saga_store *store;
 	int interrupt_signal; /* See struct saga_runner. */
 	struct sig sig;
 	struct buf sagarun, dlock;   /* Paths of these two programs. */
@@ -93,12 +93,12 @@ struct runner_task {
 	bool *ret_was_stopped; /* If not NULL, it is set to true if a stop signal has arrived. */
 };
 
-void runner_open(struct runner *r, struct saga_home *p, int interrupt_signal);
+void runner_open(struct runner *r, struct saga_store *p, int interrupt_signal);
 /* Runs a saga until it ends or is blocked, and then runs the hook for that outcome. */
 enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct runner_task task);
 
 /* Runs one saga with a runner of its own.  The saga must not be a job. */
-enum saga_outcome runner_continue_saga(struct saga_journal *j, struct saga_home *p,
+enum saga_outcome runner_continue_saga(struct saga_journal *j, struct saga_store *p,
                                        struct runner_task task);
 
 /* ---- metrics.c: the counters for --metrics-file (tool/metrics.h). */
@@ -127,7 +127,7 @@ void trace_set_variable(const char *value);
 /* ---- report.c */
 
 struct run_report {
-	struct saga_home *home;
+	struct saga_store *store;
 	const struct saga_journal *journal;
 	bool quiet;
 	bool undoes; /* The user has asked for the rollback. */
@@ -178,8 +178,8 @@ struct saga_script {
 	const struct attempt_input *input; /* Input of that step, or NULL without --stdin. */
 	/* The context for commands.  In a long script it is saved for the next step. */
 	struct context_file context;
-	struct saga_home home;
-	struct home_lock *lock;
+	struct saga_store store;
+	struct saga_lock *lock;
 	struct saga_journal journal; /* The saga may not have begun yet. */
 };
 
@@ -192,12 +192,12 @@ struct saga_script {
  * Waits for the saga's lock and reads its journal. Exits if the saga does not belong to a script.
  * The caller has set `id` and `trusts`.
  */
-void script_open(struct saga_script *s, const char *store, bool create);
+void script_open(struct saga_script *s, const char *store_url, bool create);
 /*
  * Like script_open(), but uses the variables that `begin` has set.  Exits if the saga does not
  * exist.
  */
-void script_open_from_env(struct saga_script *s, const char *store);
+void script_open_from_env(struct saga_script *s, const char *store_url);
 enum saga_outcome script_continue_saga(struct saga_script *s);
 int script_close(struct saga_script *s, int status); /* Returns `status`. */
 
@@ -254,10 +254,10 @@ void step_settings_put(struct buf *to, const struct step_settings *s);
 extern const struct opt step_options[];
 int sagarun_step(struct opts *o);
 
-/* ---- script_run.c: one run of a script.  The caller has called home_open_private(). */
+/* ---- script_run.c: one run of a script.  The caller has called saga_store_open_private(). */
 
-void script_run_begin(struct saga_home *p, const char *id);
-void script_run_remove_file(const struct saga_home *p, const char *id);
+void script_run_begin(struct saga_store *p, const char *id);
+void script_run_remove_file(const struct saga_store *p, const char *id);
 
 /*
  * Records that this run has called a step that the saga already has.  Returns true if this run has
@@ -308,14 +308,14 @@ struct script_shell {
 };
 
 /* Records that our parent process is the shell that runs the script, with these options. */
-void shell_register(struct saga_home *p, const char *id, const char *options);
+void shell_register(struct saga_store *p, const char *id, const char *options);
 
 /*
  * Looks up the shell that runs a script.  Returns false if no shell is recorded, which is also the
  * case after the script has reported its exit.
  */
-bool shell_find(struct saga_home *p, const char *id, struct script_shell *ret);
-void shell_remove_files(struct saga_home *p, const char *id);
+bool shell_find(struct saga_store *p, const char *id, struct script_shell *ret);
+void shell_remove_files(struct saga_store *p, const char *id);
 
 /*
  * Builds the name of the context file that the steps of a script pass to each other
@@ -327,7 +327,7 @@ void shell_make_context_name(const char *id, char ret[CONTEXT_NAME_MAX]);
  * Arranges to record a refusal if this process exits with a status from 3 to 5, which means that
  * the script cannot continue.  `id` is borrowed.
  */
-void shell_track_refusal(struct saga_home *p, const char *id);
+void shell_track_refusal(struct saga_store *p, const char *id);
 /*
  * Declares that the exit status comes from a step's command, so that it is not recorded as a
  * refusal.
@@ -337,7 +337,7 @@ void shell_mark_command_status(void);
  * Returns true if a verb has refused to continue with this status, which is the script's exit
  * status, and no other verb has begun since.
  */
-bool shell_was_refused(struct saga_home *p, const char *id, int status);
+bool shell_was_refused(struct saga_store *p, const char *id, int status);
 
 /* ---- status.c */
 
@@ -381,18 +381,18 @@ extern const struct opt gc_options[];
 int sagarun_gc(struct opts *o);
 
 /* Deletes the lock files, keys and outputs of sagas that no longer exist. */
-void delete_files_of_removed_sagas(struct saga_home *p);
+void delete_files_of_removed_sagas(struct saga_store *p);
 
 /*
  * Returns true if the saga is an inner saga, OUTER.STEP, and OUTER still exists and has that step.
  * It is needed even if OUTER has committed, since OUTER can still be undone.  An outer saga that
  * cannot be read is assumed to have the step.
  */
-bool has_outer_saga(struct saga_home *p, const char *id);
+bool has_outer_saga(struct saga_store *p, const char *id);
 
 /* ---- due.c: resuming many sagas. */
 
-int resume_many_sagas(const char *store, bool only_due, bool trusts);
+int resume_many_sagas(const char *store_url, bool only_due, bool trusts);
 
 /* ---- plan.c: inspecting a definition without running it. */
 

@@ -47,54 +47,54 @@ static void read_script_journal(struct saga_script *s)
 		read_whole_journal(s);
 }
 
-void script_open(struct saga_script *s, const char *store, bool create)
+void script_open(struct saga_script *s, const char *store_url, bool create)
 {
 	struct err e;
 
 	if (!saga_id_is_valid(s->id, strlen(s->id)))
 		tool_usage("'%s' is not a valid id", s->id);
 	s->context = CONTEXT_FILE_NONE;
-	home_open(&s->home, store, create);
+	saga_store_open(&s->store, store_url, create);
 	/* This must happen before we wait for the lock, which a parallel verb may hold. */
 	if (s->is_verb)
-		shell_track_refusal(&s->home, s->id);
-	s->lock = lock_script_saga(&s->home, s->id);
-	if (journal_init(&s->journal, s->home.store, s->id, &e) < 0)
+		shell_track_refusal(&s->store, s->id);
+	s->lock = lock_script_saga(&s->store, s->id);
+	if (journal_init(&s->journal, s->store.log, s->id, &e) < 0)
 		tool_fail(&e);
-	trust_restrict_journal(&s->home, &s->journal, s->trusts);
+	trust_restrict_journal(&s->store, &s->journal, s->trusts);
 	read_script_journal(s);
 	if (s->journal.def != NULL && !s->journal.def->script)
 		tool_dief(STATUS_CONFLICT, "the saga '%s' was not started by a script", s->id);
 	report_saga_records(&s->journal, false, NULL);
 }
 
-void script_open_from_env(struct saga_script *s, const char *store)
+void script_open_from_env(struct saga_script *s, const char *store_url)
 {
 	s->id = tool_env("SAGA_ID");
 	if (s->id == NULL)
 		tool_usage("there is no saga; begin one with: eval \"$(sagarun begin -i ID || echo "
 		           "exit 75)\"");
 	s->trusts = tool_env(SCRIPT_TRUSTS) != NULL;
-	script_open(s, store, false);
+	script_open(s, store_url, false);
 	if (s->journal.def == NULL)
 		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", s->id);
 }
 
 const char *script_parse_store_option(struct opts *o)
 {
-	const char *store = NULL;
+	const char *store_url = NULL;
 
 	while (opts_next(o) != -1)
-		store = o->arg;
-	return store;
+		store_url = o->arg;
+	return store_url;
 }
 
 int script_close(struct saga_script *s, int status)
 {
 	context_file_close(&s->context);
-	home_close_lock(s->lock);
+	saga_store_close_lock(s->lock);
 	journal_done(&s->journal);
-	home_done(&s->home);
+	saga_store_done(&s->store);
 	return status;
 }
 
@@ -130,7 +130,7 @@ enum saga_outcome script_continue_saga(struct saga_script *s)
 	enum saga_outcome outcome;
 
 	while ((outcome = runner_continue_saga(
-		    &s->journal, &s->home,
+		    &s->journal, &s->store,
 		    (struct runner_task){script_fencing_token(s), INT64_MAX, &s->context, s->input,
 	                                 &s->was_stopped})) == SAGA_IS_OUTDATED)
 		read_whole_journal(s);
@@ -147,12 +147,12 @@ void script_load_outputs(struct saga_script *s)
 {
 	if (!s->journal.is_partial && s->journal.next < MANY_RECORDS)
 		return;
-	s->context.dir = s->home.private_dir;
+	s->context.dir = s->store.private_dir;
 	shell_make_context_name(s->id, s->context.name);
 	if (context_file_reuse(&s->context, &s->journal) || !s->journal.is_partial)
 		return;
 	read_whole_journal(s);
-	s->context.dir = s->home.private_dir;
+	s->context.dir = s->store.private_dir;
 }
 
 /* A committed saga is complete, so a new step means that the script has changed. */
@@ -212,7 +212,7 @@ static void report_failed_at_pivot(struct saga_script *s)
 	const struct saga_journal *j = &s->journal;
 	struct script_shell shell;
 
-	if (!shell_find(&s->home, s->id, &shell) || shell.has_errexit)
+	if (!shell_find(&s->store, s->id, &shell) || shell.has_errexit)
 		return;
 	for (size_t i = 0; i < j->def->count; i++)
 		if (j->saga->steps[i].state == SAGA_STEP_FAILED)
@@ -281,7 +281,7 @@ static void check_failed_steps(struct saga_script *s, const char *const *named, 
 	for (size_t i = 0; i < count; i++)
 		if (saga_def_find_step(j->def, span_str(named[i])) == SAGA_NO_STEP)
 			tool_usage("'%s' has no step '%s'", s->id, named[i]);
-	if (!shell_find(&s->home, s->id, &shell) || shell.has_errexit)
+	if (!shell_find(&s->store, s->id, &shell) || shell.has_errexit)
 		return;
 	for (size_t i = 0; i < j->def->count; i++)
 		if (j->saga->steps[i].state == SAGA_STEP_FAILED &&
@@ -295,7 +295,7 @@ static void check_failed_steps(struct saga_script *s, const char *const *named, 
 int sagarun_commit(struct opts *o)
 {
 	const char **named = tool_alloc((size_t)o->argc, sizeof(*named));
-	const char *store = NULL;
+	const char *store_url = NULL;
 	struct saga_script s = {.is_verb = true};
 	struct saga_todo todo;
 	size_t count = 0;
@@ -305,11 +305,11 @@ int sagarun_commit(struct opts *o)
 		if (id == OPT_FAILED)
 			named[count++] = o->arg;
 		else
-			store = o->arg;
+			store_url = o->arg;
 	opts_need(o, 0, 0, NULL);
-	script_open_from_env(&s, store);
+	script_open_from_env(&s, store_url);
 	while (s.journal.saga->state != SAGA_COMMITTED) {
-		saga_next(s.journal.saga, evlog_clock_ns(s.home.store), &todo);
+		saga_next(s.journal.saga, evlog_clock_ns(s.store.log), &todo);
 		if (todo.action != SAGA_OPEN)
 			tool_dief(TOOL_NO, "'%s' is %s", s.id, saga_state_name(s.journal.saga));
 		check_failed_steps(&s, named, count);

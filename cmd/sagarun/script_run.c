@@ -44,7 +44,7 @@ static void identify_input(const struct stat *st, char ret[MARK_SIZE])
 	         (intmax_t)time.tv_sec, time.tv_nsec);
 }
 
-void script_run_begin(struct saga_home *p, const char *id)
+void script_run_begin(struct saga_store *p, const char *id)
 {
 	char line[MARK_SIZE + 32];
 	char input[MARK_SIZE] = "<0:0:0";
@@ -55,12 +55,12 @@ void script_run_begin(struct saga_home *p, const char *id)
 	if (fstat(STDIN_FILENO, &st) == 0)
 		identify_input(&st, input);
 	make_run_name(id, name);
-	snprintf(line, sizeof(line), "%ju %s \n", (uintmax_t)evlog_written(p->store), input);
+	snprintf(line, sizeof(line), "%ju %s \n", (uintmax_t)evlog_written(p->log), input);
 	(void)file_replace_unsynced(&io_os, p->private_dir, name, line, strlen(line), 0600,
 	                            &ignored);
 }
 
-void script_run_remove_file(const struct saga_home *p, const char *id)
+void script_run_remove_file(const struct saga_store *p, const char *id)
 {
 	char name[NAME_SIZE];
 
@@ -75,7 +75,7 @@ static bool read_script_run_file(const struct saga_script *s, struct buf *ret)
 	struct err ignored;
 
 	make_run_name(s->id, name);
-	if (untrusted_read(s->home.private_dir, name, RUN_MAX, ret, &ignored) < 0)
+	if (untrusted_read(s->store.private_dir, name, RUN_MAX, ret, &ignored) < 0)
 		return false;
 	buf_add_char(ret, '\0');
 	return buf_ok(ret, &ignored) == 0;
@@ -96,7 +96,7 @@ static bool add_run_mark(const struct saga_script *s, const struct buf *run, con
 	if (strstr(run->data, line) != NULL)
 		return true;
 	make_run_name(s->id, name);
-	fd = untrusted_open(&io_os, s->home.private_dir, name, O_WRONLY, 0, &ignored);
+	fd = untrusted_open(&io_os, s->store.private_dir, name, O_WRONLY, 0, &ignored);
 	if (fd >= 0)
 		(void)file_write_all(&io_os, fd, line + 1, strlen(line + 1), (off_t)run->len - 1,
 		                     &ignored);
@@ -138,10 +138,10 @@ static void note_rejected_step(void)
 	if (is_step_accepted || tool_exit_status() == TOOL_OK || dir == NULL || s.id == NULL ||
 	    !saga_id_is_valid(s.id, strlen(s.id)))
 		return;
-	s.home.private_dir = file_open_dir(&io_os, AT_FDCWD, dir, &ignored);
-	if (s.home.private_dir >= 0 && read_script_run_file(&s, &run))
+	s.store.private_dir = file_open_dir(&io_os, AT_FDCWD, dir, &ignored);
+	if (s.store.private_dir >= 0 && read_script_run_file(&s, &run))
 		(void)add_run_mark(&s, &run, REJECTED);
-	file_close(&io_os, s.home.private_dir);
+	file_close(&io_os, s.store.private_dir);
 	buf_done(&run);
 }
 

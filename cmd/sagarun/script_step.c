@@ -243,7 +243,7 @@ static uint16_t find_or_add_step(struct saga_script *s, const struct step_spec *
  */
 static void load_step_output(const struct saga_script *s, uint16_t step, struct buf *ret)
 {
-	const struct output_ref place = {&s->journal, step, s->home.private_path.data};
+	const struct output_ref place = {&s->journal, step, s->store.private_path.data};
 	struct err e;
 
 	if (s->journal.saga->steps[step].state == SAGA_STEP_DONE &&
@@ -297,7 +297,7 @@ static int step_exit_status(const struct saga_script *s, uint16_t step)
 	}
 }
 
-static void parse_step_options(struct opts *o, struct step_spec *a, const char **store)
+static void parse_step_options(struct opts *o, struct step_spec *a, const char **store_url)
 {
 	for (int id; (id = opts_next(o)) != -1;)
 		switch (id) {
@@ -311,7 +311,7 @@ static void parse_step_options(struct opts *o, struct step_spec *a, const char *
 			a->has_input = true;
 			break;
 		case 's':
-			*store = o->arg;
+			*store_url = o->arg;
 			break;
 		default:
 			step_settings_parse(&a->settings, o, id);
@@ -399,13 +399,13 @@ int sagarun_step(struct opts *o)
 	struct attempt_input input;
 	struct spool spool = {0};
 	struct buf text = {0};
-	const char *store = NULL;
+	const char *store_url = NULL;
 	bool is_known;
 	uint16_t step;
 	int status;
 
 	script_run_expect_step();
-	parse_step_options(o, &a, &store);
+	parse_step_options(o, &a, &store_url);
 	opts_need(o, 1, 1, "NAME");
 	opts_need_command(o);
 	put_step_definition(&text, o, &a);
@@ -416,7 +416,7 @@ int sagarun_step(struct opts *o)
 		input = (struct attempt_input){s.step, script_input_read(&spool, a.checksum)};
 		s.input = &input;
 	}
-	script_open_from_env(&s, store);
+	script_open_from_env(&s, store_url);
 	is_known = saga_def_find_step(s.journal.def, span_str(s.step)) != SAGA_NO_STEP;
 	step = find_or_add_step(&s, &a, &text, s.step);
 	script_run_accept_step();

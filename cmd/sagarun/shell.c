@@ -53,7 +53,7 @@ void shell_make_context_name(const char *id, char ret[CONTEXT_NAME_MAX])
 	snprintf(ret, CONTEXT_NAME_MAX, "%s" CONTEXT, id);
 }
 
-static void clear_refusals(const struct saga_home *p, const char *id)
+static void clear_refusals(const struct saga_store *p, const char *id)
 {
 	char name[NAME_SIZE];
 
@@ -63,7 +63,7 @@ static void clear_refusals(const struct saga_home *p, const char *id)
 	}
 }
 
-void shell_register(struct saga_home *p, const char *id, const char *options)
+void shell_register(struct saga_store *p, const char *id, const char *options)
 {
 	char name[NAME_SIZE];
 	char life[PROC_LIFE_MAX];
@@ -71,7 +71,7 @@ void shell_register(struct saga_home *p, const char *id, const char *options)
 	struct err e;
 
 	make_script_file_name(id, SUFFIX, name);
-	if (proc_life_name(getppid(), life, &e) < 0 || home_open_private(p, true, &e) < 0)
+	if (proc_life_name(getppid(), life, &e) < 0 || saga_store_open_private(p, true, &e) < 0)
 		tool_fail(&e);
 	buf_printf(&note, "%s %s\n", life, options);
 	if (buf_ok(&note, &e) < 0 || file_replace_unsynced(&io_os, p->private_dir, name, note.data,
@@ -123,7 +123,7 @@ static bool is_other_run(const char *life)
 	return !is_ancestor(pid) && !is_dying(pid);
 }
 
-bool shell_find(struct saga_home *p, const char *id, struct script_shell *ret)
+bool shell_find(struct saga_store *p, const char *id, struct script_shell *ret)
 {
 	char name[NAME_SIZE];
 	char parent[PROC_LIFE_MAX] = "";
@@ -132,7 +132,7 @@ bool shell_find(struct saga_home *p, const char *id, struct script_shell *ret)
 	char *options = NULL;
 
 	make_script_file_name(id, SUFFIX, name);
-	if (home_open_private(p, false, &ignored) == 0 &&
+	if (saga_store_open_private(p, false, &ignored) == 0 &&
 	    untrusted_read(p->private_dir, name, NOTE_MAX, &note, &ignored) == 0 && note.len > 0) {
 		note.data[note.len - 1] = '\0';
 		options = strchr(note.data, ' ');
@@ -149,14 +149,14 @@ bool shell_find(struct saga_home *p, const char *id, struct script_shell *ret)
 	return options != NULL;
 }
 
-void shell_remove_files(struct saga_home *p, const char *id)
+void shell_remove_files(struct saga_store *p, const char *id)
 {
 	char context[CONTEXT_NAME_MAX];
 	char name[NAME_SIZE];
 	struct err ignored;
 
 	make_script_file_name(id, SUFFIX, name);
-	if (home_open_private(p, false, &ignored) < 0)
+	if (saga_store_open_private(p, false, &ignored) < 0)
 		return;
 	remove_file_if_matches(p->private_dir, name, "*:*:[0-9]*:[0-9]* *\n");
 	shell_make_context_name(id, context);
@@ -190,11 +190,11 @@ static void save_refusal_at_exit(void)
 		tool_warn("%s", e.msg);
 }
 
-void shell_track_refusal(struct saga_home *p, const char *id)
+void shell_track_refusal(struct saga_store *p, const char *id)
 {
 	struct err e;
 
-	if (home_open_private(p, true, &e) < 0)
+	if (saga_store_open_private(p, true, &e) < 0)
 		tool_fail(&e);
 	clear_refusals(p, id);
 	refusal.id = id;
@@ -208,7 +208,7 @@ void shell_mark_command_status(void)
 	refusal.is_command = true;
 }
 
-bool shell_was_refused(struct saga_home *p, const char *id, int status)
+bool shell_was_refused(struct saga_store *p, const char *id, int status)
 {
 	char name[NAME_SIZE];
 	struct buf text = {0};
@@ -218,7 +218,7 @@ bool shell_was_refused(struct saga_home *p, const char *id, int status)
 	if (!is_refusal_status(status))
 		return false;
 	make_refused_name(id, status, name);
-	is_it = home_open_private(p, false, &ignored) == 0 &&
+	is_it = saga_store_open_private(p, false, &ignored) == 0 &&
 	        untrusted_read(p->private_dir, name, NOTE_MAX, &text, &ignored) == 0;
 	buf_done(&text);
 	return is_it;

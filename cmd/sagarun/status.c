@@ -189,7 +189,7 @@ static void put_step_status_json(const struct saga_journal *j, size_t i, struct 
 }
 
 /* Prints what a job was submitted with, its worker, and why it does not continue. */
-static void print_job_status(struct saga_home *home, const struct saga_journal *j)
+static void print_job_status(struct saga_store *store, const struct saga_journal *j)
 {
 	const struct job_request *r = &j->job.request;
 	struct worker_list workers = {0};
@@ -209,7 +209,7 @@ static void print_job_status(struct saga_home *home, const struct saga_journal *
 		buf_printf(&b, "\nnot before: %s", time);
 	if (j->job.worker[0] != '\0')
 		buf_printf(&b, "\nworker: %s", j->job.worker);
-	if (job_unserved_since(&workers, home, j) != 0) {
+	if (job_unserved_since(&workers, store, j) != 0) {
 		buf_add_char(&b, '\n');
 		put_unserved_advice(&b, &workers, j);
 	}
@@ -220,25 +220,25 @@ static void print_job_status(struct saga_home *home, const struct saga_journal *
 
 int sagarun_status(struct opts *o)
 {
-	const char *store = NULL;
+	const char *store_url = NULL;
 	struct saga_journal j;
 	struct buf b = {0};
-	struct saga_home home;
+	struct saga_store store;
 	bool json = false;
 	bool shows;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 's')
-			store = o->arg;
+			store_url = o->arg;
 		else
 			json = true;
 	opts_need(o, 1, 1, "ID");
-	home_open(&home, store, false);
-	read_saga(&j, home.store, o->operands[0]);
+	saga_store_open(&store, store_url, false);
+	read_saga(&j, store.log, o->operands[0]);
 	if (!json)
 		tool_printf("%s %s: %s\n", j.def->name, j.id, saga_state_name(j.saga));
 	if (!json && journal_is_job(&j))
-		print_job_status(&home, &j);
+		print_job_status(&store, &j);
 	shows = !json && tool_is_terminal(STDOUT_FILENO);
 	if (shows && (j.def->count > 0 || !journal_is_job(&j)))
 		print_step_table(&j);
@@ -252,6 +252,6 @@ int sagarun_status(struct opts *o)
 		print_operator_hints(&j);
 	buf_done(&b);
 	journal_done(&j);
-	home_done(&home);
+	saga_store_done(&store);
 	return TOOL_OK;
 }

@@ -62,7 +62,7 @@ static void make_key_file_name(char to[SAGA_ID_MAX + sizeof(KEY_FILE_SUFFIX)], c
  */
 static void save_journal_length(void *arg, uint32_t next)
 {
-	struct saga_home *p = arg;
+	struct saga_store *p = arg;
 	unsigned char bytes[8];
 	struct err ignored;
 
@@ -74,7 +74,7 @@ static void save_journal_length(void *arg, uint32_t next)
 }
 
 /* Sets the open file of the key in p->sign.  An fd of -1 means that there is no key. */
-static void set_signing_key_file(struct saga_home *p, int fd)
+static void set_signing_key_file(struct saga_store *p, int fd)
 {
 	file_close(&io_os, p->key);
 	p->key = fd;
@@ -87,7 +87,7 @@ static void set_signing_key_file(struct saga_home *p, int fd)
  * Loads the signing key of a saga.  A missing key is not an error.  `dir` is -1, with the reason in
  * *e, if the directory could not be opened.
  */
-static int load_signing_key(struct saga_home *p, int dir, const char *id, struct err *e)
+static int load_signing_key(struct saga_store *p, int dir, const char *id, struct err *e)
 {
 	char name[SAGA_ID_MAX + sizeof(KEY_FILE_SUFFIX)];
 	unsigned char file[KEY_SIZE];
@@ -114,7 +114,7 @@ static int load_signing_key(struct saga_home *p, int dir, const char *id, struct
  * Creates a signing key, and makes it durable before it signs any record.  The caller holds the
  * saga's lock.
  */
-static int create_signing_key(struct saga_home *p, const char *id, struct err *e)
+static int create_signing_key(struct saga_store *p, const char *id, struct err *e)
 {
 	char name[SAGA_ID_MAX + sizeof(KEY_FILE_SUFFIX)];
 	unsigned char file[KEY_SIZE] = KEY_HEADER;
@@ -122,7 +122,7 @@ static int create_signing_key(struct saga_home *p, const char *id, struct err *e
 
 	set_signing_key_file(p, -1);
 	make_key_file_name(name, id);
-	if (home_open_private(p, true, e) < 0 || rand_bytes(p->sign.key, SIGN_KEY_LEN, e) < 0)
+	if (saga_store_open_private(p, true, e) < 0 || rand_bytes(p->sign.key, SIGN_KEY_LEN, e) < 0)
 		return -1;
 	p->sign.next = 0;
 	memcpy(file + sizeof(KEY_HEADER) - 1, p->sign.key, SIGN_KEY_LEN);
@@ -134,15 +134,15 @@ static int create_signing_key(struct saga_home *p, const char *id, struct err *e
 	return fd < 0 ? -1 : 0;
 }
 
-bool trust_has_key(struct saga_home *p, const char *id)
+bool trust_has_key(struct saga_store *p, const char *id)
 {
 	struct err ignored;
 
-	return home_open_private(p, false, &ignored) == 0 &&
+	return saga_store_open_private(p, false, &ignored) == 0 &&
 	       load_signing_key(p, p->private_dir, id, &ignored) == 0 && p->sign.has_key;
 }
 
-void trust_remove_key(struct saga_home *p, const char *id)
+void trust_remove_key(struct saga_store *p, const char *id)
 {
 	char name[SAGA_ID_MAX + sizeof(KEY_FILE_SUFFIX)];
 	struct err ignored;
@@ -150,8 +150,8 @@ void trust_remove_key(struct saga_home *p, const char *id)
 	make_key_file_name(name, id);
 	if (trust_has_key(p, id))
 		(void)io_os.unlinkat(p->private_dir, name);
-	if (home_writers(p)->scope == WRITERS_US && evlog_untrusted_through(p->store) > 0) {
-		int keys = home_open_old_keys(p, &ignored);
+	if (saga_store_writers(p)->scope == WRITERS_US && evlog_untrusted_through(p->log) > 0) {
+		int keys = saga_store_open_old_keys(p, &ignored);
 
 		if (keys >= 0)
 			remove_file_if_matches(keys, name, KEY_HEADER "*");
@@ -180,15 +180,15 @@ static void find_saga_lock_owner(int dir, const char *id, struct writers *w)
 		*w = user;
 }
 
-static void describe_other_writers(struct saga_home *p, const char *id)
+static void describe_other_writers(struct saga_store *p, const char *id)
 {
-	struct writers w = *home_writers(p);
+	struct writers w = *saga_store_writers(p);
 	struct err e;
 
-	(void)home_open_locks(p, false, &e);
+	(void)saga_store_open_locks(p, false, &e);
 	find_saga_lock_owner(p->dir, id, &w);
 	buf_clear(&p->others);
-	home_put_writers(&p->others, p, &w);
+	saga_store_put_writers(&p->others, p, &w);
 	buf_add_char(&p->others, '\0');
 	if (buf_ok(&p->others, &e) < 0)
 		tool_fail(&e);
@@ -199,10 +199,10 @@ static void describe_other_writers(struct saga_home *p, const char *id)
  * Returns true if the saga came from the backup of a shared store.  An id can be reused after gc,
  * so the first record of the current saga decides.
  */
-static bool is_from_untrusted_backup(struct saga_home *p, const char *id)
+static bool is_from_untrusted_backup(struct saga_store *p, const char *id)
 {
-	const uint64_t through = evlog_untrusted_through(p->store);
-	const uint64_t last = evlog_durable(p->store);
+	const uint64_t through = evlog_untrusted_through(p->log);
+	const uint64_t last = evlog_durable(p->log);
 	char name[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
 	struct seqs seqs = {0};
 	struct frame f;
@@ -210,10 +210,10 @@ static bool is_from_untrusted_backup(struct saga_home *p, const char *id)
 	bool is_old;
 
 	snprintf(name, sizeof(name), SAGA_STREAM_PREFIX "%s", id);
-	if (through == 0 || evlog_stream_head(p->store, span_str(name),
-	                                      through < last ? through : last, &f, &e) == 0)
+	if (through == 0 ||
+	    evlog_stream_head(p->log, span_str(name), through < last ? through : last, &f, &e) == 0)
 		return false;
-	is_old = evlog_stream_seqs(p->store, span_str(name), 0, UINT32_MAX, last, &seqs, &e) < 0 ||
+	is_old = evlog_stream_seqs(p->log, span_str(name), 0, UINT32_MAX, last, &seqs, &e) < 0 ||
 	         (seqs.len > 0 && seqs.v[0] <= through);
 	seqs_done(&seqs);
 	return is_old;
@@ -223,10 +223,10 @@ static bool is_from_untrusted_backup(struct saga_home *p, const char *id)
  * Sets up verification for a restored saga.  The key must come from outside the store, whose own
  * directory may be from the backup too.
  */
-static void restrict_restored_journal(struct saga_home *p, struct saga_journal *j, bool trusts)
+static void restrict_restored_journal(struct saga_store *p, struct saga_journal *j, bool trusts)
 {
 	struct err e;
-	int keys = home_open_old_keys(p, &e);
+	int keys = saga_store_open_old_keys(p, &e);
 
 	(void)load_signing_key(p, keys, j->id, &e);
 	file_close(&io_os, keys);
@@ -236,18 +236,18 @@ static void restrict_restored_journal(struct saga_home *p, struct saga_journal *
 		j->sign = &p->sign;
 }
 
-void trust_restrict_journal(struct saga_home *p, struct saga_journal *j, bool trusts)
+void trust_restrict_journal(struct saga_store *p, struct saga_journal *j, bool trusts)
 {
 	struct err e;
 
-	j->trusts = trusts && home_writers(p)->scope != WRITERS_US;
-	if (home_writers(p)->scope == WRITERS_US) {
+	j->trusts = trusts && saga_store_writers(p)->scope != WRITERS_US;
+	if (saga_store_writers(p)->scope == WRITERS_US) {
 		if (is_from_untrusted_backup(p, j->id))
 			restrict_restored_journal(p, j, trusts);
 		return;
 	}
-	if (load_signing_key(p, home_open_private(p, false, &e) < 0 ? -1 : p->private_dir, j->id,
-	                     &e) < 0 &&
+	if (load_signing_key(p, saga_store_open_private(p, false, &e) < 0 ? -1 : p->private_dir,
+	                     j->id, &e) < 0 &&
 	    !trusts) {
 		if (e.code == EBADMSG)
 			err_wrap(&e, "'%s'", p->private_path.data);
@@ -259,10 +259,10 @@ void trust_restrict_journal(struct saga_home *p, struct saga_journal *j, bool tr
 		j->sign = &p->sign;
 }
 
-int trust_begin_saga(struct saga_home *p, struct saga_journal *j, const struct saga_record *begun,
+int trust_begin_saga(struct saga_store *p, struct saga_journal *j, const struct saga_record *begun,
                      struct err *e)
 {
-	if (home_writers(p)->scope != WRITERS_US) {
+	if (saga_store_writers(p)->scope != WRITERS_US) {
 		if (create_signing_key(p, j->id, e) == 0)
 			j->sign = &p->sign;
 		else if (j->trusts)
@@ -273,11 +273,11 @@ int trust_begin_saga(struct saga_home *p, struct saga_journal *j, const struct s
 	return journal_begin(j, begun, e);
 }
 
-void trust_read_journal(struct saga_home *p, struct saga_journal *j, const char *id, bool trusts)
+void trust_read_journal(struct saga_store *p, struct saga_journal *j, const char *id, bool trusts)
 {
 	struct err e;
 
-	if (journal_init(j, p->store, id, &e) < 0)
+	if (journal_init(j, p->log, id, &e) < 0)
 		tool_fail(&e);
 	trust_restrict_journal(p, j, trusts);
 	if (journal_read(j, &e) < 0)
@@ -286,13 +286,13 @@ void trust_read_journal(struct saga_home *p, struct saga_journal *j, const char 
 		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", id);
 }
 
-bool trust_is_own_saga(struct saga_home *p, const char *id)
+bool trust_is_own_saga(struct saga_store *p, const char *id)
 {
 	struct saga_journal j;
 	struct err e;
 	bool holds;
 
-	if (journal_init(&j, p->store, id, &e) < 0)
+	if (journal_init(&j, p->log, id, &e) < 0)
 		tool_fail(&e);
 	trust_restrict_journal(p, &j, false);
 	holds = journal_read(&j, &e) >= 0;
@@ -312,7 +312,7 @@ static bool id_list_contains(const struct buf *ids, const char *id)
 	return false;
 }
 
-bool warn_skipped_sagas_once(struct saga_home *p, const char *file, const struct buf *ids,
+bool warn_skipped_sagas_once(struct saga_store *p, const char *file, const struct buf *ids,
                              const struct buf *all, const char *what)
 {
 	struct buf reported = {0};
@@ -320,7 +320,7 @@ bool warn_skipped_sagas_once(struct saga_home *p, const char *file, const struct
 	bool is_new = false;
 	struct err e;
 
-	if (home_open_private(p, ids->len > 0, &e) == 0)
+	if (saga_store_open_private(p, ids->len > 0, &e) == 0)
 		(void)file_read(p->private_dir, file, REPORTED_MAX, &reported, &e);
 	if (reported.len > 0 && reported.data[reported.len - 1] != '\0')
 		buf_clear(&reported);

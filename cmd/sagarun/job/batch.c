@@ -36,7 +36,7 @@ static enum id_use examine_job_id(struct job_batch *b, const char *id, const str
 	struct saga_journal j;
 	struct err e;
 
-	if (journal_init(&j, b->home->store, id, &e) < 0)
+	if (journal_init(&j, b->store->log, id, &e) < 0)
 		tool_fail(&e);
 	j.is_brief = true;
 	if (journal_read(&j, &e) < 0)
@@ -75,7 +75,7 @@ static void add_submission_event(struct job_batch *b, struct batch_job *job,
 	job->is_new = true;
 	job->event = commit_count(b->commit);
 	b->bytes += b->data.len;
-	if (journal_add_submission(b->home->store, &submission, b->commit, &e) < 0)
+	if (journal_add_submission(b->store->log, &submission, b->commit, &e) < 0)
 		tool_fail(&e);
 }
 
@@ -162,9 +162,9 @@ void batch_flush(struct job_batch *b)
 
 	if (b->count == 0)
 		return;
-	if (evlog_commit(b->home->store, b->commit, COMMIT_REST, clock_wall_ns(), &result, &e) < 0)
+	if (evlog_commit(b->store->log, b->commit, COMMIT_REST, clock_wall_ns(), &result, &e) < 0)
 		tool_fail(&e);
-	home_sync(b->home);
+	saga_store_sync(b->store);
 	for (struct batch_job *job = b->jobs; job < b->jobs + b->count; job++) {
 		if (job->is_new && commit_get_event(b->commit, job->event, &ev)) {
 			if (!check_rejected_job(b, job, &ev))

@@ -15,7 +15,7 @@ struct batch_job {
 
 /* Zero the struct, and set the members up to `wait`. */
 struct job_batch {
-	struct saga_home *home;
+	struct saga_store *store;
 	bool replaces; /* A job that has ended is submitted again. */
 	bool json;
 	struct wait_request *wait; /* Collects the ids instead of printing them, or NULL. */

@@ -67,7 +67,7 @@ void job_feed_close(struct job_feed *f)
 /* ---- Waiting. */
 
 struct log_watcher {
-	struct saga_home *home;
+	struct saga_store *store;
 	int fd;
 };
 
@@ -82,24 +82,24 @@ static int watch_log(void *arg)
 	const struct log_watcher *w = arg;
 	uint64_t position;
 
-	if (!home_is_in_place(w->home))
+	if (!saga_store_is_in_place(w->store))
 		return wait_write(w->fd, "", 1) < 0;
-	home_reopen(w->home);
+	saga_store_reopen(w->store);
 	while (wait_read(w->fd, &position, sizeof(position)) == sizeof(position)) {
 		bool exists = true;
 
-		while (exists && !evlog_wait(w->home->store, position, STORE_CHECK_MS) &&
-		       !has_log_shrunk(w->home->store, position))
-			exists = home_is_in_place(w->home);
+		while (exists && !evlog_wait(w->store->log, position, STORE_CHECK_MS) &&
+		       !has_log_shrunk(w->store->log, position))
+			exists = saga_store_is_in_place(w->store);
 		if (wait_write(w->fd, exists ? "\1" : "", 1) < 0)
 			break;
 	}
 	return 0;
 }
 
-void log_watch_arm(struct log_watch *w, struct saga_home *home, uint64_t position)
+void log_watch_arm(struct log_watch *w, struct saga_store *store, uint64_t position)
 {
-	struct log_watcher watcher = {.home = home};
+	struct log_watcher watcher = {.store = store};
 	const struct detached_spec spec = {
 	    .run = watch_log, .arg = &watcher, .name = "shoal-watch", .ends_with_us = true};
 	struct err e;

@@ -83,7 +83,7 @@ struct log_watch {
 };
 
 /* Asks for a notice when the log has events after `position`.  Starts the process if necessary. */
-void log_watch_arm(struct log_watch *w, struct saga_home *home, uint64_t position);
+void log_watch_arm(struct log_watch *w, struct saga_store *store, uint64_t position);
 
 enum log_notice { LOG_HAS_GROWN, LOG_IS_GONE, LOG_WATCH_FAILED };
 
@@ -104,9 +104,9 @@ struct worker_offer {
  * Lists this process as a worker until it exits or calls presence_withdraw().  Returns NULL if a
  * stop signal has interrupted the wait for a server, or if the worker's leases are lost.
  */
-struct presence *presence_publish(struct saga_home *home, const struct worker_offer *offer);
+struct presence *presence_publish(struct saga_store *store, const struct worker_offer *offer);
 /* If record_in is not NULL, records there that the jobs have had a worker until now. */
-void presence_withdraw(struct presence *p, struct saga_home *record_in);
+void presence_withdraw(struct presence *p, struct saga_store *record_in);
 
 /* The running workers for the name that was looked up last.  Zero the struct before use. */
 struct worker_list {
@@ -119,7 +119,7 @@ struct worker_list {
  * Returns since when a job has been ready to continue without a running worker that would take it.
  * Returns 0 if there is such a worker, or if the job has nothing to do now.
  */
-int64_t job_unserved_since(struct worker_list *workers, struct saga_home *home,
+int64_t job_unserved_since(struct worker_list *workers, struct saga_store *store,
                            const struct saga_journal *j);
 /* Appends why no worker takes such a job, and what to do about it. */
 void put_unserved_advice(struct buf *to, const struct worker_list *workers,
@@ -129,13 +129,13 @@ void put_unserved_advice(struct buf *to, const struct worker_list *workers,
  * Stores which parameters the jobs of this name have, as job_def_put_signature() writes them.  An
  * empty span means that any parameters are accepted.
  */
-void signature_publish(struct saga_home *home, const char *name, struct span signature);
+void signature_publish(struct saga_store *store, const char *name, struct span signature);
 
 /*
  * Returns false if no worker has ever published a signature for this name.  Otherwise *ret is a
  * definition with its parameters that the caller must free, or NULL if any are accepted.
  */
-bool signature_find(struct saga_home *home, const char *name, struct saga_def **ret);
+bool signature_find(struct saga_store *store, const char *name, struct saga_def **ret);
 
 /* ---- describe.c */
 
@@ -160,6 +160,6 @@ struct wait_request {
 };
 
 /* Implements `wait` and `submit --wait`.  Returns the exit status. */
-int wait_for_jobs(struct saga_home *home, const struct wait_request *request);
+int wait_for_jobs(struct saga_store *store, const struct wait_request *request);
 
 #endif

@@ -24,11 +24,11 @@
 #define ANY_PARAMS       "{}"
 
 /* Reads the newest event of a stream.  Returns false if there is none. */
-static bool read_newest_event(struct saga_home *home, const char *stream, struct frame *ret)
+static bool read_newest_event(struct saga_store *store, const char *stream, struct frame *ret)
 {
 	struct err ignored;
 
-	return evlog_stream_head(home->store, span_str(stream), evlog_durable(home->store), ret,
+	return evlog_stream_head(store->log, span_str(stream), evlog_durable(store->log), ret,
 	                         &ignored) > 0;
 }
 
@@ -37,7 +37,7 @@ static bool read_newest_event(struct saga_home *home, const char *stream, struct
 struct presence {
 	char name[LOCK_NAME_SIZE];
 	struct buf holder;
-	struct home_lock *lock;
+	struct saga_lock *lock;
 };
 
 static void make_worker_lock_name(char ret[LOCK_NAME_SIZE], const char *name)
@@ -46,7 +46,7 @@ static void make_worker_lock_name(char ret[LOCK_NAME_SIZE], const char *name)
 	         name != NULL ? name : "");
 }
 
-struct presence *presence_publish(struct saga_home *home, const struct worker_offer *offer)
+struct presence *presence_publish(struct saga_store *store, const struct worker_offer *offer)
 {
 	struct presence *p = tool_alloc(1, sizeof(*p));
 	struct err e;
@@ -58,30 +58,30 @@ struct presence *presence_publish(struct saga_home *home, const struct worker_of
 	json_add_optional(&p->holder, "definitions", offer->definitions);
 	buf_add_char(&p->holder, '}');
 	out_check_memory(&p->holder);
-	p->lock = home_share_lock(home, p->name, buf_span(&p->holder), &e);
+	p->lock = saga_store_share_lock(store, p->name, buf_span(&p->holder), &e);
 	if (p->lock != NULL)
 		return p;
 	if (e.code != EVLOG_LEASE_LOST)
-		fail_unless_stopping(home->store, &e);
+		fail_unless_stopping(store->log, &e);
 	presence_withdraw(p, NULL);
 	return NULL;
 }
 
-void presence_withdraw(struct presence *p, struct saga_home *record_in)
+void presence_withdraw(struct presence *p, struct saga_store *record_in)
 {
 	char stream[LOCK_NAME_SIZE + 1];
 	struct err ignored;
 
 	snprintf(stream, sizeof(stream), "$%s", p->name);
 	if (record_in != NULL)
-		(void)home_replace_stream(record_in, stream, STOPPED_TYPE, buf_span(&p->holder),
-		                          &ignored);
-	home_close_lock(p->lock);
+		(void)saga_store_replace_stream(record_in, stream, STOPPED_TYPE,
+		                                buf_span(&p->holder), &ignored);
+	saga_store_close_lock(p->lock);
 	buf_done(&p->holder);
 	free(p);
 }
 
-static void list_workers(struct worker_list *workers, struct saga_home *home,
+static void list_workers(struct worker_list *workers, struct saga_store *store,
                          const struct job_request *r)
 {
 	char name[LOCK_NAME_SIZE];
@@ -92,7 +92,7 @@ static void list_workers(struct worker_list *workers, struct saga_home *home,
 		return;
 	memcpy(workers->name, name, sizeof(name));
 	buf_clear(&workers->lines);
-	workers->is_unknown = home_list_holders(home, name, &workers->lines, &e) < 0;
+	workers->is_unknown = saga_store_list_holders(store, name, &workers->lines, &e) < 0;
 }
 
 static bool has_definition(const struct json_value *ids, const struct saga_journal *j)
@@ -169,7 +169,7 @@ static int64_t find_ready_time(const struct saga_journal *j)
 	return ready_ns <= now_ns ? ready_ns : 0;
 }
 
-int64_t job_unserved_since(struct worker_list *workers, struct saga_home *home,
+int64_t job_unserved_since(struct worker_list *workers, struct saga_store *store,
                            const struct saga_journal *j)
 {
 	const int64_t ready_ns = journal_is_job(j) ? find_ready_time(j) : 0;
@@ -178,12 +178,12 @@ int64_t job_unserved_since(struct worker_list *workers, struct saga_home *home,
 
 	if (ready_ns == 0)
 		return 0;
-	list_workers(workers, home, &j->job.request);
+	list_workers(workers, store, &j->job.request);
 	if (find_best_fit(workers, j) == FIT_TAKES_JOB)
 		return 0;
 	/* The restart of a worker with a long queue must not look like an hour without a worker. */
 	snprintf(stream, sizeof(stream), "$%s", workers->name);
-	if (read_newest_event(home, stream, &stop) && (int64_t)stop.time_ns > ready_ns &&
+	if (read_newest_event(store, stream, &stop) && (int64_t)stop.time_ns > ready_ns &&
 	    judge_worker(stop.data, j) == FIT_TAKES_JOB)
 		return (int64_t)stop.time_ns;
 	return ready_ns;
@@ -218,7 +218,7 @@ void put_unserved_advice(struct buf *to, const struct worker_list *workers,
 
 /* ---- The parameters of jobs. */
 
-void signature_publish(struct saga_home *home, const char *name, struct span signature)
+void signature_publish(struct saga_store *store, const char *name, struct span signature)
 {
 	char stream[sizeof(SIGNATURE_PREFIX) + SAGA_NAME_MAX];
 	struct frame f;
@@ -227,13 +227,13 @@ void signature_publish(struct saga_home *home, const char *name, struct span sig
 	if (signature.len == 0)
 		signature = span_str(ANY_PARAMS);
 	snprintf(stream, sizeof(stream), SIGNATURE_PREFIX "%s", name);
-	if (read_newest_event(home, stream, &f) && span_is(f.data, signature))
+	if (read_newest_event(store, stream, &f) && span_is(f.data, signature))
 		return;
-	if (home_replace_stream(home, stream, SIGNATURE_TYPE, signature, &e) < 0)
-		fail_unless_stopping(home->store, &e);
+	if (saga_store_replace_stream(store, stream, SIGNATURE_TYPE, signature, &e) < 0)
+		fail_unless_stopping(store->log, &e);
 }
 
-bool signature_find(struct saga_home *home, const char *name, struct saga_def **ret)
+bool signature_find(struct saga_store *store, const char *name, struct saga_def **ret)
 {
 	char stream[sizeof(SIGNATURE_PREFIX) + SAGA_NAME_MAX];
 	struct err ignored;
@@ -241,7 +241,7 @@ bool signature_find(struct saga_home *home, const char *name, struct saga_def **
 
 	*ret = NULL;
 	snprintf(stream, sizeof(stream), SIGNATURE_PREFIX "%s", name);
-	if (!read_newest_event(home, stream, &f))
+	if (!read_newest_event(store, stream, &f))
 		return false;
 	*ret = saga_def_parse(f.data, &ignored); /* ANY_PARAMS is not a definition. */
 	return true;

@@ -45,7 +45,7 @@ const struct opt submit_options[] = {
 
 struct submitter {
 	bool has_delay; /* request.at_ns comes from --in, and so from the clock of this host. */
-	const char *store, *id, *name, *argument;
+	const char *store_url, *id, *name, *argument;
 	const char **pairs; /* The arguments of -p, with room for the job's argument. */
 	size_t pair_count;
 	bool reads_lines, only_failed, has_priority;
@@ -53,7 +53,7 @@ struct submitter {
 	struct job_request request; /* The members that all jobs share. */
 	struct buf tags, command, dir, by;
 	struct saga_def *signature; /* The parameters that the workers accept, or NULL for any. */
-	struct saga_home home;
+	struct saga_store store;
 	struct job_batch batch;
 	struct wait_request wait;
 };
@@ -110,7 +110,7 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 {
 	switch (id) {
 	case 's':
-		s->store = o->arg;
+		s->store_url = o->arg;
 		break;
 	case 'i':
 		s->id = o->arg;
@@ -286,7 +286,7 @@ static void submit_new_jobs(struct submitter *s)
 	memcpy(s->request.name, s->name, strlen(s->name) + 1);
 	s->request.command = buf_span(&s->command);
 	s->request.dir = buf_span(&s->dir);
-	if (s->command.len == 0 && !signature_find(&s->home, s->name, &s->signature) &&
+	if (s->command.len == 0 && !signature_find(&s->store, s->name, &s->signature) &&
 	    !s->wait.quiet)
 		tool_warn(
 		    "no worker for '%s' has been started yet; its jobs wait for 'sagarun work'",
@@ -309,7 +309,7 @@ static void resubmit_job(struct submitter *s, const struct saga_journal *j)
 	struct err e;
 
 	/* A new record would make a command from an untrusted backup look like the user's own. */
-	if (r.command.len > 0 && j->job.seq <= evlog_untrusted_through(s->home.store)) {
+	if (r.command.len > 0 && j->job.seq <= evlog_untrusted_through(s->store.log)) {
 		tool_warn("'%s' has a command from a backup that other users may have written; "
 		          "review 'sagarun status %s', and submit the command yourself",
 		          j->id, j->id);
@@ -330,7 +330,7 @@ static void resubmit_job_by_id(struct submitter *s)
 {
 	struct saga_journal j;
 
-	read_saga(&j, s->home.store, s->id);
+	read_saga(&j, s->store.log, s->id);
 	if (!journal_is_job(&j))
 		tool_dief(STATUS_CONFLICT, "the saga '%s' was not submitted as a job", s->id);
 	resubmit_job(s, &j);
@@ -355,11 +355,11 @@ static void resubmit_failed_jobs(struct submitter *s)
 	struct buf ids = {0};
 	size_t stuck = 0;
 
-	list_saga_ids(s->home.store, &ids);
+	list_saga_ids(s->store.log, &ids);
 	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
 		struct saga_journal j;
 
-		if (!list_read_saga(&j, s->home.store, id, &s->batch.status))
+		if (!list_read_saga(&j, s->store.log, id, &s->batch.status))
 			continue;
 		if (!journal_is_job(&j) ||
 		    (s->name != NULL && strcmp(s->name, j.job.request.name) != 0)) {
@@ -406,7 +406,7 @@ static void free_submitter(struct submitter *s)
 	buf_done(&s->by);
 	buf_done(&s->wait.ids);
 	free(s->pairs);
-	home_done(&s->home);
+	saga_store_done(&s->store);
 }
 
 int sagarun_submit(struct opts *o)
@@ -423,13 +423,13 @@ int sagarun_submit(struct opts *o)
 	put_operator_name(&s.by);
 	s.request.by = buf_span(&s.by);
 	s.request.tags = buf_span(&s.tags);
-	s.batch.home = &s.home;
+	s.batch.store = &s.store;
 	s.batch.json = s.wait.json = o->json;
-	home_open(&s.home, s.store, s.name != NULL && !s.only_failed);
-	if (s.has_delay && evlog_is_remote(s.home.store))
-		s.request.at_ns += evlog_clock_ns(s.home.store) - clock_wall_ns();
+	saga_store_open(&s.store, s.store_url, s.name != NULL && !s.only_failed);
+	if (s.has_delay && evlog_is_remote(s.store.log))
+		s.request.at_ns += evlog_clock_ns(s.store.log) - clock_wall_ns();
 	if (s.batch.replaces)
-		home_sync(&s.home);
+		saga_store_sync(&s.store);
 	if (s.only_failed)
 		resubmit_failed_jobs(&s);
 	else if (s.name == NULL)
@@ -438,7 +438,7 @@ int sagarun_submit(struct opts *o)
 		submit_new_jobs(&s);
 	batch_flush(&s.batch);
 	report_repeated_jobs(&s);
-	status = s.batch.wait != NULL ? wait_for_jobs(&s.home, &s.wait) : TOOL_OK;
+	status = s.batch.wait != NULL ? wait_for_jobs(&s.store, &s.wait) : TOOL_OK;
 	free_submitter(&s);
 	return s.batch.status != TOOL_OK ? s.batch.status : status;
 }

@@ -34,16 +34,16 @@ static void read_ids_from_stdin(struct wait_request *r)
 }
 
 /* Lists the jobs that have not ended.  Returns the exit status for journals that cannot be read. */
-static int list_unfinished_jobs(struct saga_home *home, struct buf *ret)
+static int list_unfinished_jobs(struct saga_store *store, struct buf *ret)
 {
 	struct buf ids = {0};
 	int status = TOOL_OK;
 
-	list_saga_ids(home->store, &ids);
+	list_saga_ids(store->log, &ids);
 	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
 		struct saga_journal j;
 
-		if (!list_read_saga(&j, home->store, id, &status))
+		if (!list_read_saga(&j, store->log, id, &status))
 			continue;
 		if (journal_is_job(&j) && !saga_has_ended(j.saga))
 			buf_add(ret, id, strlen(id) + 1);
@@ -56,14 +56,14 @@ static int list_unfinished_jobs(struct saga_home *home, struct buf *ret)
 int sagarun_wait(struct opts *o)
 {
 	struct wait_request request = {.deadline_ns = WAIT_FOREVER};
-	const char *store = NULL;
-	struct saga_home home;
+	const char *store_url = NULL;
+	struct saga_store store;
 	int listed = TOOL_OK;
 	int status;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 's')
-			store = o->arg;
+			store_url = o->arg;
 		else if (id == 'w')
 			request.deadline_ns = clock_mono_ns() + opts_duration_ns(o);
 		else
@@ -77,11 +77,11 @@ int sagarun_wait(struct opts *o)
 			buf_add(&request.ids, *id, strlen(*id) + 1);
 		}
 	/* The store is opened last, because the `submit` that prints the ids may create it. */
-	home_open_until(&home, store, request.deadline_ns);
+	saga_store_open_until(&store, store_url, request.deadline_ns);
 	if (o->operand_count == 0)
-		listed = list_unfinished_jobs(&home, &request.ids);
-	status = wait_for_jobs(&home, &request);
+		listed = list_unfinished_jobs(&store, &request.ids);
+	status = wait_for_jobs(&store, &request);
 	buf_done(&request.ids);
-	home_done(&home);
+	saga_store_done(&store);
 	return listed != TOOL_OK ? listed : status;
 }

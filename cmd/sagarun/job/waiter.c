@@ -46,7 +46,7 @@ struct waited_job {
 };
 
 struct waiter {
-	struct saga_home *home;
+	struct saga_store *store;
 	const struct wait_request *request;
 	struct waited_job *jobs; /* The jobs in the order in which their results are printed. */
 	struct waited_job **by_id;
@@ -230,7 +230,7 @@ static void read_waited_job(struct waiter *w, struct waited_job *job, bool is_la
 	struct job_reading r = {0};
 	struct buf result = {0};
 	struct err e = {0};
-	int n = journal_init(&r.journal, w->home->store, job->id, &e);
+	int n = journal_init(&r.journal, w->store->log, job->id, &e);
 
 	r.journal.on_record = note_job_error;
 	r.journal.on_record_arg = &r;
@@ -317,7 +317,7 @@ static void note_job_event(struct waiter *w, struct waited_job *job, const struc
 static void reread_pending_jobs(struct waiter *w)
 {
 	job_feed_close(&w->feed);
-	job_feed_open(&w->feed, w->home->store, evlog_durable(w->home->store));
+	job_feed_open(&w->feed, w->store->log, evlog_durable(w->store->log));
 	for (size_t i = 0; i < w->count; i++)
 		if (is_pending(w->jobs[i].state))
 			read_waited_job(w, &w->jobs[i], false);
@@ -325,7 +325,7 @@ static void reread_pending_jobs(struct waiter *w)
 
 static void read_new_records(struct waiter *w)
 {
-	const uint64_t last = evlog_durable(w->home->store);
+	const uint64_t last = evlog_durable(w->store->log);
 	struct job_event ev;
 
 	while (job_feed_next(&w->feed, last, &ev))
@@ -373,14 +373,14 @@ static void check_for_worker(struct waiter *w)
 	struct saga_journal j;
 	int status;
 
-	if (!home_is_in_place(w->home))
+	if (!saga_store_is_in_place(w->store))
 		tool_dief(TOOL_NOINPUT, "the store '%s' has been removed or replaced",
-		          evlog_path(w->home->store));
+		          evlog_path(w->store->log));
 	if (w->check_ns > clock_mono_ns() || w->request->quiet ||
-	    !list_read_saga(&j, w->home->store, w->jobs[w->printed].id, &status))
+	    !list_read_saga(&j, w->store->log, w->jobs[w->printed].id, &status))
 		return;
 	w->check_ns = clock_mono_ns() + WORKER_CHECK_NS;
-	if (job_unserved_since(&workers, w->home, &j) != 0) {
+	if (job_unserved_since(&workers, w->store, &j) != 0) {
 		put_unserved_advice(&advice, &workers, &j);
 		tool_warn("still waiting for '%s': %.*s", j.id, (int)advice.len, advice.data);
 		w->check_ns = INT64_MAX;
@@ -402,7 +402,7 @@ static void open_waiter(struct waiter *w)
 	w->jobs = tool_alloc(w->count + 1, sizeof(*w->jobs));
 	w->by_id = tool_alloc(w->count + 1, sizeof(struct waited_job *));
 	w->unread = tool_alloc(w->count + 1, sizeof(struct waited_job *));
-	job_feed_open(&w->feed, w->home->store, evlog_durable(w->home->store));
+	job_feed_open(&w->feed, w->store->log, evlog_durable(w->store->log));
 	for (const char *id = NULL; span_next_name(ids, &id); w->totals[WAIT_IDLE]++) {
 		struct waited_job *job = &w->jobs[w->totals[WAIT_IDLE]];
 
@@ -439,9 +439,9 @@ static int close_waiter(struct waiter *w)
 	return statuses[worst];
 }
 
-int wait_for_jobs(struct saga_home *home, const struct wait_request *request)
+int wait_for_jobs(struct saga_store *store, const struct wait_request *request)
 {
-	struct waiter w = {.home = home, .request = request};
+	struct waiter w = {.store = store, .request = request};
 	struct err ignored;
 
 	open_waiter(&w);
@@ -457,7 +457,7 @@ int wait_for_jobs(struct saga_home *home, const struct wait_request *request)
 		check_for_worker(&w);
 		if (count_pending(&w) >= GATHER_JOBS_MIN)
 			(void)wait_ready(NULL, 0, wait_deadline_ms(GATHER_MS), &ignored);
-		(void)evlog_wait(home->store, w.feed.position,
+		(void)evlog_wait(store->log, w.feed.position,
 		                 left_ms < POLL_MS ? left_ms : POLL_MS);
 		read_new_records(&w);
 	}

@@ -33,7 +33,7 @@ const struct opt work_options[] = {
 };
 
 struct work_command_line {
-	const char *store;
+	const char *store_url;
 	struct step_settings settings;
 	bool keeps_output, has_wait;
 };
@@ -52,7 +52,7 @@ static void parse_work_option(struct worker *w, struct work_command_line *c, con
 {
 	switch (id) {
 	case 's':
-		c->store = o->arg;
+		c->store_url = o->arg;
 		break;
 	case 'j':
 		w->slots = opts_u64(o, 1, SLOTS_MAX);
@@ -135,10 +135,11 @@ void refuse_commands_of_others(struct worker *w)
 {
 	struct buf others = {0};
 
-	w->home.knows_writers = false;
-	if (w->kind != WORKER_OF_STORE || w->trusts || home_writers(&w->home)->scope == WRITERS_US)
+	w->store.knows_writers = false;
+	if (w->kind != WORKER_OF_STORE || w->trusts ||
+	    saga_store_writers(&w->store)->scope == WRITERS_US)
 		return;
-	home_put_writers(&others, &w->home, home_writers(&w->home));
+	saga_store_put_writers(&others, &w->store, saga_store_writers(&w->store));
 	tool_dief(
 	    TOOL_NOPERM,
 	    "%.*s can write to the store, and could submit commands that run with your rights; "
@@ -168,8 +169,8 @@ static struct presence *offer_to_run(struct worker *w, const char *name, const s
 	if (!w->trusts || def == NULL)
 		offer.definitions = buf_span(&ids);
 	if (name != NULL)
-		signature_publish(&w->home, name, buf_span(&signature));
-	p = presence_publish(&w->home, &offer);
+		signature_publish(&w->store, name, buf_span(&signature));
+	p = presence_publish(&w->store, &offer);
 	buf_done(&signature);
 	buf_done(&ids);
 	return p;
@@ -190,7 +191,7 @@ void worker_publish(struct worker *w)
 void worker_withdraw(struct worker *w, bool records_stop)
 {
 	for (size_t i = 0; w->offers != NULL && w->offers[i] != NULL; i++)
-		presence_withdraw(w->offers[i], records_stop ? &w->home : NULL);
+		presence_withdraw(w->offers[i], records_stop ? &w->store : NULL);
 	free(w->offers);
 	w->offers = NULL;
 }
@@ -209,7 +210,7 @@ static void free_worker(struct worker *w)
 	buf_done(&w->tags);
 	buf_done(&w->name_json);
 	buf_done(&w->dir_json);
-	home_done(&w->home);
+	saga_store_done(&w->store);
 }
 
 int sagarun_work(struct opts *o)
@@ -233,10 +234,10 @@ int sagarun_work(struct opts *o)
 	buf_add_str(&w.settings, c.keeps_output ? ",\"output\":\"text\"" : "");
 	parse_work_operands(&w, o);
 	name_worker(&w);
-	home_open_for_worker(&w.home, c.store, w.ttl_ns);
+	saga_store_open_for_worker(&w.store, c.store_url, w.ttl_ns);
 	refuse_commands_of_others(&w);
 	/* A step that submits further jobs has to reach the same store. */
-	if (c.store != NULL && setenv("SAGARUN_STORE", evlog_path(w.home.store), 1) < 0)
+	if (c.store_url != NULL && setenv("SAGARUN_STORE", evlog_path(w.store.log), 1) < 0)
 		tool_dief(TOOL_OSERR, "out of memory");
 	/* The signals stay blocked until the exit, so a late signal cannot change the status. */
 	if (sig_open(&w.sig, stops, &e) < 0)

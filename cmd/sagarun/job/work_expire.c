@@ -14,12 +14,12 @@
  * The commit is atomic, so that an inner saga is never removed without its job.  If a job of the
  * batch has just received a record, the whole batch is left for the next time.
  */
-static void commit_job_removals(struct saga_home *home, struct commit *c)
+static void commit_job_removals(struct saga_store *store, struct commit *c)
 {
 	struct commit_result result;
 	struct err e;
 
-	if (evlog_commit(home->store, c, COMMIT_ATOMIC, clock_wall_ns(), &result, &e) < 0 &&
+	if (evlog_commit(store->log, c, COMMIT_ATOMIC, clock_wall_ns(), &result, &e) < 0 &&
 	    !commit_error_is_rejection(&e))
 		tool_fail(&e);
 	commit_clear(c);
@@ -34,21 +34,21 @@ static bool is_job_expired(struct worker *w, const struct saga_journal *j, int64
 static int remove_expired_jobs(void *arg)
 {
 	struct worker *w = arg;
-	const int64_t before_ns = evlog_clock_ns(w->home.store) - w->keep_ns;
+	const int64_t before_ns = evlog_clock_ns(w->store.log) - w->keep_ns;
 	struct commit *c = commit_new();
 	struct buf ids = {0};
 	struct err e;
 
-	home_reopen(&w->home);
-	list_saga_ids(w->home.store, &ids);
+	saga_store_reopen(&w->store);
+	list_saga_ids(w->store.log, &ids);
 	for (const char *id = NULL; c != NULL && span_next_name(buf_span(&ids), &id);) {
 		struct saga_journal j;
 
-		if (journal_init(&j, w->home.store, id, &e) < 0)
+		if (journal_init(&j, w->store.log, id, &e) < 0)
 			tool_fail(&e);
 		j.is_brief = true;
 		if (journal_read_end(&j, &e) > 0 && is_job_expired(w, &j, before_ns) &&
-		    !has_outer_saga(&w->home, id)) {
+		    !has_outer_saga(&w->store, id)) {
 			/* Only the whole journal has the steps, which name the inner sagas. */
 			journal_rewind(&j);
 			if (journal_read(&j, &e) >= 0 && is_job_expired(w, &j, before_ns) &&
@@ -57,12 +57,12 @@ static int remove_expired_jobs(void *arg)
 		}
 		journal_done(&j);
 		if (commit_count(c) >= BATCH_EVENTS)
-			commit_job_removals(&w->home, c);
+			commit_job_removals(&w->store, c);
 	}
 	if (c != NULL)
-		commit_job_removals(&w->home, c);
-	home_sync(&w->home);
-	delete_files_of_removed_sagas(&w->home);
+		commit_job_removals(&w->store, c);
+	saga_store_sync(&w->store);
+	delete_files_of_removed_sagas(&w->store);
 	return TOOL_OK;
 }
 

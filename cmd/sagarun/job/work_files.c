@@ -265,7 +265,7 @@ bool worker_takes_job(const struct worker *w, const struct job_request *r, uint6
 	    (r->command.len > 0) != (w->kind == WORKER_OF_STORE))
 		return false;
 	if (w->kind == WORKER_OF_STORE)
-		return w->trusts || seq > evlog_untrusted_through(w->home.store);
+		return w->trusts || seq > evlog_untrusted_through(w->store.log);
 	return w->kind == WORKER_OF_COMMAND ? strcmp(r->name, w->job_name) == 0
 	                                    : worker_find_file(w, r->name) != NULL;
 }

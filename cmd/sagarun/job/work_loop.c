@@ -79,7 +79,7 @@ static void stop_without_store(struct work_loop *l)
 {
 	if (l->stopping_ns == 0)
 		tool_warn("the store '%s' has been removed or replaced; start the worker again",
-		          evlog_path(l->worker->home.store));
+		          evlog_path(l->worker->store.log));
 	begin_stopping(l, TOOL_CONFIG);
 }
 
@@ -127,7 +127,7 @@ static bool handle_server_wait(void *arg, int64_t waited_ms)
 		return true;
 	if (!l->has_reported_server)
 		tool_warn("the server of '%s' does not reply; the worker waits for it",
-		          evlog_path(l->worker->home.store));
+		          evlog_path(l->worker->store.log));
 	l->has_reported_server = true;
 	return false;
 }
@@ -135,7 +135,7 @@ static bool handle_server_wait(void *arg, int64_t waited_ms)
 /* Returns true if a runner's exit status comes from an outage, which is no fault of its job. */
 static bool is_outage_status(const struct work_loop *l, int status)
 {
-	return evlog_is_remote(l->worker->home.store) &&
+	return evlog_is_remote(l->worker->store.log) &&
 	       (status == TOOL_UNAVAILABLE || status == TOOL_TEMPFAIL || status == TOOL_UNKNOWN);
 }
 
@@ -149,10 +149,10 @@ static void republish_after_lost_leases(struct work_loop *l)
 {
 	struct worker *w = l->worker;
 
-	if (!home_has_lost_leases(&w->home))
+	if (!saga_store_has_lost_leases(&w->store))
 		return;
 	worker_withdraw(w, false);
-	(void)evlog_drop_lost_leases(w->home.store);
+	(void)evlog_drop_lost_leases(w->store.log);
 	if (!l->lacks_program)
 		worker_publish(w);
 }
@@ -168,7 +168,7 @@ static int64_t find_recheck_time(const struct worker *w, struct queue_job *job)
 	for (unsigned i = 0; i < job->lost_claims && wait_ns < w->ttl_ns / 3; i++)
 		wait_ns *= 2;
 	job->lost_claims++;
-	return evlog_clock_ns(w->home.store) + lock_min_ns(wait_ns, w->ttl_ns / 3);
+	return evlog_clock_ns(w->store.log) + lock_min_ns(wait_ns, w->ttl_ns / 3);
 }
 
 /* Workers that all took the first job would keep losing their claims to each other. */
@@ -221,7 +221,7 @@ static void handle_runner_exit(struct work_loop *l, struct worker_slot *slot)
 
 	file_close_and_clear(&slot->fd);
 	l->running--;
-	if (status > 0 && !home_is_in_place(&l->worker->home))
+	if (status > 0 && !saga_store_is_in_place(&l->worker->store))
 		stop_without_store(l);
 	else if (status == TOOL_NOPERM)
 		begin_stopping(l, status);
@@ -236,7 +236,7 @@ static void handle_runner_exit(struct work_loop *l, struct worker_slot *slot)
 		          job->id);
 	/* An error that only this job causes must not keep the jobs after it from running. */
 	if (!is_outage_status(l, status) && ++job->crashes >= CRASHES_MAX) {
-		next = (struct queue_time){evlog_clock_ns(l->worker->home.store) +
+		next = (struct queue_time){evlog_clock_ns(l->worker->store.log) +
 		                               PAUSE_MAX_S * CLOCK_NS_PER_SEC,
 		                           QUEUE_DELAYED};
 		l->drain_status = status > 0 ? status : TOOL_TEMPFAIL;
@@ -262,7 +262,7 @@ static void handle_runner_message(struct work_loop *l, struct worker_slot *slot)
 		l->errors = 0;
 	l->lacks_program |= reply.problem == RUNNER_LACKS_PROGRAM;
 	l->has_rechecked &= reply.next.reason == QUEUE_HELD;
-	slot->has_lost_claim = reply.has_lost_claim && evlog_is_remote(l->worker->home.store);
+	slot->has_lost_claim = reply.has_lost_claim && evlog_is_remote(l->worker->store.log);
 	if (job == NULL)
 		return;
 	job->crashes = 0;
@@ -337,10 +337,10 @@ static void start_due_work(struct work_loop *l)
 
 	l->has_reported_server = false;
 	table_update(w);
-	if (evlog_is_remote(w->home.store) && is_stop_signal_pending())
+	if (evlog_is_remote(w->store.log) && is_stop_signal_pending())
 		return;
 	republish_after_lost_leases(l);
-	now_ns = evlog_clock_ns(w->home.store);
+	now_ns = evlog_clock_ns(w->store.log);
 	if (now_ns < l->wall_ns - CLOCK_JITTER_NS) /* The clock was set back. */
 		queue_recheck_held_jobs(&w->queue);
 	l->wall_ns = now_ns;
@@ -352,14 +352,14 @@ static void start_due_work(struct work_loop *l)
 	stop_if_drained(l);
 	/* While all slots are busy, new events can wait until a runner replies. */
 	if (may_start_jobs(l))
-		log_watch_arm(&l->watch, &w->home, w->feed.position);
+		log_watch_arm(&l->watch, &w->store, w->feed.position);
 }
 
 static int64_t find_loop_deadline(const struct work_loop *l)
 {
 	const int64_t due_ns = queue_next_ns(&l->worker->queue);
 	const int64_t left_ns =
-	    due_ns == INT64_MAX ? 0 : due_ns - evlog_clock_ns(l->worker->home.store);
+	    due_ns == INT64_MAX ? 0 : due_ns - evlog_clock_ns(l->worker->store.log);
 	int64_t deadline_ns = WAIT_FOREVER;
 
 	if (l->stopping_ns != 0)
@@ -378,7 +378,7 @@ static void handle_log_notice(struct work_loop *l)
 	const enum log_notice notice = log_watch_read(&l->watch);
 
 	/* If the server has an error that is not temporary, the worker's own requests report it. */
-	if (notice == LOG_WATCH_FAILED && evlog_is_remote(l->worker->home.store))
+	if (notice == LOG_WATCH_FAILED && evlog_is_remote(l->worker->store.log))
 		pause_after_outage(l);
 	else if (notice == LOG_WATCH_FAILED)
 		pause_after_error(l, TOOL_IOERR);
@@ -390,7 +390,7 @@ static void wait_for_worker_events(struct work_loop *l)
 {
 	struct worker *w = l->worker;
 	const struct detached *expiry = &l->expiry.process;
-	const int lease_fd = evlog_lease_fd(w->home.store);
+	const int lease_fd = evlog_lease_fd(w->store.log);
 	struct err e;
 
 	l->fds[FD_SIGNAL].fd = w->sig.fd;
@@ -425,8 +425,8 @@ int worker_run_jobs(struct worker *w)
 	/* The runners are forked before the table is loaded, so they do not have to free it. */
 	for (size_t i = 0; i < w->slots && ensure_runner(&l, &l.slots[i]); i++)
 		;
-	if (evlog_is_remote(w->home.store))
-		evlog_set_stop(w->home.store, EVLOG_STOP_SLICES, handle_server_wait, &l);
+	if (evlog_is_remote(w->store.log))
+		evlog_set_stop(w->store.log, EVLOG_STOP_SLICES, handle_server_wait, &l);
 	worker_publish(w);
 	table_open(w);
 	for (;;) {
@@ -438,7 +438,7 @@ int worker_run_jobs(struct worker *w)
 		wait_for_worker_events(&l);
 	}
 	worker_withdraw(w, l.was_signalled && w->queue.count > 0);
-	evlog_set_stop(w->home.store, EVLOG_STOP_SLICES, NULL, NULL);
+	evlog_set_stop(w->store.log, EVLOG_STOP_SLICES, NULL, NULL);
 	log_watch_close(&l.watch);
 	table_close(w);
 	free(l.slots);

@@ -191,7 +191,7 @@ static struct queue_time continue_job(struct job_runner *r, uint64_t token)
 	    runner_run(&r->runner, j, (struct runner_task){.token = token, .context = &context});
 	context_file_close(&context);
 	if (outcome == SAGA_IS_UNDONE || (outcome == SAGA_IS_STUCK && r->runner.has_written))
-		(void)report_outcome(&(struct run_report){.home = r->runner.home, .journal = j},
+		(void)report_outcome(&(struct run_report){.store = r->runner.store, .journal = j},
 		                     outcome);
 	if (outcome == SAGA_IS_TAKEN)
 		return (struct queue_time){evlog_clock_ns(j->store) + w->recheck_ns, QUEUE_HELD};
@@ -213,7 +213,7 @@ static bool read_claimed_job(struct job_runner *r, const struct runner_order *or
 	int n = journal_read(j, &e);
 
 	if (n >= 0 && j->def != NULL && !saga_is_queued(j->saga) && !saga_has_ended(j->saga)) {
-		home_sync(r->runner.home);
+		saga_store_sync(r->runner.store);
 		n = journal_read(j, &e);
 	}
 	if (n < 0 && e.code != EVLOG_DELETED && e.code != EBADMSG && e.code != EMSGSIZE &&
@@ -269,20 +269,20 @@ static struct queue_time run_claimed_job(struct job_runner *r)
 
 static struct runner_reply run_ordered_job(struct job_runner *r, const struct runner_order *order)
 {
-	struct saga_home *home = r->runner.home;
+	struct saga_store *store = r->runner.store;
 	struct saga_journal *j = &r->journal;
 	struct runner_reply reply = {.next = PARKED};
 	struct err e;
 
 	/* The watchers open the store by its path.  The worker reports that it is gone. */
-	if (!home_is_in_place(home))
+	if (!saga_store_is_in_place(store))
 		tool_exit(TOOL_CONFIG);
-	if (!home_claim_job(home, order->seq, order->waits_for_orphans))
+	if (!saga_store_claim_job(store, order->seq, order->waits_for_orphans))
 		return (struct runner_reply){
-		    .next = {evlog_clock_ns(home->store) + r->worker->recheck_ns, QUEUE_HELD},
+		    .next = {evlog_clock_ns(store->log) + r->worker->recheck_ns, QUEUE_HELD},
 		    .has_lost_claim = true};
-	reply.seen_seq = evlog_durable(home->store);
-	if (journal_init(j, home->store, order->id, &e) < 0)
+	reply.seen_seq = evlog_durable(store->log);
+	if (journal_init(j, store->log, order->id, &e) < 0)
 		tool_fail(&e);
 	j->worker = r->worker->name;
 	j->trusts = r->worker->trusts;
@@ -293,7 +293,7 @@ static struct runner_reply run_ordered_job(struct job_runner *r, const struct ru
 	if (j->last_seq > reply.seen_seq)
 		reply.seen_seq = j->last_seq;
 	journal_done(j);
-	home_release_job(home, order->seq);
+	saga_store_release_job(store, order->seq);
 	return reply;
 }
 
@@ -307,8 +307,8 @@ static int run_runner_process(void *arg)
 	struct err e;
 
 	table_close(w);
-	home_reopen(&w->home);
-	runner_open(&r->runner, &w->home, RUNNER_INTERRUPT_SIGNAL);
+	saga_store_reopen(&w->store);
+	runner_open(&r->runner, &w->store, RUNNER_INTERRUPT_SIGNAL);
 	r->runner.sig.before = w->sig.before;
 	r->reuse = (struct watcher_reuse){.accept_job = accept_job_in_watcher, .arg = w};
 	r->runner.reuse = &r->reuse;

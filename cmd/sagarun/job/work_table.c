@@ -40,7 +40,7 @@ static void add_submitted_job(struct worker *w, const struct frame *f)
 /* Adds a job that had committed and is now being undone, unless the saga is not a job. */
 static void add_reopened_job(struct worker *w, const struct job_event *ev)
 {
-	struct evlog *store = w->home.store;
+	struct evlog *log = w->store.log;
 	const uint64_t seq = ev->frame.seq;
 	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
 	struct err ignored;
@@ -48,8 +48,8 @@ static void add_reopened_job(struct worker *w, const struct job_event *ev)
 	uint32_t first;
 
 	snprintf(stream, sizeof(stream), SAGA_STREAM_PREFIX "%s", ev->id);
-	if (evlog_first_version(store, span_str(stream), seq, &first, &ignored) > 0 &&
-	    evlog_get_version(store, span_str(stream), first, seq, &f, &ignored) > 0)
+	if (evlog_first_version(log, span_str(stream), seq, &first, &ignored) > 0 &&
+	    evlog_get_version(log, span_str(stream), first, seq, &f, &ignored) > 0)
 		add_submitted_job(w, &f);
 }
 
@@ -77,7 +77,7 @@ static void apply_job_event(struct worker *w, const struct job_event *ev, struct
 
 static void apply_new_events(struct worker *w, struct queue_time held)
 {
-	const uint64_t last = evlog_durable(w->home.store);
+	const uint64_t last = evlog_durable(w->store.log);
 	struct job_event ev;
 
 	while (job_feed_next(&w->feed, last, &ev))
@@ -89,15 +89,15 @@ static void apply_new_events(struct worker *w, struct queue_time held)
 /* Reads the newest checkpoint.  Returns false if the store has no valid checkpoint. */
 static bool read_checkpoint(struct worker *w, struct job_checkpoint *ret)
 {
-	struct evlog *store = w->home.store;
+	struct evlog *log = w->store.log;
 	struct err ignored;
 	struct frame f;
 
-	if (evlog_stream_head(store, span_str(JOB_CHECKPOINT_STREAM), evlog_durable(store), &f,
+	if (evlog_stream_head(log, span_str(JOB_CHECKPOINT_STREAM), evlog_durable(log), &f,
 	                      &ignored) <= 0 ||
 	    !job_checkpoint_decode(f.data, f.seq, ret))
 		return false;
-	if (memcmp(ret->store, evlog_uuid(store), ID_LEN) == 0) {
+	if (memcmp(ret->store, evlog_uuid(log), ID_LEN) == 0) {
 		w->checkpoint_seq = f.seq;
 		return true;
 	}
@@ -115,7 +115,7 @@ static uint64_t load_checkpoint(struct worker *w)
 	for (size_t i = 0; i < c.count; i++) {
 		struct frame f;
 		struct err e;
-		const int found = evlog_get(w->home.store, c.seqs[i], &f, &e);
+		const int found = evlog_get(w->store.log, c.seqs[i], &f, &e);
 
 		w->is_incomplete |= found < 0;
 		if (found < 0)
@@ -149,13 +149,13 @@ static void save_checkpoint_if_due(struct worker *w)
 	c = (struct job_checkpoint){.through = w->feed.position,
 	                            .seqs = tool_alloc(w->queue.count + 1, sizeof(*c.seqs)),
 	                            .count = w->queue.count};
-	memcpy(c.store, evlog_uuid(w->home.store), ID_LEN);
+	memcpy(c.store, evlog_uuid(w->store.log), ID_LEN);
 	queue_list_seqs(&w->queue, c.seqs);
 	job_checkpoint_encode(&data, &c);
 	if (!data.failed)
-		(void)home_replace_stream(&w->home, JOB_CHECKPOINT_STREAM, JOB_CHECKPOINT_TYPE,
-		                          buf_span(&data), &ignored);
-	(void)evlog_maintain_index(w->home.store, &ignored);
+		(void)saga_store_replace_stream(&w->store, JOB_CHECKPOINT_STREAM,
+		                                JOB_CHECKPOINT_TYPE, buf_span(&data), &ignored);
+	(void)evlog_maintain_index(w->store.log, &ignored);
 	w->checkpoint_seq = w->feed.position;
 	free(c.seqs);
 	buf_done(&data);
@@ -169,9 +169,9 @@ void table_open(struct worker *w)
 
 	if (rand_bytes(w->queue.key, sizeof(w->queue.key), &e) < 0)
 		tool_fail(&e);
-	if (journal_sync_store(w->home.store, &e) < 0)
-		fail_unless_stopping(w->home.store, &e);
-	job_feed_open(&w->feed, w->home.store, load_checkpoint(w));
+	if (journal_sync_store(w->store.log, &e) < 0)
+		fail_unless_stopping(w->store.log, &e);
+	job_feed_open(&w->feed, w->store.log, load_checkpoint(w));
 	/* The workers that wrote these records may be gone, so all their jobs are looked at. */
 	apply_new_events(w, (struct queue_time){0});
 	if (w->has_untrusted_jobs)
@@ -181,14 +181,14 @@ void table_open(struct worker *w)
 
 void table_update(struct worker *w)
 {
-	struct evlog *store = w->home.store;
+	struct evlog *log = w->store.log;
 	struct err e;
 
-	if (evlog_refresh(store, &e) < 0) {
-		fail_unless_stopping(store, &e);
+	if (evlog_refresh(log, &e) < 0) {
+		fail_unless_stopping(log, &e);
 		return;
 	}
-	apply_new_events(w, (struct queue_time){evlog_clock_ns(store) + w->recheck_ns, QUEUE_HELD});
+	apply_new_events(w, (struct queue_time){evlog_clock_ns(log) + w->recheck_ns, QUEUE_HELD});
 	if (w->feed.has_lost_events) {
 		table_close(w);
 		w->checkpoint_seq = 0;

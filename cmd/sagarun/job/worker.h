@@ -43,7 +43,7 @@ struct worker {
 	int64_t recheck_ns;    /* Interval at which jobs of other workers are looked at. */
 	int64_t ttl_ns;        /* The argument of --ttl. */
 	int64_t keep_ns;       /* The argument of --keep, or -1. */
-	struct saga_home home;
+	struct saga_store store;
 	struct sig sig;
 	struct presence *
 	    *offers; /* A list that ends with NULL, or NULL while the worker is unlisted. */
@@ -103,7 +103,7 @@ void table_close(struct worker *w);
 /* The message with which a runner gets a job. */
 struct runner_order {
 	uint64_t seq;
-	bool waits_for_orphans; /* The argument for home_claim_job(). */
+	bool waits_for_orphans; /* The argument for saga_store_claim_job(). */
 	char id[SAGA_ID_MAX + 1];
 };
 

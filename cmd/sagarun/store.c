@@ -1,4 +1,4 @@
-/* home: opens the store with the journals, which is a directory or a schema on a server. */
+/* store: opens the store with the journals, which is a directory or a schema on a server. */
 #include <errno.h>
 #include <pwd.h>
 #include <signal.h>
@@ -43,17 +43,17 @@ static bool is_server_error_temporary(const struct err *e)
 	       e->code == EINTR;
 }
 
-bool home_wait_for_server(struct saga_home *p, struct err *e)
+bool saga_store_wait_for_server(struct saga_store *p, struct err *e)
 {
-	if (!evlog_is_remote(p->store) || !is_server_error_temporary(e) || is_stop_signal_pending())
+	if (!evlog_is_remote(p->log) || !is_server_error_temporary(e) || is_stop_signal_pending())
 		return false;
 	(void)wait_ready(NULL, 0, wait_deadline_ms(RETRY_PAUSE_MS), e);
-	return evlog_refresh(p->store, e) == 0;
+	return evlog_refresh(p->log, e) == 0;
 }
 
-void fail_unless_stopping(const struct evlog *store, const struct err *e)
+void fail_unless_stopping(const struct evlog *log, const struct err *e)
 {
-	if (!evlog_is_remote(store) || !is_server_error_temporary(e) || !is_stop_signal_pending())
+	if (!evlog_is_remote(log) || !is_server_error_temporary(e) || !is_stop_signal_pending())
 		tool_fail(e);
 }
 
@@ -77,7 +77,7 @@ static int create_saga_store(const char *path, bool is_default, struct err *e)
 	return -1;
 }
 
-static struct evlog *open_saga_store(const char *path, int64_t retry_ms, struct err *e)
+static struct evlog *open_saga_log(const char *path, int64_t retry_ms, struct err *e)
 {
 	struct evlog_config cfg = {.lock_timeout_ms = url_is_postgresql(path) ? retry_ms : -1,
 	                           .now_ns = clock_wall_ns(),
@@ -91,46 +91,47 @@ static struct evlog *open_saga_store(const char *path, int64_t retry_ms, struct 
 	return s;
 }
 
-/* Sets *p to a home without a store.  Returns the path or URL, which the caller frees. */
-static char *locate_home(struct saga_home *p, const char *url, bool *ret_default)
+/* Sets *p to a store that is not open.  Returns the path or URL, which the caller frees. */
+static char *locate_saga_store(struct saga_store *p, const char *url, bool *ret_default)
 {
 	static const struct store_rules rules = {.variable = "SAGARUN_STORE",
 	                                         .kinds = STORE_DIR | STORE_POSTGRESQL};
 
-	*p = (struct saga_home){.dir = -1,
-	                        .claims = -1,
-	                        .private_dir = -1,
-	                        .key = -1,
-	                        .ttl_ns = EVLOG_LEASE_DEFAULT_NS};
+	*p = (struct saga_store){.dir = -1,
+	                         .claims = -1,
+	                         .private_dir = -1,
+	                         .key = -1,
+	                         .ttl_ns = EVLOG_LEASE_DEFAULT_NS};
 	return find_store_dir(&rules, url, ret_default);
 }
 
-static void open_or_create_store(struct saga_home *p, const char *path, bool is_default,
+static void open_or_create_store(struct saga_store *p, const char *path, bool is_default,
                                  int64_t retry_ms, struct err *e)
 {
-	p->store = open_saga_store(path, retry_ms, e);
-	if (p->store == NULL && e->code == EVLOG_NO_STORE &&
+	p->log = open_saga_log(path, retry_ms, e);
+	if (p->log == NULL && e->code == EVLOG_NO_STORE &&
 	    create_saga_store(path, is_default, e) == 0)
-		p->store = open_saga_store(path, retry_ms, e);
+		p->log = open_saga_log(path, retry_ms, e);
 }
 
-static void save_store_identity(struct saga_home *p, const char *path)
+static void save_store_identity(struct saga_store *p, const char *path)
 {
 	struct stat st;
 
-	if (!evlog_is_remote(p->store) && stat(path, &st) == 0) {
+	if (!evlog_is_remote(p->log) && stat(path, &st) == 0) {
 		p->device = st.st_dev;
 		p->inode = st.st_ino;
 	}
 }
 
 /* Opens the store.  Returns false if it does not exist and may_lack is set. */
-static bool try_open_home(struct saga_home *p, const char *url, bool create, bool may_lack,
-                          int64_t limit_ms)
+static bool try_open_saga_store(struct saga_store *p, const char *url, bool create, bool may_lack,
+                                int64_t limit_ms)
 {
 	bool is_default;
-	char *path = locate_home(p, url, &is_default);
-	const int64_t retry_ms = limit_ms < home_retry_ms(p) ? limit_ms : home_retry_ms(p);
+	char *path = locate_saga_store(p, url, &is_default);
+	const int64_t retry_ms =
+	    limit_ms < saga_store_retry_ms(p) ? limit_ms : saga_store_retry_ms(p);
 	struct err e;
 
 	if (may_lack)
@@ -138,36 +139,36 @@ static bool try_open_home(struct saga_home *p, const char *url, bool create, boo
 	if (create)
 		open_or_create_store(p, path, is_default, retry_ms, &e);
 	else
-		p->store = open_saga_store(path, retry_ms, &e);
-	if (p->store == NULL && e.code == EVLOG_NO_STORE && !may_lack)
+		p->log = open_saga_log(path, retry_ms, &e);
+	if (p->log == NULL && e.code == EVLOG_NO_STORE && !may_lack)
 		tool_dief(TOOL_NOINPUT, "no sagas at '%s'", path);
-	if (p->store == NULL && e.code != EVLOG_NO_STORE)
+	if (p->log == NULL && e.code != EVLOG_NO_STORE)
 		tool_fail(&e);
-	if (p->store != NULL)
+	if (p->log != NULL)
 		save_store_identity(p, path);
 	free(path);
-	return p->store != NULL;
+	return p->log != NULL;
 }
 
-void home_open(struct saga_home *p, const char *url, bool create)
+void saga_store_open(struct saga_store *p, const char *url, bool create)
 {
-	(void)try_open_home(p, url, create, false, INT64_MAX);
+	(void)try_open_saga_store(p, url, create, false, INT64_MAX);
 }
 
-void home_open_until(struct saga_home *p, const char *url, int64_t deadline_ns)
+void saga_store_open_until(struct saga_store *p, const char *url, int64_t deadline_ns)
 {
 	const int64_t left_ms = (deadline_ns - clock_mono_ns()) / CLOCK_NS_PER_MS;
 
-	(void)try_open_home(p, url, false, false, left_ms > 0 ? left_ms : 0);
+	(void)try_open_saga_store(p, url, false, false, left_ms > 0 ? left_ms : 0);
 }
 
-bool home_open_if_exists(struct saga_home *p, const char *url)
+bool saga_store_open_if_exists(struct saga_store *p, const char *url)
 {
-	return try_open_home(p, url, false, true, INT64_MAX);
+	return try_open_saga_store(p, url, false, true, INT64_MAX);
 }
 
 /* Opens a store on a server as soon as that is possible.  A stop signal exits with status 0. */
-static void open_store_when_reachable(struct saga_home *p, const char *url, struct err *e)
+static void open_store_when_reachable(struct saga_store *p, const char *url, struct err *e)
 {
 	static const int stops[] = {SIGTERM, SIGINT, SIGHUP, 0};
 	struct sig sig;
@@ -176,23 +177,23 @@ static void open_store_when_reachable(struct saga_home *p, const char *url, stru
 		tool_fail(e);
 	for (bool is_first = true;; is_first = false) {
 		open_or_create_store(p, url, false, -1, e);
-		if (p->store == NULL && !is_server_error_temporary(e))
+		if (p->log == NULL && !is_server_error_temporary(e))
 			tool_fail(e);
-		if (p->store == NULL && is_first)
+		if (p->log == NULL && is_first)
 			tool_warn("%s; the worker waits for the server", e->msg);
-		if (wait_readable(sig.fd, wait_deadline_ms(p->store == NULL ? REOPEN_PAUSE_MS : 0),
+		if (wait_readable(sig.fd, wait_deadline_ms(p->log == NULL ? REOPEN_PAUSE_MS : 0),
 		                  e) > 0)
 			tool_exit(TOOL_OK);
-		if (p->store != NULL)
+		if (p->log != NULL)
 			break;
 	}
 	sig_close(&sig);
 }
 
-void home_open_for_worker(struct saga_home *p, const char *url, int64_t ttl_ns)
+void saga_store_open_for_worker(struct saga_store *p, const char *url, int64_t ttl_ns)
 {
 	bool is_default;
-	char *path = locate_home(p, url, &is_default);
+	char *path = locate_saga_store(p, url, &is_default);
 	struct err e;
 
 	if (!url_is_postgresql(path))
@@ -201,58 +202,58 @@ void home_open_for_worker(struct saga_home *p, const char *url, int64_t ttl_ns)
 		tool_usage("with PostgreSQL, --ttl must be between 500ms and 1d");
 	else
 		open_store_when_reachable(p, path, &e);
-	if (p->store == NULL)
+	if (p->log == NULL)
 		tool_fail(&e);
 	p->ttl_ns = ttl_ns;
-	evlog_set_lease_ttl(p->store, ttl_ns);
+	evlog_set_lease_ttl(p->log, ttl_ns);
 	save_store_identity(p, path);
 	free(path);
 	/* A worker without a usable local directory fails now, and not at each job. */
-	if (evlog_is_remote(p->store) && home_open_locks(p, true, &e) < 0)
+	if (evlog_is_remote(p->log) && saga_store_open_locks(p, true, &e) < 0)
 		tool_fail(&e);
 }
 
-void home_reopen(struct saga_home *p)
+void saga_store_reopen(struct saga_store *p)
 {
-	const struct saga_home before = *p;
-	const bool is_remote = evlog_is_remote(p->store);
-	char *path = strdup(evlog_path(p->store));
+	const struct saga_store before = *p;
+	const bool is_remote = evlog_is_remote(p->log);
+	char *path = strdup(evlog_path(p->log));
 	unsigned char uuid[ID_LEN];
 	struct err e;
 
 	if (path == NULL)
 		tool_dief(TOOL_OSERR, "out of memory");
-	memcpy(uuid, evlog_uuid(p->store), ID_LEN);
-	home_done(p);
-	*p = (struct saga_home){.store = open_saga_store(path, home_retry_ms(&before), &e),
-	                        .dir = -1,
-	                        .claims = -1,
-	                        .device = before.device,
-	                        .inode = before.inode,
-	                        .ttl_ns = before.ttl_ns,
-	                        .private_dir = -1,
-	                        .key = -1};
-	if (p->store == NULL)
+	memcpy(uuid, evlog_uuid(p->log), ID_LEN);
+	saga_store_done(p);
+	*p = (struct saga_store){.log = open_saga_log(path, saga_store_retry_ms(&before), &e),
+	                         .dir = -1,
+	                         .claims = -1,
+	                         .device = before.device,
+	                         .inode = before.inode,
+	                         .ttl_ns = before.ttl_ns,
+	                         .private_dir = -1,
+	                         .key = -1};
+	if (p->log == NULL)
 		tool_fail(&e);
-	if (is_remote && memcmp(uuid, evlog_uuid(p->store), ID_LEN) != 0)
+	if (is_remote && memcmp(uuid, evlog_uuid(p->log), ID_LEN) != 0)
 		tool_dief(TOOL_CONFIG, "the store '%s' has been replaced", path);
-	evlog_set_lease_ttl(p->store, p->ttl_ns);
+	evlog_set_lease_ttl(p->log, p->ttl_ns);
 	free(path);
 }
 
-bool home_is_in_place(const struct saga_home *p)
+bool saga_store_is_in_place(const struct saga_store *p)
 {
 	struct stat st;
 
-	if (evlog_is_remote(p->store))
+	if (evlog_is_remote(p->log))
 		return true;
-	if (stat(evlog_path(p->store), &st) < 0)
+	if (stat(evlog_path(p->log), &st) < 0)
 		return errno != ENOENT;
 	return st.st_dev == p->device && st.st_ino == p->inode;
 }
 
-int home_replace_stream(struct saga_home *p, const char *stream, const char *type, struct span data,
-                        struct err *e)
+int saga_store_replace_stream(struct saga_store *p, const char *stream, const char *type,
+                              struct span data, struct err *e)
 {
 	const struct event newest = {.stream = span_str(stream),
 	                             .type = span_str(type),
@@ -269,28 +270,27 @@ int home_replace_stream(struct saga_home *p, const char *stream, const char *typ
 	deletion.id = span_str("removed");
 	event_make_deletion(&deletion, false);
 	/* COMMIT_REST leaves out the deletion if the stream does not exist. */
-	if (commit_add(c, p->store, &deletion, e) == 0 &&
-	    commit_add(c, p->store, &newest, e) == 0 &&
-	    evlog_commit(p->store, c, COMMIT_REST, clock_wall_ns(), &result, e) == 0)
-		r = evlog_sync(p->store, result.sequence, e);
+	if (commit_add(c, p->log, &deletion, e) == 0 && commit_add(c, p->log, &newest, e) == 0 &&
+	    evlog_commit(p->log, c, COMMIT_REST, clock_wall_ns(), &result, e) == 0)
+		r = evlog_sync(p->log, result.sequence, e);
 	commit_free(c);
 	return r;
 }
 
 /* ---- Syncing and closing. */
 
-void home_sync(struct saga_home *p)
+void saga_store_sync(struct saga_store *p)
 {
 	struct err e;
 
-	if (journal_sync_store(p->store, &e) < 0)
+	if (journal_sync_store(p->log, &e) < 0)
 		tool_fail(&e);
 }
 
-void home_done(struct saga_home *p)
+void saga_store_done(struct saga_store *p)
 {
 	file_close(&io_os, p->claims);
-	evlog_close(p->store);
+	evlog_close(p->log);
 	if (p->private_dir != p->dir)
 		file_close(&io_os, p->private_dir);
 	file_close(&io_os, p->dir);

@@ -1,30 +1,30 @@
-/* home: the store with the journals, its locks, and whose records are accepted from it. */
-#ifndef SHOAL_CMD_SAGARUN_HOME_H
-#define SHOAL_CMD_SAGARUN_HOME_H
+/* store: the store with the journals, its locks, and whose records are accepted from it. */
+#ifndef SHOAL_CMD_SAGARUN_STORE_H
+#define SHOAL_CMD_SAGARUN_STORE_H
 
 #include "dlock/lock.h"
 #include "evlog/store/remote.h"
 #include "os/writers.h"
 #include "sagarun/journal/journal.h"
 
-/* ---- home.c and home_dirs.c */
+/* ---- store.c and store_dirs.c */
 
-struct home_lock;
+struct saga_lock;
 
-struct saga_home {
-	struct evlog *store;
-	int dir; /* Directory of the locks, or -1 until home_open_locks() is called. */
+struct saga_store {
+	struct evlog *log;
+	int dir; /* Directory of the locks, or -1 until saga_store_open_locks() is called. */
 	/* C string with a path under /proc that always refers to that directory. */
 	struct buf locks;
 	struct url url; /* The same path as a URL, for lib/dlock. */
-	int claims;     /* The file for home_claim_job(), or -1 until it is first needed. */
-	struct home_lock *claim; /* On a server, the claim of the current job, or NULL. */
+	int claims;     /* The file for saga_store_claim_job(), or -1 until it is first needed. */
+	struct saga_lock *claim; /* On a server, the claim of the current job, or NULL. */
 	int64_t ttl_ns;          /* On a server, the duration of the leases. */
 	dev_t device;            /* The identity of the store's directory when it was opened. */
 	ino_t inode;
 	bool knows_writers;
 	struct writers writers;
-	/* The caller's private directory, or -1 until home_open_private() is called. */
+	/* The caller's private directory, or -1 until saga_store_open_private() is called. */
 	int private_dir;
 	struct buf private_path; /* Path of the private directory, as a C string. */
 	/* The remaining members belong to trust.c. */
@@ -34,23 +34,23 @@ struct saga_home {
 };
 
 /* Opens the store.  If it is missing, creates it when `create` is set, and exits otherwise. */
-void home_open(struct saga_home *p, const char *url, bool create);
+void saga_store_open(struct saga_store *p, const char *url, bool create);
 /* Opens an existing store, for a caller that waits for a server only until the deadline. */
-void home_open_until(struct saga_home *p, const char *url, int64_t deadline_ns);
+void saga_store_open_until(struct saga_store *p, const char *url, int64_t deadline_ns);
 /*
- * Like home_open(), but returns false if the store does not exist.  This is for verbs that may run
- * before the first saga.
+ * Like saga_store_open(), but returns false if the store does not exist.  This is for verbs that
+ * may run before the first saga.
  */
-bool home_open_if_exists(struct saga_home *p, const char *url);
+bool saga_store_open_if_exists(struct saga_store *p, const char *url);
 /*
- * Like home_open() with `create`, but waits for a server that is unavailable, both now and in all
- * later calls on this handle.  Those calls then fail only after a stop signal.
+ * Like saga_store_open() with `create`, but waits for a server that is unavailable, both now and in
+ * all later calls on this handle.  Those calls then fail only after a stop signal.
  */
-void home_open_for_worker(struct saga_home *p, const char *url, int64_t ttl_ns);
-void home_done(struct saga_home *p);
+void saga_store_open_for_worker(struct saga_store *p, const char *url, int64_t ttl_ns);
+void saga_store_done(struct saga_store *p);
 
 /* Returns how long to retry a request to a server.  By then the leases are lost anyway. */
-static inline int64_t home_retry_ms(const struct saga_home *p)
+static inline int64_t saga_store_retry_ms(const struct saga_store *p)
 {
 	return p->ttl_ns / 1000000;
 }
@@ -59,97 +59,97 @@ static inline int64_t home_retry_ms(const struct saga_home *p)
  * If *e is a temporary error of a server, waits until the server replies again and returns true.
  * Otherwise returns false, with the final error in *e.
  */
-bool home_wait_for_server(struct saga_home *p, struct err *e);
+bool saga_store_wait_for_server(struct saga_store *p, struct err *e);
 
 /* Returns true if a signal that asks this process to exit is blocked and has not been read yet. */
 bool is_stop_signal_pending(void);
 
 /* Exits with the error, unless a pending stop signal has ended a wait for a server. */
-void fail_unless_stopping(const struct evlog *store, const struct err *e);
+void fail_unless_stopping(const struct evlog *log, const struct err *e);
 
 /* Opens the store again after detached_fork(), because a handle belongs to one process. */
-void home_reopen(struct saga_home *p);
+void saga_store_reopen(struct saga_store *p);
 
 /* Returns false if the store's path no longer leads to the store that was opened. */
-bool home_is_in_place(const struct saga_home *p);
+bool saga_store_is_in_place(const struct saga_store *p);
 
 /* Makes one durable event the only event of a stream, for data of which only the newest counts. */
-int home_replace_stream(struct saga_home *p, const char *stream, const char *type, struct span data,
-                        struct err *e);
+int saga_store_replace_stream(struct saga_store *p, const char *stream, const char *type,
+                              struct span data, struct err *e);
 
 /*
  * Opens the directory of the locks, which must not be a symbolic link.  If it is missing, creates
  * it when `make` is set, and fails with ENOENT otherwise.  For a store on a server this is the
  * private directory, and only the locks of this host's attempts are in it.
  */
-int home_open_locks(struct saga_home *p, bool make, struct err *e);
+int saga_store_open_locks(struct saga_store *p, bool make, struct err *e);
 
 /* Returns which other users can write the store. */
-const struct writers *home_writers(struct saga_home *p);
-void home_put_writers(struct buf *to, const struct saga_home *p, const struct writers *w);
+const struct writers *saga_store_writers(struct saga_store *p);
+void saga_store_put_writers(struct buf *to, const struct saga_store *p, const struct writers *w);
 
 /*
  * Opens the directory for files that no other user may change.  In a private store this is the
  * directory of the locks, and for a shared store it is under the caller's home directory.  Fails
  * with ENOENT if it is missing and `make` is false, or with EPERM if other users can write to it.
  */
-int home_open_private(struct saga_home *p, bool make, struct err *e);
+int saga_store_open_private(struct saga_store *p, bool make, struct err *e);
 /*
  * Opens the directory with the signing keys that the caller used while the store was shared.  This
  * is for a private store that was restored from a shared store.  Returns a descriptor that the
  * caller must close, or -1.
  */
-int home_open_old_keys(const struct saga_home *p, struct err *e);
+int saga_store_open_old_keys(const struct saga_store *p, struct err *e);
 
 /*
  * Syncs everything that was written to the store, so that records are visible even if their writer
  * died before its own sync.  Call this before every decision about a saga.
  */
-void home_sync(struct saga_home *p);
+void saga_store_sync(struct saga_store *p);
 
 /* Appends "NAME@HOST" of the calling user as a JSON string. */
 void put_operator_name(struct buf *to);
 
-/* ---- home_lock.c.  Functions without a struct err exit after an error. */
+/* ---- store_lock.c.  Functions without a struct err exit after an error. */
 
 /*
  * Acquires the lock of a saga and syncs the store.  The caller must read the journal afterwards.
  * Returns NULL if another sagarun still holds the lock after wait_ms.  A server refuses the
  * caller's commits if the lock is lost.
  */
-struct home_lock *lock_saga(struct saga_home *p, const char *id, int64_t wait_ms);
+struct saga_lock *lock_saga(struct saga_store *p, const char *id, int64_t wait_ms);
 
 /* Like lock_saga(), but waits forever, and has no fencing token, which would cost a sync. */
-struct home_lock *lock_script_saga(struct saga_home *p, const char *id);
+struct saga_lock *lock_script_saga(struct saga_store *p, const char *id);
 
 /* Like lock_saga(), but does not wait, has no token, and can be held for many sagas at once. */
-struct home_lock *lock_saga_for_removal(struct saga_home *p, const char *id);
+struct saga_lock *lock_saga_for_removal(struct saga_store *p, const char *id);
 
-/* Acquires a shared lock.  `holder` is borrowed until home_close_lock(). */
-struct home_lock *home_share_lock(struct saga_home *p, const char *name, struct span holder,
-                                  struct err *e);
+/* Acquires a shared lock.  `holder` is borrowed until saga_store_close_lock(). */
+struct saga_lock *saga_store_share_lock(struct saga_store *p, const char *name, struct span holder,
+                                        struct err *e);
 /* Lists the holders of a lock, like lock_holders(). */
-int home_list_holders(struct saga_home *p, const char *name, struct buf *ret, struct err *e);
+int saga_store_list_holders(struct saga_store *p, const char *name, struct buf *ret, struct err *e);
 
 /* Returns the fencing token of a lock, or 0 if it has no token. */
-uint64_t home_lock_token(const struct home_lock *l);
+uint64_t saga_store_lock_token(const struct saga_lock *l);
 /* Removes the file of a lock that is held.  A lease leaves nothing to remove. */
-int home_remove_lock(struct home_lock *l, struct err *e);
+int saga_store_remove_lock(struct saga_lock *l, struct err *e);
 /* Releases and frees a lock.  Accepts NULL. */
-void home_close_lock(struct home_lock *l);
+void saga_store_close_lock(struct saga_lock *l);
 
-bool home_has_lost_leases(const struct saga_home *p);
+bool saga_store_has_lost_leases(const struct saga_store *p);
 
 /*
  * Claims the job whose SagaSubmitted has this sequence.  Returns false if another runner has it.
- * The claim ends with home_release_job(), or when this process dies.  It takes the place of
+ * The claim ends with saga_store_release_job(), or when this process dies.  It takes the place of
  * lock_saga(), which creates and syncs a file and would cost more than a short job.
  *
  * On a server the claim of a dead runner lasts until its steps have ended.  With waits_for_orphans
  * this function waits for that, if the runner was on this machine.
  */
-bool home_claim_job(struct saga_home *p, uint64_t seq, bool waits_for_orphans);
-void home_release_job(struct saga_home *p, uint64_t seq);
+bool saga_store_claim_job(struct saga_store *p, uint64_t seq, bool waits_for_orphans);
+void saga_store_release_job(struct saga_store *p, uint64_t seq);
 
 /*
  * ---- trust.c: whose records are accepted.  Any writer of a journal can make its runner execute
@@ -161,13 +161,13 @@ void home_release_job(struct saga_home *p, uint64_t seq);
  * Makes a journal accept only the caller's records, unless `trusts` is set.  Call this before
  * reading the journal.
  */
-void trust_restrict_journal(struct saga_home *p, struct saga_journal *j, bool trusts);
+void trust_restrict_journal(struct saga_store *p, struct saga_journal *j, bool trusts);
 
 /*
  * Like journal_begin(), but first creates a signing key if the store is shared.  Fails if the key
  * cannot be saved, unless the journal trusts other users.
  */
-int trust_begin_saga(struct saga_home *p, struct saga_journal *j, const struct saga_record *begun,
+int trust_begin_saga(struct saga_store *p, struct saga_journal *j, const struct saga_record *begun,
                      struct err *e);
 
 /*
@@ -175,7 +175,7 @@ int trust_begin_saga(struct saga_home *p, struct saga_journal *j, const struct s
  * deletes it after the saga was removed.
  */
 #define KEY_FILE_SUFFIX ".key"
-void trust_remove_key(struct saga_home *p, const char *id);
+void trust_remove_key(struct saga_store *p, const char *id);
 
 /*
  * Returns true if the start of a regular file matches this fnmatch(3) pattern.  Only the first
@@ -193,23 +193,23 @@ void remove_file_if_matches(int dir, const char *name, const char *pattern);
  * Returns true if the saga's key file exists and is not an unrelated file of the same name.  The
  * key becomes the current key.
  */
-bool trust_has_key(struct saga_home *p, const char *id);
+bool trust_has_key(struct saga_store *p, const char *id);
 
 /*
  * Reads a journal under the rules of trust_restrict_journal().  Exits if the saga does not exist or
  * has untrusted records.
  */
-void trust_read_journal(struct saga_home *p, struct saga_journal *j, const char *id, bool trusts);
+void trust_read_journal(struct saga_store *p, struct saga_journal *j, const char *id, bool trusts);
 
 /* Returns true if all records of the saga are trusted as the caller's own. */
-bool trust_is_own_saga(struct saga_home *p, const char *id);
+bool trust_is_own_saga(struct saga_store *p, const char *id);
 
 /*
  * Warns that the sagas in `ids` are skipped for the reason `what`, but only once for each saga.
  * Returns true if it printed a warning.  `file` remembers the reported ids for as long as they are
  * in `all`.  Both lists have the format of list_saga_ids().
  */
-bool warn_skipped_sagas_once(struct saga_home *p, const char *file, const struct buf *ids,
+bool warn_skipped_sagas_once(struct saga_store *p, const char *file, const struct buf *ids,
                              const struct buf *all, const char *what);
 
 #endif

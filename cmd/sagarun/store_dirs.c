@@ -1,4 +1,4 @@
-/* home_dirs: opens the directory of the locks, and the caller's private directory. */
+/* store_dirs: opens the directory of the locks, and the caller's private directory. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pwd.h>
@@ -77,10 +77,10 @@ static void share_lock_dir(int store, int dir)
  * Creates the directory of locks with its final permissions, because another member of the group
  * may use it immediately.
  */
-static int create_saga_lock_dir(struct saga_home *p, int store, struct err *e)
+static int create_saga_lock_dir(struct saga_store *p, int store, struct err *e)
 {
 	mode_t was = umask(0);
-	int r = io_store.mkdirat(store, LOCKS, evlog_is_shared(p->store) ? 0770 : 0700);
+	int r = io_store.mkdirat(store, LOCKS, evlog_is_shared(p->log) ? 0770 : 0700);
 
 	if (r < 0 && errno != EEXIST)
 		err_sys(e, "make directory '" LOCKS "'");
@@ -90,31 +90,31 @@ static int create_saga_lock_dir(struct saga_home *p, int store, struct err *e)
 	return r;
 }
 
-static int open_dir_for_remote_store(struct saga_home *p, bool make, struct err *e);
+static int open_dir_for_remote_store(struct saga_store *p, bool make, struct err *e);
 
-int home_open_locks(struct saga_home *p, bool make, struct err *e)
+int saga_store_open_locks(struct saga_store *p, bool make, struct err *e)
 {
 	int store;
 
 	if (p->dir >= 0)
 		return 0;
-	if (evlog_is_remote(p->store)) {
+	if (evlog_is_remote(p->log)) {
 		if (p->private_dir < 0 && open_dir_for_remote_store(p, make, e) < 0)
 			return -1;
 		p->dir = p->private_dir;
 		return 0;
 	}
-	store = file_open_dir(&io_os, AT_FDCWD, evlog_path(p->store), e);
+	store = file_open_dir(&io_os, AT_FDCWD, evlog_path(p->log), e);
 	if (store < 0)
 		return -1;
 	p->dir = untrusted_open_dir(&io_os, store, LOCKS, e);
 	if (p->dir < 0 && e->code == ENOENT && make && create_saga_lock_dir(p, store, e) == 0)
 		p->dir = untrusted_open_dir(&io_os, store, LOCKS, e);
-	if (p->dir >= 0 && evlog_is_shared(p->store))
+	if (p->dir >= 0 && evlog_is_shared(p->log))
 		share_lock_dir(store, p->dir);
 	file_close(&io_os, store);
 	if (p->dir < 0)
-		return err_wrap(e, "'%s'", evlog_path(p->store));
+		return err_wrap(e, "'%s'", evlog_path(p->log));
 	/*
 	 * Refer to the directory through its descriptor, since its real path could lead to another
 	 * directory by the time lib/dlock opens it.
@@ -125,19 +125,19 @@ int home_open_locks(struct saga_home *p, bool make, struct err *e)
 
 /* ---- The caller's private directory. */
 
-const struct writers *home_writers(struct saga_home *p)
+const struct writers *saga_store_writers(struct saga_store *p)
 {
 	struct err e;
 
-	if (!p->knows_writers && evlog_writers(p->store, &p->writers, &e) < 0)
+	if (!p->knows_writers && evlog_writers(p->log, &p->writers, &e) < 0)
 		tool_fail(&e);
 	p->knows_writers = true;
 	return &p->writers;
 }
 
-void home_put_writers(struct buf *to, const struct saga_home *p, const struct writers *w)
+void saga_store_put_writers(struct buf *to, const struct saga_store *p, const struct writers *w)
 {
-	if (evlog_is_remote(p->store))
+	if (evlog_is_remote(p->log))
 		buf_add_str(to, "other clients of the database");
 	else
 		writers_put(to, w);
@@ -187,7 +187,7 @@ static int check_no_other_writers(const char *path, struct err *e)
 }
 
 /* Opens this store's subdirectory of the key directory as the private directory. */
-static int open_store_key_dir(struct saga_home *p, const char *keys, bool make, struct err *e)
+static int open_store_key_dir(struct saga_store *p, const char *keys, bool make, struct err *e)
 {
 	char uuid[ID_HEX_LEN + 1] = "";
 	char *full;
@@ -197,7 +197,7 @@ static int open_store_key_dir(struct saga_home *p, const char *keys, bool make, 
 	full = realpath(keys, NULL);
 	if (full == NULL)
 		return err_sys(e, "open '%s'", keys);
-	id_put_hex(uuid, evlog_uuid(p->store));
+	id_put_hex(uuid, evlog_uuid(p->log));
 	buf_clear(&p->private_path);
 	buf_printf(&p->private_path, "%s/%s%c", full, uuid, '\0');
 	free(full);
@@ -209,7 +209,7 @@ static int open_store_key_dir(struct saga_home *p, const char *keys, bool make, 
 }
 
 /* A service may have no home directory, or may be allowed to write only its state directory. */
-static int open_dir_for_remote_store(struct saga_home *p, bool make, struct err *e)
+static int open_dir_for_remote_store(struct saga_store *p, bool make, struct err *e)
 {
 	struct buf path = {0};
 	int r = build_key_dir_path(&path, e) < 0 ? -1 : open_store_key_dir(p, path.data, make, e);
@@ -225,20 +225,20 @@ static int open_dir_for_remote_store(struct saga_home *p, bool make, struct err 
 	return r;
 }
 
-int home_open_private(struct saga_home *p, bool make, struct err *e)
+int saga_store_open_private(struct saga_store *p, bool make, struct err *e)
 {
 	struct buf keys = {0};
 	int r;
 
 	if (p->private_dir >= 0)
 		return 0;
-	if (evlog_is_remote(p->store))
+	if (evlog_is_remote(p->log))
 		return open_dir_for_remote_store(p, make, e);
-	if (home_writers(p)->scope == WRITERS_US) {
-		if (home_open_locks(p, make, e) < 0)
+	if (saga_store_writers(p)->scope == WRITERS_US) {
+		if (saga_store_open_locks(p, make, e) < 0)
 			return -1;
 		p->private_dir = p->dir;
-		buf_printf(&p->private_path, "%s/" LOCKS "%c", evlog_path(p->store), '\0');
+		buf_printf(&p->private_path, "%s/" LOCKS "%c", evlog_path(p->log), '\0');
 		return buf_ok(&p->private_path, e);
 	}
 	r = build_key_dir_path(&keys, e);
@@ -251,9 +251,9 @@ int home_open_private(struct saga_home *p, bool make, struct err *e)
 	return r;
 }
 
-int home_open_old_keys(const struct saga_home *p, struct err *e)
+int saga_store_open_old_keys(const struct saga_store *p, struct err *e)
 {
-	struct saga_home shared = {.store = p->store, .private_dir = -1};
+	struct saga_store shared = {.log = p->log, .private_dir = -1};
 	struct buf keys = {0};
 
 	if (build_key_dir_path(&keys, e) == 0)
