@@ -11,7 +11,7 @@
 
 _Static_assert(LOCK_NAMES_MAX <= PROC_FDS_MAX, "a command can have all its locks");
 
-struct supervisor {
+struct lock_supervisor {
 	struct lock_set *g;
 	const struct sig *sig;
 	/* Receives SIGURG, which `dlock release --force` sends after revoking a lock. */
@@ -29,7 +29,7 @@ struct supervisor {
  * Collects the descriptors of the held locks, and returns their number.  The watchdog always gets
  * them, and the command inherits them unless -o is given.
  */
-static size_t collect_lock_fds(struct supervisor *k)
+static size_t collect_lock_fds(struct lock_supervisor *k)
 {
 	const struct lock_set *g = k->g;
 	size_t count = 0;
@@ -46,7 +46,7 @@ static size_t collect_lock_fds(struct supervisor *k)
 	return count;
 }
 
-static void update_watchdog_lease(struct supervisor *k)
+static void update_watchdog_lease(struct lock_supervisor *k)
 {
 	int64_t stop_ns = INT64_MAX;
 	int64_t kill_ns = INT64_MAX;
@@ -62,19 +62,19 @@ static void update_watchdog_lease(struct supervisor *k)
  */
 static int sync_tokens(void *arg, struct err *e)
 {
-	const struct supervisor *k = arg;
+	const struct lock_supervisor *k = arg;
 
 	return lock_set_sync_tokens(k->g, e);
 }
 
 static void report_command_warning(void *arg, const struct err *e)
 {
-	const struct supervisor *k = arg;
+	const struct lock_supervisor *k = arg;
 
 	dlock_warn(k->g->job, "%s", e->msg);
 }
 
-static int start_locked_command(struct supervisor *k, struct err *e)
+static int start_locked_command(struct lock_supervisor *k, struct err *e)
 {
 	const struct dlock_job *job = k->g->job;
 	size_t count = collect_lock_fds(k);
@@ -109,7 +109,7 @@ static int start_locked_command(struct supervisor *k, struct err *e)
  * Starts the command of --on-lost=exec:.  It gets neither the main command's mark nor its locks,
  * because it must keep running when the main command is killed.
  */
-static void start_on_lost_hook(struct supervisor *k, const struct err *why)
+static void start_on_lost_hook(struct lock_supervisor *k, const struct err *why)
 {
 	const struct dlock_job *job = k->g->job;
 	char *shell[] = {job->shell[0], job->shell[1], (char *)(uintptr_t)job->on_lost_command,
@@ -128,7 +128,7 @@ static void start_on_lost_hook(struct supervisor *k, const struct err *why)
 	buf_done(&lost);
 }
 
-static void handle_lost_lock(struct supervisor *k, const struct err *why)
+static void handle_lost_lock(struct lock_supervisor *k, const struct err *why)
 {
 	report_lock_lost(k->g->job, why);
 	if (!k->result->lost && k->g->job->on_lost_command != NULL)
@@ -141,7 +141,7 @@ static void handle_lost_lock(struct supervisor *k, const struct err *why)
  * Handles pending SIGURG signals by rechecking the locks.  Returns false and sets *why if a lock is
  * lost.
  */
-static bool handle_revocation_signal(struct supervisor *k, struct err *why)
+static bool handle_revocation_signal(struct lock_supervisor *k, struct err *why)
 {
 	struct sig_received got;
 	bool any = false;
@@ -151,7 +151,7 @@ static bool handle_revocation_signal(struct supervisor *k, struct err *why)
 	return !any || k->result->lost || lock_set_recheck(k->g, why);
 }
 
-static enum command_event wait_for_event(struct supervisor *k, struct err *e)
+static enum command_event wait_for_event(struct lock_supervisor *k, struct err *e)
 {
 	struct pollfd fds[] = {{.fd = k->revocation.fd, .events = POLLIN},
 	                       {.fd = k->g->listener.fd, .events = POLLIN}};
@@ -170,7 +170,7 @@ static enum command_event wait_for_event(struct supervisor *k, struct err *e)
 	return event;
 }
 
-static int renew_until_command_ends(struct supervisor *k, struct err *e)
+static int renew_until_command_ends(struct lock_supervisor *k, struct err *e)
 {
 	enum command_event event;
 	struct err why;
@@ -199,7 +199,7 @@ static int renew_until_command_ends(struct supervisor *k, struct err *e)
  * Records how the command ended.  A termination signal to the command also counts as a stop from
  * outside, because during a shutdown the command may get the signal at the same time as dlock.
  */
-static void record_command_result(struct supervisor *k)
+static void record_command_result(struct lock_supervisor *k)
 {
 	const struct command *c = &k->command;
 	struct supervise_result *result = k->result;
@@ -220,7 +220,7 @@ int supervise_locked_command(struct lock_set *g, const struct sig *sig,
 	const struct dlock_job *job = g->job;
 	const bool has_time_limit =
 	    lock_min_ns(lock_set_next_action_ns(g), job->max_hold_ns) != INT64_MAX;
-	struct supervisor k = {.g = g, .sig = sig, .result = ret};
+	struct lock_supervisor k = {.g = g, .sig = sig, .result = ret};
 	int r;
 
 	/*

@@ -79,8 +79,8 @@ struct runner {
 	struct saga_store *store;
 	int interrupt_signal; /* See struct saga_runner. */
 	struct sig sig;
-	struct buf sagarun, dlock;   /* Paths of these two programs. */
-	struct watcher_reuse *reuse; /* See struct attempt_env. */
+	struct buf sagarun, dlock;      /* Paths of these two programs. */
+	struct supervisor_reuse *reuse; /* See struct attempt_env. */
 	/* These two describe the last runner_run(). */
 	bool was_stopped, has_written;
 };

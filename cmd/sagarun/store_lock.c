@@ -2,7 +2,7 @@
  * store_lock: the locks of sagas, the claims of jobs, and the locks that list the workers.
  *
  * In a directory these are file locks.  On a server they are leases (evlog/store/remote.h), which
- * last as long as their process or any of its watchers and watchdogs lives.
+ * last as long as their process or any of its supervisors and watchdogs lives.
  */
 #include <errno.h>
 #include <stdio.h>

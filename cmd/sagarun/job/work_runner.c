@@ -13,14 +13,14 @@ struct job_runner {
 	struct worker *worker;
 	int fd; /* The socket to the worker. */
 	struct runner runner;
-	struct watcher_reuse reuse;
+	struct supervisor_reuse reuse;
 	struct saga_journal journal;
 	struct buf definition, params;
 	enum runner_problem problem; /* The problem with the current job. */
 };
 
-/* After this time without a job, a runner ends the watcher that it has kept. */
-#define WATCHER_IDLE_MS 1000
+/* After this time without a job, a runner ends the supervisor that it has kept. */
+#define SUPERVISOR_IDLE_MS 1000
 
 #define LOOK_AGAIN ((struct queue_time){0, QUEUE_PAUSED})
 #define PARKED     ((struct queue_time){INT64_MAX, QUEUE_PAUSED})
@@ -126,8 +126,10 @@ static void bind_job_to_worker(const struct worker *w, struct saga_journal *j)
 		tool_fail(&e);
 }
 
-/* Runs in a watcher, which has read the journal itself.  A writer may have changed it meanwhile. */
-static bool accept_job_in_watcher(void *arg, struct saga_journal *j)
+/*
+ * Runs in a supervisor, which has read the journal itself.  A writer may have changed it meanwhile.
+ */
+static bool accept_job_in_supervisor(void *arg, struct saga_journal *j)
 {
 	const struct worker *w = arg;
 
@@ -274,7 +276,7 @@ static struct runner_reply run_ordered_job(struct job_runner *r, const struct ru
 	struct runner_reply reply = {.next = PARKED};
 	struct err e;
 
-	/* The watchers open the store by its path.  The worker reports that it is gone. */
+	/* The supervisors open the store by its path.  The worker reports that it is gone. */
 	if (!saga_store_is_in_place(store))
 		tool_exit(TOOL_CONFIG);
 	if (!saga_store_claim_job(store, order->seq, order->waits_for_orphans))
@@ -310,19 +312,19 @@ static int run_runner_process(void *arg)
 	saga_store_reopen(&w->store);
 	runner_open(&r->runner, &w->store, RUNNER_INTERRUPT_SIGNAL);
 	r->runner.sig.before = w->sig.before;
-	r->reuse = (struct watcher_reuse){.accept_job = accept_job_in_watcher, .arg = w};
+	r->reuse = (struct supervisor_reuse){.accept_job = accept_job_in_supervisor, .arg = w};
 	r->runner.reuse = &r->reuse;
 	while (!r->runner.was_stopped) {
 		struct pollfd fds[] = {{.fd = r->runner.sig.fd, .events = POLLIN},
 		                       {.fd = r->fd, .events = POLLIN}};
-		const int wait_ms = r->reuse.idle.process.pid > 0 ? WATCHER_IDLE_MS : -1;
+		const int wait_ms = r->reuse.idle.process.pid > 0 ? SUPERVISOR_IDLE_MS : -1;
 		const int ready = wait_ready(fds, 2, wait_deadline_ms(wait_ms), &e);
 		struct runner_reply reply;
 
 		if (ready < 0)
 			tool_fail(&e);
 		if (ready == 0) {
-			watcher_reuse_close(&r->reuse);
+			supervisor_reuse_close(&r->reuse);
 			continue;
 		}
 		if (fds[0].revents != 0 || wait_read(r->fd, &order, sizeof(order)) != sizeof(order))
@@ -331,7 +333,7 @@ static int run_runner_process(void *arg)
 		if (send(r->fd, &reply, sizeof(reply), MSG_NOSIGNAL) < 0)
 			break;
 	}
-	watcher_reuse_close(&r->reuse);
+	supervisor_reuse_close(&r->reuse);
 	return TOOL_OK;
 }
 

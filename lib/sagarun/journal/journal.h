@@ -4,8 +4,8 @@
  *
  * The journal is the stream saga-ID.  Writes use optimistic concurrency: a process can only append
  * after the last version that it has read.  If another writer was faster, nothing is written, and
- * the process must read the journal again.  The runner, the watchers and operators therefore never
- * act on an outdated state.
+ * the process must read the journal again.  The runner, the supervisors and operators therefore
+ * never act on an outdated state.
  *
  * Writes are durable when they return, except for journal_append() and journal_begin(), which let
  * the caller prepare its next action before the sync.

@@ -6,7 +6,7 @@
 
 #include "os/file.h"
 #include "os/owner.h"
-#include "sagarun/run/watch.h"
+#include "sagarun/run/supervisor.h"
 #include "sagarun/step/step.h"
 
 struct call_context attempt_context(const struct attempt_env *p)
@@ -35,7 +35,7 @@ int attempt_open_lock_file(int dir, struct err *e)
  * Opens the context file for the attempt's command.  Returns -1 if the attempt runs no command, or
  * on an error, which is stored in w->setup_error.
  */
-static int open_attempt_context(struct watcher *w)
+static int open_attempt_context(struct supervisor *w)
 {
 	const struct saga_journal *j = w->place->journal;
 	const struct saga_command *c =
@@ -56,19 +56,19 @@ static int open_attempt_context(struct watcher *w)
  * Returns true if the attempt needs nothing that the runner has set up for this saga alone, such as
  * the stores of its guards.
  */
-static bool can_reuse_watcher(const struct watcher *w)
+static bool can_reuse_supervisor(const struct supervisor *w)
 {
 	const struct attempt_env *p = w->place;
 
 	return p->reuse != NULL && w->context_fd >= 0 && p->breakers == NULL && p->limits == NULL;
 }
 
-/* Starts the watcher.  In a script it inherits the script's descriptors, as for <(...). */
-static int start_watcher(struct attempt *a, struct watcher *w, struct err *e)
+/* Starts the supervisor.  In a script it inherits the script's descriptors, as for <(...). */
+static int start_supervisor(struct attempt *a, struct supervisor *w, struct err *e)
 {
 	const int keep[] = {a->fd, open_attempt_context(w),
 	                    w->place->input != NULL ? w->place->input->fd : -1, w->lease_fd};
-	const struct detached_spec spec = {.run = watch_attempt,
+	const struct detached_spec spec = {.run = supervisor_main,
 	                                   .arg = w,
 	                                   .keep = keep,
 	                                   .keep_count = 4,
@@ -77,25 +77,25 @@ static int start_watcher(struct attempt *a, struct watcher *w, struct err *e)
 
 	w->lock_fd = keep[0];
 	w->context_fd = keep[1];
-	r = can_reuse_watcher(w) ? watcher_reuse_start(w->place->reuse, w, &a->watcher, e)
-	                         : detached_fork(&a->watcher.process, &spec, e);
+	r = can_reuse_supervisor(w) ? supervisor_reuse_start(w->place->reuse, w, &a->supervisor, e)
+	                            : detached_fork(&a->supervisor.process, &spec, e);
 	file_close(&io_os, w->context_fd);
 	return r;
 }
 
 int attempt_start(struct attempt *a, const struct attempt_env *p, uint16_t step, struct err *e)
 {
-	struct watcher w = {.place = p,
-	                    .used = context_file_total_size(p->context, p->journal),
-	                    .lease_fd = evlog_lease_fd(p->journal->store),
-	                    .is_start_durable = evlog_is_remote(p->journal->store)};
+	struct supervisor w = {.place = p,
+	                       .used = context_file_total_size(p->context, p->journal),
+	                       .lease_fd = evlog_lease_fd(p->journal->store),
+	                       .is_start_durable = evlog_is_remote(p->journal->store)};
 	int r;
 
 	evlog_get_fence(p->journal->store, &w.fence);
-	watch_set_step(&w, step);
+	supervisor_set_step(&w, step);
 	*a = (struct attempt){.step = step,
 	                      .seq = w.seq,
-	                      .watcher.socket = -1,
+	                      .supervisor.socket = -1,
 	                      .ours = true,
 	                      .fd = attempt_open_lock_file(p->dir, e)};
 	if (a->fd < 0)
@@ -105,8 +105,8 @@ int attempt_start(struct attempt *a, const struct attempt_env *p, uint16_t step,
 		r = err_set(e, EBUSY,
 		            "cannot start the attempt: another process already holds its lock");
 	if (r > 0)
-		r = start_watcher(a, &w, e);
-	close(a->fd); /* The watcher has inherited the lock. */
+		r = start_supervisor(a, &w, e);
+	close(a->fd); /* The supervisor has inherited the lock. */
 	a->fd = -1;
 	return r < 0 ? -1 : 0;
 }
@@ -115,7 +115,7 @@ int attempt_find_running(struct attempt *a, const struct attempt_env *p, uint16_
                          struct err *e)
 {
 	*a = (struct attempt){
-	    .step = step, .seq = p->journal->saga->steps[step].seq, .watcher.socket = -1};
+	    .step = step, .seq = p->journal->saga->steps[step].seq, .supervisor.socket = -1};
 	a->fd = attempt_open_lock_file(p->dir, e);
 	if (a->fd < 0)
 		return -1;
@@ -129,14 +129,14 @@ int attempt_find_running(struct attempt *a, const struct attempt_env *p, uint16_
 
 int attempt_fd(const struct attempt *a)
 {
-	if (a->watcher.socket >= 0)
-		return a->watcher.socket;
-	return attempt_has_watcher(a) ? a->watcher.process.pidfd : a->wait.pidfd;
+	if (a->supervisor.socket >= 0)
+		return a->supervisor.socket;
+	return attempt_has_supervisor(a) ? a->supervisor.process.pidfd : a->wait.pidfd;
 }
 
 void attempt_stop(struct attempt *a)
 {
-	detached_signal(&a->watcher.process, SIGTERM);
+	detached_signal(&a->supervisor.process, SIGTERM);
 	a->is_stopped = true;
 }
 
@@ -145,12 +145,12 @@ bool attempt_done(struct attempt *a, const struct attempt_env *p)
 	struct err ignored;
 	int status = 0;
 
-	/* A signal that came too late for this attempt would stop the watcher's next attempt. */
-	if (a->watcher.socket >= 0)
-		watcher_reuse_finish(p->reuse, &a->watcher, !a->is_stopped);
-	else if (attempt_has_watcher(a))
-		status = detached_wait(&a->watcher.process);
+	/* A signal that came too late for this attempt would stop the supervisor's next attempt. */
+	if (a->supervisor.socket >= 0)
+		supervisor_reuse_finish(p->reuse, &a->supervisor, !a->is_stopped);
+	else if (attempt_has_supervisor(a))
+		status = detached_wait(&a->supervisor.process);
 	(void)file_wait_end(&a->wait, &ignored);
 	file_close_and_clear(&a->fd);
-	return status != WATCH_NOT_RECORDED;
+	return status != SUPERVISOR_NOT_RECORDED;
 }

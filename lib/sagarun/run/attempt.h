@@ -1,18 +1,18 @@
 /*
- * attempt: one run of a step's command, supervised by a watcher process that can outlive the
+ * attempt: one run of a step's command, supervised by a supervisor process that can outlive the
  * runner.
  *
- * The watcher starts the command, stops it at its timeout, and writes its outcome to the journal.
- * The outcome is therefore not lost if the runner dies: the next runner waits for the watcher to
- * exit.
+ * The supervisor starts the command, stops it at its timeout, and writes its outcome to the
+ * journal.  The outcome is therefore not lost if the runner dies: the next runner waits for the
+ * supervisor to exit.
  *
- * The watcher locks one byte of the file "steps", at the offset given by the sequence of the
- * attempt's start record.  The lock is held until the command has ended.  If the watcher is killed,
- * the watchdog keeps the lock while it stops the command, and the outcome is unknown.  SIGTERM asks
- * the watcher to stop the command.
+ * The supervisor locks one byte of the file "steps", at the offset given by the sequence of the
+ * attempt's start record.  The lock is held until the command has ended.  If the supervisor is
+ * killed, the watchdog keeps the lock while it stops the command, and the outcome is unknown.
+ * SIGTERM asks the supervisor to stop the command.
  *
- * With a store on a server, the file is local to the host.  The watcher and the watchdog then also
- * hold the runner's lease, so no other runner gets the saga until the command has ended.
+ * With a store on a server, the file is local to the host.  The supervisor and the watchdog then
+ * also hold the runner's lease, so no other runner gets the saga until the command has ended.
  */
 #ifndef SHOAL_SAGARUN_RUN_ATTEMPT_H
 #define SHOAL_SAGARUN_RUN_ATTEMPT_H
@@ -23,7 +23,7 @@
 #include "guard/rate_store.h"
 #include "os/file_wait.h"
 #include "sagarun/journal/output.h"
-#include "sagarun/run/watch_reuse.h"
+#include "sagarun/run/supervisor_reuse.h"
 #include "sagarun/step/call.h"
 #include "sagarun/step/context_file.h"
 
@@ -55,17 +55,19 @@ struct attempt_env {
 	 */
 	const struct breaker_location *breakers;
 	const struct store_access *limits;
-	int64_t retry_ms; /* How long a watcher retries while the store's server is unavailable. */
-	struct watcher_reuse *reuse; /* For jobs, or NULL to fork a watcher for each attempt. */
+	int64_t
+	    retry_ms; /* How long a supervisor retries while the store's server is unavailable. */
+	struct supervisor_reuse
+	    *reuse; /* For jobs, or NULL to fork a supervisor for each attempt. */
 };
 
 /* An attempt that this runner has started, or has found running. */
 struct attempt {
 	uint16_t step;
-	uint64_t seq;                   /* Sequence of the record that started the attempt. */
-	struct watcher_process watcher; /* Its pid is 0 unless this runner has started it. */
-	bool is_stopped;                /* attempt_stop() has been called. */
-	/* Waits for the lock of another runner's watcher, or of a watchdog. */
+	uint64_t seq;                         /* Sequence of the record that started the attempt. */
+	struct supervisor_process supervisor; /* Its pid is 0 unless this runner has started it. */
+	bool is_stopped;                      /* attempt_stop() has been called. */
+	/* Waits for the lock of another runner's supervisor, or of a watchdog. */
 	struct file_wait wait;
 	bool ours; /* This runner has started the attempt. */
 	int fd;    /* Descriptor of the lock file. */
@@ -81,8 +83,8 @@ int attempt_open_lock_file(int dir, struct err *e);
 struct call_context attempt_context(const struct attempt_env *p);
 
 /*
- * Forks the watcher for an attempt whose start record was appended, so that the step is active in
- * the journal. The watcher does not run the command until that record is durable.
+ * Forks the supervisor for an attempt whose start record was appended, so that the step is active
+ * in the journal. The supervisor does not run the command until that record is durable.
  */
 int attempt_start(struct attempt *a, const struct attempt_env *p, uint16_t step, struct err *e);
 
@@ -96,17 +98,17 @@ int attempt_find_running(struct attempt *a, const struct attempt_env *p, uint16_
 /* Returns a descriptor that becomes readable when the attempt has ended. */
 int attempt_fd(const struct attempt *a);
 
-/* Asks the watcher to stop the command.  Does nothing for an attempt of another runner. */
+/* Asks the supervisor to stop the command.  Does nothing for an attempt of another runner. */
 void attempt_stop(struct attempt *a);
 
-static inline bool attempt_has_watcher(const struct attempt *a)
+static inline bool attempt_has_supervisor(const struct attempt *a)
 {
-	return a->watcher.process.pid > 0;
+	return a->supervisor.process.pid > 0;
 }
 
 /*
  * Releases an attempt that has ended, or stops waiting for an attempt of another runner.  Returns
- * false if the watcher has reported that it could not record the outcome.
+ * false if the supervisor has reported that it could not record the outcome.
  */
 bool attempt_done(struct attempt *a, const struct attempt_env *p);
 

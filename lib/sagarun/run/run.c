@@ -25,8 +25,9 @@ static const struct saga_step *runner_step_state(const struct saga_runner *r, ui
 }
 
 /*
- * Makes room for another attempt.  The number of steps is not a bound: a watcher writes the end of
- * its attempt before it exits, so a retry of the step can start while that watcher is still listed.
+ * Makes room for another attempt.  The number of steps is not a bound: a supervisor writes the end
+ * of its attempt before it exits, so a retry of the step can start while that supervisor is still
+ * listed.
  */
 static int reserve_attempt(struct saga_runner *r, struct err *e)
 {
@@ -51,9 +52,9 @@ static bool is_attempt_unfinished(const struct saga_runner *r, uint16_t step, ui
 }
 
 /*
- * Makes sure that the end of an attempt that no longer runs is recorded.  Its watcher may have just
- * written the end.  If not, the watcher was killed, and this function writes the end with the
- * reason `why`.
+ * Makes sure that the end of an attempt that no longer runs is recorded.  Its supervisor may have
+ * just written the end.  If not, the supervisor was killed, and this function writes the end with
+ * the reason `why`.
  */
 static int ensure_attempt_ended(struct saga_runner *r, uint16_t step, uint64_t seq,
                                 enum saga_end_reason why, struct err *e)
@@ -127,7 +128,7 @@ static int start_attempts(struct saga_runner *r, const struct saga_record *recor
 }
 
 /*
- * Checks for a watchdog after one of our watchers has exited.  If the watcher was killed, its
+ * Checks for a watchdog after one of our supervisors has exited.  If the supervisor was killed, its
  * watchdog may still be stopping the command.  Returns 1 and waits for the watchdog in that case, 0
  * otherwise, or -1 on error.
  */
@@ -146,7 +147,7 @@ static int await_attempt_watchdog(struct saga_runner *r, const struct attempt *a
 }
 
 /*
- * Handles the end of attempt i.  If our watcher died without recording an outcome, the command
+ * Handles the end of attempt i.  If our supervisor died without recording an outcome, the command
  * counts as killed.  In a job it counts as lost, which makes the job stuck instead of rolling back
  * work that may have been done.
  */
@@ -165,7 +166,7 @@ static int handle_attempt_exit(struct saga_runner *r, size_t i, struct err *e)
 		               "the outcome of step '%s' is unknown; fix the error above, then use "
 		               "'sagarun resume %s'",
 		               r->journal->def->steps[a.step].name, r->journal->id);
-	guarded = attempt_has_watcher(&a) ? await_attempt_watchdog(r, &a, e) : 0;
+	guarded = attempt_has_supervisor(&a) ? await_attempt_watchdog(r, &a, e) : 0;
 	return guarded == 0 ? ensure_attempt_ended(r, a.step, a.seq, why, e) : guarded > 0 ? 0 : -1;
 }
 
@@ -305,8 +306,8 @@ static bool should_runner_stop(const struct saga_runner *r, const struct saga_to
 }
 
 /*
- * Appends the next records and starts their attempts.  The watchers are forked before the sync, so
- * that they can prepare their commands in the meantime.
+ * Appends the next records and starts their attempts.  The supervisors are forked before the sync,
+ * so that they can prepare their commands in the meantime.
  */
 static int write_and_start_attempts(struct saga_runner *r, const struct saga_todo *todo,
                                     struct err *e)
@@ -383,13 +384,14 @@ static int run_until_blocked(struct saga_runner *r, enum saga_outcome *ret, stru
 }
 
 /*
- * We may read the end of an attempt before its watcher has replied.  A reusable watcher has to be
- * taken back then, or it would wait for its next order forever, with a connection to the store.
+ * We may read the end of an attempt before its supervisor has replied.  A reusable supervisor has
+ * to be taken back then, or it would wait for its next order forever, with a connection to the
+ * store.
  */
 static bool can_release_attempt(const struct saga_runner *r, const struct attempt *a)
 {
-	return !attempt_has_watcher(a) ||
-	       (a->watcher.socket >= 0 && !is_attempt_unfinished(r, a->step, a->seq));
+	return !attempt_has_supervisor(a) ||
+	       (a->supervisor.socket >= 0 && !is_attempt_unfinished(r, a->step, a->seq));
 }
 
 /* If the runner fails, its running attempts continue without it. */

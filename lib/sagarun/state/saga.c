@@ -213,7 +213,7 @@ static bool schedule_step_retry(struct saga *s, size_t i, enum saga_phase phase)
 }
 
 /*
- * Returns true if the runner was stopped or the watcher died.  The step is not at fault, so the
+ * Returns true if the runner was stopped or the supervisor died.  The step is not at fault, so the
  * attempt does not count towards retry.max.
  */
 static bool was_interrupted(const struct saga_record *r)

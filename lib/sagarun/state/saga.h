@@ -10,8 +10,8 @@
  * The journal is the only source of truth, and the same records always produce the same state.
  * saga_apply() applies them one by one.  saga_next() computes the next records, which must be
  * durable before a step begins.  The runner writes and applies these records, and then starts the
- * attempts that they announce.  The watcher of each attempt records its outcome.  A saga that has
- * not ended is in one of three situations:
+ * attempts that they announce.  The supervisor of each attempt records its outcome.  A saga that
+ * has not ended is in one of three situations:
  *
  * - Going forward: steps whose dependencies are done run, up to `jobs` at a time.  A step that is
  *   to be retried runs again after a delay.
@@ -65,7 +65,7 @@ enum saga_end_reason {
 	SAGA_DISCONNECTED,
 	SAGA_ONGOING, /* The server or inner saga is still working, and must be polled again. */
 	SAGA_STOPPED, /* The runner was asked to stop. */
-	SAGA_LOST,    /* The watcher died, so the outcome was not recorded. */
+	SAGA_LOST,    /* The supervisor died, so the outcome was not recorded. */
 	SAGA_REFUSED  /* A guard of the step refused the attempt; after_s is the time to wait. */
 };
 

@@ -5,7 +5,7 @@
  * Other modules use this interface instead of testing for a kind.  Keys that several kinds share,
  * such as retry and lock, are parsed in def_step.c.
  *
- * Pure, except for start(), which only the watcher of an attempt calls (watch.h).
+ * Pure, except for start(), which only the supervisor of an attempt calls (supervisor.h).
  */
 #ifndef SHOAL_SAGARUN_STEP_STEP_H
 #define SHOAL_SAGARUN_STEP_STEP_H
@@ -15,7 +15,7 @@
 #include "sagarun/step/call_args.h"
 
 struct def_reader;
-struct watcher;
+struct supervisor;
 
 /* The operations of a kind of step.  A pointer is NULL if the kind does not need that operation. */
 struct step_kind {
@@ -53,14 +53,14 @@ struct step_kind {
 	int64_t (*end_ns)(const struct saga_command *c, int64_t now_ns);
 
 	/* Runs the attempt, and stores its result in w->end, w->output and w->message. */
-	void (*start)(struct watcher *w);
+	void (*start)(struct supervisor *w);
 
 	/*
-	 * For watch_run_command(): put_args() builds the command, and read_exit() interprets exit
-	 * statuses that have a special meaning for this kind.
+	 * For supervisor_run_command(): put_args() builds the command, and read_exit() interprets
+	 * exit statuses that have a special meaning for this kind.
 	 */
 	void (*put_args)(struct call_args *a, const struct saga_command *c);
-	void (*read_exit)(struct watcher *w);
+	void (*read_exit)(struct supervisor *w);
 };
 
 /* All kinds, in the order in which messages list them. */

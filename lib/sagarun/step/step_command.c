@@ -3,7 +3,7 @@
 
 #include "base/json/json_each.h"
 #include "sagarun/definition/def_impl.h"
-#include "sagarun/run/watch.h"
+#include "sagarun/run/supervisor.h"
 #include "sagarun/step/step.h"
 
 static int command_parse(struct def_reader *r, const struct json_value *v, struct saga_command *c)
@@ -66,6 +66,6 @@ const struct step_kind step_command = {
     .for_undo = true,
     .parse = command_parse,
     .describe = command_describe,
-    .start = watch_run_command,
+    .start = supervisor_run_command,
     .put_args = command_put_args,
 };

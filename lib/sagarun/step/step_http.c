@@ -4,7 +4,7 @@
 
 #include "base/json/json_each.h"
 #include "sagarun/definition/def_impl.h"
-#include "sagarun/run/watch.h"
+#include "sagarun/run/supervisor.h"
 #include "sagarun/step/request.h"
 #include "sagarun/step/step.h"
 
@@ -224,6 +224,6 @@ const struct step_kind step_http = {
     .parse = parse_http_step,
     .describe = describe_http_step,
     .classify = classify_http_attempt,
-    .start = watch_run_request,
+    .start = supervisor_run_request,
     .put_args = put_lock_holder_args,
 };

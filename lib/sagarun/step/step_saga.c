@@ -1,7 +1,7 @@
 /* step_saga: the kind of step that runs another saga, called the inner saga. */
 #include "base/url/url.h"
 #include "sagarun/definition/def_impl.h"
-#include "sagarun/run/watch.h"
+#include "sagarun/run/supervisor.h"
 #include "sagarun/step/step.h"
 
 /* Exit statuses of sagarun(1). */
@@ -83,7 +83,7 @@ static void put_inner_saga_args(struct call_args *a, const struct saga_command *
  * ended yet.  A saga that does not exist needs no undo if it never began.  If it is known to have
  * begun, its journal was removed, and its work is still in effect.
  */
-static void interpret_inner_saga_exit(struct watcher *w)
+static void interpret_inner_saga_exit(struct supervisor *w)
 {
 	struct saga_record *end = &w->end;
 
@@ -96,7 +96,7 @@ static void interpret_inner_saga_exit(struct watcher *w)
 	if (end->phase != SAGA_UNDO || end->status != STATUS_NO_INPUT)
 		return;
 	if (w->place->journal->saga->steps[end->step].is_confirmed)
-		watch_set_failure(
+		supervisor_set_failure(
 		    w, SAGA_EXIT,
 		    "the journal of the inner saga was removed; undo its steps by hand, "
 		    "then use 'sagarun done'");
@@ -122,7 +122,7 @@ const struct step_kind step_saga = {
     .check = check_inner_saga_step,
     .describe = describe_inner_saga,
     .classify = classify_inner_saga,
-    .start = watch_run_command,
+    .start = supervisor_run_command,
     .put_args = put_inner_saga_args,
     .read_exit = interpret_inner_saga_exit,
 };

@@ -1,4 +1,4 @@
-/* watch_http: sends the HTTP request of a step, and interprets the reply. */
+/* supervisor_http: sends the HTTP request of a step, and interprets the reply. */
 #include <errno.h>
 #include <unistd.h>
 
@@ -8,7 +8,7 @@
 #include "os/clock.h"
 #include "os/proc/coproc.h"
 #include "os/wait.h"
-#include "sagarun/run/watch.h"
+#include "sagarun/run/supervisor.h"
 #include "sagarun/step/request.h"
 
 /* Timeout for requests that have no deadline of their own. */
@@ -24,9 +24,9 @@
  */
 #define FIRST_PAUSE_NS (100 * CLOCK_NS_PER_MS)
 
-static const struct saga_http *watcher_http_def(const struct watcher *w)
+static const struct saga_http *supervisor_http_def(const struct supervisor *w)
 {
-	return saga_http_of(saga_phase_command(watch_step_def(w), w->end.phase));
+	return saga_http_of(saga_phase_command(supervisor_step_def(w), w->end.phase));
 }
 
 /*
@@ -52,7 +52,7 @@ static int64_t step_retry_after_seconds(const struct http_in *in)
 	return ns > 0 ? (ns + CLOCK_NS_PER_SEC - 1) / CLOCK_NS_PER_SEC : 0;
 }
 
-static void record_http_reply(struct watcher *w, const struct http_in *in)
+static void record_http_reply(struct supervisor *w, const struct http_in *in)
 {
 	struct span body = http_in_body(in);
 	int64_t after_s = step_retry_after_seconds(in);
@@ -64,17 +64,19 @@ static void record_http_reply(struct watcher *w, const struct http_in *in)
 	if (w->end.status == STATUS_TOO_EARLY ||
 	    (w->end.status == STATUS_ACCEPTED && after_s >= 0)) {
 		w->end.why = SAGA_ONGOING;
-	} else if (saga_classify(watch_step_def(w), w->end.phase, SAGA_HTTP, w->end.status) !=
+	} else if (saga_classify(supervisor_step_def(w), w->end.phase, SAGA_HTTP, w->end.status) !=
 	           SAGA_OK) {
 		buf_add(&message, body.p, body.len);
-		watch_set_message(w, &message);
+		supervisor_set_message(w, &message);
 		buf_done(&message);
-	} else if (watch_step_def(w)->output != SAGA_OUTPUT_NONE && w->end.phase != SAGA_UNDO) {
-		watch_set_output(w, body);
+	} else if (supervisor_step_def(w)->output != SAGA_OUTPUT_NONE &&
+	           w->end.phase != SAGA_UNDO) {
+		supervisor_set_output(w, body);
 	}
 }
 
-static void record_http_failure(struct watcher *w, enum httpc_outcome outcome, const struct err *e)
+static void record_http_failure(struct supervisor *w, enum httpc_outcome outcome,
+                                const struct err *e)
 {
 	struct err later = *e;
 
@@ -84,20 +86,20 @@ static void record_http_failure(struct watcher *w, enum httpc_outcome outcome, c
 	later.code = e->code == EKEYREJECTED || e->code == EINVAL ? EINVAL : EIO;
 	w->is_unreachable = later.code == EIO;
 	if (outcome == HTTPC_NOT_DONE)
-		watch_set_not_run(w, &later);
+		supervisor_set_not_run(w, &later);
 	else
-		watch_set_failure(w, e->code == ETIMEDOUT ? SAGA_TIMEOUT : SAGA_DISCONNECTED,
-		                  e->msg);
+		supervisor_set_failure(w, e->code == ETIMEDOUT ? SAGA_TIMEOUT : SAGA_DISCONNECTED,
+		                       e->msg);
 }
 
 /*
  * Builds the path of the file with the trusted certificates.  A relative path starts from the
  * directory where the saga began.
  */
-static int build_step_ca_path(const struct watcher *w, const struct call_context *x, struct buf *ca,
-                              struct err *e)
+static int build_step_ca_path(const struct supervisor *w, const struct call_context *x,
+                              struct buf *ca, struct err *e)
 {
-	const char *name = watcher_http_def(w)->ca;
+	const char *name = supervisor_http_def(w)->ca;
 
 	if (name == NULL)
 		return 0;
@@ -118,17 +120,17 @@ static int build_step_ca_path(const struct watcher *w, const struct call_context
  * Marks the request as not sent because its locks were not acquired, with dlock's message as the
  * reason.
  */
-static void record_lock_failure(struct watcher *w, struct coproc *holder, const char *why)
+static void record_lock_failure(struct supervisor *w, struct coproc *holder, const char *why)
 {
 	int status = holder->command.proc.ended ? holder->command.proc.code : STATUS_UNAVAILABLE;
 	struct err e;
 
 	err_set(&e, status == STATUS_UNAVAILABLE || status == STATUS_LOST ? EIO : EINVAL, "%s",
 	        why);
-	watch_set_not_run(w, &e);
+	supervisor_set_not_run(w, &e);
 	if (holder->err.len > 0) {
 		buf_clear(&w->message);
-		watch_set_message(w, &holder->err);
+		supervisor_set_message(w, &holder->err);
 	}
 }
 
@@ -136,7 +138,7 @@ static void record_lock_failure(struct watcher *w, struct coproc *holder, const 
  * Starts the command that holds the locks, and sends it a line.  The line is echoed as soon as the
  * command runs, which shows that the locks are held.  Returns true in that case.
  */
-static bool acquire_request_locks(struct watcher *w, const struct call_context *x,
+static bool acquire_request_locks(struct supervisor *w, const struct call_context *x,
                                   int64_t deadline_ns, struct coproc *holder)
 {
 	struct coproc_spec spec = {
@@ -146,9 +148,9 @@ static bool acquire_request_locks(struct watcher *w, const struct call_context *
 	struct span line;
 	struct err e;
 
-	if (watch_change_dir(w, x, &e) < 0 ||
+	if (supervisor_change_dir(w, x, &e) < 0 ||
 	    call_build(&call, x, w->end.step, w->end.phase, w->end.attempt, &e) < 0) {
-		watch_set_not_run(w, &e);
+		supervisor_set_not_run(w, &e);
 		call_done(&call);
 		return false;
 	}
@@ -164,7 +166,7 @@ static bool acquire_request_locks(struct watcher *w, const struct call_context *
 			record_lock_failure(
 			    w, holder, r == COPROC_FAILED ? e.msg : "the lock was not acquired");
 	} else {
-		watch_set_not_run(w, &e);
+		supervisor_set_not_run(w, &e);
 	}
 	call_done(&call);
 	return r == COPROC_READY;
@@ -174,7 +176,7 @@ static bool acquire_request_locks(struct watcher *w, const struct call_context *
  * Releases the locks.  If a lock was lost during the request, another process may have changed the
  * same resource, so the outcome is unknown.
  */
-static void release_request_locks(struct watcher *w, struct coproc *holder)
+static void release_request_locks(struct supervisor *w, struct coproc *holder)
 {
 	struct err e;
 
@@ -182,7 +184,7 @@ static void release_request_locks(struct watcher *w, struct coproc *holder)
 	if (coproc_wait(holder, WAIT_FOREVER, &e) == COPROC_READY && holder->command.proc.code == 0)
 		return;
 	buf_clear(&w->output);
-	watch_set_failure(w, SAGA_DISCONNECTED, "the lock was lost");
+	supervisor_set_failure(w, SAGA_DISCONNECTED, "the lock was lost");
 }
 
 /* ---- The request. */
@@ -192,9 +194,9 @@ static void release_request_locks(struct watcher *w, struct coproc *holder)
  * failure, but a server that implements Idempotency-Key also replies with it to a repeated request
  * while the first is in progress.  This applies only if an earlier outcome is unknown.
  */
-static bool is_still_processing(const struct watcher *w, const struct http_in *in)
+static bool is_still_processing(const struct supervisor *w, const struct http_in *in)
 {
-	const struct saga_http *http = saga_http_of(&watch_step_def(w)->run);
+	const struct saga_http *http = saga_http_of(&supervisor_step_def(w)->run);
 
 	return http_in_status(in) == STATUS_CONFLICT && w->end.phase == SAGA_RUN &&
 	       w->place->journal->saga->steps[w->end.step].maybe_done &&
@@ -206,7 +208,7 @@ static bool is_still_processing(const struct watcher *w, const struct http_in *i
  * Like httpc_call(), but repeats the request until the deadline while the server is still
  * processing it.
  */
-static int send_until_processed(const struct watcher *w, struct httpc *c,
+static int send_until_processed(const struct supervisor *w, struct httpc *c,
                                 const struct httpc_request *request, const struct http_in **ret,
                                 enum httpc_outcome *outcome, struct err *e)
 {
@@ -230,15 +232,15 @@ static int send_until_processed(const struct watcher *w, struct httpc *c,
 	}
 }
 
-static void send_step_request(struct watcher *w, const struct saga_request *r, const char *ca,
+static void send_step_request(struct supervisor *w, const struct saga_request *r, const char *ca,
                               int64_t deadline_ns, bool proxied)
 {
 	struct httpc_config cfg = {.url = &r->server,
 	                           .port = r->server.scheme == URL_HTTPS ? 443 : 80,
 	                           .ca = ca,
-	                           .redirects = watcher_http_def(w)->redirects,
+	                           .redirects = supervisor_http_def(w)->redirects,
 	                           .proxied = proxied};
-	struct httpc_request request = {.method = watcher_http_def(w)->method,
+	struct httpc_request request = {.method = supervisor_http_def(w)->method,
 	                                .target = {r->target.data, r->target.len},
 	                                .fields = r->fields,
 	                                .count = r->count,
@@ -253,7 +255,7 @@ static void send_step_request(struct watcher *w, const struct saga_request *r, c
 	struct httpc *c = httpc_new(&cfg, &e);
 
 	if (c == NULL)
-		watch_set_not_run(w, &e);
+		supervisor_set_not_run(w, &e);
 	else if (send_until_processed(w, c, &request, &in, &outcome, &e) < 0)
 		record_http_failure(w, outcome, &e);
 	else
@@ -262,7 +264,7 @@ static void send_step_request(struct watcher *w, const struct saga_request *r, c
 }
 
 /* The request is sent by this process, so a lost lease has to kill this process. */
-static int attach_lease_watchdog(const struct watcher *w, struct proc *ret, struct err *e)
+static int attach_lease_watchdog(const struct supervisor *w, struct proc *ret, struct err *e)
 {
 	const struct proc_spec spec = {
 	    .watchdog = true, .stop_signal = SIGKILL, .lease_fd = w->lease_fd};
@@ -274,23 +276,23 @@ static int attach_lease_watchdog(const struct watcher *w, struct proc *ret, stru
 	return proc_attach(ret, &spec, getpid(), e);
 }
 
-void watch_run_request(struct watcher *w)
+void supervisor_run_request(struct supervisor *w)
 {
 	const struct call_context x = attempt_context(w->place);
 	bool proxied = x.variable("http_proxy") != NULL || x.variable("all_proxy") != NULL;
-	int64_t deadline_ns = watch_deadline(w);
+	int64_t deadline_ns = supervisor_deadline(w);
 	struct coproc holder = {0};
 	struct proc self = {0};
 	struct saga_request r = {0};
 	struct buf ca = {0};
 	struct err e = {0};
 
-	watch_unblock_signals(w);
-	if (watch_sync_start_record(w, &e) < 0 || attach_lease_watchdog(w, &self, &e) < 0 ||
+	supervisor_unblock_signals(w);
+	if (supervisor_sync_start_record(w, &e) < 0 || attach_lease_watchdog(w, &self, &e) < 0 ||
 	    request_build(&r, &x, w->end.step, w->end.phase, w->end.attempt, &e) < 0 ||
 	    build_step_ca_path(w, &x, &ca, &e) < 0)
-		watch_set_not_run(w, &e);
-	else if (!saga_step_has_lock(watch_step_def(w)))
+		supervisor_set_not_run(w, &e);
+	else if (!saga_step_has_lock(supervisor_step_def(w)))
 		send_step_request(w, &r, ca.data, deadline_ns, proxied);
 	else if (acquire_request_locks(w, &x, deadline_ns, &holder)) {
 		send_step_request(w, &r, ca.data, deadline_ns, proxied);

@@ -1,4 +1,4 @@
-#include "sagarun/run/watch_reuse.h"
+#include "sagarun/run/supervisor_reuse.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -9,10 +9,10 @@
 #include "os/fd_message.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"
-#include "sagarun/run/watch.h"
+#include "sagarun/run/supervisor.h"
 
 /* The message that starts an attempt.  It comes with the descriptors below. */
-struct watcher_order {
+struct supervisor_order {
 	char id[SAGA_ID_MAX + 1];
 	char trace[TRACE_TEXT_LEN + 1];
 	uint64_t job_seq, seq;
@@ -24,10 +24,10 @@ struct watcher_order {
 /* The lease is sent only for a store on a server. */
 enum { ORDER_LOCK_FD, ORDER_CONTEXT_FD, ORDER_LEASE_FD };
 
-/* ---- The watcher's side. */
+/* ---- The supervisor's side. */
 
-struct reused_watcher {
-	const struct watcher_reuse *reuse;
+struct reused_supervisor {
+	const struct supervisor_reuse *reuse;
 	struct attempt_env place;
 	int socket;
 	/* The runner's handle of the store, of which only the path may be used after the fork. */
@@ -38,8 +38,8 @@ struct reused_watcher {
 	struct saga_journal journal;
 };
 
-static int read_ordered_job(struct reused_watcher *r, struct watcher *w,
-                            const struct watcher_order *order, struct err *e)
+static int read_ordered_job(struct reused_supervisor *r, struct supervisor *w,
+                            const struct supervisor_order *order, struct err *e)
 {
 	struct saga_journal *j = &r->journal;
 	int result;
@@ -49,7 +49,7 @@ static int read_ordered_job(struct reused_watcher *r, struct watcher *w,
 		if (journal_init(j, r->inherited, order->id, e) < 0)
 			return -1;
 	}
-	if (watch_open_store(w, e) < 0 ||
+	if (supervisor_open_store(w, e) < 0 ||
 	    (evlog_is_remote(w->store) ? evlog_refresh(w->store, e)
 	                               : evlog_sync(w->store, order->seq, e)) < 0)
 		return -1;
@@ -62,7 +62,7 @@ static int read_ordered_job(struct reused_watcher *r, struct watcher *w,
 
 /* The journal may differ from what the runner has read, for example after `evlog repair`. */
 static bool is_ordered_attempt_active(const struct saga_journal *j,
-                                      const struct watcher_order *order)
+                                      const struct supervisor_order *order)
 {
 	return j->job.seq == order->job_seq && order->step < j->def->count &&
 	       j->saga->steps[order->step].state == SAGA_STEP_ACTIVE &&
@@ -70,18 +70,19 @@ static bool is_ordered_attempt_active(const struct saga_journal *j,
 }
 
 /* Runs one attempt.  Returns false if this process must exit instead of running another. */
-static bool run_ordered_attempt(struct reused_watcher *r, const struct watcher_order *order,
+static bool run_ordered_attempt(struct reused_supervisor *r, const struct supervisor_order *order,
                                 const struct fd_message *m)
 {
-	struct watcher w = {.place = &r->place,
-	                    .used = order->used,
-	                    .lock_fd = m->fds[ORDER_LOCK_FD],
-	                    .context_fd = m->fds[ORDER_CONTEXT_FD],
-	                    .lease_fd = m->fd_count > ORDER_LEASE_FD ? m->fds[ORDER_LEASE_FD] : 0,
-	                    .fence = order->fence,
-	                    .store = r->store,
-	                    .watchdog = &r->watchdog,
-	                    .is_start_durable = true};
+	struct supervisor w = {.place = &r->place,
+	                       .used = order->used,
+	                       .lock_fd = m->fds[ORDER_LOCK_FD],
+	                       .context_fd = m->fds[ORDER_CONTEXT_FD],
+	                       .lease_fd =
+	                           m->fd_count > ORDER_LEASE_FD ? m->fds[ORDER_LEASE_FD] : 0,
+	                       .fence = order->fence,
+	                       .store = r->store,
+	                       .watchdog = &r->watchdog,
+	                       .is_start_durable = true};
 	struct err e;
 
 	if (read_ordered_job(r, &w, order, &e) < 0) {
@@ -92,19 +93,19 @@ static bool run_ordered_attempt(struct reused_watcher *r, const struct watcher_o
 	if (!is_ordered_attempt_active(&r->journal, order) ||
 	    !r->reuse->accept_job(r->reuse->arg, &r->journal))
 		return false;
-	watch_set_step(&w, order->step);
-	if (watch_run_attempt(&w) < 0)
+	supervisor_set_step(&w, order->step);
+	if (supervisor_run_attempt(&w) < 0)
 		return false;
 	r->store = w.store;
-	watch_done(&w);
+	supervisor_done(&w);
 	/* Stopping a command makes this process adopt orphans, which it would never reap. */
 	return w.end.why == SAGA_EXIT;
 }
 
-static int serve_watcher_orders(void *arg)
+static int serve_supervisor_orders(void *arg)
 {
-	struct reused_watcher *r = arg;
-	struct watcher_order order = {0};
+	struct reused_supervisor *r = arg;
+	struct supervisor_order order = {0};
 	struct fd_message m = {.data = &order, .len = sizeof(order)};
 
 	evlog_unmap_log(r->inherited);
@@ -118,7 +119,7 @@ static int serve_watcher_orders(void *arg)
 
 /* ---- The runner's side. */
 
-static void end_watcher_process(struct watcher_process *p)
+static void end_supervisor_process(struct supervisor_process *p)
 {
 	if (p->process.pid == 0)
 		return;
@@ -127,21 +128,21 @@ static void end_watcher_process(struct watcher_process *p)
 	(void)detached_wait(&p->process);
 }
 
-static int fork_reusable_watcher(struct watcher_reuse *reuse, const struct attempt_env *place,
-                                 struct err *e)
+static int fork_reusable_supervisor(struct supervisor_reuse *reuse, const struct attempt_env *place,
+                                    struct err *e)
 {
-	struct reused_watcher r = {
+	struct reused_supervisor r = {
 	    .reuse = reuse, .place = *place, .inherited = place->journal->store};
-	const struct detached_spec spec = {.run = serve_watcher_orders, .arg = &r};
+	const struct detached_spec spec = {.run = serve_supervisor_orders, .arg = &r};
 
 	reuse->idle.socket = detached_fork_with_socket(&reuse->idle.process, spec, &r.socket, e);
 	return reuse->idle.socket < 0 ? -1 : 0;
 }
 
-static int send_watcher_order(int socket, const struct watcher *w, struct err *e)
+static int send_supervisor_order(int socket, const struct supervisor *w, struct err *e)
 {
 	const struct saga_journal *j = w->place->journal;
-	struct watcher_order order;
+	struct supervisor_order order;
 	const struct fd_message m = {.data = &order,
 	                             .len = sizeof(order),
 	                             .fds = {[ORDER_LOCK_FD] = w->lock_fd,
@@ -161,14 +162,14 @@ static int send_watcher_order(int socket, const struct watcher *w, struct err *e
 	return fd_message_send(socket, &m) < 0 ? err_sys(e, "pass a step to its watcher") : 0;
 }
 
-int watcher_reuse_start(struct watcher_reuse *r, const struct watcher *w,
-                        struct watcher_process *ret, struct err *e)
+int supervisor_reuse_start(struct supervisor_reuse *r, const struct supervisor *w,
+                           struct supervisor_process *ret, struct err *e)
 {
-	/* The idle watcher may have been killed. */
-	if (r->idle.process.pid == 0 || send_watcher_order(r->idle.socket, w, e) < 0) {
-		watcher_reuse_close(r);
-		if (fork_reusable_watcher(r, w->place, e) < 0 ||
-		    send_watcher_order(r->idle.socket, w, e) < 0)
+	/* The idle supervisor may have been killed. */
+	if (r->idle.process.pid == 0 || send_supervisor_order(r->idle.socket, w, e) < 0) {
+		supervisor_reuse_close(r);
+		if (fork_reusable_supervisor(r, w->place, e) < 0 ||
+		    send_supervisor_order(r->idle.socket, w, e) < 0)
 			return -1;
 	}
 	*ret = r->idle;
@@ -176,18 +177,19 @@ int watcher_reuse_start(struct watcher_reuse *r, const struct watcher *w,
 	return 0;
 }
 
-void watcher_reuse_finish(struct watcher_reuse *r, struct watcher_process *p, bool may_keep)
+void supervisor_reuse_finish(struct supervisor_reuse *r, struct supervisor_process *p,
+                             bool may_keep)
 {
 	char reply;
 
 	if (wait_read(p->socket, &reply, 1) == 1 && may_keep && r->idle.process.pid == 0)
 		r->idle = *p;
 	else
-		end_watcher_process(p);
-	*p = (struct watcher_process){.socket = -1};
+		end_supervisor_process(p);
+	*p = (struct supervisor_process){.socket = -1};
 }
 
-void watcher_reuse_close(struct watcher_reuse *r)
+void supervisor_reuse_close(struct supervisor_reuse *r)
 {
-	end_watcher_process(&r->idle);
+	end_supervisor_process(&r->idle);
 }

@@ -1,4 +1,4 @@
-#include "sagarun/run/watch.h"
+#include "sagarun/run/supervisor.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -26,7 +26,7 @@
 #define CLOSE_STORE_AFTER_NS CLOCK_NS_PER_SEC
 #define REOPEN_PAUSE_MS      200
 
-const struct saga_step_def *watch_step_def(const struct watcher *w)
+const struct saga_step_def *supervisor_step_def(const struct supervisor *w)
 {
 	return &w->place->journal->def->steps[w->end.step];
 }
@@ -35,7 +35,7 @@ const struct saga_step_def *watch_step_def(const struct watcher *w)
  * Replaces the values of secret variables with "***", so that no record contains a secret that a
  * command has printed.
  */
-static void hide_secrets(const struct watcher *w, struct buf *text)
+static void hide_secrets(const struct supervisor *w, struct buf *text)
 {
 	const struct saga_def *d = w->place->journal->def;
 
@@ -70,28 +70,28 @@ static void put_message_tail(struct buf *to, const char *p, size_t len)
 		json_out_string(to, tail.p, tail.len);
 }
 
-void watch_set_message(struct watcher *w, struct buf *text)
+void supervisor_set_message(struct supervisor *w, struct buf *text)
 {
 	hide_secrets(w, text);
 	put_message_tail(&w->message, text->data, text->len);
 }
 
-void watch_set_failure(struct watcher *w, enum saga_end_reason why, const char *message)
+void supervisor_set_failure(struct supervisor *w, enum saga_end_reason why, const char *message)
 {
 	w->end.why = why;
 	buf_clear(&w->message);
 	put_message_tail(&w->message, message, strlen(message));
 }
 
-static struct output_ref watcher_output_ref(const struct watcher *w)
+static struct output_ref supervisor_output_ref(const struct supervisor *w)
 {
 	return (struct output_ref){w->place->journal, w->end.step, w->place->outputs};
 }
 
 /* Later steps receive compact JSON, or text without its trailing newlines, as from $(...). */
-void watch_set_output(struct watcher *w, struct span text)
+void supervisor_set_output(struct supervisor *w, struct span text)
 {
-	const struct output_ref place = watcher_output_ref(w);
+	const struct output_ref place = supervisor_output_ref(w);
 	struct json_doc d;
 	struct err e;
 
@@ -99,18 +99,18 @@ void watch_set_output(struct watcher *w, struct span text)
 	    w->used + text.len > ATTEMPT_ALL_OUTPUTS_MAX) {
 		err_set(&e, EMSGSIZE, "the outputs of the saga exceed the total limit of %u MiB",
 		        ATTEMPT_ALL_OUTPUTS_MAX >> 20);
-		watch_set_failure(w, SAGA_BAD_OUTPUT, e.msg);
+		supervisor_set_failure(w, SAGA_BAD_OUTPUT, e.msg);
 		return;
 	}
 	if (w->place->journal->def->script) {
 		if (output_store(&place, text, &w->output, &w->printed, &e) < 0)
-			watch_set_failure(w, SAGA_BAD_OUTPUT, e.msg);
+			supervisor_set_failure(w, SAGA_BAD_OUTPUT, e.msg);
 		return;
 	}
-	if (watch_step_def(w)->output == SAGA_OUTPUT_JSON) {
+	if (supervisor_step_def(w)->output == SAGA_OUTPUT_JSON) {
 		if (json_scan(text.p, text.len, &d, &e) < 0) {
 			err_wrap(&e, "its output is not valid JSON");
-			watch_set_failure(w, SAGA_BAD_OUTPUT, e.msg);
+			supervisor_set_failure(w, SAGA_BAD_OUTPUT, e.msg);
 			return;
 		}
 		(void)json_compact(&w->output, &d.value);
@@ -119,16 +119,16 @@ void watch_set_output(struct watcher *w, struct span text)
 	while (text.len > 0 && text.p[text.len - 1] == '\n')
 		text.len--;
 	if (!output_is_text(text))
-		watch_set_failure(w, SAGA_BAD_OUTPUT, "its output is not UTF-8 text");
+		supervisor_set_failure(w, SAGA_BAD_OUTPUT, "its output is not UTF-8 text");
 	else
 		json_out_string(&w->output, text.p, text.len);
 }
 
 /* The timeout of the whole saga also limits an attempt to run a step, until the pivot is done. */
-int64_t watch_deadline(const struct watcher *w)
+int64_t supervisor_deadline(const struct supervisor *w)
 {
 	const struct saga_journal *j = w->place->journal;
-	const struct saga_command *cmd = saga_phase_command(watch_step_def(w), w->end.phase);
+	const struct saga_command *cmd = saga_phase_command(supervisor_step_def(w), w->end.phase);
 	int64_t left_ns = cmd->timeout_ns > 0 ? cmd->timeout_ns : INT64_MAX;
 
 	if (j->def->timeout_ns > 0 && w->end.phase == SAGA_RUN && !j->saga->pivot_done) {
@@ -140,12 +140,13 @@ int64_t watch_deadline(const struct watcher *w)
 }
 
 /*
- * ---- The store.  The watcher opens its own handle, because the runner's handle must not be used
- * after a fork.
+ * ---- The store.  The supervisor opens its own handle, because the runner's handle must not be
+ * used after a fork.
  */
 
 /* A short outage of the server must not lose an outcome, so this retries while the lease lasts. */
-static bool wait_to_reopen_store(const struct watcher *w, int64_t deadline_ns, const struct err *e)
+static bool wait_to_reopen_store(const struct supervisor *w, int64_t deadline_ns,
+                                 const struct err *e)
 {
 	struct err ignored;
 
@@ -153,7 +154,7 @@ static bool wait_to_reopen_store(const struct watcher *w, int64_t deadline_ns, c
 	       wait_readable(w->lease_fd, wait_deadline_ms(REOPEN_PAUSE_MS), &ignored) == 0;
 }
 
-int watch_open_store(struct watcher *w, struct err *e)
+int supervisor_open_store(struct supervisor *w, struct err *e)
 {
 	const char *path = evlog_path(w->place->journal->store);
 	const int64_t deadline_ns = wait_deadline_ms(w->place->retry_ms);
@@ -169,17 +170,17 @@ int watch_open_store(struct watcher *w, struct err *e)
 }
 
 /* Closes the store, because an open handle pins files that compaction could otherwise free. */
-static void close_watcher_store(struct watcher *w)
+static void close_supervisor_store(struct supervisor *w)
 {
 	evlog_close(w->store);
 	w->store = NULL;
 }
 
-int watch_sync_start_record(struct watcher *w, struct err *e)
+int supervisor_sync_start_record(struct supervisor *w, struct err *e)
 {
 	if (w->is_start_durable)
 		return 0;
-	if (watch_open_store(w, e) < 0)
+	if (supervisor_open_store(w, e) < 0)
 		return -1;
 	/* Make the sync fail if a repair has removed the record since the runner wrote it. */
 	evlog_copy_sync_epoch(w->store, w->place->journal->store);
@@ -207,24 +208,25 @@ static enum coproc_result wait_for_step_command(struct coproc *c, size_t output_
  * Translates the exit statuses that come from an inner sagarun or from dlock, and not from the
  * command that they run.
  */
-static void translate_wrapper_status(struct watcher *w)
+static void translate_wrapper_status(struct supervisor *w)
 {
-	const struct step_kind *kind = saga_phase_command(watch_step_def(w), w->end.phase)->kind;
+	const struct step_kind *kind =
+	    saga_phase_command(supervisor_step_def(w), w->end.phase)->kind;
 	int status = w->end.why == SAGA_EXIT ? w->end.status : 0;
 
 	if (kind->read_exit != NULL && w->end.why == SAGA_EXIT)
 		kind->read_exit(w);
-	if (saga_step_has_lock(watch_step_def(w)) && status == STATUS_LOST)
+	if (saga_step_has_lock(supervisor_step_def(w)) && status == STATUS_LOST)
 		w->end.why = SAGA_DISCONNECTED;
-	if (saga_step_has_lock(watch_step_def(w)) && status == STATUS_UNAVAILABLE)
+	if (saga_step_has_lock(supervisor_step_def(w)) && status == STATUS_UNAVAILABLE)
 		w->end.status = STATUS_TEMPFAIL;
 }
 
-static void supervise_step_command(struct watcher *w, struct coproc *c, bool has_output)
+static void supervise_step_command(struct supervisor *w, struct coproc *c, bool has_output)
 {
 	const size_t limit = w->place->journal->def->script ? OUTPUT_FILE_MAX : ATTEMPT_OUTPUT_MAX;
 	const size_t max = has_output ? limit : 0;
-	int64_t deadline_ns = watch_deadline(w);
+	int64_t deadline_ns = supervisor_deadline(w);
 	int64_t soon_ns = clock_mono_ns() + CLOSE_STORE_AFTER_NS;
 	struct span text = {"", 0};
 	struct sig_received got;
@@ -233,7 +235,7 @@ static void supervise_step_command(struct watcher *w, struct coproc *c, bool has
 	    wait_for_step_command(c, max, &text, soon_ns < deadline_ns ? soon_ns : deadline_ns, &e);
 
 	if (r == COPROC_TIMEOUT && soon_ns < deadline_ns) {
-		close_watcher_store(w);
+		close_supervisor_store(w);
 		r = wait_for_step_command(c, max, &text, deadline_ns, &e);
 	}
 	if (r == COPROC_SIGNAL) {
@@ -248,10 +250,10 @@ static void supervise_step_command(struct watcher *w, struct coproc *c, bool has
 		w->end.why = c->command.proc.signal != 0 ? SAGA_SIGNAL : SAGA_EXIT;
 		w->end.status =
 		    c->command.proc.signal != 0 ? c->command.proc.signal : c->command.proc.code;
-		watch_set_message(w, &c->err);
+		supervisor_set_message(w, &c->err);
 		translate_wrapper_status(w);
 		if (has_output && w->end.why == SAGA_EXIT && w->end.status == 0)
-			watch_set_output(w, text);
+			supervisor_set_output(w, text);
 		else
 			/*
 			 * No record keeps the output of a failed command, and it often explains the
@@ -265,10 +267,10 @@ static void supervise_step_command(struct watcher *w, struct coproc *c, bool has
 		w->end.why = SAGA_BAD_OUTPUT;
 	(void)coproc_stop(c, &(struct err){0});
 	if (r == COPROC_FAILED) {
-		watch_set_failure(w, w->end.why, e.msg);
+		supervisor_set_failure(w, w->end.why, e.msg);
 		return;
 	}
-	watch_set_message(w, &c->err);
+	supervisor_set_message(w, &c->err);
 	/* The output so far may name a resource that the command has created. */
 	text = coproc_unread(c);
 	if (has_output && text.len > 0 && wait_until_writable(STDERR_FILENO, 0))
@@ -277,13 +279,14 @@ static void supervise_step_command(struct watcher *w, struct coproc *c, bool has
 
 static int sync_before_exec(void *arg, struct err *e)
 {
-	return watch_sync_start_record(arg, e);
+	return supervisor_sync_start_record(arg, e);
 }
 
 /* Returns a descriptor for $SAGA_OUT: the output of the step without its final line ends. */
-static int open_output_for_undo(const struct watcher *w, const struct saga_call *c, struct err *e)
+static int open_output_for_undo(const struct supervisor *w, const struct saga_call *c,
+                                struct err *e)
 {
-	const struct output_ref place = watcher_output_ref(w);
+	const struct output_ref place = supervisor_output_ref(w);
 	struct buf bytes = {0};
 	int fd = -1;
 
@@ -299,7 +302,7 @@ static int open_output_for_undo(const struct watcher *w, const struct saga_call 
 }
 
 /* Reopens the file with the step's input, so that this attempt has its own offset. */
-static int reopen_step_input(const struct watcher *w, struct err *e)
+static int reopen_step_input(const struct supervisor *w, struct err *e)
 {
 	char path[64];
 
@@ -307,13 +310,13 @@ static int reopen_step_input(const struct watcher *w, struct err *e)
 	return file_open(&io_os, AT_FDCWD, path, O_RDONLY, 0, e);
 }
 
-static int run_step_command(struct watcher *w, const struct saga_call *c, struct err *e)
+static int run_step_command(struct supervisor *w, const struct saga_call *c, struct err *e)
 {
-	const struct saga_command *cmd = saga_phase_command(watch_step_def(w), w->end.phase);
+	const struct saga_command *cmd = saga_phase_command(supervisor_step_def(w), w->end.phase);
 	bool has_output =
-	    watch_step_def(w)->output != SAGA_OUTPUT_NONE && w->end.phase != SAGA_UNDO;
+	    supervisor_step_def(w)->output != SAGA_OUTPUT_NONE && w->end.phase != SAGA_UNDO;
 	bool is_undo = w->end.phase == SAGA_UNDO;
-	bool has_input = w->end.phase == SAGA_RUN && watch_step_def(w)->has_input;
+	bool has_input = w->end.phase == SAGA_RUN && supervisor_step_def(w)->has_input;
 	struct proc_fd fds[2] = {{w->context_fd, CALL_CONTEXT_FD},
 	                         {-1, is_undo ? CALL_OUT_FD : STDIN_FILENO}};
 	struct coproc_spec spec = {.argv = c->argv,
@@ -342,7 +345,7 @@ static int run_step_command(struct watcher *w, const struct saga_call *c, struct
 	else if (has_input)
 		fds[1].from = reopen_step_input(w, e);
 	if (is_undo && fds[1].from < 0 && e->code == EBADMSG) {
-		watch_set_failure(w, SAGA_BAD_OUTPUT, e->msg);
+		supervisor_set_failure(w, SAGA_BAD_OUTPUT, e->msg);
 		return 0;
 	}
 	r = spec.fd_count == 2 && fds[1].from < 0 ? -1 : coproc_start(&child, &spec, e);
@@ -359,17 +362,17 @@ static int run_step_command(struct watcher *w, const struct saga_call *c, struct
  * The status decides about a retry.  If something that the definition requires is missing or
  * invalid, a retry would fail too, but a lack of resources such as processes may be temporary.
  */
-void watch_set_not_run(struct watcher *w, const struct err *e)
+void supervisor_set_not_run(struct supervisor *w, const struct err *e)
 {
-	watch_set_failure(w, SAGA_NOT_RUN, e->msg);
+	supervisor_set_failure(w, SAGA_NOT_RUN, e->msg);
 	if (e->code != ENOENT && e->code != EINVAL)
 		w->end.status = proc_start_error_status(e);
 }
 
-int watch_change_dir(const struct watcher *w, const struct call_context *x, struct err *e)
+int supervisor_change_dir(const struct supervisor *w, const struct call_context *x, struct err *e)
 {
 	const char *begun = w->place->journal->dir.data;
-	const char *own = watch_step_def(w)->dir;
+	const char *own = supervisor_step_def(w)->dir;
 	struct buf dir = {0};
 	int r = begun[0] != '\0' && chdir(begun) < 0 ? err_sys(e, "change directory to '%s'", begun)
 	                                             : 0;
@@ -386,7 +389,7 @@ int watch_change_dir(const struct watcher *w, const struct call_context *x, stru
 	return r;
 }
 
-void watch_run_command(struct watcher *w)
+void supervisor_run_command(struct supervisor *w)
 {
 	static const int stops[] = {SIGTERM, 0};
 	struct call_context x = attempt_context(w->place);
@@ -394,7 +397,7 @@ void watch_run_command(struct watcher *w)
 	struct err e;
 
 	x.token = w->seq;
-	if (watch_change_dir(w, &x, &e) == 0 && sig_open(&w->sig, stops, &e) == 0) {
+	if (supervisor_change_dir(w, &x, &e) == 0 && sig_open(&w->sig, stops, &e) == 0) {
 		w->sig.before = *w->place->mask;
 		if (call_build(&call, &x, w->end.step, w->end.phase, w->end.attempt, &e) == 0 &&
 		    run_step_command(w, &call, &e) == 0)
@@ -402,22 +405,22 @@ void watch_run_command(struct watcher *w)
 		close(w->sig.fd); /* The signal stays blocked, so that the outcome is recorded. */
 	}
 	if (e.code != 0)
-		watch_set_not_run(w, &e);
+		supervisor_set_not_run(w, &e);
 	call_done(&call);
 }
 
-void watch_unblock_signals(const struct watcher *w)
+void supervisor_unblock_signals(const struct supervisor *w)
 {
 	sigprocmask(SIG_SETMASK, w->place->mask, NULL);
 }
 
-static int write_attempt_end(struct watcher *w, struct err *e)
+static int write_attempt_end(struct supervisor *w, struct err *e)
 {
 	const struct saga_journal *j = w->place->journal;
 	struct saga_journal mine;
 	int r;
 
-	if (watch_open_store(w, e) < 0)
+	if (supervisor_open_store(w, e) < 0)
 		return -1;
 	evlog_adopt_fence(w->store, &w->fence);
 	r = journal_init(&mine, w->store, j->id, e);
@@ -433,7 +436,7 @@ static int write_attempt_end(struct watcher *w, struct err *e)
 	return r;
 }
 
-void watch_set_step(struct watcher *w, uint16_t step)
+void supervisor_set_step(struct supervisor *w, uint16_t step)
 {
 	const struct saga_step *st = &w->place->journal->saga->steps[step];
 
@@ -444,7 +447,7 @@ void watch_set_step(struct watcher *w, uint16_t step)
 	                              .attempt = st->attempts[st->phase]};
 }
 
-int watch_run_attempt(struct watcher *w)
+int supervisor_run_attempt(struct supervisor *w)
 {
 	/*
 	 * Commands inherit a copy of the attempt's lock, so that the next runner waits for them
@@ -458,14 +461,15 @@ int watch_run_attempt(struct watcher *w)
 
 	if (inherited_lock < 0)
 		err_sys(&w->setup_error, "pass on the lock of the attempt");
-	if (watch_pass_guards(w, &guards))
-		saga_phase_command(watch_step_def(w), w->end.phase)->kind->start(w);
+	if (supervisor_pass_guards(w, &guards))
+		saga_phase_command(supervisor_step_def(w), w->end.phase)->kind->start(w);
 	/* The watchdog may have stopped the command, so even the exit status 0 proves nothing. */
 	is_lease_lost = proc_is_lease_lost(w->lease_fd);
 	if (is_lease_lost)
 		w->end.why = SAGA_LOST;
-	watch_leave_guards(w, &guards);
-	w->end.result = saga_classify(watch_step_def(w), w->end.phase, w->end.why, w->end.status);
+	supervisor_leave_guards(w, &guards);
+	w->end.result =
+	    saga_classify(supervisor_step_def(w), w->end.phase, w->end.why, w->end.status);
 	w->end.output = buf_span(&w->output);
 	w->end.printed = buf_span(&w->printed);
 	w->end.message = buf_span(&w->message);
@@ -475,11 +479,11 @@ int watch_run_attempt(struct watcher *w)
 	else if (write_attempt_end(w, &e) == 0)
 		return 0;
 	dprintf(STDERR_FILENO, "sagarun: '%s': the outcome of step '%s' is not recorded: %s\n",
-	        w->place->journal->id, watch_step_def(w)->name, e.msg);
+	        w->place->journal->id, supervisor_step_def(w)->name, e.msg);
 	return -1;
 }
 
-void watch_done(struct watcher *w)
+void supervisor_done(struct supervisor *w)
 {
 	close(w->lock_fd);
 	close(w->context_fd);
@@ -491,16 +495,16 @@ void watch_done(struct watcher *w)
 }
 
 /* The process exits after this function, so nothing is freed. */
-int watch_attempt(void *arg)
+int supervisor_main(void *arg)
 {
 	struct proc_spare_watchdog watchdog = {0};
-	struct watcher w = *(const struct watcher *)arg;
+	struct supervisor w = *(const struct supervisor *)arg;
 	int r;
 
 	evlog_unmap_log(w.place->journal->store);
 	/* The outcome is recorded without waiting for the watchdog to exit. */
 	w.watchdog = &watchdog;
-	r = watch_run_attempt(&w);
+	r = supervisor_run_attempt(&w);
 	proc_spare_watchdog_close(&watchdog);
-	return r < 0 ? WATCH_NOT_RECORDED : 0;
+	return r < 0 ? SUPERVISOR_NOT_RECORDED : 0;
 }

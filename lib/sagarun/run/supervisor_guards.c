@@ -1,6 +1,6 @@
 /*
- * watch_guards: applies the breaker and rate limit of a step, whose state is shared with breaker(1)
- * and ratelimit(1).
+ * supervisor_guards: applies the breaker and rate limit of a step, whose state is shared with
+ * breaker(1) and ratelimit(1).
  *
  * The guards are consulted before the attempt does anything.  If a guard refuses, the attempt ends
  * without effect, and the step's retry settings decide what happens next.
@@ -13,7 +13,7 @@
 #include "os/file.h"
 #include "os/wait.h"
 #include "sagarun/journal/record.h"
-#include "sagarun/run/watch.h"
+#include "sagarun/run/supervisor.h"
 
 /* A rate limit server that does not reply in this time counts as unavailable. */
 #define REPLY_TIMEOUT_MS 5000
@@ -24,21 +24,21 @@
  */
 #define MAX_WAIT_MS      60000
 
-static void refuse_attempt(struct watcher *w, const char *guard, int64_t wait_ns,
+static void refuse_attempt(struct supervisor *w, const char *guard, int64_t wait_ns,
                            const struct err *why)
 {
 	int64_t seconds = wait_ns / CLOCK_NS_PER_SEC + (wait_ns % CLOCK_NS_PER_SEC > 0);
 	struct err words = *why;
 
 	err_wrap(&words, "%s", guard);
-	watch_set_failure(w, SAGA_REFUSED, words.msg);
+	supervisor_set_failure(w, SAGA_REFUSED, words.msg);
 	w->end.after_s = seconds <= 0               ? 0
 	                 : seconds > SAGA_AFTER_MAX ? SAGA_AFTER_MAX
 	                                            : (uint32_t)seconds;
 }
 
 /* Expands the placeholders in the name of a guard into a C string, and validates the result. */
-static int expand_guard_name(const struct watcher *w, const char *word, struct buf *ret,
+static int expand_guard_name(const struct supervisor *w, const char *word, struct buf *ret,
                              struct err *e)
 {
 	const struct call_context x = attempt_context(w->place);
@@ -55,17 +55,17 @@ static int expand_guard_name(const struct watcher *w, const char *word, struct b
  * Returns true if the breaker admits the attempt.  If the breaker's state cannot be accessed, the
  * attempt is admitted too.
  */
-static bool pass_step_breaker(struct watcher *w, struct step_guards *g)
+static bool pass_step_breaker(struct supervisor *w, struct step_guards *g)
 {
 	struct breaker_location there = *w->place->breakers;
 	struct err e;
 	int n;
 
-	if (expand_guard_name(w, watch_step_def(w)->breaker, &g->name, &e) < 0) {
-		watch_set_not_run(w, &e);
+	if (expand_guard_name(w, supervisor_step_def(w)->breaker, &g->name, &e) < 0) {
+		supervisor_set_not_run(w, &e);
 		return false;
 	}
-	there.access.dir = -1; /* The watcher has not inherited the runner's descriptors. */
+	there.access.dir = -1; /* The supervisor has not inherited the runner's descriptors. */
 	n = breaker_store_open(&g->breakers, &there, &e);
 	if (n == 0)
 		n = breaker_begin(&g->breaker, &g->breakers, g->name.data, &e);
@@ -81,10 +81,10 @@ static bool pass_step_breaker(struct watcher *w, struct step_guards *g)
  * Classifies the attempt for the breaker.  Returns 1 for a failure, 0 for a success, or -1 if the
  * outcome reveals nothing about the protected service.
  */
-static int classify_for_breaker(const struct watcher *w)
+static int classify_for_breaker(const struct supervisor *w)
 {
 	const struct saga_record *end = &w->end;
-	bool is_locked = saga_step_has_lock(watch_step_def(w));
+	bool is_locked = saga_step_has_lock(supervisor_step_def(w));
 
 	switch (end->why) {
 	case SAGA_EXIT:
@@ -95,7 +95,8 @@ static int classify_for_breaker(const struct watcher *w)
 		/* With a lock, status 75 may come from dlock, which did not get the lock. */
 		return is_locked && end->status == STATUS_TEMPFAIL ? -1 : end->status != 0;
 	case SAGA_HTTP:
-		if (saga_classify(watch_step_def(w), end->phase, SAGA_HTTP, end->status) == SAGA_OK)
+		if (saga_classify(supervisor_step_def(w), end->phase, SAGA_HTTP, end->status) ==
+		    SAGA_OK)
 			return 0;
 		return end->status >= 500 || end->status == 408 || end->status == 429;
 	case SAGA_BAD_OUTPUT:
@@ -119,7 +120,7 @@ static int classify_for_breaker(const struct watcher *w)
  * Sleeps until the time slot that the rate limit has reserved.  Returns false if SIGTERM or an
  * error interrupts the wait.
  */
-static bool wait_for_step_rate_slot(struct watcher *w, int64_t wait_ns)
+static bool wait_for_step_rate_slot(struct supervisor *w, int64_t wait_ns)
 {
 	static const int stops[] = {SIGTERM, 0};
 	struct sig sig;
@@ -140,13 +141,15 @@ static bool wait_for_step_rate_slot(struct watcher *w, int64_t wait_ns)
 	return false;
 }
 
-static int reserve_step_rate_slot(const struct watcher *w, struct rate_turn *t, struct err *e)
+static int reserve_step_rate_slot(const struct supervisor *w, struct rate_turn *t, struct err *e)
 {
 	struct store_access there = *w->place->limits;
 	struct rate_store rates = {0};
 	int n = 0;
 
-	/* The watcher has not inherited the runner's descriptors, so it reopens the directory. */
+	/*
+	 * The supervisor has not inherited the runner's descriptors, so it reopens the directory.
+	 */
 	if (there.url->scheme == URL_FILE)
 		n = there.dir = file_open_dir(&io_os, AT_FDCWD, there.url->path, e);
 	if (n >= 0)
@@ -159,10 +162,10 @@ static int reserve_step_rate_slot(const struct watcher *w, struct rate_turn *t, 
 	return n;
 }
 
-static bool pass_step_rate_limit(struct watcher *w)
+static bool pass_step_rate_limit(struct supervisor *w)
 {
-	const struct saga_step_def *d = watch_step_def(w);
-	int64_t left_ns = watch_deadline(w) - clock_mono_ns();
+	const struct saga_step_def *d = supervisor_step_def(w);
+	int64_t left_ns = supervisor_deadline(w) - clock_mono_ns();
 	int64_t max_wait_ns = MAX_WAIT_MS * CLOCK_NS_PER_MS;
 	struct rate_turn t = {.rules = d->rate,
 	                      .max_ns = left_ns < max_wait_ns ? left_ns : max_wait_ns};
@@ -179,7 +182,7 @@ static bool pass_step_rate_limit(struct watcher *w)
 		if (e.code == RATE_MISMATCH)
 			err_set(&e, EINVAL, "ratelimit: '%s' already exists with a different rate",
 			        t.name);
-		watch_set_not_run(w, &e);
+		supervisor_set_not_run(w, &e);
 	} else if (n == 0) {
 		err_set(&e, EBUSY, "the rate limit does not allow this step to run yet");
 		refuse_attempt(w, "ratelimit", t.wait_ns, &e);
@@ -190,9 +193,9 @@ static bool pass_step_rate_limit(struct watcher *w)
 
 /* ---- Applying both guards. */
 
-bool watch_pass_guards(struct watcher *w, struct step_guards *g)
+bool supervisor_pass_guards(struct supervisor *w, struct step_guards *g)
 {
-	const struct saga_step_def *d = watch_step_def(w);
+	const struct saga_step_def *d = supervisor_step_def(w);
 
 	*g = (struct step_guards){0};
 	if (d->breaker != NULL && w->place->breakers != NULL && !pass_step_breaker(w, g))
@@ -200,7 +203,7 @@ bool watch_pass_guards(struct watcher *w, struct step_guards *g)
 	return d->rate_name == NULL || w->place->limits == NULL || pass_step_rate_limit(w);
 }
 
-void watch_leave_guards(struct watcher *w, struct step_guards *g)
+void supervisor_leave_guards(struct supervisor *w, struct step_guards *g)
 {
 	int has_failed = g->has_breaker ? classify_for_breaker(w) : -1;
 	enum breaker_change ignored;

@@ -1,18 +1,18 @@
 /*
- * watch: the watcher process, which runs one attempt and records its outcome.
+ * supervisor: the supervisor process, which runs one attempt and records its outcome.
  *
  * attempt.c forks the process, so it starts with a copy of the runner's memory.  It exits when the
- * end of the attempt is in the journal, unless it is kept for another attempt (watch_reuse.h).
+ * end of the attempt is in the journal, unless it is kept for another attempt (supervisor_reuse.h).
  */
-#ifndef SHOAL_SAGARUN_RUN_WATCH_H
-#define SHOAL_SAGARUN_RUN_WATCH_H
+#ifndef SHOAL_SAGARUN_RUN_SUPERVISOR_H
+#define SHOAL_SAGARUN_RUN_SUPERVISOR_H
 
 #include "guard/breaker_call.h"
 #include "os/proc/proc.h"
 #include "os/proc/sig.h"
 #include "sagarun/run/attempt.h"
 
-struct watcher {
+struct supervisor {
 	const struct attempt_env *place;
 	uint64_t seq; /* Sequence of the record that started the attempt. */
 	size_t used;  /* Total bytes of the outputs of the saga so far. */
@@ -25,7 +25,7 @@ struct watcher {
 	bool is_start_durable; /* The start record is known to be durable. */
 	/* Where the command's watchdog stays afterwards, or NULL to let it exit. */
 	struct proc_spare_watchdog *watchdog;
-	/* The end record.  watch_set_step() sets step, phase and attempt. */
+	/* The end record.  supervisor_set_step() sets step, phase and attempt. */
 	struct saga_record end;
 	/* This process's own handle of the journal's store, or NULL if not open. */
 	struct evlog *store;
@@ -35,33 +35,33 @@ struct watcher {
 };
 
 /* Makes the active attempt of this step the attempt to run. */
-void watch_set_step(struct watcher *w, uint16_t step);
+void supervisor_set_step(struct supervisor *w, uint16_t step);
 
 /* Runs the attempt and records its outcome.  Returns -1 if the outcome is not recorded. */
-int watch_run_attempt(struct watcher *w);
+int supervisor_run_attempt(struct supervisor *w);
 
 /* Releases the attempt's lock and everything else in *w, except its store and its watchdog. */
-void watch_done(struct watcher *w);
+void supervisor_done(struct supervisor *w);
 
-/* The exit status of a watcher that could not record the outcome of its attempt. */
-#define WATCH_NOT_RECORDED 1
+/* The exit status of a supervisor that could not record the outcome of its attempt. */
+#define SUPERVISOR_NOT_RECORDED 1
 
 /*
- * The main function of a watcher for one attempt, for detached_fork().  `arg` is a struct watcher.
- * Returns the exit status.
+ * The main function of a supervisor for one attempt, for detached_fork().  `arg` is a struct
+ * supervisor.  Returns the exit status.
  */
-int watch_attempt(void *arg);
+int supervisor_main(void *arg);
 
 /* Opens w->store, unless it is open. */
-int watch_open_store(struct watcher *w, struct err *e);
+int supervisor_open_store(struct supervisor *w, struct err *e);
 
 /* Runs the command that put_args() builds.  Serves as start() of a step kind (step.h). */
-void watch_run_command(struct watcher *w);
+void supervisor_run_command(struct supervisor *w);
 
-/* Sends the step's HTTP request.  Serves as start() of a step kind, and is in watch_http.c. */
-void watch_run_request(struct watcher *w);
+/* Sends the step's HTTP request.  Serves as start() of a step kind, and is in supervisor_http.c. */
+void supervisor_run_request(struct supervisor *w);
 
-/* ---- watch_guards.c */
+/* ---- supervisor_guards.c */
 
 struct step_guards {
 	struct breaker_store breakers;
@@ -72,10 +72,10 @@ struct step_guards {
 
 /*
  * Returns true if the step's guards admit the attempt.  Otherwise w->end has the reason.  Call
- * watch_leave_guards() afterwards in either case.
+ * supervisor_leave_guards() afterwards in either case.
  */
-bool watch_pass_guards(struct watcher *w, struct step_guards *g);
-void watch_leave_guards(struct watcher *w, struct step_guards *g);
+bool supervisor_pass_guards(struct supervisor *w, struct step_guards *g);
+void supervisor_leave_guards(struct supervisor *w, struct step_guards *g);
 
 /* ---- Helpers for the start() functions of all step kinds. */
 
@@ -83,35 +83,35 @@ void watch_leave_guards(struct watcher *w, struct step_guards *g);
  * Waits until the attempt's start record is durable.  Call this just before any visible side
  * effect.  Returns -1 if the record cannot be synced, in which case the attempt must not proceed.
  */
-int watch_sync_start_record(struct watcher *w, struct err *e);
+int supervisor_sync_start_record(struct supervisor *w, struct err *e);
 
-const struct saga_step_def *watch_step_def(const struct watcher *w);
+const struct saga_step_def *supervisor_step_def(const struct supervisor *w);
 
 /*
  * Lets SIGTERM kill this process, for a start() that runs no command.  The runner then records the
  * end of the attempt as SAGA_STOPPED, with an unknown outcome.
  */
-void watch_unblock_signals(const struct watcher *w);
+void supervisor_unblock_signals(const struct supervisor *w);
 
 /* Changes to the directory where the saga began, and from there to the step's directory. */
-int watch_change_dir(const struct watcher *w, const struct call_context *x, struct err *e);
+int supervisor_change_dir(const struct supervisor *w, const struct call_context *x, struct err *e);
 
 /* Returns the deadline of the attempt, on the clock of clock_mono_ns(). */
-int64_t watch_deadline(const struct watcher *w);
+int64_t supervisor_deadline(const struct supervisor *w);
 
 /* Stores the end of *text as the record's message, with secrets masked.  May modify *text. */
-void watch_set_message(struct watcher *w, struct buf *text);
+void supervisor_set_message(struct supervisor *w, struct buf *text);
 
 /*
  * Stores the output for later steps.  The attempt fails if the output does not have the format that
  * the step's `output` key specifies.
  */
-void watch_set_output(struct watcher *w, struct span text);
+void supervisor_set_output(struct supervisor *w, struct span text);
 
 /* Sets the reason why the attempt has failed, and the message for its record. */
-void watch_set_failure(struct watcher *w, enum saga_end_reason why, const char *message);
+void supervisor_set_failure(struct supervisor *w, enum saga_end_reason why, const char *message);
 
 /* Marks the attempt as not run, because of the error *e. */
-void watch_set_not_run(struct watcher *w, const struct err *e);
+void supervisor_set_not_run(struct supervisor *w, const struct err *e);
 
 #endif
