@@ -286,21 +286,21 @@ void runner_open(struct runner *r, struct saga_store *p, int interrupt_signal)
 
 enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct runner_task task)
 {
-	struct saga_runner run = {.journal = j,
-	                          .token = task.token,
-	                          .place = {.journal = j,
-	                                    .dir = r->store->dir,
-	                                    .variable = tool_env,
-	                                    .sagarun = r->sagarun.data,
-	                                    .dlock = r->dlock.data,
-	                                    .mask = &r->sig.before,
-	                                    .context = task.context,
-	                                    .input = task.input,
-	                                    .reuse = r->reuse,
-	                                    .retry_ms = saga_store_retry_ms(r->store)},
-	                          .sig = &r->sig,
-	                          .max_wait_ns = task.max_wait_ns,
-	                          .interrupt_signal = r->interrupt_signal};
+	struct saga_loop run = {.journal = j,
+	                        .token = task.token,
+	                        .place = {.journal = j,
+	                                  .dir = r->store->dir,
+	                                  .variable = tool_env,
+	                                  .sagarun = r->sagarun.data,
+	                                  .dlock = r->dlock.data,
+	                                  .mask = &r->sig.before,
+	                                  .context = task.context,
+	                                  .input = task.input,
+	                                  .reuse = r->reuse,
+	                                  .retry_ms = saga_store_retry_ms(r->store)},
+	                        .sig = &r->sig,
+	                        .max_wait_ns = task.max_wait_ns,
+	                        .interrupt_signal = r->interrupt_signal};
 	const uint64_t before_seq = evlog_written(j->store);
 	const uint32_t before = j->next;
 	struct saga_guards guards;

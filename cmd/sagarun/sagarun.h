@@ -77,7 +77,7 @@ void write_final_status_line(const char *outcome, int status);
 /* The state of a process that runs sagas.  While it is open, its stop signals are blocked. */
 struct runner {
 	struct saga_store *store;
-	int interrupt_signal; /* See struct saga_runner. */
+	int interrupt_signal; /* See struct saga_loop. */
 	struct sig sig;
 	struct buf sagarun, dlock;      /* Paths of these two programs. */
 	struct supervisor_reuse *reuse; /* See struct attempt_env. */

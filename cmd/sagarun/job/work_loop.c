@@ -336,7 +336,7 @@ static void start_due_work(struct work_loop *l)
 	int64_t now_ns;
 
 	l->has_reported_server = false;
-	table_update(w);
+	worker_update_queue(w);
 	if (evlog_is_remote(w->store.log) && is_stop_signal_pending())
 		return;
 	republish_after_lost_leases(l);
@@ -428,7 +428,7 @@ int worker_run_jobs(struct worker *w)
 	if (evlog_is_remote(w->store.log))
 		evlog_set_stop(w->store.log, EVLOG_STOP_SLICES, handle_server_wait, &l);
 	worker_publish(w);
-	table_open(w);
+	worker_open_queue(w);
 	for (;;) {
 		if (l.stopping_ns == 0)
 			start_due_work(&l);
@@ -440,7 +440,7 @@ int worker_run_jobs(struct worker *w)
 	worker_withdraw(w, l.was_signalled && w->queue.count > 0);
 	evlog_set_stop(w->store.log, EVLOG_STOP_SLICES, NULL, NULL);
 	log_watch_close(&l.watch);
-	table_close(w);
+	worker_close_queue(w);
 	free(l.slots);
 	free(l.fds);
 	return l.status;

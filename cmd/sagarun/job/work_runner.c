@@ -9,7 +9,8 @@
 #include "sagarun/definition/params.h"
 #include "tool/out.h"
 
-struct job_runner {
+/* The state of the process that runs the jobs of one slot of a worker. */
+struct slot_process {
 	struct worker *worker;
 	int fd; /* The socket to the worker. */
 	struct runner runner;
@@ -28,7 +29,7 @@ struct job_runner {
 /* ---- Beginning a job. */
 
 /* Builds the definition and the parameters for a queued job.  Fails if they do not fit together. */
-static int prepare_queued_job(struct job_runner *r, struct err *e)
+static int prepare_queued_job(struct slot_process *r, struct err *e)
 {
 	const struct job_request *request = &r->journal.job.request;
 	const struct worker_file *file = worker_find_file(r->worker, request->name);
@@ -53,7 +54,7 @@ static int prepare_queued_job(struct job_runner *r, struct err *e)
 }
 
 /* Ends a job that cannot begin, so that its submitter learns the reason instead of waiting. */
-static int reject_queued_job(struct job_runner *r, const struct err *why, struct err *e)
+static int reject_queued_job(struct slot_process *r, const struct err *why, struct err *e)
 {
 	struct saga_record undoing = {.kind = SAGA_UNDOING, .step = SAGA_NO_STEP};
 	struct buf message = {0};
@@ -67,7 +68,7 @@ static int reject_queued_job(struct job_runner *r, const struct err *why, struct
 }
 
 /* Returns false if another process has written to the journal first. */
-static bool begin_queued_job(struct job_runner *r)
+static bool begin_queued_job(struct slot_process *r)
 {
 	const struct job_request *request = &r->journal.job.request;
 	struct saga_record begun = {
@@ -171,7 +172,7 @@ static struct queue_time find_next_job_time(const struct saga_journal *j)
 }
 
 /* `token` is the fencing token for this runner's records. */
-static struct queue_time continue_job(struct job_runner *r, uint64_t token)
+static struct queue_time continue_job(struct slot_process *r, uint64_t token)
 {
 	const struct worker *w = r->worker;
 	struct saga_journal *j = &r->journal;
@@ -208,7 +209,7 @@ static struct queue_time continue_job(struct job_runner *r, uint64_t token)
  * The last runner of a job that has begun may have died between a write and its sync, so the store
  * is synced.  A queued job saves that wait: its first write fails if it has missed a record.
  */
-static bool read_claimed_job(struct job_runner *r, const struct runner_order *order)
+static bool read_claimed_job(struct slot_process *r, const struct runner_order *order)
 {
 	struct saga_journal *j = &r->journal;
 	struct err e;
@@ -230,7 +231,7 @@ static bool read_claimed_job(struct job_runner *r, const struct runner_order *or
 }
 
 /* A program may be missing for a moment during an update, which must not fail the queued jobs. */
-static bool check_job_programs(struct job_runner *r)
+static bool check_job_programs(struct slot_process *r)
 {
 	const struct worker *w = r->worker;
 	const struct worker_file *file = worker_find_file(w, r->journal.job.request.name);
@@ -246,7 +247,7 @@ static bool check_job_programs(struct job_runner *r)
 	return false;
 }
 
-static struct queue_time run_claimed_job(struct job_runner *r)
+static struct queue_time run_claimed_job(struct slot_process *r)
 {
 	struct saga_journal *j = &r->journal;
 	const uint64_t token = j->saga->token + 1;
@@ -269,7 +270,7 @@ static struct queue_time run_claimed_job(struct job_runner *r)
 	return next;
 }
 
-static struct runner_reply run_ordered_job(struct job_runner *r, const struct runner_order *order)
+static struct runner_reply run_ordered_job(struct slot_process *r, const struct runner_order *order)
 {
 	struct saga_store *store = r->runner.store;
 	struct saga_journal *j = &r->journal;
@@ -303,12 +304,12 @@ static struct runner_reply run_ordered_job(struct job_runner *r, const struct ru
 
 static int run_runner_process(void *arg)
 {
-	struct job_runner *r = arg;
+	struct slot_process *r = arg;
 	struct worker *w = r->worker;
 	struct runner_order order;
 	struct err e;
 
-	table_close(w);
+	worker_close_queue(w);
 	saga_store_reopen(&w->store);
 	runner_open(&r->runner, &w->store, RUNNER_INTERRUPT_SIGNAL);
 	r->runner.sig.before = w->sig.before;
@@ -339,7 +340,7 @@ static int run_runner_process(void *arg)
 
 int runner_process_start(struct worker *w, struct detached *ret, struct err *e)
 {
-	struct job_runner r = {.worker = w};
+	struct slot_process r = {.worker = w};
 	const struct detached_spec spec = {
 	    .run = run_runner_process, .arg = &r, .name = "shoal-runner", .ends_with_us = true};
 

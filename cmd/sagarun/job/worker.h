@@ -47,7 +47,7 @@ struct worker {
 	struct sig sig;
 	struct presence *
 	    *offers; /* A list that ends with NULL, or NULL while the worker is unlisted. */
-	/* The remaining members belong to work_table.c. */
+	/* The remaining members belong to work_queue.c. */
 	struct job_queue queue;
 	struct job_feed feed;
 	uint64_t checkpoint_seq; /* Sequence of the newest checkpoint that is known. */
@@ -90,13 +90,13 @@ const struct worker_file *worker_find_file(const struct worker *w, const char *n
 /* Returns true if this worker runs such jobs.  `seq` is the sequence of the request. */
 bool worker_takes_job(const struct worker *w, const struct job_request *r, uint64_t seq);
 
-/* ---- work_table.c: keeps w->queue in step with the log. */
+/* ---- work_queue.c: keeps w->queue in step with the log. */
 
 /* Loads the newest checkpoint and the events after it. */
-void table_open(struct worker *w);
+void worker_open_queue(struct worker *w);
 /* Applies the new events, and writes a checkpoint if the last one is far behind. */
-void table_update(struct worker *w);
-void table_close(struct worker *w);
+void worker_update_queue(struct worker *w);
+void worker_close_queue(struct worker *w);
 
 /* ---- work_runner.c: the runner processes. */
 

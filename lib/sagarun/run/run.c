@@ -19,7 +19,7 @@
 
 /* ---- Attempts. */
 
-static const struct saga_step *runner_step_state(const struct saga_runner *r, uint16_t step)
+static const struct saga_step *runner_step_state(const struct saga_loop *r, uint16_t step)
 {
 	return &r->journal->saga->steps[step];
 }
@@ -29,7 +29,7 @@ static const struct saga_step *runner_step_state(const struct saga_runner *r, ui
  * of its attempt before it exits, so a retry of the step can start while that supervisor is still
  * listed.
  */
-static int reserve_attempt(struct saga_runner *r, struct err *e)
+static int reserve_attempt(struct saga_loop *r, struct err *e)
 {
 	const size_t capacity = r->capacity * 2 + 1;
 	bool failed = false;
@@ -45,7 +45,7 @@ static int reserve_attempt(struct saga_runner *r, struct err *e)
 }
 
 /* Returns true if the attempt that was started by the record at `seq` has no recorded end yet. */
-static bool is_attempt_unfinished(const struct saga_runner *r, uint16_t step, uint64_t seq)
+static bool is_attempt_unfinished(const struct saga_loop *r, uint16_t step, uint64_t seq)
 {
 	return runner_step_state(r, step)->state == SAGA_STEP_ACTIVE &&
 	       runner_step_state(r, step)->seq == seq;
@@ -56,7 +56,7 @@ static bool is_attempt_unfinished(const struct saga_runner *r, uint16_t step, ui
  * just written the end.  If not, the supervisor was killed, and this function writes the end with
  * the reason `why`.
  */
-static int ensure_attempt_ended(struct saga_runner *r, uint16_t step, uint64_t seq,
+static int ensure_attempt_ended(struct saga_loop *r, uint16_t step, uint64_t seq,
                                 enum saga_end_reason why, struct err *e)
 {
 	const struct saga_step *st = runner_step_state(r, step);
@@ -74,7 +74,7 @@ static int ensure_attempt_ended(struct saga_runner *r, uint16_t step, uint64_t s
 	return journal_read(r->journal, e) < 0 ? -1 : 0;
 }
 
-static bool is_attempt_tracked(const struct saga_runner *r, uint16_t step)
+static bool is_attempt_tracked(const struct saga_loop *r, uint16_t step)
 {
 	for (size_t i = 0; i < r->count; i++)
 		if (r->attempts[i].step == step &&
@@ -88,7 +88,7 @@ static bool is_attempt_tracked(const struct saga_runner *r, uint16_t step)
  * records the others as lost, as after a reboot.  Their start records may also become visible while
  * we run.  Returns the number of lost attempts, or -1 on error.
  */
-static int adopt_active_attempts(struct saga_runner *r, struct err *e)
+static int adopt_active_attempts(struct saga_loop *r, struct err *e)
 {
 	const uint16_t count = (uint16_t)r->journal->def->count;
 	int dead = 0;
@@ -112,7 +112,7 @@ static int adopt_active_attempts(struct saga_runner *r, struct err *e)
 	return dead;
 }
 
-static int start_attempts(struct saga_runner *r, const struct saga_record *records, size_t count,
+static int start_attempts(struct saga_loop *r, const struct saga_record *records, size_t count,
                           struct err *e)
 {
 	for (size_t i = 0; i < count; i++) {
@@ -132,7 +132,7 @@ static int start_attempts(struct saga_runner *r, const struct saga_record *recor
  * watchdog may still be stopping the command.  Returns 1 and waits for the watchdog in that case, 0
  * otherwise, or -1 on error.
  */
-static int await_attempt_watchdog(struct saga_runner *r, const struct attempt *a, struct err *e)
+static int await_attempt_watchdog(struct saga_loop *r, const struct attempt *a, struct err *e)
 {
 	int found;
 
@@ -151,7 +151,7 @@ static int await_attempt_watchdog(struct saga_runner *r, const struct attempt *a
  * counts as killed.  In a job it counts as lost, which makes the job stuck instead of rolling back
  * work that may have been done.
  */
-static int handle_attempt_exit(struct saga_runner *r, size_t i, struct err *e)
+static int handle_attempt_exit(struct saga_loop *r, size_t i, struct err *e)
 {
 	struct attempt a = r->attempts[i];
 	const enum saga_end_reason died = journal_is_job(r->journal) ? SAGA_LOST : SAGA_SIGNAL;
@@ -172,7 +172,7 @@ static int handle_attempt_exit(struct saga_runner *r, size_t i, struct err *e)
 
 /* ---- Waiting. */
 
-static void handle_stop_signals(struct saga_runner *r)
+static void handle_stop_signals(struct saga_loop *r)
 {
 	struct sig_received got;
 	bool interrupts = false;
@@ -189,7 +189,7 @@ static void handle_stop_signals(struct saga_runner *r)
  * Stops the steps that still run in a job that an operator has cancelled.  A step with `once` may
  * finish, because an unknown outcome would leave the job stuck.
  */
-static void stop_cancelled_steps(const struct saga_runner *r)
+static void stop_cancelled_steps(const struct saga_loop *r)
 {
 	for (size_t i = 0; r->journal->job.is_cancelled && i < r->count; i++) {
 		const uint16_t step = r->attempts[i].step;
@@ -201,7 +201,7 @@ static void stop_cancelled_steps(const struct saga_runner *r)
 }
 
 /* After a lost lease the watchdogs stop the commands, and the next runner records their ends. */
-static int check_runner_lease(const struct saga_runner *r, struct err *e)
+static int check_runner_lease(const struct saga_loop *r, struct err *e)
 {
 	if (!proc_is_lease_lost(evlog_lease_fd(r->journal->store)))
 		return 0;
@@ -216,7 +216,7 @@ static int check_runner_lease(const struct saga_runner *r, struct err *e)
 /*
  * Waits until an attempt ends, a signal arrives, or it is time to poll, and then reads the journal.
  */
-static int wait_for_saga_progress(struct saga_runner *r, int64_t wake_ns, struct err *e)
+static int wait_for_saga_progress(struct saga_loop *r, int64_t wake_ns, struct err *e)
 {
 	struct pollfd *fds = r->fds;
 	int64_t left_ns =
@@ -247,7 +247,7 @@ static int wait_for_saga_progress(struct saga_runner *r, int64_t wake_ns, struct
  * Returns true if an attempt of this runner is still running.  The attempts of other runners can
  * continue without it.
  */
-static bool has_own_attempts(const struct saga_runner *r)
+static bool has_own_attempts(const struct saga_loop *r)
 {
 	for (size_t i = 0; i < r->count; i++)
 		if (r->attempts[i].ours)
@@ -259,7 +259,7 @@ static bool has_own_attempts(const struct saga_runner *r)
  * Returns true if the next step needs its script's input and this runner does not have it.  Such a
  * step must not run with an empty input, as it would from cron.
  */
-static bool lacks_input(const struct saga_runner *r, const struct saga_todo *todo)
+static bool lacks_input(const struct saga_loop *r, const struct saga_todo *todo)
 {
 	const uint16_t step = saga_find_input_step(r->journal->saga, todo);
 	const struct attempt_input *input = r->place.input;
@@ -272,7 +272,7 @@ static bool lacks_input(const struct saga_runner *r, const struct saga_todo *tod
  * Returns true if the runner may write the next records.  A runner that has let its attempts finish
  * after a signal also records that the saga has ended.
  */
-static bool may_write_records(const struct saga_runner *r, const struct saga_todo *todo)
+static bool may_write_records(const struct saga_loop *r, const struct saga_todo *todo)
 {
 	return todo->action == SAGA_WRITE &&
 	       (!r->stopping ||
@@ -280,7 +280,7 @@ static bool may_write_records(const struct saga_runner *r, const struct saga_tod
 }
 
 /* Returns true if this runner has nothing more to do, and stores the reason in *ret. */
-static bool should_runner_stop(const struct saga_runner *r, const struct saga_todo *todo,
+static bool should_runner_stop(const struct saga_loop *r, const struct saga_todo *todo,
                                int64_t now_ns, enum saga_outcome *ret)
 {
 	bool idle = todo->active == 0;
@@ -309,7 +309,7 @@ static bool should_runner_stop(const struct saga_runner *r, const struct saga_to
  * Appends the next records and starts their attempts.  The supervisors are forked before the sync,
  * so that they can prepare their commands in the meantime.
  */
-static int write_and_start_attempts(struct saga_runner *r, const struct saga_todo *todo,
+static int write_and_start_attempts(struct saga_loop *r, const struct saga_todo *todo,
                                     struct err *e)
 {
 	struct saga_record records[SAGA_JOBS_MAX + 2];
@@ -333,7 +333,7 @@ static int write_and_start_attempts(struct saga_runner *r, const struct saga_tod
  * Evaluates the `when` of a step.  An error in the program is recorded as a failure of the step,
  * but a missing jq is an error of the runner.
  */
-static int evaluate_step_condition(struct saga_runner *r, uint16_t step, struct err *e)
+static int evaluate_step_condition(struct saga_loop *r, uint16_t step, struct err *e)
 {
 	const struct call_context x = attempt_context(&r->place);
 	int yes = when_evaluate(r->journal->def->steps[step].when, &x, e);
@@ -359,7 +359,7 @@ static int evaluate_step_condition(struct saga_runner *r, uint16_t step, struct 
 	return n < 0 || (n == 0 && journal_read(r->journal, e) < 0) ? -1 : 0;
 }
 
-static int run_until_blocked(struct saga_runner *r, enum saga_outcome *ret, struct err *e)
+static int run_until_blocked(struct saga_loop *r, enum saga_outcome *ret, struct err *e)
 {
 	for (;;) {
 		int64_t now_ns = evlog_clock_ns(r->journal->store);
@@ -388,14 +388,14 @@ static int run_until_blocked(struct saga_runner *r, enum saga_outcome *ret, stru
  * to be taken back then, or it would wait for its next order forever, with a connection to the
  * store.
  */
-static bool can_release_attempt(const struct saga_runner *r, const struct attempt *a)
+static bool can_release_attempt(const struct saga_loop *r, const struct attempt *a)
 {
 	return !attempt_has_supervisor(a) ||
 	       (a->supervisor.socket >= 0 && !is_attempt_unfinished(r, a->step, a->seq));
 }
 
 /* If the runner fails, its running attempts continue without it. */
-int saga_run(struct saga_runner *r, enum saga_outcome *ret, struct err *e)
+int saga_run(struct saga_loop *r, enum saga_outcome *ret, struct err *e)
 {
 	int result;
 

@@ -23,7 +23,8 @@ enum saga_outcome {
 	SAGA_IS_OUTDATED   /* The journal was read in part, and must now be read completely. */
 };
 
-struct saga_runner {
+/* The arguments and the state of one call of saga_run(). */
+struct saga_loop {
 	struct saga_journal *journal; /* The journal, which the caller has already read. */
 	uint64_t token;
 	struct attempt_env place;
@@ -41,6 +42,6 @@ struct saga_runner {
 	struct pollfd *fds; /* Poll entries for the signals and for each attempt. */
 };
 
-int saga_run(struct saga_runner *r, enum saga_outcome *ret, struct err *e);
+int saga_run(struct saga_loop *r, enum saga_outcome *ret, struct err *e);
 
 #endif

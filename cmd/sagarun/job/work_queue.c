@@ -1,4 +1,4 @@
-/* work_table: applies the log to a worker's table of jobs, and saves checkpoints of that table. */
+/* work_queue: applies the log to a worker's table of jobs, and saves checkpoints of that table. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -163,7 +163,7 @@ static void save_checkpoint_if_due(struct worker *w)
 
 /* ---- The table. */
 
-void table_open(struct worker *w)
+void worker_open_queue(struct worker *w)
 {
 	struct err e;
 
@@ -179,7 +179,7 @@ void table_open(struct worker *w)
 		          "review 'sagarun list', then pass --trust-store");
 }
 
-void table_update(struct worker *w)
+void worker_update_queue(struct worker *w)
 {
 	struct evlog *log = w->store.log;
 	struct err e;
@@ -190,14 +190,14 @@ void table_update(struct worker *w)
 	}
 	apply_new_events(w, (struct queue_time){evlog_clock_ns(log) + w->recheck_ns, QUEUE_HELD});
 	if (w->feed.has_lost_events) {
-		table_close(w);
+		worker_close_queue(w);
 		w->checkpoint_seq = 0;
-		table_open(w);
+		worker_open_queue(w);
 	}
 	save_checkpoint_if_due(w);
 }
 
-void table_close(struct worker *w)
+void worker_close_queue(struct worker *w)
 {
 	job_feed_close(&w->feed);
 	queue_done(&w->queue);
