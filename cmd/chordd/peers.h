@@ -35,7 +35,7 @@
 #include "base/span.h"
 #include "chordd/message.h"
 #include "daemon/peer_auth.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 #include "ring.h"
 #include "stale.h"
 

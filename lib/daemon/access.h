@@ -25,7 +25,7 @@
 #include "base/crypt.h"
 #include "base/err.h"
 #include "daemon/tokens.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 #include "os/log.h"
 
 #define ACCESS_HOSTS_MAX 16

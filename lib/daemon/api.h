@@ -9,7 +9,7 @@
 #include "base/span.h"
 #include "base/text.h"
 #include "net/http/http.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 
 /*
  * struct api_head collects the headers of a reply, up to these limits.  A zeroed struct has no

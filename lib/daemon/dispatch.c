@@ -7,7 +7,7 @@
 #include "daemon/page.h"
 #include "daemon/prometheus.h"
 #include "daemon/request_spans.h"
-#include "net/server/conn_errors.h"
+#include "net/server/http_server_errors.h"
 
 #define PROMETHEUS_TEXT "text/plain; version=0.0.4; charset=utf-8"
 #define OPEN_BODY_MAX   4096

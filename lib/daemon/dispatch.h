@@ -26,7 +26,7 @@
 #include "daemon/route.h"
 #include "daemon/serve.h"
 #include "net/http/consul_query.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 
 /* A parsed request.  Its byte spans are borrowed from the call. */
 struct api_request {

@@ -11,7 +11,7 @@
 
 #include "base/span.h"
 #include "net/peer/frame.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 
 struct inbound_calls {
 	uint32_t payload_max; /* Maximum size of a frame's payload in bytes. */

@@ -20,7 +20,7 @@
 
 #include <stddef.h>
 
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 
 extern const unsigned char page_html[];
 extern const size_t page_html_len;

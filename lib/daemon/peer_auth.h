@@ -18,7 +18,7 @@
 
 #include "daemon/tokens.h"
 #include "net/peer/peer.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 #include "os/log.h"
 
 #define PEER_AUTH_SEEN_MAX        256

@@ -20,7 +20,7 @@
 #include "base/buf.h"
 #include "base/span.h"
 #include "daemon/tokens.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 
 struct api_request; /* Defined in dispatch.h. */
 typedef void api_route_fn(const struct api_request *r);

@@ -22,7 +22,7 @@
 #include "daemon/peer_auth.h"
 #include "daemon/tokens.h"
 #include "net/secure/tls.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 #include "os/log.h"
 
 #define SERVE_LISTEN_MAX  8

@@ -12,7 +12,7 @@
 
 #include "bench.h"
 #include "daemon/daemon.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 
 #define FILE_SIZE (64u << 20)
 

@@ -11,7 +11,7 @@
 #define SHOAL_TESTS_LIB_CONN_WORLD_H
 
 #include "net/secure/channel.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 
 #define CONN_WORLD_CALLS   8
 #define CONN_WORLD_CLIENTS 8

@@ -8,7 +8,7 @@
 #define SHOAL_TESTS_LIB_PEER_WORLD_H
 
 #include "net/peer/peer.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 
 struct peer_world {
 	/* The server's cluster keys, or NULL.  Set them before peer_world_begin(). */

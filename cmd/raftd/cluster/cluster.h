@@ -21,7 +21,7 @@
 #include "base/err.h"
 #include "daemon/peer_auth.h"
 #include "datadir.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 #include "node/node.h"
 #include "raftd/replica/hello.h"
 

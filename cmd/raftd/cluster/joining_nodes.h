@@ -9,7 +9,7 @@
 
 #include <stddef.h>
 
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 #include "raftd/raft/conf.h"
 #include "raftd/replica/hello.h"
 

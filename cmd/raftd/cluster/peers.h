@@ -18,7 +18,7 @@
 
 #include "base/err.h"
 #include "base/span.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 #include "raftd/raft/message.h"
 #include "raftd/replica/hello.h"
 

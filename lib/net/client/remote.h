@@ -1,7 +1,7 @@
 /*
  * remote: a blocking client, with retries, for the HTTP API of a daemon on one or several hosts.
  *
- * remote_call() sends a request through net/httpc, and retries with backoff for as long as that is
+ * remote_call() sends a request through httpc.h, and retries with backoff for as long as that is
  * safe and there is time.  A write has one of three outcomes: it was executed, it was certainly not
  * executed, or its reply was lost and the outcome is unknown (REMOTE_UNKNOWN).  A write can carry
  * an idempotency key, by which the daemon recognizes a repeat and executes the write only once.

@@ -39,7 +39,7 @@
 #include "base/err.h"
 #include "net/http/http.h"
 #include "net/peer/peer.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 #include "raftd/replica/others.h"
 
 #define HELLO_PATH        "/v1/raft/link"

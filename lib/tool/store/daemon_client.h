@@ -2,8 +2,8 @@
  * daemon_client: a tool's connection to a daemon, including the options, environment variables and
  * exit statuses involved.
  *
- * Requests block and use net/remote.  They are encrypted with the cluster key from $SHOAL_KEY_FILE,
- * and carry the access token from $SHOAL_TOKEN_FILE.
+ * Requests block and use net/client/remote.h.  They are encrypted with the cluster key from
+ * $SHOAL_KEY_FILE, and carry the access token from $SHOAL_TOKEN_FILE.
  */
 #ifndef SHOAL_TOOL_STORE_DAEMON_CLIENT_H
 #define SHOAL_TOOL_STORE_DAEMON_CLIENT_H

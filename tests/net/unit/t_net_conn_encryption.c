@@ -1,4 +1,7 @@
-/* Encrypted connections of net/conn: which clients are accepted, and which errors are reported. */
+/*
+ * Encrypted connections of the HTTP server: which clients are accepted, and which errors are
+ * reported.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

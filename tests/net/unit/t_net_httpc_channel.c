@@ -11,7 +11,7 @@
 
 #include "base/crypt.h"
 #include "httpc_check.h"
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 
 static const unsigned char cluster_key[CRYPT_KEY_LEN] = "the key of this cluster";
 static const unsigned char other_key[CRYPT_KEY_LEN] = "the key of another cluster";

@@ -1,6 +1,6 @@
 /*
- * Links between daemons: net/peer/peer.h dials, http_call_upgrade() of net/server/conn.h takes over.  All of it
- * is done twice, in plain and with the cluster key.
+ * Links between daemons: net/peer/peer.h dials, http_call_upgrade() of net/server/http_server.h
+ * takes over.  All of it is done twice, in plain and with the cluster key.
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "net/server/conn_impl.h"
+#include "net/server/http_server_impl.h"
 
 #include <errno.h>
 
@@ -68,7 +68,7 @@ static void dispatch_to_daemon(struct http_call *c)
 
 /*
  * Asks the daemon, once the head is complete, whether to accept the request body.  If the daemon
- * refuses, put_reply_head() in conn_out.c makes its reply the last on this connection.
+ * refuses, put_reply_head() in http_server_out.c makes its reply the last on this connection.
  */
 static bool admit_request_body(struct http_call *c)
 {

@@ -1,6 +1,9 @@
-/* conn_errors: how many error replies an HTTP server (net/server/conn.h) has sent, by status. */
-#ifndef SHOAL_NET_SERVER_CONN_ERRORS_H
-#define SHOAL_NET_SERVER_CONN_ERRORS_H
+/*
+ * http_server_errors: how many error replies an HTTP server (net/server/http_server.h) has sent, by
+ * status.
+ */
+#ifndef SHOAL_NET_SERVER_HTTP_SERVER_ERRORS_H
+#define SHOAL_NET_SERVER_HTTP_SERVER_ERRORS_H
 
 #include <stdint.h>
 

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "net/server/conn_impl.h"
+#include "net/server/http_server_impl.h"
 
 #define BACKLOG     1024
 #define KEEPALIVE_S 60

@@ -1,8 +1,8 @@
-#include "net/server/conn_errors.h"
+#include "net/server/http_server_errors.h"
 
 #include <assert.h>
 
-#include "net/server/conn_impl.h"
+#include "net/server/http_server_impl.h"
 
 void conn_count_error(struct http_server *s, unsigned status)
 {

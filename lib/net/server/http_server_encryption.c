@@ -1,4 +1,4 @@
-#include "net/server/conn_impl.h"
+#include "net/server/http_server_impl.h"
 
 #include "os/rand.h"
 

@@ -1,5 +1,5 @@
 /*
- * conn: an HTTP/1.1 server on a libuv loop, with deadlines, limits and pipelining.
+ * http_server: an HTTP/1.1 server on a libuv loop, with deadlines, limits and pipelining.
  *
  * The server passes each complete request to the daemon as a "call".  The daemon replies at once or
  * later, on the loop's thread.  The requests of one connection are handled one at a time, in order.
@@ -25,8 +25,8 @@
  * http_call_has_cluster_key() shows that the client has the key.  With a certificate, the port also
  * accepts TLS, which is recognized in the same way.
  */
-#ifndef SHOAL_NET_SERVER_CONN_H
-#define SHOAL_NET_SERVER_CONN_H
+#ifndef SHOAL_NET_SERVER_HTTP_SERVER_H
+#define SHOAL_NET_SERVER_HTTP_SERVER_H
 
 #include <stdbool.h>
 #include <stdint.h>

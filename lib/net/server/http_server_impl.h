@@ -1,21 +1,22 @@
 /*
- * conn_impl: the internal declarations that the source files of the HTTP server share.
+ * http_server_impl: the internal declarations that the source files of the HTTP server share.
  *
- * conn.c has the server object, deadlines and closing.  conn_listen.c accepts connections,
- * conn_in.c handles input, conn_out.c output, and conn_encryption.c encryption.  conn_key.c handles
- * a change of the cluster key, and conn_anonymous.c limits unauthenticated connections.
+ * http_server.c has the server object, deadlines and closing.  http_server_listen.c accepts
+ * connections, http_server_in.c handles input, http_server_out.c output, and
+ * http_server_encryption.c encryption.  http_server_key.c handles a change of the cluster key, and
+ * http_server_anonymous.c limits unauthenticated connections.
  *
  * An idle connection uses no memory except its struct.  The read buffer belongs to the server, and
  * parsers and output buffers are borrowed from the server's pools.
  */
-#ifndef SHOAL_NET_SERVER_CONN_IMPL_H
-#define SHOAL_NET_SERVER_CONN_IMPL_H
+#ifndef SHOAL_NET_SERVER_HTTP_SERVER_IMPL_H
+#define SHOAL_NET_SERVER_HTTP_SERVER_IMPL_H
 
 #include "base/buf.h"
 #include "net/secure/channel.h"
 #include "net/secure/tls.h"
-#include "net/server/conn.h"
-#include "net/server/conn_errors.h"
+#include "net/server/http_server.h"
+#include "net/server/http_server_errors.h"
 
 #define CONN_READ_SIZE           (64u << 10)
 #define CONN_POOL_MAX            256
@@ -210,7 +211,7 @@ struct http_server {
 	char read_buf[CONN_READ_SIZE];
 };
 
-/* ---- conn.c */
+/* ---- http_server.c */
 
 /* Adds a connection with an initialized handle to the server.  Call conn_wait() next. */
 void conn_register(struct http_call *c, struct http_server *s);
@@ -245,13 +246,13 @@ void conn_release_buf(struct http_server *s, struct buf *b);
 /* Makes sure that the server's timer fires no later than deadline_ms. */
 void conn_set_timer(struct http_server *s, uint64_t deadline_ms);
 
-/* ---- conn_listen.c */
+/* ---- http_server_listen.c */
 
 /* Retries accepting the connections that were postponed for lack of memory. */
 void conn_retry_accept(struct http_server *s);
 void conn_listener_close(struct conn_listener *l);
 
-/* ---- conn_in.c */
+/* ---- http_server_in.c */
 
 int conn_read_start(struct http_call *c);
 /* Returns true if the connection's next request may be handled now. */
@@ -261,7 +262,7 @@ void conn_resume(struct http_call *c);
 /* Sends an error reply with `why` as its body, and then closes the connection. */
 void conn_send_error_and_close(struct http_call *c, unsigned status, const char *why);
 
-/* ---- conn_anonymous.c */
+/* ---- http_server_anonymous.c */
 
 /*
  * Registers a new connection as unauthenticated.  It counts against the shared limits until
@@ -279,7 +280,7 @@ void conn_reclassify_anonymous(struct http_call *c);
  */
 bool conn_evict_oldest_anonymous(struct http_server *s, const struct http_call *c);
 
-/* ---- conn_encryption.c */
+/* ---- http_server_encryption.c */
 
 static inline bool conn_is_encrypted(const struct http_call *c)
 {
@@ -313,7 +314,7 @@ struct buf *conn_encrypt_output(struct http_call *c);
  */
 bool conn_put_final_record(struct http_call *c);
 
-/* ---- conn_key.c */
+/* ---- http_server_key.c */
 
 /* Recomputes the ids of the server's two cluster keys. */
 void conn_compute_key_ids(struct http_server *s);
@@ -333,7 +334,7 @@ bool conn_close_revoked(struct http_call *c);
  */
 bool conn_check_revocation(struct http_call *c);
 
-/* ---- conn_out.c */
+/* ---- http_server_out.c */
 
 /* Writes the output, processes buffered input, and closes the connection if it is finished. */
 void conn_flush(struct http_call *c);

@@ -1,10 +1,10 @@
-#include "net/server/conn.h"
+#include "net/server/http_server.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
-#include "net/server/conn_impl.h"
+#include "net/server/http_server_impl.h"
 
 #define CONNECTIONS_MAX 20000
 #define HEAD_MS         10000
