@@ -447,11 +447,6 @@ bool is_dlock_of(const struct lock_query *a, const char *name, pid_t pid);
  */
 void terminate_orphans(const struct lock_query *a, const char *owner);
 
-/* ---- fence_list.c */
-
-/* Registers an existing fence file so that `shoal backup` finds it.  Errors are ignored. */
-void fence_list_add(const char *state_file);
-
 /* ---- audit.c */
 
 /* Appends the audit record of a forced release, as lock_force_release() expects it. */

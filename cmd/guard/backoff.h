@@ -46,13 +46,4 @@ int64_t retry_after_close(struct retry_after_file *f);
 /* Adds a delay that we have not waited for to the file of an enclosing backoff, if there is any. */
 void retry_after_pass_on(int64_t delay_ns);
 
-/* ---- backoff_between.c */
-
-/*
- * Runs the command of --between after an attempt has failed with *end.  Returns true if it has
- * succeeded, and otherwise records the reason in *end.
- */
-bool run_between_command(struct chain *c, const struct backoff_link *b, uint32_t attempt,
-                         struct guard_result *end);
-
 #endif

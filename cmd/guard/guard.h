@@ -327,11 +327,6 @@ bool read_budget_balance(int dir, const char *name, uint32_t *ret);
  */
 bool use_budget(const struct chain *c, const struct budget_option *b, bool is_first);
 
-/* ---- ratelimit_lines.c */
-
-/* Copies standard input to standard output at a limited rate of lines.  Exits on error. */
-void copy_lines_at_rate(const struct rate_rules *rules);
-
 /* ---- backoff_options.c, breaker.c, bulkhead.c, deadline.c, ratelimit.c */
 
 extern const struct tool_spec backoff_spec;

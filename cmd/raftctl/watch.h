@@ -1,8 +1,8 @@
 /*
  * watch: declares what the source files of `raftctl watch` share.
  *
- * watch.c sends the queries and reports the events.  watch_changes.c and watch_known.c derive the
- * events from the replies.
+ * watch.c sends the queries and reports the events.  watch_known.c derives the events from the
+ * replies of /v1/kv.
  */
 #ifndef SHOAL_RAFTCTL_WATCH_H
 #define SHOAL_RAFTCTL_WATCH_H
@@ -60,11 +60,6 @@ void *watch_grow_array(void *v, size_t n, size_t *cap, size_t size);
 void watch_add_put_event(struct key_watch *w, const struct key_entry *e);
 void watch_add_delete_event(struct key_watch *w, struct span key, uint64_t index);
 
-/*
- * Extracts the events from a reply of /v1/changes, in which raftd lists the changes.  Returns false
- * if the query must be repeated with the updated w->query.
- */
-bool watch_parse_changes(struct key_watch *w, const struct http_in *in);
 /*
  * Derives the events from a reply of /v1/kv, by comparing all keys with those of the previous
  * reply.  Returns false if the query must be repeated.

@@ -101,11 +101,6 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 enum saga_outcome runner_continue_saga(struct saga_journal *j, struct saga_store *p,
                                        struct runner_task task);
 
-/* ---- metrics.c: the counters for --metrics-file (tool/metrics.h). */
-
-void metrics_count_record(const struct saga *s, const struct saga_record *r);
-void metrics_count_stuck(const struct saga *s);
-
 /* ---- trace.c */
 
 /*

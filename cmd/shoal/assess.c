@@ -1,11 +1,12 @@
 /* assess: derives the state and the problems of each part from the output of its tools. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/json/json_each.h"
 #include "base/printable.h"
 #include "base/text.h"
-#include "job_groups.h"
 #include "os/clock.h"
+#include "problems.h"
 #include "shoal.h"
 #include "tool/out.h"
 #include "tool/tool.h"
@@ -17,6 +18,99 @@
 
 uint64_t max_lag = 1000;
 bool is_under_vigil;
+
+/*
+ * ---- Queue jobs with the same symptom are reported as one problem for each job name
+ *
+ * A missing worker or a broken command affects all jobs of a name, and there may be many thousands.
+ * A zero-initialized list is empty.  These functions exit if memory runs out.
+ */
+
+/* The spans are borrowed. */
+struct affected_job {
+	struct span name, id;
+	struct span since; /* When the symptom began, as an RFC 3339 time in UTC. */
+};
+
+struct job_groups {
+	struct affected_job *jobs;
+	size_t count, capacity;
+};
+
+struct job_symptom {
+	const char *kind; /* The first part of the problem's id. */
+	/* The text after "1 job of 'NAME'" and "2 jobs of 'NAME'". */
+	const char *singular, *plural;
+	/* A name is reported once its oldest job has had the symptom this long. */
+	int64_t grace_ns;
+};
+
+static void job_groups_add(struct job_groups *g, struct affected_job job)
+{
+	if (g->count == g->capacity) {
+		g->capacity = g->capacity * 2 + 8;
+		g->jobs = tool_grow_array(g->jobs, g->count, g->capacity, sizeof(job));
+	}
+	g->jobs[g->count++] = job;
+}
+
+static int compare_job_texts(struct span a, struct span b)
+{
+	return a.len != b.len ? (a.len > b.len) - (a.len < b.len) : memcmp(a.p, b.p, a.len);
+}
+
+/* Sorts by name, and then from oldest to newest. */
+static int compare_affected_jobs(const void *a, const void *b)
+{
+	const struct affected_job *x = a, *y = b;
+	int order = compare_job_texts(x->name, y->name);
+
+	if (order == 0)
+		order = compare_job_texts(x->since, y->since);
+	return order != 0 ? order : compare_job_texts(x->id, y->id);
+}
+
+static bool is_within_grace(const struct affected_job *job, const struct job_symptom *s)
+{
+	struct err ignored;
+	int64_t since_ns;
+
+	return s->grace_ns > 0 &&
+	       text_get_time(job->since.p, job->since.len, &since_ns, &ignored) == 0 &&
+	       since_ns > clock_wall_ns() - s->grace_ns;
+}
+
+static void add_job_group_problem(const struct affected_job *oldest, size_t count,
+                                  const struct job_symptom *s, struct problems *to)
+{
+	struct problem *p = problems_add(to, span_str(s->kind), oldest->name);
+
+	buf_printf(&p->text, "%zu job%s of '", count, count == 1 ? "" : "s");
+	printable_add(&p->text, oldest->name.p, oldest->name.len);
+	buf_printf(&p->text, "' %s: sagarun status ", count == 1 ? s->singular : s->plural);
+	printable_add(&p->text, oldest->id.p, oldest->id.len);
+}
+
+/* Adds a problem for each name, with the number of its jobs and the id of the oldest job. */
+static void job_groups_report(struct job_groups *g, const struct job_symptom *s,
+                              struct problems *to)
+{
+	if (g->count == 0)
+		return;
+	qsort(g->jobs, g->count, sizeof(*g->jobs), compare_affected_jobs);
+	for (size_t first = 0, end = 0; first < g->count; first = end) {
+		while (end < g->count && span_is(g->jobs[end].name, g->jobs[first].name))
+			end++;
+		if (!is_within_grace(&g->jobs[first], s))
+			add_job_group_problem(&g->jobs[first], end - first, s, to);
+	}
+}
+
+static void job_groups_done(struct job_groups *g)
+{
+	free(g->jobs);
+	*g = (struct job_groups){0};
+}
 
 /* ---- Reading output. */
 

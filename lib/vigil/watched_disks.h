@@ -7,6 +7,7 @@
 
 #define WATCHED_DISKS 5
 
-extern const char *const watched_disks[WATCHED_DISKS]; /* A path on each monitored file system. */
+/* A path on each monitored file system. */
+static const char *const watched_disks[WATCHED_DISKS] = {"/", "/var", "/home", "/srv", "/boot"};
 
 #endif

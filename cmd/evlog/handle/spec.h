@@ -59,12 +59,6 @@ void spec_begin_array(const struct spec *sp, const struct json_value *v, const c
 /* Prints the error with the prefix "'FILE' line N: " and exits with status 65. */
 _Noreturn void spec_fail_at_line(const struct spec *sp, struct err *e);
 
-/*
- * Prints the result of the current example, and returns true if it passed.  `name` may be NULL, and
- * is modified.  `verdict` is a JSON array of the differences.
- */
-bool spec_print_result(const struct spec *sp, char *name, struct span verdict);
-
 /* Runs one example and stores its result in *sp. */
 void example_run(struct spec *sp, const struct json_doc *doc);
 

@@ -144,12 +144,6 @@ bool target_is_same_location(enum target_kind kind, const char *old, const char 
  */
 void target_absolute_path(const char *path, struct buf *ret);
 
-/*
- * Fails with EVLOG_FOREIGN if the model at `path` contains a file that is not a row.  `built` is
- * the model that will replace it; if that is NULL, only the file names are checked.
- */
-int model_check_files(int parent, const char *path, const char *built, struct err *e);
-
 /* ---- project.c */
 
 struct project {

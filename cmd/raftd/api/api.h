@@ -106,12 +106,6 @@ void api_set_cluster_headers(struct raftd_api *api);
  */
 bool api_reject_wrong_cluster(const struct api_request *r);
 
-/*
- * Returns true if the request's credentials grant the right `needed`.  Otherwise replies with an
- * error (status 403) and returns false.
- */
-bool api_check_access_token(const struct api_request *r, enum tokens_right needed);
-
 /* ---- Parsing requests */
 
 /*

@@ -5,9 +5,20 @@
 #include "api_route.h"
 #include "base/json/json_out.h"
 #include "cluster/members.h"
+#include "daemon/keychange.h"
 #include "net/http/consul_query.h"
 
 #define NS_PER_MS 1000000
+
+/* Serves /v1/operator/key. */
+static void api_serve_key(const struct api_request *r)
+{
+	struct buf step = {0};
+
+	if (dispatch_get_param(r, "step", &step) >= 0)
+		keychange_serve(r->serve, r->call, buf_span(&step));
+	buf_done(&step);
+}
 
 /* ---- /v1/operator/raft */
 

@@ -14,10 +14,5 @@
 #define API_HEADER_NUMBERS "X-Raftd-Numbers"
 
 void api_serve_restore(const struct api_request *r);
-/*
- * Serves PUT /v1/snapshot/fences, which raises the fencing tokens above those of any earlier
- * cluster (offset_raise.h).
- */
-void api_serve_fences(const struct api_request *r);
 
 #endif

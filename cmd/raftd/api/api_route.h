@@ -51,9 +51,6 @@ void api_wait_for(struct api_wait *w, struct node_ticket *t);
  */
 void api_propose(struct api_wait *w, const struct kv_command *c, node_done_fn *done);
 
-/* Serves /v1/operator/key. */
-api_route_fn api_serve_key;
-
 /* The checks that /readyz runs. */
 extern const struct api_check api_ready_checks[];
 

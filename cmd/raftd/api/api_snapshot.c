@@ -5,8 +5,11 @@
  * The state is frozen at one moment while writes continue.  It is then read twice, first to measure
  * it and then to send it, because a tar header gives a file's size before its contents.
  */
+#include <stdlib.h>
+
 #include "api_restore.h"
 #include "api_stream.h"
+#include "node/offset_raise.h"
 #include "os/clock.h"
 #include "raftd/consul/archive.h"
 
@@ -22,6 +25,59 @@ struct backup_call {
 	struct consul_archive_out *archive;
 	struct buf out;
 };
+
+/* ---- PUT /v1/snapshot/fences raises the fencing tokens for keys that were imported */
+
+struct raise_request {
+	struct api_wait wait;
+	struct offset_raise offsets;
+};
+
+static void free_raise_request(struct api_wait *w)
+{
+	struct raise_request *r = (struct raise_request *)(void *)w;
+
+	offset_raise_cancel(&r->offsets);
+	free(r);
+}
+
+static void on_raise_request_done(void *arg, enum node_outcome outcome)
+{
+	struct raise_request *r = arg;
+	struct http_call *c = api_wait_end(&r->wait);
+
+	if (outcome == NODE_DONE)
+		api_reply_text(c, 200, "true");
+	else
+		api_reply_outcome(c, outcome);
+}
+
+/*
+ * Serves PUT /v1/snapshot/fences, which raises the fencing tokens above those of any earlier
+ * cluster (offset_raise.h).
+ */
+static void api_serve_fences(const struct api_request *r)
+{
+	struct raise_request *n;
+
+	if (!cluster_supports_offsets(raftd_api_of(r)->cluster)) {
+		api_reply_text(
+		    r->call, 409,
+		    "cannot raise the fencing tokens: a member runs an older version of raftd");
+		return;
+	}
+	n = api_wait_new(r, sizeof(*n));
+	if (n == NULL)
+		return;
+	n->wait.free = free_raise_request;
+	n->offsets = (struct offset_raise){.node = raftd_api_of(r)->node,
+	                                   .above = {.fence = offset_raise_now_ms()},
+	                                   .done = on_raise_request_done,
+	                                   .arg = n};
+	offset_raise_start(&n->offsets);
+}
+
+/* ---- Snapshots */
 
 static void free_backup_stream(struct api_stream *stream)
 {

@@ -130,15 +130,4 @@ int runner_process_start(struct worker *w, struct detached *ret, struct err *e);
 /* Runs jobs until a signal or --drain ends the worker.  Returns the exit status. */
 int worker_run_jobs(struct worker *w);
 
-/* ---- work_expire.c: implements --keep. */
-
-struct job_expiry {
-	struct detached process;
-	int64_t next_ns; /* When to remove jobs next, on clock_mono_ns(), or INT64_MAX. */
-	int64_t last_ns; /* After this time, no job that is known to have ended is left. */
-};
-
-/* Starts a process that removes old jobs, if that is due.  Zero *x before the first call. */
-void expiry_update(struct job_expiry *x, struct worker *w);
-
 #endif

@@ -10,10 +10,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "evlog/cursor/cursor_impl.h"
-#include "evlog/cursor/cursor_last.h"
+#include "evlog/store/store.h"
 #include "evlog/store/store_impl.h"
 #include "os/untrusted.h"
 
@@ -24,6 +25,59 @@
  * other slot is normally valid then.
  */
 #define READ_TRIES 3
+
+/*
+ * ---- Restoring the file of a cursor that was deleted by accident
+ *
+ * A consumer whose cursor file is gone would start at the first event and do all its work again.
+ * Each saved cursor therefore has a hard link in cursors.last/, through which the next consumer
+ * finds the file again, with its position and its lock.  Only cursor_remove() removes both names.
+ * This is a best effort: if the link cannot be created, there is none.
+ */
+
+#define LAST_DIR "cursors.last"
+
+/*
+ * Restores a missing cursor file in `dir` (cursors/) from its link in cursors.last/.  Returns true
+ * if the file exists afterwards.
+ */
+static bool cursor_last_restore(const struct evlog *s, int dir, const char *file)
+{
+	struct err ignored;
+	int last = store_open_subdir(s, LAST_DIR, false, &ignored);
+	bool found = last >= 0 && (s->io->linkat(last, file, dir, file) == 0 || errno == EEXIST);
+
+	file_close(s->io, last);
+	return found;
+}
+
+static void cursor_last_link(const struct evlog *s, int dir, const char *file)
+{
+	struct stat one, other;
+	struct err ignored;
+	int last = store_open_subdir(s, LAST_DIR, true, &ignored);
+
+	if (last < 0 || fstatat(dir, file, &one, AT_SYMLINK_NOFOLLOW) < 0)
+		goto out;
+	if (fstatat(last, file, &other, AT_SYMLINK_NOFOLLOW) == 0) {
+		if (one.st_ino == other.st_ino)
+			goto out;
+		(void)s->io->unlinkat(last, file);
+	}
+	(void)s->io->linkat(dir, file, last, file);
+out:
+	file_close(s->io, last);
+}
+
+static void cursor_last_unlink(const struct evlog *s, const char *file)
+{
+	struct err ignored;
+	int last = store_open_subdir(s, LAST_DIR, false, &ignored);
+
+	if (last >= 0)
+		(void)s->io->unlinkat(last, file);
+	file_close(s->io, last);
+}
 
 /* ---- Reading slots */
 

@@ -4,13 +4,157 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/count.h"
+#include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
+#include "base/time_text.h"
 #include "evlog/event/attrs.h"
 #include "evlog/event/event_key.h"
 #include "evlog/event/id_from.h"
-#include "evlog/event/lenient.h"
-#include "evlog/event/warnings.h"
+
+/*
+ * ---- Input that is valid but probably not what the user meant
+ *
+ * Each function returns the rest of a sentence about the line, including advice, or NULL if
+ * there is nothing to warn about.
+ */
+
+static bool is_well_known_attribute(const struct json_member *m)
+{
+	static const char *const names[] = {
+	    "type",          "id",          "time",         "source",        "subject",
+	    "stream",        "expect",      "sequence",     "streamversion", "recordedtime",
+	    "streamdeleted", "traceparent", "tracestate",   "correlationid", "causationid",
+	    "commandid",     "dataschema",  "partitionkey", "dataref",       "datacontenttype"};
+
+	for (size_t i = 0; i < COUNT(names); i++)
+		if (json_key_is(m, names[i]))
+			return true;
+	return false;
+}
+
+/*
+ * Checks an event that has no data.  In {"type":"sale","amount":5} the amount is an attribute,
+ * although most users mean it as data.  There is no warning for a full CloudEvent, or for an event
+ * with only well-known attributes.
+ */
+static const char *event_attributes_warning(const struct json_doc *event)
+{
+	bool has_unusual = false;
+
+	for (size_t i = 0; i < event->members && i < JSON_MEMBERS_MAX; i++) {
+		if (json_key_is(&event->member[i], "specversion"))
+			return NULL;
+		has_unusual = has_unusual || !is_well_known_attribute(&event->member[i]);
+	}
+	return has_unusual ? "the event has attributes and no \"data\"; use -t TYPE to store the "
+	                     "whole line as the data"
+	                   : NULL;
+}
+
+/*
+ * Warns if an event has a subject that differs from its stream.  The subject will be dropped,
+ * because evlog uses the stream as the subject.  There is no warning for events that an evlog store
+ * has printed.
+ */
+static const char *event_subject_warning(const struct json_doc *event, struct span stream)
+{
+	const struct json_value *subject = json_find(event, "subject");
+
+	if (subject == NULL || subject->type != JSON_STRING ||
+	    span_is((struct span){subject->p + 1, subject->len - 2}, stream) ||
+	    json_find(event, "sequence") != NULL || json_find(event, "streamversion") != NULL)
+		return NULL;
+	return "\"subject\" is dropped, because the stream name is the subject; use 'evlog import' "
+	       "to append to the stream that it names, or jq -c '.about=.subject' to keep it";
+}
+
+/*
+ * Warns if the data of an event is an array of objects, because most users expect one event for
+ * each element.
+ */
+static const char *event_data_warning(const struct json_value *data)
+{
+	struct json_member first;
+	struct json_each it;
+
+	if (data->type != JSON_ARRAY)
+		return NULL;
+	json_each_begin(&it, data);
+	return json_each_next(&it, &first) && first.value.type == JSON_OBJECT
+	           ? "the array is stored as one event; use jq -c '.[]' to get one line for each "
+	             "element"
+	           : NULL;
+}
+
+/* ---- Input that is converted instead of refused, because real sources produce it */
+
+/*
+ * Returns true for an RFC 3339 date-time, even if its year does not fit into 64 bits of
+ * nanoseconds.
+ */
+static bool is_rfc3339(struct span text, struct err *e)
+{
+	int64_t ns;
+
+	return text_get_time(text.p, text.len, &ns, e) == 0 || e->code == ERANGE;
+}
+
+/*
+ * Checks the time of an event.  Returns 0 if it conforms to RFC 3339; 1 if it does after a
+ * conversion, with the result in `to`; -1 with EINVAL otherwise, also if it has no time zone.
+ */
+static int lenient_parse_time(struct span text, char to[TIME_TEXT_MAX], struct err *e)
+{
+	struct err ignored;
+
+	if (is_rfc3339(text, e))
+		return 0;
+	return time_text_normalize(to, text.p, text.len) && is_rfc3339(span_str(to), &ignored) ? 1
+	                                                                                       : -1;
+}
+
+static void escape_bytes(struct buf *out, struct span line)
+{
+	for (size_t at = 0; at < line.len;) {
+		const size_t n = text_utf8_len(line.p + at, line.len - at);
+
+		if (n > 0)
+			buf_add(out, line.p + at, n);
+		else
+			buf_printf(out, "\\x%02x", (unsigned char)line.p[at]);
+		at += n > 0 ? n : 1;
+	}
+}
+
+/*
+ * Makes a line of text the event's data.  Bytes that are not UTF-8 are written as \xNN and set
+ * p->warning.  If such a line also contains a NUL, it is refused as binary data (EVLOG_BAD_EVENT).
+ */
+static int lenient_parse_text(struct event_parser *p, struct span line, struct event *ret,
+                              struct err *e)
+{
+	line.len -= line.len > 0 && line.p[line.len - 1] == '\r';
+	if (!text_is_utf8(line.p, line.len)) {
+		if (memchr(line.p, '\0', line.len) != NULL)
+			return err_set(e, EVLOG_BAD_EVENT,
+			               "it is not UTF-8 text; --raw stores binary data");
+		escape_bytes(&p->scratch, line);
+		if (buf_ok(&p->scratch, e) < 0)
+			return -1;
+		line = buf_span(&p->scratch);
+		p->warning =
+		    "bytes that are not UTF-8 are stored as \\xNN; if the file is in Latin-1, "
+		    "'iconv -f LATIN1 -t UTF-8' converts it";
+	}
+	json_out_string(&p->data, line.p, line.len);
+	ret->data = buf_span(&p->data);
+	return buf_ok(&p->data, e);
+}
+
+/* ---- Parsing */
 
 /* Returns how many bytes of a user-supplied name to show in an error message. */
 static int name_print_len(struct span s)

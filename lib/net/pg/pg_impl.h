@@ -63,16 +63,6 @@ int pg_await_socket(const struct pg *pg, short events, struct pg_waiting w, stru
 int pg_await_own_request(struct pg *pg, int was_sent, struct pg_query *reply, struct pg_waiting w,
                          struct err *e);
 
-/* Returns 1 if the connection goes directly to the server, 0 for a pooler, or -1 on error. */
-int pg_is_direct(struct pg *pg, struct pg_waiting w, struct err *e);
-
-/*
- * Sets *ret to the prepared statement for the text in pg->sql, or to NULL if the query is not
- * prepared.
- */
-int pg_choose_statement(struct pg *pg, struct pg_waiting w, struct pg_statement **ret,
-                        struct err *e);
-
 /* Queries whether a new connection accepts writes.  Fails with EAGAIN if it is read-only. */
 int pg_check_writable(struct pg *pg, struct pg_waiting w, struct err *e);
 

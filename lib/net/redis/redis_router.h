@@ -10,7 +10,7 @@
  *
  * Behind Sentinels, one primary owns all slots.  A command is sent again only if it certainly has
  * not run, if links.h would send it again to a single server, or if its node has been replaced
- * while it did not reply (redis_recheck.c) and the caller tolerates repetitions.
+ * while it did not reply and the caller tolerates repetitions.
  */
 #ifndef SHOAL_NET_REDIS_REDIS_ROUTER_H
 #define SHOAL_NET_REDIS_REDIS_ROUTER_H
@@ -121,19 +121,10 @@ void redis_router_show(struct redis_router *r, const struct redis_address *addre
 /* Sets the error for a search that has run out of time. */
 void redis_finder_time_out(const struct redis_router *r, struct err *e);
 
-/* ---- redis_recheck.c */
+/* ---- redis_router.c */
 
 /* The code of the error with which a link fails if its node has been replaced. */
 #define REDIS_REPLACED ESTALE
-
-/* Ends a search that is under way, and schedules the next search. */
-void redis_recheck_reset(struct redis_router *r);
-/* Continues or starts the search when it is due, and fails the links to replaced nodes. */
-void redis_recheck_advance(struct redis_router *r);
-/* Works like links_poll() on the nodes, but also returns true when the search may continue. */
-bool redis_recheck_poll(struct redis_router *r, int64_t deadline_ns);
-
-/* ---- redis_router.c */
 
 int redis_router_open(struct redis_links *l, struct err *e);
 void redis_router_close(struct redis_links *l);

@@ -2,23 +2,83 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/backoff.h"
+#include "base/hash.h"
+#include "base/le.h"
 #include "base/text_file.h"
 #include "net/http/http_date.h"
 #include "os/clock.h"
+#include "os/file.h"
 #include "os/gzip_dynamic.h"
 #include "os/rand.h"
 #include "os/secret.h"
+#include "os/state_file.h"
 #include "os/wait.h"
 #include "tool/out.h"
 #include "tool/tool.h"
-#include "tool/trace/otlp_hold.h"
 #include "trace/otlp_protobuf.h"
 #include "trace/otlp_reply.h"
 
 /* A server may reject a request above this size by simply closing the connection. */
 #define LARGE_REQUEST (64u << 10)
+
+/*
+ * ---- Remembering a server's Retry-After between runs of `span send` or `tally push`
+ *
+ * The store has a small file for each server and signal that has asked for a pause.  The file is
+ * only a hint, so errors are ignored.
+ */
+
+#define HOLD_ENDING ".retry-after"
+
+/* The name is derived only from the scheme, host and port, because the rest may be secret. */
+static int open_hold_file(const struct otlp_sender *s, bool create)
+{
+	struct buf origin = {0};
+	struct err ignored;
+	char name[32];
+
+	if (s->dir < 0)
+		return -1;
+	post_put_origin(&origin, s->post.url);
+	snprintf(name, sizeof(name), "%s-%08" PRIx32,
+	         s->signal == OTLP_TRACES ? "traces" : "metrics",
+	         crc32c(0, origin.data, origin.len));
+	buf_done(&origin);
+	return state_file_open(s->dir, name, HOLD_ENDING, create, &ignored);
+}
+
+/* Records that the sender's server wants no request for this long. */
+static void otlp_hold_set(const struct otlp_sender *s, int64_t delay_ns)
+{
+	const int fd = open_hold_file(s, true);
+	unsigned char until[8];
+	struct err ignored;
+
+	le_put64(until, (uint64_t)(clock_wall_ns() + delay_ns));
+	if (fd >= 0)
+		(void)file_write_all(&io_os, fd, until, sizeof(until), 0, &ignored);
+	file_close(&io_os, fd);
+}
+
+/* Returns the rest of the server's pause, or 0 if there is no pause. */
+static int64_t otlp_hold_left_ns(const struct otlp_sender *s)
+{
+	const int fd = open_hold_file(s, false);
+	unsigned char until[8];
+	struct err ignored;
+	uint64_t left_ns = 0;
+
+	if (fd >= 0 && file_read_at(&io_os, fd, until, sizeof(until), 0, &ignored) == sizeof(until))
+		left_ns = le_get64(until) - (uint64_t)clock_wall_ns();
+	file_close(&io_os, fd);
+	/* A larger difference means that the pause is over, or that the clock was set back. */
+	return left_ns <= OTLP_RETRY_AFTER_MAX_NS ? (int64_t)left_ns : 0;
+}
+
+/* ---- Requests */
 
 void otlp_sender_done(struct otlp_sender *s)
 {
