@@ -5,6 +5,7 @@
 
 #include "base/deadline.h"
 #include "os/clock.h"
+#include "os/fast_hash.h"
 #include "os/rand.h"
 #include "tool/due_env.h"
 
@@ -51,6 +52,7 @@ static bool decode_trusted_result(const struct cache_run *r, struct loaded_resul
 	struct span blob = {k->blob.data, k->blob.len};
 	struct err ignored;
 
+	fast_hash_enable_for(blob.len);
 	if (result_decode(blob, &k->a, &ignored) < 0 ||
 	    !span_is(k->a.id, (struct span){id, CACHE_ID_LEN}) ||
 	    !is_result_trusted(&r->signing, blob))
@@ -357,6 +359,7 @@ static int encode_command_result(const struct cache_run *r, struct buf *to, bool
 		a.out = end->out;
 		a.err = end->err;
 	}
+	fast_hash_enable_for(a.out.len + a.err.len);
 	return result_encode(to, &a, signing_key(&r->signing), e);
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/le.h"
 #include "os/clock.h"
+#include "os/fast_hash.h"
 #include "os/file.h"
 #include "tool/tool.h"
 
@@ -69,6 +70,7 @@ static int hash_descriptor_data(int from, struct spool *to, struct hash_blake2b 
 			return err_sys(e, "read");
 		hash_blake2b_update(h, chunk, (size_t)n);
 		*size += (uint64_t)n;
+		fast_hash_enable_for(*size);
 		if (to != NULL && spool_add(to, (struct span){chunk, (size_t)n}, e) < 0)
 			return -1;
 	}

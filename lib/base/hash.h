@@ -6,9 +6,8 @@
  *	BLAKE2b-256  identifies and chains whole files; stored instead of secrets (RFC 7693)
  *	SHA-256      for files that users check with sha256sum(1) (FIPS 180-4)
  *
- * Pure.  SipHash, BLAKE2b and SHA-256 come from libsodium, and only hash.c and crypt.c include
- * sodium.h.  libsodium selects its fastest BLAKE2b implementation in sodium_init(), which
- * os/keyfile calls.  Without that call it uses portable code, which gives the same results.
+ * Pure.  SipHash, BLAKE2b and SHA-256 come from libsodium.  BLAKE2b uses portable code until
+ * os/fast_hash.h or os/keyfile.h has initialized that library.
  */
 #ifndef SHOAL_BASE_HASH_H
 #define SHOAL_BASE_HASH_H

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "evlog/admin/backup_impl.h"
 #include "evlog/store/store.h"
+#include "os/fast_hash.h"
 #include "os/untrusted.h"
 #include "tool/tool.h"
 
@@ -39,6 +40,7 @@ int tree_copy_bytes(int from, int to, off_t size, char ret_sum[TREE_SUM_SIZE], s
 	unsigned char hash[HASH_BLAKE2B_LEN];
 	struct hash_blake2b h;
 
+	fast_hash_enable_for((uint64_t)size);
 	hash_blake2b_init(&h);
 	for (off_t at = 0; at < size;) {
 		const size_t want = size - at < BLOCK_SIZE ? (size_t)(size - at) : BLOCK_SIZE;

@@ -28,6 +28,7 @@
 #include "evlog/admin/origin.h"
 #include "evlog/store/store_impl.h"
 #include "evlog/store/stray.h"
+#include "os/fast_hash.h"
 #include "os/untrusted.h"
 
 #define END_COMPARED 4096
@@ -64,6 +65,7 @@ static int copy_and_hash(const struct io *io, char *block, int from, int to, uin
 {
 	struct hash_blake2b h;
 
+	fast_hash_enable_for(n);
 	hash_blake2b_init(&h);
 	for (uint64_t at = 0; at < n;) {
 		size_t want = n - at < COPY_BLOCK ? (size_t)(n - at) : COPY_BLOCK;
