@@ -23,7 +23,7 @@ until [ -e finish ]; do sleep 0.02; done
 echo "$HOST is done" >>log
 END
 
-# cron JOB: what each host does at the full hour.
+# cron JOB: what each host does at noon.
 cron() {
 	local n
 	for n in 1 2 3 4; do

@@ -1,6 +1,6 @@
 /*
- * conn_world: a test fixture with a net/server/http_server server and its clients, in one process and on one
- * event loop.
+ * conn_world: a test fixture with a net/server/http_server server and its clients, in one process
+ * and on one event loop.
  *
  * Clients are raw sockets, so a test controls every byte that they send, valid or not.  The server
  * listens on a Unix socket in its own directory, or on a TCP port.  A client with the cluster key
