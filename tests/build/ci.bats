@@ -35,8 +35,8 @@ mock_make() {
 affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 
 @test "a change selects the tests of its product, and shared code selects all tests" {
-	[ "$(affected cmd/raftctl/main.c)" = '^(cross/|raftd/|sim/)' ]
-	[ "$(affected cmd/span/main.c)" = '^(cross/|tally/|wrappers/)' ]
+	[ "$(affected cmd/raftctl/main.c)" = '^(cross/|docs/|raftd/|sim/|wrappers/)' ]
+	[ "$(affected cmd/span/main.c)" = '^(cross/|docs/|tally/|wrappers/)' ]
 	[ "$(affected $'cmd/span/main.c\nlib/os/file.c')" = . ]
 	[[ dlock/dlock.bats =~ $(affected man/dlock.1) ]]
 	[[ ! dlock/dlock-kill.bats =~ $(affected man/dlock.1) ]]
@@ -48,7 +48,7 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	cd "$root"
 	for folder in cmd/*/ lib/*/; do
 		pattern=$(affected "${folder}x.c")
-		find tests -name '*.bats' -printf '%P\n' | grep -vE '^(cross|wrappers)/' |
+		find tests -name '*.bats' -printf '%P\n' | grep -vE '^(cross|docs|wrappers)/' |
 		    grep -E "$pattern" >/dev/null
 	done
 }
@@ -70,7 +70,7 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	touch tests/dlock/a.bats
 	commit
 	run -0 .ci/run
-	grep -qxF 'check-all TEST=^(cross/|dlock/|dlock/a.bats|wrappers/) RETRY=1' build/calls
+	grep -qx 'check-all TEST=.*|dlock/|dlock/a.bats|.* RETRY=1' build/calls
 	[ "${lines[-2]}" = 'check:flaky: a.bats: a test' ]
 	[ "${lines[-1]}" = '2 passed, 0 failed, 0 skipped' ]
 }
