@@ -324,6 +324,7 @@ demo-%:	## a longer demo; demo-all runs those that need no server, unlike demo-p
 	@$(MAKE) --no-print-directory $(jobs) run-demo DEMO=$(call quote,$*)
 
 bench: deps	## measure against the peers, printed as ratios; BENCH=PATTERN for some
+	$(if $(BENCH),,@scripts/deps bench)
 	@$(MAKE) --no-print-directory $(jobs) run-bench
 
 fuzz: deps	## fuzz every parser for FUZZ_SECONDS each (60); FUZZ_TARGET=PATTERN for some
