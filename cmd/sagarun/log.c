@@ -30,14 +30,14 @@ static void describe_attempt_end(struct buf *to, const struct saga_record *r)
 {
 	static const char *const words[] = {"ok", "failed", "temporary failure", "outcome unknown"};
 
-	buf_printf(to, ": %s", words[r->result]);
+	buf_printf(to, ": %s", saga_was_withheld(r->why) ? "not run" : words[r->result]);
 	if (r->why == SAGA_EXIT && r->status != 0)
 		buf_printf(to, ", status %d", r->status);
 	else if (r->why == SAGA_SIGNAL)
 		buf_printf(to, ", signal %d", r->status);
 	else if (r->why == SAGA_HTTP || r->why == SAGA_ONGOING)
 		buf_printf(to, ", %s %d", saga_why_words[r->why], r->status);
-	else if (r->why != SAGA_EXIT)
+	else if (r->why != SAGA_EXIT && !saga_was_withheld(r->why))
 		buf_printf(to, ", %s", saga_why_words[r->why]);
 	put_printable_json_string(to, ": ", r->message);
 }
@@ -65,8 +65,9 @@ void describe_saga_record(struct buf *to, const struct saga *s, const struct sag
 		break;
 	case SAGA_STARTED:
 		buf_printf(to, "%s %s", saga_phase_words[r->phase], step);
-		if (r->attempt > 1)
-			buf_printf(to, ", attempt %u", r->attempt);
+		if (r->attempt - s->steps[r->step].withheld[r->phase] > 1)
+			buf_printf(to, ", attempt %u",
+			           r->attempt - s->steps[r->step].withheld[r->phase]);
 		put_printable_json_string(to, ", on ", r->worker);
 		break;
 	case SAGA_ENDED:

@@ -14,10 +14,14 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "sagarun/definition/params.h"
+#include "sagarun/step/missing.h"
+#include "sagarun/step/step.h"
 #include "tool/out.h"
 #include "tool/trace/new_span.h"
 
-#define DEFAULT_WAIT_NS (60 * CLOCK_NS_PER_SEC)
+#define DEFAULT_WAIT_NS    (60 * CLOCK_NS_PER_SEC)
+/* The names of variables are passed to an inner saga in one argument, which limits their size. */
+#define VARIABLE_NAMES_MAX 65536u
 
 /*
  * Time to wait for the saga's lock.  If a runner is killed while it starts a step, its lock stays
@@ -33,6 +37,7 @@ enum {
 	OPT_METRICS,
 	OPT_TRUST,
 	OPT_FOR_WORKER,
+	OPT_VARIABLES,
 	OPT_DEFINITION
 };
 
@@ -52,6 +57,7 @@ enum {
 const struct opt run_options[] = {
     {'i', "id", "ID", NULL, "the id of this saga; the same id never starts twice"},
     {'p', "param", "NAME=VALUE", NULL, "a parameter"},
+    {OPT_VARIABLES, "variables", "NAMES", NULL, NULL},
     RUNNER_OPTIONS,
     {0},
 };
@@ -71,8 +77,9 @@ struct run_job {
 	size_t param_count;
 	uint32_t jobs; /* Argument of -j, or 0 to use the definition's value. */
 	int64_t max_wait_ns;
-	const char *worker; /* For the inner saga of a job, the name of the job's worker. */
-	const char *file;   /* The file with the definition, or NULL. */
+	const char *worker;    /* For the inner saga of a job, the name of the job's worker. */
+	const char *file;      /* The file with the definition, or NULL. */
+	const char *variables; /* For an inner saga, the member "variables" of its outer saga. */
 	bool verbose, quiet;
 	bool trusts; /* Also accept the records of other users that can write the store. */
 	struct status status;
@@ -106,6 +113,9 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 		break;
 	case OPT_FOR_WORKER:
 		job->worker = o->arg;
+		break;
+	case OPT_VARIABLES:
+		job->variables = o->arg;
 		break;
 	case OPT_METRICS:
 		metrics_option(o);
@@ -194,6 +204,34 @@ const char *find_missing_variable(const struct saga_def *def)
 		if (call_get_variable(&x, def->variables[i]) == NULL)
 			return def->variables[i];
 	return NULL;
+}
+
+void list_saga_variables(struct buf *to, const struct saga_def *def, const char *outer)
+{
+	const struct call_context x = {
+	    .def = def, .variable = tool_env, .variables = span_str(outer != NULL ? outer : "")};
+	struct buf names = {0};
+	bool has_inner = false;
+
+	for (size_t i = 0; i < def->count; i++)
+		has_inner |= def->steps[i].run.kind == &step_saga;
+	if (!has_inner) {
+		missing_list_variables(to, &x);
+		out_check_memory(to);
+		return;
+	}
+	/* The definition of an inner saga is read later, so any variable may matter. */
+	buf_printf(&names, "%s ", x.variables.p);
+	for (char **v = environ; *v != NULL && names.len < VARIABLE_NAMES_MAX; v++) {
+		const size_t len = strcspn(*v, "=");
+
+		if (strlen(*v) > len + 1)
+			buf_printf(&names, "%.*s ", (int)len, *v);
+	}
+	out_check_memory(&names);
+	json_out_string(to, names.data, names.len);
+	out_check_memory(to);
+	buf_done(&names);
 }
 
 static void check_variables(const struct run_job *job, const struct saga_def *def)
@@ -366,6 +404,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	struct saga_journal *j = &job->journal;
 	struct buf params = {0};
 	struct buf dir = {0};
+	struct buf variables = {0};
 	struct err e;
 
 	if (j->def == NULL && new->code != 0)
@@ -375,6 +414,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	if (buf_ok(&params, &e) == 0 && saga_def_set_params(def, buf_span(&params), &e) < 0)
 		tool_usage("%s", e.msg);
 	put_current_dir_json(&dir);
+	list_saga_variables(&variables, def, job->variables);
 	if (j->def == NULL)
 		consumer_check_commands(def);
 	if (j->def == NULL && job->id != job->new_id)
@@ -385,6 +425,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	                      &(struct saga_record){.token = saga_store_lock_token(l),
 	                                            .definition = buf_span(definition),
 	                                            .params = buf_span(&params),
+	                                            .variables = buf_span(&variables),
 	                                            .dir = buf_span(&dir)},
 	                      &e) < 0))
 		tool_fail(&e);
@@ -404,6 +445,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 		          job->id);
 	buf_done(&params);
 	buf_done(&dir);
+	buf_done(&variables);
 }
 
 static void generate_saga_id(struct run_job *job)

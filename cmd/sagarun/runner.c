@@ -118,7 +118,7 @@ static void warn_of_lost_variables(const struct saga_def *def, const struct saga
 
 		while (is_last && shell_text_next_variable(def, &later, &other))
 			is_last = !span_is(name, other);
-		if (is_last && shell_text_was_set(d, name))
+		if (is_last && shell_text_lists_name(span_str(d->variables), name))
 			warn_if_unset(d, r->phase, name);
 	}
 }

@@ -158,6 +158,12 @@ void put_current_dir_json(struct buf *to);
  */
 const char *find_missing_variable(const struct saga_def *def);
 
+/*
+ * Fills an empty buffer with the member "variables" for a saga that begins now.  `outer` is that
+ * member of its outer saga, or NULL.
+ */
+void list_saga_variables(struct buf *to, const struct saga_def *def, const char *outer);
+
 /* ---- script.c: sagas that are driven by ordinary shell scripts. */
 
 struct saga_script {

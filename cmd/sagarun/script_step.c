@@ -51,6 +51,7 @@ static void put_optional_step_member(struct buf *to, const char *key, const char
 struct step_spec {
 	const char *undo, *check;
 	struct step_settings settings;
+	struct buf variables; /* The variables of its shell code that are set; see missing.h. */
 	bool has_input;
 	char checksum[INPUT_CHECKSUM_SIZE]; /* Checksum of the step's input. */
 };
@@ -80,66 +81,6 @@ static void put_step_definition(struct buf *to, const struct opts *o, const stru
 		buf_add_str(to, ",\"once\":true");
 }
 
-static bool is_preceded_by_word(const char *text, const char *at, const char *word)
-{
-	const size_t len = strlen(word);
-
-	return (size_t)(at - text) >= len && memcmp(at - len, word, len) == 0;
-}
-
-/*
- * Returns true if the shell code sets the variable with `for NAME`, `read NAME` or `NAME=`.  An
- * assignment does not count if its value may come from a variable.
- */
-static bool sets_variable(const char *text, const char *name)
-{
-	for (const char *at = text; (at = strstr(at, name)) != NULL; at++) {
-		const char next = at[strlen(name)];
-
-		if (next == '=' && at[strlen(name) + 1] != '$' && at[strlen(name) + 1] != '"' &&
-		    (at == text || strchr(" \t\n;&|(", at[-1]) != NULL))
-			return true;
-		if (strchr(" \t\n;", next) != NULL && (is_preceded_by_word(text, at, "for ") ||
-		                                       is_preceded_by_word(text, at, "read ") ||
-		                                       is_preceded_by_word(text, at, "read -r ")))
-			return true;
-	}
-	return false;
-}
-
-static void add_set_variables(struct buf *names, const struct saga_def *d, const char *text)
-{
-	const char *const whole = text;
-	struct span name;
-
-	while (text != NULL && shell_text_next_variable(d, &text, &name)) {
-		char *variable = tool_alloc(name.len + 1, 1);
-		const char *value = tool_env(memcpy(variable, name.p, name.len));
-
-		if (value != NULL && *value != '\0' && !sets_variable(whole, variable))
-			buf_printf(names, " %s", variable);
-		free(variable);
-	}
-}
-
-/*
- * Appends the member "x-variables", which lists the variables of the undo and check that are set
- * now.  Only names are recorded, since values may be secret.  The member follows the directory, so
- * it is not compared when the script runs again.  Older versions ignore it.
- */
-static void put_variables_member(struct buf *to, const struct saga_def *d,
-                                 const struct step_spec *a)
-{
-	struct buf names = {0};
-
-	add_set_variables(&names, d, a->undo);
-	add_set_variables(&names, d, a->check);
-	if (names.len > 0)
-		buf_printf(to, ",\"x-variables\":\"%.*s \"", (int)names.len, names.data);
-	to->failed |= names.failed;
-	buf_done(&names);
-}
-
 static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
                             const struct buf *text)
 {
@@ -156,7 +97,8 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 		tool_fail(&e);
 	put_optional_step_member(&whole, "dir", path.data);
 	buf_done(&path);
-	put_variables_member(&whole, s->journal.def, a);
+	/* Members after the directory are not compared when the script runs again. */
+	json_add_optional(&whole, "x-variables", buf_span(&a->variables));
 	if (a->has_input)
 		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->checksum);
 	buf_add_char(&whole, '}');
@@ -167,8 +109,8 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 	buf_done(&whole);
 }
 
-/* Validates the name and the options before anything is written. */
-static void validate_step_definition(const struct buf *text)
+/* Validates the name and the options before anything is written, and sets a->variables. */
+static void validate_step_definition(const struct buf *text, struct step_spec *a)
 {
 	struct buf whole = {0};
 	struct saga_def *def;
@@ -180,6 +122,7 @@ static void validate_step_definition(const struct buf *text)
 	def = saga_def_parse(buf_span(&whole), &e);
 	if (def == NULL)
 		tool_usage("%s", e.msg);
+	list_saga_variables(&a->variables, def, NULL);
 	saga_def_free(def);
 	buf_done(&whole);
 }
@@ -196,8 +139,13 @@ static void check_shell_option(const struct saga_def *d, const char *option, con
 
 	if (text == NULL)
 		return;
-	if (saga_def_check_shell_code(d, text, tool_env, &e) < 0)
-		tool_usage("%s: %s", option, e.msg);
+	if (saga_def_check_shell_code(d, text, tool_env, &e) < 0) {
+		if (!shell_text_reads_code(text))
+			tool_usage("%s: %s", option, e.msg);
+		tool_warn("%s: placeholders are not expanded in shell code, so it fails unless the "
+		          "code that it reads sets a variable of that name",
+		          option);
+	}
 	while (shell_text_next_missing(d, text, &at, &name)) {
 		char variable[SAGA_NAME_MAX + 1];
 
@@ -409,7 +357,7 @@ int sagarun_step(struct opts *o)
 	opts_need(o, 1, 1, "NAME");
 	opts_need_command(o);
 	put_step_definition(&text, o, &a);
-	validate_step_definition(&text);
+	validate_step_definition(&text, &a);
 	s.step = o->operands[0];
 	/* The input is read before the saga is locked, since its writer may be another step. */
 	if (a.has_input) {
@@ -437,6 +385,7 @@ int sagarun_step(struct opts *o)
 	if (s.was_stopped && !print_output_after_stop(buf_span(&text)))
 		status = STATUS_SUSPENDED;
 	buf_done(&text);
+	buf_done(&a.variables);
 	spool_done(&spool);
 	return status;
 }

@@ -16,7 +16,7 @@ struct slot_process {
 	struct runner runner;
 	struct supervisor_reuse reuse;
 	struct saga_journal journal;
-	struct buf definition, params;
+	struct buf definition, params, variables;
 	enum runner_problem problem; /* The problem with the current job. */
 };
 
@@ -49,6 +49,9 @@ static int prepare_queued_job(struct slot_process *r, struct err *e)
 	             : saga_def_set_params(def, buf_span(&r->params), e);
 	if (result < 0 && e->code == ENOMEM)
 		tool_fail(e);
+	buf_clear(&r->variables);
+	if (result == 0)
+		list_saga_variables(&r->variables, def, NULL);
 	saga_def_free(def);
 	return result;
 }
@@ -83,6 +86,7 @@ static bool begin_queued_job(struct slot_process *r)
 	} else {
 		begun.definition = buf_span(&r->definition);
 		begun.params = buf_span(&r->params);
+		begun.variables = buf_span(&r->variables);
 		n = journal_begin(&r->journal, &begun, &e);
 	}
 	if (n < 0)

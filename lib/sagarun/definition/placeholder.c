@@ -1,5 +1,6 @@
 #include "sagarun/definition/placeholder.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <string.h>
 
@@ -31,6 +32,8 @@ static struct span next_dotted_part(struct span *s)
 /* Parses the text between the braces of a placeholder.  Returns false if it is invalid. */
 static bool parse_placeholder(struct span in, struct placeholder *ret)
 {
+	const char *dash = memmem(in.p, in.len, ":-", 2);
+
 	*ret = (struct placeholder){.kind = PLACEHOLDER_ID};
 	if (span_is(in, span_str("id")))
 		return true;
@@ -53,6 +56,10 @@ static bool parse_placeholder(struct span in, struct placeholder *ret)
 	ret->kind = PLACEHOLDER_OUTPUT;
 	if (!consume_span_prefix(&in, "steps."))
 		return false;
+	if (dash != NULL) {
+		ret->fallback = (struct span){dash + 2, (size_t)(in.p + in.len - dash) - 2};
+		in.len = (size_t)(dash - in.p);
+	}
 	ret->name = next_dotted_part(&in);
 	if (!consume_span_prefix(&in, "output") || (in.len > 0 && !consume_span_prefix(&in, ".")))
 		return false;
@@ -138,6 +145,32 @@ int placeholder_put_member(struct buf *to, struct span json, struct span path, s
 	if (json_compact(to, &v) < 0)
 		return buf_ok(to, e);
 	return 0;
+}
+
+static bool is_file_name_char(char c)
+{
+	return isalnum((unsigned char)c) || (c != '\0' && strchr("_-*~", c) != NULL);
+}
+
+enum value_place placeholder_find_place(const char *text, struct span use, const char *breaks)
+{
+	const char *from = use.p, *before = use.p, *after = use.p + use.len;
+	const char *to = after + strcspn(after, breaks);
+
+	while (from > text && strchr(breaks, from[-1]) == NULL)
+		from--;
+	while (before > from && strchr("\"'", before[-1]) != NULL)
+		before--;
+	while (after < to && strchr("\"'", *after) != NULL)
+		after++;
+	if (before > from && before[-1] == '/' &&
+	    (after + strspn(after, "/*\"'") >= to || *after == '?'))
+		return VALUE_ENDS_PATH;
+	if (memchr(from, '/', (size_t)(before - from)) != NULL ||
+	    memchr(after, '/', (size_t)(to - after)) != NULL ||
+	    (before > from && (is_file_name_char(before[-1]) || strchr(".}", before[-1]) != NULL)))
+		return VALUE_IN_PATH;
+	return after < to && is_file_name_char(after[*after == '.']) ? VALUE_IN_PATH : VALUE_ALONE;
 }
 
 void placeholder_put_literal(struct buf *to, struct span text)

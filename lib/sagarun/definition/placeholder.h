@@ -9,6 +9,7 @@
  *	${steps.NAME.output}      the output of an earlier step
  *	${steps.NAME.output.a.b}  a member of that output, if it is JSON
  *
+ * An output may have a default, as in ${steps.NAME.output:-TEXT}.
  * "$${" stands for a literal "${", and any other '$' is literal. A word with placeholders remains
  * one word, whatever their values are.  Pure.
  */
@@ -30,8 +31,9 @@ enum placeholder_kind {
 
 struct placeholder {
 	enum placeholder_kind kind;
-	struct span name; /* Name of the parameter, variable or step. */
-	struct span path; /* Path of a member, such as "a.b", or empty for the whole output. */
+	struct span name;     /* Name of the parameter, variable or step. */
+	struct span path;     /* Path of a member, such as "a.b", or empty for the whole output. */
+	struct span fallback; /* The default of an output.  Without a default, `p` is NULL. */
 };
 
 enum word_piece { PIECE_END, PIECE_TEXT, PIECE_PLACEHOLDER, PIECE_INVALID };
@@ -43,6 +45,16 @@ enum word_piece { PIECE_END, PIECE_TEXT, PIECE_PLACEHOLDER, PIECE_INVALID };
  */
 enum word_piece placeholder_next_piece(struct span *word, struct span *ret_text,
                                        struct placeholder *ret_name);
+
+/* Where a value stands in a text, in the order of the harm that an empty value would do. */
+enum value_place {
+	VALUE_ALONE,    /* As in "VALUE", "--id=VALUE" or "removed VALUE". */
+	VALUE_IN_PATH,  /* As in "VALUE/bin", "data-VALUE" or "http://host/?id=VALUE". */
+	VALUE_ENDS_PATH /* As in "builds/VALUE", which would name the parent directory. */
+};
+
+/* Returns the place of `use`, a part of `text` that stands for a value.  `breaks` end a path. */
+enum value_place placeholder_find_place(const char *text, struct span use, const char *breaks);
 
 /* Appends a text with each "${" escaped, so that it contains no placeholder. */
 void placeholder_put_literal(struct buf *to, struct span text);

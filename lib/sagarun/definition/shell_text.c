@@ -4,7 +4,9 @@
 
 #include "base/count.h"
 
-#define BLANKS " \t"
+#define BLANKS      " \t"
+#define SEPARATORS  ";&|\n"
+#define WORD_BREAKS BLANKS SEPARATORS "<>()"
 
 static bool is_shell_name_char(char c)
 {
@@ -30,7 +32,8 @@ static bool has_for_or_read(const char *from, const char *to)
 	return false;
 }
 
-bool shell_text_sets_variable(const char *text, struct span name)
+/* Returns the first place where the code sets the variable, or NULL. */
+static const char *find_assignment(const char *text, struct span name)
 {
 	const char *command = text;
 
@@ -41,9 +44,14 @@ bool shell_text_sets_variable(const char *text, struct span name)
 		    strncmp(p, name.p, name.len) != 0 || is_shell_name_char(p[name.len]))
 			continue;
 		if (p[name.len] == '=' || has_for_or_read(command, p))
-			return true;
+			return p;
 	}
-	return false;
+	return NULL;
+}
+
+bool shell_text_sets_variable(const char *text, struct span name)
+{
+	return find_assignment(text, name) != NULL;
 }
 
 bool shell_text_has_env(const struct saga_def *d, struct span name)
@@ -256,13 +264,32 @@ static bool has_default_expansion(const char *after_name)
 	return *after_name != '\0' && strchr("-=+?", *after_name) != NULL;
 }
 
-bool shell_text_was_set(const struct saga_step_def *step, struct span name)
+bool shell_text_lists_name(struct span list, struct span name)
 {
-	for (const char *p = step->variables; p != NULL; p = strchr(p + 1, ' '))
-		if (*p == '\0')
-			break;
-		else if (strncmp(p + 1, name.p, name.len) == 0 && p[1 + name.len] == ' ')
+	for (size_t at = 1; at + name.len < list.len; at++)
+		if (list.p[at - 1] == ' ' && list.p[at + name.len] == ' ' &&
+		    memcmp(list.p + at, name.p, name.len) == 0)
 			return true;
+	return false;
+}
+
+bool shell_text_is_assigned(const char *text, struct span use)
+{
+	const char *at = find_assignment(text, use);
+
+	return at != NULL && at + strcspn(at, SEPARATORS) < use.p;
+}
+
+bool shell_text_reads_code(const char *text)
+{
+	static const char *const words[] = {".", "source", "eval", NULL};
+
+	for (const char *p = text; *p != '\0'; p += strcspn(p, SEPARATORS)) {
+		p += strspn(p, BLANKS SEPARATORS "({");
+		p += strncmp(p, "then ", strlen("then ")) == 0 ? strlen("then ") : 0;
+		if (first_word_is_among((struct span){p, strcspn(p, SEPARATORS)}, words))
+			return true;
+	}
 	return false;
 }
 
@@ -273,22 +300,52 @@ static bool follows_test_command(const char *text, const char *at)
 	return (at > text && at[-1] == '[') || (at - text >= 4 && strncmp(at - 4, "test", 4) == 0);
 }
 
-bool shell_text_tests_variable(const char *text, struct span name)
+/* Returns the start of the word "$NAME" or "${NAME}", given the position of the name. */
+static const char *find_expansion_start(const char *text, const char *name)
 {
-	for (const char *p = strchr(text, '-'); p != NULL; p = strchr(p + 1, '-')) {
-		const char *word = p + 2;
+	while (name > text && strchr("${#\"", name[-1]) != NULL)
+		name--;
+	return name;
+}
 
-		/* echo -n "$NAME" is not a test. */
-		if ((p[1] != 'n' && p[1] != 'z') || !follows_test_command(text, p))
+/* Returns true if the word follows a test with one of these options.  `echo -n` is not a test. */
+static bool is_operand_of_test(const char *text, const char *word, const char *options)
+{
+	while (word > text && word[-1] == ' ')
+		word--;
+	return word - text > 2 && word[-2] == '-' && strchr(options, word[-1]) != NULL &&
+	       follows_test_command(text, word - 2);
+}
+
+bool shell_text_allows_unset(const char *text, struct span use)
+{
+	for (const char *p = strchr(text, '$'); p != NULL; p = strchr(p + 1, '$')) {
+		const char *name = p + 1 + (p[1] == '{');
+		const char *word = find_expansion_start(text, name);
+		const char *after;
+
+		if (strncmp(name, use.p, use.len) != 0 || is_shell_name_char(name[use.len]))
 			continue;
-		word += strspn(word, " \"");
-		if (*word++ != '$')
-			continue;
-		word += *word == '{';
-		if (strncmp(word, name.p, name.len) == 0 && !is_shell_name_char(word[name.len]))
+		after = name + use.len;
+		if (is_operand_of_test(text, word, "nz") ||
+		    (p[1] == '{' && name < use.p && strspn(after + (*after == ':'), "=?") > 0))
+			return true;
+		/* A comparison says nothing about the other uses of the variable. */
+		if (follows_test_command(text, word) &&
+		    (name == use.p || strchr("]" SEPARATORS, after[strspn(after, "}\" ")]) != NULL))
+			return true;
+		if (name == use.p && word - text >= 5 && strncmp(word - 5, "case ", 5) == 0)
 			return true;
 	}
 	return false;
+}
+
+enum value_place shell_text_variable_place(const char *text, struct span use)
+{
+	const char *from = find_expansion_start(text, use.p);
+	const char *to = use.p + use.len + (use.p[use.len] == '}');
+
+	return placeholder_find_place(text, (struct span){from, (size_t)(to - from)}, WORD_BREAKS);
 }
 
 bool shell_text_next_variable(const struct saga_def *d, const char **at, struct span *ret)
@@ -314,6 +371,58 @@ bool shell_text_next_variable(const struct saga_def *d, const char **at, struct 
 		*ret = name;
 		*at = name.p + name.len;
 		return true;
+	}
+	return false;
+}
+
+/* ---- The output in an undo. */
+
+/* Returns the $(...) or `...` around a position, or an empty span. */
+static struct span find_substitution(const char *text, const char *at)
+{
+	for (const char *p = text; p < at; p++) {
+		const char *end;
+
+		if (*p != '`' && (*p != '$' || p[1] != '('))
+			continue;
+		end = skip_shell_text_piece(p + (*p == '$'));
+		if (end > at)
+			return (struct span){p, (size_t)(end - p)};
+		p = end - 1;
+	}
+	return (struct span){at, 0};
+}
+
+/* Like shell_text_find_output(), for the variables that the command around `at` sets. */
+static bool find_output_variable(const char *text, const char *at, enum value_place least)
+{
+	static const struct saga_def no_definition;
+	struct span use;
+
+	for (const char *next = at; shell_text_next_variable(&no_definition, &next, &use);) {
+		const char *set = find_assignment(text, use);
+
+		if (set != NULL && set < at && set + strcspn(set, SEPARATORS) > at &&
+		    shell_text_variable_place(text, use) >= least &&
+		    !shell_text_allows_unset(text, use))
+			return true;
+	}
+	return false;
+}
+
+bool shell_text_find_output(const char *text, enum value_place least)
+{
+	static const char name[] = "SAGA_OUT";
+
+	for (const char *p = strstr(text, name); p != NULL; p = strstr(p + 1, name)) {
+		const struct span use = find_substitution(text, p);
+
+		if (is_operand_of_test(text, find_expansion_start(text, use.p),
+		                       use.len > 0 ? "nz" : "s"))
+			return false;
+		if ((use.len > 0 && placeholder_find_place(text, use, WORD_BREAKS) >= least) ||
+		    find_output_variable(text, p, least))
+			return true;
 	}
 	return false;
 }

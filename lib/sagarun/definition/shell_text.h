@@ -11,6 +11,7 @@
 
 #include "base/span.h"
 #include "sagarun/definition/def.h"
+#include "sagarun/definition/placeholder.h"
 
 /*
  * Returns true if the shell code sets this variable, as in "id=$(...)", "for id in" or "read -r
@@ -47,11 +48,25 @@ bool shell_text_next_missing(const struct saga_def *d, const char *text, const c
  */
 bool shell_text_next_variable(const struct saga_def *d, const char **at, struct span *ret);
 
-/* Returns true if the step recorded that this variable was set when it ran. */
-bool shell_text_was_set(const struct saga_step_def *step, struct span name);
+/* Returns true if a list of the form " A B " has this name. */
+bool shell_text_lists_name(struct span list, struct span name);
 
-/* Returns true if the code tests whether the variable is empty, as in [ -n "$NAME" ]. */
-bool shell_text_tests_variable(const char *text, struct span name);
+/* In the next three functions, `use` is a name that shell_text_next_variable() found in `text`. */
+
+/* Returns true if an earlier command of the code sets the variable. */
+bool shell_text_is_assigned(const char *text, struct span use);
+/* Returns true if the code tests the variable, as in [ -n "$NAME" ], or assigns it a default. */
+bool shell_text_allows_unset(const char *text, struct span use);
+enum value_place shell_text_variable_place(const char *text, struct span use);
+
+/* Returns true if the code runs other code with `.`, `source` or `eval`. */
+bool shell_text_reads_code(const char *text);
+
+/*
+ * Returns true if the code puts the contents of $SAGA_OUT into a place that is at least `least`,
+ * directly or through a variable, without a test.
+ */
+bool shell_text_find_output(const char *text, enum value_place least);
 
 /* Returns true if the name begins with "SAGA_", like the variables that sagarun sets. */
 bool shell_text_is_saga_name(struct span name);

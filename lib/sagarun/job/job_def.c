@@ -42,14 +42,12 @@ static bool is_shell_program(const char *word)
 	return false;
 }
 
-/*
- * Returns the word that the shell in argv[0] would execute as code or as a script, or NULL.  Unless
- * the shell is the program itself, its name may be a mere argument, so only -c counts.
- */
-static const char *find_shell_operand(char *const *argv, bool is_program)
+const char *job_def_find_shell_operand(char *const *argv, bool is_program)
 {
 	bool has_code = is_program;
 
+	if (!is_shell_program(*argv))
+		return NULL;
 	for (argv++; *argv != NULL && (**argv == '-' || **argv == '+'); argv++) {
 		const char *option = *argv;
 
@@ -77,8 +75,7 @@ static int check_job_command(const struct saga_command *c, struct err *e)
 		               "programs that the definition names",
 		               c->argv[0]);
 	for (char *const *word = c->argv; *word != NULL; word++) {
-		const char *code =
-		    is_shell_program(*word) ? find_shell_operand(word, word == c->argv) : NULL;
+		const char *code = job_def_find_shell_operand(word, word == c->argv);
 
 		if (code != NULL && has_value_from_store(code))
 			return err_set(e, EBADMSG,

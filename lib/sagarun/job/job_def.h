@@ -23,6 +23,12 @@
 int job_def_check(const struct saga_def *d, struct err *e);
 
 /*
+ * Returns the word that a shell in argv[0] would execute as code or as a script, or NULL.  Unless
+ * the shell is the program itself, its name may be a mere argument, so only -c counts.
+ */
+const char *job_def_find_shell_operand(char *const *argv, bool is_program);
+
+/*
  * Appends the definition for a job of a plain command, which accepts the job's parameters.
  * `settings` has further members for the step, each after a comma.
  */

@@ -11,8 +11,9 @@
 
 const char *const saga_phase_words[] = {"run", "check", "undo", NULL};
 const char *const saga_result_words[] = {"ok", "fail", "again", "unknown", NULL};
-const char *const saga_why_words[] = {"exit", "signal",  "timeout", "not-run", "output",  "http",
-                                      "cut",  "ongoing", "stopped", "lost",    "refused", NULL};
+const char *const saga_why_words[] = {"exit",    "signal",    "timeout",     "not-run", "output",
+                                      "http",    "cut",       "ongoing",     "stopped", "lost",
+                                      "refused", "no-output", "no-variable", NULL};
 const char *const saga_verdict_words[] = {"retry", "done", "fail", "skip", NULL};
 
 static const char *const types[] = {"SagaBegun",     "StepStarted",  "StepEnded", "SagaUndoing",
@@ -113,7 +114,9 @@ static void encode_attempt_members(struct buf *to, const struct saga_record *r)
 	if (r->kind != SAGA_ENDED)
 		return;
 	json_add_str(to, "result", saga_result_words[r->result]);
-	json_add_str(to, "why", saga_why_words[r->why]);
+	json_add_str(to, "why", saga_why_words[saga_was_withheld(r->why) ? SAGA_STOPPED : r->why]);
+	if (saga_was_withheld(r->why))
+		json_add_str(to, "cause", saga_why_words[r->why]);
 	json_add_u64(to, "status", (uint64_t)r->status);
 	if (r->after_s > 0)
 		json_add_u64(to, "after", r->after_s);
@@ -154,6 +157,7 @@ void saga_record_encode(struct buf *to, const struct saga_record *r, const struc
 	json_add_optional(to, "worker", r->worker);
 	json_add_optional(to, "said", r->message);
 	json_add_optional(to, "dir", r->dir);
+	json_add_optional(to, "variables", r->variables);
 	json_add_optional(to, "params", r->params);
 	json_add_optional(to, "definition", r->definition);
 	buf_add_char(to, '}');
@@ -227,7 +231,9 @@ static int decode_attempt_members(const struct json_doc *d, struct saga_record *
 	if (r->kind == SAGA_STARTED)
 		return 0;
 	result = decode_word_member(d, "result", saga_result_words, e);
-	why = result < 0 ? -1 : decode_word_member(d, "why", saga_why_words, e);
+	why = result < 0 ? -1
+	                 : decode_word_member(d, json_find(d, "cause") != NULL ? "cause" : "why",
+	                                      saga_why_words, e);
 	if (why < 0 || decode_number_member(d, "status", INT32_MAX, &n, e) < 0)
 		return -1;
 	r->result = (enum saga_result)result;
@@ -282,6 +288,7 @@ int saga_record_decode(struct span type, struct span data, const struct saga_def
 	ret->by = find_raw_member(&d, "by", JSON_STRING);
 	ret->definition = find_raw_member(&d, "definition", JSON_OBJECT);
 	ret->dir = find_raw_member(&d, "dir", JSON_STRING);
+	ret->variables = find_raw_member(&d, "variables", JSON_STRING);
 	ret->params = find_raw_member(&d, "params", JSON_OBJECT);
 	if (json_find(&d, "token") != NULL &&
 	    decode_number_member(&d, "token", UINT64_MAX, &ret->token, e) < 0)

@@ -17,6 +17,9 @@
  *
  * The records that a worker writes also have its name, as in "worker":"web1:4711".
  *
+ * An attempt that was withheld has "why":"stopped", and its real reason in "cause".  Version 0.2.0
+ * then does not count the attempt either, and accepts all records that can follow it.
+ *
  * Pure.  The id of a StepEnded event is the id of its attempt, KEY:NUMBER.  The store rejects
  * duplicate ids, so an attempt ends only once even if several processes write its end.
  */

@@ -9,6 +9,7 @@
 #include "os/clock.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"
+#include "sagarun/step/missing.h"
 #include "sagarun/step/when.h"
 
 /*
@@ -359,6 +360,34 @@ static int evaluate_step_condition(struct saga_loop *r, uint16_t step, struct er
 	return n < 0 || (n == 0 && journal_read(r->journal, e) < 0) ? -1 : 0;
 }
 
+/* Retries the steps that are stuck for lack of a variable which this runner has. */
+static int retry_steps_with_variables(struct saga_loop *r, struct err *e)
+{
+	for (uint16_t i = 0; i < r->journal->def->count; i++) {
+		const struct saga_step *st = runner_step_state(r, i);
+		struct call_context x;
+		int n;
+
+		if (st->state != SAGA_STEP_STUCK || st->why != SAGA_LOST_VARIABLE)
+			continue;
+		x = attempt_context(&r->place);
+		if (missing_check_command(&x, i, saga_phase_command(&x.def->steps[i], st->phase),
+		                          e) < 0)
+			continue;
+		n = journal_append(
+		    r->journal,
+		    &(struct saga_record){.kind = SAGA_RULED,
+		                          .token = r->token,
+		                          .step = i,
+		                          .verdict = SAGA_VERDICT_RETRY,
+		                          .message = span_str("\"its variables are set\"")},
+		    1, e);
+		if (n < 0 || (n == 0 && journal_read(r->journal, e) < 0))
+			return -1;
+	}
+	return 0;
+}
+
 static int run_until_blocked(struct saga_loop *r, enum saga_outcome *ret, struct err *e)
 {
 	for (;;) {
@@ -404,7 +433,9 @@ int saga_run(struct saga_loop *r, enum saga_outcome *ret, struct err *e)
 	r->capacity = 0;
 	r->attempts = NULL;
 	r->fds = NULL;
-	result = reserve_attempt(r, e) < 0 ? -1 : run_until_blocked(r, ret, e);
+	result = reserve_attempt(r, e) < 0 || retry_steps_with_variables(r, e) < 0
+	             ? -1
+	             : run_until_blocked(r, ret, e);
 	if (result == 0)
 		result = journal_sync(r->journal, e);
 	for (size_t i = 0; i < r->count; i++)

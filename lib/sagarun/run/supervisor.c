@@ -365,7 +365,9 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 void supervisor_set_not_run(struct supervisor *w, const struct err *e)
 {
 	supervisor_set_failure(w, SAGA_NOT_RUN, e->msg);
-	if (e->code != ENOENT && e->code != EINVAL)
+	if (e->code == CALL_NO_OUTPUT || e->code == CALL_LOST_VARIABLE)
+		w->end.why = e->code == CALL_NO_OUTPUT ? SAGA_NO_OUTPUT : SAGA_LOST_VARIABLE;
+	else if (e->code != ENOENT && e->code != EINVAL)
 		w->end.status = proc_start_error_status(e);
 }
 

@@ -257,7 +257,9 @@ static bool saga_has_to_undo(const struct saga *s, size_t step)
 		return false;
 	if (st->state == SAGA_STEP_DONE || st->phase == SAGA_UNDO)
 		return true;
-	return d->undo_on == SAGA_UNDO_STARTED || (d->undo_on == SAGA_UNDO_MAYBE && st->maybe_done);
+	if (d->undo_on == SAGA_UNDO_STARTED)
+		return st->attempts[SAGA_RUN] > st->withheld[SAGA_RUN];
+	return d->undo_on == SAGA_UNDO_MAYBE && st->maybe_done;
 }
 
 /* Returns true if a step that comes after this step is stuck, which blocks this step's undo. */

@@ -131,8 +131,8 @@ enum saga_result saga_classify(const struct saga_step_def *d, enum saga_phase ph
 {
 	const struct step_kind *kind = saga_phase_command(d, phase)->kind;
 
-	/* A guard refused the attempt, so neither the step nor its check has run. */
-	if (why == SAGA_REFUSED)
+	/* Neither the step nor its check has run. */
+	if (why == SAGA_REFUSED || saga_was_withheld(why))
 		return phase == SAGA_CHECK ? SAGA_UNKNOWN : SAGA_AGAIN;
 	return (kind->classify != NULL ? kind->classify : saga_classify_command)(d, phase, why,
 	                                                                         status);
@@ -319,6 +319,15 @@ static void apply_undo_result(struct saga *s, size_t i, const struct saga_record
 		set_step_state(s, i, SAGA_STEP_STUCK, SAGA_UNDO);
 }
 
+static void apply_withheld_attempt(struct saga *s, const struct saga_record *r)
+{
+	struct saga_step *st = &s->steps[r->step];
+
+	st->tries[r->phase]--;
+	st->withheld[r->phase]++;
+	set_step_state(s, r->step, SAGA_STEP_STUCK, r->phase);
+}
+
 /* ---- Records. */
 
 static int fail_inconsistent(struct err *e, const char *what)
@@ -371,7 +380,9 @@ static int apply_ended(struct saga *s, const struct saga_record *r, struct err *
 	st->status = r->status;
 	if (was_interrupted(r))
 		st->tries[r->phase]--;
-	if (r->phase == SAGA_RUN)
+	if (saga_was_withheld(r->why))
+		apply_withheld_attempt(s, r);
+	else if (r->phase == SAGA_RUN)
 		apply_run_result(s, r->step, r);
 	else if (r->phase == SAGA_CHECK)
 		apply_check_result(s, r->step, r);
@@ -443,6 +454,19 @@ static int apply_to_step(struct saga *s, const struct saga_record *r, struct err
 	return result;
 }
 
+static void apply_rollback(struct saga *s, const struct saga_record *r)
+{
+	s->state = SAGA_ROLLING_BACK;
+	s->to_undo = s->started;
+	if (r->step < s->def->count)
+		s->failed_step = r->step;
+	/* A step that is stuck only because it cannot run needs no decision any more. */
+	for (size_t i = 0; i < s->def->count; i++)
+		if (s->steps[i].state == SAGA_STEP_STUCK && s->steps[i].phase == SAGA_RUN &&
+		    saga_was_withheld(s->steps[i].why))
+			schedule_attempt(s, i, SAGA_RUN, r->time_ns);
+}
+
 /* A saga begins once, with its first record.  A job is submitted first, and may end unbegun. */
 static bool fits_beginning(const struct saga *s, enum saga_record_kind kind)
 {
@@ -474,10 +498,7 @@ int saga_apply(struct saga *s, const struct saga_record *r, struct err *e)
 		if (!saga_can_roll_back(s))
 			return fail_inconsistent(
 			    e, "a rollback starts although the saga cannot be rolled back");
-		s->state = SAGA_ROLLING_BACK;
-		s->to_undo = s->started;
-		if (r->step < s->def->count)
-			s->failed_step = r->step;
+		apply_rollback(s, r);
 	} else if (r->kind == SAGA_FINISHED) {
 		s->state = r->committed ? SAGA_COMMITTED : SAGA_ROLLED_BACK;
 	} else if (r->kind == SAGA_ADDED_STEP) {

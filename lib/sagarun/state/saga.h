@@ -66,7 +66,10 @@ enum saga_end_reason {
 	SAGA_ONGOING, /* The server or inner saga is still working, and must be polled again. */
 	SAGA_STOPPED, /* The runner was asked to stop. */
 	SAGA_LOST,    /* The supervisor died, so the outcome was not recorded. */
-	SAGA_REFUSED  /* A guard of the step refused the attempt; after_s is the time to wait. */
+	SAGA_REFUSED, /* A guard of the step refused the attempt; after_s is the time to wait. */
+	/* After the remaining reasons the command has not run, and the attempt does not count. */
+	SAGA_NO_OUTPUT,     /* The command needs an output that does not exist (missing.h). */
+	SAGA_LOST_VARIABLE, /* The command needs a variable that the runner does not have. */
 };
 
 /* Status of a SAGA_NOT_RUN attempt that failed for lack of system resources, and can be retried. */
@@ -133,8 +136,10 @@ struct saga_record {
 	struct span name; /* SAGA_SIGNALLED: the signal's name, a string without escapes. */
 	/* SAGA_BEGUN: the saga's definition.  SAGA_ADDED_STEP: the step's. */
 	struct span definition;
-	struct span params;  /* SAGA_BEGUN: the parameters, as an object of strings. */
-	struct span dir;     /* SAGA_BEGUN: string with the working directory for commands. */
+	struct span params; /* SAGA_BEGUN: the parameters, as an object of strings. */
+	struct span dir;    /* SAGA_BEGUN: string with the working directory for commands. */
+	struct span
+	    variables; /* SAGA_BEGUN: string with the variables that are set; see missing.h. */
 	struct span request; /* SAGA_SUBMITTED: the whole record, as described in job.h. */
 	struct span
 	    worker; /* In a job: string with the name of the worker that wrote the record. */
@@ -157,7 +162,8 @@ struct saga_step {
 	enum saga_step_state state;
 	enum saga_phase phase;
 	uint32_t attempts[SAGA_PHASES];
-	uint32_t tries[SAGA_PHASES]; /* Number of attempts that count towards retry.max. */
+	uint32_t tries[SAGA_PHASES];    /* Number of attempts that count towards retry.max. */
+	uint32_t withheld[SAGA_PHASES]; /* Number of attempts for which saga_was_withheld(). */
 	uint32_t losses; /* Number of SAGA_LOST attempts since the last decision of an operator. */
 	/* Position in the order of starting, from 1, or 0 if the step has not started. */
 	uint32_t order;
@@ -286,6 +292,12 @@ enum saga_result saga_classify_command(const struct saga_step_def *d, enum saga_
                                        enum saga_end_reason why, int status);
 
 const struct saga_command *saga_phase_command(const struct saga_step_def *d, enum saga_phase phase);
+
+/* Returns true if an attempt has ended without running its command, and does not count. */
+static inline bool saga_was_withheld(enum saga_end_reason why)
+{
+	return why > SAGA_REFUSED;
+}
 
 static inline bool saga_has_ended(const struct saga *s)
 {

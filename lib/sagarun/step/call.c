@@ -9,9 +9,9 @@
 #include "base/json/json_out.h"
 #include "net/http/http.h"
 #include "sagarun/definition/placeholder.h"
-#include "sagarun/definition/shell_text.h"
 #include "sagarun/journal/record.h"
 #include "sagarun/step/call_args.h"
+#include "sagarun/step/missing.h"
 
 #define ENV_FIXED 12 /* Slots for the variables that sagarun sets, and for the terminating NULL. */
 
@@ -67,11 +67,47 @@ static int expand_env_placeholder(struct buf *to, const struct call_context *x, 
 	return r;
 }
 
+static int expand_output_placeholder(struct buf *to, const struct call_context *x,
+                                     const struct placeholder *name, struct err *e)
+{
+	const uint16_t of = saga_def_find_step(x->def, name->name);
+	const size_t before = to->len;
+
+	if (x->outputs[of].len > 0 &&
+	    placeholder_put_member(to, x->outputs[of], name->path, e) < 0 &&
+	    (e->code != ENOENT || name->fallback.p == NULL))
+		return err_wrap(e, "step '%s'", x->def->steps[of].name);
+	if (to->len == before && name->fallback.p != NULL)
+		buf_add(to, name->fallback.p, name->fallback.len);
+	return 0;
+}
+
+/*
+ * Returns true if the output of step `of` must not expand to nothing in this place.  Other commands
+ * than an undo may rely on the empty output of a skipped step, as in "build${steps.debug.output}".
+ */
+static bool needs_output(const struct call_context *x, size_t step, size_t of,
+                         enum value_place place)
+{
+	const bool is_undo = step < x->def->count && x->saga->steps[step].phase == SAGA_UNDO;
+
+	if (place == VALUE_ENDS_PATH)
+		return is_undo || missing_has_no_output(x, of);
+	return place == VALUE_IN_PATH && is_undo && missing_has_no_output(x, of);
+}
+
+static enum value_place find_place_in_word(const char *word, struct span use,
+                                           enum call_escaping form)
+{
+	const enum value_place place =
+	    placeholder_find_place(word, use, form == CALL_IN_JSON ? " \"" : " \t\n;");
+
+	return form == CALL_IN_URL && place == VALUE_ALONE ? VALUE_IN_PATH : place;
+}
+
 static int expand_placeholder(struct buf *to, const struct call_context *x, size_t step,
                               const struct placeholder *name, struct err *e)
 {
-	uint16_t of;
-
 	switch (name->kind) {
 	case PLACEHOLDER_ID:
 		buf_add(to, x->id.p, x->id.len);
@@ -92,13 +128,7 @@ static int expand_placeholder(struct buf *to, const struct call_context *x, size
 	case PLACEHOLDER_OUTPUT:
 		break;
 	}
-	of = saga_def_find_step(x->def, name->name);
-	if (x->outputs[of].len == 0)
-		/* The step was skipped, or is being undone without ever having succeeded. */
-		return 0;
-	if (placeholder_put_member(to, x->outputs[of], name->path, e) < 0)
-		return err_wrap(e, "step '%s'", x->def->steps[of].name);
-	return 0;
+	return expand_output_placeholder(to, x, name, e);
 }
 
 /* Appends a value escaped as a JSON string, but without the surrounding quotes. */
@@ -180,6 +210,13 @@ int call_expand_word(struct buf *to, const struct call_context *x, size_t step, 
 		buf_clear(&value);
 		r = expand_placeholder(&value, x, step, &name, e);
 		got = buf_span(&value);
+		if (r == 0 && got.len == 0 && name.kind == PLACEHOLDER_OUTPUT &&
+		    name.fallback.p == NULL) {
+			const uint16_t of = saga_def_find_step(x->def, name.name);
+
+			if (needs_output(x, step, of, find_place_in_word(word, text, form)))
+				r = missing_fail_output(x, of, word, e);
+		}
 		if (got.len > 0 && memchr(got.p, '\0', got.len) != NULL)
 			r = err_set(e, EINVAL, "%.*s has a NUL character", (int)text.len, text.p);
 		if (form == CALL_IN_JSON)
@@ -201,36 +238,14 @@ int call_expand_word(struct buf *to, const struct call_context *x, size_t step, 
 
 /* ---- Arguments. */
 
-/*
- * Returns true if the shell code uses a variable that was set when its step ran but is not set now.
- * An undo such as `rm -rf d/$DEST` must not run in that case.  Only the shell knows whether the
- * variable is really expanded, so it then gets the option -u.
- */
-static bool has_lost_variable(struct call_builder *m, const struct saga_command *cmd)
-{
-	struct span name;
-
-	if (!cmd->shell || m->step == SAGA_NO_STEP)
-		return false;
-	for (const char *at = cmd->argv[0]; shell_text_next_variable(m->x->def, &at, &name);) {
-		if (!shell_text_was_set(&m->x->def->steps[m->step], name) ||
-		    shell_text_tests_variable(cmd->argv[0], name))
-			continue;
-		buf_clear(&m->scratch);
-		buf_printf(&m->scratch, "%.*s%c", (int)name.len, name.p, '\0');
-		if (m->scratch.failed || call_get_variable(m->x, m->scratch.data) == NULL)
-			return true;
-	}
-	return false;
-}
-
 static int build_call_argv(struct call_builder *m, const struct saga_command *cmd)
 {
 	struct call_args args = {
 	    .x = m->x, .step = m->step, .phase = m->phase, .memory = &m->c->memory, .e = m->e};
+	const int r = missing_check_command(m->x, m->step, cmd, m->e);
 
-	args.forbids_unset = has_lost_variable(m, cmd);
-	return call_args_build(&args, cmd, &m->c->argv);
+	args.forbids_unset = r > 0;
+	return r < 0 ? -1 : call_args_build(&args, cmd, &m->c->argv);
 }
 
 /* ---- Environment. */
@@ -305,7 +320,8 @@ static int set_step_variables(struct call_builder *m, uint32_t attempt)
 	if (add_call_env_entry(m) < 0)
 		return -1;
 	buf_clear(&m->scratch);
-	buf_printf(&m->scratch, "SAGA_ATTEMPT=%u", attempt);
+	buf_printf(&m->scratch, "SAGA_ATTEMPT=%u",
+	           attempt - m->x->saga->steps[m->step].withheld[m->phase]);
 	if (add_call_env_entry(m) < 0 || set_call_variable(m, "SAGA_STEP", step) < 0)
 		return -1;
 	return set_call_variable(m, "SAGA_OUT", m->phase == SAGA_UNDO ? "/dev/fd/9" : NULL);

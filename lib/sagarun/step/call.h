@@ -6,6 +6,8 @@
 #ifndef SHOAL_SAGARUN_STEP_CALL_H
 #define SHOAL_SAGARUN_STEP_CALL_H
 
+#include <errno.h>
+
 #include "base/arena.h"
 #include "base/buf.h"
 #include "sagarun/state/saga.h"
@@ -13,6 +15,10 @@
 /* Descriptors that a command can read through the paths in $SAGA_CONTEXT and $SAGA_OUT. */
 #define CALL_CONTEXT_FD 8
 #define CALL_OUT_FD     9
+
+/* Error codes for a command that must not run; see missing.h. */
+#define CALL_NO_OUTPUT     ENODATA
+#define CALL_LOST_VARIABLE ENOKEY
 
 /*
  * The state of a saga and the paths of programs, as needed to build its commands and requests.  All
@@ -23,7 +29,10 @@ struct call_context {
 	const struct saga_def *def;
 	struct span params;         /* The parameters, as a JSON object of strings. */
 	const struct span *outputs; /* The output of each step as JSON, or an empty span. */
-	uint16_t failed_step;       /* The step that caused the rollback, or SAGA_NO_STEP. */
+	const struct span *printed; /* How the exact outputs differ; see output.h. */
+	const struct saga *saga;
+	struct span variables; /* The variables that were set when the saga began, as " A B ". */
+	uint16_t failed_step;  /* The step that caused the rollback, or SAGA_NO_STEP. */
 	/* Returns an environment variable, or NULL if it is not set. */
 	const char *(*variable)(const char *name);
 	const char *sagarun, *dlock; /* Paths of these two programs. */

@@ -1,0 +1,152 @@
+#include "sagarun/step/missing.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "sagarun/definition/placeholder.h"
+#include "sagarun/definition/shell_text.h"
+#include "sagarun/job/job_def.h"
+
+#define VARIABLE_NAME_SIZE 256
+
+/* ---- Outputs. */
+
+bool missing_has_no_output(const struct call_context *x, size_t step)
+{
+	/* A check that prints nothing confirms the step, but does not know its output. */
+	return x->outputs[step].len == 0 || (x->saga->steps[step].attempts[SAGA_CHECK] > 0 &&
+	                                     span_is(x->outputs[step], span_str("\"\"")));
+}
+
+int missing_fail_output(const struct call_context *x, size_t of, const char *text, struct err *e)
+{
+	return err_set(
+	    e, CALL_NO_OUTPUT,
+	    "step '%s' has no output, so '%.80s' would act on something else; do this by "
+	    "hand, then use 'sagarun done'",
+	    x->def->steps[of].name, text);
+}
+
+static int check_undo_output(const struct call_context *x, size_t step, const char *code,
+                             struct err *e)
+{
+	const bool is_missing = missing_has_no_output(x, step);
+
+	/* The output of a script's step also looks empty if it is too long for the journal. */
+	if (!is_missing &&
+	    (x->printed[step].len > 0 || !span_is(x->outputs[step], span_str("\"\""))))
+		return 0;
+	return shell_text_find_output(code, is_missing ? VALUE_IN_PATH : VALUE_ENDS_PATH)
+	           ? missing_fail_output(x, step, code, e)
+	           : 0;
+}
+
+/* ---- Variables. */
+
+/* Returns the command's shell code, which may be that of ["sh", "-c", CODE], or else "". */
+static const char *get_shell_code(const struct saga_command *c, struct buf *room)
+{
+	const char *code = NULL;
+	enum word_piece piece;
+	struct placeholder name;
+	struct span rest, text;
+
+	if (c->shell)
+		return c->argv[0];
+	for (char *const *word = c->argv; code == NULL && word != NULL && *word != NULL; word++)
+		code = job_def_find_shell_operand(word, false);
+	if (code == NULL)
+		return "";
+	rest = span_str(code);
+	while ((piece = placeholder_next_piece(&rest, &text, &name)) != PIECE_END &&
+	       piece != PIECE_INVALID)
+		if (piece == PIECE_TEXT)
+			buf_add(room, text.p, text.len);
+	buf_add_char(room, '\0');
+	return room->failed ? code : room->data;
+}
+
+static bool is_variable_set(const struct call_context *x, struct span name)
+{
+	char text[VARIABLE_NAME_SIZE];
+
+	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.p);
+	return call_get_variable(x, text) != NULL;
+}
+
+static bool find_lost_variable(const struct call_context *x, size_t step, const char *code,
+                               struct span *ret)
+{
+	const char *of_step = step != SAGA_NO_STEP ? x->def->steps[step].variables : NULL;
+	const struct span names = of_step != NULL ? span_str(of_step) : x->variables;
+
+	for (const char *at = code; names.len > 0 && shell_text_next_variable(x->def, &at, ret);) {
+		/* A hook is never retried, and its alert matters more than a complete text. */
+		if (step == SAGA_NO_STEP && shell_text_variable_place(code, *ret) == VALUE_ALONE)
+			continue;
+		if (shell_text_lists_name(names, *ret) && !is_variable_set(x, *ret) &&
+		    !shell_text_is_assigned(code, *ret) && !shell_text_allows_unset(code, *ret))
+			return true;
+	}
+	return false;
+}
+
+static int check_shell_variables(const struct call_context *x, size_t step,
+                                 const struct saga_command *c, const char *code, struct err *e)
+{
+	struct span name;
+
+	/* Only the shell knows whether a file that the code reads sets a variable such as ${id}. */
+	if (x->def->script && c->shell && shell_text_reads_code(code) &&
+	    saga_def_check_shell_code(x->def, code, x->variable, &(struct err){0}) < 0)
+		return 1;
+	if (!find_lost_variable(x, step, code, &name))
+		return 0;
+	if (c->shell && c->shell_words == NULL && (x->def->script || shell_text_reads_code(code)))
+		return 1;
+	return err_set(e, CALL_LOST_VARIABLE,
+	               "the variable '%.*s' was set when the saga began, but is not set now; "
+	               "export it, and %s",
+	               (int)name.len, name.p,
+	               x->worker != NULL ? "restart the worker" : "use 'sagarun resume'");
+}
+
+int missing_check_command(const struct call_context *x, size_t step, const struct saga_command *c,
+                          struct err *e)
+{
+	struct buf room = {0};
+	const char *code = get_shell_code(c, &room);
+	const bool is_undo = step != SAGA_NO_STEP && c == &x->def->steps[step].undo;
+	const int r = is_undo && check_undo_output(x, step, code, e) < 0
+	                  ? -1
+	                  : check_shell_variables(x, step, c, code, e);
+
+	buf_done(&room);
+	return r;
+}
+
+static void list_command_variables(struct buf *to, const struct call_context *x,
+                                   const struct saga_command *c)
+{
+	struct buf room = {0};
+	const char *code = get_shell_code(c, &room);
+	struct span name;
+
+	for (const char *at = code; shell_text_next_variable(x->def, &at, &name);)
+		if ((is_variable_set(x, name) || shell_text_lists_name(x->variables, name)) &&
+		    !shell_text_lists_name(buf_span(to), name) &&
+		    !shell_text_is_assigned(code, name))
+			buf_printf(to, "%s%.*s ", to->len == 0 ? "\" " : "", (int)name.len, name.p);
+	buf_done(&room);
+}
+
+void missing_list_variables(struct buf *to, const struct call_context *x)
+{
+	for (size_t i = 0; i < x->def->count; i++)
+		for (enum saga_phase phase = SAGA_RUN; phase < SAGA_PHASES; phase++)
+			list_command_variables(to, x, saga_phase_command(&x->def->steps[i], phase));
+	for (size_t i = 0; i < SAGA_HOOKS; i++)
+		list_command_variables(to, x, &x->def->hooks[i]);
+	if (to->len > 0)
+		buf_add_char(to, '"');
+}

@@ -1,0 +1,33 @@
+/*
+ * missing: finds the outputs and variables without which a command would act on something else.
+ *
+ * Pure.  An output is missing if its step was skipped or never reported success.  A variable is
+ * lost if it was set when the saga began, but the present runner does not have it, as under cron.
+ * Either would turn `rm -rf builds/VALUE` into the removal of all builds.
+ */
+#ifndef SHOAL_SAGARUN_STEP_MISSING_H
+#define SHOAL_SAGARUN_STEP_MISSING_H
+
+#include "sagarun/step/call.h"
+
+/* Returns true if the step has no output, which differs from an output that is empty. */
+bool missing_has_no_output(const struct call_context *x, size_t step);
+
+/* Sets the error CALL_NO_OUTPUT for a text that needs the output of step `of`. */
+int missing_fail_output(const struct call_context *x, size_t of, const char *text, struct err *e);
+
+/*
+ * Checks the shell code of a command, which belongs to a hook if `step` is SAGA_NO_STEP.  Returns 0
+ * if the command may run, 1 if it may run only with `sh -u`, or -1 with CALL_NO_OUTPUT or
+ * CALL_LOST_VARIABLE.
+ */
+int missing_check_command(const struct call_context *x, size_t step, const struct saga_command *c,
+                          struct err *e);
+
+/*
+ * Fills an empty buffer with the JSON string " A B ": the variables that the definition's shell
+ * code uses, and that are set or are listed in x->variables.  Without any, the buffer stays empty.
+ */
+void missing_list_variables(struct buf *to, const struct call_context *x);
+
+#endif

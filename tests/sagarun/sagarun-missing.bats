@@ -1,0 +1,166 @@
+# A missing output or a lost variable never changes what a command acts on.
+# shellcheck disable=SC2016 # texts for other shells
+
+tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$tests/lib/jobs"
+
+setup() {
+	jobs_setup
+	mkdir -p builds/old builds/7
+}
+teardown() { jobs_teardown; }
+
+# killed_step UNDO: defines a saga whose only step is killed before it prints its output.
+killed_step() {
+	define '{"id":"mk","run":"kill -9 $$","retry":{"max":1},"output":"text","undo":'"$1}"
+}
+
+# paused_step KEYS: defines a saga that waits for the signal go, and then has a step named del.
+paused_step() { define '{"id":"w","wait":{"signal":"go"}},{"id":"del",'"$1}"; }
+
+# begin_with_variable ID: runs s.json with V=7 up to its signal, and sends that signal.
+begin_with_variable() {
+	V=7 exits_with 4 sagarun run s.json -i "$1"
+	sagarun signal "$1" go
+}
+
+# bats test_tags=quick
+@test "aborting a step before it has an output does not remove the parent directory" {
+	define '{"id":"mk","run":["./gate","a"],"output":"text",
+	    "undo":["rm","-rf","builds/${steps.mk.output}"]}'
+	submit x s
+	start_worker s.json
+	await_line a
+	sagarun abort x --why mistake
+	run -3 await x
+	[ -d builds/old ]
+	sagarun status x | grep "step 'mk' has no output"
+	sagarun 'done' x mk --why 'nothing was built'
+	run -1 await x
+}
+
+@test "an undo does not run with a missing output in any kind of path or URL" {
+	local undo
+	for undo in '["./note","${steps.mk.output}/bin"]' '["./note","data${steps.mk.output}"]' \
+	    '["./note","${steps.mk.output}.bak"]' '["./note","a/${steps.mk.output.id}/b"]' \
+	    '["./note","http://localhost/r?id=${steps.mk.output}"]' \
+	    '["sh","-c","./note builds/\"${steps.mk.output}\"; :"]' \
+	    '{"http":{"socket":"none","url":"http://localhost/r/${steps.mk.output}"}}' \
+	    '"./note \"builds/$(cat \"$SAGA_OUT\")\""' '"./note builds/`cat $SAGA_OUT`"' \
+	    '"d=$(jq -r .id <$SAGA_OUT); ./note \"builds/${d}\""' \
+	    '"read -r d <$SAGA_OUT; ./note $d/bin"'; do
+		killed_step "$undo"
+		fails_with 3 "step 'mk' has no output" sagarun run s.json
+	done
+	[ ! -e did ]
+}
+
+@test "an undo runs without the output if it is a whole value, is tested, or has a default" {
+	local undo
+	for undo in '["./note","a","${steps.mk.output}"]' '["./note","--id=${steps.mk.output.id}"]' \
+	    '["./note","b/${steps.mk.output:-none}"]' '["./note","c/${steps.mk.output.id:-}"]' \
+	    '"./note d $(cat $SAGA_OUT)"' '"[ -s \"$SAGA_OUT\" ] || exit 0; ./note /$(cat $SAGA_OUT)"' \
+	    '"d=$(cat $SAGA_OUT); [ -z \"$d\" ] || ./note /$d"'; do
+		killed_step "$undo"
+		run -1 sagarun run s.json
+	done
+	did 'a ' --id= b/none c/ d
+}
+
+@test "an empty output does not make the undo of a definition or script name the parent" {
+	define '{"id":"mk","run":"true","output":"text","undo":["./note","b/${steps.mk.output}"]},
+	    {"id":"no","run":"false"}'
+	run -3 sagarun run s.json
+	UNDO='./note "b/$(cat "$SAGA_OUT")"' run sh -ec 'eval "$(sagarun begin -i x)"
+	    sagarun step mk --undo "$UNDO" -- true; false' </dev/null
+	is x stuck
+	[ ! -e did ]
+}
+
+@test "a step does not name the parent after a skipped step or a silent check" {
+	local first
+	for first in '"when":"false","run":"echo 7"' '"run":"kill -9 $$","check":"true"'; do
+		define '{"id":"mk","output":"text",'"$first"'},
+		    {"id":"suffix","run":["./note","out/build${steps.mk.output}"]},
+		    {"id":"del","run":["rm","-rf","builds/${steps.mk.output}"]}'
+		fails_with 3 "step 'mk' has no output" sagarun run s.json
+	done
+	did out/build out/build
+	[ -d builds/old ]
+}
+
+# bats test_tags=quick
+@test "a saga that cron resumes without its variable is stuck until the variable is back" {
+	paused_step '"run":"rm -rf builds/$V && ./note $SAGA_ATTEMPT","retry":{"max":1}'
+	begin_with_variable x
+	fails_with 3 "the variable 'V' was set when the saga began" sagarun resume --due
+	is x stuck
+	run -0 sagarun resume --due
+	[ -z "$output" ]
+	V='' run -3 sagarun resume x
+	V=7 sagarun resume x
+	[ "$(ls builds)" = old ]
+	did 1
+}
+
+@test "a lost variable is noticed in other shells, in an undo and in a nested saga" {
+	local keys n=0
+	for keys in '"run":["sh","-c","./note $${V}"]' '"run":"./note $V","shell":["bash","-c"]' \
+	    '"run":"false","undo_on":"started","undo":"./note $V"' '"run":"V=$V/x; ./note $V"' \
+	    '"run":"[ \"$V\" = 1 ] || ./note $V"'; do
+		paused_step "$keys"
+		begin_with_variable "s$((n += 1))"
+		fails_with 3 "the variable 'V'" sagarun resume "s$n"
+	done
+	define_inner '{"id":"del","run":"./note $V"}'
+	paused_step '"saga":"inner.json"'
+	begin_with_variable outer
+	run -4 sagarun resume outer -w 0
+	is outer.del stuck
+	[ ! -e did ]
+}
+
+@test "a command runs without a variable that it tests or sets, or that was never set" {
+	local code n=0
+	echo V=file >vars
+	for code in './note ${V:-a}' '[ -n \"$V\" ] || ./note b$V' ': ${V:=c}; ./note $V' \
+	    'V=$(echo d); ./note $V' '[ \"$V\" = 1 ] || ./note e' './note f$NEVER_SET' \
+	    '. ./vars; ./note $V'; do
+		paused_step "\"run\":\"$code\""
+		begin_with_variable "s$((n += 1))"
+		sagarun resume "s$n"
+	done
+	did a b c d e f file
+}
+
+@test "a saga that is stuck without a variable can be rolled back" {
+	define "$(step a)"',{"id":"w","wait":{"signal":"go"}},{"id":"del","run":"./note $V"}'
+	begin_with_variable x
+	run -3 sagarun resume x
+	sagarun undo x --why test
+	did a -a
+}
+
+@test "a job waits for a worker that has the variable of its first worker" {
+	paused_step '"run":"rm -rf builds/$V"'
+	submit x s
+	V=7 drain s.json
+	sagarun signal x go
+	drain s.json
+	is x stuck
+	V=7 drain s.json
+	is x committed
+	[ "$(ls builds)" = old ]
+}
+
+@test "an undo may read a variable named like a placeholder from a file" {
+	local script='eval "$(sagarun begin -i $0)"
+	    sagarun step a --undo ". ./vars; ./note \${id}" -- true; false'
+	echo id=9 >vars
+	run -1 sh -ec "$script" x </dev/null
+	is x undone
+	: >vars
+	sh -ec "${script%false}" y </dev/null
+	sagarun undo y --why test -w 0 2>&1 | grep 'id: '
+	did 9
+}
