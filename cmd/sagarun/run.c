@@ -14,6 +14,7 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "sagarun/definition/params.h"
+#include "sagarun/job/keys.h"
 #include "sagarun/step/missing.h"
 #include "sagarun/step/step.h"
 #include "tool/out.h"
@@ -393,6 +394,15 @@ void put_current_dir_json(struct buf *to)
 	free(dir);
 }
 
+void add_inherited_keys(struct buf *table, const char *id)
+{
+	const char *inherited = getenv(KEYS_VARIABLE);
+
+	if (inherited != NULL)
+		keys_select(table, span_str(inherited), span_str(id));
+	out_check_memory(table);
+}
+
 /*
  * Begins the saga unless its id already exists.  An existing saga must have the same definition and
  * parameters, and is then continued.
@@ -405,6 +415,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	struct buf params = {0};
 	struct buf dir = {0};
 	struct buf variables = {0};
+	struct buf keys = {0};
 	struct err e;
 
 	if (j->def == NULL && new->code != 0)
@@ -414,6 +425,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	if (buf_ok(&params, &e) == 0 && saga_def_set_params(def, buf_span(&params), &e) < 0)
 		tool_usage("%s", e.msg);
 	put_current_dir_json(&dir);
+	add_inherited_keys(&keys, job->id);
 	list_saga_variables(&variables, def, job->variables);
 	if (j->def == NULL)
 		consumer_check_commands(def);
@@ -425,6 +437,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	                      &(struct saga_record){.token = saga_store_lock_token(l),
 	                                            .definition = buf_span(definition),
 	                                            .params = buf_span(&params),
+	                                            .keys = buf_span(&keys),
 	                                            .variables = buf_span(&variables),
 	                                            .dir = buf_span(&dir)},
 	                      &e) < 0))
@@ -445,6 +458,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 		          job->id);
 	buf_done(&params);
 	buf_done(&dir);
+	buf_done(&keys);
 	buf_done(&variables);
 }
 

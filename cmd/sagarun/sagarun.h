@@ -164,6 +164,9 @@ const char *find_missing_variable(const struct saga_def *def);
  */
 void list_saga_variables(struct buf *to, const struct saga_def *def, const char *outer);
 
+/* Adds the generations of keys that a step has passed on for the saga or job with this id. */
+void add_inherited_keys(struct buf *table, const char *id);
+
 /* ---- script.c: sagas that are driven by ordinary shell scripts. */
 
 struct saga_script {

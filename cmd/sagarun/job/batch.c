@@ -38,14 +38,14 @@ static enum id_use examine_job_id(struct job_batch *b, const char *id, const str
 
 	if (journal_init(&j, b->store->log, id, &e) < 0)
 		tool_fail(&e);
-	j.is_brief = true;
+	j.is_brief = !replaces;
 	if (journal_read(&j, &e) < 0)
 		tool_fail(&e);
 	if (j.def != NULL && !journal_is_job(&j)) {
 		/* Only gc knows whether a script, a consumer or an outer saga still needs it. */
 		use = ID_IS_NOT_A_JOB;
 	} else if (j.def != NULL && replaces && saga_has_ended(j.saga)) {
-		if (journal_add_removal_with_inner(&j, b->commit, &e) < 0)
+		if (journal_add_removal_with_inner(&j, b->commit, &b->keys, &e) < 0)
 			tool_fail(&e);
 	} else if (j.def != NULL) {
 		use = job_requests_match(&j.job.request, r) ? ID_IS_REPEATED : ID_IS_OTHER_JOB;
@@ -66,10 +66,14 @@ static void add_submission_event(struct job_batch *b, struct batch_job *job,
                                  const struct job_request *r)
 {
 	struct job_submission submission = {.id = job->id, .trace = tool_env("TRACEPARENT")};
+	struct job_request request = *r;
 	struct err e;
 
+	add_inherited_keys(&b->keys, job->id);
+	request.keys = buf_span(&b->keys);
 	buf_clear(&b->data);
-	job_request_encode(&b->data, r);
+	job_request_encode(&b->data, &request);
+	buf_clear(&b->keys);
 	out_check_memory(&b->data);
 	submission.request = buf_span(&b->data);
 	job->is_new = true;
@@ -182,5 +186,6 @@ void batch_done(struct job_batch *b)
 {
 	commit_free(b->commit);
 	buf_done(&b->data);
+	buf_done(&b->keys);
 	free(b->jobs);
 }

@@ -24,6 +24,7 @@ struct job_batch {
 	/* private: */
 	struct commit *commit;
 	struct buf data;
+	struct buf keys; /* The generations of the keys of the job that is being added. */
 	size_t bytes;
 	struct batch_job *jobs;
 	size_t count;

@@ -112,7 +112,7 @@ static int remove_expired_jobs(void *arg)
 			/* Only the whole journal has the steps, which name the inner sagas. */
 			journal_rewind(&j);
 			if (journal_read(&j, &e) >= 0 && is_job_expired(w, &j, before_ns) &&
-			    journal_add_removal_with_inner(&j, c, &e) < 0)
+			    journal_add_removal_with_inner(&j, c, NULL, &e) < 0)
 				tool_fail(&e);
 		}
 		journal_done(&j);

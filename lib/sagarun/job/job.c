@@ -7,6 +7,21 @@
 #include "base/json/json_out.h"
 #include "base/text.h"
 
+/*
+ * A worker of version 0.2.0 would run a job with its old keys.  Such a job therefore has a tag that
+ * no worker can have, which the later member "own_tags" replaces.  A request that this version
+ * cannot parse would not do, because its workers would omit the job from their checkpoints.
+ */
+static void encode_request_tags(struct buf *to, const struct job_request *r)
+{
+	if (r->keys.len == 0) {
+		json_add_optional(to, "tags", r->tags);
+		return;
+	}
+	json_add_optional(to, "tags", span_str("[\"sagarun 0.3 or later\"]"));
+	json_add_optional(to, "own_tags", r->tags.len > 0 ? r->tags : span_str("null"));
+}
+
 void job_request_encode(struct buf *to, const struct job_request *r)
 {
 	char time[TEXT_TIME_LEN];
@@ -16,7 +31,8 @@ void job_request_encode(struct buf *to, const struct job_request *r)
 	json_add_optional(to, "params", r->params);
 	if (r->priority != 0)
 		buf_printf(to, ",\"priority\":%d", r->priority);
-	json_add_optional(to, "tags", r->tags);
+	encode_request_tags(to, r);
+	json_add_optional(to, "keys", r->keys);
 	if (r->at_ns != 0) {
 		text_put_time(time, r->at_ns);
 		json_add_span(to, "at", (struct span){time, sizeof(time)});
@@ -65,7 +81,9 @@ static bool decode_request_member(const struct json_member *m, struct job_reques
 	} else if (json_key_is(m, "params")) {
 		r->params = json;
 		return is_string_collection(v, JSON_OBJECT, SAGA_PARAMS_MAX);
-	} else if (json_key_is(m, "tags")) {
+	} else if (json_key_is(m, "own_tags") && v->type == JSON_NULL) {
+		r->tags.len = 0;
+	} else if (json_key_is(m, "tags") || json_key_is(m, "own_tags")) {
 		r->tags = json;
 		return is_string_collection(v, JSON_ARRAY, JOB_TAGS_MAX);
 	} else if (json_key_is(m, "command")) {

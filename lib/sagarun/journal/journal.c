@@ -37,7 +37,7 @@ void journal_rewind(struct saga_journal *j)
 	j->saga = NULL;
 	j->def = NULL;
 	j->outputs = j->printed = j->message = j->texts = NULL;
-	j->variables = span_str("");
+	j->variables = j->keys = span_str("");
 	j->output_order = NULL;
 	j->capacity = j->output_count = 0;
 	j->next = 0;
@@ -345,6 +345,8 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
 	if (r.kind == SAGA_ENDED && store_journal_json(j, &j->message[r.step], r.message, e) < 0)
 		return -1;
 	if (r.variables.len > 0 && store_journal_json(j, &j->variables, r.variables, e) < 0)
+		return -1;
+	if (r.keys.len > 0 && store_journal_json(j, &j->keys, r.keys, e) < 0)
 		return -1;
 	journal_note_job_record(j, &r);
 	j->next = f->version + 1;

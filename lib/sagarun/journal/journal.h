@@ -41,7 +41,7 @@ struct saga_journal {        /* Callers may read the members. */
 	struct buf definition;
 	struct buf params; /* The parameters, as a JSON object of strings. */
 	struct buf dir; /* Working directory of the commands as a C string, or "" if any will do. */
-	struct span variables; /* The member of SagaBegun, which the journal owns. */
+	struct span variables, keys; /* These members of the records, which the journal owns. */
 	/* The output of each step as JSON, or an empty span.  The journal owns the memory. */
 	struct span *outputs;
 	/* For each step of a script, how its exact output differs; see output.h. */
@@ -156,7 +156,7 @@ int journal_append_and_sync(struct saga_journal *j, const struct saga_record *re
 
 /*
  * Appends the first record of the saga, without a sync.  Only the members token, definition
- * (compact JSON), params, dir and variables of *begun are used.  Returns 1 on success, 0 if a saga with this
+ * (compact JSON), params, dir, variables and keys of *begun are used.  Returns 1 on success, 0 if a saga with this
  * id already exists, or -1 on error.  In a queued job this record is the second, and 0 means that
  * another writer was faster.
  */
@@ -194,8 +194,10 @@ int journal_add_submission(const struct evlog *store, const struct job_submissio
 /*
  * Adds the deletion of a job that has ended, and of the ended jobs and inner sagas that its steps
  * have started.  A new job with this id would otherwise find the steps of the old job already done.
+ * Unless ret_keys is NULL, it gets the generations of the keys for such a new job (keys.h).
  */
-int journal_add_removal_with_inner(const struct saga_journal *j, struct commit *c, struct err *e);
+int journal_add_removal_with_inner(const struct saga_journal *j, struct commit *c,
+                                   struct buf *ret_keys, struct err *e);
 
 /*
  * Ends a queued job without beginning it.  *undoing is the record SagaUndoing with the reason.

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/count.h"
+#include "sagarun/job/keys.h"
 #include "sagarun/journal/journal_impl.h"
 
 /* ---- Reading. */
@@ -86,8 +87,10 @@ int journal_add_submission(const struct evlog *store, const struct job_submissio
  * each terminated by NUL.
  */
 static int remove_and_list_inner(const struct saga_journal *j, struct commit *c, struct buf *inner,
-                                 struct err *e)
+                                 struct buf *keys, struct err *e)
 {
+	if (keys != NULL)
+		keys_renew(keys, j->keys, span_str(j->id), j->saga);
 	for (size_t i = 0; i < j->def->count; i++)
 		if (strlen(j->id) + 1 + strlen(j->def->steps[i].name) <= SAGA_ID_MAX)
 			buf_printf(inner, "%s.%s%c", j->id, j->def->steps[i].name, '\0');
@@ -101,21 +104,22 @@ static bool is_ended_inner_saga(const struct saga_journal *j)
 	       (journal_is_job(j) || j->job.first_worker[0] != '\0');
 }
 
-int journal_add_removal_with_inner(const struct saga_journal *j, struct commit *c, struct err *e)
+int journal_add_removal_with_inner(const struct saga_journal *j, struct commit *c,
+                                   struct buf *ret_keys, struct err *e)
 {
 	struct buf ids = {0};
-	int r = remove_and_list_inner(j, c, &ids, e);
+	int r = remove_and_list_inner(j, c, &ids, ret_keys, e);
 
 	/* The list grows while it is read, because inner sagas have inner sagas too. */
 	for (size_t at = 0; r == 0 && at < ids.len; at += strlen(ids.data + at) + 1) {
 		struct saga_journal inner;
 
 		r = journal_init(&inner, j->store, ids.data + at, e);
-		inner.is_brief = true;
+		inner.is_brief = ret_keys == NULL;
 		if (r == 0 && journal_read(&inner, e) < 0)
 			r = e->code == EVLOG_DELETED ? 0 : -1;
 		else if (r == 0 && is_ended_inner_saga(&inner))
-			r = remove_and_list_inner(&inner, c, &ids, e);
+			r = remove_and_list_inner(&inner, c, &ids, ret_keys, e);
 		journal_done(&inner);
 	}
 	buf_done(&ids);

@@ -37,22 +37,12 @@ bool saga_id_is_valid(const char *p, size_t len)
 	return len > 0 && len <= SAGA_ID_MAX;
 }
 
-void saga_put_idempotency_key(struct buf *to, struct span id, const char *step,
-                              enum saga_phase phase)
-{
-	buf_add(to, id.p, id.len);
-	buf_add_char(to, ':');
-	buf_add_str(to, step);
-	if (phase == SAGA_RUN)
-		return;
-	buf_add_char(to, ':');
-	buf_add_str(to, saga_phase_words[phase]);
-}
-
 void saga_put_attempt_id(struct buf *to, struct span id, const char *step, enum saga_phase phase,
                          uint32_t attempt)
 {
-	saga_put_idempotency_key(to, id, step, phase);
+	buf_printf(to, "%.*s:%s", (int)id.len, id.p, step);
+	if (phase != SAGA_RUN)
+		buf_printf(to, ":%s", saga_phase_words[phase]);
 	buf_add_char(to, ':');
 	json_out_u64(to, attempt);
 }
@@ -158,6 +148,7 @@ void saga_record_encode(struct buf *to, const struct saga_record *r, const struc
 	json_add_optional(to, "said", r->message);
 	json_add_optional(to, "dir", r->dir);
 	json_add_optional(to, "variables", r->variables);
+	json_add_optional(to, "keys", r->keys);
 	json_add_optional(to, "params", r->params);
 	json_add_optional(to, "definition", r->definition);
 	buf_add_char(to, '}');
@@ -289,6 +280,7 @@ int saga_record_decode(struct span type, struct span data, const struct saga_def
 	ret->definition = find_raw_member(&d, "definition", JSON_OBJECT);
 	ret->dir = find_raw_member(&d, "dir", JSON_STRING);
 	ret->variables = find_raw_member(&d, "variables", JSON_STRING);
+	ret->keys = find_raw_member(&d, "keys", JSON_OBJECT);
 	ret->params = find_raw_member(&d, "params", JSON_OBJECT);
 	if (json_find(&d, "token") != NULL &&
 	    decode_number_member(&d, "token", UINT64_MAX, &ret->token, e) < 0)

@@ -20,7 +20,7 @@
  * An attempt that was withheld has "why":"stopped", and its real reason in "cause".  Version 0.2.0
  * then does not count the attempt either, and accepts all records that can follow it.
  *
- * Pure.  The id of a StepEnded event is the id of its attempt, KEY:NUMBER.  The store rejects
+ * Pure.  The id of a StepEnded event is the id of its attempt.  The store rejects
  * duplicate ids, so an attempt ends only once even if several processes write its end.
  */
 #ifndef SHOAL_SAGARUN_JOURNAL_RECORD_H
@@ -40,14 +40,7 @@
  */
 bool saga_id_is_valid(const char *p, size_t len);
 
-/*
- * Appends the idempotency key ID:STEP, followed by ":check" or ":undo" for those phases.  The key
- * is the same for all attempts.
- */
-void saga_put_idempotency_key(struct buf *to, struct span id, const char *step,
-                              enum saga_phase phase);
-
-/* Appends the id of an attempt, KEY:ATTEMPT. */
+/* Appends the id of an attempt: ID:STEP:ATTEMPT, or ID:STEP:PHASE:ATTEMPT for a check or undo. */
 void saga_put_attempt_id(struct buf *to, struct span id, const char *step, enum saga_phase phase,
                          uint32_t attempt);
 

@@ -19,6 +19,7 @@ struct call_context attempt_context(const struct attempt_env *p)
 	                             .outputs = j->outputs,
 	                             .printed = j->printed,
 	                             .saga = j->saga,
+	                             .keys = j->keys,
 	                             .variables = j->variables,
 	                             .failed_step = j->saga->failed_step,
 	                             .variable = p->variable,

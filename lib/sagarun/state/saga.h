@@ -139,7 +139,8 @@ struct saga_record {
 	struct span params; /* SAGA_BEGUN: the parameters, as an object of strings. */
 	struct span dir;    /* SAGA_BEGUN: string with the working directory for commands. */
 	struct span
-	    variables; /* SAGA_BEGUN: string with the variables that are set; see missing.h. */
+	    variables;    /* SAGA_BEGUN: string with the variables that are set; see missing.h. */
+	struct span keys; /* In the first record: the generations of the keys; see keys.h. */
 	struct span request; /* SAGA_SUBMITTED: the whole record, as described in job.h. */
 	struct span
 	    worker; /* In a job: string with the name of the worker that wrote the record. */

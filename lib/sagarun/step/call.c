@@ -9,11 +9,12 @@
 #include "base/json/json_out.h"
 #include "net/http/http.h"
 #include "sagarun/definition/placeholder.h"
+#include "sagarun/job/keys.h"
 #include "sagarun/journal/record.h"
 #include "sagarun/step/call_args.h"
 #include "sagarun/step/missing.h"
 
-#define ENV_FIXED 12 /* Slots for the variables that sagarun sets, and for the terminating NULL. */
+#define ENV_FIXED 14 /* Slots for the variables that sagarun sets, and for the terminating NULL. */
 
 struct call_builder {
 	struct saga_call *c;
@@ -115,7 +116,7 @@ static int expand_placeholder(struct buf *to, const struct call_context *x, size
 	case PLACEHOLDER_KEY:
 		if (step >= x->def->count)
 			return err_set(e, ENOENT, "${key} is available only in a step");
-		saga_put_idempotency_key(to, x->id, x->def->steps[step].name, SAGA_RUN);
+		keys_put_current(to, x->keys, x->id, x->def->steps[step].name);
 		return 0;
 	case PLACEHOLDER_FAILED_STEP:
 		if (x->failed_step != SAGA_NO_STEP)
@@ -303,6 +304,25 @@ static int set_traceparent_variable(struct call_builder *m, uint32_t attempt)
 	return r;
 }
 
+static int set_inner_keys_variable(struct call_builder *m)
+{
+	struct buf table = {0};
+	int r;
+
+	if (m->x->keys.len == 0)
+		return 0;
+	buf_clear(&m->scratch);
+	buf_printf(&m->scratch, "%.*s.%s", (int)m->x->id.len, m->x->id.p,
+	           m->x->def->steps[m->step].name);
+	keys_select(&table, m->x->keys, buf_span(&m->scratch));
+	buf_add_char(&table, '\0');
+	r = buf_ok(&m->scratch, m->e) < 0 || buf_ok(&table, m->e) < 0
+	        ? -1
+	        : set_call_variable(m, KEYS_VARIABLE, table.data);
+	buf_done(&table);
+	return r;
+}
+
 /* Sets the variables that a step gets and a hook does not. */
 static int set_step_variables(struct call_builder *m, uint32_t attempt)
 {
@@ -310,8 +330,8 @@ static int set_step_variables(struct call_builder *m, uint32_t attempt)
 
 	buf_clear(&m->scratch);
 	buf_add_str(&m->scratch, "SAGA_KEY=");
-	saga_put_idempotency_key(&m->scratch, m->x->id, step, SAGA_RUN);
-	if (add_call_env_entry(m) < 0)
+	keys_put_current(&m->scratch, m->x->keys, m->x->id, step);
+	if (add_call_env_entry(m) < 0 || set_inner_keys_variable(m) < 0)
 		return -1;
 	if (set_traceparent_variable(m, attempt) < 0)
 		return -1;

@@ -31,6 +31,7 @@ struct call_context {
 	const struct span *outputs; /* The output of each step as JSON, or an empty span. */
 	const struct span *printed; /* How the exact outputs differ; see output.h. */
 	const struct saga *saga;
+	struct span keys;      /* The generations of the idempotency keys; see keys.h. */
 	struct span variables; /* The variables that were set when the saga began, as " A B ". */
 	uint16_t failed_step;  /* The step that caused the rollback, or SAGA_NO_STEP. */
 	/* Returns an environment variable, or NULL if it is not set. */

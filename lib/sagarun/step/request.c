@@ -6,6 +6,7 @@
 
 #include "base/trace_state.h"
 #include "sagarun/definition/placeholder.h"
+#include "sagarun/job/keys.h"
 #include "sagarun/journal/record.h"
 
 _Static_assert(REQUEST_FIELDS_MAX <= 64, "a bit for each field");
@@ -122,8 +123,8 @@ static int build_step_headers(struct request_builder *a, enum saga_phase phase)
 		}
 	}
 	if (!has_request_header(a->r, "Idempotency-Key")) {
-		saga_put_idempotency_key(&b, a->x->id, a->x->def->steps[a->step].name,
-		                         phase == SAGA_UNDO ? SAGA_UNDO : SAGA_RUN);
+		keys_put_current(&b, a->x->keys, a->x->id, a->x->def->steps[a->step].name);
+		buf_add_str(&b, phase == SAGA_UNDO ? ":undo" : "");
 		if (add_step_header(a, "Idempotency-Key", &b) < 0)
 			return -1;
 	}

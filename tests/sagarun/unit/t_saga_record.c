@@ -147,17 +147,15 @@ static void ids_are_checked(void **state)
 	assert_false(saga_id_is_valid(longest, SAGA_ID_MAX + 1));
 }
 
-static void attempts_have_keys(void **state)
+static void attempts_have_ids(void **state)
 {
 	struct buf b = {0};
 
 	(void)state;
-	saga_put_idempotency_key(&b, span_str("id"), "a", SAGA_RUN);
-	buf_add_char(&b, ' ');
 	saga_put_attempt_id(&b, span_str("id"), "a", SAGA_RUN, 7);
 	buf_add_char(&b, ' ');
 	saga_put_attempt_id(&b, span_str("id"), "a", SAGA_UNDO, 1);
-	assert_true(span_is((struct span){b.data, b.len}, span_str("id:a id:a:7 id:a:undo:1")));
+	assert_true(span_is((struct span){b.data, b.len}, span_str("id:a:7 id:a:undo:1")));
 	buf_done(&b);
 }
 
@@ -167,7 +165,7 @@ int main(void)
 	    cmocka_unit_test(records_are_read_as_they_were_written),
 	    cmocka_unit_test(what_is_no_record_is_refused),
 	    cmocka_unit_test(ids_are_checked),
-	    cmocka_unit_test(attempts_have_keys),
+	    cmocka_unit_test(attempts_have_ids),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

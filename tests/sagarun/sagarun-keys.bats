@@ -1,0 +1,52 @@
+# The idempotency keys of a job that is submitted again.
+# shellcheck disable=SC2016 # texts for other shells
+
+tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$tests/lib/jobs"
+
+setup() { jobs_setup; }
+teardown() { jobs_teardown; }
+
+pay='{"id":"pay","run":["./note","${key}"],"undo":"./note -$SAGA_KEY"}'
+ship='{"id":"ship","run":"test -e ok"}'
+
+# bats test_tags=quick
+@test "each undo gives its step a new key, and all other keys stay" {
+	define '{"id":"log","run":"./note $SAGA_KEY"},'"$pay,$ship"
+	submit o s --tag eu
+	drain --tag eu s.json
+	sagarun submit --failed
+	job_has o '.tags == ["eu"]'
+	drain --tag eu s.json
+	did o:log o:pay -o:pay o:log o:pay:2 -o:pay:2
+	rm did
+	touch ok
+	submit o --again
+	sagarun abort o --why 'a cancelled job keeps the generations'
+	submit o s --again
+	job_has o '.tags == null'
+	drain s.json
+	submit o --again
+	drain s.json
+	did o:log o:pay:3 o:log o:pay:3
+}
+
+@test "the steps of a nested saga get new keys too" {
+	define_inner "$pay"
+	define '{"id":"in","saga":"inner.json"},'"$ship"
+	for _ in 1 2 3; do
+		submit o s --again
+		drain s.json
+	done
+	did o.in:pay -o.in:pay o.in:pay:2 -o.in:pay:2 o.in:pay:3 -o.in:pay:3
+}
+
+@test "a job that is removed with the job that submitted it keeps its generations" {
+	define_inner "$pay,$ship"
+	define '{"id":"in","run":"sagarun submit inner -i $SAGA_ID.in"}'
+	for _ in 1 2; do
+		submit o s --again
+		drain s.json inner.json
+	done
+	did o.in:pay -o.in:pay o.in:pay:2 -o.in:pay:2
+}
