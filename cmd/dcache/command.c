@@ -8,6 +8,7 @@
 #include "dcache.h"
 #include "dcache/result.h"
 #include "os/clock.h"
+#include "os/proc/proc_descendants.h"
 #include "os/rand.h"
 #include "os/wait.h"
 #include "tool/due_env.h"
@@ -19,7 +20,6 @@
 /* Upper limit for that time, if the store has a longer timeout. */
 #define RENEW_MAX_NS CLOCK_NS_PER_SEC
 
-#define GUARDS           "SHOAL_GUARDS"
 #define RESULTS_VARIABLE "DCACHE_ANSWERS"
 
 bool is_computed_by_ancestor(const char *id)
@@ -64,7 +64,7 @@ static int start_cached_command(const struct command_spec *spec, struct command 
 	 * Use the same variable as the guards, so that every enclosing wrapper can identify the
 	 * processes that the command starts.
 	 */
-	put_extended_variable(&mark, GUARDS, c->spec.mark, ID_HEX_LEN);
+	put_extended_variable(&mark, PROC_MARK_VARIABLE, c->spec.mark, ID_HEX_LEN);
 	if (spec->id != NULL)
 		put_extended_variable(&results, RESULTS_VARIABLE, spec->id, CACHE_ID_LEN);
 	if (buf_ok(&mark, e) == 0 && buf_ok(&results, e) == 0) {

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -10,7 +11,9 @@
 #include "base/container_of.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/proc/proc_descendants.h"
 #include "os/proc/sig.h"
+#include "os/rand.h"
 #include "os/wait.h"
 
 #define PIPE_BYTES (1 << 20) /* the size that is requested, so that a batch is one write */
@@ -32,6 +35,7 @@ struct read_limits {
 static struct command *command_of(struct coproc *c)
 {
 	c->command.relay = &c->relay;
+	c->command.proc.mark = c->mark[0] != '\0' ? c->mark : NULL;
 	return &c->command;
 }
 
@@ -87,6 +91,32 @@ static int open_relay(struct coproc *c, const struct coproc_spec *spec, struct e
 	return relay_open(&c->relay, e);
 }
 
+/* Starts the command with a new mark in its environment. */
+static int start_marked_child(struct coproc *c, struct err *e)
+{
+	const char *outer = getenv(PROC_MARK_VARIABLE);
+	unsigned char id[ID_LEN];
+	struct buf entry = {0};
+	struct buf env = {0};
+	int r = -1;
+
+	if (rand_bytes(id, sizeof(id), e) < 0)
+		return -1;
+	id_put_hex(c->mark, id);
+	buf_printf(&entry, PROC_MARK_VARIABLE "=%s%s%s%c", outer != NULL ? outer : "",
+	           outer != NULL ? " " : "", c->mark, '\0');
+	for (const char *const *v = c->command.spec.env; v != NULL && *v != NULL; v++)
+		buf_add(&env, v, sizeof(*v));
+	buf_add(&env, (const char *[]){entry.data, NULL}, 2 * sizeof(const char *));
+	c->command.spec.env = (void *)env.data;
+	c->command.spec.mark = c->mark;
+	if (buf_ok(&entry, e) == 0 && buf_ok(&env, e) == 0)
+		r = command_start(command_of(c), e);
+	buf_done(&entry);
+	buf_done(&env);
+	return r;
+}
+
 static int start_child(struct coproc *c, const struct coproc_spec *spec,
                        const struct child_pipes *p, struct err *e)
 {
@@ -102,6 +132,8 @@ static int start_child(struct coproc *c, const struct coproc_spec *spec,
 	                                       .fds = fds,
 	                                       .fd_count = count,
 	                                       .env = spec->env,
+	                                       .spares_daemons = spec->reach == COPROC_SESSION,
+	                                       .is_only_child = spec->reach == COPROC_ALL,
 	                                       .kill_after_ms = spec->kill_after_ms,
 	                                       .watchdog_fd = spec->watchdog_fd,
 	                                       .lease_fd = spec->lease_fd,
@@ -110,7 +142,8 @@ static int start_child(struct coproc *c, const struct coproc_spec *spec,
 	                              .sig = spec->sig,
 	                              .before = spec->before,
 	                              .arg = spec->arg};
-	return command_start(command_of(c), e);
+	return spec->reach == COPROC_GROUP ? command_start(command_of(c), e)
+	                                   : start_marked_child(c, e);
 }
 
 int coproc_start(struct coproc *c, const struct coproc_spec *spec, struct err *e)
@@ -412,6 +445,13 @@ struct span coproc_unread(const struct coproc *c)
 
 int coproc_stop(struct coproc *c, struct err *e)
 {
+	struct proc *p = &command_of(c)->proc;
+
+	if (p->ended && p->is_only_child) {
+		proc_begin_stop(p);
+		if (proc_finish_stop(p, wait_deadline_ms(p->kill_after_ms), NULL, e) < 0)
+			return -1;
+	}
 	/*
 	 * Stop the child before closing its pipes, because end of file could let a script go on to
 	 * its next command.

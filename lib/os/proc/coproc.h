@@ -18,6 +18,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/id.h"
 #include "base/span.h"
 #include "os/proc/command.h"
 #include "os/proc/sig.h"
@@ -26,6 +27,14 @@
 /* Limit on buffered, unread replies; above it the child has to wait. */
 #define COPROC_AHEAD_MAX  (4u << 20)
 #define COPROC_FDS_MAX    8
+
+/* The processes that end when the child is stopped. */
+enum coproc_reach {
+	COPROC_GROUP,   /* Its process group, which is enough for a helper such as jq. */
+	COPROC_SESSION, /* Also other groups, such as that of timeout(1), but not daemons. */
+	/* All descendants, even after the child has exited.  See is_only_child in proc.h. */
+	COPROC_ALL
+};
 
 struct coproc_spec {
 	char *const *argv;
@@ -39,8 +48,9 @@ struct coproc_spec {
 	int kill_after_ms;      /* Time between TERM and KILL when the child is stopped. */
 	const struct proc_fd *fds; /* Extra descriptors for the child: above 3, or its stdin. */
 	size_t fd_count;           /* at most COPROC_FDS_MAX */
-	int watchdog_fd;           /* as in struct proc_spec */
-	int lease_fd;              /* as in struct proc_spec */
+	enum coproc_reach reach;
+	int watchdog_fd;                            /* as in struct proc_spec */
+	int lease_fd;                               /* as in struct proc_spec */
 	struct proc_spare_watchdog *spare_watchdog; /* as in struct proc_spec */
 	/*
 	 * Called just before the command starts, unless NULL.  If it returns -1, the command does
@@ -70,6 +80,7 @@ struct coproc {
 	int to, from;       /* Our ends of the pipes to and from the child, or -1 once closed. */
 	bool replies_on_3;
 	bool end_input;
+	char mark[ID_HEX_LEN + 1]; /* Identifies the descendants, or is empty. */
 	/* Input for the child; the bytes from `sent` onward are not written yet. */
 	struct buf queue;
 	size_t sent;

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -30,6 +31,7 @@ static struct proc new_proc(const struct proc_spec *spec)
 	                     .own_group = spec->own_group,
 	                     .stop_signal = spec->stop_signal != 0 ? spec->stop_signal : SIGTERM,
 	                     .mark = spec->mark,
+	                     .is_only_child = spec->is_only_child,
 	                     .spares_daemons = spec->spares_daemons,
 	                     .leaves_survivors = spec->leaves_survivors,
 	                     .leaves_watchdog = spec->leaves_watchdog,
@@ -139,6 +141,11 @@ int proc_start_error_status(const struct err *e)
 	return e->code == PROC_NOT_EXECUTABLE ? 126 : 71;
 }
 
+bool proc_start_was_busy(const struct err *e)
+{
+	return e->code == PROC_NOT_EXECUTABLE && strstr(e->msg, strerror(ETXTBSY)) != NULL;
+}
+
 void proc_set_time_limit(const struct proc *p, int64_t stop_ns, int64_t kill_ns)
 {
 	proc_watchdog_set_limit(p, stop_ns, kill_ns);
@@ -158,6 +165,8 @@ static struct proc_descendants descendants_of(const struct proc *p)
 	                                 .pidfd = p->attached ? p->pidfd : 0,
 	                                 .own_group = p->own_group,
 	                                 .mark = p->mark,
+	                                 .adopter = p->is_only_child && !p->ended ? getpid() : 0,
+	                                 .watchdog = p->watchdog_pid,
 	                                 .is_one_session = p->spares_daemons,
 	                                 .session = p->spares_daemons ? getsid(0) : 0,
 	                                 .cgroup = p->cgroup.dir >= 0 ? &p->cgroup : NULL};
@@ -349,8 +358,8 @@ void proc_begin_stop(const struct proc *p)
 {
 	const struct proc_descendants r = descendants_of(p);
 
-	/* Adopt orphans, so that stop_group() can reap them. */
-	if (p->mark == NULL && p->own_group)
+	/* Adopt orphans, so that stop_group() can reap them, or so that they stay below us. */
+	if ((p->mark == NULL && p->own_group) || r.adopter != 0)
 		prctl(PR_SET_CHILD_SUBREAPER, 1);
 	proc_descendants_signal(&r, p->stop_signal);
 	proc_descendants_signal(&r, SIGCONT);

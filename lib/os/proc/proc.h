@@ -78,6 +78,11 @@ struct proc_spec {
 	/* Also track the descendants with a control group, if possible.  Requires a mark. */
 	bool own_cgroup;
 	/*
+	 * We have no other children, so proc_stop() can adopt and stop all processes below us, even
+	 * if they have cleared their environment.  It does not reap them.  Requires a mark.
+	 */
+	bool is_only_child;
+	/*
 	 * A descriptor above 2 that the watchdog keeps open as long as it lives, or 0. A lock on
 	 * this descriptor is therefore not released until the child has exited, even if we die
 	 * first.
@@ -111,7 +116,7 @@ struct proc_spec {
 	/*
 	 * If set, the watchdog is taken from here and put back when the child has exited, which
 	 * saves a fork for each further child.  Call proc_spare_watchdog_close() in the end.  The
-	 * children must have own_group, and must not have a mark, a time limit, a stop_signal or
+	 * children must have own_group, and must not have spares_daemons, a time limit, a stop_signal or
 	 * watchdog_more_fds.
 	 */
 	struct proc_spare_watchdog *spare_watchdog;
@@ -135,7 +140,7 @@ struct proc {
 
 	bool own_group;
 	bool attached; /* The process is not our child; see proc_attach(). */
-	bool spares_daemons, leaves_survivors, leaves_watchdog;
+	bool spares_daemons, leaves_survivors, leaves_watchdog, is_only_child;
 	int stop_signal;
 	int kill_after_ms;
 	const char *mark;
@@ -196,6 +201,9 @@ int proc_restart_watchdog(struct proc *p, const struct proc_spec *spec, struct e
  * found, 126 if it is not executable, or else 71.
  */
 int proc_start_error_status(const struct err *e);
+
+/* Returns true if proc_start() has failed because a process was writing the program's file. */
+bool proc_start_was_busy(const struct err *e);
 
 /*
  * Sets or replaces the child's time limit, which is enforced even while we are stopped by SIGSTOP.

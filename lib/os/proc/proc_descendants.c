@@ -16,6 +16,7 @@
 #include "os/wait.h"
 
 #define PID_TEXT_SIZE 16
+#define DEPTH_MAX     4096
 #define CHUNK         16384
 #define EXEC_RETRIES  100 /* Attempts, 1 ms apart, to read an environment during execve(2). */
 
@@ -92,6 +93,20 @@ static bool is_marked(const char *pid, const char *mark)
 	return found > 0;
 }
 
+static bool is_below_adopter(const struct proc_descendants *r, pid_t pid)
+{
+	char stat[PROC_STAT_MAX];
+	pid_t at = pid;
+
+	if (r->adopter == 0 || pid == r->adopter || pid == r->watchdog)
+		return false;
+	for (int i = 0; i < DEPTH_MAX && at > 0 && at != r->adopter; i++) {
+		proc_stat_read_pid(at, stat);
+		at = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
+	}
+	return at == r->adopter && proc_is_alive(pid);
+}
+
 /* ---- Commands of inner wrappers. */
 
 static bool has_watchdog(pid_t parent)
@@ -164,7 +179,7 @@ static unsigned signal_others(const struct proc_descendants *r, int signal)
 		if (text_u64(d->d_name, 1, INT32_MAX, &pid, &ignored) < 0 || (pid_t)pid == r->pid ||
 		    (r->own_group && getpgid((pid_t)pid) == r->pid) ||
 		    (r->is_one_session && getsid((pid_t)pid) != r->session) ||
-		    (!cgroup_has(&members, d->d_name) &&
+		    (!cgroup_has(&members, d->d_name) && !is_below_adopter(r, (pid_t)pid) &&
 		     (r->mark == NULL || !is_marked(d->d_name, r->mark))) ||
 		    (r->accepts != NULL && !r->accepts((pid_t)pid, r->arg)))
 			continue;

@@ -5,7 +5,7 @@
  * These are the members of the command's process group, and all processes that have the command's
  * mark, a random string, in their environment.  A process that creates its own group or session,
  * such as timeout(1), setsid(1) or a daemon, still has its initial environment.  A control group
- * (os/proc/cgroup.h), if there is one, contains all descendants.  Without it, processes that
+ * (os/proc/cgroup.h), if there is one, contains all descendants.  Without it or an adopter, processes that
  * cleared their environment or belong to another user are missed.
  */
 #ifndef SHOAL_OS_PROC_PROC_DESCENDANTS_H
@@ -16,7 +16,9 @@
 
 #include "os/proc/cgroup.h"
 
-#define PROC_MARK_MAX 64
+#define PROC_MARK_MAX      64
+/* The variable with the marks of all wrappers around a process, separated by spaces. */
+#define PROC_MARK_VARIABLE "SHOAL_GUARDS"
 
 struct proc_descendants {
 	pid_t pid; /* The command, or 0 to select only processes that have the mark. */
@@ -28,7 +30,9 @@ struct proc_descendants {
 	bool own_group;   /* pid leads a process group */
 	const char *mark; /* A unique string in the environment of the descendants, or NULL. */
 	const struct cgroup *cgroup; /* The command's control group, or NULL. */
-	bool is_one_session;         /* only the processes of `session` count */
+	/* All processes below `adopter` count too, except for `watchdog`.  0 means no adopter. */
+	pid_t adopter, watchdog;
+	bool is_one_session; /* only the processes of `session` count */
 	pid_t session;
 	/* If set, a process with the mark counts only if this returns true for it. */
 	bool (*accepts)(pid_t pid, const void *arg);

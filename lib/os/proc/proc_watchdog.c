@@ -33,6 +33,7 @@ struct watchdog_reuse {
 	int kill_after_ms;
 	int pipe_count; /* The first descriptors are the output pipes. */
 	bool has_lease; /* The last descriptor is the lease_fd. */
+	char mark[PROC_MARK_MAX + 1];
 };
 
 struct watchdog_message {
@@ -239,6 +240,7 @@ static _Noreturn void watch_further_commands(struct cgroup *cgroup, pid_t sessio
 		m.fds[next.pipe_count] = 0;
 		watch_command(&(struct proc_spec){.own_group = true,
 		                                  .kill_after_ms = next.kill_after_ms,
+		                                  .mark = next.mark[0] != '\0' ? next.mark : NULL,
 		                                  .lease_fd = lease_fd,
 		                                  .output_pipes = m.fds},
 		              cgroup, session);
@@ -318,11 +320,12 @@ static bool take_spare_watchdog(struct proc *p, const struct proc_spec *spec)
 
 	if (spare == NULL || spare->pid == 0)
 		return false;
-	assert(spec->own_group && spec->mark == NULL && spec->watchdog_more_fds == NULL);
+	assert(spec->own_group && !spec->spares_daemons && spec->watchdog_more_fds == NULL);
 	for (const int *fd = spec->output_pipes; fd != NULL && *fd != 0; fd++) {
 		assert(m.fd_count + 2 < FD_MESSAGE_FDS_MAX);
 		m.fds[m.fd_count++] = *fd;
 	}
+	snprintf(next.mark, sizeof(next.mark), "%s", spec->mark != NULL ? spec->mark : "");
 	next.kill_after_ms = spec->kill_after_ms;
 	next.pipe_count = (int)m.fd_count;
 	next.has_lease = spec->lease_fd != 0;

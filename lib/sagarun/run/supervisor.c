@@ -319,20 +319,23 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 	bool has_input = w->end.phase == SAGA_RUN && supervisor_step_def(w)->has_input;
 	struct proc_fd fds[2] = {{w->context_fd, CALL_CONTEXT_FD},
 	                         {-1, is_undo ? CALL_OUT_FD : STDIN_FILENO}};
-	struct coproc_spec spec = {.argv = c->argv,
-	                           .env = c->env,
-	                           .sig = &w->sig,
-	                           .no_replies = !has_output,
-	                           .tee_stderr = true,
-	                           .tee_stdout = !has_output,
-	                           .fds = fds,
-	                           .fd_count = is_undo || has_input ? 2 : 1,
-	                           .kill_after_ms = (int)(cmd->kill_after_ns / CLOCK_NS_PER_MS),
-	                           .watchdog_fd = w->lock_fd,
-	                           .lease_fd = w->lease_fd,
-	                           .spare_watchdog = w->watchdog,
-	                           .before = sync_before_exec,
-	                           .arg = w};
+	struct coproc_spec spec = {
+	    .argv = c->argv,
+	    .env = c->env,
+	    /* An inner saga stops its own steps, and knows which are done. */
+	    .reach = cmd->kind->undoes_itself ? COPROC_GROUP : COPROC_ALL,
+	    .sig = &w->sig,
+	    .no_replies = !has_output,
+	    .tee_stderr = true,
+	    .tee_stdout = !has_output,
+	    .fds = fds,
+	    .fd_count = is_undo || has_input ? 2 : 1,
+	    .kill_after_ms = (int)(cmd->kill_after_ns / CLOCK_NS_PER_MS),
+	    .watchdog_fd = w->lock_fd,
+	    .lease_fd = w->lease_fd,
+	    .spare_watchdog = w->watchdog,
+	    .before = sync_before_exec,
+	    .arg = w};
 	struct coproc child;
 	int r;
 
@@ -354,6 +357,9 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 		return -1;
 	coproc_end_input(&child);
 	supervise_step_command(w, &child, has_output);
+	/* The rest of a killed command must not run beside its undo or its next attempt. */
+	if (w->end.why == SAGA_SIGNAL || saga_exit_means_killed(&w->end))
+		(void)coproc_stop(&child, &(struct err){0});
 	coproc_done(&child);
 	return 0;
 }
@@ -368,7 +374,8 @@ void supervisor_set_not_run(struct supervisor *w, const struct err *e)
 	if (e->code == CALL_NO_OUTPUT || e->code == CALL_LOST_VARIABLE)
 		w->end.why = e->code == CALL_NO_OUTPUT ? SAGA_NO_OUTPUT : SAGA_LOST_VARIABLE;
 	else if (e->code != ENOENT && e->code != EINVAL)
-		w->end.status = proc_start_error_status(e);
+		w->end.status =
+		    proc_start_was_busy(e) ? SAGA_NO_RESOURCES : proc_start_error_status(e);
 }
 
 int supervisor_change_dir(const struct supervisor *w, const struct call_context *x, struct err *e)
@@ -396,8 +403,13 @@ void supervisor_run_command(struct supervisor *w)
 	static const int stops[] = {SIGTERM, 0};
 	struct call_context x = attempt_context(w->place);
 	struct saga_call call = {0};
+	sigset_t resize;
 	struct err e;
 
+	/* A blocked WINCH shows an outer wrapper that we forward its TERM (proc_descendants.c). */
+	sigemptyset(&resize);
+	sigaddset(&resize, SIGWINCH);
+	sigprocmask(SIG_BLOCK, &resize, NULL);
 	x.token = w->seq;
 	if (supervisor_change_dir(w, &x, &e) == 0 && sig_open(&w->sig, stops, &e) == 0) {
 		w->sig.before = *w->place->mask;
@@ -470,8 +482,7 @@ int supervisor_run_attempt(struct supervisor *w)
 	if (is_lease_lost)
 		w->end.why = SAGA_LOST;
 	supervisor_leave_guards(w, &guards);
-	w->end.result =
-	    saga_classify(supervisor_step_def(w), w->end.phase, w->end.why, w->end.status);
+	w->end.result = saga_classify_end(w->place->journal->def, &w->end);
 	w->end.output = buf_span(&w->output);
 	w->end.printed = buf_span(&w->printed);
 	w->end.message = buf_span(&w->message);

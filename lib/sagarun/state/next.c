@@ -259,7 +259,7 @@ static bool saga_has_to_undo(const struct saga *s, size_t step)
 		return true;
 	if (d->undo_on == SAGA_UNDO_STARTED)
 		return st->attempts[SAGA_RUN] > st->withheld[SAGA_RUN];
-	return d->undo_on == SAGA_UNDO_MAYBE && st->maybe_done;
+	return d->undo_on == SAGA_UNDO_MAYBE && (st->maybe_done || st->was_cut_short);
 }
 
 /* Returns true if a step that comes after this step is stuck, which blocks this step's undo. */

@@ -15,8 +15,13 @@
 #include "base/text.h"
 #include "sagarun/step/step.h"
 
-#define STATUS_NO_INPUT 66
-#define STATUS_TEMPFAIL 75
+#define STATUS_NO_INPUT    66
+#define STATUS_UNAVAILABLE 69
+#define STATUS_TEMPFAIL    75
+#define STATUS_UNKNOWN     76
+#define STATUS_TIMEOUT     124
+#define STATUS_SIGNALS     128 /* A shell reports signal N as this status plus N. */
+#define SIGNAL_MAX         64
 
 /* saga_next() returns at most one start per job, plus the records for a rollback and the end. */
 #define NEXT_MAX (SAGA_JOBS_MAX + 2)
@@ -161,6 +166,35 @@ enum saga_result saga_classify_command(const struct saga_step_def *d, enum saga_
 	return SAGA_FAIL;
 }
 
+bool saga_exit_means_killed(const struct saga_record *end)
+{
+	return end->why == SAGA_EXIT &&
+	       (end->status == STATUS_TIMEOUT ||
+	        (end->status > STATUS_SIGNALS && end->status <= STATUS_SIGNALS + SIGNAL_MAX));
+}
+
+/* An inner saga is also cut short by an error of its store, which leaves it half done. */
+static bool is_run_cut_short(const struct saga_step_def *d, const struct saga_record *end)
+{
+	return end->phase == SAGA_RUN &&
+	       (saga_exit_means_killed(end) ||
+	        (d->run.kind->undoes_itself && end->why == SAGA_EXIT &&
+	         end->status >= STATUS_UNAVAILABLE && end->status <= STATUS_UNKNOWN));
+}
+
+enum saga_result saga_classify_end(const struct saga_def *def, const struct saga_record *end)
+{
+	const struct saga_step_def *d = &def->steps[end->step];
+	const enum saga_result result = saga_classify(d, end->phase, end->why, end->status);
+
+	/* A script handles the status itself, and a single command has nothing to roll back. */
+	if (def->script || (def->count == 1 && !saga_command_is_set(&d->undo)))
+		return result;
+	return is_run_cut_short(d, end) && (d->pivot || (d->once && result == SAGA_FAIL))
+	           ? SAGA_UNKNOWN
+	           : result;
+}
+
 /* ---- The end of an attempt. */
 
 static void give_up_step(struct saga *s, size_t i)
@@ -230,8 +264,9 @@ static bool may_retry_unknown(const struct saga_step_def *d, const struct saga_r
 
 	if (d->once)
 		return false;
-	return r->why == SAGA_HTTP ? saga_codes_have(&retry->codes, (unsigned)r->status)
-	                           : (retry->on & on) != 0;
+	return r->why == SAGA_HTTP || r->why == SAGA_EXIT
+	           ? saga_codes_have(&retry->codes, (unsigned)r->status)
+	           : (retry->on & on) != 0;
 }
 
 /*
@@ -254,6 +289,8 @@ static void apply_unknown_result(struct saga *s, size_t i, const struct saga_rec
 	struct saga_step *st = &s->steps[i];
 
 	st->maybe_done = true;
+	st->is_final =
+	    r->why == SAGA_EXIT && !saga_codes_have(&d->run.retry.codes, (unsigned)r->status);
 	if (r->why == SAGA_ONGOING && !d->once) {
 		schedule_step_poll(s, i, r);
 	} else if (saga_command_is_set(&d->check)) {
@@ -284,6 +321,7 @@ static void apply_run_result(struct saga *s, size_t i, const struct saga_record 
 		apply_unknown_result(s, i, r);
 	} else {
 		st->maybe_done |= r->why == SAGA_BAD_OUTPUT;
+		st->was_cut_short |= is_run_cut_short(&s->def->steps[i], r);
 		if (r->result == SAGA_FAIL || !schedule_step_retry(s, i, SAGA_RUN))
 			give_up_step(s, i);
 	}
@@ -297,8 +335,8 @@ static void apply_check_result(struct saga *s, size_t i, const struct saga_recor
 		apply_run_result(s, i, r);
 	} else if (r->result == SAGA_FAIL) {
 		/* The check found no effect, so even a step with `once` may be retried. */
-		st->maybe_done = false;
-		if (!schedule_step_retry(s, i, SAGA_RUN))
+		st->maybe_done = st->was_cut_short = false;
+		if (st->is_final || !schedule_step_retry(s, i, SAGA_RUN))
 			give_up_step(s, i);
 	} else if (was_interrupted(r)) {
 		schedule_attempt(s, i, SAGA_CHECK, r->time_ns);
@@ -414,9 +452,9 @@ static int apply_verdict(struct saga *s, const struct saga_record *r, struct err
 	} else if (r->verdict == SAGA_VERDICT_SKIP) {
 		set_step_state(s, r->step, SAGA_STEP_SKIPPED, st->phase);
 		/* The operator takes responsibility for any effect of the step. */
-		st->maybe_done = false;
+		st->maybe_done = st->was_cut_short = false;
 	} else {
-		st->maybe_done = false;
+		st->maybe_done = st->was_cut_short = false;
 		give_up_step(s, r->step);
 	}
 	return 0;

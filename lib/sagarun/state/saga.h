@@ -169,8 +169,11 @@ struct saga_step {
 	/* Position in the order of starting, from 1, or 0 if the step has not started. */
 	uint32_t order;
 	bool maybe_done; /* The step may have taken effect, although it is not known to be done. */
-	bool is_confirmed;    /* An attempt has reported the step as done or in progress. */
-	bool signalled;       /* The signal that the step waits for has arrived. */
+	/* A failed attempt was cut short, so it needs an undo like an unknown outcome. */
+	bool was_cut_short;
+	bool is_final;     /* The last attempt is not retried, even if the check finds no effect. */
+	bool is_confirmed; /* An attempt has reported the step as done or in progress. */
+	bool signalled;    /* The signal that the step waits for has arrived. */
 	int64_t signalled_ns; /* If `signalled` is set, the time when the signal first arrived. */
 	int64_t due_ns;
 	int64_t since_ns;   /* Time of the last record about this step. */
@@ -287,6 +290,15 @@ bool saga_can_roll_back(const struct saga *s);
 /* Derives the result of an attempt from the way it ended, by the rules of the step's kind. */
 enum saga_result saga_classify(const struct saga_step_def *d, enum saga_phase phase,
                                enum saga_end_reason why, int status);
+
+/* Returns true for the exit status of timeout(1), and of a shell whose child was killed. */
+bool saga_exit_means_killed(const struct saga_record *end);
+
+/*
+ * Like saga_classify(), but such a status is an unknown outcome for the pivot and for a step with
+ * `once`, which cannot simply be undone.
+ */
+enum saga_result saga_classify_end(const struct saga_def *def, const struct saga_record *end);
 
 /* Like saga_classify(), but always applies the rules for exit statuses of commands. */
 enum saga_result saga_classify_command(const struct saga_step_def *d, enum saga_phase phase,

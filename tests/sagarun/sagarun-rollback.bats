@@ -1,0 +1,120 @@
+# After a rollback nothing of a step is left: neither its effect nor its processes.
+# shellcheck disable=SC2016 # texts for other shells
+
+tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$tests/lib/jobs"
+
+# ./linger holds the lock of the file busy for as long as it lives.
+setup() {
+	jobs_setup
+	printf '%s\n' '#!/bin/sh' 'exec 5>busy; flock -n 5 || echo overlap >>did' \
+	    'exec ./gate "$1"' >linger
+	chmod +x linger
+}
+teardown() { jobs_teardown; }
+
+undo='"undo":"if flock -n busy true; then ./note undone; else ./note overlap; fi"'
+
+# exiting_step STATUS [KEYS]: defines the steps a and b, of which b exits with this status.
+exiting_step() {
+	rm -f did
+	define "$(step a)"',{"id":"b","run":"./note b; exit '"$1\"${2:+,$2}}"
+}
+
+# bats test_tags=quick
+@test "abort ends descendants in other groups and sessions before the undo" {
+	local wrapper n=0
+	for wrapper in 'timeout 600' 'setsid -w' 'env -i timeout 600'; do
+		rm -f did
+		define '{"id":"a","run":"'"$wrapper"' ./linger a; :",'"$undo}"
+		submit "j$((n += 1))" s
+		start_worker --drain s.json
+		await_line a
+		sagarun abort "j$n" --why test
+		worker_exits_with 0
+		did a undone
+	done
+}
+
+@test "the attempts of a job with a timeout never overlap" {
+	submit x m
+	drain --timeout 300ms --retry 2 m -- sh -c 'timeout 600 ./linger a; :'
+	flock -n busy true
+	run ! grep -s overlap did
+}
+
+@test "the watchdog of a reused supervisor also ends all descendants" {
+	define '{"id":"first","run":"true"},{"id":"a","once":true,"on_unknown":"undo",
+	    "run":"echo $PPID >supervisor; timeout 600 ./linger a; :",'"$undo}"
+	submit x s
+	start_worker --drain s.json
+	await_line a
+	kill -KILL "$(<supervisor)"
+	worker_exits_with 0
+	did a undone
+}
+
+@test "the children of a killed shell end, but a daemon of an earlier step stays" {
+	define '{"id":"first","run":"setsid ./gate daemon >/dev/null 2>&1 &"},
+	    {"id":"a","retry":{"max":1},"run":"echo $$ >shell; ./linger a; :",'"$undo}"
+	submit x s
+	start_worker --drain s.json
+	await_line a
+	kill -KILL "$(<shell)"
+	worker_exits_with 0
+	grep -x undone did
+	touch go-daemon
+	await_line daemon.
+}
+
+# bats test_tags=quick
+@test "a step that exits like a timeout or a killed child is undone, and is not retried" {
+	local code
+	for code in 124 129 137 192; do
+		exiting_step "$code" '"undo":"./note -b","check":"true"'
+		run -1 sagarun run s.json
+		did a b -b -a
+	done
+	for code in 1 123 125 128 193; do
+		exiting_step "$code" '"undo":"./note -b"'
+		run -1 sagarun run s.json
+		did a b -a
+	done
+	rm did
+	run -124 sh -ec 'eval "$(sagarun begin -i x)"
+	    sagarun step b --undo "./note -b" -- sh -c "exit 124"' </dev/null
+	did -b
+}
+
+@test "the pivot, undo_on, once and on_unknown apply to such a status" {
+	exiting_step 124 '"undo":"./note -b","undo_on":"done"'
+	run -1 sagarun run s.json
+	did a b -a
+	exiting_step 124 '"undo":"./note -b","once":true'
+	run -3 sagarun run s.json
+	did a b
+	exiting_step 137 '"undo":"./note -b","once":true,"on_unknown":"undo"'
+	run -1 sagarun run s.json
+	did a b -b -a
+	exiting_step 124 '"pivot":true'
+	run -3 sagarun run s.json
+	did a b
+	exiting_step 124 '"pivot":true,"check":"false"'
+	run -1 sagarun run s.json
+	did a b -a
+	exiting_step 124 '"pivot":true,"check":"true"'
+	sagarun run s.json
+	did a b
+}
+
+@test "a job whose program is being written is retried" {
+	submit x m a
+	start_worker --retry 0 m -- ./note
+	await x
+	{
+		submit y m b
+		wait_for 60 grep -q 'Text file busy' worker.err
+	} 5>>note
+	await y
+	did a b
+}
