@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "base/stall.h"
 #include "base/text.h"
 #include "consume.h"
 #include "evlog.h"
@@ -14,6 +15,11 @@
 #include "tool/json_row.h"
 #include "tool/out.h"
 #include "util.h"
+
+/* The search for a consumer's next event ends after this many events. */
+#define PENDING_SCAN_MAX 100000u
+/* This many attempts take about five minutes, after which a failure is no longer transient. */
+#define TRANSIENT_TRIES  20u
 
 const struct opt cursor_options[] = {
     {OPT_ALL, "all", NULL, NULL, "lag: print all cursors"},
@@ -30,6 +36,7 @@ struct listed_cursor {
 	struct cursor_id id;
 	bool damaged, held;
 	struct cursor_state state;
+	int64_t waiting_since_ns; /* Set only for `ls --json`; see base/stall.h. */
 };
 
 struct cursor_list {
@@ -115,6 +122,48 @@ static uint64_t count_parked_events(struct evlog *s, const struct listed_cursor 
 	return found > 0 ? (uint64_t)head.version - first + 1 : 0;
 }
 
+/* Returns when the next event for this cursor was stored, or 0 if no such event is found. */
+static int64_t find_pending_event_time(struct evlog *s, const struct listed_cursor *c)
+{
+	const char *selector = c->state.selector;
+	const uint64_t end = evlog_durable(s);
+	enum scan_result r = SCAN_EVENT;
+	int64_t time_ns = 0;
+	struct err ignored;
+	struct scan *sc = scan_new(s, c->state.sequence + 1, &ignored);
+	struct damage damage;
+	struct query q;
+	struct frame f;
+
+	query_init(&q);
+	claim_parse_selector(selector[0] == '-' ? NULL : selector, &q);
+	for (unsigned n = 0; sc != NULL && r > SCAN_END && time_ns == 0 && n < PENDING_SCAN_MAX;
+	     n++) {
+		r = scan_next(sc, end, &f, &damage, &ignored);
+		if (r == SCAN_EVENT && query_matches_event(&q, &f) &&
+		    (q.kind == SELECT_STREAM || f.stream.p[0] != '$') &&
+		    (c->id.members == 0 ||
+		     cursor_member_of(f.stream.p, f.stream.len, c->id.members) == c->id.member))
+			time_ns = (int64_t)f.time_ns;
+	}
+	scan_free(sc);
+	query_done(&q);
+	return time_ns;
+}
+
+static int64_t find_cursor_waiting_time(struct evlog *s, const struct listed_cursor *c)
+{
+	const struct cursor_state *st = &c->state;
+
+	/* `ack` records no selector, so the events after its cursor may be for other consumers. */
+	if (c->damaged || st->sequence >= evlog_durable(s) ||
+	    (st->sequence > 0 && strcmp(st->selector, "-") == 0))
+		return 0;
+	/* Each retry saves the cursor too, which is not progress. */
+	return stall_waiting_since(find_pending_event_time(s, c),
+	                           st->tries < TRANSIENT_TRIES ? st->time_ns : 0);
+}
+
 static void put_cursor_json(struct buf *b, const struct listed_cursor *c, uint64_t end,
                             const char *word, uint64_t parked)
 {
@@ -134,6 +183,8 @@ static void put_cursor_json(struct buf *b, const struct listed_cursor *c, uint64
 	json_row_bool(b, "held", c->held);
 	json_row_str(b, "state", word);
 	json_row_number(b, "parked", parked);
+	if (c->waiting_since_ns != 0)
+		json_row_time(b, "waiting_since", c->waiting_since_ns);
 	json_row_end(b);
 }
 
@@ -164,6 +215,9 @@ static int list_cursors(struct evlog *s, bool json)
 	struct cursor_list l;
 
 	load_cursor_list(&l, s);
+	for (size_t i = 0; json && i < l.count; i++)
+		if (!has_group_members(&l, i))
+			l.v[i].waiting_since_ns = find_cursor_waiting_time(s, &l.v[i]);
 	for (size_t i = 0; i < l.count; i++)
 		(json ? put_cursor_json : put_cursor_row)(
 		    &b, &l.v[i], end, cursor_state_name(&l, i, s), count_parked_events(s, &l.v[i]));
