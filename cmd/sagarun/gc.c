@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "evlog/read/read.h"
+#include "job/failures.h"
 #include "os/clock.h"
 #include "sagarun.h"
 #include "sagarun/journal/output.h"
@@ -44,6 +45,7 @@ struct removals {
 	struct saga_lock
 	    *locks[REMOVALS_MAX]; /* A job has no lock and no files, so its entry is NULL. */
 	char ids[REMOVALS_MAX][SAGA_ID_MAX + 1];
+	size_t events[REMOVALS_MAX]; /* The index of each deletion in the commit. */
 	size_t count;
 	size_t removed;   /* Number of sagas removed in this pass. */
 	struct buf inner; /* Ids of old sagas that were kept because their outer sagas exist. */
@@ -78,7 +80,7 @@ static void remove_sagas(struct removals *r)
 	    evlog_sync(r->store->log, result.sequence, &e) < 0)
 		tool_fail(&e);
 	for (size_t i = 0; i < r->count; i++) {
-		if (!commit_get_event(r->commit, i, &ignored)) {
+		if (!commit_get_event(r->commit, r->events[i], &ignored)) {
 			if (r->locks[i] != NULL)
 				delete_saga_files(r->store, r->locks[i], r->ids[i]);
 			r->removed++;
@@ -140,6 +142,8 @@ static void queue_saga_removal(struct removals *r, const struct saga_journal *j,
 		saga_store_close_lock(l);
 		return;
 	}
+	failure_record_removal(j, r->commit);
+	r->events[r->count] = commit_count(r->commit);
 	if (journal_add_removal(j, r->commit, &e) < 0)
 		tool_fail(&e);
 	if (r->count == 0)

@@ -1,21 +1,24 @@
 /* list: the verb `list`, which prints all sagas of a store. */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/text.h"
-#include "job/job.h"
+#include "job/failures.h"
+#include "stalled.h"
 #include "tool/json_row.h"
 #include "tool/out.h"
 #include "tool/table.h"
 
-enum { OPT_JSON = OPT_LONG, OPT_STATE };
+enum { OPT_JSON = OPT_LONG, OPT_STATE, OPT_REMOVED };
 
 #define STATES "queued running waiting open undoing stuck committed undone failed"
 
 const struct opt list_options[] = {
     {OPT_STATE, "state", "STATE", STATES, "only those that are " STATES},
     {OPT_JSON, "json", NULL, NULL, "print a JSON object for each saga"},
+    {OPT_REMOVED, "removed", NULL, NULL, "with --json, also count removed jobs that had failed"},
     {0},
 };
 
@@ -63,10 +66,11 @@ bool list_read_saga(struct saga_journal *j, struct evlog *s, const char *id, int
 
 struct saga_listing {
 	const char *only; /* The argument of --state, or NULL. */
-	bool json, has_tables;
+	bool json, has_tables, counts_removed;
 	struct table sagas, jobs;
 	struct saga_store store;
 	struct worker_list workers;
+	struct progress_list progress;
 };
 
 /* Adds a saga to its table for a terminal. The names come last, because they may be long. */
@@ -128,6 +132,7 @@ static void print_saga_line(const struct saga_journal *j, const char *state)
 static void print_saga_json(struct saga_listing *l, const struct saga_journal *j, const char *state)
 {
 	const int64_t unserved_ns = job_unserved_since(&l->workers, &l->store, j);
+	const int64_t stalled_ns = saga_stalled_since(&l->progress, &l->workers, &l->store, j);
 	const char *signal = find_awaited_signal(j);
 	struct buf row = {0};
 
@@ -141,7 +146,42 @@ static void print_saga_json(struct saga_listing *l, const struct saga_journal *j
 		put_job_members(&row, j);
 	if (unserved_ns != 0)
 		json_row_time(&row, "no_worker_since", unserved_ns);
+	if (stalled_ns != 0)
+		json_row_time(&row, "stalled_since", stalled_ns);
+	if (failure_is_open(j))
+		json_row_bool(&row, "failed", true);
 	json_row_print(&row);
+}
+
+static int collect_failure_name(const struct frame *head, void *arg, struct err *e)
+{
+	const struct span prefix = span_str(FAILURES_PREFIX);
+	struct span name = head->stream;
+
+	if (name.len > prefix.len && span_is(span_take(&name, prefix.len), prefix))
+		buf_printf(arg, "%.*s%c", (int)name.len, name.p, '\0');
+	return buf_ok(arg, e);
+}
+
+/* This runs after the jobs were listed, so that a job that is removed meanwhile is not missed. */
+static void print_removed_failures(struct evlog *log)
+{
+	struct buf names = {0};
+	struct err e;
+
+	if (evlog_each_stream(log, evlog_durable(log), collect_failure_name, &names, &e) < 0)
+		tool_fail(&e);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		const uint32_t count = failures_count_removed(log, name);
+		struct buf row = {0};
+
+		if (count == 0)
+			continue;
+		json_row_str(&row, "saga", name);
+		json_row_number(&row, "removed", count);
+		json_row_print(&row);
+	}
+	buf_done(&names);
 }
 
 static void list_one_saga(struct saga_listing *l, const struct saga_journal *j)
@@ -172,11 +212,15 @@ int sagarun_list(struct opts *o)
 			store_url = o->arg;
 		else if (id == OPT_STATE)
 			l.only = o->arg;
+		else if (id == OPT_REMOVED)
+			l.counts_removed = true;
 		else
 			l.json = true;
 	opts_need(o, 0, 0, NULL);
 	if (l.only != NULL && (strchr(l.only, ' ') != NULL || strstr(STATES, l.only) == NULL))
 		tool_usage("'%s' is not a state; use one of: " STATES, l.only);
+	if (l.counts_removed && !l.json)
+		tool_usage("--removed needs --json");
 	l.has_tables = tool_is_terminal(STDOUT_FILENO);
 	saga_store_open(&l.store, store_url, false);
 	list_saga_ids(l.store.log, &ids);
@@ -188,6 +232,8 @@ int sagarun_list(struct opts *o)
 		list_one_saga(&l, &j);
 		journal_done(&j);
 	}
+	if (l.counts_removed)
+		print_removed_failures(l.store.log);
 	if (l.sagas.cells.len > 0) {
 		table_print(&l.sagas);
 		tool_print(l.jobs.cells.len > 0 ? "\n" : "");
@@ -196,6 +242,7 @@ int sagarun_list(struct opts *o)
 		table_print(&l.jobs);
 	buf_done(&ids);
 	buf_done(&l.workers.lines);
+	free(l.progress.items);
 	saga_store_done(&l.store);
 	return status;
 }

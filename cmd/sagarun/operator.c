@@ -7,12 +7,20 @@
 
 #include "base/json/json.h"
 #include "base/json/json_out.h"
+#include "job/failures.h"
 #include "sagarun.h"
 
-enum { OPT_WHY = OPT_LONG, OPT_TRUST };
+enum { OPT_WHY = OPT_LONG, OPT_TRUST, OPT_FAILED };
 
 const struct opt rule_options[] = {
     {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
+    {OPT_TRUST, "trust-store", NULL, NULL, "also act on records of other users"},
+    {0},
+};
+
+const struct opt abort_options[] = {
+    {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
+    {OPT_FAILED, "failed", NULL, NULL, "ID is a job name; cancel its failed jobs"},
     {OPT_TRUST, "trust-store", NULL, NULL, "also act on records of other users"},
     {0},
 };
@@ -88,6 +96,7 @@ void request_saga_rollback(struct saga_journal *j, const char *why)
 
 struct operator_command {
 	const char *why;
+	bool selects_failed; /* The operand is a job name, so no journal is read. */
 	struct saga_store store;
 	struct saga_journal journal;
 };
@@ -105,6 +114,8 @@ static void open_operator_command(struct operator_command *r, struct opts *o, in
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_TRUST)
 			trusts = true;
+		else if (id == OPT_FAILED)
+			r->selects_failed = true;
 		else
 			*(id == 's' ? &store_url : &r->why) = o->arg;
 	opts_need(o, operands, operands, what);
@@ -112,7 +123,8 @@ static void open_operator_command(struct operator_command *r, struct opts *o, in
 		tool_usage("missing --why TEXT");
 	saga_store_open(&r->store, store_url, false);
 	saga_store_sync(&r->store);
-	trust_read_journal(&r->store, &r->journal, o->operands[0], trusts);
+	if (!r->selects_failed)
+		trust_read_journal(&r->store, &r->journal, o->operands[0], trusts);
 }
 
 static int close_operator_command(struct operator_command *r)
@@ -127,6 +139,10 @@ int sagarun_abort(struct opts *o)
 	struct operator_command r = {0};
 
 	open_operator_command(&r, o, 1, "ID");
+	if (r.selects_failed) {
+		failures_clear(&r.store, o->operands[0], r.why);
+		return close_operator_command(&r);
+	}
 	if (r.journal.saga->state == SAGA_COMMITTED && saga_can_roll_back(r.journal.saga))
 		tool_dief(TOOL_NO, "'%s' is committed; 'sagarun undo %s --why TEXT' undoes it",
 		          r.journal.id, r.journal.id);

@@ -1,4 +1,5 @@
 /* status: the verb `status`, which shows the state of a saga and its steps. */
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -8,6 +9,7 @@
 #include "base/text.h"
 #include "job/job.h"
 #include "os/clock.h"
+#include "stalled.h"
 #include "tool/out.h"
 #include "tool/table.h"
 
@@ -193,6 +195,7 @@ static void print_job_status(struct saga_store *store, const struct saga_journal
 {
 	const struct job_request *r = &j->job.request;
 	struct worker_list workers = {0};
+	struct progress_list progress = {0};
 	char time[TEXT_TIME_LEN + 1] = "";
 	struct buf b = {0};
 
@@ -212,10 +215,14 @@ static void print_job_status(struct saga_store *store, const struct saga_journal
 	if (job_unserved_since(&workers, store, j) != 0) {
 		buf_add_char(&b, '\n');
 		put_unserved_advice(&b, &workers, j);
+	} else if (saga_stalled_since(&progress, &workers, store, j) != 0) {
+		buf_add_str(&b, "\nits workers make no progress; look for a step that hangs with "
+		                "'sagarun list --state running'");
 	}
 	out_line(&b, '\n');
 	buf_done(&b);
 	buf_done(&workers.lines);
+	free(progress.items);
 }
 
 int sagarun_status(struct opts *o)

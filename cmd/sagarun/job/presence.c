@@ -13,8 +13,10 @@
 
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
+#include "base/stall.h"
 #include "job/job.h"
 #include "sagarun/job/job_def.h"
+#include "stalled.h"
 #include "tool/out.h"
 
 #define LOCK_NAME_SIZE   (SAGA_NAME_MAX + 16)
@@ -152,8 +154,12 @@ static enum worker_fit find_best_fit(const struct worker_list *workers,
 	return best;
 }
 
-/* Returns since when a job could have continued, or 0 if it cannot continue now. */
-static int64_t find_ready_time(const struct saga_journal *j)
+bool would_worker_take_job(struct span line, const struct saga_journal *j)
+{
+	return judge_worker(line, j) == FIT_TAKES_JOB;
+}
+
+int64_t find_ready_time(const struct saga_journal *j)
 {
 	const int64_t now_ns = evlog_clock_ns(j->store);
 	int64_t ready_ns = j->saga->last_ns;
@@ -183,9 +189,8 @@ int64_t job_unserved_since(struct worker_list *workers, struct saga_store *store
 		return 0;
 	/* The restart of a worker with a long queue must not look like an hour without a worker. */
 	snprintf(stream, sizeof(stream), "$%s", workers->name);
-	if (read_newest_event(store, stream, &stop) && (int64_t)stop.time_ns > ready_ns &&
-	    judge_worker(stop.data, j) == FIT_TAKES_JOB)
-		return (int64_t)stop.time_ns;
+	if (read_newest_event(store, stream, &stop) && would_worker_take_job(stop.data, j))
+		return stall_waiting_since(ready_ns, (int64_t)stop.time_ns);
 	return ready_ns;
 }
 

@@ -1,0 +1,123 @@
+#include "job/failures.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
+#include "tool/out.h"
+
+#define STREAM_SIZE  (sizeof(FAILURES_PREFIX) + SAGA_NAME_MAX)
+#define REMOVED_TYPE "FailedJobRemoved"
+#define CLEARED_TYPE "FailuresCleared"
+
+struct failure_history {
+	uint64_t cleared_seq;
+	uint32_t removed;
+};
+
+static struct span make_failure_stream(char ret[STREAM_SIZE], const char *name)
+{
+	snprintf(ret, STREAM_SIZE, FAILURES_PREFIX "%s", name);
+	return span_str(ret);
+}
+
+/* An unreadable stream counts as empty, so that damage in it does not prevent listing the jobs. */
+static struct failure_history read_failure_history(struct evlog *log, const char *name)
+{
+	char text[STREAM_SIZE];
+	const struct span stream = make_failure_stream(text, name);
+	const uint64_t end = evlog_durable(log);
+	struct frame head, first;
+	struct err ignored;
+	uint32_t version;
+
+	if (evlog_stream_head(log, stream, end, &head, &ignored) <= 0 ||
+	    evlog_first_version(log, stream, end, &version, &ignored) <= 0 ||
+	    evlog_get_version(log, stream, version, end, &first, &ignored) <= 0)
+		return (struct failure_history){0};
+	if (span_is(first.type, span_str(CLEARED_TYPE)))
+		return (struct failure_history){first.seq, head.version - version};
+	return (struct failure_history){.removed = head.version - version + 1};
+}
+
+bool failure_is_cleared(const struct saga_journal *j)
+{
+	return j->last_seq < read_failure_history(j->store, j->job.request.name).cleared_seq;
+}
+
+bool failure_is_open(const struct saga_journal *j)
+{
+	struct err ignored;
+	struct json_doc d;
+	struct frame end;
+
+	return journal_is_job(j) && j->saga->state == SAGA_ROLLED_BACK &&
+	       evlog_get(j->store, j->last_seq, &end, &ignored) > 0 &&
+	       json_scan(end.data.p, end.data.len, &d, &ignored) == 0 &&
+	       json_find(&d, "failed") != NULL && !failure_is_cleared(j);
+}
+
+void failure_record_removal(const struct saga_journal *j, struct commit *c)
+{
+	char stream[STREAM_SIZE], data[SAGA_ID_MAX + 16], id[32];
+	struct event ev = {.type = span_str(REMOVED_TYPE), .attrs = span_str("-")};
+	struct err e;
+
+	if (!failure_is_open(j))
+		return;
+	snprintf(id, sizeof(id), "failed-%ju", (uintmax_t)j->last_seq);
+	snprintf(data, sizeof(data), "{\"id\":\"%s\"}", j->id);
+	ev.stream = make_failure_stream(stream, j->job.request.name);
+	ev.id = span_str(id);
+	ev.data = span_str(data);
+	if (commit_add(c, j->store, &ev, &e) < 0)
+		tool_fail(&e);
+}
+
+uint32_t failures_count_removed(struct evlog *log, const char *name)
+{
+	return read_failure_history(log, name).removed;
+}
+
+static bool has_failed_job(struct evlog *log, const char *name)
+{
+	const struct failure_history history = read_failure_history(log, name);
+	bool has = history.removed > 0 || history.cleared_seq > 0;
+	struct buf ids = {0};
+	int ignored;
+
+	list_saga_ids(log, &ids);
+	for (const char *id = NULL; !has && span_next_name(buf_span(&ids), &id);) {
+		struct saga_journal j;
+
+		if (!list_read_saga(&j, log, id, &ignored))
+			continue;
+		has = journal_is_job(&j) && j.saga->state == SAGA_ROLLED_BACK &&
+		      strcmp(j.job.request.name, name) == 0;
+		journal_done(&j);
+	}
+	buf_done(&ids);
+	return has;
+}
+
+void failures_clear(struct saga_store *store, const char *name, const char *why)
+{
+	char stream[STREAM_SIZE];
+	struct buf data = {0};
+	struct err e;
+
+	if (!saga_name_is_valid(name, strlen(name)) || !has_failed_job(store->log, name))
+		tool_dief(TOOL_NOINPUT,
+		          "no job with the name '%s' has failed; see 'sagarun list --state undone'",
+		          name);
+	buf_add_str(&data, "{\"by\":");
+	put_operator_name(&data);
+	json_add_str(&data, "said", why);
+	buf_add_char(&data, '}');
+	out_check_memory(&data);
+	make_failure_stream(stream, name);
+	if (saga_store_replace_stream(store, stream, CLEARED_TYPE, buf_span(&data), &e) < 0)
+		tool_fail(&e);
+	buf_done(&data);
+}

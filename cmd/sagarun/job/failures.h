@@ -1,0 +1,32 @@
+/*
+ * failures: the failed jobs that an operator still has to deal with.
+ *
+ * A worker adds "failed":true to the last record of a job that it rolls back, unless the job was
+ * cancelled.  Workers up to 0.2.0 do not, so an upgrade does not report old failures.
+ *
+ * The stream $failed-NAME has an event for each such job that `gc` or `work --keep` has removed.
+ * Keeping the job instead would block its id.  `abort --failed` replaces the stream with a single
+ * event, which clears all failures with a lower sequence.
+ */
+#ifndef SHOAL_CMD_SAGARUN_JOB_FAILURES_H
+#define SHOAL_CMD_SAGARUN_JOB_FAILURES_H
+
+#include "job/job.h"
+
+#define FAILURES_PREFIX "$failed-"
+
+extern const struct opt abort_options[];
+
+/* Returns true if the job ended before the last `abort --failed` for its name. */
+bool failure_is_cleared(const struct saga_journal *j);
+/* Returns true if this is a failed job that has to be reported. */
+bool failure_is_open(const struct saga_journal *j);
+
+/* If the job is an open failure, adds an event for it to the commit that removes the job. */
+void failure_record_removal(const struct saga_journal *j, struct commit *c);
+uint32_t failures_count_removed(struct evlog *log, const char *name);
+
+/* Clears the failures of this name.  Exits if no job of this name has failed. */
+void failures_clear(struct saga_store *store, const char *name, const char *why);
+
+#endif
