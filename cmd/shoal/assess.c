@@ -4,6 +4,7 @@
 
 #include "base/json/json_each.h"
 #include "base/printable.h"
+#include "base/stall.h"
 #include "base/text.h"
 #include "os/clock.h"
 #include "problems.h"
@@ -11,13 +12,21 @@
 #include "tool/out.h"
 #include "tool/tool.h"
 
-/* A worker that is restarted, or that cron starts every few minutes, must not cause an alert. */
-#define NO_WORKER_GRACE_NS (300 * CLOCK_NS_PER_SEC)
 /* The next checks retry a message, so a short outage of a receiver is not a problem. */
-#define PENDING_GRACE_NS   (600 * CLOCK_NS_PER_SEC)
+#define PENDING_GRACE_NS (600 * CLOCK_NS_PER_SEC)
 
 uint64_t max_lag = 1000;
+int64_t max_age_ns = STALL_DEFAULT_NS;
 bool is_under_vigil;
+
+static bool has_waited_for(struct span since, int64_t limit_ns)
+{
+	struct err ignored;
+	int64_t since_ns;
+
+	return text_get_time(since.p, since.len, &since_ns, &ignored) == 0 &&
+	       stall_is_overdue(since_ns, limit_ns, clock_wall_ns());
+}
 
 /*
  * ---- Queue jobs with the same symptom are reported as one problem for each job name
@@ -43,6 +52,9 @@ struct job_symptom {
 	const char *singular, *plural;
 	/* A name is reported once its oldest job has had the symptom this long. */
 	int64_t grace_ns;
+	bool is_of_sagas;
+	/* If not NULL, appends how to resolve the problem. */
+	void (*put_advice)(struct buf *to, struct span name);
 };
 
 static void job_groups_add(struct job_groups *g, struct affected_job job)
@@ -70,25 +82,18 @@ static int compare_affected_jobs(const void *a, const void *b)
 	return order != 0 ? order : compare_job_texts(x->id, y->id);
 }
 
-static bool is_within_grace(const struct affected_job *job, const struct job_symptom *s)
-{
-	struct err ignored;
-	int64_t since_ns;
-
-	return s->grace_ns > 0 &&
-	       text_get_time(job->since.p, job->since.len, &since_ns, &ignored) == 0 &&
-	       since_ns > clock_wall_ns() - s->grace_ns;
-}
-
 static void add_job_group_problem(const struct affected_job *oldest, size_t count,
                                   const struct job_symptom *s, struct problems *to)
 {
 	struct problem *p = problems_add(to, span_str(s->kind), oldest->name);
 
-	buf_printf(&p->text, "%zu job%s of '", count, count == 1 ? "" : "s");
+	buf_printf(&p->text, "%zu %s%s of '", count, s->is_of_sagas ? "saga" : "job",
+	           count == 1 ? "" : "s");
 	printable_add(&p->text, oldest->name.p, oldest->name.len);
 	buf_printf(&p->text, "' %s: sagarun status ", count == 1 ? s->singular : s->plural);
 	printable_add(&p->text, oldest->id.p, oldest->id.len);
+	if (s->put_advice != NULL)
+		s->put_advice(&p->text, oldest->name);
 }
 
 /* Adds a problem for each name, with the number of its jobs and the id of the oldest job. */
@@ -101,7 +106,7 @@ static void job_groups_report(struct job_groups *g, const struct job_symptom *s,
 	for (size_t first = 0, end = 0; first < g->count; first = end) {
 		while (end < g->count && span_is(g->jobs[end].name, g->jobs[first].name))
 			end++;
-		if (!is_within_grace(&g->jobs[first], s))
+		if (s->grace_ns == 0 || has_waited_for(g->jobs[first].since, s->grace_ns))
 			add_job_group_problem(&g->jobs[first], end - first, s, to);
 	}
 }
@@ -385,6 +390,13 @@ static void assess_cursor(struct part_report *r, const struct json_doc *d)
 		p = add_named_problem(r, "lag", "consumer", d, "name");
 		buf_printf(&p->text, " is %ju events behind", (uintmax_t)lag);
 	}
+	/* Both symptoms share an id, so that a consumer that has stopped causes only one alert. */
+	if (has_waited_for(raw_string_member(d, "waiting_since"), max_age_ns)) {
+		p = add_named_problem(r, "lag", "consumer", d, "name");
+		buf_add_str(&p->text, " is stalled: events have been waiting since ");
+		add_printable_member(&p->text, d, "waiting_since");
+		buf_add_str(&p->text, "; run it, or remove it with 'evlog cursor rm'");
+	}
 	if (parked > 0) {
 		p = add_named_problem(r, "parked", "consumer", d, "name");
 		buf_printf(&p->text, " has parked %ju events: evlog read '$parked-",
@@ -426,8 +438,8 @@ void assess_evlog(struct part_report *r, const struct tool_call q[2])
 }
 
 struct saga_counts {
-	size_t all, open, stuck, queued;
-	struct job_groups stuck_jobs, unserved_jobs;
+	size_t all, open, stuck, queued, removed_failures;
+	struct job_groups stuck_jobs, unserved_jobs, stalled_jobs, stalled_sagas, failed_jobs;
 };
 
 static void add_affected_job(struct job_groups *g, const struct json_doc *d, const char *since_key)
@@ -447,14 +459,56 @@ static void add_stuck_saga_problem(struct part_report *r, const struct json_doc 
 	buf_add(&p->since, since.p, since.len);
 }
 
+static void put_resume_advice(struct buf *to, struct span name)
+{
+	(void)name;
+	buf_add_str(to, "; run 'sagarun resume --due', also from cron");
+}
+
+static void put_clear_advice(struct buf *to, struct span name)
+{
+	buf_add_str(to, "clear with 'sagarun abort --failed ");
+	printable_add(to, name.p, name.len);
+	buf_add_str(to, " --why TEXT'");
+}
+
+static void put_failure_advice(struct buf *to, struct span name)
+{
+	buf_add_str(to, "; retry with 'sagarun submit --failed ");
+	printable_add(to, name.p, name.len);
+	buf_add_str(to, "', or ");
+	put_clear_advice(to, name);
+}
+
+static void add_removed_failures(struct part_report *r, struct saga_counts *c,
+                                 const struct json_doc *d)
+{
+	const size_t count = (size_t)number_member_or_zero(d, "removed");
+	const struct span name = raw_string_member(d, "saga");
+	struct buf *text = &problems_add(&r->problems, span_str("failed-jobs"), name)->text;
+
+	c->removed_failures += count;
+	buf_printf(text, "%zu removed job%s of '", count, count_plural_suffix(count));
+	printable_add(text, name.p, name.len);
+	buf_add_str(text, "' had failed: ");
+	put_clear_advice(text, name);
+}
+
 static void assess_saga(struct part_report *r, struct saga_counts *c, const struct json_doc *d)
 {
+	/* Only jobs have a priority. */
+	const bool is_job = has_member_of_type(d, "priority", JSON_NUMBER);
+
 	c->all++;
+	if (is_member_true(d, "failed"))
+		add_affected_job(&c->failed_jobs, d, "since");
+	if (has_member_of_type(d, "stalled_since", JSON_STRING))
+		add_affected_job(is_job ? &c->stalled_jobs : &c->stalled_sagas, d, "stalled_since");
 	if (has_member_of_type(d, "no_worker_since", JSON_STRING))
 		add_affected_job(&c->unserved_jobs, d, "no_worker_since");
 	if (member_equals_string(d, "state", "stuck")) {
 		c->stuck++;
-		if (has_member_of_type(d, "priority", JSON_NUMBER)) /* Only jobs have a priority. */
+		if (is_job)
 			add_affected_job(&c->stuck_jobs, d, "since");
 		else
 			add_stuck_saga_problem(r, d);
@@ -468,16 +522,30 @@ static void assess_saga(struct part_report *r, struct saga_counts *c, const stru
 
 void assess_sagarun(struct part_report *r, const struct tool_call q[2])
 {
-	static const struct job_symptom stuck = {"stuck-jobs", "is stuck", "are stuck", 0};
+	static const struct job_symptom stuck = {"stuck-jobs", "is stuck", "are stuck",
+	                                         .grace_ns = 0};
 	static const struct job_symptom unserved = {"no-worker", "has no worker", "have no worker",
-	                                            NO_WORKER_GRACE_NS};
+	                                            .grace_ns = STALL_NO_WORKER_NS};
+	static const struct job_symptom stalled = {"stalled-jobs", "is stalled", "are stalled",
+	                                           .grace_ns = 0};
+	static const struct job_symptom suspended = {"stalled", "is stalled", "are stalled",
+	                                             .is_of_sagas = true,
+	                                             .put_advice = put_resume_advice};
+	static const struct job_symptom failed = {"failed-jobs", "has failed", "have failed",
+	                                          .put_advice = put_failure_advice};
 	struct saga_counts c = {0};
 	struct json_doc d;
 
 	for (const char *rest = q[0].out; next_tool_output_object(&rest, &d);)
-		assess_saga(r, &c, &d);
+		if (json_find(&d, "removed") != NULL)
+			add_removed_failures(r, &c, &d);
+		else
+			assess_saga(r, &c, &d);
 	job_groups_report(&c.stuck_jobs, &stuck, &r->problems);
 	job_groups_report(&c.unserved_jobs, &unserved, &r->problems);
+	job_groups_report(&c.stalled_jobs, &stalled, &r->problems);
+	job_groups_report(&c.stalled_sagas, &suspended, &r->problems);
+	job_groups_report(&c.failed_jobs, &failed, &r->problems);
 	if (check_listing(r, &q[0], c.all))
 		buf_printf(&r->state, "%zu saga%s, %zu in progress, %zu stuck", c.all,
 		           count_plural_suffix(c.all), c.open, c.stuck);
@@ -485,6 +553,14 @@ void assess_sagarun(struct part_report *r, const struct tool_call q[2])
 		buf_printf(&r->state, ", %zu queued", c.queued);
 	if (c.unserved_jobs.count > 0)
 		buf_printf(&r->state, ", %zu without a worker", c.unserved_jobs.count);
+	if (c.stalled_jobs.count + c.stalled_sagas.count > 0)
+		buf_printf(&r->state, ", %zu stalled",
+		           c.stalled_jobs.count + c.stalled_sagas.count);
+	if (c.failed_jobs.count + c.removed_failures > 0)
+		buf_printf(&r->state, ", %zu failed", c.failed_jobs.count + c.removed_failures);
+	job_groups_done(&c.stalled_jobs);
+	job_groups_done(&c.stalled_sagas);
+	job_groups_done(&c.failed_jobs);
 	job_groups_done(&c.stuck_jobs);
 	job_groups_done(&c.unserved_jobs);
 }
@@ -541,15 +617,12 @@ static void add_receiver_problem(struct part_report *r, const struct json_doc *d
 {
 	const struct span since = raw_string_member(d, "since");
 	struct problem *p;
-	struct err ignored;
-	int64_t since_ns;
 
 	if (member_equals_string(d, "receiver", "server")) {
 		add_vigil_server_problem(r, d);
 		return;
 	}
-	if (text_get_time(since.p, since.len, &since_ns, &ignored) < 0 ||
-	    since_ns > clock_wall_ns() - PENDING_GRACE_NS)
+	if (!has_waited_for(since, PENDING_GRACE_NS))
 		return;
 	p = add_named_problem(r, "receiver", "receiver", d, "receiver");
 	buf_add_str(&p->text, " does not accept its messages: ");

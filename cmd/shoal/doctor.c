@@ -26,6 +26,7 @@
 const struct opt doctor_options[] = {
     {OPT_JSON, "json", NULL, NULL, "print a JSON object for each problem"},
     {OPT_MAX_LAG, "max-lag", "N", NULL, "how many events a consumer can be behind (1000)"},
+    {OPT_MAX_AGE, "max-age", "DURATION", NULL, "how long an event can wait for a consumer (36h)"},
     {0},
 };
 
@@ -315,6 +316,8 @@ int shoal_doctor(struct opts *o)
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_JSON)
 			json = true;
+		else if (id == OPT_MAX_AGE)
+			max_age_ns = opts_duration_ns(o);
 		else
 			max_lag = opts_u64(o, 0, UINT64_MAX);
 	opts_need(o, 0, 0, NULL);

@@ -97,6 +97,21 @@ static void put_consumer_gauge(struct gauge *g, const char *store, const char *r
 			                 "consumer", &d);
 }
 
+static void put_consumer_waits(struct buf *to, const char *store, const char *rest)
+{
+	struct gauge waited = {.to = to,
+	                       .name = "shoal_consumer_waiting_seconds",
+	                       .help = "Time that events have waited without progress."};
+	struct json_doc d;
+
+	while (next_tool_output_object(&rest, &d)) {
+		int64_t age_s = 0;
+
+		(void)raise_age(&age_s, raw_string_member(&d, "waiting_since"), clock_wall_ns());
+		put_named_sample(&waited, (double)age_s, store, "consumer", &d);
+	}
+}
+
 static void put_evlog_metrics(struct buf *to, const char *store, const struct tool_call q[2])
 {
 	struct gauge events = {.to = to, .name = "evlog_events", .help = "Events in the store."};
@@ -114,6 +129,7 @@ static void put_evlog_metrics(struct buf *to, const char *store, const struct to
 		          (const char *[]){"store", store, NULL});
 	put_consumer_gauge(&lag, store, q[1].out, "lag");
 	put_consumer_gauge(&parked, store, q[1].out, "parked");
+	put_consumer_waits(to, store, q[1].out);
 }
 
 /*

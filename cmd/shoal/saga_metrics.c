@@ -46,8 +46,7 @@ static struct saga_group *find_or_add_group(struct saga_groups *all, struct span
 	return g;
 }
 
-/* Raises *age_s to the age of the time.  Returns false if the text is not a time. */
-static bool raise_age(int64_t *age_s, struct span time, int64_t now_ns)
+bool raise_age(int64_t *age_s, struct span time, int64_t now_ns)
 {
 	struct err ignored;
 	int64_t since_ns, seconds;

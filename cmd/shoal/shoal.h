@@ -67,6 +67,8 @@ struct part_report {
 
 /* A consumer that lags by more than this many events is reported as a problem. */
 extern uint64_t max_lag;
+/* A consumer whose next event has waited this long is reported too. */
+extern int64_t max_age_ns;
 /* True if doctor runs under `vigil run`.  It then omits the problems that `vigil check` reports. */
 extern bool is_under_vigil;
 
@@ -182,6 +184,7 @@ enum {
 	OPT_KEEP,
 	OPT_KEYS,
 	OPT_LIST,
+	OPT_MAX_AGE,
 	OPT_MAX_LAG,
 	OPT_ONLY,
 	OPT_SHARED,

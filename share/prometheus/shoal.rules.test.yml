@@ -264,6 +264,25 @@ tests:
     eval_time: 25m
     exp_samples: []
 
+- name: stalled work and failed jobs cause one alert each, but a nightly consumer does not
+  interval: 1m
+  input_series:
+  - {series: 'shoal_consumer_waiting_seconds{store="db", consumer="users"}', values: 130000x7 0}
+  - {series: 'shoal_consumer_waiting_seconds{store="db", consumer="nightly"}', values: 90000x8}
+  - {series: 'shoal_problem{store="db", id="evlog/lag/users"}', values: 1x7 stale}
+  - {series: 'shoal_problem{store="db", id="sagarun/failed-jobs/m"}', values: 1x7 stale}
+  - {series: 'shoal_problem{store="db", id="sagarun/stalled-jobs/m"}', values: 1x7 stale}
+  - {series: 'shoal_problem{store="db", id="sagarun/stalled/s"}', values: 1x7 stale}
+  promql_expr_test:
+  - expr: count without (alertstate, severity, store) (ALERTS{alertstate="firing"})
+    eval_time: 6m
+    exp_samples:
+    - {labels: '{alertname="ConsumerLagging", consumer="users"}', value: 1}
+    - {labels: '{alertname="ShoalProblem", id="sagarun/failed-jobs/m"}', value: 1}
+    - {labels: '{alertname="ShoalProblem", id="sagarun/stalled-jobs/m"}', value: 1}
+    - {labels: '{alertname="ShoalProblem", id="sagarun/stalled/s"}', value: 1}
+  - {expr: ALERTS, eval_time: 9m, exp_samples: []}
+
 - name: a host that cannot read a shared store does not delay a resolution
   interval: 1m
   input_series:

@@ -163,12 +163,15 @@ groups:
       max by (store, consumer) (
         evlog_consumer_lag_events unless on (instance) instance:shoal_stale) > 1000
       or
+      max by (store, consumer) (
+        shoal_consumer_waiting_seconds unless on (instance) instance:shoal_stale) > 36 * 3600
+      or
       max by (store, consumer) (ALERTS{alertname="ConsumerLagging", alertstate="firing"})
         and on (store) store_part:shoal_unreadable{part="evlog"}
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: The consumer {{ $labels.consumer }} is more than 1000 events behind.
+      summary: The consumer {{ $labels.consumer }} is more than 1000 events behind, or stalled.
 
   - alert: EventsParked
     expr: |

@@ -140,3 +140,20 @@ configure() {
 	grep -F 'part="sagarun",id="sagarun/stuck/x"} 1' seen
 	grep -F 'part="postgresql",id="postgresql/fsync"} 1' seen
 }
+
+@test "failed jobs and stalled consumers are reported as in a directory" {
+	sagarun submit -q mail
+	sagarun work --drain mail -- false
+	[[ $(ids) == *sagarun/failed-jobs/mail* ]]
+	sagarun gc --older 0s
+	sagarun submit -q mail
+	sagarun work --drain mail -- false
+	[[ $(field_of sagarun state) == '1 saga, '*', 2 failed' ]]
+	sagarun abort --failed mail --why seen
+	[[ $(ids) != *sagarun/* ]]
+	seq 2 | evlog append -q orders -t T
+	run -1 evlog consume slow -n 1 -- mkdir first
+	[[ $(ids) != *evlog/* ]]
+	run -1 shoal doctor --max-age 0s
+	[[ $output == *'consumer slow is stalled'* ]]
+}
