@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <signal.h>
 
+#include "job/failures.h"
 #include "job/job.h"
 #include "os/proc/proc.h"
 #include "os/proc/sig.h"
@@ -38,7 +39,7 @@ static const struct verb verbs[] = {
      signal_options, 0, "@saga, @signal, -"},
     {"undo", sagarun_undo, "ID --why TEXT [OPTION]...", "undo a saga, even a committed one",
      undo_options, 0, "@saga, -"},
-    {"abort", sagarun_abort, "ID --why TEXT", "undo a saga that has not ended", rule_options, 0,
+    {"abort", sagarun_abort, "ID --why TEXT", "undo a saga that has not ended", abort_options, 0,
      "@saga, -"},
     {"retry", sagarun_retry, "ID STEP --why TEXT", "retry a step now", rule_options, 0,
      "@saga, @step, -"},

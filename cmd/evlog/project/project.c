@@ -274,11 +274,25 @@ static void put_absolute_target(const struct project *p, struct buf *b)
 	out_check_memory(b);
 }
 
+/*
+ * Returns true if the cursor matches the model and events are waiting.  Saving such a cursor would
+ * look like progress, and hide a projection that fails on every run.
+ */
+static bool is_resuming_backlog(const struct project *p)
+{
+	const struct cursor_state *state = cursor_state(p->cursor);
+
+	return state->sequence == p->checkpoint.sequence && state->sequence < evlog_durable(p->s) &&
+	       strcmp(state->program, p->checkpoint.program) == 0 &&
+	       strcmp(state->selector, p->checkpoint.selector) == 0 &&
+	       cursor_matches_log(p->s, state);
+}
+
 int project_register_model(struct project *p)
 {
 	struct buf target = {0};
 	struct err e;
-	int status = project_save_cursor(p);
+	int status = is_resuming_backlog(p) ? PROJECT_CONTINUE : project_save_cursor(p);
 
 	if (status != PROJECT_CONTINUE)
 		return status;

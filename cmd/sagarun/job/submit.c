@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "evlog/admin/origin.h"
 #include "job/batch.h"
+#include "job/failures.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "sagarun/definition/params.h"
@@ -342,7 +343,7 @@ static bool has_job_failed(struct saga_journal *j)
 {
 	struct err e;
 
-	if (j->saga->state != SAGA_ROLLED_BACK)
+	if (j->saga->state != SAGA_ROLLED_BACK || failure_is_cleared(j))
 		return false;
 	journal_rewind(j);
 	if (journal_read(j, &e) < 0)

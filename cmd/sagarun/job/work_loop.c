@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "job/failures.h"
 #include "job/worker.h"
 #include "os/clock.h"
 #include "os/rand.h"
@@ -91,6 +92,15 @@ static bool is_job_expired(struct worker *w, const struct saga_journal *j, int64
 	       worker_takes_job(w, &j->job.request, j->job.seq);
 }
 
+static void add_job_removal(const struct saga_journal *j, struct commit *c)
+{
+	struct err e;
+
+	failure_record_removal(j, c);
+	if (journal_add_removal_with_inner(j, c, NULL, &e) < 0)
+		tool_fail(&e);
+}
+
 static int remove_expired_jobs(void *arg)
 {
 	struct worker *w = arg;
@@ -111,9 +121,8 @@ static int remove_expired_jobs(void *arg)
 		    !has_outer_saga(&w->store, id)) {
 			/* Only the whole journal has the steps, which name the inner sagas. */
 			journal_rewind(&j);
-			if (journal_read(&j, &e) >= 0 && is_job_expired(w, &j, before_ns) &&
-			    journal_add_removal_with_inner(&j, c, NULL, &e) < 0)
-				tool_fail(&e);
+			if (journal_read(&j, &e) >= 0 && is_job_expired(w, &j, before_ns))
+				add_job_removal(&j, c);
 		}
 		journal_done(&j);
 		if (commit_count(c) >= BATCH_EVENTS)

@@ -59,6 +59,8 @@ static int add_record_to_commit(struct saga_journal *j, const struct saga_record
 	if (j->worker != NULL)
 		json_out_string(&worker, j->worker, strlen(j->worker));
 	named.worker = buf_span(&worker);
+	named.is_failure = r->kind == SAGA_FINISHED && !r->committed && journal_is_job(j) &&
+	                   j->worker != NULL && !j->job.is_cancelled;
 	saga_record_encode(&j->data, &named, def);
 	j->data.failed |= worker.failed;
 	buf_done(&worker);

@@ -140,6 +140,8 @@ void saga_record_encode(struct buf *to, const struct saga_record *r, const struc
 		json_add_str(to, "verdict", saga_verdict_words[r->verdict]);
 	if (r->kind == SAGA_FINISHED)
 		json_add_str(to, "outcome", outcomes[r->committed]);
+	if (r->is_failure)
+		json_add_bool(to, "failed", true);
 	json_add_optional(to, "name", r->name);
 	json_add_optional(to, "output", r->output);
 	json_add_optional(to, "printed", r->printed);

@@ -123,6 +123,7 @@ struct saga_record {
 	uint32_t after_s; /* Seconds that the server or guard asks us to wait before a retry. */
 	enum saga_verdict verdict;
 	bool committed;
+	bool is_failure; /* A worker ends a job that is neither committed nor cancelled. */
 	/*
 	 * The following spans are borrowed JSON values, and empty if absent.  They do not affect
 	 * the state of the saga, except for the name of a signal.
