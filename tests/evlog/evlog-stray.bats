@@ -57,10 +57,59 @@ try_as_stray_file() { # FILE
 	done
 }
 
-@test "an empty file with the name of a segment is reported" {
+@test "an empty file with the name of a segment is only a warning" {
 	write_store
-	touch file
-	try_as_stray_file file
+	mv s original
+	for base in 2 205 402 404 200000; do
+		rm -rf s
+		cp -a original s
+		touch "s/$(segment "$base")"
+		rm s/ctl
+		run -0 --separate-stderr evlog read a -o data
+		[ "$output" = "$(seq 403)" ]
+		[[ $stderr == *"ignoring '$(segment "$base")'"* && ${#stderr_lines[@]} = 1 ]]
+		append_numbers 404 700 -x 402
+		append_numbers 701 701
+		for verb in verify repair compact reindex stat; do evlog "$verb"; done
+		evlog backup "saved-$base"
+		rm -rf s
+		evlog restore "saved-$base"
+		evlog read a -o data | cmp - <(seq 701)
+	done
+}
+
+@test "no verb reads the events of a segment from a diverged copy" {
+	write_store
+	append_numbers 4 180 -s early
+	yes '"alien"' | head -n 210 | evlog append a -q -t T -s early
+	append_numbers 1 1 -s early
+	echo 'def init: []; def evolve($e): . + [$e.data];' >all.jq
+	echo .data >data.jq
+	evlog cursor set c 185
+	cp "early/$(segment 181)" s/log
+	while read -ra verb; do
+		echo "${verb[*]}"
+		run -8 evlog "${verb[@]}" </dev/null
+		[[ $output != *alien* && $output == *overlaps* ]]
+	done <<-'END'
+	read a
+	read a -r
+	read a --from 185 -n 2
+	read a* --after 185
+	read --all --after 185
+	read --all -r
+	get 185
+	tail a -n 220
+	export
+	export --move --from 185
+	fold a -e all.jq
+	handle a -e all.jq -- true
+	next c
+	consume c -- cat
+	project p -j data.jq --into cmd:cat
+	END
+	rm -f "s/$(segment 181)"
+	is_complete_after_repair
 }
 
 @test "an old copy of a segment under another name is reported" {
@@ -110,7 +159,7 @@ try_as_stray_file() { # FILE
 	write_store
 	touch "s/$(segment 500)"
 	evlog backup saved
-	touch "s/$(segment 2)"
+	echo notes >"s/$(segment 2)"
 	refuses "$(segment 2)" backup saved
 	rm -rf s
 	evlog restore saved

@@ -308,7 +308,7 @@ static int repair_all_segments(struct evlog *s, finding_fn *fn, void *arg, struc
 {
 	struct segment_repair m = {.s = s, .fn = fn, .arg = arg};
 	uint64_t *base = NULL;
-	ssize_t n = segment_list_bases(s->log_dir, &base, e);
+	ssize_t n = stray_list_segments(s, FRAME_SEQ_MAX, &base, e);
 	char name[SEGMENT_NAME_MAX];
 	struct buf b = {0};
 	bool sealed = false;

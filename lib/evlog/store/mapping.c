@@ -6,6 +6,7 @@
 
 #include "evlog/store/low_memory.h"
 #include "evlog/store/store_impl.h"
+#include "evlog/store/stray.h"
 #include "os/limit.h"
 #include "os/untrusted.h"
 
@@ -108,6 +109,8 @@ int segment_map(struct evlog *s, struct segment *g, struct err *e)
 	segment_mark_used(s, g);
 	if (g->map != NULL)
 		return 0;
+	if (stray_refuse_overlap(s, g, e) < 0)
+		return -1;
 	segment_name(name, g->base);
 	fd = untrusted_open(&io_os, s->log_dir, name, O_RDONLY, 0, e);
 	if (fd < 0)

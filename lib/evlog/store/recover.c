@@ -247,7 +247,7 @@ out:
 static int find_newest_segments(struct evlog *s, uint64_t *ret, uint64_t *ret_before, struct err *e)
 {
 	uint64_t *base = NULL;
-	ssize_t n = segment_list_bases(s->log_dir, &base, e);
+	ssize_t n = stray_list_segments(s, FRAME_SEQ_MAX, &base, e);
 
 	if (n < 0)
 		return -1;

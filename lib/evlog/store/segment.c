@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "evlog/store/store_impl.h"
+#include "evlog/store/stray.h"
 #include "os/untrusted.h"
 
 /* The active segment is copied into memory after this many streams have been requested. */
@@ -142,14 +143,12 @@ int segments_load(struct evlog *s, struct err *e)
 	struct segment *old = s->segments;
 	size_t old_count = s->segment_count, o = 0;
 	uint64_t *base = NULL;
-	ssize_t n = segment_list_bases(s->log_dir, &base, e);
+	ssize_t n = stray_list_segments(s, s->log_base - 1, &base, e);
 
 	s->last.seq = 0;
 	if (n < 0)
 		return -1;
 	assert(n == 0 || base != NULL);
-	while (n > 0 && base[n - 1] >= s->log_base)
-		n--;
 	s->segments = calloc((size_t)n + 1, sizeof(*s->segments));
 	if (s->segments == NULL) {
 		s->segments = old;

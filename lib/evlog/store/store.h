@@ -49,6 +49,8 @@ struct evlog_config {
 	 * function is called once when that has lasted for a second.
 	 */
 	void (*warn)(const struct err *why);
+	/* Called with the name of the first empty stray file in 'log', unless NULL. */
+	void (*on_empty_stray)(const char *name);
 	bool retries_open; /* Retry also if the server is away when the store is opened. */
 };
 

@@ -123,6 +123,7 @@ struct evlog {
 	struct rules rules;
 	/* Collects messages for the user while the store is being opened.  NULL afterwards. */
 	struct buf *ret_note;
+	void (*on_empty_stray)(const char *name); /* NULL after the first call. */
 
 	struct pg_log *pg; /* The state of a store in PostgreSQL, or NULL. */
 

@@ -126,11 +126,37 @@ static bool diagnose_file(const struct evlog *s, uint64_t previous_base, struct 
 	return true;
 }
 
-static int each_in_range(const struct evlog *s, uint64_t first, uint64_t last, stray_file_fn *fn,
+/* An empty stray file holds no events, so the log is complete without it. */
+static bool ignore_if_empty_stray(struct evlog *s, uint64_t previous_base, uint64_t base)
+{
+	char name[SEGMENT_NAME_MAX];
+	struct stat st;
+
+	if (!segment_stat(s, base, &st) || !S_ISREG(st.st_mode) || st.st_size > 0 ||
+	    !conflicts_with_previous(s, previous_base, base, false))
+		return false;
+	segment_name(name, base);
+	if (s->on_empty_stray != NULL)
+		s->on_empty_stray(name);
+	s->on_empty_stray = NULL;
+	return true;
+}
+
+ssize_t stray_list_segments(struct evlog *s, uint64_t last, uint64_t **ret, struct err *e)
+{
+	ssize_t n = segment_list_bases(s->log_dir, ret, e), kept = 0;
+
+	for (ssize_t i = 0; i < n && (*ret)[i] <= last; i++)
+		if (kept == 0 || !ignore_if_empty_stray(s, (*ret)[kept - 1], (*ret)[i]))
+			(*ret)[kept++] = (*ret)[i];
+	return n < 0 ? -1 : kept;
+}
+
+static int each_in_range(struct evlog *s, uint64_t first, uint64_t last, stray_file_fn *fn,
                          void *arg, struct err *e)
 {
 	uint64_t *base = NULL, previous_base = 0;
-	ssize_t n = segment_list_bases(s->log_dir, &base, e), i = n - 1;
+	ssize_t n = stray_list_segments(s, FRAME_SEQ_MAX, &base, e), i = n - 1;
 	int r = 0;
 
 	if (n <= 0)
@@ -150,7 +176,7 @@ static int each_in_range(const struct evlog *s, uint64_t first, uint64_t last, s
 	return r;
 }
 
-int stray_each_file(const struct evlog *s, stray_file_fn *fn, void *arg, struct err *e)
+int stray_each_file(struct evlog *s, stray_file_fn *fn, void *arg, struct err *e)
 {
 	return each_in_range(s, 1, FRAME_SEQ_MAX, fn, arg, e);
 }
@@ -164,7 +190,29 @@ static int refuse_file(const struct stray_file *f, void *arg, struct err *e)
 	return err_set(e, EVLOG_DAMAGED, "cannot use 'log/%s': %s", name, f->text);
 }
 
-int stray_refuse_files(const struct evlog *s, uint64_t first, uint64_t last, struct err *e)
+int stray_refuse_files(struct evlog *s, uint64_t first, uint64_t last, struct err *e)
 {
 	return each_in_range(s, first, last, refuse_file, NULL, e);
+}
+
+/* Other stray files are harmless to readers, which check the salt and sequence of each frame. */
+static int refuse_if_overlapping(const struct stray_file *f, void *store, struct err *e)
+{
+	return read_header_base(store, f->base) == f->base ? refuse_file(f, NULL, e) : 0;
+}
+
+static bool ends_before_next_file(const struct evlog *s, const struct segment *g)
+{
+	struct frame_seal seal;
+
+	return read_seal(s, g->base, &seal) && seal.last == g->last;
+}
+
+int stray_refuse_overlap(struct evlog *s, const struct segment *g, struct err *e)
+{
+	const struct segment *previous = store_find_segment(s, g->base - 1);
+
+	if (ends_before_next_file(s, g) && (previous == NULL || ends_before_next_file(s, previous)))
+		return 0;
+	return each_in_range(s, 1, g->last + 1, refuse_if_overlapping, s, e);
 }
