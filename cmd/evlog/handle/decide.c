@@ -3,10 +3,12 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/count.h"
 #include "base/json/json_out.h"
 #include "base/text_file.h"
 #include "os/wait.h"
 #include "tool/tool.h"
+#include "util.h"
 
 int decide_put_command(struct buf *out, char *const *args, size_t count, struct err *e)
 {
@@ -88,6 +90,41 @@ static enum coproc_result wait_for_decide(const struct decide_spec *spec, struct
 	return buf_ok(&d->lines, &d->e) < 0 ? COPROC_FAILED : COPROC_READY;
 }
 
+/*
+ * Interpreters fail with the same statuses that reject a command, so only their messages show the
+ * difference.  `evlog test` runs DECIDE many times, and warns only for the first failure.
+ */
+static void warn_of_broken_decide(const struct decide_spec *spec, const struct coproc *c)
+{
+	static const char *const messages[] = {" compile error",
+	                                       "): Cannot i",
+	                                       ") cannot be ",
+	                                       "jq: Could not open", /* jq */
+	                                       ": Syntax error: ",
+	                                       ": syntax error",
+	                                       ": 0: cannot open ",
+	                                       ": 0: Can't open ", /* sh */
+	                                       ": parameter not set",
+	                                       ": unbound variable",
+	                                       "Traceback (most recent",
+	                                       "\nSyntaxError: ",
+	                                       "\nIndentationError: ", /* Python */
+	                                       ": can't open file '",
+	                                       "Can't open perl script",
+	                                       " in @INC",
+	                                       "\nNode.js v"};
+	static bool has_warned;
+
+	for (size_t i = 0; i < COUNT(messages) && !has_warned; i++) {
+		has_warned = text_contains(buf_span(&c->err), messages[i]);
+		if (has_warned)
+			tool_warn(
+			    "'%s' seems to have failed, but its status %d counts as a rejection; "
+			    "fix the handler, and let it exit with status 70 on errors",
+			    spec->argv[0], c->command.proc.code);
+	}
+}
+
 static void classify_decide_exit(const struct decide_spec *spec, const struct coproc *c,
                                  struct decide_result *d)
 {
@@ -102,6 +139,8 @@ static void classify_decide_exit(const struct decide_spec *spec, const struct co
 		mark_decide_failed(d, TOOL_OSERR);
 	} else {
 		d->what = d->status == 0 ? DECIDE_ACCEPTED : DECIDE_REJECTED;
+		if (d->what == DECIDE_REJECTED)
+			warn_of_broken_decide(spec, c);
 	}
 }
 
@@ -138,6 +177,7 @@ void decide_run(const struct decide_spec *spec, struct span line, struct decide_
 	                          .env = spec->env,
 	                          .sig = spec->sig,
 	                          .keep_stderr = spec->keep_stderr,
+	                          .tee_stderr = !spec->keep_stderr,
 	                          .kill_after_ms = DECIDE_KILL_MS};
 	struct coproc c = {0};
 	struct err ignored;

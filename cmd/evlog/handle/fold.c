@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "evlog.h"
+#include "evlog/read/removed.h"
 #include "handle.h"
 #include "os/clock.h"
 #include "read/read.h"
@@ -11,6 +12,7 @@
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "util.h"
+#include "warn_once.h"
 
 /* Number of versions whose sequences are held in memory at a time. */
 #define VERSIONS_AT_ONCE 65536u
@@ -218,6 +220,25 @@ static bool fold_events_up_to(struct fold *f, uint32_t last, uint64_t end)
 	return true;
 }
 
+/* A stream that starts after a deletion is complete, but a stream that a rule has cut is not. */
+static void warn_of_hidden_start(const struct fold *f, uint64_t end)
+{
+	struct hidden hidden;
+	struct frame ev;
+	struct err ignored;
+
+	if (f->key.first == 0 || evlog_get_hidden(f->s, f->stream, end, &hidden, &ignored) < 0)
+		return;
+	if (hidden.below < f->key.first &&
+	    (hidden.old == 0 || evlog_get(f->s, f->seq, &ev, &ignored) <= 0 ||
+	     (evlog_seek_oldest(f->s, &ev, &ignored) <= 0 && ev.seq > hidden.old)))
+		return;
+	warn_once(f->s, (struct span){(const char *)f->key.program, sizeof(f->key.program)},
+	          "stream '%.*s': a retention rule hides the versions before %u, so the state does "
+	          "not include them; remove the rule if '%s' needs all events",
+	          (int)f->stream.len, f->stream.p, f->key.first, f->spec->evolve.file);
+}
+
 void fold_update(struct fold *f, uint32_t up_to)
 {
 	uint64_t end = evlog_durable(f->s);
@@ -246,6 +267,7 @@ void fold_update(struct fold *f, uint32_t up_to)
 			restart_fold(f, last, end);
 		}
 	} while (!fold_events_up_to(f, last, end));
+	warn_of_hidden_start(f, end);
 }
 
 /*
