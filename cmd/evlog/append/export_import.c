@@ -3,6 +3,7 @@
 
 #include "append.h"
 #include "append/interrupt.h"
+#include "append/merge.h"
 #include "append/move.h"
 #include "evlog.h"
 #include "evlog/shrink/parked.h"
@@ -58,9 +59,10 @@ int export_run(struct opts *o)
 	return status;
 }
 
-static void import_event(struct writer *w, struct journald_parser *j, const struct input *in,
+static void import_event(struct merge *merge, struct journald_parser *j, const struct input *in,
                          struct span text)
 {
+	struct writer *w = merge->w;
 	struct event ev;
 	struct err e;
 	int r = journald_parse_entry(j, text.p, text.len, &ev, &e);
@@ -71,6 +73,8 @@ static void import_event(struct writer *w, struct journald_parser *j, const stru
 		input_explain_error(in, text, &e);
 		writer_fail(w, &e);
 	}
+	if (merge_defer_event(merge, &ev, text))
+		return;
 	/*
 	 * Compare parked events by id only, because compaction may have masked the data in just one
 	 * of the two stores.
@@ -83,8 +87,8 @@ static void import_event(struct writer *w, struct journald_parser *j, const stru
 		writer_commit(w);
 }
 
-static void import_event_line(struct writer *w, struct journald_parser *j, const struct input *in,
-                              struct span line)
+static void import_event_line(struct merge *merge, struct journald_parser *j,
+                              const struct input *in, struct span line)
 {
 	struct json_each events;
 	struct json_member m;
@@ -93,28 +97,30 @@ static void import_event_line(struct writer *w, struct journald_parser *j, const
 
 	if (r < 0) {
 		input_explain_error(in, line, &e);
-		writer_fail(w, &e);
+		writer_fail(merge->w, &e);
 	}
 	if (r == 0)
-		import_event(w, j, in, line);
+		import_event(merge, j, in, line);
 	while (r > 0 && json_each_next(&events, &m))
-		import_event(w, j, in, (struct span){m.value.p, m.value.len});
+		import_event(merge, j, in, (struct span){m.value.p, m.value.len});
 }
 
 static int import_event_lines(struct writer *w, struct journald_parser *j, struct input *in)
 {
+	struct merge merge = {.w = w};
 	enum input_step step;
 	struct span line;
 	struct err e;
 
 	do {
 		while ((step = input_next(in, &line, &e)) == INPUT_LINE)
-			import_event_line(w, j, in, line);
+			import_event_line(&merge, j, in, line);
 		if (step == INPUT_BAD)
 			writer_fail(w, &e);
 		writer_commit(w);
 		writer_flush(w);
 	} while (step == INPUT_PAUSE);
+	merge_finish(&merge, in);
 	return step == INPUT_END ? TOOL_OK : TOOL_SIGNAL + input_signal();
 }
 
