@@ -17,8 +17,9 @@
  *	    a stream permanently. Replies {"sequence":TO} once the batch is durable. If
  *	    events cannot be applied, changes nothing and replies {"poison":N} and N lines
  *	    "SEQ REASON". Without "park", only the first such event is reported.
- *	{"do":"publish"}
+ *	{"do":"publish","keep":SUFFIX}
  *	    After a rebuild, replaces the content of DB with the rebuilt model.
+ *	    With "keep", first copies DB to a new file whose name has that suffix.
  *	{"do":"query","name":N,"store":UUID,"table":T,"key":[...]}
  *	    Replies {"sequence":SEQ,"row":{...}}, without "row" if there is no such row.
  *	    "table" and "key" are optional.
@@ -172,7 +173,7 @@ struct projection_model {
  */
 void projection_model_open(struct projection_model *m, bool rebuild, struct buf *members);
 void projection_model_accept(struct projection_model *m);
-void projection_model_publish(struct projection_model *m);
+void projection_model_publish(struct projection_model *m, const char *keep_suffix);
 /*
  * Appends the members of the reply to a query: the checkpoint and, if `keys` is not NULL, the
  * matching row.  `table` may be NULL if the model has only one table.

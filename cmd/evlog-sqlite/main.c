@@ -228,7 +228,10 @@ static void dispatch_helper_request(struct projection_model *m, const struct jso
 		projection_model_accept(m);
 		reply_with_sequence(0);
 	} else if (json_string_is(what, "publish") && m->built != NULL) {
-		projection_model_publish(m);
+		char *keep_suffix = get_request_string(d, "keep");
+
+		projection_model_publish(m, keep_suffix);
+		free(keep_suffix);
 		reply_with_sequence(0);
 	} else {
 		bad_request("do");

@@ -362,8 +362,8 @@ ended $code" ]
 	strace -f -o trace -e trace=fdatasync,fsync,renameat,write,pwrite64 \
 	    evlog consume mail --status-fd 4 -- true 4>status ||
 	    skip "by design: tracing is not permitted here"
-	awk '/pwrite64\(.*evcur1/ { wrote = NR } /fsync\(.* = 0$/ { synced = NR }
-	    /renameat\(/ { renamed = NR } /write\(4, .*acked/ { told = NR }
+	awk '/pwrite64\(.*evcur1/ && !wrote { wrote = NR } /fsync\(.* = 0$/ { synced = NR }
+	    /renameat\(/ { renamed = NR } /write\(4, .*taken/ { told = NR }
 	    END { exit !(wrote && wrote < renamed && renamed < synced && synced < told) }' trace
 	fill a 2 2
 	strace -f -o trace -e trace=fdatasync,write,pwrite64 \
@@ -647,7 +647,7 @@ ended $code" ]
 	[ "$(evlog version '$parked-mail')" = 0 ]
 }
 
-@test "on a full disk a cursor that cannot be saved is exit 74, and the batch comes again" {
+@test "on a full disk a cursor that cannot be saved is exit 74, before the first batch" {
 	on_small_disk 3M '
 	set -e
 	fill a 1 9
@@ -664,7 +664,7 @@ ended $code" ]
 	cat /dev/zero >filler 2>/dev/null || :
 	evlog consume mail -n 3 -- sh -c "cat >>../got"
 	evlog verify'
-	[ "$(sequences <got)" = "1 2 3 1 2 3 4 5 6 7 8 9 10 11 12" ]
+	[ "$(sequences <got)" = "1 2 3 4 5 6 7 8 9 10 11 12" ]
 }
 
 @test "on a full disk a batch that cannot be parked is not passed over" {

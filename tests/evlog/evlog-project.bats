@@ -303,7 +303,7 @@ teardown() { evlog_teardown; }
 	[ "$(files files)" = "a 6 21 6" ]
 }
 
-@test "a program that does not compile exits 65 and creates nothing" {
+@test "a program that does not compile exits 65 and creates no model" {
 	echo '{upsert: ' >bad.jq
 	fill a 1 3
 	for into in sqlite:bad.db file:bad 'cmd:cat'; do
@@ -313,7 +313,7 @@ teardown() { evlog_teardown; }
 	done
 	[ ! -e bad.db ]
 	[ ! -e bad ]
-	[ -z "$(evlog cursor ls)" ]
+	[ "$(evlog cursor lag bad)" = 3 ]
 }
 
 @test "jq builtins that would consume events or halt the program are refused" {

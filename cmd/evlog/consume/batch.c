@@ -6,6 +6,7 @@
 #include "environ.h"
 #include "evlog/store/remote.h"
 #include "os/clock.h"
+#include "unread.h"
 #include "util.h"
 
 /*
@@ -31,6 +32,7 @@ static int wait_for_batch_command(struct consumer *c, struct coproc *child)
 static int run_batch_command(struct consumer *c, const struct feed_batch *b, struct environ *v,
                              struct coproc *child)
 {
+	int unread, status;
 	struct coproc_spec spec = {.argv = c->command,
 	                           .sig = &c->sig,
 	                           .no_replies = true,
@@ -47,9 +49,10 @@ static int run_batch_command(struct consumer *c, const struct feed_batch *b, str
 		tool_warn("%s", e.msg);
 		return proc_start_error_status(&e);
 	}
-	coproc_send(child, b->text.data, b->text.len);
-	coproc_end_input(child);
-	return wait_for_batch_command(c, child);
+	unread = unread_send_batch(child, buf_span(&b->text));
+	status = wait_for_batch_command(c, child);
+	unread_check_batch(unread, child, buf_span(&b->text), c->s, c->claim.id.name);
+	return status;
 }
 
 static int deliver_batch_with_retries(struct consumer *c, const struct feed_batch *b,

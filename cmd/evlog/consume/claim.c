@@ -192,11 +192,18 @@ static void reject_projection_cursor(const struct cursor_id *id, const struct cu
 		          id->name);
 }
 
+bool claim_is_provisional(const struct cursor_id *id, const struct cursor_state *state)
+{
+	return id->members == 0 && state->sequence == 0 && state->tries == 0 &&
+	       strcmp(state->selector, "-") != 0;
+}
+
 static void check_cursor_selector(const struct cursor_id *id, const struct cursor_state *state,
                                   const char *selector)
 {
 	reject_projection_cursor(id, state);
-	if (strcmp(state->selector, "-") == 0 || strcmp(state->selector, selector) == 0)
+	if (strcmp(state->selector, "-") == 0 || strcmp(state->selector, selector) == 0 ||
+	    claim_is_provisional(id, state))
 		return;
 	tool_dief(TOOL_CONFIG,
 	          "cursor '%s' is for %s, not for %s: use another name, or 'evlog cursor set %s "
@@ -257,6 +264,8 @@ static void create_member_cursor(struct evlog *s, const struct store_option *p,
 	const struct cursor_id plain = {.name = c->id.name};
 	bool is_new;
 	struct cursor *from = claim_lock_cursor(s, p, &plain, &is_new);
+	const bool is_provisional = claim_is_provisional(&plain, cursor_state(from));
+	struct err ignored;
 
 	check_group_size(s, &c->id); /* Check again, now that no other consumer can start. */
 	claim_check_no_events_lost(s, &plain, cursor_state(from));
@@ -269,6 +278,9 @@ static void create_member_cursor(struct evlog *s, const struct store_option *p,
 	set_cursor_selector(state, selector);
 	claim_save_cursor(cursor);
 	cursor_close(from);
+	/* The group never advances the plain cursor, which would hold back compaction for ever. */
+	if (is_provisional)
+		(void)cursor_remove(s, &plain, &ignored);
 }
 
 struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const struct claim *c,
@@ -277,6 +289,7 @@ struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const
 	const char *selector = c->any_selector ? NULL : claim_parse_selector(c->operand, q);
 	struct cursor *cursor = claim_lock_cursor(s, p, &c->id, ret_new);
 	struct cursor_state *state = cursor_state(cursor);
+	bool must_save;
 
 	check_group_size(s, &c->id);
 	if (*ret_new && c->id.members > 0) {
@@ -288,6 +301,10 @@ struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const
 		return cursor;
 	check_cursor_selector(&c->id, state, selector);
 	check_group_selector(s, &c->id, selector);
+	must_save = *ret_new ||
+	            (claim_is_provisional(&c->id, state) && strcmp(state->selector, selector) != 0);
 	set_cursor_selector(state, selector);
+	if (must_save)
+		claim_save_cursor(cursor);
 	return cursor;
 }

@@ -42,7 +42,8 @@ struct claim {
  * lost events that the cursor has passed.
  *
  * A new cursor starts at 0, and a new group member starts at the position of the plain cursor.  The
- * selector is stored in the cursor's state.  A new plain cursor (*ret_new) has not been saved yet.
+ * selector is stored in the cursor's state.  A new cursor (*ret_new) with a selector is saved at
+ * once, so that monitoring and compaction know the consumer even if its first batch fails.
  */
 struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const struct claim *c,
                             struct query *q, bool *ret_new);
@@ -53,6 +54,9 @@ struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const
  */
 struct cursor *claim_lock_cursor(struct evlog *s, const struct store_option *p,
                                  const struct cursor_id *id, bool *ret_new);
+
+/* Returns true if the cursor records only a first attempt, so that its selector may change. */
+bool claim_is_provisional(const struct cursor_id *id, const struct cursor_state *state);
 
 /* Exits with status 78 if the store has lost events that the cursor has passed. */
 void claim_check_no_events_lost(struct evlog *s, const struct cursor_id *id,

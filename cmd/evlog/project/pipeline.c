@@ -264,6 +264,12 @@ static int publish_rebuilt_model(struct project *p)
 	if (status != PROJECT_CONTINUE)
 		return status;
 	p->rebuild = false;
+	if (p->kept.len > 0)
+		tool_warn(
+		    "%s: the old model is kept as '%s', because the log no longer has all of its "
+		    "events; remove it if you do not need it, or if it holds data that must be "
+		    "erased",
+		    p->name, p->kept.data);
 	status_begin(&p->status, "rebuilt");
 	status_seq(&p->status, "last", p->checkpoint.sequence);
 	status = project_register_model(p);

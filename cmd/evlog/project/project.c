@@ -15,7 +15,6 @@
 #include "evlog.h"
 #include "evlog/projection/jq_lint.h"
 #include "evlog/projection/modelref.h"
-#include "evlog/read/removed.h"
 #include "evlog/store/remote.h"
 #include "os/clock.h"
 #include "os/wait.h"
@@ -315,7 +314,8 @@ static void reject_consumer_cursor(const struct project *p)
 
 	cursor_group_load(p->s, p->name, &g);
 	if (g.members > 0 ||
-	    (strcmp(state->program, "-") == 0 && strcmp(state->selector, "-") != 0))
+	    (strcmp(state->program, "-") == 0 && strcmp(state->selector, "-") != 0 &&
+	     !claim_is_provisional(&(struct cursor_id){.name = p->name}, state)))
 		tool_dief(TOOL_CONFIG, "'%s' is the name of a consumer; use another one", p->name);
 }
 
@@ -417,23 +417,6 @@ static int open_model(struct project *p, bool is_new)
 	return compile_first ? PROJECT_CONTINUE : pipeline_check_program(p);
 }
 
-/*
- * Warns before a rebuild if compaction has removed selected events.  The old model may be the only
- * place that still reflects them.
- */
-static void warn_of_compacted_events(const struct project *p)
-{
-	struct removed_events removed;
-	struct err ignored; /* The rebuild itself reports damage. */
-
-	(void)evlog_count_removed(p->s, span_str(p->selector), &removed, &ignored);
-	if (removed.streams > 0)
-		tool_warn(
-		    "%s: compact has removed events from %ju of its streams, such as '%s'; the "
-		    "rebuilt model will not include them, so sums and counts may change",
-		    p->name, (uintmax_t)removed.streams, removed.example);
-}
-
 static int update_read_model(struct project *p, bool is_new)
 {
 	struct feed_spec spec = {.query = &p->q,
@@ -447,8 +430,8 @@ static int update_read_model(struct project *p, bool is_new)
 		status = project_register_model(p);
 	if (status != PROJECT_CONTINUE)
 		return status;
-	if (p->rebuild)
-		warn_of_compacted_events(p);
+	if (p->rebuild || (p->kind == TARGET_CMD && !is_new && p->checkpoint.sequence == 0))
+		rebuild_warn_of_compacted_events(p);
 	status_begin(&p->status, "taken");
 	status_seq(&p->status, "last", p->checkpoint.sequence);
 	status = project_write_status(p);
@@ -461,6 +444,27 @@ static int update_read_model(struct project *p, bool is_new)
 	status = pipeline_run(p);
 	feed_close(p->feed);
 	return status;
+}
+
+/*
+ * Saves the cursor of a projection that has no model yet, so that monitoring and compaction know it
+ * even if the target cannot be opened.  Returns true if the projection is that new.
+ */
+static bool register_first_attempt(struct project *p, bool is_new_cursor)
+{
+	struct cursor_state *state = cursor_state(p->cursor);
+	struct buf target = {0};
+	struct err ignored;
+	const bool is_new = is_new_cursor || (state->sequence == 0 &&
+	                                      modelref_read(p->s, p->name, &target, &ignored) == 0);
+
+	buf_done(&target);
+	if (is_new) {
+		memcpy(state->program, p->map.hash, sizeof(state->program));
+		memcpy(state->selector, p->selector, strlen(p->selector) + 1);
+		claim_save_cursor(p->cursor);
+	}
+	return is_new;
 }
 
 static int run_projection(struct project *p)
@@ -478,6 +482,7 @@ static int run_projection(struct project *p)
 	p->cursor = claim_lock_cursor(p->s, &p->option, &id, &is_new);
 	reject_model_of_other_host(p); /* The previous holder may have just created the model. */
 	reject_consumer_cursor(p);
+	is_new = register_first_attempt(p, is_new);
 	if (sig_open(&p->sig, signals, &e) < 0)
 		tool_fail(&e);
 	status = update_read_model(p, is_new);
@@ -542,6 +547,7 @@ int project_run(struct opts *o)
 	query_done(&p.q);
 	status_done(&p.status);
 	buf_done(&p.path);
+	buf_done(&p.kept);
 	buf_done(&p.schema);
 	return status;
 }

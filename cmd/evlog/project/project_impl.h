@@ -99,7 +99,7 @@ struct project;
 struct target {
 	/*
 	 * Opens the model and sets p->checkpoint.  A new model, or a model that is being rebuilt,
-	 * has sequence 0 and no program hash.
+	 * has sequence 0 and no program hash.  A rebuild also sets p->replaced.
 	 */
 	int (*open)(struct project *p);
 	/* Stores the new program hash that p->checkpoint has after --accept. */
@@ -168,6 +168,8 @@ struct project {
 	bool is_registered;           /* The saved cursor belongs to this model. */
 	int64_t saved_ns;             /* Monotonic time at which the cursor was last saved. */
 	char store[33];               /* The store's UUID in hex. */
+	struct checkpoint replaced;   /* The checkpoint of the model before a rebuild. */
+	struct buf kept;              /* The path or table that keeps that model, or empty. */
 	/* The target: */
 	const struct target *target;
 	enum target_kind kind;
@@ -199,6 +201,15 @@ int project_register_model(struct project *p);
  */
 int project_check_wait_result(struct project *p, enum coproc_result r, const char *child_name,
                               const struct err *e);
+
+/* ---- rebuild.c */
+
+void rebuild_warn_of_compacted_events(const struct project *p);
+/*
+ * Returns true, with a name in p->kept, if the old model must be kept.  Compaction can run during a
+ * rebuild, so a result of false is final only after the last event has been read.
+ */
+bool rebuild_must_keep_model(struct project *p);
 
 /* ---- pipeline.c */
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "consume/environ.h"
+#include "consume/unread.h"
 #include "evlog/store/remote.h"
 #include "os/wait.h"
 #include "project_impl.h"
@@ -28,6 +29,9 @@ static int open_cmd_target(struct project *p)
 		memcpy(p->checkpoint.program, state->program, sizeof(p->checkpoint.program));
 		memcpy(p->checkpoint.selector, state->selector, sizeof(p->checkpoint.selector));
 	}
+	/* `evlog cursor set` clears the selector. */
+	if (strcmp(state->selector, "-") == 0)
+		memcpy(p->checkpoint.selector, p->selector, strlen(p->selector) + 1);
 	return PROJECT_CONTINUE;
 }
 
@@ -106,7 +110,7 @@ static int run_target_command(struct project *p, const struct target_change *c, 
 	                           .lease_fd = evlog_lease_fd(p->s)};
 	struct coproc child;
 	struct err e;
-	int status;
+	int unread, status;
 
 	if (environ_make(&own->env, p->s, c->batch, NULL, &e) < 0)
 		return report_error_status(&e);
@@ -114,9 +118,9 @@ static int run_target_command(struct project *p, const struct target_change *c, 
 		tool_warn("%s", e.msg);
 		return proc_start_error_status(&e);
 	}
-	coproc_send(&child, own->lines.data, own->lines.len);
-	coproc_end_input(&child);
+	unread = unread_send_batch(&child, buf_span(&own->lines));
 	status = wait_for_target_command(p, &child);
+	unread_check_batch(unread, &child, buf_span(&own->lines), p->s, p->name);
 	*ret_code = child.command.proc.code;
 	coproc_done(&child);
 	/* The end of a lease stops the command, whose own status would then be misleading. */

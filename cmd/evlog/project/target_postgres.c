@@ -155,6 +155,7 @@ static int open_postgres_target(struct project *p)
 	pg_set_stop(own->model.pg, should_stop_waiting, p);
 	status = run_with_retries(p, try_to_read_checkpoint);
 	own->is_open = true;
+	p->replaced = p->checkpoint;
 	if (p->rebuild)
 		p->checkpoint = (struct checkpoint){.sequence = 0};
 	/* An earlier run without --schema may have left a checkpoint and no tables. */
@@ -217,6 +218,30 @@ static int run_model_schema(struct project *p, struct err *e)
 	return err_wrap(e, "--schema");
 }
 
+/*
+ * Copies the rows of the old model into the table p->kept.  They are stored as JSON, so that the
+ * copy does not depend on types that the rebuild has to drop.
+ */
+static int keep_model_rows(struct project *p, struct err *e)
+{
+	struct postgres_target *own = p->target_state;
+	struct pg_query q = {
+	    .sql = "select format('create table %I (table_name text, data json); %s', $2::text, "
+		   "string_agg(format('insert into %I select %L, to_json(r.*) from %s r', "
+		   "$2, t, to_regclass(t)), ';')) from evlog_projection, unnest(tables) t "
+		   "where name = $1 and to_regclass(t) is not null"};
+	int r;
+
+	pg_add_str(&q, p->name);
+	pg_add_str(&q, p->kept.data);
+	r = pg_model_run(&own->model, &q, e);
+	if (r == 0)
+		r = run_and_free(
+		    p, &(struct pg_query){.sql = pg_text(&q, 0, 0).p, .is_literal = true}, e);
+	pg_query_done(&q);
+	return r < 0 ? err_wrap(e, "keep the old model") : 0;
+}
+
 /* Begins the transaction that creates or rebuilds the model, and leaves it open. */
 static int set_up_model(struct project *p, struct err *e)
 {
@@ -224,7 +249,8 @@ static int set_up_model(struct project *p, struct err *e)
 	struct pg_query q = {.sql = "select * from evlog_begin($1, $2, $3, $4, $5, $6)"};
 	int r;
 
-	if (install_model_functions(p, e) < 0 || begin_model_transaction(p, e) < 0)
+	if (install_model_functions(p, e) < 0 || begin_model_transaction(p, e) < 0 ||
+	    (p->rebuild && rebuild_must_keep_model(p) && keep_model_rows(p, e) < 0))
 		return -1;
 	pg_add_str(&q, p->name);
 	pg_add_str(&q, p->map.hash);
@@ -366,8 +392,16 @@ static int try_to_commit_rebuild(struct project *p, struct err *e)
 static int publish_postgres_model(struct project *p)
 {
 	struct postgres_target *own = p->target_state;
-	const int status = run_with_retries(p, try_to_commit_rebuild);
+	int status;
 
+	/* This transaction has already deleted the old rows, so it is too late to copy them. */
+	if (own->is_set_up && p->kept.len == 0 && rebuild_must_keep_model(p)) {
+		tool_warn("%s: the rebuild was rolled back, because compact has removed events in "
+		          "the meantime; try again",
+		          p->name);
+		return TOOL_TEMPFAIL;
+	}
+	status = run_with_retries(p, try_to_commit_rebuild);
 	own->is_set_up = true;
 	return status;
 }

@@ -203,31 +203,37 @@ static int open_sqlite_target(struct project *p)
 		status = await_sqlite_reply(p, &d);
 	if (status == PROJECT_CONTINUE)
 		status = helper_parse_checkpoint(&d, &p->checkpoint);
+	p->replaced = p->checkpoint;
 	if (status == PROJECT_CONTINUE && p->rebuild)
 		p->checkpoint = (struct checkpoint){.sequence = 0};
 	return status;
 }
 
-static int call_sqlite_helper(struct project *p, const char *request)
+static int call_sqlite_helper(struct project *p, const char *action, const char *keep)
 {
 	struct sqlite_target *own = p->target_state;
 	struct json_doc d;
 	int status;
 
 	buf_clear(&own->request);
-	buf_add_str(&own->request, request);
+	buf_add_char(&own->request, '{');
+	json_add_str(&own->request, "do", action);
+	if (keep != NULL)
+		json_add_str(&own->request, "keep", keep);
+	buf_add_char(&own->request, '}');
 	status = send_sqlite_request(p, &own->request);
 	return status == PROJECT_CONTINUE ? await_sqlite_reply(p, &d) : status;
 }
 
 static int accept_sqlite_program(struct project *p)
 {
-	return call_sqlite_helper(p, "{\"do\":\"accept\"}");
+	return call_sqlite_helper(p, "accept", NULL);
 }
 
 static int publish_sqlite_model(struct project *p)
 {
-	return call_sqlite_helper(p, "{\"do\":\"publish\"}");
+	return call_sqlite_helper(p, "publish",
+	                          rebuild_must_keep_model(p) ? strrchr(p->kept.data, '.') : NULL);
 }
 
 static int begin_sqlite_change(struct project *p, const struct target_change *c)

@@ -53,6 +53,7 @@ static int count_if_compacted(const struct frame *head, uint64_t key, void *arg,
 {
 	struct removed_count *c = arg;
 	struct frame f = *head;
+	const bool is_deleted = head->kind == FRAME_DELETED;
 	int r;
 
 	(void)key;
@@ -63,6 +64,7 @@ static int count_if_compacted(const struct frame *head, uint64_t key, void *arg,
 		         (int)head->stream.len, head->stream.p);
 	r = evlog_seek_oldest(c->s, &f, e);
 	c->result->streams += r > 0;
+	c->result->has_expired |= r > 0 && !is_deleted && f.kind != FRAME_DELETED;
 	return r < 0 ? -1 : 0;
 }
 

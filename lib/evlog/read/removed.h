@@ -18,6 +18,7 @@ int evlog_seek_oldest(struct evlog *s, struct frame *f, struct err *e);
 struct removed_events {
 	uint64_t streams;                 /* The number of streams that have lost events. */
 	char example[FRAME_NAME_MAX + 1]; /* The name of one stream that has lost events. */
+	bool has_expired;                 /* Deletions do not explain all of the removed events. */
 };
 
 /* Counts the selected streams, including deleted ones, from which events were removed. */

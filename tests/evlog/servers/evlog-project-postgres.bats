@@ -416,3 +416,21 @@ release_locks() { rm -f held; }
 	[ "$(rows)" = 'a 3 3' ]
 	[ "$(schema=$(postgres_schema r) rows)" = 'a 3 3' ]
 }
+
+@test "a rebuild keeps the old rows if retention has removed events" {
+	kept() { model "select tablename from pg_tables
+	    where schemaname = '$schema' and tablename like 'evlog_kept%'"; }
+	fill a 1 5
+	project
+	project --rebuild
+	[ -z "$(kept)" ]
+	evlog retain a --max-count 2
+	evlog compact -q
+	echo 'CREATE INDEX ON t(n);' >>t.sql
+	run -0 project --rebuild
+	[[ $output == *"kept as '$(kept)'"* ]]
+	[ "$(model "select data from $(kept)")" = '{"id":"a","last":5,"n":5}' ]
+	[ "$(evlog query m a | jq .n)" = 2 ]
+	project --rebuild
+	[ "$(kept | wc -l)" = 2 ]
+}

@@ -1,0 +1,172 @@
+# No event is skipped or lost unseen, and correct uses cause no warning.
+
+load lib/evlog
+
+setup() {
+	evlog_setup
+	evlog init
+	echo '{upsert: "a", key: {id: .subject}, add: {n: .data.n}}' >a.jq
+	echo 'create table a(id primary key, n);' >a.sql
+	echo 'def init: 0; def evolve($e): . + 1;' >count.jq
+	fill a 1 5
+}
+teardown() { evlog_teardown; }
+
+is_silent() {
+	run -0 --separate-stderr "$@"
+	[ -z "$stderr" ]
+}
+
+warns() { # TEXT COMMAND...
+	run -0 --separate-stderr "${@:2}"
+	[[ $stderr == *"$1"* && ${#stderr_lines[@]} = 1 ]]
+}
+
+expire() {
+	evlog retain "$1" --max-count 2
+	evlog compact -q
+}
+
+project_both() {
+	evlog project p -j a.jq --into sqlite:db --schema a.sql "$@"
+	evlog project f -j a.jq --into file:m "$@"
+}
+
+# bats test_tags=quick
+@test "a consumer holds the events of its streams from its first attempt" {
+	fill b 1 5
+	run -1 evlog consume c b -- false
+	run -127 evlog consume c a -- ./missing
+	[ "$(evlog cursor lag c)" = 10 ]
+	expire '*'
+	[ "$(evlog consume c a -- cat | wc -l)" = 5 ]
+	[ "$(numbers 'b*')" = '4 5' ]
+	run -78 evlog consume c b -- cat
+}
+
+@test "a failed first attempt does not hold events for a later group" {
+	run -1 evlog consume c a -- false
+	for k in 1 2; do evlog consume c a --group $k/2 -- cat; done
+	expire a
+	[ "$(numbers 'a*')" = '4 5' ]
+}
+
+# bats test_tags=quick
+@test "a projection holds its events from its first attempt" {
+	echo text >file
+	for target in sqlite:file file:file cmd:false "postgresql:///db?host=$PWD"; do
+		run ! evlog project "${target%%:*}" a -j a.jq --into "$target"
+		[ "$(evlog cursor lag "${target%%:*}")" = 5 ]
+	done
+	echo '{' >bad.jq
+	run -65 evlog project p -j bad.jq --into cmd:cat
+	expire a
+	[ "$(evlog project p a -j a.jq --into cmd:cat | wc -l)" = 5 ]
+}
+
+# bats test_tags=quick
+@test "a rebuild keeps the last copy of expired data, even with another selector" {
+	project_both a
+	expire a
+	project_both b --rebuild
+	project_both b --rebuild
+	[ "$(sqlite3 db.kept-* 'select n from a')" = 15 ]
+	[ "$(jq .n m.kept-*/a/a.json)" = 15 ]
+	run -1 evlog query p a
+	run -1 evlog query f a
+}
+
+@test "a rebuild keeps no copy because of deleted streams" {
+	project_both
+	evlog rm --hard a
+	sed -i "s,^,select(.streamdeleted | not) | ," a.jq
+	project_both --accept
+	evlog compact -q
+	project_both --rebuild
+	run ! compgen -G '*.kept-*'
+}
+
+@test "a replay to a command warns of removed events" {
+	is_silent evlog project p a -j a.jq --into cmd:cat
+	expire a
+	evlog cursor set p 0
+	warns 'compact has removed' evlog project p a -j a.jq --into cmd:cat
+	[ ${#lines[@]} = 2 ]
+}
+
+# bats test_tags=quick
+@test "a command that reads part of a batch causes one warning" {
+	warns 'use -n 1' evlog consume c a -n 2 -- sh -c 'read -r e'
+	warns 'use -n 1' evlog project p a -j a.jq --into 'cmd:read -r e'
+	fill a 6 9
+	is_silent evlog consume c a -- sh -c 'read -r e'
+	is_silent evlog consume single a -n 1 -- sh -c 'read -r e'
+	endless | head -n 700 | evlog append a -q -t T
+	warns 'use -n 1' evlog consume large a -n 1000 -- head -n 1
+	is_silent evlog consume all a -n 1000 -- wc -l
+	is_silent evlog consume trigger a -n 1000 -- true
+}
+
+# bats test_tags=quick
+@test "fold and handle warn once if a rule hides the start of the stream" {
+	evlog rm a
+	fill a 6 9
+	evlog retain a --max-count 100 --max-age 1d
+	is_silent evlog fold a -e count.jq
+	evlog retain a --max-count 2
+	warns 'rule hides' evlog fold a -e count.jq
+	[ "$output" = 2 ]
+	is_silent evlog fold a -e count.jq
+	evlog retain a --max-age 1ms
+	warns 'rule hides' evlog handle a -e count.jq --init 1 -- true
+}
+
+@test "handle warns if the name of the script becomes part of the command" {
+	printf '#!/bin/sh\njq -c "{type: \\"T\\", data: .command}"\n' >add
+	echo 'echo "{\"type\":\"T\",\"data\":$1}"' >by-argument
+	chmod +x add
+	is_silent evlog handle a -e count.jq -- ./add add '{}'
+	is_silent evlog handle a -e count.jq -- sh by-argument '{}'
+	warns 'use --command' evlog handle a -e count.jq -- sh add '{}'
+	[ "$(evlog tail a -n 1 -o data)" = '["add","{}"]' ]
+}
+
+@test "a broken handler causes a warning, and a rejection does not" {
+	for script in 'jq {' 'jq .state.x' 'dash missing' 'if'; do
+		run -13 evlog handle a -e count.jq -- sh -c "$script"
+		[[ $output == *'seems to have failed'* ]]
+	done
+	run -13 evlog handle a -e count.jq -- jq 'error("user exists")'
+	[ ${#lines[@]} = 1 ]
+	printf '{"when":%s,"rejected":true}\n' 1 2 >spec
+	warns 'seems to have failed' evlog test spec -e count.jq -- jq '{'
+}
+
+# bats test_tags=quick
+@test "a merge does not import retention rules" {
+	for host in x y; do
+		mkdir $host
+		EVLOG_STORE=$host/s fill $host 1 50
+		EVLOG_STORE=$host/s expire '*'
+		evlog export -s $host/s >exported
+		warns 'were not imported' evlog import exported
+		is_silent evlog import exported
+	done
+	evlog compact -q
+	[ "$(numbers --all)" = '1 2 3 4 5 49 50 49 50' ]
+}
+
+@test "a copy gets new rules from a partial input and from a compacted source" {
+	fill b 1 5
+	for copy in partial whole; do evlog export | evlog import -s $copy; done
+	fill b 6 6
+	evlog retain '*' --max-count 2
+	evlog read --all --after 10 | evlog import -s partial
+	[ "$(numbers a -s partial)" = '4 5' ]
+	evlog consume -s whole c b -- sh -c 'exit 65'
+	fill a 6 7
+	evlog compact -q
+	evlog export >exported
+	is_silent evlog import -s whole exported
+	[ "$(numbers a -s whole)" = '6 7' ]
+}
