@@ -198,3 +198,16 @@ make_job_in_each_state() {
 	exits_with 1 wait "$waiter"
 	[[ ! -s out && ! -s err ]]
 }
+
+@test "wait without ids warns once about jobs that had already failed, but not cancelled jobs" {
+	submit cancelled t
+	sagarun abort cancelled --why test
+	run -0 sagarun wait
+	[ -z "$output" ]
+	seq 2 | sagarun submit -q t --lines
+	drain t -- false
+	run -0 sagarun wait
+	[[ ${#lines[@]} -eq 1 && $output == *'ignores 2 jobs that had already failed'* ]]
+	run -0 sagarun wait -q
+	[ -z "$output" ]
+}

@@ -7,12 +7,16 @@
 #define SHOAL_CMD_SAGARUN_JOB_H
 
 #include "evlog/read/read.h"
+#include "job/lend.h"
 #include "sagarun.h"
 
 extern const struct opt submit_options[], work_options[], wait_options[];
 int sagarun_submit(struct opts *o);
 int sagarun_work(struct opts *o);
 int sagarun_wait(struct opts *o);
+
+/* Returns true if the job was rolled back, and not because an operator has cancelled it. */
+bool has_job_failed(struct saga_journal *j);
 
 /* ---- input.c: the lines and words that the verbs are given. */
 
@@ -154,8 +158,9 @@ void put_job_members(struct buf *to, const struct saga_journal *j);
 enum saga_outcome await_job_outcome(struct saga_journal *j, int64_t wait_ns);
 
 struct wait_request {
-	struct buf ids;      /* The ids in the format of list_saga_ids(). */
-	int64_t deadline_ns; /* A time of clock_mono_ns(). */
+	struct buf ids;            /* The ids in the format of list_saga_ids(). */
+	int64_t deadline_ns;       /* A time of clock_mono_ns(). */
+	char job[SAGA_ID_MAX + 1]; /* The result of find_enclosing_job(). */
 	bool json, quiet;
 };
 

@@ -319,6 +319,7 @@ static void resubmit_job(struct submitter *s, const struct saga_journal *j)
 	}
 	r.at_ns = s->request.at_ns;
 	r.by = s->request.by;
+	r.parent = s->request.parent.len > 0 ? s->request.parent : r.parent;
 	r.priority = s->has_priority ? s->request.priority : r.priority;
 	r.tags = s->tags.len > 0 ? s->request.tags : r.tags;
 	if (batch_add_job(&s->batch, j->id, &r, 0, &e) < 0) {
@@ -338,8 +339,7 @@ static void resubmit_job_by_id(struct submitter *s)
 	journal_done(&j);
 }
 
-/* Returns true if the job was rolled back, and not because an operator has cancelled it. */
-static bool has_job_failed(struct saga_journal *j)
+bool has_job_failed(struct saga_journal *j)
 {
 	struct err e;
 
@@ -427,6 +427,9 @@ int sagarun_submit(struct opts *o)
 	s.batch.store = &s.store;
 	s.batch.json = s.wait.json = o->json;
 	saga_store_open(&s.store, s.store_url, s.name != NULL && !s.only_failed);
+	if (s.batch.wait != NULL || tool_env("SAGA_ID") != NULL)
+		find_enclosing_job(s.store.log, s.wait.job);
+	s.request.parent = span_str(s.wait.job);
 	if (s.has_delay && evlog_is_remote(s.store.log))
 		s.request.at_ns += evlog_clock_ns(s.store.log) - clock_wall_ns();
 	if (s.batch.replaces)

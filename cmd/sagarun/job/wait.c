@@ -33,24 +33,66 @@ static void read_ids_from_stdin(struct wait_request *r)
 	buf_done(&reader.text);
 }
 
-/* Lists the jobs that have not ended.  Returns the exit status for journals that cannot be read. */
-static int list_unfinished_jobs(struct saga_store *store, struct buf *ret)
+/* The jobs that `wait` without ids is about. */
+struct job_selection {
+	const struct span *parent; /* The job that has submitted them, or NULL for all jobs. */
+	uint64_t before_seq;
+	size_t count, failed;
+	int status; /* The exit status for journals that cannot be read. */
+};
+
+static void select_jobs(struct saga_store *store, struct job_selection *s,
+                        struct buf *ret_unfinished)
 {
 	struct buf ids = {0};
-	int status = TOOL_OK;
 
 	list_saga_ids(store->log, &ids);
 	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
 		struct saga_journal j;
 
-		if (!list_read_saga(&j, store->log, id, &status))
+		if (!list_read_saga(&j, store->log, id, &s->status))
 			continue;
-		if (journal_is_job(&j) && !saga_has_ended(j.saga))
-			buf_add(ret, id, strlen(id) + 1);
+		if (journal_is_job(&j) && j.job.seq < s->before_seq &&
+		    (s->parent == NULL || span_is(j.job.request.parent, *s->parent))) {
+			if (!saga_has_ended(j.saga))
+				buf_add(ret_unfinished, id, strlen(id) + 1);
+			s->failed += has_job_failed(&j);
+			s->count++;
+		}
 		journal_done(&j);
 	}
 	buf_done(&ids);
-	return status;
+}
+
+/*
+ * Lists the jobs that have not ended.  Returns the exit status for journals that cannot be read.
+ * A job waits only for its children, or else for its older siblings, so these waits form no cycle.
+ */
+static int list_unfinished_jobs(struct saga_store *store, struct wait_request *r)
+{
+	const struct span own = span_str(r->job);
+	struct job_selection s = {.parent = own.len > 0 ? &own : NULL, .before_seq = UINT64_MAX};
+	struct saga_journal j;
+
+	/* To save time, `submit` has not looked for its job in this environment. */
+	if (own.len > 0 && tool_env("SAGA_ID") == NULL)
+		tool_usage(
+		    "cannot find the jobs that '%s' has submitted, because SAGA_ID is not set; "
+		    "pass their ids, or use 'submit --wait'",
+		    r->job);
+	select_jobs(store, &s, &r->ids);
+	if (own.len > 0 && s.count == 0) {
+		read_saga(&j, store->log, r->job);
+		s.parent = &j.job.request.parent;
+		s.before_seq = j.job.seq;
+		select_jobs(store, &s, &r->ids);
+		journal_done(&j);
+	}
+	if (s.failed > 0 && !r->quiet)
+		tool_warn("the exit status ignores %zu job%s that had already failed (see 'sagarun "
+		          "list --state failed'); pass the ids, or use 'submit --wait'",
+		          s.failed, s.failed == 1 ? "" : "s");
+	return s.status;
 }
 
 int sagarun_wait(struct opts *o)
@@ -78,8 +120,9 @@ int sagarun_wait(struct opts *o)
 		}
 	/* The store is opened last, because the `submit` that prints the ids may create it. */
 	saga_store_open_until(&store, store_url, request.deadline_ns);
+	find_enclosing_job(store.log, request.job);
 	if (o->operand_count == 0)
-		listed = list_unfinished_jobs(&store, &request.ids);
+		listed = list_unfinished_jobs(&store, &request);
 	status = wait_for_jobs(&store, &request);
 	buf_done(&request.ids);
 	saga_store_done(&store);

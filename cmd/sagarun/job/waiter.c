@@ -54,6 +54,7 @@ struct waiter {
 	size_t count, unread_count, printed;
 	size_t totals[WAIT_STATES];
 	struct job_feed feed;
+	struct lend_request lend;
 	int64_t began_ns, check_ns;
 	size_t pending_at_first;
 };
@@ -433,21 +434,33 @@ static int close_waiter(struct waiter *w)
 	while (worst > WAIT_COMMITTED && w->totals[worst] == 0)
 		worst--;
 	job_feed_close(&w->feed);
+	file_close_and_clear(&w->lend.fd);
 	free(w->jobs);
 	free(w->by_id);
 	free(w->unread);
 	return statuses[worst];
 }
 
+/* Offers the slot of the enclosing job.  Returns the longest time until the next call. */
+static int64_t offer_own_slot(struct waiter *w)
+{
+	if (w->request->job[0] == '\0')
+		return POLL_MS;
+	lend_request_send(&w->lend, w->store->log, w->request->job, buf_span(&w->request->ids));
+	return w->lend.fd < 0 && clock_mono_ns() - w->began_ns < CLOCK_NS_PER_SEC ? LEND_DELAY_MS
+	                                                                          : POLL_MS;
+}
+
 int wait_for_jobs(struct saga_store *store, const struct wait_request *request)
 {
-	struct waiter w = {.store = store, .request = request};
+	struct waiter w = {.store = store, .request = request, .lend.fd = -1};
 	struct err ignored;
 
 	open_waiter(&w);
 	progress_begin("wait", "jobs", w.count);
 	for (;;) {
 		const int64_t left_ms = (request->deadline_ns - clock_mono_ns()) / CLOCK_NS_PER_MS;
+		int64_t poll_ms;
 
 		print_ready_results(&w, left_ms <= 0);
 		if (w.printed == w.count)
@@ -455,10 +468,11 @@ int wait_for_jobs(struct saga_store *store, const struct wait_request *request)
 		if (progress_is_due())
 			show_wait_progress(&w);
 		check_for_worker(&w);
+		poll_ms = offer_own_slot(&w);
 		if (count_pending(&w) >= GATHER_JOBS_MIN)
 			(void)wait_ready(NULL, 0, wait_deadline_ms(GATHER_MS), &ignored);
 		(void)evlog_wait(store->log, w.feed.position,
-		                 left_ms < POLL_MS ? left_ms : POLL_MS);
+		                 left_ms < poll_ms ? left_ms : poll_ms);
 		read_new_records(&w);
 	}
 }

@@ -1,12 +1,16 @@
 /* work_loop: the main loop of a worker, which passes jobs to runners and replaces dead ones. */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "job/failures.h"
 #include "job/worker.h"
 #include "os/clock.h"
+#include "os/limit.h"
 #include "os/rand.h"
 #include "os/wait.h"
 
@@ -23,8 +27,11 @@
 #define CRASHES_MAX      3u
 /* A request to a server is reported as waiting after this time, and abandoned at the exit. */
 #define SERVER_WAIT_MS   2000
+/* Maximum jobs that lend their slots at a time, which bounds an endless recursion. */
+#define LOANS_MAX        1024u
+#define LISTEN_RETRY_MS  200
 
-enum { FD_SIGNAL, FD_LOG, FD_EXPIRY, FD_LEASE, FD_SLOTS };
+enum { FD_SIGNAL, FD_LOG, FD_EXPIRY, FD_LEASE, FD_LEND, FD_SLOTS };
 
 struct job_expiry {
 	struct detached process;
@@ -36,14 +43,25 @@ struct worker_slot {
 	struct detached runner;
 	int fd; /* The socket to the runner, or -1 if there is no runner. */
 	bool is_busy;
+	bool is_closing;     /* The runner exits instead of taking another job. */
 	bool has_lost_claim; /* Another runner was faster at this slot's last job. */
 	struct runner_order order;
+	struct lender lender;
+	int64_t listen_ns; /* When to open the lender's socket, on clock_mono_ns(). */
+	/* The slot whose job runs in place of this waiting job, and the reverse link, or NULL. */
+	struct worker_slot *lent_to, *lent_by;
 };
 
 struct work_loop {
 	struct worker *worker;
 	struct worker_slot *slots;
 	size_t busy, running; /* Numbers of slots with a job, and with a runner. */
+	size_t used;          /* Number of initialized slots.  Each loan needs a slot beyond -j. */
+	size_t loans;         /* Number of slots with lent_to, which do not count towards -j. */
+	int lend_fd;          /* The epoll descriptor for all lenders. */
+	bool is_giving_up;    /* The worker is stopping, and does not even start awaited jobs. */
+	bool has_reported_loans;
+	struct rlimit files; /* The limit on open files that commands inherit. */
 	struct pollfd *fds;
 	struct log_watch watch;
 	struct job_expiry expiry;
@@ -178,21 +196,38 @@ static void expiry_update(struct job_expiry *x, struct worker *w)
 
 static void signal_runners(const struct work_loop *l, int signal)
 {
-	for (size_t i = 0; i < l->worker->slots; i++)
+	for (size_t i = 0; i < l->used; i++)
 		detached_signal(&l->slots[i].runner, signal);
+}
+
+static void close_runners_from(struct work_loop *l, size_t first)
+{
+	for (size_t i = first; i < l->used; i++)
+		if (l->slots[i].fd >= 0) {
+			l->slots[i].is_closing = true;
+			(void)shutdown(l->slots[i].fd, SHUT_WR);
+		}
+}
+
+/* Returns true if a running step waits for jobs, which are started even during a stop. */
+static bool has_waiting_step(const struct work_loop *l)
+{
+	for (size_t i = 0; i < l->used && !l->is_giving_up; i++)
+		if (l->slots[i].lender.waiters != NULL)
+			return true;
+	return false;
 }
 
 /* Lets the running steps finish.  The loop ends when all runners have exited. */
 static void begin_stopping(struct work_loop *l, int status)
 {
+	l->is_giving_up |= status != TOOL_OK;
 	if (l->stopping_ns != 0)
 		return;
 	l->stopping_ns = clock_mono_ns();
 	l->status = status;
 	signal_runners(l, SIGTERM);
-	for (size_t i = 0; i < l->worker->slots; i++)
-		if (l->slots[i].fd >= 0)
-			(void)shutdown(l->slots[i].fd, SHUT_WR);
+	close_runners_from(l, 0);
 }
 
 static void stop_without_store(struct work_loop *l)
@@ -214,6 +249,7 @@ static void handle_worker_signals(struct work_loop *l)
 			tool_warn("stopping after the running steps have finished; a second signal "
 			          "interrupts them");
 	} else if (clock_mono_ns() - l->stopping_ns > SECOND_SIGNAL_NS) {
+		l->is_giving_up = true;
 		signal_runners(l, RUNNER_INTERRUPT_SIGNAL);
 	}
 }
@@ -230,7 +266,7 @@ static void pause_after_error(struct work_loop *l, int status)
 		return;
 	l->is_paused = true;
 	l->paused_until_ns = clock_mono_ns() + seconds * CLOCK_NS_PER_SEC;
-	if (++l->errors >= DRAIN_ERRORS_MAX && l->worker->drains)
+	if (++l->errors >= DRAIN_ERRORS_MAX && (l->worker->drains || l->stopping_ns != 0))
 		begin_stopping(l, status);
 }
 
@@ -243,7 +279,7 @@ static bool handle_server_wait(void *arg, int64_t waited_ms)
 
 	if (waited_ms < SERVER_WAIT_MS)
 		return false;
-	if (l->stopping_ns != 0 || is_stop_signal_pending())
+	if ((l->stopping_ns != 0 && !has_waiting_step(l)) || is_stop_signal_pending())
 		return true;
 	if (!l->has_reported_server)
 		tool_warn("the server of '%s' does not reply; the worker waits for it",
@@ -312,6 +348,7 @@ static bool ensure_runner(struct work_loop *l, struct worker_slot *slot)
 		return true;
 	slot->fd = runner_process_start(l->worker, &slot->runner, &e);
 	if (slot->fd >= 0) {
+		(void)prlimit(slot->runner.pid, RLIMIT_NOFILE, &l->files, NULL);
 		l->running++;
 		return true;
 	}
@@ -329,6 +366,14 @@ static struct queue_job *free_worker_slot(struct work_loop *l, struct worker_slo
 		return NULL;
 	slot->is_busy = false;
 	l->busy--;
+	lender_close(&slot->lender);
+	/* A job that outlasts its lender inherits the lender's place. */
+	if (slot->lent_to != NULL)
+		slot->lent_to->lent_by = slot->lent_by;
+	if (slot->lent_by != NULL)
+		slot->lent_by->lent_to = slot->lent_to;
+	l->loans -= slot->lent_to != NULL || slot->lent_by != NULL;
+	slot->lent_to = slot->lent_by = NULL;
 	return job != NULL && job->seq == slot->order.seq && job->place == QUEUE_TAKEN ? job : NULL;
 }
 
@@ -340,6 +385,7 @@ static void handle_runner_exit(struct work_loop *l, struct worker_slot *slot)
 	struct queue_time next = {0, QUEUE_PAUSED};
 
 	file_close_and_clear(&slot->fd);
+	slot->is_closing = false;
 	l->running--;
 	if (status > 0 && !saga_store_is_in_place(&l->worker->store))
 		stop_without_store(l);
@@ -393,30 +439,120 @@ static void handle_runner_message(struct work_loop *l, struct worker_slot *slot)
 	queue_put_back(&l->worker->queue, job, reply.seen_seq, reply.next);
 }
 
+static bool has_free_capacity(const struct work_loop *l)
+{
+	return l->busy - l->loans < l->worker->slots;
+}
+
 static bool may_start_jobs(const struct work_loop *l)
 {
-	return l->stopping_ns == 0 && l->busy < l->worker->slots && !l->is_paused;
+	return l->stopping_ns == 0 && has_free_capacity(l) && !l->is_paused;
+}
+
+static struct worker_slot *add_worker_slot(struct work_loop *l)
+{
+	l->slots[l->used] = (struct worker_slot){.fd = -1, .lender.fd = -1};
+	l->fds[FD_SLOTS + l->used].events = POLLIN;
+	return &l->slots[l->used++];
+}
+
+/* Returns a slot with an idle runner, or NULL. */
+static struct worker_slot *find_idle_slot(struct work_loop *l)
+{
+	size_t i = 0;
+
+	while (i < l->used && (l->slots[i].is_busy || l->slots[i].is_closing))
+		i++;
+	if (i < l->worker->slots + LOANS_MAX)
+		return ensure_runner(l, i < l->used ? &l->slots[i] : add_worker_slot(l))
+		           ? &l->slots[i]
+		           : NULL;
+	if (!l->has_reported_loans)
+		tool_warn("cannot start more jobs, because %u jobs are waiting for other jobs; "
+		          "check for an endless recursion, or start another worker",
+		          LOANS_MAX);
+	l->has_reported_loans = true;
+	return NULL;
+}
+
+static void pass_job_to_slot(struct work_loop *l, struct worker_slot *slot,
+                             const struct queue_job *job)
+{
+	slot->order = (struct runner_order){.seq = job->seq, .waits_for_orphans = l->has_rechecked};
+	memcpy(slot->order.id, job->id, strlen(job->id) + 1);
+	slot->is_busy = true;
+	slot->listen_ns = wait_deadline_ms(LEND_DELAY_MS);
+	l->busy++;
+	/* If the runner has died, its socket reports that at the next turn. */
+	(void)send(slot->fd, &slot->order, sizeof(slot->order), MSG_NOSIGNAL);
 }
 
 static void start_ready_jobs(struct work_loop *l)
 {
-	for (size_t i = 0; i < l->worker->slots && may_start_jobs(l); i++) {
-		struct worker_slot *slot = &l->slots[i];
-		const struct queue_job *job;
+	const struct queue_job *job;
+	struct worker_slot *slot;
 
-		if (slot->is_busy || !ensure_runner(l, slot))
-			continue;
-		job = take_job_for_slot(l, slot);
-		if (job == NULL)
+	while (may_start_jobs(l) && (slot = find_idle_slot(l)) != NULL &&
+	       (job = take_job_for_slot(l, slot)) != NULL)
+		pass_job_to_slot(l, slot, job);
+}
+
+/* ---- Jobs that wait for other jobs (lend.h). */
+
+/* During a stop, the awaited jobs also get the free slots, which nothing else would use. */
+static void start_awaited_jobs(struct work_loop *l, struct worker_slot *waiting)
+{
+	struct queue_job *job;
+
+	while (!l->is_paused &&
+	       (waiting->lent_to == NULL || (l->stopping_ns != 0 && has_free_capacity(l))) &&
+	       (job = lender_take_job(&waiting->lender, &l->worker->queue)) != NULL) {
+		struct worker_slot *slot = find_idle_slot(l);
+
+		if (slot == NULL) {
+			queue_schedule(&l->worker->queue, job, (struct queue_time){0});
 			return;
-		slot->order =
-		    (struct runner_order){.seq = job->seq, .waits_for_orphans = l->has_rechecked};
-		memcpy(slot->order.id, job->id, strlen(job->id) + 1);
-		slot->is_busy = true;
-		l->busy++;
-		/* If the runner has died, its socket reports that at the next turn. */
-		(void)send(slot->fd, &slot->order, sizeof(slot->order), MSG_NOSIGNAL);
+		}
+		pass_job_to_slot(l, slot, job);
+		if (waiting->lent_to == NULL) {
+			waiting->lent_to = slot;
+			slot->lent_by = waiting;
+			l->loans++;
+		}
 	}
+}
+
+/* Opens the sockets that are due.  Returns the earlier of the deadline and the next such time. */
+static int64_t update_lenders(struct work_loop *l, int64_t deadline_ns)
+{
+	const int64_t now_ns = clock_mono_ns();
+
+	for (struct worker_slot *slot = l->slots; slot < l->slots + l->used; slot++) {
+		/* This step would wait forever for jobs that no longer start. */
+		if (l->is_giving_up && slot->lender.waiters != NULL) {
+			detached_signal(&slot->runner, RUNNER_INTERRUPT_SIGNAL);
+			lender_close(&slot->lender);
+			slot->listen_ns = WAIT_FOREVER;
+		}
+		if (slot->is_busy && slot->lender.fd < 0 && slot->listen_ns <= now_ns) {
+			lender_open(&slot->lender, l->lend_fd, l->worker->store.log,
+			            slot->order.id);
+			slot->listen_ns = wait_deadline_ms(LISTEN_RETRY_MS);
+		}
+		if (slot->is_busy && slot->lender.fd < 0)
+			deadline_ns = lock_min_ns(deadline_ns, slot->listen_ns);
+	}
+	return deadline_ns;
+}
+
+static void read_lenders(struct work_loop *l)
+{
+	struct epoll_event ignored;
+
+	while (epoll_wait(l->lend_fd, &ignored, 1, 0) > 0)
+		;
+	for (size_t i = 0; i < l->used; i++)
+		lender_read(&l->slots[i].lender);
 }
 
 /* ---- The loop. */
@@ -467,11 +603,14 @@ static void start_due_work(struct work_loop *l)
 	l->is_paused &= clock_mono_ns() < l->paused_until_ns;
 	if (l->lacks_program)
 		wait_for_missing_program(l);
+	queue_advance(&w->queue, now_ns);
+	for (size_t i = 0; i < l->used; i++)
+		start_awaited_jobs(l, &l->slots[i]);
 	start_ready_jobs(l);
 	expiry_update(&l->expiry, w);
 	stop_if_drained(l);
 	/* While all slots are busy, new events can wait until a runner replies. */
-	if (may_start_jobs(l))
+	if (may_start_jobs(l) || (has_waiting_step(l) && !l->is_paused))
 		log_watch_arm(&l->watch, &w->store, w->feed.position);
 }
 
@@ -482,11 +621,11 @@ static int64_t find_loop_deadline(const struct work_loop *l)
 	    due_ns == INT64_MAX ? 0 : due_ns - evlog_clock_ns(l->worker->store.log);
 	int64_t deadline_ns = WAIT_FOREVER;
 
-	if (l->stopping_ns != 0)
+	if (l->stopping_ns != 0 && !has_waiting_step(l))
 		return WAIT_FOREVER;
 	if (l->is_paused)
 		deadline_ns = l->paused_until_ns;
-	else if (l->busy < l->worker->slots && due_ns != INT64_MAX)
+	else if ((has_free_capacity(l) || has_waiting_step(l)) && due_ns != INT64_MAX)
 		deadline_ns =
 		    clock_mono_ns() + (left_ns < CLOCK_CHECK_NS ? left_ns : CLOCK_CHECK_NS);
 	return l->expiry.process.pid == 0 && l->expiry.next_ns < deadline_ns ? l->expiry.next_ns
@@ -517,9 +656,11 @@ static void wait_for_worker_events(struct work_loop *l)
 	l->fds[FD_LOG].fd = l->watch.is_armed ? l->watch.fd : -1;
 	l->fds[FD_EXPIRY].fd = expiry->pid > 0 ? expiry->pidfd : -1;
 	l->fds[FD_LEASE].fd = lease_fd != 0 && l->stopping_ns == 0 ? lease_fd : -1;
-	for (size_t i = 0; i < w->slots; i++)
+	l->fds[FD_LEND].fd = l->lend_fd;
+	for (size_t i = 0; i < l->used; i++)
 		l->fds[FD_SLOTS + i].fd = l->slots[i].fd;
-	if (wait_ready(l->fds, FD_SLOTS + w->slots, find_loop_deadline(l), &e) < 0)
+	if (wait_ready(l->fds, FD_SLOTS + l->used, update_lenders(l, find_loop_deadline(l)), &e) <
+	    0)
 		tool_fail(&e);
 	if (l->fds[FD_SIGNAL].revents != 0)
 		handle_worker_signals(l);
@@ -527,7 +668,9 @@ static void wait_for_worker_events(struct work_loop *l)
 		handle_log_notice(l);
 	if (l->fds[FD_EXPIRY].revents != 0)
 		(void)detached_wait(&l->expiry.process);
-	for (size_t i = 0; i < w->slots; i++)
+	if (l->fds[FD_LEND].revents != 0)
+		read_lenders(l);
+	for (size_t i = 0; i < l->used; i++)
 		if (l->fds[FD_SLOTS + i].revents != 0)
 			handle_runner_message(l, &l->slots[i]);
 }
@@ -535,23 +678,27 @@ static void wait_for_worker_events(struct work_loop *l)
 int worker_run_jobs(struct worker *w)
 {
 	struct work_loop l = {.worker = w,
-	                      .slots = tool_alloc(w->slots, sizeof(*l.slots)),
-	                      .fds = tool_alloc(FD_SLOTS + w->slots, sizeof(*l.fds))};
+	                      .slots = tool_alloc(w->slots + LOANS_MAX, sizeof(*l.slots)),
+	                      .fds = tool_alloc(FD_SLOTS + w->slots + LOANS_MAX, sizeof(*l.fds)),
+	                      .lend_fd = epoll_create1(EPOLL_CLOEXEC)};
 
-	for (size_t i = 0; i < FD_SLOTS + w->slots; i++)
+	if (l.lend_fd < 0 || getrlimit(RLIMIT_NOFILE, &l.files) < 0)
+		tool_dief(TOOL_OSERR, "set up the worker: %s", strerror(errno));
+	(void)limit_raise_files();
+	for (size_t i = 0; i < FD_SLOTS; i++)
 		l.fds[i].events = i == FD_LEASE ? POLLRDHUP : POLLIN;
-	for (size_t i = 0; i < w->slots; i++)
-		l.slots[i].fd = -1;
 	/* The runners are forked before the table is loaded, so they do not have to free it. */
-	for (size_t i = 0; i < w->slots && ensure_runner(&l, &l.slots[i]); i++)
+	while (l.used < w->slots && ensure_runner(&l, add_worker_slot(&l)))
 		;
 	if (evlog_is_remote(w->store.log))
 		evlog_set_stop(w->store.log, EVLOG_STOP_SLICES, handle_server_wait, &l);
 	worker_publish(w);
 	worker_open_queue(w);
 	for (;;) {
-		if (l.stopping_ns == 0)
+		if (l.stopping_ns == 0 || has_waiting_step(&l))
 			start_due_work(&l);
+		if (l.busy == 0)
+			close_runners_from(&l, l.stopping_ns != 0 ? 0 : w->slots);
 		if (l.stopping_ns != 0 && l.running == 0 &&
 		    (!w->drains || l.expiry.process.pid == 0))
 			break;
@@ -561,6 +708,7 @@ int worker_run_jobs(struct worker *w)
 	evlog_set_stop(w->store.log, EVLOG_STOP_SLICES, NULL, NULL);
 	log_watch_close(&l.watch);
 	worker_close_queue(w);
+	close(l.lend_fd);
 	free(l.slots);
 	free(l.fds);
 	return l.status;

@@ -30,6 +30,7 @@ static void add_submitted_job(struct worker *w, const struct frame *f)
 	job = queue_add(&w->queue, id, f->seq, r.priority, &e);
 	if (job == NULL)
 		tool_fail(&e);
+	queue_set_parent(&w->queue, job, r.parent);
 	if (worker_takes_job(w, &r, f->seq))
 		queue_schedule(&w->queue, job, (struct queue_time){r.at_ns, QUEUE_DELAYED});
 	else if (w->kind == WORKER_OF_STORE && r.command.len > 0 &&

@@ -40,6 +40,8 @@ void job_request_encode(struct buf *to, const struct job_request *r)
 	json_add_optional(to, "command", r->command);
 	json_add_optional(to, "dir", r->dir);
 	json_add_optional(to, "by", r->by);
+	if (r->parent.len > 0)
+		json_add_span(to, "parent", r->parent);
 	buf_add_char(to, '}');
 }
 
@@ -93,6 +95,8 @@ static bool decode_request_member(const struct json_member *m, struct job_reques
 		if (!json_get_i64(v, &n) || n < -JOB_PRIORITY_MAX || n > JOB_PRIORITY_MAX)
 			return false;
 		r->priority = (int)n;
+	} else if (json_key_is(m, "parent")) {
+		r->parent = text;
 	} else if (json_key_is(m, "at")) {
 		return text_get_time(text.p, text.len, &r->at_ns, &ignored) == 0;
 	} else if (json_key_is(m, "dir") || json_key_is(m, "by")) {

@@ -35,6 +35,7 @@ struct job_request {
 	struct span command; /* An array with a command and its arguments. */
 	struct span dir;     /* A string with the working directory of that command. */
 	struct span by;      /* A string with the name of the submitter. */
+	struct span parent;  /* The id of the submitting job, without quotes. */
 	int priority;        /* Jobs with a higher priority start first. */
 	int64_t at_ns;       /* The job does not start before this time, or 0 for no delay. */
 };

@@ -74,7 +74,7 @@ struct queue_job *queue_add(struct job_queue *q, struct span id, uint64_t seq, i
 		return NULL;
 	}
 	memcpy(job->id, id.p, id.len);
-	job->seq = job->last_seq = seq;
+	job->seq = job->last_seq = job->root_seq = seq;
 	job->priority = priority;
 	job->place = QUEUE_FOREIGN;
 	if (old != NULL)
@@ -82,6 +82,16 @@ struct queue_job *queue_add(struct job_queue *q, struct span id, uint64_t seq, i
 	link_job(q, job);
 	q->count++;
 	return job;
+}
+
+void queue_set_parent(const struct job_queue *q, struct queue_job *job, struct span id)
+{
+	const struct queue_job *parent = id.len > 0 ? queue_find(q, id) : NULL;
+
+	if (parent == NULL)
+		return;
+	job->root_seq = parent->root_seq;
+	job->depth = parent->depth + 1;
 }
 
 static void move_job(struct job_queue *q, struct queue_job *job, enum queue_place place)
@@ -155,12 +165,17 @@ int64_t queue_next_ns(const struct job_queue *q)
 	return first != NULL ? (int64_t)first->key : INT64_MAX;
 }
 
+void queue_advance(struct job_queue *q, int64_t now_ns)
+{
+	while (q->scheduled.count > 0 && queue_next_ns(q) <= now_ns)
+		queue_schedule(q, job_of_node(heap_first(&q->scheduled)), (struct queue_time){0});
+}
+
 struct queue_job *queue_take(struct job_queue *q, int64_t now_ns)
 {
 	struct queue_job *job;
 
-	while (q->scheduled.count > 0 && queue_next_ns(q) <= now_ns)
-		queue_schedule(q, job_of_node(heap_first(&q->scheduled)), (struct queue_time){0});
+	queue_advance(q, now_ns);
 	if (q->ready.count == 0)
 		return NULL;
 	job = job_of_node(heap_first(&q->ready));
@@ -182,6 +197,41 @@ struct queue_job *queue_take_later(struct job_queue *q, int64_t now_ns, unsigned
 	while (count > 0)
 		queue_schedule(q, skipped[--count], (struct queue_time){0});
 	return job;
+}
+
+static struct queue_job *take_deeper_job(struct job_queue *q, const struct queue_job *above)
+{
+	for (size_t i = 1; i <= q->ready.count; i++) {
+		struct queue_job *job = job_of_node(q->ready.nodes[i]);
+
+		if (job->root_seq == above->root_seq && job->depth > above->depth) {
+			move_job(q, job, QUEUE_TAKEN);
+			return job;
+		}
+	}
+	return NULL;
+}
+
+struct queue_job *queue_take_awaited(struct job_queue *q, struct span ids, size_t *cursor)
+{
+	const struct queue_job *elsewhere = NULL;
+
+	while (ids.len > 0 && ids.p[ids.len - 1] != '\0') /* The last id may be incomplete. */
+		ids.len--;
+	for (size_t seen = 0; seen < ids.len && q->ready.count > 0;) {
+		const struct span id = span_str(ids.p + *cursor);
+		struct queue_job *job = queue_find(q, id);
+
+		seen += id.len + 1;
+		*cursor = (*cursor + id.len + 1) % ids.len;
+		if (job != NULL && job->place == QUEUE_READY) {
+			move_job(q, job, QUEUE_TAKEN);
+			return job;
+		}
+		if (job != NULL && job->place != QUEUE_TAKEN && elsewhere == NULL)
+			elsewhere = job;
+	}
+	return elsewhere != NULL ? take_deeper_job(q, elsewhere) : NULL;
 }
 
 void queue_put_back(struct job_queue *q, struct queue_job *job, uint64_t seen_seq,

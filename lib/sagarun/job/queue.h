@@ -46,6 +46,8 @@ struct queue_job {
 	unsigned crashes; /* For the caller: how many runners in a row have died with this job. */
 	unsigned lost_claims; /* For the caller: how often in a row another runner has had it. */
 	/* private: */
+	uint64_t root_seq; /* The seq of the first ancestor, or of the job itself. */
+	unsigned depth;    /* Number of ancestors. */
 	uint64_t
 	    last_seq; /* Sequence of the newest record that is known to the table or a runner. */
 	struct heap_node node;
@@ -75,6 +77,9 @@ struct queue_job *queue_add(struct job_queue *q, struct span id, uint64_t seq, i
                             struct err *e);
 void queue_remove(struct job_queue *q, struct queue_job *job);
 
+/* Records that the job with this id has submitted `job`.  An unknown id is ignored. */
+void queue_set_parent(const struct job_queue *q, struct queue_job *job, struct span id);
+
 /* Sets when to look at a job next, wherever the job is now. */
 void queue_schedule(struct job_queue *q, struct queue_job *job, struct queue_time when);
 
@@ -84,6 +89,9 @@ void queue_schedule(struct job_queue *q, struct queue_job *job, struct queue_tim
  */
 void queue_note_record(struct job_queue *q, struct queue_job *job, uint64_t seq,
                        struct queue_time when);
+
+/* Makes the scheduled jobs ready that are due at now_ns. */
+void queue_advance(struct job_queue *q, int64_t now_ns);
 
 /* Returns the first job that is ready at now_ns and marks it as taken, or returns NULL. */
 struct queue_job *queue_take(struct job_queue *q, int64_t now_ns);
@@ -95,6 +103,15 @@ struct queue_job *queue_take(struct job_queue *q, int64_t now_ns);
  */
 #define QUEUE_CHOICES 16u
 struct queue_job *queue_take_later(struct job_queue *q, int64_t now_ns, unsigned skip);
+
+/*
+ * Takes a ready job from a list of ids, each of which ends in a NUL, or returns NULL.  *cursor is 0
+ * at first, and keeps the position in the list between calls.
+ *
+ * A listed job may run on another worker and wait there for jobs that only this worker takes.  If
+ * no listed job is ready, a job with the same first ancestor and more ancestors is therefore taken.
+ */
+struct queue_job *queue_take_awaited(struct job_queue *q, struct span ids, size_t *cursor);
 
 /*
  * Takes a job back from a runner that has read its journal up to the sequence seen_seq.  If the job

@@ -1,0 +1,187 @@
+#include "job/lend.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "os/proc/proc_stat.h"
+#include "tool/out.h"
+
+#define ID_ENTRY    "SAGA_ID="
+#define ENVIRON_MAX (8u << 20)
+#define READ_SIZE   4096u
+
+struct lend_waiter {
+	struct lend_waiter *next;
+	int fd;
+	struct buf ids;
+	size_t cursor;
+};
+
+/* Returns a socket that listens on the job's address or is connected to it, or -1. */
+static int open_job_socket(struct evlog *log, const char *job, bool listens)
+{
+	struct sockaddr_un at = {.sun_family = AF_UNIX};
+	const int len = snprintf(at.sun_path + 1, sizeof(at.sun_path) - 1, "shoal-job-%jx",
+	                         (uintmax_t)hash_sip(evlog_uuid(log), job, strlen(job)));
+	const socklen_t size = offsetof(struct sockaddr_un, sun_path) + 1 + (socklen_t)len;
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	if (fd >= 0 &&
+	    (listens ? bind(fd, (struct sockaddr *)&at, size) < 0 || listen(fd, SOMAXCONN) < 0
+	             : connect(fd, (struct sockaddr *)&at, size) < 0))
+		file_close_and_clear(&fd);
+	return fd;
+}
+
+/* An abstract socket has no permissions, so both ends check the user. */
+static bool is_peer_same_user(int fd)
+{
+	struct ucred peer;
+	socklen_t size = sizeof(peer);
+
+	return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && peer.uid == geteuid();
+}
+
+/* ---- The waiting command. */
+
+/* A hook still belongs to a job that has ended, but a daemon that the job has started does not. */
+static bool is_active_job(struct evlog *log, const char *id)
+{
+	struct saga_journal j;
+	bool is_active;
+	int ignored;
+
+	if (!saga_id_is_valid(id, strlen(id)) || !list_read_saga(&j, log, id, &ignored))
+		return false;
+	is_active = journal_is_job(&j) && !saga_is_queued(j.saga) &&
+	            (!saga_has_ended(j.saga) || tool_env("SAGA_OUTCOME") != NULL);
+	journal_done(&j);
+	return is_active;
+}
+
+/* A saga within the job replaces SAGA_ID, and a wrapper may remove it, so ancestors count too. */
+void find_enclosing_job(struct evlog *log, char ret[SAGA_ID_MAX + 1])
+{
+	char stat[PROC_STAT_MAX];
+
+	ret[0] = '\0';
+	for (pid_t pid = getpid(); pid > 0 && ret[0] == '\0';
+	     pid = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT)) {
+		struct buf entries = {0};
+		struct err ignored;
+		char path[48];
+
+		snprintf(path, sizeof(path), "/proc/%jd/environ", (intmax_t)pid);
+		(void)file_read(AT_FDCWD, path, ENVIRON_MAX, &entries, &ignored);
+		buf_add_char(&entries, '\0');
+		out_check_memory(&entries);
+		for (const char *p = NULL; span_next_name(buf_span(&entries), &p);)
+			if (span_has_prefix(span_str(p), span_str(ID_ENTRY)) &&
+			    is_active_job(log, p + strlen(ID_ENTRY)))
+				snprintf(ret, SAGA_ID_MAX + 1, "%s", p + strlen(ID_ENTRY));
+		buf_done(&entries);
+		proc_stat_read_pid(pid, stat);
+	}
+}
+
+void lend_request_send(struct lend_request *r, struct evlog *log, const char *job, struct span ids)
+{
+	static bool is_other_user;
+	ssize_t n;
+
+	if (r->fd < 0)
+		*r = (struct lend_request){.fd = open_job_socket(log, job, false)};
+	if (r->fd < 0 || is_other_user)
+		return;
+	is_other_user = !is_peer_same_user(r->fd);
+	if (is_other_user) {
+		tool_warn("'%s' keeps its slot while it waits, because its worker runs as another "
+		          "user; make sure that the awaited jobs have a free slot",
+		          job);
+		return;
+	}
+	/* Sending no bytes also fails if the worker is gone. */
+	n = send(r->fd, ids.p + r->sent, ids.len - r->sent, MSG_NOSIGNAL);
+	if (n >= 0)
+		r->sent += (size_t)n;
+	else if (errno != EAGAIN)
+		file_close_and_clear(&r->fd);
+}
+
+/* ---- The worker. */
+
+/* The events are edge-triggered, so that the worker does not spin while accept(2) fails. */
+static bool watch_lend_socket(const struct lender *l, int fd)
+{
+	return epoll_ctl(l->epoll_fd, EPOLL_CTL_ADD, fd,
+	                 &(struct epoll_event){.events = EPOLLIN | EPOLLET}) == 0;
+}
+
+void lender_open(struct lender *l, int epoll_fd, struct evlog *log, const char *job)
+{
+	*l = (struct lender){.fd = open_job_socket(log, job, true), .epoll_fd = epoll_fd};
+	if (l->fd >= 0 && !watch_lend_socket(l, l->fd))
+		file_close_and_clear(&l->fd);
+}
+
+static void remove_lend_waiter(struct lend_waiter **link)
+{
+	struct lend_waiter *w = *link;
+
+	*link = w->next;
+	close(w->fd);
+	buf_done(&w->ids);
+	free(w);
+}
+
+/* Returns false if the command no longer waits. */
+static bool read_awaited_ids(struct lend_waiter *w)
+{
+	char bytes[READ_SIZE];
+	ssize_t n;
+
+	while ((n = recv(w->fd, bytes, sizeof(bytes), 0)) > 0 && w->ids.len < LEND_BYTES_MAX)
+		buf_add(&w->ids, bytes, (size_t)n);
+	return n < 0 && errno == EAGAIN && !w->ids.failed;
+}
+
+void lender_read(struct lender *l)
+{
+	for (int fd;
+	     l->fd >= 0 && (fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK)) >= 0;) {
+		struct lend_waiter *w = tool_alloc(1, sizeof(*w));
+
+		*w = (struct lend_waiter){.next = l->waiters, .fd = fd};
+		l->waiters = w;
+		if (!is_peer_same_user(fd) || !watch_lend_socket(l, fd))
+			remove_lend_waiter(&l->waiters);
+	}
+	for (struct lend_waiter **link = &l->waiters; *link != NULL;)
+		if (read_awaited_ids(*link))
+			link = &(*link)->next;
+		else
+			remove_lend_waiter(link);
+}
+
+struct queue_job *lender_take_job(struct lender *l, struct job_queue *q)
+{
+	struct queue_job *job = NULL;
+
+	for (struct lend_waiter *w = l->waiters; w != NULL && job == NULL; w = w->next)
+		job = queue_take_awaited(q, buf_span(&w->ids), &w->cursor);
+	return job;
+}
+
+void lender_close(struct lender *l)
+{
+	while (l->waiters != NULL)
+		remove_lend_waiter(&l->waiters);
+	file_close_and_clear(&l->fd);
+}

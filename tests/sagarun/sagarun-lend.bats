@@ -1,0 +1,137 @@
+# Jobs that wait for other jobs, and lend them their slots.
+
+tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$tests/lib/jobs"
+
+setup() { jobs_setup; }
+teardown() { jobs_teardown; }
+
+# job NAME CODE: defines a job in the directory jobs.  The shell code gets the argument as $1.
+job() {
+	mkdir -p jobs
+	printf '%s\n' "$2" >"$1.sh"
+	printf '{"saga":"%s","params":{"arg":{"default":""}},"steps":[{"id":"a","run":%s}]}' \
+	    "$1" "[\"sh\",\"-e\",\"$1.sh\",\"\${params.arg}\"]" >"jobs/$1.json"
+}
+
+# Starts a worker with the job p, and returns while the first of its three children runs.
+start_parent() {
+	job p 'seq 3 | sagarun submit c --lines -i "$SAGA_ID-part" --wait; ./note p'
+	job c './gate "$1"'
+	submit p p
+	start_worker jobs
+	await_line 1
+}
+
+stop_worker() {
+	kill "$worker"
+	wait_for 60 grep -q 'stopping after' worker.err
+}
+
+# bats test_tags=quick
+@test "a waiting job lends its slot to its own jobs, and to no other job" {
+	job p './note "$1"; seq 2 | sagarun submit c --lines --wait; ./note "$1."'
+	job c './gate "$1"'
+	touch go
+	printf '%s\n' a b c | sagarun submit -q p --lines
+	drain jobs
+	did a 1 1. 2 2. a. b 1 1. 2 2. b. c 1 1. 2 2. c.
+}
+
+@test "slots are lent at any depth, and the additional runners exit afterwards" {
+	job p '[ "$1" = 0 ] || sagarun submit p $(($1 - 1)) | sagarun wait -; ./note "$1"'
+	submit p p 5
+	start_worker jobs
+	await p
+	did 0 1 2 3 4 5
+	has_one_runner() { [ "$(runners | wc -l)" -eq 1 ]; }
+	wait_for 60 has_one_runner
+}
+
+@test "a slot is lent through wrappers, sagas, hooks and parallel commands" {
+	define_inner '{"id":"a","run":"sagarun submit c saga --wait"}'
+	job c './note "$1"'
+	job p 'python3 -c "import subprocess, sys; subprocess.run(sys.argv[1:])" \
+		    setsid -w timeout 60 env -u SAGA_ID sagarun submit c wrapped --wait
+		sagarun run inner.json
+		echo x x x | xargs -n 1 -P 3 sagarun submit c --wait'
+	define '{"id":"in","saga":"inner.json"}' '"on":{"committed":"sagarun submit c hook --wait"}'
+	submit p p
+	submit s s
+	drain jobs s.json
+	did wrapped saga x x x saga hook
+}
+
+@test "a slot is lent to the children of an awaited job that runs on another worker" {
+	job p 'sagarun submit c --wait; ./note p'
+	job c 'sagarun submit g --wait; ./note c'
+	job g './note g'
+	submit p p
+	start_worker jobs/c.json
+	drain jobs/p.json jobs/g.json
+	did g c p
+}
+
+@test "a slot is lent to a job that is delayed and retried" {
+	job p 'sagarun submit c --in 200ms --wait; ./note p'
+	job c './note c; [ "$SAGA_ATTEMPT" = 2 ] || exit 75'
+	submit p p
+	drain -w 0s jobs
+	did c c p
+}
+
+@test "a job that outlasts its lender keeps the slot" {
+	job p 'sagarun submit c 1 --wait & until [ -e did ]; do sleep 0.05; done; kill $!'
+	job c './gate "$1"'
+	submit p p
+	submit other c 2
+	start_worker jobs
+	await p
+	is other queued
+	touch go
+	await other
+	did 1 1. 2 2.
+}
+
+@test "a stopping worker runs the awaited jobs, and no others" {
+	start_parent
+	submit other c other
+	stop_worker
+	touch go
+	worker_exits_with 0
+	did 1 1. 2 2. 3 3. p
+	is other queued
+}
+
+@test "a second signal interrupts a waiting job, and -i keeps it from submitting twice" {
+	start_parent
+	stop_worker
+	is_gone_after_signal() { ! kill "$worker" || gone "$worker"; }
+	wait_for 60 is_gone_after_signal
+	touch go
+	drain jobs
+	did 1 1 1. 2 2. 3 3. p
+}
+
+@test "a waiting job lends its slot to the successor of a killed worker" {
+	start_parent
+	kill -KILL "$worker"
+	touch go
+	start_worker jobs
+	await p
+	[ "$(sort did | paste -sd ' ')" = '1 1. 2 2. 3 3. p' ]
+}
+
+@test "in a job, wait without ids waits for its own jobs, or else for older jobs" {
+	job p 'sagarun submit c "$1"; sagarun wait; ./note "$1."'
+	job c 'sagarun wait; ./note "$1"'
+	submit a p a
+	submit b p b
+	submit last c last --priority 1
+	drain jobs
+	did a a. b b. last
+	seq 4 | sagarun submit p --lines >accepted
+	seq 4 | sagarun submit c --lines >>accepted
+	drain -j 3 jobs
+	await - <accepted
+}
