@@ -10,8 +10,8 @@
 #define INPUT_MAX  (TIME_TEXT_MAX - 16)
 
 /*
- * Rewrites a UTC offset such as "+0100" or "+01" to "+01:00", in place.  The buffer must have room
- * for three more characters.
+ * Rewrites a UTC offset such as "+0100", " +0100" or "+01" to "+01:00", in place.  The buffer must
+ * have room for three more characters.
  */
 static void normalize_utc_offset(char *text)
 {
@@ -20,6 +20,8 @@ static void normalize_utc_offset(char *text)
 
 	if (*sign != '+' && *sign != '-')
 		return;
+	if (sign > text && sign[-1] == ' ')
+		sign = memmove(sign - 1, sign, len + 1);
 	if (len == 5)
 		memmove(sign + 4, sign + 3, 3);
 	if (len == 3)

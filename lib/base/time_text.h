@@ -14,7 +14,8 @@
 /*
  * Rewrites a time in the syntax of RFC 3339, for text_get_time() to check.  The input may have a
  * space for the T, a comma before the fraction, no seconds, no time of day, and an offset such as
- * +0100 or +01.  A missing offset is not added.  Returns false if the text has none of these forms.
+ * +0100 or +01, also after a space.  A missing offset is not added.  Returns false if the text
+ * has none of these forms.
  */
 bool time_text_normalize(char to[TIME_TEXT_MAX], const char *p, size_t len);
 

@@ -9,8 +9,7 @@
 #include "os/clock.h"
 #include "tool/opt.h"
 
-#define MOMENT_HELP \
-	"write 2h for 2 hours ago, or a time as 2026-12-24, '2026-12-24 10:00' or @SECONDS"
+#define DATE_HELP "a time as 2026-12-24, '2026-12-24 10:00' or @SECONDS"
 
 /* Parses a time without a zone in the local time zone, from TZ or /etc/localtime. */
 static int parse_local_time(const char *text, int64_t *ret_ns, struct err *e)
@@ -56,10 +55,10 @@ int64_t opts_time_ns(const struct opts *o)
 	/* A date has a '-' after its four-digit year; anything else is a duration. */
 	if (strlen(o->arg) < 5 || o->arg[4] != '-') {
 		if (text_duration_ns(o->arg, &number, &e) < 0)
-			opts_bad(o, "%s; " MOMENT_HELP, e.msg);
+			opts_bad(o, "%s; write 2h for 2 hours ago, or " DATE_HELP, e.msg);
 		return clock_wall_ns() - opts_duration_ns(o);
 	}
 	if (parse_date_argument(o->arg, &ns, &e) < 0)
-		opts_bad(o, "'%s' is not a time; " MOMENT_HELP, o->arg);
+		opts_bad(o, "'%s' is not a time; write " DATE_HELP, o->arg);
 	return ns;
 }

@@ -379,3 +379,13 @@ teardown() { jobs_teardown; }
 	run -0 sagarun list
 	[[ ${#lines[@]} -eq 2 && $output == *red*line* && $output == *0...* && $output != *$'\e'* ]]
 }
+
+@test "--at accepts a space before the offset, and does not suggest a time in the past" {
+	local time
+	for time in '10:00:00 +0100' '10:00 +01:00' '08:00:00.000000000 -01'; do
+		job_has "$(sagarun submit -q t --at "2026-03-04 $time")" \
+		    '.at == "2026-03-04T09:00:00.000000Z"'
+	done
+	fails_with 64 'is not a time' sagarun submit t --at '2026-03-04 10:00 +'
+	[[ $stderr != *ago* ]]
+}
