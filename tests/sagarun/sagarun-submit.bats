@@ -389,3 +389,12 @@ teardown() { jobs_teardown; }
 	fails_with 64 'is not a time' sagarun submit t --at '2026-03-04 10:00 +'
 	[[ $stderr != *ago* ]]
 }
+
+@test "--lines skips lines of blanks, and refuses lines that end in a bare carriage return" {
+	printf 'a\rb\r' >input
+	fails_with 65 'carriage returns instead of newlines' sagarun submit -q t --lines <input
+	printf ' \t\r\na\rb\n  ' | sagarun submit -q t --lines
+	printf ' \0' | sagarun submit -q t -0
+	drain t -- sh -c './note "<$1>"' sh
+	did $'<a\rb>' '< >'
+}

@@ -43,7 +43,10 @@ static struct span clean_input_line(const struct stdin_lines *r, struct span lin
 		line = text_file_skip_bom(line);
 	if (line.len > 0 && line.p[line.len - 1] == '\r')
 		line.len--;
-	return line;
+	for (size_t i = 0; i < line.len; i++)
+		if (line.len > r->max || (line.p[i] != ' ' && line.p[i] != '\t'))
+			return line;
+	return span_str("");
 }
 
 enum line_result stdin_lines_next(struct stdin_lines *r, int64_t deadline_ns, struct span *ret)
@@ -64,6 +67,10 @@ enum line_result stdin_lines_next(struct stdin_lines *r, int64_t deadline_ns, st
 		r->number++;
 		r->used += line.len + is_whole;
 		*ret = clean_input_line(r, line);
+		if (r->separator == '\n' && r->number == 1 && !is_whole &&
+		    memchr(ret->p, '\r', ret->len) != NULL)
+			tool_dief(TOOL_DATA, "line 1: the input has carriage returns instead of "
+			                     "newlines; convert it with: tr '\\r' '\\n'");
 		if (ret->len > 0)
 			return ret->len > r->max ? LINE_TOO_LONG : LINE_READ;
 	}

@@ -35,8 +35,9 @@ enum line_result { LINE_READ, LINE_TOO_LONG, LINE_TIMEOUT, LINE_END };
 
 /*
  * Returns the next line that is not empty, which is valid until the next call.  If the separator is
- * a newline, a byte order mark and carriage returns before newlines are removed.  The deadline is a
- * time of clock_mono_ns().
+ * a newline, a byte order mark and carriage returns before newlines are removed, a line of blanks
+ * counts as empty, and the function exits if only carriage returns separate the lines.  The
+ * deadline is a time of clock_mono_ns().
  */
 enum line_result stdin_lines_next(struct stdin_lines *r, int64_t deadline_ns, struct span *ret);
 
