@@ -199,7 +199,7 @@ teardown() { jobs_teardown; }
 
 @test "a bad line ends the input with status 65, and the output lists the accepted jobs" {
 	local bad
-	for bad in 'a\0b:NUL character; use -0' '\xff:not UTF-8' '%65537s:longer than 65536'; do
+	for bad in 'a\0b:NUL character; use -0' '%65537s:longer than 65536'; do
 		remove_store
 		# shellcheck disable=SC2059 # the bad line is a format
 		printf "one\n\ntwo\n${bad%%:*}\nthree\n" >input
@@ -278,7 +278,7 @@ teardown() { jobs_teardown; }
 	run -0 timeout 60 sagarun submit -q --wait -i c t c
 	[ "$output" = '<c>' ]
 	fails_with 1 '(t bad) failed' timeout 60 sagarun submit --wait t bad
-	fails_with 65 'line 2: ' timeout 60 sagarun submit --wait t --lines <<<$'d\n\xff'
+	fails_with 65 'line 2: ' timeout 60 sagarun submit --wait t --lines < <(printf 'd\n\0')
 	[ "$output" = '<d>' ]
 }
 
@@ -295,12 +295,10 @@ teardown() { jobs_teardown; }
 	t -i a/b | 'a/b' is not a valid id
 	t -- a b | a job takes one argument
 	t a b | 'b'
-	t "$bad" | the argument: it is not UTF-8
 	t "$long" | the argument: it is longer than 65536 bytes
 	-- echo "$bad" | word 2 of the command: it is not UTF-8
 	t -p n | not of the form NAME=VALUE
 	t -p a-b=1 | 'a-b' is not a valid name
-	t -p "n=$bad" | the value of 'n': it is not UTF-8
 	t $params | a job may have at most
 	t x -p arg=y | given twice
 	t --lines -p arg=y | given twice
@@ -397,4 +395,22 @@ teardown() { jobs_teardown; }
 	printf ' \0' | sagarun submit -q t -0
 	drain t -- sh -c './note "<$1>"' sh
 	did $'<a\rb>' '< >'
+}
+
+@test "a value that is not UTF-8 reaches commands and nested sagas unchanged" {
+	printf 'caf\xe9\0caf\xe8\0plain\0' >input
+	sagarun submit -q t -0 -i x <input
+	sagarun submit -q t -0 -i x <input
+	drain t -- sh -c 'printf "%s\0" "$1" >>got' sh
+	cmp input got
+	define_inner '{"id":"a","run":"./note $SAGA_PARAM_v"}' '"params":{"v":{}}'
+	define '{"id":"in","saga":"inner.json","params":{"v":"${params.arg}${params.n}"}}' \
+	    '"params":{"arg":{},"n":{}}'
+	submit a s $'\xe9' -p n=$'\xff'
+	drain s.json
+	submit a --again --tag gpu
+	job_has a '.tags == ["gpu", "sagarun:bytes"] and .params["arg:base64"] == "6Q=="'
+	drain --tag gpu s.json
+	did $'\xe9\xff' $'\xe9\xff'
+	fails_with 64 'too many tags' sagarun submit t $'\xe9' --tag=t{1..16}
 }

@@ -85,9 +85,6 @@ int check_job_value(struct span value, struct err *e)
 	if (memchr(value.p, '\0', value.len) != NULL)
 		return err_set(e, EINVAL,
 		               "it contains a NUL character; use -0 if NUL separates the jobs");
-	if (!text_is_utf8(value.p, value.len))
-		return err_set(e, EINVAL,
-		               "it is not UTF-8 text; encode it, for example with base64");
 	return 0;
 }
 
@@ -98,6 +95,10 @@ void put_command_json(struct buf *to, char *const *words)
 	for (size_t i = 0; words[i] != NULL; i++) {
 		if (check_job_value(span_str(words[i]), &e) < 0)
 			tool_usage("word %zu of the command: %s", i + 1, e.msg);
+		if (!text_is_utf8(words[i], strlen(words[i])))
+			tool_usage("word %zu of the command: it is not UTF-8 text; encode it, for "
+			           "example with base64",
+			           i + 1);
 		buf_add_char(to, i == 0 ? '[' : ',');
 		json_out_string(to, words[i], strlen(words[i]));
 	}

@@ -1,10 +1,16 @@
 #include "sagarun/definition/params.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
+#include "base/text.h"
+#include "sagarun/definition/placeholder.h"
+
+#define BYTES_SUFFIX ":base64"
 
 /* Compares the names of two words of the form NAME=VALUE, like strcmp(). */
 static int compare_param_names(const char *a, const char *b)
@@ -41,6 +47,11 @@ void saga_params_encode(struct buf *to, const char *const *pairs, size_t count)
 		json_out_string(to, p, len);
 		buf_add_char(to, ':');
 		json_out_string(to, p + len + 1, strlen(p + len + 1));
+		if (!text_is_utf8(p, strlen(p)) && saga_name_is_valid(p, len)) {
+			buf_printf(to, ",\"%.*s" BYTES_SUFFIX "\":\"", (int)len, p);
+			base64_encode(to, p + len + 1, strlen(p + len + 1));
+			buf_add_char(to, '"');
+		}
 	}
 	buf_add_char(to, '}');
 }
@@ -53,6 +64,37 @@ struct span saga_params_find(struct span params, const char *name)
 	return v.type == JSON_STRING ? (struct span){v.p, v.len} : (struct span){"", 0};
 }
 
+static struct span find_param_bytes(struct span params, struct span name)
+{
+	char key[SAGA_NAME_MAX + sizeof(BYTES_SUFFIX)];
+
+	snprintf(key, sizeof(key), "%.*s" BYTES_SUFFIX, (int)name.len, name.p);
+	return saga_params_find(params, key);
+}
+
+int saga_params_put_value(struct buf *to, struct span params, struct span name, struct err *e)
+{
+	const struct span bytes = find_param_bytes(params, name);
+
+	return bytes.len > 0 ? base64_decode(to, bytes.p + 1, bytes.len - 2, e)
+	                     : placeholder_put_member(to, params, name, e);
+}
+
+bool saga_params_is_bytes_key(struct span key)
+{
+	const size_t len = strlen(BYTES_SUFFIX);
+
+	return key.len > len && memcmp(key.p + key.len - len, BYTES_SUFFIX, len) == 0;
+}
+
+/* Within a value, the quote would be escaped. */
+bool saga_params_have_bytes(struct span params)
+{
+	static const char key_end[] = BYTES_SUFFIX "\":";
+
+	return memmem(params.p, params.len, key_end, strlen(key_end)) != NULL;
+}
+
 int saga_params_resolve(struct buf *to, const struct saga_def *d, struct span given, struct err *e)
 {
 	const struct json_value object = {.p = given.p, .len = given.len, .type = JSON_OBJECT};
@@ -61,13 +103,15 @@ int saga_params_resolve(struct buf *to, const struct saga_def *d, struct span gi
 
 	json_each_begin(&it, &object);
 	while (json_each_next(&it, &m))
-		if (saga_def_find_param(d, (struct span){m.key, m.key_len}) == NULL)
+		if (saga_def_find_param(d, (struct span){m.key, m.key_len}) == NULL &&
+		    !saga_params_is_bytes_key((struct span){m.key, m.key_len}))
 			return err_set(e, EINVAL, "'%s' has no parameter '%.*s'", d->name,
 			               (int)m.key_len, m.key);
 	buf_add_char(to, '{');
 	for (size_t i = 0; i < d->param_count; i++) {
 		const struct saga_param *p = &d->params[i];
 		const struct span value = saga_params_find(given, p->name);
+		const struct span bytes = find_param_bytes(given, span_str(p->name));
 
 		if (value.len == 0 && p->value == NULL)
 			return err_set(e, EINVAL, "missing -p %s=VALUE", p->name);
@@ -76,6 +120,9 @@ int saga_params_resolve(struct buf *to, const struct saga_def *d, struct span gi
 			buf_add(to, value.p, value.len);
 		else
 			json_out_string(to, p->value, strlen(p->value));
+		if (bytes.len > 0)
+			buf_printf(to, ",\"%s" BYTES_SUFFIX "\":%.*s", p->name, (int)bytes.len,
+			           bytes.p);
 	}
 	buf_add_char(to, '}');
 	return buf_ok(to, e);

@@ -2,7 +2,8 @@
  * params: builds the parameters of a saga, a JSON object of strings, and checks them against its
  * definition.
  *
- * Pure.
+ * Pure.  JSON cannot hold a value that is not UTF-8, such as a file name in Latin-1.  The member
+ * NAME then has replacement characters, and a second member NAME:base64 has the exact bytes.
  */
 #ifndef SHOAL_SAGARUN_DEFINITION_PARAMS_H
 #define SHOAL_SAGARUN_DEFINITION_PARAMS_H
@@ -25,5 +26,13 @@ int saga_params_resolve(struct buf *to, const struct saga_def *d, struct span gi
 
 /* Returns the value of a parameter as a JSON string, or an empty span if it is absent. */
 struct span saga_params_find(struct span params, const char *name);
+
+/* Appends the exact bytes of a parameter's value. */
+int saga_params_put_value(struct buf *to, struct span params, struct span name, struct err *e);
+
+/* Returns true if the key has the form NAME:base64. */
+bool saga_params_is_bytes_key(struct span key);
+/* Returns true if the object has such a key. */
+bool saga_params_have_bytes(struct span params);
 
 #endif

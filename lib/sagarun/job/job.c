@@ -165,7 +165,8 @@ bool job_tags_are_met(struct span needed, struct span offered)
 	json_each_begin(&it,
 	                &(struct json_value){.p = needed.p, .len = needed.len, .type = JSON_ARRAY});
 	while (json_each_next(&it, &m))
-		if (!has_tag(offered, &m.value))
+		if (!has_tag(offered, &m.value) &&
+		    !span_is(quoted_text(&m.value), span_str(JOB_BYTES_TAG)))
 			return false;
 	return true;
 }
