@@ -236,6 +236,26 @@ static void restrict_restored_journal(struct saga_store *p, struct saga_journal 
 		j->sign = &p->sign;
 }
 
+enum saga_origin { ORIGIN_OTHER, ORIGIN_JOB, ORIGIN_NESTED_IN_JOB };
+
+/* Any writer can forge the result, so it must never be the reason to run a command. */
+static enum saga_origin find_saga_origin(struct saga_store *p, const char *id)
+{
+	enum saga_origin origin = ORIGIN_OTHER;
+	struct saga_journal j;
+	struct err e;
+
+	if (journal_init(&j, p->log, id, &e) < 0)
+		tool_fail(&e);
+	j.is_brief = true;
+	if (journal_read(&j, &e) >= 0 && journal_is_job(&j))
+		origin = ORIGIN_JOB;
+	else if (j.job.first_worker[0] != '\0' && has_outer_saga(p, id))
+		origin = ORIGIN_NESTED_IN_JOB;
+	journal_done(&j);
+	return origin;
+}
+
 void trust_restrict_journal(struct saga_store *p, struct saga_journal *j, bool trusts)
 {
 	struct err e;
@@ -248,7 +268,7 @@ void trust_restrict_journal(struct saga_store *p, struct saga_journal *j, bool t
 	}
 	if (load_signing_key(p, saga_store_open_private(p, false, &e) < 0 ? -1 : p->private_dir,
 	                     j->id, &e) < 0 &&
-	    !trusts) {
+	    !trusts && find_saga_origin(p, j->id) != ORIGIN_JOB) {
 		if (e.code == EBADMSG)
 			err_wrap(&e, "'%s'", p->private_path.data);
 		tool_fail(&e);
@@ -273,13 +293,27 @@ int trust_begin_saga(struct saga_store *p, struct saga_journal *j, const struct 
 	return journal_begin(j, begun, e);
 }
 
+/*
+ * Returns true if an operator's record for the nested saga of a job cannot be signed.  The worker
+ * then compares the definition with its own file, as it does for the job.
+ */
+static bool is_unsigned_nested_saga(struct saga_store *p, const char *id)
+{
+	return saga_store_writers(p)->scope != WRITERS_US &&
+	       find_saga_origin(p, id) == ORIGIN_NESTED_IN_JOB &&
+	       !(trust_has_key(p, id) && trust_is_own_saga(p, id));
+}
+
 void trust_read_journal(struct saga_store *p, struct saga_journal *j, const char *id, bool trusts)
 {
 	struct err e;
 
 	if (journal_init(j, p->log, id, &e) < 0)
 		tool_fail(&e);
-	trust_restrict_journal(p, j, trusts);
+	if (is_unsigned_nested_saga(p, id))
+		j->trusts = true;
+	else
+		trust_restrict_journal(p, j, trusts);
 	if (journal_read(j, &e) < 0)
 		tool_fail(&e);
 	if (j->def == NULL)

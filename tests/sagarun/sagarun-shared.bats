@@ -304,3 +304,49 @@ again() {
 	as 65532 bin/sagarun gc --older 0s
 	[ "$(find "$SAGARUN_STORE/sagarun" -printf '%m\n' | sort -u | paste -sd ' ')" = '2770 660' ]
 }
+
+# Runs sagarun like another user who has no usable key directory.
+without_keys() { SAGARUN_KEYS=/dev/null/keys sagarun "$@"; }
+
+# Leaves the job p, whose nested saga p.in waits for a signal.  $1 is the job's last command.
+begin_nested_saga() {
+	shared
+	mv s.json inner.json
+	define '{"id":"in","saga":"inner.json","retry":{"delay":"50ms","cap":"50ms"}},
+	    {"id":"last","run":"'"$1"'"}'
+	sagarun submit -q s -i p
+	sagarun work --drain s.json
+}
+
+drains_to() {
+	sagarun work --drain s.json
+	is p "$1"
+}
+
+@test "a user without a key directory can signal and abort jobs" {
+	shared
+	without_keys submit -q s -i a
+	without_keys submit -q s -i p
+	without_keys abort a --why test
+	sagarun work --drain s.json
+	without_keys signal p go
+	drains_to committed
+	is a undone
+}
+
+@test "another user can signal the nested saga of a job, which the worker continues and undoes" {
+	begin_nested_saga false
+	without_keys signal p.in go
+	refused resume p.in
+	wait_for 60 drains_to undone
+	is p.in undone
+	[ -e who ]
+}
+
+@test "a nested saga with unsigned records does not run if it differs from the worker's file" {
+	begin_nested_saga true
+	without_keys signal p.in go
+	sed -i 's/-un/-u/' inner.json
+	wait_for 60 drains_to stuck
+	[ ! -e who ]
+}
