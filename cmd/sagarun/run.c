@@ -314,7 +314,7 @@ static bool is_definition_in_file(const struct saga_journal *j, const char *path
 }
 
 /*
- * The inner saga of a job may have begun on another host, whose signing key we do not have.  It is
+ * The inner saga of a job may have records of another host or user, whose key we lack.  It is
  * then accepted like the job itself: its definition must equal our file, and it runs in our
  * directory.  Otherwise the journal is left unread, so that its signatures decide.
  */
@@ -350,7 +350,9 @@ static void open_job_journal(struct run_job *job)
 	if (journal_init(&job->journal, job->store.log, job->id, &e) < 0)
 		tool_fail(&e);
 	trust_restrict_journal(&job->store, &job->journal, job->trusts);
-	if (job->worker != NULL && job->file != NULL && evlog_is_remote(job->store.log))
+	if (job->worker != NULL && job->file != NULL &&
+	    (evlog_is_remote(job->store.log) || (job->journal.sign != NULL && !job->trusts &&
+	                                         !trust_is_own_saga(&job->store, job->id))))
 		read_inner_saga_of_any_host(job);
 	if (journal_read(&job->journal, &e) < 0)
 		tool_fail(&e);

@@ -409,7 +409,7 @@ teardown() { jobs_teardown; }
 	submit a s $'\xe9' -p n=$'\xff'
 	drain s.json
 	submit a --again --tag gpu
-	job_has a '.tags == ["gpu", "sagarun:bytes"] and .params["arg:base64"] == "6Q=="'
+	job_has a '.tags == ["gpu"] and .params["arg:base64"] == "6Q=="'
 	drain --tag gpu s.json
 	did $'\xe9\xff' $'\xe9\xff'
 	fails_with 64 'too many tags' sagarun submit t $'\xe9' --tag=t{1..16}

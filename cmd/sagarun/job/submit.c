@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/json/json_each.h"
 #include "base/le.h"
 #include "base/text.h"
 #include "evlog/admin/origin.h"
@@ -205,40 +206,16 @@ static void check_submit_options(const struct submitter *s)
 
 static int check_job_params(const struct submitter *s, struct span params, struct err *e)
 {
+	const struct json_value object = {.p = params.p, .len = params.len, .type = JSON_OBJECT};
 	struct buf resolved = {0};
 	int r = s->signature != NULL ? saga_params_resolve(&resolved, s->signature, params, e) : 0;
 
 	buf_done(&resolved);
+	if (json_each_count(&object) > SAGA_PARAMS_MAX)
+		return err_set(e, EINVAL,
+		               "the job has too many parameters, because a value that is not UTF-8 "
+		               "counts twice");
 	return r;
-}
-
-/* Adds JOB_BYTES_TAG if the job needs it.  Readers refuse a request that exceeds their limits. */
-static int add_job_with_tags(struct submitter *s, const char *id, struct job_request r, size_t line,
-                             struct err *e)
-{
-	struct job_request decoded;
-	struct buf tags = {0};
-	struct buf data = {0};
-	int n;
-
-	if (!saga_params_have_bytes(r.params))
-		return batch_add_job(&s->batch, id, &r, line, e);
-	buf_add(&tags, r.tags.p, r.tags.len);
-	if (tags.len == 0 ||
-	    memmem(tags.data, tags.len, JOB_BYTES_TAG, strlen(JOB_BYTES_TAG)) == NULL)
-		add_to_string_array(&tags, JOB_BYTES_TAG);
-	r.tags = buf_span(&tags);
-	job_request_encode(&data, &r);
-	out_check_memory(&data);
-	if (job_request_decode(buf_span(&data), &decoded, e) < 0)
-		n = err_set(e, EINVAL,
-		            "the job has too many tags or parameters, because a value "
-		            "that is not UTF-8 needs one more of each");
-	else
-		n = batch_add_job(&s->batch, id, &r, line, e);
-	buf_done(&tags);
-	buf_done(&data);
-	return n;
 }
 
 /* Adds a job with this argument, whose `p` is NULL if the job has none. */
@@ -262,7 +239,7 @@ static int submit_one_job(struct submitter *s, const char *id, struct span argum
 	request.params = buf_span(&params);
 	r = check_job_params(s, request.params, e);
 	if (r == 0)
-		r = add_job_with_tags(s, id, request, line, e);
+		r = batch_add_job(&s->batch, id, &request, line, e);
 	buf_done(&params);
 	buf_done(&pair);
 	return r;
@@ -351,7 +328,7 @@ static void resubmit_job(struct submitter *s, const struct saga_journal *j)
 	r.parent = s->request.parent.len > 0 ? s->request.parent : r.parent;
 	r.priority = s->has_priority ? s->request.priority : r.priority;
 	r.tags = s->tags.len > 0 ? s->request.tags : r.tags;
-	if (add_job_with_tags(s, j->id, r, 0, &e) < 0) {
+	if (batch_add_job(&s->batch, j->id, &r, 0, &e) < 0) {
 		tool_warn("%s", e.msg);
 		s->batch.status = STATUS_CONFLICT;
 	}

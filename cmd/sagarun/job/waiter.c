@@ -141,6 +141,17 @@ static struct span find_job_output(const struct saga_journal *j)
 	return span_str("");
 }
 
+/* Appends the output of a plain job that is not UTF-8 text, without its final newlines. */
+static void put_exact_output(struct buf *to, const struct saga_journal *j)
+{
+	struct err e;
+
+	if (output_load(&(struct output_ref){.journal = j}, to, &e) < 0)
+		tool_fail(&e);
+	while (to->len > 0 && to->data[to->len - 1] == '\n')
+		to->len--;
+}
+
 static void put_job_result(struct buf *to, const struct job_reading *r, bool json)
 {
 	const struct saga_journal *j = &r->journal;
@@ -159,7 +170,9 @@ static void put_job_result(struct buf *to, const struct job_reading *r, bool jso
 		buf_add_str(to, "}\n");
 		return;
 	}
-	if (output.len > 0 && output.p[0] == '"')
+	if (output.len > 0 && j->def->count == 1 && j->printed[0].len > 0)
+		put_exact_output(to, j);
+	else if (output.len > 0 && output.p[0] == '"')
 		out_add_json_text(
 		    to, &(struct json_value){output.p, output.len, JSON_STRING, false, true});
 	else

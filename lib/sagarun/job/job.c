@@ -6,15 +6,16 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
+#include "sagarun/definition/params.h"
 
 /*
- * A worker of version 0.2.0 would run a job with its old keys.  Such a job therefore has a tag that
- * no worker can have, which the later member "own_tags" replaces.  A request that this version
- * cannot parse would not do, because its workers would omit the job from their checkpoints.
+ * A worker of version 0.2.0 would run a job with its old keys, or change a value that is not UTF-8.
+ * Such a job therefore has a tag that no worker can have, which the member "own_tags" replaces.  If
+ * that version could not parse the request, its workers would omit the job from their checkpoints.
  */
 static void encode_request_tags(struct buf *to, const struct job_request *r)
 {
-	if (r->keys.len == 0) {
+	if (r->keys.len == 0 && !saga_params_have_bytes(r->params)) {
 		json_add_optional(to, "tags", r->tags);
 		return;
 	}
@@ -165,8 +166,7 @@ bool job_tags_are_met(struct span needed, struct span offered)
 	json_each_begin(&it,
 	                &(struct json_value){.p = needed.p, .len = needed.len, .type = JSON_ARRAY});
 	while (json_each_next(&it, &m))
-		if (!has_tag(offered, &m.value) &&
-		    !span_is(quoted_text(&m.value), span_str(JOB_BYTES_TAG)))
+		if (!has_tag(offered, &m.value))
 			return false;
 	return true;
 }

@@ -26,12 +26,6 @@
 /* The name of the jobs that bring their own command. */
 #define JOB_COMMAND_NAME "command"
 
-/*
- * The tag of a job with a parameter that is not UTF-8 (params.h).  Every worker has it, except
- * those of release 0.2.0, which would pass a different value.  It is not valid for --tag.
- */
-#define JOB_BYTES_TAG "sagarun:bytes"
-
 /* The spans are borrowed JSON values, and empty if absent. */
 struct job_request {
 	char name[SAGA_NAME_MAX + 1];

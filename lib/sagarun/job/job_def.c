@@ -9,6 +9,7 @@
 #include "base/json/json_out.h"
 #include "base/le.h"
 #include "base/text.h"
+#include "sagarun/definition/params.h"
 #include "sagarun/definition/placeholder.h"
 #include "sagarun/step/step.h"
 
@@ -124,7 +125,8 @@ void job_def_put_command(struct buf *to, const struct job_request *r, struct spa
 	buf_printf(to, "{\"saga\":\"%s\",\"params\":{", r->name);
 	json_each_begin(&it, &params);
 	for (; json_each_next(&it, &m); separator = ",")
-		buf_printf(to, "%s\"%.*s\":{}", separator, (int)m.key_len, m.key);
+		if (!saga_params_is_bytes_key((struct span){m.key, m.key_len}))
+			buf_printf(to, "%s\"%.*s\":{}", separator, (int)m.key_len, m.key);
 	buf_add_str(to, "},\"steps\":[{\"id\":\"command\",\"run\":" COMMAND_MARK);
 	buf_add(to, settings.p, settings.len);
 	buf_add_str(to, "}]}");

@@ -15,6 +15,7 @@
 #include "os/clock.h"
 #include "os/proc/coproc.h"
 #include "os/wait.h"
+#include "sagarun/job/job_def.h"
 #include "sagarun/step/step.h"
 
 /* Exit statuses from sysexits.h, which all shoal tools use. */
@@ -102,7 +103,10 @@ void supervisor_set_output(struct supervisor *w, struct span text)
 		supervisor_set_failure(w, SAGA_BAD_OUTPUT, e.msg);
 		return;
 	}
-	if (w->place->journal->def->script) {
+	/* No later step can use the output of a plain job, so it need not be text. */
+	if (w->place->journal->def->script ||
+	    (!output_is_text(text) &&
+	     job_def_is_command(buf_span(&w->place->journal->definition)))) {
 		if (output_store(&place, text, &w->output, &w->printed, &e) < 0)
 			supervisor_set_failure(w, SAGA_BAD_OUTPUT, e.msg);
 		return;

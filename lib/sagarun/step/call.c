@@ -8,6 +8,7 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "net/http/http.h"
+#include "sagarun/definition/params.h"
 #include "sagarun/definition/placeholder.h"
 #include "sagarun/job/keys.h"
 #include "sagarun/journal/record.h"
@@ -123,7 +124,7 @@ static int expand_placeholder(struct buf *to, const struct call_context *x, size
 			buf_add_str(to, x->def->steps[x->failed_step].name);
 		return 0;
 	case PLACEHOLDER_PARAM:
-		return placeholder_put_member(to, x->params, name->name, e);
+		return saga_params_put_value(to, x->params, name->name, e);
 	case PLACEHOLDER_ENV:
 		return expand_env_placeholder(to, x, name->name, e);
 	case PLACEHOLDER_OUTPUT:
@@ -282,7 +283,7 @@ static int set_param_variables(struct call_builder *m)
 		buf_add_str(&m->scratch, "SAGA_PARAM_");
 		buf_add(&m->scratch, name.p, name.len);
 		buf_add_char(&m->scratch, '=');
-		if (placeholder_put_member(&m->scratch, m->x->params, name, m->e) < 0 ||
+		if (saga_params_put_value(&m->scratch, m->x->params, name, m->e) < 0 ||
 		    add_call_env_entry(m) < 0)
 			return -1;
 	}

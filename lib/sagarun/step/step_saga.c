@@ -1,5 +1,4 @@
 /* step_saga: the kind of step that runs another saga, called the inner saga. */
-#include "base/url/url.h"
 #include "sagarun/definition/def_impl.h"
 #include "sagarun/run/supervisor.h"
 #include "sagarun/step/step.h"
@@ -69,7 +68,7 @@ static void put_inner_saga_args(struct call_args *a, const struct saga_command *
 		call_args_add(a, "--wait=1s");
 	}
 	if (a->phase == SAGA_UNDO) {
-		if (a->x->worker != NULL && url_is_postgresql(a->x->store)) {
+		if (a->x->worker != NULL) {
 			call_args_add(a, "--definition");
 			call_args_add_expanded(a, c->spec);
 		}
