@@ -51,7 +51,7 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 		todo.action = SAGA_QUEUED;
 	if (saga_find_input_step(j.saga, &todo) != SAGA_NO_STEP)
 		todo.action = SAGA_OPEN;
-	due = todo.action == SAGA_WRITE ||
+	due = todo.action == SAGA_WRITE || todo.action == SAGA_EVALUATE ||
 	      (todo.action == SAGA_WAIT && (todo.active > 0 || !only_due));
 	if (due && find_missing_variable(j.def) != NULL) {
 		buf_add(lacking, id, strlen(id) + 1);

@@ -11,6 +11,7 @@
 #include "sagarun.h"
 #include "sagarun/definition/shell_text.h"
 #include "tool/helper.h"
+#include "tool/job_notice.h"
 #include "tool/store/state_store.h"
 
 /* ---- The counters for --metrics-file (tool/metrics.h) */
@@ -39,7 +40,7 @@ static void metrics_count_record(const struct saga *s, const struct saga_record 
 		metrics_add(&ended, 1,
 		            (const char *[]){"saga", name, "outcome",
 		                             r->committed ? "committed" : "undone", NULL});
-	if (r->kind != SAGA_ENDED)
+	if (r->kind != SAGA_ENDED || r->why == SAGA_DEFERRED)
 		return;
 	step = s->def->steps[r->step].name;
 	metrics_add(&attempts, 1,
@@ -127,7 +128,8 @@ static void report_saga_record(void *arg, const struct saga_record *r)
 {
 	const struct saga_journal *j = arg;
 	/* A worker may poll for days, and cron would mail each of these lines. */
-	const bool is_job_poll = journal_is_job(j) && r->why == SAGA_ONGOING;
+	const bool is_job_poll =
+	    (journal_is_job(j) && r->why == SAGA_ONGOING) || r->why == SAGA_DEFERRED;
 	struct buf words = {0};
 
 	metrics_count_record(j->saga, r);
@@ -257,6 +259,36 @@ static void run_hook_for_outcome(const struct runner *r, const struct attempt_en
 		run_hook_with_signals(r, p, hooks[outcome]);
 }
 
+/* ---- Refusals.  These functions run in a supervisor, which has one command at a time. */
+
+static struct job_listener notices;
+
+static const char *open_refusal_listener(void)
+{
+	job_listener_open(&notices);
+	return notices.fd >= 0 ? notices.variable : NULL;
+}
+
+static void read_refusal_listener(void)
+{
+	job_listener_read(&notices);
+}
+
+static enum skip_reason close_refusal_listener(struct err *why)
+{
+	const struct job_evidence *ev = &notices.evidence;
+
+	job_listener_close(&notices);
+	if (ev->has_worked || ev->has_failed || ev->has_tempfail || ev->reason == SKIP_NONE)
+		return SKIP_NONE;
+	err_set(why, EBUSY, "%s%s%s", skip_reason_text(ev->reason),
+	        ev->detail[0] != '\0' ? ": " : "", ev->detail);
+	return ev->reason;
+}
+
+static const struct refusal_listener refusal_listener = {
+    open_refusal_listener, read_refusal_listener, close_refusal_listener};
+
 /* ---- The runner. */
 
 /* The stores of the steps' guards, which are the same as those of breaker(1) and ratelimit(1). */
@@ -338,6 +370,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	                                  .dlock = r->dlock.data,
 	                                  .mask = &r->sig.before,
 	                                  .context = task.context,
+	                                  .listener = &refusal_listener,
 	                                  .input = task.input,
 	                                  .reuse = r->reuse,
 	                                  .retry_ms = saga_store_retry_ms(r->store)},

@@ -13,6 +13,8 @@
 /* A running step counts as progress until its timeout, which declares how long it may take. */
 static int64_t find_progress_time(const struct saga_journal *j, int64_t now_ns)
 {
+	const struct saga_step *refused = saga_find_deferred_step(j->saga);
+
 	for (size_t i = 0; i < j->def->count; i++) {
 		const struct saga_step *st = &j->saga->steps[i];
 
@@ -21,7 +23,7 @@ static int64_t find_progress_time(const struct saga_journal *j, int64_t now_ns)
 		        saga_phase_command(&j->def->steps[i], st->phase)->timeout_ns)
 			return now_ns;
 	}
-	return j->saga->last_ns;
+	return refused != NULL ? refused->refused_ns : j->saga->last_ns;
 }
 
 static void note_worker_progress(struct progress_list *l, const struct saga_journal *j)
@@ -111,7 +113,13 @@ static bool has_saga_process(struct saga_store *store, const struct saga_journal
 int64_t saga_stalled_since(struct progress_list *progress, struct worker_list *workers,
                            struct saga_store *store, const struct saga_journal *j)
 {
-	const int64_t now_ns = evlog_clock_ns(store->log), due_ns = find_ready_time(j);
+	const struct saga_step *st = saga_find_deferred_step(j->saga);
+	const int64_t now_ns = evlog_clock_ns(store->log);
+	/* Polling a lock is not progress.  An open breaker is reported as a problem of its own. */
+	const int64_t due_ns = st == NULL ? find_ready_time(j)
+	                       : st->refusal.guard == SAGA_GUARD_BREAKER || st->refusal.wait_ms > 0
+	                           ? 0
+	                           : st->refused_ns;
 	struct saga_todo todo;
 	bool is_stalled;
 

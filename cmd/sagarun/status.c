@@ -118,7 +118,7 @@ static void print_step_table(const struct saga_journal *j)
 
 		format_saga_minute(time, st->since_ns);
 		buf_clear(&b);
-		buf_printf(&b, "%u", st->attempts[SAGA_RUN]);
+		buf_printf(&b, "%u", st->attempts[SAGA_RUN] - st->withheld[SAGA_RUN]);
 		table_add_str(&t, step_state_name(st));
 		table_add(&t, b.data, b.len);
 		table_add_str(&t, time);
@@ -145,8 +145,8 @@ static void print_step_status_line(const struct saga_journal *j, size_t i)
 	if (st->since_ns > 0)
 		text_put_time(time, st->since_ns);
 	tool_printf("%-20s %-20s %5u%s%s%s%.*s\n", j->def->steps[i].name, step_state_name(st),
-	            st->attempts[SAGA_RUN], st->since_ns > 0 ? "  " : "", time,
-	            message.len > 0 ? "  " : "", (int)message.len, message.data);
+	            st->attempts[SAGA_RUN] - st->withheld[SAGA_RUN], st->since_ns > 0 ? "  " : "",
+	            time, message.len > 0 ? "  " : "", (int)message.len, message.data);
 	buf_done(&message);
 }
 
@@ -172,7 +172,7 @@ static void put_step_status_json(const struct saga_journal *j, size_t i, struct 
 	buf_add_char(b, '{');
 	json_add_str(b, "step", j->def->steps[i].name);
 	json_add_str(b, "state", step_state_name(st));
-	json_add_u64(b, "attempts", st->attempts[SAGA_RUN]);
+	json_add_u64(b, "attempts", st->attempts[SAGA_RUN] - st->withheld[SAGA_RUN]);
 	if (st->since_ns > 0) {
 		text_put_time(time, st->since_ns);
 		json_add_span(b, "since", (struct span){time, sizeof(time)});

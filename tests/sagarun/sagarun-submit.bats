@@ -412,5 +412,5 @@ teardown() { jobs_teardown; }
 	job_has a '.tags == ["gpu"] and .params["arg:base64"] == "6Q=="'
 	drain --tag gpu s.json
 	did $'\xe9\xff' $'\xe9\xff'
-	fails_with 64 'too many tags' sagarun submit t $'\xe9' --tag=t{1..16}
+	fails_with 64 'too many parameters' sagarun submit t $'\xe9' -pp{1..99}=x
 }

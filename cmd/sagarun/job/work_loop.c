@@ -429,6 +429,9 @@ static void handle_runner_message(struct work_loop *l, struct worker_slot *slot)
 	l->lacks_program |= reply.problem == RUNNER_LACKS_PROGRAM;
 	l->has_rechecked &= reply.next.reason == QUEUE_HELD;
 	slot->has_lost_claim = reply.has_lost_claim && evlog_is_remote(l->worker->store.log);
+	if (slot->order.released_by != 0 && slot->order.released_by != reply.refused.refusal.gate)
+		queue_pass_gate(&l->worker->queue, slot->order.released_by,
+		                evlog_clock_ns(l->worker->store.log));
 	if (job == NULL)
 		return;
 	job->crashes = 0;
@@ -437,6 +440,10 @@ static void handle_runner_message(struct work_loop *l, struct worker_slot *slot)
 	else
 		job->lost_claims = 0;
 	queue_put_back(&l->worker->queue, job, reply.seen_seq, reply.next);
+	if (reply.refused.refusal.gate != 0)
+		queue_join_gate(&l->worker->queue, job, &reply.refused,
+		                evlog_clock_ns(l->worker->store.log));
+	job->released_by = 0;
 }
 
 static bool has_free_capacity(const struct work_loop *l)
@@ -478,7 +485,9 @@ static struct worker_slot *find_idle_slot(struct work_loop *l)
 static void pass_job_to_slot(struct work_loop *l, struct worker_slot *slot,
                              const struct queue_job *job)
 {
-	slot->order = (struct runner_order){.seq = job->seq, .waits_for_orphans = l->has_rechecked};
+	slot->order = (struct runner_order){.seq = job->seq,
+	                                    .released_by = job->released_by,
+	                                    .waits_for_orphans = l->has_rechecked};
 	memcpy(slot->order.id, job->id, strlen(job->id) + 1);
 	slot->is_busy = true;
 	slot->listen_ns = wait_deadline_ms(LEND_DELAY_MS);
@@ -570,6 +579,7 @@ static void stop_if_drained(struct work_loop *l)
 		start_ready_jobs(l);
 	}
 	if (l->busy == 0 && may_start_jobs(l) &&
+	    !queue_expects_open_gate(&w->queue, l->wall_ns, w->drain_wait_ns) &&
 	    !queue_has_paused_job(&w->queue, l->wall_ns + w->drain_wait_ns))
 		begin_stopping(l, l->drain_status);
 }

@@ -17,7 +17,10 @@ struct slot_process {
 	struct supervisor_reuse reuse;
 	struct saga_journal journal;
 	struct buf definition, params, variables;
-	enum runner_problem problem; /* The problem with the current job. */
+	enum runner_problem problem;  /* The problem with the current job. */
+	uint32_t released_by;         /* The gate that has released the current job, or 0. */
+	struct queue_refusal refused; /* The last refusal in this slot, of any job. */
+	bool is_refused;              /* That refusal belongs to the current job. */
 };
 
 /* After this time without a job, a runner ends the supervisor that it has kept. */
@@ -157,6 +160,37 @@ static bool has_failed_to_start(const struct saga *s)
 	       (st->status == TOOL_NOCOMMAND || st->status == TOOL_NOEXEC);
 }
 
+/*
+ * The worker knows better than the journal when a refused step should try again.  After a restart,
+ * for example, one refusal stands for the whole backlog.
+ */
+static void reschedule_deferred_step(const struct slot_process *r)
+{
+	struct saga_step *st = saga_find_deferred_step(r->journal.saga);
+
+	if (st == NULL)
+		return;
+	if (st->refusal.gate == r->released_by && st->refusal.wait_ms == 0)
+		st->due_ns = 0;
+	else if (st->refusal.gate == r->refused.refusal.gate && st->due_ns < r->refused.until_ns)
+		st->due_ns = r->refused.until_ns;
+}
+
+/* Leaves the time of a refused step to its gate, so that only the job's other times remain. */
+static void pass_deferred_step_to_gate(struct slot_process *r)
+{
+	struct saga_step *st = saga_find_deferred_step(r->journal.saga);
+
+	if (st == NULL || st->due_ns <= evlog_clock_ns(r->journal.store))
+		return;
+	r->is_refused = true;
+	r->refused = (struct queue_refusal){.refusal = st->refusal, .until_ns = st->due_ns};
+	/* The probes of a long outage must not use up the attempts of the oldest job. */
+	if (st->refusal.guard == SAGA_GUARD_BREAKER)
+		r->refused.turns = st->tries[st->phase];
+	st->due_ns = INT64_MAX;
+}
+
 static struct queue_time find_next_job_time(const struct saga_journal *j)
 {
 	struct saga *s = j->saga;
@@ -194,6 +228,7 @@ static struct queue_time continue_job(struct slot_process *r, uint64_t token)
 		return PARKED;
 	}
 	bind_job_to_worker(w, j);
+	reschedule_deferred_step(r);
 	outcome =
 	    runner_run(&r->runner, j, (struct runner_task){.token = token, .context = &context});
 	context_file_close(&context);
@@ -204,6 +239,8 @@ static struct queue_time continue_job(struct slot_process *r, uint64_t token)
 		return (struct queue_time){evlog_clock_ns(j->store) + w->recheck_ns, QUEUE_HELD};
 	if (w->kind != WORKER_OF_STORE && has_failed_to_start(j->saga))
 		r->problem = RUNNER_LACKS_PROGRAM;
+	if (outcome == SAGA_IS_WAITING)
+		pass_deferred_step_to_gate(r);
 	return find_next_job_time(j);
 }
 
@@ -294,9 +331,13 @@ static struct runner_reply run_ordered_job(struct slot_process *r, const struct 
 	j->worker = r->worker->name;
 	j->trusts = r->worker->trusts;
 	r->problem = RUNNER_OK;
+	r->released_by = order->released_by;
+	r->is_refused = false;
 	if (read_claimed_job(r, order))
 		reply.next = run_claimed_job(r);
 	reply.problem = r->problem;
+	if (r->is_refused)
+		reply.refused = r->refused;
 	if (j->last_seq > reply.seen_seq)
 		reply.seen_seq = j->last_seq;
 	journal_done(j);

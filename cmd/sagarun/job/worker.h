@@ -103,6 +103,7 @@ void worker_close_queue(struct worker *w);
 /* The message with which a runner gets a job. */
 struct runner_order {
 	uint64_t seq;
+	uint32_t released_by;   /* See struct queue_job. */
 	bool waits_for_orphans; /* The argument for saga_store_claim_job(). */
 	char id[SAGA_ID_MAX + 1];
 };
@@ -118,6 +119,7 @@ struct runner_reply {
 	/* These two are the arguments for queue_put_back(). */
 	uint64_t seen_seq;
 	struct queue_time next;
+	struct queue_refusal refused;
 	enum runner_problem problem;
 	bool has_lost_claim;
 };

@@ -97,6 +97,9 @@ void queue_set_parent(const struct job_queue *q, struct queue_job *job, struct s
 static void move_job(struct job_queue *q, struct queue_job *job, enum queue_place place)
 {
 	heap_remove(job->place == QUEUE_READY ? &q->ready : &q->scheduled, &job->node);
+	if (job->gate != NULL)
+		heap_remove(&job->gate->waiting, &job->gate_node);
+	job->gate = NULL;
 	job->place = place;
 }
 
@@ -120,6 +123,8 @@ void queue_done(struct job_queue *q)
 			free(job);
 		}
 	free(q->buckets);
+	for (size_t i = 0; i < QUEUE_GATES; i++)
+		heap_done(&q->gates[i].waiting);
 	heap_done(&q->ready);
 	heap_done(&q->scheduled);
 	*q = (struct job_queue){0};
@@ -127,10 +132,13 @@ void queue_done(struct job_queue *q)
 
 /* ---- Scheduling. */
 
+uint64_t queue_rank(const struct queue_job *job)
+{
+	return (uint64_t)(JOB_PRIORITY_MAX - job->priority) << SEQ_BITS | job->seq;
+}
+
 void queue_schedule(struct job_queue *q, struct queue_job *job, struct queue_time when)
 {
-	const uint64_t rank = (uint64_t)(JOB_PRIORITY_MAX - job->priority);
-
 	job->reason = when.reason;
 	if (when.ns == INT64_MAX) {
 		move_job(q, job, QUEUE_PARKED);
@@ -139,7 +147,7 @@ void queue_schedule(struct job_queue *q, struct queue_job *job, struct queue_tim
 		(void)heap_add(&q->scheduled, &job->node, (uint64_t)when.ns);
 	} else {
 		move_job(q, job, QUEUE_READY);
-		(void)heap_add(&q->ready, &job->node, rank << SEQ_BITS | job->seq);
+		(void)heap_add(&q->ready, &job->node, queue_rank(job));
 	}
 }
 
@@ -149,6 +157,9 @@ void queue_note_record(struct job_queue *q, struct queue_job *job, uint64_t seq,
 	if (seq <= job->last_seq)
 		return;
 	job->last_seq = seq;
+	/* Two workers must not take each other's refusals as a reason to try again. */
+	if (job->gate != NULL && when.reason == QUEUE_HELD)
+		return;
 	if (job->place != QUEUE_FOREIGN && job->place != QUEUE_TAKEN)
 		queue_schedule(q, job, when);
 }
@@ -161,13 +172,18 @@ static struct queue_job *job_of_node(struct heap_node *node)
 int64_t queue_next_ns(const struct job_queue *q)
 {
 	const struct heap_node *first = heap_first(&q->scheduled);
+	int64_t next_ns = first != NULL ? (int64_t)first->key : INT64_MAX;
 
-	return first != NULL ? (int64_t)first->key : INT64_MAX;
+	for (const struct queue_gate *g = q->gates; g < q->gates + QUEUE_GATES; g++)
+		if (g->waiting.count > 0 && g->open_ns < next_ns)
+			next_ns = g->open_ns;
+	return next_ns;
 }
 
 void queue_advance(struct job_queue *q, int64_t now_ns)
 {
-	while (q->scheduled.count > 0 && queue_next_ns(q) <= now_ns)
+	queue_open_gates(q, now_ns);
+	while (q->scheduled.count > 0 && (int64_t)heap_first(&q->scheduled)->key <= now_ns)
 		queue_schedule(q, job_of_node(heap_first(&q->scheduled)), (struct queue_time){0});
 }
 

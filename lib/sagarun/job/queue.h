@@ -13,6 +13,9 @@
  * - Parked: nothing can happen until the job gets a new record, as when it is stuck.
  * - Foreign: it is for other workers, and is kept only for checkpoints (checkpoint.h).
  *
+ * A scheduled or parked job may also wait at the gate of a guard that has refused it.  A gate makes
+ * one job ready at a time.  Otherwise a whole backlog would be refused again for each admitted job.
+ *
  * All times are wall-clock times in nanoseconds.
  */
 #ifndef SHOAL_SAGARUN_JOB_QUEUE_H
@@ -22,6 +25,7 @@
 #include "base/hash.h"
 #include "base/heap.h"
 #include "base/span.h"
+#include "sagarun/state/saga.h"
 
 enum queue_place { QUEUE_READY, QUEUE_SCHEDULED, QUEUE_TAKEN, QUEUE_PARKED, QUEUE_FOREIGN };
 
@@ -38,6 +42,17 @@ struct queue_time {
 	enum queue_reason reason;
 };
 
+/* The jobs of further guards only wait for their own times. */
+#define QUEUE_GATES 64u
+
+struct queue_gate {
+	struct heap waiting;
+	struct saga_refusal last;
+	int64_t open_ns;   /* When to make the next job ready. */
+	int64_t closed_ns; /* When the polls began. */
+	uint32_t polls;    /* Number of refusals in a row that did not say how long to wait. */
+};
+
 struct queue_job {
 	uint64_t seq; /* Sequence of the job's SagaSubmitted. */
 	int priority;
@@ -45,7 +60,10 @@ struct queue_job {
 	enum queue_reason reason;
 	unsigned crashes; /* For the caller: how many runners in a row have died with this job. */
 	unsigned lost_claims; /* For the caller: how often in a row another runner has had it. */
+	uint32_t released_by; /* The gate that has made the job ready, or 0. */
 	/* private: */
+	struct queue_gate *gate; /* The gate at which the job waits, or NULL. */
+	struct heap_node gate_node;
 	uint64_t root_seq; /* The seq of the first ancestor, or of the job itself. */
 	unsigned depth;    /* Number of ancestors. */
 	uint64_t
@@ -63,6 +81,7 @@ struct job_queue {
 	struct queue_job **buckets;
 	size_t bucket_count;
 	struct heap ready, scheduled;
+	struct queue_gate gates[QUEUE_GATES];
 };
 
 void queue_done(struct job_queue *q);
@@ -90,7 +109,7 @@ void queue_schedule(struct job_queue *q, struct queue_job *job, struct queue_tim
 void queue_note_record(struct job_queue *q, struct queue_job *job, uint64_t seq,
                        struct queue_time when);
 
-/* Makes the scheduled jobs ready that are due at now_ns. */
+/* Makes the jobs ready that are due at now_ns. */
 void queue_advance(struct job_queue *q, int64_t now_ns);
 
 /* Returns the first job that is ready at now_ns and marks it as taken, or returns NULL. */
@@ -131,5 +150,30 @@ void queue_recheck_held_jobs(struct job_queue *q);
 
 /* Stores the sequences of all q->count jobs in ret, in ascending order. */
 void queue_list_seqs(const struct job_queue *q, uint64_t *ret);
+
+/* Returns the position of a job in the order of starting. */
+#define QUEUE_RANK_BITS 59
+uint64_t queue_rank(const struct queue_job *job);
+
+/* ---- queue_gate.c */
+
+struct queue_refusal {
+	struct saga_refusal refusal; /* Its gate is 0 if the job was not refused. */
+	int64_t until_ns;            /* When the job would try again without a gate. */
+	uint32_t turns;              /* At the gate, jobs with fewer turns come first. */
+};
+
+/* Lets a job wait at a gate, after queue_put_back() has scheduled it for its other steps. */
+void queue_join_gate(struct job_queue *q, struct queue_job *job, const struct queue_refusal *r,
+                     int64_t now_ns);
+
+/* Notes that a job which this gate had released was not refused again. */
+void queue_pass_gate(struct job_queue *q, uint32_t id, int64_t now_ns);
+
+/* Makes one job ready at each gate that is due.  queue_advance() calls this. */
+void queue_open_gates(struct job_queue *q, int64_t now_ns);
+
+/* Returns true if a job waits for a lock, or for a guard that may admit it within wait_ns. */
+bool queue_expects_open_gate(const struct job_queue *q, int64_t now_ns, int64_t wait_ns);
 
 #endif

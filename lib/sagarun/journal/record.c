@@ -11,14 +11,15 @@
 
 const char *const saga_phase_words[] = {"run", "check", "undo", NULL};
 const char *const saga_result_words[] = {"ok", "fail", "again", "unknown", NULL};
-const char *const saga_why_words[] = {"exit",    "signal",    "timeout",     "not-run", "output",
-                                      "http",    "cut",       "ongoing",     "stopped", "lost",
-                                      "refused", "no-output", "no-variable", NULL};
+const char *const saga_why_words[] = {"exit",    "signal",   "timeout",   "not-run",     "output",
+                                      "http",    "cut",      "ongoing",   "stopped",     "lost",
+                                      "refused", "deferred", "no-output", "no-variable", NULL};
 const char *const saga_verdict_words[] = {"retry", "done", "fail", "skip", NULL};
 
 static const char *const types[] = {"SagaBegun",     "StepStarted",  "StepEnded", "SagaUndoing",
                                     "SagaEnded",     "StepRuled",    "StepAdded", "StepLeftOut",
                                     "SagaSignalled", "SagaSubmitted"};
+static const char *const guards[] = {"ratelimit", "breaker", "lock", "command", NULL};
 static const char *const outcomes[] = {"undone", "committed", NULL};
 
 /* ---- Names. */
@@ -110,6 +111,11 @@ static void encode_attempt_members(struct buf *to, const struct saga_record *r)
 	json_add_u64(to, "status", (uint64_t)r->status);
 	if (r->after_s > 0)
 		json_add_u64(to, "after", r->after_s);
+	if (r->why != SAGA_DEFERRED)
+		return;
+	json_add_str(to, "guard", guards[r->refusal.guard]);
+	json_add_u64(to, "gate", r->refusal.gate);
+	json_add_u64(to, "wait_ms", r->refusal.wait_ms);
 }
 
 static bool has_no_step(enum saga_record_kind kind)
@@ -210,6 +216,18 @@ static int decode_step_member(const struct json_doc *d, const struct saga_def *d
 	return r->step == SAGA_NO_STEP ? fail_record_member(e, "step") : 0;
 }
 
+static int decode_refusal_members(const struct json_doc *d, struct saga_refusal *ret, struct err *e)
+{
+	const int guard = decode_word_member(d, "guard", guards, e);
+	uint64_t gate = 0, wait_ms = 0;
+
+	if (guard < 0 || decode_number_member(d, "gate", UINT32_MAX, &gate, e) < 0 ||
+	    decode_number_member(d, "wait_ms", UINT32_MAX, &wait_ms, e) < 0)
+		return -1;
+	*ret = (struct saga_refusal){(enum saga_guard)guard, (uint32_t)gate | 1, (uint32_t)wait_ms};
+	return 0;
+}
+
 static int decode_attempt_members(const struct json_doc *d, struct saga_record *r, struct err *e)
 {
 	int phase = decode_word_member(d, "phase", saga_phase_words, e);
@@ -235,7 +253,7 @@ static int decode_attempt_members(const struct json_doc *d, struct saga_record *
 	if (json_find(d, "after") != NULL &&
 	    decode_number_member(d, "after", SAGA_AFTER_MAX, &n, e) == 0)
 		r->after_s = (uint32_t)n;
-	return 0;
+	return r->why == SAGA_DEFERRED ? decode_refusal_members(d, &r->refusal, e) : 0;
 }
 
 static int decode_kind_members(const struct json_doc *d, struct saga_record *r, struct err *e)

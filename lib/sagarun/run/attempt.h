@@ -19,6 +19,7 @@
 
 #include <signal.h>
 
+#include "base/skip_reason.h"
 #include "guard/breaker_store.h"
 #include "guard/rate_store.h"
 #include "os/file_wait.h"
@@ -40,12 +41,21 @@ struct attempt_input {
 	int fd; /* A regular file, which each attempt reads from the beginning. */
 };
 
+/* Receives the notices with which dlock(1) and the guards report that they ran no command. */
+struct refusal_listener {
+	const char *(*open)(void); /* Returns an entry for the command's environment, or NULL. */
+	void (*read)(void);
+	/* Returns SKIP_NONE unless the command was only refused, and describes the refusal in *why. */
+	enum skip_reason (*close)(struct err *why);
+};
+
 struct attempt_env {
 	const struct saga_journal *journal;
 	int dir; /* The directory that contains the lock file. */
 	const char *(*variable)(const char *name);
-	const char *sagarun, *dlock; /* Paths of these two programs. */
-	const sigset_t *mask;        /* Signal mask for the command. */
+	const char *sagarun, *dlock;             /* Paths of these two programs. */
+	const sigset_t *mask;                    /* Signal mask for the command. */
+	const struct refusal_listener *listener; /* Only a worker's steps use it. */
 	struct context_file *context;
 	const struct attempt_input *input; /* NULL if the command gets no input */
 	const char *outputs; /* Directory for the long outputs of a script, or NULL. */

@@ -25,6 +25,8 @@
 
 /* The store is closed while waiting for a command that takes longer than this. */
 #define CLOSE_STORE_AFTER_NS CLOCK_NS_PER_SEC
+/* Notices are read this often, because their senders block when many are unread. */
+#define READ_NOTICES_NS      (50 * CLOCK_NS_PER_MS)
 #define REOPEN_PAUSE_MS      200
 
 const struct saga_step_def *supervisor_step_def(const struct supervisor *w)
@@ -203,9 +205,34 @@ static enum coproc_result wait_for_step_command(struct coproc *c, size_t output_
 {
 	enum coproc_result r = COPROC_READY;
 
-	if (output_max > 0)
+	/* A command may close its output long before it exits, and the output can be taken once. */
+	if (output_max > 0 && ret->len == 0)
 		r = coproc_read_rest(c, output_max, ret, deadline_ns, e);
 	return r == COPROC_READY ? coproc_wait(c, deadline_ns, e) : r;
+}
+
+/* Like wait_for_step_command(), up to the deadline of the attempt. */
+static enum coproc_result serve_step_command(struct supervisor *w, struct coproc *c,
+                                             size_t output_max, struct span *ret, struct err *e)
+{
+	const int64_t deadline_ns = supervisor_deadline(w);
+	int64_t close_ns = clock_mono_ns() + CLOSE_STORE_AFTER_NS;
+
+	for (;;) {
+		const int64_t next_ns =
+		    w->is_listening ? clock_mono_ns() + READ_NOTICES_NS : close_ns;
+		const enum coproc_result r = wait_for_step_command(
+		    c, output_max, ret, next_ns < deadline_ns ? next_ns : deadline_ns, e);
+
+		if (r != COPROC_TIMEOUT || next_ns >= deadline_ns)
+			return r;
+		if (w->is_listening)
+			w->place->listener->read();
+		if (next_ns >= close_ns) {
+			close_supervisor_store(w);
+			close_ns = WAIT_FOREVER;
+		}
+	}
 }
 
 /*
@@ -230,18 +257,11 @@ static void supervise_step_command(struct supervisor *w, struct coproc *c, bool 
 {
 	const size_t limit = w->place->journal->def->script ? OUTPUT_FILE_MAX : ATTEMPT_OUTPUT_MAX;
 	const size_t max = has_output ? limit : 0;
-	int64_t deadline_ns = supervisor_deadline(w);
-	int64_t soon_ns = clock_mono_ns() + CLOSE_STORE_AFTER_NS;
 	struct span text = {"", 0};
 	struct sig_received got;
 	struct err e;
-	enum coproc_result r =
-	    wait_for_step_command(c, max, &text, soon_ns < deadline_ns ? soon_ns : deadline_ns, &e);
+	enum coproc_result r = serve_step_command(w, c, max, &text, &e);
 
-	if (r == COPROC_TIMEOUT && soon_ns < deadline_ns) {
-		close_supervisor_store(w);
-		r = wait_for_step_command(c, max, &text, deadline_ns, &e);
-	}
 	if (r == COPROC_SIGNAL) {
 		while (sig_next(&w->sig, &got) == 1)
 			;
@@ -415,6 +435,7 @@ void supervisor_run_command(struct supervisor *w)
 	sigaddset(&resize, SIGWINCH);
 	sigprocmask(SIG_BLOCK, &resize, NULL);
 	x.token = w->seq;
+	supervisor_listen_for_refusal(w, &x);
 	if (supervisor_change_dir(w, &x, &e) == 0 && sig_open(&w->sig, stops, &e) == 0) {
 		w->sig.before = *w->place->mask;
 		if (call_build(&call, &x, w->end.step, w->end.phase, w->end.attempt, &e) == 0 &&
@@ -424,6 +445,7 @@ void supervisor_run_command(struct supervisor *w)
 	}
 	if (e.code != 0)
 		supervisor_set_not_run(w, &e);
+	supervisor_check_refusal(w, w->end.why == SAGA_EXIT ? w->end.status : 0);
 	call_done(&call);
 }
 

@@ -31,6 +31,7 @@ struct supervisor {
 	struct evlog *store;
 	struct buf output, printed, message;
 	struct sig sig;
+	bool is_listening;   /* place->listener is open. */
 	bool is_unreachable; /* With SAGA_NOT_RUN: the server could not be reached. */
 };
 
@@ -76,6 +77,13 @@ struct step_guards {
  */
 bool supervisor_pass_guards(struct supervisor *w, struct step_guards *g);
 void supervisor_leave_guards(struct supervisor *w, struct step_guards *g);
+
+/*
+ * Call these around a command that may run dlock or a guard.  The second function makes the end of
+ * a refused attempt SAGA_DEFERRED.  `status` is the command's exit status, or 0 if it has none.
+ */
+void supervisor_listen_for_refusal(struct supervisor *w, struct call_context *x);
+void supervisor_check_refusal(struct supervisor *w, int status);
 
 /* ---- Helpers for the start() functions of all step kinds. */
 

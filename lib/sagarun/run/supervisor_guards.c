@@ -3,11 +3,15 @@
  * breaker(1) and ratelimit(1).
  *
  * The guards are consulted before the attempt does anything.  If a guard refuses, the attempt ends
- * without effect, and the step's retry settings decide what happens next.
+ * without effect, and the step's retry settings decide what happens next.  In a job the attempt does
+ * not count, and the job waits in the queue.  The same applies there to a lock that is held.
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 
+#include "base/count.h"
+#include "base/hash.h"
 #include "base/state_name.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -16,22 +20,62 @@
 #include "sagarun/run/supervisor.h"
 
 /* A rate limit server that does not reply in this time counts as unavailable. */
-#define REPLY_TIMEOUT_MS 5000
-#define STATUS_TEMPFAIL  75
+#define REPLY_TIMEOUT_MS   5000
+#define STATUS_UNAVAILABLE 69
+#define STATUS_TEMPFAIL    75
 /*
  * If the rate limit requires a longer wait, the attempt is refused instead of keeping a process
  * waiting.
  */
-#define MAX_WAIT_MS      60000
+#define MAX_WAIT_MS        60000
+#define JOB_MAX_WAIT_MS    100 /* A longer wait would keep other jobs from using the slot. */
 
-static void refuse_attempt(struct supervisor *w, const char *guard, int64_t wait_ns,
+static uint32_t hash_guard_names(const struct supervisor *w, enum saga_guard guard)
+{
+	const struct saga_step_def *d = supervisor_step_def(w);
+	const struct call_context x = attempt_context(w->place);
+	const char *const names[][2] = {[SAGA_GUARD_RATE] = {d->rate_name},
+	                                [SAGA_GUARD_BREAKER] = {d->breaker},
+	                                [SAGA_GUARD_LOCK] = {d->lock, d->limit},
+	                                [SAGA_GUARD_COMMAND] = {x.def->name, d->name}};
+	struct buf text = {0};
+	uint32_t hash;
+
+	for (size_t i = 0; i < COUNT(names[guard]); i++) {
+		buf_printf(&text, " %d ", (int)guard);
+		if (names[guard][i] != NULL)
+			(void)call_expand_word(&text, &x, w->end.step, names[guard][i], CALL_PLAIN,
+			                       &(struct err){0});
+	}
+	hash = crc32c(0, text.data, text.len);
+	buf_done(&text);
+	return hash | 1;
+}
+
+static void defer_attempt(struct supervisor *w, enum saga_guard guard, int64_t wait_ns,
+                          const char *message)
+{
+	const int64_t max_ns = SAGA_AFTER_MAX * CLOCK_NS_PER_SEC;
+
+	supervisor_set_failure(w, SAGA_DEFERRED, message);
+	w->end.status = 0;
+	w->end.refusal = (struct saga_refusal){.guard = guard, .gate = hash_guard_names(w, guard)};
+	if (wait_ns > 0)
+		w->end.refusal.wait_ms =
+		    (uint32_t)((wait_ns < max_ns ? wait_ns : max_ns) / CLOCK_NS_PER_MS) + 1;
+}
+
+static void refuse_attempt(struct supervisor *w, enum saga_guard guard, int64_t wait_ns,
                            const struct err *why)
 {
 	int64_t seconds = wait_ns / CLOCK_NS_PER_SEC + (wait_ns % CLOCK_NS_PER_SEC > 0);
 	struct err words = *why;
 
-	err_wrap(&words, "%s", guard);
-	supervisor_set_failure(w, SAGA_REFUSED, words.msg);
+	err_wrap(&words, "%s", guard == SAGA_GUARD_RATE ? "ratelimit" : "breaker");
+	if (w->place->journal->worker != NULL)
+		defer_attempt(w, guard, wait_ns, words.msg);
+	else
+		supervisor_set_failure(w, SAGA_REFUSED, words.msg);
 	w->end.after_s = seconds <= 0               ? 0
 	                 : seconds > SAGA_AFTER_MAX ? SAGA_AFTER_MAX
 	                                            : (uint32_t)seconds;
@@ -73,7 +117,7 @@ static bool pass_step_breaker(struct supervisor *w, struct step_guards *g)
 	if (n != 0)
 		return true;
 	breaker_explain_refusal(&g->breaker, &e);
-	refuse_attempt(w, "breaker", g->breaker.wait_ns, &e);
+	refuse_attempt(w, SAGA_GUARD_BREAKER, g->breaker.wait_ns, &e);
 	return false;
 }
 
@@ -137,7 +181,7 @@ static bool wait_for_step_rate_slot(struct supervisor *w, int64_t wait_ns)
 		return true;
 	if (n > 0)
 		err_set(&e, EINTR, "interrupted by a signal while waiting for the rate limit");
-	refuse_attempt(w, "ratelimit", 0, &e);
+	refuse_attempt(w, SAGA_GUARD_RATE, 0, &e);
 	return false;
 }
 
@@ -166,7 +210,8 @@ static bool pass_step_rate_limit(struct supervisor *w)
 {
 	const struct saga_step_def *d = supervisor_step_def(w);
 	int64_t left_ns = supervisor_deadline(w) - clock_mono_ns();
-	int64_t max_wait_ns = MAX_WAIT_MS * CLOCK_NS_PER_MS;
+	int64_t max_wait_ns =
+	    (journal_is_job(w->place->journal) ? JOB_MAX_WAIT_MS : MAX_WAIT_MS) * CLOCK_NS_PER_MS;
 	struct rate_turn t = {.rules = d->rate,
 	                      .max_ns = left_ns < max_wait_ns ? left_ns : max_wait_ns};
 	struct buf name = {0};
@@ -177,7 +222,7 @@ static bool pass_step_rate_limit(struct supervisor *w)
 	if (n == 0)
 		n = reserve_step_rate_slot(w, &t, &e);
 	if (n < 0 && (e.code == RATE_UNAVAILABLE || e.code == RATE_BUSY)) {
-		refuse_attempt(w, "ratelimit", 0, &e);
+		refuse_attempt(w, SAGA_GUARD_RATE, 0, &e);
 	} else if (n < 0) {
 		if (e.code == RATE_MISMATCH)
 			err_set(&e, EINVAL, "ratelimit: '%s' already exists with a different rate",
@@ -185,10 +230,49 @@ static bool pass_step_rate_limit(struct supervisor *w)
 		supervisor_set_not_run(w, &e);
 	} else if (n == 0) {
 		err_set(&e, EBUSY, "the rate limit does not allow this step to run yet");
-		refuse_attempt(w, "ratelimit", t.wait_ns, &e);
+		refuse_attempt(w, SAGA_GUARD_RATE, t.wait_ns, &e);
 	}
 	buf_done(&name);
 	return n > 0 && (t.wait_ns == 0 || wait_for_step_rate_slot(w, t.wait_ns));
+}
+
+/* ---- Refusals by dlock, and by guards in the step's own command. */
+
+/* A listener costs time, and changes what such tools report to a wrapper around the worker. */
+static bool may_run_guard(const struct saga_command *c)
+{
+	static const char *const tools[] = {"dlock", "breaker", "bulkhead", "ratelimit"};
+
+	for (char *const *word = c->argv; word != NULL && *word != NULL; word++)
+		for (size_t i = 0; i < COUNT(tools); i++)
+			if (strstr(*word, tools[i]) != NULL)
+				return true;
+	return false;
+}
+
+void supervisor_listen_for_refusal(struct supervisor *w, struct call_context *x)
+{
+	const struct saga_step_def *d = supervisor_step_def(w);
+
+	if (x->worker != NULL &&
+	    (saga_step_has_lock(d) || may_run_guard(saga_phase_command(d, w->end.phase))))
+		x->listener = w->place->listener->open();
+	w->is_listening = x->listener != NULL;
+}
+
+void supervisor_check_refusal(struct supervisor *w, int status)
+{
+	const bool has_lock = saga_step_has_lock(supervisor_step_def(w));
+	struct err why;
+	const enum skip_reason reason =
+	    w->is_listening ? w->place->listener->close(&why) : SKIP_NONE;
+	const bool is_held = reason == SKIP_LOCKED_HERE || reason == SKIP_LOCKED_ELSEWHERE;
+
+	w->is_listening = false;
+	if (reason != SKIP_NONE &&
+	    (status == STATUS_TEMPFAIL || (has_lock && status == STATUS_UNAVAILABLE)))
+		defer_attempt(w, has_lock && is_held ? SAGA_GUARD_LOCK : SAGA_GUARD_COMMAND, 0,
+		              why.msg);
 }
 
 /* ---- Applying both guards. */

@@ -278,7 +278,7 @@ static int attach_lease_watchdog(const struct supervisor *w, struct proc *ret, s
 
 void supervisor_run_request(struct supervisor *w)
 {
-	const struct call_context x = attempt_context(w->place);
+	struct call_context x = attempt_context(w->place);
 	bool proxied = x.variable("http_proxy") != NULL || x.variable("all_proxy") != NULL;
 	int64_t deadline_ns = supervisor_deadline(w);
 	struct coproc holder = {0};
@@ -288,6 +288,7 @@ void supervisor_run_request(struct supervisor *w)
 	struct err e = {0};
 
 	supervisor_unblock_signals(w);
+	supervisor_listen_for_refusal(w, &x);
 	if (supervisor_sync_start_record(w, &e) < 0 || attach_lease_watchdog(w, &self, &e) < 0 ||
 	    request_build(&r, &x, w->end.step, w->end.phase, w->end.attempt, &e) < 0 ||
 	    build_step_ca_path(w, &x, &ca, &e) < 0)
@@ -298,6 +299,7 @@ void supervisor_run_request(struct supervisor *w)
 		send_step_request(w, &r, ca.data, deadline_ns, proxied);
 		release_request_locks(w, &holder);
 	}
+	supervisor_check_refusal(w, w->end.why == SAGA_NOT_RUN ? holder.command.proc.code : 0);
 	coproc_done(&holder);
 	if (self.pid > 0)
 		proc_detach(&self);

@@ -99,7 +99,7 @@ static bool run_ordered_attempt(struct reused_supervisor *r, const struct superv
 	r->store = w.store;
 	supervisor_done(&w);
 	/* Stopping a command makes this process adopt orphans, which it would never reap. */
-	return w.end.why == SAGA_EXIT;
+	return w.end.why == SAGA_EXIT || w.end.why == SAGA_DEFERRED;
 }
 
 static int serve_supervisor_orders(void *arg)

@@ -118,6 +118,17 @@ uint16_t saga_find_signal_step(const struct saga *s)
 	return SAGA_NO_STEP;
 }
 
+struct saga_step *saga_find_deferred_step(const struct saga *s)
+{
+	if (saga_has_ended(s) || count_steps_in_state(s, SAGA_STEP_SCHEDULED) == 0)
+		return NULL;
+	for (struct saga_step *st = s->steps; st < s->steps + s->def->count; st++)
+		if (st->state == SAGA_STEP_SCHEDULED && st->why == SAGA_DEFERRED &&
+		    (s->state == SAGA_FORWARD || st->phase != SAGA_RUN))
+			return st;
+	return NULL;
+}
+
 /* ---- Counting steps. */
 
 struct step_counts {

@@ -23,6 +23,10 @@
 #define STATUS_SIGNALS     128 /* A shell reports signal N as this status plus N. */
 #define SIGNAL_MAX         64
 
+#define NS_PER_MS      INT64_C(1000000)
+#define POLL_STEP_NS   (250 * NS_PER_MS)
+#define POLL_STEPS_MAX 120u
+
 /* saga_next() returns at most one start per job, plus the records for a rollback and the end. */
 #define NEXT_MAX (SAGA_JOBS_MAX + 2)
 
@@ -357,13 +361,25 @@ static void apply_undo_result(struct saga *s, size_t i, const struct saga_record
 		set_step_state(s, i, SAGA_STEP_STUCK, SAGA_UNDO);
 }
 
+int64_t saga_poll_pause_ns(uint32_t refusals)
+{
+	return POLL_STEP_NS * (refusals < POLL_STEPS_MAX ? refusals : POLL_STEPS_MAX);
+}
+
 static void apply_withheld_attempt(struct saga *s, const struct saga_record *r)
 {
 	struct saga_step *st = &s->steps[r->step];
 
 	st->tries[r->phase]--;
 	st->withheld[r->phase]++;
-	set_step_state(s, r->step, SAGA_STEP_STUCK, r->phase);
+	st->refusal = r->refusal;
+	if (r->why != SAGA_DEFERRED)
+		set_step_state(s, r->step, SAGA_STEP_STUCK, r->phase);
+	else if (r->refusal.wait_ms > 0)
+		schedule_attempt(s, r->step, r->phase, r->time_ns + r->refusal.wait_ms * NS_PER_MS);
+	else
+		schedule_attempt(s, r->step, r->phase,
+		                 r->time_ns + saga_poll_pause_ns(st->withheld[r->phase]));
 }
 
 /* ---- Records. */
@@ -414,6 +430,8 @@ static int apply_ended(struct saga *s, const struct saga_record *r, struct err *
 	if ((st->state != SAGA_STEP_ACTIVE && st->state != SAGA_STEP_WAITING) ||
 	    r->phase != st->phase || r->attempt != st->attempts[r->phase])
 		return fail_inconsistent(e, "an attempt ends although it is not running");
+	if (st->why != SAGA_DEFERRED)
+		st->refused_ns = r->time_ns;
 	st->why = r->why;
 	st->status = r->status;
 	if (was_interrupted(r))

@@ -68,6 +68,7 @@ enum saga_end_reason {
 	SAGA_LOST,    /* The supervisor died, so the outcome was not recorded. */
 	SAGA_REFUSED, /* A guard of the step refused the attempt; after_s is the time to wait. */
 	/* After the remaining reasons the command has not run, and the attempt does not count. */
+	SAGA_DEFERRED,      /* A guard or lock has refused a step of a job, which waits for it. */
 	SAGA_NO_OUTPUT,     /* The command needs an output that does not exist (missing.h). */
 	SAGA_LOST_VARIABLE, /* The command needs a variable that the runner does not have. */
 };
@@ -108,6 +109,20 @@ enum saga_verdict {
 	SAGA_VERDICT_SKIP   /* Continue without the step. */
 };
 
+enum saga_guard {
+	SAGA_GUARD_RATE,
+	SAGA_GUARD_BREAKER,
+	SAGA_GUARD_LOCK,
+	SAGA_GUARD_COMMAND /* The step's own command runs a tool such as ratelimit(1). */
+};
+
+/* The details of SAGA_DEFERRED. */
+struct saga_refusal {
+	enum saga_guard guard;
+	uint32_t gate; /* A hash, never 0, that is equal for steps that wait for the same guard. */
+	uint32_t wait_ms; /* Time until the guard admits a call, or 0 if it has to be polled. */
+};
+
 struct saga_record {
 	enum saga_record_kind kind;
 	int64_t time_ns;
@@ -121,6 +136,7 @@ struct saga_record {
 	enum saga_end_reason why;
 	int status;
 	uint32_t after_s; /* Seconds that the server or guard asks us to wait before a retry. */
+	struct saga_refusal refusal;
 	enum saga_verdict verdict;
 	bool committed;
 	bool is_failure; /* A worker ends a job that is neither committed nor cancelled. */
@@ -182,6 +198,8 @@ struct saga_step {
 	uint64_t seq;       /* Sequence of the record that started the last attempt. */
 	enum saga_end_reason why;
 	int status;
+	struct saga_refusal refusal; /* Valid if `why` is SAGA_DEFERRED, like refused_ns. */
+	int64_t refused_ns;          /* Time of the first of the refusals in a row. */
 };
 
 enum saga_state { SAGA_FORWARD, SAGA_ROLLING_BACK, SAGA_COMMITTED, SAGA_ROLLED_BACK };
@@ -279,6 +297,10 @@ int saga_check_signal(const struct saga *s, struct span name, struct err *e);
  * even if no runner has recorded the timeout yet.
  */
 bool saga_signal_is_late(const struct saga *s, struct span name, int64_t now_ns);
+/* Returns the first step that waits after SAGA_DEFERRED, or NULL. */
+struct saga_step *saga_find_deferred_step(const struct saga *s);
+/* Returns the pause before a guard is polled again, after this many refusals. */
+int64_t saga_poll_pause_ns(uint32_t refusals);
 /* Returns the first step that is waiting for a signal, or SAGA_NO_STEP. */
 uint16_t saga_find_signal_step(const struct saga *s);
 

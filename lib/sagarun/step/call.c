@@ -363,6 +363,8 @@ static int build_call_env(struct call_builder *m)
 	m->c->env = m->env;
 	for (size_t i = 0; i < own; i++)
 		m->env[m->env_count++] = def->env[i];
+	if (m->x->listener != NULL)
+		m->env[m->env_count++] = m->x->listener;
 	buf_clear(&m->scratch);
 	buf_add_str(&m->scratch, "SAGA_ID=");
 	buf_add(&m->scratch, m->x->id.p, m->x->id.len);

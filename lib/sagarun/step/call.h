@@ -42,7 +42,8 @@ struct call_context {
 	const char *worker;          /* The worker that runs the saga or its outer saga, or NULL. */
 	uint64_t
 	    token; /* For a step: its fencing token, which is greater for each later attempt. */
-	const char *signal; /* For a hook: the signal that the saga waits for, or NULL. */
+	const char *listener; /* The entry of a struct refusal_listener, or NULL. */
+	const char *signal;   /* For a hook: the signal that the saga waits for, or NULL. */
 };
 
 /*

@@ -64,6 +64,18 @@ void call_args_add_expanded(struct call_args *a, const char *word)
 }
 
 /*
+ * A job waits in the queue instead of in its slot.  After a refusal it waits briefly, so that
+ * processes that block on the lock cannot starve it as easily.
+ */
+static void add_dlock_program(struct call_args *a)
+{
+	call_args_add(a, a->x->dlock);
+	if (a->x->listener != NULL && a->x->saga->is_job)
+		call_args_add(a, a->x->saga->steps[a->step].why == SAGA_DEFERRED ? "--wait=100ms"
+		                                                                 : "--nonblock");
+}
+
+/*
  * Adds the dlock wrappers of a step.  The lock is acquired before the limit, so that a command that
  * waits for the lock does not occupy a slot of the limit.
  */
@@ -72,13 +84,13 @@ static void add_dlock_wrappers(struct call_args *a, const struct saga_step_def *
 	struct buf holders = {0};
 
 	if (d->lock != NULL) {
-		call_args_add(a, a->x->dlock);
+		add_dlock_program(a);
 		call_args_add(a, "--lock");
 		call_args_add_expanded(a, d->lock);
 		call_args_add(a, "--");
 	}
 	if (d->limit != NULL) {
-		call_args_add(a, a->x->dlock);
+		add_dlock_program(a);
 		buf_printf(&holders, "--holders=%u", d->limit_holders);
 		call_args_add_buf(a, &holders);
 		if (d->limit_in_order)
