@@ -173,8 +173,11 @@ static int run_watch_command(struct key_watch *w, struct span line)
 {
 	static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, 0};
 	struct sig s;
-	struct coproc_spec spec = {
-	    .argv = w->command, .sig = &s, .no_replies = true, .kill_after_ms = KILL_AFTER_MS};
+	struct coproc_spec spec = {.argv = w->command,
+	                           .reach = COPROC_SESSION,
+	                           .sig = &s,
+	                           .no_replies = true,
+	                           .kill_after_ms = KILL_AFTER_MS};
 	struct coproc c = {.end_input = false};
 	struct err e;
 	int status;

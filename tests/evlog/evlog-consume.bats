@@ -250,6 +250,16 @@ are in '\$parked-mail'" ]
 	[ "$(evlog consume mail -- cat | sequences)" = "1 2 3" ]
 }
 
+@test "--timeout also stops a process of the command that is in another process group" {
+	fill a 1 3
+	hang_in_group() {
+		run -124 timeout 60 evlog consume mail --timeout "$limit" -- \
+		    sh -c 'timeout 60 flock busy sleep 60 >/dev/null 2>&1; :' 3>&-
+	}
+	with_enough_time 200 hang_in_group test -e busy
+	flock -n busy true
+}
+
 @test "consume does not wait for a background process of the command that keeps the pipes open" {
 	data 1 3000 | evlog append a -q -t T 2>/dev/null
 	timeout 60 evlog consume mail -n 1000 -- sh -c 'sleep 1000 & echo $! >>pids' 3>&-

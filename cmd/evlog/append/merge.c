@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "evlog/shrink/retain.h"
 #include "tool/out.h"
-#include "warn_once.h"
+#include "util.h"
 
 #define UNSORTED_MIN 4096
 
@@ -103,7 +103,7 @@ void merge_finish(struct merge *m, const struct input *in)
 	/* An input that consists only of rules is an explicit request to copy them. */
 	if (m->rules.len > 0 && m->streams.len > 0 && has_unrelated_stream(m)) {
 		warn_once(
-		    m->w->store, buf_span(&m->rules),
+		    warning_store_of(m->w->store), buf_span(&m->rules),
 		    "new retention rules were not imported, because this store also has other "
 		    "streams; use 'evlog retain' to set or change its rules");
 		buf_clear(&m->rules);

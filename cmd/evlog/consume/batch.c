@@ -34,6 +34,7 @@ static int run_batch_command(struct consumer *c, const struct feed_batch *b, str
 {
 	int unread, status;
 	struct coproc_spec spec = {.argv = c->command,
+	                           .reach = COPROC_SESSION,
 	                           .sig = &c->sig,
 	                           .no_replies = true,
 	                           .tee_stderr = true,

@@ -54,6 +54,7 @@ static int start_stream_command(struct stream_command *st)
 {
 	const char *env[] = {st->store_env.data, "EVLOG_FIRST", "EVLOG_LAST", NULL};
 	const struct coproc_spec spec = {.argv = st->c->command,
+	                                 .reach = COPROC_SESSION,
 	                                 .env = env,
 	                                 .sig = &st->c->sig,
 	                                 .replies_on_3 = true,

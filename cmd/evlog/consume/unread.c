@@ -5,7 +5,7 @@
 #include <sys/ioctl.h>
 
 #include "os/file.h"
-#include "warn_once.h"
+#include "util.h"
 
 /* Returns true if a line begins after the byte at `offset`. */
 static bool has_line_after(struct span batch, size_t offset)
@@ -35,7 +35,7 @@ void unread_check_batch(int fd, const struct coproc *child, struct span batch, s
 	if (fd >= 0 && p->ended && p->code == 0 && ioctl(fd, FIONREAD, &left) == 0 &&
 	    child->sent > (size_t)left && has_line_after(batch, child->sent - (size_t)left - 1))
 		warn_once(
-		    s, span_str(name),
+		    warning_store_of(s), span_str(name),
 		    "%s: the command read only part of a batch, and the unread events count as "
 		    "processed; read all lines, or use -n 1",
 		    name);

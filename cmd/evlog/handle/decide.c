@@ -174,6 +174,7 @@ static void record_decide_error(const struct decide_spec *spec, struct decide_re
 void decide_run(const struct decide_spec *spec, struct span line, struct decide_result *ret)
 {
 	struct coproc_spec how = {.argv = spec->argv,
+	                          .reach = COPROC_SESSION,
 	                          .env = spec->env,
 	                          .sig = spec->sig,
 	                          .keep_stderr = spec->keep_stderr,

@@ -12,7 +12,6 @@
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "util.h"
-#include "warn_once.h"
 
 /* Number of versions whose sequences are held in memory at a time. */
 #define VERSIONS_AT_ONCE 65536u
@@ -233,7 +232,8 @@ static void warn_of_hidden_start(const struct fold *f, uint64_t end)
 	    (hidden.old == 0 || evlog_get(f->s, f->seq, &ev, &ignored) <= 0 ||
 	     (evlog_seek_oldest(f->s, &ev, &ignored) <= 0 && ev.seq > hidden.old)))
 		return;
-	warn_once(f->s, (struct span){(const char *)f->key.program, sizeof(f->key.program)},
+	warn_once(warning_store_of(f->s),
+	          (struct span){(const char *)f->key.program, sizeof(f->key.program)},
 	          "stream '%.*s': a retention rule hides the versions before %u, so the state does "
 	          "not include them; remove the rule if '%s' needs all events",
 	          (int)f->stream.len, f->stream.p, f->key.first, f->spec->evolve.file);

@@ -23,7 +23,6 @@
 #include "os/clock.h"
 #include "tool/out.h"
 #include "util.h"
-#include "warn_once.h"
 
 #define RETRY_FOR_NS (30 * CLOCK_NS_PER_SEC)
 #define SCRIPT_MAX   (1u << 20) /* Larger handlers are not examined for a warning. */
@@ -160,7 +159,7 @@ static void warn_of_script_in_command(const struct handle *h, char *const *argv,
 	    file_read(AT_FDCWD, script, SCRIPT_MAX, &text, &ignored) == 0 &&
 	    text_contains(buf_span(&text), "command") &&
 	    !text_contains(buf_span(&text), "command[1]"))
-		warn_once(h->s, span_str(script),
+		warn_once(warning_store_of(h->s), span_str(script),
 		          "the command is an array of strings, because '%s' counts as an argument; "
 		          "run the script without '%s', or use --command",
 		          script, argv[0]);

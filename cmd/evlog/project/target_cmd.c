@@ -102,6 +102,7 @@ static int run_target_command(struct project *p, const struct target_change *c, 
 	char *argv[] = {(char *)(uintptr_t) "/bin/sh", (char *)(uintptr_t) "-c", p->path.data,
 	                NULL};
 	struct coproc_spec spec = {.argv = argv,
+	                           .reach = COPROC_SESSION,
 	                           .env = own->env.v,
 	                           .sig = &p->sig,
 	                           .no_replies = true,

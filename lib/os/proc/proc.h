@@ -116,8 +116,8 @@ struct proc_spec {
 	/*
 	 * If set, the watchdog is taken from here and put back when the child has exited, which
 	 * saves a fork for each further child.  Call proc_spare_watchdog_close() in the end.  The
-	 * children must have own_group, and must not have spares_daemons, a time limit, a stop_signal or
-	 * watchdog_more_fds.
+	 * children must have own_group, and must not have spares_daemons, a time limit, a
+	 * stop_signal or watchdog_more_fds.
 	 */
 	struct proc_spare_watchdog *spare_watchdog;
 	/*

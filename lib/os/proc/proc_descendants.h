@@ -5,8 +5,8 @@
  * These are the members of the command's process group, and all processes that have the command's
  * mark, a random string, in their environment.  A process that creates its own group or session,
  * such as timeout(1), setsid(1) or a daemon, still has its initial environment.  A control group
- * (os/proc/cgroup.h), if there is one, contains all descendants.  Without it or an adopter, processes that
- * cleared their environment or belong to another user are missed.
+ * (os/proc/cgroup.h), if there is one, contains all descendants.  Without it or an adopter,
+ * processes that cleared their environment or belong to another user are missed.
  */
 #ifndef SHOAL_OS_PROC_PROC_DESCENDANTS_H
 #define SHOAL_OS_PROC_PROC_DESCENDANTS_H

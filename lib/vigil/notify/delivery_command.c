@@ -71,6 +71,7 @@ static int run_notify_command(const char *command, const struct buf *environment
 	const struct proc_fd fds[] = {{json, JSON_FD}};
 	const char *env[VARIABLES + 1] = {NULL};
 	const struct coproc_spec spec = {.argv = argv,
+	                                 .reach = COPROC_SESSION,
 	                                 .env = env,
 	                                 .no_replies = true,
 	                                 .keep_stderr = true,

@@ -1,4 +1,4 @@
-#include "warn_once.h"
+#include "tool/warn_once.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "evlog/store/remote.h"
 #include "os/file.h"
 #include "tool/tool.h"
 
@@ -27,17 +26,16 @@ static int create_warning_marker(const char *dir, uint64_t key)
 	return fd >= 0 ? 1 : e.code == EEXIST ? 0 : -1;
 }
 
-void warn_once(struct evlog *s, struct span subject, const char *fmt, ...)
+void warn_once(struct warning_store s, struct span subject, const char *fmt, ...)
 {
-	const uint64_t key =
-	    hash_sip(evlog_uuid(s), subject.p, subject.len) ^ crc32c(0, fmt, strlen(fmt));
-	int created = evlog_is_remote(s) ? -1 : create_warning_marker(evlog_path(s), key);
+	const uint64_t key = hash_sip(s.uuid, subject.p, subject.len) ^ crc32c(0, fmt, strlen(fmt));
+	int created = s.dir == NULL ? -1 : create_warning_marker(s.dir, key);
 	struct buf dir = {0};
 	struct err ignored;
 	char text[1024];
 	va_list ap;
 
-	if (created < 0 && tool_state_dir("evlog-warnings", &dir, &ignored) == 0)
+	if (created < 0 && tool_state_dir("warnings", &dir, &ignored) == 0)
 		created = create_warning_marker(dir.data, key);
 	buf_done(&dir);
 	if (created == 0 || (created < 0 && !tool_is_terminal(STDERR_FILENO)))
