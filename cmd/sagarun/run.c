@@ -422,6 +422,9 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 
 	if (j->def == NULL && new->code != 0)
 		tool_die(status_for_consumer(TOOL_DATA), new);
+	/* The inner saga of a job keeps its definition, so that an update does not fail the job. */
+	if (job->worker != NULL && j->def != NULL)
+		def = j->def;
 	check_variables(job, def);
 	build_params_json(job, def, &params);
 	if (buf_ok(&params, &e) == 0 && saga_def_set_params(def, buf_span(&params), &e) < 0)
@@ -429,8 +432,10 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	put_current_dir_json(&dir);
 	add_inherited_keys(&keys, job->id);
 	list_saga_variables(&variables, def, job->variables);
-	if (j->def == NULL)
+	if (j->def == NULL) {
 		consumer_check_commands(def);
+		warn_of_shell_mistakes(&job->store, def, "run");
+	}
 	if (j->def == NULL && job->id != job->new_id)
 		consumer_save_event(&job->store, job->id);
 	if (buf_ok(&params, &e) < 0 || buf_ok(&dir, &e) < 0 ||
@@ -448,8 +453,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 		tool_dief(STATUS_CONFLICT, "the id '%s' belongs to a submitted job", job->id);
 	/*
 	 * A changed definition is accepted for a broken saga under a consumer, because the event
-	 * that stopped the consumer is delivered again after the definition was corrected.  The
-	 * inner saga of a job keeps its old definition, so that an update does not fail the job.
+	 * that stopped the consumer is delivered again after the definition was corrected.
 	 */
 	if ((!span_is(buf_span(&j->definition), buf_span(definition)) && job->worker == NULL &&
 	     !consumer_is_saga_broken(j->saga)) ||

@@ -403,8 +403,11 @@ int resume_many_sagas(const char *store_url, bool only_due, bool trusts);
 int sagarun_check(struct opts *o);
 int sagarun_plan(struct opts *o);
 
-/* Warns that shell code uses a variable SAGA_... that sagarun does not set. */
-void warn_of_saga_variable(const struct saga_def *d, const char *where, struct span name);
+/* Warns if shell code uses an unset variable SAGA_..., or any unset variable at a path's end. */
+void warn_of_unset_variables(const struct saga_def *d, const char *where, const char *code);
+/* Prints those warnings of `check` that matter to the verb that is about to run a definition. */
+void warn_of_shell_mistakes(const struct saga_store *store, const struct saga_def *d,
+                            const char *verb);
 
 /* Parses the definition in the file that is the only operand of a verb. */
 struct saga_def *read_definition_operand(struct opts *o);

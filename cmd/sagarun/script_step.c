@@ -133,8 +133,6 @@ static void validate_step_definition(const struct buf *text, struct step_spec *a
  */
 static void check_shell_option(const struct saga_def *d, const char *option, const char *text)
 {
-	const char *at = text;
-	struct span name;
 	struct err e;
 
 	if (text == NULL)
@@ -146,13 +144,7 @@ static void check_shell_option(const struct saga_def *d, const char *option, con
 		          "code that it reads sets a variable of that name",
 		          option);
 	}
-	while (shell_text_next_missing(d, text, &at, &name)) {
-		char variable[SAGA_NAME_MAX + 1];
-
-		snprintf(variable, sizeof(variable), "%.*s", (int)name.len, name.p);
-		if (shell_text_is_saga_name(name) && tool_env(variable) == NULL)
-			warn_of_saga_variable(d, option, name);
-	}
+	warn_of_unset_variables(d, option, text);
 }
 
 /*

@@ -103,3 +103,44 @@ works_in_old_store() {
 @test "a worker runs and removes jobs in a store of a release, and leaves its sagas alone" {
 	each_old works_in_old_store sagarun
 }
+
+leaves_renewed_job() {
+	export SAGARUN_STORE=$PWD/sagas
+	cat >o.json <<-'END'
+		{"saga":"o","steps":[{"id":"pay","run":"echo $SAGA_KEY >>keys","undo":"true"},
+		    {"id":"ship","run":"test -e ok"}]}
+	END
+	with_old sagarun submit -q o -i o1
+	with_old sagarun work --drain o.json
+	touch ok
+	sagarun submit --failed
+	sagarun submit -q m $'caf\xe9'
+	with_old sagarun work --drain --trust-store o.json
+	# These jobs make the old worker write a checkpoint, which must keep the other two.
+	seq 300 | with_old sagarun submit -q m --lines >/dev/null
+	with_old sagarun work --drain m -- true
+	[ "$(with_old sagarun list --state queued | wc -l)" = 2 ]
+	sagarun work --drain o.json
+	[ "$(xargs <keys)" = 'o1:pay o1:pay:2' ]
+	with_old sagarun wait -w 0 o1
+}
+
+@test "a worker of 0.2.0 leaves a job that has new keys or bytes that are not UTF-8" {
+	with_release 59a4223 leaves_renewed_job
+}
+
+continues_refused_job() {
+	export SAGARUN_STORE=$PWD/sagas BREAKER_STORE=$PWD/breakers
+	echo '{"saga":"s","steps":[{"id":"a","breaker":"api","retry":{"max":1},"run":"true"}]}' \
+	    >s.json
+	breaker trip api
+	sagarun submit -q s -i x
+	sagarun work --drain -w 0 s.json
+	breaker reset api
+	with_old sagarun work --drain s.json
+	sagarun wait -w 0 x
+}
+
+@test "a worker of 0.2.0 does not count the refusals under a new worker as attempts" {
+	with_release 59a4223 continues_refused_job
+}

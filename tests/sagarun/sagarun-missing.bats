@@ -57,9 +57,11 @@ begin_with_variable() {
 
 @test "an undo runs without the output if it is a whole value, is tested, or has a default" {
 	local undo
-	for undo in '["./note","a","${steps.mk.output}"]' '["./note","--id=${steps.mk.output.id}"]' \
+	for undo in '["./note","a","${steps.mk.output}"]' \
+	    '["./note","--id=${steps.mk.output.id}"]' \
 	    '["./note","b/${steps.mk.output:-none}"]' '["./note","c/${steps.mk.output.id:-}"]' \
-	    '"./note d $(cat $SAGA_OUT)"' '"[ -s \"$SAGA_OUT\" ] || exit 0; ./note /$(cat $SAGA_OUT)"' \
+	    '"./note d $(cat $SAGA_OUT)"' \
+	    '"[ -s \"$SAGA_OUT\" ] || exit 0; ./note /$(cat $SAGA_OUT)"' \
 	    '"d=$(cat $SAGA_OUT); [ -z \"$d\" ] || ./note /$d"'; do
 		killed_step "$undo"
 		run -1 sagarun run s.json
@@ -163,4 +165,47 @@ begin_with_variable() {
 	sh -ec "${script%false}" y </dev/null
 	sagarun undo y --why test -w 0 2>&1 | grep 'id: '
 	did 9
+}
+
+@test "check and test find an undo that needs its own output in a path" {
+	killed_step '["rm","-rf","builds/${steps.mk.output}"]'
+	fails_with 0 'undo by the idempotency key' sagarun check s.json
+	sagarun test s.json --json | jq -se 'map(select(.fault == "unknown"))[0].outcome == "stuck"'
+}
+
+@test "run, work and step warn of a variable that was never set" {
+	define '{"id":"a","run":"./note data/$SAGA_PARAM_DIR"}' '"params":{"dir":{"default":"x"}}'
+	fails_with 0 'the parameter is $SAGA_PARAM_dir' sagarun run s.json
+	fails_with 0 'the parameter is $SAGA_PARAM_dir' drain s.json
+	fails_with 0 '$d is not in the environment' sh -ec 'eval "$(sagarun begin -i x)"; d=7
+	    sagarun step a --undo "./note data/\$d" -- true; sagarun commit' </dev/null
+}
+
+@test "run and work warn once of a failure that a pipe hides" {
+	define '{"id":"a","run":"false | gzip >db.gz"}'
+	fails_with 0 "a failure of 'false' before a pipe" sagarun run s.json
+	fails_with 0 "a failure of 'false' before a pipe" drain s.json
+	[ -z "$(sagarun run s.json 2>&1 && drain s.json 2>&1)" ]
+}
+
+@test "the output of a command is kept if it closes its output long before it exits" {
+	define '{"id":"mk","output":"text","run":"echo 7; exec >&-; timeout 1.2 ./gate a || :"},
+	    {"id":"del","run":["rm","-rf","builds/${steps.mk.output}"]}'
+	sagarun run s.json
+	[ "$(ls builds)" = old ]
+}
+
+@test "a plain job keeps an output that is not UTF-8" {
+	submit x m
+	drain --output m -- printf 'caf\351\n\n'
+	cmp <(await x) <(printf 'caf\351\n')
+	await x --json | jq -e '.output == "caf\ufffd"'
+}
+
+@test "resume --due continues a saga whose next step has a condition" {
+	paused_step '"when":"true","run":"./note a"'
+	run -4 sagarun run s.json -i x
+	sagarun 'done' x w --why test
+	sagarun resume --due
+	did a
 }

@@ -13,17 +13,6 @@ teardown() {
 forged='{"saga":"s","steps":[{"id":"a","run":"touch forged","undo":"touch forged"}]}'
 command_step='"id":"command","run":["(the command of the job)"]'
 
-# Replaces the store by one that other users can write.
-share_store() {
-	rm -r "$SAGARUN_STORE"
-	evlog init --shared "$SAGARUN_STORE"
-	if [ "$(id -u)" -eq 0 ]; then
-		chgrp -R 65534 "$SAGARUN_STORE"
-	else
-		chmod 1777 "$SAGARUN_STORE"
-	fi
-}
-
 # append_success ID STEP: writes the records of a successful attempt.
 append_success() {
 	local attempt="\"step\":\"$2\",\"phase\":\"run\",\"attempt\":1"
@@ -103,6 +92,7 @@ write_suspicious_arguments() {
 }
 
 @test "a forged definition runs only on a worker of files with --trust-store" {
+	is_on_postgres || share_store
 	define "$(step a)"
 	submit a s
 	append_begun a "$forged"
@@ -113,6 +103,57 @@ write_suspicious_arguments() {
 	[[ ! -e forged && ! -e did ]]
 	drain --trust-store s.json
 	[ -e forged ]
+}
+
+# begin_and_edit SED_SCRIPT: begins the job a, which waits for a signal, and then edits s.json.
+begin_and_edit() {
+	define '{"id":"w","comment":"v1","wait":{"signal":"go"}},
+	    {"id":"a","run":"./note old $comment"}' '"comment":"v1","env":{"comment":"data"}'
+	submit a s
+	drain s.json
+	sed -i "$1" s.json
+}
+
+# bats test_tags=quick
+@test "in a private store, a job that has begun survives any edit of its definition" {
+	! is_on_postgres || skip 'by design, a database is always shared'
+	begin_and_edit s/old/new/
+	sagarun signal a go
+	drain s.json
+	did old data
+}
+
+@test "a running worker stops trusting the journals when the store becomes shared" {
+	! is_on_postgres || skip 'by design, a database is always shared'
+	begin_and_edit s/old/new/
+	start_worker s.json
+	wait_for 60 worker_is_ready
+	chmod -R a+rwX "$SAGARUN_STORE"
+	sagarun signal a go
+	wait_for 60 grep -q 'another version' worker.err
+	[ ! -e did ]
+}
+
+@test "in a shared store, a job survives only an edit of the comments" {
+	is_on_postgres || share_store
+	begin_and_edit s/data/other/
+	sagarun signal a go
+	fails_with 78 'another version' drain s.json
+	sed -i 's/other/data/; s/"comment":"v1",//; s/v1/v2/' s.json
+	drain s.json
+	did old data
+}
+
+@test "a nested saga that has begun survives a new parameter in its file" {
+	define_inner '{"id":"w","wait":{"signal":"go"}}'
+	define '{"id":"in","saga":"inner.json"}'
+	submit a s
+	drain s.json
+	define_inner "$(step new)" '"params":{"n":{"default":"1"}}'
+	sagarun signal a.in go
+	sagarun retry a in --why 'poll now'
+	drain s.json
+	is a committed
 }
 
 @test "resume, run and undo never run the definition in a job's journal" {

@@ -127,6 +127,7 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 }
 
 @test "a job continues with the version that began it, and new jobs use NAME.json" {
+	is_on_postgres || share_store
 	mkdir defs
 	define "$signal_step,$(step old)"
 	submit a s

@@ -14,6 +14,7 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/stall.h"
+#include "evlog/admin/origin.h"
 #include "job/job.h"
 #include "sagarun/job/job_def.h"
 #include "stalled.h"
@@ -97,12 +98,27 @@ static void list_workers(struct worker_list *workers, struct saga_store *store,
 	workers->is_unknown = saga_store_list_holders(store, name, &workers->lines, &e) < 0;
 }
 
+static bool lists_definition_id(const struct json_value *ids, const char *id)
+{
+	return memmem(ids->p, ids->len, id, strlen(id)) != NULL;
+}
+
 static bool has_definition(const struct json_value *ids, const struct saga_journal *j)
 {
 	char id[JOB_DEF_ID_LEN + 1];
+	struct buf essence = {0};
 
 	job_def_id(id, buf_span(&j->definition));
-	return memmem(ids->p, ids->len, id, JOB_DEF_ID_LEN) != NULL;
+	if (lists_definition_id(ids, id) || strcmp(id, JOB_DEF_COMMAND_ID) == 0)
+		return lists_definition_id(ids, id);
+	if (lists_definition_id(ids, JOB_DEF_ANY_ID) &&
+	    j->job.seq > evlog_untrusted_through(j->store))
+		return true;
+	job_def_strip_comments(&essence, buf_span(&j->definition));
+	out_check_memory(&essence);
+	job_def_id(id, buf_span(&essence));
+	buf_done(&essence);
+	return lists_definition_id(ids, id);
 }
 
 enum worker_fit {

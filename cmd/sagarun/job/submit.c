@@ -401,6 +401,9 @@ static void report_repeated_jobs(const struct submitter *s)
 	else
 		tool_warn("'%s' had been submitted before, and is not queued again (%s)", s->id,
 		          advice);
+	if (b->replaces && b->wait != NULL)
+		tool_warn("--wait reports the earlier run, which may not see later changes; to "
+		          "repeat the work, use 'sagarun wait ID' before --again, or a new id");
 }
 
 static void free_submitter(struct submitter *s)

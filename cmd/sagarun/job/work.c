@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/json/json_out.h"
+#include "evlog/admin/origin.h"
 #include "job/worker.h"
 #include "os/clock.h"
 #include "tool/out.h"
@@ -147,6 +148,16 @@ void refuse_commands_of_others(struct worker *w)
 	    (int)others.len, others.data);
 }
 
+void worker_check_privacy(struct worker *w)
+{
+	if (w->private_after_seq == UINT64_MAX)
+		return;
+	w->store.knows_writers = false;
+	w->private_after_seq = saga_store_writers(&w->store)->scope == WRITERS_US
+	                           ? evlog_untrusted_through(w->store.log)
+	                           : UINT64_MAX;
+}
+
 /* Publishes that this worker takes the jobs of one name.  `def` is NULL for plain commands. */
 static struct presence *offer_to_run(struct worker *w, const char *name, const struct saga_def *def)
 {
@@ -160,7 +171,13 @@ static struct presence *offer_to_run(struct worker *w, const char *name, const s
 		if (strcmp(w->files[i].def->name, name) == 0) {
 			job_def_id(id, buf_span(&w->files[i].text));
 			add_to_string_array(&ids, id);
+			if (w->files[i].essence.len == w->files[i].text.len)
+				continue;
+			job_def_id(id, buf_span(&w->files[i].essence));
+			add_to_string_array(&ids, id);
 		}
+	if (def != NULL && w->private_after_seq != UINT64_MAX)
+		add_to_string_array(&ids, JOB_DEF_ANY_ID);
 	if (def == NULL)
 		add_to_string_array(&ids, JOB_DEF_COMMAND_ID);
 	else
@@ -201,6 +218,7 @@ static void free_worker(struct worker *w)
 	for (size_t i = 0; i < w->file_count; i++) {
 		free(w->files[i].path);
 		buf_done(&w->files[i].text);
+		buf_done(&w->files[i].essence);
 		saga_def_free(w->files[i].def);
 	}
 	free(w->files);
@@ -236,6 +254,9 @@ int sagarun_work(struct opts *o)
 	name_worker(&w);
 	saga_store_open_for_worker(&w.store, c.store_url, w.ttl_ns);
 	refuse_commands_of_others(&w);
+	worker_check_privacy(&w);
+	for (size_t i = 0; i < w.file_count; i++)
+		warn_of_shell_mistakes(&w.store, w.files[i].def, "work");
 	/* A step that submits further jobs has to reach the same store. */
 	if (c.store_url != NULL && setenv("SAGARUN_STORE", evlog_path(w.store.log), 1) < 0)
 		tool_dief(TOOL_OSERR, "out of memory");

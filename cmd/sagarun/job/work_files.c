@@ -168,6 +168,8 @@ static void load_worker_file(struct worker *w, const char *dir, const char *name
 	file = &w->files[w->file_count++];
 	file->path = path.data;
 	file->def = read_compact_definition(file->path, &file->text, NULL);
+	job_def_strip_comments(&file->essence, buf_span(&file->text));
+	out_check_memory(&file->essence);
 	check_definition_tree(file);
 }
 

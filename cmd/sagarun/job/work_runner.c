@@ -99,7 +99,23 @@ static bool begin_queued_job(struct slot_process *r)
 
 /* ---- Continuing a job. */
 
-static bool has_same_definition(const struct worker *w, const struct saga_journal *j)
+static bool has_definition_file(const struct worker *w, struct span definition)
+{
+	struct buf essence = {0};
+	bool has = false;
+
+	for (size_t i = 0; i < w->file_count; i++)
+		if (span_is(buf_span(&w->files[i].text), definition))
+			return true;
+	job_def_strip_comments(&essence, definition);
+	out_check_memory(&essence);
+	for (size_t i = 0; i < w->file_count; i++)
+		has |= span_is(buf_span(&w->files[i].essence), buf_span(&essence));
+	buf_done(&essence);
+	return has;
+}
+
+static bool may_run_definition(const struct worker *w, const struct saga_journal *j)
 {
 	const struct span definition = buf_span(&j->definition);
 
@@ -107,10 +123,9 @@ static bool has_same_definition(const struct worker *w, const struct saga_journa
 		return false;
 	if (job_def_is_command(definition) || w->kind != WORKER_OF_FILES)
 		return job_def_is_command(definition) && w->kind != WORKER_OF_FILES;
-	for (size_t i = 0; i < w->file_count; i++)
-		if (span_is(buf_span(&w->files[i].text), definition))
-			return true;
-	return w->trusts && find_missing_variable(j->def) == NULL;
+	return has_definition_file(w, definition) ||
+	       ((w->trusts || j->job.seq > w->private_after_seq) &&
+	        find_missing_variable(j->def) == NULL);
 }
 
 /*
@@ -141,7 +156,7 @@ static bool accept_job_in_supervisor(void *arg, struct saga_journal *j)
 {
 	const struct worker *w = arg;
 
-	if (!has_same_definition(w, j) ||
+	if (!may_run_definition(w, j) ||
 	    (j->job.request.command.len > 0) != (w->kind == WORKER_OF_STORE))
 		return false;
 	j->worker = w->name;
@@ -220,7 +235,9 @@ static struct queue_time continue_job(struct slot_process *r, uint64_t token)
 	if (j->def->sticky && !w->trusts &&
 	    !span_is(job_worker_host(w->name), job_worker_host(j->job.first_worker)))
 		return PARKED;
-	if (!has_same_definition(w, j)) {
+	if (w->kind == WORKER_OF_FILES && !has_definition_file(w, buf_span(&j->definition)))
+		worker_check_privacy(r->worker);
+	if (!may_run_definition(w, j)) {
 		tool_warn("'%s' began with another version of '%s', so this worker leaves it; see "
 		          "'sagarun status %s'",
 		          j->id, j->job.request.name, j->id);

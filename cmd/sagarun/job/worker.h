@@ -21,7 +21,8 @@ enum worker_kind {
 
 struct worker_file {
 	char *path;
-	struct buf text; /* The definition as compact JSON. */
+	struct buf text;    /* The definition as compact JSON. */
+	struct buf essence; /* The same without its comments. */
 	struct saga_def *def;
 	bool is_current; /* New jobs of this name begin with this version. */
 };
@@ -43,6 +44,8 @@ struct worker {
 	int64_t recheck_ns;    /* Interval at which jobs of other workers are looked at. */
 	int64_t ttl_ns;        /* The argument of --ttl. */
 	int64_t keep_ns;       /* The argument of --keep, or -1. */
+	/* No other user can have written the jobs after this sequence, which may be UINT64_MAX. */
+	uint64_t private_after_seq;
 	struct saga_store store;
 	struct sig sig;
 	struct presence *
@@ -63,6 +66,8 @@ struct worker {
  * The permissions may change at any time, so each call checks them again.
  */
 void refuse_commands_of_others(struct worker *w);
+/* Updates w->private_after_seq.  A store that has been shared does not become private again. */
+void worker_check_privacy(struct worker *w);
 
 /*
  * These functions add the worker to the lists of running workers, and remove it.  With

@@ -204,6 +204,53 @@ int job_def_set_command(struct saga_def *d, struct span command, struct err *e)
 
 /* ---- Describing definitions to other processes. */
 
+static void put_unless_comment(struct buf *to, const struct json_member *m)
+{
+	if (!json_key_is(m, "comment"))
+		buf_printf(to, "\"%.*s\":%.*s,", (int)m->key_len, m->key, (int)m->value.len,
+		           m->value.p);
+}
+
+static void close_json_list(struct buf *to, const char *end)
+{
+	to->len -= to->len > 0 && to->data[to->len - 1] == ',';
+	buf_add_str(to, end);
+}
+
+static void put_step_without_comment(struct buf *to, const struct json_value *step)
+{
+	struct json_each it;
+	struct json_member m;
+
+	buf_add_char(to, '{');
+	if (step->type == JSON_OBJECT)
+		for (json_each_begin(&it, step); json_each_next(&it, &m);)
+			put_unless_comment(to, &m);
+	close_json_list(to, "},");
+}
+
+/* Deeper members named "comment" stay, because they may be data, as in the body of a request. */
+void job_def_strip_comments(struct buf *to, struct span definition)
+{
+	const struct json_value saga = {
+	    .p = definition.p, .len = definition.len, .type = JSON_OBJECT};
+	struct json_each members, steps;
+	struct json_member m, step;
+
+	buf_add_char(to, '{');
+	for (json_each_begin(&members, &saga); json_each_next(&members, &m);) {
+		if (!json_key_is(&m, "steps") || m.value.type != JSON_ARRAY) {
+			put_unless_comment(to, &m);
+			continue;
+		}
+		buf_add_str(to, "\"steps\":[");
+		for (json_each_begin(&steps, &m.value); json_each_next(&steps, &step);)
+			put_step_without_comment(to, &step.value);
+		close_json_list(to, "],");
+	}
+	close_json_list(to, "}");
+}
+
 void job_def_id(char ret[JOB_DEF_ID_LEN + 1], struct span definition)
 {
 	unsigned char hash[HASH_BLAKE2B_LEN] = {0};

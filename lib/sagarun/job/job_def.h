@@ -15,6 +15,7 @@
 
 #define JOB_DEF_ID_LEN     16u
 #define JOB_DEF_COMMAND_ID "0000000000000000" /* The id of all definitions of plain commands. */
+#define JOB_DEF_ANY_ID     "*" /* A worker in a private store continues all other definitions. */
 
 /*
  * Fails with EBADMSG if a value from the store could select a program, a directory or an inner
@@ -42,6 +43,9 @@ bool job_def_is_command(struct span definition);
  * the definition has the parameter JOB_ARGUMENT, that becomes the last argument.
  */
 int job_def_set_command(struct saga_def *d, struct span command, struct err *e);
+
+/* Appends a valid, compact definition without the comments of the saga and of its steps. */
+void job_def_strip_comments(struct buf *to, struct span definition);
 
 /* Computes the id by which workers say which definitions they have. */
 void job_def_id(char ret[JOB_DEF_ID_LEN + 1], struct span definition);

@@ -156,9 +156,9 @@ int journal_append_and_sync(struct saga_journal *j, const struct saga_record *re
 
 /*
  * Appends the first record of the saga, without a sync.  Only the members token, definition
- * (compact JSON), params, dir, variables and keys of *begun are used.  Returns 1 on success, 0 if a saga with this
- * id already exists, or -1 on error.  In a queued job this record is the second, and 0 means that
- * another writer was faster.
+ * (compact JSON), params, dir, variables and keys of *begun are used.  Returns 1 on success, 0 if a
+ * saga with this id already exists, or -1 on error.  In a queued job this record is the second, and
+ * 0 means that another writer was faster.
  */
 int journal_begin(struct saga_journal *j, const struct saga_record *begun, struct err *e);
 

@@ -45,7 +45,9 @@ struct attempt_input {
 struct refusal_listener {
 	const char *(*open)(void); /* Returns an entry for the command's environment, or NULL. */
 	void (*read)(void);
-	/* Returns SKIP_NONE unless the command was only refused, and describes the refusal in *why. */
+	/*
+	 * Returns SKIP_NONE unless the command was only refused, and describes the refusal in *why.
+	 */
 	enum skip_reason (*close)(struct err *why);
 };
 

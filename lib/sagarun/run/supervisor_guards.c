@@ -3,8 +3,8 @@
  * breaker(1) and ratelimit(1).
  *
  * The guards are consulted before the attempt does anything.  If a guard refuses, the attempt ends
- * without effect, and the step's retry settings decide what happens next.  In a job the attempt does
- * not count, and the job waits in the queue.  The same applies there to a lock that is held.
+ * without effect, and the step's retry settings decide what happens next.  In a job the attempt
+ * does not count, and the job waits in the queue.  The same applies there to a lock that is held.
  */
 #include <errno.h>
 #include <fcntl.h>

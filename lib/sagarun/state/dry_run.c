@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array_grow.h"
+#include "sagarun/step/missing.h"
 
 /* An event of the baseline, which is the run without faults. */
 struct baseline_event {
@@ -99,6 +100,9 @@ static int simulate_attempt_end(struct saga_simulation *p, struct saga_record r)
 	r.kind = SAGA_ENDED;
 	if (r.phase == SAGA_CHECK) {
 		r.status = !p->ret->done[r.step];
+	} else if (r.phase == SAGA_UNDO && !p->s->steps[r.step].is_confirmed &&
+	           missing_blocks_undo(d)) {
+		r.why = SAGA_NO_OUTPUT;
 	} else if (r.phase == SAGA_UNDO) {
 		p->ret->done[r.step] = false;
 		p->ret->undone[p->ret->undone_count++] = r.step;

@@ -98,15 +98,6 @@ static bool needs_output(const struct call_context *x, size_t step, size_t of,
 	return place == VALUE_IN_PATH && is_undo && missing_has_no_output(x, of);
 }
 
-static enum value_place find_place_in_word(const char *word, struct span use,
-                                           enum call_escaping form)
-{
-	const enum value_place place =
-	    placeholder_find_place(word, use, form == CALL_IN_JSON ? " \"" : " \t\n;");
-
-	return form == CALL_IN_URL && place == VALUE_ALONE ? VALUE_IN_PATH : place;
-}
-
 static int expand_placeholder(struct buf *to, const struct call_context *x, size_t step,
                               const struct placeholder *name, struct err *e)
 {
@@ -216,7 +207,7 @@ int call_expand_word(struct buf *to, const struct call_context *x, size_t step, 
 		    name.fallback.p == NULL) {
 			const uint16_t of = saga_def_find_step(x->def, name.name);
 
-			if (needs_output(x, step, of, find_place_in_word(word, text, form)))
+			if (needs_output(x, step, of, missing_find_place(word, text, form)))
 				r = missing_fail_output(x, of, word, e);
 		}
 		if (got.len > 0 && memchr(got.p, '\0', got.len) != NULL)

@@ -6,10 +6,46 @@
 #include "sagarun/definition/placeholder.h"
 #include "sagarun/definition/shell_text.h"
 #include "sagarun/job/job_def.h"
+#include "sagarun/step/request.h"
+#include "sagarun/step/step.h"
 
 #define VARIABLE_NAME_SIZE 256
 
 /* ---- Outputs. */
+
+enum value_place missing_find_place(const char *word, struct span use, enum call_escaping form)
+{
+	const enum value_place place =
+	    placeholder_find_place(word, use, form == CALL_IN_JSON ? " \"" : " \t\n;");
+
+	return form == CALL_IN_URL && place == VALUE_ALONE ? VALUE_IN_PATH : place;
+}
+
+static bool has_output_in_path(const char *word, const char *step, enum call_escaping form)
+{
+	struct span rest = span_str(word), text;
+	enum word_piece piece;
+	struct placeholder p;
+
+	while ((piece = placeholder_next_piece(&rest, &text, &p)) != PIECE_END)
+		if (piece == PIECE_PLACEHOLDER && p.kind == PLACEHOLDER_OUTPUT &&
+		    p.fallback.p == NULL && span_is(p.name, span_str(step)) &&
+		    missing_find_place(word, text, form) != VALUE_ALONE)
+			return true;
+	return false;
+}
+
+bool missing_blocks_undo(const struct saga_step_def *d)
+{
+	if (d->undo.kind == &step_http)
+		return has_output_in_path(saga_http_of(&d->undo)->url, d->name, CALL_IN_URL);
+	if (d->undo.shell)
+		return shell_text_find_output(d->undo.argv[0], VALUE_IN_PATH);
+	for (char *const *word = d->undo.argv; word != NULL && *word != NULL; word++)
+		if (has_output_in_path(*word, d->name, CALL_PLAIN))
+			return true;
+	return false;
+}
 
 bool missing_has_no_output(const struct call_context *x, size_t step)
 {

@@ -8,7 +8,14 @@
 #ifndef SHOAL_SAGARUN_STEP_MISSING_H
 #define SHOAL_SAGARUN_STEP_MISSING_H
 
+#include "sagarun/definition/placeholder.h"
 #include "sagarun/step/call.h"
+
+/* Returns the place of a placeholder, `use`, in a word of the definition. */
+enum value_place missing_find_place(const char *word, struct span use, enum call_escaping form);
+
+/* Returns true if the undo of a step has the step's own output in a path or URL. */
+bool missing_blocks_undo(const struct saga_step_def *d);
 
 /* Returns true if the step has no output, which differs from an output that is empty. */
 bool missing_has_no_output(const struct call_context *x, size_t step);

@@ -20,6 +20,17 @@ jobs_teardown() {
 	stop_started
 }
 
+# Replaces the store by one that other users can write.
+share_store() {
+	rm -r "$SAGARUN_STORE"
+	evlog init --shared "$SAGARUN_STORE"
+	if [ "$(id -u)" -eq 0 ]; then
+		chgrp -R 65534 "$SAGARUN_STORE"
+	else
+		chmod 1777 "$SAGARUN_STORE"
+	fi
+}
+
 # submit ID ARGUMENT...: submits a job with this id, and prints nothing.
 submit() { sagarun submit -q -i "$@" >/dev/null; }
 

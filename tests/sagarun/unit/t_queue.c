@@ -261,12 +261,59 @@ static void a_failed_allocation_keeps_the_existing_jobs(void **state)
 	queue_done(&q);
 }
 
+/* The guard admits one job for each period, and a polled guard does not say when. */
+static void pass_backlog_through_gate(uint64_t *rand, bool is_polled)
+{
+	const unsigned count = 1 + (unsigned)seeded_below(rand, JOBS_MAX);
+	const int64_t period_ns = (1 + (int64_t)seeded_below(rand, 2000)) * 1000000;
+	int64_t now_ns = 1, free_ns = 1;
+	unsigned admitted = 0, refusals = 0;
+	struct job_queue q = {0};
+	char id[16];
+
+	for (unsigned i = 1; i <= count; i++) {
+		snprintf(id, sizeof(id), "%u", i);
+		queue_schedule(&q, add_job(&q, id, i, 0), NOW);
+	}
+	while (q.count > 0) {
+		struct queue_job *job = queue_take(&q, now_ns);
+		const struct queue_refusal r = {{SAGA_GUARD_LOCK, 1, !is_polled}, free_ns, 0};
+
+		if (job == NULL) {
+			assert_true(queue_expects_open_gate(&q, now_ns, 0));
+			assert_in_range(queue_next_ns(&q), now_ns + 1, INT64_MAX - 1);
+			now_ns = queue_next_ns(&q);
+		} else if (now_ns < free_ns) {
+			assert_true(++refusals <= 7 * count);
+			queue_put_back(&q, job, job->seq, PARKED);
+			queue_join_gate(&q, job, &r, now_ns);
+		} else {
+			assert_int_equal(job->seq, ++admitted);
+			free_ns = now_ns + period_ns;
+			queue_remove(&q, job);
+			queue_pass_gate(&q, 1, now_ns);
+		}
+	}
+	assert_int_equal(queue_next_ns(&q), INT64_MAX);
+	queue_done(&q);
+}
+
+static void a_backlog_passes_a_gate_in_order_with_few_refusals(void **state)
+{
+	uint64_t rand = seeded();
+
+	(void)state;
+	for (int i = 0; i < 40; i++)
+		pass_backlog_through_gate(&rand, i % 2 == 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(random_operations_agree_with_the_model),
 	    cmocka_unit_test(a_decision_during_a_run_is_not_lost),
 	    cmocka_unit_test(a_later_job_is_taken_only_from_the_highest_priority),
+	    cmocka_unit_test(a_backlog_passes_a_gate_in_order_with_few_refusals),
 	    cmocka_unit_test(a_failed_allocation_keeps_the_existing_jobs),
 	};
 

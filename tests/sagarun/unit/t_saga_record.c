@@ -32,6 +32,9 @@ static void assert_same(const struct saga_record *read, const struct saga_record
 	got.dir = want->dir;
 	got.name = want->name;
 	assert_true(span_is(got.worker, want->worker) && span_is(got.request, want->request));
+	assert_true(span_is(got.variables, want->variables) && span_is(got.keys, want->keys));
+	got.variables = want->variables;
+	got.keys = want->keys;
 	got.worker = want->worker;
 	got.request = want->request;
 	assert_memory_equal(&got, want, sizeof(got));

@@ -3,11 +3,14 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
 
+#include "base/count.h"
 #include "sagarun/definition/shell_text.h"
+#include "seeded.h"
 
 static char bash[] = "bash";
 static char options[] = "-eo";
@@ -83,11 +86,56 @@ static void variables_that_cron_lacks_are_found(void **state)
 	saga_def_free(d);
 }
 
+/* The text has its exact size, so that a sanitizer notices a read outside it. */
+static char *make_random_code(uint64_t *rand)
+{
+	static const char *const pieces[] = {
+	    "$", "${", "}", "V",  "$V",  "$SAGA_OUT", "$(", ")", "`",     "\"",    "'", "\\",
+	    "/", " ",  ";", "[ ", "-n ", "=",         ":",  ".", "read ", "case ", "#", "then "};
+	struct buf code = {0};
+	char *exact;
+
+	for (uint64_t n = seeded_below(rand, 12); n > 0; n--)
+		buf_add_str(&code, pieces[seeded_below(rand, COUNT(pieces))]);
+	buf_add_char(&code, '\0');
+	exact = strdup(code.data);
+	assert_non_null(exact);
+	buf_done(&code);
+	return exact;
+}
+
+static void findings_in_random_code_have_a_cause(void **state)
+{
+	static const struct saga_def none;
+	uint64_t rand = seeded();
+
+	(void)state;
+	for (unsigned round = seeded_rounds(200000); round > 0; round--) {
+		char *code = make_random_code(&rand);
+		struct span use;
+
+		if (shell_text_find_output(code, VALUE_ENDS_PATH))
+			assert_true(strchr(code, '/') != NULL &&
+			            shell_text_find_output(code, VALUE_IN_PATH));
+		assert_true(!shell_text_reads_code(code) || strchr(code, '.') != NULL);
+		for (const char *at = code; shell_text_next_variable(&none, &at, &use);) {
+			assert_true(!shell_text_is_assigned(code, use) ||
+			            strchr(code, ';') != NULL);
+			assert_true(!shell_text_allows_unset(code, use) ||
+			            strpbrk(code, "[=c") != NULL);
+			assert_true(shell_text_variable_place(code, use) != VALUE_ENDS_PATH ||
+			            strchr(code, '/') != NULL);
+		}
+		free(code);
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(failures_that_nobody_sees_are_found),
 	    cmocka_unit_test(variables_that_cron_lacks_are_found),
+	    cmocka_unit_test(findings_in_random_code_have_a_cause),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
