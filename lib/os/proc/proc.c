@@ -31,6 +31,8 @@ static struct proc new_proc(const struct proc_spec *spec)
 	                     .own_group = spec->own_group,
 	                     .stop_signal = spec->stop_signal != 0 ? spec->stop_signal : SIGTERM,
 	                     .mark = spec->mark,
+	                     .reaps_group =
+	                         spec->own_group && (spec->reaps_group || spec->mark == NULL),
 	                     .is_only_child = spec->is_only_child,
 	                     .spares_daemons = spec->spares_daemons,
 	                     .leaves_survivors = spec->leaves_survivors,
@@ -351,6 +353,10 @@ static int stop_descendants(struct proc *p, struct proc_descendants r, int64_t d
 		if (pause_until(pause, next, e) < 0)
 			return -1;
 	}
+	if (p->reaps_group) {
+		reap_group(p, WNOHANG);
+		proc_stop_adopting();
+	}
 	return 0;
 }
 
@@ -358,8 +364,8 @@ void proc_begin_stop(const struct proc *p)
 {
 	const struct proc_descendants r = descendants_of(p);
 
-	/* Adopt orphans, so that stop_group() can reap them, or so that they stay below us. */
-	if ((p->mark == NULL && p->own_group) || r.adopter != 0)
+	/* Adopt orphans, so that they stay below us and can be reaped. */
+	if (p->own_group && p->reaps_group)
 		prctl(PR_SET_CHILD_SUBREAPER, 1);
 	proc_descendants_signal(&r, p->stop_signal);
 	proc_descendants_signal(&r, SIGCONT);

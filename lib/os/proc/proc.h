@@ -79,9 +79,11 @@ struct proc_spec {
 	bool own_cgroup;
 	/*
 	 * We have no other children, so proc_stop() can adopt and stop all processes below us, even
-	 * if they have cleared their environment.  It does not reap them.  Requires a mark.
+	 * if they have cleared their environment.  Requires a mark and reaps_group.
 	 */
 	bool is_only_child;
+	/* proc_stop() reaps the orphans in the child's group, as it always does without a mark. */
+	bool reaps_group;
 	/*
 	 * A descriptor above 2 that the watchdog keeps open as long as it lives, or 0. A lock on
 	 * this descriptor is therefore not released until the child has exited, even if we die
@@ -140,7 +142,7 @@ struct proc {
 
 	bool own_group;
 	bool attached; /* The process is not our child; see proc_attach(). */
-	bool spares_daemons, leaves_survivors, leaves_watchdog, is_only_child;
+	bool spares_daemons, leaves_survivors, leaves_watchdog, is_only_child, reaps_group;
 	int stop_signal;
 	int kill_after_ms;
 	const char *mark;
