@@ -1,0 +1,28 @@
+# The order saga of sagarun(1) in a shop with failing services: shop/shop.py.  SEED repeats the
+# orders and their faults, and ORDERS sets their number.
+
+tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$tests/lib/sagarun"
+
+setup() {
+	needs python3
+	sagarun_setup
+}
+
+# On a slow machine, unplanned timeouts can displace the planned faults and outcomes.  The shop then
+# exits with status 75, and runs again with longer timeouts.  A violation is never retried.
+run_shop() {
+	local orders=200
+	[ -z "${SOAK-}" ] || is_on_postgres || orders=10000
+	remove_store
+	evlog init "$SAGARUN_STORE"
+	result=0
+	python3 -B "$tests/shop/shop.py" "shop-$limit" "${SEED:-$RANDOM}" "${ORDERS:-$orders}" \
+	    "$limit_ms" 3>&- || result=$?
+	[[ $result == 0 || $result == 75 ]]
+}
+has_enough_coverage() { [ "$result" -eq 0 ]; }
+
+@test "each order is paid and shipped once, or leaves nothing, or is stuck and reported" {
+	with_enough_time 1000 run_shop has_enough_coverage
+}

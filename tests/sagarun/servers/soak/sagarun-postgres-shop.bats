@@ -1,0 +1,1 @@
+../../sagarun-shop-faults.bats
