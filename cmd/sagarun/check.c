@@ -151,11 +151,14 @@ void warn_of_shell_mistakes(const struct saga_store *store, const struct saga_de
 	for (const struct saga_step_def *s = d->steps; s < d->steps + d->count; s++)
 		for (enum saga_phase phase = SAGA_RUN; phase < SAGA_PHASES; phase++) {
 			const struct saga_command *c = saga_phase_command(s, phase);
+			struct buf room = {0};
 			enum shell_text_risk risk;
 
+			warn_of_unset_variables(d, name_step_command(where, s, phase),
+			                        missing_get_shell_code(c, &room));
+			buf_done(&room);
 			if (!c->shell)
 				continue;
-			warn_of_unset_variables(d, name_step_command(where, s, phase), c->argv[0]);
 			risk = find_ignored_failure(where, c, text);
 			if (is_seen[risk])
 				continue;

@@ -2,6 +2,7 @@
  * due: implements `resume --due` and `resume --all`.  Each saga runs in its own process, so that a
  * fatal error in one does not affect the others.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "os/proc/proc.h"
@@ -31,6 +32,25 @@ static void report_killed_script(struct saga_store *p, const char *id, bool can_
 	*status = STATUS_STUCK;
 }
 
+/* Returns true if the only thing to do is to poll an inner saga that is still stuck. */
+static bool polls_stuck_inner_saga(const struct saga_journal *j, const struct saga_todo *todo)
+{
+	const uint16_t step = saga_find_stuck_inner_step(j->saga);
+	char id[SAGA_ID_MAX + 1];
+	struct saga_journal inner;
+	bool is_stuck;
+	int ignored;
+
+	if (step == SAGA_NO_STEP || todo->count != 1 || todo->records[0].step != step ||
+	    todo->records[0].phase != j->saga->steps[step].phase ||
+	    snprintf(id, sizeof(id), "%s.%s", j->id, j->def->steps[step].name) >= (int)sizeof(id) ||
+	    !list_read_saga(&inner, j->store, id, &ignored))
+		return false;
+	is_stuck = strcmp(saga_state_name(inner.saga), "stuck") == 0;
+	journal_done(&inner);
+	return is_stuck;
+}
+
 /*
  * Returns true if the saga should be resumed.  A stuck saga is skipped.  A saga that needs an unset
  * variable is skipped too, and added to *lacking.  A saga whose script was killed is reported.
@@ -49,6 +69,8 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 	/* Only workers continue jobs and their inner sagas. */
 	if (journal_is_job(&j) || j.job.first_worker[0] != '\0')
 		todo.action = SAGA_QUEUED;
+	else if (polls_stuck_inner_saga(&j, &todo))
+		todo.action = SAGA_STUCK;
 	if (saga_find_input_step(j.saga, &todo) != SAGA_NO_STEP)
 		todo.action = SAGA_OPEN;
 	due = todo.action == SAGA_WRITE || todo.action == SAGA_EVALUATE ||
@@ -64,15 +86,15 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 }
 
 /*
- * Runs `sagarun resume` for one saga.  Returns its exit status, which is 128 plus the signal's
- * number if this process is to stop.
+ * Runs `sagarun resume` for one saga.  Returns its exit status.  A stop signal is passed on, and
+ * stays pending so that no further saga is resumed.
  */
 static int resume_saga_in_child(const char *self, const char *store_url, const char *id,
                                 bool trusts, const struct sig *sig)
 {
 	const char *metrics = metrics_path();
-	const char *words[10] = {self, "-s", store_url, "resume", "-q", id};
-	size_t n = 6;
+	const char *words[11] = {self, "-s", store_url, "resume", "-q", "--one-of-many", id};
+	size_t n = 7;
 	/*
 	 * The cast drops const because execvp(3) takes non-const strings, which it does not modify.
 	 */
@@ -88,7 +110,13 @@ static int resume_saga_in_child(const char *self, const char *store_url, const c
 		words[n] = metrics;
 	}
 	store_timeout_stop(); /* A saga may run for any length of time. */
-	if (proc_start(&p, &spec, &e) < 0 || proc_wait(&p, sig, WAIT_FOREVER, &e) < 0)
+	if (proc_start(&p, &spec, &e) < 0 ||
+	    wait_ready((struct pollfd[]){{p.pidfd, POLLIN, 0}, {sig->fd, POLLIN, 0}}, 2,
+	               WAIT_FOREVER, &e) < 0)
+		tool_fail(&e);
+	if (wait_readable(sig->fd, 0, &e) > 0)
+		proc_signal(&p, SIGTERM);
+	if (proc_wait(&p, NULL, WAIT_FOREVER, &e) < 0)
 		tool_fail(&e);
 	store_timeout_start(store_url);
 	status = p.code;

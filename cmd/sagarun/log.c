@@ -33,7 +33,7 @@ static void describe_attempt_end(struct buf *to, const struct saga_record *r)
 	buf_printf(to, ": %s", saga_was_withheld(r->why) ? "not run" : words[r->result]);
 	if (r->why == SAGA_EXIT && r->status != 0)
 		buf_printf(to, ", status %d", r->status);
-	else if (r->why == SAGA_SIGNAL)
+	else if (r->why == SAGA_SIGNAL && r->status != 0)
 		buf_printf(to, ", signal %d", r->status);
 	else if (r->why == SAGA_HTTP || r->why == SAGA_ONGOING)
 		buf_printf(to, ", %s %d", saga_why_words[r->why], r->status);

@@ -9,6 +9,7 @@
 #include "base/json/json_out.h"
 #include "job/failures.h"
 #include "sagarun.h"
+#include "tool/out.h"
 
 enum { OPT_WHY = OPT_LONG, OPT_TRUST, OPT_FAILED };
 
@@ -52,44 +53,96 @@ static int check_operator_record(const struct saga_journal *j, const struct saga
 
 /*
  * Writes an operator's record, and retries if another writer was faster.  Each try first checks
- * that the record is still allowed, and exits if it is not.
+ * that the record is still allowed, and fails with the reason if it is not.
  */
-static void write_operator_record(struct saga_journal *j, struct saga_record r, const char *why)
+static int try_operator_record(struct saga_journal *j, struct saga_record r, const char *why,
+                               struct err *refusal)
 {
 	struct buf message = {0};
 	struct buf by = {0};
 	struct err e;
-	int n;
+	int n = 0;
 
 	if (why != NULL)
 		json_out_string(&message, why, strlen(why));
 	put_operator_name(&by);
 	r.message = buf_span(&message);
 	r.by = buf_span(&by);
-	do {
-		if (check_operator_record(j, &r, &e) < 0) {
-			if (j->saga->state != SAGA_FORWARD)
-				err_wrap(&e, "'%s' is %s", j->id, saga_state_name(j->saga));
-			tool_die(e.code == ENOENT   ? TOOL_NOINPUT
-			         : e.code == EAGAIN ? TOOL_TEMPFAIL
-			                            : TOOL_NO,
-			         &e);
-		}
+	while (n == 0 && check_operator_record(j, &r, refusal) == 0) {
 		n = saga_is_queued(j->saga) ? journal_cancel_queued(j, &r, &e)
 		                            : journal_append_and_sync(j, &r, 1, &e);
 		if (n == 0 && journal_read(j, &e) < 0)
 			n = -1;
-	} while (n == 0);
+	}
 	if (n < 0)
 		tool_fail(&e);
 	buf_done(&message);
 	buf_done(&by);
+	return n > 0 ? 0 : -1;
 }
 
+static void write_operator_record(struct saga_journal *j, struct saga_record r, const char *why)
+{
+	struct err e;
+
+	if (try_operator_record(j, r, why, &e) == 0)
+		return;
+	if (j->saga->state != SAGA_FORWARD)
+		err_wrap(&e, "'%s' is %s", j->id, saga_state_name(j->saga));
+	tool_die(e.code == ENOENT ? TOOL_NOINPUT : e.code == EAGAIN ? TOOL_TEMPFAIL : TOOL_NO, &e);
+}
+
+/* Appends the ids of the jobs that a job has submitted since its unfinished steps began. */
+static void list_job_parts(struct buf *ids, const struct saga_journal *j)
+{
+	const uint64_t end = evlog_durable(j->store);
+	uint64_t from = end;
+	struct job_request r;
+	struct job_feed feed;
+	struct job_event ev;
+
+	for (size_t i = 0; journal_is_job(j) && i < j->def->count; i++)
+		if (j->saga->steps[i].order > 0 && !saga_step_is_settled(j->saga, i) &&
+		    !j->def->steps[i].once && j->saga->steps[i].first_seq < from)
+			from = j->saga->steps[i].first_seq;
+	if (from == end)
+		return;
+	job_feed_open(&feed, j->store, from);
+	while (job_feed_next(&feed, end, &ev))
+		if (!ev.is_removal && ev.kind == SAGA_SUBMITTED &&
+		    job_request_decode(ev.frame.data, &r, &(struct err){0}) == 0 &&
+		    span_is(r.parent, span_str(j->id)))
+			buf_add(ids, ev.id, strlen(ev.id) + 1);
+	job_feed_close(&feed);
+	out_check_memory(ids);
+}
+
+/* The jobs of a step that is stopped are cancelled with it, like its processes. */
 void request_saga_rollback(struct saga_journal *j, const char *why)
 {
-	write_operator_record(j, (struct saga_record){.kind = SAGA_UNDOING, .step = SAGA_NO_STEP},
-	                      why);
+	const struct saga_record undoing = {.kind = SAGA_UNDOING, .step = SAGA_NO_STEP};
+	struct buf ids = {0};
+	size_t left = 0;
+
+	write_operator_record(j, undoing, why);
+	list_job_parts(&ids, j);
+	for (size_t at = 0; at < ids.len; at += strlen(ids.data + at) + 1) {
+		struct saga_journal part;
+		int ignored;
+
+		if (!list_read_saga(&part, j->store, ids.data + at, &ignored))
+			continue;
+		if (journal_is_job(&part) && part.saga->state == SAGA_FORWARD &&
+		    try_operator_record(&part, undoing, why, &(struct err){0}) == 0)
+			list_job_parts(&ids, &part);
+		left += part.saga->state == SAGA_FORWARD || part.saga->state == SAGA_COMMITTED;
+		journal_done(&part);
+	}
+	if (left > 0)
+		tool_warn("'%s' has submitted jobs that are committed or past their pivot (%zu); "
+		          "they are not rolled back",
+		          j->id, left);
+	buf_done(&ids);
 }
 
 /* ---- The verbs. */

@@ -33,6 +33,7 @@
 enum {
 	OPT_DUE = OPT_LONG,
 	OPT_ALL,
+	OPT_ONE_OF_MANY,
 	OPT_WHY,
 	OPT_STATUS_FD,
 	OPT_METRICS,
@@ -66,6 +67,7 @@ const struct opt run_options[] = {
 const struct opt resume_options[] = {
     {OPT_DUE, "due", NULL, NULL, "all sagas that have something to do now"},
     {OPT_ALL, "all", NULL, NULL, "all sagas that have not ended"},
+    {OPT_ONE_OF_MANY, "one-of-many", NULL, NULL, NULL},
     RUNNER_OPTIONS,
     {0},
 };
@@ -82,7 +84,8 @@ struct run_job {
 	const char *file;      /* The file with the definition, or NULL. */
 	const char *variables; /* For an inner saga, the member "variables" of its outer saga. */
 	bool verbose, quiet;
-	bool trusts; /* Also accept the records of other users that can write the store. */
+	bool is_one_of_many; /* `resume --due` or --all has further sagas to continue. */
+	bool trusts;         /* Also accept the records of other users that can write the store. */
 	struct status status;
 	bool undoes; /* The user has asked for the rollback. */
 	bool is_old; /* The saga had already ended before this run. */
@@ -117,6 +120,9 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 		break;
 	case OPT_VARIABLES:
 		job->variables = o->arg;
+		break;
+	case OPT_ONE_OF_MANY:
+		job->is_one_of_many = true;
 		break;
 	case OPT_METRICS:
 		metrics_option(o);
@@ -217,7 +223,7 @@ void list_saga_variables(struct buf *to, const struct saga_def *def, const char 
 	for (size_t i = 0; i < def->count; i++)
 		has_inner |= def->steps[i].run.kind == &step_saga;
 	if (!has_inner) {
-		missing_list_variables(to, &x);
+		missing_list_variables(to, &x, VALUE_ALONE);
 		out_check_memory(to);
 		return;
 	}
@@ -269,10 +275,12 @@ static enum saga_outcome continue_or_await_saga(struct run_job *job, const struc
 		check_variables(job, job->journal.def);
 	if (job->jobs > 0)
 		job->journal.saga->jobs = job->jobs;
-	outcome = runner_continue_saga(&job->journal, &job->store,
-	                               (struct runner_task){.token = choose_runner_token(s, l),
-	                                                    .max_wait_ns = job->max_wait_ns,
-	                                                    .context = &context});
+	outcome =
+	    runner_continue_saga(&job->journal, &job->store,
+	                         (struct runner_task){.token = choose_runner_token(s, l),
+	                                              .max_wait_ns = job->max_wait_ns,
+	                                              .leaves_stuck_inner = job->is_one_of_many,
+	                                              .context = &context});
 	context_file_close(&context);
 	return outcome;
 }
@@ -558,6 +566,9 @@ int sagarun_resume(struct opts *o)
 	job.id = o->operands[0];
 	l = open_existing_saga(&job);
 	status = run_saga_and_report(&job, l);
+	if (job.is_one_of_many && job.outcome == SAGA_IS_WAITING &&
+	    saga_find_stuck_inner_step(job.journal.saga) != SAGA_NO_STEP)
+		status = STATUS_STUCK;
 	return close_job(&job, l, status);
 }
 

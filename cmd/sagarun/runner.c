@@ -376,6 +376,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	                                  .retry_ms = saga_store_retry_ms(r->store)},
 	                        .sig = &r->sig,
 	                        .max_wait_ns = task.max_wait_ns,
+	                        .leaves_stuck_inner = task.leaves_stuck_inner,
 	                        .interrupt_signal = r->interrupt_signal};
 	const uint64_t before_seq = evlog_written(j->store);
 	const uint32_t before = j->next;

@@ -88,6 +88,7 @@ struct runner {
 struct runner_task {
 	uint64_t token;
 	int64_t max_wait_ns;
+	bool leaves_stuck_inner;           /* See struct saga_loop. */
 	struct context_file *context;      /* The file that the commands read. */
 	const struct attempt_input *input; /* NULL unless a step of a script has --stdin. */
 	bool *ret_was_stopped; /* If not NULL, it is set to true if a stop signal has arrived. */

@@ -131,8 +131,11 @@ enum saga_outcome script_continue_saga(struct saga_script *s)
 
 	while ((outcome = runner_continue_saga(
 		    &s->journal, &s->store,
-		    (struct runner_task){script_fencing_token(s), INT64_MAX, &s->context, s->input,
-	                                 &s->was_stopped})) == SAGA_IS_OUTDATED)
+		    (struct runner_task){.token = script_fencing_token(s),
+	                                 .max_wait_ns = INT64_MAX,
+	                                 .context = &s->context,
+	                                 .input = s->input,
+	                                 .ret_was_stopped = &s->was_stopped})) == SAGA_IS_OUTDATED)
 		read_whole_journal(s);
 	if (s->context.dir >= 0)
 		context_file_save(&s->context, &s->journal);

@@ -135,3 +135,53 @@ stop_worker() {
 	drain -j 3 jobs
 	await - <accepted
 }
+
+@test "abort cancels the jobs of the running step, which run again with their parent" {
+	start_parent
+	touch go-1
+	await_line 2
+	fails_with 0 'they are not rolled back' sagarun abort p --why test
+	has_three_undone() { [ "$(sagarun list --state undone | wc -l)" = 3 ]; }
+	wait_for 60 has_three_undone
+	rm did
+	touch go
+	submit p --again
+	await p
+	did 2 2. 3 3. p
+}
+
+@test "a committed job runs again with its parent if the step that submits it was undone" {
+	job c 'touch out'
+	define '{"id":"a","run":"sagarun submit c -i $SAGA_ID-part --wait","undo":"rm out"},
+	    {"id":"b","run":"test -e ok"}'
+	submit p s
+	drain jobs s.json
+	touch ok
+	sagarun submit --failed
+	drain jobs s.json
+	is p committed
+	[ -e out ]
+}
+
+@test "undo lends the slot too" {
+	job c true
+	job p 'sagarun submit c -i part --wait; sagarun undo part --why test -w 30s'
+	submit p p
+	drain jobs
+	is p committed
+}
+
+@test "a stopping worker interrupts a step whose jobs cannot run, and the next worker continues" {
+	define "$(step first)"',{"id":"w","wait":{"signal":"go"}}'
+	job p 'sagarun submit s -i part --wait'
+	job top 'sagarun submit p -i p --wait'
+	submit top top
+	start_worker jobs s.json
+	await_line first
+	stop_worker
+	worker_exits_with 0
+	sagarun signal part go
+	drain jobs s.json
+	is top committed
+	did first
+}

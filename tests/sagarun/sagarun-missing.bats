@@ -48,6 +48,9 @@ begin_with_variable() {
 	    '{"http":{"socket":"none","url":"http://localhost/r/${steps.mk.output}"}}' \
 	    '"./note \"builds/$(cat \"$SAGA_OUT\")\""' '"./note builds/`cat $SAGA_OUT`"' \
 	    '"d=$(jq -r .id <$SAGA_OUT); ./note \"builds/${d}\""' \
+	    '["sh","-c","./note \"b/$2\"","sh","x","${steps.mk.output}"]' \
+	    '"cd \"$(cat $SAGA_OUT)\" && ./note here"' '["./note","like ${steps.mk.output}%"]' \
+	    '"./note b/$(jq -r .steps.mk.output $SAGA_CONTEXT)"' \
 	    '"read -r d <$SAGA_OUT; ./note $d/bin"'; do
 		killed_step "$undo"
 		fails_with 3 "step 'mk' has no output" sagarun run s.json
@@ -117,8 +120,11 @@ begin_with_variable() {
 	define_inner '{"id":"del","run":"./note $V"}'
 	paused_step '"saga":"inner.json"'
 	begin_with_variable outer
-	run -4 sagarun resume outer -w 0
+	run -3 timeout 120 sagarun resume --due
 	is outer.del stuck
+	sagarun retry outer del --why 'poll now'
+	run -0 timeout 120 sagarun resume --due
+	[ -z "$output" ]
 	[ ! -e did ]
 }
 
@@ -153,6 +159,16 @@ begin_with_variable() {
 	V=7 drain s.json
 	is x committed
 	[ "$(ls builds)" = old ]
+}
+
+@test "a submitted command does not run if only its submitter has a variable of its path" {
+	V=7 submit x -- sh -c 'rm -rf "builds/${V}"'
+	V=7 submit y -- sh -c './note by $V'
+	drain --trust-store
+	is x stuck
+	V=7 drain --trust-store
+	[ "$(ls builds)" = old ]
+	did by
 }
 
 @test "an undo may read a variable named like a placeholder from a file" {

@@ -130,3 +130,14 @@ hold_lock() {
 	await first
 	did holder holder. x/1
 }
+
+@test "polling a lock uses no turn of the step's rate limit" {
+	guarded '"lock":"db","ratelimit":"mail:1/h"'
+	hold_lock db
+	submit x s
+	start_worker s.json
+	wait_for 60 has_refusals 2
+	touch go
+	await x
+	did holder holder. x/1
+}

@@ -118,3 +118,39 @@ exiting_step() {
 	await y
 	did a b
 }
+
+@test "a step is undone if its curl has got no reply" {
+	socat -d -d UNIX-LISTEN:service 'SYSTEM:./gate charged' 2>socat.err 3>&- &
+	started $!
+	wait_for 60 grep -qs listening socat.err
+	define '{"id":"a","undo":"./note refunded",
+	    "run":"curl -m 0.2 --unix-socket service localhost"}'
+	run -1 sagarun run s.json
+	grep -x refunded did
+}
+
+@test "an undo runs in the directory of its step, although the next worker has another" {
+	! is_on_postgres || skip 'by design, a database is always shared'
+	mkdir -p first second/out
+	define '{"id":"a","run":"mkdir out","undo":"rmdir out"},{"id":"w","wait":{"signal":"go"}}'
+	submit x s
+	(cd first && drain ../s.json)
+	sagarun abort x --why test
+	(cd second && drain ../s.json)
+	[[ ! -e first/out && -d second/out ]]
+}
+
+@test "after a signal, resume --due continues no further saga" {
+	local resume
+	define '{"id":"w","wait":{"signal":"go"}},{"id":"a","run":["./gate","a"]}'
+	for id in x y; do
+		exits_with 4 sagarun run s.json -i "$id"
+		sagarun signal "$id" go
+	done
+	sagarun resume --due 3>&- &
+	resume=$!
+	await_line a
+	kill "$resume"
+	wait_for 60 gone "$resume"
+	did a
+}

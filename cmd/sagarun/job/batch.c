@@ -28,6 +28,31 @@ static int fail_taken_id(const char *id, enum id_use use, struct err *e)
 	    id);
 }
 
+/*
+ * Returns true if the submitting job was itself submitted again, and this job is a part of its
+ * earlier run that no longer counts: the part has failed, or the step that submits it was undone.
+ */
+static bool is_outdated_part(const struct saga_journal *j, struct span parent)
+{
+	const char *key = tool_env("SAGA_KEY");
+	char id[SAGA_ID_MAX + 1];
+	struct saga_journal outer;
+	bool is_older;
+	int ignored;
+
+	if (parent.len == 0 || !span_has_prefix(span_str(j->id), parent) ||
+	    !span_is(j->job.request.parent, parent) ||
+	    (j->saga->state == SAGA_COMMITTED &&
+	     (key == NULL || strchr(key, ':') == strrchr(key, ':'))))
+		return false;
+	snprintf(id, sizeof(id), "%.*s", (int)parent.len, parent.p);
+	if (!list_read_saga(&outer, j->store, id, &ignored))
+		return false;
+	is_older = j->job.seq < outer.job.seq;
+	journal_done(&outer);
+	return is_older;
+}
+
 /* Finds out what has this id.  With `replaces`, a job that has ended is removed by the batch. */
 static enum id_use examine_job_id(struct job_batch *b, const char *id, const struct job_request *r,
                                   bool replaces)
@@ -38,13 +63,14 @@ static enum id_use examine_job_id(struct job_batch *b, const char *id, const str
 
 	if (journal_init(&j, b->store->log, id, &e) < 0)
 		tool_fail(&e);
-	j.is_brief = !replaces;
+	j.is_brief = !replaces && r->parent.len == 0;
 	if (journal_read(&j, &e) < 0)
 		tool_fail(&e);
 	if (j.def != NULL && !journal_is_job(&j)) {
 		/* Only gc knows whether a script, a consumer or an outer saga still needs it. */
 		use = ID_IS_NOT_A_JOB;
-	} else if (j.def != NULL && replaces && saga_has_ended(j.saga)) {
+	} else if (j.def != NULL && saga_has_ended(j.saga) &&
+	           (replaces || is_outdated_part(&j, r->parent))) {
 		if (journal_add_removal_with_inner(&j, b->commit, &b->keys, &e) < 0)
 			tool_fail(&e);
 	} else if (j.def != NULL) {
@@ -128,6 +154,7 @@ static bool check_rejected_job(struct job_batch *b, const struct batch_job *job,
 
 	if (job_request_decode(ev->data, &r, &e) < 0)
 		tool_fail(&e);
+	r.parent.len = 0; /* The commit is over, so no job can be replaced any more. */
 	use = examine_job_id(b, job->id, &r, false);
 	if (use == ID_IS_REPEATED)
 		return true;

@@ -179,6 +179,25 @@ struct queue_job *lender_take_job(struct lender *l, struct job_queue *q)
 	return job;
 }
 
+bool lender_is_blocked(const struct lender *l, const struct job_queue *q)
+{
+	bool is_blocked = false;
+
+	for (const struct lend_waiter *w = l->waiters; w != NULL; w = w->next) {
+		if (w->ids.len > 0 && w->ids.data[w->ids.len - 1] != '\0')
+			return false;
+		for (const char *id = NULL; span_next_name(buf_span(&w->ids), &id);) {
+			const struct queue_job *job = queue_find(q, span_str(id));
+
+			if (job != NULL && job->place != QUEUE_PARKED &&
+			    (job->place != QUEUE_SCHEDULED || job->reason == QUEUE_HELD))
+				return false;
+			is_blocked |= job != NULL;
+		}
+	}
+	return is_blocked;
+}
+
 void lender_close(struct lender *l)
 {
 	while (l->waiters != NULL)

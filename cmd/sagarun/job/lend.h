@@ -43,6 +43,8 @@ void lender_open(struct lender *l, int epoll_fd, struct evlog *log, const char *
 void lender_read(struct lender *l);
 /* Like queue_take_awaited(), for the ids of all waiting commands. */
 struct queue_job *lender_take_job(struct lender *l, struct job_queue *q);
+/* Returns true if all awaited jobs are themselves waiting for a signal, a time or a guard. */
+bool lender_is_blocked(const struct lender *l, const struct job_queue *q);
 void lender_close(struct lender *l);
 
 #endif

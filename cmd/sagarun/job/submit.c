@@ -14,6 +14,8 @@
 #include "os/clock.h"
 #include "os/wait.h"
 #include "sagarun/definition/params.h"
+#include "sagarun/job/job_def.h"
+#include "sagarun/step/missing.h"
 #include "tool/out.h"
 
 #define LINE_HASH_LEN 16 /* Hex digits of a line's hash in the id of its job. */
@@ -53,7 +55,7 @@ struct submitter {
 	bool reads_lines, only_failed, has_priority;
 	char separator;
 	struct job_request request; /* The members that all jobs share. */
-	struct buf tags, command, dir, by;
+	struct buf tags, command, dir, variables, by;
 	struct saga_def *signature; /* The parameters that the workers accept, or NULL for any. */
 	struct saga_store store;
 	struct job_batch batch;
@@ -285,6 +287,26 @@ static void submit_lines(struct submitter *s)
 	buf_done(&reader.text);
 }
 
+/* A submitted command gets the worker's environment, which may lack a part of a path. */
+static void list_command_path_variables(struct submitter *s)
+{
+	const struct job_request sample = {.name = JOB_COMMAND_NAME, .params = span_str("{}")};
+	struct buf text = {0};
+	struct saga_def *def;
+	struct err e;
+
+	job_def_put_command(&text, &sample, span_str(""));
+	def = saga_def_parse(buf_span(&text), &e);
+	if (def == NULL || job_def_set_command(def, buf_span(&s->command), &e) < 0)
+		tool_fail(&e);
+	missing_list_variables(
+	    &s->variables, &(struct call_context){.def = def, .variable = tool_env}, VALUE_IN_PATH);
+	out_check_memory(&s->variables);
+	s->request.variables = buf_span(&s->variables);
+	saga_def_free(def);
+	buf_done(&text);
+}
+
 static void submit_new_jobs(struct submitter *s)
 {
 	const struct span argument = {s->argument, s->argument != NULL ? strlen(s->argument) : 0};
@@ -293,6 +315,8 @@ static void submit_new_jobs(struct submitter *s)
 	memcpy(s->request.name, s->name, strlen(s->name) + 1);
 	s->request.command = buf_span(&s->command);
 	s->request.dir = buf_span(&s->dir);
+	if (s->command.len > 0)
+		list_command_path_variables(s);
 	if (s->command.len == 0 && !signature_find(&s->store, s->name, &s->signature) &&
 	    !s->wait.quiet)
 		tool_warn(
@@ -413,6 +437,7 @@ static void free_submitter(struct submitter *s)
 	buf_done(&s->tags);
 	buf_done(&s->command);
 	buf_done(&s->dir);
+	buf_done(&s->variables);
 	buf_done(&s->by);
 	buf_done(&s->wait.ids);
 	free(s->pairs);

@@ -92,18 +92,25 @@ static enum wait_state find_wait_state(const struct saga_journal *j)
 enum saga_outcome await_job_outcome(struct saga_journal *j, int64_t wait_ns)
 {
 	const int64_t deadline_ns = clock_mono_ns() + wait_ns;
+	struct lend_request lend = {.fd = -1};
+	char enclosing[SAGA_ID_MAX + 1];
 	enum wait_state state;
 	struct err e;
 
+	find_enclosing_job(j->store, enclosing);
 	while (is_pending(state = find_wait_state(j)) && clock_mono_ns() < deadline_ns) {
 		const uint64_t seen = evlog_durable(j->store);
 		const int n = journal_read(j, &e);
 
 		if (n < 0)
 			tool_fail(&e);
+		if (enclosing[0] != '\0')
+			lend_request_send(&lend, j->store, enclosing,
+			                  (struct span){j->id, strlen(j->id) + 1});
 		if (n == 0)
 			(void)evlog_wait(j->store, seen, POLL_MS);
 	}
+	file_close_and_clear(&lend.fd);
 	if (is_pending(state))
 		return SAGA_IS_WAITING;
 	return state == WAIT_STUCK    ? SAGA_IS_STUCK

@@ -30,6 +30,8 @@
 /* Maximum jobs that lend their slots at a time, which bounds an endless recursion. */
 #define LOANS_MAX        1024u
 #define LISTEN_RETRY_MS  200
+/* A stopping worker waits this long for awaited jobs that cannot run. */
+#define BLOCKED_WAIT_NS  (10 * CLOCK_NS_PER_SEC)
 
 enum { FD_SIGNAL, FD_LOG, FD_EXPIRY, FD_LEASE, FD_LEND, FD_SLOTS };
 
@@ -65,8 +67,9 @@ struct work_loop {
 	struct pollfd *fds;
 	struct log_watch watch;
 	struct job_expiry expiry;
-	/* These two are times of clock_mono_ns(). */
+	/* These three are times of clock_mono_ns(). */
 	int64_t stopping_ns;     /* When the worker began to stop, or 0. */
+	int64_t progress_ns;     /* When the stop began, or a job last ran. */
 	int64_t paused_until_ns; /* The end of the pause, if is_paused is set. */
 	bool is_paused;          /* No job starts, because of an error. */
 	int64_t wall_ns;         /* The wall clock at the last turn. */
@@ -224,7 +227,7 @@ static void begin_stopping(struct work_loop *l, int status)
 	l->is_giving_up |= status != TOOL_OK;
 	if (l->stopping_ns != 0)
 		return;
-	l->stopping_ns = clock_mono_ns();
+	l->stopping_ns = l->progress_ns = clock_mono_ns();
 	l->status = status;
 	signal_runners(l, SIGTERM);
 	close_runners_from(l, 0);
@@ -426,6 +429,8 @@ static void handle_runner_message(struct work_loop *l, struct worker_slot *slot)
 		pause_after_error(l, TOOL_CONFIG);
 	else if (reply.next.reason != QUEUE_HELD)
 		l->errors = 0;
+	if (reply.refused.refusal.gate == 0 && reply.next.reason != QUEUE_HELD)
+		l->progress_ns = clock_mono_ns();
 	l->lacks_program |= reply.problem == RUNNER_LACKS_PROGRAM;
 	l->has_rechecked &= reply.next.reason == QUEUE_HELD;
 	slot->has_lost_claim = reply.has_lost_claim && evlog_is_remote(l->worker->store.log);
@@ -531,17 +536,28 @@ static void start_awaited_jobs(struct work_loop *l, struct worker_slot *waiting)
 	}
 }
 
+/* The lenders are interrupted too, because they would start the job again. */
+static void interrupt_waiting_steps(struct worker_slot *slot)
+{
+	for (; slot != NULL && slot->lender.waiters != NULL; slot = slot->lent_by) {
+		detached_signal(&slot->runner, RUNNER_INTERRUPT_SIGNAL);
+		lender_close(&slot->lender);
+		slot->listen_ns = WAIT_FOREVER;
+	}
+}
+
 /* Opens the sockets that are due.  Returns the earlier of the deadline and the next such time. */
 static int64_t update_lenders(struct work_loop *l, int64_t deadline_ns)
 {
 	const int64_t now_ns = clock_mono_ns();
 
 	for (struct worker_slot *slot = l->slots; slot < l->slots + l->used; slot++) {
-		/* This step would wait forever for jobs that no longer start. */
-		if (l->is_giving_up && slot->lender.waiters != NULL) {
-			detached_signal(&slot->runner, RUNNER_INTERRUPT_SIGNAL);
-			lender_close(&slot->lender);
-			slot->listen_ns = WAIT_FOREVER;
+		if (l->stopping_ns != 0 && slot->lender.waiters != NULL) {
+			deadline_ns = lock_min_ns(deadline_ns, now_ns + CLOCK_CHECK_NS);
+			if (l->is_giving_up ||
+			    (now_ns - l->progress_ns > BLOCKED_WAIT_NS &&
+			     lender_is_blocked(&slot->lender, &l->worker->queue)))
+				interrupt_waiting_steps(slot);
 		}
 		if (slot->is_busy && slot->lender.fd < 0 && slot->listen_ns <= now_ns) {
 			lender_open(&slot->lender, l->lend_fd, l->worker->store.log,

@@ -138,6 +138,7 @@ static void bind_job_to_worker(const struct worker *w, struct saga_journal *j)
 	const struct span dir = is_own ? buf_span(&w->dir_json) : j->job.request.dir;
 	struct err e;
 
+	j->trusts_dirs = j->job.seq > w->private_after_seq;
 	buf_clear(&j->dir);
 	if (dir.len > 2 && json_unescape(&j->dir, dir.p + 1, dir.len - 2, &e) < 0)
 		tool_fail(&e);
@@ -235,8 +236,6 @@ static struct queue_time continue_job(struct slot_process *r, uint64_t token)
 	if (j->def->sticky && !w->trusts &&
 	    !span_is(job_worker_host(w->name), job_worker_host(j->job.first_worker)))
 		return PARKED;
-	if (w->kind == WORKER_OF_FILES && !has_definition_file(w, buf_span(&j->definition)))
-		worker_check_privacy(r->worker);
 	if (!may_run_definition(w, j)) {
 		tool_warn("'%s' began with another version of '%s', so this worker leaves it; see "
 		          "'sagarun status %s'",
@@ -305,6 +304,15 @@ static bool check_job_programs(struct slot_process *r)
 	return false;
 }
 
+static void recheck_store_privacy(struct slot_process *r)
+{
+	const uint64_t before = r->worker->private_after_seq;
+
+	worker_check_privacy(r->worker);
+	if (r->worker->private_after_seq != before) /* A supervisor has a copy of the old value. */
+		supervisor_reuse_close(&r->reuse);
+}
+
 static struct queue_time run_claimed_job(struct slot_process *r)
 {
 	struct saga_journal *j = &r->journal;
@@ -318,6 +326,8 @@ static struct queue_time run_claimed_job(struct slot_process *r)
 		return LOOK_AGAIN;
 	if (r->worker->kind == WORKER_OF_STORE)
 		refuse_commands_of_others(r->worker);
+	if (!is_queued && r->worker->kind == WORKER_OF_FILES)
+		recheck_store_privacy(r);
 	trace_begin_job(j);
 	report_job_records(j, r->worker->verbose);
 	if (is_queued && !begin_queued_job(r))

@@ -93,6 +93,14 @@ static bool is_marked(const char *pid, const char *mark)
 	return found > 0;
 }
 
+static uint64_t read_start_ticks(pid_t pid)
+{
+	char stat[PROC_STAT_MAX];
+
+	proc_stat_read_pid(pid, stat);
+	return proc_stat_number(stat, PROC_STAT_START);
+}
+
 static bool is_below_adopter(const struct proc_descendants *r, pid_t pid)
 {
 	char stat[PROC_STAT_MAX];
@@ -100,7 +108,7 @@ static bool is_below_adopter(const struct proc_descendants *r, pid_t pid)
 
 	if (r->adopter == 0 || pid == r->adopter || pid == r->watchdog)
 		return false;
-	for (int i = 0; i < DEPTH_MAX && at > 0 && at != r->adopter; i++) {
+	for (int i = 0; i < DEPTH_MAX && at > 1 && at != r->adopter; i++) {
 		proc_stat_read_pid(at, stat);
 		at = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
 	}
@@ -162,6 +170,8 @@ static unsigned signal_others(const struct proc_descendants *r, int signal)
 	DIR *dir = r->mark != NULL || r->cgroup != NULL ? opendir("/proc") : NULL;
 	const bool is_stop_request =
 	    signal > 0 && (sig_is_termination(signal) || signal == SIGUSR1 || signal == SIGUSR2);
+	/* Skipping older processes saves most of the work on a busy host. */
+	const uint64_t first_tick = r->adopter != 0 ? read_start_ticks(r->adopter) : 0;
 	struct buf members = {0};
 	const struct dirent *d;
 	unsigned count = 0;
@@ -178,6 +188,7 @@ static unsigned signal_others(const struct proc_descendants *r, int signal)
 
 		if (text_u64(d->d_name, 1, INT32_MAX, &pid, &ignored) < 0 || (pid_t)pid == r->pid ||
 		    (r->own_group && getpgid((pid_t)pid) == r->pid) ||
+		    (first_tick != 0 && read_start_ticks((pid_t)pid) < first_tick) ||
 		    (r->is_one_session && getsid((pid_t)pid) != r->session) ||
 		    (!cgroup_has(&members, d->d_name) && !is_below_adopter(r, (pid_t)pid) &&
 		     (r->mark == NULL || !is_marked(d->d_name, r->mark))) ||

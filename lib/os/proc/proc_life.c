@@ -11,7 +11,6 @@
 #include "os/proc/proc_stat.h"
 
 #define FIELD_STATE 3
-#define FIELD_START 22 /* in ticks since the boot */
 
 /*
  * Writes the prefix "BOOT:NAMESPACE:", which identifies where a pid is valid.  Returns its length,
@@ -41,11 +40,11 @@ int proc_life_name(pid_t pid, char ret[PROC_LIFE_MAX], struct err *e)
 	if (at < 0)
 		return -1;
 	proc_stat_read_pid(pid, stat);
-	if (*proc_stat_field(stat, FIELD_START) == '\0' ||
+	if (*proc_stat_field(stat, PROC_STAT_START) == '\0' ||
 	    *proc_stat_field(stat, FIELD_STATE) == 'Z')
 		return err_set(e, ESRCH, "there is no process %d", (int)pid);
 	snprintf(ret + at, PROC_LIFE_MAX - (size_t)at, "%d:%ju", (int)pid,
-	         (uintmax_t)strtoumax(proc_stat_field(stat, FIELD_START), NULL, 10));
+	         (uintmax_t)strtoumax(proc_stat_field(stat, PROC_STAT_START), NULL, 10));
 	return 0;
 }
 

@@ -149,7 +149,7 @@ int placeholder_put_member(struct buf *to, struct span json, struct span path, s
 
 static bool is_file_name_char(char c)
 {
-	return isalnum((unsigned char)c) || (c != '\0' && strchr("_-*~", c) != NULL);
+	return isalnum((unsigned char)c) || (c != '\0' && strchr("_-*~%", c) != NULL);
 }
 
 enum value_place placeholder_find_place(const char *text, struct span use, const char *breaks)
@@ -163,6 +163,10 @@ enum value_place placeholder_find_place(const char *text, struct span use, const
 		before--;
 	while (after < to && strchr("\"'", *after) != NULL)
 		after++;
+	/* Without its operand, `cd` succeeds, and the next command acts on another directory. */
+	if (before == from && after == to && from - text >= 3 && strncmp(from - 3, "cd ", 3) == 0 &&
+	    (from - text == 3 || !is_file_name_char(from[-4])))
+		return VALUE_ENDS_PATH;
 	if (before > from && before[-1] == '/' &&
 	    (after + strspn(after, "/*\"'") >= to || *after == '?'))
 		return VALUE_ENDS_PATH;

@@ -410,10 +410,8 @@ static bool find_output_variable(const char *text, const char *at, enum value_pl
 	return false;
 }
 
-bool shell_text_find_output(const char *text, enum value_place least)
+bool shell_text_find_output(const char *text, const char *name, enum value_place least)
 {
-	static const char name[] = "SAGA_OUT";
-
 	for (const char *p = strstr(text, name); p != NULL; p = strstr(p + 1, name)) {
 		const struct span use = find_substitution(text, p);
 

@@ -63,10 +63,10 @@ enum value_place shell_text_variable_place(const char *text, struct span use);
 bool shell_text_reads_code(const char *text);
 
 /*
- * Returns true if the code puts the contents of $SAGA_OUT into a place that is at least `least`,
- * directly or through a variable, without a test.
+ * Returns true if the code puts an output into a place that is at least `least`, directly or
+ * through a variable, without a test.  The command that reads the output contains `name`.
  */
-bool shell_text_find_output(const char *text, enum value_place least);
+bool shell_text_find_output(const char *text, const char *name, enum value_place least);
 
 /* Returns true if the name begins with "SAGA_", like the variables that sagarun sets. */
 bool shell_text_is_saga_name(struct span name);

@@ -39,6 +39,7 @@ void job_request_encode(struct buf *to, const struct job_request *r)
 		json_add_span(to, "at", (struct span){time, sizeof(time)});
 	}
 	json_add_optional(to, "command", r->command);
+	json_add_optional(to, "variables", r->variables);
 	json_add_optional(to, "dir", r->dir);
 	json_add_optional(to, "by", r->by);
 	if (r->parent.len > 0)
@@ -96,6 +97,8 @@ static bool decode_request_member(const struct json_member *m, struct job_reques
 		if (!json_get_i64(v, &n) || n < -JOB_PRIORITY_MAX || n > JOB_PRIORITY_MAX)
 			return false;
 		r->priority = (int)n;
+	} else if (json_key_is(m, "variables")) {
+		r->variables = json;
 	} else if (json_key_is(m, "parent")) {
 		r->parent = text;
 	} else if (json_key_is(m, "at")) {

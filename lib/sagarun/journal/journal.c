@@ -28,6 +28,7 @@ void journal_rewind(struct saga_journal *j)
 	free(j->outputs);
 	free(j->printed);
 	free(j->message);
+	free(j->dirs);
 	free(j->texts);
 	free(j->output_order);
 	arena_done(&j->memory);
@@ -36,7 +37,7 @@ void journal_rewind(struct saga_journal *j)
 	buf_clear(&j->dir);
 	j->saga = NULL;
 	j->def = NULL;
-	j->outputs = j->printed = j->message = j->texts = NULL;
+	j->outputs = j->printed = j->message = j->dirs = j->texts = NULL;
 	j->variables = j->keys = span_str("");
 	j->output_order = NULL;
 	j->capacity = j->output_count = 0;
@@ -89,6 +90,7 @@ static int reserve_journal_steps(struct saga_journal *j, struct err *e)
 	j->outputs = array_grow(j->outputs, j->capacity, room, sizeof(*j->outputs), &failed);
 	j->printed = array_grow(j->printed, j->capacity, room, sizeof(*j->printed), &failed);
 	j->message = array_grow(j->message, j->capacity, room, sizeof(*j->message), &failed);
+	j->dirs = array_grow(j->dirs, j->capacity, room, sizeof(*j->dirs), &failed);
 	j->texts = array_grow(j->texts, j->capacity, room, sizeof(*j->texts), &failed);
 	j->output_order =
 	    array_grow(j->output_order, j->capacity, room, sizeof(*j->output_order), &failed);
@@ -347,6 +349,9 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
 	if (r.variables.len > 0 && store_journal_json(j, &j->variables, r.variables, e) < 0)
 		return -1;
 	if (r.keys.len > 0 && store_journal_json(j, &j->keys, r.keys, e) < 0)
+		return -1;
+	if (r.kind == SAGA_STARTED && r.phase == SAGA_RUN && r.dir.len > 0 &&
+	    store_journal_json(j, &j->dirs[r.step], r.dir, e) < 0)
 		return -1;
 	journal_note_job_record(j, &r);
 	j->next = f->version + 1;

@@ -48,6 +48,8 @@ struct saga_journal {        /* Callers may read the members. */
 	struct span *printed;
 	/* For each step, the message of its last attempt, as a JSON string. */
 	struct span *message;
+	struct span
+	    *dirs; /* In a job, the JSON directory in which each step with an undo has run. */
 	struct span *texts; /* For each step of a script, the JSON text with which it was added. */
 	/*
 	 * The steps that have an output, in the order in which the outputs were recorded.
@@ -66,7 +68,8 @@ struct saga_journal {        /* Callers may read the members. */
 	 * if the records are only displayed.
 	 */
 	const struct saga_sign *sign;
-	bool trusts; /* Also accept records that are not signed. */
+	bool trusts_dirs; /* No other user can have chosen `dirs`. */
+	bool trusts;      /* Also accept records that are not signed. */
 	/* The caller has compared the definition with its own, so signatures are not verified. */
 	bool is_checked_by_caller;
 	const char *trace; /* The writer's TRACEPARENT, or NULL. */

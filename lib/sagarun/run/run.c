@@ -299,7 +299,10 @@ static bool should_runner_stop(const struct saga_loop *r, const struct saga_todo
 		*ret = SAGA_IS_OPEN;
 	else if (r->stopping && !has_own_attempts(r) && !may_write_records(r, todo))
 		*ret = SAGA_IS_SUSPENDED;
-	else if (idle && todo->action == SAGA_WAIT && todo->wake_ns - now_ns > r->max_wait_ns)
+	else if (idle && todo->action == SAGA_WAIT &&
+	         (todo->wake_ns - now_ns > r->max_wait_ns ||
+	          (r->leaves_stuck_inner &&
+	           saga_find_stuck_inner_step(r->journal->saga) != SAGA_NO_STEP)))
 		*ret = SAGA_IS_WAITING;
 	else
 		return false;
@@ -314,15 +317,22 @@ static int write_and_start_attempts(struct saga_loop *r, const struct saga_todo 
                                     struct err *e)
 {
 	struct saga_record records[SAGA_JOBS_MAX + 2];
+	struct buf dir = {0};
 	int n;
 
+	if (check_runner_lease(r, e) < 0)
+		return -1;
+	if (journal_is_job(r->journal))
+		json_out_string(&dir, r->journal->dir.data, strlen(r->journal->dir.data));
 	for (size_t i = 0; i < todo->count; i++) {
 		records[i] = todo->records[i];
 		records[i].token = r->token;
+		if (records[i].kind == SAGA_STARTED && records[i].phase == SAGA_RUN &&
+		    saga_command_is_set(&r->journal->def->steps[records[i].step].undo))
+			records[i].dir = buf_span(&dir);
 	}
-	if (check_runner_lease(r, e) < 0)
-		return -1;
-	n = journal_append(r->journal, records, todo->count, e);
+	n = buf_ok(&dir, e) < 0 ? -1 : journal_append(r->journal, records, todo->count, e);
+	buf_done(&dir);
 	if (n == 0)
 		return journal_read(r->journal, e) < 0 ? -1 : 0;
 	if (n < 0 || start_attempts(r, records, todo->count, e) < 0)
@@ -363,7 +373,9 @@ static int evaluate_step_condition(struct saga_loop *r, uint16_t step, struct er
 /* Retries the steps that are stuck for lack of a variable which this runner has. */
 static int retry_steps_with_variables(struct saga_loop *r, struct err *e)
 {
-	for (uint16_t i = 0; i < r->journal->def->count; i++) {
+	const uint16_t count = (uint16_t)r->journal->def->count;
+
+	for (uint16_t i = 0; i < count; i++) {
 		const struct saga_step *st = runner_step_state(r, i);
 		struct call_context x;
 		int n;

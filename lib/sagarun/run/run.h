@@ -35,7 +35,8 @@ struct saga_loop {
 	 * `sig` they finish, but no further attempts start.
 	 */
 	int interrupt_signal;
-	bool stopping; /* After saga_run(): a signal has asked the runner to stop. */
+	bool leaves_stuck_inner; /* Stop instead of polling an inner saga that is stuck. */
+	bool stopping;           /* After saga_run(): a signal has asked the runner to stop. */
 	/* private: */
 	struct attempt *attempts;
 	size_t count, capacity;

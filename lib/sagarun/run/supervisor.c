@@ -402,13 +402,33 @@ void supervisor_set_not_run(struct supervisor *w, const struct err *e)
 		    proc_start_was_busy(e) ? SAGA_NO_RESOURCES : proc_start_error_status(e);
 }
 
+/*
+ * The next worker of a job may have another directory, in which the relative paths of a check or
+ * undo would name other files.  If the step's directory is gone, so are its files.
+ */
+static bool enter_dir_of_run(const struct supervisor *w)
+{
+	const struct span json = w->place->journal->dirs[w->end.step];
+	struct buf dir = {0};
+	bool is_entered;
+
+	if (w->end.phase == SAGA_RUN || !w->place->journal->trusts_dirs || json.len == 0)
+		return false;
+	is_entered = json_unescape(&dir, json.p + 1, json.len - 2, &(struct err){0}) == 0;
+	buf_add_char(&dir, '\0');
+	is_entered = is_entered && !dir.failed && chdir(dir.data) == 0;
+	buf_done(&dir);
+	return is_entered;
+}
+
 int supervisor_change_dir(const struct supervisor *w, const struct call_context *x, struct err *e)
 {
 	const char *begun = w->place->journal->dir.data;
 	const char *own = supervisor_step_def(w)->dir;
 	struct buf dir = {0};
-	int r = begun[0] != '\0' && chdir(begun) < 0 ? err_sys(e, "change directory to '%s'", begun)
-	                                             : 0;
+	int r = !enter_dir_of_run(w) && begun[0] != '\0' && chdir(begun) < 0
+	            ? err_sys(e, "change directory to '%s'", begun)
+	            : 0;
 
 	if (r == 0 && own != NULL) {
 		r = call_expand_word(&dir, x, w->end.step, own, CALL_PLAIN, e);
@@ -435,6 +455,7 @@ void supervisor_run_command(struct supervisor *w)
 	sigaddset(&resize, SIGWINCH);
 	sigprocmask(SIG_BLOCK, &resize, NULL);
 	x.token = w->seq;
+	x.is_probe = w->is_probe;
 	supervisor_listen_for_refusal(w, &x);
 	if (supervisor_change_dir(w, &x, &e) == 0 && sig_open(&w->sig, stops, &e) == 0) {
 		w->sig.before = *w->place->mask;
@@ -487,6 +508,27 @@ void supervisor_set_step(struct supervisor *w, uint16_t step)
 	                              .attempt = st->attempts[st->phase]};
 }
 
+/*
+ * A job that polls a held lock must not use up a turn of its rate limit each time, so it first runs
+ * `true` under its locks.  Returns false if the attempt has already ended.
+ */
+static bool probe_step_locks(struct supervisor *w)
+{
+	const struct saga_step_def *d = supervisor_step_def(w);
+
+	if (!journal_is_job(w->place->journal) || d->rate_name == NULL || !saga_step_has_lock(d))
+		return true;
+	w->is_probe = true;
+	supervisor_run_command(w);
+	w->is_probe = false;
+	if (w->end.why == SAGA_DEFERRED || w->end.why == SAGA_STOPPED)
+		return false;
+	supervisor_set_step(w, w->end.step);
+	buf_clear(&w->output);
+	buf_clear(&w->message);
+	return true;
+}
+
 int supervisor_run_attempt(struct supervisor *w)
 {
 	/*
@@ -495,13 +537,13 @@ int supervisor_run_attempt(struct supervisor *w)
 	 * descriptors that the command receives.
 	 */
 	const int inherited_lock = fcntl(w->lock_fd, F_DUPFD, CALL_OUT_FD + 1);
-	struct step_guards guards;
+	struct step_guards guards = {0};
 	bool is_lease_lost;
 	struct err e;
 
 	if (inherited_lock < 0)
 		err_sys(&w->setup_error, "pass on the lock of the attempt");
-	if (supervisor_pass_guards(w, &guards))
+	if (probe_step_locks(w) && supervisor_pass_guards(w, &guards))
 		saga_phase_command(supervisor_step_def(w), w->end.phase)->kind->start(w);
 	/* The watchdog may have stopped the command, so even the exit status 0 proves nothing. */
 	is_lease_lost = proc_is_lease_lost(w->lease_fd);

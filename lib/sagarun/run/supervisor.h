@@ -31,6 +31,7 @@ struct supervisor {
 	struct evlog *store;
 	struct buf output, printed, message;
 	struct sig sig;
+	bool is_probe;       /* See struct call_context. */
 	bool is_listening;   /* place->listener is open. */
 	bool is_unreachable; /* With SAGA_NOT_RUN: the server could not be reached. */
 };

@@ -118,6 +118,15 @@ uint16_t saga_find_signal_step(const struct saga *s)
 	return SAGA_NO_STEP;
 }
 
+uint16_t saga_find_stuck_inner_step(const struct saga *s)
+{
+	for (size_t i = 0; i < s->def->count; i++)
+		if (s->steps[i].state == SAGA_STEP_SCHEDULED && s->steps[i].why == SAGA_ONGOING &&
+		    s->steps[i].status == SAGA_INNER_IS_STUCK)
+			return (uint16_t)i;
+	return SAGA_NO_STEP;
+}
+
 struct saga_step *saga_find_deferred_step(const struct saga *s)
 {
 	if (saga_has_ended(s) || count_steps_in_state(s, SAGA_STEP_SCHEDULED) == 0)

@@ -177,11 +177,26 @@ bool saga_exit_means_killed(const struct saga_record *end)
 	        (end->status > STATUS_SIGNALS && end->status <= STATUS_SIGNALS + SIGNAL_MAX));
 }
 
+/* curl(1) has statuses of its own for a request that was sent but got no reply. */
+static bool is_reply_lost_by_curl(const struct saga_command *c, const struct saga_record *end)
+{
+	enum { CURL_TIMEOUT = 28, CURL_EMPTY_REPLY = 52, CURL_RECEIVE_ERROR = 56 };
+
+	if (end->why != SAGA_EXIT ||
+	    (end->status != CURL_TIMEOUT && end->status != CURL_EMPTY_REPLY &&
+	     end->status != CURL_RECEIVE_ERROR))
+		return false;
+	for (char *const *word = c->argv; word != NULL && *word != NULL; word++)
+		if (strstr(*word, "curl") != NULL)
+			return true;
+	return false;
+}
+
 /* An inner saga is also cut short by an error of its store, which leaves it half done. */
 static bool is_run_cut_short(const struct saga_step_def *d, const struct saga_record *end)
 {
 	return end->phase == SAGA_RUN &&
-	       (saga_exit_means_killed(end) ||
+	       (saga_exit_means_killed(end) || is_reply_lost_by_curl(&d->run, end) ||
 	        (d->run.kind->undoes_itself && end->why == SAGA_EXIT &&
 	         end->status >= STATUS_UNAVAILABLE && end->status <= STATUS_UNKNOWN));
 }
@@ -408,6 +423,7 @@ static int apply_started(struct saga *s, const struct saga_record *r, struct err
 	st->started_ns = r->time_ns;
 	if (st->order == 0) {
 		s->by_order[s->started] = r->step;
+		st->first_seq = r->seq;
 		st->order = ++s->started;
 	}
 	return 0;

@@ -154,7 +154,7 @@ struct saga_record {
 	/* SAGA_BEGUN: the saga's definition.  SAGA_ADDED_STEP: the step's. */
 	struct span definition;
 	struct span params; /* SAGA_BEGUN: the parameters, as an object of strings. */
-	struct span dir;    /* SAGA_BEGUN: string with the working directory for commands. */
+	struct span dir;    /* String with the working directory of the saga or the attempt. */
 	struct span
 	    variables;    /* SAGA_BEGUN: string with the variables that are set; see missing.h. */
 	struct span keys; /* In the first record: the generations of the keys; see keys.h. */
@@ -194,6 +194,7 @@ struct saga_step {
 	int64_t signalled_ns; /* If `signalled` is set, the time when the signal first arrived. */
 	int64_t due_ns;
 	int64_t since_ns;   /* Time of the last record about this step. */
+	uint64_t first_seq; /* Sequence of the record that started the first attempt. */
 	int64_t started_ns; /* Start time of the last attempt. */
 	uint64_t seq;       /* Sequence of the record that started the last attempt. */
 	enum saga_end_reason why;
@@ -299,6 +300,8 @@ int saga_check_signal(const struct saga *s, struct span name, struct err *e);
 bool saga_signal_is_late(const struct saga *s, struct span name, int64_t now_ns);
 /* Returns the first step that waits after SAGA_DEFERRED, or NULL. */
 struct saga_step *saga_find_deferred_step(const struct saga *s);
+/* Returns the first step whose inner saga was stuck at the last poll, or SAGA_NO_STEP. */
+uint16_t saga_find_stuck_inner_step(const struct saga *s);
 /* Returns the pause before a guard is polled again, after this many refusals. */
 int64_t saga_poll_pause_ns(uint32_t refusals);
 /* Returns the first step that is waiting for a signal, or SAGA_NO_STEP. */

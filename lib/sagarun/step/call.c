@@ -84,20 +84,6 @@ static int expand_output_placeholder(struct buf *to, const struct call_context *
 	return 0;
 }
 
-/*
- * Returns true if the output of step `of` must not expand to nothing in this place.  Other commands
- * than an undo may rely on the empty output of a skipped step, as in "build${steps.debug.output}".
- */
-static bool needs_output(const struct call_context *x, size_t step, size_t of,
-                         enum value_place place)
-{
-	const bool is_undo = step < x->def->count && x->saga->steps[step].phase == SAGA_UNDO;
-
-	if (place == VALUE_ENDS_PATH)
-		return is_undo || missing_has_no_output(x, of);
-	return place == VALUE_IN_PATH && is_undo && missing_has_no_output(x, of);
-}
-
 static int expand_placeholder(struct buf *to, const struct call_context *x, size_t step,
                               const struct placeholder *name, struct err *e)
 {
@@ -207,7 +193,7 @@ int call_expand_word(struct buf *to, const struct call_context *x, size_t step, 
 		    name.fallback.p == NULL) {
 			const uint16_t of = saga_def_find_step(x->def, name.name);
 
-			if (needs_output(x, step, of, missing_find_place(word, text, form)))
+			if (missing_needs_output(x, step, of, missing_find_place(word, text, form)))
 				r = missing_fail_output(x, of, word, e);
 		}
 		if (got.len > 0 && memchr(got.p, '\0', got.len) != NULL)

@@ -41,7 +41,8 @@ struct call_context {
 	bool trusts;                 /* --trust-store was given, and is passed on to inner sagas. */
 	const char *worker;          /* The worker that runs the saga or its outer saga, or NULL. */
 	uint64_t
-	    token; /* For a step: its fencing token, which is greater for each later attempt. */
+	    token;     /* For a step: its fencing token, which is greater for each later attempt. */
+	bool is_probe; /* The command only finds out whether the step's locks are free. */
 	const char *listener; /* The entry of a struct refusal_listener, or NULL. */
 	const char *signal;   /* For a hook: the signal that the saga waits for, or NULL. */
 };

@@ -105,7 +105,9 @@ int call_args_build(struct call_args *a, const struct saga_command *c, char *con
 {
 	if (a->step < a->x->def->count)
 		add_dlock_wrappers(a, &a->x->def->steps[a->step]);
-	if (c->kind != NULL && c->kind->put_args != NULL)
+	if (a->x->is_probe)
+		call_args_add(a, "true");
+	else if (c->kind != NULL && c->kind->put_args != NULL)
 		c->kind->put_args(a, c);
 	if (!reserve_call_arg(a))
 		return -1;

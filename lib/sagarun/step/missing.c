@@ -1,6 +1,7 @@
 #include "sagarun/step/missing.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "sagarun/definition/placeholder.h"
@@ -40,18 +41,29 @@ bool missing_blocks_undo(const struct saga_step_def *d)
 	if (d->undo.kind == &step_http)
 		return has_output_in_path(saga_http_of(&d->undo)->url, d->name, CALL_IN_URL);
 	if (d->undo.shell)
-		return shell_text_find_output(d->undo.argv[0], VALUE_IN_PATH);
+		return shell_text_find_output(d->undo.argv[0], "SAGA_OUT", VALUE_IN_PATH);
 	for (char *const *word = d->undo.argv; word != NULL && *word != NULL; word++)
 		if (has_output_in_path(*word, d->name, CALL_PLAIN))
 			return true;
 	return false;
 }
 
-bool missing_has_no_output(const struct call_context *x, size_t step)
+static bool has_no_output(const struct call_context *x, size_t step)
 {
 	/* A check that prints nothing confirms the step, but does not know its output. */
 	return x->outputs[step].len == 0 || (x->saga->steps[step].attempts[SAGA_CHECK] > 0 &&
 	                                     span_is(x->outputs[step], span_str("\"\"")));
+}
+
+/* Outside an undo, "build${steps.debug.output}" may rely on the empty output of a skipped step. */
+bool missing_needs_output(const struct call_context *x, size_t step, size_t of,
+                          enum value_place place)
+{
+	const bool is_undo = step < x->def->count && x->saga->steps[step].phase == SAGA_UNDO;
+
+	if (place == VALUE_ENDS_PATH)
+		return is_undo || has_no_output(x, of);
+	return place == VALUE_IN_PATH && is_undo && has_no_output(x, of);
 }
 
 int missing_fail_output(const struct call_context *x, size_t of, const char *text, struct err *e)
@@ -66,21 +78,62 @@ int missing_fail_output(const struct call_context *x, size_t of, const char *tex
 static int check_undo_output(const struct call_context *x, size_t step, const char *code,
                              struct err *e)
 {
-	const bool is_missing = missing_has_no_output(x, step);
+	const bool is_missing = has_no_output(x, step);
+	const enum value_place least = is_missing ? VALUE_IN_PATH : VALUE_ENDS_PATH;
+	char member[SAGA_NAME_MAX + sizeof(".steps..output")];
 
 	/* The output of a script's step also looks empty if it is too long for the journal. */
 	if (!is_missing &&
 	    (x->printed[step].len > 0 || !span_is(x->outputs[step], span_str("\"\""))))
 		return 0;
-	return shell_text_find_output(code, is_missing ? VALUE_IN_PATH : VALUE_ENDS_PATH)
+	snprintf(member, sizeof(member), ".steps.%s.output", x->def->steps[step].name);
+	return shell_text_find_output(code, "SAGA_OUT", least) ||
+	               shell_text_find_output(code, member, least)
 	           ? missing_fail_output(x, step, code, e)
 	           : 0;
 }
 
+/* Returns the word that ["sh", "-c", CODE, ...] passes to its code as $NUMBER, or NULL. */
+static const char *find_shell_argument(char *const *argv, unsigned long number)
+{
+	const char *code = NULL;
+
+	for (; *argv != NULL && *argv != code; argv++)
+		if (code == NULL)
+			code = job_def_find_shell_operand(argv, false);
+	for (unsigned long i = 0; *argv != NULL && i <= number; i++)
+		argv++;
+	return *argv;
+}
+
+/* A placeholder that is a whole argument may still become part of a path, as in builds/$1. */
+static int check_shell_arguments(const struct call_context *x, size_t step, char *const *argv,
+                                 const char *code, struct err *e)
+{
+	struct span use, text;
+	struct placeholder p;
+
+	for (const char *at = code; shell_text_next_variable(x->def, &at, &use);) {
+		const char *word =
+		    *use.p <= '9' ? find_shell_argument(argv, strtoul(use.p, NULL, 10)) : NULL;
+		struct span rest = span_str(word != NULL ? word : "");
+		uint16_t of;
+
+		if (placeholder_next_piece(&rest, &text, &p) != PIECE_PLACEHOLDER || rest.len > 0 ||
+		    p.kind != PLACEHOLDER_OUTPUT || p.fallback.p != NULL ||
+		    shell_text_allows_unset(code, use))
+			continue;
+		of = saga_def_find_step(x->def, p.name);
+		if ((x->outputs[of].len == 0 || span_is(x->outputs[of], span_str("\"\""))) &&
+		    missing_needs_output(x, step, of, shell_text_variable_place(code, use)))
+			return missing_fail_output(x, of, code, e);
+	}
+	return 0;
+}
+
 /* ---- Variables. */
 
-/* Returns the command's shell code, which may be that of ["sh", "-c", CODE], or else "". */
-static const char *get_shell_code(const struct saga_command *c, struct buf *room)
+const char *missing_get_shell_code(const struct saga_command *c, struct buf *room)
 {
 	const char *code = NULL;
 	enum word_piece piece;
@@ -144,16 +197,19 @@ static int check_shell_variables(const struct call_context *x, size_t step,
 	               "the variable '%.*s' was set when the saga began, but is not set now; "
 	               "export it, and %s",
 	               (int)name.len, name.p,
-	               x->worker != NULL ? "restart the worker" : "use 'sagarun resume'");
+	               step == SAGA_NO_STEP ? "run the hook by hand"
+	               : x->worker != NULL  ? "restart the worker"
+	                                    : "use 'sagarun resume'");
 }
 
 int missing_check_command(const struct call_context *x, size_t step, const struct saga_command *c,
                           struct err *e)
 {
 	struct buf room = {0};
-	const char *code = get_shell_code(c, &room);
+	const char *code = missing_get_shell_code(c, &room);
 	const bool is_undo = step != SAGA_NO_STEP && c == &x->def->steps[step].undo;
-	const int r = is_undo && check_undo_output(x, step, code, e) < 0
+	const int r = (is_undo && check_undo_output(x, step, code, e) < 0) ||
+	                      check_shell_arguments(x, step, c->argv, code, e) < 0
 	                  ? -1
 	                  : check_shell_variables(x, step, c, code, e);
 
@@ -162,27 +218,29 @@ int missing_check_command(const struct call_context *x, size_t step, const struc
 }
 
 static void list_command_variables(struct buf *to, const struct call_context *x,
-                                   const struct saga_command *c)
+                                   const struct saga_command *c, enum value_place least)
 {
 	struct buf room = {0};
-	const char *code = get_shell_code(c, &room);
+	const char *code = missing_get_shell_code(c, &room);
 	struct span name;
 
 	for (const char *at = code; shell_text_next_variable(x->def, &at, &name);)
 		if ((is_variable_set(x, name) || shell_text_lists_name(x->variables, name)) &&
 		    !shell_text_lists_name(buf_span(to), name) &&
-		    !shell_text_is_assigned(code, name))
+		    !shell_text_is_assigned(code, name) &&
+		    shell_text_variable_place(code, name) >= least)
 			buf_printf(to, "%s%.*s ", to->len == 0 ? "\" " : "", (int)name.len, name.p);
 	buf_done(&room);
 }
 
-void missing_list_variables(struct buf *to, const struct call_context *x)
+void missing_list_variables(struct buf *to, const struct call_context *x, enum value_place least)
 {
 	for (size_t i = 0; i < x->def->count; i++)
 		for (enum saga_phase phase = SAGA_RUN; phase < SAGA_PHASES; phase++)
-			list_command_variables(to, x, saga_phase_command(&x->def->steps[i], phase));
+			list_command_variables(to, x, saga_phase_command(&x->def->steps[i], phase),
+			                       least);
 	for (size_t i = 0; i < SAGA_HOOKS; i++)
-		list_command_variables(to, x, &x->def->hooks[i]);
+		list_command_variables(to, x, &x->def->hooks[i], least);
 	if (to->len > 0)
 		buf_add_char(to, '"');
 }

@@ -17,8 +17,12 @@ enum value_place missing_find_place(const char *word, struct span use, enum call
 /* Returns true if the undo of a step has the step's own output in a path or URL. */
 bool missing_blocks_undo(const struct saga_step_def *d);
 
-/* Returns true if the step has no output, which differs from an output that is empty. */
-bool missing_has_no_output(const struct call_context *x, size_t step);
+/* Returns true if the empty output of step `of` must not be used in this place by `step`. */
+bool missing_needs_output(const struct call_context *x, size_t step, size_t of,
+                          enum value_place place);
+
+/* Returns the command's shell code, which may be that of ["sh", "-c", CODE], or else "". */
+const char *missing_get_shell_code(const struct saga_command *c, struct buf *room);
 
 /* Sets the error CALL_NO_OUTPUT for a text that needs the output of step `of`. */
 int missing_fail_output(const struct call_context *x, size_t of, const char *text, struct err *e);
@@ -33,8 +37,9 @@ int missing_check_command(const struct call_context *x, size_t step, const struc
 
 /*
  * Fills an empty buffer with the JSON string " A B ": the variables that the definition's shell
- * code uses, and that are set or are listed in x->variables.  Without any, the buffer stays empty.
+ * code uses in a place that is at least `least`, and that are set or are listed in x->variables.
+ * Without such variables, the buffer stays empty.
  */
-void missing_list_variables(struct buf *to, const struct call_context *x);
+void missing_list_variables(struct buf *to, const struct call_context *x, enum value_place least);
 
 #endif

@@ -114,9 +114,9 @@ static void findings_in_random_code_have_a_cause(void **state)
 		char *code = make_random_code(&rand);
 		struct span use;
 
-		if (shell_text_find_output(code, VALUE_ENDS_PATH))
+		if (shell_text_find_output(code, "SAGA_OUT", VALUE_ENDS_PATH))
 			assert_true(strchr(code, '/') != NULL &&
-			            shell_text_find_output(code, VALUE_IN_PATH));
+			            shell_text_find_output(code, "SAGA_OUT", VALUE_IN_PATH));
 		assert_true(!shell_text_reads_code(code) || strchr(code, '.') != NULL);
 		for (const char *at = code; shell_text_next_variable(&none, &at, &use);) {
 			assert_true(!shell_text_is_assigned(code, use) ||
