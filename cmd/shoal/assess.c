@@ -16,6 +16,7 @@
 #define PENDING_GRACE_NS (600 * CLOCK_NS_PER_SEC)
 
 uint64_t max_lag = 1000;
+bool has_max_lag;
 int64_t max_age_ns = STALL_DEFAULT_NS;
 bool is_under_vigil;
 
@@ -386,7 +387,7 @@ static void assess_cursor(struct part_report *r, const struct json_doc *d)
 		       parked = number_member_or_zero(d, "parked");
 	struct problem *p;
 
-	if (lag > max_lag) {
+	if (lag > max_lag && (has_max_lag || !is_member_true(d, "caught_up"))) {
 		p = add_named_problem(r, "lag", "consumer", d, "name");
 		buf_printf(&p->text, " is %ju events behind", (uintmax_t)lag);
 	}
@@ -396,6 +397,12 @@ static void assess_cursor(struct part_report *r, const struct json_doc *d)
 		buf_add_str(&p->text, " is stalled: events have been waiting since ");
 		add_printable_member(&p->text, d, "waiting_since");
 		buf_add_str(&p->text, "; run it, or remove it with 'evlog cursor rm'");
+	}
+	if (has_waited_for(raw_string_member(d, "absent_since"), max_age_ns)) {
+		p = add_named_problem(r, "lag", "consumer", d, "absent");
+		buf_add_str(&p->text, " has never run: events have been waiting since ");
+		add_printable_member(&p->text, d, "absent_since");
+		buf_add_str(&p->text, "; start all members of its group");
 	}
 	if (parked > 0) {
 		p = add_named_problem(r, "parked", "consumer", d, "name");

@@ -314,12 +314,14 @@ int shoal_doctor(struct opts *o)
 	int status = TOOL_OK;
 
 	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_JSON)
+		if (id == OPT_JSON) {
 			json = true;
-		else if (id == OPT_MAX_AGE)
+		} else if (id == OPT_MAX_AGE) {
 			max_age_ns = opts_duration_ns(o);
-		else
+		} else {
 			max_lag = opts_u64(o, 0, UINT64_MAX);
+			has_max_lag = true;
+		}
 	opts_need(o, 0, 0, NULL);
 	is_under_vigil = job_notice_wants_problems();
 	examine_all_parts(views);

@@ -67,6 +67,8 @@ struct part_report {
 
 /* A consumer that lags by more than this many events is reported as a problem. */
 extern uint64_t max_lag;
+/* True after --max-lag, which also applies to a consumer that selects none of these events. */
+extern bool has_max_lag;
 /* A consumer whose next event has waited this long is reported too. */
 extern int64_t max_age_ns;
 /* True if doctor runs under `vigil run`.  It then omits the problems that `vigil check` reports. */

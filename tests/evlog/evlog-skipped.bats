@@ -76,6 +76,63 @@ project_both() {
 	run -1 evlog query f a
 }
 
+@test "a rebuild keeps a model with events that a restore has lost" {
+	export EVLOG_STORE=$PWD/original
+	fill a 1 2
+	evlog backup copy
+	for added in 1 9; do
+		fill a 3 7
+		project_both
+		rm -r original
+		evlog restore copy
+		fill b 1 $added
+		run -78 project_both
+		project_both --rebuild
+		project_both --rebuild
+		[ "$(sqlite3 db.kept-* "select n from a where id = 'a'")" = 28 ]
+		[ "$(jq .n m.kept-*/a/a.json)" = 28 ]
+		rm -r ./*.kept-*
+	done
+}
+
+@test "a rebuild refuses the model of another store" {
+	project_both
+	EVLOG_STORE=other fill a 1 1
+	run -78 project_both -s other --rebuild
+	[ "$(sqlite3 db 'select n from a') $(jq .n m/a/a.json)" = '15 15' ]
+}
+
+@test "cursor rm restarts only a command target" {
+	project_both
+	evlog project c -j a.jq --into cmd:cat
+	echo '| .' >>a.jq
+	for name in p f c; do evlog cursor rm $name; done
+	run -78 project_both
+	[ "$(evlog project c -j a.jq --into cmd:cat | wc -l)" = 5 ]
+}
+
+# bats test_tags=quick
+@test "a group holds the selected events of members that have never run" {
+	for stream in a{1..7} b; do fill "$stream" 1 5; done
+	evlog consume g 'a*' --group 1/2 -- cat >seen
+	warns "consumer 'g@2-2'" expire '*'
+	[ "$(numbers 'b*')" = '4 5' ]
+	evlog consume g 'a*' --group 2/2 -- cat >>seen
+	[ "$(wc -l <seen)" = 40 ]
+	is_silent evlog compact -q
+}
+
+# bats test_tags=quick
+@test "a failed run after cursor set binds no selector and uses no retry" {
+	evlog cursor set c 1
+	evlog cursor ls >before
+	run -1 evlog consume c 'a*' -- false
+	evlog cursor ls | diff before -
+	evlog cursor ls --json | jq -e .waiting_since
+	evlog consume c a --status-fd 4 -- true 4>status
+	grep '"try":1' status
+}
+
 @test "a rebuild keeps no copy because of deleted streams" {
 	project_both
 	evlog rm --hard a

@@ -181,3 +181,45 @@ fail_job() {
 	sagarun gc --older 0s
 	shoal doctor
 }
+
+@test "a consumer that fails after cursor set is stalled" {
+	seq 3 | at -9d evlog append -q a-1 -t T
+	at -9d evlog cursor set c 1
+	run -1 evlog consume c 'a-*' -- false
+	[ "$(ids_at +0)" = evlog/lag/c ]
+	evlog consume c a-1 -- true
+	at +30d shoal doctor
+}
+
+@test "a projection whose directory is missing is stalled" {
+	echo empty >map.jq
+	echo 1 | at -9d evlog append -q users -t T
+	for offset in -9d +0; do
+		run -73 at $offset evlog project f -j map.jq --into file:missing/model
+		run -73 at $offset evlog project s -j map.jq --into sqlite:missing/db
+	done
+	[ "$(ids_at +0)" = 'evlog/lag/f evlog/lag/s' ]
+	evlog project f -j map.jq --into file:model
+}
+
+@test "events of other streams alone count as lag only with --max-lag" {
+	echo 1 | evlog append -q a-1 -t T
+	evlog consume c 'a-*' -- true
+	evlog cursor set g 0
+	for k in 1 2; do evlog consume g a-1 --group $k/2 -- true; done
+	seq 1500 | evlog append -q other -t T
+	shoal doctor
+	run -1 shoal doctor --max-lag 1000
+	echo 2 | evlog append -q a-2 -t T
+	[ "$(ids_at +0)" = evlog/lag/c ]
+}
+
+@test "a member of a group that has never run is stalled" {
+	for stream in a{1..8}; do echo 1 | evlog append -q "$stream" -t T; done
+	evlog cursor set h 1
+	for name in g h; do evlog consume $name --group 1/2 -- true; done
+	shoal doctor
+	[ "$(ids_at +2d)" = 'evlog/lag/g@2-2 evlog/lag/h@2-2' ]
+	for name in g h; do evlog consume $name --group 2/2 -- true; done
+	at +2d shoal doctor
+}

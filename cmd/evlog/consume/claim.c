@@ -75,6 +75,15 @@ void claim_save_cursor(struct cursor *c)
 		tool_fail(&e);
 }
 
+void claim_save_attempt(struct cursor *c)
+{
+	const int64_t saved_ns = cursor_state(c)->time_ns;
+	struct err e;
+
+	if (cursor_save(c, saved_ns != 0 ? saved_ns : clock_wall_ns(), &e) < 0)
+		tool_fail(&e);
+}
+
 /* ---- Groups. */
 
 struct group_search {
@@ -283,6 +292,22 @@ static void create_member_cursor(struct evlog *s, const struct store_option *p,
 		(void)cursor_remove(s, &plain, &ignored);
 }
 
+/*
+ * Marks a cursor without a selector, so that it is monitored even if this run fails.  Saving the
+ * selector instead would make a mistyped selector binding.  The mark is `tries` = 1, which does
+ * not count as a retry.
+ */
+static void mark_cursor_attempted(struct evlog *s, struct cursor *cursor)
+{
+	struct cursor_state *state = cursor_state(cursor);
+
+	if (state->tries == 0 && state->sequence > 0 && state->sequence < evlog_durable(s)) {
+		state->tries = 1;
+		claim_save_attempt(cursor);
+	}
+	state->tries = 0;
+}
+
 struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const struct claim *c,
                             struct query *q, bool *ret_new)
 {
@@ -301,10 +326,12 @@ struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const
 		return cursor;
 	check_cursor_selector(&c->id, state, selector);
 	check_group_selector(s, &c->id, selector);
+	if (strcmp(state->selector, "-") == 0)
+		mark_cursor_attempted(s, cursor);
 	must_save = *ret_new ||
 	            (claim_is_provisional(&c->id, state) && strcmp(state->selector, selector) != 0);
 	set_cursor_selector(state, selector);
 	if (must_save)
-		claim_save_cursor(cursor);
+		claim_save_attempt(cursor);
 	return cursor;
 }

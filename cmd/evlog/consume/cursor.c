@@ -36,7 +36,11 @@ struct listed_cursor {
 	struct cursor_id id;
 	bool damaged, held;
 	struct cursor_state state;
-	int64_t waiting_since_ns; /* Set only for `ls --json`; see base/stall.h. */
+	bool is_attempted; /* See mark_cursor_attempted() in claim.c. */
+	/* The rest is set only for `ls --json`; see base/stall.h. */
+	bool is_caught_up;
+	int64_t waiting_since_ns, absent_since_ns;
+	struct cursor_id absent;
 };
 
 struct cursor_list {
@@ -58,6 +62,9 @@ static int add_cursor_to_list(const struct cursor_id *id, const struct cursor_st
 	memcpy(c->name, id->name, strlen(id->name) + 1);
 	if (state != NULL)
 		c->state = *state;
+	c->is_attempted = c->state.tries > 0 && strcmp(c->state.selector, "-") == 0;
+	if (c->is_attempted)
+		c->state.tries = 0;
 	l->damaged = l->damaged || state == NULL;
 	return 0;
 }
@@ -122,46 +129,98 @@ static uint64_t count_parked_events(struct evlog *s, const struct listed_cursor 
 	return found > 0 ? (uint64_t)head.version - first + 1 : 0;
 }
 
-/* Returns when the next event for this cursor was stored, or 0 if no such event is found. */
-static int64_t find_pending_event_time(struct evlog *s, const struct listed_cursor *c)
+struct pending_event {
+	int64_t time_ns; /* When the event was stored, or 0 if no event was found. */
+	uint32_t member;
+	bool is_caught_up; /* It is certain that there is no such event. */
+};
+
+/*
+ * Finds the next event for a cursor.  If `present` is not NULL, finds the next event for any member
+ * of the cursor's group that is not marked in that array.
+ */
+static struct pending_event find_pending_event(struct evlog *s, const struct cursor_id *id,
+                                               const struct cursor_state *st, const bool *present)
 {
-	const char *selector = c->state.selector;
 	const uint64_t end = evlog_durable(s);
 	enum scan_result r = SCAN_EVENT;
-	int64_t time_ns = 0;
+	struct pending_event p = {0};
+	bool has_damage = false;
 	struct err ignored;
-	struct scan *sc = scan_new(s, c->state.sequence + 1, &ignored);
+	struct scan *sc = scan_new(s, st->sequence + 1, &ignored);
 	struct damage damage;
 	struct query q;
 	struct frame f;
 
 	query_init(&q);
-	claim_parse_selector(selector[0] == '-' ? NULL : selector, &q);
-	for (unsigned n = 0; sc != NULL && r > SCAN_END && time_ns == 0 && n < PENDING_SCAN_MAX;
+	claim_parse_selector(st->selector[0] == '-' ? NULL : st->selector, &q);
+	for (unsigned n = 0; sc != NULL && r > SCAN_END && p.time_ns == 0 && n < PENDING_SCAN_MAX;
 	     n++) {
 		r = scan_next(sc, end, &f, &damage, &ignored);
-		if (r == SCAN_EVENT && query_matches_event(&q, &f) &&
-		    (q.kind == SELECT_STREAM || f.stream.p[0] != '$') &&
-		    (c->id.members == 0 ||
-		     cursor_member_of(f.stream.p, f.stream.len, c->id.members) == c->id.member))
-			time_ns = (int64_t)f.time_ns;
+		has_damage = has_damage || r == SCAN_DAMAGE;
+		if (r != SCAN_EVENT || !query_matches_event(&q, &f) ||
+		    (q.kind != SELECT_STREAM && f.stream.p[0] == '$'))
+			continue;
+		if (id->members > 0)
+			p.member = cursor_member_of(f.stream.p, f.stream.len, id->members);
+		if (present != NULL ? !present[p.member - 1] : p.member == id->member)
+			p.time_ns = (int64_t)f.time_ns;
 	}
 	scan_free(sc);
 	query_done(&q);
-	return time_ns;
+	p.is_caught_up = r == SCAN_END && !has_damage;
+	return p;
 }
 
-static int64_t find_cursor_waiting_time(struct evlog *s, const struct listed_cursor *c)
+static void find_cursor_backlog(struct evlog *s, struct listed_cursor *c)
 {
 	const struct cursor_state *st = &c->state;
+	const bool has_selector = strcmp(st->selector, "-") != 0;
+	struct pending_event p = {.is_caught_up = true};
 
 	/* `ack` records no selector, so the events after its cursor may be for other consumers. */
-	if (c->damaged || st->sequence >= evlog_durable(s) ||
-	    (st->sequence > 0 && strcmp(st->selector, "-") == 0))
-		return 0;
+	if (c->damaged || (st->sequence > 0 && !has_selector && !c->is_attempted &&
+	                   strcmp(st->program, "-") == 0))
+		return;
+	if (st->sequence < evlog_durable(s))
+		p = find_pending_event(s, &c->id, st, NULL);
+	c->is_caught_up = p.is_caught_up && has_selector && cursor_matches_log(s, st);
 	/* Each retry saves the cursor too, which is not progress. */
-	return stall_waiting_since(find_pending_event_time(s, c),
-	                           st->tries < TRANSIENT_TRIES ? st->time_ns : 0);
+	c->waiting_since_ns =
+	    stall_waiting_since(p.time_ns, st->tries < TRANSIENT_TRIES ? st->time_ns : 0);
+}
+
+/* Members that have never run have no entry, so the first entry of their group reports them. */
+static void find_absent_member_backlog(struct evlog *s, struct listed_cursor *first)
+{
+	struct pending_event p = {.is_caught_up = true};
+	struct group g;
+
+	cursor_group_load(s, first->name, &g);
+	if (g.selector[0] == '\0')
+		return;
+	memcpy(g.plain.selector, g.selector, sizeof(g.selector));
+	first->absent = (struct cursor_id){.name = first->name, .members = g.members};
+	if (memchr(g.has, false, g.members) != NULL)
+		p = find_pending_event(s, &first->absent, &g.plain, g.has);
+	first->absent.member = p.member;
+	first->absent_since_ns = stall_waiting_since(p.time_ns, g.plain.time_ns);
+	/* The plain cursor of a group is only the starting position of absent members. */
+	if (first->id.members == 0)
+		first->is_caught_up = p.is_caught_up;
+}
+
+static void find_cursor_backlogs(struct evlog *s, struct cursor_list *l)
+{
+	for (size_t i = 0; i < l->count; i++) {
+		struct listed_cursor *c = &l->v[i];
+		const bool is_first = i == 0 || strcmp(c->name, l->v[i - 1].name) != 0;
+
+		if (!has_group_members(l, i))
+			find_cursor_backlog(s, c);
+		if (is_first && (c->id.members > 0 || has_group_members(l, i)))
+			find_absent_member_backlog(s, c);
+	}
 }
 
 static void put_cursor_json(struct buf *b, const struct listed_cursor *c, uint64_t end,
@@ -185,6 +244,13 @@ static void put_cursor_json(struct buf *b, const struct listed_cursor *c, uint64
 	json_row_number(b, "parked", parked);
 	if (c->waiting_since_ns != 0)
 		json_row_time(b, "waiting_since", c->waiting_since_ns);
+	if (c->is_caught_up)
+		json_row_bool(b, "caught_up", true);
+	if (c->absent_since_ns != 0) {
+		cursor_id_text(name, &c->absent);
+		json_row_str(b, "absent", name);
+		json_row_time(b, "absent_since", c->absent_since_ns);
+	}
 	json_row_end(b);
 }
 
@@ -215,9 +281,8 @@ static int list_cursors(struct evlog *s, bool json)
 	struct cursor_list l;
 
 	load_cursor_list(&l, s);
-	for (size_t i = 0; json && i < l.count; i++)
-		if (!has_group_members(&l, i))
-			l.v[i].waiting_since_ns = find_cursor_waiting_time(s, &l.v[i]);
+	if (json)
+		find_cursor_backlogs(s, &l);
 	for (size_t i = 0; i < l.count; i++)
 		(json ? put_cursor_json : put_cursor_row)(
 		    &b, &l.v[i], end, cursor_state_name(&l, i, s), count_parked_events(s, &l.v[i]));
@@ -323,6 +388,15 @@ static int set_cursor_position(struct evlog *s, const struct store_option *p, st
 	return TOOL_OK;
 }
 
+static bool has_other_members(struct evlog *s, const struct cursor_id *id)
+{
+	struct group g;
+
+	cursor_group_load(s, id->name, &g);
+	g.has[id->member - 1] = false;
+	return memchr(g.has, true, g.members) != NULL;
+}
+
 static int remove_cursor_and_members(struct evlog *s, struct cursor_id *id)
 {
 	char name[CURSOR_TEXT_MAX];
@@ -331,7 +405,9 @@ static int remove_cursor_and_members(struct evlog *s, struct cursor_id *id)
 
 	check_no_member_in_use(s, id);
 	cursor_id_text(name, id);
-	warn_of_released_events(s, name, id->members == 0);
+	/* The events of a removed member stay protected as long as its group exists. */
+	if (id->members == 0 || !has_other_members(s, id))
+		warn_of_released_events(s, name, id->members == 0);
 	found = remove_members(s, id);
 	if (cursor_remove(s, id, &e) == 0)
 		return TOOL_OK;

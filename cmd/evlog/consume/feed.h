@@ -68,6 +68,8 @@ uint64_t claim_parse_sequence(const char *text);
 void claim_check_within_log(struct evlog *s, uint64_t seq);
 /* Saves a cursor that was moved manually, or exits on failure. */
 void claim_save_cursor(struct cursor *c);
+/* Does the same, but keeps the time of the last save, which monitoring regards as progress. */
+void claim_save_attempt(struct cursor *c);
 
 /*
  * Sets q from a selector operand, where NULL means --all, and returns the selector's text.  Exits

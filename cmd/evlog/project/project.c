@@ -117,8 +117,6 @@ static void parse_project_target(struct project *p)
 		buf_add(&p->path, rest, strlen(rest) + 1);
 	else if (p->kind == TARGET_POSTGRES)
 		pg_model_put_location(&p->path, rest);
-	else
-		target_absolute_path(rest, &p->path);
 	if (p->schema_file != NULL && p->kind != TARGET_SQLITE && p->kind != TARGET_POSTGRES)
 		tool_usage("--schema is for sqlite: and postgresql:// targets");
 	if (!p->rebuild)
@@ -462,7 +460,7 @@ static bool register_first_attempt(struct project *p, bool is_new_cursor)
 	if (is_new) {
 		memcpy(state->program, p->map.hash, sizeof(state->program));
 		memcpy(state->selector, p->selector, strlen(p->selector) + 1);
-		claim_save_cursor(p->cursor);
+		claim_save_attempt(p->cursor);
 	}
 	return is_new;
 }
@@ -483,6 +481,9 @@ static int run_projection(struct project *p)
 	reject_model_of_other_host(p); /* The previous holder may have just created the model. */
 	reject_consumer_cursor(p);
 	is_new = register_first_attempt(p, is_new);
+	/* This exits if the directory is missing, so the cursor must already be saved. */
+	if (p->kind == TARGET_SQLITE || p->kind == TARGET_FILE)
+		target_absolute_path(strchr(p->into, ':') + 1, &p->path);
 	if (sig_open(&p->sig, signals, &e) < 0)
 		tool_fail(&e);
 	status = update_read_model(p, is_new);

@@ -1,4 +1,4 @@
-/* rebuild: keeps the old model if it may be the last copy of data that retention has removed. */
+/* rebuild: keeps the old model if it may be the last copy of data that the log no longer has. */
 #include <stdio.h>
 #include <time.h>
 
@@ -23,6 +23,8 @@ bool rebuild_must_keep_model(struct project *p)
 {
 	const int64_t now_ns = clock_wall_ns();
 	const time_t now = (time_t)(now_ns / CLOCK_NS_PER_SEC);
+	const struct cursor_state old = {.sequence = p->replaced.sequence,
+	                                 .event_ns = p->replaced.event_ns};
 	struct removed_events removed;
 	struct err ignored;
 	char date[32];
@@ -32,7 +34,7 @@ bool rebuild_must_keep_model(struct project *p)
 		return p->kept.len > 0;
 	/* If the log cannot be examined, keeping the model is the safe choice. */
 	if (evlog_count_removed(p->s, span_str(p->replaced.selector), &removed, &ignored) == 0 &&
-	    !removed.has_expired)
+	    !removed.has_expired && cursor_matches_log(p->s, &old))
 		return false;
 	strftime(date, sizeof(date), "%Y%m%d_%H%M%S", gmtime_r(&now, &tm));
 	if (p->kind == TARGET_POSTGRES)

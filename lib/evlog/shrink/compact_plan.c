@@ -244,6 +244,39 @@ static int add_cursor_holder(const struct cursor_id *id, const struct cursor_sta
 	return 0;
 }
 
+/*
+ * Adds a holder at sequence 0 for each member of a group that has never run.  If the group has a
+ * plain cursor, such members start there instead, and that cursor already holds their events.
+ */
+static int add_absent_member_holders(struct compact_plan *p, struct err *e)
+{
+	const size_t count = p->holder_count;
+
+	for (size_t i = 0; i < count;) {
+		struct cursor_state state = {.selector = "--all"};
+		bool is_present[CURSOR_GROUP_MAX + 1] = {false};
+		char name[CURSOR_NAME_MAX + 1];
+		struct cursor_id id;
+
+		if (cursor_parse_id(p->holders[i].name, name, &id, e) < 0)
+			return -1;
+		for (; i < count; i++) {
+			const struct cursor_holder *h = &p->holders[i];
+
+			if (!span_is((struct span){h->name, strcspn(h->name, "@")}, span_str(name)))
+				break;
+			is_present[h->id.member] = true;
+			if (strcmp(h->selector, "-") != 0)
+				memcpy(state.selector, h->selector, sizeof(state.selector));
+		}
+		for (id.member = 1; id.member <= id.members; id.member++)
+			if (!is_present[id.member] &&
+			    add_cursor_holder(&id, &state, false, p, e) < 0)
+				return -1;
+	}
+	return 0;
+}
+
 static bool holder_selects(const struct cursor_holder *h, struct span stream)
 {
 	const struct span selector = {h->selector, strlen(h->selector)};
@@ -434,6 +467,7 @@ int compact_plan_make(struct compact_plan *p, struct evlog *s, bool force,
 		return -1;
 	p->end = evlog_durable(s);
 	if ((!force && cursor_each(s, add_cursor_holder, p, e) < 0) ||
+	    add_absent_member_holders(p, e) < 0 ||
 	    s->backend->reader->each_head(s, p->end, add_stream_cut, p, e) < 0 ||
 	    (s->pg != NULL && compact_pg_resolve_cuts(p, e) < 0) || find_needed_streams(p, e) < 0)
 		return -1;

@@ -434,3 +434,19 @@ release_locks() { rm -f held; }
 	project --rebuild
 	[ "$(kept | wc -l)" = 2 ]
 }
+
+@test "a rebuild keeps the old rows if a restore has lost events" {
+	export EVLOG_STORE=$PWD/original
+	fill a 1 2
+	evlog backup copy
+	fill a 3 7
+	project
+	rm -r original
+	evlog restore copy
+	fill a 11 19
+	run -0 project --rebuild
+	[[ $output =~ evlog_kept_[0-9_]+ ]]
+	[ "$(model "select data from ${BASH_REMATCH[0]}")" = '{"id":"a","last":7,"n":7}' ]
+	EVLOG_STORE=other fill a 1 1
+	run -78 project -s other --rebuild
+}
