@@ -26,3 +26,20 @@ teardown() { evlog_teardown; }
 	[ "$status" -eq 74 ]
 	[[ "$(<said)" == "evlog: a mapped file cannot be read or written: "* ]]
 }
+
+@test "a reader finds all streams while a writer enlarges the index" {
+	local before tracer count
+	can_trace
+	seq 256 | evlog append -q a -t T
+	before=$(stat -c %i s/index/active)
+	strace -f -o /dev/null -e inject=/rename:signal=STOP evlog append -q b -t T <<<1 3>&- &
+	tracer=$!
+	is_replaced() { [ "$(stat -c %i s/index/active)" != "$before" ]; }
+	wait_for 60 is_replaced
+	count=$(timeout 60 evlog read a | wc -l)
+	pkill -KILL -P "$tracer"
+	wait "$tracer" || true
+	[ "$count" -eq 256 ]
+	evlog append -q a -t T <<<257
+	[ "$(evlog read a | wc -l)" -eq 257 ]
+}

@@ -78,8 +78,8 @@ static void set_table_pointers(struct active *a, void *map, uint64_t base, uint3
  * This function bypasses the caller's I/O table.  The file is written only through its mapping and
  * can be rebuilt from the log, so its state after a power loss does not matter.
  */
-int active_create(struct active *a, int dir, mode_t mode, uint64_t base, uint32_t events,
-                  struct err *e)
+int active_prepare(struct active *a, int dir, mode_t mode, uint64_t base, uint32_t events,
+                   struct err *e)
 {
 	uint32_t capacity = capacity_for(events);
 	size_t size = active_file_size(capacity);
@@ -112,13 +112,23 @@ int active_create(struct active *a, int dir, mode_t mode, uint64_t base, uint32_
 	memcpy(head->magic, ACTIVE_MAGIC, sizeof(head->magic));
 	head->base = base;
 	head->capacity = capacity;
-	if (dir >= 0 && renameat(dir, ACTIVE_TEMP, dir, ACTIVE_NAME) < 0) {
-		err_sys(e, "rename 'index/" ACTIVE_TEMP "'");
-		munmap(map, size);
-		return -1;
-	}
 	set_table_pointers(a, map, base, capacity);
 	return 0;
+}
+
+int active_publish(struct active *a, int dir, struct err *e)
+{
+	if (dir < 0 || renameat(dir, ACTIVE_TEMP, dir, ACTIVE_NAME) == 0)
+		return 0;
+	err_sys(e, "rename 'index/" ACTIVE_TEMP "'");
+	active_close(a);
+	return -1;
+}
+
+int active_create(struct active *a, int dir, mode_t mode, uint64_t base, uint32_t events,
+                  struct err *e)
+{
+	return active_prepare(a, dir, mode, base, events, e) < 0 ? -1 : active_publish(a, dir, e);
 }
 
 int active_open(struct active *a, int dir, bool writable, uint64_t base, struct err *e)
@@ -175,7 +185,7 @@ int active_enlarge(struct active *a, int dir, mode_t mode, uint32_t events, stru
 	struct active now = {0};
 
 	assert(events > old.capacity && old.offset != NULL);
-	if (active_create(&now, dir, mode, old.base, events, e) < 0)
+	if (active_prepare(&now, dir, mode, old.base, events, e) < 0)
 		return -1;
 	assert(now.offset != NULL);
 	memcpy(now.offset, old.offset, (size_t)old.capacity * sizeof(*old.offset));
@@ -185,6 +195,8 @@ int active_enlarge(struct active *a, int dir, mode_t mode, uint32_t events, stru
 		if (old.ids[i].key != 0)
 			insert_active_slot(&now, now.ids, old.ids[i].key, old.ids[i].seq);
 	}
+	if (active_publish(&now, dir, e) < 0)
+		return -1;
 	/*
 	 * Set the sequence last, so that the tables are recognized as incomplete if this process is
 	 * killed earlier.

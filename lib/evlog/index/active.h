@@ -52,6 +52,14 @@ int active_create(struct active *a, int dir, mode_t mode, uint64_t base, uint32_
                   struct err *e);
 
 /*
+ * These two functions split active_create(), so that the tables can be filled in between.  A reader
+ * that opened them earlier would miss streams.  If active_publish() fails, it closes the tables.
+ */
+int active_prepare(struct active *a, int dir, mode_t mode, uint64_t base, uint32_t capacity,
+                   struct err *e);
+int active_publish(struct active *a, int dir, struct err *e);
+
+/*
  * Maps the existing file index/active.  Fails with ENOENT if it is missing, or with EBADMSG if it
  * is malformed or belongs to another segment.
  */

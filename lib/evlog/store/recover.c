@@ -130,7 +130,7 @@ static int build_active_tables(struct evlog *s, const struct walk *w, int dir, s
 	if (span > ACTIVE_EVENTS_MAX)
 		return err_set(e, EVLOG_DAMAGED, "sequences jump by %llu in the active segment",
 		               (unsigned long long)span);
-	if (active_create(&s->active, dir, s->mode, w->base, (uint32_t)span + 1, e) < 0)
+	if (active_prepare(&s->active, dir, s->mode, w->base, (uint32_t)span + 1, e) < 0)
 		return -1;
 	for (size_t i = 0; i < w->count; i++) {
 		if (frame_parse_header(w->p + w->at[i], w->n - w->at[i], s->salt, &f) != FRAME_OK)
@@ -140,6 +140,8 @@ static int build_active_tables(struct evlog *s, const struct walk *w, int dir, s
 		    (s->writable || e->code != EBADMSG))
 			return -1;
 	}
+	if (active_publish(&s->active, dir, e) < 0)
+		return -1;
 	active_set_seq(&s->active, w->last);
 	/*
 	 * Announce the tables only now that they are complete, because other processes keep the
