@@ -381,13 +381,24 @@ void assess_dlock(struct part_report *r, const struct tool_call q[2])
 		add_problems_from_stderr(r, &q[0], "unavailable");
 }
 
+/* Returns true if the consumer selects few of the events, or is working through them. */
+static bool is_lag_harmless(const struct json_doc *d)
+{
+	const struct span since = raw_string_member(d, "waiting_since");
+
+	if (has_member_of_type(d, "pending", JSON_NUMBER))
+		return number_member_or_zero(d, "pending") <= max_lag;
+	return is_member_true(d, "held") && number_member_or_zero(d, "tries") == 0 &&
+	       since.len > 0 && !has_waited_for(since, STALL_NO_WORKER_NS);
+}
+
 static void assess_cursor(struct part_report *r, const struct json_doc *d)
 {
 	const uint64_t lag = number_member_or_zero(d, "lag"),
 		       parked = number_member_or_zero(d, "parked");
 	struct problem *p;
 
-	if (lag > max_lag && (has_max_lag || !is_member_true(d, "caught_up"))) {
+	if (lag > max_lag && (has_max_lag || !is_lag_harmless(d))) {
 		p = add_named_problem(r, "lag", "consumer", d, "name");
 		buf_printf(&p->text, " is %ju events behind", (uintmax_t)lag);
 	}

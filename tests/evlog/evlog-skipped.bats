@@ -76,6 +76,14 @@ project_both() {
 	run -1 evlog query f a
 }
 
+@test "a model that was removed is not silently built again from a compacted log" {
+	project_both a
+	expire a
+	rm -r db m
+	[ "$(project_both a 2>&1 | grep -c 'compact has removed events')" = 2 ]
+	[ -z "$(project_both a 2>&1)" ]
+}
+
 @test "a rebuild keeps a model with events that a restore has lost" {
 	export EVLOG_STORE=$PWD/original
 	fill a 1 2

@@ -210,7 +210,15 @@ fail_job() {
 	seq 1500 | evlog append -q other -t T
 	shoal doctor
 	run -1 shoal doctor --max-lag 1000
+	seq 1000 | evlog append -q a-2 -t T
+	shoal doctor
 	echo 2 | evlog append -q a-2 -t T
+	[ "$(ids_at +0)" = evlog/lag/c ]
+}
+
+@test "a long backlog is not a problem while its consumer is running" {
+	seq 1500 | evlog append -q a -t T
+	run -9 evlog consume c a -n 1 -- sh -c 'shoal doctor && exit 9'
 	[ "$(ids_at +0)" = evlog/lag/c ]
 }
 

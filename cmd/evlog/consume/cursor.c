@@ -17,9 +17,10 @@
 #include "util.h"
 
 /* The search for a consumer's next event ends after this many events. */
-#define PENDING_SCAN_MAX 100000u
+#define PENDING_SCAN_MAX  100000u
+#define PENDING_COUNT_MAX 1000u /* The search also ends after more selected events than this. */
 /* This many attempts take about five minutes, after which a failure is no longer transient. */
-#define TRANSIENT_TRIES  20u
+#define TRANSIENT_TRIES   20u
 
 const struct opt cursor_options[] = {
     {OPT_ALL, "all", NULL, NULL, "lag: print all cursors"},
@@ -38,7 +39,8 @@ struct listed_cursor {
 	struct cursor_state state;
 	bool is_attempted; /* See mark_cursor_attempted() in claim.c. */
 	/* The rest is set only for `ls --json`; see base/stall.h. */
-	bool is_caught_up;
+	bool is_counted; /* `pending` is exact. */
+	uint32_t pending;
 	int64_t waiting_since_ns, absent_since_ns;
 	struct cursor_id absent;
 };
@@ -132,7 +134,8 @@ static uint64_t count_parked_events(struct evlog *s, const struct listed_cursor 
 struct pending_event {
 	int64_t time_ns; /* When the event was stored, or 0 if no event was found. */
 	uint32_t member;
-	bool is_caught_up; /* It is certain that there is no such event. */
+	uint32_t count;  /* Number of such events that were found. */
+	bool is_counted; /* It is certain that there are no more. */
 };
 
 /*
@@ -154,21 +157,26 @@ static struct pending_event find_pending_event(struct evlog *s, const struct cur
 
 	query_init(&q);
 	claim_parse_selector(st->selector[0] == '-' ? NULL : st->selector, &q);
-	for (unsigned n = 0; sc != NULL && r > SCAN_END && p.time_ns == 0 && n < PENDING_SCAN_MAX;
+	for (unsigned n = 0;
+	     sc != NULL && r > SCAN_END && p.count <= PENDING_COUNT_MAX && n < PENDING_SCAN_MAX;
 	     n++) {
+		uint32_t member = 0;
+
 		r = scan_next(sc, end, &f, &damage, &ignored);
 		has_damage = has_damage || r == SCAN_DAMAGE;
 		if (r != SCAN_EVENT || !query_matches_event(&q, &f) ||
 		    (q.kind != SELECT_STREAM && f.stream.p[0] == '$'))
 			continue;
 		if (id->members > 0)
-			p.member = cursor_member_of(f.stream.p, f.stream.len, id->members);
-		if (present != NULL ? !present[p.member - 1] : p.member == id->member)
-			p.time_ns = (int64_t)f.time_ns;
+			member = cursor_member_of(f.stream.p, f.stream.len, id->members);
+		if ((present != NULL ? present[member - 1] : member != id->member) || p.count++ > 0)
+			continue;
+		p.member = member;
+		p.time_ns = (int64_t)f.time_ns;
 	}
 	scan_free(sc);
 	query_done(&q);
-	p.is_caught_up = r == SCAN_END && !has_damage;
+	p.is_counted = r == SCAN_END && !has_damage;
 	return p;
 }
 
@@ -176,7 +184,7 @@ static void find_cursor_backlog(struct evlog *s, struct listed_cursor *c)
 {
 	const struct cursor_state *st = &c->state;
 	const bool has_selector = strcmp(st->selector, "-") != 0;
-	struct pending_event p = {.is_caught_up = true};
+	struct pending_event p = {.is_counted = true};
 
 	/* `ack` records no selector, so the events after its cursor may be for other consumers. */
 	if (c->damaged || (st->sequence > 0 && !has_selector && !c->is_attempted &&
@@ -184,7 +192,8 @@ static void find_cursor_backlog(struct evlog *s, struct listed_cursor *c)
 		return;
 	if (st->sequence < evlog_durable(s))
 		p = find_pending_event(s, &c->id, st, NULL);
-	c->is_caught_up = p.is_caught_up && has_selector && cursor_matches_log(s, st);
+	c->pending = p.count;
+	c->is_counted = p.is_counted && has_selector && cursor_matches_log(s, st);
 	/* Each retry saves the cursor too, which is not progress. */
 	c->waiting_since_ns =
 	    stall_waiting_since(p.time_ns, st->tries < TRANSIENT_TRIES ? st->time_ns : 0);
@@ -193,7 +202,7 @@ static void find_cursor_backlog(struct evlog *s, struct listed_cursor *c)
 /* Members that have never run have no entry, so the first entry of their group reports them. */
 static void find_absent_member_backlog(struct evlog *s, struct listed_cursor *first)
 {
-	struct pending_event p = {.is_caught_up = true};
+	struct pending_event p = {.is_counted = true};
 	struct group g;
 
 	cursor_group_load(s, first->name, &g);
@@ -206,8 +215,10 @@ static void find_absent_member_backlog(struct evlog *s, struct listed_cursor *fi
 	first->absent.member = p.member;
 	first->absent_since_ns = stall_waiting_since(p.time_ns, g.plain.time_ns);
 	/* The plain cursor of a group is only the starting position of absent members. */
-	if (first->id.members == 0)
-		first->is_caught_up = p.is_caught_up;
+	if (first->id.members == 0) {
+		first->pending = p.count;
+		first->is_counted = p.is_counted;
+	}
 }
 
 static void find_cursor_backlogs(struct evlog *s, struct cursor_list *l)
@@ -244,8 +255,8 @@ static void put_cursor_json(struct buf *b, const struct listed_cursor *c, uint64
 	json_row_number(b, "parked", parked);
 	if (c->waiting_since_ns != 0)
 		json_row_time(b, "waiting_since", c->waiting_since_ns);
-	if (c->is_caught_up)
-		json_row_bool(b, "caught_up", true);
+	if (c->is_counted)
+		json_row_number(b, "pending", c->pending);
 	if (c->absent_since_ns != 0) {
 		cursor_id_text(name, &c->absent);
 		json_row_str(b, "absent", name);

@@ -422,13 +422,16 @@ static int update_read_model(struct project *p, bool is_new)
 	                         .follow = p->follow,
 	                         .skip_damaged = p->skip_damaged,
 	                         .sig = &p->sig};
+	const uint64_t reached = cursor_state(p->cursor)->sequence;
 	int status = open_model(p, is_new);
 
 	if (status == PROJECT_CONTINUE && !p->rebuild)
 		status = project_register_model(p);
 	if (status != PROJECT_CONTINUE)
 		return status;
-	if (p->rebuild || (p->kind == TARGET_CMD && !is_new && p->checkpoint.sequence == 0))
+	/* A model that was removed, or restored from a copy, misses compacted events too. */
+	if (p->rebuild || p->checkpoint.sequence < reached ||
+	    (p->kind == TARGET_CMD && !is_new && p->checkpoint.sequence == 0))
 		rebuild_warn_of_compacted_events(p);
 	status_begin(&p->status, "taken");
 	status_seq(&p->status, "last", p->checkpoint.sequence);
