@@ -92,7 +92,18 @@ static void write_operator_record(struct saga_journal *j, struct saga_record r, 
 	tool_die(e.code == ENOENT ? TOOL_NOINPUT : e.code == EAGAIN ? TOOL_TEMPFAIL : TOOL_NO, &e);
 }
 
-/* Appends the ids of the jobs that a job has submitted since its unfinished steps began. */
+/* Returns true if the step is being stopped or was cut short, and its undo has not started. */
+static bool is_step_interrupted(const struct saga *s, size_t i)
+{
+	const struct saga_step *st = &s->steps[i];
+
+	if (saga_step_is_settled(s, i) || st->phase == SAGA_UNDO)
+		return false;
+	return st->state == SAGA_STEP_ACTIVE ? !s->def->steps[i].once
+	                                     : st->maybe_done || st->was_cut_short;
+}
+
+/* Appends the ids of the jobs that a job has submitted since its interrupted steps began. */
 static void list_job_parts(struct buf *ids, const struct saga_journal *j)
 {
 	const uint64_t end = evlog_durable(j->store);
@@ -102,8 +113,7 @@ static void list_job_parts(struct buf *ids, const struct saga_journal *j)
 	struct job_event ev;
 
 	for (size_t i = 0; journal_is_job(j) && i < j->def->count; i++)
-		if (j->saga->steps[i].order > 0 && !saga_step_is_settled(j->saga, i) &&
-		    !j->def->steps[i].once && j->saga->steps[i].first_seq < from)
+		if (is_step_interrupted(j->saga, i) && j->saga->steps[i].first_seq < from)
 			from = j->saga->steps[i].first_seq;
 	if (from == end)
 		return;
@@ -117,32 +127,46 @@ static void list_job_parts(struct buf *ids, const struct saga_journal *j)
 	out_check_memory(ids);
 }
 
-/* The jobs of a step that is stopped are cancelled with it, like its processes. */
-void request_saga_rollback(struct saga_journal *j, const char *why)
-{
-	const struct saga_record undoing = {.kind = SAGA_UNDOING, .step = SAGA_NO_STEP};
-	struct buf ids = {0};
-	size_t left = 0;
+static const struct saga_record undoing = {.kind = SAGA_UNDOING, .step = SAGA_NO_STEP};
 
-	write_operator_record(j, undoing, why);
+struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why)
+{
+	struct job_parts parts = {0};
+	struct buf ids = {0};
+
 	list_job_parts(&ids, j);
 	for (size_t at = 0; at < ids.len; at += strlen(ids.data + at) + 1) {
 		struct saga_journal part;
+		struct saga_todo todo;
 		int ignored;
 
 		if (!list_read_saga(&part, j->store, ids.data + at, &ignored))
 			continue;
-		if (journal_is_job(&part) && part.saga->state == SAGA_FORWARD &&
-		    try_operator_record(&part, undoing, why, &(struct err){0}) == 0)
+		if (journal_is_job(&part) && part.saga->state == SAGA_FORWARD)
+			(void)try_operator_record(&part, undoing, why, &(struct err){0});
+		if (part.saga->state == SAGA_ROLLING_BACK) {
+			saga_next(part.saga, evlog_clock_ns(j->store), &todo);
+			parts.running += todo.active > 0;
 			list_job_parts(&ids, &part);
-		left += part.saga->state == SAGA_FORWARD || part.saga->state == SAGA_COMMITTED;
+		}
+		parts.kept +=
+		    part.saga->state == SAGA_FORWARD || part.saga->state == SAGA_COMMITTED;
 		journal_done(&part);
 	}
+	buf_done(&ids);
+	return parts;
+}
+
+void request_saga_rollback(struct saga_journal *j, const char *why)
+{
+	size_t left;
+
+	write_operator_record(j, undoing, why);
+	left = cancel_job_parts(j, why).kept;
 	if (left > 0)
 		tool_warn("'%s' has submitted jobs that are committed or past their pivot (%zu); "
 		          "they are not rolled back",
 		          j->id, left);
-	buf_done(&ids);
 }
 
 /* ---- The verbs. */

@@ -359,6 +359,12 @@ void runner_open(struct runner *r, struct saga_store *p, int interrupt_signal)
 	}
 }
 
+/* Like the processes of an interrupted step, its jobs have to end before its undo. */
+static bool has_running_parts(const struct saga_journal *j)
+{
+	return cancel_job_parts(j, "the job that submitted it is rolling back").running > 0;
+}
+
 enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct runner_task task)
 {
 	struct saga_loop run = {.journal = j,
@@ -376,6 +382,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	                                  .retry_ms = saga_store_retry_ms(r->store)},
 	                        .sig = &r->sig,
 	                        .max_wait_ns = task.max_wait_ns,
+	                        .holds_undo = has_running_parts,
 	                        .leaves_stuck_inner = task.leaves_stuck_inner,
 	                        .interrupt_signal = r->interrupt_signal};
 	const uint64_t before_seq = evlog_written(j->store);
@@ -390,6 +397,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	if (saga_run(&run, &outcome, &e) < 0)
 		tool_fail(&e);
 	r->was_stopped = run.stopping;
+	r->is_undo_held = run.is_undo_held;
 	if (run.stopping && task.ret_was_stopped != NULL)
 		*task.ret_was_stopped = true;
 	r->has_written = j->next != before;

@@ -81,8 +81,8 @@ struct runner {
 	struct sig sig;
 	struct buf sagarun, dlock;      /* Paths of these two programs. */
 	struct supervisor_reuse *reuse; /* See struct attempt_env. */
-	/* These two describe the last runner_run(). */
-	bool was_stopped, has_written;
+	/* These three describe the last runner_run(). */
+	bool was_stopped, has_written, is_undo_held;
 };
 
 struct runner_task {
@@ -361,6 +361,15 @@ int sagarun_signal(struct opts *o);
  * not possible.
  */
 void request_saga_rollback(struct saga_journal *j, const char *why);
+
+struct job_parts {
+	size_t running; /* Cancelled jobs that still have a running command. */
+	size_t kept;    /* Jobs that are committed or past their pivot. */
+};
+
+/* Cancels the jobs that the interrupted steps of a job have submitted, at any depth. */
+struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why);
+
 int sagarun_retry(struct opts *o);
 int sagarun_skip(struct opts *o);
 int sagarun_done(struct opts *o);

@@ -82,6 +82,13 @@ begin_with_variable() {
 	[ ! -e did ]
 }
 
+@test "an undo does not end a path with a member that is null" {
+	define '{"id":"mk","run":["jq","-n","{id: null}"],"output":"json",
+	    "undo":["./note","b/${steps.mk.output.id}"]},{"id":"no","run":"false"}'
+	run -3 sagarun run s.json
+	[ ! -e did ]
+}
+
 @test "a step does not name the parent after a skipped step or a silent check" {
 	local first
 	for first in '"when":"false","run":"echo 7"' '"run":"kill -9 $$","check":"true"'; do

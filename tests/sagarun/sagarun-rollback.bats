@@ -154,3 +154,31 @@ exiting_step() {
 	wait_for 60 gone "$resume"
 	did a
 }
+
+@test "a step is undone if its curl reports a server error, but not after a refusal" {
+	local code
+	for code in 409 504; do
+		printf 'HTTP/1.1 %s No\r\nContent-Length: 0\r\n\r\n' "$code" >reply
+		socat -d -d "UNIX-LISTEN:$code" 'SYSTEM:cat reply; cat >/dev/null' \
+		    2>"$code.err" 3>&- &
+		started $!
+		wait_for 60 grep -qs listening "$code.err"
+		define '{"id":"a","undo":"./note $SAGA_ID",
+		    "run":"curl -fsS --unix-socket $SAGA_ID localhost"}'
+		run -1 sagarun run s.json -i "$code"
+	done
+	did 504
+}
+
+@test "the jobs of a killed step end before its undo" {
+	define '{"id":"a","retry":{"max":1},'"$undo"',
+	    "run":"echo $$ >shell && seq 3 | sagarun submit inner --lines --wait"}'
+	define_inner '{"id":"a","run":["./linger","${params.arg}"]}' '"params":{"arg":{}}'
+	submit x s
+	start_worker --drain s.json inner.json
+	await_line 1
+	kill -KILL "$(<shell)"
+	worker_exits_with 0
+	did 1 undone
+	[ "$(sagarun list --state undone | wc -l)" = 4 ]
+}

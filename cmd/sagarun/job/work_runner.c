@@ -251,6 +251,8 @@ static struct queue_time continue_job(struct slot_process *r, uint64_t token)
 	if (outcome == SAGA_IS_UNDONE || (outcome == SAGA_IS_STUCK && r->runner.has_written))
 		(void)report_outcome(&(struct run_report){.store = r->runner.store, .journal = j},
 		                     outcome);
+	if (r->runner.is_undo_held)
+		return (struct queue_time){evlog_clock_ns(j->store) + w->recheck_ns, QUEUE_PAUSED};
 	if (outcome == SAGA_IS_TAKEN)
 		return (struct queue_time){evlog_clock_ns(j->store) + w->recheck_ns, QUEUE_HELD};
 	if (w->kind != WORKER_OF_STORE && has_failed_to_start(j->saga))

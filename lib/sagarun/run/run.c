@@ -400,6 +400,17 @@ static int retry_steps_with_variables(struct saga_loop *r, struct err *e)
 	return 0;
 }
 
+static bool is_undo_held(const struct saga_loop *r, const struct saga_todo *todo)
+{
+	const struct saga_record *last;
+
+	if (r->holds_undo == NULL || !may_write_records(r, todo))
+		return false;
+	last = &todo->records[todo->count - 1];
+	return (last->kind == SAGA_FINISHED ? !last->committed : last->phase == SAGA_UNDO) &&
+	       r->holds_undo(r->journal);
+}
+
 static int run_until_blocked(struct saga_loop *r, enum saga_outcome *ret, struct err *e)
 {
 	for (;;) {
@@ -410,6 +421,11 @@ static int run_until_blocked(struct saga_loop *r, enum saga_outcome *ret, struct
 		saga_next(r->journal->saga, now_ns, &todo);
 		if (should_runner_stop(r, &todo, now_ns, ret))
 			return 0;
+		r->is_undo_held = is_undo_held(r, &todo);
+		if (r->is_undo_held) {
+			*ret = SAGA_IS_WAITING;
+			return 0;
+		}
 		result = todo.active > 0 ? adopt_active_attempts(r, e) : 0;
 		if (result > 0)
 			continue;

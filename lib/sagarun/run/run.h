@@ -36,7 +36,10 @@ struct saga_loop {
 	 */
 	int interrupt_signal;
 	bool leaves_stuck_inner; /* Stop instead of polling an inner saga that is stuck. */
-	bool stopping;           /* After saga_run(): a signal has asked the runner to stop. */
+	/* Returns true if the rollback has to wait for other processes.  May be NULL. */
+	bool (*holds_undo)(const struct saga_journal *j);
+	bool is_undo_held; /* After saga_run(): this is the reason for SAGA_IS_WAITING. */
+	bool stopping;     /* After saga_run(): a signal has asked the runner to stop. */
 	/* private: */
 	struct attempt *attempts;
 	size_t count, capacity;

@@ -550,10 +550,10 @@ int supervisor_run_attempt(struct supervisor *w)
 	if (is_lease_lost)
 		w->end.why = SAGA_LOST;
 	supervisor_leave_guards(w, &guards);
+	w->end.message = buf_span(&w->message);
 	w->end.result = saga_classify_end(w->place->journal->def, &w->end);
 	w->end.output = buf_span(&w->output);
 	w->end.printed = buf_span(&w->printed);
-	w->end.message = buf_span(&w->message);
 	file_close(&io_os, inherited_lock);
 	if (is_lease_lost)
 		err_set(&e, EVLOG_LEASE_LOST, "the saga's lock could not be renewed");

@@ -177,11 +177,20 @@ bool saga_exit_means_killed(const struct saga_record *end)
 	        (end->status > STATUS_SIGNALS && end->status <= STATUS_SIGNALS + SIGNAL_MAX));
 }
 
-/* curl(1) has statuses of its own for a request that was sent but got no reply. */
+/* curl(1) has statuses of its own for a request that was sent but got no reply, or a 5xx. */
 static bool is_reply_lost_by_curl(const struct saga_command *c, const struct saga_record *end)
 {
-	enum { CURL_TIMEOUT = 28, CURL_EMPTY_REPLY = 52, CURL_RECEIVE_ERROR = 56 };
+	static const char server_error[] = "URL returned error: 5";
+	enum {
+		CURL_HTTP_ERROR = 22,
+		CURL_TIMEOUT = 28,
+		CURL_EMPTY_REPLY = 52,
+		CURL_RECEIVE_ERROR = 56
+	};
 
+	if (end->why == SAGA_EXIT && end->status == CURL_HTTP_ERROR && end->message.len > 0)
+		return memmem(end->message.p, end->message.len, server_error,
+		              strlen(server_error)) != NULL;
 	if (end->why != SAGA_EXIT ||
 	    (end->status != CURL_TIMEOUT && end->status != CURL_EMPTY_REPLY &&
 	     end->status != CURL_RECEIVE_ERROR))

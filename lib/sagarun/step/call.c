@@ -189,8 +189,9 @@ int call_expand_word(struct buf *to, const struct call_context *x, size_t step, 
 		buf_clear(&value);
 		r = expand_placeholder(&value, x, step, &name, e);
 		got = buf_span(&value);
-		if (r == 0 && got.len == 0 && name.kind == PLACEHOLDER_OUTPUT &&
-		    name.fallback.p == NULL) {
+		if (r == 0 &&
+		    (got.len == 0 || (name.path.len > 0 && span_is(got, span_str("null")))) &&
+		    name.kind == PLACEHOLDER_OUTPUT && name.fallback.p == NULL) {
 			const uint16_t of = saga_def_find_step(x->def, name.name);
 
 			if (missing_needs_output(x, step, of, missing_find_place(word, text, form)))

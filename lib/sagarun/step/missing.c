@@ -193,13 +193,14 @@ static int check_shell_variables(const struct call_context *x, size_t step,
 		return 0;
 	if (c->shell && c->shell_words == NULL && (x->def->script || shell_text_reads_code(code)))
 		return 1;
-	return err_set(e, CALL_LOST_VARIABLE,
-	               "the variable '%.*s' was set when the saga began, but is not set now; "
-	               "export it, and %s",
-	               (int)name.len, name.p,
-	               step == SAGA_NO_STEP ? "run the hook by hand"
-	               : x->worker != NULL  ? "restart the worker"
-	                                    : "use 'sagarun resume'");
+	return err_set(
+	    e, CALL_LOST_VARIABLE,
+	    "the variable '%.*s' was set when the saga began, but is unset or empty now; "
+	    "export it, and %s",
+	    (int)name.len, name.p,
+	    step == SAGA_NO_STEP ? "run the hook by hand"
+	    : x->worker != NULL  ? "restart the worker"
+				 : "use 'sagarun resume'");
 }
 
 int missing_check_command(const struct call_context *x, size_t step, const struct saga_command *c,
