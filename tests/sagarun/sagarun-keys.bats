@@ -50,3 +50,15 @@ ship='{"id":"ship","run":"test -e ok"}'
 	done
 	did o.in:pay -o.in:pay o.in:pay:2 -o.in:pay:2
 }
+
+@test "--again --wait warns that a job which has not ended is not run again" {
+	local waiter
+	submit x m a
+	sagarun submit m a -i x --again --wait 2>err 3>&- &
+	waiter=$!
+	started "$waiter"
+	wait_for 60 grep -qs 'reports the earlier run' err
+	drain m -- ./note
+	wait "$waiter"
+	did a
+}

@@ -155,6 +155,7 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 	    -c "grant execute on all functions in schema $schema to reader"
 	EVLOG_STORE=${EVLOG_STORE/shoal@/reader@}
 	evlog verify --deep
+	evlog fold a -e last.jq 2>&1 | grep 'printed only once'
 	run -0 evlog fold a -e last.jq --snapshot-every 1
 	[ "$output" = '{"n":3}' ]
 	[ "$(evlog compact --dry-run | jq .events)" = 2 ]
