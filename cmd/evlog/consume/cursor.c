@@ -199,18 +199,27 @@ static void find_cursor_backlog(struct evlog *s, struct listed_cursor *c)
 	    stall_waiting_since(p.time_ns, st->tries < TRANSIENT_TRIES ? st->time_ns : 0);
 }
 
+static uint32_t count_present_members(const struct group *g)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < g->members; i++)
+		count += g->has[i];
+	return count;
+}
+
 /* Members that have never run have no entry, so the first entry of their group reports them. */
 static void find_absent_member_backlog(struct evlog *s, struct listed_cursor *first)
 {
 	struct pending_event p = {.is_counted = true};
-	struct group g;
+	struct group g = {0};
 
 	cursor_group_load(s, first->name, &g);
 	if (g.selector[0] == '\0')
 		return;
 	memcpy(g.plain.selector, g.selector, sizeof(g.selector));
 	first->absent = (struct cursor_id){.name = first->name, .members = g.members};
-	if (memchr(g.has, false, g.members) != NULL)
+	if (count_present_members(&g) < g.members)
 		p = find_pending_event(s, &first->absent, &g.plain, g.has);
 	first->absent.member = p.member;
 	first->absent_since_ns = stall_waiting_since(p.time_ns, g.plain.time_ns);
@@ -401,11 +410,11 @@ static int set_cursor_position(struct evlog *s, const struct store_option *p, st
 
 static bool has_other_members(struct evlog *s, const struct cursor_id *id)
 {
-	struct group g;
+	struct group g = {0};
 
 	cursor_group_load(s, id->name, &g);
 	g.has[id->member - 1] = false;
-	return memchr(g.has, true, g.members) != NULL;
+	return count_present_members(&g) > 0;
 }
 
 static int remove_cursor_and_members(struct evlog *s, struct cursor_id *id)
