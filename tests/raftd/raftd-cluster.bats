@@ -138,6 +138,9 @@ teardown() { raftd_teardown; }
 	answer_of "$old" DELETE "/v1/operator/raft/peer?id=$(status_of "$n" .ID)" 200
 	left() { [ "$(status_of "$old" '.Members | length')" = 2 ]; }
 	wait_for 60 left
+	# A write that is forwarded to the leader while it steps down has an unknown outcome.
+	has_new_leader() { [[ $(status_of "$old" .LeaderName) == [!$n] ]]; }
+	wait_for 60 has_new_leader
 	[ "$(answer_of "$old" PUT /v1/kv/k 200 -d v)" = true ]
 	knows() { [ "$(status_of "$n" .Why)" = 'this node was removed from the cluster' ] ||
 	    [ "$(status_of "$n" .State)" = follower ]; }
