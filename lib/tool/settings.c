@@ -46,6 +46,9 @@ static struct setting {
 
 static bool only_warn;
 
+/* For each setting, the error of a line that makes its value uncertain, or NULL. */
+static char *value_errors[SETTING_COUNT];
+
 void settings_warn_only(void)
 {
 	only_warn = true;
@@ -66,6 +69,16 @@ static void refuse_file(const char *path, const char *why)
 	tool_warn("%s: %s", path, why);
 }
 
+static bool is_fleet_value(struct span value)
+{
+	static const char *const values[] = {"", "0", "1", "no", "false", "off"};
+
+	for (size_t i = 0; i < COUNT(values); i++)
+		if (span_is_nocase(value, span_str(values[i])))
+			return true;
+	return false;
+}
+
 /*
  * Of two lines with different values, a shell uses the last and released versions use the first, so
  * neither choice is safe.  *first is the earlier line of this file; its number is 0 for a new name.
@@ -78,8 +91,7 @@ static int check_value(const struct env_file_line *line, const struct env_file_l
 		               "line %zu: %.*s already has another value in line %zu: remove one "
 		               "of the lines",
 		               line->number, (int)line->name.len, line->name.p, first->number);
-	if (span_is(line->name, span_str("FLEET")) && line->value.len > 0 &&
-	    !span_is(line->value, span_str("0")) && !span_is(line->value, span_str("1")))
+	if (span_is(line->name, span_str("FLEET")) && !is_fleet_value(line->value))
 		return err_set(e, EBADMSG, "line %zu: FLEET must be 0 or 1", line->number);
 	return 0;
 }
@@ -103,7 +115,10 @@ static void apply_setting_line(const char *path, const struct env_file_line *lin
 		return;
 	}
 	if (check_value(line, &seen[s - settings], &e) < 0) {
-		refuse_file(path, e.msg);
+		tool_warn("%s: %s", path, e.msg);
+		if (value_errors[s - settings] == NULL &&
+		    asprintf(&value_errors[s - settings], "%s: %s", path, e.msg) < 0)
+			tool_dief(TOOL_OSERR, "out of memory");
 		return;
 	}
 	if (seen[s - settings].number == 0)
@@ -328,14 +343,28 @@ static void read_settings_files(void)
 	read_file(HOST_FILE, SETTINGS_HOST);
 }
 
+/* Metrics, traces and logs never stop a tool, which may read their settings after its work. */
+static bool is_telemetry_setting(const char *name)
+{
+	static const char *const prefixes[] = {"TALLY_", "SPAN_", "SHOAL_LOG", "SHOAL_TRACE"};
+
+	for (size_t i = 0; i < COUNT(prefixes); i++)
+		if (span_has_prefix(span_str(name), span_str(prefixes[i])))
+			return true;
+	return false;
+}
+
 /*
  * Returns the value of a setting, "" if a line sets it to the empty string, or NULL if no line sets
- * it.
+ * it.  Exits if the value is uncertain.
  */
 static const char *setting_value(const char *name)
 {
 	const struct setting *s = find_setting(span_str(name));
 
+	if (s != NULL && value_errors[s - settings] != NULL && !only_warn &&
+	    !is_telemetry_setting(name))
+		tool_dief(TOOL_CONFIG, "cannot use %s: %s", name, value_errors[s - settings]);
 	return s != NULL ? s->value : NULL;
 }
 

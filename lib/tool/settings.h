@@ -20,7 +20,7 @@
  * Returns the value that the settings files give a variable, or NULL if they give none or the
  * variable is not a known setting.  The value stays valid until the process exits.  The files are
  * read once, on first use.  Exits with status 78 if a line is invalid or another user can write a
- * file.
+ * file.  Two values for another variable cause only a warning.
  */
 const char *settings_get(const char *name);
 

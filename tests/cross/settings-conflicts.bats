@@ -87,3 +87,26 @@ setup() {
 	run -78 dlock job true
 	[[ $output == *"is not expanded in this file: write out the full value" ]]
 }
+
+@test "two values for a setting stop only the tools that use it" {
+	printf '%s\n' "EVLOG_STORE=$PWD/a" "EVLOG_STORE=$PWD/b" >"env"
+	run -0 --separate-stderr dlock job echo ran
+	[[ $output == ran && $stderr == *"line 2: EVLOG_STORE already has another value"* ]]
+	run -78 evlog append s -t T <<<1
+	[[ $output == *"cannot use EVLOG_STORE"* && ! -e a && ! -e b ]]
+	EVLOG_STORE=$PWD/c evlog append s -t T <<<1
+	printf '%s\n' FLEET=1 "RAFTD_STORE=$PWD/a" "RAFTD_STORE=$PWD/b" >"env"
+	run -78 dlock job true
+	printf '%s\n' TALLY_STORE="$PWD"/{a,b} SHOAL_LOG={info,warn} >"env"
+	run -3 breaker -N a -- sh -c 'exit 3'
+}
+
+@test "FLEET can be no, false or off, and another word stops only the tools that lock" {
+	for value in no false Off; do
+		printf '%s\n' "RAFTD_STORE=$PWD/fleet" "FLEET=$value" >"env"
+		dlock job true
+	done
+	[ ! -e fleet ]
+	echo FLEET=yes >"env"
+	run -0 evlog -s events append s -t T <<<1
+}
