@@ -10,6 +10,7 @@
 #include "os/untrusted.h"
 #include "sagarun.h"
 #include "sagarun/run/attempt.h"
+#include "tool/store/service_dir.h"
 
 #define LOCKS     "sagarun"
 #define ROOT_KEYS "/var/lib/shoal/sagarun-keys"
@@ -214,8 +215,8 @@ static int open_dir_for_remote_store(struct saga_store *p, bool make, struct err
 	struct buf path = {0};
 	int r = build_key_dir_path(&path, e) < 0 ? -1 : open_store_key_dir(p, path.data, make, e);
 
-	if (r < 0 && tool_env("SAGARUN_KEYS") == NULL && tool_env("STATE_DIRECTORY") != NULL &&
-	    tool_state_dir(tool_name(), &path, e) == 0)
+	if (r < 0 && tool_env("SAGARUN_KEYS") == NULL && service_dir_get(&path) &&
+	    buf_ok(&path, e) == 0)
 		r = open_store_key_dir(p, path.data, make, e);
 	buf_done(&path);
 	if (r < 0 && e->code != ENOENT)

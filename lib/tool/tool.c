@@ -19,6 +19,7 @@
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "tool/settings.h"
+#include "tool/store/service_dir.h"
 #include "tool/store/store_variable.h"
 
 /* Twice the size of a pipe buffer, to save system calls and keep the reader busy. */
@@ -404,12 +405,13 @@ static const char *absolute_env(const char *name)
 
 int tool_state_dir(const char *tool, struct buf *b, struct err *e)
 {
-	const char *dir = absolute_env("STATE_DIRECTORY");
+	const char *dir;
 
-	buf_clear(b);
-	if (dir != NULL)
-		buf_add(b, dir, strcspn(dir, ":")); /* systemd lists several with ":" */
-	else if (geteuid() == 0)
+	if (service_dir_get(b)) {
+		service_dir_choose_store(b, tool);
+		return buf_ok(b, e);
+	}
+	if (geteuid() == 0)
 		buf_printf(b, "/var/lib/shoal/%s", tool);
 	else if ((dir = absolute_env("XDG_STATE_HOME")) != NULL)
 		buf_printf(b, "%s/shoal/%s", dir, tool);

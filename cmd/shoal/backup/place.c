@@ -11,6 +11,8 @@
 #include "backup/tree.h"
 #include "os/untrusted.h"
 #include "tool/control_chars.h"
+#include "tool/out.h"
+#include "tool/store/service_dir.h"
 
 static int fail_unknown_account(const char *what, const char *name, struct err *e)
 {
@@ -39,15 +41,37 @@ int place_find_owner(const struct host_store *s, const struct account **ret, str
 	return 0;
 }
 
-static const char *find_restore_tool_dir(const struct store_kind *kind, struct err *e)
+/*
+ * Below $STATE_DIRECTORY, an event store gets the place that it had.  A store directly in that
+ * directory serves both evlog and sagarun, so it would hide a store in a subdirectory.
+ */
+static const char *find_restore_default_dir(const struct host_store *s, const char *tool)
 {
+	struct buf service = {0};
+	const char *dir;
+
+	if ((s->kind != KIND_EVLOG && s->kind != KIND_SAGARUN) || !service_dir_get(&service))
+		return find_default_dir(tool);
+	out_check_memory(&service);
+	dir = format_permanent("%s", service.data);
+	buf_done(&service);
+	if (s->path == NULL || strcmp(basename(s->path), tool) != 0 ||
+	    strcmp(basename(dir), tool) == 0 ||
+	    access(format_permanent("%s/FORMAT", dir), F_OK) == 0)
+		return dir;
+	return format_permanent("%s/%s", dir, tool);
+}
+
+static const char *find_restore_tool_dir(const struct host_store *s, struct err *e)
+{
+	const struct store_kind *kind = &store_kinds[s->kind];
 	const char *named = kind->tool != NULL ? location_env(kind->variable) : NULL;
 	const char *dir = NULL;
 
 	if (named != NULL)
 		dir = find_named_dir(kind->variable, named);
 	else if (kind->tool != NULL)
-		dir = find_default_dir(kind->tool);
+		dir = find_restore_default_dir(s, kind->tool);
 	if (dir == NULL)
 		err_set(e, EPROTONOSUPPORT, "set %s to the directory to restore it to",
 		        kind->variable != NULL ? kind->variable : "its variable");
@@ -69,7 +93,7 @@ static const char *find_restore_path(const struct host_store *s, bool has_settin
 	                         kind->variable != NULL && location_env(kind->variable) == NULL)))
 		return s->path;
 	if (s->place != PLACE_HOME) {
-		dir = find_restore_tool_dir(kind, e);
+		dir = find_restore_tool_dir(s, e);
 	} else if ((dir = user != NULL ? user->home : NULL) == NULL || dir[0] != '/') {
 		err_set(e, PLACE_NO_ACCOUNT, "its user has no home directory on this host");
 		return NULL;
