@@ -62,24 +62,34 @@ bool secret_is_credential(const char *path)
 	return is_below;
 }
 
+static bool is_private_file(int fd, const char *path, const struct stat *st)
+{
+	if (st->st_uid == 0 && (st->st_mode & 037) == 0)
+		return true;
+	if (st->st_uid == geteuid() && (st->st_mode & 037) == 0 &&
+	    ((st->st_mode & S_IRGRP) == 0 || has_acl_for_us(fd)))
+		return true;
+	/* Only we can enter the directory of credentials, so the modes of its files matter less. */
+	return (st->st_mode & 022) == 0 && secret_is_credential(path);
+}
+
 static int check_owner(int fd, const char *path, struct err *e)
 {
-	bool is_ours;
 	struct stat st;
 
 	if (fstat(fd, &st) < 0)
 		return err_sys(e, "stat '%s'", path);
 	if (!S_ISREG(st.st_mode))
 		return err_set(e, EPERM, "'%s' is not a regular file", path);
-	is_ours = st.st_uid == geteuid();
-	if (is_ours && (st.st_mode & 077) == 0)
+	if (is_private_file(fd, path, &st))
 		return 0;
-	if ((st.st_mode & 037) == 0 && (is_ours || st.st_uid == 0) && has_acl_for_us(fd))
-		return 0;
-	/* Only we can enter the directory of credentials, so the modes of its files matter less. */
-	if ((st.st_mode & 022) == 0 && secret_is_credential(path))
-		return 0;
-	if (!is_ours)
+	if (st.st_uid == 0 && geteuid() != 0)
+		return err_set(
+		    e, EPERM,
+		    "'%s' belongs to another user and has mode %04o: root's secrets need "
+		    "mode 0440 or 0640, and a group of yours",
+		    path, st.st_mode & 07777);
+	if (st.st_uid != geteuid())
 		return err_set(e, EPERM, "'%s' belongs to another user", path);
 	return err_set(
 	    e, EPERM,
@@ -190,7 +200,8 @@ int secret_read_for_url(const struct url *url, struct buf *ret, struct err *e)
 		url_put_decoded(ret, kept);
 		return buf_ok(ret, e) < 0 ? -1 : 1;
 	}
-	if (needs_private_password_file(url) && stat(file, &st) == 0 && (st.st_mode & S_IROTH) != 0)
+	if (needs_private_password_file(url) && stat(file, &st) == 0 &&
+	    (st.st_mode & S_IROTH) != 0 && !is_private_file(-1, file, &st))
 		return err_set(e, EPERM, "everybody can read the password in '%s'; use chmod o-r",
 		               file);
 	if (file_read(AT_FDCWD, file, PASSWORD_MAX, ret, e) < 0)

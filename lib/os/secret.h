@@ -1,9 +1,9 @@
 /*
  * secret: reads a file that other users must not be able to read, such as an access token or a key.
  *
- * The file must belong to us and have mode 0600 or 0400, or be a systemd credential
- * (LoadCredential= and similar).  A credential is either below $CREDENTIALS_DIRECTORY, or belongs
- * to root and has an ACL that lets only us read it, which shows as mode 0440.
+ * The file must belong to us and have mode 0600 or 0400, belong to root and have at most mode 0640,
+ * or be a systemd credential (LoadCredential= and similar).  Root chooses the group that may read
+ * its file, as Kubernetes does with fsGroup and Debian with the group ssl-cert.
  */
 #ifndef SHOAL_OS_SECRET_H
 #define SHOAL_OS_SECRET_H

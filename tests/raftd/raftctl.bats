@@ -628,9 +628,9 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 	export SHOAL_TOKEN_FILE=token
 	raftctl put k v
 	[ "$(raftctl get k)" = v ]
-	chmod 640 token
+	chmod 644 token
 	run -78 --separate-stderr raftctl get k
-	[[ $stderr == *"'token' has mode 0640"* && $stderr != *hush* ]]
+	[[ $stderr == *"'token' has mode 0644"* && $stderr != *hush* ]]
 	printf 'a\nb\n' >two && chmod 600 two
 	SHOAL_TOKEN_FILE=two run -78 raftctl get k
 	SHOAL_TOKEN_FILE=none run -78 raftctl get k

@@ -14,6 +14,7 @@
 
 #include <cmocka.h>
 
+#include "base/count.h"
 #include "base/le.h"
 #include "os/file.h"
 #include "os/secret.h"
@@ -72,7 +73,7 @@ static void what_others_may_read_is_no_secret(void **state)
 	struct secret_place p;
 
 	(void)state;
-	begin(&p, 0640);
+	begin(&p, 0644);
 	expect_refused(p.path, 4, EPERM);
 	assert_int_equal(chmod(p.path, 0602), 0);
 	expect_refused(p.path, 4, EPERM);
@@ -100,13 +101,13 @@ static void a_credential_is_for_us_whatever_its_mode(void **state)
 	struct err e;
 
 	(void)state;
-	begin(&p, 0440);
+	begin(&p, 0444);
 	assert_int_equal(setenv("CREDENTIALS_DIRECTORY", p.dir, 1), 0);
 	assert_int_equal(secret_read(p.path, 4, &b, &e), 0);
 	secret_done(&b);
 	assert_int_equal(chmod(p.path, 0460), 0);
 	expect_refused(p.path, 4, EPERM);
-	assert_int_equal(chmod(p.path, 0440), 0);
+	assert_int_equal(chmod(p.path, 0444), 0);
 	/* Another directory whose name begins like that one. */
 	p.dir[strlen(p.dir) - 1] ^= 1;
 	assert_int_equal(setenv("CREDENTIALS_DIRECTORY", p.dir, 1), 0);
@@ -143,34 +144,63 @@ static void let_read(const char *path, uint32_t user, unsigned group_rights)
 		skip(); /* by design: this file system has no ACLs */
 }
 
+/* Reads the secret as a service's user, who may not be able to enter the parent directories. */
+static bool is_accepted_without_root(const struct secret_place *p)
+{
+	const int back = open(".", O_PATH | O_CLOEXEC);
+	const uid_t user = geteuid();
+	struct buf b = {0};
+	struct err e;
+	int r;
+
+	assert_int_equal(chmod(p->dir, 0711), 0);
+	assert_int_equal(chdir(p->dir), 0);
+	assert_int_equal(seteuid(user == 0 ? NOBODY : user), 0);
+	r = secret_read("s", 4, &b, &e);
+	secret_done(&b);
+	assert_int_equal(seteuid(user), 0);
+	assert_int_equal(fchdir(back), 0);
+	close(back);
+	assert_true(r == 0 || e.code == EPERM);
+	return r == 0;
+}
+
 static void an_acl_for_us_alone_is_a_secret(void **state)
 {
-	struct buf b = {0};
+	const uid_t user = geteuid() == 0 ? NOBODY : geteuid();
 	struct secret_place p;
-	struct err e;
 
 	(void)state;
 	begin(&p, 0400);
-	let_read(p.path, geteuid(), 0);
-	assert_int_equal(secret_read(p.path, 4, &b, &e), 0);
-	secret_done(&b);
-	let_read(p.path, geteuid(), 4);
-	expect_refused(p.path, 4, EPERM);
+	let_read(p.path, user, 0);
+	assert_true(is_accepted_without_root(&p));
+	assert_int_equal(chown(p.path, user, getegid()), 0);
+	assert_true(is_accepted_without_root(&p));
+	let_read(p.path, user, 4);
+	assert_false(is_accepted_without_root(&p));
 	let_read(p.path, NOBODY - 1, 0);
-	expect_refused(p.path, 4, EPERM);
-	/* As a service has it whose user is not root, who may not enter all folders above. */
-	if (geteuid() == 0) {
-		int back = open(".", O_PATH | O_CLOEXEC);
+	assert_false(is_accepted_without_root(&p));
+	tmp_dir_free(p.dir);
+}
 
-		let_read(p.path, NOBODY, 0);
-		assert_int_equal(chmod(p.dir, 0711), 0);
-		assert_int_equal(chdir(p.dir), 0);
-		assert_int_equal(seteuid(NOBODY), 0);
-		assert_int_equal(secret_read("s", 4, &b, &e), 0);
-		secret_done(&b);
-		assert_int_equal(seteuid(0), 0);
-		assert_int_equal(fchdir(back), 0);
-		close(back);
+static void only_root_may_let_a_group_read_a_secret(void **state)
+{
+	static const struct {
+		uid_t owner;
+		mode_t mode;
+		bool is_accepted;
+	} cases[] = {{0, 0440, true},  {0, 0640, true},       {0, 0660, false},
+	             {0, 0444, false}, {NOBODY, 0640, false}, {NOBODY - 1, 0440, false}};
+	struct secret_place p;
+
+	(void)state;
+	if (geteuid() != 0)
+		skip(); /* by design: only root can choose the owner of a file */
+	begin(&p, 0400);
+	for (size_t i = 0; i < COUNT(cases); i++) {
+		assert_int_equal(chown(p.path, cases[i].owner, getegid()), 0);
+		assert_int_equal(chmod(p.path, cases[i].mode), 0);
+		assert_int_equal(is_accepted_without_root(&p), cases[i].is_accepted);
 	}
 	tmp_dir_free(p.dir);
 }
@@ -183,6 +213,7 @@ int main(void)
 	    cmocka_unit_test(what_is_no_file_does_not_hold_us_up),
 	    cmocka_unit_test(a_credential_is_for_us_whatever_its_mode),
 	    cmocka_unit_test(an_acl_for_us_alone_is_a_secret),
+	    cmocka_unit_test(only_root_may_let_a_group_read_a_secret),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
