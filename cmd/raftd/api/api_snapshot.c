@@ -9,6 +9,7 @@
 
 #include "api_restore.h"
 #include "api_stream.h"
+#include "base/text.h"
 #include "node/offset_raise.h"
 #include "os/clock.h"
 #include "raftd/consul/archive.h"
@@ -44,12 +45,34 @@ static void free_raise_request(struct api_wait *w)
 static void on_raise_request_done(void *arg, enum node_outcome outcome)
 {
 	struct raise_request *r = arg;
+	const bool has_indexes = r->offsets.above.index > 0;
 	struct http_call *c = api_wait_end(&r->wait);
+	struct api_head h = {0};
 
-	if (outcome == NODE_DONE)
+	api_head_add(&h, API_HEADER_NUMBERS, "raised");
+	if (outcome == NODE_DONE && has_indexes)
+		api_send(c, 200, &h, span_str(""));
+	else if (outcome == NODE_DONE)
 		api_reply_text(c, 200, "true");
 	else
 		api_reply_outcome(c, outcome);
+}
+
+/* With ?above=N, indexes and fencing tokens both have to exceed N, as after a restore. */
+static int parse_raise_query(const struct consul_query *q, struct kv_offset *ret, struct err *e)
+{
+	const uint64_t now = offset_raise_now_ms();
+	struct buf text = {0};
+	uint64_t above = 0;
+	int found = consul_query_value(q, "above", &text, e);
+
+	if (found > 0 &&
+	    text_get_u64(text.len > 0 ? text.data : "", text.len, 0, KV_OFFSET_MAX, &above, e) < 0)
+		found = -1;
+	buf_done(&text);
+	ret->fence = above > now ? above : now;
+	ret->index = found > 0 ? ret->fence : 0;
+	return found < 0 ? err_wrap(e, "above") : 0;
 }
 
 /*
@@ -59,7 +82,13 @@ static void on_raise_request_done(void *arg, enum node_outcome outcome)
 static void api_serve_fences(const struct api_request *r)
 {
 	struct raise_request *n;
+	struct kv_offset above;
+	struct err e;
 
+	if (parse_raise_query(&r->query, &above, &e) < 0) {
+		api_reply_text(r->call, 400, e.msg);
+		return;
+	}
 	if (!cluster_supports_offsets(raftd_api_of(r)->cluster)) {
 		api_reply_text(
 		    r->call, 409,
@@ -70,10 +99,8 @@ static void api_serve_fences(const struct api_request *r)
 	if (n == NULL)
 		return;
 	n->wait.free = free_raise_request;
-	n->offsets = (struct offset_raise){.node = raftd_api_of(r)->node,
-	                                   .above = {.fence = offset_raise_now_ms()},
-	                                   .done = on_raise_request_done,
-	                                   .arg = n};
+	n->offsets = (struct offset_raise){
+	    .node = raftd_api_of(r)->node, .above = above, .done = on_raise_request_done, .arg = n};
 	offset_raise_start(&n->offsets);
 }
 
