@@ -75,6 +75,8 @@ struct import {
 	struct daemon_client st;
 	const char *path; /* Path of the input file, or "-" for stdin. */
 	int fd;
+	bool is_backup;      /* The input is a file from `snapshot save`. */
+	uint64_t last_token; /* For a backup, the number that new tokens must exceed. */
 	struct dump_in in;
 	struct dump_entry entry; /* The entry that was read last. */
 	uint64_t done;           /* Number of entries that have been written to the store. */
@@ -182,6 +184,20 @@ static void add_to_import_batch(struct import *i)
 }
 
 /*
+ * Older servers raise only the fencing tokens, and only to their current time in milliseconds.
+ * That is not enough for a backup from a cluster whose clock was ahead.
+ */
+static void report_unraised_numbers(const struct import *i)
+{
+	if (i->last_token > (uint64_t)(clock_wall_ns() / CLOCK_NS_PER_MS))
+		tool_dief(TOOL_CONFIG,
+		          "nothing was imported: the store cannot raise its fencing tokens above "
+		          "those of the backup; upgrade all members, then try again");
+	tool_warn("a member runs an older version, so modify indexes may be lower than those in "
+	          "the backup: restart the clients that watch keys");
+}
+
+/*
  * Asks the store to raise its fencing tokens.  A resource that has seen the tokens of the exporting
  * store would refuse lower tokens.  Consul and older versions of raftd cannot do this, which causes
  * only a warning.
@@ -194,10 +210,14 @@ static void raise_fences_for_import(struct import *i)
 	int status;
 
 	remote_request_begin(&a, "PUT", "/v1/snapshot/fences", (struct span){NULL, 0});
+	if (i->is_backup)
+		remote_request_param_u64(&a, "above", i->last_token);
 	status = client_try_request(&i->st, &a, &in, &e);
 	remote_request_done(&a);
 	if (status == TOOL_UNAVAILABLE || status == TOOL_TEMPFAIL || status == TOOL_NOPERM)
 		tool_die(status, &e);
+	if (i->is_backup && (status != TOOL_OK || http_in_header(in, "X-Raftd-Numbers").len == 0))
+		report_unraised_numbers(i);
 	if (status != TOOL_OK || http_in_status(in) != 200)
 		tool_warn("'%s' cannot raise the fencing tokens of its locks: 'dlock fence' may "
 		          "refuse new holders wherever it has seen tokens from another store",
@@ -340,6 +360,7 @@ int raftctl_import(struct opts *o)
 		if (i.fd < 0)
 			tool_die(TOOL_NOINPUT, &e);
 	}
+	i.is_backup = snapshot_unpack_keys(&i.fd, &i.last_token);
 	raftd_open(&i.st);
 	raise_fences_for_import(&i);
 	live_keys_held(&i.st, &i.held);

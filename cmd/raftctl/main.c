@@ -42,7 +42,7 @@ static const struct verb verbs[] = {
      "create, renew and destroy sessions", session_options, 0, "create renew destroy info ls"},
     {"export", raftctl_export, "[PREFIX]", "print keys and values as lines of JSON", NULL,
      VERB_PRINTS_JSON, "@key, -"},
-    {"import", raftctl_import, "[FILE|-]", "set keys from the output of export", NULL, 0, "file"},
+    {"import", raftctl_import, "[FILE|-]", "set keys from an export or a backup", NULL, 0, "file"},
     {"snapshot", raftctl_snapshot,
      "save FILE|- [--keep N]\n"
      "restore FILE|-\n"

@@ -191,6 +191,13 @@ extern const struct opt watch_options[], session_options[], status_options[], do
 extern const struct opt snapshot_options[], token_options[], recover_options[];
 extern const struct opt elect_options[], bench_options[], key_change_options[];
 
+/*
+ * Returns false unless *fd is a file from `snapshot save`.  Otherwise sets *fd to a temporary file
+ * with the backup's keys in the format of export, and *ret_last_token to an upper bound of its
+ * fencing tokens and indexes.  Exits if the backup is invalid.
+ */
+bool snapshot_unpack_keys(int *fd, uint64_t *ret_last_token);
+
 int raftctl_get(struct opts *o);
 int raftctl_put(struct opts *o);
 int raftctl_cas(struct opts *o);

@@ -26,6 +26,8 @@
 #define KEEP_MAX 9999
 #define HELPER   "raftctl-snapshot"
 
+#define BACKUP_MAGIC "\x1f\x8b" /* The first bytes of a gzip file. */
+
 const struct opt snapshot_options[] = {
     {OPT_KEEP, "keep", "N", NULL, "save: keep N backups: FILE, FILE.1, ..."},
     {0},
@@ -170,7 +172,7 @@ static bool is_foreign_file(int dir, const char *name)
 		return false;
 	n = file_read_at(&io_os, fd, magic, sizeof(magic), 0, &ignored);
 	file_close(&io_os, fd);
-	return n > 0 && memcmp(magic, "\x1f\x8b", sizeof(magic)) != 0;
+	return n > 0 && memcmp(magic, BACKUP_MAGIC, sizeof(magic)) != 0;
 }
 
 /*
@@ -375,7 +377,7 @@ static int open_verified_backup(const char *path, struct stat *ret)
 		tool_dief(TOOL_NOINPUT, "'%s' is not a backup: it is empty or not a regular file",
 		          path);
 	(void)lseek(fd, 0, SEEK_SET);
-	if (tool_run_helper(HELPER, argv, fd, true) != TOOL_OK)
+	if (tool_run_helper(HELPER, argv, fd, -1) != TOOL_OK)
 		tool_dief(TOOL_DATA, "'%s' failed verification: nothing was changed in the store",
 		          path);
 	return fd;
@@ -426,6 +428,30 @@ static void restore_backup(struct daemon_client *st, const char *path)
 	remote_request_done(&a);
 }
 
+/* ---- Backups as the input of import */
+
+bool snapshot_unpack_keys(int *fd, uint64_t *ret_last_token)
+{
+	char *argv[] = {NULL, (char *)(uintptr_t) "--keys", (char *)(uintptr_t) "-", NULL};
+	char magic[2] = "";
+	struct err e;
+	int keys, status;
+
+	if (file_read_at(&io_os, *fd, magic, sizeof(magic), 0, &e) < 0 ||
+	    memcmp(magic, BACKUP_MAGIC, sizeof(magic)) != 0)
+		return false;
+	keys = file_open_unnamed(getenv("TMPDIR"), &e);
+	if (keys < 0)
+		tool_die(TOOL_CANTCREAT, &e);
+	status = tool_run_helper(HELPER, argv, *fd, keys);
+	if (status != TOOL_OK || lseek(keys, 0, SEEK_SET) < 0 ||
+	    read(keys, ret_last_token, sizeof(*ret_last_token)) != sizeof(*ret_last_token))
+		tool_dief(status == TOOL_DATA ? TOOL_DATA : TOOL_IOERR,
+		          "the backup cannot be unpacked: nothing was changed in the store");
+	*fd = keys;
+	return true;
+}
+
 /* ---- The snapshot verb */
 
 int raftctl_snapshot(struct opts *o)
@@ -450,7 +476,7 @@ int raftctl_snapshot(struct opts *o)
 		tool_usage("--keep applies only to save");
 	argv[1] = o->operands[1];
 	if (strcmp(action, "verify") == 0)
-		return tool_run_helper(HELPER, argv, -1, false);
+		return tool_run_helper(HELPER, argv, -1, -1);
 	raftd_open(&st);
 	if (strcmp(action, "save") == 0)
 		save_backup(&st, file, keep);

@@ -1,12 +1,10 @@
 #include "tool/helper.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "os/file.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"
 #include "tool/tool.h"
@@ -74,9 +72,8 @@ int tool_helper_path(const char *name, struct buf *path, struct err *e)
 	               dir, places[0], dir, places[1]);
 }
 
-int tool_run_helper(const char *name, char **argv, int in, bool quiet)
+int tool_run_helper(const char *name, char **argv, int in, int out)
 {
-	int null = quiet ? open("/dev/null", O_WRONLY | O_CLOEXEC) : -1;
 	struct proc_fd fds[2];
 	struct proc_spec spec = {.argv = argv, .fds = fds, .watchdog = true};
 	struct buf path = {0};
@@ -89,13 +86,12 @@ int tool_run_helper(const char *name, char **argv, int in, bool quiet)
 	argv[0] = path.data;
 	if (in >= 0)
 		fds[spec.fd_count++] = (struct proc_fd){in, STDIN_FILENO};
-	if (null >= 0)
-		fds[spec.fd_count++] = (struct proc_fd){null, STDOUT_FILENO};
+	if (out >= 0)
+		fds[spec.fd_count++] = (struct proc_fd){out, STDOUT_FILENO};
 	if (proc_start(&p, &spec, &e) < 0 || proc_wait(&p, NULL, WAIT_FOREVER, &e) < 0)
 		tool_die(TOOL_OSERR, &e);
 	status = p.code;
 	proc_done(&p);
 	buf_done(&path);
-	file_close(&io_os, null);
 	return status;
 }

@@ -25,9 +25,9 @@ int tool_sibling_path(const char *name, struct buf *path, struct err *e);
 
 /*
  * Runs a helper, waits for it, and returns its exit status.  argv[0] is set to the helper's path.
- * `in` becomes its stdin, or is -1 to pass on ours.  If `quiet` is set, its stdout is discarded.
+ * `in` and `out` become its stdin and stdout; with -1, it inherits ours.
  * Exits if the helper cannot be run.
  */
-int tool_run_helper(const char *name, char **argv, int in, bool quiet);
+int tool_run_helper(const char *name, char **argv, int in, int out);
 
 #endif

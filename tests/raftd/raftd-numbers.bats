@@ -161,3 +161,20 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 	[ "$(uniq tokens | wc -l)" -eq 1 ]
 	[ "$(head -n 1 tokens)" -gt 1000000 ]
 }
+
+@test "an import of a backup raises tokens and indexes above it, even if they are in the future" {
+	answer PUT '/v1/snapshot/fences?above=x' 400
+	answer PUT '/v1/snapshot/fences?above=9000000000000' 200
+	printf 'a\0\377' | raftctl put a -
+	before=$(token f)
+	[ "$before" -gt 9000000000000 ]
+	raftctl snapshot save backup
+	start_another
+	head -c -9 backup >truncated
+	run -65 raftctl import truncated
+	run -1 raftctl get a
+	raftctl import backup
+	raftctl get a | cmp - <(printf 'a\0\377')
+	[ "$(token f)" -gt "$before" ]
+	[ "$(raftctl get --json a | jq -r .index)" -gt "$before" ]
+}

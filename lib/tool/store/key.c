@@ -114,7 +114,7 @@ static int make_certificates(const struct opts *o)
 
 	for (int i = 0; i < o->operand_count; i++)
 		argv[i + 1] = o->operands[i];
-	status = tool_run_helper("keygen-tls", argv, -1, false);
+	status = tool_run_helper("keygen-tls", argv, -1, -1);
 	free(argv);
 	return status;
 }
