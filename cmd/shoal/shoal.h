@@ -27,7 +27,8 @@ struct tool_call {
 	const struct account *as; /* The user to run the tool as, or NULL for our own user. */
 	/* Let the tool read the settings file even if it runs as another user. */
 	bool reads_settings;
-	const char *out; /* The tool's stdout, as a C string. */
+	bool shows_warnings; /* tool_call_checked() prints the messages of a successful tool. */
+	const char *out;     /* The tool's stdout, as a C string. */
 	size_t out_len;
 	struct buf messages; /* The tool's stderr, as a C string without the "TOOL: " prefixes. */
 	int status;          /* The tool's exit status, or 75 if it did not finish in time. */

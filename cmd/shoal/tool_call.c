@@ -208,7 +208,10 @@ int tool_call_run(struct tool_call *q)
 int tool_call_checked(struct tool_call *q, struct err *e)
 {
 	const int status = tool_call_run(q);
+	struct span rest = span_str(q->messages.len > 0 ? q->messages.data : ""), line;
 
+	while (status == 0 && q->shows_warnings && span_next_line(&rest, &line))
+		tool_warn("%s: %.*s", q->argv[0], (int)line.len, line.p);
 	for (size_t i = 0; i < q->messages.len; i++)
 		if (q->messages.data[i] == '\n')
 			q->messages.data[i] = ' ';
