@@ -275,3 +275,33 @@ setup() {
 		fi
 	done
 }
+
+@test "a repeated restore accepts the stores that the incomplete restore has restored" {
+	echo 1 | evlog append -q s -t T
+	vigil run job -- true
+	vigil check --no-host
+	tally inc orders_total 41
+	back_up b
+	mkdir lost
+	mv events jobs counters lost
+	tally inc orders_total
+	run -73 shoal restore b
+	rm -r counters
+	run -0 shoal restore b
+	[ "$output" = 'tally: restored' ]
+	run -73 shoal restore b
+}
+
+@test "backup warns if other users can replace the backups" {
+	echo 1 | evlog append -q s -t T
+	mkdir -m 777 open
+	mkdir -m 1777 sticky
+	mkdir -p "own/$(uname -n)"
+	chmod 777 own/*
+	for dir in open open/below own; do
+		run -0 --separate-stderr shoal backup $dir
+		[[ $stderr == *"everybody can remove or replace the backups in '$dir/"* ]]
+	done
+	run -0 --separate-stderr shoal backup sticky
+	[ -z "$stderr" ]
+}

@@ -288,7 +288,7 @@ is_begun() { compgen -G 'copies/*/*.part' >/dev/null; }
 	rm -r events
 	run -66 --separate-stderr shoal restore --shared copies
 	first=copies/other/${first##*/}
-	[[ $stderr == *"of raftd, run: raftctl snapshot restore '$first/raftd.snap'" ]]
+	[[ $stderr == *"of raftd, run: raftctl import '$first/raftd.snap'" ]]
 	eval "${stderr##*run: }"
 	[ "$(raftctl get a)" = 1 ]
 	mkdir -p "$first/evlog"
@@ -367,7 +367,37 @@ leaves_cluster_out() {
 	last=$output
 	wait_for 60 leaves_cluster_out "$last"
 	run -66 shoal restore --only raftd.snap copies
-	[[ $output == *"raftctl snapshot restore '$last/raftd.snap'"* ]]
+	[[ $output == *"raftctl import '$last/raftd.snap'"* ]]
 	shoal restore --only raftd.snap "$first"
 	[ "$(raftctl get a)" = 1 ]
+}
+
+@test "a restore keeps newer keys, held locks and finished slots" {
+	local holder
+	use_noon_zone
+	start_raftd
+	export DLOCK_STORE=$RAFTD_STORE
+	raftctl put old 1
+	raftctl put --ttl 1h temporary 1
+	dlock held true
+	shoal backup --shared copies
+	raftctl put old 2
+	raftctl put newer 1
+	raftctl del temporary
+	dlock --once=1d nightly true
+	mkfifo go
+	dlock --ttl 2m held sh -c 'echo $DLOCK_TOKEN >token; timeout 60 cat go' 3>&- &
+	holder=$!
+	wait_for 60 test -s token
+	run -0 --separate-stderr shoal restore --only raftd copies
+	[ "$output" = 'raftd: restored' ]
+	[ "$(raftctl get old) $(raftctl get newer)" = '1 1' ]
+	run -1 raftctl get temporary
+	run ! dlock -n held true
+	[ -z "$(dlock --once=1d nightly echo again)" ]
+	echo >go
+	wait "$holder"
+	[ "$(dlock held printenv DLOCK_TOKEN)" -gt "$(<token)" ]
+	truncate -s 0 copies/*/*/raftd.snap
+	run -65 shoal restore --shared copies
 }

@@ -25,7 +25,8 @@ struct restore_job {
 	const char *target;
 	/* The directory at `target`, accessed with the rights of the store's owner. */
 	struct tree_dir to;
-	bool replaces; /* Overwrite existing files. */
+	bool replaces;    /* Overwrite existing files. */
+	bool is_repeated; /* An earlier, incomplete restore has already restored this store. */
 };
 
 enum restore_result {

@@ -174,6 +174,28 @@ static int check_host_dir_owner(const struct generations *g, int parent, struct 
 	return 0;
 }
 
+/*
+ * Warns if other users can write the host's directory or a directory above it.  The owner of the
+ * host's directory is left to check_host_dir_owner().
+ */
+static void warn_about_other_writers(const struct generations *g)
+{
+	struct writers w = {.scope = WRITERS_US};
+	struct buf who = {0};
+	struct err ignored;
+	struct stat host;
+
+	if (fstat(g->dir, &host) < 0 || writers_add_path(&w, g->path, &ignored) < 0 ||
+	    w.scope == WRITERS_US || (w.scope == WRITERS_USER && w.user == host.st_uid))
+		return;
+	writers_put(&who, &w);
+	out_check_memory(&who);
+	tool_warn("%.*s can remove or replace the backups in '%s'; restrict write access to that "
+	          "directory and its parents, or name another directory",
+	          (int)who.len, who.data, g->path);
+	buf_done(&who);
+}
+
 static int open_host_dir(struct generations *g, const char *dir, struct err *e)
 {
 	const char *host = strrchr(g->path, '/') + 1;
@@ -205,6 +227,7 @@ int generations_open(struct generations *g, const char *dir, struct err *e)
 	*g = (struct generations){.dir = -1, .lock = -1, .path = generations_host_dir(dir)};
 	if (open_host_dir(g, dir, e) < 0)
 		return -1;
+	warn_about_other_writers(g);
 	g->lock = dir_lock(g->dir, g->path, "shoal backup", e);
 	return g->lock < 0 ? -1 : read_generations(g, e);
 }

@@ -22,6 +22,15 @@ const struct opt restore_options[] = {
     {0},
 };
 
+/*
+ * A primary store that this restore, or an earlier attempt at it, has restored.  If the restore
+ * fails for another store, an empty file marks this store, so that the next attempt accepts it.
+ */
+struct restored_primary {
+	const char *marker; /* Path of that file, or NULL if the store was not restored. */
+	const struct account *owner;
+};
+
 struct host_restore {
 	struct chosen_backup chosen;
 	int backup;
@@ -30,6 +39,7 @@ struct host_restore {
 	bool has_settings, has_shared, has_own;
 	struct job_dirs job_dirs;
 	struct buf targets; /* NUL-terminated paths of the event stores restored so far. */
+	struct restored_primary primaries[KIND_COUNT];
 	int status;
 };
 
@@ -171,6 +181,7 @@ static enum restore_result restore_local_store(struct host_restore *r, struct re
 {
 	const struct host_store *s = j->store;
 	enum restore_result result;
+	const char *marker;
 
 	if (place_find_owner(s, &j->to.as, e) < 0 ||
 	    (j->target = place_find_target(s, r->has_settings, e)) == NULL)
@@ -181,7 +192,11 @@ static enum restore_result restore_local_store(struct host_restore *r, struct re
 	j->to.fd = place_open_dir(s, j->target, j->to.as, e);
 	if (j->to.fd < 0)
 		return RESTORE_FAILED;
+	marker = format_permanent("%s/restored-%ju", j->target, (uintmax_t)s->last);
+	j->is_repeated = r->only == NULL && access(marker, F_OK) == 0;
 	result = restore_into_dir(r, j, e);
+	if (result != RESTORE_FAILED && store_is_primary(s))
+		r->primaries[s->kind] = (struct restored_primary){marker, j->to.as};
 	if (result == RESTORE_DONE && store_form(s) == FORM_EVENTS)
 		buf_add(&r->targets, j->target, strlen(j->target) + 1);
 	if (result == RESTORE_DONE && s->path != NULL && !depends_on_event_store(r, s) &&
@@ -332,12 +347,28 @@ static void report_unrestored_shared(struct host_restore *r, const char *dir)
 		if (path != NULL)
 			tool_warn("to restore the newest backup of %s, run: %s '%s'",
 			          store_display_name(&s),
-			          kind == KIND_RAFTD ? "raftctl snapshot restore"
-			                             : "chordctl import",
-			          path);
+			          kind == KIND_RAFTD ? "raftctl import" : "chordctl import", path);
 	}
 	if (r->status == TOOL_OK)
 		r->status = TOOL_NOINPUT;
+}
+
+/* Errors are ignored: without its marker, a store is merely reported as existing. */
+static void update_restore_markers(const struct host_restore *r)
+{
+	struct err ignored;
+
+	for (const struct restored_primary *p = r->primaries; p < r->primaries + KIND_COUNT; p++) {
+		if (p->marker == NULL)
+			continue;
+		account_enter(p->owner);
+		if (r->status == TOOL_OK)
+			(void)io_os.unlinkat(AT_FDCWD, p->marker);
+		else
+			file_close(&io_os, file_open(&io_os, AT_FDCWD, p->marker,
+			                             O_WRONLY | O_CREAT | O_EXCL, 0600, &ignored));
+		account_leave(p->owner);
+	}
 }
 
 static void parse_restore_options(struct host_restore *r, struct opts *o)
@@ -353,6 +384,12 @@ static void parse_restore_options(struct host_restore *r, struct opts *o)
 			r->with_shared = true;
 		else
 			r->is_trusted = true;
+	for (enum kind_id kind = KIND_RAFTD; r->only != NULL && kind <= KIND_CHORDD; kind++) {
+		const struct host_store s = {kind, .name = store_kinds[kind].name};
+
+		if (strcmp(r->only, store_display_name(&s)) == 0)
+			r->only = s.name;
+	}
 	if (r->is_list && r->only != NULL)
 		tool_usage("--list shows all stores, so it cannot be combined with --only");
 	if (o->json && !r->is_list)
@@ -391,6 +428,7 @@ int shoal_restore(struct opts *o)
 	    (only->state == STORE_EXPIRED || store_kinds[only->kind].why_left_out != NULL))
 		tool_dief(TOOL_NOINPUT, "'%s' lacks the store '%s'", r.chosen.path, r.only);
 	restore_all_stores(&r);
+	update_restore_markers(&r);
 	report_earlier_stores(&r);
 	if (only == NULL || r.with_shared)
 		report_unrestored_shared(&r, o->operands[0]);

@@ -106,10 +106,13 @@ void shared_save_records(struct host_store *s, int backup)
 enum restore_result shared_restore(const struct restore_job *j, struct err *e)
 {
 	const char *path = format_permanent("%s/%s", j->backup_path, j->store->name);
-	struct tool_call keys = {.argv = {"raftctl", "snapshot", "restore", path}};
-	struct tool_call records = {.argv = {"chordctl", "import", path}};
+	struct tool_call q = {
+	    .argv = {j->store->kind == KIND_RAFTD ? "raftctl" : "chordctl", "import", path},
+	    .shows_warnings = true};
+	struct tool_call check = {.argv = {"raftctl", "snapshot", "verify", path}};
 
-	return tool_call_checked(j->store->kind == KIND_RAFTD ? &keys : &records, e) < 0
-	           ? RESTORE_FAILED
-	           : RESTORE_DONE;
+	/* An import alone would accept a truncated, empty file as an export without keys. */
+	if (j->store->kind == KIND_RAFTD && tool_call_checked(&check, e) < 0)
+		return RESTORE_FAILED;
+	return tool_call_checked(&q, e) < 0 ? RESTORE_FAILED : RESTORE_DONE;
 }
