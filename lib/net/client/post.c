@@ -327,7 +327,7 @@ static size_t build_post_headers(struct http_field *to, const struct post_reques
 	return count;
 }
 
-enum post_result { POST_FAILED = -1, POST_DONE, POST_UNTRUSTED };
+enum post_result { POST_FAILED = -1, POST_DONE, POST_UNTRUSTED, POST_UNREACHABLE };
 
 static enum post_result post_with_ca(struct post_request *p, const struct destination *d,
                                      struct span target, const char *ca, struct err *e)
@@ -340,6 +340,7 @@ static enum post_result post_with_ca(struct post_request *p, const struct destin
 	    .port = is_tls ? 443 : 80,
 	    .key = p->key,
 	    .ca = ca,
+	    .proxied = p->route == POST_PROXY,
 	    .ca_advice = "; if its CA is private, SHOAL_CA_FILE must name that CA's certificate"};
 	const struct httpc_request request = {.method = p->method != NULL ? p->method : "POST",
 	                                      .target = target,
@@ -364,9 +365,40 @@ static enum post_result post_with_ca(struct post_request *p, const struct destin
 	           (e->code == EKEYREJECTED || e->code == EINVAL)) {
 		/* EINVAL means that the trusted certificates cannot be read. */
 		result = POST_UNTRUSTED;
+	} else if (!is_tls && outcome == HTTPC_NOT_DONE && e->code != ECONNRESET &&
+	           e->code != EPIPE) {
+		result = POST_UNREACHABLE;
 	}
 	httpc_free(c);
 	return result;
+}
+
+static bool is_local_host_name(const char *name)
+{
+	return strcasecmp(name, "localhost") == 0 || strncmp(name, "127.", strlen("127.")) == 0 ||
+	       strcmp(name, "::1") == 0 || strcmp(name, "0.0.0.0") == 0;
+}
+
+/*
+ * Sends the request through the proxy, after the direct connection has failed with *e.  The server
+ * may be an internal host that is merely down, so an error that can come from the proxy itself must
+ * not count as the server's refusal of the data.
+ */
+static enum post_result post_through_proxy(struct post_request *p, const struct destination *d,
+                                           struct span target, struct err *e)
+{
+	const struct err direct = *e;
+
+	p->route = POST_PROXY;
+	if (post_with_ca(p, d, target, NULL, e) == POST_DONE)
+		return POST_DONE;
+	p->route = POST_DIRECT_OR_PROXY;
+	if (p->status != 400 && p->status != 401 && p->status != 413 && p->status != 415 &&
+	    p->status != 429)
+		p->status = 0;
+	err_wrap(e, "%s; with http_proxy", direct.msg);
+	e->code = direct.code;
+	return POST_FAILED;
 }
 
 /*
@@ -382,6 +414,9 @@ static int post_trying_each_ca(struct post_request *p, const struct destination 
 	for (size_t i = 0; i < POST_CA_FILES && result == POST_UNTRUSTED; i++)
 		if (p->ca_files[i] != NULL)
 			result = post_with_ca(p, d, target, p->ca_files[i], e);
+	if (result == POST_UNREACHABLE && p->route == POST_DIRECT_OR_PROXY &&
+	    !is_local_host_name(d->server.host[0].name))
+		result = post_through_proxy(p, d, target, e);
 	return result == POST_DONE ? 0 : -1;
 }
 

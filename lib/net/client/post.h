@@ -22,6 +22,14 @@
 #define POST_TIMEOUT_MS 15000
 #define POST_CA_FILES   2
 
+/* How an http:// URL is reached.  For https://, libcurl always applies the proxy variables. */
+enum post_route {
+	POST_DIRECT,
+	/* Use http_proxy if a direct connection fails.  A success changes this to POST_PROXY. */
+	POST_DIRECT_OR_PROXY,
+	POST_PROXY
+};
+
 struct post_request {
 	const char *url;      /* An http:// or https:// URL, with HOST:PORT/PATH?QUERY. */
 	const char *path;     /* Appended to the path of the URL.  May be "". */
@@ -43,6 +51,7 @@ struct post_request {
 	const struct post_headers *headers;
 	/* Files of certificates that are trusted in addition to the system's; each may be NULL. */
 	const char *ca_files[POST_CA_FILES];
+	enum post_route route;
 
 	/* Buffer that receives the body of a 2xx reply, or NULL to discard the body. */
 	struct buf *reply_body;

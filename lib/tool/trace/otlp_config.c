@@ -216,6 +216,8 @@ void otlp_config_apply(struct otlp_sender *s, const struct otlp_options *options
 	s->post.headers = &s->headers;
 	s->post.ca_files[0] = tool_env("SHOAL_CA_FILE");
 	s->post.ca_files[1] = find_otlp_variable(s->signal, "CERTIFICATE").value;
+	if (tool_env("http_proxy") != NULL || tool_env("all_proxy") != NULL)
+		s->post.route = POST_DIRECT_OR_PROXY;
 	if (s->is_otlp && !options->has_protocol)
 		read_otlp_setting(s, "PROTOCOL", apply_protocol_variable);
 	if (s->is_otlp && !options->has_compression)
