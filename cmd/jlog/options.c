@@ -78,14 +78,10 @@ static void add_given_fields(struct jlog *l, char **words)
 	struct log_field field = {"", NULL, 0};
 	struct err e;
 
-	for (; *words != NULL; words++) {
-		if (parse_log_field_arg(l, *words, &field, &e) == 0 &&
-		    add_logger_field(l, field, &defaults, &e) == 0)
-			continue;
-		if (l->mode == JLOG_MESSAGE)
-			tool_usage("%s", e.msg);
-		tool_warn("a field is ignored: %s", e.msg);
-	}
+	for (; *words != NULL; words++)
+		if (parse_log_field_arg(l, *words, &field, &e) < 0 ||
+		    add_logger_field(l, field, &defaults, &e) < 0)
+			tool_warn("a field is ignored: %s", e.msg);
 }
 
 /*

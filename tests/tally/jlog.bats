@@ -128,13 +128,16 @@ setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 @test "a usage error prints one line" {
 	assert_usage_errors jlog <<-'LINES'
 	info
-	info a b
-	info a =b
-	info a 'b c=1'
-	info a msg=1
-	info a x=1 x=2
 	info a --file x --journal
 	run
 	run a=1
 	LINES
+}
+
+@test "an invalid field is a warning, and the line is still written" {
+	for field in failed =b 'b c=1' level=3 x=2; do
+		run -0 jlog error --file log backup x=1 "$field" y=2
+		[[ $output == 'jlog: a field is ignored: '* ]]
+	done
+	[ "$(jq -r '.level + .msg + .x + .y' log | uniq -c | xargs)" = '5 errorbackup12' ]
 }
