@@ -1,6 +1,10 @@
 /* count: the verbs that update a metric: inc, set, observe and time. */
+#include <errno.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
+#include "base/count.h"
 #include "metrics/textfile.h"
 #include "os/clock.h"
 #include "tally.h"
@@ -110,6 +114,50 @@ static void parse_metric_value_operand(struct metric_args *w, const struct opts 
 
 /* ---- Updating the metric. */
 
+static bool is_stored_histogram(int dir, const char *name)
+{
+	struct series_file f;
+	struct err ignored;
+	bool is_histogram;
+
+	if (series_file_open(&f, dir, name, false, &ignored) < 0)
+		return false;
+	is_histogram = f.bytes.len > 0 && series_head_of(&f.bytes)->type == METRIC_HISTOGRAM;
+	(void)series_file_close(&f, 0, &ignored);
+	return is_histogram;
+}
+
+/*
+ * Refuses a new metric if a histogram X would then exist beside a metric such as X_count, which
+ * makes a scrape fail.  Only shorter names are locked here, so two callers cannot deadlock.
+ */
+static int check_histogram_conflict(const struct metric_args *w, int dir, struct err *e)
+{
+	static const char *const suffixes[] = {"_bucket", "_count", "_sum"};
+	const char *last = strrchr(w->name, '_');
+	char other[METRIC_NAME_MAX + sizeof("_bucket" SERIES_ENDING)];
+	struct stat st;
+
+	for (size_t i = 0; i < COUNT(suffixes); i++) {
+		snprintf(other, sizeof(other), "%s%s" SERIES_ENDING, w->name, suffixes[i]);
+		if (w->change.type == METRIC_HISTOGRAM && fstatat(dir, other, &st, 0) == 0 &&
+		    st.st_size > 0)
+			return err_set(e, EINVAL,
+			               "a histogram needs the name '%s%s', which another metric "
+			               "has; choose another name",
+			               w->name, suffixes[i]);
+		if (last == NULL || strcmp(last, suffixes[i]) != 0)
+			continue;
+		other[last - w->name] = '\0';
+		if (is_stored_histogram(dir, other))
+			return err_set(
+			    e, EINVAL,
+			    "the histogram '%s' already uses this name; choose another name",
+			    other);
+	}
+	return 0;
+}
+
 static int change_metric(struct metric_args *w, int dir, struct err *e)
 {
 	bool overflows = false;
@@ -120,7 +168,9 @@ static int change_metric(struct metric_args *w, int dir, struct err *e)
 	w->change.now_ns = clock_wall_ns();
 	if (series_file_open(&f, dir, w->name, true, e) < 0)
 		return -1;
-	r = series_file_change(&f, &w->change, &overflows, e);
+	r = f.bytes.len == 0 ? check_histogram_conflict(w, dir, e) : 0;
+	if (r == 0)
+		r = series_file_change(&f, &w->change, &overflows, e);
 	/*
 	 * Write the node_exporter file while holding the lock, so that another process cannot
 	 * overwrite it with older values.

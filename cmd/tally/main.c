@@ -20,7 +20,7 @@ static const struct verb verbs[] = {
      show_options, VERB_REPORTS, "@metric"},
     {"rm", tally_rm, "NAME [LABEL=VALUE]...", "remove a metric, or some of its series",
      show_options, 0, "@metric, -"},
-    {"push", tally_push, "[URL]", "send all metrics to a server", push_options,
+    {"push", tally_push, "[URL] [NAME]...", "send metrics to a server", push_options,
      VERB_HAS_SPAN | VERB_NO_TRACE, NULL},
     {0},
 };

@@ -1,10 +1,11 @@
-/* push: sends all metrics to a server.  The path of the URL selects the protocol. */
+/* push: sends metrics to a server.  The path of the URL selects the protocol. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/count.h"
+#include "base/json/json_out.h"
 #include "os/clock.h"
 #include "os/state_file.h"
 #include "tally.h"
@@ -22,8 +23,7 @@ enum { OPT_INSTANCE = OTLP_OPT_END };
 
 const struct opt push_options[] = {
     OTLP_OPTIONS,
-    {OPT_INSTANCE, "instance", "[NAME]", NULL,
-     "keep hosts from overwriting each other in a Pushgateway"},
+    {OPT_INSTANCE, "instance", "[NAME]", NULL, "keep hosts from overwriting each other's values"},
     {0},
 };
 
@@ -32,9 +32,15 @@ enum push_protocol { PUSH_OTLP, PUSH_GATEWAY, PUSH_IMPORT };
 struct push {
 	struct otlp_sender sender;
 	enum push_protocol protocol;
-	struct buf group;    /* The grouping labels of the Pushgateway URL, including `instance`. */
-	struct buf instance; /* "/instance/NAME" as a C string, or empty without --instance. */
-	int read_status;     /* The exit status for a metric that could not be read, or TOOL_OK. */
+	struct buf group; /* The grouping labels of the Pushgateway URL, including `instance`. */
+	/*
+	 * The value of --instance, or empty.  It is "/instance/NAME" as a C string for a
+	 * Pushgateway, and a JSON object of resource attributes for OTLP.
+	 */
+	struct buf instance;
+	struct buf names; /* The NUL-terminated NAME operands.  Empty if all metrics are sent. */
+	bool has_missing_name;
+	int read_status; /* The exit status for a metric that could not be read, or TOOL_OK. */
 	/*
 	 * The request bodies, each followed by a NUL.  All are built before the first is sent, so
 	 * that no metric is locked during a request.
@@ -90,22 +96,26 @@ static void choose_push_protocol(struct push *p, const struct otlp_options *opti
 	}
 }
 
-/*
- * Adds the grouping label `instance` to the Pushgateway URL.  If `name` is NULL, the host name is
- * used.
- */
+/* Identifies the sender to the server.  If `name` is NULL, the host name is used. */
 static void add_instance_label(struct push *p, const char *name)
 {
 	char host[256] = "";
 
-	if (p->protocol != PUSH_GATEWAY)
-		tool_usage("--instance needs the URL of a Pushgateway, with /metrics/job/JOB");
-	if (push_group_has_label(buf_span(&p->group), "instance"))
+	if (p->protocol == PUSH_IMPORT)
+		tool_usage("--instance does not apply to this URL; add ?extra_label=instance=NAME");
+	if (p->protocol == PUSH_GATEWAY && push_group_has_label(buf_span(&p->group), "instance"))
 		tool_usage("--instance is given, but the URL already names an instance");
 	if (name == NULL)
 		name = gethostname(host, sizeof(host) - 1) == 0 ? host : "";
 	if (*name == '\0' || strchr(name, '/') != NULL)
 		tool_usage("the name of an instance must not be empty or contain '/'");
+	if (p->protocol == PUSH_OTLP) {
+		buf_add_str(&p->instance, "{\"service.instance.id\":");
+		json_out_string(&p->instance, name, strlen(name));
+		buf_add_char(&p->instance, '}');
+		out_check_memory(&p->instance);
+		return;
+	}
 	buf_add_str(&p->instance, "/instance/");
 	http_percent_encode(&p->instance, span_str(name));
 	buf_add(&p->group, p->instance.data, p->instance.len);
@@ -120,7 +130,7 @@ static void begin_push_body(struct push *p)
 	buf_clear(&p->body);
 	if (p->protocol == PUSH_OTLP) {
 		otlp_begin(&p->body, OTLP_METRICS);
-		otlp_begin_group(&p->body, OTLP_METRICS, p->resource, span_str("{}"));
+		otlp_begin_group(&p->body, OTLP_METRICS, p->resource, buf_span(&p->instance));
 	}
 }
 
@@ -165,8 +175,33 @@ static void put_metric(struct push *p, const struct series_file *f, const char *
 	buf_done(&text);
 }
 
+static bool has_metric_name(const struct buf *names, const char *wanted)
+{
+	for (const char *name = NULL; span_next_name(buf_span(names), &name);)
+		if (strcmp(name, wanted) == 0)
+			return true;
+	return false;
+}
+
+/* Exits if the store has never had any of the named metrics, since the push would erase a group. */
+static void check_named_metrics(struct push *p, const struct buf *stored)
+{
+	bool has_any = false;
+
+	for (const char *name = NULL; span_next_name(buf_span(&p->names), &name);) {
+		const bool exists = has_metric_name(stored, name);
+
+		if (!exists)
+			tool_warn("there is no metric '%s'", name);
+		has_any |= exists;
+		p->has_missing_name |= !exists;
+	}
+	if (p->has_missing_name && !has_any)
+		tool_dief(TOOL_NO, "nothing was pushed; check the names, the user and TALLY_STORE");
+}
+
 /*
- * Appends all metrics in the store to the request bodies.  Returns false if the store has never had
+ * Appends the selected metrics to the request bodies.  Returns false if the store has never had
  * a metric; removed metrics count, because `tally rm` leaves an empty file.
  */
 static bool put_metrics(struct push *p, int dir)
@@ -176,10 +211,13 @@ static bool put_metrics(struct push *p, int dir)
 	struct err e;
 	bool is_used;
 
-	if (state_file_list(dir, SERIES_ENDING, &names, &e) < 0)
+	if (dir >= 0 && state_file_list(dir, SERIES_ENDING, &names, &e) < 0)
 		tool_fail(&e);
+	check_named_metrics(p, &names);
 	is_used = names.len > 0;
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		if (p->names.len > 0 && !has_metric_name(&p->names, name))
+			continue;
 		if (series_file_open(&f, dir, name, false, &e) < 0) {
 			tool_warn("'%s' is skipped: %s", name, e.msg);
 			if (e.code != ENOENT)
@@ -203,7 +241,7 @@ static void build_push_bodies(struct push *p, const struct state_store *place)
 	if (p->protocol == PUSH_OTLP)
 		p->resource = otlp_self_sender("tally");
 	begin_push_body(p);
-	is_used = place->dir >= 0 && put_metrics(p, place->dir);
+	is_used = put_metrics(p, place->dir);
 	end_push_body(p);
 	if (!is_used && p->protocol == PUSH_GATEWAY)
 		tool_dief(
@@ -297,7 +335,23 @@ static int push_metric_store(struct push *p, const char *store)
 	if (is_partial)
 		tool_warn("only the readable metrics were pushed; the Pushgateway keeps the old "
 		          "values of the others");
-	return is_partial ? p->read_status : TOOL_OK;
+	return is_partial ? p->read_status : p->has_missing_name ? TOOL_NO : TOOL_OK;
+}
+
+/* Removes the NAME operands from `o`, which leaves the optional URL. */
+static void parse_name_operands(struct push *p, struct opts *o)
+{
+	const int first = o->operand_count > 0 && !metric_is_name(o->operands[0]) ? 1 : 0;
+
+	for (int i = first; i < o->operand_count; i++) {
+		/* The operand is not shown, because it may be a misplaced secret. */
+		if (!metric_is_name(o->operands[i]))
+			tool_usage("only names of metrics can follow the URL; put headers in a "
+			           "--header-file");
+		buf_add(&p->names, o->operands[i], strlen(o->operands[i]) + 1);
+	}
+	out_check_memory(&p->names);
+	o->operand_count = first;
 }
 
 int tally_push(struct opts *o)
@@ -315,9 +369,12 @@ int tally_push(struct opts *o)
 		else if (!otlp_config_option(&options, o, id))
 			store = o->arg;
 	}
+	parse_name_operands(&p, o);
 	/* A deployment that turns the export off need not name an endpoint. */
-	if (o->operand_count == 0 && otlp_config_is_disabled(OTLP_METRICS))
+	if (o->operand_count == 0 && otlp_config_is_disabled(OTLP_METRICS)) {
+		buf_done(&p.names);
 		return TOOL_OK;
+	}
 	otlp_config_url(&p.sender, o, OTLP_METRICS);
 	choose_push_protocol(&p, &options);
 	if (has_instance)
@@ -329,6 +386,7 @@ int tally_push(struct opts *o)
 	otlp_sender_done(&p.sender);
 	buf_done(&p.group);
 	buf_done(&p.instance);
+	buf_done(&p.names);
 	buf_done(&p.bodies);
 	buf_done(&p.body);
 	return status;

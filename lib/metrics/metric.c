@@ -7,8 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/count.h"
-#include "base/span.h"
 #include "base/text.h"
 
 const char *metric_type_name(enum metric_type type)
@@ -16,7 +14,7 @@ const char *metric_type_name(enum metric_type type)
 	return type == METRIC_COUNTER ? "counter" : type == METRIC_GAUGE ? "gauge" : "histogram";
 }
 
-/* ---- Names, checked by the rules of `promtool check metrics`. */
+/* ---- Names. */
 
 static bool is_prometheus_identifier(const char *p, size_t len)
 {
@@ -27,89 +25,15 @@ static bool is_prometheus_identifier(const char *p, size_t len)
 	return len > 0;
 }
 
-static bool is_camel_case(const char *p, size_t len)
+bool metric_is_name(const char *name)
 {
-	for (size_t i = 1; i < len; i++)
-		if (islower((unsigned char)p[i - 1]) && isupper((unsigned char)p[i]))
-			return true;
-	return false;
-}
+	const size_t len = strlen(name);
 
-static bool unit_word_equals(struct span part, const char *word)
-{
-	return strlen(word) == part.len && strncasecmp(part.p, word, part.len) == 0;
-}
-
-static bool is_in_unit_word_list(struct span part, const char *const *words, size_t count)
-{
-	for (size_t i = 0; i < count; i++)
-		if (unit_word_equals(part, words[i]))
-			return true;
-	return false;
-}
-
-/*
- * Returns the base unit that should replace this word of a name, such as "seconds" for "minutes",
- * or NULL if the word is acceptable.
- */
-static const char *suggest_base_unit(struct span part)
-{
-	static const char *const prefixes[] = {"pico", "nano",  "micro", "milli", "centi", "deci",
-	                                       "deca", "hecto", "kilo",  "kibi",  "mega",  "mibi",
-	                                       "giga", "gibi",  "tera",  "tebi",  "peta",  "pebi"};
-	static const char *const base_units[] = {"amperes", "bytes",  "celsius", "grams",
-	                                         "joules",  "kelvin", "meters",  "metres",
-	                                         "seconds", "volts"};
-	static const char *const others[][2] = {
-	    {"minutes", "seconds"}, {"hours", "seconds"},  {"days", "seconds"},
-	    {"weeks", "seconds"},   {"kelvins", "kelvin"}, {"fahrenheit", "celsius"},
-	    {"rankine", "celsius"}, {"inches", "meters"},  {"yards", "meters"},
-	    {"miles", "meters"},    {"bits", "bytes"},     {"calories", "joules"},
-	    {"pounds", "grams"},    {"ounces", "grams"},
-	};
-	struct span unit = part;
-
-	for (size_t i = 0; i < COUNT(prefixes); i++) {
-		size_t len = strlen(prefixes[i]);
-
-		if (part.len > len && memcmp(part.p, prefixes[i], len) == 0)
-			unit = (struct span){part.p + len, part.len - len};
-	}
-	for (size_t i = 0; i < COUNT(others); i++)
-		if (unit_word_equals(part, others[i][0]) || unit_word_equals(unit, others[i][0]))
-			return others[i][1];
-	for (size_t i = 0; i < COUNT(base_units); i++)
-		if (unit.len != part.len && unit_word_equals(unit, base_units[i]))
-			return base_units[i];
-	return NULL;
-}
-
-static int check_metric_name_word(const char *name, struct span part, struct err *e)
-{
-	static const char *const types[] = {"counter", "gauge", "summary", "histogram"};
-	static const char *const short_units[] = {"s",  "ms", "us", "ns", "sec", "b", "kb",
-	                                          "mb", "gb", "tb", "pb", "m",   "h", "d"};
-	const char *better = suggest_base_unit(part);
-
-	if (better != NULL)
-		return err_set(e, EINVAL, "'%s': the base unit is '%s', not '%.*s'", name, better,
-		               (int)part.len, part.p);
-	if (part.p == name)
-		return 0;
-	if (is_in_unit_word_list(part, short_units, COUNT(short_units)))
-		return err_set(e, EINVAL,
-		               "'%s': '%.*s' is an abbreviation; base units are written out, as in "
-		               "_seconds and _bytes",
-		               name, (int)part.len, part.p);
-	if (is_in_unit_word_list(part, types, COUNT(types)))
-		return err_set(e, EINVAL, "'%s': a metric name must not contain the type '%.*s'",
-		               name, (int)part.len, part.p);
-	return 0;
+	return is_prometheus_identifier(name, len) && *name != '_' && len <= METRIC_NAME_MAX;
 }
 
 static int check_metric_name_suffix(const char *name, enum metric_type type, struct err *e)
 {
-	static const char *const reserved[] = {"bucket", "count", "sum"};
 	const char *last = strrchr(name, '_');
 	bool is_total = last != NULL && strcmp(last, "_total") == 0;
 
@@ -121,27 +45,16 @@ static int check_metric_name_suffix(const char *name, enum metric_type type, str
 		return err_set(e, EINVAL,
 		               "'%s': the suffix _total is only for counters, not for a %s", name,
 		               metric_type_name(type));
-	if (last != NULL && is_in_unit_word_list(span_str(last + 1), reserved, COUNT(reserved)))
-		return err_set(e, EINVAL, "'%s': names that end in %s are reserved for histograms",
-		               name, last);
 	return 0;
 }
 
 int metric_check_name(const char *name, enum metric_type type, struct err *e)
 {
-	size_t len = strlen(name);
-
-	if (!is_prometheus_identifier(name, len) || *name == '_' || len > METRIC_NAME_MAX)
+	if (!metric_is_name(name))
 		return err_set(e, EINVAL,
 		               "'%s' is not a valid metric name: use a letter, then letters, "
 		               "digits and '_', up to %d in all",
 		               name, METRIC_NAME_MAX);
-	if (is_camel_case(name, len))
-		return err_set(e, EINVAL,
-		               "'%s': separate words with '_' instead of using camelCase", name);
-	for (const char *p = name; p <= name + len; p += strcspn(p, "_") + 1)
-		if (check_metric_name_word(name, (struct span){p, strcspn(p, "_")}, e) < 0)
-			return -1;
 	return check_metric_name_suffix(name, type, e);
 }
 
@@ -178,10 +91,6 @@ static int check_label(const char *word, struct err *e)
 		return err_set(e, EINVAL,
 		               "'%.*s' is not a valid label name: use letters, digits and '_', and "
 		               "do not begin with a digit or '__'",
-		               (int)len, word);
-	if (is_camel_case(word, len))
-		return err_set(e, EINVAL,
-		               "label '%.*s': separate words with '_' instead of using camelCase",
 		               (int)len, word);
 	if ((len == 2 && memcmp(word, "le", 2) == 0) ||
 	    (len == 8 && memcmp(word, "quantile", 8) == 0))

@@ -1,12 +1,12 @@
 /*
- * metric: validates and parses metric names, labels and values by the rules of Prometheus and its
- * linter, promtool.
+ * metric: validates and parses metric names, labels and values by the rules of Prometheus.
  *
  * Pure.  All functions fail with EINVAL.
  */
 #ifndef SHOAL_METRICS_METRIC_H
 #define SHOAL_METRICS_METRIC_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"
@@ -24,6 +24,9 @@ enum metric_type { METRIC_COUNTER = 1, METRIC_GAUGE, METRIC_HISTOGRAM };
 /* Returns "counter", "gauge" or "histogram". */
 const char *metric_type_name(enum metric_type type);
 
+bool metric_is_name(const char *name);
+
+/* Also checks that the names of counters, and only those, end in _total. */
 int metric_check_name(const char *name, enum metric_type type, struct err *e);
 
 /*

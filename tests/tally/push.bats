@@ -55,7 +55,7 @@ teardown() { collector_stop; }
 	[ "$(awk '$1 == "PUT" { print $2 }' asked)" = "/metrics/job/a/instance/$(uname -n)
 /metrics/job/a/instance/db%201?x=1" ]
 	run -64 tally push "$at/metrics/job/a/instance/b" --instance
-	run -64 tally push "$at" --instance
+	run -64 tally push "$at/api/v1/import/prometheus" --instance
 }
 
 @test "a metric that cannot be read is not erased from a Pushgateway" {
@@ -106,4 +106,50 @@ teardown() { collector_stop; }
 		run -78 "${words[@]}" "$at" --header-file 'Authorization: Bearer S3CRET'
 		[[ $output != *S3CRET* ]]
 	done
+}
+
+@test "--instance sets service.instance.id for OTLP" {
+	tally inc a_total
+	collector '200 {}'
+	tally push "$at"
+	tally push "$at" --instance
+	OTEL_RESOURCE_ATTRIBUTES=service.instance.id=x tally push "$at" --instance='db"1'
+	bodies | attributes '.resourceMetrics[].resource' | grep -no 'instance.id=[^ ]*' >ids
+	[ "$(<ids)" = "2:instance.id=$(uname -n)"$'\n3:instance.id=db"1' ]
+}
+
+@test "only the named metrics are pushed, and a wrong name does not empty a group" {
+	tally inc a_total
+	tally inc b_total
+	collector '200 {}'
+	run -1 tally push "$at/metrics/job/a" nosuch
+	[ ! -e asked ]
+	tally push "$at/metrics/job/a" a_total a_total
+	run -1 tally push "$at/metrics/job/a" a_total nosuch
+	[ "$(grep -o 'a_total 1' asked | wc -l)" -eq 2 ]
+	OTEL_EXPORTER_OTLP_ENDPOINT=$at tally push a_total
+	[ "$(bodies | jq '.resourceMetrics[].scopeMetrics[].metrics | length')" -eq 1 ]
+	run -1 grep b_total asked
+}
+
+@test "http_proxy is used if the server cannot be reached directly" {
+	local port closed
+	port=$(free_port)
+	# This form of 127.0.0.1 needs no DNS, and does not count as a name of the local host.
+	closed=http://0x7f000001:$port
+	unset no_proxy NO_PROXY
+	export SPAN_STORE=$PWD/spans
+	tally inc a_total
+	span run work -- true
+	collector '200 {}'
+	http_proxy=http://127.0.0.1:$port tally push "${at/127.0.0.1/0x7f000001}"
+	collector '403 denied' '200 {}'
+	export http_proxy=$at
+	run -69 tally push "http://127.0.0.1:$port"
+	no_proxy='*' run -69 tally push "$closed"
+	[ ! -e asked ]
+	run -69 tally push "$closed"
+	[[ $output == *'with http_proxy'*403* ]]
+	span send "$closed"
+	grep -q "^POST http://.*:$port/v1/traces " asked
 }

@@ -73,20 +73,13 @@ size_bytes_count{kind="a"} 4' ]
 	inc x_total le=1
 	inc x_total __a=1
 	inc x_total a-b=1
-	inc x_total shopName=1
 	inc x_total "a=$(printf '\377')"
 	inc x_total "a=$(printf '%01100d' 0)"
 	inc "$(printf '%065d' 0 | tr 0 a)_total"
 	inc x_total --about ''
 	inc ../x_total
-	inc queueLength_total
 	set queue_length
 	set queue_total 1
-	set x_count 1
-	set wait_minutes 1
-	set wait_milliseconds 1
-	set queue_gauge 1
-	observe size_kb 1
 	observe size_bytes 1 --buckets 2,1
 	observe size_bytes 1 --buckets 1,,2
 	time x_seconds
@@ -315,4 +308,16 @@ teardown() { [ -z "${server-}" ] || stop "$server"; }
 	tally rm queue_length
 	tally show --textfile prom
 	[ "$(ls prom)" = tally-load.prom ]
+}
+
+@test "names in any style are accepted, unless they collide with the series of a histogram" {
+	for name in cert_expiry_days files_count k8s_ns_pods memFree_kb x_gauge; do
+		tally set $name 3 shopName=a
+		[ "$(tally get $name)" = 3 ]
+	done
+	run -64 tally observe files 1
+	tally rm files_count
+	tally observe files 1
+	for name in files_count files_sum files_bucket; do run -64 tally set $name 1; done
+	tally set x_gauge_sum 1
 }

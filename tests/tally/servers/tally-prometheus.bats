@@ -19,27 +19,17 @@ names() {
 	done | sort -u
 }
 
-@test "a metric name is refused if and only if promtool complains about it" {
+@test "promtool can parse all names that tally accepts" {
 	needs promtool
-	local name type verb ours theirs wrong=0
-	for type in counter gauge; do
-		verb='set'
-		[ $type = gauge ] || verb=inc
-		names | while read -r name; do
-			printf '# HELP %s x\n# TYPE %s %s\n%s 1\n' "$name" "$name" $type "$name"
-		done | promtool check metrics 2>&1 | cut -d ' ' -f 1 | sort -u >bad
-		while read -r name; do
-			ours=taken theirs=taken
-			tally $verb "$name" 1 2>said || ours=refused
-			! grep -qxF "$name" bad || theirs=refused
-			[ $ours = $theirs ] || {
-				echo "$type $name: by promtool $theirs, by us $ours: $(<said)"
-				wrong=1
-			}
-		done < <(names)
-	done
-	[ $wrong = 0 ]
-	[ -z "$(tally show | promtool check metrics 2>&1)" ]
+	local name
+	tally observe x 1
+	while read -r name; do
+		tally set "$name" 1 || tally inc "$name" || echo "$name" >>refused
+	done < <(names)
+	[ "$(xargs <refused)" = 'x_bucket x_count x_sum' ]
+	tally show >all
+	# Status 3 means that there are only remarks on style.
+	run -3 promtool check metrics <all
 }
 
 # bats test_tags=quick
