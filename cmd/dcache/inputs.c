@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/count.h"
+#include "dlock/dir/file_slot.h"
 #include "os/proc/detached.h"
 #include "os/proc/open_fds.h"
 #include "os/wait.h"
@@ -47,6 +48,23 @@ static bool is_our_output(const struct stat *st)
 }
 
 /*
+ * Returns true for a lock or fence file of dlock or bulkhead, which other callers read while our
+ * command runs.  The size is tested first, because another dcache would take our read for input.
+ */
+static bool is_shoal_lock_file(int fd, const struct stat *st)
+{
+	char head[SLOT_HEAD];
+
+	if (st->st_size % SLOT_SIZE != 0)
+		return false;
+	/* Either of the first two slots may still be unwritten. */
+	for (off_t at = 0; at <= SLOT_SIZE; at += SLOT_SIZE)
+		if (pread(fd, head, sizeof(head), at) == sizeof(head) && head[0] != '\0')
+			return slot_may_be_torn((struct span){head, sizeof(head)});
+	return false;
+}
+
+/*
  * Returns true if fd is an inherited descriptor from which the command could read data.  Our own
  * descriptors are close-on-exec, and an empty read-write file is assumed to be a lock or a log.
  */
@@ -58,7 +76,9 @@ static bool is_input(const struct cache_key *k, int fd, struct stat *st)
 	if (fd == STDIN_FILENO ? k->in != STDIN_FILENO
 	                       : (fcntl(fd, F_GETFL) & O_ACCMODE) == O_WRONLY)
 		return false;
-	if (is_read_write(fd) && (is_our_output(st) || (S_ISREG(st->st_mode) && st->st_size == 0)))
+	if (is_read_write(fd) &&
+	    (is_our_output(st) ||
+	     (S_ISREG(st->st_mode) && (st->st_size == 0 || is_shoal_lock_file(fd, st)))))
 		return false;
 	return S_ISREG(st->st_mode) || S_ISFIFO(st->st_mode) || S_ISSOCK(st->st_mode);
 }

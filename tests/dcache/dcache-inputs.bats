@@ -178,3 +178,17 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 	DEADLINE=$(in_ms 300) exits_with 124 dcache run 1h -- seq 100001 >stalled 6<&- 3>&-
 	exec 6<&-
 }
+
+@test "the lock file of an enclosing dlock or bulkhead is not input, unlike other open files" {
+	export DLOCK_STORE=$PWD/locks
+	for _ in 1 2; do
+		dlock a dcache run 1h -- sh -c 'cat locks/* >/dev/null; sh count'
+		dlock a dlock fence f dcache run 1h -- sh -c 'cat f >/dev/null; sh count'
+		bulkhead -s "$PWD/places" -N b -j 2 -- \
+		    dcache run 1h -- sh -c 'cat places/* >/dev/null; sh count'
+	done
+	runs 3
+	printf '%8192s' data >data.lock
+	run -0 dcache run 1h -- sh -c 'wc -c <data.lock; cat <&5' 5<>data.lock
+	[[ $output == *'an inherited descriptor was read'* ]]
+}
