@@ -90,6 +90,15 @@ void cached_write_result(struct cache_run *r);
  */
 void cached_write_note(struct cache_run *r);
 
+/* ---- stale.c */
+
+/* Reports that a stale result has replaced the failure of our command or of the lease holder's. */
+void stale_report_fallback(const struct cache_run *r);
+/* Records why the background refresh has not replaced the result. */
+void stale_record_failed_refresh(const struct cache_run *r);
+/* Reports that the result is stale if a background refresh has failed to replace it. */
+void stale_report_failed_refresh(const struct cache_run *r);
+
 /* ---- watched.c */
 
 /*

@@ -151,6 +151,8 @@ static enum run_event_kind compute_result(struct cache_run *r, bool has_lease)
 	cached_set_store_deadline(r);
 	succeeded =
 	    r->end.ran && r->end.signal == 0 && !r->end.timed_out && r->is_ok[r->end.status];
+	if (r->state.rules.background && (!succeeded || r->end.uncacheable != NULL))
+		stale_record_failed_refresh(r);
 	if (has_lease && !r->end.stopped)
 		writeback_start(r, succeeded);
 	/* The watchdog has exited while the result was written. */
@@ -185,45 +187,6 @@ static int print_cached_result(struct cache_run *r, const struct loaded_result *
 	time_limit_stop();
 	write_cache_final_status(r, "cache", a->status);
 	return a->status;
-}
-
-/* Returns the last non-empty line of a text. */
-static struct span last_line(const struct span text)
-{
-	size_t end = text.len;
-	size_t start;
-
-	while (end > 0 && (text.p[end - 1] == '\n' || text.p[end - 1] == ' '))
-		end--;
-	start = end;
-	while (start > 0 && text.p[start - 1] != '\n')
-		start--;
-	return (struct span){text.p + start, end - start};
-}
-
-static void warn_of_stale_result(const struct cache_run *r)
-{
-	const struct command_end *end = &r->end;
-	bool is_noted = !end->ran && end->why.code == 0;
-	struct span line = last_line(is_noted ? r->note.a.err : end->err);
-	int status = is_noted ? r->note.a.status : end->status;
-	char age[AGE_TEXT_SIZE];
-
-	format_cache_age(age, r->cached.age_ns);
-	if (!end->ran && !is_noted)
-		tool_warn("using a stale result, %s old: %s", age, end->why.msg);
-	else if (end->timed_out)
-		tool_warn("using a stale result, %s old: '%s' was stopped to meet the deadline",
-		          age, r->command[0]);
-	else
-		tool_warn("using a stale result, %s old: '%s' has failed with exit status %d%s%.*s",
-		          age, r->command[0], status, line.len > 0 ? ": " : "",
-		          (int)(line.len < 1000 ? line.len : 1000), line.p);
-	/* For a command such as test(1) or `grep -q`, the exit status is the whole result. */
-	if ((end->ran || is_noted) && !end->timed_out && line.len == 0 && r->cached.a.out.len == 0)
-		tool_warn("status %d was replaced by %d from the cache; if it is a valid result, "
-		          "add --ok 0,%d or --stale 0",
-		          status, r->cached.a.status, status);
 }
 
 static int pass_on_command_result(struct cache_run *r)
@@ -296,11 +259,13 @@ static int perform_final_action(struct cache_run *r, enum run_action action)
 	case RUN_SERVE_EARLY:
 		status = print_cached_result(
 		    r, &r->cached, r->cached.age_ns < r->state.rules.ttl_ns ? "hit" : "stale");
+		if (r->cached.age_ns >= r->state.rules.ttl_ns)
+			stale_report_failed_refresh(r);
 		start_background_refresh(r);
 		return status;
 	case RUN_SERVE_STALE:
 		status = print_cached_result(r, &r->cached, "stale");
-		warn_of_stale_result(r);
+		stale_report_fallback(r);
 		discard_command_output(&r->end);
 		return status;
 	case RUN_SHOW:

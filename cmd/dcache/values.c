@@ -1,5 +1,6 @@
 /* values: the verbs for plain values. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/text.h"
 #include "dcache.h"
@@ -71,6 +72,11 @@ int dcache_set(struct opts *o)
 	op.key = parse_key_operand(o->operands[0]);
 	if (o->operand_count > 1)
 		op.ttl_ns = parse_ttl_operand(o->operands[1]);
+	if (o->operand_count == 2 && o->operands[1][strspn(o->operands[1], "0123456789.")] == '\0')
+		tool_warn(
+		    "'%s' is the TTL, and the value is read from standard input; to store that "
+		    "number, put a TTL before it, or else write the TTL with a unit, as '%ss'",
+		    o->operands[1], o->operands[1]);
 	op.value = read_value_operand(o->operand_count > 2 ? o->operands[2] : "-", CACHE_VALUE_MAX,
 	                              &storage);
 	(void)execute_ops_or_exit(0, &op, 1);

@@ -145,3 +145,18 @@ teardown() { dcache_teardown; }
 	run -0 dcache run 1h --mtime '*.c' -- true
 	[[ $output == *"patterns are not expanded" && ${#lines[@]} -eq 1 ]]
 }
+
+@test "set warns if its TTL looks like a value" {
+	run -0 dcache set count 42 <<<in
+	[[ $output == *"'42' is the TTL"* && $(dcache get count) == in ]]
+	[ -z "$({ dcache set count 42s && dcache set count 0 42; } 2>&1 <<<in)" ]
+}
+
+@test "vigil records a run with a stale result as skipped" {
+	export VIGIL_STORE=$PWD/jobs
+	echo old >f
+	vigil run r 1h -- dcache run 0 -- cat f
+	rm f
+	[ "$(vigil run r 1h -- dcache run 0 -- cat f)" = old ]
+	[ "$(vigil ls --json | jq -r .skipped)" = refused ]
+}

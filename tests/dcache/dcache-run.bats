@@ -256,6 +256,20 @@ teardown() {
 	wait_for 60 eval '[ "$(echo in | dcache run 1h --stdin -- sh copy | wc -l)" -eq 2 ]'
 }
 
+@test "--early: callers are warned after a failed refresh, until a refresh succeeds" {
+	prints() { dcache run 0 --early -- ./get.sh 2>&1 | paste -sd ' ' | grep -x "$1"; }
+	printf '#!/bin/sh\ncat f\n' >get.sh
+	chmod +x get.sh
+	echo old >f
+	prints old
+	rm f
+	wait_for 60 prints 'old dcache: using a stale result.*exit status 1: cat: .*'
+	echo new >f
+	wait_for 60 prints new
+	rm get.sh
+	wait_for 60 prints 'new dcache: using a stale result.*'
+}
+
 @test "forget invalidates results by tag or command, including a result still being computed" {
 	dcache run 1h --tag a --tag b -- sh count
 	dcache run 1h -- sh count
