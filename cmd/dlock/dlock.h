@@ -441,10 +441,7 @@ int64_t get_run_time_member(const struct json_doc *d, const char *key);
 /* Returns true if the process is a dlock that was started for this lock. */
 bool is_dlock_of(const struct lock_query *a, const char *name, pid_t pid);
 
-/*
- * Terminates the remaining processes of a holder in a directory store, after its dlock and its
- * watchdog were both killed.
- */
+/* Terminates the remaining processes of a holder in a directory store whose dlock has ended. */
 void terminate_orphans(const struct lock_query *a, const char *owner);
 
 /* ---- audit.c */

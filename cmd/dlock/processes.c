@@ -4,11 +4,13 @@
  * Any user of a store can write the pid and the owner of a holder, and root may act on them.  They
  * are therefore only hints, and the kernel has to confirm them before a process gets a signal.
  */
+#include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "dlock.h"
 #include "dlock/dir/file_impl.h"
 #include "os/clock.h"
@@ -19,6 +21,7 @@
 #define PROC_FILE_MAX ((size_t)16 << 20)
 #define PATH_SIZE     40
 #define OWN_NAME      "dlock\n" /* Our program name as it appears in /proc/PID/comm. */
+#define WATCHDOG_NAME "shoal-guard\n"
 #define HELD_PREFIX   "DLOCK_HELD="
 #define KILL_AFTER_MS 5000
 
@@ -63,14 +66,18 @@ static bool command_line_has_name(pid_t pid, const char *name)
 	return found;
 }
 
-bool is_dlock_of(const struct lock_query *a, const char *name, pid_t pid)
+static bool has_process_name(pid_t pid, const char *line)
 {
 	struct buf comm = {0};
-	const bool is_dlock =
-	    read_proc_file(pid, "comm", &comm) && strcmp(comm.data, OWN_NAME) == 0;
+	const bool is_equal = read_proc_file(pid, "comm", &comm) && strcmp(comm.data, line) == 0;
 
 	buf_done(&comm);
-	if (!is_dlock)
+	return is_equal;
+}
+
+bool is_dlock_of(const struct lock_query *a, const char *name, pid_t pid)
+{
+	if (!has_process_name(pid, OWN_NAME))
 		return false;
 	if (a->target.url.scheme == URL_FILE)
 		return lock_is_held_by(pid, lock_fd(a->lock), LOCK_BYTE);
@@ -122,6 +129,24 @@ static bool is_orphan(pid_t pid, const void *arg)
 	return is_holding_orphan(pid, arg);
 }
 
+/* Makes each watchdog that holds the lock for the children of a killed command stop them. */
+static void notify_holding_watchdogs(int lock_fd)
+{
+	DIR *dir = opendir("/proc");
+	const struct dirent *d;
+	struct err ignored;
+	uint64_t pid;
+
+	if (dir == NULL)
+		return;
+	while ((d = readdir(dir)) != NULL)
+		if (text_u64(d->d_name, 1, INT32_MAX, &pid, &ignored) == 0 &&
+		    has_process_name((pid_t)pid, WATCHDOG_NAME) &&
+		    lock_is_held_by((pid_t)pid, lock_fd, LOCK_BYTE))
+			kill((pid_t)pid, SIGURG);
+	closedir(dir);
+}
+
 void terminate_orphans(const struct lock_query *a, const char *owner)
 {
 	struct orphans o = {.owner = owner, .lock_fd = lock_fd(a->lock)};
@@ -130,6 +155,7 @@ void terminate_orphans(const struct lock_query *a, const char *owner)
 	struct err ignored;
 	struct stat st;
 
+	notify_holding_watchdogs(o.lock_fd);
 	/*
 	 * If no process with this owner id holds the lock, the id belongs to some other lock, so
 	 * send no signals.

@@ -89,6 +89,7 @@ static int start_locked_command(struct lock_supervisor *k, struct err *e)
 	                       .watchdog_more_fds = k->fds,
 	                       .mark = k->g->mark,
 	                       .own_cgroup = true,
+	                       .may_share_cgroup = job->on_lost_command == NULL,
 	                       .stop_signal = job->stop_signal,
 	                       .kill_after_ms = (int)(job->kill_after_ns / CLOCK_NS_PER_MS)};
 	/*
@@ -182,6 +183,8 @@ static int renew_until_command_ends(struct lock_supervisor *k, struct err *e)
 				return command_stop(&k->command, e);
 		}
 		update_watchdog_lease(k);
+		if (k->command.needs_stop)
+			return command_stop(&k->command, e);
 	}
 	if (event == COMMAND_FAILED)
 		return -1;
@@ -226,7 +229,8 @@ int supervise_locked_command(struct lock_set *g, const struct sig *sig,
 	/*
 	 * Without -o, a lock lasts as long as any process of the command runs.  A lock file stays
 	 * locked through the inherited descriptor, so we need to wait for those processes only if
-	 * there is a lease or --max-hold.
+	 * there is a lease or --max-hold.  Some programs do not pass the descriptor on, so if the
+	 * command is killed while its children work, the watchdog keeps the file locked for them.
 	 */
 	k.command = (struct command){
 	    .kind = job->pid > 0 ? COMMAND_ATTACHED : COMMAND_WRAPPED,
@@ -234,6 +238,8 @@ int supervise_locked_command(struct lock_set *g, const struct sig *sig,
 	    .sig = sig,
 	    .end_ns = job->max_hold_ns != INT64_MAX ? clock_boot_ns() + job->max_hold_ns : 0,
 	    .awaits_descendants = has_time_limit && !job->close_fd,
+	    .keeps_watchdog_after_signal = !has_time_limit && !job->close_fd,
+	    .stops_after_failure = job->restart,
 	    .before = sync_tokens,
 	    .warn = report_command_warning,
 	    .arg = &k};

@@ -681,3 +681,16 @@ teardown() { dlock_teardown; }
 	wait "$holder" || status=$?
 	[ "$status" -eq 143 ]
 }
+
+@test "--restart: the processes that a failed command has left are stopped before the restart" {
+	cat >service <<-'END'
+	[ ! -e worker ] || { ! grep -qs '^State:.[^ZX]' "/proc/$(cat worker)/status"; exit; }
+	trap '' TERM
+	setsid sleep 100 >/dev/null 2>&1 3>&- &
+	echo $! >worker
+	eval "$1"
+	END
+	timeout -s KILL 60 dlock --restart -k 50ms job sh service 'exit 1'
+	rm worker
+	timeout -s KILL 60 dlock --restart -k 50ms -o job sh service 'kill -9 $$'
+}

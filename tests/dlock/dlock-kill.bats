@@ -20,6 +20,41 @@ teardown() { dlock_teardown; }
 	ended pid
 }
 
+# leave_worker SCRIPT [OPTION...]: runs a job that starts a child without the lock's descriptor, and
+# then runs SCRIPT.  The child's pid is in the file "worker".
+leave_worker() {
+	rm -f worker
+	cat >job <<-'END'
+	perl -MPOSIX -e 'POSIX::close($_) for 0 .. 255; setsid;
+	    open my $f, ">", "worker"; print $f $$; close $f; sleep 100' &
+	until [ -s worker ]; do sleep 0.01; done
+	eval "$1"
+	END
+	dlock "${@:2}" job sh job "$1"
+}
+
+@test "if the command dies of a signal, the lock is held until its descendants have ended" {
+	run -137 leave_worker 'echo $DLOCK_OWNER >owner; kill -9 $$'
+	run -75 dlock -n job true
+	kill "$(<worker)"
+	dlock -w 60 job true
+	[ -z "$(find /sys/fs/cgroup -name "shoal-$(<owner)")" ]
+}
+
+@test "a forced release stops the descendants of a killed command" {
+	run -143 leave_worker 'kill $$'
+	dlock release --force job --why test
+	ended worker
+	dlock -n job true
+}
+
+@test "after a normal exit or with -o, a child without the descriptor does not hold the lock" {
+	run -1 leave_worker 'exit 1'
+	dlock -n job kill "$(<worker)"
+	run -137 leave_worker 'kill -9 $$' -o
+	dlock -n job kill "$(<worker)"
+}
+
 # needs_cgroup: control groups that we can make, or by design the test is none.
 needs_cgroup() {
 	dlock doctor --json | jq -e 'select(.about == "cgroup") | .state == "ok"' >/dev/null ||
@@ -48,6 +83,37 @@ needs_cgroup() {
 	    sleep 1000 >/dev/null 2>&1 3>&- & echo $! >left'
 	[ -z "$(find /sys/fs/cgroup -name "shoal-$(cat owner)")" ]
 	kill "$(cat left)"
+}
+
+# The memory controller may not be available, so in a private mount namespace the group's directory
+# is covered by a directory with the real list of members and a file for the limit.
+@test "in a service with a memory limit, the command stays in that group and is still stopped" {
+	local group
+	needs_cgroup
+	unshare -m true || skip "by design: mounting is not permitted here"
+	group=$(awk '$3 == "cgroup2" { print $2; exit }' /proc/mounts)
+	group+=$(sed -n 's/^0:://p' /proc/self/cgroup)/test-$$.service
+	mkdir real mock "$group" "$group/shoal-nested"
+	echo 536870912 >mock/memory.max
+	ln -s "$PWD"/real/{cgroup.procs,shoal-nested} mock
+	cat >service <<-'END'
+	cat /proc/self/cgroup >seen
+	trap '' TERM
+	env -i PATH="$PATH" setsid sh -c 'echo $$ >direct; exec sleep 100' &
+	env -i PATH="$PATH" setsid sh -c 'echo $$ >real/shoal-nested/cgroup.procs
+	    echo $$ >nested; exec sleep 100' &
+	wait
+	END
+	unshare -m sh -ec 'mount --bind "$0" real; mount --bind mock "$0"
+	    echo $$ >real/cgroup.procs; exec dlock -o -k 50ms job sh service' "$group" 3>&- &
+	wait_for 60 test -s direct -a -s nested
+	kill -9 $!
+	dlock -w 60 job true
+	ended direct
+	ended nested
+	wait_for 60 rmdir "$group/shoal-nested"
+	wait_for 60 rmdir "$group"
+	grep -x "0::.*/test-$$.service" seen
 }
 
 # As systemd-run --scope and a login by su(1) do.

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/count.h"
+#include "base/text.h"
 #include "os/file.h"
 #include "os/proc/cgroup_path.h"
 
@@ -90,8 +91,40 @@ int cgroup_find(struct cgroup *c, const char *id, struct err *e)
 	return -1;
 }
 
+static bool has_resource_limit(int dir)
+{
+	static const char *const files[] = {"memory.max", "memory.high", "cpu.max"};
+	struct buf text = {0};
+	struct err ignored;
+	bool found = false;
+
+	for (size_t i = 0; i < COUNT(files) && !found; i++) {
+		found = file_read(dir, files[i], FILE_MAX, &text, &ignored) == 0 &&
+		        !span_has_prefix(buf_span(&text), span_str("max"));
+		buf_done(&text);
+	}
+	return found;
+}
+
+void cgroup_share_service(struct cgroup *c)
+{
+	const char *suffix = strrchr(c->path.data, '.');
+
+	if (suffix == NULL || strcmp(suffix, ".service") != 0 || geteuid() != 0)
+		return;
+	c->is_shared = true;
+	c->wrapper = getpid();
+	cgroup_reopen(c);
+	if (c->dir < 0 || !has_resource_limit(c->dir) || cgroup_is_populated(c)) {
+		c->is_shared = false;
+		file_close_and_clear(&c->dir);
+	}
+}
+
 int cgroup_make(struct cgroup *c, struct err *e)
 {
+	if (c->is_shared)
+		return 0;
 	if (c->path.len == 0)
 		return err_set(e, ENOENT, "no parent cgroup is available");
 	c->parent = file_open_dir(&io_os, AT_FDCWD, c->path.data, e);
@@ -114,6 +147,10 @@ void cgroup_reopen(struct cgroup *c)
 
 	if (c->path.len == 0)
 		return;
+	if (c->is_shared) {
+		c->dir = file_open_dir(&io_os, AT_FDCWD, c->path.data, &ignored);
+		return;
+	}
 	c->parent = file_open_dir(&io_os, AT_FDCWD, c->path.data, &ignored);
 	c->dir = c->parent < 0 ? -1 : file_open_dir(&io_os, c->parent, c->name, &ignored);
 }
@@ -143,9 +180,10 @@ static bool recreate_cgroup(struct cgroup *c)
 /* Falls back to fork(2) if clone3(2) is missing or the container forbids it. */
 pid_t cgroup_fork(struct cgroup *c)
 {
-	long pid = c->dir >= 0 ? clone_into(c->dir) : -1;
+	const bool has_group = c->dir >= 0 && !c->is_shared;
+	long pid = has_group ? clone_into(c->dir) : -1;
 
-	if (pid < 0 && c->dir >= 0 && (errno == ENODEV || errno == ENOENT) && recreate_cgroup(c))
+	if (pid < 0 && has_group && (errno == ENODEV || errno == ENOENT) && recreate_cgroup(c))
 		pid = clone_into(c->dir);
 	return pid >= 0 ? (pid_t)pid : fork();
 }
@@ -159,6 +197,32 @@ static bool write_cgroup_file(int dir, const char *name, const char *text)
 	return done;
 }
 
+/* Appends the members of a shared group, and of the groups that nested wrappers created in it. */
+/* NOLINTNEXTLINE(misc-no-recursion): each level needs a running wrapper. */
+static void add_shared_members(const struct cgroup *c, int dir, struct buf *ret)
+{
+	struct buf text = {0};
+	struct err ignored;
+	uint64_t pid;
+
+	(void)file_read(dir, "cgroup.procs", FILE_MAX, &text, &ignored);
+	for (struct span rest = buf_span(&text), line; span_next_line(&rest, &line);)
+		if (text_get_u64(line.p, line.len, 1, INT32_MAX, &pid, &ignored) == 0 &&
+		    (pid_t)pid != c->wrapper && (pid_t)pid != c->watchdog)
+			buf_printf(ret, "%d\n", (int)pid);
+	buf_clear(&text);
+	(void)file_list(&io_os, dir, &text, &ignored);
+	for (const char *name = NULL; span_next_name(buf_span(&text), &name);) {
+		const bool is_nested = strncmp(name, PREFIX, strlen(PREFIX)) == 0;
+		const int nested = is_nested ? file_open_dir(&io_os, dir, name, &ignored) : -1;
+
+		if (nested >= 0)
+			add_shared_members(c, nested, ret);
+		file_close(&io_os, nested);
+	}
+	buf_done(&text);
+}
+
 void cgroup_members(const struct cgroup *c, struct buf *ret)
 {
 	struct err ignored;
@@ -166,7 +230,10 @@ void cgroup_members(const struct cgroup *c, struct buf *ret)
 	if (c->dir < 0)
 		return;
 	buf_add_char(ret, '\n');
-	(void)file_read(c->dir, "cgroup.procs", FILE_MAX, ret, &ignored);
+	if (c->is_shared)
+		add_shared_members(c, c->dir, ret);
+	else
+		(void)file_read(c->dir, "cgroup.procs", FILE_MAX, ret, &ignored);
 }
 
 bool cgroup_has(const struct buf *members, const char *pid)
@@ -179,20 +246,24 @@ bool cgroup_has(const struct buf *members, const char *pid)
 
 void cgroup_kill(const struct cgroup *c)
 {
-	if (c->dir >= 0)
+	if (c->dir >= 0 && !c->is_shared)
 		(void)write_cgroup_file(c->dir, "cgroup.kill", "1\n");
 }
 
 bool cgroup_is_populated(const struct cgroup *c)
 {
-	struct buf events = {0};
+	struct buf text = {0};
 	struct err ignored;
-	bool runs;
+	bool runs = false;
 
-	if (c->dir < 0 || file_read(c->dir, "cgroup.events", FILE_MAX, &events, &ignored) < 0)
-		return false;
-	runs = memmem(events.data, events.len, "populated 1", 11) != NULL;
-	buf_done(&events);
+	if (c->is_shared) {
+		cgroup_members(c, &text);
+		runs = text.len > 1;
+	} else if (c->dir >= 0 &&
+	           file_read(c->dir, "cgroup.events", FILE_MAX, &text, &ignored) == 0) {
+		runs = memmem(text.data, text.len, "populated 1", 11) != NULL;
+	}
+	buf_done(&text);
 	return runs;
 }
 
@@ -237,6 +308,11 @@ void cgroup_remove(const struct cgroup *c)
 void cgroup_close(struct cgroup *c)
 {
 	cgroup_remove(c);
+	cgroup_detach(c);
+}
+
+void cgroup_detach(struct cgroup *c)
+{
 	file_close(&io_os, c->dir);
 	file_close(&io_os, c->parent);
 	buf_done(&c->path);

@@ -25,6 +25,9 @@ struct cgroup {
 	int parent;      /* Descriptor of the parent group, which this process is in. */
 	struct buf path; /* Path of the parent group, NUL-terminated. */
 	char name[CGROUP_NAME_MAX];
+	/* `dir` is our own group, in which `wrapper` and `watchdog` do not count as members. */
+	bool is_shared;
+	pid_t wrapper, watchdog;
 };
 
 #define CGROUP_NONE                     \
@@ -40,6 +43,14 @@ struct cgroup {
  */
 int cgroup_find(struct cgroup *c, const char *id, struct err *e);
 int cgroup_make(struct cgroup *c, struct err *e);
+
+/*
+ * A child group has no files for limits, so a runtime that sizes its heap or its thread pool by its
+ * own group would miss the limits of ours.  If our group is a systemd service with such limits, and
+ * we are root and its only process, all later members belong to the command.  This function then
+ * makes *c stand for that group.  Call it between cgroup_find() and cgroup_make().
+ */
+void cgroup_share_service(struct cgroup *c);
 
 /* Removes empty "shoal-*" sibling groups that earlier processes have left over. */
 void cgroup_sweep(const struct cgroup *c);
@@ -60,7 +71,10 @@ pid_t cgroup_fork(struct cgroup *c);
 void cgroup_members(const struct cgroup *c, struct buf *ret);
 bool cgroup_has(const struct buf *members, const char *pid);
 
-/* Kills all processes in the group, including those that are just being started. */
+/*
+ * Kills all processes in the group, including those that are just being started.  In a shared group
+ * it does nothing, and the caller has to kill the members until the group is empty.
+ */
 void cgroup_kill(const struct cgroup *c);
 
 /* Returns true if the group contains any process. */
@@ -74,6 +88,9 @@ void cgroup_remove_empty(const struct cgroup *c);
  * own group.
  */
 void cgroup_remove(const struct cgroup *c);
+
+/* Closes the descriptors, and leaves the removal of the group to another process. */
+void cgroup_detach(struct cgroup *c);
 
 /* Removes the group like cgroup_remove(), and closes its descriptors. */
 void cgroup_close(struct cgroup *c);

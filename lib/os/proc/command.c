@@ -203,6 +203,8 @@ int command_stop(struct command *c, struct err *e)
 	if (serve_until_exit(c->relay, c->proc.pidfd, deadline_ns, e) < 0 ||
 	    proc_finish_stop(&c->proc, deadline_ns, &pause, e) < 0)
 		return -1;
+	if (c->awaits_descendants)
+		(void)proc_has_orphans(&c->proc); /* This reaps the adopted processes. */
 	record_command_exit(c);
 	return 0;
 }
@@ -286,6 +288,16 @@ static bool is_finished(const struct command *c)
 	return c->has_exited && (!has_descendants || c->kind == COMMAND_ATTACHED);
 }
 
+/* Decides what happens to the descendants of a command that has just exited. */
+static void examine_command_exit(struct command *c)
+{
+	proc_peek_status(&c->proc);
+	c->needs_stop = c->stops_after_failure && c->proc.code != 0 && c->stop_request == 0 &&
+	                clock_boot_ns() < never_if_zero(c->end_ns);
+	if (!c->needs_stop && c->keeps_watchdog_after_signal && c->proc.signal != 0)
+		proc_leave_to_watchdog(&c->proc);
+}
+
 static enum command_event handle_events(struct command *c, const struct pollfd *own, struct err *e)
 {
 	if (own[FD_SIGNAL].revents != 0 && c->kind != COMMAND_WRAPPED)
@@ -293,6 +305,10 @@ static enum command_event handle_events(struct command *c, const struct pollfd *
 	if (own[FD_SIGNAL].revents != 0)
 		forward_signals(c);
 	c->has_exited |= own[FD_END].revents != 0;
+	if (own[FD_END].revents != 0 && (c->stops_after_failure || c->keeps_watchdog_after_signal))
+		examine_command_exit(c);
+	if (c->needs_stop)
+		return COMMAND_READY;
 	if (is_finished(c))
 		return reap_command(c, e);
 	if (clock_boot_ns() >= never_if_zero(c->end_ns))

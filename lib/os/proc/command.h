@@ -51,6 +51,13 @@ struct command {
 	/* An open relay that carries the command's standard output and error. */
 	struct relay *relay;
 	int64_t end_ns; /* the command is stopped at this time; 0 or INT64_MAX means never */
+	/*
+	 * If the command fails without a request to stop, command_wait() sets needs_stop, and the
+	 * caller must call command_stop() for the remaining processes.
+	 */
+	bool stops_after_failure;
+	/* If the command dies of a signal, the watchdog stays until its descendants have ended. */
+	bool keeps_watchdog_after_signal;
 	/* Called just before the command starts.  If it fails, the command does not run. */
 	int (*before)(void *arg, struct err *e);
 	/* Called if the watchdog has died and cannot be replaced. */
@@ -69,6 +76,7 @@ struct command {
 	/* After the timeout, some of the command's processes could not be killed. */
 	bool has_survivors;
 	bool has_exited; /* The command itself has exited, but its descendants may still run. */
+	bool needs_stop; /* See stops_after_failure. */
 	int64_t took_ns;
 	pid_t former_pid; /* set by command_done(), which clears proc.pid */
 

@@ -22,6 +22,9 @@
  */
 #define POLL_MS 10
 
+/* A signal to a process group ends its members at slightly different times. */
+#define SETTLE_MS 100
+
 #define SURVIVORS_NS INT64_C(1000000000) /* how long a killed process may take to end */
 
 static struct proc new_proc(const struct proc_spec *spec)
@@ -63,8 +66,9 @@ int proc_prepare(struct proc *p, const struct proc_spec *spec, struct err *e)
 	signal(SIGCHLD, SIG_DFL);
 	if (spec->watchdog && !spec->own_group)
 		terminal_save_modes(&p->modes);
-	if (spec->own_cgroup)
-		(void)cgroup_find(&p->cgroup, spec->mark, &ignored);
+	if (spec->own_cgroup && cgroup_find(&p->cgroup, spec->mark, &ignored) == 0 &&
+	    spec->may_share_cgroup)
+		cgroup_share_service(&p->cgroup);
 	if (spec->watchdog && proc_watchdog_start(p, spec, e) < 0) {
 		undo_start(p);
 		return -1;
@@ -184,6 +188,34 @@ void proc_signal(const struct proc *p, int signal)
 	}
 	if (p->pid > 0 && !p->ended)
 		proc_descendants_signal(&r, signal);
+}
+
+void proc_peek_status(struct proc *p)
+{
+	siginfo_t info = {0};
+
+	if (waitid(P_PID, (id_t)p->pid, &info, WEXITED | WNOHANG | WNOWAIT) < 0)
+		return;
+	p->signal = info.si_code == CLD_EXITED ? 0 : info.si_status;
+	p->code = p->signal != 0 ? 128 + p->signal : info.si_status;
+}
+
+void proc_leave_to_watchdog(struct proc *p)
+{
+	const struct proc_descendants r = descendants_of(p);
+	const int64_t deadline_ns = wait_deadline_ms(SETTLE_MS);
+	struct err ignored;
+
+	while (p->watchdog_socket >= 0 && proc_descendants_alive(&r)) {
+		const int64_t next_ns = wait_deadline_ms(POLL_MS);
+
+		if (next_ns > deadline_ns) {
+			proc_watchdog_detach(p);
+			cgroup_detach(&p->cgroup);
+			return;
+		}
+		(void)wait_ready(NULL, 0, next_ns, &ignored);
+	}
 }
 
 /*

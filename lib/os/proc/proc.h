@@ -77,6 +77,8 @@ struct proc_spec {
 	const char *mark;
 	/* Also track the descendants with a control group, if possible.  Requires a mark. */
 	bool own_cgroup;
+	/* With own_cgroup: we start no other process, so cgroup_share_service() may be used. */
+	bool may_share_cgroup;
 	/*
 	 * We have no other children, so proc_stop() can adopt and stop all processes below us, even
 	 * if they have cleared their environment.  Requires a mark and reaps_group.
@@ -212,6 +214,18 @@ bool proc_start_was_busy(const struct err *e);
  * The watchdog sends the stop signal at stop_ns and KILL at kill_ns, both in clock_boot_ns() time.
  */
 void proc_set_time_limit(const struct proc *p, int64_t stop_ns, int64_t kill_ns);
+
+/*
+ * Sets p->code and p->signal without reaping the child, so that its descendants can still be
+ * stopped.  p->pidfd must be readable.
+ */
+void proc_peek_status(struct proc *p);
+
+/*
+ * If the child, which has exited but is not reaped, has left descendants, makes the watchdog
+ * outlive us and keep its descriptors until they have ended.  SIGURG makes it stop them.
+ */
+void proc_leave_to_watchdog(struct proc *p);
 
 /*
  * These functions detect processes that the child has left running.  Call proc_adopt() before

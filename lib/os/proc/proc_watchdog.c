@@ -16,17 +16,20 @@
 #include "os/file.h"
 #include "os/linux.h"
 #include "os/proc/proc_descendants.h"
+#include "os/proc/proc_group.h"
 #include "os/wait.h"
 
 /* How often to check whether the command has ended. */
-#define LOOK_MS 10
+#define LOOK_MS               10
+/* The longest pause between two searches for descendants, which may run for days. */
+#define DETACHED_PAUSE_MAX_MS 500
 
 /*
  * Types of the messages on the socket pair, one per packet.  End of file without GOODBYE means that
  * the wrapper has died.  A spare watchdog gets RELEASE in place of GOODBYE, and then waits for a
  * struct watchdog_reuse.
  */
-enum { READY, COMMAND, ATTACHED, TIME_LIMIT, GOODBYE, RELEASE };
+enum { READY, COMMAND, ATTACHED, TIME_LIMIT, GOODBYE, RELEASE, DETACH };
 
 /* Prepares a spare watchdog for the next command.  It comes with the descriptors to hold. */
 struct watchdog_reuse {
@@ -144,6 +147,29 @@ static _Noreturn void stop_command_and_exit(struct proc_descendants *r, struct c
 	_exit(0);
 }
 
+/* Exits when all descendants have ended.  SIGURG is a request to stop them. */
+static _Noreturn void await_descendants_and_exit(struct proc_descendants *r, struct cgroup *cgroup,
+                                                 const struct proc_spec *spec)
+{
+	struct timespec pause = {0};
+	sigset_t request;
+
+	sigemptyset(&request);
+	sigaddset(&request, SIGURG);
+	cgroup_reopen(cgroup);
+	r->cgroup = cgroup->dir >= 0 ? cgroup : NULL;
+	do {
+		/* The command's pid may be reused as soon as its process group is empty. */
+		r->own_group = r->own_group && proc_group_is_alive(r->pid);
+		if (!r->own_group)
+			r->pid = 0;
+		if (pause.tv_nsec < DETACHED_PAUSE_MAX_MS * CLOCK_NS_PER_MS)
+			pause.tv_nsec += LOOK_MS * CLOCK_NS_PER_MS;
+	} while (proc_descendants_alive(r) && sigtimedwait(&request, NULL, &pause) < 0);
+	stop_command_and_exit(r, cgroup, spec,
+	                      clock_boot_ns() + spec->kill_after_ms * CLOCK_NS_PER_MS, NULL);
+}
+
 /*
  * Records the command that has just started.  The wrapper may have made us a process group leader,
  * and setsid() fails for a leader, so we first move to the command's group.
@@ -210,6 +236,8 @@ static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, p
 		}
 		if (w.type == GOODBYE)
 			_exit(0);
+		if (w.type == DETACH)
+			await_descendants_and_exit(&r, cgroup, spec);
 		if (w.type == RELEASE)
 			return;
 		if (w.type == COMMAND || w.type == ATTACHED)
@@ -352,6 +380,7 @@ int proc_watchdog_start(struct proc *p, const struct proc_spec *spec, struct err
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
 		return err_sys(e, "create a socket pair");
 	p->watchdog_pid = fork();
+	p->cgroup.watchdog = p->watchdog_pid != 0 ? p->watchdog_pid : getpid();
 	if (p->watchdog_pid == 0) {
 		close(pair[0]);
 		run_watchdog(pair[1], p, spec);
@@ -412,6 +441,14 @@ void proc_watchdog_dismiss(struct proc *p)
 		p->watchdog_socket = -1;
 	}
 	file_close_and_clear(&p->watchdog_socket);
+}
+
+void proc_watchdog_detach(struct proc *p)
+{
+	send_message(p->watchdog_socket, (struct watchdog_message){.type = DETACH});
+	kill(p->watchdog_pid, SIGCONT);
+	file_close_and_clear(&p->watchdog_socket);
+	p->watchdog_pid = 0;
 }
 
 void proc_spare_watchdog_close(struct proc_spare_watchdog *spare)

@@ -31,6 +31,9 @@ void proc_watchdog_set_limit(const struct proc *p, int64_t stop_ns, int64_t kill
 /* Asks the watchdog to exit, or to become the spare watchdog, without signalling the command. */
 void proc_watchdog_dismiss(struct proc *p);
 
+/* Asks the watchdog to exit when all descendants of the command have ended, and forgets it. */
+void proc_watchdog_detach(struct proc *p);
+
 /* Dismisses the watchdog and waits until it has exited. */
 void proc_watchdog_stop(struct proc *p);
 
