@@ -4,10 +4,10 @@
 
 /*
  * Each period of a lease is its duration divided by one of these numbers.  The time between the
- * first renewal (1/3) and the earliest possible stop (1 - 2/5 - 1/20 - 1/100 = 0.54) leaves room
- * for two requests that time out.
+ * first renewal (1/5) and the earliest possible stop (1 - 2/5 - 1/20 - 1/100 = 0.54) leaves room
+ * for two requests that time out and a third.  An outage of 1/5 is therefore always survived.
  */
-#define RENEW_DIVISOR   3
+#define RENEW_DIVISOR   5
 #define REQUEST_DIVISOR 10
 #define PAUSE_DIVISOR   50
 #define EXIT_DIVISOR    20  /* Time for all processes to exit after SIGKILL. */

@@ -9,7 +9,7 @@
  * the moment before it sent the last successful request, not from the reply, and subtracts a margin
  * for the drift between the two clocks.  The lease has these phases:
  *
- *	sent       renew_ns (ttl / 3)           stop_ns        kill_ns         end_ns
+ *	sent       renew_ns (ttl / 5)           stop_ns        kill_ns         end_ns
  *	|----------|----------------------------|--------------|---------------|
  *	 command    command runs; renewals are   command was    command was
  *	 runs       sent until one succeeds      sent SIGTERM   sent SIGKILL

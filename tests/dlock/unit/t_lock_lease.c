@@ -77,6 +77,36 @@ static void failures_are_retried_until_it_is_too_late(void **state)
 	assert_true(l.end_ns < 10 * S);
 }
 
+/* During the outage, each request is either refused at some point or never gets a reply. */
+static void check_outage(int64_t ttl, int64_t grace, int64_t outage, uint64_t *r)
+{
+	struct lease l;
+	int64_t repair;
+
+	lease_begin(&l, ttl, grace, 0);
+	repair = l.renew_ns + outage;
+	while (l.renew_ns < repair) {
+		const int64_t limit = lease_request_deadline(&l, l.renew_ns);
+
+		assert_int_equal(lease_due_action(&l, l.renew_ns), LEASE_RENEW);
+		lease_schedule_retry(&l, seeded_below(r, 2) == 0 ? limit : l.renew_ns);
+	}
+	assert_true(l.stop_ns - l.renew_ns >= ttl / 100);
+}
+
+static void the_documented_outages_are_survived(void **state)
+{
+	uint64_t r = seeded();
+
+	(void)state;
+	for (int i = 0; i < 1000; i++) {
+		const int64_t ttl = LEASE_TTL_MIN_NS + (int64_t)seeded_below(&r, 60 * S);
+
+		check_outage(ttl, lease_kill_after_max(ttl), ttl / 5, &r);
+		check_outage(60 * S, 5 * S, 30 * S, &r);
+	}
+}
+
 /* Consul answers with a longer time under load, and may be set up for a shorter one. */
 static void the_store_decides_how_long_a_lease_is(void **state)
 {
@@ -139,6 +169,7 @@ int main(void)
 	    cmocka_unit_test(the_command_has_its_grace_and_is_gone_before_the_end),
 	    cmocka_unit_test(steps_come_in_their_order),
 	    cmocka_unit_test(failures_are_retried_until_it_is_too_late),
+	    cmocka_unit_test(the_documented_outages_are_survived),
 	    cmocka_unit_test(the_store_decides_how_long_a_lease_is),
 	    cmocka_unit_test(no_command_outlives_its_lease),
 	};
