@@ -1,6 +1,7 @@
 /* chain: parses the guards of a command line, and runs them all in one process. */
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/deadline.h"
@@ -21,8 +22,17 @@ struct chain *current_chain(void)
 
 /* ---- Parsing the chain */
 
+/* This runs at exit, because an error in an option or a store ends a guard before its verdict. */
+static void report_if_nothing_started(void)
+{
+	if (!current_chain()->has_started)
+		job_notice_not_started();
+}
+
 void *chain_alloc(size_t size)
 {
+	if (current_chain()->parsing_link == NULL)
+		(void)atexit(report_if_nothing_started);
 	return current_chain()->parsing_link = tool_alloc(1, size);
 }
 

@@ -165,6 +165,8 @@ void chain_run_command(struct chain *c, struct guard_result *ret)
 	else
 		guard_result_set_error(ret, tool_name(), &e);
 	job_listener_close(&s.listener);
+	if (s.command.proc.pid > 0 && !job_started_nothing(&s.listener.evidence, c->command))
+		c->has_started = true;
 	if (ret->ran)
 		verdict_add_command(c, &s.listener.evidence, ret);
 	command_done(&s.command);

@@ -91,6 +91,7 @@ struct chain {
 	/* Random id in the command's environment, by which its processes are found. */
 	char id[ID_HEX_LEN + 1];
 	bool has_listener;            /* A wrapper around the chain listens for its verdict. */
+	bool has_started;             /* A command, a fallback or a hook may have done work. */
 	struct job_evidence evidence; /* The notices and results of the attempts so far. */
 	/*
 	 * Descriptor of the handoff file (handoff.c), or 0 unless we continue the chain of another

@@ -1,6 +1,7 @@
 #include "tool/job_notice.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,11 +14,12 @@
 #include "os/rand.h"
 #include "tool/tool.h"
 
-#define ADDRESS_LEN   (2 * ID_HEX_LEN + 1) /* Length of "NAME:SECRET". */
-#define SEND_WAIT_S   1
+#define ADDRESS_LEN      (2 * ID_HEX_LEN + 1) /* Length of "NAME:SECRET". */
+#define SEND_WAIT_S      1
 /* Limits one round of reading, so that a busy sender cannot delay signals and output. */
-#define READ_MAX      64
-#define LAST_READ_MAX 65536
+#define READ_MAX         64
+#define LAST_READ_MAX    65536
+#define COMMAND_LINE_MAX ((size_t)8 << 20)
 
 enum recipient { TO_WRAPPER, TO_VIGIL, RECIPIENTS };
 
@@ -107,6 +109,19 @@ void job_notice_skipped(enum skip_reason reason, int exit_status, const char *de
 void job_notice_admitted(void)
 {
 	send_notice(TO_WRAPPER, &(struct job_notice){.kind = JOB_ADMITTED});
+}
+
+void job_notice_not_started(void)
+{
+	struct buf line = {0};
+	struct err ignored;
+
+	if (find_address(TO_WRAPPER) != NULL &&
+	    file_read(AT_FDCWD, "/proc/self/cmdline", COMMAND_LINE_MAX, &line, &ignored) == 0)
+		send_notice(TO_WRAPPER,
+		            &(struct job_notice){.kind = JOB_NOT_STARTED,
+		                                 .number = job_line_hash(buf_span(&line))});
+	buf_done(&line);
 }
 
 void job_notice_verdict(const struct job_verdict *v)

@@ -37,6 +37,9 @@ void job_notice_skipped(enum skip_reason reason, int exit_status, const char *de
  */
 void job_notice_admitted(void);
 
+/* Reports that this wrapper ends without having started any command. */
+void job_notice_not_started(void);
+
 /* Reports how the command of this wrapper ended. */
 void job_notice_verdict(const struct job_verdict *v);
 

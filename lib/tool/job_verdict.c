@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/text.h"
 #include "base/utf8_cut.h"
 
@@ -14,6 +15,7 @@ static const char *const kind_names[JOB_NOTICE_KINDS] = {
     [JOB_FAILED] = "failed",
     [JOB_SKIPPED] = "skipped",
     [JOB_ADMITTED] = "admitted",
+    [JOB_NOT_STARTED] = "not-started",
     [JOB_PROBLEM] = "problem",
     [JOB_PARTIAL_PROBLEM] = "partial-problem",
     [JOB_PROBLEMS_DONE] = "problems-done",
@@ -139,6 +141,8 @@ void job_evidence_add(struct job_evidence *ev, const struct job_notice *n)
 		ev->failed_status = (uint8_t)n->number;
 	if (n->kind == JOB_FAILED || n->kind == JOB_SKIPPED)
 		add_skip(ev, n);
+	if (n->kind == JOB_NOT_STARTED)
+		ev->unstarted_hash = n->number;
 	if (n->kind == JOB_ADMITTED)
 		*ev = (struct job_evidence){.has_worked = ev->has_worked,
 		                            .has_failed = ev->has_failed,
@@ -175,6 +179,33 @@ struct job_verdict job_verdict_of(const struct job_evidence *ev, int status)
 	else
 		memcpy(v.detail, ev->detail, sizeof(v.detail));
 	return v;
+}
+
+uint32_t job_line_hash(struct span arguments)
+{
+	return crc32c(0, arguments.p, arguments.len) | 1;
+}
+
+static bool is_observing_wrapper(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+	const char *name = slash != NULL ? slash + 1 : path;
+
+	return strcmp(name, "tally") == 0 || strcmp(name, "span") == 0 || strcmp(name, "jlog") == 0;
+}
+
+bool job_started_nothing(const struct job_evidence *ev, char *const *command)
+{
+	uint32_t crc = 0;
+
+	if (ev->unstarted_hash == 0)
+		return false;
+	for (char *const *word = command; *word != NULL && is_observing_wrapper(*command); word++)
+		if (strcmp(*word, "--") == 0)
+			command = word + 1;
+	for (; *command != NULL; command++)
+		crc = crc32c(crc, *command, strlen(*command) + 1);
+	return (crc | 1) == ev->unstarted_hash;
 }
 
 struct job_notice job_verdict_notice(const struct job_verdict *v)

@@ -31,6 +31,8 @@ enum job_notice_kind {
 	JOB_SKIPPED, /* a command was not run, or exited with status 75 */
 	/* A script was granted a lock or admitted, so earlier refusals no longer count. */
 	JOB_ADMITTED,
+	/* A wrapper ends without having started any command; `number` is its job_line_hash(). */
+	JOB_NOT_STARTED,
 	JOB_PROBLEM,
 	JOB_PARTIAL_PROBLEM,
 	JOB_PROBLEMS_DONE, /* `number` is the length of the list */
@@ -70,7 +72,8 @@ struct job_evidence {
 	bool has_worked, has_failed;
 	/* Exit status of the last failure that was not hidden by a skip, or 0. */
 	int failed_status;
-	bool has_tempfail; /* a wrapped command exited with status 75 */
+	bool has_tempfail;       /* a wrapped command exited with status 75 */
+	uint32_t unstarted_hash; /* The number of the last JOB_NOT_STARTED, or 0. */
 	/* Bit n is set if a wrapper skipped its command and exited with status n. */
 	uint8_t skip_statuses[32];
 	/*
@@ -94,6 +97,16 @@ void job_evidence_add(struct job_evidence *ev, const struct job_notice *n);
  *  - Otherwise the run was skipped.
  */
 struct job_verdict job_verdict_of(const struct job_evidence *ev, int status);
+
+/* Returns a nonzero hash of a command line, whose arguments each end with a NUL. */
+uint32_t job_line_hash(struct span arguments);
+
+/*
+ * Returns true if `command` is itself a wrapper that has started nothing, possibly inside wrappers
+ * that only observe.  A wrapper inside a script does not count, because the script may have done
+ * other work.  The process id could not show that difference, since a script can end with exec.
+ */
+bool job_started_nothing(const struct job_evidence *ev, char *const *command);
 
 /* Returns the notice that reports a verdict.  It points into *v. */
 struct job_notice job_verdict_notice(const struct job_verdict *v);
