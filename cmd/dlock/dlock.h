@@ -312,11 +312,12 @@ void slot_report_skip(const struct lock_set *g);
  */
 void slot_warn_about_rerun(const struct lock_set *g);
 
-/*
- * Records that the time slot has been run.  The lock must be held.  `status` is the exit status of
- * the command itself.
- */
-void slot_record(struct lock_set *g, const struct job_verdict *v, int64_t began_ns, int status);
+/* Records that the time slot has been run.  The lock must be held. */
+void slot_record_outcome(struct lock_set *g, const struct job_verdict *v);
+
+/* Adds the run to the history of `dlock jobs`.  `status` is the exit status of the command. */
+void slot_record_history(struct lock_set *g, const struct job_verdict *v, int64_t began_ns,
+                         int status);
 
 /* ---- environ.c */
 

@@ -26,6 +26,8 @@ struct round_result {
 	int signal;    /* The signal that ended the command, or 0. */
 	bool restarts; /* With --restart, another round follows. */
 	bool ran;      /* The command was started. */
+	/* The command was started, and was not a guard that failed without starting its own. */
+	bool may_have_worked;
 	bool has_error;
 	struct err error;
 };
@@ -109,6 +111,7 @@ static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struc
 
 	if (supervise_and_listen(g, sig, &held, &e) < 0) {
 		set_round_error(end, &e);
+		end->may_have_worked = e.code != PROC_NOT_FOUND && e.code != PROC_NOT_EXECUTABLE;
 		(void)lock_set_release(g, &e);
 		return;
 	}
@@ -122,8 +125,13 @@ static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struc
 		end->status = TOOL_TIMEOUT;
 	}
 	verdict = locked_command_verdict(g, &held, end->status);
-	if (g->slot != 0 && !held.lost && !held.stopped)
-		slot_record(g, &verdict, began_ns, held.code);
+	end->may_have_worked =
+	    held.code == TOOL_OK || !job_started_nothing(&g->listener.evidence, g->job->command);
+	if (g->slot != 0 && !held.lost && !held.stopped) {
+		if (end->may_have_worked)
+			slot_record_outcome(g, &verdict);
+		slot_record_history(g, &verdict, began_ns, held.code);
+	}
 	if (g->job->min_hold_ns > 0 && !held.lost && !held.stopped &&
 	    keep_locks_until(g, sig, from_ns + g->job->min_hold_ns, &e) < 0)
 		dlock_warn(g->job, "%s", e.msg);
@@ -290,6 +298,8 @@ int run_dlock_job(struct dlock_job *job)
 		if (wait_before_restart(job, &end, failures) < 0)
 			break;
 	}
+	if (rounds == 1 && !end.may_have_worked && end.status != TOOL_OK)
+		job_notice_not_started();
 	if (end.has_error)
 		notify_wrapper_of_error(job, &end.error);
 	report_dlock_outcome(job, end.outcome, end.status,

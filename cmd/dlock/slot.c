@@ -141,7 +141,9 @@ void slot_report_skip(const struct lock_set *g)
 		return;
 	describe_run(g, &text);
 	if (has_hint)
-		dlock_warn(g->job, "%.*s; to run this failed slot again, add --rerun-failed",
+		dlock_warn(g->job,
+		           "%.*s; to run this failed slot again, add --rerun-failed before the "
+		           "slot ends, or leave out --once at any time",
 		           (int)text.len, text.data);
 	else if (g->job->verbose)
 		dlock_warn(g->job, "%.*s", (int)text.len, text.data);
@@ -180,7 +182,7 @@ static enum once_outcome outcome_of_verdict(const struct job_verdict *v)
  * Adds the time slot and its outcome to the lock's note.  A failure gets a warning, because the
  * next dlock would run the slot again.
  */
-static void record_slot_outcome(struct lock_set *g, enum once_outcome outcome)
+void slot_record_outcome(struct lock_set *g, const struct job_verdict *v)
 {
 	struct lock *l = g->locks[0].lock;
 	int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
@@ -190,7 +192,7 @@ static void record_slot_outcome(struct lock_set *g, enum once_outcome outcome)
 	int n = lock_read_note(l, &old, deadline_ns, &e);
 
 	if (n == 0) {
-		once_add(buf_span(&old), g->slot, outcome, &new);
+		once_add(buf_span(&old), g->slot, outcome_of_verdict(v), &new);
 		n = buf_ok(&new, &e);
 	}
 	if (n == 0)
@@ -226,7 +228,8 @@ static void record_run_in_history(struct lock_set *g, const struct once_run *run
 	buf_done(&new);
 }
 
-void slot_record(struct lock_set *g, const struct job_verdict *v, int64_t began_ns, int status)
+void slot_record_history(struct lock_set *g, const struct job_verdict *v, int64_t began_ns,
+                         int status)
 {
 	char host[HOST_MAX + 1] = "";
 	const struct once_run run = {.name = g->locks[0].name,
@@ -239,6 +242,5 @@ void slot_record(struct lock_set *g, const struct job_verdict *v, int64_t began_
 	                             .skip = v->kind == JOB_SKIPPED ? v->reason : SKIP_NONE};
 
 	(void)gethostname(host, HOST_MAX);
-	record_slot_outcome(g, outcome_of_verdict(v));
 	record_run_in_history(g, &run);
 }

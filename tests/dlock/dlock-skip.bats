@@ -65,7 +65,7 @@ once=--once=365d
 	export BREAKER_STORE=$PWD/breakers
 	breaker -N api -- true
 	breaker trip api
-	verdict_is '75 breaker-open' dlock $once open breaker -N api -- true
+	verdict_is '75 breaker-open' dlock $once open sh -c 'exec breaker -N api -- true'
 	verdict_is '0 refused' dlock $once open touch ran
 	dlock $once hidden breaker -N api --else true -- true
 	verdict_is '0 refused' dlock $once hidden touch ran
@@ -74,6 +74,39 @@ once=--once=365d
 	[ ! -e ran ]
 	dlock $once --rerun-failed open touch ran
 	[ -e ran ]
+}
+
+@test "a guard that has started nothing leaves the slot free" {
+	has_notes || return 0
+	export BREAKER_STORE=$PWD/breakers
+	breaker -N api -- true
+	breaker trip api
+	hold busy --holders 1
+	verdict_is '75 breaker-open' dlock $once job breaker -N api -- touch ran
+	run -75 dlock $once job tally time t -- jlog run -- backoff -n 1 -- span run s -- \
+	    "$(command -v breaker)" -N api -- touch ran
+	run -127 dlock $once job deadline 1h -- ./missing
+	run -64 dlock $once job deadline never -- touch ran
+	run -75 dlock $once job dlock -n busy touch ran
+	run -75 dlock $once job bulkhead -N busy -j 1 -w 10ms -- touch ran
+	run -75 dlock $once job bulkhead -N free -j 1 -- breaker -N api -- touch ran
+	[ ! -e ran ]
+	[ "$(dlock jobs --json --name job | wc -l)" = 7 ]
+	dlock $once job touch ran
+	[ -e ran ]
+}
+
+@test "a guard that has started any command uses up the slot" {
+	local name
+	has_notes || return 0
+	export BREAKER_STORE=$PWD/breakers
+	run ! dlock $once retried backoff -n 2 --delay 1ms --for 5s -- breaker -N api -- \
+	    sh -c 'breaker trip api; exit 75'
+	run -1 dlock $once fallback breaker -N api --else false -- true
+	run -75 dlock $once script deadline 1h -- sh -c 'exec breaker -N api -- true'
+	run -127 dlock $once status deadline 1h -- sh -c ./missing
+	for name in retried fallback script status; do dlock $once $name touch ran; done
+	[ ! -e ran ]
 }
 
 @test "--rerun-failed runs a failed slot again until it has succeeded" {
