@@ -147,6 +147,7 @@ int run_audit(struct opts *o)
 	size_t count;
 
 	opts_need(o, 0, 1, "NAME");
+	warn_if_name_is_path(o);
 	lock_query_open(store, o->operand_count > 0 ? o->operands[0] : "", &a);
 	if (lock_forced_releases(a.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) < 0)
 		tool_fail(&e);

@@ -2,7 +2,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/count.h"
@@ -64,7 +63,7 @@ const struct opt dlock_options[] = {
     {OPT_TAKEOVER_DELAY, "takeover-delay", "DURATION", NULL,
      "extra wait for the next holder if this holder dies"},
     {OPT_LOCK, "lock", "NAME", NULL, "the lock's name; the first operand is then the command"},
-    {OPT_STORE, "store", "URL", "dir", "where locks are kept"},
+    {OPT_STORE, "store", "URL", "dir", "where locks are kept; default: for this user only"},
     {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
     {OPT_JSON, "json", NULL, NULL, "write JSON status lines to stderr instead of messages"},
     {OPT_SHOW_COMMAND, "show-command", NULL, NULL, "let others see the whole command line"},
@@ -323,25 +322,30 @@ static bool set_job_flag(struct dlock_job *job, int id)
 	return false;
 }
 
+void warn_if_name_is_path(const struct opts *o)
+{
+	const char *name = o->operand_count > 0 && !o->dashes ? o->operands[0] : "";
+
+	if (name[strspn(name, ".")] == '/')
+		tool_warn(
+		    "'%s' is used as the name of a lock, not as a file, a store or a command; "
+		    "if that is intended, write '--' before it",
+		    name);
+}
+
 /*
- * Warns if the lock name after -s looks like a store, because -s selects the store in the other
- * tools.  It is not an error, since a path is a valid lock name here, as with flock(1).
+ * Warns if the lock name after -s looks like the URL of a store, because -s selects the store in
+ * the other tools.
  */
 static void warn_if_name_is_store(const struct dlock_job *job)
 {
 	const char *name = job->names.name[0];
-	const char *suffix = strrchr(name, '.');
-	struct stat st;
 	bool is_store = strstr(name, "://") != NULL || strncmp(name, "file:", 5) == 0 ||
 	                strncmp(name, "unix:", 5) == 0;
 
 	/* A URL with several hosts has been split at its commas into several names. */
 	for (size_t i = 1; i < job->names.count; i++)
 		is_store |= strstr(job->names.name[i], "://") != NULL;
-	if (!is_store && strchr(name, '/') != NULL)
-		is_store = stat(name, &st) == 0
-		               ? S_ISDIR(st.st_mode)
-		               : *name == '/' && (suffix == NULL || strcmp(suffix, ".lock") != 0);
 	if (is_store)
 		dlock_warn(job,
 		           "-s means --shared, so the path or URL after it is the name of the "
@@ -406,6 +410,8 @@ int dlock_run_command_line(struct opts *o)
 		return run_dlock_verb(&job, o, given);
 	parse_lock_operands(&job, o, names, string);
 	dlock_job_validate(&job);
+	if (names == NULL && !job.json)
+		warn_if_name_is_path(o);
 	if (has_letter_s && names == NULL)
 		warn_if_name_is_store(&job);
 	if (names == NULL)

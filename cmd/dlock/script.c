@@ -135,6 +135,7 @@ static int hold_for_script(struct opts *o)
 		if (!dlock_job_parse_option(&job, o, id))
 			job.pid = (pid_t)opts_u64(o, 2, INT32_MAX);
 	opts_need(o, 1, 1, "NAME");
+	warn_if_name_is_path(o);
 	if (job.pid == 0)
 		tool_usage("missing --pid: write 'eval \"$(dlock hold NAME --pid $$ || echo exit "
 		           "75)\"'");

@@ -105,6 +105,7 @@ int run_who(struct opts *o)
 	int n;
 
 	opts_need(o, 1, 1, "NAME");
+	warn_if_name_is_path(o);
 	if (o->operands[0][0] == '\0')
 		tool_usage("the name of a lock is empty");
 	lock_query_open(store, o->operands[0], &a);

@@ -129,6 +129,7 @@ int run_dlock_watch(struct opts *o)
 
 	(void)lock_query_parse_options(o, &store);
 	opts_need(o, 1, 1, "NAME");
+	warn_if_name_is_path(o);
 	if (o->operands[0][0] == '\0')
 		tool_usage("the name of a lock is empty");
 	lock_query_open(store, o->operands[0], &w.query);

@@ -11,14 +11,27 @@ teardown() { dlock_teardown; }
 
 # bats test_tags=quick
 @test "-s before a name that looks like a store gets a warning" {
-	mkdir dir
-	for name in /srv/locks ./dir http://a:1,b:1 unix:raftd.sock; do
+	for name in http://a:1,b:1 unix:raftd.sock; do
 		run -0 dlock -s "$name" true
 		[[ $output == *"write --store for a store"* ]]
 	done
-	run -0 sh -ec 'dlock --shared /srv/locks true; dlock -s /run/job.lock true
-	    dlock -s dir true'
+	run -0 dlock --shared unix:raftd.sock true
 	[ -z "$output" ]
+}
+
+@test "a lock name that looks like a path gets a warning, also after a verb" {
+	local line
+	for line in '-n /tmp/a true' '/tmp/a -- true' '-s ../dir true' \
+	    {audit,who,assert,release}' ./job'; do
+		run sh -c "dlock $line"
+		[[ $output == *"is used as the name of a lock"* ]]
+	done
+	dlock watch ./job 2>err 3>&- &
+	started $!
+	wait_for 60 has_line err 'is used as the name of a lock'
+	run -0 --separate-stderr sh -ec 'dlock -- /tmp/a true; dlock --lock ./a true
+	    dlock a/b true; dlock audit -- ./job'
+	[ -z "$stderr" ]
 }
 
 @test "a duration separated from --once by a space gets a warning" {
