@@ -18,9 +18,9 @@
 #define STRINGS_MAX (2 + URL_HOSTS_MAX + 2 * URL_PARAMS_MAX)
 
 #define KNOWN_STORES                                                                          \
-	"a directory, file:DIR, unix:SOCKET, http://HOST:PORT, https://, etcd://, redis://, " \
-	"rediss://, redis+sentinel://, redis+cluster://, redis+quorum://, postgresql://, "    \
-	"memcached://"
+	"a directory, file:DIR, unix:SOCKET, http://HOST:PORT, https://, etcd://, etcds://, " \
+	"redis://, rediss://, redis+sentinel://, redis+cluster://, redis+quorum://, "         \
+	"postgresql://, memcached://"
 
 static const char *const scheme_names[] = {
     [URL_FILE] = "file",
@@ -367,6 +367,11 @@ static int find_scheme(struct url_parser *s, size_t len)
 	if (url_is_postgresql(s->p)) {
 		s->u->scheme = URL_POSTGRESQL;
 		s->scheme = span_str(scheme_names[URL_POSTGRESQL]);
+		return 0;
+	}
+	if (span_is_nocase(s->scheme, span_str("etcds"))) {
+		s->u->scheme = URL_ETCD;
+		s->u->uses_tls = true;
 		return 0;
 	}
 	if (url_parse_redis_scheme(s->u, s->scheme))

@@ -5,7 +5,7 @@
  *	file:DIR  file:///DIR         a directory as a URL
  *	http://a:8500,b:8500,c:8500   several hosts of one store
  *	unix:/run/raftd.sock          a Unix socket
- *	https:// etcd:// redis:// redis+quorum:// postgresql:// memcached://
+ *	https:// etcd:// etcds:// redis:// redis+quorum:// postgresql:// memcached://
  *
  * A URL with hosts has this form:
  *
@@ -74,7 +74,7 @@ struct url_param {
 struct url {
 	enum url_scheme scheme;
 	enum url_topology topology;
-	bool uses_tls; /* Set only for Redis. */
+	bool uses_tls; /* Set only for Redis and etcd. */
 	/*
 	 * With uses_tls, a file of certificates to trust besides those of the system, or NULL.  It
 	 * is not a part of the text; the caller of url_parse() may set it.

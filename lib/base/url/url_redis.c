@@ -77,7 +77,7 @@ size_t url_server_count(const struct url *u)
 void url_put_scheme(struct buf *to, const struct url *u)
 {
 	if (!is_redis_scheme(u->scheme)) {
-		buf_add_str(to, url_scheme_name(u->scheme));
+		buf_printf(to, "%s%s", url_scheme_name(u->scheme), u->uses_tls ? "s" : "");
 		return;
 	}
 	buf_add_str(to, u->uses_tls ? "rediss" : "redis");

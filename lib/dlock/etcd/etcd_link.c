@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "dlock/store.h"
@@ -39,6 +40,29 @@ static int etcd_convert_url(struct url *to, const struct url *store, struct err 
 	return 0;
 }
 
+/* The parameters have the same names as for Redis. */
+static int etcd_configure_tls(struct etcd_link *l, const struct lock_options *options,
+                              struct httpc_config *cfg, struct err *e)
+{
+	l->tls = (struct tls_client_config){.ca = url_param(&l->url, "ca-file"),
+	                                    .extra_ca = l->url.extra_ca,
+	                                    .cert = url_param(&l->url, "cert-file"),
+	                                    .key = url_param(&l->url, "key-file")};
+	if (!l->url.uses_tls) {
+		if ((l->tls.ca != NULL || l->tls.cert != NULL) && options->warn != NULL) {
+			err_set(e, EINVAL,
+			        "etcd:// ignores the parameters for TLS; write etcds://");
+			options->warn(e);
+		}
+		return 0;
+	}
+	cfg->tls = &l->tls;
+	cfg->tls_name = url_param(&l->url, "server-name");
+	if (l->tls.key != NULL && l->tls.cert == NULL)
+		return err_set(e, LOCK_UNSUPPORTED, "?key-file also needs ?cert-file");
+	return 0;
+}
+
 int etcd_link_open(struct etcd_link *l, const struct url *store, const struct lock_options *options,
                    struct err *e)
 {
@@ -49,7 +73,7 @@ int etcd_link_open(struct etcd_link *l, const struct url *store, const struct lo
 	uint64_t random;
 
 	l->ttl_ns = (options->ttl_ns + CLOCK_NS_PER_SEC - 1) / CLOCK_NS_PER_SEC * CLOCK_NS_PER_SEC;
-	if (etcd_convert_url(&l->url, store, e) < 0)
+	if (etcd_convert_url(&l->url, store, e) < 0 || etcd_configure_tls(l, options, &cfg, e) < 0)
 		return -1;
 	/*
 	 * Use the random owner id to choose the first host, which spreads the clients over the
@@ -58,6 +82,8 @@ int etcd_link_open(struct etcd_link *l, const struct url *store, const struct lo
 	if (strlen(options->owner) >= 8 && text_get_hex(options->owner, 8, &random) == 0)
 		cfg.start = (uint32_t)random;
 	l->http = httpc_new(&cfg, e);
+	if (l->http == NULL && (e->code == EOPNOTSUPP || e->code == ENOENT))
+		e->code = LOCK_UNSUPPORTED;
 	return l->http != NULL ? 0 : -1;
 }
 
@@ -72,13 +98,47 @@ void etcd_link_close(struct etcd_link *l)
 /* ---- Requests */
 
 /* Maps an error code of httpc_call() to a code of dlock/error.h. */
-static int etcd_map_http_error(int code)
+static int etcd_map_http_error(const struct etcd_link *l, int code)
 {
-	if (code == ENOMEM)
-		return ENOMEM;
+	if (code == ENOMEM || (code == EPERM && l->url.uses_tls))
+		return code;
+	if (code == EOPNOTSUPP)
+		return LOCK_UNSUPPORTED;
 	if (code == ENXIO || code == EKEYREJECTED)
 		return LOCK_NO_SERVER;
 	return code == EAGAIN ? LOCK_BUSY : LOCK_UNREACHABLE;
+}
+
+static bool skip_past_text(struct span *rest, const char *text)
+{
+	const char *at = memmem(rest->p, rest->len, text, strlen(text));
+
+	if (at != NULL)
+		(void)span_take(rest, (size_t)(at - rest->p) + strlen(text));
+	return at != NULL;
+}
+
+/* etcd does not name the refused key, so this names the key that the request writes or reads. */
+static int etcd_permission_error(const struct etcd_link *l, struct span request, struct err *e)
+{
+	struct buf key = {0};
+
+	(void)skip_past_text(&request, "\"request_put\"");
+	if (skip_past_text(&request, "\"key\":\"")) {
+		const struct span encoded = span_cut(&request, '"');
+
+		(void)base64_decode(&key, encoded.p, encoded.len, e);
+	}
+	if (key.len == 0)
+		err_set(e, EPERM, "'%s': not permitted", httpc_host(l->http));
+	else
+		err_set(
+		    e, EPERM,
+		    "'%s': not permitted to use the key '%.*s'; grant readwrite on the prefixes "
+		    "dlock/ and dlock-",
+		    httpc_host(l->http), (int)key.len, key.data);
+	buf_done(&key);
+	return -1;
 }
 
 int etcd_link_send(struct etcd_link *l, struct httpc_request *r, const struct http_in **ret,
@@ -97,12 +157,15 @@ int etcd_link_send(struct etcd_link *l, struct httpc_request *r, const struct ht
 		bool keeps_code =
 		    r->on_body_piece != NULL && (e->code == ECANCELED || e->code == ETIMEDOUT);
 
+		if (e->code == ECONNRESET && !l->url.uses_tls && !l->has_replied)
+			err_wrap(e, "etcd may require TLS (etcds://)");
 		if (!keeps_code)
-			e->code = etcd_map_http_error(e->code);
+			e->code = etcd_map_http_error(l, e->code);
 		return -1;
 	}
+	l->has_replied = true;
 	if (http_in_status(*ret) == 401 || http_in_status(*ret) == 403)
-		return err_set(e, EPERM, "'%s': not permitted", httpc_host(l->http));
+		return etcd_permission_error(l, r->body, e);
 	return (int)http_in_status(*ret);
 }
 
@@ -110,7 +173,7 @@ static bool etcd_reply_contains(const struct http_in *in, const char *words)
 {
 	struct span body = http_in_body(in);
 
-	return memmem(body.p, body.len, words, strlen(words)) != NULL;
+	return skip_past_text(&body, words);
 }
 
 /* Sets an error that quotes an unexpected reply from the server, and returns -1. */
@@ -126,6 +189,15 @@ static int etcd_error_from_reply(const struct etcd_link *l, const struct http_in
 		               "'%s': etcd's database is full: compact and defragment it, then "
 		               "'etcdctl alarm disarm'",
 		               httpc_host(l->http));
+	if (etcd_reply_contains(in, "CommonName of client"))
+		return err_set(
+		    e, EPERM,
+		    "'%s': etcd's JSON gateway cannot log in by certificate; use a client "
+		    "certificate without a common name, and a user with a password",
+		    httpc_host(l->http));
+	/* The member may have lost its leader, and httpc does not move on after a status 4xx. */
+	if (is_transient && status < 500)
+		httpc_next_host(l->http);
 	while (len > 0 && text.p[len - 1] == '\n')
 		len--;
 	return err_set(e, is_transient ? LOCK_BUSY : LOCK_DAMAGED, "'%s': %u %.*s",
@@ -353,17 +425,19 @@ int etcd_link_ensure_lease(struct etcd_link *l, int64_t deadline_ns, struct err 
 	return n == 0 ? etcd_grant_lease(l, deadline_ns, e) : n;
 }
 
-void etcd_link_revoke(struct etcd_link *l, int64_t deadline_ns)
+bool etcd_link_revoke(struct etcd_link *l, int64_t deadline_ns)
 {
 	struct buf body = {0};
 	struct json_doc d;
 	struct err ignored;
+	int n;
 
 	if (l->lease == 0)
-		return;
+		return true;
 	buf_printf(&body, "{\"ID\":\"%ju\"}", (uintmax_t)l->lease);
-	(void)etcd_link_call(l, "/v3/lease/revoke", &body, false, deadline_ns, &d, &ignored);
+	n = etcd_link_call(l, "/v3/lease/revoke", &body, false, deadline_ns, &d, &ignored);
 	l->lease = 0;
+	return n >= 0;
 }
 
 bool etcd_link_confirms_renewal(const struct etcd_link *l, const struct json_value *reply)

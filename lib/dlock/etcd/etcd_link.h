@@ -14,10 +14,13 @@
 #include "base/json/json_each.h"
 #include "dlock/lock.h"
 #include "net/client/httpc.h"
+#include "net/secure/tls_client.h"
 
 struct etcd_link {
 	struct url url; /* The store's URL, converted for httpc.  Its strings are borrowed. */
+	struct tls_client_config tls;
 	struct httpc *http;
+	bool has_replied;
 	struct buf token; /* The access token that etcd issued for the user's password, or empty. */
 	/*
 	 * Raft term of the node that last renewed the lease.  It is 0 for a new lease, which a
@@ -89,8 +92,8 @@ int etcd_link_ensure_lease(struct etcd_link *l, int64_t deadline_ns, struct err 
 /* Renews the lease.  Returns 1 on success, 0 if the lease has expired, or -1 on error. */
 int etcd_link_renew(struct etcd_link *l, int64_t deadline_ns, struct err *e);
 
-/* Revokes the lease, which deletes the keys that are attached to it.  Errors are ignored. */
-void etcd_link_revoke(struct etcd_link *l, int64_t deadline_ns);
+/* Revokes the lease, which deletes the keys that are attached to it.  Returns false on error. */
+bool etcd_link_revoke(struct etcd_link *l, int64_t deadline_ns);
 
 /*
  * Returns true if `reply` comes from the same Raft term as the last renewal, which proves that the

@@ -37,6 +37,11 @@
 /* Timeout for a request that the server should handle immediately. */
 #define REPLY_TIMEOUT_MS 5000
 #define PAUSE_MS         250 /* Pause after a failed watch request. */
+/*
+ * A member that hangs or has lost its leader keeps a watch open without sending events.  After this
+ * time the caller therefore reads the keys again, from the next member.
+ */
+#define WATCH_MAX_MS     3000
 
 /* Internal error code: we have no key in the queue, or our lease has expired or is unconfirmed. */
 #define NOT_QUEUED 1490
@@ -320,16 +325,22 @@ static int etcd_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 	return etcd_json_number(&d.value, "count") == 1;
 }
 
+/*
+ * The deletion shows whether we still held the lock, so it cannot be repeated.  If its member
+ * fails, the remaining time is used to revoke the lease through another member.
+ */
 static int etcd_release(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct etcd_lock *c = (struct etcd_lock *)l;
+	const int64_t reserve_ns = c->link.url.hosts > 1 ? (deadline_ns - clock_mono_ns()) / 2 : 0;
 	struct buf body = {0};
 	struct json_doc d;
 	int n;
 
 	buf_printf(&body, "{\"key\":\"%s\"}", c->own_key);
-	if (etcd_link_call_ok(&c->link, "/v3/kv/deleterange", &body, true, deadline_ns, &d, e) < 0)
-		return -1;
+	if (etcd_link_call_ok(&c->link, "/v3/kv/deleterange", &body, true, deadline_ns - reserve_ns,
+	                      &d, e) < 0)
+		return reserve_ns > 0 && etcd_link_revoke(&c->link, deadline_ns) ? 1 : -1;
 	n = etcd_json_number(&d.value, "deleted") == 1;
 	etcd_link_revoke(&c->link, deadline_ns);
 	return n;
@@ -366,7 +377,8 @@ int etcd_watch_keys(struct etcd_lock *c, const char *keys, int64_t deadline_ns, 
 	struct httpc_request r = {.method = "POST",
 	                          .target = span_str("/v3/watch"),
 	                          .idempotent = true,
-	                          .deadline_ns = deadline_ns,
+	                          .deadline_ns =
+	                              lock_min_ns(deadline_ns, wait_deadline_ms(WATCH_MAX_MS)),
 	                          .answer_ns = INT64_MAX,
 	                          .on_body_piece = etcd_on_watch_data,
 	                          .ctx = &line};

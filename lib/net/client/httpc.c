@@ -14,6 +14,7 @@
 #include "net/client/httpc_impl.h"
 #include "net/client/httpc_trace.h"
 #include "net/secure/channel.h"
+#include "net/secure/tls_client.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/rand.h"
@@ -119,12 +120,10 @@ struct httpc *httpc_new(const struct httpc_config *cfg, struct err *e)
 	c->fd = -1;
 	c->cluster.wanted = cfg->cluster;
 	httpc_host_name(c->host, cfg->url, c->at, cfg->port);
-	if (needs_libcurl(cfg)) {
-		c->curl = httpc_curl_open(e);
-		if (c->curl == NULL) {
-			httpc_free(c);
-			return NULL;
-		}
+	if ((needs_libcurl(cfg) && (c->curl = httpc_curl_open(e)) == NULL) ||
+	    (cfg->tls != NULL && (c->tls = tls_client_open(cfg->tls, e)) == NULL)) {
+		httpc_free(c);
+		return NULL;
 	}
 	return c;
 }
@@ -134,6 +133,8 @@ void httpc_disconnect(struct httpc *c)
 	file_close_and_clear(&c->fd);
 	channel_free(c->channel);
 	c->channel = NULL;
+	tls_stream_free(c->tls_stream);
+	c->tls_stream = NULL;
 }
 
 /*
@@ -154,6 +155,7 @@ void httpc_free(struct httpc *c)
 		return;
 	httpc_disconnect(c);
 	httpc_curl_close(c->curl);
+	tls_close(c->tls);
 	http_in_free(c->in);
 	buf_done(&c->out);
 	buf_done(&c->ciphertext);
@@ -215,6 +217,58 @@ static int dial_current_host(const struct httpc *c, struct exchange *x, int64_t 
 	return fd;
 }
 
+/* Sends the pending handshake messages, or else reads from the socket once. */
+static int continue_tls_handshake(struct httpc *c, int64_t deadline_ns, struct err *e)
+{
+	struct pollfd p = {.fd = c->fd, .events = c->ciphertext.len > 0 ? POLLOUT : POLLIN};
+	struct buf unused = {0};
+	char bytes[READ_SIZE];
+	ssize_t n = clock_mono_ns() < deadline_ns ? wait_ready(&p, 1, deadline_ns, e) : 0;
+
+	if (n <= 0)
+		return n < 0 ? -1 : err_set(e, ETIMEDOUT, "the TLS handshake timed out");
+	n = p.events == POLLOUT ? send(c->fd, c->ciphertext.data, c->ciphertext.len, MSG_NOSIGNAL)
+	                        : recv(c->fd, bytes, sizeof(bytes), 0);
+	if (n < 0 && (errno == EAGAIN || errno == EINTR))
+		return 0;
+	if (n <= 0)
+		return err_set(e, ECONNRESET,
+		               "the server closed the connection during the TLS "
+		               "handshake; check that it uses TLS on this port");
+	if (p.events == POLLOUT)
+		buf_consume(&c->ciphertext, (size_t)n);
+	else
+		n = tls_client_feed(c->tls_stream, (struct span){bytes, (size_t)n}, &unused,
+		                    &c->ciphertext, e);
+	buf_done(&unused);
+	return n < 0 ? -1 : 0;
+}
+
+/*
+ * Leaves the last bytes of the handshake in c->ciphertext, to be sent with the request.  Each later
+ * connection reads the files again, because a client can run for longer than its certificate is
+ * valid.  If they are just being replaced, it uses their previous contents.
+ */
+static int open_tls_stream(struct httpc *c, int64_t deadline_ns, struct err *e)
+{
+	const char *name = c->cfg.tls_name != NULL ? c->cfg.tls_name : c->cfg.url->host[c->at].name;
+	struct tls *current = c->has_used_tls ? tls_client_open(c->cfg.tls, e) : NULL;
+
+	if (current != NULL) {
+		tls_close(c->tls);
+		c->tls = current;
+	}
+	c->has_used_tls = true;
+	buf_clear(&c->ciphertext);
+	c->tls_stream =
+	    tls_client_connect(c->tls, (struct tls_server_names){.name = name}, &c->ciphertext, e);
+	while (c->tls_stream != NULL && continue_tls_handshake(c, deadline_ns, e) == 0)
+		if (tls_is_open(c->tls_stream))
+			return 0;
+	httpc_disconnect(c);
+	return -1;
+}
+
 static int connect_once(struct httpc *c, struct exchange *x, int64_t deadline_ns, struct err *e)
 {
 	int64_t connect_deadline_ns = wait_deadline_ms(HTTPC_CONNECT_MS);
@@ -227,6 +281,8 @@ static int connect_once(struct httpc *c, struct exchange *x, int64_t deadline_ns
 	if (deadline_ns < connect_deadline_ns)
 		connect_deadline_ns = deadline_ns;
 	c->fd = dial_current_host(c, x, connect_deadline_ns, e);
+	if (c->fd >= 0 && c->tls != NULL)
+		return open_tls_stream(c, connect_deadline_ns, e);
 	if (c->fd < 0 || c->cfg.key == NULL)
 		return c->fd < 0 ? -1 : 0;
 	c->channel = httpc_open_channel(c->fd, c->cfg.key, &c->ciphertext, connect_deadline_ns, e);
@@ -318,7 +374,7 @@ static int compose_request(struct httpc *c, const struct httpc_request *from, st
  */
 static const struct buf *request_wire_bytes(const struct httpc *c)
 {
-	return c->channel != NULL ? &c->ciphertext : &c->out;
+	return c->channel != NULL || c->tls_stream != NULL ? &c->ciphertext : &c->out;
 }
 
 /*
@@ -427,6 +483,7 @@ static int handle_reply_eof(struct httpc *c, struct exchange *x, struct err *e)
 		return err_set(e, ECONNRESET, "the server closed the connection without a reply");
 	/* An encrypted stream without its final record was truncated. */
 	if ((c->channel != NULL && !channel_has_ended(c->channel)) ||
+	    (c->tls_stream != NULL && !tls_has_ended(c->tls_stream)) ||
 	    http_in_feed(c->in, NULL, 0, e) < 0 || !http_in_is_complete(c->in))
 		return err_set(e, ECONNRESET,
 		               "the server closed the connection in the middle of its reply");
@@ -438,7 +495,9 @@ static int decrypt_and_parse_reply(struct httpc *c, struct exchange *x, struct s
                                    struct err *e)
 {
 	struct buf plain = {0};
-	int status = channel_feed(c->channel, bytes, &plain, &c->ciphertext, e);
+	int status = c->tls_stream != NULL
+	                 ? tls_client_feed(c->tls_stream, bytes, &plain, &c->ciphertext, e)
+	                 : channel_feed(c->channel, bytes, &plain, &c->ciphertext, e);
 
 	if (status == 0 && plain.len > 0) {
 		x->begun = true;
@@ -463,7 +522,7 @@ static int receive_bytes(struct httpc *c, struct exchange *x, struct err *e)
 		return err_sys(e, "read");
 	if (n == 0)
 		return handle_reply_eof(c, x, e);
-	if (c->channel != NULL)
+	if (c->channel != NULL || c->tls_stream != NULL)
 		return decrypt_and_parse_reply(c, x, (struct span){bytes, (size_t)n}, e);
 	x->begun = true;
 	return parse_reply_bytes(c, x, bytes, (size_t)n, e);
@@ -544,6 +603,8 @@ int httpc_try_host(struct httpc *c, struct exchange *x, size_t hosts_left, struc
 		return -1;
 	if (c->channel != NULL)
 		channel_encrypt(c->channel, buf_span(&c->out), &c->ciphertext);
+	if (c->tls_stream != NULL)
+		tls_encrypt(c->tls_stream, buf_span(&c->out), &c->ciphertext);
 	if (buf_ok(&c->ciphertext, e) < 0) {
 		httpc_disconnect(c);
 		return -1;

@@ -56,6 +56,7 @@
 #define HTTPC_CLUSTER_NAME_MAX 63
 
 struct httpc;
+struct tls_client_config;
 
 struct httpc_config {
 	const struct url *url; /* Borrowed.  The scheme must be URL_HTTP, URL_HTTPS or URL_UNIX. */
@@ -73,6 +74,12 @@ struct httpc_config {
 	 * false if there is no key.
 	 */
 	bool (*read_key)(unsigned char ret[CRYPT_KEY_LEN]);
+	/*
+	 * Borrowed settings for TLS on the client's own connections, or NULL.  Unlike https://, this
+	 * supports client certificates and on_body_piece.  Not for use with `key` or is_cluster.
+	 */
+	const struct tls_client_config *tls;
+	const char *tls_name; /* The name in the servers' certificates, or NULL for the host's. */
 
 	bool is_cluster;
 	/*
@@ -149,7 +156,7 @@ struct httpc_request {
 
 /*
  * Creates a client without connecting.  Returns NULL on error: ENOMEM, EINVAL for an unsupported
- * URL scheme, or ENOTSUP if libcurl is needed but missing.
+ * URL scheme, ENOTSUP if libcurl is needed but missing, or an error of tls_client_open().
  */
 struct httpc *httpc_new(const struct httpc_config *cfg, struct err *e);
 void httpc_free(struct httpc *c); /* Closes the connection and frees the client.  c may be NULL. */
@@ -164,6 +171,7 @@ void httpc_free(struct httpc *c); /* Closes the connection and frees the client.
  *	    EAGAIN        at least one host replied, but with status 500 or above
  *	    EPROTO        the host does not use HTTP, or not the encrypted channel
  *	    EKEYREJECTED  a different cluster key or an untrusted certificate; do not retry
+ *	    EPERM, EOPNOTSUPP  with `tls`, as for tls_client_feed()
  *	    EMSGSIZE      the reply exceeds the limits
  *	    EXDEV         two clusters replied, or only the wrong cluster did
  *	    ELOOP         too many redirects

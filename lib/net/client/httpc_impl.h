@@ -20,7 +20,10 @@ struct httpc {
 	struct http_in *in;
 	struct buf out;
 	struct channel *channel; /* The encrypted channel, or NULL for a plain-text connection. */
-	struct buf ciphertext;   /* The encrypted form of `out`. */
+	struct tls *tls;
+	struct tls_stream *tls_stream; /* The TLS state of the connection, or NULL. */
+	bool has_used_tls;
+	struct buf ciphertext; /* The encrypted form of `out`. */
 	/* Storage for the cluster key that read_key() returned last. */
 	unsigned char reloaded_key[CRYPT_KEY_LEN];
 	/* The errors of the hosts tried so far, formatted as "'a:1': reason; 'b:2': reason". */

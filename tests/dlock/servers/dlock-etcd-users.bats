@@ -104,3 +104,22 @@ as_root() {
 	kill "$holder"
 	wait_for 60 exits_with 1 dlock who job
 }
+
+@test "a missing permission is reported with its key, and the documented prefixes are enough" {
+	local grant=(etcdctl --endpoints unix://client:0 --user root:secret role)
+	begin_etcd
+	has_users
+	"${grant[@]}" revoke-permission locks --prefix dlock
+	"${grant[@]}" grant-permission locks --prefix readwrite dlock/
+	run -77 dlock --once job true
+	[[ $output == *"the key 'dlock-note/job'"*"dlock/ and dlock-" ]]
+	run -0 dlock doctor
+	[[ $output == *"the key 'dlock-note/"* ]]
+	hold held
+	run -77 dlock release --force held --why test
+	[[ $output == *"the key 'dlock-forced/"* ]]
+	"${grant[@]}" grant-permission locks --prefix readwrite dlock-
+	run -0 sh -ec 'dlock --once job true; dlock jobs; dlock ls; dlock doctor
+	    dlock release --force held --why test; dlock audit'
+	[[ $output != *"not permitted"* ]]
+}

@@ -1,0 +1,30 @@
+# dlock leaves an etcd member that has stopped replying.
+
+load ../lib/dlock
+
+teardown() { dlock_teardown; }
+
+# The links a and b to one server stand for two members.  Clients start on a, because b is cut.
+setup() {
+	dlock_setup
+	start_proxy a="unix:$PWD/client:0" b="unix:$PWD/client:0"
+	members=etcd://127.0.0.1:$(link_port a),127.0.0.1:$(link_port b)
+	link cut b
+}
+
+@test "a holder, a waiter with a long lease and a watch all leave a silent member" {
+	hold job --store "$members" --ttl 1h
+	dlock --store "$members" --ttl 1h job touch ran 3>&- &
+	started $!
+	dlock watch --store "$members" job >events 3>&- &
+	started $!
+	wait_for 60 waits 1
+	wait_for 60 has_line events taken
+	link pass b
+	link hold a
+	kill "$holder"
+	wait_for 60 test -e ran
+	wait_for 60 has_line events released
+	wait_for 60 gone "$holder"
+	[ ! -s job.err ]
+}
