@@ -22,72 +22,96 @@
 
 #define READ_SIZE ((size_t)32 * 1024)
 
-/* ---- Opening an encrypted channel */
+/* ---- Opening an encrypted channel or a TLS stream */
 
-/*
- * Sends the client's hello message.  It is smaller than any socket buffer, so a single send() is
- * enough.
- */
-static int send_hello(int fd, struct buf *hello, struct err *e)
+static int decrypt_bytes(struct httpc *c, struct span bytes, struct buf *plain, struct err *e)
 {
-	if (buf_ok(hello, e) < 0)
+	return c->tls != NULL ? tls_client_feed(c->tls_stream, bytes, plain, &c->ciphertext, e)
+	                      : channel_feed(c->channel, bytes, plain, &c->ciphertext, e);
+}
+
+/* Sends the pending handshake messages.  They fit into any socket buffer, so one send() is enough. */
+static int send_handshake(struct httpc *c, const char *kind, struct err *e)
+{
+	struct buf *out = &c->ciphertext;
+
+	if (buf_ok(out, e) < 0)
 		return -1;
-	if (send(fd, hello->data, hello->len, MSG_NOSIGNAL) != (ssize_t)hello->len)
+	if (out->len > 0 && send(c->fd, out->data, out->len, MSG_NOSIGNAL) != (ssize_t)out->len)
 		return err_set(e, ECONNRESET,
-		               "the server closed the connection before the cluster key handshake");
-	buf_clear(hello);
+		               "the server closed the connection before the %s handshake", kind);
+	buf_clear(out);
 	return 0;
 }
 
-static int receive_server_hello(int fd, struct channel *s, struct buf *out, int64_t deadline_ns,
-                                struct err *e)
+static int receive_handshake(struct httpc *c, const char *kind, int64_t deadline_ns, struct err *e)
 {
 	/* Stays empty, because a server sends no data before it gets a request. */
 	struct buf plain = {0};
-	char bytes[256];
+	char bytes[READ_SIZE];
 	ssize_t n;
-	int r = wait_readable(fd, deadline_ns, e);
+	int r = wait_readable(c->fd, deadline_ns, e);
 
 	if (r < 0)
 		return -1;
 	if (r == 0)
-		return err_set(e, ETIMEDOUT, "the cluster key handshake timed out");
-	n = recv(fd, bytes, sizeof(bytes), 0);
+		return err_set(e, ETIMEDOUT, "the %s handshake timed out", kind);
+	n = recv(c->fd, bytes, sizeof(bytes), 0);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return 0;
 	if (n <= 0)
 		return err_set(e, ECONNRESET,
-		               "the server closed the connection during the cluster key handshake");
-	r = channel_feed(s, (struct span){bytes, (size_t)n}, &plain, out, e);
+		               "the server closed the connection during the %s handshake", kind);
+	r = decrypt_bytes(c, (struct span){bytes, (size_t)n}, &plain, e);
 	buf_done(&plain);
 	return r;
 }
 
-/*
- * Performs the client handshake on a newly connected, non-blocking socket, and returns the open
- * channel.  The last bytes of the handshake are left in `out`, to be sent with the request.
- * Returns NULL on error: ETIMEDOUT, ECONNRESET, or an error of channel_feed().
- */
-static struct channel *httpc_open_channel(int fd, const unsigned char key[CRYPT_KEY_LEN],
-                                          struct buf *out, int64_t deadline_ns, struct err *e)
+static int begin_channel(struct httpc *c, struct err *e)
 {
 	unsigned char random[CRYPT_KEY_LEN];
-	struct channel *s = NULL;
-	int r;
 
-	buf_clear(out);
 	if (rand_bytes(random, sizeof(random), e) == 0)
-		s = channel_new(CHANNEL_CLIENT, key, random, out, e);
+		c->channel = channel_new(CHANNEL_CLIENT, c->cfg.key, random, &c->ciphertext, e);
 	crypt_wipe(random, sizeof(random));
-	if (s == NULL)
-		return NULL;
-	r = send_hello(fd, out, e);
-	while (r == 0 && !channel_is_open(s))
-		r = receive_server_hello(fd, s, out, deadline_ns, e);
-	if (r == 0)
-		return s;
-	channel_free(s);
-	return NULL;
+	return c->channel != NULL ? 0 : -1;
+}
+
+/*
+ * Each connection after the first reads the files again, because a client can run for longer than
+ * its certificate is valid.  If they are just being replaced, it uses their previous contents.
+ */
+static int begin_tls_stream(struct httpc *c, struct err *e)
+{
+	const char *name = c->cfg.tls_name != NULL ? c->cfg.tls_name : c->cfg.url->host[c->at].name;
+	struct tls *current = c->has_used_tls ? tls_client_open(c->cfg.tls, e) : NULL;
+
+	if (current != NULL) {
+		tls_close(c->tls);
+		c->tls = current;
+	}
+	c->has_used_tls = true;
+	c->tls_stream =
+	    tls_client_connect(c->tls, (struct tls_server_names){.name = name}, &c->ciphertext, e);
+	return c->tls_stream != NULL ? 0 : -1;
+}
+
+/*
+ * Performs the handshake on a new connection.  Its last bytes are left in c->ciphertext, to be sent
+ * with the request.  Fails with ETIMEDOUT, ECONNRESET, or an error of decrypt_bytes().
+ */
+static int perform_handshake(struct httpc *c, int64_t deadline_ns, struct err *e)
+{
+	const char *kind = c->tls != NULL ? "TLS" : "cluster key";
+
+	buf_clear(&c->ciphertext);
+	if ((c->tls != NULL ? begin_tls_stream(c, e) : begin_channel(c, e)) < 0)
+		return -1;
+	while (c->tls != NULL ? !tls_is_open(c->tls_stream) : !channel_is_open(c->channel))
+		if (send_handshake(c, kind, e) < 0 ||
+		    receive_handshake(c, kind, deadline_ns, e) < 0)
+			return -1;
+	return 0;
 }
 
 /* ---- The client */
@@ -217,58 +241,6 @@ static int dial_current_host(const struct httpc *c, struct exchange *x, int64_t 
 	return fd;
 }
 
-/* Sends the pending handshake messages, or else reads from the socket once. */
-static int continue_tls_handshake(struct httpc *c, int64_t deadline_ns, struct err *e)
-{
-	struct pollfd p = {.fd = c->fd, .events = c->ciphertext.len > 0 ? POLLOUT : POLLIN};
-	struct buf unused = {0};
-	char bytes[READ_SIZE];
-	ssize_t n = clock_mono_ns() < deadline_ns ? wait_ready(&p, 1, deadline_ns, e) : 0;
-
-	if (n <= 0)
-		return n < 0 ? -1 : err_set(e, ETIMEDOUT, "the TLS handshake timed out");
-	n = p.events == POLLOUT ? send(c->fd, c->ciphertext.data, c->ciphertext.len, MSG_NOSIGNAL)
-	                        : recv(c->fd, bytes, sizeof(bytes), 0);
-	if (n < 0 && (errno == EAGAIN || errno == EINTR))
-		return 0;
-	if (n <= 0)
-		return err_set(e, ECONNRESET,
-		               "the server closed the connection during the TLS "
-		               "handshake; check that it uses TLS on this port");
-	if (p.events == POLLOUT)
-		buf_consume(&c->ciphertext, (size_t)n);
-	else
-		n = tls_client_feed(c->tls_stream, (struct span){bytes, (size_t)n}, &unused,
-		                    &c->ciphertext, e);
-	buf_done(&unused);
-	return n < 0 ? -1 : 0;
-}
-
-/*
- * Leaves the last bytes of the handshake in c->ciphertext, to be sent with the request.  Each later
- * connection reads the files again, because a client can run for longer than its certificate is
- * valid.  If they are just being replaced, it uses their previous contents.
- */
-static int open_tls_stream(struct httpc *c, int64_t deadline_ns, struct err *e)
-{
-	const char *name = c->cfg.tls_name != NULL ? c->cfg.tls_name : c->cfg.url->host[c->at].name;
-	struct tls *current = c->has_used_tls ? tls_client_open(c->cfg.tls, e) : NULL;
-
-	if (current != NULL) {
-		tls_close(c->tls);
-		c->tls = current;
-	}
-	c->has_used_tls = true;
-	buf_clear(&c->ciphertext);
-	c->tls_stream =
-	    tls_client_connect(c->tls, (struct tls_server_names){.name = name}, &c->ciphertext, e);
-	while (c->tls_stream != NULL && continue_tls_handshake(c, deadline_ns, e) == 0)
-		if (tls_is_open(c->tls_stream))
-			return 0;
-	httpc_disconnect(c);
-	return -1;
-}
-
 static int connect_once(struct httpc *c, struct exchange *x, int64_t deadline_ns, struct err *e)
 {
 	int64_t connect_deadline_ns = wait_deadline_ms(HTTPC_CONNECT_MS);
@@ -281,12 +253,9 @@ static int connect_once(struct httpc *c, struct exchange *x, int64_t deadline_ns
 	if (deadline_ns < connect_deadline_ns)
 		connect_deadline_ns = deadline_ns;
 	c->fd = dial_current_host(c, x, connect_deadline_ns, e);
-	if (c->fd >= 0 && c->tls != NULL)
-		return open_tls_stream(c, connect_deadline_ns, e);
-	if (c->fd < 0 || c->cfg.key == NULL)
+	if (c->fd < 0 || (c->cfg.key == NULL && c->tls == NULL))
 		return c->fd < 0 ? -1 : 0;
-	c->channel = httpc_open_channel(c->fd, c->cfg.key, &c->ciphertext, connect_deadline_ns, e);
-	if (c->channel != NULL)
+	if (perform_handshake(c, connect_deadline_ns, e) == 0)
 		return 0;
 	httpc_disconnect(c);
 	return -1;
@@ -495,9 +464,7 @@ static int decrypt_and_parse_reply(struct httpc *c, struct exchange *x, struct s
                                    struct err *e)
 {
 	struct buf plain = {0};
-	int status = c->tls_stream != NULL
-	                 ? tls_client_feed(c->tls_stream, bytes, &plain, &c->ciphertext, e)
-	                 : channel_feed(c->channel, bytes, &plain, &c->ciphertext, e);
+	int status = decrypt_bytes(c, bytes, &plain, e);
 
 	if (status == 0 && plain.len > 0) {
 		x->begun = true;

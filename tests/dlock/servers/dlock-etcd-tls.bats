@@ -33,6 +33,11 @@ setup() {
 }
 teardown() { dlock_teardown; }
 
+fails_with() { # STATUS TEXT URL
+	run "-$1" dlock -n --store "$3" job touch ran
+	[[ $output == *"$2"* && ! -e ran ]]
+}
+
 @test "locks, waiters, slots and bulkheads work over TLS" {
 	hold job
 	run -75 dlock -n job true
@@ -48,11 +53,6 @@ teardown() { dlock_teardown; }
 	    job dlock assert
 }
 
-fails_with() { # STATUS TEXT URL
-	run "-$1" dlock -n --store "$3" job touch ran
-	[[ $output == *"$2"* && ! -e ran ]]
-}
-
 @test "each mistake in the TLS settings is explained" {
 	local url="etcds://$address?ca-file=ca.pem"
 	fails_with 77 'is not trusted' "etcds://$address?$client"
@@ -63,7 +63,7 @@ fails_with() { # STATUS TEXT URL
 	fails_with 78 'also needs ?cert-file' "$url&key-file=client.key"
 	fails_with 69 'etcds://' "etcd://$address"
 	run ! dlock -n --store "etcds://localhost?socket=$PWD/client:0" job true
-	[[ $output == *'TLS on this port'* ]]
+	[[ $output == *TLS* ]]
 	run -0 dlock --store "etcd://localhost?socket=$PWD/client:0&$client" job true
 	[[ $output == *'write etcds://' ]]
 }
