@@ -274,23 +274,6 @@ static void check_clock(struct doctor *d, const struct lock_health *h, int64_t w
 		                    "locks in this store do not depend on the time of day");
 }
 
-/* This is only a note, because a role for plain locks needs no other keys. */
-static void check_etcd_prefixes(struct doctor *d, struct lock *l)
-{
-	const int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
-	struct buf unused = {0};
-	struct err e;
-
-	if ((lock_read_note(l, &unused, deadline_ns, &e) < 0 ||
-	     lock_read_runs(l, &unused, deadline_ns, &e) < 0 ||
-	     lock_forced_releases(l, &unused, deadline_ns, &e) < 0) &&
-	    e.code == EPERM)
-		print_dlock_finding(d, outcome_note("server"),
-		                    "--once, jobs, audit and release --force need these rights",
-		                    "%s", e.msg);
-	buf_done(&unused);
-}
-
 static void check_server(struct doctor *d)
 {
 	struct lock_health h;
@@ -299,8 +282,6 @@ static void check_server(struct doctor *d)
 	const int64_t from_ns = clock_wall_ns();
 	int n = l == NULL ? -1 : lock_check_health(l, &h, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 
-	if (n >= 0 && d->target.url.scheme == URL_ETCD && d->target.url.user != NULL)
-		check_etcd_prefixes(d, l);
 	lock_close(l);
 	if (n < 0) {
 		if (e.code != LOCK_UNSUPPORTED)

@@ -4,13 +4,11 @@
  * Any user of a store can write the pid and the owner of a holder, and root may act on them.  They
  * are therefore only hints, and the kernel has to confirm them before a process gets a signal.
  */
-#include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "dlock.h"
 #include "dlock/dir/file_impl.h"
 #include "os/clock.h"
@@ -129,33 +127,24 @@ static bool is_orphan(pid_t pid, const void *arg)
 	return is_holding_orphan(pid, arg);
 }
 
-/* Makes each watchdog that holds the lock for the children of a killed command stop them. */
-static void notify_holding_watchdogs(int lock_fd)
+static bool is_holding_watchdog(pid_t pid, const void *arg)
 {
-	DIR *dir = opendir("/proc");
-	const struct dirent *d;
-	struct err ignored;
-	uint64_t pid;
+	const struct orphans *o = arg;
 
-	if (dir == NULL)
-		return;
-	while ((d = readdir(dir)) != NULL)
-		if (text_u64(d->d_name, 1, INT32_MAX, &pid, &ignored) == 0 &&
-		    has_process_name((pid_t)pid, WATCHDOG_NAME) &&
-		    lock_is_held_by((pid_t)pid, lock_fd, LOCK_BYTE))
-			kill((pid_t)pid, SIGURG);
-	closedir(dir);
+	return has_process_name(pid, WATCHDOG_NAME) && lock_is_held_by(pid, o->lock_fd, LOCK_BYTE);
 }
 
 void terminate_orphans(const struct lock_query *a, const char *owner)
 {
 	struct orphans o = {.owner = owner, .lock_fd = lock_fd(a->lock)};
 	struct proc_descendants r = {.mark = owner, .accepts = is_holding_orphan, .arg = &o};
+	const struct proc_descendants watchdogs = {.accepts = is_holding_watchdog, .arg = &o};
 	const int64_t kill_ns = wait_deadline_ms(KILL_AFTER_MS);
 	struct err ignored;
 	struct stat st;
 
-	notify_holding_watchdogs(o.lock_fd);
+	/* A watchdog that holds the lock for the children of a killed command stops them itself. */
+	proc_descendants_signal(&watchdogs, SIGURG);
 	/*
 	 * If no process with this owner id holds the lock, the id belongs to some other lock, so
 	 * send no signals.

@@ -5,7 +5,10 @@ tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/dlock"
 load "$tests/../lib/verdict"
 
-setup() { dlock_setup; }
+setup() {
+	dlock_setup
+	export BREAKER_STORE=$PWD/breakers
+}
 teardown() { dlock_teardown; }
 
 once=--once=365d
@@ -62,7 +65,6 @@ once=--once=365d
 
 @test "a slot whose command was refused is not a success, even without vigil on that host" {
 	has_notes || return 0
-	export BREAKER_STORE=$PWD/breakers
 	breaker -N api -- true
 	breaker trip api
 	verdict_is '75 breaker-open' dlock $once open sh -c 'exec breaker -N api -- true'
@@ -78,7 +80,6 @@ once=--once=365d
 
 @test "a guard that has started nothing leaves the slot free" {
 	has_notes || return 0
-	export BREAKER_STORE=$PWD/breakers
 	breaker -N api -- true
 	breaker trip api
 	hold busy --holders 1
@@ -99,7 +100,6 @@ once=--once=365d
 @test "a guard that has started any command uses up the slot" {
 	local name
 	has_notes || return 0
-	export BREAKER_STORE=$PWD/breakers
 	run ! dlock $once retried backoff -n 2 --delay 1ms --for 5s -- breaker -N api -- \
 	    sh -c 'breaker trip api; exit 75'
 	run -1 dlock $once fallback breaker -N api --else false -- true

@@ -167,7 +167,8 @@ static bool is_forwarded_to(const struct proc_descendants *r, pid_t group, int s
  */
 static unsigned signal_others(const struct proc_descendants *r, int signal)
 {
-	DIR *dir = r->mark != NULL || r->cgroup != NULL ? opendir("/proc") : NULL;
+	DIR *dir =
+	    r->mark != NULL || r->cgroup != NULL || r->accepts != NULL ? opendir("/proc") : NULL;
 	const bool is_stop_request =
 	    signal > 0 && (sig_is_termination(signal) || signal == SIGUSR1 || signal == SIGUSR2);
 	/* Skipping older processes saves most of the work on a busy host. */
@@ -191,7 +192,7 @@ static unsigned signal_others(const struct proc_descendants *r, int signal)
 		    (first_tick != 0 && read_start_ticks((pid_t)pid) < first_tick) ||
 		    (r->is_one_session && getsid((pid_t)pid) != r->session) ||
 		    (!cgroup_has(&members, d->d_name) && !is_below_adopter(r, (pid_t)pid) &&
-		     (r->mark == NULL || !is_marked(d->d_name, r->mark))) ||
+		     (r->mark != NULL ? !is_marked(d->d_name, r->mark) : r->accepts == NULL)) ||
 		    (r->accepts != NULL && !r->accepts((pid_t)pid, r->arg)))
 			continue;
 		if (is_stop_request && getpgid((pid_t)pid) != last_group) {

@@ -34,7 +34,7 @@ struct proc_descendants {
 	pid_t adopter, watchdog;
 	bool is_one_session; /* only the processes of `session` count */
 	pid_t session;
-	/* If set, a process with the mark counts only if this returns true for it. */
+	/* If set, a process counts only if this returns true.  Without a mark, that is enough. */
 	bool (*accepts)(pid_t pid, const void *arg);
 	const void *arg;
 };

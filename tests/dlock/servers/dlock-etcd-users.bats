@@ -113,8 +113,6 @@ as_root() {
 	"${grant[@]}" grant-permission locks --prefix readwrite dlock/
 	run -77 dlock --once job true
 	[[ $output == *"the key 'dlock-note/job'"*"dlock/ and dlock-" ]]
-	run -0 dlock doctor
-	[[ $output == *"the key 'dlock-note/"* ]]
 	hold held
 	run -77 dlock release --force held --why test
 	[[ $output == *"the key 'dlock-forced/"* ]]
