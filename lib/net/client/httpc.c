@@ -30,7 +30,7 @@ static int decrypt_bytes(struct httpc *c, struct span bytes, struct buf *plain, 
 	                      : channel_feed(c->channel, bytes, plain, &c->ciphertext, e);
 }
 
-/* Sends the pending handshake messages.  They fit into any socket buffer, so one send() is enough. */
+/* Sends the pending handshake messages.  They fit into a socket buffer, so one send() suffices. */
 static int send_handshake(struct httpc *c, const char *kind, struct err *e)
 {
 	struct buf *out = &c->ciphertext;

@@ -75,7 +75,7 @@ struct httpc_config {
 	 */
 	bool (*read_key)(unsigned char ret[CRYPT_KEY_LEN]);
 	/*
-	 * Borrowed settings for TLS on the client's own connections, or NULL.  Unlike https://, this
+	 * Borrowed TLS settings for the client's own connections, or NULL.  Unlike https://, this
 	 * supports client certificates and on_body_piece.  Not for use with `key` or is_cluster.
 	 */
 	const struct tls_client_config *tls;
