@@ -10,7 +10,8 @@
 #include "net/peer/peer_impl.h"
 #include "os/rand.h"
 
-#define NS_PER_MS 1000000
+#define NS_PER_MS        1000000
+#define SILENCE_CHECK_MS 250
 
 /* ---- Closing connections and retrying. */
 
@@ -59,17 +60,31 @@ static void close_peer_connections(struct peer *p)
 	buf_clear(&p->out);
 }
 
+static void on_silence_check(uv_timer_t *t)
+{
+	struct peer *p = t->data;
+
+	if (dial_is_silent(p->dial))
+		peer_time_out(p);
+}
+
 static void on_reconnect_timer(uv_timer_t *t)
 {
 	struct peer *p = t->data;
 
-	if (p->up)
+	if (p->up) {
+		uv_timer_start(t, on_silence_check, SILENCE_CHECK_MS, SILENCE_CHECK_MS);
 		peer_reconnect(p);
-	else
+	} else {
 		peer_start_connecting(p);
+	}
 }
 
-/* Counts a failure, and schedules the next connection attempt after a backoff delay. */
+/*
+ * Counts a failure, and schedules the next connection attempt after a backoff delay.  An attempt
+ * that has itself taken longer than the longest delay resets the backoff, so that a silent host is
+ * tried without gaps.
+ */
 static void schedule_reconnect(struct peer *p)
 {
 	const struct backoff policy = {.base_ns = (int64_t)PEER_BACKOFF_MS * NS_PER_MS,
@@ -77,6 +92,8 @@ static void schedule_reconnect(struct peer *p)
 	uint64_t random = 0;
 	struct err e;
 
+	if (uv_now(p->cfg.loop) - p->attempt_ms > PEER_BACKOFF_MAX_MS)
+		p->failures = 0;
 	p->failures++;
 	/* On failure the delay merely has no jitter. */
 	(void)rand_bytes(&random, sizeof(random), &e);
@@ -92,7 +109,7 @@ static bool fall_back_to_old_connection(struct peer *p)
 {
 	struct buf request = p->out;
 
-	if (p->old == NULL || p->old->ended)
+	if (p->old == NULL || p->old->ended || dial_is_silent(p->old))
 		return false;
 	if (p->dial != NULL)
 		abandon_dial(p->dial);
@@ -129,9 +146,15 @@ void peer_fail_uv(struct peer *p, const char *what, int code)
 	fail_peer_link(p, why);
 }
 
+void peer_time_out(struct peer *p)
+{
+	dial_discard_on_close(p->dial);
+	fail_peer_link(p, PEER_NO_REPLY);
+}
+
 static void on_connect_timeout(uv_timer_t *t)
 {
-	fail_peer_link(t->data, "no reply");
+	peer_time_out(t->data);
 }
 
 /* ---- The reply to the upgrade request. */
@@ -204,7 +227,7 @@ static void handle_upgrade_reply(struct peer *p, const char *bytes, size_t n)
 	}
 	http_in_free(d->in);
 	d->in = NULL;
-	uv_timer_stop(&p->timer);
+	uv_timer_start(&p->timer, on_silence_check, SILENCE_CHECK_MS, SILENCE_CHECK_MS);
 	p->failures = 0;
 	if (p->old != NULL) {
 		buf_add(&p->out, p->held.data, p->held.len);
@@ -294,7 +317,8 @@ static void on_connected(uv_connect_t *req, int status)
 		return;
 	}
 	if (d->uv.handle.type == UV_TCP)
-		uv_tcp_nodelay(&d->uv.tcp, 1);
+		dial_set_tcp_options(d);
+	uv_timer_start(&p->timer, on_connect_timeout, PEER_CONNECT_TIMEOUT_MS, 0);
 	p->cfg.build_request(p->cfg.ctx, &p->out);
 	if (p->cfg.prover != NULL)
 		p->cfg.prover->offer(p->cfg.prover->ctx, &p->out);
@@ -315,6 +339,8 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *foun
 		d->has_handle = true;
 		(void)uv_tcp_init(p->cfg.loop, &d->uv.tcp);
 		d->uv.handle.data = d;
+		/* The kernel repeats a SYN after one second, but then at longer intervals. */
+		uv_timer_start(&p->timer, on_connect_timeout, PEER_SILENCE_MS, 0);
 		status = uv_tcp_connect(&d->connect, &d->uv.tcp, found->ai_addr, on_connected);
 		uv_freeaddrinfo(found);
 	} else {
@@ -364,6 +390,7 @@ void peer_start_connecting(struct peer *p)
 	struct dial *d = calloc(1, sizeof(*d));
 	int r = 0;
 
+	p->attempt_ms = uv_now(p->cfg.loop);
 	if (d != NULL)
 		d->in = http_in_new(HTTP_RESPONSES, NULL);
 	if (d == NULL || d->in == NULL) {

@@ -9,6 +9,9 @@
  * and never gives up.  With a cluster key, the link uses the encrypted channel
  * (net/secure/channel.h).
  *
+ * A link also ends if the other host acknowledges nothing for PEER_SILENCE_MS.  TCP alone would
+ * keep it for a quarter of an hour, and retransmit too rarely to notice a repair of the network.
+ *
  * While the link is down, or PEER_QUEUE_MAX bytes are already waiting, peer_out() returns NULL and
  * the message is dropped.  The protocols that use links tolerate lost messages.
  */
@@ -27,7 +30,8 @@
 
 #define PEER_ADDRESS_MAX        112         /* Maximum length of an address. */
 #define PEER_QUEUE_MAX          (32u << 20) /* Maximum number of bytes waiting to be written. */
-/* Timeout for connecting and receiving the reply to the upgrade request. */
+#define PEER_SILENCE_MS         2000
+/* Timeout for resolving the address, and for receiving the reply to the upgrade request. */
 #define PEER_CONNECT_TIMEOUT_MS 3000
 #define PEER_BACKOFF_MS         20 /* Reconnect delay after the first failure. */
 #define PEER_BACKOFF_MAX_MS     1000
@@ -94,7 +98,8 @@ struct peer_config {
 	void *ctx;
 };
 
-#define PEER_WHY_MAX 160
+#define PEER_WHY_MAX  160
+#define PEER_NO_REPLY "no reply"
 
 /*
  * Creates a peer, which starts to connect when the loop next runs.  Callbacks are called only from
@@ -112,6 +117,8 @@ void peer_close(struct peer *p);
 int peer_set_address(struct peer *p, const char *address, struct err *e);
 /* Closes the connection, and reconnects without a delay. */
 void peer_restart(struct peer *p);
+/* Ends the link with the error PEER_NO_REPLY and calls lost().  No callback may call this. */
+void peer_time_out(struct peer *p);
 
 /*
  * Opens a new connection after the cluster key has changed.  Data that is sent in the meantime is
@@ -137,5 +144,7 @@ struct buf *peer_out(struct peer *p);
 void peer_flush(struct peer *p);
 /* Returns true if earlier output is waiting for room in the socket or for a new connection. */
 bool peer_is_congested(const struct peer *p);
+/* Returns true if the kernel holds output that the other host has not acknowledged yet. */
+bool peer_is_transmitting(const struct peer *p);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * peer_impl: the internal declarations that peer.c (connecting and upgrading) and peer_out.c
- * (writing) share.
+ * peer_impl: the internal declarations that peer.c (connecting and upgrading), peer_out.c
+ * (writing) and peer_tcp.c (detecting silence) share.
  */
 #ifndef SHOAL_NET_PEER_PEER_IMPL_H
 #define SHOAL_NET_PEER_PEER_IMPL_H
@@ -45,8 +45,9 @@ struct peer {
 	struct dial *old;
 	struct buf out;
 	struct buf held; /* Output that is held back until the new connection is up. */
-	/* Timer for the reconnect delay, or for the timeout of a connection attempt. */
+	/* Timer for the reconnect delay, the timeout of an attempt, or the checks for silence. */
 	uv_timer_t timer;
+	uint64_t attempt_ms; /* Loop time at which the latest connection attempt began. */
 	uint32_t failures;
 	char why[PEER_WHY_MAX];
 };
@@ -55,5 +56,11 @@ struct peer {
 void peer_start_connecting(struct peer *p);
 /* Handles the failure of the connection, or of an attempt to connect, with a libuv error code. */
 void peer_fail_uv(struct peer *p, const char *what, int code);
+
+void dial_set_tcp_options(struct dial *d);
+/* Returns true if the other host has stopped acknowledging data and keepalive probes. */
+bool dial_is_silent(const struct dial *d);
+/* Makes closing reset the connection, so that the kernel does not deliver old data much later. */
+void dial_discard_on_close(const struct dial *d);
 
 #endif
