@@ -51,6 +51,13 @@ static void check_node_neighbours(struct ring_check *c, size_t i)
 	if (!p->is_member)
 		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "", "%s is not a member of a ring",
 		                      p->address);
+	if (p->waiting[0] != '\0')
+		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "", "%s: %s", p->address,
+		                      p->waiting);
+	if (p->merging)
+		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "",
+		                      "%s is still merging records after the return of a node",
+		                      p->address);
 	if (others > 0 && (!p->has_pred || !chord_id_equal(&p->pred.id, ring_walk_arc_start(w, i))))
 		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "",
 		                      "%s has a wrong or missing predecessor", p->address);
@@ -271,7 +278,7 @@ static void print_ring_check_result(const struct ring_check *c)
 		tool_write(c->w.problems.data, c->w.problems.len);
 	if (!c->forgets)
 		report_absent_nodes(&c->w, c->json);
-	if (has_summary)
+	if (has_summary || (c->w.problems.len > 0 && !c->json))
 		warn_about_joining_hosts(c);
 	if (!c->json && has_summary)
 		tool_printf("%zu nodes, %ju records, %ju copies of each\n", c->w.count, records,

@@ -60,7 +60,8 @@ struct walked_node {
 	char address[CHORD_ADDRESS_MAX];
 	/* The ring id, or "" if the node has not joined a ring yet. */
 	char ring[HTTPC_CLUSTER_ID_LEN + 1];
-	bool is_member, settled;
+	bool is_member, settled, merging;
+	char waiting[ERR_MSG_MAX]; /* Why the node is not a member, or "". */
 	bool has_pred;
 	struct chord_peer pred;
 	struct chord_peer successor[CHORD_PEERS_MAX];
@@ -146,7 +147,7 @@ struct short_id {
 };
 struct short_id short_id(const struct chord_id *id);
 
-/* ---- one_ring.c: both functions exit with status 78 if the hosts belong to different rings. */
+/* ---- one_ring.c: both checks exit with status 78 if the hosts belong to different rings. */
 
 /*
  * Queries all hosts in the URL in parallel, and selects a host that replied.  Sends nothing if the
@@ -158,6 +159,9 @@ void one_ring_check_hosts(struct daemon_client *st);
  * another part of a split ring.
  */
 void one_ring_check_walk(const struct daemon_client *st, struct ring_walk *w);
+
+/* Replaces *node with a host of the URL that is a member, if *node is not a member itself. */
+void one_ring_prefer_member(const struct daemon_client *st, struct walked_node *node);
 
 /* ---- The verbs. */
 

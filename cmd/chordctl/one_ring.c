@@ -96,7 +96,16 @@ void one_ring_check_hosts(struct daemon_client *st)
 	client_restart_timeout(st);
 }
 
-/* ---- After a walk. */
+/* ---- Before and after a walk. */
+
+void one_ring_prefer_member(const struct daemon_client *st, struct walked_node *node)
+{
+	struct walked_node other;
+
+	for (size_t i = 0; i < st->store.url.hosts && !node->is_member; i++)
+		if (fetch_host_node_info(st, i, &other) && other.is_member)
+			*node = other;
+}
 
 static const struct walked_node *find_walked_node(const struct ring_walk *w, const char *address)
 {

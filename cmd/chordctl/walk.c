@@ -141,6 +141,13 @@ static void parse_ring_id_field(const struct json_value *v, struct walked_node *
 		memcpy(p->ring, ring.p + 1, HTTPC_CLUSTER_ID_LEN);
 }
 
+static bool is_json_member_true(const struct json_value *v, const char *name)
+{
+	const struct json_value member = json_each_find(v, name);
+
+	return member.type == JSON_BOOL && *member.p == 't';
+}
+
 bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 {
 	struct span body = http_in_body(in);
@@ -148,7 +155,7 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 	struct json_value pred;
 	struct json_value number;
 	struct json_value state;
-	struct json_value settled;
+	struct json_value waiting;
 	struct json_doc d;
 	struct err e;
 
@@ -167,8 +174,13 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 	chord_address_print(p->address, &p->at);
 	p->has_pred = parse_json_peer(&pred, &p->pred);
 	p->is_member = json_string_is(&state, "member");
-	settled = json_each_find(&d.value, "settled");
-	p->settled = settled.type == JSON_BOOL && *settled.p == 't';
+	p->settled = is_json_member_true(&d.value, "settled");
+	p->merging = is_json_member_true(&d.value, "merging");
+	waiting = json_each_find(&d.value, "waiting");
+	/* Escapes are not decoded, so that the text cannot contain control characters. */
+	if (waiting.type == JSON_STRING)
+		snprintf(p->waiting, sizeof(p->waiting), "%.*s", (int)waiting.len - 2,
+		         waiting.p + 1);
 	parse_ring_id_field(&d.value, p);
 	parse_successor_list(&d.value, p);
 	parse_lost_arc_list(&d.value, p);
@@ -258,6 +270,7 @@ void ring_walk_all(struct daemon_client *st, struct ring_walk *w)
 	in = client_request_or_die(st, &a);
 	if (!walked_node_parse(in, reserve_walked_node(w)))
 		chordd_die_unexpected_reply(st, in);
+	one_ring_prefer_member(st, &w->nodes[0]);
 	w->count = 1;
 	while (w->count < NODES_MAX && visit_next_successor(st, w))
 		;

@@ -73,7 +73,7 @@ void api_node(const struct api_request *r)
 	struct ring_node *n = chordd_api_of(r)->node;
 	struct chord_store_stat st;
 	struct chord_view v;
-	struct buf b = {0};
+	struct buf b = {0}, waiting = {0};
 
 	ring_get_view(&n->ring, &v);
 	chord_store_get_stat(n->disk.store, &st);
@@ -90,6 +90,12 @@ void api_node(const struct api_request *r)
 	put_peers_json(&b, "fingers", v.fingers, v.finger_count);
 	put_replication_json(&b, &n->replicator);
 	put_absent_nodes_json(&b, &n->absent);
+	json_add_bool(&b, "merging", n->merge.running);
+	if (v.state != CHORD_MEMBER && !n->ring.leaving) {
+		ring_describe_wait(&n->ring, &waiting);
+		json_add_span(&b, "waiting", buf_span(&waiting));
+		buf_done(&waiting);
+	}
 	json_add_u64(&b, "records", st.records);
 	json_add_u64(&b, "bytes", st.bytes);
 	buf_add_char(&b, '}');

@@ -17,6 +17,7 @@
 #define PEERS    "peers"
 #define LOSSES   "lost"
 #define HISTORY  "ring-history"
+#define ROSTER   "ring-roster"
 #define FILE_MAX 65536
 
 /*
@@ -119,11 +120,21 @@ int dir_set_ring(struct dir *d, uint64_t ring, struct err *e)
 
 /* ---- Saved peers. */
 
+/* Replaces a file without which the node can start, and frees `text`. */
+static void save_optional_file(const struct dir *d, const char *name, struct buf *text)
+{
+	struct err ignored;
+
+	if (!text->failed)
+		(void)file_replace_unsynced(&io_os, d->dir.fd, name, text->data, text->len, 0600,
+		                            &ignored);
+	buf_done(text);
+}
+
 void dir_save_peers(const struct dir *d, const struct chord_peer *peers, size_t count)
 {
 	struct buf b = {0};
 	char address[CHORD_ADDRESS_MAX];
-	struct err ignored;
 
 	for (size_t i = 0; i < count; i++) {
 		chord_address_print(address, &peers[i]);
@@ -131,10 +142,7 @@ void dir_save_peers(const struct dir *d, const struct chord_peer *peers, size_t 
 		buf_add_char(&b, '\n');
 	}
 	buf_add_str(&b, KEEPS_HISTORY);
-	if (!b.failed)
-		(void)file_replace_unsynced(&io_os, d->dir.fd, PEERS, b.data, b.len, 0600,
-		                            &ignored);
-	buf_done(&b);
+	save_optional_file(d, PEERS, &b);
 }
 
 /*
@@ -154,24 +162,25 @@ static bool load_saved_peers(struct dir *d)
 	if (is_marked)
 		d->peers.len -= mark_len;
 	for (size_t i = 0; i < d->peers.len; i++)
-		if (d->peers.data[i] == '\n')
+		if (d->peers.data[i] == '\n') {
 			d->peers.data[i] = '\0';
+			d->peer_count++;
+		}
 	buf_add_char(&d->peers, '\0');
 	return is_marked;
 }
 
 /* ---- History. */
 
-void dir_save_history(const struct dir *d, const struct chord_history *h)
+void dir_save_history(const struct dir *d, const struct chord_history *h,
+                      const struct chord_roster *r)
 {
-	struct buf b = {0};
-	struct err ignored;
+	struct buf history = {0}, roster = {0};
 
-	chord_history_encode(&b, h);
-	if (!b.failed)
-		(void)file_replace_unsynced(&io_os, d->dir.fd, HISTORY, b.data, b.len, 0600,
-		                            &ignored);
-	buf_done(&b);
+	chord_roster_encode(&roster, r);
+	save_optional_file(d, ROSTER, &roster);
+	chord_history_encode(&history, h);
+	save_optional_file(d, HISTORY, &history);
 }
 
 /*
@@ -188,7 +197,10 @@ static void load_ring_history(struct dir *d, bool is_current)
 	    d->found != HAS_NOTHING)
 		chord_history_decode(&d->history, buf_span(&b));
 	else if (b.len > 0)
-		dir_save_history(d, &d->history);
+		dir_save_history(d, &d->history, &d->roster);
+	buf_clear(&b);
+	if (d->peer_count > 0 && file_read(d->dir.fd, ROSTER, FILE_MAX, &b, &ignored) == 0)
+		chord_roster_decode(&d->roster, buf_span(&b), &d->history);
 	buf_done(&b);
 }
 

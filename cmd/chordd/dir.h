@@ -7,6 +7,7 @@
  *	DIR/peers         addresses of other nodes, to find the ring again; optional
  *	DIR/lost          see chordd/losses.h; optional
  *	DIR/ring-history  see chordd/history.h; optional
+ *	DIR/ring-roster   see chordd/roster.h; optional
  *	DIR/records/      see chordd/store.h
  *
  * The node's id is derived from the public key that belongs to the secret.
@@ -23,6 +24,7 @@
 #include "chordd/history.h"
 #include "chordd/losses.h"
 #include "chordd/message.h"
+#include "chordd/roster.h"
 #include "tool/store/workdir.h"
 
 /* Error codes for struct err. */
@@ -41,8 +43,10 @@ struct dir {
 	unsigned char secret[CRYPT_KEY_LEN];
 	/* The saved peer addresses, as consecutive NUL-terminated HOST:PORT strings. */
 	struct buf peers;
+	size_t peer_count;
 	struct chord_losses losses;
 	struct chord_history history; /* The history as it was loaded at startup. */
+	struct chord_roster roster;   /* The roster as it was loaded at startup. */
 	/* The contents of the records directory at startup, before anything was created. */
 	enum dir_found found;
 	/* A warning about a part of the directory that was missing or unreadable, or NULL. */
@@ -67,10 +71,11 @@ int dir_set_ring(struct dir *d, uint64_t ring, struct err *e);
 /* Durably replaces the list of lost arcs. */
 int dir_set_losses(const struct dir *d, const struct chord_losses *losses, struct err *e);
 /*
- * Saves the history without a sync.  Errors are ignored, because a node also starts without a
- * history.
+ * Saves the history and the roster without a sync.  Errors are ignored, because a node also starts
+ * without them.
  */
-void dir_save_history(const struct dir *d, const struct chord_history *h);
+void dir_save_history(const struct dir *d, const struct chord_history *h,
+                      const struct chord_roster *r);
 /* Saves peer addresses for the next start.  Errors are ignored. */
 void dir_save_peers(const struct dir *d, const struct chord_peer *peers, size_t count);
 

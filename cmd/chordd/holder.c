@@ -41,6 +41,9 @@ static void serve_store_request(struct ring_node *n, const struct ring_rpc_calle
 	s->node = n;
 	s->from = *from;
 	s->wait.done = on_copy_durable;
+	/* The holders may lack a record that another node hands over to its owner. */
+	if (ring_owns_key(&n->ring, &r->id))
+		replicator_recheck_holder(&n->replicator, NULL);
 	if (disk_put(&n->disk, r, &s->wait) >= 0)
 		return;
 	free(s);

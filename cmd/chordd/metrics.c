@@ -19,7 +19,7 @@ static void put_ring_metrics(struct buf *b, const struct ring_node *n)
 	                     "Neighbours that disappeared without leaving the ring properly.",
 	                     n->absent.count);
 	prometheus_put_value(b, "chordd_links", "gauge",
-	                     "Nodes that have a connection to or from this node.",
+	                     "Nodes that this node has a connection to.",
 	                     ring_peers_count(n->peers));
 	prometheus_put_value(b, "chordd_lookups_total", "counter", "Lookups of the owner of a key.",
 	                     n->stat.lookups);
@@ -91,29 +91,12 @@ static void check_not_leaving(const struct api_request *r, struct buf *why)
 		buf_add_str(why, "leaving");
 }
 
-static void append_contact_errors(const struct ring_node *n, struct buf *why)
-{
-	for (size_t i = 0; i < n->ring.contacts; i++) {
-		const struct contact *c = &n->ring.contact[i];
-		const char *error = c->at.port == 0 ? "cannot resolve the address"
-		                                    : ring_peers_last_error(n->peers, &c->at);
-
-		if (c->name != NULL && error[0] != '\0')
-			buf_printf(why, "; %s: %s", c->name, error);
-	}
-}
-
 static void check_ring_membership(const struct api_request *r, struct buf *why)
 {
 	const struct ring_node *n = chordd_api_of(r)->node;
 
-	if (ring_is_member(&n->ring))
-		return;
-	buf_add_str(why, "the node has not joined a ring yet");
-	if (n->cfg.expect > 1)
-		buf_printf(why, ", %zu of %u new nodes have found each other",
-		           n->ring.bootstrap.count + 1, n->cfg.expect);
-	append_contact_errors(n, why);
+	if (!ring_is_member(&n->ring))
+		ring_describe_wait(&n->ring, why);
 }
 
 static void check_arc_settled(const struct api_request *r, struct buf *why)

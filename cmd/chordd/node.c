@@ -152,6 +152,7 @@ void ring_node_close(struct ring_node *n)
 	ring_peers_stop(n->peers);
 	alarms_close(&n->alarms);
 	replicator_close(&n->replicator);
+	record_merge_cancel(&n->merge);
 	ring_rpc_fail_all(n);
 	disk_close(&n->disk);
 	ring_close(&n->ring);

@@ -8,6 +8,7 @@
  * - replicator: ensures that the holders of this node's arc have complete copies.
  * - ring: tracks membership.  It drives the Chord core in lib/chordd, lookups, and the creation of
  *   a ring.
+ * - merge: brings records to their owners after a split ring has merged.
  * - rpc: sends requests to other nodes and matches their replies.
  * - stale: stops a node that has missed deletions which the ring has forgotten.
  * - disk: wraps the record store and notifies writers after a sync.
@@ -26,6 +27,7 @@
 #include "daemon/alarm.h"
 #include "dir.h"
 #include "disk.h"
+#include "merge.h"
 #include "os/log.h"
 #include "peers.h"
 #include "replicator.h"
@@ -83,6 +85,7 @@ struct ring_node {
 	struct ring_rpc_table rpcs;
 	struct disk disk;
 	struct replicator replicator;
+	struct record_merge merge;
 	struct absent_nodes absent;
 	struct stale_check stale;
 	struct ring_node_stat stat;

@@ -125,10 +125,13 @@ static void on_holder_store_reply(struct ring_rpc *q, const struct chord_reply *
 
 	h->rpc_running = false;
 	o->waiting--;
-	if (r != NULL && r->status == CHORD_DONE)
+	if (r != NULL && r->status == CHORD_DONE) {
 		o->replies++;
-	else
+	} else {
 		replicator_recheck_holder(&o->node->replicator, &q->to);
+		if (o->record.deleted)
+			stale_note_failed_deletion(&o->node->stale, &q->to, o->record.expires_ms);
+	}
 	check_write_quorum(o);
 	free_owner_op_if_done(o);
 }

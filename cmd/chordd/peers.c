@@ -14,6 +14,7 @@
 #include "net/peer/peer.h"
 
 #define HISTORY     "X-Chordd-History"
+#define ROSTER      "X-Chordd-Roster"
 #define PROTOCOL    "chordd/1"
 #define BUCKETS     256
 #define IDLE_MS     30000
@@ -38,7 +39,8 @@ struct ring_peers {
 	uv_timer_t sweep;
 	struct ring_peer *bucket[BUCKETS];
 	size_t links;
-	struct buf loopback; /* Queued frames from this node to itself. */
+	struct buf loopback;        /* Queued frames from this node to itself. */
+	struct buf history, roster; /* The values of the last report headers. */
 	bool reading_loopback, closing;
 };
 
@@ -76,11 +78,25 @@ static struct span format_ring_id(const struct ring_peers *m, char room[RING_DIG
 	return (struct span){room, RING_DIGITS};
 }
 
-/* Builds the X-Chordd-History header.  Its value is borrowed from *room. */
-static struct http_field make_history_header(const struct ring_peers *m, struct buf *room)
+/* Builds the two headers with this node's reports.  They are valid until the next call. */
+static void make_report_headers(struct ring_peers *m, struct http_field ret[2])
 {
-	stale_put_report(m->cfg.stale, room);
-	return (struct http_field){span_str(HISTORY), room->failed ? span_str("") : buf_span(room)};
+	buf_done(&m->history);
+	buf_done(&m->roster);
+	stale_put_reports(m->cfg.stale, &m->history, &m->roster);
+	ret[0] = (struct http_field){span_str(HISTORY),
+	                             m->history.failed ? span_str("") : buf_span(&m->history)};
+	ret[1] = (struct http_field){span_str(ROSTER),
+	                             m->roster.failed ? span_str("") : buf_span(&m->roster)};
+}
+
+static const char *check_report_headers(const struct ring_peers *m, const struct chord_peer *from,
+                                        const struct http_in *in)
+{
+	const struct chord_link_reports link = {*from, http_in_header(in, HISTORY),
+	                                        http_in_header(in, ROSTER)};
+
+	return stale_check_link(m->cfg.stale, &link);
 }
 
 static void put_link_request(void *ctx, struct buf *to)
@@ -91,23 +107,21 @@ static void put_link_request(void *ctx, struct buf *to)
 	char address[CHORD_ADDRESS_MAX];
 	char replicas[TEXT_U64_LEN];
 	char dialed[CHORD_ADDRESS_MAX];
-	struct buf report = {0};
-	struct http_field fields[] = {
+	struct http_field fields[8] = {
 	    {span_str("Connection"), span_str("Upgrade")},
 	    {span_str("Upgrade"), span_str(PROTOCOL)},
 	    {span_str("X-Chordd-Ring"), format_ring_id(m, ring)},
 	    {span_str("X-Chordd-Address"), {address, 0}},
 	    {span_str("X-Chordd-Replicas"), {replicas, text_put_u64(replicas, m->cfg.replicas)}},
 	    {span_str("X-Chordd-To"), {dialed, 0}},
-	    make_history_header(m, &report),
 	};
 
 	chord_address_print(address, &m->cfg.self);
 	chord_address_print(dialed, &k->at);
 	fields[3].value.len = strlen(address);
 	fields[5].value.len = strlen(dialed);
-	http_put_request(to, "GET", span_str(RING_PEERS_PATH), "chordd", fields, 7, 0);
-	buf_done(&report);
+	make_report_headers(k->peers, &fields[6]);
+	http_put_request(to, "GET", span_str(RING_PEERS_PATH), "chordd", fields, 8, 0);
 }
 
 /* Returns the number that identifies the peer at this address in lib/daemon/peer_auth. */
@@ -119,12 +133,15 @@ static uint64_t peer_auth_id_of_address(const struct chord_peer *at)
 static bool check_link_reply(void *ctx, const struct http_in *reply, char *why)
 {
 	struct ring_peer *k = ctx;
+	const char *refusal;
 
-	(void)why;
-	if (http_in_status(reply) != 101)
+	if (http_in_status(reply) != 101 && http_in_header(reply, HISTORY).len == 0)
 		return true;
 	k->why[0] = '\0';
-	return stale_accept_report(k->peers->cfg.stale, &k->at, http_in_header(reply, HISTORY));
+	refusal = check_report_headers(k->peers, &k->at, reply);
+	if (refusal != NULL)
+		snprintf(why, PEER_WHY_MAX, "%s", refusal);
+	return refusal == NULL;
 }
 
 static void on_ring_link_lost(void *ctx, bool was_up)
@@ -337,24 +354,32 @@ void ring_peers_accept(struct ring_peers *m, struct http_call *c)
 	struct http_field fields[] = {{span_str("Connection"), span_str("Upgrade")},
 	                              {span_str("Upgrade"), span_str(PROTOCOL)},
 	                              {span_str(HISTORY), {"", 0}},
+	                              {span_str(ROSTER), {"", 0}},
 	                              {span_str(PEER_PROOF), {"", 0}}};
 	struct span to = http_in_header(http_call_request(c), "X-Chordd-To");
 	struct chord_peer at = {.port = 0};
 	const char *why = validate_link_request(m, http_call_request(c), &at);
-	struct buf report = {0};
 	struct http_link link;
 	struct ring_peer *k;
 
 	if (why == NULL && !admit_ring_peer(m, c, &at))
 		return;
 	if (proof != NULL)
-		fields[3].value = span_str(proof->shown);
-	if (why == NULL && fields[3].value.len > 0 && !was_dialed_directly(m, c, to))
+		fields[4].value = span_str(proof->shown);
+	if (why == NULL && fields[4].value.len > 0 && !was_dialed_directly(m, c, to))
 		why = "another node replies at that address; a node with access tokens must be "
 		      "contacted at its --advertise or --listen address";
-	if (why == NULL && !m->closing &&
-	    !stale_accept_report(m->cfg.stale, &at, http_in_header(http_call_request(c), HISTORY)))
-		why = "this node was away for too long, and is stopping";
+	if (why == NULL && !m->closing) {
+		why = check_report_headers(m, &at, http_call_request(c));
+		make_report_headers(m, &fields[2]);
+		/* The refusal includes our reports, so that a stale sender stops. */
+		if (why != NULL) {
+			struct api_head head = {.fields = {fields[2], fields[3]}, .count = 2};
+
+			api_send_text(c, 409, &head, span_str(why));
+			return;
+		}
+	}
 	k = why != NULL || m->closing ? NULL : find_or_add_ring_peer(m, &at);
 	if (k == NULL) {
 		api_reply_text(c, why != NULL ? 409 : 503,
@@ -363,9 +388,7 @@ void ring_peers_accept(struct ring_peers *m, struct http_call *c)
 	}
 	k->used_ms = uv_now(m->cfg.loop);
 	inbound_open(&k->from, c, &m->inbound, k, &link);
-	fields[2] = make_history_header(m, &report);
-	http_call_upgrade(c, fields, fields[3].value.len > 0 ? 4 : 3, &link);
-	buf_done(&report);
+	http_call_upgrade(c, fields, fields[4].value.len > 0 ? 5 : 4, &link);
 }
 
 /* ---- The table of peers. */
@@ -417,6 +440,8 @@ static void on_ring_peers_closed(uv_handle_t *handle)
 	struct ring_peers *m = handle->data;
 
 	buf_done(&m->loopback);
+	buf_done(&m->history);
+	buf_done(&m->roster);
 	free(m);
 }
 
@@ -444,5 +469,10 @@ const char *ring_peers_last_error(struct ring_peers *m, const struct chord_peer 
 
 size_t ring_peers_count(const struct ring_peers *m)
 {
-	return m->links;
+	size_t count = 0;
+
+	for (size_t i = 0; i < BUCKETS; i++)
+		for (const struct ring_peer *k = m->bucket[i]; k != NULL; k = k->next)
+			count += k->to != NULL && peer_is_up(k->to);
+	return count;
 }

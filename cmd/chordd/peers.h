@@ -19,6 +19,7 @@
  *	X-Chordd-Replicas: 3
  *	X-Chordd-To: 10.0.0.1:8510      the address that was dialed
  *	X-Chordd-History: 0 0           see chordd/history.h; the reply has this header, too
+ *	X-Chordd-Roster: 7154... 0      see chordd/roster.h; the reply has this header, too
  *
  * A node of another ring, or with a different number of replicas, is refused with status 409.
  */
@@ -103,6 +104,7 @@ void ring_peers_accept(struct ring_peers *m, struct http_call *c);
  * attempt.
  */
 const char *ring_peers_last_error(struct ring_peers *m, const struct chord_peer *at);
+/* Returns the number of nodes to which a link is up. */
 size_t ring_peers_count(const struct ring_peers *m);
 
 #endif

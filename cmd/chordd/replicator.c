@@ -314,7 +314,7 @@ void replicator_recheck_holder(struct replicator *k, const struct chord_peer *ho
 	for (size_t i = 0; i < k->holders; i++) {
 		struct replicator_holder *h = &k->holder[i];
 
-		if (!chord_address_equal(&h->at, holder))
+		if (holder != NULL && !chord_address_equal(&h->at, holder))
 			continue;
 		h->missed = true;
 		/*

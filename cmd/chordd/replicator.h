@@ -125,7 +125,7 @@ void replicator_set_arc_complete(struct replicator *k, const struct chord_arc *a
 /*
  * Schedules a new comparison with a holder that may have missed a write, because it reported that
  * or failed to acknowledge a write.  This is needed because the holder may be back before the ring
- * notices that it was gone.
+ * notices that it was gone.  If `holder` is NULL, all holders are compared.
  */
 void replicator_recheck_holder(struct replicator *k, const struct chord_peer *holder);
 /*

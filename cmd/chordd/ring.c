@@ -72,7 +72,7 @@ static bool contains_peer_address(const struct chord_peer *peers, size_t count,
  * Saves the successors' addresses if that is due.  A new successor is saved at once: if the saved
  * nodes die and this node restarts, that address is its only way to find the ring.  Successors that
  * have gone stay in the file a little longer, so that nodes which are stopped one after another
- * still know each other.
+ * still know each other, and know how many nodes are a majority.
  */
 static void save_successors(struct ring *r)
 {
@@ -91,6 +91,24 @@ static void save_successors(struct ring *r)
 	dir_save_peers(r->node->cfg.dir, v.successors, v.successor_count);
 }
 
+static void handle_neighbour_change(struct ring *r)
+{
+	struct chord_view v;
+
+	/* Without this hint, a change would move back along the ring by only one node per round. */
+	ring_get_view(r, &v);
+	if (v.pred != NULL)
+		ring_send_message(r, &(struct chord_message){.type = CHORD_STABILIZE_NOW,
+		                                             .ring = r->id,
+		                                             .from = *v.me,
+		                                             .to = *v.pred});
+	r->saved_ns = alarms_now();
+	save_successors(r);
+	record_merge_neighbours_changed(r->node, stale_update_roster(&r->node->stale));
+	replicator_neighbours_changed(&r->node->replicator);
+	r->node->cfg.changed(r->node->cfg.ctx);
+}
+
 static void step_chord_core(struct ring *r, struct chord_event *event)
 {
 	struct chord_output out;
@@ -100,11 +118,8 @@ static void step_chord_core(struct ring *r, struct chord_event *event)
 	for (size_t i = 0; i < out.count; i++)
 		ring_send_message(r, &out.messages[i]);
 	set_chord_timer(r);
-	if (!out.changed)
-		return;
-	save_successors(r);
-	replicator_neighbours_changed(&r->node->replicator);
-	r->node->cfg.changed(r->node->cfg.ctx);
+	if (out.changed)
+		handle_neighbour_change(r);
 }
 
 static void on_chord_timer(struct alarm *a)
@@ -125,15 +140,23 @@ bool ring_owns_key(const struct ring *r, const struct chord_id *key)
 	return known.found == CHORD_MINE;
 }
 
+/* Returns the index of the first contact with this address, or the number of contacts. */
+static size_t find_contact(const struct ring *r, const struct chord_peer *at)
+{
+	size_t i = 0;
+
+	while (i < r->contacts && !chord_address_equal(&r->contact[i].at, at))
+		i++;
+	return i;
+}
+
 bool ring_knows_address(const struct ring *r, const struct chord_peer *at)
 {
 	struct chord_view v;
 
-	for (size_t i = 0; i < r->contacts; i++)
-		if (chord_address_equal(&r->contact[i].at, at))
-			return true;
 	ring_get_view(r, &v);
-	return (v.pred != NULL && chord_address_equal(v.pred, at)) ||
+	return find_contact(r, at) < r->contacts ||
+	       (v.pred != NULL && chord_address_equal(v.pred, at)) ||
 	       contains_peer_address(v.successors, v.successor_count, at) ||
 	       contains_peer_address(v.fingers, v.finger_count, at);
 }
@@ -158,6 +181,7 @@ void ring_handle_message(struct ring *r, const struct chord_peer *from, struct s
 		return;
 	if (m.type == CHORD_LEAVE)
 		absent_note_departure(&r->node->absent, &m.from.id);
+	chord_roster_receive(&r->node->stale.roster, &m);
 	r->reply_to = from;
 	step_chord_core(r, &(struct chord_event){.type = CHORD_RECEIVE, .message = &m});
 	r->reply_to = NULL;
@@ -219,8 +243,7 @@ static void create_ring_with_members(struct ring *r, const struct chord_peer *me
 	if (chord_create_ring(r->core, members, count, alarms_now(), &e) < 0)
 		return; /* This node is not in the list of founding members. */
 	set_chord_timer(r);
-	replicator_neighbours_changed(&r->node->replicator);
-	r->node->cfg.changed(r->node->cfg.ctx);
+	handle_neighbour_change(r);
 }
 
 /* ---- Bootstrap. */
@@ -248,9 +271,8 @@ static void add_contact(struct ring *r, const struct chord_peer *at)
 {
 	size_t place = r->contacts;
 
-	for (size_t i = 0; i < r->contacts; i++)
-		if (chord_address_equal(&r->contact[i].at, at))
-			return;
+	if (find_contact(r, at) < r->contacts)
+		return;
 	if (place == RING_CONTACTS_MAX) {
 		/*
 		 * The list is full.  Replace a random contact, unless it was configured or saved.
@@ -342,6 +364,64 @@ static void contact_awaited_peers(struct ring *r, const struct chord_view *v)
 		                       v->successor_count > 0);
 }
 
+/* A member probes its missing neighbours, and any other node tries to join through them. */
+static void contact_missing_neighbours(struct ring *r)
+{
+	struct stale_check *s = &r->node->stale;
+
+	for (size_t i = 0; i < s->roster.count; i++) {
+		struct chord_roster_entry *n = &s->roster.entry[i];
+		const struct chord_message m = chord_roster_probe(n, &r->node->cfg.self, r->id);
+
+		if (!chord_roster_expects(n, &s->history, ring_node_wall_ms()))
+			continue;
+		add_contact(r, &n->at);
+		if (ring_is_member(r))
+			ring_send_message(r, &m);
+	}
+}
+
+void ring_describe_wait(const struct ring *r, struct buf *to)
+{
+	const struct chord_bootstrap *b = &r->bootstrap;
+	const size_t awaited = chord_bootstrap_awaited(b, alarms_now());
+
+	buf_add_str(to, "the node has not joined a ring yet");
+	if (awaited > 0)
+		buf_printf(to,
+		           ", and waits for %zu more of its %zu former members (if they are lost, "
+		           "restart it with --bootstrap-expect 1)",
+		           awaited, b->former_peers + 1);
+	else if (b->former_peers == 0 && b->expect > 1)
+		buf_printf(to, ", %zu of %u new nodes have found each other", b->count + 1,
+		           b->expect);
+	for (size_t i = 0; i < r->contacts; i++) {
+		const struct contact *c = &r->contact[i];
+		const char *error = c->at.port == 0 ? "cannot resolve the address"
+		                                    : ring_peers_last_error(r->node->peers, &c->at);
+
+		/* An address may come both from --join and from the saved peers. */
+		if (c->name != NULL && error[0] != '\0' &&
+		    (c->at.port == 0 || find_contact(r, &c->at) == i))
+			buf_printf(to, "; %s: %s", c->name, error);
+	}
+}
+
+static void log_awaited_members(struct ring *r)
+{
+	const size_t awaited = chord_bootstrap_awaited(&r->bootstrap, alarms_now());
+	struct buf text = {0};
+
+	if (awaited == r->logged_awaited || alarms_now() < r->opened + SEARCH_OLD_RING_NS)
+		return;
+	r->logged_awaited = awaited;
+	ring_describe_wait(r, &text);
+	buf_add_char(&text, '\0');
+	if (!text.failed)
+		log_event(r->node->cfg.log, LOG_WARN, text.data, NULL, 0);
+	buf_done(&text);
+}
+
 static void on_announce_timer(struct alarm *a)
 {
 	struct ring *r = container_of(a, struct ring, announce);
@@ -354,12 +434,15 @@ static void on_announce_timer(struct alarm *a)
 	else if (v.state == CHORD_OUTSIDE)
 		create_ring_if_ready(r);
 	ring_get_view(r, &v);
+	contact_missing_neighbours(r);
 	if (v.state == CHORD_OUTSIDE)
 		announce_to_contacts(r, CHORD_BOOTSTRAP_HELLO);
 	else if (v.state == CHORD_MEMBER && v.successor_count == 0)
 		announce_to_contacts(r, CHORD_BOOTSTRAP_ALONE);
 	if (v.state == CHORD_MEMBER)
 		contact_awaited_peers(r, &v);
+	else if (v.state == CHORD_OUTSIDE)
+		log_awaited_members(r);
 	for (size_t i = 0; i < v.successor_count; i++)
 		add_contact(r, &v.successors[i]);
 	save_successors(r);
@@ -449,6 +532,7 @@ int ring_open(struct ring *r, struct ring_node *n, struct err *e)
 	reset_chord_core(r);
 	r->opened = alarms_now();
 	chord_bootstrap_init(&r->bootstrap, &n->cfg.self, r->id, n->cfg.expect);
+	r->bootstrap.former_peers = r->id != 0 ? n->cfg.dir->peer_count : 0;
 	for (size_t i = 0; i < n->cfg.join_count && i < RING_CONTACTS_MAX; i++)
 		r->contact[r->contacts++] = (struct contact){.name = n->cfg.join[i]};
 	r->tick.fire = on_chord_timer;

@@ -5,7 +5,7 @@
  * its timers.  A node that is not in a ring announces itself to all its contacts, until a member
  * replies or until enough nodes have found each other to create a ring (see chordd/bootstrap.h).  A
  * member that has lost all other nodes announces itself too, so that it rejoins after a network
- * outage.
+ * outage.  Larger parts of a split ring find each other as described in chordd/roster.h.
  */
 #ifndef SHOAL_CHORDD_RING_H
 #define SHOAL_CHORDD_RING_H
@@ -47,14 +47,15 @@ struct ring {
 	size_t contacts;
 	struct alarm tick, announce;
 	uint64_t opened;
-	uint64_t saved_ns;                        /* When the successors were last saved to disk. */
+	uint64_t saved_ns; /* When the successors last changed or were saved. */
 	struct chord_peer saved[CHORD_PEERS_MAX]; /* The successors that were last saved to disk. */
 	size_t saved_count;
 	uint64_t joining_until; /* Deadline of the current attempt to join. */
 	/* The address of the sender of the message that is being processed. */
 	const struct chord_peer *reply_to;
 	struct ring_lookup *lookups;
-	bool leaving; /* True once the node is leaving and must not join a ring again. */
+	size_t logged_awaited; /* The number of awaited members that was last logged. */
+	bool leaving;          /* True once the node is leaving and must not join a ring again. */
 };
 
 /* A single request of a lookup and its reply, recorded for /v1/trace. */
@@ -110,6 +111,9 @@ static inline bool ring_is_member(const struct ring *r)
 bool ring_knows_address(const struct ring *r, const struct chord_peer *at);
 /* Returns true if this node owns the key according to its current predecessor. */
 bool ring_owns_key(const struct ring *r, const struct chord_id *key);
+
+/* Appends what a node outside the ring is waiting for, and why its contacts do not reply. */
+void ring_describe_wait(const struct ring *r, struct buf *to);
 
 /* Notifies the neighbours that this node is leaving, and leaves the ring. */
 void ring_leave(struct ring *r);

@@ -15,31 +15,37 @@
 static void save_history(struct stale_check *s)
 {
 	s->saved_ms = ring_node_wall_ms();
-	dir_save_history(s->node->cfg.dir, &s->history);
+	dir_save_history(s->node->cfg.dir, &s->history, &s->roster);
+}
+
+bool stale_update_roster(struct stale_check *s)
+{
+	struct chord_roster_changes changes;
+	struct chord_view v;
+
+	ring_get_view(&s->node->ring, &v);
+	changes = chord_roster_update(&s->roster, &v, &s->node->ring.cfg, ring_node_wall_ms());
+	if (changes.needs_saving && !s->is_stale)
+		save_history(s);
+	return changes.has_returned;
 }
 
 /*
  * Clears the missed deletions of the neighbours that have returned.  Otherwise a node that was
  * absent only briefly could look stale after the whole ring has lost power.
  */
-static void note_rejoined_nodes(struct stale_check *s, const struct chord_view *v)
+static void note_rejoined_nodes(struct stale_check *s)
 {
-	const struct absent_nodes *absent = &s->node->absent;
-	/*
-	 * Only the predecessor and the first successor are known to be alive.  The other successors
-	 * may be outdated.
-	 */
-	const struct chord_peer *const beside[] = {v->pred, &v->successors[0]};
+	const struct replicator *k = &s->node->replicator;
+	/* A successor list may be outdated, so only a comparison shows that a node is back. */
+	bool is_compared = !s->node->merge.running;
 
-	for (size_t i = 0; i < 2; i++) {
-		const struct chord_peer *p = beside[i];
-		bool is_back = p != NULL;
-
-		for (size_t k = 0; is_back && k < absent->count; k++)
-			is_back = !chord_id_equal(&absent->node[k].at.id, &p->id);
-		if (is_back && chord_history_note_rejoin(&s->history, p->id.w[0]))
+	for (size_t i = 0; i < k->holders; i++)
+		is_compared &= k->holder[i].compared;
+	for (size_t i = 0; is_compared && i < s->roster.count; i++)
+		if (!s->roster.entry[i].is_missing &&
+		    chord_history_note_rejoin(&s->history, s->roster.entry[i].at.id.w[0]))
 			save_history(s);
-	}
 }
 
 static void await_former_peers(struct stale_check *s)
@@ -81,9 +87,10 @@ static void update_history(struct stale_check *s)
 	is_synced = is_running && v.successor_count > 0 && replicator_is_settled(&n->replicator);
 	if (is_running)
 		chord_history_note_running(&s->history, now_ms, s->was_running);
+	(void)stale_update_roster(s);
 	if (is_synced) {
 		chord_history_note_synced(&s->history, now_ms);
-		note_rejoined_nodes(s, &v);
+		note_rejoined_nodes(s);
 	}
 	if ((is_synced && !s->was_synced) || (is_running && now_ms - s->saved_ms >= SAVE_MS))
 		save_history(s);
@@ -102,23 +109,40 @@ static void on_history_tick(struct alarm *a)
 
 void stale_note_deletion(struct stale_check *s, uint64_t deleted_ms)
 {
-	const struct absent_nodes *absent = &s->node->absent;
 	bool has_changed = false;
 
-	for (size_t i = 0; i < absent->count; i++)
-		has_changed |= chord_history_note_missed(&s->history, absent->node[i].at.id.w[0],
-		                                         absent->node[i].since_ms, deleted_ms);
+	/* More nodes than the history holds would evict each other at every deletion. */
+	for (size_t i = 0, noted = 0; i < s->roster.count && noted < CHORD_HISTORY_MAX; i++) {
+		const struct chord_roster_entry *n = &s->roster.entry[i];
+
+		if (!chord_roster_expects(n, &s->history, deleted_ms))
+			continue;
+		has_changed |=
+		    chord_history_note_missed(&s->history, n->at.id.w[0], n->seen_ms, deleted_ms);
+		noted++;
+	}
 	if (has_changed)
 		save_history(s);
 }
 
-void stale_put_report(struct stale_check *s, struct buf *to)
+void stale_note_failed_deletion(struct stale_check *s, const struct chord_peer *holder,
+                                uint64_t deleted_ms)
 {
-	update_history(s);
-	chord_history_report(to, &s->history, ring_node_wall_ms());
+	if (chord_history_note_missed(&s->history, holder->id.w[0], deleted_ms - SAVE_MS,
+	                              deleted_ms))
+		save_history(s);
 }
 
-bool stale_accept_report(struct stale_check *s, const struct chord_peer *from, struct span report)
+void stale_put_reports(struct stale_check *s, struct buf *history, struct buf *roster)
+{
+	update_history(s);
+	chord_history_report(history, &s->history, ring_node_wall_ms());
+	chord_roster_report(roster, &s->roster, s->node->cfg.self.id.w[0]);
+}
+
+/* Returns false, and stops the node, if another node's history shows that this node is stale. */
+static bool accept_history_report(struct stale_check *s, const struct chord_peer *from,
+                                  struct span report)
 {
 	const struct ring_node_config *cfg = &s->node->cfg;
 	uint64_t now_ms;
@@ -152,10 +176,32 @@ bool stale_accept_report(struct stale_check *s, const struct chord_peer *from, s
 	return false;
 }
 
+const char *stale_check_link(struct stale_check *s, const struct chord_link_reports *link)
+{
+	static const char diverged[] =
+	    "the ring has been split for more than a day, and merging it would bring deleted names "
+	    "back; see 'Network partitions' in chordd(8)";
+	const struct ring_node_config *cfg = &s->node->cfg;
+	char address[CHORD_ADDRESS_MAX];
+
+	if (!accept_history_report(s, &link->from, link->history))
+		return "this node was away for too long, and is stopping";
+	if (!chord_roster_has_diverged(&s->roster, &s->history, cfg->self.id.w[0], link,
+	                               ring_node_wall_ms()))
+		return NULL;
+	chord_address_print(address, &link->from);
+	if (!s->has_logged_divergence)
+		log_event(cfg->log, LOG_ERROR, diverged,
+		          &(struct log_field){.name = "address", .text = address}, 1);
+	s->has_logged_divergence = true;
+	return diverged;
+}
+
 void stale_open(struct stale_check *s, struct ring_node *n)
 {
 	*s = (struct stale_check){.node = n,
 	                          .history = n->cfg.dir->history,
+	                          .roster = n->cfg.dir->roster,
 	                          .tick = {.fire = on_history_tick},
 	                          .updated_ns = clock_boot_ns()};
 	alarms_set(&n->alarms, &s->tick, alarms_now() + TICK_NS);

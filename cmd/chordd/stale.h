@@ -1,6 +1,7 @@
 /*
- * stale: keeps the node's history (chordd/history.h) up to date, and stops the node if another
- * node's report shows that this node's records could bring deleted names back.
+ * stale: keeps the node's history (chordd/history.h) and roster (chordd/roster.h) up to date, and
+ * prevents deleted names from coming back.  It stops this node if it was away for too long, and
+ * refuses links to a part of the ring that was separated for too long.
  */
 #ifndef SHOAL_CHORDD_STALE_H
 #define SHOAL_CHORDD_STALE_H
@@ -8,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "chordd/history.h"
+#include "chordd/roster.h"
 #include "daemon/alarm.h"
 
 struct ring_node;
@@ -16,26 +17,34 @@ struct ring_node;
 struct stale_check {
 	struct ring_node *node;
 	struct chord_history history;
+	struct chord_roster roster;
 	struct alarm tick;
 	int64_t updated_ns; /* Time of the last update, according to clock_boot_ns(). */
 	uint64_t saved_ms;
 	bool was_running, was_synced; /* The node's state at the last update. */
 	bool is_stale;
+	bool has_logged_divergence;
 };
 
 void stale_open(struct stale_check *s, struct ring_node *n);
 /* Saves the history.  It is safe to call if stale_open() was never called. */
 void stale_close(struct stale_check *s);
 
+/* Updates the roster.  Returns true if a missing neighbour has returned. */
+bool stale_update_roster(struct stale_check *s);
+
 /* Records that this node has stored a deletion, which the absent neighbours have missed. */
 void stale_note_deletion(struct stale_check *s, uint64_t deleted_ms);
+/* Records that a holder has not acknowledged a deletion, although it is not known to be absent. */
+void stale_note_failed_deletion(struct stale_check *s, const struct chord_peer *holder,
+                                uint64_t deleted_ms);
 
-/* Appends this node's history report for the node at the other end of a link. */
-void stale_put_report(struct stale_check *s, struct buf *to);
+/* Appends this node's reports for the node at the other end of a link. */
+void stale_put_reports(struct stale_check *s, struct buf *history, struct buf *roster);
 /*
- * Checks another node's history report.  Returns false if it shows that this node is stale; the
- * node is then shutting down, and the link must not be used.
+ * Checks another node's reports.  Returns NULL, or the reason why the link must not be used.  If
+ * this node is stale, it also starts to shut down.
  */
-bool stale_accept_report(struct stale_check *s, const struct chord_peer *from, struct span report);
+const char *stale_check_link(struct stale_check *s, const struct chord_link_reports *link);
 
 #endif

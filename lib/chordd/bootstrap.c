@@ -84,6 +84,16 @@ size_t chord_bootstrap_members(struct chord_bootstrap *m, uint64_t now,
 	return n;
 }
 
+size_t chord_bootstrap_awaited(const struct chord_bootstrap *m, uint64_t now)
+{
+	size_t awaited = (m->former_peers + 1) / 2;
+
+	for (size_t i = 0; i < m->count && awaited > 0; i++)
+		awaited -= m->seen[i].ring == m->ring &&
+		           now - m->seen[i].last_seen <= CHORD_BOOTSTRAP_TIMEOUT_NS;
+	return awaited;
+}
+
 bool chord_bootstrap_should_create(struct chord_bootstrap *m, uint64_t now)
 {
 	struct chord_peer present[CHORD_BOOTSTRAP_MAX];
@@ -91,6 +101,8 @@ bool chord_bootstrap_should_create(struct chord_bootstrap *m, uint64_t now)
 	size_t n = chord_bootstrap_members(m, now, present, &ring);
 	uint64_t names = hash_peer_set(present, n);
 
+	if (m->former_peers > 0 && chord_bootstrap_awaited(m, now) == 0)
+		return true;
 	if (m->expect == 0 || n < m->expect)
 		return false;
 	for (size_t i = 0; i < m->count; i++) {

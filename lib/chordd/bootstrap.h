@@ -8,7 +8,8 @@
  * usual way.
  *
  * A node that was in a ring before bootstraps only with nodes of the same ring and with nodes that
- * were never in a ring.
+ * were never in a ring.  It also creates its ring again as soon as a majority of the former members
+ * is present.  That needs no agreement: if several nodes do it, the parts merge (see roster.h).
  */
 #ifndef SHOAL_CHORDD_BOOTSTRAP_H
 #define SHOAL_CHORDD_BOOTSTRAP_H
@@ -61,6 +62,8 @@ struct chord_bootstrap {
 	struct chord_peer me;
 	uint64_t ring;
 	uint16_t expect;
+	/* Number of other nodes that this node remembers from its ring.  The caller sets it. */
+	size_t former_peers;
 	size_t count;
 	struct chord_bootstrap_peer {
 		struct chord_peer peer;
@@ -87,6 +90,9 @@ void chord_bootstrap_receive(struct chord_bootstrap *m, const struct chord_boots
  */
 size_t chord_bootstrap_members(struct chord_bootstrap *m, uint64_t now,
                                struct chord_peer ret[CHORD_BOOTSTRAP_MAX], uint64_t *ret_ring);
+
+/* Returns how many more members of this node's former ring are needed for a majority. */
+size_t chord_bootstrap_awaited(const struct chord_bootstrap *m, uint64_t now);
 
 /*
  * Returns true if this node should now create a ring of the nodes that chord_bootstrap_members()

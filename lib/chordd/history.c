@@ -165,11 +165,7 @@ void chord_history_report(struct buf *to, const struct chord_history *h, uint64_
 			           h->missed[i].deleted_ms);
 }
 
-/*
- * Parses a decimal number at the start of `text`, and advances `text` past it and the following
- * space or newline.  Returns false if there is no number.
- */
-static bool consume_history_number(struct span *text, uint64_t *ret)
+bool chord_history_read_number(struct span *text, uint64_t *ret)
 {
 	struct err ignored;
 	size_t len = 0;
@@ -183,6 +179,30 @@ static bool consume_history_number(struct span *text, uint64_t *ret)
 	return true;
 }
 
+/* Returns true if the node kept running after since_ms, at a time that is now forgotten. */
+static bool has_run_after(const struct horizon *z, uint64_t since_ms)
+{
+	return z->forgotten_ms > since_ms && z->run_end_ms > since_ms + CHORD_SHUTDOWN_MS;
+}
+
+static bool read_report_horizon(struct span *report, struct horizon *ret)
+{
+	return chord_history_read_number(report, &ret->forgotten_ms) &&
+	       chord_history_read_number(report, &ret->run_end_ms);
+}
+
+/* Returns the time of the deletion that `node` missed according to the rest of a report, or 0. */
+static uint64_t find_reported_deletion(struct span rest, uint64_t node)
+{
+	struct chord_missed missed;
+
+	while (chord_history_read_number(&rest, &missed.node) &&
+	       chord_history_read_number(&rest, &missed.deleted_ms))
+		if (missed.node == node)
+			return missed.deleted_ms;
+	return 0;
+}
+
 /*
  * Returns true if the report shows that forgotten deletions may have happened after synced_ms and
  * up to until_ms.
@@ -193,26 +213,42 @@ static bool has_missed_deletions(const struct chord_history *h, uint64_t node, s
 	const struct horizon own = get_forgotten_horizon(h, now_ms);
 	/* If two nodes each ran alone, only the node that stopped first is stale. */
 	const uint64_t last_ms = own.forgotten_ms > synced_ms ? own.forgotten_ms : synced_ms;
-	struct chord_missed missed;
 	struct horizon other;
+	uint64_t deleted_ms;
 
 	/*
 	 * The absence must also be long according to our own clock.  Otherwise a single node with a
 	 * wrong clock could stop all the others.
 	 */
-	if (!chord_is_forgotten(synced_ms, now_ms) ||
-	    !consume_history_number(&report, &other.forgotten_ms) ||
-	    !consume_history_number(&report, &other.run_end_ms))
+	if (!chord_is_forgotten(synced_ms, now_ms) || !read_report_horizon(&report, &other))
 		return false;
-	if (other.forgotten_ms > last_ms && other.forgotten_ms <= until_ms &&
-	    other.run_end_ms > last_ms + CHORD_SHUTDOWN_MS)
-		return true;
-	while (consume_history_number(&report, &missed.node) &&
-	       consume_history_number(&report, &missed.deleted_ms))
-		if (missed.node == node && missed.deleted_ms > last_ms &&
-		    missed.deleted_ms <= until_ms)
-			return true;
-	return false;
+	deleted_ms = find_reported_deletion(report, node);
+	return (has_run_after(&other, last_ms) && other.forgotten_ms <= until_ms) ||
+	       (deleted_ms > last_ms && deleted_ms <= until_ms);
+}
+
+bool chord_history_may_have_forgotten(const struct chord_history *h, uint64_t since_ms,
+                                      uint64_t now_ms)
+{
+	const struct horizon own = get_forgotten_horizon(h, now_ms);
+
+	return has_run_after(&own, since_ms);
+}
+
+bool chord_history_has_diverged(const struct chord_history *h, const struct chord_separation *s,
+                                struct span report, uint64_t now_ms)
+{
+	const struct horizon own = get_forgotten_horizon(h, now_ms);
+	const size_t at = find_missed(h, s->other);
+	const uint64_t deleted_ms = at < h->misses ? h->missed[at].deleted_ms : 0;
+	struct horizon other;
+
+	if (!read_report_horizon(&report, &other) || own.forgotten_ms <= s->since_ms ||
+	    other.forgotten_ms <= s->since_ms)
+		return false;
+	return (has_run_after(&own, s->since_ms) && has_run_after(&other, s->since_ms)) ||
+	       (deleted_ms > s->since_ms && chord_is_forgotten(deleted_ms, now_ms)) ||
+	       find_reported_deletion(report, s->node) > s->since_ms;
 }
 
 bool chord_history_is_stale(const struct chord_history *h, uint64_t node, struct span report,
@@ -259,7 +295,7 @@ void chord_history_encode(struct buf *to, const struct chord_history *h)
 	}
 }
 
-static bool consume_history_address(struct span *text, struct chord_peer *ret)
+bool chord_history_read_address(struct span *text, struct chord_peer *ret)
 {
 	const char *end = memchr(text->p, '\n', text->len);
 	char address[CHORD_ADDRESS_MAX] = "";
@@ -273,7 +309,7 @@ static bool consume_history_address(struct span *text, struct chord_peer *ret)
 	return chord_address_parse(address, ret) == 0;
 }
 
-static bool consume_history_keyword(struct span *text, const char *word)
+bool chord_history_read_keyword(struct span *text, const char *word)
 {
 	const size_t len = strlen(word);
 
@@ -291,22 +327,23 @@ void chord_history_decode(struct chord_history *ret, struct span text)
 	 * in the distant past.
 	 */
 	bool ok = text.len > 0 && text.p[text.len - 1] == '\n' &&
-	          consume_history_keyword(&text, FIRST_LINE "synced ") &&
-	          consume_history_number(&text, &h.synced_ms);
+	          chord_history_read_keyword(&text, FIRST_LINE "synced ") &&
+	          chord_history_read_number(&text, &h.synced_ms);
 
-	for (; ok && h.runs < CHORD_HISTORY_MAX && consume_history_keyword(&text, "ran "); h.runs++)
-		ok = consume_history_number(&text, &h.run[h.runs].from_ms) &&
-		     consume_history_number(&text, &h.run[h.runs].to_ms);
-	for (; ok && h.misses < CHORD_HISTORY_MAX && consume_history_keyword(&text, "missed ");
+	for (; ok && h.runs < CHORD_HISTORY_MAX && chord_history_read_keyword(&text, "ran ");
+	     h.runs++)
+		ok = chord_history_read_number(&text, &h.run[h.runs].from_ms) &&
+		     chord_history_read_number(&text, &h.run[h.runs].to_ms);
+	for (; ok && h.misses < CHORD_HISTORY_MAX && chord_history_read_keyword(&text, "missed ");
 	     h.misses++)
-		ok = consume_history_number(&text, &h.missed[h.misses].node) &&
-		     consume_history_number(&text, &h.missed[h.misses].deleted_ms);
-	if (ok && consume_history_keyword(&text, "away "))
-		ok = consume_history_number(&text, &h.away_ms) &&
-		     consume_history_number(&text, &h.back_ms);
-	for (;
-	     ok && h.awaited_count < CHORD_AWAITED_MAX && consume_history_keyword(&text, "awaits ");
+		ok = chord_history_read_number(&text, &h.missed[h.misses].node) &&
+		     chord_history_read_number(&text, &h.missed[h.misses].deleted_ms);
+	if (ok && chord_history_read_keyword(&text, "away "))
+		ok = chord_history_read_number(&text, &h.away_ms) &&
+		     chord_history_read_number(&text, &h.back_ms);
+	for (; ok && h.awaited_count < CHORD_AWAITED_MAX &&
+	       chord_history_read_keyword(&text, "awaits ");
 	     h.awaited_count++)
-		ok = consume_history_address(&text, &h.awaited[h.awaited_count]);
+		ok = chord_history_read_address(&text, &h.awaited[h.awaited_count]);
 	*ret = ok && text.len == 0 ? h : (struct chord_history){0};
 }

@@ -31,7 +31,7 @@
  * stale.
  *
  * `run` lists the periods in which the node could accept deletions, oldest first.  `missed` has,
- * for each failed neighbour, the time of the first deletion after its failure.
+ * for each neighbour that has failed or left, the time of the first deletion that it missed.
  */
 struct chord_history {
 	/* The last time at which the node was up to date in a ring with other nodes. */
@@ -41,7 +41,7 @@ struct chord_history {
 	} run[CHORD_HISTORY_MAX];
 	size_t runs;
 	struct chord_missed {
-		uint64_t node; /* The first 8 bytes of the failed neighbour's id. */
+		uint64_t node; /* The first 8 bytes of the neighbour's id. */
 		uint64_t deleted_ms;
 	} missed[CHORD_HISTORY_MAX];
 	size_t misses;
@@ -111,11 +111,35 @@ bool chord_history_returned_stale(const struct chord_history *h, uint64_t node,
                                   const struct chord_peer *from, struct span report,
                                   uint64_t now_ms);
 
+/* Returns true if this node may have accepted deletions after since_ms that are now forgotten. */
+bool chord_history_may_have_forgotten(const struct chord_history *h, uint64_t since_ms,
+                                      uint64_t now_ms);
+
+struct chord_separation {
+	uint64_t node, other; /* The first 8 bytes of the ids of this node and of the other node. */
+	uint64_t since_ms;    /* The last time at which they were in the same ring. */
+};
+
+/*
+ * Returns true if both nodes kept running after their separation, and deletions of that time may be
+ * forgotten.  Neither node is stale then, because each may have writes that the other lacks.
+ */
+bool chord_history_has_diverged(const struct chord_history *h, const struct chord_separation *s,
+                                struct span report, uint64_t now_ms);
+
 /*
  * Convert a history to and from the text of its file.  Text that cannot be parsed yields a zeroed
  * history.
  */
 void chord_history_encode(struct buf *to, const struct chord_history *h);
 void chord_history_decode(struct chord_history *ret, struct span text);
+
+/*
+ * These parsers are shared with the roster.  Each advances `text`, or returns false.  A number may
+ * be followed by a space or newline, and an address must be followed by a newline.
+ */
+bool chord_history_read_number(struct span *text, uint64_t *ret);
+bool chord_history_read_address(struct span *text, struct chord_peer *ret);
+bool chord_history_read_keyword(struct span *text, const char *word);
 
 #endif

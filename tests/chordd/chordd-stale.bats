@@ -17,6 +17,9 @@ age_history() {
 		    $1 == "ran" || $1 == "missed" { $3 = sprintf("%.0f", $3 - ms) }
 		    1' "d$i/ring-history" >aged
 		mv aged "d$i/ring-history"
+		awk -v ms=$((hours * 3600000)) 'NR > 1 { $2 = sprintf("%.0f", $2 - ms) } 1' \
+		    "d$i/ring-roster" >aged
+		mv aged "d$i/ring-roster"
 	done
 }
 
@@ -103,6 +106,52 @@ start_ring_with_names() {
 	[ "$(chordctl ls)" = kept ]
 }
 
+# stop_node SIGNAL N: the node keeps its address for the next start.
+stop_node() {
+	kill "-$1" "${pid[$2]}"
+	wait "${pid[$2]}" || :
+	unset "pid[$2]"
+}
+
+miss_deletion_after() {
+	start_ring_with_names
+	use_node 1 2
+	stop_node "$1" 3
+	chordctl del deleted --timeout 60s
+	wait_for 60 grep -q ^missed d1/ring-history d2/ring-history
+	crash_nodes 1 2
+	age_history 216 1 2 3
+	start_node 1
+	start_node 2
+	run -78 timeout 60 chordd --data d3 --listen "${address[3]}" --join "${address[1]}"
+	wait_for 60 has_members 2
+	[ "$(chordctl ls --timeout 60s)" = kept ]
+}
+
+@test "a node that left before a deletion stops when the ring starts nine days later" {
+	miss_deletion_after TERM
+}
+
+@test "a node that died just before a deletion stops when the ring starts nine days later" {
+	miss_deletion_after KILL
+}
+
+@test "a majority starts again after a full stop, and a minority reports what it waits for" {
+	local i
+	start_ring_with_names
+	for i in 2 1 3; do stop_node TERM "$i"; done
+	start_node 2
+	wait_for 60 grep -q 'waits for 1 more of its 3 former members' log2
+	use_node 2
+	run -1 chordctl check
+	[[ $output == *"waits for 1 more of its 3 former members"*"${address[3]}"* ]]
+	start_node 3 --bootstrap-expect 3
+	[ "$(chordctl get kept --timeout 60s)" = 1 ]
+	chordctl put new 3 --timeout 60s
+	start_node 1
+	wait_for_ring -q
+}
+
 remembers() { grep -qxF "${address[$2]}" "d$1/peers"; }
 has_members() { [ "$(chordctl ring -o json | wc -l)" = "$1" ]; }
 has_returned() {
@@ -183,12 +232,15 @@ has_returned() {
 	start_ring 1 --replicas 1
 	start_node 2 --replicas 1 --join "127.0.0.3:$(free_port)"
 	use_all
-	# A check that starts at the second host fails, so it is repeated.
-	passes() { chordctl check "$@" >summary 2>warnings; }
-	wait_for 60 passes
-	[[ $(<summary) == "1 nodes, "* ]]
-	[[ $(<warnings) == *"${address[2]} is in the URL, but has not joined the ring"* ]]
-	wait_for 60 passes -q
+	# Each check starts at a random host.
+	for _ in {1..8}; do
+		chordctl check >summary 2>warnings
+		[[ $(<summary) == "1 nodes, "* ]]
+		[[ $(<warnings) == *"${address[2]} is in the URL, but has not joined the ring"* ]]
+	done
+	run -1 chordctl check -q --nodes 2
+	[[ $output == *"${address[2]} is in the URL"* ]]
+	chordctl check -q 2>warnings
 	[ ! -s warnings ]
 }
 

@@ -17,6 +17,8 @@ static void send(struct chord_ring *r, const struct chord_message *m)
 {
 	struct chord_ring_letter *l;
 
+	if (r->part[m->from.ip[15]] != r->part[m->to.ip[15]])
+		return;
 	if (r->letter_count == r->letter_room) {
 		r->letter_room = r->letter_room > 0 ? 2 * r->letter_room : 64;
 		r->letters = realloc(r->letters, r->letter_room * sizeof(r->letters[0]));
@@ -32,6 +34,14 @@ static void send(struct chord_ring *r, const struct chord_message *m)
 	r->sent[m->type]++;
 }
 
+static void update_roster(struct chord_ring *r, unsigned i)
+{
+	struct chord_view v;
+
+	chord_get_view(r->node[i], &v);
+	(void)chord_roster_update(&r->roster[i], &v, &r->cfg, r->now / MS);
+}
+
 static void step(struct chord_ring *r, unsigned i, struct chord_event event)
 {
 	struct chord_output out;
@@ -39,6 +49,8 @@ static void step(struct chord_ring *r, unsigned i, struct chord_event event)
 	event.now = r->now;
 	chord_step(r->node[i], &event, &out);
 	r->changes[i] += out.changed;
+	if (out.changed && r->has_roster[i])
+		update_roster(r, i);
 	r->refused += out.refused;
 	for (size_t j = 0; j < out.count; j++)
 		send(r, &out.messages[j]);
@@ -64,6 +76,7 @@ static void receive(struct chord_ring *r, struct chord_ring_letter *l)
 		for (size_t j = 0; j < out.count; j++)
 			send(r, &out.messages[j]);
 	}
+	chord_roster_receive(&r->roster[l->to], &m);
 	step(r, l->to, (struct chord_event){.type = CHORD_RECEIVE, .message = &m});
 }
 
@@ -188,6 +201,29 @@ static bool is_member(const struct chord_ring *r, unsigned i)
 
 	chord_get_view(r->node[i], &v);
 	return !r->dead[i] && v.state == CHORD_MEMBER;
+}
+
+static void probe_missing_neighbours(struct chord_ring *r, unsigned i)
+{
+	update_roster(r, i);
+	for (size_t k = 0; k < r->roster[i].count; k++) {
+		struct chord_roster_entry *n = &r->roster[i].entry[k];
+		const struct chord_message m = chord_roster_probe(n, &r->peer[i], r->cfg.ring);
+
+		if (n->is_missing)
+			send(r, &m);
+	}
+}
+
+void chord_ring_run_probing(struct chord_ring *r, unsigned seconds)
+{
+	for (unsigned turn = 0; turn < seconds * r->count; turn++) {
+		const unsigned i = turn % r->count;
+
+		if (r->has_roster[i] && is_member(r, i))
+			probe_missing_neighbours(r, i);
+		chord_ring_run(r, CHORD_RING_S / r->count);
+	}
 }
 
 unsigned chord_ring_owner(const struct chord_ring *r, const struct chord_id *key)

@@ -18,6 +18,7 @@
 #include "base/buf.h"
 #include "chordd/chord.h"
 #include "chordd/lookup.h"
+#include "chordd/roster.h"
 
 #define CHORD_RING_NODES 64
 #define CHORD_RING_S     UINT64_C(1000000000)
@@ -29,6 +30,9 @@ struct chord_ring {
 	struct chord *node[CHORD_RING_NODES];
 	struct chord_peer peer[CHORD_RING_NODES];
 	bool dead[CHORD_RING_NODES];
+	unsigned part[CHORD_RING_NODES]; /* Messages between different parts are lost. */
+	bool has_roster[CHORD_RING_NODES];
+	struct chord_roster roster[CHORD_RING_NODES];
 	unsigned changes[CHORD_RING_NODES]; /* steps whose output had `changed` set */
 	struct chord_ring_letter {
 		uint64_t at;
@@ -55,6 +59,8 @@ void chord_ring_enter(struct chord_ring *r, unsigned node, unsigned by);
 
 void chord_ring_quit(struct chord_ring *r, unsigned node, bool forced);
 void chord_ring_run(struct chord_ring *r, uint64_t ns);
+/* Runs the ring while the nodes with a roster probe their missing neighbours, as chordd does. */
+void chord_ring_run_probing(struct chord_ring *r, unsigned seconds);
 
 /* Returns the first live member whose id equals or follows the key. */
 unsigned chord_ring_owner(const struct chord_ring *r, const struct chord_id *key);

@@ -28,6 +28,16 @@ teardown() { chordd_teardown; }
 	take_screenshot chordd-phone "http://${address[1]}" dark 390,1800
 }
 
+@test "the page names an unreachable node even if copies are missing" {
+	start_ring 3
+	wait_for_neighbours
+	kill_nodes 3
+	has_absent() { node_says 1 /metrics | grep -qx 'chordd_absent_nodes 1'; }
+	wait_for 60 has_absent
+	read_page "http://${address[1]}" >text
+	grep -qx 'A node is unreachable' text
+}
+
 @test "a client that is not a browser gets plain text" {
 	start_node 1 --dev
 	[[ $(curl -sS "http://${address[1]}/") == chordd:* ]]

@@ -1,0 +1,159 @@
+# chordd: rings that a network partition has split.  `make soak` prints how long the merges take.
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # the arrays belong to lib/network.bash
+bats_require_minimum_version 1.5.0
+
+load ../lib/network
+load ../../lib/faults
+load ../../lib/released
+
+setup() { network_setup; }
+teardown() { network_teardown; }
+
+# write_before_split N...: writes the names that write_in_parts deletes.
+write_before_split() {
+	local i
+	for i; do put_all 1 "deleted$i" old; done
+	ctl 1 check -q -w 60s
+}
+
+# write_in_parts N...: writes and deletes names through one node of each part.
+write_in_parts() {
+	local i
+	for i; do
+		put_all "$i" "own$i" "$i"
+		put_all "$i" shared "$i"
+		# A part can delete only names of which it has a copy.
+		put_all "$i" "deleted$i" new
+		delete_all "$i" "deleted$i"
+	done
+}
+
+assert_merged_writes() {
+	local i
+	for i; do all_are 1 "own$i" "$i"; done
+	all_are 2 shared "${*: -1}"
+	[ "$(ctl 1 ls | wc -l)" = $((20 * ($# + 1))) ]
+}
+
+@test "three parts merge with the writes and deletions of each" {
+	boot_ring 6
+	write_before_split 1 3 5
+	move_hosts 2 3 4
+	move_hosts 3 5 6
+	wait_for_part 1 2
+	wait_for_part 3 4
+	wait_for_part 5 6
+	write_in_parts 1 3 5
+	[ -z "${SOAK-}" ] || hold_fault_for 60
+	heal
+	assert_merged_writes 1 3 5
+}
+
+@test "a silent node is reported, and has the new records after its return" {
+	boot_ring 3
+	wait_for_neighbours
+	write_before_split 1
+	move_hosts 2 3
+	wait_for 60 node_has 1 '.absent[0].node.address == "10.0.0.3:8510"'
+	has_metric() { on 1 curl -fs http://127.0.0.1:8510/metrics | grep -qx "$1"; }
+	has_metric 'chordd_absent_nodes 1'
+	wait_for 60 has_metric 'chordd_links 1'
+	wait_for_part 3
+	write_in_parts 1
+	heal
+	assert_merged_writes 1
+}
+
+@test "parts merge although nodes have restarted, joined and left during the split" {
+	boot_ring 5
+	write_before_split 1 3
+	move_hosts 2 3 4 5
+	wait_for_part 1 2
+	wait_for_part 3 4 5
+	add_host 6
+	move_hosts 2 6
+	boot 6 --join 10.0.0.3:8510
+	wait_for_part 3 4 5 6
+	halt TERM 5
+	wait_for_part 3 4 6
+	write_in_parts 1 3
+	halt KILL 1 2 3 4 6
+	for i in 1 2 3 4 6; do boot "$i"; done
+	wait_for_part 1 2
+	wait_for_part 3 4 6
+	# A new ring at the address of the node that has left must stay separate.
+	rm -r d5
+	move_hosts 3 5
+	boot 5 --bootstrap-expect 1
+	wait_for_part 5
+	repair_network
+	ctl 1 check -q -w 90s --nodes 5
+	assert_merged_writes 1 3
+	node_has 5 '.successors == [] and .predecessor == null and .records == 0'
+}
+
+@test "the writes of a small part reach distant owners in a large ring" {
+	[ -n "${SOAK-}" ] || skip 'by design: only in make soak'
+	boot_ring 24
+	write_before_split 1 23
+	move_hosts 2 23 24
+	wait_for_part 23 24
+	ctl 1 check -q -w 60s --nodes 22
+	write_in_parts 1 23
+	heal
+	assert_merged_writes 1 23
+}
+
+@test "a single current node merges a ring whose other nodes run version 0.2.0" {
+	local release=9464fe29
+	[ -d "$released/$release/bin" ] || skip "by design: this clone cannot build $release"
+	boot 1
+	for i in 2 3 4; do with_old boot "$i" --join 10.0.0.1:8510 --compare-every 2s; done
+	ctl 1 check -q -w 60s --nodes 4
+	write_before_split 1 3
+	move_hosts 2 3 4
+	wait_for_part 1 2
+	wait_for_part 3 4
+	write_in_parts 1 3
+	heal
+	assert_merged_writes 1 3
+}
+
+has_synced_after() { [ "$(awk '$1 == "synced" { print $2 }' "d$1/ring-history")" -gt "$2" ]; }
+is_refused() { node_has "$1" '.waiting // "" | test("split for more than a day")'; }
+
+@test "parts stay apart after two days, until the operator chooses one part" {
+	[ -z "${SHOAL_SAN-}" ] || skip 'by design: libfaketime blocks under sanitizers'
+	needs faketime
+	echo +0 >clock
+	node_env=(LD_PRELOAD="$(faketime -m -f +0 printenv LD_PRELOAD)" DONT_FAKE_MONOTONIC=1
+	    FAKETIME_TIMESTAMP_FILE="$PWD/clock" FAKETIME_CACHE_DURATION=1)
+	boot_ring 4
+	write_before_split 1
+	move_hosts 2 3 4
+	wait_for_part 1 2
+	wait_for_part 3 4
+	add_host 5
+	move_hosts 2 5
+	boot 5 --join 10.0.0.3:8510
+	wait_for_part 3 4 5
+	write_in_parts 1
+	echo +2d >later
+	mv later clock
+	for i in 1 2 3 4 5; do
+		wait_for 60 has_synced_after "$i" $(((EPOCHSECONDS + 86400) * 1000))
+	done
+	repair_network
+	halt KILL 3 4 5
+	# The first part has never seen node 5.
+	for i in 3 5; do
+		boot "$i"
+		wait_for 60 is_refused "$i"
+		halt KILL "$i"
+	done
+	grep -q 'split for more than a day' log1
+	rm -r d{3,4,5}/records
+	for i in 3 4 5; do boot "$i"; done
+	heal
+	assert_merged_writes 1
+}
