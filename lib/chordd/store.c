@@ -198,10 +198,15 @@ int chord_store_read(struct chord_store *s, const struct chord_id *id, struct bu
 
 void chord_store_drop(struct chord_store *s, const struct chord_id *id)
 {
-	struct chord_entry *entry = chord_index_find(&s->index, id);
+	const struct chord_record marker = {.kind = CHORD_VALUE,
+	                                    .deleted = true,
+	                                    .id = *id,
+	                                    .version = DROP_MARKER_VERSION,
+	                                    .expires_ms = 1};
+	struct err ignored;
 
-	if (entry != NULL)
-		chord_store_remove_entry(s, entry);
+	if (chord_store_append(s, &marker, &ignored) == 0)
+		chord_store_remove_entry(s, chord_index_find(&s->index, id));
 }
 
 /* ---- Syncs. */

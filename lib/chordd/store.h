@@ -107,8 +107,8 @@ int chord_store_read(struct chord_store *s, const struct chord_id *id, struct bu
                      struct chord_record *ret, struct err *e);
 
 /*
- * Removes a record that other nodes now hold from the index.  The record may reappear after a
- * restart.
+ * Removes a record that other nodes now hold.  A marker on disk keeps the copy from reappearing
+ * at a restart, when the name may long have been deleted.  The record stays if that write fails.
  */
 void chord_store_drop(struct chord_store *s, const struct chord_id *id);
 

@@ -138,7 +138,7 @@ static int index_recovered_record(struct chord_store *s, const struct record_seg
                                   uint64_t offset, const struct chord_record *r, uint32_t len,
                                   struct err *e)
 {
-	const struct chord_entry *old = chord_index_find(&s->index, &r->id);
+	struct chord_entry *old = chord_index_find(&s->index, &r->id);
 	struct chord_entry entry = {.id = r->id,
 	                            .version = r->version,
 	                            .expires_ms = r->expires_ms,
@@ -148,6 +148,11 @@ static int index_recovered_record(struct chord_store *s, const struct record_seg
 	                            .kind = (uint8_t)r->kind,
 	                            .deleted = r->deleted};
 
+	if (r->deleted && chord_version_compare(&r->version, &DROP_MARKER_VERSION) == 0) {
+		if (old != NULL)
+			chord_store_remove_entry(s, old);
+		return 0;
+	}
 	/*
 	 * Skip the record only if the index has a newer version.  An equal version is a copy made
 	 * by compaction, and must win because the older segment is about to be removed.

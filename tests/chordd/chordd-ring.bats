@@ -96,6 +96,25 @@ read_calls_of() { awk '$1 == "syscr:" { print $2 }' "/proc/${pid[$1]}/io"; }
 }
 has_copies() { [ "$(chordctl ring -o json | jq -s 'map(.records) | add')" -eq "$1" ]; }
 
+@test "dropped copies do not return at a restart, but can be stored again" {
+	start_ring 1 --replicas 1 --compare-every 1s
+	put_many 200
+	start_node 2 --replicas 1
+	wait_for_ring -q
+	wait_for 60 has_copies 200
+	kill_nodes 1
+	start_node 1 --replicas 1
+	wait_for_ring -q
+	has_copies 200
+	chordctl leave "${address[2]}" --timeout 60s
+	wait "${pid[2]}"
+	forget_nodes 2
+	kill_nodes 1
+	start_node 1 --replicas 1
+	use_all
+	wait_for_ring | grep '^1 nodes, 200 records'
+}
+
 # What all nodes have said to each other to compare their copies, in bytes.
 compared_bytes() {
 	local i
