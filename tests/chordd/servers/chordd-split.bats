@@ -105,7 +105,7 @@ assert_merged_writes() {
 }
 
 @test "a single current node merges a ring whose other nodes run version 0.2.0" {
-	local release=9464fe29
+	local release=59a4223
 	[ -d "$released/$release/bin" ] || skip "by design: this clone cannot build $release"
 	boot 1
 	for i in 2 3 4; do with_old boot "$i" --join 10.0.0.1:8510 --compare-every 2s; done
