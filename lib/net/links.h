@@ -116,8 +116,8 @@ struct links {
 	struct tls *tls; /* A borrowed context from tls_client_open(), or NULL for no TLS. */
 	/* If set, certificates must have this name instead of the name of their host. */
 	const char *tls_name;
-	/* If set, the certificate of a host with a numeric address may have this name instead. */
-	const char *tls_alias;
+	/* If set, the certificate at a numeric address may name any host of this URL. */
+	const struct url *tls_aliases;
 	/* Setup commands, such as a login, that are sent first on each connection. */
 	struct buf greeting;
 	size_t step_end[LINKS_GREETING_STEPS]; /* End offset of each step within `greeting`. */

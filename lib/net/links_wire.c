@@ -19,7 +19,7 @@ int wire_begin(const struct links *l, struct links_server *k, struct err *e)
 		return 0;
 	if (names.name == NULL) {
 		names.name = k->host->name;
-		names.alias = host_is_numeric(names.name) ? l->tls_alias : NULL;
+		names.aliases = host_is_numeric(names.name) ? l->tls_aliases : NULL;
 	}
 	k->tls = tls_client_connect(l->tls, names, &k->encrypted, e);
 	return k->tls != NULL ? 0 : -1;

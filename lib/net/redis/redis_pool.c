@@ -14,8 +14,8 @@ void redis_pool_init(struct redis_pool *p, const struct redis_links *owner)
 	all->is_single = true;
 	all->tls = owner->all.tls;
 	all->tls_name = owner->all.tls_name;
-	/* Servers often announce IP addresses, while their certificate has the name in the URL. */
-	all->tls_alias = owner->all.url->host[0].name;
+	/* Servers often announce IP addresses, while their certificate has a name in the URL. */
+	all->tls_aliases = owner->all.url;
 }
 
 void redis_pool_begin(struct redis_pool *p, const struct redis_links *owner)

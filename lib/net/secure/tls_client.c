@@ -99,10 +99,11 @@ struct tls *tls_client_open(const struct tls_client_config *cfg, struct err *e)
 /* Tells the server which certificate we expect (SNI).  RFC 6066 allows no IP address there. */
 static void announce_server_name(struct tls_stream *s)
 {
-	const char *name = host_is_numeric(s->names.name) ? s->names.alias : s->names.name;
+	const char *name =
+	    s->names.aliases != NULL ? s->names.aliases->host[0].name : s->names.name;
 	char copy[URL_HOST_LEN_MAX + 1];
 
-	if (name == NULL || host_is_numeric(name))
+	if (host_is_numeric(name))
 		return;
 	snprintf(copy, sizeof(copy), "%s", name);
 	s->o->SSL_ctrl(s->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, copy);
@@ -132,7 +133,7 @@ static bool is_certificate_for(const struct tls_stream *s, const char *name)
 {
 	X509 *cert = s->o->SSL_get0_peer_certificate(s->ssl);
 
-	if (cert == NULL || name == NULL)
+	if (cert == NULL)
 		return false;
 	if (host_is_numeric(name))
 		return s->o->X509_check_ip_asc(cert, name, 0) == 1;
@@ -193,9 +194,11 @@ int tls_client_feed(struct tls_stream *s, struct span bytes, struct buf *plain, 
 
 	if (tls_feed(s, bytes, plain, out, e) < 0)
 		return explain_tls_failure(s, e);
-	if (was_open || !tls_is_open(s) || is_certificate_for(s, s->names.name) ||
-	    is_certificate_for(s, s->names.alias))
+	if (was_open || !tls_is_open(s) || is_certificate_for(s, s->names.name))
 		return 0;
+	for (size_t i = 0; s->names.aliases != NULL && i < s->names.aliases->hosts; i++)
+		if (is_certificate_for(s, s->names.aliases->host[i].name))
+			return 0;
 	s->failed = true;
 	return err_set(e, EPERM,
 	               "the server's certificate is not valid for the name '%s'; use a name that "

@@ -7,6 +7,7 @@
 #ifndef SHOAL_NET_SECURE_TLS_CLIENT_H
 #define SHOAL_NET_SECURE_TLS_CLIENT_H
 
+#include "base/url/url.h"
 #include "net/secure/tls.h"
 
 /* Paths of files in PEM format.  Each may be NULL. */
@@ -20,7 +21,7 @@ struct tls_client_config {
 /* The server's certificate must be valid for one of these borrowed host names or IP addresses. */
 struct tls_server_names {
 	const char *name;
-	const char *alias; /* May be NULL. */
+	const struct url *aliases; /* A URL whose hosts are accepted too, or NULL. */
 };
 
 /*

@@ -180,3 +180,15 @@ fail_over() {
 	wait_for 60 redis_says r1 connected_slaves:0 info replication
 	run ! warns
 }
+
+@test "the certificate at an announced address may name any host of the URL" {
+	local sentinel
+	redis_tls=1
+	redis_node data r1
+	start_sentinel_of s1 r1
+	sentinel=127.0.0.1:$(redis_port s1)
+	use_url "rediss+sentinel://$sentinel/main?ca-file=$PWD/ca.pem"
+	all_fail 77 "not valid for the name"
+	use_url "rediss+sentinel://$sentinel,localhost:$(redis_port s1)/main?ca-file=$PWD/ca.pem"
+	all_work
+}
