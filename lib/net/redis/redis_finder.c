@@ -216,6 +216,14 @@ static void record_seed_error(struct redis_router *r, size_t i, const struct err
 	redis_router_show(r, &f->pool->address[i]);
 }
 
+/* A default user that is restricted, instead of disabled, gets NOPERM and not NOAUTH. */
+static bool asks_for_login(const struct err *e)
+{
+	const enum redis_error kind = redis_classify_error(e->msg);
+
+	return kind == REDIS_ERROR_PASSWORD || kind == REDIS_ERROR_RIGHTS;
+}
+
 static const char *no_seed_text(const struct redis_router *r)
 {
 	return uses_sentinels(r) ? "no Sentinel" : "no node of the Cluster";
@@ -231,7 +239,7 @@ static void summarize_seed_errors(struct redis_router *r)
 		    why, EOPNOTSUPP,
 		    "no Sentinel knows a primary named '%.*s'; SENTINEL MASTERS lists the names",
 		    (int)name.len, name.p);
-	else if (uses_sentinels(r) && redis_classify_error(why->msg) == REDIS_ERROR_PASSWORD)
+	else if (uses_sentinels(r) && asks_for_login(why))
 		err_wrap(why,
 		         "log in to the Sentinel (see ?sentinel-password-file in shoal-redis(7))");
 	else if (why->code != EPERM && why->code != EOPNOTSUPP)
@@ -308,7 +316,7 @@ static bool restart_with_login(struct redis_router *r, struct err *e)
 {
 	struct redis_links *l = &r->finder.pool->links;
 
-	if (r->finder.pool->has_login || redis_classify_error(e->msg) != REDIS_ERROR_PASSWORD)
+	if (r->finder.pool->has_login || !asks_for_login(e))
 		return false;
 	r->finder.pool->has_login = true;
 	if (redis_add_login(l, r->owner->all.url, NULL, e) < 0)

@@ -192,3 +192,13 @@ fail_over() {
 	use_url "rediss+sentinel://$sentinel,localhost:$(redis_port s1)/main?ca-file=$PWD/ca.pem"
 	all_work
 }
+
+@test "a Sentinel whose default user is restricted gets the URL's login" {
+	redis_node data r1
+	start_sentinel_of s1 r1
+	redis_cli r1 acl setuser app on '>secret' '~*' '&*' +@all
+	redis_cli s1 acl setuser app on '>secret' +sentinel
+	redis_cli s1 acl setuser default -@all
+	use_url "redis+sentinel://app:secret@127.0.0.1:$(redis_port s1)/main"
+	all_work
+}
