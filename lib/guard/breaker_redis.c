@@ -27,6 +27,7 @@
 #include "os/rand.h"
 
 #define KEYS         "breaker:"
+#define KEY_SIZE     (REDIS_KEY_PREFIX_MAX + sizeof(KEYS) + STATE_NAME_MAX)
 #define WRITE_ID_LEN 16
 #define NUMBER       (TEXT_U64_LEN + 1)
 
@@ -56,12 +57,10 @@ struct breaker_server {
  * HSETNX also makes the script fail on a server that is read-only or full.  Otherwise each call
  * would replace the local copy with a state that cannot change, and the breaker would never open.
  */
-static const char load_script[] =
-    "pcall(redis.replicate_commands) "
+static const char load_script[] = REDIS_READ_TIME
     "if ARGV[1] ~= '' and redis.call('HSETNX', KEYS[1], 'version', ARGV[1]) == 1 then "
     "  redis.call('PEXPIRE', KEYS[1], ARGV[2]) "
     "end "
-    "local t = redis.call('TIME') "
     "local v = redis.call('HMGET', KEYS[1], 'version', 'state', 'refused') "
     "return {t[1], t[2], v[1] or '', v[2] or '', v[3] or ''}";
 
@@ -145,6 +144,11 @@ static int64_t breaker_request_deadline_ns(const struct breaker_store *s)
 	return now_ns + (wait_ns < s->server->timeout_ns ? wait_ns : s->server->timeout_ns);
 }
 
+static void format_breaker_key(char to[KEY_SIZE], const struct breaker_store *s, const char *name)
+{
+	snprintf(to, KEY_SIZE, "%s" KEYS "%s", redis_key_prefix(s->location.access.url), name);
+}
+
 /*
  * Runs a script on the key of a breaker.  Returns the reply, which is borrowed until the next
  * request, or NULL on failure.
@@ -155,11 +159,11 @@ static const redisReply *run_breaker_script(struct breaker_store *s, const char 
 {
 	const int64_t deadline_ns = breaker_request_deadline_ns(s);
 	struct redis_links *l = &s->server->links;
-	char key[sizeof(KEYS) + STATE_NAME_MAX];
+	char key[KEY_SIZE];
 
 	if (drop_idle_connection(s, e) < 0)
 		return NULL;
-	snprintf(key, sizeof(key), KEYS "%s", name);
+	format_breaker_key(key, s, name);
 	redis_links_begin_script(l, script, key, args);
 	if (script == save_script)
 		redis_links_check_eviction(
@@ -275,9 +279,9 @@ int breaker_redis_read_after_error(struct breaker_store *s, struct err *e)
 	struct redis_links *l = &s->server->links;
 	const bool has_refused =
 	    redis_classify_error(l->all.servers[0].cause.msg) == REDIS_ERROR_TEMPORARY;
-	char key[sizeof(KEYS) + STATE_NAME_MAX];
+	char key[KEY_SIZE];
 
-	snprintf(key, sizeof(key), KEYS "%s", s->name);
+	format_breaker_key(key, s, s->name);
 	const struct span args[] = {span_str(has_refused ? "EVAL" : "EVAL_RO"),
 	                            span_str(load_script), span_str("1"), span_str(key),
 	                            span_str("")};
@@ -380,7 +384,7 @@ static int breaker_redis_list(struct breaker_store *s, struct buf *ret, struct e
 		return -1;
 	r = redis_scan(&s->server->links, KEYS, timeout_ns, &keys, e);
 	for (size_t i = 0; i < keys.count; i++) {
-		const char *name = keys.key[i] + strlen(KEYS);
+		const char *name = keys.key[i] + strlen(keys.prefix);
 
 		if (state_name_check(name, &ignored) == 0)
 			buf_add(ret, name, strlen(name) + 1);

@@ -24,13 +24,8 @@
 #define NS_PER_US 1000
 #define NUMBER    (TEXT_U64_LEN + 1)
 
-/*
- * Script prefix that sets `now` to the server's time in microseconds.  The call of
- * replicate_commands allows writes after reading the time; see dlock/redis/redis_impl.h.
- */
-#define NOW                                \
-	"pcall(redis.replicate_commands) " \
-	"local t = redis.call('TIME') local now = t[1] * 1000000 + t[2] "
+/* Script prefix that sets `now` to the server's time in microseconds. */
+#define NOW REDIS_READ_TIME "local now = t[1] * 1000000 + t[2] "
 
 /*
  * Reserves a turn.  The arguments are INTERVAL BURST STEP MAX, where STEP is the interval and MAX
@@ -94,10 +89,10 @@ static const redisReply *run_rate_script(struct rate_store *s, const char *scrip
                                          const char *const *args, int64_t deadline_ns,
                                          struct err *e)
 {
-	char key[sizeof(KEYS) + STATE_NAME_MAX];
+	char key[REDIS_KEY_PREFIX_MAX + sizeof(KEYS) + STATE_NAME_MAX];
 	struct redis_links *l = s->link;
 
-	snprintf(key, sizeof(key), KEYS "%s", name);
+	snprintf(key, sizeof(key), "%s" KEYS "%s", redis_key_prefix(s->options.url), name);
 	redis_links_begin_script(l, script, key, args);
 	if (script == reserve_script)
 		redis_links_check_eviction(
@@ -182,10 +177,10 @@ static int rate_redis_remove(struct rate_store *s, const char *name, int64_t dea
 	return r->type != REDIS_REPLY_INTEGER ? rate_redis_bad_reply(e) : r->integer > 0;
 }
 
-static int show_redis_limit(const redisReply *r, const char *key, rate_show *show, void *arg,
+static int show_redis_limit(const redisReply *r, const char *name, rate_show *show, void *arg,
                             struct err *e)
 {
-	struct rate_turn turn = {.name = key + strlen(KEYS)};
+	struct rate_turn turn = {.name = name};
 	uint64_t wait_us;
 
 	if (r->type == REDIS_REPLY_ARRAY && r->elements == 0)
@@ -213,8 +208,9 @@ static int rate_redis_list(struct rate_store *s, rate_show *show, void *arg, int
 	for (size_t i = 0; r == 0 && i < keys.count; i++) {
 		const redisReply *reply = redis_scan_reply(s->link, &keys, i, show_script, e);
 
-		r = reply == NULL ? redis_links_convert_error(e, RATE_UNAVAILABLE)
-		                  : show_redis_limit(reply, keys.key[i], show, arg, e);
+		r = reply == NULL
+		        ? redis_links_convert_error(e, RATE_UNAVAILABLE)
+		        : show_redis_limit(reply, keys.key[i] + strlen(keys.prefix), show, arg, e);
 	}
 	redis_keys_done(&keys);
 	return r;

@@ -1,4 +1,5 @@
 /* redis: translates the commands of the distributed cache for Redis and compatible servers. */
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -125,7 +126,7 @@ static void put_info_commands(struct cache_nodes *n, size_t i)
 		                         (struct span[]){span_str("CLUSTER"), span_str("INFO")}, 2);
 }
 
-static void encode_node_command(struct cache_nodes *n, size_t i, const struct node_op *op)
+static void encode_redis_command(struct cache_nodes *n, size_t i, const struct node_op *op)
 {
 	int64_t ttl_ms = (op->ttl_ns + CLOCK_NS_PER_MS - 1) / CLOCK_NS_PER_MS;
 	struct redis_args c = {.count = 0};
@@ -174,6 +175,19 @@ static void encode_node_command(struct cache_nodes *n, size_t i, const struct no
 		return;
 	}
 	redis_links_add(&n->by.redis, i, c.args, c.count);
+}
+
+static void encode_node_command(struct cache_nodes *n, size_t i, const struct node_op *op)
+{
+	char key[REDIS_KEY_PREFIX_MAX + CACHE_KEY_MAX];
+	char *end = stpcpy(key, redis_key_prefix(n->url));
+	struct node_op prefixed = *op;
+
+	assert(op->key.len <= CACHE_KEY_MAX);
+	if (op->key.len > 0)
+		end = mempcpy(end, op->key.p, op->key.len);
+	prefixed.key = (struct span){key, (size_t)(end - key)};
+	encode_redis_command(n, i, &prefixed);
 }
 
 /* ---- Results. */

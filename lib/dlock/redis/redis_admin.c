@@ -16,7 +16,6 @@
 #include "os/clock.h"
 #include "os/wait.h"
 
-#define RECORDS     "dlock,forced"
 /* Start index for LTRIM that keeps the last 999 records before a record is added. */
 #define OLD_RECORDS "-999"
 
@@ -53,10 +52,10 @@ const char redis_waiters_script[] = REDIS_NOW REDIS_BASE
     "end "
     "return out";
 
-/* Appends ARGV[1] to the records, of which the last LOCK_RECORDS_MAX are kept. */
-#define STORE_RECORD                                               \
-	"redis.call('LTRIM', '" RECORDS "', " OLD_RECORDS ", -1) " \
-	"redis.call('RPUSH', '" RECORDS "', ARGV[1]) "
+/* Appends ARGV[1] to the records in the key ARGV[2], of which the last LOCK_RECORDS_MAX are kept. */
+#define STORE_RECORD                                         \
+	"redis.call('LTRIM', ARGV[2], " OLD_RECORDS ", -1) " \
+	"redis.call('RPUSH', ARGV[2], ARGV[1]) "
 
 /* Stores a record, if one is given, and removes all holders.  The last token is kept. */
 static const char force_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
@@ -171,7 +170,8 @@ int redis_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 static int force_release_in_cluster(struct redis_lock *r, const char *record, int64_t deadline_ns,
                                     struct err *e)
 {
-	const char *argv[] = {"EVAL", STORE_RECORD "return 1", "1", RECORDS, record};
+	const char *argv[] = {"EVAL", STORE_RECORD "return 1", "1", r->records_key,
+	                      record, r->records_key};
 	struct buf holders = {0};
 	const int n = redis_holders(&r->lock, &holders, deadline_ns, e);
 	redisReply *reply;
@@ -195,13 +195,15 @@ int redis_force_release(struct lock *l, struct span record, int64_t deadline_ns,
 	text[record.len] = '\0';
 	if (redis_is_cluster(r))
 		return force_release_in_cluster(r, text, deadline_ns, e);
-	return redis_run_int_script(r, force_script, (const char *[]){text, NULL}, deadline_ns, e);
+	return redis_run_int_script(r, force_script, (const char *[]){text, r->records_key, NULL},
+	                            deadline_ns, e);
 }
 
 int redis_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
-	const char *argv[] = {"LRANGE", RECORDS, "0", "-1"};
-	redisReply *reply = redis_command((struct redis_lock *)l, 4, argv, deadline_ns, e);
+	struct redis_lock *r = (struct redis_lock *)l;
+	const char *argv[] = {"LRANGE", r->records_key, "0", "-1"};
+	redisReply *reply = redis_command(r, 4, argv, deadline_ns, e);
 	int count;
 
 	if (reply == NULL)
@@ -344,7 +346,10 @@ static void check_redis_channel_access(struct redis_lock *r, struct lock_health 
 		ret->problem_id = "channels";
 		ret->problem = "the Redis user may not use channels, so waiters are slow to notice "
 			       "that a lock is free";
-		ret->remedy = "grant the right with ACL SETUSER, the user's name and '&dlock:*'";
+		ret->remedy =
+		    r->prefix[0] != '\0'
+			? "grant the channels of the key prefix, as in shoal-redis(7)"
+			: "grant the right with ACL SETUSER, the user's name and '&dlock:*'";
 	}
 	freeReplyObject(reply);
 }

@@ -27,10 +27,7 @@
  * milliseconds.
  */
 #define REDIS_EXPIRY_MARGIN_MS 20
-#define REDIS_KEY_SIZE         (sizeof(REDIS_PREFIX) + LOCK_NAME_MAX)
-
-/* The ACL rules that a Redis user needs for all dlock commands.  dlock(1) lists them too. */
-#define REDIS_RIGHTS "~dlock:* ~dlock,forced &dlock:* +@all -@dangerous +info"
+#define REDIS_KEY_SIZE         (REDIS_KEY_PREFIX_MAX + sizeof(REDIS_PREFIX) + LOCK_NAME_MAX)
 
 struct redis_lock {
 	struct lock lock;
@@ -59,7 +56,10 @@ struct redis_lock {
 	int64_t holder_expiry_ns;
 	/* When to refresh our entry in the queue, or 0 if we are not in the queue. */
 	int64_t queue_refresh_ns;
+	const char *prefix; /* The URL's prefix, which precedes all keys and channels. */
 	char key[REDIS_KEY_SIZE];
+	/* The keys of the run histories and of the forced releases, which all locks share. */
+	char runs_key[REDIS_KEY_SIZE], records_key[REDIS_KEY_SIZE];
 	struct redis_seeds seeds; /* Sentinels or Cluster nodes, kept when we reconnect. */
 	/*
 	 * While we wait with options.in_order, a process that removes us from the queue if we die.
@@ -69,15 +69,8 @@ struct redis_lock {
 
 /* ---- Scripts */
 
-/*
- * Script prefix that sets `now` to the server's time in milliseconds.  Redis 5 and 6 can be
- * configured so that a script that reads the time may write only after it has called
- * replicate_commands.
- */
-#define REDIS_NOW                          \
-	"pcall(redis.replicate_commands) " \
-	"local t = redis.call('TIME') "    \
-	"local now = t[1] * 1000 + math.floor(t[2] / 1000) "
+/* Script prefix that sets `now` to the server's time in milliseconds. */
+#define REDIS_NOW REDIS_READ_TIME "local now = t[1] * 1000 + math.floor(t[2] / 1000) "
 
 /* Script prefix that sets `base`, the beginning of the lock's other keys. */
 #define REDIS_BASE "local base = KEYS[2] or KEYS[1] "

@@ -72,8 +72,10 @@ static int redis_map_failure(const struct redis_lock *r, const struct redis_link
 	switch (redis_classify_error(error)) {
 	case REDIS_ERROR_RIGHTS:
 		return err_set(e, EPERM,
-		               "redis at '%s': the user '%s' needs the rights " REDIS_RIGHTS ": %s",
-		               server, r->url->user != NULL ? r->url->user : "default", error);
+		               "redis at '%s': the user '%s' needs the rights ~%sdlock:* "
+		               "~%sdlock,forced &%sdlock:* +@all -@dangerous +info: %s",
+		               server, r->url->user != NULL ? r->url->user : "default", r->prefix,
+		               r->prefix, r->prefix, error);
 	case REDIS_ERROR_PASSWORD:
 		return err_set(e, EPERM, "redis at '%s': %s", server, error);
 	case REDIS_ERROR_CLUSTER:
@@ -223,9 +225,10 @@ redisReply *redis_run_script(struct redis_lock *r, const char *script, const cha
 	struct buf base = {0};
 
 	if (redis_is_cluster(r) && strstr(script, REDIS_BASE) != NULL) {
-		buf_add_str(&base, REDIS_PREFIX ",");
+		buf_printf(&base, "%s" REDIS_PREFIX ",", r->prefix);
 		redis_put_slot_tag(&base, span_str(r->key));
-		buf_add_str(&base, r->key + strlen(REDIS_PREFIX));
+		buf_add_str(&base, r->key + strnlen(r->prefix, REDIS_KEY_PREFIX_MAX) +
+		                       strlen(REDIS_PREFIX));
 		q.args[2] = span_str("2");
 		q.args[q.count++] = buf_span(&base);
 	}

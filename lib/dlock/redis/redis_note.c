@@ -52,16 +52,15 @@ int redis_write_note(struct lock *l, struct span note, int64_t deadline_ns, stru
 
 /* ---- The run history */
 
-#define RUNS "dlock:,runs"
-
+/* The last argument of these scripts is the key of the histories. */
 static const char read_runs_script[] =
-    "if ARGV[1] == '' then return table.concat(redis.call('HVALS', '" RUNS "')) end "
-    "return redis.call('HGET', '" RUNS "', ARGV[1]) or ''";
+    "if ARGV[1] == '' then return table.concat(redis.call('HVALS', ARGV[2])) end "
+    "return redis.call('HGET', ARGV[2], ARGV[1]) or ''";
 
 static const char write_runs_script[] =
     "if redis.call('HEXISTS', KEYS[1], ARGV[1]) == 0 then return 0 end "
     "redis.call('PERSIST', KEYS[1]) "
-    "redis.call('HSET', '" RUNS "', ARGV[2], ARGV[3]) "
+    "redis.call('HSET', ARGV[4], ARGV[2], ARGV[3]) "
     "return 1";
 
 static const char is_holder_script[] = "return redis.call('HEXISTS', KEYS[1], ARGV[1])";
@@ -70,8 +69,9 @@ int redis_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct
 {
 	struct redis_lock *r = (struct redis_lock *)l;
 	/* A proxy routes by the declared key, so it must be the same as in write_runs_script. */
-	const char *argv[] = {"EVAL", read_runs_script, "1", redis_is_cluster(r) ? RUNS : r->key,
-	                      l->options.name};
+	const char *argv[] = {
+	    "EVAL",          read_runs_script, "1", redis_is_cluster(r) ? r->runs_key : r->key,
+	    l->options.name, r->runs_key};
 
 	return append_reply_text(redis_command(r, COUNT(argv), argv, deadline_ns, e), SIZE_MAX, ret,
 	                         e);
@@ -81,7 +81,7 @@ int redis_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct
 static int write_runs_in_cluster(struct redis_lock *r, const char *text, int64_t deadline_ns,
                                  struct err *e)
 {
-	const char *argv[] = {"HSET", RUNS, r->lock.options.name, text};
+	const char *argv[] = {"HSET", r->runs_key, r->lock.options.name, text};
 	const int n = redis_run_int_script(
 	    r, is_holder_script, (const char *[]){r->lock.options.owner, NULL}, deadline_ns, e);
 	redisReply *reply;
@@ -97,19 +97,20 @@ static int write_runs_in_cluster(struct redis_lock *r, const char *text, int64_t
 
 int redis_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e)
 {
+	struct redis_lock *r = (struct redis_lock *)l;
 	struct buf text = {0};
 	int n;
 
 	buf_add(&text, lines.p, lines.len);
 	buf_add_char(&text, '\0');
 	n = buf_ok(&text, e);
-	if (n == 0 && redis_is_cluster((struct redis_lock *)l))
-		n = write_runs_in_cluster((struct redis_lock *)l, text.data, deadline_ns, e);
+	if (n == 0 && redis_is_cluster(r))
+		n = write_runs_in_cluster(r, text.data, deadline_ns, e);
 	else if (n == 0)
-		n = redis_run_int_script(
-		    (struct redis_lock *)l, write_runs_script,
-		    (const char *[]){l->options.owner, l->options.name, text.data, NULL},
-		    deadline_ns, e);
+		n = redis_run_int_script(r, write_runs_script,
+		                         (const char *[]){l->options.owner, l->options.name,
+		                                          text.data, r->runs_key, NULL},
+		                         deadline_ns, e);
 	buf_done(&text);
 	return n;
 }

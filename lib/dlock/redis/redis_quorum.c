@@ -372,7 +372,8 @@ static struct lock *quorum_lock_new(const struct url *store, const struct lock_o
 	                        .ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS,
 	                        .fd = -1};
 	q->majority = (unsigned)store->hosts / 2 + 1;
-	snprintf(q->key, sizeof(q->key), REDIS_PREFIX "%s", options->name);
+	snprintf(q->key, sizeof(q->key), "%s" REDIS_PREFIX "%s", redis_key_prefix(store),
+	         options->name);
 	q->ttl[text_put_u64(q->ttl, (uint64_t)(q->lock.ttl_ns / CLOCK_NS_PER_MS))] = '\0';
 	if (redis_links_open(&q->links, store, e) == 0)
 		return &q->lock;

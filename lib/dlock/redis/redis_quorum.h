@@ -31,7 +31,7 @@ struct quorum_lock {
 	int64_t blocker_expiry_ns; /* When the other holder's lease on that server ends. */
 	/* A lock on that server alone, through which we wait for the release, or NULL. */
 	struct lock *waiter;
-	char key[sizeof(REDIS_PREFIX) + LOCK_NAME_MAX];
+	char key[REDIS_KEY_SIZE];
 	char ttl[TEXT_U64_LEN + 1];
 	char holder[LOCK_HOLDER_MAX + 1];
 };

@@ -267,7 +267,10 @@ static struct lock *redis_lock_new(const struct url *store, const struct lock_op
 	                        .ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS,
 	                        .fd = -1};
 	r->url = store;
-	snprintf(r->key, sizeof(r->key), REDIS_PREFIX "%s", options->name);
+	r->prefix = redis_key_prefix(store);
+	snprintf(r->key, sizeof(r->key), "%s" REDIS_PREFIX "%s", r->prefix, options->name);
+	snprintf(r->runs_key, sizeof(r->runs_key), "%sdlock:,runs", r->prefix);
+	snprintf(r->records_key, sizeof(r->records_key), "%sdlock,forced", r->prefix);
 	return &r->lock;
 }
 

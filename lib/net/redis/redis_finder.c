@@ -275,7 +275,9 @@ int redis_finder_open(struct redis_router *r, struct err *e)
 	redis_pool_init(&r->seed_links, r->owner);
 	r->finder.pool = &r->seed_links;
 	r->seed_links.has_login = s->sentinel_password_file != NULL;
-	return r->seed_links.has_login ? redis_add_login(&r->seed_links.links, &login, NULL, e) : 0;
+	return r->seed_links.has_login
+	           ? redis_add_login(&r->seed_links.links, &login, span_str(""), e)
+	           : 0;
 }
 
 void redis_finder_begin(struct redis_router *r, struct redis_pool *pool)
@@ -285,7 +287,7 @@ void redis_finder_begin(struct redis_router *r, struct redis_pool *pool)
 	r->finder = (struct redis_finder){.pool = pool};
 	if (!uses_sentinels(r) && !pool->has_login) {
 		pool->has_login = true;
-		(void)redis_add_login(&pool->links, r->owner->all.url, NULL, &ignored);
+		(void)redis_add_login(&pool->links, r->owner->all.url, span_str(""), &ignored);
 	}
 	redis_pool_begin(pool, r->owner);
 }
@@ -319,7 +321,7 @@ static bool restart_with_login(struct redis_router *r, struct err *e)
 	if (r->finder.pool->has_login || !asks_for_login(e))
 		return false;
 	r->finder.pool->has_login = true;
-	if (redis_add_login(l, r->owner->all.url, NULL, e) < 0)
+	if (redis_add_login(l, r->owner->all.url, span_str(""), e) < 0)
 		return false;
 	redis_finder_begin(r, r->finder.pool);
 	for (size_t i = 0; i < l->all.count; i++)

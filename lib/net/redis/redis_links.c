@@ -60,7 +60,7 @@ static void add_greeting_step(struct redis_links *l, const struct span *args, si
 	links_end_greeting_step(&l->all);
 }
 
-int redis_add_login(struct redis_links *l, const struct url *url, const char *database,
+int redis_add_login(struct redis_links *l, const struct url *url, struct span database,
                     struct err *e)
 {
 	struct span login[REDIS_LOGIN_ARGS];
@@ -78,8 +78,8 @@ int redis_add_login(struct redis_links *l, const struct url *url, const char *da
 		                  redis_build_auth_command(url, buf_span(&password), login));
 	}
 	secret_done(&password);
-	if (r >= 0 && database != NULL)
-		add_greeting_step(l, (struct span[]){span_str("SELECT"), span_str(database)}, 2);
+	if (r >= 0 && database.len > 0)
+		add_greeting_step(l, (struct span[]){span_str("SELECT"), database}, 2);
 	return r < 0 ? -1 : buf_ok(&l->all.greeting, e);
 }
 
@@ -319,7 +319,7 @@ void redis_links_check_eviction(struct redis_links *l, const char *key,
 	struct buf marker = {0};
 
 	l->eviction = *eviction;
-	buf_add_str(&marker, eviction->marker);
+	buf_printf(&marker, "%s%s", l->settings.key_prefix, eviction->marker);
 	if (l->all.url->topology == URL_CLUSTER)
 		redis_put_slot_tag(&marker, span_str(key));
 	/* The patterns rely on the fact that every policy name except "noeviction" has a hyphen. */

@@ -36,6 +36,16 @@
 #define REDIS_LINKS_ARGS    12 /* Maximum number of arguments of a script's EVAL command. */
 #define REDIS_LINKS_REPLIES 64 /* Maximum number of replies to one request. */
 
+/*
+ * Script prefix that sets `t` to the reply of TIME.  Redis 5 and 6 can be configured so that a
+ * script that reads the time may write only after it has called replicate_commands.  TIME is in
+ * none of the usual ACL categories, and Redis before 7.2 does not name a command that it refuses.
+ */
+#define REDIS_READ_TIME                    \
+	"pcall(redis.replicate_commands) " \
+	"local t = redis.pcall('TIME') "   \
+	"if t.err then return {err = t.err .. ' (TIME, which needs +time)'} end "
+
 struct redis_replies {
 	redisReader *reader;
 	size_t fed; /* Number of bytes given to the reader since its last complete reply. */
@@ -48,7 +58,7 @@ struct redis_replies {
 
 /* Describes the data that a tool would lose if Redis evicted keys. */
 struct redis_eviction {
-	const char *marker; /* The Redis key that records that a warning was given recently. */
+	const char *marker; /* The key, after the URL's prefix, that records a recent warning. */
 	bool has_ttl;     /* The tool's keys expire, so the "volatile-" policies evict them too. */
 	const char *what; /* Name of the data in the warning, such as "locks". */
 	/* Receives the warning.  If NULL, the eviction policy is not checked. */

@@ -82,8 +82,8 @@ struct redis_router {
 
 extern const struct links_kind redis_kind;
 
-/* Adds the login of a URL to the greeting, and the selection of `database` unless it is NULL. */
-int redis_add_login(struct redis_links *l, const struct url *url, const char *database,
+/* Adds the login of a URL to the greeting, and the selection of `database` unless it is empty. */
+int redis_add_login(struct redis_links *l, const struct url *url, struct span database,
                     struct err *e);
 /* Adds a step to the greeting that fails with EAGAIN on a replica. */
 void redis_add_role_check(struct redis_links *l);

@@ -1,6 +1,7 @@
 #include "net/redis/redis_scan.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -95,10 +96,11 @@ int redis_scan(struct redis_links *l, const char *prefix, int64_t timeout_ns,
 {
 	char cursor[CURSOR_SIZE] = "0";
 
-	*ret = (struct redis_keys){.prefix = prefix, .timeout_ns = timeout_ns};
+	*ret = (struct redis_keys){.timeout_ns = timeout_ns};
+	snprintf(ret->prefix, sizeof(ret->prefix), "%s%s", l->settings.key_prefix, prefix);
 	l->keyless_slot = 0;
 	do {
-		add_scan_command(l, prefix, cursor);
+		add_scan_command(l, ret->prefix, cursor);
 		if (run_scan_request(l, ret, e) < 0 ||
 		    read_scan_page(redis_links_reply(l, 0, 0), cursor, ret, e) < 0) {
 			ret->count = 0;

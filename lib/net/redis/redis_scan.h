@@ -10,16 +10,16 @@ struct redis_keys {
 	const char **key; /* Sorted, and without duplicates. */
 	size_t count;
 	struct buf text;
-	const char *prefix;
+	char prefix[REDIS_KEY_PREFIX_MAX + 16]; /* The URL's prefix, followed by the tool's. */
 	int64_t timeout_ns;
 };
 
 /*
- * Lists the keys that begin with `prefix`, which must not have the special characters of a pattern.
- * Keys with a NUL are left out, and so are keys with a comma, which tools use for their own
- * records.  A large database needs many requests, so the timeout applies to each.  Fails like
- * redis_links_run(), or with EBADMSG, EMSGSIZE or ENOMEM.  The caller calls redis_keys_done() even
- * after a failure.
+ * Lists the keys that begin with the URL's prefix and the tool's `prefix`.  Keys with a NUL are
+ * left out, and so are keys with a comma, which tools use for their own records.  The server reads
+ * all keys of the database, so this is not for periodic work, and the timeout applies to each of
+ * many requests.  Fails like redis_links_run(), or with EBADMSG, EMSGSIZE or ENOMEM.  The caller
+ * calls redis_keys_done() even after a failure.
  */
 int redis_scan(struct redis_links *l, const char *prefix, int64_t timeout_ns,
                struct redis_keys *ret, struct err *e);

@@ -87,7 +87,7 @@ bool redis_is_failover_error(const char *error)
 	return false;
 }
 
-/* In each message our advice precedes the server's text, which may be too long to fit. */
+/* Essential advice precedes the server's text, which may be too long to fit. */
 int redis_set_error(const char *error, struct err *e)
 {
 	/* The arguments of an unknown command are left out: they can be a password or a value. */
@@ -103,7 +103,7 @@ int redis_set_error(const char *error, struct err *e)
 		                                                        : "",
 		               len, error);
 	case REDIS_ERROR_RIGHTS:
-		return err_set(e, EPERM, "%.*s", len, error);
+		return err_set(e, EPERM, "%.*s; shoal-redis(7) lists the permissions", len, error);
 	case REDIS_ERROR_CLUSTER:
 		return err_set(e, EOPNOTSUPP, REDIS_CLUSTER_ADVICE ": %.*s", len, error);
 	case REDIS_ERROR_COMMAND:

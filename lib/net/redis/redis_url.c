@@ -28,21 +28,49 @@ uint16_t redis_default_port(const struct url *url)
 	return url->topology == URL_SENTINEL ? REDIS_SENTINEL_PORT : REDIS_PORT;
 }
 
+static const char *skip_path_segment(const char *path)
+{
+	path += strcspn(path, "/");
+	return path + (*path == '/');
+}
+
+const char *redis_key_prefix(const struct url *url)
+{
+	const char *rest = skip_path_segment(skip_path_segment(url->path));
+
+	return url->topology == URL_SENTINEL ? skip_path_segment(rest) : rest;
+}
+
+/* Other characters have a meaning in patterns, in the hash tags of a Cluster, or in our keys. */
+static int check_key_prefix(const char *prefix, struct err *e)
+{
+	const size_t len =
+	    strspn(prefix, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:._-/");
+
+	if (prefix[len] == '\0' && len <= REDIS_KEY_PREFIX_MAX)
+		return 0;
+	return err_set(e, EOPNOTSUPP,
+	               "the key prefix after the URL's database is not valid; use up to %d "
+	               "letters, digits and characters from \":._-/\"",
+	               REDIS_KEY_PREFIX_MAX);
+}
+
 static int read_url_path(const struct url *url, struct redis_settings *ret, struct err *e)
 {
 	const char *rest = url->path + (url->path[0] == '/');
 
 	if (url->topology == URL_SENTINEL) {
 		ret->primary_name = (struct span){rest, strcspn(rest, "/")};
-		rest += strcspn(rest, "/");
-		rest += *rest == '/';
+		rest = skip_path_segment(rest);
 		if (ret->primary_name.len == 0)
 			return err_set(e, EOPNOTSUPP,
 			               "the URL must end with the name by which the Sentinels know "
 			               "the primary, as in redis+sentinel://HOST,HOST/mymaster");
 	}
-	ret->database = rest[strspn(rest, "0")] != '\0' ? rest : NULL;
-	return 0;
+	if (strspn(rest, "0") < strcspn(rest, "/"))
+		ret->database = (struct span){rest, strcspn(rest, "/")};
+	ret->key_prefix = redis_key_prefix(url);
+	return check_key_prefix(ret->key_prefix, e);
 }
 
 static const char *param_or_alias(const struct url *url, const char *name, const char *alias)

@@ -12,13 +12,15 @@
 #include "base/span.h"
 #include "base/url/url.h"
 
-#define REDIS_PORT          6379
-#define REDIS_SENTINEL_PORT 26379
+#define REDIS_PORT           6379
+#define REDIS_SENTINEL_PORT  26379
+#define REDIS_KEY_PREFIX_MAX 64
 
 /* All strings are borrowed from the URL, and are NULL if they are not given. */
 struct redis_settings {
-	/* The argument of SELECT, or NULL for database 0, in which every connection starts. */
-	const char *database;
+	/* The argument of SELECT, or empty for database 0, in which every connection starts. */
+	struct span database;
+	const char *key_prefix;   /* The result of redis_key_prefix(). */
 	struct span primary_name; /* The name by which Sentinels know the primary. */
 	const char *sentinel_user, *sentinel_password_file;
 	const char *ca_file, *cert_file, *key_file, *server_name;
@@ -26,6 +28,14 @@ struct redis_settings {
 
 /* Fails with EOPNOTSUPP if the parts of the URL do not fit together. */
 int redis_read_url(const struct url *url, struct redis_settings *ret, struct err *e);
+
+/*
+ * Returns the text that precedes all keys and channels, or "".  Only redis_read_url() validates it.
+ *
+ * The prefix is a part of the path, because version 0.2.0 then fails to select the database.  That
+ * version would ignore a parameter, and so would take the same lock under another key.
+ */
+const char *redis_key_prefix(const struct url *url);
 
 /* Returns true if redis_read_url() or the login uses a parameter of this name. */
 bool redis_is_url_param(const char *name);

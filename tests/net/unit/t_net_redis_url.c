@@ -60,11 +60,13 @@ static void the_path_has_the_primary_and_the_database(void **state)
 	(void)state;
 	for (size_t i = 0; i < COUNT(zero); i++) {
 		read_url(zero[i], &url, &s);
-		assert_null(s.database);
+		assert_int_equal(s.database.len, 0);
+		assert_string_equal(s.key_prefix, "");
 		url_done(&url);
 	}
-	read_url("redis+sentinel://a,b/main/10", &url, &s);
-	assert_string_equal(s.database, "10");
+	read_url("redis+sentinel://a,b/main/10/a/b:", &url, &s);
+	assert_true(span_is(s.database, span_str("10")));
+	assert_string_equal(s.key_prefix, "a/b:");
 	assert_true(span_is(s.primary_name, span_str("main")));
 	assert_int_equal(url_server_count(&url), 1);
 	assert_int_equal(redis_default_port(&url), 26379);
@@ -79,6 +81,8 @@ static void parts_that_do_not_fit_are_refused(void **state)
 	    {"redis://h?ca-file=ca.pem", "write rediss"},
 	    {"rediss://h?key-file=k", "needs ?cert-file"},
 	    {"rediss://h?server-name=", "is empty"},
+	    {"redis://h/0/a*", "key prefix"},
+	    {"redis+cluster://h/0/{a}", "key prefix"},
 	    {"rediss://h?db=2", "?db"},
 	    {"rediss://h?ssl_cert_reqs=CERT_NONE", "always verified"},
 	    {"rediss://h?ssl_cert_reqs=none", "always verified"}};
@@ -118,10 +122,33 @@ static void any_password_without_a_question_mark_is_removed_whole(void **state)
 	}
 }
 
+static void an_accepted_prefix_is_short_and_has_no_special_character(void **state)
+{
+	uint64_t rand = seeded();
+
+	(void)state;
+	for (unsigned round = seeded_rounds(2000); round > 0; round--) {
+		char path[100] = "/0/";
+		const size_t len = 1 + seeded_below(&rand, 80);
+		const struct url url = {.scheme = URL_REDIS, .path = path};
+		struct redis_settings s;
+		struct err e;
+
+		memset(path + 3, 'a', len);
+		path[3 + seeded_below(&rand, len)] = (char)(1 + seeded_below(&rand, 255));
+		if (redis_read_url(&url, &s, &e) < 0)
+			continue;
+		assert_string_equal(s.key_prefix, path + 3);
+		assert_true(len <= REDIS_KEY_PREFIX_MAX);
+		assert_null(strpbrk(s.key_prefix, "*?[]\\{}, \n"));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(each_scheme_is_written_in_its_usual_spelling),
+	    cmocka_unit_test(an_accepted_prefix_is_short_and_has_no_special_character),
 	    cmocka_unit_test(the_path_has_the_primary_and_the_database),
 	    cmocka_unit_test(parts_that_do_not_fit_are_refused),
 	    cmocka_unit_test(any_password_without_a_question_mark_is_removed_whole),

@@ -1,0 +1,109 @@
+# What shoal-redis(7) promises about a server that other applications use too.
+# shellcheck disable=SC2030,SC2031 # each test is a process
+
+load ../../dlock/lib/dlock
+load ../lib/redis_tools
+
+setup() { redis_tools_setup; }
+teardown() { dlock_teardown; }
+
+start_single() {
+	redis_node data r1
+	url=$(redis_url '' '' r1)
+	use_url "$url"
+}
+
+# use_team URL NODE...: creates the user of the page on the nodes, and logs in as that user.
+use_team() {
+	local node words
+	read -ra words < <(mandoc -T ascii "$BATS_TEST_DIRNAME/../../../man/shoal-redis.7" |
+	    col -b | sed -n '/ACL SETUSER/,/^$/p' | xargs)
+	for node in "${@:2}"; do redis_says "$node" '^OK' "${words[@]}"; done
+	use_url "${1/:\/\//://team:PASSWORD@}"
+}
+
+use_every_verb() {
+	use_noon_zone
+	all_work
+	dlock --once=1d daily true
+	dlock --once=1d daily false
+	dlock jobs | grep daily
+	dlock watch job >changes 3>&- &
+	started $!
+	hold job --ttl 60
+	wait_for 60 grep -q taken changes
+	dlock --fair job touch ran 3>&- &
+	started $!
+	wait_for 60 waits 1
+	[ "$(dlock ls --json | jq -r .name)" = job ]
+	dlock release --force job --why "a test"
+	wait_for 60 test -e ran
+	dlock audit | grep "a test"
+	[ "$(ratelimit status --json | jq -r .name | xargs)" = "job job" ]
+	ratelimit reset job
+	breaker trip job
+	run -1 shoal doctor --json
+	[[ $output == *breaker/open/job* && $output != *unavailable* && $output != *channels* ]]
+	breaker reset job
+	dcache run 1h --tag t -- sh -c 'echo >>runs'
+	dcache run 1h --tag t -- sh -c 'echo >>runs'
+	[ "$(wc -l <runs)" -eq 1 ]
+	dcache incr count
+	dcache del job
+}
+nothing_was_denied() { # NODE...
+	local node
+	for node; do
+		run -0 redis_cli "$node" acl log
+		[ -z "$output" ]
+	done
+}
+
+# bats test_tags=quick
+@test "the page's ACL user can run every tool under its prefix" {
+	start_single
+	use_team "$url/2/team:" r1
+	use_every_verb
+	redis_cli r1 config set maxmemory 1gb maxmemory-policy allkeys-lru
+	dlock other true 2>&1 | grep "can evict"
+	nothing_was_denied r1
+}
+
+@test "the page's ACL user can run every tool in a Cluster" {
+	local node
+	for node in r1 r2 r3; do redis_node member $node; done
+	redis_join r1 r2 r3
+	use_team "$(redis_url +cluster /0/team: r1)" r1 r2 r3
+	use_every_verb
+	nothing_was_denied r1 r2 r3
+}
+
+@test "the page's ACL user works with Sentinels and with a quorum" {
+	local node
+	for node in r1 r2 r3; do redis_node data $node; done
+	redis_monitor s1 "$(redis_port r1)"
+	redis_node sentinel s1
+	use_team "$(redis_url +sentinel /main/0/team: s1)" r1
+	all_work
+	use_team "$(redis_url +quorum /0/team: r1 r2 r3)" r2 r3
+	dlock job true
+	nothing_was_denied r1 r2 r3
+}
+
+@test "prefixes separate locks, and an invalid prefix is refused" {
+	start_single
+	dlock --store "$url/0/a:" job env -u DLOCK_HELD dlock --store "$url/0/b:" -n job true
+	use_url "$url/0/a*"
+	all_fail 78 "key prefix"
+}
+
+@test "a missing permission for TIME is named" {
+	start_single
+	redis_cli r1 acl setuser default -time
+	run -77 dlock job true
+	[[ $output == *+time* ]]
+	run -77 ratelimit check -N job 1/h
+	[[ $output == *+time*"shoal-redis(7)"* ]]
+	run -0 breaker -N job -- true
+	[[ $output == *+time* ]]
+}
