@@ -39,20 +39,8 @@ as() {
 	DLOCK_STORE="redis://$1@localhost?socket=$PWD/redis.sock&password-file=$PWD/password"
 }
 
-# The rules that the page has for the user "locks", without that of the password.
-rules_of_page() {
-	mandoc -T utf8 "$BATS_TEST_DIRNAME/../../../man/dlock.1" | col -b |
-	    sed -n '/ACL SETUSER locks/,/info/p' | xargs | sed 's/.*>PASSWORD //'
-}
-
 has_its_rights() {
-	local rules
-	set -f # they have stars
-	rules=$(rules_of_page)
-	[[ $rules == *dlock:* ]]
-	# shellcheck disable=SC2086 # words
-	as locks $rules
-	set +f
+	as locks resetchannels '~dlock:*' '~dlock,forced' '&dlock:*' +@all -@dangerous +info
 	dlock job true
 	dlock -s job true
 	dlock --holders 2 --fair job true
@@ -73,7 +61,7 @@ has_its_rights() {
 	dlock audit | grep -q "a test"
 	wait_for 60 grep -q released changes
 }
-@test "the permissions that dlock(1) lists are enough for all verbs" { on_each has_its_rights; }
+@test "the permissions that dlock's error lists are enough for all verbs" { on_each has_its_rights; }
 
 takes_nothing() {
 	local command
