@@ -22,7 +22,8 @@ const struct opt store_options[] = {
     {0},
 };
 
-static const struct store_rules rules = {.variable = "DCACHE_STORE", .kinds = STORE_ANY};
+static const struct store_rules rules = {
+    .variable = "DCACHE_STORE", .kinds = STORE_ANY, .checks_params = true};
 static const char *chosen_store, *chosen_hash;
 
 bool parse_cache_store_option(const struct opts *o, int id)

@@ -47,6 +47,11 @@ void tool_set_verb(const char *verb)
 	running_verb = verb;
 }
 
+const char *tool_verb(void)
+{
+	return running_verb != NULL ? running_verb : "";
+}
+
 static int64_t message_deadline_ns = WAIT_FOREVER;
 
 void tool_limit_messages(int64_t deadline_ns)

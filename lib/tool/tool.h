@@ -80,6 +80,7 @@ void tool_set_name(const char *name);
  * Called by tool_main().
  */
 void tool_set_verb(const char *verb);
+const char *tool_verb(void); /* Returns "" if no verb is running. */
 
 /* Appends bytes to the stdout buffer. */
 void tool_write(const void *p, size_t n);

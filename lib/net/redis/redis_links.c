@@ -132,7 +132,8 @@ static void read_eviction_reply(struct redis_links *l, struct redis_replies *a, 
 	err_set(
 	    &warning, ENOSPC,
 	    "redis at '%s' can evict %s when its memory is full, because its maxmemory-policy is "
-	    "%.40s; set it to noeviction, or use another server",
+	    "%.40s; set it to noeviction, or use another server (?eviction-warning=off hides this "
+	    "warning)",
 	    redis_links_address(l, (size_t)(a - l->replies)), l->eviction.what, status + prefix);
 	l->eviction.warn(&warning);
 }
@@ -316,8 +317,11 @@ void redis_links_add_optional(struct redis_links *l, size_t i, const struct span
 void redis_links_check_eviction(struct redis_links *l, const char *key,
                                 const struct redis_eviction *eviction)
 {
+	const char *setting = url_param(l->all.url, "eviction-warning");
 	struct buf marker = {0};
 
+	if (setting != NULL && strcmp(setting, "off") == 0)
+		return;
 	l->eviction = *eviction;
 	buf_printf(&marker, "%s%s", l->settings.key_prefix, eviction->marker);
 	if (l->all.url->topology == URL_CLUSTER)

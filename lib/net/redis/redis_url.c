@@ -7,13 +7,21 @@
 #include "base/count.h"
 
 /* Names with an underscore are those of redis-py, which providers put into their URLs. */
-static const char *const known_params[] = {"password-file", "socket",
-                                           "ssl",           "tls",
-                                           "ca-file",       "cert-file",
-                                           "key-file",      "server-name",
-                                           "ssl_ca_certs",  "ssl_certfile",
-                                           "ssl_keyfile",   "ssl_cert_reqs",
-                                           "sentinel-user", "sentinel-password-file"};
+static const char *const known_params[] = {"password-file",
+                                           "socket",
+                                           "ssl",
+                                           "tls",
+                                           "ca-file",
+                                           "cert-file",
+                                           "key-file",
+                                           "server-name",
+                                           "ssl_ca_certs",
+                                           "ssl_certfile",
+                                           "ssl_keyfile",
+                                           "ssl_cert_reqs",
+                                           "sentinel-user",
+                                           "sentinel-password-file",
+                                           "eviction-warning"};
 
 bool redis_is_url_param(const char *name)
 {
@@ -21,6 +29,23 @@ bool redis_is_url_param(const char *name)
 		if (strcmp(known_params[i], name) == 0)
 			return true;
 	return false;
+}
+
+bool redis_is_ignored_param(const struct url *url, const struct url_param *p)
+{
+	/* One URL can serve all tools, although only dcache or breaker reads these parameters. */
+	static const char *const of_tools[] = {"timeout", "copies", "hash", "weights"};
+	struct redis_settings settings;
+	struct err ignored;
+
+	for (size_t i = 0; i < COUNT(of_tools); i++)
+		if (strcmp(of_tools[i], p->name) == 0)
+			return false;
+	if (redis_is_url_param(p->name) || redis_read_url(url, &settings, &ignored) < 0)
+		return false;
+	return strcmp(p->name, "db") != 0 ||
+	       !span_is(span_str(p->value),
+	                settings.database.len > 0 ? settings.database : span_str("0"));
 }
 
 uint16_t redis_default_port(const struct url *url)

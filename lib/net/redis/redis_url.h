@@ -40,6 +40,9 @@ const char *redis_key_prefix(const struct url *url);
 /* Returns true if redis_read_url() or the login uses a parameter of this name. */
 bool redis_is_url_param(const char *name);
 
+/* Returns true if the URL is valid, but no tool does what this parameter of it asks for. */
+bool redis_is_ignored_param(const struct url *url, const struct url_param *p);
+
 /* Returns the port of the URL's hosts that have no port of their own. */
 uint16_t redis_default_port(const struct url *url);
 

@@ -8,15 +8,18 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "base/hash.h"
 #include "base/text_file.h"
 #include "base/url/host_port.h"
 #include "base/url/url.h"
 #include "net/client/httpc_dial.h"
+#include "net/redis/redis_url.h"
 #include "os/secret.h"
 #include "tool/complete/complete_names.h"
 #include "tool/control_chars.h"
 #include "tool/store/key.h"
 #include "tool/tool.h"
+#include "tool/warn_once.h"
 
 /* ---- The access token that a client sends to a daemon */
 
@@ -279,6 +282,27 @@ static void find_state_dir(struct url *ret, const struct store_rules *rules)
 	complete_names_require_dir(ret->path);
 }
 
+/*
+ * Obeying ?db or ?prefix would move locks away from the hosts with a released version.  Each verb
+ * warns separately, because `shoal doctor` discards the warnings of the verbs that it runs.
+ */
+static void warn_about_redis_params(const struct url *url, const char *text)
+{
+	static const unsigned char no_uuid[HASH_SIP_KEY_LEN];
+	char subject[URL_LEN_MAX];
+
+	for (const struct url_param *p = url->param; p < url->param + url->params; p++) {
+		if (!redis_is_ignored_param(url, p))
+			continue;
+		snprintf(subject, sizeof(subject), "%s %s %s %s", tool_name(), tool_verb(), p->name,
+		         text);
+		warn_once((struct warning_store){.uuid = no_uuid}, span_str(subject),
+		          "?%s in the Redis URL is ignored; remove it (the database and the key "
+		          "prefix are set by the path /DB/PREFIX, see shoal-redis(7))",
+		          p->name);
+	}
+}
+
 void store_target_find(struct store_target *ret, const struct store_rules *rules, const char *given)
 {
 	*ret = (struct store_target){.text = given};
@@ -296,6 +320,8 @@ void store_target_find(struct store_target *ret, const struct store_rules *rules
 		complete_names_require_dir(ret->url.path);
 		warn_if_all_can_write(ret->url.path);
 	}
+	if (url_is_redis(ret->text) && !rules->checks_params)
+		warn_about_redis_params(&ret->url, ret->text);
 	if (ret->url.uses_tls)
 		ret->url.extra_ca = location_env("SHOAL_CA_FILE");
 	if (store_kind_of_url(&ret->url) != STORE_DAEMON)

@@ -37,6 +37,7 @@ struct store_rules {
 	 * store, and a URL that cannot be parsed is a usage error.
 	 */
 	bool has_no_letter;
+	bool checks_params; /* The caller handles unknown parameters of a Redis URL. */
 };
 
 struct store_target {

@@ -107,3 +107,31 @@ nothing_was_denied() { # NODE...
 	run -0 breaker -N job -- true
 	[[ $output == *+time* ]]
 }
+
+@test "an unknown parameter moves no key, and each tool warns about it once" {
+	use_all() {
+		dlock job true
+		bulkhead -N job -j 1 -- true
+		ratelimit -N job --burst 9 1/h -- true
+		breaker -N job -- true
+	}
+	start_single
+	export STATE_DIRECTORY=$PWD/state
+	use_url "$url?prefix=team:&db=3"
+	run shoal doctor
+	run -0 use_all
+	[ "$(grep -Ec '[?](prefix|db) in the Redis URL is ignored' <<<"$output")" -eq 8 ]
+	redis_says r1 '^3$' exists dlock:job ratelimit:job breaker:job
+	run -0 use_all
+	[ -z "$output" ]
+	use_url "$url?db=0"
+	run -0 use_all
+	[ -z "$output" ]
+}
+
+@test "the eviction warning can be turned off" {
+	start_single
+	redis_cli r1 config set maxmemory 1gb maxmemory-policy allkeys-lru
+	use_url "$url?eviction-warning=off"
+	all_work
+}
