@@ -5,7 +5,7 @@
 #include "breaker.h"
 #include "tool/metrics.h"
 
-enum { OPT_JSON = BREAKER_OPTIONS, OPT_ALL, OPT_METRICS };
+enum { OPT_JSON = BREAKER_OPTIONS, OPT_ALL, OPT_METRICS, OPT_NO_SCAN };
 
 /*
  * Applies an update to the breaker that the first operand names, and leaves *ret open.  Exits on
@@ -170,29 +170,36 @@ static int run_breaker_record(struct opts *o)
 /* ---- Inspecting breakers */
 
 /* Parses the options of `status` or `watch`, and runs `show` unless --all is given. */
-static int inspect_breakers(struct opts *o, int (*show)(const struct opts *, const char *, bool))
+static int inspect_breakers(struct opts *o, bool watches)
 {
 	const char *store = NULL;
-	bool json = false, all = false;
+	bool json = false, all = false, no_scan = false;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_JSON)
 			json = true;
 		else if (id == OPT_ALL)
 			all = true;
+		else if (id == OPT_NO_SCAN)
+			no_scan = true;
 		else
 			store = o->arg;
-	return all ? show_guards(o, json) : show(o, store, json);
+	if (all && no_scan)
+		tool_usage(
+		    "--no-scan cannot be used with --all, because only breakers have an index");
+	if (watches)
+		return watch_breakers(o, store, json);
+	return all ? show_guards(o, json) : show_breakers(o, store, json, no_scan);
 }
 
 static int run_breaker_status(struct opts *o)
 {
-	return inspect_breakers(o, show_breakers);
+	return inspect_breakers(o, false);
 }
 
 static int run_breaker_watch(struct opts *o)
 {
-	return inspect_breakers(o, watch_breakers);
+	return inspect_breakers(o, true);
 }
 
 static const struct opt store_options[] = {
@@ -203,6 +210,7 @@ static const struct opt store_options[] = {
 static const struct opt status_options[] = {
     {OPT_JSON, "json", NULL, NULL, "print JSON, one object per line"},
     {OPT_ALL, "all", NULL, NULL, "include the other guards"},
+    {OPT_NO_SCAN, "no-scan", NULL, NULL, "on Redis, read an index instead of all keys"},
     {0},
 };
 

@@ -25,6 +25,8 @@ struct status_view {
 	/* The operands are the names to show.  Without operands, all names are shown. */
 	const struct opts *o;
 	bool *found; /* For each operand, whether a guard of that name was found. */
+	/* The distinct operands in order, each followed by a NUL.  Redis is asked only for these. */
+	struct buf wanted;
 	bool json;
 	struct table table;
 	size_t shown;
@@ -39,6 +41,23 @@ static bool is_requested_guard(struct status_view *v, const char *name)
 		if (strcmp(v->o->operands[i], name) == 0)
 			wanted = v->found[i] = true;
 	return wanted;
+}
+
+static void sort_wanted_names(struct status_view *v)
+{
+	for (const char *last = NULL;;) {
+		const char *next = NULL;
+
+		for (int i = 0; i < v->o->operand_count; i++)
+			if ((last == NULL || strcmp(v->o->operands[i], last) > 0) &&
+			    (next == NULL || strcmp(v->o->operands[i], next) < 0))
+				next = v->o->operands[i];
+		if (next == NULL)
+			break;
+		buf_add(&v->wanted, next, strlen(next) + 1);
+		last = next;
+	}
+	out_check_memory(&v->wanted);
 }
 
 /*
@@ -107,6 +126,8 @@ static int show_breaker_status(struct status_view *v, struct breaker_store *s, c
 	const enum breaker_read found = read_breaker_state(s, name, e);
 	struct status_line l = {.guard = "breaker", .name = name};
 
+	if (found != READ_MISSING)
+		(void)is_requested_guard(v, name); /* This marks the operand as found. */
 	if (found != READ_FOUND)
 		return found == READ_STORE_FAILED ? -1 : 0;
 	l.state = breaker_state_name(s, &l.wait_ns);
@@ -127,10 +148,13 @@ static void show_all_breakers(struct status_view *v)
 
 	state_store_find(&b.place, "breaker", NULL, STORE_ANY);
 	open_breakers(&b, false);
-	if (b.place.dir >= 0 || b.store.is_shared)
+	if (b.store.is_shared && v->wanted.len > 0)
+		buf_add(&names, v->wanted.data, v->wanted.len);
+	else if (b.place.dir >= 0 || b.store.is_shared)
 		r = breaker_store_list(&b.store, &names, &e);
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
-		if (is_requested_guard(v, name))
+		if (b.store.is_shared ? state_name_check(name, &e) == 0
+		                      : is_requested_guard(v, name))
 			r = show_breaker_status(v, &b.store, name, &e);
 	if (r < 0)
 		report_unreadable_store(v, "breaker", &e);
@@ -198,11 +222,14 @@ static void show_all_limits(struct status_view *v)
 
 	state_store_find(&s, "ratelimit", NULL, STORE_ANY);
 	options = state_store_access(&s);
-	if ((s.dir >= 0 || s.target.url.scheme != URL_FILE) &&
-	    (rate_store_open(&rates, &options, &e) < 0 ||
-	     rate_store_list(&rates, show_limit_status, v, wait_deadline_ms(STORE_REPLY_MS), &e) <
-	         0))
-		report_unreadable_store(v, "ratelimit", &e);
+	if (s.dir >= 0 || s.target.url.scheme != URL_FILE) {
+		const int r = rate_store_open(&rates, &options, &e);
+
+		rates.wanted = buf_span(&v->wanted);
+		if (r < 0 || rate_store_list(&rates, show_limit_status, v,
+		                             wait_deadline_ms(STORE_REPLY_MS), &e) < 0)
+			report_unreadable_store(v, "ratelimit", &e);
+	}
 	rate_store_close(&rates);
 	state_store_close(&s);
 }
@@ -278,24 +305,42 @@ static void show_bulkhead_status(struct status_view *v, const struct store_targe
 	emit_guard_status_line(v, &l);
 }
 
+/* Appends the holders of a lock, or of all locks if the name is empty. */
+static int read_bulkhead_holders(const struct store_target *t, const char *name, struct buf *ret,
+                                 struct err *e)
+{
+	struct lock *l = open_bulkhead_lock(
+	    t, &(struct lock_options){.name = name, .owner = "", .holder = span_str("{}")}, e);
+	const int64_t deadline_ns = wait_deadline_ms(STORE_REPLY_MS);
+	int n = -1;
+
+	if (l != NULL)
+		n = *name == '\0' ? lock_list(l, ret, deadline_ns, e)
+		                  : lock_holders(l, ret, deadline_ns, e);
+	lock_close(l);
+	return n;
+}
+
 static void show_all_bulkheads(struct status_view *v)
 {
 	struct store_target t;
 	struct bulkhead_usage *list = NULL;
 	struct buf lines = {0};
 	size_t count = 0;
-	struct lock *l = NULL;
 	struct err e;
+	int n = 0;
 
 	find_bulkhead_store(NULL, &t);
-	if (t.url.scheme != URL_FILE || access(t.url.path, F_OK) == 0) {
-		l = open_bulkhead_lock(
-		    &t, &(struct lock_options){.name = "", .owner = "", .holder = span_str("{}")},
-		    &e);
-		if (l == NULL || lock_list(l, &lines, wait_deadline_ms(STORE_REPLY_MS), &e) < 0)
-			report_unreadable_store(v, "bulkhead", &e);
+	if (t.url.scheme == URL_REDIS && v->wanted.len > 0) {
+		for (const char *name = NULL;
+		     n >= 0 && span_next_name(buf_span(&v->wanted), &name);)
+			if (lock_check_name(name, &e) == 0)
+				n = read_bulkhead_holders(&t, name, &lines, &e);
+	} else if (t.url.scheme != URL_FILE || access(t.url.path, F_OK) == 0) {
+		n = read_bulkhead_holders(&t, "", &lines, &e);
 	}
-	lock_close(l);
+	if (n < 0)
+		report_unreadable_store(v, "bulkhead", &e);
 	for (struct span rest = buf_span(&lines), line; span_next_line(&rest, &line);)
 		count_bulkhead_holder(&list, &count, line.p, line.len);
 	for (size_t i = 0; i < count; i++) {
@@ -317,6 +362,7 @@ int show_guards(const struct opts *o, bool json)
 	v.found = tool_alloc((size_t)o->operand_count + 1, sizeof(*v.found));
 	for (size_t i = 0; i < v.table.columns; i++)
 		table_add_str(&v.table, heads[i]);
+	sort_wanted_names(&v);
 	show_all_breakers(&v);
 	show_all_bulkheads(&v);
 	show_all_limits(&v);
@@ -328,6 +374,7 @@ int show_guards(const struct opts *o, bool json)
 		if (!v.found[i] && v.status == TOOL_OK)
 			v.status = TOOL_NO;
 	free(v.found);
+	buf_done(&v.wanted);
 	return v.status;
 }
 

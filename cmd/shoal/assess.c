@@ -364,21 +364,23 @@ void assess_chordd(struct part_report *r, const struct tool_call q[2])
 
 void assess_dlock(struct part_report *r, const struct tool_call q[2])
 {
-	const char *rest = q[0].out;
+	const char *rest = q[1].out;
 	struct json_doc d;
 	size_t held = 0;
 
-	add_problems_from_findings(r, &q[1]);
+	add_problems_from_findings(r, &q[0]);
 	if (r->problems.count == 0)
-		add_problems_from_stderr(r, &q[1], "unavailable");
+		add_problems_from_stderr(r, &q[0], "unavailable");
+	if (q[1].argv[0] == NULL)
+		return;
 	while (next_tool_output_object(&rest, &d))
 		held++;
-	if (q[0].status == 0)
+	if (q[1].status == 0)
 		buf_printf(&r->state, "%zu held", held);
 	else
 		buf_add_str(&r->state, "no reply");
 	if (r->problems.count == 0)
-		add_problems_from_stderr(r, &q[0], "unavailable");
+		add_problems_from_stderr(r, &q[1], "unavailable");
 }
 
 /* Returns true if the consumer selects few of the events, or is working through them. */

@@ -102,9 +102,12 @@ static void check_part_disk(struct part_view *l, struct disks *all)
 		           (uintmax_t)disk.files_free);
 }
 
-static void start_part_commands(struct part_view *l)
+static void start_part_commands(struct part_view *l, bool needs_state)
 {
-	for (size_t k = 0; k < 2 && l->part->commands[k][0] != NULL; k++) {
+	const size_t commands =
+	    !needs_state && l->part->state_scans_redis && url_is_redis(l->store.data) ? 1 : 2;
+
+	for (size_t k = 0; k < commands && l->part->commands[k][0] != NULL; k++) {
 		size_t count = 0;
 
 		for (; l->part->commands[k][count] != NULL; count++)
@@ -147,7 +150,7 @@ static void examine_postgresql(struct part_view *l)
 	check_report_memory(&l->report);
 }
 
-void examine_all_parts(struct part_view views[PARTS_MAX])
+void examine_all_parts(struct part_view views[PARTS_MAX], bool needs_state)
 {
 	const int64_t deadline = wait_deadline_ms(SERVER_TIMEOUT_MS);
 	const int64_t dir_deadline = wait_deadline_ms(DIR_TIMEOUT_MS);
@@ -157,7 +160,7 @@ void examine_all_parts(struct part_view views[PARTS_MAX])
 		if (!part_is_used(&parts[i], &views[i].store, &views[i].is_dir))
 			continue;
 		views[i].part = &parts[i];
-		start_part_commands(&views[i]);
+		start_part_commands(&views[i], needs_state);
 	}
 	examine_postgresql(&views[PARTS_MAX - 1]);
 	for (size_t i = 0; parts[i].name != NULL; i++) {
@@ -324,7 +327,7 @@ int shoal_doctor(struct opts *o)
 		}
 	opts_need(o, 0, 0, NULL);
 	is_under_vigil = job_notice_wants_problems();
-	examine_all_parts(views);
+	examine_all_parts(views, false);
 	for (size_t i = 0; i < PARTS_MAX; i++)
 		if (views[i].report.problems.count > 0) {
 			print_part_problems(&views[i], json);
@@ -361,7 +364,7 @@ int shoal_status(struct opts *o)
 	while (opts_next(o) != -1)
 		json = true;
 	opts_need(o, 0, 0, NULL);
-	examine_all_parts(views);
+	examine_all_parts(views, true);
 	for (size_t i = 0; i < PARTS_MAX; i++) {
 		const struct part_view *l = &views[i];
 

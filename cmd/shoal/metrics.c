@@ -248,7 +248,7 @@ int shoal_metrics(struct opts *o)
 	while (opts_next(o) != -1)
 		textfile = o->arg;
 	opts_need(o, 0, 0, NULL);
-	examine_all_parts(views);
+	examine_all_parts(views, false);
 	put_problem_metrics(&text, views);
 	for (size_t i = 0; i < PARTS_MAX; i++)
 		if (views[i].part != NULL)

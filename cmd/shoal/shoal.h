@@ -118,6 +118,8 @@ struct host_part {
 	/* Up to two commands whose output describes the part's state. */
 	const char *commands[2][CALL_ARGS_MAX];
 	void (*assess)(struct part_report *r, const struct tool_call q[2]);
+	/* The second command only describes the state, and reads all keys of a Redis server. */
+	bool state_scans_redis;
 	bool needs_servers; /* Examine the part only if its store consists of servers. */
 	bool is_events;     /* The part's store is an event store. */
 	bool is_server;     /* The part is `vigil serve`, whose directory is passed with -s. */
@@ -161,8 +163,11 @@ struct part_view {
 	struct part_report report;
 };
 
-/* Examines all parts in parallel.  The caller zero-initializes the views. */
-void examine_all_parts(struct part_view views[PARTS_MAX]);
+/*
+ * Examines all parts in parallel.  The caller zero-initializes the views.  Without needs_state,
+ * report.state may stay empty.
+ */
+void examine_all_parts(struct part_view views[PARTS_MAX], bool needs_state);
 void free_part_views(struct part_view views[PARTS_MAX]);
 
 /* Returns the full id of a problem, which begins with the name of its part. */

@@ -5,6 +5,11 @@
  *	               version  a random id, which changes with each write of `state`
  *	               refused  number of refused calls
  *	               writes   the ids of the latest writes, to recognize a repeated request
+ *	               indexed  the minute in which a caller last added the name to the index
+ *	breaker:,index          a hash with a field for each name, for listing without a scan
+ *
+ * In a Cluster the index is on another node, on which calls must not depend.  It is therefore
+ * written by a separate request that may fail, and which is repeated once a minute.
  *
  * The state is changed by compare-and-set on `version`.  All times are by the server's clock.
  */
@@ -27,6 +32,7 @@
 #include "os/rand.h"
 
 #define KEYS         "breaker:"
+#define INDEX_NAME   ",index"
 #define KEY_SIZE     (REDIS_KEY_PREFIX_MAX + sizeof(KEYS) + STATE_NAME_MAX)
 #define WRITE_ID_LEN 16
 #define NUMBER       (TEXT_U64_LEN + 1)
@@ -50,9 +56,19 @@ struct breaker_server {
 	bool was_shifted; /* The loaded times were adjusted to a clock that has gone back. */
 };
 
+enum load_field {
+	LOAD_SECONDS,
+	LOAD_MICROSECONDS,
+	LOAD_VERSION,
+	LOAD_STATE,
+	LOAD_REFUSED,
+	LOAD_INDEX_IS_DUE,
+	LOAD_FIELDS
+};
+
 /*
- * Returns {seconds, microseconds, version, state, refused}, where a missing field is "".  Unless
- * ARGV[1] is empty, a missing breaker is created with that version and the lifetime ARGV[2].
+ * Returns the strings of enum load_field, where a missing field is "".  Unless ARGV[1] is empty, a
+ * missing breaker is created with that version and the lifetime ARGV[2].
  *
  * HSETNX also makes the script fail on a server that is read-only or full.  Otherwise each call
  * would replace the local copy with a state that cannot change, and the breaker would never open.
@@ -61,8 +77,11 @@ static const char load_script[] = REDIS_READ_TIME
     "if ARGV[1] ~= '' and redis.call('HSETNX', KEYS[1], 'version', ARGV[1]) == 1 then "
     "  redis.call('PEXPIRE', KEYS[1], ARGV[2]) "
     "end "
-    "local v = redis.call('HMGET', KEYS[1], 'version', 'state', 'refused') "
-    "return {t[1], t[2], v[1] or '', v[2] or '', v[3] or ''}";
+    "local v = redis.call('HMGET', KEYS[1], 'version', 'state', 'refused', 'indexed') "
+    "local minute = tostring(math.floor(t[1] / 60)) "
+    "local is_due = ARGV[1] ~= '' and v[4] ~= minute "
+    "if is_due then redis.pcall('HSET', KEYS[1], 'indexed', minute) end "
+    "return {t[1], t[2], v[1] or '', v[2] or '', v[3] or '', is_due and '1' or ''}";
 
 /*
  * The arguments are ID VERSION STATE TTL REFUSALS.  An empty STATE only adds REFUSALS, and a TTL of
@@ -81,6 +100,11 @@ static const char save_script[] =
     "if ARGV[4] == '0' then redis.call('PERSIST', KEYS[1]) "
     "else redis.call('PEXPIRE', KEYS[1], ARGV[4]) end "
     "return 1";
+
+/* These scripts run on the index.  Their argument is the name of a breaker. */
+static const char index_add_script[] = "redis.pcall('HSET', KEYS[1], ARGV[1], '')";
+static const char index_remove_script[] = "redis.pcall('HDEL', KEYS[1], ARGV[1])";
+static const char index_read_script[] = "return redis.call('HKEYS', KEYS[1])";
 
 /* ---- The connection */
 
@@ -205,14 +229,24 @@ static int make_write_id(char ret[WRITE_ID_LEN + 1], struct err *e)
 	return 0;
 }
 
+/* Returns false if the request has failed. */
+static bool change_breaker_index(struct breaker_store *s, const char *script, const char *name)
+{
+	struct err ignored;
+
+	return run_breaker_script(s, script, INDEX_NAME, (const char *[]){name, NULL}, &ignored) !=
+	       NULL;
+}
+
 /* ---- Loading and saving */
 
 static int parse_server_time(redisReply *const *fields, struct breaker_time *ret, struct err *e)
 {
 	uint64_t seconds, us;
 
-	if (text_u64(fields[0]->str, 1, INT64_MAX / CLOCK_NS_PER_SEC - 1, &seconds, e) < 0 ||
-	    text_u64(fields[1]->str, 0, 999999, &us, e) < 0)
+	if (text_u64(fields[LOAD_SECONDS]->str, 1, INT64_MAX / CLOCK_NS_PER_SEC - 1, &seconds, e) <
+	        0 ||
+	    text_u64(fields[LOAD_MICROSECONDS]->str, 0, 999999, &us, e) < 0)
 		return -1;
 	*ret = breaker_now();
 	ret->boot_ns = (int64_t)seconds * CLOCK_NS_PER_SEC + (int64_t)us * CLOCK_NS_PER_US;
@@ -246,17 +280,19 @@ static int read_load_reply(struct breaker_store *s, const redisReply *r, enum br
 {
 	redisReply *const *fields;
 
-	if (!is_array_of_strings(r) || r->elements != 5)
+	if (!is_array_of_strings(r) || r->elements != LOAD_FIELDS)
 		return breaker_redis_bad_reply(e);
 	fields = r->element;
-	if (fields[2]->len == 0 && mode != BREAKER_CREATE)
+	if (fields[LOAD_VERSION]->len == 0 && mode != BREAKER_CREATE)
 		return 0;
-	if (parse_server_time(fields, &s->now, e) < 0 || fields[2]->len != WRITE_ID_LEN)
+	if (parse_server_time(fields, &s->now, e) < 0 || fields[LOAD_VERSION]->len != WRITE_ID_LEN)
 		return breaker_redis_bad_reply(e);
-	memcpy(s->server->version, fields[2]->str, WRITE_ID_LEN + 1);
-	if (decode_shared_state(s, (struct span){fields[3]->str, (size_t)fields[3]->len}, e) < 0)
+	memcpy(s->server->version, fields[LOAD_VERSION]->str, WRITE_ID_LEN + 1);
+	if (decode_shared_state(
+		s, (struct span){fields[LOAD_STATE]->str, (size_t)fields[LOAD_STATE]->len}, e) < 0)
 		return -1;
-	if (fields[4]->len > 0 && text_u64(fields[4]->str, 0, INT64_MAX, &s->b.refused, e) < 0)
+	if (fields[LOAD_REFUSED]->len > 0 &&
+	    text_u64(fields[LOAD_REFUSED]->str, 0, INT64_MAX, &s->b.refused, e) < 0)
 		return breaker_redis_bad_reply(e);
 	return 1;
 }
@@ -265,12 +301,18 @@ static int breaker_redis_load(struct breaker_store *s, enum breaker_mode mode, s
 {
 	char id[WRITE_ID_LEN + 1] = "", ttl[NUMBER];
 	const redisReply *r;
+	int n;
 
 	if (mode == BREAKER_CREATE && make_write_id(id, e) < 0)
 		return -1;
 	snprintf(ttl, sizeof(ttl), "%jd", (intmax_t)UNUSED_TTL_MS);
 	r = run_breaker_script(s, load_script, s->name, (const char *[]){id, ttl, NULL}, e);
-	return r == NULL ? -1 : read_load_reply(s, r, mode, e);
+	n = r == NULL ? -1 : read_load_reply(s, r, mode, e);
+	if (n > 0 && r->element[LOAD_INDEX_IS_DUE]->len > 0)
+		(void)change_breaker_index(s, index_add_script, s->name);
+	if (n == 0 && s->lists_index) /* The breaker has expired. */
+		(void)change_breaker_index(s, index_remove_script, s->name);
+	return n;
 }
 
 /* CLIENT PAUSE WRITE delays every EVAL.  EVAL_RO is not delayed, but it needs Redis 7. */
@@ -373,10 +415,33 @@ static int breaker_redis_claim_probe(struct breaker_store *s, struct err *e)
 
 /* ---- Listing */
 
-static int breaker_redis_list(struct breaker_store *s, struct buf *ret, struct err *e)
+static int compare_reply_strings(const void *a, const void *b)
+{
+	return strcmp((*(redisReply *const *)a)->str, (*(redisReply *const *)b)->str);
+}
+
+static int read_breaker_index(struct breaker_store *s, struct buf *ret, struct err *e)
+{
+	const redisReply *r =
+	    run_breaker_script(s, index_read_script, INDEX_NAME, (const char *[]){NULL}, e);
+	struct err ignored;
+
+	if (r == NULL || !is_array_of_strings(r))
+		return r == NULL ? -1 : breaker_redis_bad_reply(e);
+	if (r->elements > 0)
+		qsort(r->element, r->elements, sizeof(redisReply *), compare_reply_strings);
+	for (size_t i = 0; i < r->elements; i++)
+		if (state_name_check(r->element[i]->str, &ignored) == 0)
+			buf_add(ret, r->element[i]->str, strlen(r->element[i]->str) + 1);
+	return buf_ok(ret, e);
+}
+
+/* Version 0.2.0 does not write the index, so the scan adds the names that it finds. */
+static int scan_breaker_keys(struct breaker_store *s, struct buf *ret, struct err *e)
 {
 	const int64_t timeout_ns = breaker_request_deadline_ns(s) - clock_mono_ns();
 	struct redis_keys keys;
+	bool can_index = true;
 	struct err ignored;
 	int r;
 
@@ -386,11 +451,21 @@ static int breaker_redis_list(struct breaker_store *s, struct buf *ret, struct e
 	for (size_t i = 0; i < keys.count; i++) {
 		const char *name = keys.key[i] + strlen(keys.prefix);
 
-		if (state_name_check(name, &ignored) == 0)
-			buf_add(ret, name, strlen(name) + 1);
+		if (state_name_check(name, &ignored) < 0)
+			continue;
+		buf_add(ret, name, strlen(name) + 1);
+		can_index = can_index && change_breaker_index(s, index_add_script, name);
 	}
 	redis_keys_done(&keys);
 	return r < 0 ? redis_links_convert_error(e, BREAKER_UNAVAILABLE) : buf_ok(ret, e);
+}
+
+/* A user whose ACL excludes the index can only scan. */
+static int breaker_redis_list(struct breaker_store *s, struct buf *ret, struct err *e)
+{
+	if (s->lists_index && read_breaker_index(s, ret, e) == 0)
+		return 0;
+	return s->lists_index && e->code != EPERM ? -1 : scan_breaker_keys(s, ret, e);
 }
 
 const struct breaker_backend breaker_redis = {.load = breaker_redis_load,

@@ -43,6 +43,8 @@ struct breaker_store {
 	int64_t deadline_ns;
 	/* The ids of the probes that enclose this process (breaker_call.h), or NULL. */
 	const char *enclosing_probes;
+	/* Makes breaker_store_list() read the index of a server instead of scanning all its keys. */
+	bool lists_index;
 
 	/* The remaining members are private. */
 	const struct breaker_backend *kind; /* NULL if the store is not open. */

@@ -195,16 +195,37 @@ static int show_redis_limit(const redisReply *r, const char *name, rate_show *sh
 	return 0;
 }
 
+static int list_wanted_limits(struct rate_store *s, rate_show *show, void *arg, int64_t timeout_ns,
+                              struct err *e)
+{
+	struct err ignored;
+
+	for (const char *name = NULL; span_next_name(s->wanted, &name);) {
+		const redisReply *r;
+
+		if (state_name_check(name, &ignored) < 0)
+			continue;
+		r = run_rate_script(s, show_script, name, (const char *[]){NULL},
+		                    clock_mono_ns() + timeout_ns, e);
+		if (r == NULL || show_redis_limit(r, name, show, arg, e) < 0)
+			return -1;
+	}
+	return 0;
+}
+
 /* A large database needs many requests, so the caller's timeout applies to each of them. */
 static int rate_redis_list(struct rate_store *s, rate_show *show, void *arg, int64_t deadline_ns,
                            struct err *e)
 {
 	const int64_t timeout_ns = deadline_ns - clock_mono_ns();
 	struct redis_keys keys;
-	int r = redis_scan(s->link, KEYS, timeout_ns, &keys, e) < 0
-	            ? redis_links_convert_error(e, RATE_UNAVAILABLE)
-	            : 0;
+	int r;
 
+	if (s->wanted.len > 0)
+		return list_wanted_limits(s, show, arg, timeout_ns, e);
+	r = redis_scan(s->link, KEYS, timeout_ns, &keys, e) < 0
+	        ? redis_links_convert_error(e, RATE_UNAVAILABLE)
+	        : 0;
 	for (size_t i = 0; r == 0 && i < keys.count; i++) {
 		const redisReply *reply = redis_scan_reply(s->link, &keys, i, show_script, e);
 

@@ -37,6 +37,8 @@ struct rate_store {
 	struct store_access options;
 	/* The operations of this kind of store, or NULL if the store is not open. */
 	const struct rate_backend *kind;
+	/* If not empty, rate_store_list() may omit limits other than these NUL-terminated names. */
+	struct span wanted;
 	void *link; /* The connection, whose type depends on the kind of store. */
 };
 

@@ -135,3 +135,53 @@ nothing_was_denied() { # NODE...
 	use_url "$url?eviction-warning=off"
 	all_work
 }
+
+has_scanned() { redis_says r1 'cmdstat_(scan|keys):' info commandstats; }
+
+@test "doctor, metrics and the status of a name do not scan the keys" {
+	start_single
+	all_work b
+	all_work a
+	breaker trip b
+	[ "$(shoal metrics | sed -n 's/^shoal_breaker_open.*name=//p' | xargs)" = 'a} 0 b} 1' ]
+	run -1 shoal doctor --json
+	[[ $output == *breaker/open/b* ]]
+	bulkhead -N a -j 1 -- ratelimit status --json b a b >named
+	[ "$(jq -r '.guard, .name' named | xargs)" = \
+	    "breaker a breaker b bulkhead a ratelimit a ratelimit b" ]
+	run -1 ratelimit status missing
+	run -1 ratelimit status ,index ''
+	run ! has_scanned
+	dlock job shoal status | grep ' [1-9] held'
+}
+
+@test "breaker watch scans only once, and still finds new breakers" {
+	start_single
+	breaker trip a
+	breaker watch >changes 3>&- &
+	started $!
+	wait_for 60 grep -q 'a: tripped' changes
+	redis_cli r1 config resetstat
+	breaker trip b
+	wait_for 60 grep -q 'b: tripped' changes
+	run ! has_scanned
+}
+
+@test "the index of breakers is repaired, drops expired names, and is optional" {
+	indexed() { breaker status --no-scan --json | jq -r .name | xargs; }
+	start_single
+	breaker trip a
+	breaker trip b
+	redis_cli r1 del breaker:,index
+	redis_cli r1 hincrby breaker:a indexed -1
+	run -75 breaker check a
+	[ "$(indexed)" = a ]
+	breaker status
+	[ "$(indexed)" = "a b" ]
+	redis_cli r1 del breaker:a
+	breaker status --no-scan
+	[ "$(redis_cli r1 hkeys breaker:,index)" = b ]
+	redis_cli r1 acl setuser default resetkeys '~breaker:' '~breaker:[a-z]'
+	run -0 breaker -N c -- true
+	[[ -z $output && $(indexed) == "b c" ]]
+}
