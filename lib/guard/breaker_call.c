@@ -61,6 +61,8 @@ static int record_call_result(struct breaker_store *s, void *arg, struct err *e)
 
 	(void)e;
 	r->change = breaker_record(&s->b, r->rules, &r->call->ticket, r->has_failed, &s->now);
+	if (!r->has_failed && r->change == BREAKER_SAME)
+		s->plain_success = &r->call->ticket;
 	return BREAKER_WRITE_STATE;
 }
 

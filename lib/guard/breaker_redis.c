@@ -5,6 +5,7 @@
  *	               version  a random id, which changes with each write of `state`
  *	               refused  number of refused calls
  *	               writes   the ids of the latest writes, to recognize a repeated request
+ *	               queued   the generations of successful calls that `state` lacks, in hex
  *	               indexed  the minute in which a caller last added the name to the index
  *	breaker:,index          a hash with a field for each name, for listing without a scan
  *
@@ -31,11 +32,12 @@
 #include "os/file.h"
 #include "os/rand.h"
 
-#define KEYS         "breaker:"
-#define INDEX_NAME   ",index"
-#define KEY_SIZE     (REDIS_KEY_PREFIX_MAX + sizeof(KEYS) + STATE_NAME_MAX)
-#define WRITE_ID_LEN 16
-#define NUMBER       (TEXT_U64_LEN + 1)
+#define KEYS           "breaker:"
+#define INDEX_NAME     ",index"
+#define KEY_SIZE       (REDIS_KEY_PREFIX_MAX + sizeof(KEYS) + STATE_NAME_MAX)
+#define GENERATION_LEN 16
+#define WRITE_ID_LEN   16
+#define NUMBER         (TEXT_U64_LEN + 1)
 
 #define TIMEOUT_DEFAULT_NS CLOCK_NS_PER_SEC
 #define TIMEOUT_MAX_NS     (60 * CLOCK_NS_PER_SEC)
@@ -53,7 +55,8 @@ struct breaker_server {
 	int64_t timeout_ns;
 	int64_t used_ns; /* Time of the last request by clock_boot_ns(), or 0. */
 	char version[WRITE_ID_LEN + 1];
-	bool was_shifted; /* The loaded times were adjusted to a clock that has gone back. */
+	size_t queued_len; /* The bytes of `queued` that the loaded state includes. */
+	bool was_shifted;  /* The loaded times were adjusted to a clock that has gone back. */
 };
 
 enum load_field {
@@ -63,6 +66,7 @@ enum load_field {
 	LOAD_STATE,
 	LOAD_REFUSED,
 	LOAD_INDEX_IS_DUE,
+	LOAD_QUEUED,
 	LOAD_FIELDS
 };
 
@@ -77,26 +81,32 @@ static const char load_script[] = REDIS_READ_TIME
     "if ARGV[1] ~= '' and redis.call('HSETNX', KEYS[1], 'version', ARGV[1]) == 1 then "
     "  redis.call('PEXPIRE', KEYS[1], ARGV[2]) "
     "end "
-    "local v = redis.call('HMGET', KEYS[1], 'version', 'state', 'refused', 'indexed') "
+    "local v = redis.call('HMGET', KEYS[1], 'version', 'state', 'refused', 'indexed', 'queued') "
     "local minute = tostring(math.floor(t[1] / 60)) "
     "local is_due = ARGV[1] ~= '' and v[4] ~= minute "
     "if is_due then redis.pcall('HSET', KEYS[1], 'indexed', minute) end "
-    "return {t[1], t[2], v[1] or '', v[2] or '', v[3] or '', is_due and '1' or ''}";
+    "return {t[1], t[2], v[1] or '', v[2] or '', v[3] or '', is_due and '1' or '', v[5] or ''}";
 
 /*
- * The arguments are ID VERSION STATE TTL REFUSALS.  An empty STATE only adds REFUSALS, and a TTL of
- * 0 means no expiry.  Returns 1 if the write is done, also by an earlier copy of this request among
- * the last 64 writes, or 0 if the breaker has changed or is gone.
+ * The arguments are ID VERSION STATE TTL REFUSALS COUNTED SUCCESS.  An empty STATE only adds
+ * REFUSALS, and a TTL of 0 means no expiry.  STATE includes the first COUNTED bytes of `queued`.
+ * After a conflict, SUCCESS is queued instead, unless it is empty or the queue is full.
+ *
+ * Returns 1 if the write is done, also by an earlier copy of this request among the last 64 writes,
+ * or 0 if the breaker has changed or is gone.
  */
 static const char save_script[] =
-    "local was = redis.call('HMGET', KEYS[1], 'version', 'writes') "
-    "local writes = was[2] or '' "
+    "local was = redis.call('HMGET', KEYS[1], 'version', 'writes', 'queued') "
+    "local writes, queued = was[2] or '', was[3] or '' "
     "if string.find(writes, ARGV[1], 1, true) then return 1 end "
-    "if not was[1] or (ARGV[3] ~= '' and was[1] ~= ARGV[2]) then return 0 end "
+    "local conflict = ARGV[3] ~= '' and was[1] ~= ARGV[2] "
+    "if not was[1] or (conflict and (ARGV[7] == '' or #queued > 65536)) then return 0 end "
     "redis.call('HSET', KEYS[1], 'writes', ARGV[1] .. ' ' .. string.sub(writes, 1, 63 * 17)) "
     "if ARGV[5] ~= '0' then redis.call('HINCRBY', KEYS[1], 'refused', ARGV[5]) end "
     "if ARGV[3] == '' then return 1 end "
-    "redis.call('HSET', KEYS[1], 'version', ARGV[1], 'state', ARGV[3]) "
+    "if conflict then redis.call('HSET', KEYS[1], 'queued', queued .. ARGV[7]) return 1 end "
+    "redis.call('HSET', KEYS[1], 'version', ARGV[1], 'state', ARGV[3], "
+    "  'queued', string.sub(queued, ARGV[6] + 1)) "
     "if ARGV[4] == '0' then redis.call('PERSIST', KEYS[1]) "
     "else redis.call('PEXPIRE', KEYS[1], ARGV[4]) end "
     "return 1";
@@ -254,9 +264,23 @@ static int parse_server_time(redisReply *const *fields, struct breaker_time *ret
 	return 0;
 }
 
-static int decode_shared_state(struct breaker_store *s, struct span text, struct err *e)
+/* The queued calls have conflicted with the last write, so they ended at about its time. */
+static void count_queued_successes(struct breaker_store *s, const redisReply *queued,
+                                   int64_t saved_ns)
+{
+	const struct breaker_time at = {.boot_ns = saved_ns, .wall_ns = saved_ns};
+	struct breaker_ticket ticket;
+
+	s->server->queued_len = (size_t)queued->len;
+	for (size_t i = 0; i + GENERATION_LEN <= s->server->queued_len; i += GENERATION_LEN)
+		if (text_get_hex(queued->str + i, GENERATION_LEN, &ticket.generation))
+			(void)breaker_record(&s->b, &breaker_defaults, &ticket, false, &at);
+}
+
+static int decode_shared_state(struct breaker_store *s, redisReply *const *fields, struct err *e)
 {
 	struct breaker_server *r = s->server;
+	const struct span text = {fields[LOAD_STATE]->str, (size_t)fields[LOAD_STATE]->len};
 	int64_t saved_ns = 0;
 
 	s->was_damaged = text.len > 0 && breaker_from_text(text, &s->b, &saved_ns, e) < 0;
@@ -268,6 +292,7 @@ static int decode_shared_state(struct breaker_store *s, struct span text, struct
 		s->b.generation = (uint64_t)crc32c(0, r->version, WRITE_ID_LEN) << 32;
 		saved_ns = 0;
 	}
+	count_queued_successes(s, fields[LOAD_QUEUED], saved_ns);
 	/* Otherwise a clock that is set back by a day would keep the breaker open for that day. */
 	r->was_shifted = s->now.boot_ns < saved_ns;
 	if (r->was_shifted)
@@ -288,8 +313,7 @@ static int read_load_reply(struct breaker_store *s, const redisReply *r, enum br
 	if (parse_server_time(fields, &s->now, e) < 0 || fields[LOAD_VERSION]->len != WRITE_ID_LEN)
 		return breaker_redis_bad_reply(e);
 	memcpy(s->server->version, fields[LOAD_VERSION]->str, WRITE_ID_LEN + 1);
-	if (decode_shared_state(
-		s, (struct span){fields[LOAD_STATE]->str, (size_t)fields[LOAD_STATE]->len}, e) < 0)
+	if (decode_shared_state(s, fields, e) < 0)
 		return -1;
 	if (fields[LOAD_REFUSED]->len > 0 &&
 	    text_u64(fields[LOAD_REFUSED]->str, 0, INT64_MAX, &s->b.refused, e) < 0)
@@ -350,7 +374,8 @@ static int breaker_redis_save(struct breaker_store *s, enum breaker_write what, 
 {
 	const char *refusals = what == BREAKER_WRITE_REFUSAL ? "1" : "0";
 	const redisReply *r = NULL;
-	char id[WRITE_ID_LEN + 1], ttl[NUMBER];
+	char id[WRITE_ID_LEN + 1], ttl[NUMBER], counted[NUMBER];
+	char success[GENERATION_LEN + 1] = "";
 	struct buf text = {0};
 
 	if (what == BREAKER_WRITE_NOTHING)
@@ -359,10 +384,14 @@ static int breaker_redis_save(struct breaker_store *s, enum breaker_write what, 
 		breaker_to_text(&text, &s->b, s->now.boot_ns);
 	buf_add_char(&text, '\0');
 	snprintf(ttl, sizeof(ttl), "%jd", (intmax_t)shared_lifetime_ms(s));
+	snprintf(counted, sizeof(counted), "%zu", s->server->queued_len);
+	if (s->plain_success != NULL)
+		text_put_hex(success, s->plain_success->generation, GENERATION_LEN);
 	if (buf_ok(&text, e) == 0 && make_write_id(id, e) == 0)
-		r = run_breaker_script(
-		    s, save_script, s->name,
-		    (const char *[]){id, s->server->version, text.data, ttl, refusals, NULL}, e);
+		r = run_breaker_script(s, save_script, s->name,
+		                       (const char *[]){id, s->server->version, text.data, ttl,
+		                                        refusals, counted, success, NULL},
+		                       e);
 	buf_done(&text);
 	if (r == NULL)
 		return -1;

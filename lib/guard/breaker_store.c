@@ -65,6 +65,7 @@ static int attempt_breaker_update(struct breaker_store *s, const struct breaker_
 	int n = s->kind->load(s, u->mode, e);
 
 	*ret_conflict = false;
+	s->plain_success = NULL;
 	if (n <= 0)
 		return n;
 	n = u->apply != NULL ? u->apply(s, u->arg, e) : BREAKER_WRITE_NOTHING;

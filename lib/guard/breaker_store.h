@@ -45,6 +45,11 @@ struct breaker_store {
 	const char *enclosing_probes;
 	/* Makes breaker_store_list() read the index of a server instead of scanning all its keys. */
 	bool lists_index;
+	/*
+	 * apply() sets this if it has only counted a success that cannot close the breaker.  After a
+	 * conflict, a server then queues the success, so that the update need not be repeated.
+	 */
+	const struct breaker_ticket *plain_success;
 
 	/* The remaining members are private. */
 	const struct breaker_backend *kind; /* NULL if the store is not open. */

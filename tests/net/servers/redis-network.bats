@@ -1,0 +1,30 @@
+# The clients of Redis with a server that is distant or silent.
+# shellcheck disable=SC2030,SC2031,SC2034 # each test is a process; lib/redis reads variables
+
+load ../../dlock/lib/dlock
+load ../lib/redis_tools
+
+setup() { redis_tools_setup; }
+teardown() {
+	end_proxy
+	dlock_teardown
+}
+
+# Starts the server r1, and sets $address to a proxy link that leads to it.
+start_distant() {
+	redis_node data r1 "$@"
+	start_proxy "r1=127.0.0.1:$(redis_port r1)"
+	address=localhost:$(link_port r1)
+}
+
+@test "simultaneous successes of a breaker are all counted, with one write each" {
+	start_distant
+	fault delay=20 r1
+	use_url "redis://$address"
+	seq 40 | xargs -P 20 -n 1 breaker -N api -- true
+	# A call has two reads, a write and the eviction check.  A few calls write the index.
+	redis_says r1 'cmdstat_eval:calls=16[0-9],' info commandstats
+	breaker status --json api | jq -e '.calls == "40"'
+	breaker record api failed
+	breaker status --json api | jq -e '.calls == "41" and .failures == "1"'
+}
