@@ -47,10 +47,15 @@ static void send_node_batch(struct cache_nodes *n, size_t i)
 /* Extra time for each byte that was sent, since it may still be in a buffer on its way. */
 #define IN_FLIGHT_BYTE_NS 1000
 
+/* The most round trips of a first request: TCP, TLS and a login for a Sentinel and its primary. */
+#define CONNECT_STEPS_MAX 12
+
 struct node_progress {
 	bool is_sent;
-	int64_t start;       /* The link's count of transferred bytes when the request was sent. */
-	int64_t moved;       /* That count when it last increased. */
+	int64_t
+	    connect_ns; /* Extra time for a new connection, as long as the node is not silent. */
+	int64_t start;  /* The link's count of transferred bytes when the request was sent. */
+	int64_t moved;  /* That count when it last increased. */
 	int64_t progress_ns; /* Time of that increase, by clock_mono_ns(). */
 };
 
@@ -101,7 +106,7 @@ static int64_t batch_wait_deadline(const struct cache_nodes *n,
 			p->progress_ns = now_ns;
 		}
 		if (p->moved > p->start && deadline_ns < WAIT_FOREVER / 2)
-			most_ns += (p->moved - p->start) * byte_ns;
+			most_ns += p->connect_ns + (p->moved - p->start) * byte_ns;
 		end_ns = node_silence_deadline(n, i, p);
 		if (end_ns > most_ns)
 			end_ns = most_ns;
@@ -212,6 +217,8 @@ static unsigned send_node_batches(struct cache_nodes *n,
 			continue;
 		progress[i] = (struct node_progress){.is_sent = true, .progress_ns = now_ns};
 		progress[i].start = progress[i].moved = links_bytes_transferred(n->links, i);
+		if (n->kind == &node_redis && !n->links->servers[i].has_replied && !n->is_renewing)
+			progress[i].connect_ns = CONNECT_STEPS_MAX * n->timeout_ns;
 		send_node_batch(n, i);
 		sent++;
 	}
@@ -223,21 +230,26 @@ unsigned nodes_run_batch(struct cache_nodes *n, int64_t deadline_ns)
 	const int64_t patience_ns = clock_mono_ns() + current_node_timeout_ns(n);
 	struct node_progress progress[URL_HOSTS_MAX] = {{0}};
 	int64_t until_ns;
-	unsigned replied;
+	unsigned sent, replied;
 
-	if (deadline_ns < patience_ns && (n->has_user_timeout || n->rides_out_pauses) &&
-	    !n->is_renewing)
+	if (deadline_ns < patience_ns &&
+	    (n->has_user_timeout || n->rides_out_pauses || n->all_replied) && !n->is_renewing)
 		deadline_ns = patience_ns;
 	n->links->resolve_deadline_ns = patience_ns < deadline_ns ? patience_ns : deadline_ns;
 	if (n->cache.limit_ns != 0 && n->cache.limit_ns < n->links->resolve_deadline_ns &&
 	    !n->is_renewing)
 		n->links->resolve_deadline_ns = n->cache.limit_ns;
-	if (send_node_batches(n, progress, true) == 0 && n->rides_out_pauses)
-		(void)send_node_batches(n, progress, false);
-	while ((until_ns = batch_wait_deadline(n, progress, deadline_ns)) > clock_mono_ns())
+	sent = send_node_batches(n, progress, true);
+	if (sent == 0 && n->rides_out_pauses)
+		sent = send_node_batches(n, progress, false);
+	while ((until_ns = batch_wait_deadline(n, progress, deadline_ns)) > clock_mono_ns()) {
+		n->links->resolve_deadline_ns =
+		    until_ns; /* A Sentinel can reply with a host name. */
 		if (!links_poll(n->links, until_ns) && clock_mono_ns() < until_ns)
 			break;
+	}
 	replied = collect_node_results(n, progress);
+	n->all_replied = replied > 0 && replied == sent;
 	/*
 	 * If no node has replied even within the extended timeout, they are down, so stop extending
 	 * it.

@@ -28,3 +28,17 @@ start_distant() {
 	breaker record api failed
 	breaker status --json api | jq -e '.calls == "41" and .failures == "1"'
 }
+
+@test "dcache run caches although connecting takes longer than its timeout" {
+	is_cached() {
+		rm -f ran
+		dcache run 1h --tag t -- sh -c 'touch ran; seq 200000' >out </dev/null
+		[ ! -e ran ]
+	}
+	redis_tls=1
+	start_distant --requirepass secret
+	fault delay=50 r1
+	export DCACHE_STORE="rediss://:secret@$address/1?ca-file=$PWD/ca.pem"
+	wait_for 60 is_cached
+	seq 200000 | cmp - out
+}
