@@ -8,10 +8,16 @@
 #include "net/client/remote.h"
 #include "net/links_wire.h"
 #include "net/resolver.h"
+#include "os/clock.h"
 #include "os/wait.h"
 
 /* A connection is closed if the server owes more than this many replies to earlier requests. */
 #define STALE_REPLIES_MAX 8
+/*
+ * It is also closed after this long without any of them.  A firewall may have dropped the
+ * connection, and after a long partition TCP waits up to two minutes before it retransmits.
+ */
+#define SILENCE_MAX_NS    (3 * CLOCK_NS_PER_SEC)
 /* Buffers up to this size are kept between requests.  Larger buffers are freed. */
 #define BUFFER_KEEP_MAX   (64u << 10)
 
@@ -37,6 +43,7 @@ void links_disconnect(struct links *l, size_t i)
 
 	wire_close(k);
 	k->has_replied = false;
+	k->silent_since_ns = 0;
 	k->greeting_replies_due = k->stale = 0;
 	l->kind->reset(l, i);
 	buf_clear(&k->in);
@@ -189,6 +196,7 @@ static int read_replies(struct links *l, size_t i, struct err *e)
 			return r;
 		k->is_reused = false;
 		k->has_replied = true;
+		k->silent_since_ns = 0;
 		if (what == LINKS_GREETING && sendable_bytes(l, k).len > 0)
 			return err_set(e, EBADMSG,
 			               "the server replied to a request that was not sent");
@@ -227,9 +235,14 @@ static int receive_link_input(struct links *l, size_t i, struct err *e)
 	}
 }
 
+static bool is_link_silent(const struct links_server *k)
+{
+	return k->silent_since_ns != 0 && clock_mono_ns() - k->silent_since_ns > SILENCE_MAX_NS;
+}
+
 /*
  * Reads late replies to earlier requests before a new request is sent.  Closes the connection if it
- * has failed, or if the server owes so many replies that it may never send them.
+ * has failed, or if the server may never send the replies that it owes.
  */
 static void drain_stale_replies(struct links *l, size_t i)
 {
@@ -240,7 +253,7 @@ static void drain_stale_replies(struct links *l, size_t i)
 	/* With TLS, the first read gets the closing alert, and only the second the end of file. */
 	if (r == 0 && k->tls != NULL)
 		r = receive_link_input(l, i, &ignored);
-	if (r < 0 || k->stale > STALE_REPLIES_MAX)
+	if (r < 0 || k->stale > STALE_REPLIES_MAX || is_link_silent(k))
 		links_disconnect(l, i);
 }
 
@@ -275,6 +288,8 @@ static int start_link_request(struct links *l, size_t i, struct err *e)
 	k->is_reused = k->fd >= 0;
 	if (k->fd < 0 && begin_connection(l, i, e) < 0)
 		return -1;
+	if (k->silent_since_ns == 0)
+		k->silent_since_ns = clock_mono_ns();
 	if (k->sent > l->greeting.len)
 		k->sent = l->greeting.len;
 	return send_pending_bytes(l, i, e);
@@ -307,7 +322,7 @@ void links_send_request(struct links *l, size_t i, unsigned replies)
 	 * Read first, so that a connection that is already closed is noticed before anything is
 	 * sent.
 	 */
-	if (k->fd >= 0 && (k->stale > 0 || l->is_single))
+	if (k->fd >= 0 && (k->stale > 0 || l->is_single || is_link_silent(k)))
 		drain_stale_replies(l, i);
 	k->wanted = replies;
 	k->replies = 0;

@@ -43,6 +43,8 @@ struct redis_lock {
 	 * release.
 	 */
 	bool bypasses_queue;
+	/* A request has failed since we subscribed, so the subscriber may be cut off too. */
+	bool must_resubscribe;
 	bool is_first;     /* We are the first in the queue, so the next release is for us. */
 	int64_t server_ms; /* The server's time in ms at asked_ns, or 0 if unknown. */
 	int64_t asked_ns;  /* When we sent the last request that was refused, by clock_mono_ns(). */
@@ -163,9 +165,9 @@ int redis_bad_reply(redisReply *reply, struct err *e);
 int redis_unreachable(const struct redis_lock *r, const char *what, struct err *e);
 
 /*
- * Opens the subscriber connection.  With `to_releases`, it subscribes to the lock's channel, on
- * which every release is published.  Unless `suffix` is NULL, it subscribes to the channel
- * dlock:NAME,SUFFIX.
+ * Opens or replaces the subscriber connection.  With `to_releases`, it subscribes to the lock's
+ * channel, on which every release is published.  Unless `suffix` is NULL, it subscribes to the
+ * channel dlock:NAME,SUFFIX.
  */
 int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, struct err *e);
 

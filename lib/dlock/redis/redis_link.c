@@ -186,6 +186,7 @@ static redisReply *redis_send_lock_request(struct redis_lock *r, struct redis_li
 	if (redis_links_run(*links, deadline_ns, e) == 0)
 		return redis_links_detach_reply(*links, 0);
 	redis_map_failure(r, *links, e);
+	r->must_resubscribe |= e->code == LOCK_UNREACHABLE;
 	close_lock_connection(links);
 	return NULL;
 }
@@ -281,6 +282,7 @@ int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, 
 {
 	char other[REDIS_KEY_SIZE + 64];
 	struct lock_request q = {.args = {span_str("SUBSCRIBE")}, .count = 1};
+	struct redis_links *fresh = NULL;
 	redisReply *reply;
 
 	if (to_releases)
@@ -289,7 +291,11 @@ int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, 
 		snprintf(other, sizeof(other), "%s,%s", r->key, suffix);
 		q.args[q.count++] = span_str(other);
 	}
-	reply = redis_send_lock_request(r, &r->subscriber, &q, wait_deadline_ms(SUBSCRIBE_MS), e);
+	reply = redis_send_lock_request(r, &fresh, &q, wait_deadline_ms(SUBSCRIBE_MS), e);
+	/* Closing the old connection first could cost a waiter its place in the queue. */
+	redis_close_subscriber(r);
+	r->subscriber = fresh;
+	r->must_resubscribe = false;
 	if (reply == NULL)
 		return -1;
 	freeReplyObject(reply);

@@ -138,7 +138,7 @@ static bool is_subscribe_refused(const struct err *e)
 static int wait_outside_queue(struct redis_lock *r, int64_t until_ns, struct err *e)
 {
 	until_ns = lock_min_ns(until_ns, r->blocker_expiry_ns);
-	if (r->subscriber != NULL)
+	if (r->subscriber != NULL && !r->must_resubscribe)
 		return redis_await_message(r, lock_min_ns(until_ns, r->queue_refresh_ns), e);
 	if (redis_subscribe(r, true, NULL, e) == 0)
 		return 0;
@@ -161,6 +161,8 @@ static int wait_in_redis_queue(struct redis_lock *r, int64_t until_ns, struct er
 		redis_close_subscriber(r);
 		return 1;
 	}
+	if (r->must_resubscribe) /* The caller's next attempt reports an outage. */
+		return 1;
 	if ((flags & IS_FIRST) != 0 && !r->is_first) {
 		r->is_first = true;
 		/* The confirmation arrives like a message, and makes us try the lock. */
@@ -192,7 +194,7 @@ int redis_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 	 */
 	if (l->options.in_order && r->on_death.pid == 0)
 		(void)on_death_start(&r->on_death, redis_leave_queue_on_death, r, &ignored);
-	if (r->subscriber == NULL && !r->bypasses_queue) {
+	if ((r->subscriber == NULL || r->must_resubscribe) && !r->bypasses_queue) {
 		r->is_first = false;
 		r->queue_refresh_ns = 0;
 		if (redis_subscribe(r, false, l->options.owner, e) < 0) {

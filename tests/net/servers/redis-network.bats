@@ -42,3 +42,37 @@ start_distant() {
 	wait_for 60 is_cached
 	seq 200000 | cmp - out
 }
+
+@test "a waiter and the watches report a silent server, and continue when it replies again" {
+	start_distant
+	use_url "$(redis_url '' '' r1)"
+	hold job --ttl 1h
+	breaker watch -s "redis://$address" 2>breaker.err 3>&- &
+	started $!
+	dlock watch --store "redis://$address" job >changes 2>watch.err 3>&- &
+	started $!
+	dlock --store "redis://$address" -w 1h job touch ran 2>waiter.err 3>&- &
+	started $!
+	wait_for 60 waits 1
+	wait_for 60 grep -q taken changes
+	fault drop r1
+	for file in {breaker,watch,waiter}.err; do wait_for 60 grep -q 'no reply' "$file"; done
+	kill "$holder"
+	fault pass r1
+	wait_for 60 test -e ran
+	wait_for 60 grep -q released changes
+}
+
+@test "a waiter of a quorum leaves a server that hangs" {
+	local node
+	for node in r1 r2 r3; do redis_node data $node; done
+	use_url "$(redis_url +quorum '' r1 r2 r3)"
+	hold job --ttl 1h
+	dlock job touch ran 3>&- &
+	started $!
+	wait_for 60 redis_says r1 '^1$' pubsub numsub dlock:job
+	# shellcheck disable=SC2154 # lib/redis sets it
+	kill -STOP "${redis_pid[r1]}"
+	kill "$holder"
+	wait_for 60 test -e ran
+}
