@@ -273,7 +273,7 @@ static void count_queued_successes(struct breaker_store *s, const redisReply *qu
 
 	s->server->queued_len = (size_t)queued->len;
 	for (size_t i = 0; i + GENERATION_LEN <= s->server->queued_len; i += GENERATION_LEN)
-		if (text_get_hex(queued->str + i, GENERATION_LEN, &ticket.generation))
+		if (text_get_hex(queued->str + i, GENERATION_LEN, &ticket.generation) == 0)
 			(void)breaker_record(&s->b, &breaker_defaults, &ticket, false, &at);
 }
 

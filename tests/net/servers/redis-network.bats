@@ -19,7 +19,7 @@ start_distant() {
 
 @test "simultaneous successes of a breaker are all counted, with one write each" {
 	start_distant
-	fault delay=20 r1
+	link delay=20 r1
 	use_url "redis://$address"
 	seq 40 | xargs -P 20 -n 1 breaker -N api -- true
 	# A call has two reads, a write and the eviction check.  A few calls write the index.
@@ -37,7 +37,7 @@ start_distant() {
 	}
 	redis_tls=1
 	start_distant --requirepass secret
-	fault delay=50 r1
+	link delay=50 r1
 	export DCACHE_STORE="rediss://:secret@$address/1?ca-file=$PWD/ca.pem"
 	wait_for 60 is_cached
 	seq 200000 | cmp - out
@@ -55,10 +55,10 @@ start_distant() {
 	started $!
 	wait_for 60 waits 1
 	wait_for 60 grep -q taken changes
-	fault drop r1
+	link drop r1
 	for file in {breaker,watch,waiter}.err; do wait_for 60 grep -q 'no reply' "$file"; done
 	kill "$holder"
-	fault pass r1
+	link pass r1
 	wait_for 60 test -e ran
 	wait_for 60 grep -q released changes
 }
