@@ -14,7 +14,7 @@
 /* A connection is closed if the server owes more than this many replies to earlier requests. */
 #define STALE_REPLIES_MAX 8
 /*
- * It is also closed after this long without any of them.  A firewall may have dropped the
+ * It is also closed after this long without any input.  A firewall may have dropped the
  * connection, and after a long partition TCP waits up to two minutes before it retransmits.
  */
 #define SILENCE_MAX_NS    (3 * CLOCK_NS_PER_SEC)
@@ -196,7 +196,6 @@ static int read_replies(struct links *l, size_t i, struct err *e)
 			return r;
 		k->is_reused = false;
 		k->has_replied = true;
-		k->silent_since_ns = 0;
 		if (what == LINKS_GREETING && sendable_bytes(l, k).len > 0)
 			return err_set(e, EBADMSG,
 			               "the server replied to a request that was not sent");
@@ -225,6 +224,7 @@ static int receive_link_input(struct links *l, size_t i, struct err *e)
 
 		if (r == WIRE_FAILED || r == WIRE_BLOCKED)
 			return r == WIRE_FAILED ? -1 : 0;
+		k->silent_since_ns = 0;
 		if (read_replies(l, i, e) < 0)
 			return -1;
 		if (k->in.len > LINKS_BYTES_MAX)
@@ -237,7 +237,12 @@ static int receive_link_input(struct links *l, size_t i, struct err *e)
 
 static bool is_link_silent(const struct links_server *k)
 {
-	return k->silent_since_ns != 0 && clock_mono_ns() - k->silent_since_ns > SILENCE_MAX_NS;
+	struct pollfd connected = {.fd = k->fd, .events = POLLOUT};
+
+	if (k->silent_since_ns == 0 || clock_mono_ns() - k->silent_since_ns <= SILENCE_MAX_NS)
+		return false;
+	/* A distant server may have accepted the connection after the last request had ended. */
+	return k->is_connected || poll(&connected, 1, 0) == 0;
 }
 
 /*

@@ -68,7 +68,7 @@ struct links_server {
 	unsigned greeting_replies_due;
 	/* Number of outstanding replies to earlier requests, which will be discarded. */
 	unsigned stale;
-	/* When the first request since the server's last reply began, or 0. */
+	/* When the first request since the server's last input began, or 0. */
 	int64_t silent_since_ns;
 	unsigned wanted; /* Number of replies that the current request expects. */
 	/* The connection is reused from an earlier request, and has not replied since. */
