@@ -52,10 +52,10 @@ static void send_node_batch(struct cache_nodes *n, size_t i)
 
 struct node_progress {
 	bool is_sent;
-	int64_t
-	    connect_ns; /* Extra time for a new connection, as long as the node is not silent. */
-	int64_t start;  /* The link's count of transferred bytes when the request was sent. */
-	int64_t moved;  /* That count when it last increased. */
+	/* Extra time for a new connection, as long as the node is not silent. */
+	int64_t connect_ns;
+	int64_t start;       /* The link's count of transferred bytes when the request was sent. */
+	int64_t moved;       /* That count when it last increased. */
 	int64_t progress_ns; /* Time of that increase, by clock_mono_ns(). */
 };
 
@@ -243,13 +243,14 @@ unsigned nodes_run_batch(struct cache_nodes *n, int64_t deadline_ns)
 	if (sent == 0 && n->rides_out_pauses)
 		sent = send_node_batches(n, progress, false);
 	while ((until_ns = batch_wait_deadline(n, progress, deadline_ns)) > clock_mono_ns()) {
-		n->links->resolve_deadline_ns =
-		    until_ns; /* A Sentinel can reply with a host name. */
+		/* A Sentinel can reply with a host name, which must then be resolved. */
+		n->links->resolve_deadline_ns = until_ns;
 		if (!links_poll(n->links, until_ns) && clock_mono_ns() < until_ns)
 			break;
 	}
 	replied = collect_node_results(n, progress);
-	n->all_replied = replied > 0 && replied == sent;
+	if (sent > 0)
+		n->all_replied = replied == sent;
 	/*
 	 * If no node has replied even within the extended timeout, they are down, so stop extending
 	 * it.
