@@ -108,7 +108,7 @@ nothing_was_denied() { # NODE...
 	[[ $output == *+time* ]]
 }
 
-@test "an unknown parameter moves no key, and each tool warns about it once" {
+@test "an unknown parameter moves no key, and is reported once for each store" {
 	use_all() {
 		dlock job true
 		bulkhead -N job -j 1 -- true
@@ -120,7 +120,8 @@ nothing_was_denied() { # NODE...
 	use_url "$url?prefix=team:&db=3"
 	run shoal doctor
 	run -0 use_all
-	[ "$(grep -Ec '[?](prefix|db) in the Redis URL is ignored' <<<"$output")" -eq 8 ]
+	# bulkhead uses the store of dlock, which has already warned.
+	[ "$(grep -Ec '[?](prefix|db) in the Redis URL is ignored' <<<"$output")" -eq 6 ]
 	redis_says r1 '^3$' exists dlock:job ratelimit:job breaker:job
 	run -0 use_all
 	[ -z "$output" ]
