@@ -25,7 +25,7 @@ struct status_view {
 	/* The operands are the names to show.  Without operands, all names are shown. */
 	const struct opts *o;
 	bool *found; /* For each operand, whether a guard of that name was found. */
-	/* The distinct operands in order, each followed by a NUL.  Redis is asked only for these. */
+	/* The distinct operands, sorted and NUL-terminated.  Redis is asked only for these. */
 	struct buf wanted;
 	bool json;
 	struct table table;

@@ -43,11 +43,11 @@ struct breaker_store {
 	int64_t deadline_ns;
 	/* The ids of the probes that enclose this process (breaker_call.h), or NULL. */
 	const char *enclosing_probes;
-	/* Makes breaker_store_list() read the index of a server instead of scanning all its keys. */
+	/* Makes breaker_store_list() read the index of a server instead of scanning its keys. */
 	bool lists_index;
 	/*
-	 * apply() sets this if it has only counted a success that cannot close the breaker.  After a
-	 * conflict, a server then queues the success, so that the update need not be repeated.
+	 * apply() sets this if it has only counted a success that cannot close the breaker.  After
+	 * a conflict, a server queues the success, so that the update need not be repeated.
 	 */
 	const struct breaker_ticket *plain_success;
 

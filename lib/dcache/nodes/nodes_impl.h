@@ -157,7 +157,7 @@ struct cache_nodes {
 	int64_t timeout_ns; /* A node that is silent for this long counts as unreachable. */
 	/* The user has set the timeout, so a call may take that long even beyond its deadline. */
 	bool has_user_timeout;
-	/* All nodes of the last batch have replied, so the next batch also gets the full timeout. */
+	/* All nodes of the last batch have replied, so the next batch gets the full timeout. */
 	bool all_replied;
 	/* The lease is being renewed while the command runs, so the deadline is not extended. */
 	bool is_renewing;

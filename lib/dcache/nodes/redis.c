@@ -180,7 +180,8 @@ static void encode_redis_command(struct cache_nodes *n, size_t i, const struct n
 static void encode_node_command(struct cache_nodes *n, size_t i, const struct node_op *op)
 {
 	char key[REDIS_KEY_PREFIX_MAX + CACHE_KEY_MAX];
-	char *end = stpcpy(key, redis_key_prefix(n->url));
+	const char *prefix = redis_key_prefix(n->url);
+	char *end = mempcpy(key, prefix, strlen(prefix));
 	struct node_op prefixed = *op;
 
 	assert(op->key.len <= CACHE_KEY_MAX);

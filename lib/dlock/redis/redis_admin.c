@@ -52,7 +52,7 @@ const char redis_waiters_script[] = REDIS_NOW REDIS_BASE
     "end "
     "return out";
 
-/* Appends ARGV[1] to the records in the key ARGV[2], of which the last LOCK_RECORDS_MAX are kept. */
+/* Appends ARGV[1] to the records in ARGV[2], of which the last LOCK_RECORDS_MAX are kept. */
 #define STORE_RECORD                                         \
 	"redis.call('LTRIM', ARGV[2], " OLD_RECORDS ", -1) " \
 	"redis.call('RPUSH', ARGV[2], ARGV[1]) "

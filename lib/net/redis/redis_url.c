@@ -33,7 +33,7 @@ bool redis_is_url_param(const char *name)
 
 bool redis_is_ignored_param(const struct url *url, const struct url_param *p)
 {
-	/* One URL can serve all tools, although only dcache or breaker reads these parameters. */
+	/* All tools can share a URL, although only dcache or breaker reads these parameters. */
 	static const char *const of_tools[] = {"timeout", "copies", "hash", "weights"};
 	struct redis_settings settings;
 	struct err ignored;
