@@ -175,9 +175,16 @@ static int fetch_pg_end(struct evlog *s, bool retries, struct err *e)
 	return r;
 }
 
+/*
+ * Idle workers poll with this call, so its first attempt has a deadline, which replaces a silent
+ * connection.  Later attempts have no deadline, because the query may be waiting for a lock.
+ */
 int pg_log_refresh(struct evlog *s, struct err *e)
 {
-	return fetch_pg_end(s, true, e);
+	pg_log_begin_call(s);
+	if (fetch_pg_end(s, false, e) == 0)
+		return 0;
+	return pg_error_is_transient(e) ? fetch_pg_end(s, true, e) : -1;
 }
 
 static int mark_pg_log(struct evlog *s, const char *sql, struct err *e)
