@@ -52,6 +52,7 @@
 
 struct breaker_server {
 	struct redis_links links;
+	struct err open_error; /* If its code is not 0, every request fails with it. */
 	int64_t timeout_ns;
 	int64_t used_ns; /* Time of the last request by clock_boot_ns(), or 0. */
 	char version[WRITE_ID_LEN + 1];
@@ -137,9 +138,13 @@ int breaker_redis_open(struct breaker_store *s, struct err *e)
 	s->server = calloc(1, sizeof(*s->server));
 	if (s->server == NULL)
 		return err_set(e, ENOMEM, "out of memory");
-	if (parse_timeout_param(url, &s->server->timeout_ns, e) < 0 ||
-	    redis_links_open(&s->server->links, url, e) < 0)
+	if (parse_timeout_param(url, &s->server->timeout_ns, e) < 0)
 		return -1;
+	if (redis_links_open(&s->server->links, url, e) < 0) {
+		/* A refused secret file is handled like a refused login: calls use the local copy. */
+		s->server->open_error = *e;
+		return e->code == EPERM && s->location.local_path != NULL ? 0 : -1;
+	}
 	if (s->server->links.all.count != 1)
 		return err_set(e, EOPNOTSUPP,
 		               "redis:// accepts only one server, but %zu were given", url->hosts);
@@ -154,12 +159,16 @@ void breaker_redis_close(struct breaker_store *s)
 	s->server = NULL;
 }
 
-static int drop_idle_connection(struct breaker_store *s, struct err *e)
+static int prepare_connection(struct breaker_store *s, struct err *e)
 {
 	struct breaker_server *r = s->server;
 	const int64_t now_ns = clock_boot_ns();
 	const bool is_idle = r->used_ns != 0 && now_ns - r->used_ns > IDLE_MAX_NS;
 
+	if (r->open_error.code != 0) {
+		*e = r->open_error;
+		return -1;
+	}
 	r->used_ns = now_ns;
 	if (!is_idle)
 		return 0;
@@ -195,7 +204,7 @@ static const redisReply *run_breaker_script(struct breaker_store *s, const char 
 	struct redis_links *l = &s->server->links;
 	char key[KEY_SIZE];
 
-	if (drop_idle_connection(s, e) < 0)
+	if (prepare_connection(s, e) < 0)
 		return NULL;
 	format_breaker_key(key, s, name);
 	redis_links_begin_script(l, script, key, args);
@@ -474,7 +483,7 @@ static int scan_breaker_keys(struct breaker_store *s, struct buf *ret, struct er
 	struct err ignored;
 	int r;
 
-	if (drop_idle_connection(s, e) < 0)
+	if (prepare_connection(s, e) < 0)
 		return -1;
 	r = redis_scan(&s->server->links, KEYS, timeout_ns, &keys, e);
 	for (size_t i = 0; i < keys.count; i++) {
