@@ -152,16 +152,12 @@ static void open_rate_store_or_exit(const struct state_store *store, struct rate
 		tool_fail(&e);
 }
 
-/*
- * Reserves a turn and closes the store.  Returns the result of rate_store_reserve(), and exits if
- * the limit has a different rate.
- */
+/* Reserves a turn and closes the store.  Returns the result of rate_store_reserve(). */
 static int reserve_turn_and_close(const struct ratelimit_link *l, struct state_store *store,
                                   int64_t max_ns, int64_t deadline_ns, int64_t *ret_wait_ns,
                                   struct err *e)
 {
 	struct rate_turn t = {.name = l->name, .rules = l->rules, .max_ns = max_ns};
-	char text[DEADLINE_TEXT_SIZE];
 	struct rate_store rates;
 	int n;
 
@@ -169,12 +165,6 @@ static int reserve_turn_and_close(const struct ratelimit_link *l, struct state_s
 	n = rate_store_reserve(&rates, &t, deadline_ns, e);
 	rate_store_close(&rates);
 	state_store_close(store);
-	if (n < 0 && e->code == RATE_MISMATCH)
-		tool_dief(TOOL_CONFIG,
-		          "'%s' already exists with another rate: one call per %s, a burst of %u; "
-		          "run 'ratelimit reset %s' to remove it",
-		          t.name, deadline_format_wait(t.rules.interval_ns, text), t.rules.burst,
-		          t.name);
 	if (t.was_damaged)
 		tool_warn("'%s' was reset because its stored state was damaged", l->name);
 	*ret_wait_ns = t.wait_ns;

@@ -1,7 +1,7 @@
 #include "guard/rate.h"
 
 #include <errno.h>
-#include <stddef.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -49,12 +49,19 @@ static uint32_t rate_crc(const struct rate *r)
 {
 	const size_t from = offsetof(struct rate, boot_id);
 
-	return crc32c(0, (const char *)r + from, sizeof(*r) - from);
+	return crc32c(0, (const char *)r + from, RATE_BASE_SIZE - from);
 }
 
 void rate_update_crc(struct rate *r)
 {
 	r->crc = rate_crc(r);
+}
+
+/* Returns the time in which a full burst accumulates, limited so that sums cannot overflow. */
+static int64_t burst_duration_ns(const struct rate *r)
+{
+	return r->interval_ns > INT64_MAX / 2 / r->burst ? INT64_MAX / 2
+	                                                 : r->interval_ns * r->burst;
 }
 
 /*
@@ -64,25 +71,19 @@ void rate_update_crc(struct rate *r)
 static void rebase_rate_after_reboot(struct rate *r, const struct rate_time *at)
 {
 	int64_t left_ns = r->next_wall_ns - at->wall_ns;
-	int64_t max_ns;
+	const int64_t max_ns = burst_duration_ns(r);
 
-	if (__builtin_mul_overflow(r->interval_ns, (int64_t)r->burst, &max_ns) ||
-	    max_ns > INT64_MAX / 2)
-		max_ns = INT64_MAX / 2;
 	if (left_ns > max_ns)
 		left_ns = max_ns;
 	r->next_ns = left_ns > 0 ? at->boot_ns + left_ns : 0;
 }
 
-int rate_validate(struct rate *r, const struct rate_rules *rules,
-                  const unsigned char boot_id[RATE_BOOT_ID], const struct rate_time *at,
-                  struct err *e)
+int rate_validate(struct rate *r, const unsigned char boot_id[RATE_BOOT_ID],
+                  const struct rate_time *at, struct err *e)
 {
 	if (r->magic != MAGIC || r->crc != rate_crc(r) || r->interval_ns <= 0 || r->burst == 0 ||
 	    r->next_ns < 0 || r->next_wall_ns < 0)
 		return err_set(e, EBADMSG, "the stored state of the limit is damaged");
-	if (r->interval_ns != rules->interval_ns || r->burst != rules->burst)
-		return err_set(e, EEXIST, "the limit already exists with another rate");
 	if (memcmp(r->boot_id, boot_id, RATE_BOOT_ID) == 0)
 		return 0;
 	memcpy(r->boot_id, boot_id, RATE_BOOT_ID);
@@ -109,4 +110,64 @@ void rate_reserve(struct rate *r, const struct rate_time *at)
 	if (__builtin_add_overflow(at->wall_ns, r->next_ns - at->boot_ns, &r->next_wall_ns))
 		r->next_wall_ns = INT64_MAX;
 	r->taken++;
+}
+
+static bool has_rate_rules(const struct rate *r, const struct rate_rules *rules)
+{
+	return r->interval_ns == rules->interval_ns && r->burst == rules->burst;
+}
+
+/* Returns the sum, limited to the range that a stored time may have. */
+static int64_t shift_rate_time(int64_t time_ns, int64_t shift_ns)
+{
+	if (__builtin_add_overflow(time_ns, shift_ns, &time_ns))
+		return shift_ns > 0 ? INT64_MAX : 0;
+	return time_ns > 0 ? time_ns : 0;
+}
+
+/* Returns the same state, expressed in other rules. */
+static struct rate convert_rate(struct rate r, const struct rate_rules *rules,
+                                const struct rate_time *at)
+{
+	int64_t shift_ns = -burst_duration_ns(&r);
+
+	if (has_rate_rules(&r, rules))
+		return r;
+	/* A time before the boot is stored as 0, but still matters for a slower rate. */
+	if (r.next_ns == 0 && r.next_wall_ns < at->wall_ns)
+		r.next_ns = at->boot_ns - (at->wall_ns - r.next_wall_ns);
+	r.interval_ns = rules->interval_ns;
+	r.burst = rules->burst;
+	shift_ns += burst_duration_ns(&r);
+	r.next_ns = shift_rate_time(r.next_ns, shift_ns);
+	r.next_wall_ns = shift_rate_time(r.next_wall_ns, shift_ns);
+	return r;
+}
+
+int64_t rate_wait_with_rules_ns(const struct rate *r, const struct rate_rules *rules,
+                                const struct rate_time *at)
+{
+	const struct rate converted = convert_rate(*r, rules, at);
+
+	return rate_wait_ns(&converted, at->boot_ns);
+}
+
+void rate_reserve_with_rules(struct rate *r, const struct rate_rules *rules,
+                             const struct rate_time *at)
+{
+	struct rate converted = convert_rate(*r, rules, at);
+
+	rate_reserve(&converted, at);
+	*r = convert_rate(converted, &(struct rate_rules){r->interval_ns, r->burst}, at);
+	r->latest.interval_ns = has_rate_rules(r, rules) ? 0 : rules->interval_ns;
+	r->latest.burst = rules->burst;
+	r->latest_taken = r->latest.interval_ns > 0 ? (uint32_t)r->taken : 0;
+}
+
+struct rate_rules rate_latest_rules(const struct rate *r)
+{
+	if (r->latest_taken == (uint32_t)r->taken && r->latest.interval_ns > 0 &&
+	    r->latest.burst > 0)
+		return r->latest;
+	return (struct rate_rules){r->interval_ns, r->burst};
 }

@@ -8,12 +8,17 @@
  * Each request reserves its time to run, called its turn, when it arrives, even if that time is in
  * the future.  Waiting requests therefore keep their order and need not ask again.
  *
+ * Each caller applies its own rules.  All rules agree on the time at which no turn was left, which
+ * is next_ns minus a full burst of intervals.  The stored rules never change, because shoal 0.2.0
+ * refuses a limit whose rules differ from its own; they only define how next_ns encodes that time.
+ *
  * Pure.  Time is an argument.  A struct rate is a small file that many processes share
  * (os/state_file.h).
  */
 #ifndef SHOAL_GUARD_RATE_H
 #define SHOAL_GUARD_RATE_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 #include "base/err.h"
@@ -30,16 +35,21 @@ struct rate_rules {
 
 struct rate {
 	uint32_t magic;
-	uint32_t crc; /* CRC-32C of all bytes after this member. */
+	uint32_t crc; /* CRC-32C of the later bytes up to RATE_BASE_SIZE. */
 	unsigned char boot_id[RATE_BOOT_ID];
 	int64_t interval_ns;
 	/* When the next request would arrive at the steady rate, by clock_boot_ns(). */
 	int64_t next_ns;
 	int64_t next_wall_ns; /* next_ns as a wall-clock time, for use after a reboot. */
 	uint32_t burst;
-	uint32_t spare;
+	uint32_t latest_taken; /* The low bits of `taken` when `latest` was set. */
 	uint64_t taken;
+	/* For display: the rules of the last turn.  The interval is 0 for the stored rules. */
+	struct rate_rules latest;
 };
+
+/* The size of a file without the optional member `latest`. */
+#define RATE_BASE_SIZE offsetof(struct rate, latest)
 
 struct rate_time {
 	int64_t boot_ns;
@@ -56,13 +66,11 @@ void rate_init(struct rate *r, const struct rate_rules *rules,
                const unsigned char boot_id[RATE_BOOT_ID]);
 
 /*
- * Validates a rate limit that was read from a file.  Fails with EBADMSG if it is damaged, or EEXIST
- * if its rules differ from `rules`.  After a reboot, earlier reservations still count, up to one
- * full burst.
+ * Validates a rate limit that was read from a file.  Fails with EBADMSG if it is damaged.
+ * After a reboot, earlier reservations still count, up to one full burst.
  */
-int rate_validate(struct rate *r, const struct rate_rules *rules,
-                  const unsigned char boot_id[RATE_BOOT_ID], const struct rate_time *at,
-                  struct err *e);
+int rate_validate(struct rate *r, const unsigned char boot_id[RATE_BOOT_ID],
+                  const struct rate_time *at, struct err *e);
 
 /* Updates the checksum.  Call this before writing the state to its file. */
 void rate_update_crc(struct rate *r);
@@ -72,5 +80,14 @@ int64_t rate_wait_ns(const struct rate *r, int64_t boot_ns);
 
 /* Reserves the next turn, whose delay rate_wait_ns() has returned. */
 void rate_reserve(struct rate *r, const struct rate_time *at);
+
+/* These two functions are like the previous two, but apply the caller's rules. */
+int64_t rate_wait_with_rules_ns(const struct rate *r, const struct rate_rules *rules,
+                                const struct rate_time *at);
+void rate_reserve_with_rules(struct rate *r, const struct rate_rules *rules,
+                             const struct rate_time *at);
+
+/* Returns the rules with which the last turn was taken. */
+struct rate_rules rate_latest_rules(const struct rate *r);
 
 #endif

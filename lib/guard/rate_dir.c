@@ -26,17 +26,14 @@ static int reserve_turn_in_state(struct rate *rate, int size, struct rate_turn *
 {
 	const struct rate_time at = rate_time_now();
 
-	if (size < (int)sizeof(*rate) || rate_validate(rate, &t->rules, boot_id, &at, e) < 0) {
-		if (size == (int)sizeof(*rate) && e->code == EEXIST)
-			return rate_refuse_rules(
-			    t, &(struct rate_rules){rate->interval_ns, rate->burst}, e);
+	if (size < (int)RATE_BASE_SIZE || rate_validate(rate, boot_id, &at, e) < 0) {
 		t->was_damaged = size > 0;
 		rate_init(rate, &t->rules, boot_id);
 	}
-	t->wait_ns = rate_wait_ns(rate, at.boot_ns);
+	t->wait_ns = rate_wait_with_rules_ns(rate, &t->rules, &at);
 	if (t->wait_ns > t->max_ns)
 		return 0;
-	rate_reserve(rate, &at);
+	rate_reserve_with_rules(rate, &t->rules, &at);
 	rate_update_crc(rate);
 	return 1;
 }
@@ -45,7 +42,7 @@ static int rate_dir_reserve(struct rate_store *s, struct rate_turn *t, int64_t d
                             struct err *e)
 {
 	unsigned char boot_id[RATE_BOOT_ID];
-	struct rate rate;
+	struct rate rate = {0};
 	struct err other;
 	int fd = state_file_open(s->options.dir, t->name, RATE_SUFFIX, true, e);
 	int taken = -1;
@@ -58,7 +55,9 @@ static int rate_dir_reserve(struct rate_store *s, struct rate_turn *t, int64_t d
 	        : state_file_lock(fd, &rate, sizeof(rate), deadline_ns, e);
 	if (n >= 0) {
 		taken = reserve_turn_in_state(&rate, n, t, boot_id, e);
-		n = state_file_unlock(fd, taken == 1 ? &rate : NULL, sizeof(rate), &other);
+		n = state_file_unlock(fd, taken == 1 ? &rate : NULL,
+		                      rate.latest.interval_ns > 0 ? sizeof(rate) : RATE_BASE_SIZE,
+		                      &other);
 		if (n < 0 && taken >= 0)
 			*e = other;
 	}
@@ -86,19 +85,19 @@ static void rate_dir_show_limit(struct rate_store *s, const char *name, rate_sho
 {
 	unsigned char boot_id[RATE_BOOT_ID];
 	struct rate_turn t = {.name = name};
-	struct rate rate;
+	struct rate rate = {0};
 	struct err ignored;
 	int fd = state_file_open(s->options.dir, name, RATE_SUFFIX, false, &ignored);
 	int n = fd < 0 ? -1 : state_file_lock(fd, &rate, sizeof(rate), WAIT_FOREVER, &ignored);
 
 	if (n >= 0)
 		(void)state_file_unlock(fd, NULL, 0, &ignored);
-	if (n == (int)sizeof(rate) && clock_boot_id(boot_id, &ignored) == 0) {
+	if (n >= (int)RATE_BASE_SIZE && clock_boot_id(boot_id, &ignored) == 0) {
 		const struct rate_time at = rate_time_now();
 
-		t.rules = (struct rate_rules){rate.interval_ns, rate.burst};
-		if (rate_validate(&rate, &t.rules, boot_id, &at, &ignored) == 0) {
-			t.wait_ns = rate_wait_ns(&rate, at.boot_ns);
+		t.rules = rate_latest_rules(&rate);
+		if (rate_validate(&rate, boot_id, &at, &ignored) == 0) {
+			t.wait_ns = rate_wait_with_rules_ns(&rate, &t.rules, &at);
 			show(arg, &t);
 		}
 	}

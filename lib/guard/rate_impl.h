@@ -22,7 +22,4 @@ struct rate_backend {
 
 extern const struct rate_backend rate_dir, rate_redis, rate_raftd, rate_postgres;
 
-/* Fails with RATE_MISMATCH, after copying the stored rules of the limit into t->rules. */
-int rate_refuse_rules(struct rate_turn *t, const struct rate_rules *stored, struct err *e);
-
 #endif

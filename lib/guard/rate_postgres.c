@@ -17,6 +17,24 @@ extern const char rate_postgres_sql[];
 
 static const struct pg_part rate_part = {"ratelimit", 1, rate_postgres_sql};
 
+/*
+ * Reserves a turn with rules that the function rate_reserve refuses, and has the same parameters and
+ * columns.  `shift` converts between the two sets of rules; see rate.h.  The row NAME/latest, which
+ * is not a valid name of a limit, records the caller's rules for display.
+ */
+static const char reserve_with_rules_sql[] =
+    "with locked as (select next_ns, $2::bigint::numeric * $3::bigint"
+    "  - interval_ns::numeric * burst as shift from @s.rate_limits where name = $1 for update),"
+    " timed as (select *, @s.rate_now_ns() as now_ns from locked),"
+    " turn as (select *, @s.rate_wait_ns(row($1, $2, $3, next_ns + shift, 0)::@s.rate_limits,"
+    "  now_ns) as wait_ns from timed),"
+    " reserved as (update @s.rate_limits set taken = taken + 1,"
+    "  next_ns = greatest(turn.next_ns, now_ns - shift) + $2"
+    "  from turn where name = $1 and wait_ns <= $4 returning taken),"
+    " latest as (insert into @s.rate_limits select $1 || '/latest', $2, $3, 0, taken from reserved"
+    "  on conflict (name) do update set interval_ns = $2, burst = $3, taken = excluded.taken)"
+    " select $2, $3, wait_ns, wait_ns <= $4 from turn";
+
 static int rate_postgres_open(struct rate_store *s, struct err *e)
 {
 	s->link = pg_new(s->options.url, "shoal_ratelimit", e);
@@ -87,11 +105,13 @@ static struct rate_rules read_rate_rules(const struct pg_query *q, size_t row)
 	return (struct rate_rules){pg_int(q, row, 0), (uint32_t)pg_int(q, row, 1)};
 }
 
-static int rate_postgres_reserve(struct rate_store *s, struct rate_turn *t, int64_t deadline_ns,
-                                 struct err *e)
+/* Result of try_reserve_postgres_turn(): the limit has other rules, or has just been removed. */
+#define NEEDS_OTHER_QUERY 2
+
+static int try_reserve_postgres_turn(struct rate_store *s, const char *sql, struct rate_turn *t,
+                                     int64_t deadline_ns, struct err *e)
 {
-	struct pg_query q = {.sql = "select * from @s.rate_reserve($1, $2, $3, $4)",
-	                     .deadline_ns = deadline_ns};
+	struct pg_query q = {.sql = sql, .deadline_ns = deadline_ns};
 	struct rate_rules stored;
 	int r;
 
@@ -101,9 +121,10 @@ static int rate_postgres_reserve(struct rate_store *s, struct rate_turn *t, int6
 	pg_add_int(&q, t->max_ns);
 	r = run_rate_query(s->link, &q, true, e);
 	stored = read_rate_rules(&q, 0);
-	if (r > 0 && (stored.interval_ns != t->rules.interval_ns || stored.burst != t->rules.burst))
-		r = rate_refuse_rules(t, &stored, e);
-	if (r > 0) {
+	if (r > 0 &&
+	    (stored.interval_ns != t->rules.interval_ns || stored.burst != t->rules.burst)) {
+		r = NEEDS_OTHER_QUERY;
+	} else if (r > 0) {
 		t->wait_ns = pg_int(&q, 0, 2);
 		r = pg_bool(&q, 0, 3);
 	}
@@ -111,10 +132,23 @@ static int rate_postgres_reserve(struct rate_store *s, struct rate_turn *t, int6
 	return r;
 }
 
+static int rate_postgres_reserve(struct rate_store *s, struct rate_turn *t, int64_t deadline_ns,
+                                 struct err *e)
+{
+	const char *const sql[] = {"select * from @s.rate_reserve($1, $2, $3, $4)",
+	                           reserve_with_rules_sql};
+	int r = NEEDS_OTHER_QUERY;
+
+	for (size_t i = 0; r == NEEDS_OTHER_QUERY; i++)
+		r = try_reserve_postgres_turn(s, sql[i % 2], t, deadline_ns, e);
+	return r;
+}
+
 static int rate_postgres_remove(struct rate_store *s, const char *name, int64_t deadline_ns,
                                 struct err *e)
 {
-	struct pg_query q = {.sql = "delete from @s.rate_limits where name = $1",
+	struct pg_query q = {.sql =
+	                         "delete from @s.rate_limits where name in ($1, $1 || '/latest')",
 	                     .deadline_ns = deadline_ns};
 	int r;
 
@@ -132,9 +166,12 @@ static int rate_postgres_list(struct rate_store *s, rate_show *show, void *arg, 
 {
 	const int64_t allowed_ns = deadline_ns - clock_mono_ns();
 	struct pg_query q = {
-	    .sql = "select interval_ns, burst, @s.rate_wait_ns(r, @s.rate_now_ns()), name"
-		   " from @s.rate_limits r where name > $1 and octet_length(name) <= $2"
-		   " order by name limit $3"};
+	    .sql = "select l.interval_ns, l.burst, @s.rate_wait_ns(r,"
+		   "  @s.rate_now_ns() + r.interval_ns - l.interval_ns), r.name"
+		   " from @s.rate_limits r, lateral (select * from @s.rate_limits"
+		   "  where name in (r.name, r.name || '/latest') and taken = r.taken"
+		   "  order by name desc limit 1) l"
+		   " where r.name > $1 and octet_length(r.name) <= $2 order by r.name limit $3"};
 	char name[STATE_NAME_MAX + 1] = "";
 	size_t rows;
 	int r;

@@ -5,6 +5,7 @@
  *	                 burst
  *	                 next      time of the next turn, in us of the server's clock
  *	                 taken     number of turns so far
+ *	                 latest    "TAKEN INTERVAL BURST" of the last turn with other rules
  *
  * A limit that has not been used for 30 days expires.
  */
@@ -29,21 +30,24 @@
 
 /*
  * Reserves a turn.  The arguments are INTERVAL BURST STEP MAX, where STEP is the interval and MAX
- * the longest wait, both in us.  Returns {1, us to wait} on success, {0, us to wait} if the wait is
- * too long, or {-1, interval, burst} if the stored rules differ.
+ * the longest wait, both in us.  Returns {1, us to wait} on success, or {0, us to wait} if the wait
+ * is too long.  `shift` converts between the stored rules and those of the caller; see rate.h.
  */
 static const char reserve_script[] =
     NOW "local was = redis.call('HMGET', KEYS[1], 'interval', 'burst', 'next') "
-	"if was[1] and (was[1] ~= ARGV[1] or was[2] ~= ARGV[2]) then "
-	"  return {-1, was[1], was[2]} "
-	"end "
-	"local after = math.max(tonumber(was[3] or 0), now) "
+	"local interval, burst = was[1] or ARGV[1], was[2] or ARGV[2] "
+	"local shift = ARGV[3] * ARGV[2] - math.ceil(interval / 1000) * burst "
+	"local after = math.max((was[3] or 0) + shift, now) "
 	"local wait = math.max(after - now - ARGV[3] * (ARGV[2] - 1), 0) "
 	"if wait > tonumber(ARGV[4]) then return {0, wait} end "
 	"after = after + ARGV[3] "
-	"redis.call('HMSET', KEYS[1], 'interval', ARGV[1], 'burst', ARGV[2], "
-	"  'next', string.format('%.0f', after)) "
-	"redis.call('HINCRBY', KEYS[1], 'taken', 1) "
+	"redis.call('HMSET', KEYS[1], 'interval', interval, 'burst', burst, "
+	"  'next', string.format('%.0f', after - shift)) "
+	"local taken = redis.call('HINCRBY', KEYS[1], 'taken', 1) "
+	"if interval ~= ARGV[1] or burst ~= ARGV[2] then "
+	"  redis.call('HMSET', KEYS[1], 'latest', taken .. ' ' .. ARGV[1] .. ' ' .. ARGV[2]) "
+	"end "
+	"after = math.max(after, after - shift) "
 	"redis.call('PEXPIREAT', KEYS[1], string.format('%.0f', after / 1000 + 2592000000)) "
 	"return {1, wait}";
 
@@ -51,9 +55,12 @@ static const char remove_script[] = "return redis.call('DEL', KEYS[1])";
 
 /* Returns {interval, burst, us to wait}, or {} if the limit does not exist. */
 static const char show_script[] =
-    NOW "local v = redis.call('HMGET', KEYS[1], 'interval', 'burst', 'next') "
+    NOW "local v = redis.call('HMGET', KEYS[1], 'interval', 'burst', 'next', 'taken', 'latest') "
 	"if not v[3] then return {} end "
-	"local wait = v[3] - now - math.ceil(v[1] / 1000) * (v[2] - 1) "
+	"local empty = v[3] - math.ceil(v[1] / 1000) * v[2] "
+	"local taken, interval, burst = string.match(v[5] or '', '(%d+) (%d+) (%d+)') "
+	"if taken == v[4] then v = {interval, burst} end "
+	"local wait = empty + math.ceil(v[1] / 1000) - now "
 	"return {v[1], v[2], string.format('%.0f', math.max(wait, 0))}";
 
 static int rate_redis_open(struct rate_store *s, struct err *e)
@@ -141,7 +148,6 @@ static int rate_redis_reserve(struct rate_store *s, struct rate_turn *t, int64_t
                               struct err *e)
 {
 	char interval[NUMBER], burst[NUMBER], step[NUMBER], max[NUMBER];
-	struct rate_rules stored;
 	const redisReply *r;
 
 	format_script_number(interval, t->rules.interval_ns);
@@ -155,10 +161,6 @@ static int rate_redis_reserve(struct rate_store *s, struct rate_turn *t, int64_t
 	if (r->type != REDIS_REPLY_ARRAY || r->elements < 2 ||
 	    r->element[0]->type != REDIS_REPLY_INTEGER)
 		return rate_redis_bad_reply(e);
-	if (r->element[0]->integer < 0)
-		return r->elements != 3 || parse_redis_rate_rules(r->element + 1, &stored, e) < 0
-		           ? rate_redis_bad_reply(e)
-		           : rate_refuse_rules(t, &stored, e);
 	if (r->element[1]->type != REDIS_REPLY_INTEGER || r->element[1]->integer < 0)
 		return rate_redis_bad_reply(e);
 	if (__builtin_mul_overflow((int64_t)r->element[1]->integer, NS_PER_US, &t->wait_ns))

@@ -47,9 +47,3 @@ int rate_store_list(struct rate_store *s, rate_show *show, void *arg, int64_t de
 {
 	return s->kind->list(s, show, arg, deadline_ns, e);
 }
-
-int rate_refuse_rules(struct rate_turn *t, const struct rate_rules *stored, struct err *e)
-{
-	t->rules = *stored;
-	return err_set(e, RATE_MISMATCH, "the limit already exists with another rate");
-}

@@ -22,8 +22,6 @@
 #include "guard/rate.h"
 #include "net/store_access.h"
 
-/* The limit exists with different rules, which are returned in t->rules. */
-#define RATE_MISMATCH     EEXIST
 /* The store does not reply, or is temporarily unable to handle the request. */
 #define RATE_UNAVAILABLE  ECONNREFUSED
 /* PostgreSQL is read-only, starting or out of connections, and has reserved no turn. */

@@ -3,12 +3,13 @@
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/servers"
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/places"
+load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/rates"
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/../lib/verdict"
 
 setup() { servers_setup; }
 teardown() { dlock_teardown; }
 
-@test "ratelimit: all clients of a server share the turns and the rate of a limit" {
+@test "ratelimit: all clients of a server share the turns of a limit" {
 	has_limits || return 0
 	ratelimit -N api -w 0 1/h -- true
 	run -75 ratelimit -N api -w 30m --status-fd 3 1/h -- touch ran 3>status
@@ -16,16 +17,17 @@ teardown() { dlock_teardown; }
 	[[ $output == "ratelimit: 'touch' was not run: $why 3"*" s" ]]
 	grep -q '^{"event":"refused","name":"api","wait_ms":3[0-9]*,"why":"the rate limit' status
 	run -75 ratelimit check -N api 1/h
-	run -78 ratelimit check -N api 2/h
-	[[ $output == "ratelimit: 'api' already exists with another rate: "* ]]
-	[[ $output == *": one call per 3600.0 s, a burst of 1; "* ]]
-	run -78 ratelimit check -N api --burst 2 1/h
 	ratelimit check -N other 1/h
 	ratelimit reset api
 	ratelimit check -N api 2/h
 	run -1 ratelimit reset nosuch
 	[ "$output" = "ratelimit: there is no limit 'nosuch'" ]
 	[ ! -e ran ]
+}
+
+@test "ratelimit: each caller applies its own rate, also beside a caller of 0.2.0" {
+	has_limits || return 0
+	each_caller_applies_its_rate
 }
 
 @test "ratelimit: concurrent callers get exactly as many turns as the burst allows" {

@@ -1,6 +1,7 @@
 # What ratelimit(1) promises.
 
 load lib/guard
+load lib/rates
 load ../lib/examples
 
 setup() {
@@ -57,13 +58,13 @@ turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
 }
 
 # bats test_tags=quick
-@test "the rate of a named limit cannot change until it is reset" {
+@test "each caller applies its own rate, also beside a caller of 0.2.0" {
+	each_caller_applies_its_rate
+}
+
+# bats test_tags=quick
+@test "reset removes a limit" {
 	ratelimit -N api 1/h -- true
-	run -78 ratelimit -N api 2/h -- true
-	[[ $output == "ratelimit: 'api' already exists with another rate: "* ]]
-	[[ $output == *": one call per 3600.0 s, a burst of 1; "* ]]
-	run -78 ratelimit check -N api --burst 2 1/h
-	ratelimit -N api -w 0 60/60h -- true || [ $? -eq 75 ] # the same, written otherwise
 	ratelimit reset api
 	ratelimit -N api -w 0 2/h -- true
 	run -1 ratelimit reset nosuch

@@ -76,7 +76,7 @@ refused() { results "$1" | grep -q refused; }
 	sagarun run s.json -i one
 	did a b c
 	[ "$(results one)" = "exit exit exit" ]
-	run -78 ratelimit check -N mail 5/s
+	run -75 ratelimit check -N mail 1/d
 	define '{"id":"a","ratelimit":"once:1/h","run":"echo a >>did"}'
 	ratelimit check -N once 1/h
 	run -4 sagarun run s.json -i two
@@ -87,8 +87,8 @@ refused() { results "$1" | grep -q refused; }
 	sagarun resume two
 	did a b c a
 	define '{"id":"a","ratelimit":"once:2/h","run":"echo a >>did"}'
-	run -1 --separate-stderr sagarun run s.json -i three
-	[[ $stderr == *"'once' already exists with a different rate"* ]]
+	run -4 sagarun run s.json -i three
+	[[ $(events three StepEnded | jq .after) == 1[78]?? ]]
 }
 
 @test "bulkhead: a step shares its places with bulkhead(1)" {

@@ -224,9 +224,6 @@ static bool pass_step_rate_limit(struct supervisor *w)
 	if (n < 0 && (e.code == RATE_UNAVAILABLE || e.code == RATE_BUSY)) {
 		refuse_attempt(w, SAGA_GUARD_RATE, 0, &e);
 	} else if (n < 0) {
-		if (e.code == RATE_MISMATCH)
-			err_set(&e, EINVAL, "ratelimit: '%s' already exists with a different rate",
-			        t.name);
 		supervisor_set_not_run(w, &e);
 	} else if (n == 0) {
 		err_set(&e, EBUSY, "the rate limit does not allow this step to run yet");

@@ -86,11 +86,11 @@ static void use_rate(const uint8_t *data, size_t size)
 	rate_init(&r, &(struct rate_rules){1, 1}, boot_id);
 	memcpy(&r, data, size < sizeof(r) ? size : sizeof(r));
 	rate_update_crc(&r);
-	rules = (struct rate_rules){r.interval_ns, r.burst};
-	if (rate_validate(&r, &rules, boot_id, &at, &e) < 0)
+	rules = rate_latest_rules(&r);
+	if (rate_validate(&r, boot_id, &at, &e) < 0)
 		return;
-	CHECK(rate_wait_ns(&r, at.boot_ns) >= 0);
-	rate_reserve(&r, &at);
+	CHECK(rate_wait_with_rules_ns(&r, &rules, &at) >= 0);
+	rate_reserve_with_rules(&r, &rules, &at);
 }
 
 /* A value that somebody else has written to a server. */

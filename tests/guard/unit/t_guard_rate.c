@@ -106,18 +106,52 @@ static void turns_count_over_a_restart(void **state)
 	rate_reserve(&r, &before);
 	rate_update_crc(&r);
 	copy = r;
-	assert_int_equal(rate_validate(&r, &rules, other, &after, &e), 0);
+	assert_int_equal(rate_validate(&r, other, &after, &e), 0);
 	assert_int_equal(rate_wait_ns(&r, after.boot_ns), 3000 * S);
 	/* A clock that was set back costs one turn, and not eleven days. */
-	assert_int_equal(rate_validate(&copy, &rules, other, &set_back, &e), 0);
+	assert_int_equal(rate_validate(&copy, other, &set_back, &e), 0);
 	assert_int_equal(rate_wait_ns(&copy, set_back.boot_ns), 3600 * S);
 }
 
-static void damage_and_other_rules_are_found(void **state)
+static struct rate_rules random_rules(uint64_t *rand)
+{
+	return (struct rate_rules){S << seeded_below(rand, 12),
+	                           1 + (uint32_t)seeded_below(rand, 9)};
+}
+
+/* The clock starts at 0, so that many converted times lie before the boot. */
+static void the_stored_rules_do_not_affect_a_caller(void **state)
+{
+	uint64_t rand = seeded();
+
+	(void)state;
+	for (unsigned i = seeded_rounds(1000); i > 0; i--) {
+		const struct rate_rules stored = random_rules(&rand), own = random_rules(&rand);
+		struct rate_time at = {0};
+		struct rate r, model;
+		struct err e;
+
+		rate_init(&r, &stored, boot_id);
+		rate_init(&model, &own, boot_id);
+		for (int turn = 0; turn < 50; turn++) {
+			at.boot_ns += own.interval_ns / 4 * (int64_t)seeded_below(&rand, 7);
+			at.wall_ns = at.boot_ns + 1000000 * S;
+			assert_int_equal(rate_wait_with_rules_ns(&r, &own, &at),
+			                 rate_wait_ns(&model, at.boot_ns));
+			rate_reserve_with_rules(&r, &own, &at);
+			rate_reserve(&model, &at);
+			rate_update_crc(&r);
+			assert_int_equal(rate_validate(&r, boot_id, &at, &e), 0);
+		}
+		assert_int_equal(r.interval_ns, stored.interval_ns);
+		assert_int_equal(r.burst, stored.burst);
+		assert_int_equal(rate_latest_rules(&r).interval_ns, own.interval_ns);
+	}
+}
+
+static void damage_is_found(void **state)
 {
 	const struct rate_rules rules = {.interval_ns = S, .burst = 1};
-	const struct rate_rules others[] = {{.interval_ns = S, .burst = 2},
-	                                    {.interval_ns = 2 * S, .burst = 1}};
 	const struct rate_time at = {.boot_ns = S};
 	uint64_t rand = seeded();
 	struct rate r;
@@ -126,16 +160,12 @@ static void damage_and_other_rules_are_found(void **state)
 	(void)state;
 	rate_init(&r, &rules, boot_id);
 	rate_update_crc(&r);
-	for (size_t i = 0; i < 2; i++) {
-		assert_int_equal(rate_validate(&r, &others[i], boot_id, &at, &e), -1);
-		assert_int_equal(e.code, EEXIST);
-	}
 	for (unsigned i = seeded_rounds(500); i > 0; i--) {
 		struct rate hurt = r;
 
-		((unsigned char *)&hurt)[seeded_below(&rand, sizeof(hurt))] ^=
+		((unsigned char *)&hurt)[seeded_below(&rand, RATE_BASE_SIZE)] ^=
 		    (unsigned char)(1u << seeded_below(&rand, 8));
-		assert_int_equal(rate_validate(&hurt, &rules, boot_id, &at, &e), -1);
+		assert_int_equal(rate_validate(&hurt, boot_id, &at, &e), -1);
 		assert_int_equal(e.code, EBADMSG);
 	}
 }
@@ -176,7 +206,8 @@ int main(void)
 	    cmocka_unit_test(no_time_has_more_turns_than_its_rate),
 	    cmocka_unit_test(after_a_pause_a_whole_burst_may_come),
 	    cmocka_unit_test(turns_count_over_a_restart),
-	    cmocka_unit_test(damage_and_other_rules_are_found),
+	    cmocka_unit_test(the_stored_rules_do_not_affect_a_caller),
+	    cmocka_unit_test(damage_is_found),
 	    cmocka_unit_test(a_limit_is_the_same_behind_a_server),
 	};
 

@@ -1,0 +1,32 @@
+# Tests of ratelimit that run with a directory and with each server: load lib/rates
+# shellcheck disable=SC2154 # bats sets $output
+
+# shellcheck source=tests/lib/released.bash
+source "${BASH_SOURCE[0]%/*}/../../lib/released.bash"
+
+# waits_minutes N COMMAND...: the command is refused, and has to wait for nearly N minutes.
+waits_minutes() {
+	run -75 "${@:2}"
+	[[ $output =~ in\ ([0-9]+) ]]
+	((BASH_REMATCH[1] <= $1 * 60 && BASH_REMATCH[1] > $1 * 45))
+}
+
+each_caller_applies_its_rate() {
+	local old=$released/9464fe29/bin/ratelimit
+	[ -x "$old" ] || old=ratelimit
+	"$old" check -N api 1/h
+	waits_minutes 30 ratelimit check -N api 2/h
+	waits_minutes 120 ratelimit check -N api --burst 5 1/2h
+	ratelimit check -N api --early 1h 2/h
+	[[ $(ratelimit status api) == *' 3'???.?' s '*'per 1800.0 s'* ]]
+	[ "$(ratelimit status --json | wc -l)" -eq 1 ]
+	waits_minutes 90 "$old" check -N api 1/h
+	"$old" check -N api --early 2h 1/h
+	[[ $(ratelimit status api) == *'per 3600.0 s'* ]]
+	# A burst at a slow rate does not hold up a faster rate.
+	for _ in 1 2 3; do ratelimit check -N burst --burst 3 1/d; done
+	ratelimit -N burst -w 1m 100/s -- true
+	waits_minutes 60 ratelimit check -N burst 1/h
+	ratelimit reset burst
+	run -1 ratelimit reset burst
+}
