@@ -22,6 +22,7 @@ struct retry_loop {
 	const struct backoff_link *b;
 	struct retry_state state;
 	struct retry_input in;
+	const struct input_pipe *exhausted; /* The reason for RETRY_NO_INPUT. */
 	struct relay out; /* Holds the output of the current attempt while it is open. */
 	/*
 	 * The output of the last attempt that ran, which is shown if guards refuse all later
@@ -112,8 +113,8 @@ static int prepare_attempt_streams(struct retry_loop *t, struct err *e)
 	 */
 	if (retry_input_rewind(&t->in, e) < 0)
 		return -1;
-	if (t->state.tries > 0)
-		retry_input_prepare_retry(&t->in);
+	if (t->state.tries > 0 && retry_input_prepare_retry(&t->in, e) < 0)
+		return -1;
 	t->out = chain_new_relay(t->c);
 	if (retry_is_last(&t->state, &t->b->rules))
 		return 0;
@@ -150,6 +151,7 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 	if (t->b->between != NULL)
 		c->attempt_id = t->b->attempt_id;
 	c->in = t->in.fd;
+	c->input_arrival = t->in.pipe_count > 0 ? &t->in.pipes[0].arrival : NULL;
 	if (t->b->reads_retry_after)
 		retry_after_open(&t->after);
 	chain_run_with_relay(c, &t->b->link, &t->out, ret);
@@ -158,6 +160,7 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 	c->attempt = saved.attempt;
 	c->attempt_id = saved.attempt_id;
 	c->in = saved.in;
+	c->input_arrival = saved.input_arrival;
 	is_final = attempt_output_overflowed(t, ret) || ret->has_lost_reader ||
 	           (!ret->ran && !ret->refused);
 	if (t->b->rules.on_output && ret->status != 0 && !is_final)
@@ -171,20 +174,26 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 	return match < 0 ? -1 : 0;
 }
 
-static void count_attempt_metrics(const struct retry_end *end, enum retry_decision decision)
+static void count_attempt(const struct retry_end *end)
 {
 	static const struct metric_name tries = {"backoff_tries_total",
 	                                         "Attempts that have finished."};
+
+	metrics_add(&tries, 1,
+	            (const char *[]){"outcome", end->status == 0 ? "ok" : "failed", NULL});
+}
+
+static void count_giving_up(enum retry_decision decision)
+{
 	static const struct metric_name given_up = {
 	    "backoff_given_up_total", "Commands that backoff has given up on, by reason."};
 	static const char *const reasons[] = {
 	    [RETRY_NOT_RETRYABLE] = "status", [RETRY_NO_TRIES] = "tries",
 	    [RETRY_NO_TIME] = "time",         [RETRY_ASKED_TOO_LONG] = "time",
-	    [RETRY_NO_BUDGET] = "budget",     [RETRY_BETWEEN_FAILED] = "between"};
+	    [RETRY_NO_BUDGET] = "budget",     [RETRY_BETWEEN_FAILED] = "between",
+	    [RETRY_NO_INPUT] = "input"};
 
-	metrics_add(&tries, 1,
-	            (const char *[]){"outcome", end->status == 0 ? "ok" : "failed", NULL});
-	if (decision != RETRY_AGAIN && decision != RETRY_DONE)
+	if (decision != RETRY_DONE)
 		metrics_add(&given_up, 1, (const char *[]){"reason", reasons[decision], NULL});
 }
 
@@ -200,6 +209,8 @@ static enum retry_decision decide_on_retry(struct retry_loop *t, const struct re
 	if (end->status != 0) /* If this fails, the delay merely has no jitter. */
 		(void)rand_bytes(&at.random, sizeof(at.random), &ignored);
 	decision = retry_decide(&t->state, &t->b->rules, end, &at, ret_pause_ns);
+	if (decision == RETRY_AGAIN && (t->exhausted = retry_input_find_exhausted(&t->in)) != NULL)
+		decision = RETRY_NO_INPUT;
 	if (decision == RETRY_AGAIN && has_budget && !use_budget(t->c, &t->b->budget, false))
 		decision = RETRY_NO_BUDGET;
 	return decision;
@@ -245,16 +256,17 @@ static const char *innermost_command_name(char *const *words)
 }
 
 /*
- * Sets the message that explains why backoff gave up.  If only one attempt was allowed, the exit
+ * Counts the final decision, and sets the message that explains why backoff gave up.  If only one attempt was allowed, the exit
  * status is explanation enough.
  */
-static void explain_giving_up(const struct retry_loop *t, enum retry_decision decision,
-                              struct guard_result *ret)
+static void record_final_decision(const struct retry_loop *t, enum retry_decision decision,
+                                  struct guard_result *ret)
 {
 	const char *command = innermost_command_name(t->c->command);
 	const char *name = t->b->link.name;
 	uint32_t tries = t->state.tries;
 
+	count_giving_up(decision);
 	/* The refusing guard has already set a message with the reason and the time to wait. */
 	if (ret->refused)
 		return;
@@ -262,6 +274,13 @@ static void explain_giving_up(const struct retry_loop *t, enum retry_decision de
 		guard_result_set_message(
 		    ret, name, "'%s' has failed %u times, the last time with exit status %d",
 		    command, tries, ret->status);
+	if (decision == RETRY_NO_INPUT)
+		guard_result_set_message(
+		    ret, name,
+		    "'%s' has failed with exit status %d on attempt %u, and is not retried "
+		    "because it has consumed its input from a pipe; use %s",
+		    command, ret->status, tries,
+		    t->exhausted->fd == t->in.fd ? "--stdin" : "a file");
 	if (decision == RETRY_NO_BUDGET)
 		guard_result_set_message(ret, name,
 		                         "'%s' has failed with exit status %d on attempt %u, and "
@@ -316,9 +335,9 @@ static int retry_until_done(struct retry_loop *t, struct guard_result *ret, stru
 			chain_flush_output(t->c, &t->out, ret);
 		if (decision == RETRY_AGAIN && !ret->stopped && !ret->is_output_late)
 			decision = prepare_retry(t, pause_ns, ret);
-		count_attempt_metrics(&end, decision);
+		count_attempt(&end);
 		if (decision != RETRY_AGAIN) {
-			explain_giving_up(t, decision, ret);
+			record_final_decision(t, decision, ret);
 			return 0;
 		}
 		if (ret->stopped || ret->is_output_late)
@@ -329,6 +348,11 @@ static int retry_until_done(struct retry_loop *t, struct guard_result *ret, stru
 			guard_result_set_stopped(ret, signal);
 		if (signal != 0)
 			return signal < 0 ? -1 : 0;
+		/* The writer of a pipe may have closed it during the pause. */
+		if ((t->exhausted = retry_input_find_exhausted(&t->in)) != NULL) {
+			record_final_decision(t, RETRY_NO_INPUT, ret);
+			return 0;
+		}
 		if (ret->ran) {
 			t->earlier = t->out;
 			t->out = (struct relay){0};

@@ -108,13 +108,17 @@ static int64_t fire_due_alarms(const struct chain *c, int64_t began_ns)
 
 static int await_guarded_command(struct supervised *s, struct err *e)
 {
-	struct pollfd notices = {.fd = s->listener.fd, .events = POLLIN};
+	struct pollfd fds[2] = {{.fd = s->listener.fd, .events = POLLIN}};
+	struct pollfd *input = s->c->input_arrival;
 	const int64_t began_ns = clock_boot_ns();
 	enum command_event event;
 
 	do {
 		s->command.alarm_ns = fire_due_alarms(s->c, began_ns);
-		event = command_wait(&s->command, &notices, 1, WAIT_FOREVER, e);
+		fds[1] = input != NULL && input->revents == 0 ? *input : (struct pollfd){.fd = -1};
+		event = command_wait(&s->command, fds, 2, WAIT_FOREVER, e);
+		if (input != NULL && fds[1].revents != 0)
+			*input = fds[1];
 		job_listener_read(&s->listener);
 		/*
 		 * After a stop request no retry can follow, and SIGKILL may hit us before the

@@ -1,9 +1,8 @@
-/* input: gives each attempt the same input, or warns that it cannot. */
+/* input: gives each attempt the same input, or reports that it cannot. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,37 +16,14 @@
 
 /* ---- Pipes, which can be read only once */
 
-/*
- * Records the size and the first bytes of a pipe's contents.  tee(2) copies those bytes without
- * consuming them.
- */
-static void inspect_pipe(struct pipe_state *p)
-{
-	struct pollfd state = {.fd = p->fd, .events = POLLIN};
-	struct err ignored;
-	int copy[2];
-
-	memset(p->head, 0, sizeof(p->head));
-	if (ioctl(p->fd, FIONREAD, &p->size) < 0)
-		p->size = 0;
-	p->is_at_end = poll(&state, 1, 0) == 1 && state.revents == POLLHUP;
-	if (p->size == 0 || proc_pipe(copy, &ignored) < 0)
-		return;
-	if (tee(p->fd, copy[1], sizeof(p->head), SPLICE_F_NONBLOCK) > 0)
-		(void)!read(copy[0], p->head, sizeof(p->head));
-	close(copy[0]);
-	close(copy[1]);
-}
-
 static void track_input_pipe(struct retry_input *in, int fd, const char *name)
 {
-	struct stat st;
-
-	if (in->pipe_count == INPUT_PIPES_MAX || fstat(fd, &st) < 0 || !S_ISFIFO(st.st_mode) ||
-	    (fcntl(fd, F_GETFL) & O_ACCMODE) == O_WRONLY)
-		return;
-	in->pipes[in->pipe_count] = (struct pipe_state){.fd = fd, .name = name};
-	inspect_pipe(&in->pipes[in->pipe_count++]);
+	for (size_t i = 0; i < in->pipe_count; i++)
+		if (in->pipes[i].fd == fd)
+			return;
+	if (in->pipe_count < INPUT_PIPES_MAX &&
+	    input_pipe_open(&in->pipes[in->pipe_count], fd, name))
+		in->pipe_count++;
 }
 
 /*
@@ -61,34 +37,29 @@ static void track_argument_pipes(struct retry_input *in, char *const *command)
 		struct err ignored;
 		uint64_t fd;
 
-		if (path != NULL && text_u64(path + 4, 3, INT_MAX, &fd, &ignored) == 0)
+		if (path != NULL && text_u64(path + 4, 3, INT_MAX, &fd, &ignored) == 0 &&
+		    fcntl((int)fd, F_GETFD) == 0)
 			track_input_pipe(in, (int)fd, *command);
 	}
 }
 
-/*
- * Returns true if an attempt may have consumed data from a pipe since the state `before`.  If the
- * pipe was empty and open then, this is assumed unless it is still empty and open.
- */
-static bool may_have_been_read(const struct pipe_state *before)
+const struct input_pipe *retry_input_find_exhausted(const struct retry_input *in)
 {
-	struct pipe_state now = {.fd = before->fd};
-
-	inspect_pipe(&now);
-	if (before->size == 0)
-		return !before->is_at_end && (now.size > 0 || now.is_at_end);
-	return now.size < before->size ||
-	       memcmp(now.head, before->head,
-	              before->size < PIPE_HEAD_LEN ? (size_t)before->size : PIPE_HEAD_LEN) != 0;
+	for (size_t i = 0; i < in->pipe_count; i++)
+		if (input_pipe_loss(&in->pipes[i]) == PIPE_EXHAUSTED)
+			return &in->pipes[i];
+	return NULL;
 }
 
-void retry_input_prepare_retry(struct retry_input *in)
+int retry_input_prepare_retry(struct retry_input *in, struct err *e)
 {
 	for (int fd = STDERR_FILENO + 1; fd <= INPUT_FD_LAST; fd++)
 		if (in->is_rewound[fd])
 			(void)lseek(fd, 0, SEEK_SET);
 	for (size_t i = 0; i < in->pipe_count; i++) {
-		if (!may_have_been_read(&in->pipes[i]))
+		if (input_pipe_replay(&in->pipes[i], e) < 0)
+			return -1;
+		if (!in->pipes[i].needs_warning || input_pipe_loss(&in->pipes[i]) == PIPE_INTACT)
 			continue;
 		if (in->pipes[i].name == NULL)
 			tool_warn("the retry may get incomplete input: standard input is a pipe, "
@@ -98,8 +69,9 @@ void retry_input_prepare_retry(struct retry_input *in)
 			    "the retry may get incomplete input: '%s' is a pipe, which can be "
 			    "read only once; use a file",
 			    in->pipes[i].name);
-		in->pipe_count = 0;
+		in->pipes[i].needs_warning = false;
 	}
+	return 0;
 }
 
 /* ---- --stdin */
@@ -146,14 +118,16 @@ static int copy_input(struct retry_input *in, const struct chain *c, struct guar
 /*
  * Marks the inherited descriptors that are safe to rewind: read-only files at offset 0. A writable
  * file may be a log or a lock.  A partly read file may be the input of a shell loop that runs us in
- * the background, and rewinding it would make the loop repeat lines.
+ * the background, and rewinding it would make the loop repeat lines.  Also records the pipes.
  */
-static void find_rewindable_fds(struct retry_input *in)
+static void track_other_input_fds(struct retry_input *in)
 {
-	for (int fd = STDERR_FILENO + 1; fd <= INPUT_FD_LAST; fd++)
-		in->is_rewound[fd] = fcntl(fd, F_GETFD) == 0 &&
-		                     (fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDONLY &&
-		                     lseek(fd, 0, SEEK_CUR) == 0;
+	for (int fd = STDERR_FILENO + 1; fd <= INPUT_FD_LAST; fd++) {
+		if (fcntl(fd, F_GETFD) != 0 || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY)
+			continue;
+		in->is_rewound[fd] = lseek(fd, 0, SEEK_CUR) == 0;
+		track_input_pipe(in, fd, NULL);
+	}
 }
 
 bool retry_input_open(struct retry_input *in, const struct chain *c, bool keep,
@@ -164,15 +138,14 @@ bool retry_input_open(struct retry_input *in, const struct chain *c, bool keep,
 	int n;
 
 	*in = (struct retry_input){.fd = c->in, .start = -1};
+	if (fstat(c->in, &st) == 0 && S_ISREG(st.st_mode))
+		in->start = lseek(c->in, 0, SEEK_CUR);
+	else if (!keep)
+		track_input_pipe(in, c->in, NULL);
 	track_argument_pipes(in, c->command);
-	find_rewindable_fds(in);
-	if (!keep) {
-		if (fstat(c->in, &st) == 0 && S_ISREG(st.st_mode))
-			in->start = lseek(c->in, 0, SEEK_CUR);
-		else
-			track_input_pipe(in, c->in, NULL);
+	track_other_input_fds(in);
+	if (!keep)
 		return true;
-	}
 	in->start = 0;
 	n = copy_input(in, c, end, &e);
 	if (n > 0 && (in->fd = spool_descriptor(&in->copy, &e)) < 0)
@@ -191,5 +164,7 @@ int retry_input_rewind(const struct retry_input *in, struct err *e)
 
 void retry_input_close(struct retry_input *in)
 {
+	while (in->pipe_count > 0)
+		input_pipe_close(&in->pipes[--in->pipe_count]);
 	spool_done(&in->copy);
 }

@@ -13,20 +13,44 @@
 
 #include "guard.h"
 
+/* ---- input_pipe.c */
+
+#define PIPE_HEAD_LEN 256
+
+/* A pipe that the command inherits.  Descriptors that are not needed are -1. */
+struct input_pipe {
+	int fd;
+	const char *name; /* The argument of the command that names the pipe, or NULL. */
+	/* These three members describe the pipe before the first attempt. */
+	bool is_complete; /* All writers have closed the pipe. */
+	int size;
+	char head[PIPE_HEAD_LEN];
+	int copy;     /* Holds all data of a complete pipe. */
+	int original; /* A duplicate of fd, which keeps the pipe open while fd is a replay. */
+	int watch;    /* An epoll instance that records whether data has arrived. */
+	/* The chain polls this while the command runs, because `watch` misses splice(2). */
+	struct pollfd arrival;
+	bool is_shared; /* Another process may read the pipe while the command runs. */
+	bool is_replaced, needs_warning;
+};
+
+enum pipe_loss {
+	PIPE_INTACT,     /* A retry gets all data. */
+	PIPE_MAYBE_READ, /* A retry may miss some data. */
+	PIPE_EXHAUSTED   /* The pipe had data, but a retry would read nothing. */
+};
+
+/* Returns false if fd is neither a readable pipe nor a socket on standard input. */
+bool input_pipe_open(struct input_pipe *p, int fd, const char *name);
+enum pipe_loss input_pipe_loss(const struct input_pipe *p);
+/* Replaces p->fd with a new copy of the data, if the pipe was complete and has been read. */
+int input_pipe_replay(struct input_pipe *p, struct err *e);
+void input_pipe_close(struct input_pipe *p);
+
 /* ---- input.c */
 
 #define INPUT_FD_LAST   9 /* The highest descriptor that a POSIX shell can redirect. */
-#define INPUT_PIPES_MAX 8
-#define PIPE_HEAD_LEN   256
-
-/* The state of a pipe, as far as it can be observed without consuming any data. */
-struct pipe_state {
-	int fd;
-	const char *name;
-	bool is_at_end;
-	int size;
-	char head[PIPE_HEAD_LEN];
-};
+#define INPUT_PIPES_MAX 16
 
 struct retry_input {
 	int fd;
@@ -35,8 +59,7 @@ struct retry_input {
 	/* Marks the descriptors above 2 that are rewound before a retry. */
 	bool is_rewound[INPUT_FD_LAST + 1];
 	struct spool copy;
-	/* The input pipes as they were before the first attempt. */
-	struct pipe_state pipes[INPUT_PIPES_MAX];
+	struct input_pipe pipes[INPUT_PIPES_MAX];
 	size_t pipe_count;
 };
 
@@ -51,9 +74,12 @@ int retry_input_rewind(const struct retry_input *in, struct err *e);
 
 /*
  * Rewinds, before a retry, the input files above descriptor 2 that were at offset 0 when we
- * started.  Warns once if an earlier attempt may have consumed the contents of a pipe.
+ * started, and replays complete pipes.  Warns once for each other pipe that may have been read.
  */
-void retry_input_prepare_retry(struct retry_input *in);
+int retry_input_prepare_retry(struct retry_input *in, struct err *e);
+
+/* Returns a pipe that the attempts have read to its end and that cannot be replayed, or NULL. */
+const struct input_pipe *retry_input_find_exhausted(const struct retry_input *in);
 
 void retry_input_close(struct retry_input *in);
 

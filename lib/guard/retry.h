@@ -81,6 +81,7 @@ enum retry_decision {
 	RETRY_ASKED_TOO_LONG, /* The command asked for a delay above asked_max_ns. */
 	/* Only the caller uses the following values. */
 	RETRY_NO_BUDGET,     /* The shared retry budget is used up (guard/budget.h). */
+	RETRY_NO_INPUT,      /* The input was consumed and cannot be replayed. */
 	RETRY_BETWEEN_FAILED /* The command that prepares a retry has failed. */
 };
 

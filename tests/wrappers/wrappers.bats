@@ -182,17 +182,6 @@ stop_with_cont() {
 	[ "$(<out)" = ok ]
 }
 
-@test "backoff warns if a failed attempt has read from a pipe, and only then" {
-	# shellcheck disable=SC2016 # the inner shell expands them
-	local twice=(backoff --delay 0 -- sh -c '$0 $1 >/dev/null; [ $BACKOFF_TRY = 2 ]')
-	seq 3 | "${twice[@]}" cat 2>err
-	grep -q 'standard input is a pipe.*--stdin' err
-	"${twice[@]}" cat <(seq 3) 2>err </dev/null
-	grep -q "'/dev/fd/[0-9]*' is a pipe" err
-	seq 3 | { wait_for 60 read -rt 0 && "${twice[@]}" true 2>err; }
-	[ ! -s err ]
-}
-
 @test "a deadline holds while a guard waits for its input or for its reader" {
 	exec 6<>release
 	exits_with 124 deadline 0.2 -- backoff --stdin -- touch ran <release

@@ -1,0 +1,102 @@
+# The input that the retries of backoff(1) get from pipes and here-documents.
+# shellcheck disable=SC2016 # the inner shells expand the variables
+
+load lib/guard
+
+setup() {
+	guard_setup
+	mkfifo go
+}
+teardown() { guard_teardown; }
+
+# third_succeeds SCRIPT [ARGUMENT]: runs the script in each attempt; the first two attempts fail.
+third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2}"; }
+
+# bats test_tags=quick
+@test "each attempt gets a here-document of dash or bash, also through other guards" {
+	export BREAKER_STORE=$PWD/breakers
+	cat >job <<-'END'
+	backoff --delay 0 -- "$@" sh -c 'cat; cat <&4; [ $BACKOFF_TRY = 3 ]' <<A 4<<B
+	one
+	A
+	two
+	B
+	END
+	for shell in dash bash; do
+		run -0 $shell job deadline 1h --
+		[ "$output" = $'one\ntwo' ]
+	done
+	run -0 dash job breaker -N api --in-a-row 1 --open 1h --else cat --
+	[ "${lines[0]}" = one ]
+}
+
+@test "a long here-document of dash is replayed" {
+	{
+		echo 'backoff --delay 0 -- sh -c "cat; [ \$BACKOFF_TRY = 2 ]" <<END'
+		seq 30000
+		echo END
+	} >job
+	# On a busy machine the shell can be too slow to write it, and backoff then gives up.
+	wait_for 60 eval 'dash job >got'
+	seq 30000 | cmp - got
+}
+
+@test "a replay consumes as much of the pipe as the command has read" {
+	{
+		third_succeeds :
+		third_succeeds 'for i in $(seq $BACKOFF_TRY); do read -r x; echo "got$x"; done'
+		cat
+	} <<<"$(seq 5)" >got 2>&1
+	[ "$(paste -sd ' ' got)" = 'got1 got2 got3 4 5' ]
+}
+
+@test "a complete pipe in an argument is replayed" {
+	exec {fd}< <(seq 3)
+	wait $!
+	run -0 third_succeeds 'cat "$0"' "/dev/fd/$fd"
+	[ "$output" = "$(seq 3)" ]
+}
+
+@test "an attempt that has consumed an unfinished pipe is the last, and its error is shown" {
+	local script='echo >go; cat >got; echo cause >&2; exit 7'
+	run -7 third_succeeds "$script" < <(read -r _ <go; echo data)
+	[[ $output == cause*'on attempt 1, and is not retried'*'use --stdin' && $(<got) == data ]]
+	run -7 third_succeeds "exec <\$0; $script" <(echo data; read -r _ <go)
+	[[ $output == cause*'on attempt 1, and is not retried'*'use a file' ]]
+}
+
+@test "consumed data is noticed even if backoff has never seen it in the pipe" {
+	run -1 third_succeeds 'kill -STOP $PPID; echo >go; cat; kill -CONT $PPID' \
+	    < <(read -r _ <go; echo data)
+	[[ $output == data*'is not retried'* ]]
+}
+
+@test "there is no retry if the consumed pipe is closed between two attempts" {
+	run -7 backoff --delay 0 --between 'echo >go; cat <&6' -- sh -c 'read -r _ && exit 7' \
+	    < <(echo data; read -r _ <go) 6<&0
+	[[ $output == *'on attempt 1, and is not retried'* ]]
+}
+
+@test "a pipe that ends without data, or never ends, does not prevent a retry" {
+	third_succeeds '[ $BACKOFF_TRY != 1 ] || echo >go; cat' < <(read -r _ <go)
+	run -0 third_succeeds 'head -n 1' < <(yes)
+	[ "${lines[-1]}" = y ]
+	run -0 third_succeeds 'read -r _' < <(seq 1000000)
+	[[ $output == *'may get incomplete input'*--stdin* && ${#lines[@]} == 1 ]]
+}
+
+@test "a background command is retried although its loop has read the pipe to the end" {
+	mkfifo ended
+	cat >job <<-'END'
+	{ echo first; read -r _ <go; echo second; } | {
+		while read -r line; do
+			[ "$line" = first ] || continue
+			backoff --delay 0 -- sh -c \
+			    '[ $BACKOFF_TRY = 2 ] || { echo >go; read -r _ <ended; false; }' <&0 &
+		done
+		echo >ended
+		wait $!
+	}
+	END
+	env --default-signal bash job
+}
