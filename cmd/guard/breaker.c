@@ -114,7 +114,7 @@ struct guarded_call {
 	struct chain *c;
 	struct breakers breakers;
 	struct breaker_call breaker;
-	struct chain_alarm slow;
+	struct chain_alarm slow, timeout;
 	bool is_recorded;
 	bool has_reported_fallback;
 	bool is_bypassed; /* The breaker itself has failed, so the command runs without it. */
@@ -290,6 +290,16 @@ static enum call_outcome classify_call(const struct breaker_link *b, const struc
 	return is_killed_result(end) || end->status == TOOL_TIMEOUT ? CALL_IGNORED : CALL_OK;
 }
 
+static void record_outer_timeout(struct chain_alarm *a)
+{
+	static const struct guard_result late = {.ran = true, .status = TOOL_TIMEOUT};
+	struct guarded_call *call = container_of(a, struct guarded_call, timeout);
+	const enum call_outcome outcome = classify_call(call->b, &late);
+
+	if (outcome != CALL_IGNORED)
+		record_breaker_call(call, outcome == CALL_FAILED);
+}
+
 /* Without this, a breaker that is nested in itself would refuse its own probe, and never close. */
 static void export_probe_ids(const char *outer, const char *own)
 {
@@ -313,6 +323,11 @@ static void run_admitted_call(struct guarded_call *call, struct guard_result *re
 
 	if (is_probe)
 		export_probe_ids(outer_probes, call->breaker.probe_id);
+	call->timeout = (struct chain_alarm){.after_ns = DEADLINE_NEVER,
+	                                     .callback = record_outer_timeout,
+	                                     .is_for_outer_timeout = true,
+	                                     .next = c->alarms};
+	c->alarms = &call->timeout;
 	if (b->slow_ns > 0) {
 		call->slow = (struct chain_alarm){
 		    .after_ns = b->slow_ns, .callback = record_slow_call, .next = c->alarms};
@@ -322,8 +337,7 @@ static void run_admitted_call(struct guarded_call *call, struct guard_result *re
 		run_and_save_output(c, &b->link, b->last_output_path, ret);
 	else
 		chain_run_inner(c, &b->link, ret);
-	if (b->slow_ns > 0)
-		c->alarms = call->slow.next;
+	c->alarms = call->timeout.next;
 	if (is_probe) /* An enclosing backoff may run this guard again. */
 		export_probe_ids(outer_probes, "");
 	outcome = classify_call(b, ret);

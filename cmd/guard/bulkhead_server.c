@@ -240,6 +240,8 @@ static bool run_through_dlock(struct chain *c, const struct bulkhead_link *b, in
 		ret->signal = report->signal;
 	if (handoff > 0)
 		handoff_end(handoff, ret);
+	if (report->had_place && ret->ran && ret->stopped)
+		chain_check_outer_timeout(c);
 	if (!report->had_place)
 		/* Only dlock ran, which does not count as an attempt of the command. */
 		c->evidence = before;

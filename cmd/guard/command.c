@@ -10,7 +10,7 @@
 #include "tool/out.h"
 #include "tool/wrapped.h"
 
-#define VARIABLES 5
+#define VARIABLES 6
 
 struct supervised {
 	struct chain *c;
@@ -44,6 +44,8 @@ static void build_guarded_environ(const struct supervised *s, struct buf *b,
 		buf_printf(b, DUE_SIGNAL_VARIABLE "=%jd:%d%c",
 		           (intmax_t)(c->limit.due_ns / CLOCK_NS_PER_MS), c->limit.due_signal,
 		           '\0');
+	if (c->limit.owns_due)
+		tool_put_timeout(b, c->limit.due_ns, c->limit.kill_after_ns);
 	if (c->attempt != 0)
 		buf_printf(b, "BACKOFF_TRY=%u%c", c->attempt, '\0');
 	out_check_memory(b);
@@ -106,6 +108,16 @@ static int64_t fire_due_alarms(const struct chain *c, int64_t began_ns)
 	return next_ns;
 }
 
+void chain_check_outer_timeout(const struct chain *c)
+{
+	for (struct chain_alarm *a = c->alarms; a != NULL; a = a->next)
+		if (a->is_for_outer_timeout && !a->has_fired &&
+		    clock_wall_ns() >= c->outer_timeout_ns) {
+			a->has_fired = true;
+			a->callback(a);
+		}
+}
+
 static int await_guarded_command(struct supervised *s, struct err *e)
 {
 	struct pollfd fds[2] = {{.fd = s->listener.fd, .events = POLLIN}};
@@ -124,8 +136,10 @@ static int await_guarded_command(struct supervised *s, struct err *e)
 		 * After a stop request no retry can follow, and SIGKILL may hit us before the
 		 * command ends, so pass on the held output now.
 		 */
-		if (s->command.stop_request != 0)
+		if (s->command.stop_request != 0) {
 			relay_release(s->c->relay);
+			chain_check_outer_timeout(s->c);
+		}
 	} while (event == COMMAND_READY);
 	return event == COMMAND_ENDED ? 0 : -1;
 }

@@ -50,8 +50,8 @@ static void run_deadline(struct chain *c, struct chain_link *l, struct guard_res
 {
 	const struct deadline *d = container_of(l, struct deadline, link);
 	const struct time_limit outer = c->limit;
-	int64_t end_ns = deadline_after(clock_boot_ns(), d->limit_ns);
 	int64_t due_ns = deadline_after(clock_wall_ns(), d->limit_ns);
+	int64_t end_ns = deadline_after(clock_boot_ns(), d->limit_ns);
 	bool is_tightest = end_ns < outer.end_ns;
 
 	if (is_tightest) {
@@ -62,6 +62,7 @@ static void run_deadline(struct chain *c, struct chain_link *l, struct guard_res
 	}
 	if (due_ns < outer.due_ns) {
 		c->limit.due_ns = due_ns;
+		c->limit.owns_due = true;
 		c->limit.due_signal = d->stop_signal;
 	}
 	tool_limit_messages(chain_deadline_ns(c));

@@ -70,6 +70,7 @@ struct time_limit {
 	 * deadline, or DEADLINE_NEVER.
 	 */
 	int64_t due_ns;
+	bool owns_due;  /* A deadline in this chain has set due_ns. */
 	int due_signal; /* The --signal of the deadline in this chain that has set due_ns, or 0. */
 };
 
@@ -77,6 +78,7 @@ struct time_limit {
 struct chain_alarm {
 	int64_t after_ns;
 	void (*callback)(struct chain_alarm *a); /* Called at most once. */
+	bool is_for_outer_timeout;               /* See chain_check_outer_timeout(). */
 	bool has_fired;
 	struct chain_alarm *next;
 };
@@ -100,6 +102,7 @@ struct chain {
 	int handoff;
 	/* The deadline from the DEADLINE variable that we inherited, or DEADLINE_NEVER. */
 	int64_t inherited_due_ns;
+	int64_t outer_timeout_ns; /* The result of tool_timeout_ns() when the chain started. */
 	/* The following members apply to the next start of the command. */
 	struct time_limit limit;
 	struct chain_alarm *alarms;
@@ -212,6 +215,12 @@ void chain_write_status(struct chain *c);
 /* ---- command.c */
 
 void chain_run_command(struct chain *c, struct guard_result *ret);
+
+/*
+ * Call this when a signal has asked the running command to stop.  If the time limit of an enclosing
+ * wrapper has passed, it fires the alarms for that event at once, because KILL may follow.
+ */
+void chain_check_outer_timeout(const struct chain *c);
 
 /* Runs a fallback string with /bin/sh in place of the chain's command. */
 void chain_run_fallback(struct chain *c, const char *string, struct guard_result *ret);

@@ -50,3 +50,44 @@ int tool_due_signal(int64_t due_ns)
 		return 0;
 	return (int)signal;
 }
+
+static int64_t read_timeout_ns(int64_t *ret_grace_ns)
+{
+	const uint64_t max_ms = INT64_MAX / CLOCK_NS_PER_MS;
+	const char *text = tool_env(DUE_TIMEOUT_VARIABLE);
+	const char *colon = text != NULL ? strchr(text, ':') : NULL;
+	uint64_t time_ms, grace_ms;
+	struct err ignored;
+
+	if (colon == NULL ||
+	    text_get_u64(text, (size_t)(colon - text), 0, max_ms, &time_ms, &ignored) < 0 ||
+	    text_u64(colon + 1, 0, max_ms - time_ms, &grace_ms, &ignored) < 0)
+		return DEADLINE_NEVER;
+	*ret_grace_ns = (int64_t)grace_ms * CLOCK_NS_PER_MS;
+	return (int64_t)time_ms * CLOCK_NS_PER_MS;
+}
+
+int64_t tool_timeout_ns(void)
+{
+	int64_t grace_ns;
+	const int64_t time_ns = read_timeout_ns(&grace_ns);
+
+	return time_ns > clock_wall_ns() ? time_ns : DEADLINE_NEVER;
+}
+
+void tool_put_timeout(struct buf *to, int64_t due_ns, int64_t grace_ns)
+{
+	if (due_ns < tool_timeout_ns())
+		buf_printf(to, DUE_TIMEOUT_VARIABLE "=%jd:%jd%c",
+		           (intmax_t)(due_ns / CLOCK_NS_PER_MS),
+		           (intmax_t)(grace_ns / CLOCK_NS_PER_MS), '\0');
+}
+
+int64_t tool_due_with_grace_ns(void)
+{
+	const int64_t due_ns = tool_due_ns();
+	int64_t grace_ns = 0;
+
+	return due_ns <= clock_wall_ns() && read_timeout_ns(&grace_ns) == due_ns ? due_ns + grace_ns
+	                                                                         : due_ns;
+}

@@ -4,6 +4,7 @@
 
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 
 /* Suffix for a message about an expired deadline, which a daemon may have inherited long ago. */
@@ -26,5 +27,23 @@ int64_t tool_due_ns(void);
 
 /* Returns the signal that deadline(1) has chosen for the deadline due_ns, or 0 for the default. */
 int tool_due_signal(int64_t due_ns);
+
+/*
+ * This variable has the form "TIME:GRACE", in milliseconds.  An enclosing wrapper sends its stop
+ * signal at TIME, and KILL after GRACE.  Unlike DEADLINE, it keeps no command from starting.
+ */
+#define DUE_TIMEOUT_VARIABLE "SHOAL_TIMEOUT"
+
+/* Appends that variable and a NUL, unless an enclosing wrapper will send its signal earlier. */
+void tool_put_timeout(struct buf *to, int64_t due_ns, int64_t grace_ns);
+
+/* Returns the wall-clock time of that signal, or DEADLINE_NEVER if it is unknown or has passed. */
+int64_t tool_timeout_ns(void);
+
+/*
+ * Returns the deadline for starting commands.  That is tool_due_ns(), but after the stop signal it
+ * is the end of the grace period, so that a script can clean up.
+ */
+int64_t tool_due_with_grace_ns(void);
 
 #endif
