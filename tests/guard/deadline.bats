@@ -250,3 +250,40 @@ recording_command() {
 	with_enough_time 600 scenario test -s got
 	[ "$(head -n 1 got)" = TERM ]
 }
+
+@test "guards run a cleanup between the signal and KILL, but not later" {
+	export {BREAKER,RATELIMIT,DLOCK}_STORE=$PWD/store
+	cat >job <<-'END'
+	clean_up() {
+		backoff --delay 0 -- breaker -N a -- bulkhead -N a -j 1 -- ratelimit -N a 99/s -- \
+		    sh -c '[ $BACKOFF_TRY = 2 ] && backoff -- echo guards'
+		DCACHE_STORE=$PWD/cache dcache run 1h -- echo dcache
+	}
+	trap 'clean_up >cleaned' TERM
+	sleep 1000 &
+	: >ready
+	wait
+	END
+	scenario() { run -124 setsid -w deadline -k 60 "$limit" -- bash job; }
+	with_enough_time 300 scenario test -e ready
+	[ "$(paste -sd ' ' cleaned)" = 'guards dcache' ]
+	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000000:5000 run -124 backoff -- true
+	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000001:5000000000000 run -124 backoff -- true
+}
+
+@test "a breaker in a script counts the timeout of a wrapper, but no earlier signal" {
+	export BREAKER_STORE=$PWD/breakers VIGIL_STORE=$PWD/jobs
+	echo 'breaker -N "$@" --in-a-row 1 --open 1h -- sh -c ": >$1.ran; exec sleep 1000"; :' >job
+	scenario() { run -124 "${wrapper[@]}" "$limit" -- sh job "${arguments[@]}"; }
+	wrapper=(deadline) arguments=(a)
+	with_enough_time 300 scenario test -e a.ran
+	run -75 breaker check a
+	wrapper=(vigil run job --timeout) arguments=(b --on timeout)
+	with_enough_time 300 scenario test -e b.ran
+	run -75 breaker check b
+	arguments=(c --on 7)
+	with_enough_time 300 scenario test -e c.ran
+	breaker check c
+	run -143 deadline 1h -- env breaker -N d --in-a-row 1 -- sh -c 'kill $PPID; exec sleep 1000'
+	breaker check d
+}

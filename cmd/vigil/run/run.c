@@ -13,6 +13,7 @@
 #include "os/wait.h"
 #include "run/job_output.h"
 #include "run/notices.h"
+#include "tool/due_env.h"
 #include "tool/trace/new_span.h"
 #include "tool/trace/trace_keep.h"
 #include "tool/trace/trace_tree.h"
@@ -54,8 +55,8 @@ struct wrapper {
 	struct success_rules rules;
 
 	struct command command;
-	struct buf job; /* The environment entry VIGIL_JOB=NAME. */
-	const char *env[3];
+	struct buf job; /* The environment entries VIGIL_JOB and SHOAL_TIMEOUT. */
+	const char *env[4];
 	struct run_notices notices;
 	struct sig sig;
 	struct job_output output;
@@ -153,12 +154,18 @@ static int write_run_begin(void *arg, struct err *e)
 
 static int start_job_command(struct wrapper *w, char **argv, struct err *e)
 {
-	buf_printf(&w->job, "VIGIL_JOB=%.*s", (int)w->args.name.len, w->args.name.p);
+	size_t count = 0;
+
+	buf_printf(&w->job, "VIGIL_JOB=%.*s%c", (int)w->args.name.len, w->args.name.p, '\0');
+	if (w->timeout_ns > 0)
+		tool_put_timeout(&w->job, clock_wall_ns() + w->timeout_ns,
+		                 COMMAND_KILL_AFTER_MS * CLOCK_NS_PER_MS);
 	if (buf_ok(&w->job, e) < 0 || command_open_signals(&w->sig, e) < 0 ||
 	    job_output_open(&w->output, w->records_output, w->rules.bounds.is_expected, e) < 0)
 		return -1;
-	w->env[0] = w->job.data;
-	w->env[1] = w->notices.listener.variable;
+	for (const char *entry = NULL; span_next_name(buf_span(&w->job), &entry);)
+		w->env[count++] = entry;
+	w->env[count] = w->notices.listener.variable;
 	w->command = wrapped_command(argv, &w->sig);
 	w->command.spec.env = w->env;
 	w->command.spec.watchdog_fd = w->file.fd > 0 ? w->file.fd : 0;
