@@ -162,6 +162,7 @@ static void record_guarded_result(const struct command *command, struct guard_re
 	end->ran = true;
 	end->took_ns = command->took_ns;
 	end->status = result.status;
+	end->command_status = command->proc.code;
 	end->signal = result.signal;
 	end->stopped = command->stop_request != 0;
 	end->timed_out = command->timed_out;

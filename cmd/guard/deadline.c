@@ -2,6 +2,7 @@
  * deadline: the guard that stops a command at a time limit, and passes the deadline on in the
  * DEADLINE variable.
  */
+#include <limits.h>
 #include <string.h>
 
 #include "base/container_of.h"
@@ -11,7 +12,17 @@
 #include "os/clock.h"
 #include "tool/due_env.h"
 
-enum { OPT_KEEP_DAEMONS = OPT_LONG, OPT_NO_EXPORT, OPT_METRICS, OPT_STATUS_FD };
+enum {
+	OPT_KEEP_DAEMONS = OPT_LONG,
+	OPT_NO_EXPORT,
+	OPT_PRESERVE,
+	OPT_FOREGROUND,
+	OPT_METRICS,
+	OPT_STATUS_FD
+};
+
+/* The longest grace period that os/proc/proc.h supports: 24 days. */
+#define KILL_AFTER_MAX_NS (INT_MAX * CLOCK_NS_PER_MS)
 
 #define SURVIVORS_ADVICE                                                                          \
 	", but some of its processes belong to another user and are still running; run deadline " \
@@ -24,6 +35,7 @@ struct deadline {
 	const char *unit;
 	int64_t limit_ns, kill_after_ns;
 	int stop_signal;
+	bool preserves_status;
 };
 
 static const struct opt options[] = {
@@ -31,6 +43,10 @@ static const struct opt options[] = {
     {'S', "signal", "SIGNAL", NULL, "the signal that asks the command to end; default: TERM"},
     {OPT_KEEP_DAEMONS, "keep-daemons", NULL, NULL, "do not end processes in other sessions"},
     {OPT_NO_EXPORT, "no-export", NULL, NULL, "do not set DEADLINE for the command"},
+    {OPT_PRESERVE, "preserve-status", NULL, NULL, "exit with the command's status, not 124"},
+    {OPT_FOREGROUND, "foreground", NULL, NULL, "an option of timeout(1); has no effect"},
+    {'v', "verbose", NULL, NULL, "an option of timeout(1); has no effect"},
+    {'s', "store", "URL", NULL, NULL}, /* Only for an error message that names -S. */
     METRICS_OPTION(OPT_METRICS),
     {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
     {0},
@@ -75,11 +91,19 @@ static void run_deadline(struct chain *c, struct chain_link *l, struct guard_res
 		c->limit = outer;
 	tool_limit_messages(chain_deadline_ns(c));
 	count_deadline_outcome(ret);
-	if (ret->timed_out && ret->ran && is_tightest && !ret->is_output_late)
+	if (ret->timed_out && ret->ran && is_tightest && !ret->is_output_late) {
+		if (d->preserves_status)
+			ret->status = ret->command_status;
 		guard_result_set_message(ret, l->name, "'%s' was ended after %s%s%s",
 		                         ret->skip == SKIP_BREAKER_OPEN ? "--else" : c->command[0],
 		                         d->text, d->unit,
 		                         ret->has_survivors ? SURVIVORS_ADVICE : "");
+	}
+}
+
+static bool is_infinite_duration(const char *text)
+{
+	return strcmp(text, "inf") == 0 || strcmp(text, "infinity") == 0;
 }
 
 static int64_t parse_deadline_duration(const char *text)
@@ -155,7 +179,8 @@ static int deadline_main(struct opts *o)
 	                       .kill_after_ns = KILL_AFTER_NS};
 	for (int id; (id = opts_next(o)) != -1; given++)
 		if (id == 'k')
-			d->kill_after_ns = opts_duration_ns(o);
+			d->kill_after_ns =
+			    is_infinite_duration(o->arg) ? INT64_MAX : opts_duration_ns(o);
 		else if (id == 'S')
 			d->stop_signal = opts_signal(o);
 		else if (id == OPT_KEEP_DAEMONS)
@@ -164,8 +189,15 @@ static int deadline_main(struct opts *o)
 			c->hides_deadline = true;
 		else if (id == OPT_METRICS)
 			metrics_option(o);
-		else
+		else if (id == OPT_PRESERVE)
+			d->preserves_status = true;
+		else if (id == 's')
+			tool_usage(
+			    "deadline has no store; to choose the signal, use -S or --signal");
+		else if (id == OPT_STATUS_FD)
 			status_option(&c->status, o);
+	if (d->kill_after_ns > KILL_AFTER_MAX_NS)
+		d->kill_after_ns = KILL_AFTER_MAX_NS;
 	/* Unlike other verbs, `left` ignores options before it, for compatibility. */
 	if (o->rest != NULL && strcmp(o->rest[0], "left") == 0)
 		return opts_run_verb(o, &deadline_verbs);
@@ -175,7 +207,7 @@ static int deadline_main(struct opts *o)
 	d->text = o->operands[0];
 	d->unit = d->text[strspn(d->text, "0123456789.")] == '\0' ? " s" : "";
 	/* As with timeout(1), "0" and "inf" mean that there is no limit. */
-	if (strcmp(d->text, "inf") != 0 && strcmp(d->text, "infinity") != 0)
+	if (!is_infinite_duration(d->text))
 		d->limit_ns = parse_deadline_duration(d->text);
 	if (d->limit_ns == 0)
 		d->limit_ns = DEADLINE_NEVER;

@@ -37,7 +37,8 @@
 struct guard_result {
 	int status; /* The exit status. */
 	int signal; /* The signal that ended the command and that we will also die of, or 0. */
-	bool ran;   /* The command was started. */
+	int command_status; /* The command's own status, even after a timeout. */
+	bool ran;           /* The command was started. */
 	/* A time limit of this chain ended the command, or prevented it from starting. */
 	bool timed_out;
 	bool stopped; /* A signal has asked the chain to stop. */

@@ -18,7 +18,7 @@
 
 #define HANDOFF_VARIABLE "SHOAL_GUARD_HANDOFF"
 /* Change this number whenever the layout of struct handoff changes. */
-#define HANDOFF_MAGIC    0x31646e68u
+#define HANDOFF_MAGIC    0x32646e68u
 
 struct handoff {
 	uint32_t magic;

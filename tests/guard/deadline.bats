@@ -287,3 +287,14 @@ recording_command() {
 	run -143 deadline 1h -- env breaker -N d --in-a-row 1 -- sh -c 'kill $PPID; exec sleep 1000'
 	breaker check d
 }
+
+@test "the options of timeout(1) are accepted, and -s points to -S" {
+	scenario() {
+		run deadline -v --foreground -k inf --preserve-status "$limit" -- \
+		    sh -c 'trap "exit 7" TERM; sleep 1000 & : >ready; wait'
+	}
+	with_enough_time 300 scenario test -e ready
+	[[ $status == 7 && $output == *'was ended after'* ]]
+	run -64 deadline -s INT 1 -- true
+	[[ $output == *'use -S or --signal'* ]]
+}
