@@ -29,6 +29,8 @@ struct retry_loop {
 	 * attempts.
 	 */
 	struct relay earlier;
+	char first_error[ERROR_TAIL_SIZE];
+	bool has_other_error; /* The latest attempt that ran is not known to repeat first_error. */
 	struct retry_after_file after;
 	int64_t asked_ns; /* The delay that the last attempt has asked for, or 0. */
 };
@@ -318,6 +320,30 @@ static void discard_attempt_output(struct relay *r)
 	relay_close(r);
 }
 
+/*
+ * The last allowed attempt is not held back, so it is assumed to fail like the previous retry, if
+ * there was a previous retry.
+ */
+static void compare_with_first_error(struct retry_loop *t)
+{
+	char error[ERROR_TAIL_SIZE];
+
+	read_held_error_tail(&t->out, t->state.tries == 0 ? t->first_error : error);
+	if (t->state.tries == 1 || (t->state.tries > 1 && t->out.is_open))
+		t->has_other_error = strcmp(error, t->first_error) != 0;
+}
+
+/* A later error, such as "File exists", is often only a result of the first error. */
+static void print_first_error(const struct retry_loop *t)
+{
+	tool_set_name(t->b->link.name);
+	for (struct span rest = span_str(t->first_error); rest.len > 0;) {
+		const struct span line = span_cut(&rest, '\n');
+
+		tool_warn("attempt 1: %.*s", (int)line.len, line.p);
+	}
+}
+
 static int retry_until_done(struct retry_loop *t, struct guard_result *ret, struct err *e)
 {
 	for (;;) {
@@ -328,8 +354,10 @@ static int retry_until_done(struct retry_loop *t, struct guard_result *ret, stru
 
 		if (run_backoff_attempt(t, ret, &end, e) < 0)
 			return -1;
-		if (ret->ran)
+		if (ret->ran) {
 			discard_attempt_output(&t->earlier);
+			compare_with_first_error(t);
+		}
 		decision = decide_on_retry(t, &end, &pause_ns);
 		if (decision == RETRY_AGAIN && t->b->shows_all)
 			chain_flush_output(t->c, &t->out, ret);
@@ -382,5 +410,7 @@ void run_backoff(struct chain *c, struct chain_link *l, struct guard_result *ret
 	discard_attempt_output(&t.earlier);
 	if (t.out.is_open)
 		chain_flush_output(c, &t.out, ret);
+	if (t.has_other_error && ret->status != TOOL_OK && !ret->stopped)
+		print_first_error(&t);
 	retry_input_close(&t.in);
 }

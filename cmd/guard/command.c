@@ -16,6 +16,7 @@ struct supervised {
 	struct chain *c;
 	struct command command;
 	struct job_listener listener;
+	bool had_reader; /* Standard output was not a broken pipe when the command started. */
 };
 
 /* ---- The command's environment */
@@ -144,19 +145,30 @@ static int await_guarded_command(struct supervised *s, struct err *e)
 	return event == COMMAND_ENDED ? 0 : -1;
 }
 
-/*
- * Returns true if the command died of SIGPIPE because the reader of our output is gone.  SIGPIPE
- * can also come from a connection to a server, which is an ordinary failure.
- */
-static bool has_lost_reader(int status)
+static bool is_broken_pipe(int fd)
 {
-	struct pollfd streams[] = {{.fd = STDOUT_FILENO}, {.fd = STDERR_FILENO}};
-
-	return status == TOOL_SIGNAL + SIGPIPE && poll(streams, 2, 0) > 0;
+	return poll(&(struct pollfd){.fd = fd}, 1, 0) > 0;
 }
 
-static void record_guarded_result(const struct command *command, struct guard_result *end)
+/*
+ * Returns true if the command has failed because the reader of our output is gone.  SIGPIPE can
+ * also come from a connection to a server, which is an ordinary failure.  Programs that ignore
+ * SIGPIPE, such as Python, exit with an error instead, unless their output is held back.
+ */
+static bool has_lost_reader(const struct supervised *s, int status)
 {
+	if (status == TOOL_SIGNAL + SIGPIPE)
+		return is_broken_pipe(STDOUT_FILENO) || is_broken_pipe(STDERR_FILENO);
+	for (const struct relay *r = s->c->relay; r != NULL; r = r->outer)
+		if (r->stream[RELAY_OUT].mode == RELAY_HOLD)
+			return false;
+	return status != 0 && status < TOOL_TIMEOUT && s->had_reader &&
+	       is_broken_pipe(STDOUT_FILENO);
+}
+
+static void record_guarded_result(const struct supervised *s, struct guard_result *end)
+{
+	const struct command *command = &s->command;
 	const struct wrapped_end result = wrapped_end_of(command);
 
 	end->ran = true;
@@ -167,12 +179,13 @@ static void record_guarded_result(const struct command *command, struct guard_re
 	end->stopped = command->stop_request != 0;
 	end->timed_out = command->timed_out;
 	end->has_survivors = command->has_survivors;
-	end->has_lost_reader = has_lost_reader(result.status);
+	end->has_lost_reader = has_lost_reader(s, result.status);
 }
 
 void chain_run_command(struct chain *c, struct guard_result *ret)
 {
-	struct supervised s = {.c = c, .listener.fd = -1};
+	struct supervised s = {
+	    .c = c, .listener.fd = -1, .had_reader = !is_broken_pipe(STDOUT_FILENO)};
 	struct err e;
 
 	if (chain_deadline_passed(c, ret))
@@ -180,7 +193,7 @@ void chain_run_command(struct chain *c, struct guard_result *ret)
 	if (c->has_listener)
 		job_listener_open(&s.listener);
 	if (start_guarded_command(&s, &e) == 0 && await_guarded_command(&s, &e) == 0)
-		record_guarded_result(&s.command, ret);
+		record_guarded_result(&s, ret);
 	else
 		guard_result_set_error(ret, tool_name(), &e);
 	job_listener_close(&s.listener);

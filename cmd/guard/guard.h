@@ -46,7 +46,7 @@ struct guard_result {
 	bool is_output_late;
 	/* Some of the command's processes could not be killed at the time limit. */
 	bool has_survivors;
-	/* The command got SIGPIPE because the reader of our output has exited. */
+	/* The command has failed because the reader of our output has exited. */
 	bool has_lost_reader;
 	/* A guard refused to run the command.  wait_ns is how long it expects to keep refusing. */
 	bool refused;

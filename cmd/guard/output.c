@@ -55,6 +55,21 @@ void chain_flush_output(const struct chain *c, struct relay *r, struct guard_res
 	    c->command[0]);
 }
 
+void read_held_error_tail(const struct relay *r, char ret[ERROR_TAIL_SIZE])
+{
+	const struct relay_stream *s = &r->stream[r->has_one_target ? RELAY_OUT : RELAY_ERR];
+	const uint64_t at = s->kept.size < ERROR_TAIL_SIZE ? 0 : s->kept.size - ERROR_TAIL_SIZE + 1;
+	struct err ignored;
+	const ssize_t n = s->mode == RELAY_HOLD
+	                      ? spool_read(&s->kept, at, ret, ERROR_TAIL_SIZE - 1, &ignored)
+	                      : 0;
+	const char *line_end;
+
+	ret[n > 0 ? n : 0] = '\0';
+	if (at > 0 && (line_end = strchr(ret, '\n')) != NULL && line_end[1] != '\0')
+		memmove(ret, line_end + 1, strlen(line_end));
+}
+
 /* ---- Searching the output */
 
 /*

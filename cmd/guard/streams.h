@@ -109,6 +109,11 @@ void chain_flush_output(const struct chain *c, struct relay *r, struct guard_res
 int chain_search_output(const struct chain *c, const struct relay *r, const regex_t *pattern,
                         struct guard_result *end, struct err *e);
 
+#define ERROR_TAIL_SIZE 400
+
+/* Copies the last lines of the error output that the relay holds back, or "" if it has no text. */
+void read_held_error_tail(const struct relay *r, char ret[ERROR_TAIL_SIZE]);
+
 /* ---- last_output.c */
 
 /*

@@ -358,3 +358,21 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	} 4<list
 	[ "$(<rest)" = 3 ]
 }
+
+@test "after giving up, backoff shows the first error if the retries failed differently" {
+	for count in 2 5; do
+		run -1 backoff -n $count --delay 0 -- sh -c "mkdir d$count && echo cause >&2; false"
+		[[ ${lines[0]} == *'File exists' && ${lines[1]} == 'backoff: attempt 1: cause' ]]
+	done
+	run -1 backoff --delay 0 -- sh -c 'echo same >&2; false'
+	[ "${#lines[@]}" -eq 2 ]
+}
+
+@test "an exit after EPIPE is neither retried nor counted as a failure" {
+	export BREAKER_STORE=$PWD/breakers
+	set +o pipefail
+	backoff --all-output --delay 0 -- breaker -N api --in-a-row 1 -- \
+	    sh -c 'trap "" PIPE; echo >>starts; seq 300000' | head -n 1
+	[ "$(wc -l <starts)" -eq 1 ]
+	breaker check api
+}
