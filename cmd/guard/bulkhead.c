@@ -155,16 +155,14 @@ bool find_enclosing_place(struct chain *c, const struct bulkhead_link *b, struct
 
 enum place_result { PLACE_FAILED, PLACE_TAKEN, PLACE_LENT, PLACE_NONE_FREE, PLACE_QUEUE_FULL };
 
-static bool borrow_enclosing_place(struct bulkhead_place *p)
+bool may_exceed_bulkhead(const struct bulkhead_link *b)
 {
-	if (loan_try_borrow(&p->loan))
-		return true;
-	if (!p->b->is_strict)
+	if (!b->is_strict)
 		tool_warn(
 		    "'%s' is running more than %u commands, because several nested commands share "
 		    "the place of their enclosing command; use --strict to make them wait",
-		    p->b->name, p->b->jobs);
-	return !p->b->is_strict;
+		    b->name, b->jobs);
+	return !b->is_strict;
 }
 
 static enum place_result acquire_bulkhead_place(struct bulkhead_place *p, int64_t until_ns,
@@ -181,7 +179,7 @@ static enum place_result acquire_bulkhead_place(struct bulkhead_place *p, int64_
 			return n > 0 ? PLACE_TAKEN : PLACE_FAILED;
 		if (first)
 			is_inside = loan_find(&p->loan, p->c, p->b, p->lock);
-		if (is_inside && borrow_enclosing_place(p))
+		if (is_inside && (loan_try_borrow(&p->loan) || may_exceed_bulkhead(p->b)))
 			return PLACE_LENT;
 		if (clock_mono_ns() >= until_ns)
 			return PLACE_NONE_FREE;

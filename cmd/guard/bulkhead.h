@@ -84,6 +84,9 @@ bool bulkhead_queue_is_full(struct chain *c, const struct bulkhead_link *b);
 /* Opens the bulkhead's lock just to call loan_find(), and returns its result. */
 bool find_enclosing_place(struct chain *c, const struct bulkhead_link *b, struct place_loan *ret);
 
+/* Returns true, and warns, if a nested command may run although it has no place. */
+bool may_exceed_bulkhead(const struct bulkhead_link *b);
+
 #define NONE_FREE  "no place was free"
 #define NO_REPLY   "the server has not replied before the deadline, so no place was taken"
 #define QUEUE_FULL "too many commands are waiting for a place"

@@ -232,3 +232,15 @@ teardown() { dlock_teardown; }
 	mkdir other
 	run -1 dlock job dlock --store ./other assert
 }
+
+@test "bulkhead: nested commands use the free places, and warn if they exceed the limit" {
+	cat >outer <<-'END'
+	for i in 1 2 3; do
+		bulkhead -N disk -j 2 -- sh -c ": >$i; until [ -e 3 ]; do sleep 0.01; done" &
+		until [ -e $i ]; do sleep 0.01; done
+	done
+	wait
+	END
+	run -0 timeout 120 bulkhead -N disk -j 2 -- sh outer
+	[[ $output == *"'disk' is running more than 2 commands"* && ${#lines[@]} == 1 ]]
+}
