@@ -7,6 +7,7 @@
 #include "dlock.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
+#include "os/proc/proc_stat.h"
 #include "os/wait.h"
 
 _Static_assert(LOCK_NAMES_MAX <= PROC_FDS_MAX, "a command can have all its locks");
@@ -19,6 +20,7 @@ struct lock_supervisor {
 	struct command command;
 	struct proc_fd keep[LOCK_NAMES_MAX]; /* The lock descriptors that the command inherits. */
 	int fds[LOCK_NAMES_MAX + 1]; /* The same descriptors for the watchdog, terminated by 0. */
+	int64_t orphan_report_ns;    /* 0 while the command runs, and INT64_MAX after the report. */
 	struct proc hook;            /* The process of --on-lost=exec:. */
 	struct supervise_result *result;
 };
@@ -152,12 +154,32 @@ static bool handle_revocation_signal(struct lock_supervisor *k, struct err *why)
 	return !any || k->result->lost || lock_set_recheck(k->g, why);
 }
 
+/* Explains the wait if background processes have outlived the command by a second. */
+static void report_awaited_orphan(struct lock_supervisor *k)
+{
+	char label[PROC_LABEL_SIZE];
+	pid_t orphan;
+
+	if (k->orphan_report_ns == 0)
+		k->orphan_report_ns = clock_boot_ns() + CLOCK_NS_PER_SEC;
+	if (clock_boot_ns() < k->orphan_report_ns ||
+	    (orphan = proc_find_orphan(&k->command.proc)) == 0)
+		return;
+	k->orphan_report_ns = INT64_MAX;
+	dlock_warn(k->g->job,
+	           "waiting for %s, which the command has left running; use --close to exit with "
+	           "the command",
+	           proc_stat_label(orphan, label));
+}
+
 static enum command_event wait_for_event(struct lock_supervisor *k, struct err *e)
 {
 	struct pollfd fds[] = {{.fd = k->revocation.fd, .events = POLLIN},
 	                       {.fd = k->g->listener.fd, .events = POLLIN}};
 	enum command_event event;
 
+	if (k->command.has_exited)
+		report_awaited_orphan(k);
 	k->command.alarm_ns = lock_set_next_action_ns(k->g);
 	event = command_wait(&k->command, fds, 2, WAIT_FOREVER, e);
 	if (fds[1].revents != 0)

@@ -244,3 +244,13 @@ teardown() { dlock_teardown; }
 	run -0 timeout 120 bulkhead -N disk -j 2 -- sh outer
 	[[ $output == *"'disk' is running more than 2 commands"* && ${#lines[@]} == 1 ]]
 }
+
+@test "bulkhead: the wait for a background process is explained" {
+	mkfifo go
+	bulkhead -N disk -j 1 -- sh -c 'cat go &' 2>err 3>&- &
+	started $!
+	wait_for 60 grep -q 'waiting for process [0-9]* (.*--close' err
+	echo >go
+	wait $!
+	[ "$(wc -l <err)" -eq 1 ]
+}

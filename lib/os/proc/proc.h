@@ -235,6 +235,7 @@ void proc_leave_to_watchdog(struct proc *p);
  */
 int proc_adopt(struct err *e);
 bool proc_has_orphans(const struct proc *p);
+pid_t proc_find_orphan(const struct proc *p); /* Returns such a process, or 0. */
 void proc_stop_adopting(void);
 
 /* Returns true if we have a child that we may not signal, because it belongs to another user. */

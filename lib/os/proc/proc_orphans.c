@@ -22,21 +22,22 @@ void proc_stop_adopting(void)
 	prctl(PR_SET_CHILD_SUBREAPER, 0);
 }
 
-/* Calls test() for each of our children, and returns true if any call returned true. */
-static bool test_children(bool (*test)(pid_t child, const struct proc *p), const struct proc *p)
+/* Calls test() for each of our children, and returns the last child that passed, or 0. */
+static pid_t test_children(bool (*test)(pid_t child, const struct proc *p), const struct proc *p)
 {
 	struct buf b = {0};
 	struct err ignored;
-	bool found = false;
+	pid_t found = 0;
 
 	if (file_read(AT_FDCWD, "/proc/thread-self/children", CHILDREN_MAX, &b, &ignored) < 0)
-		return false;
+		return 0;
 	for (struct span rest = buf_span(&b); rest.len > 0;) {
 		const struct span word = span_cut(&rest, ' ');
 		uint64_t pid = 0;
 
-		if (text_get_u64(word.p, word.len, 1, INT32_MAX, &pid, &ignored) == 0)
-			found |= test((pid_t)pid, p);
+		if (text_get_u64(word.p, word.len, 1, INT32_MAX, &pid, &ignored) == 0 &&
+		    test((pid_t)pid, p))
+			found = (pid_t)pid;
 	}
 	buf_done(&b);
 	return found;
@@ -47,9 +48,14 @@ static bool is_running_orphan(pid_t child, const struct proc *p)
 	return child != p->pid && child != p->watchdog_pid && waitpid(child, NULL, WNOHANG) == 0;
 }
 
-bool proc_has_orphans(const struct proc *p)
+pid_t proc_find_orphan(const struct proc *p)
 {
 	return test_children(is_running_orphan, p);
+}
+
+bool proc_has_orphans(const struct proc *p)
+{
+	return proc_find_orphan(p) != 0;
 }
 
 static bool is_foreign(pid_t child, const struct proc *p)
@@ -60,5 +66,5 @@ static bool is_foreign(pid_t child, const struct proc *p)
 
 bool proc_has_foreign_children(void)
 {
-	return test_children(is_foreign, NULL);
+	return test_children(is_foreign, NULL) != 0;
 }

@@ -47,3 +47,16 @@ uint64_t proc_stat_number(const char *stat, enum proc_stat_index n)
 {
 	return strtoull(proc_stat_field(stat, (int)n), NULL, 10);
 }
+
+const char *proc_stat_label(pid_t pid, char ret[PROC_LABEL_SIZE])
+{
+	char stat[PROC_STAT_MAX];
+	const char *end;
+
+	proc_stat_read_pid(pid, stat);
+	end = strrchr(stat, ')');
+	if (end == NULL ||
+	    snprintf(ret, PROC_LABEL_SIZE, "process %.*s", (int)(end + 1 - stat), stat) < 0)
+		snprintf(ret, PROC_LABEL_SIZE, "process %d", (int)pid);
+	return ret;
+}

@@ -31,4 +31,9 @@ const char *proc_stat_field(const char *stat, int n);
 /* Returns the value of a numeric field, or 0 if the field is missing. */
 uint64_t proc_stat_number(const char *stat, enum proc_stat_index n);
 
+#define PROC_LABEL_SIZE 48
+
+/* Describes a process for a message, as in "process 12 (ssh)".  Returns `ret`. */
+const char *proc_stat_label(pid_t pid, char ret[PROC_LABEL_SIZE]);
+
 #endif
