@@ -2,7 +2,9 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "tool/tool.h"
 
@@ -75,6 +77,23 @@ static void report_write_error(const struct relay_stream *out, struct wrapped_en
 		*end = (struct wrapped_end){.status = TOOL_IOERR};
 }
 
+/*
+ * A reader such as $(...) waits as long as a daemon keeps the output open.  If standard error is the
+ * same pipe, as under cron, a warning would only end up in the data that the reader collects.
+ */
+static void warn_about_open_pipe(const struct relay_stream *out)
+{
+	char label[PROC_LABEL_SIZE];
+	pid_t writer;
+
+	if (out->from >= 0 && out->to == STDOUT_FILENO && out->target == RELAY_TO_PIPE &&
+	    !relay_is_same_target(STDOUT_FILENO, STDERR_FILENO) &&
+	    (writer = relay_find_writer(out)) != 0)
+		tool_warn("the command has ended, but the reader of its output has to wait for %s; "
+		          "redirect the output of that process",
+		          proc_stat_label(writer, label));
+}
+
 void wrapped_flush(struct relay *r, const struct sig *sig, int64_t deadline_ns,
                    struct wrapped_end *end)
 {
@@ -92,6 +111,8 @@ void wrapped_flush(struct relay *r, const struct sig *sig, int64_t deadline_ns,
 	if (end->signal == 0 && relay_has_pending(r))
 		*end = (struct wrapped_end){.status = TOOL_TIMEOUT, .is_output_late = true};
 	report_write_error(&r->stream[RELAY_OUT], end);
+	if (end->signal == 0 && !end->is_output_late)
+		warn_about_open_pipe(&r->stream[RELAY_OUT]);
 	r->warn = wrapped_warn;
 	relay_close(r);
 }

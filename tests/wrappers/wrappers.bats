@@ -276,3 +276,14 @@ stop_with_cont() {
 	echo >release
 	wait_for 60 grep -qx 'late error' err
 }
+
+@test "a wrapper in a pipe names the background process that keeps the pipe open" {
+	local name
+	for name in backoff dcache-run vigil-run; do
+		${wrappers[$name]} sh -c 'cat release &' 2>"$name.err" 3>&- | cat >out 3>&- &
+		wait_for 60 grep -q 'has to wait for process [0-9]* (' "$name.err"
+		echo late >release
+		wait $!
+		[ "$(<out)" = late ]
+	done
+}

@@ -157,6 +157,9 @@ int relay_flush(struct relay *r, const struct sig *sig, int64_t deadline_ns);
 /* Returns true if some output has not been written yet. */
 bool relay_has_pending(const struct relay *r);
 
+/* Returns a process that still has the pipe of this stream as its stdout or stderr, or 0. */
+pid_t relay_find_writer(const struct relay_stream *s);
+
 /* Drops the output of streams that are held, including their later output. */
 void relay_discard(struct relay *r);
 

@@ -1,6 +1,9 @@
 /* relay_end: the output that is left when the command has ended, or that comes later. */
 #include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -89,6 +92,26 @@ int relay_flush(struct relay *r, const struct sig *sig, int64_t deadline_ns)
 		signal = wait_once(r, sig, deadline_ns);
 	r->is_flushing = false;
 	return signal > 0 ? signal : 0;
+}
+
+/* Unlike stat(2), reading the links cannot hang on an unreachable file server. */
+pid_t relay_find_writer(const struct relay_stream *s)
+{
+	char path[32], own[32], other[32];
+	pid_t pid = 0;
+	glob_t links;
+	ssize_t len;
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", s->from);
+	len = readlink(path, own, sizeof(own));
+	if (len < 0 || glob("/proc/[0-9]*/fd/[12]", 0, NULL, &links) != 0)
+		return 0;
+	for (size_t i = 0; pid == 0 && i < links.gl_pathc; i++)
+		if (readlink(links.gl_pathv[i], other, sizeof(other)) == len &&
+		    memcmp(own, other, (size_t)len) == 0)
+			pid = (pid_t)strtol(links.gl_pathv[i] + strlen("/proc/"), NULL, 10);
+	globfree(&links);
+	return pid;
 }
 
 void relay_discard(struct relay *r)
