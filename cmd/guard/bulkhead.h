@@ -101,4 +101,7 @@ void count_bulkhead_outcome(const struct bulkhead_link *b, const char *outcome, 
 /* Runs the rest of the chain in a bulkhead on a server, by wrapping it in dlock(1). */
 void run_server_bulkhead(struct chain *c, const struct bulkhead_link *b, struct guard_result *ret);
 
+/* Starts that dlock.  Without --strict, it re-enters the place of an enclosing command. */
+void run_in_server_place(struct chain *c, const struct bulkhead_link *b, struct guard_result *ret);
+
 #endif

@@ -128,7 +128,10 @@ void loan_run(struct place_loan *loan, struct chain *c, const struct bulkhead_li
 	buf_printf(&loans, "%s%s%s%c", inherited != NULL ? inherited : "",
 	           inherited != NULL ? " " : "", loan->key, '\0');
 	export_loans(&loans);
-	chain_run_inner(c, &b->link, ret);
+	if (b->link.ends_chain && !b->is_strict)
+		run_in_server_place(c, b, ret);
+	else
+		chain_run_inner(c, &b->link, ret);
 	/* Restore the variable, because an enclosing backoff may run this guard again. */
 	loans.data[inherited_len] = '\0';
 	export_loans(&loans);

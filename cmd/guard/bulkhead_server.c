@@ -279,6 +279,16 @@ static void run_nested_strict(struct chain *c, const struct bulkhead_link *b,
 	loan_run(loan, c, b, ret);
 }
 
+void run_in_server_place(struct chain *c, const struct bulkhead_link *b, struct guard_result *ret)
+{
+	struct dlock_report report;
+
+	if (run_through_dlock(c, b, dlock_wait_limit_ns(c, b), &report, ret))
+		count_bulkhead_outcome(b, "run", report.wait_ns);
+	else
+		handle_no_server_place(c, b, &report, ret);
+}
+
 /*
  * Runs a command without --strict whose enclosing command holds a place.  As in a directory, it
  * exceeds the limit only if it can neither borrow that place nor get a free place at once.
@@ -286,19 +296,19 @@ static void run_nested_strict(struct chain *c, const struct bulkhead_link *b,
 static void run_nested_at_once(struct chain *c, const struct bulkhead_link *b,
                                struct place_loan *loan, struct guard_result *ret)
 {
+	const bool has_loan = loan_try_borrow(loan);
 	struct bulkhead_link strict = *b;
 	struct dlock_report report;
 
 	strict.is_strict = true;
-	count_bulkhead_outcome(b, "run", 0);
-	if (loan_try_borrow(loan) || (!run_through_dlock(c, &strict, 0, &report, ret) &&
-	                              !ret->stopped && may_exceed_bulkhead(b)))
+	if (!has_loan && run_through_dlock(c, &strict, 0, &report, ret))
+		count_bulkhead_outcome(b, "run", report.wait_ns);
+	else if (has_loan || (!ret->stopped && may_exceed_bulkhead(b)))
 		loan_run(loan, c, b, ret);
 }
 
 void run_server_bulkhead(struct chain *c, const struct bulkhead_link *b, struct guard_result *ret)
 {
-	struct dlock_report report;
 	struct place_loan loan;
 
 	if (b->is_strict && find_enclosing_place(c, b, &loan))
@@ -308,8 +318,6 @@ void run_server_bulkhead(struct chain *c, const struct bulkhead_link *b, struct 
 		run_nested_at_once(c, b, &loan, ret);
 	else if (dlock_wait_limit_ns(c, b) > 0 && bulkhead_queue_is_full(c, b))
 		refuse_bulkhead_call(c, b, QUEUE_FULL, ret);
-	else if (run_through_dlock(c, b, dlock_wait_limit_ns(c, b), &report, ret))
-		count_bulkhead_outcome(b, "run", report.wait_ns);
 	else
-		handle_no_server_place(c, b, &report, ret);
+		run_in_server_place(c, b, ret);
 }
