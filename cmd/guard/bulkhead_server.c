@@ -291,20 +291,22 @@ void run_in_server_place(struct chain *c, const struct bulkhead_link *b, struct 
 
 /*
  * Runs a command without --strict whose enclosing command holds a place.  As in a directory, it
- * exceeds the limit only if it can neither borrow that place nor get a free place at once.
+ * exceeds the limit only if it can neither get a free place at once nor borrow that place.
  */
 static void run_nested_at_once(struct chain *c, const struct bulkhead_link *b,
                                struct place_loan *loan, struct guard_result *ret)
 {
-	const bool has_loan = loan_try_borrow(loan);
 	struct bulkhead_link strict = *b;
 	struct dlock_report report;
 
 	strict.is_strict = true;
-	if (!has_loan && run_through_dlock(c, &strict, 0, &report, ret))
+	if (run_through_dlock(c, &strict, 0, &report, ret))
 		count_bulkhead_outcome(b, "run", report.wait_ns);
-	else if (has_loan || (!ret->stopped && may_exceed_bulkhead(b)))
+	else if (!ret->stopped && !ret->timed_out &&
+	         (loan_try_borrow(loan) || may_exceed_bulkhead(b)))
 		loan_run(loan, c, b, ret);
+	else
+		handle_no_server_place(c, b, &report, ret);
 }
 
 void run_server_bulkhead(struct chain *c, const struct bulkhead_link *b, struct guard_result *ret)
