@@ -21,6 +21,7 @@
 
 #define PIPE_SIZE_DEFAULT (64 << 10)
 #define PIPE_SIZE_MAX     (1 << 20) /* The default limit of Linux for ordinary users. */
+#define PF_FORKNOEXEC     0x40      /* The process flag of a subshell; see proc(5). */
 #define WRITER_WAIT_MS    100
 
 static int count_unread_bytes(int fd)
@@ -124,22 +125,29 @@ static void await_here_document(const struct input_pipe *p, const struct stat *p
 
 /*
  * Returns true if a shell that also has the pipe has started us in the background, as in `while
- * read x; do backoff ... & done`.  A shell makes its background commands ignore SIGINT.
+ * read x; do backoff ... & done`.  A shell makes its background commands ignore SIGINT.  For a
+ * function or a group in the background, the sign in bash is a subshell that ignores SIGQUIT.
  */
 static bool has_concurrent_reader(int fd, const struct stat *pipe)
 {
-	char text[PROC_STAT_MAX];
 	struct sigaction action;
+	const bool ignores_int =
+	    sigaction(SIGINT, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
+	char stat[PROC_STAT_MAX];
+	uint64_t ignored = 0;
 
-	if (sigaction(SIGINT, NULL, &action) < 0 || action.sa_handler != SIG_IGN)
-		return false;
-	for (pid_t pid = getppid();; pid = (pid_t)proc_stat_number(text, PROC_STAT_PARENT)) {
-		if (process_has_pipe(pid, fd, pipe, S_IRUSR) <= 0)
-			return false;
-		proc_stat_read_pid(pid, text);
-		if ((proc_stat_number(text, PROC_STAT_IGNORED) >> (SIGINT - 1) & 1) == 0)
+	for (pid_t pid = getppid(); process_has_pipe(pid, fd, pipe, S_IRUSR) > 0;
+	     pid = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT)) {
+		if (!ignores_int && (ignored >> (SIGQUIT - 1) & 1) != 0)
 			return true;
+		proc_stat_read_pid(pid, stat);
+		ignored = proc_stat_number(stat, PROC_STAT_IGNORED);
+		if (ignores_int && (ignored >> (SIGINT - 1) & 1) == 0)
+			return true;
+		if (!ignores_int && (proc_stat_number(stat, PROC_STAT_FLAGS) & PF_FORKNOEXEC) == 0)
+			break;
 	}
+	return false;
 }
 
 /*

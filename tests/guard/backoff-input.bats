@@ -88,15 +88,17 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 @test "a background command is retried although its loop has read the pipe to the end" {
 	mkfifo ended
 	cat >job <<-'END'
+	in_function() { "$@" || exit; }
 	{ echo first; read -r _ <go; echo second; } | {
 		while read -r line; do
 			[ "$line" = first ] || continue
-			backoff --delay 0 -- sh -c \
-			    '[ $BACKOFF_TRY = 2 ] || { echo >go; read -r _ <ended; false; }' <&0 &
+			$1 backoff --delay 0 -- sh -c \
+			    '[ $BACKOFF_TRY = 2 ] || { echo >go; read -r _ <ended; false; }' &
 		done
 		echo >ended
 		wait $!
 	}
 	END
 	env --default-signal bash job
+	env --default-signal bash job in_function
 }

@@ -254,3 +254,14 @@ teardown() { dlock_teardown; }
 	wait $!
 	[ "$(wc -l <err)" -eq 1 ]
 }
+
+@test "backoff: psql gets its here-document again after a failure" {
+	[ "$store" = postgres ] || return 0
+	cat >job <<-'END'
+	backoff --delay 0 -- "$1" -XqAt -v ON_ERROR_STOP=1 "$POSTGRES_URL" <<'SQL'
+	\set try `echo $BACKOFF_TRY`
+	select 42 / (:try - 1);
+	SQL
+	END
+	for shell in dash bash; do [ "$($shell job "$POSTGRES_BIN/psql")" = 42 ]; done
+}
