@@ -369,10 +369,9 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 }
 
 @test "an exit after EPIPE is neither retried nor counted as a failure" {
-	export BREAKER_STORE=$PWD/breakers
 	set +o pipefail
-	backoff --all-output --delay 0 -- breaker -N api --in-a-row 1 -- \
+	backoff --all-output --delay 0 -- breaker -s b -N api --in-a-row 1 -- \
 	    sh -c 'trap "" PIPE; echo >>starts; seq 300000' | head -n 1
 	[ "$(wc -l <starts)" -eq 1 ]
-	breaker check api
+	breaker check -s b api
 }

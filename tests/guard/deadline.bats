@@ -252,7 +252,7 @@ recording_command() {
 }
 
 @test "guards run a cleanup between the signal and KILL, but not later" {
-	export {BREAKER,RATELIMIT,DLOCK}_STORE=$PWD/store
+	export {BREAKER,RATELIMIT,DLOCK}_STORE="$PWD/store"
 	cat >job <<-'END'
 	clean_up() {
 		backoff --delay 0 -- breaker -N a -- bulkhead -N a -j 1 -- ratelimit -N a 99/s -- \
@@ -274,11 +274,11 @@ recording_command() {
 @test "a breaker in a script counts the timeout of a wrapper, but no earlier signal" {
 	export BREAKER_STORE=$PWD/breakers VIGIL_STORE=$PWD/jobs
 	echo 'breaker -N "$@" --in-a-row 1 --open 1h -- sh -c ": >$1.ran; exec sleep 1000"; :' >job
-	scenario() { run -124 "${wrapper[@]}" "$limit" -- sh job "${arguments[@]}"; }
-	wrapper=(deadline) arguments=(a)
+	scenario() { run -124 "${limiter[@]}" "$limit" -- sh job "${arguments[@]}"; }
+	limiter=(deadline) arguments=(a)
 	with_enough_time 300 scenario test -e a.ran
 	run -75 breaker check a
-	wrapper=(vigil run job --timeout) arguments=(b --on timeout)
+	limiter=(vigil run job --timeout) arguments=(b --on timeout)
 	with_enough_time 300 scenario test -e b.ran
 	run -75 breaker check b
 	arguments=(c --on 7)
