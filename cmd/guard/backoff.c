@@ -258,8 +258,8 @@ static const char *innermost_command_name(char *const *words)
 }
 
 /*
- * Counts the final decision, and sets the message that explains why backoff gave up.  If only one attempt was allowed, the exit
- * status is explanation enough.
+ * Counts the final decision, and sets the message that explains why backoff gave up.  If only one
+ * attempt was allowed, the exit status is explanation enough.
  */
 static void record_final_decision(const struct retry_loop *t, enum retry_decision decision,
                                   struct guard_result *ret)

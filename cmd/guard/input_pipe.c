@@ -166,7 +166,7 @@ static void watch_for_data(struct input_pipe *p)
 	                &(struct epoll_event){.events = EPOLLRDHUP});
 }
 
-/* Call this only after the writer has closed the pipe, because epoll forgets the order otherwise. */
+/* Call only after the writer has closed the pipe, because epoll forgets the order otherwise. */
 static bool has_carried_data(const struct input_pipe *p)
 {
 	struct epoll_event events[2];

@@ -18,9 +18,9 @@ extern const char rate_postgres_sql[];
 static const struct pg_part rate_part = {"ratelimit", 1, rate_postgres_sql};
 
 /*
- * Reserves a turn with rules that the function rate_reserve refuses, and has the same parameters and
- * columns.  `shift` converts between the two sets of rules; see rate.h.  The row NAME/latest, which
- * is not a valid name of a limit, records the caller's rules for display.
+ * Reserves a turn with rules that the function rate_reserve refuses, and has the same parameters
+ * and columns.  `shift` converts between the two sets of rules; see rate.h.  The row NAME/latest,
+ * which is not a valid name of a limit, records the caller's rules for display.
  */
 static const char reserve_with_rules_sql[] =
     "with locked as (select next_ns, $2::bigint::numeric * $3::bigint"

@@ -78,8 +78,8 @@ static void report_write_error(const struct relay_stream *out, struct wrapped_en
 }
 
 /*
- * A reader such as $(...) waits as long as a daemon keeps the output open.  If standard error is the
- * same pipe, as under cron, a warning would only end up in the data that the reader collects.
+ * A reader such as $(...) waits as long as a daemon keeps the output open.  If standard error is
+ * the same pipe, as under cron, a warning would only end up in the data that the reader collects.
  */
 static void warn_about_open_pipe(const struct relay_stream *out)
 {
