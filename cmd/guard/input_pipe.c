@@ -69,7 +69,7 @@ static void peek_pipe_head(const struct input_pipe *p, char ret[PIPE_HEAD_LEN])
 }
 
 /* Returns 1 if the process has the pipe on this descriptor, 0 if not, or -1 if we may not look. */
-static int process_has_pipe(pid_t pid, int fd, const struct stat *pipe, mode_t access)
+static int process_has_pipe(pid_t pid, int fd, const struct stat *pipe, bool needs_writer)
 {
 	char path[64];
 	struct stat st;
@@ -77,8 +77,8 @@ static int process_has_pipe(pid_t pid, int fd, const struct stat *pipe, mode_t a
 	snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)pid, fd);
 	if (stat(path, &st) < 0)
 		return errno == EACCES ? -1 : 0;
-	return st.st_ino == pipe->st_ino && st.st_dev == pipe->st_dev && lstat(path, &st) == 0 &&
-	       (st.st_mode & access) != 0;
+	return st.st_ino == pipe->st_ino && st.st_dev == pipe->st_dev &&
+	       (!needs_writer || (lstat(path, &st) == 0 && (st.st_mode & S_IWUSR) != 0));
 }
 
 /*
@@ -100,21 +100,21 @@ static bool has_here_document_writer(pid_t parent, const struct stat *pipe)
 	for (char *at = text; (pid = (pid_t)strtol(at, &at, 10)) > 0 && pid != getpid();)
 		sibling = pid;
 	for (int fd = STDERR_FILENO + 1; sibling > 0 && fd <= INPUT_FD_LAST; fd++)
-		if (process_has_pipe(sibling, fd, pipe, S_IWUSR) > 0)
+		if (process_has_pipe(sibling, fd, pipe, true) > 0)
 			return true;
 	return false;
 }
 
 /*
  * Makes room for the rest of a here-document, and waits briefly for it.  If a wrapper such as sudo
- * hides the writer, a full pipe is the only sign.  In a pipeline, our parent lacks the pipe.
+ * hides the writer, a full pipe is the only sign.
  */
 static void await_here_document(const struct input_pipe *p, const struct stat *pipe)
 {
 	const pid_t parent = getppid();
 
 	if (fcntl(p->fd, F_GETPIPE_SZ) != PIPE_SIZE_DEFAULT ||
-	    process_has_pipe(parent, p->fd, pipe, S_IRUSR) == 0 ||
+
 	    (p->size < PIPE_SIZE_DEFAULT && !has_here_document_writer(parent, pipe)) ||
 	    fcntl(p->fd, F_SETPIPE_SZ, PIPE_SIZE_MAX) < 0)
 		return;
@@ -126,7 +126,8 @@ static void await_here_document(const struct input_pipe *p, const struct stat *p
 /*
  * Returns true if a shell that also has the pipe has started us in the background, as in `while
  * read x; do backoff ... & done`.  A shell makes its background commands ignore SIGINT.  For a
- * function or a group in the background, the sign in bash is a subshell that ignores SIGQUIT.
+ * function or a group in the background, the sign in bash is a subshell that ignores SIGQUIT.  The
+ * caller has checked that our parent has the pipe.
  */
 static bool has_concurrent_reader(int fd, const struct stat *pipe)
 {
@@ -135,9 +136,9 @@ static bool has_concurrent_reader(int fd, const struct stat *pipe)
 	    sigaction(SIGINT, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
 	char stat[PROC_STAT_MAX];
 	uint64_t ignored = 0;
+	pid_t pid = getppid();
 
-	for (pid_t pid = getppid(); process_has_pipe(pid, fd, pipe, S_IRUSR) > 0;
-	     pid = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT)) {
+	do {
 		if (!ignores_int && (ignored >> (SIGQUIT - 1) & 1) != 0)
 			return true;
 		proc_stat_read_pid(pid, stat);
@@ -146,7 +147,8 @@ static bool has_concurrent_reader(int fd, const struct stat *pipe)
 			return true;
 		if (!ignores_int && (proc_stat_number(stat, PROC_STAT_FLAGS) & PF_FORKNOEXEC) == 0)
 			break;
-	}
+		pid = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
+	} while (process_has_pipe(pid, fd, pipe, false) > 0);
 	return false;
 }
 
@@ -189,8 +191,12 @@ bool input_pipe_open(struct input_pipe *p, int fd, const char *name)
 	p->needs_warning = S_ISFIFO(st.st_mode) && (fd == STDIN_FILENO || name != NULL);
 	inspect_pipe(p);
 	if (!p->is_complete) {
-		p->is_shared = has_concurrent_reader(fd, &st);
-		await_here_document(p, &st);
+		/* The parent of a command in a pipeline does not have the pipe. */
+		const int in_parent = process_has_pipe(getppid(), fd, &st, false);
+
+		p->is_shared = in_parent > 0 && has_concurrent_reader(fd, &st);
+		if (in_parent != 0)
+			await_here_document(p, &st);
 		watch_for_data(p);
 		inspect_pipe(p);
 	}

@@ -58,7 +58,7 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 }
 
 @test "an attempt that has consumed an unfinished pipe is the last, and its error is shown" {
-	local script='echo >go; cat >got; echo cause >&2; exit 7'
+	local script='[ $BACKOFF_TRY != 1 ] || echo >go; cat >got; echo cause >&2; exit 7'
 	run -7 third_succeeds "$script" < <(read -r _ <go; echo data)
 	[[ $output == cause*'on attempt 1, and is not retried'*'use --stdin' && $(<got) == data ]]
 	run -7 third_succeeds "exec <\$0; $script" <(echo data; read -r _ <go)
@@ -66,14 +66,14 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 }
 
 @test "consumed data is noticed even if backoff has never seen it in the pipe" {
-	run -1 third_succeeds 'kill -STOP $PPID; echo >go; cat; kill -CONT $PPID' \
-	    < <(read -r _ <go; echo data)
+	run -1 third_succeeds '[ $BACKOFF_TRY = 1 ] || exit 0
+	    kill -STOP $PPID; echo >go; cat; kill -CONT $PPID' < <(read -r _ <go; echo data)
 	[[ $output == data*'is not retried'* ]]
 }
 
 @test "there is no retry if the consumed pipe is closed between two attempts" {
-	run -7 backoff --delay 0 --between 'echo >go; cat <&6' -- sh -c 'read -r _ && exit 7' \
-	    < <(echo data; read -r _ <go) 6<&0
+	run -7 backoff -n 2 --delay 0 --between 'echo >go; cat <&6' -- \
+	    sh -c 'read -r _ && exit 7' < <(echo data; read -r _ <go) 6<&0
 	[[ $output == *'on attempt 1, and is not retried'* ]]
 }
 
