@@ -86,6 +86,8 @@ increment_through_pipe() { dcache pipe >replies; }
 	all_work
 	chmod go+r client.key
 	all_fail 77 client.key
+	run -0 breaker -N job -- touch ran
+	[[ -e ran && $output == *"own state"*client.key* ]]
 }
 
 @test "a URL without TLS for a server with TLS gets advice" {
