@@ -101,7 +101,7 @@ static void a_second_key_is_for_those_who_call(void **state)
 
 static void a_file_that_others_can_read_is_refused(void **state)
 {
-	static const mode_t bad[] = {0640, 0604, 0644, 0660, 0601, 0620};
+	static const mode_t bad[] = {0650, 0604, 0644, 0660, 0601, 0620};
 	unsigned char key[CRYPT_KEY_LEN];
 	struct err e;
 
