@@ -24,7 +24,7 @@ static struct span last_line(const struct span text)
 	start = end;
 	while (start > 0 && text.p[start - 1] != '\n')
 		start--;
-	return (struct span){text.p + start, end - start};
+	return (struct span){span_offset(text.p, start), end - start};
 }
 
 /* Returns true if another process ran the command, so that r->note describes the failure. */

@@ -20,6 +20,12 @@ static inline struct span span_str(const char *s)
 	return (struct span){s, __builtin_strlen(s)};
 }
 
+/* Returns p + n.  Empty data may have a null pointer, to which C does not allow adding even 0. */
+static inline const char *span_offset(const char *p, size_t n)
+{
+	return n > 0 ? p + n : p;
+}
+
 /* Returns true if both spans contain the same bytes. */
 static inline bool span_is(struct span a, struct span b)
 {
@@ -51,7 +57,7 @@ static inline struct span span_take(struct span *rest, size_t n)
 {
 	const struct span taken = {rest->p, n};
 
-	*rest = (struct span){rest->p + n, rest->len - n};
+	*rest = (struct span){span_offset(rest->p, n), rest->len - n};
 	return taken;
 }
 

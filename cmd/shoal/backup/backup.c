@@ -139,7 +139,7 @@ static bool warn_about_postgresql(const struct store_list *l)
 	struct buf names = {0};
 	bool has_any;
 
-	for (const struct host_store *s = l->at; s < l->at + l->count; s++)
+	for (const struct host_store *s = l->at; s != store_list_end(l); s++)
 		if (is_in_postgresql(s))
 			buf_printf(&names, "%s%s", names.len > 0 ? ", " : "",
 			           store_display_name(s));
@@ -178,14 +178,14 @@ static void save_all_stores(struct host_backup *b)
 {
 	const struct store_list *l = &b->contents.stores;
 
-	for (struct host_store *s = l->at; s < l->at + l->count; s++)
+	for (struct host_store *s = l->at; s != store_list_end(l); s++)
 		if (s->state == STORE_FOUND && store_form(s) != FORM_SHARED)
 			save_store(b, s);
 	missing_record_gone_stores(&b->g, &b->contents);
 	if (count_stores(l, STORE_SAVED) > 0 || count_stores(l, STORE_FAILED) == 0)
 		save_shared_stores(b);
 	missing_report_replaced(&b->g, &b->contents);
-	for (const struct host_store *s = l->at; s < l->at + l->count; s++)
+	for (const struct host_store *s = l->at; s != store_list_end(l); s++)
 		if (s->state == STORE_FAILED)
 			missing_report_problem(s, "failed", s->why, true);
 		else if (s->state == STORE_LEFT_OUT && !is_in_postgresql(s) &&
@@ -199,7 +199,7 @@ static void save_all_stores(struct host_backup *b)
  */
 static bool may_prune_old_backups(const struct store_list *l)
 {
-	for (const struct host_store *s = l->at; s < l->at + l->count; s++)
+	for (const struct host_store *s = l->at; s != store_list_end(l); s++)
 		if (s->state == STORE_FAILED && s->user == NULL)
 			return false;
 	return true;

@@ -175,7 +175,7 @@ static const char *format_parent_ownerships(const char *path)
 
 static bool is_store_already_listed(const struct store_list *l, const struct host_store *s)
 {
-	for (const struct host_store *other = l->at; other < l->at + l->count; other++) {
+	for (const struct host_store *other = l->at; other != store_list_end(l); other++) {
 		const bool is_same_kind =
 		    other->kind == s->kind ||
 		    (store_form(s) == FORM_EVENTS && store_form(other) == FORM_EVENTS);

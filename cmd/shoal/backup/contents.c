@@ -251,7 +251,7 @@ int contents_read(struct contents *c, int dir, struct err *e)
 
 void contents_print_json(const struct contents *c)
 {
-	for (const struct host_store *s = c->stores.at; s < c->stores.at + c->stores.count; s++) {
+	for (const struct host_store *s = c->stores.at; s != store_list_end(&c->stores); s++) {
 		const char *owner = s->files.owner != NULL ? s->files.owner : s->dir.owner;
 		struct buf row = {0};
 
@@ -272,7 +272,7 @@ void contents_print(const struct contents *c)
 
 	for (size_t i = 0; i < 4; i++)
 		table_add_str(&t, heads[i]);
-	for (const struct host_store *s = c->stores.at; s < c->stores.at + c->stores.count; s++) {
+	for (const struct host_store *s = c->stores.at; s != store_list_end(&c->stores); s++) {
 		const char *owner = s->files.owner != NULL ? s->files.owner : s->dir.owner;
 		const char *path = s->path != NULL ? s->path : "";
 

@@ -326,7 +326,7 @@ static int prune_generation(struct generations *g, size_t i, const struct conten
 
 	if (dir < 0)
 		return -1;
-	for (struct host_store *s = c->stores.at; s < c->stores.at + c->stores.count; s++)
+	for (struct host_store *s = c->stores.at; s != store_list_end(&c->stores); s++)
 		if (generations_is_last_copy(g, i, s, newest)) {
 			is_needed = true;
 		} else if (s->state == STORE_SAVED) {

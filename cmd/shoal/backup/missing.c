@@ -95,7 +95,7 @@ void missing_record_gone_stores(const struct generations *g, struct contents *ne
 	for (size_t i = 0; i < g->count; i++) {
 		const struct store_list *old = &g->at[i].contents.stores;
 
-		for (const struct host_store *s = old->at; s < old->at + old->count; s++)
+		for (const struct host_store *s = old->at; s != store_list_end(old); s++)
 			if (store_form(s) != FORM_SHARED && s->state == STORE_SAVED &&
 			    store_list_find(&newest->stores, s->name) == NULL &&
 			    (store_is_primary(s) || generations_is_last_copy(g, i, s, newest)))

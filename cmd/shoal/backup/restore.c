@@ -62,7 +62,7 @@ static enum restore_pass restore_pass_of(const struct host_store *s)
  */
 static bool backup_has_events_for_runs(const struct store_list *l, const struct host_store *runs)
 {
-	for (const struct host_store *s = l->at; s < l->at + l->count; s++) {
+	for (const struct host_store *s = l->at; s != store_list_end(l); s++) {
 		const char *slash =
 		    s->kind == KIND_VIGIL && s->path != NULL ? strrchr(s->path, '/') : NULL;
 
@@ -282,7 +282,7 @@ static void restore_all_stores(struct host_restore *r)
 	struct err e;
 
 	for (enum restore_pass pass = 0; pass < PASS_COUNT; pass++)
-		for (const struct host_store *s = c->stores.at; s < c->stores.at + c->stores.count;
+		for (const struct host_store *s = c->stores.at; s != store_list_end(&c->stores);
 		     s++)
 			if (restore_pass_of(s) != pass || !is_store_requested(r, s))
 				continue;
@@ -312,7 +312,7 @@ static void report_earlier_stores(const struct host_restore *r)
 	for (size_t i = 1; i < g->count; i++) {
 		const struct store_list *l = &g->at[i].contents.stores;
 
-		for (const struct host_store *s = l->at; s < l->at + l->count; s++) {
+		for (const struct host_store *s = l->at; s != store_list_end(l); s++) {
 			const struct host_store *newest =
 			    store_list_find(&g->at[0].contents.stores, s->name);
 

@@ -129,6 +129,12 @@ void store_list_add(struct store_list *l, const struct host_store *s);
 struct host_store *store_list_find(const struct store_list *l, const char *name);
 void store_list_done(struct store_list *l);
 
+/* Returns the position after the last store.  An empty list may have no array to add 0 to. */
+static inline const struct host_store *store_list_end(const struct store_list *l)
+{
+	return l->count > 0 ? l->at + l->count : l->at;
+}
+
 static inline enum store_form store_form(const struct host_store *s)
 {
 	return store_kinds[s->kind].form;

@@ -41,8 +41,8 @@ void dir_names_read(struct dir_names *n, const char *path)
 	if (n->dir < 0 || file_list(&io_os, n->dir, &n->text, &e) < 0)
 		return;
 	n->name = tool_alloc(n->text.len + 1, sizeof(*n->name));
-	for (char *p = n->text.data; p < n->text.data + n->text.len; p += strlen(p) + 1)
-		n->name[n->count++] = p;
+	for (size_t at = 0; at < n->text.len; at += strlen(n->text.data + at) + 1)
+		n->name[n->count++] = n->text.data + at;
 	qsort(n->name, n->count, sizeof(*n->name), compare_dir_names);
 }
 

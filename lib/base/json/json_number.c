@@ -164,7 +164,7 @@ bool json_number_is_exact(const char *p, size_t len)
 
 const char *json_number_find_inexact(const char *p, size_t len, size_t *ret_len)
 {
-	const char *end = p + len;
+	const char *end = span_offset(p, len);
 
 	while (p < end) {
 		const char *from = p;

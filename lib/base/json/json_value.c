@@ -11,7 +11,7 @@
 int json_compact(struct buf *out, const struct json_value *v)
 {
 	const char *p = v->p;
-	const char *end = p + v->len;
+	const char *end = span_offset(p, v->len);
 	const char *from;
 
 	if (!v->spaced)
@@ -31,7 +31,7 @@ int json_compact(struct buf *out, const struct json_value *v)
 int json_unescape(struct buf *out, const char *p, size_t len, struct err *e)
 {
 	const char *begin = p;
-	const char *end = p + len;
+	const char *end = span_offset(p, len);
 	const char *next;
 	char bytes[4];
 	uint32_t c;
@@ -82,7 +82,7 @@ static uint32_t fold_case(uint32_t c)
 bool json_key_is_nocase(const struct json_member *m, const char *s)
 {
 	const char *p = m->key;
-	const char *end = p + m->key_len;
+	const char *end = span_offset(p, m->key_len);
 
 	for (; *s != '\0'; s++) {
 		uint32_t c;

@@ -67,7 +67,7 @@ static void buffer_core_output(struct replica *r, const struct held_output *h,
 static void move_held_output_to_wal(struct replica *r)
 {
 	const char *p = r->log.held.data;
-	const char *end = p + r->log.held.len;
+	const char *end = span_offset(p, r->log.held.len);
 	struct raft_entry entry;
 	struct held_output h;
 

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "base/count.h"
+#include "base/json/json_number.h"
 
 /*
  * Scan a copy that ends where its allocation ends, so that a sanitizer sees each byte read behind
@@ -443,9 +444,26 @@ static void keys_fold_ascii_letters_and_nothing_else(void **state)
 	assert_false(json_key_is_nocase(&d.member[3], "N{"));
 }
 
+/* Only clang's UBSan reports the addition of 0 to a null pointer. */
+static void an_empty_buffer_may_have_a_null_pointer(void **state)
+{
+	struct buf out = {0};
+	struct err e;
+	size_t len;
+
+	(void)state;
+	assert_int_equal(json_unescape(&out, NULL, 0, &e), 0);
+	assert_int_equal(json_compact(&out, &(struct json_value){0}), 0);
+	assert_int_equal(out.len, 0);
+	assert_true(json_key_is_nocase(&(struct json_member){0}, ""));
+	assert_null(json_number_find_inexact(NULL, 0, &len));
+	buf_done(&out);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(an_empty_buffer_may_have_a_null_pointer),
 	    cmocka_unit_test(keys_fold_ascii_letters_and_nothing_else),
 	    cmocka_unit_test(every_kind_of_value_is_accepted),
 	    cmocka_unit_test(what_rfc_8259_does_not_allow_is_refused_with_its_column),
