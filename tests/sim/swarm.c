@@ -13,11 +13,15 @@
 #define EXPECTED   40
 #define FAULT_TIME 50 /* s */
 
-/* Returns a random number from low to high (at most 128 * low), biased towards small values. */
+/* Returns a random number from low to high, biased towards small values. */
 static uint64_t draw_log(struct world *w, uint64_t low, uint64_t high)
 {
-	uint64_t top = low << draw(w, 8);
+	unsigned doublings = 7;
+	uint64_t top;
 
+	while (low << doublings < high)
+		doublings++;
+	top = low << draw(w, doublings + 1);
 	return draw_range(w, low, top > high ? high : top);
 }
 
