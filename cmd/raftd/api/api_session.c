@@ -166,6 +166,7 @@ static void serve_session_create(const struct api_request *r)
 	const struct consul_session_rules rules = {
 	    .node = span_str(raftd_api_of(r)->self->name),
 	    .ttl_min_ns = raftd_api_of(r)->session_ttl_min_ns,
+	    .user_agent = http_in_header(http_call_request(r->call), "User-Agent"),
 	};
 	unsigned char id[ID_LEN];
 	struct kv_session_spec spec;

@@ -333,8 +333,15 @@ int consul_session_parse(struct span body, const struct consul_session_rules *ru
 	    parse_session_name(&q, F_NODE, &ret->node, e) < 0 ||
 	    parse_lock_delay_field(&q, &ret->lock_delay_ns, e) < 0 ||
 	    parse_session_behavior(&q, &ret->behavior, e) < 0 ||
-	    parse_session_ttl(&q, rules->ttl_min_ns, &ret->ttl_ns, &ttl, e) < 0 ||
-	    build_session_note(&q, ret, ttl, &ret->note, e) < 0)
+	    parse_session_ttl(&q, rules->ttl_min_ns, &ret->ttl_ns, &ttl, e) < 0)
+		return -1;
+	/*
+	 * Patroni requests half of the TTL that it relies on, because Consul doubles it.  The note
+	 * keeps the requested TTL for replies.
+	 */
+	if (span_has_prefix(rules->user_agent, span_str("Patroni/")))
+		ret->ttl_ns *= 2;
+	if (build_session_note(&q, ret, ttl, &ret->note, e) < 0)
 		return -1;
 	if (ret->node.len == 0)
 		ret->node = rules->node;

@@ -29,6 +29,7 @@
 struct consul_session_rules {
 	struct span node; /* The node name to use if the request has none. */
 	uint64_t ttl_min_ns;
+	struct span user_agent; /* The request's User-Agent header, which may be empty. */
 };
 
 /*
