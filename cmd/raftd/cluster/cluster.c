@@ -8,6 +8,7 @@
 
 #include "cluster_impl.h"
 #include "members.h"
+#include "os/clock.h"
 
 /* ---- Callbacks from the peers and the node */
 
@@ -377,6 +378,11 @@ static void on_progress_timer(uv_timer_t *timer)
 	cluster_record_progress(timer->data);
 }
 
+static void on_probe_timer(uv_timer_t *timer)
+{
+	cluster_peers_probe(cluster_get_peers(timer->data));
+}
+
 void cluster_schedule_work(struct cluster *cl)
 {
 	uv_timer_start(&cl->work_timer, on_maintenance_timer, 0, 0);
@@ -405,6 +411,8 @@ static int start_or_bootstrap_node(struct cluster *cl, struct err *e)
 	const struct cluster_config *cfg = &cl->cfg;
 	const struct cluster_peers_config peers = {.loop = cfg->loop,
 	                                           .self = cfg->self,
+	                                           .election_ms =
+	                                               cfg->node.election_ns / CLOCK_NS_PER_MS,
 	                                           .receive = on_cluster_peer_frame,
 	                                           .down = on_cluster_peer_down,
 	                                           .connected = on_cluster_peer_connected,
@@ -441,8 +449,10 @@ struct cluster *cluster_open(const struct cluster_config *cfg, struct err *e)
 	    (struct join_checks){.self = cfg->self, .foreign = on_foreign_cluster_found, .ctx = cl};
 	(void)uv_timer_init(cfg->loop, &cl->work_timer);
 	(void)uv_timer_init(cfg->loop, &cl->progress_timer);
-	cl->work_timer.data = cl->progress_timer.data = cl;
-	cl->handles = 2;
+	(void)uv_timer_init(cfg->loop, &cl->probe_timer);
+	cl->work_timer.data = cl->progress_timer.data = cl->probe_timer.data = cl;
+	cl->handles = 3;
+	uv_timer_start(&cl->probe_timer, on_probe_timer, PROBE_INTERVAL_MS, PROBE_INTERVAL_MS);
 	uv_timer_start(&cl->progress_timer, on_progress_timer, CLUSTER_PROGRESS_MS,
 	               CLUSTER_PROGRESS_MS);
 	uv_unref((uv_handle_t *)&cl->progress_timer);
@@ -472,6 +482,7 @@ void cluster_close(struct cluster *cl)
 	}
 	cluster_peers_close(cl->peers);
 	peer_history_close(&cl->history);
+	uv_close((uv_handle_t *)&cl->probe_timer, on_cluster_handle_closed);
 	uv_close((uv_handle_t *)&cl->work_timer, on_cluster_handle_closed);
 	uv_close((uv_handle_t *)&cl->progress_timer, on_cluster_handle_closed);
 }

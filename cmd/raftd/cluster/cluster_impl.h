@@ -40,7 +40,7 @@ struct cluster {
 	bool founded; /* True if this process has founded the cluster in a new directory. */
 	struct rejected_peer last_rejected; /* The peer that was rejected most recently. */
 	struct peer_history history;
-	uv_timer_t work_timer, progress_timer;
+	uv_timer_t work_timer, progress_timer, probe_timer;
 	int handles;   /* Number of libuv handles that are still open. */
 	bool changing; /* True while a membership change that we proposed is pending. */
 	/* Raises the fencing tokens after this node has founded the cluster. */

@@ -5,9 +5,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/le.h"
 #include "daemon/inbound.h"
 #include "net/peer/frame.h"
 #include "net/peer/peer.h"
+
+/*
+ * Silence is counted in probe intervals, so that a pause of this process does not count.  An older
+ * node without a leader delays its replies to probes by three seconds.
+ */
+#define SILENT_INTERVALS 9
+/* A link that delivers nothing for this many further intervals is replaced. */
+#define STUCK_INTERVALS  3
 
 /* The outbound and inbound link of one other node. */
 struct cluster_peer {
@@ -20,6 +29,10 @@ struct cluster_peer {
 	struct peer *to;
 	bool overflowed; /* True if a frame was dropped because the send queue was full. */
 	struct inbound from;
+	uint64_t silent_intervals; /* Probe intervals since bytes last arrived from the node. */
+	uint64_t stuck_intervals;  /* Probe intervals for which our link has seemed to be stuck. */
+	size_t partial_len;        /* Bytes of an incomplete inbound frame at the last probe. */
+	bool is_not_receiving;     /* The node's last probe was PROBE_NOT_RECEIVING. */
 	/*
 	 * The following members detect two processes with this node id.  All are loop times in
 	 * milliseconds.
@@ -61,7 +74,7 @@ static void put_peer_hello(void *ctx, struct buf *to)
 
 static bool on_peer_hello_reply(void *ctx, const struct http_in *reply, char *why)
 {
-	const struct cluster_peer *peer = ctx;
+	struct cluster_peer *peer = ctx;
 	uint64_t cluster;
 	uint64_t id;
 	struct span follow;
@@ -73,6 +86,13 @@ static bool on_peer_hello_reply(void *ctx, const struct http_in *reply, char *wh
 			peer->peers->cfg.duplicate_id(peer->peers->cfg.ctx, NULL, peer->address);
 		else
 			peer->peers->cfg.was_seen(peer->peers->cfg.ctx, id, seen);
+		/*
+		 * The node is reachable again, but its own link may still wait for a retransmission.
+		 * An older node reconnects only if we close that link.
+		 */
+		if (http_in_status(reply) == 101 && !peer_is_up(peer->to) &&
+		    peer->silent_intervals >= PEER_SILENCE_MS / PROBE_INTERVAL_MS)
+			inbound_close(&peer->from);
 		return true;
 	}
 	if (id != 0 && cluster != 0 && cluster != peer->peers->cfg.self->cluster)
@@ -189,6 +209,61 @@ void cluster_peers_reconnect(struct cluster_peers *peers)
 			peer_reconnect(peers->link[i].to);
 }
 
+/* ---- Probes */
+
+bool frame_is_probe(enum frame_type type, struct span payload)
+{
+	return type == FRAME_FORWARD && payload.len == PROBE_LEN &&
+	       payload.p[PROBE_LEN - 1] == PROBE_KIND;
+}
+
+static bool cluster_peer_is_silent(const struct cluster_peer *peer)
+{
+	return peer->silent_intervals >= SILENT_INTERVALS;
+}
+
+/*
+ * Returns true if a new connection may help.  It does not help if the node cannot connect to us,
+ * or if our probes are queued after bulk data on a slow link.
+ */
+static bool outbound_link_seems_stuck(const struct cluster_peer *peer)
+{
+	if (!peer_is_up(peer->to) || peer->from.call == NULL)
+		return false;
+	return cluster_peer_is_silent(peer) ? !peer_is_transmitting(peer->to)
+	                                    : peer->is_not_receiving;
+}
+
+static void probe_cluster_peer(struct cluster_peer *peer)
+{
+	/* Closing a link can start an election, so the election timeout must pass first. */
+	const uint64_t stuck_max =
+	    STUCK_INTERVALS + 2 * peer->peers->cfg.election_ms / PROBE_INTERVAL_MS;
+	char probe[PROBE_LEN] = {[PROBE_LEN - 1] = PROBE_KIND};
+
+	if (peer->from.reader.part.len > peer->partial_len)
+		peer->silent_intervals = 0;
+	peer->partial_len = peer->from.reader.part.len;
+	peer->silent_intervals++;
+	peer->stuck_intervals = outbound_link_seems_stuck(peer) ? peer->stuck_intervals + 1 : 0;
+	if (peer->stuck_intervals >= stuck_max) {
+		peer->stuck_intervals = 0;
+		peer_time_out(peer->to);
+	}
+	le_put64(probe, cluster_peer_is_silent(peer) ? PROBE_NOT_RECEIVING : PROBE_RECEIVING);
+	if (!peer_is_congested(peer->to))
+		(void)cluster_peers_send(peer->peers, peer->id, FRAME_FORWARD,
+		                         (struct span){probe, sizeof(probe)},
+		                         (struct span){NULL, 0});
+}
+
+void cluster_peers_probe(struct cluster_peers *peers)
+{
+	for (size_t i = 0; i < CLUSTER_PEERS_MAX; i++)
+		if (peers->link[i].to != NULL)
+			probe_cluster_peer(&peers->link[i]);
+}
+
 /* ---- Inbound links */
 
 static void forget_cluster_peer(struct cluster_peer *peer)
@@ -200,9 +275,12 @@ static void forget_cluster_peer(struct cluster_peer *peer)
 
 static void on_inbound_link_frame(void *ctx, uint8_t type, struct span payload)
 {
-	const struct cluster_peer *peer = ctx;
+	struct cluster_peer *peer = ctx;
 	const struct cluster_peers_config *cfg = &peer->peers->cfg;
 
+	peer->silent_intervals = 0;
+	if (frame_is_probe(type, payload))
+		peer->is_not_receiving = le_get64(payload.p) == PROBE_NOT_RECEIVING;
 	cfg->receive(cfg->ctx, peer->id, type, payload);
 }
 
@@ -306,6 +384,8 @@ void cluster_peers_accept(struct cluster_peers *peers, struct http_call *c,
 		return;
 	inbound_close(&peer->from);
 	cluster_peers_update(peers, from);
+	peer->silent_intervals = 0;
+	peer->is_not_receiving = false;
 	inbound_open(&peer->from, c, &inbound, peer, &link);
 	self.seen = peers->cfg.seen(peers->cfg.ctx, peer->id);
 	hello_accept(c, &self, &link);
@@ -349,6 +429,9 @@ const char *cluster_peers_link_error(struct cluster_peers *peers, uint64_t id)
 
 	if (peer == NULL)
 		return NULL;
+	if (peer->to != NULL && peer_is_up(peer->to) &&
+	    (cluster_peer_is_silent(peer) || peer->is_not_receiving))
+		return PEER_NO_REPLY;
 	return peer->to == NULL ? "the member's address is invalid" : peer_error(peer->to);
 }
 

@@ -7,6 +7,9 @@
  * order while a link lasts.
  *
  * Each message is a frame (net/peer/frame.h).
+ *
+ * A hung process or a proxy keeps its TCP connections alive, so nodes also send each other probes.
+ * A node counts as down if no bytes have arrived from it for about four seconds.
  */
 #ifndef SHOAL_RAFTD_PEERS_H
 #define SHOAL_RAFTD_PEERS_H
@@ -45,6 +48,20 @@ enum frame_type {
 /* A peer that has proven to be alive by reconnecting is not tested again for this long. */
 #define CLUSTER_PEERS_PROVEN_MS 10000
 
+/*
+ * A probe is a FRAME_FORWARD with an empty membership change and one of these request ids.  Older
+ * versions send no probes, but refuse this request with a reply, which serves the same purpose.
+ */
+enum probe_id {
+	PROBE_RECEIVING,
+	PROBE_NOT_RECEIVING, /* The sender counts the receiver as silent. */
+};
+#define PROBE_LEN         9
+#define PROBE_KIND        2 /* The value of TICKET_CHANGE. */
+#define PROBE_INTERVAL_MS 500
+
+bool frame_is_probe(enum frame_type type, struct span payload);
+
 enum link_loss {
 	LINK_SEND_FAILED, /* Our link to the node has closed, or its queue has overflowed. */
 	/* The node's link to us has closed, after all of its frames that arrived were delivered. */
@@ -60,6 +77,7 @@ struct cluster_peers_config {
 	 * later.
 	 */
 	const struct hello *self;
+	uint64_t election_ms; /* The election timeout. */
 	/*
 	 * Called for each frame from the node `from`.  The payload is borrowed for the duration of
 	 * the call.
@@ -123,6 +141,8 @@ bool cluster_peers_send(struct cluster_peers *peers, uint64_t to, enum frame_typ
 bool cluster_peers_is_congested(struct cluster_peers *peers, uint64_t id);
 /* Writes the queued frames to all links.  Must be called at the end of each loop iteration. */
 void cluster_peers_flush(struct cluster_peers *peers);
+/* Sends probes and replaces links that deliver nothing.  Must be called every PROBE_INTERVAL_MS. */
+void cluster_peers_probe(struct cluster_peers *peers);
 /* Reconnects all outbound links.  Must be called after the cluster key has changed. */
 void cluster_peers_reconnect(struct cluster_peers *peers);
 

@@ -15,6 +15,8 @@
 #define REQUEST_HEADER_LEN 9
 #define REPLY_HEADER_LEN   17
 
+_Static_assert(PROBE_KIND == TICKET_CHANGE, "older nodes must refuse a probe");
+
 /* ---- The follower's side */
 
 bool forward_to_leader(struct raftd_node *n, struct node_ticket *t)
@@ -121,7 +123,8 @@ void node_receive(struct raftd_node *n, uint64_t from, enum frame_type type, str
 		node_receive_raft_message(n, payload);
 		break;
 	case FRAME_FORWARD:
-		handle_forwarded_request(n, from, payload);
+		if (!frame_is_probe(type, payload))
+			handle_forwarded_request(n, from, payload);
 		break;
 	case FRAME_FORWARD_REPLY:
 		handle_forward_reply(n, from, payload);
