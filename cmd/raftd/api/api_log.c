@@ -16,6 +16,7 @@ struct log_stream {
 	uint64_t next;
 	/* Index of the last entry to send, or UINT64_MAX to follow the log indefinitely. */
 	uint64_t last;
+	bool needs_leader; /* The stream ends when the node becomes isolated. */
 	struct buf lines;
 };
 
@@ -58,6 +59,10 @@ static enum api_chunk_result write_log_chunk(struct api_stream *stream)
 			s->next++;
 		}
 	}
+	if (s->needs_leader && s->next > upto && node_is_isolated(node)) {
+		buf_add_str(&s->lines, "{\"Error\":\"No cluster leader\"}\n");
+		p = API_CHUNK_END;
+	}
 	if (s->lines.failed)
 		return API_CHUNK_ABORT;
 	http_call_write(s->stream.wait.call, buf_span(&s->lines));
@@ -75,6 +80,7 @@ static void start_log_stream(const struct api_request *r, uint64_t from, uint64_
 		return;
 	s->next = from;
 	s->last = last;
+	s->needs_leader = last == UINT64_MAX && !r->query.stale;
 	api_head_add(&h, "Content-Type", "application/x-ndjson");
 	api_stream_send_headers(&s->stream, &h);
 	api_stream_begin(&s->stream);

@@ -106,11 +106,16 @@ static uint64_t jittered_wait_ms(const struct consul_query *q)
 
 static void start_read_watch(struct api_read *r)
 {
+	struct node_ticket *t;
+
 	if (wait_for_store_indexes(r, start_read_watch))
 		return;
 	r->watch.since = api_blocking_index(r->wait.api, &r->query);
-	api_wait_for(&r->wait, node_watch(r->wait.api->node, &r->watch, jittered_wait_ms(&r->query),
-	                                  on_read_watch_done, r));
+	t = node_watch(r->wait.api->node, &r->watch, jittered_wait_ms(&r->query),
+	               on_read_watch_done, r);
+	if (t != NULL && !r->query.stale)
+		node_watch_require_leader(t);
+	api_wait_for(&r->wait, t);
 }
 
 /*

@@ -224,7 +224,7 @@ void cluster_explain_no_leader(struct cluster *cl, struct buf *to)
 	if (v.conf->count == 0)
 		buf_add_str(to,
 		            "this node was added to a cluster and is waiting for the member list");
-	else if (conf_find(v.conf, cl->cfg.self->from) == NULL)
+	else if (conf_find(v.conf, cl->cfg.self->from) == NULL || node_is_removed(cl->node))
 		buf_add_str(to, "this node was removed from the cluster");
 	else if (reached <= voters / 2)
 		buf_printf(to, "%zu of %zu voters reachable, need %zu", reached, voters,

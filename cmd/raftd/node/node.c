@@ -126,6 +126,8 @@ void node_arm_timer(struct raftd_node *n)
 		at = earlier_time_ns(at, first->key);
 	if (n->sending.first != NULL)
 		at = earlier_time_ns(at, n->next_part_ns);
+	if (n->isolated_at != 0)
+		at = earlier_time_ns(at, n->isolated_at);
 	if (n->retry_at != 0)
 		at = earlier_time_ns(at, n->retry_at);
 	/*
@@ -165,6 +167,10 @@ static void handle_raft_change(struct raftd_node *n)
 		node_schedule_flush(n);
 	if (v.leader == 0 && n->leader != 0)
 		tickets_on_leader_lost(n);
+	if (v.leader != 0) {
+		n->isolated_at = 0;
+		n->is_isolated = n->is_removed = false;
+	}
 	n->leader = v.leader;
 	tickets_check_transfers(n, &v);
 	n->cfg.changed(n->cfg.changed_ctx);
@@ -429,6 +435,16 @@ void node_close(struct raftd_node *n)
 }
 
 /* ---- Inspection */
+
+bool node_is_isolated(const struct raftd_node *n)
+{
+	return n->is_isolated;
+}
+
+bool node_is_removed(const struct raftd_node *n)
+{
+	return n->is_removed;
+}
 
 struct kv *node_kv(struct raftd_node *n)
 {

@@ -148,6 +148,8 @@ struct node_ticket *node_read(struct raftd_node *n, node_done_fn *done, void *ar
  */
 struct node_ticket *node_watch(struct raftd_node *n, const struct kv_watch_spec *spec,
                                uint64_t wait_ms, node_done_fn *done, void *arg);
+/* Makes a watch complete with NODE_NO_LEADER when the node becomes isolated. */
+void node_watch_require_leader(struct node_ticket *t);
 /*
  * Waits until the store has done enough of its deferred work that kv_pending_work() is less than
  * `left`.  After a change to many keys, their indexes become available only a moment later, and so
@@ -173,6 +175,11 @@ void node_on_data_loss(struct raftd_node *n);
 void node_on_link_lost(struct raftd_node *n, uint64_t id, enum link_loss loss);
 
 /* ---- Inspection */
+
+/* Returns true if the node has lost its leader, and found no other within NODE_LEADER_WAIT_NS. */
+bool node_is_isolated(const struct raftd_node *n);
+/* Returns true if a leader has reported that this node is no longer a member. */
+bool node_is_removed(const struct raftd_node *n);
 
 /*
  * Returns the node's monotonic time in nanoseconds.  The clock also advances while the machine is

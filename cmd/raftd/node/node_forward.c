@@ -14,6 +14,7 @@
 
 #define REQUEST_HEADER_LEN 9
 #define REPLY_HEADER_LEN   17
+#define REMOVAL_NOTICE_ID  (PROBE_NOT_RECEIVING + 1)
 
 _Static_assert(PROBE_KIND == TICKET_CHANGE, "older nodes must refuse a probe");
 
@@ -45,6 +46,18 @@ static struct node_ticket *find_forwarded_ticket(struct raftd_node *n, uint64_t 
 	return NULL;
 }
 
+/* A deposed leader may not know that we were added, so an older configuration is ignored. */
+static void handle_removal_notice(struct raftd_node *n, uint64_t conf_index)
+{
+	struct raft_view v;
+
+	raft_get_view(node_raft(n), &v);
+	if (n->is_removed || v.leader != 0 || conf_index < v.conf_index)
+		return;
+	n->is_removed = true;
+	n->cfg.changed(n->cfg.changed_ctx);
+}
+
 static void handle_forward_reply(struct raftd_node *n, uint64_t from, struct span payload)
 {
 	struct le_reader r = {payload.p, payload.len, false};
@@ -53,6 +66,8 @@ static void handle_forward_reply(struct raftd_node *n, uint64_t from, struct spa
 	uint64_t index = le_read64(&r);
 	struct node_ticket *t = find_forwarded_ticket(n, number);
 
+	if (!r.failed && number == REMOVAL_NOTICE_ID)
+		handle_removal_notice(n, index);
 	/* Ignore a reply that is malformed, or that arrives after its request has timed out. */
 	if (r.failed || t == NULL || t->leader != from || outcome > NODE_STOPPED)
 		return;
@@ -114,6 +129,20 @@ static void handle_forwarded_request(struct raftd_node *n, uint64_t from, struct
 	(void)ticket_enqueue(t);
 }
 
+/*
+ * Replies to a probe from a node that is no longer a member, with the index of the configuration.
+ * Such a node gets no more entries, so it cannot learn of its removal from the log.
+ */
+static void notify_removed_member(struct raftd_node *n, uint64_t from)
+{
+	struct node_ticket probe = {.node = n, .origin = from, .request_id = REMOVAL_NOTICE_ID};
+	struct raft_view v;
+
+	raft_get_view(node_raft(n), &v);
+	if (v.role == RAFT_LEADER && v.conf_index <= v.commit && conf_find(v.conf, from) == NULL)
+		send_forward_reply(&probe, NODE_REFUSED, v.conf_index, (struct span){NULL, 0});
+}
+
 /* ---- Incoming frames */
 
 void node_receive(struct raftd_node *n, uint64_t from, enum frame_type type, struct span payload)
@@ -123,7 +152,9 @@ void node_receive(struct raftd_node *n, uint64_t from, enum frame_type type, str
 		node_receive_raft_message(n, payload);
 		break;
 	case FRAME_FORWARD:
-		if (!frame_is_probe(type, payload))
+		if (frame_is_probe(type, payload))
+			notify_removed_member(n, from);
+		else
 			handle_forwarded_request(n, from, payload);
 		break;
 	case FRAME_FORWARD_REPLY:

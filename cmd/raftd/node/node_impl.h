@@ -65,6 +65,7 @@ struct node_ticket {
 	 */
 	uint64_t round;
 	struct kv_watch *watch; /* For a submitted watch: its registration with the store. */
+	bool needs_leader;      /* For a watch: it ends when the node becomes isolated. */
 	/*
 	 * For TICKET_DEFERRED_WORK: the ticket completes when kv_pending_work() is less than this
 	 * value.
@@ -141,6 +142,10 @@ struct raftd_node {
 	uint64_t leader_term; /* The latest term in which a leader was known. */
 	/* Id of the leader as of the last handle_raft_change(), or 0 if there was no leader. */
 	uint64_t leader;
+	/* Time at which the node becomes isolated unless it finds a leader again, or 0. */
+	uint64_t isolated_at;
+	bool is_isolated; /* See node_is_isolated(). */
+	bool is_removed;  /* See node_is_removed(). */
 	struct raftd_node_stat stat;
 };
 

@@ -43,6 +43,8 @@ struct node_ticket *ticket_enqueue(struct node_ticket *t)
 	}
 	t->state = TICKET_QUEUED;
 	ticket_list_append(ticket_list_of(n, t), t, TICKET_QUEUED);
+	if (n->is_removed && t->kind != TICKET_DEFERRED_WORK)
+		ticket_mark_ready(t, NODE_NO_LEADER);
 	node_schedule_flush(n);
 	return t;
 }
@@ -226,6 +228,23 @@ struct node_ticket *node_watch(struct raftd_node *n, const struct kv_watch_spec 
 	return t;
 }
 
+void node_watch_require_leader(struct node_ticket *t)
+{
+	t->needs_leader = true;
+}
+
+/* The other members may be committing changes, so the clients of watches should move to them. */
+static void mark_node_isolated(struct raftd_node *n)
+{
+	n->isolated_at = 0;
+	n->is_isolated = true;
+	for (struct node_ticket *next, *t = n->watches.first; t != NULL; t = next) {
+		next = t->next;
+		if (t->needs_leader)
+			ticket_mark_ready(t, NODE_NO_LEADER);
+	}
+}
+
 void tickets_wake_watches(const struct kv_output *out)
 {
 	for (size_t i = 0; i < kv_output_triggered_count(out); i++) {
@@ -295,6 +314,7 @@ void tickets_on_leader_lost(struct raftd_node *n)
 	                                   &n->rounds};
 	uint64_t end = node_now() + NODE_LEADER_WAIT_NS;
 
+	n->isolated_at = end;
 	for (size_t i = 0; i < COUNT(all); i++)
 		for (struct node_ticket *t = all[i]->first; t != NULL; t = t->next) {
 			if (t->timeout.key <= end)
@@ -325,6 +345,8 @@ void tickets_expire(struct raftd_node *n, uint64_t now)
 {
 	struct heap_node *first;
 
+	if (n->isolated_at != 0 && n->isolated_at <= now)
+		mark_node_isolated(n);
 	if (n->retry_at != 0 && n->retry_at <= now) {
 		n->retry_at = 0;
 		node_schedule_flush(n);
