@@ -88,6 +88,7 @@ has_voters() { [ "$(ask '[.members[] | select(.voter)] | length')" = "$1" ]; }
 	was=$(leader)
 	for to in a b c; do [ "$to" = "$was" ] || break; done
 	raftctl transfer "$to" --timeout 60s
+	raftctl transfer "$to" --timeout 60s # It is already the leader.
 	leads() { [ "$(ask .leader)" = "$1" ]; }
 	wait_for 60 leads "$to"
 	raftctl transfer --timeout 60s

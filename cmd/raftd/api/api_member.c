@@ -143,7 +143,7 @@ void api_member_transfer(const struct api_request *r)
 		member = find_selected_member(&m, &n);
 	if ((n.id.len > 0 || n.address.len > 0) && member == NULL) {
 		api_reply_text(r->call, 404, "Failed to transfer Leader: cannot find peer");
-	} else if (m.count == 1) {
+	} else if (m.count == 1 && member == NULL) {
 		api_reply_text(r->call, 404, "Failed to transfer Leader: there is no other member");
 	} else if ((o = api_wait_new(r, sizeof(*o))) != NULL) {
 		o->is_transfer = true;

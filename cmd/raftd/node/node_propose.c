@@ -168,6 +168,10 @@ static void submit_admin_request(struct raftd_node *n, struct node_ticket *t)
 	if (t->kind == TICKET_TRANSFER && t->len == 8) {
 		event.type = RAFT_TRANSFER;
 		event.node = le_get64(t->command);
+		if (event.node == n->cfg.id && n->transfers.first == NULL) {
+			ticket_mark_ready(t, NODE_DONE);
+			return;
+		}
 	} else if (t->kind != TICKET_CHANGE ||
 	           !decode_member_changes((struct span){t->command, t->len}, changes,
 	                                  &event.count)) {
