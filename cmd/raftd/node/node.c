@@ -40,6 +40,7 @@ static void hook_applied(void *ctx, const struct raft_entry *entry, const struct
 {
 	tickets_wake_watches(out);
 	propose_on_entry_applied(ctx, entry, out);
+	forward_on_entry_applied(ctx, entry);
 }
 
 static void hook_read(void *ctx, uint64_t context, bool granted)

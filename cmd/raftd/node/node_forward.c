@@ -5,13 +5,18 @@
  *	FRAME_FORWARD        u64 request id, u8 enum ticket_kind, the command or admin request
  *	FRAME_FORWARD_REPLY  u64 request id, u8 enum node_outcome, u64 index, the result
  *
- * A request is sent only once.  If the link in either direction breaks, its outcome is unknown.
+ * If the link in either direction breaks, the outcome of a request is unknown.
+ *
+ * With the kind COMMAND_IN_TERM, a u64 term precedes the command, and the leader proposes it only
+ * in that term.  Once the follower applies an entry of a later term, it has seen all entries of
+ * that term that will ever be committed.  If the command is not among them, it is safe to retry.
  */
 #include <string.h>
 
 #include "base/le_buf.h"
 #include "node_impl.h"
 
+#define COMMAND_IN_TERM    0x81
 #define REQUEST_HEADER_LEN 9
 #define REPLY_HEADER_LEN   17
 #define REMOVAL_NOTICE_ID  (PROBE_NOT_RECEIVING + 1)
@@ -22,18 +27,24 @@ _Static_assert(PROBE_KIND == TICKET_CHANGE, "older nodes must refuse a probe");
 
 bool forward_to_leader(struct raftd_node *n, struct node_ticket *t)
 {
-	char head[REQUEST_HEADER_LEN];
+	const struct hello *leader = cluster_peers_hello(n->cfg.peers, n->leader);
+	const bool has_term =
+	    t->kind == TICKET_COMMAND && leader != NULL && leader->has_forward_terms;
+	char head[REQUEST_HEADER_LEN + sizeof(uint64_t)];
 
 	le_put64(head, n->request_id + 1);
-	head[8] = (char)t->kind;
+	head[8] = (char)(has_term ? COMMAND_IN_TERM : t->kind);
+	le_put64(head + REQUEST_HEADER_LEN, n->leader_term);
 	if (!cluster_peers_send(n->cfg.peers, n->leader, FRAME_FORWARD,
-	                        (struct span){head, sizeof(head)},
+	                        (struct span){head, has_term ? sizeof(head) : REQUEST_HEADER_LEN},
 	                        (struct span){t->command, t->len}))
 		return false;
 	ticket_list_remove(ticket_list_of(n, t), t);
 	t->request_id = ++n->request_id;
 	t->at = (struct raft_point){0};
 	t->leader = n->leader;
+	t->term = has_term ? n->leader_term : 0;
+	t->applied_before = kv_applied_index(node_kv(n));
 	ticket_list_append(&n->forwarded, t, TICKET_FORWARDED);
 	return true;
 }
@@ -90,6 +101,32 @@ void forward_on_link_lost(struct raftd_node *n, uint64_t id)
 	}
 }
 
+/* A compacted entry, or an equal command from another client, also counts as a possible match. */
+static bool may_be_committed(const struct node_ticket *t, uint64_t end_index)
+{
+	for (uint64_t i = t->applied_before + 1; i < end_index; i++) {
+		const struct raft_entry *entry = raft_entry(node_raft(t->node), i);
+
+		if (entry == NULL || span_is(entry->data, (struct span){t->command, t->len}))
+			return true;
+	}
+	return false;
+}
+
+void forward_on_entry_applied(struct raftd_node *n, const struct raft_entry *entry)
+{
+	if (entry->term == n->applied_term)
+		return;
+	n->applied_term = entry->term;
+	for (struct node_ticket *next, *t = n->forwarded.first; t != NULL; t = next) {
+		next = t->next;
+		if (t->term == 0 || t->term >= entry->term || may_be_committed(t, entry->index))
+			continue;
+		ticket_list_remove(&n->forwarded, t);
+		ticket_retry(t);
+	}
+}
+
 /* ---- The leader's side */
 
 static void send_forward_reply(void *arg, enum node_outcome outcome, uint64_t index,
@@ -114,8 +151,13 @@ static void handle_forwarded_request(struct raftd_node *n, uint64_t from, struct
 	struct le_reader r = {payload.p, payload.len, false};
 	uint64_t number = le_read64(&r);
 	uint8_t kind = le_read8(&r);
+	uint64_t term = 0;
 	struct node_ticket *t;
 
+	if (kind == COMMAND_IN_TERM) {
+		kind = TICKET_COMMAND;
+		term = le_read64(&r);
+	}
 	if (r.failed || kind < TICKET_COMMAND || kind > TICKET_TRANSFER)
 		return;
 	t = ticket_new(n, kind, r.left, send_forward_reply, NULL);
@@ -125,6 +167,7 @@ static void handle_forwarded_request(struct raftd_node *n, uint64_t from, struct
 		memcpy(t->command, r.p, r.left);
 	t->arg = t;
 	t->origin = from;
+	t->term = term;
 	t->request_id = number;
 	(void)ticket_enqueue(t);
 }

@@ -74,6 +74,9 @@ struct node_ticket {
 	uint64_t since_ns; /* Time at which the request was made. */
 	/* In the state TICKET_FORWARDED: id of the node that received the request. */
 	uint64_t leader;
+	/* For a forwarded command: the only term in which it may enter the log, or 0 for any term. */
+	uint64_t term;
+	uint64_t applied_before; /* The applied index at the time when the command was forwarded. */
 	/* Id of the node that forwarded the request to us, or 0 if the request is local. */
 	uint64_t origin;
 	uint64_t request_id;                /* Matches a forwarded request with its reply. */
@@ -139,7 +142,8 @@ struct raftd_node {
 	 */
 	bool tick_pending;
 	uint64_t last_contact_ns;
-	uint64_t leader_term; /* The latest term in which a leader was known. */
+	uint64_t applied_term; /* Term of the last applied entry. */
+	uint64_t leader_term;  /* The latest term in which a leader was known. */
 	/* Id of the leader as of the last handle_raft_change(), or 0 if there was no leader. */
 	uint64_t leader;
 	/* Time at which the node becomes isolated unless it finds a leader again, or 0. */
@@ -277,6 +281,8 @@ int result_parts_collect(struct node_ticket *t, struct span result);
  * be reached.
  */
 bool forward_to_leader(struct raftd_node *n, struct node_ticket *t);
+/* Retries the forwarded commands that an earlier leader has certainly not committed. */
+void forward_on_entry_applied(struct raftd_node *n, const struct raft_entry *entry);
 /* Ends all requests that were forwarded to the node `id` with NODE_UNKNOWN. */
 void forward_on_link_lost(struct raftd_node *n, uint64_t id);
 

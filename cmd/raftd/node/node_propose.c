@@ -104,13 +104,18 @@ static void propose_batch(struct raftd_node *n)
 	struct span data[NODE_BATCH_MAX];
 	struct raft_event event = {.type = RAFT_PROPOSE, .data = data};
 	struct replica_result a = {0};
-	struct node_ticket *t;
+	struct node_ticket *t, *next;
 
-	for (t = n->proposals.first; t != NULL; t = t->next) {
-		if (event.count == NODE_BATCH_MAX)
-			break;
-		data[event.count++] = (struct span){t->command, t->len};
+	for (t = n->proposals.first; t != NULL && event.count < NODE_BATCH_MAX; t = next) {
+		next = t->next;
+		/* The follower may already have retried a command that it sent in another term. */
+		if (t->origin != 0 && t->term != 0 && t->term != n->leader_term)
+			ticket_mark_ready(t, NODE_NO_LEADER);
+		else
+			data[event.count++] = (struct span){t->command, t->len};
 	}
+	if (event.count == 0)
+		return;
 	node_step(n, &event, &a);
 	if (n->failed)
 		return;

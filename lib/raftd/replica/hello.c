@@ -8,7 +8,7 @@
 #include "raftd/raft/conf.h"
 
 #define ID_DIGITS      16
-#define REQUEST_FIELDS 12 /* Headers that every request has.  Up to two optional headers follow. */
+#define REQUEST_FIELDS 13 /* Headers that every request has.  Up to two optional headers follow. */
 
 bool hello_set_text(char *to, size_t max, struct span text)
 {
@@ -69,6 +69,7 @@ void hello_put_request(struct buf *to, const struct hello *h)
 	    {span_str("X-Raftd-Seen"), format_seen_header(&seen, h->seen)},
 	    {span_str("X-Raftd-Offsets"), span_str("1")},
 	    {span_str("X-Raftd-Result-Parts"), span_str("1")},
+	    {span_str("X-Raftd-Forward-Terms"), span_str("1")},
 	};
 	size_t count = REQUEST_FIELDS;
 
@@ -92,6 +93,7 @@ int hello_parse_request(const struct http_in *request, struct hello *ret, struct
 	    .to = parse_id_header(request, "X-Raftd-To"),
 	    .has_offsets = http_in_header(request, "X-Raftd-Offsets").len > 0,
 	    .has_result_parts = http_in_header(request, "X-Raftd-Result-Parts").len > 0,
+	    .has_forward_terms = http_in_header(request, "X-Raftd-Forward-Terms").len > 0,
 	};
 	(void)hello_set_text(ret->cluster_name, HELLO_NAME_MAX,
 	                     http_in_header(request, "X-Raftd-Cluster-Name"));

@@ -18,6 +18,7 @@
  *	X-Raftd-Seen: 7 8ab0... 40517   the sender's record of the receiver
  *	X-Raftd-Offsets: 1              the sender supports raftd/kv/offset.h
  *	X-Raftd-Result-Parts: 1         the sender accepts a long result in several frames
+ *	X-Raftd-Forward-Terms: 1        the sender accepts commands that are valid in one term
  *
  * The reply is 101 Switching Protocols, or 409 with the reason as text and possibly these headers:
  *
@@ -60,7 +61,8 @@ struct hello {
 	 * node always announces support.
 	 */
 	bool has_offsets;
-	bool has_result_parts; /* Likewise, set if the sender accepts a long result in parts. */
+	bool has_result_parts;  /* Likewise, set if the sender accepts a long result in parts. */
+	bool has_forward_terms; /* Likewise, set if it accepts a forwarded command with a term. */
 	char address[HELLO_ADDRESS_MAX + 1];
 	char name[HELLO_NAME_MAX + 1];
 	/* The sender's start count and incarnation.  The count is 0 if they were not given. */
