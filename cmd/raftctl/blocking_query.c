@@ -87,7 +87,10 @@ static void retry_or_die(struct daemon_client *st, struct blocking_query *b, con
 static bool restart_if_new_cluster(struct daemon_client *st, struct blocking_query *b,
                                    const struct err *e)
 {
-	if (e->code != EXDEV || !b->has_replied || b->is_new_cluster)
+	const bool is_replaced =
+	    e->code == EXDEV || httpc_cluster_replaced_ns(st->remote.http) >= RAFTD_REPLACED_NS;
+
+	if (!is_replaced || !b->has_replied || b->is_new_cluster)
 		return false;
 	tool_warn("%s; starting over with the new cluster", e->msg);
 	httpc_forget_cluster(st->remote.http);

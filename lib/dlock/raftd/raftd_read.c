@@ -42,8 +42,14 @@ static int raftd_lock_error_code(const struct raftd_lock *h, const struct err *e
 
 int raftd_lock_map_error(const struct raftd_lock *h, struct err *e)
 {
+	/* One TTL gives a holder from the old cluster the time to stop. */
+	const int64_t limit_ns = h->lock.ttl_ns > 0 ? h->lock.ttl_ns : RAFTD_REPLACED_NS;
+
 	e->code = raftd_lock_error_code(h, e);
-	return -1;
+	if (!lock_error_is_transient(e) || httpc_cluster_replaced_ns(h->remote.http) < limit_ns)
+		return -1;
+	e->code = LOCK_STORE_REPLACED;
+	return err_wrap(e, "another cluster has replaced the store");
 }
 
 /* ---- Reading through a transaction */

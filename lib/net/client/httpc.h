@@ -190,6 +190,11 @@ void httpc_next_host(struct httpc *c);
 /* Returns the id of the cluster that has replied, or "" if no reply has named a cluster. */
 const char *httpc_cluster(const struct httpc *c);
 /*
+ * Returns for how long that cluster has seemed to be replaced: other clusters have replied, and it
+ * has not.  Returns 0 if no other cluster has replied since its last reply.
+ */
+int64_t httpc_cluster_replaced_ns(const struct httpc *c);
+/*
  * Forgets which cluster has replied, so that the next call is treated as the first and may reach
  * another cluster.
  */

@@ -146,10 +146,18 @@ static int call_with_failover(struct httpc *c, const struct httpc_request *r,
 		httpc_next_host(c);
 		left--;
 	} while (left > 0 && may_resend_request(&x, *outcome, e));
+	/* Hosts that ?cluster= excludes count as a replacement only if no other host is left. */
+	if (code == EXDEV)
+		httpc_cluster_record_other(&c->cluster);
 	if (c->host_errors.len > 0 && !c->host_errors.failed)
 		err_set(e, got_error_reply && e->code != ENOMEM ? EAGAIN : code, "%.*s",
 		        (int)c->host_errors.len, c->host_errors.data);
 	return -1;
+}
+
+int64_t httpc_cluster_replaced_ns(const struct httpc *c)
+{
+	return c->cluster.id[0] == '\0' ? 0 : c->cluster.last_other_ns - c->cluster.first_other_ns;
 }
 
 /* ---- The first call to a cluster. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "os/clock.h"
 
 struct span httpc_cluster_expected(const struct httpc_cluster *k)
 {
@@ -17,6 +18,13 @@ static bool is_wanted_cluster(const struct httpc_cluster *k,
 {
 	return k->wanted == NULL || strcmp(k->wanted, reported->id) == 0 ||
 	       strcmp(k->wanted, reported->name) == 0;
+}
+
+void httpc_cluster_record_other(struct httpc_cluster *k)
+{
+	k->last_other_ns = clock_mono_ns();
+	if (k->first_other_ns == 0)
+		k->first_other_ns = k->last_other_ns;
 }
 
 int httpc_cluster_check_reply(struct httpc_cluster *k, const struct http_in *reply, struct err *e)
@@ -39,9 +47,12 @@ int httpc_cluster_check_reply(struct httpc_cluster *k, const struct http_in *rep
 		               reported.name[0] != '\0' ? " " : "", reported.name, k->wanted);
 	if (k->id[0] == '\0')
 		memcpy(k->id, reported.id, sizeof(k->id));
-	else if (strcmp(k->id, reported.id) != 0)
+	if (strcmp(k->id, reported.id) != 0) {
+		httpc_cluster_record_other(k);
 		return err_set(e, EXDEV, "belongs to cluster %s, not %s, which replied first",
 		               reported.id, k->id);
+	}
+	k->first_other_ns = k->last_other_ns = 0;
 	return 0;
 }
 

@@ -13,7 +13,12 @@ struct httpc_cluster {
 	const char *wanted;
 	char id[HTTPC_CLUSTER_ID_LEN +
 	        1]; /* Id of the cluster that has replied, or "" if no reply has named a cluster. */
+	/* Times of the first and last reply of other clusters since its last reply, or 0. */
+	int64_t first_other_ns, last_other_ns;
 };
+
+/* Records a reply from a cluster that may have replaced the cluster k->id. */
+void httpc_cluster_record_other(struct httpc_cluster *k);
 
 /*
  * Returns the value for the X-Raftd-Cluster header of a request, or a span with p == NULL if any

@@ -29,6 +29,9 @@
 #define RAFTD_PORT 8500
 #define RAFTD_KV   "/v1/kv/"
 
+/* A watch gives up on its cluster after only other clusters have replied for this long. */
+#define RAFTD_REPLACED_NS INT64_C(10000000000)
+
 extern const struct remote_kind raftd_kind;
 
 /*
