@@ -152,7 +152,7 @@ struct lock_set {
 	const struct store_target *target;
 	/* Retry state for store errors, initialized by the caller of lock_set_acquire(). */
 	struct store_retry retry;
-	bool reported_retry; /* The reason for retrying has already been reported. */
+	int reported_retry; /* The error code of the last reported reason for retrying, or 0. */
 	/* Number of grants that arrived too late in their lease to start the command. */
 	unsigned late;
 	/* The time slot of --once, as numbered by once_slot(), or 0 without that option. */

@@ -229,9 +229,9 @@ enum lock_set_result lock_set_await_retry(struct lock_set *g, struct err *e)
 	next_ns = store_retry_next(&g->retry, e, clock_mono_ns(), random);
 	if (next_ns == 0)
 		return LOCK_SET_ERROR;
-	if (!g->reported_retry)
+	if (g->reported_retry != e->code)
 		report_store_retry(g->job, e);
-	g->reported_retry = true;
+	g->reported_retry = e->code;
 	while (clock_mono_ns() < next_ns) {
 		if (wait_ready(NULL, 0, lock_min_ns(next_ns, next_renewal_ns(g)), e) < 0)
 			return LOCK_SET_ERROR;

@@ -36,7 +36,8 @@ static void set_round_error(struct round_result *end, const struct err *e)
 {
 	*end = (struct round_result){.outcome = "failed",
 	                             .status = tool_status_of(e),
-	                             .restarts = lock_error_is_transient(e) || e->code == ETIME,
+	                             .restarts = lock_error_is_transient(e) || e->code == ETIME ||
+	                                         e->code == LOCK_STORE_REPLACED,
 	                             .has_error = true,
 	                             .error = *e};
 }
