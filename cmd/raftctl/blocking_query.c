@@ -6,6 +6,9 @@
 #include "os/wait.h"
 #include "raftctl.h"
 
+#define SHORT_POLL_MS   1000
+#define SMALL_REPLY_MAX 16384
+
 void blocking_query_init(const struct daemon_client *st, struct blocking_query *b)
 {
 	b->deadline_ns = st->has_timeout ? st->remote.deadline_ns : WAIT_FOREVER;
@@ -34,6 +37,7 @@ static int send_blocking_query(struct daemon_client *st, struct remote_request *
 	 */
 	if (!b->has_replied && deadline_ns < least_ns)
 		deadline_ns = least_ns;
+	a->poll_ms = b->polls_often ? SHORT_POLL_MS : 0;
 	st->remote.caller_retries = true;
 	if (b->uses_changes_api) {
 		b->requested_since = b->since;
@@ -110,6 +114,17 @@ static void record_store_reply(struct daemon_client *st, struct blocking_query *
 	store_retry_succeeded(&b->retry);
 }
 
+/*
+ * A hung member looks the same as an unchanged key until the query's wait ends.  Short waits are
+ * worthwhile if there is another member of raftd to move to, and repeating the reply is cheap.
+ */
+static bool should_poll_often(const struct daemon_client *st, const struct blocking_query *b,
+                              const struct http_in *reply)
+{
+	return st->store.url.hosts > 1 && httpc_cluster(st->remote.http)[0] != '\0' &&
+	       (b->uses_changes_api || http_in_body(reply).len <= SMALL_REPLY_MAX);
+}
+
 bool blocking_query_next(struct daemon_client *st, struct remote_request *a,
                          struct blocking_query *b, const struct http_in **ret)
 {
@@ -119,6 +134,7 @@ bool blocking_query_next(struct daemon_client *st, struct remote_request *a,
 
 		if (n >= 0) {
 			record_store_reply(st, b);
+			b->polls_often = should_poll_often(st, b, *ret);
 			if (n > 0)
 				return true;
 		} else if (b->uses_changes_api && e.code == REMOTE_UNSUPPORTED) {

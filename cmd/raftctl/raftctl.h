@@ -100,6 +100,7 @@ struct blocking_query {
 	bool is_unsupported; /* True if the store does not support /v1/changes. */
 	/* The remaining members are private. */
 	struct store_retry retry;
+	bool polls_often; /* Each query waits only briefly, so that a silent member is noticed. */
 	bool has_replied;
 	/*
 	 * True if another cluster has replaced the one that replied earlier, and has not replied

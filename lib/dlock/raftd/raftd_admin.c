@@ -21,7 +21,6 @@
 #define RECORDS          "dlock,forced/"
 #define SESSION_NAME_MAX 1024 /* Maximum length in bytes of a session name in raftd. */
 #define NAME_PREFIX      "dlock "
-#define WATCH_MS         60000
 #define WATCH_SLACK_MS   5000
 
 void raftd_lock_session_name(struct buf *to, struct span holder)
@@ -340,7 +339,7 @@ int raftd_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct
 int raftd_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct raftd_lock *h = (struct raftd_lock *)l;
-	int64_t until_ns = lock_min_ns(deadline_ns, wait_deadline_ms(WATCH_MS));
+	int64_t until_ns = lock_min_ns(deadline_ns, wait_deadline_ms(RAFTD_LOCK_WAIT_MS));
 	int64_t left_ms = (until_ns - clock_mono_ns()) / CLOCK_NS_PER_MS;
 	struct raftd_entry entry;
 	struct json_doc d;

@@ -8,6 +8,8 @@
 
 #define RAFTD_LOCK_KEYS     "dlock/"
 #define RAFTD_QUEUE_KEY_LEN 66 /* Length of a waiter's key in the queue. */
+/* Maximum duration of a blocking query.  A hung member is noticed only after this time. */
+#define RAFTD_LOCK_WAIT_MS  5000
 
 struct raftd_lock {
 	struct lock lock;

@@ -16,8 +16,7 @@
 #include "os/wait.h"
 
 #define TXN_POLL_MS  250
-#define SLACK_MAX_MS 5000  /* Maximum extra time for the reply to a blocking query. */
-#define WAIT_MAX_MS  60000 /* Maximum duration of a blocking query. */
+#define SLACK_MAX_MS 5000 /* Maximum extra time for the reply to a blocking query. */
 
 static int raftd_lock_error_code(const struct raftd_lock *h, const struct err *e)
 {
@@ -206,8 +205,8 @@ int raftd_lock_await_change(struct raftd_lock *h, const char *key, bool all, int
 
 	if (left_ms < 0)
 		left_ms = 0;
-	if (left_ms > WAIT_MAX_MS)
-		left_ms = WAIT_MAX_MS;
+	if (left_ms > RAFTD_LOCK_WAIT_MS)
+		left_ms = RAFTD_LOCK_WAIT_MS;
 	late_ns = clock_mono_ns() + left_ms * CLOCK_NS_PER_MS + slack_ns;
 	snprintf(query, sizeof(query), "?%sindex=%ju&wait=%jdms", all ? "recurse&" : "",
 	         (uintmax_t)h->index, (intmax_t)left_ms + 1);

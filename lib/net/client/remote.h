@@ -103,6 +103,7 @@ struct remote_request {
 	/* Deadline of this request, or 0 to use the deadline in struct remote. */
 	int64_t deadline_ns;
 	int64_t answer_ns;
+	int64_t poll_ms; /* Longest wait of a blocking query, or 0 for the default. */
 	int (*on_body_piece)(void *ctx, struct span data);
 	void *ctx;
 };

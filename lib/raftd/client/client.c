@@ -10,7 +10,7 @@
 /* Longest time for which a blocking query waits before it is sent again. */
 #define WAIT_MS                INT64_C(60000)
 /* Extra time allowed for the reply after the wait has ended. */
-#define SLACK_NS               (5 * CLOCK_NS_PER_SEC)
+#define SLACK_NS               (4 * CLOCK_NS_PER_SEC)
 #define NONBLOCKING_TIMEOUT_NS (10 * CLOCK_NS_PER_SEC)
 
 /* ---- Interpreting replies */
@@ -279,9 +279,10 @@ static int64_t blocking_wait_ms(int64_t deadline_ns)
 static void add_wait_param(struct remote_request *q, int64_t ms)
 {
 	char text[TEXT_U64_LEN + 3];
-	size_t len = text_put_u64(text, (uint64_t)ms);
 
-	memcpy(text + len, "ms", 3);
+	if (q->poll_ms > 0 && q->poll_ms < ms)
+		ms = q->poll_ms;
+	memcpy(text + text_put_u64(text, (uint64_t)ms), "ms", 3);
 	remote_request_param(q, "wait", text);
 	/* The server may extend the wait by up to one sixteenth. */
 	q->answer_ns = (ms + ms / 16) * CLOCK_NS_PER_MS + SLACK_NS;
