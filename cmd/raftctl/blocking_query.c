@@ -37,7 +37,7 @@ static int send_blocking_query(struct daemon_client *st, struct remote_request *
 	 */
 	if (!b->has_replied && deadline_ns < least_ns)
 		deadline_ns = least_ns;
-	a->poll_ms = b->polls_often ? SHORT_POLL_MS : 0;
+	a->poll_ms = b->polls_often || b->returns_unchanged ? SHORT_POLL_MS : 0;
 	st->remote.caller_retries = true;
 	if (b->uses_changes_api) {
 		b->requested_since = b->since;
@@ -135,7 +135,7 @@ bool blocking_query_next(struct daemon_client *st, struct remote_request *a,
 		if (n >= 0) {
 			record_store_reply(st, b);
 			b->polls_often = should_poll_often(st, b, *ret);
-			if (n > 0)
+			if (n > 0 || b->returns_unchanged)
 				return true;
 		} else if (b->uses_changes_api && e.code == REMOTE_UNSUPPORTED) {
 			b->is_unsupported = true;

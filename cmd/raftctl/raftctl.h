@@ -94,6 +94,7 @@ struct blocking_query {
 	 */
 	bool uses_changes_api;
 	struct raftd_since since;
+	bool returns_unchanged; /* Return a reply about once a second, even without a change. */
 	/* Results that the caller may read. */
 	/* The value of `since` that the last request to /v1/changes was sent with. */
 	struct raftd_since requested_since;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/json/json_out.h"
 #include "os/proc/coproc.h"
 #include "os/wait.h"
@@ -21,6 +22,8 @@ const struct opt watch_options[] = {
 };
 
 #define KILL_AFTER_MS 5000
+
+static const struct backoff retry_delays = {CLOCK_NS_PER_SEC, 30 * CLOCK_NS_PER_SEC};
 
 /* ---- Events from /v1/changes, where raftd lists only the keys that have changed */
 
@@ -110,12 +113,22 @@ void *watch_grow_array(void *v, size_t n, size_t *cap, size_t size)
 
 /* ---- Collecting events */
 
-static void finish_watch_event(struct key_watch *w, uint64_t index, size_t at)
+/* Adds the event whose line is at the end of the text.  It replaces a retry for the same key. */
+static void finish_watch_event(struct key_watch *w, struct span key, struct key_event event)
 {
+	for (size_t i = 0; i < w->retry_count; i++) {
+		struct key_event *old = &w->events[i];
+
+		if (span_is(key, (struct span){w->text.data + old->at + old->len, old->key_len}))
+			old->due_ns = EVENT_FINISHED;
+	}
 	buf_add_char(&w->text, '\n');
+	event.len = w->text.len - event.at;
+	event.key_len = key.len;
+	buf_add(&w->text, key.p, key.len);
 	out_check_memory(&w->text);
 	w->events = watch_grow_array(w->events, w->event_count, &w->event_cap, sizeof(*w->events));
-	w->events[w->event_count++] = (struct key_event){index, at, w->text.len - at};
+	w->events[w->event_count++] = event;
 }
 
 void watch_add_put_event(struct key_watch *w, const struct key_entry *e)
@@ -123,7 +136,7 @@ void watch_add_put_event(struct key_watch *w, const struct key_entry *e)
 	size_t at = w->text.len;
 
 	key_entry_put_json(&w->text, e, "put");
-	finish_watch_event(w, e->index, at);
+	finish_watch_event(w, buf_span(&e->key), (struct key_event){.index = e->index, .at = at});
 }
 
 void watch_add_delete_event(struct key_watch *w, struct span key, uint64_t index)
@@ -134,7 +147,32 @@ void watch_add_delete_event(struct key_watch *w, struct span key, uint64_t index
 	dump_put_bytes(&w->text, "key", key);
 	json_add_u64_string(&w->text, "index", index);
 	buf_add_char(&w->text, '}');
-	finish_watch_event(w, index, at);
+	finish_watch_event(w, key,
+	                   (struct key_event){.index = index, .at = at, .is_deletion = true});
+}
+
+/* Removes the finished events, so that only the events that await a retry remain. */
+static void drop_finished_events(struct key_watch *w)
+{
+	struct buf text = {0};
+
+	w->retry_count = 0;
+	for (size_t i = 0; i < w->event_count; i++) {
+		struct key_event event = w->events[i];
+		const char *line = w->text.data + event.at;
+
+		if (event.due_ns == EVENT_FINISHED)
+			continue;
+		event.at = text.len;
+		buf_add(&text, line, event.len + event.key_len);
+		w->events[w->retry_count++] = event;
+	}
+	out_check_memory(&text);
+	buf_done(&w->text);
+	w->text = text;
+	w->event_count = w->retry_count;
+	/* A retry runs only after a fresh reply, which shows that its value is still the latest. */
+	w->query.returns_unchanged = w->retry_count > 0;
 }
 
 static int compare_watch_events(const void *a, const void *b)
@@ -241,9 +279,20 @@ static bool report_watch_events(struct key_watch *w, uint64_t index, int *status
 	if (w->prints_markers && w->is_all)
 		report_sync_marker(w, "syncing", index);
 	for (size_t i = 0; i < w->event_count && !over; i++) {
+		struct key_event *event = &w->events[i];
+
+		/* A list of all keys has a new event for each key that still exists. */
+		if (w->is_all && event->failures > 0 && !event->is_deletion)
+			event->due_ns = EVENT_FINISHED;
+		if (event->due_ns > clock_mono_ns())
+			continue;
 		w->has_reported_event = true;
-		*status = report_watch_line(
-		    w, (struct span){w->text.data + w->events[i].at, w->events[i].len});
+		*status = report_watch_line(w, (struct span){w->text.data + event->at, event->len});
+		event->due_ns = EVENT_FINISHED;
+		if (*status == TOOL_TEMPFAIL)
+			event->due_ns =
+			    clock_mono_ns() +
+			    backoff_delay_ns(&retry_delays, ++event->failures, remote_random());
 		over = w->once;
 	}
 	if (is_synced && !over)
@@ -268,10 +317,9 @@ static bool run_watch_loop(struct key_watch *w, const char *path, int *status)
 	while (!over && blocking_query_next(&w->st, &a, &w->query, &in)) {
 		uint64_t index = raftd_reply_index(in);
 
-		w->event_count = 0;
-		buf_clear(&w->text);
 		if (w->query.uses_changes_api ? watch_parse_changes(w, in) : watch_diff_keys(w, in))
 			over = report_watch_events(w, index, status);
+		drop_finished_events(w);
 	}
 	remote_request_done(&a);
 	return !w->query.is_unsupported;
@@ -296,7 +344,9 @@ static int watch_keys(struct key_watch *w)
 	}
 	if (!w->has_reported_event)
 		return TOOL_NO;
-	return w->once ? status : TOOL_OK;
+	if (w->once)
+		return status;
+	return w->retry_count > 0 ? TOOL_TEMPFAIL : TOOL_OK;
 }
 
 int raftctl_watch(struct opts *o)

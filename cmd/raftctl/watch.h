@@ -30,7 +30,13 @@ struct known_list {
 struct key_event {
 	uint64_t index;
 	size_t at, len;
+	size_t key_len; /* The key follows the line in the text. */
+	bool is_deletion;
+	uint32_t failures; /* Number of times that the command has exited with status 75. */
+	int64_t due_ns;    /* Time of the next attempt, 0 for a new event, or EVENT_FINISHED. */
 };
+
+#define EVENT_FINISHED INT64_MAX
 
 struct key_watch {
 	struct daemon_client st;
@@ -44,9 +50,9 @@ struct key_watch {
 	/* True once the events of at least one reply have been reported. */
 	bool has_reported_reply;
 	bool has_reported_event;
-	/* The events of the latest reply, and their output lines. */
+	/* The first retry_count events await a retry.  The events of the latest reply follow. */
 	struct key_event *events;
-	size_t event_count, event_cap;
+	size_t retry_count, event_count, event_cap;
 	struct buf text;
 	bool is_all; /* True if the events list all existing keys, and not only the changes. */
 };
