@@ -192,3 +192,13 @@ session() {
 	answer GET /readyz 200
 	answer GET /v1/agent/metrics 200 | jq -e .Gauges >/dev/null
 }
+
+@test "only Patroni's sessions last twice their TTL, also after a renewal" {
+	start_raftd
+	for client in 'Patroni/3.0.2 Python/3.11.2 Linux=48' 'Go-http-client/1.1=24' =24; do
+		answer PUT /v1/session/create 200 -A "${client%=*}" -d '{"TTL":"24h0m0s"}'
+		answer PUT "/v1/session/renew/$(jq -r .ID body)" 200
+		[ "$(jq '.[0].LeftMs / 3600000 | round' body)" = "${client#*=}" ]
+		[ "$(jq -r '.[0].TTL' body)" = 24h0m0s ]
+	done
+}

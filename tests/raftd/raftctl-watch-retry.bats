@@ -1,0 +1,56 @@
+# raftctl watch retries a command that exits with status 75.
+bats_require_minimum_version 1.5.0
+
+load lib/raftd
+
+setup() {
+	raftd_setup
+	start_raftd
+	# The command fails for a value as long as the file busy.VALUE exists.
+	cat >apply <<-'SH'
+	value=$(jq -r '.value // "deleted"')
+	if [ -e "busy.$value" ]; then echo "$value" >>failed; exit 75; fi
+	echo "$value" >>applied
+	[ "$value" != invalid ]
+	SH
+}
+
+teardown() {
+	stop_started
+	raftd_teardown
+}
+
+@test "a change and a deletion are retried until the command succeeds" {
+	touch busy.first busy.deleted
+	raftctl put k first
+	raftctl watch k --since 0 -- sh apply 3>&- &
+	started $!
+	wait_for 60 grep -qs first failed
+	rm busy.first
+	wait_for 60 grep -qs first applied
+	answer DELETE /v1/kv/k 200
+	wait_for 60 grep -q deleted failed
+	rm busy.deleted
+	wait_for 60 grep -q deleted applied
+}
+
+@test "a newer value replaces a retry, and other keys and statuses are not affected" {
+	touch busy.old busy.last
+	raftctl put p/a old
+	raftctl put p/b invalid
+	raftctl watch p/ --since 0 -- sh apply 3>&- &
+	started $!
+	wait_for 60 grep -qs invalid applied
+	raftctl put p/a new
+	raftctl put p/c last
+	wait_for 60 grep -q last failed
+	rm busy.*
+	wait_for 60 grep -q last applied
+	[ "$(xargs <applied)" = 'invalid new last' ]
+}
+
+@test "a watch that ends with an unapplied change exits with status 75" {
+	raftctl put k v
+	run -75 raftctl watch k --since 0 --timeout 200ms -- sh -c 'exit 75'
+	run -75 raftctl watch k --since 0 --once -- sh -c 'exit 75'
+}
