@@ -56,6 +56,16 @@ find_watched_node() {
 	wait_for 60 link_is "$other" "$watched" up
 }
 
+@test "a link that a proxy has stopped forwarding is reported at both ends" {
+	start_led_by_a
+	link hold c up from 'X-Raftd-Name: b'
+	wait_for 60 link_is c b 'no reply'
+	wait_for 60 link_is b c 'no reply'
+	link pass c
+	wait_for 60 link_is b c up
+	wait_for 60 link_is c b up
+}
+
 @test "blocking queries and log streams end on an isolated member, unless they are stale" {
 	start_led_by_a
 	query="http://${address[c]}/v1/kv/k?raw&index=$(ctl c get k --json | jq -r .index)"

@@ -32,7 +32,8 @@ struct cluster_peer {
 	uint64_t silent_intervals; /* Probe intervals since bytes last arrived from the node. */
 	uint64_t stuck_intervals;  /* Probe intervals for which our link has seemed to be stuck. */
 	size_t partial_len;        /* Bytes of an incomplete inbound frame at the last probe. */
-	bool is_not_receiving;     /* The node's last probe was PROBE_NOT_RECEIVING. */
+	bool sends_probes; /* A probe has arrived on the inbound link, so the node is not older. */
+	bool is_not_receiving; /* The node's last probe was PROBE_NOT_RECEIVING. */
 	/*
 	 * The following members detect two processes with this node id.  All are loop times in
 	 * milliseconds.
@@ -90,7 +91,7 @@ static bool on_peer_hello_reply(void *ctx, const struct http_in *reply, char *wh
 		 * The node is reachable again, but its own link may still wait for a retransmission.
 		 * An older node reconnects only if we close that link.
 		 */
-		if (http_in_status(reply) == 101 && !peer_is_up(peer->to) &&
+		if (http_in_status(reply) == 101 && !peer_is_up(peer->to) && !peer->sends_probes &&
 		    peer->silent_intervals >= PEER_SILENCE_MS / PROBE_INTERVAL_MS)
 			inbound_close(&peer->from);
 		return true;
@@ -223,33 +224,32 @@ static bool cluster_peer_is_silent(const struct cluster_peer *peer)
 }
 
 /*
- * Returns true if a new connection may help.  It does not help if the node cannot connect to us,
- * or if our probes are queued after bulk data on a slow link.
+ * Replaces our link once if either node has received nothing for a while, as happens when a proxy
+ * has lost its other connection.  Time does not count while TCP is delivering data, because a slow
+ * link may take seconds to retransmit a lost packet.
  */
-static bool outbound_link_seems_stuck(const struct cluster_peer *peer)
+static void replace_stuck_link(struct cluster_peer *peer)
 {
-	if (!peer_is_up(peer->to) || peer->from.call == NULL)
-		return false;
-	return cluster_peer_is_silent(peer) ? !peer_is_transmitting(peer->to)
-	                                    : peer->is_not_receiving;
+	/* Closing a link can start an election, so the election timeout must pass first. */
+	const uint64_t limit =
+	    STUCK_INTERVALS + 2 * peer->peers->cfg.election_ms / PROBE_INTERVAL_MS;
+
+	if (!cluster_peer_is_silent(peer) && !peer->is_not_receiving)
+		peer->stuck_intervals = 0;
+	else if (peer_is_up(peer->to) && !peer_is_transmitting(peer->to) &&
+	         ++peer->stuck_intervals == limit)
+		peer_time_out(peer->to);
 }
 
 static void probe_cluster_peer(struct cluster_peer *peer)
 {
-	/* Closing a link can start an election, so the election timeout must pass first. */
-	const uint64_t stuck_max =
-	    STUCK_INTERVALS + 2 * peer->peers->cfg.election_ms / PROBE_INTERVAL_MS;
 	char probe[PROBE_LEN] = {[PROBE_LEN - 1] = PROBE_KIND};
 
 	if (peer->from.reader.part.len > peer->partial_len)
 		peer->silent_intervals = 0;
 	peer->partial_len = peer->from.reader.part.len;
 	peer->silent_intervals++;
-	peer->stuck_intervals = outbound_link_seems_stuck(peer) ? peer->stuck_intervals + 1 : 0;
-	if (peer->stuck_intervals >= stuck_max) {
-		peer->stuck_intervals = 0;
-		peer_time_out(peer->to);
-	}
+	replace_stuck_link(peer);
 	le_put64(probe, cluster_peer_is_silent(peer) ? PROBE_NOT_RECEIVING : PROBE_RECEIVING);
 	if (!peer_is_congested(peer->to))
 		(void)cluster_peers_send(peer->peers, peer->id, FRAME_FORWARD,
@@ -279,8 +279,10 @@ static void on_inbound_link_frame(void *ctx, uint8_t type, struct span payload)
 	const struct cluster_peers_config *cfg = &peer->peers->cfg;
 
 	peer->silent_intervals = 0;
-	if (frame_is_probe(type, payload))
+	if (frame_is_probe(type, payload)) {
+		peer->sends_probes = true;
 		peer->is_not_receiving = le_get64(payload.p) == PROBE_NOT_RECEIVING;
+	}
 	cfg->receive(cfg->ctx, peer->id, type, payload);
 }
 
@@ -385,7 +387,7 @@ void cluster_peers_accept(struct cluster_peers *peers, struct http_call *c,
 	inbound_close(&peer->from);
 	cluster_peers_update(peers, from);
 	peer->silent_intervals = 0;
-	peer->is_not_receiving = false;
+	peer->sends_probes = peer->is_not_receiving = false;
 	inbound_open(&peer->from, c, &inbound, peer, &link);
 	self.seen = peers->cfg.seen(peers->cfg.ctx, peer->id);
 	hello_accept(c, &self, &link);

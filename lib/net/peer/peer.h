@@ -144,7 +144,7 @@ struct buf *peer_out(struct peer *p);
 void peer_flush(struct peer *p);
 /* Returns true if earlier output is waiting for room in the socket or for a new connection. */
 bool peer_is_congested(const struct peer *p);
-/* Returns true if the kernel holds output that the other host has not acknowledged yet. */
+/* Returns true if the kernel has sent data that the other host has not acknowledged yet. */
 bool peer_is_transmitting(const struct peer *p);
 
 #endif

@@ -6,7 +6,6 @@
  * whose receiver is alive but does not read for a while.
  */
 #include <netinet/tcp.h>
-#include <sys/ioctl.h>
 
 #include "net/peer/peer_impl.h"
 
@@ -53,7 +52,9 @@ void dial_discard_on_close(const struct dial *d)
 
 bool peer_is_transmitting(const struct peer *p)
 {
-	int queued = 0;
+	struct tcp_info info;
+	socklen_t len = sizeof(info);
 
-	return ioctl(dial_socket(p->dial), TIOCOUTQ, &queued) == 0 && queued > 0;
+	return getsockopt(dial_socket(p->dial), IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
+	       info.tcpi_unacked > 0;
 }

@@ -21,7 +21,8 @@ static void check_told(const struct kv_session_spec *spec)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	const struct consul_session_rules rules = {{"n", 1}, CONSUL_TTL_MIN_NS};
+	const struct consul_session_rules rules = {.node = {"n", 1},
+	                                           .ttl_min_ns = CONSUL_TTL_MIN_NS};
 	struct span text = {(const char *)data, size};
 	struct kv_command c = {.type = KV_SESSION_CREATE};
 	struct buf room = {0};

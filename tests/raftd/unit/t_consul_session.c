@@ -14,7 +14,8 @@
 
 #define S UINT64_C(1000000000)
 
-static const struct consul_session_rules rules = {{"here", 4}, CONSUL_TTL_MIN_NS};
+static const struct consul_session_rules rules = {.node = {"here", 4},
+                                                  .ttl_min_ns = CONSUL_TTL_MIN_NS};
 static struct buf room;
 static struct err e;
 
