@@ -28,6 +28,8 @@ struct cluster_peer {
 	struct hello hello; /* The latest hello received from the node. */
 	struct peer *to;
 	bool overflowed; /* True if a frame was dropped because the send queue was full. */
+	/* The snapshot's checksum and the offset in the last snapshot chunk that was sent. */
+	uint64_t chunk_sum, chunk_offset;
 	struct inbound from;
 	uint64_t silent_intervals; /* Probe intervals since bytes last arrived from the node. */
 	uint64_t stuck_intervals;  /* Probe intervals for which our link has seemed to be stuck. */
@@ -180,6 +182,22 @@ bool cluster_peers_send(struct cluster_peers *peers, uint64_t to, enum frame_typ
 	}
 	frame_put(out, (uint8_t)type, a, b);
 	return true;
+}
+
+void cluster_peers_send_raft(struct cluster_peers *peers, const struct raft_message *m,
+                             struct span bytes)
+{
+	struct cluster_peer *peer =
+	    m->type == RAFT_SNAPSHOT ? find_cluster_peer(peers, m->to) : NULL;
+
+	if (peer != NULL && peer->to != NULL) {
+		if (m->sum == peer->chunk_sum && m->offset <= peer->chunk_offset &&
+		    peer_has_backlog(peer->to))
+			return;
+		peer->chunk_sum = m->sum;
+		peer->chunk_offset = m->offset;
+	}
+	(void)cluster_peers_send(peers, m->to, FRAME_RAFT, bytes, (struct span){NULL, 0});
 }
 
 bool cluster_peers_is_congested(struct cluster_peers *peers, uint64_t id)

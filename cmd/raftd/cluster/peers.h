@@ -137,6 +137,13 @@ const struct hello *cluster_peers_hello(struct cluster_peers *peers, uint64_t id
 /* Sends one frame whose payload is `a` followed by `b`.  Returns false if the frame was dropped. */
 bool cluster_peers_send(struct cluster_peers *peers, uint64_t to, enum frame_type type,
                         struct span a, struct span b);
+/*
+ * Sends the Raft message m, whose encoding is `bytes`.  Drops a repeated snapshot chunk while the
+ * link has a backlog.  The core repeats chunks after each election timeout, and on a slow link
+ * these copies would fill the queue faster than it drains.
+ */
+void cluster_peers_send_raft(struct cluster_peers *peers, const struct raft_message *m,
+                             struct span bytes);
 /* Returns true if the link to the node `id` has a backlog, so that bulk data should wait. */
 bool cluster_peers_is_congested(struct cluster_peers *peers, uint64_t id);
 /* Writes the queued frames to all links.  Must be called at the end of each loop iteration. */

@@ -33,7 +33,7 @@ static void hook_send(void *ctx, const struct raft_message *m, struct span bytes
 {
 	const struct raftd_node *n = ctx;
 
-	(void)cluster_peers_send(n->cfg.peers, m->to, FRAME_RAFT, bytes, (struct span){NULL, 0});
+	cluster_peers_send_raft(n->cfg.peers, m, bytes);
 }
 
 static void hook_applied(void *ctx, const struct raft_entry *entry, const struct kv_output *out)

@@ -146,5 +146,7 @@ void peer_flush(struct peer *p);
 bool peer_is_congested(const struct peer *p);
 /* Returns true if the kernel has sent data that the other host has not acknowledged yet. */
 bool peer_is_transmitting(const struct peer *p);
+/* Works like peer_is_congested(), but also counts bulk data in the socket's buffer. */
+bool peer_has_backlog(const struct peer *p);
 
 #endif

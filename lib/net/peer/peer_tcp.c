@@ -6,9 +6,11 @@
  * whose receiver is alive but does not read for a while.
  */
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 
 #include "net/peer/peer_impl.h"
 
+#define BACKLOG_BYTES 16384
 #define KEEPALIVE_S   1
 #define LOST_PROBES   3 /* The last of these probes may still be in transit. */
 #define RTT_ALLOWANCE 4 /* Round trips that are added to PEER_SILENCE_MS, for slow links. */
@@ -57,4 +59,12 @@ bool peer_is_transmitting(const struct peer *p)
 
 	return getsockopt(dial_socket(p->dial), IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
 	       info.tcpi_unacked > 0;
+}
+
+bool peer_has_backlog(const struct peer *p)
+{
+	int queued = 0;
+
+	return peer_is_congested(p) ||
+	       (ioctl(dial_socket(p->dial), TIOCOUTQ, &queued) == 0 && queued > BACKLOG_BYTES);
 }

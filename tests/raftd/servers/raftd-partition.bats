@@ -25,7 +25,7 @@ start_host() {
 	connect_hosts "h$1"
 	nsenter "--net=$(namespace_of "h$1")" raftd --data "h$1" --name "h$1" --key-file key \
 	    --listen "192.0.2.$1:8500" --listen 127.0.0.1:8500 --bootstrap-expect 3 \
-	    --join 192.0.2.1:8500 2>"log.h$1" 3>&- &
+	    --snapshot-entries 20 --join 192.0.2.1:8500 2>"log.h$1" 3>&- &
 	nodes+=("$!")
 }
 
@@ -64,6 +64,23 @@ has_no_peer_connections() { [ -z "$(at "$1" ss -Ht state established dst 192.0.2
 	connect_hosts h1 h2 h3
 	at h1 raftctl put k new --timeout 60s
 	for host in h1 h2 h3; do wait_for 60 members_up "$host" 3; done
+}
+
+has_last_key() { at "$1" curl -sf "$RAFTD_STORE/v1/kv/last?stale"; }
+bytes_sent_to() { at switch tc -s -j qdisc show dev "$1" | jq '.[0].bytes'; }
+
+@test "a snapshot on a slow link is not displaced by copies of its chunks" {
+	cut_hosts h3
+	wait_for 60 members_up h1 2
+	wait_for 60 members_up h2 2
+	for n in 1 2 3 4; do
+		head -c 400000 /dev/urandom | at h1 raftctl put "large$n" - --timeout 60s
+	done
+	for n in {1..50} last; do at h1 raftctl put "$n" value --timeout 60s; done
+	at switch tc qdisc add dev h3 root tbf rate 800kbit burst 16k latency 1s
+	connect_hosts h3
+	wait_for 120 has_last_key h3
+	[ "$(bytes_sent_to h3)" -lt 3200000 ]
 }
 
 # start_patroni N: uses Patroni's default timeouts in a soak run, and shorter timeouts otherwise.
