@@ -103,7 +103,9 @@ start_write() {
 	client=$!
 	wait_for 60 has_pending_write b
 }
-has_pending_write() { curl -s "http://${address[$1]}/metrics" | grep -q '^raftd_waiting_proposals 1$'; }
+has_pending_write() {
+	curl -s "http://${address[$1]}/metrics" | grep -q '^raftd_waiting_proposals 1$'
+}
 
 @test "a write that did not reach the old leader is retried, and its late copy is refused" {
 	start_led_by_a
@@ -135,8 +137,8 @@ has_pending_write() { curl -s "http://${address[$1]}/metrics" | grep -q '^raftd_
 
 @test "waiters and watches leave a replaced cluster while one of its hosts stays down" {
 	start_node a --session-ttl-min 1s
-	export RAFTD_STORE=http://${address[a]},127.0.0.1:$(free_port)
-	export DLOCK_STORE=$RAFTD_STORE
+	RAFTD_STORE=http://${address[a]},127.0.0.1:$(free_port)
+	export RAFTD_STORE DLOCK_STORE=$RAFTD_STORE
 	raftctl put k old --timeout 60s
 	session=$(answer_of a PUT /v1/session/create 200 | jq -r .ID)
 	answer_of a PUT "/v1/kv/dlock/job?acquire=$session" 200

@@ -90,7 +90,7 @@ static bool on_peer_hello_reply(void *ctx, const struct http_in *reply, char *wh
 		else
 			peer->peers->cfg.was_seen(peer->peers->cfg.ctx, id, seen);
 		/*
-		 * The node is reachable again, but its own link may still wait for a retransmission.
+		 * The node is reachable again, but its link may still await a retransmission.
 		 * An older node reconnects only if we close that link.
 		 */
 		if (http_in_status(reply) == 101 && !peer_is_up(peer->to) && !peer->sends_probes &&

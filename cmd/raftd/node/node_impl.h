@@ -74,7 +74,7 @@ struct node_ticket {
 	uint64_t since_ns; /* Time at which the request was made. */
 	/* In the state TICKET_FORWARDED: id of the node that received the request. */
 	uint64_t leader;
-	/* For a forwarded command: the only term in which it may enter the log, or 0 for any term. */
+	/* For a forwarded command: the only term in which it is valid, or 0 for any term. */
 	uint64_t term;
 	uint64_t applied_before; /* The applied index at the time when the command was forwarded. */
 	/* Id of the node that forwarded the request to us, or 0 if the request is local. */

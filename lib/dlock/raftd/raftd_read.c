@@ -41,7 +41,7 @@ static int raftd_lock_error_code(const struct raftd_lock *h, const struct err *e
 
 int raftd_lock_map_error(const struct raftd_lock *h, struct err *e)
 {
-	/* One TTL gives a holder from the old cluster the time to stop. */
+	/* Waiting for a TTL gives a holder from the old cluster the time to stop. */
 	const int64_t limit_ns = h->lock.ttl_ns > 0 ? h->lock.ttl_ns : RAFTD_REPLACED_NS;
 
 	e->code = raftd_lock_error_code(h, e);
