@@ -141,7 +141,7 @@ int breaker_redis_open(struct breaker_store *s, struct err *e)
 	if (parse_timeout_param(url, &s->server->timeout_ns, e) < 0)
 		return -1;
 	if (redis_links_open(&s->server->links, url, e) < 0) {
-		/* A refused secret file is handled like a refused login: calls use the local copy. */
+		/* As with a refused login, calls use the local copy if a secret is refused. */
 		s->server->open_error = *e;
 		return e->code == EPERM && s->location.local_path != NULL ? 0 : -1;
 	}

@@ -1,4 +1,5 @@
 # The tools of one systemd service share $STATE_DIRECTORY.
+# shellcheck disable=SC2030,SC2031 # each test has its own environment
 bats_require_minimum_version 1.5.0
 
 setup() {
