@@ -9,6 +9,7 @@
 #include "base/deadline.h"
 #include "base/text.h"
 #include "os/clock.h"
+#include "os/file.h"
 #include "os/wait.h"
 #include "streams.h"
 
@@ -155,15 +156,50 @@ bool retry_input_open(struct retry_input *in, const struct chain *c, bool keep,
 	return n > 0;
 }
 
-int retry_input_rewind(const struct retry_input *in, struct err *e)
+/*
+ * Gives the retries a separate offset.  A loop that has started us in the background shares the
+ * inherited offset, and would repeat its lines if we moved that offset back.
+ */
+static void reopen_standard_input(struct retry_input *in)
 {
-	if (in->start >= 0 && lseek(in->fd, in->start, SEEK_SET) < 0)
+	const int flags = fcntl(STDIN_FILENO, F_GETFL) & (O_ACCMODE | O_APPEND);
+	const int own = open("/proc/self/fd/0", flags | O_CLOEXEC);
+	const int inherited = own < 0 ? -1 : fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 1);
+
+	if (inherited > 0) {
+		in->inherited = inherited;
+		(void)dup2(own, STDIN_FILENO);
+	}
+	file_close(&io_os, own);
+}
+
+/* If the last attempt has read data, the next reader continues after that data. */
+static void restore_standard_input(struct retry_input *in)
+{
+	const off_t end = lseek(STDIN_FILENO, 0, SEEK_CUR);
+
+	if (end != in->start)
+		(void)lseek(in->inherited, end, SEEK_SET);
+	(void)dup2(in->inherited, STDIN_FILENO);
+	close(in->inherited);
+	in->inherited = 0;
+}
+
+int retry_input_rewind(struct retry_input *in, struct err *e)
+{
+	if (in->start < 0 || lseek(in->fd, 0, SEEK_CUR) == in->start)
+		return 0;
+	if (in->fd == STDIN_FILENO && in->inherited == 0)
+		reopen_standard_input(in);
+	if (lseek(in->fd, in->start, SEEK_SET) < 0)
 		return err_sys(e, "rewind standard input");
 	return 0;
 }
 
 void retry_input_close(struct retry_input *in)
 {
+	if (in->inherited > 0)
+		restore_standard_input(in);
 	while (in->pipe_count > 0)
 		input_pipe_close(&in->pipes[--in->pipe_count]);
 	spool_done(&in->copy);

@@ -114,7 +114,6 @@ static void await_here_document(const struct input_pipe *p, const struct stat *p
 	const pid_t parent = getppid();
 
 	if (fcntl(p->fd, F_GETPIPE_SZ) != PIPE_SIZE_DEFAULT ||
-
 	    (p->size < PIPE_SIZE_DEFAULT && !has_here_document_writer(parent, pipe)) ||
 	    fcntl(p->fd, F_SETPIPE_SZ, PIPE_SIZE_MAX) < 0)
 		return;

@@ -56,6 +56,8 @@ struct retry_input {
 	int fd;
 	/* Offset to which the input is rewound for each attempt, or -1 if it cannot be rewound. */
 	off_t start;
+	/* The inherited standard input while retries read a reopened file, or 0. */
+	int inherited;
 	/* Marks the descriptors above 2 that are rewound before a retry. */
 	bool is_rewound[INPUT_FD_LAST + 1];
 	struct spool copy;
@@ -70,7 +72,7 @@ struct retry_input {
  */
 bool retry_input_open(struct retry_input *in, const struct chain *c, bool keep,
                       struct guard_result *end);
-int retry_input_rewind(const struct retry_input *in, struct err *e);
+int retry_input_rewind(struct retry_input *in, struct err *e);
 
 /*
  * Rewinds, before a retry, the input files above descriptor 2 that were at offset 0 when we

@@ -102,3 +102,18 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	env --default-signal bash job
 	env --default-signal bash job in_function
 }
+
+@test "a retry in the background does not rewind the file of the enclosing loop" {
+	seq 3 >ids
+	mkfifo started
+	{
+		read -r _
+		third_succeeds '[ $BACKOFF_TRY != 1 ] || { echo >started; read x <go; }' <&0 &
+		read -r _ <started
+		read -r _
+		echo >go
+		wait $!
+		[ "$(cat)" = 3 ]
+	} <ids
+	[ "$({ third_succeeds 'read x; echo $x' && cat; } <ids | paste -sd ' ')" = '1 2 3' ]
+}
