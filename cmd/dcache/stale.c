@@ -66,9 +66,9 @@ static void report_stale_result(const struct cache_run *r, struct span why)
 	format_cache_age(age, r->cached.age_ns);
 	tool_warn("using a stale result, %s old: %.*s", age, (int)why.len, why.p);
 	/* The reason is left out, because the job's output may have to stay out of alerts. */
-	job_detail_printf(detail, "dcache: '%s' has failed, so a stale result was used, %s old",
+	job_detail_printf(detail, "dcache: '%s' has failed, and its result is %s old",
 	                  r->command[0], age);
-	job_notice_skipped(SKIP_REFUSED, r->cached.a.status, detail);
+	job_notice_skipped(SKIP_STALE, r->cached.a.status, detail);
 }
 
 void stale_report_fallback(const struct cache_run *r)

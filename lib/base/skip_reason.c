@@ -11,6 +11,7 @@ static const struct {
     [SKIP_BREAKER_OPEN] = {"breaker-open", "the breaker is open"},
     [SKIP_REFUSED] = {"refused", "a guard refused the command"},
     [SKIP_TEMPFAIL] = {"tempfail", "the command exited with status 75"},
+    [SKIP_STALE] = {"stale", "it used a stale result"},
 };
 
 const char *skip_reason_name(enum skip_reason reason)

@@ -22,6 +22,7 @@ enum skip_reason {
 	/* Any other refusal, such as a rate limit, a full bulkhead or an expired deadline. */
 	SKIP_REFUSED,
 	SKIP_TEMPFAIL, /* The command exited with status 75, and no wrapper gave a reason. */
+	SKIP_STALE,    /* The job succeeded, but dcache replaced a failure with a stale result. */
 	SKIP_REASONS
 };
 

@@ -135,6 +135,11 @@ static void add_skip(struct job_evidence *ev, const struct job_notice *n)
 
 void job_evidence_add(struct job_evidence *ev, const struct job_notice *n)
 {
+	if (n->kind == JOB_SKIPPED && skip_reason_parse(n->label) == SKIP_STALE) {
+		ev->has_worked = true;
+		ev->stale_detail[copy_cut(ev->stale_detail, n->text, JOB_DETAIL_MAX)] = '\0';
+		return;
+	}
 	ev->has_worked |= n->kind == JOB_WORKED;
 	ev->has_failed |= n->kind == JOB_FAILED;
 	if (n->kind == JOB_FAILED && n->label.len == 0)
@@ -143,10 +148,13 @@ void job_evidence_add(struct job_evidence *ev, const struct job_notice *n)
 		add_skip(ev, n);
 	if (n->kind == JOB_NOT_STARTED)
 		ev->unstarted_hash = n->number;
-	if (n->kind == JOB_ADMITTED)
-		*ev = (struct job_evidence){.has_worked = ev->has_worked,
-		                            .has_failed = ev->has_failed,
-		                            .failed_status = ev->failed_status};
+	if (n->kind == JOB_ADMITTED) {
+		ev->has_tempfail = false;
+		ev->unstarted_hash = 0;
+		ev->reason = SKIP_NONE;
+		ev->detail[0] = '\0';
+		memset(ev->skip_statuses, 0, sizeof(ev->skip_statuses));
+	}
 }
 
 static bool is_skip_status(const struct job_evidence *ev, int status)
@@ -163,6 +171,11 @@ struct job_verdict job_verdict_of(const struct job_evidence *ev, int status)
 	if (status == STATUS_TEMPFAIL) {
 		v.kind = JOB_SKIPPED;
 		v.reason = SKIP_TEMPFAIL;
+	}
+	if (status == 0 && ev->stale_detail[0] != '\0') {
+		v.kind = JOB_SKIPPED;
+		v.reason = SKIP_STALE;
+		memcpy(v.detail, ev->stale_detail, sizeof(v.detail));
 	}
 	if (ev->reason == SKIP_NONE || !is_skip_status(ev, status) ||
 	    (ev->has_worked && status != STATUS_TEMPFAIL))

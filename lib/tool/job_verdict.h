@@ -72,7 +72,9 @@ struct job_evidence {
 	bool has_worked, has_failed;
 	/* Exit status of the last failure that was not hidden by a skip, or 0. */
 	int failed_status;
-	bool has_tempfail;       /* a wrapped command exited with status 75 */
+	bool has_tempfail; /* a wrapped command exited with status 75 */
+	/* The detail of a SKIP_STALE, which no other notice cancels, or "". */
+	char stale_detail[JOB_DETAIL_MAX + 1];
 	uint32_t unstarted_hash; /* The number of the last JOB_NOT_STARTED, or 0. */
 	/* Bit n is set if a wrapper skipped its command and exited with status n. */
 	uint8_t skip_statuses[32];

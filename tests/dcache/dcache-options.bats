@@ -158,5 +158,9 @@ teardown() { dcache_teardown; }
 	vigil run r 1h -- dcache run 0 -- cat f
 	rm f
 	[ "$(vigil run r 1h -- dcache run 0 -- cat f)" = old ]
-	[ "$(vigil ls --json | jq -r .skipped)" = refused ]
+	[ "$(vigil ls --json | jq -r .skipped)" = stale ]
+	vigil run r 1h -- backoff -- sh -c 'dcache run 0 -- cat f; backoff -- true'
+	[ "$(vigil ls --json | jq -r .skipped)" = stale ]
+	run vigil run r 1h --max 5 -- sh -c 'dcache run 0 -- cat f; echo 99'
+	[[ $(vigil check --no-host) == *'99 is above the maximum 5'* ]]
 }

@@ -87,7 +87,7 @@ void success_rules_apply(const struct success_rules *rules, struct run_record *r
 		r->skip = SKIP_NONE;
 		r->skip_detail = (struct span){0};
 	}
-	if (r->end != RUN_SUCCEEDED)
+	if (r->end != RUN_SUCCEEDED && r->skip != SKIP_STALE)
 		return;
 	r->measured.has_value =
 	    r->measured.is_expected && measurement_parse_number(line, &r->measured.value);
@@ -96,5 +96,7 @@ void success_rules_apply(const struct success_rules *rules, struct run_record *r
 	if (text->len == 0 && !text->failed)
 		return;
 	r->end = RUN_FAILED;
+	r->skip = SKIP_NONE;
+	r->skip_detail = (struct span){0};
 	r->broken_rule = text->failed ? span_str("it broke a rule") : buf_span(text);
 }
