@@ -699,6 +699,20 @@ void assess_dcache(struct part_report *r, const struct tool_call q[2])
 	buf_printf(&r->state, "%zu of %zu servers up", all - away, all);
 }
 
+/* The command reads a limit that does not exist, so status 1 shows that the server is usable. */
+void assess_ratelimit(struct part_report *r, const struct tool_call q[2])
+{
+	const struct span guard_name = span_str("ratelimit: ");
+	struct tool_call call = q[0];
+
+	/* The verb lists all guards, so its error repeats the name of this part. */
+	if (span_has_prefix(buf_span(&call.messages), guard_name))
+		call.messages.data += guard_name.len;
+	if (call.status != TOOL_NO)
+		add_problems_from_stderr(r, &call, "unavailable");
+	buf_add_str(&r->state, r->problems.count == 0 ? "reachable" : "no reply");
+}
+
 /*
  * A breaker counts as a problem until it is closed, because it becomes half-open merely by waiting.
  */

@@ -112,6 +112,7 @@ static void start_part_commands(struct part_view *l, bool needs_state)
 
 		for (; l->part->commands[k][count] != NULL; count++)
 			l->q[k].argv[count] = l->part->commands[k][count];
+		l->q[k].env = l->part->env;
 		if (l->part->is_server) {
 			l->q[k].argv[count++] = "-s";
 			l->q[k].argv[count++] = l->store.data;

@@ -64,6 +64,12 @@ const struct host_part parts[] = {
      .commands = {{"breaker", "status", "--json", "--no-scan"}},
      .assess = assess_breaker,
      .suffix = ".breaker"},
+    {.name = "ratelimit",
+     .variable = "RATELIMIT_STORE",
+     .commands = {{"ratelimit", "status", "--json", "shoal-doctor"}},
+     .env = (const char *const[]){"BACKOFF_STORE=", "BREAKER_STORE=", "DLOCK_STORE=", NULL},
+     .assess = assess_ratelimit,
+     .needs_redis = true},
     {0},
 };
 
@@ -137,6 +143,8 @@ bool part_is_used(const struct host_part *p, struct buf *store, bool *ret_dir)
 {
 	const char *named = location_env(p->variable);
 
+	if (p->needs_redis && (named == NULL || !url_is_redis(named)))
+		return false;
 	if (p->is_server)
 		return *ret_dir = find_vigil_server_dir(p, store);
 	*ret_dir = part_store_dir(p, store);

@@ -23,7 +23,8 @@
 struct tool_call {
 	/* The name of a shoal tool and its arguments, NULL-terminated. */
 	const char *argv[CALL_ARGS_MAX + 1];
-	const char *out_file; /* If not NULL, stdout goes to this new file instead of to `out`. */
+	const char *const *env; /* Changes to the environment as in struct proc_spec, or NULL. */
+	const char *out_file;   /* If not NULL, stdout goes to this new file instead of to `out`. */
 	const struct account *as; /* The user to run the tool as, or NULL for our own user. */
 	/* Let the tool read the settings file even if it runs as another user. */
 	bool reads_settings;
@@ -99,6 +100,7 @@ void assess_sagarun(struct part_report *r, const struct tool_call q[2]);
 void assess_vigil(struct part_report *r, const struct tool_call q[2]);
 void assess_vigil_server(struct part_report *r, const struct tool_call q[2]);
 void assess_dcache(struct part_report *r, const struct tool_call q[2]);
+void assess_ratelimit(struct part_report *r, const struct tool_call q[2]);
 void assess_breaker(struct part_report *r, const struct tool_call q[2]);
 
 /* ---- postgresql.c */
@@ -120,6 +122,8 @@ struct host_part {
 	void (*assess)(struct part_report *r, const struct tool_call q[2]);
 	/* The second command only describes the state, and reads all keys of a Redis server. */
 	bool state_scans_redis;
+	const char *const *env; /* Changes to the environment of the commands, or NULL. */
+	bool needs_redis; /* Examine the part only on Redis; other servers are parts themselves. */
 	bool needs_servers; /* Examine the part only if its store consists of servers. */
 	bool is_events;     /* The part's store is an event store. */
 	bool is_server;     /* The part is `vigil serve`, whose directory is passed with -s. */
@@ -153,7 +157,7 @@ bool part_has_unused_store(const struct host_part *p, struct buf *dir);
 
 /* ---- doctor.c */
 
-#define PARTS_MAX 10 /* The entries of parts[], and then PostgreSQL. */
+#define PARTS_MAX 11 /* The entries of parts[], and then PostgreSQL. */
 
 struct part_view {
 	const struct host_part *part; /* NULL if the part is not in use on this host. */

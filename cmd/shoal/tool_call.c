@@ -89,6 +89,7 @@ void tool_call_start(struct tool_call *q)
 	char *argv[CALL_ARGS_MAX + 1] = {0};
 	struct proc_fd fds[4] = {{.to = 0}, {.to = 1}, {.to = 2}};
 	struct proc_spec spec = {.argv = argv,
+	                         .env = q->env,
 	                         .fds = fds,
 	                         .fd_count = 3,
 	                         .own_group = true,

@@ -186,3 +186,12 @@ has_scanned() { redis_says r1 'cmdstat_(scan|keys):' info commandstats; }
 	run -0 breaker -N c -- true
 	[[ -z $output && $(indexed) == "b c" ]]
 }
+
+@test "shoal doctor reports a server that ratelimit cannot use" {
+	start_single
+	use_team "$url/0/team:" r1
+	run shoal doctor
+	[[ $output != *ratelimit* ]]
+	RATELIMIT_STORE=${RATELIMIT_STORE%/0/team:} run -1 shoal doctor
+	[[ $output == *'ratelimit: '*permission* ]]
+}
