@@ -58,6 +58,7 @@ static int start_cached_command(const struct command_spec *spec, struct command 
 	const struct proc_fd input = {spec->in, STDIN_FILENO};
 	struct buf mark = {0};
 	struct buf results = {0};
+	struct buf timeout = {0};
 	int n = -1;
 
 	/*
@@ -67,9 +68,12 @@ static int start_cached_command(const struct command_spec *spec, struct command 
 	put_extended_variable(&mark, PROC_MARK_VARIABLE, c->spec.mark, ID_HEX_LEN);
 	if (spec->id != NULL)
 		put_extended_variable(&results, RESULTS_VARIABLE, spec->id, CACHE_ID_LEN);
-	if (buf_ok(&mark, e) == 0 && buf_ok(&results, e) == 0) {
-		const char *env[] = {mark.data, results.data, NULL};
+	if (spec->end_ns != 0)
+		tool_put_boot_timeout(&timeout, spec->end_ns, spec->kill_after_ns);
+	if (buf_ok(&mark, e) == 0 && buf_ok(&results, e) == 0 && buf_ok(&timeout, e) == 0) {
+		const char *env[] = {mark.data, results.data, NULL, NULL};
 
+		env[results.data != NULL ? 2 : 1] = timeout.data;
 		c->spec.env = env;
 		c->spec.fds = &input;
 		c->spec.fd_count = spec->in != STDIN_FILENO;
@@ -77,6 +81,7 @@ static int start_cached_command(const struct command_spec *spec, struct command 
 	}
 	buf_done(&mark);
 	buf_done(&results);
+	buf_done(&timeout);
 	return n;
 }
 

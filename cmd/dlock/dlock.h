@@ -323,9 +323,9 @@ void slot_record_history(struct lock_set *g, const struct job_verdict *v, int64_
 
 /*
  * Returns the changes to the command's environment, in the form that struct proc_spec takes.  Free
- * them with lock_environ_free().
+ * them with lock_environ_free().  end_ns is the time of --max-hold by clock_boot_ns(), or 0.
  */
-char **lock_environ_make(const struct lock_set *g);
+char **lock_environ_make(const struct lock_set *g, int64_t end_ns);
 void lock_environ_free(char **env);
 
 /* ---- report.c: messages on stderr, and status lines */

@@ -7,9 +7,10 @@
 
 #include "dlock.h"
 #include "os/clock.h"
+#include "tool/due_env.h"
 #include "tool/out.h"
 
-#define VARIABLES 9
+#define VARIABLES 10
 
 /*
  * Terminates the buffer with a NUL and returns its data, which the caller frees.  Exits if memory
@@ -83,14 +84,19 @@ static char *env_dlock_held(const struct lock_set *g)
  * For a directory store, DLOCK_STORE is set to its absolute path, so that an inner dlock finds the
  * same locks from any working directory.
  */
-char **lock_environ_make(const struct lock_set *g)
+char **lock_environ_make(const struct lock_set *g, int64_t end_ns)
 {
 	const struct url *url = &g->target->url;
 	char *dir =
 	    url->scheme == URL_FILE && !g->job->no_export ? realpath(url->path, NULL) : NULL;
 	char **env = tool_alloc(VARIABLES + 1, sizeof(*env));
+	struct buf timeout = {0};
 	size_t n = 0;
 
+	if (end_ns != 0 && g->job->pid == 0)
+		tool_put_boot_timeout(&timeout, end_ns, g->job->kill_after_ns);
+	if (timeout.len > 0)
+		env[n++] = finish_env_string(&timeout);
 	if (!g->job->no_export) {
 		env[n++] = env_dlock_name(g);
 		env[n++] = env_dlock_token(g);

@@ -58,7 +58,7 @@ static bool all_held_by_parent(const struct lock_set *g)
 
 static void exec_under_inherited_locks(struct lock_set *g, struct round_result *end)
 {
-	char **env = lock_environ_make(g);
+	char **env = lock_environ_make(g, 0);
 	struct proc_spec spec = {.argv = g->job->command, .env = (const char *const *)env};
 	struct err e;
 

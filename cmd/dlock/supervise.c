@@ -80,7 +80,7 @@ static int start_locked_command(struct lock_supervisor *k, struct err *e)
 {
 	const struct dlock_job *job = k->g->job;
 	size_t count = collect_lock_fds(k);
-	char **env = lock_environ_make(k->g);
+	char **env = lock_environ_make(k->g, k->command.end_ns);
 	int r;
 
 	k->command.spec =

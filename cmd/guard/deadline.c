@@ -149,9 +149,15 @@ static int run_left(struct opts *o)
 		return fallback != NULL ? TOOL_OK : TOOL_NO;
 	}
 	left_ms = deadline_left_ns(due_ns, clock_wall_ns()) / CLOCK_NS_PER_MS;
-	if (left_ms > 0 || fallback != NULL)
+	if (left_ms > 0) {
+		print_seconds(left_ms, o->json);
+		return TOOL_OK;
+	}
+	/* A trap that cleans up may use the time until KILL. */
+	left_ms = deadline_left_ns(tool_due_with_grace_ns(), clock_wall_ns()) / CLOCK_NS_PER_MS;
+	if (fallback != NULL)
 		print_seconds(left_ms > 0 ? left_ms : 1, o->json);
-	return left_ms > 0 ? TOOL_OK : TOOL_TIMEOUT;
+	return TOOL_TIMEOUT;
 }
 
 static const struct verb verbs[] = {

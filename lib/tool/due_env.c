@@ -83,11 +83,27 @@ void tool_put_timeout(struct buf *to, int64_t due_ns, int64_t grace_ns)
 		           (intmax_t)(grace_ns / CLOCK_NS_PER_MS), '\0');
 }
 
+void tool_put_boot_timeout(struct buf *to, int64_t end_ns, int64_t grace_ns)
+{
+	/* With this clock read first, a delay cannot make the result later than the signal. */
+	const int64_t now_ns = clock_wall_ns();
+	struct err ignored;
+	int64_t due_ns;
+
+	/* During a cleanup, guards need the grace period of the deadline that has passed. */
+	if (tool_read_due(&due_ns, &ignored) < 0 || due_ns > now_ns)
+		tool_put_timeout(to,
+		                 deadline_after(now_ns, deadline_left_ns(end_ns, clock_boot_ns())),
+		                 grace_ns);
+}
+
 int64_t tool_due_with_grace_ns(void)
 {
 	const int64_t due_ns = tool_due_ns();
 	int64_t grace_ns = 0;
+	const int64_t signal_ns = read_timeout_ns(&grace_ns);
 
-	return due_ns <= clock_wall_ns() && read_timeout_ns(&grace_ns) == due_ns ? due_ns + grace_ns
-	                                                                         : due_ns;
+	if (due_ns > clock_wall_ns() || signal_ns > due_ns || signal_ns + grace_ns < due_ns)
+		return due_ns;
+	return signal_ns + grace_ns;
 }

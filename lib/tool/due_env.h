@@ -36,6 +36,8 @@ int tool_due_signal(int64_t due_ns);
 
 /* Appends that variable and a NUL, unless an enclosing wrapper will send its signal earlier. */
 void tool_put_timeout(struct buf *to, int64_t due_ns, int64_t grace_ns);
+/* The same, for a time of clock_boot_ns(). */
+void tool_put_boot_timeout(struct buf *to, int64_t end_ns, int64_t grace_ns);
 
 /* Returns the wall-clock time of that signal, or DEADLINE_NEVER if it is unknown or has passed. */
 int64_t tool_timeout_ns(void);

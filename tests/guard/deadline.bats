@@ -257,7 +257,7 @@ recording_command() {
 	clean_up() {
 		backoff --delay 0 -- breaker -N a -- bulkhead -N a -j 1 -- ratelimit -N a 99/s -- \
 		    sh -c '[ $BACKOFF_TRY = 2 ] && backoff -- echo guards'
-		DCACHE_STORE=$PWD/cache dcache run 1h -- echo dcache
+		DCACHE_STORE=$PWD/cache dcache run 1h -- backoff -- echo dcache
 	}
 	trap 'clean_up >cleaned' TERM
 	sleep 1000 &
@@ -281,11 +281,32 @@ recording_command() {
 	limiter=(vigil run job --timeout) arguments=(b --on timeout)
 	with_enough_time 300 scenario test -e b.ran
 	run -75 breaker check b
+	limiter=(dlock --store locks --lock job --max-hold) arguments=(e)
+	with_enough_time 300 scenario test -e e.ran
+	run -75 breaker check e
 	arguments=(c --on 7)
 	with_enough_time 300 scenario test -e c.ran
 	breaker check c
 	run -143 deadline 1h -- env breaker -N d --in-a-row 1 -- sh -c 'kill $PPID; exec sleep 1000'
 	breaker check d
+}
+
+@test "a breaker counts a hang that dcache replaces with a stale result" {
+	export BREAKER_STORE=$PWD/breakers DCACHE_STORE=$PWD/cache
+	cached=(dcache run 0 -- breaker -N a --in-a-row 1 --open 1h -- sh job)
+	echo 'echo old' >job
+	"${cached[@]}"
+	echo ': >ran; exec sleep 1000' >job
+	scenario() { run deadline "$limit" -- "${cached[@]}"; }
+	with_enough_time 1000 scenario test -e ran
+	run -75 breaker check a
+}
+
+@test "after the signal, left DEFAULT prints the time until KILL" {
+	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000000:5000000000000 run -124 deadline left 30
+	[ "${output%.*}" -gt 0 ]
+	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000000:5000 run -124 deadline left 30
+	[ "$output" = 0.001 ]
 }
 
 @test "the options of timeout(1) are accepted, and -s points to -S" {
