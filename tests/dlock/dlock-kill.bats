@@ -41,6 +41,21 @@ leave_worker() {
 	[ -z "$(find /sys/fs/cgroup -name "shoal-$(<owner)")" ]
 }
 
+@test "the same holds if a shell reports the signal with its exit status" {
+	run -137 leave_worker 'sh -c "kill -9 \$\$" || exit'
+	run -75 dlock -n job true
+	kill "$(<worker)"
+	dlock -w 60 job true
+}
+
+@test "TERM reaches the daemon for which dlock is waiting" {
+	leave_worker 'echo $PPID >dlock.pid' --max-hold 1h 2>messages 3>&- &
+	wait_for 60 grep -q 'waiting for' messages
+	kill "$(<dlock.pid)"
+	dlock -w 60 job true
+	ended worker
+}
+
 @test "a forced release stops the descendants of a killed command" {
 	run -143 leave_worker 'kill $$'
 	dlock release --force job --why test

@@ -288,13 +288,20 @@ static bool is_finished(const struct command *c)
 	return c->has_exited && (!has_descendants || c->kind == COMMAND_ATTACHED);
 }
 
+/* A shell exits with 128 + N if signal N has killed its command, which is routine for SIGPIPE. */
+static bool was_killed(const struct proc *p)
+{
+	return p->signal != 0 ||
+	       (p->code > 128 && p->code <= 128 + SIGSYS && p->code != 128 + SIGPIPE);
+}
+
 /* Decides what happens to the descendants of a command that has just exited. */
 static void examine_command_exit(struct command *c)
 {
 	proc_peek_status(&c->proc);
 	c->needs_stop = c->stops_after_failure && c->proc.code != 0 && c->stop_request == 0 &&
 	                clock_boot_ns() < never_if_zero(c->end_ns);
-	if (!c->needs_stop && c->keeps_watchdog_after_signal && c->proc.signal != 0)
+	if (!c->needs_stop && c->keeps_watchdog_after_signal && was_killed(&c->proc))
 		proc_leave_to_watchdog(&c->proc);
 }
 
@@ -305,6 +312,7 @@ static enum command_event handle_events(struct command *c, const struct pollfd *
 	if (own[FD_SIGNAL].revents != 0)
 		forward_signals(c);
 	c->has_exited |= own[FD_END].revents != 0;
+	c->proc.has_only_orphans = c->has_exited && c->awaits_descendants;
 	if (own[FD_END].revents != 0 && (c->stops_after_failure || c->keeps_watchdog_after_signal))
 		examine_command_exit(c);
 	if (c->needs_stop)

@@ -182,7 +182,7 @@ void proc_signal(const struct proc *p, int signal)
 {
 	struct proc_descendants r = descendants_of(p);
 
-	if (p->own_group) {
+	if (p->own_group && !(p->has_only_orphans && sig_is_termination(signal))) {
 		r.mark = NULL;
 		r.cgroup = NULL;
 	}

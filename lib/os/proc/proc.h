@@ -139,6 +139,8 @@ struct proc {
 	pid_t pid;
 	int pidfd;  /* for wait_ready(): readable when the child has ended; -1 once it is reaped */
 	bool ended; /* The child has exited, so `code` and `signal` are valid. */
+	/* The child has exited, so it cannot pass a request to stop on to its descendants. */
+	bool has_only_orphans;
 	int code;   /* the exit status, or 128 + signal */
 	int signal; /* the signal that ended it, or 0 */
 
