@@ -17,6 +17,7 @@
 #include "tool/out.h"
 
 #define PROBE             "dlock-doctor" /* Name of the lock that is acquired as a test. */
+#define MEMBER_TIMEOUT_MS 3000
 #define ROUNDS            5
 /* Acquiring and releasing a lock should take less than this. */
 #define SLOW_NS           (500 * CLOCK_NS_PER_MS)
@@ -304,6 +305,27 @@ static void check_server(struct doctor *d)
 	check_clock(d, &h, from_ns + (clock_wall_ns() - from_ns) / 2);
 }
 
+/* Locks still work without a member, so this problem does not change the exit status. */
+static void check_etcd_member(struct doctor *d, const struct url_host *host)
+{
+	struct doctor single = *d;
+	struct lock_health h;
+	char id[ERR_MSG_MAX];
+	struct lock *l;
+	struct err e;
+
+	single.target.url.host[0] = *host;
+	single.target.url.hosts = 1;
+	l = open_probe_lock(&single, &e);
+	snprintf(id, sizeof(id), host->port != 0 ? "member/%s:%u" : "member/%s", host->name,
+	         host->port);
+	if (l == NULL || lock_check_health(l, &h, wait_deadline_ms(MEMBER_TIMEOUT_MS), &e) < 0)
+		print_dlock_finding(&single, outcome_bad("member", id),
+		                    "repair that member before a second member fails",
+		                    "'%s' does not reply: %s", id + strlen("member/"), e.msg);
+	lock_close(l);
+}
+
 /* ---- Other checks */
 
 static void report_store_scope(struct doctor *d, const char *store)
@@ -416,8 +438,13 @@ int run_doctor(struct opts *o)
 	find_lock_store(given, &d.target);
 	create_lock_store_parents(&d.target);
 	report_store_scope(&d, store);
-	if (check_locks(&d))
+	if (check_locks(&d)) {
+		const struct url *url = &d.target.url;
+
 		check_server(&d);
+		for (size_t i = 0; url->scheme == URL_ETCD && url->hosts > 1 && i < url->hosts; i++)
+			check_etcd_member(&d, &url->host[i]);
+	}
 	check_cgroup(&d);
 	check_restarted_services(&d);
 	store_target_done(&d.target);

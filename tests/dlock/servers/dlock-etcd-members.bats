@@ -28,3 +28,8 @@ setup() {
 	wait_for 60 gone "$holder"
 	[ ! -s job.err ]
 }
+
+@test "doctor names a member that is down" {
+	run -0 dlock doctor --store "$members" -q --json
+	[ "$(jq -r '.id // empty' <<<"$output" | grep ^member)" = "member/127.0.0.1:$(link_port b)" ]
+}
