@@ -307,6 +307,12 @@ enum slot_state slot_read_state(struct lock_set *g, struct err *e);
 void slot_report_skip(const struct lock_set *g);
 
 /*
+ * Prints an error and returns true if backoff(1) is retrying a slot that has failed.  A skip with
+ * status 0 would turn that failure into a success.
+ */
+bool slot_fails_retry(const struct lock_set *g);
+
+/*
  * Warns on a terminal, before the run, if --rerun-failed finds no run to repeat in the current time
  * slot.
  */

@@ -178,6 +178,10 @@ static bool acquire_unless_slot_done(struct lock_set *g, struct round_result *en
 			locks = lock_set_confirm(g, &e);
 		}
 	} while (state == SLOT_LOCK_LOST || locks == LOCK_SET_LOST);
+	if (state == SLOT_DONE && slot_fails_retry(g)) {
+		*end = (struct round_result){.outcome = "failed", .status = TOOL_NO};
+		return false;
+	}
 	if (state == SLOT_DONE)
 		slot_report_skip(g);
 	else if (locks == LOCK_SET_REFUSED && state == SLOT_DUE)

@@ -127,6 +127,19 @@ static bool is_skipped_by_clock_change(const struct lock_set *g)
 	return began_ns != 0 && clock_utc_offset_s(began_ns) < east_s;
 }
 
+bool slot_fails_retry(const struct lock_set *g)
+{
+	const char *attempt = tool_env("BACKOFF_TRY");
+
+	if (!once_can_rerun(g->outcome) || attempt == NULL || strcmp(attempt, "1") == 0)
+		return false;
+	dlock_warn(
+	    g->job,
+	    "'%s' has already failed in this slot; add --rerun-failed so that backoff can retry it",
+	    g->locks[0].name);
+	return true;
+}
+
 void slot_report_skip(const struct lock_set *g)
 {
 	const bool has_hint = once_can_rerun(g->outcome) && isatty(STDERR_FILENO);

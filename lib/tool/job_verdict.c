@@ -199,12 +199,34 @@ uint32_t job_line_hash(struct span arguments)
 	return crc32c(0, arguments.p, arguments.len) | 1;
 }
 
-static bool is_observing_wrapper(const char *path)
+static bool is_program_in(const char *path, const char *const *names)
 {
 	const char *slash = strrchr(path, '/');
-	const char *name = slash != NULL ? slash + 1 : path;
 
-	return strcmp(name, "tally") == 0 || strcmp(name, "span") == 0 || strcmp(name, "jlog") == 0;
+	for (; *names != NULL; names++)
+		if (strcmp(slash != NULL ? slash + 1 : path, *names) == 0)
+			return true;
+	return false;
+}
+
+/* Returns the command inside a wrapper that does no work itself, or else `command`. */
+static char *const *skip_idle_wrapper(char *const *command)
+{
+	static const char *const observers[] = {"tally", "span", "jlog", NULL};
+	static const char *const launchers[] = {"env", "nice", "ionice", "nohup", "timeout", NULL};
+	char *const *word = command + 1;
+
+	if (is_program_in(*command, observers)) {
+		while (*word != NULL && strcmp(word[-1], "--") != 0)
+			word++;
+	} else if (is_program_in(*command, launchers)) {
+		while (*word != NULL &&
+		       (**word == '-' || text_is_digit(**word) || strchr(*word, '=') != NULL))
+			word++;
+	} else {
+		return command;
+	}
+	return *word != NULL ? word : command;
 }
 
 bool job_started_nothing(const struct job_evidence *ev, char *const *command)
@@ -213,9 +235,8 @@ bool job_started_nothing(const struct job_evidence *ev, char *const *command)
 
 	if (ev->unstarted_hash == 0)
 		return false;
-	for (char *const *word = command; *word != NULL && is_observing_wrapper(*command); word++)
-		if (strcmp(*word, "--") == 0)
-			command = word + 1;
+	while (skip_idle_wrapper(command) != command)
+		command = skip_idle_wrapper(command);
 	for (; *command != NULL; command++)
 		crc = crc32c(crc, *command, strlen(*command) + 1);
 	return (crc | 1) == ev->unstarted_hash;

@@ -105,7 +105,7 @@ uint32_t job_line_hash(struct span arguments);
 
 /*
  * Returns true if `command` is itself a wrapper that has started nothing, possibly inside wrappers
- * that only observe.  A wrapper inside a script does not count, because the script may have done
+ * that do no work.  A wrapper inside a script does not count, because the script may have done
  * other work.  The process id could not show that difference, since a script can end with exec.
  */
 bool job_started_nothing(const struct job_evidence *ev, char *const *command);

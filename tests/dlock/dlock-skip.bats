@@ -86,7 +86,7 @@ once=--once=365d
 	verdict_is '75 breaker-open' dlock $once job breaker -N api -- touch ran
 	run -75 dlock $once job tally time t -- jlog run -- backoff -n 1 -- span run s -- \
 	    "$(command -v breaker)" -N api -- touch ran
-	run -127 dlock $once job deadline 1h -- ./missing
+	run -127 dlock $once job env A=1 nice -n 5 timeout 1h deadline 1h -- ./missing
 	run -64 dlock $once job deadline never -- touch ran
 	run -75 dlock $once job dlock -n busy touch ran
 	run -75 dlock $once job bulkhead -N busy -j 1 -w 10ms -- touch ran
@@ -107,6 +107,13 @@ once=--once=365d
 	run -127 dlock $once status deadline 1h -- sh -c ./missing
 	for name in retried fallback script status; do dlock $once $name touch ran; done
 	[ ! -e ran ]
+}
+
+@test "a retry by backoff does not turn a failed slot into a success" {
+	has_notes || return 0
+	run -1 backoff -n 3 --delay 0 -- dlock $once job sh -c 'echo 1 >>runs; echo broken >&2; exit 3'
+	[[ $output == *--rerun-failed*broken* && $(<runs) == 1 ]]
+	backoff -- dlock $once job false
 }
 
 @test "--rerun-failed runs a failed slot again until it has succeeded" {
