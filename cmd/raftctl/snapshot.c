@@ -447,7 +447,8 @@ bool snapshot_unpack_keys(int *fd, uint64_t *ret_last_token)
 	if (status != TOOL_OK || lseek(keys, 0, SEEK_SET) < 0 ||
 	    read(keys, ret_last_token, sizeof(*ret_last_token)) != sizeof(*ret_last_token))
 		tool_dief(status == TOOL_DATA ? TOOL_DATA : TOOL_IOERR,
-		          "the backup cannot be unpacked: nothing was changed in the store");
+		          "the backup cannot be unpacked: nothing was changed in the store; if the "
+		          "file is a compressed export, decompress it with zcat FILE");
 	*fd = keys;
 	return true;
 }
