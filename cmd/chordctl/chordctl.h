@@ -61,7 +61,7 @@ struct walked_node {
 	/* The ring id, or "" if the node has not joined a ring yet. */
 	char ring[HTTPC_CLUSTER_ID_LEN + 1];
 	bool is_member, settled, merging;
-	char waiting[ERR_MSG_MAX]; /* Why the node is not a member, or "". */
+	char waiting[ERR_MSG_MAX]; /* The nodes that this node waits for, or "". */
 	bool has_pred;
 	struct chord_peer pred;
 	struct chord_peer successor[CHORD_PEERS_MAX];

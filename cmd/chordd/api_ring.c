@@ -35,7 +35,15 @@ static void put_peer_member(struct buf *b, const char *name, const struct chord_
 static void put_replication_json(struct buf *b, const struct replicator *k)
 {
 	struct chord_peer holders[CHORD_REPLICAS_MAX];
+	struct chord_losses lost = k->node->restart.missing;
 
+	if (lost.count > 0 && ring_is_member(&k->node->ring))
+		json_add_str(
+		    b, "waiting",
+		    "nodes with the only copies of some records have not returned since the ring "
+		    "stopped; start them, or accept the loss with 'chordctl check --forget'");
+	for (size_t i = 0; i < k->losses.count; i++)
+		chord_losses_add(&lost, &k->losses.loss[i]);
 	for (size_t i = 0; i < k->holders; i++)
 		holders[i] = k->holder[i].at;
 	put_peers_json(b, "holders", holders, k->holders);
@@ -43,10 +51,10 @@ static void put_replication_json(struct buf *b, const struct replicator *k)
 	json_add_bool(b, "copied", replicator_is_fully_copied(k));
 	json_out_key(b, "lost");
 	buf_add_char(b, '[');
-	for (size_t i = 0; i < k->losses.count; i++) {
+	for (size_t i = 0; i < lost.count; i++) {
 		buf_add_str(b, i > 0 ? ",{" : "{");
-		api_put_id(b, "from", &k->losses.loss[i].arc.from);
-		api_put_id(b, "to", &k->losses.loss[i].arc.to);
+		api_put_id(b, "from", &lost.loss[i].arc.from);
+		api_put_id(b, "to", &lost.loss[i].arc.to);
 		buf_add_char(b, '}');
 	}
 	buf_add_char(b, ']');

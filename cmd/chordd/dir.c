@@ -12,13 +12,14 @@
 #include "os/file.h"
 #include "os/rand.h"
 
-#define IDENTITY "identity"
-#define RECORDS  "records"
-#define PEERS    "peers"
-#define LOSSES   "lost"
-#define HISTORY  "ring-history"
-#define ROSTER   "ring-roster"
-#define FILE_MAX 65536
+#define IDENTITY   "identity"
+#define RECORDS    "records"
+#define PEERS      "peers"
+#define LOSSES     "lost"
+#define HISTORY    "ring-history"
+#define ROSTER     "ring-roster"
+#define SUCCESSORS "successors"
+#define FILE_MAX   65536
 
 /*
  * A marker on the last line of the PEERS file.  Earlier releases ignore the line and drop it when
@@ -183,6 +184,14 @@ void dir_save_history(const struct dir *d, const struct chord_history *h,
 	save_optional_file(d, HISTORY, &history);
 }
 
+void dir_save_successors(const struct dir *d, const struct chord_roster *r)
+{
+	struct buf b = {0};
+
+	chord_roster_encode(&b, r);
+	save_optional_file(d, SUCCESSORS, &b);
+}
+
 /*
  * Loads the history.  The history is reset if it is outdated or if the records were moved away.  A
  * node that merely held no records keeps its history, because it may copy old records from another
@@ -201,6 +210,11 @@ static void load_ring_history(struct dir *d, bool is_current)
 	buf_clear(&b);
 	if (d->peer_count > 0 && file_read(d->dir.fd, ROSTER, FILE_MAX, &b, &ignored) == 0)
 		chord_roster_decode(&d->roster, buf_span(&b), &d->history);
+	buf_clear(&b);
+	/* This list may be much older than the history.  It is valid if the roster is valid. */
+	if (d->roster.count > 0 && file_read(d->dir.fd, SUCCESSORS, FILE_MAX, &b, &ignored) == 0)
+		chord_roster_decode(&d->successors, buf_span(&b),
+		                    &(struct chord_history){.runs = 1});
 	buf_done(&b);
 }
 

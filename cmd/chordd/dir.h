@@ -8,6 +8,7 @@
  *	DIR/lost          see chordd/losses.h; optional
  *	DIR/ring-history  see chordd/history.h; optional
  *	DIR/ring-roster   see chordd/roster.h; optional
+ *	DIR/successors    see restart.h; optional
  *	DIR/records/      see chordd/store.h
  *
  * The node's id is derived from the public key that belongs to the secret.
@@ -47,6 +48,7 @@ struct dir {
 	struct chord_losses losses;
 	struct chord_history history; /* The history as it was loaded at startup. */
 	struct chord_roster roster;   /* The roster as it was loaded at startup. */
+	struct chord_roster successors;
 	/* The contents of the records directory at startup, before anything was created. */
 	enum dir_found found;
 	/* A warning about a part of the directory that was missing or unreadable, or NULL. */
@@ -76,6 +78,8 @@ int dir_set_losses(const struct dir *d, const struct chord_losses *losses, struc
  */
 void dir_save_history(const struct dir *d, const struct chord_history *h,
                       const struct chord_roster *r);
+/* Saves the list that restart.h describes.  Errors are ignored. */
+void dir_save_successors(const struct dir *d, const struct chord_roster *r);
 /* Saves peer addresses for the next start.  Errors are ignored. */
 void dir_save_peers(const struct dir *d, const struct chord_peer *peers, size_t count);
 

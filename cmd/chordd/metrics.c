@@ -50,7 +50,7 @@ static void put_record_metrics(struct buf *b, const struct ring_node *n)
 	    replicator_is_fully_copied(&n->replicator));
 	prometheus_put_value(b, "chordd_lost_arcs", "gauge",
 	                     "Arcs that were lost because all their holders failed at once.",
-	                     n->replicator.losses.count);
+	                     n->replicator.losses.count + n->restart.missing.count);
 	prometheus_put_value(b, "chordd_moved_total", "counter",
 	                     "Records sent or fetched while arcs were compared.", n->stat.moved);
 	prometheus_put_value(b, "chordd_compared_bytes_total", "counter",

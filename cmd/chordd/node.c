@@ -138,6 +138,7 @@ int ring_node_open(struct ring_node *n, const struct ring_node_config *cfg, stru
 	if (n->peers == NULL || ring_open(&n->ring, n, e) < 0)
 		return -1;
 	stale_open(&n->stale, n);
+	n->restart.successors = cfg->dir->successors;
 	(void)uv_check_init(cfg->loop, &n->check);
 	(void)uv_prepare_init(cfg->loop, &n->prepare);
 	n->check.data = n->prepare.data = n;

@@ -31,6 +31,7 @@
 #include "os/log.h"
 #include "peers.h"
 #include "replicator.h"
+#include "restart.h"
 #include "ring.h"
 #include "rpc.h"
 #include "stale.h"
@@ -88,6 +89,7 @@ struct ring_node {
 	struct record_merge merge;
 	struct absent_nodes absent;
 	struct stale_check stale;
+	struct restart_check restart;
 	struct ring_node_stat stat;
 	uint64_t clock; /* The hybrid logical clock: the greatest version time seen so far. */
 	uint64_t last_iteration_ns; /* Time of the last iteration of the event loop. */

@@ -261,7 +261,16 @@ static void execute_owner_read(struct owner_op *o)
 
 static void execute_owner_op(struct owner_op *o)
 {
-	if (o->a.type == CHORD_REQ_SET)
+	const struct chord_losses *missing = &o->node->restart.missing;
+	bool is_unknown = false;
+
+	/* The record may exist on nodes that have not returned since a full stop. */
+	for (size_t i = 0; i < missing->count; i++)
+		is_unknown |= chord_arc_contains(&missing->loss[i].arc, &o->key);
+	if (is_unknown && disk_find(&o->node->disk, &o->key) == NULL &&
+	    (o->a.type != CHORD_REQ_SET || o->a.condition != CHORD_ALWAYS))
+		send_owner_status(o, CHORD_NO_QUORUM);
+	else if (o->a.type == CHORD_REQ_SET)
 		execute_owner_write(o);
 	else
 		execute_owner_read(o);

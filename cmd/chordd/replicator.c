@@ -39,7 +39,7 @@ bool replicator_arc_is_settled(const struct replicator *k, const struct chord_ar
 {
 	const struct chord_id *me = &k->node->cfg.self.id;
 
-	return k->settled && chord_id_equal(&arc->to, me) &&
+	return k->settled && k->node->restart.missing.count == 0 && chord_id_equal(&arc->to, me) &&
 	       (chord_id_equal(&arc->from, &k->settled_from) ||
 	        chord_between(&k->settled_from, &arc->from, me));
 }
@@ -137,10 +137,11 @@ int replicator_forget_losses(struct replicator *k, struct err *e)
 	if (k->losses.count > 0 && dir_set_losses(k->node->cfg.dir, &none, e) < 0)
 		return -1;
 	k->losses = none;
+	restart_update(k->node, RESTART_FORGET);
 	return 0;
 }
 
-static bool is_current_neighbour(const struct chord_view *v, const struct chord_id *id)
+bool replicator_is_neighbour(const struct chord_view *v, const struct chord_id *id)
 {
 	bool found = v->pred != NULL && chord_id_equal(&v->pred->id, id);
 
@@ -163,8 +164,8 @@ static void withdraw_recovered_losses(struct replicator *k)
 	for (size_t i = k->losses.count; i-- > 0;) {
 		const struct chord_loss *loss = &k->losses.loss[i];
 
-		if (!is_current_neighbour(&v, &loss->owner) &&
-		    !is_current_neighbour(&v, &loss->arc.to))
+		if (!replicator_is_neighbour(&v, &loss->owner) &&
+		    !replicator_is_neighbour(&v, &loss->arc.to))
 			continue;
 		log_arc(k, LOG_INFO, "the owner of an arc that seemed lost is reachable again",
 		        &loss->arc);
@@ -335,6 +336,7 @@ static void schedule_periodic_comparison(struct replicator *k)
 {
 	uint64_t now = alarms_now();
 
+	restart_update(k->node, RESTART_COPIED);
 	if (k->compared_ns == 0)
 		k->compared_ns = now;
 	if (now < k->compared_ns + k->node->cfg.compare_ns) {

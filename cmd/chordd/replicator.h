@@ -25,6 +25,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "chordd/chord.h"
 #include "chordd/losses.h"
 #include "chordd/message.h"
 #include "chordd/notes.h"
@@ -93,6 +94,7 @@ struct replicator {
 void replicator_open(struct replicator *k, struct ring_node *n);
 void replicator_close(struct replicator *k);
 
+bool replicator_is_neighbour(const struct chord_view *v, const struct chord_id *id);
 /* Notifies the replicator that the predecessor or a successor has changed. */
 void replicator_neighbours_changed(struct replicator *k);
 /*
@@ -103,7 +105,7 @@ void replicator_invalidate(struct replicator *k);
 
 /* Returns true if the key lies in the settled part of this node's arc. */
 bool replicator_key_is_settled(const struct replicator *k, const struct chord_id *key);
-/* Returns true if `arc` ends at this node and is settled entirely. */
+/* Returns true if `arc` ends at this node and is settled, and restart.h reports no missing arc. */
 bool replicator_arc_is_settled(const struct replicator *k, const struct chord_arc *arc);
 /*
  * replicator_is_settled() returns true if this node's whole arc is settled.

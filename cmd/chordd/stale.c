@@ -27,6 +27,7 @@ bool stale_update_roster(struct stale_check *s)
 	changes = chord_roster_update(&s->roster, &v, &s->node->ring.cfg, ring_node_wall_ms());
 	if (changes.needs_saving && !s->is_stale)
 		save_history(s);
+	restart_update(s->node, RESTART_POLL);
 	return changes.has_returned;
 }
 
@@ -135,8 +136,12 @@ void stale_note_failed_deletion(struct stale_check *s, const struct chord_peer *
 
 void stale_put_reports(struct stale_check *s, struct buf *history, struct buf *roster)
 {
+	const uintmax_t uptime_ms = restart_uptime_ms(s->node);
+
 	update_history(s);
 	chord_history_report(history, &s->history, ring_node_wall_ms());
+	/* The ring's uptime precedes the roster.  A duration is not affected by clock skew. */
+	buf_printf(roster, "%ju ", ring_is_member(&s->node->ring) ? uptime_ms : 0);
 	chord_roster_report(roster, &s->roster, s->node->cfg.self.id.w[0]);
 }
 
@@ -183,10 +188,14 @@ const char *stale_check_link(struct stale_check *s, const struct chord_link_repo
 	    "back; see 'Network partitions' in chordd(8)";
 	const struct ring_node_config *cfg = &s->node->cfg;
 	char address[CHORD_ADDRESS_MAX];
+	struct chord_link_reports rest = *link;
+	uint64_t uptime_ms, known_ms = restart_uptime_ms(s->node);
 
+	if (chord_history_read_number(&rest.roster, &uptime_ms) && uptime_ms > known_ms)
+		s->node->restart.earlier_uptime_ms += uptime_ms - known_ms;
 	if (!accept_history_report(s, &link->from, link->history))
 		return "this node was away for too long, and is stopping";
-	if (!chord_roster_has_diverged(&s->roster, &s->history, cfg->self.id.w[0], link,
+	if (!chord_roster_has_diverged(&s->roster, &s->history, cfg->self.id.w[0], &rest,
 	                               ring_node_wall_ms()))
 		return NULL;
 	chord_address_print(address, &link->from);

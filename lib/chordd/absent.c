@@ -12,7 +12,7 @@ void absent_note_departure(struct absent_nodes *a, const struct chord_id *id)
 	a->left[a->left_count++ % LEFT_MAX] = *id;
 }
 
-static bool has_announced_leave(const struct absent_nodes *a, const struct chord_id *id)
+bool absent_has_left(const struct absent_nodes *a, const struct chord_id *id)
 {
 	for (size_t i = 0; i < a->left_count && i < LEFT_MAX; i++)
 		if (chord_id_equal(&a->left[i], id))
@@ -42,7 +42,7 @@ static void add_absent(struct absent_nodes *a, const struct chord_peer *p, uint6
 
 void absent_add_suspect(struct absent_nodes *a, const struct chord_peer *p, uint64_t now_ms)
 {
-	if (!has_announced_leave(a, &p->id))
+	if (!absent_has_left(a, &p->id))
 		a->suspects[a->suspect_count++ % SUSPECTS_MAX] =
 		    (struct absent_node){.at = *p, .since_ms = now_ms, .is_new = true};
 }

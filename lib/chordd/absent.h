@@ -37,6 +37,7 @@ struct absent_nodes {
  * Records that a node has announced that it is leaving, so that it will not be reported as absent.
  */
 void absent_note_departure(struct absent_nodes *a, const struct chord_id *id);
+bool absent_has_left(const struct absent_nodes *a, const struct chord_id *id);
 
 /* Records that a neighbour has disappeared.  Does nothing if it has left properly. */
 void absent_add_suspect(struct absent_nodes *a, const struct chord_peer *p, uint64_t now_ms);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "chordd/address.h"
+#include "chordd/holders.h"
 #include "chordd/record.h"
 
 #define FIRST_LINE  "chordd-roster 1\n"
@@ -115,6 +116,33 @@ void chord_roster_receive(struct chord_roster *r, const struct chord_message *m)
 		    .at = m->pred, .seen_ms = r->entry[at].seen_ms, .is_missing = true};
 
 		r->entry[reserve_roster_entry(r, &m->pred)] = closer;
+	}
+}
+
+/* ---- Arcs without a holder. */
+
+void chord_roster_find_losses(const struct chord_roster *r, const struct chord_peer *me,
+                              size_t replicas, struct chord_losses *ret)
+{
+	/* The ring is laid out twice, so that the successors of each node are contiguous. */
+	struct chord_peer ring[2 * (CHORD_ROSTER_MAX + 1)], holder[CHORD_ROSTER_MAX];
+
+	ret->count = 0;
+	for (size_t i = 0; i <= r->count; i++)
+		ring[i] = ring[i + r->count + 1] = i == 0 ? *me : r->entry[i - 1].at;
+	for (size_t i = 1; i <= r->count; i++) {
+		size_t n =
+		    chord_choose_holders(&ring[i], &ring[i + 1], r->count, replicas - 1, holder);
+		bool is_lost = r->entry[i - 1].is_missing;
+
+		while (is_lost && n-- > 0) {
+			const size_t at = find_roster_entry(r, holder[n].id.w[0], &holder[n]);
+
+			is_lost = at < r->count && r->entry[at].is_missing;
+		}
+		if (is_lost)
+			chord_losses_add(ret,
+			                 &(struct chord_loss){.arc = {ring[i - 1].id, ring[i].id}});
 	}
 }
 

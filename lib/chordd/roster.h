@@ -16,6 +16,7 @@
 
 #include "chordd/chord.h"
 #include "chordd/history.h"
+#include "chordd/losses.h"
 
 #define CHORD_ROSTER_MAX 32
 
@@ -52,6 +53,13 @@ struct chord_message chord_roster_probe(struct chord_roster_entry *n, const stru
 
 /* Records the message if it is the reply to a probe. */
 void chord_roster_receive(struct chord_roster *r, const struct chord_message *m);
+
+/*
+ * Finds the arcs whose owner and holders are all missing.  The entries of `r` must be the former
+ * successors of `me`, in ring order.
+ */
+void chord_roster_find_losses(const struct chord_roster *r, const struct chord_peer *me,
+                              size_t replicas, struct chord_losses *ret);
 
 /* Appends the id of this node and of its latest neighbours.  The text fits into an HTTP header. */
 void chord_roster_report(struct buf *to, const struct chord_roster *r, uint64_t node);
