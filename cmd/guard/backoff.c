@@ -13,7 +13,10 @@
 #include "base/container_of.h"
 #include "base/count.h"
 #include "os/clock.h"
+#include "os/proc/command.h"
+#include "os/proc/proc_descendants.h"
 #include "os/rand.h"
+#include "os/wait.h"
 #include "streams.h"
 #include "tool/out.h"
 
@@ -218,12 +221,32 @@ static enum retry_decision decide_on_retry(struct retry_loop *t, const struct re
 	return decision;
 }
 
+/*
+ * A command that got KILL, as for lack of memory, could not stop its workers, which would then run
+ * beside the retry.  Daemons in other sessions, such as a shared ssh connection, are spared.
+ */
+static void stop_leftover_processes(const struct chain *c)
+{
+	const struct proc_descendants left = {
+	    .mark = c->id, .is_one_session = true, .session = getsid(0)};
+	const int64_t kill_ns = wait_deadline_ms(COMMAND_KILL_AFTER_MS);
+	struct err ignored;
+
+	proc_descendants_signal(&left, SIGTERM);
+	while (proc_descendants_alive(&left) && clock_mono_ns() < kill_ns)
+		(void)wait_ready(NULL, 0, wait_deadline_ms(10), &ignored);
+	proc_descendants_signal(&left, SIGKILL);
+}
+
 /* Runs the command of --between, which may use up the time for the retry. */
 static enum retry_decision prepare_retry(const struct retry_loop *t, int64_t pause_ns,
                                          struct guard_result *ret)
 {
 	struct retry_time at = {0};
 
+	/* The command of --between may have started helpers that the retries need. */
+	if (t->b->between == NULL && !ret->timed_out && ret->status == TOOL_SIGNAL + SIGKILL)
+		stop_leftover_processes(t->c);
 	if (t->b->between == NULL || !ret->ran)
 		return RETRY_AGAIN;
 	if (!run_between_command(t->c, t->b, t->state.tries, ret))

@@ -375,3 +375,14 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	[ "$(wc -l <starts)" -eq 1 ]
 	breaker check -s b api
 }
+
+@test "the worker of an attempt that got KILL is stopped before the retry" {
+	cat >job <<-'END'
+	[ "$BACKOFF_TRY" = 1 ] || exec flock -n busy true
+	exec 9>busy
+	flock 9
+	sleep 100 >/dev/null 2>&1 3>&- &
+	kill -9 $$
+	END
+	backoff -n 2 --delay 0 -- sh job
+}
