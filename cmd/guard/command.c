@@ -5,6 +5,7 @@
 #include "base/deadline.h"
 #include "guard.h"
 #include "os/clock.h"
+#include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "tool/due_env.h"
 #include "tool/out.h"
@@ -109,11 +110,20 @@ static int64_t fire_due_alarms(const struct chain *c, int64_t began_ns)
 	return next_ns;
 }
 
+/* timeout(1) does not announce its limit, so only the sender of the signal shows a timeout. */
+static bool is_timeout_program(pid_t pid)
+{
+	char label[PROC_LABEL_SIZE];
+
+	return pid > 0 && strstr(proc_stat_label(pid, label), " (timeout)") != NULL;
+}
+
 void chain_check_outer_timeout(const struct chain *c)
 {
 	for (struct chain_alarm *a = c->alarms; a != NULL; a = a->next)
 		if (a->is_for_outer_timeout && !a->has_fired &&
-		    clock_wall_ns() >= c->outer_timeout_ns) {
+		    (clock_wall_ns() >= c->outer_timeout_ns ||
+		     is_timeout_program(c->term_sender))) {
 			a->has_fired = true;
 			a->callback(a);
 		}
@@ -139,6 +149,7 @@ static int await_guarded_command(struct supervised *s, struct err *e)
 		 */
 		if (s->command.stop_request != 0) {
 			relay_release(s->c->relay);
+			s->c->term_sender = s->command.proc.term_sender;
 			chain_check_outer_timeout(s->c);
 		}
 	} while (event == COMMAND_READY);

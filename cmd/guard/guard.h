@@ -93,6 +93,7 @@ struct chain {
 	struct sig sig;
 	/* Random id in the command's environment, by which its processes are found. */
 	char id[ID_HEX_LEN + 1];
+	pid_t term_sender;            /* The process whose TERM has stopped the command, or 0. */
 	bool has_listener;            /* A wrapper around the chain listens for its verdict. */
 	bool has_started;             /* A command, a fallback or a hook may have done work. */
 	struct job_evidence evidence; /* The notices and results of the attempts so far. */

@@ -1,4 +1,5 @@
 # What deadline(1) promises.
+# shellcheck disable=SC2030,SC2031 # each test has its own environment
 # shellcheck disable=SC2317 # with_enough_time calls the scenarios
 
 load lib/guard
@@ -284,7 +285,11 @@ recording_command() {
 	limiter=(dlock --store locks --lock job --max-hold) arguments=(e)
 	with_enough_time 300 scenario test -e e.ran
 	run -75 breaker check e
-	arguments=(c --on 7)
+	limiter=(sh -c 'timeout "${0%ms}e-3" breaker -N f --in-a-row 1 --open 1h -- \
+	    sh -c ": >f.ran; exec sleep 1000"')
+	with_enough_time 300 scenario test -e f.ran
+	run -75 breaker check f
+	limiter=(deadline) arguments=(c --on 7)
 	with_enough_time 300 scenario test -e c.ran
 	breaker check c
 	run -143 deadline 1h -- env breaker -N d --in-a-row 1 -- sh -c 'kill $PPID; exec sleep 1000'

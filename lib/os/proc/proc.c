@@ -232,7 +232,7 @@ static void stop_with_child(const struct proc *p)
 		sig_stop_now(info.si_status);
 }
 
-int proc_forward(const struct proc *p, const struct sig *s)
+int proc_forward(struct proc *p, const struct sig *s)
 {
 	bool may_have_stopped = false;
 	struct sig_received got;
@@ -244,6 +244,8 @@ int proc_forward(const struct proc *p, const struct sig *s)
 		    got.signal == SIGCHLD || (may_have_stopped && got.signal != SIGCONT);
 		if (got.signal == SIGCHLD)
 			continue;
+		if (got.signal == SIGTERM && p->term_sender == 0)
+			p->term_sender = got.sender;
 		if (p->own_group || !got.from_kernel)
 			proc_signal(p, got.signal);
 		if (!sig_is_termination(last))

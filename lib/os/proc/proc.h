@@ -141,8 +141,9 @@ struct proc {
 	bool ended; /* The child has exited, so `code` and `signal` are valid. */
 	/* The child has exited, so it cannot pass a request to stop on to its descendants. */
 	bool has_only_orphans;
-	int code;   /* the exit status, or 128 + signal */
-	int signal; /* the signal that ended it, or 0 */
+	pid_t term_sender; /* The sender of the first TERM that was forwarded, or 0. */
+	int code;          /* the exit status, or 128 + signal */
+	int signal;        /* the signal that ended it, or 0 */
 
 	bool own_group;
 	bool attached; /* The process is not our child; see proc_attach(). */
@@ -264,7 +265,7 @@ void proc_signal(const struct proc *p, int signal);
  * shells send CONT right after TERM.  A signal that the terminal has sent to its whole foreground
  * group is not sent again to a child in our group.
  */
-int proc_forward(const struct proc *p, const struct sig *s);
+int proc_forward(struct proc *p, const struct sig *s);
 
 /*
  * Waits for the child to exit, forwarding signals from s meanwhile unless s is NULL.  Returns 1 if

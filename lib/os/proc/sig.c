@@ -50,6 +50,7 @@ int sig_next(const struct sig *s, struct sig_received *ret)
 		return 0;
 	ret->signal = (int)info.ssi_signo;
 	ret->from_kernel = info.ssi_code == SI_KERNEL;
+	ret->sender = (pid_t)info.ssi_pid;
 	return 1;
 }
 

@@ -22,6 +22,7 @@ struct sig_received {
 	int signal;
 	/* Sent by the terminal, for example on Ctrl-C, to its whole foreground group. */
 	bool from_kernel;
+	pid_t sender;
 };
 
 /* Forwarded by wrappers to their command: HUP INT QUIT TERM USR1 USR2 WINCH CONT.  Ends with 0. */
