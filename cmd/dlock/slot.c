@@ -182,7 +182,7 @@ void slot_warn_about_rerun(const struct lock_set *g)
 static enum once_outcome outcome_of_verdict(const struct job_verdict *v)
 {
 	if (v->status == 0)
-		return v->kind == JOB_WORKED || v->reason == SKIP_STALE ||
+		return v->kind == JOB_WORKED ||
 		               (v->kind == JOB_SKIPPED && v->reason == SKIP_SLOT_DONE)
 		           ? ONCE_SUCCEEDED
 		           : ONCE_NO_WORK;

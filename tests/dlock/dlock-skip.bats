@@ -87,7 +87,7 @@ once=--once=365d
 	run -75 dlock $once job tally time t -- jlog run -- backoff -n 1 -- span run s -- \
 	    "$(command -v breaker)" -N api -- touch ran
 	run -127 dlock $once job env A=1 nice -n 5 timeout 1h deadline 1h -- ./missing
-	run -64 dlock $once job deadline never -- touch ran
+	run -64 dlock $once job vigil -s jobs run job -- deadline never -- touch ran
 	run -75 dlock $once job dlock -n busy touch ran
 	run -75 dlock $once job bulkhead -N busy -j 1 -w 10ms -- touch ran
 	run -75 dlock $once job bulkhead -N free -j 1 -- breaker -N api -- touch ran

@@ -230,6 +230,8 @@ static int run_and_record_command(struct wrapper *w, char **argv)
 	w->record.signal = end.signal;
 	w->record.timed_out = w->command.timed_out;
 	job_listener_close(&w->notices.listener);
+	if (job_started_nothing(&w->notices.listener.evidence, argv))
+		job_notice_not_started();
 	wrapped_set_signal(&end, job_output_collect(&w->output, &w->command));
 	flush_job_output(w, &end);
 	notices_finish(&w->notices, w->is_shared, &w->record);
