@@ -11,6 +11,18 @@ uint64_t restart_uptime_ms(const struct ring_node *n)
 	return n->restart.earlier_uptime_ms + (alarms_now() - n->ring.opened) / CLOCK_NS_PER_MS;
 }
 
+/* These nodes were never neighbours of this process, so it has not seen them disappear. */
+static void report_missing_successors(struct ring_node *n, const struct chord_view *v,
+                                      uint64_t now_ms)
+{
+	const struct chord_roster *saved = &n->restart.successors;
+
+	for (size_t i = 0; i < saved->count; i++)
+		if (saved->entry[i].is_missing)
+			absent_add_suspect(&n->absent, &saved->entry[i].at, now_ms);
+	absent_classify_suspects(&n->absent, v, now_ms);
+}
+
 void restart_update(struct ring_node *n, enum restart_event event)
 {
 	struct restart_check *r = &n->restart;
@@ -38,16 +50,21 @@ void restart_update(struct ring_node *n, enum restart_event event)
 	/* The owner of an arc has to fetch the records from the holder that has returned. */
 	if (lost.count < r->missing.count)
 		replicator_invalidate(&n->replicator);
-	r->missing = r->is_done ? (struct chord_losses){0} : lost;
+	r->missing = lost;
+	if (r->is_done)
+		r->missing = (struct chord_losses){0};
 	/*
 	 * A failed node stays in the list until the ring has had the time to copy its records.
-	 * Without copies, a distant node that has left cannot be distinguished from a loss.
+	 * Without copies, a distant node that has left cannot be distinguished from a loss.  After a
+	 * full stop, a node also gets some time to start before it is reported.
 	 */
 	if (event == RESTART_FORGET ||
-	    (event == RESTART_COPIED && (lost.count == 0 || n->cfg.replicas == 1)))
+	    (event == RESTART_COPIED && !has_stopped && (lost.count == 0 || n->cfg.replicas == 1)))
 		has_failure = false;
 	if (!r->is_done || (has_failure && now_ms - r->current_ms < STOPPING_MS))
 		return;
+	if (has_stopped && event != RESTART_FORGET)
+		report_missing_successors(n, &v, now_ms);
 	has_changed |= saved->count != v.successor_count;
 	saved->count = v.successor_count;
 	for (size_t i = 0; i < saved->count; i++)

@@ -56,6 +56,19 @@ exports_all() { chordctl export >all && [ "$(wc -l <all)" -eq 100 ]; }
 	run -1 chordctl cat "$id"
 }
 
+@test "check reports a node that has not returned after a full stop" {
+	local gone
+	reports_gone() { [[ $(chordctl check 2>&1) == *"$gone has been unreachable"* ]]; }
+	is_quiet() { [ -z "$(chordctl check -q 2>&1)" ]; }
+	fill_ring 4
+	gone=${address[4]}
+	kill_nodes "${!pid[@]}"
+	start_nodes 1 2 3
+	wait_for 60 reports_gone
+	start_nodes 4
+	wait_for 60 is_quiet
+}
+
 @test "a large ring reports missing holders far from its founder, until check --forget" {
 	fill_ring 12
 	kill_nodes "${order[@]}"
