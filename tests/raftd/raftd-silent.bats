@@ -84,6 +84,14 @@ find_watched_node() {
 	wait_for 60 grep -q new stale
 }
 
+@test "status shows the leader although a member of its URL is cut off" {
+	has_no_leader() { ! ctl c status >/dev/null 2>&1; }
+	start_led_by_a
+	isolate c
+	wait_for 60 has_no_leader
+	for _ in {1..12}; do raftctl -s "http://${address[c]},${address[b]}" status; done
+}
+
 knows_of_removal() { [[ $(status_of "$1" .Why) == 'this node was removed'* ]]; }
 
 @test "a member that was removed while it was down learns of its removal" {
