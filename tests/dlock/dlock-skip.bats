@@ -111,7 +111,8 @@ once=--once=365d
 
 @test "a retry by backoff does not turn a failed slot into a success" {
 	has_notes || return 0
-	run -1 backoff -n 3 --delay 0 -- dlock $once job sh -c 'echo 1 >>runs; echo broken >&2; exit 3'
+	run -1 backoff -n 3 --delay 0 -- dlock $once job \
+	    sh -c 'echo 1 >>runs; echo broken >&2; exit 3'
 	[[ $output == *--rerun-failed*broken* && $(<runs) == 1 ]]
 	backoff -- dlock $once job false
 }

@@ -72,7 +72,7 @@ static int check_key_prefix(const char *prefix, struct err *e)
 	const size_t len =
 	    strspn(prefix, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:._-/");
 
-	if (prefix[len] == '\0' && len <= REDIS_KEY_PREFIX_MAX)
+	if (len <= REDIS_KEY_PREFIX_MAX && prefix[len] == '\0')
 		return 0;
 	return err_set(e, EOPNOTSUPP,
 	               "the key prefix after the URL's database is not valid; use up to %d "

@@ -31,5 +31,5 @@ setup() {
 
 @test "doctor names a member that is down" {
 	run -0 dlock doctor --store "$members" -q --json
-	[ "$(jq -r '.id // empty' <<<"$output" | grep ^member)" = "member/127.0.0.1:$(link_port b)" ]
+	[ "$(jq -r .id <<<"$output" | grep ^member)" = "member/127.0.0.1:$(link_port b)" ]
 }

@@ -104,7 +104,9 @@ static void use_value(const uint8_t *data, size_t size)
 		return;
 	rate_to_json(&again, &r);
 	CHECK(rate_from_json((struct span){again.data, again.len}, &same));
-	CHECK(memcmp(&r, &same, sizeof(r)) == 0);
+	CHECK(memcmp(&r, &same, offsetof(struct rate, latest)) == 0);
+	CHECK(r.latest.interval_ns == same.latest.interval_ns &&
+	      r.latest.burst == same.latest.burst);
 	use_rate((const uint8_t *)&r, sizeof(r));
 	buf_done(&again);
 }
