@@ -55,8 +55,8 @@ void restart_update(struct ring_node *n, enum restart_event event)
 		r->missing = (struct chord_losses){0};
 	/*
 	 * A failed node stays in the list until the ring has had the time to copy its records.
-	 * Without copies, a distant node that has left cannot be distinguished from a loss.  After a
-	 * full stop, a node also gets some time to start before it is reported.
+	 * Without copies, a distant node that has left cannot be distinguished from a loss.
+	 * After a full stop, a node also gets some time to start before it is reported.
 	 */
 	if (event == RESTART_FORGET ||
 	    (event == RESTART_COPIED && !has_stopped && (lost.count == 0 || n->cfg.replicas == 1)))
