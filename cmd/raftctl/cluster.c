@@ -113,24 +113,20 @@ static void parse_cluster_view(const struct daemon_client *st, const struct http
 }
 
 /*
- * A node that has not joined the cluster yet knows no members, and a node that is cut off knows no
- * leader.  The host is chosen at random, so replace such a view if another host knows more.
+ * A node that has not joined the cluster yet knows no members.  The host is chosen at random, so
+ * replace such a view with that of another host in the URL, if there is a host that has joined.
  */
 static void prefer_view_of_member(const struct daemon_client *st, struct cluster_view *c)
 {
 	const size_t hosts = st->store.url.hosts;
 
-	for (size_t i = 0; hosts > 1 && i < hosts && c->leader.len == 0; i++) {
+	for (size_t i = 0; hosts > 1 && i < hosts && c->count == 0; i++) {
 		struct cluster_view other;
-		bool is_better;
 
 		if (!cluster_view_host(st, i, &other))
 			continue;
-		is_better = c->count == 0 ? other.count > 0
-		                          : other.leader.len > 0 &&
-		                                span_is(buf_span(&other.name), buf_span(&c->name));
-		cluster_view_done(is_better ? c : &other);
-		if (is_better)
+		cluster_view_done(other.count > 0 ? c : &other);
+		if (other.count > 0)
 			*c = other;
 	}
 }

@@ -47,7 +47,7 @@ struct cluster_view {
  */
 void cluster_view_open(struct daemon_client *st);
 /*
- * Fetches the view of any host in the URL, preferably of a host that knows the leader.  Exits
+ * Fetches the view of any host in the URL, preferably of a host that has joined a cluster.  Exits
  * if the store is not raftd.  The caller must call cluster_view_done().
  */
 void cluster_view_get(struct daemon_client *st, struct cluster_view *c);

@@ -155,6 +155,26 @@ static void print_cluster_table(const struct cluster_view *c)
 	buf_done(&b);
 }
 
+/* The host is chosen at random, and may be cut off from a cluster that has a leader. */
+static void prefer_view_with_leader(const struct daemon_client *st, struct cluster_view *c)
+{
+	const size_t hosts = c->other_count == 0 ? st->store.url.hosts : 0;
+
+	for (size_t i = 0; hosts > 1 && i < hosts && c->leader_id.len == 0; i++) {
+		struct cluster_view other;
+
+		if (!cluster_view_host(st, i, &other))
+			continue;
+		if (other.leader_id.len == 0 ||
+		    !span_is(buf_span(&other.name), buf_span(&c->name))) {
+			cluster_view_done(&other);
+			continue;
+		}
+		cluster_view_done(c);
+		*c = other;
+	}
+}
+
 int raftctl_status(struct opts *o)
 {
 	struct daemon_client st = {.given = NULL};
@@ -170,6 +190,7 @@ int raftctl_status(struct opts *o)
 	opts_need(o, 0, 0, NULL);
 	cluster_view_open(&st);
 	cluster_view_get(&st, &c);
+	prefer_view_with_leader(&st, &c);
 	if (json)
 		print_cluster_json(&c);
 	else
