@@ -67,7 +67,7 @@ open_breaker() {
 }
 
 @test "a failure that a later skip hides is reported" {
-	vigil run a 24h -- backoff --delay 1ms -- dlock $once job sh -c 'exit 3'
+	vigil run a 24h -- sh -c 'dlock "$@" || dlock "$@"' - $once job sh -c 'exit 3'
 	[ "$(state a)" = FAILED ]
 	[[ $(check) == 'a on HOST failed'* ]]
 }
