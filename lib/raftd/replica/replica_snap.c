@@ -238,11 +238,13 @@ static int write_received_chunk(struct replica *r, struct err *e)
 	if (s->receiver == NULL)
 		return abandon_job_if_disk_full(r, e);
 	/*
-	 * A chunk that would leave a gap (ERANGE) is not an error.  The reply gives the leader the
-	 * offset from which to continue.
+	 * A chunk leaves a gap (ERANGE) if a queued chunk of another snapshot has discarded the
+	 * file.  The core must then start over, because it accepts no byte twice.
 	 */
-	if (snapfile_write(s->receiver, c->offset, c->data, c->len, e) < 0 && e->code != ERANGE)
-		return abandon_job_if_disk_full(r, e);
+	if (snapfile_write(s->receiver, c->offset, c->data, c->len, e) < 0) {
+		s->given_up = e->code == ERANGE;
+		return s->given_up ? 0 : abandon_job_if_disk_full(r, e);
+	}
 	s->complete = snapfile_bytes_received(s->receiver) == s->of.size;
 	return 0;
 }

@@ -32,14 +32,18 @@ struct box {
 	int dir;
 	struct replica *replica;
 	uint64_t now;
+	bool is_disk_hung;
 	struct err e;
 };
 
-static void ignore_send(void *ctx, const struct raft_message *m, struct span bytes)
+static uint64_t replied_offset;
+
+static void record_send(void *ctx, const struct raft_message *m, struct span bytes)
 {
 	(void)ctx;
-	(void)m;
 	(void)bytes;
+	if (m->type == RAFT_SNAPSHOT_REPLY)
+		replied_offset = m->offset;
 }
 
 static void ignore_applied(void *ctx, const struct raft_entry *entry, const struct kv_output *out)
@@ -76,7 +80,7 @@ static void begin(struct box *b, uint64_t snapshot_entries)
 		{.io = &io, .dir = b->dir, .mode = 0600, .pid = 1, .segment_size = WAL_SEGMENT_MIN},
 	    .boot = &two,
 	    .snapshot_entries = snapshot_entries,
-	    .hooks = {.send = ignore_send, .applied = ignore_applied},
+	    .hooks = {.send = record_send, .applied = ignore_applied},
 	};
 
 	b->replica = replica_open(&c, b->now, NULL, &b->e);
@@ -119,7 +123,8 @@ static void receive(struct box *b, struct raft_message m)
 	    0);
 	assert_int_equal(a.drop, RAFT_NOT_DROPPED);
 	buf_done(&bytes);
-	work(b);
+	if (!b->is_disk_hung)
+		work(b);
 }
 
 /* The entries 2 to last of the leader's log, all of them committed. */
@@ -209,6 +214,36 @@ static void a_transfer_under_way_is_not_disturbed(void **state)
 	end(&b);
 }
 
+static void receive_chunk(struct box *b, uint64_t index, uint64_t offset)
+{
+	receive(b, (struct raft_message){.type = RAFT_SNAPSHOT,
+	                                 .prev = {index, 2},
+	                                 .conf = &two,
+	                                 .size = 1000,
+	                                 .sum = 7,
+	                                 .offset = offset,
+	                                 .data = {"0123456789", 10}});
+}
+
+/* The core counts 20 bytes as stored, but the other snapshot's chunk has discarded them. */
+static void a_transfer_continues_after_a_queued_chunk_of_another_snapshot(void **state)
+{
+	struct box b;
+
+	(void)state;
+	begin(&b, 5);
+	b.is_disk_hung = true;
+	receive_chunk(&b, 15, 0);
+	receive_chunk(&b, 15, 10);
+	receive_chunk(&b, 14, 0);
+	b.is_disk_hung = false;
+	receive_chunk(&b, 15, 0);
+	for (int i = 0; i < 10; i++)
+		receive_chunk(&b, 15, replied_offset);
+	assert_true(replied_offset >= 50);
+	end(&b);
+}
+
 /* The log is in memory: much of it beside a small state is not kept until it is 100000 entries. */
 static void a_small_state_is_saved_early(void **state)
 {
@@ -271,7 +306,7 @@ static void a_node_that_is_alone_begins_with_all_entries(void **state)
 	    .raft = {.cluster = CLUSTER, .self = SELF, .seed = 1},
 	    .wal = {.io = &io_os, .mode = 0600, .pid = 1},
 	    .boot = &one,
-	    .hooks = {.send = ignore_send, .applied = ignore_applied, .pause = always},
+	    .hooks = {.send = record_send, .applied = ignore_applied, .pause = always},
 	};
 
 	(void)state;
@@ -305,6 +340,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_transfer_that_was_left_does_not_stop_snapshots),
 	    cmocka_unit_test(a_transfer_under_way_is_not_disturbed),
+	    cmocka_unit_test(a_transfer_continues_after_a_queued_chunk_of_another_snapshot),
 	    cmocka_unit_test(old_segments_are_not_removed_between_writes),
 	    cmocka_unit_test(a_small_state_is_saved_early),
 	    cmocka_unit_test(a_node_that_is_alone_begins_with_all_entries),
