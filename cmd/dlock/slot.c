@@ -97,7 +97,7 @@ static void describe_run(const struct lock_set *g, struct buf *ret)
 		holder_member_text(&d, "host", ret);
 		buf_add_str(ret, " at ");
 		holder_member_text(&d, "began", ret);
-		buf_add_str(ret, ", and ended with status ");
+		buf_add_str(ret, SKIP_SLOT_STATUS);
 		holder_member_text(&d, "status", ret);
 	}
 	buf_done(&line);

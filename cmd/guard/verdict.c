@@ -20,6 +20,8 @@ void verdict_add_command(struct chain *c, const struct job_evidence *inside,
 
 	if (!end->timed_out && end->signal == 0)
 		v = job_verdict_of(inside, end->status);
+	if (c->attempt > 1 && v.reason == SKIP_TEMPFAIL && v.status == TOOL_TEMPFAIL)
+		v.kind = JOB_FAILED;
 	add_attempt(c, &v);
 }
 

@@ -18,7 +18,6 @@
 uint64_t max_lag = 1000;
 bool has_max_lag;
 int64_t max_age_ns = STALL_DEFAULT_NS;
-bool is_under_vigil;
 
 static bool has_waited_for(struct span since, int64_t limit_ns)
 {
@@ -590,7 +589,7 @@ static bool should_report_job(const struct json_doc *d)
 	const char *current_job = tool_env("VIGIL_JOB");
 	struct json_value kind;
 
-	if (is_under_vigil || !has_member_of_type(d, "trouble", JSON_OBJECT) ||
+	if (!has_member_of_type(d, "trouble", JSON_OBJECT) ||
 	    has_member_of_type(d, "muted", JSON_STRING))
 		return false;
 	/* Skip a job that only relays problems, since doctor lists those itself while they last. */
@@ -613,6 +612,7 @@ static void add_job_problem(struct part_report *r, const struct json_doc *d)
 	add_printable_member(&name, d, "job");
 	out_check_memory(&name);
 	p = problems_add(&r->problems, span_str("job"), buf_span(&name));
+	p->is_known_to_vigil = true;
 	buf_add_str(&p->text, "job ");
 	add_printable_member(&p->text, d, "job");
 	buf_add_str(&p->text, " on ");
@@ -624,11 +624,9 @@ static void add_job_problem(struct part_report *r, const struct json_doc *d)
 
 static void add_vigil_server_problem(struct part_report *r, const struct json_doc *d)
 {
-	struct problem *p;
+	struct problem *p = problems_add(&r->problems, span_str("server"), span_str(""));
 
-	if (is_under_vigil)
-		return;
-	p = problems_add(&r->problems, span_str("server"), span_str(""));
+	p->is_known_to_vigil = true;
 	buf_add_str(&p->text, "the server does not accept this host's reports: ");
 	add_printable_member(&p->text, d, "error");
 }
@@ -649,17 +647,38 @@ static void add_receiver_problem(struct part_report *r, const struct json_doc *d
 	add_printable_member(&p->text, d, "error");
 }
 
+/* Checks may be a day apart on purpose, so that is a problem only if an alert is waiting. */
+static void add_check_problem(struct part_report *r, struct span since, bool has_alerts)
+{
+	struct problem *p;
+
+	if (since.len == 0 ||
+	    !(has_alerts || has_waited_for(since, 25 * (3600 * CLOCK_NS_PER_SEC))))
+		return;
+	p = problems_add(&r->problems, span_str("check"), span_str(""));
+	p->is_known_to_vigil = true;
+	buf_printf(
+	    &p->text,
+	    "no check since %.10s %.5s UTC, so no alerts are sent: does cron run 'vigil check'?",
+	    since.p, since.p + 11);
+}
+
 void assess_vigil(struct part_report *r, const struct tool_call q[2])
 {
 	const char *rest = q[0].out;
 	struct json_doc d;
+	struct span unchecked_since = {0};
 	size_t all = 0, bad = 0;
 
-	for (; next_tool_output_object(&rest, &d); all++)
+	for (; next_tool_output_object(&rest, &d); all++) {
+		if (unchecked_since.len == 0)
+			unchecked_since = raw_string_member(&d, "unchecked_since");
 		if (should_report_job(&d)) {
 			bad++;
 			add_job_problem(r, &d);
 		}
+	}
+	add_check_problem(r, unchecked_since, bad > 0);
 	for (rest = q[1].out; next_tool_output_object(&rest, &d);)
 		add_receiver_problem(r, &d);
 	if (check_listing(r, &q[0], all))

@@ -18,6 +18,8 @@
 #include "tool/table.h"
 #include "vigil/watched_disks.h"
 
+static bool is_under_vigil; /* doctor runs under `vigil run`. */
+
 #define SERVER_TIMEOUT_MS 30000
 /* Longer, because a local store may be large and is read completely. */
 #define DIR_TIMEOUT_MS    240000
@@ -72,10 +74,11 @@ static bool is_watched_by_vigil(const struct disk_space *disk)
 	return is_watched && !disk->is_read_only;
 }
 
-static struct buf *add_disk_problem(struct part_view *l, const char *kind)
+static struct buf *add_disk_problem(struct part_view *l, const char *kind, bool is_watched)
 {
 	struct problem *p = problems_add(&l->report.problems, span_str(kind), span_str(""));
 
+	p->is_known_to_vigil = is_watched;
 	buf_add_str(&p->text, "the disk of '");
 	printable_add(&p->text, l->store.data, strlen(l->store.data));
 	buf_add_char(&p->text, '\'');
@@ -93,13 +96,13 @@ static void check_part_disk(struct part_view *l, struct disks *all)
 		if (all->seen[i] == disk.id)
 			return;
 	all->seen[all->count++] = disk.id;
-	if (is_nearly_full(disk.free, disk.used) && !(is_under_vigil && is_watched_by_vigil(&disk)))
-		buf_printf(add_disk_problem(l, "disk-space"), " has %.1f GiB left, %.0f %%",
-		           (double)disk.free / (1 << 30),
+	if (is_nearly_full(disk.free, disk.used))
+		buf_printf(add_disk_problem(l, "disk-space", is_watched_by_vigil(&disk)),
+		           " has %.1f GiB left, %.0f %%", (double)disk.free / (1 << 30),
 		           (double)disk.free * 100 / (double)(disk.free + disk.used));
 	if (is_nearly_full(disk.files_free, disk.files_used))
-		buf_printf(add_disk_problem(l, "disk-inodes"), " has %ju inodes left (df -i)",
-		           (uintmax_t)disk.files_free);
+		buf_printf(add_disk_problem(l, "disk-inodes", false),
+		           " has %ju inodes left (df -i)", (uintmax_t)disk.files_free);
 }
 
 static void start_part_commands(struct part_view *l, bool needs_state)
@@ -296,6 +299,7 @@ static void send_problems_to_vigil(struct part_view views[PARTS_MAX])
 	for (struct part_view *l = views; l < views + PARTS_MAX; l++) {
 		struct problems *list = &l->report.problems;
 
+		problems_omit_known(list);
 		problems_limit(list, NAMED_PROBLEMS_MAX);
 		for (size_t k = 0; k < list->count; k++) {
 			const struct problem *p = &list->items[k];
@@ -329,6 +333,10 @@ int shoal_doctor(struct opts *o)
 	opts_need(o, 0, 0, NULL);
 	is_under_vigil = job_notice_wants_problems();
 	examine_all_parts(views, false);
+	/* A script may act on the result, so it gets all problems. */
+	for (size_t i = 0; is_under_vigil && tool_env(JOB_DOCTOR_VARIABLE) != NULL && i < PARTS_MAX;
+	     i++)
+		problems_omit_known(&views[i].report.problems);
 	for (size_t i = 0; i < PARTS_MAX; i++)
 		if (views[i].report.problems.count > 0) {
 			print_part_problems(&views[i], json);

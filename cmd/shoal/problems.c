@@ -162,6 +162,18 @@ void problems_limit(struct problems *list, size_t named_max)
 	out_check_memory(&summary->text);
 }
 
+void problems_omit_known(struct problems *list)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < list->count; i++)
+		if (list->items[i].is_known_to_vigil)
+			free_problem(&list->items[i]);
+		else
+			list->items[kept++] = list->items[i];
+	list->count = kept;
+}
+
 void problems_done(struct problems *list)
 {
 	for (size_t i = 0; i < list->count; i++)

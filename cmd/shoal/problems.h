@@ -20,7 +20,8 @@ struct problem {
 	struct buf text;  /* The description: one printable line without a newline. */
 	struct buf since; /* When the problem began, as sortable text, or empty if unknown. */
 	bool is_partial;  /* Because of this problem, other problems of the part may be missing. */
-	size_t position;  /* Index in the order in which the problems were added. */
+	bool is_known_to_vigil; /* vigil check reports this problem without doctor. */
+	size_t position;        /* Index in the order in which the problems were added. */
 };
 
 struct problems {
@@ -43,6 +44,9 @@ void problems_merge(struct problems *list);
  * summary.  Unnamed problems concern the whole part and are always kept.
  */
 void problems_limit(struct problems *list, size_t named_max);
+
+/* Removes the problems that vigil check reports itself. */
+void problems_omit_known(struct problems *list);
 
 void problems_done(struct problems *list);
 

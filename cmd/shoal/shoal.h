@@ -73,8 +73,6 @@ extern uint64_t max_lag;
 extern bool has_max_lag;
 /* A consumer whose next event has waited this long is reported too. */
 extern int64_t max_age_ns;
-/* True if doctor runs under `vigil run`.  It then omits the problems that `vigil check` reports. */
-extern bool is_under_vigil;
 
 /* Parses the next line that is a JSON object, skipping other lines.  Returns false at the end. */
 bool next_tool_output_object(const char **rest, struct json_doc *d);

@@ -78,8 +78,6 @@ int open_run_dir_or_die(const char *store);
 
 /* Returns the record of a run that begins now. */
 struct run_record make_run_begin_record(const struct job_args *w, int64_t now_ns);
-/* Returns the value of next_ns for a run that has ended; see struct run_record. */
-int64_t find_next_due_ns(const struct schedule *s, const struct run_record *r);
 
 /* ---- host.c: the heartbeat of this host */
 

@@ -42,7 +42,7 @@ static bool admit_vigil_request(struct api_request *r, const struct route_found 
 
 static const struct route routes[] = {
     {"v1/report", "POST", ROUTE_ADD, api_report},
-    {"ping/", "GET,POST", ROUTE_PING, api_ping},
+    {"ping/", "GET,POST,PUT", ROUTE_PING, api_ping},
     {"v1/jobs", "GET", ROUTE_READ, api_jobs},
     {"v1/job", "GET", ROUTE_READ, api_job},
     {"v1/run", "GET", ROUTE_READ, api_run},

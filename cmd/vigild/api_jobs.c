@@ -46,15 +46,16 @@ struct ranked_job {
 
 static struct ranked_job rank_job(const struct job_entry *job)
 {
-	const struct incident *incident = main_incident_of_job(job);
+	/* The states that are not listed have RANK_INCIDENT, which is 0. */
+	static const enum job_rank ranks[] = {[STATE_GONE] = RANK_GONE,
+	                                      [STATE_RUNNING] = RANK_RUNNING,
+	                                      [STATE_SKIPPED] = RANK_SKIPPED,
+	                                      [STATE_OK] = RANK_OK,
+	                                      [STATE_NEW] = RANK_OK};
+	const enum job_rank rank = ranks[job_state_of(job)];
 
-	if (incident_is_open(&job->host->gone))
-		return (struct ranked_job){job, RANK_GONE, 0};
-	if (incident != NULL)
-		return (struct ranked_job){job, RANK_INCIDENT, incident->since_ns};
-	if (job->running_count > 0)
-		return (struct ranked_job){job, RANK_RUNNING, 0};
-	return (struct ranked_job){job, job_is_refused(job) ? RANK_SKIPPED : RANK_OK, 0};
+	return (struct ranked_job){job, rank,
+	                           rank == RANK_INCIDENT ? main_incident_of_job(job)->since_ns : 0};
 }
 
 /* Sorts jobs by rank, then with the newest incident first, and then by host, name and user. */

@@ -150,7 +150,6 @@ static bool parse_rid_param(struct ping_request *q)
 static bool parse_schedule_params(struct ping_request *q)
 {
 	struct ping_settings *s = &q->context.settings;
-	const struct job_entry *job = q->context.job;
 	char every[RECORD_EVERY_MAX + 1], grace[RECORD_EVERY_MAX + 1];
 	struct err e;
 
@@ -162,11 +161,7 @@ static bool parse_schedule_params(struct ping_request *q)
 		api_reply_text(q->r.call, 400, e.msg);
 		return false;
 	}
-	if (every[0] != '\0' && grace[0] == '\0') {
-		s->has_run_limit = false;
-		if (job == NULL || strcmp(job->every, s->every) != 0)
-			s->grace_ns = PING_GRACE_DERIVED;
-	}
+	s->has_every_only = every[0] != '\0' && grace[0] == '\0';
 	return true;
 }
 
@@ -233,7 +228,7 @@ static void warn_about_unknown_params(struct ping_request *q)
 	const size_t size = sizeof(q->waiting->warning);
 	char shown[PARAM_SHOWN_MAX + ID_UUID_LEN];
 
-	if (name.p != NULL) {
+	if (name.p != NULL && !ping_query_says_failed(q->ping.query)) {
 		/*
 		 * Hide the UUID before truncating the name, or a part of the UUID could remain
 		 * visible.

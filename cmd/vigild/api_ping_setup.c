@@ -52,8 +52,10 @@ static bool parse_ping_settings(const struct api_request *r, struct ping_context
 	    ping_job_get_text(r, "tz", zone, sizeof(zone)) < 0)
 		return false;
 	/* A job that was created before the server had defaults has no grace period. */
-	if (s->every[0] == '\0' && s->grace_ns == 0 && every[0] != '\0')
+	if (s->every[0] == '\0' && s->grace_ns == 0 && every[0] != '\0') {
 		s->grace_ns = vigild_of(r)->ping_defaults.grace_ns;
+		s->is_grace_derived = false;
+	}
 	if (every[0] != '\0' && ping_job_set_every(s, every, &e) < 0)
 		wrong = "every";
 	else if (grace[0] != '\0' && ping_set_grace(s, grace, &e) < 0)

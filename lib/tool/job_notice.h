@@ -22,6 +22,8 @@
 #include "tool/job_verdict.h"
 
 #define JOB_NOTICE_VARIABLE "VIGIL_NOTICE"
+/* vigil run sets this variable if its command is shoal doctor, and not a script that calls it. */
+#define JOB_DOCTOR_VARIABLE "VIGIL_DOCTOR"
 
 /* ---- Sending. */
 

@@ -140,6 +140,11 @@ void job_evidence_add(struct job_evidence *ev, const struct job_notice *n)
 		ev->stale_detail[copy_cut(ev->stale_detail, n->text, JOB_DETAIL_MAX)] = '\0';
 		return;
 	}
+	if (n->kind == JOB_FAILED && n->number == STATUS_TEMPFAIL &&
+	    skip_reason_parse(n->label) == SKIP_TEMPFAIL) {
+		ev->has_tempfail = ev->has_given_up = true;
+		return;
+	}
 	ev->has_worked |= n->kind == JOB_WORKED;
 	ev->has_failed |= n->kind == JOB_FAILED;
 	if (n->kind == JOB_FAILED && n->label.len == 0)
@@ -149,7 +154,7 @@ void job_evidence_add(struct job_evidence *ev, const struct job_notice *n)
 	if (n->kind == JOB_NOT_STARTED)
 		ev->unstarted_hash = n->number;
 	if (n->kind == JOB_ADMITTED) {
-		ev->has_tempfail = false;
+		ev->has_tempfail = ev->has_given_up = false;
 		ev->unstarted_hash = 0;
 		ev->reason = SKIP_NONE;
 		ev->detail[0] = '\0';
@@ -169,7 +174,7 @@ struct job_verdict job_verdict_of(const struct job_evidence *ev, int status)
 	struct job_verdict v = {.kind = status == 0 ? JOB_WORKED : JOB_FAILED, .status = status};
 
 	if (status == STATUS_TEMPFAIL) {
-		v.kind = JOB_SKIPPED;
+		v.kind = ev->has_given_up ? JOB_FAILED : JOB_SKIPPED;
 		v.reason = SKIP_TEMPFAIL;
 	}
 	if (status == 0 && ev->stale_detail[0] != '\0') {

@@ -73,6 +73,7 @@ struct job_evidence {
 	/* Exit status of the last failure that was not hidden by a skip, or 0. */
 	int failed_status;
 	bool has_tempfail; /* a wrapped command exited with status 75 */
+	bool has_given_up; /* backoff has retried such a command in vain */
 	/* The detail of a SKIP_STALE, which no other notice cancels, or "". */
 	char stale_detail[JOB_DETAIL_MAX + 1];
 	uint32_t unstarted_hash; /* The number of the last JOB_NOT_STARTED, or 0. */
@@ -93,6 +94,7 @@ void job_evidence_add(struct job_evidence *ev, const struct job_notice *n);
  * Returns the verdict on a command that exited with `status`, or 128 + signal.  In this order:
  *
  *  - Without a skip, the status decides: 0 worked, 75 is SKIP_TEMPFAIL, any other status failed.
+ *    Status 75 is a failure too if backoff has given up on it.
  *  - A status other than 0, 75 and that of a skipping wrapper is a failure.
  *  - If a wrapped command succeeded, the status decides, and 75 keeps the reason of the skip.
  *  - If a wrapped command failed, the run failed, even with status 0 or 75.

@@ -9,6 +9,7 @@
 #include "check/handover.h"
 #include "check/user_view.h"
 #include "os/file.h"
+#include "schedule_zone.h"
 #include "setup/host_files.h"
 #include "vigil.h"
 
@@ -80,6 +81,7 @@ static int commit_runs(struct collector *c, struct err *e)
 	if (c->full.code == 0)
 		remove_done_files(c);
 	buf_clear(&c->done);
+	c->has_new_schedule = false;
 	return 0;
 }
 
@@ -121,6 +123,23 @@ static void discard_bad_run_file(int dir, const char *name, const struct err *wh
 	count_bad_run_entry(d->c, d->uid, name, result.msg);
 }
 
+/* A run without EVERY gets its schedule from the table, which must therefore be up to date. */
+static int complete_run_from_table(struct collector *c, struct run_record *r, struct err *e)
+{
+	if (r->every.len > 0) {
+		const struct job_entry *job = jobs_find(c->store->jobs, r->host, r->user, r->job);
+
+		c->has_new_schedule |= job == NULL || !span_is(r->every, span_str(job->every)) ||
+		                       r->grace_ns != job->grace_ns;
+	} else if (r->kind == RECORD_FORGET) {
+		c->has_new_schedule = true;
+	} else if (c->has_new_schedule && commit_runs(c, e) < 0) {
+		return -1;
+	}
+	jobs_complete_run(c->store->jobs, r, schedule_zone, c->now_ns);
+	return 0;
+}
+
 static int add_run_to_store(struct dir_reading *d, const struct run_found *found, struct err *e)
 {
 	struct collector *c = d->c;
@@ -128,6 +147,8 @@ static int add_run_to_store(struct dir_reading *d, const struct run_found *found
 	struct run_record r;
 
 	complete_run_record(&r, found, c->now_ns);
+	if (complete_run_from_table(c, &r, e) < 0)
+		return -1;
 	if (r.job.len == 0 && r.user.len > 0)
 		err_set(e, EINVAL, "only root and the owner of the store may mute the host");
 	if ((r.job.len == 0 && r.user.len > 0) || job_store_add(c->store, &r, e) < 0) {
@@ -236,15 +257,13 @@ static int end_runs_without_files(struct collector *c, struct err *e)
 			continue;
 		for (uint32_t k = 0; k < job->running_count; k++) {
 			const struct job_run *run = &job->running[k];
-			struct run_record lost = job_make_record(job, RECORD_ENDED, run->begin_ns);
+			struct run_record lost = job_make_schedule_record(job, run->begin_ns);
 
 			if (!collector_run_file_is_missing(c, job, run->id))
 				continue;
 			lost.id = span_str(run->id);
-			lost.every = span_str(job->every);
+			lost.kind = RECORD_ENDED;
 			lost.due_ns = run->due_ns;
-			lost.grace_ns = job->grace_ns;
-			lost.fails = job->fails;
 			lost.end = RUN_LOST;
 			lost.end_ns = c->now_ns;
 			if (job_store_add(c->store, &lost, e) < 0)

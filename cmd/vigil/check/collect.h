@@ -36,6 +36,8 @@ struct collector {
 	struct buf done; /* The run files that can be removed once their records are durable. */
 	/* An array of uid_t: the users whose own checks have claimed their jobs. */
 	struct buf claimers;
+	bool
+	    has_new_schedule; /* A run that is not committed yet changes the schedule of its job. */
 	size_t bad_file_count; /* Number of errors with run files. */
 	char first_problem[sizeof(((struct host_problem *)NULL)->text)];
 	int64_t previous_ns; /* Time of the previous check, or 0 if unknown. */

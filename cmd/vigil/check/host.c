@@ -271,7 +271,7 @@ int apply_own_heartbeat(struct jobs *j, const char *store, const struct host_lim
 	 * Reuse the heartbeat's time.  With a second reading of the clock, this host could appear
 	 * silent to its own check.
 	 */
-	if (l != NULL)
-		jobs_tick(j, hb.received_ns);
+	jobs_set_local(j);
+	jobs_tick(j, hb.received_ns);
 	return 0;
 }

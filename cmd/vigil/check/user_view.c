@@ -174,18 +174,20 @@ static int open_views_dir(int store, struct err *e)
 
 int user_views_write(struct job_store *s, struct err *e)
 {
-	const uint64_t last = evlog_durable(s->events);
+	const struct host_entry *host = jobs_host_named(s->jobs, own_host_name());
+	/* Views are also renewed without new events, or it would seem that the checks have stopped. */
+	const uint64_t last[] = {evlog_durable(s->events),
+	                         host != NULL ? (uint64_t)(host->time_ns / JOBS_GONE_NS) : 0};
 	struct buf stamp = {0};
 	struct err why;
 	int users = open_views_dir(s->dir, e);
 	int result = users < 0 ? -1 : 0;
 
-	if (users >= 0 &&
-	    (file_read(users, STAMP, sizeof(last), &stamp, &why) < 0 || stamp.len != sizeof(last) ||
-	     memcmp(stamp.data, &last, stamp.len) != 0)) {
+	if (users >= 0 && (file_read(users, STAMP, sizeof(last), &stamp, &why) < 0 ||
+	                   stamp.len != sizeof(last) || memcmp(stamp.data, last, stamp.len) != 0)) {
 		result = write_all_user_views(s, users, e);
 		if (result == 0)
-			result = file_replace_unsynced(&io_os, users, STAMP, &last, sizeof(last),
+			result = file_replace_unsynced(&io_os, users, STAMP, last, sizeof(last),
 			                               0600, e);
 	}
 	file_close(&io_os, users);

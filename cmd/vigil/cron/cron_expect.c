@@ -31,7 +31,7 @@ struct job_line {
 	char every[SCHEDULE_TEXT_MAX + 1];
 	int64_t grace_ns; /* The grace period, or -1 for the default. */
 	uint32_t fails;
-	bool is_conditional, is_delayed;
+	bool is_conditional, is_delayed, lacks_every;
 	int64_t changed_ns; /* When the line's crontab was last changed. */
 };
 
@@ -232,6 +232,7 @@ static void collect_job_line(struct call_finder *f, const struct resolved_call *
 	struct crontab_sync *x = container_of(f, struct crontab_sync, finder);
 	struct job_line l = {.is_conditional = p->call->is_conditional,
 	                     .is_delayed = p->call->is_delayed,
+	                     .lacks_every = p->call->every.p != NULL && p->call->every.len == 0,
 	                     .changed_ns = p->table->changed_ns};
 	struct err ignored;
 
@@ -449,6 +450,36 @@ static int reschedule_after_edit(struct crontab_sync *x, const struct job_entry 
 	                            first_due_ns(first, first_ns - MINUTE_NS), e);
 }
 
+static int add_line_record(struct crontab_sync *x, const struct job_entry *job,
+                           enum line_presence line, struct err *e)
+{
+	struct run_record r = job_make_schedule_record(job, x->now_ns);
+
+	r.line = line;
+	r.is_from_crontab = true;
+	return add_crontab_record(x, r, e);
+}
+
+/* A job that has run has a schedule if one of its lines has EVERY, whatever its runs have given. */
+static int sync_started_job(struct crontab_sync *x, const struct job_entry *job,
+                            const struct job_line *lines, size_t count, struct err *e)
+{
+	const bool has_schedule = job->every[0] != '\0' && strcmp(job->every, "@reboot") != 0;
+	bool lacks_every = !x->is_incomplete;
+
+	if (job->line != LINE_PRESENT && add_line_record(x, job, LINE_PRESENT, e) < 0)
+		return -1;
+	for (const struct job_line *l = lines; l < lines + count; l++) {
+		lacks_every &= l->lacks_every;
+		if (!has_schedule && !l->is_conditional && *l->every != '\0' &&
+		    strcmp(l->every, "@reboot") != 0)
+			return add_scheduled_record(x, l, l->every, first_due_ns(l, x->now_ns), e);
+	}
+	if (has_schedule && lacks_every)
+		return add_crontab_record(x, job_make_record(job, RECORD_SCHEDULED, x->now_ns), e);
+	return reschedule_after_edit(x, job, lines, count, e);
+}
+
 static int sync_job_schedule(struct crontab_sync *x, const struct job_line *lines, size_t count,
                              struct err *e)
 {
@@ -458,7 +489,7 @@ static int sync_job_schedule(struct crontab_sync *x, const struct job_line *line
 	struct err ignored;
 
 	if (job != NULL && job->begin_ns != 0)
-		return reschedule_after_edit(x, job, lines, count, e);
+		return sync_started_job(x, job, lines, count, e);
 	/* A full job table would reject the record, and every check would add it again. */
 	if (jobs_check_limits(x->store->jobs, host, user, name, &ignored) < 0)
 		return 0;
@@ -467,8 +498,8 @@ static int sync_job_schedule(struct crontab_sync *x, const struct job_line *line
 
 /* ---- Jobs whose lines have been removed */
 
-static bool has_unconditional_line(const struct job_line *lines, size_t count,
-                                   const struct job_entry *job)
+/* Until a job has run, only a line that always starts it counts. */
+static bool job_has_line(const struct job_line *lines, size_t count, const struct job_entry *job)
 {
 	struct job_line key = {0};
 	const struct job_line *l;
@@ -479,21 +510,25 @@ static bool has_unconditional_line(const struct job_line *lines, size_t count,
 	while (l != NULL && l > lines && compare_job_lines(l - 1, &key) == 0)
 		l--;
 	for (; l != NULL && l < lines + count && compare_job_lines(l, &key) == 0; l++)
-		if (!l->is_conditional)
+		if (!l->is_conditional || job->begin_ns != 0)
 			return true;
 	return false;
 }
 
-static int forget_removed_cron_jobs(struct crontab_sync *x, const struct job_line *lines,
-                                    size_t count, struct err *e)
+static int handle_removed_lines(struct crontab_sync *x, const struct job_line *lines, size_t count,
+                                struct err *e)
 {
 	for (size_t i = 0; !x->is_incomplete && i < jobs_count(x->store->jobs); i++) {
 		const struct job_entry *job = jobs_at(x->store->jobs, i);
+		const bool is_only_expected = job->is_from_crontab && job->begin_ns == 0;
 
-		if (job->is_from_crontab && job->begin_ns == 0 &&
-		    strcmp(job->host->name, own_host_name()) == 0 &&
-		    !has_unconditional_line(lines, count, job) &&
-		    add_crontab_record(x, job_make_record(job, RECORD_FORGET, x->now_ns), e) < 0)
+		if ((!is_only_expected && job->line != LINE_PRESENT) ||
+		    strcmp(job->host->name, own_host_name()) != 0 ||
+		    job_has_line(lines, count, job))
+			continue;
+		if ((is_only_expected
+		         ? add_crontab_record(x, job_make_record(job, RECORD_FORGET, x->now_ns), e)
+		         : add_line_record(x, job, LINE_REMOVED, e)) < 0)
 			return -1;
 	}
 	return 0;
@@ -514,7 +549,7 @@ int cron_expect_jobs(struct job_store *s, const char *store_path, int64_t now_ns
 	x.is_incomplete |= x.lines.failed;
 	lines = (const struct job_line *)(void *)x.lines.data;
 	count = x.lines.len / sizeof(*lines);
-	result = forget_removed_cron_jobs(&x, lines, count, e);
+	result = handle_removed_lines(&x, lines, count, e);
 	for (size_t i = 0, end = 0; result == 0 && i < count; i = end) {
 		while (end < count && compare_job_lines(&lines[i], &lines[end]) == 0)
 			end++;

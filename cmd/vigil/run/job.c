@@ -76,30 +76,15 @@ struct run_record make_run_begin_record(const struct job_args *args, int64_t now
 	                       .trace = current_trace_id(),
 	                       .fails = args->fails > 0 ? args->fails : 1};
 	schedule_east *const east = schedule_zone(&args->schedule);
-	int64_t due_ns = schedule_due_ns(&args->schedule, now_ns, east);
 
 	if (args->every.len <= RECORD_EVERY_MAX)
 		r.every = args->every;
-	if (due_ns == SCHEDULE_NEVER)
+	record_set_due_times(&r, &args->schedule, east);
+	if (r.due_ns == 0)
 		return r;
-	r.due_ns = due_ns;
 	r.grace_ns =
 	    args->grace_ns >= 0 ? args->grace_ns : schedule_grace_ns(&args->schedule, now_ns, east);
 	return r;
-}
-
-/*
- * If a run with fixed times has lasted beyond its next due time, the following start is computed
- * from its end.  In all other cases the result is 0.
- */
-int64_t find_next_due_ns(const struct schedule *s, const struct run_record *r)
-{
-	int64_t next_ns;
-
-	if (!schedule_has_fixed_times(s) || r->due_ns == 0 || r->end_ns <= r->due_ns)
-		return 0;
-	next_ns = schedule_next_ns(s, r->end_ns, schedule_zone(s));
-	return next_ns != SCHEDULE_NEVER ? next_ns : 0;
 }
 
 /* ---- Jobs that cannot be wrapped. */
@@ -168,8 +153,9 @@ static bool end_open_run(int dir, struct span job, struct run_record *r)
 		return false;
 	r->took_ns = r->end_ns - run.begin_ns;
 	r->due_ns = run.due_ns;
-	r->next_ns =
-	    schedule_read(run.every, &schedule, &e) == 0 ? find_next_due_ns(&schedule, r) : 0;
+	r->next_ns = 0;
+	if (r->due_ns != 0 && schedule_read(run.every, &schedule, &e) == 0)
+		record_set_due_times(r, &schedule, schedule_zone(&schedule));
 	if (run_file_reopen(&f, dir, run.name, &e) < 0 ||
 	    run_file_end(&f, r, (struct span){0}, &e) < 0)
 		tool_fail(&e);

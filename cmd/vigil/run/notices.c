@@ -66,8 +66,11 @@ void notices_finish(struct run_notices *n, bool is_shared, struct run_record *r)
 		*v = (struct job_verdict){.kind = JOB_FAILED, .status = r->status};
 	else
 		*v = job_verdict_of(&n->listener.evidence, r->status);
-	if (is_shared && v->reason == SKIP_TEMPFAIL)
+	if (is_shared && v->reason == SKIP_TEMPFAIL &&
+	    !(v->kind == JOB_FAILED && n->listener.evidence.has_failed)) {
+		v->kind = JOB_SKIPPED;
 		v->reason = SKIP_LOCKED_ELSEWHERE;
+	}
 	job_notice_verdict(v);
 
 	r->problems = buf_span(&n->problems);

@@ -13,6 +13,7 @@
 #include "os/wait.h"
 #include "run/job_output.h"
 #include "run/notices.h"
+#include "schedule_zone.h"
 #include "tool/due_env.h"
 #include "tool/trace/new_span.h"
 #include "tool/trace/trace_keep.h"
@@ -56,7 +57,7 @@ struct wrapper {
 
 	struct command command;
 	struct buf job; /* The environment entries VIGIL_JOB and SHOAL_TIMEOUT. */
-	const char *env[4];
+	const char *env[5];
 	struct run_notices notices;
 	struct sig sig;
 	struct job_output output;
@@ -122,7 +123,8 @@ static void finish_wrapper_run_file(struct wrapper *w)
 		return;
 	(void)getrusage(RUSAGE_CHILDREN, &use);
 	r->end_ns = clock_wall_ns();
-	r->next_ns = find_next_due_ns(&w->args.schedule, r);
+	if (r->due_ns != 0 && r->end_ns > r->due_ns)
+		record_set_due_times(r, &w->args.schedule, schedule_zone(&w->args.schedule));
 	r->took_ns = clock_mono_ns() - w->mono_ns;
 	r->cpu_ns = cpu_time_to_ns(&use.ru_utime) + cpu_time_to_ns(&use.ru_stime);
 	r->memory = (uint64_t)use.ru_maxrss * 1024;
@@ -152,6 +154,19 @@ static int write_run_begin(void *arg, struct err *e)
 	return 0;
 }
 
+/* Returns true if the command is shoal doctor itself, possibly inside other wrappers. */
+static bool is_doctor_command(char **argv)
+{
+	for (; argv[1] != NULL; argv++) {
+		const char *slash = strrchr(argv[0], '/');
+
+		if (strcmp(slash != NULL ? slash + 1 : argv[0], "shoal") == 0 &&
+		    strcmp(argv[1], "doctor") == 0)
+			return true;
+	}
+	return false;
+}
+
 static int start_job_command(struct wrapper *w, char **argv, struct err *e)
 {
 	size_t count = 0;
@@ -165,6 +180,8 @@ static int start_job_command(struct wrapper *w, char **argv, struct err *e)
 		return -1;
 	for (const char *entry = NULL; span_next_name(buf_span(&w->job), &entry);)
 		w->env[count++] = entry;
+	if (is_doctor_command(argv))
+		w->env[count++] = JOB_DOCTOR_VARIABLE "=1";
 	w->env[count] = w->notices.listener.variable;
 	w->command = wrapped_command(argv, &w->sig);
 	w->command.spec.env = w->env;

@@ -16,6 +16,7 @@
 #include "check/handover.h"
 #include "check/user_view.h"
 #include "os/file.h"
+#include "schedule_zone.h"
 #include "setup/host_files.h"
 #include "store_path.h"
 #include "vigil.h"
@@ -123,13 +124,36 @@ static int drop_runs_without_files(struct adoption *a, struct err *e)
 static int copy_record_to_new_host(const struct run_record *r, void *arg, struct err *e)
 {
 	struct adoption *a = arg;
+	const struct jobs *j = a->c.store->jobs;
 	struct run_record copy = *r;
+	const struct job_entry *job;
 
 	if (r->job.len == 0 || !span_is(r->host, span_str(a->old_host)) ||
-	    jobs_find(a->c.store->jobs, r->host, r->user, r->job) == NULL)
+	    (job = jobs_find(j, r->host, r->user, r->job)) == NULL)
 		return 0;
+	if (job_has_successor(j, job, own_host_name())) {
+		if (r->kind != RECORD_ENDED && r->kind != RECORD_MUTE)
+			return 0;
+		copy.is_superseded = true;
+	}
 	copy.host = span_str(own_host_name());
 	return add_adoption_record(a, &copy, e);
+}
+
+/* Gives the old schedule to a successor that has only been run without EVERY. */
+static void put_missing_schedule(const struct adoption *a, const struct job_entry *job,
+                                 struct buf *lines)
+{
+	struct run_record r = job_make_record(job, RECORD_BEGAN, 0);
+	const struct job_entry *successor =
+	    jobs_find(a->c.store->jobs, span_str(own_host_name()), r.user, r.job);
+
+	if (successor->every[0] != '\0' || job->due_ns == 0)
+		return;
+	r.at_ns = successor->begin_ns;
+	jobs_complete_run(a->c.store->jobs, &r, schedule_zone, a->c.now_ns);
+	r.kind = RECORD_SCHEDULED;
+	record_line_put(lines, LINE_STATE, &r);
 }
 
 /*
@@ -141,13 +165,23 @@ static int copy_states_to_new_host(struct adoption *a, struct err *e)
 	const struct jobs *j = a->c.store->jobs;
 	struct buf lines = {0};
 
-	for (size_t i = 0; i < jobs_count(j); i++)
-		if (is_job_of_old_host(a, jobs_at(j, i)) &&
-		    !job_has_successor(j, jobs_at(j, i), own_host_name()))
-			handover_put_job(a->c.store, jobs_at(j, i), &lines);
+	for (size_t i = 0; i < jobs_count(j); i++) {
+		const struct job_entry *job = jobs_at(j, i);
+
+		if (!is_job_of_old_host(a, job))
+			continue;
+		if (job_has_successor(j, job, own_host_name()))
+			put_missing_schedule(a, job, &lines);
+		else
+			handover_put_job(a->c.store, job, &lines);
+	}
 	return add_state_lines(a, &lines, own_host_name(), e);
 }
 
+/*
+ * The table is saved before the old name is forgotten.  The next check then applies that record
+ * again, and resolves the incidents that receivers have opened under the old name.
+ */
 static int move_jobs_to_new_host(struct adoption *a, struct err *e)
 {
 	struct job_store *s = a->c.store;
@@ -170,8 +204,8 @@ static int adopt_jobs_of_old_host(struct adoption *a, struct err *e)
 		return 0;
 	if (run_files_visit_all(s->dir, add_old_control_record, NULL, a, e) < 0 ||
 	    commit_adoption(a, e) < 0 || drop_runs_without_files(a, e) < 0 ||
-	    (strcmp(a->old_host, own_host_name()) != 0 && move_jobs_to_new_host(a, e) < 0) ||
-	    job_store_save(s, e) < 0)
+	    (strcmp(a->old_host, own_host_name()) != 0 ? move_jobs_to_new_host(a, e)
+	                                               : job_store_save(s, e)) < 0)
 		return -1;
 	return geteuid() == 0 && host_store_is_shared(s->dir, ".") ? user_views_write(s, e) : 0;
 }

@@ -87,8 +87,7 @@ static void add_job_state_cell(struct table *t, const struct job_entry *job)
 	if (problems > 0)
 		buf_printf(&b, ", %zu problem%s", problems, problems > 1 ? "s" : "");
 	if (job->skip != SKIP_NONE)
-		buf_printf(&b, "%s: %s",
-		           strcmp(job_state_name(job), "skipped") == 0 ? "" : ", skipped",
+		buf_printf(&b, "%s: %s", job_state_of(job) == STATE_SKIPPED ? "" : ", skipped",
 		           skip_reason_text(job->skip));
 	if (job_is_muted(job))
 		buf_add_str(&b, ", muted");
@@ -162,11 +161,25 @@ void print_job_problems(const struct job_entry *job, const char *label, const ch
 			tool_printf("%s%s%s\n", label, separator, job->problems[i].text);
 }
 
+static void warn_if_unchecked(const struct host_entry *host)
+{
+	struct buf at = {0};
+
+	if (host->unchecked_since_ns == 0)
+		return;
+	jobs_put_local_time(&at, host->unchecked_since_ns, clock_utc_offset_s);
+	tool_flush();
+	tool_warn("no check since %.*s, so no alerts are sent: does cron run 'vigil check'?",
+	          (int)at.len, at.data);
+	buf_done(&at);
+}
+
 static void print_open_problems(const struct jobs *j)
 {
 	for (size_t i = 0; i < jobs_host_count(j); i++) {
 		const struct host_entry *host = jobs_host_at(j, i);
 
+		warn_if_unchecked(host);
 		for (uint32_t k = 0; k < host->problem_count; k++)
 			if (host->problems[k].incident.resolved_ns == 0)
 				tool_printf("%s: %s: %s\n", host->name, host->problems[k].name,

@@ -11,8 +11,15 @@
 #include "check/user_view.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "schedule_zone.h"
 #include "store_path.h"
 #include "vigil.h"
+
+/*
+ * A server saves its table only every few minutes, and decides itself when a host is gone.  A view
+ * of its directory does so only if the server has evidently stopped.
+ */
+#define SERVER_TABLE_AGE_MAX_NS (25 * (3600 * CLOCK_NS_PER_SEC))
 
 /* ---- Records from run files */
 
@@ -64,6 +71,7 @@ static int apply_run_file_to_view(const struct run_found *found, void *arg, stru
 	int known;
 
 	complete_run_record(&r, found, clock_wall_ns());
+	jobs_complete_run(v->store.jobs, &r, schedule_zone, clock_wall_ns());
 	known = job_store_has_applied(&v->store, &r, e);
 	if (known == 0)
 		/* Ignore errors, such as a full table. */
@@ -100,6 +108,8 @@ void view_open(struct job_view *v, const char *given)
 		if (v->store.jobs == NULL)
 			tool_dief(TOOL_OSERR, "out of memory");
 	}
+	if (is_store_of_server(v->store.dir))
+		jobs_set_silence_timeout(v->store.jobs, SERVER_TABLE_AGE_MAX_NS);
 	if (v->store.dir >= 0 && (view_visit_run_files(v, apply_run_file_to_view, v, &e) < 0 ||
 	                          (jobs_count(v->store.jobs) > 0 &&
 	                           apply_own_heartbeat(v->store.jobs, v->path, NULL, &e) < 0)))

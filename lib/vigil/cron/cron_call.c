@@ -122,7 +122,7 @@ static size_t parse_vigil_call(struct call_scan *s, const struct simple_command 
                                struct cron_call call)
 {
 	static const char *const verbs[CRON_VERBS] = {"check", "run", "start", "ping", "end"};
-	struct span operand[3] = {{NULL, 0}, {"", 0}, {NULL, 0}};
+	struct span operand[3] = {{NULL, 0}, {"", 0}, {"", 0}};
 	size_t operands = 0;
 
 	for (; i < c->count && !word_equals(c->value[i], "--"); i++)

@@ -21,9 +21,9 @@ enum cron_verb { CRON_CHECK, CRON_RUN, CRON_START, CRON_PING, CRON_END, CRON_VER
  */
 struct cron_call {
 	enum cron_verb verb;
-	/* The job's name.  If it is missing, the span is empty but its pointer is not NULL. */
-	struct span name;
-	struct span every, grace, fails;
+	/* If these operands are missing, the span is empty but its pointer is not NULL. */
+	struct span name, every;
+	struct span grace, fails;
 	struct span store;           /* The argument of -s. */
 	const struct shell_env *env; /* The environment that vigil will see. */
 	bool is_conditional;  /* True if the call follows &&, ||, if, or a program such as flock. */

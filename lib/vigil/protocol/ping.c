@@ -154,6 +154,19 @@ static void split_action_from_query(struct ping *p)
 		p->query = before;
 }
 
+bool ping_query_says_failed(struct span query)
+{
+	while (query.len > 0) {
+		const struct span param = span_cut(&query, '&');
+
+		if (span_is(param, span_str("status=down")) ||
+		    span_is(param, span_str("state=fail")) ||
+		    span_is(param, span_str("success=false")))
+			return true;
+	}
+	return false;
+}
+
 int ping_parse(struct span path, struct span query, enum ping_form form, struct ping *ret,
                struct err *e)
 {
@@ -169,6 +182,7 @@ int ping_parse(struct span path, struct span query, enum ping_form form, struct 
 		               "has up to %d letters, digits, '-', '_' and '.'",
 		               PING_SLUG_MAX);
 	if (path.len == 0) {
+		ret->status = ping_query_says_failed(query);
 		split_action_from_query(ret);
 		return 0;
 	}

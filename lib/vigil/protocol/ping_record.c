@@ -17,8 +17,8 @@ struct ping_settings ping_settings_of(const struct job_entry *job,
 		snprintf(s.every, sizeof(s.every), "%s", job->every);
 		snprintf(s.zone, sizeof(s.zone), "%s", job->zone);
 		s.grace_ns = job->grace_ns;
+		s.is_grace_derived = job->is_grace_derived;
 	}
-	s.has_run_limit = true;
 	return s;
 }
 
@@ -47,6 +47,7 @@ int ping_set_grace(struct ping_settings *s, const char *text, struct err *e)
 	if (text_duration_ns(text, &ns, e) < 0)
 		return -1;
 	s->grace_ns = ns > SCHEDULE_PERIOD_MAX_NS ? SCHEDULE_PERIOD_MAX_NS : (int64_t)ns;
+	s->is_grace_derived = false;
 	return 0;
 }
 
@@ -106,11 +107,17 @@ static struct run_record new_ping_record(const struct ping_context *c, enum run_
 	                       .zone = span_str(c->settings.zone),
 	                       .due_ns = zero_if_never(schedule_due_ns(&s, c->now_ns, c->east)),
 	                       .grace_ns = c->settings.grace_ns,
+	                       .is_grace_derived = c->settings.is_grace_derived,
 	                       .fails = 1,
 	                       .is_open = true};
+	int64_t derived_ns;
 
-	if (r.grace_ns == PING_GRACE_DERIVED)
-		r.grace_ns = r.due_ns != 0 ? schedule_grace_ns(&s, c->now_ns, c->east) : 0;
+	if (!c->settings.has_every_only)
+		return r;
+	derived_ns = r.due_ns != 0 ? schedule_grace_ns(&s, c->now_ns, c->east) : 0;
+	if (c->job == NULL || strcmp(c->job->every, c->settings.every) != 0)
+		r.grace_ns = derived_ns;
+	r.is_grace_derived |= r.grace_ns == derived_ns;
 	return r;
 }
 
@@ -122,15 +129,14 @@ static bool is_schedule_unchanged(const struct ping_context *c)
 
 /*
  * Returns the time after which a run that starts now counts as hung, or 0 for the default rule.  A
- * start does not postpone the time by which a success is needed; otherwise a job that keeps
- * restarting would never cause an alert.  A job that is already past that time, or has an open
+ * start does not postpone the time by which a success is needed.  A job that is already past that time, or has an open
  * incident, gets the whole grace period.
  */
 static int64_t hung_limit_for_start(const struct ping_context *c, int64_t grace_ns)
 {
 	const struct job_entry *job = c->job;
 
-	if (!c->settings.has_run_limit || grace_ns == 0)
+	if (c->settings.has_every_only || c->settings.is_grace_derived || grace_ns == 0)
 		return 0;
 	if (is_schedule_unchanged(c) && !incident_is_open(&job->incident) && job->ran_due_ns != 0 &&
 	    job->ran_due_ns < c->now_ns && job->ran_due_ns + grace_ns > c->now_ns)

@@ -14,18 +14,13 @@
 /* The host name and user name of all jobs that are known by pings. */
 #define PING_HOST "ping"
 
-/* A value of grace_ns that means: derive it with schedule_grace_ns(). */
-#define PING_GRACE_DERIVED (-1)
-
 struct ping_settings {
 	char every[RECORD_EVERY_MAX + 1]; /* The schedule, or "" if the job has no schedule. */
 	char zone[RECORD_ZONE_MAX + 1];   /* The time zone, or "" for the server's zone. */
 	int64_t grace_ns;
-	/*
-	 * If true, an open run is hung after the grace period.  If false, the default rule of
-	 * INCIDENT_HUNG applies.
-	 */
-	bool has_run_limit;
+	bool is_grace_derived; /* As in struct run_record. */
+	/* The ping has every= without grace=, so the grace period does not limit the run it starts. */
+	bool has_every_only;
 };
 
 /* The inputs from which the record of a ping is made.  The record borrows from this struct. */

@@ -32,6 +32,18 @@ const char *run_end_name(enum run_end end)
 	return names[end];
 }
 
+void record_set_due_times(struct run_record *r, const struct schedule *s, schedule_east *east)
+{
+	if (r->due_ns == 0)
+		r->due_ns = schedule_due_ns(s, r->at_ns, east);
+	if (schedule_has_fixed_times(s) && r->end_ns > r->due_ns)
+		r->next_ns = schedule_next_ns(s, r->end_ns, east);
+	if (r->due_ns == SCHEDULE_NEVER)
+		r->due_ns = 0;
+	if (r->next_ns == SCHEDULE_NEVER)
+		r->next_ns = 0;
+}
+
 /* ---- Writing. */
 
 /*
@@ -55,6 +67,7 @@ static void put_schedule_members(struct buf *b, const struct run_record *r)
 	member_put_time(b, "due", r->due_ns);
 	if (r->grace_ns > 0)
 		member_put_ms(b, "grace_ms", r->grace_ns);
+	member_put_true(b, "grace_derived", r->is_grace_derived);
 	if (r->fails > 1)
 		json_add_u64(b, "fails", r->fails);
 }
@@ -64,6 +77,7 @@ static void put_begin_members(struct buf *b, const struct run_record *r)
 	member_put_text(b, "job", r->job);
 	member_put_time(b, "begin", r->at_ns);
 	put_schedule_members(b, r);
+	member_put_true(b, "superseded", r->is_superseded);
 	member_put_true(b, "open", r->is_open);
 	member_put_text(b, "trace", r->trace);
 	member_put_time(b, "limit", r->limit_ns);
@@ -125,6 +139,8 @@ static void put_control_members(struct buf *b, const struct run_record *r)
 	if (r->kind == RECORD_SCHEDULED) {
 		put_schedule_members(b, r);
 		member_put_true(b, "crontab", r->is_from_crontab);
+		member_put_true(b, r->line == LINE_PRESENT ? "has_line" : "lost_line",
+		                r->line != LINE_UNKNOWN);
 	}
 	if (r->kind == RECORD_STATE) {
 		member_put_time(b, "since", r->since_ns);
@@ -233,6 +249,7 @@ static int get_schedule_members(const struct json_doc *d, struct run_record *r, 
 	    member_get_ms(d, "grace_ms", &r->grace_ns, e) < 0 ||
 	    member_get_int(d, "fails", RECORD_FAILS_MAX, &fails, e) < 0)
 		return -1;
+	r->is_grace_derived = member_is_true(d, "grace_derived");
 	r->fails = fails > 0 ? (uint32_t)fails : 1;
 	return 0;
 }
@@ -248,6 +265,7 @@ static int get_begin_members(const struct json_doc *d, struct run_record *r, str
 		return -1;
 	if (r->job.len == 0 || r->at_ns == 0)
 		return err_set(e, EBADMSG, "a run needs \"job\" and \"begin\"");
+	r->is_superseded = member_is_true(d, "superseded");
 	r->is_open = member_is_true(d, "open");
 	r->kind = RECORD_BEGAN;
 	return 0;
@@ -379,6 +397,9 @@ static int get_control_members(const struct json_doc *d, enum run_record_kind ki
 		return get_state_members(d, r, e);
 	if (kind == RECORD_SCHEDULED) {
 		r->is_from_crontab = member_is_true(d, "crontab");
+		r->line = member_is_true(d, "has_line")    ? LINE_PRESENT
+		          : member_is_true(d, "lost_line") ? LINE_REMOVED
+		                                           : LINE_UNKNOWN;
 		return get_schedule_members(d, r, e);
 	}
 	if (kind == RECORD_LOGGED)

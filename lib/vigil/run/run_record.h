@@ -44,6 +44,7 @@
 #include "base/skip_reason.h"
 #include "base/span.h"
 #include "vigil/run/measurement.h"
+#include "vigil/schedule/schedule.h"
 
 #define RECORD_NAME_MAX   100 /* Longest job name, in bytes. */
 #define RECORD_HOST_MAX   64
@@ -116,6 +117,9 @@ static inline bool run_end_is_failure(enum run_end end)
 	return end == RUN_FAILED || end == RUN_LOST;
 }
 
+/* Whether vigil check has found a line of a job in a crontab.  The values are stored. */
+enum line_presence { LINE_UNKNOWN, LINE_PRESENT, LINE_REMOVED };
+
 /*
  * A parsed record.  Its spans are borrowed from the text that was parsed.  Times are wall-clock
  * times in UTC, and 0 means not set.
@@ -139,6 +143,14 @@ struct run_record {
 	struct span trace; /* Id of the run's trace, or empty if it is not traced. */
 	struct span zone;  /* Time zone of a ping job's schedule, or empty for the server's zone. */
 	bool is_from_crontab; /* For RECORD_SCHEDULED: vigil check found the job in a crontab. */
+	/*
+	 * If this is set, a RECORD_SCHEDULED changes nothing else.  It repeats the schedule only for
+	 * servers that do not know this member.
+	 */
+	enum line_presence line;
+	/* For a ping: the grace period was derived from the period, and does not limit a run. */
+	bool is_grace_derived;
+	bool is_superseded; /* A newer run was already known, so this run does not set the state. */
 	/* Members for RECORD_BEGAN: */
 	/*
 	 * The run counts as hung after this time.  If 0, the default rule of INCIDENT_HUNG applies.
@@ -205,6 +217,12 @@ int record_check_name(const char *what, struct span name, size_t max, struct err
  * set `end` to RUN_FAILED instead of calling this function.
  */
 enum run_end record_classify_end(const struct run_record *r);
+
+/*
+ * Sets due_ns of a run.  If the schedule has fixed times and the run has lasted beyond that time,
+ * also sets next_ns.
+ */
+void record_set_due_times(struct run_record *r, const struct schedule *s, schedule_east *east);
 
 /*
  * These functions append the first and the second line of a run's file, each with its newline.

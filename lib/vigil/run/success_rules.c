@@ -52,6 +52,22 @@ static bool is_listed_as_ok(const struct success_rules *rules, const struct run_
 	       (r->skip == SKIP_NONE || r->skip == SKIP_TEMPFAIL);
 }
 
+/* dlock does not know the list, so it reports a slot with a listed status as failed. */
+static bool is_slot_listed_as_ok(const struct success_rules *rules, struct span detail)
+{
+	const char *words =
+	    memmem(detail.p, detail.len, SKIP_SLOT_STATUS, strlen(SKIP_SLOT_STATUS));
+	struct err ignored;
+	uint64_t status;
+
+	if (words == NULL)
+		return false;
+	span_take(&detail, (size_t)(words - detail.p) + strlen(SKIP_SLOT_STATUS));
+	return text_get_u64(detail.p, detail.len, 1, STATUS_CANNOT_EXECUTE - 1, &status,
+	                    &ignored) == 0 &&
+	       rules->is_ok[status];
+}
+
 static void put_broken_bound(struct buf *b, double value, const char *words, double bound)
 {
 	buf_add_str(b, "the value ");
@@ -81,6 +97,9 @@ void success_rules_apply(const struct success_rules *rules, struct run_record *r
                          struct buf *text)
 {
 	r->measured = rules->bounds;
+	if ((r->skip == SKIP_SLOT_FAILED || r->skip == SKIP_TEMPFAIL) && r->skip_detail.len > 0 &&
+	    is_slot_listed_as_ok(rules, r->skip_detail))
+		r->skip = SKIP_SLOT_DONE;
 	if (is_listed_as_ok(rules, r)) {
 		r->is_status_ok = true;
 		r->end = RUN_SUCCEEDED;

@@ -258,6 +258,17 @@ struct run_record job_make_record(const struct job_entry *job, enum run_record_k
 	                           .at_ns = at_ns};
 }
 
+struct run_record job_make_schedule_record(const struct job_entry *job, int64_t at_ns)
+{
+	struct run_record r = job_make_record(job, RECORD_SCHEDULED, at_ns);
+
+	r.every = span_str(job->every);
+	r.due_ns = job->due_ns;
+	r.grace_ns = job->grace_ns;
+	r.fails = job->fails;
+	return r;
+}
+
 /* ---- Limits */
 
 static size_t count_jobs_of_host(const struct jobs *j, struct span name)
@@ -426,15 +437,19 @@ static int apply_record_to_job(struct jobs *j, struct job_entry *job, const stru
 		mark_job_notified(job, r);
 		return 0;
 	case RECORD_SCHEDULED:
-		job_set_schedule(job, r);
+		if (r->line != LINE_UNKNOWN)
+			job->line = r->line;
+		else
+			job_set_schedule(job, r);
 		return 0;
 	case RECORD_STATE:
 		return job_merge_state(j, job, r, e);
 	case RECORD_BEGAN:
 	case RECORD_ENDED:
 		job_apply_run(job, r);
-		return r->problems.len > 0 ? job_update_problems(j, job, r->problems, r->end_ns, e)
-		                           : 0;
+		return r->problems.len > 0 && !r->is_superseded
+		           ? job_update_problems(j, job, r->problems, r->end_ns, e)
+		           : 0;
 	default:
 		return 0;
 	}
@@ -459,6 +474,9 @@ int jobs_apply_record(struct jobs *j, const struct run_record *r, struct err *e)
 			forget_job(j, r);
 		return 0;
 	}
+	/* A change of its line must not bring back a job that was forgotten on the server. */
+	if (r->line != LINE_UNKNOWN && jobs_find(j, r->host, r->user, r->job) == NULL)
+		return 0;
 	if (jobs_check_limits(j, r->host, r->user, r->job, e) < 0) {
 		open_job_limit_incident(host, r->at_ns, e);
 		return -1;

@@ -39,6 +39,7 @@
 #include "base/span.h"
 #include "vigil/run/problem_list.h"
 #include "vigil/run/run_record.h"
+#include "vigil/schedule/schedule.h"
 #include "vigil/table/week.h"
 
 /* Maximum number of jobs in a table.  Adding another job fails with ENOSPC. */
@@ -138,9 +139,11 @@ struct job_entry {
 	uint32_t fails;
 	/* True if the schedule was read from a crontab and no run has begun since. */
 	bool is_from_crontab;
-	int64_t scheduled_ns; /* When the schedule was last set without a run. */
-	int64_t begin_ns;     /* When the latest run began. */
-	int64_t due_ns;       /* When the next run must begin, or 0 if the job has no schedule. */
+	enum line_presence line;
+	bool is_grace_derived; /* As in struct run_record. */
+	int64_t scheduled_ns;  /* When the schedule was last set without a run. */
+	int64_t begin_ns;      /* When the latest run began. */
+	int64_t due_ns;        /* When the next run must begin, or 0 if the job has no schedule. */
 	int64_t period_ns;
 	int64_t grace_ns;
 
@@ -160,6 +163,12 @@ struct job_entry {
 	int64_t ran_due_ns; /* The due time that followed the last run that was not skipped. */
 	/* The due time that followed the last run that was not refused; see job_is_refused(). */
 	int64_t work_due_ns;
+	/* When the current series of runs that exit with status 75 began, or 0. */
+	int64_t tempfail_since_ns;
+	/* The limit of the first run that a new start has replaced since a run last ended, or 0. */
+	int64_t replaced_limit_ns;
+	/* Number of replaced runs with a run id of their own whose end may still be reported. */
+	uint32_t overlapping_count;
 	/* The following members come from runs that this host skipped in favor of another host: */
 	int64_t other_holds_ns; /* When the other host last held the lock. */
 	/* When the other host was last found to have succeeded in the time slot. */
@@ -211,9 +220,11 @@ struct host_entry {
 	int64_t time_ns;
 	int64_t boot_ns, awake_ns;
 	unsigned char boot_id[16];
-	/* The latest period in which the host was off or asleep, or in which no check ran on it. */
+	/* The latest period in which the host was off or asleep. */
 	int64_t downtime_begin_ns, downtime_end_ns;
 	int64_t jumped_ns; /* Sum of all jumps of the host's clock. */
+	/* Only in a view: the time of the last check if the checks have stopped, or else 0. */
+	int64_t unchecked_since_ns;
 	struct incident gone;
 	struct host_problem problems[JOBS_HOST_PROBLEMS_MAX];
 	uint32_t problem_count;
@@ -252,6 +263,16 @@ void jobs_free(struct jobs *j);
 int jobs_apply_record(struct jobs *j, const struct run_record *r, struct err *e);
 
 /*
+ * Completes the record of a run on its host, before it is stored or applied.  A run without a
+ * schedule gets the job's schedule, which it borrows from the table, and a run that is older than
+ * the job's last run is marked as superseded.  A server could do neither, because it knows neither
+ * the host's time zone nor whether its clock was just set back.
+ */
+typedef schedule_east *schedule_zone_fn(const struct schedule *s);
+void jobs_complete_run(const struct jobs *j, struct run_record *r, schedule_zone_fn *zone_of,
+                       int64_t now_ns);
+
+/*
  * Returns 0 if the job is in the table or may be added to it.  Otherwise fails with ENOSPC and a
  * message that names the limit.
  */
@@ -269,6 +290,7 @@ struct heartbeat {
 	int64_t awake_ns;
 	unsigned char boot_id[16];
 	int64_t downtime_begin_ns, downtime_end_ns, jumped_ns; /* As in struct host_entry. */
+	int64_t unchecked_since_ns;
 	/*
 	 * The host's current problems, with name and text.  An earlier problem that is missing from
 	 * this list is resolved.
@@ -304,6 +326,12 @@ void heartbeat_compare_with_previous(struct heartbeat *hb, const struct jobs *j)
  * JOBS_GONE_NS to send a heartbeat.
  */
 void jobs_tick(struct jobs *j, int64_t now_ns);
+
+/*
+ * Declares that this is the table of a single host.  Any other host in it is then an earlier name,
+ * which cannot report again, so that jobs_tick() gives it no extra time.  This is not saved.
+ */
+void jobs_set_local(struct jobs *j);
 
 /*
  * Sets how long a host may be silent, in place of JOBS_GONE_NS.  The value is not saved with the
@@ -402,6 +430,8 @@ const struct job_entry *jobs_find(const struct jobs *j, struct span host, struct
 /* Returns a record about the job.  The record borrows its names from the table. */
 struct run_record job_make_record(const struct job_entry *job, enum run_record_kind kind,
                                   int64_t at_ns);
+/* Likewise returns a RECORD_SCHEDULED with the job's current schedule. */
+struct run_record job_make_schedule_record(const struct job_entry *job, int64_t at_ns);
 
 /*
  * Returns true if the job's due time plus its grace period is before now_ns.  This is used with our
@@ -423,10 +453,21 @@ bool job_is_refused(const struct job_entry *job);
 /* Returns the number of the job's listed problems that are not resolved. */
 size_t job_count_problems(const struct job_entry *job);
 
-/*
- * Returns the state of a job as tables and web pages show it: new, ok, running, skipped, LATE,
- * HUNG, FAILED, FLAPPING or GONE.
- */
+enum job_state {
+	STATE_GONE,
+	STATE_HUNG,
+	STATE_LATE,
+	STATE_FLAPPING,
+	STATE_FAILED,
+	STATE_RUNNING,
+	STATE_SKIPPED,
+	STATE_OK,
+	STATE_NEW,
+};
+
+/* Returns the state as of the host's last heartbeat, by the table in docs/vigil/design.md. */
+enum job_state job_state_of(const struct job_entry *job);
+/* Returns that state as tables and web pages show it, such as "ok" or "LATE". */
 const char *job_state_name(const struct job_entry *job);
 
 /* Appends a job as a JSON object, as vigil ls --json and the server's API show it. */

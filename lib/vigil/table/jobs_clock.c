@@ -5,7 +5,9 @@
 #include "vigil/table/jobs_impl.h"
 
 /* cron treats a larger clock jump as a correction, and neither repeats nor catches up on jobs. */
-#define CRON_JUMP_NS (3 * JOBS_HOUR)
+#define CRON_JUMP_NS          (3 * JOBS_HOUR)
+/* If a host has been awake for longer than this without a check, its checks have stopped. */
+#define CHECK_INTERVAL_MAX_NS (JOBS_HOUR + JOBS_DOWNTIME_NS)
 
 static void shift_time_if_set(int64_t *time_ns, int64_t by_ns)
 {
@@ -130,6 +132,8 @@ void job_adjust_for_clock_jump(struct job_entry *job, int64_t by_ns, int64_t las
 	if (!is_time_in_range(job->ok_ns, last_ns, now_ns))
 		shift_time_if_set(&job->ok_ns, by_ns);
 	shift_time_if_set(&job->mute.until_ns, by_ns);
+	shift_time_if_set(&job->replaced_limit_ns, by_ns);
+	shift_time_if_set(&job->tempfail_since_ns, by_ns);
 	if (!is_time_in_range(due_computed_at(job), last_ns, now_ns)) {
 		shift_schedule_times(job, by_ns, now_ns);
 		set_latest_run_after_clock_rewind(job, last_ns, now_ns);
@@ -167,22 +171,22 @@ static bool is_same_boot(const struct host_entry *host, const struct heartbeat *
 }
 
 /*
- * Returns true if the gap since the last heartbeat is a normal interval between checks, and not
- * downtime.  Checks may be up to an hour apart as long as the host stayed awake.  After a longer
- * gap, cron itself was probably not running.
+ * Returns for how much of the time since its last heartbeat the host is known to have been awake.
+ * That is 0 for the heartbeats that a server makes for ping jobs, which only count while it runs.
  */
-static bool is_check_interval(const struct host_entry *host, const struct heartbeat *hb,
-                              int64_t passed_ns)
+static int64_t time_awake_ns(const struct host_entry *host, const struct heartbeat *hb,
+                             int64_t passed_ns)
 {
-	return host->awake_ns != 0 && hb->awake_ns != 0 &&
-	       passed_ns < JOBS_HOUR + JOBS_DOWNTIME_NS &&
-	       passed_ns - (hb->awake_ns - host->awake_ns) < JOBS_MINUTE;
+	if (host->awake_ns == 0 || hb->awake_ns == 0)
+		return 0;
+	return jobs_clamp(hb->awake_ns - (is_same_boot(host, hb) ? host->awake_ns : 0), 0,
+	                  passed_ns);
 }
 
 void heartbeat_compare_with_previous(struct heartbeat *hb, const struct jobs *j)
 {
 	const struct host_entry *host = jobs_find_host(j, hb->host);
-	int64_t passed_ns, jump_ns;
+	int64_t passed_ns, jump_ns, awake_ns, slack_ns;
 
 	if (host == NULL || host->time_ns == 0)
 		return;
@@ -200,9 +204,14 @@ void heartbeat_compare_with_previous(struct heartbeat *hb, const struct jobs *j)
 	hb->downtime_end_ns = host->downtime_end_ns;
 	shift_time_if_set(&hb->downtime_begin_ns, jump_ns);
 	shift_time_if_set(&hb->downtime_end_ns, jump_ns);
+	awake_ns = time_awake_ns(host, hb, passed_ns);
+	hb->unchecked_since_ns = awake_ns > CHECK_INTERVAL_MAX_NS ? host->time_ns : 0;
 	if (is_same_boot(host, hb) &&
-	    (passed_ns < JOBS_DOWNTIME_NS || is_check_interval(host, hb, passed_ns)))
+	    (passed_ns < JOBS_DOWNTIME_NS || passed_ns - awake_ns < JOBS_MINUTE))
 		return;
+	/* The time of a boot is known, but the time at which a host woke up is not. */
+	slack_ns = !is_same_boot(host, hb) && hb->boot_ns <= passed_ns ? JOBS_DOWNTIME_NS
+	                                                               : CHECK_INTERVAL_MAX_NS;
 	hb->downtime_begin_ns = host->time_ns + jump_ns;
-	hb->downtime_end_ns = hb->time_ns;
+	hb->downtime_end_ns = hb->time_ns - (awake_ns > slack_ns ? awake_ns - slack_ns : 0);
 }

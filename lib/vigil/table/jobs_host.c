@@ -159,6 +159,7 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 	host->downtime_begin_ns = hb->downtime_begin_ns;
 	host->downtime_end_ns = hb->downtime_end_ns;
 	host->jumped_ns = hb->jumped_ns;
+	host->unchecked_since_ns = hb->unchecked_since_ns;
 	host->source = hb->source;
 	host->uid = hb->uid;
 	host->is_resyncing = false;
@@ -193,6 +194,11 @@ void jobs_set_receipt(struct jobs *j, const char *host, struct span receipt)
 		jobs_copy_text(entry->receipt, sizeof(entry->receipt), receipt);
 }
 
+void jobs_set_local(struct jobs *j)
+{
+	j->is_local = true;
+}
+
 void jobs_set_silence_timeout(struct jobs *j, int64_t silence_ns)
 {
 	j->silence_ns = silence_ns;
@@ -212,7 +218,8 @@ void jobs_tick(struct jobs *j, int64_t now_ns)
 		 * If our clock was set back, the last heartbeat seems to be in the future and is
 		 * not used.
 		 */
-		bool is_after = host->received_ns > j->up_since_ns && host->received_ns <= now_ns;
+		bool is_after = host->received_ns > (j->is_local ? 0 : j->up_since_ns) &&
+		                host->received_ns <= now_ns;
 		int64_t silent_since_ns = is_after ? host->received_ns : j->up_since_ns;
 
 		mute_limit(&host->server_mute, now_ns);

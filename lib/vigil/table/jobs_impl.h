@@ -6,7 +6,7 @@
  *	jobs.c           the table, its limits, and mute, forget and notified records
  *	jobs_run.c       the begin and end of runs
  *	jobs_problem.c   problems that runs have listed
- *	jobs_time.c      jobs that are late or hung
+ *	jobs_rules.c     the state of a job, and when it is late or hung
  *	jobs_skip.c      skipped runs, and jobs that several hosts share
  *	jobs_clock.c     clock jumps
  *	jobs_host.c      heartbeats, and hosts that are silent
@@ -63,6 +63,7 @@ struct jobs {
 	int64_t up_since_ns; /* Since this time, jobs_tick() has been called without a long gap. */
 	int64_t silence_ns;  /* How long a host may be silent, or 0 for JOBS_GONE_NS. */
 	int64_t reminder_ns; /* The interval between reminders, or 0. */
+	bool is_local;       /* See jobs_set_local(). */
 	struct mute mute;    /* The mute of all hosts. */
 	/* The array of struct alert for jobs_take_forgotten(), and the owner of its texts. */
 	struct buf forgotten;
@@ -167,6 +168,8 @@ void job_clamp_future_times(struct job_entry *job, int64_t now_ns);
  * time is postponed because the host was down.
  */
 int64_t job_deadline(const struct job_entry *job, int64_t due_ns, bool *ret_missed);
+/* Returns the time after which a run counts as hung, or 0 if it has no limit. */
+int64_t job_run_limit(const struct job_entry *job, const struct job_run *run);
 /* Returns the time since which skipped runs have made the job late, or 0 if they have not. */
 int64_t job_late_by_skips_since(const struct jobs *j, const struct job_entry *job);
 /* Returns true if another host has made up for the single run that this shared job has missed. */

@@ -3,27 +3,6 @@
 #include "vigil/member.h"
 #include "vigil/table/jobs_impl.h"
 
-const char *job_state_name(const struct job_entry *job)
-{
-	static const char *const states[INCIDENT_KINDS] = {[INCIDENT_LATE] = "LATE",
-	                                                   [INCIDENT_MISSED] = "LATE",
-	                                                   [INCIDENT_HUNG] = "HUNG",
-	                                                   [INCIDENT_FAILED] = "FAILED",
-	                                                   [INCIDENT_FLAPPING] = "FLAPPING"};
-
-	if (incident_is_open(&job->host->gone))
-		return "GONE";
-	if (incident_is_open(&job->incident))
-		return states[job->incident.kind];
-	if (job_count_problems(job) > 0)
-		return "FAILED";
-	if (job->running_count > 0)
-		return "running";
-	if (job_is_refused(job))
-		return "skipped";
-	return job->ok_ns != 0 || skip_is_done_elsewhere(job->skip) ? "ok" : "new";
-}
-
 static void put_job_history(struct buf *b, const struct job_entry *job)
 {
 	member_begin_array(b, "history");
@@ -90,7 +69,8 @@ void job_put_json(struct buf *b, const struct job_entry *job)
 	member_put_time(b, "due", job->due_ns);
 	if (job->due_ns != 0)
 		member_put_ms(b, "grace_ms", job->grace_ns);
-	json_add_u64(b, "running", job->running_count);
+	json_add_u64(b, "running", job->running_count + job->overlapping_count);
+	member_put_time(b, "unchecked_since", job->host->unchecked_since_ns);
 	member_put_time(b, "last_ok", job->ok_ns);
 	if (job->end_ns != 0) {
 		member_put_text(b, "run", span_str(job->last));

@@ -38,13 +38,27 @@ static void remove_running_at(struct job_entry *job, uint32_t i)
 	job->running_count--;
 }
 
-static void remove_running_by_id(struct job_entry *job, struct span id)
+static bool remove_running_by_id(struct job_entry *job, struct span id)
 {
 	for (uint32_t i = 0; i < job->running_count; i++)
 		if (span_is(span_str(job->running[i].id), id)) {
 			remove_running_at(job, i);
-			return;
+			return true;
 		}
+	return false;
+}
+
+/* Removes the run that a new start replaces, which is always the latest run. */
+static void remove_replaced_run(struct job_entry *job, const struct run_record *r)
+{
+	const struct job_run run = job->running[job->running_count - 1];
+
+	if (!remove_running_by_id(job, r->replaces))
+		return;
+	if (job->replaced_limit_ns == 0 && run.begin_ns >= job->end_ns)
+		job->replaced_limit_ns = job_run_limit(job, &run);
+	if (run.rid[0] != '\0' && !span_is(r->rid, span_str(run.rid)))
+		job->overlapping_count += job->overlapping_count < JOBS_RUNNING_MAX - 1;
 }
 
 /*
@@ -68,7 +82,8 @@ static void add_running_run(struct job_entry *job, const struct run_record *r)
 	struct job_run *run;
 
 	remove_running_by_id(job, r->id); /* The same begin may be reported twice. */
-	remove_running_by_id(job, r->replaces);
+	if (job->running_count > 0)
+		remove_replaced_run(job, r);
 	/*
 	 * If the array is full, drop the newest run.  The oldest runs are needed to detect a hung
 	 * job that starts another run every minute.
@@ -93,6 +108,9 @@ static void copy_schedule(struct job_entry *job, const struct run_record *r)
 	job->grace_ns = r->grace_ns;
 	job->fails = r->fails;
 	job->is_from_crontab = r->is_from_crontab;
+	job->is_grace_derived = r->is_grace_derived;
+	if (r->is_from_crontab)
+		job->line = LINE_PRESENT;
 	jobs_copy_text(job->every, sizeof(job->every), r->every);
 	jobs_copy_text(job->zone, sizeof(job->zone), r->zone);
 }
@@ -110,6 +128,9 @@ void job_set_schedule(struct job_entry *job, const struct run_record *r)
 	if (longest_ns != 0)
 		job->period_ns = longest_ns;
 	job->scheduled_ns = r->at_ns;
+	/* A run in progress must not bring a removed schedule back, or be limited by it. */
+	for (uint32_t i = 0; r->due_ns == 0 && i < job->running_count; i++)
+		job->running[i].due_ns = 0;
 	job->ran_due_ns = job->work_due_ns = job->begin_ns != 0 ? job->due_ns : 0;
 	/* An operator has corrected the schedule, and by the new schedule the job is not late. */
 	if (!r->is_from_crontab && incident_is_lateness(&job->incident) &&
@@ -138,6 +159,9 @@ static void apply_run_begin(struct job_entry *job, const struct run_record *r)
 	if (r->at_ns < job->begin_ns)
 		return;
 	resolve_on_service_restart(job, r);
+	/* A job that starts again without its line has been moved to another scheduler. */
+	if (job->line == LINE_REMOVED && r->at_ns > job->begin_ns)
+		job->line = LINE_UNKNOWN;
 	job->begin_ns = r->at_ns;
 	copy_schedule(job, r);
 	/*
@@ -311,9 +335,14 @@ static void apply_run_end(struct job_entry *job, const struct run_record *r)
 	remove_running_by_id(job, r->id);
 	if (r->is_open)
 		drop_abandoned_open_runs(job, r);
+	job->replaced_limit_ns = 0;
+	if (job->overlapping_count > 0)
+		job->overlapping_count = job->running_count > 0 ? job->overlapping_count - 1 : 0;
 	if (r->at_ns == job->begin_ns || (job->due_ns != 0 && r->next_ns > job->due_ns))
 		job->due_ns = due_time_after_run(r);
 	copy_run_result(job, r);
+	if (job->skip != SKIP_TEMPFAIL || job->tempfail_since_ns == 0)
+		job->tempfail_since_ns = job->skip == SKIP_TEMPFAIL ? r->end_ns : 0;
 	job_add_run_to_week(job, r);
 	open_incident_for_long_run(job, r);
 	if (r->end != RUN_SKIPPED)
@@ -338,9 +367,36 @@ void job_apply_run(struct job_entry *job, const struct run_record *r)
 {
 	if (span_is(span_str(job->last), r->id))
 		return;
+	if (r->is_superseded) {
+		remove_running_by_id(job, r->id);
+		if (r->kind == RECORD_ENDED && r->end == RUN_SUCCEEDED && r->end_ns > job->ok_ns)
+			job->ok_ns = r->end_ns;
+		return;
+	}
 	apply_run_begin(job, r);
 	if (r->kind == RECORD_BEGAN)
 		add_running_run(job, r);
 	else
 		apply_run_end(job, r);
+}
+
+void jobs_complete_run(const struct jobs *j, struct run_record *r, schedule_zone_fn *zone_of,
+                       int64_t now_ns)
+{
+	const struct job_entry *job;
+	struct schedule s;
+	struct err ignored;
+
+	if ((r->kind != RECORD_BEGAN && r->kind != RECORD_ENDED) ||
+	    (job = jobs_find(j, r->host, r->user, r->job)) == NULL)
+		return;
+	/* After the clock was set back, a new run only seems to be older. */
+	r->is_superseded = r->kind == RECORD_ENDED && r->end_ns < job->begin_ns &&
+	                   job->begin_ns <= job->end_ns && job->end_ns <= job->host->time_ns &&
+	                   job->host->time_ns <= now_ns;
+	if (r->every.len > 0 || job->due_ns == 0 || schedule_read(job->every, &s, &ignored) < 0)
+		return;
+	r->every = span_str(job->every);
+	r->grace_ns = job->grace_ns;
+	record_set_due_times(r, &s, zone_of(&s));
 }

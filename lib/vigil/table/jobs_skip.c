@@ -12,6 +12,8 @@
 
 /* Each host reports once a minute, so another host's run may become known this much later. */
 #define REPORT_DELAY_NS (2 * JOBS_MINUTE)
+/* A day, less an hour so that two nightly runs are enough. */
+#define TEMPFAIL_MAX_NS (23 * JOBS_HOUR)
 
 bool job_is_refused(const struct job_entry *job)
 {
@@ -70,6 +72,8 @@ int64_t job_late_by_skips_since(const struct jobs *j, const struct job_entry *jo
 	int64_t deadline_ns;
 	bool missed;
 
+	if (job->due_ns == 0 && job->tempfail_since_ns != 0)
+		return job->end_ns - job->tempfail_since_ns >= TEMPFAIL_MAX_NS ? job->end_ns : 0;
 	if (job->end != RUN_SKIPPED || job->skip == SKIP_SLOT_DONE || due_ns == 0)
 		return 0;
 	deadline_ns = job_deadline(job, due_ns, &missed);

@@ -123,7 +123,13 @@ static void put_late_summary(struct buf *b, const struct job_entry *job, zone_fn
 		buf_add_str(b, " is late: it has not begun");
 	}
 	put_labeled_time(b, "; it was due at ", due_ns, east_s);
-	put_labeled_time(b, ", and last succeeded at ", job->ok_ns, east_s);
+	put_labeled_time(b, due_ns != 0 ? ", and last succeeded at " : "; it last succeeded at ",
+	                 job->ok_ns, east_s);
+	if (job->line == LINE_REMOVED)
+		buf_printf(b,
+		           "; its crontab line was removed or renamed; if that is intended, run "
+		           "'vigil forget %s'",
+		           job->name);
 }
 
 static void put_hung_summary(struct buf *b, const struct job_entry *job, zone_fn *east_s)
@@ -223,6 +229,24 @@ static void put_late_jobs(struct buf *b, const struct jobs *j, const struct host
 		buf_printf(b, " and %zu more", late - GONE_JOBS_MAX);
 }
 
+/* Explains what to do if the store of a silent host is now in use under another host name. */
+static void put_rename_advice(struct buf *b, const struct jobs *j, const struct host_entry *host)
+{
+	const struct host_entry *newest = host;
+
+	for (size_t i = 0; i < j->host_count; i++)
+		if (j->hosts[i]->received_ns > newest->received_ns &&
+		    (j->is_local || (host->source != 0 && j->hosts[i]->source == host->source)))
+			newest = j->hosts[i];
+	if (newest == host)
+		return;
+	buf_printf(b, "; if it is now called %s, run 'vigil adopt %s' there", newest->name,
+	           host->name);
+	if (!j->is_local)
+		buf_printf(b, " and 'vigil forget --host %s -s SERVER'", host->name);
+	buf_add_str(b, ", and set VIGIL_HOST if the name keeps changing");
+}
+
 static void put_host_summary(struct buf *b, const struct jobs *j, const struct incident_ref *ref,
                              zone_fn *east_s)
 {
@@ -250,6 +274,7 @@ static void put_host_summary(struct buf *b, const struct jobs *j, const struct i
 	put_labeled_time(b, " is gone: nothing was heard of it since ", ref->incident->since_ns,
 	                 east_s);
 	put_late_jobs(b, j, ref->host);
+	put_rename_advice(b, j, ref->host);
 }
 
 void jobs_put_alert_summary(struct buf *b, const struct jobs *j, const struct incident_ref *ref,

@@ -1,4 +1,4 @@
-/* jobs_time: decides when a job is late or hung. */
+/* jobs_rules: decides the state of a job, by the rules in docs/vigil/design.md. */
 #include "vigil/table/jobs_impl.h"
 
 /*
@@ -21,11 +21,20 @@ int64_t job_deadline(const struct job_entry *job, int64_t due_ns, bool *ret_miss
 	return *ret_missed ? postponed_ns : late_ns;
 }
 
+/* Only a run that can become hung keeps its job from being late. */
+static bool has_limited_run(const struct job_entry *job)
+{
+	for (uint32_t i = 0; i < job->running_count; i++)
+		if (job_run_limit(job, &job->running[i]) != 0)
+			return true;
+	return false;
+}
+
 int64_t job_late_at_ns(const struct job_entry *job)
 {
 	bool missed;
 
-	if (job->due_ns == 0 || job->running_count > 0)
+	if (job->due_ns == 0 || has_limited_run(job))
 		return 0;
 	return job_deadline(job, job_is_refused(job) ? job->work_due_ns : job->due_ns, &missed);
 }
@@ -39,10 +48,8 @@ static enum incident_kind classify_lateness(const struct jobs *j, const struct j
 {
 	bool missed;
 
-	if (job->due_ns == 0)
-		return INCIDENT_NONE;
 	*ret_since_ns = job_deadline(job, job->due_ns, &missed);
-	if (job->running_count == 0 && job->host->time_ns > *ret_since_ns &&
+	if (job->due_ns != 0 && !has_limited_run(job) && job->host->time_ns > *ret_since_ns &&
 	    !(missed && job_ran_elsewhere(j, job)))
 		return missed ? INCIDENT_MISSED : INCIDENT_LATE;
 	/*
@@ -66,29 +73,32 @@ static int64_t hung_deadline_from(const struct job_run *run, int64_t from_ns)
 	return run->due_ns > from_ns + JOBS_HOUR ? run->due_ns : from_ns + JOBS_HOUR;
 }
 
-/*
- * Returns the time after which a run counts as hung.  If the host was asleep during the run, the
- * allowed time starts again when the host wakes, unless it had already run out.  That exception is
- * needed because checks that are minutes apart look like repeated downtime, which would postpone
- * the alert forever.
- */
-static int64_t hung_deadline(const struct host_entry *host, const struct job_run *run)
+int64_t job_run_limit(const struct job_entry *job, const struct job_run *run)
 {
-	const int64_t hung_ns = hung_deadline_from(run, run->begin_ns);
+	const struct host_entry *host = job->host;
+	int64_t limit_ns = hung_deadline_from(run, run->begin_ns), latest_ns;
+	bool missed;
 
-	if (host->downtime_end_ns <= run->begin_ns || hung_ns <= host->downtime_begin_ns)
-		return hung_ns;
-	return hung_deadline_from(run, host->downtime_end_ns);
+	if (run->due_ns == 0 && run->limit_ns == 0)
+		return 0;
+	/* The allowed time starts again after downtime, unless it had already run out. */
+	if (host->downtime_end_ns > run->begin_ns && limit_ns > host->downtime_begin_ns)
+		limit_ns = hung_deadline_from(run, host->downtime_end_ns);
+	if (job->replaced_limit_ns == 0)
+		return limit_ns;
+	/* A job that keeps starting without an end would otherwise never cause an alert. */
+	latest_ns = jobs_clamp(job_deadline(job, job->ran_due_ns, &missed), job->replaced_limit_ns,
+	                       JOBS_TIME_MAX);
+	return limit_ns < latest_ns ? limit_ns : latest_ns;
 }
 
 static const struct job_run *find_hung_run(const struct job_entry *job)
 {
 	for (uint32_t i = 0; i < job->running_count; i++) {
-		const struct job_run *run = &job->running[i];
+		const int64_t limit_ns = job_run_limit(job, &job->running[i]);
 
-		if ((run->due_ns != 0 || run->limit_ns != 0) &&
-		    job->host->time_ns > hung_deadline(job->host, run))
-			return run;
+		if (limit_ns != 0 && job->host->time_ns > limit_ns)
+			return &job->running[i];
 	}
 	return NULL;
 }
@@ -106,7 +116,7 @@ void job_check_late_or_hung(const struct jobs *j, struct job_entry *job)
 		return;
 	}
 	if (hung != NULL) {
-		incident_open(&job->incident, INCIDENT_HUNG, hung_deadline(job->host, hung),
+		incident_open(&job->incident, INCIDENT_HUNG, job_run_limit(job, hung),
 		              hung->id);
 		return;
 	}
@@ -120,4 +130,30 @@ void job_check_late_or_hung(const struct jobs *j, struct job_entry *job)
 bool job_is_overdue(const struct job_entry *job, int64_t now_ns)
 {
 	return job->due_ns != 0 && now_ns > job->due_ns + job->grace_ns;
+}
+
+enum job_state job_state_of(const struct job_entry *job)
+{
+	static const enum job_state of_incident[INCIDENT_KINDS] = {
+	    [INCIDENT_HUNG] = STATE_HUNG, [INCIDENT_LATE] = STATE_LATE, [INCIDENT_MISSED] = STATE_LATE,
+	    [INCIDENT_FLAPPING] = STATE_FLAPPING, [INCIDENT_FAILED] = STATE_FAILED};
+
+	if (incident_is_open(&job->host->gone))
+		return STATE_GONE;
+	if (incident_is_open(&job->incident))
+		return of_incident[job->incident.kind];
+	if (job_count_problems(job) > 0)
+		return STATE_FAILED;
+	if (job->running_count > 0)
+		return STATE_RUNNING;
+	if (job_is_refused(job))
+		return STATE_SKIPPED;
+	return job->ok_ns != 0 || skip_is_done_elsewhere(job->skip) ? STATE_OK : STATE_NEW;
+}
+
+const char *job_state_name(const struct job_entry *job)
+{
+	static const char *const names[] = {"GONE", "HUNG", "LATE", "FLAPPING", "FAILED", "running", "skipped", "ok", "new"};
+
+	return names[job_state_of(job)];
 }
