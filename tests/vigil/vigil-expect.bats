@@ -100,7 +100,26 @@ checks() {
 	    '*/2 * * * * root vigil run stays 2m --grace 30 -- x'
 	touch -d '2030-01-07 10:00:30 UTC' etc/cron.d/jobs
 	[ "$(checks 01 06)" = '03 stays,06 moved' ]
-	[ "$(events)" = 1 ]
+	[ "$(events)" = 3 ]
+}
+
+@test "the alert for a job whose line was renamed says how to forget the job" {
+	at 10:00 root vigil run old 1m --grace 30 -- true
+	table /etc/cron.d/jobs '* * * * * root vigil run old 1m --grace 30 -- x'
+	[ -z "$(check_at 10:01)" ]
+	table /etc/cron.d/jobs '* * * * * root vigil run new 1m --grace 30 -- x'
+	[[ $(check_at 10:02) == 'old on db1 is late: '*"line was removed"*"'vigil forget old'" ]]
+}
+
+@test "EVERY in the crontab decides whether a job that has run has a schedule" {
+	at 10:00 root vigil run erased -- true
+	for job in edited unknown; do at 10:00 root vigil run $job 1m --grace 30 -- true; done
+	table /etc/cron.d/jobs '* * * * * root vigil run erased 1m --grace 30 -- x' \
+	    '* * * * * root vigil run edited -- x' '* * * * * root vigil run plain -- x' \
+	    '* * * * * root vigil run unknown $(cat period) -- x'
+	[ -z "$(checks 01 01)" ]
+	at 10:02 root vigil run plain -- true
+	[ "$(checks 02 06)" = '02 unknown,03 erased' ]
 }
 
 @test "a user's own check runs crontab only after the spool directory has changed" {

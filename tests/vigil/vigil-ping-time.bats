@@ -169,3 +169,33 @@ after() {
 	[ "$(call POST '/v1/schedule?job=a/b')" = 400 ]
 	[ "$(job_names)" = '' ]
 }
+
+@test "repeated starts do not postpone the hour that a run has with every= alone" {
+	serve_with_clock
+	[ "$(ping 'any/a?every=10m') $(ping 'any/long/0?every=10m')" = '200 200' ]
+	[ "$(ping any/long/start)" = 200 ]
+	for _ in 1 2 3 4 5 6; do
+		[ "$(ping 'any/a/start?every=10m')" = 200 ]
+		after 9 a running
+	done
+	[ "$(state_of long) $(ping 'any/a/start?every=10m')" = 'running 200' ]
+	after 8 a HUNG
+}
+
+@test "overlapping runs are all counted, with their text" {
+	serve
+	for rid in $one $two; do
+		[ "$(ping "any/a/start?rid=$rid") $(ping "any/a/log?rid=$rid" -d "$rid")" = \
+		    '200 200' ]
+	done
+	[ "$(job a '.job.running, .said' | xargs)" = "2 $one $two" ]
+}
+
+@test "a failure in the form of another monitor is a failure, and a log can be uploaded" {
+	serve
+	for query in 'status=down&msg=x' state=fail success=false; do
+		[ "$(ping "any/${query%%=*}?$query") $(state_of "${query%%=*}")" = '200 FAILED' ]
+	done
+	echo text >upload
+	[ "$(ping 'any/a?status=up' -T upload) $(job a .last.output)" = '200 text' ]
+}

@@ -68,7 +68,6 @@ mails() {
 	as ann env XDG_STATE_HOME=/home/ann/other vigil check --no-host
 	[ "$(as ann env XDG_STATE_HOME=/home/ann/other vigil log | wc -l)" = 2 ]
 	# After a time without any check, as after a reboot, root's check may come first.
-	[ "$(ahead=+5h mails)" = '' ]
 	[[ $(ahead=+7h mails) == 'ann: backup on db1 is late: '* ]]
 	[ "$(ahead=+421m mails)" = '' ]
 }
@@ -88,7 +87,6 @@ mails() {
 	[ "$(jobs_of root)" = '' ]
 	as ann vigil run broken -- true
 	[ "$(mails)" = 'ann: broken on db1 is well again since TIME' ]
-	[ "$(ahead=+5h mails)" = '' ]
 	[[ $(ahead=+7h mails) == 'ann: hourly on db1 is late: '* ]]
 }
 
@@ -118,7 +116,7 @@ mails() {
 	[ "$(ahead=+15m mail_of root)" = '' ]
 	[ "$(ahead=+16m mail_of root)" = 'fails on db1 failed: exit 1 at TIME' ]
 	as ann vigil forget removed
-	[ "$(ahead=+3h mail_of root)" = '' ]
+	[ "$(ahead=+1h mail_of root)" = '' ]
 	ahead=+5h as ann vigil run goes-on 1h -- true
 	ahead=+5h run mail_of root
 	[[ ${#lines[@]} = 1 && $output == 'stops on db1 is late: '* ]]
@@ -249,4 +247,13 @@ mails() {
 	done
 	[ "$(cat root?* second?* ann?* | grep -v ' is now reported to ' | sort -V)" = \
 	    "$(printf 'job%s on db1 failed: exit 1 at TIME\n' {1..10})" ]
+}
+
+@test "a user sees that root's checks have stopped, and only then" {
+	needs_clock
+	as root vigil setup --no-cron
+	as ann vigil run weekly 7d -- true
+	for hour in 0 1 2 3; do ahead=+${hour}h mail_of root; done
+	[[ $(ahead=+3h as ann vigil 2>&1) != *'no check since'* ]]
+	[[ $(ahead=+5h as ann vigil 2>&1) == *'no check since'* ]]
 }

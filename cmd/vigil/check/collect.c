@@ -137,6 +137,8 @@ static int complete_run_from_table(struct collector *c, struct run_record *r, st
 		return -1;
 	}
 	jobs_complete_run(c->store->jobs, r, schedule_zone, c->now_ns);
+	/* On a full disk, a run is in the table before it is stored. */
+	r->is_superseded = r->is_superseded && job_store_has_applied(c->store, r, e) == 0;
 	return 0;
 }
 

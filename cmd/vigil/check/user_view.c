@@ -175,7 +175,7 @@ static int open_views_dir(int store, struct err *e)
 int user_views_write(struct job_store *s, struct err *e)
 {
 	const struct host_entry *host = jobs_host_named(s->jobs, own_host_name());
-	/* Views are also renewed without new events, or it would seem that the checks have stopped. */
+	/* Views are also renewed without new events, or the checks would seem to have stopped. */
 	const uint64_t last[] = {evlog_durable(s->events),
 	                         host != NULL ? (uint64_t)(host->time_ns / JOBS_GONE_NS) : 0};
 	struct buf stamp = {0};

@@ -322,6 +322,7 @@ static int add_crontab_record(struct crontab_sync *x, struct run_record r, struc
 	r.host = span_str(own_host_name());
 	r.id = (struct span){id, sizeof(id)};
 	r.at_ns = x->now_ns;
+	r.is_from_crontab = true;
 	if (job_store_add(x->store, &r, e) < 0)
 		return e->code == EINVAL ? 0 : -1;
 	x->added++;
@@ -353,8 +354,7 @@ static int add_scheduled_record(struct crontab_sync *x, const struct job_line *l
 	                             .every = span_str(every),
 	                             .due_ns = due_ns,
 	                             .grace_ns = job_line_grace_ns(l, l->every, due_ns),
-	                             .fails = l->fails,
-	                             .is_from_crontab = true};
+	                             .fails = l->fails};
 
 	return add_crontab_record(x, r, e);
 }
@@ -456,7 +456,6 @@ static int add_line_record(struct crontab_sync *x, const struct job_entry *job,
 	struct run_record r = job_make_schedule_record(job, x->now_ns);
 
 	r.line = line;
-	r.is_from_crontab = true;
 	return add_crontab_record(x, r, e);
 }
 

@@ -154,7 +154,7 @@ static int write_run_begin(void *arg, struct err *e)
 	return 0;
 }
 
-/* Returns true if the command is shoal doctor itself, possibly inside other wrappers. */
+/* Returns true if the command is shoal doctor alone, possibly inside wrappers or sh -c. */
 static bool is_doctor_command(char **argv)
 {
 	for (; argv[1] != NULL; argv++) {
@@ -164,7 +164,8 @@ static bool is_doctor_command(char **argv)
 		    strcmp(argv[1], "doctor") == 0)
 			return true;
 	}
-	return false;
+	return strncmp(*argv, "shoal doctor", strlen("shoal doctor")) == 0 &&
+	       strpbrk(*argv, ";|\n") == NULL && strstr(*argv, "&&") == NULL;
 }
 
 static int start_job_command(struct wrapper *w, char **argv, struct err *e)

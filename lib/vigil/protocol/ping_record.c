@@ -129,8 +129,8 @@ static bool is_schedule_unchanged(const struct ping_context *c)
 
 /*
  * Returns the time after which a run that starts now counts as hung, or 0 for the default rule.  A
- * start does not postpone the time by which a success is needed.  A job that is already past that time, or has an open
- * incident, gets the whole grace period.
+ * start does not postpone the time by which a success is needed.  A job that is already past that
+ * time, or has an open incident, gets the whole grace period.
  */
 static int64_t hung_limit_for_start(const struct ping_context *c, int64_t grace_ns)
 {

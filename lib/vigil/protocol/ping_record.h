@@ -19,7 +19,7 @@ struct ping_settings {
 	char zone[RECORD_ZONE_MAX + 1];   /* The time zone, or "" for the server's zone. */
 	int64_t grace_ns;
 	bool is_grace_derived; /* As in struct run_record. */
-	/* The ping has every= without grace=, so the grace period does not limit the run it starts. */
+	/* The ping has every= without grace=, so the grace period does not limit its run. */
 	bool has_every_only;
 };
 

@@ -144,8 +144,8 @@ struct run_record {
 	struct span zone;  /* Time zone of a ping job's schedule, or empty for the server's zone. */
 	bool is_from_crontab; /* For RECORD_SCHEDULED: vigil check found the job in a crontab. */
 	/*
-	 * If this is set, a RECORD_SCHEDULED changes nothing else.  It repeats the schedule only for
-	 * servers that do not know this member.
+	 * If this is set, a RECORD_SCHEDULED changes nothing else.  It repeats the schedule only
+	 * for servers that do not know this member.
 	 */
 	enum line_presence line;
 	/* For a ping: the grace period was derived from the period, and does not limit a run. */

@@ -87,7 +87,8 @@ int64_t job_run_limit(const struct job_entry *job, const struct job_run *run)
 	if (job->replaced_limit_ns == 0)
 		return limit_ns;
 	/* A job that keeps starting without an end would otherwise never cause an alert. */
-	latest_ns = jobs_clamp(job_deadline(job, job->ran_due_ns, &missed), job->replaced_limit_ns,
+	latest_ns = jobs_clamp(job_deadline(job, job->ran_due_ns, &missed),
+	                       job_deadline(job, job->replaced_limit_ns - job->grace_ns, &missed),
 	                       JOBS_TIME_MAX);
 	return limit_ns < latest_ns ? limit_ns : latest_ns;
 }
@@ -110,14 +111,14 @@ void job_check_late_or_hung(const struct jobs *j, struct job_entry *job)
 	int64_t since_ns;
 
 	/* A failure that is muted, or not reported yet, must not be replaced before it is. */
-	if (incident_is_open(&job->incident) && job->incident.kind == INCIDENT_FAILED &&
+	if (incident_is_open(&job->incident) &&
+	    (job->incident.kind == INCIDENT_FAILED || job->incident.kind == INCIDENT_FLAPPING) &&
 	    job->incident.notified_ns == 0) {
 		job_resolve_shared(j, job);
 		return;
 	}
 	if (hung != NULL) {
-		incident_open(&job->incident, INCIDENT_HUNG, job_run_limit(job, hung),
-		              hung->id);
+		incident_open(&job->incident, INCIDENT_HUNG, job_run_limit(job, hung), hung->id);
 		return;
 	}
 	kind = classify_lateness(j, job, &since_ns);
@@ -135,8 +136,11 @@ bool job_is_overdue(const struct job_entry *job, int64_t now_ns)
 enum job_state job_state_of(const struct job_entry *job)
 {
 	static const enum job_state of_incident[INCIDENT_KINDS] = {
-	    [INCIDENT_HUNG] = STATE_HUNG, [INCIDENT_LATE] = STATE_LATE, [INCIDENT_MISSED] = STATE_LATE,
-	    [INCIDENT_FLAPPING] = STATE_FLAPPING, [INCIDENT_FAILED] = STATE_FAILED};
+	    [INCIDENT_HUNG] = STATE_HUNG,
+	    [INCIDENT_LATE] = STATE_LATE,
+	    [INCIDENT_MISSED] = STATE_LATE,
+	    [INCIDENT_FLAPPING] = STATE_FLAPPING,
+	    [INCIDENT_FAILED] = STATE_FAILED};
 
 	if (incident_is_open(&job->host->gone))
 		return STATE_GONE;
@@ -153,7 +157,8 @@ enum job_state job_state_of(const struct job_entry *job)
 
 const char *job_state_name(const struct job_entry *job)
 {
-	static const char *const names[] = {"GONE", "HUNG", "LATE", "FLAPPING", "FAILED", "running", "skipped", "ok", "new"};
+	static const char *const names[] = {"GONE",    "HUNG",    "LATE", "FLAPPING", "FAILED",
+	                                    "running", "skipped", "ok",   "new"};
 
 	return names[job_state_of(job)];
 }

@@ -338,7 +338,8 @@ static void apply_run_end(struct job_entry *job, const struct run_record *r)
 	job->replaced_limit_ns = 0;
 	if (job->overlapping_count > 0)
 		job->overlapping_count = job->running_count > 0 ? job->overlapping_count - 1 : 0;
-	if (r->at_ns == job->begin_ns || (job->due_ns != 0 && r->next_ns > job->due_ns))
+	if (r->at_ns == job->begin_ns ||
+	    (span_is(r->every, span_str(job->every)) && due_time_after_run(r) > job->due_ns))
 		job->due_ns = due_time_after_run(r);
 	copy_run_result(job, r);
 	if (job->skip != SKIP_TEMPFAIL || job->tempfail_since_ns == 0)

@@ -25,7 +25,8 @@ static void describe_call(const struct cron_call *call, void *arg)
 	struct buf *b = arg;
 
 	put_value(b, "", call->name.p != NULL ? call->name : span_str("?"));
-	put_value(b, "every=", call->every);
+	if (call->every.len > 0)
+		put_value(b, "every=", call->every);
 	put_value(b, "grace=", call->grace);
 	put_value(b, "store=", call->store);
 	if (variable != NULL)

@@ -169,6 +169,7 @@ static void checks_that_are_minutes_apart_keep_the_time_to_catch_up(void **state
 	runs(&s, "backup", 2 * HOUR, DAY, RUN_SUCCEEDED);
 	quiet(&s, 22 * HOUR, 22 * HOUR);
 	s.boot = 2;
+	s.off_ns = -(DAY + 8 * HOUR - MIN) * S;
 	for (int at = 0; at <= 220; at += 10)
 		assert_string_equal(check_host(&s, DAY + 8 * HOUR + at * MIN),
 		                    at == 210 ? "missed backup;" : "");

@@ -1,0 +1,102 @@
+# A job is not "ok" without evidence; see the rules in docs/vigil/design.md.
+
+load lib/vigil
+
+setup() {
+	vigil_setup
+	needs_faketime
+	export DLOCK_STORE=$PWD/locks
+}
+
+states() { later "$1" vigil ls --json | jq -r .state | xargs; }
+check_at() { later "$1" vigil check --no-host; }
+
+# bats test_tags=quick
+@test "when cron has stopped, the table and doctor show the late job and the missing check" {
+	later +0 vigil run backup 10m -- true
+	check_at +0
+	for time in +30m +2h +30d; do [ "$(states $time)" = LATE ]; done
+	[[ $(later +30d vigil 2>&1) == *'no check since '* ]]
+	run -1 later +30d shoal doctor
+	[[ $output == *'backup on '*': LATE'*'no check since '* ]]
+	[[ $(check_at +30d) == 'backup on '*' is late: '* ]]
+}
+
+@test "a run or ping without EVERY keeps the schedule, also before the first check" {
+	for job in a b; do later '@2027-01-08 09:00:00' vigil ping $job '0 9-17 * * 1-5'; done
+	later '@2027-01-08 11:30:00' vigil run a -- true
+	later '@2027-01-08 11:30:00' vigil ping b
+	[ "$(states '@2027-01-08 12:30:00')" = 'LATE LATE' ]
+	[ -z "$(check_at '@2027-01-08 11:31:00')" ]
+	rm store/table
+	[ "$(states '@2027-01-08 12:05:00') $(states '@2027-01-08 12:07:00')" = 'ok ok LATE LATE' ]
+}
+
+@test "forget removes the schedule" {
+	vigil run a 1h -- true
+	check_at +0
+	later +1m vigil forget a
+	later +2m vigil run a -- true
+	[ -z "$(check_at +9h)" ]
+}
+
+@test "an earlier host name is gone however rare the checks are, and its alert names adopt" {
+	VIGIL_HOST=old vigil run a 24h -- true
+	VIGIL_HOST=old check_at +0
+	[ "$(states +10m)" = GONE ]
+	[[ $(check_at +10m) == 'old is gone: '*"'vigil adopt old'"* ]]
+}
+
+@test "adopt keeps a newer failure, and passes the schedule and the log on" {
+	VIGIL_HOST=old vigil run backup 24h -- true
+	VIGIL_HOST=old check_at +0
+	run -1 vigil run backup -- false
+	[[ $(check_at +0) == 'backup on '*' failed: '* ]]
+	vigil adopt old
+	[ -z "$(check_at +1m)" ]
+	[ "$(later +1m vigil ls --json | jq -r '.state, .every' | xargs)" = 'FAILED 24h' ]
+	[ "$(vigil log backup | wc -l)" = 2 ]
+	rm store/table
+	[ "$(states +1m)" = FAILED ]
+}
+
+@test "a run file that arrives late does not resolve a newer failure" {
+	vigil run -s other a 24h -- true
+	run -1 later +1m vigil run a 24h -- false
+	check_at +2m
+	mv other/runs/*/* "store/runs/$(id -u)"
+	[ "$(states +3m)$(check_at +3m)" = FAILED ]
+}
+
+@test "a job without EVERY that only exits with status 75 is reported after a day" {
+	for hour in 0 12 24 36; do
+		run -75 later "+${hour}h" vigil run a -- sh -c 'exit 75'
+		check_at "+${hour}h" | sed "s/^/$hour /" >>mail
+	done
+	[[ $(<mail) == '24 a on '*' is late: '*'status 75' && $(wc -l <mail) = 1 ]]
+}
+
+@test "status 75 is a failure once backoff has given up, unless the job expects it" {
+	local retry=(backoff -n 2 --delay 0 -- sh -c 'exit 75')
+	run -75 vigil run a -- "${retry[@]}"
+	run -75 vigil run b -- dlock b -- "${retry[@]}"
+	run -75 vigil run c --shared -- "${retry[@]}"
+	run -0 vigil run d -- sh -c '"$@" || true' sh "${retry[@]}"
+	[ "$(states +0)" = 'FAILED FAILED ok ok' ]
+}
+
+@test "a slot that ended with a status of --ok counts as done" {
+	run -24 dlock --once=3650d r sh -c 'exit 24'
+	vigil run a 24h --ok 24 -- dlock --once=3650d r true
+	vigil run b 24h --ok 2 -- dlock --once=3650d r true
+	[ "$(last a .skipped) $(last b .skipped)" = 'slot-done slot-failed' ]
+}
+
+@test "doctor shows a failed job to a script under vigil run, but does not list it for vigil" {
+	run -1 vigil run broken -- false
+	run vigil run bare -- timeout 60 shoal doctor
+	[[ $output != *broken* ]]
+	run -0 vigil run deploy -- sh -c 'if shoal doctor; then echo DEPLOY; fi'
+	[[ $output == *'job broken on '* && $output != *DEPLOY* ]]
+	[ "$(check | grep -c broken)" = 1 ]
+}
