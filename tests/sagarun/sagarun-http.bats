@@ -247,6 +247,7 @@ over_tls() {
 	define "$(charge)"
 	run -1 --separate-stderr sagarun run s.json -i one
 	[[ $stderr == *"run charge: failed, not-run: "*certificate* ]]
+	[[ $stderr != *SHOAL_CA_FILE* ]]
 	[ ! -e asked ]
 	define "$(charge "" '"ca":"ca.pem"')"
 	sagarun run s.json -i two

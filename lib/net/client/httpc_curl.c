@@ -297,9 +297,7 @@ static const char *ca_advice(const struct httpc_config *cfg)
 {
 	if (cfg->ca_advice != NULL)
 		return cfg->ca_advice;
-	return cfg->ca == NULL ? "; name the server's CA certificate in SHOAL_CA_FILE, or in the "
-	                         "\"ca\" field of a saga"
-	                       : "";
+	return cfg->ca == NULL ? "; name the server's CA certificate in SHOAL_CA_FILE" : "";
 }
 
 static int perform_hop(const struct httpc_curl *k, struct httpc_curl_request *a,

@@ -235,11 +235,13 @@ static int send_until_processed(const struct supervisor *w, struct httpc *c,
 static void send_step_request(struct supervisor *w, const struct saga_request *r, const char *ca,
                               int64_t deadline_ns, bool proxied)
 {
-	struct httpc_config cfg = {.url = &r->server,
-	                           .port = r->server.scheme == URL_HTTPS ? 443 : 80,
-	                           .ca = ca,
-	                           .redirects = supervisor_http_def(w)->redirects,
-	                           .proxied = proxied};
+	struct httpc_config cfg = {
+	    .url = &r->server,
+	    .port = r->server.scheme == URL_HTTPS ? 443 : 80,
+	    .ca = ca,
+	    .ca_advice = ca == NULL ? "; name its CA certificate in the \"ca\" field" : "",
+	    .redirects = supervisor_http_def(w)->redirects,
+	    .proxied = proxied};
 	struct httpc_request request = {.method = supervisor_http_def(w)->method,
 	                                .target = {r->target.data, r->target.len},
 	                                .fields = r->fields,
