@@ -135,7 +135,8 @@ static const char *browser_refusal(const struct access_control *g, const struct 
 	struct span origin = http_in_header(in, "Origin");
 	struct span host = http_in_header(in, "Host");
 
-	if (changes && origin.p != NULL && !is_same_origin(origin, host))
+	if (changes && origin.p != NULL && !is_same_origin(origin, host) &&
+	    (g->origin == NULL || !span_is_nocase(origin, span_str(g->origin))))
 		return "a web page from another origin cannot make changes without an access token";
 	if (!http_call_is_tls(c) && access_is_browser(in) &&
 	    !is_allowed_host(g, host_without_port(host)))
@@ -165,7 +166,9 @@ const char *access_request_refusal(const struct access_control *g, const struct 
 
 	if (!trusted && !tokens_allow(right, needed))
 		return access_denied_text;
-	if (right == TOKENS_NOTHING && !http_call_has_cluster_key(c) && !http_call_is_unix(c))
+	/* A browser can reach a Unix socket only through a proxy. */
+	if (right == TOKENS_NOTHING && !http_call_has_cluster_key(c) &&
+	    (!http_call_is_unix(c) || g->origin != NULL))
 		why = browser_refusal(g, c, needed != TOKENS_NOTHING && needed != TOKENS_READ);
 	if (why == NULL && (trusted || right > TOKENS_NOTHING))
 		http_call_trust(c);

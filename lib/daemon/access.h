@@ -45,6 +45,11 @@ struct access_control {
 	 */
 	const char *hosts[ACCESS_HOSTS_MAX];
 	size_t host_count;
+	/*
+	 * The origin of the daemon's page at a reverse proxy, as browsers send it, or NULL.  A
+	 * proxy may replace the Host header, which then differs from the origin.
+	 */
+	const char *origin;
 	const struct log *log;
 	uint64_t logged_ms; /* Time at which access_log_channel_error() last wrote a line. */
 };

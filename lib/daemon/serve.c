@@ -88,6 +88,7 @@ int serve_open(struct serve *s, struct err *e)
 		daemon_protect_memory();
 	s->access = (struct access_control){.allows_plain = s->cfg.allows_plain,
 	                                    .has_tls = s->cfg.tls.cert != NULL,
+	                                    .origin = s->cfg.origin,
 	                                    .log = &s->log};
 	for (size_t i = 0; i < s->cfg.host_count; i++)
 		s->access.hosts[s->access.host_count++] = s->cfg.hosts[i];

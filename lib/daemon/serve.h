@@ -35,6 +35,7 @@ struct serve_config {
 	size_t listen_count;
 	/* The address that other nodes should use, or NULL for the first listen address. */
 	const char *advertise;
+	const char *origin; /* As in struct access_control. */
 	/* Host names that browsers may use, in addition to `advertise`. */
 	const char *hosts[SERVE_HOSTS_MAX];
 	size_t host_count;

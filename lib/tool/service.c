@@ -43,6 +43,8 @@ static bool parse_service_string_option(struct service *s, struct opts *o, int c
 		s->serve.cfg.port_file = o->arg;
 		return true;
 	case SERVICE_ADVERTISE:
+		if (s->spec->advertises_url && strstr(o->arg, "://") != NULL)
+			return false;
 		check_address(o);
 		s->serve.cfg.advertise = o->arg;
 		return true;

@@ -96,6 +96,7 @@ struct service_spec {
 	const struct api_spec *api;
 	uint64_t expect_max; /* The largest allowed value of --bootstrap-expect. */
 	bool has_data;       /* The daemon accepts SERVICE_NODE_OPTIONS. */
+	bool advertises_url; /* take_option handles --advertise if its argument is a URL. */
 	/*
 	 * Handles one of the daemon's own options.  Receives the ctx that was passed to
 	 * service_parse_options().

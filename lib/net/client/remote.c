@@ -26,6 +26,35 @@ uint64_t remote_random(void)
 
 /* ---- Requests. */
 
+struct span remote_base_path(const struct url *url)
+{
+	struct span path = span_str(url->scheme == URL_UNIX ? "" : url->path);
+
+	while (path.len > 0 && path.p[path.len - 1] == '/')
+		path.len--;
+	return path;
+}
+
+uint16_t remote_default_port(const struct url *url, uint16_t daemon_port)
+{
+	if (remote_base_path(url).len == 0)
+		return daemon_port;
+	return url->scheme == URL_HTTPS ? 443 : 80;
+}
+
+void remote_set_target(struct buf *target, const struct url *url, const char *route)
+{
+	const struct span path = remote_base_path(url);
+
+	buf_clear(target);
+	for (size_t i = 0; i < path.len; i++)
+		if (path.p[i] == '/')
+			buf_add_char(target, '/');
+		else
+			http_percent_encode(target, (struct span){path.p + i, 1});
+	buf_add_str(target, route);
+}
+
 void remote_request_begin(struct remote_request *q, const char *method, const char *path,
                           struct span rest)
 {

@@ -109,6 +109,16 @@ struct remote_request {
 };
 
 /*
+ * A path in a daemon's URL means that the daemon is served by a reverse proxy.  Its requests then
+ * begin with that path, and the default port is that of the scheme.  The path is returned without
+ * final slashes, and is empty if the URL has no path.
+ */
+struct span remote_base_path(const struct url *url);
+uint16_t remote_default_port(const struct url *url, uint16_t daemon_port);
+/* Sets a request target to the encoded base path, followed by `route`. */
+void remote_set_target(struct buf *target, const struct url *url, const char *route);
+
+/*
  * Sets the request's method, and starts its target with `path` followed by `rest`, which is
  * percent-encoded here and may be empty.
  */

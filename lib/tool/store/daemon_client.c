@@ -28,7 +28,7 @@ static struct httpc_config daemon_client_config(const struct daemon_client *st, 
 
 	return (struct httpc_config){
 	    .url = &st->store.url,
-	    .port = st->kind->port,
+	    .port = remote_default_port(&st->store.url, st->kind->port),
 	    .start = start,
 	    .limits = {.head_max = HEAD_MAX, .body_max = STORE_REPLY_MAX},
 	    .key = st->store.has_key ? st->store.key : NULL,

@@ -187,12 +187,16 @@ static _Noreturn void refuse_store_kind(const struct store_rules *rules, const c
 }
 
 /*
- * Exits unless a daemon's URL consists only of hosts or a socket, and at most the parameter
- * `param`.
+ * Exits unless a daemon's URL consists only of hosts or a socket, and of the other parts that
+ * the rules allow.
  */
-static void check_daemon_url(const struct url *url, const char *text, const char *param)
+static void check_daemon_url(const struct url *url, const char *text,
+                             const struct store_rules *rules)
 {
-	if (url->scheme != URL_UNIX && url->path[strspn(url->path, "/")] != '\0')
+	const char *param = rules->param;
+
+	if (!rules->allows_path && url->scheme != URL_UNIX &&
+	    url->path[strspn(url->path, "/")] != '\0')
 		tool_dief(TOOL_CONFIG, "store '%s': the URL must not have a path",
 		          without_secrets(text));
 	if (url->user != NULL || url->params > 1 ||
@@ -264,7 +268,7 @@ static void parse_store(struct url *ret, const struct store_rules *rules, const 
 	 * parts depend on the backend.
 	 */
 	if (kind == STORE_DAEMON && rules->kinds != STORE_ANY)
-		check_daemon_url(ret, text, rules->param);
+		check_daemon_url(ret, text, rules);
 }
 
 static void find_state_dir(struct url *ret, const struct store_rules *rules)

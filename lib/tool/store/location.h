@@ -38,6 +38,7 @@ struct store_rules {
 	 */
 	bool has_no_letter;
 	bool checks_params; /* The caller handles unknown parameters of a Redis URL. */
+	bool allows_path;   /* A daemon's URL may have a path; see remote_base_path(). */
 };
 
 struct store_target {
