@@ -87,6 +87,12 @@ const page = {
 		origin = new URL(url).origin;
 		await loadDocument("Page.navigate", {url});
 	},
+	/* Accepts the certificate of a server that the test has set up. */
+	acceptAnyCertificate: () => send("Security.setIgnoreCertificateErrors", {ignore: true}),
+	async clipboard() {
+		await send("Browser.grantPermissions", {permissions: ["clipboardReadWrite"]});
+		return page.evaluate(() => navigator.clipboard.readText());
+	},
 	reload: () => loadDocument("Page.reload"),
 	back: () => page.evaluate(() => window.history.back()),
 	async click(selector, text) {
