@@ -385,8 +385,8 @@ static int get_control_members(const struct json_doc *d, enum run_record_kind ki
 	if (!span_is(word, span_str(control_names[kind])))
 		return err_set(e, EBADMSG, "\"order\" is not \"%s\"", control_names[kind]);
 	/*
-	 * "job" may be missing if the record is about a host: a notification, a mute, or a server
-	 * forgetting the whole host.
+	 * "job" may be missing if the record is about a host: a notification, a mute, or the
+	 * removal of the whole host.
 	 */
 	if (r->at_ns == 0 || (r->job.len == 0 && kind != RECORD_NOTIFIED && kind != RECORD_MUTE &&
 	                      (kind != RECORD_FORGET || r->host.len == 0)))
@@ -430,14 +430,10 @@ static int parse_run_first_line(struct span line, struct run_record *ret, struct
 	order = json_find(&d, "order");
 	if (order == NULL)
 		return get_begin_members(&d, ret, e);
-	/*
-	 * The host is read only after the check for a missing job, so that a file cannot remove a
-	 * whole host.
-	 */
-	if (get_control_members(&d, json_string_is(order, "mute") ? RECORD_MUTE : RECORD_FORGET,
-	                        ret, e) < 0)
+	if (get_name_member(&d, "host", RECORD_HOST_MAX, &ret->host, e) < 0)
 		return -1;
-	return get_name_member(&d, "host", RECORD_HOST_MAX, &ret->host, e);
+	return get_control_members(&d, json_string_is(order, "mute") ? RECORD_MUTE : RECORD_FORGET,
+	                           ret, e);
 }
 
 int record_read_file(struct span text, struct run_record *ret, struct err *e)

@@ -473,6 +473,9 @@ const char *job_state_name(const struct job_entry *job);
 /* Appends a job as a JSON object, as vigil ls --json and the server's API show it. */
 void job_put_json(struct buf *b, const struct job_entry *job);
 
+/* Appends the member "problems" if the job has open problems.  Returns the first, or NULL. */
+const struct incident *job_put_open_problems(struct buf *b, const struct job_entry *job);
+
 /* Appends the complete state of a job as a JSON object, which is the `state` of a RECORD_STATE. */
 void job_put_state(struct buf *b, const struct job_entry *job);
 

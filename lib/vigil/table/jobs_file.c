@@ -114,7 +114,7 @@ static int load_table_line(struct jobs *j, const struct json_doc *line, struct e
 	return job == NULL ? -1 : job_read_state(job, state, e);
 }
 
-static int load_table_lines(struct jobs *j, struct span rest, struct err *e)
+int jobs_load_lines(struct jobs *j, struct span rest, struct err *e)
 {
 	while (rest.len > 0) {
 		const char *end = memchr(rest.p, '\n', rest.len);
@@ -148,8 +148,22 @@ struct jobs *jobs_load(struct span bytes, struct err *e)
 	j = jobs_new();
 	if (j == NULL)
 		err_set(e, ENOMEM, "out of memory");
-	else if ((head.version == TABLE_OF_JSON ? load_table_lines : jobs_load_v1)(j, rest, e) == 0)
+	else if ((head.version == TABLE_OF_JSON ? jobs_load_lines : jobs_load_v1)(j, rest, e) == 0)
 		return j;
 	jobs_free(j);
 	return NULL;
+}
+
+void jobs_put_excerpt(struct buf *b, const struct job_entry *job)
+{
+	struct buf lines = {0};
+
+	buf_add_char(&lines, '{');
+	fields_put(&lines, table_fields, job->host->table);
+	buf_add_str(&lines, "}\n");
+	put_table_entry_line(&lines, job->host, NULL);
+	put_table_entry_line(&lines, job->host, job);
+	json_add_span(b, "table", buf_span(&lines));
+	b->failed |= lines.failed;
+	buf_done(&lines);
 }

@@ -20,4 +20,11 @@ struct jobs_saver {
  */
 bool jobs_save_part(struct jobs_saver *s, struct buf *b, size_t len);
 
+/*
+ * Appends the JSON member "table", a string with the lines of a table that has only this job.  A
+ * server sends it to vigil show, which adds the lines to an empty table with jobs_load_lines().
+ */
+void jobs_put_excerpt(struct buf *b, const struct job_entry *job);
+int jobs_load_lines(struct jobs *j, struct span rest, struct err *e);
+
 #endif

@@ -25,11 +25,7 @@ static void put_incident_member(struct buf *b, const struct incident *t, const c
 	buf_add_char(b, '}');
 }
 
-/*
- * Appends the open problems and the incident of a job.  A job that has only listed problems gets
- * the key "trouble" too, because scripts select jobs by that key.
- */
-static void put_open_incidents(struct buf *b, const struct job_entry *job)
+const struct incident *job_put_open_problems(struct buf *b, const struct job_entry *job)
 {
 	const struct incident *first = NULL;
 
@@ -50,6 +46,17 @@ static void put_open_incidents(struct buf *b, const struct job_entry *job)
 	}
 	if (first != NULL)
 		buf_add_char(b, ']');
+	return first;
+}
+
+/*
+ * Appends the open problems and the incident of a job.  A job that has only listed problems gets
+ * the key "trouble" too, because scripts select jobs by that key.
+ */
+static void put_open_incidents(struct buf *b, const struct job_entry *job)
+{
+	const struct incident *first = job_put_open_problems(b, job);
+
 	if (incident_is_open(&job->incident))
 		put_incident_member(b, &job->incident, incident_kind_name(job->incident.kind));
 	else if (first != NULL)
