@@ -23,8 +23,26 @@ static bool needs_missing_token(const struct api_request *r, enum tokens_right n
 	       serve_tokens(r->serve) == NULL && needed > TOKENS_ADD;
 }
 
+void vigild_warn_about_proxy(struct vigild *d, const struct log *log)
+{
+	if (d->service.serve.cfg.token_file == NULL && !d->has_warned_about_proxy)
+		log_event(log, LOG_WARN,
+		          "the clients of a reverse proxy count as local, so all of them can read "
+		          "the output of jobs, mute them and forget hosts: add --token-file",
+		          NULL, 0);
+	d->has_warned_about_proxy = true;
+}
+
+/* By default, nginx adds no header, but uses HTTP/1.0. */
+static bool seems_proxied(const struct http_in *in)
+{
+	return http_in_header(in, "X-Forwarded-For").p != NULL || http_in_is_http10(in);
+}
+
 static bool admit_vigil_request(struct api_request *r, const struct route_found *to)
 {
+	if (to->needed != TOKENS_NOTHING && seems_proxied(http_call_request(r->call)))
+		vigild_warn_about_proxy(vigild_of(r), &r->serve->log);
 	if (to->needed == TOKENS_PING)
 		return api_admit_ping(r);
 	if (is_allowed_by_key(r, to->needed))
@@ -46,6 +64,7 @@ static const struct route routes[] = {
     {"v1/jobs", "GET", ROUTE_READ, api_jobs},
     {"v1/job", "GET", ROUTE_READ, api_job},
     {"v1/run", "GET", ROUTE_READ, api_run},
+    {"v1/runs", "GET", ROUTE_READ, api_runs},
     {"v1/problems", "GET", ROUTE_READ, api_problems},
     {"v1/mute", "POST", ROUTE_WRITE, api_mute},
     {"v1/forget", "POST", ROUTE_WRITE, api_forget},

@@ -1,5 +1,5 @@
 /*
- * api_job: the routes that select one job, one host or all hosts, to show their details or
+ * api_job: the routes that select one job, one host or all hosts, to show their runs or
  * problems, or to mute or forget them.
  */
 #include <errno.h>
@@ -8,95 +8,108 @@
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "fleet_problems.h"
-#include "job_detail.h"
 #include "os/clock.h"
 #include "vigil/member.h"
 #include "vigild.h"
 
-#define RUNS_DEFAULT     20
 #define PROBLEMS_DEFAULT 100
+#define RUN_LIST_MAX     (16u << 20) /* Bounds the memory and the time of a reply to /v1/runs. */
 
-/* ---- One job. */
+/* ---- The target of a request */
 
-struct job_key {
-	char host[RECORD_HOST_MAX + 1], user[RECORD_USER_MAX + 1], job[RECORD_NAME_MAX + 1];
+/* The names are copies, because a commit may remove their entries from the table. */
+struct api_target {
+	char host[RECORD_HOST_MAX + 1], user[RECORD_USER_MAX + 1], name[RECORD_NAME_MAX + 1];
+	const struct host_entry *host_entry; /* NULL for all hosts. */
+	const struct job_entry *job;         /* NULL unless the target is a job. */
 };
 
-static int get_job_key_params(const struct api_request *r, struct job_key *k)
+enum api_scope { TARGET_ALL, TARGET_HOST, TARGET_JOB };
+
+static enum api_scope requested_kind(const struct api_request *r)
 {
-	if (api_get_query_text(r, "host", k->host, sizeof(k->host)) < 0 ||
-	    api_get_query_text(r, "user", k->user, sizeof(k->user)) < 0 ||
-	    api_get_query_text(r, "job", k->job, sizeof(k->job)) < 0)
-		return -1;
-	return 0;
+	if (consul_query_has(&r->query, "job") || consul_query_has(&r->query, "user"))
+		return TARGET_JOB;
+	return consul_query_has(&r->query, "host") ? TARGET_HOST : TARGET_ALL;
 }
 
-/* Returns the job that the request's parameters name, or NULL after replying with an error. */
-static const struct job_entry *find_requested_job(const struct api_request *r, struct job_key *k)
+/* Returns false after replying with an error. */
+static bool find_target(const struct api_request *r, enum api_scope kind, struct api_target *t)
 {
-	const struct job_entry *job;
+	const struct jobs *jobs = vigild_of(r)->store.jobs;
 
-	if (get_job_key_params(r, k) < 0)
-		return NULL;
-	job = jobs_find(vigild_of(r)->store.jobs, span_str(k->host), span_str(k->user),
-	                span_str(k->job));
-	if (job == NULL)
-		api_reply_text(r->call, 404,
-		               "there is no such job; specify one with ?host=, ?user= and ?job=");
-	return job;
+	*t = (struct api_target){.host = RECORD_ALL_HOSTS};
+	if (kind == TARGET_ALL)
+		return true;
+	if (api_get_query_text(r, "host", t->host, sizeof(t->host)) < 0 ||
+	    api_get_query_text(r, "user", t->user, sizeof(t->user)) < 0 ||
+	    api_get_query_text(r, "job", t->name, sizeof(t->name)) < 0)
+		return false;
+	t->host_entry = jobs_host_named(jobs, t->host);
+	t->job = jobs_find(jobs, span_str(t->host), span_str(t->user), span_str(t->name));
+	if (kind == TARGET_JOB ? t->job != NULL : t->host_entry != NULL)
+		return true;
+	api_reply_text(r->call, 404,
+	               kind == TARGET_JOB
+	                   ? "there is no such job; specify one with ?host=, ?user= and ?job="
+	                   : "there is no such host; specify one with ?host=");
+	return false;
 }
 
-void api_job(const struct api_request *r)
+const struct job_entry *api_find_job(const struct api_request *r)
 {
-	struct buf b = {0};
-	struct job_key key;
-	uint64_t runs = RUNS_DEFAULT;
-	const struct job_entry *job = find_requested_job(r, &key);
+	struct api_target t;
 
-	if (job == NULL || api_get_count(r, "runs", JOB_STORE_RUNS, &runs) < 0)
-		return;
-	job_detail_put(&b, &vigild_of(r)->store, job, runs, clock_wall_ns());
-	api_send_json(r->call, &b);
-	buf_done(&b);
+	return find_target(r, TARGET_JOB, &t) ? t.job : NULL;
 }
 
-void api_run(const struct api_request *r)
+/* ---- The list of runs */
+
+struct run_list {
+	struct buf lines;
+	uint64_t left;
+	bool has_output;
+};
+
+static int add_run_to_list(const struct run_record *r, void *arg, struct err *e)
 {
-	char id[RECORD_ID_MAX + 1];
-	struct buf b = {0};
-	struct job_key key;
-	const struct job_entry *job = find_requested_job(r, &key);
+	struct run_list *list = arg;
+	struct run_record copy = *r;
+
+	if (list->left == 0 || list->lines.len > RUN_LIST_MAX)
+		return 1;
+	if (r->kind != RECORD_ENDED)
+		return 0;
+	if (!list->has_output)
+		copy.output = copy.tree = (struct span){0};
+	list->left--;
+	record_put_event(&list->lines, &copy);
+	buf_add_char(&list->lines, '\n');
+	return buf_ok(&list->lines, e);
+}
+
+void api_runs(const struct api_request *r)
+{
+	struct run_list list = {.left = API_RUNS,
+	                        .has_output = consul_query_has(&r->query, "output")};
+	struct job_store *store = &vigild_of(r)->store;
+	const struct job_entry *job = NULL;
 	struct err e;
-	int found = 0;
 
-	if (job == NULL || api_get_query_text(r, "run", id, sizeof(id)) < 0)
+	if (api_get_count(r, "max", UINT32_MAX, &list.left) < 0 ||
+	    (requested_kind(r) != TARGET_ALL && (job = api_find_job(r)) == NULL))
 		return;
-	if (record_check_name("run", span_str(id), RECORD_ID_MAX, &e) == 0)
-		found = job_detail_put_run(&b, &vigild_of(r)->store, job, id, &e);
-	if (found < 0)
+	if ((job != NULL ? job_store_each(store, job, UINT32_MAX, add_run_to_list, &list, &e)
+	                 : job_store_each_last(store, add_run_to_list, &list, &e)) < 0)
 		api_reply_store_error(r->call, &e);
-	else if (found == 0)
-		api_reply_text(r->call, 404, "there is no such run; /v1/job lists the stored runs");
+	else if (list.lines.len > RUN_LIST_MAX)
+		api_reply_text(r->call, 400, "the reply would be too large; request fewer runs");
 	else
-		api_send_json(r->call, &b);
-	buf_done(&b);
+		api_send_buffer(r->call, "application/x-ndjson", &list.lines);
+	buf_done(&list.lines);
 }
 
 /* ---- Problems */
-
-/*
- * Returns true if the request's parameters name a known host, or false after replying with an
- * error.
- */
-static bool find_requested_host(const struct api_request *r, struct job_key *k)
-{
-	if (get_job_key_params(r, k) < 0)
-		return false;
-	if (jobs_host_named(vigild_of(r)->store.jobs, k->host) != NULL)
-		return true;
-	api_reply_text(r->call, 404, "there is no such host; specify one with ?host=");
-	return false;
-}
 
 /*
  * The table ends a mute only at the next tick or heartbeat.  Comparing with the present time lets
@@ -126,34 +139,18 @@ static void put_active_mutes(struct buf *b, const struct jobs *jobs, const struc
 	buf_add_str(b, "}}");
 }
 
-/* Sets the host and the job of the query.  Returns false after replying with an error. */
-static bool select_problem_source(const struct api_request *r, struct problem_query *q)
-{
-	struct job_key key;
-
-	if (consul_query_has(&r->query, "job") || consul_query_has(&r->query, "user")) {
-		q->job = find_requested_job(r, &key);
-		if (q->job == NULL)
-			return false;
-		q->host = q->job->host;
-	} else if (consul_query_has(&r->query, "host")) {
-		if (!find_requested_host(r, &key))
-			return false;
-		q->host = jobs_host_named(vigild_of(r)->store.jobs, key.host);
-	}
-	return true;
-}
-
 void api_problems(const struct api_request *r)
 {
 	const struct vigild *d = vigild_of(r);
-	struct problem_query q = {.now_ns = clock_wall_ns()};
-	uint64_t count_max = PROBLEMS_DEFAULT;
+	struct problem_query q = {.now_ns = clock_wall_ns(), .count_max = PROBLEMS_DEFAULT};
+	struct api_target t;
 	struct buf b = {0};
 
-	if (!select_problem_source(r, &q) || api_get_count(r, "max", JOBS_MAX, &count_max) < 0)
+	if (!find_target(r, requested_kind(r), &t) ||
+	    api_get_count(r, "max", JOBS_MAX, &q.count_max) < 0)
 		return;
-	q.count_max = count_max;
+	q.host = t.host_entry;
+	q.job = t.job;
 	buf_add_char(&b, '{');
 	api_put_time(&b, "now", q.now_ns);
 	json_add_str(&b, "version", SHOAL_VERSION);
@@ -176,7 +173,7 @@ static void reply_to_control_request(struct vigild *d, struct intake_wait *w)
 	api_reply_text(w->pending.call, 200, "done");
 }
 
-static void submit_control_record(const struct api_request *r, const struct job_key *key,
+static void submit_control_record(const struct api_request *r, const struct api_target *target,
                                   enum run_record_kind kind, int64_t until_ns)
 {
 	struct intake *in = &vigild_of(r)->intake;
@@ -184,9 +181,9 @@ static void submit_control_record(const struct api_request *r, const struct job_
 	struct err e = {.code = ENOMEM, .msg = "out of memory"};
 	char id[ID_UUID_LEN];
 	const struct run_record record = {.kind = kind,
-	                                  .host = span_str(key->host),
-	                                  .user = span_str(key->user),
-	                                  .job = span_str(key->job),
+	                                  .host = span_str(target->host),
+	                                  .user = span_str(target->user),
+	                                  .job = span_str(target->name),
 	                                  .id = {id, sizeof(id)},
 	                                  .at_ns = clock_wall_ns(),
 	                                  .until_ns = until_ns,
@@ -202,43 +199,28 @@ static void submit_control_record(const struct api_request *r, const struct job_
 	intake_wait_for(in, w, r->call);
 }
 
-/* Returns true if the request names a job, a host or all hosts, or false after an error reply. */
-static bool find_mute_target(const struct api_request *r, struct job_key *k)
-{
-	const bool names_job =
-	    consul_query_has(&r->query, "job") || consul_query_has(&r->query, "user");
-	const bool names_host = consul_query_has(&r->query, "host");
-
-	if (names_host && !names_job)
-		return find_requested_host(r, k);
-	if (names_job || !consul_query_has(&r->query, "all"))
-		return find_requested_job(r, k) != NULL;
-	*k = (struct job_key){.host = RECORD_ALL_HOSTS};
-	return true;
-}
-
 void api_mute(const struct api_request *r)
 {
-	struct job_key key;
+	enum api_scope kind = requested_kind(r);
+	struct api_target target;
 	uint64_t for_ns;
 	char text[64];
 	struct err e;
 
-	if (!find_mute_target(r, &key) || api_get_query_text(r, "for", text, sizeof(text)) < 0)
+	if (kind == TARGET_ALL && !consul_query_has(&r->query, "all"))
+		kind = TARGET_JOB;
+	if (!find_target(r, kind, &target) || api_get_query_text(r, "for", text, sizeof(text)) < 0)
 		return;
-	if (text_duration_ns(text, &for_ns, &e) < 0 || for_ns > INT64_MAX / 4) {
+	if (text_duration_ns(text, &for_ns, &e) < 0 || for_ns > INT64_MAX / 4)
 		api_reply_text(r->call, 400, "for: expected a duration, such as 2h");
-		return;
-	}
-	submit_control_record(r, &key, RECORD_MUTE, clock_wall_ns() + (int64_t)for_ns);
+	else
+		submit_control_record(r, &target, RECORD_MUTE, clock_wall_ns() + (int64_t)for_ns);
 }
 
 void api_forget(const struct api_request *r)
 {
-	struct job_key key;
-	bool is_host = !consul_query_has(&r->query, "job");
+	struct api_target target;
 
-	if (is_host ? !find_requested_host(r, &key) : find_requested_job(r, &key) == NULL)
-		return;
-	submit_control_record(r, &key, RECORD_FORGET, 0);
+	if (find_target(r, consul_query_has(&r->query, "job") ? TARGET_JOB : TARGET_HOST, &target))
+		submit_control_record(r, &target, RECORD_FORGET, 0);
 }

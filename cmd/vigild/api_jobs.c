@@ -132,26 +132,6 @@ static void put_skip_members(struct buf *b, const struct job_entry *job)
 	buf_done(&text);
 }
 
-static void put_open_job_problems(struct buf *b, const struct job_entry *job)
-{
-	const char *before = "[{";
-
-	json_out_key(b, "problems");
-	for (uint32_t i = 0; i < job->problem_count; i++) {
-		const struct job_problem *problem = &job->problems[i];
-
-		if (!incident_is_open(&problem->incident))
-			continue;
-		buf_add_str(b, before);
-		before = ",{";
-		json_add_str(b, "id", problem->id);
-		json_add_str(b, "text", problem->text);
-		member_put_time(b, "since", problem->incident.since_ns);
-		buf_add_char(b, '}');
-	}
-	buf_add_char(b, ']');
-}
-
 static void put_recent_results(struct buf *b, const struct job_entry *job)
 {
 	static const char letters[] = {
@@ -174,6 +154,7 @@ static void put_job_row(struct buf *b, const struct job_entry *job)
 	json_add_str(b, "job", job->name);
 	json_add_str(b, "state", job_state_name(job));
 	member_put_text(b, "every", span_str(job->every));
+	member_put_time(b, "due", job->due_ns);
 	member_put_time(b, "last_ok", job->ok_ns);
 	if (job->end_ns != 0) {
 		json_add_u64(b, "took_ms", (uint64_t)(job->took_ns / CLOCK_NS_PER_MS));
@@ -188,8 +169,7 @@ static void put_job_row(struct buf *b, const struct job_entry *job)
 	}
 	if (job->skip != SKIP_NONE)
 		put_skip_members(b, job);
-	if (job_count_problems(job) > 0)
-		put_open_job_problems(b, job);
+	(void)job_put_open_problems(b, job);
 	measurement_put(b, &job->measured);
 	put_recent_results(b, job);
 	if (job_is_muted(job))

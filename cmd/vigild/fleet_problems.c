@@ -20,34 +20,29 @@ struct fleet_problem {
 	int64_t muted_ns; /* When the first of its mutes ends, or 0 if a finding is not muted. */
 };
 
-struct finding_list {
-	struct problem_finding *items; /* NULL while the findings are only counted. */
-	size_t count;
-};
+/* ---- Collecting the findings, as an array in a buffer */
 
-/* ---- Collecting */
-
-static void add_finding_if_open(struct finding_list *list, struct incident_ref ref)
+static void add_finding_if_open(struct buf *list, struct incident_ref ref)
 {
-	if (!incident_is_open(ref.incident))
-		return;
 	ref.kind = ref.incident->kind;
-	if (list->items != NULL)
-		list->items[list->count] = (struct problem_finding){ref, list->count};
-	list->count++;
+	if (incident_is_open(ref.incident))
+		buf_add(list, &(struct problem_finding){ref, list->len},
+		        sizeof(struct problem_finding));
 }
 
-static void add_host_findings(struct finding_list *list, const struct host_entry *host)
+static void add_host_findings(struct buf *list, const struct host_entry *host)
 {
-	add_finding_if_open(list, (struct incident_ref){.incident = &host->gone, .host = host});
-	for (uint32_t i = 0; i < host->problem_count; i++)
-		add_finding_if_open(list,
-		                    (struct incident_ref){.incident = &host->problems[i].incident,
-		                                          .host = host,
-		                                          .host_problem = &host->problems[i]});
+	struct incident_ref ref = {.incident = &host->gone, .host = host};
+
+	add_finding_if_open(list, ref);
+	for (uint32_t i = 0; i < host->problem_count; i++) {
+		ref.host_problem = &host->problems[i];
+		ref.incident = &ref.host_problem->incident;
+		add_finding_if_open(list, ref);
+	}
 }
 
-static void add_job_findings(struct finding_list *list, const struct job_entry *job)
+static void add_job_findings(struct buf *list, const struct job_entry *job)
 {
 	struct incident_ref ref = {.incident = &job->incident, .host = job->host, .job = job};
 
@@ -59,10 +54,9 @@ static void add_job_findings(struct finding_list *list, const struct job_entry *
 	}
 }
 
-static void add_selected_findings(struct finding_list *list, const struct jobs *jobs,
+static void add_selected_findings(struct buf *list, const struct jobs *jobs,
                                   const struct problem_query *q)
 {
-	list->count = 0;
 	if (q->job != NULL) {
 		add_finding_if_open(list, (struct incident_ref){.incident = &q->job->host->gone,
 		                                                .host = q->job->host});
@@ -88,18 +82,14 @@ static bool is_shared_finding(const struct problem_finding *f)
 	return f->ref.problem != NULL && f->ref.problem->scope[0] != '\0';
 }
 
-static const char *scope_of_finding(const struct problem_finding *f)
-{
-	return f->ref.problem != NULL ? f->ref.problem->scope : "";
-}
-
 static int compare_scopes_and_ids(const struct problem_finding *x, const struct problem_finding *y)
 {
-	const int order = strcmp(scope_of_finding(x), scope_of_finding(y));
+	int order;
 
-	if (order != 0 || !is_shared_finding(x) || !is_shared_finding(y))
-		return order;
-	return strcmp(x->ref.problem->id, y->ref.problem->id);
+	if (!is_shared_finding(x) || !is_shared_finding(y))
+		return is_shared_finding(x) - is_shared_finding(y);
+	order = strcmp(x->ref.problem->scope, y->ref.problem->scope);
+	return order != 0 ? order : strcmp(x->ref.problem->id, y->ref.problem->id);
 }
 
 static int compare_finding_positions(const struct problem_finding *x,
@@ -144,13 +134,15 @@ static void merge_finding(struct fleet_problem *p, const struct incident_ref *re
 /*
  * Fills the zeroed array `ret`, which has room for all findings.  Returns the number of problems.
  */
-static size_t merge_findings(struct finding_list *list, int64_t now_ns, struct fleet_problem *ret)
+static size_t merge_findings(struct buf *list, int64_t now_ns, struct fleet_problem *ret)
 {
+	struct problem_finding *items = (void *)list->data;
 	size_t count = 0;
 
-	qsort(list->items, list->count, sizeof(*list->items), compare_findings);
-	for (size_t i = 0; i < list->count; i++) {
-		const struct problem_finding *f = &list->items[i];
+	if (list->len > 0)
+		qsort(items, list->len / sizeof(*items), sizeof(*items), compare_findings);
+	for (size_t i = 0; i < list->len / sizeof(*items); i++) {
+		const struct problem_finding *f = &items[i];
 
 		if (i == 0 || !is_shared_finding(f) || compare_scopes_and_ids(f, f - 1) != 0)
 			ret[count++].findings = f;
@@ -276,19 +268,15 @@ static void put_problem_members(struct buf *b, const struct fleet_problem *probl
 
 void fleet_problems_put(struct buf *b, const struct jobs *jobs, const struct problem_query *q)
 {
-	struct finding_list list = {0};
+	struct buf list = {0};
 	struct fleet_problem *problems;
 
 	add_selected_findings(&list, jobs, q);
-	problems = calloc(list.count + 1, sizeof(*problems));
-	list.items = calloc(list.count + 1, sizeof(*list.items));
-	if (problems != NULL && list.items != NULL) {
-		add_selected_findings(&list, jobs, q);
+	problems = calloc(list.len / sizeof(struct problem_finding) + 1, sizeof(*problems));
+	b->failed |= problems == NULL || list.failed;
+	if (problems != NULL)
 		put_problem_members(b, problems, merge_findings(&list, q->now_ns, problems),
 		                    q->count_max);
-	} else {
-		b->failed = true;
-	}
-	free(list.items);
+	buf_done(&list);
 	free(problems);
 }

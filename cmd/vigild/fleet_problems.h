@@ -16,7 +16,7 @@
 struct problem_query {
 	const struct host_entry *host; /* Selects the problems of this host, unless it is NULL. */
 	const struct job_entry *job;   /* Selects the problems of this job, unless it is NULL. */
-	size_t count_max;
+	uint64_t count_max;
 	int64_t now_ns;
 };
 

@@ -1,17 +1,20 @@
-#include "job_detail.h"
-
+/* job_detail: the routes /v1/job and /v1/run, whose replies vigil-serve(8) describes. */
 #include "base/json/json_out.h"
 #include "job_log.h"
+#include "os/clock.h"
 #include "vigil/member.h"
 #include "vigil/run/output_text.h"
+#include "vigil/table/jobs_file.h"
+#include "vigild.h"
 
 static const struct output_format page_format = {.lines_max = 200, .line_max = 4000};
 
 struct job_detail {
 	struct buf *b;
-	struct buf texts; /* The JSON object "text", which is appended after the records. */
+	struct buf texts; /* The members of "text", which is appended after the records. */
 	const struct job_entry *job;
-	size_t run_count, runs_max;
+	const char *run_key; /* The member for the run whose trace is shown. */
+	uint64_t run_count, runs_max;
 };
 
 static void put_detail_text(struct job_detail *d, const char *key, struct buf *lines,
@@ -43,11 +46,13 @@ static void put_detail_run(struct job_detail *d, const char *key, const struct r
 	put_detail_text_from_json(d, key, run->output);
 }
 
-static int put_detail_last_run(const struct run_record *run, void *arg, struct err *e)
+static int put_run_with_tree(const struct run_record *run, void *arg, struct err *e)
 {
+	struct job_detail *d = arg;
+
 	(void)e;
-	put_detail_run(arg, "last", run);
-	put_detail_text_from_json(arg, "tree", run->tree);
+	put_detail_run(d, d->run_key, run);
+	put_detail_text_from_json(d, "tree", run->tree);
 	return 1;
 }
 
@@ -65,7 +70,7 @@ static int put_last_and_failed_runs(struct job_detail *d, struct job_store *stor
 	const struct job_entry *job = d->job;
 
 	if (job->last[0] != '\0' &&
-	    job_store_visit_run(store, job, job->last, put_detail_last_run, d, e) < 0)
+	    job_store_visit_run(store, job, job->last, put_run_with_tree, d, e) < 0)
 		return -1;
 	if (job->failure.count == 0 || run_end_is_failure(job->end))
 		return 0;
@@ -170,52 +175,59 @@ static int put_run_summaries(struct job_detail *d, struct job_store *store, stru
 	return r;
 }
 
-static void end_detail_with_texts(struct job_detail *d)
+static void send_detail_with_texts(const struct api_request *r, struct job_detail *d)
 {
 	struct buf *b = d->b;
 
-	json_out_key(b, "text");
+	buf_add_str(b, ",\"text\":{");
 	buf_add(b, d->texts.data, d->texts.len);
 	buf_add_str(b, "}}");
 	b->failed |= d->texts.failed;
+	api_send_json(r->call, b);
 	buf_done(&d->texts);
 }
 
-void job_detail_put(struct buf *b, struct job_store *store, const struct job_entry *job,
-                    size_t runs_max, int64_t now_ns)
+void api_job(const struct api_request *r)
 {
-	struct job_detail d = {.b = b, .job = job, .runs_max = runs_max};
+	struct job_store *store = &vigild_of(r)->store;
+	const struct job_entry *job = api_find_job(r);
+	struct buf b = {0};
+	struct job_detail d = {.b = &b, .job = job, .run_key = "last", .runs_max = API_RUNS};
 	struct err e;
 
-	buf_add_char(b, '{');
-	buf_add_char(&d.texts, '{');
-	json_out_key(b, "job");
-	job_put_json(b, job);
-	put_job_week(b, &job->week, now_ns);
-	put_past_incidents(b, job);
+	if (job == NULL || api_get_count(r, "runs", JOB_STORE_RUNS, &d.runs_max) < 0)
+		return;
+	buf_add_str(&b, "{\"job\":");
+	job_put_json(&b, job);
+	jobs_put_excerpt(&b, job);
+	put_job_week(&b, &job->week, clock_wall_ns());
+	put_past_incidents(&b, job);
 	if (put_run_summaries(&d, store, &e) < 0 || put_last_and_failed_runs(&d, store, &e) < 0)
-		json_add_str(b, "error", e.msg);
+		json_add_str(&b, "error", e.msg);
 	put_logged_text(&d, store);
-	end_detail_with_texts(&d);
+	send_detail_with_texts(r, &d);
+	buf_done(&b);
 }
 
-static int put_requested_run(const struct run_record *run, void *arg, struct err *e)
+void api_run(const struct api_request *r)
 {
-	(void)e;
-	put_detail_run(arg, "run", run);
-	put_detail_text_from_json(arg, "tree", run->tree);
-	return 1;
-}
+	char id[RECORD_ID_MAX + 1];
+	struct buf b = {0};
+	struct job_detail d = {.b = &b, .job = api_find_job(r), .run_key = "run"};
+	struct err e;
+	int found = 0;
 
-int job_detail_put_run(struct buf *b, struct job_store *store, const struct job_entry *job,
-                       const char *id, struct err *e)
-{
-	struct job_detail d = {.b = b, .job = job};
-	int found;
-
-	buf_add_char(b, '{');
-	buf_add_char(&d.texts, '{');
-	found = job_store_visit_run(store, job, id, put_requested_run, &d, e);
-	end_detail_with_texts(&d);
-	return found;
+	if (d.job == NULL || api_get_query_text(r, "run", id, sizeof(id)) < 0)
+		return;
+	buf_add_char(&b, '{');
+	if (record_check_name("run", span_str(id), RECORD_ID_MAX, &e) == 0)
+		found =
+		    job_store_visit_run(&vigild_of(r)->store, d.job, id, put_run_with_tree, &d, &e);
+	if (found < 0)
+		api_reply_store_error(r->call, &e);
+	else if (found == 0)
+		api_reply_text(r->call, 404, "there is no such run; /v1/job lists the stored runs");
+	else
+		send_detail_with_texts(r, &d);
+	buf_done(&b);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/url/url.h"
 #include "daemon/daemon.h"
 #include "evlog/event/model.h"
 #include "net/client/post.h"
@@ -16,6 +17,7 @@
 #include "tool/config_file.h"
 #include "tool/env_duration.h"
 #include "tool/log_env.h"
+#include "tool/out.h"
 #include "tool/store/location.h"
 #include "tool/store/workdir.h"
 
@@ -92,7 +94,8 @@ static void start_vigild_handles(void *ctx)
 		    &d->service.serve.log, LOG_WARN,
 		    "there is no receiver, so nobody is notified of alerts: see vigil-notify(7)",
 		    NULL, 0);
-	set_page_url(d);
+	if (d->url[0] == '\0')
+		set_page_url(d);
 	intake_open(&d->intake, d);
 	if (peers_open(d, &e) < 0)
 		tool_die(TOOL_USAGE, &e);
@@ -137,6 +140,32 @@ static bool add_receiver_option(struct vigild *d, enum receiver_kind kind, const
 	return receiver_list_add(&d->targets.options, &r, &ignored) == 0;
 }
 
+static void parse_advertised_url(struct vigild *d, struct opts *o)
+{
+	const size_t len = strlen(o->arg);
+	struct buf origin = {0};
+	struct url url;
+	struct err e;
+
+	if (url_parse(&url, o->arg, &e) < 0)
+		opts_bad(o, "%s", e.msg);
+	if ((url.scheme != URL_HTTP && url.scheme != URL_HTTPS) || url.hosts != 1 ||
+	    strpbrk(o->arg, "@?#<>|\" \t\r\n") != NULL || len + 2 > sizeof(d->url))
+		opts_bad(o, "expected http[s]://HOST[:PORT][/PATH], of at most %zu bytes",
+		         sizeof(d->url) - 2);
+	snprintf(d->url, sizeof(d->url), "%s%s", o->arg, o->arg[len - 1] == '/' ? "" : "/");
+	/* Browsers omit the default port from an origin. */
+	if (url.host[0].port == (url.scheme == URL_HTTPS ? 443 : 80))
+		url.host[0].port = 0;
+	url_put_server(&origin, &url);
+	out_check_memory(&origin);
+	snprintf(d->origin, sizeof(d->origin), "%.*s", (int)origin.len, origin.data);
+	d->service.serve.cfg.origin = d->origin;
+	d->service.serve.cfg.advertise = d->origin + strcspn(d->origin, ":") + strlen("://");
+	buf_done(&origin);
+	url_done(&url);
+}
+
 static void parse_vigild_option(void *ctx, struct opts *o, int c)
 {
 	struct vigild *d = ctx;
@@ -160,6 +189,9 @@ static void parse_vigild_option(void *ctx, struct opts *o, int c)
 		break;
 	case SERVE_ALERTMANAGER:
 		ok = alertmanagers_add(&d->managers, o->arg);
+		break;
+	case SERVICE_ADVERTISE:
+		parse_advertised_url(d, o);
 		break;
 	case SERVE_PEER:
 		ok = peers_add(&d->peers, o->arg);
@@ -189,6 +221,7 @@ static void parse_vigild_option(void *ctx, struct opts *o, int c)
 static const struct service_spec service = {
     .listen = VIGIL_LISTEN,
     .api = &vigild_api,
+    .advertises_url = true,
     .take_option = parse_vigild_option,
     .prepare = open_vigild_data,
     .start = start_vigild_handles,
@@ -205,12 +238,14 @@ static bool listens_beyond_loopback(const struct serve_config *cfg)
 }
 
 /* Warns about risky options.  They are not rejected, because existing servers use them. */
-static void warn_about_risky_options(const struct vigild *d)
+static void warn_about_risky_options(struct vigild *d)
 {
 	const struct serve_config *cfg = &d->service.serve.cfg;
 	struct log log;
 
 	log_open_from_env(&log);
+	if (cfg->origin != NULL)
+		vigild_warn_about_proxy(d, &log);
 	if (cfg->allows_plain && cfg->token_file == NULL && listens_beyond_loopback(cfg))
 		log_event(
 		    &log, LOG_WARN,

@@ -41,6 +41,8 @@ function formatBounds({min, max}) {
 
 /* ---- URLs */
 
+/* All URLs are relative to the page, which a reverse proxy may serve below a path. */
+const BASE_URL = new URL(".", location.href).href;
 const readRoute = (hash = location.hash) => Object.fromEntries(new URLSearchParams(hash.slice(1)));
 const toQuery = (params) => String(new URLSearchParams(Object.entries(params).filter(([, value]) => value)));
 const jobKey = ({host, user, job}) => ({host, user, job});

@@ -10,7 +10,7 @@ const notice = (key, tone, text, button) =>
 function makeNotices(status, route, now) {
 	const {mutes, pending} = status, list = [], hosts = Object.entries(mutes.hosts);
 	const addMute = (target, subject, until) => list.push(notice(toQuery(target), "busy",
-		subject + " is muted until " + formatTime(until, now) + ".", muteButton("Unmute", target)));
+		subject + " is muted until " + formatTime(until, now) + ".", changeButton("Unmute", target)));
 	if (!route.host && status.receivers === 0)
 		list.push(notice("receivers", "warn",
 			"This server has no receiver, so nobody is notified of alerts. See vigil-notify(7)."));
@@ -62,7 +62,7 @@ function makeProblems(status, route, now) {
 }
 
 const getStatus = (route) =>
-	getJson("/v1/problems", {...jobKey(route), max: route.problems ? ALL_PROBLEMS : FIRST_PROBLEMS});
+	getJson("v1/problems", {...jobKey(route), max: route.problems ? ALL_PROBLEMS : FIRST_PROBLEMS});
 
 /* ---- The table of jobs */
 
@@ -81,21 +81,20 @@ function drawStrip(recent) {
 	return svg;
 }
 
-/* A job such as shoal doctor has the state FAILED for the problems that it finds, although it works. */
-const hasOnlyListedProblems = (job, hasFailed) => job.state === "FAILED" && job.problems && !hasFailed;
-
 function makeJobRow(j, now) {
 	const isMuted = j.muted && new Date(j.muted) > now;
-	const notes = [j.problems && "found " + countOf(j.problems.length, "problem"),
-		j.skipped && "last run skipped: " + j.skip_text, !j.every && "no schedule",
+	const notes = [j.every ? (/^\d\S*$/.test(j.every) ? "every " : "") + j.every : "no schedule",
+		j.due && (new Date(j.due) > now ? "next run " : "was due ") + formatTime(j.due, now),
+		j.problems && "found " + countOf(j.problems.length, "problem"),
+		j.skipped && "last run skipped: " + j.skip_text,
 		j.state === "running" && "since " + formatTime(j.begin, now),
 		isMuted && "muted until " + formatTime(j.muted, now)].filter(Boolean).join(" · ");
 	const result = j.measures ? [make("b", formatValue(j.value)), make("small", formatBounds(j), "soft")] :
 		j.took_ms === undefined ? "–" : formatDuration(j.took_ms);
 	return {key: toQuery(jobKey(j)), cells: [
-		badge(hasOnlyListedProblems(j, j.recent.endsWith("x")) ? "PROBLEM" : j.state, isMuted),
+		badge(j.state, isMuted),
 		[link(jobKey(j), j.job, "name"), j.user !== "root" && j.user !== j.host && make("span", " " + j.user, "soft"),
-			notes && make("small", notes, "soft")],
+			make("small", notes, "soft")],
 		link({host: j.host}, j.host, "plain"),
 		drawStrip(j.recent),
 		j.last_ok ? formatTime(j.last_ok, now) : "never",
@@ -120,7 +119,7 @@ function makeJobList(jobs, route, page, now) {
 
 /* Returns the arguments of say(). */
 function describeFleet(status, jobs, route, now) {
-	const open = status.count - status.muted_count, muted = status.muted_count;
+	const open = status.count - status.muted_count, muted = status.muted_count, isTls = location.protocol === "https:";
 	const scope = !route.host ? "Monitoring " + countOf(jobs.jobs, "job") + " on " + countOf(jobs.hosts, "host") + "." :
 		status.last_report ? "Last report: " + formatTime(status.last_report, now) + "." : "";
 	const more = scope + (muted ? " " + countOf(muted, "problem") + (muted === 1 ? " is" : " are") + " muted." : "") +
@@ -129,8 +128,9 @@ function describeFleet(status, jobs, route, now) {
 		return ["bad", countOf(open, "problem") + (open > 1 ? ", the oldest" : "") + " since " +
 			formatTime(status.since, now), more];
 	if (jobs.jobs === 0)
-		return ["warn", "No job has reported yet", "Run this once on each host: vigil join " + location.origin +
-			" <hosts.key"];
+		return ["warn", "No job has reported yet", "Run this once on each host: vigil join " +
+			(location.port || location.pathname !== "/" ? BASE_URL : location.origin + (isTls ? ":443" : ":80")) +
+			(isTls ? " <token" : " <hosts.key")];
 	if (muted > 0) return ["warn", "All problems are muted", more];
 	return !route.host && jobs.skipped ? ["warn", "No problems", more] : ["good", "All is well", more];
 }
@@ -138,7 +138,7 @@ function describeFleet(status, jobs, route, now) {
 async function loadFleetView(route) {
 	const page = Math.max(1, parseInt(route.page) || 1);
 	const [status, jobs] = await Promise.all([getStatus(route),
-		getJson("/v1/jobs", {host: route.host, find: route.find, max: PAGE_ROWS, skip: (page - 1) * PAGE_ROWS})]);
+		getJson("v1/jobs", {host: route.host, find: route.find, max: PAGE_ROWS, skip: (page - 1) * PAGE_ROWS})]);
 	const now = new Date(status.now), open = status.count - status.muted_count;
 	return {status, state: describeFleet(status, jobs, route, now),
 		title: [open > 0 && countOf(open, "problem"), route.host].filter(Boolean).join(" · "),

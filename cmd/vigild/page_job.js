@@ -7,10 +7,11 @@ const RESULT_STATES = {good: "ok", failed: "FAILED", "left out": "skipped", lost
 function describeJob(job, status, now) {
 	const since = status.problems.map((p) => p.since).sort()[0];
 	const texts = {ok: "is well", new: "has not succeeded yet", running: "is running", skipped: "skipped its last run",
-		FAILED: "has been failing", LATE: "has been late", HUNG: "has been running too long",
+		FAILED: job.trouble?.kind === "problems" ? "has been finding problems" : "has been failing",
+		LATE: "has been late", HUNG: "has been running too long",
 		FLAPPING: "has been flapping", GONE: "has had no report from its host"};
 	const tone = job.state === "running" ? "good" : TONES[job.state] || "warn";
-	const text = hasOnlyListedProblems(job, job.failed > 0) ? "has been finding problems" : texts[job.state];
+	const text = texts[job.state] || "is " + job.state;
 	const own = status.problems.find((p) => p.job && p.kind !== "problem");
 	return [tone, job.job + " " + text + (since ? " since " + formatTime(since, now) : ""),
 		own && sentence(own.text) + (own.told ? " Alerted " + formatTime(own.told, now) + "." : "")];
@@ -29,6 +30,15 @@ function makeFacts({job, last}, now) {
 			fact("Next run", job.due ? formatTime(job.due, now) : "–",
 				job.grace_ms && "late after another " + formatDuration(job.grace_ms)),
 		fact("Schedule", job.every || "no schedule", (job.zone ? job.zone + ", " : "") + "user " + job.user)));
+}
+
+/* The URL has a placeholder, because the server stores only the hashes of tokens and UUIDs. */
+function makePingSection({job, every}) {
+	const url = Object.assign(make("code", BASE_URL + "ping/KEY/" + job), {id: "ping-url"});
+	return section("Pings", element("article", "", url,
+		make("p", "If the server requires tokens, replace KEY with a token that has the right to ping.", "soft"),
+		element("p", "actions", Object.assign(make("button", "Copy URL"), {id: "copy"}),
+			changeButton("Schedule", {job, every}, "Set period"))));
 }
 
 function makeIncidents(incidents, now) {
@@ -100,7 +110,7 @@ function makeOutputs(detail, chosen, now) {
 /* Returns null if the run is not stored. */
 async function getRun(route) {
 	try {
-		return await getJson("/v1/run", {...jobKey(route), run: route.run});
+		return await getJson("v1/run", {...jobKey(route), run: route.run});
 	} catch (why) {
 		if (isNotFound(why)) return null;
 		throw why;
@@ -109,11 +119,12 @@ async function getRun(route) {
 
 async function loadJobView(route) {
 	const [status, detail, chosen] = await Promise.all([getStatus(route),
-		getJson("/v1/job", {...jobKey(route), runs: route.runs && ALL_RUNS}), route.run ? getRun(route) : undefined]);
+		getJson("v1/job", {...jobKey(route), runs: route.runs && ALL_RUNS}), route.run ? getRun(route) : undefined]);
 	const now = new Date(status.now), {job} = detail;
 	return {status, title: job.job + " on " + job.host, state: describeJob(job, status, now), parts: [
 		makeNotices(status, route, now),
 		makeFacts(detail, now),
+		...job.host === "ping" && job.user === "ping" ? [makePingSection(job)] : [],
 		...job.problems ? makeProblems(status, route, now) : [],
 		section((job.measures ? "Values" : "Durations") + " of the last week", detail.week.length > 0 ?
 			drawWeek(detail, now) : make("p", "No run has ended in the last week.", "soft")),

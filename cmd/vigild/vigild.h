@@ -64,12 +64,17 @@ struct vigild {
 	int64_t worked_ns;  /* Wall-clock time of the last periodic work. */
 	int64_t silence_ns; /* The value of --silence, or 0 for JOBS_GONE_NS. */
 	struct vigild_stat stat;
-	char url[VIGILD_URL_MAX]; /* URL of the web page, for use in notifications. */
+	char url[VIGILD_URL_MAX];    /* URL of the web page, for use in notifications. */
+	char origin[VIGILD_URL_MAX]; /* SCHEME://HOST[:PORT] of --advertise URL. */
+	bool has_warned_about_proxy;
 	/* Describes a problem that keeps this server from doing its work, or is "". */
 	char own_problem[VIGILD_PROBLEM_MAX];
 };
 
 extern const struct api_spec vigild_api;
+
+/* Logs once that the clients of a reverse proxy have all rights, unless tokens are required. */
+void vigild_warn_about_proxy(struct vigild *d, const struct log *log);
 
 static inline struct vigild *vigild_of(const struct api_request *r)
 {
@@ -138,10 +143,15 @@ int api_get_query_text(const struct api_request *r, const char *name, char *to, 
 int api_get_count(const struct api_request *r, const char *name, uint64_t max, uint64_t *count);
 
 api_route_fn api_jobs; /* /v1/jobs */
+/* job_detail.c */
+api_route_fn api_job; /* /v1/job */
+api_route_fn api_run; /* /v1/run */
 /* api_job.c */
+#define API_RUNS 20 /* The default number of runs in a reply. */
+/* Returns the job that the request's parameters name, or NULL after replying with an error. */
+const struct job_entry *api_find_job(const struct api_request *r);
 api_route_fn api_problems; /* /v1/problems */
-api_route_fn api_run;      /* /v1/run */
-api_route_fn api_job;      /* /v1/job */
+api_route_fn api_runs;     /* /v1/runs */
 api_route_fn api_mute;     /* POST /v1/mute */
 api_route_fn api_forget;   /* POST /v1/forget */
 /* Defined in api_report.c and metrics.c. */
