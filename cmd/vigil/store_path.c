@@ -8,11 +8,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "base/url/url.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "server.h"
 #include "setup/host_files.h"
 #include "tool/store/location.h"
+#include "tool/warn_once.h"
 #include "vigil.h"
 #include "vigil/run/claim.h"
 #include "vigil/run/run_file.h"
@@ -152,6 +155,19 @@ static int open_private_run_dir(const struct buf *path, struct err *e)
 	return make_vigil_store_dir(path->data, e) < 0 ? -1 : run_dir_open(path->data, e);
 }
 
+/* A joined host reports its local runs later, so cron must not mail this warning for each run. */
+static void warn_about_server_url(bool has_local_store)
+{
+	static const unsigned char no_uuid[HASH_SIP_KEY_LEN];
+	static const char text[] = "a server's URL is ignored here, so nothing is recorded on the "
+				   "server: use 'vigil join', or see vigil-ping(7)";
+
+	if (has_local_store)
+		warn_once((struct warning_store){.uuid = no_uuid}, span_str(text), "%s", text);
+	else
+		tool_warn("%s", text);
+}
+
 int store_open_run_dir(const char *given, struct err *e)
 {
 	struct buf path = {0};
@@ -171,6 +187,8 @@ int store_open_run_dir(const char *given, struct err *e)
 	           tool_state_dir("vigil", &path, e) == 0) {
 		dir = open_private_run_dir(&path, e);
 	}
+	if (store_names_server(given))
+		warn_about_server_url(dir >= 0);
 	buf_done(&path);
 	return dir;
 }

@@ -126,11 +126,12 @@ bool job_names_match(const struct run_record *names, const char *operand);
 
 /*
  * view_each() calls fn for the records of a job, or of all jobs if `job` is NULL, newest first,
- * until fn returns a value other than 0. view_run() calls fn for the record of a single run.
+ * until fn returns a value other than 0. view_run() calls fn, newest first, for records with output
+ * that include the job's last collected run, or its last failed run.
  */
 int view_each(struct job_view *v, const struct job_entry *job, job_record_fn *fn, void *arg,
               struct err *e);
-int view_run(struct job_view *v, const struct job_entry *job, const char *id, job_record_fn *fn,
+int view_run(struct job_view *v, const struct job_entry *job, bool is_failure, job_record_fn *fn,
              void *arg, struct err *e);
 
 /*
@@ -189,11 +190,13 @@ int run_verb_ls(struct opts *o);
 int run_verb_top(struct opts *o);
 extern const struct opt ls_options[];
 int run_verb_show(struct opts *o);
+extern const struct opt show_options[];
 int run_verb_log(struct opts *o);
 extern const struct opt log_options[];
 int run_verb_mute(struct opts *o);
 extern const struct opt mute_options[];
 int run_verb_forget(struct opts *o);
+extern const struct opt forget_options[];
 int run_verb_adopt(struct opts *o);
 
 int run_verb_run(struct opts *o);

@@ -113,7 +113,11 @@ teardown() {
 	for store in file/x /dev/null /proc/none http://127.0.0.1:1 ''; do
 		run -3 env HOME=/nowhere "VIGIL_STORE=$store" STATE_DIRECTORY=/proc/none \
 		    vigil run a 24h -- sh -c 'echo out; exit 3'
-		[ "$output" = out ]
+		if [[ $store == http:* ]]; then
+			[[ $output == *'nothing is recorded on the server'*$'\nout' ]]
+		else
+			[ "$output" = out ]
+		fi
 	done
 	run -3 env -u HOME -u STATE_DIRECTORY VIGIL_STORE=file vigil run a -- sh -c 'exit 3'
 	mkdir -p other/runs

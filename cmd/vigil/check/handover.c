@@ -180,7 +180,7 @@ int handover_import_jobs(struct collector *c, uid_t uid, struct span lines, stru
 	char tag;
 
 	while (result == 0 && record_line_next(&lines, &tag, &found.record)) {
-		if (tag == LINE_RUN || found.record.job.len == 0)
+		if (tag == LINE_RUN || tag == LINE_FAILED_RUN || found.record.job.len == 0)
 			continue;
 		found.record.host = (struct span){0};
 		complete_run_record(&r, &found, c->now_ns);

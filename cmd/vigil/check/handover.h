@@ -14,9 +14,10 @@
 #include "check/collect.h"
 
 enum line_tag {
-	LINE_LAST_RUN = 'L', /* A run with its output. */
-	LINE_RUN = 'R',      /* A run without its output, for vigil log. */
-	LINE_STATE = 'H',    /* The state of a job, or the record that its alert was sent. */
+	LINE_LAST_RUN = 'L',   /* A run with its output. */
+	LINE_FAILED_RUN = 'F', /* The last failed run with its output, for vigil show. */
+	LINE_RUN = 'R',        /* A run without its output, for vigil log. */
+	LINE_STATE = 'H',      /* The state of a job, or the record that its alert was sent. */
 };
 
 void record_line_put(struct buf *b, enum line_tag tag, const struct run_record *r);

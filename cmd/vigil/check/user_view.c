@@ -45,20 +45,21 @@ static int put_user_run_line(const struct run_record *r, void *arg, struct err *
 	if (++u->scanned > SCAN_MAX || u->runs == RUNS_MAX)
 		return 1;
 	if (r->kind != RECORD_ENDED || !span_is(r->user, span_str(u->user)) ||
-	    is_adopted_record(u->jobs, r))
+	    is_adopted_record(u->jobs, r) ||
+	    (u->tag == LINE_FAILED_RUN && !run_end_is_failure(r->end)))
 		return 0;
 	u->runs++;
 	if (u->tag == LINE_RUN)
 		copy.output = copy.tree = (struct span){0};
 	record_line_put(u->b, u->tag, &copy);
-	return buf_ok(u->b, e);
+	return buf_ok(u->b, e) < 0 ? -1 : u->tag == LINE_FAILED_RUN;
 }
 
 static int put_user_view(struct job_store *s, uid_t uid, struct buf *b, struct err *e)
 {
 	const struct span name = user_name_of(uid);
 	char user[RECORD_USER_MAX + 1];
-	struct user_runs u = {.jobs = s->jobs, .b = b, .user = user, .tag = LINE_LAST_RUN};
+	struct user_runs u = {.jobs = s->jobs, .b = b, .user = user};
 	struct err ignored;
 	uint64_t len = 0;
 
@@ -73,11 +74,16 @@ static int put_user_view(struct job_store *s, uid_t uid, struct buf *b, struct e
 	for (size_t i = 0; i < jobs_count(s->jobs) && b->len < VIEW_MAX / 2; i++) {
 		const struct job_entry *job = jobs_at(s->jobs, i);
 
+		if (strcmp(job->user, user) != 0 || job->last[0] == '\0')
+			continue;
 		u.runs = u.scanned = 0;
 		/* Errors are ignored: a run that cannot be read is simply missing from the view. */
-		if (strcmp(job->user, user) == 0 && job->last[0] != '\0')
-			(void)job_store_visit_run(s, job, job->last, put_user_run_line, &u,
-			                          &ignored);
+		u.tag = LINE_LAST_RUN;
+		(void)job_store_visit_run(s, job, job->last, put_user_run_line, &u, &ignored);
+		u.tag = LINE_FAILED_RUN;
+		if (job->failure.count > 0)
+			(void)job_store_each(s, job, JOB_STORE_RUNS, put_user_run_line, &u,
+			                     &ignored);
 	}
 	handover_put_user_jobs(s, uid, b);
 	u = (struct user_runs){.jobs = s->jobs, .b = b, .user = user, .tag = LINE_RUN};
@@ -233,7 +239,7 @@ struct jobs *user_view_read(int store, struct buf *ret_lines)
 	return jobs;
 }
 
-int user_view_each(const struct buf *lines, const char *id, job_record_fn *fn, void *arg,
+int user_view_each(const struct buf *lines, enum line_tag wanted, job_record_fn *fn, void *arg,
                    struct err *e)
 {
 	struct span rest = buf_span(lines);
@@ -242,9 +248,7 @@ int user_view_each(const struct buf *lines, const char *id, job_record_fn *fn, v
 	char tag;
 
 	while (result == 0 && record_line_next(&rest, &tag, &r))
-		if (id == NULL && tag == LINE_RUN)
+		if (tag == (char)wanted)
 			result = fn(&r, arg, e);
-		else if (id != NULL && tag == LINE_LAST_RUN && span_is(r.id, span_str(id)))
-			return fn(&r, arg, e);
 	return result;
 }

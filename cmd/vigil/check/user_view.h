@@ -2,16 +2,16 @@
  * user_view: the part of root's shared store that each user may see.
  *
  * The file users/UID belongs to that user.  It contains the length of the user's job table, the
- * table itself, and lines as described in handover.h: the last run of each job with its output, the
- * state of each job, and the recent runs without output, newest first.  The file is not synced,
- * because any check can rebuild it.
+ * table itself, and lines as described in handover.h: the last run and the last failed run of each
+ * job with their output, the state of each job, and the recent runs without output, newest first.
+ * The file is not synced, because any check can rebuild it.
  */
 #ifndef SHOAL_CMD_VIGIL_USER_VIEW_H
 #define SHOAL_CMD_VIGIL_USER_VIEW_H
 
 #include <sys/types.h>
 
-#include "vigil/store/job_store.h"
+#include "check/handover.h"
 
 /*
  * Updates the views of all users if the store has new events.  If one view fails, continues with
@@ -26,11 +26,8 @@ void user_view_remove(int store, uid_t uid);
  */
 struct jobs *user_view_read(int store, struct buf *ret_lines);
 
-/*
- * Calls fn for the runs in the lines of a view, as view_each() does.  If `id` is not NULL, calls fn
- * only for that run, with its output.
- */
-int user_view_each(const struct buf *lines, const char *id, job_record_fn *fn, void *arg,
+/* Calls fn for the records in the lines of a view that have this tag, as view_each() does. */
+int user_view_each(const struct buf *lines, enum line_tag wanted, job_record_fn *fn, void *arg,
                    struct err *e);
 
 #endif

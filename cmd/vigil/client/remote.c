@@ -1,4 +1,4 @@
-/* remote: the requests to a server of vigil ls, vigil mute and vigil forget. */
+/* remote: the requests to a server of the verbs that accept -s URL. */
 #include <stdio.h>
 #include <string.h>
 
@@ -12,6 +12,7 @@
 #include "tool/table.h"
 #include "vigil.h"
 #include "vigil/member.h"
+#include "vigil/table/jobs_file.h"
 
 /* ---- The server. */
 
@@ -29,7 +30,10 @@ static int classify_vigil_reply(const struct http_in *in, enum httpc_outcome out
 
 static const struct remote_kind api = {.classify_reply = classify_vigil_reply};
 static const struct daemon_kind vigil_server = {
-    .store = {.variable = "VIGIL_STORE", .url = "http://127.0.0.1:8520", .kinds = STORE_DAEMON},
+    .store = {.variable = "VIGIL_STORE",
+              .url = "http://127.0.0.1:8520",
+              .kinds = STORE_DAEMON,
+              .allows_path = true},
     .port = 8520,
     .api = &api,
 };
@@ -41,6 +45,40 @@ bool store_names_server(const char *given)
 	return store != NULL &&
 	       (strncasecmp(store, "http:", 5) == 0 || strncasecmp(store, "https:", 6) == 0 ||
 	        strncasecmp(store, "unix:", 5) == 0);
+}
+
+struct server_call {
+	struct daemon_client client;
+	struct remote_request request;
+};
+
+static void open_call(struct server_call *c, const char *given, const char *route)
+{
+	*c = (struct server_call){.client = {.given = given}, .request = {.method = "GET"}};
+	client_init(&c->client, &vigil_server);
+	remote_set_target(&c->request.target, &c->client.store.url, route);
+}
+
+static void close_call(struct server_call *c)
+{
+	remote_request_done(&c->request);
+	client_close(&c->client);
+}
+
+/* Sends the request.  The result is borrowed until the next request. */
+static struct span fetch_body(struct server_call *c)
+{
+	return http_in_body(client_request_or_die(&c->client, &c->request));
+}
+
+static struct json_value parse_reply(struct span text)
+{
+	struct json_doc doc;
+	struct err e;
+
+	if (json_scan(text.p, text.len, &doc, &e) < 0)
+		tool_die(TOOL_DATA, &e);
+	return doc.value;
 }
 
 /* ---- The table. */
@@ -109,70 +147,78 @@ static void print_remote_job_rows(struct span lines)
 {
 	const int64_t now_ns = clock_wall_ns();
 	struct table t = {0};
-	struct json_doc row;
-	struct err e;
 
 	add_job_heading(&t, true);
 	for (struct span line; span_next_line(&lines, &line);) {
-		if (json_scan(line.p, line.len, &row, &e) < 0)
-			tool_die(TOOL_DATA, &e);
-		add_json_member_cell(&t, &row.value, "host");
-		add_json_member_cell(&t, &row.value, "user");
-		add_json_member_cell(&t, &row.value, "job");
-		add_job_time_cell(&t, json_member_time_ns(&row.value, "last_ok"), now_ns);
-		add_remote_duration_cell(&t, &row.value);
-		add_json_member_cell(&t, &row.value, "status");
-		add_remote_state_cell(&t, &row.value);
+		const struct json_value row = parse_reply(line);
+
+		add_json_member_cell(&t, &row, "host");
+		add_json_member_cell(&t, &row, "user");
+		add_json_member_cell(&t, &row, "job");
+		add_job_time_cell(&t, json_member_time_ns(&row, "last_ok"), now_ns);
+		add_remote_duration_cell(&t, &row);
+		add_json_member_cell(&t, &row, "status");
+		add_remote_state_cell(&t, &row);
 	}
 	table_print(&t);
 }
 
+/* A gone host has an open alert even if it has no job, and thus no row in the table. */
+static void warn_about_gone_hosts(struct server_call *c)
+{
+	struct json_value reply, gone;
+	struct json_member m;
+	struct json_each it;
+
+	remote_set_target(&c->request.target, &c->client.store.url, "/v1/jobs?max=0");
+	reply = parse_reply(fetch_body(c));
+	gone = json_each_find(&reply, "gone");
+	tool_flush();
+	for (json_each_begin(&it, &gone); json_each_next(&it, &m);) {
+		const struct json_value host = json_each_find(&m.value, "host");
+
+		if (host.type == JSON_STRING)
+			tool_warn("host '%.*s' is gone; 'vigil forget --host' removes it",
+			          (int)host.len - 2, host.p + 1);
+	}
+}
+
 int list_jobs_of_server(const char *given, bool as_json)
 {
-	struct daemon_client st = {.given = given};
-	struct remote_request q = {.method = "GET"};
+	struct server_call c;
 	struct span body;
 
-	client_init(&st, &vigil_server);
-	remote_request_begin(&q, "GET", "/v1/jobs", span_str(""));
-	remote_request_param(&q, "lines", NULL);
-	body = http_in_body(client_request_or_die(&st, &q));
+	open_call(&c, given, "/v1/jobs?lines");
+	body = fetch_body(&c);
 	if (as_json)
 		tool_show(body.p, body.len);
 	else if (body.len > 0)
 		print_remote_job_rows(body);
 	else
 		explain_no("no job has reported yet");
-	remote_request_done(&q);
-	client_close(&st);
+	if (!as_json)
+		warn_about_gone_hosts(&c);
+	close_call(&c);
 	return TOOL_OK;
 }
 
 uint64_t count_pending_messages_of_server(const char *given)
 {
-	struct daemon_client st = {.given = given};
-	struct remote_request q = {.method = "GET"};
-	const struct json_value *pending;
-	struct json_doc doc;
-	struct span body;
+	struct json_value reply, pending;
+	struct server_call c;
 	uint64_t count;
 	struct err e;
 
-	client_init(&st, &vigil_server);
-	remote_request_begin(&q, "GET", "/v1/jobs", span_str(""));
-	remote_request_param(&q, "max", "0");
-	body = http_in_body(client_request_or_die(&st, &q));
-	if (json_scan(body.p, body.len, &doc, &e) < 0)
-		tool_die(TOOL_DATA, &e);
-	pending = json_find(&doc, "untold");
-	if (pending == NULL || json_get_u64(pending, &count, &e) < 0)
+	open_call(&c, given, "/v1/jobs?max=0");
+	reply = parse_reply(fetch_body(&c));
+	pending = json_each_find(&reply, "untold");
+	if (json_get_u64(&pending, &count, &e) < 0)
 		tool_dief(TOOL_DATA, "the server's reply lacks the number of pending messages");
-	remote_request_done(&q);
-	client_close(&st);
+	close_call(&c);
 	return count;
 }
 
-/* ---- Mute and forget. */
+/* ---- Requests about one job. */
 
 static void add_name_param(struct remote_request *q, const char *key, struct span name)
 {
@@ -195,18 +241,16 @@ static bool read_remote_job_names(struct span line, struct run_record *ret)
 }
 
 /* Asks the server which job the operand refers to, and adds its names to the request. */
-static void add_remote_job_params(struct daemon_client *st, struct remote_request *to,
-                                  const char *operand)
+static void add_remote_job_params(struct server_call *c, const char *operand)
 {
 	const char *colon = strrchr(operand, ':');
-	struct remote_request q = {0};
+	struct remote_request q = {.method = "GET"};
 	struct run_record found = {0};
 	struct span lines;
 
-	remote_request_begin(&q, "GET", "/v1/jobs", span_str(""));
-	remote_request_param(&q, "lines", NULL);
+	remote_set_target(&q.target, &c->client.store.url, "/v1/jobs?lines");
 	add_name_param(&q, "find", span_str(colon != NULL ? colon + 1 : operand));
-	lines = http_in_body(client_request_or_die(st, &q));
+	lines = http_in_body(client_request_or_die(&c->client, &q));
 	for (struct span line; span_next_line(&lines, &line);) {
 		struct run_record r = {0};
 
@@ -221,33 +265,80 @@ static void add_remote_job_params(struct daemon_client *st, struct remote_reques
 	}
 	if (found.job.len == 0)
 		tool_dief(TOOL_NO, "there is no job '%s'", operand);
-	add_name_param(to, "host", found.host);
-	add_name_param(to, "user", found.user);
-	add_name_param(to, "job", found.job);
+	add_name_param(&c->request, "host", found.host);
+	add_name_param(&c->request, "user", found.user);
+	add_name_param(&c->request, "job", found.job);
 	remote_request_done(&q);
+}
+
+struct jobs *fetch_job_of_server(const char *given, const char *name, bool is_failure,
+                                 struct buf *ret_run)
+{
+	struct err e = {.code = ENOMEM, .msg = "out of memory"};
+	struct json_value reply, table, run, error;
+	struct jobs *jobs = jobs_new();
+	struct buf lines = {0};
+	struct server_call c;
+
+	open_call(&c, given, "/v1/job?runs=0");
+	add_remote_job_params(&c, name);
+	reply = parse_reply(fetch_body(&c));
+	table = json_each_find(&reply, "table");
+	error = json_each_find(&reply, "error");
+	if (error.type != JSON_NONE)
+		tool_dief(TOOL_IOERR, "the server cannot read its store: %.*s", (int)error.len,
+		          error.p);
+	if (table.type != JSON_STRING)
+		tool_dief(TOOL_CONFIG, "the server is too old for this command: upgrade it");
+	if (jobs == NULL || json_unescape(&lines, table.p + 1, table.len - 2, &e) < 0 ||
+	    jobs_load_lines(jobs, buf_span(&lines), &e) < 0)
+		tool_fail(&e);
+	run = json_each_find(&reply, "failure");
+	if (!is_failure || run.type == JSON_NONE)
+		run = json_each_find(&reply, "last");
+	buf_add(ret_run, run.p, run.len);
+	out_check_memory(ret_run);
+	buf_done(&lines);
+	close_call(&c);
+	return jobs;
+}
+
+struct buf fetch_runs_of_server(const char *given, const char *name, uint64_t count,
+                                bool has_output)
+{
+	struct buf lines = {0};
+	struct server_call c;
+	struct span body;
+
+	open_call(&c, given, has_output ? "/v1/runs?output" : "/v1/runs");
+	remote_request_param_u64(&c.request, "max", count);
+	if (name != NULL)
+		add_remote_job_params(&c, name);
+	body = fetch_body(&c);
+	buf_add(&lines, body.p, body.len);
+	out_check_memory(&lines);
+	close_call(&c);
+	return lines;
 }
 
 void change_target_on_server(const char *given, struct job_target target, const char *duration)
 {
-	struct daemon_client st = {.given = given};
-	struct remote_request q = {.writes = true, .idempotent = true};
+	struct server_call c;
 
-	client_init(&st, &vigil_server);
-	remote_request_begin(&q, "POST", duration != NULL ? "/v1/mute" : "/v1/forget",
-	                     span_str(""));
+	open_call(&c, given, duration != NULL ? "/v1/mute" : "/v1/forget");
+	c.request.method = "POST";
+	c.request.writes = c.request.idempotent = true;
 	if (target.job != NULL)
-		add_remote_job_params(&st, &q, target.job);
+		add_remote_job_params(&c, target.job);
 	else
-		remote_request_param(&q, target.host != NULL ? "host" : "all", target.host);
+		remote_request_param(&c.request, target.host != NULL ? "host" : "all", target.host);
 	if (duration != NULL)
-		remote_request_param(&q, "for", duration);
-	if (http_in_status(client_request_or_die(&st, &q)) == 404)
-		tool_dief(
-		    TOOL_NO,
-		    "the server does not know %s, or is too old to mute hosts; see 'vigil ls'",
-		    target.job != NULL    ? target.job
-		    : target.host != NULL ? target.host
-					  : "--all");
-	remote_request_done(&q);
-	client_close(&st);
+		remote_request_param(&c.request, "for", duration);
+	if (http_in_status(client_request_or_die(&c.client, &c.request)) == 404)
+		tool_dief(TOOL_NO, "the server does not know %s%s; see 'vigil ls'",
+		          target.job != NULL    ? target.job
+		          : target.host != NULL ? target.host
+		                                : "--all",
+		          duration != NULL ? ", or is too old to mute hosts" : "");
+	close_call(&c);
 }

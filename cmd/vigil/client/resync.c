@@ -37,6 +37,14 @@ static int emit_resync_record(const struct run_record *r, void *arg, struct err 
 	return w->fn(buf_span(&w->line), w->arg, e);
 }
 
+static int emit_with_new_id(struct resync_walk *w, struct run_record r, struct err *e)
+{
+	char id[ID_UUID_LEN];
+
+	r.id = (struct span){id, sizeof(id)};
+	return rand_uuid7(id, clock_wall_ns(), e) < 0 ? -1 : emit_resync_record(&r, w, e);
+}
+
 static int emit_job_removal(const struct run_record *r, void *arg, struct err *e)
 {
 	const struct resync_walk *w = arg;
@@ -49,36 +57,26 @@ static int emit_job_removal(const struct run_record *r, void *arg, struct err *e
 
 static int emit_job_state(struct resync_walk *w, const struct job_entry *job, struct err *e)
 {
-	char id[ID_UUID_LEN];
 	struct run_record r = job_make_record(job, RECORD_STATE, clock_wall_ns());
 
 	buf_clear(&w->state);
 	job_put_state(&w->state, job);
-	if (buf_ok(&w->state, e) < 0 || rand_uuid7(id, r.at_ns, e) < 0)
-		return -1;
-	r.id = (struct span){id, sizeof(id)};
 	r.since_ns = job->begin_ns > job->scheduled_ns ? job->begin_ns : job->scheduled_ns;
 	r.state = buf_span(&w->state);
-	return emit_resync_record(&r, w, e);
+	return buf_ok(&w->state, e) < 0 ? -1 : emit_with_new_id(w, r, e);
 }
 
 static int emit_host_mute(struct resync_walk *w, struct err *e)
 {
 	const struct host_entry *host = jobs_host_named(w->store->jobs, w->host);
-	char id[ID_UUID_LEN];
-	struct run_record r = {.kind = RECORD_MUTE,
-	                       .host = span_str(w->host),
-	                       .id = {id, sizeof(id)},
-	                       .at_ns = clock_wall_ns()};
+	struct run_record r = {.kind = RECORD_MUTE, .host = span_str(w->host)};
 
-	if (host == NULL || host->local_mute.until_ns <= r.at_ns)
+	if (host == NULL || host->local_mute.until_ns <= clock_wall_ns())
 		return 0;
-	if (rand_uuid7(id, r.at_ns, e) < 0)
-		return -1;
 	/* With its original time, the mute does not override a later change on the server. */
 	r.until_ns = host->local_mute.until_ns;
 	r.at_ns = r.until_ns - host->local_mute.length_ns;
-	return emit_resync_record(&r, w, e);
+	return emit_with_new_id(w, r, e);
 }
 
 static int emit_job_records(struct resync_walk *w, const struct job_entry *job, struct err *e)

@@ -19,6 +19,7 @@
 #include "os/keyfile.h"
 #include "os/secret.h"
 #include "os/wait.h"
+#include "tool/tool.h"
 #include "vigil/member.h"
 #include "vigil/protocol/report.h"
 
@@ -29,7 +30,10 @@
 
 struct sender {
 	struct url url;
+	struct httpc_config cfg;
 	struct httpc *http;
+	struct buf target;
+	unsigned status; /* The status of the last reply, or 0 if there was no reply. */
 	unsigned char key[CRYPT_KEY_LEN];
 	struct buf bearer; /* Value of the Authorization header, or empty. */
 	int64_t deadline_ns;
@@ -47,6 +51,7 @@ static void close_sender(struct sender *x)
 	url_done(&x->url);
 	crypt_wipe(x->key, sizeof(x->key));
 	secret_done(&x->bearer);
+	buf_done(&x->target);
 	buf_done(&x->body);
 	buf_done(&x->events);
 }
@@ -67,8 +72,6 @@ static int set_bearer_token(struct sender *x, struct span token, struct err *e)
  */
 static int open_sender(struct sender *x, const struct server_link *to, struct err *e)
 {
-	struct httpc_config cfg = {
-	    .url = &x->url, .port = VIGIL_PORT, .limits = {.body_max = REPLY_MAX}};
 	struct span rest = to->secret;
 	struct span secret = {0};
 	size_t number = 0;
@@ -78,17 +81,17 @@ static int open_sender(struct sender *x, const struct server_link *to, struct er
 	x->deadline_ns = wait_deadline_ms(SEND_MS);
 	if (url_parse(&x->url, to->url, e) < 0)
 		return -1;
+	x->cfg = (struct httpc_config){
+	    .url = &x->url, .start = (uint32_t)remote_random(), .limits = {.body_max = REPLY_MAX}};
 	if (x->url.scheme == URL_HTTPS) {
 		if (secret.len > 0 && set_bearer_token(x, secret, e) < 0)
 			return -1;
 	} else if (to->secret.len > 0) {
 		if (!keyfile_parse(secret, x->key))
 			return err_set(e, EBADMSG, "the hosts' key is not 64 hex digits");
-		cfg.key = x->key;
+		x->cfg.key = x->key;
 	}
-	cfg.start = (uint32_t)remote_random();
-	x->http = httpc_new(&cfg, e);
-	return x->http == NULL ? -1 : 0;
+	return 0;
 }
 
 /*
@@ -108,12 +111,12 @@ static void read_reply_receipt(struct sender *x, const struct json_doc *reply)
 	         receipt.len > 0 ? receipt.p : "");
 }
 
-static int post_report_body(struct sender *x, struct err *e)
+static int post_body_with_ca(struct sender *x, const char *ca, struct err *e)
 {
 	const struct http_field bearer = {span_str("Authorization"),
 	                                  {x->bearer.data, x->bearer.len}};
 	const struct httpc_request request = {.method = "POST",
-	                                      .target = span_str("/v1/report"),
+	                                      .target = buf_span(&x->target),
 	                                      .fields = &bearer,
 	                                      .count = x->bearer.len > 0,
 	                                      .body = {x->body.data, x->body.len},
@@ -127,13 +130,19 @@ static int post_report_body(struct sender *x, struct err *e)
 	struct span text;
 	uint64_t n;
 
-	if (buf_ok(&x->body, e) < 0 || httpc_call(x->http, &request, &reply, &outcome, e) < 0)
+	x->status = 0;
+	x->cfg.ca = ca;
+	httpc_free(x->http);
+	x->http = httpc_new(&x->cfg, e);
+	if (x->http == NULL || buf_ok(&x->target, e) < 0 || buf_ok(&x->body, e) < 0 ||
+	    httpc_call(x->http, &request, &reply, &outcome, e) < 0)
 		return -1;
 	text = http_in_body(reply);
-	if (http_in_status(reply) != 200) {
+	x->status = http_in_status(reply);
+	if (x->status != 200) {
 		text = remote_reply_text(reply);
-		return err_set(e, EPROTO, "the server replied %u %s: %.*s", http_in_status(reply),
-		               http_reason(http_in_status(reply)), (int)text.len, text.p);
+		return err_set(e, EPROTO, "the server replied %u %s: %.*s", x->status,
+		               http_reason(x->status), (int)text.len, text.p);
 	}
 	/* Check the reply, because a different service may listen at this address. */
 	if (json_scan(text.p, text.len, &doc, &ignored) < 0 || json_find(&doc, "taken") == NULL)
@@ -144,6 +153,42 @@ static int post_report_body(struct sender *x, struct err *e)
 		           (unsigned long long)n, (int)text.len, text.p);
 	read_reply_receipt(x, &doc);
 	return 0;
+}
+
+/*
+ * Trusts the system's certificates first, because SHOAL_CA_FILE replaces them and may be meant for
+ * other servers.  EINVAL means that the system has no certificates.
+ */
+static int post_body_to_url(struct sender *x, struct err *e)
+{
+	const char *ca = x->url.scheme == URL_HTTPS ? tool_env("SHOAL_CA_FILE") : NULL;
+
+	x->cfg.port = remote_default_port(&x->url, VIGIL_PORT);
+	remote_set_target(&x->target, &x->url, "/v1/report");
+	if (post_body_with_ca(x, NULL, e) == 0)
+		return 0;
+	if (ca == NULL || (e->code != EKEYREJECTED && e->code != EINVAL))
+		return -1;
+	return post_body_with_ca(x, ca, e);
+}
+
+/*
+ * Installed crontabs may have a path in the URL of a server that has no proxy, so a failed report
+ * is retried without the path.  A proxy that knows the path gets no such retry, because another
+ * application may be at its root.
+ */
+static int post_report_body(struct sender *x, struct err *e)
+{
+	struct err ignored;
+
+	if (post_body_to_url(x, e) == 0)
+		return 0;
+	if (remote_base_path(&x->url).len == 0 ||
+	    (x->url.host[0].port != 0 && (x->status == 403 || x->status >= 500)))
+		return -1;
+	x->url.path = "";
+	x->deadline_ns = wait_deadline_ms(SEND_MS);
+	return post_body_to_url(x, &ignored);
 }
 
 /* Posts a report with the heartbeat and x->events, and clears x->events. */

@@ -19,22 +19,59 @@ const struct opt mute_options[] = {
     {0},
 };
 
-static void refuse_store_of_server(const struct job_view *v)
-{
-	if (is_store_of_server(v->store.dir))
-		tool_dief(TOOL_CONFIG,
-		          "'%s' is the store of a server: use -s with the URL of that server",
-		          v->path);
-}
+const struct opt forget_options[] = {
+    {OPT_HOST, "host", "HOST", NULL, "remove this host and all its jobs"},
+    {0},
+};
 
 /* `host` is NULL for --all, which in the store of a host means that host. */
-static void write_host_mute(const char *store, const char *host, struct run_record *r)
+static void check_host_mute(const struct job_view *v, const char *host)
 {
-	const struct host_entry *own;
+	const struct host_entry *own = jobs_host_named(v->store.jobs, own_host_name());
+
+	if (v->shared_dir >= 0 || is_shared_by_root(v->store.dir))
+		tool_dief(TOOL_NOPERM,
+		          "only root may mute the host; mute each of your jobs instead");
+	if (host == NULL && own != NULL && own->receipt[0] != '\0')
+		tool_warn("only this host is muted; to mute all hosts, use -s with the URL of the "
+		          "server");
+}
+
+static void set_removed_host(const struct job_view *v, const char *host, struct run_record *r)
+{
+	if (is_shared_by_root(v->store.dir))
+		tool_dief(TOOL_NOPERM, "only root may remove a host");
+	if (strcmp(host, own_host_name()) == 0 || jobs_host_named(v->store.jobs, host) == NULL)
+		tool_dief(TOOL_NO,
+		          "'%s' is not an earlier name of this host; for a server, use -s URL",
+		          host);
+	r->host = span_str(host);
+}
+
+static void set_job_names(const struct job_view *v, const struct job_entry *job,
+                          struct run_record *r)
+{
+	r->job = span_str(job->name);
+	r->user = span_str(job->user);
+	if (strcmp(job->host->name, own_host_name()) != 0)
+		r->host = span_str(job->host->name);
+	/*
+	 * Root's check applies another user's mute or forget only to that user's jobs under the
+	 * current host name.
+	 */
+	if (r->host.len > 0 && is_shared_by_root(v->store.dir))
+		tool_dief(TOOL_CONFIG,
+		          "job '%s' belongs to host %s: first run 'vigil adopt %s' as root",
+		          job->name, job->host->name, job->host->name);
+}
+
+static void write_control_record(const char *store, struct job_target target, struct run_record *r)
+{
+	const bool mutes_host = target.job == NULL && r->kind == RECORD_MUTE;
 	struct job_view v;
 	struct err e;
 
-	if (host != NULL && strcmp(host, own_host_name()) != 0)
+	if (mutes_host && target.host != NULL && strcmp(target.host, own_host_name()) != 0)
 		tool_dief(
 		    TOOL_NO,
 		    "this host is %s: to mute another host, use -s with the URL of its server",
@@ -43,45 +80,20 @@ static void write_host_mute(const char *store, const char *host, struct run_reco
 	 * The host's store is created, so that a host can be muted before its first run.  A missing
 	 * store that -s names is more likely a typing mistake, and would mute nothing.
 	 */
-	if (store == NULL)
+	if (mutes_host && store == NULL)
 		(void)close(open_run_dir_or_die(store));
 	view_open(&v, store);
-	refuse_store_of_server(&v);
-	if (v.shared_dir >= 0 || (geteuid() != 0 && is_shared_by_root(v.store.dir)))
-		tool_dief(TOOL_NOPERM,
-		          "only root may mute the host; mute each of your jobs instead");
-	r->at_ns = clock_wall_ns();
-	if (run_file_write_control(open_run_dir_or_die(store), r, &e) < 0)
-		tool_fail(&e);
-	own = jobs_host_named(v.store.jobs, own_host_name());
-	if (host == NULL && own != NULL && own->receipt[0] != '\0')
-		tool_warn("only this host is muted; to mute all hosts, use -s with the URL of the "
-		          "server");
-	view_close(&v);
-}
-
-static void write_control_record(const char *store, const char *operand, struct run_record *r)
-{
-	struct job_view v;
-	const struct job_entry *job;
-	struct err e;
-
-	view_open(&v, store);
-	job = view_find_job(&v, operand);
-	r->job = span_str(job->name);
-	r->user = span_str(job->user);
-	r->at_ns = clock_wall_ns();
-	if (strcmp(job->host->name, own_host_name()) != 0)
-		r->host = span_str(job->host->name);
-	refuse_store_of_server(&v);
-	/*
-	 * Root's check applies another user's mute or forget only to that user's jobs under the
-	 * current host name.
-	 */
-	if (r->host.len > 0 && is_shared_by_root(v.store.dir))
+	if (target.job != NULL)
+		set_job_names(&v, view_find_job(&v, target.job), r);
+	if (is_store_of_server(v.store.dir))
 		tool_dief(TOOL_CONFIG,
-		          "job '%s' belongs to host %s: first run 'vigil adopt %s' as root",
-		          job->name, job->host->name, job->host->name);
+		          "'%s' is the store of a server: use -s with the URL of that server",
+		          v.path);
+	if (mutes_host)
+		check_host_mute(&v, target.host);
+	else if (target.host != NULL)
+		set_removed_host(&v, target.host, r);
+	r->at_ns = clock_wall_ns();
 	if (run_file_write_control(open_run_dir_or_die(store), r, &e) < 0)
 		tool_fail(&e);
 	view_close(&v);
@@ -119,22 +131,27 @@ int run_verb_mute(struct opts *o)
 	r.until_ns = clock_wall_ns() + (int64_t)ns;
 	if (store_names_server(store))
 		change_target_on_server(store, target, duration);
-	else if (target.job != NULL)
-		write_control_record(store, target.job, &r);
 	else
-		write_host_mute(store, target.host, &r);
+		write_control_record(store, target, &r);
 	return TOOL_OK;
 }
 
 int run_verb_forget(struct opts *o)
 {
 	struct run_record r = {.kind = RECORD_FORGET};
-	const char *store = read_store_argument(o);
+	struct job_target target = {0};
+	const char *store = NULL;
 
-	opts_need(o, 1, 1, "NAME");
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_HOST)
+			target.host = o->arg;
+		else
+			store = o->arg;
+	opts_need(o, target.host == NULL, target.host == NULL, "NAME");
+	target.job = target.host == NULL ? o->operands[0] : NULL;
 	if (store_names_server(store))
-		change_target_on_server(store, (struct job_target){.job = o->operands[0]}, NULL);
+		change_target_on_server(store, target, NULL);
 	else
-		write_control_record(store, o->operands[0], &r);
+		write_control_record(store, target, &r);
 	return TOOL_OK;
 }

@@ -7,6 +7,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -198,18 +199,24 @@ static void share_store_if_permitted(const struct join_state *j)
 
 static void build_join_crontab(struct join_state *j)
 {
+	const char *ca = getenv("SHOAL_CA_FILE");
+	char path[PATH_MAX];
 	struct buf tool = {0};
 	struct err e;
 
 	if (host_vigil_path(j->root, &tool, &e) < 0)
 		tool_die(TOOL_OSERR, &e);
+	buf_add_str(&j->cron,
+	            JOIN_MARK "# It reports the jobs of all users: see vigil-serve(8).\n");
+	/* The check needs the same certificates, and cron does not pass on our environment. */
+	if (j->root[0] == '\0' && strncasecmp(j->url, "https:", 6) == 0 && ca != NULL &&
+	    realpath(ca, path) != NULL && strchr(path, '\n') == NULL)
+		buf_printf(&j->cron, "SHOAL_CA_FILE=%s\n", path);
 	/*
 	 * Test that the program exists.  The line stays when shoal is uninstalled, and cron would
 	 * otherwise mail an error every minute.
 	 */
 	buf_printf(&j->cron,
-	           JOIN_MARK
-	           "# It reports the jobs of all users: see vigil-serve(8).\n"
 	           "* * * * *  root  test ! -x %s || %s check --server %s --key-file " HOST_KEY_DIR
 	           "/" KEY_NAME "\n",
 	           tool.data, tool.data, j->url);

@@ -236,12 +236,15 @@ static void redraw_top_screen(const char *store)
 {
 	struct job_view v;
 
-	view_open(&v, store);
 	tool_print("\033[H\033[2J");
+	if (store_names_server(store)) {
+		(void)list_jobs_of_server(store, false);
+		return;
+	}
+	view_open(&v, store);
 	print_job_table(v.store.jobs);
 	print_open_problems(v.store.jobs);
 	(void)pending_print(v.path, false);
-	tool_flush();
 	view_close(&v);
 }
 
@@ -278,11 +281,14 @@ int run_verb_top(struct opts *o)
 		tool_fail(&e);
 	raw = before;
 	raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
-	(void)tcsetattr(0, TCSANOW, &raw);
-	do
+	/* A redraw exits if it fails, so the terminal is in raw mode only during the wait. */
+	for (bool continues = true; continues;) {
 		redraw_top_screen(store);
-	while (wait_for_top_refresh(&sig));
-	(void)tcsetattr(0, TCSANOW, &before);
+		(void)tcsetattr(0, TCSANOW, &raw);
+		tool_flush();
+		continues = wait_for_top_refresh(&sig);
+		(void)tcsetattr(0, TCSANOW, &before);
+	}
 	sig_close(&sig);
 	return TOOL_OK;
 }

@@ -2,14 +2,13 @@
  * show: vigil show, which prints one job with its last runs, and vigil log, which lists runs in
  * chronological order.
  */
-#include <errno.h>
 #include <langinfo.h>
 #include <locale.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/prometheus.h"
 #include "os/clock.h"
+#include "server.h"
 #include "tool/json_row.h"
 #include "tool/out.h"
 #include "tool/table.h"
@@ -19,11 +18,49 @@
 #define SHOW_LINES 1000 /* Maximum number of lines of the last run's output that are shown. */
 #define PIPE_WIDTH 80   /* The width for the graph if stdout is not a terminal. */
 
+enum { OPT_FAILED = OPT_LONG + 64 };
+
+const struct opt show_options[] = {
+    {OPT_FAILED, "failed", NULL, NULL, "print the output of the last failed run"},
+    {0},
+};
+
 const struct opt log_options[] = {
     {'n', "count", "N", NULL, "how many runs to list (20)"},
     {OPT_JSON, "json", NULL, NULL, "print the records"},
     {0},
 };
+
+static struct run_record parse_ended_run(struct span json)
+{
+	struct run_record r;
+	struct err e;
+
+	if (record_read_event(span_str("RunEnded"), json, &r, &e) < 0)
+		tool_die(TOOL_DATA, &e);
+	return r;
+}
+
+static bool is_run_of_job(const struct run_record *r, const struct job_entry *job)
+{
+	return span_is(r->job, span_str(job->name)) && span_is(r->user, span_str(job->user)) &&
+	       span_is(r->host, span_str(job->host->name));
+}
+
+static void put_run_log_line(struct buf *b, const struct run_record *r)
+{
+	static const char *const words[] = {"ok", "FAILED", "left out", "killed, end unknown"};
+
+	jobs_put_local_time(b, r->at_ns, clock_utc_offset_s);
+	buf_printf(b, "  %.*s  %.*s  ", (int)r->host.len, r->host.p, (int)r->job.len, r->job.p);
+	if (r->end != RUN_LOST) {
+		jobs_put_duration(b, r->took_ns);
+		buf_printf(b, "  exit %d  ", r->status);
+	}
+	buf_add_str(b, words[r->end]);
+	if (r->skip != SKIP_NONE)
+		buf_printf(b, ": %s", skip_reason_text(r->skip));
+}
 
 /* ---- A job. */
 
@@ -111,58 +148,41 @@ static void put_value_and_bounds(struct buf *b, const struct measurement *m)
 	buf_add_char(b, '\n');
 }
 
+/* The search for the run whose output is shown. */
 struct wanted_run {
-	const char *id;
-	struct buf *row; /* With --json, the job's JSON object.  Otherwise NULL. */
-	bool is_found;
-	struct buf text;  /* Without --json, the trace and the output of the run. */
-	int64_t limit_ns; /* The run's --max-time, or 0. */
+	const struct job_entry *job;
+	bool is_failure; /* The last failed run is wanted instead of the last run. */
+	struct buf json; /* The run's record, or empty if it was not found. */
 };
 
-static int put_run_details(const struct run_record *r, void *arg, struct err *e)
+static int keep_run_if_wanted(const struct run_record *r, void *arg, struct err *e)
 {
 	struct wanted_run *w = arg;
 
-	(void)e;
-	if (w->row != NULL) {
-		if (!w->is_found && r->trace.len > 0)
-			json_row_text(w->row, "trace", r->trace);
-		if (!w->is_found && r->output.len > 0)
-			json_row_raw(w->row, "output", r->output);
-		w->is_found = true;
+	if (r->kind != RECORD_ENDED || !is_run_of_job(r, w->job) ||
+	    !(w->is_failure ? run_end_is_failure(r->end) : span_is(r->id, span_str(w->job->last))))
 		return 0;
-	}
-	if (r->trace.len > 0)
-		buf_printf(&w->text, "trace    span tree %.*s\n", (int)r->trace.len, r->trace.p);
-	if (r->output.len > 2)
-		buf_add_char(&w->text, '\n');
-	(void)output_text_put_json(&w->text, r->output,
-	                           &(const struct output_format){.lines_max = SHOW_LINES});
-	w->limit_ns = r->limit_ns > r->at_ns ? r->limit_ns - r->at_ns : 0;
-	w->is_found = true;
-	return 0;
+	buf_clear(&w->json);
+	record_put_event(&w->json, r);
+	return buf_ok(&w->json, e) < 0 ? -1 : 1;
 }
 
-/*
- * Uses a run file if it is the wanted run.  The last run may not have been collected into the
- * store yet.
- */
-static int put_run_file_if_wanted(const struct run_found *found, void *arg, struct err *e)
+static int keep_run_file_if_wanted(const struct run_found *found, void *arg, struct err *e)
 {
-	struct wanted_run *w = arg;
+	struct run_record r;
 
-	return strcmp(found->name, w->id) == 0 ? put_run_details(&found->record, w, e) : 0;
+	complete_run_record(&r, found, clock_wall_ns());
+	return keep_run_if_wanted(&r, arg, e) < 0 ? -1 : 0;
 }
 
-static void read_last_run(struct job_view *v, const struct job_entry *job, struct wanted_run *w)
+/* Runs that no check has collected yet are read last, because they are newer. */
+static void read_wanted_run(struct job_view *v, struct wanted_run *w)
 {
 	struct err e;
 
-	w->id = job->last;
-	if (job->last[0] == '\0')
-		return;
-	if (view_run(v, job, job->last, put_run_details, w, &e) < 0 ||
-	    (!w->is_found && view_visit_run_files(v, put_run_file_if_wanted, w, &e) < 0))
+	if (w->job->last[0] != '\0' &&
+	    (view_run(v, w->job, w->is_failure, keep_run_if_wanted, w, &e) < 0 ||
+	     view_visit_run_files(v, keep_run_file_if_wanted, w, &e) < 0))
 		tool_fail(&e);
 }
 
@@ -182,20 +202,23 @@ static void put_graph_of_week(struct buf *b, const struct job_entry *job, int64_
 	week_graph_put(b, &g);
 }
 
-static void print_job_json(struct job_view *v, const struct job_entry *job)
+static void print_job_json(const struct job_entry *job, const struct run_record *run)
 {
 	struct buf row = {0};
 
 	job_put_json(&row, job);
 	out_check_memory(&row);
 	row.len--; /* Remove the closing brace, so that more members can be added. */
-	read_last_run(v, job, &(struct wanted_run){.row = &row});
+	if (run->trace.len > 0)
+		json_row_text(&row, "trace", run->trace);
+	if (run->output.len > 0)
+		json_row_raw(&row, "output", run->output);
 	json_row_print(&row);
 }
 
-static void print_job_details(struct job_view *v, const struct job_entry *job)
+static void print_job_details(const struct job_entry *job, const struct run_record *run,
+                              bool is_failure)
 {
-	struct wanted_run last = {0};
 	struct buf b = {0};
 
 	tool_printf("%s on %s, user %s%s%s\n", job->name, job->host->name, job->user,
@@ -213,149 +236,158 @@ static void print_job_details(struct job_view *v, const struct job_entry *job)
 		put_duration_graph(&b, job);
 		buf_add_char(&b, '\n');
 	}
-	read_last_run(v, job, &last);
-	put_graph_of_week(&b, job, last.limit_ns);
-	out_check_memory(&last.text);
-	buf_add(&b, last.text.data, last.text.len);
+	put_graph_of_week(&b, job, run->limit_ns > run->at_ns ? run->limit_ns - run->at_ns : 0);
+	if (is_failure) {
+		buf_add_str(&b, "failure  ");
+		put_run_log_line(&b, run);
+		buf_add_char(&b, '\n');
+	}
+	if (run->trace.len > 0)
+		buf_printf(&b, "trace    span tree %.*s\n", (int)run->trace.len, run->trace.p);
+	if (run->output.len > 2)
+		buf_add_char(&b, '\n');
 	out_check_memory(&b);
 	tool_write(b.data, b.len);
-	buf_done(&last.text);
+	print_run_output(run, &(const struct output_format){.lines_max = SHOW_LINES});
 	buf_done(&b);
 }
 
 int run_verb_show(struct opts *o)
 {
-	const char *store = read_store_argument(o);
-	struct job_view v;
+	struct job_view v = {.store = {.dir = -1, .lock = -1}, .shared_dir = -1};
+	struct wanted_run w = {0};
+	struct run_record run = {0};
+	const char *store = NULL;
 
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_FAILED)
+			w.is_failure = true;
+		else
+			store = o->arg;
 	opts_need(o, 1, 1, "NAME");
-	view_open(&v, store);
-	(o->json ? print_job_json : print_job_details)(&v, view_find_job(&v, o->operands[0]));
+	if (store_names_server(store))
+		v.store.jobs = fetch_job_of_server(store, o->operands[0], w.is_failure, &w.json);
+	else
+		view_open(&v, store);
+	w.job = view_find_job(&v, o->operands[0]);
+	if (v.store.dir >= 0)
+		read_wanted_run(&v, &w);
+	if (w.json.len > 0)
+		run = parse_ended_run(buf_span(&w.json));
+	if (w.is_failure && !run_end_is_failure(run.end))
+		tool_dief(TOOL_NO, "no recent run of '%s' has failed", w.job->name);
+	if (o->json)
+		print_job_json(w.job, &run);
+	else
+		print_job_details(w.job, &run, w.is_failure);
+	buf_done(&w.json);
 	view_close(&v);
 	return TOOL_OK;
 }
 
 /* ---- The log. */
 
-/* Formatted log lines, each terminated by NUL.  `at` holds their offsets in `text`. */
-struct log_lines {
-	struct buf text;
-	size_t *at;
-	size_t count, max;
+struct run_log {
+	struct job_view view;
+	const struct job_entry *job; /* The job whose runs are listed, or NULL for all jobs. */
+	struct buf stored;           /* A line for each stored run, newest first. */
+	struct buf uncollected; /* A line for each run that no check has collected, oldest first. */
+	size_t count, count_max;
 	bool as_json;
 };
 
-static void put_run_log_line(struct buf *b, const struct run_record *r)
+static int add_log_line(struct run_log *l, struct buf *to, const struct run_record *r,
+                        struct err *e)
 {
-	static const char *const words[] = {"ok", "FAILED", "left out", "killed, end unknown"};
-
-	jobs_put_local_time(b, r->at_ns, clock_utc_offset_s);
-	buf_printf(b, "  %.*s  %.*s  ", (int)r->host.len, r->host.p, (int)r->job.len, r->job.p);
-	if (r->end != RUN_LOST) {
-		jobs_put_duration(b, r->took_ns);
-		buf_printf(b, "  exit %d  ", r->status);
-	}
-	buf_add_str(b, words[r->end]);
-	if (r->skip != SKIP_NONE)
-		buf_printf(b, ": %s", skip_reason_text(r->skip));
+	l->count++;
+	(l->as_json ? record_put_event : put_run_log_line)(to, r);
+	buf_add_char(to, '\n');
+	return buf_ok(to, e);
 }
 
-static int add_run_log_line(const struct run_record *r, void *arg, struct err *e)
+static int add_stored_run(const struct run_record *r, void *arg, struct err *e)
 {
-	struct log_lines *l = arg;
+	struct run_log *l = arg;
 
-	if (r->kind != RECORD_ENDED)
-		return 0;
-	if (l->count == l->max)
+	if (l->count >= l->count_max)
 		return 1;
-	l->at[l->count++] = l->text.len;
-	if (l->as_json)
-		record_put_event(&l->text, r);
-	else
-		put_run_log_line(&l->text, r);
-	buf_add_char(&l->text, '\0');
-	return buf_ok(&l->text, e);
+	return r->kind == RECORD_ENDED ? add_log_line(l, &l->stored, r, e) : 0;
 }
-
-/* The runs that no check has collected yet, in the order in which they began. */
-struct new_runs {
-	struct job_view *v;
-	struct log_lines lines;
-	const struct job_entry *job; /* The job whose runs are listed, or NULL for all jobs. */
-};
 
 static int add_uncollected_run(const struct run_found *found, void *arg, struct err *e)
 {
-	struct new_runs *n = arg;
+	struct run_log *l = arg;
 	struct run_record r;
 	int known;
 
 	complete_run_record(&r, found, clock_wall_ns());
-	if (r.kind != RECORD_ENDED ||
-	    (n->job != NULL &&
-	     (!span_is(r.job, span_str(n->job->name)) || !span_is(r.user, span_str(n->job->user)))))
+	if (r.kind != RECORD_ENDED || (l->job != NULL && !is_run_of_job(&r, l->job)))
 		return 0;
-	known = job_store_has(&n->v->store, &r, e);
+	known = job_store_has(&l->view.store, &r, e);
 	if (known != 0)
 		return known < 0 ? -1 : 0;
-	n->lines.max = n->lines.count + 1;
-	n->lines.at = reallocarray(n->lines.at, n->lines.max, sizeof(*n->lines.at));
-	if (n->lines.at == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	return add_run_log_line(&r, &n->lines, e);
+	return add_log_line(l, &l->uncollected, &r, e);
 }
 
-static void print_run_log_lines(const struct log_lines *l, size_t from, size_t to, int step)
+static void read_log_of_directory(struct run_log *l, const char *store, const char *name)
 {
-	for (size_t i = from; i != to; i += (size_t)step) {
-		const char *line = l->text.data + l->at[i];
-
-		tool_show(line, strlen(line));
-		tool_print("\n");
-	}
-}
-
-static void print_run_log(struct job_view *v, const struct job_entry *job, size_t count,
-                          bool as_json)
-{
-	struct new_runs new = {.v = v, .job = job, .lines = {.as_json = as_json}};
-	struct log_lines old = {.as_json = as_json};
-	size_t skip;
+	struct job_view *v = &l->view;
 	struct err e;
 
-	if (v->store.dir >= 0 && view_visit_run_files(v, add_uncollected_run, &new, &e) < 0)
+	view_open(v, store);
+	l->job = name != NULL ? view_find_job(v, name) : NULL;
+	if ((v->store.dir >= 0 && view_visit_run_files(v, add_uncollected_run, l, &e) < 0) ||
+	    view_each(v, l->job, add_stored_run, l, &e) < 0)
 		tool_fail(&e);
-	skip = new.lines.count > count ? new.lines.count - count : 0;
-	old.max = count - (new.lines.count - skip);
-	old.at = tool_alloc(old.max + 1, sizeof(*old.at));
-	if (view_each(v, job, add_run_log_line, &old, &e) < 0)
-		tool_fail(&e);
-	print_run_log_lines(&old, old.count - 1, (size_t)-1, -1);
-	print_run_log_lines(&new.lines, skip, new.lines.count, 1);
-	free(old.at);
-	free(new.lines.at);
-	buf_done(&old.text);
-	buf_done(&new.lines.text);
+	view_close(v);
+}
+
+static void read_log_of_server(struct run_log *l, const char *store, const char *name)
+{
+	struct buf lines = fetch_runs_of_server(store, name, l->count_max, l->as_json);
+	struct err e;
+
+	for (struct span line, rest = buf_span(&lines); span_next_line(&rest, &line);) {
+		const struct run_record r = parse_ended_run(line);
+
+		if (add_stored_run(&r, l, &e) < 0)
+			tool_fail(&e);
+	}
+	buf_done(&lines);
+}
+
+static void print_run_log(const struct run_log *l)
+{
+	struct span line, newest = buf_span(&l->uncollected);
+
+	for (size_t begin, end = l->stored.len; end > 0; end = begin) {
+		const char *newline = memrchr(l->stored.data, '\n', end - 1);
+
+		begin = newline != NULL ? (size_t)(newline - l->stored.data) + 1 : 0;
+		tool_show(l->stored.data + begin, end - begin);
+	}
+	for (size_t left = l->count; span_next_line(&newest, &line); left--)
+		if (left <= l->count_max)
+			tool_show(line.p, line.len + 1);
 }
 
 int run_verb_log(struct opts *o)
 {
-	const char *store = NULL;
-	uint64_t count = 20;
-	bool as_json = false;
-	struct job_view v;
+	struct run_log l = {.count_max = 20};
+	const char *store = NULL, *name;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 'n')
-			count = opts_u64(o, 1, 1000000);
+			l.count_max = opts_u64(o, 1, 1000000);
 		else if (id == OPT_JSON)
-			as_json = true;
+			l.as_json = true;
 		else
 			store = o->arg;
 	opts_need(o, 0, 1, NULL);
-	view_open(&v, store);
-	print_run_log(&v, o->operand_count == 1 ? view_find_job(&v, o->operands[0]) : NULL, count,
-	              as_json);
-	view_close(&v);
+	name = o->operand_count == 1 ? o->operands[0] : NULL;
+	(store_names_server(store) ? read_log_of_server : read_log_of_directory)(&l, store, name);
+	print_run_log(&l);
+	buf_done(&l.stored);
+	buf_done(&l.uncollected);
 	return TOOL_OK;
 }

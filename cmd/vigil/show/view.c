@@ -72,6 +72,9 @@ static int apply_run_file_to_view(const struct run_found *found, void *arg, stru
 
 	complete_run_record(&r, found, clock_wall_ns());
 	jobs_complete_run(v->store.jobs, &r, schedule_zone, clock_wall_ns());
+	/* The collector rejects a record about the host from an ordinary user. */
+	if (r.job.len == 0 && r.user.len > 0)
+		return 0;
 	known = job_store_has_applied(&v->store, &r, e);
 	if (known == 0)
 		/* Ignore errors, such as a full table. */
@@ -151,16 +154,22 @@ int view_each(struct job_view *v, const struct job_entry *job, job_record_fn *fn
 	struct record_filter f = {v->store.jobs, job, fn, arg};
 
 	if (v->store.events == NULL)
-		return user_view_each(&v->own, NULL, filter_by_job_name, &f, e);
+		return user_view_each(&v->own, LINE_RUN, filter_by_job_name, &f, e);
 	return job != NULL ? job_store_each(&v->store, job, UINT32_MAX, fn, arg, e)
 	                   : job_store_each_last(&v->store, filter_out_adopted, &f, e);
 }
 
-int view_run(struct job_view *v, const struct job_entry *job, const char *id, job_record_fn *fn,
+int view_run(struct job_view *v, const struct job_entry *job, bool is_failure, job_record_fn *fn,
              void *arg, struct err *e)
 {
-	return v->store.events == NULL ? user_view_each(&v->own, id, fn, arg, e)
-	                               : job_store_visit_run(&v->store, job, id, fn, arg, e);
+	struct record_filter f = {v->store.jobs, job, fn, arg};
+
+	if (v->store.events == NULL)
+		return user_view_each(&v->own, is_failure ? LINE_FAILED_RUN : LINE_LAST_RUN,
+		                      filter_by_job_name, &f, e);
+	if (is_failure)
+		return job_store_each(&v->store, job, JOB_STORE_RUNS, fn, arg, e);
+	return job_store_visit_run(&v->store, job, job->last, fn, arg, e);
 }
 
 bool job_names_match(const struct run_record *names, const char *operand)
