@@ -18,16 +18,12 @@ bool cron_is_in_path(struct span path, struct span name)
 	char file[PATH_MAX];
 
 	while (path.len > 0) {
-		const char *colon = memchr(path.p, ':', path.len);
-		const size_t len = colon != NULL ? (size_t)(colon - path.p) : path.len;
+		const struct span dir = span_cut(&path, ':');
+		const int len = snprintf(file, sizeof(file), "%.*s/%.*s", (int)dir.len, dir.p,
+		                         (int)name.len, name.p);
 
-		if (*path.p == '/' &&
-		    snprintf(file, sizeof(file), "%.*s/%.*s", (int)len, path.p, (int)name.len,
-		             name.p) < (int)sizeof(file) &&
-		    access(file, X_OK) == 0)
+		if (*dir.p == '/' && len < (int)sizeof(file) && access(file, X_OK) == 0)
 			return true;
-		path = colon != NULL ? (struct span){colon + 1, path.len - len - 1}
-		                     : (struct span){NULL, 0};
 	}
 	return false;
 }
@@ -100,14 +96,7 @@ static bool looks_like_system_table(const struct cron_table *t)
 
 static const char *crontab_base_name(const char *path)
 {
-	const char *slash = strrchr(path, '/');
-
-	return slash != NULL ? slash + 1 : path;
-}
-
-static bool line_contains(struct span text, struct span part)
-{
-	return memmem(text.p, text.len, part.p, part.len) != NULL;
+	return shell_base_name(span_str(path)).p;
 }
 
 /*
@@ -123,8 +112,9 @@ static bool is_same_cron_job(const struct crontab_line *installed, const struct 
 	    !span_is(installed->user, job->user))
 		return false;
 	while (shell_next_token(&rest, &t))
-		if (!line_contains(t.text, span_str("'")) &&
-		    !line_contains(installed->command, t.text))
+		if (shell_find_text(t.text, "'") == NULL &&
+		    memmem(installed->command.p, installed->command.len, t.text.p, t.text.len) ==
+		        NULL)
 			return false;
 	return true;
 }

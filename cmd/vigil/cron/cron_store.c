@@ -19,12 +19,9 @@ enum { FILE_OF_PAM, FILE_OF_USER, FILE_OF_HOST };
 
 static bool append_path_components(struct span path, char to[PATH_MAX], size_t *len)
 {
-	for (size_t at = 0, end = 0; at < path.len; at = ++end) {
-		struct span part;
+	while (path.len > 0) {
+		const struct span part = span_cut(&path, '/');
 
-		while (end < path.len && path.p[end] != '/')
-			end++;
-		part = (struct span){path.p + at, end - at};
 		if (span_is(part, span_str(".."))) {
 			while (*len > 0 && to[--*len] != '/')
 				;
@@ -221,7 +218,6 @@ static void resolve_call_store(struct call_finder *f, struct resolved_call *p)
 {
 	struct span state = call_env_value(p->call, "STATE_DIRECTORY");
 	struct span variable;
-	const char *colon;
 
 	p->kind = CRON_STORE_UNKNOWN;
 	*p->store = '\0';
@@ -235,14 +231,10 @@ static void resolve_call_store(struct call_finder *f, struct resolved_call *p)
 	}
 	if (variable.p == NULL || state.p == NULL)
 		return;
-	if (!is_absolute_span(state)) {
+	if (is_absolute_span(state))
+		(void)use_named_store(p, span_cut(&state, ':'));
+	else
 		use_default_store(p);
-		return;
-	}
-	colon = memchr(state.p, ':', state.len);
-	if (colon != NULL)
-		state.len = (size_t)(colon - state.p);
-	(void)use_named_store(p, state);
 }
 
 /* ---- Scanning the lines of a crontab */
@@ -259,11 +251,6 @@ static void resolve_and_report_call(const struct cron_call *call, void *arg)
 	scan->resolved.call = call;
 	resolve_call_store(scan->finder, &scan->resolved);
 	scan->finder->on_call(scan->finder, &scan->resolved);
-}
-
-static bool mentions_vigil(struct span text)
-{
-	return text.len > 0 && memmem(text.p, text.len, "vigil", strlen("vigil")) != NULL;
 }
 
 static void scan_crontab_line(struct line_scan *scan, const struct crontab *c)
@@ -286,12 +273,12 @@ void cron_store_resolve_calls(struct call_finder *f, const struct cron_table *t)
 	bool is_in_variable = false;
 	size_t bytes = 0;
 
-	if (!mentions_vigil(c.text))
+	if (shell_find_text(c.text, "vigil") == NULL)
 		return;
 	while ((f->bytes_max == 0 || bytes < f->bytes_max) && crontab_next(&c, &line)) {
-		is_in_variable |= line.kind == CRONTAB_SETTING && mentions_vigil(line.value);
+		is_in_variable |= shell_find_text(line.value, "vigil") != NULL;
 		if (line.kind != CRONTAB_JOB ||
-		    (!mentions_vigil(line.command) &&
+		    (shell_find_text(line.command, "vigil") == NULL &&
 		     (!is_in_variable || memchr(line.command.p, '$', line.command.len) == NULL)))
 			continue;
 		bytes += line.command.len;

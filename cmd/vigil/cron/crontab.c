@@ -203,20 +203,9 @@ static void list_unmonitored_jobs(const struct cron_sources *s, const struct cro
 
 /* ---- The command line */
 
-static void list_host_jobs(const char *root, bool as_json)
-{
-	struct cron_sources s = {0};
-
-	sources_find(&s, root, true);
-	list_unmonitored_jobs(&s, NULL, as_json);
-	tool_flush();
-	cron_warn_about_wrapped_lines(&s, NULL, root);
-	sources_done(&s);
-}
-
 int run_verb_crontab(struct opts *o)
 {
-	struct cron_file file;
+	struct cron_file file = {0};
 	const char *root = "";
 	bool wraps = false;
 	bool is_system = false;
@@ -238,11 +227,10 @@ int run_verb_crontab(struct opts *o)
 		tool_usage("--root cannot be combined with --wrap or a FILE");
 	if (wraps && as_json)
 		tool_usage("--wrap cannot be combined with --json");
-	if (!wraps && o->operand_count == 0) {
-		list_host_jobs(root, as_json);
-		return TOOL_OK;
-	}
-	cron_file_open(&file, o->operands[0], is_system);
+	if (wraps || o->operand_count > 0)
+		cron_file_open(&file, o->operands[0], is_system);
+	else
+		sources_find(&file.host, root, true);
 	if (wraps) {
 		cron_wrap_table(&file.host, file.table);
 		tool_write(file.table->text.data, file.table->text.len);
@@ -250,7 +238,8 @@ int run_verb_crontab(struct opts *o)
 		list_unmonitored_jobs(&file.host, file.table, as_json);
 	}
 	tool_flush();
-	cron_warn_about_wrapped_lines(&file.host, file.table, file.root);
+	cron_warn_about_wrapped_lines(&file.host, file.table,
+	                              file.table != NULL ? file.root : root);
 	sources_done(&file.host);
 	return TOOL_OK;
 }

@@ -39,15 +39,10 @@ const struct opt setup_options[] = {
 
 static bool path_list_has_dir(const char *list, struct span dir)
 {
-	for (const char *p = list;; p++) {
-		size_t len = strcspn(p, ":\n");
-
-		if (span_is((struct span){p, len}, dir))
+	for (struct span rest = {list, strcspn(list, "\n")}; rest.len > 0;)
+		if (span_is(span_cut(&rest, ':'), dir))
 			return true;
-		p += len;
-		if (*p != ':')
-			return false;
-	}
+	return false;
 }
 
 static void put_shipped_cron_lines(struct buf *b, const char *root)

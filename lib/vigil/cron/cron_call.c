@@ -38,7 +38,6 @@ static const char transparent_programs[] =
 static const char conditional_programs[] =
     " if then else elif do while until flock dlock run-one breaker "
     "bulkhead ratelimit backoff span jlog tally ";
-static const char shells[] = " sh dash bash ksh mksh zsh ash ";
 static const char instant_builtins[] = " cd export umask ulimit : true set ";
 static const char printing_programs[] = " echo printf logger ";
 
@@ -53,12 +52,7 @@ static bool word_equals(struct span word, const char *text)
  */
 static struct span word_program_name(const struct simple_command *c, size_t i)
 {
-	const struct span path = c->value[i].p != NULL ? c->value[i] : c->raw[i];
-	const char *slash = memrchr(path.p, '/', path.len);
-
-	if (slash == NULL)
-		return path;
-	return (struct span){slash + 1, path.len - (size_t)(slash + 1 - path.p)};
+	return shell_base_name(c->value[i].p != NULL ? c->value[i] : c->raw[i]);
 }
 
 static struct span expand_word(struct call_scan *s, struct span word)
@@ -159,7 +153,7 @@ static void apply_wrapper_effects(struct span name, struct span next, struct cro
 		/* The options of env can clear variables or change the directory. */
 		context->is_store_unknown |=
 		    word_equals(name, "env") && next.len > 0 && *next.p == '-';
-	} else if (shell_is_listed(name, shells)) {
+	} else if (shell_is_listed(name, SHELL_NAMES)) {
 		/* Other options may start a login shell, whose profile can set any variable. */
 		context->is_store_unknown |= !word_equals(next, "-c") && !word_equals(next, "-ec");
 	} else {
@@ -171,11 +165,8 @@ static void apply_wrapper_effects(struct span name, struct span next, struct cro
 /* Returns true if word i is a shell script that follows -c, -ec or a similar option. */
 static bool is_shell_script_argument(const struct simple_command *c, size_t i)
 {
-	struct span option;
+	const struct span option = i > 0 ? c->raw[i - 1] : span_str("");
 
-	if (i == 0)
-		return false;
-	option = c->raw[i - 1];
 	return c->value[i].p != NULL && *option.p == '-' && option.p[option.len - 1] == 'c' &&
 	       memchr(c->value[i].p, ' ', c->value[i].len);
 }
@@ -212,7 +203,7 @@ static bool scan_words_for_vigil(struct call_scan *s, const struct simple_comman
 			break;
 		} else if (!apply_shell_assignment(s, c->raw[i]) &&
 		           !is_option_or_number(c->raw[i]) &&
-		           (is_program || shell_is_listed(name, shells) ||
+		           (is_program || shell_is_listed(name, SHELL_NAMES) ||
 		            shell_is_listed(name, " sudo su runuser ssh env "))) {
 			apply_wrapper_effects(name, next, &context);
 			is_program = shell_is_listed(name, transparent_programs) ||

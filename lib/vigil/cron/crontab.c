@@ -195,29 +195,10 @@ bool crontab_is_monitored(struct span command, const struct shell_env *env)
 /* Returns true for a shell that handles quoting such as 'it'\''s' as sh(1) does. */
 static bool is_posix_shell(struct span path)
 {
-	const char *slash = memrchr(path.p, '/', path.len);
-	struct span name = path;
-
 	for (size_t i = 0; i < path.len; i++)
 		if (strchr(" \t%'\"\\$`;&|<>()*?[#~=", path.p[i]) != NULL)
 			return false;
-	if (slash != NULL)
-		name = (struct span){slash + 1, path.len - (size_t)(slash + 1 - path.p)};
-	return shell_is_listed(name, " sh dash bash ksh mksh zsh ash ");
-}
-
-/*
- * Appends text for use between single quotes, writing each single quote as '\''.  cron treats a
- * backslash and the next character as a pair, and these four characters leave it in the same state
- * as the original quote did.
- */
-static void put_single_quote_escaped(struct buf *b, struct span s)
-{
-	for (size_t i = 0; i < s.len; i++)
-		if (s.p[i] == '\'')
-			buf_add_str(b, "'\\''");
-		else
-			buf_add_char(b, s.p[i]);
+	return shell_is_listed(shell_base_name(path), SHELL_NAMES);
 }
 
 static bool supports_ampersand_redirection(struct span shell)
@@ -242,11 +223,11 @@ static void put_shell_c_command(struct buf *b, struct span shell, struct span co
 		before.len--;
 	buf_add(b, shell.p, shell.len);
 	buf_add_str(b, " -c '");
-	put_single_quote_escaped(b, before);
+	shell_put_escaped(b, before);
 	/* Without a blank, the words on either side of the removed redirection could merge. */
 	if (rest.len > 0 && !is_crontab_blank(*rest.p))
 		buf_add_char(b, ' ');
-	put_single_quote_escaped(b, rest);
+	shell_put_escaped(b, rest);
 	buf_add_str(b, errors.len > 0 ? "' " : "'");
 	buf_add(b, errors.p, errors.len);
 }

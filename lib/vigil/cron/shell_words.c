@@ -122,6 +122,24 @@ const char *shell_find_text(struct span s, const char *text)
 	return s.len > 0 ? memmem(s.p, s.len, text, strlen(text)) : NULL;
 }
 
+struct span shell_base_name(struct span path)
+{
+	const char *slash = path.len > 0 ? memrchr(path.p, '/', path.len) : NULL;
+
+	if (slash != NULL)
+		span_take(&path, (size_t)(slash + 1 - path.p));
+	return path;
+}
+
+void shell_put_escaped(struct buf *b, struct span s)
+{
+	for (size_t i = 0; i < s.len; i++)
+		if (s.p[i] == '\'')
+			buf_add_str(b, "'\\''");
+		else
+			buf_add_char(b, s.p[i]);
+}
+
 /* ---- Variables. */
 
 static size_t variable_name_len(struct span s, size_t from)

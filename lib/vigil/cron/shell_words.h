@@ -10,9 +10,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/buf.h"
 #include "base/span.h"
 
 #define SHELL_VARIABLES_MAX 128
+/* The shells that quote as sh(1) does, for shell_is_listed(). */
+#define SHELL_NAMES         " sh dash bash ksh mksh zsh ash "
 
 enum shell_token_kind {
 	SHELL_WORD,
@@ -45,6 +48,16 @@ bool shell_is_listed(struct span word, const char *list);
 
 /* Returns the first occurrence of the text in a word or command, or NULL. */
 const char *shell_find_text(struct span s, const char *text);
+
+/* Returns the last component of a path. */
+struct span shell_base_name(struct span path);
+
+/*
+ * Appends text for use between single quotes, writing each single quote as '\''.  cron treats a
+ * backslash and the next character as a pair, and these four characters leave it in the same state
+ * as the original quote did.
+ */
+void shell_put_escaped(struct buf *b, struct span s);
 
 /* Returns the length of NAME if the word has the form NAME=VALUE, or 0 otherwise. */
 size_t shell_assigned_name_len(struct span word);

@@ -132,21 +132,16 @@ static int parse_cron_range(const struct cron_field *f, const char *text, const 
 static int parse_cron_field(const struct cron_field *f, const char *text, size_t len, uint64_t *ret,
                             struct err *e)
 {
-	const char *end = text + len;
-
 	*ret = 0;
-	for (const char *p = text;; p++) {
-		const char *comma = memchr(p, ',', (size_t)(end - p));
-		const char *stop = comma != NULL ? comma : end;
+	for (struct span rest = {text, len}; rest.len > 0;) {
+		const struct span range = span_cut(&rest, ',');
 
-		if (stop == p)
+		if (range.len == 0 || text[len - 1] == ',')
 			return cron_field_error(f, text, len, "has a stray comma", e);
-		if (parse_cron_range(f, p, stop, ret, e) < 0)
+		if (parse_cron_range(f, range.p, range.p + range.len, ret, e) < 0)
 			return -1;
-		if (comma == NULL)
-			return 0;
-		p = comma;
 	}
+	return 0;
 }
 
 struct field_values {
