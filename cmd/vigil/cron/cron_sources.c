@@ -87,13 +87,9 @@ static bool is_valid_cron_file_name(const char *name)
  */
 static bool is_backup_name(const char *name)
 {
-	static const char *const marks[] = {"~",     ".dpkg-", ".ucf-",     ".rpm", ".bak",
-	                                    ".orig", ".old",   ".disabled", ".off", ".save"};
-
-	for (size_t i = 0; i < COUNT(marks); i++)
-		if (strstr(name, marks[i]) != NULL)
-			return true;
-	return *name == '.' || *name == '#';
+	return *name == '.' || *name == '#' ||
+	       shell_has_any(span_str(name),
+	                     " ~ .dpkg- .ucf- .rpm .bak .orig .old .disabled .off .save ");
 }
 
 /* Returns the reason why Debian's cron ignores a system crontab, or NULL if cron reads it. */

@@ -2,13 +2,14 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cron/cron_file.h"
 #include "tool/out.h"
 #include "vigil/cron/cron_call.h"
 #include "vigil/cron/cron_command.h"
+#include "vigil/run/output_text.h"
 
 #define COMMENT "# vigil: not watched: "
 
@@ -25,6 +26,7 @@ bool cron_propose_name(struct job_names *n, const struct cron_table *t, const st
 {
 	struct err e;
 
+	*ret = '\0';
 	if (line->kind != CRONTAB_JOB || crontab_is_monitored(line->command, &c->settings))
 		return false;
 	n->user = cron_table_user(t, line);
@@ -62,7 +64,6 @@ struct table_wrapper {
 	const struct cron_table *table;
 	struct crontab lines;
 	struct job_names names;
-	char self[PATH_MAX];
 	struct span before; /* The previous line. */
 	struct buf out;
 };
@@ -71,9 +72,10 @@ struct table_wrapper {
  * Returns the command by which a line should call vigil: its full path if cron would not find it in
  * PATH.
  */
-static const char *vigil_command_for_path(struct span path, const char *self)
+static const char *vigil_command_for_path(struct span path, char self[PATH_MAX])
 {
-	if (cron_is_in_path(path.p != NULL ? path : span_str(CRONTAB_PATH), span_str("vigil")))
+	if (cron_is_in_path(path.p != NULL ? path : span_str(CRONTAB_PATH), span_str("vigil")) ||
+	    realpath("/proc/self/exe", self) == NULL)
 		return "vigil";
 	/*
 	 * Do not use a path that would need quoting.  It is better for the user to add its
@@ -100,21 +102,53 @@ static void put_unwrapped_line(struct table_wrapper *w, const struct crontab_lin
 	buf_done(&comment);
 }
 
+static int wrap_job_line(struct buf *b, const struct crontab *c, const struct crontab_line *line,
+                         const char *name, struct err *e)
+{
+	char self[PATH_MAX];
+	const struct crontab_wrapping how = {vigil_command_for_path(c->path, self), name, c->shell,
+	                                     c->zone.p != NULL};
+
+	if (!c->has_users && cron_begins_with_user(c, line))
+		return err_set(e, EINVAL,
+		               "its command begins with the name of a user; use --system for a "
+		               "table like /etc/crontab");
+	return crontab_wrap(b, line, &how, e);
+}
+
+void cron_warn_if_failure_hidden(const struct cron_table *t, const struct crontab *c,
+                                 const struct crontab_line *line, const char *name)
+{
+	struct buf wrapped = {0}, corrected = {0};
+	struct span text = line->text;
+	struct err ignored;
+
+	if (*name != '\0' && wrap_job_line(&wrapped, c, line, name, &ignored) >= 0)
+		text = buf_span(&wrapped);
+	text.len -= line->input.len;
+	if (line->kind == CRONTAB_JOB && cron_command_put_corrected(&corrected, text)) {
+		buf_add(&corrected, line->input.p, line->input.len);
+		out_check_memory(&corrected);
+		tool_warn("%s:%zu: this line exits with status 0 even if a command fails; replace "
+		          "it with:",
+		          t->where, line->number);
+		/* The line may be another user's, so it must not send escape sequences to a terminal. */
+		buf_clear(&wrapped);
+		output_text_put(&wrapped, buf_span(&corrected),
+		                &(struct output_format){.lines_max = 1});
+		if (wrapped.len > 0)
+			tool_stderr_line(wrapped.data, wrapped.len - 1);
+	}
+	buf_done(&wrapped);
+	buf_done(&corrected);
+}
+
 static void put_wrapped_job(struct table_wrapper *w, const struct crontab_line *line,
                             const char *name)
 {
-	const struct crontab *c = &w->lines;
-	const struct crontab_wrapping how = {vigil_command_for_path(c->path, w->self), name,
-	                                     c->shell, c->zone.p != NULL};
 	struct err e;
-	int result;
+	const int result = wrap_job_line(&w->out, &w->lines, line, name, &e);
 
-	if (!c->has_users && cron_begins_with_user(c, line))
-		result = err_set(&e, EINVAL,
-		                 "its command begins with the name of a user; use --system for a "
-		                 "table like /etc/crontab");
-	else
-		result = crontab_wrap(&w->out, line, &how, &e);
 	if (result < 0)
 		put_unwrapped_line(w, line, e.msg);
 	else if (result == CRONTAB_WRAPPED_CONDITIONAL)
@@ -129,22 +163,20 @@ static void put_wrapped_job(struct table_wrapper *w, const struct crontab_line *
 
 void cron_wrap_table(const struct cron_sources *s, struct cron_table *t)
 {
-	struct table_wrapper w = {.table = t, .lines = cron_table_lines(t), .self = "vigil"};
-	const ssize_t len = readlink("/proc/self/exe", w.self, sizeof(w.self) - 1);
+	struct table_wrapper w = {.table = t, .lines = cron_table_lines(t)};
 	char name[JOB_NAMES_LEN_MAX + 1];
 	struct crontab_line line;
 
-	if (len > 0)
-		w.self[len] = '\0';
 	cron_reserve_names(&w.names, s, t);
 	for (; crontab_next(&w.lines, &line); w.before = line.text) {
-		if (line.kind == CRONTAB_BAD)
-			put_unwrapped_line(&w, &line, "cron does not understand this line");
-		else if (cron_propose_name(&w.names, t, &w.lines, &line, name))
+		if (cron_propose_name(&w.names, t, &w.lines, &line, name))
 			put_wrapped_job(&w, &line, name);
+		else if (line.kind == CRONTAB_BAD)
+			put_unwrapped_line(&w, &line, "cron does not understand this line");
 		else
 			buf_add(&w.out, line.text.p, line.text.len);
 		buf_add_char(&w.out, '\n');
+		cron_warn_if_failure_hidden(t, &w.lines, &line, name);
 	}
 	out_check_memory(&w.out);
 	job_names_done(&w.names);

@@ -18,7 +18,7 @@ void cron_reserve_names(struct job_names *n, const struct cron_sources *s,
 
 /*
  * Proposes a job name for the line that `c` has just returned.  Returns false if the line is not a
- * job or is already monitored.
+ * job or is already monitored.  The name is then empty.
  */
 bool cron_propose_name(struct job_names *n, const struct cron_table *t, const struct crontab *c,
                        const struct crontab_line *line, char ret[JOB_NAMES_LEN_MAX + 1]);
@@ -28,5 +28,12 @@ bool cron_propose_name(struct job_names *n, const struct cron_table *t, const st
  * line that it must leave unchanged.
  */
 void cron_wrap_table(const struct cron_sources *s, struct cron_table *t);
+
+/*
+ * Warns if the status of a line hides a failure, and prints the wrapped and corrected line.  `name`
+ * comes from cron_propose_name().
+ */
+void cron_warn_if_failure_hidden(const struct cron_table *t, const struct crontab *c,
+                                 const struct crontab_line *line, const char *name);
 
 #endif

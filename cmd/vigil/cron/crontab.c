@@ -130,11 +130,11 @@ static void list_crontab_jobs(struct job_list *l, const struct cron_table *t, bo
 		struct found_job j = {t->where, line.number,  line.user, line.when,
 		                      name,     line.command, NULL};
 
-		if (!cron_propose_name(&l->names, t, &c, &line, name))
-			continue;
 		if (shows_user)
 			j.user = cron_table_user(t, &line);
-		list_found_job(l, &j);
+		if (cron_propose_name(&l->names, t, &c, &line, name))
+			list_found_job(l, &j);
+		cron_warn_if_failure_hidden(t, &c, &line, name);
 	}
 }
 

@@ -165,9 +165,7 @@ static void apply_wrapper_effects(struct span name, struct span next, struct cro
 /* Returns true if word i is a shell script that follows -c, -ec or a similar option. */
 static bool is_shell_script_argument(const struct simple_command *c, size_t i)
 {
-	const struct span option = i > 0 ? c->raw[i - 1] : span_str("");
-
-	return c->value[i].p != NULL && *option.p == '-' && option.p[option.len - 1] == 'c' &&
+	return i > 0 && shell_is_script_option(c->raw[i - 1]) && c->value[i].p != NULL &&
 	       memchr(c->value[i].p, ' ', c->value[i].len);
 }
 

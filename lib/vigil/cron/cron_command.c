@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "vigil/cron/shell_words.h"
+#include "vigil/cron/crontab.h"
 
 /*
  * Returns false for a command that we cannot tokenize reliably, because it has a here-document or a
@@ -17,6 +17,7 @@ static bool can_tokenize_command(struct span command)
 
 /* A pipeline or compound command between two operators of a shell list. */
 struct list_part {
+	struct span text;    /* The part with its leading blanks, without the operator. */
 	struct span word[2]; /* The first two words, not counting a leading '!'. */
 	/* The operator that follows, or SHELL_WORD at the end of the line. */
 	enum shell_token_kind end;
@@ -36,7 +37,7 @@ static int nesting_depth_change(const struct shell_token *t, bool is_first)
 
 static struct list_part next_list_part(struct span *rest)
 {
-	struct list_part part = {.end = SHELL_WORD, .is_simple = true};
+	struct list_part part = {.text = {rest->p, 0}, .end = SHELL_WORD, .is_simple = true};
 	struct shell_token t;
 	bool is_first = true;
 	size_t words = 0;
@@ -49,13 +50,14 @@ static struct list_part next_list_part(struct span *rest)
 		is_first =
 		    t.kind != SHELL_WORD ||
 		    (is_first && shell_is_listed(t.text, " ! { if then else elif do while until "));
-		if (t.kind == SHELL_WORD || t.kind == SHELL_REDIRECTION)
-			continue;
-		if (depth <= 0 && t.kind != SHELL_PIPE && t.kind != SHELL_PARENTHESIS) {
+		if (depth <= 0 &&
+		    (t.kind == SHELL_UNCLOSED || shell_is_listed(t.text, " && || ; & "))) {
 			part.end = t.kind;
 			break;
 		}
-		part.is_simple &= shell_is_listed(part.word[0], " [[ ") && depth > 0;
+		part.text.len = (size_t)(rest->p - part.text.p);
+		if (t.kind != SHELL_WORD && t.kind != SHELL_REDIRECTION)
+			part.is_simple &= shell_is_listed(part.word[0], " [[ ") && depth > 0;
 	}
 	if (depth != 0)
 		part.end = SHELL_UNCLOSED;
@@ -189,8 +191,7 @@ static bool is_stdout_to_file(struct span r)
  */
 static bool redirects_to_fd_path(struct span r)
 {
-	return shell_find_text(r, "/dev/std") != NULL || shell_find_text(r, "/dev/fd/") != NULL ||
-	       shell_find_text(r, "/proc/") != NULL;
+	return shell_has_any(r, " /dev/std /dev/fd/ /proc/ ");
 }
 
 struct span cron_command_stderr_redirection(struct span command, bool is_bash)
@@ -211,4 +212,175 @@ struct span cron_command_stderr_redirection(struct span command, bool is_bash)
 		if (redirects_to_file(r[i], "2") && is_stdout_to_file(r[1 - i]))
 			return r[i];
 	return none;
+}
+
+/* ---- Scripts whose status hides a failure */
+
+/* Commands whose status a script ignores on purpose. */
+static const char minor_commands[] =
+    " cd . source export set umask ulimit sleep date echo printf logger "
+    "true : exec mkdir rm kill pkill killall ";
+/* Commands after || that report a failure and do not repair it. */
+static const char reporting_commands[] = " echo printf logger mail mailx sendmail curl wget ";
+
+/*
+ * Returns true if a pipe discards a status that matters.  With head, yes or a search by grep,
+ * pipefail would also fail good runs, because of SIGPIPE or because no line matches.
+ */
+static bool needs_pipefail(struct span rest)
+{
+	struct span program = {0};
+	struct shell_token t;
+	bool has_pipe = false;
+
+	while (shell_next_token(&rest, &t))
+		if (t.kind == SHELL_WORD && program.len == 0) {
+			program = shell_base_name(t.text);
+			if (shell_is_listed(program, " head yes grep egrep case ") &&
+			    !span_has_prefix(rest, span_str(" -v ")))
+				return false;
+		} else if (t.kind != SHELL_WORD && t.kind != SHELL_REDIRECTION) {
+			has_pipe |=
+			    t.kind == SHELL_PIPE && !shell_is_listed(program, " echo printf ");
+			program.len = 0;
+		}
+	return has_pipe;
+}
+
+static bool does_work(const struct list_part *part)
+{
+	if (shell_assigned_name_len(part->word[0]) > 0)
+		return part->word[1].len > 0;
+	return !part->is_simple || !shell_is_listed(shell_base_name(part->word[0]), minor_commands);
+}
+
+static bool only_succeeds(const struct list_part *part)
+{
+	return shell_is_listed(shell_base_name(part->word[0]), " true : ") ||
+	       (shell_is_listed(part->word[0], " exit ") && shell_is_listed(part->word[1], " 0 "));
+}
+
+/*
+ * Appends a list of commands so that it fails if a command fails, and returns true if that needed
+ * a change.  ';' does not become '&&', because "stop; backup; start" must still reach its end.
+ */
+static bool put_corrected_list(struct buf *b, struct span rest, bool has_errexit)
+{
+	struct list_part part = next_list_part(&rest), next;
+	bool has_work = false, is_tested = false, saves_status = false, is_changed = false;
+
+	for (; !is_changed && part.text.len > 0; part = next) {
+		const char *end = part.text.p + part.text.len;
+		bool is_hidden;
+
+		next = next_list_part(&rest);
+		buf_add(b, part.text.p, part.text.len);
+		has_work |= does_work(&part);
+		is_tested |= is_condition_command(&part);
+		is_hidden = has_work && !is_tested &&
+		            (part.end == SHELL_OR || (part.end == SHELL_SEMICOLON && !has_errexit));
+		if (next.text.len == 0) {
+			is_changed = part.end == SHELL_BACKGROUND;
+		} else if (is_hidden && next.end == SHELL_WORD && only_succeeds(&next)) {
+			is_changed = true;
+		} else if (is_hidden && next.end == SHELL_WORD && part.end == SHELL_OR &&
+		           !span_is(part.word[0], next.word[0]) &&
+		           shell_is_listed(shell_base_name(next.word[0]), reporting_commands)) {
+			buf_printf(b, " || {%s%.*s; exit 1; }", *next.text.p == ' ' ? "" : " ",
+			           (int)next.text.len, next.text.p);
+			is_changed = true;
+		} else if (is_hidden && part.end == SHELL_SEMICOLON &&
+		           !shell_is_listed(next.word[0], " exit exec ")) {
+			buf_add_str(b, " || failed=$?;");
+			saves_status = true;
+		} else {
+			buf_add(b, end, (size_t)(next.text.p - end));
+		}
+		is_tested |= part.end == SHELL_OR;
+		if (part.end == SHELL_SEMICOLON)
+			has_work = is_tested = false;
+	}
+	buf_add_str(b, saves_status ? " && exit ${failed:-0}" : "");
+	return is_changed || saves_status;
+}
+
+/* Appends a script with ">FILE 2>&1" for each "&>FILE", and returns true if there was any. */
+static bool put_portable_redirections(struct buf *b, struct span rest)
+{
+	struct shell_token t;
+	bool is_changed = false;
+
+	for (const char *from = rest.p; shell_next_token(&rest, &t); from = rest.p)
+		if (t.kind == SHELL_BACKGROUND && span_has_prefix(rest, span_str(">")) &&
+		    shell_next_token(&rest, &t)) {
+			buf_printf(b, " %.*s 2>&1", (int)t.text.len, t.text.p);
+			is_changed = true;
+		} else {
+			buf_add(b, from, (size_t)(rest.p - from));
+		}
+	return is_changed;
+}
+
+/* Appends the corrected form of "SHELL ... -c WORD".  Returns true if the call hides a failure. */
+/* NOLINTNEXTLINE(misc-no-recursion): CRONTAB_COMMAND_MAX bounds the depth. */
+static bool put_corrected_call(struct buf *b, struct span shell, struct span flag, struct span word)
+{
+	static const struct shell_env no_variables;
+	const struct span options = {shell.p + shell.len, (size_t)(word.p - shell.p) - shell.len};
+	const bool is_bash = shell_is_listed(shell_base_name(shell), " bash zsh ksh mksh ");
+	char text[CRONTAB_COMMAND_MAX];
+	const struct span script = shell_expand(word, &no_variables, text, sizeof(text));
+	/* If the outer shell expands variables in the script, only the options can be corrected. */
+	const bool adds_pipefail =
+	    !shell_has_any(options, " pipefail ") &&
+	    !shell_has_any(word, " pipefail PIPESTATUS ") &&
+	    needs_pipefail(script.p != NULL ? script : (struct span){word.p + 1, word.len - 1});
+	const bool has_errexit =
+	    shell_has_any(options, " -e errexit ") || shell_find_text(word, "set -e") != NULL;
+	struct buf nested = {0}, portable = {0}, list = {0};
+	bool is_changed = cron_command_put_corrected(&nested, script);
+	bool uses_list;
+
+	is_changed |= put_portable_redirections(&portable, buf_span(&nested)) && !is_bash;
+	/* A script that reads a status has its own error handling. */
+	uses_list = portable.len > 0 && !shell_has_any(word, " $? PIPESTATUS ") &&
+	            put_corrected_list(&list, buf_span(&portable), has_errexit);
+	if (adds_pipefail && !is_bash)
+		shell = span_str("/bin/bash");
+	buf_printf(b, "%.*s%.*s%s%.*s ", (int)shell.len, shell.p, (int)(flag.p - options.p),
+	           options.p, adds_pipefail ? "-o pipefail " : "", (int)flag.len, flag.p);
+	if (is_changed || uses_list) {
+		buf_add_char(b, '\'');
+		shell_put_escaped(b, buf_span(uses_list ? &list : &portable));
+		buf_add_char(b, '\'');
+	} else {
+		buf_add(b, word.p, word.len);
+	}
+	b->failed |= nested.failed || portable.failed || list.failed;
+	buf_done(&nested);
+	buf_done(&portable);
+	buf_done(&list);
+	return is_changed || uses_list || adds_pipefail;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+bool cron_command_put_corrected(struct buf *b, struct span command)
+{
+	struct span rest = command, shell = {0}, flag = {0};
+	struct shell_token t;
+	bool is_changed = false;
+
+	for (; can_tokenize_command(command) && shell_next_token(&rest, &t); flag = t.text)
+		if (shell.len > 0 && t.kind == SHELL_WORD && shell_is_script_option(flag)) {
+			buf_add(b, command.p, (size_t)(shell.p - command.p));
+			is_changed |= put_corrected_call(b, shell, flag, t.text);
+			command = rest;
+			shell.len = 0;
+		} else if (shell_is_listed(shell_base_name(t.text), SHELL_NAMES)) {
+			shell = t.text;
+		} else if (*t.text.p != '-' && !shell_is_listed(t.text, " pipefail errexit ")) {
+			shell.len = 0;
+		}
+	buf_add(b, command.p, command.len);
+	return is_changed;
 }

@@ -1,5 +1,6 @@
 /*
- * cron_command: finds the parts of a crontab line's command that must stay outside of vigil run.
+ * cron_command: finds the parts of a crontab line's command that would keep its true status or its
+ * error output from vigil run.
  *
  * Pure.  The commands still contain cron's backslash escapes, and all returned spans point into
  * them.
@@ -9,6 +10,7 @@
 
 #include <stdbool.h>
 
+#include "base/buf.h"
 #include "base/span.h"
 
 /*
@@ -29,5 +31,11 @@ bool cron_command_has_nonblocking_flock(struct span command);
  * the redirection could change what the command does.
  */
 struct span cron_command_stderr_redirection(struct span command, bool is_bash);
+
+/*
+ * Returns true if the command has a script, as in sh -c 'dump | gzip', that exits with status 0
+ * after a failure.  Appends a command that reports the failure.
+ */
+bool cron_command_put_corrected(struct buf *b, struct span command);
 
 #endif

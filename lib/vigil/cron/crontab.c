@@ -164,8 +164,7 @@ static bool has_ping_url(struct span rest)
 		const char *ping = shell_find_text(t.text, "/ping/");
 		const char *scheme = shell_find_text(t.text, "://");
 
-		has_client |= shell_find_text(t.text, "curl") != NULL ||
-		              shell_find_text(t.text, "wget") != NULL;
+		has_client |= shell_has_any(t.text, " curl wget ");
 		if (t.kind == SHELL_REDIRECTION)
 			continue;
 		if (shell_find_text(t.text, "hc-ping.com/") != NULL ||
@@ -201,11 +200,6 @@ static bool is_posix_shell(struct span path)
 	return shell_is_listed(shell_base_name(path), SHELL_NAMES);
 }
 
-static bool supports_ampersand_redirection(struct span shell)
-{
-	return shell_find_text(shell, "/bash") != NULL || shell_find_text(shell, "/zsh") != NULL;
-}
-
 /*
  * Appends SHELL -c 'COMMAND'.  The redirection of the error output is moved after the closing
  * quote.
@@ -213,7 +207,7 @@ static bool supports_ampersand_redirection(struct span shell)
 static void put_shell_c_command(struct buf *b, struct span shell, struct span command)
 {
 	const struct span errors =
-	    cron_command_stderr_redirection(command, supports_ampersand_redirection(shell));
+	    cron_command_stderr_redirection(command, shell_has_any(shell, " /bash /zsh "));
 	const char *after = errors.p + errors.len;
 	const struct span rest = {after, (size_t)(command.p + command.len - after)};
 	struct span before = {command.p, (size_t)(errors.p - command.p)};

@@ -122,6 +122,19 @@ const char *shell_find_text(struct span s, const char *text)
 	return s.len > 0 ? memmem(s.p, s.len, text, strlen(text)) : NULL;
 }
 
+bool shell_has_any(struct span s, const char *list)
+{
+	for (const char *p = list + 1, *end; (end = strchr(p, ' ')) != NULL; p = end + 1)
+		if (s.len > 0 && memmem(s.p, s.len, p, (size_t)(end - p)) != NULL)
+			return true;
+	return false;
+}
+
+bool shell_is_script_option(struct span word)
+{
+	return word.len > 1 && word.p[0] == '-' && word.p[1] != '-' && word.p[word.len - 1] == 'c';
+}
+
 struct span shell_base_name(struct span path)
 {
 	const char *slash = path.len > 0 ? memrchr(path.p, '/', path.len) : NULL;

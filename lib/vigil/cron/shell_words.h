@@ -49,6 +49,12 @@ bool shell_is_listed(struct span word, const char *list);
 /* Returns the first occurrence of the text in a word or command, or NULL. */
 const char *shell_find_text(struct span s, const char *text);
 
+/* Returns true if the text contains an entry of a list like that of shell_is_listed(). */
+bool shell_has_any(struct span s, const char *list);
+
+/* Returns true for -c, -ec and similar options, which a script follows. */
+bool shell_is_script_option(struct span word);
+
 /* Returns the last component of a path. */
 struct span shell_base_name(struct span path);
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "fuzz.h"
+#include "vigil/cron/cron_command.h"
 #include "vigil/cron/crontab.h"
 #include "vigil/cron/job_names.h"
 #include "vigil/cron/unit_file.h"
@@ -49,6 +50,7 @@ static void check_job(const struct crontab *c, const struct crontab_line *job,
 		else
 			CHECK(b.len == 0 && *e.msg != '\0');
 	}
+	(void)cron_command_put_corrected(&b, job->command);
 	buf_done(&b);
 }
 

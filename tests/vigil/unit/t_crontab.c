@@ -20,10 +20,12 @@
 #include <cmocka.h>
 
 #include "base/buf.h"
+#include "base/count.h"
 #include "child.h"
 #include "os/file.h"
 #include "seeded.h"
 #include "tmp_dir.h"
+#include "vigil/cron/cron_command.h"
 #include "vigil/cron/crontab.h"
 #include "vigil/cron/job_names.h"
 
@@ -378,6 +380,58 @@ static void a_wrapped_line_does_what_the_line_did(void **state)
 	}
 }
 
+static void a_corrected_line_prints_what_the_line_printed(void **state)
+{
+	static const char *const commands[] = {"expr 1",
+	                                       "expr 0",
+	                                       "expr \"it's\"",
+	                                       "expr 7 \\% 4",
+	                                       "expr 0 | cat",
+	                                       "(expr 2; expr 0)",
+	                                       "true",
+	                                       "echo 'a;b'",
+	                                       "test -d /none",
+	                                       "cd /",
+	                                       "sh -c 'expr 3; expr 4'"};
+	static const char *const operators[] = {"; ", " && ", "||"};
+	const struct crontab_wrapping how = {.program = "vigil", .name = "j"};
+	uint64_t rand = seeded();
+
+	(void)state;
+	for (unsigned round = seeded_rounds(100); round > 0; round--) {
+		struct buf text = {0}, wrapped = {0}, corrected = {0};
+		char want[8192], got[8192];
+		struct crontab_line l;
+		struct err e;
+
+		buf_add_str(&text, "@daily ");
+		for (uint64_t n = seeded_below(&rand, 5); n > 0; n--) {
+			const char *command = commands[seeded_below(&rand, COUNT(commands))];
+
+			/* A corrected pipeline rightly changes which command follows && or ||. */
+			buf_printf(&text, "%s%s", command,
+			           strchr(command, '|') != NULL
+			               ? ";"
+			               : operators[seeded_below(&rand, COUNT(operators))]);
+		}
+		buf_printf(&text, "%s%c", commands[seeded_below(&rand, COUNT(commands))], '\0');
+		l = read_one(text.data, false);
+		run_line(&l, "%\\", want);
+		assert_true(crontab_wrap(&wrapped, &l, &how, &e) >= 0);
+		(void)cron_command_put_corrected(&corrected, buf_span(&wrapped));
+		buf_add_char(&corrected, '\0');
+		l = read_one(corrected.data, false);
+		run_line(&l, "%\\", got);
+		if (strncmp(want, got, strcspn(want, "(") + 1) != 0 ||
+		    (strstr(got, "(0)") != NULL && strstr(want, "(0)") == NULL))
+			fail_msg("%s\n%s\nprinted: %s\nnot: %s", text.data, corrected.data, got,
+			         want);
+		buf_done(&text);
+		buf_done(&wrapped);
+		buf_done(&corrected);
+	}
+}
+
 static void guards_and_error_logs_stay_outside(void **state)
 {
 	static const char *const lines[][2] = {
@@ -464,6 +518,7 @@ int main(void)
 	    cmocka_unit_test(names_come_from_the_command),
 	    cmocka_unit_test(no_name_comes_twice),
 	    cmocka_unit_test(a_wrapped_line_does_what_the_line_did),
+	    cmocka_unit_test(a_corrected_line_prints_what_the_line_printed),
 	    cmocka_unit_test(guards_and_error_logs_stay_outside),
 	    cmocka_unit_test(a_line_that_would_change_is_refused),
 	};

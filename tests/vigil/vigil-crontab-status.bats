@@ -1,0 +1,85 @@
+# vigil crontab: lines whose exit status hides a failure, and the corrected lines.
+
+load lib/vigil
+
+setup() {
+	vigil_setup
+	mkdir bin
+	printf '#!/bin/sh\necho "dump $*" >>calls; cat >>calls; exit "$STATUS"\n' >bin/dump
+	printf '#!/bin/sh\necho "next $*" >>calls\n' >bin/next
+	chmod +x bin/*
+	PATH=$PWD/bin:$PATH
+}
+
+# corrections ARGUMENT...: prints the corrected lines of vigil crontab.
+corrections() { vigil crontab "$@" 2>&1 >/dev/null | sed -n '/even if a command fails/{n;p}'; }
+
+# as_cron STATUS FILE: runs a line as cron does, with a dump that exits with STATUS.
+as_cron() {
+	local command input
+	IFS=% read -r command input < <(sed 's/^@daily//; s/\\%/\x01/g' "$2")
+	rm -f calls
+	STATUS=$1 dash -c "${command//$'\1'/%}" <<<"$input"
+}
+
+@test "a corrected line runs the same commands, and fails if and only if the job fails" {
+	local line
+	while IFS= read -r line; do
+		printf '@daily\t%s\n' "$line" | tee table
+		corrections table | tee fixed
+		[ "$(wc -l <fixed)" = 1 ]
+		vigil crontab --wrap table >wrapped
+		corrections --wrap table | diff fixed -
+		corrections wrapped | diff fixed -
+		[ -z "$(corrections fixed)" ]
+		as_cron 0 fixed
+		run ! as_cron 2 fixed
+		[ "$(vigil log -n 1 --json | jq .status)" = "$status" ]
+		[[ $line != *'&' && $line != *'&>'* ]] || continue
+		mv calls fixed.calls
+		as_cron 2 table
+		diff calls fixed.calls
+	done <<-'END'
+		dump | gzip >db.gz
+		dump "it's" $(date +\%C) 2>&1 | cat%input; a | b
+		test -d / && (cd . && dump | cat) >>log 2>&1
+		dump &>/dev/null
+		dump &
+		dump || true # quiet
+		dump; exit 0
+		dump && next ||echo failed
+		next stop; A=1 dump | cat; next start;
+		bash --norc -c 'dump "a;b" | cat'
+		vigil run a -- sh -c "dump $HOME | cat" >log
+		vigil run a -- nice sh -ec 'dump || :'
+	END
+}
+
+@test "a line that reports its failures gets no correction" {
+	sed '/^SHELL/!s/^/@daily /' >table <<-'END'
+		dump 'a | b; c &' $(date | cut -c 1) >log 2>&1; # a | b
+		cd /srv; . ./env; A=1; sleep 5; dump && next
+		find . -exec dump {} \; -print%a | b
+		echo select | dump
+		yes | dump
+		ps ax | grep -q dump || dump
+		test -x /usr/sbin/anacron || { cd / && dump; }
+		[ -x dump ] && dump || true
+		if [ -x dump ]; then dump; fi
+		dump || dump --again
+		dump || exit 1; next
+		dump; s=$?; next; exit $s
+		set -e; dump; next
+		bash -euo pipefail -c 'dump | gzip; next'
+		vigil run a -- dump 2>&1 | logger
+		vigil start b; dump; vigil end b $?
+		SHELL=/bin/bash
+		dump &>log
+		cd /srv && next && dump &>>log
+		set -o pipefail; dump | gzip
+		SHELL=/usr/bin/fish
+		dump; and next
+	END
+	run -0 corrections table
+	[ -z "$output" ]
+}
