@@ -106,3 +106,33 @@ checks() {
 	run -78 as ann dlock job true
 	[[ $output == *'chmod 755 /etc/shoal'* ]]
 }
+
+# assert_fallback_yields: the line of the cron file leaves the alerts to a check that runs every
+# five minutes, also after downtime, and takes over when that check stops.
+assert_fallback_yields() {
+	local minute
+	for minute in 0 5 10; do ahead=+${minute}m mail_of root; done
+	ahead=+10m run -1 as ann vigil run first -- false
+	for minute in 11 13 15 100; do [ -z "$(ahead=+${minute}m checks)" ]; done
+	[[ $(ahead=+100m mail_of root) == 'first on db1 failed'* ]]
+	ahead=+100m run -1 as ann vigil run second -- false
+	[ -z "$(ahead=+102m checks)" ]
+	[[ $(ahead=+103m checks) == 'second on db1 failed'* ]]
+	ahead=+103m as ann vigil run second -- true
+	[[ $(ahead=+104m checks) == 'second on db1 is well again'* ]]
+}
+
+@test "the check of the cron file yields to another check for as long as that check runs" {
+	host_setup
+	needs_clock
+	as root vigil setup
+	assert_fallback_yields
+}
+
+@test "the check of a cron file of version 0.2.0 yields too" {
+	host_setup
+	needs_clock
+	as root vigil setup
+	sed -i 's/VIGIL_FALLBACK=1 //' etc/cron.d/shoal
+	assert_fallback_yields
+}

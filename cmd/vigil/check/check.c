@@ -399,8 +399,10 @@ int run_verb_check(struct opts *o)
 	struct err e;
 	int expected;
 
-	if (path == NULL)
+	if (path == NULL || fallback_check_yields(path)) {
+		free(path);
 		return TOOL_OK;
+	}
 	store_timeout_start(path);
 	if (open_store_to_write(&c.store, path, &c.now_ns, &e) < 0) {
 		if (file_is_full(&e) && c.store.dir >= 0 &&
@@ -433,6 +435,7 @@ int run_verb_check(struct opts *o)
 	    (job_store_maintain(&c.store, c.now_ns, &e) < 0 && !file_is_full(&e)))
 		tool_fail(&e);
 	collect_finish(&c.runs);
+	fallback_renew_lease(path, c.now_ns);
 out:
 	job_store_close(&c.store);
 	store_timeout_stop();

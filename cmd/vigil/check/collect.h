@@ -93,4 +93,11 @@ int own_checks_hold_off(int store);
  */
 int own_check_honor_claim(struct collector *c, int dir, uid_t uid, struct err *e);
 
+/* ---- fallback.c */
+
+/* Returns true if this is the check of /etc/cron.d/shoal, and another check serves the store. */
+bool fallback_check_yields(const char *store);
+/* Records that a check has succeeded, unless it is the fallback or runs in a terminal. */
+void fallback_renew_lease(const char *store, int64_t now_ns);
+
 #endif

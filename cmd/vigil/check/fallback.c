@@ -1,0 +1,91 @@
+/*
+ * fallback: lets the check in /etc/cron.d/shoal yield to another check of root's store.
+ *
+ * The two checks usually have different recipients, and the faster check would get each alert.  The
+ * other check therefore renews a lease each time it succeeds.  Unlike a search of the crontabs, this
+ * also finds a check in a script or timer, and notices a line that no longer works.
+ */
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "check/collect.h"
+#include "os/clock.h"
+#include "setup/host_files.h"
+#include "tool/tool.h"
+#include "vigil/cron/shell_words.h"
+
+#define LEASE_FILE     "check.lease"
+#define MARGIN_S       90
+#define INTERVAL_MAX_S (3600 + MARGIN_S)
+
+/* The contents of LEASE_FILE.  Zeros mean that there is no lease. */
+struct check_lease {
+	int64_t renewed_s, interval_s, duration_s;
+};
+
+/* A cron file of version 0.2.0 lacks the variable, so its line is recognized in the parent shell. */
+static bool is_fallback_check(void)
+{
+	char path[64];
+	struct buf line = {0};
+	struct err ignored;
+	bool is_old_line;
+
+	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)getppid());
+	(void)file_read(AT_FDCWD, path, HOST_CRON_MAX, &line, &ignored);
+	is_old_line = shell_find_text(buf_span(&line), "/etc/cron.d/vigil && vigil check") != NULL;
+	buf_done(&line);
+	return is_old_line || tool_env("VIGIL_FALLBACK") != NULL;
+}
+
+/* Reads the lease, and returns the descriptor of its file or -1. */
+static int open_check_lease(const char *store, int flags, struct check_lease *ret)
+{
+	char path[PATH_MAX];
+	struct err ignored;
+	int fd = -1;
+
+	snprintf(path, sizeof(path), "%s/" LEASE_FILE, store);
+	if (host_store_is_shared(AT_FDCWD, store))
+		fd = file_open(&io_os, AT_FDCWD, path, O_RDWR | O_NOFOLLOW | flags, 0600, &ignored);
+	if (fd < 0 || file_read_at(&io_os, fd, ret, sizeof(*ret), 0, &ignored) != sizeof(*ret))
+		*ret = (struct check_lease){0};
+	return fd;
+}
+
+bool fallback_check_yields(const char *store)
+{
+	struct check_lease lease;
+	struct err ignored;
+	const int fd = open_check_lease(store, 0, &lease);
+	bool yields = lease.duration_s > 0 && is_fallback_check();
+
+	/*
+	 * The check that ends the lease still yields.  After a reboot or a clock jump both checks
+	 * start together, and the other check needs a chance to renew the lease.
+	 */
+	if (yields &&
+	    llabs(clock_wall_ns() / CLOCK_NS_PER_SEC - lease.renewed_s) > lease.duration_s) {
+		lease.duration_s = 0;
+		yields = file_write_all(&io_os, fd, &lease, sizeof(lease), 0, &ignored) == 0;
+	}
+	file_close(&io_os, fd);
+	return yields;
+}
+
+void fallback_renew_lease(const char *store, int64_t now_ns)
+{
+	struct check_lease old, new = {now_ns / CLOCK_NS_PER_SEC, 0, MARGIN_S};
+	struct err ignored;
+	const int fd = open_check_lease(store, O_CREAT, &old);
+
+	/* Only a repeated interval is a schedule.  A check by hand must not delay alerts for long. */
+	new.interval_s = llabs(new.renewed_s - old.renewed_s);
+	if (new.interval_s <= INTERVAL_MAX_S && llabs(new.interval_s - old.interval_s) < MARGIN_S)
+		new.duration_s += new.interval_s;
+	if (fd >= 0 && !isatty(STDIN_FILENO) && !is_fallback_check())
+		(void)file_write_all(&io_os, fd, &new, sizeof(new), 0, &ignored);
+	file_close(&io_os, fd);
+}
