@@ -236,3 +236,17 @@ setup() {
 	head -c 5000000 /dev/zero | tr '\0' '\n' >big
 	run -65 vigil crontab --wrap big
 }
+
+@test "a user whom this host does not know is not wrapped as a command" {
+	printf '@daily %s\n' 'deploy cd /srv && x' 'deploy /usr/bin/php x' 'deploy /srv/x.sh' \
+	    'cronic /srv/y.sh' 'archive /srv' 'php /usr/local/bin/wp' >users
+	run --separate-stderr -0 vigil crontab --wrap users
+	[ "$(grep 'name of a user' <<<"$stderr" | cut -d : -f 3 | paste -sd ' ')" = '1 2 3' ]
+}
+
+@test "the lines that setup writes are neither listed nor wrapped" {
+	vigil setup --root root
+	run -0 vigil crontab --root root
+	[ -z "$output" ]
+	vigil crontab --wrap root/etc/cron.d/shoal | diff root/etc/cron.d/shoal -
+}

@@ -13,6 +13,10 @@
 
 /* ---- Lines that name a user. */
 
+/* Programs that take a command as their first argument, and may be missing on this host. */
+#define LAUNCHERS \
+	SHELL_NAMES "php python python3 ruby node sudo chronic cronic run-one nocache time "
+
 bool cron_is_in_path(struct span path, struct span name)
 {
 	char file[PATH_MAX];
@@ -59,7 +63,7 @@ bool cron_begins_with_user(const struct crontab *c, const struct crontab_line *j
 	char name[RECORD_USER_MAX + 1];
 	struct shell_token next;
 
-	if (word.len == 0)
+	if (word.len == 0 || !shell_next_token(&rest, &next))
 		return false;
 	if (shell_is_listed(word, " root www-data "))
 		return true;
@@ -68,8 +72,16 @@ bool cron_begins_with_user(const struct crontab *c, const struct crontab_line *j
 	 * also a program on some.
 	 */
 	snprintf(name, sizeof(name), "%.*s", (int)word.len, word.p);
-	return getpwnam(name) != NULL && shell_next_token(&rest, &next) &&
-	       is_known_command(c, next.text);
+	if (getpwnam(name) != NULL)
+		return is_known_command(c, next.text);
+	/*
+	 * An unknown word may be a user or a program of another host, so the next word must be
+	 * unlikely as an argument.
+	 */
+	return !shell_is_listed(word, LAUNCHERS) &&
+	       (shell_is_listed(shell_base_name(next.text),
+	                        " cd [ ( sh bash php python3 nice flock ") ||
+	        shell_has_any(next.text, " /usr/bin/ /usr/local/bin/ /sbin/ .sh "));
 }
 
 /*

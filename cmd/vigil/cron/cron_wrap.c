@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cron/cron_file.h"
+#include "setup/host_files.h"
 #include "tool/out.h"
 #include "vigil/cron/cron_call.h"
 #include "vigil/cron/cron_command.h"
@@ -27,7 +28,8 @@ bool cron_propose_name(struct job_names *n, const struct cron_table *t, const st
 	struct err e;
 
 	*ret = '\0';
-	if (line->kind != CRONTAB_JOB || crontab_is_monitored(line->command, &c->settings))
+	if (line->kind != CRONTAB_JOB || crontab_is_monitored(line->command, &c->settings) ||
+	    memmem(shipped_cron, strlen(shipped_cron), line->text.p, line->text.len) != NULL)
 		return false;
 	n->user = cron_table_user(t, line);
 	if (job_names_make(n, line->command, line->when, ret, &e) < 0)

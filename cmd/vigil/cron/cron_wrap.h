@@ -18,7 +18,7 @@ void cron_reserve_names(struct job_names *n, const struct cron_sources *s,
 
 /*
  * Proposes a job name for the line that `c` has just returned.  Returns false if the line is not a
- * job or is already monitored.  The name is then empty.
+ * job, is already monitored, or comes from shoal's own cron file.  The name is then empty.
  */
 bool cron_propose_name(struct job_names *n, const struct cron_table *t, const struct crontab *c,
                        const struct crontab_line *line, char ret[JOB_NAMES_LEN_MAX + 1]);

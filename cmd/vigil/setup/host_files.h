@@ -57,4 +57,7 @@ bool host_has_old_join(void);
  */
 void host_repair_old_join(const char *store);
 
+/* The contents of share/cron/shoal. The Makefile generates the definition. */
+extern const char shipped_cron[];
+
 #endif

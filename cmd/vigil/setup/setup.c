@@ -24,9 +24,6 @@
 #define MARK      "# Written by vigil setup, which updates this file until you edit it (%08x).\n"
 #define MARK_LEN  (sizeof(MARK) - sizeof("%08x") + 8)
 
-/* The contents of share/cron/shoal. The Makefile generates the definition. */
-extern const char shipped_cron[];
-
 enum { SETUP_ROOT = OPT_LONG + 70, SETUP_NO_CRON };
 
 const struct opt setup_options[] = {
