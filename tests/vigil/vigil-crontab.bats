@@ -122,14 +122,24 @@ setup() {
 	vigil crontab --wrap new | diff new -
 }
 
-@test "if a crontab sets TZ, a job gets its longest interval instead of the cron fields" {
+@test "below TZ a job keeps the host's zone, and below CRON_TZ it gets its longest interval" {
 	printf '%s\n' '0 2 * * 1-5 x' 'TZ = Asia/Tokyo' '0 2 * * 1-5 y' '@reboot z' >zoned
 	vigil crontab --wrap zoned >new
 	grep -q "run x '0 2 \* \* 1-5' --" new
-	grep -q "run y 3d --" new
+	grep -qF "run y '0 2 * * 1-5 localtime' --" new
 	grep -q "run z @reboot --" new
 	printf '%s\n' 'CRON_TZ=Asia/Tokyo' '0 2 * * 1-5 y' >zoned
-	vigil crontab --wrap zoned | grep -q ' run y 3d -- '
+	vigil crontab --wrap zoned 2>warnings | grep -q ' run y 3d -- '
+	grep -q 'zoned:2: only some crons use CRON_TZ' warnings
+}
+
+@test "cron fields with a zone are due in that zone, whatever TZ is" {
+	due() { vigil log --json "$1" | jq -r .due; }
+	TZ=XXX-5:17 vigil ping host '0 2 * * * localtime'
+	[ "$(env -u TZ date -d "$(due host)" +%M)" = 00 ]
+	TZ=XXX-5:17 vigil ping tokyo '0 2 * * * Asia/Tokyo'
+	[[ $(due tokyo) == *T17:00:00* ]]
+	run -64 vigil ping other '0 2 * * * Asia/Nowhere'
 }
 
 @test "a wrapped line runs its command, and its job is recorded" {

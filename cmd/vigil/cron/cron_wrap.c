@@ -109,7 +109,7 @@ static int wrap_job_line(struct buf *b, const struct crontab *c, const struct cr
 {
 	char self[PATH_MAX];
 	const struct crontab_wrapping how = {vigil_command_for_path(c->path, self), name, c->shell,
-	                                     c->zone.p != NULL};
+	                                     c->zone};
 
 	if (!c->has_users && cron_begins_with_user(c, line))
 		return err_set(e, EINVAL,
@@ -156,6 +156,10 @@ static void put_wrapped_job(struct table_wrapper *w, const struct crontab_line *
 	else if (result == CRONTAB_WRAPPED_CONDITIONAL)
 		tool_warn("%s:%zu: '%s' runs only if a condition holds, so it gets no schedule and "
 		          "is never late; add EVERY after the name if you know how often it runs",
+		          w->table->where, line->number, name);
+	else if (w->lines.zone == CRONTAB_CRON_TZ && *line->when.p != '@')
+		tool_warn("%s:%zu: only some crons use CRON_TZ, so '%s' gets its longest interval; "
+		          "for earlier alerts, write its five fields and their zone",
 		          w->table->where, line->number, name);
 	if (result >= 0 && cron_command_has_nonblocking_flock(line->command))
 		tool_warn("%s:%zu: '%s' is reported as failed whenever its lock is held; add '-E "

@@ -144,8 +144,10 @@ bool crontab_next(struct crontab *c, struct crontab_line *ret)
 		c->path = ret->value;
 	if (span_is(ret->name, span_str("SHELL")))
 		c->shell = ret->value;
-	if (span_is(ret->name, span_str("TZ")) || span_is(ret->name, span_str("CRON_TZ")))
-		c->zone = ret->value;
+	if (span_is(ret->name, span_str("TZ")) && c->zone == CRONTAB_NO_ZONE)
+		c->zone = CRONTAB_TZ;
+	if (span_is(ret->name, span_str("CRON_TZ")))
+		c->zone = CRONTAB_CRON_TZ;
 	return true;
 }
 
@@ -247,9 +249,12 @@ static void put_period_argument(struct buf *b, int64_t ns)
  * period.
  */
 static void put_every_argument(struct buf *b, const struct schedule *s, const char *every,
-                               bool has_zone)
+                               enum crontab_zone zone)
 {
-	if (s->kind == SCHEDULE_FIELDS && (has_zone || *every == '\0'))
+	if (zone == CRONTAB_TZ && strchr(every, ' ') != NULL &&
+	    strlen(every) + strlen(" localtime") <= SCHEDULE_TEXT_MAX)
+		buf_printf(b, "'%s localtime'", every);
+	else if (s->kind == SCHEDULE_FIELDS && (zone != CRONTAB_NO_ZONE || *every == '\0'))
 		put_period_argument(b, schedule_longest_ns(s));
 	else
 		buf_printf(b, *every == '@' ? "%s" : "'%s'", every);
@@ -284,7 +289,7 @@ int crontab_wrap(struct buf *b, const struct crontab_line *job, const struct cro
 	buf_add(b, conditions.p, conditions.len);
 	buf_printf(b, "%s run %s ", how->program, how->name);
 	if (has_every)
-		put_every_argument(b, &s, every, how->has_zone);
+		put_every_argument(b, &s, every, how->zone);
 	buf_add_str(b, "-- ");
 	put_shell_c_command(
 	    b, shell,

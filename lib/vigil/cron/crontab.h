@@ -51,12 +51,19 @@ struct crontab_line {
 	struct span input; /* The command's input, starting with its '%', or empty. */
 };
 
+/*
+ * With TZ, cron uses the host's zone while vigil sees another, so EVERY names the host's zone.  With
+ * CRON_TZ, the zone depends on which cron reads the line, so EVERY is a duration.
+ */
+enum crontab_zone { CRONTAB_NO_ZONE, CRONTAB_TZ, CRONTAB_CRON_TZ };
+
 struct crontab {
 	struct span text;
 	bool has_users; /* True if lines name the user before the command, as in /etc/crontab. */
 	/* The variables that the lines read so far have set: */
-	/* PATH, SHELL, and TZ or CRON_TZ.  The pointer is NULL if the variable is not set. */
-	struct span path, shell, zone;
+	/* PATH and SHELL.  The pointer is NULL if the variable is not set. */
+	struct span path, shell;
+	enum crontab_zone zone;
 	struct shell_env settings; /* All variables. */
 	/* The remaining members are private. */
 	size_t at, number;
@@ -89,12 +96,7 @@ struct crontab_wrapping {
 	const char *program;
 	const char *name;
 	struct span shell; /* The crontab's SHELL.  The pointer is NULL if it is not set. */
-	/*
-	 * True if the crontab sets TZ or CRON_TZ.  The command then sees a different local time
-	 * than cron, so vigil is given the longest time between two runs instead of the cron
-	 * fields.
-	 */
-	bool has_zone;
+	enum crontab_zone zone;
 };
 /*
  * Appends the job's line rewritten to use vigil run, without a newline, and returns an enum

@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "base/count.h"
 #include "base/text.h"
+#include "vigil/schedule/zone.h"
 
 #define FIELDS    5
 #define BLANKS    " \t"
@@ -147,6 +148,7 @@ static int parse_cron_field(const struct cron_field *f, const char *text, size_t
 struct field_values {
 	uint64_t bits[FIELDS];
 	bool is_star[FIELDS]; /* True if the field begins with '*'. */
+	struct span zone;     /* The time zone after the fields, or empty. */
 };
 
 static int parse_cron_field_values(const char *text, bool allows_any_step, struct field_values *ret,
@@ -168,7 +170,8 @@ static int parse_cron_field_values(const char *text, bool allows_any_step, struc
 		p += len;
 		p += strspn(p, BLANKS);
 	}
-	if (*p != '\0')
+	ret->zone = span_str(p);
+	if (*p != '\0' && (ret->zone.len > CALENDAR_ZONE_MAX || !zone_is_name(ret->zone)))
 		return err_set(e, EINVAL, "'%.*s' has more than the five fields of cron", MAX_SHOWN,
 		               text);
 	return 0;
@@ -190,11 +193,12 @@ static struct schedule schedule_from_values(const struct field_values *v)
 
 static int parse_cron_schedule(const char *text, struct schedule *ret, struct err *e)
 {
-	struct field_values v;
+	struct field_values v = {.zone = {"", 0}};
 
 	if (parse_cron_field_values(text, false, &v, e) < 0)
 		return -1;
 	*ret = schedule_from_values(&v);
+	memcpy(ret->calendar.zone, v.zone.p, v.zone.len);
 	return 0;
 }
 

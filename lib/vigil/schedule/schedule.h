@@ -6,6 +6,7 @@
  *
  *	24h, 1h30m, 90        a duration (base/text.h), counted from the last start
  *	'0 2 * * *'           the five fields of crontab(5) in one word, or @daily and so on
+ *	'0 2 * * * UTC'       the five fields and a time zone
  *	'Mon..Fri 02:00'      calendar expressions of systemd (calendar.h), or daily and so on
  *	@reboot               once after each boot
  *	''                    no schedule: the job is never late
@@ -64,8 +65,9 @@ struct schedule {
 	uint8_t weekdays;
 	/* If true, a day must match both `days` and `weekdays`.  If false, either is enough. */
 	bool both_days;
-	bool is_wild;             /* True if the minute or hour field begins with '*'. */
-	struct calendar calendar; /* The expressions of SCHEDULE_CALENDAR, and otherwise zeroed. */
+	bool is_wild; /* True if the minute or hour field begins with '*'. */
+	/* The expressions of SCHEDULE_CALENDAR.  SCHEDULE_FIELDS uses only the zone. */
+	struct calendar calendar;
 };
 
 /* Returns true if the starts are times of day, which do not depend on the previous start. */

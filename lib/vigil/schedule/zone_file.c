@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "os/file.h"
 #include "vigil/run/run_record.h"
@@ -17,7 +18,11 @@ static int read_named_zone(const char *dir, const char *name, struct zone_file *
 
 	if (strlen(name) > RECORD_ZONE_MAX || !zone_is_name(span_str(name)))
 		return err_set(e, EINVAL, "expected a time zone name such as Europe/Berlin");
-	if (strcmp(name, "UTC") == 0)
+	if (strcmp(name, "localtime") == 0)
+		dir = "/etc";
+	/* Like the C library, use UTC on a host that has no zone. */
+	if (strcmp(name, "UTC") == 0 ||
+	    (strcmp(name, "localtime") == 0 && access("/etc/localtime", F_OK) < 0))
 		return 0;
 	snprintf(path, sizeof(path), "%s/%s", dir != NULL ? dir : ZONE_DIR, name);
 	if (file_read(AT_FDCWD, path, ZONE_FILE_MAX, &ret->bytes, e) < 0)
