@@ -260,3 +260,13 @@ setup() {
 	[ -z "$output" ]
 	vigil crontab --wrap root/etc/cron.d/shoal | diff root/etc/cron.d/shoal -
 }
+
+@test "after cd, the output reaches the log and the alert, and a missing directory is a failure" {
+	mkdir -p app/log
+	printf '@daily cd %s && ls /none >>log/cron 2>&1\n' app missing >logs
+	vigil crontab --wrap logs | sed 's/^@daily//' | xargs -d '\n' -n 1 dash -c || :
+	vigil check --no-host >alerts
+	grep -q 'ls: .*/none' app/log/cron
+	grep -q 'ls: .*/none' alerts
+	grep -q 'cd: .*missing' alerts
+}

@@ -136,3 +136,12 @@ assert_fallback_yields() {
 	sed -i 's/VIGIL_FALLBACK=1 //' etc/cron.d/shoal
 	assert_fallback_yields
 }
+
+@test "a wrapped line that opens its log after cd is known before its first run" {
+	host_setup
+	echo '@daily root cd /srv && report >>log 2>&1' >table
+	as root vigil crontab --wrap --system - <table >etc/cron.d/app
+	chmod 644 etc/cron.d/app
+	mail_of root
+	[ "$(jobs_of root)" = root:report:new ]
+}

@@ -13,6 +13,12 @@
 #include "base/span.h"
 #include "vigil/cron/shell_words.h"
 
+/*
+ * This text ends the "cd DIR && exec >>LOG" with which a wrapped line opens its log.  The rest of
+ * the line always runs, and in the original directory.
+ */
+#define CRON_AFTER_LOG " && cd - >/dev/null; "
+
 enum cron_verb { CRON_CHECK, CRON_RUN, CRON_START, CRON_PING, CRON_END, CRON_VERBS };
 
 /*

@@ -81,6 +81,16 @@ static bool is_condition_command(const struct list_part *part)
 	                       " test [ [[ /usr/bin/test /bin/test which type pgrep pidof ");
 }
 
+struct span cron_command_leading_cd(struct span command)
+{
+	struct span rest = command;
+	const struct list_part part = next_list_part(&rest);
+	const bool is_cd = part.is_simple && shell_is_listed(part.word[0], " cd ") &&
+	                   part.end == SHELL_AND && !shell_has_any(part.text, " $( ` \\ ");
+
+	return (struct span){command.p, is_cd ? command.len - rest.len : 0};
+}
+
 bool cron_command_has_nonblocking_flock(struct span command)
 {
 	bool is_flock = false, gives_up = false, has_status = false;

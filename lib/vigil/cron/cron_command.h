@@ -20,6 +20,9 @@
  */
 struct span cron_command_conditions(struct span command);
 
+/* Returns the "cd DIR &&" at the start of a command, if it can safely run twice. */
+struct span cron_command_leading_cd(struct span command);
+
 /* Returns true if the command uses a flock(1) that exits with status 1 when the lock is held. */
 bool cron_command_has_nonblocking_flock(struct span command);
 

@@ -202,14 +202,10 @@ static bool is_posix_shell(struct span path)
 	return shell_is_listed(shell_base_name(path), SHELL_NAMES);
 }
 
-/*
- * Appends SHELL -c 'COMMAND'.  The redirection of the error output is moved after the closing
- * quote.
- */
-static void put_shell_c_command(struct buf *b, struct span shell, struct span command)
+/* Appends SHELL -c 'COMMAND', without the redirection `errors`, which is a part of the command. */
+static void put_shell_c_command(struct buf *b, struct span shell, struct span command,
+                                struct span errors)
 {
-	const struct span errors =
-	    cron_command_stderr_redirection(command, shell_has_any(shell, " /bash /zsh "));
 	const char *after = errors.p + errors.len;
 	const struct span rest = {after, (size_t)(command.p + command.len - after)};
 	struct span before = {command.p, (size_t)(errors.p - command.p)};
@@ -217,15 +213,13 @@ static void put_shell_c_command(struct buf *b, struct span shell, struct span co
 	if (errors.len > 0 && rest.len == 0 && before.len > 1 &&
 	    is_crontab_blank(before.p[before.len - 1]) && before.p[before.len - 2] != '\\')
 		before.len--;
-	buf_add(b, shell.p, shell.len);
-	buf_add_str(b, " -c '");
+	buf_printf(b, "-- %.*s -c '", (int)shell.len, shell.p);
 	shell_put_escaped(b, before);
 	/* Without a blank, the words on either side of the removed redirection could merge. */
 	if (rest.len > 0 && !is_crontab_blank(*rest.p))
 		buf_add_char(b, ' ');
 	shell_put_escaped(b, rest);
-	buf_add_str(b, errors.len > 0 ? "' " : "'");
-	buf_add(b, errors.p, errors.len);
+	buf_add_char(b, '\'');
 }
 
 /*
@@ -267,6 +261,15 @@ int crontab_wrap(struct buf *b, const struct crontab_line *job, const struct cro
 	/* Call the shell by its path, as cron does, so that the line works with any PATH. */
 	const struct span shell = how->shell.p != NULL ? how->shell : span_str(CRONTAB_SHELL);
 	const struct span conditions = cron_command_conditions(job->command);
+	const struct span script = {conditions.p + conditions.len,
+	                            job->command.len - conditions.len};
+	const size_t cd_len = conditions.len == 0 ? cron_command_leading_cd(script).len : 0;
+	const struct span errors =
+	    cron_command_stderr_redirection((struct span){script.p + cd_len, script.len - cd_len},
+	                                    shell_has_any(shell, " /bash /zsh "));
+	/* The log may be in the directory.  If that is missing, vigil must still start and report it. */
+	const bool opens_log_first =
+	    cd_len > 0 && errors.len > 0 && !shell_has_any(errors, " /dev/null ");
 	const size_t from = b->len;
 	char every[SCHEDULE_TEXT_MAX + 1];
 	struct schedule s;
@@ -287,13 +290,15 @@ int crontab_wrap(struct buf *b, const struct crontab_line *job, const struct cro
 	buf_add(b, job->text.p, (size_t)(job->command.p - job->text.p));
 	command = b->len;
 	buf_add(b, conditions.p, conditions.len);
+	if (opens_log_first)
+		buf_printf(b, "%.*s exec %.*s" CRON_AFTER_LOG, (int)cd_len, script.p,
+		           (int)errors.len, errors.p);
 	buf_printf(b, "%s run %s ", how->program, how->name);
 	if (has_every)
 		put_every_argument(b, &s, every, how->zone);
-	buf_add_str(b, "-- ");
-	put_shell_c_command(
-	    b, shell,
-	    (struct span){conditions.p + conditions.len, job->command.len - conditions.len});
+	put_shell_c_command(b, shell, script, errors);
+	if (errors.len > 0 && !opens_log_first)
+		buf_printf(b, " %.*s", (int)errors.len, errors.p);
 	buf_add(b, job->input.p, job->input.len);
 	if (buf_ok(b, e) == 0 && b->len - command <= CRONTAB_COMMAND_MAX)
 		return has_every ? CRONTAB_WRAPPED : CRONTAB_WRAPPED_CONDITIONAL;

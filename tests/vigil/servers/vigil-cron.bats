@@ -62,7 +62,7 @@ compare() {
 	chmod +x job
 	cat >bare.tab <<-END
 		@reboot test -e /nowhere && $PWD/job never
-		@reboot $PWD/job a >>\$O/a-\$(date +\\%C) 2>&1
+		@reboot cd \$O && $PWD/job a >>a-\$(date +\\%C) 2>&1
 		@reboot $PWD/job b >\$O/b.out 2>\$O/b.err
 		@reboot [ -x $PWD/job ] && $PWD/job c >/dev/null 2>&1 # quiet
 		SHELL=/bin/bash
