@@ -20,6 +20,7 @@
 #include "tool/trace/trace_tree.h"
 #include "tool/wrapped.h"
 #include "vigil.h"
+#include "vigil/cron/cron_command.h"
 #include "vigil/run/run_file.h"
 #include "vigil/run/success_rules.h"
 
@@ -63,6 +64,7 @@ struct wrapper {
 	struct job_output output;
 	struct run_file file;
 	struct run_record record;
+	struct buf shown_command;
 	int64_t mono_ns; /* Monotonic time at which the run began, or 0 before that. */
 };
 
@@ -148,6 +150,7 @@ static int write_run_begin(void *arg, struct err *e)
 
 	w->record = make_run_begin_record(&w->args, clock_wall_ns());
 	w->record.limit_ns = w->max_time_ns > 0 ? w->record.at_ns + w->max_time_ns : 0;
+	w->record.command = buf_span(&w->shown_command);
 	w->mono_ns = clock_mono_ns();
 	if (w->file.fd >= 0)
 		(void)run_file_begin(&w->file, &w->record, e);
@@ -239,6 +242,8 @@ static int run_and_record_command(struct wrapper *w, char **argv)
 	struct err e;
 
 	wrapped_ignore_write_signals();
+	if (w->records_output)
+		cron_command_put_shown(&w->shown_command, argv);
 	notices_open(&w->notices);
 	create_wrapper_run_file(w);
 	if (start_job_command(w, argv, &e) < 0 || await_job_command(w, &e) < 0)

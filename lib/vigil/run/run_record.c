@@ -81,6 +81,7 @@ static void put_begin_members(struct buf *b, const struct run_record *r)
 	member_put_true(b, "open", r->is_open);
 	member_put_text(b, "trace", r->trace);
 	member_put_time(b, "limit", r->limit_ns);
+	member_put_plain(b, "command", r->command, RECORD_COMMAND_MAX);
 	member_put_plain(b, "rid", r->rid, RECORD_ID_MAX);
 	member_put_plain(b, "replaces", r->replaces, RECORD_ID_MAX);
 }
@@ -260,6 +261,7 @@ static int get_begin_members(const struct json_doc *d, struct run_record *r, str
 	    member_get_time(d, "begin", &r->at_ns, e) < 0 || get_schedule_members(d, r, e) < 0 ||
 	    get_trace_member(d, &r->trace, e) < 0 ||
 	    member_get_time(d, "limit", &r->limit_ns, e) < 0 ||
+	    member_get_text(d, "command", RECORD_COMMAND_MAX, &r->command, e) < 0 ||
 	    member_get_text(d, "rid", RECORD_ID_MAX, &r->rid, e) < 0 ||
 	    member_get_text(d, "replaces", RECORD_ID_MAX, &r->replaces, e) < 0)
 		return -1;

@@ -59,10 +59,13 @@
 #define RECORD_OUTPUT_MAX (64u << 10)
 #define RECORD_TREE_MAX   8192u
 #define RECORD_FAILS_MAX  1000
+
+#define RECORD_COMMAND_MAX 400
+
 /* Largest run file.  JSON escaping can turn each byte of output into six. */
-#define RECORD_FILE_MAX   (6 * (RECORD_OUTPUT_MAX + RECORD_TREE_MAX) + 65536)
+#define RECORD_FILE_MAX  (6 * (RECORD_OUTPUT_MAX + RECORD_TREE_MAX) + 65536)
 /* Largest event data.  An event also contains the names of the host and the user. */
-#define RECORD_EVENT_MAX  (RECORD_FILE_MAX + 1024)
+#define RECORD_EVENT_MAX (RECORD_FILE_MAX + 1024)
 
 enum run_record_kind {
 	RECORD_BEGAN, /* A run whose command is still running. */
@@ -151,6 +154,8 @@ struct run_record {
 	/* For a ping: the grace period was derived from the period, and does not limit a run. */
 	bool is_grace_derived;
 	bool is_superseded; /* A newer run was already known, so this run does not set the state. */
+	/* The command to show to users, as member_put_plain() writes it, or empty. */
+	struct span command;
 	/* Members for RECORD_BEGAN: */
 	/*
 	 * The run counts as hung after this time.  If 0, the default rule of INCIDENT_HUNG applies.
