@@ -270,3 +270,23 @@ setup() {
 	grep -q 'ls: .*/none' alerts
 	grep -q 'cd: .*missing' alerts
 }
+
+@test "an alert shows the command of a wrapped line, without its secrets" {
+	local script shown n=0
+	while read -r script && read -r shown; do
+		run -2 vigil run job$((n++)) -- /bin/sh -c "exit 2; $script"
+		vigil check --no-host | sed 1d | diff - <(echo "    command: exit 2; $shown")
+	done <<-'END'
+		cd /app && php artisan mail:send --to=all $TOKEN >out # hush
+		cd /app && php artisan mail:send --to=all $TOKEN >out
+		A=hush dump -phush --Password=hush --api-key 'a hush' db
+		A=*** dump -p*** --Password=*** --api-key *** db
+		echo hush | get -u a:hush -H 'X-Id: hush' https://a.example/hush
+		echo *** | get -u *** -H 'X-Id:*** https:***
+		bash -l -c 'TOKEN=hush rake db:clean'
+		bash -l -c 'TOKEN=*** rake db:clean'
+	END
+	vigil run quiet --no-output -- /bin/sh -c ': hush'
+	vigil run direct -- true hush
+	run -1 grep -r hush store
+}

@@ -174,6 +174,10 @@ static int print_notification(struct host_check *c, const struct incident_ref *r
 	                        &why) < 0)
 		buf_printf(&line, "    (the job's output cannot be read: %s)\n", why.msg);
 	tool_show(line.data, line.len);
+	buf_clear(&line);
+	describe_command(&line, &c->store, ref);
+	if (line.len > 0)
+		tool_printf("    command: %.*s\n", (int)line.len, line.data);
 	buf_done(&line);
 	return 0;
 }

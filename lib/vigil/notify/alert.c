@@ -56,8 +56,8 @@ void alert_from_incident(struct alert *ret, const struct incident_ref *ref)
 
 int alert_copy_texts(struct alert *a, struct arena *memory, struct err *e)
 {
-	struct span *const texts[] = {&a->host, &a->job,     &a->user,
-	                              &a->note, &a->summary, &a->output};
+	struct span *const texts[] = {&a->host,    &a->job,    &a->user,   &a->note,
+	                              &a->summary, &a->output, &a->command};
 
 	for (size_t i = 0; i < COUNT(texts); i++) {
 		struct span *text = texts[i];
@@ -207,6 +207,10 @@ void alert_put_text(struct buf *b, const struct alert *alerts, size_t count)
 		buf_add_char(b, '\n');
 		if (alerts[i].output.len > 0 && outputs++ < ALERT_OUTPUTS_MAX)
 			output_text_put(b, alerts[i].output, &format);
+		/* The command comes last, because a shortened message keeps the last lines. */
+		if (alerts[i].command.len > 0)
+			buf_printf(b, INDENT "command: %.*s\n", (int)alerts[i].command.len,
+			           alerts[i].command.p);
 	}
 	if (count > ALERT_LINES_MAX)
 		buf_printf(b, "and %zu more\n", count - ALERT_LINES_MAX);
@@ -238,6 +242,7 @@ static void put_labels_and_annotations(struct buf *b, const struct alert *a)
 	json_add_span(b, "summary", a->summary);
 	if (a->output.len > 0)
 		json_add_span(b, "description", a->output);
+	member_put_text(b, "command", a->command);
 	buf_add_char(b, '}');
 }
 

@@ -38,6 +38,7 @@ struct alert {
 	    note; /* Name of the host's problem or id of the job's problem.  May be empty. */
 	struct span summary; /* A one-line description. */
 	struct span output;  /* The last lines of the run's output.  May be empty. */
+	struct span command; /* The job's command as printable text.  May be empty. */
 	/*
 	 * True if the incident was resolved before its alert was sent.  The alert then fires only
 	 * so that users see it.

@@ -147,6 +147,7 @@ static void put_pagerduty_payload(struct buf *to, const struct json_value *alert
 	copy_member(to, "user", &labels, "user");
 	copy_member(to, "note", &labels, "note");
 	copy_member(to, "output", &annotations, "description");
+	copy_member(to, "command", &annotations, "command");
 	buf_add_str(to, "}}");
 	to->failed |= summary.failed || shown.failed;
 	buf_done(&summary);

@@ -1,5 +1,6 @@
 #include "vigil/table/describe.h"
 
+#include "base/printable.h"
 #include "os/clock.h"
 #include "vigil/run/output_text.h"
 
@@ -13,6 +14,23 @@ static int put_alert_output(const struct run_record *r, void *arg, struct err *e
 	return 1;
 }
 
+static int put_run_command(const struct run_record *r, void *b, struct err *e)
+{
+	(void)e;
+	printable_add(b, r->command.p, r->command.len);
+	return 1;
+}
+
+void describe_command(struct buf *b, struct job_store *store, const struct incident_ref *ref)
+{
+	const char *run = ref->incident->run;
+	struct err ignored;
+
+	if (ref->job != NULL && (!ref->is_resolved || ref->incident->notified_ns == 0))
+		(void)job_store_visit_run(store, ref->job, *run != '\0' ? run : ref->job->last,
+		                          put_run_command, b, &ignored);
+}
+
 static bool alert_needs_output(const struct incident_ref *ref)
 {
 	return ref->job != NULL && ref->incident->run[0] != '\0' &&
@@ -22,7 +40,7 @@ static bool alert_needs_output(const struct incident_ref *ref)
 int describe_alert(struct describer *d, const struct incident_ref *ref, struct alert *ret,
                    struct err *e)
 {
-	struct buf summary = {0}, output = {0};
+	struct buf summary = {0}, output = {0}, command = {0};
 	struct err ignored;
 	int r = -1;
 
@@ -31,6 +49,9 @@ int describe_alert(struct describer *d, const struct incident_ref *ref, struct a
 	if (d->outputs_left > 0 && alert_needs_output(ref))
 		(void)job_store_visit_run(d->store, ref->job, ref->incident->run, put_alert_output,
 		                          &output, &ignored);
+	if (d->outputs_left > 0)
+		describe_command(&command, d->store, ref);
+	ret->command = buf_span(&command);
 	d->outputs_left -= output.len > 0;
 	ret->summary = buf_span(&summary);
 	ret->output = buf_span(&output);
@@ -38,5 +59,6 @@ int describe_alert(struct describer *d, const struct incident_ref *ref, struct a
 		r = alert_copy_texts(ret, d->memory, e);
 	buf_done(&summary);
 	buf_done(&output);
+	buf_done(&command);
 	return r;
 }
