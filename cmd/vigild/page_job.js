@@ -85,6 +85,7 @@ function makeRunOutput(title, run, [text, tree], now) {
 	const problems = Array.isArray(run.problems) ? run.problems.filter((p) => typeof p?.text === "string" && p.text) : [];
 	return withKey(title, element("article", "",
 		element("h3", "", title + ": " + formatTime(run.begin || run.at, now), make("small", describeEnd(run), "soft")),
+		run.command && make("p", "Command: " + run.command, "soft"),
 		problems.length > 0 && element("ul", "", ...problems.map((p) => make("li", p.text))),
 		text ? makeOutput(text) : make("p", "The run had no output.", "soft"),
 		tree && element("details", "", make("summary", "Trace of this run"), makeOutput(tree))));

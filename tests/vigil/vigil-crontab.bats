@@ -286,6 +286,8 @@ setup() {
 		bash -l -c 'TOKEN=hush rake db:clean'
 		bash -l -c 'TOKEN=*** rake db:clean'
 	END
+	vigil show job0 | grep -q '^command  exit 2; cd /app'
+	[[ $(vigil show --json job0 | jq -r .command) == 'exit 2; cd /app'* ]]
 	vigil run quiet --no-output -- /bin/sh -c ': hush'
 	vigil run direct -- true hush
 	run -1 grep -r hush store

@@ -211,6 +211,8 @@ static void print_job_json(const struct job_entry *job, const struct run_record 
 	row.len--; /* Remove the closing brace, so that more members can be added. */
 	if (run->trace.len > 0)
 		json_row_text(&row, "trace", run->trace);
+	if (run->command.len > 0)
+		json_row_text(&row, "command", run->command);
 	if (run->output.len > 0)
 		json_row_raw(&row, "output", run->output);
 	json_row_print(&row);
@@ -242,6 +244,8 @@ static void print_job_details(const struct job_entry *job, const struct run_reco
 		put_run_log_line(&b, run);
 		buf_add_char(&b, '\n');
 	}
+	(void)output_text_put(&b, run->command,
+	                      &(const struct output_format){.lines_max = 1, .indent = "command  "});
 	if (run->trace.len > 0)
 		buf_printf(&b, "trace    span tree %.*s\n", (int)run->trace.len, run->trace.p);
 	if (run->output.len > 2)
