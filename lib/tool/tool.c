@@ -477,5 +477,13 @@ int tool_make_parents(const char *path, struct err *e)
 		*p = '/';
 	}
 	free(copy);
+	/* System users such as www-data often have no home directory that they can write to. */
+	if (result < 0 && e->code == EACCES && strstr(path, "/.local/state/shoal/") != NULL) {
+		const struct err why = *e;
+
+		err_set(e, why.code,
+		        "%s; set XDG_STATE_HOME to a directory that this user can write to",
+		        why.msg);
+	}
 	return result;
 }

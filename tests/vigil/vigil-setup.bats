@@ -145,3 +145,13 @@ assert_fallback_yields() {
 	mail_of root
 	[ "$(jobs_of root)" = root:report:new ]
 }
+
+@test "the error for a user without a home directory names a fix that works" {
+	host_setup
+	as root vigil setup
+	run -73 as www vigil run report -- dlock report true
+	[[ $output == *"create '/nonexistent': Permission denied; set XDG_STATE_HOME"* ]]
+	in_host install -d -o www /var/lib/www
+	as www XDG_STATE_HOME=/var/lib/www vigil run report -- dlock report true
+	[ "$(jobs_of root)" = www:report:ok ]
+}
