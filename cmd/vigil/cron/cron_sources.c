@@ -74,11 +74,8 @@ struct span cron_table_user(const struct cron_table *t, const struct crontab_lin
 
 static bool is_valid_cron_file_name(const char *name)
 {
-	for (; *name != '\0'; name++)
-		if (*name != '-' && *name != '_' && (*name < '0' || *name > '9') &&
-		    ((*name | 0x20) < 'a' || (*name | 0x20) > 'z'))
-			return false;
-	return true;
+	return name[strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	                         "0123456789_-")] == '\0';
 }
 
 /*
@@ -96,9 +93,7 @@ static bool is_backup_name(const char *name)
 static const char *why_cron_ignores_file(const struct table_reader *r, const char *name,
                                          const struct stat *st)
 {
-	const char *slash = strrchr(name, '/');
-
-	if (!is_valid_cron_file_name(slash != NULL ? slash + 1 : name))
+	if (!is_valid_cron_file_name(shell_base_name(span_str(name)).p))
 		return "its name has characters other than letters, digits, '_' and '-'";
 	/*
 	 * Skip the remaining checks for a system image, whose files often get their owner and mode

@@ -3,14 +3,15 @@
  * is not available.
  */
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/count.h"
 #include "cron/cron_sources.h"
 #include "os/file.h"
+#include "vigil.h"
 #include "vigil/cron/unit_file.h"
 
 #define TIMERS_MAX         5000
@@ -19,17 +20,17 @@
 
 /* The directories that contain units, with the highest priority first. */
 struct unit_dirs {
-	char *dir[DIRS_MAX];
+	char dir[DIRS_MAX][PATH_MAX];
 	size_t count;
 };
 
-static char *concat_or_die(const char *a, const char *b, const char *c)
+/* Writes "DIR/NAME" and a suffix.  A path that is too long becomes "", which names no file. */
+static const char *unit_path(char to[PATH_MAX], const char *dir, const char *name,
+                             const char *suffix)
 {
-	char *path = NULL;
-
-	if (asprintf(&path, "%s%s%s", a, b, c) < 0)
-		tool_dief(TOOL_OSERR, "out of memory");
-	return path;
+	if (snprintf(to, PATH_MAX, "%s/%s%s", dir, name, suffix) >= PATH_MAX)
+		*to = '\0';
+	return to;
 }
 
 static bool has_unit_suffix(const char *name, const char *end)
@@ -39,51 +40,31 @@ static bool has_unit_suffix(const char *name, const char *end)
 	return len > strlen(end) && strcmp(name + len - strlen(end), end) == 0;
 }
 
-/*
- * Returns the template of a unit, such as backup@.timer for backup@shop.timer.  The caller frees
- * it.
- */
-static char *unit_template_name(const char *unit)
-{
-	const char *at = strchr(unit, '@');
-	const char *dot = strrchr(unit, '.');
-	char *name = concat_or_die(unit, "", "");
-
-	if (at != NULL && dot != NULL && at < dot)
-		memmove(name + (at + 1 - unit), dot, strlen(dot) + 1);
-	return name;
-}
-
 /* Reads the text of a unit: the unit file with the highest priority, followed by its drop-ins. */
 static void read_unit_text(const struct unit_dirs *d, const char *unit, struct buf *text)
 {
-	char *template = unit_template_name(unit);
+	const char *type = strrchr(unit, '.');
+	char template[NAME_MAX + 1], path[PATH_MAX];
 	struct err e;
 
-	for (size_t i = 0; i < d->count && text->len == 0; i++) {
-		char *path = concat_or_die(d->dir[i], "/", unit);
-		char *other = concat_or_die(d->dir[i], "/", template);
-
-		if (file_read(AT_FDCWD, path, UNIT_FILE_SIZE_MAX, text, &e) < 0)
-			file_read(AT_FDCWD, other, UNIT_FILE_SIZE_MAX, text, &e);
-		free(path);
-		free(other);
-	}
-	free(template);
+	/* The template of backup@shop.timer is backup@.timer. */
+	snprintf(template, sizeof(template), "%.*s@", (int)strcspn(unit, "@"), unit);
+	for (size_t i = 0; i < d->count && text->len == 0; i++)
+		if (file_read(AT_FDCWD, unit_path(path, d->dir[i], unit, ""), UNIT_FILE_SIZE_MAX,
+		              text, &e) < 0 &&
+		    type != NULL)
+			file_read(AT_FDCWD, unit_path(path, d->dir[i], template, type),
+			          UNIT_FILE_SIZE_MAX, text, &e);
 	for (size_t i = d->count; i-- > 0;) {
-		char *path = concat_or_die(d->dir[i], "/", unit);
-		char *drop_ins = concat_or_die(path, ".d", "");
 		struct dir_names n;
 
-		dir_names_read(&n, drop_ins);
+		dir_names_read(&n, unit_path(path, d->dir[i], unit, ".d"));
 		for (size_t k = 0; k < n.count; k++) {
 			buf_add_char(text, '\n');
 			if (has_unit_suffix(n.name[k], ".conf"))
 				file_read(n.dir, n.name[k], UNIT_FILE_SIZE_MAX, text, &e);
 		}
 		dir_names_done(&n);
-		free(drop_ins);
-		free(path);
 	}
 }
 
@@ -93,16 +74,12 @@ static void read_unit_text(const struct unit_dirs *d, const char *unit, struct b
  */
 static bool is_unit_masked(const struct unit_dirs *d, const char *unit)
 {
+	char path[PATH_MAX];
 	struct stat st;
 
-	for (size_t i = 0; i < d->count; i++) {
-		char *path = concat_or_die(d->dir[i], "/", unit);
-		const bool exists = stat(path, &st) == 0;
-
-		free(path);
-		if (exists)
+	for (size_t i = 0; i < d->count; i++)
+		if (stat(unit_path(path, d->dir[i], unit, ""), &st) == 0)
 			return st.st_size == 0;
-	}
 	return false;
 }
 
@@ -141,7 +118,7 @@ static int64_t timer_grace_minutes(struct span text)
 
 static void add_systemd_timer(struct cron_sources *s, const struct unit_dirs *d, const char *unit)
 {
-	struct cron_timer t = {.unit = concat_or_die(unit, "", "")};
+	struct cron_timer t = {.unit = strdup_or_die(unit)};
 	struct buf text = {0};
 	struct buf service = {0};
 
@@ -182,51 +159,40 @@ static void add_enabled_timers(struct cron_sources *s, const struct unit_dirs *d
 
 		dir_names_read(&units, d->dir[i]);
 		for (size_t k = 0; k < units.count; k++) {
-			char *path = concat_or_die(d->dir[i], "/", units.name[k]);
+			char path[PATH_MAX];
 			struct dir_names wants = {.dir = -1};
 
 			if (has_unit_suffix(units.name[k], ".wants"))
-				dir_names_read(&wants, path);
+				dir_names_read(&wants,
+				               unit_path(path, d->dir[i], units.name[k], ""));
 			for (size_t w = 0; w < wants.count && s->timer_count < TIMERS_MAX; w++)
 				if (has_unit_suffix(wants.name[w], ".timer") &&
 				    !has_timer(s, from, wants.name[w]) &&
 				    !is_unit_masked(d, wants.name[w]))
 					add_systemd_timer(s, d, wants.name[w]);
 			dir_names_done(&wants);
-			free(path);
 		}
 		dir_names_done(&units);
 	}
 }
 
-static void find_timers_in_dirs(struct cron_sources *s, const char *root, const char *const *dirs,
-                                size_t count)
-{
-	struct unit_dirs d = {.count = 0};
-
-	for (; d.count < count; d.count++)
-		d.dir[d.count] = concat_or_die(root, dirs[d.count], "");
-	add_enabled_timers(s, &d);
-	while (d.count > 0)
-		free(d.dir[--d.count]);
-}
-
 void sources_find_timers(struct cron_sources *s, const char *root)
 {
-	static const char *const of_system[] = {"/etc/systemd/system", "/run/systemd/system",
-	                                        "/usr/local/lib/systemd/system",
-	                                        "/usr/lib/systemd/system", "/lib/systemd/system"};
-	static const char *const of_users[] = {"/etc/systemd/user", "/usr/lib/systemd/user"};
+	static const char *const prefixes[] = {"etc", "run", "usr/local/lib", "usr/lib", "lib"};
 	const char *home = tool_env("HOME");
-	char *own;
+	struct unit_dirs d = {.count = 0};
 
 	/* If systemd is not running, its timers do not run either. */
 	if (*root == '\0' && access("/run/systemd/system", F_OK) < 0)
 		return;
-	find_timers_in_dirs(s, root, of_system, COUNT(of_system));
+	for (size_t i = 0; i < COUNT(prefixes); i++)
+		unit_path(d.dir[d.count++], root, prefixes[i], "/systemd/system");
+	add_enabled_timers(s, &d);
 	if (*root != '\0' || home == NULL)
 		return;
-	own = concat_or_die(home, "/.config/systemd/user", "");
-	find_timers_in_dirs(s, "", (const char *const[]){own, of_users[0], of_users[1]}, 3);
-	free(own);
+	d.count = 0;
+	unit_path(d.dir[d.count++], home, ".config", "/systemd/user");
+	unit_path(d.dir[d.count++], "", "etc", "/systemd/user");
+	unit_path(d.dir[d.count++], "", "usr/lib", "/systemd/user");
+	add_enabled_timers(s, &d);
 }

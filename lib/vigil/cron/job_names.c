@@ -168,19 +168,13 @@ static void append_name_part(struct name_text *to, const char *word)
 
 static bool strip_script_extension(char *word)
 {
-	static const char *const endings[] = {".sh",  ".bash", ".py", ".pl",
-	                                      ".php", ".rb",   ".js", ".cgi"};
-	size_t len = strlen(word);
+	char *dot = strrchr(word, '.');
 
-	for (size_t i = 0; i < COUNT(endings); i++) {
-		size_t end = strlen(endings[i]);
-
-		if (len > end && strcmp(word + len - end, endings[i]) == 0) {
-			word[len - end] = '\0';
-			return true;
-		}
-	}
-	return false;
+	if (dot == NULL || dot == word ||
+	    !shell_is_listed(span_str(dot), " .sh .bash .py .pl .php .rb .js .cgi "))
+		return false;
+	*dot = '\0';
+	return true;
 }
 
 /*

@@ -2,16 +2,13 @@
 
 #include <string.h>
 
+#include "base/text.h"
+
 #define NESTING_MAX 16 /* Deepest nesting of quotes and substitutions. */
 
 static bool is_char_in_set(char c, const char *set)
 {
 	return c != '\0' && strchr(set, c) != NULL;
-}
-
-static bool is_shell_digit(char c)
-{
-	return c >= '0' && c <= '9';
 }
 
 static size_t skip_shell_blanks(struct span s, size_t at)
@@ -82,7 +79,7 @@ static enum shell_token_kind skip_shell_token(struct span s, size_t *at)
 			return SHELL_PARENTHESIS;
 		return c == ';' ? SHELL_SEMICOLON : c == '&' ? SHELL_BACKGROUND : SHELL_PIPE;
 	}
-	while (end < s.len && is_shell_digit(s.p[end]))
+	while (end < s.len && text_is_digit(s.p[end]))
 		end++;
 	if (end < s.len && is_char_in_set(s.p[end], "<>")) {
 		end++;
@@ -163,7 +160,7 @@ static size_t variable_name_len(struct span s, size_t from)
 		const char lower = (char)(s.p[at] | 0x20);
 
 		if (s.p[at] != '_' && (lower < 'a' || lower > 'z') &&
-		    (at == from || !is_shell_digit(s.p[at])))
+		    (at == from || !text_is_digit(s.p[at])))
 			break;
 	}
 	return at - from;

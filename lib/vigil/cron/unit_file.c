@@ -21,10 +21,7 @@ static struct span trim_unit_blanks(struct span s)
 /* Returns the next line without surrounding blanks, and advances *text past it. */
 static struct span next_unit_line(struct span *text)
 {
-	struct span line = {text->p, 0};
-
-	(void)span_next_line(text, &line);
-	return trim_unit_blanks(line);
+	return trim_unit_blanks(span_cut(text, '\n'));
 }
 
 static bool is_unit_comment(struct span line)
@@ -49,24 +46,20 @@ static void put_unit_value(struct buf *ret, struct span value, struct span *text
 void unit_file_get(struct buf *ret, struct span text, const char *section, const char *key)
 {
 	const size_t from = ret->len;
-	const size_t key_len = strlen(key);
 	bool inside = false;
 
 	while (text.len > 0) {
 		struct span line = next_unit_line(&text);
-		struct span value;
+		struct span value = line;
+		const struct span name = span_cut(&value, '=');
 
-		if (line.len > 1 && *line.p == '[') {
-			line = (struct span){line.p + 1, line.len - 2};
-			inside = span_is(line, span_str(section));
+		if (line.len > 1 && *line.p == '[')
+			inside =
+			    span_is((struct span){line.p + 1, line.len - 2}, span_str(section));
+		if (!inside || name.len == line.len ||
+		    !span_is(trim_unit_blanks(name), span_str(key)))
 			continue;
-		}
-		if (!inside || line.len <= key_len || memcmp(line.p, key, key_len) != 0)
-			continue;
-		value = trim_unit_blanks((struct span){line.p + key_len, line.len - key_len});
-		if (value.len == 0 || *value.p != '=')
-			continue;
-		value = trim_unit_blanks((struct span){value.p + 1, value.len - 1});
+		value = trim_unit_blanks(value);
 		if (value.len == 0) {
 			ret->len = from;
 			continue;

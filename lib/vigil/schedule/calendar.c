@@ -62,11 +62,9 @@ static bool contains_char(struct span s, char c)
 
 static bool take_prefix(struct span *s, const char *prefix)
 {
-	const size_t len = strlen(prefix);
-
-	if (s->len < len || memcmp(s->p, prefix, len) != 0)
+	if (!span_has_prefix(*s, span_str(prefix)))
 		return false;
-	span_take(s, len);
+	span_take(s, strlen(prefix));
 	return true;
 }
 

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/text.h"
+
 #define NS   INT64_C(1000000000)
 #define HOUR 3600
 #define DAY  INT64_C(86400)
@@ -23,11 +25,6 @@ static bool is_zone_letter(char c)
 	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
-static bool is_zone_digit(char c)
-{
-	return c >= '0' && c <= '9';
-}
-
 bool zone_is_name(struct span name)
 {
 	for (size_t i = 0; i < name.len; i++) {
@@ -35,7 +32,7 @@ bool zone_is_name(struct span name)
 
 		if (is_zone_letter(c))
 			continue;
-		if (i == 0 || (!is_zone_digit(c) && c != '_' && c != '-' && c != '+' && c != '/'))
+		if (i == 0 || (!text_is_digit(c) && c != '_' && c != '-' && c != '+' && c != '/'))
 			return false;
 	}
 	return name.len > 0;
@@ -68,7 +65,7 @@ static bool parse_rule_number(const char **p, int min, int max, int *ret)
 {
 	const char *from = *p;
 
-	for (*ret = 0; is_zone_digit(**p) && *ret <= max; ++*p)
+	for (*ret = 0; text_is_digit(**p) && *ret <= max; ++*p)
 		*ret = *ret * 10 + (**p - '0');
 	return *p > from && *ret >= min && *ret <= max;
 }
