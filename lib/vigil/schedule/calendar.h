@@ -32,6 +32,8 @@ struct calendar_rule {
 	uint16_t months;
 	uint8_t weekdays;     /* Monday is 0. */
 	bool counts_from_end; /* If true, day 1 is the last day of the month. */
+	/* If true, a date needs to match only one of `days` and `weekdays`, as in cron. */
+	bool matches_either_day;
 };
 
 struct calendar {

@@ -61,11 +61,12 @@ static bool find_matching_date(const struct calendar_rule *r, struct calendar_da
 
 	while (d->year <= CALENDAR_YEAR_MAX) {
 		const int day = r->counts_from_end ? days_in_month(d) - d->day + 1 : d->day;
+		const bool has_day = has_bit(r->days, day);
+		const bool has_weekday = has_bit(r->weekdays, (d->number + thursday) % 7);
 
 		if (!has_year(r, d->year) || !has_bit(r->months, d->month))
 			advance_date(d, days_in_month(d));
-		else if (!has_bit(r->days, day) ||
-		         !has_bit(r->weekdays, (d->number + thursday) % 7))
+		else if (!(r->matches_either_day ? has_day || has_weekday : has_day && has_weekday))
 			advance_date(d, 1);
 		else
 			return true;
@@ -79,7 +80,8 @@ static int64_t next_time_of_day(const struct calendar_rule *r, int64_t second)
 	while (second < DAY)
 		if (!has_bit(r->hours, second / HOUR))
 			second += HOUR - second % HOUR;
-		else if (!has_bit(r->minutes, second % HOUR / MINUTE))
+		else if (!has_bit(r->minutes, second % HOUR / MINUTE) ||
+		         r->seconds >> second % MINUTE == 0)
 			second += MINUTE - second % MINUTE;
 		else if (!has_bit(r->seconds, second % MINUTE))
 			second++;

@@ -179,16 +179,19 @@ static int parse_cron_field_values(const char *text, bool allows_any_step, struc
 
 static struct schedule schedule_from_values(const struct field_values *v)
 {
-	return (struct schedule){
-	    .kind = SCHEDULE_FIELDS,
-	    .minutes = v->bits[0],
-	    .hours = (uint32_t)v->bits[1],
-	    .days = (uint32_t)v->bits[2],
-	    .months = (uint16_t)v->bits[3],
-	    .weekdays = (uint8_t)((v->bits[4] | v->bits[4] >> 7) & 0x7f),
-	    .both_days = v->is_star[2] || v->is_star[4],
-	    .is_wild = v->is_star[0] || v->is_star[1],
-	};
+	struct schedule s = {.kind = SCHEDULE_FIELDS, .is_wild = v->is_star[0] || v->is_star[1]};
+	struct calendar_rule *r = &s.calendar.rules[s.calendar.count++];
+
+	r->seconds = 1;
+	r->minutes = v->bits[0];
+	r->hours = (uint32_t)v->bits[1];
+	r->days = (uint32_t)v->bits[2];
+	r->months = (uint16_t)v->bits[3];
+	/* A calendar's week begins on Monday.  In cron, Sunday is both 0 and 7. */
+	r->weekdays = (uint8_t)(v->bits[4] >> 1 | (v->bits[4] & 1) << 6);
+	r->matches_either_day = !v->is_star[2] && !v->is_star[4];
+	memset(r->years, 0xff, sizeof(r->years));
+	return s;
 }
 
 static int parse_cron_schedule(const char *text, struct schedule *ret, struct err *e)
@@ -202,18 +205,10 @@ static int parse_cron_schedule(const char *text, struct schedule *ret, struct er
 	return 0;
 }
 
-/*
- * Fails if the schedule matches no date.  Every date falls on every weekday in some year, so only
- * the day and month need to be checked.
- */
 static int check_date_exists(const struct schedule *s, const char *text, struct err *e)
 {
-	static const unsigned char days_in[] = {31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-
-	for (unsigned month = 1; month <= 12; month++)
-		if ((s->months >> month & 1) &&
-		    (!s->both_days || (unsigned)__builtin_ctz(s->days) <= days_in[month - 1]))
-			return 0;
+	if (calendar_next_s(&s->calendar, 0) != CALENDAR_NEVER)
+		return 0;
 	return err_set(e, EINVAL, "'%.*s' would never run: no year has such a day", MAX_SHOWN,
 	               text);
 }

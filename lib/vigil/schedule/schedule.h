@@ -57,16 +57,8 @@ enum schedule_kind {
 struct schedule {
 	enum schedule_kind kind;
 	int64_t period_ns; /* The period, for SCHEDULE_PERIOD. */
-	/* Bit sets for SCHEDULE_FIELDS, in which bit n stands for the value n.  Sunday is 0. */
-	uint64_t minutes;
-	uint32_t hours;
-	uint32_t days;
-	uint16_t months;
-	uint8_t weekdays;
-	/* If true, a day must match both `days` and `weekdays`.  If false, either is enough. */
-	bool both_days;
-	bool is_wild; /* True if the minute or hour field begins with '*'. */
-	/* The expressions of SCHEDULE_CALENDAR.  SCHEDULE_FIELDS uses only the zone. */
+	bool is_wild;      /* True if the minute or hour field begins with '*'. */
+	/* The local times and the zone of SCHEDULE_FIELDS and SCHEDULE_CALENDAR. */
 	struct calendar calendar;
 };
 

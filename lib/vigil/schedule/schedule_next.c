@@ -1,88 +1,23 @@
 /* schedule_next: computes the next start, the grace period and the longest gap of a schedule. */
-#include <time.h>
-
 #include "vigil/schedule/schedule.h"
 
-#define NS         INT64_C(1000000000)
-#define MINUTE     INT64_C(60)
-#define HOUR       (60 * MINUTE)
-#define DAY        (24 * HOUR)
-#define JUMP_MAX   (3 * HOUR) /* cron treats a longer jump of local time as a clock correction. */
-#define EARLY_MAX  (10 * NS)
-/*
- * Maximum number of days to search.  29 February falls on any given weekday at least every 40
- * years.
- */
-#define SEARCH_MAX (41 * 366)
+#define NS        INT64_C(1000000000)
+#define MINUTE    INT64_C(60)
+#define HOUR      (60 * MINUTE)
+#define DAY       (24 * HOUR)
+#define JUMP_MAX  (3 * HOUR) /* cron treats a longer jump of local time as a clock correction. */
+#define EARLY_MAX (10 * NS)
 /* The latest time, in seconds.  An int64_t of nanoseconds overflows in the year 2262. */
-#define TIME_MAX   (INT64_MAX / NS - 3 * DAY)
+#define TIME_MAX  (INT64_MAX / NS - 3 * DAY)
 /*
  * Local time jumps at most once within this time, and by less than this.  The largest jump was one
  * day, in Samoa.
  */
-#define WINDOW     (2 * DAY)
-
-static int64_t floor_div(int64_t a, int64_t b)
-{
-	return a / b - (a % b < 0);
-}
+#define WINDOW    (2 * DAY)
 
 static int64_t utc_offset_at(schedule_east *east, int64_t second)
 {
 	return east(second * NS);
-}
-
-/* Returns the index of the lowest set bit at position n or above, or -1 if there is no such bit. */
-static int next_set_bit(uint64_t bits, int64_t n)
-{
-	bits = n < 64 ? bits >> n << n : 0;
-	return bits != 0 ? __builtin_ctzll(bits) : -1;
-}
-
-static bool schedule_matches_day(const struct schedule *s, const struct tm *tm)
-{
-	bool day = s->days >> tm->tm_mday & 1;
-	bool weekday = s->weekdays >> tm->tm_wday & 1;
-
-	return (s->months >> (tm->tm_mon + 1) & 1) &&
-	       (s->both_days ? day && weekday : day || weekday);
-}
-
-/*
- * Returns the first local time at or after `from` that matches the cron fields, or SCHEDULE_NEVER.
- * Both times are in seconds.
- */
-static int64_t next_matching_local_time(const struct schedule *s, int64_t from)
-{
-	int64_t minute = floor_div(from + MINUTE - 1, MINUTE);
-	int64_t day = floor_div(minute, DAY / MINUTE);
-	int64_t in_day = minute - day * (DAY / MINUTE);
-
-	for (int i = 0; i < SEARCH_MAX; i++, day++, in_day = 0) {
-		time_t t = (time_t)(day * DAY);
-		struct tm tm;
-		int h;
-		int m;
-
-		if (gmtime_r(&t, &tm) == NULL)
-			continue;
-		/* Skip ahead in a month that does not match.  Every month has at least 28 days. */
-		if ((s->months >> (tm.tm_mon + 1) & 1) == 0 && tm.tm_mday < 28) {
-			day += 28 - tm.tm_mday;
-			continue;
-		}
-		if (!schedule_matches_day(s, &tm))
-			continue;
-		h = next_set_bit(s->hours, in_day / 60);
-		m = next_set_bit(s->minutes, h == in_day / 60 ? in_day % 60 : 0);
-		if (h >= 0 && m < 0) {
-			h = next_set_bit(s->hours, h + 1);
-			m = next_set_bit(s->minutes, 0);
-		}
-		if (h >= 0)
-			return day * DAY + h * HOUR + m * MINUTE;
-	}
-	return SCHEDULE_NEVER;
 }
 
 /*
@@ -132,7 +67,7 @@ static int64_t next_start_by_fields(const struct schedule *s, int64_t after_ns, 
 
 	while (now < TIME_MAX) {
 		int64_t ahead = utc_offset_at(east, now);
-		int64_t found = next_matching_local_time(s, local);
+		int64_t found = calendar_next_s(&s->calendar, local);
 		int64_t due = found < TIME_MAX ? found - ahead : TIME_MAX;
 		int64_t end = due < now + WINDOW ? due : now + WINDOW;
 		int64_t jump = find_local_time_jump(east, now, end);
@@ -270,55 +205,12 @@ int64_t schedule_due_ns(const struct schedule *s, int64_t begun_ns, schedule_eas
 	return next_ns;
 }
 
-/*
- * Returns the largest number of days between two consecutive days with a start, in the years from
- * 1970 on.
- */
-static int64_t longest_gap_in_days(const struct schedule *s)
-{
-	static const int days_in[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-	const bool is_weekly = s->both_days && s->days == ~UINT32_C(1) && s->months == 0x1ffe;
-	struct tm tm = {.tm_year = 70, .tm_mday = 1, .tm_wday = 4};
-	int64_t longest = 0, last = -1;
-
-	/* The pattern of weekdays and leap years repeats every 28 years. */
-	for (int64_t day = 0; day < (is_weekly ? 14 : 2 * 28 * 366); day++) {
-		const bool is_leap_month = tm.tm_mon == 1 && tm.tm_year % 4 == 0;
-
-		if (schedule_matches_day(s, &tm)) {
-			if (last >= 0 && day - last > longest)
-				longest = day - last;
-			last = day;
-		}
-		tm.tm_wday = (tm.tm_wday + 1) % 7;
-		if (tm.tm_mday++ < days_in[tm.tm_mon] + is_leap_month)
-			continue;
-		tm.tm_mday = 1;
-		tm.tm_mon = (tm.tm_mon + 1) % 12;
-		tm.tm_year += tm.tm_mon == 0;
-	}
-	return longest;
-}
-
 int64_t schedule_longest_ns(const struct schedule *s)
 {
-	int64_t first = -1, last = -1, longest = 0, overnight;
+	int64_t longest_s;
 
-	if (s->kind == SCHEDULE_CALENDAR) {
-		longest = calendar_longest_s(&s->calendar);
-		return longest != CALENDAR_NEVER ? longest * NS : SCHEDULE_PERIOD_MAX_NS;
-	}
-	if (s->kind != SCHEDULE_FIELDS)
+	if (!schedule_has_fixed_times(s))
 		return s->period_ns;
-	for (int64_t minute = 0; minute < DAY / MINUTE; minute++) {
-		if ((s->hours >> minute / 60 & 1) == 0 || (s->minutes >> minute % 60 & 1) == 0)
-			continue;
-		if (first < 0)
-			first = minute;
-		else if (minute - last > longest)
-			longest = minute - last;
-		last = minute;
-	}
-	overnight = longest_gap_in_days(s) * (DAY / MINUTE) + first - last;
-	return (overnight > longest ? overnight : longest) * MINUTE * NS;
+	longest_s = calendar_longest_s(&s->calendar);
+	return longest_s != CALENDAR_NEVER ? longest_s * NS : SCHEDULE_PERIOD_MAX_NS;
 }

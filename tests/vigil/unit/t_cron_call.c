@@ -118,6 +118,13 @@ static void add_any_field(struct buf *b, uint64_t *rand, unsigned low, unsigned 
 	buf_add_char(b, '\t');
 }
 
+static bool is_same_rule(const struct calendar_rule *a, const struct calendar_rule *b)
+{
+	return a->minutes == b->minutes && a->hours == b->hours && a->days == b->days &&
+	       a->months == b->months && a->weekdays == b->weekdays &&
+	       a->matches_either_day == b->matches_either_day;
+}
+
 static void the_every_of_a_line_means_the_same_as_its_time(void **state)
 {
 	static const unsigned range[][2] = {{0, 59}, {0, 23}, {1, 31}, {1, 12}, {0, 7}};
@@ -136,9 +143,7 @@ static void the_every_of_a_line_means_the_same_as_its_time(void **state)
 		    schedule_read_cron((struct span){when.data, when.len}, &a, every, &e), 0);
 		assert_int_equal(schedule_read(every, &b, &e), 0);
 		if (*every != '\0' &&
-		    (a.minutes != b.minutes || a.hours != b.hours || a.days != b.days ||
-		     a.months != b.months || a.weekdays != b.weekdays ||
-		     a.both_days != b.both_days || a.is_wild != b.is_wild))
+		    (!is_same_rule(a.calendar.rules, b.calendar.rules) || a.is_wild != b.is_wild))
 			fail_msg("%.*s is not %s", (int)when.len, when.data, every);
 		buf_done(&when);
 	}

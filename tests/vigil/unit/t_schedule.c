@@ -126,8 +126,10 @@ static void what_is_refused_says_why(void **state)
 	assert_int_equal(read_schedule("@reboot").kind, SCHEDULE_REBOOT);
 	assert_int_equal(read_schedule("1h30m").period_ns, 5400 * S);
 	assert_int_equal(read_schedule("90").period_ns, 90 * S);
-	assert_int_equal(read_schedule(" 0  2\t* * 5-7 ").weekdays, 1 | 1 << 5 | 1 << 6);
-	assert_int_equal(read_schedule("0 2 * JAN-mar,dec Sun").months, 2 | 4 | 8 | 1 << 12);
+	assert_int_equal(read_schedule(" 0  2\t* * 5-7 ").calendar.rules->weekdays,
+	                 1 << 4 | 1 << 5 | 1 << 6);
+	assert_int_equal(read_schedule("0 2 * JAN-mar,dec Sun").calendar.rules->months,
+	                 2 | 4 | 8 | 1 << 12);
 }
 
 static void both_day_fields_are_as_cron_has_them(void **state)
