@@ -292,3 +292,11 @@ setup() {
 	vigil run direct -- true hush
 	run -1 grep -r hush store
 }
+
+@test "two checks of one store get a warning, unless one is the check that setup writes" {
+	vigil setup --root root
+	echo '* * * * * root vigil check' >root/etc/crontab
+	[ -z "$(vigil crontab --root root 2>&1)" ]
+	cp root/etc/crontab root/etc/cron.d/ops
+	vigil crontab --root root 2>&1 | grep 'ops:1: root/etc/crontab also checks this store'
+}

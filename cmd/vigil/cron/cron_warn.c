@@ -42,6 +42,8 @@ struct known_check {
 	uid_t uid;
 	enum cron_store_kind kind;
 	char store[PATH_MAX];
+	const char
+	    *where; /* The crontab or timer, or NULL if the check runs only on a condition. */
 };
 
 struct named_line {
@@ -72,7 +74,8 @@ static struct named_line make_named_line(const struct resolved_call *p)
 static void record_vigil_call(struct call_finder *f, const struct resolved_call *p)
 {
 	struct line_review *r = container_of(f, struct line_review, finder);
-	struct known_check check = {p->user->uid, p->kind, ""};
+	struct known_check check = {p->user->uid, p->kind, "",
+	                            p->call->is_conditional ? NULL : p->table->where};
 	struct named_line line;
 
 	if (p->call->verb == CRON_CHECK) {
@@ -180,6 +183,18 @@ static void warn_if_name_shared(const struct line_review *r, const struct resolv
 	}
 }
 
+static void warn_if_checked_twice(const struct line_review *r, const struct resolved_call *p)
+{
+	const struct known_check *c = (const void *)r->checks.data;
+
+	for (size_t i = 0; i < r->checks.len / sizeof(*c); i++, c++)
+		if (c->where != NULL && c->where != p->table->where &&
+		    strcmp(c->store, p->store) == 0)
+			tool_warn("%s:%zu: %s also checks this store, and only the faster check "
+			          "prints an alert; remove one",
+			          p->table->where, p->line->number, c->where);
+}
+
 static void warn_about_call(struct call_finder *f, const struct resolved_call *p)
 {
 	struct line_review *r = container_of(f, struct line_review, finder);
@@ -188,6 +203,8 @@ static void warn_about_call(struct call_finder *f, const struct resolved_call *p
 		warn_if_not_collected(r, p);
 	if (p->call->verb == CRON_RUN && p->call->name.len > 0)
 		warn_if_name_shared(r, p);
+	if (p->call->verb == CRON_CHECK && !p->call->is_conditional && *p->store != '\0')
+		warn_if_checked_twice(r, p);
 }
 
 void cron_warn_about_wrapped_lines(const struct cron_sources *s, const struct cron_table *only,

@@ -99,11 +99,10 @@ static void parse_job_line(struct span s, bool has_user, struct crontab_line *re
 	if (last.len == 0)
 		return;
 	ret->when = (struct span){from, (size_t)(last.p + last.len - from)};
-	if (has_user) {
+	if (has_user && s.len == 0)
+		return;
+	if (has_user)
 		ret->user = next_crontab_word(&s);
-		if (ret->user.len == 0)
-			return;
-	}
 	ret->command = (struct span){s.p, cron_command_len(s)};
 	ret->input = (struct span){s.p + ret->command.len, s.len - ret->command.len};
 	ret->kind = CRONTAB_JOB;

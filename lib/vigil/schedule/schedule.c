@@ -244,19 +244,9 @@ static int parse_period_schedule(const char *text, struct schedule *ret, struct 
 	return 0;
 }
 
-static int parse_calendar_schedule(const char *text, struct schedule *ret, struct err *e)
-{
-	struct schedule s = {.kind = SCHEDULE_CALENDAR};
-
-	if (calendar_read(text, &s.calendar, e) < 0)
-		return -1;
-	*ret = s;
-	return 0;
-}
-
 int schedule_read(const char *text, struct schedule *ret, struct err *e)
 {
-	struct schedule s;
+	struct schedule s = {.kind = SCHEDULE_CALENDAR};
 
 	if (strlen(text) > SCHEDULE_TEXT_MAX)
 		return err_set(e, ERANGE, "a schedule can have at most %d bytes",
@@ -265,8 +255,12 @@ int schedule_read(const char *text, struct schedule *ret, struct err *e)
 		*ret = (struct schedule){.kind = SCHEDULE_NONE};
 		return 0;
 	}
-	if (calendar_has_syntax(text))
-		return parse_calendar_schedule(text, ret, e);
+	if (calendar_has_syntax(text)) {
+		if (calendar_read(text, &s.calendar, e) < 0)
+			return -1;
+		*ret = s;
+		return 0;
+	}
 	if (*text == '@')
 		return parse_cron_nickname(text, ret, e);
 	if (strpbrk(text, BLANKS) == NULL && strchr(text, '*') == NULL)
