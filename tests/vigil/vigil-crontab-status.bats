@@ -46,7 +46,9 @@ as_cron() {
 		dump &>/dev/null
 		dump &
 		dump || true # quiet
-		dump; exit 0
+		dump; exit 0;
+		( dump; next ) >log-$(date +\%C) 2>&1
+		dump && echo ok || echo bad | cat
 		dump && next ||echo failed
 		next stop; A=1 dump | cat; next start;
 		bash --norc -c 'dump "a;b" | cat'
@@ -82,4 +84,9 @@ as_cron() {
 	END
 	run -0 corrections table
 	[ -z "$output" ]
+}
+
+@test "a line with a DOS line end gets a warning instead of a garbled correction" {
+	run -0 vigil crontab - <<<$'@daily dump | gzip\r'
+	[[ $output == *'Unix line ends'* && $output != *'replace it'* ]]
 }

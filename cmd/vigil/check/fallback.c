@@ -2,7 +2,7 @@
  * fallback: lets the check in /etc/cron.d/shoal yield to another check of root's store.
  *
  * The two checks usually have different recipients, and the faster check would get each alert.  The
- * other check therefore renews a lease each time it succeeds.  Unlike a search of the crontabs, this
+ * other check therefore renews a lease each time it succeeds.  Unlike reading the crontabs, this
  * also finds a check in a script or timer, and notices a line that no longer works.
  */
 #include <fcntl.h>
@@ -25,7 +25,7 @@ struct check_lease {
 	int64_t renewed_s, interval_s, duration_s;
 };
 
-/* A cron file of version 0.2.0 lacks the variable, so its line is recognized in the parent shell. */
+/* A cron file of 0.2.0 lacks the variable, so its line is recognized in the parent shell. */
 static bool is_fallback_check(void)
 {
 	char path[64];
@@ -81,7 +81,7 @@ void fallback_renew_lease(const char *store, int64_t now_ns)
 	struct err ignored;
 	const int fd = open_check_lease(store, O_CREAT, &old);
 
-	/* Only a repeated interval is a schedule.  A check by hand must not delay alerts for long. */
+	/* Only a repeated interval is a schedule.  A check by hand delays alerts only briefly. */
 	new.interval_s = llabs(new.renewed_s - old.renewed_s);
 	if (new.interval_s <= INTERVAL_MAX_S && llabs(new.interval_s - old.interval_s) < MARGIN_S)
 		new.duration_s += new.interval_s;

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -92,16 +93,13 @@ static const char *vigil_command_for_path(struct span path, char self[PATH_MAX])
 static void put_unwrapped_line(struct table_wrapper *w, const struct crontab_line *line,
                                const char *why)
 {
-	struct buf comment = {0};
+	char comment[sizeof(COMMENT) + sizeof(struct err)];
 
 	tool_warn("%s:%zu: not wrapped: %s", w->table->where, line->number, why);
-	buf_printf(&comment, COMMENT "%s", why);
-	if (!span_is(w->before, buf_span(&comment))) {
-		buf_add(&w->out, comment.data, comment.len);
-		buf_add_char(&w->out, '\n');
-	}
+	snprintf(comment, sizeof(comment), COMMENT "%s", why);
+	if (!span_is(w->before, span_str(comment)))
+		buf_printf(&w->out, "%s\n", comment);
 	buf_add(&w->out, line->text.p, line->text.len);
-	buf_done(&comment);
 }
 
 static int wrap_job_line(struct buf *b, const struct crontab *c, const struct crontab_line *line,
@@ -128,13 +126,17 @@ void cron_warn_if_failure_hidden(const struct cron_table *t, const struct cronta
 	if (*name != '\0' && wrap_job_line(&wrapped, c, line, name, &ignored) >= 0)
 		text = buf_span(&wrapped);
 	text.len -= line->input.len;
-	if (line->kind == CRONTAB_JOB && cron_command_put_corrected(&corrected, text)) {
+	if (shell_find_text(line->command, "\r") != NULL) {
+		tool_warn(
+		    "%s:%zu: the command has a carriage return; save the file with Unix line ends",
+		    t->where, line->number);
+	} else if (line->kind == CRONTAB_JOB && cron_command_put_corrected(&corrected, text)) {
 		buf_add(&corrected, line->input.p, line->input.len);
 		out_check_memory(&corrected);
 		tool_warn("%s:%zu: this line exits with status 0 even if a command fails; replace "
 		          "it with:",
 		          t->where, line->number);
-		/* The line may be another user's, so it must not send escape sequences to a terminal. */
+		/* Another user's line must not send escape sequences to the terminal. */
 		buf_clear(&wrapped);
 		output_text_put(&wrapped, buf_span(&corrected),
 		                &(struct output_format){.lines_max = 1});

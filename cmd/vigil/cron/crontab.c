@@ -190,10 +190,9 @@ static void list_unmonitored_jobs(const struct cron_sources *s, const struct cro
 	struct job_list l = {.as_json = as_json};
 
 	cron_reserve_names(&l.names, s, only);
-	if (only != NULL)
-		list_crontab_jobs(&l, only, false);
-	for (size_t i = 0; only == NULL && i < s->table_count; i++)
-		list_crontab_jobs(&l, &s->tables[i], true);
+	for (size_t i = 0; i < s->table_count; i++)
+		if (only == NULL || only == &s->tables[i])
+			list_crontab_jobs(&l, &s->tables[i], only == NULL);
 	for (size_t i = 0; only == NULL && i < s->timer_count; i++)
 		list_timer_job(&l, &s->timers[i]);
 	if (l.count > 0)

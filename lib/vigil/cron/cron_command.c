@@ -22,6 +22,7 @@ struct list_part {
 	/* The operator that follows, or SHELL_WORD at the end of the line. */
 	enum shell_token_kind end;
 	bool is_simple;
+	struct span subshell; /* The text between parentheses that begin the part, or empty. */
 };
 
 static int nesting_depth_change(const struct shell_token *t, bool is_first)
@@ -55,6 +56,10 @@ static struct list_part next_list_part(struct span *rest)
 			part.end = t.kind;
 			break;
 		}
+		if (t.kind == SHELL_PARENTHESIS && depth == 1 && part.text.len == 0)
+			part.subshell.p = rest->p;
+		if (depth == 0 && part.subshell.p != NULL && part.subshell.len == 0)
+			part.subshell.len = (size_t)(t.text.p - part.subshell.p);
 		part.text.len = (size_t)(rest->p - part.text.p);
 		if (t.kind != SHELL_WORD && t.kind != SHELL_REDIRECTION)
 			part.is_simple &= shell_is_listed(part.word[0], " [[ ") && depth > 0;
@@ -195,14 +200,8 @@ static bool is_stdout_to_file(struct span r)
 	return redirects_to_file(r, "") || redirects_to_file(r, "1");
 }
 
-/*
- * Returns true if the target is a path to a descriptor, such as /dev/stdout.  The meaning of such a
- * path depends on the order of the redirections.
- */
-static bool redirects_to_fd_path(struct span r)
-{
-	return shell_has_any(r, " /dev/std /dev/fd/ /proc/ ");
-}
+/* The meaning of a path to a descriptor depends on the order of the redirections. */
+#define FD_PATHS " /dev/std /dev/fd/ /proc/ "
 
 struct span cron_command_stderr_redirection(struct span command, bool is_bash)
 {
@@ -218,7 +217,8 @@ struct span cron_command_stderr_redirection(struct span command, bool is_bash)
 	if (o.are_adjacent && is_stdout_to_file(r[0]) && span_is(r[1], span_str("2>&1")))
 		return (struct span){r[0].p, (size_t)(r[1].p + r[1].len - r[0].p)};
 	for (size_t i = 0;
-	     i < OUTPUTS_MAX && !redirects_to_fd_path(r[0]) && !redirects_to_fd_path(r[1]); i++)
+	     i < OUTPUTS_MAX && !shell_has_any(r[0], FD_PATHS) && !shell_has_any(r[1], FD_PATHS);
+	     i++)
 		if (redirects_to_file(r[i], "2") && is_stdout_to_file(r[1 - i]))
 			return r[i];
 	return none;
@@ -244,7 +244,8 @@ static bool needs_pipefail(struct span rest)
 	bool has_pipe = false;
 
 	while (shell_next_token(&rest, &t))
-		if (t.kind == SHELL_WORD && program.len == 0) {
+		if (t.kind == SHELL_WORD &&
+		    (program.len == 0 || shell_is_listed(program, " { ! if then else do "))) {
 			program = shell_base_name(t.text);
 			if (shell_is_listed(program, " head yes grep egrep case ") &&
 			    !span_has_prefix(rest, span_str(" -v ")))
@@ -274,31 +275,38 @@ static bool only_succeeds(const struct list_part *part)
  * Appends a list of commands so that it fails if a command fails, and returns true if that needed
  * a change.  ';' does not become '&&', because "stop; backup; start" must still reach its end.
  */
+/* NOLINTNEXTLINE(misc-no-recursion): CRONTAB_COMMAND_MAX bounds the depth. */
 static bool put_corrected_list(struct buf *b, struct span rest, bool has_errexit)
 {
 	struct list_part part = next_list_part(&rest), next;
 	bool has_work = false, is_tested = false, saves_status = false, is_changed = false;
 
-	for (; !is_changed && part.text.len > 0; part = next) {
+	for (bool is_done = false; !is_done && part.text.len > 0; part = next) {
 		const char *end = part.text.p + part.text.len;
 		bool is_hidden;
 
 		next = next_list_part(&rest);
-		buf_add(b, part.text.p, part.text.len);
+		/* A subshell inherits $failed, which must not decide what runs after it. */
+		if (part.subshell.len > 0 && (!saves_status || next.text.len == 0)) {
+			buf_add(b, part.text.p, (size_t)(part.subshell.p - part.text.p));
+			is_changed |= put_corrected_list(b, part.subshell, has_errexit);
+			part.text.p = part.subshell.p + part.subshell.len;
+		}
+		buf_add(b, part.text.p, (size_t)(end - part.text.p));
 		has_work |= does_work(&part);
 		is_tested |= is_condition_command(&part);
 		is_hidden = has_work && !is_tested &&
 		            (part.end == SHELL_OR || (part.end == SHELL_SEMICOLON && !has_errexit));
 		if (next.text.len == 0) {
-			is_changed = part.end == SHELL_BACKGROUND;
-		} else if (is_hidden && next.end == SHELL_WORD && only_succeeds(&next)) {
-			is_changed = true;
-		} else if (is_hidden && next.end == SHELL_WORD && part.end == SHELL_OR &&
-		           !span_is(part.word[0], next.word[0]) &&
+			is_changed |= part.end == SHELL_BACKGROUND;
+		} else if (is_hidden && rest.len == 0 && only_succeeds(&next)) {
+			is_changed = is_done = true;
+		} else if (is_hidden && rest.len == 0 && part.end == SHELL_OR &&
+		           !(does_work(&part) && span_is(part.word[0], next.word[0])) &&
 		           shell_is_listed(shell_base_name(next.word[0]), reporting_commands)) {
 			buf_printf(b, " || {%s%.*s; exit 1; }", *next.text.p == ' ' ? "" : " ",
 			           (int)next.text.len, next.text.p);
-			is_changed = true;
+			is_changed = is_done = true;
 		} else if (is_hidden && part.end == SHELL_SEMICOLON &&
 		           !shell_is_listed(next.word[0], " exit exec ")) {
 			buf_add_str(b, " || failed=$?;");

@@ -52,9 +52,7 @@ static bool next_quoted_text(struct span *rest, struct span *ret)
 
 static bool parse_setting_line(struct span s, struct crontab_line *ret)
 {
-	struct span name;
-	struct span value;
-	struct span quoted;
+	struct span name, value, quoted;
 
 	if (!next_quoted_text(&s, &name)) {
 		for (name = (struct span){s.p, 0}; name.len < s.len; name.len++)
@@ -266,7 +264,7 @@ int crontab_wrap(struct buf *b, const struct crontab_line *job, const struct cro
 	const struct span errors =
 	    cron_command_stderr_redirection((struct span){script.p + cd_len, script.len - cd_len},
 	                                    shell_has_any(shell, " /bash /zsh "));
-	/* The log may be in the directory.  If that is missing, vigil must still start and report it. */
+	/* The log may be in the directory.  If that is missing, vigil must still report it. */
 	const bool opens_log_first =
 	    cd_len > 0 && errors.len > 0 && !shell_has_any(errors, " /dev/null ");
 	const size_t from = b->len;

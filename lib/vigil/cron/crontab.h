@@ -52,7 +52,7 @@ struct crontab_line {
 };
 
 /*
- * With TZ, cron uses the host's zone while vigil sees another, so EVERY names the host's zone.  With
+ * With TZ, cron uses the host's zone and vigil sees another, so EVERY names the host's zone.  With
  * CRON_TZ, the zone depends on which cron reads the line, so EVERY is a duration.
  */
 enum crontab_zone { CRONTAB_NO_ZONE, CRONTAB_TZ, CRONTAB_CRON_TZ };

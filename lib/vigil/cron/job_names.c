@@ -214,9 +214,7 @@ static void derive_name_from_program(struct command_words *w, size_t i, struct n
 		while (strchr(w->word[operand], ' ') != NULL)
 			operand = skip_option_words(w, operand + 1, "");
 		append_name_part(ret, w->word[i]);
-		if (*w->word[operand] != '\0')
-			append_name_part(ret, w->word[operand]);
-		return;
+		i = operand;
 	}
 	append_name_part(ret, w->word[i]);
 }
@@ -267,20 +265,14 @@ void job_names_done(struct job_names *n)
 void job_names_add(struct job_names *n, struct span name)
 {
 	buf_add(&n->taken, n->user.p, n->user.len);
-	buf_add_char(&n->taken, ':');
-	buf_add(&n->taken, name.p, name.len);
-	buf_add_char(&n->taken, '\0');
+	buf_printf(&n->taken, ":%.*s%c", (int)name.len, name.p, '\0');
 }
 
 static bool is_job_name_in_use(const struct job_names *n, const char *name)
 {
-	const size_t len = n->user.len + 1 + strlen(name) + 1;
-	const char *p = n->taken.data;
-	const char *end = p != NULL ? p + n->taken.len : NULL;
-
-	for (; p < end; p += strlen(p) + 1)
-		if ((size_t)(end - p) >= len && span_is((struct span){p, n->user.len}, n->user) &&
-		    p[n->user.len] == ':' && strcmp(p + n->user.len + 1, name) == 0)
+	for (const char *entry = NULL; span_next_name(buf_span(&n->taken), &entry);)
+		if (span_has_prefix(span_str(entry), n->user) && entry[n->user.len] == ':' &&
+		    strcmp(entry + n->user.len + 1, name) == 0)
 			return true;
 	return false;
 }

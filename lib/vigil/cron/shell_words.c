@@ -102,7 +102,7 @@ bool shell_next_token(struct span *rest, struct shell_token *ret)
 		return false;
 	ret->kind = skip_shell_token(*rest, &end);
 	ret->text = (struct span){rest->p + from, end - from};
-	*rest = (struct span){rest->p + end, rest->len - end};
+	span_take(rest, end);
 	return true;
 }
 

@@ -24,7 +24,7 @@ struct describer {
 int describe_alert(struct describer *d, const struct incident_ref *ref, struct alert *ret,
                    struct err *e);
 
-/* Appends the command for an alert, if the incident's run or else the job's last run has stored it. */
+/* Appends the command for an alert, from the incident's run or else from the job's last run. */
 void describe_command(struct buf *b, struct job_store *store, const struct incident_ref *ref);
 
 #endif

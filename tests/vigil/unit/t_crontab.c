@@ -408,9 +408,9 @@ static void a_corrected_line_prints_what_the_line_printed(void **state)
 		for (uint64_t n = seeded_below(&rand, 5); n > 0; n--) {
 			const char *command = commands[seeded_below(&rand, COUNT(commands))];
 
-			/* A corrected pipeline rightly changes which command follows && or ||. */
+			/* A corrected status rightly changes which command follows && or ||. */
 			buf_printf(&text, "%s%s", command,
-			           strchr(command, '|') != NULL
+			           strpbrk(command, "|;") != NULL
 			               ? ";"
 			               : operators[seeded_below(&rand, COUNT(operators))]);
 		}
