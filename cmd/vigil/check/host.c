@@ -265,13 +265,13 @@ int apply_own_heartbeat(struct jobs *j, const char *store, const struct host_lim
 		    &list, "vigil",
 		    "runs are not recorded: its disk has under 1 MiB or no inode left");
 	hb.problem_count = list.count;
+	jobs_set_local(j);
 	if (jobs_apply_heartbeat(j, &hb, e) < 0)
 		return -1;
 	/*
 	 * Reuse the heartbeat's time.  With a second reading of the clock, this host could appear
 	 * silent to its own check.
 	 */
-	jobs_set_local(j);
 	jobs_tick(j, hb.received_ns);
 	return 0;
 }

@@ -9,14 +9,17 @@ int64_t job_deadline(const struct job_entry *job, int64_t due_ns, bool *ret_miss
 {
 	const struct host_entry *host = job->host;
 	int64_t late_ns = due_ns + job->grace_ns;
-	int64_t postponed_ns;
+	int64_t period_ns, postponed_ns;
 
 	*ret_missed = false;
 	if (host->downtime_end_ns == 0 || late_ns <= host->downtime_begin_ns ||
 	    due_ns > host->downtime_end_ns)
 		return late_ns;
-	postponed_ns =
-	    host->downtime_end_ns + jobs_clamp(job->period_ns, 0, JOBS_HOUR) + job->grace_ns;
+	/* With fixed times, a run by hand may have left only a part of the period. */
+	period_ns = job->period_ns < JOBS_HOUR ? job_longest_gap_ns(span_str(job->every)) : 0;
+	if (period_ns == 0)
+		period_ns = job->period_ns;
+	postponed_ns = host->downtime_end_ns + jobs_clamp(period_ns, 0, JOBS_HOUR) + job->grace_ns;
 	*ret_missed = postponed_ns > late_ns;
 	return *ret_missed ? postponed_ns : late_ns;
 }

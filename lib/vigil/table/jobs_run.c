@@ -395,9 +395,13 @@ void jobs_complete_run(const struct jobs *j, struct run_record *r, schedule_zone
 	r->is_superseded = r->kind == RECORD_ENDED && r->end_ns < job->begin_ns &&
 	                   job->begin_ns <= job->end_ns && job->end_ns <= job->host->time_ns &&
 	                   job->host->time_ns <= now_ns;
-	if (r->every.len > 0 || job->due_ns == 0 || schedule_read(job->every, &s, &ignored) < 0)
+	if (r->every.len == 0 && job->due_ns != 0) {
+		r->every = span_str(job->every);
+		r->grace_ns = job->grace_ns;
+	} else if (r->end != RUN_LOST || !span_is(r->every, span_str(job->every))) {
 		return;
-	r->every = span_str(job->every);
-	r->grace_ns = job->grace_ns;
-	record_set_due_times(r, &s, zone_of(&s));
+	}
+	/* A killed run needs this too, because it could not compute a due time from its end. */
+	if (schedule_read(job->every, &s, &ignored) == 0)
+		record_set_due_times(r, &s, zone_of(&s));
 }

@@ -27,7 +27,8 @@ bool job_is_refused(const struct job_entry *job)
 
 static bool is_same_job_elsewhere(const struct job_entry *job, const struct job_entry *other)
 {
-	return other->host != job->host && strcmp(other->name, job->name) == 0;
+	return !job->host->table->is_local && other->host != job->host &&
+	       strcmp(other->name, job->name) == 0;
 }
 
 enum other_hosts {
