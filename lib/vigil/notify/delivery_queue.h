@@ -1,0 +1,65 @@
+/*
+ * delivery_queue: decides which of a receiver's pending messages are sent, retried or discarded.
+ *
+ * Pure.  `vigil check` runs a round in each check, and the server after each new message or pause.
+ *
+ *  1. Messages are sent from oldest to newest.  The round ends if the receiver is unavailable.
+ *  2. A rejected message holds back only later messages about the same jobs or host problems, so
+ *     that a resolution does not overtake its alert.
+ *  3. A command that is down looks as if it rejected every message.  Until it accepts a message, a
+ *     round therefore tries only the oldest message and the new messages.
+ *  4. A message is discarded after QUEUE_TRIES rejections, but only if it was also rejected right
+ *     after a later message was accepted.  An outage thus loses nothing.
+ *  5. If the oldest message has QUEUE_TRIES rejections without such evidence, all other messages
+ *     are tried as probes.  When a probe is accepted, the messages before it get a last attempt.
+ *     If the receiver has recovered at just that moment, a probe that has overtaken a message with
+ *     the same subject is repeated, so that the receiver ends with the newer state.
+ */
+#ifndef SHOAL_VIGIL_NOTIFY_DELIVERY_QUEUE_H
+#define SHOAL_VIGIL_NOTIFY_DELIVERY_QUEUE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define QUEUE_TRIES         5
+/* A long queue is probed less often, so that a round has at most this many probes on average. */
+#define QUEUE_PROBES        4
+#define QUEUE_SUBJECT_WORDS 64
+
+/* A set of hashes.  A collision only makes a message wait as if it had the same subject. */
+struct subject_set {
+	uint64_t bits[QUEUE_SUBJECT_WORDS];
+};
+
+/* A new message has only an id and subjects.  The next three members must survive a restart. */
+struct queued_message {
+	uint64_t id; /* Positive, and greater than the ids of older messages. */
+	struct subject_set subjects;
+	uint64_t rejections;
+	uint64_t progress; /* For the sender, which may deliver a message in parts. */
+	bool is_refused;   /* True if there is the evidence of rule 4. */
+	bool is_tried;     /* True if it was sent in this round. */
+	bool is_removed;   /* Rounds ignore such a message, so the caller need not delete it. */
+};
+
+enum queue_result { QUEUE_ACCEPTED, QUEUE_REJECTED, QUEUE_UNAVAILABLE };
+
+struct delivery_queue {
+	struct queued_message *messages; /* The caller's array, from oldest to newest. */
+	size_t count;
+	uint64_t probe_credit; /* The number of probes saved up.  It must survive a restart. */
+	uint64_t accepted_id;  /* The newest message that was accepted in this round, or 0. */
+
+	enum queue_result (*send)(void *ctx, struct queued_message *m);
+	/* Removes a message from storage.  `last` is QUEUE_REJECTED if it is discarded. */
+	void (*remove)(void *ctx, const struct queued_message *m, enum queue_result last);
+	void *ctx;
+};
+
+void subject_set_add(struct subject_set *s, uint64_t hash);
+
+/* Runs a round.  Returns QUEUE_ACCEPTED if no message is left, and otherwise the reason. */
+enum queue_result delivery_queue_run(struct delivery_queue *q);
+
+#endif
