@@ -394,6 +394,7 @@ tests:
     values: 1x10
   - series: 'shoal_problem{instance="h1", store="x", part="vigil", id="vigil/job/h1:root:queue"}'
     values: 1x10
+  - {series: 'vigil_jobs{instance="m1"}', values: 1x10}
   promql_expr_test:
   - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
     eval_time: 6m
@@ -402,6 +403,17 @@ tests:
       value: 1
     - labels: '{alertname="ShoalProblem", store="h2:/e", part="evlog", id="evlog/damaged"}'
       value: 1
+
+- name: a failed job is an alert without a vigil server
+  interval: 1m
+  input_series:
+  - series: 'shoal_problem{instance="h1", store="x", part="vigil", id="vigil/job/h1:root:a"}'
+    values: 1x10
+  promql_expr_test:
+  - expr: count by (alertname, id) (ALERTS{alertstate="firing"})
+    eval_time: 6m
+    exp_samples:
+    - {labels: '{alertname="ShoalProblem", id="vigil/job/h1:root:a"}', value: 1}
 
 - name: a breaker is an alert if it stays open for five minutes
   interval: 1m

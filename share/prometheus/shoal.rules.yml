@@ -198,14 +198,17 @@ groups:
 
   # This rule covers the problems that have no rule of their own.  A PostgreSQL server that is down
   # is one problem, although it makes several stores unavailable, and so is a cluster without a
-  # leader that holds the locks.
+  # leader that holds the locks.  Jobs have their own rule only if a vigil server is scraped.
   - alert: ShoalProblem
     expr: |
       max by (store, part, id) (
         shoal_problem{
           part!~"raftd|chordd",
           id!~"sagarun/(stuck|stuck-jobs|no-worker)/.*|evlog/(lag|parked)/.*",
-          id!~"breaker/open/.*|vigil/job/.*|(evlog|breaker|vigil)/more"}
+          id!~"breaker/open/.*|(evlog|breaker)/more"}
+        unless (
+          shoal_problem{id=~"vigil/(job/.*|more)|vigil-server/receiver/.*"}
+            and on () (vigil_jobs or up{job=~"vigil.*"}))
         unless on (instance) instance:shoal_stale
         unless (
           shoal_problem{part!="postgresql", store=~".*postgresql://.*", id=~"[^/]*/unavailable"}
