@@ -10,7 +10,8 @@ DOCS = $(wildcard README.md NEWS.md SECURITY.md CONTRIBUTING.md LICENSE share/cr
 source_dirs := lib|cmd|tests|scripts|mk|man|share|debian|completions
 unlink_sources := s,\[([^]]*)\]\((\.\./)*(($(source_dirs))/[^)]*|Makefile)\),\1,g
 # Units of systemd, where it looks for them.
-SERVICES := $(if $(filter /usr /usr/local,$(PREFIX)),$(notdir $(wildcard share/systemd/*.service)))
+SERVICES := $(if $(filter /usr /usr/local,$(PREFIX)),$(notdir \
+	$(wildcard share/systemd/*.service share/systemd/*.path)))
 INSTALLED = $(TOOLS:%=bin/%) $(GUARDS:%=bin/%) $(HELPERS:%=libexec/shoal/%) \
 	$(DATA:share/%=share/shoal/%) \
 	$(DOCS:%=share/doc/shoal/%) \

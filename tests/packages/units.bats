@@ -76,6 +76,23 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[ "$output" = "$PWD/receivers" ]
 }
 
+@test "vigil's copy of the receivers follows the file, unless a drop-in names another file" {
+	[ "$(id -u)" = 0 ] || skip 'by design: only root renews the copy'
+	export OPTIONS=VIGIL_RECEIVERS RUNTIME_DIRECTORY=$PWD/run
+	renew() { PATH=$PWD/bin:$PATH "$top/share/systemd/unit" --receivers file run/receivers; }
+	mkdir run
+	[ "$("$top/share/systemd/unit" vigil printenv)" = "$PWD/run/receivers" ]
+	printf '#!/bin/sh\necho LoadCredential=receivers:file\n' >bin/systemctl
+	chmod +x bin/systemctl
+	echo 'command true' >file
+	renew
+	vigil notify --test --receivers run/receivers
+	echo 'echo LoadCredential=receivers:other' >>bin/systemctl
+	echo 'command false' >file
+	renew
+	[ "$(<run/receivers)" = 'command true' ]
+}
+
 @test "a reload fails if a credential that the daemon uses has changed" {
 	check() { "$top/share/systemd/unit" --reload x.service copies key:key own-key:own; }
 	mkdir copies
