@@ -3,6 +3,7 @@
 #define SHOAL_NET_CLIENT_SMTP_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/err.h"
 #include "base/span.h"
@@ -18,12 +19,19 @@ struct smtp_request {
 	struct span mail; /* The headers and the body.  Each line ends in CRLF. */
 	const char
 	    *ca_file; /* Certificates that are trusted in addition to the system's, or NULL. */
+	/*
+	 * A bit for each recipient that has the mail.  The call skips these recipients and updates
+	 * the set.  All recipients from the 64th on share the last bit.
+	 */
+	uint64_t done;
 
+	struct err refusal; /* Result: the error of a refused recipient, or zeros. */
+	bool is_deferred;   /* Result: true if a recipient was refused only temporarily. */
 	unsigned status; /* Result: the code of the server's last reply, or 0 if there was none. */
 };
 
 /*
- * Sends the mail to all recipients, or to none if the server refuses any of them.  Fails with
+ * Sends the mail to the recipients that the server accepts, and succeeds if any recipient has it.  A path in the URL is the name for EHLO, which is otherwise the full host name.  Fails with
  * ENOTSUP if libcurl is missing, EKEYREJECTED if the server's certificate is not trusted, ENOMEM or
  * EIO.
  */
