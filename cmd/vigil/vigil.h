@@ -92,6 +92,7 @@ struct host_limits {
 	/* Further host problems that the collector has found (collect.h). */
 	const struct host_problem *problems;
 	size_t problem_count;
+	const struct dispatcher *receivers;
 };
 
 /*

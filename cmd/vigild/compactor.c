@@ -17,9 +17,7 @@ static int compact_store_at_path(const char *path, bool force, struct err *e)
 }
 
 /*
- * Compacts both stores.  Reading their paths on this thread is safe, as they never change.  The
- * outbox is compacted by force, so a target that is more than OUTBOX_KEPT notifications behind
- * loses the older notifications.
+ * Compacts both stores.  Reading their paths on this thread is safe, as they never change.
  */
 static void compact_stores_on_worker(uv_work_t *work)
 {

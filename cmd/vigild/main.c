@@ -14,7 +14,6 @@
 #include "os/clock.h"
 #include "os/dir_lock.h"
 #include "ping_job.h"
-#include "tool/config_file.h"
 #include "tool/env_duration.h"
 #include "tool/log_env.h"
 #include "tool/out.h"
@@ -63,9 +62,12 @@ static void open_vigild_data(void *ctx)
 		tool_die(TOOL_CANTCREAT, &e);
 	workdir_close(&dir);
 	if (job_store_open(&d->store, d->dir.data, true, now_ns, &e) < 0 ||
-	    outbox_open(&d->outbox, d->dir.data, now_ns, &e) < 0 || targets_open(d, &e) < 0 ||
+	    outbox_open(&d->outbox, d->dir.data, now_ns, &e) < 0 ||
 	    uuids_open(&d->uuids, d->dir.data, &d->service.serve.log, &e) < 0)
 		tool_fail(&e);
+	if (outbox_convert_cursors(d, &e) < 0)
+		vigild_log_error(d, LOG_ERROR, "old notifications wait for the next start", &e);
+	targets_open(d, 0);
 	jobs_set_silence_timeout(d->store.jobs, d->silence_ns);
 	jobs_set_reminder_interval(d->store.jobs, d->notifier.reminder_ns);
 }
@@ -119,7 +121,7 @@ static void close_vigild_data(void *ctx)
 {
 	struct vigild *d = ctx;
 
-	targets_enqueue_forgotten(d);
+	dispatcher_add_forgotten(d->targets.receivers, d->store.jobs, clock_wall_ns());
 	vigild_save_job_table(d);
 	targets_close(&d->targets);
 	alertmanagers_close(&d->managers);
@@ -260,27 +262,17 @@ static void warn_about_risky_options(struct vigild *d)
 		    NULL, 0);
 }
 
-static void read_receivers(struct targets *t)
-{
-	char found[PATH_MAX];
-	const char *path = t->file_option != NULL
-	                       ? t->file_option
-	                       : config_file_find(RECEIVERS_VARIABLE, RECEIVERS_FILE, found);
-	struct err e;
-
-	if ((path != NULL && receiver_list_read(&t->file, path, &e) < 0) || targets_init(t, &e) < 0)
-		tool_die(TOOL_CONFIG, &e);
-}
-
 static int run_server(struct opts *o)
 {
 	static struct vigild d = {
 	    .notifier = {.gather_ns = NOTIFIER_GATHER_NS},
 	    .ping_defaults = {.every = PING_EVERY, .grace_ns = PING_GRACE_NS}};
+	struct err e;
 
 	d.notifier.reminder_ns = env_duration_ns("VIGIL_REMIND");
 	service_parse_options(&d.service, &service, o, &d);
-	read_receivers(&d.targets);
+	if (targets_read(&d.targets, &e) < 0)
+		tool_die(TOOL_CONFIG, &e);
 	warn_about_risky_options(&d);
 	(void)setenv("UV_THREADPOOL_SIZE", THREADS, 0);
 	return service_run(&d.service, &d, &d);

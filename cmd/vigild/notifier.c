@@ -50,20 +50,18 @@ static int collect_pending_alerts(struct new_notification *m, int64_t now_ns, st
 
 /* ---- The notification */
 
-static int put_notification_in_outbox(struct new_notification *m, int64_t now_ns, struct err *e)
+static void add_notification_to_history(struct new_notification *m, int64_t now_ns)
 {
 	struct buf b = {0};
-	int r;
 
 	notification_put(&b, m->alerts, m->count, m->d->url, now_ns);
-	r = buf_ok(&b, e);
-	if (r == 0)
-		r = outbox_put(&m->d->outbox, buf_span(&b), now_ns, e);
-	if (r == 1 && m->d->outbox.held_count == 1)
+	if (!b.failed)
+		outbox_put(&m->d->outbox, buf_span(&b), now_ns);
+	if (m->d->outbox.held_count == 1)
 		vigild_log_error(m->d, LOG_ERROR,
-		                 "cannot write notifications to disk; sending them from memory", e);
+		                 "cannot write notifications to disk; sending them from memory",
+		                 &m->d->outbox.why);
 	buf_done(&b);
-	return r < 0 ? -1 : 0;
 }
 
 static int commit_notified_records(struct new_notification *m, struct err *e)
@@ -81,8 +79,9 @@ static int make_notification(struct new_notification *m, struct err *e)
 	m->alerts = arena_alloc(&m->memory, m->count, sizeof(*m->alerts), e);
 	m->records = arena_alloc(&m->memory, m->count, sizeof(*m->records), e);
 	if (m->alerts == NULL || m->records == NULL || collect_pending_alerts(m, now_ns, e) < 0 ||
-	    put_notification_in_outbox(m, now_ns, e) < 0)
+	    dispatcher_add_alerts(m->d->targets.receivers, m->alerts, m->count, m->d->url, e) < 0)
 		return -1;
+	add_notification_to_history(m, now_ns);
 	/*
 	 * After a failure, job_store_commit() has still applied the records to the table, so the
 	 * notification is not made again before a restart.

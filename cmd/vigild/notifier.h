@@ -3,7 +3,7 @@
  *
  * Alerts and resolutions that arise within a few seconds are combined into one notification.  If a
  * disk that many jobs need is full, users are thus notified only once.  Nothing counts as sent
- * before its notification is in the outbox.
+ * before its notification is queued.
  */
 #ifndef SHOAL_VIGILD_NOTIFIER_H
 #define SHOAL_VIGILD_NOTIFIER_H

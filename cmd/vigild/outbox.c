@@ -1,17 +1,20 @@
 #include "outbox.h"
 
-#include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/id.h"
+#include "evlog/cursor/cursor.h"
 #include "evlog/read/read.h"
 #include "evlog/shrink/retain.h"
+#include "os/clock.h"
 #include "os/rand.h"
-#include "vigil/store/job_store.h"
+#include "vigild.h"
 
-#define STREAM  "messages"
-#define SEGMENT (16u << 20)
+#define STREAM    "messages"
+#define SEGMENT   (16u << 20)
+/* If a cursor is damaged, the notifications of this recent period are sent again. */
+#define REPEAT_NS (86400 * CLOCK_NS_PER_SEC)
 
 static int append_outbox_event(struct outbox *o, const char *stream, const char *type,
                                struct span data, int64_t now_ns, struct err *e)
@@ -52,10 +55,9 @@ int outbox_open(struct outbox *o, const char *dir, int64_t now_ns, struct err *e
 	struct buf path = {0};
 	bool is_new;
 
-	*o = (struct outbox){.commit = commit_new(),
-	                     .held = calloc(OUTBOX_HELD_MAX, sizeof(*o->held))};
+	*o = (struct outbox){.commit = commit_new()};
 	buf_printf(&path, "%s/" STREAM "%c", dir, '\0');
-	if (o->commit == NULL || o->held == NULL || buf_ok(&path, e) < 0) {
+	if (o->commit == NULL || buf_ok(&path, e) < 0) {
 		buf_done(&path);
 		return err_set(e, ENOMEM, "out of memory");
 	}
@@ -74,106 +76,89 @@ void outbox_close(struct outbox *o)
 	if (o->events != NULL)
 		evlog_close(o->events);
 	commit_free(o->commit);
-	for (size_t i = 0; i < o->held_count; i++)
-		buf_done(&o->held[i]);
-	free(o->held);
-	*o = (struct outbox){0};
-}
-
-static int hold_notification_in_memory(struct outbox *o, struct span message, struct err *e)
-{
-	struct buf copy = {0};
-
-	if (o->held_count == OUTBOX_HELD_MAX)
-		return -1;
-	buf_add(&copy, message.p, message.len);
-	if (buf_ok(&copy, e) < 0)
-		return -1;
-	if (o->held_count == 0)
-		o->held_from = outbox_last_durable(o) + 1;
-	o->held[o->held_count++] = copy;
-	o->why = *e;
-	return 1;
+	buf_done(&o->held);
 }
 
 void outbox_flush_held(struct outbox *o, int64_t now_ns)
 {
-	while (o->held_count > 0) {
-		struct buf *first = &o->held[0];
-
-		if (append_outbox_event(o, STREAM, "MessageMade", buf_span(first), now_ns,
-		                        &o->why) < 0)
-			return;
-		buf_done(first);
-		o->held_from++;
+	while (o->held_count > 0 &&
+	       append_outbox_event(o, STREAM, "MessageMade", span_str(o->held.data), now_ns,
+	                           &o->why) == 0) {
+		buf_consume(&o->held, strlen(o->held.data) + 1);
 		o->held_count--;
-		memmove(first, first + 1, o->held_count * sizeof(*first));
 	}
 }
 
-int outbox_put(struct outbox *o, struct span message, int64_t now_ns, struct err *e)
+void outbox_put(struct outbox *o, struct span message, int64_t now_ns)
 {
+	if (o->held_count < OUTBOX_HELD_MAX && buf_reserve(&o->held, message.len + 1) != NULL) {
+		buf_add(&o->held, message.p, message.len);
+		buf_add_char(&o->held, '\0');
+		o->held_count++;
+	}
 	outbox_flush_held(o, now_ns);
-	*e = o->why;
-	if (o->held_count == 0 &&
-	    append_outbox_event(o, STREAM, "MessageMade", message, now_ns, e) == 0)
-		return 0;
-	return hold_notification_in_memory(o, message, e);
 }
 
-static int next_held_notification(const struct outbox *o, uint64_t after, uint64_t *ret_sequence,
-                                  struct buf *to, struct err *e)
+/* ---- Converting cursors */
+
+/* `state` is NULL if the cursor is damaged.  The ids depend only on the events. */
+static int copy_pending_messages(struct vigild *d, const struct receiver *to,
+                                 const struct cursor_state *state, int queue, struct err *e)
 {
-	size_t i = after < o->held_from ? 0 : after + 1 - o->held_from;
+	struct evlog *events = d->outbox.events;
+	uint64_t id = 0;
 
-	if (i >= o->held_count)
-		return 0;
-	*ret_sequence = o->held_from + i;
-	buf_add(to, o->held[i].data, o->held[i].len);
-	return buf_ok(to, e) < 0 ? -1 : 1;
-}
+	for (uint64_t at = state != NULL ? state->sequence + 1 : 1; at <= evlog_durable(events);
+	     at++) {
+		struct frame f;
+		const int r = evlog_get(events, at, &f, e);
 
-int outbox_next(struct outbox *o, uint64_t after, uint64_t *ret_sequence, struct buf *to,
-                struct err *e)
-{
-	uint64_t last = outbox_last_durable(o);
-	struct frame f;
-	int r = 0;
-
-	for (uint64_t at = after + 1; at <= last; at++) {
-		*ret_sequence = at;
-		r = evlog_get(o->events, at, &f, e);
 		if (r < 0)
-			return -1;
-		if (r == 0 || !frame_is_event(&f) || !span_is(f.stream, span_str(STREAM)))
+			vigild_log_error(d, LOG_ERROR,
+			                 "skipping a notification that cannot be read", e);
+		if (r <= 0 || !frame_is_event(&f) || !span_is(f.stream, span_str(STREAM)) ||
+		    !delivery_is_wanted(to, f.data) ||
+		    (state == NULL && (int64_t)f.time_ns < clock_wall_ns() - REPEAT_NS))
 			continue;
-		buf_add(to, f.data.p, f.data.len);
-		return buf_ok(to, e) < 0 ? -1 : 1;
+		id = f.time_ns > id ? f.time_ns : id + 1;
+		if (queue_dir_write(queue, id, f.data, e) < 0)
+			return -1;
 	}
-	return next_held_notification(o, after, ret_sequence, to, e);
+	return 0;
 }
 
-uint64_t outbox_last_before(struct outbox *o, int64_t time_ns)
+/* A receiver's cursor is named KIND-NUMBER, and its `program` is the hash of the receiver. */
+static int convert_cursor(const struct cursor_id *id, const struct cursor_state *state, bool held,
+                          void *arg, struct err *e)
 {
-	uint64_t at = outbox_last_durable(o);
-	struct err ignored;
-	struct frame f;
+	struct span number = span_str(id->name);
+	const struct span kind = span_cut(&number, '-');
+	struct receiver to = {.kind = span_is(kind, span_str("notify"))
+	                                  ? RECEIVER_COMMAND
+	                                  : receiver_kind_named(kind)};
+	char name[QUEUE_DIR_NAME_SIZE];
+	struct vigild *d = arg;
+	int pending, queue, r;
 
-	for (; at > 0; at--) {
-		int r = evlog_get(o->events, at, &f, &ignored);
-
-		if (r == 0 || (r > 0 && (int64_t)f.time_ns < time_ns))
-			break;
-	}
-	return at;
+	if (held || id->members != 0 || to.kind == RECEIVER_KINDS || number.p == NULL)
+		return 0;
+	if (state == NULL)
+		log_event(&d->service.serve.log, LOG_WARN,
+		          "a damaged cursor was replaced; the messages of the last 24 hours are "
+		          "sent again",
+		          NULL, 0);
+	snprintf(to.label, sizeof(to.label), "%s-%.3s", receiver_kind_name(to.kind), number.p);
+	snprintf(name, sizeof(name), QUEUE_DIR_FORMAT, to.label,
+	         (uintmax_t)(state != NULL ? strtoull(state->program, NULL, 16) : 0));
+	pending = queue_dir_open(d->store.dir, QUEUE_DIR_PARENT, true, e);
+	queue = pending >= 0 ? queue_dir_open(pending, name, true, e) : -1;
+	r = queue >= 0 ? copy_pending_messages(d, &to, state, queue, e) : -1;
+	file_close(&io_os, queue);
+	file_close(&io_os, pending);
+	return r < 0 ? -1 : cursor_remove(d->outbox.events, id, e);
 }
 
-uint64_t outbox_last_durable(const struct outbox *o)
+int outbox_convert_cursors(struct vigild *d, struct err *e)
 {
-	return evlog_durable(o->events);
-}
-
-uint64_t outbox_last(const struct outbox *o)
-{
-	return o->held_count > 0 ? o->held_from + o->held_count - 1 : outbox_last_durable(o);
+	return cursor_each(d->outbox.events, convert_cursor, d, e);
 }

@@ -19,13 +19,13 @@ size_t vigild_make_server_problem(struct host_problem *problem, const char *text
 	return text[0] != '\0';
 }
 
-void vigild_apply_proxy_heartbeat(struct vigild *d, struct span host, const char *text,
-                                  int64_t now_ns)
+static void apply_heartbeat_with_problems(struct vigild *d, struct span host,
+                                          const struct host_problem *problems, size_t count,
+                                          int64_t now_ns)
 {
-	struct host_problem problem;
 	struct heartbeat hb = {.host = host,
-	                       .problems = &problem,
-	                       .problem_count = vigild_make_server_problem(&problem, text),
+	                       .problems = problems,
+	                       .problem_count = count,
 	                       .received_ns = now_ns,
 	                       .time_ns = now_ns,
 	                       .boot_ns = clock_boot_ns()};
@@ -35,6 +35,15 @@ void vigild_apply_proxy_heartbeat(struct vigild *d, struct span host, const char
 	heartbeat_compare_with_previous(&hb, d->store.jobs);
 	if (jobs_apply_heartbeat(d->store.jobs, &hb, &e) < 0)
 		vigild_log_error(d, LOG_WARN, "cannot add a host to the job table", &e);
+}
+
+void vigild_apply_proxy_heartbeat(struct vigild *d, struct span host, const char *text,
+                                  int64_t now_ns)
+{
+	struct host_problem problem;
+
+	apply_heartbeat_with_problems(d, host, &problem, vigild_make_server_problem(&problem, text),
+	                              now_ns);
 }
 
 void vigild_save_job_table(struct vigild *d)
@@ -91,11 +100,18 @@ static void check_own_health(struct vigild *d)
 static void check_hosts_for_silence(struct vigild *d, int64_t now_ns)
 {
 	const struct jobs *jobs = d->store.jobs;
-	char self[RECORD_HOST_MAX + 1];
+	char *self = d->targets.own_host;
+	struct host_problem problems[DISPATCHER_PROBLEMS_MAX + 2];
+	size_t count = dispatcher_list_problems(d->targets.receivers, problems);
 
+	count += vigild_make_server_problem(&problems[count], d->own_problem);
+	if (d->targets.file_error.code != 0)
+		problems[count++] = (struct host_problem){
+		    .name = "receivers",
+		    .text = "the edited file is not used; the server's log has the error"};
 	peers_own_name(self, SELF_PREFIX);
-	if (d->own_problem[0] != '\0' || jobs_host_named(jobs, self) != NULL)
-		vigild_apply_proxy_heartbeat(d, span_str(self), d->own_problem, now_ns);
+	if (count > 0 || jobs_host_named(jobs, self) != NULL)
+		apply_heartbeat_with_problems(d, span_str(self), problems, count, now_ns);
 	for (size_t i = 0; i < jobs_host_count(jobs); i++) {
 		const char *name = jobs_host_at(jobs, i)->name;
 
@@ -134,7 +150,7 @@ void vigild_do_periodic_work(struct vigild *d, int64_t now_ns)
 	int64_t before_ns = d->worked_ns;
 
 	d->worked_ns = now_ns;
-	targets_enqueue_forgotten(d);
+	dispatcher_add_forgotten(d->targets.receivers, d->store.jobs, now_ns);
 	if (has_interval_elapsed(before_ns, now_ns, SELF_SECONDS))
 		check_own_health(d);
 	check_hosts_for_silence(d, now_ns);
@@ -147,7 +163,7 @@ void vigild_do_periodic_work(struct vigild *d, int64_t now_ns)
 		if (job_store_compaction_is_due(&d->store, now_ns))
 			compactor_start(d);
 	}
-	if (d->targets.count + d->managers.count > 0)
+	if (targets_follow_file(d) && d->targets.count + d->managers.count > 0)
 		notifier_poll(d);
 	targets_deliver_pending(d);
 }

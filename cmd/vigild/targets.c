@@ -1,497 +1,227 @@
 #include "targets.h"
 
-#include <errno.h>
-#include <stdio.h>
-#include <string.h>
+#include <stdlib.h>
 
-#include "base/count.h"
+#include "base/backoff.h"
+#include "base/container_of.h"
+#include "base/hash.h"
 #include "net/client/post.h"
 #include "os/clock.h"
-#include "tool/tool.h"
-#include "vigil/table/jobs_forgotten.h"
+#include "os/secret.h"
+#include "tool/config_file.h"
+#include "tool/proxy_env.h"
 #include "vigild.h"
 
-static void add_targets(struct targets *t, const struct receiver_list *from)
-{
-	for (size_t i = 0; i < from->count; i++) {
-		const struct receiver *r = &from->list[i];
-		unsigned number = 1;
+/* A changed file is read only after this time, because an editor may still be writing it. */
+#define SETTLE_NS (CLOCK_NS_PER_SEC / 2)
 
-		for (size_t k = 0; k < t->count; k++)
-			number += t->list[k].receiver->kind == r->kind;
-		t->list[t->count++] = (struct notify_target){
-		    .receiver = r,
-		    .is_option = from == &t->options,
-		    .number = number,
-		    .delivery = {
-			.receiver = r, .ca_file = tool_env("SHOAL_CA_FILE"), .stop = &t->stop}};
+/* Neither the command nor the full URL is logged, because both often contain a secret. */
+static void put_target_name(struct buf *to, const struct targets *t, const char *label)
+{
+	const size_t first_option = t->count - t->options.count;
+	const struct receiver *list = t->receivers->all.list;
+	size_t i = 0;
+
+	while (i < t->count && list[i].label != label)
+		i++;
+	if (i >= first_option && i < t->count)
+		buf_printf(to, "--%s %s", list[i].kind == RECEIVER_COMMAND ? "notify" : "webhook",
+		           strchr(t->options.list[i - first_option].label, '-') + 1);
+	else
+		buf_add_str(to, label);
+	if (i < t->count && receiver_http_url(&list[i]) != NULL) {
+		buf_add_str(to, ", ");
+		post_put_origin(to, receiver_http_url(&list[i]));
 	}
+	buf_add_char(to, '\0');
 }
 
-int targets_init(struct targets *t, struct err *e)
+static void log_queue_event(void *ctx, enum queue_event event, const char *label, const char *why)
 {
-	if (t->options.count + t->file.count > TARGETS_MAX)
-		return err_set(e, E2BIG, "there are more than %d receivers", TARGETS_MAX);
-	add_targets(t, &t->options);
-	add_targets(t, &t->file);
-	return 0;
-}
-
-/* Returns the word with which the names of the cursors for this kind of receiver begin. */
-static const char *cursor_prefix(enum receiver_kind kind)
-{
-	return kind == RECEIVER_COMMAND ? "notify" : receiver_kind_name(kind);
-}
-
-static bool is_cursor_of_kind(const char *name, enum receiver_kind kind)
-{
-	struct span rest = span_str(name);
-
-	return span_is(span_cut(&rest, '-'), span_str(cursor_prefix(kind))) && rest.p != NULL;
-}
-
-/*
- * Logs an event about a target.  Neither the command nor the full URL is logged, because both often
- * contain a secret.
- */
-static void log_target_event(const struct notify_target *t, enum log_level level, const char *what)
-{
-	const char *url = receiver_http_url(t->receiver);
+	static const char *const texts[] = {
+	    [QUEUE_FAILED] = "cannot deliver a notification; retrying",
+	    [QUEUE_DISCARDED] = "skipping a notification that the target keeps rejecting",
+	    [QUEUE_OVERFLOWED] = "too many notifications are pending; discarding the oldest",
+	    [QUEUE_LOST] = "a notification is lost: it can be neither stored nor delivered",
+	    [QUEUE_NOT_OPENED] = "cannot open a queue; sending its notifications from memory",
+	    [QUEUE_NOT_REMOVED] = "cannot record that a notification was delivered",
+	    [QUEUE_EXPIRED] = "a target no longer exists"};
+	const struct vigild *d = ctx;
 	struct buf name = {0};
 
-	if (t->is_option)
-		buf_printf(&name, "--%s %u", cursor_prefix(t->receiver->kind), t->number);
-	else
-		buf_add_str(&name, t->receiver->label);
-	if (url != NULL) {
-		buf_add_str(&name, ", ");
-		post_put_origin(&name, url);
-	}
-	buf_add_char(&name, '\0');
+	put_target_name(&name, &d->targets, label);
 	log_event(
-	    &t->d->service.serve.log, level, what,
+	    &d->service.serve.log, event == QUEUE_FAILED ? LOG_WARN : LOG_ERROR, texts[event],
 	    (const struct log_field[]){{.name = "target", .text = name.failed ? "" : name.data},
-	                               {.name = "message", .number = (int64_t)t->sequence},
-	                               {.name = "error", .text = t->error.msg}},
-	    3);
+	                               {.name = "error", .text = why}},
+	    2);
 	buf_done(&name);
 }
 
-/* ---- Cursors. */
+/* ---- The receivers file */
 
-static bool is_cursor_name_in_use(const struct targets *t, const char *name)
+/* Returns the path or NULL, and updates t->seen_version.  A pipe never counts as changed. */
+static const char *find_receivers_file(struct targets *t, char found[PATH_MAX])
 {
-	for (size_t i = 0; i < t->count; i++)
-		if (strcmp(t->list[i].name, name) == 0)
-			return true;
-	return false;
-}
+	const char *path = t->file_option != NULL
+	                       ? t->file_option
+	                       : config_file_find(RECEIVERS_VARIABLE, RECEIVERS_FILE, found);
+	struct buf text = {0};
+	uint64_t version = 0;
+	struct err ignored;
+	struct stat st;
 
-/* An existing cursor.  Its `program` field holds a hash that identifies the target that used it. */
-struct old_cursor {
-	char name[sizeof(((struct notify_target *)0)->name)];
-	char program[CURSOR_PROGRAM_LEN + 1];
-	bool is_used;
-};
-
-struct old_cursors {
-	struct old_cursor list[4 * TARGETS_MAX];
-	size_t count;
-};
-
-static void format_target_hash(char to[CURSOR_PROGRAM_LEN + 1], const struct receiver *r)
-{
-	snprintf(to, CURSOR_PROGRAM_LEN + 1, "%032jx", (uintmax_t)receiver_hash(r));
-}
-
-static int add_existing_cursor(const struct cursor_id *id, const struct cursor_state *state,
-                               bool held, void *arg, struct err *e)
-{
-	struct old_cursors *old = arg;
-	struct old_cursor *c = &old->list[old->count];
-
-	(void)held;
-	(void)e;
-	if (old->count == COUNT(old->list) || id->members != 0 ||
-	    strlen(id->name) >= sizeof(c->name))
-		return 0;
-	*c = (struct old_cursor){.is_used = false};
-	memcpy(c->name, id->name, strlen(id->name));
-	if (state != NULL)
-		memcpy(c->program, state->program, sizeof(c->program));
-	old->count++;
-	return 0;
-}
-
-static struct old_cursor *find_existing_cursor(struct old_cursors *old, const char *name)
-{
-	for (size_t i = 0; i < old->count; i++)
-		if (strcmp(old->list[i].name, name) == 0)
-			return &old->list[i];
-	return NULL;
-}
-
-/*
- * Finds the cursor that the target used before, regardless of its current position on the command
- * line.
- */
-static void find_previous_cursor(struct notify_target *t, struct old_cursors *old)
-{
-	char program[CURSOR_PROGRAM_LEN + 1];
-
-	format_target_hash(program, t->receiver);
-	for (size_t i = 0; i < old->count; i++) {
-		struct old_cursor *c = &old->list[i];
-
-		if (c->is_used || !is_cursor_of_kind(c->name, t->receiver->kind) ||
-		    strcmp(c->program, program) != 0)
-			continue;
-		c->is_used = true;
-		memcpy(t->name, c->name, sizeof(t->name));
-		return;
+	if (path != NULL && stat(path, &st) == 0 && S_ISREG(st.st_mode)) {
+		(void)secret_read(path, RECEIVERS_FILE_MAX, &text, &ignored);
+		version = (uint64_t)crc32c(st.st_mode, text.data, text.len) + 1;
 	}
+	secret_done(&text);
+	if (version != t->seen_version)
+		t->seen_ns = clock_mono_ns();
+	t->seen_version = version;
+	return path;
 }
 
-/*
- * Chooses a cursor for a new target: the cursor of its position if that cursor's target no longer
- * exists, and otherwise a new cursor.
- */
-static void choose_cursor_for_new_target(struct notify_target *t, struct old_cursors *old,
-                                         const struct targets *all)
+int targets_read(struct targets *t, struct err *e)
 {
-	const char *kind = cursor_prefix(t->receiver->kind);
-	char name[sizeof(t->name)];
-	struct old_cursor *c;
+	char found[PATH_MAX];
+	const char *path = find_receivers_file(t, found);
+	struct receiver_list all = {0};
+	int r = path != NULL ? receiver_list_read(&all, path, e) : 0;
 
-	snprintf(name, sizeof(name), "%s-%u", kind, t->number);
-	c = find_existing_cursor(old, name);
-	if (c != NULL && !c->is_used)
-		c->is_used = true;
-	else
-		for (unsigned number = 1; c != NULL || is_cursor_name_in_use(all, name); number++) {
-			snprintf(name, sizeof(name), "%s-%u", kind, number);
-			c = find_existing_cursor(old, name);
-		}
-	memcpy(t->name, name, sizeof(t->name));
-}
-
-/*
- * Replaces a damaged cursor.  Its position is lost, so recent notifications are sent again: a
- * repeated alert does less harm than a missing alert.
- */
-static int replace_damaged_cursor(struct notify_target *t, const struct cursor_id *id,
-                                  struct err *e)
-{
-	struct outbox *outbox = &t->d->outbox;
-	bool is_new;
-
-	t->error = *e;
-	if (cursor_remove(outbox->events, id, e) < 0)
+	t->read_version = t->seen_version;
+	for (size_t i = 0; i < t->options.count && r == 0; i++)
+		r = receiver_list_add(&all, &t->options.list[i], e);
+	if (r < 0) {
+		receiver_list_done(&all);
 		return -1;
-	t->cursor = cursor_open(outbox->events, id, 0, &is_new, e);
-	if (t->cursor == NULL)
-		return -1;
-	t->delivered = outbox_last_before(outbox, clock_wall_ns() - TARGETS_REPEAT_NS);
-	t->sequence = t->delivered + 1;
-	log_target_event(
-	    t, LOG_WARN,
-	    "a damaged cursor was replaced; the messages of the last 24 hours are sent again");
-	return 0;
-}
-
-static int open_target_cursor(struct vigild *d, struct notify_target *t, struct err *e)
-{
-	const struct cursor_id id = {.name = t->name};
-	bool is_new;
-
-	t->d = d;
-	/* Save the cursor at once, because it may be new or may have belonged to another target. */
-	t->save_after_ns = 1;
-	t->cursor = cursor_open(d->outbox.events, &id, 0, &is_new, e);
-	if (t->cursor == NULL)
-		return e->code == EVLOG_DAMAGED ? replace_damaged_cursor(t, &id, e) : -1;
-	t->delivered = is_new ? outbox_last(&d->outbox) : cursor_state(t->cursor)->sequence;
-	return 0;
-}
-
-/*
- * Saves the cursor, but not past the last notification on disk.  Notifications that are only in
- * memory may get different sequence numbers.
- */
-static int save_target_cursor(struct notify_target *t, struct err *e)
-{
-	const struct cursor_id id = {.name = t->name};
-	uint64_t kept = outbox_last_durable(&t->d->outbox);
-	uint64_t to = t->delivered < kept ? t->delivered : kept;
-	bool is_new;
-
-	t->save_after_ns = to < t->delivered ? clock_mono_ns() + TARGETS_PAUSE_NS : 0;
-	if (t->cursor == NULL)
-		t->cursor = cursor_open(t->d->outbox.events, &id, 0, &is_new, e);
-	if (t->cursor != NULL) {
-		if (cursor_state(t->cursor)->sequence == to && to < t->delivered)
-			return 0;
-		cursor_state(t->cursor)->sequence = to;
-		format_target_hash(cursor_state(t->cursor)->program, t->receiver);
-		if (cursor_save(t->cursor, clock_wall_ns(), e) == 0)
-			return 0;
-		/*
-		 * A cursor cannot be saved again after a failure, so close it and reopen it next
-		 * time.
-		 */
-		cursor_close(t->cursor);
-		t->cursor = NULL;
 	}
-	t->save_after_ns = clock_mono_ns() + TARGETS_PAUSE_NS;
-	return -1;
-}
-
-/*
- * Removes the cursor of a target that no longer exists.  If the target returns, it counts as new
- * and gets no old notifications, so none need to be retained for it.
- */
-static int remove_cursor_if_unused(const struct cursor_id *id, const struct cursor_state *state,
-                                   bool held, void *arg, struct err *e)
-{
-	struct vigild *d = arg;
-
-	(void)state;
-	if (held || id->members != 0 || is_cursor_name_in_use(&d->targets, id->name))
-		return 0;
-	for (unsigned kind = 0; kind < RECEIVER_KINDS; kind++)
-		if (is_cursor_of_kind(id->name, (enum receiver_kind)kind))
-			(void)cursor_remove(d->outbox.events, id, e);
+	t->receivers = tool_alloc(1, sizeof(*t->receivers));
+	t->receivers->all = all;
+	t->count = all.count;
 	return 0;
 }
 
-int targets_open(struct vigild *d, struct err *e)
+void targets_open(struct vigild *d, int64_t unused_s)
 {
-	struct targets *all = &d->targets;
-	struct old_cursors old = {.count = 0};
+	struct targets *t = &d->targets;
 
-	if (cursor_each(d->outbox.events, add_existing_cursor, &old, e) < 0)
-		return -1;
-	for (size_t i = 0; i < all->count; i++)
-		find_previous_cursor(&all->list[i], &old);
-	for (size_t i = 0; i < all->count; i++) {
-		struct notify_target *t = &all->list[i];
-
-		if (t->name[0] == '\0')
-			choose_cursor_for_new_target(t, &old, all);
-		if (open_target_cursor(d, t, e) < 0)
-			return -1;
-	}
-	return cursor_each(d->outbox.events, remove_cursor_if_unused, d, e);
+	memset(t->list, 0, sizeof(t->list));
+	t->receivers->unused_s = unused_s;
+	t->receivers->own_host = t->own_host;
+	t->receivers->delivery = (struct alert_delivery){
+	    .ca_file = tool_env("SHOAL_CA_FILE"), .route = proxy_env_route(), .stop = &t->stop};
+	t->receivers->warn = log_queue_event;
+	t->receivers->ctx = d;
+	dispatcher_open(t->receivers, d->store.dir);
 }
 
-/* ---- Delivering a notification */
+/* Hands the messages in memory to `next`, which may be NULL. */
+static void close_receivers(struct dispatcher *old, struct dispatcher *next)
+{
+	for (struct receiver_queue *q = old->queues; q < old->queues + old->all.count; q++)
+		receiver_queue_move_held(q,
+		                         next != NULL ? dispatcher_find_queue(next, q->dir) : NULL);
+	dispatcher_close(old);
+	free(old);
+}
+
+/* An attempt in progress is not cancelled, because its message could then arrive twice. */
+bool targets_follow_file(struct vigild *d)
+{
+	struct targets *t = &d->targets;
+	struct dispatcher *old = t->receivers;
+	char found[PATH_MAX];
+	bool is_busy = false;
+
+	(void)find_receivers_file(t, found);
+	if (t->seen_version == t->read_version)
+		return true;
+	for (size_t i = 0; i < t->count; i++) {
+		old->queues[i].is_closing = true;
+		is_busy |= t->list[i].is_busy;
+	}
+	if (is_busy || clock_mono_ns() - t->seen_ns < SETTLE_NS)
+		return false;
+	if (targets_read(t, &t->file_error) < 0) {
+		vigild_log_error(d, LOG_ERROR, "keeping the previous receivers", &t->file_error);
+		return true;
+	}
+	t->file_error.code = 0;
+	targets_open(d, DISPATCHER_UNUSED_S);
+	close_receivers(old, t->receivers);
+	log_event(&d->service.serve.log, LOG_INFO, "the receivers file was read again", NULL, 0);
+	return true;
+}
+
+/* ---- Delivering */
 
 static void deliver_on_worker(uv_work_t *work)
 {
-	struct notify_target *t = work->data;
-
-	t->has_failed = delivery_send(&t->delivery, buf_span(&t->message), &t->error) < 0;
+	container_of(work, struct notify_target, work)->result = receiver_queue_deliver(work->data);
 }
 
-static void schedule_delivery_retry(struct notify_target *t)
+static void on_round_done(uv_work_t *work, int status)
 {
-	int64_t pause_ns = TARGETS_PAUSE_NS;
-
-	for (uint32_t i = 0; i < t->tries && pause_ns < TARGETS_PAUSE_MAX_NS; i++)
-		pause_ns *= 2;
-	t->retry_at_ns =
-	    clock_mono_ns() + (pause_ns < TARGETS_PAUSE_MAX_NS ? pause_ns : TARGETS_PAUSE_MAX_NS);
-	if (t->tries++ == 0)
-		log_target_event(t, LOG_WARN, "cannot deliver a notification; retrying");
-	t->d->targets.failures++;
-}
-
-static void advance_target_cursor(struct notify_target *t, uint64_t to)
-{
-	t->tries = 0;
-	t->requests_done = 0;
-	t->delivered_ahead = 0;
-	t->retry_at_ns = 0;
-	t->delivered = to;
-	if (save_target_cursor(t, &t->error) < 0)
-		log_target_event(t, LOG_ERROR, "cannot record that a notification was delivered");
-}
-
-/*
- * Handles a successful delivery.  If it was of the notification after a failing notification, the
- * target may have just recovered, so the failing notification gets a new series of attempts.
- */
-static void handle_delivery_success(struct notify_target *t)
-{
-	if (t->is_lookahead) {
-		t->delivered_ahead = t->sequence;
-		t->tries = 0;
-		t->retry_at_ns = 0;
-		return;
-	}
-	/* A notification that was delivered ahead is repeated, because it has the newer state. */
-	advance_target_cursor(t, t->sequence);
-}
-
-static void handle_delivery_failure(struct notify_target *t)
-{
-	const struct alert_delivery *attempt = &t->delivery;
-
-	if (!t->is_lookahead && attempt->requests_done > t->requests_done) {
-		t->requests_done = attempt->requests_done;
-		/* The pauses stay short as long as each attempt makes progress. */
-		t->tries = t->tries > 0 ? 1 : 0;
-	}
-	schedule_delivery_retry(t);
-	if (attempt->wait_ns > 0)
-		t->retry_at_ns = clock_mono_ns() + attempt->wait_ns;
-	/* Give up if the target has accepted the following notification. */
-	if (t->delivered_ahead != 0 && t->tries >= TARGETS_TRIES && attempt->is_rejected) {
-		log_target_event(t, LOG_ERROR,
-		                 "skipping a notification that the target keeps rejecting");
-		advance_target_cursor(t, t->delivered_ahead);
-	}
-}
-
-static void on_delivery_done(uv_work_t *work, int status)
-{
-	struct notify_target *t = work->data;
+	static const struct backoff pauses = {5 * CLOCK_NS_PER_SEC, 300 * CLOCK_NS_PER_SEC};
+	struct notify_target *t = container_of(work, struct notify_target, work);
+	const struct receiver_queue *q = work->data;
+	struct vigild *d = q->ctx;
+	const uint32_t failures = q->status.failures > 0 ? (uint32_t)q->status.failures : 1;
+	const int64_t pause_ns =
+	    q->status.retry_at_ns != 0
+		? (int64_t)q->status.retry_at_ns - clock_wall_ns()
+		: backoff_custom_delay_ns(&pauses, 2, BACKOFF_NONE, failures, 0);
 
 	(void)status;
 	t->is_busy = false;
-	if (!t->has_failed) {
-		handle_delivery_success(t);
-		targets_deliver_pending(t->d);
-	} else if (!atomic_load(&t->d->targets.stop)) {
-		handle_delivery_failure(t);
-	}
-}
-
-/*
- * Skips a notification that cannot be read, so that it does not block later notifications.  Errors
- * other than damage may be temporary, so they are retried first.
- */
-static void skip_unreadable_notification(struct notify_target *t)
-{
-	if (t->error.code != EVLOG_DAMAGED && t->tries + 1 < TARGETS_TRIES) {
-		schedule_delivery_retry(t);
-		return;
-	}
-	log_target_event(t, LOG_ERROR, "skipping a notification that cannot be read");
-	advance_target_cursor(t, t->sequence);
-}
-
-/* A notification that the target skips would not show whether the target works. */
-static int load_following_notification(const struct notify_target *t, uint64_t *ret_sequence,
-                                       struct buf *to, struct err *e)
-{
-	int r;
-
-	*ret_sequence = t->sequence;
-	do {
-		buf_clear(to);
-		r = outbox_next(&t->d->outbox, *ret_sequence, ret_sequence, to, e);
-	} while (r > 0 && !delivery_is_wanted(t->receiver, buf_span(to)));
-	return r;
-}
-
-/*
- * Loads the next notification to deliver.  After every TARGETS_TRIES failures, loads the following
- * notification instead, to find out whether the target works at all.
- */
-static int load_next_notification(struct notify_target *t, struct err *e)
-{
-	uint64_t following;
-	struct buf other = {0};
-	int r;
-
-	t->is_lookahead = false;
-	buf_clear(&t->message);
-	r = outbox_next(&t->d->outbox, t->delivered, &t->sequence, &t->message, e);
-	if (r <= 0 || t->delivered_ahead != 0 || t->tries == 0 || t->tries % TARGETS_TRIES != 0 ||
-	    !t->delivery.is_rejected)
-		return r;
-	if (load_following_notification(t, &following, &other, e) > 0) {
-		buf_done(&t->message);
-		t->message = other;
-		t->sequence = following;
-		t->is_lookahead = true;
-	} else {
-		buf_done(&other);
-	}
-	return 1;
+	/* An empty queue is listed again too, in case the listing has failed. */
+	t->retry_at_ns = clock_mono_ns() + pause_ns;
+	d->targets.failures += t->result != QUEUE_ACCEPTED;
+	targets_deliver_pending(d);
 }
 
 void targets_deliver_pending(struct vigild *d)
 {
-	int64_t now_ns = clock_mono_ns();
+	struct targets *all = &d->targets;
 
-	for (size_t i = 0; i < d->targets.count && !atomic_load(&d->targets.stop); i++) {
-		struct notify_target *t = &d->targets.list[i];
-		int r;
+	for (size_t i = 0; i < all->count && !all->stop && all->seen_version == all->read_version;
+	     i++) {
+		struct receiver_queue *q = &all->receivers->queues[i];
+		struct notify_target *t = &all->list[i];
 
-		if (t->is_busy)
+		/* A new message ends the pause, unless the receiver is known to be down. */
+		if (t->is_busy || (clock_mono_ns() < t->retry_at_ns &&
+		                   (t->last_id == q->last_id || t->result == QUEUE_UNAVAILABLE)))
 			continue;
-		if (t->save_after_ns != 0 && now_ns >= t->save_after_ns)
-			(void)save_target_cursor(t, &t->error);
-		if (now_ns < t->retry_at_ns || t->delivered >= outbox_last(&d->outbox))
-			continue;
-		r = load_next_notification(t, &t->error);
-		if (r < 0)
-			skip_unreadable_notification(t);
-		if (r <= 0)
-			continue;
-		t->delivery.requests_done = t->is_lookahead ? 0 : t->requests_done;
-		t->work.data = t;
+		q->is_closing = false;
+		t->last_id = q->last_id;
+		t->work.data = q;
 		t->is_busy = uv_queue_work(&d->service.serve.loop, &t->work, deliver_on_worker,
-		                           on_delivery_done) == 0;
+		                           on_round_done) == 0;
 	}
 }
 
-void targets_enqueue_forgotten(struct vigild *d)
-{
-	const int64_t now_ns = clock_wall_ns();
-	struct buf message = {0};
-	bool is_wanted = false;
-	struct err e;
-
-	if (!jobs_take_forgotten(d->store.jobs, &message, now_ns))
-		return;
-	for (size_t i = 0; i < d->targets.count; i++)
-		is_wanted |= receiver_tracks_incidents(d->targets.list[i].receiver);
-	if (is_wanted && (buf_ok(&message, &e) < 0 ||
-	                  outbox_put(&d->outbox, buf_span(&message), now_ns, &e) < 0))
-		vigild_log_error(d, LOG_ERROR, "cannot resolve the incidents of forgotten jobs",
-		                 &e);
-	buf_done(&message);
-}
-
-/* ---- Shutdown */
-
 void targets_stop(struct targets *t)
 {
-	atomic_store(&t->stop, true);
+	for (size_t i = 0; i < t->count; i++)
+		t->receivers->queues[i].is_closing = true;
+	t->stop = true;
 }
 
 void targets_close(struct targets *t)
 {
-	for (size_t i = 0; i < t->count; i++) {
-		cursor_close(t->list[i].cursor);
-		buf_done(&t->list[i].message);
-	}
-	receiver_list_done(&t->file);
+	close_receivers(t->receivers, NULL);
 }
 
 size_t targets_waiting(const struct targets *t)
 {
-	uint64_t most = 0;
+	size_t most = 0;
 
 	for (size_t i = 0; i < t->count; i++) {
-		const struct notify_target *target = &t->list[i];
-		uint64_t last = outbox_last(&target->d->outbox);
+		const size_t count = receiver_queue_count(&t->receivers->queues[i]);
 
-		if (last > target->delivered && last - target->delivered > most)
-			most = last - target->delivered;
+		most = count > most ? count : most;
 	}
 	return most;
 }

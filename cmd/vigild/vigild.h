@@ -3,7 +3,7 @@
  *
  * Records arrive through intake.h and are stored in a job_store (vigil/store/job_store.h), whose
  * table the HTTP routes show.  notifier.h turns new and resolved incidents into notifications,
- * which wait in the outbox until every target has accepted them.  Everything runs on the event
+ * which wait in a queue for each receiver (see targets.h).  Everything runs on the event
  * loop's thread, except for calls to other programs and servers, and compaction.
  */
 #ifndef SHOAL_VIGILD_VIGILD_H

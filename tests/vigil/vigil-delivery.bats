@@ -117,25 +117,6 @@ later_alerts_are() {
 	done
 }
 
-@test "a damaged cursor is replaced, and the messages of the last day are sent again" {
-	local cursor
-	serve_with_clock --silence 100d
-	fails old
-	wait_for 60 has_alert 'old on db1 failed'
-	set_offset 100000
-	wait_for 60 fails recent
-	wait_for 60 has_alert 'recent on db1'
-	stop "$server"
-	cursor=$(find store/server/messages/cursors -name 'webhook-*' ! -name '*.*')
-	head -c "$(stat -c %s "$cursor")" /dev/zero >zeros
-	cp zeros "$cursor"
-	: >hook.requests
-	serve_with_clock --silence 100d
-	wait_for 60 has_alert 'recent on db1'
-	run -1 has_alert 'old on db1 failed'
-	grep -q 'a damaged cursor was replaced' log
-}
-
 @test "problems, skipped runs and missing schedules are in the table, the metrics and the alerts" {
 	serve --notify 'echo "$VIGIL_JOB" >job; cp "$VIGIL_JSON" json.new; mv json.new json'
 	{

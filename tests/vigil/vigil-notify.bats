@@ -127,8 +127,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	fail_job one
 	check
 	fail_job two
-	for _ in 2 3 4; do check; done
-	[ ! -e got ]
+	for _ in 2 3; do check; done
 	run -0 check
 	[[ $output == *'discarded a message that command-1 keeps rejecting'* ]]
 	[ "$(jobs_in got)" = two ]

@@ -219,8 +219,7 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	[ "$(json .untold)" = 0 ]
 }
 
-@test "a re-added target gets no old notifications, and an unreadable notification is skipped" {
-	local log
+@test "a re-added target gets no old notifications, and a damaged notification blocks no other" {
 	fails() {
 		{
 			word db1
@@ -236,15 +235,16 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	fails two 2
 	fails three 3
 	stop "$server"
-	[ "$(ls store/server/messages/cursors)" = notify-1 ]
-	log=$(find store/server/messages/log -name '*.evl')
-	flip_bit "$log" "$(grep -abo 'two on db1' "$log" | head -n 1 | cut -d : -f 1)"
+	[ "$(find store/server/pending/* -type d | wc -l)" = 1 ]
+	damaged=$(grep -rl 'two on db1' store/server/pending)
+	truncate -s 20 "$damaged"
 	serve --notify 'cat >>first' --notify 'cat >>second'
 	wait_for 60 grep -q 'three on db1' first
-	wait_for 60 all_told
+	wait_for 60 is_untold 1
 	grep -q 'one on db1' first
 	[ ! -e second ]
-	[ "$(grep -c 'skipping a notification that cannot be read' log)" = 1 ]
+	wait_for 60 grep -rq 'message is damaged' store/server/pending
+	rm store/server/pending/*/"${damaged##*/}"
 	# Without the first one, the second one goes on where it was itself.
 	stop "$server"
 	serve --notify false --notify 'cat >>second'
@@ -253,7 +253,6 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	stop "$server"
 	serve --notify 'cat >>second'
 	[ "$(json .untold)" = 0 ]
-	[ "$(ls store/server/messages/cursors)" = notify-2 ]
 	fails five 0
 	wait_for 60 grep -q 'five on db1' second
 	[ "$(grep -c 'on db1' second)" = 2 ]

@@ -33,7 +33,6 @@
 #include "tool/store/location.h"
 #include "tool/store/store_timeout.h"
 #include "vigil.h"
-#include "vigil/notify/notification.h"
 #include "vigil/table/describe.h"
 
 #define SECRET_MAX   4096
@@ -62,7 +61,7 @@ struct host_check {
 	bool json;
 	int64_t reminder_ns;
 	const char *receivers_file; /* The argument of --receivers, or NULL. */
-	struct check_receivers receivers;
+	struct dispatcher receivers;
 	/*
 	 * The alerts for the receivers, as an array of struct alert, and the owner of their texts.
 	 */
@@ -219,14 +218,8 @@ static int enqueue_alerts(struct host_check *c, struct err *e)
 {
 	if (buf_ok(&c->alerts, e) < 0)
 		return -1;
-	if (c->alerts.len == 0)
-		return 0;
-	notification_put(&c->receivers.message, (const void *)c->alerts.data,
-	                 c->alerts.len / sizeof(struct alert), "", c->now_ns);
-	if (buf_ok(&c->receivers.message, e) < 0)
-		return -1;
-	check_receivers_enqueue(&c->receivers, c->now_ns);
-	return 0;
+	return dispatcher_add_alerts(&c->receivers, (const void *)c->alerts.data,
+	                             c->alerts.len / sizeof(struct alert), "", e);
 }
 
 /*
@@ -427,14 +420,15 @@ int run_verb_check(struct opts *o)
 		tool_fail(&e);
 	snprintf(runs_dir, sizeof(runs_dir), "/proc/self/fd/%d", c.runs.shared_dir);
 	limits.runs_dir = c.runs.shared_dir >= 0 ? runs_dir : NULL;
+	pending_open(&c.receivers, c.receivers_file, c.store.dir);
+	limits.receivers = &c.receivers;
 	limits.problems = c.runs.problems;
 	limits.problem_count = c.runs.problem_count;
 	limits.store = c.runs.full.code != 0 ? c.runs.full.msg : NULL;
 	if (forget_earlier_names(&c, &e) < 0 ||
 	    apply_own_heartbeat(c.store.jobs, path, &limits, &e) < 0)
 		tool_fail(&e);
-	check_receivers_open(&c.receivers, c.receivers_file, path, c.now_ns);
-	check_receivers_enqueue_forgotten(&c.receivers, c.store.jobs, c.now_ns);
+	dispatcher_add_forgotten(&c.receivers, c.store.jobs, c.now_ns);
 	if (report_and_notify(&c, &e) < 0 ||
 	    (job_store_maintain(&c.store, c.now_ns, &e) < 0 && !file_is_full(&e)))
 		tool_fail(&e);
@@ -443,8 +437,7 @@ int run_verb_check(struct opts *o)
 out:
 	job_store_close(&c.store);
 	store_timeout_stop();
-	check_receivers_deliver(&c.receivers);
-	check_receivers_close(&c.receivers);
+	pending_deliver_and_close(&c.receivers);
 	secret_done(&c.secret);
 	free(path);
 	return c.receivers.is_file_invalid ? TOOL_CONFIG : TOOL_OK;

@@ -11,6 +11,7 @@
 #include "os/disk_space.h"
 #include "os/file.h"
 #include "vigil.h"
+#include "vigil/notify/dispatcher.h"
 #include "vigil/watched_disks.h"
 
 #define CLOCK_PROBLEM_NS (3600 * CLOCK_NS_PER_SEC) /* How long a clock jump counts as a problem. */
@@ -254,6 +255,8 @@ int apply_own_heartbeat(struct jobs *j, const char *store, const struct host_lim
 		                 l->store);
 	for (size_t i = 0; l != NULL && i < l->problem_count; i++)
 		list.items[list.count++] = l->problems[i];
+	if (l != NULL && list.count + DISPATCHER_PROBLEMS_MAX <= JOBS_HOST_PROBLEMS_MAX)
+		list.count += dispatcher_list_problems(l->receivers, list.items + list.count);
 	if (l != NULL && !l->skip_host_checks) {
 		check_all_disks(&list, store, l->disk);
 		check_memory_usage(&list, l->memory);

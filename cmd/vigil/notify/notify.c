@@ -1,5 +1,4 @@
 /* notify: shows the messages that receivers have yet to accept, or sends them a test message. */
-#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +12,7 @@
 #include "store_path.h"
 #include "tool/config_file.h"
 #include "tool/json_row.h"
+#include "tool/proxy_env.h"
 #include "vigil.h"
 #include "vigil/notify/delivery.h"
 
@@ -61,7 +61,8 @@ static void print_test_result(const char *label, const char *error, bool as_json
 /* The alert is sent as already resolved, so that it leaves no incident open. */
 static int send_test_to_receiver(const struct receiver *to, struct alert test, struct err *e)
 {
-	struct alert_delivery d = {.receiver = to, .ca_file = tool_env("SHOAL_CA_FILE")};
+	struct alert_delivery d = {
+	    .receiver = to, .route = proxy_env_route(), .ca_file = tool_env("SHOAL_CA_FILE")};
 	struct buf message = {0};
 	int r;
 
@@ -70,7 +71,7 @@ static int send_test_to_receiver(const struct receiver *to, struct alert test, s
 	notification_put(&message, &test, 1, "", test.since_ns);
 	r = buf_ok(&message, e) < 0 ? -1 : delivery_send(&d, buf_span(&message), e);
 	buf_done(&message);
-	return r;
+	return r == 0 && d.warning.code != 0 ? err_set(e, EIO, "%s", d.warning.msg) : r;
 }
 
 /* Alertmanager would notify nobody of an alert that is already resolved, so this alert expires. */
@@ -168,25 +169,16 @@ static int show_pending_messages_of_server(const char *url, bool as_json)
 	return TOOL_OK;
 }
 
-static bool has_data_of_server(const char *path)
-{
-	struct err ignored;
-	const int dir = file_open_dir(&io_os, AT_FDCWD, path, &ignored);
-	const bool has =
-	    dir >= 0 && (is_store_of_server(dir) || faccessat(dir, "server", F_OK, 0) == 0);
-
-	file_close(&io_os, dir);
-	return has;
-}
-
 static int show_pending_messages(const char *store, bool as_json)
 {
 	int shared_dir;
 	char *path = store_path_for_reading(store, &shared_dir);
+	char server[PATH_MAX];
 
 	if (pending_print(path, as_json) == 0 && !as_json)
 		tool_print("no messages are pending\n");
-	if (!as_json && has_data_of_server(path))
+	snprintf(server, sizeof(server), "%s/server", path);
+	if (!as_json && access(server, F_OK) == 0)
 		tool_warn("this does not include the server's messages: use -s with its URL");
 	file_close(&io_os, shared_dir);
 	free(path);

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "os/clock.h"
 #include "os/secret.h"
+#include "tool/proxy_env.h"
 #include "tool/tool.h"
 #include "tool/trace/otlp_self.h"
 #include "trace/otlp_env.h"
@@ -216,8 +217,7 @@ void otlp_config_apply(struct otlp_sender *s, const struct otlp_options *options
 	s->post.headers = &s->headers;
 	s->post.ca_files[0] = tool_env("SHOAL_CA_FILE");
 	s->post.ca_files[1] = find_otlp_variable(s->signal, "CERTIFICATE").value;
-	if (tool_env("http_proxy") != NULL || tool_env("all_proxy") != NULL)
-		s->post.route = POST_DIRECT_OR_PROXY;
+	s->post.route = proxy_env_route();
 	if (s->is_otlp && !options->has_protocol)
 		read_otlp_setting(s, "PROTOCOL", apply_protocol_variable);
 	if (s->is_otlp && !options->has_compression)

@@ -7,6 +7,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "base/utf8_cut.h"
+#include "net/http/http.h"
 #include "vigil/member.h"
 #include "vigil/run/output_text.h"
 
@@ -226,6 +227,22 @@ static void put_alert_time(struct buf *b, const char *key, int64_t ns)
 	json_add_span(b, key, (struct span){text, sizeof(text)});
 }
 
+/* Appends the link to the page's view of the alert's job or host. */
+static void put_generator_url(struct buf *b, const struct alert *a, const char *url)
+{
+	const struct label parts[] = {{"#host=", a->host}, {"&user=", a->user}, {"&job=", a->job}};
+	struct buf link = {0};
+
+	buf_add_str(&link, url);
+	for (size_t i = 0; i < COUNT(parts) && url[0] != '\0' && parts[i].value.len > 0; i++) {
+		buf_add_str(&link, parts[i].name);
+		http_percent_encode(&link, parts[i].value);
+	}
+	json_add_span(b, "generatorURL", buf_span(&link));
+	b->failed |= link.failed;
+	buf_done(&link);
+}
+
 /* Appends the "labels" and "annotations" members of an alert object. */
 static void put_labels_and_annotations(struct buf *b, const struct alert *a)
 {
@@ -259,7 +276,7 @@ void alert_put_json(struct buf *b, const struct alert *a, int64_t until_ns, cons
 	put_alert_time(b, "startsAt", a->since_ns < end_ns ? a->since_ns : end_ns);
 	put_alert_time(b, "endsAt", end_ns);
 	if (url[0] != '\0')
-		json_add_str(b, "generatorURL", url);
+		put_generator_url(b, a, url);
 	buf_add_char(b, '}');
 }
 
@@ -275,7 +292,7 @@ static void put_webhook_alert(struct buf *b, const struct alert *a, const char *
 		put_alert_time(b, "endsAt", a->resolved_ns);
 	else
 		json_add_str(b, "endsAt", "0001-01-01T00:00:00Z");
-	json_add_str(b, "generatorURL", url);
+	put_generator_url(b, a, url);
 	text_put_hex(fingerprint, alert_fingerprint(a), 16);
 	json_add_span(b, "fingerprint", (struct span){fingerprint, sizeof(fingerprint)});
 	buf_add_char(b, '}');

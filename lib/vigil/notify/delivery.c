@@ -110,6 +110,7 @@ static int deliver_by_http(struct alert_delivery *d, const struct notification *
 	                         .type = to->kind == RECEIVER_NTFY ? "text/plain; charset=utf-8"
 	                                                           : "application/json",
 	                         .is_url_secret = true,
+	                         .route = d->route,
 	                         .headers = &headers,
 	                         .ca_files = {d->ca_file},
 	                         .error_body = &reply};
@@ -146,6 +147,7 @@ static int deliver_by_mail(struct alert_delivery *d, const struct notification *
 	                         .password = to->option[RECEIVER_PASSWORD],
 	                         .from = to->option[RECEIVER_FROM],
 	                         .to = to->option[RECEIVER_TO],
+	                         .done = d->requests_done,
 	                         .ca_file = d->ca_file};
 	struct buf mail = {0};
 	char date[48];
@@ -158,21 +160,20 @@ static int deliver_by_mail(struct alert_delivery *d, const struct notification *
 	message_put_mail(&mail, to, n, date);
 	s.mail = buf_span(&mail);
 	r = buf_ok(&mail, e) < 0 ? -1 : smtp_send(&s, e);
-	d->is_rejected = s.status >= 550;
+	d->is_rejected = r == 0 || s.status >= 550;
+	d->requests_done = s.done;
+	d->warning = s.refusal;
 	buf_done(&mail);
-	return r;
-}
-
-static bool receiver_wants(const struct receiver *r, const struct notification *n)
-{
-	return !n->is_forgotten || receiver_tracks_incidents(r);
+	return r == 0 && s.is_deferred && !d->is_last_try ? err_set(e, EIO, "%s", s.refusal.msg)
+	                                                  : r;
 }
 
 bool delivery_is_wanted(const struct receiver *r, struct span json)
 {
 	struct notification n;
 	struct err ignored;
-	const bool is_wanted = notification_parse(&n, json, &ignored) < 0 || receiver_wants(r, &n);
+	const bool is_wanted = notification_parse(&n, json, &ignored) < 0 || !n.is_forgotten ||
+	                       receiver_tracks_incidents(r);
 
 	notification_done(&n);
 	return is_wanted;
@@ -191,8 +192,9 @@ int delivery_send(struct alert_delivery *d, struct span json, struct err *e)
 	int r = notification_parse(&n, json, e);
 
 	d->wait_ns = 0;
+	d->warning = (struct err){0};
 	d->is_rejected = r < 0 || d->receiver->kind == RECEIVER_COMMAND;
-	if (r == 0 && receiver_wants(d->receiver, &n))
+	if (r == 0)
 		r = deliver_by_kind(d, &n, e);
 	notification_done(&n);
 	return r;

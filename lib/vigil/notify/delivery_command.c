@@ -11,7 +11,7 @@
 
 #define STOP_POLL_MS 200 /* How often to check whether the server is shutting down. */
 #define JSON_FD      9
-#define VARIABLES    5
+#define VARIABLES    6
 
 static void put_notify_variable(struct buf *b, const char *name, struct span value)
 {
@@ -27,6 +27,7 @@ static void put_notify_environment(struct buf *b, const struct notification *n)
 	put_notify_variable(b, "VIGIL_STATUS=", span_str(n->is_resolved ? "resolved" : "firing"));
 	put_notify_variable(b, "VIGIL_HOST=", buf_span(&n->host));
 	put_notify_variable(b, "VIGIL_JOB=", buf_span(&n->job));
+	put_notify_variable(b, "VIGIL_LINK=", buf_span(&n->url));
 	buf_printf(b, "VIGIL_JSON=/dev/fd/%d%c", JSON_FD, '\0');
 }
 

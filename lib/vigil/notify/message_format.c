@@ -1,7 +1,6 @@
 #include "vigil/notify/message_format.h"
 
 #include "base/base64.h"
-#include "base/count.h"
 #include "base/hash.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
@@ -39,19 +38,22 @@ struct chat_format {
 /* The title comes first if there are several alerts, because phones show only the first line. */
 static void put_chat_text(struct buf *to, const struct notification *n, const struct chat_format *f)
 {
-	struct buf text = {0}, value = {0};
+	struct buf text = {0}, value = {0}, end = {0};
 
+	/* The link follows the markup, inside which it could not be clicked. */
+	buf_printf(&end, "%s%s", f->after, n->url.len > 0 ? "\n" : "");
+	message_text_put(&end, buf_span(&n->url), f->escape, f->max / 2);
 	if (json_each_count(&n->alerts) > 1) {
 		buf_add(&text, n->title.data, n->title.len);
 		buf_add_char(&text, '\n');
 	}
 	buf_add(&text, n->text.data, n->text.len);
 	buf_add_str(&value, f->before);
-	message_text_put(&value, buf_span(&text), f->escape,
-	                 f->max - strlen(f->before) - strlen(f->after));
-	buf_add_str(&value, f->after);
+	message_text_put(&value, buf_span(&text), f->escape, f->max - strlen(f->before) - end.len);
+	buf_add(&value, end.data, end.len);
 	json_add_span(to, f->key, buf_span(&value));
-	to->failed |= text.failed || value.failed;
+	to->failed |= text.failed || value.failed || end.failed;
+	buf_done(&end);
 	buf_done(&text);
 	buf_done(&value);
 }
@@ -105,26 +107,6 @@ static void copy_member(struct buf *to, const char *name, const struct json_valu
 	json_add_optional(to, name, (struct span){v.p, v.len});
 }
 
-/*
- * The key leaves out the alert's name.  A late job that then fails gets a second alert but only one
- * resolution, which has to close the incident that the first alert opened.
- */
-static void put_dedup_key(struct buf *to, const struct json_value *labels)
-{
-	static const char *const names[] = {"host", "user", "name", "note"};
-	struct buf subject = {0};
-
-	for (size_t i = 0; i < COUNT(names); i++) {
-		notification_put_member(&subject, labels, names[i]);
-		buf_add_char(&subject, '\0');
-	}
-	json_out_key(to, "dedup_key");
-	buf_printf(to, "\"vigil-%016jx\"",
-	           (uintmax_t)hash_sip(zero_key, subject.data, subject.len));
-	to->failed |= subject.failed;
-	buf_done(&subject);
-}
-
 static void put_pagerduty_payload(struct buf *to, const struct json_value *alert)
 {
 	const struct json_value labels = json_each_find(alert, "labels");
@@ -158,17 +140,16 @@ static void put_pagerduty_event(struct buf *to, const struct receiver *r,
                                 const struct notification *n, const struct json_value *alert,
                                 bool is_trigger)
 {
-	const struct json_value labels = json_each_find(alert, "labels");
-
 	buf_add_char(to, '{');
 	json_add_str(to, "routing_key", r->address);
 	json_add_str(to, "event_action", is_trigger ? "trigger" : "resolve");
-	put_dedup_key(to, &labels);
+	json_out_key(to, "dedup_key");
+	buf_printf(to, "\"vigil-%016jx\"", (uintmax_t)notification_subject_of(alert));
 	if (is_trigger) {
 		put_pagerduty_payload(to, alert);
 		json_add_str(to, "client", "vigil");
 		if (n->url.len > 0)
-			json_add_span(to, "client_url", buf_span(&n->url));
+			copy_member(to, "client_url", alert, "generatorURL");
 	}
 	buf_add_char(to, '}');
 	buf_add_char(to, '\0');

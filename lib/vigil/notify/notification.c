@@ -2,6 +2,8 @@
 
 #include <errno.h>
 
+#include "base/count.h"
+#include "base/hash.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 
@@ -94,6 +96,18 @@ void notification_put_member(struct buf *to, const struct json_value *object, co
 		(void)json_unescape(to, v.p + 1, v.len - 2, &ignored);
 }
 
+static void set_common_link(struct notification *n)
+{
+	struct json_member first;
+	struct json_each it;
+
+	json_each_begin(&it, &n->alerts);
+	if ((n->job.len > 0 || json_each_count(&n->alerts) == 1) && json_each_next(&it, &first))
+		notification_put_member(&n->url, &first.value, "generatorURL");
+	if (n->url.len == 0)
+		notification_put_member(&n->url, &n->body, "externalURL");
+}
+
 int notification_parse(struct notification *n, struct span json, struct err *e)
 {
 	struct json_value status, created;
@@ -120,7 +134,7 @@ int notification_parse(struct notification *n, struct span json, struct err *e)
 	notification_put_member(&n->text, &doc.value, "text");
 	notification_put_member(&n->host, &doc.value, "host");
 	notification_put_member(&n->job, &doc.value, "job");
-	notification_put_member(&n->url, &n->body, "externalURL");
+	set_common_link(n);
 	if (n->title.failed || n->text.failed || n->host.failed || n->job.failed || n->url.failed)
 		return err_set(e, ENOMEM, "out of memory");
 	return 0;
@@ -133,4 +147,34 @@ void notification_done(struct notification *n)
 	buf_done(&n->host);
 	buf_done(&n->job);
 	buf_done(&n->url);
+}
+
+uint64_t notification_subject_of(const struct json_value *alert)
+{
+	static const char *const names[] = {"host", "user", "name", "note"};
+	static const unsigned char zero_key[HASH_SIP_KEY_LEN];
+	const struct json_value labels = json_each_find(alert, "labels");
+	struct buf subject = {0};
+	uint64_t hash;
+
+	for (size_t i = 0; i < COUNT(names); i++) {
+		notification_put_member(&subject, &labels, names[i]);
+		buf_add_char(&subject, '\0');
+	}
+	hash = hash_sip(zero_key, subject.data, subject.len);
+	buf_done(&subject);
+	return hash;
+}
+
+void notification_add_subjects(struct subject_set *to, struct span json)
+{
+	struct notification n;
+	struct json_each it;
+	struct err ignored;
+
+	(void)notification_parse(&n, json, &ignored);
+	json_each_begin(&it, &n.alerts);
+	for (struct json_member m; json_each_next(&it, &m);)
+		subject_set_add(to, notification_subject_of(&m.value));
+	notification_done(&n);
 }

@@ -15,6 +15,7 @@
 
 #include "base/json/json.h"
 #include "vigil/notify/alert.h"
+#include "vigil/notify/delivery_queue.h"
 
 /* Appends a notification for at least one alert.  `url` is the address of the web page, or "". */
 void notification_put(struct buf *b, const struct alert *alerts, size_t count, const char *url,
@@ -23,7 +24,8 @@ void notification_put(struct buf *b, const struct alert *alerts, size_t count, c
 /* A parsed notification.  The JSON values point into the text that was parsed. */
 struct notification {
 	struct span json;
-	struct buf title, text, host, job, url;
+	struct buf title, text, host, job;
+	struct buf url; /* The link that all alerts share, or else the address of the web page. */
 	struct json_value body, alerts, unreported;
 	bool is_resolved; /* True if all of its alerts are resolutions. */
 	bool is_forgotten;
@@ -36,5 +38,13 @@ void notification_done(struct notification *n);
 
 /* Appends the unescaped text of an object's member, or nothing if the member is not a string. */
 void notification_put_member(struct buf *to, const struct json_value *object, const char *key);
+
+/*
+ * Returns a hash of the job or problem that an element of `alerts` is about.  It leaves out the
+ * alert's name, because a late job that then fails gets a second alert but only one resolution.
+ */
+uint64_t notification_subject_of(const struct json_value *alert);
+/* Adds the subjects of a stored notification.  A damaged notification has no subjects. */
+void notification_add_subjects(struct subject_set *to, struct span json);
 
 #endif

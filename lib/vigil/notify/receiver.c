@@ -1,6 +1,8 @@
 #include "vigil/notify/receiver.h"
 
 #include <errno.h>
+#include <fnmatch.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
@@ -8,6 +10,7 @@
 #define BLANKS        " \t"
 #define ALPHANUMERICS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 #define OPTION(name)  (1u << RECEIVER_##name)
+#define FILTERS       (OPTION(JOB) | OPTION(HOST))
 
 #define ROUTING_KEY_LEN 32
 /* A text that shares this many consecutive bytes with a secret is assumed to quote it. */
@@ -34,11 +37,21 @@ static const char *const option_names[RECEIVER_OPTIONS] = {
     [RECEIVER_TOKEN] = "token",       [RECEIVER_TO] = "to",
     [RECEIVER_FROM] = "from",         [RECEIVER_USER] = "user",
     [RECEIVER_PASSWORD] = "password", [RECEIVER_TLS] = "tls",
+    [RECEIVER_JOB] = "job",           [RECEIVER_HOST] = "host",
 };
 
 const char *receiver_kind_name(enum receiver_kind kind)
 {
 	return kinds[kind].name;
+}
+
+enum receiver_kind receiver_kind_named(struct span name)
+{
+	unsigned kind = 0;
+
+	while (kind < RECEIVER_KINDS && !span_is(name, span_str(kinds[kind].name)))
+		kind++;
+	return (enum receiver_kind)kind;
 }
 
 /* ---- Checking values */
@@ -69,10 +82,11 @@ static bool is_mail_address_list(struct span rest)
 	return true;
 }
 
+/* The optional path is the name with which we greet the server. */
 static bool is_smtp_url(const char *url, const char *scheme)
 {
 	return strncmp(url, scheme, strlen(scheme)) == 0 &&
-	       is_made_of(span_str(url + strlen(scheme)), ALPHANUMERICS ".-_:[]");
+	       is_made_of(span_str(url + strlen(scheme)), ALPHANUMERICS ".-_:[]/");
 }
 
 static int check_smtp_receiver(const struct receiver *r, struct err *e)
@@ -150,55 +164,76 @@ static char *take_option_value(char **rest)
 	return take_string(rest, (size_t)(end - *rest));
 }
 
-/* Returns false unless the options are exactly those that the kind of receiver allows. */
-static bool take_options(char *rest, struct receiver *r)
+/* Takes words with a '='.  Returns false if an option is invalid, repeated or missing. */
+static bool take_options(char **rest, struct receiver *r, unsigned required, unsigned optional)
 {
-	unsigned missing = kinds[r->kind].required;
-	unsigned allowed = missing | kinds[r->kind].optional;
-
-	while (*rest != '\0' && *rest != '#') {
-		const struct span name = {rest, strcspn(rest, "=")};
+	while ((*rest)[strcspn(*rest, "=#" BLANKS)] == '=') {
+		const struct span name = {*rest, strcspn(*rest, "=")};
 		unsigned i = 0;
 
 		while (i < RECEIVER_OPTIONS && !span_is(name, span_str(option_names[i])))
 			i++;
-		if ((allowed & 1u << i) == 0 || rest[name.len] != '=')
+		if (i == RECEIVER_OPTIONS || ((required | optional) & 1u << i) == 0 ||
+		    r->option[i] != NULL)
 			return false;
-		rest += name.len + 1;
-		r->option[i] = take_option_value(&rest);
+		*rest += name.len + 1;
+		r->option[i] = take_option_value(rest);
 		if (r->option[i] == NULL)
 			return false;
-		allowed &= ~(1u << i);
-		missing &= ~(1u << i);
+		required &= ~(1u << i);
 	}
-	return missing == 0;
+	return required == 0;
 }
 
 int receiver_parse(char *line, struct receiver *ret, struct err *e)
 {
 	char *rest = line + strspn(line, BLANKS);
-	const char *name;
-	unsigned kind = 0;
+	enum receiver_kind kind;
 
 	for (const char *p = line; *p != '\0'; p++)
 		if (((unsigned char)*p < ' ' && *p != '\t') || *p == '\x7f')
 			return err_set(e, EINVAL, "the line contains a control character");
-	name = take_word(&rest);
-	while (kind < RECEIVER_KINDS && strcmp(name, kinds[kind].name) != 0)
-		kind++;
+	*ret = (struct receiver){0};
+	if (!take_options(&rest, ret, 0, FILTERS))
+		return err_set(e, EINVAL, "only job=GLOB and host=GLOB can precede the receiver");
+	kind = ret->kind = receiver_kind_named(span_str(take_word(&rest)));
 	if (kind == RECEIVER_KINDS)
 		return err_set(e, EINVAL,
 		               "the line must begin with slack, discord, telegram, ntfy, "
 		               "pagerduty, smtp, webhook or command");
-	*ret = (struct receiver){.kind = (enum receiver_kind)kind};
 	ret->address =
 	    kind == RECEIVER_COMMAND ? take_string(&rest, strlen(rest)) : take_word(&rest);
-	if (ret->address[0] == '\0' || !take_options(rest, ret))
-		return err_set(e, EINVAL, "expected '%s %s'", name, kinds[kind].usage);
+	if (ret->address[0] == '\0' ||
+	    !take_options(&rest, ret, kinds[kind].required, kinds[kind].optional | FILTERS) ||
+	    (*rest != '\0' && *rest != '#'))
+		return err_set(e, EINVAL, "expected '%s %s'", kinds[kind].name, kinds[kind].usage);
 	return check_receiver_values(ret, e);
 }
 
 /* ---- Properties */
+
+static bool matches_any_pattern(const char *patterns, struct span name)
+{
+	char pattern[RECEIVER_LINE_MAX], text[RECEIVER_LINE_MAX];
+
+	if (patterns == NULL || name.len == 0)
+		return patterns == NULL;
+	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.p);
+	for (struct span rest = span_str(patterns); rest.p != NULL;) {
+		const struct span next = span_cut(&rest, ',');
+
+		snprintf(pattern, sizeof(pattern), "%.*s", (int)next.len, next.p);
+		if (fnmatch(pattern, text, 0) == 0)
+			return true;
+	}
+	return false;
+}
+
+bool receiver_matches(const struct receiver *r, struct span host, struct span job)
+{
+	return matches_any_pattern(r->option[RECEIVER_HOST], host) &&
+	       matches_any_pattern(r->option[RECEIVER_JOB], job);
+}
 
 const char *receiver_http_url(const struct receiver *r)
 {

@@ -1,7 +1,7 @@
 /*
  * receiver: parses the lines of a receivers file, each of which names a destination for alerts.
  *
- *	KIND ADDRESS [NAME=VALUE]...
+ *	[job=GLOB] [host=GLOB] KIND ADDRESS [NAME=VALUE]...
  *
  * Pure.  vigil-notify(7) lists the kinds and their options.  No error message quotes the line,
  * because any word of a malformed line may be a secret.
@@ -41,6 +41,8 @@ enum receiver_option {
 	RECEIVER_USER,
 	RECEIVER_PASSWORD,
 	RECEIVER_TLS,
+	RECEIVER_JOB,
+	RECEIVER_HOST,
 	RECEIVER_OPTIONS
 };
 
@@ -53,12 +55,17 @@ struct receiver {
 };
 
 const char *receiver_kind_name(enum receiver_kind kind);
+/* Returns RECEIVER_KINDS for an unknown name. */
+enum receiver_kind receiver_kind_named(struct span name);
 
 /*
  * Parses a line, and splits it in place into the strings of *ret.  Leaves the label empty, and does
  * not check the syntax of HTTP URLs.  Fails with EINVAL.
  */
 int receiver_parse(char *line, struct receiver *ret, struct err *e);
+
+/* Returns true if job= and host= select an alert.  An empty job matches no pattern. */
+bool receiver_matches(const struct receiver *r, struct span host, struct span job);
 
 /* Returns true if the receiver keeps an incident open until it gets a resolution. */
 static inline bool receiver_tracks_incidents(const struct receiver *r)

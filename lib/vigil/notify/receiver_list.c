@@ -8,8 +8,6 @@
 #include "net/client/post.h"
 #include "os/secret.h"
 
-#define FILE_MAX 65536
-
 int receiver_list_add(struct receiver_list *l, const struct receiver *r, struct err *e)
 {
 	const char *url = receiver_http_url(r);
@@ -56,7 +54,7 @@ int receiver_list_read(struct receiver_list *l, const char *path, struct err *e)
 	struct span rest, line;
 	int result = 0;
 
-	if (secret_read(path, FILE_MAX, &l->text, e) < 0)
+	if (secret_read(path, RECEIVERS_FILE_MAX, &l->text, e) < 0)
 		return err_wrap(e, "read the receivers");
 	/* The last line needs room for its NUL. */
 	buf_add_char(&l->text, '\n');

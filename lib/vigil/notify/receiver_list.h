@@ -8,6 +8,7 @@
 #define RECEIVERS_MAX      16
 #define RECEIVERS_VARIABLE "VIGIL_RECEIVERS"
 #define RECEIVERS_FILE     "vigil-receivers"
+#define RECEIVERS_FILE_MAX 65536
 
 /* A zeroed struct is an empty list. */
 struct receiver_list {

@@ -91,9 +91,9 @@ def discord(request, path, body):
     require(0 < utf16_length(content) <= 2000, 400, '{"code":50035}')
     require(message.get("flags", 0) & ~4 == 0, 400, "a flag other than SUPPRESS_EMBEDS is set")
     require(message.get("allowed_mentions") == {"parse": []}, 400, "mentions would notify")
-    block = re.fullmatch("```\n(.*)```", content, re.S)
+    block = re.fullmatch(r"```\n(.*)```(\nhttp\S+|)", content, re.S)
     require(block and "``" not in block[1] + "`", 400, "the text would be read as markup")
-    return 200, '{"id":"1"}', {"text": block[1].replace("\u200b", "")}
+    return 200, '{"id":"1"}', {"text": block[1].replace("\u200b", "") + block[2]}
 
 
 def telegram(request, path, body):
@@ -101,10 +101,10 @@ def telegram(request, path, body):
     require(path == "/bot12:SECRETSECRET/sendMessage", 401, '{"ok":false,"error_code":401}')
     message = read_json(request, body)
     require(str(message.get("chat_id")) == "-100", 400, '{"ok":false,"error_code":400}')
-    block = re.fullmatch("<pre>(.+)</pre>", message.get("text", ""), re.S)
+    block = re.fullmatch(r"<pre>(.+)</pre>(\nhttp\S+|)", message.get("text", ""), re.S)
     require(block and message.get("parse_mode") == "HTML", 400, "mentions would notify")
-    require_entities(block[1])
-    text = html.unescape(block[1])
+    require_entities(block[1] + block[2])
+    text = html.unescape(block[1] + block[2])
     require(utf16_length(text) <= 4096, 400, '{"ok":false,"description":"message is too long"}')
     return 200, '{"ok":true}', {"text": text}
 
@@ -192,9 +192,17 @@ class Mailbox:
     def __init__(self, name):
         self.name = name
 
+    async def handle_MAIL(self, server, session, envelope, address, options):
+        if session.host_name == "short":
+            return "504 5.5.2 need a full host name"
+        envelope.mail_from = address
+        return "250 OK"
+
     async def handle_RCPT(self, server, session, envelope, address, options):
         if address.startswith("nobody@"):
             return "550 5.1.1 no such user"
+        if address.startswith("busy@") and not os.path.exists("ready"):
+            return "451 4.7.1 try again later"
         envelope.rcpt_tos.append(address)
         return "250 OK"
 

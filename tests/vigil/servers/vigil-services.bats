@@ -218,7 +218,8 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 	[ "$(actions)" = 'trigger trigger resolve' ]
 	[ "$(jq -sc 'map(.dedup_key) | [.[0] == .[1], .[0] == .[2]]' pagerduty.log)" = \
 	    '[false,true]' ]
-	[[ $(jq -r .text plain.log) == *"$at/" ]]
+	[[ $(jq -r .text plain.log) == *"$at/#host=db1&user=root&job=one" ]]
+	for name in discord telegram pagerduty; do grep -q "$at/#host=db1.*job=one" "$name.log"; done
 	[ "$(json .untold)" = 2 ]
 	[ -z "$(find . -name '*.early')" ]
 	[[ $(vigil notify -s "$at") == '2 messages are pending'* ]]
@@ -261,4 +262,27 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 	[[ ${lines[2]} == 'smtp-3: failed: the mail server replied 550'* ]]
 	[[ $output != *SECRET* ]]
 	[ ! -e plain.log ]
+}
+
+@test "a refused or deferred recipient does not keep a mail from the others, and is reported" {
+	start_smtp plain
+	echo "smtp smtp://127.0.0.1:$port tls=off from=v@x.org to=nobody@x.org,a@x.org,busy@x.org" \
+	    >receivers
+	fail_job backup
+	check
+	check
+	touch ready
+	for _ in 1 2 3; do check; done
+	[ "$(jq -r '.to | join(",")' plain.log | xargs)" = 'a@x.org busy@x.org a@x.org,busy@x.org' ]
+	tail -n 1 plain.log | grep 'recipient of smtp-1: .*550 for nobody@x.org: 5.1.1 no such user'
+	run -69 vigil notify --test
+	sed -i 's/nobody@x.org,//' receivers
+	check | grep 'well again'
+}
+
+@test "the path of a mail server's URL is the greeting, and an error quotes the reply" {
+	start_smtp plain
+	echo "smtp smtp://127.0.0.1:$port/short tls=off from=v@x.org to=a@x.org" >receivers
+	run -69 vigil notify --test
+	[ "$output" = 'smtp-1: failed: the mail server replied 504: 5.5.2 need a full host name' ]
 }

@@ -1,0 +1,199 @@
+#include "vigil/notify/queue_dir.h"
+
+#include <unistd.h>
+
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
+#include "base/text.h"
+#include "os/untrusted.h"
+#include "vigil/member.h"
+#include "vigil/notify/notification.h"
+
+#define STATUS_FILE "status"
+#define FILE_MAX    (64u << 20)
+#define ID_LEN      20
+
+int queue_dir_open(int parent, const char *name, bool creates, struct err *e)
+{
+	const bool is_new = creates && io_os.mkdirat(parent, name, 0700) == 0;
+	struct stat st;
+	int dir;
+
+	if (creates && !is_new && errno != EEXIST)
+		return err_sys(e, "create '%s'", name);
+	if (is_new && file_sync_dir(&io_os, parent, e) < 0)
+		return -1;
+	dir = untrusted_open_dir(&io_os, parent, name, e);
+	if (dir < 0 || (fstat(dir, &st) == 0 && st.st_uid == geteuid()))
+		return dir;
+	file_close(&io_os, dir);
+	return err_set(e, EPERM, "the store's directory '%s' belongs to another user", name);
+}
+
+void queue_dir_each(int pending, queue_dir_fn *fn, void *arg)
+{
+	struct buf names = {0};
+	struct err ignored;
+
+	(void)io_os.list(pending, &names);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		const int queue = queue_dir_open(pending, name, false, &ignored);
+
+		if (queue >= 0)
+			fn(queue, name, arg);
+		file_close(&io_os, queue);
+	}
+	buf_done(&names);
+}
+
+/* ---- Messages */
+
+struct queue_listing queue_dir_list(int queue, struct buf *to)
+{
+	struct queue_listing l = {0};
+	struct queued_message m = {0};
+	struct buf names = {0};
+	struct err ignored;
+
+	(void)io_os.list(queue, &names);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		if (strlen(name) != ID_LEN || text_u64(name, 1, INT64_MAX - 1, &m.id, &ignored) < 0)
+			continue;
+		if (l.count++ == 0 || m.id < l.first)
+			l.first = m.id;
+		if (m.id > l.last)
+			l.last = m.id;
+		if (to != NULL)
+			buf_add(to, &m, sizeof(m));
+	}
+	buf_done(&names);
+	return l;
+}
+
+int queue_dir_write(int queue, uint64_t id, struct span message, struct err *e)
+{
+	char name[ID_LEN + 1] = "";
+
+	text_put_u64_padded(name, id);
+	return file_replace(&io_os, queue, name, message.p, message.len, 0600, e);
+}
+
+int queue_dir_read(int queue, uint64_t id, struct buf *to, struct err *e)
+{
+	char name[ID_LEN + 1] = "";
+
+	text_put_u64_padded(name, id);
+	return file_read(queue, name, FILE_MAX, to, e);
+}
+
+int queue_dir_remove(int queue, uint64_t id, struct err *e)
+{
+	char name[ID_LEN + 1] = "";
+
+	text_put_u64_padded(name, id);
+	if (io_os.unlinkat(queue, name) < 0 && errno != ENOENT)
+		return err_sys(e, "remove '%s'", name);
+	return file_sync_dir(&io_os, queue, e);
+}
+
+void queue_dir_remove_files(int queue, const char *part)
+{
+	struct buf names = {0};
+
+	(void)io_os.list(queue, &names);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);)
+		if (strstr(name, part) != NULL)
+			(void)io_os.unlinkat(queue, name);
+	buf_done(&names);
+}
+
+/* ---- The status */
+
+static uint64_t get_number_member(const struct json_value *object, const char *key)
+{
+	const struct json_value v = json_each_find(object, key);
+	struct err ignored;
+	uint64_t number;
+
+	return v.type != JSON_NONE && json_get_u64(&v, &number, &ignored) == 0 ? number : 0;
+}
+
+static void get_error_member(char to[ERR_MSG_MAX], const struct json_value *object, const char *key)
+{
+	struct buf text = {0};
+
+	notification_put_member(&text, object, key);
+	if (text.len > 0 && text.len < ERR_MSG_MAX)
+		memcpy(to, text.data, text.len);
+	buf_done(&text);
+}
+
+static void restore_message_state(struct delivery_queue *q, const struct json_value *object)
+{
+	const uint64_t id = get_number_member(object, "message");
+
+	for (size_t i = 0; i < q->count; i++)
+		if (q->messages[i].id == id) {
+			q->messages[i].rejections = get_number_member(object, "rejections");
+			q->messages[i].progress = get_number_member(object, "requests_done");
+			q->messages[i].is_refused = get_number_member(object, "refused") != 0;
+		}
+}
+
+struct queue_status queue_dir_read_status(int queue, struct delivery_queue *q)
+{
+	struct queue_status s = {0};
+	struct buf text = {0};
+	struct json_doc doc;
+	struct err ignored;
+
+	if (file_read(queue, STATUS_FILE, FILE_MAX, &text, &ignored) == 0 && text.len > 0 &&
+	    json_scan(text.data, text.len, &doc, &ignored) == 0) {
+		const struct json_value messages = json_each_find(&doc.value, "messages");
+		struct json_each it;
+
+		s.failures = get_number_member(&doc.value, "tries");
+		s.retry_at_ns = get_number_member(&doc.value, "retry_at_ns");
+		get_error_member(s.error, &doc.value, "error");
+		get_error_member(s.warning, &doc.value, "warning");
+		q->probe_credit = get_number_member(&doc.value, "probe_credit");
+		/* The format of version 0.2.0 has the state of one message at the top level. */
+		restore_message_state(q, &doc.value);
+		json_each_begin(&it, &messages);
+		for (struct json_member m; json_each_next(&it, &m);)
+			restore_message_state(q, &m.value);
+	}
+	buf_done(&text);
+	return s;
+}
+
+void queue_dir_write_status(int queue, const struct queue_status *s, const struct delivery_queue *q)
+{
+	struct buf text = {0};
+	struct err ignored;
+
+	if (s->failures == 0 && s->warning[0] == '\0') {
+		(void)io_os.unlinkat(queue, STATUS_FILE);
+		return;
+	}
+	buf_add_char(&text, '{');
+	json_add_u64(&text, "tries", s->failures);
+	json_add_u64_string(&text, "retry_at_ns", s->retry_at_ns);
+	json_add_str(&text, "error", s->error);
+	json_add_str(&text, "warning", s->warning);
+	json_add_u64(&text, "probe_credit", q->probe_credit);
+	member_begin_array(&text, "messages");
+	for (size_t i = 0; i < q->count; i++) {
+		buf_add_str(&text, i == 0 ? "{" : ",{");
+		json_add_u64_string(&text, "message", q->messages[i].id);
+		json_add_u64(&text, "rejections", q->messages[i].rejections);
+		json_add_u64_string(&text, "requests_done", q->messages[i].progress);
+		json_add_u64(&text, "refused", q->messages[i].is_refused);
+		buf_add_char(&text, '}');
+	}
+	buf_add_str(&text, "]}\n");
+	if (!text.failed)
+		(void)file_replace_unsynced(&io_os, queue, STATUS_FILE, text.data, text.len, 0600,
+		                            &ignored);
+	buf_done(&text);
+}

@@ -1,0 +1,114 @@
+# Which receiver gets an alert: routing, broken receivers, and edits of the receivers file.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
+bats_require_minimum_version 1.5.0
+
+load lib/server
+
+setup() {
+	server_setup
+	export VIGIL_HOST=db1 SHOAL_ENV=$PWD/env STATE_DIRECTORY=$PWD/state
+	touch env
+}
+teardown() { server_teardown; }
+
+receivers() { (umask 077 && printf '%s\n' "$@" >vigil-receivers); }
+fail_job() { run -1 vigil run "$1" 24h -- false; }
+check() { vigil check --no-host; }
+# fails HOST JOB: reports a failed run to the server.
+fails() { { word "$1" && ended "$1" "$2" -60 1 1; } | report; }
+jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
+has_jobs() { [ -e "$1" ] && [ "$(jobs_in "$1")" = "$2" ]; }
+is_pending() { [ "$(json .untold)" = "$1" ]; }
+# age_message QUEUE: the name of a message is the time at which it was queued.
+age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"; }
+
+@test "a check splits alerts, reminders and resolutions by job, and sends the rest to all" {
+	receivers 'job=db-*,dump command cat >>db' 'job=web host=db? command job=x cat >>web'
+	for job in db-a dump other web; do fail_job $job; done
+	check
+	vigil run dump 24h -- true
+	vigil check --no-host --remind 1ms
+	sed -i 's/^reminder: //' db web
+	has_jobs db 'db-a dump other db-a other dump'
+	has_jobs web 'other web other web'
+}
+
+@test "a server routes by host, and an alert links to its job or host" {
+	receiver hook 200
+	receivers 'command echo "$VIGIL_LINK" >>all' 'host=web* command cat >>web' \
+	    "slack http://$receiver/ job=*"
+	serve
+	word web1 '"notes":[{"name":"memory","text":"full"}]' | report
+	wait_for 60 test -s all
+	fails db1 backup
+	wait_for 60 has_jobs all "$at/#host=web1 $at/#host=db1&user=root&job=backup"
+	wait_for 60 is_pending 0
+	has_jobs web web1:
+	[ "$(grep -c ^POST hook)" = 1 ]
+	grep -F "$at/#host=db1&amp;user=root&amp;job=backup" hook
+}
+
+@test "rejected messages do not delay another alert, in a check or in a server" {
+	receivers 'command case $ALERT in *bad*) exit 1;; esac; cat >>got'
+	for job in bad1 bad2 bad3 good; do
+		fail_job $job
+		check
+	done
+	has_jobs got good
+	serve
+	for i in 1 2; do
+		fails db1 bad$i
+		wait_for 60 is_pending $i
+	done
+	fails db1 fine
+	wait_for 60 has_jobs got 'good fine'
+}
+
+@test "a check reports a broken receiver and its recovery once, through the other receivers" {
+	receivers 'command test -e up && cat >>broken' 'job=other command cat >>got'
+	fail_job one
+	check
+	age_message store/pending/command-1.*
+	for _ in 1 2 3; do check; done
+	[[ $(<got) == 'db1: receiver command-1: does not accept its messages: exit 1'* ]]
+	touch up
+	for _ in 1 2 3; do check; done
+	has_jobs got 'db1: db1:'
+	tail -n 1 got | grep 'well again'
+	has_jobs broken one
+}
+
+@test "a server and doctor report a broken receiver, whose corrected line gets its messages" {
+	receiver hook '410 channel_is_archived' '410 channel_is_archived'
+	receivers "slack http://$receiver/" 'command cat >>got'
+	serve
+	fails db1 one
+	wait_for 60 grep -q 'cannot deliver' log
+	stop "$server"
+	age_message store/server/pending/slack-1.*
+	serve
+	wait_for 60 grep -q 'receiver slack-1: does not accept.*410' got
+	run -1 shoal doctor --json
+	[ "$(jq -r .id <<<"$output")" = vigil-server/receiver/slack-1 ]
+	receiver corrected 200
+	receivers "slack http://$receiver/" 'command cat >>got'
+	wait_for 60 grep -q 'receiver slack-1.*well again' got
+	wait_for 60 is_pending 0
+	[ "$(grep -c slack-1 got) $(grep -c ^POST corrected)" = '2 1' ]
+	shoal doctor
+}
+
+@test "a server follows its receivers file, and keeps the receivers after an invalid edit" {
+	serve
+	receivers 'command cat >>first'
+	fails db1 one
+	wait_for 60 has_jobs first one
+	receivers 'SECRET cat >>second'
+	wait_for 60 grep -q ': receivers: the edited file is not used' first
+	grep 'keeping the previous receivers.*line 1' log
+	receivers 'command cat >>second' 'command cat >>first'
+	fails db1 two
+	wait_for 60 grep -qs '^two' second
+	wait_for 60 grep -q ': receivers: .*well again' first
+	run -1 grep '^one\|SECRET' second log
+}
