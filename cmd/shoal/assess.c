@@ -640,7 +640,8 @@ static void add_receiver_problem(struct part_report *r, const struct json_doc *d
 		add_vigil_server_problem(r, d);
 		return;
 	}
-	if (!has_waited_for(since, PENDING_GRACE_NS))
+	/* The check and the server send their own alert about a broken receiver. */
+	if (is_under_vigil || !has_waited_for(since, PENDING_GRACE_NS))
 		return;
 	p = add_named_problem(r, "receiver", "receiver", d, "receiver");
 	buf_add_str(&p->text, " does not accept its messages: ");
@@ -695,6 +696,8 @@ void assess_vigil_server(struct part_report *r, const struct tool_call q[2])
 
 	for (; next_tool_output_object(&rest, &d); all++)
 		bad += should_report_job(&d);
+	for (rest = q[1].out; next_tool_output_object(&rest, &d);)
+		add_receiver_problem(r, &d);
 	if (check_listing(r, &q[0], all))
 		buf_printf(&r->state, "%zu job%s of all hosts, %zu failed or late", all,
 		           count_plural_suffix(all), bad);
