@@ -1,16 +1,11 @@
 #include "alertmanagers.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
-#include "base/array_grow.h"
-#include "deliver.h"
 #include "net/client/post.h"
 #include "os/clock.h"
 #include "vigil/table/describe.h"
 #include "vigild.h"
-
-#define PATH "/api/v2/alerts"
 
 struct sent_alert {
 	uint64_t fingerprint;
@@ -24,15 +19,10 @@ struct sent_alert {
 /* Appends an alert whose texts are already in l->memory. */
 static int append_alert(struct alert_list *l, const struct sent_alert *a, struct err *e)
 {
-	if (l->count == l->cap) {
-		size_t cap = l->cap > 0 ? 2 * l->cap : 64;
-		bool failed = false;
-
-		l->alerts = array_grow(l->alerts, l->cap, cap, sizeof(*l->alerts), &failed);
-		if (failed)
-			return err_set(e, ENOMEM, "out of memory");
-		l->cap = cap;
-	}
+	l->array.len = l->count * sizeof(*a);
+	if (buf_reserve(&l->array, sizeof(*a)) == NULL)
+		return buf_ok(&l->array, e);
+	l->alerts = (void *)l->array.data;
 	l->alerts[l->count] = *a;
 	l->alerts[l->count++].fingerprint = alert_fingerprint(&a->alert);
 	return 0;
@@ -45,7 +35,7 @@ static int append_alert_copy(struct alert_list *l, struct sent_alert a, struct e
 
 static void alert_list_done(struct alert_list *l)
 {
-	free(l->alerts);
+	buf_done(&l->array);
 	arena_done(&l->memory);
 }
 
@@ -130,7 +120,8 @@ static void post_alerts_on_worker(uv_work_t *work)
 {
 	struct alertmanager *m = work->data;
 
-	m->has_failed = deliver_json(m->url, PATH, buf_span(&m->body), NULL, NULL, &m->error) < 0;
+	m->has_failed = delivery_post_alerts(m->url, buf_span(&m->body), tool_env("SHOAL_CA_FILE"),
+	                                     &m->error) < 0;
 }
 
 static void log_alertmanager_failure(const struct alertmanager *m)
@@ -163,13 +154,18 @@ static void on_alerts_posted(uv_work_t *work, int status)
 	m->was_down = m->has_failed;
 }
 
-static void start_alertmanager_post(struct alertmanager *m, struct vigild *d,
-                                    const struct buf *body)
+static void start_alertmanager_post(struct alertmanager *m, struct vigild *d)
 {
-	if (m->is_busy)
+	const struct alert_list *l = &d->managers.sent;
+
+	if (m->is_busy || l->count == 0)
 		return;
 	buf_clear(&m->body);
-	buf_add(&m->body, body->data, body->len);
+	for (size_t i = 0; i < l->count; i++) {
+		buf_add_char(&m->body, i == 0 ? '[' : ',');
+		alert_put_json(&m->body, &l->alerts[i].alert, l->alerts[i].until_ns, d->url);
+	}
+	buf_add_char(&m->body, ']');
 	m->d = d;
 	m->round = d->managers.round;
 	m->work.data = m;
@@ -183,7 +179,6 @@ void alertmanagers_send(struct vigild *d)
 	struct alertmanagers *m = &d->managers;
 	struct alert_list next = {0};
 	int64_t now_ns = clock_wall_ns();
-	struct buf body = {0};
 	struct err e;
 
 	if (m->count == 0)
@@ -198,16 +193,8 @@ void alertmanagers_send(struct vigild *d)
 	alert_list_done(&m->sent);
 	m->sent = next;
 	m->round++;
-	if (next.count == 0)
-		return;
-	for (size_t i = 0; i < next.count; i++) {
-		buf_add_char(&body, i == 0 ? '[' : ',');
-		alert_put_json(&body, &next.alerts[i].alert, next.alerts[i].until_ns, d->url);
-	}
-	buf_add_char(&body, ']');
-	for (size_t i = 0; i < m->count && !body.failed; i++)
-		start_alertmanager_post(&m->list[i], d, &body);
-	buf_done(&body);
+	for (size_t i = 0; i < m->count; i++)
+		start_alertmanager_post(&m->list[i], d);
 }
 
 bool alertmanagers_add(struct alertmanagers *m, const char *url)

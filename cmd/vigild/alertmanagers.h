@@ -50,7 +50,8 @@ struct alertmanager {
 
 struct alert_list {
 	struct sent_alert *alerts;
-	size_t count, cap;
+	size_t count;
+	struct buf array;    /* Owns the memory of `alerts`. */
 	struct arena memory; /* Owns the texts of the alerts. */
 };
 

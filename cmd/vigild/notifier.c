@@ -16,16 +16,6 @@ struct new_notification {
 
 /* ---- Collecting the pending alerts */
 
-static size_t count_pending_incidents(const struct jobs *jobs)
-{
-	struct incident_ref ref;
-	size_t count = 0;
-
-	for (size_t at = 0; jobs_next_to_notify(jobs, &at, &ref);)
-		count++;
-	return count;
-}
-
 static int collect_pending_alerts(struct new_notification *m, int64_t now_ns, struct err *e)
 {
 	struct describer describer = {&m->d->store, &m->memory, ALERT_OUTPUTS_MAX};
@@ -97,6 +87,7 @@ void notifier_poll(struct vigild *d)
 {
 	struct new_notification m = {.d = d};
 	int64_t now_ns = clock_mono_ns();
+	struct incident_ref ref;
 	struct err e;
 
 	/*
@@ -106,7 +97,8 @@ void notifier_poll(struct vigild *d)
 	if (d->intake.has_records)
 		return;
 	jobs_merge_shared_problems(d->store.jobs);
-	m.count = count_pending_incidents(d->store.jobs);
+	for (size_t at = 0; jobs_next_to_notify(d->store.jobs, &at, &ref);)
+		m.count++;
 	if (m.count == 0 || d->intake.failed) {
 		d->notifier.since_ns = 0;
 		return;

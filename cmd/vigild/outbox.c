@@ -13,6 +13,8 @@
 
 #define STREAM    "messages"
 #define SEGMENT   (16u << 20)
+/* Marks the resolutions of forgotten jobs.  Inside a text, its quotes would be escaped. */
+#define FORGOTTEN "\"forgotten\":true"
 /* If a cursor is damaged, the notifications of this recent period are sent again. */
 #define REPEAT_NS (86400 * CLOCK_NS_PER_SEC)
 
@@ -52,23 +54,17 @@ static int add_outbox_retention_rule(struct outbox *o, int64_t now_ns, struct er
 
 int outbox_open(struct outbox *o, const char *dir, int64_t now_ns, struct err *e)
 {
-	struct buf path = {0};
-	bool is_new;
+	char path[PATH_MAX + sizeof(STREAM)];
 
 	*o = (struct outbox){.commit = commit_new()};
-	buf_printf(&path, "%s/" STREAM "%c", dir, '\0');
-	if (o->commit == NULL || buf_ok(&path, e) < 0) {
-		buf_done(&path);
+	if (o->commit == NULL)
 		return err_set(e, ENOMEM, "out of memory");
-	}
-	o->events = job_store_open_log(path.data, now_ns, e);
-	is_new = o->events == NULL && e->code == EVLOG_NO_STORE;
-	if (is_new)
-		o->events = job_store_create_log(path.data, SEGMENT, now_ns, e);
-	buf_done(&path);
-	if (o->events == NULL)
-		return -1;
-	return is_new ? add_outbox_retention_rule(o, now_ns, e) : 0;
+	snprintf(path, sizeof(path), "%s/" STREAM, dir);
+	o->events = job_store_open_log(path, now_ns, e);
+	if (o->events != NULL || e->code != EVLOG_NO_STORE)
+		return o->events != NULL ? 0 : -1;
+	o->events = job_store_create_log(path, SEGMENT, now_ns, e);
+	return o->events != NULL ? add_outbox_retention_rule(o, now_ns, e) : -1;
 }
 
 void outbox_close(struct outbox *o)
@@ -117,7 +113,8 @@ static int copy_pending_messages(struct vigild *d, const struct receiver *to,
 			vigild_log_error(d, LOG_ERROR,
 			                 "skipping a notification that cannot be read", e);
 		if (r <= 0 || !frame_is_event(&f) || !span_is(f.stream, span_str(STREAM)) ||
-		    !delivery_is_wanted(to, f.data) ||
+		    (!receiver_tracks_incidents(to) &&
+		     memmem(f.data.p, f.data.len, FORGOTTEN, strlen(FORGOTTEN)) != NULL) ||
 		    (state == NULL && (int64_t)f.time_ns < clock_wall_ns() - REPEAT_NS))
 			continue;
 		id = f.time_ns > id ? f.time_ns : id + 1;

@@ -7,7 +7,6 @@
 
 #include "base/json/json.h"
 #include "base/url/url.h"
-#include "deliver.h"
 #include "os/clock.h"
 #include "vigil/protocol/report.h"
 #include "vigild.h"
@@ -63,10 +62,17 @@ int peers_open(struct vigild *d, struct err *e)
 static void post_heartbeat_on_worker(uv_work_t *work)
 {
 	struct peer_server *p = work->data;
+	struct post_request request = {.url = p->url,
+	                               .path = PATH,
+	                               .type = "application/json",
+	                               .body = buf_span(&p->body),
+	                               .key = p->has_key ? p->key : NULL,
+	                               .is_url_secret = true,
+	                               .ca_files = {tool_env("SHOAL_CA_FILE")},
+	                               .reply_body = &p->reply};
 
 	buf_clear(&p->reply);
-	p->has_failed = deliver_json(p->url, PATH, buf_span(&p->body), p->has_key ? p->key : NULL,
-	                             &p->reply, &p->error) < 0;
+	p->has_failed = post_send(&request, &p->error) < 0;
 }
 
 /*

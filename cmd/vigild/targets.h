@@ -26,7 +26,7 @@ struct targets {
 	    *receivers; /* The receivers of the file, and then those of the options. */
 	struct notify_target list[RECEIVERS_MAX];
 	size_t count;
-	/* The versions of the file that were last seen and last read.  Alerts wait while they differ. */
+	/* Checksums of the file as last seen and last read.  Alerts wait while they differ. */
 	uint64_t seen_version, read_version;
 	int64_t seen_ns;
 	struct err file_error; /* Its code is 0 unless the last edit is invalid. */

@@ -18,6 +18,13 @@ void member_put_text(struct buf *b, const char *key, struct span text)
 		json_add_span(b, key, text);
 }
 
+void member_put_buf(struct buf *b, const char *key, struct buf *text)
+{
+	json_add_span(b, key, buf_span(text));
+	b->failed |= text->failed;
+	buf_done(text);
+}
+
 void member_put_plain(struct buf *b, const char *key, struct span text, size_t max)
 {
 	size_t written = 0;

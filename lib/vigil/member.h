@@ -29,6 +29,8 @@ void member_put_true(struct buf *b, const char *key, bool value);
 
 /* Writes a key and the opening bracket of its array. */
 void member_begin_array(struct buf *b, const char *key);
+/* Appends a text as a member, even if it is empty, and frees the text. */
+void member_put_buf(struct buf *b, const char *key, struct buf *text);
 
 /* Reads a string that contains no escapes.  The result is borrowed from the input. */
 int member_get_text(const struct json_doc *d, const char *key, size_t max, struct span *ret,

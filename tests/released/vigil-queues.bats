@@ -31,7 +31,8 @@ upgrades_check() {
 }
 
 has_delivered_all() {
-	evlog -s "$VIGIL_STORE/server/messages" cursor ls --json | jq -se 'any(.lag == 0)'
+	evlog -s "$VIGIL_STORE/server/messages" cursor ls --json |
+	    jq -se 'any(.lag | tonumber == 0)'
 }
 
 leave_messages_in_old_server() {

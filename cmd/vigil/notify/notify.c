@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "net/client/post.h"
 #include "notify/pending.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -18,14 +17,11 @@
 
 enum { NOTIFY_TEST = OPT_LONG + 80, NOTIFY_COMMAND, NOTIFY_WEBHOOK, NOTIFY_ALERTMANAGER };
 
-#define ALERTMANAGERS_MAX 8
 /* The test alert outlasts Alertmanager's default group_interval of five minutes. */
-#define TEST_ALERT_NS     (360 * CLOCK_NS_PER_SEC)
+#define TEST_ALERT_NS (360 * CLOCK_NS_PER_SEC)
 
 struct test_targets {
-	struct receiver_list receivers;
-	const char *alertmanagers[ALERTMANAGERS_MAX];
-	size_t alertmanager_count;
+	struct receiver_list receivers, alertmanagers;
 	const char *file; /* The argument of --receivers, or NULL. */
 };
 
@@ -77,19 +73,15 @@ static int send_test_to_receiver(const struct receiver *to, struct alert test, s
 /* Alertmanager would notify nobody of an alert that is already resolved, so this alert expires. */
 static int send_test_to_alertmanager(const char *url, const struct alert *test, struct err *e)
 {
-	struct post_request p = {.url = url,
-	                         .path = "/api/v2/alerts",
-	                         .type = "application/json",
-	                         .is_url_secret = true,
-	                         .ca_files = {tool_env("SHOAL_CA_FILE")}};
 	struct buf body = {0};
 	int r;
 
 	buf_add_char(&body, '[');
 	alert_put_json(&body, test, test->since_ns + TEST_ALERT_NS, "");
 	buf_add_char(&body, ']');
-	p.body = buf_span(&body);
-	r = buf_ok(&body, e) < 0 ? -1 : post_send(&p, e);
+	r = buf_ok(&body, e) < 0
+	        ? -1
+	        : delivery_post_alerts(url, buf_span(&body), tool_env("SHOAL_CA_FILE"), e);
 	buf_done(&body);
 	return r;
 }
@@ -109,16 +101,11 @@ static int test_target(const struct test_targets *t, size_t i, const struct aler
 	} else {
 		i -= t->receivers.count;
 		snprintf(label, sizeof(label), "alertmanager-%zu", i + 1);
-		r = send_test_to_alertmanager(t->alertmanagers[i], test, &e);
+		r = send_test_to_alertmanager(t->alertmanagers.list[i].address, test, &e);
 	}
 	(void)signal(SIGPIPE, SIG_DFL);
 	print_test_result(label, r < 0 ? e.msg : NULL, as_json);
 	return r;
-}
-
-static size_t count_test_targets(const struct test_targets *t)
-{
-	return t->receivers.count + t->alertmanager_count;
 }
 
 static int test_all_targets(struct test_targets *t, bool as_json)
@@ -134,15 +121,15 @@ static int test_all_targets(struct test_targets *t, bool as_json)
 	int status = TOOL_OK;
 	struct err e;
 
-	if (path == NULL && count_test_targets(t) == 0)
+	if (path == NULL && t->receivers.count + t->alertmanagers.count == 0)
 		path = config_file_find(RECEIVERS_VARIABLE, RECEIVERS_FILE, found);
 	if (path != NULL && receiver_list_read(&t->receivers, path, &e) < 0)
 		tool_die(TOOL_CONFIG, &e);
-	if (count_test_targets(t) == 0)
+	if (t->receivers.count + t->alertmanagers.count == 0)
 		tool_dief(TOOL_CONFIG, "there are no receivers: see vigil-notify(7)");
 	snprintf(summary, sizeof(summary), "test message from vigil on %s", own_host_name());
 	test.summary = span_str(summary);
-	for (size_t i = 0; i < count_test_targets(t); i++)
+	for (size_t i = 0; i < t->receivers.count + t->alertmanagers.count; i++)
 		if (test_target(t, i, &test, as_json) < 0)
 			status = TOOL_UNAVAILABLE;
 	receiver_list_done(&t->receivers);
@@ -187,25 +174,15 @@ static int show_pending_messages(const char *store, bool as_json)
 
 /* ---- The verb */
 
-static void add_receiver_option(struct receiver_list *all, const struct opts *o, int id)
+static void add_target_option(struct test_targets *t, const struct opts *o, int id)
 {
 	const struct receiver r = {
 	    .kind = id == NOTIFY_COMMAND ? RECEIVER_COMMAND : RECEIVER_WEBHOOK, .address = o->arg};
 	struct err e;
 
-	if (receiver_list_add(all, &r, &e) < 0)
+	if (receiver_list_add(id == NOTIFY_ALERTMANAGER ? &t->alertmanagers : &t->receivers, &r,
+	                      &e) < 0)
 		opts_bad(o, "%s", e.msg);
-}
-
-static void add_alertmanager_option(struct test_targets *t, const struct opts *o)
-{
-	struct err e;
-
-	if (t->alertmanager_count == ALERTMANAGERS_MAX)
-		opts_bad(o, "given too many times");
-	if (post_check_url(o->arg, &e) < 0)
-		opts_bad(o, "%s", e.msg);
-	t->alertmanagers[t->alertmanager_count++] = o->arg;
 }
 
 int run_verb_notify(struct opts *o)
@@ -219,10 +196,8 @@ int run_verb_notify(struct opts *o)
 			is_test = true;
 		else if (id == OPT_RECEIVERS)
 			t.file = o->arg;
-		else if (id == NOTIFY_COMMAND || id == NOTIFY_WEBHOOK)
-			add_receiver_option(&t.receivers, o, id);
-		else if (id == NOTIFY_ALERTMANAGER)
-			add_alertmanager_option(&t, o);
+		else if (id == NOTIFY_COMMAND || id == NOTIFY_WEBHOOK || id == NOTIFY_ALERTMANAGER)
+			add_target_option(&t, o, id);
 		else
 			store = o->arg;
 	opts_need(o, 0, 0, NULL);
@@ -231,7 +206,7 @@ int run_verb_notify(struct opts *o)
 		    "--test cannot use a server: run it on the server's machine, without -s");
 	if (is_test)
 		return test_all_targets(&t, o->json);
-	if (t.file != NULL || count_test_targets(&t) > 0)
+	if (t.file != NULL || t.receivers.count + t.alertmanagers.count > 0)
 		tool_usage("receivers can be named only with --test");
 	return store_names_server(store) ? show_pending_messages_of_server(store, o->json)
 	                                 : show_pending_messages(store, o->json);

@@ -7,7 +7,7 @@
 #include "base/printable.h"
 #include "net/client/httpc_curl_impl.h"
 
-/* libcurl reports neither the text of a reply nor a refused recipient, so we follow the dialogue. */
+/* libcurl reports neither a reply's text nor a refused recipient, so we follow the dialogue. */
 struct smtp_dialogue {
 	struct smtp_request *request;
 	struct span rest, recipient; /* The recipients after the current one, and that recipient. */

@@ -31,9 +31,10 @@ struct smtp_request {
 };
 
 /*
- * Sends the mail to the recipients that the server accepts, and succeeds if any recipient has it.  A path in the URL is the name for EHLO, which is otherwise the full host name.  Fails with
- * ENOTSUP if libcurl is missing, EKEYREJECTED if the server's certificate is not trusted, ENOMEM or
- * EIO.
+ * Sends the mail to the recipients that the server accepts, and succeeds if any recipient has it.
+ * A path in the URL is the name for EHLO, which is otherwise the host name with its domain.  Fails
+ * with ENOTSUP if libcurl is missing, EKEYREJECTED if the server's certificate is not trusted,
+ * ENOMEM or EIO.
  */
 int smtp_send(struct smtp_request *s, struct err *e);
 

@@ -5,7 +5,6 @@
 #include "base/count.h"
 #include "base/json/json_out.h"
 #include "base/printable.h"
-#include "base/text.h"
 #include "base/utf8_cut.h"
 #include "net/http/http.h"
 #include "vigil/member.h"
@@ -70,11 +69,8 @@ int alert_copy_texts(struct alert *a, struct arena *memory, struct err *e)
 	return 0;
 }
 
-/*
- * Fills `to` with the labels of an alert, sorted by name, and returns their number.  Labels with an
- * empty value are omitted.
- */
-static size_t get_alert_labels(const struct alert *a, struct label to[LABELS])
+/* Returns the label at index i in the order of the names.  A label without a value is not sent. */
+static struct label get_alert_label(const struct alert *a, size_t i)
 {
 	const struct label all[LABELS] = {
 	    {"alertname", span_str(a->name)},
@@ -85,30 +81,27 @@ static size_t get_alert_labels(const struct alert *a, struct label to[LABELS])
 	    {"severity", span_str(a->severity)},
 	    {"user", a->user},
 	};
-	size_t n = 0;
 
-	for (size_t i = 0; i < LABELS; i++)
-		if (all[i].value.len > 0)
-			to[n++] = all[i];
-	return n;
+	return all[i];
 }
 
-static uint64_t add_to_fingerprint(uint64_t hash, const char *p, size_t len)
+static uint64_t add_to_fingerprint(uint64_t hash, struct span text)
 {
-	for (size_t i = 0; i < len; i++)
-		hash = (hash ^ (unsigned char)p[i]) * UINT64_C(0x100000001b3);
+	for (size_t i = 0; i < text.len; i++)
+		hash = (hash ^ (unsigned char)text.p[i]) * UINT64_C(0x100000001b3);
 	return (hash ^ 0xff) * UINT64_C(0x100000001b3);
 }
 
 uint64_t alert_fingerprint(const struct alert *a)
 {
 	uint64_t hash = UINT64_C(0xcbf29ce484222325);
-	struct label labels[LABELS];
-	size_t n = get_alert_labels(a, labels);
 
-	for (size_t i = 0; i < n; i++) {
-		hash = add_to_fingerprint(hash, labels[i].name, strlen(labels[i].name));
-		hash = add_to_fingerprint(hash, labels[i].value.p, labels[i].value.len);
+	for (size_t i = 0; i < LABELS; i++) {
+		const struct label l = get_alert_label(a, i);
+
+		if (l.value.len > 0)
+			hash =
+			    add_to_fingerprint(add_to_fingerprint(hash, span_str(l.name)), l.value);
 	}
 	return hash;
 }
@@ -156,24 +149,6 @@ static bool is_subject_repeated(const struct alert *alerts, size_t i)
 	return false;
 }
 
-static void put_alert_subject(struct buf *b, const struct alert *a)
-{
-	const struct span name = alert_subject_name(a);
-
-	if (name.len > 0)
-		buf_printf(b, "%.*s on ", (int)name.len, name.p);
-	buf_add(b, a->host.p, a->host.len);
-}
-
-/* Truncates an overlong title at a UTF-8 character boundary, and appends "...". */
-static void truncate_title(struct buf *b, size_t start)
-{
-	if (b->failed || b->len - start <= ALERT_TITLE_MAX)
-		return;
-	b->len = utf8_head(buf_span(b), start + ALERT_TITLE_MAX - 3).len;
-	buf_add_str(b, "...");
-}
-
 void alert_put_title(struct buf *b, const struct alert *alerts, size_t count)
 {
 	struct buf text = {0};
@@ -184,16 +159,23 @@ void alert_put_title(struct buf *b, const struct alert *alerts, size_t count)
 	} else {
 		put_alert_counts(&text, alerts, count);
 		for (size_t i = 0; i < count && text.len < ALERT_TITLE_MAX; i++) {
+			const struct span name = alert_subject_name(&alerts[i]);
+
 			if (is_subject_repeated(alerts, i))
 				continue;
 			buf_add_str(&text, i == 0 ? ": " : ", ");
-			put_alert_subject(&text, &alerts[i]);
+			if (name.len > 0)
+				buf_printf(&text, "%.*s on ", (int)name.len, name.p);
+			buf_add(&text, alerts[i].host.p, alerts[i].host.len);
 		}
 	}
 	printable_add(b, text.data, text.len);
 	b->failed |= text.failed;
 	buf_done(&text);
-	truncate_title(b, start);
+	if (!b->failed && b->len - start > ALERT_TITLE_MAX) {
+		b->len = utf8_head(buf_span(b), start + ALERT_TITLE_MAX - 3).len;
+		buf_add_str(b, "...");
+	}
 }
 
 void alert_put_text(struct buf *b, const struct alert *alerts, size_t count)
@@ -219,14 +201,6 @@ void alert_put_text(struct buf *b, const struct alert *alerts, size_t count)
 
 /* ---- JSON for programs */
 
-static void put_alert_time(struct buf *b, const char *key, int64_t ns)
-{
-	char text[TEXT_TIME_LEN];
-
-	text_put_time(text, ns);
-	json_add_span(b, key, (struct span){text, sizeof(text)});
-}
-
 /* Appends the link to the page's view of the alert's job or host. */
 static void put_generator_url(struct buf *b, const struct alert *a, const char *url)
 {
@@ -238,28 +212,35 @@ static void put_generator_url(struct buf *b, const struct alert *a, const char *
 		buf_add_str(&link, parts[i].name);
 		http_percent_encode(&link, parts[i].value);
 	}
-	json_add_span(b, "generatorURL", buf_span(&link));
-	b->failed |= link.failed;
-	buf_done(&link);
+	member_put_buf(b, "generatorURL", &link);
+}
+
+static void put_common_labels(struct buf *b, const char *key, const struct alert *alerts,
+                              size_t count)
+{
+	json_out_key(b, key);
+	buf_add_char(b, '{');
+	for (size_t i = 0; i < LABELS && count > 0; i++) {
+		const struct label l = get_alert_label(alerts, i);
+		size_t same = 1;
+
+		while (same < count && span_is(get_alert_label(&alerts[same], i).value, l.value))
+			same++;
+		if (same == count)
+			member_put_text(b, l.name, l.value);
+	}
+	buf_add_char(b, '}');
 }
 
 /* Appends the "labels" and "annotations" members of an alert object. */
 static void put_labels_and_annotations(struct buf *b, const struct alert *a)
 {
-	struct label labels[LABELS];
-	size_t n = get_alert_labels(a, labels);
-
-	json_out_key(b, "labels");
-	buf_add_char(b, '{');
-	for (size_t i = 0; i < n; i++)
-		json_add_span(b, labels[i].name, labels[i].value);
-	buf_add_char(b, '}');
+	put_common_labels(b, "labels", a, 1);
 	json_out_key(b, "annotations");
 	buf_add_char(b, '{');
 	json_add_span(b, "summary", a->summary);
-	if (a->output.len > 0)
-		json_add_span(b, "description", a->output);
 	member_put_text(b, "command", a->command);
+	member_put_text(b, "description", a->output);
 	buf_add_char(b, '}');
 }
 
@@ -273,8 +254,8 @@ void alert_put_json(struct buf *b, const struct alert *a, int64_t until_ns, cons
 
 	buf_add_char(b, '{');
 	put_labels_and_annotations(b, a);
-	put_alert_time(b, "startsAt", a->since_ns < end_ns ? a->since_ns : end_ns);
-	put_alert_time(b, "endsAt", end_ns);
+	member_put_time(b, "startsAt", a->since_ns < end_ns ? a->since_ns : end_ns);
+	member_put_time(b, "endsAt", end_ns);
 	if (url[0] != '\0')
 		put_generator_url(b, a, url);
 	buf_add_char(b, '}');
@@ -282,49 +263,17 @@ void alert_put_json(struct buf *b, const struct alert *a, int64_t until_ns, cons
 
 static void put_webhook_alert(struct buf *b, const struct alert *a, const char *url)
 {
-	char fingerprint[16];
-
 	buf_add_char(b, '{');
 	json_add_str(b, "status", a->resolved_ns != 0 ? "resolved" : "firing");
 	put_labels_and_annotations(b, a);
-	put_alert_time(b, "startsAt", a->since_ns);
+	member_put_time(b, "startsAt", a->since_ns);
 	if (a->resolved_ns != 0)
-		put_alert_time(b, "endsAt", a->resolved_ns);
+		member_put_time(b, "endsAt", a->resolved_ns);
 	else
 		json_add_str(b, "endsAt", "0001-01-01T00:00:00Z");
 	put_generator_url(b, a, url);
-	text_put_hex(fingerprint, alert_fingerprint(a), 16);
-	json_add_span(b, "fingerprint", (struct span){fingerprint, sizeof(fingerprint)});
-	buf_add_char(b, '}');
-}
-
-static bool alert_has_label(const struct alert *a, const struct label *wanted)
-{
-	struct label labels[LABELS];
-	size_t n = get_alert_labels(a, labels);
-
-	for (size_t i = 0; i < n; i++)
-		if (strcmp(labels[i].name, wanted->name) == 0)
-			return span_is(labels[i].value, wanted->value);
-	return false;
-}
-
-static void put_common_labels(struct buf *b, const struct alert *alerts, size_t count)
-{
-	struct label labels[LABELS];
-	size_t n = count > 0 ? get_alert_labels(alerts, labels) : 0;
-
-	json_out_key(b, "commonLabels");
-	buf_add_char(b, '{');
-	for (size_t i = 0; i < n; i++) {
-		size_t sharing = 1;
-
-		while (sharing < count && alert_has_label(&alerts[sharing], &labels[i]))
-			sharing++;
-		if (sharing == count)
-			json_add_span(b, labels[i].name, labels[i].value);
-	}
-	buf_add_char(b, '}');
+	json_out_key(b, "fingerprint");
+	buf_printf(b, "\"%016jx\"}", (uintmax_t)alert_fingerprint(a));
 }
 
 void alert_put_webhook(struct buf *b, const struct alert *alerts, size_t count, const char *url)
@@ -342,11 +291,9 @@ void alert_put_webhook(struct buf *b, const struct alert *alerts, size_t count, 
 	json_add_u64(b, "truncatedAlerts", all - count);
 	json_add_str(b, "status", over == all ? "resolved" : "firing");
 	json_add_str(b, "receiver", "vigil");
-	json_out_key(b, "groupLabels");
-	buf_add_str(b, "{}");
-	put_common_labels(b, alerts, count);
-	json_out_key(b, "commonAnnotations");
-	buf_add_str(b, "{}");
+	json_add_optional(b, "groupLabels", span_str("{}"));
+	put_common_labels(b, "commonLabels", alerts, count);
+	json_add_optional(b, "commonAnnotations", span_str("{}"));
 	json_add_str(b, "externalURL", url);
 	member_begin_array(b, "alerts");
 	for (size_t i = 0; i < count; i++) {

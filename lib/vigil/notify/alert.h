@@ -46,7 +46,6 @@ struct alert {
 	bool is_recovered;
 	bool is_unreported; /* True for the resolution of an alert that was never sent. */
 	bool is_reminder;
-	bool is_forgotten; /* True if the job or host was removed (vigil/table/jobs_forgotten.h). */
 	int64_t since_ns;
 	int64_t resolved_ns; /* When the incident was resolved, or 0 while it is open. */
 };

@@ -52,42 +52,30 @@ static int set_request_headers(struct post_headers *h, const struct receiver *to
 	return r;
 }
 
-/* Nothing is known about the statuses of a webhook, except those of a rate limit or an outage. */
-static bool status_rejects_message(const struct receiver *r, unsigned status)
-{
-	if (r->kind == RECEIVER_WEBHOOK)
-		return status != 429 && (status < 502 || status > 504);
-	return status == 400 || status == 413 || status == 422;
-}
-
 static void classify_failed_request(struct alert_delivery *d, const struct post_request *p)
 {
 	d->wait_ns =
 	    message_retry_wait_ns(p->retry_after, buf_span(p->error_body), clock_wall_ns());
-	d->is_rejected = status_rejects_message(d->receiver, p->status);
+	d->is_rejected = p->status == 400 || p->status == 413 || p->status == 422;
+	/* Of the statuses of a webhook, only those of a rate limit or an outage are known. */
+	if (d->receiver->kind == RECEIVER_WEBHOOK)
+		d->is_rejected = p->status != 429 && (p->status < 502 || p->status > 504);
 	/* Discord blocks an address that keeps using a deleted webhook or an invalid token. */
 	if (d->receiver->kind == RECEIVER_DISCORD && (p->status == 401 || p->status == 404))
 		d->wait_ns = MESSAGE_WAIT_MAX_NS;
 }
 
-static void wait_for_chat_interval(const struct alert_delivery *d)
-{
-	const enum receiver_kind kind = d->receiver->kind;
-	struct err ignored;
-
-	if (d->accepted_ns != 0 && (kind == RECEIVER_SLACK || kind == RECEIVER_TELEGRAM))
-		(void)wait_ready(NULL, 0, d->accepted_ns + CHAT_INTERVAL_NS, &ignored);
-}
-
 static int send_remaining_requests(struct alert_delivery *d, struct post_request *p,
                                    struct span bodies, struct err *e)
 {
+	const enum receiver_kind kind = d->receiver->kind;
 	const char *body = NULL;
 
 	for (size_t i = 0; span_next_name(bodies, &body); i++) {
 		if (i < d->requests_done)
 			continue;
-		wait_for_chat_interval(d);
+		if (d->accepted_ns != 0 && (kind == RECEIVER_SLACK || kind == RECEIVER_TELEGRAM))
+			(void)wait_ready(NULL, 0, d->accepted_ns + CHAT_INTERVAL_NS, e);
 		if (d->stop != NULL && atomic_load(d->stop))
 			return err_set(e, ECANCELED, "the server is shutting down");
 		p->body = span_str(body);
@@ -154,9 +142,8 @@ static int deliver_by_mail(struct alert_delivery *d, const struct notification *
 	struct tm tm;
 	int r;
 
-	if (gmtime_r(&created, &tm) == NULL ||
-	    strftime(date, sizeof(date), "%a, %d %b %Y %H:%M:%S +0000", &tm) == 0)
-		return err_set(e, EINVAL, "the time of the message is invalid");
+	/* A time in 64-bit nanoseconds is always within the range of these functions. */
+	(void)strftime(date, sizeof(date), "%a, %d %b %Y %H:%M:%S +0000", gmtime_r(&created, &tm));
 	message_put_mail(&mail, to, n, date);
 	s.mail = buf_span(&mail);
 	r = buf_ok(&mail, e) < 0 ? -1 : smtp_send(&s, e);
@@ -168,24 +155,6 @@ static int deliver_by_mail(struct alert_delivery *d, const struct notification *
 	                                                  : r;
 }
 
-bool delivery_is_wanted(const struct receiver *r, struct span json)
-{
-	struct notification n;
-	struct err ignored;
-	const bool is_wanted = notification_parse(&n, json, &ignored) < 0 || !n.is_forgotten ||
-	                       receiver_tracks_incidents(r);
-
-	notification_done(&n);
-	return is_wanted;
-}
-
-static int deliver_by_kind(struct alert_delivery *d, const struct notification *n, struct err *e)
-{
-	if (d->receiver->kind == RECEIVER_COMMAND)
-		return delivery_run_command(d->receiver->address, n, d->stop, e);
-	return (d->receiver->kind == RECEIVER_SMTP ? deliver_by_mail : deliver_by_http)(d, n, e);
-}
-
 int delivery_send(struct alert_delivery *d, struct span json, struct err *e)
 {
 	struct notification n;
@@ -194,8 +163,23 @@ int delivery_send(struct alert_delivery *d, struct span json, struct err *e)
 	d->wait_ns = 0;
 	d->warning = (struct err){0};
 	d->is_rejected = r < 0 || d->receiver->kind == RECEIVER_COMMAND;
-	if (r == 0)
-		r = deliver_by_kind(d, &n, e);
+	if (r == 0 && d->receiver->kind == RECEIVER_COMMAND)
+		r = delivery_run_command(d->receiver->address, &n, d->stop, e);
+	else if (r == 0)
+		r = (d->receiver->kind == RECEIVER_SMTP ? deliver_by_mail : deliver_by_http)(d, &n,
+		                                                                             e);
 	notification_done(&n);
 	return r;
+}
+
+int delivery_post_alerts(const char *url, struct span alerts, const char *ca_file, struct err *e)
+{
+	struct post_request p = {.url = url,
+	                         .path = "/api/v2/alerts",
+	                         .type = "application/json",
+	                         .body = alerts,
+	                         .is_url_secret = true,
+	                         .ca_files = {ca_file}};
+
+	return post_send(&p, e);
 }

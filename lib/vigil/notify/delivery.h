@@ -38,18 +38,18 @@ struct alert_delivery {
 	bool is_rejected;
 };
 
-/* Returns false for the notification about forgotten jobs, unless the receiver needs it. */
-bool delivery_is_wanted(const struct receiver *r, struct span json);
-
 /* Delivers a stored notification (vigil/notify/notification.h). */
 int delivery_send(struct alert_delivery *d, struct span json, struct err *e);
 
 /*
  * Runs a shell command with the text of the notification on stdin.  The environment has ALERT,
- * VIGIL_STATUS, VIGIL_HOST, VIGIL_JOB, VIGIL_LINK, and VIGIL_JSON, which names a file.  An exit status other
- * than 0 is an error.
+ * VIGIL_STATUS, VIGIL_HOST, VIGIL_JOB, VIGIL_LINK, and VIGIL_JSON, which names a file.  An exit
+ * status other than 0 is an error.
  */
 int delivery_run_command(const char *command, const struct notification *n, const atomic_bool *stop,
                          struct err *e);
+
+/* Posts a JSON array of alerts to an Alertmanager. */
+int delivery_post_alerts(const char *url, struct span alerts, const char *ca_file, struct err *e);
 
 #endif

@@ -62,15 +62,14 @@ static int wait_for_notify_command(struct coproc *c, const atomic_bool *stop, st
 	}
 }
 
-static int run_notify_command(const char *command, const struct buf *environment, int json,
-                              const struct buf *input, const atomic_bool *stop, struct err *e)
+int delivery_run_command(const char *command, const struct notification *n, const atomic_bool *stop,
+                         struct err *e)
 {
-	char shell[] = "/bin/sh";
-	char option[] = "-c";
-	char *text = strdup(command);
-	char *const argv[] = {shell, option, text, NULL};
+	char shell[] = "/bin/sh", option[] = "-c";
+	char *const argv[] = {shell, option, strdup(command), NULL};
+	const int json = file_from_bytes(n->body.p, n->body.len, e);
 	const struct proc_fd fds[] = {{json, JSON_FD}};
-	const char *env[VARIABLES + 1] = {NULL};
+	const char *env[VARIABLES + 1] = {NULL}, *next = NULL;
 	const struct coproc_spec spec = {.argv = argv,
 	                                 .reach = COPROC_SESSION,
 	                                 .env = env,
@@ -80,38 +79,22 @@ static int run_notify_command(const char *command, const struct buf *environment
 	                                 .kill_after_ms = 2000,
 	                                 .fds = fds,
 	                                 .fd_count = 1};
-	const char *p = environment->data;
+	struct buf variables = {.failed = argv[2] == NULL};
 	struct coproc c;
-	int r;
+	int r = -1;
 
-	if (text == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	for (size_t i = 0; i < VARIABLES; i++, p += strlen(p) + 1)
-		env[i] = p;
-	r = coproc_start(&c, &spec, e);
-	if (r == 0) {
-		coproc_send(&c, input->data, input->len);
+	put_notify_environment(&variables, n);
+	for (size_t i = 0;
+	     i < VARIABLES && !variables.failed && span_next_name(buf_span(&variables), &next); i++)
+		env[i] = next;
+	if (json >= 0 && buf_ok(&variables, e) == 0 && coproc_start(&c, &spec, e) == 0) {
+		coproc_send(&c, n->text.data, n->text.len);
 		coproc_end_input(&c);
 		r = wait_for_notify_command(&c, stop, e);
 		coproc_done(&c);
 	}
-	free(text);
-	return r;
-}
-
-int delivery_run_command(const char *command, const struct notification *n, const atomic_bool *stop,
-                         struct err *e)
-{
-	struct buf environment = {0};
-	int json = -1;
-	int r = -1;
-
-	put_notify_environment(&environment, n);
-	if (buf_ok(&environment, e) == 0)
-		json = file_from_bytes(n->body.p, n->body.len, e);
-	if (json >= 0)
-		r = run_notify_command(command, &environment, json, &n->text, stop, e);
 	file_close(&io_os, json);
-	buf_done(&environment);
+	buf_done(&variables);
+	free(argv[2]);
 	return r;
 }

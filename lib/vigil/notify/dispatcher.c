@@ -48,18 +48,17 @@ static const char *find_existing_queue(const struct dispatcher *d, struct span n
 static int open_or_take_over_queue(const struct dispatcher *d, size_t i, struct err *e)
 {
 	struct buf names = {0};
-	const char *existing;
+	const char *existing, *name = d->names[i];
 	int queue;
 
 	if (file_list(&io_os, d->dir, &names, e) < 0)
 		return -1;
 	existing = find_existing_queue(d, buf_span(&names), i);
 	/* A full disk may refuse the new name, and the queue is then used under its old name. */
-	if (existing == NULL || strcmp(existing, d->names[i]) == 0 ||
-	    io_os.renameat(d->dir, existing, d->dir, d->names[i]) == 0)
-		queue = queue_dir_open(d->dir, d->names[i], existing == NULL, e);
-	else
-		queue = queue_dir_open(d->dir, existing, false, e);
+	if (existing != NULL && strcmp(existing, name) != 0 &&
+	    io_os.renameat(d->dir, existing, d->dir, name) < 0)
+		name = existing;
+	queue = queue_dir_open(d->dir, name, existing == NULL, e);
 	queue_dir_remove_files(queue, ".tmp.");
 	/* The rate limit and the progress of the replaced receiver do not apply to the new one. */
 	if (existing != NULL && find_queue_owner(d, existing) != i) {

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "base/utf8_cut.h"
 #include "net/http/http_date.h"
+#include "vigil/member.h"
 #include "vigil/notify/message_text.h"
 
 /* Slack recommends this limit, and truncates a text that is ten times as long. */
@@ -18,8 +19,6 @@
 #define NTFY_TEXT_MAX         4095
 #define PAGERDUTY_SUMMARY_MAX 1024
 
-#define DISCORD_SUPPRESS_EMBEDS 4
-
 /* These sizes keep the lines of a mail within 76 columns after base64 encoding. */
 #define ENCODED_WORD_BYTES 39
 #define MAIL_LINE_BYTES    57
@@ -28,16 +27,28 @@ static const unsigned char zero_key[HASH_SIP_KEY_LEN];
 
 /* ---- Chat services */
 
-struct chat_format {
+static const struct chat_format {
 	const char *key;            /* The member that holds the text. */
 	const char *before, *after; /* Markup inside which the service shows text literally. */
 	enum message_escape escape;
 	size_t max;
+	const char *settings; /* Further members, which turn off markup, mentions and previews. */
+} chat_formats[RECEIVER_KINDS] = {
+    [RECEIVER_SLACK] = {"text", "", "", MESSAGE_ENTITIES, SLACK_TEXT_MAX,
+                        "\"mrkdwn\":false,\"unfurl_links\":false,\"unfurl_media\":false"},
+    /* Flag 4 is SUPPRESS_EMBEDS. */
+    [RECEIVER_DISCORD] = {"content", "```\n", "```", MESSAGE_CODE_BLOCK, DISCORD_TEXT_MAX,
+                          "\"allowed_mentions\":{\"parse\":[]},\"flags\":4"},
+    /* Outside a <pre> element, Telegram would turn @name into a mention even in plain text. */
+    [RECEIVER_TELEGRAM] =
+	{"text", "<pre>", "</pre>", MESSAGE_ENTITIES, TELEGRAM_TEXT_MAX,
+         "\"parse_mode\":\"HTML\",\"link_preview_options\":{\"is_disabled\":true}"},
 };
 
 /* The title comes first if there are several alerts, because phones show only the first line. */
-static void put_chat_text(struct buf *to, const struct notification *n, const struct chat_format *f)
+static void put_chat_body(struct buf *to, const struct receiver *r, const struct notification *n)
 {
+	const struct chat_format *f = &chat_formats[r->kind];
 	struct buf text = {0}, value = {0}, end = {0};
 
 	/* The link follows the markup, inside which it could not be clicked. */
@@ -51,49 +62,14 @@ static void put_chat_text(struct buf *to, const struct notification *n, const st
 	buf_add_str(&value, f->before);
 	message_text_put(&value, buf_span(&text), f->escape, f->max - strlen(f->before) - end.len);
 	buf_add(&value, end.data, end.len);
-	json_add_span(to, f->key, buf_span(&value));
-	to->failed |= text.failed || value.failed || end.failed;
+	buf_add_char(to, '{');
+	if (r->kind == RECEIVER_TELEGRAM)
+		json_add_str(to, "chat_id", r->option[RECEIVER_CHAT]);
+	member_put_buf(to, f->key, &value);
+	buf_printf(to, ",%s}", f->settings);
+	to->failed |= text.failed || end.failed;
 	buf_done(&end);
 	buf_done(&text);
-	buf_done(&value);
-}
-
-static void put_slack_body(struct buf *to, const struct notification *n)
-{
-	static const struct chat_format format = {"text", "", "", MESSAGE_ENTITIES, SLACK_TEXT_MAX};
-
-	buf_add_char(to, '{');
-	put_chat_text(to, n, &format);
-	json_add_bool(to, "mrkdwn", false);
-	json_add_bool(to, "unfurl_links", false);
-	json_add_bool(to, "unfurl_media", false);
-	buf_add_char(to, '}');
-}
-
-static void put_discord_body(struct buf *to, const struct notification *n)
-{
-	static const struct chat_format format = {"content", "```\n", "```", MESSAGE_CODE_BLOCK,
-	                                          DISCORD_TEXT_MAX};
-
-	buf_add_char(to, '{');
-	put_chat_text(to, n, &format);
-	json_add_optional(to, "allowed_mentions", span_str("{\"parse\":[]}"));
-	json_add_u64(to, "flags", DISCORD_SUPPRESS_EMBEDS);
-	buf_add_char(to, '}');
-}
-
-/* Outside a <pre> element, Telegram would turn @name into a mention even in plain text. */
-static void put_telegram_body(struct buf *to, const struct notification *n, const char *chat)
-{
-	static const struct chat_format format = {"text", "<pre>", "</pre>", MESSAGE_ENTITIES,
-	                                          TELEGRAM_TEXT_MAX};
-
-	buf_add_char(to, '{');
-	json_add_str(to, "chat_id", chat);
-	put_chat_text(to, n, &format);
-	json_add_str(to, "parse_mode", "HTML");
-	json_add_optional(to, "link_preview_options", span_str("{\"is_disabled\":true}"));
-	buf_add_char(to, '}');
 }
 
 /* ---- PagerDuty */
@@ -118,7 +94,7 @@ static void put_pagerduty_payload(struct buf *to, const struct json_value *alert
 	message_text_put(&shown, buf_span(&summary), MESSAGE_PLAIN, PAGERDUTY_SUMMARY_MAX);
 	json_out_key(to, "payload");
 	buf_add_char(to, '{');
-	json_add_span(to, "summary", buf_span(&shown));
+	member_put_buf(to, "summary", &shown);
 	copy_member(to, "source", &labels, "host");
 	copy_member(to, "severity", &labels, "severity");
 	copy_member(to, "timestamp", alert, "startsAt");
@@ -131,9 +107,8 @@ static void put_pagerduty_payload(struct buf *to, const struct json_value *alert
 	copy_member(to, "output", &annotations, "description");
 	copy_member(to, "command", &annotations, "command");
 	buf_add_str(to, "}}");
-	to->failed |= summary.failed || shown.failed;
+	to->failed |= summary.failed;
 	buf_done(&summary);
-	buf_done(&shown);
 }
 
 static void put_pagerduty_event(struct buf *to, const struct receiver *r,
@@ -199,12 +174,8 @@ void message_put_http_bodies(struct buf *to, const struct receiver *r, const str
 		put_pagerduty_events(to, r, n);
 		return;
 	}
-	if (r->kind == RECEIVER_SLACK)
-		put_slack_body(to, n);
-	else if (r->kind == RECEIVER_DISCORD)
-		put_discord_body(to, n);
-	else if (r->kind == RECEIVER_TELEGRAM)
-		put_telegram_body(to, n, r->option[RECEIVER_CHAT]);
+	if (chat_formats[r->kind].key != NULL)
+		put_chat_body(to, r, n);
 	else if (r->kind == RECEIVER_NTFY)
 		message_text_put(to, buf_span(&n->text), MESSAGE_PLAIN, NTFY_TEXT_MAX);
 	else
@@ -226,14 +197,6 @@ void message_put_http_url(struct buf *to, const struct receiver *r)
 	buf_add_char(to, '\0');
 }
 
-/* Returns 0 for an invalid value, and at most MESSAGE_WAIT_MAX_NS. */
-static int64_t parse_wait_ns(struct span value, int64_t now_ns)
-{
-	const int64_t ns = http_retry_after_ns(value, now_ns);
-
-	return ns < 0 ? 0 : ns < MESSAGE_WAIT_MAX_NS ? ns : MESSAGE_WAIT_MAX_NS;
-}
-
 static int64_t find_wait_in_body_ns(struct span body)
 {
 	struct json_value parameters, wait;
@@ -245,15 +208,17 @@ static int64_t find_wait_in_body_ns(struct span body)
 	parameters = json_each_find(&doc.value, "parameters");
 	wait = json_each_find(parameters.type == JSON_OBJECT ? &parameters : &doc.value,
 	                      "retry_after");
-	return wait.type == JSON_NUMBER ? parse_wait_ns((struct span){wait.p, wait.len}, 0) : 0;
+	return wait.type == JSON_NUMBER ? http_retry_after_ns((struct span){wait.p, wait.len}, 0)
+	                                : 0;
 }
 
 int64_t message_retry_wait_ns(const char *retry_after, struct span body, int64_t now_ns)
 {
 	const int64_t body_ns = find_wait_in_body_ns(body);
-	const int64_t header_ns = parse_wait_ns(span_str(retry_after), now_ns);
+	const int64_t header_ns = http_retry_after_ns(span_str(retry_after), now_ns);
+	const int64_t ns = header_ns > body_ns ? header_ns : body_ns;
 
-	return header_ns > body_ns ? header_ns : body_ns;
+	return ns < 0 ? 0 : ns < MESSAGE_WAIT_MAX_NS ? ns : MESSAGE_WAIT_MAX_NS;
 }
 
 /* ---- Mail */

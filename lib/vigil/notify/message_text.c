@@ -32,22 +32,12 @@ static size_t count_fitting_bytes(struct span text, enum message_escape escape, 
 	return text.len;
 }
 
-static void put_escaped_text(struct buf *to, struct span text, enum message_escape escape)
-{
-	for (size_t i = 0; i < text.len; i++) {
-		const struct span escaped = escape_byte(text.p + i, escape);
-
-		buf_add(to, escaped.p, escaped.len);
-	}
-}
-
 static size_t count_leading_output_lines(struct span text)
 {
 	struct span line;
 	size_t count = 0;
 
-	while (span_next_line(&text, &line) && line.len >= strlen(INDENT) &&
-	       memcmp(line.p, INDENT, strlen(INDENT)) == 0)
+	while (span_next_line(&text, &line) && span_has_prefix(line, span_str(INDENT)))
 		count++;
 	return count;
 }
@@ -76,22 +66,23 @@ static void shorten_outputs(struct buf *to, struct span text, size_t kept)
 void message_text_put(struct buf *to, struct span text, enum message_escape escape, size_t max)
 {
 	struct buf shorter = {0};
-	struct span shown = text;
+	struct span shown = text, head;
 
 	for (size_t kept = OUTPUT_ALERT_LINES;
 	     kept > 0 && count_fitting_bytes(shown, escape, max) < shown.len; kept--) {
 		shorten_outputs(&shorter, text, kept - 1);
 		shown = buf_span(&shorter);
 	}
-	if (count_fitting_bytes(shown, escape, max) == shown.len) {
-		put_escaped_text(to, shown, escape);
-	} else {
-		const struct span head =
-		    utf8_head(shown, count_fitting_bytes(shown, escape, max - CUT_NOTE_MAX));
+	head = shown;
+	if (count_fitting_bytes(shown, escape, max) < shown.len)
+		head = utf8_head(shown, count_fitting_bytes(shown, escape, max - CUT_NOTE_MAX));
+	for (size_t i = 0; i < head.len; i++) {
+		const struct span escaped = escape_byte(head.p + i, escape);
 
-		put_escaped_text(to, head, escape);
-		buf_printf(to, " [%zu more bytes omitted]", shown.len - head.len);
+		buf_add(to, escaped.p, escaped.len);
 	}
+	if (head.len < shown.len)
+		buf_printf(to, " [%zu more bytes omitted]", shown.len - head.len);
 	to->failed |= shorter.failed;
 	buf_done(&shorter);
 }

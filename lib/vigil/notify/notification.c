@@ -6,14 +6,7 @@
 #include "base/hash.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
-
-/* Appends a text as a member, and frees the text. */
-static void put_buf_member(struct buf *b, const char *key, struct buf *text)
-{
-	json_add_span(b, key, buf_span(text));
-	b->failed |= text->failed;
-	buf_done(text);
-}
+#include "vigil/member.h"
 
 static void put_common_host_and_job(struct buf *b, const struct alert *a, size_t count)
 {
@@ -33,34 +26,13 @@ static void put_unreported_indexes(struct buf *b, const struct alert *alerts, si
 {
 	const char *comma = "";
 
-	json_out_key(b, "unreported");
-	buf_add_char(b, '[');
+	member_begin_array(b, "unreported");
 	for (size_t i = 0; i < count && i < ALERT_BODY_MAX; i++)
 		if (alerts[i].is_unreported) {
 			buf_printf(b, "%s%zu", comma, i);
 			comma = ",";
 		}
 	buf_add_char(b, ']');
-}
-
-static void put_sorted_alerts(struct buf *b, const struct alert *alerts, size_t count,
-                              const char *url, int64_t now_ns)
-{
-	struct buf title = {0}, text = {0};
-
-	buf_add_char(b, '{');
-	alert_put_title(&title, alerts, count);
-	put_buf_member(b, "title", &title);
-	alert_put_text(&text, alerts, count);
-	put_buf_member(b, "text", &text);
-	put_common_host_and_job(b, alerts, count);
-	json_add_u64_string(b, "created_ns", (uint64_t)now_ns);
-	put_unreported_indexes(b, alerts, count);
-	if (alerts->is_forgotten)
-		json_add_bool(b, "forgotten", true);
-	json_out_key(b, "body");
-	alert_put_webhook(b, alerts, count, url);
-	buf_add_char(b, '}');
 }
 
 enum urgency { NEW_ALERT, UNREPORTED_ALERT, REMINDER, RESOLUTION };
@@ -76,14 +48,25 @@ static enum urgency urgency_of(const struct alert *a)
 void notification_put(struct buf *b, const struct alert *alerts, size_t count, const char *url,
                       int64_t now_ns)
 {
-	struct buf sorted = {0};
+	struct buf sorted = {0}, title = {0}, text = {0};
 
 	for (enum urgency u = NEW_ALERT; u <= RESOLUTION; u++)
 		for (size_t i = 0; i < count; i++)
 			if (urgency_of(&alerts[i]) == u)
 				buf_add(&sorted, &alerts[i], sizeof(alerts[i]));
-	put_sorted_alerts(b, sorted.len > 0 && !sorted.failed ? (const void *)sorted.data : alerts,
-	                  count, url, now_ns);
+	if (sorted.len > 0 && !sorted.failed)
+		alerts = (const void *)sorted.data;
+	buf_add_char(b, '{');
+	alert_put_title(&title, alerts, count);
+	member_put_buf(b, "title", &title);
+	alert_put_text(&text, alerts, count);
+	member_put_buf(b, "text", &text);
+	put_common_host_and_job(b, alerts, count);
+	json_add_u64_string(b, "created_ns", (uint64_t)now_ns);
+	put_unreported_indexes(b, alerts, count);
+	json_out_key(b, "body");
+	alert_put_webhook(b, alerts, count, url);
+	buf_add_char(b, '}');
 	buf_done(&sorted);
 }
 
@@ -94,6 +77,15 @@ void notification_put_member(struct buf *to, const struct json_value *object, co
 
 	if (v.type == JSON_STRING)
 		(void)json_unescape(to, v.p + 1, v.len - 2, &ignored);
+}
+
+uint64_t notification_get_number(const struct json_value *object, const char *key)
+{
+	const struct json_value v = json_each_find(object, key);
+	struct err ignored;
+	uint64_t number;
+
+	return v.type != JSON_NONE && json_get_u64(&v, &number, &ignored) == 0 ? number : 0;
 }
 
 static void set_common_link(struct notification *n)
@@ -110,10 +102,8 @@ static void set_common_link(struct notification *n)
 
 int notification_parse(struct notification *n, struct span json, struct err *e)
 {
-	struct json_value status, created;
+	struct json_value status;
 	struct json_doc doc;
-	struct err ignored;
-	uint64_t ns;
 
 	*n = (struct notification){.json = json};
 	if (json_scan(json.p, json.len, &doc, e) < 0)
@@ -125,11 +115,7 @@ int notification_parse(struct notification *n, struct span json, struct err *e)
 	n->unreported = json_each_find(&doc.value, "unreported");
 	status = json_each_find(&n->body, "status");
 	n->is_resolved = json_string_is(&status, "resolved");
-	n->is_forgotten = json_find(&doc, "forgotten") != NULL;
-	created = json_each_find(&doc.value, "created_ns");
-	if (created.type == JSON_STRING && json_get_u64(&created, &ns, &ignored) == 0 &&
-	    ns <= INT64_MAX)
-		n->created_ns = (int64_t)ns;
+	n->created_ns = (int64_t)(notification_get_number(&doc.value, "created_ns") & INT64_MAX);
 	notification_put_member(&n->title, &doc.value, "title");
 	notification_put_member(&n->text, &doc.value, "text");
 	notification_put_member(&n->host, &doc.value, "host");

@@ -5,7 +5,6 @@
  *	host, job     present if all alerts share them
  *	created_ns    when the notification was made
  *	unreported    the indexes of the resolutions whose alerts were never sent
- *	forgotten     present if it resolves the incidents of removed jobs and hosts
  *	body          the alerts, as the body of a webhook
  *
  * Pure.  Notifications that earlier versions have stored lack created_ns and unreported.
@@ -27,8 +26,7 @@ struct notification {
 	struct buf title, text, host, job;
 	struct buf url; /* The link that all alerts share, or else the address of the web page. */
 	struct json_value body, alerts, unreported;
-	bool is_resolved; /* True if all of its alerts are resolutions. */
-	bool is_forgotten;
+	bool is_resolved;   /* True if all of its alerts are resolutions. */
 	int64_t created_ns; /* 0 if the time is unknown. */
 };
 
@@ -38,6 +36,8 @@ void notification_done(struct notification *n);
 
 /* Appends the unescaped text of an object's member, or nothing if the member is not a string. */
 void notification_put_member(struct buf *to, const struct json_value *object, const char *key);
+/* Returns the value of a member, or 0 if it is not an unsigned integer. */
+uint64_t notification_get_number(const struct json_value *object, const char *key);
 
 /*
  * Returns a hash of the job or problem that an element of `alerts` is about.  It leaves out the

@@ -109,15 +109,6 @@ void queue_dir_remove_files(int queue, const char *part)
 
 /* ---- The status */
 
-static uint64_t get_number_member(const struct json_value *object, const char *key)
-{
-	const struct json_value v = json_each_find(object, key);
-	struct err ignored;
-	uint64_t number;
-
-	return v.type != JSON_NONE && json_get_u64(&v, &number, &ignored) == 0 ? number : 0;
-}
-
 static void get_error_member(char to[ERR_MSG_MAX], const struct json_value *object, const char *key)
 {
 	struct buf text = {0};
@@ -130,13 +121,13 @@ static void get_error_member(char to[ERR_MSG_MAX], const struct json_value *obje
 
 static void restore_message_state(struct delivery_queue *q, const struct json_value *object)
 {
-	const uint64_t id = get_number_member(object, "message");
+	const uint64_t id = notification_get_number(object, "message");
 
 	for (size_t i = 0; i < q->count; i++)
 		if (q->messages[i].id == id) {
-			q->messages[i].rejections = get_number_member(object, "rejections");
-			q->messages[i].progress = get_number_member(object, "requests_done");
-			q->messages[i].is_refused = get_number_member(object, "refused") != 0;
+			q->messages[i].rejections = notification_get_number(object, "rejections");
+			q->messages[i].progress = notification_get_number(object, "requests_done");
+			q->messages[i].is_refused = notification_get_number(object, "refused") != 0;
 		}
 }
 
@@ -152,11 +143,11 @@ struct queue_status queue_dir_read_status(int queue, struct delivery_queue *q)
 		const struct json_value messages = json_each_find(&doc.value, "messages");
 		struct json_each it;
 
-		s.failures = get_number_member(&doc.value, "tries");
-		s.retry_at_ns = get_number_member(&doc.value, "retry_at_ns");
+		s.failures = notification_get_number(&doc.value, "tries");
+		s.retry_at_ns = notification_get_number(&doc.value, "retry_at_ns");
 		get_error_member(s.error, &doc.value, "error");
 		get_error_member(s.warning, &doc.value, "warning");
-		q->probe_credit = get_number_member(&doc.value, "probe_credit");
+		q->probe_credit = notification_get_number(&doc.value, "probe_credit");
 		/* The format of version 0.2.0 has the state of one message at the top level. */
 		restore_message_state(q, &doc.value);
 		json_each_begin(&it, &messages);

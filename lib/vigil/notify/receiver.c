@@ -64,22 +64,17 @@ static bool is_made_of(struct span text, const char *allowed)
 	return text.len > 0;
 }
 
-static bool is_mail_address(struct span text)
+static bool is_mail_address_list(const char *text)
 {
-	const struct span local = span_cut(&text, '@');
+	for (struct span rest = span_str(text); rest.p != NULL;) {
+		struct span domain = span_cut(&rest, ',');
+		const struct span local = span_cut(&domain, '@');
 
-	return is_made_of(local, ALPHANUMERICS ".!#$%&'*+-/=?^_`{|}~") &&
-	       is_made_of(text, ALPHANUMERICS ".-");
-}
-
-static bool is_mail_address_list(struct span rest)
-{
-	if (rest.len > RECEIVER_TO_MAX)
-		return false;
-	while (rest.p != NULL)
-		if (!is_mail_address(span_cut(&rest, ',')))
+		if (!is_made_of(local, ALPHANUMERICS ".!#$%&'*+-/=?^_`{|}~") ||
+		    !is_made_of(domain, ALPHANUMERICS ".-"))
 			return false;
-	return true;
+	}
+	return strlen(text) <= RECEIVER_TO_MAX;
 }
 
 /* The optional path is the name with which we greet the server. */
@@ -97,9 +92,9 @@ static int check_smtp_receiver(const struct receiver *r, struct err *e)
 
 	if (!is_smtps && !is_smtp_url(r->address, "smtp://"))
 		return err_set(e, EINVAL, "the URL must be smtp://HOST:PORT or smtps://HOST:PORT");
-	if (strlen(from) > RECEIVER_TO_MAX || !is_mail_address(span_str(from)))
+	if (!is_mail_address_list(from) || strchr(from, ',') != NULL)
 		return err_set(e, EINVAL, "from= must be an address such as vigil@example.org");
-	if (!is_mail_address_list(span_str(r->option[RECEIVER_TO])))
+	if (!is_mail_address_list(r->option[RECEIVER_TO]))
 		return err_set(e, EINVAL,
 		               "to= must be addresses with commas between them, "
 		               "of at most %d bytes",

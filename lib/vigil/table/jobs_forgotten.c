@@ -18,7 +18,6 @@ static void add_forgotten_incident(struct jobs *j, struct incident_ref ref)
 	if (ref.kind == INCIDENT_NONE || j->forgotten.len / sizeof(alert) == ALERT_BODY_MAX)
 		return;
 	alert_from_incident(&alert, &ref);
-	alert.is_forgotten = true;
 	alert.summary = span_str("no longer monitored");
 	if (alert_copy_texts(&alert, &j->forgotten_texts, &ignored) == 0)
 		buf_add(&j->forgotten, &alert, sizeof(alert));

@@ -219,7 +219,9 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 	[ "$(jq -sc 'map(.dedup_key) | [.[0] == .[1], .[0] == .[2]]' pagerduty.log)" = \
 	    '[false,true]' ]
 	[[ $(jq -r .text plain.log) == *"$at/#host=db1&user=root&job=one" ]]
-	for name in discord telegram pagerduty; do grep -q "$at/#host=db1.*job=one" "$name.log"; done
+	for name in discord telegram pagerduty; do
+		grep -q "$at/#host=db1.*job=one" "$name.log"
+	done
 	[ "$(json .untold)" = 2 ]
 	[ -z "$(find . -name '*.early')" ]
 	[[ $(vigil notify -s "$at") == '2 messages are pending'* ]]

@@ -11,7 +11,7 @@
 #define MESSAGES 40
 #define SUBJECTS 6
 
-struct history {
+struct queue_history {
 	struct delivery_queue q;
 	struct queued_message stored[MESSAGES];
 	struct {
@@ -27,7 +27,7 @@ struct history {
 
 static enum queue_result receive_message(void *ctx, struct queued_message *m)
 {
-	struct history *h = ctx;
+	struct queue_history *h = ctx;
 
 	if (h->requests++ < h->down_until)
 		return h->outage;
@@ -40,12 +40,12 @@ static enum queue_result receive_message(void *ctx, struct queued_message *m)
 
 static void check_removal(void *ctx, const struct queued_message *m, enum queue_result last)
 {
-	const struct history *h = ctx;
+	const struct queue_history *h = ctx;
 
 	assert_int_equal(last == QUEUE_REJECTED, h->by_id[m->id].is_bad);
 }
 
-static void add_message(struct history *h, uint64_t *rand, bool is_bad)
+static void add_message(struct queue_history *h, uint64_t *rand, bool is_bad)
 {
 	struct queued_message *m = &h->stored[h->q.count++];
 
@@ -60,7 +60,7 @@ static void add_message(struct history *h, uint64_t *rand, bool is_bad)
 }
 
 /* Keeps only the state that must survive a restart. */
-static void restart_queue(struct history *h)
+static void restart_queue(struct queue_history *h)
 {
 	size_t count = 0;
 
@@ -78,7 +78,7 @@ static void restart_queue(struct history *h)
 	                               .ctx = h};
 }
 
-static void drain_and_check(struct history *h, unsigned copies_max)
+static void drain_and_check(struct queue_history *h, unsigned copies_max)
 {
 	for (unsigned i = 0; i < MESSAGES * MESSAGES && h->q.count > 0; i++) {
 		(void)delivery_queue_run(&h->q);
@@ -101,7 +101,7 @@ static void each_acceptable_message_arrives_once_and_in_order(void **state)
 	(void)state;
 	for (unsigned round = seeded_rounds(1000); round > 0; round--) {
 		const uint64_t bad_tenths = seeded_below(&rand, 10);
-		struct history h = {0};
+		struct queue_history h = {0};
 
 		restart_queue(&h);
 		while (h.last_id < MESSAGES) {
@@ -127,7 +127,7 @@ static void a_recovery_within_a_round_loses_nothing_and_ends_with_the_newest_sta
 
 	(void)state;
 	for (unsigned requests = 0; requests < 200; requests++) {
-		struct history h = {.outage = QUEUE_REJECTED, .down_until = requests};
+		struct queue_history h = {.outage = QUEUE_REJECTED, .down_until = requests};
 
 		restart_queue(&h);
 		while (h.last_id < 10)
@@ -139,7 +139,7 @@ static void a_recovery_within_a_round_loses_nothing_and_ends_with_the_newest_sta
 static void a_receiver_that_is_down_gets_few_requests(void **state)
 {
 	uint64_t rand = seeded();
-	struct history h = {.outage = QUEUE_UNAVAILABLE, .down_until = UINT32_MAX};
+	struct queue_history h = {.outage = QUEUE_UNAVAILABLE, .down_until = UINT32_MAX};
 
 	(void)state;
 	restart_queue(&h);
