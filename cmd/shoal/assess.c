@@ -640,10 +640,10 @@ static void add_receiver_problem(struct part_report *r, const struct json_doc *d
 		add_vigil_server_problem(r, d);
 		return;
 	}
-	/* The check and the server send their own alert about a broken receiver. */
-	if (is_under_vigil || !has_waited_for(since, PENDING_GRACE_NS))
+	if (!has_waited_for(since, PENDING_GRACE_NS))
 		return;
 	p = add_named_problem(r, "receiver", "receiver", d, "receiver");
+	p->is_known_to_vigil = true;
 	buf_add_str(&p->text, " does not accept its messages: ");
 	add_printable_member(&p->text, d, "error");
 }

@@ -214,14 +214,6 @@ static void add_server_alert(struct host_check *c, struct span lines, bool is_si
 	buf_add(&c->alerts, &alert, sizeof(alert));
 }
 
-static int enqueue_alerts(struct host_check *c, struct err *e)
-{
-	if (buf_ok(&c->alerts, e) < 0)
-		return -1;
-	return dispatcher_add_alerts(&c->receivers, (const void *)c->alerts.data,
-	                             c->alerts.len / sizeof(struct alert), "", e);
-}
-
 /*
  * Records all pending notifications as sent, after printing and queueing them if `prints` is true.
  * That comes first, so that a kill cannot lose a notification.  `prints` is false if a server sends
@@ -252,7 +244,9 @@ static int print_and_record_notifications(struct host_check *c, bool prints, str
 		any = true;
 	}
 	tool_flush();
-	if (enqueue_alerts(c, e) < 0)
+	if (buf_ok(&c->alerts, e) < 0 ||
+	    dispatcher_add_alerts(&c->receivers, (const void *)c->alerts.data,
+	                          c->alerts.len / sizeof(struct alert), "", e) < 0)
 		return -1;
 	return any ? collector_commit(&c->runs, e) : 0;
 }
