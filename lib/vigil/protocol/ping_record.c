@@ -135,13 +135,16 @@ static bool is_schedule_unchanged(const struct ping_context *c)
 static int64_t hung_limit_for_start(const struct ping_context *c, int64_t grace_ns)
 {
 	const struct job_entry *job = c->job;
+	int64_t late_ns;
+	bool missed;
 
 	if (c->settings.has_every_only || c->settings.is_grace_derived || grace_ns == 0)
 		return 0;
-	if (is_schedule_unchanged(c) && !incident_is_open(&job->incident) && job->ran_due_ns != 0 &&
-	    job->ran_due_ns < c->now_ns && job->ran_due_ns + grace_ns > c->now_ns)
-		return job->ran_due_ns + grace_ns;
-	return c->now_ns + grace_ns;
+	if (!is_schedule_unchanged(c) || incident_is_open(&job->incident) || job->ran_due_ns == 0)
+		return c->now_ns + grace_ns;
+	late_ns = job_deadline(job, job->ran_due_ns, &missed) - job->grace_ns + grace_ns;
+	return late_ns > c->now_ns && late_ns < c->now_ns + grace_ns ? late_ns
+	                                                             : c->now_ns + grace_ns;
 }
 
 /*

@@ -443,6 +443,11 @@ bool job_is_overdue(const struct job_entry *job, int64_t now_ns);
  * Returns the time after which the job is late unless a run begins, or 0 if there is no such time.
  */
 int64_t job_late_at_ns(const struct job_entry *job);
+/*
+ * Returns the time at which a job that was due at due_ns becomes late.  Sets *ret_missed if that
+ * time is postponed because the host was down.
+ */
+int64_t job_deadline(const struct job_entry *job, int64_t due_ns, bool *ret_missed);
 
 /*
  * Returns true if the last run was refused, which means that it was skipped although no other host

@@ -26,9 +26,10 @@ static bool read_fixed_times(struct span every, struct schedule *ret)
 
 int64_t job_longest_gap_ns(struct span every)
 {
-	struct schedule s;
+	struct schedule s = {0};
 
-	return read_fixed_times(every, &s) ? schedule_longest_ns(&s) : 0;
+	return read_fixed_times(every, &s) || s.kind == SCHEDULE_PERIOD ? schedule_longest_ns(&s)
+	                                                                : 0;
 }
 
 /*

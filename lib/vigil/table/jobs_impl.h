@@ -149,10 +149,7 @@ int job_read_state(struct job_entry *job, const struct json_value *state, struct
 /* Loads a table in format 1. The caller has verified its checksum. */
 int jobs_load_v1(struct jobs *j, struct span bytes, struct err *e);
 
-/*
- * Returns the longest time between two runs if the schedule consists of cron fields, or 0
- * otherwise.
- */
+/* Returns the longest time between two runs, or 0 without a schedule. */
 int64_t job_longest_gap_ns(struct span every);
 /*
  * Adjusts the times of a job after its host's clock has jumped by by_ns.  The clock now shows
@@ -163,11 +160,6 @@ void job_adjust_for_clock_jump(struct job_entry *job, int64_t by_ns, int64_t las
 /* Corrects times of a job that are in the future because a run saw a clock that was ahead. */
 void job_clamp_future_times(struct job_entry *job, int64_t now_ns);
 
-/*
- * Returns the time at which a job that was due at due_ns becomes late.  Sets *ret_missed if that
- * time is postponed because the host was down.
- */
-int64_t job_deadline(const struct job_entry *job, int64_t due_ns, bool *ret_missed);
 /* Returns the time after which a run counts as hung, or 0 if it has no limit. */
 int64_t job_run_limit(const struct job_entry *job, const struct job_run *run);
 /* Returns the time since which skipped runs have made the job late, or 0 if they have not. */

@@ -53,7 +53,7 @@ static enum incident_kind classify_lateness(const struct jobs *j, const struct j
 
 	*ret_since_ns = job_deadline(job, job->due_ns, &missed);
 	if (job->due_ns != 0 && !has_limited_run(job) && job->host->time_ns > *ret_since_ns &&
-	    !(missed && job_ran_elsewhere(j, job)))
+	    job->host->time_ns > job_late_at_ns(job) && !(missed && job_ran_elsewhere(j, job)))
 		return missed ? INCIDENT_MISSED : INCIDENT_LATE;
 	/*
 	 * Refused runs often follow from a failure.  The open incident for that failure is more
