@@ -120,6 +120,21 @@ static void add_vigil_run_dirs(const struct store_search *s, const struct candid
 	buf_done(&names);
 }
 
+static void add_receiver_queues(struct store_search *s, const struct candidate *pending)
+{
+	struct buf names = {0};
+
+	list_dir_as_searched_user(s, pending->path, &names);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		struct candidate c = candidate_below(*pending, format_permanent("/%s", name));
+
+		c.label = format_permanent("%s%s", c.label, candidate_label(name));
+		c.is_named = false;
+		candidate_add(s, &c);
+	}
+	buf_done(&names);
+}
+
 /*
  * Adds the store of kind c.kind within the tool directory c.path.  Returns true if a store was
  * found.
@@ -128,9 +143,12 @@ static bool add_store_of_kind(struct store_search *s, struct candidate c)
 {
 	if (store_kinds[c.kind].subpath != NULL)
 		c = candidate_below(c, store_kinds[c.kind].subpath);
-	if (c.kind != KIND_VIGIL_RUNS)
+	if (c.kind == KIND_VIGIL_RUNS)
+		add_vigil_run_dirs(s, &c);
+	else if (c.kind == KIND_SERVER_QUEUE)
+		add_receiver_queues(s, &c);
+	else
 		return candidate_add(s, &c);
-	add_vigil_run_dirs(s, &c);
 	return false;
 }
 

@@ -147,9 +147,10 @@ enum restore_result jobs_restore_events(struct job_dirs *d, struct restore_job *
 
 bool jobs_were_events_restored(const struct job_dirs *d, enum kind_id kind, const char *target)
 {
-	const struct job_dir *dir = find_job_dir(
-	    d,
-	    kind == KIND_VIGIL_RUNS ? parent_of_store_path(parent_of_store_path(target)) : target);
+	const struct job_dir *dir =
+	    find_job_dir(d, kind == KIND_VIGIL_RUNS || kind == KIND_SERVER_QUEUE
+	                        ? parent_of_store_path(parent_of_store_path(target))
+	                        : target);
 
 	return dir != NULL && dir->has_events;
 }

@@ -79,7 +79,7 @@ static bool depends_on_event_store(const struct host_restore *r, const struct ho
 	if (s->kind == KIND_VIGIL_RUNS)
 		return s->path == NULL || backup_has_events_for_runs(&r->chosen.contents.stores, s);
 	return s->kind == KIND_VIGIL_TABLE || s->kind == KIND_SERVER_TABLE ||
-	       s->kind == KIND_SAGA_FILES;
+	       s->kind == KIND_SERVER_QUEUE || s->kind == KIND_SAGA_FILES;
 }
 
 static void report_restore_failure(struct host_restore *r, const char *name, const struct err *e)

@@ -55,6 +55,12 @@ static bool is_vigil_table_file(int dir, const char *file)
 	return strcmp(file, "table") == 0 || strcmp(file, "uuids") == 0;
 }
 
+static bool is_pending_message(int dir, const char *file)
+{
+	(void)dir;
+	return file[strspn(file, "0123456789")] == '\0';
+}
+
 /*
  * Returns true if the run has ended.  A run that is still in progress, such as this backup itself,
  * would look killed after a restore.
@@ -115,6 +121,9 @@ const struct store_kind store_kinds[KIND_COUNT] = {
                      .subpath = "/server/events"},
     [KIND_SERVER_MESSAGES] = {"vigil-server-messages", FORM_EVENTS, "vigil", "VIGIL_STORE",
                               .subpath = "/server/messages"},
+    [KIND_SERVER_QUEUE] = {"vigil-server-queue", FORM_FILES, "vigil", "VIGIL_STORE",
+                           "/server/pending", .includes_file = is_pending_message,
+                           .is_transient = true, .is_auxiliary = true},
     [KIND_FENCE] = {.name = "fence", .form = FORM_FENCE},
     [KIND_DLOCK] = {"dlock", FORM_FILES, "dlock", "DLOCK_STORE", .includes_file = is_lock_record,
                     .is_transient = true},
