@@ -674,7 +674,8 @@ void assess_vigil(struct part_report *r, const struct tool_call q[2])
 	for (; next_tool_output_object(&rest, &d); all++) {
 		if (unchecked_since.len == 0)
 			unchecked_since = raw_string_member(&d, "unchecked_since");
-		if (should_report_job(&d)) {
+		if (should_report_job(&d) || (member_equals_string(&d, "state", "GONE") &&
+		                              !has_member_of_type(&d, "muted", JSON_STRING))) {
 			bad++;
 			add_job_problem(r, &d);
 		}

@@ -16,6 +16,7 @@
 #include "tool/job_notice.h"
 #include "tool/out.h"
 #include "tool/table.h"
+#include "vigil/run/problem_list.h"
 #include "vigil/watched_disks.h"
 
 static bool is_under_vigil; /* doctor runs under `vigil run`. */
@@ -294,12 +295,15 @@ static void keep_problems_of_missing_stores(const struct part_view views[PARTS_M
  * has only a few unnamed problems.  Limiting each part separately therefore keeps the total below
  * PROBLEMS_MAX, so that no part can crowd out another.
  */
-static void send_problems_to_vigil(struct part_view views[PARTS_MAX])
+static void send_problems_to_vigil(struct part_view views[PARTS_MAX], bool is_bare)
 {
 	for (struct part_view *l = views; l < views + PARTS_MAX; l++) {
 		struct problems *list = &l->report.problems;
+		const size_t printed = list->count;
 
-		problems_omit_known(list);
+		problems_omit_known(list, NULL);
+		if (is_bare && list->count < printed)
+			job_notice_problem(PROBLEM_REPORTED, "", "", false);
 		problems_limit(list, NAMED_PROBLEMS_MAX);
 		for (size_t k = 0; k < list->count; k++) {
 			const struct problem *p = &list->items[k];
@@ -318,6 +322,7 @@ static void send_problems_to_vigil(struct part_view views[PARTS_MAX])
 int shoal_doctor(struct opts *o)
 {
 	struct part_view views[PARTS_MAX] = {0};
+	const bool is_bare = job_notice_wants_problems() && tool_env(JOB_DOCTOR_VARIABLE) != NULL;
 	bool json = false;
 	int status = TOOL_OK;
 
@@ -334,16 +339,16 @@ int shoal_doctor(struct opts *o)
 	is_under_vigil = job_notice_wants_problems();
 	examine_all_parts(views, false);
 	/* A script may act on the result, so it gets all problems. */
-	for (size_t i = 0; is_under_vigil && tool_env(JOB_DOCTOR_VARIABLE) != NULL && i < PARTS_MAX;
-	     i++)
-		problems_omit_known(&views[i].report.problems);
+	for (size_t i = 0; is_bare && parts[i].name != NULL; i++)
+		problems_omit_known(&views[i].report.problems,
+		                    parts[i].assess == assess_vigil ? "receiver" : NULL);
 	for (size_t i = 0; i < PARTS_MAX; i++)
 		if (views[i].report.problems.count > 0) {
 			print_part_problems(&views[i], json);
 			status = TOOL_NO;
 		}
 	if (is_under_vigil)
-		send_problems_to_vigil(views);
+		send_problems_to_vigil(views, is_bare);
 	free_part_views(views);
 	return status;
 }

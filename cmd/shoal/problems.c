@@ -162,12 +162,14 @@ void problems_limit(struct problems *list, size_t named_max)
 	out_check_memory(&summary->text);
 }
 
-void problems_omit_known(struct problems *list)
+void problems_omit_known(struct problems *list, const char *kept_kind)
 {
 	size_t kept = 0;
 
 	for (size_t i = 0; i < list->count; i++)
-		if (list->items[i].is_known_to_vigil)
+		if (list->items[i].is_known_to_vigil &&
+		    (kept_kind == NULL ||
+		     strncmp(list->items[i].id.data, kept_kind, strlen(kept_kind)) != 0))
 			free_problem(&list->items[i]);
 		else
 			list->items[kept++] = list->items[i];

@@ -45,8 +45,8 @@ void problems_merge(struct problems *list);
  */
 void problems_limit(struct problems *list, size_t named_max);
 
-/* Removes the problems that vigil check reports itself. */
-void problems_omit_known(struct problems *list);
+/* Removes the problems that vigil check reports itself, except those of the kind `kept_kind`. */
+void problems_omit_known(struct problems *list, const char *kept_kind);
 
 void problems_done(struct problems *list);
 

@@ -44,6 +44,7 @@ check_at() { later "$1" vigil check --no-host; }
 	VIGIL_HOST=old vigil run a 24h -- true
 	VIGIL_HOST=old check_at +0
 	[ "$(states +10m)" = GONE ]
+	[[ $(later +10m shoal doctor) == *'job a on old: GONE'* ]]
 	[[ $(check_at +10m) == 'old is gone: '*"'vigil adopt old'"* ]]
 }
 

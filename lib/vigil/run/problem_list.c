@@ -71,7 +71,8 @@ bool problem_list_has_problems(struct span list)
 
 	problem_list_begin(&reader, list);
 	while (problem_list_next(&reader, &listed))
-		if (!listed_problem_is_marker(&listed))
+		if (!listed_problem_is_marker(&listed) ||
+		    span_is(listed.id, span_str(PROBLEM_REPORTED)))
 			return true;
 	return false;
 }

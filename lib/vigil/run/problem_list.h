@@ -32,6 +32,8 @@
 #define PROBLEM_ID_MAX    120 /* Longest id, in bytes. */
 #define PROBLEM_TEXT_MAX  400
 #define PROBLEM_SCOPE_MAX 16
+/* A marker that explains exit status 1 by a problem that vigil check reports itself. */
+#define PROBLEM_REPORTED  "reported/"
 
 struct listed_problem {
 	struct span id, text, scope;
@@ -63,7 +65,7 @@ bool problem_list_next(struct problem_reader *r, struct listed_problem *ret);
 
 /* Returns true if the entry only says that a part was not examined. */
 bool listed_problem_is_marker(const struct listed_problem *p);
-/* Returns true if the list has an entry that is not such a marker. */
+/* Returns true if the list has an entry that is not such a marker, or has PROBLEM_REPORTED. */
 bool problem_list_has_problems(struct span list);
 
 #endif
