@@ -69,6 +69,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	fail_job one
 	check
 	age_message store/pending/command-1.*
+	run -1 vigil run shoal-doctor 5m -- shoal doctor
 	for _ in 1 2 3; do check; done
 	[[ $(<got) == 'db1: receiver command-1: does not accept its messages: exit 1'* ]]
 	touch up
@@ -111,4 +112,20 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	wait_for 60 grep -qs '^two' second
 	wait_for 60 grep -q ': receivers: .*well again' first
 	run -1 grep '^one\|SECRET' second log
+}
+
+@test "a restored server delivers the messages that were pending in its backup" {
+	receivers 'command test -e up && cat >>late' 'command cat >>got'
+	serve
+	fails db1 one
+	wait_for 60 has_jobs got one
+	wait_for 60 is_pending 1
+	stop "$server"
+	shoal backup copies
+	rm -r store
+	shoal restore copies
+	touch up
+	serve
+	wait_for 60 has_jobs late one
+	has_jobs got one
 }
