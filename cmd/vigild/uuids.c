@@ -45,15 +45,13 @@ const char *uuids_find(const struct uuids *u, struct span text)
 
 static bool parse_uuid_line(struct span line, struct uuid_entry *ret)
 {
-	struct span job;
+	struct span job = line;
+	const struct span hash = span_cut(&job, ' ');
 
-	if (line.len <= UUIDS_HASH_LEN || line.p[UUIDS_HASH_LEN] != ' ')
-		return false;
-	job = (struct span){line.p + UUIDS_HASH_LEN + 1, line.len - UUIDS_HASH_LEN - 1};
-	if (!ping_is_slug(job))
+	if (hash.len != UUIDS_HASH_LEN || !ping_is_slug(job))
 		return false;
 	*ret = (struct uuid_entry){0};
-	memcpy(ret->hash, line.p, UUIDS_HASH_LEN);
+	memcpy(ret->hash, hash.p, UUIDS_HASH_LEN);
 	memcpy(ret->job, job.p, job.len);
 	return strspn(ret->hash, "0123456789abcdef") == UUIDS_HASH_LEN;
 }

@@ -24,17 +24,17 @@ void record_line_put(struct buf *b, enum line_tag tag, const struct run_record *
 
 static bool parse_record_line(struct span line, struct run_record *ret)
 {
-	const char *end = line.p + line.len;
-	const char *type = line.len > 2 ? line.p + 2 : end;
-	const char *id = memchr(type, ' ', (size_t)(end - type));
-	const char *data = id != NULL ? memchr(id + 1, ' ', (size_t)(end - id) - 1) : NULL;
+	struct span type, id;
 	struct err ignored;
 
-	if (data == NULL ||
-	    record_read_event((struct span){type, (size_t)(id - type)},
-	                      (struct span){data + 1, (size_t)(end - data) - 1}, ret, &ignored) < 0)
+	if (line.len <= 2)
 		return false;
-	ret->id = (struct span){id + 1, (size_t)(data - id) - 1};
+	span_take(&line, 2);
+	type = span_cut(&line, ' ');
+	id = span_cut(&line, ' ');
+	if (line.p == NULL || record_read_event(type, line, ret, &ignored) < 0)
+		return false;
+	ret->id = id;
 	return true;
 }
 

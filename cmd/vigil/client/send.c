@@ -233,7 +233,7 @@ static int load_heartbeat_from_table(struct sender *x, const struct job_store *s
 
 static bool is_frame_of_host(const struct frame *f, struct span host)
 {
-	return f->stream.len > host.len && memcmp(f->stream.p, host.p, host.len) == 0 &&
+	return f->stream.len > host.len && span_has_prefix(f->stream, host) &&
 	       f->stream.p[host.len] == ':';
 }
 
@@ -246,8 +246,8 @@ static bool should_send_frame(const struct sender *x, const struct frame *f)
 	if (f->kind != FRAME_EVENT || f->flag != FRAME_PLAIN || f->stream.p[0] == '$' ||
 	    span_is(f->type, span_str("TroubleTold")))
 		return false;
-	if (span_is(f->type, span_str("JobState")) && f->id.len >= strlen(JOB_STORE_KEPT_ID) &&
-	    memcmp(f->id.p, JOB_STORE_KEPT_ID, strlen(JOB_STORE_KEPT_ID)) == 0)
+	if (span_is(f->type, span_str("JobState")) &&
+	    span_has_prefix(f->id, span_str(JOB_STORE_KEPT_ID)))
 		return false;
 	/*
 	 * A server that gives no receipts is release b2da2d5, which would reject these event types.

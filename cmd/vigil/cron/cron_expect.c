@@ -64,27 +64,17 @@ struct crontab_sync {
 
 static bool read_cached_crontab(int store, const char *stamp, struct buf *text)
 {
-	const size_t len = strlen(stamp);
 	struct err ignored;
 
 	return untrusted_read(store, COPY_NAME, CRONTAB_SIZE_MAX + STAMP_MAX, text, &ignored) ==
 	           0 &&
-	       text->len >= len && memcmp(text->data, stamp, len) == 0;
-}
-
-/*
- * Returns true if the existing file lacks our first line.  Such a file belongs to the user and must
- * not be overwritten.
- */
-static bool is_not_our_cache_file(const struct buf *old)
-{
-	return old->len > 0 && (old->len < strlen(COPY_MARK) ||
-	                        memcmp(old->data, COPY_MARK, strlen(COPY_MARK)) != 0);
+	       span_has_prefix(buf_span(text), span_str(stamp));
 }
 
 static int refresh_cached_crontab(int store, const char *stamp, struct buf *text, struct err *e)
 {
-	const bool may_replace = !is_not_our_cache_file(text);
+	const bool may_replace =
+	    text->len == 0 || span_has_prefix(buf_span(text), span_str(COPY_MARK));
 	struct err ignored;
 
 	buf_clear(text);

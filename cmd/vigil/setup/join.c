@@ -141,8 +141,7 @@ static bool has_join_cron_file(int dir, const char *path, const char *name)
 
 	if (!found && e.code != ENOENT)
 		tool_die(TOOL_CANTCREAT, &e);
-	if (found && (old.len < sizeof(JOIN_MARK) - 1 ||
-	              memcmp(old.data, JOIN_MARK, sizeof(JOIN_MARK) - 1) != 0))
+	if (found && !span_has_prefix(buf_span(&old), span_str(JOIN_MARK)))
 		tool_dief(TOOL_CANTCREAT,
 		          "%s/%s was not written by 'vigil join' and will not be replaced: move it "
 		          "away first",

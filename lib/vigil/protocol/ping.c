@@ -18,11 +18,8 @@ static const char hidden_uuid[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
  */
 static struct span next_ping_segment(struct span *rest)
 {
-	const char *slash = rest->len > 0 ? memchr(rest->p, '/', rest->len) : NULL;
-	struct span part = {rest->p, slash != NULL ? (size_t)(slash - rest->p) : rest->len};
+	const struct span part = span_cut(rest, '/');
 
-	*rest = slash != NULL ? (struct span){slash + 1, rest->len - part.len - 1}
-	                      : (struct span){NULL, 0};
 	while (rest->len > 0 && *rest->p == '/')
 		*rest = (struct span){rest->p + 1, rest->len - 1};
 	return part;

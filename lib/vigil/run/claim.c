@@ -45,13 +45,8 @@ void claim_put(struct buf *b, const struct run_claim *c)
 
 static bool next_claim_field(struct span *text, char end, struct span *ret)
 {
-	const char *at = text->len > 0 ? memchr(text->p, end, text->len) : NULL;
-
-	if (at == NULL)
-		return false;
-	*ret = (struct span){text->p, (size_t)(at - text->p)};
-	*text = (struct span){at + 1, text->len - ret->len - 1};
-	return true;
+	*ret = span_cut(text, end);
+	return text->p != NULL;
 }
 
 static bool next_claim_time(struct span *line, int64_t *ret_ns)

@@ -440,18 +440,17 @@ static int parse_run_first_line(struct span line, struct run_record *ret, struct
 
 int record_read_file(struct span text, struct run_record *ret, struct err *e)
 {
-	const char *end = text.len > 0 ? memchr(text.p, '\n', text.len) : NULL;
+	struct span rest = text;
+	const struct span first = span_cut(&rest, '\n');
 	struct json_doc d;
-	struct span rest;
 
 	*ret = (struct run_record){.fails = 1};
 	if (text.len > RECORD_FILE_MAX)
 		return err_set(e, EBADMSG, "it has more than %u bytes", RECORD_FILE_MAX);
-	if (end == NULL)
+	if (rest.p == NULL)
 		return err_set(e, EBADMSG, "its first line is incomplete");
-	if (parse_run_first_line((struct span){text.p, (size_t)(end - text.p)}, ret, e) < 0)
+	if (parse_run_first_line(first, ret, e) < 0)
 		return -1;
-	rest = (struct span){end + 1, text.len - (size_t)(end - text.p) - 1};
 	if (ret->kind != RECORD_BEGAN || rest.len == 0 || rest.p[rest.len - 1] != '\n')
 		return 0;
 	return scan_record_object(rest, &d, e) < 0 ? -1 : get_end_members(&d, ret, e);

@@ -12,14 +12,13 @@
 
 static int add_status_range(struct success_rules *rules, struct span item, struct err *e)
 {
-	const char *dash = memchr(item.p, '-', item.len);
-	const size_t first_len = dash != NULL ? (size_t)(dash - item.p) : item.len;
-	const size_t last_at = dash != NULL ? first_len + 1 : 0;
+	struct span rest = item;
+	const struct span from = span_cut(&rest, '-');
+	const struct span to = rest.p != NULL ? rest : from;
 	uint64_t first, last;
 
-	if (text_get_u64(item.p, first_len, 0, RULES_STATUS_MAX, &first, e) < 0 ||
-	    text_get_u64(item.p + last_at, item.len - last_at, first, RULES_STATUS_MAX, &last, e) <
-	        0)
+	if (text_get_u64(from.p, from.len, 0, RULES_STATUS_MAX, &first, e) < 0 ||
+	    text_get_u64(to.p, to.len, first, RULES_STATUS_MAX, &last, e) < 0)
 		return err_set(e, EINVAL, "'%.*s' is not an exit status or a range such as 100-102",
 		               (int)item.len, item.p);
 	while (first <= last)
@@ -29,15 +28,10 @@ static int add_status_range(struct success_rules *rules, struct span item, struc
 
 int success_rules_add_statuses(struct success_rules *rules, const char *list, struct err *e)
 {
-	for (;; list++) {
-		const size_t len = strcspn(list, ",");
-
-		if (add_status_range(rules, (struct span){list, len}, e) < 0)
+	for (struct span rest = span_str(list); rest.p != NULL;)
+		if (add_status_range(rules, span_cut(&rest, ','), e) < 0)
 			return -1;
-		list += len;
-		if (*list == '\0')
-			return 0;
-	}
+	return 0;
 }
 
 /*

@@ -117,15 +117,13 @@ static int load_table_line(struct jobs *j, const struct json_doc *line, struct e
 int jobs_load_lines(struct jobs *j, struct span rest, struct err *e)
 {
 	while (rest.len > 0) {
-		const char *end = memchr(rest.p, '\n', rest.len);
+		const struct span text = span_cut(&rest, '\n');
 		struct json_doc line;
 
-		if (end == NULL)
+		if (rest.p == NULL)
 			return err_set(e, EBADMSG, "the job table is truncated");
-		if (json_scan(rest.p, (size_t)(end - rest.p), &line, e) < 0 ||
-		    load_table_line(j, &line, e) < 0)
+		if (json_scan(text.p, text.len, &line, e) < 0 || load_table_line(j, &line, e) < 0)
 			return -1;
-		rest = (struct span){end + 1, rest.len - (size_t)(end + 1 - rest.p)};
 	}
 	return 0;
 }

@@ -76,13 +76,8 @@ static bool v1_read_bytes(struct span *from, void *to, size_t n)
 
 static bool v1_read_name(struct span *from, struct span *ret)
 {
-	const char *end = from->len > 0 ? memchr(from->p, '\0', from->len) : NULL;
-
-	if (end == NULL)
-		return false;
-	*ret = (struct span){from->p, (size_t)(end - from->p)};
-	*from = (struct span){end + 1, from->len - ret->len - 1};
-	return true;
+	*ret = span_cut(from, '\0');
+	return from->p != NULL;
 }
 
 static void v1_convert_incident(struct incident *to, const struct v1_incident *from)

@@ -36,9 +36,7 @@ struct job_problem *job_append_problem(struct job_entry *job)
  */
 static struct span problem_id_prefix(struct span id)
 {
-	const char *slash = memchr(id.p, '/', id.len);
-
-	return (struct span){id.p, slash != NULL ? (size_t)(slash - id.p) : id.len};
+	return span_cut(&id, '/');
 }
 
 /* Returns true for an id such as "sagarun/stuck/7", which is about a thing inside a store. */
