@@ -123,13 +123,11 @@ static void put_mute_if_active(struct buf *b, const char *key, int64_t until_ns,
 
 static void put_active_mutes(struct buf *b, const struct jobs *jobs, const struct problem_query *q)
 {
-	json_out_key(b, "mutes");
-	buf_add_char(b, '{');
+	member_begin_object(b, "mutes");
 	put_mute_if_active(b, "all", jobs_muted_until(jobs), q->now_ns);
 	if (q->job != NULL)
 		put_mute_if_active(b, "job", q->job->mute.until_ns, q->now_ns);
-	json_out_key(b, "hosts");
-	buf_add_char(b, '{');
+	member_begin_object(b, "hosts");
 	for (size_t i = 0; i < jobs_host_count(jobs); i++) {
 		const struct host_entry *host = jobs_host_at(jobs, i);
 

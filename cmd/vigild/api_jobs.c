@@ -127,9 +127,7 @@ static void put_skip_members(struct buf *b, const struct job_entry *job)
 
 	json_add_str(b, "skipped", skip_reason_name(job->skip));
 	job_put_skip_reason(&text, job);
-	json_add_span(b, "skip_text", buf_span(&text));
-	b->failed |= text.failed;
-	buf_done(&text);
+	member_put_buf(b, "skip_text", &text);
 }
 
 static void put_recent_results(struct buf *b, const struct job_entry *job)
@@ -148,7 +146,7 @@ static void put_job_row(struct buf *b, const struct job_entry *job)
 {
 	const struct incident *incident = main_incident_of_job(job);
 
-	buf_add_char(b, '{');
+	member_begin_element(b);
 	json_add_str(b, "host", job->host->name);
 	json_add_str(b, "user", job->user);
 	json_add_str(b, "job", job->name);
@@ -180,7 +178,7 @@ static void put_job_row(struct buf *b, const struct job_entry *job)
 static void begin_host_incident_object(struct buf *b, const struct host_entry *host,
                                        const struct incident *t)
 {
-	buf_add_str(b, b->data[b->len - 1] == '[' ? "{" : ",{");
+	member_begin_element(b);
 	json_add_str(b, "host", host->name);
 	member_put_time(b, "since", t->since_ns);
 	member_put_time(b, "told", t->notified_ns);
@@ -189,7 +187,7 @@ static void begin_host_incident_object(struct buf *b, const struct host_entry *h
 static void put_gone_hosts(struct buf *b, const struct jobs *jobs)
 {
 	member_begin_array(b, "gone");
-	for (size_t i = 0; i < jobs_host_count(jobs) && !b->failed; i++) {
+	for (size_t i = 0; i < jobs_host_count(jobs); i++) {
 		const struct host_entry *host = jobs_host_at(jobs, i);
 
 		if (!incident_is_open(&host->gone))
@@ -203,10 +201,10 @@ static void put_gone_hosts(struct buf *b, const struct jobs *jobs)
 static void put_open_host_problems(struct buf *b, const struct jobs *jobs)
 {
 	member_begin_array(b, "notes");
-	for (size_t i = 0; i < jobs_host_count(jobs) && !b->failed; i++) {
+	for (size_t i = 0; i < jobs_host_count(jobs); i++) {
 		const struct host_entry *host = jobs_host_at(jobs, i);
 
-		for (uint32_t k = 0; k < host->problem_count && !b->failed; k++) {
+		for (uint32_t k = 0; k < host->problem_count; k++) {
 			if (!incident_is_open(&host->problems[k].incident))
 				continue;
 			begin_host_incident_object(b, host, &host->problems[k].incident);
@@ -237,11 +235,8 @@ static void put_job_list_json(struct buf *b, const struct vigild *d, const struc
 	put_gone_hosts(b, jobs);
 	put_open_host_problems(b, jobs);
 	member_begin_array(b, "list");
-	for (uint64_t i = q->skip; i < v->count && i < q->skip + q->rows; i++) {
-		if (i > q->skip)
-			buf_add_char(b, ',');
+	for (uint64_t i = q->skip; i < v->count && i < q->skip + q->rows; i++)
 		put_job_row(b, v->jobs[i].job);
-	}
 	buf_add_str(b, "]}");
 }
 

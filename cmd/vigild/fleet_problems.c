@@ -221,7 +221,7 @@ static void put_fleet_problem(struct buf *b, const struct fleet_problem *p)
 	const struct incident_ref *ref = &p->findings->ref;
 	struct buf text = {0};
 
-	buf_add_char(b, '{');
+	member_begin_element(b);
 	json_add_str(b, "kind",
 	             ref->kind == INCIDENT_LISTED ? "problem" : incident_kind_name(ref->kind));
 	put_problem_hosts(b, p);
@@ -258,11 +258,8 @@ static void put_problem_members(struct buf *b, const struct fleet_problem *probl
 	json_add_u64(b, "muted_count", muted);
 	member_put_time(b, "since", since_ns);
 	member_begin_array(b, "problems");
-	for (size_t i = 0; i < count && i < count_max; i++) {
-		if (i > 0)
-			buf_add_char(b, ',');
+	for (size_t i = 0; i < count && i < count_max; i++)
 		put_fleet_problem(b, &problems[i]);
-	}
 	buf_add_char(b, ']');
 }
 

@@ -21,8 +21,7 @@ static void put_detail_text(struct job_detail *d, const char *key, struct buf *l
                             size_t omitted)
 {
 	if (lines->len > 0) {
-		json_out_key(&d->texts, key);
-		buf_add_char(&d->texts, '{');
+		member_begin_object(&d->texts, key);
 		json_add_u64(&d->texts, "omitted", omitted);
 		json_add_span(&d->texts, "lines", buf_span(lines));
 		buf_add_char(&d->texts, '}');
@@ -90,11 +89,6 @@ static void put_logged_text(struct job_detail *d, struct job_store *store)
 	buf_done(&logged);
 }
 
-static void begin_array_object(struct buf *b, size_t index)
-{
-	buf_add_str(b, index > 0 ? ",{" : "{");
-}
-
 static void put_hour_sample(struct buf *b, const char *key, float sample)
 {
 	/* More digits would show only the rounding error of a float. */
@@ -105,7 +99,6 @@ static void put_hour_sample(struct buf *b, const char *key, float sample)
 static void put_job_week(struct buf *b, const struct week *week, int64_t now_ns)
 {
 	const int64_t now_hour = now_ns / WEEK_HOUR_NS;
-	size_t count = 0;
 
 	member_begin_array(b, "week");
 	for (uint32_t i = 0; i < week->count; i++) {
@@ -114,7 +107,7 @@ static void put_job_week(struct buf *b, const struct week *week, int64_t now_ns)
 
 		if (hour > now_hour || hour <= now_hour - WEEK_HOURS)
 			continue;
-		begin_array_object(b, count++);
+		member_begin_element(b);
 		member_put_time(b, "hour", hour * WEEK_HOUR_NS);
 		if (h->has_sample) {
 			put_hour_sample(b, "low", h->low);
@@ -130,7 +123,7 @@ static void put_past_incidents(struct buf *b, const struct job_entry *job)
 {
 	member_begin_array(b, "incidents");
 	for (size_t i = 0; i < JOBS_PAST_INCIDENTS && job->past[i].kind != INCIDENT_NONE; i++) {
-		begin_array_object(b, i);
+		member_begin_element(b);
 		json_add_str(b, "kind",
 		             job->past[i].kind == INCIDENT_LISTED
 		                 ? "problem"
@@ -151,7 +144,8 @@ static int put_run_summary(const struct run_record *run, void *arg, struct err *
 		return 0;
 	if (d->run_count == d->runs_max)
 		return 1;
-	begin_array_object(d->b, d->run_count++);
+	d->run_count++;
+	member_begin_element(d->b);
 	json_add_span(d->b, "id", run->id);
 	json_add_str(d->b, "result", run_end_name(run->end));
 	member_put_time(d->b, "begin", run->at_ns);

@@ -8,6 +8,7 @@
 #include "base/json/json.h"
 #include "base/url/url.h"
 #include "os/clock.h"
+#include "vigil/notify/notification.h"
 #include "vigil/protocol/report.h"
 #include "vigild.h"
 
@@ -81,7 +82,6 @@ static void post_heartbeat_on_worker(uv_work_t *work)
  */
 static void read_peer_problem(const struct peer_server *p, char to[VIGILD_PROBLEM_MAX])
 {
-	const struct json_value *v;
 	struct buf text = {0};
 	struct json_doc doc;
 	struct err ignored;
@@ -89,11 +89,8 @@ static void read_peer_problem(const struct peer_server *p, char to[VIGILD_PROBLE
 	to[0] = '\0';
 	if (p->reply.len == 0 || json_scan(p->reply.data, p->reply.len, &doc, &ignored) < 0)
 		return;
-	v = json_find(&doc, "trouble");
-	if (v != NULL && v->type == JSON_STRING &&
-	    json_unescape(&text, v->p + 1, v->len - 2, &ignored) == 0)
-		snprintf(to, VIGILD_PROBLEM_MAX, "%.*s", (int)text.len,
-		         text.len > 0 ? text.data : "");
+	notification_put_member(&text, &doc.value, "trouble");
+	snprintf(to, VIGILD_PROBLEM_MAX, "%.*s", (int)text.len, text.len > 0 ? text.data : "");
 	buf_done(&text);
 }
 

@@ -82,6 +82,17 @@ void member_put_true(struct buf *b, const char *key, bool value)
 		json_add_bool(b, key, true);
 }
 
+void member_begin_object(struct buf *b, const char *key)
+{
+	json_out_key(b, key);
+	buf_add_char(b, '{');
+}
+
+void member_begin_element(struct buf *b)
+{
+	buf_add_str(b, b->len > 0 && b->data[b->len - 1] == '}' ? ",{" : "{");
+}
+
 void member_begin_array(struct buf *b, const char *key)
 {
 	json_out_key(b, key);

@@ -11,6 +11,7 @@
 #include "cron/cron_warn.h"
 #include "cron/cron_wrap.h"
 #include "schedule_zone.h"
+#include "tool/json_row.h"
 #include "tool/out.h"
 #include "tool/table.h"
 #include "vigil/cron/job_names.h"
@@ -50,20 +51,17 @@ static void print_found_job_json(const struct found_job *j)
 {
 	struct buf b = {0};
 
-	buf_add_char(&b, '{');
-	json_add_str(&b, "where", j->where);
+	json_row_str(&b, "where", j->where);
 	if (j->line > 0)
-		json_add_u64(&b, "line", j->line);
+		json_row_number(&b, "line", j->line);
 	if (j->user.len > 0)
-		json_add_span(&b, "user", j->user);
-	json_add_span(&b, "when", j->when);
+		json_row_text(&b, "user", j->user);
+	json_row_text(&b, "when", j->when);
 	if (j->grace != NULL)
-		json_add_str(&b, "grace", j->grace);
-	json_add_str(&b, "name", j->name);
-	json_add_span(&b, "command", j->command);
-	buf_add_char(&b, '}');
-	out_line(&b, '\n');
-	buf_done(&b);
+		json_row_str(&b, "grace", j->grace);
+	json_row_str(&b, "name", j->name);
+	json_row_text(&b, "command", j->command);
+	json_row_print(&b);
 }
 
 /*

@@ -218,8 +218,7 @@ static void put_generator_url(struct buf *b, const struct alert *a, const char *
 static void put_common_labels(struct buf *b, const char *key, const struct alert *alerts,
                               size_t count)
 {
-	json_out_key(b, key);
-	buf_add_char(b, '{');
+	member_begin_object(b, key);
 	for (size_t i = 0; i < LABELS && count > 0; i++) {
 		const struct label l = get_alert_label(alerts, i);
 		size_t same = 1;
@@ -236,8 +235,7 @@ static void put_common_labels(struct buf *b, const char *key, const struct alert
 static void put_labels_and_annotations(struct buf *b, const struct alert *a)
 {
 	put_common_labels(b, "labels", a, 1);
-	json_out_key(b, "annotations");
-	buf_add_char(b, '{');
+	member_begin_object(b, "annotations");
 	json_add_span(b, "summary", a->summary);
 	member_put_text(b, "command", a->command);
 	member_put_text(b, "description", a->output);
@@ -263,7 +261,7 @@ void alert_put_json(struct buf *b, const struct alert *a, int64_t until_ns, cons
 
 static void put_webhook_alert(struct buf *b, const struct alert *a, const char *url)
 {
-	buf_add_char(b, '{');
+	member_begin_element(b);
 	json_add_str(b, "status", a->resolved_ns != 0 ? "resolved" : "firing");
 	put_labels_and_annotations(b, a);
 	member_put_time(b, "startsAt", a->since_ns);
@@ -296,10 +294,7 @@ void alert_put_webhook(struct buf *b, const struct alert *alerts, size_t count, 
 	json_add_optional(b, "commonAnnotations", span_str("{}"));
 	json_add_str(b, "externalURL", url);
 	member_begin_array(b, "alerts");
-	for (size_t i = 0; i < count; i++) {
-		if (i > 0)
-			buf_add_char(b, ',');
+	for (size_t i = 0; i < count; i++)
 		put_webhook_alert(b, &alerts[i], url);
-	}
 	buf_add_str(b, "]}");
 }

@@ -92,16 +92,14 @@ static void put_pagerduty_payload(struct buf *to, const struct json_value *alert
 	notification_put_member(&summary, &annotations, "summary");
 	summary.len = printable_replace(summary.data, summary.len, '?');
 	message_text_put(&shown, buf_span(&summary), MESSAGE_PLAIN, PAGERDUTY_SUMMARY_MAX);
-	json_out_key(to, "payload");
-	buf_add_char(to, '{');
+	member_begin_object(to, "payload");
 	member_put_buf(to, "summary", &shown);
 	copy_member(to, "source", &labels, "host");
 	copy_member(to, "severity", &labels, "severity");
 	copy_member(to, "timestamp", alert, "startsAt");
 	copy_member(to, "component", &labels, "name");
 	copy_member(to, "class", &labels, "alertname");
-	json_out_key(to, "custom_details");
-	buf_add_char(to, '{');
+	member_begin_object(to, "custom_details");
 	copy_member(to, "user", &labels, "user");
 	copy_member(to, "note", &labels, "note");
 	copy_member(to, "output", &annotations, "description");

@@ -37,7 +37,7 @@ void report_put_heartbeat(struct buf *b, const struct heartbeat *hb, bool is_com
 	}
 	member_begin_array(b, "notes");
 	for (size_t i = 0; i < hb->problem_count; i++) {
-		buf_add_str(b, i > 0 ? ",{" : "{");
+		member_begin_element(b);
 		member_put_text(b, "name", span_str(hb->problems[i].name));
 		member_put_text(b, "text", span_str(hb->problems[i].text));
 		buf_add_char(b, '}');

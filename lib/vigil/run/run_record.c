@@ -86,14 +86,6 @@ static void put_begin_members(struct buf *b, const struct run_record *r)
 	member_put_plain(b, "replaces", r->replaces, RECORD_ID_MAX);
 }
 
-static void put_raw_json_member(struct buf *b, const char *key, struct span json)
-{
-	if (json.len == 0)
-		return;
-	json_out_key(b, key);
-	buf_add(b, json.p, json.len);
-}
-
 static void put_status_members(struct buf *b, const struct run_record *r)
 {
 	const bool is_overruled = r->is_status_ok || r->broken_rule.len > 0;
@@ -123,7 +115,7 @@ static void put_end_members(struct buf *b, const struct run_record *r)
 	member_put_true(b, "failed", r->end == RUN_FAILED && record_classify_end(r) != RUN_FAILED);
 	member_put_text(b, "skipped", span_str(skip_reason_name(r->skip)));
 	member_put_plain(b, "skip_detail", r->skip_detail, RECORD_DETAIL_MAX);
-	put_raw_json_member(b, "problems", r->problems);
+	json_add_optional(b, "problems", r->problems);
 }
 
 static void put_control_members(struct buf *b, const struct run_record *r)
@@ -135,7 +127,7 @@ static void put_control_members(struct buf *b, const struct run_record *r)
 	member_put_true(b, "server", r->is_from_server);
 	if (r->kind == RECORD_LOGGED) {
 		member_put_text(b, "run", r->run);
-		put_raw_json_member(b, "output", r->output);
+		json_add_optional(b, "output", r->output);
 	}
 	if (r->kind == RECORD_SCHEDULED) {
 		put_schedule_members(b, r);
@@ -145,7 +137,7 @@ static void put_control_members(struct buf *b, const struct run_record *r)
 	}
 	if (r->kind == RECORD_STATE) {
 		member_put_time(b, "since", r->since_ns);
-		put_raw_json_member(b, "state", r->state);
+		json_add_optional(b, "state", r->state);
 	}
 	if (r->kind != RECORD_NOTIFIED)
 		return;
@@ -167,7 +159,7 @@ void record_put_end(struct buf *b, const struct run_record *r, struct span outpu
 {
 	buf_add_char(b, '{');
 	put_end_members(b, r);
-	put_raw_json_member(b, "tree", r->tree);
+	json_add_optional(b, "tree", r->tree);
 	member_put_text(b, "output", output);
 	buf_add_str(b, "}\n");
 }
@@ -192,8 +184,8 @@ void record_put_event(struct buf *b, const struct run_record *r)
 		put_control_members(b, r);
 	if (r->kind == RECORD_ENDED) {
 		put_end_members(b, r);
-		put_raw_json_member(b, "tree", r->tree);
-		put_raw_json_member(b, "output", r->output);
+		json_add_optional(b, "tree", r->tree);
+		json_add_optional(b, "output", r->output);
 	}
 	buf_add_char(b, '}');
 }

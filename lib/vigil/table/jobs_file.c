@@ -161,7 +161,5 @@ void jobs_put_excerpt(struct buf *b, const struct job_entry *job)
 	buf_add_str(&lines, "}\n");
 	put_table_entry_line(&lines, job->host, NULL);
 	put_table_entry_line(&lines, job->host, job);
-	json_add_span(b, "table", buf_span(&lines));
-	b->failed |= lines.failed;
-	buf_done(&lines);
+	member_put_buf(b, "table", &lines);
 }

@@ -17,8 +17,7 @@ static void put_job_history(struct buf *b, const struct job_entry *job)
 
 static void put_incident_member(struct buf *b, const struct incident *t, const char *kind)
 {
-	json_out_key(b, "trouble");
-	buf_add_char(b, '{');
+	member_begin_object(b, "trouble");
 	member_put_text(b, "kind", span_str(kind));
 	member_put_time(b, "since", t->since_ns);
 	member_put_time(b, "told", t->notified_ns);

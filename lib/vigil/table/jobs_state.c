@@ -151,11 +151,10 @@ static const struct struct_field host_problem_fields[] = {
 
 /* ---- Writing. */
 
-static void put_state_array_element(struct buf *b, uint32_t index,
-                                    const struct struct_field *fields, const void *from,
-                                    const struct incident *t)
+static void put_state_array_element(struct buf *b, const struct struct_field *fields,
+                                    const void *from, const struct incident *t)
 {
-	buf_add_str(b, index > 0 ? ",{" : "{");
+	member_begin_element(b);
 	fields_put(b, fields, from);
 	if (t != NULL)
 		fields_put(b, incident_fields, t);
@@ -176,7 +175,7 @@ static void put_week_and_past_incidents(struct buf *b, const struct job_entry *j
 	buf_add_char(b, '"');
 	member_begin_array(b, "past");
 	for (uint32_t i = 0; i < JOBS_PAST_INCIDENTS && job->past[i].kind != INCIDENT_NONE; i++)
-		put_state_array_element(b, i, past_fields, &job->past[i], NULL);
+		put_state_array_element(b, past_fields, &job->past[i], NULL);
 	buf_add_char(b, ']');
 }
 
@@ -196,11 +195,11 @@ void job_put_state(struct buf *b, const struct job_entry *job)
 	buf_add_char(b, ']');
 	member_begin_array(b, "running");
 	for (uint32_t i = 0; i < job->running_count; i++)
-		put_state_array_element(b, i, run_fields, &job->running[i], NULL);
+		put_state_array_element(b, run_fields, &job->running[i], NULL);
 	buf_add_char(b, ']');
 	member_begin_array(b, "problems");
 	for (uint32_t i = 0; i < job->problem_count; i++)
-		put_state_array_element(b, i, problem_fields, &job->problems[i],
+		put_state_array_element(b, problem_fields, &job->problems[i],
 		                        &job->problems[i].incident);
 	buf_add_char(b, ']');
 	put_week_and_past_incidents(b, job);
@@ -214,7 +213,7 @@ void host_put_state(struct buf *b, const struct host_entry *host)
 	fields_put(b, incident_fields, &host->gone);
 	member_begin_array(b, "notes");
 	for (uint32_t i = 0; i < host->problem_count; i++)
-		put_state_array_element(b, i, host_problem_fields, &host->problems[i],
+		put_state_array_element(b, host_problem_fields, &host->problems[i],
 		                        &host->problems[i].incident);
 	buf_add_str(b, "]}");
 }
