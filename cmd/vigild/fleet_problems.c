@@ -24,7 +24,6 @@ struct fleet_problem {
 
 static void add_finding_if_open(struct buf *list, struct incident_ref ref)
 {
-	ref.kind = ref.incident->kind;
 	if (incident_is_open(ref.incident))
 		buf_add(list, &(struct problem_finding){ref, list->len},
 		        sizeof(struct problem_finding));
@@ -32,34 +31,28 @@ static void add_finding_if_open(struct buf *list, struct incident_ref ref)
 
 static void add_host_findings(struct buf *list, const struct host_entry *host)
 {
-	struct incident_ref ref = {.incident = &host->gone, .host = host};
+	struct incident_ref ref;
 
-	add_finding_if_open(list, ref);
-	for (uint32_t i = 0; i < host->problem_count; i++) {
-		ref.host_problem = &host->problems[i];
-		ref.incident = &ref.host_problem->incident;
+	for (size_t slot = 0; host_incident_at(host, slot, &ref); slot++)
 		add_finding_if_open(list, ref);
-	}
 }
 
 static void add_job_findings(struct buf *list, const struct job_entry *job)
 {
-	struct incident_ref ref = {.incident = &job->incident, .host = job->host, .job = job};
+	struct incident_ref ref;
 
-	add_finding_if_open(list, ref);
-	for (uint32_t i = 0; i < job->problem_count; i++) {
-		ref.problem = &job->problems[i];
-		ref.incident = &ref.problem->incident;
+	for (size_t slot = 0; job_incident_at(job, slot, &ref); slot++)
 		add_finding_if_open(list, ref);
-	}
 }
 
 static void add_selected_findings(struct buf *list, const struct jobs *jobs,
                                   const struct problem_query *q)
 {
 	if (q->job != NULL) {
-		add_finding_if_open(list, (struct incident_ref){.incident = &q->job->host->gone,
-		                                                .host = q->job->host});
+		struct incident_ref gone;
+
+		(void)host_incident_at(q->job->host, 0, &gone);
+		add_finding_if_open(list, gone);
 		add_job_findings(list, q->job);
 		return;
 	}
@@ -154,22 +147,6 @@ static size_t merge_findings(struct buf *list, int64_t now_ns, struct fleet_prob
 
 /* ---- JSON */
 
-static void put_failure_cause(struct buf *b, const struct job_failure *f)
-{
-	if (f->is_lost)
-		buf_add_str(b, "killed, end unknown");
-	else if (f->broken_rule[0] != '\0')
-		buf_add_str(b, f->broken_rule);
-	else if (f->timed_out)
-		buf_add_str(b, "ended by its time limit");
-	else if (f->signal != 0)
-		buf_printf(b, "ended by signal %d", f->signal);
-	else
-		buf_printf(b, "exit %d", f->status);
-	if (f->count > 1)
-		buf_printf(b, "; %u times in a row", f->count);
-}
-
 /* The text contains no times, because the page shows all times in the zone of the browser. */
 static void put_problem_text(struct buf *b, const struct incident_ref *ref)
 {
@@ -188,7 +165,9 @@ static void put_problem_text(struct buf *b, const struct incident_ref *ref)
 		buf_add_str(b, ref->host_problem->text);
 	} else if (ref->job != NULL && ref->kind == INCIDENT_FAILED &&
 	           ref->job->failure.count > 0) {
-		put_failure_cause(b, &ref->job->failure);
+		job_put_failure_cause(b, &ref->job->failure);
+		if (ref->job->failure.count > 1)
+			buf_printf(b, "; %u times in a row", ref->job->failure.count);
 	} else if (ref->job != NULL && ref->kind == INCIDENT_LATE && job_is_refused(ref->job)) {
 		buf_add_str(b, "was skipped: ");
 		job_put_skip_reason(b, ref->job);

@@ -391,6 +391,13 @@ bool jobs_next_to_notify(const struct jobs *j, size_t *at, struct incident_ref *
 bool jobs_next_open_incident(const struct jobs *j, size_t *at, struct incident_ref *ret);
 
 /*
+ * These functions list all incidents of a host or a job, in any state.  Slot 0 is its own incident,
+ * and its problems follow.  They return false after the last slot.
+ */
+bool host_incident_at(const struct host_entry *host, size_t slot, struct incident_ref *ret);
+bool job_incident_at(const struct job_entry *job, size_t slot, struct incident_ref *ret);
+
+/*
  * Makes the RECORD_NOTIFIED that says that the alert or resolution of an incident has been sent.
  * The record borrows from the table.
  */
@@ -408,6 +415,9 @@ typedef int64_t zone_fn(int64_t wall_ns);
  */
 void jobs_put_alert_summary(struct buf *b, const struct jobs *j, const struct incident_ref *ref,
                             zone_fn *east_s);
+
+/* Appends why a run failed, such as "exit 3". */
+void job_put_failure_cause(struct buf *b, const struct job_failure *f);
 
 /* Appends the reason why the last run was skipped, such as "the breaker is open (api)". */
 void job_put_skip_reason(struct buf *b, const struct job_entry *job);

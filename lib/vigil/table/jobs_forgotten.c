@@ -14,7 +14,6 @@ static void add_forgotten_incident(struct jobs *j, struct incident_ref ref)
 	struct alert alert;
 	struct err ignored;
 
-	ref.kind = ref.incident->kind;
 	if (ref.kind == INCIDENT_NONE || j->forgotten.len / sizeof(alert) == ALERT_BODY_MAX)
 		return;
 	alert_from_incident(&alert, &ref);
@@ -25,26 +24,18 @@ static void add_forgotten_incident(struct jobs *j, struct incident_ref ref)
 
 void jobs_note_forgotten_job(struct jobs *j, const struct job_entry *job)
 {
-	struct incident_ref ref = {.host = job->host, .job = job, .incident = &job->incident};
+	struct incident_ref ref;
 
-	add_forgotten_incident(j, ref);
-	for (uint32_t i = 0; i < job->problem_count; i++) {
-		ref.problem = &job->problems[i];
-		ref.incident = &ref.problem->incident;
+	for (size_t slot = 0; job_incident_at(job, slot, &ref); slot++)
 		add_forgotten_incident(j, ref);
-	}
 }
 
 void jobs_note_forgotten_host(struct jobs *j, const struct host_entry *host)
 {
-	struct incident_ref ref = {.host = host, .incident = &host->gone};
+	struct incident_ref ref;
 
-	add_forgotten_incident(j, ref);
-	for (uint32_t i = 0; i < host->problem_count; i++) {
-		ref.host_problem = &host->problems[i];
-		ref.incident = &ref.host_problem->incident;
+	for (size_t slot = 0; host_incident_at(host, slot, &ref); slot++)
 		add_forgotten_incident(j, ref);
-	}
 }
 
 /* ---- Taking */

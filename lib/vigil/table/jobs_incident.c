@@ -16,23 +16,25 @@
 enum incident_filter { ONLY_TO_NOTIFY, ALL_OPEN };
 
 /* Gets the incident in a slot of a host.  Returns false if the host has no such slot. */
-static bool get_host_slot(const struct host_entry *host, size_t slot, struct incident_ref *ret)
+bool host_incident_at(const struct host_entry *host, size_t slot, struct incident_ref *ret)
 {
-	if (slot > host->problem_count || host_is_muted(host))
+	if (slot > host->problem_count)
 		return false;
 	*ret = (struct incident_ref){.host = host,
 	                             .host_problem = slot > 0 ? &host->problems[slot - 1] : NULL};
 	ret->incident = slot > 0 ? &ret->host_problem->incident : &host->gone;
+	ret->kind = ret->incident->kind;
 	return true;
 }
 
-static bool get_job_slot(const struct job_entry *job, size_t slot, struct incident_ref *ret)
+bool job_incident_at(const struct job_entry *job, size_t slot, struct incident_ref *ret)
 {
 	if (slot > job->problem_count)
 		return false;
 	*ret = (struct incident_ref){
 	    .host = job->host, .job = job, .problem = slot > 0 ? &job->problems[slot - 1] : NULL};
 	ret->incident = ret->problem != NULL ? &ret->problem->incident : &job->incident;
+	ret->kind = ret->incident->kind;
 	return true;
 }
 
@@ -70,7 +72,6 @@ static bool select_incident(const struct jobs *j, struct incident_ref *ref,
 		return false;
 	if (ref->job != NULL && role != PROBLEM_LASTS_ELSEWHERE && job_is_muted(ref->job))
 		return false;
-	ref->kind = t->kind;
 	ref->is_resolved = t->resolved_ns != 0 && role != PROBLEM_LASTS_ELSEWHERE;
 	if (filter == ALL_OPEN)
 		return !ref->is_resolved;
@@ -85,9 +86,10 @@ static bool next_matching_incident(const struct jobs *j, enum incident_filter fi
 {
 	while (*at / SLOTS < j->host_count + j->count) {
 		const size_t i = *at / SLOTS, slot = *at % SLOTS;
-		const bool exists = i < j->host_count
-		                        ? get_host_slot(j->hosts[i], slot, ret)
-		                        : get_job_slot(j->jobs[i - j->host_count], slot, ret);
+		const bool exists =
+		    i < j->host_count
+			? !host_is_muted(j->hosts[i]) && host_incident_at(j->hosts[i], slot, ret)
+			: job_incident_at(j->jobs[i - j->host_count], slot, ret);
 
 		*at = exists ? *at + 1 : (i + 1) * SLOTS;
 		if (exists && select_incident(j, ret, filter))

@@ -72,14 +72,11 @@ static void put_job_and_host(struct buf *b, const struct jobs *j, const struct j
 	buf_printf(b, " on %s", job->host->name);
 }
 
-static void put_job_failure(struct buf *b, const struct job_failure *f, zone_fn *east_s)
+void job_put_failure_cause(struct buf *b, const struct job_failure *f)
 {
-	if (f->is_lost) {
+	if (f->is_lost)
 		buf_add_str(b, "killed, end unknown");
-		put_labeled_time(b, "; it began at ", f->begin_ns, east_s);
-		return;
-	}
-	if (f->broken_rule[0] != '\0')
+	else if (f->broken_rule[0] != '\0')
 		buf_add_str(b, f->broken_rule);
 	else if (f->timed_out)
 		buf_add_str(b, "ended by its time limit");
@@ -87,6 +84,15 @@ static void put_job_failure(struct buf *b, const struct job_failure *f, zone_fn 
 		buf_printf(b, "ended by signal %d", f->signal);
 	else
 		buf_printf(b, "exit %d", f->status);
+}
+
+static void put_job_failure(struct buf *b, const struct job_failure *f, zone_fn *east_s)
+{
+	job_put_failure_cause(b, f);
+	if (f->is_lost) {
+		put_labeled_time(b, "; it began at ", f->begin_ns, east_s);
+		return;
+	}
 	put_labeled_time(b, " at ", f->end_ns, east_s);
 	buf_add_str(b, ", after ");
 	jobs_put_duration(b, f->took_ns);
