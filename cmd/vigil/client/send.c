@@ -6,17 +6,18 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "base/id.h"
 #include "base/json/json.h"
 #include "base/text_file.h"
 #include "base/url/url.h"
 #include "client/outage.h"
-#include "client/resync.h"
 #include "evlog/cursor/cursor.h"
 #include "evlog/read/read.h"
 #include "net/client/httpc.h"
 #include "net/client/remote.h"
 #include "os/clock.h"
 #include "os/keyfile.h"
+#include "os/rand.h"
 #include "os/secret.h"
 #include "os/wait.h"
 #include "tool/tool.h"
@@ -29,6 +30,7 @@
 /* ---- The connection. */
 
 struct sender {
+	struct job_store *store;
 	struct url url;
 	struct httpc_config cfg;
 	struct httpc *http;
@@ -43,6 +45,8 @@ struct sender {
 	struct heartbeat heartbeat;
 	char receipt[JOBS_RECEIPT_MAX + 1]; /* The server's last receipt, or "". */
 	bool must_resync;
+	size_t resync_bytes; /* The size of the records of the resync so far. */
+	struct buf state;    /* The state of the job that the resync is sending. */
 };
 
 static void close_sender(struct sender *x)
@@ -54,6 +58,7 @@ static void close_sender(struct sender *x)
 	buf_done(&x->target);
 	buf_done(&x->body);
 	buf_done(&x->events);
+	buf_done(&x->state);
 }
 
 static int set_bearer_token(struct sender *x, struct span token, struct err *e)
@@ -285,22 +290,108 @@ static int read_events_for_report(struct sender *x, struct scan *scan, uint64_t 
 	return r > 0 ? 1 : r;
 }
 
-static int add_resync_line(struct span line, void *arg, struct err *e)
+/*
+ * A resync sends the records from which a new, emptied or restored server learns all jobs of this
+ * host.
+ *
+ * Sending the whole history instead would repeat old alerts, and would miss jobs whose events have
+ * expired.  First come all removals of jobs, because a restored server may still have those jobs.
+ * Then come the mute of the host and, for each job, its last runs, which carry their output, and
+ * its state.
+ */
+
+/*
+ * After this many bytes, only runs with an alert are sent with their output, so that one check can
+ * finish the resync.
+ */
+#define OUTPUT_BUDGET (8u << 20)
+
+static int emit_resync_record(const struct run_record *r, void *arg, struct err *e)
 {
+	static const char *const types[] = RECORD_TYPES;
 	struct sender *x = arg;
+	struct buf data = {0};
+	size_t start;
 
 	if (x->events.len >= REPORT_FILL && post_report(x, false, e) < 0)
 		return -1;
-	buf_add(&x->events, line.p, line.len);
-	return 0;
+	start = x->events.len;
+	record_put_event(&data, r);
+	report_put_event(&x->events, span_str(types[r->kind]), r->id, buf_span(&data));
+	x->resync_bytes += x->events.len - start;
+	x->events.failed |= data.failed;
+	buf_done(&data);
+	return buf_ok(&x->events, e);
 }
 
-static int send_resync(struct job_store *s, struct sender *x, struct err *e)
+static int emit_with_new_id(struct sender *x, struct run_record r, struct err *e)
 {
+	char id[ID_UUID_LEN];
+
+	r.id = (struct span){id, sizeof(id)};
+	return rand_uuid7(id, clock_wall_ns(), e) < 0 ? -1 : emit_resync_record(&r, x, e);
+}
+
+static int emit_job_removal(const struct run_record *r, void *arg, struct err *e)
+{
+	const struct sender *x = arg;
+
+	if (r->kind != RECORD_FORGET || r->job.len == 0 || !span_is(r->host, x->heartbeat.host) ||
+	    jobs_find(x->store->jobs, r->host, r->user, r->job) != NULL)
+		return 0;
+	return emit_resync_record(r, arg, e);
+}
+
+static int emit_job_state(struct sender *x, const struct job_entry *job, struct err *e)
+{
+	struct run_record r = job_make_record(job, RECORD_STATE, clock_wall_ns());
+
+	buf_clear(&x->state);
+	job_put_state(&x->state, job);
+	r.since_ns = job->begin_ns > job->scheduled_ns ? job->begin_ns : job->scheduled_ns;
+	r.state = buf_span(&x->state);
+	return buf_ok(&x->state, e) < 0 ? -1 : emit_with_new_id(x, r, e);
+}
+
+static int emit_host_mute(struct sender *x, struct err *e)
+{
+	const struct host_entry *host = jobs_host_named(x->store->jobs, x->heartbeat.host.p);
+	struct run_record r = {.kind = RECORD_MUTE, .host = x->heartbeat.host};
+
+	if (host == NULL || host->local_mute.until_ns <= clock_wall_ns())
+		return 0;
+	/* With its original time, the mute does not override a later change on the server. */
+	r.until_ns = host->local_mute.until_ns;
+	r.at_ns = r.until_ns - host->local_mute.length_ns;
+	return emit_with_new_id(x, r, e);
+}
+
+static int emit_job_records(struct sender *x, const struct job_entry *job, struct err *e)
+{
+	const char *failed = incident_is_open(&job->incident) ? job->incident.run : "";
+
+	if (failed[0] != '\0' &&
+	    job_store_visit_run(x->store, job, failed, emit_resync_record, x, e) < 0)
+		return -1;
+	if (job->last[0] != '\0' && strcmp(job->last, failed) != 0 &&
+	    x->resync_bytes < OUTPUT_BUDGET &&
+	    job_store_visit_run(x->store, job, job->last, emit_resync_record, x, e) < 0)
+		return -1;
+	return emit_job_state(x, job, e);
+}
+
+static int send_resync(struct sender *x, struct err *e)
+{
+	const struct jobs *j = x->store->jobs;
+
 	x->heartbeat.is_resync = true;
-	return resync_each(s, x->heartbeat.host.p, add_resync_line, x, e) < 0
-	           ? -1
-	           : post_report(x, true, e);
+	if (job_store_each_last(x->store, emit_job_removal, x, e) < 0 || emit_host_mute(x, e) < 0)
+		return -1;
+	for (size_t i = 0; i < jobs_count(j); i++)
+		if (strcmp(jobs_at(j, i)->host->name, x->heartbeat.host.p) == 0 &&
+		    emit_job_records(x, jobs_at(j, i), e) < 0)
+			return -1;
+	return post_report(x, true, e);
 }
 
 static int save_server_cursor(struct cursor *c, uint64_t sequence, struct err *e)
@@ -320,7 +411,7 @@ static int send_new_events(struct job_store *s, struct sender *x, struct cursor 
 	while (r > 0) {
 		r = read_events_for_report(x, scan, last, &at, e);
 		if (r < 0 || post_report(x, r == 0, e) < 0 ||
-		    (r == 0 && x->must_resync && send_resync(s, x, e) < 0) ||
+		    (r == 0 && x->must_resync && send_resync(x, e) < 0) ||
 		    save_server_cursor(c, at, e) < 0)
 			r = -1;
 	}
@@ -360,7 +451,7 @@ enum send_result send_reports(struct job_store *s, const struct server_link *to,
 	static const struct cursor_id id = {.name = CURSOR};
 	struct host_problem problems[JOBS_HOST_PROBLEMS_MAX];
 	enum send_result result = SENT_ALL;
-	struct sender x = {.why = why};
+	struct sender x = {.store = s, .why = why};
 	struct err e;
 	bool is_new, was_reported;
 	struct cursor *c = cursor_open(s->events, &id, 0, &is_new, &e);

@@ -5,7 +5,7 @@
  * (vigil/protocol/report.h), oldest first, and the last report completes the heartbeat.  The cursor
  * advances when the server has accepted the events.  A server that is down, slow or full therefore
  * only delays the reports.  A server that has lost records asks for the state of all jobs, and
- * receives it during the same check (resync.h).
+ * receives it during the same check.
  */
 #ifndef SHOAL_CMD_VIGIL_SEND_H
 #define SHOAL_CMD_VIGIL_SEND_H
