@@ -16,7 +16,6 @@
 
 #include "alertmanagers.h"
 #include "base/id.h"
-#include "compactor.h"
 #include "daemon/dispatch.h"
 #include "intake.h"
 #include "notifier.h"
@@ -43,6 +42,12 @@ struct ping_warnings {
 	uint32_t sums[PING_WARNINGS_MAX];
 	size_t count;
 	int64_t since_ns;
+};
+
+struct daily_compactor {
+	uv_work_t work;
+	bool is_busy, has_failed;
+	struct err error;
 };
 
 struct vigild {
