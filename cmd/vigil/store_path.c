@@ -112,11 +112,11 @@ static bool find_earlier_check(struct run_claim *ret)
 }
 
 /* Opens our run directory in root's store.  Returns -1 if we have never written to that store. */
-static int open_existing_run_dir(const char *path)
+static int open_existing_run_dir(const char *path, uid_t uid)
 {
 	struct err ignored;
 	int store = file_open(&io_os, AT_FDCWD, path, O_PATH | O_DIRECTORY, 0, &ignored);
-	int dir = store >= 0 ? run_dir_open_user(store, geteuid(), &ignored) : -1;
+	int dir = store >= 0 ? run_dir_open_user(store, uid, &ignored) : -1;
 
 	file_close(&io_os, store);
 	return dir;
@@ -131,7 +131,7 @@ static int open_shared_run_dir(const char *path, struct err *e)
 {
 	struct run_claim claim;
 	struct err ignored;
-	int known = open_existing_run_dir(path);
+	int known = open_existing_run_dir(path, geteuid());
 	int dir = run_dir_open(path, e);
 
 	if (known < 0 && dir >= 0 && faccessat(dir, CLAIM_FILE, F_OK, 0) < 0 &&
@@ -200,7 +200,7 @@ int store_open_earlier_run_dir(const char *given)
 	int dir = -1;
 
 	if (put_shared_store_path(&path, given) && tool_state_dir("vigil", &path, &ignored) == 0)
-		dir = open_existing_run_dir(path.data);
+		dir = open_existing_run_dir(path.data, geteuid());
 	buf_done(&path);
 	return dir;
 }
@@ -248,7 +248,7 @@ char *store_path_for_reading(const char *given, int *ret_shared_dir)
 		buf_done(&shared);
 		return find_named_or_default_store(given);
 	}
-	dir = open_existing_run_dir(shared.data);
+	dir = open_existing_run_dir(shared.data, geteuid());
 	if (dir >= 0)
 		claim_read(dir, &claim, NULL);
 	if ((dir < 0 && !find_earlier_check(&claim)) || !has_own_store(&claim)) {
@@ -309,18 +309,15 @@ static enum run_checker find_user_checker(const char *root, const char *path, ui
 {
 	struct run_claim claim = {.state = CLAIM_NONE};
 	char full[PATH_MAX];
-	struct err ignored;
-	int store, dir;
+	int dir;
 
 	if (snprintf(full, sizeof(full), "%s%s", root, path) >= (int)sizeof(full) ||
 	    !host_store_is_shared(AT_FDCWD, full))
 		return CHECKER_NOT_SHARED;
-	store = file_open(&io_os, AT_FDCWD, full, O_PATH | O_DIRECTORY, 0, &ignored);
-	dir = store >= 0 ? run_dir_open_user(store, uid, &ignored) : -1;
+	dir = open_existing_run_dir(full, uid);
 	if (dir >= 0)
 		claim_read(dir, &claim, NULL);
 	file_close(&io_os, dir);
-	file_close(&io_os, store);
 	return claim.state == CLAIM_NONE ? CHECKER_ROOT : CHECKER_USER;
 }
 

@@ -322,7 +322,7 @@ static int collect_all_sources(struct collector *c, struct err *e)
 
 int collect_runs(struct collector *c, struct err *e)
 {
-	const struct host_entry *host = collector_host(c);
+	const struct host_entry *host = jobs_host_named(c->store->jobs, own_host_name());
 	int result;
 
 	c->busy_lock = -1;

@@ -70,8 +70,6 @@ void collector_count_bad_file(const char *path, const char *why, void *collector
 void collector_add_claim_problem(struct collector *c, struct span user);
 /* Completes the list of host problems in c->problems. */
 void collector_finish_problems(struct collector *c);
-/* Returns this host's table entry as the previous check left it, or NULL. */
-const struct host_entry *collector_host(const struct collector *c);
 
 /* ---- own_check.c: the two sides of a claim (vigil/run/claim.h) */
 

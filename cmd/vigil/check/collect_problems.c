@@ -18,14 +18,6 @@
 /* Maximum number of problems that name a user.  One further problem stands for all other users. */
 #define CLAIM_PROBLEMS_MAX 3
 
-const struct host_entry *collector_host(const struct collector *c)
-{
-	for (size_t i = 0; i < jobs_host_count(c->store->jobs); i++)
-		if (strcmp(jobs_host_at(c->store->jobs, i)->name, own_host_name()) == 0)
-			return jobs_host_at(c->store->jobs, i);
-	return NULL;
-}
-
 static void add_collector_problem(struct collector *c, const char *name, const char *text)
 {
 	struct host_problem *problem = &c->problems[c->problem_count];
@@ -81,7 +73,7 @@ static bool is_recent_collector_problem(const struct collector *c,
 
 void collector_finish_problems(struct collector *c)
 {
-	const struct host_entry *host = collector_host(c);
+	const struct host_entry *host = jobs_host_named(c->store->jobs, own_host_name());
 	struct host_problem problem;
 
 	if (c->bad_file_count == 1)

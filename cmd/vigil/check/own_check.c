@@ -42,16 +42,13 @@ static void wait_for_root_check(int dir)
  */
 static int postpone_job_due_time(struct collector *c, const struct job_entry *job, struct err *e)
 {
-	struct run_record r = job_make_record(job, RECORD_SCHEDULED, c->now_ns);
+	struct run_record r = job_make_schedule_record(job, c->now_ns);
 	struct schedule schedule;
 	struct err ignored;
 
 	if (job->due_ns == 0 || job->due_ns > c->now_ns || job->incident.kind == INCIDENT_LATE ||
 	    schedule_read(job->every, &schedule, &ignored) < 0)
 		return 0;
-	r.every = span_str(job->every);
-	r.grace_ns = job->grace_ns;
-	r.fails = job->fails;
 	r.due_ns = schedule_due_ns(&schedule, c->now_ns, schedule_zone(&schedule));
 	return r.due_ns == SCHEDULE_NEVER ? 0 : handover_add_record(c, r, e);
 }

@@ -22,11 +22,6 @@
 #define SCAN_MAX  5000 /* Maximum number of events that are searched to find a user's runs. */
 #define UID_CHARS 12
 
-static void format_view_name(char name[UID_CHARS], uid_t uid)
-{
-	snprintf(name, UID_CHARS, "%u", (unsigned)uid);
-}
-
 /* ---- Writing. */
 
 struct user_runs {
@@ -94,7 +89,7 @@ static int write_user_view(struct job_store *s, int users, uid_t uid, struct buf
 {
 	char name[UID_CHARS];
 
-	format_view_name(name, uid);
+	snprintf(name, sizeof(name), "%u", (unsigned)uid);
 	if (put_user_view(s, uid, b, e) < 0 ||
 	    file_replace_unsynced(&io_os, users, NEW_VIEW, b->data, b->len, 0600, e) < 0)
 		return -1;
@@ -207,7 +202,7 @@ void user_view_remove(int store, uid_t uid)
 	struct err ignored;
 	int users = untrusted_open_dir(&io_os, store, USERS, &ignored);
 
-	format_view_name(name, uid);
+	snprintf(name, sizeof(name), "%u", (unsigned)uid);
 	if (users >= 0)
 		(void)io_os.unlinkat(users, name);
 	file_close(&io_os, users);
@@ -223,7 +218,7 @@ struct jobs *user_view_read(int store, struct buf *ret_lines)
 	uint64_t len;
 	int users = untrusted_open_dir(&io_os, store, USERS, &ignored);
 
-	format_view_name(name, geteuid());
+	snprintf(name, sizeof(name), "%u", (unsigned)geteuid());
 	if (users >= 0 && untrusted_read(users, name, VIEW_MAX, ret_lines, &ignored) == 0 &&
 	    ret_lines->len >= sizeof(len)) {
 		memcpy(&len, ret_lines->data, sizeof(len));

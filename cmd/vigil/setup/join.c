@@ -133,11 +133,11 @@ static int open_join_cron_dir(const struct join_state *j)
  * Returns true if the cron file exists and was written by vigil join, or false if it is missing.
  * Exits if it exists and was written by something else.
  */
-static bool has_join_cron_file(int dir, const char *path, const char *name)
+static bool has_join_cron_file(int dir)
 {
 	struct buf old = {0};
 	struct err e;
-	bool found = file_read(dir, name, HOST_CRON_MAX, &old, &e) == 0;
+	bool found = file_read(dir, JOIN_CRON_NAME, HOST_CRON_MAX, &old, &e) == 0;
 
 	if (!found && e.code != ENOENT)
 		tool_die(TOOL_CANTCREAT, &e);
@@ -145,7 +145,7 @@ static bool has_join_cron_file(int dir, const char *path, const char *name)
 		tool_dief(TOOL_CANTCREAT,
 		          "%s/%s was not written by 'vigil join' and will not be replaced: move it "
 		          "away first",
-		          path, name);
+		          HOST_CRON_DIR, JOIN_CRON_NAME);
 	buf_done(&old);
 	return found;
 }
@@ -229,7 +229,7 @@ static void write_join_files(struct join_state *j)
 	int cron = open_join_cron_dir(j);
 	int keys = make_dir_below_root(j, HOST_KEY_DIR);
 
-	if (!has_join_cron_file(cron, HOST_CRON_DIR, JOIN_CRON_NAME))
+	if (!has_join_cron_file(cron))
 		refuse_foreign_key_file(j, keys);
 	share_store_if_permitted(j);
 	write_join_file(keys, HOST_KEY_DIR, KEY_NAME, &j->secret, 0600);

@@ -121,8 +121,7 @@ int run_file_end(struct run_file *f, const struct run_record *r, struct span out
 
 void run_file_close(struct run_file *f)
 {
-	file_close(&io_os, f->fd);
-	f->fd = -1;
+	file_close_and_clear(&f->fd);
 }
 
 void run_file_remove(struct run_file *f)

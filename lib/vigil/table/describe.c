@@ -21,20 +21,20 @@ static int put_run_command(const struct run_record *r, void *b, struct err *e)
 	return 1;
 }
 
+/* A resolution does not repeat the details that its alert has shown. */
+static bool shows_run_details(const struct incident_ref *ref)
+{
+	return ref->job != NULL && (!ref->is_resolved || ref->incident->notified_ns == 0);
+}
+
 void describe_command(struct buf *b, struct job_store *store, const struct incident_ref *ref)
 {
 	const char *run = ref->incident->run;
 	struct err ignored;
 
-	if (ref->job != NULL && (!ref->is_resolved || ref->incident->notified_ns == 0))
+	if (shows_run_details(ref))
 		(void)job_store_visit_run(store, ref->job, *run != '\0' ? run : ref->job->last,
 		                          put_run_command, b, &ignored);
-}
-
-static bool alert_needs_output(const struct incident_ref *ref)
-{
-	return ref->job != NULL && ref->incident->run[0] != '\0' &&
-	       (!ref->is_resolved || ref->incident->notified_ns == 0);
 }
 
 int describe_alert(struct describer *d, const struct incident_ref *ref, struct alert *ret,
@@ -46,7 +46,7 @@ int describe_alert(struct describer *d, const struct incident_ref *ref, struct a
 
 	alert_from_incident(ret, ref);
 	jobs_put_alert_summary(&summary, d->store->jobs, ref, clock_utc_offset_s);
-	if (d->outputs_left > 0 && alert_needs_output(ref))
+	if (d->outputs_left > 0 && shows_run_details(ref) && ref->incident->run[0] != '\0')
 		(void)job_store_visit_run(d->store, ref->job, ref->incident->run, put_alert_output,
 		                          &output, &ignored);
 	if (d->outputs_left > 0)
