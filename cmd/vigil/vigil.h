@@ -152,6 +152,9 @@ void print_run_output(const struct run_record *r, const struct output_format *fo
 /* ---- list.c */
 
 struct table;
+/* Adds a text as the next cell, and frees the text. */
+void add_buf_cell(struct table *t, struct buf *text);
+
 /* Starts an empty table with the heading of vigil ls. */
 void add_job_heading(struct table *t, bool users);
 

@@ -91,8 +91,7 @@ static void add_json_member_cell(struct table *t, const struct json_value *row, 
 	out_add_json_text(&b, &v);
 	if (v.type == JSON_NUMBER)
 		buf_add(&b, v.p, v.len);
-	table_add(t, b.data, b.len);
-	buf_done(&b);
+	add_buf_cell(t, &b);
 }
 
 static int64_t json_member_time_ns(const struct json_value *row, const char *key)
@@ -113,8 +112,7 @@ static void add_remote_duration_cell(struct table *t, const struct json_value *r
 
 	if (v.type == JSON_NUMBER && json_get_i64(&v, &ms))
 		jobs_put_duration(&b, ms * CLOCK_NS_PER_MS);
-	table_add(t, b.data, b.len);
-	buf_done(&b);
+	add_buf_cell(t, &b);
 }
 
 static void add_remote_state_cell(struct table *t, const struct json_value *row)
@@ -139,8 +137,7 @@ static void add_remote_state_cell(struct table *t, const struct json_value *row)
 		buf_add_str(&b, ", no schedule");
 	if (json_member_time_ns(row, "muted") != 0)
 		buf_add_str(&b, ", muted");
-	table_add(t, b.data, b.len);
-	buf_done(&b);
+	add_buf_cell(t, &b);
 }
 
 static void print_remote_job_rows(struct span lines)

@@ -81,8 +81,7 @@ static void add_collapsed_cell(struct table *t, struct span text, size_t max)
 		b.len = utf8_head(buf_span(&b), max - 3).len;
 		buf_add_str(&b, "...");
 	}
-	table_add(t, b.data, b.len);
-	buf_done(&b);
+	add_buf_cell(t, &b);
 }
 
 static void list_found_job(struct job_list *l, const struct found_job *j)
@@ -102,14 +101,13 @@ static void list_found_job(struct job_list *l, const struct found_job *j)
 	buf_add_str(&where, j->where);
 	if (j->line > 0)
 		buf_printf(&where, ":%zu", j->line);
-	table_add(&l->table, where.data, where.len);
+	add_buf_cell(&l->table, &where);
 	buf_add(&when, j->when.p, j->when.len);
 	if (j->grace != NULL)
 		buf_printf(&when, " (--grace %s)", j->grace);
 	add_collapsed_cell(&l->table, buf_span(&when), SIZE_MAX);
 	table_add_str(&l->table, j->name);
 	add_collapsed_cell(&l->table, j->command, SHOWN_MAX);
-	buf_done(&where);
 	buf_done(&when);
 }
 

@@ -22,6 +22,12 @@ const struct opt ls_options[] = {
 
 /* ---- Cells. */
 
+void add_buf_cell(struct table *t, struct buf *text)
+{
+	table_add(t, text->data, text->len);
+	buf_done(text);
+}
+
 void add_job_time_cell(struct table *t, int64_t wall_ns, int64_t now_ns)
 {
 	struct buf b = {0};
@@ -51,11 +57,9 @@ static void add_last_run_cells(struct table *t, const struct job_entry *job)
 		return;
 	}
 	jobs_put_duration(&b, job->took_ns);
-	table_add(t, b.data, b.len);
-	buf_clear(&b);
+	add_buf_cell(t, &b);
 	buf_printf(&b, "%d", job->status);
-	table_add(t, b.data, b.len);
-	buf_done(&b);
+	add_buf_cell(t, &b);
 }
 
 /*
@@ -91,8 +95,7 @@ static void add_job_state_cell(struct table *t, const struct job_entry *job)
 		           skip_reason_text(job->skip));
 	if (job_is_muted(job))
 		buf_add_str(&b, ", muted");
-	table_add(t, b.data, b.len);
-	buf_done(&b);
+	add_buf_cell(t, &b);
 }
 
 /* ---- The table. */
@@ -116,8 +119,7 @@ static void add_gone_host_row(struct table *t, const struct host_entry *host, bo
 		table_add_str(t, "");
 	buf_add_str(&b, "GONE");
 	put_incident_times(&b, &host->gone);
-	table_add(t, b.data, b.len);
-	buf_done(&b);
+	add_buf_cell(t, &b);
 }
 
 void add_job_heading(struct table *t, bool users)

@@ -94,39 +94,33 @@ static void put_duration_graph(struct buf *b, const struct job_entry *job)
 	}
 }
 
-static void print_labeled_job_time(const char *word, int64_t wall_ns)
+static void put_labeled_job_time(struct buf *b, const char *word, int64_t wall_ns)
 {
-	struct buf b = {0};
-
-	if (wall_ns != 0) {
-		jobs_put_local_time(&b, wall_ns, clock_utc_offset_s);
-		tool_printf("%-9s%.*s\n", word, (int)b.len, b.data);
-	}
-	buf_done(&b);
+	if (wall_ns == 0)
+		return;
+	buf_printf(b, "%-9s", word);
+	jobs_put_local_time(b, wall_ns, clock_utc_offset_s);
+	buf_add_char(b, '\n');
 }
 
-static void print_last_run_result(const struct job_entry *job)
+static void put_last_run_result(struct buf *b, const struct job_entry *job)
 {
-	struct buf b = {0};
-
 	if (job->end_ns == 0)
 		return;
 	if (job->end == RUN_LOST) {
-		tool_print("last     killed, end unknown\n");
+		buf_add_str(b, "last     killed, end unknown\n");
 		return;
 	}
-	buf_printf(&b, "last     exit %d after ", job->status);
-	jobs_put_duration(&b, job->took_ns);
-	buf_add_str(&b, ", with ");
-	jobs_put_duration(&b, job->cpu_ns);
-	buf_printf(&b, " of processor time and %ju MiB\n", (uintmax_t)(job->memory >> 20));
+	buf_printf(b, "last     exit %d after ", job->status);
+	jobs_put_duration(b, job->took_ns);
+	buf_add_str(b, ", with ");
+	jobs_put_duration(b, job->cpu_ns);
+	buf_printf(b, " of processor time and %ju MiB\n", (uintmax_t)(job->memory >> 20));
 	if (job->end == RUN_SKIPPED) {
-		buf_add_str(&b, "skipped  ");
-		job_put_skip_reason(&b, job);
-		buf_add_char(&b, '\n');
+		buf_add_str(b, "skipped  ");
+		job_put_skip_reason(b, job);
+		buf_add_char(b, '\n');
 	}
-	tool_write(b.data, b.len);
-	buf_done(&b);
 }
 
 static void put_labeled_number(struct buf *b, const char *label, bool is_set, double number)
@@ -227,11 +221,11 @@ static void print_job_details(const struct job_entry *job, const struct run_reco
 	            job->every[0] != '\0' ? ", every " : "", job->every);
 	tool_printf("state    %s\n", job_state_name(job));
 	print_job_problems(job, "problem", "  ");
-	print_last_run_result(job);
-	print_labeled_job_time("last ok", job->ok_ns);
-	print_labeled_job_time("due", job->due_ns);
-	print_labeled_job_time("late at", job_late_at_ns(job));
-	print_labeled_job_time("muted to", job_is_muted(job) ? job_muted_until(job) : 0);
+	put_last_run_result(&b, job);
+	put_labeled_job_time(&b, "last ok", job->ok_ns);
+	put_labeled_job_time(&b, "due", job->due_ns);
+	put_labeled_job_time(&b, "late at", job_late_at_ns(job));
+	put_labeled_job_time(&b, "muted to", job_is_muted(job) ? job_muted_until(job) : 0);
 	put_value_and_bounds(&b, &job->measured);
 	if (job->history_len > 0) {
 		buf_add_str(&b, "runs     ");
