@@ -197,14 +197,6 @@ void alertmanagers_send(struct vigild *d)
 		start_alertmanager_post(&m->list[i], d);
 }
 
-bool alertmanagers_add(struct alertmanagers *m, const char *url)
-{
-	if (m->count == ALERTMANAGERS_MAX)
-		return false;
-	m->list[m->count++] = (struct alertmanager){.url = url};
-	return true;
-}
-
 void alertmanagers_close(struct alertmanagers *m)
 {
 	alert_list_done(&m->sent);

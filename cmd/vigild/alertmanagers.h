@@ -64,8 +64,6 @@ struct alertmanagers {
 	uint64_t failures;
 };
 
-/* Adds an Alertmanager.  Returns false if there are too many. */
-bool alertmanagers_add(struct alertmanagers *m, const char *url);
 /* Adds an alert that was resolved before it was sent to the next rounds.  Fails with ENOMEM. */
 int alertmanagers_add_recovered(struct alertmanagers *m, const struct alert *recovered,
                                 struct err *e);

@@ -84,7 +84,7 @@ struct job_query {
 
 struct found_jobs {
 	struct ranked_job *jobs;
-	size_t count, total;
+	size_t count;
 	size_t running, with_incident, skipped;
 };
 
@@ -101,7 +101,7 @@ static int select_and_sort_jobs(struct found_jobs *v, const struct jobs *jobs,
 {
 	size_t n = jobs_count(jobs);
 
-	*v = (struct found_jobs){.jobs = calloc(n + 1, sizeof(*v->jobs)), .total = n};
+	*v = (struct found_jobs){.jobs = calloc(n + 1, sizeof(*v->jobs))};
 	if (v->jobs == NULL)
 		return -1;
 	for (size_t i = 0; i < n; i++) {
@@ -226,7 +226,7 @@ static void put_job_list_json(struct buf *b, const struct vigild *d, const struc
 	json_add_str(b, "url", d->url);
 	json_add_str(b, "version", SHOAL_VERSION);
 	json_add_u64(b, "hosts", jobs_host_count(jobs));
-	json_add_u64(b, "jobs", v->total);
+	json_add_u64(b, "jobs", jobs_count(jobs));
 	json_add_u64(b, "running", v->running);
 	json_add_u64(b, "troubled", v->with_incident);
 	json_add_u64(b, "skipped", v->skipped);

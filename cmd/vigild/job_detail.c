@@ -10,7 +10,7 @@
 static const struct output_format page_format = {.lines_max = 200, .line_max = 4000};
 
 struct job_detail {
-	struct buf *b;
+	struct buf json;
 	struct buf texts; /* The members of "text", which is appended after the records. */
 	const struct job_entry *job;
 	const char *run_key; /* The member for the run whose trace is shown. */
@@ -40,8 +40,8 @@ static void put_detail_text_from_json(struct job_detail *d, const char *key, str
 
 static void put_detail_run(struct job_detail *d, const char *key, const struct run_record *run)
 {
-	json_out_key(d->b, key);
-	record_put_event(d->b, run);
+	json_out_key(&d->json, key);
+	record_put_event(&d->json, run);
 	put_detail_text_from_json(d, key, run->output);
 }
 
@@ -83,7 +83,7 @@ static void put_logged_text(struct job_detail *d, struct job_store *store)
 
 	job_log_put(store, d->job, (struct span){0}, d->job->end_ns + 1, &logged);
 	if (logged.len > 0)
-		json_add_span(d->b, "said", buf_span(&logged));
+		json_add_span(&d->json, "said", buf_span(&logged));
 	omitted = output_text_put(&lines, buf_span(&logged), &page_format);
 	put_detail_text(d, "said", &lines, omitted);
 	buf_done(&logged);
@@ -145,16 +145,16 @@ static int put_run_summary(const struct run_record *run, void *arg, struct err *
 	if (d->run_count == d->runs_max)
 		return 1;
 	d->run_count++;
-	member_begin_element(d->b);
-	json_add_span(d->b, "id", run->id);
-	json_add_str(d->b, "result", run_end_name(run->end));
-	member_put_time(d->b, "begin", run->at_ns);
+	member_begin_element(&d->json);
+	json_add_span(&d->json, "id", run->id);
+	json_add_str(&d->json, "result", run_end_name(run->end));
+	member_put_time(&d->json, "begin", run->at_ns);
 	if (run->end != RUN_LOST) {
-		member_put_ms(d->b, "took_ms", run->took_ns);
-		json_add_u64(d->b, "status", (uint64_t)run->status);
+		member_put_ms(&d->json, "took_ms", run->took_ns);
+		json_add_u64(&d->json, "status", (uint64_t)run->status);
 	}
-	measurement_put(d->b, &run->measured);
-	buf_add_char(d->b, '}');
+	measurement_put(&d->json, &run->measured);
+	buf_add_char(&d->json, '}');
 	return 0;
 }
 
@@ -162,16 +162,16 @@ static int put_run_summaries(struct job_detail *d, struct job_store *store, stru
 {
 	int r;
 
-	member_begin_array(d->b, "runs");
+	member_begin_array(&d->json, "runs");
 	r = job_store_each(store, d->job, JOB_STORE_RUNS, put_run_summary, d, e);
-	buf_add_char(d->b, ']');
-	member_put_true(d->b, "more_runs", r == 1);
+	buf_add_char(&d->json, ']');
+	member_put_true(&d->json, "more_runs", r == 1);
 	return r;
 }
 
 static void send_detail_with_texts(const struct api_request *r, struct job_detail *d)
 {
-	struct buf *b = d->b;
+	struct buf *b = &d->json;
 
 	buf_add_str(b, ",\"text\":{");
 	buf_add(b, d->texts.data, d->texts.len);
@@ -185,35 +185,33 @@ void api_job(const struct api_request *r)
 {
 	struct job_store *store = &vigild_of(r)->store;
 	const struct job_entry *job = api_find_job(r);
-	struct buf b = {0};
-	struct job_detail d = {.b = &b, .job = job, .run_key = "last", .runs_max = API_RUNS};
+	struct job_detail d = {.job = job, .run_key = "last", .runs_max = API_RUNS};
 	struct err e;
 
 	if (job == NULL || api_get_count(r, "runs", JOB_STORE_RUNS, &d.runs_max) < 0)
 		return;
-	buf_add_str(&b, "{\"job\":");
-	job_put_json(&b, job);
-	jobs_put_excerpt(&b, job);
-	put_job_week(&b, &job->week, clock_wall_ns());
-	put_past_incidents(&b, job);
+	buf_add_str(&d.json, "{\"job\":");
+	job_put_json(&d.json, job);
+	jobs_put_excerpt(&d.json, job);
+	put_job_week(&d.json, &job->week, clock_wall_ns());
+	put_past_incidents(&d.json, job);
 	if (put_run_summaries(&d, store, &e) < 0 || put_last_and_failed_runs(&d, store, &e) < 0)
-		json_add_str(&b, "error", e.msg);
+		json_add_str(&d.json, "error", e.msg);
 	put_logged_text(&d, store);
 	send_detail_with_texts(r, &d);
-	buf_done(&b);
+	buf_done(&d.json);
 }
 
 void api_run(const struct api_request *r)
 {
 	char id[RECORD_ID_MAX + 1];
-	struct buf b = {0};
-	struct job_detail d = {.b = &b, .job = api_find_job(r), .run_key = "run"};
+	struct job_detail d = {.job = api_find_job(r), .run_key = "run"};
 	struct err e;
 	int found = 0;
 
 	if (d.job == NULL || api_get_query_text(r, "run", id, sizeof(id)) < 0)
 		return;
-	buf_add_char(&b, '{');
+	buf_add_char(&d.json, '{');
 	if (record_check_name("run", span_str(id), RECORD_ID_MAX, &e) == 0)
 		found =
 		    job_store_visit_run(&vigild_of(r)->store, d.job, id, put_run_with_tree, &d, &e);
@@ -223,5 +221,5 @@ void api_run(const struct api_request *r)
 		api_reply_text(r->call, 404, "there is no such run; /v1/job lists the stored runs");
 	else
 		send_detail_with_texts(r, &d);
-	buf_done(&b);
+	buf_done(&d.json);
 }

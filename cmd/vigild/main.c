@@ -134,12 +134,20 @@ static void close_vigild_data(void *ctx)
 
 /* ---- The command line. */
 
-static bool add_receiver_option(struct vigild *d, enum receiver_kind kind, const char *address)
+static void check_option_count(const struct opts *o, size_t count, size_t max)
 {
-	const struct receiver r = {.kind = kind, .address = address};
-	struct err ignored;
+	if (count == max)
+		opts_bad(o, "given too many times");
+}
 
-	return receiver_list_add(&d->targets.options, &r, &ignored) == 0;
+static void add_receiver_option(struct vigild *d, const struct opts *o, enum receiver_kind kind)
+{
+	const struct receiver r = {.kind = kind, .address = o->arg};
+	struct err e;
+
+	check_option_count(o, d->targets.options.count, RECEIVERS_MAX);
+	if (receiver_list_add(&d->targets.options, &r, &e) < 0)
+		opts_bad(o, "%s", e.msg);
 }
 
 static void parse_advertised_url(struct vigild *d, struct opts *o)
@@ -171,7 +179,6 @@ static void parse_advertised_url(struct vigild *d, struct opts *o)
 static void parse_vigild_option(void *ctx, struct opts *o, int c)
 {
 	struct vigild *d = ctx;
-	bool ok = true;
 	struct err e;
 
 	if ((c == SERVE_WEBHOOK || c == SERVE_ALERTMANAGER) && post_check_url(o->arg, &e) < 0)
@@ -181,22 +188,24 @@ static void parse_vigild_option(void *ctx, struct opts *o, int c)
 		d->store_option = o->arg;
 		break;
 	case SERVE_NOTIFY:
-		ok = add_receiver_option(d, RECEIVER_COMMAND, o->arg);
+		add_receiver_option(d, o, RECEIVER_COMMAND);
 		break;
 	case SERVE_WEBHOOK:
-		ok = add_receiver_option(d, RECEIVER_WEBHOOK, o->arg);
+		add_receiver_option(d, o, RECEIVER_WEBHOOK);
 		break;
 	case SERVE_RECEIVERS:
 		d->targets.file_option = o->arg;
 		break;
 	case SERVE_ALERTMANAGER:
-		ok = alertmanagers_add(&d->managers, o->arg);
+		check_option_count(o, d->managers.count, ALERTMANAGERS_MAX);
+		d->managers.list[d->managers.count++].url = o->arg;
 		break;
 	case SERVICE_ADVERTISE:
 		parse_advertised_url(d, o);
 		break;
 	case SERVE_PEER:
-		ok = peers_add(&d->peers, o->arg);
+		check_option_count(o, d->peers.count, PEERS_MAX);
+		d->peers.list[d->peers.count++].url = o->arg;
 		break;
 	case SERVE_SILENCE:
 		d->silence_ns = opts_duration_ns(o);
@@ -216,8 +225,6 @@ static void parse_vigild_option(void *ctx, struct opts *o, int c)
 		d->notifier.gather_ns = opts_duration_ns(o);
 		break;
 	}
-	if (!ok)
-		opts_bad(o, "given too many times");
 }
 
 static const struct service_spec service = {

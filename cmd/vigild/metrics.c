@@ -16,16 +16,19 @@
 #include "tool/tool.h"
 #include "vigild.h"
 
+static void put_further_label(struct buf *b, const char *name, const char *value)
+{
+	buf_add_char(b, ',');
+	prometheus_put_label(b, name, value);
+}
+
 /* Appends a metric's name and the job's labels.  The caller appends the closing brace. */
 static void put_job_series(struct buf *b, const char *metric, const struct job_entry *job)
 {
-	buf_add_str(b, metric);
-	buf_add_char(b, '{');
+	buf_printf(b, "%s{", metric);
 	prometheus_put_label(b, "name", job->name);
-	buf_add_char(b, ',');
-	prometheus_put_label(b, "host", job->host->name);
-	buf_add_char(b, ',');
-	prometheus_put_label(b, "user", job->user);
+	put_further_label(b, "host", job->host->name);
+	put_further_label(b, "user", job->user);
 }
 
 /*
@@ -161,12 +164,9 @@ static void put_job_alert_metrics(struct buf *b, const struct jobs *jobs)
 			prometheus_put_head(b, name, "gauge",
 			                    "1 for each alert that is not muted.");
 		put_job_series(b, name, ref.job);
-		buf_add_char(b, ',');
-		prometheus_put_label(b, "kind", incident_kind_label(&ref));
-		if (ref.problem != NULL) {
-			buf_add_char(b, ',');
-			prometheus_put_label(b, "note", ref.problem->id);
-		}
+		put_further_label(b, "kind", incident_kind_label(&ref));
+		if (ref.problem != NULL)
+			put_further_label(b, "note", ref.problem->id);
 		buf_add_str(b, "} 1\n");
 	}
 }
@@ -183,9 +183,8 @@ static void put_host_alert_metrics(struct buf *b, const struct jobs *jobs)
 			prometheus_put_head(b, name, "gauge", "1 for each problem of a host.");
 		buf_printf(b, "%s{", name);
 		prometheus_put_label(b, "host", ref.host->name);
-		buf_add_char(b, ',');
-		prometheus_put_label(b, "note",
-		                     ref.host_problem != NULL ? ref.host_problem->name : "gone");
+		put_further_label(b, "note",
+		                  ref.host_problem != NULL ? ref.host_problem->name : "gone");
 		buf_add_str(b, "} 1\n");
 	}
 }

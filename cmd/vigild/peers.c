@@ -14,14 +14,6 @@
 
 #define PATH "/v1/report"
 
-bool peers_add(struct peers *p, const char *url)
-{
-	if (p->count == PEERS_MAX)
-		return false;
-	p->list[p->count++] = (struct peer_server){.url = url};
-	return true;
-}
-
 /* Makes a host name that is valid in records, by replacing invalid characters with '-'. */
 static void make_server_host_name(char to[RECORD_HOST_MAX + 1], const char *prefix,
                                   const char *host)

@@ -44,8 +44,6 @@ struct peers {
 	size_t count;
 };
 
-/* Adds a peer.  Returns false if there are too many. */
-bool peers_add(struct peers *p, const char *url);
 /*
  * Checks the URLs of the peers, and adds new peers to the table so that their silence is noticed.
  */
