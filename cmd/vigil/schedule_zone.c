@@ -4,14 +4,22 @@
 #include "tool/tool.h"
 #include "vigil/schedule/zone_file.h"
 
+/* The loaded zone is global because a schedule_east function has no argument for a zone. */
+static struct zone_file loaded;
+
+static int64_t east_of_loaded_zone(int64_t wall_ns)
+{
+	return zone_east_s(&loaded.zone, wall_ns);
+}
+
 schedule_east *schedule_zone(const struct schedule *s)
 {
 	struct err ignored;
 
 	if (s->calendar.zone[0] == '\0' ||
-	    zone_file_load(tool_env("TZDIR"), s->calendar.zone, &ignored) < 0)
+	    zone_file_load(&loaded, tool_env("TZDIR"), s->calendar.zone, &ignored) < 0)
 		return clock_utc_offset_s;
-	return zone_file_east_s;
+	return east_of_loaded_zone;
 }
 
 int schedule_zone_read(const char *text, struct schedule *ret, struct err *e)
@@ -20,7 +28,7 @@ int schedule_zone_read(const char *text, struct schedule *ret, struct err *e)
 		return -1;
 	if (ret->calendar.zone[0] == '\0')
 		return 0;
-	return zone_file_load(tool_env("TZDIR"), ret->calendar.zone, e);
+	return zone_file_load(&loaded, tool_env("TZDIR"), ret->calendar.zone, e);
 }
 
 void schedule_zone_warn_if_over(const struct schedule *s, const char *subject, const char *text)

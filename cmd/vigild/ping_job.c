@@ -54,11 +54,31 @@ struct span ping_job_unknown_param(struct span query, const char *const *known)
 /* ---- Time zones. */
 
 /*
+ * The currently loaded zone.  It is global because a schedule_east function has no argument for a
+ * zone.  Only the event loop's thread uses it.
+ */
+static struct zone_file loaded;
+
+static int64_t east_of_loaded_zone(int64_t wall_ns)
+{
+	return zone_east_s(&loaded.zone, wall_ns);
+}
+
+/*
  * Reads a zone file.  This is done for each request, so that an update of tzdata needs no restart.
  */
-static int load_zone_file(const char *name, struct err *e)
+static int load_zone_file(struct zone_file *f, const char *name, struct err *e)
 {
-	return name[0] != '\0' ? zone_file_load(tool_env("TZDIR"), name, e) : 0;
+	return name[0] != '\0' ? zone_file_load(f, tool_env("TZDIR"), name, e) : 0;
+}
+
+static int check_zone_exists(const char *name, struct err *e)
+{
+	struct zone_file f = {0};
+	const int r = load_zone_file(&f, name, e);
+
+	zone_file_done(&f);
+	return r;
 }
 
 static struct schedule stored_schedule(const struct ping_settings *settings)
@@ -78,7 +98,7 @@ int ping_job_set_every(struct ping_settings *s, const char *text, struct err *e)
 	if (ping_set_every(&changed, text, e) < 0)
 		return -1;
 	schedule = stored_schedule(&changed);
-	if (load_zone_file(schedule.calendar.zone, e) < 0)
+	if (check_zone_exists(schedule.calendar.zone, e) < 0)
 		return -1;
 	*s = changed;
 	return 0;
@@ -89,9 +109,10 @@ int ping_job_set_zone(struct ping_context *c, const char *name, struct err *e)
 	const struct schedule s = stored_schedule(&c->settings);
 	const char *used = s.calendar.zone[0] != '\0' ? s.calendar.zone : name;
 
-	if ((used != name && load_zone_file(name, e) < 0) || load_zone_file(used, e) < 0)
+	if ((used != name && check_zone_exists(name, e) < 0) ||
+	    load_zone_file(&loaded, used, e) < 0)
 		return -1;
-	c->east = used[0] != '\0' ? zone_file_east_s : clock_utc_offset_s;
+	c->east = used[0] != '\0' ? east_of_loaded_zone : clock_utc_offset_s;
 	memmove(c->settings.zone, name, strlen(name) + 1);
 	return 0;
 }

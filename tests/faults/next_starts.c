@@ -14,6 +14,13 @@
 #include "vigil/schedule/schedule.h"
 #include "vigil/schedule/zone_file.h"
 
+static struct zone_file named;
+
+static int64_t east_of_named_zone(int64_t wall_ns)
+{
+	return zone_east_s(&named.zone, wall_ns);
+}
+
 int main(int argc, char **argv)
 {
 	schedule_east *east;
@@ -26,11 +33,11 @@ int main(int argc, char **argv)
 		return 64;
 	}
 	if (schedule_read(argv[1], &s, &e) < 0 ||
-	    (s.calendar.zone[0] != '\0' && zone_file_load(NULL, s.calendar.zone, &e) < 0)) {
+	    (s.calendar.zone[0] != '\0' && zone_file_load(&named, NULL, s.calendar.zone, &e) < 0)) {
 		puts(e.msg);
 		return 1;
 	}
-	east = s.calendar.zone[0] != '\0' ? zone_file_east_s : clock_utc_offset_s;
+	east = s.calendar.zone[0] != '\0' ? east_of_named_zone : clock_utc_offset_s;
 	at_ns = strtoll(argv[2], NULL, 10) * CLOCK_NS_PER_SEC;
 	for (long left = strtol(argv[3], NULL, 10); left > 0; left--) {
 		at_ns = schedule_next_ns(&s, at_ns, east);
@@ -38,5 +45,6 @@ int main(int argc, char **argv)
 			break;
 		printf("%" PRId64 "\n", at_ns / CLOCK_NS_PER_SEC);
 	}
+	zone_file_done(&named);
 	return 0;
 }

@@ -9,18 +9,8 @@
 
 #include "os/file.h"
 #include "vigil/run/run_record.h"
-#include "vigil/schedule/zone.h"
 
 #define ZONE_DIR "/usr/share/zoneinfo"
-
-/* A zone together with the bytes that it borrows.  A zeroed struct is UTC. */
-struct zone_file {
-	struct buf bytes;
-	struct zone zone;
-};
-
-/* The loaded zone is global because a schedule_east function has no argument for a zone. */
-static struct zone_file current;
 
 static int read_named_zone(const char *dir, const char *name, struct zone_file *ret, struct err *e)
 {
@@ -45,20 +35,21 @@ static int read_named_zone(const char *dir, const char *name, struct zone_file *
 	return 0;
 }
 
-int zone_file_load(const char *dir, const char *name, struct err *e)
+int zone_file_load(struct zone_file *f, const char *dir, const char *name, struct err *e)
 {
 	struct zone_file loaded = {0};
 
 	if (read_named_zone(dir, name, &loaded, e) < 0) {
-		buf_done(&loaded.bytes);
+		zone_file_done(&loaded);
 		return -1;
 	}
-	buf_done(&current.bytes);
-	current = loaded;
+	zone_file_done(f);
+	*f = loaded;
 	return 0;
 }
 
-int64_t zone_file_east_s(int64_t wall_ns)
+void zone_file_done(struct zone_file *f)
 {
-	return zone_east_s(&current.zone, wall_ns);
+	buf_done(&f->bytes);
+	*f = (struct zone_file){0};
 }

@@ -2,17 +2,22 @@
 #ifndef SHOAL_VIGIL_SCHEDULE_ZONE_FILE_H
 #define SHOAL_VIGIL_SCHEDULE_ZONE_FILE_H
 
-#include <stdint.h>
-
+#include "base/buf.h"
 #include "base/err.h"
+#include "vigil/schedule/zone.h"
+
+/* A zone together with the bytes that it borrows.  A zeroed struct is UTC. */
+struct zone_file {
+	struct buf bytes;
+	struct zone zone;
+};
 
 /*
- * Loads the zone `name` from `dir`, which is the value of TZDIR or NULL.  The zone UTC needs no
- * file.  The zone replaces the previous zone of the process, unless loading fails.
+ * Replaces *f with the zone `name` from `dir`, which is the value of TZDIR or NULL.  The zone UTC
+ * needs no file.  A failure leaves *f unchanged.
  */
-int zone_file_load(const char *dir, const char *name, struct err *e);
+int zone_file_load(struct zone_file *f, const char *dir, const char *name, struct err *e);
 
-/* Returns the offset from UTC in the zone that was loaded last, as a schedule_east function. */
-int64_t zone_file_east_s(int64_t wall_ns);
+void zone_file_done(struct zone_file *f);
 
 #endif
