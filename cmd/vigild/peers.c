@@ -8,7 +8,7 @@
 #include "base/json/json.h"
 #include "base/url/url.h"
 #include "os/clock.h"
-#include "vigil/notify/notification.h"
+#include "vigil/member.h"
 #include "vigil/protocol/report.h"
 #include "vigild.h"
 
@@ -81,7 +81,7 @@ static void read_peer_problem(const struct peer_server *p, char to[VIGILD_PROBLE
 	to[0] = '\0';
 	if (p->reply.len == 0 || json_scan(p->reply.data, p->reply.len, &doc, &ignored) < 0)
 		return;
-	notification_put_member(&text, &doc.value, "trouble");
+	member_unescape(&text, &doc.value, "trouble");
 	snprintf(to, VIGILD_PROBLEM_MAX, "%.*s", (int)text.len, text.len > 0 ? text.data : "");
 	buf_done(&text);
 }

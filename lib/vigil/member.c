@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/text.h"
@@ -175,4 +176,13 @@ bool member_is_true(const struct json_doc *d, const char *key)
 	const struct json_value *v = json_find(d, key);
 
 	return v != NULL && v->type == JSON_BOOL && *v->p == 't';
+}
+
+void member_unescape(struct buf *to, const struct json_value *object, const char *key)
+{
+	const struct json_value v = json_each_find(object, key);
+	struct err ignored;
+
+	if (v.type == JSON_STRING)
+		(void)json_unescape(to, v.p + 1, v.len - 2, &ignored);
 }

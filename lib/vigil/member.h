@@ -47,4 +47,7 @@ int member_get_int(const struct json_doc *d, const char *key, int max, int *ret,
 int member_get_ms(const struct json_doc *d, const char *key, int64_t *ret_ns, struct err *e);
 bool member_is_true(const struct json_doc *d, const char *key);
 
+/* Appends the unescaped text of a member, or nothing if it is not a string. */
+void member_unescape(struct buf *to, const struct json_value *object, const char *key);
+
 #endif

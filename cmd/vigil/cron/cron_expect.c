@@ -73,6 +73,7 @@ static bool read_cached_crontab(int store, const char *stamp, struct buf *text)
 
 static int refresh_cached_crontab(int store, const char *stamp, struct buf *text, struct err *e)
 {
+	/* A file without our first line belongs to the user and must not be overwritten. */
 	const bool may_replace =
 	    text->len == 0 || span_has_prefix(buf_span(text), span_str(COPY_MARK));
 	struct err ignored;
@@ -114,11 +115,8 @@ static void cron_own_read(struct table_reader *r, int store)
 		cron_table_done(&t);
 		return;
 	}
-	t.user = strdup(sources_own_user());
-	if (t.user != NULL)
-		r->on_table(r, &t);
-	else
-		cron_table_done(&t);
+	t.user = strdup_or_die(sources_own_user());
+	r->on_table(r, &t);
 }
 
 /* ---- Reading the crontab lines */

@@ -14,17 +14,18 @@
 #include "tool/json_row.h"
 #include "tool/out.h"
 #include "tool/table.h"
+#include "vigil.h"
 #include "vigil/cron/job_names.h"
 
 #define SHOWN_MAX 36 /* Longest command in the printed table. */
 
-enum { OPT_WRAP = OPT_LONG + 200, OPT_SYSTEM, OPT_ROOT, OPT_AS_JSON };
+enum { OPT_WRAP = OPT_LONG + 200, OPT_SYSTEM, OPT_ROOT };
 
 const struct opt crontab_options[] = {
     {OPT_WRAP, "wrap", NULL, NULL, "print the crontab with 'vigil run' added"},
     {OPT_SYSTEM, "system", NULL, NULL, "FILE has user names, like /etc/crontab"},
     {OPT_ROOT, "root", "DIR", "dir", "the root directory of the system to check"},
-    {OPT_AS_JSON, "json", NULL, NULL, "print a JSON object for each job"},
+    {OPT_JSON, "json", NULL, NULL, "print a JSON object for each job"},
     {0},
 };
 
@@ -213,7 +214,7 @@ int run_verb_crontab(struct opts *o)
 			is_system = true;
 		else if (c == OPT_ROOT)
 			root = o->arg;
-		else if (c == OPT_AS_JSON)
+		else if (c == OPT_JSON)
 			as_json = true;
 	opts_need(o, 0, 1, "FILE");
 	if (o->operand_count == 0 && is_system)

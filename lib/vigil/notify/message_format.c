@@ -89,7 +89,7 @@ static void put_pagerduty_payload(struct buf *to, const struct json_value *alert
 	const struct json_value annotations = json_each_find(alert, "annotations");
 	struct buf summary = {0}, shown = {0};
 
-	notification_put_member(&summary, &annotations, "summary");
+	member_unescape(&summary, &annotations, "summary");
 	summary.len = printable_replace(summary.data, summary.len, '?');
 	message_text_put(&shown, buf_span(&summary), MESSAGE_PLAIN, PAGERDUTY_SUMMARY_MAX);
 	member_begin_object(to, "payload");

@@ -70,15 +70,6 @@ void notification_put(struct buf *b, const struct alert *alerts, size_t count, c
 	buf_done(&sorted);
 }
 
-void notification_put_member(struct buf *to, const struct json_value *object, const char *key)
-{
-	const struct json_value v = json_each_find(object, key);
-	struct err ignored;
-
-	if (v.type == JSON_STRING)
-		(void)json_unescape(to, v.p + 1, v.len - 2, &ignored);
-}
-
 uint64_t notification_get_number(const struct json_value *object, const char *key)
 {
 	const struct json_value v = json_each_find(object, key);
@@ -95,9 +86,9 @@ static void set_common_link(struct notification *n)
 
 	json_each_begin(&it, &n->alerts);
 	if ((n->job.len > 0 || json_each_count(&n->alerts) == 1) && json_each_next(&it, &first))
-		notification_put_member(&n->url, &first.value, "generatorURL");
+		member_unescape(&n->url, &first.value, "generatorURL");
 	if (n->url.len == 0)
-		notification_put_member(&n->url, &n->body, "externalURL");
+		member_unescape(&n->url, &n->body, "externalURL");
 }
 
 int notification_parse(struct notification *n, struct span json, struct err *e)
@@ -116,10 +107,10 @@ int notification_parse(struct notification *n, struct span json, struct err *e)
 	status = json_each_find(&n->body, "status");
 	n->is_resolved = json_string_is(&status, "resolved");
 	n->created_ns = (int64_t)(notification_get_number(&doc.value, "created_ns") & INT64_MAX);
-	notification_put_member(&n->title, &doc.value, "title");
-	notification_put_member(&n->text, &doc.value, "text");
-	notification_put_member(&n->host, &doc.value, "host");
-	notification_put_member(&n->job, &doc.value, "job");
+	member_unescape(&n->title, &doc.value, "title");
+	member_unescape(&n->text, &doc.value, "text");
+	member_unescape(&n->host, &doc.value, "host");
+	member_unescape(&n->job, &doc.value, "job");
 	set_common_link(n);
 	if (n->title.failed || n->text.failed || n->host.failed || n->job.failed || n->url.failed)
 		return err_set(e, ENOMEM, "out of memory");
@@ -144,7 +135,7 @@ uint64_t notification_subject_of(const struct json_value *alert)
 	uint64_t hash;
 
 	for (size_t i = 0; i < COUNT(names); i++) {
-		notification_put_member(&subject, &labels, names[i]);
+		member_unescape(&subject, &labels, names[i]);
 		buf_add_char(&subject, '\0');
 	}
 	hash = hash_sip(zero_key, subject.data, subject.len);

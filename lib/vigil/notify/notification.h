@@ -34,8 +34,6 @@ struct notification {
 int notification_parse(struct notification *n, struct span json, struct err *e);
 void notification_done(struct notification *n);
 
-/* Appends the unescaped text of an object's member, or nothing if the member is not a string. */
-void notification_put_member(struct buf *to, const struct json_value *object, const char *key);
 /* Returns the value of a member, or 0 if it is not an unsigned integer. */
 uint64_t notification_get_number(const struct json_value *object, const char *key);
 

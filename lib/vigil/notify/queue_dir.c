@@ -113,7 +113,7 @@ static void get_error_member(char to[ERR_MSG_MAX], const struct json_value *obje
 {
 	struct buf text = {0};
 
-	notification_put_member(&text, object, key);
+	member_unescape(&text, object, key);
 	if (text.len > 0 && text.len < ERR_MSG_MAX)
 		memcpy(to, text.data, text.len);
 	buf_done(&text);

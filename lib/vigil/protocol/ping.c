@@ -6,6 +6,7 @@
 
 #include "base/id.h"
 #include "base/text.h"
+#include "vigil/run/run_record.h"
 
 #define CRON_FIELDS 5
 
@@ -38,16 +39,10 @@ struct span ping_second_segment(struct span path)
 
 bool ping_is_slug(struct span s)
 {
-	if (s.len == 0 || s.len > PING_SLUG_MAX || s.p[0] == '.' || s.p[0] == '-')
-		return false;
-	for (size_t i = 0; i < s.len; i++) {
-		char c = s.p[i];
+	struct err ignored;
 
-		if ((c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') &&
-		    c != '-' && c != '_' && c != '.')
-			return false;
-	}
-	return true;
+	return record_check_name("job", s, PING_SLUG_MAX, &ignored) == 0 &&
+	       memchr(s.p, '+', s.len) == NULL && memchr(s.p, '@', s.len) == NULL;
 }
 
 /*

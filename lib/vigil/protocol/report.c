@@ -102,26 +102,23 @@ static int64_t get_report_time(const struct json_doc *d, const char *key)
 }
 
 /* Unescapes a JSON string into a C string, and truncates it at a UTF-8 character boundary. */
-static void unescape_to_cstring(char *to, size_t size, const struct json_value *v,
-                                struct buf *scratch)
+static void unescape_to_cstring(char *to, size_t size, const struct json_value *object,
+                                const char *key)
 {
-	struct err ignored;
+	struct buf text = {0};
 	size_t n;
 
-	to[0] = '\0';
-	buf_clear(scratch);
-	if (v->type != JSON_STRING || json_unescape(scratch, v->p + 1, v->len - 2, &ignored) < 0)
-		return;
-	n = utf8_head(buf_span(scratch), size - 1).len;
+	member_unescape(&text, object, key);
+	n = utf8_head(buf_span(&text), size - 1).len;
 	for (size_t i = 0; i < n; i++)
-		to[i] = (char)(scratch->data[i] == '\0' ? '?' : scratch->data[i]);
+		to[i] = (char)(text.data[i] == '\0' ? '?' : text.data[i]);
 	to[n] = '\0';
+	buf_done(&text);
 }
 
 static void get_heartbeat_problems(const struct json_doc *d, struct host_report *r)
 {
 	const struct json_value *list = json_find(d, "notes");
-	struct buf scratch = {0};
 	struct json_member m;
 	struct json_each it;
 
@@ -131,14 +128,11 @@ static void get_heartbeat_problems(const struct json_doc *d, struct host_report 
 	json_each_begin(&it, list);
 	while (r->heartbeat.problem_count < JOBS_HOST_PROBLEMS_MAX && json_each_next(&it, &m)) {
 		struct host_problem *n = &r->problems[r->heartbeat.problem_count];
-		struct json_value name = json_each_find(&m.value, "name");
-		struct json_value text = json_each_find(&m.value, "text");
 
-		unescape_to_cstring(n->name, sizeof(n->name), &name, &scratch);
-		unescape_to_cstring(n->text, sizeof(n->text), &text, &scratch);
+		unescape_to_cstring(n->name, sizeof(n->name), &m.value, "name");
+		unescape_to_cstring(n->text, sizeof(n->text), &m.value, "text");
 		r->heartbeat.problem_count += n->name[0] != '\0';
 	}
-	buf_done(&scratch);
 }
 
 static void get_heartbeat_source(const struct json_doc *d, struct heartbeat *hb)

@@ -203,11 +203,8 @@ void record_put_end(struct buf *b, const struct run_record *r, struct span outpu
 
 void record_put_control(struct buf *b, const struct run_record *r)
 {
-	buf_add_char(b, '{');
-	member_put_text(b, "host", r->host);
-	member_put_text(b, "user", r->user);
-	put_control_members(b, r);
-	buf_add_str(b, "}\n");
+	record_put_event(b, r);
+	buf_add_char(b, '\n');
 }
 
 void record_put_event(struct buf *b, const struct run_record *r)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/le.h"
 
 #define HOUR_MAX    0xffffffu
 #define SAMPLE_FLAG (1u << 24)
@@ -84,16 +85,13 @@ static void put_week_word(unsigned char *to, const void *from)
 	uint32_t word;
 
 	memcpy(&word, from, WORD_LEN);
-	for (size_t i = 0; i < WORD_LEN; i++)
-		to[i] = (unsigned char)(word >> (8 * i));
+	le_put32(to, word);
 }
 
 static void get_week_word(void *to, const char *from)
 {
-	uint32_t word = 0;
+	const uint32_t word = le_get32(from);
 
-	for (size_t i = 0; i < WORD_LEN; i++)
-		word |= (uint32_t)(unsigned char)from[i] << (8 * i);
 	memcpy(to, &word, WORD_LEN);
 }
 
