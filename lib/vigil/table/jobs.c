@@ -16,7 +16,6 @@ struct jobs *jobs_new(void)
 
 static void free_job(struct job_entry *job)
 {
-	free(job->name); /* The user name is in the same allocation. */
 	free(job->problems);
 	week_done(&job->week);
 	free(job);
@@ -28,10 +27,8 @@ void jobs_free(struct jobs *j)
 		return;
 	for (size_t i = 0; i < j->count; i++)
 		free_job(j->jobs[i]);
-	for (size_t i = 0; i < j->host_count; i++) {
-		free(j->hosts[i]->name);
+	for (size_t i = 0; i < j->host_count; i++)
 		free(j->hosts[i]);
-	}
 	free(j->jobs);
 	free(j->hosts);
 	buf_done(&j->forgotten);
@@ -134,7 +131,6 @@ struct host_entry *jobs_find_or_add_host(struct jobs *j, struct span name, struc
 	size_t at = search_host_index(j, name, &found);
 	struct host_entry *host;
 	struct host_entry **hosts = NULL;
-	char *copy;
 
 	if (found)
 		return j->hosts[at];
@@ -144,18 +140,16 @@ struct host_entry *jobs_find_or_add_host(struct jobs *j, struct span name, struc
 		err_set(e, ENOSPC, "the limit of %u hosts has been reached", JOBS_HOSTS_MAX);
 		return NULL;
 	}
-	host = calloc(1, sizeof(*host));
-	copy = strndup(name.p, name.len);
-	if (host != NULL && copy != NULL)
+	host = calloc(1, sizeof(*host) + name.len + 1); /* The name follows the entry. */
+	if (host != NULL)
 		hosts = insert_pointer_slot(j->hosts, &j->host_count, &j->host_cap, at);
 	if (hosts == NULL) {
 		err_set(e, ENOMEM, "out of memory");
-		free(copy);
 		free(host);
 		return NULL;
 	}
 	host->table = j;
-	host->name = copy;
+	host->name = memcpy(host + 1, name.p, name.len);
 	hosts[at] = host;
 	j->hosts = hosts;
 	return host;
@@ -163,17 +157,14 @@ struct host_entry *jobs_find_or_add_host(struct jobs *j, struct span name, struc
 
 static struct job_entry *new_job(struct host_entry *host, struct span user, struct span name)
 {
-	struct job_entry *job = calloc(1, sizeof(*job));
-	char *names = malloc(name.len + user.len + 2);
+	/* The names follow the entry. */
+	struct job_entry *job = calloc(1, sizeof(*job) + name.len + user.len + 2);
 
-	if (job == NULL || names == NULL) {
-		free(job);
-		free(names);
+	if (job == NULL)
 		return NULL;
-	}
 	job->host = host;
-	job->name = names;
-	job->user = names + name.len + 1;
+	job->name = (char *)(job + 1);
+	job->user = job->name + name.len + 1;
 	job->fails = 1;
 	jobs_copy_text(job->name, name.len + 1, name);
 	jobs_copy_text(job->user, user.len + 1, user);
@@ -197,8 +188,7 @@ struct job_entry *jobs_find_or_add_job(struct jobs *j, struct host_entry *host, 
 	jobs = job != NULL ? insert_pointer_slot(j->jobs, &j->count, &j->cap, at) : NULL;
 	if (jobs == NULL) {
 		err_set(e, ENOMEM, "out of memory");
-		if (job != NULL)
-			free_job(job);
+		free(job);
 		return NULL;
 	}
 	jobs[at] = job;
@@ -361,7 +351,6 @@ static void forget_host(struct jobs *j, struct host_entry *host)
 		at++;
 	for (j->host_count--; at < j->host_count; at++)
 		j->hosts[at] = j->hosts[at + 1];
-	free(host->name);
 	free(host);
 }
 
