@@ -8,9 +8,6 @@
 #include "base/buf.h"
 #include "tool/opt.h"
 
-int run_verb_serve(struct opts *o);
-extern const struct opt serve_options[];
-
 /* Returns true if the argument of -s, or else VIGIL_STORE, is the URL of a server. */
 bool store_names_server(const char *given);
 int list_jobs_of_server(const char *given, bool as_json);

@@ -59,8 +59,6 @@ int collector_commit(struct collector *c, struct err *e);
 bool collector_run_file_is_missing(const struct collector *c, const struct job_entry *job,
                                    const char *id);
 
-/* ---- collect_problems.c */
-
 /* Counts an error with an entry of the store.  This function is a run_problem_fn. */
 void collector_count_bad_file(const char *path, const char *why, void *collector);
 /*
@@ -68,8 +66,6 @@ void collector_count_bad_file(const char *path, const char *why, void *collector
  * server.
  */
 void collector_add_claim_problem(struct collector *c, struct span user);
-/* Completes the list of host problems in c->problems. */
-void collector_finish_problems(struct collector *c);
 
 /* ---- own_check.c: the two sides of a claim (vigil/run/claim.h) */
 

@@ -4,24 +4,29 @@
  * Errors in recording the run are not reported and do not affect the command, because a job must
  * also run on a full disk or without a home directory.
  */
+#include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/buf.h"
+#include "base/container_of.h"
 #include "base/json/json_out.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "run/job_output.h"
-#include "run/notices.h"
 #include "schedule_zone.h"
 #include "tool/due_env.h"
+#include "tool/job_notice.h"
 #include "tool/trace/new_span.h"
 #include "tool/trace/trace_keep.h"
 #include "tool/trace/trace_tree.h"
 #include "tool/wrapped.h"
 #include "vigil.h"
 #include "vigil/cron/cron_command.h"
+#include "vigil/run/problem_list.h"
 #include "vigil/run/run_file.h"
+#include "vigil/run/run_record.h"
 #include "vigil/run/success_rules.h"
 
 enum {
@@ -48,6 +53,16 @@ const struct opt run_options[] = {
     {0},
 };
 
+/* The skip reasons and problems that tools inside the run send. */
+struct run_notices {
+	struct job_listener listener;
+	struct job_verdict verdict;
+	struct buf problems; /* The last problem list that arrived completely. */
+	struct buf pending;  /* The problem list that is being received. */
+	uint32_t pending_count;
+	bool has_gap; /* True if an entry of the pending list was lost. */
+};
+
 struct wrapper {
 	struct job_args args;
 	int64_t timeout_ns;  /* The value of --timeout, or 0 for no timeout. */
@@ -69,6 +84,80 @@ struct wrapper {
 };
 
 /* ---- The record. */
+
+/* The last entry of a list is reserved for a problem that says how many problems were omitted. */
+#define LISTED_MAX (PROBLEMS_MAX - 1)
+
+static void begin_pending_problems(struct run_notices *n)
+{
+	buf_clear(&n->pending);
+	buf_add_str(&n->pending, "[]");
+	n->pending_count = 0;
+	n->has_gap = false;
+}
+
+static void complete_pending_problems(struct run_notices *n)
+{
+	const struct buf earlier = n->problems;
+	char text[64];
+
+	if (n->pending_count > LISTED_MAX) {
+		snprintf(text, sizeof(text), "further problems that are not listed: %u",
+		         n->pending_count - LISTED_MAX);
+		problem_list_add(&n->pending, &(struct listed_problem){.id = span_str("more"),
+		                                                       .text = span_str(text)});
+	}
+	if (!n->has_gap && !n->pending.failed) {
+		n->problems = n->pending;
+		n->pending = earlier;
+	}
+	begin_pending_problems(n);
+}
+
+static void on_problem_notice(struct job_listener *l, const struct job_notice *notice)
+{
+	struct run_notices *n = container_of(l, struct run_notices, listener);
+	struct listed_problem p = {.scope = notice->label,
+	                           .text = notice->text,
+	                           .is_partial = notice->kind == JOB_PARTIAL_PROBLEM};
+
+	(void)span_next_line(&p.scope, &p.id);
+	if (notice->number == 0)
+		begin_pending_problems(n);
+	n->has_gap |= notice->number != n->pending_count;
+	if (notice->kind == JOB_PROBLEMS_DONE)
+		complete_pending_problems(n);
+	else if (n->pending_count++ < LISTED_MAX)
+		problem_list_add(&n->pending, &p);
+}
+
+/*
+ * Stops listening after the command has ended.  Sets `end`, `skip`, skip_detail and `problems` in
+ * its record, and passes the verdict to an enclosing wrapper.  If is_shared is true, status 75
+ * without a reason means that another host holds the lock.  The record then points into *n.
+ */
+static void notices_finish(struct run_notices *n, bool is_shared, struct run_record *r)
+{
+	struct job_verdict *v = &n->verdict;
+
+	job_listener_close(&n->listener);
+	if (r->signal != 0 || r->timed_out)
+		*v = (struct job_verdict){.kind = JOB_FAILED, .status = r->status};
+	else
+		*v = job_verdict_of(&n->listener.evidence, r->status);
+	if (is_shared && v->reason == SKIP_TEMPFAIL &&
+	    !(v->kind == JOB_FAILED && n->listener.evidence.has_failed)) {
+		v->kind = JOB_SKIPPED;
+		v->reason = SKIP_LOCKED_ELSEWHERE;
+	}
+	job_notice_verdict(v);
+
+	r->problems = buf_span(&n->problems);
+	r->skip = v->kind == JOB_SKIPPED ? v->reason : SKIP_NONE;
+	r->skip_detail = span_str(v->detail);
+	r->end =
+	    v->kind == JOB_FAILED && v->reason != SKIP_NONE ? RUN_FAILED : record_classify_end(r);
+}
 
 static void create_wrapper_run_file(struct wrapper *w)
 {
@@ -244,7 +333,8 @@ static int run_and_record_command(struct wrapper *w, char **argv)
 	wrapped_ignore_write_signals();
 	if (w->records_output)
 		cron_command_put_shown(&w->shown_command, argv);
-	notices_open(&w->notices);
+	w->notices.listener.on_problem = on_problem_notice;
+	job_listener_open(&w->notices.listener);
 	create_wrapper_run_file(w);
 	if (start_job_command(w, argv, &e) < 0 || await_job_command(w, &e) < 0)
 		record_failure_and_exit(w, &e);
@@ -259,7 +349,8 @@ static int run_and_record_command(struct wrapper *w, char **argv)
 	flush_job_output(w, &end);
 	notices_finish(&w->notices, w->is_shared, &w->record);
 	finish_wrapper_run_file(w);
-	notices_done(&w->notices);
+	buf_done(&w->notices.problems);
+	buf_done(&w->notices.pending);
 	command_done(&w->command);
 	return wrapped_status(end);
 }
