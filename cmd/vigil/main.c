@@ -2,7 +2,6 @@
 #include "../vigild/options.h"
 #include "os/dir_lock.h"
 #include "os/proc/proc.h"
-#include "server.h"
 #include "tool/store/key.h"
 #include "vigil.h"
 

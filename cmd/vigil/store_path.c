@@ -1,4 +1,4 @@
-#include "store_path.h"
+/* store_path: decides which store receives a user's runs, and whose check collects them. */
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +12,6 @@
 #include "base/url/url.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "server.h"
 #include "setup/host_files.h"
 #include "tool/store/location.h"
 #include "tool/warn_once.h"

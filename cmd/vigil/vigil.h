@@ -3,7 +3,10 @@
 #define SHOAL_CMD_VIGIL_VIGIL_H
 
 #include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
 
+#include "base/buf.h"
 #include "tool/opt.h"
 #include "vigil/run/output_text.h"
 #include "vigil/run/run_file.h"
@@ -39,6 +42,48 @@ enum {
  * case the run is not recorded.
  */
 int store_open_run_dir(const char *given, struct err *e);
+
+enum run_checker {
+	CHECKER_ROOT, /* Root's check collects the runs. */
+	/* The user's own check has run recently.  Root's check is the fallback. */
+	CHECKER_USER,
+	/* Root's store is closed to users, so only this user's own check sees the runs. */
+	CHECKER_NOT_SHARED,
+};
+
+/*
+ * Returns whose check collects the runs that a user records without -s and without a VIGIL_STORE of
+ * their own.  `root` is the root directory of the system, or "" for this system.  The function
+ * does not verify that cron runs that check.
+ */
+enum run_checker store_checker_of_user(const char *root, uid_t uid);
+
+/* Returns true if we are not root, and root has opened this store to the runs of all users. */
+bool is_shared_by_root(int store);
+
+/* Returns true for the store of vigil serve, which does not read run files from runs/. */
+bool is_store_of_server(int store);
+
+/*
+ * Returns the path of the store to read, which the caller frees.  Exits with status 78 if the store
+ * is not a directory.  If our own check has claimed our run directory in root's store, returns the
+ * path of our own store and sets *ret_shared_dir to that directory, which has our newest runs.
+ * Otherwise sets *ret_shared_dir to -1.
+ */
+char *store_path_for_reading(const char *given, int *ret_shared_dir);
+
+/*
+ * Works like store_path_for_reading(), but for vigil check, which will claim the shared directory.
+ * Creates the store if it is missing.  Returns NULL if root's check collects our runs and we cannot
+ * have a store of our own.
+ */
+char *store_path_for_check(const char *given, int *ret_shared_dir);
+
+/*
+ * Opens the directory that received our runs before root's store was opened to all users.  Returns
+ * -1 if there is no such directory.
+ */
+int store_open_earlier_run_dir(const char *given);
 
 /* Returns a copy of the string, which the caller frees. */
 char *strdup_or_die(const char *s);
@@ -163,6 +208,36 @@ void add_job_time_cell(struct table *t, int64_t wall_ns, int64_t now_ns);
 /* Prints a line for each open problem that the job has listed. */
 void print_job_problems(const struct job_entry *job, const char *label, const char *separator);
 
+/* ---- remote.c: verbs whose store is a server */
+
+/* Returns true if the argument of -s, or else VIGIL_STORE, is the URL of a server. */
+bool store_names_server(const char *given);
+int list_jobs_of_server(const char *given, bool as_json);
+/* Returns how many messages the slowest receiver of a server has yet to accept. */
+uint64_t count_pending_messages_of_server(const char *given);
+
+/*
+ * Returns a table with only the named job.  Appends the record of its last run to *ret_run, or with
+ * is_failure, the record of an earlier run if that was the last to fail.  Exits on failure.
+ */
+struct jobs *fetch_job_of_server(const char *given, const char *name, bool is_failure,
+                                 struct buf *ret_run);
+/*
+ * Returns the records of the last runs, one per line and newest first.  `name` is NULL for all
+ * jobs.  Exits on failure.
+ */
+struct buf fetch_runs_of_server(const char *given, const char *name, uint64_t count,
+                                bool has_output);
+
+/* The target of a mute or a removal.  If both names are NULL, the target is all hosts. */
+struct job_target {
+	const char *job; /* NAME, USER:NAME or HOST:USER:NAME. */
+	const char *host;
+};
+
+/* Mutes the target on a server for `duration`, or forgets it if that is NULL.  Exits on failure. */
+void change_target_on_server(const char *given, struct job_target target, const char *duration);
+
 /* ---- adopt.c */
 
 /*
@@ -209,5 +284,11 @@ int run_verb_start(struct opts *o);
 int run_verb_end(struct opts *o);
 int run_verb_ping(struct opts *o);
 extern const struct opt job_options[];
+
+int run_verb_join(struct opts *o);
+extern const struct opt join_options[];
+
+int run_verb_setup(struct opts *o);
+extern const struct opt setup_options[];
 
 #endif

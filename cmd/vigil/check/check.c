@@ -27,7 +27,6 @@
 #include "os/dir_lock.h"
 #include "os/file.h"
 #include "os/secret.h"
-#include "store_path.h"
 #include "tool/env_duration.h"
 #include "tool/json_row.h"
 #include "tool/store/location.h"

@@ -6,7 +6,6 @@
 #include "base/json/json_each.h"
 #include "base/text.h"
 #include "os/clock.h"
-#include "server.h"
 #include "tool/out.h"
 #include "tool/store/daemon_client.h"
 #include "tool/table.h"

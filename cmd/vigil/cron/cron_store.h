@@ -7,7 +7,7 @@
 #include <sys/types.h>
 
 #include "cron/cron_sources.h"
-#include "store_path.h"
+#include "vigil.h"
 #include "vigil/cron/cron_call.h"
 #include "vigil/cron/crontab.h"
 #include "vigil/run/run_record.h"

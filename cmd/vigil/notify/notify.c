@@ -7,8 +7,6 @@
 #include "notify/pending.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "server.h"
-#include "store_path.h"
 #include "tool/config_file.h"
 #include "tool/json_row.h"
 #include "tool/proxy_env.h"

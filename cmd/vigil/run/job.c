@@ -12,7 +12,6 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "schedule_zone.h"
-#include "store_path.h"
 #include "vigil.h"
 #include "vigil/run/run_file.h"
 

@@ -7,8 +7,6 @@
 
 #include "base/text.h"
 #include "os/clock.h"
-#include "server.h"
-#include "store_path.h"
 #include "vigil.h"
 
 enum { OPT_HOST = OPT_LONG + 64, OPT_ALL };

@@ -18,7 +18,6 @@
 #include "os/file.h"
 #include "schedule_zone.h"
 #include "setup/host_files.h"
-#include "store_path.h"
 #include "vigil.h"
 
 struct adoption {

@@ -17,7 +17,6 @@
 #include "os/file.h"
 #include "os/keyfile.h"
 #include "os/secret.h"
-#include "server.h"
 #include "setup/host_files.h"
 #include "vigil.h"
 

@@ -14,7 +14,6 @@
 #include "base/hash.h"
 #include "base/text_file.h"
 #include "os/file.h"
-#include "server.h"
 #include "setup/host_files.h"
 #include "tool/settings.h"
 #include "vigil.h"

@@ -7,7 +7,6 @@
 #include "os/clock.h"
 #include "os/proc/sig.h"
 #include "os/wait.h"
-#include "server.h"
 #include "tool/out.h"
 #include "tool/table.h"
 #include "vigil.h"

@@ -8,7 +8,6 @@
 
 #include "base/prometheus.h"
 #include "os/clock.h"
-#include "server.h"
 #include "tool/json_row.h"
 #include "tool/out.h"
 #include "tool/table.h"
