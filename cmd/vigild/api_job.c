@@ -7,7 +7,6 @@
 
 #include "base/json/json_out.h"
 #include "base/text.h"
-#include "fleet_problems.h"
 #include "os/clock.h"
 #include "vigil/member.h"
 #include "vigild.h"

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/json/json_out.h"
-#include "job_log.h"
 #include "os/clock.h"
 #include "ping_job.h"
 #include "vigild.h"

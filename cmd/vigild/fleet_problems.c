@@ -1,10 +1,16 @@
-#include "fleet_problems.h"
+/*
+ * fleet_problems: lists the open problems of all hosts and jobs for /v1/problems.
+ *
+ * Unlike the iterators of vigil/table/jobs.h, the list includes muted problems.  The jobs of a host
+ * that is gone are omitted, because their state is outdated.
+ */
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/json/json_out.h"
 #include "vigil/member.h"
+#include "vigild.h"
 
 /* An open incident of one host or job. */
 struct problem_finding {

@@ -1,10 +1,9 @@
 /* job_detail: the routes /v1/job and /v1/run, whose replies vigil-serve(8) describes. */
 #include "base/json/json_out.h"
-#include "job_log.h"
 #include "os/clock.h"
 #include "vigil/member.h"
 #include "vigil/run/output_text.h"
-#include "vigil/table/jobs_file.h"
+#include "vigil/table/jobs.h"
 #include "vigild.h"
 
 static const struct output_format page_format = {.lines_max = 200, .line_max = 4000};

@@ -1,9 +1,10 @@
-#include "job_log.h"
+/* job_log: collects the text that a running job has sent with /log pings. */
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/json/json.h"
+#include "vigild.h"
 
 #define SCAN_MAX 500 /* Maximum number of records of a job that are searched. */
 

@@ -1,4 +1,10 @@
-#include "notifier.h"
+/*
+ * notifier: turns new and resolved incidents into notifications.
+ *
+ * Alerts and resolutions that arise within a few seconds are combined into one notification.  If a
+ * disk that many jobs need is full, users are thus notified only once.  Nothing counts as sent
+ * before its notification is queued.
+ */
 
 #include "base/arena.h"
 #include "os/clock.h"

@@ -2,7 +2,7 @@
  * vigild: declarations that the parts of the server behind `vigil serve` share.
  *
  * Records arrive through intake.h and are stored in a job_store (vigil/store/job_store.h), whose
- * table the HTTP routes show.  notifier.h turns new and resolved incidents into notifications,
+ * table the HTTP routes show.  notifier.c turns new and resolved incidents into notifications,
  * which wait in a queue for each receiver (see targets.h).  Everything runs on the event
  * loop's thread, except for calls to other programs and servers, and compaction.
  */
@@ -15,10 +15,10 @@
 #include <uv.h>
 
 #include "alertmanagers.h"
+#include "base/buf.h"
 #include "base/id.h"
 #include "daemon/dispatch.h"
 #include "intake.h"
-#include "notifier.h"
 #include "os/rand.h"
 #include "outbox.h"
 #include "peers.h"
@@ -27,6 +27,7 @@
 #include "uuids.h"
 #include "vigil/protocol/ping_record.h"
 #include "vigil/store/job_store.h"
+#include "vigil/table/jobs.h"
 
 #define VIGILD_URL_MAX     320
 #define VIGILD_PROBLEM_MAX (sizeof(struct err) + 32)
@@ -42,6 +43,19 @@ struct ping_warnings {
 	uint32_t sums[PING_WARNINGS_MAX];
 	size_t count;
 	int64_t since_ns;
+};
+
+#define NOTIFIER_GATHER_NS (INT64_C(10) * 1000000000)
+
+struct notifier {
+	int64_t gather_ns;
+	int64_t reminder_ns; /* The interval between reminders, or 0. */
+	/*
+	 * The value of clock_mono_ns() when the first pending alert was seen, or 0 if nothing is
+	 * pending.
+	 */
+	int64_t since_ns;
+	uint64_t made;
 };
 
 struct daily_compactor {
@@ -94,6 +108,14 @@ static inline void vigild_log_error(const struct vigild *d, enum log_level level
 	          (const struct log_field[]){{.name = "error", .text = why->msg}}, 1);
 }
 
+/* ---- notifier.c */
+
+/*
+ * Checks for pending alerts and resolutions, and makes a notification once they have waited for
+ * gather_ns.
+ */
+void notifier_poll(struct vigild *d);
+
 /* ---- periodic.c */
 
 #define HEARTBEAT_SECONDS 60
@@ -121,6 +143,32 @@ void vigild_apply_proxy_heartbeat(struct vigild *d, struct span host, const char
  * problems: 0 if the text is empty, and 1 otherwise.
  */
 size_t vigild_make_server_problem(struct host_problem *problem, const char *text);
+
+/* ---- job_log.c */
+
+/*
+ * Appends the most recent text that a run has logged, up to RECORD_OUTPUT_MAX bytes, with a newline
+ * after each entry.  If `run` is empty, appends the text of all running runs.  Text that was logged
+ * outside any run is included from since_ns on.  `job` may be NULL.  Records that cannot be read
+ * are omitted.
+ */
+void job_log_put(struct job_store *s, const struct job_entry *job, struct span run,
+                 int64_t since_ns, struct buf *to);
+
+/* ---- fleet_problems.c */
+
+/* A problem names at most this many of the hosts that have found it. */
+#define FLEET_PROBLEM_HOSTS_MAX 10
+
+struct problem_query {
+	const struct host_entry *host; /* Selects the problems of this host, unless it is NULL. */
+	const struct job_entry *job;   /* Selects the problems of this job, unless it is NULL. */
+	uint64_t count_max;
+	int64_t now_ns;
+};
+
+/* Appends the members "count", "muted_count", "since" and "problems" to a JSON object. */
+void fleet_problems_put(struct buf *b, const struct jobs *jobs, const struct problem_query *q);
 
 /* ---- The routes */
 

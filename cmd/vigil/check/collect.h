@@ -11,8 +11,10 @@
 #ifndef SHOAL_CMD_VIGIL_COLLECT_H
 #define SHOAL_CMD_VIGIL_COLLECT_H
 
+#include "base/err.h"
 #include "vigil/run/claim.h"
 #include "vigil/store/job_store.h"
+#include <stdint.h>
 
 #define COLLECT_PROBLEMS_MAX 6
 
@@ -93,5 +95,13 @@ int own_check_honor_claim(struct collector *c, int dir, uid_t uid, struct err *e
 bool fallback_check_yields(const char *store);
 /* Records that a check has succeeded, unless it is the fallback or runs in a terminal. */
 void fallback_renew_lease(const char *store, int64_t now_ns);
+
+/* ---- cron_expect.c */
+
+/*
+ * Adds the records that make the job table agree with the crontabs, and returns their number.  The
+ * caller commits them.  A crontab that cannot be read or parsed is not an error.
+ */
+int cron_expect_jobs(struct job_store *s, const char *store_path, int64_t now_ns, struct err *e);
 
 #endif

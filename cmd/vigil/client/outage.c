@@ -1,10 +1,17 @@
-#include "client/outage.h"
+/*
+ * outage: records that the server does not accept this host's reports, so that other verbs and
+ * `shoal doctor` can show why alerts are delayed.
+ *
+ * The file STORE/server-error contains the first error, and its modification time is the start of
+ * the outage.  It is only informational, so errors in using it are ignored.
+ */
 
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/printable.h"
+#include "client/send.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/owner.h"

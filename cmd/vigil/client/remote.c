@@ -11,7 +11,7 @@
 #include "tool/table.h"
 #include "vigil.h"
 #include "vigil/member.h"
-#include "vigil/table/jobs_file.h"
+#include "vigil/table/jobs.h"
 
 /* ---- The server. */
 

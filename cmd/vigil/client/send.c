@@ -10,7 +10,6 @@
 #include "base/json/json.h"
 #include "base/text_file.h"
 #include "base/url/url.h"
-#include "client/outage.h"
 #include "evlog/cursor/cursor.h"
 #include "evlog/read/read.h"
 #include "net/client/httpc.h"

@@ -53,4 +53,12 @@ enum send_result send_reports(struct job_store *s, const struct server_link *to,
 /* Sends an empty report, to check that the server accepts reports from this host. */
 int send_test_report(const struct server_link *to, const char *host, struct err *e);
 
+/* ---- outage.c */
+
+void outage_begin(int store, const struct err *why);
+void outage_end(int store);
+
+/* Prints a line and returns true if there is an outage. */
+bool outage_print(const char *store, bool as_json);
+
 #endif

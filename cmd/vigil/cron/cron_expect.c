@@ -1,4 +1,9 @@
-#include "cron/cron_expect.h"
+/*
+ * cron_expect: registers the jobs that crontabs contain, so that even a job that never starts
+ * becomes late.
+ *
+ * vigil-crontab(1) describes the rules and the limits.
+ */
 
 #include <errno.h>
 #include <stdio.h>
@@ -9,6 +14,7 @@
 #include "base/container_of.h"
 #include "base/id.h"
 #include "base/text.h"
+#include "check/collect.h"
 #include "cron/cron_sources.h"
 #include "cron/cron_store.h"
 #include "os/clock.h"
@@ -22,6 +28,12 @@
 #define MINUTE_NS (60 * CLOCK_NS_PER_SEC)
 
 /* A crontab line that calls vigil run. */
+/* Limits that apply when root reads the crontab of another user. */
+#define CRON_USER_TABLE_MAX    (256u << 10) /* Size in bytes.  A larger crontab is ignored. */
+/* Total size of the commands that mention vigil, in bytes. */
+#define CRON_USER_COMMANDS_MAX (64u << 10)
+#define CRON_USER_JOBS_MAX     200
+
 struct job_line {
 	char user[RECORD_USER_MAX + 1];
 	char name[RECORD_NAME_MAX + 1];

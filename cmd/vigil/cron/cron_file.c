@@ -1,4 +1,7 @@
-#include "cron/cron_file.h"
+/*
+ * cron_file: the crontab that is passed to vigil crontab, and its relation to the crontabs
+ * installed on the host.
+ */
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cron/crontab_impl.h"
 #include "os/file.h"
 #include "vigil.h"
 

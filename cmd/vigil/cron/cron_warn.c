@@ -1,4 +1,4 @@
-#include "cron/cron_warn.h"
+/* cron_warn: the warnings of vigil crontab about lines that will not work as expected. */
 
 #include <stdio.h>
 #include <string.h>
@@ -8,6 +8,7 @@
 #include "base/container_of.h"
 #include "base/hash.h"
 #include "cron/cron_store.h"
+#include "cron/crontab_impl.h"
 #include "os/clock.h"
 #include "tool/out.h"
 #include "vigil/schedule/schedule.h"

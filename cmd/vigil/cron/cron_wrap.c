@@ -1,4 +1,6 @@
-#include "cron/cron_wrap.h"
+/*
+ * cron_wrap: proposes names for the jobs of a host, and adds vigil run to the lines of a crontab.
+ */
 
 #include <errno.h>
 #include <limits.h>
@@ -6,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cron/cron_file.h"
+#include "cron/crontab_impl.h"
 #include "setup/host_files.h"
 #include "tool/out.h"
 #include "vigil/cron/cron_call.h"

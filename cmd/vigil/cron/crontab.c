@@ -6,10 +6,8 @@
 
 #include "base/json/json_out.h"
 #include "base/utf8_cut.h"
-#include "cron/cron_file.h"
 #include "cron/cron_sources.h"
-#include "cron/cron_warn.h"
-#include "cron/cron_wrap.h"
+#include "cron/crontab_impl.h"
 #include "schedule_zone.h"
 #include "tool/json_row.h"
 #include "tool/out.h"

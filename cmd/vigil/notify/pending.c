@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "client/outage.h"
+#include "client/send.h"
 #include "os/file.h"
 #include "tool/config_file.h"
 #include "tool/json_row.h"

@@ -7,7 +7,7 @@
 #include "base/utf8_cut.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "vigil/table/jobs_forgotten.h"
+#include "vigil/table/jobs.h"
 
 /* The queue for messages from before the first valid receiver, which takes it over. */
 #define UNASSIGNED     "unassigned"

@@ -18,7 +18,7 @@
 #include "os/owner.h"
 #include "os/untrusted.h"
 #include "vigil/store/job_store_impl.h"
-#include "vigil/table/jobs_file.h"
+#include "vigil/table/jobs.h"
 
 #define TABLE         "table"
 #define TABLE_MAX     (1u << 30)

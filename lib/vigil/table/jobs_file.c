@@ -4,7 +4,6 @@
  * The format is a checksum and a version, followed by one JSON object per line: first the times of
  * the table, then the hosts, then the jobs.
  */
-#include "vigil/table/jobs_file.h"
 
 #include <errno.h>
 #include <string.h>

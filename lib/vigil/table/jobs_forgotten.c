@@ -1,4 +1,10 @@
-#include "vigil/table/jobs_forgotten.h"
+/*
+ * jobs_forgotten: the incidents that ended because their job or host was removed from the table.
+ *
+ * Pure.  People need no message about a job that they have removed, but PagerDuty would keep its
+ * incident open forever.  The list is not saved with the table.  A replay of the events after the
+ * saved table rebuilds it, so a program must take the list before it saves the table.
+ */
 
 #include "vigil/notify/notification.h"
 #include "vigil/table/jobs_impl.h"
