@@ -5,7 +5,6 @@
 #include "evlog/shrink/shrink.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "ping_job.h"
 #include "vigild.h"
 
 #define SELF_SECONDS 5

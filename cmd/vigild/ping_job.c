@@ -1,7 +1,6 @@
 #include "ping_job.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "os/clock.h"

@@ -27,7 +27,6 @@
 #include "os/secret.h"
 #include "tool/env_duration.h"
 #include "tool/json_row.h"
-#include "tool/store/location.h"
 #include "tool/store/store_timeout.h"
 #include "vigil.h"
 #include "vigil/table/describe.h"

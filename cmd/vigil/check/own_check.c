@@ -13,7 +13,6 @@
 
 #include "check/handover.h"
 #include "check/user_view.h"
-#include "os/clock.h"
 #include "os/file.h"
 #include "os/untrusted.h"
 #include "schedule_zone.h"

@@ -4,13 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/json/json_out.h"
 #include "base/utf8_cut.h"
 #include "cron/cron_sources.h"
 #include "cron/crontab_impl.h"
 #include "schedule_zone.h"
 #include "tool/json_row.h"
-#include "tool/out.h"
 #include "tool/table.h"
 #include "vigil.h"
 #include "vigil/cron/job_names.h"

@@ -5,7 +5,6 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/printable.h"
-#include "base/text.h"
 #include "base/utf8_cut.h"
 #include "net/http/http_date.h"
 #include "vigil/member.h"

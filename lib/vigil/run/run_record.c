@@ -1,7 +1,6 @@
 #include "vigil/run/run_record.h"
 
 #include <errno.h>
-#include <string.h>
 
 #include "base/json/json.h"
 #include "base/json/json_out.h"
