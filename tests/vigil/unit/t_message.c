@@ -13,6 +13,7 @@
 #include "base/count.h"
 #include "base/printable.h"
 #include "seeded.h"
+#include "vigil/member.h"
 #include "vigil/notify/message_text.h"
 
 #define SECOND INT64_C(1000000000)
@@ -222,7 +223,7 @@ static void get_dedup_key(struct buf *to, const struct alert *a)
 	assert_int_equal(notification_parse(&n, buf_span(&json), &e), 0);
 	message_put_http_bodies(&event, &r, &n);
 	assert_int_equal(json_scan(event.data, event.len - 1, &doc, &e), 0);
-	notification_put_member(to, &doc.value, "dedup_key");
+	member_unescape(to, &doc.value, "dedup_key");
 	notification_done(&n);
 	buf_done(&json);
 	buf_done(&event);
