@@ -280,13 +280,11 @@ static int treat_deleted_as_missing(int found, const struct err *e)
 	return found < 0 && e->code == EVLOG_DELETED ? 0 : found;
 }
 
-int job_store_has(struct job_store *s, const struct run_record *r, struct err *e)
+static int find_record_frame(struct job_store *s, const struct run_record *r, struct frame *ret,
+                             struct err *e)
 {
-	struct frame f;
 	size_t id_at;
 
-	if (s->events == NULL)
-		return 0;
 	buf_clear(&s->text);
 	record_put_stream(&s->text, r);
 	id_at = s->text.len;
@@ -296,8 +294,15 @@ int job_store_has(struct job_store *s, const struct run_record *r, struct err *e
 	return treat_deleted_as_missing(
 	    evlog_find_by_id(s->events, (struct span){s->text.data, id_at},
 	                     (struct span){s->text.data + id_at, s->text.len - id_at},
-	                     evlog_durable(s->events), &f, e),
+	                     evlog_durable(s->events), ret, e),
 	    e);
+}
+
+int job_store_has(struct job_store *s, const struct run_record *r, struct err *e)
+{
+	struct frame f;
+
+	return s->events != NULL ? find_record_frame(s, r, &f, e) : 0;
 }
 
 int job_store_has_applied(struct job_store *s, const struct run_record *r, struct err *e)
@@ -372,13 +377,15 @@ int job_store_commit(struct job_store *s, int64_t now_ns, struct err *e)
 
 /* ---- Reading. */
 
-static int put_job_stream(struct buf *b, const struct job_entry *job, struct err *e)
+/* Finds the newest event of the job that the record names. */
+static int find_stream_head(struct job_store *s, const struct run_record *r, struct frame *ret,
+                            struct err *e)
 {
-	const struct run_record r = job_make_record(job, RECORD_ENDED, 0);
-
-	buf_clear(b);
-	record_put_stream(b, &r);
-	return buf_ok(b, e);
+	buf_clear(&s->text);
+	record_put_stream(&s->text, r);
+	if (buf_ok(&s->text, e) < 0)
+		return -1;
+	return evlog_stream_head(s->events, buf_span(&s->text), evlog_durable(s->events), ret, e);
 }
 
 bool job_store_has_forgotten(struct job_store *s, const struct run_record *r, int64_t since_ns)
@@ -387,27 +394,17 @@ bool job_store_has_forgotten(struct job_store *s, const struct run_record *r, in
 	struct err ignored;
 	struct frame f;
 
-	buf_clear(&s->text);
-	record_put_stream(&s->text, r);
-	return !s->text.failed &&
-	       evlog_stream_head(s->events, buf_span(&s->text), evlog_durable(s->events), &f,
-	                         &ignored) == 1 &&
-	       record_from_frame(&f, &head) == 1 && head.kind == RECORD_FORGET &&
-	       head.at_ns > since_ns;
+	return find_stream_head(s, r, &f, &ignored) == 1 && record_from_frame(&f, &head) == 1 &&
+	       head.kind == RECORD_FORGET && head.at_ns > since_ns;
 }
 
 int job_store_each(struct job_store *s, const struct job_entry *job, uint32_t count,
                    job_record_fn *fn, void *arg, struct err *e)
 {
-	uint64_t last = evlog_durable(s->events);
-	struct run_record r;
+	struct run_record r = job_make_record(job, RECORD_ENDED, 0);
 	struct frame f;
-	int found;
+	int found = treat_deleted_as_missing(find_stream_head(s, &r, &f, e), e);
 
-	if (put_job_stream(&s->text, job, e) < 0)
-		return -1;
-	found = treat_deleted_as_missing(
-	    evlog_stream_head(s->events, buf_span(&s->text), last, &f, e), e);
 	while (found == 1 && count > 0) {
 		uint64_t before = f.prev;
 
@@ -460,16 +457,14 @@ int job_store_each_from_start(struct job_store *s, job_record_fn *fn, void *arg,
 int job_store_visit_run(struct job_store *s, const struct job_entry *job, const char *id,
                         job_record_fn *fn, void *arg, struct err *e)
 {
-	struct run_record r;
+	struct run_record r = job_make_record(job, RECORD_ENDED, 0);
 	struct frame f;
 	int found;
 
-	if (put_job_stream(&s->text, job, e) < 0)
-		return -1;
-	found = evlog_find_by_id(s->events, buf_span(&s->text), span_str(id),
-	                         evlog_durable(s->events), &f, e);
+	r.id = span_str(id);
+	found = find_record_frame(s, &r, &f, e);
 	if (found <= 0)
-		return treat_deleted_as_missing(found, e);
+		return found;
 	if (record_from_frame(&f, &r) == 0)
 		return 0;
 	return fn(&r, arg, e) < 0 ? -1 : 1;
