@@ -3,7 +3,6 @@
  * problems, or to mute or forget them.
  */
 #include <errno.h>
-#include <stdlib.h>
 
 #include "base/json/json_out.h"
 #include "base/text.h"
@@ -174,8 +173,8 @@ static void submit_control_record(const struct api_request *r, const struct api_
                                   enum run_record_kind kind, int64_t until_ns)
 {
 	struct intake *in = &vigild_of(r)->intake;
-	struct intake_wait *w = calloc(1, sizeof(*w));
-	struct err e = {.code = ENOMEM, .msg = "out of memory"};
+	const struct intake_wait w = {.done = reply_to_control_request};
+	struct err e;
 	char id[ID_UUID_LEN];
 	const struct run_record record = {.kind = kind,
 	                                  .host = span_str(target->host),
@@ -187,13 +186,10 @@ static void submit_control_record(const struct api_request *r, const struct api_
 	                                  .is_from_server = kind == RECORD_MUTE,
 	                                  .fails = 1};
 
-	if (w == NULL || rand_uuid7(id, record.at_ns, &e) < 0 || intake_add(in, &record, &e) < 0) {
+	if (rand_uuid7(id, record.at_ns, &e) < 0 || intake_add(in, &record, &e) < 0)
 		api_reply_store_error(r->call, &e);
-		free(w);
-		return;
-	}
-	w->done = reply_to_control_request;
-	intake_wait_for(in, w, r->call);
+	else
+		intake_wait_for(in, &w, sizeof(w), r->call);
 }
 
 void api_mute(const struct api_request *r)

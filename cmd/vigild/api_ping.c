@@ -5,7 +5,6 @@
  * Their runs become records like those of hosts, with PING_HOST as both the host and the user.
  */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/json/json_out.h"
@@ -28,7 +27,7 @@ struct ping_request {
 	struct span secret; /* The UUID in the URL, or empty. */
 	char name[PING_SLUG_MAX + 1];
 	struct ping_context context;
-	struct waiting_ping *waiting;
+	struct waiting_ping waiting;
 };
 
 /* ---- Authorizing a ping and finding its job */
@@ -184,10 +183,10 @@ static void parse_zone_param(struct ping_request *q)
 	if (!is_set && ping_job_set_zone(c, c->settings.zone, &e) < 0)
 		r = -1;
 	if (r < 0)
-		snprintf(q->waiting->warning, sizeof(q->waiting->warning), "tz is ignored: %s",
+		snprintf(q->waiting.warning, sizeof(q->waiting.warning), "tz is ignored: %s",
 		         e.msg);
 	else if (ping_job_check_future(c, &e) < 0)
-		snprintf(q->waiting->warning, sizeof(q->waiting->warning), "every: %s", e.msg);
+		snprintf(q->waiting.warning, sizeof(q->waiting.warning), "every: %s", e.msg);
 	buf_done(&name);
 }
 
@@ -223,8 +222,8 @@ static void warn_about_unknown_params(struct ping_request *q)
 {
 	static const char *const known[] = {"every", "grace", "tz", "rid", "create", NULL};
 	struct span name = ping_job_unknown_param(q->ping.query, known);
-	char *text = q->waiting->warning;
-	const size_t size = sizeof(q->waiting->warning);
+	char *text = q->waiting.warning;
+	const size_t size = sizeof(q->waiting.warning);
 	char shown[PARAM_SHOWN_MAX + ID_UUID_LEN];
 
 	if (name.p != NULL && !ping_query_says_failed(q->ping.query)) {
@@ -364,21 +363,15 @@ static void submit_ping(struct ping_request *q)
 	struct vigild *d = vigild_of(&q->r);
 	struct err e;
 
-	q->waiting = calloc(1, sizeof(*q->waiting));
-	if (q->waiting == NULL) {
-		api_reply_text(q->r.call, 503, "out of memory");
-		return;
-	}
 	parse_zone_param(q);
 	warn_about_unknown_params(q);
 	if (add_ping_records(q, &e) < 0) {
 		api_reply_store_error(q->r.call, &e);
-		free(q->waiting);
 		return;
 	}
 	d->stat.pings++;
-	q->waiting->wait.done = reply_to_ping;
-	intake_wait_for(&d->intake, &q->waiting->wait, q->r.call);
+	q->waiting.wait.done = reply_to_ping;
+	intake_wait_for(&d->intake, &q->waiting, sizeof(q->waiting), q->r.call);
 }
 
 void api_ping(const struct api_request *r)

@@ -1,7 +1,6 @@
 /* api_ping_setup: sets the schedules of ping jobs, and registers, lists and revokes their UUIDs. */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/json/json_out.h"
@@ -174,22 +173,17 @@ static void set_up_ping_job(const struct api_request *r, bool registers)
 	static const char *const known[] = {"job", "every", "grace", "tz", NULL};
 	struct waiting_setup setup = {.wait = {.done = reply_to_ping_setup}};
 	struct vigild *d = vigild_of(r);
-	struct waiting_setup *w;
 	struct ping_context c;
-	struct err e = {.code = ENOMEM, .msg = "out of memory"};
+	struct err e;
 
 	if (!parse_job_param(r, known, setup.entry.job) ||
 	    (registers && !parse_uuid_body(r, &setup)) ||
 	    !ping_job_find(r, span_str(setup.entry.job), &c) || !parse_ping_settings(r, &c))
 		return;
-	w = malloc(sizeof(*w));
-	if (w == NULL || store_ping_setup(d, &c, &setup.entry, &e) < 0) {
+	if (store_ping_setup(d, &c, &setup.entry, &e) < 0)
 		api_reply_store_error(r->call, &e);
-		free(w);
-		return;
-	}
-	*w = setup;
-	intake_wait_for(&d->intake, &w->wait, r->call);
+	else
+		intake_wait_for(&d->intake, &setup, sizeof(setup), r->call);
 }
 
 void api_set_schedule(const struct api_request *r)

@@ -2,7 +2,6 @@
  * api_report: handles the report that each host sends once a minute; see vigil/protocol/report.h.
  */
 #include <errno.h>
-#include <stdlib.h>
 
 #include "base/json/json_out.h"
 #include "os/clock.h"
@@ -122,7 +121,7 @@ static int add_report_records(struct vigild *d, struct host_report *report,
 void api_report(const struct api_request *r)
 {
 	struct vigild *d = vigild_of(r);
-	struct waiting_report *w;
+	struct waiting_report w = {.wait = {.done = reply_to_report}};
 	struct host_report report;
 	struct err e;
 
@@ -136,20 +135,13 @@ void api_report(const struct api_request *r)
 		               "' is reserved for jobs that report by ping");
 		return;
 	}
-	w = calloc(1, sizeof(*w));
-	if (w == NULL) {
-		api_reply_text(r->call, 503, "out of memory");
-		return;
-	}
-	w->wait.done = reply_to_report;
-	w->needs_resync = host_needs_resync(d, &report);
-	if (add_report_records(d, &report, w, &e) < 0) {
-		free(w);
+	w.needs_resync = host_needs_resync(d, &report);
+	if (add_report_records(d, &report, &w, &e) < 0) {
 		api_reply_store_error(r->call, &e);
 		return;
 	}
 	d->stat.reports++;
-	d->stat.records += w->taken;
-	d->stat.refused += w->refused;
-	intake_wait_for(&d->intake, &w->wait, r->call);
+	d->stat.records += w.taken;
+	d->stat.refused += w.refused;
+	intake_wait_for(&d->intake, &w, sizeof(w), r->call);
 }

@@ -28,8 +28,15 @@ static void on_intake_idle(uv_idle_t *awake)
 	(void)awake;
 }
 
-void intake_wait_for(struct intake *in, struct intake_wait *w, struct http_call *c)
+void intake_wait_for(struct intake *in, const void *owner, size_t size, struct http_call *c)
 {
+	struct intake_wait *w = malloc(size);
+
+	if (w == NULL) {
+		api_reply_text(c, 503, "out of memory");
+		return;
+	}
+	memcpy(w, owner, size);
 	w->pending = (struct pending_call){.call = c, .cancel = cancel_intake_wait};
 	w->intake = in;
 	w->next = NULL;

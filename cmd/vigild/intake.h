@@ -17,8 +17,7 @@
 struct vigild;
 
 /*
- * A client that waits for the commit.  The struct must be the first member of its owner, which must
- * be allocated with malloc().
+ * A client that waits for the commit.  The struct must be the first member of its owner.
  */
 struct intake_wait {
 	struct pending_call pending;
@@ -60,10 +59,10 @@ void intake_close(struct intake *in);
  */
 int intake_add(struct intake *in, const struct run_record *r, struct err *e);
 /*
- * Makes the HTTP call wait for the next commit.  The intake takes ownership of `w`, and also frees
- * it if the client disconnects.
+ * Makes the HTTP call wait for the next commit.  The intake keeps a copy of `owner`, which
+ * begins with a struct intake_wait.
  */
-void intake_wait_for(struct intake *in, struct intake_wait *w, struct http_call *c);
+void intake_wait_for(struct intake *in, const void *owner, size_t size, struct http_call *c);
 /* Commits the added records now.  This is for records that no client waits for. */
 int intake_commit(struct intake *in, struct err *e);
 /*
