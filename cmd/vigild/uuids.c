@@ -106,20 +106,22 @@ void uuids_close(struct uuids *u)
 /*
  * Writes a new list to the file and makes it the current list.  On failure, the new list is freed.
  */
-static int replace_uuid_list(struct uuids *u, struct uuid_entry *list, size_t count, struct err *e)
+static int replace_uuid_list(struct uuids *u, struct buf *entries, struct err *e)
 {
+	struct uuid_entry *list = (void *)entries->data;
+	const size_t count = entries->len / sizeof(*list);
 	struct buf text = {0};
 	int r;
 
 	for (size_t i = 0; i < count; i++)
 		buf_printf(&text, "%s %s\n", list[i].hash, list[i].job);
-	r = buf_ok(&text, e);
+	r = buf_ok(entries, e) < 0 ? -1 : buf_ok(&text, e);
 	if (r == 0)
 		r = file_replace(&io_os, u->dir, FILE_NAME, count > 0 ? text.data : "", text.len,
 		                 0600, e);
 	buf_done(&text);
 	if (r < 0) {
-		free(list);
+		buf_done(entries);
 		return -1;
 	}
 	free(u->list);
@@ -130,7 +132,7 @@ static int replace_uuid_list(struct uuids *u, struct uuid_entry *list, size_t co
 
 int uuids_add(struct uuids *u, const struct uuid_entry *entry, struct err *e)
 {
-	struct uuid_entry *list;
+	struct buf list = {0};
 
 	for (size_t i = 0; i < u->count; i++)
 		if (strcmp(u->list[i].hash, entry->hash) == 0)
@@ -138,31 +140,25 @@ int uuids_add(struct uuids *u, const struct uuid_entry *entry, struct err *e)
 	if (u->count >= UUIDS_MAX)
 		return err_set(e, EOVERFLOW, "%d UUIDs are registered already; revoke some first",
 		               UUIDS_MAX);
-	list = calloc(u->count + 1, sizeof(*list));
-	if (list == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	for (size_t i = 0; i < u->count; i++)
-		list[i] = u->list[i];
-	list[u->count] = *entry;
-	return replace_uuid_list(u, list, u->count + 1, e);
+	buf_add(&list, u->list, u->count * sizeof(*entry));
+	buf_add(&list, entry, sizeof(*entry));
+	return replace_uuid_list(u, &list, e);
 }
 
 int uuids_remove(struct uuids *u, const char *job, const char *id, struct err *e)
 {
-	struct uuid_entry *list = calloc(u->count + 1, sizeof(*list));
-	size_t kept = 0;
-	int removed;
+	struct buf kept = {0};
+	int removed = 0;
 
-	if (list == NULL)
-		return err_set(e, ENOMEM, "out of memory");
 	for (size_t i = 0; i < u->count; i++)
 		if (strcmp(u->list[i].job, job) != 0 ||
 		    strncmp(u->list[i].hash, id, strlen(id)) != 0)
-			list[kept++] = u->list[i];
-	removed = (int)(u->count - kept);
+			buf_add(&kept, &u->list[i], sizeof(u->list[i]));
+		else
+			removed++;
 	if (removed == 0) {
-		free(list);
+		buf_done(&kept);
 		return 0;
 	}
-	return replace_uuid_list(u, list, kept, e) < 0 ? -1 : removed;
+	return replace_uuid_list(u, &kept, e) < 0 ? -1 : removed;
 }

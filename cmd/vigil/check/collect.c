@@ -140,15 +140,15 @@ static void count_bad_run_entry(struct collector *c, uid_t uid, const char *name
  */
 static void remove_done_files(struct collector *c)
 {
-	struct done_file file;
+	const struct done_file *files = (const void *)c->done.data;
 	uid_t uid = (uid_t)-1;
 	struct err why;
 	int dir = -1;
 
-	for (size_t at = 0; at < c->done.len; at += sizeof(file)) {
+	for (size_t i = 0; i < c->done.len / sizeof(*files); i++) {
+		const struct done_file file = files[i];
 		int from;
 
-		memcpy(&file, c->done.data + at, sizeof(file));
 		if (!file.is_shared && file.uid != uid) {
 			file_close(&io_os, dir);
 			uid = file.uid;

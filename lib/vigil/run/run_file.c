@@ -261,7 +261,7 @@ static bool add_run_name(const char *name, void *arg)
 static const char **list_run_names(struct run_reader *r, struct err *e)
 {
 	const char **names;
-	const char *p;
+	const char *p = NULL;
 
 	if (run_dir_each_name(r->dir, add_run_name, r, e) < 0 || buf_ok(&r->names, e) < 0)
 		return NULL;
@@ -270,8 +270,7 @@ static const char **list_run_names(struct run_reader *r, struct err *e)
 		err_set(e, ENOMEM, "out of memory");
 		return NULL;
 	}
-	p = r->names.data;
-	for (size_t i = 0; i < r->name_count; i++, p += strlen(p) + 1)
+	for (size_t i = 0; span_next_name(buf_span(&r->names), &p); i++)
 		names[i] = p;
 	qsort(names, r->name_count, sizeof(*names), compare_run_names);
 	return names;
