@@ -273,13 +273,10 @@ static void put_ping_output(struct buf *to, struct span text)
 	const char *lf;
 
 	if (text.len > RECORD_OUTPUT_MAX) {
-		text.p += text.len - RECORD_OUTPUT_MAX;
-		text.len = RECORD_OUTPUT_MAX;
+		span_take(&text, text.len - RECORD_OUTPUT_MAX);
 		lf = memchr(text.p, '\n', text.len - 1);
-		if (lf != NULL) {
-			text.len -= (size_t)(lf + 1 - text.p);
-			text.p = lf + 1;
-		}
+		if (lf != NULL)
+			span_take(&text, (size_t)(lf + 1 - text.p));
 	}
 	if (text.len > 0)
 		json_out_string(to, text.p, text.len);

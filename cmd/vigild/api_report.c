@@ -36,24 +36,12 @@ static bool host_needs_resync(struct vigild *d, const struct host_report *report
 	                    : !job_store_knows_receipt(&d->store, w->receipt);
 }
 
-static void put_receipt_or_resync(struct buf *b, struct vigild *d, bool needs_resync)
-{
-	if (needs_resync) {
-		member_put_true(b, "resync", true);
-		return;
-	}
-	json_out_key(b, "receipt");
-	buf_add_char(b, '"');
-	job_store_put_receipt(&d->store, b);
-	buf_add_char(b, '"');
-}
-
 static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 {
 	const struct waiting_report *w = (const struct waiting_report *)wait;
 	struct http_call *c = w->wait.pending.call;
 	struct host_report report;
-	struct buf b = {0};
+	struct buf b = {0}, receipt = {0};
 	struct err e;
 
 	/*
@@ -76,8 +64,11 @@ static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 	json_add_u64(&b, "refused", w->refused);
 	if (w->refused > 0)
 		json_add_str(&b, "why", w->why.msg);
-	if (report.heartbeat.source != 0)
-		put_receipt_or_resync(&b, d, w->needs_resync);
+	member_put_true(&b, "resync", w->needs_resync);
+	if (report.heartbeat.source != 0 && !w->needs_resync) {
+		job_store_put_receipt(&d->store, &receipt);
+		member_put_buf(&b, "receipt", &receipt);
+	}
 	if (d->own_problem[0] != '\0')
 		json_add_str(&b, "trouble", d->own_problem);
 	buf_add_char(&b, '}');

@@ -66,18 +66,9 @@ static int64_t east_of_loaded_zone(int64_t wall_ns)
 /*
  * Reads a zone file.  This is done for each request, so that an update of tzdata needs no restart.
  */
-static int load_zone_file(struct zone_file *f, const char *name, struct err *e)
+static int load_zone_file(const char *name, struct err *e)
 {
-	return name[0] != '\0' ? zone_file_load(f, tool_env("TZDIR"), name, e) : 0;
-}
-
-static int check_zone_exists(const char *name, struct err *e)
-{
-	struct zone_file f = {0};
-	const int r = load_zone_file(&f, name, e);
-
-	zone_file_done(&f);
-	return r;
+	return name[0] != '\0' ? zone_file_load(&loaded, tool_env("TZDIR"), name, e) : 0;
 }
 
 static struct schedule stored_schedule(const struct ping_settings *settings)
@@ -97,7 +88,7 @@ int ping_job_set_every(struct ping_settings *s, const char *text, struct err *e)
 	if (ping_set_every(&changed, text, e) < 0)
 		return -1;
 	schedule = stored_schedule(&changed);
-	if (check_zone_exists(schedule.calendar.zone, e) < 0)
+	if (load_zone_file(schedule.calendar.zone, e) < 0)
 		return -1;
 	*s = changed;
 	return 0;
@@ -108,8 +99,7 @@ int ping_job_set_zone(struct ping_context *c, const char *name, struct err *e)
 	const struct schedule s = stored_schedule(&c->settings);
 	const char *used = s.calendar.zone[0] != '\0' ? s.calendar.zone : name;
 
-	if ((used != name && check_zone_exists(name, e) < 0) ||
-	    load_zone_file(&loaded, used, e) < 0)
+	if ((used != name && load_zone_file(name, e) < 0) || load_zone_file(used, e) < 0)
 		return -1;
 	c->east = used[0] != '\0' ? east_of_loaded_zone : clock_utc_offset_s;
 	memmove(c->settings.zone, name, strlen(name) + 1);

@@ -15,6 +15,7 @@
 #include "base/text_file.h"
 #include "os/file.h"
 #include "setup/host_files.h"
+#include "tool/out.h"
 #include "tool/settings.h"
 #include "vigil.h"
 
@@ -72,12 +73,10 @@ static void format_checksum_line(char to[MARK_LEN + 1], const struct buf *file)
 static void put_cron_file(struct buf *b, const char *root)
 {
 	char mark[MARK_LEN + 1] = {0};
-	struct err e;
 
 	buf_add(b, mark, MARK_LEN);
 	put_shipped_cron_lines(b, root);
-	if (buf_ok(b, &e) < 0)
-		tool_die(TOOL_OSERR, &e);
+	out_check_memory(b);
 	format_checksum_line(mark, b);
 	memcpy(b->data, mark, MARK_LEN);
 }

@@ -42,11 +42,8 @@ bool problem_list_next(struct problem_reader *r, struct listed_problem *ret)
 	struct json_member m;
 
 	while (r->count < PROBLEMS_MAX && json_each_next(&r->each, &m)) {
-		struct json_value partial;
+		const struct json_value partial = json_each_find(&m.value, "partial");
 
-		if (m.value.type != JSON_OBJECT)
-			continue;
-		partial = json_each_find(&m.value, "partial");
 		ret->id = find_unescaped_string(&m.value, "id", PROBLEM_ID_MAX);
 		ret->text = find_unescaped_string(&m.value, "text", PROBLEM_TEXT_MAX);
 		ret->scope = find_unescaped_string(&m.value, "scope", PROBLEM_SCOPE_MAX);

@@ -184,7 +184,7 @@ int job_store_open(struct job_store *s, const char *dir, bool writes, int64_t no
 	 */
 	if (writes && evlog_durable(s->events) == 0 && add_job_retention_rule(s, now_ns, e) < 0)
 		return -1;
-	s->jobs = job_store_load(s, e);
+	s->jobs = job_store_load(s);
 	buf_done(&s->text); /* It holds the whole file of the table. */
 	if (s->jobs == NULL) {
 		s->jobs = jobs_new();

@@ -8,7 +8,7 @@
  * Loads the table that was saved next to the events.  Returns NULL if that fails, in which case the
  * events must be replayed.
  */
-struct jobs *job_store_load(struct job_store *s, struct err *e);
+struct jobs *job_store_load(struct job_store *s);
 
 /*
  * These functions keep the set of runs that were applied to the table but could not be stored,

@@ -155,28 +155,24 @@ static int load_unstored_runs(struct job_store *s, struct span *bytes, struct er
 	return 0;
 }
 
-struct jobs *job_store_load(struct job_store *s, struct err *e)
+struct jobs *job_store_load(struct job_store *s)
 {
 	struct table_position position;
 	struct jobs *j = NULL;
+	struct err ignored;
 	struct span rest;
 
 	buf_clear(&s->text);
-	if (untrusted_read(s->dir, TABLE, TABLE_MAX, &s->text, e) < 0)
+	if (untrusted_read(s->dir, TABLE, TABLE_MAX, &s->text, &ignored) < 0 ||
+	    s->text.len < sizeof(position))
 		return NULL;
-	if (s->text.len < sizeof(position)) {
-		err_set(e, EBADMSG, "the job table is truncated");
-		return NULL;
-	}
 	memcpy(&position, s->text.data, sizeof(position));
 	if (memcmp(position.uuid, evlog_uuid(s->events), sizeof(position.uuid)) != 0 ||
-	    position.applied_sequence > evlog_durable(s->events)) {
-		err_set(e, EBADMSG, "the job table does not match the event store");
+	    position.applied_sequence > evlog_durable(s->events))
 		return NULL;
-	}
 	rest = (struct span){s->text.data + sizeof(position), s->text.len - sizeof(position)};
-	if (load_unstored_runs(s, &rest, e) == 0)
-		j = jobs_load(rest, e);
+	if (load_unstored_runs(s, &rest, &ignored) == 0)
+		j = jobs_load(rest, &ignored);
 	if (j == NULL) {
 		s->unstored_count = 0;
 		return NULL;
