@@ -110,6 +110,11 @@ static bool looks_like_system_table(const struct cron_table *t)
 
 /* ---- Finding the installed crontab that the file replaces */
 
+static const char *crontab_base_name(const char *path)
+{
+	return shell_base_name(span_str(path)).p;
+}
+
 /*
  * Returns true if `installed` is the same job as `job`, whether or not it is wrapped in vigil run.
  * Wrapping changes only the words that contain a single quote.
@@ -166,7 +171,7 @@ static struct cron_table *find_installed_table(struct cron_sources *s, const str
 			return other;
 		if (other->user != NULL || t->user != NULL)
 			continue;
-		if (strcmp(basename(other->where), basename(t->where)) == 0)
+		if (strcmp(crontab_base_name(other->where), crontab_base_name(t->where)) == 0)
 			return other;
 		count = is_in_place ? 0 : count_same_jobs(other, t);
 		if (count > best_count) {
@@ -197,7 +202,7 @@ static bool strip_path_suffix(char *path, const char *ending)
  */
 static enum crontab_location classify_crontab_path(const char *path, char root[PATH_MAX])
 {
-	const char *name = basename(path);
+	const char *name = crontab_base_name(path);
 	char dir[PATH_MAX];
 
 	/* Resolve only the directory, because a system crontab may itself be a symbolic link. */
@@ -260,8 +265,8 @@ void cron_file_open(struct cron_file *f, const char *path, bool is_system)
 	if (!is_system && place == FILE_OF_SYSTEM)
 		*f->root = '\0';
 	if (!is_system)
-		t.user =
-		    strdup_or_die(place == FILE_IN_SPOOL ? basename(path) : sources_own_user());
+		t.user = strdup_or_die(place == FILE_IN_SPOOL ? crontab_base_name(path)
+		                                              : sources_own_user());
 	sources_find(&f->host, f->root, false);
 	f->table = find_installed_table(&f->host, &t, place != FILE_ELSEWHERE);
 	if (f->table != NULL) {
