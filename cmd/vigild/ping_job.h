@@ -30,8 +30,9 @@ int ping_job_set_every(struct ping_settings *s, const char *text, struct err *e)
 
 /*
  * Sets the time zone in c->settings and c->east.  "" means the server's zone.  A failure changes
- * nothing.  Only one zone is loaded at a time, so c->east is valid only until the next call of this function or of ping_job_set_every().  A
- * zone in the schedule takes precedence for c->east, so set the schedule first.
+ * nothing in *c.  Only one zone is loaded at a time, so c->east is valid only until the next call
+ * of this function or of ping_job_set_every().  A zone in the schedule takes precedence for
+ * c->east, so set the schedule first.
  */
 int ping_job_set_zone(struct ping_context *c, const char *name, struct err *e);
 

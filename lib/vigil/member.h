@@ -29,7 +29,7 @@ void member_put_true(struct buf *b, const char *key, bool value);
 
 /* Writes a key and the opening bracket of its array. */
 void member_begin_array(struct buf *b, const char *key);
-/* Writes the opening brace of an object in an array, after a comma if another object precedes it. */
+/* Writes the opening brace of an object in an array, after a comma unless it is the first. */
 void member_begin_element(struct buf *b);
 /* Writes a key and the opening brace of its object. */
 void member_begin_object(struct buf *b, const char *key);

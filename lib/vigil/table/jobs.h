@@ -549,8 +549,8 @@ int jobs_load_lines(struct jobs *j, struct span rest, struct err *e);
 /* ---- jobs_forgotten.c */
 
 /*
- * Appends a notification (vigil/notify/notification.h) that resolves the incidents of removed jobs and hosts, and empties
- * the list.  Returns false and appends nothing if there is no such incident.
+ * Appends a notification (vigil/notify/notification.h) that resolves the incidents of removed jobs
+ * and hosts, once.  Returns false and appends nothing if there is no such incident.
  */
 bool jobs_take_forgotten(struct jobs *j, struct buf *to, int64_t now_ns);
 

@@ -15,7 +15,6 @@
 
 enum incident_filter { ONLY_TO_NOTIFY, ALL_OPEN };
 
-/* Gets the incident in a slot of a host.  Returns false if the host has no such slot. */
 bool host_incident_at(const struct host_entry *host, size_t slot, struct incident_ref *ret)
 {
 	if (slot > host->problem_count)
