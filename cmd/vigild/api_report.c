@@ -29,11 +29,16 @@ void api_reply_store_error(struct http_call *c, const struct err *why)
 static bool host_needs_resync(struct vigild *d, const struct host_report *report)
 {
 	const struct heartbeat *w = &report->heartbeat;
+	const struct host_entry *host;
 
 	if (w->source == 0)
 		return false;
-	return w->is_resync ? !report->is_complete
-	                    : !job_store_knows_receipt(&d->store, w->receipt);
+	if (w->is_resync)
+		return !report->is_complete;
+	/* A host that was removed here and reports again brings its jobs back. */
+	host = jobs_find_host(d->store.jobs, w->host);
+	return host == NULL || host->is_resyncing ||
+	       !job_store_knows_receipt(&d->store, w->receipt);
 }
 
 static void reply_to_report(struct vigild *d, struct intake_wait *wait)

@@ -8,7 +8,8 @@ const REQUESTS = {
 	Mute: (target) => "v1/mute?" + toQuery({...target, for: $("mute-for").value}),
 	Unmute: (target) => "v1/mute?" + toQuery({...target, for: "0s"}),
 	Remove: (target) => "v1/forget?" + toQuery(target),
-	Schedule: ({job}) => "v1/schedule?" + toQuery({job, every: $("every").value.trim(), grace: $("grace").value.trim()}),
+	Schedule: ({job}) => "v1/schedule?" + toQuery({job, every: $("every").value.trim(), grace: $("grace").value.trim()}) +
+		"&tz=" + encodeURIComponent($("zone").value.trim()),
 };
 
 function changeButton(verb, target, text) {
@@ -36,6 +37,8 @@ function openChangeDialog() {
 	for (const field of $("mute").querySelectorAll("[data-for]")) field.hidden = field.dataset.for !== verb;
 	$("every").value = target.every || "";
 	$("grace").value = "";
+	$("grace").placeholder = "stays " + formatDuration(target.grace_ms || 0);
+	$("zone").value = target.zone || "";
 	$("mute-token-field").hidden = true;
 	$("mute-token").value = "";
 	$("mute").showModal();

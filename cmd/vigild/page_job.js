@@ -33,12 +33,12 @@ function makeFacts({job, last}, now) {
 }
 
 /* The URL has a placeholder, because the server stores only the hashes of tokens and UUIDs. */
-function makePingSection({job, every}) {
+function makePingSection({job, every, grace_ms, zone}) {
 	const url = Object.assign(make("code", BASE_URL + "ping/KEY/" + job), {id: "ping-url"});
 	return section("Pings", element("article", "", url,
 		make("p", "If the server requires tokens, replace KEY with a token that has the right to ping.", "soft"),
 		element("p", "actions", Object.assign(make("button", "Copy URL"), {id: "copy"}),
-			changeButton("Schedule", {job, every}, "Set period"))));
+			changeButton("Schedule", {job, every, grace_ms, zone}, "Set period"))));
 }
 
 function makeIncidents(incidents, now) {

@@ -199,3 +199,11 @@ after() {
 	echo text >upload
 	[ "$(ping 'any/a?status=up' -T upload) $(job a .last.output)" = '200 text' ]
 }
+
+@test "a longer period does not resolve the failure of a late job" {
+	serve_with_clock
+	[ "$(ping 'any/a/fail?every=1m&grace=1m')" = 200 ]
+	wait_for 60 has_alert 'a on ping failed'
+	after 3 a LATE
+	[ "$(call POST '/v1/schedule?job=a&every=1d') $(state_of a)" = '200 FAILED' ]
+}

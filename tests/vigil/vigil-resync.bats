@@ -132,3 +132,12 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 	mail_has '^backup on db1 failed'
 	run ! grep certs mail
 }
+
+@test "a removed host that reports again returns with its jobs" {
+	serve_from mon
+	run ! vigil run backup 24h -- false
+	check
+	vigil forget -s "$at" --host db1
+	check
+	[ "$(states)" = 'backup FAILED' ]
+}

@@ -433,6 +433,7 @@ const struct job_entry *jobs_at(const struct jobs *j, size_t i);
 size_t jobs_host_count(const struct jobs *j);
 const struct host_entry *jobs_host_at(const struct jobs *j, size_t i);
 /* Returns the host with this name, or NULL. */
+struct host_entry *jobs_find_host(const struct jobs *j, struct span name);
 const struct host_entry *jobs_host_named(const struct jobs *j, const char *name);
 const struct job_entry *jobs_find(const struct jobs *j, struct span host, struct span user,
                                   struct span name); /* Returns NULL if there is no such job. */

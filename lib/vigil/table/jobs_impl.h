@@ -81,7 +81,6 @@ void jobs_note_forgotten_host(struct jobs *j, const struct host_entry *host);
 struct host_entry *jobs_find_or_add_host(struct jobs *j, struct span name, struct err *e);
 struct job_entry *jobs_find_or_add_job(struct jobs *j, struct host_entry *host, struct span user,
                                        struct span name, struct err *e);
-struct host_entry *jobs_find_host(const struct jobs *j, struct span name);
 /* Returns true if the table or the host has so many jobs that a user may have reached a limit. */
 bool jobs_may_be_at_limit(const struct jobs *j, const struct host_entry *host);
 /* Returns the index of the first job of a host.  The host's other jobs follow it directly. */

@@ -132,9 +132,13 @@ void job_set_schedule(struct job_entry *job, const struct run_record *r)
 	for (uint32_t i = 0; r->due_ns == 0 && i < job->running_count; i++)
 		job->running[i].due_ns = 0;
 	job->ran_due_ns = job->work_due_ns = job->begin_ns != 0 ? job->due_ns : 0;
-	/* An operator has corrected the schedule, and by the new schedule the job is not late. */
-	if (!r->is_from_crontab && incident_is_lateness(&job->incident) &&
-	    !job_is_overdue(job, r->at_ns))
+	if (r->is_from_crontab || !incident_is_lateness(&job->incident) ||
+	    job_is_overdue(job, r->at_ns))
+		return;
+	/* An operator has corrected the schedule, which ends the lateness but not a failure. */
+	if (job->failed >= job->fails)
+		incident_open(&job->incident, INCIDENT_FAILED, r->at_ns, job->last);
+	else
 		incident_resolve(&job->incident, r->at_ns, true);
 }
 
