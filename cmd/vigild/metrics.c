@@ -72,7 +72,7 @@ static int64_t sample_is_running(const struct job_entry *job)
 
 static int64_t sample_max_age(const struct job_entry *job)
 {
-	return job->due_ns > job->begin_ns
+	return job->begin_ns != 0 && job->due_ns > job->begin_ns
 	           ? (job->due_ns - job->begin_ns + job->grace_ns) / CLOCK_NS_PER_MS
 	           : -1;
 }

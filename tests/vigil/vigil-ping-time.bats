@@ -207,3 +207,14 @@ after() {
 	after 3 a LATE
 	[ "$(call POST '/v1/schedule?job=a&every=1d') $(state_of a)" = '200 FAILED' ]
 }
+
+@test "a ping that was due during a short restart of the server gets more time" {
+	serve_with_clock
+	[ "$(ping 'any/a?every=4m&grace=1m')" = 200 ]
+	after 3 a ok
+	stop "$server"
+	set_offset $((offset + 90))
+	serve_with_clock
+	after 2 a ok
+	after 4 a LATE
+}

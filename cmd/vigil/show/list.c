@@ -92,6 +92,8 @@ static void add_job_state_cell(struct table *t, const struct job_entry *job)
 	if (job->skip != SKIP_NONE)
 		buf_printf(&b, "%s: %s", job_state_of(job) == STATE_SKIPPED ? "" : ", skipped",
 		           skip_reason_text(job->skip));
+	if (job_state_of(job) == STATE_OK && job_is_overdue(job, job->host->time_ns))
+		buf_add_str(&b, " (overdue; the host may have been off)");
 	if (job_is_muted(job))
 		buf_add_str(&b, ", muted");
 	add_buf_cell(t, &b);

@@ -225,6 +225,7 @@ struct host_entry {
 	int64_t jumped_ns; /* Sum of all jumps of the host's clock. */
 	/* Only in a view: the time of the last check if the checks have stopped, or else 0. */
 	int64_t unchecked_since_ns;
+	bool is_current; /* A heartbeat has been applied since the table was loaded. */
 	struct incident gone;
 	struct host_problem problems[JOBS_HOST_PROBLEMS_MAX];
 	uint32_t problem_count;

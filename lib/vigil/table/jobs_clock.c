@@ -1,6 +1,7 @@
 /* jobs_clock: detects that the clock of a host has jumped, and adjusts the times of its jobs. */
 #include <string.h>
 
+#include "vigil/protocol/ping_record.h"
 #include "vigil/schedule/schedule.h"
 #include "vigil/table/jobs_impl.h"
 
@@ -184,6 +185,17 @@ static int64_t time_awake_ns(const struct host_entry *host, const struct heartbe
 	                  passed_ns);
 }
 
+/*
+ * Pings are lost during even the shortest restart of a server.  Such a restart must not replace a
+ * recent downtime, however, because jobs may still be catching up.
+ */
+static bool has_server_restarted(const struct host_entry *host, int64_t now_ns)
+{
+	return !host->is_current && strcmp(host->name, PING_HOST) == 0 &&
+	       now_ns - host->downtime_end_ns >
+	           jobs_clamp(host->downtime_end_ns - host->downtime_begin_ns, 0, JOBS_HOUR);
+}
+
 void heartbeat_compare_with_previous(struct heartbeat *hb, const struct jobs *j)
 {
 	const struct host_entry *host = jobs_find_host(j, hb->host);
@@ -207,7 +219,7 @@ void heartbeat_compare_with_previous(struct heartbeat *hb, const struct jobs *j)
 	shift_time_if_set(&hb->downtime_end_ns, jump_ns);
 	awake_ns = time_awake_ns(host, hb, passed_ns);
 	hb->unchecked_since_ns = awake_ns > CHECK_INTERVAL_MAX_NS ? host->time_ns : 0;
-	if (is_same_boot(host, hb) &&
+	if (is_same_boot(host, hb) && !has_server_restarted(host, hb->time_ns) &&
 	    (passed_ns < JOBS_DOWNTIME_NS || passed_ns - awake_ns < JOBS_MINUTE))
 		return;
 	/* The time of a boot is known, but the time at which a host woke up is not. */

@@ -163,6 +163,7 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 	host->source = hb->source;
 	host->uid = hb->uid;
 	host->is_resyncing = false;
+	host->is_current = true;
 	mute_limit(&host->local_mute, hb->time_ns);
 	incident_resolve(&host->gone, hb->received_ns, hb->received_ns < host_muted_until(host));
 	apply_heartbeat_problems(host, hb, jobs_may_be_at_limit(j, host));
