@@ -16,6 +16,9 @@
 struct month_offsets {
 	_Atomic int64_t wall_ns;
 	_Atomic int64_t boot_ns; /* for CLOCK_BOOTTIME and CLOCK_MONOTONIC */
+	/* The following members are for tests/vigil/model. */
+	_Atomic int64_t asleep_ns;  /* how far CLOCK_BOOTTIME is ahead of CLOCK_MONOTONIC */
+	_Atomic int64_t is_stopped; /* if not 0, the offsets are the times themselves */
 };
 
 /* A byte that month_clock sends to month_cron, which sends it back when the jobs have ended. */

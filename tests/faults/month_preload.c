@@ -66,13 +66,16 @@ int clock_gettime(clockid_t clock, struct timespec *ret)
 		break;
 	case CLOCK_MONOTONIC:
 	case CLOCK_MONOTONIC_COARSE:
+		offset_ns = offsets->boot_ns - offsets->asleep_ns;
+		break;
 	case CLOCK_BOOTTIME:
 		offset_ns = offsets->boot_ns;
 		break;
 	default:
 		return real_gettime(clock, ret);
 	}
-	if (real_gettime(CLOCK_MONOTONIC, ret) < 0)
+	*ret = (struct timespec){0};
+	if (!offsets->is_stopped && real_gettime(CLOCK_MONOTONIC, ret) < 0)
 		return -1;
 	*ret = add_offset(*ret, offset_ns);
 	return 0;
