@@ -12,7 +12,7 @@ setup() {
 }
 
 # corrections ARGUMENT...: prints the corrected lines of vigil crontab.
-corrections() { vigil crontab "$@" 2>&1 >/dev/null | sed -n '/even if a command fails/{n;p}'; }
+corrections() { vigil crontab "$@" 2>&1 >/dev/null | sed -n '/replace it with:/{n;p}'; }
 
 # as_cron STATUS FILE: runs a line as cron does, with a dump that exits with STATUS.
 as_cron() {
@@ -54,6 +54,12 @@ as_cron() {
 		bash --norc -c 'dump "a;b" | cat'
 		vigil run a -- sh -c "dump $HOME | cat" >log
 		vigil run a -- nice sh -ec 'dump || :'
+		vigil run a -- dump "it's" | gzip >db.gz%input
+		cd . && vigil run a -- dump | gzip >db.gz && next
+		vigil run a -- dump; next
+		dump; echo $? >>calls
+		dump || echo "status $?" >>calls
+		flock -n -E 75 lock -c 'dump | gzip >db.gz'
 	END
 }
 
@@ -74,6 +80,11 @@ as_cron() {
 		set -e; dump; next
 		bash -euo pipefail -c 'dump | gzip; next'
 		vigil run a -- dump 2>&1 | logger
+		vigil run a -- dump | tee log | mail -s dump root
+		vigil run a -- dump && vigil run b -- next
+		vigil run a -- dump || next
+		flock lock psql -c 'select 1; select 2'
+		runuser -u alice -- psql -c 'select 1; select 2'
 		vigil start b; dump; vigil end b $?
 		SHELL=/bin/bash
 		dump &>log
@@ -84,6 +95,41 @@ as_cron() {
 	END
 	run -0 corrections table
 	[ -z "$output" ]
+}
+
+@test "the correction of su keeps its options valid" {
+	corrections - >fixed <<<"@daily vigil run a -- su -s /bin/sh alice -c 'dump | gzip'"
+	grep -F "alice -s /bin/bash -c \"set -o pipefail; \"'dump | gzip'" fixed
+	[ -z "$(corrections fixed)" ]
+}
+
+@test "an EVERY that is missing or causes false alerts is corrected" {
+	cat >table <<-'END'
+		0 9 * * * vigil run a '0 2 * * *' -- x
+		0 2 * * 1-5 vigil run b 24h --grace 1h -- x%input
+		0 3 * * * vigil run c -- x
+		* * * * 1-5 vigil run d 1m -- x
+		0 9 * * * vigil run e '0 2 * * *' --grace 9h -- x
+		0 2 * * 1-5 vigil run f 24h -- x
+		0 2 * * 0,6 vigil run f 24h -- x
+		0 2 * * * vigil run g 24h -- x
+		0 2 * * * vigil run h '' -- x
+		0 2 * * * test -e on && vigil run i -- x
+		@reboot vigil run j -- x
+		TZ=Pacific/Marquesas
+		0 9 * * * vigil run k '0 9 * * *' --grace 1m -- x
+		0 9 * * * vigil run l '0 9 * * * localtime' -- x
+		CRON_TZ=Asia/Tokyo
+		0 9 * * * vigil run m '0 9 * * * Asia/Tokyo' -- x
+	END
+	TZ=Asia/Tokyo vigil crontab table 2>&1 | sed -n '/as EVERY/{n;p}' >fixed
+	diff - fixed <<-'END'
+		0 9 * * * vigil run a '0 9 * * *' -- x
+		0 2 * * 1-5 vigil run b '0 2 * * 1-5' --grace 1h -- x%input
+		0 3 * * * vigil run c '0 3 * * *' -- x
+		* * * * 1-5 vigil run d '* * * * 1-5' -- x
+		0 9 * * * vigil run k '0 9 * * * localtime' --grace 1m -- x
+	END
 }
 
 @test "a line with a DOS line end gets a warning instead of a garbled correction" {

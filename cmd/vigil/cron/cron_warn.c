@@ -1,17 +1,20 @@
 /* cron_warn: the warnings of vigil crontab about lines that will not work as expected. */
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/container_of.h"
 #include "base/hash.h"
+#include "base/text.h"
 #include "cron/cron_store.h"
 #include "cron/crontab_impl.h"
 #include "os/clock.h"
+#include "schedule_zone.h"
 #include "tool/out.h"
-#include "vigil/schedule/schedule.h"
 #include "vigil/table/jobs.h"
 
 /* ---- Lines that cron does not run. */
@@ -35,6 +38,79 @@ void cron_warn_about_schedules(const struct cron_table *t)
 		if (line.kind == CRONTAB_JOB && schedule_read_cron(line.when, &s, every, &e) < 0)
 			tool_warn("%s:%zu: %s", t->where, line.number, e.msg);
 	}
+}
+
+/* ---- Lines whose EVERY does not match their cron fields */
+
+#define STARTS_MAX (7 * 24 * 60) /* Enough to reach the weekend of a job that runs every minute. */
+
+/* Returns true if a job becomes late within a year although cron starts it at all times of `when`. */
+static bool is_late_between_starts(const struct cron_call *call, const struct schedule *when,
+                                   const struct span *tz)
+{
+	int64_t at_ns = schedule_next_ns(when, clock_wall_ns(), clock_utc_offset_s);
+	const int64_t first_ns = at_ns;
+	char text[SCHEDULE_CRON_MAX];
+	struct schedule every;
+	schedule_east *east;
+	uint64_t grace_ns;
+	struct err e;
+
+	snprintf(text, sizeof(text), "%.*s", (int)call->every.len, call->every.p);
+	if (schedule_zone_read(text, &every, &e) < 0 ||
+	    (call->is_delayed && schedule_has_fixed_times(&every)))
+		return false;
+	if (*every.calendar.zone == '\0' && tz != NULL && tz->len > 0)
+		snprintf(every.calendar.zone, CALENDAR_ZONE_MAX + 1, "%.*s", (int)tz->len, tz->p);
+	east = schedule_zone(&every);
+	snprintf(text, sizeof(text), "%.*s", (int)call->grace.len,
+	         call->grace.len > 0 ? call->grace.p : "");
+	for (int i = 0; i < STARTS_MAX && at_ns - first_ns < SCHEDULE_PERIOD_MAX_NS / 10; i++) {
+		const int64_t next_ns = schedule_next_ns(when, at_ns, clock_utc_offset_s);
+		const int64_t late_ns = next_ns - schedule_due_ns(&every, at_ns, east);
+
+		if (late_ns > 0 && (text_duration_ns(text, &grace_ns, &e) == 0
+		                        ? (uint64_t)late_ns > grace_ns
+		                        : late_ns > schedule_grace_ns(&every, at_ns, east)))
+			return true;
+		at_ns = next_ns;
+	}
+	return false;
+}
+
+static void warn_about_every(const struct resolved_call *p)
+{
+	const struct cron_call *call = p->call;
+	const struct span *tz = shell_env_find(call->env, span_str("TZ"));
+	const bool is_missing = call->every.len == 0;
+	char every[SCHEDULE_TEXT_MAX + 1];
+	struct span rest = p->line->text;
+	struct schedule when;
+	struct buf b = {0};
+	struct err e;
+
+	/* An empty EVERY is deliberate.  With CRON_TZ, the starts depend on which cron is installed. */
+	if (call->every.p == NULL || shell_is_listed(call->last_operand, " '' \"\" ") ||
+	    shell_env_find(call->env, span_str("CRON_TZ")) != NULL ||
+	    schedule_read_cron(p->line->when, &when, every, &e) < 0 ||
+	    when.kind != SCHEDULE_FIELDS ||
+	    (is_missing ? call->is_conditional : !is_late_between_starts(call, &when, tz)))
+		return;
+	tool_warn("%s:%zu: '%.*s' %s; use the line's schedule as EVERY", p->table->where,
+	          p->line->number, (int)call->name.len, call->name.p,
+	          is_missing ? "is never late after its first run"
+	                     : "will be late before cron starts it");
+	if (!span_has_prefix(p->line->command, call->head))
+		return;
+	span_take(&rest, (size_t)(p->line->command.p - rest.p) + call->head.len);
+	buf_add(&b, p->line->text.p,
+	        p->line->text.len - rest.len - (is_missing ? 0 : call->last_operand.len));
+	buf_add_str(&b, is_missing ? " " : "");
+	crontab_put_every(&b, &when, every, tz != NULL ? CRONTAB_TZ : CRONTAB_NO_ZONE);
+	b.len -= b.len > 0;
+	buf_add(&b, rest.p, rest.len);
+	cron_print_correction(&b);
+	buf_done(&b);
 }
 
 /* ---- Matching wrapped lines with the checks that collect their runs */
@@ -165,7 +241,7 @@ static void warn_if_not_collected(struct line_review *r, const struct resolved_c
 	buf_done(&why);
 }
 
-static void warn_if_name_shared(const struct line_review *r, const struct resolved_call *p)
+static void warn_about_name_or_every(const struct line_review *r, const struct resolved_call *p)
 {
 	const struct named_line *lines = (const void *)r->names.data;
 	const struct named_line own = make_named_line(p);
@@ -182,6 +258,8 @@ static void warn_if_name_shared(const struct line_review *r, const struct resolv
 		          (int)p->call->name.len, p->call->name.p);
 		return;
 	}
+	/* Only a job with a single line gets here, because several lines may add up to EVERY. */
+	warn_about_every(p);
 }
 
 static void warn_if_checked_twice(const struct line_review *r, const struct resolved_call *p)
@@ -203,7 +281,7 @@ static void warn_about_call(struct call_finder *f, const struct resolved_call *p
 	if (p->call->verb != CRON_CHECK && p->call->verb != CRON_END)
 		warn_if_not_collected(r, p);
 	if (p->call->verb == CRON_RUN && p->call->name.len > 0)
-		warn_if_name_shared(r, p);
+		warn_about_name_or_every(r, p);
 	if (p->call->verb == CRON_CHECK && !p->call->is_conditional && *p->store != '\0')
 		warn_if_checked_twice(r, p);
 }
@@ -213,6 +291,9 @@ void cron_warn_about_wrapped_lines(const struct cron_sources *s, const struct cr
 {
 	struct line_review r = {.finder = {.root = root, .on_call = record_vigil_call}};
 
+	/* cron uses the zone of the host, not that of this user. */
+	unsetenv("TZ");
+	tzset();
 	cron_store_host_path(r.host_store);
 	for (size_t i = 0; i < s->table_count; i++)
 		if (s->tables[i].ignored == NULL)

@@ -118,32 +118,46 @@ static int wrap_job_line(struct buf *b, const struct crontab *c, const struct cr
 	return crontab_wrap(b, line, &how, e);
 }
 
+void cron_print_correction(const struct buf *line)
+{
+	struct buf shown = {0};
+
+	out_check_memory(line);
+	/* Another user's line must not send escape sequences to the terminal. */
+	output_text_put(&shown, buf_span(line), &(struct output_format){.lines_max = 1});
+	if (shown.len > 0)
+		tool_stderr_line(shown.data, shown.len - 1);
+	buf_done(&shown);
+}
+
 void cron_warn_if_failure_hidden(const struct cron_table *t, const struct crontab *c,
                                  const struct crontab_line *line, const char *name)
 {
+	const struct span script = cron_command_partly_monitored(line->command);
+	const struct span shell = c->shell.p != NULL ? c->shell : span_str(CRONTAB_SHELL);
 	struct buf wrapped = {0}, corrected = {0};
-	struct span text = line->text;
 	struct err ignored;
 
-	if (*name != '\0' && wrap_job_line(&wrapped, c, line, name, &ignored) >= 0)
-		text = buf_span(&wrapped);
-	text.len -= line->input.len;
+	if (script.len > 0) {
+		buf_printf(&wrapped, "%.*s%.*s -c '", (int)(script.p - line->text.p), line->text.p,
+		           (int)shell.len, shell.p);
+		shell_put_escaped(&wrapped, script);
+		buf_add_char(&wrapped, '\'');
+	} else if (*name != '\0' && wrap_job_line(&wrapped, c, line, name, &ignored) >= 0) {
+		wrapped.len -= line->input.len;
+	} else if (line->kind == CRONTAB_JOB) {
+		buf_add(&wrapped, line->text.p, line->text.len - line->input.len);
+	}
 	if (shell_find_text(line->command, "\r") != NULL) {
 		tool_warn(
 		    "%s:%zu: the command has a carriage return; save the file with Unix line ends",
 		    t->where, line->number);
-	} else if (line->kind == CRONTAB_JOB && cron_command_put_corrected(&corrected, text)) {
+	} else if (cron_command_put_corrected(&corrected, buf_span(&wrapped)) || script.len > 0) {
 		buf_add(&corrected, line->input.p, line->input.len);
-		out_check_memory(&corrected);
-		tool_warn("%s:%zu: this line exits with status 0 even if a command fails; replace "
-		          "it with:",
-		          t->where, line->number);
-		/* Another user's line must not send escape sequences to the terminal. */
-		buf_clear(&wrapped);
-		output_text_put(&wrapped, buf_span(&corrected),
-		                &(struct output_format){.lines_max = 1});
-		if (wrapped.len > 0)
-			tool_stderr_line(wrapped.data, wrapped.len - 1);
+		tool_warn("%s:%zu: this line %s; replace it with:", t->where, line->number,
+		          script.len > 0 ? "runs a part of its job outside vigil"
+		                         : "exits with status 0 even if a command fails");
+		cron_print_correction(&corrected);
 	}
 	buf_done(&wrapped);
 	buf_done(&corrected);

@@ -61,6 +61,9 @@ void cron_wrap_table(const struct cron_sources *s, struct cron_table *t);
 void cron_warn_if_failure_hidden(const struct cron_table *t, const struct crontab *c,
                                  const struct crontab_line *line, const char *name);
 
+/* Prints a corrected line on stderr. */
+void cron_print_correction(const struct buf *line);
+
 /* ---- cron_warn.c */
 
 /*

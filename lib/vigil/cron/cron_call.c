@@ -120,10 +120,14 @@ static size_t parse_vigil_call(struct call_scan *s, const struct simple_command 
 	size_t operands = 0;
 
 	for (; i < c->count && !word_equals(c->value[i], "--"); i++)
-		if (*c->raw[i].p == '-')
+		if (*c->raw[i].p == '-') {
 			parse_call_option(c, &i, &call);
-		else if (operands < 3)
+		} else if (operands < 3) {
 			operand[operands++] = c->value[i];
+			call.last_operand = c->raw[i];
+			call.head =
+			    (struct span){s->text, (size_t)(c->raw[i].p - s->text) + c->raw[i].len};
+		}
 	call.name = operand[1];
 	call.every = operand[2];
 	call.env = &s->env;

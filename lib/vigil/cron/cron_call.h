@@ -29,6 +29,11 @@ struct cron_call {
 	enum cron_verb verb;
 	/* If these operands are missing, the span is empty but its pointer is not NULL. */
 	struct span name, every;
+	/*
+	 * The command up to the end of the last of these operands, and that operand as written.  In a
+	 * nested script or after one of cron's escapes, `head` is not a prefix of the command.
+	 */
+	struct span head, last_operand;
 	struct span grace, fails;
 	struct span store;           /* The argument of -s. */
 	const struct shell_env *env; /* The environment that vigil will see. */

@@ -265,6 +265,37 @@ static bool does_work(const struct list_part *part)
 	return !part->is_simple || !shell_is_listed(shell_base_name(part->word[0]), minor_commands);
 }
 
+/* Commands that only format or record the result of a job. */
+static const char logging_commands[] =
+    " tee ts cat tail head grep sed awk systemd-cat ifne touch exit } ) ";
+
+struct span cron_command_partly_monitored(struct span command)
+{
+	struct span rest = command, script = {0}, previous = {0};
+	bool has_work = false, is_conditional = false;
+
+	for (struct shell_token t; shell_next_token(&rest, &t); previous = t.text) {
+		const struct span name = shell_base_name(t.text);
+
+		/* In these lines, a new shell would change which commands run or their variables. */
+		if (shell_is_listed(t.text, script.p == NULL ? " ( { ; || & . source "
+		                            : is_conditional ? " ; || & "
+		                                             : " & "))
+			return (struct span){0};
+		if (script.p != NULL)
+			has_work |= shell_is_listed(previous, " && | ; ") &&
+			            !shell_is_listed(name, minor_commands) &&
+			            !shell_is_listed(name, reporting_commands) &&
+			            !shell_is_listed(name, logging_commands);
+		else if (shell_is_listed(previous, " -- "))
+			script = (struct span){t.text.p, t.text.len + rest.len};
+		is_conditional |= script.p == NULL && t.kind == SHELL_AND;
+	}
+	has_work &= shell_find_text(command, "vigil run ") != NULL &&
+	            shell_find_text(script, "vigil ") == NULL && !shell_has_any(script, " $? ");
+	return has_work && can_tokenize_command(command) ? script : (struct span){0};
+}
+
 static bool only_succeeds(const struct list_part *part)
 {
 	return shell_is_listed(shell_base_name(part->word[0]), " true : ") ||
@@ -309,7 +340,9 @@ static bool put_corrected_list(struct buf *b, struct span rest, bool has_errexit
 			is_changed = is_done = true;
 		} else if (is_hidden && part.end == SHELL_SEMICOLON &&
 		           !shell_is_listed(next.word[0], " exit exec ")) {
-			buf_add_str(b, " || failed=$?;");
+			buf_add_str(b, shell_has_any(next.text, " $? ")
+			                   ? " || { failed=$?; (exit $failed); };"
+			                   : " || failed=$?;");
 			saves_status = true;
 		} else {
 			buf_add(b, end, (size_t)(next.text.p - end));
@@ -339,13 +372,28 @@ static bool put_portable_redirections(struct buf *b, struct span rest)
 	return is_changed;
 }
 
+/* A script that does more with a status than print it has its own error handling. */
+static bool handles_status(struct span rest)
+{
+	for (struct list_part part; (part = next_list_part(&rest)).text.len > 0;)
+		if (shell_has_any(part.text, " PIPESTATUS ") ||
+		    (shell_has_any(part.text, " $? ") &&
+		     !shell_is_listed(part.word[0], " echo printf logger ")))
+			return true;
+	return false;
+}
+
+/* Programs that take an operand, and pass the argument of -c to a shell that may be bash. */
+#define SHELL_STARTERS " flock su runuser "
+
 /* Appends the corrected form of "SHELL ... -c WORD".  Returns true if the call hides a failure. */
 /* NOLINTNEXTLINE(misc-no-recursion): CRONTAB_COMMAND_MAX bounds the depth. */
 static bool put_corrected_call(struct buf *b, struct span shell, struct span flag, struct span word)
 {
 	static const struct shell_env no_variables;
 	const struct span options = {shell.p + shell.len, (size_t)(word.p - shell.p) - shell.len};
-	const bool is_bash = shell_is_listed(shell_base_name(shell), " bash zsh ksh mksh ");
+	const struct span name = shell_base_name(shell);
+	const bool is_bash = shell_is_listed(name, SHELL_STARTERS "bash zsh ksh mksh ");
 	char text[CRONTAB_COMMAND_MAX];
 	const struct span script = shell_expand(word, &no_variables, text, sizeof(text));
 	/* If the outer shell expands variables in the script, only the options can be corrected. */
@@ -360,13 +408,18 @@ static bool put_corrected_call(struct buf *b, struct span shell, struct span fla
 	bool uses_list;
 
 	is_changed |= put_portable_redirections(&portable, buf_span(&nested)) && !is_bash;
-	/* A script that reads a status has its own error handling. */
-	uses_list = portable.len > 0 && !shell_has_any(word, " $? PIPESTATUS ") &&
+	uses_list = portable.len > 0 && !handles_status(script) &&
 	            put_corrected_list(&list, buf_span(&portable), has_errexit);
 	if (adds_pipefail && !is_bash)
 		shell = span_str("/bin/bash");
-	buf_printf(b, "%.*s%.*s%s%.*s ", (int)shell.len, shell.p, (int)(flag.p - options.p),
-	           options.p, adds_pipefail ? "-o pipefail " : "", (int)flag.len, flag.p);
+	buf_printf(b, "%.*s%.*s", (int)shell.len, shell.p, (int)(flag.p - options.p), options.p);
+	/* su passes no options to the shell, so the script itself must set pipefail. */
+	if (adds_pipefail && shell_is_listed(name, " su runuser "))
+		buf_printf(b, "-s /bin/bash %.*s \"set -o pipefail; \"", (int)flag.len, flag.p);
+	else
+		buf_printf(b, "%s%s%.*s ",
+		           adds_pipefail && shell_is_listed(name, " flock ") ? "/bin/bash " : "",
+		           adds_pipefail ? "-o pipefail " : "", (int)flag.len, flag.p);
 	if (is_changed || uses_list) {
 		buf_add_char(b, '\'');
 		shell_put_escaped(b, buf_span(uses_list ? &list : &portable));
@@ -386,18 +439,26 @@ bool cron_command_put_corrected(struct buf *b, struct span command)
 {
 	struct span rest = command, shell = {0}, flag = {0};
 	struct shell_token t;
-	bool is_changed = false;
+	bool is_changed = false, takes_operand = false;
 
 	for (; can_tokenize_command(command) && shell_next_token(&rest, &t); flag = t.text)
-		if (shell.len > 0 && t.kind == SHELL_WORD && shell_is_script_option(flag)) {
+		if (shell.len > 0 && t.kind == SHELL_WORD && shell_is_script_option(flag) &&
+		    !span_has_prefix(rest, span_str(" -s "))) {
 			buf_add(b, command.p, (size_t)(shell.p - command.p));
 			is_changed |= put_corrected_call(b, shell, flag, t.text);
 			command = rest;
 			shell.len = 0;
-		} else if (shell_is_listed(shell_base_name(t.text), SHELL_NAMES)) {
+		} else if (shell_is_listed(flag, " -s --shell ") &&
+		           shell_has_any(shell, " su runuser ")) {
+			continue;
+		} else if (*t.text.p != '-' && shell_is_listed(shell_base_name(t.text),
+		                                               SHELL_NAMES "flock su runuser ")) {
 			shell = t.text;
-		} else if (*t.text.p != '-' && !shell_is_listed(t.text, " pipefail errexit ")) {
-			shell.len = 0;
+			takes_operand = shell_is_listed(shell_base_name(shell), SHELL_STARTERS);
+		} else if (strchr("-0123456789", *t.text.p) == NULL &&
+		           !shell_is_listed(t.text, " pipefail errexit ")) {
+			shell.len = takes_operand ? shell.len : 0;
+			takes_operand = false;
 		}
 	buf_add(b, command.p, command.len);
 	return is_changed;

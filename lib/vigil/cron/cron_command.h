@@ -42,6 +42,12 @@ struct span cron_command_stderr_redirection(struct span command, bool is_bash);
 bool cron_command_put_corrected(struct buf *b, struct span command);
 
 /*
+ * Returns the "a && b" of "vigil run NAME -- a && b", of which vigil sees only a.  The result is
+ * empty if the other commands only log or report, or cannot be moved into a script.
+ */
+struct span cron_command_partly_monitored(struct span command);
+
+/*
  * Appends the script of "/PATH/sh -c SCRIPT" with "***" for each recognizable secret.  Appends
  * nothing for any other command, because a shell has already expanded variables such as $TOKEN in
  * its arguments.  Defined in shown_command.c.

@@ -235,12 +235,8 @@ static void put_period_argument(struct buf *b, int64_t ns)
 		buf_printf(b, "%lldm", (long long)minutes);
 }
 
-/*
- * Appends the EVERY argument and a blank.  Cron fields that vigil cannot use are replaced by a
- * period.
- */
-static void put_every_argument(struct buf *b, const struct schedule *s, const char *every,
-                               enum crontab_zone zone)
+void crontab_put_every(struct buf *b, const struct schedule *s, const char *every,
+                       enum crontab_zone zone)
 {
 	if (zone == CRONTAB_TZ && strchr(every, ' ') != NULL &&
 	    strlen(every) + strlen(" localtime") <= SCHEDULE_TEXT_MAX)
@@ -292,7 +288,7 @@ int crontab_wrap(struct buf *b, const struct crontab_line *job, const struct cro
 		           (int)errors.len, errors.p);
 	buf_printf(b, "%s run %s ", how->program, how->name);
 	if (has_every)
-		put_every_argument(b, &s, every, how->zone);
+		crontab_put_every(b, &s, every, how->zone);
 	put_shell_c_command(b, shell, script, errors);
 	if (errors.len > 0 && !opens_log_first)
 		buf_printf(b, " %.*s", (int)errors.len, errors.p);

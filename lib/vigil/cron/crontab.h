@@ -22,6 +22,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "vigil/cron/shell_words.h"
+#include "vigil/schedule/schedule.h"
 
 #define CRONTAB_SIZE_MAX    (4u << 20) /* Largest crontab, in bytes. */
 /* Maximum number of bytes of command and input.  cron rejects a crontab with a longer line. */
@@ -78,6 +79,13 @@ bool crontab_next(struct crontab *c, struct crontab_line *ret);
  * is not a job.  `env` holds the crontab's variables, or is NULL.
  */
 bool crontab_is_monitored(struct span command, const struct shell_env *env);
+
+/*
+ * Appends the EVERY argument for the results of schedule_read_cron(), and a blank.  Cron fields that
+ * vigil cannot use are replaced by a period.
+ */
+void crontab_put_every(struct buf *b, const struct schedule *s, const char *every,
+                       enum crontab_zone zone);
 
 enum crontab_wrapped {
 	CRONTAB_WRAPPED,
