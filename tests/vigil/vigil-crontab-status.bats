@@ -55,7 +55,7 @@ as_cron() {
 		vigil run a -- sh -c "dump $HOME | cat" >log
 		vigil run a -- nice sh -ec 'dump || :'
 		vigil run a -- dump "it's" | gzip >db.gz%input
-		cd . && vigil run a -- dump | gzip >db.gz && next
+		cd "$PWD" && vigil run a -- next && dump | gzip >db.gz
 		vigil run a -- dump; next
 		dump; echo $? >>calls
 		dump || echo "status $?" >>calls
@@ -122,13 +122,13 @@ as_cron() {
 		CRON_TZ=Asia/Tokyo
 		0 9 * * * vigil run m '0 9 * * * Asia/Tokyo' -- x
 	END
-	TZ=Asia/Tokyo vigil crontab table 2>&1 | sed -n '/as EVERY/{n;p}' >fixed
+	TZ=Asia/Tokyo vigil crontab table 2>&1 | sed -n 's/.*; write: //p' >fixed
 	diff - fixed <<-'END'
-		0 9 * * * vigil run a '0 9 * * *' -- x
-		0 2 * * 1-5 vigil run b '0 2 * * 1-5' --grace 1h -- x%input
-		0 3 * * * vigil run c '0 3 * * *' -- x
-		* * * * 1-5 vigil run d '* * * * 1-5' -- x
-		0 9 * * * vigil run k '0 9 * * * localtime' --grace 1m -- x
+		vigil run a '0 9 * * *' ...
+		vigil run b '0 2 * * 1-5' ...
+		vigil run c '0 3 * * *' ...
+		vigil run d '* * * * 1-5' ...
+		vigil run k '0 9 * * * localtime' ...
 	END
 }
 

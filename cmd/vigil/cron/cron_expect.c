@@ -300,7 +300,7 @@ static void read_all_job_lines(struct crontab_sync *x, const char *store_path)
 	                   (realpath(host_store, real) != NULL && strcmp(real, x->real_path) == 0);
 	sources_read_system_tables(&x->reader);
 	if (geteuid() == 0)
-		sources_read_user_tables(&x->reader, CRON_SPOOL);
+		sources_read_dir(&x->reader, CRON_SPOOL, true);
 	else
 		cron_own_read(&x->reader, x->store->dir);
 	if (x->lines.len > 0)

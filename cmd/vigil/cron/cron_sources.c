@@ -15,7 +15,6 @@
 #include "os/proc/coproc.h"
 #include "os/untrusted.h"
 #include "vigil.h"
-#include "vigil/cron/crontab.h"
 
 #define CRONTAB_WAIT_NS (10 * CLOCK_NS_PER_SEC)
 
@@ -142,8 +141,7 @@ static void read_crontab_file(struct table_reader *r, int dir, const char *name,
 	file_close(&io_os, fd);
 }
 
-/* Reads all crontabs in a directory.  If of_users is true, each file is named after its user. */
-static void read_crontab_dir(struct table_reader *r, const char *dir, bool of_users)
+void sources_read_dir(struct table_reader *r, const char *dir, bool of_users)
 {
 	char path[PATH_MAX];
 	char where[PATH_MAX + NAME_MAX + 1];
@@ -166,12 +164,7 @@ void sources_read_system_tables(struct table_reader *r)
 
 	snprintf(path, sizeof(path), "%s/etc/crontab", r->root);
 	read_crontab_file(r, AT_FDCWD, path, path, false);
-	read_crontab_dir(r, "/etc/cron.d", false);
-}
-
-void sources_read_user_tables(struct table_reader *r, const char *dir)
-{
-	read_crontab_dir(r, dir, true);
+	sources_read_dir(r, "/etc/cron.d", false);
 }
 
 /* ---- All crontabs of a host */
@@ -206,16 +199,8 @@ out:
 	return r;
 }
 
-struct table_list {
-	struct table_reader reader;
-	struct cron_sources *sources;
-	bool warns;
-};
-
 void sources_add(struct cron_sources *s, const struct cron_table *t)
 {
-	if (s->tables == NULL)
-		s->tables = tool_alloc(CRON_TABLES_MAX, sizeof(*s->tables));
 	if (s->table_count == CRON_TABLES_MAX)
 		tool_dief(TOOL_DATA, "there are more than %d crontabs", CRON_TABLES_MAX);
 	s->tables[s->table_count++] = *t;
@@ -223,7 +208,7 @@ void sources_add(struct cron_sources *s, const struct cron_table *t)
 
 static void add_table_to_sources(struct table_reader *r, struct cron_table *t)
 {
-	struct cron_sources *s = container_of(r, struct table_list, reader)->sources;
+	struct cron_sources *s = container_of(r, struct cron_sources, reader);
 
 	/* Skip the user's own crontab if it has already been read with crontab -l. */
 	if (s->table_count > 0 && t->user != NULL && strcmp(s->tables[0].where, OWN_TABLE) == 0 &&
@@ -235,7 +220,7 @@ static void add_table_to_sources(struct table_reader *r, struct cron_table *t)
 
 static void warn_unreadable_table(struct table_reader *r, const char *where, const struct err *e)
 {
-	if (container_of(r, struct table_list, reader)->warns)
+	if (container_of(r, struct cron_sources, reader)->warns)
 		tool_warn("%s: %s", where, e->msg);
 }
 
@@ -243,24 +228,25 @@ void sources_find(struct cron_sources *s, const char *root, bool warns)
 {
 	/* The spool directories of Debian, SUSE and Red Hat. */
 	static const char *const spools[] = {CRON_SPOOL, "/var/spool/cron/tabs", "/var/spool/cron"};
-	struct table_list list = {
-	    {root, CRONTAB_SIZE_MAX, add_table_to_sources, warn_unreadable_table}, s, warns};
 	struct cron_table own = {0};
 	struct err e;
 
-	*s = (struct cron_sources){0};
+	*s = (struct cron_sources){.warns = warns};
+	s->tables = tool_alloc(CRON_TABLES_MAX, sizeof(*s->tables));
+	s->reader = (struct table_reader){root, CRONTAB_SIZE_MAX, add_table_to_sources,
+	                                  warn_unreadable_table};
 	if (*root == '\0' && sources_read_own_crontab(&own.text, &e) == 0) {
 		own.where = strdup_or_die(OWN_TABLE);
 		own.user = strdup_or_die(sources_own_user());
-		add_table_to_sources(&list.reader, &own);
+		add_table_to_sources(&s->reader, &own);
 	} else {
 		cron_table_done(&own);
 	}
-	sources_read_system_tables(&list.reader);
+	sources_read_system_tables(&s->reader);
 	/* Only root can read the crontabs of other users, so do not warn other users about them. */
-	list.warns &= geteuid() == 0 || *root != '\0';
+	s->warns &= geteuid() == 0 || *root != '\0';
 	for (size_t i = 0; i < COUNT(spools); i++)
-		sources_read_user_tables(&list.reader, spools[i]);
+		sources_read_dir(&s->reader, spools[i], true);
 	sources_find_timers(s, root);
 }
 

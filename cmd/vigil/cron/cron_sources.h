@@ -45,8 +45,8 @@ struct table_reader {
 
 /* Reads /etc/crontab and the files in /etc/cron.d, except for backups. */
 void sources_read_system_tables(struct table_reader *r);
-/* Reads the users' crontabs in a directory such as CRON_SPOOL. */
-void sources_read_user_tables(struct table_reader *r, const char *dir);
+/* Reads all crontabs in a directory.  If of_users is true, each file is named after its user. */
+void sources_read_dir(struct table_reader *r, const char *dir, bool of_users);
 
 struct cron_timer {
 	char *unit; /* The name of the unit, such as certbot.timer. */
@@ -61,6 +61,8 @@ struct cron_timer {
 };
 
 struct cron_sources {
+	struct table_reader reader;
+	bool warns; /* True if an unreadable crontab causes a warning. */
 	struct cron_table *tables;
 	size_t table_count;
 	struct cron_timer *timers;

@@ -239,37 +239,21 @@ static void resolve_call_store(struct call_finder *f, struct resolved_call *p)
 
 /* ---- Scanning the lines of a crontab */
 
-struct line_scan {
-	struct call_finder *finder;
-	struct resolved_call resolved;
-};
-
 static void resolve_and_report_call(const struct cron_call *call, void *arg)
 {
-	struct line_scan *scan = arg;
+	struct resolved_call *p = arg;
 
-	scan->resolved.call = call;
-	resolve_call_store(scan->finder, &scan->resolved);
-	scan->finder->on_call(scan->finder, &scan->resolved);
-}
-
-static void scan_crontab_line(struct line_scan *scan, const struct crontab *c)
-{
-	const struct resolved_call *p = &scan->resolved;
-	struct shell_env env = c->settings;
-
-	load_cron_user(scan->finder, cron_table_user(p->table, p->line));
-	if (shell_env_find(&env, span_str("HOME")) == NULL)
-		shell_env_add(&env, span_str("HOME"), span_str(p->user->home));
-	shell_env_add(&env, span_str("LOGNAME"), span_str(p->user->name));
-	cron_calls_each(p->line->command, &env, resolve_and_report_call, scan);
+	p->call = call;
+	resolve_call_store(p->finder, p);
+	p->finder->on_call(p->finder, p);
 }
 
 void cron_store_resolve_calls(struct call_finder *f, const struct cron_table *t)
 {
 	struct crontab c = cron_table_lines(t);
 	struct crontab_line line;
-	struct line_scan scan = {f, {.table = t, .line = &line, .user = &f->user}};
+	struct resolved_call p = {.finder = f, .table = t, .line = &line, .user = &f->user};
+	struct shell_env env;
 	bool is_in_variable = false;
 	size_t bytes = 0;
 
@@ -282,6 +266,11 @@ void cron_store_resolve_calls(struct call_finder *f, const struct cron_table *t)
 		     (!is_in_variable || memchr(line.command.p, '$', line.command.len) == NULL)))
 			continue;
 		bytes += line.command.len;
-		scan_crontab_line(&scan, &c);
+		load_cron_user(f, cron_table_user(t, &line));
+		env = c.settings;
+		if (shell_env_find(&env, span_str("HOME")) == NULL)
+			shell_env_add(&env, span_str("HOME"), span_str(f->user.home));
+		shell_env_add(&env, span_str("LOGNAME"), span_str(f->user.name));
+		cron_calls_each(line.command, &env, resolve_and_report_call, &p);
 	}
 }

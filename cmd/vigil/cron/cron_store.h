@@ -28,6 +28,7 @@ struct cron_user {
 };
 
 struct resolved_call {
+	struct call_finder *finder;
 	const struct cron_table *table;
 	const struct crontab_line *line;
 	const struct cron_call *call;

@@ -17,34 +17,11 @@
 #include "tool/out.h"
 #include "vigil/table/jobs.h"
 
-/* ---- Lines that cron does not run. */
-
-void cron_warn_about_schedules(const struct cron_table *t)
-{
-	struct crontab c = cron_table_lines(t);
-	char every[SCHEDULE_TEXT_MAX + 1];
-	struct crontab_line line;
-	struct schedule s;
-	struct err e;
-
-	while (crontab_next(&c, &line)) {
-		if (line.kind == CRONTAB_JOB && t->ignored != NULL) {
-			tool_warn("%s: cron ignores this file: %s", t->where, t->ignored);
-			return;
-		}
-		if (line.kind == CRONTAB_BAD && t->ignored == NULL)
-			tool_warn("%s:%zu: cron does not understand this line", t->where,
-			          line.number);
-		if (line.kind == CRONTAB_JOB && schedule_read_cron(line.when, &s, every, &e) < 0)
-			tool_warn("%s:%zu: %s", t->where, line.number, e.msg);
-	}
-}
-
 /* ---- Lines whose EVERY does not match their cron fields */
 
 #define STARTS_MAX (7 * 24 * 60) /* Enough to reach the weekend of a job that runs every minute. */
 
-/* Returns true if a job becomes late within a year although cron starts it at all times of `when`. */
+/* Returns true if a job becomes late within a year although cron starts it on time. */
 static bool is_late_between_starts(const struct cron_call *call, const struct schedule *when,
                                    const struct span *tz)
 {
@@ -82,34 +59,24 @@ static void warn_about_every(const struct resolved_call *p)
 {
 	const struct cron_call *call = p->call;
 	const struct span *tz = shell_env_find(call->env, span_str("TZ"));
-	const bool is_missing = call->every.len == 0;
 	char every[SCHEDULE_TEXT_MAX + 1];
-	struct span rest = p->line->text;
 	struct schedule when;
 	struct buf b = {0};
 	struct err e;
 
-	/* An empty EVERY is deliberate.  With CRON_TZ, the starts depend on which cron is installed. */
-	if (call->every.p == NULL || shell_is_listed(call->last_operand, " '' \"\" ") ||
-	    shell_env_find(call->env, span_str("CRON_TZ")) != NULL ||
+	/* With CRON_TZ, the starts depend on which cron is installed. */
+	if (call->every.p == NULL || shell_env_find(call->env, span_str("CRON_TZ")) != NULL ||
 	    schedule_read_cron(p->line->when, &when, every, &e) < 0 ||
 	    when.kind != SCHEDULE_FIELDS ||
-	    (is_missing ? call->is_conditional : !is_late_between_starts(call, &when, tz)))
+	    (call->has_every ? !is_late_between_starts(call, &when, tz) : call->is_conditional))
 		return;
-	tool_warn("%s:%zu: '%.*s' %s; use the line's schedule as EVERY", p->table->where,
-	          p->line->number, (int)call->name.len, call->name.p,
-	          is_missing ? "is never late after its first run"
-	                     : "will be late before cron starts it");
-	if (!span_has_prefix(p->line->command, call->head))
-		return;
-	span_take(&rest, (size_t)(p->line->command.p - rest.p) + call->head.len);
-	buf_add(&b, p->line->text.p,
-	        p->line->text.len - rest.len - (is_missing ? 0 : call->last_operand.len));
-	buf_add_str(&b, is_missing ? " " : "");
 	crontab_put_every(&b, &when, every, tz != NULL ? CRONTAB_TZ : CRONTAB_NO_ZONE);
-	b.len -= b.len > 0;
-	buf_add(&b, rest.p, rest.len);
-	cron_print_correction(&b);
+	out_check_memory(&b);
+	tool_warn("%s:%zu: this job %s; write: vigil run %.*s %.*s...", p->table->where,
+	          p->line->number,
+	          call->has_every ? "will be late before cron starts it"
+	                          : "is never late after its first run",
+	          (int)call->name.len, call->name.p, (int)b.len, b.data);
 	buf_done(&b);
 }
 
@@ -119,8 +86,8 @@ struct known_check {
 	uid_t uid;
 	enum cron_store_kind kind;
 	char store[PATH_MAX];
-	const char
-	    *where; /* The crontab or timer, or NULL if the check runs only on a condition. */
+	/* The crontab or timer, or NULL if the check runs only on a condition. */
+	const char *where;
 };
 
 struct named_line {

@@ -118,18 +118,6 @@ static int wrap_job_line(struct buf *b, const struct crontab *c, const struct cr
 	return crontab_wrap(b, line, &how, e);
 }
 
-void cron_print_correction(const struct buf *line)
-{
-	struct buf shown = {0};
-
-	out_check_memory(line);
-	/* Another user's line must not send escape sequences to the terminal. */
-	output_text_put(&shown, buf_span(line), &(struct output_format){.lines_max = 1});
-	if (shown.len > 0)
-		tool_stderr_line(shown.data, shown.len - 1);
-	buf_done(&shown);
-}
-
 void cron_warn_if_failure_hidden(const struct cron_table *t, const struct crontab *c,
                                  const struct crontab_line *line, const char *name)
 {
@@ -154,10 +142,16 @@ void cron_warn_if_failure_hidden(const struct cron_table *t, const struct cronta
 		    t->where, line->number);
 	} else if (cron_command_put_corrected(&corrected, buf_span(&wrapped)) || script.len > 0) {
 		buf_add(&corrected, line->input.p, line->input.len);
+		out_check_memory(&corrected);
 		tool_warn("%s:%zu: this line %s; replace it with:", t->where, line->number,
 		          script.len > 0 ? "runs a part of its job outside vigil"
 		                         : "exits with status 0 even if a command fails");
-		cron_print_correction(&corrected);
+		/* Another user's line must not send escape sequences to the terminal. */
+		buf_clear(&wrapped);
+		output_text_put(&wrapped, buf_span(&corrected),
+		                &(struct output_format){.lines_max = 1});
+		if (wrapped.len > 0)
+			tool_stderr_line(wrapped.data, wrapped.len - 1);
 	}
 	buf_done(&wrapped);
 	buf_done(&corrected);
@@ -203,7 +197,7 @@ void cron_wrap_table(const struct cron_sources *s, struct cron_table *t)
 		cron_warn_if_failure_hidden(t, &w.lines, &line, name);
 	}
 	out_check_memory(&w.out);
-	job_names_done(&w.names);
+	buf_done(&w.names.taken);
 	buf_done(&t->text);
 	t->text = w.out;
 }

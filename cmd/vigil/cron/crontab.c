@@ -115,14 +115,23 @@ static void list_found_job(struct job_list *l, const struct found_job *j)
 static void list_crontab_jobs(struct job_list *l, const struct cron_table *t, bool shows_user)
 {
 	struct crontab c = cron_table_lines(t);
-	char name[JOB_NAMES_LEN_MAX + 1];
+	char name[JOB_NAMES_LEN_MAX + 1], every[SCHEDULE_TEXT_MAX + 1];
 	struct crontab_line line;
+	struct schedule s;
+	struct err e;
 
-	cron_warn_about_schedules(t);
-	while (t->ignored == NULL && crontab_next(&c, &line)) {
+	while (crontab_next(&c, &line)) {
 		struct found_job j = {t->where, line.number,  line.user, line.when,
 		                      name,     line.command, NULL};
 
+		if (line.kind == CRONTAB_JOB && t->ignored != NULL) {
+			tool_warn("%s: cron ignores this file: %s", t->where, t->ignored);
+			return;
+		}
+		if (line.kind == CRONTAB_BAD && t->ignored == NULL)
+			tool_warn("%s:%zu: cron does not understand this line", j.where, j.line);
+		if (line.kind == CRONTAB_JOB && schedule_read_cron(line.when, &s, every, &e) < 0)
+			tool_warn("%s:%zu: %s", j.where, j.line, e.msg);
 		if (shows_user)
 			j.user = cron_table_user(t, &line);
 		if (cron_propose_name(&l->names, t, &c, &line, name))
@@ -142,14 +151,6 @@ static void warn_about_timer_schedule(const struct cron_timer *t)
 		schedule_zone_warn_if_over(&s, t->unit, t->when.data);
 }
 
-static void format_minutes(char *ret, size_t size, long long minutes)
-{
-	if (minutes < 60)
-		snprintf(ret, size, "%lldm", minutes);
-	else
-		snprintf(ret, size, "%lldh%lldm", minutes / 60, minutes % 60);
-}
-
 static void list_timer_job(struct job_list *l, const struct cron_timer *t)
 {
 	/* The name is based on the unit without its suffix, such as "certbot" for certbot.timer. */
@@ -167,7 +168,9 @@ static void list_timer_job(struct job_list *l, const struct cron_timer *t)
 		return;
 	if (t->is_calendar)
 		warn_about_timer_schedule(t);
-	format_minutes(grace, sizeof(grace), t->grace_minutes);
+	/* The precision 0 omits the hours if they are zero. */
+	snprintf(grace, sizeof(grace), "%.0d%s%dm", (int)(t->grace_minutes / 60),
+	         t->grace_minutes >= 60 ? "h" : "", (int)(t->grace_minutes % 60));
 	l->names.user = span_str("root");
 	if (job_names_make(&l->names, stem, j.when, name, &e) < 0)
 		tool_die(TOOL_OSERR, &e);
@@ -190,7 +193,7 @@ static void list_unmonitored_jobs(const struct cron_sources *s, const struct cro
 		list_timer_job(&l, &s->timers[i]);
 	if (l.count > 0)
 		table_print(&l.table);
-	job_names_done(&l.names);
+	buf_done(&l.names.taken);
 }
 
 /* ---- The command line */

@@ -61,15 +61,7 @@ void cron_wrap_table(const struct cron_sources *s, struct cron_table *t);
 void cron_warn_if_failure_hidden(const struct cron_table *t, const struct crontab *c,
                                  const struct crontab_line *line, const char *name);
 
-/* Prints a corrected line on stderr. */
-void cron_print_correction(const struct buf *line);
-
 /* ---- cron_warn.c */
-
-/*
- * Warns about a crontab that cron ignores, and about schedules that cron rejects or never reaches.
- */
-void cron_warn_about_schedules(const struct cron_table *t);
 
 /*
  * Warns about wrapped lines whose runs no vigil check will collect, and about lines that use the

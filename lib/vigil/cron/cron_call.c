@@ -23,6 +23,7 @@ struct call_scan {
 	size_t text_len;
 	cron_call_fn *fn;
 	void *arg;
+	int count;
 };
 
 struct simple_command {
@@ -40,11 +41,6 @@ static const char conditional_programs[] =
     "bulkhead ratelimit backoff span jlog tally ";
 static const char instant_builtins[] = " cd export umask ulimit : true set ";
 static const char printing_programs[] = " echo printf logger ";
-
-static bool word_equals(struct span word, const char *text)
-{
-	return span_is(word, span_str(text));
-}
 
 /*
  * Returns the last path component of word i.  That component is often known even if the whole path
@@ -100,7 +96,8 @@ static void parse_call_option(const struct simple_command *c, size_t *i, struct 
 	}
 	if (match_call_option(c, i, "--grace", &call->grace) ||
 	    match_call_option(c, i, "--fails", &call->fails) ||
-	    match_call_option(c, i, "--timeout", &ignored) || word_equals(word, "--no-output"))
+	    match_call_option(c, i, "--timeout", &ignored) ||
+	    shell_is_listed(word, " --no-output "))
 		return;
 	/* Skip a number after an unknown option, so that it is not mistaken for the job's name. */
 	if (*i + 1 < c->count && memchr(word.p, '=', word.len) == NULL &&
@@ -119,22 +116,21 @@ static size_t parse_vigil_call(struct call_scan *s, const struct simple_command 
 	struct span operand[3] = {{NULL, 0}, {"", 0}, {"", 0}};
 	size_t operands = 0;
 
-	for (; i < c->count && !word_equals(c->value[i], "--"); i++)
-		if (*c->raw[i].p == '-') {
+	for (; i < c->count && !shell_is_listed(c->value[i], " -- "); i++)
+		if (*c->raw[i].p == '-')
 			parse_call_option(c, &i, &call);
-		} else if (operands < 3) {
+		else if (operands < 3)
 			operand[operands++] = c->value[i];
-			call.last_operand = c->raw[i];
-			call.head =
-			    (struct span){s->text, (size_t)(c->raw[i].p - s->text) + c->raw[i].len};
-		}
+	call.has_every = operands == 3;
 	call.name = operand[1];
 	call.every = operand[2];
 	call.env = &s->env;
 	call.is_store_unknown |= s->env.is_incomplete;
-	for (call.verb = 0; call.verb < CRON_VERBS; call.verb++)
-		if (word_equals(operand[0], verbs[call.verb]))
-			s->fn(&call, s->arg);
+	while (call.verb < CRON_VERBS && !span_is(operand[0], span_str(verbs[call.verb])))
+		call.verb++;
+	s->count += call.verb < CRON_VERBS;
+	if (call.verb < CRON_VERBS && s->fn != NULL)
+		s->fn(&call, s->arg);
 	return i;
 }
 
@@ -156,10 +152,10 @@ static void apply_wrapper_effects(struct span name, struct span next, struct cro
 	if (shell_is_listed(name, transparent_programs)) {
 		/* The options of env can clear variables or change the directory. */
 		context->is_store_unknown |=
-		    word_equals(name, "env") && next.len > 0 && *next.p == '-';
+		    shell_is_listed(name, " env ") && next.len > 0 && *next.p == '-';
 	} else if (shell_is_listed(name, SHELL_NAMES)) {
 		/* Other options may start a login shell, whose profile can set any variable. */
-		context->is_store_unknown |= !word_equals(next, "-c") && !word_equals(next, "-ec");
+		context->is_store_unknown |= !shell_is_listed(next, " -c -ec ");
 	} else {
 		context->is_conditional = true;
 		context->is_store_unknown |= !shell_is_listed(name, conditional_programs);
@@ -171,15 +167,6 @@ static bool is_shell_script_argument(const struct simple_command *c, size_t i)
 {
 	return i > 0 && shell_is_script_option(c->raw[i - 1]) && c->value[i].p != NULL &&
 	       memchr(c->value[i].p, ' ', c->value[i].len);
-}
-
-/*
- * Returns true if the word is an option of a program such as nice, or the numeric argument of such
- * an option.
- */
-static bool is_option_or_number(struct span word)
-{
-	return *word.p == '-' || (*word.p >= '0' && *word.p <= '9');
 }
 
 /* Searches for calls of vigil from word i on.  Returns true if it has started a nested script. */
@@ -198,13 +185,13 @@ static bool scan_words_for_vigil(struct call_scan *s, const struct simple_comman
 			    (struct script_position){c->value[i], context, env_count};
 			return true;
 		}
-		if (word_equals(name, "vigil")) {
+		if (shell_is_listed(name, " vigil ")) {
 			i = parse_vigil_call(s, c, i + 1, context);
 			is_program = true;
 		} else if (is_program && shell_is_listed(name, printing_programs)) {
 			break;
 		} else if (!apply_shell_assignment(s, c->raw[i]) &&
-		           !is_option_or_number(c->raw[i]) &&
+		           strchr(SHELL_OPTION_OR_NUMBER, *c->raw[i].p) == NULL &&
 		           (is_program || shell_is_listed(name, SHELL_NAMES) ||
 		            shell_is_listed(name, " sudo su runuser ssh env "))) {
 			apply_wrapper_effects(name, next, &context);
@@ -225,7 +212,7 @@ static void apply_command_effects(struct script_position *script, struct span na
 	                           shell_is_listed(name, " if while until for case exit set ");
 	context->is_delayed |=
 	    name.len > 0 && end == SHELL_SEMICOLON && !shell_is_listed(name, instant_builtins);
-	context->has_changed_dir |= word_equals(name, "cd");
+	context->has_changed_dir |= shell_is_listed(name, " cd ");
 	context->is_store_unknown |= shell_is_listed(name, " . source eval unset ");
 }
 
@@ -248,7 +235,7 @@ static void scan_simple_command(struct call_scan *s, struct script_position *scr
 		first++;
 	if (first < c.count)
 		name = word_program_name(&c, first);
-	if (word_equals(name, "export")) {
+	if (shell_is_listed(name, " export ")) {
 		while (++first < c.count)
 			(void)apply_shell_assignment(s, c.raw[first]);
 	} else if (first < c.count && !scan_words_for_vigil(s, &c, first, env_count)) {
@@ -269,7 +256,7 @@ static struct span unescape_command(struct call_scan *s, struct span command)
 	return (struct span){s->text, s->text_len};
 }
 
-void cron_calls_each(struct span command, const struct shell_env *env, cron_call_fn *fn, void *arg)
+int cron_calls_each(struct span command, const struct shell_env *env, cron_call_fn *fn, void *arg)
 {
 	struct call_scan s = {.depth = 1, .fn = fn, .arg = arg};
 	const char *log_end = shell_find_text(command, CRON_AFTER_LOG);
@@ -292,4 +279,5 @@ void cron_calls_each(struct span command, const struct shell_env *env, cron_call
 			s.depth--;
 		}
 	}
+	return s.count;
 }

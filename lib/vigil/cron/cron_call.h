@@ -29,11 +29,7 @@ struct cron_call {
 	enum cron_verb verb;
 	/* If these operands are missing, the span is empty but its pointer is not NULL. */
 	struct span name, every;
-	/*
-	 * The command up to the end of the last of these operands, and that operand as written.  In a
-	 * nested script or after one of cron's escapes, `head` is not a prefix of the command.
-	 */
-	struct span head, last_operand;
+	bool has_every; /* True if EVERY is given, even if it is empty or unknown. */
 	struct span grace, fails;
 	struct span store;           /* The argument of -s. */
 	const struct shell_env *env; /* The environment that vigil will see. */
@@ -54,8 +50,9 @@ typedef void cron_call_fn(const struct cron_call *call, void *arg);
 
 /*
  * Calls fn for each call of vigil in a command, which still contains cron's backslash escapes.
- * `env` holds the variables that cron sets, or is NULL.
+ * `env` holds the variables that cron sets, or is NULL.  Returns the number of calls, for which
+ * fn may be NULL.
  */
-void cron_calls_each(struct span command, const struct shell_env *env, cron_call_fn *fn, void *arg);
+int cron_calls_each(struct span command, const struct shell_env *env, cron_call_fn *fn, void *arg);
 
 #endif

@@ -272,15 +272,16 @@ static const char logging_commands[] =
 struct span cron_command_partly_monitored(struct span command)
 {
 	struct span rest = command, script = {0}, previous = {0};
-	bool has_work = false, is_conditional = false;
+	/* After these tokens, a new shell would change which commands run or their variables. */
+	const char *unsafe = " ( { ; || & . source ", *unsafe_in_script = " & ";
+	bool has_work = false;
 
 	for (struct shell_token t; shell_next_token(&rest, &t); previous = t.text) {
 		const struct span name = shell_base_name(t.text);
 
-		/* In these lines, a new shell would change which commands run or their variables. */
-		if (shell_is_listed(t.text, script.p == NULL ? " ( { ; || & . source "
-		                            : is_conditional ? " ; || & "
-		                                             : " & "))
+		if (shell_is_listed(t.text, script.p == NULL ? unsafe : unsafe_in_script) ||
+		    (script.p == NULL && t.kind == SHELL_AND &&
+		     shell_assigned_name_len(previous) > 0))
 			return (struct span){0};
 		if (script.p != NULL)
 			has_work |= shell_is_listed(previous, " && | ; ") &&
@@ -289,7 +290,8 @@ struct span cron_command_partly_monitored(struct span command)
 			            !shell_is_listed(name, logging_commands);
 		else if (shell_is_listed(previous, " -- "))
 			script = (struct span){t.text.p, t.text.len + rest.len};
-		is_conditional |= script.p == NULL && t.kind == SHELL_AND;
+		else if (t.kind == SHELL_AND)
+			unsafe_in_script = " ; || & ";
 	}
 	has_work &= shell_find_text(command, "vigil run ") != NULL &&
 	            shell_find_text(script, "vigil ") == NULL && !shell_has_any(script, " $? ");
@@ -455,7 +457,7 @@ bool cron_command_put_corrected(struct buf *b, struct span command)
 		                                               SHELL_NAMES "flock su runuser ")) {
 			shell = t.text;
 			takes_operand = shell_is_listed(shell_base_name(shell), SHELL_STARTERS);
-		} else if (strchr("-0123456789", *t.text.p) == NULL &&
+		} else if (strchr(SHELL_OPTION_OR_NUMBER, *t.text.p) == NULL &&
 		           !shell_is_listed(t.text, " pipefail errexit ")) {
 			shell.len = takes_operand ? shell.len : 0;
 			takes_operand = false;

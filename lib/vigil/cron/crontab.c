@@ -1,5 +1,6 @@
 #include "vigil/cron/crontab.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <string.h>
 
@@ -9,14 +10,9 @@
 #include "vigil/cron/shell_words.h"
 #include "vigil/schedule/schedule.h"
 
-static bool is_crontab_blank(char c)
-{
-	return c == ' ' || c == '\t';
-}
-
 static struct span skip_crontab_blanks(struct span s)
 {
-	while (s.len > 0 && is_crontab_blank(*s.p))
+	while (s.len > 0 && isblank((unsigned char)*s.p))
 		s.p++, s.len--;
 	return s;
 }
@@ -26,7 +22,7 @@ static struct span next_crontab_word(struct span *rest)
 {
 	struct span word = {rest->p, 0};
 
-	while (word.len < rest->len && !is_crontab_blank(word.p[word.len]))
+	while (word.len < rest->len && !isblank((unsigned char)word.p[word.len]))
 		word.len++;
 	*rest = skip_crontab_blanks((struct span){rest->p + word.len, rest->len - word.len});
 	return word;
@@ -56,7 +52,7 @@ static bool parse_setting_line(struct span s, struct crontab_line *ret)
 
 	if (!next_quoted_text(&s, &name)) {
 		for (name = (struct span){s.p, 0}; name.len < s.len; name.len++)
-			if (s.p[name.len] == '=' || is_crontab_blank(s.p[name.len]))
+			if (s.p[name.len] == '=' || isblank((unsigned char)s.p[name.len]))
 				break;
 		s = skip_crontab_blanks((struct span){s.p + name.len, s.len - name.len});
 	}
@@ -67,7 +63,7 @@ static bool parse_setting_line(struct span s, struct crontab_line *ret)
 	if (next_quoted_text(&s, &quoted) && s.len == 0)
 		value = quoted;
 	else
-		while (value.len > 0 && is_crontab_blank(value.p[value.len - 1]))
+		while (value.len > 0 && isblank((unsigned char)value.p[value.len - 1]))
 			value.len--;
 	ret->kind = CRONTAB_SETTING;
 	ret->name = name;
@@ -174,18 +170,9 @@ static bool has_ping_url(struct span rest)
 	return false;
 }
 
-static void flag_vigil_call(const struct cron_call *call, void *arg)
-{
-	(void)call;
-	*(bool *)arg = true;
-}
-
 bool crontab_is_monitored(struct span command, const struct shell_env *env)
 {
-	bool has_call = false;
-
-	cron_calls_each(command, env, flag_vigil_call, &has_call);
-	return has_call || has_ping_url(command);
+	return cron_calls_each(command, env, NULL, NULL) > 0 || has_ping_url(command);
 }
 
 /* ---- Rewriting a line */
@@ -208,12 +195,12 @@ static void put_shell_c_command(struct buf *b, struct span shell, struct span co
 	struct span before = {command.p, (size_t)(errors.p - command.p)};
 
 	if (errors.len > 0 && rest.len == 0 && before.len > 1 &&
-	    is_crontab_blank(before.p[before.len - 1]) && before.p[before.len - 2] != '\\')
+	    isblank((unsigned char)before.p[before.len - 1]) && before.p[before.len - 2] != '\\')
 		before.len--;
 	buf_printf(b, "-- %.*s -c '", (int)shell.len, shell.p);
 	shell_put_escaped(b, before);
 	/* Without a blank, the words on either side of the removed redirection could merge. */
-	if (rest.len > 0 && !is_crontab_blank(*rest.p))
+	if (rest.len > 0 && !isblank((unsigned char)*rest.p))
 		buf_add_char(b, ' ');
 	shell_put_escaped(b, rest);
 	buf_add_char(b, '\'');

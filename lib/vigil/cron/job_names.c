@@ -257,11 +257,6 @@ static void derive_name_from_command(struct span command, struct name_text *ret,
 
 /* ---- Names that are in use */
 
-void job_names_done(struct job_names *n)
-{
-	buf_done(&n->taken);
-}
-
 void job_names_add(struct job_names *n, struct span name)
 {
 	buf_add(&n->taken, n->user.p, n->user.len);

@@ -20,10 +20,8 @@
 struct job_names { /* The names in use.  A zeroed struct is empty. */
 	/* The user to whom the next calls apply.  Each user has a separate set of names. */
 	struct span user;
-	struct buf taken;
+	struct buf taken; /* The caller frees this buffer. */
 };
-
-void job_names_done(struct job_names *n);
 
 /* Marks a name as in use by the current user. */
 void job_names_add(struct job_names *n, struct span name);

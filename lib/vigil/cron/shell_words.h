@@ -13,9 +13,11 @@
 #include "base/buf.h"
 #include "base/span.h"
 
-#define SHELL_VARIABLES_MAX 128
+#define SHELL_VARIABLES_MAX    128
 /* The shells that quote as sh(1) does, for shell_is_listed(). */
-#define SHELL_NAMES         " sh dash bash ksh mksh zsh ash "
+#define SHELL_NAMES            " sh dash bash ksh mksh zsh ash "
+/* The first characters of an option and of its numeric argument, as in nice -n 5. */
+#define SHELL_OPTION_OR_NUMBER "-0123456789"
 
 enum shell_token_kind {
 	SHELL_WORD,

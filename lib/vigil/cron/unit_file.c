@@ -1,6 +1,5 @@
 #include "vigil/cron/unit_file.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,12 +17,6 @@ static struct span trim_unit_blanks(struct span s)
 	return s;
 }
 
-/* Returns the next line without surrounding blanks, and advances *text past it. */
-static struct span next_unit_line(struct span *text)
-{
-	return trim_unit_blanks(span_cut(text, '\n'));
-}
-
 static bool is_unit_comment(struct span line)
 {
 	return line.len > 0 && (*line.p == '#' || *line.p == ';');
@@ -37,7 +30,7 @@ static void put_unit_value(struct buf *ret, struct span value, struct span *text
 		buf_add(ret, value.p, value.len);
 		buf_add_char(ret, ' ');
 		do
-			value = next_unit_line(text);
+			value = trim_unit_blanks(span_cut(text, '\n'));
 		while (is_unit_comment(value) && text->len > 0);
 	}
 	buf_add(ret, value.p, value.len);
@@ -49,7 +42,7 @@ void unit_file_get(struct buf *ret, struct span text, const char *section, const
 	bool inside = false;
 
 	while (text.len > 0) {
-		struct span line = next_unit_line(&text);
+		struct span line = trim_unit_blanks(span_cut(&text, '\n'));
 		struct span value = line;
 		const struct span name = span_cut(&value, '=');
 

@@ -78,7 +78,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	unit_file_get(&value, c.text, "Timer", "OnCalendar");
 	CHECK(!unit_file_get_seconds(c.text, "Timer", "AccuracySec", &seconds) || seconds >= 0);
 	buf_done(&value);
-	job_names_done(&names);
+	buf_done(&names.taken);
 	free(text);
 	return 0;
 }

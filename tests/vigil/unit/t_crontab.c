@@ -150,7 +150,7 @@ static void names_come_from_the_command(void **state)
 		assert_int_equal(
 		    job_names_make(&n, span_str(names[i][0]), span_str("@daily"), name, &e), 0);
 		assert_string_equal(name, names[i][1]);
-		job_names_done(&n);
+		buf_done(&n.taken);
 	}
 }
 
@@ -178,8 +178,8 @@ static void no_name_comes_twice(void **state)
 	assert_int_equal(
 	    job_names_make(&again, span_str("backup.sh"), span_str("@daily"), other, &e), 0);
 	assert_string_equal(other, name[1]);
-	job_names_done(&n);
-	job_names_done(&again);
+	buf_done(&n.taken);
+	buf_done(&again.taken);
 }
 
 /* ---- the wrapped line does the same ---- */
