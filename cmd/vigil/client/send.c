@@ -145,6 +145,8 @@ static int post_body_with_ca(struct sender *x, const char *ca, struct err *e)
 	x->status = http_in_status(reply);
 	if (x->status != 200) {
 		text = remote_reply_text(reply);
+		if (text.len > 0 && text.p[0] == '<')
+			text = span_str("an HTML page");
 		return err_set(e, EPROTO, "the server replied %u %s: %.*s", x->status,
 		               http_reason(x->status), (int)text.len, text.p);
 	}

@@ -108,7 +108,8 @@ int remote_set_reply_error(const struct remote *r, const struct http_in *reply, 
 	struct span text = remote_reply_text(reply);
 	const char *reason = http_reason(http_in_status(reply));
 
-	if (text.len == 0)
+	/* The HTML error page of a proxy says no more than its status. */
+	if (text.len == 0 || text.p[0] == '<')
 		text = span_str(reason);
 	return err_set(e, code, "'%s': %.*s (%u)", httpc_host(r->http), (int)text.len, text.p,
 	               http_in_status(reply));
