@@ -55,10 +55,10 @@ static bool is_vigil_table_file(int dir, const char *file)
 	return strcmp(file, "table") == 0 || strcmp(file, "uuids") == 0;
 }
 
-static bool is_pending_message(int dir, const char *file)
+static bool is_receiver_queue_file(int dir, const char *file)
 {
 	(void)dir;
-	return file[strspn(file, "0123456789")] == '\0';
+	return file[strspn(file, "0123456789")] == '\0' || strcmp(file, "history") == 0;
 }
 
 /*
@@ -122,7 +122,7 @@ const struct store_kind store_kinds[KIND_COUNT] = {
     [KIND_SERVER_MESSAGES] = {"vigil-server-messages", FORM_EVENTS, "vigil", "VIGIL_STORE",
                               .subpath = "/server/messages"},
     [KIND_SERVER_QUEUE] = {"vigil-server-queue", FORM_FILES, "vigil", "VIGIL_STORE",
-                           "/server/pending", .includes_file = is_pending_message,
+                           "/server/pending", .includes_file = is_receiver_queue_file,
                            .is_transient = true, .is_auxiliary = true},
     [KIND_FENCE] = {.name = "fence", .form = FORM_FENCE},
     [KIND_DLOCK] = {"dlock", FORM_FILES, "dlock", "DLOCK_STORE", .includes_file = is_lock_record,
