@@ -113,15 +113,13 @@ void targets_open(struct vigild *d, int64_t unused_s)
 	    .ca_file = tool_env("SHOAL_CA_FILE"), .route = proxy_env_route(), .stop = &t->stop};
 	t->receivers->warn = log_queue_event;
 	t->receivers->ctx = d;
-	dispatcher_open(t->receivers, d->store.dir);
+	dispatcher_open(t->receivers, &d->store);
 }
 
-/* Hands the messages in memory to `next`, which may be NULL. */
-static void close_receivers(struct dispatcher *old, struct dispatcher *next)
+static void close_receivers(struct dispatcher *old)
 {
-	for (struct receiver_queue *q = old->queues; q < old->queues + old->all.count; q++)
-		receiver_queue_move_held(q,
-		                         next != NULL ? dispatcher_find_queue(next, q->dir) : NULL);
+	for (size_t i = 0; i < old->all.count; i++)
+		receiver_queue_move_held(&old->queues[i], NULL);
 	dispatcher_close(old);
 	free(old);
 }
@@ -149,7 +147,8 @@ bool targets_follow_file(struct vigild *d)
 	}
 	t->file_error.code = 0;
 	targets_open(d, DISPATCHER_UNUSED_S);
-	close_receivers(old, t->receivers);
+	dispatcher_move_held(old, t->receivers);
+	close_receivers(old);
 	log_event(&d->service.serve.log, LOG_INFO, "the receivers file was read again", NULL, 0);
 	return true;
 }
@@ -211,7 +210,7 @@ void targets_stop(struct targets *t)
 
 void targets_close(struct targets *t)
 {
-	close_receivers(t->receivers, NULL);
+	close_receivers(t->receivers);
 }
 
 size_t targets_waiting(const struct targets *t)

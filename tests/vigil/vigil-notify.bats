@@ -160,7 +160,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	run -78 vigil check --no-host
 	receivers 'command cat >>got'
 	check
-	[ "$(jobs_in got)" = one ]
+	[ "$(jobs_in got)" = 'db1: one db1:' ]
 }
 
 @test "a new alert comes before reminders and resolutions, which a size limit may cut off" {
@@ -197,10 +197,10 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[ "$(jobs_in first), $(jobs_in second)" = 'one two, one two' ]
 	receivers
 	check
-	[[ $(vigil notify) == 'command-3: 1 message is pending'* ]]
+	[[ $(vigil notify) == 'command-3: 2 messages are pending'* ]]
 	touch -d '8 days ago' store/pending/*
 	run -0 check
-	[[ $output == *'command-3 no longer exists, so its pending messages (1) were discarded' ]]
+	[[ $output == *'command-3 no longer exists, so its pending messages (2) were discarded' ]]
 	[ -z "$(ls store/pending)" ]
 }
 
@@ -210,7 +210,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	receivers 'command cat >>one' 'SECRET cat >>two'
 	fail_job typo
 	run -78 --separate-stderr check
-	[[ $output == 'typo on db1 failed'* && $stderr == *'line 2: '* && $stderr != *SECRET* ]]
+	[[ $output == *'typo on db1 failed'* && $stderr == *'line 2: '* && $stderr != *SECRET* ]]
 	receivers 'command cat >>one' 'command cat >>two'
 	chmod 644 vigil-receivers
 	fail_job mode
@@ -218,7 +218,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[[ $output == *'has mode 0644'* ]]
 	chmod 600 vigil-receivers
 	check
-	[ "$(jobs_in one), $(jobs_in two)" = 'typo mode, typo mode' ]
+	[ "$(jobs_in one), $(jobs_in two)" = 'db1: typo mode db1:, db1: typo mode db1:' ]
 }
 
 @test "a message that cannot be stored is still sent" {

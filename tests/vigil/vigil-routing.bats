@@ -129,3 +129,94 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	wait_for 60 has_jobs late one
 	has_jobs got one
 }
+
+@test "the pending alerts of a changed or removed line are routed by the current lines" {
+	receivers 'job=db,web command false' 'job=lost command exit 2' 'job=x command cat >>x'
+	for job in db lost web; do fail_job $job; done
+	check
+	receivers 'job=web command cat >>web' 'job=db command cat >>db' 'job=x command cat >>x'
+	run -0 check
+	[[ $output == *'command-2 no longer exists, so its pending messages (1) were routed'* ]]
+	[ "$(sort db | jobs_in -), $(sort web | jobs_in -), $(jobs_in x)" = 'db lost, lost web, lost' ]
+}
+
+@test "a message that is routed again arrives unchanged and once, also after several edits" {
+	local save='command cat - "$VIGIL_JSON" >>'
+	receivers "${save}all" 'command exit 1' 'command exit 2' 'command exit 3'
+	run -1 vigil run one 24h -- sh -c 'echo "a \"ä\""; false'
+	fail_job two
+	vigil run two -- true
+	check
+	vigil run one -- true
+	check
+	receivers "${save}all" "${save}first" 'command exit 3'
+	check
+	receivers "${save}all" "${save}first" "${save}second"
+	check
+	cmp all first
+	cmp all second
+}
+
+@test "a server hands pending alerts to PagerDuty, which gets their resolutions despite a filter" {
+	receiver pager 202
+	pager="pagerduty $(printf %032d 0) url=http://$receiver/"
+	receivers 'command false'
+	serve
+	fails db1 one
+	wait_for 60 is_pending 1
+	receivers "$pager"
+	wait_for 60 grep -qs '"trigger".*"links":.*"href":"[^"]*job=one"' pager
+	receivers "$pager job=backup" 'command true'
+	{ word db1 && ended db1 a -50 1 1 && ended db1 a -40 1 0 && ended db1 one -30 1 0; } | report
+	wait_for 60 awk '/"resolve"/ { n++ } END { exit n != 2 }' pager
+	[ "$(grep -c '"trigger"' pager)" = 1 ]
+}
+
+@test "a check reports an invalid line once, and the corrected line gets only its own alerts" {
+	receivers 'command cat >>all' 'jobs=db command cat >>db'
+	for job in db web; do fail_job $job; done
+	for _ in 1 2; do run -78 check; done
+	grep '^db1: receivers: the file is invalid' all
+	receivers 'command cat >>all' 'job=db command cat >>db'
+	check
+	has_jobs all 'db1: db web db1:'
+	has_jobs db db
+}
+
+@test "the receivers of a host's jobs learn that it is gone and that it is back" {
+	local save='command echo $VIGIL_STATUS >>'
+	receivers "${save}all" "job=back* ${save}backup" "job=web ${save}web"
+	serve --silence 2s
+	{ word db1 && ended db1 backup -60 1 0; } | report
+	wait_for 60 has_jobs backup firing
+	word db1 | report
+	wait_for 60 grep -q resolved backup
+	wait_for 60 grep -q resolved all
+	[ ! -e web ]
+}
+
+@test "notify --test warns about a filter that is part of a command" {
+	receivers 'job=db command true' 'command true job=db'
+	run -0 --separate-stderr vigil notify --test
+	[[ $stderr == 'vigil: command-2: job= and host= select alerts only before'* ]]
+}
+
+@test "a receiver is reached through http_proxy only if the direct connection fails" {
+	receiver hook 200
+	# This is 127.0.0.1 in a form that is not exempt from the proxy.
+	receivers "slack http://2130706433:${receiver#*:}/hook"
+	receiver proxy 200
+	export http_proxy=http://$receiver no_proxy='' NO_PROXY=''
+	vigil notify --test
+	[ ! -s proxy ]
+	kill "${servers[0]}"
+	wait "${servers[0]}" || true
+	vigil notify --test
+	grep '^POST .*/hook' proxy
+}
+
+@test "ls shows the status of a proxy's error page, and not its HTML" {
+	receiver proxy '502 <html><title>502 Bad Gateway</title></html>'
+	SHOAL_TIMEOUT=1s run ! vigil ls -s "http://$receiver"
+	[[ $output == *502* && $output != *'<'* ]]
+}

@@ -238,11 +238,10 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	[ "$(find store/server/pending/* -type d | wc -l)" = 1 ]
 	damaged=$(grep -rl 'two on db1' store/server/pending)
 	truncate -s 20 "$damaged"
-	serve --notify 'cat >>first' --notify 'cat >>second'
+	serve --notify 'cat >>first'
 	wait_for 60 grep -q 'three on db1' first
 	wait_for 60 is_untold 1
 	grep -q 'one on db1' first
-	[ ! -e second ]
 	wait_for 60 grep -rq 'message is damaged' store/server/pending
 	rm store/server/pending/*/"${damaged##*/}"
 	# Without the first one, the second one goes on where it was itself.

@@ -410,7 +410,7 @@ int run_verb_check(struct opts *o)
 		tool_fail(&e);
 	snprintf(runs_dir, sizeof(runs_dir), "/proc/self/fd/%d", c.runs.shared_dir);
 	limits.runs_dir = c.runs.shared_dir >= 0 ? runs_dir : NULL;
-	pending_open(&c.receivers, c.receivers_file, c.store.dir);
+	pending_open(&c.receivers, c.receivers_file, &c.store);
 	limits.receivers = &c.receivers;
 	limits.problems = c.runs.problems;
 	limits.problem_count = c.runs.problem_count;

@@ -1,4 +1,5 @@
 /* notify: shows the messages that receivers have yet to accept, or sends them a test message. */
+#include <fnmatch.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -60,6 +61,10 @@ static int send_test_to_receiver(const struct receiver *to, struct alert test, s
 	struct buf message = {0};
 	int r;
 
+	if (to->kind == RECEIVER_COMMAND && (fnmatch("*[ \t]job=*", to->address, 0) == 0 ||
+	                                     fnmatch("*[ \t]host=*", to->address, 0) == 0))
+		tool_warn("%s: job= and host= select alerts only before the word 'command'",
+		          to->label);
 	test.is_unreported = true;
 	test.resolved_ns = test.since_ns;
 	notification_put(&message, &test, 1, "", test.since_ns);

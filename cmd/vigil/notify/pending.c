@@ -29,7 +29,7 @@ static void print_queue_event(void *ctx, enum queue_event event, const char *lab
 	tool_warn("%s%s%s%s", around_label[event][0], label, around_label[event][1], why);
 }
 
-void pending_open(struct dispatcher *d, const char *given, int store)
+void pending_open(struct dispatcher *d, const char *given, const struct job_store *store)
 {
 	char found[PATH_MAX];
 	const char *path =

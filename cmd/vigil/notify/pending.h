@@ -13,7 +13,7 @@
  * Reads the receivers from the file `given`, or else from the default file, and opens their queues.
  * Errors are only printed, because the check must still print its alerts.
  */
-void pending_open(struct dispatcher *d, const char *given, int store);
+void pending_open(struct dispatcher *d, const char *given, const struct job_store *store);
 /* Delivers the messages of all queues in parallel, and waits for the results. */
 void pending_deliver_and_close(struct dispatcher *d);
 

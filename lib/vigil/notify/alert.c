@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/count.h"
+#include "base/hash.h"
 #include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/utf8_cut.h"
@@ -18,21 +19,29 @@ struct label {
 	struct span value;
 };
 
+static const struct {
+	const char *name, *word;
+	bool is_warning;
+} kinds[INCIDENT_KINDS] = {
+    [INCIDENT_LATE] = {"JobLate", "late", false},
+    [INCIDENT_MISSED] = {"JobLate", "late", false},
+    [INCIDENT_HUNG] = {"JobHung", "hanging", false},
+    [INCIDENT_FAILED] = {"JobFailed", "failed", false},
+    [INCIDENT_FLAPPING] = {"JobFlapping", "flapping", true},
+    [INCIDENT_GONE] = {"HostGone", "gone", false},
+    [INCIDENT_LISTED] = {"HostTrouble", "in trouble", true},
+};
+
+const char *alert_word_for_name(const char *name)
+{
+	for (size_t i = 0; i < INCIDENT_KINDS; i++)
+		if (kinds[i].name != NULL && strcmp(kinds[i].name, name) == 0)
+			return kinds[i].word;
+	return kinds[INCIDENT_LISTED].word;
+}
+
 void alert_from_incident(struct alert *ret, const struct incident_ref *ref)
 {
-	static const struct {
-		const char *name, *word;
-		bool is_warning;
-	} kinds[INCIDENT_KINDS] = {
-	    [INCIDENT_LATE] = {"JobLate", "late", false},
-	    [INCIDENT_MISSED] = {"JobLate", "late", false},
-	    [INCIDENT_HUNG] = {"JobHung", "hanging", false},
-	    [INCIDENT_FAILED] = {"JobFailed", "failed", false},
-	    [INCIDENT_FLAPPING] = {"JobFlapping", "flapping", true},
-	    [INCIDENT_GONE] = {"HostGone", "gone", false},
-	    [INCIDENT_LISTED] = {"HostTrouble", "in trouble", true},
-	};
-
 	*ret = (struct alert){.name = kinds[ref->kind].name,
 	                      .word = kinds[ref->kind].word,
 	                      .severity = kinds[ref->kind].is_warning ? "warning" : "critical",
@@ -103,6 +112,22 @@ uint64_t alert_fingerprint(const struct alert *a)
 			hash =
 			    add_to_fingerprint(add_to_fingerprint(hash, span_str(l.name)), l.value);
 	}
+	return hash;
+}
+
+uint64_t alert_subject_hash(const struct alert *a)
+{
+	static const unsigned char zero_key[HASH_SIP_KEY_LEN];
+	const struct span parts[] = {a->host, a->user, a->job, a->note};
+	struct buf subject = {0};
+	uint64_t hash;
+
+	for (size_t i = 0; i < COUNT(parts); i++) {
+		buf_add(&subject, parts[i].p, parts[i].len);
+		buf_add_char(&subject, '\0');
+	}
+	hash = hash_sip(zero_key, subject.data, subject.len);
+	buf_done(&subject);
 	return hash;
 }
 

@@ -24,6 +24,8 @@
 #define ALERT_TITLE_MAX   200u /* Longest title, in bytes. */
 /* Maximum number of alerts in a webhook body, so that a notification fits into one event. */
 #define ALERT_BODY_MAX    4000u
+/* The summary of the resolution for a job or host that was removed. */
+#define ALERT_FORGOTTEN   "no longer monitored"
 
 /*
  * An alert, or a resolution if resolved_ns is set.  The spans are borrowed.  For a job, `host`,
@@ -39,6 +41,7 @@ struct alert {
 	struct span summary; /* A one-line description. */
 	struct span output;  /* The last lines of the run's output.  May be empty. */
 	struct span command; /* The job's command as printable text.  May be empty. */
+	struct span link;    /* Set only in a parsed notification. */
 	/*
 	 * True if the incident was resolved before its alert was sent.  The alert then fires only
 	 * so that users see it.
@@ -55,6 +58,9 @@ struct alert {
  * caller to set.
  */
 void alert_from_incident(struct alert *ret, const struct incident_ref *ref);
+
+/* Returns the `word` of the alerts that have this `name`. */
+const char *alert_word_for_name(const char *name);
 
 /* Replaces the borrowed spans of an alert with copies in the arena.  Fails with ENOMEM. */
 int alert_copy_texts(struct alert *a, struct arena *memory, struct err *e);
@@ -84,5 +90,10 @@ void alert_put_webhook(struct buf *b, const struct alert *alerts, size_t count, 
  * labels.
  */
 uint64_t alert_fingerprint(const struct alert *a);
+/*
+ * Returns a hash of the job or problem that an alert is about.  It leaves out the alert's name,
+ * because a late job that then fails gets a second alert but only one resolution.
+ */
+uint64_t alert_subject_hash(const struct alert *a);
 
 #endif

@@ -7,139 +7,29 @@
 #include "base/utf8_cut.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "vigil/table/jobs.h"
 
-/* The queue for messages from before the first valid receiver, which takes it over. */
+/* The queue for messages that may belong to an invalid line. */
 #define UNASSIGNED     "unassigned"
 /* A shorter outage of a receiver is not a problem.  `shoal doctor` has the same limit. */
 #define BROKEN_NS      (600 * CLOCK_NS_PER_SEC)
 #define BROKEN_PROBLEM "receiver"
+#define HISTORY_FILE   "history"
+#define HISTORY_MAX    (16384 * sizeof(struct history_entry))
 
-/* ---- Opening */
+/* Records that an alert was queued.  A lost entry can only cause a repeated alert. */
+struct history_entry {
+	uint64_t subject;
+	int64_t time_ns;
+};
 
-/* Returns the index of the receiver that has the hash in this name, or else all.count. */
-static size_t find_queue_owner(const struct dispatcher *d, const char *name)
-{
-	size_t i = 0;
-
-	while (i < d->all.count && strcmp(strchrnul(name, '.'), strchrnul(d->names[i], '.')) != 0)
-		i++;
-	return i;
-}
-
-/* Returns the name of the receiver's own queue or of a queue to take over, or else NULL. */
-static const char *find_existing_queue(const struct dispatcher *d, struct span names, size_t i)
-{
-	const char *replaced = NULL;
-
-	for (const char *name = NULL; span_next_name(names, &name);) {
-		const size_t owner = find_queue_owner(d, name);
-
-		if (owner == i)
-			return name;
-		if (strcmp(name, UNASSIGNED) == 0 ||
-		    (owner == d->all.count &&
-		     strncmp(name, d->names[i], strcspn(name, ".") + 1) == 0))
-			replaced = name;
-	}
-	return replaced;
-}
-
-static int open_or_take_over_queue(const struct dispatcher *d, size_t i, struct err *e)
-{
-	struct buf names = {0};
-	const char *existing, *name = d->names[i];
-	int queue;
-
-	if (file_list(&io_os, d->dir, &names, e) < 0)
-		return -1;
-	existing = find_existing_queue(d, buf_span(&names), i);
-	/* A full disk may refuse the new name, and the queue is then used under its old name. */
-	if (existing != NULL && strcmp(existing, name) != 0 &&
-	    io_os.renameat(d->dir, existing, d->dir, name) < 0)
-		name = existing;
-	queue = queue_dir_open(d->dir, name, existing == NULL, e);
-	queue_dir_remove_files(queue, ".tmp.");
-	/* The rate limit and the progress of the replaced receiver do not apply to the new one. */
-	if (existing != NULL && find_queue_owner(d, existing) != i) {
-		struct delivery_queue empty = {0};
-		struct queue_status s = queue_dir_read_status(queue, &empty);
-
-		s.retry_at_ns = 0;
-		s.warning[0] = '\0';
-		queue_dir_write_status(queue, &s, &empty);
-	}
-	buf_done(&names);
-	return queue;
-}
-
-struct receiver_queue *dispatcher_find_queue(struct dispatcher *d, int dir)
-{
-	struct stat wanted, st;
-
-	for (size_t i = 0; i < d->all.count && fstat(dir, &wanted) == 0; i++)
-		if (fstat(d->queues[i].dir, &st) == 0 && st.st_ino == wanted.st_ino)
-			return &d->queues[i];
-	return NULL;
-}
-
-static void remove_queue_if_unused(int queue, const char *name, void *arg)
-{
-	struct dispatcher *d = arg;
-	const size_t count = queue_dir_list(queue, NULL).count;
-	char label[RECEIVER_LABEL_SIZE], why[64];
-	struct stat st;
-
-	if (dispatcher_find_queue(d, queue) != NULL || fstat(queue, &st) < 0 ||
-	    clock_wall_ns() / CLOCK_NS_PER_SEC - st.st_mtim.tv_sec < d->unused_s)
-		return;
-	queue_dir_remove_files(queue, "");
-	snprintf(label, sizeof(label), "%.*s", (int)strcspn(name, "."), name);
-	snprintf(why, sizeof(why), "its pending messages (%zu) were discarded", count);
-	if (unlinkat(d->dir, name, AT_REMOVEDIR) == 0 && count > 0)
-		d->warn(d->ctx, QUEUE_EXPIRED, label, why);
-}
-
-void dispatcher_open(struct dispatcher *d, int store)
-{
-	struct err e;
-
-	d->dir =
-	    queue_dir_open(store, QUEUE_DIR_PARENT, d->all.count > 0 || d->is_file_invalid, &e);
-	for (size_t i = 0; i < d->all.count; i++) {
-		uintmax_t hash = receiver_hash(&d->all.list[i]);
-
-		/* The options of a server may repeat a destination. */
-		do
-			snprintf(d->names[i], QUEUE_DIR_NAME_SIZE, QUEUE_DIR_FORMAT,
-			         d->all.list[i].label, hash++);
-		while (find_queue_owner(d, d->names[i]) < i);
-	}
-	for (size_t i = 0; i < d->all.count; i++) {
-		const struct receiver *r = &d->all.list[i];
-
-		d->queues[i] = (struct receiver_queue){
-		    .dir = d->dir >= 0 ? open_or_take_over_queue(d, i, &e) : -1,
-		    .label = r->label,
-		    .warn = d->warn,
-		    .ctx = d->ctx,
-		    .delivery = d->delivery};
-		d->queues[i].delivery.receiver = r;
-		/* A full disk is reported as a problem of the host, and not once a minute. */
-		if (d->queues[i].dir < 0 && !file_is_full(&e))
-			d->warn(d->ctx, QUEUE_NOT_OPENED, r->label, e.msg);
-	}
-	if (!d->is_file_invalid)
-		queue_dir_each(d->dir, remove_queue_if_unused, d);
-}
-
-void dispatcher_close(struct dispatcher *d)
-{
-	for (size_t i = 0; i < d->all.count; i++)
-		receiver_queue_close(&d->queues[i]);
-	file_close(&io_os, d->dir);
-	receiver_list_done(&d->all);
-}
+struct alert_batch {
+	const struct alert *alerts;
+	size_t count;
+	const char *url;
+	int64_t time_ns;
+	/* The id of a message that is routed again, or 0.  Unlike times, ids never decrease. */
+	int64_t old_id;
+};
 
 /* ---- Routing */
 
@@ -153,62 +43,127 @@ static bool is_alert_about(const struct dispatcher *d, const struct alert *a,
 	       span_is(note, span_str(r->label));
 }
 
+/* The jobs of a host that is gone get no alerts of their own. */
+static bool matches_job_of_gone_host(const struct jobs *j, const struct alert *a,
+                                     const struct receiver *r)
+{
+	const struct host_entry *host = jobs_host_named(j, a->host.p);
+
+	if (host == NULL || strcmp(a->name, "HostGone") != 0)
+		return false;
+	for (size_t i = jobs_first_index_of_host(j, host);
+	     i < jobs_count(j) && jobs_at(j, i)->host == host; i++)
+		if (receiver_matches(r, a->host, span_str(jobs_at(j, i)->name)))
+			return true;
+	return false;
+}
+
 /* A broken receiver does not count for the alert about itself. */
 static bool is_routed_to(const struct dispatcher *d, const struct alert *a,
                          const struct receiver *r)
 {
 	bool has_match = false;
 
+	if (span_is(a->summary, span_str(ALERT_FORGOTTEN)))
+		return receiver_tracks_incidents(r);
 	for (size_t i = 0; i < d->all.count && !has_match; i++)
 		has_match = receiver_matches(&d->all.list[i], a->host, a->job) &&
 		            !is_alert_about(d, a, &d->all.list[i]);
-	return !is_alert_about(d, a, r) && (!has_match || receiver_matches(r, a->host, a->job));
+	return !is_alert_about(d, a, r) && (!has_match || receiver_matches(r, a->host, a->job) ||
+	                                    matches_job_of_gone_host(d->store->jobs, a, r));
 }
 
-static void add_to_queues_without_receiver(struct dispatcher *d, struct span message)
+static bool has_same_or_newer_alert(const struct buf *history, struct history_entry alert,
+                                    int64_t id)
 {
-	struct buf names = {0};
-	struct err ignored;
+	const struct history_entry *entries = (const void *)history->data;
 
-	if (io_os.list(d->dir, &names) == 0 && names.len == 0)
-		buf_add(&names, UNASSIGNED, sizeof(UNASSIGNED));
-	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
-		struct receiver_queue q = {.label = name, .warn = d->warn, .ctx = d->ctx};
+	for (size_t i = 0; i < history->len / sizeof(alert); i++)
+		if (entries[i].subject == alert.subject &&
+		    (entries[i].time_ns == alert.time_ns || entries[i].time_ns >= id))
+			return true;
+	return false;
+}
 
-		q.dir = queue_dir_open(d->dir, name, true, &ignored);
-		if (dispatcher_find_queue(d, q.dir) == NULL)
-			receiver_queue_add(&q, message, clock_wall_ns());
-		receiver_queue_close(&q);
+/* Queues the alerts that are routed to q, or all if it has no receiver.  Fails with ENOMEM. */
+static int queue_alerts(struct dispatcher *d, struct receiver_queue *q, const struct alert_batch *b,
+                        struct err *e)
+{
+	const struct receiver *to = q->delivery.receiver;
+	struct buf history = {0}, routed = {0}, message = {0};
+	int r;
+
+	(void)file_read(q->dir, HISTORY_FILE, HISTORY_MAX, &history, e);
+	history.len -= history.len % sizeof(struct history_entry);
+	for (size_t i = 0; i < b->count; i++) {
+		struct alert a = b->alerts[i];
+		const struct history_entry entry = {alert_subject_hash(&a), b->time_ns};
+
+		if (b->old_id != 0 && has_same_or_newer_alert(&history, entry, b->old_id))
+			continue;
+		if (to == NULL || is_routed_to(d, &a, to)) {
+			buf_add(&history, &entry, sizeof(entry));
+			buf_add(&routed, &a, sizeof(a));
+		} else if (a.resolved_ns != 0 && receiver_tracks_incidents(to)) {
+			/* An earlier version of the file may have routed the alert here. */
+			a.is_unreported = false;
+			buf_add(&routed, &a, sizeof(a));
+		}
 	}
-	buf_done(&names);
+	if (routed.len > 0)
+		notification_put(&message, (const void *)routed.data,
+		                 routed.len / sizeof(struct alert), b->url, b->time_ns);
+	r = buf_ok(&routed, e) < 0 ? -1 : buf_ok(&message, e);
+	if (r == 0 && routed.len > 0) {
+		receiver_queue_add(q, buf_span(&message), b->time_ns);
+		if (history.len > HISTORY_MAX)
+			buf_consume(&history, history.len - HISTORY_MAX);
+		(void)file_replace_unsynced(&io_os, q->dir, HISTORY_FILE, history.data, history.len,
+		                            0600, e);
+	}
+	buf_done(&history);
+	buf_done(&routed);
+	buf_done(&message);
+	return r;
 }
 
 int dispatcher_add_alerts(struct dispatcher *d, const struct alert *alerts, size_t count,
                           const char *url, struct err *e)
 {
-	const int64_t now_ns = clock_wall_ns();
-	struct buf routed = {0}, message = {0};
-	int r;
+	const struct alert_batch b = {alerts, count, url, clock_wall_ns(), 0};
+	int r = 0;
 
-	if (d->is_file_invalid && count > 0)
-		notification_put(&message, alerts, count, url, now_ns);
-	if (message.len > 0 && !message.failed)
-		add_to_queues_without_receiver(d, buf_span(&message));
-	for (size_t i = 0; i < d->all.count; i++) {
-		routed.len = message.len = 0;
-		for (size_t k = 0; k < count; k++)
-			if (is_routed_to(d, &alerts[k], &d->all.list[i]))
-				buf_add(&routed, &alerts[k], sizeof(*alerts));
-		if (routed.len > 0)
-			notification_put(&message, (const void *)routed.data,
-			                 routed.len / sizeof(*alerts), url, now_ns);
-		if (message.len > 0 && !message.failed)
-			receiver_queue_add(&d->queues[i], buf_span(&message), now_ns);
+	if (d->is_file_invalid && count > 0) {
+		struct receiver_queue q = {.label = UNASSIGNED, .warn = d->warn, .ctx = d->ctx};
+
+		q.dir = queue_dir_open(d->dir, UNASSIGNED, true, e);
+		r = queue_alerts(d, &q, &b, e);
+		receiver_queue_close(&q);
 	}
-	r = buf_ok(&routed, e) < 0 ? -1 : buf_ok(&message, e);
-	buf_done(&routed);
-	buf_done(&message);
+	for (size_t i = 0; i < d->all.count && count > 0 && r == 0; i++)
+		r = queue_alerts(d, &d->queues[i], &b, e);
 	return r;
+}
+
+/* Returns false if the caller must keep the message. */
+static bool reroute_message(struct dispatcher *d, uint64_t id, struct span json)
+{
+	struct notification n;
+	struct err e;
+	int r = notification_parse(&n, json, &e) < 0 && e.code == ENOMEM ? -1 : 0;
+	const struct alert_batch b = {n.alerts, n.count, n.page_url,
+	                              n.is_routed ? n.created_ns : (int64_t)id, (int64_t)id};
+
+	/*
+ * Only new receivers get a damaged message, whose delivery reports the damage, or a message in the format of version 0.2.0, which all other receivers have.
+ */
+	for (size_t i = 0; i < d->all.count && r == 0; i++)
+		if (n.count == 0 && d->is_new[i])
+			r = queue_dir_write(d->queues[i].dir, id, json, &e);
+		else if (n.is_routed || d->is_new[i])
+			r = queue_alerts(d, &d->queues[i], &b, &e);
+	notification_done(&n);
+	return r == 0 && d->all.count > 0;
 }
 
 void dispatcher_add_forgotten(struct dispatcher *d, struct jobs *j, int64_t now_ns)
@@ -222,6 +177,143 @@ void dispatcher_add_forgotten(struct dispatcher *d, struct jobs *j, int64_t now_
 	buf_done(&message);
 }
 
+/* ---- Opening */
+
+/* Returns the index of the receiver that has the hash in this name, or else all.count. */
+static size_t find_queue_owner(const struct dispatcher *d, const char *name)
+{
+	size_t i = 0;
+
+	while (i < d->all.count && strcmp(strchrnul(name, '.'), strchrnul(d->names[i], '.')) != 0)
+		i++;
+	return i;
+}
+
+static int open_own_queue(struct dispatcher *d, size_t i, struct err *e)
+{
+	struct buf names = {0};
+	const char *name = d->names[i];
+	int queue;
+
+	if (file_list(&io_os, d->dir, &names, e) < 0)
+		return -1;
+	d->is_new[i] = true;
+	for (const char *old = NULL; d->is_new[i] && span_next_name(buf_span(&names), &old);) {
+		d->is_new[i] = find_queue_owner(d, old) != i;
+		/* If a full disk refuses the new label, the queue keeps its old name. */
+		if (!d->is_new[i] && strcmp(old, name) != 0 &&
+		    io_os.renameat(d->dir, old, d->dir, name) < 0)
+			name = old;
+	}
+	queue = queue_dir_open(d->dir, name, d->is_new[i], e);
+	queue_dir_remove_files(queue, ".tmp.");
+	buf_done(&names);
+	return queue;
+}
+
+/* Returns false if a message is left. */
+static bool reroute_queue(struct dispatcher *d, int queue)
+{
+	struct buf json = {0};
+	struct err ignored;
+	uint64_t id;
+
+	while ((id = queue_dir_list(queue, NULL).first) != 0 &&
+	       queue_dir_read(queue, id, &json, &ignored) == 0 &&
+	       reroute_message(d, id, buf_span(&json)) &&
+	       queue_dir_remove(queue, id, &ignored) == 0)
+		buf_clear(&json);
+	buf_done(&json);
+	return id == 0;
+}
+
+static void remove_queue_if_unused(int queue, const char *name, void *arg)
+{
+	struct dispatcher *d = arg;
+	const size_t count = queue_dir_list(queue, NULL).count;
+	char label[RECEIVER_LABEL_SIZE], why[96];
+	bool is_rerouted;
+	struct stat st;
+
+	if (find_queue_owner(d, name) < d->all.count || fstat(queue, &st) < 0)
+		return;
+	is_rerouted = reroute_queue(d, queue);
+	if (!is_rerouted && clock_wall_ns() / CLOCK_NS_PER_SEC - st.st_mtim.tv_sec < d->unused_s)
+		return;
+	queue_dir_remove_files(queue, "");
+	snprintf(label, sizeof(label), "%.*s", (int)strcspn(name, "."), name);
+	snprintf(why, sizeof(why), "its pending messages (%zu) were %s", count,
+	         is_rerouted ? "routed again" : "discarded");
+	if (unlinkat(d->dir, name, AT_REMOVEDIR) == 0 && count > 0 &&
+	    !(is_rerouted && strcmp(name, UNASSIGNED) == 0))
+		d->warn(d->ctx, QUEUE_EXPIRED, label, why);
+}
+
+static void remove_receiver_queue_if_unused(int queue, const char *name, void *arg)
+{
+	if (strcmp(name, UNASSIGNED) != 0)
+		remove_queue_if_unused(queue, name, arg);
+}
+
+void dispatcher_open(struct dispatcher *d, const struct job_store *store)
+{
+	struct err e;
+
+	d->store = store;
+	d->dir = queue_dir_open(store->dir, QUEUE_DIR_PARENT,
+	                        d->all.count > 0 || d->is_file_invalid, &e);
+	for (size_t i = 0; i < d->all.count; i++) {
+		uintmax_t hash = receiver_hash(&d->all.list[i]);
+
+		/* The options of a server may repeat a destination. */
+		do
+			snprintf(d->names[i], QUEUE_DIR_NAME_SIZE, QUEUE_DIR_FORMAT,
+			         d->all.list[i].label, hash++);
+		while (find_queue_owner(d, d->names[i]) < i);
+	}
+	for (size_t i = 0; i < d->all.count; i++) {
+		const struct receiver *r = &d->all.list[i];
+
+		d->queues[i] =
+		    (struct receiver_queue){.dir = d->dir >= 0 ? open_own_queue(d, i, &e) : -1,
+		                            .label = r->label,
+		                            .warn = d->warn,
+		                            .ctx = d->ctx,
+		                            .delivery = d->delivery};
+		d->queues[i].delivery.receiver = r;
+		/* A full disk is reported as a problem of the host, and not once a minute. */
+		if (d->queues[i].dir < 0 && !file_is_full(&e))
+			d->warn(d->ctx, QUEUE_NOT_OPENED, r->label, e.msg);
+	}
+	if (d->is_file_invalid)
+		return;
+	/* The unassigned messages come last, because they are the newest. */
+	queue_dir_each(d->dir, remove_receiver_queue_if_unused, d);
+	queue_dir_each(d->dir, remove_queue_if_unused, d);
+}
+
+void dispatcher_move_held(struct dispatcher *old, struct dispatcher *next)
+{
+	for (size_t i = 0; i < old->all.count; i++) {
+		const size_t owner = find_queue_owner(next, old->names[i]);
+		struct receiver_queue *q = &old->queues[i];
+
+		if (owner < next->all.count)
+			receiver_queue_move_held(q, &next->queues[owner]);
+		for (struct held_message *m = q->held; m < q->held + QUEUE_HELD_MAX; m++)
+			if (m->id != 0 && reroute_message(next, m->id, buf_span(&m->text)))
+				m->id = 0;
+	}
+}
+
+void dispatcher_close(struct dispatcher *d)
+{
+	for (size_t i = 0; i < d->all.count; i++)
+		receiver_queue_close(&d->queues[i]);
+	file_close(&io_os, d->dir);
+	receiver_list_done(&d->all);
+}
+
 /* ---- Broken receivers */
 
 size_t dispatcher_list_problems(const struct dispatcher *d,
@@ -230,6 +322,10 @@ size_t dispatcher_list_problems(const struct dispatcher *d,
 	const int64_t now_ns = clock_wall_ns();
 	size_t count = 0;
 
+	if (d->is_file_invalid)
+		ret[count++] = (struct host_problem){
+		    .name = "receivers",
+		    .text = "the file is invalid; 'vigil notify --test' shows the error"};
 	for (size_t i = 0; i < d->all.count && count < DISPATCHER_PROBLEMS_MAX; i++) {
 		const struct receiver_queue *q = &d->queues[i];
 		const struct queue_status s =

@@ -53,7 +53,7 @@ static void put_chat_body(struct buf *to, const struct receiver *r, const struct
 	/* The link follows the markup, inside which it could not be clicked. */
 	buf_printf(&end, "%s%s", f->after, n->url.len > 0 ? "\n" : "");
 	message_text_put(&end, buf_span(&n->url), f->escape, f->max / 2);
-	if (json_each_count(&n->alerts) > 1) {
+	if (n->count > 1) {
 		buf_add(&text, n->title.data, n->title.len);
 		buf_add_char(&text, '\n');
 	}
@@ -73,67 +73,50 @@ static void put_chat_body(struct buf *to, const struct receiver *r, const struct
 
 /* ---- PagerDuty */
 
-/* Appends an object's member under another name, unless the object lacks it. */
-static void copy_member(struct buf *to, const char *name, const struct json_value *object,
-                        const char *key)
+static void put_pagerduty_payload(struct buf *to, const struct alert *a)
 {
-	const struct json_value v = json_each_find(object, key);
-
-	json_add_optional(to, name, (struct span){v.p, v.len});
-}
-
-static void put_pagerduty_payload(struct buf *to, const struct json_value *alert)
-{
-	const struct json_value labels = json_each_find(alert, "labels");
-	const struct json_value annotations = json_each_find(alert, "annotations");
 	struct buf summary = {0}, shown = {0};
 
-	member_unescape(&summary, &annotations, "summary");
+	buf_add(&summary, a->summary.p, a->summary.len);
 	summary.len = printable_replace(summary.data, summary.len, '?');
 	message_text_put(&shown, buf_span(&summary), MESSAGE_PLAIN, PAGERDUTY_SUMMARY_MAX);
 	member_begin_object(to, "payload");
 	member_put_buf(to, "summary", &shown);
-	copy_member(to, "source", &labels, "host");
-	copy_member(to, "severity", &labels, "severity");
-	copy_member(to, "timestamp", alert, "startsAt");
-	copy_member(to, "component", &labels, "name");
-	copy_member(to, "class", &labels, "alertname");
+	member_put_text(to, "source", a->host);
+	member_put_text(to, "severity", span_str(a->severity));
+	member_put_time(to, "timestamp", a->since_ns);
+	member_put_text(to, "component", a->job);
+	member_put_text(to, "class", span_str(a->name));
 	member_begin_object(to, "custom_details");
-	copy_member(to, "user", &labels, "user");
-	copy_member(to, "note", &labels, "note");
-	copy_member(to, "output", &annotations, "description");
-	copy_member(to, "command", &annotations, "command");
+	member_put_text(to, "user", a->user);
+	member_put_text(to, "note", a->note);
+	member_put_text(to, "output", a->output);
+	member_put_text(to, "command", a->command);
 	buf_add_str(to, "}}");
 	to->failed |= summary.failed;
 	buf_done(&summary);
 }
 
-static void put_pagerduty_event(struct buf *to, const struct receiver *r,
-                                const struct notification *n, const struct json_value *alert,
+static void put_pagerduty_event(struct buf *to, const struct receiver *r, const struct alert *a,
                                 bool is_trigger)
 {
 	buf_add_char(to, '{');
 	json_add_str(to, "routing_key", r->address);
 	json_add_str(to, "event_action", is_trigger ? "trigger" : "resolve");
 	json_out_key(to, "dedup_key");
-	buf_printf(to, "\"vigil-%016jx\"", (uintmax_t)notification_subject_of(alert));
+	buf_printf(to, "\"vigil-%016jx\"", (uintmax_t)alert_subject_hash(a));
 	if (is_trigger) {
-		put_pagerduty_payload(to, alert);
+		put_pagerduty_payload(to, a);
 		json_add_str(to, "client", "vigil");
-		if (n->url.len > 0)
-			copy_member(to, "client_url", alert, "generatorURL");
+	}
+	if (is_trigger && a->link.len > 0) {
+		member_put_text(to, "client_url", a->link);
+		buf_add_str(to, ",\"links\":[{\"text\":\"vigil\"");
+		member_put_text(to, "href", a->link);
+		buf_add_str(to, "}]");
 	}
 	buf_add_char(to, '}');
 	buf_add_char(to, '\0');
-}
-
-/* Returns the next number of an array, or -1 at its end. */
-static int64_t next_index(struct json_each *it)
-{
-	struct json_member m;
-	int64_t index;
-
-	return json_each_next(it, &m) && json_get_i64(&m.value, &index) ? index : -1;
 }
 
 /*
@@ -143,23 +126,13 @@ static int64_t next_index(struct json_each *it)
 static void put_pagerduty_events(struct buf *to, const struct receiver *r,
                                  const struct notification *n)
 {
-	struct json_each alerts, indexes;
-	struct json_member m;
-	int64_t unreported;
+	for (size_t i = 0; i < n->count; i++) {
+		const struct alert *a = &n->alerts[i];
 
-	json_each_begin(&alerts, &n->alerts);
-	json_each_begin(&indexes, &n->unreported);
-	unreported = next_index(&indexes);
-	for (int64_t i = 0; json_each_next(&alerts, &m); i++) {
-		const struct json_value status = json_each_find(&m.value, "status");
-		const bool is_resolved = json_string_is(&status, "resolved");
-
-		if (!is_resolved || i == unreported)
-			put_pagerduty_event(to, r, n, &m.value, true);
-		if (is_resolved)
-			put_pagerduty_event(to, r, n, &m.value, false);
-		if (i == unreported)
-			unreported = next_index(&indexes);
+		if (a->resolved_ns == 0 || a->is_unreported)
+			put_pagerduty_event(to, r, a, true);
+		if (a->resolved_ns != 0)
+			put_pagerduty_event(to, r, a, false);
 	}
 }
 

@@ -2,10 +2,9 @@
 
 #include <errno.h>
 
-#include "base/count.h"
-#include "base/hash.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
+#include "base/text.h"
 #include "vigil/member.h"
 
 static void put_common_host_and_job(struct buf *b, const struct alert *a, size_t count)
@@ -63,6 +62,7 @@ void notification_put(struct buf *b, const struct alert *alerts, size_t count, c
 	member_put_buf(b, "text", &text);
 	put_common_host_and_job(b, alerts, count);
 	json_add_u64_string(b, "created_ns", (uint64_t)now_ns);
+	member_put_true(b, "routed", true);
 	put_unreported_indexes(b, alerts, count);
 	json_out_key(b, "body");
 	alert_put_webhook(b, alerts, count, url);
@@ -79,16 +79,63 @@ uint64_t notification_get_number(const struct json_value *object, const char *ke
 	return v.type != JSON_NONE && json_get_u64(&v, &number, &ignored) == 0 ? number : 0;
 }
 
-static void set_common_link(struct notification *n)
+/* Returns a member's text, which ends with a NUL. */
+static struct span copy_member_text(struct notification *n, const struct json_value *object,
+                                    const char *key)
 {
-	struct json_member first;
-	struct json_each it;
+	struct buf text = {0};
+	const char *copy;
 
-	json_each_begin(&it, &n->alerts);
-	if ((n->job.len > 0 || json_each_count(&n->alerts) == 1) && json_each_next(&it, &first))
-		member_unescape(&n->url, &first.value, "generatorURL");
-	if (n->url.len == 0)
-		member_unescape(&n->url, &n->body, "externalURL");
+	member_unescape(&text, object, key);
+	copy = text.len > 0 ? arena_copy(&n->memory, text.data, text.len, &n->memory_error) : "";
+	(void)buf_ok(&text, &n->memory_error);
+	buf_done(&text);
+	return span_str(copy != NULL ? copy : "");
+}
+
+static int64_t get_member_time_ns(struct notification *n, const struct json_value *object,
+                                  const char *key)
+{
+	const struct span text = copy_member_text(n, object, key);
+	struct err ignored;
+	int64_t ns;
+
+	return text_get_time(text.p, text.len, &ns, &ignored) == 0 && ns > 0 ? ns : 0;
+}
+
+static void restore_alerts(struct notification *n, struct json_value alerts,
+                           struct json_value unreported)
+{
+	struct json_each it;
+	int64_t index;
+
+	n->page_url = copy_member_text(n, &n->body, "externalURL").p;
+	n->alerts = arena_alloc(&n->memory, json_each_count(&alerts), sizeof(struct alert),
+	                        &n->memory_error);
+	json_each_begin(&it, &alerts);
+	for (struct json_member m; n->alerts != NULL && json_each_next(&it, &m);) {
+		const struct json_value labels = json_each_find(&m.value, "labels");
+		const struct json_value texts = json_each_find(&m.value, "annotations");
+		struct alert a = {.name = copy_member_text(n, &labels, "alertname").p,
+		                  .severity = copy_member_text(n, &labels, "severity").p,
+		                  .host = copy_member_text(n, &labels, "host"),
+		                  .job = copy_member_text(n, &labels, "name"),
+		                  .user = copy_member_text(n, &labels, "user"),
+		                  .note = copy_member_text(n, &labels, "note"),
+		                  .summary = copy_member_text(n, &texts, "summary"),
+		                  .output = copy_member_text(n, &texts, "description"),
+		                  .command = copy_member_text(n, &texts, "command"),
+		                  .link = copy_member_text(n, &m.value, "generatorURL"),
+		                  .since_ns = get_member_time_ns(n, &m.value, "startsAt"),
+		                  .resolved_ns = get_member_time_ns(n, &m.value, "endsAt")};
+
+		a.word = alert_word_for_name(a.name);
+		n->alerts[n->count++] = a;
+	}
+	json_each_begin(&it, &unreported);
+	for (struct json_member m; json_each_next(&it, &m);)
+		if (json_get_i64(&m.value, &index) && (uint64_t)index < n->count)
+			n->alerts[index].is_unreported = true;
 }
 
 int notification_parse(struct notification *n, struct span json, struct err *e)
@@ -102,17 +149,22 @@ int notification_parse(struct notification *n, struct span json, struct err *e)
 	n->body = json_each_find(&doc.value, "body");
 	if (n->body.type != JSON_OBJECT)
 		return err_set(e, EBADMSG, "the stored message is damaged: it has no body");
-	n->alerts = json_each_find(&n->body, "alerts");
-	n->unreported = json_each_find(&doc.value, "unreported");
+	restore_alerts(n, json_each_find(&n->body, "alerts"),
+	               json_each_find(&doc.value, "unreported"));
 	status = json_each_find(&n->body, "status");
 	n->is_resolved = json_string_is(&status, "resolved");
+	n->is_routed = member_is_true(&doc, "routed");
 	n->created_ns = (int64_t)(notification_get_number(&doc.value, "created_ns") & INT64_MAX);
 	member_unescape(&n->title, &doc.value, "title");
 	member_unescape(&n->text, &doc.value, "text");
 	member_unescape(&n->host, &doc.value, "host");
 	member_unescape(&n->job, &doc.value, "job");
-	set_common_link(n);
-	if (n->title.failed || n->text.failed || n->host.failed || n->job.failed || n->url.failed)
+	if (n->count == 1 || (n->count > 1 && n->job.len > 0))
+		buf_add(&n->url, n->alerts->link.p, n->alerts->link.len);
+	if (n->url.len == 0)
+		buf_add_str(&n->url, n->page_url);
+	if (n->title.failed || n->text.failed || n->host.failed || n->job.failed || n->url.failed ||
+	    n->memory_error.code != 0)
 		return err_set(e, ENOMEM, "out of memory");
 	return 0;
 }
@@ -124,34 +176,5 @@ void notification_done(struct notification *n)
 	buf_done(&n->host);
 	buf_done(&n->job);
 	buf_done(&n->url);
-}
-
-uint64_t notification_subject_of(const struct json_value *alert)
-{
-	static const char *const names[] = {"host", "user", "name", "note"};
-	static const unsigned char zero_key[HASH_SIP_KEY_LEN];
-	const struct json_value labels = json_each_find(alert, "labels");
-	struct buf subject = {0};
-	uint64_t hash;
-
-	for (size_t i = 0; i < COUNT(names); i++) {
-		member_unescape(&subject, &labels, names[i]);
-		buf_add_char(&subject, '\0');
-	}
-	hash = hash_sip(zero_key, subject.data, subject.len);
-	buf_done(&subject);
-	return hash;
-}
-
-void notification_add_subjects(struct subject_set *to, struct span json)
-{
-	struct notification n;
-	struct json_each it;
-	struct err ignored;
-
-	(void)notification_parse(&n, json, &ignored);
-	json_each_begin(&it, &n.alerts);
-	for (struct json_member m; json_each_next(&it, &m);)
-		subject_set_add(to, notification_subject_of(&m.value));
-	notification_done(&n);
+	arena_done(&n->memory);
 }

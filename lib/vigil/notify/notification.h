@@ -4,17 +4,17 @@
  *	title, text   the forms for people (vigil/notify/alert.h)
  *	host, job     present if all alerts share them
  *	created_ns    when the notification was made
+ *	routed        true if the histories of the queues (queue_dir.h) show which receivers have it
  *	unreported    the indexes of the resolutions whose alerts were never sent
  *	body          the alerts, as the body of a webhook
  *
- * Pure.  Notifications that earlier versions have stored lack created_ns and unreported.
+ * Pure.  Notifications that earlier versions have stored lack created_ns, routed and unreported.
  */
 #ifndef SHOAL_VIGIL_NOTIFY_NOTIFICATION_H
 #define SHOAL_VIGIL_NOTIFY_NOTIFICATION_H
 
 #include "base/json/json.h"
 #include "vigil/notify/alert.h"
-#include "vigil/notify/delivery_queue.h"
 
 /* Appends a notification for at least one alert.  `url` is the address of the web page, or "". */
 void notification_put(struct buf *b, const struct alert *alerts, size_t count, const char *url,
@@ -25,8 +25,14 @@ struct notification {
 	struct span json;
 	struct buf title, text, host, job;
 	struct buf url; /* The link that all alerts share, or else the address of the web page. */
-	struct json_value body, alerts, unreported;
-	bool is_resolved;   /* True if all of its alerts are resolutions. */
+	struct json_value body;
+	struct alert *alerts; /* A reminder is recognizable only by its summary. */
+	size_t count;
+	const char *page_url;
+	struct arena memory;
+	struct err memory_error;
+	bool is_resolved; /* True if all of its alerts are resolutions. */
+	bool is_routed;
 	int64_t created_ns; /* 0 if the time is unknown. */
 };
 
@@ -36,13 +42,5 @@ void notification_done(struct notification *n);
 
 /* Returns the value of a member, or 0 if it is not an unsigned integer. */
 uint64_t notification_get_number(const struct json_value *object, const char *key);
-
-/*
- * Returns a hash of the job or problem that an element of `alerts` is about.  It leaves out the
- * alert's name, because a late job that then fails gets a second alert but only one resolution.
- */
-uint64_t notification_subject_of(const struct json_value *alert);
-/* Adds the subjects of a stored notification.  A damaged notification has no subjects. */
-void notification_add_subjects(struct subject_set *to, struct span json);
 
 #endif

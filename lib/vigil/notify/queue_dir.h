@@ -3,7 +3,8 @@
  *
  * Each receiver has the directory STORE/pending/LABEL.HASH, with a file for each message and the
  * file `status`.  The name of a message is its id, which is its time in nanoseconds.  The hash
- * identifies the receiver wherever its line is (receiver_hash()).
+ * identifies the receiver wherever its line is (receiver_hash()).  The file `history` lists the
+ * alerts that were recently queued, so that the dispatcher does not queue them again.
  */
 #ifndef SHOAL_VIGIL_NOTIFY_QUEUE_DIR_H
 #define SHOAL_VIGIL_NOTIFY_QUEUE_DIR_H

@@ -115,6 +115,7 @@ static int compare_message_ids(const void *a, const void *b)
 /* Copies the state that a message had in the previous round, or reads the subjects of a new one. */
 static void load_message_state(struct receiver_queue *q, struct queued_message *m)
 {
+	struct notification n = {0};
 	struct buf json = {0};
 	struct err ignored;
 
@@ -124,7 +125,10 @@ static void load_message_state(struct receiver_queue *q, struct queued_message *
 			return;
 		}
 	if (read_message(q, m->id, &json, &ignored) == 0)
-		notification_add_subjects(&m->subjects, buf_span(&json));
+		(void)notification_parse(&n, buf_span(&json), &ignored);
+	for (size_t i = 0; i < n.count; i++)
+		subject_set_add(&m->subjects, alert_subject_hash(&n.alerts[i]));
+	notification_done(&n);
 	buf_done(&json);
 }
 

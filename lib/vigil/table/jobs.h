@@ -433,6 +433,8 @@ size_t jobs_count(const struct jobs *j);
 const struct job_entry *jobs_at(const struct jobs *j, size_t i);
 size_t jobs_host_count(const struct jobs *j);
 const struct host_entry *jobs_host_at(const struct jobs *j, size_t i);
+/* Returns the index of the first job of a host.  The host's other jobs follow it directly. */
+size_t jobs_first_index_of_host(const struct jobs *j, const struct host_entry *host);
 /* Returns the host with this name, or NULL. */
 struct host_entry *jobs_find_host(const struct jobs *j, struct span name);
 const struct host_entry *jobs_host_named(const struct jobs *j, const char *name);

@@ -23,7 +23,7 @@ static void add_forgotten_incident(struct jobs *j, struct incident_ref ref)
 	if (ref.kind == INCIDENT_NONE || j->forgotten.len / sizeof(alert) == ALERT_BODY_MAX)
 		return;
 	alert_from_incident(&alert, &ref);
-	alert.summary = span_str("no longer monitored");
+	alert.summary = span_str(ALERT_FORGOTTEN);
 	if (alert_copy_texts(&alert, &j->forgotten_texts, &ignored) == 0)
 		buf_add(&j->forgotten, &alert, sizeof(alert));
 }

@@ -83,8 +83,6 @@ struct job_entry *jobs_find_or_add_job(struct jobs *j, struct host_entry *host, 
                                        struct span name, struct err *e);
 /* Returns true if the table or the host has so many jobs that a user may have reached a limit. */
 bool jobs_may_be_at_limit(const struct jobs *j, const struct host_entry *host);
-/* Returns the index of the first job of a host.  The host's other jobs follow it directly. */
-size_t jobs_first_index_of_host(const struct jobs *j, const struct host_entry *host);
 
 /*
  * Copies untrusted text to a C string.  Truncates it to fit, and replaces unprintable characters
