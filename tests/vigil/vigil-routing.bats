@@ -137,7 +137,8 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	receivers 'job=web command cat >>web' 'job=db command cat >>db' 'job=x command cat >>x'
 	run -0 check
 	[[ $output == *'command-2 no longer exists, so its pending messages (1) were routed'* ]]
-	[ "$(sort db | jobs_in -), $(sort web | jobs_in -), $(jobs_in x)" = 'db lost, lost web, lost' ]
+	[ "$(sort db | jobs_in -), $(sort web | jobs_in -)" = 'db lost, lost web' ]
+	has_jobs x lost
 }
 
 @test "a message that is routed again arrives unchanged and once, also after several edits" {
@@ -167,7 +168,8 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	receivers "$pager"
 	wait_for 60 grep -qs '"trigger".*"links":.*"href":"[^"]*job=one"' pager
 	receivers "$pager job=backup" 'command true'
-	{ word db1 && ended db1 a -50 1 1 && ended db1 a -40 1 0 && ended db1 one -30 1 0; } | report
+	{ word db1 && ended db1 a -50 1 1 && ended db1 a -40 1 0 && ended db1 one -30 1 0; } |
+	    report
 	wait_for 60 awk '/"resolve"/ { n++ } END { exit n != 2 }' pager
 	[ "$(grep -c '"trigger"' pager)" = 1 ]
 }

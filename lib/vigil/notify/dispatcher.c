@@ -155,7 +155,8 @@ static bool reroute_message(struct dispatcher *d, uint64_t id, struct span json)
 	                              n.is_routed ? n.created_ns : (int64_t)id, (int64_t)id};
 
 	/*
- * Only new receivers get a damaged message, whose delivery reports the damage, or a message in the format of version 0.2.0, which all other receivers have.
+ * Only new receivers get a damaged message, whose delivery reports the damage, or a
+	 * message in the format of version 0.2.0, which all other receivers have.
  */
 	for (size_t i = 0; i < d->all.count && r == 0; i++)
 		if (n.count == 0 && d->is_new[i])

@@ -1,8 +1,9 @@
 /*
  * dispatcher: the receivers of `vigil check` or `vigil serve`, each with its queue.
  *
- * The messages of a queue without a receiver are routed again, except to receivers that already have
- * them, so that no edit of the file loses an alert.  The caller must hold the lock of the store, except while it delivers.
+ * The messages of a queue without a receiver are routed again, except to receivers that already
+ * have them, so that no edit of the file loses an alert.  The caller must hold the lock of the
+ * store, except while it delivers.
  */
 #ifndef SHOAL_VIGIL_NOTIFY_DISPATCHER_H
 #define SHOAL_VIGIL_NOTIFY_DISPATCHER_H
