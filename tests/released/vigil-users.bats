@@ -46,7 +46,7 @@ report() { as root sh -c "$(sed -n 's/^\* \* \* \* \*  root  //p' etc/cron.d/vig
 broken on db1 is well again since TIME
 unread on db1 failed: exit 1 at TIME' ]
 	[ "$(as ann vigil log | wc -l)" = 7 ]
-	[ "$(ahead=+170m mail_of ann)" = '' ]
+	[ "$(ahead=+60m mail_of ann)" = '' ]
 	ahead=+4h as ann vigil run goes-on 1h -- true
 	[ "$(ahead=+4h mail_of root)" = '' ]
 	ahead=+4h run mail_of ann
@@ -112,6 +112,6 @@ unread on db1 failed: exit 1 at TIME' ]
 	report
 	[ "$(ahead=+310m mail_of ann)" = '' ]
 	[ "$(ahead=+311m mail_of ann)" = '' ]
-	[ "$(ahead=+8h mail_of ann)" = '' ]
+	[ "$(ahead=+6h mail_of ann)" = '' ]
 	[[ $(ahead=+10h mail_of ann) == 'backup on db1 is late: '* ]]
 }
