@@ -152,7 +152,7 @@ http.request.method=PUT http.route=/v1/kv/" ]
 
 	# Without SHOAL_TRACE a tool is no span, and hands its place on.
 	serve vigil serve
-	span run outer -- vigil -s "http://$at" ls
+	span run outer -- vigil -s "http://$at" ls --json
 	wait_for 30 has_line 'vigil GET'
 	tree
 	[ "$(tree)" = $'outer ok\n  vigil GET /v1/jobs 200' ]

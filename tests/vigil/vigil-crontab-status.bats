@@ -136,3 +136,11 @@ as_cron() {
 	run -0 vigil crontab - <<<$'@daily dump | gzip\r'
 	[[ $output == *'Unix line ends'* && $output != *'replace it'* ]]
 }
+
+@test "a check whose alerts are neither mailed nor sent gets a warning" {
+	warnings() { vigil crontab - 2>&1 <<<"$1" | grep -c 'not mailed' || :; }
+	[ "$(warnings '* * * * * vigil check >/dev/null 2>&1')" = 1 ]
+	[ "$(warnings $'MAILTO=""\n* * * * * vigil check')" = 1 ]
+	[ "$(warnings '* * * * * vigil check 2>/dev/null')" = 0 ]
+	[ "$(VIGIL_RECEIVERS=file warnings '* * * * * vigil check >/dev/null')" = 0 ]
+}

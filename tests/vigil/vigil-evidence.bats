@@ -101,3 +101,12 @@ check_at() { later "$1" vigil check --no-host; }
 	[[ $output == *'job broken on '* && $output != *DEPLOY* ]]
 	[ "$(check | grep -c broken)" = 1 ]
 }
+
+@test "a run by hand without the job's bounds does not resolve their alert" {
+	vigil run q 5m --max 100 -- echo 150
+	vigil run q -- echo 150
+	[ "$(states +0)" = FAILED ]
+	[[ $(check_at +0) != *'well again'* ]]
+	vigil run q --max 100 -- echo 50
+	[[ $(check_at +0) == *'well again'* ]]
+}

@@ -184,3 +184,10 @@ unseen() {
 	mv etc/cron.d/{jobs,jobs.cron}
 	as root vigil crontab 2>&1 | grep -q 'jobs.cron: cron ignores this file: its name'
 }
+
+@test "a job whose line gets a shorter period is due at the line's next start" {
+	at 10:00 root vigil run a 7d -- true
+	table /etc/cron.d/jobs '*/2 * * * * root vigil run a 2m --grace 30 --timout 1m -- x'
+	touch -d '2030-01-07 10:00:30 UTC' etc/cron.d/jobs
+	[ "$(checks 01 04)" = '03 a' ]
+}

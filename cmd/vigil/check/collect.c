@@ -218,11 +218,10 @@ static int complete_run_from_table(struct collector *c, struct run_record *r, st
 
 		c->has_new_schedule |= job == NULL || !span_is(r->every, span_str(job->every)) ||
 		                       r->grace_ns != job->grace_ns;
-	} else if (r->kind == RECORD_FORGET) {
-		c->has_new_schedule = true;
 	} else if (c->has_new_schedule && commit_runs(c, e) < 0) {
 		return -1;
 	}
+	c->has_new_schedule |= r->kind == RECORD_FORGET;
 	jobs_complete_run(c->store->jobs, r, schedule_zone, c->now_ns);
 	/* On a full disk, a run is in the table before it is stored. */
 	r->is_superseded = r->is_superseded && job_store_has_applied(c->store, r, e) == 0;

@@ -409,10 +409,17 @@ static int expect_first_run(struct crontab_sync *x, const struct job_entry *job,
 	return first != NULL ? add_scheduled_record(x, first, first->when_text, first_ns, e) : 0;
 }
 
+static bool has_shorter_period(const struct job_line *l, const struct job_entry *job)
+{
+	return !l->is_conditional && *l->every != '\0' && strcmp(l->every, job->every) != 0 &&
+	       job_longest_gap_ns(span_str(l->every)) < job_longest_gap_ns(span_str(job->every));
+}
+
 /*
- * Postpones the due time of a job that has already run, if its crontab was changed before that time
- * and no line starts the job by then any more.  The new due time is computed from the time of the
- * change, not from the current time, so a job that then fails to start still causes an alert.
+ * Moves the due time of a job that has already run, if its crontab was changed before that time and
+ * either no line starts the job by then any more, or its only line now has a shorter period.  The
+ * new due time is computed from the time of the change, not from the current time, so a job that
+ * then fails to start still causes an alert.
  */
 static int reschedule_after_edit(struct crontab_sync *x, const struct job_entry *job,
                                  const struct job_line *lines, size_t count, struct err *e)
@@ -436,7 +443,8 @@ static int reschedule_after_edit(struct crontab_sync *x, const struct job_entry 
 		const int64_t next_ns =
 		    schedule_next_ns(&lines[i].when, changed_ns, clock_utc_offset_s);
 
-		if (next_ns <= job->due_ns || lines[i].when.kind != SCHEDULE_FIELDS)
+		if ((next_ns <= job->due_ns && !(count == 1 && has_shorter_period(lines, job))) ||
+		    lines[i].when.kind != SCHEDULE_FIELDS)
 			return 0;
 		if (next_ns < first_ns) {
 			first = &lines[i];

@@ -14,7 +14,9 @@
 #include "cron/crontab_impl.h"
 #include "os/clock.h"
 #include "schedule_zone.h"
+#include "tool/config_file.h"
 #include "tool/out.h"
+#include "vigil/notify/receiver_list.h"
 #include "vigil/table/jobs.h"
 
 /* ---- Lines whose EVERY does not match their cron fields */
@@ -241,6 +243,26 @@ static void warn_if_checked_twice(const struct line_review *r, const struct reso
 			          p->table->where, p->line->number, c->where);
 }
 
+/* The receivers of other users, and those that a crontab names, cannot be examined. */
+static void warn_if_alerts_are_lost(const struct resolved_call *p)
+{
+	const struct span *mail = shell_env_find(p->call->env, span_str("MAILTO"));
+	const struct span command = p->line->command;
+	char path[PATH_MAX];
+
+	if (((mail != NULL && mail->p != NULL && mail->len == 0) ||
+	     shell_find_text(command, "check >/dev/null") != NULL ||
+	     shell_find_text(command, "check > /dev/null") != NULL) &&
+	    shell_find_text(command, "--server") == NULL &&
+	    shell_find_text(command, "--receivers") == NULL &&
+	    shell_find_text(command, "|") == NULL &&
+	    shell_env_find(p->call->env, span_str(RECEIVERS_VARIABLE)) == NULL &&
+	    p->user->uid == geteuid() &&
+	    config_file_find(RECEIVERS_VARIABLE, RECEIVERS_FILE, path) == NULL)
+		tool_warn("%s:%zu: alerts are not mailed; add a receiver, see vigil-notify(7)",
+		          p->table->where, p->line->number);
+}
+
 static void warn_about_call(struct call_finder *f, const struct resolved_call *p)
 {
 	struct line_review *r = container_of(f, struct line_review, finder);
@@ -251,6 +273,8 @@ static void warn_about_call(struct call_finder *f, const struct resolved_call *p
 		warn_about_name_or_every(r, p);
 	if (p->call->verb == CRON_CHECK && !p->call->is_conditional && *p->store != '\0')
 		warn_if_checked_twice(r, p);
+	if (p->call->verb == CRON_CHECK)
+		warn_if_alerts_are_lost(p);
 }
 
 void cron_warn_about_wrapped_lines(const struct cron_sources *s, const struct cron_table *only,

@@ -462,6 +462,8 @@ int64_t job_late_at_ns(const struct job_entry *job);
  * time is postponed because the host was down.
  */
 int64_t job_deadline(const struct job_entry *job, int64_t due_ns, bool *ret_missed);
+/* Returns the longest time between two runs, or 0 without a schedule. */
+int64_t job_longest_gap_ns(struct span every);
 
 /*
  * Returns true if the last run was refused, which means that it was skipped although no other host

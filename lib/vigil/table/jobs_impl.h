@@ -146,8 +146,6 @@ int job_read_state(struct job_entry *job, const struct json_value *state, struct
 /* Loads a table in format 1. The caller has verified its checksum. */
 int jobs_load_v1(struct jobs *j, struct span bytes, struct err *e);
 
-/* Returns the longest time between two runs, or 0 without a schedule. */
-int64_t job_longest_gap_ns(struct span every);
 /*
  * Adjusts the times of a job after its host's clock has jumped by by_ns.  The clock now shows
  * now_ns, and the previous heartbeat was at last_ns by the new clock.

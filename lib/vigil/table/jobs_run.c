@@ -128,7 +128,7 @@ void job_set_schedule(struct job_entry *job, const struct run_record *r)
 	if (longest_ns != 0)
 		job->period_ns = longest_ns;
 	job->scheduled_ns = r->at_ns;
-	/* A run in progress must not bring a removed schedule back, or be limited by it. */
+	/* A removed schedule no longer limits the runs in progress. */
 	for (uint32_t i = 0; r->due_ns == 0 && i < job->running_count; i++)
 		job->running[i].due_ns = 0;
 	job->ran_due_ns = job->work_due_ns = job->begin_ns != 0 ? job->due_ns : 0;
@@ -402,6 +402,10 @@ void jobs_complete_run(const struct jobs *j, struct run_record *r, schedule_zone
 	if (r->every.len == 0 && job->due_ns != 0) {
 		r->every = span_str(job->every);
 		r->grace_ns = job->grace_ns;
+		/* A run by hand that measures nothing does not show that the value is in bounds. */
+		r->is_superseded |= r->kind == RECORD_ENDED && r->end == RUN_SUCCEEDED &&
+		                    job->failed > 0 && job->measured.has_value &&
+		                    !r->measured.is_expected;
 	} else if (r->end != RUN_LOST || !span_is(r->every, span_str(job->every))) {
 		return;
 	}

@@ -92,8 +92,9 @@ static void read_line(struct expected_job *job, const struct history_step *line,
 			job->due = job->start_due = next_start;
 	} else if (period != 0 && o.period == 0) {
 		job->period = job->due = job->start_due = 0;
-	} else if (period != 0 && (job->period == 0 || (is_edited && now < job->start_due &&
-	                                                next_start > job->start_due))) {
+	} else if (period != 0 && (job->period == 0 ||
+	                           (is_edited && now < job->start_due &&
+	                            (next_start > job->start_due || o.period < job->period)))) {
 		take_options(job, &o);
 		job->due = job->start_due = next_start;
 	}

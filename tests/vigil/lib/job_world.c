@@ -203,8 +203,11 @@ static void read_crontab_line(struct job_world *w, int i)
 		r.due_ns = wall_ns(w->now + period - w->now % period);
 
 		if (has_run)
-			is_changed = job->every[0] == '\0' ||
-			             (r.at_ns < job->due_ns && job->due_ns < r.due_ns);
+			is_changed =
+			    job->every[0] == '\0' ||
+			    (r.at_ns < job->due_ns &&
+			     (job->due_ns < r.due_ns ||
+			      o.period * SECOND < job_longest_gap_ns(span_str(job->every))));
 		else
 			is_changed = job == NULL || !span_is(r.every, span_str(job->every)) ||
 			             r.grace_ns != job->grace_ns;
