@@ -142,5 +142,5 @@ as_cron() {
 	[ "$(warnings '* * * * * vigil check >/dev/null 2>&1')" = 1 ]
 	[ "$(warnings $'MAILTO=""\n* * * * * vigil check')" = 1 ]
 	[ "$(warnings '* * * * * vigil check 2>/dev/null')" = 0 ]
-	[ "$(VIGIL_RECEIVERS=file warnings '* * * * * vigil check >/dev/null')" = 0 ]
+	[ "$(VIGIL_RECEIVERS=named warnings '* * * * * vigil check >/dev/null')" = 0 ]
 }
