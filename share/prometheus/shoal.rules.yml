@@ -207,7 +207,7 @@ groups:
           id!~"sagarun/(stuck|stuck-jobs|no-worker)/.*|evlog/(lag|parked)/.*",
           id!~"breaker/open/.*|(evlog|breaker)/more"}
         unless (
-          shoal_problem{id=~"vigil/(job/.*|more)|vigil-server/receiver/.*"}
+          shoal_problem{id=~"vigil/(job/.*|more|check)|vigil-server/receiver/.*"}
             and on () (vigil_jobs or up{job=~"vigil.*"}))
         unless on (instance) instance:shoal_stale
         unless (

@@ -29,7 +29,7 @@ static bool shows_run_details(const struct incident_ref *ref)
 
 void describe_command(struct buf *b, struct job_store *store, const struct incident_ref *ref)
 {
-	const char *run = ref->incident->run;
+	const char *run = ref->kind != INCIDENT_HUNG ? ref->incident->run : "";
 	struct err ignored;
 
 	if (shows_run_details(ref))
