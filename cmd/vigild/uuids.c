@@ -48,7 +48,7 @@ static bool parse_uuid_line(struct span line, struct uuid_entry *ret)
 	struct span job = line;
 	const struct span hash = span_cut(&job, ' ');
 
-	if (hash.len != UUIDS_HASH_LEN || !ping_is_slug(job))
+	if (hash.len != UUIDS_HASH_LEN || job.len == 0 || !ping_is_slug(job))
 		return false;
 	*ret = (struct uuid_entry){0};
 	memcpy(ret->hash, hash.p, UUIDS_HASH_LEN);

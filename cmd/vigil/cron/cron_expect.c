@@ -177,7 +177,7 @@ static void copy_sanitized_job_name(char ret[RECORD_NAME_MAX + 1], struct span n
 static bool copy_schedule_text(char ret[SCHEDULE_TEXT_MAX + 1], struct span text)
 {
 	*ret = '\0';
-	if (text.len == 0 || text.len > SCHEDULE_TEXT_MAX)
+	if (text.p == NULL || text.len == 0 || text.len > SCHEDULE_TEXT_MAX)
 		return false;
 	memcpy(ret, text.p, text.len);
 	ret[text.len] = '\0';

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/count.h"
+
 #define TEXT_MAX    8192 /* Buffer size for a command and the expanded values of all its words. */
 /* Maximum number of words of a simple command.  Further words are ignored. */
 #define WORDS_MAX   64
@@ -165,8 +167,8 @@ static void apply_wrapper_effects(struct span name, struct span next, struct cro
 /* Returns true if word i is a shell script that follows -c, -ec or a similar option. */
 static bool is_shell_script_argument(const struct simple_command *c, size_t i)
 {
-	return i > 0 && shell_is_script_option(c->raw[i - 1]) && c->value[i].p != NULL &&
-	       memchr(c->value[i].p, ' ', c->value[i].len);
+	return i > 0 && i < COUNT(c->value) && shell_is_script_option(c->raw[i - 1]) &&
+	       c->value[i].p != NULL && memchr(c->value[i].p, ' ', c->value[i].len);
 }
 
 /* Searches for calls of vigil from word i on.  Returns true if it has started a nested script. */

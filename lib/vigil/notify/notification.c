@@ -133,7 +133,7 @@ static void restore_alerts(struct notification *n, struct json_value alerts,
 		n->alerts[n->count++] = a;
 	}
 	json_each_begin(&it, &unreported);
-	for (struct json_member m; json_each_next(&it, &m);)
+	for (struct json_member m; n->alerts != NULL && json_each_next(&it, &m);)
 		if (json_get_i64(&m.value, &index) && (uint64_t)index < n->count)
 			n->alerts[index].is_unreported = true;
 }

@@ -41,7 +41,7 @@ bool ping_is_slug(struct span s)
 {
 	struct err ignored;
 
-	return record_check_name("job", s, PING_SLUG_MAX, &ignored) == 0 &&
+	return s.len > 0 && record_check_name("job", s, PING_SLUG_MAX, &ignored) == 0 &&
 	       memchr(s.p, '+', s.len) == NULL && memchr(s.p, '@', s.len) == NULL;
 }
 
