@@ -271,6 +271,12 @@ setup() {
 	grep -q 'cd: .*missing' alerts
 }
 
+@test "after cd, a log that cannot be opened does not keep the run from being recorded" {
+	echo '@daily cd /tmp && ls /none >>missing/cron 2>&1' >logs
+	vigil crontab --wrap logs | sed 's/^@daily//' | xargs -d '\n' -n 1 dash -c || :
+	vigil check --no-host | grep 'ls: .*/none'
+}
+
 @test "an alert shows the command of a wrapped line, without its secrets" {
 	local script shown n=0
 	while read -r script && read -r shown; do

@@ -27,13 +27,13 @@
 
 #define MINUTE_NS (60 * CLOCK_NS_PER_SEC)
 
-/* A crontab line that calls vigil run. */
 /* Limits that apply when root reads the crontab of another user. */
 #define CRON_USER_TABLE_MAX    (256u << 10) /* Size in bytes.  A larger crontab is ignored. */
 /* Total size of the commands that mention vigil, in bytes. */
 #define CRON_USER_COMMANDS_MAX (64u << 10)
 #define CRON_USER_JOBS_MAX     200
 
+/* A crontab line that calls vigil run. */
 struct job_line {
 	char user[RECORD_USER_MAX + 1];
 	char name[RECORD_NAME_MAX + 1];

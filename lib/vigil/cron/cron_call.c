@@ -263,8 +263,8 @@ int cron_calls_each(struct span command, const struct shell_env *env, cron_call_
 	struct call_scan s = {.depth = 1, .fn = fn, .arg = arg};
 	const char *log_end = shell_find_text(command, CRON_AFTER_LOG);
 
-	if (log_end != NULL && memmem(command.p, (size_t)(log_end - command.p), "&& exec ",
-	                              strlen("&& exec ")) != NULL)
+	if (log_end != NULL &&
+	    memmem(command.p, (size_t)(log_end - command.p), " exec ", strlen(" exec ")) != NULL)
 		span_take(&command, (size_t)(log_end - command.p) + strlen(CRON_AFTER_LOG));
 	if (env != NULL)
 		s.env = *env;

@@ -14,8 +14,8 @@
 #include "vigil/cron/shell_words.h"
 
 /*
- * This text ends the "cd DIR && exec >>LOG" with which a wrapped line opens its log.  The rest of
- * the line always runs, and in the original directory.
+ * This text ends the "cd DIR && command exec >>LOG" with which a wrapped line opens its log.  The
+ * rest of the line always runs, and normally in the original directory.
  */
 #define CRON_AFTER_LOG " && cd - >/dev/null; "
 

@@ -270,8 +270,9 @@ int crontab_wrap(struct buf *b, const struct crontab_line *job, const struct cro
 	buf_add(b, job->text.p, (size_t)(job->command.p - job->text.p));
 	command = b->len;
 	buf_add(b, conditions.p, conditions.len);
+	/* Without `command`, the shell would exit if it cannot open the log. */
 	if (opens_log_first)
-		buf_printf(b, "%.*s exec %.*s" CRON_AFTER_LOG, (int)cd_len, script.p,
+		buf_printf(b, "%.*s command exec %.*s" CRON_AFTER_LOG, (int)cd_len, script.p,
 		           (int)errors.len, errors.p);
 	buf_printf(b, "%s run %s ", how->program, how->name);
 	if (has_every)
