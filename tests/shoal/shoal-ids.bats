@@ -95,6 +95,7 @@ teardown() { raftd_teardown; }
 	vigil run certs 24h -- false || :
 	run -1 shoal doctor
 	run -0 vigil run shoal-doctor 5m -- sh -c 'shoal doctor'
+	run -0 vigil run shoal-doctor 5m -- sh -c "$(type -P shoal) doctor"
 	[ -z "$output" ]
 	vigil mute certs 7d
 	shoal doctor

@@ -249,6 +249,8 @@ static int write_run_begin(void *arg, struct err *e)
 /* Returns true if the command is shoal doctor alone, possibly inside wrappers or sh -c. */
 static bool is_doctor_command(char **argv)
 {
+	const char *program;
+
 	for (; argv[1] != NULL; argv++) {
 		const char *slash = strrchr(argv[0], '/');
 
@@ -256,7 +258,9 @@ static bool is_doctor_command(char **argv)
 		    strcmp(argv[1], "doctor") == 0)
 			return true;
 	}
-	return strncmp(*argv, "shoal doctor", strlen("shoal doctor")) == 0 &&
+	program = memrchr(*argv, '/', strcspn(*argv, " "));
+	program = program != NULL ? program + 1 : *argv;
+	return strncmp(program, "shoal doctor", strlen("shoal doctor")) == 0 &&
 	       strpbrk(*argv, ";|\n") == NULL && strstr(*argv, "&&") == NULL;
 }
 
