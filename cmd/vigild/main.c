@@ -67,7 +67,7 @@ static void open_vigild_data(void *ctx)
 		tool_fail(&e);
 	if (outbox_convert_cursors(d, &e) < 0)
 		vigild_log_error(d, LOG_ERROR, "old notifications wait for the next start", &e);
-	targets_open(d, 0);
+	targets_open(d);
 	jobs_set_silence_timeout(d->store.jobs, d->silence_ns);
 	jobs_set_reminder_interval(d->store.jobs, d->notifier.reminder_ns);
 }

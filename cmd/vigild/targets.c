@@ -102,12 +102,11 @@ int targets_read(struct targets *t, struct err *e)
 	return 0;
 }
 
-void targets_open(struct vigild *d, int64_t unused_s)
+void targets_open(struct vigild *d)
 {
 	struct targets *t = &d->targets;
 
 	memset(t->list, 0, sizeof(t->list));
-	t->receivers->unused_s = unused_s;
 	t->receivers->own_host = t->own_host;
 	t->receivers->delivery = (struct alert_delivery){
 	    .ca_file = tool_env("SHOAL_CA_FILE"), .route = proxy_env_route(), .stop = &t->stop};
@@ -146,7 +145,7 @@ bool targets_follow_file(struct vigild *d)
 		return true;
 	}
 	t->file_error.code = 0;
-	targets_open(d, DISPATCHER_UNUSED_S);
+	targets_open(d);
 	dispatcher_move_held(old, t->receivers);
 	close_receivers(old);
 	log_event(&d->service.serve.log, LOG_INFO, "the receivers file was read again", NULL, 0);

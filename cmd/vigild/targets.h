@@ -37,8 +37,7 @@ struct targets {
 
 /* Replaces t->receivers, without closing the previous value.  A failure leaves it unchanged. */
 int targets_read(struct targets *t, struct err *e);
-/* Opens the queues.  `unused_s` is as in struct dispatcher. */
-void targets_open(struct vigild *d, int64_t unused_s);
+void targets_open(struct vigild *d);
 /* Returns false while a change of the file has yet to take effect.  Call this periodically. */
 bool targets_follow_file(struct vigild *d);
 /* Starts a round for each idle target that is due.  Call this periodically. */

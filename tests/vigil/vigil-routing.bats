@@ -79,6 +79,39 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	has_jobs broken one
 }
 
+@test "two broken receivers are reported through a receiver whose glob matches neither" {
+	receivers 'command exit 1' 'command exit 2' 'job=other command cat >>got'
+	fail_job one
+	check
+	age_message store/pending/command-1.*
+	age_message store/pending/command-2.*
+	for _ in 1 2 3; do check; done
+	grep 'receiver command-1: does not accept' got
+	grep 'receiver command-2: does not accept' got
+}
+
+@test "a check keeps a directory beside the queues that it did not create" {
+	fail_job one
+	mkdir -p store/pending/invoices
+	touch store/pending/invoices/a.pdf
+	receivers 'command cat >>got'
+	check
+	[ -e store/pending/invoices/a.pdf ]
+}
+
+@test "a server that starts without receivers keeps their pending messages" {
+	receivers 'command test -e up && cat >>got'
+	serve
+	fails db1 one
+	wait_for 60 grep -q 'cannot deliver' log
+	stop "$server"
+	receivers '# empty'
+	serve
+	touch up
+	receivers 'command test -e up && cat >>got'
+	wait_for 60 has_jobs got one
+}
+
 @test "a server and doctor report a broken receiver, whose corrected line gets its messages" {
 	receiver hook '410 channel_is_archived' '410 channel_is_archived'
 	receivers "slack http://$receiver/" 'command cat >>got'

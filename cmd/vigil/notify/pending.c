@@ -42,7 +42,6 @@ void pending_open(struct dispatcher *d, const char *given, const struct job_stor
 	/* A full log file must not keep the alerts from the receivers. */
 	if (d->all.count > 0)
 		tool_defer_output_error(true);
-	d->unused_s = DISPATCHER_UNUSED_S;
 	d->own_host = own_host_name();
 	d->delivery.ca_file = tool_env("SHOAL_CA_FILE");
 	d->delivery.route = proxy_env_route();

@@ -8,8 +8,8 @@
 #include "os/clock.h"
 #include "os/file.h"
 
-/* The queue for messages that may belong to an invalid line. */
-#define UNASSIGNED     "unassigned"
+/* If there is no receiver, a queue is removed once it has not changed for this long. */
+#define UNUSED_S       (7 * INT64_C(86400))
 /* A shorter outage of a receiver is not a problem.  `shoal doctor` has the same limit. */
 #define BROKEN_NS      (600 * CLOCK_NS_PER_SEC)
 #define BROKEN_PROBLEM "receiver"
@@ -33,14 +33,15 @@ struct alert_batch {
 
 /* ---- Routing */
 
-static bool is_alert_about(const struct dispatcher *d, const struct alert *a,
-                           const struct receiver *r)
+/* Returns the label of the broken receiver that the alert reports, or an empty span. */
+static struct span find_broken_receiver(const struct dispatcher *d, const struct alert *a)
 {
 	struct span note = a->note;
 
 	return span_is(a->host, span_str(d->own_host)) && note.len > 0 &&
-	       span_is(span_cut(&note, ' '), span_str(BROKEN_PROBLEM)) &&
-	       span_is(note, span_str(r->label));
+	               span_is(span_cut(&note, ' '), span_str(BROKEN_PROBLEM))
+	           ? note
+	           : span_str("");
 }
 
 /* The jobs of a host that is gone get no alerts of their own. */
@@ -58,19 +59,21 @@ static bool matches_job_of_gone_host(const struct jobs *j, const struct alert *a
 	return false;
 }
 
-/* A broken receiver does not count for the alert about itself. */
+/* All other receivers hear of a broken receiver, because those that match may be broken too. */
 static bool is_routed_to(const struct dispatcher *d, const struct alert *a,
                          const struct receiver *r)
 {
+	const struct span broken = find_broken_receiver(d, a);
 	bool has_match = false;
 
 	if (span_is(a->summary, span_str(ALERT_FORGOTTEN)))
 		return receiver_tracks_incidents(r);
+	if (broken.len > 0)
+		return !span_is(broken, span_str(r->label));
 	for (size_t i = 0; i < d->all.count && !has_match; i++)
-		has_match = receiver_matches(&d->all.list[i], a->host, a->job) &&
-		            !is_alert_about(d, a, &d->all.list[i]);
-	return !is_alert_about(d, a, r) && (!has_match || receiver_matches(r, a->host, a->job) ||
-	                                    matches_job_of_gone_host(d->store->jobs, a, r));
+		has_match = receiver_matches(&d->all.list[i], a->host, a->job);
+	return !has_match || receiver_matches(r, a->host, a->job) ||
+	       matches_job_of_gone_host(d->store->jobs, a, r);
 }
 
 static bool has_same_or_newer_alert(const struct buf *history, struct history_entry alert,
@@ -134,9 +137,10 @@ int dispatcher_add_alerts(struct dispatcher *d, const struct alert *alerts, size
 	int r = 0;
 
 	if (d->is_file_invalid && count > 0) {
-		struct receiver_queue q = {.label = UNASSIGNED, .warn = d->warn, .ctx = d->ctx};
+		struct receiver_queue q = {
+		    .label = QUEUE_DIR_UNASSIGNED, .warn = d->warn, .ctx = d->ctx};
 
-		q.dir = queue_dir_open(d->dir, UNASSIGNED, true, e);
+		q.dir = queue_dir_open(d->dir, QUEUE_DIR_UNASSIGNED, true, e);
 		r = queue_alerts(d, &q, &b, e);
 		receiver_queue_close(&q);
 	}
@@ -155,9 +159,9 @@ static bool reroute_message(struct dispatcher *d, uint64_t id, struct span json)
 	                              n.is_routed ? n.created_ns : (int64_t)id, (int64_t)id};
 
 	/*
- * Only new receivers get a damaged message, whose delivery reports the damage, or a
+	 * Only new receivers get a damaged message, whose delivery reports the damage, or a
 	 * message in the format of version 0.2.0, which all other receivers have.
- */
+	 */
 	for (size_t i = 0; i < d->all.count && r == 0; i++)
 		if (n.count == 0 && d->is_new[i])
 			r = queue_dir_write(d->queues[i].dir, id, json, &e);
@@ -239,20 +243,20 @@ static void remove_queue_if_unused(int queue, const char *name, void *arg)
 	if (find_queue_owner(d, name) < d->all.count || fstat(queue, &st) < 0)
 		return;
 	is_rerouted = reroute_queue(d, queue);
-	if (!is_rerouted && clock_wall_ns() / CLOCK_NS_PER_SEC - st.st_mtim.tv_sec < d->unused_s)
+	if (!is_rerouted && clock_wall_ns() / CLOCK_NS_PER_SEC - st.st_mtim.tv_sec < UNUSED_S)
 		return;
 	queue_dir_remove_files(queue, "");
 	snprintf(label, sizeof(label), "%.*s", (int)strcspn(name, "."), name);
 	snprintf(why, sizeof(why), "its pending messages (%zu) were %s", count,
 	         is_rerouted ? "routed again" : "discarded");
 	if (unlinkat(d->dir, name, AT_REMOVEDIR) == 0 && count > 0 &&
-	    !(is_rerouted && strcmp(name, UNASSIGNED) == 0))
+	    !(is_rerouted && strcmp(name, QUEUE_DIR_UNASSIGNED) == 0))
 		d->warn(d->ctx, QUEUE_EXPIRED, label, why);
 }
 
 static void remove_receiver_queue_if_unused(int queue, const char *name, void *arg)
 {
-	if (strcmp(name, UNASSIGNED) != 0)
+	if (strcmp(name, QUEUE_DIR_UNASSIGNED) != 0)
 		remove_queue_if_unused(queue, name, arg);
 }
 

@@ -12,7 +12,6 @@
 #include "vigil/notify/receiver_queue.h"
 #include "vigil/store/job_store.h"
 
-#define DISPATCHER_UNUSED_S     (7 * INT64_C(86400))
 /* At most this many receivers are reported, which leaves room for the host's other problems. */
 #define DISPATCHER_PROBLEMS_MAX 8
 
@@ -24,8 +23,6 @@ struct dispatcher {
 	 * mistake.  Its messages, and a copy of all new messages, wait until the file is valid.
 	 */
 	bool is_file_invalid;
-	/* If there is no receiver, a queue is removed once it has not changed for this long. */
-	int64_t unused_s;
 	const char *own_host; /* The host that has the problems of dispatcher_list_problems(). */
 	struct alert_delivery delivery; /* The settings that all receivers share. */
 	queue_warn_fn *warn;

@@ -30,6 +30,14 @@ int queue_dir_open(int parent, const char *name, bool creates, struct err *e)
 	return err_set(e, EPERM, "the store's directory '%s' belongs to another user", name);
 }
 
+static bool is_queue_name(const char *name)
+{
+	const char *dot = strrchr(name, '.');
+
+	return strcmp(name, QUEUE_DIR_UNASSIGNED) == 0 ||
+	       (dot != NULL && strlen(dot + 1) == 16 && strspn(dot + 1, "0123456789abcdef") == 16);
+}
+
 void queue_dir_each(int pending, queue_dir_fn *fn, void *arg)
 {
 	struct buf names = {0};
@@ -37,7 +45,8 @@ void queue_dir_each(int pending, queue_dir_fn *fn, void *arg)
 
 	(void)io_os.list(pending, &names);
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
-		const int queue = queue_dir_open(pending, name, false, &ignored);
+		const int queue =
+		    is_queue_name(name) ? queue_dir_open(pending, name, false, &ignored) : -1;
 
 		if (queue >= 0)
 			fn(queue, name, arg);

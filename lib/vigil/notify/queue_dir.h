@@ -12,9 +12,11 @@
 #include "base/buf.h"
 #include "vigil/notify/delivery_queue.h"
 
-#define QUEUE_DIR_PARENT    "pending"
-#define QUEUE_DIR_FORMAT    "%s.%016jx"
-#define QUEUE_DIR_NAME_SIZE 48
+#define QUEUE_DIR_PARENT     "pending"
+#define QUEUE_DIR_FORMAT     "%s.%016jx"
+#define QUEUE_DIR_NAME_SIZE  48
+/* The queue for messages that may belong to an invalid line. */
+#define QUEUE_DIR_UNASSIGNED "unassigned"
 
 struct queue_status {
 	uint64_t failures;    /* The number of consecutive rounds that have left messages. */

@@ -8,6 +8,8 @@
 #include "vigil/notify/message_format.h"
 
 /* A round waits for a short rate limit to end, and leaves a longer one to a later round. */
+/* A mail server that uses greylisting commonly defers a recipient for five minutes. */
+#define DEFERRAL_NS     (480 * CLOCK_NS_PER_SEC)
 #define SHORT_WAIT_NS   (5 * CLOCK_NS_PER_SEC)
 #define SHORT_WAITS_MAX 3
 
@@ -192,7 +194,8 @@ static enum queue_result send_stored_message(void *ctx, struct queued_message *m
 	if (q->is_closing)
 		return QUEUE_UNAVAILABLE;
 	q->delivery.requests_done = m->progress;
-	q->delivery.is_last_try = m->rejections + 1 >= QUEUE_TRIES;
+	q->delivery.is_last_try =
+	    m->rejections + 1 >= QUEUE_TRIES && clock_wall_ns() - (int64_t)m->id >= DEFERRAL_NS;
 	if (read_message(q, m->id, &json, &e) == 0)
 		result = send_with_short_waits(q, buf_span(&json), &e);
 	buf_done(&json);

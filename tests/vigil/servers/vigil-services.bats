@@ -271,8 +271,7 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 	echo "smtp smtp://127.0.0.1:$port tls=off from=v@x.org to=nobody@x.org,a@x.org,busy@x.org" \
 	    >receivers
 	fail_job backup
-	check
-	check
+	for _ in {1..7}; do check; done
 	touch ready
 	for _ in 1 2 3; do check; done
 	[ "$(jq -r '.to | join(",")' plain.log | xargs)" = 'a@x.org busy@x.org a@x.org,busy@x.org' ]
