@@ -4,7 +4,7 @@
 
 #include "backup/store.h"
 #include "base/printable.h"
-#include "net/pg/pg.h"
+#include "net/pg/pg_schema.h"
 #include "os/wait.h"
 #include "shoal.h"
 #include "tool/control_chars.h"

@@ -5,7 +5,7 @@
 #include "base/deadline.h"
 #include "base/state_name.h"
 #include "guard/rate_impl.h"
-#include "net/pg/pg.h"
+#include "net/pg/pg_schema.h"
 #include "os/clock.h"
 #include "os/wait.h"
 

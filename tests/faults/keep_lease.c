@@ -1,5 +1,5 @@
 /*
- * keep_lease: holds a lock in PostgreSQL through a keeper (dlock/keeper.h), as a worker does.
+ * keep_lease: holds a lock in PostgreSQL through a keeper (dlock/pg/keeper.h), as a worker does.
  *
  * usage: keep_lease URL TTL_MS NAME ACTION...
  *
@@ -19,7 +19,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "dlock/keeper.h"
+#include "dlock/pg/keeper.h"
+#include "dlock/pg/pg_lock_schema.h"
 #include "net/pg/pg.h"
 #include "os/clock.h"
 #include "os/wait.h"

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "dlock/pg/pg_lock_impl.h"
+#include "net/pg/pg_schema.h"
 
 /* The columns of a list of holders or waiters. */
 enum { COLUMN_TOKEN, COLUMN_LEFT_MS, COLUMN_HOLDER };

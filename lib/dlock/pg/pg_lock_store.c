@@ -9,8 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlock/keeper.h"
+#include "dlock/pg/keeper.h"
 #include "dlock/pg/pg_lock_impl.h"
+#include "dlock/pg/pg_lock_schema.h"
 #include "os/clock.h"
 #include "os/wait.h"
 

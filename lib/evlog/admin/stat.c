@@ -6,7 +6,7 @@
 #include "base/id.h"
 #include "evlog/admin/admin.h"
 #include "evlog/event/event.h"
-#include "evlog/pg/pg_admin.h"
+#include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
 
 /*
@@ -106,17 +106,13 @@ static int get_times(struct evlog *s, struct evlog_stat *st, struct err *e)
 	return 0;
 }
 
-int evlog_get_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
+static int dir_get_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
 {
 	const struct ctl *c = s->ctl;
 	uint64_t *base = NULL;
 	uint64_t known = 0;
 	ssize_t n;
 
-	*st = (struct evlog_stat){.segment_size = s->segment_size};
-	id_put_hex(st->uuid, s->uuid);
-	if (s->pg != NULL)
-		return pg_get_stat(s, st, e);
 	if (store_refresh(s, e) < 0)
 		return -1;
 	st->last_sequence = ctl_get(&c->written);
@@ -145,4 +141,13 @@ int evlog_get_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
 		return -1;
 	st->lost_events = st->lost_open + known;
 	return get_times(s, st, e);
+}
+
+const struct admin_backend dir_admin = {.get_stat = dir_get_stat};
+
+int evlog_get_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
+{
+	*st = (struct evlog_stat){.segment_size = s->segment_size};
+	id_put_hex(st->uuid, s->uuid);
+	return s->backend->admin->get_stat(s, st, e);
 }

@@ -4,6 +4,7 @@
 
 #include "evlog/event/event.h"
 #include "evlog/pg/pg_log.h"
+#include "evlog/store/admin_backend.h"
 
 #define VERSION_FINDINGS_MAX 1000
 
@@ -94,3 +95,5 @@ int pg_verify_rows(struct evlog *s, bool deep, finding_fn *fn, void *arg, struct
 		return -1;
 	return deep ? verify_pg_versions(s, fn, arg, e) : 0;
 }
+
+const struct admin_backend pg_admin = {.get_stat = pg_get_stat};

@@ -26,7 +26,7 @@
 #define LOCK_WAIT_MAX_MS 1000
 #define REPLY_GRACE_MS   10000 /* How much longer than lock_timeout_ms a reply may take. */
 
-/* The special values of `expected` in write() of pg_log.sql. */
+/* The special values of `expected` in write() of pg_write.sql. */
 enum { GUARD_NONE = -1, GUARD_EXISTS = -2, GUARD_ANY = -3 };
 
 enum {

@@ -6,12 +6,10 @@
 #include <string.h>
 
 #include "base/id.h"
+#include "evlog/pg/pg_create.h"
 #include "evlog/store/remote.h"
 #include "os/clock.h"
 #include "os/wait.h"
-
-#define DEFAULT_SCHEMA "shoal_evlog"
-#define OPEN_MS        60000 /* The longest time for each query that opens or creates a store. */
 
 #define RETRY_PAUSE_MIN_MS  20
 #define RETRY_PAUSE_MAX_MS  500
@@ -25,9 +23,6 @@
 #define POLL_MAX_MS       250
 #define POLL_LISTENING_MS 1000
 #define POLL_REPLY_MS     5000
-
-extern const char pg_log_sql[];
-extern const char pg_outbox_sql[];
 
 /* ---- Retrying. */
 
@@ -270,55 +265,6 @@ static bool wait_for_pg_events(struct evlog *s, uint64_t seen, int64_t timeout_m
 
 /* ---- Opening. */
 
-static struct pg *new_pg_client(const char *text, const char *default_schema, struct err *e)
-{
-	struct pg *client;
-	struct url url;
-
-	if (url_parse(&url, text, e) < 0)
-		return NULL;
-	client = pg_new(&url, default_schema != NULL ? default_schema : DEFAULT_SCHEMA, e);
-	url_done(&url);
-	return client;
-}
-
-static int create_pg_log(const char *path, const struct evlog_init *init, struct err *e)
-{
-	struct pg *client = new_pg_client(path, init->default_schema, e);
-	const int64_t deadline_ns = wait_deadline_ms(OPEN_MS);
-	char uuid[ID_HEX_LEN];
-	struct buf sql = {0};
-	int r = -1;
-
-	id_put_hex(uuid, init->uuid);
-	buf_add_str(&sql, pg_log_sql);
-	buf_add_str(&sql, pg_outbox_sql);
-	buf_printf(&sql, "insert into @s.store values ('%.*s');%c", ID_HEX_LEN, uuid, '\0');
-	if (client != NULL && buf_ok(&sql, e) == 0 &&
-	    lock_open_schema(client, true, deadline_ns, e) >= 0)
-		r = pg_open_part(client, &(struct pg_part){"log", PG_LOG_FORMAT, sql.data}, true,
-		                 deadline_ns, e);
-	if (r == 0)
-		err_set(e, EEXIST, "there is a store already");
-	pg_free(client);
-	buf_done(&sql);
-	return r > 0 ? 0 : err_wrap(e, "create '%s'", path);
-}
-
-/* A missing database has the same error code as a missing store, but `evlog init` cannot help. */
-static int check_pg_log_part(struct pg *client, int64_t deadline_ns, struct err *e)
-{
-	struct pg_query q = {.sql = "select", .deadline_ns = deadline_ns};
-
-	if (pg_open_part(client, &(struct pg_part){"log", PG_LOG_FORMAT, NULL}, false, deadline_ns,
-	                 e) == 0)
-		return 0;
-	if (e->code == ENOENT && pg_run(client, &q, e) == 0)
-		e->code = EVLOG_NO_STORE;
-	pg_query_done(&q);
-	return -1;
-}
-
 static int load_pg_identity(struct evlog *s, int64_t deadline_ns, struct err *e)
 {
 	struct pg_query q = {.sql = "select e.*, uuid from @s.log_end() e, @s.store",
@@ -343,10 +289,10 @@ static int connect_to_pg_log(struct evlog *s, bool retries, struct err *e)
 
 	pg_log_begin_call(s);
 	do {
-		const int64_t try_ns = wait_deadline_ms(OPEN_MS);
+		const int64_t try_ns = wait_deadline_ms(PG_OPEN_MS);
 		const int64_t deadline_ns = limit_ns < try_ns ? limit_ns : try_ns;
 
-		if (check_pg_log_part(s->pg->client, deadline_ns, e) == 0 &&
+		if (pg_log_check_part(s->pg->client, deadline_ns, e) == 0 &&
 		    load_pg_identity(s, deadline_ns, e) == 0) {
 			s->pg->has_warned = false;
 			return 0;
@@ -363,7 +309,7 @@ static int open_pg_log(struct evlog *s, const char *path, const struct evlog_con
 		return err_set(e, ENOMEM, "out of memory");
 	s->pg->warn = cfg->warn;
 	s->pg->lease_ttl_ns = EVLOG_LEASE_DEFAULT_NS;
-	s->pg->client = new_pg_client(path, cfg->default_schema, e);
+	s->pg->client = pg_log_new_client(path, cfg->default_schema, e);
 	if (s->pg->client == NULL)
 		return -1;
 	s->path = strdup(pg_url_text(s->pg->client));
@@ -400,7 +346,7 @@ const char *pg_log_name(const struct evlog *s)
 }
 
 const struct evlog_backend pg_backend = {
-    .create = create_pg_log,
+    .create = pg_log_create,
     .attach = open_pg_log,
     .close = close_pg_log,
     .durable = get_pg_durable,
@@ -412,4 +358,5 @@ const struct evlog_backend pg_backend = {
     .sync_others = sync_pg_others,
     .reader = &pg_reader,
     .cursors = &pg_cursors,
+    .admin = &pg_admin,
 };

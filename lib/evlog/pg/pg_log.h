@@ -11,13 +11,12 @@
 #ifndef SHOAL_EVLOG_PG_PG_LOG_H
 #define SHOAL_EVLOG_PG_PG_LOG_H
 
-#include "dlock/keeper.h"
+#include "dlock/pg/keeper.h"
 #include "evlog/store/store_impl.h"
 #include "net/pg/pg.h"
 
-#define PG_LOG_FORMAT 1
-#define PG_LOG_TOPIC  "log" /* The text of the notification after a commit. */
-#define PG_PAGE_ROWS  1024
+#define PG_LOG_TOPIC "log" /* The text of the notification after a commit. */
+#define PG_PAGE_ROWS 1024
 
 /* The columns of a frame, in the table `log` and in the view `frames`. */
 #define PG_FRAME "seq, time_us, version, is_deletion, stream, type, id, attrs, data"

@@ -101,10 +101,12 @@ struct evlog_backend {
 
 	const struct evlog_reader *reader;
 	const struct cursor_backend *cursors;
+	const struct admin_backend *admin;
 };
 
 extern const struct evlog_backend dir_backend, pg_backend;
 extern const struct cursor_backend dir_cursors;
+extern const struct admin_backend dir_admin, pg_admin;
 
 /*
  * Fails with EVLOG_FOREIGN unless the store is a directory.  The message says that `what` is not

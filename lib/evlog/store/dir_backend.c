@@ -43,4 +43,5 @@ const struct evlog_backend dir_backend = {
     .sync_others = dir_sync_others,
     .reader = &dir_reader,
     .cursors = &dir_cursors,
+    .admin = &dir_admin,
 };

@@ -8,7 +8,7 @@
 #ifndef SHOAL_EVLOG_STORE_REMOTE_H
 #define SHOAL_EVLOG_STORE_REMOTE_H
 
-#include "dlock/keeper.h"
+#include "dlock/pg/keeper.h"
 #include "evlog/store/store.h"
 
 bool evlog_is_remote(const struct evlog *s);
@@ -23,7 +23,7 @@ int evlog_refresh(struct evlog *s, struct err *e);
 int64_t evlog_clock_ns(const struct evlog *s);
 
 /*
- * Opens a lock in a remote store.  Once acquired, it is renewed by a keeper (dlock/keeper.h), which
+ * Opens a lock in a remote store.  Once acquired, it is renewed by a keeper (dlock/pg/keeper.h), which
  * starts with the first call.  The caller sets the options name, shared, no_token and holder, and
  * ends with evlog_close_lease().  The name must begin with a comma.
  */

@@ -410,6 +410,11 @@ static bool is_idle_connection_alive(struct pg *pg)
 	return pg->lib.status(pg->conn) == CONNECTION_OK;
 }
 
+int pg_socket(struct pg *pg)
+{
+	return pg_is_connected(pg) && is_idle_connection_alive(pg) ? pg->lib.socket(pg->conn) : -1;
+}
+
 static int ensure_pg_connection(struct pg *pg, int64_t deadline_ns, struct err *e)
 {
 	PGTransactionStatusType transaction;

@@ -219,6 +219,10 @@ int pg_connect(struct pg *pg, int64_t deadline_ns, struct err *e)
 	                  : connect_to_any_host(pg, password.data, deadline_ns, e);
 
 	secret_done(&password);
+	/* During a rotation, the server and the password file change at different times. */
+	if (r < 0 && e->code == EPERM && pg->has_logged_in)
+		e->code = EAGAIN;
+	pg->has_logged_in |= r == 0;
 	return r;
 }
 

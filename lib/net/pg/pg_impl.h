@@ -31,6 +31,7 @@ struct pg {
 	void *stop_arg;
 	struct buf sql;    /* The text of the current query, with the name of the schema. */
 	size_t first_host; /* The host to try first, which is the host that worked last. */
+	bool has_logged_in;
 
 	/* The remaining members describe the current connection. */
 	PGconn *conn; /* NULL if there is no connection. */

@@ -1,4 +1,5 @@
-/* pg_schema: creates and checks the parts of a schema, and describes the server. */
+#include "net/pg/pg_schema.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>

@@ -13,16 +13,13 @@
  * The keeper does not know the names of the locks.  It also renews a lease whose acquisition or
  * release has failed with an unknown outcome, so the caller must repeat that request or close the
  * keeper.  It does not notice a lease that a failover has lost, which @s.holds_lock() detects.
- *
- * Only PostgreSQL supports this.
  */
-#ifndef SHOAL_DLOCK_KEEPER_H
-#define SHOAL_DLOCK_KEEPER_H
+#ifndef SHOAL_DLOCK_PG_KEEPER_H
+#define SHOAL_DLOCK_PG_KEEPER_H
 
 #include "dlock/lock.h"
 
-#define KEEPER_OWNER_LEN    32
-#define LOCK_DEFAULT_SCHEMA "shoal_dlock"
+#define KEEPER_OWNER_LEN 32
 
 struct lock_keeper {
 	int fd;                           /* Close-on-exec. */
@@ -41,14 +38,6 @@ bool lock_keeper_has_lost(const struct lock_keeper *k);
  * without connecting.
  */
 void lock_keeper_close(struct lock_keeper *k, bool has_released_all);
-
-/*
- * Creates or checks the tables for locks in a client's schema, like pg_open_part().  They come with
- * two SQL functions for other parts of the schema: @s.holds_lock(name, owner) and
- * @s.lock_is_held(name).  A name that begins with a comma is internal, and `dlock` does not list
- * it.
- */
-int lock_open_schema(struct pg *pg, bool create, int64_t deadline_ns, struct err *e);
 
 /* Like lock_open(), for options that have a client of PostgreSQL in their member `pg`. */
 struct lock *lock_open_with_client(const struct lock_options *options, struct err *e);

@@ -1,4 +1,4 @@
-#include "dlock/keeper.h"
+#include "dlock/pg/keeper.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -8,20 +8,17 @@
 
 #include "base/count.h"
 #include "dlock/lease.h"
-#include "net/pg/pg.h"
+#include "dlock/pg/pg_lock_schema.h"
 #include "os/clock.h"
 #include "os/proc/detached.h"
 #include "os/rand.h"
 #include "os/wait.h"
 
-#define SCHEMA_FORMAT      1
 #define RELEASE_TIMEOUT_MS 5000
 /* With a shorter lease, the time limit of a renewal leaves too little room for connecting. */
 #define RECONNECT_TTL_NS   (30 * CLOCK_NS_PER_SEC)
 
 _Static_assert(KEEPER_OWNER_LEN == ID_HEX_LEN, "an owner is a random id in hex");
-
-extern const char lock_schema_sql[];
 
 /* The state of the keeper process. */
 struct keeper {
@@ -32,14 +29,6 @@ struct keeper {
 	bool has_failed; /* Exiting tells the holders to stop, and leaves their leases to expire. */
 	bool has_released_all; /* The parent has reported that no lease is left. */
 };
-
-int lock_open_schema(struct pg *pg, bool create, int64_t deadline_ns, struct err *e)
-{
-	const struct pg_part part = {
-	    .name = "locks", .format = SCHEMA_FORMAT, .sql = lock_schema_sql};
-
-	return pg_open_part(pg, &part, create, deadline_ns, e);
-}
 
 /* ---- The keeper process */
 

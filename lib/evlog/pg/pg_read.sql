@@ -1,0 +1,101 @@
+-- ---- Reading.  The settings and each "seq + 0" keep the planner on the right index, even if its
+-- statistics date from a time when the log was empty.
+
+create or replace function @s.log_end(out durable bigint, out written bigint, out rules bigint,
+                           out now_us bigint)
+language plpgsql stable set enable_seqscan = off set jit = off as $$
+begin
+  durable := coalesce((select max(seq) from @s.marks), 0);
+  written := coalesce((select max(seq) from @s.log), 0);
+  rules := coalesce((select seq from @s.log where stream = '$retain' and seq + 0 <= durable
+                     order by version desc limit 1), 0);
+  now_us := date_part('epoch', clock_timestamp()) * 1e6;
+end $$;
+
+-- Returns the last deletion of a stream, if there is one, and then events after it.  The events up
+-- to the sequence `hidden` are left out, except for the version `kept`.
+create or replace function @s.read_stream(name text, first bigint, last bigint, at_most bigint, hidden bigint,
+                               kept bigint, max_rows bigint)
+returns setof @s.frames language plpgsql stable
+set enable_seqscan = off set enable_bitmapscan = off set jit = off
+set plan_cache_mode = force_generic_plan as $$
+declare
+  deletion @s.frames;
+begin
+  select * into deletion from @s.frames where stream = name and is_deletion and seq + 0 <= at_most
+    order by version desc limit 1;
+  if found then
+    return next deletion;
+    first := greatest(first, deletion.version + 1);
+  end if;
+  return query select * from @s.frames
+    where stream = name and version between first and last and seq + 0 <= at_most
+      and (seq + 0 > hidden or version = kept)
+    order by version limit max_rows;
+end $$;
+
+-- Returns the sequence of each stream's newest event, with one probe of the index for each stream.
+create or replace function @s.heads(at_most bigint) returns table (seq bigint, stream text)
+language sql stable set enable_seqscan = off set jit = off as $$
+  with recursive head as (
+    (select seq, stream from @s.log where seq + 0 <= at_most
+     order by stream desc, version desc limit 1)
+    union all
+    select before.* from head, lateral (
+      select seq, stream from @s.log where stream < head.stream and seq + 0 <= at_most
+      order by stream desc, version desc limit 1) before)
+  select * from head
+$$;
+
+revoke execute on function @s.log_end, @s.read_stream, @s.heads from public;
+
+-- ---- Compaction.  Its rules are in the tools too.  Each function takes arrays with an element for
+-- each stream, and `n` is a position in these arrays.
+
+-- Returns the streams that have hidden events, each with its oldest and first visible version.  An
+-- event is hidden by a later deletion, by a version below `belows`, or by a sequence up to `olds`.
+-- The version in `lasts` is always visible.
+create or replace function @s.hidden_prefixes(streams text[], lasts bigint[], belows bigint[], olds bigint[])
+returns table (n bigint, oldest bigint, visible bigint, follows_deletion boolean)
+language sql stable set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+  select h.n, o.version, v.version, coalesce(d.version = v.version - 1, false)
+  from unnest(streams, lasts, belows, olds) with ordinality h(stream, last, below, old, n)
+  left join lateral (select version from @s.log where stream = h.stream and is_deletion
+                     and version <= h.last order by version desc limit 1) d on true
+  cross join lateral (select version from @s.log where stream = h.stream
+    and version between least(greatest(h.below, d.version + 1), h.last) and h.last
+    and (seq + 0 > h.old or version = h.last) order by version limit 1) v
+  cross join lateral (select version from @s.log where stream = h.stream
+                      order by version limit 1) o
+  where o.version < v.version
+$$;
+
+-- Returns the events in ranges of versions, with the length of their texts.
+create or replace function @s.measure_events(streams text[], firsts bigint[], lasts bigint[])
+returns table (n bigint, seq bigint, version bigint, bytes int)
+language sql stable set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+  select r.n, e.* from unnest(streams, firsts, lasts) with ordinality r(stream, first, last, n),
+    lateral (select seq, version, octet_length(stream) + octet_length(type) + octet_length(id)
+                                  + octet_length(attrs) + octet_length(data)
+             from @s.log where stream = r.stream and version between r.first and r.last offset 0) e
+$$;
+
+-- Deletes the events in ranges of versions, durably.  A range that includes the newest event of its
+-- stream is ignored, because that event determines the next version and sequence.
+create or replace function @s.remove_events(streams text[], firsts bigint[], lasts bigint[],
+                                 out events bigint, out bytes bigint)
+language plpgsql set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+declare
+  seqs bigint[];
+begin
+  -- Concurrent compactions take turns here, so each event is counted once.
+  perform from @s.store where @s.commit_durably() for update;
+  select array_agg(m.seq), count(*), coalesce(sum(m.bytes), 0) into seqs, events, bytes
+    from @s.measure_events(streams, firsts, lasts) m where m.n in (
+      select r.n from unnest(streams, lasts) with ordinality r(stream, last, n)
+      where r.last < (select max(version) from @s.log where stream = r.stream));
+  delete from @s.log where seq = any (seqs);
+  update @s.store set removed = removed + events;
+end $$;
+
+revoke execute on function @s.hidden_prefixes, @s.measure_events, @s.remove_events from public;

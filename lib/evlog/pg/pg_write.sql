@@ -1,0 +1,162 @@
+-- The routines that append events.  The rules of a commit are in the tools.  They send the events
+-- that they have accepted, with the conditions under which that decision is still right.
+
+-- Makes the calling transaction wait for its flush and for a synchronous standby, whatever the
+-- session's setting is.  Returns true, so that it can be a condition of a statement.
+create or replace function @s.commit_durably() returns boolean language sql as $$
+  select case when current_setting('synchronous_commit') in ('off', 'local')
+    then set_config('synchronous_commit', 'on', true) is not null else true end
+$$;
+
+-- Appends events, without making them durable.
+--
+-- For each stream in `guarded`, `expected` has its newest version, or -1 if it has no events, -2 if
+-- any version will do, or -3 if it may also have no events.  `initial` is the first version of a
+-- new stream.  No guarded stream may end in a deletion after the sequence `seen`, and no event after
+-- that sequence may have one of the new_ids in the corresponding stream.
+--
+-- Event i belongs to the stream guarded[slots[i]], and is preceded by offsets[i] others of it.
+-- times_us has the recorded times of events that move from another store, and is otherwise empty.
+--
+-- Returns the sequence of the first event and the version of each stream's first event, or nulls
+-- if a condition is not met.
+create or replace function @s.write(
+  request bigint, seen bigint, guarded text[], expected bigint[], initial bigint[],
+  id_streams text[], new_ids text[],
+  slots bigint[], offsets bigint[], deletions bigint[],
+  streams text[], types text[], ids text[], attributes text[], datas text[],
+  times_us bigint[] default null,
+  out first bigint, out now_us bigint, out bases bigint[])
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off
+set plan_cache_mode = force_generic_plan as $$
+declare
+  existed boolean[];
+  is_met boolean;
+begin
+  lock @s.turn in exclusive mode;
+  -- The most common request adds one event with a new id to a stream that has events.  One
+  -- statement accepts it, which shortens the time under the lock.  Only the code below rejects.
+  if cardinality(ids) = 1 and cardinality(guarded) = 1 and times_us[1] is null then
+    insert into @s.log
+      select l.seq + 1, greatest(l.time_us, (date_part('epoch', clock_timestamp()) * 1e6)::bigint),
+             h.version + 1, request, deletions[1] <> 0, true, streams[1], types[1], ids[1],
+             attributes[1], datas[1]
+      from (select seq, time_us from @s.log order by seq desc limit 1) l,
+        (select version, is_deletion from @s.log where stream = streams[1]
+         order by version desc limit 1) h
+      where not h.is_deletion and (expected[1] < -1 or expected[1] = h.version)
+        and cardinality(new_ids) <= 1
+        and not exists (select from @s.log where id = ids[1] and stream = streams[1])
+      returning seq, time_us, array[version] into first, now_us, bases;
+    if found then
+      return;
+    end if;
+  end if;
+
+  select seq, time_us into first, now_us from @s.log
+    where id = ids[1] and stream = streams[1] and commit_id = request order by seq + 0 limit 1;
+  if found then
+    select array_agg(coalesce(w.version, 0) order by g.n) into bases
+      from unnest(guarded) with ordinality g(stream, n) left join (
+        select stream, min(version) as version from @s.log
+        where seq between first and first + cardinality(ids) - 1 group by stream) w using (stream);
+    return;
+  end if;
+
+  select array_agg(coalesce(h.version + 1, g.initial) order by g.n),
+         array_agg(h.version is not null order by g.n),
+         bool_and(not coalesce(h.is_deletion and h.seq > seen, false) and
+                  case g.expected when -3 then true when -2 then h.version is not null
+                                  else coalesce(h.version, -1) = g.expected end)
+    into bases, existed, is_met
+    from unnest(guarded, expected, initial) with ordinality g(stream, expected, initial, n)
+    left join lateral (select version, is_deletion, seq from @s.log where stream = g.stream
+                       order by version desc limit 1) h on true;
+  if is_met and cardinality(new_ids) > 0 then
+    is_met := not exists (select from unnest(id_streams, new_ids) n(stream, id), lateral (
+      select from @s.log where id = n.id and stream = n.stream and seq + 0 > seen limit 1) taken);
+  end if;
+  if not is_met then
+    bases := null;
+    return;
+  end if;
+
+  select seq, time_us into first, now_us from @s.log order by seq desc limit 1;
+  first := coalesce(first, 0) + 1;
+  now_us := greatest(now_us, (date_part('epoch', clock_timestamp()) * 1e6)::bigint);
+  insert into @s.log
+    select first + e.n - 1, coalesce(times_us[e.n], now_us), bases[e.slot] + e.position, request,
+           e.deletion <> 0, e.position > 0 or existed[e.slot], e.stream, e.type, e.id, e.attrs,
+           e.data
+    from unnest(slots, offsets, deletions, streams, types, ids, attributes, datas)
+      with ordinality e(slot, position, deletion, stream, type, id, attrs, data, n);
+end $$;
+
+-- Makes all committed events durable, as soon as the calling transaction commits.  That commit is
+-- flushed, and replicated if there is a synchronous standby, before other sessions can see the mark.
+create or replace function @s.mark() returns bigint
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off as $$
+declare
+  newest bigint := coalesce((select max(seq) from @s.log), 0);
+begin
+  if random() < 0.001 then
+    delete from @s.marks where ctid = any (array(
+      select ctid from @s.marks where seq <= newest for update skip locked));
+  end if;
+  -- An existing mark is not enough, because its wait for the standby may have been cancelled.
+  insert into @s.marks select newest where @s.commit_durably();
+  return newest;
+end $$;
+
+-- Appends events durably.  The lock is released before the flush, so that writers share flushes.
+-- If `fence` is not null, `owner` must hold that lease.
+create or replace procedure @s.put(
+  wait_ms int, fence text, owner text,
+  request bigint, seen bigint, guarded text[], expected bigint[], initial bigint[],
+  id_streams text[], new_ids text[],
+  slots bigint[], offsets bigint[], deletions bigint[],
+  streams text[], types text[], ids text[], attributes text[], datas text[],
+  times_us bigint[] default null,
+  inout durable bigint default null, inout first bigint default null,
+  inout now_us bigint default null, inout bases bigint[] default null,
+  inout has_listeners boolean default null, inout is_fenced boolean default false)
+language plpgsql as $$
+declare
+  -- A stricter level would take its snapshot before the lock is granted.
+  is_strict boolean := current_setting('transaction_isolation') <> 'read committed';
+  w record;
+begin
+  if is_strict then
+    commit;
+    set transaction isolation level read committed;
+  end if;
+  if fence is not null then
+    is_fenced := not @s.holds_lock(fence, owner);
+    if is_fenced then
+      return;
+    end if;
+  end if;
+  has_listeners := set_config('synchronous_commit', 'off', true) is not null
+    and set_config('lock_timeout', wait_ms::text, true) is not null and @s.has_listeners();
+  w := @s.write(request, seen, guarded, expected, initial, id_streams, new_ids,
+                slots, offsets, deletions, streams, types, ids, attributes, datas, times_us);
+  first := w.first;
+  now_us := w.now_us;
+  bases := w.bases;
+  if is_strict then
+    commit;
+    set transaction isolation level read committed;
+  else
+    commit;
+  end if;
+  begin
+    durable := @s.mark();  -- The commit that ends the CALL flushes it.
+  exception when others then
+    raise statement_completion_unknown using message = sqlerrm;
+  end;
+end $$;
+
+revoke execute on function @s.write, @s.mark from public;
+revoke execute on procedure @s.put from public;
