@@ -84,5 +84,5 @@ bool text_contains(struct span text, const char *part)
 
 struct warning_store warning_store_of(struct evlog *s)
 {
-	return (struct warning_store){evlog_is_remote(s) ? NULL : evlog_path(s), evlog_uuid(s)};
+	return (struct warning_store){evlog_dir_path(s), evlog_uuid(s)};
 }

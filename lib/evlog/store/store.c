@@ -537,6 +537,11 @@ const char *evlog_path(const struct evlog *s)
 	return s->path;
 }
 
+const char *evlog_dir_path(const struct evlog *s)
+{
+	return s->dir >= 0 ? s->path : NULL;
+}
+
 const char *evlog_name(const struct evlog *s)
 {
 	return s->pg != NULL ? pg_log_name(s) : strrchr(s->path, '/') + 1;

@@ -121,6 +121,9 @@ void evlog_set_progress(struct evlog *s, evlog_progress_fn *fn);
 /* Returns the absolute path that the store had when it was opened, or its URL. */
 const char *evlog_path(const struct evlog *s);
 
+/* Returns the store's directory, in which callers may keep files, or NULL if it has none. */
+const char *evlog_dir_path(const struct evlog *s);
+
 /*
  * Returns the store's uuid (16 bytes).  A sequence has a meaning only in the store with this uuid.
  */
