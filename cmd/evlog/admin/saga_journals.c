@@ -107,7 +107,7 @@ static bool is_erased_output(struct evlog *s, const char *name)
 
 int saga_journals_remove_erased_outputs(struct evlog *s, struct err *e)
 {
-	const int store = file_open_dir(&io_os, AT_FDCWD, evlog_path(s), e);
+	const int store = file_open_dir(&io_os, AT_FDCWD, evlog_dir_path(s), e);
 	const int dir = store < 0 ? -1 : untrusted_open_dir(&io_os, store, "sagarun", e);
 	struct buf names = {0};
 	int r = dir < 0 ? -1 : file_list(&io_os, dir, &names, e);

@@ -12,7 +12,6 @@
 #include "evlog/projection/modelref.h"
 #include "evlog/shrink/retain.h"
 #include "evlog/shrink/shrink.h"
-#include "evlog/store/remote.h"
 #include "handle/handled.h"
 #include "read/read.h"
 #include "store_option.h"
@@ -404,7 +403,7 @@ static int warn_of_erased_data_in_model(const struct cursor_id *id,
                                         const struct cursor_state *state, bool held, void *store,
                                         struct err *e)
 {
-	const char *dir = evlog_path(store);
+	const char *dir = evlog_dir_path(store);
 	struct buf target = {0};
 	const char *colon =
 	    modelref_read(store, id->name, &target, e) > 0 ? strchr(target.data, ':') : NULL;
@@ -426,7 +425,7 @@ static void clean_up_after_erasure(struct evlog *s, const struct compact_total *
 {
 	struct err e;
 
-	if (evlog_is_remote(s)) /* These copies are files in the store's directory. */
+	if (evlog_dir_path(s) == NULL) /* These copies are files in the store's directory. */
 		return;
 	if (saga_journals_remove_erased_outputs(s, &e) < 0)
 		tool_warn("outputs of permanently deleted sagas may remain in the store: %s",

@@ -11,7 +11,6 @@
 #include "append/interrupt.h"
 #include "base/id.h"
 #include "base/json/json_out.h"
-#include "evlog/store/remote.h"
 #include "os/clock.h"
 #include "read/read.h"
 #include "tool/out.h"
@@ -156,14 +155,14 @@ static void await_sync(struct writer *w)
 /*
  * Starts syncing the commit in the background, so that the next commit can be built meanwhile.  A
  * thread only pays off when commits follow each other without a pause.  Returns false if the caller
- * must sync by itself, which costs nothing on a server because its commits are durable.
+ * must sync by itself, which costs nothing if the commit is already durable, as on a server.
  */
 static bool start_async_sync(struct writer *w, const struct commit_result *r)
 {
 	struct commit *written = w->commit;
 
 	if (w->sync_immediately || w->consecutive_commits++ == 0 || r->receipt_count == 0 ||
-	    evlog_is_remote(w->store))
+	    last_sequence_to_sync(r) <= evlog_durable(w->store))
 		return false;
 	if (w->syncer == NULL)
 		w->syncer = syncer_start(w->store);

@@ -276,7 +276,6 @@ static int handle_commit_conflict(struct handle *h, struct commit_result *r, str
 	handle_write_status(h);
 	if (rand_bytes(&random, sizeof(random), &e) < 0)
 		tool_fail(&e);
-	h->retry.has_no_lock = evlog_is_remote(h->s);
 	switch (retry_after_conflict(&h->retry, clock_mono_ns(), random, &delay_ns)) {
 	case RETRY_PAUSE:
 		sleep_after_conflict(h, delay_ns);

@@ -271,7 +271,7 @@ static void open_store_and_init_handle(struct handle *h)
 		handled_init(&h->handled, h->stream, h->id);
 		meta_add_from_env(&h->handled.parser);
 	}
-	retry_lock_init(&h->retry_lock, h->s, h->stream);
+	h->retry.has_no_lock = !retry_lock_init(&h->retry_lock, h->s, h->stream);
 	fold_open(&h->fold, h->s, h->stream, &h->spec);
 }
 

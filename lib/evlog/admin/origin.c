@@ -10,6 +10,7 @@
 
 #include "base/span.h"
 #include "base/text.h"
+#include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
 #include "os/untrusted.h"
 #include "os/writers.h"
@@ -19,15 +20,22 @@
 #define UNTRUSTED "UNTRUSTED"
 #define FILE_MAX  4096
 
-/* Reads a file that consists of one line, without the end of that line. */
-static int read_one_line_file(int dir, const char *name, struct buf *line, struct err *e)
+/* Each fact is a file of one line. */
+int dir_read_origin(const struct evlog *s, const char *name, struct buf *ret, struct err *e)
 {
-	if (untrusted_read(dir, name, FILE_MAX, line, e) < 0)
+	if (untrusted_read(s->dir, name, FILE_MAX, ret, e) < 0)
 		return -1;
-	if (line->len < 2 || memchr(line->data, '\n', line->len) != line->data + line->len - 1)
+	if (ret->len < 2 || memchr(ret->data, '\n', ret->len) != ret->data + ret->len - 1)
 		return err_set(e, EBADMSG, "'%s' is damaged", name);
-	line->len--;
+	ret->len--;
 	return 0;
+}
+
+static int read_origin_fact(const struct evlog *s, const char *name, struct buf *ret, struct err *e)
+{
+	if (s->backend->admin->read_origin == NULL)
+		return err_set(e, ENOENT, "the store was not restored by evlog");
+	return s->backend->admin->read_origin(s, name, ret, e);
 }
 
 void evlog_put_source_name(struct buf *to, const struct evlog *s)
@@ -35,7 +43,7 @@ void evlog_put_source_name(struct buf *to, const struct evlog *s)
 	struct buf line = {0};
 	struct err ignored;
 
-	if (s->pg == NULL && read_one_line_file(s->dir, SOURCE, &line, &ignored) == 0)
+	if (read_origin_fact(s, SOURCE, &line, &ignored) == 0)
 		buf_add(to, line.data, line.len);
 	else
 		buf_add_str(to, evlog_name(s));
@@ -56,9 +64,7 @@ uint64_t evlog_untrusted_through(const struct evlog *s)
 	uint64_t through;
 	struct err e;
 
-	if (s->pg != NULL)
-		return 0;
-	if (read_one_line_file(s->dir, UNTRUSTED, &line, &e) == 0)
+	if (read_origin_fact(s, UNTRUSTED, &line, &e) == 0)
 		through = parse_sequence(buf_span(&line));
 	else
 		through = e.code == ENOENT ? 0 : UINT64_MAX;

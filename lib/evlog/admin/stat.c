@@ -1,6 +1,7 @@
 /* stat: collects statistics about a store. */
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/id.h"
@@ -58,15 +59,13 @@ static uint64_t count_removed_in_segment(const struct evlog *s, uint64_t base)
 /*
  * If other users cannot enter the store's directory, the modes of the files inside do not matter.
  */
-int evlog_writers(const struct evlog *s, struct writers *ret, struct err *e)
+static int find_dir_writers(const struct evlog *s, struct writers *ret, struct err *e)
 {
 	uint64_t *base = NULL;
 	struct stat st;
 	ssize_t n;
 
-	*ret = (struct writers){.scope = s->pg != NULL ? WRITERS_DATABASE : WRITERS_US};
-	if (s->pg != NULL)
-		return 0;
+	*ret = (struct writers){.scope = WRITERS_US};
 	if (fstat(s->dir, &st) < 0)
 		return err_sys(e, "stat '%s'", s->path);
 	if (evlog_is_shared(s))
@@ -143,7 +142,32 @@ static int dir_get_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
 	return get_times(s, st, e);
 }
 
-const struct admin_backend dir_admin = {.get_stat = dir_get_stat};
+static const char *get_dir_name(const struct evlog *s)
+{
+	return strrchr(s->path, '/') + 1;
+}
+
+const struct admin_backend dir_admin = {
+    .name = get_dir_name,
+    .get_stat = dir_get_stat,
+    .writers = find_dir_writers,
+    .verify = dir_verify,
+    .each_loss = dir_each_loss,
+    .read_origin = dir_read_origin,
+    .snapshots = &dir_snapshots,
+    .modelrefs = &dir_modelrefs,
+    .compaction = &dir_compaction,
+};
+
+const char *evlog_name(const struct evlog *s)
+{
+	return s->backend->admin->name(s);
+}
+
+int evlog_writers(const struct evlog *s, struct writers *ret, struct err *e)
+{
+	return s->backend->admin->writers(s, ret, e);
+}
 
 int evlog_get_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
 {

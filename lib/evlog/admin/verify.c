@@ -9,25 +9,17 @@
 
 #include "base/json/json.h"
 #include "base/text.h"
-#include "evlog/admin/admin.h"
+#include "evlog/admin/verify_impl.h"
 #include "evlog/event/event.h"
 #include "evlog/event/same.h"
-#include "evlog/pg/pg_admin.h"
 #include "evlog/read/scan_impl.h"
+#include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
 #include "evlog/store/stray.h"
 #include "os/untrusted.h"
 
 #define CLOCK_AHEAD_NS   (60 * (uint64_t)TEXT_NS_PER_S)
 #define LOST_RECORDS_MAX (1u << 20) /* Largest size of lost/record that is read, in bytes. */
-
-struct verify {
-	struct evlog *s;
-	finding_fn *fn;
-	void *arg;
-	struct err *e;
-	int64_t faults;
-};
 
 const char *finding_name(enum finding_kind k)
 {
@@ -37,10 +29,8 @@ const char *finding_name(enum finding_kind k)
 	return names[k];
 }
 
-__attribute__((format(printf, 4, 5))) static int report_verify_finding(struct verify *v,
-                                                                       enum finding_kind kind,
-                                                                       const struct damage *where,
-                                                                       const char *fmt, ...)
+int verify_report(struct verify *v, enum finding_kind kind, const struct damage *where,
+                  const char *fmt, ...)
 {
 	struct finding f = {.kind = kind};
 	va_list ap;
@@ -61,7 +51,7 @@ static int report_stray_file(const struct stray_file *f, void *arg, struct err *
 
 	(void)e;
 	segment_path(d.file, sizeof(d.file), f->base);
-	return report_verify_finding(arg, FINDING_DAMAGE, &d, "%s", f->text);
+	return verify_report(arg, FINDING_DAMAGE, &d, "%s", f->text);
 }
 
 static int report_frame(struct verify *v, enum finding_kind kind, const struct frame *f,
@@ -69,9 +59,9 @@ static int report_frame(struct verify *v, enum finding_kind kind, const struct f
 {
 	const struct damage d = {.first = f->seq, .last = f->seq};
 
-	return report_verify_finding(v, kind, &d, "sequence %llu, stream '%.*s' version %u: %s",
-	                             (unsigned long long)f->seq, (int)f->stream.len, f->stream.p,
-	                             f->version, what);
+	return verify_report(v, kind, &d, "sequence %llu, stream '%.*s' version %u: %s",
+	                     (unsigned long long)f->seq, (int)f->stream.len, f->stream.p,
+	                     f->version, what);
 }
 
 /*
@@ -168,90 +158,68 @@ static int verify_frame_links(struct verify *v, const struct frame *f)
 	return frame_is_event(f) ? check_index(v, f) : 0;
 }
 
-/*
- * The events that were written while a clock ran ahead.  All later events show that time in their
- * time column too, but are not included.
- */
-struct future_events {
-	struct damage where; /* The first and last sequence with a future time. */
-	uint64_t time_ns;    /* Recorded time of the last such event. */
-};
-
-static void track_future_event(const struct verify *v, const struct frame *f, uint64_t before_ns,
-                               struct future_events *a)
+static void track_future_event(struct verify *v, const struct frame *f)
 {
 	int64_t now = v->s->now_ns;
 
 	if (now <= 0 || f->time_ns < (uint64_t)now + CLOCK_AHEAD_NS ||
-	    (f->time_ns == before_ns && event_recorded_ns(f) != f->time_ns))
+	    (f->time_ns == v->previous_ns && event_recorded_ns(f) != f->time_ns))
 		return;
-	if (a->where.first == 0)
-		a->where.first = f->seq;
-	a->where.last = f->seq;
-	a->time_ns = f->time_ns;
+	if (v->future.first == 0)
+		v->future.first = f->seq;
+	v->future.last = f->seq;
+	v->future_ns = f->time_ns;
 }
 
-static int report_future_events(struct verify *v, const struct future_events *a)
+static int report_future_events(struct verify *v)
 {
 	char time[TEXT_TIME_LEN];
 
-	if (a->where.first == 0)
+	if (v->future.first == 0)
 		return 0;
-	text_put_time(time, (int64_t)a->time_ns);
-	return report_verify_finding(
-	    v, FINDING_CLOCK, &a->where,
+	text_put_time(time, (int64_t)v->future_ns);
+	return verify_report(
+	    v, FINDING_CLOCK, &v->future,
 	    "a clock was ahead: sequence %llu has the time %.*s, which is in the future",
-	    (unsigned long long)a->where.last, TEXT_TIME_LEN, time);
+	    (unsigned long long)v->future.last, TEXT_TIME_LEN, time);
 }
 
-/* A scan in PostgreSQL cannot pass an invalid row, so this function begins a new scan after it. */
-static int skip_invalid_row(struct verify *v, struct scan **sc, uint64_t seq)
+int verify_event(struct verify *v, const struct frame *f)
 {
-	const struct damage d = {.first = seq, .last = seq};
-
-	if (report_verify_finding(v, FINDING_DAMAGE, &d, "%.140s", v->e->msg) < 0)
-		return SCAN_ERROR;
-	scan_free(*sc);
-	*sc = scan_new(v->s, seq + 1, v->e);
-	return *sc == NULL ? SCAN_ERROR : SCAN_DAMAGE;
+	if (f->time_ns < v->previous_ns &&
+	    report_frame(v, FINDING_ORDER, f,
+	                 "its recorded time is earlier than that of the previous event") < 0)
+		return -1;
+	track_future_event(v, f);
+	v->previous_ns = f->time_ns;
+	if (f->seq % PROGRESS_EVENTS == 0)
+		store_progress(v->s, f->seq);
+	return 0;
 }
 
-static int verify_all_events(struct verify *v, uint64_t last, bool deep)
+static int verify_all_frames(struct verify *v, uint64_t last, bool deep)
 {
 	struct scan *sc = scan_new(v->s, 1, v->e);
-	struct future_events ahead = {.time_ns = 0};
-	uint64_t time_ns = 0;
 	struct damage d;
 	struct frame f;
-	int r = sc == NULL ? -1 : 1;
+	int r = 1;
 
-	if (sc != NULL && v->s->pg == NULL)
-		scan_include_stubs(sc);
+	if (sc == NULL)
+		return -1;
+	scan_include_stubs(sc);
 	while (r > 0) {
 		r = scan_next(sc, last, &f, &d, v->e);
 		if (r == SCAN_DAMAGE &&
-		    report_verify_finding(
-			v, FINDING_DAMAGE, &d, "%llu bytes at offset %llu are not a valid event",
-			(unsigned long long)d.bytes, (unsigned long long)d.offset) < 0)
+		    verify_report(v, FINDING_DAMAGE, &d,
+		                  "%llu bytes at offset %llu are not a valid event",
+		                  (unsigned long long)d.bytes, (unsigned long long)d.offset) < 0)
 			r = -1;
-		if (r == SCAN_ERROR && v->s->pg != NULL && v->e->code == EVLOG_DAMAGED)
-			r = skip_invalid_row(v, &sc, f.seq);
-		if (r != SCAN_EVENT)
-			continue;
-		if (f.time_ns < time_ns &&
-		    report_frame(v, FINDING_ORDER, &f,
-		                 "its recorded time is earlier than that of the previous event") <
-		        0)
-			r = -1;
-		track_future_event(v, &f, time_ns, &ahead);
-		time_ns = f.time_ns;
-		if (f.seq % PROGRESS_EVENTS == 0)
-			store_progress(v->s, f.seq);
-		if (deep && verify_frame_links(v, &f) < 0)
+		if (r == SCAN_EVENT &&
+		    (verify_event(v, &f) < 0 || (deep && verify_frame_links(v, &f) < 0)))
 			r = -1;
 	}
 	scan_free(sc);
-	return r < 0 ? r : report_future_events(v, &ahead);
+	return r;
 }
 
 /*
@@ -276,8 +244,8 @@ static int verify_event_count(struct verify *v, const struct segment *g, const s
 	}
 	return found == want
 	           ? 0
-	           : report_verify_finding(v, FINDING_DAMAGE, d, "found %llu events, expected %llu",
-	                                   (unsigned long long)found, (unsigned long long)want);
+	           : verify_report(v, FINDING_DAMAGE, d, "found %llu events, expected %llu",
+	                           (unsigned long long)found, (unsigned long long)want);
 }
 
 static int verify_sealed_segment(struct verify *v, struct segment *g)
@@ -290,18 +258,18 @@ static int verify_sealed_segment(struct verify *v, struct segment *g)
 
 	segment_path(d.file, sizeof(d.file), g->base);
 	if (segment_map(s, g, v->e) < 0)
-		return report_verify_finding(v, FINDING_DAMAGE, &d, "%.140s", v->e->msg);
+		return verify_report(v, FINDING_DAMAGE, &d, "%.140s", v->e->msg);
 	m = g->map;
 	if (!segment_parse_header(s, g->base, m->p, m->size, &h))
-		return report_verify_finding(
-		    v, FINDING_DAMAGE, &d, "the first line is not a segment header of this store");
+		return verify_report(v, FINDING_DAMAGE, &d,
+		                     "the first line is not a segment header of this store");
 	if (m->size < FRAME_HEAD_LEN + FRAME_SEAL_LEN ||
 	    frame_get_seal(m->p + m->size - FRAME_SEAL_LEN, FRAME_SEAL_LEN, s->salt, &seal) !=
 	        FRAME_OK ||
 	    seal.first != g->base || seal.last != g->last || seal.bytes != m->size ||
 	    seal.gone != h.gone) {
 		d.offset = m->size < FRAME_SEAL_LEN ? 0 : m->size - FRAME_SEAL_LEN;
-		return report_verify_finding(
+		return verify_report(
 		    v, FINDING_SEAL, &d,
 		    "the seal (the last line) does not match the events of the segment");
 	}
@@ -337,15 +305,15 @@ static int verify_active_segment(struct verify *v)
 		return err_sys(v->e, "stat '%s'", d.file);
 	if (file_read_at(&io_os, s->log_fd, head, sizeof(head), 0, v->e) < (ssize_t)sizeof(head) ||
 	    !segment_parse_header(s, s->log_base, head, sizeof(head), &h))
-		if (report_verify_finding(
-			v, FINDING_DAMAGE, &(struct damage){.first = s->log_base},
-			"%s: the first line is not a segment header of this store", d.file) < 0)
+		if (verify_report(v, FINDING_DAMAGE, &(struct damage){.first = s->log_base},
+		                  "%s: the first line is not a segment header of this store",
+		                  d.file) < 0)
 			return -1;
 	if (s->lost_last > 0) {
 		d.first = s->lost_first;
 		d.last = s->lost_last;
-		if (report_verify_finding(v, FINDING_LOST, &d,
-		                          "acknowledged events are missing from the log") < 0)
+		if (verify_report(v, FINDING_LOST, &d,
+		                  "acknowledged events are missing from the log") < 0)
 			return -1;
 	}
 	if (!s->ctl_private || (uint64_t)st.st_size <= d.offset || s->ctl->damaged != 0)
@@ -353,7 +321,7 @@ static int verify_active_segment(struct verify *v)
 	d.bytes = (uint64_t)st.st_size - d.offset;
 	d.first = s->ctl->written + 1;
 	d.last = s->ctl->written;
-	return report_verify_finding(
+	return verify_report(
 	    v, FINDING_TORN, &d,
 	    "incomplete write at the end of the log; the next writer will remove it");
 }
@@ -370,10 +338,10 @@ static uint64_t member_u64(const struct json_doc *doc, const char *key)
 	return v;
 }
 
-/* Calls fn for each line of a loss record in lost/.  A missing file has no lines. */
-static int each_recorded_loss(struct evlog *s, const char *name, finding_fn *fn, void *arg,
-                              struct err *e)
+/* A record in lost/ has a line for each loss.  A missing file has no lines. */
+int dir_each_loss(struct evlog *s, bool is_accepted, finding_fn *fn, void *arg, struct err *e)
 {
+	const char *name = is_accepted ? "record.known" : "record";
 	struct buf b = {0};
 	struct json_doc doc;
 	int r = 0;
@@ -400,12 +368,16 @@ static int each_recorded_loss(struct evlog *s, const char *name, finding_fn *fn,
 
 int evlog_each_open_loss(struct evlog *s, finding_fn *fn, void *arg, struct err *e)
 {
-	return s->pg != NULL ? 0 : each_recorded_loss(s, "record", fn, arg, e);
+	const struct admin_backend *admin = s->backend->admin;
+
+	return admin->each_loss == NULL ? 0 : admin->each_loss(s, false, fn, arg, e);
 }
 
 int evlog_each_accepted_loss(struct evlog *s, finding_fn *fn, void *arg, struct err *e)
 {
-	return s->pg != NULL ? 0 : each_recorded_loss(s, "record.known", fn, arg, e);
+	const struct admin_backend *admin = s->backend->admin;
+
+	return admin->each_loss == NULL ? 0 : admin->each_loss(s, true, fn, arg, e);
 }
 
 static int report_fault(const struct finding *f, void *arg, struct err *e)
@@ -416,27 +388,29 @@ static int report_fault(const struct finding *f, void *arg, struct err *e)
 	return v->fn(f, v->arg, e);
 }
 
+int dir_verify(struct verify *v, bool deep)
+{
+	struct evlog *s = v->s;
+	const uint64_t last = evlog_durable(s);
+
+	if (store_refresh(s, v->e) < 0 && !s->ctl_private)
+		return -1;
+	if (ctl_get32(&s->ctl->poison) != 0 &&
+	    verify_report(v, FINDING_POISONED, NULL,
+	                  "a sync failed (%s): writes are refused until 'evlog repair' is run",
+	                  strerror((int)s->ctl->poison)) < 0)
+		return -1;
+	if (evlog_each_open_loss(s, report_fault, v, v->e) < 0 ||
+	    stray_each_file(s, report_stray_file, v, v->e) < 0 || verify_active_segment(v) < 0 ||
+	    verify_sealed_segments(v) < 0)
+		return -1;
+	return verify_all_frames(v, last, deep);
+}
+
 int64_t evlog_verify(struct evlog *s, bool deep, finding_fn *fn, void *arg, struct err *e)
 {
 	struct verify v = {.s = s, .fn = fn, .arg = arg, .e = e};
-	uint64_t last = evlog_durable(s);
 
-	if (s->pg != NULL)
-		return verify_all_events(&v, last, false) < 0 ||
-		               pg_verify_rows(s, deep, report_fault, &v, e) < 0
-		           ? -1
-		           : v.faults;
-	if (store_refresh(s, e) < 0 && !s->ctl_private)
-		return -1;
-	if (ctl_get32(&s->ctl->poison) != 0 &&
-	    report_verify_finding(
-		&v, FINDING_POISONED, NULL,
-		"a sync failed (%s): writes are refused until 'evlog repair' is run",
-		strerror((int)s->ctl->poison)) < 0)
-		return -1;
-	if (evlog_each_open_loss(s, report_fault, &v, e) < 0 ||
-	    stray_each_file(s, report_stray_file, &v, e) < 0 || verify_active_segment(&v) < 0 ||
-	    verify_sealed_segments(&v) < 0 || verify_all_events(&v, last, deep) < 0)
-		return -1;
-	return v.faults;
+	return s->backend->admin->verify(&v, deep) < 0 || report_future_events(&v) < 0 ? -1
+	                                                                               : v.faults;
 }

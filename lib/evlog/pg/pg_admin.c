@@ -1,7 +1,5 @@
-#include "evlog/pg/pg_admin.h"
-
-#include <stdio.h>
-
+/* pg_admin: stat and verify for a store in PostgreSQL. */
+#include "evlog/admin/verify_impl.h"
 #include "evlog/event/event.h"
 #include "evlog/pg/pg_log.h"
 #include "evlog/store/admin_backend.h"
@@ -21,7 +19,7 @@ static int get_pg_event_time(struct evlog *s, uint64_t seq, uint64_t *ret, struc
 	return r < 0 && e->code != EVLOG_DAMAGED ? -1 : 0;
 }
 
-int pg_get_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
+static int get_pg_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
 {
 	struct pg_query q = {
 	    .sql = "select durable, written, removed, (select count(*) from @s.heads(durable)),"
@@ -45,55 +43,112 @@ int pg_get_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
 	return get_pg_event_time(s, st->durable_sequence, &st->last_time_ns, e);
 }
 
-/* ---- verify.  Each check is one statement, so a concurrent compaction cannot disturb it. */
-
-static int verify_pg_event_count(struct evlog *s, finding_fn *fn, void *arg, struct err *e)
+static int find_pg_writers(const struct evlog *s, struct writers *ret, struct err *e)
 {
-	struct pg_query q = {.sql = "select (select count(*) from @s.log where seq <= durable),"
-	                            " durable - removed from @s.log_end(), @s.store"};
-	struct finding f = {.kind = FINDING_DAMAGE};
-	int r = pg_log_run(s, &q, e);
-
-	if (r == 0 && pg_int(&q, 0, 0) != pg_int(&q, 0, 1)) {
-		snprintf(f.text, sizeof(f.text),
-		         "found %jd events, expected %jd: the table 'log' was changed directly",
-		         (intmax_t)pg_int(&q, 0, 0), (intmax_t)pg_int(&q, 0, 1));
-		r = fn(&f, arg, e);
-	}
-	pg_query_done(&q);
-	return r;
+	(void)s;
+	(void)e;
+	*ret = (struct writers){.scope = WRITERS_DATABASE};
+	return 0;
 }
 
-static int verify_pg_versions(struct evlog *s, finding_fn *fn, void *arg, struct err *e)
+/* ---- verify */
+
+/* Checks the rows up to the sequence `last`, and returns their number. */
+static int64_t verify_pg_rows(struct verify *v, uint64_t last)
+{
+	struct scan *sc = scan_new(v->s, 1, v->e);
+	struct damage d;
+	struct frame f;
+	int64_t rows = 0;
+	int r = 0;
+
+	for (; r == 0 && sc != NULL; rows++) {
+		const enum scan_result found = scan_next(sc, last, &f, &d, v->e);
+
+		if (found == SCAN_END)
+			break;
+		if (found == SCAN_EVENT) {
+			r = verify_event(v, &f);
+			continue;
+		}
+		/* A scan cannot pass an invalid row, so a new scan begins after it. */
+		d = (struct damage){.first = f.seq, .last = f.seq};
+		r = v->e->code != EVLOG_DAMAGED
+		        ? -1
+		        : verify_report(v, FINDING_DAMAGE, &d, "%.140s", v->e->msg);
+		scan_free(sc);
+		sc = r < 0 ? NULL : scan_new(v->s, f.seq + 1, v->e);
+	}
+	r = sc == NULL ? -1 : r;
+	scan_free(sc);
+	return r < 0 ? -1 : rows;
+}
+
+/* Compares each event up to the sequence `last` with the previous version of its stream. */
+static int verify_pg_versions(struct verify *v, uint64_t last)
 {
 	struct pg_query q = {
-	    .sql = "select seq, stream, version, previous from (select seq, stream, version,"
-		   "  lag(version) over (partition by stream order by seq) as previous"
-		   "  from @s.log) e where version <> previous + 1 order by seq limit $1"};
-	int r;
+	    .sql = "select * from (select e.*, p.version, max(e.seq) over () as page_end,"
+		   " p.version <> e.version - 1 or p.seq > e.seq as is_wrong"
+		   " from (select seq, stream, version from @s.log where seq > $1"
+		   "  order by seq limit $2) e"
+		   " left join lateral (select seq, version from @s.log where stream = e.stream"
+		   "  and version < e.version order by version desc limit 1) p on true) page"
+		   " where is_wrong or seq = page_end order by seq"};
+	const int64_t faults_max = v->faults + VERSION_FINDINGS_MAX;
+	int r = 0;
 
-	pg_add_int(&q, VERSION_FINDINGS_MAX);
-	r = pg_log_run(s, &q, e);
-	for (size_t row = 0; r == 0 && row < pg_rows(&q); row++) {
-		const uint64_t seq = (uint64_t)pg_int(&q, row, 0);
-		struct finding f = {.kind = FINDING_ORDER, .where = {.first = seq, .last = seq}};
-
-		snprintf(
-		    f.text, sizeof(f.text),
-		    "sequence %ju, stream '%s' version %jd: the previous event has version %jd",
-		    (uintmax_t)seq, pg_text(&q, row, 1).p, (intmax_t)pg_int(&q, row, 2),
-		    (intmax_t)pg_int(&q, row, 3));
-		r = fn(&f, arg, e);
+	for (uint64_t seq = 0; r == 0 && seq < last && v->faults < faults_max;) {
+		pg_add_seq(&q, seq);
+		pg_add_int(&q, PG_PAGE_ROWS);
+		r = pg_log_run(v->s, &q, v->e);
+		seq = last;
+		for (size_t row = 0; r == 0 && row < pg_rows(&q); row++) {
+			seq = (uint64_t)pg_int(&q, row, 0);
+			if (pg_bool(&q, row, 5))
+				r = verify_report(
+				    v, FINDING_ORDER, &(struct damage){.first = seq, .last = seq},
+				    "sequence %ju, stream '%s' version %jd: the previous event has "
+				    "version %jd",
+				    (uintmax_t)seq, pg_text(&q, row, 1).p,
+				    (intmax_t)pg_int(&q, row, 2), (intmax_t)pg_int(&q, row, 3));
+		}
+		pg_query_done(&q);
 	}
-	pg_query_done(&q);
 	return r;
 }
 
-int pg_verify_rows(struct evlog *s, bool deep, finding_fn *fn, void *arg, struct err *e)
+/*
+ * Only compaction may remove events.  It can run during the scan, so its count is read before and
+ * after the scan, and the number of rows must lie between the two results.
+ */
+static int verify_pg_log(struct verify *v, bool deep)
 {
-	if (verify_pg_event_count(s, fn, arg, e) < 0)
-		return -1;
-	return deep ? verify_pg_versions(s, fn, arg, e) : 0;
+	struct pg_query q = {.sql = "select durable, removed from @s.log_end(), @s.store"};
+	int r = pg_log_run(v->s, &q, v->e);
+	const int64_t last = pg_int(&q, 0, 0), expected = last - pg_int(&q, 0, 1);
+	int64_t rows = -1;
+
+	if (r == 0) {
+		pg_log_set_end(v->s, (uint64_t)last);
+		rows = verify_pg_rows(v, (uint64_t)last);
+	}
+	r = rows < 0 ? -1 : pg_log_run(v->s, &q, v->e);
+	if (r == 0 && (rows > expected || rows < last - pg_int(&q, 0, 1)))
+		r = verify_report(
+		    v, FINDING_DAMAGE, NULL,
+		    "found %jd events, expected %jd: the table 'log' was changed directly",
+		    (intmax_t)rows, (intmax_t)expected);
+	pg_query_done(&q);
+	return r == 0 && deep ? verify_pg_versions(v, (uint64_t)last) : r;
 }
 
-const struct admin_backend pg_admin = {.get_stat = pg_get_stat};
+const struct admin_backend pg_admin = {
+    .name = pg_log_name,
+    .get_stat = get_pg_stat,
+    .writers = find_pg_writers,
+    .verify = verify_pg_log,
+    .snapshots = &pg_snapshots,
+    .modelrefs = &pg_modelrefs,
+    .compaction = &pg_compaction,
+};

@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "evlog/pg/pg_log.h"
-#include "evlog/projection/modelref_impl.h"
+#include "evlog/store/admin_backend.h"
 
 static void add_own_host_name(struct pg_query *q)
 {
@@ -14,7 +14,7 @@ static void add_own_host_name(struct pg_query *q)
 	pg_add_str(q, host);
 }
 
-int pg_modelref_save(struct evlog *s, const char *name, const char *target, struct err *e)
+static int save_pg_modelref(struct evlog *s, const char *name, const char *target, struct err *e)
 {
 	struct pg_query q = {.sql = "update @s.cursors set model = $2, model_host = $3"
 	                            " where name = $1 and @s.commit_durably()"
@@ -32,7 +32,7 @@ int pg_modelref_save(struct evlog *s, const char *name, const char *target, stru
 	return r < 0 ? err_wrap(e, "record the location of the model") : 0;
 }
 
-int pg_modelref_read(struct evlog *s, const char *name, struct buf *target, struct err *e)
+static int read_pg_modelref(struct evlog *s, const char *name, struct buf *target, struct err *e)
 {
 	struct pg_query q = {.sql = "select model, model_host, model_host <> $2 from @s.cursors"
 	                            " where name = $1 and model is not null"};
@@ -51,3 +51,5 @@ int pg_modelref_read(struct evlog *s, const char *name, struct buf *target, stru
 	pg_query_done(&q);
 	return r > 0 && buf_ok(target, e) < 0 ? -1 : r;
 }
+
+const struct modelref_backend pg_modelrefs = {.read = read_pg_modelref, .save = save_pg_modelref};

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "evlog/pg/pg_admin.h"
 #include "evlog/pg/pg_log.h"
+#include "evlog/store/admin_backend.h"
 #include "os/wait.h"
 
 #define SNAPSHOT_REPLY_MS 30000
@@ -20,7 +20,7 @@ static int run_snapshot_query_once(struct evlog *s, struct pg_query *q, struct e
 	return pg_log_run_once(s, q, e);
 }
 
-int pg_snapshot_read(struct evlog *s, const char *name, struct buf *ret, struct err *e)
+static int read_pg_snapshot(struct evlog *s, const char *name, struct buf *ret, struct err *e)
 {
 	struct pg_query q = {.sql = "select head || state from @s.snapshots where name = $1"
 	                            " and octet_length(head) + octet_length(state) <= $2"};
@@ -37,7 +37,7 @@ int pg_snapshot_read(struct evlog *s, const char *name, struct buf *ret, struct 
 	return r < 0 ? -1 : buf_ok(ret, e);
 }
 
-int pg_snapshot_write(struct evlog *s, const char *name, struct span text, struct err *e)
+static int write_pg_snapshot(struct evlog *s, const char *name, struct span text, struct err *e)
 {
 	struct pg_query q = {
 	    .sql = "insert into @s.snapshots values ($1, $2, $3) on conflict (name) do update"
@@ -64,7 +64,7 @@ static int visit_pg_snapshot(const struct pg_query *q, size_t row, snapshot_fn *
 	return fn(&info, arg, e);
 }
 
-int pg_snapshot_each(struct evlog *s, snapshot_fn *fn, void *arg, struct err *e)
+static int visit_pg_snapshots(struct evlog *s, snapshot_fn *fn, void *arg, struct err *e)
 {
 	char after[SNAPSHOT_NAME_LEN + 1] = "";
 	size_t rows = PG_PAGE_ROWS;
@@ -88,7 +88,7 @@ int pg_snapshot_each(struct evlog *s, snapshot_fn *fn, void *arg, struct err *e)
 	return r;
 }
 
-int pg_snapshot_remove(struct evlog *s, const char *name, struct err *e)
+static int remove_pg_snapshot(struct evlog *s, const char *name, struct err *e)
 {
 	struct pg_query q = {.sql = "delete from @s.snapshots where name = $1"};
 	int r;
@@ -98,3 +98,8 @@ int pg_snapshot_remove(struct evlog *s, const char *name, struct err *e)
 	pg_query_done(&q);
 	return r;
 }
+
+const struct snapshot_backend pg_snapshots = {.read = read_pg_snapshot,
+                                              .write = write_pg_snapshot,
+                                              .each = visit_pg_snapshots,
+                                              .remove = remove_pg_snapshot};

@@ -5,8 +5,7 @@
 #include <string.h>
 
 #include "evlog/cursor/cursor.h"
-#include "evlog/projection/modelref_impl.h"
-#include "evlog/store/remote.h"
+#include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
 #include "os/untrusted.h"
 
@@ -83,12 +82,15 @@ static int save_in_directory(struct evlog *s, const char *name, const char *targ
 	return r < 0 ? err_wrap(e, "record the location of the model") : 0;
 }
 
+const struct modelref_backend dir_modelrefs = {.read = read_from_directory,
+                                               .save = save_in_directory};
+
 int modelref_read(struct evlog *s, const char *name, struct buf *target, struct err *e)
 {
-	return (evlog_is_remote(s) ? pg_modelref_read : read_from_directory)(s, name, target, e);
+	return s->backend->admin->modelrefs->read(s, name, target, e);
 }
 
 int modelref_save(struct evlog *s, const char *name, const char *target, struct err *e)
 {
-	return (evlog_is_remote(s) ? pg_modelref_save : save_in_directory)(s, name, target, e);
+	return s->backend->admin->modelrefs->save(s, name, target, e);
 }

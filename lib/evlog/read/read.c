@@ -22,6 +22,8 @@ int dir_get(struct evlog *s, uint64_t seq, struct frame *f, struct err *e)
 /* A damaged or removed event is skipped. */
 int dir_next_frame(struct evlog *s, uint64_t *seq, uint64_t at_most, struct frame *f, struct err *e)
 {
+	if (store_refresh(s, e) < 0)
+		return -1;
 	for (; *seq <= at_most; *seq = segments_skip_removed(s, *seq + 1)) {
 		int r = store_read_frame(s, *seq, f, e);
 

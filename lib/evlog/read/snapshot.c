@@ -8,8 +8,8 @@
 
 #include "base/hash.h"
 #include "base/text.h"
-#include "evlog/pg/pg_admin.h"
 #include "evlog/read/read.h"
+#include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
 #include "os/untrusted.h"
 
@@ -66,8 +66,7 @@ int snapshot_load(struct evlog *s, const struct snapshot_key *k, uint32_t at_mos
 	int r;
 
 	snapshot_file_name(name, k);
-	r = s->pg != NULL ? pg_snapshot_read(s, name, &file, e)
-	                  : read_snapshot_file(s, name, &file, e);
+	r = s->backend->admin->snapshots->read(s, name, &file, e);
 	if (r < 0) {
 		buf_done(&file);
 		return e->code == ENOMEM ? -1 : 0;
@@ -115,8 +114,7 @@ int snapshot_save(struct evlog *s, const struct snapshot_key *k, const struct fr
 	snapshot_text_put(&b, &h, state, s->salt);
 	r = buf_ok(&b, e);
 	if (r == 0)
-		r = s->pg != NULL ? pg_snapshot_write(s, name, buf_span(&b), e)
-		                  : write_snapshot_file(s, name, buf_span(&b), e);
+		r = s->backend->admin->snapshots->write(s, name, buf_span(&b), e);
 	buf_done(&b);
 	return r;
 }
@@ -180,8 +178,7 @@ static int visit_snapshot_files(struct evlog *s, snapshot_fn *fn, void *arg, str
 
 int snapshot_each(struct evlog *s, snapshot_fn *fn, void *arg, struct err *e)
 {
-	return s->pg != NULL ? pg_snapshot_each(s, fn, arg, e)
-	                     : visit_snapshot_files(s, fn, arg, e);
+	return s->backend->admin->snapshots->each(s, fn, arg, e);
 }
 
 static int remove_snapshot_file(struct evlog *s, const char *name, struct err *e)
@@ -199,5 +196,10 @@ static int remove_snapshot_file(struct evlog *s, const char *name, struct err *e
 
 int snapshot_remove(struct evlog *s, const char *name, struct err *e)
 {
-	return s->pg != NULL ? pg_snapshot_remove(s, name, e) : remove_snapshot_file(s, name, e);
+	return s->backend->admin->snapshots->remove(s, name, e);
 }
+
+const struct snapshot_backend dir_snapshots = {.read = read_snapshot_file,
+                                               .write = write_snapshot_file,
+                                               .each = visit_snapshot_files,
+                                               .remove = remove_snapshot_file};

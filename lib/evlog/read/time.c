@@ -19,8 +19,6 @@ int evlog_sequence_at_time(struct evlog *s, uint64_t time_ns, uint64_t at_most, 
 	uint64_t lo = 1, hi = at_most + 1;
 	struct frame f;
 
-	if (store_refresh(s, e) < 0)
-		return -1;
 	while (lo < hi) {
 		uint64_t mid = lo + (hi - lo) / 2;
 		uint64_t at = mid;

@@ -24,11 +24,6 @@
 #define HEX_DIGITS       "0123456789abcdef"
 #define MASK             '*'
 
-int compact_read_header(struct evlog *s, uint64_t seq, struct frame *f, struct err *e)
-{
-	return s->pg != NULL ? evlog_get(s, seq, f, e) : store_read_header(s, seq, f, e);
-}
-
 int stream_is_erased(struct evlog *s, struct span stream, struct err *e)
 {
 	struct frame f;
@@ -223,11 +218,15 @@ static int remove_abandoned_backups(const struct evlog *s, struct err *e)
 	return r;
 }
 
+int dir_clean_files(struct evlog *s, const struct compact_hooks *hooks, struct err *e)
+{
+	return clean_lost(s, hooks, e) < 0 ? -1 : remove_abandoned_backups(s, e);
+}
+
 int compact_copies(struct evlog *s, const struct compact_hooks *hooks, struct err *e)
 {
 	if (snapshot_each(s, remove_stale_snapshot, s, e) < 0)
 		return -1;
-	if (s->pg != NULL)
-		return 0;
-	return clean_lost(s, hooks, e) < 0 ? -1 : remove_abandoned_backups(s, e);
+	return compaction_of(s)->clean_files == NULL ? 0
+	                                             : compaction_of(s)->clean_files(s, hooks, e);
 }

@@ -1,15 +1,10 @@
-/*
- * compact_impl: the plan of a compaction, which lists the events to remove.
- *
- * The plan is made by following the back pointers of each stream.  Its cost therefore depends on
- * the number of streams and of removed events, not on the length of the log.  In PostgreSQL,
- * the queries of compact_pg.c take the place of the pointers, and the whole log is one part.
- */
+/* compact_impl: the plan of a compaction, and the steps that differ between the kinds of stores. */
 #ifndef SHOAL_EVLOG_SHRINK_COMPACT_IMPL_H
 #define SHOAL_EVLOG_SHRINK_COMPACT_IMPL_H
 
 #include "evlog/cursor/cursor.h"
 #include "evlog/shrink/shrink.h"
+#include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
 
 /* A stream whose oldest events are hidden and can be removed. */
@@ -70,41 +65,69 @@ struct compact_plan {
 	size_t holder_count;
 	struct compact_part *parts; /* An entry for each segment, with the active segment last. */
 	size_t part_count;
+	struct compact_total planned; /* The sum of all removals, in a store without segments. */
 };
+
+/* The steps, in the order of their calls. */
+struct compact_backend {
+	/* Brings the handle up to date.  Except in a dry run, it may take a lock for unlock(). */
+	int (*begin)(struct evlog *s, bool dry_run, struct err *e);
+	/* Fills in the cut of the stream that ends with `head`.  Returns 0 if it needs no cut. */
+	int (*locate_cut)(struct compact_plan *p, struct stream_cut *c, struct frame head,
+	                  struct err *e);
+	/* Completes all cuts at once, and drops those that cannot remove anything. */
+	int (*resolve_cuts)(struct compact_plan *p, struct err *e);
+	/* Reads at least the header of an event.  Returns 1, or 0 if it was removed. */
+	int (*read_header)(struct evlog *s, uint64_t seq, struct frame *f, struct err *e);
+	/* Calls compact_plan_count() for each hidden event. */
+	int (*count)(struct compact_plan *p, struct err *e);
+	int (*remove)(struct compact_plan *p, bool dry_run, struct compact_total *total,
+	              struct err *e);
+	/* Overwrites the quoted text in the parked records p->masked. */
+	int (*mask)(struct compact_plan *p, struct err *e);
+	/* Cleans the copies of events that only this kind of store has.  May be NULL. */
+	int (*clean_files)(struct evlog *s, const struct compact_hooks *hooks, struct err *e);
+	void (*unlock)(struct evlog *s); /* NULL if compactions may overlap. */
+};
+
+static inline const struct compact_backend *compaction_of(const struct evlog *s)
+{
+	return s->backend->admin->compaction;
+}
 
 static inline struct span cut_stream_name(const struct compact_plan *p, const struct stream_cut *c)
 {
 	return (struct span){p->names.data + c->at, c->len};
 }
 
-int compact_plan_make(struct compact_plan *p, struct evlog *s, bool force,
-                      const struct compact_hooks *hooks, struct err *e);
-/* Changes a plan that has been carried out so that it only masks parked records. */
-int compact_plan_masking(struct compact_plan *p, struct err *e);
+/* Completes a plan of which only the members s, hooks and force are set. */
+int compact_plan_make(struct compact_plan *p, struct err *e);
+/* Masks the parked records that quote erased events, after the plan has been carried out. */
+int compact_mask_parked(struct compact_plan *p, struct err *e);
 void compact_plan_done(struct compact_plan *p);
+
+/* Returns the cut of a stream, or NULL. */
+struct stream_cut *compact_plan_find_cut(const struct compact_plan *p, struct span stream);
 
 /* Returns true if the plan removes this frame. */
 bool compact_plan_removes(const struct compact_plan *p, const struct frame *f);
 
-/* Counts a hidden event as removed or as held.  Returns true if the plan removes it. */
+/* Returns true if the plan removes a hidden event, and otherwise counts it as held. */
 bool compact_plan_count(struct compact_plan *p, const struct stream_cut *c, const struct frame *f);
 
-/* Reads at least the header of an event.  Returns 1, or 0 if it was removed, or -1 on error. */
-int compact_read_header(struct evlog *s, uint64_t seq, struct frame *f, struct err *e);
 /* Returns 1 if the stream was deleted permanently, 0 if not, -1 on error. */
 int stream_is_erased(struct evlog *s, struct span stream, struct err *e);
-/* Cleans snap/, lost/ and abandoned backups; the caller holds the compaction lock. */
+/* Removes the snapshots and other copies of removed events. */
 int compact_copies(struct evlog *s, const struct compact_hooks *hooks, struct err *e);
 
-/* ---- Defined in compact_pg.c */
+/* ---- Steps of dir_compaction, in compact_dir_plan.c and compact_copies.c */
 
-/* Sets the versions of each cut from its member `hidden`, and drops the cuts that hide nothing. */
-int compact_pg_resolve_cuts(struct compact_plan *p, struct err *e);
-/* Calls compact_plan_count() for each hidden event. */
-int compact_pg_count(struct compact_plan *p, struct err *e);
-int compact_pg_remove(const struct compact_plan *p, bool dry_run, struct compact_total *total,
-                      struct err *e);
-/* Masks the parked records that compact_plan_masking() has listed. */
-int compact_pg_mask(const struct compact_plan *p, struct err *e);
+int dir_locate_cut(struct compact_plan *p, struct stream_cut *c, struct frame f, struct err *e);
+int dir_resolve_cuts(struct compact_plan *p, struct err *e);
+int dir_count_cuts(struct compact_plan *p, struct err *e);
+/* Replaces the counts of the segments by the numbers of their records to mask. */
+int dir_plan_masking(struct compact_plan *p, struct err *e);
+/* Cleans lost/ and abandoned backups.  The caller holds the compaction lock. */
+int dir_clean_files(struct evlog *s, const struct compact_hooks *hooks, struct err *e);
 
 #endif

@@ -14,7 +14,22 @@
 /* The bytes that a frame has in addition to its texts, as in pg_get_frame(). */
 #define FRAME_OVERHEAD (FRAME_FIXED + 5)
 
+static int begin_pg_compaction(struct evlog *s, bool dry_run, struct err *e)
+{
+	(void)dry_run;
+	return pg_log_refresh(s, e);
+}
+
 /* ---- Finding the hidden events */
+
+/* Only a later query for many streams can tell whether the hidden events are still in the log. */
+static int locate_pg_cut(struct compact_plan *p, struct stream_cut *c, struct frame head,
+                         struct err *e)
+{
+	if (rules_find_hidden(p->s, cut_stream_name(p, c), head.version, p->end, &c->hidden, e) < 0)
+		return -1;
+	return head.version > 0;
+}
 
 static void add_hidden_limits(struct pg_query *q, const struct stream_cut *cuts, size_t count)
 {
@@ -53,7 +68,7 @@ static int resolve_cut_page(struct compact_plan *p, size_t at, size_t *kept, str
 	return r;
 }
 
-int compact_pg_resolve_cuts(struct compact_plan *p, struct err *e)
+static int resolve_pg_cuts(struct compact_plan *p, struct err *e)
 {
 	size_t kept = 0;
 
@@ -113,7 +128,7 @@ static int run_slice_query(const struct compact_plan *p, const struct slice *sl,
 	return pg_log_run(p->s, q, e);
 }
 
-int compact_pg_count(struct compact_plan *p, struct err *e)
+static int count_pg_cuts(struct compact_plan *p, struct err *e)
 {
 	struct slice sl = {.only_removed = false};
 	int r = 0;
@@ -130,7 +145,11 @@ int compact_pg_count(struct compact_plan *p, struct err *e)
 			                        .len =
 			                            (uint32_t)pg_int(&q, row, 3) + FRAME_OVERHEAD};
 
-			if (compact_plan_count(p, c, &f) && f.version >= c->kept)
+			if (!compact_plan_count(p, c, &f))
+				continue;
+			p->planned.events++;
+			p->planned.bytes += f.len;
+			if (f.version >= c->kept)
 				c->kept = f.version + 1;
 		}
 		pg_query_done(&q);
@@ -138,15 +157,14 @@ int compact_pg_count(struct compact_plan *p, struct err *e)
 	return r;
 }
 
-int compact_pg_remove(const struct compact_plan *p, bool dry_run, struct compact_total *total,
-                      struct err *e)
+static int remove_pg_events(struct compact_plan *p, bool dry_run, struct compact_total *total,
+                            struct err *e)
 {
 	struct slice sl = {.only_removed = true};
 	int r = 0;
 
 	if (dry_run) {
-		total->events = p->parts[0].events;
-		total->bytes = p->parts[0].bytes;
+		*total = p->planned;
 		return 0;
 	}
 	while (r == 0 && choose_next_slice(p, &sl)) {
@@ -185,7 +203,7 @@ static int mask_pg_record(struct evlog *s, uint64_t seq, struct buf *data, struc
 	return r;
 }
 
-int compact_pg_mask(const struct compact_plan *p, struct err *e)
+static int mask_pg_records(struct compact_plan *p, struct err *e)
 {
 	struct buf data = {0};
 	int r = 0;
@@ -196,3 +214,13 @@ int compact_pg_mask(const struct compact_plan *p, struct err *e)
 	pg_page_done(&p->s->pg->page);
 	return r;
 }
+
+const struct compact_backend pg_compaction = {
+    .begin = begin_pg_compaction,
+    .locate_cut = locate_pg_cut,
+    .resolve_cuts = resolve_pg_cuts,
+    .read_header = evlog_get,
+    .count = count_pg_cuts,
+    .remove = remove_pg_events,
+    .mask = mask_pg_records,
+};

@@ -4,7 +4,7 @@
  * For each stream with hidden events, the plan has a cut: the version below which events are
  * hidden.  The cut is then limited by the events that are still needed, because a cursor has not
  * passed them, they are parked, or the caller wants them.  Finally the events and bytes to remove
- * are counted for each segment.
+ * are counted.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -14,9 +14,6 @@
 #include "base/array_grow.h"
 #include "evlog/shrink/compact_impl.h"
 #include "evlog/shrink/parked.h"
-
-/* Limit on the index keys tried for one stream, far more than collisions ever require. */
-#define KEYS_MAX 256
 
 static int no_memory(struct err *e)
 {
@@ -37,39 +34,6 @@ void compact_plan_done(struct compact_plan *p)
 }
 
 /* ---- Finding the streams with hidden events */
-
-/*
- * If a stream's index key is not its first choice, records all keys up to that one as pinned.
- * Streams with colliding keys must not be compacted, because a rebuilt index assigns keys in the
- * order in which the streams first appear in the log.
- */
-static int pin_colliding_keys(struct compact_plan *p, struct span stream, uint64_t key,
-                              struct err *e)
-{
-	for (uint32_t n = 0; n < KEYS_MAX; n++) {
-		uint64_t k = index_key(p->s, stream, (struct span){"", 0}, n);
-		uint64_t *v;
-
-		if (n == 0 && k == key)
-			return 0;
-		v = reallocarray(p->pinned, p->pinned_count + 1, sizeof(*v));
-		if (v == NULL)
-			return no_memory(e);
-		p->pinned = v;
-		v[p->pinned_count++] = k;
-		if (k == key)
-			return 0;
-	}
-	return 0;
-}
-
-static bool is_pinned(const struct compact_plan *p, uint64_t key)
-{
-	for (size_t i = 0; i < p->pinned_count; i++)
-		if (p->pinned[i] == key)
-			return true;
-	return false;
-}
 
 static struct stream_cut *new_cut(struct compact_plan *p)
 {
@@ -95,38 +59,15 @@ static int note_parked_stream(struct compact_plan *p, struct span name, struct e
 	return buf_ok(&p->parked_streams, e);
 }
 
-/* Follows the pointers back from a stream's newest event.  Returns 1 if there are hidden events. */
-static int locate_cut_in_directory(struct compact_plan *p, struct stream_cut *c, struct frame f,
-                                   struct err *e)
-{
-	const struct span name = cut_stream_name(p, c);
-	int r = 1;
-
-	if (pin_colliding_keys(p, name, c->key, e) < 0)
-		return -1;
-	if (f.kind != FRAME_DELETED)
-		r = store_first_visible(p->s, name, p->end, &f, e);
-	c->version = f.version;
-	c->newest = f.prev;
-	if (r > 0)
-		r = f.prev == 0 ? 0 : store_read_header(p->s, f.prev, &f, e);
-	c->follows_deletion = r > 0 && f.kind == FRAME_DELETED;
-	/*
-	 * A loss that repair has accepted breaks the stream's chain before its first visible event.
-	 * This is not an error; the stream gets no cut.
-	 */
-	return r < 0 && e->code == EVLOG_GAP ? 0 : r;
-}
-
 /*
  * Adds a cut for a stream if the log has events before its first visible event, or before the
- * deletion that ends it.  In PostgreSQL this is checked later, for many streams in one query.
+ * deletion that ends it.
  */
 static int add_stream_cut(const struct frame *head, uint64_t key, void *arg, struct err *e)
 {
 	struct compact_plan *p = arg;
 	struct stream_cut *c = new_cut(p);
-	int r = head->version > 0;
+	int r;
 
 	if (c == NULL)
 		return no_memory(e);
@@ -136,11 +77,7 @@ static int add_stream_cut(const struct frame *head, uint64_t key, void *arg, str
 	if (buf_ok(&p->names, e) < 0 || note_parked_stream(p, cut_stream_name(p, c), e) < 0)
 		return -1;
 	c->is_erased = head->kind == FRAME_DELETED && frame_is_hard_delete(head);
-	if (p->s->pg == NULL)
-		r = locate_cut_in_directory(p, c, *head, e);
-	else if (rules_find_hidden(p->s, cut_stream_name(p, c), head->version, p->end, &c->hidden,
-	                           e) < 0)
-		r = -1;
+	r = compaction_of(p->s)->locate_cut(p, c, *head, e);
 	if (r > 0)
 		p->count++;
 	else
@@ -160,16 +97,6 @@ static int find_needed_streams(struct compact_plan *p, struct err *e)
 		c->is_needed = needed > 0;
 	}
 	return 0;
-}
-
-static void drop_pinned(struct compact_plan *p)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < p->count; i++)
-		if (!is_pinned(p, p->cuts[i].key))
-			p->cuts[n++] = p->cuts[i];
-	p->count = n;
 }
 
 static uint64_t cut_hash(const struct compact_plan *p, struct span stream)
@@ -197,7 +124,7 @@ static int build_cut_table(struct compact_plan *p, struct err *e)
 	return 0;
 }
 
-static struct stream_cut *find_stream_cut(const struct compact_plan *p, struct span stream)
+struct stream_cut *compact_plan_find_cut(const struct compact_plan *p, struct span stream)
 {
 	size_t at = (size_t)cut_hash(p, stream) & p->mask;
 
@@ -217,7 +144,7 @@ static bool cut_removes_frame(const struct stream_cut *c, const struct frame *f)
 
 bool compact_plan_removes(const struct compact_plan *p, const struct frame *f)
 {
-	const struct stream_cut *c = find_stream_cut(p, f->stream);
+	const struct stream_cut *c = compact_plan_find_cut(p, f->stream);
 
 	return c != NULL && cut_removes_frame(c, f);
 }
@@ -307,8 +234,8 @@ static int find_parked(struct compact_plan *p, struct err *e)
 
 		if (events.v[i] == 0 || events.v[i] > p->end)
 			continue;
-		r = compact_read_header(p->s, events.v[i], &f, e);
-		c = r > 0 ? find_stream_cut(p, f.stream) : NULL;
+		r = compaction_of(p->s)->read_header(p->s, events.v[i], &f, e);
+		c = r > 0 ? compact_plan_find_cut(p, f.stream) : NULL;
 		if (c != NULL && !c->is_erased && (c->parked == 0 || f.seq < c->parked))
 			c->parked = f.seq;
 	}
@@ -331,43 +258,6 @@ static void compute_cut_hold(struct compact_plan *p, struct stream_cut *c)
 
 /* ---- Counting the events and bytes to remove */
 
-static int list_parts(struct compact_plan *p, struct err *e)
-{
-	struct evlog *s = p->s;
-
-	if (s->pg == NULL && !s->segments_loaded && segments_load(s, e) < 0)
-		return -1;
-	p->part_count = s->segment_count + 1;
-	p->parts = calloc(p->part_count, sizeof(*p->parts));
-	if (p->parts == NULL)
-		return no_memory(e);
-	for (size_t i = 0; i < p->part_count; i++) {
-		bool sealed = i < s->segment_count;
-		char name[SEGMENT_NAME_MAX];
-
-		p->parts[i].base = sealed ? s->segments[i].base : s->log_base;
-		p->parts[i].last = sealed ? s->segments[i].last : UINT64_MAX;
-		segment_name(name, p->parts[i].base);
-		snprintf(p->parts[i].file, sizeof(p->parts[i].file), "log/%s", name);
-	}
-	return 0;
-}
-
-static struct compact_part *find_compact_part(const struct compact_plan *p, uint64_t seq)
-{
-	size_t lo = 0, hi = p->part_count;
-
-	while (hi - lo > 1) {
-		size_t mid = lo + (hi - lo) / 2;
-
-		if (p->parts[mid].base <= seq)
-			lo = mid;
-		else
-			hi = mid;
-	}
-	return &p->parts[lo];
-}
-
 static void count_held(struct compact_held *held, const struct frame *f)
 {
 	held->events++;
@@ -376,13 +266,8 @@ static void count_held(struct compact_held *held, const struct frame *f)
 
 bool compact_plan_count(struct compact_plan *p, const struct stream_cut *c, const struct frame *f)
 {
-	struct compact_part *part = find_compact_part(p, f->seq);
-
-	if (cut_removes_frame(c, f)) {
-		part->events++;
-		part->bytes += f->len;
+	if (cut_removes_frame(c, f))
 		return true;
-	}
 	if (c->is_needed)
 		count_held(&p->for_caller, f);
 	if (c->parked > 0 && f->seq >= c->parked)
@@ -397,114 +282,35 @@ bool compact_plan_count(struct compact_plan *p, const struct stream_cut *c, cons
 	return false;
 }
 
-/*
- * Counts the hidden events of a stream, from the newest back to the oldest that is still in the
- * log.  If a stub breaks the chain, records its sequence in c->gap.
- */
-static int count_stream_cut(struct compact_plan *p, struct stream_cut *c, struct err *e)
+int compact_plan_make(struct compact_plan *p, struct err *e)
 {
-	uint32_t below = c->version;
-	struct frame f = {0};
-	int r = 1;
+	struct evlog *s = p->s;
 
-	for (uint64_t seq = c->newest; r > 0 && seq != 0; seq = f.prev) {
-		r = store_read_header(p->s, seq, &f, e);
-		if (r > 0 && (!span_is(f.stream, cut_stream_name(p, c)) || f.version >= below)) {
-			c->gap = seq;
-			return 0;
-		}
-		if (r > 0)
-			(void)compact_plan_count(p, c, &f);
-		below = f.version;
-	}
-	return r < 0 ? -1 : 0;
-}
-
-/*
- * Scans the log to count the hidden events that count_stream_cut() could not reach because of a
- * broken chain.
- */
-static int count_cuts_by_scan(struct compact_plan *p, struct err *e)
-{
-	struct scan *sc;
-	struct damage d;
-	struct frame f;
-	uint64_t last = 0;
-	int r = 1;
-
-	for (size_t i = 0; i < p->count; i++)
-		if (p->cuts[i].gap > last)
-			last = p->cuts[i].gap;
-	if (last == 0)
-		return 0;
-	sc = scan_new(p->s, 1, e);
-	if (sc == NULL)
-		return -1;
-	while (r > 0) {
-		const struct stream_cut *c;
-
-		r = scan_next(sc, last, &f, &d, e);
-		if (r == SCAN_DAMAGE)
-			r = err_set(e, EVLOG_DAMAGED, "damaged: %s offset %llu", d.file,
-			            (unsigned long long)d.offset);
-		c = r == SCAN_EVENT ? find_stream_cut(p, f.stream) : NULL;
-		if (c != NULL && f.seq < c->gap && f.version < c->version)
-			(void)compact_plan_count(p, c, &f);
-	}
-	scan_free(sc);
-	return r;
-}
-
-int compact_plan_make(struct compact_plan *p, struct evlog *s, bool force,
-                      const struct compact_hooks *hooks, struct err *e)
-{
-	*p = (struct compact_plan){.s = s,
-	                           .hooks = hooks,
-	                           .force = force,
-	                           .for_parking = {.reason = HELD_BY_PARKING},
-	                           .for_caller = {.reason = HELD_BY_CALLER}};
-	if (store_refresh(s, e) < 0)
-		return -1;
+	p->for_parking.reason = HELD_BY_PARKING;
+	p->for_caller.reason = HELD_BY_CALLER;
 	p->end = evlog_durable(s);
-	if ((!force && cursor_each(s, add_cursor_holder, p, e) < 0) ||
+	if ((!p->force && cursor_each(s, add_cursor_holder, p, e) < 0) ||
 	    add_absent_member_holders(p, e) < 0 ||
 	    s->backend->reader->each_head(s, p->end, add_stream_cut, p, e) < 0 ||
-	    (s->pg != NULL && compact_pg_resolve_cuts(p, e) < 0) || find_needed_streams(p, e) < 0)
-		return -1;
-	drop_pinned(p);
-	if (build_cut_table(p, e) < 0 || list_parts(p, e) < 0 ||
-	    (!force && p->count > 0 && find_parked(p, e) < 0))
+	    compaction_of(s)->resolve_cuts(p, e) < 0 || find_needed_streams(p, e) < 0 ||
+	    build_cut_table(p, e) < 0 || (!p->force && p->count > 0 && find_parked(p, e) < 0))
 		return -1;
 	for (size_t i = 0; i < p->holder_count; i++)
 		p->holders[i].held.cursor = p->holders[i].name;
-	for (size_t i = 0; i < p->count; i++) {
+	for (size_t i = 0; i < p->count; i++)
 		compute_cut_hold(p, &p->cuts[i]);
-		if (s->pg == NULL && count_stream_cut(p, &p->cuts[i], e) < 0)
-			return -1;
-	}
-	return s->pg != NULL ? compact_pg_count(p, e) : count_cuts_by_scan(p, e);
+	return compaction_of(s)->count(p, e);
 }
 
-int compact_plan_masking(struct compact_plan *p, struct err *e)
+int compact_mask_parked(struct compact_plan *p, struct err *e)
 {
-	const struct buf *names = &p->parked_streams;
-
-	if (names->len == 0) {
-		p->part_count = 0;
-		return 0;
-	}
-	memset(p->slots, 0, (p->mask + 1) * sizeof(*p->slots));
-	free(p->parts);
-	p->parts = NULL;
-	if (store_refresh(p->s, e) < 0)
-		return -1;
-	for (const char *name = NULL; span_next_name(buf_span(names), &name);)
+	for (const char *name = NULL; span_next_name(buf_span(&p->parked_streams), &name);)
 		if (parked_to_mask(p->s, span_str(name), p->end, &p->masked, e) < 0)
 			return -1;
+	if (p->masked.len == 0)
+		return 0;
 	seqs_sort(&p->masked);
-	if (list_parts(p, e) < 0)
-		return -1;
-	for (size_t i = 0; i < p->masked.len; i++)
-		find_compact_part(p, p->masked.v[i])->events++;
-	return 0;
+	/* Without its cuts, the plan removes no further events. */
+	memset(p->slots, 0, (p->mask + 1) * sizeof(*p->slots));
+	return compaction_of(p->s)->mask(p, e);
 }

@@ -116,7 +116,7 @@ static int is_of_erased_event(struct evlog *s, const struct park_record *record,
 	 * Mask the record only if the event is really gone.  It may still be kept for another
 	 * consumer.
 	 */
-	r = compact_read_header(s, record->event, &f, e);
+	r = compaction_of(s)->read_header(s, record->event, &f, e);
 	return r < 0 ? -1 : r == 0;
 }
 

@@ -248,10 +248,8 @@ int rules_find_hidden(struct evlog *s, struct span stream, uint32_t last, uint64
 
 int evlog_each_rule(struct evlog *s, retain_fn *fn, void *arg, struct err *e)
 {
-	int r = store_refresh(s, e);
+	int r = refresh_retain_rules(s, UINT64_MAX, e);
 
-	if (r == 0)
-		r = refresh_retain_rules(s, UINT64_MAX, e);
 	for (size_t i = 0; r == 0 && i < s->rules.count; i++)
 		r = fn(&s->rules.v[i].rule, arg, e);
 	return r < 0 ? -1 : 0;

@@ -6,12 +6,13 @@
 #include "evlog/store/store_impl.h"
 #include "os/file.h"
 
-void retry_lock_init(struct retry_lock *t, const struct evlog *s, struct span stream)
+bool retry_lock_init(struct retry_lock *t, const struct evlog *s, struct span stream)
 {
 	uint64_t hash = hash_sip(s->uuid, stream.p, stream.len);
 
 	*t = (struct retry_lock){.fd = s->lock,
 	                         .byte = LOCK_RETRY_FIRST + (off_t)(hash & UINT32_MAX)};
+	return t->fd >= 0;
 }
 
 static int lock_stream_byte(const struct retry_lock *t, enum file_lock kind, int64_t timeout_ms,

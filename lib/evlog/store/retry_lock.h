@@ -31,7 +31,8 @@ struct retry_lock {
 	bool held;
 };
 
-void retry_lock_init(struct retry_lock *t, const struct evlog *s, struct span stream);
+/* Returns false if the store has no retry locks. */
+bool retry_lock_init(struct retry_lock *t, const struct evlog *s, struct span stream);
 
 /*
  * Waits until no other process holds the retry lock, without keeping it.  Returns 1 if the lock is

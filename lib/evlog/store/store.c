@@ -18,7 +18,6 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "evlog/pg/pg_log.h"
 #include "evlog/store/store_impl.h"
 #include "os/clock.h"
 #include "os/owner.h"
@@ -159,8 +158,6 @@ int store_follow(struct evlog *s, struct err *e)
 
 int store_refresh(struct evlog *s, struct err *e)
 {
-	if (s->pg != NULL)
-		return 0;
 	segments_drop_replaced(s);
 	return store_follow(s, e);
 }
@@ -540,9 +537,4 @@ const char *evlog_path(const struct evlog *s)
 const char *evlog_dir_path(const struct evlog *s)
 {
 	return s->dir >= 0 ? s->path : NULL;
-}
-
-const char *evlog_name(const struct evlog *s)
-{
-	return s->pg != NULL ? pg_log_name(s) : strrchr(s->path, '/') + 1;
 }

@@ -242,10 +242,7 @@ void store_unlock(struct evlog *s);
  * segments stay valid.
  */
 int store_follow(struct evlog *s, struct err *e);
-/*
- * Like store_follow(), but also unmaps sealed segments whose files were replaced.  Does nothing if
- * the store is not a directory.
- */
+/* Like store_follow(), but also unmaps sealed segments whose files were replaced. */
 int store_refresh(struct evlog *s, struct err *e);
 int store_map_log(struct evlog *s, struct err *e);
 int store_open_log(struct evlog *s, uint64_t base, struct err *e);
@@ -474,7 +471,7 @@ void rules_drop(struct rules *r);
 
 /*
  * Takes the lock for replacing segment files.  Without it, two processes could undo each other's
- * work (compact.c).
+ * work (compact_dir.c).
  */
 int compact_lock(struct evlog *s, struct err *e);
 void compact_unlock(struct evlog *s);
