@@ -35,6 +35,8 @@ static const struct verb verbs[] = {
      "back up the stores of this host", backup_options, 0, "dir"},
     {"restore", shoal_restore, "[OPTION]... DIR", "restore the stores of this host from a backup",
      restore_options, VERB_REPORTS, "dir"},
+    {"upgrade", shoal_upgrade, "[--sql] [-w DURATION] [URL]...",
+     "upgrade the schemas of stores in PostgreSQL", upgrade_options, 0, NULL},
     {"jobs", shoal_jobs, "[--json]", "list which host ran each job of dlock --once", status_options,
      0, NULL},
     {0},

@@ -1,6 +1,7 @@
 /* postgresql: examines the PostgreSQL servers that hold stores of this host. */
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "backup/store.h"
 #include "base/printable.h"
@@ -17,7 +18,7 @@
 #define BLOCKED_MS       5000 /* A writer normally holds the lock of a log for a millisecond. */
 
 /* Returns the URL without the parameter `store`, since all schemas of a database share a server. */
-static const char *format_database_url(const char *variable, const char *text)
+static const char *format_database_url(const char *text)
 {
 	struct buf shown = {0};
 	const char *result;
@@ -26,7 +27,7 @@ static const char *format_database_url(const char *variable, const char *text)
 	size_t kept = 0;
 
 	if (url_parse(&url, text, &e) < 0)
-		tool_dief(TOOL_CONFIG, "%s: %s", variable, e.msg);
+		tool_die(TOOL_CONFIG, &e);
 	for (size_t i = 0; i < url.params; i++)
 		if (strcmp(url.param[i].name, "store") != 0)
 			url.param[kept++] = url.param[i];
@@ -195,30 +196,72 @@ static void assess_event_stores(struct part_report *r, bool are_servers_usable)
 	}
 }
 
-bool assess_postgresql(struct part_report *r, struct buf *ret_urls)
+/* Appends the URL unless the list has it.  Returns the new length of the list. */
+static size_t add_distinct_url(const char **urls, size_t count, const char *url)
 {
-	const char *urls[KIND_COUNT];
+	size_t same = 0;
+
+	urls[count] = url;
+	while (strcmp(urls[same], url) != 0)
+		same++;
+	return count + (same == count);
+}
+
+size_t list_postgresql_stores(const char **ret_urls)
+{
 	size_t count = 0;
-	bool are_usable = true;
 
 	for (const struct store_kind *k = store_kinds; k < store_kinds + KIND_COUNT; k++) {
 		const char *named = k->variable != NULL && variable_follows_shoal_store(k->variable)
 		                        ? location_env(k->variable)
 		                        : NULL;
-		size_t same = 0;
+		struct url url;
+		struct err e;
 
 		if (named == NULL || !url_is_postgresql(named))
 			continue;
-		urls[count] = format_database_url(k->variable, named);
-		while (same < count && strcmp(urls[same], urls[count]) != 0)
-			same++;
-		count += same == count;
+		if (url_parse(&url, named, &e) < 0)
+			tool_dief(TOOL_CONFIG, "%s: %s", k->variable, e.msg);
+		url_done(&url);
+		count = add_distinct_url(ret_urls, count, named);
 	}
+	return count;
+}
+
+/*
+ * An old schema still works, so it is not a problem.  Only a terminal gets the notice, because cron
+ * would mail it after each run, and scripts treat each line of output as a problem.
+ */
+static void report_due_upgrade(struct part_report *r, const char *const *stores, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		if (!is_upgrade_due(stores[i]))
+			continue;
+		buf_add_str(&r->state, ", upgrade due");
+		if (strcmp(tool_verb(), "doctor") == 0 && tool_is_terminal(STDERR_FILENO))
+			tool_warn("'%s': a schema upgrade is due: run 'shoal upgrade URL' as the "
+			          "role that owns the stores",
+			          stores[i]);
+		return;
+	}
+}
+
+bool assess_postgresql(struct part_report *r, struct buf *ret_urls)
+{
+	const char *stores[KIND_COUNT], *urls[KIND_COUNT];
+	const size_t store_count = list_postgresql_stores(stores);
+	size_t count = 0;
+	bool are_usable = true;
+
+	for (size_t i = 0; i < store_count; i++)
+		count = add_distinct_url(urls, count, format_database_url(stores[i]));
 	for (size_t i = 0; i < count; i++) {
 		buf_printf(ret_urls, "%s%c", urls[i], i + 1 < count ? ' ' : '\0');
 		buf_add_str(&r->state, i > 0 ? "; " : "");
 		are_usable &= assess_database_server(r, urls[i]);
 	}
+	if (are_usable)
+		report_due_upgrade(r, stores, store_count);
 	check_fleet_locks(r);
 	assess_event_stores(r, are_usable);
 	out_check_memory(ret_urls);

@@ -109,6 +109,17 @@ void assess_breaker(struct part_report *r, const struct tool_call q[2]);
  */
 bool assess_postgresql(struct part_report *r, struct buf *ret_urls);
 
+/*
+ * Writes the distinct URLs of this host's stores in PostgreSQL to ret_urls, which has room for
+ * KIND_COUNT of them, and returns their number.
+ */
+size_t list_postgresql_stores(const char **ret_urls);
+
+/* ---- upgrade.c */
+
+/* Returns true if `shoal upgrade URL` would change a schema, or false if not or on error. */
+bool is_upgrade_due(const char *url);
+
 /* ---- parts.c: the parts (tools and their stores) that can be in use on this host. */
 
 struct host_part {
@@ -182,12 +193,14 @@ int shoal_status(struct opts *o);
 int shoal_metrics(struct opts *o);
 int shoal_backup(struct opts *o);
 int shoal_restore(struct opts *o);
+int shoal_upgrade(struct opts *o);
 
 extern const struct opt doctor_options[];
 extern const struct opt status_options[];
 extern const struct opt metrics_options[];
 extern const struct opt backup_options[];
 extern const struct opt restore_options[];
+extern const struct opt upgrade_options[];
 
 enum {
 	OPT_JSON = OPT_LONG + 1,
@@ -198,6 +211,7 @@ enum {
 	OPT_MAX_LAG,
 	OPT_ONLY,
 	OPT_SHARED,
+	OPT_SQL,
 	OPT_TEXTFILE,
 	OPT_TRUST_BACKUP,
 };

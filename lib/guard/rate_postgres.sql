@@ -10,19 +10,23 @@ create table @s.rate_limits (
   taken bigint not null
 );
 
-create function @s.rate_now_ns() returns numeric language sql as $$
+-- ---- The statements below also run in each upgrade, so they must be repeatable.
+
+create or replace function @s.ratelimit_revision() returns int language sql as 'select 2';
+
+create or replace function @s.rate_now_ns() returns numeric language sql as $$
   select round(extract(epoch from clock_timestamp())::numeric * 1000000000)
 $$;
 
 -- Returns how long a request that arrives at now_ns has to wait.
-create function @s.rate_wait_ns(r @s.rate_limits, now_ns numeric) returns bigint
+create or replace function @s.rate_wait_ns(r @s.rate_limits, now_ns numeric) returns bigint
 language sql as $$
   select least(greatest(r.next_ns - now_ns - r.interval_ns::numeric * (r.burst - 1), 0),
                9223372036854775807)::bigint
 $$;
 
 -- Reserves a turn, unless the limit has other rules or the wait would be longer than max_ns.
-create function @s.rate_reserve(limit_name text, new_interval_ns bigint, new_burst int,
+create or replace function @s.rate_reserve(limit_name text, new_interval_ns bigint, new_burst int,
   max_ns bigint, out stored_interval_ns bigint, out stored_burst int, out wait_ns bigint,
   out is_taken boolean)
 language plpgsql set lock_timeout = '2s' as $$

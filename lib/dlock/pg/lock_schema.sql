@@ -44,13 +44,17 @@ create table @s.lock_forced (
 -- The time of the last cleanup, in seconds.  Unlike a row, a sequence leaves no dead versions.
 create sequence @s.lock_cleaned_at;
 
-create function @s.lock_clock_us() returns bigint language sql as $$
+-- ---- The statements below also run in each upgrade, so they must be repeatable.
+
+create or replace function @s.locks_revision() returns int language sql as 'select 2';
+
+create or replace function @s.lock_clock_us() returns bigint language sql as $$
   select (extract(epoch from clock_timestamp()) * 1e6)::bigint
 $$;
 
 -- Inside a transaction, a true result also keeps the lock from passing to another owner until the
 -- transaction ends.
-create function @s.holds_lock(lock_name text, lock_owner text) returns boolean
+create or replace function @s.holds_lock(lock_name text, lock_owner text) returns boolean
 language plpgsql set enable_seqscan = off set jit = off as $$
 begin
   perform from @s.lock_holds
@@ -58,7 +62,7 @@ begin
   return found;
 end $$;
 
-create function @s.lock_is_held(lock_name text) returns boolean
+create or replace function @s.lock_is_held(lock_name text) returns boolean
 language plpgsql set enable_seqscan = off set jit = off as $$
 begin
   return exists (select from @s.lock_holds where name = lock_name and until > clock_timestamp());
@@ -66,7 +70,7 @@ end $$;
 
 -- Begins the transaction of each procedure below, and serializes those with the same key.  The
 -- advisory lock ends with the transaction, so it is safe behind a pooler.
-create procedure @s.lock_begin(key text, is_durable boolean) language plpgsql as $$
+create or replace procedure @s.lock_begin(key text, is_durable boolean) language plpgsql as $$
 begin
   -- At a stricter level, the snapshot would be older than the advisory lock.
   if current_setting('transaction_isolation') <> 'read committed' then
@@ -87,7 +91,7 @@ end $$;
 
 -- Deletes expired rows.  A name without a note or history is forgotten after a day, when the
 -- clock alone guarantees a greater token.
-create function @s.lock_clean_up() returns void language plpgsql as $$
+create or replace function @s.lock_clean_up() returns void language plpgsql as $$
 declare
   now_us bigint := @s.lock_clock_us();
 begin
@@ -104,7 +108,7 @@ end $$;
 
 -- Returns true if `dlock watch` may be listening, for which the topic is the lock's name.  Claims
 -- without a token are too frequent to be announced to every listener of the schema.
-create function @s.lock_is_watched(lock_name text, has_token boolean) returns boolean
+create or replace function @s.lock_is_watched(lock_name text, has_token boolean) returns boolean
 language plpgsql as $$
 begin
   return has_token and lock_name not like ',%' and @s.has_listeners();
@@ -113,7 +117,7 @@ end $$;
 -- Notifies the watchers, and the first waiters of each kind, for which the topic is OWNER,NAME.
 -- Waking all waiters would make a queue cost quadratic time.  The second waiter is included in
 -- case the first is suspended.
-create function @s.lock_announce(lock_name text, has_token boolean) returns void
+create or replace function @s.lock_announce(lock_name text, has_token boolean) returns void
 language plpgsql as $$
 begin
   perform pg_notify(btrim('@s', '"'), owner || ',' || lock_name)
@@ -126,7 +130,7 @@ begin
 end $$;
 
 -- Returns the number of waiters that must get the lock before this owner.
-create function @s.lock_count_ahead(lock_name text, lock_owner text) returns int
+create or replace function @s.lock_count_ahead(lock_name text, lock_owner text) returns int
 language plpgsql as $$
 declare
   arrival timestamptz :=
@@ -139,8 +143,8 @@ end $$;
 
 -- Returns the milliseconds until the current holders admit another holder, or null if they do so
 -- now.  The caller has deleted the expired rows, which waits for renewals that are in progress.
-create function @s.lock_blocked_ms(lock_name text, lock_owner text, lock_mode "char", seats int)
-returns bigint language plpgsql as $$
+create or replace function @s.lock_blocked_ms(lock_name text, lock_owner text, lock_mode "char",
+  seats int) returns bigint language plpgsql as $$
 begin
   return (
     select ceil(1000 * extract(epoch from greatest(
@@ -152,7 +156,7 @@ end $$;
 -- Tries to acquire a lock.  On success, `granted` is the token, or 0 without has_token.  A repeated
 -- request returns the same token, and writes again so that its commit is flushed again.
 -- After the commit, the client notifies the watchers and next_owner, a waiter that may get in too.
-create procedure @s.lock_acquire(
+create or replace procedure @s.lock_acquire(
   lock_name text, lock_owner text, lock_request bigint, lock_mode "char", seats int,
   is_in_order boolean, has_token boolean, ttl_ms bigint, description text,
   inout granted bigint default null, inout blocked_ms bigint default null,
@@ -207,7 +211,7 @@ begin
 end $$;
 
 -- A renewal is durable, because the holder relies on the new end of its lease.
-create procedure @s.lock_renew(lock_name text, lock_owner text, ttl_ms bigint,
+create or replace procedure @s.lock_renew(lock_name text, lock_owner text, ttl_ms bigint,
   inout is_held boolean default null) language plpgsql as $$
 begin
   call @s.lock_begin(' owner,' || lock_owner, true);
@@ -217,7 +221,7 @@ begin
 end $$;
 
 -- Renews all leases of an owner.  is_held is false if any of them has expired.
-create procedure @s.lock_renew_all(lock_owner text, ttl_ms bigint,
+create or replace procedure @s.lock_renew_all(lock_owner text, ttl_ms bigint,
   inout is_held boolean default null) language plpgsql as $$
 begin
   call @s.lock_begin(' owner,' || lock_owner, true);
@@ -231,7 +235,7 @@ end $$;
 -- A release need not be durable: if a crash undoes it, the lease expires.  The exception is an
 -- internal lock, whose keeper would go on renewing it.  A release that was delayed in the network
 -- must not end a grant that its owner has requested since.
-create procedure @s.lock_release(lock_name text, lock_owner text, lock_request bigint,
+create or replace procedure @s.lock_release(lock_name text, lock_owner text, lock_request bigint,
   inout was_held boolean default null) language plpgsql as $$
 declare
   has_token boolean;
@@ -245,7 +249,7 @@ begin
   end if;
 end $$;
 
-create procedure @s.lock_release_all(lock_owner text) language plpgsql as $$
+create or replace procedure @s.lock_release_all(lock_owner text) language plpgsql as $$
 declare
   hold record;
 begin
@@ -258,7 +262,7 @@ begin
 end $$;
 
 -- Adds a waiter, or extends its row.
-create procedure @s.lock_enqueue(lock_name text, lock_owner text, lock_mode "char",
+create or replace procedure @s.lock_enqueue(lock_name text, lock_owner text, lock_mode "char",
   is_in_order boolean, ttl_ms bigint, description text) language plpgsql as $$
 begin
   call @s.lock_begin(lock_name, false);
@@ -268,7 +272,7 @@ begin
     on conflict (name, owner) do update set until = excluded.until;
 end $$;
 
-create procedure @s.lock_dequeue(lock_name text, lock_owner text) language plpgsql as $$
+create or replace procedure @s.lock_dequeue(lock_name text, lock_owner text) language plpgsql as $$
 begin
   call @s.lock_begin(lock_name, false);
   delete from @s.lock_waits where name = lock_name and owner = lock_owner;
@@ -276,8 +280,8 @@ begin
 end $$;
 
 -- Replaces the note or the run history, whichever is not null.  Only a note must be durable.
-create procedure @s.lock_write(lock_name text, lock_owner text, new_note text, new_runs text,
-  inout is_held boolean default null) language plpgsql as $$
+create or replace procedure @s.lock_write(lock_name text, lock_owner text, new_note text,
+  new_runs text, inout is_held boolean default null) language plpgsql as $$
 begin
   call @s.lock_begin(lock_name, new_note is not null);
   is_held := @s.holds_lock(lock_name, lock_owner);
@@ -288,7 +292,7 @@ begin
   end if;
 end $$;
 
-create procedure @s.lock_remove(lock_name text, lock_owner text,
+create or replace procedure @s.lock_remove(lock_name text, lock_owner text,
   inout is_held boolean default null) language plpgsql as $$
 begin
   call @s.lock_begin(lock_name, true);
@@ -296,8 +300,8 @@ begin
   delete from @s.lock_names where name = lock_name and is_held;
 end $$;
 
-create procedure @s.lock_force_release(lock_name text, audit_record text, records_max int,
-  inout was_held boolean default null) language plpgsql as $$
+create or replace procedure @s.lock_force_release(lock_name text, audit_record text,
+  records_max int, inout was_held boolean default null) language plpgsql as $$
 begin
   call @s.lock_begin(lock_name, true);
   delete from @s.lock_holds where name = lock_name and until > clock_timestamp();
@@ -310,20 +314,22 @@ begin
   end if;
 end $$;
 
-create procedure @s.lock_raise_floor(least_token bigint) language plpgsql as $$
+create or replace procedure @s.lock_raise_floor(least_token bigint) language plpgsql as $$
 begin
   call @s.lock_begin(',floor', true);
   update @s.lock_floor set token = greatest(token, least_token);
 end $$;
 
-do $revoke$
-declare
-  routine regprocedure;
+revoke execute on routine @s.lock_clock_us, @s.holds_lock, @s.lock_is_held, @s.lock_begin,
+  @s.lock_clean_up, @s.lock_is_watched, @s.lock_announce, @s.lock_count_ahead, @s.lock_blocked_ms,
+  @s.lock_acquire, @s.lock_renew, @s.lock_renew_all, @s.lock_release, @s.lock_release_all,
+  @s.lock_enqueue, @s.lock_dequeue, @s.lock_write, @s.lock_remove, @s.lock_force_release,
+  @s.lock_raise_floor from public;
+
+-- In a publication, a table without a key can be updated only if it has a replica identity.
+do $change$
 begin
-  for routine in
-    select oid from pg_proc
-    where pronamespace = '@s'::regnamespace and (proname like 'lock\_%' or proname = 'holds_lock')
-  loop
-    execute format('revoke execute on routine %s from public', routine);
-  end loop;
-end $revoke$;
+  if (select relreplident from pg_class where oid = '@s.lock_floor'::regclass) = 'd' then
+    alter table @s.lock_floor replica identity full;
+  end if;
+end $change$;

@@ -9,7 +9,11 @@
 #define DEFAULT_SCHEMA "shoal_evlog"
 #define PG_LOG_FORMAT  1
 
-extern const char pg_log_sql[], pg_read_sql[], pg_write_sql[], pg_outbox_sql[];
+extern const char pg_log_sql[], pg_read_sql[], pg_write_sql[], pg_outbox_sql[],
+    pg_log_changes_sql[];
+
+const char *const pg_log_sql_files[] = {pg_log_sql,    pg_read_sql,        pg_write_sql,
+                                        pg_outbox_sql, pg_log_changes_sql, NULL};
 
 struct pg *pg_log_new_client(const char *text, const char *default_schema, struct err *e)
 {
@@ -32,10 +36,8 @@ int pg_log_create(const char *path, const struct evlog_init *init, struct err *e
 	int r = -1;
 
 	id_put_hex(uuid, init->uuid);
-	buf_add_str(&sql, pg_log_sql);
-	buf_add_str(&sql, pg_read_sql);
-	buf_add_str(&sql, pg_write_sql);
-	buf_add_str(&sql, pg_outbox_sql);
+	for (const char *const *file = pg_log_sql_files; *file != NULL; file++)
+		buf_add_str(&sql, *file);
 	buf_printf(&sql, "insert into @s.store values ('%.*s');%c", ID_HEX_LEN, uuid, '\0');
 	if (client != NULL && buf_ok(&sql, e) == 0 &&
 	    lock_open_schema(client, true, deadline_ns, e) >= 0)

@@ -7,6 +7,9 @@
 
 #define PG_OPEN_MS 60000 /* The longest time for each query that opens or creates a store. */
 
+/* The texts of the SQL files that create a log, in their order.  NULL ends the list. */
+extern const char *const pg_log_sql_files[];
+
 /* Creates a client for a URL.  Without default_schema, the default is evlog's schema. */
 struct pg *pg_log_new_client(const char *text, const char *default_schema, struct err *e);
 int pg_log_create(const char *path, const struct evlog_init *init, struct err *e);

@@ -59,3 +59,30 @@ create view @s.frames as
     case when octet_length(attrs) + octet_length(data) <= 16384 then attrs end as attrs,
     case when octet_length(attrs) + octet_length(data) <= 16384 then data end as data
   from @s.log;
+
+-- Events as applications read them; see docs/evlog/sql.md.
+create view @s.events as
+  select seq,
+    coalesce(substring(attrs from '"recordedtime":"([-0-9T:.Z]+)"}$')::timestamptz,
+             timestamptz 'epoch' + time_us * interval '1 microsecond') as at,
+    stream, version, type, id, nullif(attrs, '-')::json as attrs,
+    case when data <> '-' and left(data, 1) <> '=' then data::json end as data,
+    case when left(data, 1) = '=' then decode(substr(data, 2), 'base64') end as bytes,
+    case when is_deletion and data = '{"hard":true}' then 'hard'
+         when is_deletion then 'soft' end as deletion
+  from @s.log where seq <= (select max(seq) from @s.marks);
+
+-- No row outlives its transaction.
+create unlogged table @s.pending (
+  stream text collate "C" not null,
+  type text not null,
+  id text collate "C" not null,
+  data text not null,
+  expect bigint,
+  is_job boolean not null
+);
+
+-- ---- The statements below also run in each upgrade, so they must be repeatable.
+-- The same applies to the other files of the log, which pg_create.c lists.
+
+create or replace function @s.log_revision() returns int language sql as 'select 2';

@@ -3,30 +3,10 @@
 -- append() and submit() only note an event in the table `pending`.  A deferred trigger writes it to
 -- the log during COMMIT, so an open transaction holds no lock, and a rollback leaves no gap.
 
-create view @s.events as
-  select seq,
-    coalesce(substring(attrs from '"recordedtime":"([-0-9T:.Z]+)"}$')::timestamptz,
-             timestamptz 'epoch' + time_us * interval '1 microsecond') as at,
-    stream, version, type, id, nullif(attrs, '-')::json as attrs,
-    case when data <> '-' and left(data, 1) <> '=' then data::json end as data,
-    case when left(data, 1) = '=' then decode(substr(data, 2), 'base64') end as bytes,
-    case when is_deletion and data = '{"hard":true}' then 'hard'
-         when is_deletion then 'soft' end as deletion
-  from @s.log where seq <= (select max(seq) from @s.marks);
-
--- No row outlives its transaction.
-create unlogged table @s.pending (
-  stream text collate "C" not null,
-  type text not null,
-  id text collate "C" not null,
-  data text not null,
-  expect bigint,
-  is_job boolean not null
-);
-
 -- ---- Checking and encoding, by the rules of lib/evlog/event.
 
-create function @s.outbox_check_name(what text, name text) returns void language plpgsql as $$
+create or replace function @s.outbox_check_name(what text, name text) returns void
+language plpgsql as $$
 begin
   if name is null or octet_length(name) not between 1 and 255 then
     raise invalid_parameter_value using message = format('the %s must have 1 to 255 bytes', what);
@@ -39,7 +19,8 @@ end $$;
 
 -- Removes the spaces that jsonb prints between tokens.  While the text is split at its quotes,
 -- control characters stand for the escapes of a backslash and a quote.
-create function @s.outbox_compact(data jsonb) returns text language sql immutable strict as $$
+create or replace function @s.outbox_compact(data jsonb) returns text
+language sql immutable strict as $$
   select replace(replace(
       string_agg(case when n % 2 = 1 then replace(part, ' ', '') else part end, '"' order by n),
       chr(2), E'\\"'), chr(1), E'\\\\')
@@ -48,7 +29,7 @@ create function @s.outbox_compact(data jsonb) returns text language sql immutabl
 $$;
 
 -- Returns null for stored data that jsonb cannot hold, which thus equals no argument of append().
-create function @s.outbox_parse(data text) returns jsonb language plpgsql as $$
+create or replace function @s.outbox_parse(data text) returns jsonb language plpgsql as $$
 begin
   return data::jsonb;
 exception when data_exception then
@@ -56,12 +37,12 @@ exception when data_exception then
 end $$;
 
 -- Returns a UUID of version 7, as the tools make them.
-create function @s.outbox_new_id() returns text language sql as $$
+create or replace function @s.outbox_new_id() returns text language sql as $$
   select (lpad(to_hex((date_part('epoch', clock_timestamp()) * 1000)::bigint), 12, '0') || '7' ||
           substr(replace(gen_random_uuid()::text, '-', ''), 14))::uuid::text
 $$;
 
-create function @s.outbox_add(e @s.pending) returns void language plpgsql as $$
+create or replace function @s.outbox_add(e @s.pending) returns void language plpgsql as $$
 begin
   -- At a stricter level, the trigger would not see the events that others have written meanwhile.
   if current_setting('transaction_isolation') <> 'read committed' then
@@ -78,7 +59,7 @@ end $$;
 -- ---- Committing, by the rules of lib/evlog/write.  `deleted` is the version of the stream's last
 -- deletion, or -1.
 
-create function @s.outbox_is_repeated_event(e @s.pending, deleted bigint) returns boolean
+create or replace function @s.outbox_is_repeated_event(e @s.pending, deleted bigint) returns boolean
 language plpgsql as $$
 declare
   is_same boolean;
@@ -94,7 +75,7 @@ begin
 end $$;
 
 -- As in job_requests_match(), the submitter, the priority and the start time may differ.
-create function @s.outbox_is_repeated_job(e @s.pending, deleted bigint) returns boolean
+create or replace function @s.outbox_is_repeated_job(e @s.pending, deleted bigint) returns boolean
 language plpgsql as $$
 declare
   is_same boolean;
@@ -109,7 +90,7 @@ begin
   return is_same is not null;
 end $$;
 
-create function @s.outbox_write(e @s.pending) returns void language plpgsql as $$
+create or replace function @s.outbox_write(e @s.pending) returns void language plpgsql as $$
 declare
   deleted bigint := coalesce((select version from @s.log where stream = e.stream and is_deletion
                               order by version desc limit 1), -1);
@@ -145,7 +126,7 @@ begin
     attributes => '{-}', datas => array[e.data]);
 end $$;
 
-create function @s.outbox_commit() returns trigger
+create or replace function @s.outbox_commit() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 begin
@@ -163,13 +144,10 @@ begin
   return null;
 end $$;
 
-create constraint trigger outbox_commit after insert on @s.pending
-  deferrable initially deferred for each row execute function @s.outbox_commit();
-
 -- ---- The functions that applications call.
 
-create function @s.append(stream text, type text, data jsonb, id text default null,
-                          expect bigint default null) returns text
+create or replace function @s.append(stream text, type text, data jsonb, id text default null,
+                                     expect bigint default null) returns text
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
   id := coalesce(id, @s.outbox_new_id());
@@ -192,7 +170,7 @@ begin
 end $$;
 
 -- Encodes parameters as saga_params_encode() does, because repeated jobs are compared as text.
-create function @s.outbox_encode_params(params jsonb) returns text language plpgsql as $$
+create or replace function @s.outbox_encode_params(params jsonb) returns text language plpgsql as $$
 declare
   p record;
 begin
@@ -219,8 +197,8 @@ begin
 end $$;
 
 -- Writes the same record as journal_add_submission() in lib/sagarun.
-create function @s.submit(name text, params jsonb default '{}', id text default null) returns text
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+create or replace function @s.submit(name text, params jsonb default '{}', id text default null)
+returns text language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
   id := coalesce(id, @s.outbox_new_id());
   if name is null or name collate "C" !~ '^[A-Za-z0-9_][A-Za-z0-9_-]{0,63}$' then

@@ -20,6 +20,10 @@ create table evlog_projection (
   schema_hash bytea,
   schema_has_rows boolean not null default false);
 
+-- ---- The statements below also run in each upgrade, so they must be repeatable.
+
+create or replace function evlog_projection_revision() returns int language sql as 'select 2';
+
 -- Lists the objects that a schema file can create and that DROP TABLE does not remove.
 create or replace function evlog_objects(out kind text, out identity text, out creator xid)
 returns setof record language sql as $$
@@ -249,7 +253,7 @@ begin
   perform set_config('search_path',
                      coalesce(quote_ident(path), current_setting('search_path')), true),
           set_config('lock_timeout', wait_ms::text, true);
-  if current_setting('synchronous_commit') in ('off', 'local') then
+  if current_setting('synchronous_commit') in ('off', 'local', 'remote_write') then
     set local synchronous_commit = on;
   end if;
   -- This waits for an earlier attempt whose connection has broken, and then sees its outcome.

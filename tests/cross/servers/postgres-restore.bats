@@ -47,12 +47,12 @@ restores_released_dump() {
 	cd postgres || return
 	empty_database
 	check_sample_database
+	shoal upgrade "$POSTGRES_URL"
 	print_definitions | diff -u - "$BATS_TEST_TMPDIR/definitions"
 }
 
-# The SQL files in lib run only when a store is created.  A difference therefore means that a change
-# to these files needs a migration to reach existing databases.
-@test "schemas written by a release still work, and have the same definitions as new schemas" {
+# A difference means that a change to an SQL file in lib does not reach existing databases.
+@test "schemas written by a release still work, and equal new schemas after an upgrade" {
 	needs faketime
 	write_sample_database
 	empty_database

@@ -1,0 +1,246 @@
+/*
+ * upgrade: the verb upgrade, which brings the schemas in PostgreSQL to the current revision.
+ *
+ * The function PART_revision() of a schema records the revision of a part.  A part without that
+ * function has revision 1.  docs/dev/schemas.md describes how to change a schema.
+ */
+#include <errno.h>
+#include <string.h>
+
+#include "backup/store.h"
+#include "base/count.h"
+#include "evlog/pg/pg_create.h"
+#include "os/clock.h"
+#include "os/wait.h"
+#include "shoal.h"
+#include "tool/out.h"
+
+#define REVISION         2
+#define DEFAULT_WAIT_MS  60000
+#define REPLY_TIMEOUT_MS 10000
+#define RETRY_PAUSE_MS   500
+/* The text before this line of a part's first file runs only when the part is created. */
+#define REPEATABLE_MARK  "-- ---- The statements below also run in each upgrade"
+
+extern const char pg_upgrade_sql[], lock_schema_sql[], rate_postgres_sql[], read_model_sql[];
+
+static const struct schema_part {
+	const char *name;
+	const char *table, *routine; /* A schema has the part if it has both of these. */
+	const char *const *files;
+} schema_parts[] = {
+    {"locks", "lock_floor", "lock_acquire", (const char *const[]){lock_schema_sql, NULL}},
+    {"log", "turn", "write", pg_log_sql_files},
+    {"ratelimit", "rate_limits", "rate_reserve", (const char *const[]){rate_postgres_sql, NULL}},
+    {"evlog_projection", "evlog_projection", "evlog_apply",
+     (const char *const[]){read_model_sql, NULL}},
+};
+
+enum { COLUMN_SCHEMA, COLUMN_PART, COLUMN_REVISION };
+
+const struct opt upgrade_options[] = {
+    {OPT_SQL, "sql", NULL, NULL, "print the SQL instead of running it"},
+    {'w', "wait", "DURATION", NULL, "how long to retry while a schema is locked (60s)"},
+    {0},
+};
+
+struct upgrade {
+	bool prints_sql;
+	int64_t wait_ns;
+	size_t found_parts;
+	int status; /* The exit status of the first error. */
+};
+
+/*
+ * Lists the parts of the URL's schema, or of all schemas if the URL has no ?store=.  The query reads
+ * only the catalog, so it needs no grant.  The caller frees *ret and *ret_pg, also after an error.
+ */
+static int list_schema_parts(const char *text, struct pg **ret_pg, struct pg_query *ret,
+                             struct err *e)
+{
+	struct url url;
+
+	*ret = (struct pg_query){
+	    .sql = "select nspname, i - 1, coalesce((select substring(prosrc from '[0-9]+')"
+		   "  from pg_proc where pronamespace = n.oid"
+		   "  and proname = (part || '_revision')::name limit 1), '1')"
+		   " from unnest($2::text[]) with ordinality u(names, i),"
+		   "  split_part(names, ' ', 1) part, pg_class c, pg_namespace n"
+		   " where relname = split_part(names, ' ', 2)::name and n.oid = relnamespace"
+		   " and nspname = coalesce($1, nspname) and relpersistence <> 't'"
+		   " and exists (select from pg_proc where pronamespace = n.oid"
+		   "  and proname = split_part(names, ' ', 3)::name) order by 1, 2",
+	    .deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS)};
+	*ret_pg = NULL;
+	if (url_parse(&url, text, e) < 0)
+		return -1;
+	*ret_pg = pg_new(&url, "public", e);
+	pg_add_str(ret, url_param(&url, "store"));
+	url_done(&url);
+	pg_add_array(ret, PG_TEXTS);
+	for (const struct schema_part *p = schema_parts; p < schema_parts + COUNT(schema_parts);
+	     p++)
+		pg_push_text(ret,
+		             span_str(format_permanent("%s %s %s", p->name, p->table, p->routine)));
+	return *ret_pg != NULL ? pg_run(*ret_pg, ret, e) : -1;
+}
+
+bool is_upgrade_due(const char *url)
+{
+	struct pg_query q;
+	struct pg *pg;
+	struct err ignored;
+	bool is_due = false;
+
+	if (list_schema_parts(url, &pg, &q, &ignored) == 0)
+		for (size_t row = 0; row < pg_rows(&q); row++)
+			is_due |= pg_int(&q, row, COLUMN_REVISION) < REVISION;
+	pg_query_done(&q);
+	pg_free(pg);
+	return is_due;
+}
+
+/* Replaces each occurrence of `name` in the C string in *text. */
+static void replace_placeholder(struct buf *text, const char *name, const char *value)
+{
+	const char *rest = text->data;
+	struct buf result = {0};
+
+	for (const char *at; (at = strstr(rest, name)) != NULL; rest = at + strlen(name))
+		buf_printf(&result, "%.*s%s", (int)(at - rest), rest, value);
+	buf_add(&result, rest, strlen(rest) + 1);
+	out_check_memory(&result);
+	buf_done(text);
+	*text = result;
+}
+
+/* Appends the statement that upgrades a part, as a C string. */
+static void put_upgrade_sql(struct buf *sql, const char *schema, const struct schema_part *part)
+{
+	struct buf body = {0};
+
+	buf_add_str(&body, strstr(part->files[0], REPEATABLE_MARK));
+	for (size_t i = 1; part->files[i] != NULL; i++)
+		buf_printf(&body, "\n%s", part->files[i]);
+	buf_add_char(&body, '\0');
+	out_check_memory(&body);
+	buf_add(sql, pg_upgrade_sql, strlen(pg_upgrade_sql) + 1);
+	out_check_memory(sql);
+	replace_placeholder(sql, "@part", part->name);
+	replace_placeholder(sql, "@routine", part->routine);
+	replace_placeholder(sql, "@revision", format_permanent("%d", REVISION));
+	replace_placeholder(sql, "@body", body.data);
+	replace_placeholder(sql, "@s", format_permanent("\"%s\"", schema));
+	buf_done(&body);
+}
+
+/* The statement does nothing the second time, so it is also retried after an unknown outcome. */
+static int run_upgrade_sql(struct pg *pg, const char *sql, int64_t wait_ns, struct err *e)
+{
+	const int64_t give_up_ns = clock_mono_ns() + wait_ns;
+	struct pg_query q = {.sql = sql, .is_literal = true};
+	struct err ignored;
+	int r;
+
+	for (bool is_first = true;; is_first = false) {
+		q.deadline_ns = wait_deadline_ms(PG_OPEN_MS);
+		r = pg_run(pg, &q, e);
+		if (r == 0 || !pg_error_is_transient(e) || clock_mono_ns() >= give_up_ns)
+			break;
+		if (is_first)
+			tool_warn("%s; retrying", e->msg);
+		(void)wait_ready(NULL, 0, wait_deadline_ms(RETRY_PAUSE_MS), &ignored);
+	}
+	if (r < 0 && strcmp(q.sqlstate, "55P03") == 0)
+		err_set(e, EAGAIN,
+		        "another transaction keeps its tables locked; try again when long "
+		        "transactions and dumps have ended");
+	pg_query_done(&q);
+	return r;
+}
+
+static int upgrade_schema_part(const struct upgrade *u, struct pg *pg, const struct pg_query *list,
+                               size_t row, struct err *e)
+{
+	const char *schema = pg_text(list, row, COLUMN_SCHEMA).p;
+	const struct schema_part *part =
+	    &schema_parts[(size_t)pg_int(list, row, COLUMN_PART) % COUNT(schema_parts)];
+	const bool is_current = pg_int(list, row, COLUMN_REVISION) == REVISION;
+	struct buf sql = {0};
+	int r = 0;
+
+	/* The name goes into quoted strings.  Only the schema of a read model can have any name. */
+	if (strpbrk(schema, "\"'$\\\n\r") != NULL)
+		return err_set(e, EOPNOTSUPP,
+		               "upgrade '%s': the name has a quote, '$', '\\' or a line break; "
+		               "rename the schema",
+		               schema);
+	if (!u->prints_sql)
+		buf_add_str(&sql, "set transaction isolation level read committed; "
+		                  "set local synchronous_commit = on;\n");
+	put_upgrade_sql(&sql, schema, part);
+	if (u->prints_sql)
+		tool_printf("%s\n", sql.data);
+	else if (!is_current && run_upgrade_sql(pg, sql.data, u->wait_ns, e) < 0)
+		r = err_wrap(e, "upgrade %s in '%s'", part->name, schema);
+	else
+		tool_printf("%s: %s %s revision %d\n", schema, part->name,
+		            is_current ? "already has" : "upgraded to", REVISION);
+	tool_flush();
+	buf_done(&sql);
+	return r;
+}
+
+/* The parts are independent, so an error in a part does not stop the upgrade of the others. */
+static void report_upgrade_error(struct upgrade *u, const struct err *e)
+{
+	tool_warn("%s", e->msg);
+	if (u->status == TOOL_OK)
+		u->status = tool_status_of(e);
+}
+
+static void upgrade_store(struct upgrade *u, const char *url, bool must_exist)
+{
+	struct pg_query q;
+	struct pg *pg;
+	struct err e;
+	int r = list_schema_parts(url, &pg, &q, &e);
+
+	if (r == 0 && must_exist && pg_rows(&q) == 0)
+		r = err_set(&e, ENOENT, "no store or read model was found; check the URL");
+	if (r < 0) {
+		err_wrap(&e, "upgrade%s%s", pg != NULL ? " " : "", pg != NULL ? url : "");
+		report_upgrade_error(u, &e);
+	}
+	for (size_t row = 0; r == 0 && row < pg_rows(&q); row++, u->found_parts++)
+		if (upgrade_schema_part(u, pg, &q, row, &e) < 0)
+			report_upgrade_error(u, &e);
+	pg_query_done(&q);
+	pg_free(pg);
+}
+
+int shoal_upgrade(struct opts *o)
+{
+	struct upgrade u = {.wait_ns = DEFAULT_WAIT_MS * CLOCK_NS_PER_MS};
+	const char *stores[KIND_COUNT];
+	size_t count;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_SQL)
+			u.prints_sql = true;
+		else
+			u.wait_ns = opts_duration_ns(o);
+	for (int i = 0; i < o->operand_count; i++)
+		if (!url_is_postgresql(o->operands[i]))
+			tool_usage(
+			    "only stores in PostgreSQL need upgrades, so each URL must begin "
+			    "with postgresql://");
+	for (int i = 0; i < o->operand_count; i++)
+		upgrade_store(&u, o->operands[i], true);
+	count = o->operand_count == 0 ? list_postgresql_stores(stores) : 0;
+	for (size_t i = 0; i < count; i++)
+		upgrade_store(&u, stores[i], false);
+	if (u.status == TOOL_OK && u.found_parts == 0)
+		tool_dief(TOOL_NOINPUT, "this host has no store in PostgreSQL: give a URL");
+	return u.status;
+}

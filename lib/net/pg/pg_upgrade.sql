@@ -1,0 +1,62 @@
+-- Upgrades the part "@part" of a schema to revision @revision.  The statement is atomic.  It
+-- does nothing if the part is missing or up to date, so it can be repeated after a lock timeout.
+do $upgrade$
+declare
+  settings constant text[] := array[current_setting('role'), current_setting('search_path'),
+                                    current_setting('lock_timeout')];
+  namespace constant oid := to_regnamespace('@s');
+  main record;
+  revision int;
+  old_routines oid[];
+  public_routines oid[];
+  command text;
+begin
+  -- Other sessions queue up while the upgrade waits for a table.  Its waits add up to less than
+  -- the default deadlock_timeout, so a deadlock rolls back the upgrade and not an application.
+  set local lock_timeout = '200ms';
+  set local search_path = pg_catalog, pg_temp;
+  perform pg_advisory_xact_lock(hashtext('shoal schema'), hashtext('@s'));
+  select proowner, proacl into main from pg_proc
+    where pronamespace = namespace and proname = '@routine';
+  revision := coalesce((select substring(prosrc from '[0-9]+')::int from pg_proc
+                        where pronamespace = namespace and proname = '@part_revision'), 1);
+  if revision > @revision then
+    raise feature_not_supported using message = format(
+      'it has revision %s, and this version of shoal knows only revision @revision; '
+      'use a newer version', revision);
+  elsif revision < @revision and main.proowner is not null then
+    if not pg_has_role(main.proowner, 'member') then
+      raise insufficient_privilege using message = format(
+        'only its owner can do that; use a URL with the role %s', main.proowner::regrole);
+    end if;
+    -- New objects must get the same owner, even if an administrator runs the upgrade.
+    perform set_config('role', pg_get_userbyid(main.proowner), true);
+    -- The default right of PUBLIC comes first in a list.  A later entry is a deliberate grant,
+    -- which the script must not revoke.
+    select array_agg(oid), array_agg(oid) filter (where proacl::text like '%,=X%')
+      into old_routines, public_routines from pg_proc where pronamespace = namespace;
+
+    set local search_path = @s, pg_temp;
+    execute $script$
+@body
+$script$;
+    set local search_path = pg_catalog, pg_temp;
+
+    -- The roles that can call the main routine also get the new routines.  Readers need the new
+    -- read-only routines, even if the owner's default privileges exclude PUBLIC.
+    for command in
+      select format('grant execute on routine %s to %s', p.oid::regprocedure, a.grantee::regrole)
+        from pg_proc p, aclexplode(main.proacl) a
+        where pronamespace = namespace and p.oid <> all (old_routines)
+          and a.grantee not in (0, main.proowner)
+      union all
+      select format('grant execute on routine %s to public', oid::regprocedure) from pg_proc
+        where pronamespace = namespace and (oid = any (public_routines) or
+          oid <> all (old_routines) and provolatile <> 'v' and not prosecdef)
+    loop
+      execute command;
+    end loop;
+  end if;
+  perform set_config('role', settings[1], true), set_config('search_path', settings[2], true),
+          set_config('lock_timeout', settings[3], true);
+end $upgrade$;

@@ -1,0 +1,236 @@
+# shoal upgrade, starting from schemas that the programs of 0.2.0 have created.
+# shellcheck disable=SC2030,SC2031 # each test is a process
+bats_require_minimum_version 1.5.0
+
+load ../../lib/common
+load ../../lib/postgres
+load ../../lib/released
+
+setup_file() {
+	postgres_start fsync=on
+	admin_sql -c 'create role worker login; create role app login; create role reader login'
+}
+teardown_file() { postgres_stop; }
+
+setup() {
+	release=59a4223
+	[ -d "$released/$release/bin" ] ||
+	    skip "by design: this clone has no history to build $release from"
+	cd "$BATS_TEST_TMPDIR" || return
+	unset EVLOG_STORE SAGARUN_STORE DLOCK_STORE RATELIMIT_STORE
+	export STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys HOME=$PWD
+	SHOAL_STORE=$(url_of worker)
+	export SHOAL_STORE
+	echo '{upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
+	echo 'create table last (id text primary key, value int)' >last.sql
+	create_stores with_old
+}
+
+teardown() { stop_started; }
+
+url_of() { echo "${POSTGRES_URL/shoal@/$1@}"; }
+sql_as() { POSTGRES_URL=$(url_of "$1") sql "${@:2}"; }
+
+project() { # [WRAPPER]
+	"$@" evlog project last 'item-*' -s "$POSTGRES_URL" -j last.jq --schema last.sql \
+	    --into "$POSTGRES_URL?store=model"
+}
+
+# create_stores [WRAPPER]: creates all kinds of schema in an empty database, with the grants of the
+# guide of 0.2.0.
+create_stores() {
+	admin_sql -d postgres -c 'drop database shop (force)' -c 'create database shop owner shoal'
+	echo 1 | "$@" evlog append item-1 -q -t T -s "$POSTGRES_URL"
+	"$@" evlog init -s "$POSTGRES_URL?store=shoal_sagarun" >/dev/null
+	"$@" dlock --store "$POSTGRES_URL" setup true
+	"$@" ratelimit -s "$POSTGRES_URL" -N setup 1/s -- true
+	project "$@"
+	sql -f "$BATS_TEST_DIRNAME/grants-0.2.0.sql"
+}
+
+# pg_dump writes a random key into its \restrict lines.
+print_definitions() {
+	"$POSTGRES_BIN/pg_dump" --schema-only "$(url_of postgres)" | grep -vE '^\\(un)?restrict '
+}
+
+is_due() { [[ $(shoal status --json | jq -r .state) == *'upgrade due'* ]]; }
+
+@test "an upgraded database has the definitions, owners and grants of a new database" {
+	run -0 shoal upgrade "$(url_of postgres)"
+	[ "$output" = "model: evlog_projection upgraded to revision 2
+shoal_dlock: locks upgraded to revision 2
+shoal_evlog: locks upgraded to revision 2
+shoal_evlog: log upgraded to revision 2
+shoal_ratelimit: ratelimit upgraded to revision 2
+shoal_sagarun: locks upgraded to revision 2
+shoal_sagarun: log upgraded to revision 2" ]
+	print_definitions >upgraded
+	echo 2 | with_old evlog append item-1 -q -t T
+	project with_old
+	[ "$(sql -c 'select value from model.last')" = 2 ]
+	create_stores
+	print_definitions | diff -u - upgraded
+	run -0 shoal upgrade
+	[ "$(grep -c 'already has revision' <<<"$output")" -eq 7 ]
+}
+
+@test "the printed SQL upgrades in a caller's transaction, keeps its settings, and is repeatable" {
+	shoal upgrade --sql >upgrade.sql
+	is_due
+	run -0 admin_sql -1 -c 'set lock_timeout = 7; set search_path = model' -f upgrade.sql \
+	    -c 'select current_user' -c 'show lock_timeout' -c 'show search_path'
+	[ "$output" = $'postgres\n7ms\nmodel' ]
+	print_definitions >upgraded
+	sql -f upgrade.sql
+	shoal upgrade --sql | cmp - upgrade.sql
+	# A later revision runs the same files again on this revision.
+	sql -c 'drop function shoal_evlog.log_revision, shoal_evlog.locks_revision' -f upgrade.sql
+	print_definitions | diff -u - upgraded
+	create_stores
+	print_definitions | diff -u - upgraded
+	sql -c 'drop schema shoal_evlog cascade' -f upgrade.sql 2>/dev/null
+}
+
+@test "without a URL the host's stores are upgraded, and ?store= selects a single schema" {
+	unset SHOAL_STORE
+	run -66 shoal upgrade
+	run -0 env DLOCK_STORE="$POSTGRES_URL?store=shoal_dlock" \
+	    EVLOG_STORE="$POSTGRES_URL?store=not_created" shoal upgrade
+	[ "$output" = 'shoal_dlock: locks upgraded to revision 2' ]
+	run -0 shoal upgrade "$POSTGRES_URL?store=model"
+	[ "$output" = 'model: evlog_projection upgraded to revision 2' ]
+	run -66 shoal upgrade "$POSTGRES_URL?store=not_created"
+	run -64 shoal upgrade ./events
+	run -69 shoal upgrade "postgresql:///shop?host=$PWD"
+	run ! shoal upgrade "${POSTGRES_URL/shoal@/shoal:secret@}"
+	[[ $output != *secret* ]]
+}
+
+@test "only the owner can upgrade, and a newer revision is not downgraded" {
+	print_definitions >before
+	run -77 shoal upgrade
+	[[ $output == *'use a URL with the role shoal'* ]]
+	print_definitions | diff -u before -
+	sql -c "create function shoal_dlock.locks_revision() returns int language sql as 'select 99'"
+	run -78 shoal upgrade "$POSTGRES_URL"
+	[[ $output == *"'shoal_dlock'"*'it has revision 99'*'shoal_sagarun: log upgraded'* ]]
+	[ "$(sql -c 'select shoal_dlock.locks_revision()')" = 99 ]
+	run ! is_due
+	dlock still-works true
+}
+
+@test "a deliberate grant to PUBLIC stays, and restrictive default privileges lock nobody out" {
+	sql -c 'grant execute on function shoal_sagarun.submit to public' \
+	    -c 'revoke execute on function shoal_sagarun.submit from app' \
+	    -c 'alter default privileges revoke execute on routines from public'
+	shoal upgrade "$POSTGRES_URL"
+	sql_as app -c "select shoal_sagarun.submit('job', id => 'one')"
+	sagarun work --drain job -- true
+	sagarun wait one
+	echo 2 | evlog append item-1 -q -t T
+	[ "$(SHOAL_STORE=$(url_of reader) evlog read item-1 -o data | xargs)" = '1 2' ]
+	SHOAL_STORE=$(url_of reader) evlog streams | grep item-1
+}
+
+@test "doctor reports a due upgrade only to a terminal, and its status stays 0" {
+	needs script
+	is_due
+	run -0 shoal doctor
+	[ -z "$output" ]
+	run -0 script -qec 'shoal doctor --json >json' /dev/null
+	[[ $output == *"upgrade is due: run 'shoal upgrade URL'"* && ! -s json ]]
+	shoal upgrade "$POSTGRES_URL"
+	run -0 script -qec 'shoal doctor' /dev/null
+	[ -z "$output" ]
+	run ! is_due
+}
+
+# open_session ROLE SQL: runs the SQL in a session that then reads descriptor 7.
+open_session() {
+	mkfifo statements
+	sql_as "$1" <statements >session 3>&- &
+	session=$!
+	started $session
+	exec 7>statements
+	echo "$2; select 'ready';" >&7
+	wait_for 60 grep -q ready session
+}
+
+@test "a long transaction delays the upgrade, which changes nothing and lets writers continue" {
+	local store=$POSTGRES_URL?store=shoal_evlog
+	open_session reader 'begin; select count(*) from shoal_evlog.events'
+	run -75 shoal upgrade -w 0 "$store"
+	[[ $output == *'keeps its tables locked'* ]]
+	[ "$(sql -c "select to_regproc('shoal_evlog.log_revision')")" = '' ]
+	shoal upgrade "$store" >upgraded 2>messages 3>&- 7>&- &
+	local upgrade=$!
+	started $upgrade
+	wait_for 60 grep -q retrying messages
+	echo 2 | evlog append item-1 -q -t T
+	sql_as app -c "select shoal_evlog.append('item-1', 'T', '3')"
+	exec 7>&-
+	wait $upgrade
+	grep 'log upgraded' upgraded
+}
+
+@test "an application's transaction that spans the upgrade keeps its events in order" {
+	open_session app "begin; select shoal_evlog.append('a', 'T', '1', expect => -1)"
+	shoal upgrade "$POSTGRES_URL" 7>&-
+	echo "select shoal_evlog.append('a', 'T', '2', expect => 0); commit;" >&7
+	exec 7>&-
+	wait "$session"
+	[ "$(evlog read a -o data | xargs)" = '1 2' ]
+}
+
+# repeat_until_stopped NAME COMMAND...: runs the command with 1, 2, ... and logs the numbers.
+repeat_until_stopped() {
+	for ((n = 1; ; n++)); do
+		"${@:2}" $n >/dev/null || return
+		echo $n >>"$1.done"
+		[ ! -e stop ] || return 0
+	done
+}
+append_old() { echo "$1" | with_old evlog append tool -q -t T; }
+lock_old() { with_old dlock busy ratelimit -N busy 1000/s -- true; }
+submit_sql() {
+	sql_as app -c "select shoal_evlog.append('sql', 'T', '$1'),
+	    shoal_sagarun.submit('job', '{\"arg\": $1}')"
+}
+all_reach() { # COUNT
+	local name
+	for name in append_old lock_old submit_sql; do
+		[ "$(wc -l <$name.done)" -ge "$1" ] || return
+	done
+}
+
+upgrades_under_load() {
+	local name pids=() command=(sh -c 'echo "$1" >>ran' sh)
+	touch {append_old,lock_old,submit_sql}.done ran
+	"$released/$release/bin/sagarun" work -j 2 job -- "${command[@]}" 2>old.log 3>&- &
+	started $!
+	sagarun work -j 2 job -- "${command[@]}" 2>new.log 3>&- &
+	started $!
+	for name in append_old lock_old submit_sql; do
+		repeat_until_stopped $name $name 3>&- &
+		pids+=($!)
+		started $!
+	done
+	wait_for 120 all_reach 5
+	shoal upgrade "$POSTGRES_URL"
+	wait_for 120 all_reach $(($(wc -l <submit_sql.done) + 5))
+	touch stop
+	for name in "${pids[@]}"; do wait "$name"; done
+	evlog read tool -o data | diff - append_old.done
+	evlog read sql -o data | diff - submit_sql.done
+	wait_for 120 eval 'sort -n ran | cmp -s - submit_sql.done'
+	run ! grep PostgreSQL old.log new.log
+}
+
+@test "old and new workers and writers continue during an upgrade" { upgrades_under_load; }
+
+@test "the upgrade works through PgBouncer" {
+	pgbouncer_start
+	shoal upgrade "$POSTGRES_URL"
+	run ! is_due
+	kill "$(<"$POSTGRES_DIR/pgbouncer.pid")"
+}
