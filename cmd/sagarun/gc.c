@@ -1,4 +1,5 @@
-/* gc: removes old sagas and their files, unless something still needs them. */
+#include "gc.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -56,15 +57,15 @@ struct removals {
  * Deletes the files of a removed saga.  This includes the lock file, so the fencing tokens of a new
  * saga with this id start at 1 again.
  */
-static void delete_saga_files(struct saga_store *p, struct saga_lock *l, const char *id)
+static int delete_saga_files(struct saga_store *p, struct saga_lock *l, const char *id,
+                             struct err *e)
 {
-	struct err e;
-
-	if (saga_store_remove_lock(l, &e) < 0)
-		tool_fail(&e);
+	if (saga_store_remove_lock(l, e) < 0)
+		return -1;
 	shell_remove_files(p, id);
 	consumer_remove_event(p, id);
 	trust_remove_key(p, id);
+	return 0;
 }
 
 /*
@@ -80,11 +81,12 @@ static void remove_sagas(struct removals *r)
 	    evlog_sync(r->store->log, result.sequence, &e) < 0)
 		tool_fail(&e);
 	for (size_t i = 0; i < r->count; i++) {
-		if (!commit_get_event(r->commit, r->events[i], &ignored)) {
-			if (r->locks[i] != NULL)
-				delete_saga_files(r->store, r->locks[i], r->ids[i]);
-			r->removed++;
-		}
+		const bool is_removed = !commit_get_event(r->commit, r->events[i], &ignored);
+
+		if (is_removed && r->locks[i] != NULL &&
+		    delete_saga_files(r->store, r->locks[i], r->ids[i], &e) < 0)
+			tool_fail(&e);
+		r->removed += is_removed;
 		saga_store_close_lock(r->locks[i]);
 	}
 	commit_clear(r->commit);
@@ -142,7 +144,8 @@ static void queue_saga_removal(struct removals *r, const struct saga_journal *j,
 		saga_store_close_lock(l);
 		return;
 	}
-	failure_record_removal(j, r->commit);
+	if (failure_is_open(j) && failure_record_removal(j, r->commit, &e) < 0)
+		tool_fail(&e);
 	r->events[r->count] = commit_count(r->commit);
 	if (journal_add_removal(j, r->commit, &e) < 0)
 		tool_fail(&e);
@@ -152,23 +155,6 @@ static void queue_saga_removal(struct removals *r, const struct saga_journal *j,
 	memcpy(r->ids[r->count++], j->id, sizeof(j->id));
 	if (r->count == REMOVALS_MAX)
 		remove_sagas(r);
-}
-
-static bool is_saga_absent(struct saga_store *p, const char *id)
-{
-	struct buf stream = {0};
-	struct frame f;
-	struct err e;
-	int n;
-
-	buf_printf(&stream, SAGA_STREAM_PREFIX "%s", id);
-	n = buf_ok(&stream, &e);
-	if (n == 0)
-		n = evlog_stream_head(p->log, buf_span(&stream), evlog_written(p->log), &f, &e);
-	if (n < 0 && e.code != EVLOG_DELETED)
-		tool_fail(&e);
-	buf_done(&stream);
-	return n <= 0;
 }
 
 /*
@@ -250,33 +236,21 @@ static bool extract_saga_id(const char *name, const char *prefix, const char *su
 }
 
 /*
- * Locks a saga that does not exist, which keeps a new saga with that id from beginning.  Returns
- * NULL if the saga exists or its lock is held.
+ * Returns 1 if a saga with this id has existed in the store and no longer does, 0 if not, or -1 on
+ * error.  A stream keeps its version after it is removed.
  */
-static struct saga_lock *lock_if_saga_absent(struct saga_store *p, const char *id)
-{
-	struct saga_lock *l = lock_saga_for_removal(p, id);
-
-	if (l == NULL || is_saga_absent(p, id))
-		return l;
-	saga_store_close_lock(l);
-	return NULL;
-}
-
-/*
- * Returns true if a saga with this id has ever existed in the store.  A stream keeps its version
- * after it is removed.
- */
-static bool has_saga_ever_existed(struct saga_store *p, const char *id)
+static int was_saga_removed(struct saga_store *p, const char *id, struct err *e)
 {
 	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
 	uint32_t next = 0;
-	struct err e;
+	struct frame f;
+	int n;
 
 	snprintf(stream, sizeof(stream), SAGA_STREAM_PREFIX "%s", id);
-	if (evlog_next_version(p->log, span_str(stream), &next, &e) < 0)
-		tool_fail(&e);
-	return next > 0;
+	n = evlog_stream_head(p->log, span_str(stream), evlog_written(p->log), &f, e);
+	if (n > 0 || (n < 0 && e->code != EVLOG_DELETED))
+		return n > 0 ? 0 : -1;
+	return evlog_next_version(p->log, span_str(stream), &next, e) < 0 ? -1 : next > 0;
 }
 
 /*
@@ -298,53 +272,61 @@ static bool has_foreign_lock_file(const struct saga_store *p, const char *id)
  * prove that sagarun has created it.  The saga must also have existed in this store: copies of a
  * store share one directory of keys, so it could be running in another copy.
  */
-static void delete_if_leftover(struct saga_store *p, int dir, const char *name)
+static int delete_if_leftover(struct saga_store *p, int dir, const char *name, bool takes_all,
+                              struct err *e)
 {
 	char id[SAGA_ID_MAX + 1];
 	const bool is_output = output_parse_file_name(name, id);
 	const bool is_lock = !is_output && dir == p->dir &&
 	                     extract_saga_id(name, SAGA_STREAM_PREFIX, LOCK_SUFFIX, id);
 	struct saga_lock *l;
+	int r;
 
 	if (!is_output && !is_lock && !extract_saga_id(name, "", KEY_FILE_SUFFIX, id))
-		return;
-	if (!has_saga_ever_existed(p, id) || !is_saga_absent(p, id) || has_foreign_lock_file(p, id))
-		return;
-	if (is_output && !file_head_matches(dir, name, OUTPUT_HEADER "*"))
-		return;
-	if (is_lock && !file_head_matches(dir, name, LOCK_PATTERN))
-		return;
-	if (!is_output && !is_lock && !trust_has_key(p, id))
-		return;
-	l = lock_if_saga_absent(p, id);
-	if (l == NULL)
-		return;
-	if (is_output)
+		return 0;
+	/* A job has only outputs.  Locks and keys belong to a job only through its inner sagas. */
+	if (!takes_all && !is_output && strchr(id, '.') == NULL)
+		return 0;
+	r = was_saga_removed(p, id, e);
+	if (r <= 0 || has_foreign_lock_file(p, id))
+		return r;
+	if (is_output ? !file_head_matches(dir, name, OUTPUT_HEADER "*")
+	    : is_lock ? !file_head_matches(dir, name, LOCK_PATTERN)
+	              : !trust_has_key(p, id))
+		return 0;
+	if (saga_store_has_lost_leases(p))
+		return err_set(e, EVLOG_LEASE_LOST, "lock '%s': the lease has been lost", id);
+	/* The lock keeps a new saga with this id from beginning. */
+	l = lock_saga_for_removal(p, id);
+	r = l == NULL ? 0 : was_saga_removed(p, id, e);
+	if (r > 0 && is_output)
 		(void)io_os.unlinkat(dir, name);
-	delete_saga_files(p, l, id);
+	if (r > 0)
+		r = delete_saga_files(p, l, id, e);
 	saga_store_close_lock(l);
+	return r;
 }
 
-static void delete_leftover_files(struct saga_store *p, int dir)
+int sweep_saga_files(struct saga_store *p, struct file_sweep *s, int64_t deadline_ns, struct err *e)
 {
-	struct buf names = {0};
-	struct err e;
+	int r = 0;
 
-	if (file_list(&io_os, dir, &names, &e) < 0)
-		tool_fail(&e);
-	for (const char *name = NULL; span_next_name(buf_span(&names), &name);)
-		delete_if_leftover(p, dir, name);
-	buf_done(&names);
-}
-
-void delete_files_of_removed_sagas(struct saga_store *p)
-{
-	struct err e;
-
-	if (saga_store_open_locks(p, false, &e) == 0)
-		delete_leftover_files(p, p->dir);
-	if (saga_store_open_private(p, false, &e) == 0 && p->private_dir != p->dir)
-		delete_leftover_files(p, p->private_dir);
+	if (s->names.len == 0) {
+		if (saga_store_open_locks(p, false, e) == 0)
+			r = file_list(&io_os, p->dir, &s->names, e);
+		s->private_at = s->names.len;
+		if (r == 0 && saga_store_open_private(p, false, e) == 0 && p->private_dir != p->dir)
+			r = file_list(&io_os, p->private_dir, &s->names, e);
+	}
+	for (; r >= 0 && s->at < s->names.len; s->at += strlen(s->names.data + s->at) + 1) {
+		if (clock_mono_ns() >= deadline_ns)
+			return 1;
+		r = delete_if_leftover(p, s->at < s->private_at ? p->dir : p->private_dir,
+		                       s->names.data + s->at, s->takes_all, e);
+	}
+	buf_done(&s->names);
+	*s = (struct file_sweep){0};
+	return r < 0 ? -1 : 0;
 }
 
 int sagarun_gc(struct opts *o)
@@ -353,6 +335,7 @@ int sagarun_gc(struct opts *o)
 	const char *store_url = NULL;
 	const char *lost_store = NULL;
 	struct saga_store store;
+	struct err e;
 	int status;
 
 	for (int id; (id = opts_next(o)) != -1;)
@@ -365,7 +348,8 @@ int sagarun_gc(struct opts *o)
 	opts_need(o, 0, 0, NULL);
 	saga_store_open(&store, store_url, false);
 	status = remove_all_old_sagas(&store, evlog_clock_ns(store.log) - older_ns, lost_store);
-	delete_files_of_removed_sagas(&store);
+	if (sweep_saga_files(&store, &(struct file_sweep){.takes_all = true}, INT64_MAX, &e) < 0)
+		tool_fail(&e);
 	saga_store_done(&store);
 	return status;
 }

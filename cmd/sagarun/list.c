@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "gc.h"
 #include "job/failures.h"
 #include "stalled.h"
 #include "tool/json_row.h"
@@ -57,7 +58,7 @@ bool list_read_saga(struct saga_journal *j, struct evlog *s, const char *id, int
 	journal_done(j);
 	if (is_read || e.code == EVLOG_DELETED) /* The saga was removed in the meantime. */
 		return false;
-	if (e.code != EBADMSG && e.code != EVLOG_DAMAGED && e.code != EVLOG_GAP)
+	if (!is_journal_damage(&e))
 		tool_fail(&e);
 	tool_warn("skipping saga '%s': %s", id, e.msg);
 	*status = TOOL_IOERR;

@@ -58,21 +58,17 @@ bool failure_is_open(const struct saga_journal *j)
 	       json_find(&d, "failed") != NULL && !failure_is_cleared(j);
 }
 
-void failure_record_removal(const struct saga_journal *j, struct commit *c)
+int failure_record_removal(const struct saga_journal *j, struct commit *c, struct err *e)
 {
 	char stream[STREAM_SIZE], data[SAGA_ID_MAX + 16], id[32];
 	struct event ev = {.type = span_str(REMOVED_TYPE), .attrs = span_str("-")};
-	struct err e;
 
-	if (!failure_is_open(j))
-		return;
 	snprintf(id, sizeof(id), "failed-%ju", (uintmax_t)j->last_seq);
 	snprintf(data, sizeof(data), "{\"id\":\"%s\"}", j->id);
 	ev.stream = make_failure_stream(stream, j->job.request.name);
 	ev.id = span_str(id);
 	ev.data = span_str(data);
-	if (commit_add(c, j->store, &ev, &e) < 0)
-		tool_fail(&e);
+	return commit_add(c, j->store, &ev, e);
 }
 
 uint32_t failures_count_removed(struct evlog *log, const char *name)

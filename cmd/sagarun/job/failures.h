@@ -22,8 +22,8 @@ bool failure_is_cleared(const struct saga_journal *j);
 /* Returns true if this is a failed job that has to be reported. */
 bool failure_is_open(const struct saga_journal *j);
 
-/* If the job is an open failure, adds an event for it to the commit that removes the job. */
-void failure_record_removal(const struct saga_journal *j, struct commit *c);
+/* Adds an event for an open failure to the commit that removes its job. */
+int failure_record_removal(const struct saga_journal *j, struct commit *c, struct err *e);
 uint32_t failures_count_removed(struct evlog *log, const char *name);
 
 /* Clears the failures of this name.  Exits if no job of this name has failed. */

@@ -33,7 +33,7 @@
 /* A stopping worker waits this long for awaited jobs that cannot run. */
 #define BLOCKED_WAIT_NS  (10 * CLOCK_NS_PER_SEC)
 
-enum { FD_SIGNAL, FD_LOG, FD_EXPIRY, FD_LEASE, FD_LEND, FD_SLOTS };
+enum { FD_SIGNAL, FD_LOG, FD_LEASE, FD_LEND, FD_SLOTS };
 
 struct worker_slot {
 	struct detached runner;
@@ -535,8 +535,7 @@ static int64_t find_loop_deadline(const struct work_loop *l)
 	else if ((has_free_capacity(l) || has_waiting_step(l)) && due_ns != INT64_MAX)
 		deadline_ns =
 		    clock_mono_ns() + (left_ns < CLOCK_CHECK_NS ? left_ns : CLOCK_CHECK_NS);
-	return l->expiry.process.pid == 0 && l->expiry.next_ns < deadline_ns ? l->expiry.next_ns
-	                                                                     : deadline_ns;
+	return l->expiry.next_ns < deadline_ns ? l->expiry.next_ns : deadline_ns;
 }
 
 static void handle_log_notice(struct work_loop *l)
@@ -555,13 +554,11 @@ static void handle_log_notice(struct work_loop *l)
 static void wait_for_worker_events(struct work_loop *l)
 {
 	struct worker *w = l->worker;
-	const struct detached *expiry = &l->expiry.process;
 	const int lease_fd = evlog_lease_fd(w->store.log);
 	struct err e;
 
 	l->fds[FD_SIGNAL].fd = w->sig.fd;
 	l->fds[FD_LOG].fd = l->watch.is_armed ? l->watch.fd : -1;
-	l->fds[FD_EXPIRY].fd = expiry->pid > 0 ? expiry->pidfd : -1;
 	l->fds[FD_LEASE].fd = lease_fd != 0 && l->stopping_ns == 0 ? lease_fd : -1;
 	l->fds[FD_LEND].fd = l->lend_fd;
 	for (size_t i = 0; i < l->used; i++)
@@ -573,8 +570,6 @@ static void wait_for_worker_events(struct work_loop *l)
 		handle_worker_signals(l);
 	if (l->fds[FD_LOG].revents != 0)
 		handle_log_notice(l);
-	if (l->fds[FD_EXPIRY].revents != 0)
-		(void)detached_wait(&l->expiry.process);
 	if (l->fds[FD_LEND].revents != 0)
 		read_lenders(l);
 	for (size_t i = 0; i < l->used; i++)
@@ -606,11 +601,11 @@ int worker_run_jobs(struct worker *w)
 			start_due_work(&l);
 		if (l.busy == 0)
 			close_runners_from(&l, l.stopping_ns != 0 ? 0 : w->slots);
-		if (l.stopping_ns != 0 && l.running == 0 &&
-		    (!w->drains || l.expiry.process.pid == 0))
+		if (l.stopping_ns != 0 && l.running == 0)
 			break;
 		wait_for_worker_events(&l);
 	}
+	expiry_finish(&l.expiry, w);
 	worker_withdraw(w, l.was_signalled && w->queue.count > 0);
 	evlog_set_stop(w->store.log, EVLOG_STOP_SLICES, NULL, NULL);
 	log_watch_close(&l.watch);

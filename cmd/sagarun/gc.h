@@ -1,0 +1,31 @@
+/* gc: removes old sagas and their files, unless something still needs them. */
+#ifndef SHOAL_CMD_SAGARUN_GC_H
+#define SHOAL_CMD_SAGARUN_GC_H
+
+#include <errno.h>
+
+#include "store.h"
+
+/* Returns true if an error of journal_read() concerns only that journal, and not the store. */
+static inline bool is_journal_damage(const struct err *e)
+{
+	return e->code == EBADMSG || e->code == EVLOG_DAMAGED || e->code == EVLOG_GAP;
+}
+
+/* A search for the lock files, keys and outputs of sagas that no longer exist. */
+struct file_sweep {
+	bool is_due;    /* For the caller: the search has to begin or continue. */
+	bool takes_all; /* Also check the files that cannot belong to a job. */
+	/* private: */
+	struct buf names; /* The files of the directory of locks, and then the private files. */
+	size_t at, private_at;
+};
+
+/*
+ * Deletes such files until the deadline, a time of clock_mono_ns().  Returns 1 if files remain to
+ * be checked.  Otherwise zeroes *s, and returns 0, or -1 on error.
+ */
+int sweep_saga_files(struct saga_store *p, struct file_sweep *s, int64_t deadline_ns,
+                     struct err *e);
+
+#endif
