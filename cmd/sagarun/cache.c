@@ -34,6 +34,9 @@ uint64_t cache_read(struct saga_store *store, const char *name, struct buf *ret)
 	    ret->len >= sizeof(t)) {
 		ret->len -= sizeof(t);
 		memcpy(&t, ret->data + ret->len, sizeof(t));
+		/* Another process may have written the file after this process opened the store. */
+		if (t.mark.seq > evlog_durable(store->log))
+			(void)evlog_refresh(store->log, &ignored);
 		if (t.crc == crc32c(CACHE_FORMAT, ret->data, ret->len) &&
 		    t.mark.time_ns == log_mark_at(store->log, t.mark.seq).time_ns)
 			return t.mark.seq;

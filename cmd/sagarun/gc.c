@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "evlog/read/read.h"
+#include "catalog.h"
 #include "job/failures.h"
 #include "os/clock.h"
 #include "sagarun.h"
@@ -48,9 +48,9 @@ struct removals {
 	char ids[REMOVALS_MAX][SAGA_ID_MAX + 1];
 	size_t events[REMOVALS_MAX]; /* The index of each deletion in the commit. */
 	size_t count;
-	size_t removed;   /* Number of sagas removed in this pass. */
-	struct buf inner; /* Ids of old sagas that were kept because their outer sagas exist. */
-	size_t first;     /* Position in the scan of the first saga of this batch. */
+	size_t removed;            /* Number of sagas removed in this pass. */
+	struct saga_catalog sagas; /* After a pass, only the inner sagas that it has kept. */
+	size_t first;              /* Position in the scan of the first saga of this batch. */
 };
 
 /*
@@ -116,7 +116,7 @@ bool has_outer_saga(struct saga_store *p, const char *id)
 }
 
 /*
- * Returns true if a script, a consumer or an outer saga may still need this saga.  The caller holds
+ * Returns true if a script or a consumer may still need this saga.  The caller holds
  * its lock, so that no new use can begin after this check.
  */
 static bool is_saga_still_needed(struct removals *r, const struct saga_journal *j)
@@ -125,26 +125,24 @@ static bool is_saga_still_needed(struct removals *r, const struct saga_journal *
 
 	if (j->def->script && shell_find(r->store, j->id, &shell) && shell.life != PROC_HAS_ENDED)
 		return true;
-	if (consumer_may_redeliver(r->store, j->id, r->lost_store))
-		return true;
-	if (!has_outer_saga(r->store, j->id))
-		return false;
-	buf_add(&r->inner, j->id, strlen(j->id) + 1);
-	return true;
+	return consumer_may_redeliver(r->store, j->id, r->lost_store);
 }
 
-static void queue_saga_removal(struct removals *r, const struct saga_journal *j, size_t number)
+/* Returns true if the saga is kept because its outer saga exists. */
+static bool queue_saga_removal(struct removals *r, const struct saga_journal *j, size_t number)
 {
 	struct saga_lock *l = journal_is_job(j) ? NULL : lock_saga_for_removal(r->store, j->id);
+	bool is_needed;
 	struct err e;
 
 	if (l == NULL && !journal_is_job(j))
-		return;
-	if (is_saga_still_needed(r, j)) {
+		return false;
+	is_needed = is_saga_still_needed(r, j);
+	if (is_needed || has_outer_saga(r->store, j->id)) {
 		saga_store_close_lock(l);
-		return;
+		return !is_needed;
 	}
-	if (failure_is_open(j) && failure_record_removal(j, r->commit, &e) < 0)
+	if (r->sagas.is_open_failure && failure_record_removal(j, r->commit, &e) < 0)
 		tool_fail(&e);
 	r->events[r->count] = commit_count(r->commit);
 	if (journal_add_removal(j, r->commit, &e) < 0)
@@ -155,57 +153,45 @@ static void queue_saga_removal(struct removals *r, const struct saga_journal *j,
 	memcpy(r->ids[r->count++], j->id, sizeof(j->id));
 	if (r->count == REMOVALS_MAX)
 		remove_sagas(r);
+	return false;
 }
 
-/*
- * Makes one pass over the ids and returns its exit status.  Afterwards r->inner has the ids for the
- * next pass.
- */
-static int remove_old_sagas_once(struct removals *r, const struct buf *ids, int64_t before_ns)
+static void remove_old_sagas_once(struct removals *r, int64_t before_ns)
 {
-	int status = TOOL_OK;
-
 	r->removed = 0;
-	for (size_t at = 0, n = 1; at < ids->len; at += strlen(ids->data + at) + 1, n++) {
-		struct saga_journal j;
+	for (size_t i = 0; i < r->sagas.count; i++) {
+		const struct saga_journal *j = catalog_read(&r->sagas, i);
 
-		progress_step(n);
-		if (r->count > 0 && n - r->first >= LOCKED_MAX)
+		progress_step(i + 1);
+		if (r->count > 0 && i - r->first >= LOCKED_MAX)
 			remove_sagas(r);
-		if (!list_read_saga(&j, r->store->log, ids->data + at, &status))
-			continue;
-		if (saga_has_ended(j.saga) && j.saga->last_ns < before_ns)
-			queue_saga_removal(r, &j, n);
-		journal_done(&j);
+		if (j == NULL || !saga_has_ended(j->saga) || j->saga->last_ns >= before_ns ||
+		    !queue_saga_removal(r, j, i))
+			r->sagas.entries[i]->facts.count = 0;
 	}
 	if (r->count > 0)
 		remove_sagas(r);
-	return status;
 }
 
 /* Outer sagas are removed first, so an interrupted gc leaves no outer saga incomplete. */
 static int remove_all_old_sagas(struct saga_store *p, int64_t before_ns, const char *lost_store)
 {
 	struct removals *r = tool_alloc(1, sizeof(*r));
-	int status = TOOL_OK;
+	int status;
 
 	r->store = p;
 	r->lost_store = lost_store;
 	r->commit = commit_new();
 	if (r->commit == NULL)
 		tool_dief(TOOL_OSERR, "out of memory");
-	list_saga_ids(p->log, &r->inner);
+	catalog_open(&r->sagas, p, CATALOG_COMPLETE);
 	progress_begin("gc", "sagas", 0);
-	do {
-		struct buf ids = r->inner;
-
-		r->inner = (struct buf){0};
-		if (remove_old_sagas_once(r, &ids, before_ns) != TOOL_OK)
-			status = TOOL_IOERR;
-		buf_done(&ids);
-	} while (r->removed > 0 && r->inner.len > 0);
+	do
+		remove_old_sagas_once(r, before_ns);
+	while (r->removed > 0);
 	progress_clear();
-	buf_done(&r->inner);
+	status = r->sagas.status;
+	catalog_close(&r->sagas);
 	commit_free(r->commit);
 	free(r);
 	return status;

@@ -1,10 +1,9 @@
 /* list: the verb `list`, which prints all sagas of a store. */
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/text.h"
+#include "catalog.h"
 #include "gc.h"
 #include "job/failures.h"
 #include "stalled.h"
@@ -12,7 +11,7 @@
 #include "tool/out.h"
 #include "tool/table.h"
 
-enum { OPT_JSON = OPT_LONG, OPT_STATE, OPT_REMOVED };
+enum { OPT_JSON = OPT_LONG, OPT_STATE, OPT_REMOVED, OPT_SUMMARY };
 
 #define STATES "queued running waiting open undoing stuck committed undone failed"
 
@@ -20,6 +19,8 @@ const struct opt list_options[] = {
     {OPT_STATE, "state", "STATE", STATES, "only those that are " STATES},
     {OPT_JSON, "json", NULL, NULL, "print a JSON object for each saga"},
     {OPT_REMOVED, "removed", NULL, NULL, "with --json, also count removed jobs that had failed"},
+    /* For `shoal doctor`: with --json, print counts instead of the finished sagas. */
+    {OPT_SUMMARY, "summary", NULL, NULL, NULL},
     {0},
 };
 
@@ -67,11 +68,11 @@ bool list_read_saga(struct saga_journal *j, struct evlog *s, const char *id, int
 
 struct saga_listing {
 	const char *only; /* The argument of --state, or NULL. */
-	bool json, has_tables, counts_removed;
+	bool json, has_tables, counts_removed, counts_finished;
 	struct table sagas, jobs;
 	struct saga_store store;
-	struct worker_list workers;
-	struct progress_list progress;
+	struct saga_catalog catalog;
+	struct stall_view stalls;
 };
 
 /* Adds a saga to its table for a terminal. The names come last, because they may be long. */
@@ -132,8 +133,8 @@ static void print_saga_line(const struct saga_journal *j, const char *state)
 
 static void print_saga_json(struct saga_listing *l, const struct saga_journal *j, const char *state)
 {
-	const int64_t unserved_ns = job_unserved_since(&l->workers, &l->store, j);
-	const int64_t stalled_ns = saga_stalled_since(&l->progress, &l->workers, &l->store, j);
+	const int64_t unserved_ns = stall_find_unserved_time(&l->stalls, j);
+	const int64_t stalled_ns = saga_stalled_since(&l->stalls, j);
 	const char *signal = find_awaited_signal(j);
 	struct buf row = {0};
 
@@ -149,40 +150,21 @@ static void print_saga_json(struct saga_listing *l, const struct saga_journal *j
 		json_row_time(&row, "no_worker_since", unserved_ns);
 	if (stalled_ns != 0)
 		json_row_time(&row, "stalled_since", stalled_ns);
-	if (failure_is_open(j))
+	if (l->catalog.is_open_failure)
 		json_row_bool(&row, "failed", true);
 	json_row_print(&row);
 }
 
-static int collect_failure_name(const struct frame *head, void *arg, struct err *e)
+/* Prints {"saga":NAME,KEY:COUNT}, unless the count is 0. */
+static void print_count_json(const struct catalog_entry *x, const char *key, int64_t count)
 {
-	const struct span prefix = span_str(FAILURES_PREFIX);
-	struct span name = head->stream;
+	struct buf row = {0};
 
-	if (name.len > prefix.len && span_is(span_take(&name, prefix.len), prefix))
-		buf_printf(arg, "%.*s%c", (int)name.len, name.p, '\0');
-	return buf_ok(arg, e);
-}
-
-/* This runs after the jobs were listed, so that a job that is removed meanwhile is not missed. */
-static void print_removed_failures(struct evlog *log)
-{
-	struct buf names = {0};
-	struct err e;
-
-	if (evlog_each_stream(log, evlog_durable(log), collect_failure_name, &names, &e) < 0)
-		tool_fail(&e);
-	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
-		const uint32_t count = failures_count_removed(log, name);
-		struct buf row = {0};
-
-		if (count == 0)
-			continue;
-		json_row_str(&row, "saga", name);
-		json_row_number(&row, "removed", count);
-		json_row_print(&row);
-	}
-	buf_done(&names);
+	if (count == 0)
+		return;
+	json_row_str(&row, "saga", x->name.p);
+	json_row_number(&row, key, count);
+	json_row_print(&row);
 }
 
 static void list_one_saga(struct saga_listing *l, const struct saga_journal *j)
@@ -201,12 +183,39 @@ static void list_one_saga(struct saga_listing *l, const struct saga_journal *j)
 		print_saga_line(j, state);
 }
 
+static bool needs_finished_sagas(const struct saga_listing *l)
+{
+	if (l->only == NULL)
+		return !l->counts_finished;
+	return strcmp(l->only, "committed") == 0 || strcmp(l->only, "undone") == 0 ||
+	       strcmp(l->only, "failed") == 0;
+}
+
+static void list_catalog(struct saga_listing *l)
+{
+	struct saga_catalog *c = &l->catalog;
+	const struct catalog_entry *x;
+
+	for (size_t i = 0; i < c->count; i++) {
+		const struct saga_journal *j = catalog_read(c, i);
+
+		if (j != NULL)
+			list_one_saga(l, j);
+		if (l->counts_finished && (x = catalog_get(c, i, CATALOG_COMMITTED)) != NULL)
+			print_count_json(x, "committed", x->facts.number);
+		if (l->counts_finished && (x = catalog_get(c, i, CATALOG_UNDONE)) != NULL)
+			print_count_json(x, "undone", x->facts.number);
+	}
+	for (size_t i = 0; l->counts_removed && i < c->count; i++)
+		if ((x = catalog_get(c, i, CATALOG_FAILURES)) != NULL)
+			print_count_json(x, "removed",
+			                 failures_count_removed(l->store.log, x->name.p));
+}
+
 int sagarun_list(struct opts *o)
 {
-	struct saga_listing l = {.sagas.columns = 4, .jobs.columns = 5};
+	struct saga_listing l = {.sagas.columns = 4, .jobs.columns = 5, .stalls.store = &l.store};
 	const char *store_url = NULL;
-	struct buf ids = {0};
-	int status = TOOL_OK;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 's')
@@ -215,6 +224,8 @@ int sagarun_list(struct opts *o)
 			l.only = o->arg;
 		else if (id == OPT_REMOVED)
 			l.counts_removed = true;
+		else if (id == OPT_SUMMARY)
+			l.json = l.counts_finished = true;
 		else
 			l.json = true;
 	opts_need(o, 0, 0, NULL);
@@ -224,26 +235,17 @@ int sagarun_list(struct opts *o)
 		tool_usage("--removed needs --json");
 	l.has_tables = tool_is_terminal(STDOUT_FILENO);
 	saga_store_open(&l.store, store_url, false);
-	list_saga_ids(l.store.log, &ids);
-	for (const char *name = NULL; span_next_name(buf_span(&ids), &name);) {
-		struct saga_journal j;
-
-		if (!list_read_saga(&j, l.store.log, name, &status))
-			continue;
-		list_one_saga(&l, &j);
-		journal_done(&j);
-	}
-	if (l.counts_removed)
-		print_removed_failures(l.store.log);
+	catalog_open(&l.catalog, &l.store,
+	             needs_finished_sagas(&l) ? CATALOG_COMPLETE : CATALOG_SUMMARY);
+	list_catalog(&l);
 	if (l.sagas.cells.len > 0) {
 		table_print(&l.sagas);
 		tool_print(l.jobs.cells.len > 0 ? "\n" : "");
 	}
 	if (l.jobs.cells.len > 0)
 		table_print(&l.jobs);
-	buf_done(&ids);
-	buf_done(&l.workers.lines);
-	free(l.progress.items);
+	stall_view_done(&l.stalls);
+	catalog_close(&l.catalog);
 	saga_store_done(&l.store);
-	return status;
+	return l.catalog.status;
 }

@@ -2,11 +2,75 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/json/json.h"
 #include "base/stall.h"
+#include "catalog.h"
 #include "sagarun/run/attempt.h"
+#include "tool/out.h"
+
+/* ---- The workers for each name of jobs. */
+
+struct served_queue {
+	char name[SAGA_NAME_MAX + 1]; /* Empty for the jobs that bring their own command. */
+	struct worker_list workers;
+	struct buf stopped; /* The description of the worker that has stopped last. */
+	int64_t stopped_ns;
+	struct served_queue *next;
+};
+
+/* Returns the workers for a job that is ready. */
+static struct served_queue *find_served_queue(struct stall_view *v, const struct saga_journal *j)
+{
+	const char *name = j->job.request.command.len > 0 ? "" : j->job.request.name;
+	struct evlog *log = v->store->log;
+	struct served_queue *q = v->queues;
+	char stream[sizeof(q->workers.name) + 1];
+	struct err ignored;
+	struct frame f;
+
+	while (q != NULL && strcmp(q->name, name) != 0)
+		q = q->next;
+	if (q != NULL)
+		return q;
+	q = tool_alloc(1, sizeof(*q));
+	snprintf(q->name, sizeof(q->name), "%s", name);
+	(void)job_unserved_since(&q->workers, v->store, j);
+	snprintf(stream, sizeof(stream), "$%s", q->workers.name);
+	if (evlog_stream_head(log, span_str(stream), evlog_durable(log), &f, &ignored) > 0) {
+		buf_add(&q->stopped, f.data.p, f.data.len);
+		q->stopped_ns = (int64_t)f.time_ns;
+	}
+	q->next = v->queues;
+	return v->queues = q;
+}
+
+int64_t stall_find_unserved_time(struct stall_view *v, const struct saga_journal *j)
+{
+	const int64_t ready_ns = journal_is_job(j) ? find_ready_time(j) : 0;
+	const struct served_queue *q = ready_ns != 0 ? find_served_queue(v, j) : NULL;
+
+	if (q == NULL || q->workers.is_unknown)
+		return 0;
+	for (struct span rest = buf_span(&q->workers.lines), line; span_next_line(&rest, &line);)
+		if (would_worker_take_job(line, j))
+			return 0;
+	return q->stopped.len > 0 && would_worker_take_job(buf_span(&q->stopped), j)
+	           ? stall_waiting_since(ready_ns, q->stopped_ns)
+	           : ready_ns;
+}
+
+void stall_view_done(struct stall_view *v)
+{
+	for (struct served_queue *q; (q = v->queues) != NULL; free(q)) {
+		v->queues = q->next;
+		buf_done(&q->workers.lines);
+		buf_done(&q->stopped);
+	}
+	buf_done(&v->moving);
+}
 
 /* ---- The progress of workers. */
 
@@ -26,60 +90,57 @@ static int64_t find_progress_time(const struct saga_journal *j, int64_t now_ns)
 	return refused != NULL ? refused->refused_ns : j->saga->last_ns;
 }
 
-static void note_worker_progress(struct progress_list *l, const struct saga_journal *j)
+static void note_worker_progress(struct stall_view *v, const char *worker, int64_t time_ns)
 {
-	const int64_t now_ns = evlog_clock_ns(j->store);
-	const int64_t time_ns = find_progress_time(j, now_ns);
-
-	if (j->job.worker[0] == '\0' || stall_is_overdue(time_ns, STALL_DEFAULT_NS, now_ns))
+	if (worker[0] == '\0' ||
+	    stall_is_overdue(time_ns, STALL_DEFAULT_NS, evlog_clock_ns(v->store->log)))
 		return;
-	for (size_t i = l->count; i > 0; i--)
-		if (strcmp(l->items[i - 1], j->job.worker) == 0)
+	for (const char *known = NULL; span_next_name(buf_span(&v->moving), &known);)
+		if (strcmp(known, worker) == 0)
 			return;
-	if (l->count == l->capacity) {
-		l->capacity = l->capacity * 2 + 8;
-		l->items = tool_grow_array(l->items, l->count, l->capacity, sizeof(*l->items));
-	}
-	memcpy(l->items[l->count++], j->job.worker, sizeof(j->job.worker));
+	buf_add(&v->moving, worker, strlen(worker) + 1);
+	out_check_memory(&v->moving);
 }
 
 /* Progress is derived from the journals, so that workers need not write anything for it. */
-static void load_worker_progress(struct progress_list *l, struct evlog *log)
+static void load_worker_progress(struct stall_view *v)
 {
-	struct buf ids = {0};
-	int ignored;
+	struct saga_catalog c;
 
-	list_saga_ids(log, &ids);
-	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
-		struct saga_journal j;
+	catalog_open(&c, v->store, CATALOG_SUMMARY);
+	for (size_t i = 0; i < c.count; i++) {
+		const struct catalog_entry *worker = catalog_get(&c, i, CATALOG_WORKER);
+		const struct saga_journal *j = catalog_read(&c, i);
 
-		if (!list_read_saga(&j, log, id, &ignored))
-			continue;
-		note_worker_progress(l, &j);
-		journal_done(&j);
+		if (worker != NULL)
+			note_worker_progress(v, worker->name.p, worker->facts.number);
+		if (j != NULL)
+			note_worker_progress(v, j->job.worker,
+			                     find_progress_time(j, evlog_clock_ns(j->store)));
 	}
-	buf_done(&ids);
-	l->is_loaded = true;
+	catalog_close(&c);
+	v->knows_progress = true;
 }
 
 /* Returns true if a worker that would take the job makes progress, with jobs of any name. */
-static bool is_backlog_moving(struct progress_list *l, const struct worker_list *workers,
-                              const struct saga_journal *j)
+static bool is_backlog_moving(struct stall_view *v, const struct saga_journal *j)
 {
+	const struct worker_list *workers = &find_served_queue(v, j)->workers;
 	struct span rest = buf_span(&workers->lines);
 	struct err ignored;
 	struct json_doc d;
 
-	if (!l->is_loaded)
-		load_worker_progress(l, j->store);
+	if (!v->knows_progress)
+		load_worker_progress(v);
 	for (struct span line; span_next_line(&rest, &line);) {
 		const struct json_value *name = NULL;
 
 		if (would_worker_take_job(line, j) &&
 		    json_scan(line.p, line.len, &d, &ignored) == 0)
 			name = json_find(&d, "worker");
-		for (size_t i = l->count; name != NULL && i > 0; i--)
-			if (json_string_is(name, l->items[i - 1]))
+		for (const char *worker = NULL;
+		     name != NULL && span_next_name(buf_span(&v->moving), &worker);)
+			if (json_string_is(name, worker))
 				return true;
 	}
 	return workers->is_unknown;
@@ -110,9 +171,9 @@ static bool has_saga_process(struct saga_store *store, const struct saga_journal
 	return has;
 }
 
-int64_t saga_stalled_since(struct progress_list *progress, struct worker_list *workers,
-                           struct saga_store *store, const struct saga_journal *j)
+int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j)
 {
+	struct saga_store *store = v->store;
 	const struct saga_step *st = saga_find_deferred_step(j->saga);
 	const int64_t now_ns = evlog_clock_ns(store->log);
 	/* Polling a lock is not progress.  An open breaker is reported as a problem of its own. */
@@ -131,8 +192,8 @@ int64_t saga_stalled_since(struct progress_list *progress, struct worker_list *w
 		return 0;
 	is_stalled = todo.active == 0 && stall_is_overdue(due_ns, STALL_DEFAULT_NS, now_ns);
 	if (journal_is_job(j))
-		is_stalled = is_stalled && job_unserved_since(workers, store, j) == 0 &&
-		             !is_backlog_moving(progress, workers, j);
+		is_stalled =
+		    is_stalled && stall_find_unserved_time(v, j) == 0 && !is_backlog_moving(v, j);
 	else /* An inner saga continues with its outer saga, which is reported instead. */
 		is_stalled =
 		    !has_outer_saga(store, j->id) && (is_stalled || !has_saga_process(store, j));

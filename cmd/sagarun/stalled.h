@@ -4,16 +4,22 @@
 
 #include "job/job.h"
 
-/* The workers with recent progress, loaded on first use.  Zero the struct, and free `items`. */
-struct progress_list {
-	char (*items)[JOB_WORKER_MAX + 1];
-	size_t count, capacity;
-	bool is_loaded;
+/* What a listing knows about the workers, loaded on first use.  Zero it, and set `store`. */
+struct stall_view {
+	struct saga_store *store;
+	/* private: */
+	struct served_queue *queues; /* A linked list with an element for each name of jobs. */
+	struct buf moving;           /* The workers with recent progress, each followed by a NUL. */
+	bool knows_progress;
 };
 
+void stall_view_done(struct stall_view *v);
+
+/* Like job_unserved_since(), but with queries only for the first job of each name. */
+int64_t stall_find_unserved_time(struct stall_view *v, const struct saga_journal *j);
+
 /* Returns since when a saga or job has been due if it is stalled, or 0 otherwise. */
-int64_t saga_stalled_since(struct progress_list *progress, struct worker_list *workers,
-                           struct saga_store *store, const struct saga_journal *j);
+int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j);
 
 /* ---- job/presence.c */
 

@@ -195,7 +195,7 @@ static void print_job_status(struct saga_store *store, const struct saga_journal
 {
 	const struct job_request *r = &j->job.request;
 	struct worker_list workers = {0};
-	struct progress_list progress = {0};
+	struct stall_view stalls = {.store = store};
 	char time[TEXT_TIME_LEN + 1] = "";
 	struct buf b = {0};
 
@@ -215,14 +215,14 @@ static void print_job_status(struct saga_store *store, const struct saga_journal
 	if (job_unserved_since(&workers, store, j) != 0) {
 		buf_add_char(&b, '\n');
 		put_unserved_advice(&b, &workers, j);
-	} else if (saga_stalled_since(&progress, &workers, store, j) != 0) {
+	} else if (saga_stalled_since(&stalls, j) != 0) {
 		buf_add_str(&b, "\nits workers make no progress; look for a step that hangs with "
 		                "'sagarun list --state running'");
 	}
 	out_line(&b, '\n');
 	buf_done(&b);
 	buf_done(&workers.lines);
-	free(progress.items);
+	stall_view_done(&stalls);
 }
 
 int sagarun_status(struct opts *o)

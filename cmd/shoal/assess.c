@@ -558,6 +558,9 @@ void assess_sagarun(struct part_report *r, const struct tool_call q[2])
 	for (const char *rest = q[0].out; next_tool_output_object(&rest, &d);)
 		if (json_find(&d, "removed") != NULL)
 			add_removed_failures(r, &c, &d);
+		else if (json_find(&d, "id") == NULL)
+			c.all += (size_t)(number_member_or_zero(&d, "committed") +
+			                  number_member_or_zero(&d, "undone"));
 		else
 			assess_saga(r, &c, &d);
 	job_groups_report(&c.stuck_jobs, &stuck, &r->problems);

@@ -20,7 +20,7 @@ void gauge_put(struct gauge *g, double value, const char *const *labels);
 /* Raises *age_s to the age of the time.  Returns false if the text is not a time. */
 bool raise_age(int64_t *age_s, struct span time, int64_t now_ns);
 
-/* Appends the gauges of sagas and jobs, from the output of `sagarun list --json`. */
+/* Appends the gauges of sagas and jobs, from the output of `sagarun list --summary`. */
 void put_saga_metrics(struct buf *to, const char *store, const char *listing);
 
 #endif

@@ -64,6 +64,9 @@ static void count_saga(struct saga_groups *all, const struct json_doc *d)
 	struct saga_group *g = find_or_add_group(all, raw_string_member(d, "saga"));
 	size_t state = 0;
 
+	/* Instead of finished sagas, the listing has their number under the name of their state. */
+	for (size_t i = 0; i < STATE_QUEUED; i++)
+		g->in_state[i] += (size_t)number_member_or_zero(d, states[i]);
 	while (state < COUNT(states) && !member_equals_string(d, "state", states[state]))
 		state++;
 	if (state < COUNT(states))

@@ -3,13 +3,16 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
+#include "catalog.h"
 #include "tool/out.h"
 
 #define STREAM_SIZE  (sizeof(FAILURES_PREFIX) + SAGA_NAME_MAX)
 #define REMOVED_TYPE "FailedJobRemoved"
 #define CLEARED_TYPE "FailuresCleared"
+#define CACHED_NAMES 256u
 
 struct failure_history {
 	uint64_t cleared_seq;
@@ -20,6 +23,16 @@ static struct span make_failure_stream(char ret[STREAM_SIZE], const char *name)
 {
 	snprintf(ret, STREAM_SIZE, FAILURES_PREFIX "%s", name);
 	return span_str(ret);
+}
+
+struct span failures_name_of_stream(struct span stream)
+{
+	const struct span prefix = span_str(FAILURES_PREFIX);
+
+	return stream.len > prefix.len && stream.len <= prefix.len + SAGA_NAME_MAX &&
+	               span_is(span_take(&stream, prefix.len), prefix)
+	           ? stream
+	           : span_str("");
 }
 
 /* An unreadable stream counts as empty, so that damage in it does not prevent listing the jobs. */
@@ -41,9 +54,22 @@ static struct failure_history read_failure_history(struct evlog *log, const char
 	return (struct failure_history){.removed = head.version - version + 1};
 }
 
+/* The result is kept until the log grows, so that a listing needs no query for each failed job. */
 bool failure_is_cleared(const struct saga_journal *j)
 {
-	return j->last_seq < read_failure_history(j->store, j->job.request.name).cleared_seq;
+	static struct {
+		char name[SAGA_NAME_MAX + 1];
+		uint64_t end, cleared_seq;
+	} cache[CACHED_NAMES];
+	const char *name = j->job.request.name;
+	const size_t i = crc32c(0, name, strlen(name)) % CACHED_NAMES;
+
+	if (cache[i].end != evlog_durable(j->store) || strcmp(cache[i].name, name) != 0) {
+		snprintf(cache[i].name, sizeof(cache[i].name), "%s", name);
+		cache[i].end = evlog_durable(j->store);
+		cache[i].cleared_seq = read_failure_history(j->store, name).cleared_seq;
+	}
+	return j->last_seq < cache[i].cleared_seq;
 }
 
 bool failure_is_open(const struct saga_journal *j)
@@ -76,24 +102,20 @@ uint32_t failures_count_removed(struct evlog *log, const char *name)
 	return read_failure_history(log, name).removed;
 }
 
-static bool has_failed_job(struct evlog *log, const char *name)
+static bool has_failed_job(struct saga_store *store, const char *name)
 {
-	const struct failure_history history = read_failure_history(log, name);
+	const struct failure_history history = read_failure_history(store->log, name);
 	bool has = history.removed > 0 || history.cleared_seq > 0;
-	struct buf ids = {0};
-	int ignored;
+	struct saga_catalog c;
 
-	list_saga_ids(log, &ids);
-	for (const char *id = NULL; !has && span_next_name(buf_span(&ids), &id);) {
-		struct saga_journal j;
+	catalog_open(&c, store, CATALOG_COMPLETE);
+	for (size_t i = 0; !has && i < c.count; i++) {
+		const struct saga_journal *j = catalog_read(&c, i);
 
-		if (!list_read_saga(&j, log, id, &ignored))
-			continue;
-		has = journal_is_job(&j) && j.saga->state == SAGA_ROLLED_BACK &&
-		      strcmp(j.job.request.name, name) == 0;
-		journal_done(&j);
+		has = j != NULL && journal_is_job(j) && j->saga->state == SAGA_ROLLED_BACK &&
+		      strcmp(j->job.request.name, name) == 0;
 	}
-	buf_done(&ids);
+	catalog_close(&c);
 	return has;
 }
 
@@ -103,7 +125,7 @@ void failures_clear(struct saga_store *store, const char *name, const char *why)
 	struct buf data = {0};
 	struct err e;
 
-	if (!saga_name_is_valid(name, strlen(name)) || !has_failed_job(store->log, name))
+	if (!saga_name_is_valid(name, strlen(name)) || !has_failed_job(store, name))
 		tool_dief(TOOL_NOINPUT,
 		          "no job with the name '%s' has failed; see 'sagarun list --state undone'",
 		          name);

@@ -17,6 +17,9 @@
 
 extern const struct opt abort_options[];
 
+/* Returns the NAME of a stream $failed-NAME, or an empty span for any other stream. */
+struct span failures_name_of_stream(struct span stream);
+
 /* Returns true if the job ended before the last `abort --failed` for its name. */
 bool failure_is_cleared(const struct saga_journal *j);
 /* Returns true if this is a failed job that has to be reported. */

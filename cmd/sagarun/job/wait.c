@@ -1,6 +1,7 @@
 /* wait: the verb `wait`, which collects the ids of the jobs to wait for. */
 #include <string.h>
 
+#include "catalog.h"
 #include "job/job.h"
 #include "os/clock.h"
 #include "os/wait.h"
@@ -38,30 +39,41 @@ struct job_selection {
 	const struct span *parent; /* The job that has submitted them, or NULL for all jobs. */
 	uint64_t before_seq;
 	size_t count, failed;
-	int status; /* The exit status for journals that cannot be read. */
 };
 
-static void select_jobs(struct saga_store *store, struct job_selection *s,
-                        struct buf *ret_unfinished)
+static void select_jobs(struct saga_catalog *c, struct job_selection *s, struct buf *ret_unfinished)
 {
-	struct buf ids = {0};
+	for (size_t i = 0; i < c->count; i++) {
+		struct saga_journal *j = catalog_read(c, i);
 
-	list_saga_ids(store->log, &ids);
-	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
-		struct saga_journal j;
-
-		if (!list_read_saga(&j, store->log, id, &s->status))
+		if (j == NULL || !journal_is_job(j) || j->job.seq >= s->before_seq ||
+		    (s->parent != NULL && !span_is(j->job.request.parent, *s->parent)))
 			continue;
-		if (journal_is_job(&j) && j.job.seq < s->before_seq &&
-		    (s->parent == NULL || span_is(j.job.request.parent, *s->parent))) {
-			if (!saga_has_ended(j.saga))
-				buf_add(ret_unfinished, id, strlen(id) + 1);
-			s->failed += has_job_failed(&j);
-			s->count++;
-		}
-		journal_done(&j);
+		if (!saga_has_ended(j->saga))
+			buf_add(ret_unfinished, j->id, strlen(j->id) + 1);
+		s->failed += c->is_open_failure || has_job_failed(j);
+		s->count++;
 	}
-	buf_done(&ids);
+}
+
+/* Finds children that a summary only counts.  An earlier job with this id may have had some too. */
+static bool has_submitted_jobs(const struct saga_journal *j)
+{
+	struct job_request request;
+	struct job_event ev;
+	struct job_feed feed;
+	struct err ignored;
+	bool has = false;
+	const bool is_first =
+	    evlog_get(j->store, j->job.seq, &ev.frame, &ignored) > 0 && ev.frame.version == 0;
+
+	job_feed_open(&feed, j->store, is_first ? j->job.seq : 0);
+	while (!has && job_feed_next(&feed, evlog_durable(j->store), &ev))
+		has = !ev.is_removal && ev.kind == SAGA_SUBMITTED &&
+		      job_request_decode(ev.frame.data, &request, &ignored) == 0 &&
+		      span_is(request.parent, span_str(j->id));
+	job_feed_close(&feed);
+	return has;
 }
 
 /*
@@ -72,6 +84,7 @@ static int list_unfinished_jobs(struct saga_store *store, struct wait_request *r
 {
 	const struct span own = span_str(r->job);
 	struct job_selection s = {.parent = own.len > 0 ? &own : NULL, .before_seq = UINT64_MAX};
+	struct saga_catalog c;
 	struct saga_journal j;
 
 	/* To save time, `submit` has not looked for its job in this environment. */
@@ -80,19 +93,22 @@ static int list_unfinished_jobs(struct saga_store *store, struct wait_request *r
 		    "cannot find the jobs that '%s' has submitted, because SAGA_ID is not set; "
 		    "pass their ids, or use 'submit --wait'",
 		    r->job);
-	select_jobs(store, &s, &r->ids);
+	catalog_open(&c, store, CATALOG_SUMMARY);
+	select_jobs(&c, &s, &r->ids);
 	if (own.len > 0 && s.count == 0) {
 		read_saga(&j, store->log, r->job);
 		s.parent = &j.job.request.parent;
 		s.before_seq = j.job.seq;
-		select_jobs(store, &s, &r->ids);
+		if (!has_submitted_jobs(&j))
+			select_jobs(&c, &s, &r->ids);
 		journal_done(&j);
 	}
 	if (s.failed > 0 && !r->quiet)
 		tool_warn("the exit status ignores %zu job%s that had already failed (see 'sagarun "
 		          "list --state failed'); pass the ids, or use 'submit --wait'",
 		          s.failed, s.failed == 1 ? "" : "s");
-	return s.status;
+	catalog_close(&c);
+	return c.status;
 }
 
 int sagarun_wait(struct opts *o)
