@@ -19,26 +19,33 @@ static int get_pg_event_time(struct evlog *s, uint64_t seq, uint64_t *ret, struc
 	return r < 0 && e->code != EVLOG_DAMAGED ? -1 : 0;
 }
 
+static int count_pg_stream(const struct frame *head, void *count, struct err *e)
+{
+	(void)head;
+	(void)e;
+	++*(uint64_t *)count;
+	return 0;
+}
+
 static int get_pg_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
 {
-	struct pg_query q = {
-	    .sql = "select durable, written, removed, (select count(*) from @s.heads(durable)),"
-		   " pg_table_size('@s.log'), pg_indexes_size('@s.log')"
-		   " from @s.log_end(), @s.store"};
+	struct pg_query q = {.sql = "select durable, written, removed,"
+	                            " pg_table_size('@s.log'), pg_indexes_size('@s.log')"
+	                            " from @s.log_end(), @s.store"};
 	const int r = pg_log_run(s, &q, e);
 
 	st->durable_sequence = (uint64_t)pg_int(&q, 0, 0);
 	st->last_sequence = (uint64_t)pg_int(&q, 0, 1);
 	st->events_removed = (uint64_t)pg_int(&q, 0, 2);
-	st->streams = (uint64_t)pg_int(&q, 0, 3);
-	st->log_bytes = (uint64_t)pg_int(&q, 0, 4);
-	st->index_bytes = (uint64_t)pg_int(&q, 0, 5);
+	st->log_bytes = (uint64_t)pg_int(&q, 0, 3);
+	st->index_bytes = (uint64_t)pg_int(&q, 0, 4);
 	st->events = st->durable_sequence - st->events_removed;
 	pg_query_done(&q);
 	if (r < 0)
 		return -1;
 	pg_log_set_end(s, st->durable_sequence);
-	if (get_pg_event_time(s, 1, &st->first_time_ns, e) < 0)
+	if (pg_page_heads(s, st->durable_sequence, count_pg_stream, &st->streams, e) < 0 ||
+	    get_pg_event_time(s, 1, &st->first_time_ns, e) < 0)
 		return -1;
 	return get_pg_event_time(s, st->durable_sequence, &st->last_time_ns, e);
 }

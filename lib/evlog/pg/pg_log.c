@@ -126,6 +126,7 @@ static uint64_t get_pg_written(const struct evlog *s)
 void pg_log_drop_cache(struct evlog *s)
 {
 	pg_page_done(&s->pg->page);
+	s->pg->scan = NULL;
 	rules_drop(&s->rules);
 	s->pg->rules_seen = 0;
 }

@@ -6,7 +6,7 @@
  *	pg_read.c    reads events, with pg_page.c
  *	pg_cursor.c  keeps cursors
  *	pg_lease.c   holds leases, for remote.h
- *	pg_admin.c   serves stat and verify, and pg_snapshot.c keeps snapshots (pg_admin.h)
+ *	pg_admin.c   serves stat and verify, and pg_snapshot.c keeps snapshots
  */
 #ifndef SHOAL_EVLOG_PG_PG_LOG_H
 #define SHOAL_EVLOG_PG_PG_LOG_H
@@ -59,8 +59,9 @@ struct pg_log {
 	struct pg_query lookups[2];
 	unsigned last_lookup;
 	struct seqs wanted; /* The result of the last search, which the caller is about to read. */
-	uint64_t last_get;
+	uint64_t last_get, last_miss; /* The last sequence, and the last that needed a query. */
 	size_t read_ahead;
+	struct pg_scan *scan; /* The scan whose pages evlog_get() may use, or NULL. */
 	struct pg_recent recent;
 
 	struct pg_commit *commit; /* The commit in progress, or NULL. */
@@ -114,13 +115,21 @@ int pg_page_load(struct evlog *s, struct pg_page *p, struct pg_query *q, struct 
 /* Loads the frames of up to PG_PAGE_ROWS sequences. */
 int pg_page_load_seqs(struct evlog *s, struct pg_page *p, const uint64_t *seqs, size_t count,
                       struct err *e);
-/* Loads up to PG_PAGE_ROWS frames from `first` to `last`. */
+/* Sets *q to the query for up to PG_PAGE_ROWS frames from `first` to `last`. */
+void pg_page_query_range(const struct evlog *s, struct pg_query *q, uint64_t first, uint64_t last);
+/* Loads the result of that query. */
 int pg_page_load_range(struct evlog *s, struct pg_page *p, uint64_t first, uint64_t last,
                        struct err *e);
 /* Reads a row.  Returns 1, or 0 if compaction has just removed the event, or -1 on error. */
 int pg_page_get(struct evlog *s, struct pg_page *p, size_t row, struct frame *f, struct err *e);
+/*
+ * Calls fn for each stream that has events up to at_most.  The frame has only the stream's name, the
+ * newest of these sequences, and the newest version of all.
+ */
+typedef int pg_head_fn(const struct frame *head, void *arg, struct err *e);
+int pg_page_heads(struct evlog *s, uint64_t at_most, pg_head_fn *fn, void *arg, struct err *e);
 /* Returns the row that has this sequence, or -1. */
-ssize_t pg_page_find(const struct pg_page *p, uint64_t seq);
+ssize_t pg_page_find(const struct pg_query *rows, uint64_t seq);
 void pg_page_done(struct pg_page *p);
 
 /* ---- The other files. */

@@ -2,6 +2,9 @@
 #include "base/hash.h"
 #include "evlog/pg/pg_log.h"
 
+#define NARROW_ROWS       64 /* The limit in the text of the query for narrow ranges. */
+#define PLAN_EPOCH_EVENTS 1024
+
 static bool is_valid_name_length(struct span name)
 {
 	return name.len > 0 && name.len <= FRAME_NAME_MAX;
@@ -57,17 +60,73 @@ int pg_page_load_seqs(struct evlog *s, struct pg_page *p, const uint64_t *seqs, 
 	return pg_page_load(s, p, &q, e);
 }
 
+void pg_page_query_range(const struct evlog *s, struct pg_query *q, uint64_t first, uint64_t last)
+{
+	/*
+	 * For a follower's few new events, planning would cost more than the query.  The subqueries
+	 * hide the bounds, or the server would still plan each run.  A plan for a small table may
+	 * read all of it, so it is kept only until the log has grown by PLAN_EPOCH_EVENTS.
+	 */
+	static const char narrow[] = "select * from @s.frames where seq between (select $1::bigint)"
+				     " and (select $2::bigint) order by seq limit 64";
+	/* With both bounds in one condition, a planner without statistics sorts the whole range. */
+	static const char wide[] = "select * from (select * from @s.frames where seq >= $1"
+				   " order by seq limit $3) page where seq <= $2";
+	const bool is_narrow = last - first < NARROW_ROWS;
+
+	*q = (struct pg_query){.sql = is_narrow ? narrow : wide,
+	                       .may_prepare = is_narrow,
+	                       .plan_epoch = s->pg->durable / PLAN_EPOCH_EVENTS};
+	pg_add_seq(q, first);
+	pg_add_seq(q, last);
+	if (!is_narrow)
+		pg_add_seq(q, last - first < PG_PAGE_ROWS ? last - first + 1 : PG_PAGE_ROWS);
+}
+
 int pg_page_load_range(struct evlog *s, struct pg_page *p, uint64_t first, uint64_t last,
                        struct err *e)
 {
-	/* With both bounds in one condition, a planner without statistics sorts the whole range. */
-	struct pg_query q = {.sql = "select * from (select * from @s.frames where seq >= $1"
-	                            " order by seq limit $3) page where seq <= $2"};
+	struct pg_query q;
 
-	pg_add_seq(&q, first);
-	pg_add_seq(&q, last);
-	pg_add_seq(&q, last - first < PG_PAGE_ROWS ? last - first + 1 : PG_PAGE_ROWS);
+	pg_page_query_range(s, &q, first, last);
 	return pg_page_load(s, p, &q, e);
+}
+
+/* Each page continues below the last name of the previous page, with one probe for each stream. */
+int pg_page_heads(struct evlog *s, uint64_t at_most, pg_head_fn *fn, void *arg, struct err *e)
+{
+	struct pg_page page = {0};
+	int r;
+
+	do {
+		struct pg_query q = {
+		    .sql =
+			"with recursive head as ((select seq, version, stream from @s.log"
+			"  where $1::text is null or stream < $1 order by stream desc, version "
+			"desc limit 1)"
+			" union all select below.* from head, lateral (select seq, version, stream"
+			"  from @s.log where stream < head.stream"
+			"  order by stream desc, version desc limit 1) below)"
+			" select case when seq <= $2 then seq else (select seq from @s.log"
+			"  where stream = head.stream and seq + 0 <= $2 order by version desc "
+			"limit 1) end,"
+			" version, stream from head limit $3"};
+
+		pg_add_str(&q, pg_rows(&page.rows) > 0 ? pg_text(&page.rows, PG_PAGE_ROWS - 1, 2).p
+		                                       : NULL);
+		pg_add_seq(&q, at_most);
+		pg_add_int(&q, PG_PAGE_ROWS);
+		r = pg_page_load(s, &page, &q, e);
+		for (size_t row = 0; r == 0 && row < pg_rows(&page.rows); row++) {
+			const struct frame head = {.seq = (uint64_t)pg_int(&page.rows, row, 0),
+			                           .version = (uint32_t)pg_int(&page.rows, row, 1),
+			                           .stream = pg_text(&page.rows, row, 2)};
+
+			r = head.seq > 0 ? fn(&head, arg, e) : 0;
+		}
+	} while (r == 0 && pg_rows(&page.rows) == PG_PAGE_ROWS);
+	pg_page_done(&page);
+	return r;
 }
 
 int pg_page_get(struct evlog *s, struct pg_page *p, size_t row, struct frame *f, struct err *e)
@@ -86,13 +145,13 @@ int pg_page_get(struct evlog *s, struct pg_page *p, size_t row, struct frame *f,
 	return pg_rows(q) == 0 ? 0 : pg_get_frame(q, 0, f, e);
 }
 
-ssize_t pg_page_find(const struct pg_page *p, uint64_t seq)
+ssize_t pg_page_find(const struct pg_query *rows, uint64_t seq)
 {
-	size_t lo = 0, hi = pg_rows(&p->rows);
+	size_t lo = 0, hi = pg_rows(rows);
 
 	while (lo < hi) {
 		const size_t mid = lo + (hi - lo) / 2;
-		const uint64_t at = (uint64_t)pg_int(&p->rows, mid, PG_SEQ);
+		const uint64_t at = (uint64_t)pg_int(rows, mid, PG_SEQ);
 
 		if (at == seq)
 			return (ssize_t)mid;

@@ -2,15 +2,48 @@
  * pg_read: reads events from PostgreSQL.
  *
  * Callers first search for sequences and then get the events one by one.  To avoid a round trip for
- * each event, a search loads the first page of its result, and evlog_get() reads ahead.
+ * each event, a search loads the first page of its result, and evlog_get() reads ahead.  It also
+ * finds the events that a scan has just loaded.
  */
 #include <errno.h>
 #include <stdlib.h>
 
 #include "base/container_of.h"
 #include "evlog/pg/pg_log.h"
+#include "os/clock.h"
+#include "os/wait.h"
 
-#define SEQS_PAGE_ROWS 65536
+#define SEQS_PAGE_ROWS   8192
+/* evlog_get() reads further ahead while each sequence is at most this far from the previous. */
+#define NEAR_EVENTS      32
+#define KEPT_PAGES       8
+#define KEPT_PAGE_ROWS   64
+/* The limits for a page after which a scan requests a page in advance. */
+#define AHEAD_PAGE_BYTES (512u << 10)
+#define AHEAD_PAGE_MS    1000
+
+struct pg_scan {
+	struct scan common;
+	struct evlog *s;
+	struct pg_page page;
+	size_t row;      /* The next row of the page. */
+	uint64_t loaded; /* All events up to this sequence have been in a page. */
+	/*
+	 * The newest event up to `loaded`, or 0.  An asynchronous failover loses events and reuses
+	 * their sequences, so each page begins with this event, to check that it is still the same.
+	 */
+	uint64_t newest_seq;
+	int64_t newest_us;
+	/* The last small pages before `page`, for evlog_get(). */
+	struct pg_query kept[KEPT_PAGES];
+	size_t kept_count;
+	/* The query for the next page, if its last sequence next_last is not 0. */
+	struct pg_query next;
+	uint64_t next_last;
+	/* The bytes that the caller has read from the page, and the time until which it is fast. */
+	size_t page_bytes;
+	int64_t fast_until_ns;
+};
 
 /* ---- Single events. */
 
@@ -30,38 +63,56 @@ static int read_pg_ahead(struct evlog *s, uint64_t seq, struct err *e)
 {
 	struct pg_log *p = s->pg;
 	const size_t at = seqs_position(&p->wanted, seq);
-	const bool is_backward = seq < p->last_get;
+	const bool is_backward = seq < p->last_miss;
+	uint64_t first, before;
 
+	p->last_miss = seq;
 	if (at < p->wanted.len) {
-		const bool is_last = is_backward || at + 1 == p->wanted.len;
-		const size_t first = !is_last ? at : at < PG_PAGE_ROWS ? 0 : at + 1 - PG_PAGE_ROWS;
+		const bool is_last = seq < p->last_get || at + 1 == p->wanted.len;
 
+		first = !is_last ? at : at < PG_PAGE_ROWS ? 0 : at + 1 - PG_PAGE_ROWS;
 		return pg_page_load_seqs(s, &p->page, p->wanted.v + first, p->wanted.len - first,
 		                         e);
 	}
-	if (seq != p->last_get + 1 && seq + 1 != p->last_get)
+	if (seq > p->last_get + NEAR_EVENTS || seq + NEAR_EVENTS < p->last_get)
 		p->read_ahead = 0;
 	else if (p->read_ahead < PG_PAGE_ROWS / 4)
 		p->read_ahead = p->read_ahead * 4 + 3;
-	if (is_backward)
-		return pg_page_load_range(s, &p->page,
-		                          seq > p->read_ahead ? seq - p->read_ahead : 1, seq, e);
+	/* A small part of the page lies on the other side, for sequences that are out of order. */
+	before = is_backward ? p->read_ahead - p->read_ahead / 16 : p->read_ahead / 16;
+	first = seq > before ? seq - before : 1;
 	return pg_page_load_range(
-	    s, &p->page, seq, seq + p->read_ahead < p->durable ? seq + p->read_ahead : p->durable,
-	    e);
+	    s, &p->page, first,
+	    first + p->read_ahead < p->durable ? first + p->read_ahead : p->durable, e);
+}
+
+/* Returns 1 if the scan has the whole event in one of its pages, 0 if not, or -1 on error. */
+static int get_scanned_pg_event(const struct pg_scan *sc, uint64_t seq, struct frame *f,
+                                struct err *e)
+{
+	for (size_t i = 0; sc != NULL && i <= KEPT_PAGES; i++) {
+		const struct pg_query *rows = i < KEPT_PAGES ? &sc->kept[i] : &sc->page.rows;
+		const ssize_t row = pg_page_find(rows, seq);
+
+		if (row >= 0 && !pg_is_null(rows, (size_t)row, PG_DATA))
+			return pg_get_frame(rows, (size_t)row, f, e);
+	}
+	return 0;
 }
 
 static int get_pg_event(struct evlog *s, uint64_t seq, struct frame *f, struct err *e)
 {
 	struct pg_log *p = s->pg;
-	ssize_t row = pg_page_find(&p->page, seq);
+	ssize_t row = pg_page_find(&p->page.rows, seq);
+	const int found = row < 0 ? get_scanned_pg_event(p->scan, seq, f, e) : 0;
 
-	if (row < 0 && read_pg_ahead(s, seq, e) < 0)
-		return -1;
-	if (row < 0)
-		row = pg_page_find(&p->page, seq);
+	if (row < 0 && found == 0) {
+		if (read_pg_ahead(s, seq, e) < 0)
+			return -1;
+		row = pg_page_find(&p->page.rows, seq);
+	}
 	p->last_get = seq;
-	return row < 0 ? 0 : pg_page_get(s, &p->page, (size_t)row, f, e);
+	return row < 0 ? found : pg_page_get(s, &p->page, (size_t)row, f, e);
 }
 
 static int read_next_pg_frame(struct evlog *s, uint64_t *seq, uint64_t at_most, struct frame *f,
@@ -303,16 +354,18 @@ static int visit_pg_page(struct evlog *s, struct pg_page *page, head_fn *fn, voi
 	return r;
 }
 
+static int add_pg_head_seq(const struct frame *head, void *seqs, struct err *e)
+{
+	return seqs_add(seqs, head->seq, e);
+}
+
 static int visit_pg_heads(struct evlog *s, uint64_t at_most, head_fn *fn, void *arg, struct err *e)
 {
-	struct pg_query q = {.sql = "select seq from @s.heads($1) order by seq"};
 	struct pg_page page = {0};
 	struct seqs heads = {0};
-	int r;
+	int r = pg_page_heads(s, at_most, add_pg_head_seq, &heads, e);
 
-	pg_add_seq(&q, at_most);
-	r = pg_log_run(s, &q, e) < 0 ? -1 : add_pg_seqs(&heads, &q, 0, e);
-	pg_query_done(&q);
+	seqs_sort(&heads);
 	for (size_t at = 0; r == 0 && at < heads.len; at += PG_PAGE_ROWS)
 		r = pg_page_load_seqs(s, &page, heads.v + at, heads.len - at, e) < 0
 		        ? -1
@@ -322,47 +375,69 @@ static int visit_pg_heads(struct evlog *s, uint64_t at_most, head_fn *fn, void *
 	return r < 0 ? -1 : 0;
 }
 
+/* Selected streams with up to SEQS_PAGE_ROWS versions in all, or a single longer stream. */
+struct pg_stream_batch {
+	struct evlog *s;
+	const struct stream_selection *which;
+	struct buf names; /* Each name ends with a NUL. */
+	uint64_t versions;
+};
+
+/* Appends the selected sequences of the batch to `wanted`, and empties the batch. */
+static int flush_pg_stream_batch(struct pg_stream_batch *b, struct err *e)
+{
+	struct pg_query q = {
+	    .sql = "select e.* from unnest($1::text[]) n, lateral (select seq from @s.log"
+		   " where stream = n and version between $2 and $3"
+		   " and seq + 0 between $4 and $5 offset 0) e"};
+	int r = buf_ok(&b->names, e);
+
+	for (uint64_t from = 0; r == 0 && from < b->versions; from += SEQS_PAGE_ROWS) {
+		pg_add_array(&q, PG_TEXTS);
+		for (const char *name = NULL; span_next_name(buf_span(&b->names), &name);)
+			pg_push_text(&q, span_str(name));
+		pg_add_seq(&q, from);
+		pg_add_seq(&q, from + SEQS_PAGE_ROWS - 1);
+		pg_add_seq(&q, b->which->first);
+		pg_add_seq(&q, b->which->last);
+		r = pg_log_run(b->s, &q, e) < 0 ? -1 : add_pg_seqs(&b->s->pg->wanted, &q, 0, e);
+		pg_query_done(&q);
+	}
+	buf_clear(&b->names);
+	b->versions = 0;
+	return r;
+}
+
+static int add_selected_pg_stream(const struct frame *head, void *arg, struct err *e)
+{
+	struct pg_stream_batch *b = arg;
+
+	if (head->seq < b->which->first || !b->which->selects(head->stream, b->which->arg))
+		return 0;
+	if (b->versions + head->version >= SEQS_PAGE_ROWS && flush_pg_stream_batch(b, e) < 0)
+		return -1;
+	buf_add(&b->names, head->stream.p, head->stream.len + 1);
+	b->versions += head->version + UINT64_C(1);
+	return 0;
+}
+
 static int list_selected_pg_seqs(struct evlog *s, const struct stream_selection *which,
                                  struct seqs *seqs, struct err *e)
 {
-	struct pg_query names = {.sql = "select stream from @s.heads($1) where seq >= $2"};
-	struct pg_query q = {.sql = "select seq from @s.log where stream = any ($1::text[])"
-	                            " and seq + 0 between $2 and $3 order by seq + 0"};
+	struct pg_stream_batch b = {.s = s, .which = which};
 	struct seqs *wanted = &s->pg->wanted;
 	int r;
 
 	seqs->len = wanted->len = 0;
-	pg_add_seq(&names, which->last);
-	pg_add_seq(&names, which->first);
-	r = pg_log_run(s, &names, e);
-	pg_add_array(&q, PG_TEXTS);
-	for (size_t row = 0; row < pg_rows(&names); row++)
-		if (which->selects(pg_text(&names, row, 0), which->arg))
-			pg_push_text(&q, pg_text(&names, row, 0));
-	pg_query_done(&names);
-	pg_add_seq(&q, which->first);
-	pg_add_seq(&q, which->last);
-	if (r == 0)
-		r = pg_log_run(s, &q, e) < 0 ? -1 : add_pg_seqs(wanted, &q, 0, e);
-	pg_query_done(&q);
+	r = pg_page_heads(s, which->last, add_selected_pg_stream, &b, e) < 0
+	        ? -1
+	        : flush_pg_stream_batch(&b, e);
+	buf_done(&b.names);
+	seqs_sort(wanted);
 	return r < 0 || copy_seqs(seqs, wanted, e) < 0 ? -1 : 1;
 }
 
 /* ---- Scans. */
-
-struct pg_scan {
-	struct scan common;
-	struct evlog *s;
-	struct pg_page page;
-	size_t row;      /* The next row of the page. */
-	uint64_t loaded; /* All events up to this sequence have been in a page. */
-	/*
-	 * The newest event up to `loaded`, or 0.  An asynchronous failover loses events and reuses
-	 * their sequences, so each page begins with this event, to check that it is still the same.
-	 */
-	uint64_t newest_seq;
-	int64_t newest_us;
-};
 
 static void note_newest_scanned(struct pg_scan *sc)
 {
@@ -401,12 +476,66 @@ static int fail_lost_events(struct pg_scan *sc, struct err *e)
 	               (uintmax_t)sc->newest_seq);
 }
 
+static void drop_kept_scan_pages(struct pg_scan *sc)
+{
+	for (size_t i = 0; i < KEPT_PAGES; i++)
+		pg_query_done(&sc->kept[i]);
+}
+
+/* Runs the query sc->next, makes its rows the scan's page, and offers the pages to evlog_get(). */
+static int replace_scan_page(struct pg_scan *sc, struct err *e)
+{
+	struct pg_query *old = &sc->page.rows;
+
+	if (pg_log_run(sc->s, &sc->next, e) < 0)
+		return -1;
+	/* The handle forgets its scan when the server has lost events. */
+	if (sc->s->pg->scan != sc)
+		drop_kept_scan_pages(sc);
+	else if (pg_rows(old) <= KEPT_PAGE_ROWS)
+		old = &sc->kept[sc->kept_count++ % KEPT_PAGES];
+	pg_query_done(old);
+	*old = sc->page.rows;
+	sc->page.rows = sc->next;
+	sc->next = (struct pg_query){0};
+	sc->s->pg->scan = sc;
+	return 0;
+}
+
+static void choose_next_scan_page(struct pg_scan *sc, uint64_t last)
+{
+	pg_query_done(&sc->next);
+	pg_page_query_range(sc->s, &sc->next, sc->newest_seq > 0 ? sc->newest_seq : sc->loaded + 1,
+	                    last);
+	sc->next_last = last;
+}
+
+/*
+ * Lets the server read the next page while the caller reads this page.  A reply that does not fit
+ * into the socket's buffers keeps the server's snapshot open until we read it, so the previous page
+ * must have been small and quickly read.  A pager or a slow consumer thus holds no snapshot.
+ */
+static void request_next_scan_page(struct pg_scan *sc, uint64_t last)
+{
+	if (sc->loaded < last && sc->page_bytes <= AHEAD_PAGE_BYTES &&
+	    clock_mono_ns() < sc->fast_until_ns) {
+		choose_next_scan_page(sc, last);
+		pg_send_ahead(sc->s->pg->client, &sc->next);
+	}
+	sc->page_bytes = 0;
+	sc->fast_until_ns = sc->loaded < last ? wait_deadline_ms(AHEAD_PAGE_MS) : 0;
+}
+
 static int load_next_scan_page(struct pg_scan *sc, uint64_t last, struct err *e)
 {
 	const struct pg_query *rows = &sc->page.rows;
-	const uint64_t first = sc->newest_seq > 0 ? sc->newest_seq : sc->loaded + 1;
+	uint64_t page_last;
 
-	if (pg_page_load_range(sc->s, &sc->page, first, last, e) < 0)
+	if (sc->next_last == 0)
+		choose_next_scan_page(sc, last);
+	page_last = sc->next_last;
+	sc->next_last = 0;
+	if (replace_scan_page(sc, e) < 0)
 		return -1;
 	/* If the event is missing, compaction has removed it. */
 	if (pg_rows(rows) > 0 && (uint64_t)pg_int(rows, 0, PG_SEQ) == sc->newest_seq &&
@@ -418,7 +547,8 @@ static int load_next_scan_page(struct pg_scan *sc, uint64_t last, struct err *e)
 		if ((uint64_t)pg_int(rows, sc->row, PG_SEQ) > sc->loaded)
 			break;
 	note_newest_scanned(sc);
-	sc->loaded = pg_rows(rows) < PG_PAGE_ROWS ? last : sc->newest_seq;
+	sc->loaded = pg_rows(rows) < PG_PAGE_ROWS ? page_last : sc->newest_seq;
+	request_next_scan_page(sc, last);
 	return 0;
 }
 
@@ -440,6 +570,7 @@ static enum scan_result read_pg_scan(struct scan *base, uint64_t last, struct fr
 				return SCAN_END;
 			r = pg_page_get(sc->s, &sc->page, sc->row, f, e);
 			sc->row += r >= 0;
+			sc->page_bytes += r > 0 ? f->len : 0;
 		} else if (sc->loaded >= last) {
 			return SCAN_END;
 		} else {
@@ -453,6 +584,10 @@ static void free_pg_scan(struct scan *base)
 {
 	struct pg_scan *sc = container_of(base, struct pg_scan, common);
 
+	if (sc->s->pg->scan == sc)
+		sc->s->pg->scan = NULL;
+	drop_kept_scan_pages(sc);
+	pg_query_done(&sc->next);
 	pg_page_done(&sc->page);
 	free(sc);
 }

@@ -176,7 +176,7 @@ static int remove_pg_events(struct compact_plan *p, bool dry_run, struct compact
 		pg_query_done(&q);
 	}
 	/* The cached page may have removed events, which masking would take for kept events. */
-	pg_page_done(&p->s->pg->page);
+	pg_log_drop_cache(p->s);
 	return r;
 }
 
@@ -211,7 +211,7 @@ static int mask_pg_records(struct compact_plan *p, struct err *e)
 	for (size_t i = 0; r == 0 && i < p->masked.len; i++)
 		r = mask_pg_record(p->s, p->masked.v[i], &data, e);
 	buf_done(&data);
-	pg_page_done(&p->s->pg->page);
+	pg_log_drop_cache(p->s);
 	return r;
 }
 

@@ -46,7 +46,6 @@
 	ROW(ntuples)                 \
 	ROW(cmdTuples)               \
 	ROW(getvalue)                \
-	ROW(getlength)               \
 	ROW(getisnull)               \
 	ROW(getssl)                  \
 	ROW(clear)

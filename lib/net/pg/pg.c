@@ -15,7 +15,7 @@
 
 #define SCHEMA_NAME_MAX 63
 #define STOP_CHECK_MS   100
-#define LAST_REPLY_MS   1000 /* How long to wait for the reply to a notification. */
+#define LAST_REPLY_MS   1000 /* How long to wait for a reply that no caller needs yet. */
 
 /*
  * ---- Preparing the queries that a connection repeats
@@ -64,13 +64,19 @@ static struct pg_statement *find_pg_statement(struct pg *pg)
 static int prepare_pg_statement(struct pg *pg, struct pg_statement *s, struct pg_waiting w,
                                 struct err *e)
 {
+	char deallocate[sizeof("deallocate ") + sizeof(s->name)];
 	struct pg_query q = {0};
 	int r = pg_is_direct(pg, w, e);
 
 	if (r <= 0)
 		return r;
-	r = pg_await_own_request(pg, pg->lib.sendPrepare(pg->conn, s->name, pg->sql.data, 0, NULL),
-	                         &q, w, e);
+	snprintf(deallocate, sizeof(deallocate), "deallocate %s", s->name);
+	r = s->is_prepared
+	        ? pg_await_own_request(pg, pg->lib.sendQuery(pg->conn, deallocate), &q, w, e)
+	        : 0;
+	if (r == 0)
+		r = pg_await_own_request(
+		    pg, pg->lib.sendPrepare(pg->conn, s->name, pg->sql.data, 0, NULL), &q, w, e);
 	s->is_prepared = r == 0;
 	/* If the server rejects the text, running it unprepared reports that in the usual way. */
 	if (q.sqlstate[0] != '\0' && pg->lib.status(pg->conn) == CONNECTION_OK)
@@ -83,17 +89,22 @@ static int prepare_pg_statement(struct pg *pg, struct pg_statement *s, struct pg
  * Sets *ret to the prepared statement for the text in pg->sql, or to NULL if the query is not
  * prepared.
  */
-static int pg_choose_statement(struct pg *pg, struct pg_waiting w, struct pg_statement **ret,
-                               struct err *e)
+static int pg_choose_statement(struct pg *pg, uint64_t plan_epoch, struct pg_waiting w,
+                               struct pg_statement **ret, struct err *e)
 {
 	struct pg_statement *s = find_pg_statement(pg);
+	bool is_due;
 
 	*ret = NULL;
 	if (s == NULL)
 		return 0;
-	if (s->runs <= RUNS_BEFORE_PREPARING && s->runs++ == RUNS_BEFORE_PREPARING &&
-	    prepare_pg_statement(pg, s, w, e) < 0)
+	if (s->is_prepared)
+		is_due = s->plan_epoch != plan_epoch;
+	else
+		is_due = s->runs <= RUNS_BEFORE_PREPARING && s->runs++ == RUNS_BEFORE_PREPARING;
+	if (is_due && prepare_pg_statement(pg, s, w, e) < 0)
 		return -1;
+	s->plan_epoch = plan_epoch;
 	if (s->is_prepared)
 		*ret = s;
 	return 0;
@@ -170,8 +181,9 @@ void pg_free(struct pg *pg)
 	if (pg == NULL)
 		return;
 	/* A pooler drops its connection to the server if a client leaves during a query. */
-	pg_drop_unread_reply(pg, wait_deadline_ms(LAST_REPLY_MS));
+	pg_read_pending_reply(pg, wait_deadline_ms(LAST_REPLY_MS));
 	pg_disconnect(pg);
+	pg_query_done(&pg->ahead);
 	url_done(&pg->url);
 	buf_done(&pg->url_text);
 	buf_done(&pg->sql);
@@ -382,18 +394,18 @@ int pg_check_writable(struct pg *pg, struct pg_waiting w, struct err *e)
 	return r;
 }
 
-void pg_drop_unread_reply(struct pg *pg, int64_t deadline_ns)
+void pg_read_pending_reply(struct pg *pg, int64_t deadline_ns)
 {
-	struct pg_query q = {.lib = &pg->lib};
 	struct err ignored;
 
 	if (!pg_is_connected(pg) || !pg->has_unread_reply)
 		return;
 	pg->has_unread_reply = false;
-	if (receive_pg_results(pg, &q, (struct pg_waiting){clock_mono_ns(), deadline_ns},
-	                       &ignored) < 0)
-		pg_disconnect(pg);
-	pg_query_done(&q);
+	if (receive_pg_results(pg, &pg->ahead, (struct pg_waiting){clock_mono_ns(), deadline_ns},
+	                       &ignored) == 0)
+		return;
+	pg_query_done(&pg->ahead);
+	pg_disconnect(pg);
 }
 
 /*
@@ -419,7 +431,7 @@ static int ensure_pg_connection(struct pg *pg, int64_t deadline_ns, struct err *
 {
 	PGTransactionStatusType transaction;
 
-	pg_drop_unread_reply(pg, deadline_ns);
+	pg_read_pending_reply(pg, deadline_ns);
 	if (!pg_is_connected(pg))
 		return pg_connect(pg, deadline_ns, e);
 	transaction = pg->lib.transactionStatus(pg->conn);
@@ -449,7 +461,7 @@ static int run_pg_text(struct pg *pg, struct pg_query *q, struct pg_statement **
 	pg->has_warning = false;
 	*ret_prepared = NULL;
 	if (ensure_pg_connection(pg, w.deadline_ns, e) < 0 ||
-	    (q->may_prepare && pg_choose_statement(pg, w, ret_prepared, e) < 0) ||
+	    (q->may_prepare && pg_choose_statement(pg, q->plan_epoch, w, ret_prepared, e) < 0) ||
 	    send_pg_query(pg, q, *ret_prepared, w, e) < 0 || receive_pg_results(pg, q, w, e) < 0) {
 		explain_broken_connection(pg, q, e);
 		pg_disconnect(pg);
@@ -465,11 +477,45 @@ static int run_pg_text(struct pg *pg, struct pg_query *q, struct pg_statement **
 	return -1;
 }
 
+void pg_send_ahead(struct pg *pg, struct pg_query *q)
+{
+	const int64_t deadline_ns = wait_deadline_ms(LAST_REPLY_MS);
+	struct err ignored;
+
+	pg_read_pending_reply(pg, deadline_ns);
+	put_sql_with_schema(pg, q);
+	if (!pg_is_connected(pg) || pg->sql.failed || q->bytes.failed)
+		return;
+	pg_query_done(&pg->ahead);
+	pg->ahead.lib = &pg->lib;
+	pg->ahead.ticket = q->ticket = ++pg->tickets;
+	pg->has_unread_reply = true;
+	if (send_pg_query(pg, q, NULL, begin_pg_waiting(deadline_ns), &ignored) < 0)
+		pg_disconnect(pg);
+}
+
+/* Returns true if pg_send_ahead() has sent this query, and its rows have arrived. */
+static bool take_pending_reply(struct pg *pg, struct pg_query *q)
+{
+	if (q->ticket == 0 || q->ticket != pg->ahead.ticket)
+		return false;
+	q->ticket = 0;
+	pg_read_pending_reply(pg, begin_pg_waiting(q->deadline_ns).deadline_ns);
+	if (pg->ahead.result == NULL || has_error_result(pg, &pg->ahead))
+		return false;
+	pg->lib.clear(q->result);
+	q->result = pg->ahead.result;
+	pg->ahead.result = NULL;
+	return true;
+}
+
 int pg_run(struct pg *pg, struct pg_query *q, struct err *e)
 {
 	struct pg_statement *prepared;
 
 	q->lib = &pg->lib;
+	if (take_pending_reply(pg, q))
+		return 0;
 	put_sql_with_schema(pg, q);
 	if (buf_ok(&pg->sql, e) < 0 || buf_ok(&q->bytes, e) < 0)
 		return -1;
@@ -521,7 +567,7 @@ bool pg_wait(struct pg *pg, const char *topic, int64_t deadline_ns)
 {
 	struct err ignored;
 
-	pg_drop_unread_reply(pg, wait_deadline_ms(LAST_REPLY_MS));
+	pg_read_pending_reply(pg, wait_deadline_ms(LAST_REPLY_MS));
 	if (!pg_is_connected(pg) || !pg->is_listening) {
 		(void)wait_ready(NULL, 0, deadline_ns, &ignored);
 		return false;
@@ -540,18 +586,10 @@ bool pg_wait(struct pg *pg, const char *topic, int64_t deadline_ns)
 
 void pg_notify(struct pg *pg, const char *topic)
 {
-	const int64_t deadline_ns = wait_deadline_ms(LAST_REPLY_MS);
 	struct pg_query q = {.sql = "select pg_notify($1, $2)"};
-	struct err ignored;
 
-	pg_drop_unread_reply(pg, deadline_ns);
 	pg_add_str(&q, pg->schema);
 	pg_add_str(&q, topic);
-	put_sql_with_schema(pg, &q);
-	if (pg_is_connected(pg) && !pg->sql.failed && !q.bytes.failed) {
-		pg->has_unread_reply = true;
-		if (send_pg_query(pg, &q, NULL, begin_pg_waiting(deadline_ns), &ignored) < 0)
-			pg_disconnect(pg);
-	}
+	pg_send_ahead(pg, &q);
 	pg_query_done(&q);
 }

@@ -79,9 +79,10 @@ struct pg_query {
 	/*
 	 * A direct connection prepares this query if it is repeated.  Set this only for a single
 	 * call outside a transaction, because a cached plan for a table may date from when it was
-	 * empty.
+	 * empty.  A query of a table can limit that age: it is prepared again when plan_epoch changes.
 	 */
 	bool may_prepare;
+	uint64_t plan_epoch;
 	/* These two are set by pg_run(). */
 	char sqlstate[6]; /* The code of the server's error, or "". */
 	bool has_warning; /* The server has sent a WARNING, as after a cancelled commit. */
@@ -90,6 +91,7 @@ struct pg_query {
 	uint32_t at[PG_PARAMS_MAX];
 	unsigned char form[PG_PARAMS_MAX];
 	size_t count;
+	uint64_t ticket; /* The number that pg_send_ahead() has given to the request, or 0. */
 	const struct libpq *lib;
 	struct pg_result *result;
 };
@@ -110,6 +112,13 @@ void pg_push_int(struct pg_query *q, int64_t n);
  * never cancelled: after a timeout the connection is closed, and the server may still finish it.
  */
 int pg_run(struct pg *pg, struct pg_query *q, struct err *e);
+
+/*
+ * Sends a query that only reads, so that the server works while the caller does.  The next pg_run()
+ * of this query takes the reply, or runs the query again if anything has gone wrong.  Other queries
+ * may run in between, and the caller may also free the query without running it.
+ */
+void pg_send_ahead(struct pg *pg, struct pg_query *q);
 
 /* Frees the parameters and the result.  The struct can then take new parameters. */
 void pg_query_done(struct pg_query *q);

@@ -15,6 +15,7 @@ enum pg_route { PG_ROUTE_UNKNOWN, PG_ROUTE_DIRECT, PG_ROUTE_POOLED };
 struct pg_statement {
 	uint64_t hash; /* The hash of its text. */
 	unsigned runs;
+	uint64_t plan_epoch;
 	bool is_prepared;
 	char name[32];
 };
@@ -32,6 +33,9 @@ struct pg {
 	struct buf sql;    /* The text of the current query, with the name of the schema. */
 	size_t first_host; /* The host to try first, which is the host that worked last. */
 	bool has_logged_in;
+	/* The ticket of the last pg_send_ahead(), and its reply once that has been read. */
+	struct pg_query ahead;
+	uint64_t tickets; /* The number of such requests so far. */
 
 	/* The remaining members describe the current connection. */
 	PGconn *conn; /* NULL if there is no connection. */
@@ -41,7 +45,7 @@ struct pg {
 	struct pg_statement statements[PG_STATEMENTS_MAX];
 	size_t statement_count;
 	bool is_listening;
-	bool has_unread_reply; /* The reply to pg_notify() has not been read yet. */
+	bool has_unread_reply; /* The reply to pg_send_ahead() has not been read yet. */
 	bool has_warning;
 };
 
@@ -67,8 +71,8 @@ int pg_await_own_request(struct pg *pg, int was_sent, struct pg_query *reply, st
 /* Queries whether a new connection accepts writes.  Fails with EAGAIN if it is read-only. */
 int pg_check_writable(struct pg *pg, struct pg_waiting w, struct err *e);
 
-/* Reads and drops the reply to pg_notify().  If that fails, the connection is closed. */
-void pg_drop_unread_reply(struct pg *pg, int64_t deadline_ns);
+/* Reads the reply to pg_send_ahead() into pg->ahead.  If that fails, the connection is closed. */
+void pg_read_pending_reply(struct pg *pg, int64_t deadline_ns);
 
 /* Returns the code of struct err for an error of the server. */
 int pg_code_of_error(const char *sqlstate, const char *message);

@@ -91,6 +91,7 @@ void pg_query_done(struct pg_query *q)
 		q->lib->clear(q->result);
 	q->result = NULL;
 	q->count = 0;
+	q->ticket = 0;
 	buf_done(&q->bytes);
 }
 
@@ -105,23 +106,32 @@ uint64_t pg_changed_rows(const struct pg_query *q)
 }
 
 /* A server may send fewer rows or columns than expected, which read as nulls. */
-struct span pg_text(const struct pg_query *q, size_t row, int column)
+static const char *get_pg_value(const struct pg_query *q, size_t row, int column)
 {
 	const char *value = row < pg_rows(q) ? q->lib->getvalue(q->result, (int)row, column) : NULL;
 
-	if (value == NULL)
-		return span_str("");
-	return (struct span){value, (size_t)q->lib->getlength(q->result, (int)row, column)};
+	return value != NULL ? value : "";
 }
 
+struct span pg_text(const struct pg_query *q, size_t row, int column)
+{
+	return span_str(get_pg_value(q, row, column));
+}
+
+/* With strtoll(), the numbers took a fifth of the time of reading events. */
 int64_t pg_int(const struct pg_query *q, size_t row, int column)
 {
-	return strtoll(pg_text(q, row, column).p, NULL, 10);
+	const char *text = get_pg_value(q, row, column);
+	uint64_t n = 0;
+
+	for (const char *p = text + (*text == '-'); *p >= '0' && *p <= '9'; p++)
+		n = n * 10 + (uint64_t)(*p - '0');
+	return (int64_t)(*text == '-' ? 0 - n : n);
 }
 
 bool pg_bool(const struct pg_query *q, size_t row, int column)
 {
-	return pg_text(q, row, column).p[0] == 't';
+	return get_pg_value(q, row, column)[0] == 't';
 }
 
 bool pg_is_null(const struct pg_query *q, size_t row, int column)
