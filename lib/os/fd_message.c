@@ -6,6 +6,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "os/wait.h"
+
+#define PACKET_BYTES 32768u
+
 union fd_control {
 	struct cmsghdr header;
 	char bytes[CMSG_SPACE(FD_MESSAGE_FDS_MAX * sizeof(int))];
@@ -56,4 +60,36 @@ bool fd_message_receive(int socket, struct fd_message *m)
 	while (m->fd_count > 0)
 		close(m->fds[--m->fd_count]);
 	return false;
+}
+
+/* Each packet begins with a byte that says whether another packet follows. */
+int fd_message_send_bytes(int socket, struct span bytes)
+{
+	char packet[1 + PACKET_BYTES];
+
+	do {
+		const size_t len = bytes.len < PACKET_BYTES ? bytes.len : PACKET_BYTES;
+
+		if (len > 0)
+			memcpy(packet + 1, span_take(&bytes, len).p, len);
+		packet[0] = (char)(bytes.len > 0);
+		if (fd_message_send(socket, &(struct fd_message){.data = packet, .len = 1 + len}) < 0)
+			return -1;
+	} while (bytes.len > 0);
+	return 0;
+}
+
+bool fd_message_receive_bytes(int socket, struct buf *ret)
+{
+	char packet[1 + PACKET_BYTES];
+
+	buf_clear(ret);
+	do {
+		const ssize_t got = wait_read(socket, packet, sizeof(packet));
+
+		if (got <= 0)
+			return false;
+		buf_add(ret, packet + 1, (size_t)got - 1);
+	} while (packet[0] != 0);
+	return !ret->failed;
 }

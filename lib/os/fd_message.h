@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/buf.h"
+
 #define FD_MESSAGE_FDS_MAX 16
 
 struct fd_message {
@@ -25,5 +27,9 @@ int fd_message_send(int socket, const struct fd_message *m);
  * the end of the input, on error, or if the packet or its list of descriptors is incomplete.
  */
 bool fd_message_receive(int socket, struct fd_message *m);
+
+/* These functions transfer bytes of any length as a series of packets.  Errors are as above. */
+int fd_message_send_bytes(int socket, struct span bytes);
+bool fd_message_receive_bytes(int socket, struct buf *ret);
 
 #endif

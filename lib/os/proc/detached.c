@@ -1,5 +1,6 @@
 #include "os/proc/detached.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -87,13 +88,15 @@ int detached_fork(struct detached *t, const struct detached_spec *spec, struct e
 int detached_fork_with_socket(struct detached *t, struct detached_spec spec, int *theirs,
                               struct err *e)
 {
-	int pair[2];
+	int pair[2], keep[DETACHED_KEEP_MAX + 1];
 
+	assert(spec.keep_count <= DETACHED_KEEP_MAX);
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
 		return err_sys(e, "create a socket pair");
-	*theirs = pair[1];
-	spec.keep = theirs;
-	spec.keep_count = 1;
+	for (size_t i = 0; i < spec.keep_count; i++)
+		keep[i] = spec.keep[i];
+	keep[spec.keep_count++] = *theirs = pair[1];
+	spec.keep = keep;
 	if (detached_fork(t, &spec, e) < 0)
 		file_close_and_clear(&pair[0]);
 	close(pair[1]);

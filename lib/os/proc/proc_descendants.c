@@ -140,7 +140,7 @@ static bool has_watchdog(pid_t parent)
  * Returns true if the process group is the command of a nested wrapper, which will forward the
  * signal itself.  This avoids a second signal, which makes many programs skip their cleanup.  A
  * wrapper is recognized because it has a watchdog and, unlike the parent of a worker, blocks WINCH
- * in order to forward it.
+ * in order to forward it.  The supervisor of a job counts without a watchdog (proc_standby.h).
  */
 static bool is_forwarded_to(const struct proc_descendants *r, pid_t group, int signal)
 {
@@ -156,7 +156,8 @@ static bool is_forwarded_to(const struct proc_descendants *r, pid_t group, int s
 	proc_stat_read(name, stat);
 	return (proc_stat_number(stat, PROC_STAT_BLOCKED) & forwarded) == forwarded &&
 	       r->mark != NULL && is_marked(name, r->mark) && kill(wrapper, 0) == 0 &&
-	       (!r->is_one_session || getsid(wrapper) == r->session) && has_watchdog(wrapper);
+	       (!r->is_one_session || getsid(wrapper) == r->session) &&
+	       (strstr(stat, " (shoal-step) ") != NULL || has_watchdog(wrapper));
 }
 
 /* ---- Signalling. */

@@ -17,6 +17,7 @@
 #include "os/linux.h"
 #include "os/proc/proc_descendants.h"
 #include "os/proc/proc_group.h"
+#include "os/proc/proc_standby.h"
 #include "os/wait.h"
 
 /* How often to check whether the command has ended. */
@@ -30,14 +31,6 @@
  * struct watchdog_reuse.
  */
 enum { READY, COMMAND, ATTACHED, TIME_LIMIT, GOODBYE, RELEASE, DETACH };
-
-/* Prepares a spare watchdog for the next command.  It comes with the descriptors to hold. */
-struct watchdog_reuse {
-	int kill_after_ms;
-	int pipe_count; /* The first descriptors are the output pipes. */
-	bool has_lease; /* The last descriptor is the lease_fd. */
-	char mark[PROC_MARK_MAX + 1];
-};
 
 struct watchdog_message {
 	int type;
@@ -195,10 +188,12 @@ static int arm_watchdog_timer(int *timer, int64_t at_ns, struct err *e)
 	return *timer < 0 ? -1 : wait_set_timer(*timer, at_ns, e);
 }
 
-/* Returns only after the message RELEASE. */
-static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, pid_t session)
+/* Returns only after the message RELEASE.  `command` is 0 unless its pid was received earlier. */
+static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, pid_t session,
+                          pid_t command)
 {
-	struct proc_descendants r = {.own_group = spec->own_group,
+	struct proc_descendants r = {.pid = command,
+	                             .own_group = spec->own_group,
 	                             .mark = spec->mark,
 	                             .is_one_session = spec->spares_daemons,
 	                             .session = session};
@@ -212,8 +207,11 @@ static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, p
 	struct err e;
 
 	for (;;) {
-		const int ready = wait_ready(fds, 3, reopen_ns, &e);
+		int ready;
 
+		if (r.pid != 0 && spec->lease_fd != 0)
+			fds[2].fd = spec->lease_fd;
+		ready = wait_ready(fds, 3, reopen_ns, &e);
 		if (ready < 0)
 			_exit(1);
 		if (reopen_ns != WAIT_FOREVER &&
@@ -242,14 +240,27 @@ static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, p
 			return;
 		if (w.type == COMMAND || w.type == ATTACHED)
 			record_watched_command(&r, &w);
-		if (r.pid != 0 && spec->lease_fd != 0)
-			fds[2].fd = spec->lease_fd;
 		if (w.stop_ns == 0)
 			continue;
 		kill_ns = w.kill_ns;
 		if (arm_watchdog_timer(&fds[1].fd, w.stop_ns, &e) < 0)
 			_exit(1);
 	}
+}
+
+/* Returns the spec for a command of a spare watchdog.  It borrows from both arguments. */
+static struct proc_spec make_reused_spec(const struct watchdog_reuse *next, struct fd_message *m)
+{
+	const int lease_fd = next->has_lease ? m->fds[m->fd_count - 1] : 0;
+	const int other_fd = (size_t)next->pipe_count < m->fd_count ? m->fds[next->pipe_count] : 0;
+
+	m->fds[next->pipe_count] = 0;
+	return (struct proc_spec){.own_group = true,
+	                          .kill_after_ms = next->kill_after_ms,
+	                          .mark = next->mark[0] != '\0' ? next->mark : NULL,
+	                          .watchdog_fd = other_fd,
+	                          .lease_fd = lease_fd,
+	                          .output_pipes = m->fds};
 }
 
 /* Releases the descriptors of each command that has ended, and then watches the next command. */
@@ -259,19 +270,13 @@ static _Noreturn void watch_further_commands(struct cgroup *cgroup, pid_t sessio
 	struct fd_message m = {.data = &next, .len = sizeof(next)};
 
 	for (;;) {
-		int lease_fd;
+		struct proc_spec spec;
 
 		linux_close_from(1);
 		if (!fd_message_receive(0, &m))
 			_exit(0);
-		lease_fd = next.has_lease ? m.fds[m.fd_count - 1] : 0;
-		m.fds[next.pipe_count] = 0;
-		watch_command(&(struct proc_spec){.own_group = true,
-		                                  .kill_after_ms = next.kill_after_ms,
-		                                  .mark = next.mark[0] != '\0' ? next.mark : NULL,
-		                                  .lease_fd = lease_fd,
-		                                  .output_pipes = m.fds},
-		              cgroup, session);
+		spec = make_reused_spec(&next, &m);
+		watch_command(&spec, cgroup, session, 0);
 	}
 }
 
@@ -315,13 +320,12 @@ static void close_others(const struct proc_spec *spec)
 }
 
 /*
- * Runs the watchdog process.  It closes all descriptors that it does not need, so that no reader of
- * a pipe waits for it, and leaves the wrapper's process group and session, so that it is not
- * signalled together with the wrapper.
+ * Closes all descriptors that a watchdog does not need, so that no reader of a pipe waits for it,
+ * and leaves the wrapper's process group and session, so that it is not signalled together with the
+ * wrapper.
  */
-static _Noreturn void run_watchdog(int fd, struct proc *p, const struct proc_spec *spec)
+static void become_watchdog(int fd, const struct proc_spec *spec)
 {
-	const pid_t session = getsid(0);
 	sigset_t all;
 
 	sigfillset(&all);
@@ -331,10 +335,103 @@ static _Noreturn void run_watchdog(int fd, struct proc *p, const struct proc_spe
 	if (dup2(fd, 0) < 0 || chdir("/") < 0)
 		_exit(1);
 	close_others(spec);
+}
+
+static _Noreturn void run_watchdog(int fd, struct proc *p, const struct proc_spec *spec)
+{
+	const pid_t session = getsid(0);
+
+	become_watchdog(fd, spec);
 	if (!p->own_group)
 		send_message(0, (struct watchdog_message){.type = READY});
-	watch_command(spec, &p->cgroup, session);
+	watch_command(spec, &p->cgroup, session, 0);
 	watch_further_commands(&p->cgroup, session);
+}
+
+/* ---- A parent that stands in for the watchdog. */
+
+int proc_standby_open(struct proc_standby *s, struct proc_spare_watchdog *ret, struct err *e)
+{
+	int pair[2];
+
+	*s = (struct proc_standby){.socket = -1};
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
+		return err_sys(e, "create a socket pair");
+	s->socket = pair[0];
+	*ret = (struct proc_spare_watchdog){getpid(), pair[1]};
+	return 0;
+}
+
+static void forget_standby_command(struct proc_standby *s)
+{
+	while (s->held.fd_count > 0)
+		close(s->held.fds[--s->held.fd_count]);
+	s->is_prepared = false;
+	s->command = 0;
+}
+
+void proc_standby_close(struct proc_standby *s)
+{
+	forget_standby_command(s);
+	file_close_and_clear(&s->socket);
+}
+
+void proc_standby_read(struct proc_standby *s)
+{
+	struct watchdog_message w;
+	struct err ignored;
+
+	s->held.data = &s->next;
+	s->held.len = sizeof(s->next);
+	while (s->socket >= 0) {
+		if (!s->is_prepared && (wait_readable(s->socket, 0, &ignored) <= 0 ||
+		                        !fd_message_receive(s->socket, &s->held)))
+			return;
+		s->is_prepared = true;
+		if (recv(s->socket, &w, sizeof(w), MSG_DONTWAIT) != (ssize_t)sizeof(w))
+			return;
+		if (w.type == COMMAND)
+			s->command = w.pid;
+		if (w.type == RELEASE || w.type == GOODBYE)
+			forget_standby_command(s);
+	}
+}
+
+static _Noreturn void run_woken_watchdog(struct proc_standby *s)
+{
+	const struct proc_spec spec = make_reused_spec(&s->next, &s->held);
+	struct cgroup cgroup = CGROUP_NONE;
+
+	become_watchdog(s->socket, s->is_prepared ? &spec : &(struct proc_spec){0});
+	if (s->is_prepared)
+		watch_command(&spec, &cgroup, 0, s->command);
+	watch_further_commands(&cgroup, 0);
+}
+
+/* A second fork passes the watchdog to init, because it may outlive our interest in it. */
+void proc_standby_wake(struct proc_standby *s)
+{
+	int status = 1;
+	pid_t pid;
+
+	if (s->socket < 0)
+		return;
+	proc_standby_read(s);
+	if (!s->is_prepared)
+		s->next = (struct watchdog_reuse){0};
+	pid = fork();
+	if (pid == 0) {
+		pid = fork();
+		if (pid == 0)
+			run_woken_watchdog(s);
+		_exit(pid < 0);
+	}
+	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		;
+	/* A command must not go on unwatched because the processes have run out. */
+	if (status != 0 && s->command > 0)
+		kill(-s->command, SIGKILL);
+	proc_standby_close(s);
 }
 
 /* ---- The wrapper's side. */
