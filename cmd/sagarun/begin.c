@@ -96,7 +96,7 @@ static void print_shell_variables(struct saga_script *s, bool has_store_option)
 	if (saga_store_open_private(&s->store, true, &e) < 0)
 		tool_fail(&e);
 	buf_printf(&pair, "SAGA_ID=%s%c", s->id, '\0');
-	if (has_store_option || !evlog_is_remote(s->store.log))
+	if (has_store_option || evlog_dir_path(s->store.log) != NULL)
 		buf_printf(&pair, "SAGARUN_STORE=%s%c", evlog_path(s->store.log), '\0');
 	buf_printf(&pair, "saga_dir_=%s%c" SCRIPT_TRUSTS "%s%c", s->store.private_path.data, '\0',
 	           s->trusts ? "=yes" : "", '\0');

@@ -143,8 +143,7 @@ static const char *name_step_command(char ret[WHERE_SIZE], const struct saga_ste
 void warn_of_shell_mistakes(const struct saga_store *store, const struct saga_def *d,
                             const char *verb)
 {
-	const struct warning_store warned = {
-	    evlog_is_remote(store->log) ? NULL : evlog_path(store->log), evlog_uuid(store->log)};
+	const struct warning_store warned = {evlog_dir_path(store->log), evlog_uuid(store->log)};
 	bool is_seen[SHELL_TEXT_LINE + 1] = {[SHELL_TEXT_FINE] = true};
 	char where[WHERE_SIZE], subject[3 * WHERE_SIZE], text[TOOL_LINE_MAX];
 

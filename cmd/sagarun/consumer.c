@@ -161,7 +161,7 @@ static bool is_cursor_new(struct evlog *events, const char *store, const char *c
 	struct err ignored;
 	struct stat st;
 
-	if (events != NULL && evlog_is_remote(events))
+	if (events != NULL && evlog_dir_path(events) == NULL)
 		return cursor_parse_id(cursor, name, &id, &ignored) < 0 ||
 		       cursor_read(events, &id, &state, &ignored) <= 0;
 	snprintf(path, sizeof(path), "%s/cursors/%s", store, cursor);

@@ -359,8 +359,9 @@ static void open_job_journal(struct run_job *job)
 		tool_fail(&e);
 	trust_restrict_journal(&job->store, &job->journal, job->trusts);
 	if (job->worker != NULL && job->file != NULL &&
-	    (evlog_is_remote(job->store.log) || (job->journal.sign != NULL && !job->trusts &&
-	                                         !trust_is_own_saga(&job->store, job->id))))
+	    (saga_store_writers(&job->store)->scope == WRITERS_DATABASE ||
+	     (job->journal.sign != NULL && !job->trusts &&
+	      !trust_is_own_saga(&job->store, job->id))))
 		read_inner_saga_of_any_host(job);
 	if (journal_read(&job->journal, &e) < 0)
 		tool_fail(&e);

@@ -1,4 +1,5 @@
 /* runner: sets up the runner of a saga, reports its progress, and runs its hooks. */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -359,6 +360,16 @@ void runner_open(struct runner *r, struct saga_store *p, int interrupt_signal)
 	}
 }
 
+/* If the worker has exited or has ended the wait for a server, it needs no message. */
+void runner_fail(const struct runner *r, const struct err *e)
+{
+	if (r->worker_fd != 0 && (e->code == ECANCELED || e->code == EINTR))
+		tool_exit(TOOL_OK);
+	if (r->worker_fd != 0 && e->code == EVLOG_LEASE_LOST)
+		tool_die(RUNNER_LOST_LEASES, e);
+	tool_fail(e);
+}
+
 /* Like the processes of an interrupted step, its jobs have to end before its undo. */
 static bool has_running_parts(const struct saga_journal *j)
 {
@@ -378,15 +389,17 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	                                  .context = task.context,
 	                                  .listener = &refusal_listener,
 	                                  .input = task.input,
-	                                  .reuse = r->reuse,
-	                                  .retry_ms = saga_store_retry_ms(r->store)},
+	                                  .pool = r->pool},
 	                        .sig = &r->sig,
 	                        .max_wait_ns = task.max_wait_ns,
 	                        .holds_undo = has_running_parts,
+	                        .parent_fd = r->worker_fd,
+	                        .starts_active_steps = task.starts_active_steps,
 	                        .leaves_stuck_inner = task.leaves_stuck_inner,
 	                        .interrupt_signal = r->interrupt_signal};
-	const uint64_t before_seq = evlog_written(j->store);
-	const uint32_t before = j->next;
+	/* The records that have begun a job count as part of this run. */
+	const uint64_t before_seq = task.starts_active_steps ? j->job.seq : evlog_written(j->store);
+	const uint32_t before = task.starts_active_steps ? 0 : j->next;
 	struct saga_guards guards;
 	enum saga_outcome outcome;
 	struct err e;
@@ -395,7 +408,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 		run.place.outputs = r->store->private_path.data;
 	open_guard_stores(&guards, j->def, &run.place);
 	if (saga_run(&run, &outcome, &e) < 0)
-		tool_fail(&e);
+		runner_fail(r, &e);
 	r->was_stopped = run.stopping;
 	r->is_undo_held = run.is_undo_held;
 	if (run.stopping && task.ret_was_stopped != NULL)

@@ -79,8 +79,9 @@ struct runner {
 	struct saga_store *store;
 	int interrupt_signal; /* See struct saga_loop. */
 	struct sig sig;
-	struct buf sagarun, dlock;      /* Paths of these two programs. */
-	struct supervisor_reuse *reuse; /* See struct attempt_env. */
+	struct buf sagarun, dlock;    /* Paths of these two programs. */
+	struct supervisor_pool *pool; /* See struct attempt_env. */
+	int worker_fd;                /* The socket to the worker, or 0. */
 	/* These three describe the last runner_run(). */
 	bool was_stopped, has_written, is_undo_held;
 };
@@ -88,11 +89,16 @@ struct runner {
 struct runner_task {
 	uint64_t token;
 	int64_t max_wait_ns;
-	bool leaves_stuck_inner;           /* See struct saga_loop. */
-	struct context_file *context;      /* The file that the commands read. */
+	bool leaves_stuck_inner, starts_active_steps; /* See struct saga_loop. */
+	struct context_file *context;                 /* The file that the commands read. */
 	const struct attempt_input *input; /* NULL unless a step of a script has --stdin. */
 	bool *ret_was_stopped; /* If not NULL, it is set to true if a stop signal has arrived. */
 };
+
+/* The exit status of a worker's runner that has lost its leases, which is not the job's fault. */
+#define RUNNER_LOST_LEASES 99
+/* Like tool_fail(), but the runner of a worker has its own statuses. */
+_Noreturn void runner_fail(const struct runner *r, const struct err *e);
 
 void runner_open(struct runner *r, struct saga_store *p, int interrupt_signal);
 /* Runs a saga until it ends or is blocked, and then runs the hook for that outcome. */

@@ -15,6 +15,7 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "sagarun.h"
+#include "store_kind.h"
 #include "tool/store/location.h"
 #include "tool/store/store_timeout.h"
 
@@ -37,15 +38,9 @@ bool is_stop_signal_pending(void)
 	return false;
 }
 
-static bool is_server_error_temporary(const struct err *e)
-{
-	return pg_error_is_transient(e) || lock_error_is_transient(e) || e->code == EVLOG_UNKNOWN ||
-	       e->code == EINTR;
-}
-
 bool saga_store_wait_for_server(struct saga_store *p, struct err *e)
 {
-	if (!evlog_is_remote(p->log) || !is_server_error_temporary(e) || is_stop_signal_pending())
+	if (!evlog_error_is_outage(p->log, e) || is_stop_signal_pending())
 		return false;
 	(void)wait_ready(NULL, 0, wait_deadline_ms(RETRY_PAUSE_MS), e);
 	return evlog_refresh(p->log, e) == 0;
@@ -53,7 +48,7 @@ bool saga_store_wait_for_server(struct saga_store *p, struct err *e)
 
 void fail_unless_stopping(const struct evlog *log, const struct err *e)
 {
-	if (!evlog_is_remote(log) || !is_server_error_temporary(e) || !is_stop_signal_pending())
+	if (!evlog_error_is_outage(log, e) || !is_stop_signal_pending())
 		tool_fail(e);
 }
 
@@ -114,11 +109,13 @@ static void open_or_create_store(struct saga_store *p, const char *path, bool is
 		p->log = open_saga_log(path, retry_ms, e);
 }
 
-static void save_store_identity(struct saga_store *p, const char *path)
+static void save_store_identity(struct saga_store *p)
 {
+	const char *path = evlog_dir_path(p->log);
 	struct stat st;
 
-	if (!evlog_is_remote(p->log) && stat(path, &st) == 0) {
+	p->kind = path != NULL ? &store_in_directory : &store_on_server;
+	if (path != NULL && stat(path, &st) == 0) {
 		p->device = st.st_dev;
 		p->inode = st.st_ino;
 	}
@@ -130,8 +127,8 @@ static bool try_open_saga_store(struct saga_store *p, const char *url, bool crea
 {
 	bool is_default;
 	char *path = locate_saga_store(p, url, &is_default);
-	const int64_t retry_ms =
-	    limit_ms < saga_store_retry_ms(p) ? limit_ms : saga_store_retry_ms(p);
+	/* A request to a server is retried until the leases are lost anyway. */
+	const int64_t retry_ms = lock_min_ns(limit_ms, p->ttl_ns / CLOCK_NS_PER_MS);
 	struct err e;
 
 	if (may_lack)
@@ -145,7 +142,7 @@ static bool try_open_saga_store(struct saga_store *p, const char *url, bool crea
 	if (p->log == NULL && e.code != EVLOG_NO_STORE)
 		tool_fail(&e);
 	if (p->log != NULL)
-		save_store_identity(p, path);
+		save_store_identity(p);
 	free(path);
 	return p->log != NULL;
 }
@@ -168,7 +165,8 @@ bool saga_store_open_if_exists(struct saga_store *p, const char *url)
 }
 
 /* Opens a store on a server as soon as that is possible.  A stop signal exits with status 0. */
-static void open_store_when_reachable(struct saga_store *p, const char *url, struct err *e)
+static void open_store_when_reachable(struct saga_store *p, const char *url, int64_t ttl_ns,
+                                      struct err *e)
 {
 	static const int stops[] = {SIGTERM, SIGINT, SIGHUP, 0};
 	struct sig sig;
@@ -177,7 +175,7 @@ static void open_store_when_reachable(struct saga_store *p, const char *url, str
 		tool_fail(e);
 	for (bool is_first = true;; is_first = false) {
 		open_or_create_store(p, url, false, -1, e);
-		if (p->log == NULL && !is_server_error_temporary(e))
+		if (p->log == NULL && !pg_error_is_transient(e) && e->code != EINTR)
 			tool_fail(e);
 		if (p->log == NULL && is_first)
 			tool_warn("%s; the worker waits for the server", e->msg);
@@ -188,6 +186,7 @@ static void open_store_when_reachable(struct saga_store *p, const char *url, str
 			break;
 	}
 	sig_close(&sig);
+	evlog_set_lease_ttl(p->log, ttl_ns);
 }
 
 void saga_store_open_for_worker(struct saga_store *p, const char *url, int64_t ttl_ns)
@@ -201,31 +200,37 @@ void saga_store_open_for_worker(struct saga_store *p, const char *url, int64_t t
 	else if (ttl_ns < LEASE_TTL_MIN_NS || ttl_ns > LEASE_TTL_MAX_NS)
 		tool_usage("with PostgreSQL, --ttl must be between 500ms and 1d");
 	else
-		open_store_when_reachable(p, path, &e);
+		open_store_when_reachable(p, path, ttl_ns, &e);
 	if (p->log == NULL)
 		tool_fail(&e);
 	p->ttl_ns = ttl_ns;
-	evlog_set_lease_ttl(p->log, ttl_ns);
-	save_store_identity(p, path);
+	save_store_identity(p);
 	free(path);
-	/* A worker without a usable local directory fails now, and not at each job. */
-	if (evlog_is_remote(p->log) && saga_store_open_locks(p, true, &e) < 0)
+	/* A worker without a usable directory for its locks fails now, and not at each job. */
+	if (saga_store_open_locks(p, true, &e) < 0)
 		tool_fail(&e);
+}
+
+void saga_store_set_outage_stop(struct saga_store *p, evlog_stop_fn *stop, void *arg)
+{
+	if (p->kind->set_outage_stop != NULL)
+		p->kind->set_outage_stop(p->log, EVLOG_STOP_SLICES, stop, arg);
 }
 
 void saga_store_reopen(struct saga_store *p)
 {
 	const struct saga_store before = *p;
-	const bool is_remote = evlog_is_remote(p->log);
+	const bool is_adopted = evlog_adopt(p->log);
 	char *path = strdup(evlog_path(p->log));
-	unsigned char uuid[ID_LEN];
 	struct err e;
 
 	if (path == NULL)
 		tool_dief(TOOL_OSERR, "out of memory");
-	memcpy(uuid, evlog_uuid(p->log), ID_LEN);
+	if (is_adopted)
+		p->log = NULL;
 	saga_store_done(p);
-	*p = (struct saga_store){.log = open_saga_log(path, saga_store_retry_ms(&before), &e),
+	*p = (struct saga_store){.log = is_adopted ? before.log : open_saga_log(path, -1, &e),
+	                         .kind = before.kind,
 	                         .dir = -1,
 	                         .claims = -1,
 	                         .device = before.device,
@@ -235,9 +240,6 @@ void saga_store_reopen(struct saga_store *p)
 	                         .key = -1};
 	if (p->log == NULL)
 		tool_fail(&e);
-	if (is_remote && memcmp(uuid, evlog_uuid(p->log), ID_LEN) != 0)
-		tool_dief(TOOL_CONFIG, "the store '%s' has been replaced", path);
-	evlog_set_lease_ttl(p->log, p->ttl_ns);
 	free(path);
 }
 
@@ -245,9 +247,9 @@ bool saga_store_is_in_place(const struct saga_store *p)
 {
 	struct stat st;
 
-	if (evlog_is_remote(p->log))
+	if (evlog_dir_path(p->log) == NULL)
 		return true;
-	if (stat(evlog_path(p->log), &st) < 0)
+	if (stat(evlog_dir_path(p->log), &st) < 0)
 		return errno != ENOENT;
 	return st.st_dev == p->device && st.st_ino == p->inode;
 }

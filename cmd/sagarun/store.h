@@ -13,6 +13,7 @@ struct saga_lock;
 
 struct saga_store {
 	struct evlog *log;
+	const struct store_kind *kind; /* See store_kind.h. */
 	int dir; /* Directory of the locks, or -1 until saga_store_open_locks() is called. */
 	/* C string with a path under /proc that always refers to that directory. */
 	struct buf locks;
@@ -49,12 +50,6 @@ bool saga_store_open_if_exists(struct saga_store *p, const char *url);
 void saga_store_open_for_worker(struct saga_store *p, const char *url, int64_t ttl_ns);
 void saga_store_done(struct saga_store *p);
 
-/* Returns how long to retry a request to a server.  By then the leases are lost anyway. */
-static inline int64_t saga_store_retry_ms(const struct saga_store *p)
-{
-	return p->ttl_ns / 1000000;
-}
-
 /*
  * If *e is a temporary error of a server, waits until the server replies again and returns true.
  * Otherwise returns false, with the final error in *e.
@@ -67,7 +62,13 @@ bool is_stop_signal_pending(void);
 /* Exits with the error, unless a pending stop signal has ended a wait for a server. */
 void fail_unless_stopping(const struct evlog *log, const struct err *e);
 
-/* Opens the store again after detached_fork(), because a handle belongs to one process. */
+/* Like evlog_set_stop(), but only for the waits for a server. */
+void saga_store_set_outage_stop(struct saga_store *p, evlog_stop_fn *stop, void *arg);
+
+/*
+ * Makes the store usable after detached_fork(), because a handle belongs to one process.  Requests to
+ * a server are then retried without a time limit.
+ */
 void saga_store_reopen(struct saga_store *p);
 
 /* Returns false if the store's path no longer leads to the store that was opened. */
@@ -86,7 +87,7 @@ int saga_store_open_locks(struct saga_store *p, bool make, struct err *e);
 
 /* Returns which other users can write the store. */
 const struct writers *saga_store_writers(struct saga_store *p);
-void saga_store_put_writers(struct buf *to, const struct saga_store *p, const struct writers *w);
+void saga_store_put_writers(struct buf *to, const struct writers *w);
 
 /*
  * Opens the directory for files that no other user may change.  In a private store this is the
@@ -141,15 +142,30 @@ void saga_store_close_lock(struct saga_lock *l);
 bool saga_store_has_lost_leases(const struct saga_store *p);
 
 /*
- * Claims the job whose SagaSubmitted has this sequence.  Returns false if another runner has it.
- * The claim ends with saga_store_release_job(), or when this process dies.  It takes the place of
- * lock_saga(), which creates and syncs a file and would cost more than a short job.
- *
- * On a server the claim of a dead runner lasts until its steps have ended.  With waits_for_orphans
- * this function waits for that, if the runner was on this machine.
+ * Prepares the leases of a child process, which keeps ret->fd and passes *ret to
+ * saga_store_use_leases() after saga_store_reopen().  The descriptor is -1 if there are no leases.
  */
-bool saga_store_claim_job(struct saga_store *p, uint64_t seq, bool waits_for_orphans);
+int saga_store_share_leases(struct saga_store *p, struct lock_keeper *ret, struct err *e);
+/* Waits until the leases can be renewed.  Returns false if stop_fd is readable or they are lost. */
+bool saga_store_use_leases(struct saga_store *p, const struct lock_keeper *keeper, int stop_fd);
+
+enum claim_mode {
+	CLAIM_NOW,
+	/* The claim of a dead runner may last until its steps have ended.  Wait for that. */
+	CLAIM_AFTER_ORPHANS,
+	/* The claim may be left to the next commit, which then can fail with EVLOG_LEASE_LOST. */
+	CLAIM_WITH_COMMIT
+};
+
+/*
+ * Claims the job whose SagaSubmitted has this sequence.  Returns 1, or 0 if another runner has it,
+ * or -1 on error.  The claim ends with saga_store_release_job(), or when this process dies.  It takes the place of
+ * lock_saga(), which creates and syncs a file and would cost more than a short job.
+ */
+int saga_store_claim_job(struct saga_store *p, uint64_t seq, enum claim_mode mode, struct err *e);
 void saga_store_release_job(struct saga_store *p, uint64_t seq);
+/* Returns true if a failed claim costs so much that workers should avoid competing for a job. */
+bool saga_store_has_costly_claims(const struct saga_store *p);
 
 /*
  * ---- trust.c: whose records are accepted.  Any writer of a journal can make its runner execute

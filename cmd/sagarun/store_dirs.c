@@ -10,6 +10,7 @@
 #include "os/untrusted.h"
 #include "sagarun.h"
 #include "sagarun/run/attempt.h"
+#include "store_kind.h"
 #include "tool/store/service_dir.h"
 
 #define LOCKS     "sagarun"
@@ -91,21 +92,15 @@ static int create_saga_lock_dir(struct saga_store *p, int store, struct err *e)
 	return r;
 }
 
-static int open_dir_for_remote_store(struct saga_store *p, bool make, struct err *e);
-
 int saga_store_open_locks(struct saga_store *p, bool make, struct err *e)
 {
-	int store;
+	return p->dir >= 0 ? 0 : p->kind->open_locks(p, make, e);
+}
 
-	if (p->dir >= 0)
-		return 0;
-	if (evlog_is_remote(p->log)) {
-		if (p->private_dir < 0 && open_dir_for_remote_store(p, make, e) < 0)
-			return -1;
-		p->dir = p->private_dir;
-		return 0;
-	}
-	store = file_open_dir(&io_os, AT_FDCWD, evlog_path(p->log), e);
+int open_locks_in_directory(struct saga_store *p, bool make, struct err *e)
+{
+	const int store = file_open_dir(&io_os, AT_FDCWD, evlog_path(p->log), e);
+
 	if (store < 0)
 		return -1;
 	p->dir = untrusted_open_dir(&io_os, store, LOCKS, e);
@@ -136,9 +131,9 @@ const struct writers *saga_store_writers(struct saga_store *p)
 	return &p->writers;
 }
 
-void saga_store_put_writers(struct buf *to, const struct saga_store *p, const struct writers *w)
+void saga_store_put_writers(struct buf *to, const struct writers *w)
 {
-	if (evlog_is_remote(p->log))
+	if (w->scope == WRITERS_DATABASE)
 		buf_add_str(to, "other clients of the database");
 	else
 		writers_put(to, w);
@@ -210,7 +205,7 @@ static int open_store_key_dir(struct saga_store *p, const char *keys, bool make,
 }
 
 /* A service may have no home directory, or may be allowed to write only its state directory. */
-static int open_dir_for_remote_store(struct saga_store *p, bool make, struct err *e)
+int open_private_for_server(struct saga_store *p, bool make, struct err *e)
 {
 	struct buf path = {0};
 	int r = build_key_dir_path(&path, e) < 0 ? -1 : open_store_key_dir(p, path.data, make, e);
@@ -228,13 +223,14 @@ static int open_dir_for_remote_store(struct saga_store *p, bool make, struct err
 
 int saga_store_open_private(struct saga_store *p, bool make, struct err *e)
 {
+	return p->private_dir >= 0 ? 0 : p->kind->open_private(p, make, e);
+}
+
+int open_private_for_directory(struct saga_store *p, bool make, struct err *e)
+{
 	struct buf keys = {0};
 	int r;
 
-	if (p->private_dir >= 0)
-		return 0;
-	if (evlog_is_remote(p->log))
-		return open_dir_for_remote_store(p, make, e);
 	if (saga_store_writers(p)->scope == WRITERS_US) {
 		if (saga_store_open_locks(p, make, e) < 0)
 			return -1;

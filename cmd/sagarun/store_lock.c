@@ -1,90 +1,115 @@
 /*
  * store_lock: the locks of sagas, the claims of jobs, and the locks that list the workers.
  *
- * In a directory these are file locks.  On a server they are leases (evlog/store/remote.h), which
- * last as long as their process or any of its supervisors and watchdogs lives.
+ * In a directory these are file locks.  store_lease.c has their forms on a server.
  */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
 #include "os/clock.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"
 #include "sagarun.h"
 #include "sagarun/run/attempt.h"
+#include "store_kind.h"
 #include "tool/store/store_timeout.h"
 
-#define SHORT_WAIT_MS   60000 /* This is well below the time limit in tool/store/store_timeout.h. */
-#define REQUEST_MS      10000 /* Time limit of one request for a lease. */
-#define ORPHAN_CHECK_MS 200
-#define PROCESS_MEMBER  "\"process\":\""
+#define SHORT_WAIT_MS 60000 /* This is well below the time limit in tool/store/store_timeout.h. */
 
-struct saga_lock {
-	struct saga_store *store;
-	struct lock *lock;
-	bool is_held, is_fence;
-	/* The name of the lease.  A lock file has the same name without the leading comma. */
-	char name[LOCK_NAME_MAX + 1];
-	char holder[sizeof(PROCESS_MEMBER) + PROC_LIFE_MAX + 4];
-};
+/* ---- A directory. */
 
-/* ---- Any lock. */
-
-static struct lock *open_lock_file(struct saga_store *p, struct lock_options options, struct err *e)
+static struct lock *new_file_lock(struct saga_store *p, struct lock_options options, bool make,
+                                  struct err *e)
 {
+	if (saga_store_open_locks(p, make, e) < 0)
+		return NULL;
 	options.owner = "";
 	options.mode = evlog_is_shared(p->log) ? 0660 : 0600;
 	p->url = (struct url){.scheme = URL_FILE, .path = p->locks.data};
 	return lock_open(&p->url, &options, e);
 }
 
-/* Describes this process, so that is_lease_orphaned() can recognize its death. */
-static void describe_lease_holder(struct saga_lock *l)
+static int open_file_lock(struct saga_lock *l, struct lock_options options, struct err *e)
 {
-	char life[PROC_LIFE_MAX];
-	struct err ignored;
-
-	if (proc_life_name(getpid(), life, &ignored) == 0)
-		snprintf(l->holder, sizeof(l->holder), "{" PROCESS_MEMBER "%s\"}", life);
+	snprintf(l->name, sizeof(l->name), "%s", options.name);
+	options.name = l->name;
+	if (options.holder.len == 0)
+		options.holder = span_str(l->holder);
+	l->lock = new_file_lock(l->store, options, true, e);
+	return l->lock == NULL ? -1 : 0;
 }
 
-static struct saga_lock *open_store_lock(struct saga_store *p, struct lock_options options,
-                                         struct err *e)
+static struct lock *inspect_file_lock(struct saga_store *p, struct lock_options options,
+                                      char name[LOCK_NAME_MAX + 1], struct err *e)
 {
-	const bool is_remote = evlog_is_remote(p->log);
+	snprintf(name, LOCK_NAME_MAX + 1, "%s", options.name);
+	options.name = name;
+	return new_file_lock(p, options, false, e);
+}
+
+static int await_file_lock(struct saga_lock *l, int64_t wait_ms, struct err *e)
+{
+	const int64_t deadline_ns = wait_deadline_ms(wait_ms);
+	int n = 0;
+
+	while (n == 0 && clock_mono_ns() < deadline_ns && lock_wait(l->lock, deadline_ns, e) == 0)
+		n = try_store_lock(l, e);
+	return n;
+}
+
+static void close_file_lock(struct saga_lock *l)
+{
+	lock_close(l->lock);
+}
+
+/* Claims share the file of the attempts' locks, where their offsets are unused. */
+static int claim_job_byte(struct saga_store *p, uint64_t seq, enum claim_mode mode, struct err *e)
+{
+	(void)mode;
+	if (p->claims < 0 && saga_store_open_locks(p, true, e) == 0)
+		p->claims = attempt_open_lock_file(p->dir, e);
+	return p->claims < 0 ? -1 : file_try_lock(p->claims, (off_t)seq, FILE_LOCK_EXCLUSIVE, e);
+}
+
+static void release_job_byte(struct saga_store *p, uint64_t seq)
+{
+	file_unlock(p->claims, (off_t)seq);
+}
+
+const struct store_kind store_in_directory = {
+    .open_lock = open_file_lock,
+    .inspect_lock = inspect_file_lock,
+    .await_lock = await_file_lock,
+    .remove_lock = lock_remove,
+    .close_lock = close_file_lock,
+    .claim_job = claim_job_byte,
+    .release_job = release_job_byte,
+    .open_locks = open_locks_in_directory,
+    .open_private = open_private_for_directory,
+    .request_ms = -1,
+};
+
+/* ---- Any lock. */
+
+struct saga_lock *open_store_lock(struct saga_store *p, struct lock_options options, struct err *e)
+{
 	struct saga_lock *l = tool_alloc(1, sizeof(*l));
 
 	*l = (struct saga_lock){.store = p, .holder = "{}"};
-	snprintf(l->name, sizeof(l->name), ",%s", options.name);
-	options.name = is_remote ? l->name : l->name + 1;
-	/* A token would leave a row for each name, and the journal has tokens of its own. */
-	options.no_token |= is_remote;
-	if (options.holder.len == 0 && is_remote)
-		describe_lease_holder(l);
-	if (options.holder.len == 0)
-		options.holder = span_str(l->holder);
-	if (is_remote)
-		l->lock = evlog_open_lease(p->log, options, e);
-	else if (saga_store_open_locks(p, true, e) == 0)
-		l->lock = open_lock_file(p, options, e);
-	if (l->lock != NULL)
+	if (p->kind->open_lock(l, options, e) == 0)
 		return l;
 	free(l);
 	return NULL;
 }
 
 /* A request for a lease can be repeated safely, because the same owner is granted it again. */
-static int try_store_lock(struct saga_lock *l, struct err *e)
+int try_store_lock(struct saga_lock *l, struct err *e)
 {
-	struct evlog *log = l->store->log;
-	const bool is_remote = evlog_is_remote(log);
 	int n;
 
 	do
-		n = lock_try_acquire(l->lock, wait_deadline_ms(is_remote ? REQUEST_MS : -1), e);
+		n = lock_try_acquire(l->lock, wait_deadline_ms(l->store->kind->request_ms), e);
 	while (n < 0 && saga_store_wait_for_server(l->store, e));
 	l->is_held = n > 0;
 	return n;
@@ -106,21 +131,39 @@ struct saga_lock *saga_store_share_lock(struct saga_store *p, const char *name, 
 
 int saga_store_list_holders(struct saga_store *p, const char *name, struct buf *ret, struct err *e)
 {
-	const bool is_remote = evlog_is_remote(p->log);
-	char lease[LOCK_NAME_MAX + 1];
-	struct lock *l = NULL;
+	char full_name[LOCK_NAME_MAX + 1];
+	struct lock *l =
+	    p->kind->inspect_lock(p, (struct lock_options){.name = name}, full_name, e);
 	int n;
 
-	snprintf(lease, sizeof(lease), ",%s", name);
-	if (is_remote)
-		l = evlog_inspect_lease(p->log, lease, e);
-	else if (saga_store_open_locks(p, false, e) == 0)
-		l = open_lock_file(p, (struct lock_options){.name = name}, e);
 	if (l == NULL)
 		return e->code == ENOENT ? 0 : -1;
-	n = lock_holders(l, ret, wait_deadline_ms(is_remote ? REQUEST_MS : -1), e);
+	n = lock_holders(l, ret, wait_deadline_ms(p->kind->request_ms), e);
 	lock_close(l);
 	return n;
+}
+
+uint64_t saga_store_lock_token(const struct saga_lock *l)
+{
+	return lock_token(l->lock);
+}
+
+int saga_store_remove_lock(struct saga_lock *l, struct err *e)
+{
+	return l->store->kind->remove_lock != NULL ? l->store->kind->remove_lock(l->lock, e) : 0;
+}
+
+void saga_store_close_lock(struct saga_lock *l)
+{
+	if (l != NULL)
+		l->store->kind->close_lock(l);
+	free(l);
+}
+
+static void fence_commits(struct saga_lock *l)
+{
+	if (l->store->kind->fence != NULL)
+		l->store->kind->fence(l);
 }
 
 bool saga_store_has_lost_leases(const struct saga_store *p)
@@ -128,91 +171,18 @@ bool saga_store_has_lost_leases(const struct saga_store *p)
 	return proc_is_lease_lost(evlog_lease_fd(p->log));
 }
 
-uint64_t saga_store_lock_token(const struct saga_lock *l)
+int saga_store_share_leases(struct saga_store *p, struct lock_keeper *ret, struct err *e)
 {
-	return evlog_is_remote(l->store->log) ? 0 : lock_token(l->lock);
+	*ret = (struct lock_keeper){.fd = -1};
+	return p->kind->share_leases != NULL ? p->kind->share_leases(p->log, ret, e) : 0;
 }
 
-int saga_store_remove_lock(struct saga_lock *l, struct err *e)
+bool saga_store_use_leases(struct saga_store *p, const struct lock_keeper *keeper, int stop_fd)
 {
-	return evlog_is_remote(l->store->log) ? 0 : lock_remove(l->lock, e);
-}
-
-void saga_store_close_lock(struct saga_lock *l)
-{
-	if (l == NULL)
-		return;
-	if (l->is_fence)
-		evlog_set_fence(l->store->log, NULL);
-	if (evlog_is_remote(l->store->log))
-		evlog_close_lease(l->store->log, l->lock,
-		                  l->is_held && !saga_store_has_lost_leases(l->store));
-	else
-		lock_close(l->lock);
-	free(l);
-}
-
-/* Makes the server refuse our records from the moment at which we lose this lock. */
-static void fence_commits(struct saga_lock *l)
-{
-	l->is_fence = true;
-	evlog_set_fence(l->store->log, l->name);
-}
-
-/* ---- Waiting. */
-
-/*
- * Returns true if the lease is free, or if it was acquired by a process of this machine that has
- * died since.  Such a lease ends together with the steps that the process has left running.
- */
-static bool is_lease_orphaned(const struct saga_lock *l)
-{
-	const char *own = strstr(l->holder, PROCESS_MEMBER);
-	struct buf holders = {0};
-	struct err ignored;
-	const int count = lock_holders(l->lock, &holders, wait_deadline_ms(REQUEST_MS), &ignored);
-	bool is_orphaned = count == 0;
-	char *other;
-
-	buf_add_char(&holders, '\0');
-	other = own == NULL || holders.failed ? NULL : strstr(holders.data, PROCESS_MEMBER);
-	if (other != NULL) {
-		own += strlen(PROCESS_MEMBER);
-		other += strlen(PROCESS_MEMBER);
-		other[strcspn(other, "\"")] = '\0';
-		/* proc_life_check() would take the boot id of another host for a restart. */
-		is_orphaned = strncmp(own, other, strcspn(own, ":") + 1) == 0 &&
-		              proc_life_check(other) == PROC_HAS_ENDED;
-	}
-	buf_done(&holders);
-	return is_orphaned;
-}
-
-/*
- * Waits for a lease whose process has died.  In a directory the next runner gets the lock at once
- * and then waits for the running steps, so this gives the same result.
- */
-static int wait_for_orphaned_lease(struct saga_lock *l, struct err *e)
-{
-	int n = 0;
-
-	while (n == 0 && !is_stop_signal_pending() && is_lease_orphaned(l)) {
-		(void)lock_wait(l->lock, wait_deadline_ms(ORPHAN_CHECK_MS), e);
-		n = try_store_lock(l, e);
-	}
-	return n;
-}
-
-static int wait_for_store_lock(struct saga_lock *l, int64_t wait_ms, struct err *e)
-{
-	const int64_t deadline_ns = wait_deadline_ms(wait_ms);
-	const bool is_remote = evlog_is_remote(l->store->log);
-	int n = try_store_lock(l, e);
-
-	while (n == 0 && clock_mono_ns() < deadline_ns &&
-	       (lock_wait(l->lock, deadline_ns, e) == 0 || is_remote))
-		n = try_store_lock(l, e);
-	return n == 0 && wait_ms > 0 && is_remote ? wait_for_orphaned_lease(l, e) : n;
+	if (keeper->fd < 0)
+		return true;
+	evlog_set_keeper(p->log, keeper);
+	return lock_keeper_await_server(keeper, stop_fd);
 }
 
 /* ---- Sagas. */
@@ -232,7 +202,9 @@ static struct saga_lock *acquire_saga_lock(struct saga_store *p, const char *id,
 	if (wait_ms >= 0 && wait_ms <= SHORT_WAIT_MS && saga_store_writers(p)->scope != WRITERS_US)
 		store_timeout_start(evlog_path(p->log));
 	l = open_store_lock(p, (struct lock_options){.name = name, .no_token = no_token}, &e);
-	n = l == NULL ? -1 : wait_for_store_lock(l, wait_ms, &e);
+	n = l == NULL ? -1 : try_store_lock(l, &e);
+	if (n == 0)
+		n = p->kind->await_lock(l, wait_ms, &e);
 	if (n < 0)
 		tool_fail(&e);
 	if (n > 0)
@@ -270,50 +242,17 @@ struct saga_lock *lock_saga_for_removal(struct saga_store *p, const char *id)
 
 /* ---- Jobs. */
 
-static int claim_job_on_server(struct saga_store *p, uint64_t seq, bool waits_for_orphans,
-                               struct err *e)
+int saga_store_claim_job(struct saga_store *p, uint64_t seq, enum claim_mode mode, struct err *e)
 {
-	char name[32];
-	int n;
-
-	snprintf(name, sizeof(name), "job-%ju", (uintmax_t)seq);
-	/* The keeper of an idle runner gives up if the server is away for too long. */
-	(void)evlog_drop_lost_leases(p->log);
-	p->claim = open_store_lock(p, (struct lock_options){.name = name}, e);
-	if (p->claim == NULL)
-		return -1;
-	n = try_store_lock(p->claim, e);
-	if (n == 0 && waits_for_orphans)
-		n = wait_for_orphaned_lease(p->claim, e);
-	if (n <= 0) {
-		saga_store_release_job(p, seq);
-		return n;
-	}
-	fence_commits(p->claim);
-	return evlog_refresh(p->log, e) < 0 ? -1 : 1;
-}
-
-/* In a directory, claims share the file of the attempts' locks, where their offsets are unused. */
-bool saga_store_claim_job(struct saga_store *p, uint64_t seq, bool waits_for_orphans)
-{
-	struct err e;
-	int r;
-
-	if (p->claims < 0 && saga_store_open_locks(p, true, &e) == 0)
-		p->claims = attempt_open_lock_file(p->dir, &e);
-	if (p->claims < 0)
-		tool_fail(&e);
-	r = evlog_is_remote(p->log) ? claim_job_on_server(p, seq, waits_for_orphans, &e)
-	                            : file_try_lock(p->claims, (off_t)seq, FILE_LOCK_EXCLUSIVE, &e);
-	if (r < 0)
-		tool_fail(&e);
-	return r > 0;
+	return p->kind->claim_job(p, seq, mode, e);
 }
 
 void saga_store_release_job(struct saga_store *p, uint64_t seq)
 {
-	if (p->claim == NULL)
-		file_unlock(p->claims, (off_t)seq);
-	saga_store_close_lock(p->claim);
-	p->claim = NULL;
+	p->kind->release_job(p, seq);
+}
+
+bool saga_store_has_costly_claims(const struct saga_store *p)
+{
+	return p->kind->has_costly_claims;
 }

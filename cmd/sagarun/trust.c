@@ -188,7 +188,7 @@ static void describe_other_writers(struct saga_store *p, const char *id)
 	(void)saga_store_open_locks(p, false, &e);
 	find_saga_lock_owner(p->dir, id, &w);
 	buf_clear(&p->others);
-	saga_store_put_writers(&p->others, p, &w);
+	saga_store_put_writers(&p->others, &w);
 	buf_add_char(&p->others, '\0');
 	if (buf_ok(&p->others, &e) < 0)
 		tool_fail(&e);

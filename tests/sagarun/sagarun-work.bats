@@ -696,6 +696,38 @@ append_unrelated_events() { seq 4100 | evlog append -q other -t Counted --commit
 	did first second stopped second
 }
 
+stoppable='echo "$PPID" >supervisor; trap "./note stopped; exit" TERM; ./gate x & wait'
+
+@test "a command is stopped if its worker and its supervisor are killed together" {
+	start_worker n -- sh -c "$stoppable" sh
+	submit one n
+	await_line x
+	kill -KILL "$worker" "$(<supervisor)"
+	await_line stopped
+}
+
+@test "a supervisor gets a watchdog of its own when its runner is killed" {
+	start_worker n -- sh -c "$stoppable" sh
+	submit one n
+	await_line x
+	exits_with 1 pgrep -P "$(<supervisor)" -x shoal-guard
+	kill -KILL "$(runners)"
+	wait_for 60 pgrep -P "$(<supervisor)" -x shoal-guard
+	kill -KILL "$(<supervisor)"
+	await_line stopped
+}
+
+@test "a kept supervisor gets outputs that are longer than a packet or a transcript" {
+	define '{"id":"a","run":"yes | head -c 200000","output":"text"},
+	    {"id":"b","run":"yes | head -c 900000","output":"text"},{"id":"c","run":"true"},
+	    {"id":"d","run":"wc -c <\"$SAGA_CONTEXT\" >>did"}'
+	submit one s
+	submit two s
+	drain s.json
+	await one two
+	[[ $(uniq did | wc -l) -eq 1 && $(uniq did) -gt 1100000 ]]
+}
+
 @test "a job that kills its watcher three times is stuck, and not rolled back" {
 	submit one n
 	drain n -- sh -c 'echo x >>did; kill -KILL $PPID' sh

@@ -32,7 +32,7 @@ bool job_feed_next(struct job_feed *f, uint64_t last, struct job_event *ret)
 		struct span id;
 
 		if (result == SCAN_ERROR) {
-			f->has_lost_events = evlog_is_remote(f->store) && e.code == EVLOG_FOREIGN;
+			f->has_lost_events = e.code == EVLOG_FOREIGN;
 			if (!f->has_lost_events)
 				fail_unless_stopping(f->store, &e);
 			f->has_damage = true;
@@ -53,7 +53,7 @@ bool job_feed_next(struct job_feed *f, uint64_t last, struct job_event *ret)
 		snprintf(ret->id, sizeof(ret->id), "%.*s", (int)id.len, id.p);
 		return true;
 	}
-	f->has_lost_events = evlog_is_remote(f->store) && last < f->position;
+	f->has_lost_events = last < f->position;
 	f->position = last;
 	return false;
 }
@@ -71,11 +71,6 @@ struct log_watcher {
 	int fd;
 };
 
-static bool has_log_shrunk(const struct evlog *store, uint64_t position)
-{
-	return evlog_is_remote(store) && evlog_durable(store) < position;
-}
-
 /* Sends a byte for each position that the log has passed: 1, or 0 if the store is gone. */
 static int watch_log(void *arg)
 {
@@ -88,8 +83,7 @@ static int watch_log(void *arg)
 	while (wait_read(w->fd, &position, sizeof(position)) == sizeof(position)) {
 		bool exists = true;
 
-		while (exists && !evlog_wait(w->store->log, position, STORE_CHECK_MS) &&
-		       !has_log_shrunk(w->store->log, position))
+		while (exists && !evlog_wait(w->store->log, position, STORE_CHECK_MS))
 			exists = saga_store_is_in_place(w->store);
 		if (wait_write(w->fd, exists ? "\1" : "", 1) < 0)
 			break;
@@ -104,13 +98,16 @@ void log_watch_arm(struct log_watch *w, struct saga_store *store, uint64_t posit
 	    .run = watch_log, .arg = &watcher, .name = "shoal-watch", .ends_with_us = true};
 	struct err e;
 
-	if (w->is_armed)
+	w->has_alarm = evlog_get_alarm(store->log, &w->alarm);
+	if (w->is_armed || w->has_alarm)
 		return;
+	w->alarm = (struct evlog_alarm){.deadline_ns = WAIT_FOREVER};
 	if (w->process.pid == 0 &&
 	    (w->fd = detached_fork_with_socket(&w->process, spec, &watcher.fd, &e)) < 0)
 		tool_fail(&e);
 	/* If the helper was killed, the descriptor is readable at once. */
 	(void)send(w->fd, &position, sizeof(position), MSG_NOSIGNAL);
+	w->alarm.fd = w->fd;
 	w->is_armed = true;
 }
 
@@ -118,6 +115,8 @@ enum log_notice log_watch_read(struct log_watch *w)
 {
 	char exists;
 
+	if (w->has_alarm)
+		return LOG_HAS_GROWN;
 	w->is_armed = false;
 	if (wait_read(w->fd, &exists, 1) == 1)
 		return exists ? LOG_HAS_GROWN : LOG_IS_GONE;

@@ -77,13 +77,13 @@ void job_feed_open(struct job_feed *f, struct evlog *store, uint64_t position);
 bool job_feed_next(struct job_feed *f, uint64_t last, struct job_event *ret);
 void job_feed_close(struct job_feed *f);
 
-/*
- * Makes new events visible to poll(2), which cannot wait for a store itself.  A helper process does
- * the waiting.
- */
+/* Makes new events visible to poll(2).  If the store has no alarm, a helper process waits for them. */
 struct log_watch {
-	int fd; /* Becomes readable after log_watch_arm(), when the log has grown. */
-	bool is_armed;
+	struct evlog_alarm
+	    alarm;      /* After log_watch_arm(), it reports that the log may have grown. */
+	bool has_alarm; /* The alarm is that of the store. */
+	bool is_armed;  /* The helper is waiting. */
+	int fd;         /* The socket to the helper. */
 	struct detached process;
 };
 

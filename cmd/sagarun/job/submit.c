@@ -464,7 +464,7 @@ int sagarun_submit(struct opts *o)
 	if (s.batch.wait != NULL || tool_env("SAGA_ID") != NULL)
 		find_enclosing_job(s.store.log, s.wait.job);
 	s.request.parent = span_str(s.wait.job);
-	if (s.has_delay && evlog_is_remote(s.store.log))
+	if (s.has_delay)
 		s.request.at_ns += evlog_clock_ns(s.store.log) - clock_wall_ns();
 	if (s.batch.replaces)
 		saga_store_sync(&s.store);

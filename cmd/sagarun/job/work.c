@@ -140,7 +140,7 @@ void refuse_commands_of_others(struct worker *w)
 	if (w->kind != WORKER_OF_STORE || w->trusts ||
 	    saga_store_writers(&w->store)->scope == WRITERS_US)
 		return;
-	saga_store_put_writers(&others, &w->store, saga_store_writers(&w->store));
+	saga_store_put_writers(&others, saga_store_writers(&w->store));
 	tool_dief(
 	    TOOL_NOPERM,
 	    "%.*s can write to the store, and could submit commands that run with your rights; "

@@ -13,6 +13,7 @@
 #include "os/limit.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "tool/out.h"
 
 /* timeout(1) sends its signal twice, to us and to our group, which must count only once. */
 #define SECOND_SIGNAL_NS (200 * CLOCK_NS_PER_MS)
@@ -30,6 +31,10 @@
 /* Maximum jobs that lend their slots at a time, which bounds an endless recursion. */
 #define LOANS_MAX        1024u
 #define LISTEN_RETRY_MS  200
+/* While jobs are waiting for slots, a server is asked for new events only this often. */
+#define BACKLOG_GAP_MS   25
+/* A longer SagaSubmitted is not passed to a runner, because the worker must never block. */
+#define SUBMISSION_MAX   16384u
 /* A stopping worker waits this long for awaited jobs that cannot run. */
 #define BLOCKED_WAIT_NS  (10 * CLOCK_NS_PER_SEC)
 
@@ -37,10 +42,13 @@ enum { FD_SIGNAL, FD_LOG, FD_LEASE, FD_LEND, FD_SLOTS };
 
 struct worker_slot {
 	struct detached runner;
-	int fd; /* The socket to the runner, or -1 if there is no runner. */
+	int fd;          /* The socket to the runner, or -1 if there is no runner. */
+	bool is_ready;   /* The runner has reported that it can run jobs. */
+	bool is_offline; /* It has reported that it cannot connect. */
 	bool is_busy;
-	bool is_closing;     /* The runner exits instead of taking another job. */
-	bool has_lost_claim; /* Another runner was faster at this slot's last job. */
+	bool is_closing;          /* The runner exits instead of taking another job. */
+	bool has_lost_claim;      /* Another runner was faster at this slot's last job. */
+	bool was_expected_queued; /* The table showed no record of the job after its submission. */
 	struct runner_order order;
 	struct lender lender;
 	int64_t listen_ns; /* When to open the lender's socket, on clock_mono_ns(). */
@@ -73,6 +81,12 @@ struct work_loop {
 	bool lacks_program; /* A runner has reported a missing program. */
 	bool was_signalled;
 	bool has_reported_server; /* The current wait for the server has been reported. */
+	size_t offline;           /* Number of slots with is_offline. */
+	/* The last job was still queued, so the next job probably is too, and need not be read. */
+	bool expects_queued_job;
+	bool is_table_stale; /* A runner has found that the table lacks records. */
+	bool watches_log;
+	struct buf submission;
 	int status;
 };
 
@@ -172,13 +186,6 @@ static bool handle_server_wait(void *arg, int64_t waited_ms)
 	return false;
 }
 
-/* Returns true if a runner's exit status comes from an outage, which is no fault of its job. */
-static bool is_outage_status(const struct work_loop *l, int status)
-{
-	return evlog_is_remote(l->worker->store.log) &&
-	       (status == TOOL_UNAVAILABLE || status == TOOL_TEMPFAIL || status == TOOL_UNKNOWN);
-}
-
 static void pause_after_outage(struct work_loop *l)
 {
 	l->is_paused = true;
@@ -261,6 +268,27 @@ static struct queue_job *free_worker_slot(struct work_loop *l, struct worker_slo
 	return job != NULL && job->seq == slot->order.seq && job->place == QUEUE_TAKEN ? job : NULL;
 }
 
+static void set_slot_offline(struct work_loop *l, struct worker_slot *slot, bool is_offline)
+{
+	l->offline = l->offline + is_offline - slot->is_offline;
+	slot->is_offline = is_offline;
+}
+
+static void handle_runner_state(struct work_loop *l, struct worker_slot *slot,
+                                const struct runner_reply *reply)
+{
+	struct queue_job *job =
+	    reply->news == RUNNER_IS_OFFLINE && slot->is_ready ? free_worker_slot(l, slot) : NULL;
+
+	if (job != NULL)
+		queue_put_back(&l->worker->queue, job, 0, reply->next);
+	slot->is_ready = reply->news == RUNNER_IS_READY;
+	if (!slot->is_ready && l->offline == 0)
+		tool_warn("%s; slots without a connection take no jobs until they have one",
+		          reply->error.msg);
+	set_slot_offline(l, slot, !slot->is_ready);
+}
+
 /* The steps of a dead runner go on, and the next runner of the job waits for them. */
 static void handle_runner_exit(struct work_loop *l, struct worker_slot *slot)
 {
@@ -269,13 +297,14 @@ static void handle_runner_exit(struct work_loop *l, struct worker_slot *slot)
 	struct queue_time next = {0, QUEUE_PAUSED};
 
 	file_close_and_clear(&slot->fd);
-	slot->is_closing = false;
+	slot->is_closing = slot->is_ready = false;
+	set_slot_offline(l, slot, false);
 	l->running--;
 	if (status > 0 && !saga_store_is_in_place(&l->worker->store))
 		stop_without_store(l);
 	else if (status == TOOL_NOPERM)
 		begin_stopping(l, status);
-	else if (is_outage_status(l, status))
+	else if (status == RUNNER_LOST_LEASES)
 		pause_after_outage(l);
 	else if (status > 0)
 		pause_after_error(l, status);
@@ -285,7 +314,7 @@ static void handle_runner_exit(struct work_loop *l, struct worker_slot *slot)
 		tool_warn("the runner of '%s' was killed; another runner continues the job",
 		          job->id);
 	/* An error that only this job causes must not keep the jobs after it from running. */
-	if (!is_outage_status(l, status) && ++job->crashes >= CRASHES_MAX) {
+	if (status != RUNNER_LOST_LEASES && ++job->crashes >= CRASHES_MAX) {
 		next = (struct queue_time){evlog_clock_ns(l->worker->store.log) +
 		                               PAUSE_MAX_S * CLOCK_NS_PER_SEC,
 		                           QUEUE_DELAYED};
@@ -303,7 +332,14 @@ static void handle_runner_message(struct work_loop *l, struct worker_slot *slot)
 		handle_runner_exit(l, slot);
 		return;
 	}
+	if (reply.news != RUNNER_HAS_FINISHED) {
+		handle_runner_state(l, slot, &reply);
+		return;
+	}
 	job = free_worker_slot(l, slot);
+	l->expects_queued_job =
+	    reply.was_queued || (l->expects_queued_job && !slot->was_expected_queued);
+	l->is_table_stale |= slot->was_expected_queued && !reply.was_queued;
 	if (reply.problem != RUNNER_OK)
 		l->drain_status = reply.problem == RUNNER_CANNOT_READ ? TOOL_IOERR : TOOL_CONFIG;
 	if (reply.problem == RUNNER_LACKS_PROGRAM)
@@ -314,7 +350,8 @@ static void handle_runner_message(struct work_loop *l, struct worker_slot *slot)
 		l->progress_ns = clock_mono_ns();
 	l->lacks_program |= reply.problem == RUNNER_LACKS_PROGRAM;
 	l->has_rechecked &= reply.next.reason == QUEUE_HELD;
-	slot->has_lost_claim = reply.has_lost_claim && evlog_is_remote(l->worker->store.log);
+	slot->has_lost_claim =
+	    reply.has_lost_claim && saga_store_has_costly_claims(&l->worker->store);
 	if (slot->order.released_by != 0 && slot->order.released_by != reply.refused.refusal.gate)
 		queue_pass_gate(&l->worker->queue, slot->order.released_by,
 		                evlog_clock_ns(l->worker->store.log));
@@ -349,11 +386,22 @@ static struct worker_slot *add_worker_slot(struct work_loop *l)
 	return &l->slots[l->used++];
 }
 
-/* Returns a slot with an idle runner, or NULL. */
-static struct worker_slot *find_idle_slot(struct work_loop *l)
+static struct worker_slot *find_ready_slot(const struct work_loop *l)
 {
+	for (struct worker_slot *slot = l->slots; slot < l->slots + l->used; slot++)
+		if (slot->is_ready && !slot->is_busy && !slot->is_closing)
+			return slot;
+	return NULL;
+}
+
+/* Returns a slot with an idle runner, which may still be starting, or NULL. */
+static struct worker_slot *find_slot_for_loan(struct work_loop *l)
+{
+	struct worker_slot *ready = find_ready_slot(l);
 	size_t i = 0;
 
+	if (ready != NULL)
+		return ready;
 	while (i < l->used && (l->slots[i].is_busy || l->slots[i].is_closing))
 		i++;
 	if (i < l->worker->slots + LOANS_MAX)
@@ -368,26 +416,53 @@ static struct worker_slot *find_idle_slot(struct work_loop *l)
 	return NULL;
 }
 
-static void pass_job_to_slot(struct work_loop *l, struct worker_slot *slot,
-                             const struct queue_job *job)
+/* Sets l->submission, which saves a runner from reading a journal that probably has no other record. */
+static void load_submission(struct work_loop *l, const struct queue_job *job)
 {
+	struct err ignored;
+	struct frame f;
+
+	buf_clear(&l->submission);
+	/* A traced runner records a span before its first commit, so it has to hold the claim by then. */
+	if (l->expects_queued_job && !job->may_have_begun && tool_env("SHOAL_TRACE") == NULL &&
+	    evlog_get(l->worker->store.log, job->seq, &f, &ignored) > 0 &&
+	    f.len <= SUBMISSION_MAX && span_is(saga_id_of_stream(f.stream), span_str(job->id)))
+		journal_put_event(&l->submission, &f);
+	out_check_memory(&l->submission);
+}
+
+static void pass_job_to_slot(struct work_loop *l, struct worker_slot *slot, struct queue_job *job)
+{
+	load_submission(l, job);
 	slot->order = (struct runner_order){.seq = job->seq,
 	                                    .released_by = job->released_by,
-	                                    .waits_for_orphans = l->has_rechecked};
+	                                    .claim = l->submission.len > 0 ? CLAIM_WITH_COMMIT
+	                                             : l->has_rechecked    ? CLAIM_AFTER_ORPHANS
+	                                                                   : CLAIM_NOW};
 	memcpy(slot->order.id, job->id, strlen(job->id) + 1);
+	slot->was_expected_queued = !job->may_have_begun;
+	job->may_have_begun = true;
 	slot->is_busy = true;
 	slot->listen_ns = wait_deadline_ms(LEND_DELAY_MS);
 	l->busy++;
 	/* If the runner has died, its socket reports that at the next turn. */
 	(void)send(slot->fd, &slot->order, sizeof(slot->order), MSG_NOSIGNAL);
+	(void)fd_message_send_bytes(slot->fd, buf_span(&l->submission));
+}
+
+/* Starts the runners that the slots of -j lack. */
+static void start_missing_runners(struct work_loop *l)
+{
+	for (size_t i = 0; i < l->worker->slots && l->stopping_ns == 0 && !l->is_paused; i++)
+		(void)ensure_runner(l, i < l->used ? &l->slots[i] : add_worker_slot(l));
 }
 
 static void start_ready_jobs(struct work_loop *l)
 {
-	const struct queue_job *job;
 	struct worker_slot *slot;
+	struct queue_job *job;
 
-	while (may_start_jobs(l) && (slot = find_idle_slot(l)) != NULL &&
+	while (may_start_jobs(l) && (slot = find_ready_slot(l)) != NULL &&
 	       (job = take_job_for_slot(l, slot)) != NULL)
 		pass_job_to_slot(l, slot, job);
 }
@@ -402,7 +477,7 @@ static void start_awaited_jobs(struct work_loop *l, struct worker_slot *waiting)
 	while (!l->is_paused &&
 	       (waiting->lent_to == NULL || (l->stopping_ns != 0 && has_free_capacity(l))) &&
 	       (job = lender_take_job(&waiting->lender, &l->worker->queue)) != NULL) {
-		struct worker_slot *slot = find_idle_slot(l);
+		struct worker_slot *slot = find_slot_for_loan(l);
 
 		if (slot == NULL) {
 			queue_schedule(&l->worker->queue, job, (struct queue_time){0});
@@ -468,7 +543,7 @@ static void stop_if_drained(struct work_loop *l)
 {
 	struct worker *w = l->worker;
 
-	if (!w->drains || l->busy > 0 || !may_start_jobs(l))
+	if (!w->drains || l->busy > 0 || !may_start_jobs(l) || find_ready_slot(l) == NULL)
 		return;
 	if (!l->has_rechecked) {
 		l->has_rechecked = true;
@@ -493,14 +568,25 @@ static void wait_for_missing_program(struct work_loop *l)
 	}
 }
 
+/* Returns the argument for worker_update_queue().  --drain must not miss a job when it decides. */
+static int64_t choose_poll_gap(const struct work_loop *l)
+{
+	const bool has_backlog = queue_has_ready_job(&l->worker->queue) && !has_waiting_step(l);
+
+	if (l->is_table_stale || (l->worker->drains && l->busy == 0 && !has_backlog))
+		return -1;
+	return has_backlog ? BACKLOG_GAP_MS : 0;
+}
+
 static void start_due_work(struct work_loop *l)
 {
 	struct worker *w = l->worker;
 	int64_t now_ns;
 
 	l->has_reported_server = false;
-	worker_update_queue(w);
-	if (evlog_is_remote(w->store.log) && is_stop_signal_pending())
+	worker_update_queue(w, choose_poll_gap(l));
+	l->is_table_stale = false;
+	if (is_stop_signal_pending())
 		return;
 	republish_after_lost_leases(l);
 	now_ns = evlog_clock_ns(w->store.log);
@@ -510,6 +596,7 @@ static void start_due_work(struct work_loop *l)
 	l->is_paused &= clock_mono_ns() < l->paused_until_ns;
 	if (l->lacks_program)
 		wait_for_missing_program(l);
+	start_missing_runners(l);
 	queue_advance(&w->queue, now_ns);
 	for (size_t i = 0; i < l->used; i++)
 		start_awaited_jobs(l, &l->slots[i]);
@@ -517,7 +604,9 @@ static void start_due_work(struct work_loop *l)
 	expiry_update(&l->expiry, w);
 	stop_if_drained(l);
 	/* While all slots are busy, new events can wait until a runner replies. */
-	if (may_start_jobs(l) || (has_waiting_step(l) && !l->is_paused))
+	l->watches_log = (may_start_jobs(l) && !queue_has_ready_job(&w->queue)) ||
+	                 (has_waiting_step(l) && !l->is_paused);
+	if (l->watches_log)
 		log_watch_arm(&l->watch, &w->store, w->feed.position);
 }
 
@@ -532,20 +621,23 @@ static int64_t find_loop_deadline(const struct work_loop *l)
 		return WAIT_FOREVER;
 	if (l->is_paused)
 		deadline_ns = l->paused_until_ns;
-	else if ((has_free_capacity(l) || has_waiting_step(l)) && due_ns != INT64_MAX)
+	else if (((has_free_capacity(l) && find_ready_slot(l) != NULL) || has_waiting_step(l)) &&
+	         due_ns != INT64_MAX)
 		deadline_ns =
 		    clock_mono_ns() + (left_ns < CLOCK_CHECK_NS ? left_ns : CLOCK_CHECK_NS);
-	return l->expiry.next_ns < deadline_ns ? l->expiry.next_ns : deadline_ns;
+	/* A server's notifications are read even while they do not matter, or they would pile up. */
+	if (l->watch.has_alarm)
+		deadline_ns =
+		    lock_min_ns(deadline_ns, l->watches_log ? l->watch.alarm.deadline_ns
+		                                            : clock_mono_ns() + CLOCK_CHECK_NS);
+	return lock_min_ns(l->expiry.next_ns, deadline_ns);
 }
 
 static void handle_log_notice(struct work_loop *l)
 {
 	const enum log_notice notice = log_watch_read(&l->watch);
 
-	/* If the server has an error that is not temporary, the worker's own requests report it. */
-	if (notice == LOG_WATCH_FAILED && evlog_is_remote(l->worker->store.log))
-		pause_after_outage(l);
-	else if (notice == LOG_WATCH_FAILED)
+	if (notice == LOG_WATCH_FAILED)
 		pause_after_error(l, TOOL_IOERR);
 	if (notice == LOG_IS_GONE)
 		stop_without_store(l);
@@ -558,7 +650,7 @@ static void wait_for_worker_events(struct work_loop *l)
 	struct err e;
 
 	l->fds[FD_SIGNAL].fd = w->sig.fd;
-	l->fds[FD_LOG].fd = l->watch.is_armed ? l->watch.fd : -1;
+	l->fds[FD_LOG].fd = l->watches_log || l->watch.is_armed ? l->watch.alarm.fd : -1;
 	l->fds[FD_LEASE].fd = lease_fd != 0 && l->stopping_ns == 0 ? lease_fd : -1;
 	l->fds[FD_LEND].fd = l->lend_fd;
 	for (size_t i = 0; i < l->used; i++)
@@ -590,13 +682,12 @@ int worker_run_jobs(struct worker *w)
 	for (size_t i = 0; i < FD_SLOTS; i++)
 		l.fds[i].events = i == FD_LEASE ? POLLRDHUP : POLLIN;
 	/* The runners are forked before the table is loaded, so they do not have to free it. */
-	while (l.used < w->slots && ensure_runner(&l, add_worker_slot(&l)))
-		;
-	if (evlog_is_remote(w->store.log))
-		evlog_set_stop(w->store.log, EVLOG_STOP_SLICES, handle_server_wait, &l);
+	start_missing_runners(&l);
+	saga_store_set_outage_stop(&w->store, handle_server_wait, &l);
 	worker_publish(w);
 	worker_open_queue(w);
 	for (;;) {
+		l.watches_log = false;
 		if (l.stopping_ns == 0 || has_waiting_step(&l))
 			start_due_work(&l);
 		if (l.busy == 0)
@@ -607,10 +698,11 @@ int worker_run_jobs(struct worker *w)
 	}
 	expiry_finish(&l.expiry, w);
 	worker_withdraw(w, l.was_signalled && w->queue.count > 0);
-	evlog_set_stop(w->store.log, EVLOG_STOP_SLICES, NULL, NULL);
+	saga_store_set_outage_stop(&w->store, NULL, NULL);
 	log_watch_close(&l.watch);
 	worker_close_queue(w);
 	close(l.lend_fd);
+	buf_done(&l.submission);
 	free(l.slots);
 	free(l.fds);
 	return l.status;

@@ -45,6 +45,7 @@ static void add_reopened_job(struct worker *w, const struct job_event *ev)
 	const uint64_t seq = ev->frame.seq;
 	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
 	struct err ignored;
+	struct queue_job *job;
 	struct frame f;
 	uint32_t first;
 
@@ -52,6 +53,9 @@ static void add_reopened_job(struct worker *w, const struct job_event *ev)
 	if (evlog_first_version(log, span_str(stream), seq, &first, &ignored) > 0 &&
 	    evlog_get_version(log, span_str(stream), first, seq, &f, &ignored) > 0)
 		add_submitted_job(w, &f);
+	job = queue_find(&w->queue, span_str(ev->id));
+	if (job != NULL)
+		job->may_have_begun = true;
 }
 
 /* `held` is the time at which to look at a job on which another runner has been working. */
@@ -59,6 +63,8 @@ static void apply_job_event(struct worker *w, const struct job_event *ev, struct
 {
 	struct queue_job *job = queue_find(&w->queue, span_str(ev->id));
 
+	if (job != NULL)
+		job->may_have_begun = true;
 	if (ev->is_removal || ev->kind == SAGA_FINISHED) {
 		w->has_seen_end |= !ev->is_removal;
 		if (job != NULL)
@@ -180,12 +186,12 @@ void worker_open_queue(struct worker *w)
 		          "review 'sagarun list', then pass --trust-store");
 }
 
-void worker_update_queue(struct worker *w)
+void worker_update_queue(struct worker *w, int64_t gap_ms)
 {
 	struct evlog *log = w->store.log;
 	struct err e;
 
-	if (evlog_refresh(log, &e) < 0) {
+	if ((gap_ms < 0 ? evlog_refresh(log, &e) : evlog_poll(log, gap_ms, &e)) < 0) {
 		fail_unless_stopping(log, &e);
 		return;
 	}

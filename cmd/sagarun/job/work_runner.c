@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/count.h"
 #include "base/json/json_out.h"
 #include "job/worker.h"
 #include "os/wait.h"
@@ -14,25 +15,35 @@ struct slot_process {
 	struct worker *worker;
 	int fd; /* The socket to the worker. */
 	struct runner runner;
-	struct supervisor_reuse reuse;
+	struct supervisor_pool pool;
+	struct lock_keeper keeper;
 	struct saga_journal journal;
-	struct buf definition, params, variables;
+	struct buf definition, params, variables, submission;
 	enum runner_problem problem;  /* The problem with the current job. */
 	uint32_t released_by;         /* The gate that has released the current job, or 0. */
 	struct queue_refusal refused; /* The last refusal in this slot, of any job. */
-	bool is_refused;              /* That refusal belongs to the current job. */
+	bool has_job, was_queued;
+	bool is_claim_pending; /* The first commit of the job has yet to acquire its claim. */
+	bool has_lost_claim;   /* That commit has found the claim held. */
+	bool is_refused;       /* That refusal belongs to the current job. */
 };
 
 /* After this time without a job, a runner ends the supervisor that it has kept. */
 #define SUPERVISOR_IDLE_MS 1000
+
+/* A stopping runner that has no job gives up on a server after this time. */
+#define STOP_WAIT_MS 2000
 
 #define LOOK_AGAIN ((struct queue_time){0, QUEUE_PAUSED})
 #define PARKED     ((struct queue_time){INT64_MAX, QUEUE_PAUSED})
 
 /* ---- Beginning a job. */
 
-/* Builds the definition and the parameters for a queued job.  Fails if they do not fit together. */
-static int prepare_queued_job(struct slot_process *r, struct err *e)
+/*
+ * Builds the definition and the parameters for a queued job.  Returns the definition, which the
+ * caller frees, or NULL if they do not fit together.
+ */
+static struct saga_def *prepare_queued_job(struct slot_process *r, struct err *e)
 {
 	const struct job_request *request = &r->journal.job.request;
 	const struct worker_file *file = worker_find_file(r->worker, request->name);
@@ -53,10 +64,12 @@ static int prepare_queued_job(struct slot_process *r, struct err *e)
 	if (result < 0 && e->code == ENOMEM)
 		tool_fail(e);
 	buf_clear(&r->variables);
-	if (result == 0)
-		list_saga_variables(&r->variables, def, NULL);
-	saga_def_free(def);
-	return result;
+	if (result < 0) {
+		saga_def_free(def);
+		return NULL;
+	}
+	list_saga_variables(&r->variables, def, NULL);
+	return def;
 }
 
 /* Ends a job that cannot begin, so that its submitter learns the reason instead of waiting. */
@@ -73,27 +86,31 @@ static int reject_queued_job(struct slot_process *r, const struct err *why, stru
 	return result;
 }
 
-/* Returns false if another process has written to the journal first. */
+/* Returns false if another process has claimed the job or written to its journal first. */
 static bool begin_queued_job(struct slot_process *r)
 {
 	const struct job_request *request = &r->journal.job.request;
 	struct saga_record begun = {
+	    .kind = SAGA_BEGUN,
 	    .token = 1,
 	    .dir = request->command.len > 0 ? request->dir : buf_span(&r->worker->dir_json)};
 	struct err why;
+	struct saga_def *def = prepare_queued_job(r, &why);
 	struct err e;
 	int n;
 
-	if (prepare_queued_job(r, &why) < 0) {
+	if (def == NULL) {
 		n = reject_queued_job(r, &why, &e);
 	} else {
 		begun.definition = buf_span(&r->definition);
 		begun.params = buf_span(&r->params);
 		begun.variables = buf_span(&r->variables);
-		n = journal_begin(&r->journal, &begun, &e);
+		n = saga_begin_job(&r->journal, def, &begun, &e);
 	}
-	if (n < 0)
-		tool_fail(&e);
+	saga_def_free(def);
+	r->has_lost_claim = n < 0 && e.code == EVLOG_LEASE_LOST && r->is_claim_pending;
+	if (n < 0 && !r->has_lost_claim)
+		runner_fail(&r->runner, &e);
 	return n > 0;
 }
 
@@ -150,21 +167,14 @@ static void bind_job_to_worker(const struct worker *w, struct saga_journal *j)
 		tool_fail(&e);
 }
 
-/*
- * Runs in a supervisor, which has read the journal itself.  A writer may have changed it meanwhile.
- */
-static bool accept_job_in_supervisor(void *arg, struct saga_journal *j)
+static void bind_job_in_supervisor(void *arg, struct saga_journal *j)
 {
 	const struct worker *w = arg;
 
-	if (!may_run_definition(w, j) ||
-	    (j->job.request.command.len > 0) != (w->kind == WORKER_OF_STORE))
-		return false;
 	j->worker = w->name;
 	j->trusts = w->trusts;
 	bind_job_to_worker(w, j);
 	trace_set_variable(j->trace);
-	return true;
 }
 
 static bool has_failed_to_start(const struct saga *s)
@@ -226,7 +236,7 @@ static struct queue_time find_next_job_time(const struct saga_journal *j)
 }
 
 /* `token` is the fencing token for this runner's records. */
-static struct queue_time continue_job(struct slot_process *r, uint64_t token)
+static struct queue_time continue_job(struct slot_process *r, uint64_t token, bool is_new)
 {
 	const struct worker *w = r->worker;
 	struct saga_journal *j = &r->journal;
@@ -245,8 +255,13 @@ static struct queue_time continue_job(struct slot_process *r, uint64_t token)
 	}
 	bind_job_to_worker(w, j);
 	reschedule_deferred_step(r);
+	/* A hook runs under the claim. */
+	j->releases_fence = j->def->hooks[SAGA_ON_COMMITTED].argv == NULL &&
+	                    j->def->hooks[SAGA_ON_UNDONE].argv == NULL;
 	outcome =
-	    runner_run(&r->runner, j, (struct runner_task){.token = token, .context = &context});
+	    runner_run(&r->runner, j,
+	               (struct runner_task){
+			   .token = token, .context = &context, .starts_active_steps = is_new});
 	context_file_close(&context);
 	if (outcome == SAGA_IS_UNDONE || (outcome == SAGA_IS_STUCK && r->runner.has_written))
 		(void)report_outcome(&(struct run_report){.store = r->runner.store, .journal = j},
@@ -272,7 +287,8 @@ static bool read_claimed_job(struct slot_process *r, const struct runner_order *
 {
 	struct saga_journal *j = &r->journal;
 	struct err e;
-	int n = journal_read(j, &e);
+	int n = r->submission.len > 0 ? journal_apply_transcript(j, buf_span(&r->submission), &e)
+	                              : journal_read(j, &e);
 
 	if (n >= 0 && j->def != NULL && !saga_is_queued(j->saga) && !saga_has_ended(j->saga)) {
 		saga_store_sync(r->runner.store);
@@ -280,7 +296,7 @@ static bool read_claimed_job(struct slot_process *r, const struct runner_order *
 	}
 	if (n < 0 && e.code != EVLOG_DELETED && e.code != EBADMSG && e.code != EMSGSIZE &&
 	    e.code != EVLOG_DAMAGED && e.code != EVLOG_GAP)
-		tool_fail(&e);
+		runner_fail(&r->runner, &e);
 	if (n < 0 && e.code != EVLOG_DELETED) {
 		tool_warn("skipping job '%s': %s", j->id, e.msg);
 		r->problem = RUNNER_CANNOT_READ;
@@ -312,7 +328,7 @@ static void recheck_store_privacy(struct slot_process *r)
 
 	worker_check_privacy(r->worker);
 	if (r->worker->private_after_seq != before) /* A supervisor has a copy of the old value. */
-		supervisor_reuse_close(&r->reuse);
+		supervisor_pool_close(&r->pool);
 }
 
 static struct queue_time run_claimed_job(struct slot_process *r)
@@ -332,12 +348,20 @@ static struct queue_time run_claimed_job(struct slot_process *r)
 		recheck_store_privacy(r);
 	trace_begin_job(j);
 	report_job_records(j, r->worker->verbose);
-	if (is_queued && !begin_queued_job(r))
+	r->was_queued = is_queued && begin_queued_job(r);
+	if (is_queued && !r->was_queued)
 		next = LOOK_AGAIN;
 	else
-		next = saga_has_ended(j->saga) ? PARKED : continue_job(r, token);
+		next = saga_has_ended(j->saga) ? PARKED : continue_job(r, token, is_queued);
 	trace_end_job(j);
 	return next;
+}
+
+static struct runner_reply describe_lost_claim(const struct slot_process *r)
+{
+	return (struct runner_reply){
+	    .next = {evlog_clock_ns(r->runner.store->log) + r->worker->recheck_ns, QUEUE_HELD},
+	    .has_lost_claim = true};
 }
 
 static struct runner_reply run_ordered_job(struct slot_process *r, const struct runner_order *order)
@@ -346,24 +370,27 @@ static struct runner_reply run_ordered_job(struct slot_process *r, const struct 
 	struct saga_journal *j = &r->journal;
 	struct runner_reply reply = {.next = PARKED};
 	struct err e;
+	int claimed;
 
-	/* The supervisors open the store by its path.  The worker reports that it is gone. */
+	/* A supervisor may have to open the store by its path.  The worker reports that it is gone. */
 	if (!saga_store_is_in_place(store))
 		tool_exit(TOOL_CONFIG);
-	if (!saga_store_claim_job(store, order->seq, order->waits_for_orphans))
-		return (struct runner_reply){
-		    .next = {evlog_clock_ns(store->log) + r->worker->recheck_ns, QUEUE_HELD},
-		    .has_lost_claim = true};
-	reply.seen_seq = evlog_durable(store->log);
-	if (journal_init(j, store->log, order->id, &e) < 0)
-		tool_fail(&e);
+	claimed = saga_store_claim_job(store, order->seq, order->claim, &e);
+	if (claimed == 0)
+		return describe_lost_claim(r);
+	if (claimed < 0 || journal_init(j, store->log, order->id, &e) < 0)
+		runner_fail(&r->runner, &e);
+	r->is_claim_pending = order->claim == CLAIM_WITH_COMMIT;
+	reply.seen_seq = r->submission.len > 0 ? 0 : evlog_durable(store->log);
 	j->worker = r->worker->name;
 	j->trusts = r->worker->trusts;
+	j->keeps_transcript = true;
 	r->problem = RUNNER_OK;
 	r->released_by = order->released_by;
-	r->is_refused = false;
+	r->is_refused = r->has_lost_claim = r->was_queued = false;
 	if (read_claimed_job(r, order))
 		reply.next = run_claimed_job(r);
+	reply.was_queued = r->was_queued;
 	reply.problem = r->problem;
 	if (r->is_refused)
 		reply.refused = r->refused;
@@ -371,52 +398,123 @@ static struct runner_reply run_ordered_job(struct slot_process *r, const struct 
 		reply.seen_seq = j->last_seq;
 	journal_done(j);
 	saga_store_release_job(store, order->seq);
-	return reply;
+	return r->has_lost_claim ? describe_lost_claim(r) : reply;
 }
 
 /* ---- The process. */
 
+/*
+ * Called by the store while a request waits for the server.  Returns true to abandon it.  A stopping
+ * worker closes the socket for writing, and still waits for a job while its lease lasts.
+ */
+static bool should_abandon_request(void *arg, int64_t waited_ms)
+{
+	const struct slot_process *r = arg;
+	struct pollfd fd = {.fd = r->fd, .events = POLLRDHUP};
+	struct err ignored;
+	sigset_t pending;
+
+	if (wait_ready(&fd, 1, 0, &ignored) <= 0)
+		return false;
+	return (fd.revents & POLLHUP) != 0 || !r->has_job ||
+	       (waited_ms >= STOP_WAIT_MS &&
+	        (saga_store_has_lost_leases(r->runner.store) ||
+	         (sigpending(&pending) == 0 &&
+	          sigismember(&pending, RUNNER_INTERRUPT_SIGNAL) == 1)));
+}
+
+static void send_runner_reply(const struct slot_process *r, const struct runner_reply *reply)
+{
+	if (send(r->fd, reply, sizeof(*reply), MSG_NOSIGNAL) < 0)
+		tool_exit(TOOL_OK);
+}
+
+/*
+ * Returns true if the runner has a connection, or gets one at once.  Otherwise it hands back its
+ * order, which another slot may be able to run, and returns false when it is connected again.
+ */
+static bool check_runner_connection(struct slot_process *r)
+{
+	struct runner_reply reply = {.news = RUNNER_IS_OFFLINE, .next = LOOK_AGAIN};
+	struct evlog *log = r->runner.store->log;
+
+	if (evlog_connect(log, false, &reply.error) == 0)
+		return true;
+	if (!evlog_error_is_outage(log, &reply.error))
+		runner_fail(&r->runner, &reply.error);
+	send_runner_reply(r, &reply);
+	if (evlog_connect(log, true, &reply.error) < 0)
+		runner_fail(&r->runner, &reply.error);
+	return false;
+}
+
+/* Returns false if the runner has to exit. */
+static bool receive_runner_order(struct slot_process *r, struct runner_order *ret)
+{
+	struct pollfd fds[] = {{.fd = r->fd, .events = POLLIN},
+	                       {.fd = r->runner.sig.fd, .events = POLLIN},
+	                       {.fd = r->keeper.fd, .events = POLLRDHUP}};
+	const int wait_ms = r->pool.idle.process.pid > 0 ? SUPERVISOR_IDLE_MS : -1;
+	struct err e;
+	int ready = wait_ready(fds, COUNT(fds), wait_deadline_ms(wait_ms), &e);
+
+	if (ready == 0) {
+		supervisor_pool_close(&r->pool);
+		ready = wait_ready(fds, COUNT(fds), WAIT_FOREVER, &e);
+	}
+	if (ready < 0)
+		tool_fail(&e);
+	return (fds[0].revents & POLLHUP) == 0 && (fds[1].revents | fds[2].revents) == 0 &&
+	       wait_read(r->fd, ret, sizeof(*ret)) == sizeof(*ret) &&
+	       fd_message_receive_bytes(r->fd, &r->submission);
+}
+
 static int run_runner_process(void *arg)
 {
+	const struct runner_reply ready = {.news = RUNNER_IS_READY};
 	struct slot_process *r = arg;
 	struct worker *w = r->worker;
 	struct runner_order order;
-	struct err e;
 
 	worker_close_queue(w);
 	saga_store_reopen(&w->store);
 	runner_open(&r->runner, &w->store, RUNNER_INTERRUPT_SIGNAL);
 	r->runner.sig.before = w->sig.before;
-	r->reuse = (struct supervisor_reuse){.accept_job = accept_job_in_supervisor, .arg = w};
-	r->runner.reuse = &r->reuse;
-	while (!r->runner.was_stopped) {
-		struct pollfd fds[] = {{.fd = r->runner.sig.fd, .events = POLLIN},
-		                       {.fd = r->fd, .events = POLLIN}};
-		const int wait_ms = r->reuse.idle.process.pid > 0 ? SUPERVISOR_IDLE_MS : -1;
-		const int ready = wait_ready(fds, 2, wait_deadline_ms(wait_ms), &e);
-		struct runner_reply reply;
+	r->pool = (struct supervisor_pool){.bind_job = bind_job_in_supervisor, .arg = w};
+	r->runner.pool = &r->pool;
+	r->runner.worker_fd = r->fd;
+	saga_store_set_outage_stop(&w->store, should_abandon_request, r);
+	/* The keeper connects first, because no job can run without it. */
+	if (!saga_store_use_leases(&w->store, &r->keeper, r->fd))
+		return RUNNER_LOST_LEASES;
+	(void)check_runner_connection(r);
+	send_runner_reply(r, &ready);
+	while (!r->runner.was_stopped && receive_runner_order(r, &order)) {
+		struct runner_reply reply = ready;
 
-		if (ready < 0)
-			tool_fail(&e);
-		if (ready == 0) {
-			supervisor_reuse_close(&r->reuse);
-			continue;
-		}
-		if (fds[0].revents != 0 || wait_read(r->fd, &order, sizeof(order)) != sizeof(order))
-			break;
-		reply = run_ordered_job(r, &order);
-		if (send(r->fd, &reply, sizeof(reply), MSG_NOSIGNAL) < 0)
-			break;
+		r->has_job = check_runner_connection(r);
+		if (r->has_job)
+			reply = run_ordered_job(r, &order);
+		r->has_job = false;
+		send_runner_reply(r, &reply);
 	}
-	supervisor_reuse_close(&r->reuse);
-	return TOOL_OK;
+	supervisor_pool_close(&r->pool);
+	return saga_store_has_lost_leases(&w->store) ? RUNNER_LOST_LEASES : TOOL_OK;
 }
 
+/* A runner outlives a killed worker for a moment, to hand its commands over to watchdogs. */
 int runner_process_start(struct worker *w, struct detached *ret, struct err *e)
 {
 	struct slot_process r = {.worker = w};
-	const struct detached_spec spec = {
-	    .run = run_runner_process, .arg = &r, .name = "shoal-runner", .ends_with_us = true};
+	const struct detached_spec spec = {.run = run_runner_process,
+	                                   .arg = &r,
+	                                   .keep = &r.keeper.fd,
+	                                   .keep_count = 1,
+	                                   .name = "shoal-runner"};
+	const int fd = saga_store_share_leases(&w->store, &r.keeper, e) < 0
+	                   ? -1
+	                   : detached_fork_with_socket(ret, spec, &r.fd, e);
 
-	return detached_fork_with_socket(ret, spec, &r.fd, e);
+	file_close(&io_os, r.keeper.fd);
+	return fd;
 }

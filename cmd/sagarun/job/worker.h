@@ -99,17 +99,23 @@ bool worker_takes_job(const struct worker *w, const struct job_request *r, uint6
 
 /* Loads the newest checkpoint and the events after it. */
 void worker_open_queue(struct worker *w);
-/* Applies the new events, and writes a checkpoint if the last one is far behind. */
-void worker_update_queue(struct worker *w);
+/*
+ * Applies the new events, and writes a checkpoint if the last one is far behind.  gap_ms is as for
+ * evlog_poll(), or -1 to fetch the new events in any case.
+ */
+void worker_update_queue(struct worker *w, int64_t gap_ms);
 void worker_close_queue(struct worker *w);
 
 /* ---- work_runner.c: the runner processes. */
 
-/* The message with which a runner gets a job. */
+/*
+ * The message with which a runner gets a job.  It is followed by a transcript (journal.h) with the
+ * job's SagaSubmitted, or by an empty transcript if the runner has to read the journal.
+ */
 struct runner_order {
 	uint64_t seq;
-	uint32_t released_by;   /* See struct queue_job. */
-	bool waits_for_orphans; /* The argument for saga_store_claim_job(). */
+	uint32_t released_by; /* See struct queue_job. */
+	enum claim_mode claim;
 	char id[SAGA_ID_MAX + 1];
 };
 
@@ -120,13 +126,22 @@ enum runner_problem {
 	RUNNER_LACKS_PROGRAM  /* A program cannot be run, which affects the next job too. */
 };
 
+enum runner_news {
+	RUNNER_HAS_FINISHED, /* The runner has finished its order, and waits for the next. */
+	RUNNER_IS_READY,     /* It waits for its first order, or has reconnected. */
+	RUNNER_IS_OFFLINE /* It cannot connect because of `error`, and has left its order, if any. */
+};
+
 struct runner_reply {
+	enum runner_news news;
+	struct err error;
 	/* These two are the arguments for queue_put_back(). */
 	uint64_t seen_seq;
 	struct queue_time next;
 	struct queue_refusal refused;
 	enum runner_problem problem;
 	bool has_lost_claim;
+	bool was_queued; /* This runner has begun the job. */
 };
 
 /* Forks a runner.  Returns the socket for its orders and replies, or -1 on error. */

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -10,112 +11,195 @@
 #include "dlock/lease.h"
 #include "dlock/pg/pg_lock_schema.h"
 #include "os/clock.h"
+#include "os/fd_message.h"
 #include "os/proc/detached.h"
 #include "os/rand.h"
 #include "os/wait.h"
 
 #define RELEASE_TIMEOUT_MS 5000
-/* With a shorter lease, the time limit of a renewal leaves too little room for connecting. */
-#define RECONNECT_TTL_NS   (30 * CLOCK_NS_PER_SEC)
 
 _Static_assert(KEEPER_OWNER_LEN == ID_HEX_LEN, "an owner is a random id in hex");
+
+/* A message with a descriptor adds an owner.  Any other message reports that no lease is left. */
+struct keeper_message {
+	char owner[KEEPER_OWNER_LEN + 1];
+};
+
+struct kept_owner {
+	char name[KEEPER_OWNER_LEN + 1];
+	int socket;
+	bool awaits_server;
+	bool has_released_all;
+};
 
 /* The state of the keeper process. */
 struct keeper {
 	struct pg *pg;
-	const char *owner;
+	struct kept_owner first;
+	struct buf owners; /* An array of struct kept_owner. */
+	struct buf fds;    /* An array of struct pollfd, for the owners and the timer. */
 	struct lease lease;
-	int socket, timer;
-	bool has_failed; /* Exiting tells the holders to stop, and leaves their leases to expire. */
-	bool has_released_all; /* The parent has reported that no lease is left. */
+	int timer;
+	bool has_renewed; /* The last request for a renewal has succeeded. */
+	bool is_stopping;
 };
 
 /* ---- The keeper process */
 
+static struct kept_owner *owners_begin(const struct keeper *k)
+{
+	return (void *)k->owners.data;
+}
+
+static struct kept_owner *owners_end(const struct keeper *k)
+{
+	return owners_begin(k) + k->owners.len / sizeof(struct kept_owner);
+}
+
+/* Errors are ignored, because the leases expire anyway. */
+static void remove_owner(struct keeper *k, struct kept_owner *o)
+{
+	const int64_t now_ns = clock_boot_ns();
+	const int64_t limit_ns = k->owners.len > sizeof(*o)
+	                             ? lease_request_deadline(&k->lease, now_ns) - now_ns
+	                             : RELEASE_TIMEOUT_MS * CLOCK_NS_PER_MS;
+	struct pg_query q = {.sql = "call @s.lock_release_all($1)",
+	                     .deadline_ns = clock_mono_ns() + limit_ns};
+	struct err ignored;
+
+	pg_add_str(&q, o->name);
+	if (!o->has_released_all && !o->awaits_server)
+		(void)pg_run(k->pg, &q, &ignored);
+	pg_query_done(&q);
+	close(o->socket);
+	*o = owners_end(k)[-1];
+	k->owners.len -= sizeof(*o);
+}
+
+static void read_owner_message(struct keeper *k, struct kept_owner *o)
+{
+	struct keeper_message text;
+	struct fd_message m = {.data = &text, .len = sizeof(text)};
+	struct kept_owner added = {.awaits_server = true};
+
+	if (!fd_message_receive(o->socket, &m)) {
+		remove_owner(k, o);
+	} else if (m.fd_count == 0) {
+		o->has_released_all = true;
+	} else if (k->is_stopping) {
+		close(m.fds[0]);
+	} else {
+		memcpy(added.name, text.owner, sizeof(added.name));
+		added.socket = m.fds[0];
+		buf_add(&k->owners, &added, sizeof(added));
+		if (!k->has_renewed)
+			k->lease.renew_ns = 0;
+	}
+}
+
 /*
- * Waits until boot_ns, or for a message from the parent.  Returns false when the last copy of the
- * parent's descriptor has been closed, or on error.
+ * Waits until boot_ns or for messages.  Returns false when all descriptors of the owners have been
+ * closed, or on error.  Exiting after an error stops the holders, and leaves their leases to expire.
  */
 static bool wait_while_in_use(struct keeper *k, int64_t boot_ns)
 {
-	struct pollfd fds[] = {{.fd = k->socket, .events = POLLIN},
-	                       {.fd = k->timer, .events = POLLIN}};
+	const size_t count = (size_t)(owners_end(k) - owners_begin(k));
+	struct pollfd *fds = (void *)buf_reserve(&k->fds, (count + 1) * sizeof(*fds));
 	struct err ignored;
-	char byte;
 
-	k->has_failed = wait_set_timer(k->timer, boot_ns, &ignored) < 0 ||
-	                wait_ready(fds, COUNT(fds), WAIT_FOREVER, &ignored) < 0;
-	if (k->has_failed)
+	if (fds == NULL || k->owners.failed)
 		return false;
-	if (fds[0].revents == 0)
-		return true;
-	if (wait_read(k->socket, &byte, 1) <= 0)
+	for (size_t i = 0; i <= count; i++)
+		fds[i] = (struct pollfd){.fd = i < count ? owners_begin(k)[i].socket : k->timer,
+		                         .events = POLLIN};
+	if (wait_set_timer(k->timer, boot_ns, &ignored) < 0 ||
+	    wait_ready(fds, count + 1, WAIT_FOREVER, &ignored) < 0)
 		return false;
-	k->has_released_all = true;
-	return true;
+	/* A removal may take a request, so a renewal that is due gets its turn after each. */
+	for (size_t i = 0; i < count; i++)
+		if (fds[i].revents != 0) {
+			read_owner_message(k, &owners_begin(k)[i]);
+			break;
+		}
+	return k->owners.len > 0;
+}
+
+/* All statements run in one transaction.  The last statement counts the leases that have expired. */
+static void put_renewal(struct buf *to, const struct keeper *k)
+{
+	buf_add_str(to, "set transaction isolation level read committed;");
+	for (const struct kept_owner *o = owners_begin(k); o < owners_end(k); o++)
+		if (!o->has_released_all)
+			buf_printf(to, "call @s.lock_renew_all('%s', %jd);", o->name,
+			           (intmax_t)(k->lease.ttl_ns / CLOCK_NS_PER_MS));
+	buf_add_str(to, "select count(*) from @s.lock_holds"
+	                " where token >= 0 and until <= clock_timestamp() and owner in (null");
+	for (const struct kept_owner *o = owners_begin(k); o < owners_end(k); o++)
+		if (!o->has_released_all)
+			buf_printf(to, ",'%s'", o->name);
+	buf_add(to, ")", sizeof(")"));
 }
 
 /* Returns false if a lease has expired.  After an error, the renewal is scheduled again. */
 static bool renew_kept_leases(struct keeper *k)
 {
 	const int64_t sent_ns = clock_boot_ns();
-	struct pg_query q = {.sql = "call @s.lock_renew_all($1, $2)",
-	                     .deadline_ns = clock_mono_ns() +
+	struct pg_query q = {.deadline_ns = clock_mono_ns() +
 	                                    lease_request_deadline(&k->lease, sent_ns) - sent_ns};
+	struct buf sql = {0};
 	struct err ignored;
-	bool has_expired = false;
+	bool has_expired;
 
-	pg_add_str(&q, k->owner);
-	pg_add_int(&q, k->lease.ttl_ns / CLOCK_NS_PER_MS);
-	if (pg_run(k->pg, &q, &ignored) < 0 || q.has_warning)
+	put_renewal(&sql, k);
+	q.sql = sql.data;
+	k->has_renewed = !sql.failed && pg_run(k->pg, &q, &ignored) == 0 && !q.has_warning;
+	has_expired = k->has_renewed && pg_int(&q, 0, 0) > 0;
+	if (!k->has_renewed)
 		lease_schedule_retry(&k->lease, clock_boot_ns());
-	else if (pg_bool(&q, 0, 0))
+	else if (!has_expired)
 		lease_begin(&k->lease, k->lease.ttl_ns, k->lease.kill_after_ns, sent_ns);
-	else
-		has_expired = true;
 	pg_query_done(&q);
-	if (k->lease.ttl_ns >= RECONNECT_TTL_NS)
-		pg_disconnect(k->pg);
+	buf_done(&sql);
 	return !has_expired;
 }
 
-/* Tells the holders to stop.  Returns true if they have closed the descriptor before kill_ns. */
-static bool stop_lease_holders(struct keeper *k)
+/* Makes the holders stop, and waits until they have closed their descriptors or it is kill_ns. */
+static void stop_lease_holders(struct keeper *k)
 {
 	const int64_t kill_ns =
 	    lock_min_ns(k->lease.kill_ns, clock_boot_ns() + k->lease.kill_after_ns);
 
-	shutdown(k->socket, SHUT_WR);
-	while (wait_while_in_use(k, kill_ns))
-		if (clock_boot_ns() >= kill_ns)
-			return false;
-	return true;
+	k->is_stopping = true;
+	for (const struct kept_owner *o = owners_begin(k); o < owners_end(k); o++)
+		shutdown(o->socket, SHUT_WR);
+	while (wait_while_in_use(k, kill_ns) && clock_boot_ns() < kill_ns)
+		;
 }
 
-/* Returns true when no process uses the leases any more, or false if they were lost before that. */
-static bool keep_leases(struct keeper *k)
+/* Lets the new owners begin if the server is available.  Returns true if any owner needs renewals. */
+static bool admit_owners(struct keeper *k)
 {
-	while (wait_while_in_use(k, k->has_released_all ? INT64_MAX
-	                                                : lease_next_action_ns(&k->lease))) {
-		const enum lease_action due =
-		    k->has_released_all ? LEASE_HOLD : lease_due_action(&k->lease, clock_boot_ns());
+	bool needs_renewals = false;
 
-		if (due == LEASE_STOP || (due == LEASE_RENEW && !renew_kept_leases(k)))
-			return stop_lease_holders(k);
+	for (struct kept_owner *o = owners_begin(k); o < owners_end(k); o++) {
+		if (o->awaits_server && k->has_renewed)
+			o->awaits_server = send(o->socket, "", 1, MSG_NOSIGNAL | MSG_DONTWAIT) != 1;
+		needs_renewals |= !o->has_released_all;
 	}
-	return true;
+	return needs_renewals;
 }
 
-/* Errors are ignored, because the leases expire anyway. */
-static void release_kept_leases(struct keeper *k)
+static void keep_leases(struct keeper *k)
 {
-	struct pg_query q = {.sql = "call @s.lock_release_all($1)",
-	                     .deadline_ns = wait_deadline_ms(RELEASE_TIMEOUT_MS)};
-	struct err ignored;
+	while (wait_while_in_use(k, admit_owners(k) ? lease_next_action_ns(&k->lease) : INT64_MAX)) {
+		const enum lease_action due =
+		    admit_owners(k) ? lease_due_action(&k->lease, clock_boot_ns()) : LEASE_HOLD;
 
-	pg_add_str(&q, k->owner);
-	(void)pg_run(k->pg, &q, &ignored);
-	pg_query_done(&q);
+		if (due == LEASE_STOP || (due == LEASE_RENEW && !renew_kept_leases(k))) {
+			stop_lease_holders(k);
+			return;
+		}
+	}
 }
 
 static int run_keeper(void *arg)
@@ -127,8 +211,9 @@ static int run_keeper(void *arg)
 	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
 		(void)detached_drop_stream(fd);
 	k->timer = wait_open_timer(&ignored);
-	if (k->timer >= 0 && keep_leases(k) && !k->has_released_all && !k->has_failed)
-		release_kept_leases(k);
+	buf_add(&k->owners, &k->first, sizeof(k->first));
+	if (k->timer >= 0)
+		keep_leases(k);
 	pg_disconnect(k->pg);
 	return 0;
 }
@@ -138,7 +223,7 @@ static int fork_keeper_again(void *arg)
 	struct keeper *k = arg;
 	const struct detached_spec spec = {.run = run_keeper,
 	                                   .arg = k,
-	                                   .keep = &k->socket,
+	                                   .keep = &k->first.socket,
 	                                   .keep_count = 1,
 	                                   .name = "shoal-keeper"};
 	struct detached keeper;
@@ -166,7 +251,7 @@ static int fork_keeper(struct keeper *k, struct err *e)
 	sigprocmask(SIG_SETMASK, &all, &before);
 	prctl(PR_GET_CHILD_SUBREAPER, &is_subreaper);
 	prctl(PR_SET_CHILD_SUBREAPER, 0UL);
-	fd = detached_fork_with_socket(&child, spec, &k->socket, e);
+	fd = detached_fork_with_socket(&child, spec, &k->first.socket, e);
 	if (fd >= 0 && detached_wait(&child) != 0) {
 		file_close_and_clear(&fd);
 		err_set(e, EAGAIN, "cannot start the process that renews leases");
@@ -176,15 +261,24 @@ static int fork_keeper(struct keeper *k, struct err *e)
 	return fd;
 }
 
-int lock_keeper_start(struct lock_keeper *k, const struct url *url, int64_t ttl_ns, struct err *e)
+static int choose_owner(struct lock_keeper *k, int64_t ttl_ns, struct err *e)
 {
-	struct keeper keeper = {.owner = k->owner};
 	unsigned char id[ID_LEN];
 
 	*k = (struct lock_keeper){.fd = -1, .ttl_ns = ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS};
 	if (rand_bytes(id, sizeof(id), e) < 0)
 		return -1;
 	id_put_hex(k->owner, id);
+	return 0;
+}
+
+int lock_keeper_start(struct lock_keeper *k, const struct url *url, int64_t ttl_ns, struct err *e)
+{
+	struct keeper keeper = {0};
+
+	if (choose_owner(k, ttl_ns, e) < 0)
+		return -1;
+	memcpy(keeper.first.name, k->owner, sizeof(k->owner));
 	keeper.pg = pg_new(url, LOCK_DEFAULT_SCHEMA, e);
 	if (keeper.pg == NULL)
 		return -1;
@@ -193,6 +287,33 @@ int lock_keeper_start(struct lock_keeper *k, const struct url *url, int64_t ttl_
 	k->fd = fork_keeper(&keeper, e);
 	pg_free(keeper.pg);
 	return k->fd < 0 ? -1 : 0;
+}
+
+int lock_keeper_add_owner(const struct lock_keeper *k, struct lock_keeper *ret, struct err *e)
+{
+	struct fd_message m = {.data = ret->owner, .len = sizeof(ret->owner), .fd_count = 1};
+	int pair[2];
+
+	if (choose_owner(ret, k->ttl_ns, e) < 0)
+		return -1;
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
+		return err_sys(e, "create a socket pair");
+	ret->fd = pair[0];
+	m.fds[0] = pair[1];
+	/* If the keeper has exited, the new descriptor reports that its leases are lost. */
+	(void)fd_message_send(k->fd, &m);
+	close(pair[1]);
+	return 0;
+}
+
+bool lock_keeper_await_server(const struct lock_keeper *k, int stop_fd)
+{
+	struct pollfd fds[] = {{.fd = k->fd, .events = POLLIN}, {.fd = stop_fd, .events = POLLIN}};
+	struct err ignored;
+	char byte;
+
+	return wait_ready(fds, COUNT(fds), WAIT_FOREVER, &ignored) > 0 && fds[0].revents != 0 &&
+	       wait_read(k->fd, &byte, 1) == 1;
 }
 
 bool lock_keeper_has_lost(const struct lock_keeper *k)
@@ -208,7 +329,8 @@ void lock_keeper_close(struct lock_keeper *k, bool has_released_all)
 	if (k->fd < 0)
 		return;
 	if (has_released_all)
-		(void)send(k->fd, "r", 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+		(void)send(k->fd, &(struct keeper_message){0}, sizeof(struct keeper_message),
+		           MSG_NOSIGNAL | MSG_DONTWAIT);
 	close(k->fd);
 	k->fd = -1;
 }

@@ -3,9 +3,10 @@
  *
  * A file lock lasts until the last copy of its descriptor is closed.  The keeper gives all leases
  * of one owner the same property: it renews them while any process has `fd` open, and then releases
- * them.  It connects to the store only to renew or release.
+ * them.  It connects when it first has to, and keeps its connection.  One keeper can serve many
+ * owners, whose leases it renews in one request.
  *
- * If it cannot renew in time, it shuts down its end of the socket at the stop_ns of dlock/lease.h,
+ * If it cannot renew in time, it shuts down its end of each socket at the stop_ns of dlock/lease.h,
  * which every copy of `fd` reports as POLLRDHUP.  At kill_ns it exits, which they report as
  * POLLHUP.  A watchdog that has the descriptor then sends TERM and KILL (see lease_fd in
  * os/proc/proc.h).
@@ -29,6 +30,18 @@ struct lock_keeper {
 
 /* Starts a keeper for a new, random owner.  The URL must name the schema, like pg_url(). */
 int lock_keeper_start(struct lock_keeper *k, const struct url *url, int64_t ttl_ns, struct err *e);
+
+/*
+ * Adds another owner to a running keeper.  The new descriptor is usually meant for a child process,
+ * which calls lock_keeper_await_server() before it acquires a lock.
+ */
+int lock_keeper_add_owner(const struct lock_keeper *k, struct lock_keeper *ret, struct err *e);
+
+/*
+ * Waits until the keeper of an added owner has reached the server.  Returns false if it has given up,
+ * or if stop_fd becomes readable first.
+ */
+bool lock_keeper_await_server(const struct lock_keeper *k, int stop_fd);
 
 /* Returns true if the leases must no longer be relied on. */
 bool lock_keeper_has_lost(const struct lock_keeper *k);

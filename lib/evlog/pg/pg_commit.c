@@ -41,6 +41,9 @@ enum {
 };
 enum { PUT_DURABLE, PUT_FIRST, PUT_TIME, PUT_BASES, PUT_LISTENERS, PUT_FENCED };
 
+/* The values of `action` in put_stream() of pg_write.sql. */
+enum lease_action_code { ACTION_NONE, ACTION_CHECK = 'c', ACTION_ACQUIRE = 'a', ACTION_RELEASE = 'r' };
+
 /* The assumptions of a plan about the stream with the same index in commit.states. */
 struct pg_guard {
 	struct stream_state was;
@@ -312,13 +315,13 @@ static void add_event_numbers(struct pg_query *q, const struct pg_commit *k)
 	}
 }
 
-static void add_event_texts(struct pg_query *q, const struct pg_commit *k)
+static void add_event_texts(struct pg_query *q, const struct pg_commit *k, size_t first_column)
 {
 	static struct span (*const columns[])(const struct commit *,
 	                                      const struct commit_entry *) = {
 	    entry_stream, entry_type, entry_id, entry_attrs, entry_data};
 
-	for (size_t column = 0; column < COUNT(columns); column++) {
+	for (size_t column = first_column; column < COUNT(columns); column++) {
 		pg_add_array(q, PG_TEXTS);
 		for (uint32_t i = 0; i < k->end; i++)
 			if (is_entry_written(k, i))
@@ -326,25 +329,80 @@ static void add_event_texts(struct pg_query *q, const struct pg_commit *k)
 	}
 }
 
-static void build_put_request(const struct evlog *s, const struct pg_commit *k, struct pg_query *q)
+static void add_lock_wait(const struct evlog *s, struct pg_query *q)
 {
 	const int64_t wait_ms = s->lock_timeout_ms;
 
-	q->sql = "call @s.put($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16,$17,$18,$19)";
 	q->deadline_ns = wait_ms < 0 ? 0 : wait_deadline_ms(wait_ms + REPLY_GRACE_MS);
 	/* A lock_timeout of 0 would mean no limit. */
 	pg_add_int(q, wait_ms < 0 || wait_ms > LOCK_WAIT_MAX_MS ? LOCK_WAIT_MAX_MS : wait_ms + 1);
-	pg_add_str(q, s->pg->fence);
-	pg_add_str(q, s->pg->fence_owner != NULL ? s->pg->fence_owner
-	              : s->pg->has_keeper        ? s->pg->keeper.owner
-	                                         : "");
+}
+
+static enum lease_action_code choose_lease_action(const struct pg_log *p)
+{
+	if (p->fence.lock == NULL || p->fence_use == EVLOG_FENCE_IGNORE)
+		return ACTION_NONE;
+	if (p->fence_use == EVLOG_FENCE_RELEASE)
+		return ACTION_RELEASE;
+	return p->fence.is_held ? ACTION_CHECK : ACTION_ACQUIRE;
+}
+
+/* Returns true if the commit is simple enough for put_stream(). */
+static bool fits_put_stream(const struct evlog *s, const struct pg_commit *k)
+{
+	const struct commit *c = k->c;
+
+	for (const struct commit_entry *n = c->entries; n < c->entries + k->end; n++)
+		if (n->kind == FRAME_DELETED || n->time_ns != 0 || n->old_id_len > 0 ||
+		    n->expect.kind == EXPECT_BECOMES)
+			return false;
+	return s->pg->has_put_stream && c->state_count == 1 && c->check_count == 0 &&
+	       k->end <= PG_RECENT_MAX;
+}
+
+static void build_stream_request(const struct evlog *s, const struct pg_commit *k,
+                                 struct pg_query *q)
+{
+	const struct pg_log *p = s->pg;
+	const struct commit *c = k->c;
+	const char action[] = {(char)choose_lease_action(p), '\0'};
+
+	q->sql = action[0] == ACTION_NONE
+	             ? "call @s.put_stream($1,$2,$3,$4,$5,$6,$7,$8,$9,$10)"
+	             : "call @s.put_stream($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16)";
+	add_lock_wait(s, q);
+	pg_add_int(q, k->request);
+	pg_add_seq(q, k->seen);
+	pg_add_text(q, entry_stream(c, c->entries));
+	pg_add_int(q, stream_guard(k->guards));
+	pg_add_array(q, PG_TEXTS);
+	for (uint32_t i = 0; i < c->count; i++)
+		if (c->entries[i].id_given && is_entry_written(k, i))
+			pg_push_text(q, entry_id(c, &c->entries[i]));
+	add_event_texts(q, k, 1);
+	if (action[0] == ACTION_NONE)
+		return;
+	pg_add_str(q, p->fence.name);
+	pg_add_str(q, p->keeper.owner);
+	pg_add_str(q, action);
+	pg_add_int(q, clock_mono_ns());
+	pg_add_int(q, p->keeper.ttl_ns / CLOCK_NS_PER_MS);
+	pg_add_text(q, p->fence.holder);
+}
+
+static void build_put_request(const struct evlog *s, const struct pg_commit *k, struct pg_query *q)
+{
+	q->sql = "call @s.put($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16,$17,$18,$19)";
+	add_lock_wait(s, q);
+	pg_add_str(q, choose_lease_action(s->pg) == ACTION_CHECK ? s->pg->fence.name : NULL);
+	pg_add_str(q, s->pg->keeper.owner);
 	pg_add_int(q, k->request);
 	pg_add_seq(q, k->seen);
 	for (enum guard_column column = 0; column < GUARD_COLUMNS; column++)
 		add_guard_column(q, k, column);
 	add_given_ids(q, k, true);
 	add_event_numbers(q, k);
-	add_event_texts(q, k);
+	add_event_texts(q, k, 0);
 	pg_add_array(q, PG_BIGINTS);
 	for (uint32_t i = 0; i < k->end; i++)
 		if (k->c->entries[i].time_ns != 0 && is_entry_written(k, i))
@@ -369,6 +427,22 @@ static void explain_pg_lock_timeout(struct evlog *s, struct err *e)
 	pg_query_done(&q);
 }
 
+/* Acquires the lease of the fence by itself, before a commit that cannot do so. */
+static int acquire_fence(struct evlog *s, struct err *e)
+{
+	int r;
+
+	pg_log_begin_call(s);
+	while ((r = lock_try_acquire(s->pg->fence.lock, wait_deadline_ms(REPLY_GRACE_MS), e)) < 0) {
+		if (lock_error_is_transient(e))
+			e->code = ECONNREFUSED;
+		if (!pg_log_may_retry(s, e))
+			return -1;
+	}
+	s->pg->fence.is_held = r > 0;
+	return r > 0 ? 0 : pg_lease_lost_error(e);
+}
+
 /* The server recognizes a request that it has already carried out, so repeating it is safe. */
 static int send_put_request(struct evlog *s, struct pg_query *q, struct err *e)
 {
@@ -376,7 +450,7 @@ static int send_put_request(struct evlog *s, struct pg_query *q, struct err *e)
 
 	pg_log_begin_call(s);
 	while (pg_log_run_once(s, q, e) < 0) {
-		is_unknown |= pg_error_is_unknown(e);
+		is_unknown |= pg_error_is_unknown(e) || strcmp(q->sqlstate, "57014") == 0;
 		if (strcmp(q->sqlstate, "55P03") == 0)
 			explain_pg_lock_timeout(s, e);
 		if (pg_log_may_retry(s, e))
@@ -442,10 +516,16 @@ static int put_planned_events(struct evlog *s, struct pg_commit *k, uint32_t cou
                               struct commit_result *r, struct err *e)
 {
 	struct pg_query q = {.may_prepare = true};
+	const enum lease_action_code action = choose_lease_action(s->pg);
+	const bool is_one_stream = fits_put_stream(s, k);
 	int result;
 
-	build_put_request(s, k, &q);
+	if (!is_one_stream && action == ACTION_ACQUIRE && acquire_fence(s, e) < 0)
+		return -1;
+	(is_one_stream ? build_stream_request : build_put_request)(s, k, &q);
 	result = send_put_request(s, &q, e) < 0 ? -1 : !pg_is_null(&q, 0, PUT_BASES);
+	if (result > 0 && is_one_stream && (action == ACTION_ACQUIRE || action == ACTION_RELEASE))
+		s->pg->fence.is_held = action == ACTION_ACQUIRE;
 	if (result >= 0)
 		pg_log_set_end(s, (uint64_t)pg_int(&q, 0, PUT_DURABLE));
 	if (result > 0) {
@@ -455,8 +535,10 @@ static int put_planned_events(struct evlog *s, struct pg_commit *k, uint32_t cou
 		plan_pg_commit(s, k, before, r);
 		r->sequence = before + count;
 		keep_recent_frames(&s->pg->recent, k, pg_int(&q, 0, PUT_TIME));
-		if (pg_bool(&q, 0, PUT_LISTENERS))
-			pg_notify(s->pg->client, PG_LOG_TOPIC);
+	}
+	if (result > 0 && pg_bool(&q, 0, PUT_LISTENERS) && clock_mono_ns() >= s->pg->next_notify_ns) {
+		s->pg->next_notify_ns = wait_deadline_ms(PG_NOTIFY_GAP_MS);
+		pg_notify(s->pg->client, PG_LOG_TOPIC);
 	}
 	pg_query_done(&q);
 	return result;
@@ -527,6 +609,7 @@ int pg_log_commit(struct evlog *s, struct commit *c, enum commit_mode mode, stru
 	else if (rand_bytes(&k.request, sizeof(k.request), e) == 0)
 		result = write_pg_commit(s, &k, r, e);
 	s->pg->commit = NULL;
+	s->pg->fence_use = EVLOG_FENCE_CHECK;
 	pg_query_done(&k.heads);
 	pg_query_done(&k.ids);
 	free(k.guards);

@@ -1,65 +1,24 @@
-/* pg_lease: implements remote.h, with the leases of dlock in the schema of the event store. */
-#include <stdio.h>
-#include <string.h>
+/* pg_lease: the leases of remote.h, which are dlock's leases in the schema of the event store. */
 #include <unistd.h>
 
 #include "evlog/pg/pg_log.h"
-#include "evlog/store/remote.h"
-#include "os/clock.h"
 #include "os/wait.h"
 
 #define RELEASE_MS 5000 /* If a release takes longer, it is left to the keeper. */
 
-bool evlog_is_remote(const struct evlog *s)
-{
-	return s->pg != NULL;
-}
-
-int evlog_refresh(struct evlog *s, struct err *e)
-{
-	return s->pg != NULL ? pg_log_refresh(s, e) : 0;
-}
-
-int64_t evlog_clock_ns(const struct evlog *s)
-{
-	return s->pg != NULL ? clock_boot_ns() + s->pg->clock_offset_ns : clock_wall_ns();
-}
-
 void evlog_set_lease_ttl(struct evlog *s, int64_t ttl_ns)
 {
-	if (s->pg != NULL)
-		s->pg->lease_ttl_ns = ttl_ns;
+	s->pg->lease_ttl_ns = ttl_ns;
 }
 
-void evlog_set_fence(struct evlog *s, const char *name)
+void evlog_set_fence(struct evlog *s, struct evlog_fence fence)
 {
-	if (s->pg == NULL)
-		return;
-	s->pg->fence = name;
-	s->pg->fence_owner = NULL;
+	s->pg->fence = fence;
 }
 
-void evlog_get_fence(const struct evlog *s, struct evlog_fence *ret)
+int pg_lease_fd(const struct evlog *s)
 {
-	*ret = (struct evlog_fence){0};
-	if (s->pg == NULL || s->pg->fence == NULL)
-		return;
-	snprintf(ret->name, sizeof(ret->name), "%s", s->pg->fence);
-	if (s->pg->has_keeper)
-		memcpy(ret->owner, s->pg->keeper.owner, sizeof(ret->owner));
-}
-
-void evlog_adopt_fence(struct evlog *s, const struct evlog_fence *fence)
-{
-	if (s->pg == NULL)
-		return;
-	s->pg->fence = fence->name[0] != '\0' ? fence->name : NULL;
-	s->pg->fence_owner = fence->owner;
-}
-
-int evlog_lease_fd(const struct evlog *s)
-{
-	return s->pg != NULL && s->pg->has_keeper ? s->pg->keeper.fd : 0;
+	return s->pg->has_keeper ? s->pg->keeper.fd : 0;
 }
 
 int pg_lease_lost_error(struct err *e)
@@ -89,17 +48,37 @@ bool evlog_drop_lost_leases(struct evlog *s)
 	return true;
 }
 
+void evlog_set_keeper(struct evlog *s, const struct lock_keeper *keeper)
+{
+	s->pg->keeper = *keeper;
+	s->pg->keeper_parent = getpid();
+	s->pg->has_keeper = true;
+}
+
+static int ensure_keeper(struct evlog *s, struct err *e)
+{
+	struct lock_keeper keeper;
+
+	if (s->pg->has_keeper)
+		return 0;
+	if (lock_keeper_start(&keeper, pg_url(s->pg->client), s->pg->lease_ttl_ns, e) < 0)
+		return -1;
+	evlog_set_keeper(s, &keeper);
+	return 0;
+}
+
+int evlog_share_keeper(struct evlog *s, struct lock_keeper *ret, struct err *e)
+{
+	return ensure_keeper(s, e) < 0 ? -1 : lock_keeper_add_owner(&s->pg->keeper, ret, e);
+}
+
 struct lock *evlog_open_lease(struct evlog *s, struct lock_options options, struct err *e)
 {
 	struct pg_log *p = s->pg;
 	struct lock *l;
 
-	if (!p->has_keeper &&
-	    lock_keeper_start(&p->keeper, pg_url(p->client), p->lease_ttl_ns, e) < 0)
+	if (ensure_keeper(s, e) < 0)
 		return NULL;
-	if (!p->has_keeper)
-		p->keeper_parent = getpid();
-	p->has_keeper = true;
 	if (lock_keeper_has_lost(&p->keeper)) {
 		pg_lease_lost_error(e);
 		return NULL;
@@ -118,6 +97,10 @@ void evlog_close_lease(struct evlog *s, struct lock *l, bool is_held)
 
 	if (l == NULL)
 		return;
+	if (l == s->pg->fence.lock) {
+		is_held = s->pg->fence.is_held && !lock_keeper_has_lost(&s->pg->keeper);
+		s->pg->fence = (struct evlog_fence){0};
+	}
 	/*
 	 * The keeper would renew a lease that was not released for as long as this process lives,
 	 * so it is closed if no other lease needs it.

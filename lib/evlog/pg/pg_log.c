@@ -23,6 +23,12 @@
 #define POLL_MAX_MS       250
 #define POLL_LISTENING_MS 1000
 #define POLL_REPLY_MS     5000
+#define LISTEN_AGAIN_MS 60000
+/* A follower of a busy log pauses this long for each new event, and so reads them in batches. */
+#define QUIET_MS_PER_EVENT 2
+
+/* A query that is cancelled this often exceeds statement_timeout, and would never succeed. */
+#define CANCELLATIONS_MAX 3
 
 /* ---- Retrying. */
 
@@ -44,6 +50,8 @@ static bool should_stop_query(void *arg, int64_t waited_ms)
 {
 	struct evlog *s = arg;
 
+	if (s->pg->tick != NULL)
+		s->pg->tick(s->pg->tick_arg);
 	return waited_ms >= STOP_QUERY_AFTER_MS &&
 	       (s->stop != NULL ? s->stop(s->stop_arg, call_duration_ms(s))
 	                        : is_termination_pending());
@@ -53,6 +61,7 @@ void pg_log_begin_call(struct evlog *s)
 {
 	s->pg->call_begin_ns = clock_mono_ns();
 	s->pg->last_error.code = 0;
+	s->pg->cancellations = 0;
 }
 
 bool pg_log_may_retry(struct evlog *s, struct err *e)
@@ -66,6 +75,8 @@ bool pg_log_may_retry(struct evlog *s, struct err *e)
 	    (s->lock_timeout_ms >= 0 && waited_ms >= s->lock_timeout_ms))
 		return false;
 	p->last_error = *e;
+	if (p->tick != NULL)
+		p->tick(p->tick_arg);
 	if (waited_ms >= WARN_AFTER_MS && p->warn != NULL && !p->has_warned) {
 		p->has_warned = true;
 		p->warn(e);
@@ -85,8 +96,13 @@ bool pg_log_may_retry(struct evlog *s, struct err *e)
 /* A warning after a write means that the wait for the synchronous standby was cancelled. */
 int pg_log_run_once(struct evlog *s, struct pg_query *q, struct err *e)
 {
-	if (pg_run(s->pg->client, q, e) < 0)
-		return -1;
+	if (pg_run(s->pg->client, q, e) < 0) {
+		if (strcmp(q->sqlstate, "57014") != 0 || ++s->pg->cancellations < CANCELLATIONS_MAX)
+			return -1;
+		e->code = EIO;
+		return err_wrap(e, "a query was cancelled %d times; raise statement_timeout",
+		                CANCELLATIONS_MAX);
+	}
 	if (q->has_warning)
 		return err_set(e, ECONNRESET, "PostgreSQL has not confirmed the commit");
 	s->pg->has_warned = false;
@@ -154,6 +170,13 @@ static void load_pg_end(struct evlog *s, const struct pg_query *q)
 	p->clock_offset_ns = pg_int(q, 0, 3) * 1000 - clock_boot_ns();
 }
 
+/* The writer does not announce its next commits, so the polls become frequent again. */
+static void note_pg_notification(struct pg_log *p, int64_t poll_in_ms)
+{
+	p->poll_interval_ms = 0;
+	p->next_poll_ns = wait_deadline_ms(poll_in_ms);
+}
+
 static int fetch_pg_end(struct evlog *s, bool retries, struct err *e)
 {
 	struct pg_query q = {.sql = "select * from @s.log_end()",
@@ -162,8 +185,8 @@ static int fetch_pg_end(struct evlog *s, bool retries, struct err *e)
 	int r;
 
 	/* This query covers the notifications so far, which would otherwise pile up. */
-	if (s->pg->is_listening)
-		(void)pg_wait(s->pg->client, NULL, 0);
+	if (s->pg->is_listening && pg_wait(s->pg->client, PG_LOG_TOPIC, 0))
+		note_pg_notification(s->pg, POLL_MIN_MS);
 	r = retries ? pg_log_run(s, &q, e) : pg_log_run_once(s, &q, e);
 	if (r == 0)
 		load_pg_end(s, &q);
@@ -220,6 +243,24 @@ static int sync_pg_others(struct evlog *s, struct err *e)
 	           : 0;
 }
 
+static void schedule_pg_poll(struct pg_log *p, uint64_t before)
+{
+	const uint64_t events = p->durable > before ? p->durable - before : 0;
+	const int64_t quiet_ms = events < PG_NOTIFY_GAP_MS / QUIET_MS_PER_EVENT
+	                             ? (int64_t)events * QUIET_MS_PER_EVENT
+	                             : PG_NOTIFY_GAP_MS;
+
+	p->poll_interval_ms =
+	    events > 0 || p->poll_interval_ms == 0 ? POLL_MIN_MS : p->poll_interval_ms * 3 / 2 + 1;
+	if (p->poll_interval_ms > POLL_MAX_MS)
+		p->poll_interval_ms = POLL_MAX_MS;
+	p->last_poll_ns = clock_mono_ns();
+	p->quiet_until_ns = wait_deadline_ms(quiet_ms - QUIET_MS_PER_EVENT * (events > 0));
+	p->next_poll_ns = wait_deadline_ms(p->is_listening && p->poll_interval_ms > PG_NOTIFY_GAP_MS
+	                                       ? POLL_LISTENING_MS
+	                                       : p->poll_interval_ms);
+}
+
 /* Asks the server for the end of the log, and decides when to ask again. */
 static void poll_pg_end(struct evlog *s)
 {
@@ -229,35 +270,64 @@ static void poll_pg_end(struct evlog *s)
 	int listens;
 
 	pg_log_begin_call(s);
-	listens = pg_listen(p->client, wait_deadline_ms(POLL_REPLY_MS), &e);
+	listens = clock_mono_ns() < p->next_listen_ns
+	              ? 0
+	              : pg_listen(p->client, wait_deadline_ms(POLL_REPLY_MS), &e);
 	p->is_listening = listens > 0;
-	if (listens < 0 || fetch_pg_end(s, false, &e) < 0) {
+	/* A replica refuses LISTEN, but it can be polled. */
+	if ((listens < 0 && e.code != EAGAIN) || fetch_pg_end(s, false, &e) < 0) {
 		if (p->is_away && !p->has_warned && p->warn != NULL)
 			p->warn(&e);
 		p->has_warned = p->is_away;
 		p->is_away = true;
+		p->is_listening = false;
 		p->next_poll_ns = wait_deadline_ms(POLL_LISTENING_MS);
 		return;
 	}
+	if (listens < 0)
+		p->next_listen_ns = wait_deadline_ms(LISTEN_AGAIN_MS);
 	p->is_away = false;
-	p->poll_interval_ms = p->durable != before ? POLL_MIN_MS : p->poll_interval_ms * 3 / 2 + 1;
-	if (p->poll_interval_ms > POLL_MAX_MS)
-		p->poll_interval_ms = POLL_MAX_MS;
-	p->next_poll_ns =
-	    wait_deadline_ms(p->is_listening ? POLL_LISTENING_MS : p->poll_interval_ms);
+	schedule_pg_poll(p, before);
+}
+
+static bool get_pg_alarm(struct evlog *s, struct evlog_alarm *ret)
+{
+	struct pg_log *p = s->pg;
+	const int fd = p->is_listening ? pg_socket(p->client) : -1;
+
+	/* Any call of the client may have read a notification from the socket. */
+	if (p->is_listening && (fd < 0 || pg_wait(p->client, PG_LOG_TOPIC, 0)))
+		note_pg_notification(p, 0);
+	ret->fd = p->next_poll_ns > p->quiet_until_ns && p->next_poll_ns > clock_mono_ns() ? fd : -1;
+	ret->deadline_ns = p->next_poll_ns > p->quiet_until_ns ? p->next_poll_ns : p->quiet_until_ns;
+	return true;
+}
+
+static int poll_pg_log(struct evlog *s, int64_t gap_ms, struct err *e)
+{
+	struct evlog_alarm alarm;
+
+	if (clock_mono_ns() - s->pg->last_poll_ns < gap_ms * CLOCK_NS_PER_MS)
+		return 0;
+	(void)get_pg_alarm(s, &alarm);
+	if (clock_mono_ns() >= alarm.deadline_ns)
+		poll_pg_end(s);
+	return s->pg->is_away ? pg_log_refresh(s, e) : 0;
 }
 
 static bool wait_for_pg_events(struct evlog *s, uint64_t seen, int64_t timeout_ms)
 {
 	struct pg_log *p = s->pg;
 	const int64_t deadline_ns = wait_deadline_ms(timeout_ms);
+	struct evlog_alarm alarm;
+	struct err ignored;
 
 	while (p->durable <= seen) {
-		const int64_t wake_ns =
-		    p->next_poll_ns < deadline_ns ? p->next_poll_ns : deadline_ns;
-
-		if (pg_wait(p->client, PG_LOG_TOPIC, wake_ns) || clock_mono_ns() >= p->next_poll_ns)
+		(void)get_pg_alarm(s, &alarm);
+		if (clock_mono_ns() >= alarm.deadline_ns)
 			poll_pg_end(s);
+		else
+			(void)wait_readable(alarm.fd, lock_min_ns(alarm.deadline_ns, deadline_ns), &ignored);
 		if (clock_mono_ns() >= deadline_ns)
 			break;
 	}
@@ -268,15 +338,18 @@ static bool wait_for_pg_events(struct evlog *s, uint64_t seen, int64_t timeout_m
 
 static int load_pg_identity(struct evlog *s, int64_t deadline_ns, struct err *e)
 {
-	struct pg_query q = {.sql = "select e.*, uuid from @s.log_end() e, @s.store",
+	struct pg_query q = {.sql = "select e.*, uuid, has_function_privilege(to_regproc('@s.write_stream'), 'execute')"
+	                            " from @s.log_end() e, @s.store",
 	                     .deadline_ns = deadline_ns};
 	int r = pg_run(s->pg->client, &q, e);
 
 	if (r == 0 && id_parse(pg_text(&q, 0, 4).p, pg_text(&q, 0, 4).len, s->uuid, e) < 0)
 		r = err_set(e, EVLOG_DAMAGED,
 		            "the table 'store' is empty; restore it from a backup");
-	if (r == 0)
+	if (r == 0) {
 		load_pg_end(s, &q);
+		s->pg->has_put_stream = pg_bool(&q, 0, 5);
+	}
 	pg_query_done(&q);
 	return r;
 }
@@ -346,6 +419,68 @@ const char *pg_log_name(const struct evlog *s)
 	return pg_schema(s->pg->client);
 }
 
+/* ---- The operations of remote.h. */
+
+static int64_t get_pg_clock(const struct evlog *s)
+{
+	return clock_boot_ns() + s->pg->clock_offset_ns;
+}
+
+static bool adopt_pg_log(struct evlog *s)
+{
+	pg_lease_close_keeper(s);
+	s->pg->fence = (struct evlog_fence){0};
+	s->pg->tick = NULL;
+	s->pg->is_listening = false;
+	s->stop = NULL;
+	s->lock_timeout_ms = -1;
+	return true;
+}
+
+static int reconnect_to_pg_log(struct evlog *s, bool retries, struct err *e)
+{
+	unsigned char uuid[ID_LEN];
+
+	if (pg_socket(s->pg->client) >= 0)
+		return 0;
+	memcpy(uuid, s->uuid, ID_LEN);
+	if (connect_to_pg_log(s, retries, e) < 0)
+		return -1;
+	return memcmp(uuid, s->uuid, ID_LEN) == 0
+	           ? 0
+	           : err_set(e, EVLOG_FOREIGN, "the store '%s' has been replaced", s->path);
+}
+
+static bool is_pg_outage(const struct err *e)
+{
+	return pg_error_is_transient(e) || lock_error_is_transient(e) || e->code == EVLOG_UNKNOWN ||
+	       e->code == EINTR;
+}
+
+static void set_pg_tick(struct evlog *s, evlog_tick_fn *tick, void *arg)
+{
+	s->pg->tick = tick;
+	s->pg->tick_arg = arg;
+}
+
+static void use_pg_fence(struct evlog *s, enum evlog_fence_use use)
+{
+	s->pg->fence_use = use;
+}
+
+static const struct server_backend pg_server = {
+    .refresh = pg_log_refresh,
+    .poll = poll_pg_log,
+    .get_alarm = get_pg_alarm,
+    .clock_ns = get_pg_clock,
+    .adopt = adopt_pg_log,
+    .connect = reconnect_to_pg_log,
+    .is_outage = is_pg_outage,
+    .set_tick = set_pg_tick,
+    .lease_fd = pg_lease_fd,
+    .use_fence = use_pg_fence,
+};
+
 const struct evlog_backend pg_backend = {
     .create = pg_log_create,
     .attach = open_pg_log,
@@ -360,4 +495,5 @@ const struct evlog_backend pg_backend = {
     .reader = &pg_reader,
     .cursors = &pg_cursors,
     .admin = &pg_admin,
+    .server = &pg_server,
 };

@@ -16,6 +16,8 @@
 #include "net/pg/pg.h"
 
 #define PG_LOG_TOPIC "log" /* The text of the notification after a commit. */
+/* A writer notifies at most once in this time, so a follower polls for as long afterwards. */
+#define PG_NOTIFY_GAP_MS 20
 #define PG_PAGE_ROWS 1024
 
 /* The columns of a frame, in the table `log` and in the view `frames`. */
@@ -41,6 +43,10 @@ struct pg_log {
 	void (*warn)(const struct err *why);
 	struct err last_error; /* Why the current call is being retried, or code 0. */
 	int64_t call_begin_ns;
+	unsigned cancellations; /* How often the server has cancelled the current call. */
+	evlog_tick_fn *tick;
+	void *tick_arg;
+	bool has_put_stream; /* The schema has that procedure, and the role may use it. */
 	bool has_warned; /* The current outage has been reported. */
 	bool is_away;    /* The last poll of evlog_wait() has failed. */
 
@@ -50,6 +56,10 @@ struct pg_log {
 	int64_t clock_offset_ns; /* The server's wall clock minus clock_boot_ns(). */
 	int64_t next_poll_ns;    /* When evlog_wait() asks the server again. */
 	int64_t poll_interval_ms;
+	int64_t last_poll_ns;
+	int64_t quiet_until_ns; /* No poll is made before this time, even after a notification. */
+	int64_t next_notify_ns; /* A commit before this time sends no notification. */
+	int64_t next_listen_ns; /* When to repeat a LISTEN that the server has refused. */
 	bool is_listening;
 
 	struct pg_page page; /* The frames for evlog_get(). */
@@ -71,8 +81,8 @@ struct pg_log {
 	pid_t keeper_parent;
 	int64_t lease_ttl_ns;
 	size_t open_leases; /* Number of leases that are open or could not be released. */
-	const char *fence;
-	const char *fence_owner; /* The owner of an adopted fence, or NULL. */
+	struct evlog_fence fence; /* Its lock is NULL if there is no fence. */
+	enum evlog_fence_use fence_use;
 };
 
 /* ---- pg_log.c */
@@ -143,5 +153,6 @@ int pg_log_commit(struct evlog *s, struct commit *c, enum commit_mode mode, stru
 /* Sets the error EVLOG_LEASE_LOST, and returns -1. */
 int pg_lease_lost_error(struct err *e);
 void pg_lease_close_keeper(struct evlog *s);
+int pg_lease_fd(const struct evlog *s);
 
 #endif

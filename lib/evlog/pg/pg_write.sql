@@ -4,7 +4,7 @@
 -- Makes the calling transaction wait for its flush and for a synchronous standby, whatever the
 -- session's setting is.  Returns true, so that it can be a condition of a statement.
 create or replace function @s.commit_durably() returns boolean language sql as $$
-  select case when current_setting('synchronous_commit') in ('off', 'local')
+  select case when current_setting('synchronous_commit') in ('off', 'local', 'remote_write')
     then set_config('synchronous_commit', 'on', true) is not null else true end
 $$;
 
@@ -97,17 +97,17 @@ end $$;
 -- flushed, and replicated if there is a synchronous standby, before other sessions can see the mark.
 create or replace function @s.mark() returns bigint
 language plpgsql security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set jit = off as $$
+set enable_seqscan = off as $$
 declare
-  newest bigint := coalesce((select max(seq) from @s.log), 0);
+  newest bigint;
 begin
-  if random() < 0.001 then
-    delete from @s.marks where ctid = any (array(
-      select ctid from @s.marks where seq <= newest for update skip locked));
-  end if;
   -- An existing mark is not enough, because its wait for the standby may have been cancelled.
-  insert into @s.marks select newest where @s.commit_durably();
-  return newest;
+  insert into @s.marks select seq from @s.log order by seq desc limit 1 returning seq into newest;
+  if @s.commit_durably() and random() < 0.001 then
+    delete from @s.marks where ctid = any (array(
+      select ctid from @s.marks where seq < newest for update skip locked));
+  end if;
+  return coalesce(newest, 0);
 end $$;
 
 -- Appends events durably.  The lock is released before the flush, so that writers share flushes.
@@ -158,5 +158,143 @@ begin
   end;
 end $$;
 
-revoke execute on function @s.write, @s.mark from public;
+-- ---- The usual commit, which adds events to a single stream.  Each statement and each setting of a
+-- routine costs about as much as inserting a row, so these routines have as few as possible.
+
+-- Like write(), but also returns nulls if the log is empty, if the stream ends in a deletion, or if
+-- it has the first id.  The other ids are not checked.
+create or replace function @s.write_stream(
+  request bigint, name text, expected bigint, types text[], ids text[], attributes text[],
+  datas text[], out written bigint[])
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
+begin
+  lock @s.turn in exclusive mode;
+  insert into @s.log
+    select l.seq + 1, greatest(l.time_us, (date_part('epoch', clock_timestamp()) * 1e6)::bigint),
+           coalesce(h.version + 1, 0), request, false, h.version is not null, name, types[1], ids[1],
+           attributes[1], datas[1]
+    from (select seq, time_us from @s.log order by seq desc limit 1) l
+    left join (select version, is_deletion from @s.log where stream = name
+               order by version desc limit 1) h on true
+    where h.is_deletion is not true
+      and (expected = -3 or expected = coalesce(h.version, -1) or expected = -2 and h.version >= 0)
+      and not exists (select from @s.log where id = ids[1] and stream = name)
+    returning array[seq, time_us, version] into written;
+  for i in 2 .. case when found then cardinality(ids) else 0 end loop
+    insert into @s.log values (written[1] + i - 1, written[2], written[3] + i - 1, request, false,
+                               true, name, types[i], ids[i], attributes[i], datas[i]);
+  end loop;
+end $$;
+
+-- Like put(), with the same results.  `fence` and `owner` name a lease, and `action` is one of:
+--
+--   c  the owner must hold the lease
+--   a  the lease is acquired first, and is released again if the events are not written
+--   r  the lease is released if the events are written, and need not be held
+create or replace procedure @s.put_stream(
+  wait_ms text, request bigint, seen bigint, name text, expected bigint, new_ids text[],
+  types text[], ids text[], attributes text[], datas text[],
+  fence text default null, owner text default null, action "char" default null,
+  lock_request bigint default null, ttl_ms bigint default null, holder text default null,
+  inout durable bigint default null, inout first bigint default null,
+  inout now_us bigint default null, inout bases bigint[] default null,
+  inout has_listeners boolean default null, inout is_fenced boolean default false)
+language plpgsql as $$
+declare
+  written bigint[];
+begin
+  if current_setting('transaction_isolation') <> 'read committed' then
+    commit;
+    set transaction isolation level read committed;
+  end if;
+  if action = 'a' then
+    is_fenced := not @s.claim_lease(fence, owner, lock_request, ttl_ms, holder);
+    -- The wait for other writers must not hold up the renewals of this owner.
+    commit and chain;
+  elsif action = 'c' then
+    is_fenced := not @s.holds_lock(fence, owner);
+  end if;
+  -- A request that is sent again may have been carried out while the lease lasted.
+  if is_fenced then
+    is_fenced := not exists (
+      select from @s.log where id = ids[1] and stream = name and commit_id = request);
+    if is_fenced then
+      return;
+    end if;
+  end if;
+  has_listeners := set_config('synchronous_commit', 'off', true) is not null
+    and set_config('lock_timeout', wait_ms, true) is not null and @s.has_listeners();
+  written := case when new_ids <@ ids[1:1]
+    then @s.write_stream(request, name, expected, types, ids, attributes, datas) end;
+  if written is not null then
+    first := written[1];
+    now_us := written[2];
+    bases := array[written[3]];
+  else
+    select * into first, now_us, bases from @s.write(
+      request, seen, array[name], array[expected], '{0}',
+      array_fill(name, array[cardinality(new_ids)]), new_ids,
+      array_fill(1::bigint, array[cardinality(ids)]),
+      array(select generate_series(0::bigint, cardinality(ids) - 1)),
+      array_fill(0::bigint, array[cardinality(ids)]), array_fill(name, array[cardinality(ids)]),
+      types, ids, attributes, datas);
+  end if;
+  commit and chain;
+  begin
+    if action = (case when bases is null then 'a' else 'r' end)::"char" then
+      perform @s.drop_lease(fence, owner, lock_request);
+    end if;
+    durable := @s.mark();
+  exception when others then
+    raise statement_completion_unknown using message = sqlerrm;
+  end;
+end $$;
+
+-- Like lock_acquire() for an exclusive lock without a token.  The commit need not be durable, because
+-- the flush of the events covers it.
+create or replace function @s.claim_lease(lock_name text, lock_owner text, lock_request bigint,
+                                          ttl_ms bigint, description text) returns boolean
+language plpgsql set enable_seqscan = off as $$
+declare
+  is_locked boolean := set_config('synchronous_commit', 'off', true) is not null
+    and pg_advisory_xact_lock(hashtextextended('@s' || lock_name, 0)) is not null
+    and pg_advisory_xact_lock(hashtextextended('@s owner,' || lock_owner, 0)) is not null;
+  granted bigint;
+  blocked_ms bigint;
+  ahead int := 0;
+  is_watched boolean;
+  next_owner text;
+begin
+  insert into @s.lock_holds
+    select lock_name, lock_owner, 'x', 0, lock_request, clock_timestamp(),
+           clock_timestamp() + ttl_ms * interval '1 ms', description
+    where not exists (select from @s.lock_holds where name = lock_name);
+  if found then
+    return true;
+  end if;
+  call @s.lock_acquire(lock_name, lock_owner, lock_request, 'x', 0, false, false, ttl_ms, description,
+                       granted, blocked_ms, ahead, is_watched, next_owner);
+  return granted is not null;
+end $$;
+
+create or replace function @s.drop_lease(lock_name text, lock_owner text, lock_request bigint)
+returns void language plpgsql set enable_seqscan = off as $$
+begin
+  delete from @s.lock_holds where name = lock_name and owner = lock_owner and request <= lock_request;
+end $$;
+
+revoke execute on function @s.write, @s.write_stream, @s.mark from public;
 revoke execute on procedure @s.put from public;
+
+-- A role that was set up before write_stream() existed needs no new grant.
+do $grant$
+declare
+  role regrole;
+begin
+  for role in
+    select grantee from pg_proc, aclexplode(proacl) where oid = '@s.write'::regproc and grantee <> 0
+  loop
+    execute format('grant execute on function @s.write_stream to %s', role);
+  end loop;
+end $grant$;

@@ -11,6 +11,7 @@
 #include "evlog/admin/admin.h"
 #include "evlog/cursor/cursor.h"
 #include "evlog/read/read.h"
+#include "evlog/store/remote.h"
 #include "evlog/write/append.h"
 
 /* A range of versions of a stream, as the stream was at the sequence at_most. */
@@ -82,6 +83,20 @@ struct cursor_backend {
 	int (*list)(struct evlog *s, struct buf *ret, struct err *e);
 };
 
+/* The operations of remote.h, of which a directory needs none. */
+struct server_backend {
+	int (*refresh)(struct evlog *s, struct err *e);
+	int (*poll)(struct evlog *s, int64_t gap_ms, struct err *e);
+	bool (*get_alarm)(struct evlog *s, struct evlog_alarm *ret);
+	int64_t (*clock_ns)(const struct evlog *s);
+	bool (*adopt)(struct evlog *s);
+	int (*connect)(struct evlog *s, bool retries, struct err *e);
+	bool (*is_outage)(const struct err *e);
+	void (*set_tick)(struct evlog *s, evlog_tick_fn *tick, void *arg);
+	int (*lease_fd)(const struct evlog *s);
+	void (*use_fence)(struct evlog *s, enum evlog_fence_use use);
+};
+
 struct evlog_backend {
 	int (*create)(const char *path, const struct evlog_init *init, struct err *e);
 	/* Sets the handle's path and uuid.  close() is also called after attach() has failed. */
@@ -102,6 +117,7 @@ struct evlog_backend {
 	const struct evlog_reader *reader;
 	const struct cursor_backend *cursors;
 	const struct admin_backend *admin;
+	const struct server_backend *server; /* NULL for a directory. */
 };
 
 extern const struct evlog_backend dir_backend, pg_backend;

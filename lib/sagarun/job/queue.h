@@ -61,6 +61,8 @@ struct queue_job {
 	unsigned crashes; /* For the caller: how many runners in a row have died with this job. */
 	unsigned lost_claims; /* For the caller: how often in a row another runner has had it. */
 	uint32_t released_by; /* The gate that has made the job ready, or 0. */
+	bool
+	    may_have_begun; /* For the caller: the job has further records, or was passed to a runner. */
 	/* private: */
 	struct queue_gate *gate; /* The gate at which the job waits, or NULL. */
 	struct heap_node gate_node;
@@ -138,6 +140,11 @@ struct queue_job *queue_take_awaited(struct job_queue *q, struct span ids, size_
  */
 void queue_put_back(struct job_queue *q, struct queue_job *job, uint64_t seen_seq,
                     struct queue_time when);
+
+static inline bool queue_has_ready_job(const struct job_queue *q)
+{
+	return q->ready.count > 0;
+}
 
 /* Returns the time when the next job becomes ready, or INT64_MAX if no job is scheduled. */
 int64_t queue_next_ns(const struct job_queue *q);

@@ -35,6 +35,7 @@ void journal_rewind(struct saga_journal *j)
 	buf_clear(&j->definition);
 	buf_clear(&j->params);
 	buf_clear(&j->dir);
+	buf_clear(&j->transcript);
 	j->saga = NULL;
 	j->def = NULL;
 	j->outputs = j->printed = j->message = j->dirs = j->texts = NULL;
@@ -60,6 +61,7 @@ void journal_done(struct saga_journal *j)
 	buf_done(&j->dir);
 	buf_done(&j->data);
 	buf_done(&j->copy);
+	buf_done(&j->transcript);
 	*j = (struct saga_journal){0};
 }
 
@@ -335,6 +337,10 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
 		j->next = f->version + 1;
 		return 0;
 	}
+	if (j->def == NULL)
+		j->first = f->version;
+	if (j->keeps_transcript)
+		journal_add_to_transcript(j, f);
 	r.seq = f->seq;
 	r.time_ns = (int64_t)event_recorded_ns(f);
 	if ((r.kind == SAGA_SUBMITTED && journal_load_submission(j, f, e) < 0) ||
@@ -356,6 +362,7 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
 	journal_note_job_record(j, &r);
 	j->next = f->version + 1;
 	j->last_seq = f->seq;
+	j->last_version = f->version;
 	if (j->on_record != NULL && f->version >= j->reported_until)
 		j->on_record(j->on_record_arg, &r);
 	if (j->reported_until < j->next)
@@ -393,7 +400,7 @@ int journal_read(struct saga_journal *j, struct err *e)
 	struct saga_stream stream;
 	struct frame f;
 
-	if (end == j->read_through && evlog_is_remote(j->store))
+	if (end == j->read_through)
 		return 0;
 	journal_stream_name(j, &stream);
 	j->seqs->len = 0;

@@ -58,8 +58,9 @@ struct saga_journal {        /* Callers may read the members. */
 	uint16_t *output_order;
 	size_t output_count;
 	unsigned outputs_replaced;
-	uint32_t next;     /* Version of the next record. */
-	uint64_t last_seq; /* Sequence of the last record that was read. */
+	uint32_t first, next; /* Versions of the first record, and of the next record. */
+	uint64_t last_seq; /* Sequence of the last record that was applied. */
+	uint32_t last_version; /* Version of that record. */
 	struct journal_job job;
 	/* The name of the worker for which this process writes records, or NULL. */
 	const char *worker;
@@ -78,7 +79,11 @@ struct saga_journal {        /* Callers may read the members. */
 	bool is_partial; /* Only some records were read, by journal_read_partial(). */
 	/* Since the partial read, a record has appeared that requires a full read. */
 	bool is_outdated;
+	bool keeps_transcript; /* Keep the newest events for journal_get_transcript(). */
+	/* The commit that ends the saga also releases the store's fence (evlog_use_fence()). */
+	bool releases_fence;
 	/* private: */
+	struct buf transcript;
 	size_t capacity; /* Number of steps for which the arrays are allocated. */
 	struct commit *commit;
 	struct seqs *seqs;
@@ -87,7 +92,7 @@ struct saga_journal {        /* Callers may read the members. */
 	 * Copy of the current event, because other users could change the log while we verify it.
 	 */
 	struct buf copy;
-	uint64_t read_through; /* On a server, the end of the log at the last complete read. */
+	uint64_t read_through; /* The end of the log at the last complete read. */
 	uint64_t put;          /* The last sequence that was written through this struct. */
 	struct arena memory;
 	/* Records before this version have already been passed to on_record(). */
@@ -160,14 +165,17 @@ int journal_append_and_sync(struct saga_journal *j, const struct saga_record *re
 /*
  * Appends the first record of the saga, without a sync.  Only the members token, definition
  * (compact JSON), params, dir, variables and keys of *begun are used.  Returns 1 on success, 0 if a
- * saga with this id already exists, or -1 on error.  In a queued job this record is the second, and
- * 0 means that another writer was faster.
+ * saga with this id already exists, or -1 on error.
  */
 int journal_begin(struct saga_journal *j, const struct saga_record *begun, struct err *e);
 
+/* Like journal_append(), for records that begin a job and belong to the definition `def`. */
+int journal_append_with(struct saga_journal *j, const struct saga_def *def,
+                      const struct saga_record *records, size_t count, struct err *e);
+
 /*
  * Records the end of an attempt, regardless of what others have written meanwhile.  Does nothing if
- * the end of this attempt is already recorded.
+ * the end of this attempt is already recorded.  Fails if the records that were read no longer exist.
  */
 int journal_end_attempt(struct saga_journal *j, const struct saga_record *r, struct err *e);
 
@@ -176,6 +184,16 @@ int journal_end_attempt(struct saga_journal *j, const struct saga_record *r, str
  * other journals too.
  */
 int journal_add_removal(const struct saga_journal *j, struct commit *c, struct err *e);
+
+/* ---- Transcripts, which pass events to another process, so that it need not read the store. */
+
+void journal_put_event(struct buf *transcript, const struct frame *f);
+
+/* Returns the events from `version` on, or an empty span if they are no longer kept. */
+struct span journal_get_transcript(const struct saga_journal *j, uint32_t version);
+
+/* Applies the events of a transcript, as journal_read() would. */
+int journal_apply_transcript(struct saga_journal *j, struct span transcript, struct err *e);
 
 /* ---- Jobs. */
 

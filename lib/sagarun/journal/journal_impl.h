@@ -22,6 +22,8 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e);
 /* Fails if the journal that was just read is shorter than it was at an earlier read. */
 int journal_check_length(const struct saga_journal *j, struct err *e);
 
+void journal_add_to_transcript(struct saga_journal *j, const struct frame *f);
+
 /* Loads the first record of a job, and the definition without steps that it has while queued. */
 int journal_load_submission(struct saga_journal *j, const struct frame *f, struct err *e);
 

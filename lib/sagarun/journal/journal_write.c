@@ -36,6 +36,12 @@ static void put_record_attributes(const struct saga_journal *j, const struct sag
 	buf_done(&id);
 }
 
+/* Returns true for the record of a supervisor, which has no token because it needs no lock. */
+static bool is_known_outcome(const struct saga_record *r)
+{
+	return r->kind == SAGA_ENDED && r->token == 0 && r->why != SAGA_LOST;
+}
+
 static int add_record_to_commit(struct saga_journal *j, const struct saga_record *r,
                                 const struct saga_def *def, struct expect expect, uint32_t version,
                                 struct err *e)
@@ -56,7 +62,7 @@ static int add_record_to_commit(struct saga_journal *j, const struct saga_record
 	else
 		buf_printf(&id, "%s-%u", type, version);
 	buf_clear(&j->data);
-	if (j->worker != NULL)
+	if (j->worker != NULL && !is_known_outcome(r))
 		json_out_string(&worker, j->worker, strlen(j->worker));
 	named.worker = buf_span(&worker);
 	named.is_failure = r->kind == SAGA_FINISHED && !r->committed && journal_is_job(j) &&
@@ -84,21 +90,22 @@ int journal_sync_store(struct evlog *store, struct err *e)
 }
 
 /*
- * An asynchronous failover can lose records that were already read.  Every write would then be
- * refused for ever, so the saga is given up as after a lost lease, and is read again from the
- * start.
+ * An asynchronous failover can lose records that were already read, and a job may be removed while
+ * its runner is cut off.  Every write would then be refused for ever, so the saga is given up as
+ * after a lost lease, and is read again from the start.
  */
 static int check_records_still_exist(struct saga_journal *j, struct err *e)
 {
 	struct saga_stream stream;
-	struct frame head;
+	struct frame last;
 	int n;
 
-	if (!evlog_is_remote(j->store) || j->def == NULL)
+	/* A worker does not try again with the same journal to begin a job. */
+	if (j->def == NULL || (j->worker != NULL && saga_is_queued(j->saga)))
 		return 0;
 	journal_stream_name(j, &stream);
-	n = evlog_stream_head(j->store, stream.span, evlog_durable(j->store), &head, e);
-	if (n < 0 || (n > 0 && head.version + 1 >= j->next))
+	n = evlog_get_version(j->store, stream.span, j->last_version, UINT64_MAX, &last, e);
+	if (n < 0 || (n > 0 && last.seq == j->last_seq))
 		return n < 0 ? -1 : 0;
 	return err_set(e, EVLOG_LEASE_LOST,
 	               "the store has lost records of '%s', as happens in an asynchronous failover",
@@ -152,20 +159,38 @@ static int apply_written_records(struct saga_journal *j, size_t count, struct er
 	return journal_check_length(j, e);
 }
 
-int journal_append(struct saga_journal *j, const struct saga_record *records, size_t count,
-                   struct err *e)
+/* The expected version protects an outcome and the end of a saga, so these need no lease. */
+static enum evlog_fence_use choose_fence_use(const struct saga_journal *j,
+                                             const struct saga_record *records, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (!is_known_outcome(&records[i]) && records[i].kind != SAGA_FINISHED)
+			return EVLOG_FENCE_CHECK;
+	return j->releases_fence && records[count - 1].kind == SAGA_FINISHED ? EVLOG_FENCE_RELEASE
+	                                                                     : EVLOG_FENCE_IGNORE;
+}
+
+int journal_append_with(struct saga_journal *j, const struct saga_def *def,
+                        const struct saga_record *records, size_t count, struct err *e)
 {
 	uint32_t version = j->next;
 	int r;
 
 	commit_clear(j->commit);
 	for (size_t i = 0; i < count; i++, version++)
-		if (add_record_to_commit(j, &records[i], j->def,
+		if (add_record_to_commit(j, &records[i], def,
 		                         (struct expect){EXPECT_VERSION, version - 1}, version,
 		                         e) < 0)
 			return -1;
+	evlog_use_fence(j->store, choose_fence_use(j, records, count));
 	r = commit_journal_events(j, e);
 	return r > 0 && apply_written_records(j, count, e) < 0 ? -1 : r;
+}
+
+int journal_append(struct saga_journal *j, const struct saga_record *records, size_t count,
+                   struct err *e)
+{
+	return journal_append_with(j, j->def, records, count, e);
 }
 
 int journal_append_and_sync(struct saga_journal *j, const struct saga_record *records, size_t count,
@@ -179,23 +204,21 @@ int journal_append_and_sync(struct saga_journal *j, const struct saga_record *re
 int journal_begin(struct saga_journal *j, const struct saga_record *begun, struct err *e)
 {
 	struct saga_def *def = saga_def_parse(begun->definition, e);
-	struct expect expect = {EXPECT_NONE, 0};
 	struct saga_record r = *begun;
 	struct saga_stream stream;
 	uint32_t version = j->next;
-	int result = 0;
+	int result;
 
 	if (def == NULL)
 		return -1;
 	r.kind = SAGA_BEGUN;
 	commit_clear(j->commit);
 	journal_stream_name(j, &stream);
-	if (journal_is_job(j))
-		expect = (struct expect){EXPECT_VERSION, version - 1};
-	else /* The version is greater than 0 if a saga with this id was removed earlier. */
-		result = evlog_next_version(j->store, stream.span, &version, e);
+	/* The version is greater than 0 if a saga with this id was removed earlier. */
+	result = evlog_next_version(j->store, stream.span, &version, e);
 	if (result == 0)
-		result = add_record_to_commit(j, &r, def, expect, version, e);
+		result =
+		    add_record_to_commit(j, &r, def, (struct expect){EXPECT_NONE, 0}, version, e);
 	saga_def_free(def);
 	if (result == 0)
 		result = commit_journal_events(j, e);
@@ -203,24 +226,24 @@ int journal_begin(struct saga_journal *j, const struct saga_record *begun, struc
 		j->next = version;
 		return apply_written_records(j, 1, e) < 0 ? -1 : 1;
 	}
-	return result < 0 || (!journal_is_job(j) && journal_read(j, e) < 0) ? -1 : 0;
+	return result < 0 || journal_read(j, e) < 0 ? -1 : 0;
 }
 
 static int commit_attempt_end(struct saga_journal *j, const struct saga_record *r,
                               struct expect expect, struct err *e)
 {
 	commit_clear(j->commit);
-	return add_record_to_commit(j, r, j->def, expect, 0, e) < 0 ? -1
-	                                                            : commit_journal_events(j, e);
+	if (add_record_to_commit(j, r, j->def, expect, 0, e) < 0)
+		return -1;
+	evlog_use_fence(j->store, choose_fence_use(j, r, 1));
+	return commit_journal_events(j, e);
 }
 
-/* On a server, the first try expects a version, so that no end follows a start that was lost. */
+/* The first try expects a version.  Its conflict makes sure that the start record still exists. */
 int journal_end_attempt(struct saga_journal *j, const struct saga_record *r, struct err *e)
 {
-	int n = 0;
+	int n = commit_attempt_end(j, r, (struct expect){EXPECT_VERSION, j->next - 1}, e);
 
-	if (evlog_is_remote(j->store) && j->next > 0)
-		n = commit_attempt_end(j, r, (struct expect){EXPECT_VERSION, j->next - 1}, e);
 	if (n == 0)
 		n = commit_attempt_end(j, r, (struct expect){EXPECT_EXISTS, 0}, e);
 	return n < 0 ? -1 : journal_sync(j, e);

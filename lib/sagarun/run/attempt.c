@@ -56,17 +56,6 @@ static int open_attempt_context(struct supervisor *w)
 	return fd;
 }
 
-/*
- * Returns true if the attempt needs nothing that the runner has set up for this saga alone, such as
- * the stores of its guards.
- */
-static bool can_reuse_supervisor(const struct supervisor *w)
-{
-	const struct attempt_env *p = w->place;
-
-	return p->reuse != NULL && w->context_fd >= 0 && p->breakers == NULL && p->limits == NULL;
-}
-
 /* Starts the supervisor.  In a script it inherits the script's descriptors, as for <(...). */
 static int start_supervisor(struct attempt *a, struct supervisor *w, struct err *e)
 {
@@ -81,7 +70,7 @@ static int start_supervisor(struct attempt *a, struct supervisor *w, struct err 
 
 	w->lock_fd = keep[0];
 	w->context_fd = keep[1];
-	r = can_reuse_supervisor(w) ? supervisor_reuse_start(w->place->reuse, w, &a->supervisor, e)
+	r = w->place->pool != NULL ? supervisor_pool_start(w->place->pool, w, &a->supervisor, e)
 	                            : detached_fork(&a->supervisor.process, &spec, e);
 	file_close(&io_os, w->context_fd);
 	return r;
@@ -91,15 +80,15 @@ int attempt_start(struct attempt *a, const struct attempt_env *p, uint16_t step,
 {
 	struct supervisor w = {.place = p,
 	                       .used = context_file_total_size(p->context, p->journal),
-	                       .lease_fd = evlog_lease_fd(p->journal->store),
-	                       .is_start_durable = evlog_is_remote(p->journal->store)};
+	                       .lease_fd = evlog_lease_fd(p->journal->store)};
 	int r;
 
-	evlog_get_fence(p->journal->store, &w.fence);
 	supervisor_set_step(&w, step);
+	w.is_start_durable = evlog_durable(p->journal->store) >= w.seq;
 	*a = (struct attempt){.step = step,
 	                      .seq = w.seq,
 	                      .supervisor.socket = -1,
+	                      .is_start_durable = w.is_start_durable,
 	                      .ours = true,
 	                      .fd = attempt_open_lock_file(p->dir, e)};
 	if (a->fd < 0)
@@ -133,7 +122,7 @@ int attempt_find_running(struct attempt *a, const struct attempt_env *p, uint16_
 
 int attempt_fd(const struct attempt *a)
 {
-	if (a->supervisor.socket >= 0)
+	if (attempt_is_pooled(a))
 		return a->supervisor.socket;
 	return attempt_has_supervisor(a) ? a->supervisor.process.pidfd : a->wait.pidfd;
 }
@@ -150,8 +139,8 @@ bool attempt_done(struct attempt *a, const struct attempt_env *p)
 	int status = 0;
 
 	/* A signal that came too late for this attempt would stop the supervisor's next attempt. */
-	if (a->supervisor.socket >= 0)
-		supervisor_reuse_finish(p->reuse, &a->supervisor, !a->is_stopped);
+	if (attempt_is_pooled(a))
+		supervisor_pool_finish(p->pool, &a->supervisor, !a->is_stopped);
 	else if (attempt_has_supervisor(a))
 		status = detached_wait(&a->supervisor.process);
 	(void)file_wait_end(&a->wait, &ignored);

@@ -4,7 +4,8 @@
  *
  * The supervisor starts the command, stops it at its timeout, and writes its outcome to the
  * journal.  The outcome is therefore not lost if the runner dies: the next runner waits for the
- * supervisor to exit.
+ * supervisor to exit.  The runner of a job writes the outcomes itself while it lives
+ * (supervisor_pool.h).
  *
  * The supervisor locks one byte of the file "steps", at the offset given by the sequence of the
  * attempt's start record.  The lock is held until the command has ended.  If the supervisor is
@@ -24,7 +25,7 @@
 #include "guard/rate_store.h"
 #include "os/file_wait.h"
 #include "sagarun/journal/output.h"
-#include "sagarun/run/supervisor_reuse.h"
+#include "sagarun/run/supervisor_pool.h"
 #include "sagarun/step/call.h"
 #include "sagarun/step/context_file.h"
 
@@ -67,10 +68,7 @@ struct attempt_env {
 	 */
 	const struct breaker_location *breakers;
 	const struct store_access *limits;
-	int64_t
-	    retry_ms; /* How long a supervisor retries while the store's server is unavailable. */
-	struct supervisor_reuse
-	    *reuse; /* For jobs, or NULL to fork a supervisor for each attempt. */
+	struct supervisor_pool *pool; /* For jobs, or NULL if each supervisor writes its outcome. */
 };
 
 /* An attempt that this runner has started, or has found running. */
@@ -78,6 +76,7 @@ struct attempt {
 	uint16_t step;
 	uint64_t seq;                         /* Sequence of the record that started the attempt. */
 	struct supervisor_process supervisor; /* Its pid is 0 unless this runner has started it. */
+	bool is_start_durable; /* The supervisor knows that this record is durable. */
 	bool is_stopped;                      /* attempt_stop() has been called. */
 	/* Waits for the lock of another runner's supervisor, or of a watchdog. */
 	struct file_wait wait;
@@ -109,6 +108,11 @@ int attempt_find_running(struct attempt *a, const struct attempt_env *p, uint16_
 
 /* Returns a descriptor that becomes readable when the attempt has ended. */
 int attempt_fd(const struct attempt *a);
+
+static inline bool attempt_is_pooled(const struct attempt *a)
+{
+	return a->supervisor.socket >= 0;
+}
 
 /* Asks the supervisor to stop the command.  Does nothing for an attempt of another runner. */
 void attempt_stop(struct attempt *a);

@@ -17,6 +17,12 @@
  * check needs no system call.
  */
 #define POLL_INTERVAL_NS CLOCK_NS_PER_SEC
+/* After this time, a command has probably started, and the messages for its watchdog are read. */
+#define GUARD_DELAY_MS   20
+
+#define BATCH_MAX (SAGA_JOBS_MAX + 3) /* Maximum records in one commit. */
+
+enum { FD_SIGNAL, FD_LEASE, FD_PARENT, FD_ATTEMPTS };
 
 /* ---- Attempts. */
 
@@ -38,7 +44,7 @@ static int reserve_attempt(struct saga_loop *r, struct err *e)
 	if (r->count < r->capacity)
 		return 0;
 	r->attempts = array_grow(r->attempts, r->capacity, capacity, sizeof(*r->attempts), &failed);
-	r->fds = array_grow(r->fds, 0, capacity + 1, sizeof(*r->fds), &failed);
+	r->fds = array_grow(r->fds, 0, capacity + FD_ATTEMPTS, sizeof(*r->fds), &failed);
 	if (failed)
 		return err_set(e, ENOMEM, "out of memory");
 	r->capacity = capacity;
@@ -113,19 +119,46 @@ static int adopt_active_attempts(struct saga_loop *r, struct err *e)
 	return dead;
 }
 
+static int start_attempt(struct saga_loop *r, uint16_t step, struct err *e)
+{
+	if (runner_step_state(r, step)->state != SAGA_STEP_ACTIVE)
+		return 0;
+	if (reserve_attempt(r, e) < 0 ||
+	    attempt_start(&r->attempts[r->count], &r->place, step, e) < 0)
+		return -1;
+	r->count++;
+	return 0;
+}
+
+/* The supervisors start before this sync, so that they can prepare their commands meanwhile. */
+static int sync_started_attempts(struct saga_loop *r, struct err *e)
+{
+	if (journal_sync(r->journal, e) < 0)
+		return -1;
+	for (struct attempt *a = r->attempts; a < r->attempts + r->count; a++)
+		if (attempt_is_pooled(a) && !a->is_start_durable) {
+			a->is_start_durable = true;
+			supervisor_pool_confirm(&a->supervisor);
+		}
+	return 0;
+}
+
 static int start_attempts(struct saga_loop *r, const struct saga_record *records, size_t count,
                           struct err *e)
 {
-	for (size_t i = 0; i < count; i++) {
-		if (records[i].kind != SAGA_STARTED ||
-		    runner_step_state(r, records[i].step)->state != SAGA_STEP_ACTIVE)
-			continue;
-		if (reserve_attempt(r, e) < 0 ||
-		    attempt_start(&r->attempts[r->count], &r->place, records[i].step, e) < 0)
+	for (size_t i = 0; i < count; i++)
+		if (records[i].kind == SAGA_STARTED && start_attempt(r, records[i].step, e) < 0)
 			return -1;
-		r->count++;
-	}
-	return 0;
+	return sync_started_attempts(r, e);
+}
+
+static void guard_attempts(void *arg)
+{
+	struct saga_loop *r = arg;
+
+	for (struct attempt *a = r->attempts; a < r->attempts + r->count; a++)
+		if (attempt_is_pooled(a))
+			supervisor_pool_guard(&a->supervisor, evlog_lease_fd(r->journal->store));
 }
 
 /*
@@ -171,6 +204,159 @@ static int handle_attempt_exit(struct saga_loop *r, size_t i, struct err *e)
 	return guarded == 0 ? ensure_attempt_ended(r, a.step, a.seq, why, e) : guarded > 0 ? 0 : -1;
 }
 
+/* ---- Writing. */
+
+/* After a lost lease the watchdogs stop the commands, and the next runner records their ends. */
+static int check_runner_lease(const struct saga_loop *r, struct err *e)
+{
+	if (!proc_is_lease_lost(evlog_lease_fd(r->journal->store)))
+		return 0;
+	return err_set(e, EVLOG_LEASE_LOST,
+	               "the lock of '%s' could not be renewed, so its running steps are stopped "
+	               "and their outcomes are unknown; %s",
+	               r->journal->id,
+	               r->journal->worker != NULL ? "a worker will continue it"
+	                                          : "resume it when the server is reachable");
+}
+
+/*
+ * Returns true if the runner may write the next records.  A runner that has let its attempts finish
+ * after a signal also records that the saga has ended.
+ */
+static bool may_write_records(const struct saga_loop *r, const struct saga_todo *todo)
+{
+	return todo->action == SAGA_WRITE &&
+	       (!r->stopping ||
+	        (r->interrupt_signal != 0 && todo->records[todo->count - 1].kind == SAGA_FINISHED));
+}
+
+/* Copies the records of `todo`, with the token and with the directory that an undo will need. */
+static void copy_next_records(struct saga_record *to, const struct saga_todo *todo,
+                              const struct saga_def *def, uint64_t token, struct span dir)
+{
+	for (size_t i = 0; i < todo->count; i++) {
+		to[i] = todo->records[i];
+		to[i].token = token;
+		if (to[i].kind == SAGA_STARTED && to[i].phase == SAGA_RUN &&
+		    saga_command_is_set(&def->steps[to[i].step].undo))
+			to[i].dir = dir;
+	}
+}
+
+/*
+ * Applies a record to a copy of the state, and computes the records that can share its commit.  The
+ * copy owns them.  A rollback does not qualify, because it may have to wait (holds_undo).
+ */
+static void plan_next_records(struct saga *copy, struct saga_record record, int64_t now_ns,
+                              struct saga_todo *ret)
+{
+	struct err ignored;
+
+	*ret = (struct saga_todo){.action = SAGA_WAIT};
+	record.time_ns = now_ns;
+	if (copy != NULL && saga_apply(copy, &record, &ignored) == 0 && copy->state == SAGA_FORWARD)
+		saga_next(copy, now_ns, ret);
+	if (ret->action != SAGA_WRITE || ret->records[0].kind == SAGA_UNDOING)
+		*ret = (struct saga_todo){.action = SAGA_WAIT};
+}
+
+int saga_begin_job(struct saga_journal *j, const struct saga_def *def,
+                   const struct saga_record *begun, struct err *e)
+{
+	struct saga_record records[BATCH_MAX];
+	struct saga *copy = saga_new(def, span_str(j->id));
+	struct saga_todo todo;
+	int n;
+
+	records[0] = *begun;
+	if (copy != NULL)
+		copy->is_job = true;
+	plan_next_records(copy, *begun, evlog_clock_ns(j->store), &todo);
+	/* The stores of guards are opened later, which may fail. */
+	for (size_t i = 0; i < def->count; i++)
+		if (def->steps[i].breaker != NULL || def->steps[i].rate_name != NULL)
+			todo.count = 0;
+	copy_next_records(records + 1, &todo, def, begun->token, begun->dir);
+	n = journal_append_with(j, def, records, 1 + todo.count, e);
+	saga_free(copy);
+	return n;
+}
+
+/*
+ * Appends `count` records that the caller has stored, and then those of `todo`.  Returns the same
+ * values as journal_append(), but has read the journal after a conflict.
+ */
+static int append_next_records(struct saga_loop *r, struct saga_record *records, size_t count,
+                               const struct saga_todo *todo, struct err *e)
+{
+	struct saga_journal *j = r->journal;
+	struct buf dir = {0};
+	int n;
+
+	if (journal_is_job(j))
+		json_out_string(&dir, j->dir.data, strlen(j->dir.data));
+	copy_next_records(records + count, todo, j->def, r->token, buf_span(&dir));
+	n = buf_ok(&dir, e) < 0 ? -1 : journal_append(j, records, count + todo->count, e);
+	buf_done(&dir);
+	return n == 0 && journal_read(j, e) < 0 ? -1 : n;
+}
+
+static int write_and_start_attempts(struct saga_loop *r, const struct saga_todo *todo,
+                                    struct err *e)
+{
+	struct saga_record records[BATCH_MAX];
+	const int n =
+	    check_runner_lease(r, e) < 0 ? -1 : append_next_records(r, records, 0, todo, e);
+
+	return n <= 0 ? n : start_attempts(r, records, todo->count, e);
+}
+
+/* Appends the outcome in records[0] and the next records.  Returns their number, 0 or -1. */
+static int append_outcome(struct saga_loop *r, struct saga_record *records, struct err *e)
+{
+	const struct saga_journal *j = r->journal;
+	struct saga *copy = saga_new(j->def, span_str(j->id));
+	struct saga_todo todo;
+	int n;
+
+	if (copy != NULL)
+		saga_copy(copy, j->saga);
+	plan_next_records(copy, records[0], evlog_clock_ns(j->store), &todo);
+	if (!may_write_records(r, &todo) || (todo.records[todo.count - 1].kind != SAGA_FINISHED &&
+	                                     proc_is_lease_lost(evlog_lease_fd(j->store))))
+		todo.count = 0;
+	n = append_next_records(r, records, 1, &todo, e);
+	saga_free(copy);
+	return n > 0 ? 1 + (int)todo.count : n;
+}
+
+/*
+ * Records the outcome that the supervisor of attempt i sends, and starts the next attempts.  Returns
+ * 1 on success, 0 if the supervisor has exited without an outcome, or -1 on error.
+ */
+static int record_sent_outcome(struct saga_loop *r, size_t i, struct err *e)
+{
+	struct saga_record records[BATCH_MAX];
+	struct attempt *a = &r->attempts[i];
+	struct buf text = {0};
+	int n = 0;
+
+	if (!supervisor_pool_receive(&a->supervisor, r->journal->def, &text, &records[0])) {
+		n = buf_ok(&text, e);
+		buf_done(&text);
+		return n;
+	}
+	while (n == 0 && is_attempt_unfinished(r, a->step, a->seq))
+		n = append_outcome(r, records, e);
+	buf_done(&text);
+	if (n < 0)
+		return -1;
+	supervisor_pool_confirm(&a->supervisor);
+	(void)attempt_done(a, &r->place);
+	*a = r->attempts[--r->count];
+	return start_attempts(r, records, (size_t)n, e) < 0 ? -1 : 1;
+}
+
 /* ---- Waiting. */
 
 static void handle_stop_signals(struct saga_loop *r)
@@ -201,17 +387,26 @@ static void stop_cancelled_steps(const struct saga_loop *r)
 	}
 }
 
-/* After a lost lease the watchdogs stop the commands, and the next runner records their ends. */
-static int check_runner_lease(const struct saga_loop *r, struct err *e)
+/* Returns the number of descriptors in r->fds that are ready by the deadline, or -1 on error. */
+static int poll_runner(struct saga_loop *r, int64_t deadline_ns, struct err *e)
 {
-	if (!proc_is_lease_lost(evlog_lease_fd(r->journal->store)))
-		return 0;
-	return err_set(e, EVLOG_LEASE_LOST,
-	               "the lock of '%s' could not be renewed, so its running steps are stopped "
-	               "and their outcomes are unknown; %s",
-	               r->journal->id,
-	               r->journal->worker != NULL ? "a worker will continue it"
-	                                          : "resume it when the server is reachable");
+	const int lease_fd = evlog_lease_fd(r->journal->store);
+	struct pollfd *fds = r->fds;
+	int ready = 0;
+
+	fds[FD_SIGNAL] = (struct pollfd){.fd = r->sig->fd, .events = POLLIN};
+	fds[FD_LEASE] = (struct pollfd){.fd = lease_fd != 0 ? lease_fd : -1, .events = POLLRDHUP};
+	fds[FD_PARENT] = (struct pollfd){.fd = r->parent_fd != 0 ? r->parent_fd : -1};
+	for (size_t i = 0; i < r->count; i++)
+		fds[FD_ATTEMPTS + i] =
+		    (struct pollfd){.fd = attempt_fd(&r->attempts[i]), .events = POLLIN};
+	if (r->place.pool != NULL)
+		ready = wait_ready(fds, FD_ATTEMPTS + r->count,
+		                   lock_min_ns(deadline_ns, wait_deadline_ms(GUARD_DELAY_MS)), e);
+	if (ready != 0)
+		return ready;
+	guard_attempts(r);
+	return wait_ready(fds, FD_ATTEMPTS + r->count, deadline_ns, e);
 }
 
 /*
@@ -219,26 +414,30 @@ static int check_runner_lease(const struct saga_loop *r, struct err *e)
  */
 static int wait_for_saga_progress(struct saga_loop *r, int64_t wake_ns, struct err *e)
 {
-	struct pollfd *fds = r->fds;
 	int64_t left_ns =
 	    wake_ns == INT64_MAX ? POLL_INTERVAL_NS : wake_ns - evlog_clock_ns(r->journal->store);
+	size_t i = 0;
+	int recorded = 0;
 
 	if (left_ns > POLL_INTERVAL_NS)
 		left_ns = POLL_INTERVAL_NS;
 	stop_cancelled_steps(r);
-	fds[0] = (struct pollfd){.fd = r->sig->fd, .events = POLLIN};
-	for (size_t i = 0; i < r->count; i++)
-		fds[i + 1] = (struct pollfd){.fd = attempt_fd(&r->attempts[i]), .events = POLLIN};
-	if (wait_ready(fds, r->count + 1, clock_mono_ns() + left_ns, e) < 0)
+	if (poll_runner(r, clock_mono_ns() + left_ns, e) < 0)
 		return -1;
-	if (check_runner_lease(r, e) < 0 || evlog_refresh(r->journal->store, e) < 0 ||
-	    check_runner_lease(r, e) < 0)
-		return -1;
-	if (fds[0].revents != 0)
+	if (r->fds[FD_PARENT].revents != 0)
+		return err_set(e, ECANCELED, "the worker has exited");
+	if (r->fds[FD_SIGNAL].revents != 0)
 		handle_stop_signals(r);
-	for (size_t i = r->count; i > 0; i--)
-		if (fds[i].revents != 0 && handle_attempt_exit(r, i - 1, e) < 0)
-			return -1;
+	while (i < r->count && r->fds[FD_ATTEMPTS + i].revents == 0)
+		i++;
+	if (i < r->count && attempt_is_pooled(&r->attempts[i]))
+		recorded = record_sent_outcome(r, i, e);
+	if (recorded != 0)
+		return recorded < 0 ? -1 : 0;
+	if (check_runner_lease(r, e) < 0 || evlog_refresh(r->journal->store, e) < 0)
+		return -1;
+	if (i < r->count && (check_runner_lease(r, e) < 0 || handle_attempt_exit(r, i, e) < 0))
+		return -1;
 	return journal_read(r->journal, e) < 0 ? -1 : 0;
 }
 
@@ -267,17 +466,6 @@ static bool lacks_input(const struct saga_loop *r, const struct saga_todo *todo)
 
 	return step != SAGA_NO_STEP &&
 	       (input == NULL || strcmp(input->step, r->journal->def->steps[step].name) != 0);
-}
-
-/*
- * Returns true if the runner may write the next records.  A runner that has let its attempts finish
- * after a signal also records that the saga has ended.
- */
-static bool may_write_records(const struct saga_loop *r, const struct saga_todo *todo)
-{
-	return todo->action == SAGA_WRITE &&
-	       (!r->stopping ||
-	        (r->interrupt_signal != 0 && todo->records[todo->count - 1].kind == SAGA_FINISHED));
 }
 
 /* Returns true if this runner has nothing more to do, and stores the reason in *ret. */
@@ -310,48 +498,21 @@ static bool should_runner_stop(const struct saga_loop *r, const struct saga_todo
 }
 
 /*
- * Appends the next records and starts their attempts.  The supervisors are forked before the sync,
- * so that they can prepare their commands in the meantime.
- */
-static int write_and_start_attempts(struct saga_loop *r, const struct saga_todo *todo,
-                                    struct err *e)
-{
-	struct saga_record records[SAGA_JOBS_MAX + 2];
-	struct buf dir = {0};
-	int n;
-
-	if (check_runner_lease(r, e) < 0)
-		return -1;
-	if (journal_is_job(r->journal))
-		json_out_string(&dir, r->journal->dir.data, strlen(r->journal->dir.data));
-	for (size_t i = 0; i < todo->count; i++) {
-		records[i] = todo->records[i];
-		records[i].token = r->token;
-		if (records[i].kind == SAGA_STARTED && records[i].phase == SAGA_RUN &&
-		    saga_command_is_set(&r->journal->def->steps[records[i].step].undo))
-			records[i].dir = buf_span(&dir);
-	}
-	n = buf_ok(&dir, e) < 0 ? -1 : journal_append(r->journal, records, todo->count, e);
-	buf_done(&dir);
-	if (n == 0)
-		return journal_read(r->journal, e) < 0 ? -1 : 0;
-	if (n < 0 || start_attempts(r, records, todo->count, e) < 0)
-		return -1;
-	return journal_sync(r->journal, e);
-}
-
-/*
  * Evaluates the `when` of a step.  An error in the program is recorded as a failure of the step,
  * but a missing jq is an error of the runner.
  */
 static int evaluate_step_condition(struct saga_loop *r, uint16_t step, struct err *e)
 {
 	const struct call_context x = attempt_context(&r->place);
-	int yes = when_evaluate(r->journal->def->steps[step].when, &x, e);
 	struct saga_record failed[2] = {{.kind = SAGA_STARTED, .step = step, .attempt = 1}};
 	struct buf message = {0};
-	int n;
+	int yes, n;
 
+	/* The program may run for long, and the runner cannot guard any command meanwhile. */
+	for (struct attempt *a = r->attempts; a < r->attempts + r->count; a++)
+		if (attempt_is_pooled(a))
+			proc_standby_wake(&a->supervisor.standby);
+	yes = when_evaluate(r->journal->def->steps[step].when, &x, e);
 	if (yes >= 0) {
 		r->journal->saga->conditions[step] = yes ? SAGA_WHEN_TRUE : SAGA_WHEN_FALSE;
 		return 0;
@@ -440,18 +601,14 @@ static int run_until_blocked(struct saga_loop *r, enum saga_outcome *ret, struct
 	}
 }
 
-/*
- * We may read the end of an attempt before its supervisor has replied.  A reusable supervisor has
- * to be taken back then, or it would wait for its next order forever, with a connection to the
- * store.
- */
-static bool can_release_attempt(const struct saga_loop *r, const struct attempt *a)
+static int start_active_steps(struct saga_loop *r, struct err *e)
 {
-	return !attempt_has_supervisor(a) ||
-	       (a->supervisor.socket >= 0 && !is_attempt_unfinished(r, a->step, a->seq));
+	for (size_t step = 0; step < r->journal->def->count; step++)
+		if (start_attempt(r, (uint16_t)step, e) < 0)
+			return -1;
+	return sync_started_attempts(r, e);
 }
 
-/* If the runner fails, its running attempts continue without it. */
 int saga_run(struct saga_loop *r, enum saga_outcome *ret, struct err *e)
 {
 	int result;
@@ -461,14 +618,20 @@ int saga_run(struct saga_loop *r, enum saga_outcome *ret, struct err *e)
 	r->capacity = 0;
 	r->attempts = NULL;
 	r->fds = NULL;
-	result = reserve_attempt(r, e) < 0 || retry_steps_with_variables(r, e) < 0
+	evlog_set_tick(r->journal->store, guard_attempts, r);
+	result = reserve_attempt(r, e) < 0 ||
+	                 (r->starts_active_steps && start_active_steps(r, e) < 0) ||
+	                 retry_steps_with_variables(r, e) < 0
 	             ? -1
 	             : run_until_blocked(r, ret, e);
 	if (result == 0)
 		result = journal_sync(r->journal, e);
-	for (size_t i = 0; i < r->count; i++)
-		if (can_release_attempt(r, &r->attempts[i]))
-			(void)attempt_done(&r->attempts[i], &r->place);
+	evlog_set_tick(r->journal->store, NULL, NULL);
+	for (struct attempt *a = r->attempts; a < r->attempts + r->count; a++)
+		if (attempt_is_pooled(a))
+			supervisor_pool_abandon(&a->supervisor);
+		else if (!attempt_has_supervisor(a))
+			(void)attempt_done(a, &r->place);
 	free(r->attempts);
 	free(r->fds);
 	return result;

@@ -35,6 +35,10 @@ struct saga_loop {
 	 * `sig` they finish, but no further attempts start.
 	 */
 	int interrupt_signal;
+	/* If this socket is not 0 and its peer exits, saga_run() fails with ECANCELED. */
+	int parent_fd;
+	/* The caller has just appended the starts of the active attempts, which have yet to run. */
+	bool starts_active_steps;
 	bool leaves_stuck_inner; /* Stop instead of polling an inner saga that is stuck. */
 	/* Returns true if the rollback has to wait for other processes.  May be NULL. */
 	bool (*holds_undo)(const struct saga_journal *j);
@@ -43,9 +47,17 @@ struct saga_loop {
 	/* private: */
 	struct attempt *attempts;
 	size_t count, capacity;
-	struct pollfd *fds; /* Poll entries for the signals and for each attempt. */
+	struct pollfd *fds; /* Poll entries for the runner itself and for each attempt. */
 };
 
+/* If this fails, the running attempts continue without the runner, which must keep its lock. */
 int saga_run(struct saga_loop *r, enum saga_outcome *ret, struct err *e);
+
+/*
+ * Appends the record SagaBegun of a queued job, which has the definition `def`, together with the
+ * starts of its first attempts.  Returns the same values as journal_append().
+ */
+int saga_begin_job(struct saga_journal *j, const struct saga_def *def,
+                   const struct saga_record *begun, struct err *e);
 
 #endif

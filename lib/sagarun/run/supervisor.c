@@ -11,7 +11,6 @@
 #include "base/json/json_out.h"
 #include "base/utf8_cut.h"
 #include "evlog/write/append.h"
-#include "net/pg/pg.h"
 #include "os/clock.h"
 #include "os/proc/coproc.h"
 #include "os/wait.h"
@@ -27,7 +26,6 @@
 #define CLOSE_STORE_AFTER_NS CLOCK_NS_PER_SEC
 /* Notices are read this often, because their senders block when many are unread. */
 #define READ_NOTICES_NS      (50 * CLOCK_NS_PER_MS)
-#define REOPEN_PAUSE_MS      200
 
 const struct saga_step_def *supervisor_step_def(const struct supervisor *w)
 {
@@ -145,48 +143,35 @@ int64_t supervisor_deadline(const struct supervisor *w)
 	return left_ns == INT64_MAX ? WAIT_FOREVER : clock_mono_ns() + left_ns;
 }
 
-/*
- * ---- The store.  The supervisor opens its own handle, because the runner's handle must not be
- * used after a fork.
- */
+/* ---- The store. */
 
-/* A short outage of the server must not lose an outcome, so this retries while the lease lasts. */
-static bool wait_to_reopen_store(const struct supervisor *w, int64_t deadline_ns,
-                                 const struct err *e)
+static int open_supervisor_store(struct supervisor *w, struct err *e)
 {
-	struct err ignored;
+	struct evlog *inherited = w->place->journal->store;
+	const struct evlog_config cfg = {.lock_timeout_ms = -1, .now_ns = clock_wall_ns()};
 
-	return w->lease_fd != 0 && pg_error_is_transient(e) && clock_mono_ns() < deadline_ns &&
-	       wait_readable(w->lease_fd, wait_deadline_ms(REOPEN_PAUSE_MS), &ignored) == 0;
-}
-
-int supervisor_open_store(struct supervisor *w, struct err *e)
-{
-	const char *path = evlog_path(w->place->journal->store);
-	const int64_t deadline_ns = wait_deadline_ms(w->place->retry_ms);
-	struct evlog_config cfg = {.lock_timeout_ms = w->lease_fd != 0 ? w->place->retry_ms : -1,
-	                           .now_ns = clock_wall_ns()};
-
-	while (w->store == NULL) {
-		w->store = evlog_open(path, &cfg, &(struct buf){0}, e);
-		if (w->store == NULL && !wait_to_reopen_store(w, deadline_ns, e))
-			return -1;
-	}
-	return 0;
+	if (w->store == NULL)
+		w->store = evlog_adopt(inherited)
+		               ? inherited
+		               : evlog_open(evlog_path(inherited), &cfg, &(struct buf){0}, e);
+	return w->store == NULL ? -1 : 0;
 }
 
 /* Closes the store, because an open handle pins files that compaction could otherwise free. */
 static void close_supervisor_store(struct supervisor *w)
 {
-	evlog_close(w->store);
+	if (w->store != w->place->journal->store)
+		evlog_close(w->store);
 	w->store = NULL;
 }
 
 int supervisor_sync_start_record(struct supervisor *w, struct err *e)
 {
+	if (!w->is_start_durable && w->socket != 0)
+		w->is_start_durable = supervisor_await_confirmation(w->socket);
 	if (w->is_start_durable)
 		return 0;
-	if (supervisor_open_store(w, e) < 0)
+	if (open_supervisor_store(w, e) < 0)
 		return -1;
 	/* Make the sync fail if a repair has removed the record since the runner wrote it. */
 	evlog_copy_sync_epoch(w->store, w->place->journal->store);
@@ -395,11 +380,16 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 void supervisor_set_not_run(struct supervisor *w, const struct err *e)
 {
 	supervisor_set_failure(w, SAGA_NOT_RUN, e->msg);
-	if (e->code == CALL_NO_OUTPUT || e->code == CALL_LOST_VARIABLE)
+	if (e->code == CALL_NO_OUTPUT || e->code == CALL_LOST_VARIABLE) {
 		w->end.why = e->code == CALL_NO_OUTPUT ? SAGA_NO_OUTPUT : SAGA_LOST_VARIABLE;
-	else if (e->code != ENOENT && e->code != EINVAL)
+	} else if (e->code == PROC_LEASE_LOST) {
+		/* The next runner repeats the attempt at once, and does not count it. */
+		w->end.why = SAGA_DEFERRED;
+		w->end.refusal = (struct saga_refusal){SAGA_GUARD_LOCK, .gate = 1, .wait_ms = 1};
+	} else if (e->code != ENOENT && e->code != EINVAL) {
 		w->end.status =
 		    proc_start_was_busy(e) ? SAGA_NO_RESOURCES : proc_start_error_status(e);
+	}
 }
 
 /*
@@ -475,26 +465,40 @@ void supervisor_unblock_signals(const struct supervisor *w)
 	sigprocmask(SIG_SETMASK, w->place->mask, NULL);
 }
 
-static int write_attempt_end(struct supervisor *w, struct err *e)
+static void report_unrecorded_outcome(const struct supervisor *w, const char *why)
 {
-	const struct saga_journal *j = w->place->journal;
-	struct saga_journal mine;
-	int r;
+	dprintf(STDERR_FILENO, "sagarun: '%s': the outcome of step '%s' is not recorded: %s\n",
+	        w->place->journal->id, supervisor_step_def(w)->name, why);
+}
 
-	if (supervisor_open_store(w, e) < 0)
-		return -1;
-	evlog_adopt_fence(w->store, &w->fence);
-	r = journal_init(&mine, w->store, j->id, e);
-	if (r == 0) {
-		mine.def = j->def;
-		mine.next = j->next;
-		mine.trace = j->trace;
-		mine.sign = j->sign;
-		r = journal_end_attempt(&mine, &w->end, e);
+/* An outage may last for hours, and a reader of the runner's output must not wait for its end. */
+static void detach_after_lease(void *arg)
+{
+	struct supervisor *w = arg;
+
+	if (w->lease_fd == 0 || !proc_is_lease_lost(w->lease_fd))
+		return;
+	report_unrecorded_outcome(w, "the server is unavailable; it is recorded when the server returns");
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		(void)detached_drop_stream(fd);
+	close(w->lease_fd);
+	w->lease_fd = 0;
+}
+
+bool supervisor_write_outcome(struct supervisor *w)
+{
+	struct saga_journal j = *w->place->journal;
+	struct err e;
+
+	if (open_supervisor_store(w, &e) == 0) {
+		/* This process exits next, so the original journal is not used again. */
+		j.store = w->store;
+		evlog_set_tick(w->store, detach_after_lease, w);
+		if (journal_end_attempt(&j, &w->end, &e) == 0)
+			return true;
 	}
-	mine.def = NULL; /* It is borrowed. */
-	journal_done(&mine);
-	return r;
+	report_unrecorded_outcome(w, e.msg);
+	return false;
 }
 
 void supervisor_set_step(struct supervisor *w, uint16_t step)
@@ -529,7 +533,7 @@ static bool probe_step_locks(struct supervisor *w)
 	return true;
 }
 
-int supervisor_run_attempt(struct supervisor *w)
+bool supervisor_run_attempt(struct supervisor *w)
 {
 	/*
 	 * Commands inherit a copy of the attempt's lock, so that the next runner waits for them
@@ -539,14 +543,13 @@ int supervisor_run_attempt(struct supervisor *w)
 	const int inherited_lock = fcntl(w->lock_fd, F_DUPFD, CALL_OUT_FD + 1);
 	struct step_guards guards = {0};
 	bool is_lease_lost;
-	struct err e;
 
 	if (inherited_lock < 0)
 		err_sys(&w->setup_error, "pass on the lock of the attempt");
 	if (probe_step_locks(w) && supervisor_pass_guards(w, &guards))
 		saga_phase_command(supervisor_step_def(w), w->end.phase)->kind->start(w);
 	/* The watchdog may have stopped the command, so even the exit status 0 proves nothing. */
-	is_lease_lost = proc_is_lease_lost(w->lease_fd);
+	is_lease_lost = !saga_was_withheld(w->end.why) && proc_is_lease_lost(w->lease_fd);
 	if (is_lease_lost)
 		w->end.why = SAGA_LOST;
 	supervisor_leave_guards(w, &guards);
@@ -556,12 +559,8 @@ int supervisor_run_attempt(struct supervisor *w)
 	w->end.printed = buf_span(&w->printed);
 	file_close(&io_os, inherited_lock);
 	if (is_lease_lost)
-		err_set(&e, EVLOG_LEASE_LOST, "the saga's lock could not be renewed");
-	else if (write_attempt_end(w, &e) == 0)
-		return 0;
-	dprintf(STDERR_FILENO, "sagarun: '%s': the outcome of step '%s' is not recorded: %s\n",
-	        w->place->journal->id, supervisor_step_def(w)->name, e.msg);
-	return -1;
+		report_unrecorded_outcome(w, "the saga's lock could not be renewed");
+	return !is_lease_lost;
 }
 
 void supervisor_done(struct supervisor *w)
@@ -580,12 +579,12 @@ int supervisor_main(void *arg)
 {
 	struct proc_spare_watchdog watchdog = {0};
 	struct supervisor w = *(const struct supervisor *)arg;
-	int r;
+	bool is_recorded;
 
 	evlog_unmap_log(w.place->journal->store);
 	/* The outcome is recorded without waiting for the watchdog to exit. */
 	w.watchdog = &watchdog;
-	r = supervisor_run_attempt(&w);
+	is_recorded = supervisor_run_attempt(&w) && supervisor_write_outcome(&w);
 	proc_spare_watchdog_close(&watchdog);
-	return r < 0 ? SUPERVISOR_NOT_RECORDED : 0;
+	return is_recorded ? 0 : SUPERVISOR_NOT_RECORDED;
 }

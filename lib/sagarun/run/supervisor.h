@@ -2,7 +2,7 @@
  * supervisor: the supervisor process, which runs one attempt and records its outcome.
  *
  * attempt.c forks the process, so it starts with a copy of the runner's memory.  It exits when the
- * end of the attempt is in the journal, unless it is kept for another attempt (supervisor_reuse.h).
+ * end of the attempt is in the journal, unless it is kept for another attempt (supervisor_pool.h).
  */
 #ifndef SHOAL_SAGARUN_RUN_SUPERVISOR_H
 #define SHOAL_SAGARUN_RUN_SUPERVISOR_H
@@ -20,8 +20,7 @@ struct supervisor {
 	struct err setup_error;
 	int lock_fd, context_fd;
 	int lease_fd; /* The runner's lease on a server, or 0. */
-	struct evlog_fence
-	    fence;             /* Makes the server refuse the outcome after that lease has ended. */
+	int socket; /* The socket to the runner of a pool, or 0. */
 	bool is_start_durable; /* The start record is known to be durable. */
 	/* Where the command's watchdog stays afterwards, or NULL to let it exit. */
 	struct proc_spare_watchdog *watchdog;
@@ -39,8 +38,11 @@ struct supervisor {
 /* Makes the active attempt of this step the attempt to run. */
 void supervisor_set_step(struct supervisor *w, uint16_t step);
 
-/* Runs the attempt and records its outcome.  Returns -1 if the outcome is not recorded. */
-int supervisor_run_attempt(struct supervisor *w);
+/* Runs the attempt, and completes w->end.  Returns false if its outcome is unknown. */
+bool supervisor_run_attempt(struct supervisor *w);
+
+/* Records w->end.  This waits for a server for as long as it is unavailable. */
+bool supervisor_write_outcome(struct supervisor *w);
 
 /* Releases the attempt's lock and everything else in *w, except its store and its watchdog. */
 void supervisor_done(struct supervisor *w);
@@ -53,9 +55,6 @@ void supervisor_done(struct supervisor *w);
  * supervisor.  Returns the exit status.
  */
 int supervisor_main(void *arg);
-
-/* Opens w->store, unless it is open. */
-int supervisor_open_store(struct supervisor *w, struct err *e);
 
 /* Runs the command that put_args() builds.  Serves as start() of a step kind (step.h). */
 void supervisor_run_command(struct supervisor *w);

@@ -12,7 +12,7 @@ waits_minutes() {
 }
 
 each_caller_applies_its_rate() {
-	local old=$released/9464fe29/bin/ratelimit
+	local old=$released/59a4223/bin/ratelimit
 	[ -x "$old" ] || old=ratelimit
 	"$old" check -N api 1/h
 	waits_minutes 30 ratelimit check -N api 2/h

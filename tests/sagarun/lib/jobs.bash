@@ -54,8 +54,15 @@ worker_exits_with() {
 # Prints the process ids of the runners of $worker.
 runners() { pgrep -P "$worker" -x shoal-runner; }
 
-# Succeeds if $worker has read the log, and has started the process that waits for new events.
-worker_is_ready() { pgrep -P "$worker" -x shoal-watch >/dev/null; }
+# Succeeds if $worker waits for new events.  With a server it needs no process for that, so its entry
+# in the list of workers counts instead.
+worker_is_ready() {
+	if [[ $SAGARUN_STORE == postgresql:* ]]; then
+		sql -c "select holder from $(postgres_schema).lock_holds" | grep -q ":$worker\""
+	else
+		pgrep -P "$worker" -x shoal-watch >/dev/null
+	fi
+}
 
 # await ID...: waits until the jobs have committed.
 await() { sagarun wait -w 60s "$@"; }

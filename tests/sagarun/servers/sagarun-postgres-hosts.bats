@@ -123,14 +123,17 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	events j | cmp - before
 }
 
-@test "the server refuses the outcome of an attempt whose lease has ended" {
-	on a start_worker s -- ./attempt
-	submit j s x
+@test "after a lease has ended, the server accepts a known outcome but no further start" {
+	define '{"id":"a","run":["./attempt","x"]},'"$(step b)"
+	on a start_worker s.json
+	submit j s
 	await_line x-a
 	sql -c "delete from $(postgres_schema).lock_holds where name like ',job-%'"
 	touch go-a
 	await j
-	[ "$(ends j)" = 'lost exit' ]
+	did x-a b
+	[ "$(ends j)" = 'exit exit' ]
+	[ "$(events j StepStarted | jq -r .token | xargs)" = '1 2' ]
 }
 
 @test "a lost lease ends an HTTP request, and run exits with status 75" {
