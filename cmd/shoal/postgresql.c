@@ -75,7 +75,7 @@ static void assess_durability(struct part_report *r, const char *url, const stru
 		    "fsync or full_page_writes is off, so a power failure can destroy "
 		    "the database: turn both on");
 	}
-	if (s->standbys > 0 && !s->has_sync_standby)
+	if (s->standbys > 0 && !s->has_sync_standby && !s->is_async_accepted)
 		add_server_problem(r, "async-standby", url,
 		                   "replication is asynchronous, so a failover can lose events and "
 		                   "locks: set synchronous_standby_names; see shoal-postgresql(7)");
@@ -111,17 +111,12 @@ static bool assess_database_server(struct part_report *r, const char *url)
 	return true;
 }
 
-/* Errors are ignored here, because the check of the server reports them. */
-static void check_log_lock(struct part_report *r, const struct host_part *p, const char *text)
+static void check_log_lock(struct part_report *r, struct pg *pg)
 {
-	struct url url;
 	struct err e;
-	const char *schema = format_permanent("shoal_%s", p->name);
-	struct pg *pg = url_parse(&url, text, &e) < 0 ? NULL : pg_new(&url, schema, &e);
 	int64_t pid;
 
-	if (pg != NULL &&
-	    pg_find_long_lock(pg, "turn", BLOCKED_MS, &pid,
+	if (pg_find_long_lock(pg, "turn", BLOCKED_MS, &pid,
 	                      wait_deadline_ms(BLOCKED_MS + REPLY_TIMEOUT_MS), &e) > 0)
 		add_server_problem(
 		    r, "blocked", pg_url_text(pg),
@@ -131,6 +126,46 @@ static void check_log_lock(struct part_report *r, const struct host_part *p, con
 			: format_permanent("an open transaction blocks all appends: end it, or "
 		                           "run 'select pg_terminate_backend(%jd)'",
 		                           (intmax_t)pid));
+}
+
+/* The other routines have the rights of their caller, so PUBLIC gains nothing from them. */
+static void check_public_routines(struct part_report *r, struct pg *pg)
+{
+	struct pg_query q = {
+	    .sql = "select string_agg(oid::regproc::text, ', ' order by proname) from pg_proc"
+		   " where pronamespace = to_regnamespace('@s') and prosecdef and proname in"
+		   " ('write', 'write_stream', 'mark', 'append', 'submit', 'outbox_flush',"
+		   "  'outbox_commit')"
+		   " and has_function_privilege('public', oid, 'execute')"
+		   " and not " PG_IS_ACCEPTED("public-execute"),
+	    .deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS)};
+	struct err e;
+
+	if (pg_run(pg, &q, &e) == 0 && !pg_is_null(&q, 0, 0)) {
+		struct buf *text =
+		    &add_server_problem(r, "public-execute", pg_url_text(pg),
+		                        "every role that can use the schema can write to the log: "
+		                        "as the owner, run 'revoke execute on routine ")
+			 ->text;
+
+		printable_add(text, pg_text(&q, 0, 0).p, pg_text(&q, 0, 0).len);
+		buf_add_str(text, " from public'");
+	}
+	pg_query_done(&q);
+}
+
+/* Errors are ignored here, because the check of the server reports them. */
+static void check_log_schema(struct part_report *r, const struct host_part *p, const char *text)
+{
+	struct url url;
+	struct err e;
+	const char *schema = format_permanent("shoal_%s", p->name);
+	struct pg *pg = url_parse(&url, text, &e) < 0 ? NULL : pg_new(&url, schema, &e);
+
+	if (pg != NULL) {
+		check_log_lock(r, pg);
+		check_public_routines(r, pg);
+	}
 	pg_free(pg);
 	url_done(&url);
 }
@@ -183,7 +218,7 @@ static void assess_event_stores(struct part_report *r, bool are_servers_usable)
 		if (named == NULL || !url_is_postgresql(named))
 			continue;
 		if (are_servers_usable)
-			check_log_lock(r, p, named);
+			check_log_schema(r, p, named);
 		if (common == NULL || strcmp(named, common) != 0)
 			continue;
 		check_unused_store(r, p);

@@ -202,7 +202,7 @@ int pg_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadli
 		ret->problem = "the server does not sync its writes, so a power failure can lose "
 			       "locks and --once records";
 		ret->remedy = "set fsync and full_page_writes to on in postgresql.conf";
-	} else if (server.standbys > 0 && !server.has_sync_standby) {
+	} else if (server.standbys > 0 && !server.has_sync_standby && !server.is_async_accepted) {
 		ret->problem_id = "standby";
 		ret->problem = "the server's standbys are asynchronous, so after a failover a lock "
 			       "can have two holders and a --once job can run again";

@@ -72,7 +72,7 @@ create view @s.events as
          when is_deletion then 'soft' end as deletion
   from @s.log where seq <= (select max(seq) from @s.marks);
 
--- No row outlives its transaction.
+-- The type of an event in the table `outbox`.  Only revision 1 adds rows to this table.
 create unlogged table @s.pending (
   stream text collate "C" not null,
   type text not null,

@@ -1,11 +1,58 @@
 -- Changes to the tables of pg_log.sql.  They run last, because their locks block the store until
 -- the transaction ends.  Each change runs only if the catalog shows that it is missing.
 
+-- A dump that is restored without its grants lets PUBLIC execute all routines, including those that
+-- have the owner's rights.  Every restore loads the row of `store`, so a check constraint on that
+-- table is the only place that can revoke this right without help and without a cost for writers.
+-- The default right of PUBLIC comes first in a list, unlike a deliberate grant.
+create or replace function @s.revoke_default_rights() returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  routine regprocedure;
+begin
+  for routine in
+    select oid from pg_proc
+    where proname in ('write', 'write_stream', 'mark', 'append', 'submit', 'outbox_flush',
+                      'outbox_commit')
+      and pronamespace = '@s'::regnamespace and prosecdef and pg_has_role(proowner, 'usage')
+      and (proacl is null or proacl::text like '{=X%')
+  loop
+    execute format('revoke execute on routine %s from public', routine);
+  end loop;
+  return true;
+end $$;
+
 do $change$
+declare
+  reader text;
 begin
   if not exists (select from pg_trigger where tgrelid = '@s.pending'::regclass) then
     create constraint trigger outbox_commit after insert on @s.pending
       deferrable initially deferred for each row execute function @s.outbox_commit();
+  end if;
+
+  if to_regclass('@s.outbox') is null then
+    -- The events that open transactions have added.  outbox_flush() explains the last two columns.
+    create unlogged table @s.outbox (
+      transaction_id xid8,
+      position int,
+      event @s.pending,
+      rounds int not null default 0,
+      other_commands bigint,
+      primary key (transaction_id, position));
+    -- A role that could dump the schema before the upgrade must be able to read the new table.
+    for reader in
+      select case grantee when 0 then 'public' else grantee::regrole::text end
+      from pg_class, aclexplode(relacl)
+      where oid = '@s.pending'::regclass and privilege_type = 'SELECT' and grantee <> relowner
+    loop
+      execute format('grant select on @s.outbox to %s', reader);
+    end loop;
+    create constraint trigger outbox_flush after insert or update of rounds on @s.outbox
+      deferrable initially deferred for each row when (new.position = 1)
+      execute function @s.outbox_flush();
+    -- Scripts that load data turn ordinary triggers off with session_replication_role = replica.
+    alter table @s.outbox enable always trigger outbox_flush;
   end if;
 
   -- In a publication, a table without a key allows updates and deletions only if it has a replica
@@ -13,7 +60,8 @@ begin
   -- The tables are locked in the order in which writers lock them.
   if (select relreplident from pg_class where oid = '@s.marks'::regclass) = 'd' then
     alter table @s.turn replica identity full;
-    alter table @s.store replica identity full;
+    alter table @s.store replica identity full,
+      add constraint revoke_default_rights check (@s.revoke_default_rights());
     alter table @s.marks replica identity full;
   end if;
 end $change$;

@@ -1,6 +1,6 @@
 -- The SQL interface for applications, which docs/evlog/sql.md describes.
 --
--- append() and submit() only note an event in the table `pending`.  A deferred trigger writes it to
+-- append() and submit() only note an event in the table `outbox`.  A deferred trigger writes it to
 -- the log during COMMIT, so an open transaction holds no lock, and a rollback leaves no gap.
 
 -- ---- Checking and encoding, by the rules of lib/evlog/event.
@@ -18,15 +18,18 @@ begin
 end $$;
 
 -- Removes the spaces that jsonb prints between tokens.  While the text is split at its quotes,
--- control characters stand for the escapes of a backslash and a quote.
+-- control characters stand for the escapes of a backslash and a quote.  The body of a function in
+-- the language SQL would be planned again in each transaction.
 create or replace function @s.outbox_compact(data jsonb) returns text
-language sql immutable strict as $$
-  select replace(replace(
-      string_agg(case when n % 2 = 1 then replace(part, ' ', '') else part end, '"' order by n),
-      chr(2), E'\\"'), chr(1), E'\\\\')
-  from unnest(string_to_array(replace(replace(data::text, E'\\\\', chr(1)), E'\\"', chr(2)), '"'))
-    with ordinality parts(part, n)
-$$;
+language plpgsql immutable strict as $$
+begin
+  return (
+    select replace(replace(
+        string_agg(case when n % 2 = 1 then replace(part, ' ', '') else part end, '"' order by n),
+        chr(2), E'\\"'), chr(1), E'\\\\')
+    from unnest(string_to_array(replace(replace(data::text, E'\\\\', chr(1)), E'\\"', chr(2)), '"'))
+      with ordinality parts(part, n));
+end $$;
 
 -- Returns null for stored data that jsonb cannot hold, which thus equals no argument of append().
 create or replace function @s.outbox_parse(data text) returns jsonb language plpgsql as $$
@@ -53,7 +56,9 @@ begin
     raise invalid_parameter_value using
       message = format('the data has %s bytes, at most 8388608 are allowed', octet_length(e.data));
   end if;
-  insert into @s.pending values (e.*);
+  insert into @s.outbox
+    select pg_current_xact_id(), coalesce(max(position), 0) + 1, e
+    from @s.outbox where transaction_id = pg_current_xact_id();
 end $$;
 
 -- ---- Committing, by the rules of lib/evlog/write.  `deleted` is the version of the stream's last
@@ -90,21 +95,25 @@ begin
   return is_same is not null;
 end $$;
 
+-- Appends an event, unless it is a repetition.  The caller holds the lock of the log, so the checks
+-- that write() would repeat are not needed.
 create or replace function @s.outbox_write(e @s.pending) returns void language plpgsql as $$
 declare
-  deleted bigint := coalesce((select version from @s.log where stream = e.stream and is_deletion
-                              order by version desc limit 1), -1);
   head record;
   is_present boolean;
+  deleted bigint;
 begin
-  if (case when e.is_job then @s.outbox_is_repeated_job(e, deleted)
-           else @s.outbox_is_repeated_event(e, deleted) end) then
-    return;
-  end if;
-  select seq, version, is_deletion, is_deletion and data = '{"hard":true}' as is_erased into head
+  select version, is_deletion, is_deletion and data = '{"hard":true}' as is_erased into head
     from @s.log where stream = e.stream order by version desc limit 1;
   is_present := found and not head.is_deletion;
-  if head.is_erased then
+  if is_present then
+    deleted := coalesce((select version from @s.log where stream = e.stream and is_deletion
+                         order by version desc limit 1), -1);
+    if (case when e.is_job then @s.outbox_is_repeated_job(e, deleted)
+             else @s.outbox_is_repeated_event(e, deleted) end) then
+      return;
+    end if;
+  elsif head.is_erased then
     raise sqlstate 'EV003' using message = format('stream %L was permanently deleted', e.stream);
   end if;
   if (e.expect = -1 and is_present) or (e.expect = -2 and not is_present) or
@@ -117,29 +126,76 @@ begin
   if head.version >= 4294967294 then
     raise program_limit_exceeded using message = format('stream %L is full', e.stream);
   end if;
-  -- This request is never sent again, so its number only has to differ from all earlier ones.
-  perform @s.write(
-    request => (select coalesce(max(seq), 0) + 1 from @s.log),
-    seen => coalesce(head.seq, 0), guarded => array[e.stream], expected => '{-3}',
-    initial => '{0}', id_streams => '{}', new_ids => '{}', slots => '{1}', offsets => '{0}',
-    deletions => '{0}', streams => array[e.stream], types => array[e.type], ids => array[e.id],
-    attributes => '{-}', datas => array[e.data]);
+  -- This commit is never sent again, so its id only has to differ from all earlier ones.
+  insert into @s.log (seq, commit_id, time_us, version, is_deletion, has_previous,
+                      stream, type, id, attrs, data)
+    select coalesce(l.seq, 0) + 1, coalesce(l.seq, 0) + 1,
+      greatest(l.time_us, (date_part('epoch', clock_timestamp()) * 1e6)::bigint),
+      coalesce(head.version + 1, 0), false, head.version is not null,
+      e.stream, e.type, e.id, '-', e.data
+    from (select) as at_least_one_row
+      left join (select seq, time_us from @s.log order by seq desc limit 1) l on true;
 end $$;
 
-create or replace function @s.outbox_commit() returns trigger
-language plpgsql security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+-- Takes the locks of the log, and notifies its listeners when the transaction has committed.
+create or replace function @s.outbox_begin() returns void language plpgsql as $$
 begin
   -- Without this lock for all stores, two transactions that write to the same two stores in
   -- opposite orders would deadlock.
   perform pg_advisory_xact_lock(hashtext('shoal outbox'), 0);
   lock @s.turn in exclusive mode;
-  perform @s.outbox_write(new);
-  -- A repeated event needs the mark too, because its first writer may have died before marking it.
-  perform @s.mark();
   if @s.has_listeners() then
     perform pg_notify(btrim('@s', '"'), 'log');
   end if;
+end $$;
+
+-- The deferred trigger of a transaction's first row in `outbox`.
+--
+-- The application's deferred constraints and triggers may wait for its own locks, so they must run
+-- before the log is locked.  Deferred triggers fire in the order of their events, so this trigger
+-- updates its row to fire again after all others.  Those may queue further triggers, but only by
+-- writing, which advances the command counter (cmin).  The trigger therefore repeats this until
+-- nothing else has written for a whole round.  The setting counts the commands of these rounds for
+-- all stores, which would otherwise keep waiting for each other.
+create or replace function @s.outbox_flush() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off
+set plan_cache_mode = force_generic_plan as $$
+declare
+  own constant bigint :=
+    coalesce(nullif(current_setting('shoal.outbox_commands', true), ''), '0')::bigint;
+  others bigint;
+  e @s.pending;
+begin
+  update @s.outbox set other_commands = null
+    where transaction_id = new.transaction_id and position = 1
+    returning cmin::text::bigint - own into others;
+  if others is distinct from new.other_commands and new.rounds < 100 then
+    perform set_config('shoal.outbox_commands', (own + 2)::text, true);
+    update @s.outbox set rounds = rounds + 1, other_commands = others
+      where transaction_id = new.transaction_id and position = 1;
+    return null;
+  end if;
+  perform @s.outbox_begin();
+  for e in select (event).* from @s.outbox where transaction_id = new.transaction_id
+           order by position loop
+    perform @s.outbox_write(e);
+  end loop;
+  -- A repeated event needs the mark too, because its first writer may have died before marking it.
+  perform @s.mark();
+  delete from @s.outbox where transaction_id = new.transaction_id;
+  return null;
+end $$;
+
+-- The trigger of the table `pending`, for the transactions that have added events with revision 1
+-- and commit after the upgrade.
+create or replace function @s.outbox_commit() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+begin
+  perform @s.outbox_begin();
+  perform @s.outbox_write(new);
+  perform @s.mark();
   delete from @s.pending where ctid = new.ctid;
   return null;
 end $$;
@@ -148,7 +204,8 @@ end $$;
 
 create or replace function @s.append(stream text, type text, data jsonb, id text default null,
                                      expect bigint default null) returns text
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 begin
   id := coalesce(id, @s.outbox_new_id());
   perform @s.outbox_check_name('stream name', stream), @s.outbox_check_name('type', type),
@@ -181,7 +238,7 @@ begin
     raise invalid_parameter_value using message = 'a job may have at most 99 parameters';
   end if;
   for p in select * from jsonb_each(params) loop
-    if p.key collate "C" !~ '^[A-Za-z0-9_]{1,64}$' then
+    if p.key collate "C" !~ '^[A-Za-z0-9_]+$' or length(p.key) > 64 then
       raise invalid_parameter_value using message = format(
         '%L is not the name of a parameter: use 1 to 64 letters, digits and _', left(p.key, 80));
     end if;
@@ -198,14 +255,16 @@ end $$;
 
 -- Writes the same record as journal_add_submission() in lib/sagarun.
 create or replace function @s.submit(name text, params jsonb default '{}', id text default null)
-returns text language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+returns text language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 begin
   id := coalesce(id, @s.outbox_new_id());
-  if name is null or name collate "C" !~ '^[A-Za-z0-9_][A-Za-z0-9_-]{0,63}$' then
+  if name is null or name collate "C" !~ '^[A-Za-z0-9_][A-Za-z0-9_-]*$' or length(name) > 64 then
     raise invalid_parameter_value using message = format(
       '%L is not the name of a job: use up to 64 letters, digits, _ and -', left(name, 80));
   end if;
-  if id collate "C" !~ '^[A-Za-z0-9][A-Za-z0-9._+~@=-]{0,127}$' then
+  -- A bound in the pattern, such as {0,127}, would make each match much slower.
+  if id collate "C" !~ '^[A-Za-z0-9][A-Za-z0-9._+~@=-]*$' or length(id) > 128 then
     raise invalid_parameter_value using message = format(
       '%L is not the id of a job: use a letter or digit, and up to 127 more of these or of ._+~@=-',
       left(id, 140));
@@ -220,4 +279,5 @@ end $$;
 
 revoke execute on function @s.append, @s.submit, @s.outbox_check_name, @s.outbox_compact,
   @s.outbox_parse, @s.outbox_new_id, @s.outbox_add, @s.outbox_is_repeated_event,
-  @s.outbox_is_repeated_job, @s.outbox_write, @s.outbox_commit, @s.outbox_encode_params from public;
+  @s.outbox_is_repeated_job, @s.outbox_write, @s.outbox_begin, @s.outbox_flush, @s.outbox_commit,
+  @s.outbox_encode_params from public;

@@ -101,7 +101,8 @@ int pg_describe_server(struct pg *pg, struct pg_server *ret, int64_t deadline_ns
 		   /* A backup or a logical subscriber cannot be promoted. */
 		   "  or application_name <> 'pg_basebackup' and not exists ("
 		   "   select from pg_replication_slots"
-		   "   where active_pid = pid and slot_type = 'logical'))",
+		   "   where active_pid = pid and slot_type = 'logical')),"
+		   " " PG_IS_ACCEPTED("async-standby"),
 	    .deadline_ns = deadline_ns};
 	const int r = pg_run(pg, &q, e);
 
@@ -111,7 +112,8 @@ int pg_describe_server(struct pg *pg, struct pg_server *ret, int64_t deadline_ns
 		                              pg_int(&q, 0, 2) != pg->lib.backendPID(pg->conn),
 		                          .has_fsync = pg_bool(&q, 0, 3),
 		                          .has_sync_standby = pg_bool(&q, 0, 4),
-		                          .standbys = (unsigned)pg_int(&q, 0, 5)};
+		                          .standbys = (unsigned)pg_int(&q, 0, 5),
+		                          .is_async_accepted = pg_bool(&q, 0, 6)};
 		snprintf(ret->version, sizeof(ret->version), "%s", pg_text(&q, 0, 0).p);
 	}
 	pg_query_done(&q);

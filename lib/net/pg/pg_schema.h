@@ -26,13 +26,22 @@ int pg_open_part(struct pg *pg, const struct pg_part *part, bool create, int64_t
 
 /* ---- The server. */
 
+/*
+ * An SQL condition that is true if the operator has accepted a problem in the comment on the
+ * database.  The comment applies to all hosts, any role can read it, and it needs no superuser.
+ */
+#define PG_IS_ACCEPTED(id)                                                         \
+	"exists (select from pg_database d where datname = current_database() and" \
+	" shobj_description(d.oid, 'pg_database') like '%shoal: accept " id "%')"
+
 struct pg_server {
 	char version[32];
 	int64_t now_ns;
 	bool is_pooled;
-	bool has_fsync;        /* The settings fsync and full_page_writes are on. */
-	bool has_sync_standby; /* The setting synchronous_standby_names is not empty. */
-	unsigned standbys;     /* Number of connected standbys. */
+	bool has_fsync;         /* The settings fsync and full_page_writes are on. */
+	bool has_sync_standby;  /* The setting synchronous_standby_names is not empty. */
+	bool is_async_accepted; /* The operator has accepted asynchronous standbys. */
+	unsigned standbys;      /* Number of connected standbys. */
 };
 
 int pg_describe_server(struct pg *pg, struct pg_server *ret, int64_t deadline_ns, struct err *e);

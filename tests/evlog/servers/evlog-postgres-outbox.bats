@@ -39,7 +39,7 @@ rows() { app <<<"select string_agg(concat_ws(':', seq, stream, version), ' ') fr
 	evlog append a -t T <<<4
 	[ "$(rows)" = '1:a:0 2:a:1 3:a:2' ]
 	[ "$(evlog read a -o data | xargs)" = '1 3 4' ]
-	[ "$(app <<<'select count(*) from pending')" -eq 0 ]
+	[ "$(app <<<'select count(*) from outbox')" -eq 0 ]
 }
 
 @test "an open transaction delays no writer, and its commit notifies followers" {

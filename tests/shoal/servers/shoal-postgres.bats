@@ -44,6 +44,13 @@ configure() {
 	started $standby
 	wait_for 60 eval '[ "$(sql -c "select count(*) from pg_stat_replication")" -eq 1 ]'
 	server_ids_are postgresql/async-standby postgresql/fsync
+	configure fsync on
+	sql -c "comment on database shop is 'The web shop; shoal: accept async-standby'"
+	run -0 shoal doctor
+	run -0 dlock doctor
+	[[ $(field_of postgresql state) == *', 1 standby, asynchronous' ]]
+	sql -c 'comment on database shop is null'
+	configure fsync off
 	export DLOCK_STORE='' EVLOG_STORE='' SAGARUN_STORE=''
 	configure synchronous_standby_names '*'
 	[[ $(field_of postgresql state) == *', 1 standby, synchronous, '* ]]
@@ -100,6 +107,19 @@ configure() {
 	exec 7>&-
 	echo 2 | evlog append a -q -t T
 	server_ids_are postgresql/fsync
+}
+
+@test "routines of the log that PUBLIC can execute are a problem until they are revoked" {
+	evlog init
+	sql -c "grant execute on all routines in schema $(postgres_schema all) to public"
+	server_ids_are postgresql/fsync postgresql/public-execute
+	sql -c "comment on database shop is 'shoal: accept public-execute'"
+	server_ids_are postgresql/fsync
+	sql -c 'comment on database shop is null'
+	sql -c "$(shoal doctor | grep -o 'revoke execute .* from public')"
+	server_ids_are postgresql/fsync
+	[ "$(sql -c "select count(*) from pg_proc
+	    where prosecdef and has_function_privilege('public', oid, 'execute')")" -eq 0 ]
 }
 
 @test "one schema for both events and sagas is a problem" {
