@@ -13,11 +13,17 @@
 #include "job/failures.h"
 #include "sagarun/journal/journal_impl.h"
 
-#define SUMMARY_FILE     "summary"
-#define SAVE_EVENTS_MIN  128u /* Fewer new events are scanned again instead of saving the summary. */
-#define BATCH_EVENTS     1024u
-/* Reading one saga by its id from a server takes about as long as scanning this many sagas. */
-#define SAGAS_PER_LOOKUP 64
+#define SUMMARY_FILE      "summary"
+#define SAVE_EVENTS_MIN   128u /* Fewer new events do not justify saving the summary. */
+#define BATCH_EVENTS      1024u
+/*
+ * A saga that is removed after it was counted has to be read by its id.  On a server, that takes
+ * about as long as a rebuild needs for 64 sagas, or for 256 events of sagas that no longer exist.
+ * The number of such events is unknown after a compaction, so their share has a limit.
+ */
+#define SAGAS_PER_LOOKUP  64
+#define EVENTS_PER_LOOKUP 256
+#define EXTRA_LOOKUPS_MAX 4096
 
 /* ---- Entries. */
 
@@ -90,6 +96,13 @@ struct catalog_entry *catalog_get(const struct saga_catalog *c, size_t i, enum c
 	struct catalog_entry *x = c->entries[i];
 
 	return x->facts.kind == kind && x->facts.count > 0 ? x : NULL;
+}
+
+bool catalog_has_seen(const struct saga_catalog *c, struct span id)
+{
+	const struct catalog_entry key = {.name = id, .facts.kind = CATALOG_SAGA};
+
+	return tfind(&key, &c->tree, compare_entry_names) != NULL;
 }
 
 /* ---- Reading sagas. */
@@ -337,7 +350,7 @@ static bool scan_new_events(struct saga_catalog *c, uint64_t last)
 static void load_summary(struct saga_catalog *c, struct saga_store *store)
 {
 	struct buf data = {0};
-	int64_t counted = 0;
+	int64_t counted = 0, extra;
 
 	c->through = cache_read(store, SUMMARY_FILE, &data);
 	for (struct span rest = buf_span(&data); rest.len > 0;) {
@@ -358,7 +371,9 @@ static void load_summary(struct saga_catalog *c, struct saga_store *store)
 		}
 		counted += facts.kind == CATALOG_WORKER ? 0 : facts.number;
 	}
-	c->lookups_max = SAGAS_PER_LOOKUP + counted / SAGAS_PER_LOOKUP;
+	extra = (int64_t)(c->through / EVENTS_PER_LOOKUP) + 16;
+	c->lookups_max =
+	    counted / SAGAS_PER_LOOKUP + (extra < EXTRA_LOOKUPS_MAX ? extra : EXTRA_LOOKUPS_MAX);
 	buf_done(&data);
 }
 

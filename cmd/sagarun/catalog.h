@@ -69,6 +69,9 @@ void catalog_close(struct saga_catalog *c);
 /* Returns entry i if it is of this kind and has not been dropped, or NULL. */
 struct catalog_entry *catalog_get(const struct saga_catalog *c, size_t i, enum catalog_kind kind);
 
+/* Returns false if the scan of a complete catalog has found no event of this saga. */
+bool catalog_has_seen(const struct saga_catalog *c, struct span id);
+
 /*
  * Reads the saga of entry i like list_read_saga().  Returns NULL if the entry is not a readable
  * saga.  The journal is valid until the next call.  Ascending values of i are read in pages.

@@ -128,6 +128,17 @@ static bool is_saga_still_needed(struct removals *r, const struct saga_journal *
 	return consumer_may_redeliver(r->store, j->id, r->lost_store);
 }
 
+/* Ids such as mail addresses have a dot too, and must not cost a query for each job. */
+static bool is_inner_saga(struct removals *r, const struct saga_journal *j)
+{
+	const char *dot = strrchr(j->id, '.');
+
+	if (dot != NULL && journal_is_job(j) &&
+	    !catalog_has_seen(&r->sagas, (struct span){j->id, (size_t)(dot - j->id)}))
+		return false;
+	return has_outer_saga(r->store, j->id);
+}
+
 /* Returns true if the saga is kept because its outer saga exists. */
 static bool queue_saga_removal(struct removals *r, const struct saga_journal *j, size_t number)
 {
@@ -138,7 +149,7 @@ static bool queue_saga_removal(struct removals *r, const struct saga_journal *j,
 	if (l == NULL && !journal_is_job(j))
 		return false;
 	is_needed = is_saga_still_needed(r, j);
-	if (is_needed || has_outer_saga(r->store, j->id)) {
+	if (is_needed || is_inner_saga(r, j)) {
 		saga_store_close_lock(l);
 		return !is_needed;
 	}

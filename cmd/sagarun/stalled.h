@@ -4,7 +4,7 @@
 
 #include "job/job.h"
 
-/* What a listing knows about the workers, loaded on first use.  Zero it, and set `store`. */
+/* The workers and their progress, loaded on first use.  Zero it, and set `store`. */
 struct stall_view {
 	struct saga_store *store;
 	/* private: */

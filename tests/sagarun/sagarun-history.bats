@@ -24,7 +24,7 @@ metric_counts() {
 	shoal metrics | awk -F '[" ]' '/^sagarun_sagas/ && $NF > 0 { print $4, $6, $NF }' | sort
 }
 
-# has_counts LINE...: the listing and the metrics have these counts, also after the summary is saved.
+# has_counts LINE...: the listing and the metrics have these counts, before and after a save.
 has_counts() {
 	local way
 	for way in metric_counts metric_counts listed_counts; do
@@ -113,7 +113,10 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 }
 
 @test "a user without a private directory gets the same results" {
-	is_on_postgres || { share_store && import_jobs mail 100; }
+	if ! is_on_postgres; then
+		share_store
+		import_jobs mail 100
+	fi
 	SAGARUN_KEYS=/dev/null/keys has_counts 'mail committed 100'
 }
 

@@ -44,7 +44,7 @@ static int begin_expiry_pass(struct job_expiry *x, struct worker *w, struct err 
 	return x->scan == NULL ? -1 : 0;
 }
 
-/* A position stays in memory only if it cannot be saved, because only the file detects a failover. */
+/* The position stays in memory only if it cannot be saved, since the file detects a failover. */
 static void end_expiry_scan(struct job_expiry *x, struct worker *w)
 {
 	struct evlog *log = w->store.log;
@@ -132,6 +132,8 @@ static int remove_expired_jobs(struct job_expiry *x, struct worker *w, struct er
 	commit_free(c);
 	if (r >= 0)
 		x->position = position;
+	else if (e->code == EVLOG_FOREIGN) /* The server has lost events. */
+		x->position = 0;
 	if (r <= 0)
 		end_expiry_scan(x, w);
 	return r;

@@ -1,4 +1,4 @@
-# The number of queries follows the unfinished work and the pages of the log, not the number of jobs.
+# The number of queries follows the unfinished work and the pages of the log, not the jobs.
 
 load ../lib/jobs
 load ../lib/history
@@ -16,7 +16,10 @@ setup() {
 
 teardown() { jobs_teardown; }
 
-logged_queries() { grep -cE 'LOG: +(statement|execute)' "$POSTGRES_DIR/log"; }
+# Polls for the end of the log are left out, because their number depends on the time that passes.
+logged_queries() {
+	grep -E 'LOG: +(statement|execute)' "$POSTGRES_DIR/log" | grep -cv 'log_end()$'
+}
 
 # queries COMMAND...: prints the number of queries of a command that exits with status 0 or 1.
 queries() {
@@ -54,10 +57,12 @@ print_query_counts() {
 	sagarun resume --due
 	print_query_counts >many
 	diff few many
+	evlog rm -q -s "$SAGARUN_STORE" saga-print-committed-7
+	needs_at_most $(($(sed -n 4p many) + 3)) sagarun list --state stuck
 }
 
 @test "list, gc and the first doctor read finished jobs in pages" {
-	import_jobs mail 2000
+	import_jobs mail 2000 committed @example.org
 	needs_at_most 100 shoal doctor
 	needs_at_most 100 sagarun list --json
 	[ "$(wc -l <out)" -eq 2000 ]
