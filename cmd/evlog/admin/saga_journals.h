@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/span.h"
+#include "evlog/event/frame.h"
 #include "evlog/store/store.h"
 
 /*
@@ -11,6 +12,9 @@
  * sagas, which may still have to be undone; 0 if not; -1 on error.
  */
 int saga_journal_is_needed(struct evlog *s, struct span stream, struct err *e);
+
+/* Returns true if sagarun has written this deletion to remove a saga. */
+bool saga_journal_is_removal(const struct frame *deletion);
 
 /* Warns if a retention rule with this selector applies to a journal. */
 void saga_journals_warn_of_rule(struct evlog *s, struct span selector);

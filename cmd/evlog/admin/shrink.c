@@ -439,7 +439,8 @@ int compact_run(struct opts *o)
 	struct store_option store = {0};
 	struct compact_hooks hooks = {.held = warn_of_retained_events,
 	                              .unreadable = warn_of_unreadable,
-	                              .is_needed = saga_journal_is_needed};
+	                              .is_needed = saga_journal_is_needed,
+	                              .is_disposable = saga_journal_is_removal};
 	struct compact_total total;
 	bool dry_run = false, force = false, quiet = false;
 	struct evlog *s;

@@ -368,6 +368,42 @@ out:
 	return r;
 }
 
+/* Counts the entries that the filter keeps, and adds them to the writer unless that is NULL. */
+static int64_t filter_run_entries(const struct run *old, const struct run_filter *filter,
+                                  struct run_writer *w, struct err *e)
+{
+	struct active_slot entry;
+	int64_t kept = 0;
+	int r;
+
+	for (uint64_t at = 0; (r = run_file_next_entry(old, &at, &entry, e)) > 0; kept += r) {
+		r = filter->keeps(filter->arg, entry.seq, e);
+		if (r < 0 || (r > 0 && w != NULL && run_writer_add(w, &entry) < 0))
+			return -1;
+	}
+	return r < 0 ? -1 : kept;
+}
+
+int run_rewrite(const struct io *io, int dir, mode_t mode, enum run_family f, const struct run *old,
+                const struct run_filter *filter, struct err *e)
+{
+	const int64_t kept = filter_run_entries(old, filter, NULL, e);
+	char name[RUN_NAME_MAX];
+	struct run_writer w;
+	int r;
+
+	if (kept < 0 || old->entries - (uint64_t)kept < filter->dropped_min)
+		return kept < 0 ? -1 : 0;
+	run_name(name, f, old->first, old->last);
+	if (run_writer_open(&w, io, dir, mode, name, (uint64_t)kept, e) < 0)
+		return -1;
+	r = filter_run_entries(old, filter, &w, e) < 0
+	        ? -1
+	        : run_writer_finish(&w, dir, old->first, old->last, true);
+	run_writer_close(&w, dir);
+	return r;
+}
+
 #define MERGE_MAX 64
 
 /* An input run of a merge, with its position and its current entry. */

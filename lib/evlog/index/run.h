@@ -82,6 +82,18 @@ int run_write(const struct io *io, int dir, mode_t mode, enum run_family f, uint
 int run_merge(const struct io *io, int dir, mode_t mode, enum run_family f, const struct run *runs,
               size_t n, bool durable, struct err *e);
 
+/* Returns 1 to keep the entry with this sequence, 0 to drop it, or -1 on error. */
+typedef int run_keep_fn(void *arg, uint64_t seq, struct err *e);
+struct run_filter {
+	run_keep_fn *keeps;
+	void *arg;
+	uint64_t dropped_min; /* Nothing is written if fewer entries would be dropped. */
+};
+
+/* Writes an open run again, durably and under the same name, without some of its entries. */
+int run_rewrite(const struct io *io, int dir, mode_t mode, enum run_family f, const struct run *old,
+                const struct run_filter *filter, struct err *e);
+
 void run_prefetch(const struct run *r, uint64_t key);
 
 #endif

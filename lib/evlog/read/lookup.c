@@ -16,7 +16,7 @@ int lookup_head(struct evlog *s, struct span stream, struct frame *f, uint64_t *
 		if (r > 0)
 			r = store_read_frame(s, seq, f, e);
 		/*
-		 * Compaction never removes a stream's newest event, so the index is wrong.
+		 * Compaction never leaves a head that it has removed, so the index is wrong.
 		 * Treating the stream as new would restart its versions.
 		 */
 		if (r == 0 && seq != 0 && seq < s->log_base)

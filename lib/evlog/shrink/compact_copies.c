@@ -51,8 +51,9 @@ static int has_removed_events(struct evlog *s, const struct snapshot_info *info,
 	struct frame f;
 	int r = s->backend->reader->newest_frame(s, info->stream, evlog_durable(s), &f, e);
 
-	if (r > 0)
-		r = evlog_seek_oldest(s, &f, e);
+	if (r <= 0) /* Compaction has dropped the whole stream. */
+		return r < 0 ? -1 : 1;
+	r = evlog_seek_oldest(s, &f, e);
 	return r <= 0 ? r : f.version > info->first;
 }
 

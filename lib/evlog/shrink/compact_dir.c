@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "evlog/index/prune.h"
 #include "evlog/shrink/compact_impl.h"
 #include "evlog/shrink/parked.h"
 #include "evlog/store/stray.h"
@@ -41,10 +42,12 @@ struct segment_rewrite {
 	const struct mapping *m; /* The mapping of the old segment. */
 	struct frame_seal seal;
 	uint32_t *offset; /* Offsets of the frames in the new file, indexed by seq - base. */
+	char name[SEGMENT_NAME_MAX], temp[SEGMENT_NAME_MAX + sizeof(TEMP_SUFFIX)];
 	int fd;
 	struct buf out;
 	uint64_t at; /* File offset at which the content of `out` will be written. */
 	uint64_t kept, removed, removed_bytes, masked;
+	bool drops_stream; /* One of the removed events is the newest of its stream. */
 };
 
 static int flush_rewrite_buffer(struct segment_rewrite *w, struct err *e)
@@ -90,6 +93,8 @@ static int copy_kept_frames(struct segment_rewrite *w, struct err *e)
 		if (compact_plan_removes(w->plan, &f)) {
 			w->removed++;
 			w->removed_bytes += f.len;
+			w->drops_stream |= f.kind == FRAME_DELETED &&
+			                   compact_plan_find_cut(w->plan, f.stream)->drops_stream;
 		} else if (copy_kept_frame(w, m->p + at, &f, e) < 0) {
 			return -1;
 		}
@@ -120,53 +125,58 @@ static int write_compacted_segment(struct segment_rewrite *w, struct err *e)
 	return w->s->io->fsync(w->fd) < 0 ? err_sys(e, "sync the new segment") : 0;
 }
 
-/*
- * Renames the new segment over the old one.  This happens under the writer lock, because the ids of
- * removed events can be reused from this moment on.  If the offsets file cannot be written, a later
- * scan rebuilds it.
- */
-static int swap_in_segment(struct segment_rewrite *w, const char *temp, const char *name,
-                           struct err *e)
+/* If the offsets file cannot be written, a later scan rebuilds it. */
+static int rename_new_segment(void *rewrite, struct err *e)
 {
+	const struct segment_rewrite *w = rewrite;
 	struct evlog *s = w->s;
 	const struct segment *g = w->g;
 	struct err ignored;
 	int r;
 
-	if (store_lock(s, e) < 0)
-		return -1;
-	if (s->io->renameat(s->log_dir, temp, s->log_dir, name) < 0)
-		r = err_sys(e, "rename 'log/%s'", temp);
+	if (s->io->renameat(s->log_dir, w->temp, s->log_dir, w->name) < 0)
+		r = err_sys(e, "rename 'log/%s'", w->temp);
 	else
 		r = file_sync_dir(s->io, s->log_dir, e);
 	if (r == 0)
 		(void)segment_write_offsets(s, g->base, w->offset, (size_t)(g->last - g->base + 1),
 		                            w->seal.bytes, w->seal.gone, &ignored);
 	__atomic_add_fetch(&s->ctl->log_gen, 1, __ATOMIC_ACQ_REL);
-	store_unlock(s);
+	return r;
+}
+
+/* Takes the writer lock, because the ids of removed events can be reused from this moment on. */
+static int swap_in_segment(struct segment_rewrite *w, struct err *e)
+{
+	int r;
+
+	if (store_lock(w->s, e) < 0)
+		return -1;
+	r = w->drops_stream ? index_prune_heads(w->s, rename_new_segment, w, e)
+	                    : rename_new_segment(w, e);
+	store_unlock(w->s);
 	return r;
 }
 
 static int rewrite_segment_file(struct segment_rewrite *w, struct err *e)
 {
 	struct evlog *s = w->s;
-	char name[SEGMENT_NAME_MAX], temp[SEGMENT_NAME_MAX + sizeof(TEMP_SUFFIX)];
 	int r;
 
-	segment_name(name, w->g->base);
-	snprintf(temp, sizeof(temp), "%s" TEMP_SUFFIX, name);
+	segment_name(w->name, w->g->base);
+	snprintf(w->temp, sizeof(w->temp), "%s" TEMP_SUFFIX, w->name);
 	w->offset = calloc((size_t)(w->g->last - w->g->base + 1), sizeof(*w->offset));
 	if (w->offset == NULL)
 		return err_set(e, ENOMEM, "out of memory");
-	w->fd = file_open_new(s->io, s->log_dir, temp, s->mode, e);
+	w->fd = file_open_new(s->io, s->log_dir, w->temp, s->mode, e);
 	if (w->fd < 0)
 		return -1;
 	r = write_compacted_segment(w, e);
 	file_close(s->io, w->fd);
 	if (r == 0 && w->removed + w->masked > 0)
-		r = swap_in_segment(w, temp, name, e);
+		r = swap_in_segment(w, e);
 	if (r < 0 || w->removed + w->masked == 0)
-		(void)s->io->unlinkat(s->log_dir, temp);
+		(void)s->io->unlinkat(s->log_dir, w->temp);
 	return r;
 }
 
@@ -272,6 +282,9 @@ static int remove_from_segments(struct compact_plan *p, bool dry_run, struct com
 
 	for (size_t i = 0; r == 0 && i < p->part_count; i++)
 		r = compact_one_part(p, i, dry_run, p->hooks, total, e);
+	for (size_t i = 0; r == 0 && !dry_run && i < p->count; i++)
+		if (p->cuts[i].drops_stream && p->cuts[i].newest <= p->cuts[i].hold)
+			return index_prune_ids(p->s, e);
 	return r;
 }
 

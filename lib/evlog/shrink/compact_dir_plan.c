@@ -51,6 +51,7 @@ static bool is_pinned(const struct compact_plan *p, uint64_t key)
 int dir_locate_cut(struct compact_plan *p, struct stream_cut *c, struct frame f, struct err *e)
 {
 	const struct span name = cut_stream_name(p, c);
+	const uint64_t head_seq = f.seq;
 	int r = 1;
 
 	if (pin_colliding_keys(p, name, c->key, e) < 0)
@@ -62,6 +63,12 @@ int dir_locate_cut(struct compact_plan *p, struct stream_cut *c, struct frame f,
 	if (r > 0)
 		r = f.prev == 0 ? 0 : store_read_header(p->s, f.prev, &f, e);
 	c->follows_deletion = r > 0 && f.kind == FRAME_DELETED;
+	c->drops_stream &= r == 0;
+	if (c->drops_stream) {
+		c->version++;
+		c->newest = head_seq;
+		return 1;
+	}
 	/*
 	 * A loss that repair has accepted breaks the stream's chain before its first visible event.
 	 * This is not an error; the stream gets no cut.

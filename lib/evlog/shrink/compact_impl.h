@@ -21,6 +21,11 @@ struct stream_cut {
 	bool follows_deletion; /* True if the newest hidden event is a deletion. */
 	bool is_erased;        /* True if the stream was deleted permanently. */
 	/*
+	 * The cut consists of a disposable deletion, which is the stream's only event.  The backend
+	 * clears this flag if it finds an earlier event.
+	 */
+	bool drops_stream;
+	/*
 	 * Sequence at which a stub breaks the stream's chain, or 0. Earlier events are found by a
 	 * scan.
 	 */

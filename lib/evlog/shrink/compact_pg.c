@@ -28,7 +28,7 @@ static int locate_pg_cut(struct compact_plan *p, struct stream_cut *c, struct fr
 {
 	if (rules_find_hidden(p->s, cut_stream_name(p, c), head.version, p->end, &c->hidden, e) < 0)
 		return -1;
-	return head.version > 0;
+	return head.version > 0 || c->drops_stream;
 }
 
 static void add_hidden_limits(struct pg_query *q, const struct stream_cut *cuts, size_t count)
@@ -56,13 +56,21 @@ static int resolve_cut_page(struct compact_plan *p, size_t at, size_t *kept, str
 		pg_push_text(&q, cut_stream_name(p, &p->cuts[at + i]));
 	add_hidden_limits(&q, p->cuts + at, count);
 	r = pg_log_run(p->s, &q, e);
-	for (size_t row = 0; row < pg_rows(&q) && row < count; row++) {
-		struct stream_cut *c = &p->cuts[(*kept)++];
+	for (size_t i = 0, row = 0; r == 0 && i < count; i++) {
+		struct stream_cut c = p->cuts[at + i];
 
-		*c = p->cuts[at + ((size_t)pg_int(&q, row, 0) - 1) % count];
-		c->oldest = c->kept = (uint32_t)pg_int(&q, row, 1);
-		c->version = (uint32_t)pg_int(&q, row, 2);
-		c->follows_deletion = pg_bool(&q, row, 3);
+		if (pg_int(&q, row, 0) == (int64_t)i + 1) {
+			c.oldest = c.kept = (uint32_t)pg_int(&q, row, 1);
+			c.version = (uint32_t)pg_int(&q, row, 2);
+			c.follows_deletion = pg_bool(&q, row++, 3);
+			c.drops_stream = false;
+		} else if (c.drops_stream) {
+			c.oldest = c.kept = c.hidden.last;
+			c.version = c.hidden.last + 1;
+		} else {
+			continue;
+		}
+		p->cuts[(*kept)++] = c;
 	}
 	pg_query_done(&q);
 	return r;
@@ -113,8 +121,8 @@ static bool choose_next_slice(const struct compact_plan *p, struct slice *sl)
 	return sl->count > 0;
 }
 
-static int run_slice_query(const struct compact_plan *p, const struct slice *sl, struct pg_query *q,
-                           struct err *e)
+static void add_slice_params(const struct compact_plan *p, const struct slice *sl,
+                             struct pg_query *q)
 {
 	pg_add_array(q, PG_TEXTS);
 	for (size_t i = 0; i < sl->count; i++)
@@ -125,7 +133,6 @@ static int run_slice_query(const struct compact_plan *p, const struct slice *sl,
 	pg_add_array(q, PG_BIGINTS);
 	for (size_t i = 0; i < sl->count; i++)
 		pg_push_int(q, sl->ranges[i].last);
-	return pg_log_run(p->s, q, e);
 }
 
 static int count_pg_cuts(struct compact_plan *p, struct err *e)
@@ -136,7 +143,8 @@ static int count_pg_cuts(struct compact_plan *p, struct err *e)
 	while (r == 0 && choose_next_slice(p, &sl)) {
 		struct pg_query q = {.sql = "select * from @s.measure_events($1, $2, $3)"};
 
-		r = run_slice_query(p, &sl, &q, e);
+		add_slice_params(p, &sl, &q);
+		r = pg_log_run(p->s, &q, e);
 		for (size_t row = 0; row < pg_rows(&q); row++) {
 			const size_t i = ((size_t)pg_int(&q, row, 0) - 1) % sl.count;
 			struct stream_cut *c = sl.ranges[i].cut;
@@ -157,6 +165,25 @@ static int count_pg_cuts(struct compact_plan *p, struct err *e)
 	return r;
 }
 
+/*
+ * Concurrent compactions take turns at the row of `store`, as in remove_events() of older releases.
+ *
+ * Another compaction may have dropped a stream that has since begun again with the same versions,
+ * so only events before the plan's end are removed.  After a failover, sequences may have been
+ * reused too, so the log's newest event and a stream's newest data are never removed.
+ */
+static const char remove_slice_sql[] =
+    "with gone as (delete from @s.log l where seq = any (array("
+    "  select seq from @s.measure_events($1, $2, $3)"
+    "  where seq < least($4, (select max(seq) from @s.log))"
+    "  and exists (select from @s.store for update)))"
+    " and (is_deletion or version < (select max(version) from @s.log where stream = l.stream))"
+    " returning octet_length(stream) + octet_length(type) + octet_length(id)"
+    "  + octet_length(attrs) + octet_length(data) as bytes),"
+    " total as (select count(*) as events, coalesce(sum(bytes), 0) from gone)"
+    " update @s.store set removed = removed + events from total where @s.commit_durably()"
+    " returning total.*";
+
 static int remove_pg_events(struct compact_plan *p, bool dry_run, struct compact_total *total,
                             struct err *e)
 {
@@ -168,9 +195,11 @@ static int remove_pg_events(struct compact_plan *p, bool dry_run, struct compact
 		return 0;
 	}
 	while (r == 0 && choose_next_slice(p, &sl)) {
-		struct pg_query q = {.sql = "select * from @s.remove_events($1, $2, $3)"};
+		struct pg_query q = {.sql = remove_slice_sql};
 
-		r = run_slice_query(p, &sl, &q, e);
+		add_slice_params(p, &sl, &q);
+		pg_add_seq(&q, p->end);
+		r = pg_log_run(p->s, &q, e);
 		total->events += (uint64_t)pg_int(&q, 0, 0);
 		total->bytes += (uint64_t)(pg_int(&q, 0, 1) + pg_int(&q, 0, 0) * FRAME_OVERHEAD);
 		pg_query_done(&q);

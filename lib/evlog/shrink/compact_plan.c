@@ -60,6 +60,17 @@ static int note_parked_stream(struct compact_plan *p, struct span name, struct e
 }
 
 /*
+ * The newest event of the log stays, because it determines the next sequence.  With `force`, the
+ * cursors are unknown, and a consumer must not miss a deletion.
+ */
+static bool is_disposable_deletion(const struct compact_plan *p, const struct frame *head)
+{
+	return head->kind == FRAME_DELETED && head->seq < p->end && !p->force &&
+	       (int64_t)head->time_ns < p->s->now_ns - COMPACT_DELETION_AGE_NS &&
+	       p->hooks->is_disposable != NULL && p->hooks->is_disposable(head);
+}
+
+/*
  * Adds a cut for a stream if the log has events before its first visible event, or before the
  * deletion that ends it.
  */
@@ -77,6 +88,7 @@ static int add_stream_cut(const struct frame *head, uint64_t key, void *arg, str
 	if (buf_ok(&p->names, e) < 0 || note_parked_stream(p, cut_stream_name(p, c), e) < 0)
 		return -1;
 	c->is_erased = head->kind == FRAME_DELETED && frame_is_hard_delete(head);
+	c->drops_stream = !c->is_erased && is_disposable_deletion(p, head);
 	r = compaction_of(p->s)->locate_cut(p, c, *head, e);
 	if (r > 0)
 		p->count++;
@@ -89,8 +101,9 @@ static int find_needed_streams(struct compact_plan *p, struct err *e)
 {
 	for (size_t i = 0; !p->force && p->hooks->is_needed != NULL && i < p->count; i++) {
 		struct stream_cut *c = &p->cuts[i];
-		const int needed =
-		    c->follows_deletion ? 0 : p->hooks->is_needed(p->s, cut_stream_name(p, c), e);
+		const int needed = c->follows_deletion || c->drops_stream
+		                       ? 0
+		                       : p->hooks->is_needed(p->s, cut_stream_name(p, c), e);
 
 		if (needed < 0)
 			return -1;

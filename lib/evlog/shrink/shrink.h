@@ -2,8 +2,8 @@
  * shrink: compaction, which removes hidden events from the log.
  *
  * An event is hidden from readers of its stream if it precedes a deletion, or if a retention rule
- * excludes it (retain.h).  Compaction removes only a prefix of each stream, and never its newest
- * event.  The remaining events stay the same byte for byte, with their sequences and versions; the
+ * excludes it (retain.h).  Compaction removes only a prefix of each stream, and keeps its newest
+ * event unless that is a disposable deletion.  The remaining events stay the same byte for byte, with their sequences and versions; the
  * exception is a parked record that quotes a removed event (parked.h).  Copies of removed events
  * outside the log are removed too.
  */
@@ -14,7 +14,11 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "evlog/event/frame.h"
 #include "evlog/store/store.h"
+
+/* Followers without a cursor have this long to see a disposable deletion. */
+#define COMPACT_DELETION_AGE_NS (INT64_C(7) * 86400 * 1000000000)
 
 /* The number of events and bytes that compaction removes from one segment. */
 struct compact_part {
@@ -57,6 +61,11 @@ struct compact_hooks {
 	int (*unreadable)(const char *file, void *arg, struct err *e);
 	/* Returns 1 to keep the events that retention hides in a stream, 0 not to. */
 	int (*is_needed)(struct evlog *s, struct span stream, struct err *e);
+	/*
+	 * Returns true if a soft deletion may be removed once it is all that remains of its stream,
+	 * and is older than COMPACT_DELETION_AGE_NS.  The stream then begins again at version 0.
+	 */
+	bool (*is_disposable)(const struct frame *deletion);
 	void *arg;
 };
 

@@ -185,6 +185,101 @@ static void a_compaction_that_goes_on_after_a_killed_one_loses_nothing(void **st
 	}
 }
 
+static bool is_any_deletion_disposable(const struct frame *deletion)
+{
+	(void)deletion;
+	return true;
+}
+
+/* The index must agree with the log, whether or not the deletion of `a` is still there. */
+static int check_dropped(const struct record_image *im, void *arg, struct err *e)
+{
+	char path[400];
+	struct evlog *s;
+	struct frame f;
+	uint32_t next;
+	int r;
+
+	snprintf(path, sizeof(path), "%s/" POWER_STORE, im->dir);
+	s = check_open(path, NULL, e);
+	r = s == NULL || evlog_next_version(s, span_str("a"), &next, e) < 0
+	        ? -1
+	        : evlog_get(s, 4, &f, e);
+	if (r >= 0 && (next != (r > 0 ? 2 : 0) || (r > 0 && record_image_marked(im, "dropped"))))
+		r = err_set(e, EIO, "the next version is %u, and evlog_get() returned %d", next, r);
+	evlog_close(s);
+	return r < 0 ? -1 : check_shrunk(im, arg, e);
+}
+
+/* The deletion is the event 4, and an older run of heads has an entry for the event 1. */
+static struct power begin_with_lone_deletion(void)
+{
+	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a=0*9000 c=0*6000");
+
+	p.s = check_open(p.path, NULL, &p.e);
+	power_must(&p, check_append(p.s, "c=1*9000", &p.acks, &p.e));
+	power_must(&p, check_append(p.s, "~a", NULL, &p.e));
+	power_must(&p, check_append(p.s, "c=2*9000", &p.acks, &p.e));
+	power_must(&p, check_append(p.s, "c=3*9000", &p.acks, &p.e));
+	power_must(&p,
+	           evlog_compact(p.s, false, false, &no_hooks, &(struct compact_total){0}, &p.e));
+	evlog_close(p.s);
+	p.s = NULL;
+	memmove(p.acks.v, p.acks.v + 1, --p.acks.n * sizeof(*p.acks.v));
+	return p;
+}
+
+static int drop_deletions(struct power *p)
+{
+	const struct compact_hooks hooks = {.is_disposable = is_any_deletion_disposable};
+
+	evlog_set_time(p->s, CHECK_TIME_NS + 2 * COMPACT_DELETION_AGE_NS);
+	return evlog_compact(p->s, false, false, &hooks, &(struct compact_total){0}, &p->e);
+}
+
+static void dropping_a_stream_keeps_the_index_valid_after_any_power_loss(void **state)
+{
+	struct power p = begin_with_lone_deletion();
+
+	(void)state;
+	p.o.max_images = IMAGES;
+	p.o.any_order = true;
+	power_record(&p, NULL);
+	power_mark(&p);
+	power_open(&p);
+	power_must(&p, drop_deletions(&p));
+	record_io_mark(p.r, "dropped");
+	power_end(&p, check_dropped);
+}
+
+static void dropping_a_stream_continues_after_a_failure_of_any_call(void **state)
+{
+	bool is_complete = false;
+
+	(void)state;
+	for (unsigned n = 1; !is_complete; n++) {
+		struct power p = begin_with_lone_deletion();
+
+		p.o.max_images = 10;
+		p.o.mixes = 1;
+		power_record(&p, fault_io_start(&io_os));
+		power_mark(&p);
+		power_open(&p);
+		fault_io_add(
+		    (struct fault){.call = FAULT_ANY, .nth = n, .error = EIO, .always = true});
+		is_complete = drop_deletions(&p) == 0;
+		evlog_close(p.s);
+		(void)fault_io_start(&io_os);
+		power_open(&p);
+		if (ctl_get32(&p.s->ctl->poison) == 0) {
+			power_must(&p, drop_deletions(&p));
+			power_must(&p,
+			           evlog_next_version(p.s, span_str("a"), &(uint32_t){0}, &p.e));
+		}
+		power_end(&p, check_dropped);
+	}
+}
+
 /* A backup that was there can be restored at every point; a finished one holds all. */
 static int check_backup(const struct record_image *im, void *arg, struct err *e)
 {
@@ -226,6 +321,8 @@ int main(void)
 	    cmocka_unit_test(the_order_of_names_does_not_matter_for_it),
 	    cmocka_unit_test(an_id_that_was_removed_and_written_again_is_never_there_twice),
 	    cmocka_unit_test(a_compaction_that_goes_on_after_a_killed_one_loses_nothing),
+	    cmocka_unit_test(dropping_a_stream_keeps_the_index_valid_after_any_power_loss),
+	    cmocka_unit_test(dropping_a_stream_continues_after_a_failure_of_any_call),
 	    cmocka_unit_test(an_update_of_a_backup_with_compacted_segments_never_spoils_it),
 	};
 
