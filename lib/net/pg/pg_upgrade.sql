@@ -9,6 +9,7 @@ declare
   revision int;
   old_routines oid[];
   public_routines oid[];
+  script text;
   command text;
 begin
   -- Other sessions queue up while the upgrade waits for a table.  Its waits add up to less than
@@ -36,23 +37,26 @@ begin
     select array_agg(oid), array_agg(oid) filter (where proacl::text like '%,=X%')
       into old_routines, public_routines from pg_proc where pronamespace = namespace;
 
-    set local search_path = @s, pg_temp;
-    execute $script$
+    script := $script$
 @body
 $script$;
+    set local search_path = @s, pg_temp;
+    execute script;
     set local search_path = pg_catalog, pg_temp;
 
     -- The roles that can call the main routine also get the new routines.  Readers need the new
-    -- read-only routines, even if the owner's default privileges exclude PUBLIC.
+    -- read-only routines, even if the owner's default privileges exclude PUBLIC.  The schema may
+    -- also have routines of an application, which the script does not name.
     for command in
-      select format('grant execute on routine %s to %s', p.oid::regprocedure, a.grantee::regrole)
-        from pg_proc p, aclexplode(main.proacl) a
-        where pronamespace = namespace and p.oid <> all (old_routines)
-          and a.grantee not in (0, main.proowner)
+      with own as (
+        select *, oid <> all (old_routines) as is_new from pg_proc
+        where pronamespace = namespace and proowner = main.proowner
+          and strpos(script, proname || '(') > 0)
+      select format('grant execute on routine %s to %s', oid::regprocedure, grantee::regrole)
+        from own, aclexplode(main.proacl) where is_new and grantee not in (0, main.proowner)
       union all
-      select format('grant execute on routine %s to public', oid::regprocedure) from pg_proc
-        where pronamespace = namespace and (oid = any (public_routines) or
-          oid <> all (old_routines) and provolatile <> 'v' and not prosecdef)
+      select format('grant execute on routine %s to public', oid::regprocedure) from own
+        where oid = any (public_routines) or (is_new and provolatile <> 'v' and not prosecdef)
     loop
       execute command;
     end loop;

@@ -22,7 +22,7 @@ teardown() {
 	admin_sql -c 'drop publication if exists cdc' 2>/dev/null
 }
 
-app() { PGOPTIONS="-c search_path=$s" sql -v VERBOSITY=verbose "$@"; }
+app() { PGOPTIONS="-c search_path=$s" sql -v VERBOSITY=verbose; }
 rows() { app <<<"select string_agg(concat_ws(':', stream, version, data), ' ' order by seq)
     from events"; }
 

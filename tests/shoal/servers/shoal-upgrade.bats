@@ -111,7 +111,8 @@ shoal_sagarun: log upgraded to revision 2" ]
 	run -77 shoal upgrade
 	[[ $output == *'use a URL with the role shoal'* ]]
 	print_definitions | diff -u before -
-	sql -c "create function shoal_dlock.locks_revision() returns int language sql as 'select 99'"
+	sql -c "create function shoal_dlock.locks_revision() returns int language sql
+	    as 'select 99'"
 	run -78 shoal upgrade "$POSTGRES_URL"
 	[[ $output == *"'shoal_dlock'"*'it has revision 99'*'shoal_sagarun: log upgraded'* ]]
 	[ "$(sql -c 'select shoal_dlock.locks_revision()')" = 99 ]
@@ -157,7 +158,7 @@ open_session() {
 }
 
 @test "a long transaction delays the upgrade, which changes nothing and lets writers continue" {
-	local store=$POSTGRES_URL?store=shoal_evlog
+	local store="$POSTGRES_URL?store=shoal_evlog"
 	open_session reader 'begin; select count(*) from shoal_evlog.events'
 	run -75 shoal upgrade -w 0 "$store"
 	[[ $output == *'keeps its tables locked'* ]]
