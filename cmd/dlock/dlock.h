@@ -59,6 +59,8 @@ struct dlock_job {
 	bool continues_if_lost;      /* Let the command keep running after a lock is lost. */
 	const char *on_lost_command; /* Shell command to run when a lock is lost, or NULL. */
 	struct status status;
+	/* The store has accepted a request for this many of the names, in any round. */
+	size_t accepted_names;
 };
 
 /* ---- target.c */
@@ -76,6 +78,12 @@ void create_lock_store_parents(const struct store_target *target);
 /* Calls lock_open() on the store, after adding the store's credentials to the options. */
 struct lock *open_lock_at(const struct store_target *p, const struct lock_options *options,
                           struct err *e);
+
+/*
+ * Makes a refused login or an unknown host a transient error.  Call it only if the store has granted
+ * this access before: the cause is then a change of passwords or a failover, and not a wrong setting.
+ */
+void treat_refusal_as_outage(struct err *e);
 
 /* ---- holder.c */
 
@@ -152,7 +160,14 @@ struct lock_set {
 	const struct store_target *target;
 	/* Retry state for store errors, initialized by the caller of lock_set_acquire(). */
 	struct store_retry retry;
-	int reported_retry; /* The error code of the last reported reason for retrying, or 0. */
+	bool has_reported_outage;
+	/*
+	 * After the command has ended, the signals that end the wait for an unavailable store.
+	 * While this is NULL, a failed release is not retried.
+	 */
+	const struct sig *finish_sig;
+	bool has_delayed_finish; /* A request had to be retried after the command had ended. */
+	bool was_interrupted;    /* A termination signal has arrived since then. */
 	/* Number of grants that arrived too late in their lease to start the command. */
 	unsigned late;
 	/* The time slot of --once, as numbered by once_slot(), or 0 without that option. */
@@ -212,6 +227,15 @@ enum lock_set_result lock_set_confirm(struct lock_set *g, struct err *e);
 enum lock_set_result lock_set_await_retry(struct lock_set *g, struct err *e);
 
 /*
+ * Waits before retrying a request that failed with *e after the command had ended.  Returns false
+ * if the error is permanent, or after a termination signal.
+ */
+bool lock_set_await_finish_retry(struct lock_set *g, struct err *e);
+
+/* Tries to acquire an expired lock again.  Returns the same results as lock_try_acquire(). */
+int lock_set_reacquire(struct lock_set *g, struct lock_entry *entry, struct err *e);
+
+/*
  * Syncs the fencing tokens of newly acquired locks, and reports those locks as acquired.  The
  * command must not start before this succeeds.
  */
@@ -250,7 +274,7 @@ void lock_set_stop_times(const struct lock_set *g, int64_t *ret_stop_ns, int64_t
 
 /*
  * Releases all locks in reverse order.  Returns false and sets *why if a lock had already been
- * lost.
+ * lost.  With g->finish_sig, a release is retried until the lease expires.
  */
 bool lock_set_release(struct lock_set *g, struct err *why);
 

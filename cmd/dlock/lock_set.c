@@ -216,10 +216,12 @@ static enum lock_set_result wait_for_lock_and_renew(struct lock_set *g,
 {
 	if (lock_wait(entry->lock, lock_min_ns(until_ns, next_renewal_ns(g)), e) < 0)
 		return LOCK_SET_ERROR;
+	g->has_reported_outage = false;
 	return lock_set_renew(g, e) ? LOCK_SET_RETRY : LOCK_SET_LOST;
 }
 
-enum lock_set_result lock_set_await_retry(struct lock_set *g, struct err *e)
+/* Reports a new outage.  Returns the time of the next attempt, or 0 to give up. */
+static int64_t schedule_store_retry(struct lock_set *g, struct err *e)
 {
 	uint64_t random = 0;
 	struct err ignored;
@@ -227,11 +229,18 @@ enum lock_set_result lock_set_await_retry(struct lock_set *g, struct err *e)
 
 	(void)rand_bytes(&random, sizeof(random), &ignored);
 	next_ns = store_retry_next(&g->retry, e, clock_mono_ns(), random);
+	if (next_ns != 0 && !g->has_reported_outage)
+		report_store_retry(g->job, e);
+	g->has_reported_outage |= next_ns != 0;
+	return next_ns;
+}
+
+enum lock_set_result lock_set_await_retry(struct lock_set *g, struct err *e)
+{
+	const int64_t next_ns = schedule_store_retry(g, e);
+
 	if (next_ns == 0)
 		return LOCK_SET_ERROR;
-	if (g->reported_retry != e->code)
-		report_store_retry(g->job, e);
-	g->reported_retry = e->code;
 	while (clock_mono_ns() < next_ns) {
 		if (wait_ready(NULL, 0, lock_min_ns(next_ns, next_renewal_ns(g)), e) < 0)
 			return LOCK_SET_ERROR;
@@ -250,6 +259,7 @@ static enum lock_set_result try_acquire_entry(struct lock_set *g, struct lock_en
 {
 	const bool waits_forever =
 	    g->target->url.scheme == URL_FILE && g->retry.deadline_ns == WAIT_FOREVER;
+	const size_t index = (size_t)(entry - g->locks);
 	int64_t sent_ns = clock_boot_ns();
 	int n;
 
@@ -258,6 +268,10 @@ static enum lock_set_result try_acquire_entry(struct lock_set *g, struct lock_en
 	                     waits_forever ? WAIT_FOREVER : wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	if (n >= 0)
 		store_retry_succeeded(&g->retry);
+	if (n >= 0 && index >= g->job->accepted_names)
+		g->job->accepted_names = index + 1;
+	if (n < 0 && index < g->job->accepted_names)
+		treat_refusal_as_outage(e);
 	if (n <= 0)
 		return n < 0 ? LOCK_SET_ERROR : LOCK_SET_BUSY;
 	if (lock_since_ns(entry->lock) != 0)
@@ -471,7 +485,49 @@ bool lock_set_recheck(struct lock_set *g, struct err *why)
 	return true;
 }
 
-/* ---- Releasing the locks */
+/* ---- After the command has ended */
+
+bool lock_set_await_finish_retry(struct lock_set *g, struct err *e)
+{
+	struct err ignored;
+	int64_t next_ns;
+
+	if (g->finish_sig == NULL || g->was_interrupted)
+		return false;
+	/* The limit of -w applies only to acquiring the locks. */
+	g->retry.deadline_ns = WAIT_FOREVER;
+	next_ns = schedule_store_retry(g, e);
+	if (next_ns == 0)
+		return false;
+	g->has_delayed_finish = true;
+	(void)wait_readable(g->finish_sig->fd, next_ns, &ignored);
+	g->was_interrupted = sig_next_termination(g->finish_sig) != 0;
+	return !g->was_interrupted;
+}
+
+int lock_set_reacquire(struct lock_set *g, struct lock_entry *entry, struct err *e)
+{
+	const enum lock_set_result r = try_acquire_entry(g, entry, e);
+
+	return r == LOCK_SET_ERROR ? -1 : r == LOCK_SET_HELD;
+}
+
+/* A lock that is not released blocks the next holder for the rest of its lease. */
+static int release_entry(struct lock_set *g, const struct lock_entry *entry, int64_t *deadline_ns,
+                         struct err *e)
+{
+	int n;
+
+	while ((n = lock_release(entry->lock, *deadline_ns, e)) < 0) {
+		treat_refusal_as_outage(e);
+		if (!holds_lease(entry) || clock_boot_ns() >= entry->lease.end_ns ||
+		    !lock_set_await_finish_retry(g, e))
+			break;
+		*deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
+	}
+	/* The lock may have expired during the outage, but the command had ended before that. */
+	return n == 0 && g->has_delayed_finish ? 1 : n;
+}
 
 bool lock_set_release(struct lock_set *g, struct err *why)
 {
@@ -484,7 +540,7 @@ bool lock_set_release(struct lock_set *g, struct err *why)
 		int n = 1;
 
 		if (entry->state == LOCK_STATE_HELD)
-			n = lock_release(entry->lock, deadline_ns, &e);
+			n = release_entry(g, entry, &deadline_ns, &e);
 		if (n < 0)
 			dlock_warn(
 			    g->job,

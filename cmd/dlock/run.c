@@ -128,6 +128,8 @@ static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struc
 	verdict = locked_command_verdict(g, &held, end->status);
 	end->may_have_worked =
 	    held.code == TOOL_OK || !job_started_nothing(&g->listener.evidence, g->job->command);
+	g->has_reported_outage = false;
+	g->finish_sig = held.lost || held.stopped ? NULL : sig;
 	if (g->slot != 0 && !held.lost && !held.stopped) {
 		if (end->may_have_worked)
 			slot_record_outcome(g, &verdict);
@@ -148,7 +150,8 @@ static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struc
 	verdict = locked_command_verdict(g, &held, end->status);
 	if (g->job->pid == 0)
 		job_notice_verdict(&verdict);
-	end->restarts = end->status != TOOL_OK && (!held.stopped || held.was_killed);
+	end->restarts =
+	    end->status != TOOL_OK && (!held.stopped || held.was_killed) && !g->was_interrupted;
 }
 
 /*
@@ -165,6 +168,9 @@ static bool acquire_unless_slot_done(struct lock_set *g, struct round_result *en
 
 	store_retry_begin(&g->retry, now,
 	                  wait_ns > WAIT_FOREVER - now ? WAIT_FOREVER : now + wait_ns);
+	/* A store that has replied in an earlier round is waited for without a limit. */
+	if (g->job->accepted_names > 0)
+		store_retry_succeeded(&g->retry);
 	do {
 		state = g->slot != 0 ? slot_read_state(g, &e) : SLOT_DUE;
 		locks = state == SLOT_DUE ? lock_set_acquire(g, &e) : LOCK_SET_REFUSED;

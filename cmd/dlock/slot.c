@@ -191,32 +191,49 @@ static enum once_outcome outcome_of_verdict(const struct job_verdict *v)
 	return v->reason == SKIP_TEMPFAIL ? ONCE_TEMPFAIL : ONCE_REFUSED;
 }
 
-/*
- * Adds the time slot and its outcome to the lock's note.  A failure gets a warning, because the
- * next dlock would run the slot again.
- */
-void slot_record_outcome(struct lock_set *g, const struct job_verdict *v)
+/* Adds the time slot and its outcome to the lock's note.  The result is that of the write. */
+static int write_slot_outcome(struct lock_set *g, enum once_outcome outcome, struct err *e)
 {
 	struct lock *l = g->locks[0].lock;
 	int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
 	struct buf old = {0};
 	struct buf new = {0};
-	struct err e;
-	int n = lock_read_note(l, &old, deadline_ns, &e);
+	int n = lock_read_note(l, &old, deadline_ns, e);
 
 	if (n == 0) {
-		once_add(buf_span(&old), g->slot, outcome_of_verdict(v), &new);
-		n = buf_ok(&new, &e);
+		once_add(buf_span(&old), g->slot, outcome, &new);
+		n = buf_ok(&new, e);
+	} else {
+		treat_refusal_as_outage(e);
 	}
 	if (n == 0)
-		n = lock_write_note(l, buf_span(&new), deadline_ns, &e);
+		n = lock_write_note(l, buf_span(&new), deadline_ns, e);
+	buf_done(&old);
+	buf_done(&new);
+	return n;
+}
+
+/*
+ * Without the record, the next dlock would run the slot again, so an outage of any length is waited
+ * out.  Only the holder may write the note, and a lock that has expired meanwhile is acquired again.
+ */
+void slot_record_outcome(struct lock_set *g, const struct job_verdict *v)
+{
+	const enum once_outcome outcome = outcome_of_verdict(v);
+	struct err e;
+	int n;
+
+	do {
+		n = write_slot_outcome(g, outcome, &e);
+		if (n == 0 && g->has_delayed_finish &&
+		    (n = lock_set_reacquire(g, &g->locks[0], &e)) > 0)
+			n = write_slot_outcome(g, outcome, &e);
+	} while (n < 0 && lock_set_await_finish_retry(g, &e));
 	if (n == 0)
 		err_set(&e, ESTALE, "the lock was lost");
 	if (n <= 0)
 		dlock_warn(g->job, "cannot record that '%s' is done, so it may be run again: %s",
 		           g->locks[0].name, e.msg);
-	buf_done(&old);
-	buf_done(&new);
 }
 
 /*

@@ -288,12 +288,12 @@ int keep_locks_until(struct lock_set *g, const struct sig *sig, int64_t until_ns
 	fds[1].fd = wait_open_timer(e);
 	if (fds[1].fd < 0)
 		return -1;
-	while (r == 0 && clock_boot_ns() < until_ns && lock_set_renew(g, &why)) {
+	while (r == 0 && !g->was_interrupted && clock_boot_ns() < until_ns &&
+	       lock_set_renew(g, &why)) {
 		r = wait_set_timer(fds[1].fd, lock_min_ns(lock_set_next_action_ns(g), until_ns), e);
 		if (r == 0 && wait_ready(fds, 2, WAIT_FOREVER, e) < 0)
 			r = -1;
-		if (r == 0 && sig_next_termination(sig) != 0)
-			until_ns = 0;
+		g->was_interrupted = r == 0 && sig_next_termination(sig) != 0;
 	}
 	close(fds[1].fd);
 	return r;

@@ -44,3 +44,9 @@ struct lock *open_lock_at(const struct store_target *p, const struct lock_option
 	all.ca = location_env("SHOAL_CA_FILE");
 	return lock_open(&p->url, &all, e);
 }
+
+void treat_refusal_as_outage(struct err *e)
+{
+	if (e->code == EPERM || e->code == LOCK_NO_SERVER)
+		e->code = e->code == EPERM ? LOCK_BUSY : LOCK_UNREACHABLE;
+}

@@ -9,7 +9,8 @@ struct lock_watch {
 	struct lock_query query;
 	struct buf previous;    /* The output of the previous lock_holders() call. */
 	uint64_t last_released; /* The greatest fencing token whose holder has released the lock. */
-	bool has_read, failed;
+	bool has_read;
+	bool has_reported_outage;
 };
 
 static bool has_token(const struct buf *lines, uint64_t token)
@@ -98,27 +99,30 @@ static void wait_for_store(struct lock_watch *w, const struct err *e)
 
 	if (!w->has_read || !lock_error_is_transient(e))
 		tool_fail(e);
-	if (!w->failed)
+	if (!w->has_reported_outage)
 		tool_warn("%s; trying again", e->msg);
-	w->failed = true;
+	w->has_reported_outage = true;
 	(void)wait_ready(NULL, 0, wait_deadline_ms(RETRY_MS), &ignored);
 }
 
-static void poll_lock_holders(struct lock_watch *w)
+/* Returns false if the store is unavailable. */
+static bool poll_lock_holders(struct lock_watch *w)
 {
 	struct buf now = {0};
 	struct err e;
 
 	if (lock_holders(w->query.lock, &now, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) < 0) {
+		if (w->has_read)
+			treat_refusal_as_outage(&e);
 		wait_for_store(w, &e);
 		buf_done(&now);
-		return;
+		return false;
 	}
 	print_holder_changes(w, &now);
 	buf_done(&w->previous);
 	w->previous = now;
 	w->has_read = true;
-	w->failed = false;
+	return true;
 }
 
 int run_dlock_watch(struct opts *o)
@@ -136,8 +140,12 @@ int run_dlock_watch(struct opts *o)
 	/* The store may not exist yet, and the first change may be its creation. */
 	create_lock_store_parents(&w.query.target);
 	for (;;) {
-		poll_lock_holders(&w);
-		if (lock_watch(w.query.lock, WAIT_FOREVER, &e) < 0)
+		if (!poll_lock_holders(&w))
+			continue;
+		if (lock_watch(w.query.lock, WAIT_FOREVER, &e) == 0)
+			w.has_reported_outage = false;
+		/* A refusal is a missing right if reading still works, and otherwise an outage. */
+		else if (poll_lock_holders(&w))
 			wait_for_store(&w, &e);
 	}
 }
