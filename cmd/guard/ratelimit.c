@@ -21,6 +21,7 @@
 #include "os/wait.h"
 #include "tool/due_env.h"
 
+#define OUTAGE_PAUSE_NS   CLOCK_NS_PER_SEC
 #define CHECK_WAIT_MIN_MS 500
 
 enum { OPT_BURST = OPT_LONG, OPT_NO_RESERVE, OPT_EARLY, OPT_ON_AWAY, OPT_METRICS, OPT_STATUS_FD };
@@ -281,12 +282,25 @@ static bool handle_rate_store_error(struct chain *c, const struct ratelimit_link
 }
 
 /*
+ * Returns true if a call that is already waiting for its turn, without a time limit, waits for the
+ * store to return.  The store has accepted our login before, so a refusal is temporary.
+ */
+static bool waits_out_store_error(const struct ratelimit_link *r, int64_t waited_ns,
+                                  const struct err *e)
+{
+	return waited_ns > 0 && r->wait_ns == INT64_MAX && !r->runs_without_store &&
+	       (e->code == RATE_UNAVAILABLE || e->code == RATE_BUSY || e->code == EPERM);
+}
+
+/*
  * Obtains a turn and waits until it is due.  Returns true if the command may run; otherwise *ret
  * holds the reason.
  */
 static bool obtain_rate_turn(struct chain *c, const struct ratelimit_link *r,
                              struct guard_result *ret)
 {
+	bool has_reported_outage = false;
+
 	for (int64_t waited_ns = 0, wait_ns = 0; !chain_deadline_passed(c, ret);
 	     waited_ns += wait_ns) {
 		const int64_t left_ns = chain_left_ns(c);
@@ -295,13 +309,18 @@ static bool obtain_rate_turn(struct chain *c, const struct ratelimit_link *r,
 		struct err e;
 		const int n = request_rate_turn(c, r, r->takes_when_due ? 0 : max_ns, &wait_ns, &e);
 
-		if (n < 0)
+		if (n < 0 && !waits_out_store_error(r, waited_ns, &e))
 			return handle_rate_store_error(c, r, &e, ret);
+		if (n < 0 && !has_reported_outage)
+			tool_warn("%s; trying again", e.msg);
+		has_reported_outage = n < 0;
+		if (n < 0)
+			wait_ns = OUTAGE_PAUSE_NS;
 		if (n > 0) {
 			count_ratelimit_outcome(r, "taken", waited_ns + wait_ns);
 			return await_rate_turn(c, r, wait_ns, ret);
 		}
-		if (!r->takes_when_due || wait_ns > max_ns) {
+		if (n == 0 && (!r->takes_when_due || wait_ns > max_ns)) {
 			refuse_rate_limited_call(c, r, wait_ns, ret);
 			return false;
 		}
