@@ -47,13 +47,16 @@ static int run_batch_command(struct consumer *c, const struct feed_batch *b, str
 		return report_error_status(&e);
 	spec.env = v->v;
 	if (coproc_start(child, &spec, &e) < 0) {
+		if (claim_is_lost(c->s))
+			return CLAIM_LOST;
 		tool_warn("%s", e.msg);
 		return proc_start_error_status(&e);
 	}
 	unread = unread_send_batch(child, buf_span(&b->text));
 	status = wait_for_batch_command(c, child);
 	unread_check_batch(unread, child, buf_span(&b->text), c->s, c->claim.id.name);
-	return status;
+	/* The end of a lease stops the command, whose own status would then be misleading. */
+	return status == CONSUME_CONTINUE && claim_is_lost(c->s) ? CLAIM_LOST : status;
 }
 
 static int deliver_batch_with_retries(struct consumer *c, const struct feed_batch *b,

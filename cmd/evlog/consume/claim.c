@@ -13,8 +13,11 @@
 
 #include "base/text.h"
 #include "evlog.h"
+#include "evlog/store/remote.h"
 #include "feed.h"
 #include "os/clock.h"
+#include "os/proc/proc.h"
+#include "util.h"
 
 #define ALL_SELECTOR "--all"
 
@@ -334,4 +337,52 @@ struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const
 	if (must_save)
 		claim_save_attempt(cursor);
 	return cursor;
+}
+
+/* ---- After the loss of a lease. */
+
+bool claim_is_lost(const struct evlog *s)
+{
+	return proc_is_lease_lost(evlog_lease_fd(s));
+}
+
+int claim_error_status(const struct err *e)
+{
+	return e->code == EVLOG_LEASE_LOST ? CLAIM_LOST : report_error_status(e);
+}
+
+int claim_report_loss(const char *name)
+{
+	tool_warn(
+	    "%s: the lease in PostgreSQL was not renewed in time, so another process may have "
+	    "taken over; run the command again",
+	    name);
+	return TOOL_TEMPFAIL;
+}
+
+/* Waiting first lets the release succeed, so the old lease need not expire before the next one. */
+struct cursor_state claim_close_lost(struct evlog *s, struct cursor *c)
+{
+	const struct cursor_state known = *cursor_state(c);
+	struct err e;
+
+	if (evlog_refresh(s, &e) < 0)
+		tool_fail(&e);
+	cursor_close(c);
+	(void)evlog_drop_lost_leases(s);
+	return known;
+}
+
+void claim_resume(struct evlog *s, struct cursor *c, const char *name,
+                  const struct cursor_state *known)
+{
+	struct cursor_state *stored = cursor_state(c);
+
+	/* The failed save was counted.  Any save by another process has raised the stored count. */
+	if (stored->save + 1 == known->save && cursor_matches_log(s, known)) {
+		stored->sequence = known->sequence;
+		stored->tries = known->tries;
+		claim_save_cursor(c);
+	}
+	tool_warn("%s: the lease was lost and has been acquired again; continuing", name);
 }

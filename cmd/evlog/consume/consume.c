@@ -122,7 +122,7 @@ int consume_save_cursor(struct consumer *c)
 	struct err e;
 
 	if (cursor_save(c->cursor, clock_wall_ns(), &e) < 0)
-		return report_error_status(&e);
+		return claim_error_status(&e);
 	c->saved_ns = clock_mono_ns();
 	return CONSUME_CONTINUE;
 }
@@ -208,7 +208,9 @@ static bool consumer_should_stop_waiting(void *arg, int64_t waited_ms)
 {
 	struct consumer *c = arg;
 
-	warn_of_stopped_writer(c->s, waited_ms);
+	/* At other times the wait is for a server, whose outage the store has reported. */
+	if (c->is_parking)
+		warn_of_stopped_writer(c->s, waited_ms);
 	consume_read_signals(c);
 	return c->signal != 0;
 }
@@ -236,7 +238,10 @@ static int park_batch(struct consumer *c, const struct feed_batch *b, const char
 	struct err e;
 	int status;
 
-	if (park_events(c->s, &p, b, 0, b->count, &e) < 0)
+	c->is_parking = true;
+	status = park_events(c->s, &p, b, 0, b->count, &e);
+	c->is_parking = false;
+	if (status < 0)
 		return e.code == EINTR ? TOOL_SIGNAL + c->signal : report_error_status(&e);
 	warn_of_parked_batch(c, b, reason);
 	status_begin(&c->status, "parked");
@@ -339,6 +344,8 @@ int consume_handle_no_batch(struct consumer *c, enum feed_result r, const struct
 	/* Do not advance the cursor: the failed batch may hold events that were never delivered. */
 	if (r == FEED_FAILED)
 		return report_error_status(e);
+	if (r == FEED_END && c->follow && claim_is_lost(c->s))
+		return CLAIM_LOST;
 	status = now ? skip_unselected_events(c) : CONSUME_CONTINUE;
 	if (status != CONSUME_CONTINUE)
 		return status;
@@ -355,29 +362,55 @@ int consume_handle_no_batch(struct consumer *c, enum feed_result r, const struct
 
 /* ---- The verb. */
 
-static void open_consumer(struct consumer *c)
+/* Delivers events from the position of the locked cursor.  Returns CLAIM_LOST or an exit status. */
+static int consume_from_cursor(struct consumer *c)
 {
 	static const int signals[] = {SIGTERM, SIGINT, SIGHUP, 0};
 	struct feed_spec spec = {.query = &c->q,
+	                         .after = cursor_state(c->cursor)->sequence,
 	                         .member = c->claim.id.member,
 	                         .members = c->claim.id.members,
 	                         .count_max = c->count,
 	                         .follow = c->follow,
 	                         .skip_damaged = c->skip_damaged,
 	                         .sig = &c->sig};
+	struct err e;
+	int status;
+
+	if (sig_open(&c->sig, signals, &e) < 0)
+		tool_fail(&e);
+	evlog_set_stop(c->s, EVLOG_STOP_SLICES, consumer_should_stop_waiting, c);
+	feed_close(c->feed);
+	c->feed = feed_open(c->s, &spec);
+	status_begin(&c->status, "taken");
+	status_seq(&c->status, "last", spec.after);
+	status = write_consumer_status_line(c);
+	if (status != CONSUME_CONTINUE)
+		return status;
+	return c->stream ? consume_in_stream_mode(c) : consume_in_batch_mode(c);
+}
+
+static int run_consumer(struct consumer *c)
+{
 	const struct store_option no_timeout = {.url = c->store.url};
 	bool is_new;
-	struct err e;
+	int status;
 
 	signal(SIGPIPE, SIG_IGN); /* Keep working even if the reader of stderr exits. */
 	/* -w applies only to the cursor lock.  Parking waits for other writers without a limit. */
 	c->s = c->follow ? open_event_store_to_follow(&no_timeout) : open_event_store(&no_timeout);
 	c->cursor = claim_cursor(c->s, &c->store, &c->claim, &c->q, &is_new);
-	if (sig_open(&c->sig, signals, &e) < 0)
-		tool_fail(&e);
-	evlog_set_stop(c->s, EVLOG_STOP_SLICES, consumer_should_stop_waiting, c);
-	spec.after = cursor_state(c->cursor)->sequence;
-	c->feed = feed_open(c->s, &spec);
+	while ((status = consume_from_cursor(c)) == CLAIM_LOST && c->follow && c->signal == 0) {
+		struct cursor_state known;
+
+		/* As at the start, a signal ends the wait for the cursor at once. */
+		evlog_set_stop(c->s, EVLOG_STOP_SLICES, NULL, NULL);
+		sig_close(&c->sig);
+		known = claim_close_lost(c->s, c->cursor);
+		c->cursor = claim_cursor(c->s, &c->store, &c->claim, &c->q, &is_new);
+		claim_resume(c->s, c->cursor, c->claim.id.name, &known);
+	}
+	return status == CLAIM_LOST ? claim_report_loss(c->claim.id.name) : status;
 }
 
 static int close_consumer(struct consumer *c, int status)
@@ -408,13 +441,7 @@ int consume_run(struct opts *o)
 	c->status = STATUS_NONE;
 	query_init(&c->q);
 	parse_consume_options(c, o);
-	open_consumer(c);
-	status_begin(&c->status, "taken");
-	status_seq(&c->status, "last", cursor_state(c->cursor)->sequence);
-	status = write_consumer_status_line(c);
-	if (status == CONSUME_CONTINUE)
-		status = c->stream ? consume_in_stream_mode(c) : consume_in_batch_mode(c);
-	status = close_consumer(c, status);
+	status = close_consumer(c, run_consumer(c));
 	free(c);
 	return status;
 }

@@ -36,6 +36,7 @@ struct consumer {
 	struct sig sig;
 	/* The first signal received, or 0. The consumer exits after the current batch. */
 	int signal;
+	bool is_parking;
 	struct status status;
 	int64_t saved_ns; /* Monotonic time at which the cursor was last saved. */
 };

@@ -55,6 +55,31 @@ struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const
 struct cursor *claim_lock_cursor(struct evlog *s, const struct store_option *p,
                                  const struct cursor_id *id, bool *ret_new);
 
+/*
+ * A result that ends the work with a cursor whose lease is lost, and is passed up like an exit
+ * status.  With -f the verb then locks the cursor again, and otherwise calls claim_report_loss().
+ */
+#define CLAIM_LOST (-2)
+
+/* Returns true if the lease of the cursor can no longer be relied on. */
+bool claim_is_lost(const struct evlog *s);
+/* Returns CLAIM_LOST for the error of a lost lease.  Reports any other and returns its status. */
+int claim_error_status(const struct err *e);
+/* Reports the loss of a cursor's lease, and returns the exit status. */
+int claim_report_loss(const char *name);
+
+/*
+ * Waits until the server is available, and closes a cursor whose lease is lost.  Returns the state
+ * that the cursor had in memory.
+ */
+struct cursor_state claim_close_lost(struct evlog *s, struct cursor *c);
+/*
+ * Reports that the cursor is locked again.  If only the loss of the lease has kept `known` from
+ * being saved, saves its position now, so that a finished batch is not delivered again.
+ */
+void claim_resume(struct evlog *s, struct cursor *c, const char *name,
+                  const struct cursor_state *known);
+
 /* Returns true if the cursor records only a first attempt, so that its selector may change. */
 bool claim_is_provisional(const struct cursor_id *id, const struct cursor_state *state);
 

@@ -67,6 +67,8 @@ static int start_stream_command(struct stream_command *st)
 	if (st->running)
 		return CONSUME_CONTINUE;
 	if (coproc_start(&st->child, &spec, &e) < 0) {
+		if (claim_is_lost(st->c->s))
+			return CLAIM_LOST;
 		tool_warn("%s", e.msg);
 		return proc_start_error_status(&e);
 	}
@@ -110,7 +112,8 @@ static int wait_for_stream_command(struct stream_command *st, int64_t deadline_n
 		return consume_stop_command(c, &st->child, r);
 	*ret_code = st->child.command.proc.code;
 	st->running = false;
-	return CONSUME_CONTINUE;
+	/* The end of a lease stops the command, whose own status would then be misleading. */
+	return claim_is_lost(c->s) ? CLAIM_LOST : CONSUME_CONTINUE;
 }
 
 /* ---- Replies. */
@@ -236,7 +239,7 @@ static int save_cursor_and_prefetch(struct stream_command *st, bool prefetch)
 
 	st->unsaved = false;
 	if (saves && cursor_write(c->cursor, clock_wall_ns(), &e) < 0)
-		return report_error_status(&e);
+		return claim_error_status(&e);
 	if (saves && st->saver != NULL)
 		worker_begin(st->saver);
 	if (prefetch && st->prefetched == FEED_END)

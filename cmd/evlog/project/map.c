@@ -130,11 +130,16 @@ int mapper_start(struct mapper *m, const struct sig *sig, struct err *e)
 	return r;
 }
 
-void mapper_done(struct mapper *m)
+void mapper_stop(struct mapper *m)
 {
 	if (m->running)
 		jq_done(&m->jq);
 	m->running = false;
+}
+
+void mapper_done(struct mapper *m)
+{
+	mapper_stop(m);
 	program_done(&m->program);
 }
 

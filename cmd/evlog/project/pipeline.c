@@ -9,7 +9,6 @@
 
 #include "consume/park.h"
 #include "evlog.h"
-#include "evlog/store/remote.h"
 #include "os/clock.h"
 #include "project_impl.h"
 #include "util.h"
@@ -38,13 +37,7 @@ struct pipeline {
 
 int project_check_lease(const struct project *p)
 {
-	if (!proc_is_lease_lost(evlog_lease_fd(p->s)))
-		return PROJECT_CONTINUE;
-	tool_warn(
-	    "%s: the lease in PostgreSQL was not renewed in time, so another process may have "
-	    "taken over; run the command again",
-	    p->name);
-	return TOOL_TEMPFAIL;
+	return claim_is_lost(p->s) ? CLAIM_LOST : PROJECT_CONTINUE;
 }
 
 static int begin_change(struct project *p, const struct target_change *c)

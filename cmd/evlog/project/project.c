@@ -15,6 +15,7 @@
 #include "evlog.h"
 #include "evlog/projection/jq_lint.h"
 #include "evlog/projection/modelref.h"
+#include "evlog/store/outage.h"
 #include "evlog/store/remote.h"
 #include "os/clock.h"
 #include "os/wait.h"
@@ -222,7 +223,7 @@ static int project_save_cursor(struct project *p)
 	memcpy(state->program, p->checkpoint.program, sizeof(state->program));
 	memcpy(state->selector, p->checkpoint.selector, sizeof(state->selector));
 	if (cursor_save(p->cursor, evlog_clock_ns(p->s), &e) < 0)
-		return report_error_status(&e);
+		return claim_error_status(&e);
 	p->saved_ns = clock_mono_ns();
 	return PROJECT_CONTINUE;
 }
@@ -323,7 +324,7 @@ static void reject_model_of_other_host(const struct project *p)
 	struct buf target = {0};
 	struct err e;
 
-	if (evlog_is_remote(p->s) && !p->rebuild && modelref_read(p->s, p->name, &target, &e) < 0)
+	if (!p->rebuild && modelref_read(p->s, p->name, &target, &e) < 0)
 		tool_fail(&e);
 	buf_done(&target);
 }
@@ -468,7 +469,11 @@ static bool register_first_attempt(struct project *p, bool is_new_cursor)
 	return is_new;
 }
 
-static int run_projection(struct project *p)
+/*
+ * Locks the cursor and updates the model.  `known` is the state of the cursor whose lease was lost,
+ * or NULL at the start.  Returns CLAIM_LOST or an exit status.
+ */
+static int claim_and_update_model(struct project *p, const struct cursor_state *known)
 {
 	static const int signals[] = {SIGTERM, SIGINT, SIGHUP, 0};
 	const struct cursor_id id = {.name = p->name};
@@ -477,15 +482,15 @@ static int run_projection(struct project *p)
 	int status;
 	int saved;
 
-	p->s = p->follow ? open_event_store_to_follow(&p->option) : open_event_store(&p->option);
-	id_put_hex(p->store, evlog_uuid(p->s));
 	reject_model_of_other_host(p);
 	p->cursor = claim_lock_cursor(p->s, &p->option, &id, &is_new);
 	reject_model_of_other_host(p); /* The previous holder may have just created the model. */
 	reject_consumer_cursor(p);
+	if (known != NULL)
+		claim_resume(p->s, p->cursor, p->name, known);
 	is_new = register_first_attempt(p, is_new);
 	/* This exits if the directory is missing, so the cursor must already be saved. */
-	if (p->kind == TARGET_SQLITE || p->kind == TARGET_FILE)
+	if (known == NULL && (p->kind == TARGET_SQLITE || p->kind == TARGET_FILE))
 		target_absolute_path(strchr(p->into, ':') + 1, &p->path);
 	if (sig_open(&p->sig, signals, &e) < 0)
 		tool_fail(&e);
@@ -495,7 +500,37 @@ static int run_projection(struct project *p)
 	 * Save the cursor even after an error, since the applied changes are already in the model.
 	 */
 	saved = p->is_registered ? project_update_cursor(p) : PROJECT_CONTINUE;
-	status = saved != PROJECT_CONTINUE && status == TOOL_OK ? saved : status;
+	return saved != PROJECT_CONTINUE && status == TOOL_OK ? saved : status;
+}
+
+/* Another process may have changed the model since the lease was lost, so it is opened again. */
+static int resume_projection(struct project *p)
+{
+	struct cursor_state known;
+
+	mapper_stop(&p->map);
+	sig_close(&p->sig); /* As at the start, a signal ends the wait for the cursor at once. */
+	known = claim_close_lost(p->s, p->cursor);
+	p->checkpoint = p->replaced = (struct checkpoint){.sequence = 0};
+	p->is_registered = p->accept = false;
+	buf_clear(&p->kept);
+	return claim_and_update_model(p, &known);
+}
+
+static int run_projection(struct project *p)
+{
+	int status;
+	int saved;
+
+	p->s = p->follow ? open_event_store_to_follow(&p->option) : open_event_store(&p->option);
+	if (p->follow)
+		evlog_set_outage_policy(p->s, -1, NULL);
+	id_put_hex(p->store, evlog_uuid(p->s));
+	status = claim_and_update_model(p, NULL);
+	while (status == CLAIM_LOST && p->follow && p->signal == 0)
+		status = resume_projection(p);
+	if (status == CLAIM_LOST)
+		status = claim_report_loss(p->name);
 	status_begin(&p->status, "ended");
 	status_u64(&p->status, "status", (uint64_t)status);
 	status_seq(&p->status, "last", p->checkpoint.sequence);

@@ -61,6 +61,8 @@ struct mapper {
 /* Loads the program, or exits on failure. */
 void mapper_load_program(struct mapper *m, const char *file);
 int mapper_start(struct mapper *m, const struct sig *sig, struct err *e);
+/* Ends jq and drops its pending batches.  mapper_start() may follow. */
+void mapper_stop(struct mapper *m);
 void mapper_done(struct mapper *m);
 
 /* Queues a batch for jq without blocking. */
@@ -218,7 +220,7 @@ int pipeline_run(struct project *p);
 /* Checks that the jq program compiles.  Returns PROJECT_CONTINUE if it does, or an exit status. */
 int pipeline_check_program(struct project *p);
 
-/* Returns PROJECT_CONTINUE, or an exit status if the cursor's lease has run out. */
+/* Returns PROJECT_CONTINUE, or CLAIM_LOST if the cursor's lease has run out. */
 int project_check_lease(const struct project *p);
 
 /* Returns the deadline for a wait that starts now. */

@@ -116,6 +116,8 @@ static int run_target_command(struct project *p, const struct target_change *c, 
 	if (environ_make(&own->env, p->s, c->batch, NULL, &e) < 0)
 		return report_error_status(&e);
 	if (coproc_start(&child, &spec, &e) < 0) {
+		if (claim_is_lost(p->s))
+			return CLAIM_LOST;
 		tool_warn("%s", e.msg);
 		return proc_start_error_status(&e);
 	}

@@ -6,6 +6,7 @@
 #include "evlog/pg/pg_log.h"
 #include "evlog/store/remote.h"
 #include "os/clock.h"
+#include "os/proc/proc.h"
 #include "os/wait.h"
 
 #define LEASE_PREFIX     ",cursor-"
@@ -34,7 +35,7 @@ static int await_cursor_lease(struct evlog *s, struct lock *l, int64_t wait_ms, 
 	return 1;
 }
 
-static int acquire_cursor_lease(struct cursor *c, int64_t wait_ms, struct err *e)
+static int try_cursor_lease(struct cursor *c, int64_t wait_ms, struct err *e)
 {
 	struct lock *l;
 	int r;
@@ -49,6 +50,20 @@ static int acquire_cursor_lease(struct cursor *c, int64_t wait_ms, struct err *e
 		c->lease = l;
 	else
 		evlog_close_lease(c->s, l, r < 0); /* After an error it may have been granted. */
+	return r;
+}
+
+/* If the wait has spanned a long outage, the keeper has given up, and would not renew the lease. */
+static int acquire_cursor_lease(struct cursor *c, int64_t wait_ms, struct err *e)
+{
+	int r;
+
+	while ((r = try_cursor_lease(c, wait_ms, e)) > 0 &&
+	       proc_is_lease_lost(evlog_lease_fd(c->s))) {
+		evlog_close_lease(c->s, c->lease, true);
+		c->lease = NULL;
+		(void)evlog_drop_lost_leases(c->s);
+	}
 	return r;
 }
 
