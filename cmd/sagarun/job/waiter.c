@@ -9,10 +9,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/deadline.h"
 #include "base/json/json_out.h"
+#include "evlog/store/outage.h"
 #include "job/job.h"
 #include "os/clock.h"
 #include "os/wait.h"
+#include "sagarun/journal/journal_damage.h"
 #include "tool/out.h"
 #include "tool/progress.h"
 
@@ -227,9 +230,11 @@ static void settle_unread_job(struct waiter *w, struct waited_job *job, const st
 	                                               [WAIT_UNDONE] = "undone",
 	                                               [WAIT_DAMAGED] = "damaged",
 	                                               [WAIT_MISSING] = "missing"};
-	const bool is_damaged = e->code != 0 && e->code != EVLOG_DELETED;
+	const bool is_damaged = journal_error_is_damage(e);
 	struct buf row = {0};
 
+	if (!is_damaged && e->code != 0 && e->code != EVLOG_DELETED)
+		tool_fail(e);
 	set_wait_state(w, job, is_damaged ? WAIT_DAMAGED : job->logged);
 	if (is_damaged)
 		tool_warn("%s", e->msg);
@@ -245,6 +250,22 @@ static void settle_unread_job(struct waiter *w, struct waited_job *job, const st
 	keep_job_result(job, &row);
 }
 
+static void warn_of_outage(const struct err *why)
+{
+	progress_clear();
+	tool_warn("retrying: %s", why->msg);
+}
+
+/* Lets the following reads wait for an unavailable server until the deadline, if there is one. */
+static void limit_outage_wait(const struct waiter *w)
+{
+	const int64_t deadline_ns = w->request->deadline_ns;
+	const int64_t left_ms = deadline_left_ns(deadline_ns, clock_mono_ns()) / CLOCK_NS_PER_MS;
+
+	evlog_set_outage_policy(w->store->log, deadline_ns == WAIT_FOREVER ? -1 : left_ms,
+	                        warn_of_outage);
+}
+
 /* Updates the state of a job.  Its result is kept if it has one, or if this is the last look. */
 static void read_waited_job(struct waiter *w, struct waited_job *job, bool is_last)
 {
@@ -253,6 +274,7 @@ static void read_waited_job(struct waiter *w, struct waited_job *job, bool is_la
 	struct err e = {0};
 	int n = journal_init(&r.journal, w->store->log, job->id, &e);
 
+	limit_outage_wait(w);
 	r.journal.on_record = note_job_error;
 	r.journal.on_record_arg = &r;
 	if (n == 0)
@@ -397,13 +419,15 @@ static void check_for_worker(struct waiter *w)
 	if (!saga_store_is_in_place(w->store))
 		tool_dief(TOOL_NOINPUT, "the store '%s' has been removed or replaced",
 		          evlog_path(w->store->log));
-	if (w->check_ns > clock_mono_ns() || w->request->quiet ||
+	if (w->check_ns > clock_mono_ns() ||
 	    !list_read_saga(&j, w->store->log, w->jobs[w->printed].id, &status))
 		return;
 	w->check_ns = clock_mono_ns() + WORKER_CHECK_NS;
 	if (job_unserved_since(&workers, w->store, &j) != 0) {
 		put_unserved_advice(&advice, &workers, &j);
-		tool_warn("still waiting for '%s': %.*s", j.id, (int)advice.len, advice.data);
+		if (!w->request->quiet)
+			tool_warn("still waiting for '%s': %.*s", j.id, (int)advice.len,
+			          advice.data);
 		w->check_ns = INT64_MAX;
 	}
 	journal_done(&j);
@@ -482,6 +506,7 @@ int wait_for_jobs(struct saga_store *store, const struct wait_request *request)
 		const int64_t left_ms = (request->deadline_ns - clock_mono_ns()) / CLOCK_NS_PER_MS;
 		int64_t poll_ms;
 
+		limit_outage_wait(&w);
 		print_ready_results(&w, left_ms <= 0);
 		if (w.printed == w.count)
 			return close_waiter(&w);
