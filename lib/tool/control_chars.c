@@ -5,8 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/buf.h"
+#include "base/count.h"
 #include "base/url/url.h"
 #include "os/file.h"
 #include "tool/complete/complete_shell.h"
@@ -124,6 +126,30 @@ static int check_shell_text(const char *from, const char *text, struct err *e)
 	    from);
 }
 
+/*
+ * Fails if the name of a store is in libpq's syntax of keywords and values, which would otherwise
+ * name a local directory.  An existing directory such as "host=web1" stays usable.  url_parse()
+ * refuses a text with a password.
+ */
+static int check_connection_string(const char *from, const char *text, struct err *e)
+{
+	static const char *const keywords[] = {"host", "hostaddr", "port",   "dbname",
+	                                       "user", "service",  "sslmode"};
+	const size_t len = strcspn(text, " =");
+
+	if (text[len + strspn(text + len, " ")] != '=' || strcasestr(text, "password=") != NULL ||
+	    (strcasestr(from, "store") == NULL && strcmp(from, "option '-s'") != 0) ||
+	    (strchr(text, ' ') == NULL && access(text, F_OK) == 0))
+		return 0;
+	for (size_t i = 0; i < COUNT(keywords); i++)
+		if (span_is((struct span){text, len}, span_str(keywords[i])))
+			return err_set(e, EINVAL,
+			               "%s is a connection string, which is not supported: write "
+			               "postgresql://USER@HOST/DATABASE, or ./NAME for a directory",
+			               from);
+	return 0;
+}
+
 static int check_control_chars(const char *from, const char *text, struct err *e)
 {
 	size_t len = strlen(text);
@@ -200,7 +226,8 @@ static int check_tail(const char *from, const char *text, struct err *e)
 
 int location_check(const char *from, const char *text, struct err *e)
 {
-	if (check_shell_text(from, text, e) < 0 || check_control_chars(from, text, e) < 0)
+	if (check_shell_text(from, text, e) < 0 || check_connection_string(from, text, e) < 0 ||
+	    check_control_chars(from, text, e) < 0)
 		return -1;
 	return check_tail(from, text, e);
 }
@@ -210,7 +237,7 @@ void refuse_control_chars(const char *from, const char *text)
 	struct url url;
 	struct err e;
 
-	if (check_shell_text(from, text, &e) < 0)
+	if (check_shell_text(from, text, &e) < 0 || check_connection_string(from, text, &e) < 0)
 		tool_die(TOOL_CONFIG, &e);
 	if (check_control_chars(from, text, &e) == 0) {
 		if (check_tail(from, text, &e) < 0)

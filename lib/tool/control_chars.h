@@ -9,7 +9,8 @@
  *
  * The check also refuses quotes around a value, which `docker run --env-file` does not remove, and
  * a "~" that no shell has expanded.  A trailing space or comment is refused unless that path
- * exists.  A file: URL may contain a control character on purpose, spelled as %0D.
+ * exists.  The name of a store must not be a connection string of libpq.  A file: URL may contain a
+ * control character on purpose, spelled as %0D.
  */
 #ifndef SHOAL_TOOL_CONTROL_CHARS_H
 #define SHOAL_TOOL_CONTROL_CHARS_H

@@ -259,3 +259,28 @@ answers() {
 		[[ $output == *"no default state directory: HOME is not set"* ]]
 	done
 }
+
+@test "a connection string of libpq is refused, and does not become a directory" {
+	local store text='is a connection string'
+	for store in 'host=db dbname=shop' 'dbname = shop' service=shop; do
+		DLOCK_STORE=$store run -78 dlock job touch ran
+		[[ $output == "dlock: DLOCK_STORE $text"*postgresql://* ]]
+		run -78 dlock --store "$store" job touch ran
+		run -78 bulkhead -s "$store" -N job -j 1 -- touch ran
+		RATELIMIT_STORE=$store run -78 ratelimit -N job 1/s -- touch ran
+		BREAKER_STORE=$store run -78 breaker -N job -- touch ran
+		DCACHE_STORE=$store run -78 dcache run 1m -- touch ran
+		EVLOG_STORE=$store run -78 evlog append s -t a <<<'{}'
+		run -78 evlog -s "$store" append s -t a <<<'{}'
+		SAGARUN_STORE=$store run -78 sagarun submit job
+		# An observer reports the mistake, and still runs its command.
+		VIGIL_STORE=$store run -0 vigil run job -- true
+		[[ $output == *"$text"* ]]
+		SPAN_STORE=$store run -0 span run job -- true
+		TALLY_STORE=$store run tally inc jobs_total
+		[[ ! -e $store && ! -e ran ]]
+	done
+	dlock --store ./host=web1 job true
+	dlock --store host=web1 job true
+	dlock --store year=2026 job true
+}

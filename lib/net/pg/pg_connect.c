@@ -210,6 +210,15 @@ static int read_pg_password(const struct pg *pg, struct buf *ret, struct err *e)
 	return buf_ok(ret, e);
 }
 
+static void add_read_only_hint(struct err *e)
+{
+	const struct err why = *e;
+
+	if (why.code == EAGAIN && strstr(why.msg, "is read-only") != NULL)
+		err_set(e, EAGAIN, "%s; to only read, add ?target_session_attrs=any to the URL",
+		        why.msg);
+}
+
 /* The password is read for each connection, so that a long-running process sees a new password. */
 int pg_connect(struct pg *pg, int64_t deadline_ns, struct err *e)
 {
@@ -219,6 +228,9 @@ int pg_connect(struct pg *pg, int64_t deadline_ns, struct err *e)
 	                  : connect_to_any_host(pg, password.data, deadline_ns, e);
 
 	secret_done(&password);
+	/* After an earlier login, a read-only server means that a failover is in progress. */
+	if (r < 0 && !pg->has_logged_in)
+		add_read_only_hint(e);
 	/* During a rotation, the server and the password file change at different times. */
 	if (r < 0 && e->code == EPERM && pg->has_logged_in)
 		e->code = EAGAIN;
