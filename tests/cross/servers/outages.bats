@@ -1,0 +1,100 @@
+# Every long-running verb against every kind of outage.  shoal-postgresql(7) states the policy.
+#
+# Each test starts all verbs together, injects its fault once, and checks each verb.  The verbs are
+# in lib/outage_rows.bash, and the faults in lib/outage_faults.bash.  ROWS='holder waiter' selects
+# verbs.  SOAK=1 adds an outage that is longer than the fixed lease of cursors and of `sagarun run`.
+
+load ../lib/outage_faults
+load ../lib/outage_rows
+
+lock_rows=(holder waiter once release restart watch bulkhead bulkhead_waiter)
+log_rows=(append tail consume stream project wait submit)
+
+setup() {
+	cd "$BATS_TEST_TMPDIR" || exit
+	use_noon_zone
+	write_work_script
+	ttl=120 outlasts_lease=
+}
+
+teardown() {
+	[ -n "${BATS_TEST_COMPLETED-}" ] || grep . ./*.err ./*.status
+	touch during after
+	[ ! -s ratelimit.pid ] || wake "$(<ratelimit.pid)"
+	stop_launched
+	stop_started
+	end_proxy
+	stop_standby
+	postgres_stop
+}
+
+choose_rows() {
+	rows=("${lock_rows[@]}")
+	[ "$store" != postgres ] || rows+=("${log_rows[@]}")
+	[ "$store" = etcd ] || rows+=(ratelimit)
+	[ -z "${ROWS-}" ] || read -ra rows <<<"$ROWS"
+}
+
+# A fault without a fixed duration lasts until each verb that needs the server has reported it.
+await_reports() {
+	local row
+	for row in "${rows[@]}"; do
+		[[ $row == @(holder|bulkhead|run|work) ]] || wait_for 90 has_reported_or_exited "$row"
+	done
+}
+
+# survives KIND FAULT: runs all rows on this kind of store against the fault.
+survives() {
+	local row
+	open_store "$1"
+	[ "$2" != failover ] || start_standby
+	choose_rows
+	for row in "${rows[@]}"; do "start_$row"; done
+	for row in "${rows[@]}"; do wait_for 60 "ready_$row"; done
+	"begin_$2"
+	touch during
+	for row in "${rows[@]}"; do
+		if declare -F "during_$row" >/dev/null; then "during_$row"; fi
+	done
+	[[ $2 == @(restart|drops) ]] || await_reports
+	"end_$2"
+	touch after
+	for row in "${rows[@]}"; do
+		echo "checking $row"
+		"check_$row"
+		[ "$(count_reports "$row")" -le 1 ]
+	done
+}
+
+survives_long_outage() { # KIND SECONDS
+	ttl=$2 outlasts_lease=yes
+	survives "$1" outage
+}
+
+@test "PostgreSQL: a restart of 2 seconds" { survives postgres restart; }
+@test "PostgreSQL: an outage longer than the lease" { survives_long_outage postgres 8; }
+@test "PostgreSQL: dropped packets" { survives postgres drops; }
+@test "PostgreSQL: refused logins" { survives postgres refusal; }
+@test "PostgreSQL: a full server" { survives postgres full; }
+@test "PostgreSQL: a failover to a synchronous standby" { survives postgres failover; }
+
+@test "PostgreSQL: an outage longer than the fixed lease of 60 seconds" {
+	[ -n "${SOAK-}" ] || skip 'by design: takes 90 seconds; SOAK=1'
+	survives_long_outage postgres 70
+}
+
+@test "Redis: a restart of 2 seconds" { survives redis restart; }
+@test "Redis: an outage longer than the lease" { survives_long_outage redis 8; }
+@test "Redis: dropped packets" { survives redis drops; }
+@test "Redis: refused logins" { survives redis refusal; }
+@test "Redis: a full server" { survives redis full; }
+
+@test "etcd: a restart of 2 seconds" { survives etcd restart; }
+@test "etcd: an outage longer than the lease" { survives_long_outage etcd 8; }
+@test "etcd: dropped packets" { survives etcd drops; }
+@test "etcd: refused logins" { survives etcd refusal; }
+
+@test "raftd: a restart of 2 seconds" { survives raftd restart; }
+@test "raftd: an outage longer than the lease" { survives_long_outage raftd 8; }
+@test "raftd: dropped packets" { survives raftd drops; }
+@test "raftd: refused logins" { survives raftd refusal; }
