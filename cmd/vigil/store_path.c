@@ -13,6 +13,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "setup/host_files.h"
+#include "tool/control_chars.h"
 #include "tool/store/location.h"
 #include "tool/warn_once.h"
 #include "vigil.h"
@@ -169,10 +170,14 @@ static void warn_about_server_url(bool has_local_store)
 
 int store_open_run_dir(const char *given, struct err *e)
 {
+	const char *named = given != NULL ? given : tool_env(VARIABLE);
 	struct buf path = {0};
 	struct run_claim claim;
 	int dir = -1;
 
+	if (named != NULL &&
+	    location_check(given != NULL ? "option '--store'" : VARIABLE, named, e) < 0)
+		return -1;
 	if (put_shared_store_path(&path, given)) {
 		dir = open_shared_run_dir(path.data, e);
 		/*

@@ -4,6 +4,7 @@
  * Errors in recording the run are not reported and do not affect the command, because a job must
  * also run on a full disk or without a home directory.
  */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -161,12 +162,14 @@ static void notices_finish(struct run_notices *n, bool is_shared, struct run_rec
 
 static void create_wrapper_run_file(struct wrapper *w)
 {
-	struct err ignored;
-	int dir = store_open_run_dir(w->args.store, &ignored);
+	struct err e = {0};
+	int dir = store_open_run_dir(w->args.store, &e);
 
 	w->file.fd = -1;
 	if (dir >= 0)
-		(void)run_file_create(&w->file, dir, &ignored);
+		(void)run_file_create(&w->file, dir, &e);
+	else if (e.code == EINVAL)
+		tool_warn("the run is not recorded: %s", e.msg);
 }
 
 static int64_t cpu_time_to_ns(const struct timeval *t)
