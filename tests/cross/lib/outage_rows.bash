@@ -123,11 +123,16 @@ check_bulkhead_waiter() {
 
 # ---- ratelimit.  With --no-reserve, the waiter needs the server again when its turn is due.
 
-# The waiter has made its first request, and sleeps without a connection.
+sleep_state() { grep -E '^State|^voluntary_ctxt' "/proc/$1/status"; }
+
+# The waiter has made its first request, and sleeps without a connection.  The state is read twice,
+# because the process must not run while its descriptors are listed.
 is_asleep_offline() {
-	local files
+	local state files
+	state=$(sleep_state "$1")
 	files=$(readlink "/proc/$1/fd/"*)
-	[[ $files == *signalfd* && $files != *socket:* ]] && grep -q '^State:.S' "/proc/$1/status"
+	[[ $files == *signalfd* && $files != *socket:* && $state == *sleeping* ]] &&
+	    [ "$(sleep_state "$1")" = "$state" ]
 }
 
 # The waiter is suspended until the fault, so that its turn cannot come too early.
