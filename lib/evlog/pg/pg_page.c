@@ -2,8 +2,9 @@
 #include "base/hash.h"
 #include "evlog/pg/pg_log.h"
 
-#define NARROW_ROWS       64 /* The limit in the text of the query for narrow ranges. */
 #define PLAN_EPOCH_EVENTS 1024
+
+_Static_assert(PG_PAGE_ROWS == 1024, "the queries of ranges have this limit in their text");
 
 static bool is_valid_name_length(struct span name)
 {
@@ -63,24 +64,23 @@ int pg_page_load_seqs(struct evlog *s, struct pg_page *p, const uint64_t *seqs, 
 void pg_page_query_range(const struct evlog *s, struct pg_query *q, uint64_t first, uint64_t last)
 {
 	/*
-	 * For a follower's few new events, planning would cost more than the query.  The subqueries
-	 * hide the bounds, or the server would still plan each run.  A plan for a small table may
-	 * read all of it, so it is kept only until the log has grown by PLAN_EPOCH_EVENTS.
+	 * Planning costs more than reading a follower's few events, and a fifth of a full page.  The
+	 * subqueries hide the bounds, or the server would still plan each run, and the hidden limit
+	 * makes it avoid a sort.  A plan for a small table may read all of it, so it is kept only
+	 * until the log has grown by PLAN_EPOCH_EVENTS.
 	 */
 	static const char narrow[] = "select * from @s.frames where seq between (select $1::bigint)"
-				     " and (select $2::bigint) order by seq limit 64";
+				     " and (select $2::bigint) order by seq limit (select 1024)";
 	/* With both bounds in one condition, a planner without statistics sorts the whole range. */
 	static const char wide[] = "select * from (select * from @s.frames where seq >= $1"
-				   " order by seq limit $3) page where seq <= $2";
-	const bool is_narrow = last - first < NARROW_ROWS;
+				   " order by seq limit 1024) page where seq <= $2";
+	const bool is_narrow = last - first < PG_PAGE_ROWS;
 
 	*q = (struct pg_query){.sql = is_narrow ? narrow : wide,
 	                       .may_prepare = is_narrow,
 	                       .plan_epoch = s->pg->durable / PLAN_EPOCH_EVENTS};
 	pg_add_seq(q, first);
 	pg_add_seq(q, last);
-	if (!is_narrow)
-		pg_add_seq(q, last - first < PG_PAGE_ROWS ? last - first + 1 : PG_PAGE_ROWS);
 }
 
 int pg_page_load_range(struct evlog *s, struct pg_page *p, uint64_t first, uint64_t last,

@@ -502,11 +502,16 @@ static int replace_scan_page(struct pg_scan *sc, struct err *e)
 	return 0;
 }
 
+/* After a page without gaps, the next page is probably a narrow range too, which is cheaper. */
 static void choose_next_scan_page(struct pg_scan *sc, uint64_t last)
 {
+	const uint64_t first = sc->newest_seq > 0 ? sc->newest_seq : sc->loaded + 1;
+
+	if (first == sc->loaded && last - first >= PG_PAGE_ROWS &&
+	    (uint64_t)pg_int(&sc->page.rows, 0, PG_SEQ) + PG_PAGE_ROWS - 1 == first)
+		last = first + PG_PAGE_ROWS - 1;
 	pg_query_done(&sc->next);
-	pg_page_query_range(sc->s, &sc->next, sc->newest_seq > 0 ? sc->newest_seq : sc->loaded + 1,
-	                    last);
+	pg_page_query_range(sc->s, &sc->next, first, last);
 	sc->next_last = last;
 }
 

@@ -35,6 +35,7 @@ begin
 end $$;
 
 -- Returns the sequence of each stream's newest event, with one probe of the index for each stream.
+-- Only the programs of 0.2.0 call this function and remove_events().
 create or replace function @s.heads(at_most bigint) returns table (seq bigint, stream text)
 language sql stable set enable_seqscan = off set jit = off as $$
   with recursive head as (

@@ -479,10 +479,11 @@ static int run_pg_text(struct pg *pg, struct pg_query *q, struct pg_statement **
 
 void pg_send_ahead(struct pg *pg, struct pg_query *q)
 {
-	const int64_t deadline_ns = wait_deadline_ms(LAST_REPLY_MS);
+	const struct pg_waiting w = begin_pg_waiting(wait_deadline_ms(LAST_REPLY_MS));
+	struct pg_statement *prepared = NULL;
 	struct err ignored;
 
-	pg_read_pending_reply(pg, deadline_ns);
+	pg_read_pending_reply(pg, w.deadline_ns);
 	put_sql_with_schema(pg, q);
 	if (!pg_is_connected(pg) || pg->sql.failed || q->bytes.failed)
 		return;
@@ -490,7 +491,9 @@ void pg_send_ahead(struct pg *pg, struct pg_query *q)
 	pg->ahead.lib = &pg->lib;
 	pg->ahead.ticket = q->ticket = ++pg->tickets;
 	pg->has_unread_reply = true;
-	if (send_pg_query(pg, q, NULL, begin_pg_waiting(deadline_ns), &ignored) < 0)
+	if ((q->may_prepare &&
+	     pg_choose_statement(pg, q->plan_epoch, w, &prepared, &ignored) < 0) ||
+	    send_pg_query(pg, q, prepared, w, &ignored) < 0)
 		pg_disconnect(pg);
 }
 
