@@ -74,13 +74,12 @@ read_with_pending_page() {
 @test "pages in advance work through PgBouncer, also if the reader stops early" {
 	append_numbers 1 9000
 	pgbouncer_start
-	EVLOG_STORE=$(postgres_store)
-	start_reader
+	EVLOG_STORE=$(postgres_store) start_reader
 	read_with_pending_page
 	send refresh 'scan 3000'
 	stop_reader
 	[ "$(events_read)" = "$(seq 4500)" ]
-	[ "$(evlog read --all -o data)" = "$(seq 9000)" ]
+	[ "$(evlog -s "$(postgres_store)" read --all -o data)" = "$(seq 9000)" ]
 	run -1 grep 'unclean server' "$POSTGRES_DIR/pgbouncer.log"
 }
 
@@ -122,7 +121,7 @@ read_with_pending_page() {
 	append_numbers 1 3000
 	order=$(for ((i = 10; i < 2990; i += 12)); do printf '%s\n' $((i + 6)) "$i"; done)
 	start_reader
-	mapfile -t gets < <(printf 'get %s\n' $order)
+	mapfile -t gets < <(awk '{ print "get", $1 }' <<<"$order")
 	send "${gets[@]}"
 	[ "$(events_read)" = "$order" ]
 	[ "$(page_queries)" -le 12 ]
