@@ -80,7 +80,7 @@ int index_prune_heads(struct evlog *s, index_replace_fn *replace, void *arg, str
 
 int index_prune_ids(struct evlog *s, struct err *e)
 {
-	/* ESTALE means that a writer has just rolled a segment.  A later compaction does the work. */
+	/* ESTALE means that a writer has just rolled a segment.  A later run does the work. */
 	if (begin_pruning(s, RUN_IDS, e) < 0)
 		return end_pruning(s, e->code == ESTALE ? 0 : -1);
 	return end_pruning(s, rewrite_loaded_runs(s, RUN_IDS, e));

@@ -133,8 +133,8 @@ int pg_page_load_range(struct evlog *s, struct pg_page *p, uint64_t first, uint6
 /* Reads a row.  Returns 1, or 0 if compaction has just removed the event, or -1 on error. */
 int pg_page_get(struct evlog *s, struct pg_page *p, size_t row, struct frame *f, struct err *e);
 /*
- * Calls fn for each stream that has events up to at_most.  The frame has only the stream's name, the
- * newest of these sequences, and the newest version of all.
+ * Calls fn for each stream that has events up to at_most.  The frame has only the stream's name,
+ * the newest of these sequences, and the newest version of all.
  */
 typedef int pg_head_fn(const struct frame *head, void *arg, struct err *e);
 int pg_page_heads(struct evlog *s, uint64_t at_most, pg_head_fn *fn, void *arg, struct err *e);

@@ -64,7 +64,7 @@ int pg_page_load_seqs(struct evlog *s, struct pg_page *p, const uint64_t *seqs, 
 void pg_page_query_range(const struct evlog *s, struct pg_query *q, uint64_t first, uint64_t last)
 {
 	/*
-	 * Planning costs more than reading a follower's few events, and a fifth of a full page.  The
+	 * Planning costs more than reading a follower's few events, and a fifth of a page.  The
 	 * subqueries hide the bounds, or the server would still plan each run, and the hidden limit
 	 * makes it avoid a sort.  A plan for a small table may read all of it, so it is kept only
 	 * until the log has grown by PLAN_EPOCH_EVENTS.

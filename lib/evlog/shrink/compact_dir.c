@@ -47,7 +47,7 @@ struct segment_rewrite {
 	struct buf out;
 	uint64_t at; /* File offset at which the content of `out` will be written. */
 	uint64_t kept, removed, removed_bytes, masked;
-	bool drops_stream; /* One of the removed events is the newest of its stream. */
+	bool drops_stream; /* The segment loses the newest event of a stream. */
 };
 
 static int flush_rewrite_buffer(struct segment_rewrite *w, struct err *e)

@@ -3,9 +3,9 @@
  *
  * An event is hidden from readers of its stream if it precedes a deletion, or if a retention rule
  * excludes it (retain.h).  Compaction removes only a prefix of each stream, and keeps its newest
- * event unless that is a disposable deletion.  The remaining events stay the same byte for byte, with their sequences and versions; the
- * exception is a parked record that quotes a removed event (parked.h).  Copies of removed events
- * outside the log are removed too.
+ * event unless that is a disposable deletion.  The remaining events stay the same byte for byte,
+ * with their sequences and versions; the exception is a parked record that quotes a removed event
+ * (parked.h).  Copies of removed events outside the log are removed too.
  */
 #ifndef SHOAL_EVLOG_SHRINK_SHRINK_H
 #define SHOAL_EVLOG_SHRINK_SHRINK_H

@@ -79,7 +79,8 @@ struct pg_query {
 	/*
 	 * A direct connection prepares this query if it is repeated.  Set this only for a single
 	 * call outside a transaction, because a cached plan for a table may date from when it was
-	 * empty.  A query of a table can limit that age: it is prepared again when plan_epoch changes.
+	 * empty.  A query of a table can limit that age: it is prepared again when plan_epoch
+	 * changes.
 	 */
 	bool may_prepare;
 	uint64_t plan_epoch;
