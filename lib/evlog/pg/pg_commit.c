@@ -9,6 +9,7 @@
  * assigns the versions, and a last plan with those versions produces the receipts.
  */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/count.h"
@@ -41,8 +42,15 @@ enum {
 };
 enum { PUT_DURABLE, PUT_FIRST, PUT_TIME, PUT_BASES, PUT_LISTENERS, PUT_FENCED };
 
-/* The values of `action` in put_stream() of pg_write.sql. */
-enum lease_action_code { ACTION_NONE, ACTION_CHECK = 'c', ACTION_ACQUIRE = 'a', ACTION_RELEASE = 'r' };
+/* What a commit does with the lease of its fence; see put_stream() in pg_write.sql. */
+enum lease_step { STEP_NONE, STEP_CHECK, STEP_ACQUIRE, STEP_RELEASE };
+
+/* The reply of put() or put_stream().  `first` is -1 if the events were not written. */
+struct put_reply {
+	int64_t durable, first, time_us;
+	const char *bases; /* The argument for load_assigned_versions(). */
+	bool has_listeners, is_fenced;
+};
 
 /* The assumptions of a plan about the stream with the same index in commit.states. */
 struct pg_guard {
@@ -59,6 +67,8 @@ struct pg_commit {
 	int64_t request;
 	struct pg_guard *guards;
 	bool has_facts;
+	bool is_one_stream;         /* The request is for put_stream(). */
+	bool is_unknown;            /* The server may already have carried out the request. */
 	uint64_t seen;              /* The facts describe the log up to this sequence. */
 	struct pg_query heads, ids; /* The facts, sorted by stream, and by stream and id. */
 	uint32_t end;               /* The entries before this index are planned. */
@@ -333,18 +343,19 @@ static void add_lock_wait(const struct evlog *s, struct pg_query *q)
 {
 	const int64_t wait_ms = s->lock_timeout_ms;
 
-	q->deadline_ns = wait_ms < 0 ? 0 : wait_deadline_ms(wait_ms + REPLY_GRACE_MS);
+	if (q->deadline_ns == 0 && wait_ms >= 0) /* A repeated request keeps its deadline. */
+		q->deadline_ns = wait_deadline_ms(wait_ms + REPLY_GRACE_MS);
 	/* A lock_timeout of 0 would mean no limit. */
 	pg_add_int(q, wait_ms < 0 || wait_ms > LOCK_WAIT_MAX_MS ? LOCK_WAIT_MAX_MS : wait_ms + 1);
 }
 
-static enum lease_action_code choose_lease_action(const struct pg_log *p)
+static enum lease_step choose_lease_step(const struct pg_log *p)
 {
 	if (p->fence.lock == NULL || p->fence_use == EVLOG_FENCE_IGNORE)
-		return ACTION_NONE;
+		return STEP_NONE;
 	if (p->fence_use == EVLOG_FENCE_RELEASE)
-		return ACTION_RELEASE;
-	return p->fence.is_held ? ACTION_CHECK : ACTION_ACQUIRE;
+		return STEP_RELEASE;
+	return p->fence.is_held ? STEP_CHECK : STEP_ACQUIRE;
 }
 
 /* Returns true if the commit is simple enough for put_stream(). */
@@ -360,41 +371,70 @@ static bool fits_put_stream(const struct evlog *s, const struct pg_commit *k)
 	       k->end <= PG_RECENT_MAX;
 }
 
+/* Returns a version that the commit's stream has reached, or 0. */
+static int64_t find_known_version(const struct evlog *s, const struct pg_commit *k)
+{
+	const struct pg_recent *recent = &s->pg->recent;
+
+	if (k->guards->is_exact)
+		return k->guards->was.exists ? k->guards->was.version : 0;
+	return recent->count > 0 &&
+	               span_is(recent->frames->stream, entry_stream(k->c, k->c->entries))
+	           ? recent->frames->version
+	           : 0;
+}
+
+static void add_lease_array(struct pg_query *q, const struct pg_log *p)
+{
+	static const char *const words[] = {
+	    [STEP_CHECK] = "check", [STEP_ACQUIRE] = "acquire", [STEP_RELEASE] = "release"};
+	const int64_t numbers[] = {clock_mono_ns(), p->keeper.ttl_ns / CLOCK_NS_PER_MS};
+	char text[24];
+
+	if (choose_lease_step(p) == STEP_NONE) {
+		pg_add_str(q, NULL);
+		return;
+	}
+	pg_add_array(q, PG_TEXTS);
+	pg_push_text(q, span_str(words[choose_lease_step(p)]));
+	pg_push_text(q, span_str(p->fence.name));
+	pg_push_text(q, span_str(p->keeper.owner));
+	for (size_t i = 0; i < COUNT(numbers); i++) {
+		snprintf(text, sizeof(text), "%jd", (intmax_t)numbers[i]);
+		pg_push_text(q, span_str(text));
+	}
+	pg_push_text(q, p->fence.holder);
+}
+
 static void build_stream_request(const struct evlog *s, const struct pg_commit *k,
                                  struct pg_query *q)
 {
-	const struct pg_log *p = s->pg;
 	const struct commit *c = k->c;
-	const char action[] = {(char)choose_lease_action(p), '\0'};
+	bool is_first = true;
 
-	q->sql = action[0] == ACTION_NONE
-	             ? "call @s.put_stream($1,$2,$3,$4,$5,$6,$7,$8,$9,$10)"
-	             : "call @s.put_stream($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16)";
+	q->sql = "call @s.put_stream($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12)";
 	add_lock_wait(s, q);
 	pg_add_int(q, k->request);
 	pg_add_seq(q, k->seen);
 	pg_add_text(q, entry_stream(c, c->entries));
 	pg_add_int(q, stream_guard(k->guards));
+	pg_add_int(q, find_known_version(s, k));
 	pg_add_array(q, PG_TEXTS);
 	for (uint32_t i = 0; i < c->count; i++)
-		if (c->entries[i].id_given && is_entry_written(k, i))
-			pg_push_text(q, entry_id(c, &c->entries[i]));
+		if (is_entry_written(k, i)) {
+			if (c->entries[i].id_given || (is_first && k->is_unknown))
+				pg_push_text(q, entry_id(c, &c->entries[i]));
+			is_first = false;
+		}
 	add_event_texts(q, k, 1);
-	if (action[0] == ACTION_NONE)
-		return;
-	pg_add_str(q, p->fence.name);
-	pg_add_str(q, p->keeper.owner);
-	pg_add_str(q, action);
-	pg_add_int(q, clock_mono_ns());
-	pg_add_int(q, p->keeper.ttl_ns / CLOCK_NS_PER_MS);
-	pg_add_text(q, p->fence.holder);
+	add_lease_array(q, s->pg);
 }
 
 static void build_put_request(const struct evlog *s, const struct pg_commit *k, struct pg_query *q)
 {
 	q->sql = "call @s.put($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16,$17,$18,$19)";
 	add_lock_wait(s, q);
-	pg_add_str(q, choose_lease_action(s->pg) == ACTION_CHECK ? s->pg->fence.name : NULL);
+	pg_add_str(q, choose_lease_step(s->pg) == STEP_CHECK ? s->pg->fence.name : NULL);
 	pg_add_str(q, s->pg->keeper.owner);
 	pg_add_int(q, k->request);
 	pg_add_seq(q, k->seen);
@@ -443,24 +483,52 @@ static int acquire_fence(struct evlog *s, struct err *e)
 	return r > 0 ? 0 : pg_lease_lost_error(e);
 }
 
-/* The server recognizes a request that it has already carried out, so repeating it is safe. */
-static int send_put_request(struct evlog *s, struct pg_query *q, struct err *e)
+static struct put_reply parse_put_reply(const struct pg_commit *k, const struct pg_query *q)
 {
-	bool is_unknown = false;
+	const char *at[PUT_FENCED + 1];
 
+	if (!k->is_one_stream)
+		return (struct put_reply){
+		    pg_int(q, 0, PUT_DURABLE),
+		    pg_is_null(q, 0, PUT_BASES) ? -1 : pg_int(q, 0, PUT_FIRST),
+		    pg_int(q, 0, PUT_TIME),
+		    pg_text(q, 0, PUT_BASES).p,
+		    pg_bool(q, 0, PUT_LISTENERS),
+		    pg_bool(q, 0, PUT_FENCED)};
+	/* Each entry points to the "{" or "," before its number.  A missing number reads as -1. */
+	for (size_t i = 0; i < COUNT(at); i++) {
+		at[i] = strchr(i == 0 ? pg_text(q, 0, 0).p : at[i - 1] + 1, i == 0 ? '{' : ',');
+		if (at[i] == NULL)
+			at[i] = ",-1";
+	}
+	return (struct put_reply){strtoll(at[PUT_DURABLE] + 1, NULL, 10),
+	                          strtoll(at[PUT_FIRST] + 1, NULL, 10),
+	                          strtoll(at[PUT_TIME] + 1, NULL, 10),
+	                          at[PUT_BASES],
+	                          at[PUT_LISTENERS][1] != '0',
+	                          at[PUT_FENCED][1] != '0'};
+}
+
+/* The server recognizes a request that it has already carried out, so repeating it is safe. */
+static int send_put_request(struct evlog *s, struct pg_commit *k, struct pg_query *q, struct err *e)
+{
+	k->is_unknown = false;
 	pg_log_begin_call(s);
-	while (pg_log_run_once(s, q, e) < 0) {
-		is_unknown |= pg_error_is_unknown(e) || strcmp(q->sqlstate, "57014") == 0;
+	for (;;) {
+		pg_query_done(q);
+		(k->is_one_stream ? build_stream_request : build_put_request)(s, k, q);
+		if (pg_log_run_once(s, q, e) == 0)
+			return 0;
+		k->is_unknown |= pg_error_is_unknown(e) || strcmp(q->sqlstate, "57014") == 0;
 		if (strcmp(q->sqlstate, "55P03") == 0)
 			explain_pg_lock_timeout(s, e);
-		if (pg_log_may_retry(s, e))
-			continue;
-		if (!is_unknown)
-			return -1;
-		e->code = EVLOG_UNKNOWN;
-		return err_wrap(e, "the events may or may not have been written");
+		if (!pg_log_may_retry(s, e))
+			break;
 	}
-	return pg_bool(q, 0, PUT_FENCED) ? pg_lease_lost_error(e) : 0;
+	if (!k->is_unknown)
+		return -1;
+	e->code = EVLOG_UNKNOWN;
+	return err_wrap(e, "the events may or may not have been written");
 }
 
 /* Reads the versions that the server has assigned, an array such as "{0,17}". */
@@ -511,34 +579,43 @@ static void keep_recent_frames(struct pg_recent *recent, const struct pg_commit 
 	}
 }
 
+static void accept_written_events(struct evlog *s, struct pg_commit *k,
+                                  const struct put_reply *reply, struct commit_result *r)
+{
+	const enum lease_step step = choose_lease_step(s->pg);
+
+	if (k->is_one_stream && (step == STEP_ACQUIRE || step == STEP_RELEASE))
+		s->pg->fence.is_held = step == STEP_ACQUIRE;
+	load_assigned_versions(k, reply->bases);
+	plan_pg_commit(s, k, (uint64_t)reply->first - 1, r);
+	keep_recent_frames(&s->pg->recent, k, reply->time_us);
+	if (reply->has_listeners && clock_mono_ns() >= s->pg->next_notify_ns) {
+		s->pg->next_notify_ns = wait_deadline_ms(PG_NOTIFY_GAP_MS);
+		pg_notify(s->pg->client, PG_LOG_TOPIC);
+	}
+}
+
 /* Returns 1 if the planned events are durable, 0 if the plan is outdated, or -1 on error. */
 static int put_planned_events(struct evlog *s, struct pg_commit *k, uint32_t count,
                               struct commit_result *r, struct err *e)
 {
 	struct pg_query q = {.may_prepare = true};
-	const enum lease_action_code action = choose_lease_action(s->pg);
-	const bool is_one_stream = fits_put_stream(s, k);
+	struct put_reply reply;
 	int result;
 
-	if (!is_one_stream && action == ACTION_ACQUIRE && acquire_fence(s, e) < 0)
+	k->is_one_stream = fits_put_stream(s, k);
+	if (!k->is_one_stream && choose_lease_step(s->pg) == STEP_ACQUIRE &&
+	    acquire_fence(s, e) < 0)
 		return -1;
-	(is_one_stream ? build_stream_request : build_put_request)(s, k, &q);
-	result = send_put_request(s, &q, e) < 0 ? -1 : !pg_is_null(&q, 0, PUT_BASES);
-	if (result > 0 && is_one_stream && (action == ACTION_ACQUIRE || action == ACTION_RELEASE))
-		s->pg->fence.is_held = action == ACTION_ACQUIRE;
+	result = send_put_request(s, k, &q, e);
+	reply = parse_put_reply(k, &q);
+	if (result == 0)
+		result = reply.is_fenced ? pg_lease_lost_error(e) : reply.first > 0;
 	if (result >= 0)
-		pg_log_set_end(s, (uint64_t)pg_int(&q, 0, PUT_DURABLE));
+		pg_log_set_end(s, (uint64_t)reply.durable);
 	if (result > 0) {
-		const uint64_t before = (uint64_t)pg_int(&q, 0, PUT_FIRST) - 1;
-
-		load_assigned_versions(k, pg_text(&q, 0, PUT_BASES).p);
-		plan_pg_commit(s, k, before, r);
-		r->sequence = before + count;
-		keep_recent_frames(&s->pg->recent, k, pg_int(&q, 0, PUT_TIME));
-	}
-	if (result > 0 && pg_bool(&q, 0, PUT_LISTENERS) && clock_mono_ns() >= s->pg->next_notify_ns) {
-		s->pg->next_notify_ns = wait_deadline_ms(PG_NOTIFY_GAP_MS);
-		pg_notify(s->pg->client, PG_LOG_TOPIC);
+		accept_written_events(s, k, &reply, r);
+		r->sequence = (uint64_t)reply.first - 1 + count;
 	}
 	pg_query_done(&q);
 	return result;

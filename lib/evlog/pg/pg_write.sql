@@ -158,81 +158,81 @@ begin
   end;
 end $$;
 
--- ---- The usual commit, which adds events to a single stream.  Each statement and each setting of a
--- routine costs about as much as inserting a row, so these routines have as few as possible.
+-- ---- The usual commit, which adds events to a single stream.  Each statement, parameter and setting
+-- of a routine has a noticeable cost, so these routines have as few as possible.
 
--- Like write(), but also returns nulls if the log is empty, if the stream ends in a deletion, or if
--- it has the first id.  The other ids are not checked.
+-- Like write(), but checks at most the first id.  Returns the sequence, time and version of the
+-- first event, or null if write() has to decide.  `known` is 0 or a version that the stream has
+-- reached, which saves reading a whole page of the index.
 create or replace function @s.write_stream(
-  request bigint, name text, expected bigint, types text[], ids text[], attributes text[],
-  datas text[], out written bigint[])
+  request bigint, name text, expected bigint, known bigint, checks_id boolean, types text[],
+  ids text[], attributes text[], datas text[], out written bigint[])
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
 begin
   lock @s.turn in exclusive mode;
+  if checks_id then
+    if exists (select from @s.log where id = ids[1] and stream = name) then
+      return;
+    end if;
+  end if;
   insert into @s.log
     select l.seq + 1, greatest(l.time_us, (date_part('epoch', clock_timestamp()) * 1e6)::bigint),
-           coalesce(h.version + 1, 0), request, false, h.version is not null, name, types[1], ids[1],
-           attributes[1], datas[1]
+           coalesce(h.version + 1, 0), request, false, h.version is not null, name, types[1],
+           ids[1], attributes[1], datas[1]
     from (select seq, time_us from @s.log order by seq desc limit 1) l
-    left join (select version, is_deletion from @s.log where stream = name
+    left join (select version, is_deletion from @s.log where stream = name and version >= known
                order by version desc limit 1) h on true
-    where h.is_deletion is not true
-      and (expected = -3 or expected = coalesce(h.version, -1) or expected = -2 and h.version >= 0)
-      and not exists (select from @s.log where id = ids[1] and stream = name)
+    where coalesce(not h.is_deletion and (expected < -1 or expected = h.version),
+                   known = 0 and expected in (-1, -3))
     returning array[seq, time_us, version] into written;
-  for i in 2 .. case when found then cardinality(ids) else 0 end loop
-    insert into @s.log values (written[1] + i - 1, written[2], written[3] + i - 1, request, false,
-                               true, name, types[i], ids[i], attributes[i], datas[i]);
-  end loop;
+  if found and cardinality(ids) > 1 then
+    for i in 2 .. cardinality(ids) loop
+      insert into @s.log values (written[1] + i - 1, written[2], written[3] + i - 1, request, false,
+                                 true, name, types[i], ids[i], attributes[i], datas[i]);
+    end loop;
+  end if;
 end $$;
 
--- Like put(), with the same results.  `fence` and `owner` name a lease, and `action` is one of:
+-- Like put().  `result` has its outputs in their order, with -1 for a null.  A request that is sent
+-- again must list its first id in new_ids.
 --
---   c  the owner must hold the lease
---   a  the lease is acquired first, and is released again if the events are not written
---   r  the lease is released if the events are written, and need not be held
+-- `lease` has an action, and the name, owner, request, duration and description of a lease:
+--
+--   check    the owner must hold the lease
+--   acquire  the lease is acquired first, and is released again if the events are not written
+--   release  the lease is released if the events are written, and need not be held
 create or replace procedure @s.put_stream(
-  wait_ms text, request bigint, seen bigint, name text, expected bigint, new_ids text[],
-  types text[], ids text[], attributes text[], datas text[],
-  fence text default null, owner text default null, action "char" default null,
-  lock_request bigint default null, ttl_ms bigint default null, holder text default null,
-  inout durable bigint default null, inout first bigint default null,
-  inout now_us bigint default null, inout bases bigint[] default null,
-  inout has_listeners boolean default null, inout is_fenced boolean default false)
+  wait_ms text, request bigint, seen bigint, name text, expected bigint, known bigint,
+  new_ids text[], types text[], ids text[], attributes text[], datas text[], lease text[],
+  inout result bigint[] default null)
 language plpgsql as $$
 declare
-  written bigint[];
+  has_listeners boolean;
 begin
   if current_setting('transaction_isolation') <> 'read committed' then
     commit;
     set transaction isolation level read committed;
   end if;
-  if action = 'a' then
-    is_fenced := not @s.claim_lease(fence, owner, lock_request, ttl_ms, holder);
-    -- The wait for other writers must not hold up the renewals of this owner.
-    commit and chain;
-  elsif action = 'c' then
-    is_fenced := not @s.holds_lock(fence, owner);
-  end if;
-  -- A request that is sent again may have been carried out while the lease lasted.
-  if is_fenced then
-    is_fenced := not exists (
-      select from @s.log where id = ids[1] and stream = name and commit_id = request);
-    if is_fenced then
-      return;
+  if lease[1] <> 'release' then
+    if not (case when lease[1] = 'check' then @s.holds_lock(lease[2], lease[3])
+        else @s.claim_lease(lease[2], lease[3], lease[4]::bigint, lease[5]::bigint, lease[6]) end) then
+      -- A request that is sent again may have been carried out while the lease lasted.
+      if not exists (select from @s.log where id = ids[1] and stream = name and commit_id = request) then
+        result := '{-1, -1, -1, -1, 0, 1}';
+        return;
+      end if;
+    elsif lease[1] = 'acquire' then
+      commit and chain;  -- The wait for other writers must not hold up the renewals of this owner.
     end if;
   end if;
   has_listeners := set_config('synchronous_commit', 'off', true) is not null
     and set_config('lock_timeout', wait_ms, true) is not null and @s.has_listeners();
-  written := case when new_ids <@ ids[1:1]
-    then @s.write_stream(request, name, expected, types, ids, attributes, datas) end;
-  if written is not null then
-    first := written[1];
-    now_us := written[2];
-    bases := array[written[3]];
-  else
-    select * into first, now_us, bases from @s.write(
+  result := case when new_ids <@ ids[1:1] then @s.write_stream(
+    request, name, expected, known, cardinality(new_ids) > 0, types, ids, attributes, datas) end;
+  if result is null then
+    select case when bases is null then '{-1, -1, -1}' else array[first, now_us, bases[1]] end
+    into result from @s.write(
       request, seen, array[name], array[expected], '{0}',
       array_fill(name, array[cardinality(new_ids)]), new_ids,
       array_fill(1::bigint, array[cardinality(ids)]),
@@ -242,10 +242,10 @@ begin
   end if;
   commit and chain;
   begin
-    if action = (case when bases is null then 'a' else 'r' end)::"char" then
-      perform @s.drop_lease(fence, owner, lock_request);
+    if lease[1] = (case when result[1] < 0 then 'acquire' else 'release' end) then
+      perform @s.drop_lease(lease[2], lease[3], lease[4]::bigint);
     end if;
-    durable := @s.mark();
+    result := array[@s.mark(), result[1], result[2], result[3], has_listeners::int, 0];
   exception when others then
     raise statement_completion_unknown using message = sqlerrm;
   end;
