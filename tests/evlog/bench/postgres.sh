@@ -9,7 +9,7 @@
 # RUNS=3         measurements of each variant, alternating
 # LARGE=10000000 events in the large store
 # OPEN=600       seconds for which a transaction stays open
-# CASES='writers bulk shell jobs large open'
+# CASES='writers bulk shell jobs latency sagas large open'
 # QUICK=1        a smoke run
 #
 # No time is asserted: the exit status is 0 unless a command failed.
@@ -19,9 +19,9 @@ set -eu -o pipefail
 [ -z "${QUICK-}" ] || : "${LARGE:=20000}" "${OPEN:=1}"
 : "${LARGE:=10000000}" "${OPEN:=600}"
 : "${COMMITS:=4000}" "${BULK:=200000}" "${JOBS:=500}" "${SAMPLES:=30}" "${RUNS:=3}"
-: "${CASES:=writers bulk shell jobs large open}" "${TMPDIR:?is set by scripts/with-build}"
+: "${CASES:=writers bulk shell jobs latency sagas large open}" "${TMPDIR:?is set by scripts/with-build}"
 data='{"total":30,"currency":"EUR","items":[{"sku":"A-17","count":2}],"customer":"c-1234"}'
-graphile=$(realpath "$B")/graphile
+graphile=$(realpath "$B")/graphile dbos=$(realpath "$B")/dbos
 export LC_ALL=C
 
 skip() {
@@ -32,9 +32,11 @@ skip() {
 source "${0%/*}/../../lib/postgres.bash"
 # shellcheck source=tests/lib/measure.bash
 source "${0%/*}/../../lib/measure.bash"
+# shellcheck source=tests/lib/faults.bash
+source "${0%/*}/../../lib/faults.bash"
 mkdir -p "$TMPDIR/bench-postgres"
 cd "$TMPDIR/bench-postgres"
-trap 'stop_started; postgres_stop' EXIT
+trap 'stop_started; end_proxy; postgres_stop' EXIT
 postgres_start fsync=on shared_buffers=256MB max_wal_size=4GB
 export SHOAL_STORE=$POSTGRES_URL SAGARUN_KEYS=$PWD/keys
 
@@ -43,7 +45,7 @@ declare -A peer_titles=([peer_with_one_category]="message-db's method"
     [psql_from_the_shell]=psql [graphile_worker]='graphile-worker 0.16'
     [parallel_in_SQL_mode]="GNU parallel's SQL mode" [append_to_small]='shoal with 10000'
     [read_from_small]='shoal with 10000' [append_without_it]='shoal without it'
-    [jobs_without_it]='shoal without it')
+    [jobs_without_it]='shoal without it' [DBOS_Transact]='DBOS Transact 5.3')
 
 # compare TITLE COUNT UNIT OURS PEER...: runs the functions in turn, and prints their rates.
 compare() {
@@ -180,26 +182,87 @@ parallel_in_SQL_mode() {
 	    parallel -j 4 --sqlandworker "pg://shoal@127.0.0.1:$POSTGRES_PORT/shop/parallel" true
 }
 
-start_graphile_worker() {
+start_graphile_worker() { # URL
 	[ -d "$graphile/node_modules" ] ||
 	    npm install --prefix "$graphile" --no-audit --no-fund --silent graphile-worker@0.16.6
 	mkdir -p tasks
 	echo 'module.exports = () => new Promise(done =>
 	    require("child_process").spawn("true", {stdio: "ignore"}).on("exit", done))' \
 	    >tasks/noop.js
-	"$graphile/node_modules/.bin/graphile-worker" -c "$POSTGRES_URL" -j 4 >/dev/null 2>&1 &
+	"$graphile/node_modules/.bin/graphile-worker" -c "$1" -j 4 >/dev/null 2>&1 &
 	started $!
 	wait_for 120 sql -c 'select from graphile_worker.jobs' 2>/dev/null
 }
 
+start_both_workers() { # URL
+	start_graphile_worker "$1"
+	sagarun work -s "$1" -j 4 noop -- true &
+	started $!
+	wait_for 60 sagarun submit -q noop --wait >/dev/null
+}
+
+stop_workers() {
+	stop_started
+	children=()
+}
+
 case_jobs() {
 	needs npm parallel
-	start_graphile_worker
-	sagarun work -j 4 noop -- true &
-	started $!
-	wait_for 60 sagarun submit -q noop --wait
+	start_both_workers "$POSTGRES_URL"
 	compare "$JOBS jobs of true in 4 slots" \
 	    "$JOBS" jobs sagarun_work graphile_worker parallel_in_SQL_mode
+	stop_workers
+}
+
+# Only the workers connect through the proxy.
+case_latency() {
+	needs npm
+	start_proxy "db=127.0.0.1:$POSTGRES_PORT" 3>/dev/null
+	link delay=1 db up
+	start_both_workers "${POSTGRES_URL/:$POSTGRES_PORT/:$(link_port db)}"
+	compare "those jobs, 1 ms added to each round trip" "$JOBS" jobs sagarun_work graphile_worker
+	stop_workers
+}
+
+# ---- Sagas of three commands, four at a time.  DBOS starts its workflows in the running process,
+# without its queue, which it polls only once a second.
+
+sagarun_sagas() { seq "$JOBS" | sagarun submit -q three --lines | sagarun wait -q -; }
+
+DBOS_Transact() {
+	echo "$JOBS" >&"${peer[1]}"
+	read -r -u "${peer[0]}" _
+}
+
+case_sagas() {
+	needs npm
+	[ -d "$dbos/node_modules" ] ||
+	    npm install --prefix "$dbos" --no-audit --no-fund --silent @dbos-inc/dbos-sdk@5.3.0
+	cat >three.js <<-'END'
+	const {DBOS} = require("@dbos-inc/dbos-sdk");
+	const run = () => new Promise(done =>
+	    require("child_process").spawn("true", {stdio: "ignore"}).on("exit", done));
+	const saga = DBOS.registerWorkflow(async () => {
+	    for (const name of ["a", "b", "c"]) await DBOS.runStep(run, {name});
+	}, {name: "three"});
+	DBOS.setConfig({name: "bench", systemDatabaseUrl: process.argv[2], logLevel: "error"});
+	DBOS.launch().then(async () => {
+	    for await (let left of require("readline").createInterface({input: process.stdin})) {
+	        await Promise.all([1, 2, 3, 4].map(async () => { while (left-- > 0) await saga(); }));
+	        console.log("done");
+	    }
+	});
+	END
+	coproc peer { NODE_PATH=$dbos/node_modules exec node three.js "$POSTGRES_URL"; }
+	started $!
+	echo '{"saga":"three","params":{"arg":{}},"steps":[{"id":"a","run":["true"]},
+	    {"id":"b","run":["true"]},{"id":"c","run":["true"]}]}' >three.json
+	sagarun work -j 4 three.json &
+	started $!
+	JOBS=20 DBOS_Transact
+	JOBS=20 sagarun_sagas
+	compare "$JOBS sagas of three commands in 4 slots" "$JOBS" sagas sagarun_sagas DBOS_Transact
+	stop_workers
 }
 
 # ---- A large store.  The events of the stream "probe" are spread over the whole log.

@@ -2,9 +2,11 @@
 
 usage: shop.py NEW_DIRECTORY SEED ORDERS TIMEOUT_MS
 
-SAGARUN_STORE names an empty store.  In each round the operator handles the failed orders, new
-orders arrive, all sagas run as far as they can, and all orders are checked.  Exits with status 1
-after a violation, and otherwise with status 75 if a fault, verb or outcome was too rare.
+SAGARUN_STORE names an empty store.  If SHOP_OUTAGE is set, that shell command runs every few
+seconds; it makes the store's server unavailable for a short time.  In each round the operator
+handles the failed orders, new orders arrive, all sagas run as far as they can, and all orders are
+checked.  Exits with status 1 after a violation, and otherwise with status 75 if a fault, verb or
+outcome was too rare.
 """
 import itertools
 import json
@@ -29,6 +31,8 @@ ROUND_ORDERS_MAX = 500
 REPAIR_ROUNDS = 2
 DEADLINE_SECONDS = 300
 SAGA_STATUSES = (0, 1, 3, 4, 75)
+NO_SERVER_STATUSES = (69, 75)
+OUTAGE_GAP_SECONDS = 4
 REQUIRED_EVENTS = FAULTS + (
     "retry", "resume", "resume --all", "submit --again", "submit --failed", "gc", "check",
     "undo by URL", "repeated key", "status 124", "status 137", "timed out",
@@ -44,7 +48,9 @@ class Shop:
         self.errors = Counter()
         self.lock = threading.RLock()
         self.processes = {}
-        self.is_closed = False
+        self.closing = threading.Event()
+        self.is_available = threading.Event()
+        self.is_available.set()
         self.version = 0
         self.allows_live_deploys = False
         self.old_versions = []
@@ -60,10 +66,36 @@ class Shop:
         with self.lock:
             self.events[event] += times
 
+    def cause_outages(self, command):
+        while not self.closing.wait(OUTAGE_GAP_SECONDS):
+            self.is_available.clear()
+            self.count("outage")
+            subprocess.run(command, shell=True, executable="bash", check=True)
+            self.is_available.set()
+
     def run(self, command, statuses=(0,), order=None):
-        """Returns the ended process.  A status that is not in STATUSES fails the test."""
+        """Returns the ended process.  A status that is not in STATUSES fails the test.
+
+        A command that finds no server at its start fails at once, so it is repeated."""
+        while True:
+            outages = self.events["outage"]
+            self.is_available.wait()
+            process = self.start_and_wait(command)
+            status = process.returncode
+            if outages == self.events["outage"] or process.is_signalled or not (
+                    status in NO_SERVER_STATUSES or command.startswith("shoal doctor")):
+                break
+        was_killed = process.is_signalled and -status in (signal.SIGTERM, signal.SIGKILL)
+        if status not in statuses and not was_killed:
+            with self.lock:
+                self.errors[f"{' '.join(process.args[:2])} exited with status {status}"] += 1
+        if order:
+            order.log(f"{command}: status {status}")
+        return process
+
+    def start_and_wait(self, command):
         with self.lock, open("stderr", "a") as stderr:
-            if self.is_closed:
+            if self.closing.is_set():
                 sys.exit(1)
             process = subprocess.Popen(command.split(), stdout=subprocess.PIPE, stderr=stderr,
                                        text=True)
@@ -72,12 +104,6 @@ class Shop:
         process.output = process.communicate(timeout=DEADLINE_SECONDS)[0]
         with self.lock:
             del self.processes[process.pid]
-            status = process.returncode
-            was_killed = process.is_signalled and -status in (signal.SIGTERM, signal.SIGKILL)
-            if status not in statuses and not was_killed:
-                self.errors[f"{' '.join(process.args[:2])} exited with status {status}"] += 1
-        if order:
-            order.log(f"{command}: status {status}")
         return process
 
     def read_json(self, command, statuses=(0,)):
@@ -90,7 +116,7 @@ class Shop:
 
     def close(self):
         with self.lock:
-            self.is_closed = True
+            self.closing.set()
             for process in self.processes.values():
                 process.kill()
 
@@ -282,6 +308,8 @@ def main(directory, seed, count, timeout_ms):
     rounds = [orders[i:i + size] for i in range(0, count, size)] + [[]] * REPAIR_ROUNDS
     shop = Shop(timeout_ms)
     pool = ThreadPoolExecutor(WORKERS + PARALLEL_RUNS)
+    if "SHOP_OUTAGE" in os.environ:
+        threading.Thread(target=shop.cause_outages, args=(os.environ["SHOP_OUTAGE"],)).start()
     try:
         for number, new_orders in enumerate(rounds):
             shop.run_round(pool, number, new_orders)
