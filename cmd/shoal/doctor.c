@@ -180,6 +180,11 @@ void examine_all_parts(struct part_view views[PARTS_MAX], bool needs_state)
 			continue;
 		}
 		l->part->assess(&l->report, l->q);
+		/* The part postgresql reports these problems of the server for all its stores. */
+		if (l->part->assess == assess_dlock && url_is_postgresql(l->store.data)) {
+			problems_remove(&l->report.problems, "standby");
+			problems_remove(&l->report.problems, "fsync");
+		}
 		if (l->is_dir)
 			check_part_disk(l, &disks);
 		check_report_memory(&l->report);

@@ -176,6 +176,18 @@ void problems_omit_known(struct problems *list, const char *kept_kind)
 	list->count = kept;
 }
 
+void problems_remove(struct problems *list, const char *id)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < list->count; i++)
+		if (strcmp(list->items[i].id.data, id) == 0)
+			free_problem(&list->items[i]);
+		else
+			list->items[kept++] = list->items[i];
+	list->count = kept;
+}
+
 void problems_done(struct problems *list)
 {
 	for (size_t i = 0; i < list->count; i++)

@@ -48,6 +48,9 @@ void problems_limit(struct problems *list, size_t named_max);
 /* Removes the problems that vigil check reports itself, except those of the kind `kept_kind`. */
 void problems_omit_known(struct problems *list, const char *kept_kind);
 
+/* Removes the problems that have this id. */
+void problems_remove(struct problems *list, const char *id);
+
 void problems_done(struct problems *list);
 
 #endif

@@ -44,7 +44,9 @@ configure() {
 	started $standby
 	wait_for 60 eval '[ "$(sql -c "select count(*) from pg_stat_replication")" -eq 1 ]'
 	server_ids_are postgresql/async-standby postgresql/fsync
+	ids_are postgresql/async-standby postgresql/fsync
 	configure fsync on
+	ids_are postgresql/async-standby
 	sql -c "comment on database shop is 'The web shop; shoal: accept async-standby'"
 	run -0 shoal doctor
 	run -0 dlock doctor
