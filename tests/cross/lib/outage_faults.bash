@@ -38,11 +38,15 @@ open_store() {
 
 # The URL also names the standby, which exists only in the test of a failover.
 open_postgres_store() {
+	local address
 	postgres_start
+	[ -z "${uses_pooler-}" ] || pgbouncer_start
 	standby_port=$(free_port)
-	start_proxy "store=127.0.0.1:$POSTGRES_PORT"
+	address=${POSTGRES_URL#*@}
+	start_proxy "store=${address%/*}"
 	unset DLOCK_STORE EVLOG_STORE RATELIMIT_STORE SAGARUN_STORE
-	export SHOAL_STORE=postgresql://shoal@127.0.0.1:$(link_port store),127.0.0.1:$standby_port/shop
+	SHOAL_STORE=postgresql://shoal@127.0.0.1:$(link_port store),127.0.0.1:$standby_port/shop
+	export SHOAL_STORE
 }
 
 stop_server() {

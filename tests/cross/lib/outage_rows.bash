@@ -51,7 +51,7 @@ has_run() { [ -s "$1.runs" ]; }
 ran_once() { [ "$(wc -l <"$1.runs")" -eq 1 ]; }
 has_words() { [ "$(xargs <"$1")" = "$2" ]; } # FILE WORDS
 
-count_reports() { grep -cE 'retrying|trying again' "$1.err" || :; }
+count_reports() { grep -cE 'retrying|trying again|worker waits' "$1.err" || :; }
 has_reported_or_exited() { [ "$(count_reports "$1")" -gt 0 ] || ! is_running "$1"; }
 
 # ---- dlock and bulkhead.
@@ -180,6 +180,16 @@ start_consume() {
 ready_consume() { has_run consume; }
 check_consume() { check_follower consume; }
 
+# A consumer without -f waits for a cursor that another consumer holds.
+start_successor() {
+	wait_for 60 ready_append
+	launch predecessor evlog consume shared numbers -- ./work predecessor after
+	wait_for 60 has_run predecessor
+	launch successor evlog consume shared numbers -- true
+}
+ready_successor() { [ -n "$(sql -c 'select name from shoal_evlog.lock_waits')" ]; }
+check_successor() { exited successor 0; }
+
 start_stream() {
 	launch stream evlog consume stream numbers -f --stream -- sh -c 'while read -r line; do
 	    if [ -n "$line" ]; then echo "$line" | jq .data; else echo ok >&3; fi; done'
@@ -210,3 +220,61 @@ check_wait() { check_job_waiter wait; }
 start_submit() { launch submit sagarun submit --wait -i second late; }
 ready_submit() { is_waiting_for_job submit; }
 check_submit() { check_job_waiter submit; }
+
+# ---- sagarun's workers and runners.
+
+has_committed() { sagarun wait -q -w 90s "$@"; }
+used_one_attempt() { # ID [STEPS]
+	[ "$(sagarun log "$1" --json | grep -c StepStarted)" -eq "${2-1}" ]
+}
+
+# The first job ends during the fault, and the second job cannot start until the server returns.
+start_work() {
+	sagarun submit -q -i ending brief >/dev/null 2>&1
+	sagarun submit -q -i queued brief >/dev/null 2>&1
+	launch work sagarun work --ttl "$ttl" brief -- sh -c './work "$SAGA_ID" during'
+}
+ready_work() { has_run ending; }
+check_work() {
+	local id
+	for id in ending queued; do
+		has_committed $id
+		ran_once $id
+		used_one_attempt $id
+	done
+	is_running work
+}
+
+# The job runs throughout the fault.  It is stopped and repeated only if its lease expires.
+start_busy() {
+	sagarun submit -q -i spanning long >/dev/null 2>&1
+	launch busy sagarun work --ttl "$ttl" long -- ./work spanning after
+}
+ready_busy() { has_run spanning; }
+check_busy() {
+	has_committed spanning
+	[ -n "$outlasts_lease" ] || ran_once spanning
+	is_running busy
+}
+
+# The first step ends during the fault, and the second step cannot start until the server returns.
+start_run() {
+	cat >order.json <<-'END'
+	{"saga": "order", "steps": [{"id": "pay", "run": ["./work", "pay", "during"]},
+	  {"id": "ship", "run": ["./work", "ship", "during"]}]}
+	END
+	launch run sagarun run order.json -i order
+}
+ready_run() { has_run pay; }
+# The runner waits for one lease of 60 seconds.  Even after that, the first outcome must be kept.
+check_run() {
+	if [[ -n $outlasts_lease && $ttl -gt 60 ]]; then
+		exited run 69
+		wait_for 90 sagarun run order.json -i order
+	else
+		exited run 0
+	fi
+	ran_once pay
+	ran_once ship
+	used_one_attempt order 2
+}

@@ -8,7 +8,7 @@ load ../lib/outage_faults
 load ../lib/outage_rows
 
 lock_rows=(holder waiter once release restart watch bulkhead bulkhead_waiter)
-log_rows=(append tail consume stream project wait submit)
+log_rows=(append tail consume successor stream project wait submit work busy run)
 
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
@@ -18,7 +18,7 @@ setup() {
 }
 
 teardown() {
-	[ -n "${BATS_TEST_COMPLETED-}" ] || grep . ./*.err ./*.status
+	[ -n "${BATS_TEST_COMPLETED-}" ] || grep . ./*.err ./*.status ./*.runs
 	touch during after
 	[ ! -s ratelimit.pid ] || wake "$(<ratelimit.pid)"
 	stop_launched
@@ -39,7 +39,7 @@ choose_rows() {
 await_reports() {
 	local row
 	for row in "${rows[@]}"; do
-		[[ $row == @(holder|bulkhead|run|work) ]] || wait_for 90 has_reported_or_exited "$row"
+		[[ $row == @(holder|bulkhead|work|busy|run) ]] || wait_for 90 has_reported_or_exited "$row"
 	done
 }
 
@@ -81,6 +81,27 @@ survives_long_outage() { # KIND SECONDS
 @test "PostgreSQL: an outage longer than the fixed lease of 60 seconds" {
 	[ -n "${SOAK-}" ] || skip 'by design: takes 90 seconds; SOAK=1'
 	survives_long_outage postgres 70
+}
+
+@test "PostgreSQL: a running worker needs no new login" {
+	local owner
+	open_store postgres
+	owner=postgresql://postgres@127.0.0.1:$POSTGRES_PORT/shop
+	# Both slots run a job first, so that each has opened its connection.
+	seq 2 | sagarun submit -q job --lines >/dev/null
+	launch work sagarun work -j 2 --ttl 5 job -- ./work job during
+	wait_for 60 has_words job.runs 'run run'
+	admin_sql -c 'alter role shoal nologin'
+	hold_fault_for 6 # The leases need several renewals.
+	touch during
+	seq 3 10 | timeout 90 sagarun submit -s "$owner" -q --wait job --lines
+	[ "$(wc -l <job.runs)" -eq 10 ]
+	is_running work
+}
+
+@test "PgBouncer: a restart of 2 seconds" {
+	uses_pooler=yes
+	survives postgres restart
 }
 
 @test "Redis: a restart of 2 seconds" { survives redis restart; }
