@@ -80,8 +80,8 @@ struct lock *open_lock_at(const struct store_target *p, const struct lock_option
                           struct err *e);
 
 /*
- * Makes a refused login or an unknown host a transient error.  Call it only if the store has granted
- * this access before: the cause is then a change of passwords or a failover, and not a wrong setting.
+ * Makes a refused login or an unknown host a transient error.  Call it only if the store has
+ * granted this access before, so that the cause is a new password or a failover, and not a typo.
  */
 void treat_refusal_as_outage(struct err *e);
 

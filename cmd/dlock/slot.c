@@ -215,7 +215,7 @@ static int write_slot_outcome(struct lock_set *g, enum once_outcome outcome, str
 
 /*
  * Without the record, the next dlock would run the slot again, so an outage of any length is waited
- * out.  Only the holder may write the note, and a lock that has expired meanwhile is acquired again.
+ * out.  Only the holder may write the note, so a lock that has expired is acquired again.
  */
 void slot_record_outcome(struct lock_set *g, const struct job_verdict *v)
 {

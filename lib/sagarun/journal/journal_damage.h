@@ -1,12 +1,11 @@
-/* journal_damage: distinguishes a damaged journal from a store that cannot be read at the moment. */
+/* journal_damage: distinguishes a damaged journal from an unavailable store. */
 #ifndef SHOAL_SAGARUN_JOURNAL_JOURNAL_DAMAGE_H
 #define SHOAL_SAGARUN_JOURNAL_JOURNAL_DAMAGE_H
 
 #include <errno.h>
 #include <stdbool.h>
 
-#include "base/err.h"
-#include "evlog/event/model.h"
+#include "evlog/store/store.h"
 
 /*
  * Returns true if an error from reading a journal concerns only that journal, so that the caller

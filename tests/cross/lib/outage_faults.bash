@@ -1,6 +1,6 @@
 # The servers and faults of servers/outages.bats.
 #
-# A fault NAME has the functions begin_NAME and end_NAME.  They act on the server of the kind $store.
+# A fault NAME has the functions begin_NAME and end_NAME.  They act on a server of kind $store.
 # All clients reach that server through a proxy, which can drop or cut their connections.
 
 # shellcheck source=tests/dlock/lib/dlock.bash
@@ -146,7 +146,10 @@ end_refusal() {
 		curl -sS --fail --unix-socket client:0 -H "Authorization: $token" \
 		    http://localhost/v3/auth/disable -d '{}' >/dev/null
 		;;
-	raftd) stop_server && start_server ;;
+	raftd)
+		stop_server
+		start_server
+		;;
 	esac
 }
 

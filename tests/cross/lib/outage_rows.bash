@@ -10,8 +10,8 @@
 # The file `during` is created when the fault has begun, and the file `after` when it has ended.
 # Leases last $ttl seconds, and $outlasts_lease is set if the fault lasts longer than that.
 
-# launch NAME COMMAND...: runs the command in the background.  The files NAME.pid, NAME.out, NAME.err
-# and NAME.status get its process id, its output and its exit status.
+# launch NAME COMMAND...: runs the command in the background.  The files NAME.pid, NAME.out,
+# NAME.err and NAME.status get its process id, its output and its exit status.
 launch() {
 	local name=$1
 	shift
@@ -32,13 +32,15 @@ stop_launched() {
 		[[ ! -s $file || -e ${file%.pid}.status ]] || kill "$(<"$file")" 2>/dev/null || :
 	done
 	for file in *.pid; do
-		[ ! -s "$file" ] || wait_for 20 test -e "${file%.pid}.status" || kill -KILL "$(<"$file")"
+		[ ! -s "$file" ] || wait_for 20 test -e "${file%.pid}.status" ||
+		    kill -KILL "$(<"$file")"
 	done
 }
 
 # Creates the command `./work NAME FILE`, which adds a line to NAME.runs and waits for the file.
 write_work_script() {
-	printf '%s\n' '#!/bin/sh' 'echo run >>"$1.runs"' 'until [ -e "$2" ]; do sleep 0.2; done' >work
+	printf '%s\n' '#!/bin/sh' 'echo run >>"$1.runs"' \
+	    'until [ -e "$2" ]; do sleep 0.2; done' >work
 	chmod +x work
 }
 
@@ -155,7 +157,8 @@ start_append() {
 	evlog init >/dev/null
 	echo .data >data.jq
 	mkfifo pipe
-	launch producer sh -c 'exec >pipe; echo 1; ./work pipe during; echo 2; ./work pipe after; echo 3'
+	launch producer sh -c 'exec >pipe; echo 1; ./work pipe during; echo 2
+	    ./work pipe after; echo 3'
 	launch append sh -c 'exec evlog append -q numbers -t T <pipe'
 }
 ready_append() { [ "$(evlog read numbers -o data 2>/dev/null)" = 1 ]; }

@@ -12,6 +12,7 @@ setup() {
 	EVLOG_STORE=$(postgres_store events)
 	SAGARUN_STORE=$(postgres_store jobs)
 	export DLOCK_STORE EVLOG_STORE SAGARUN_STORE
+	# shellcheck disable=SC2034 # The helpers read it.
 	store=postgres
 }
 

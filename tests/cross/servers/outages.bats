@@ -4,6 +4,7 @@
 # in lib/outage_rows.bash, and the faults in lib/outage_faults.bash.  ROWS='holder waiter' selects
 # verbs.  SOAK=1 adds an outage that is longer than the fixed lease of cursors and of `sagarun run`.
 
+# shellcheck disable=SC2034 # The helpers read the variables.
 load ../lib/outage_faults
 load ../lib/outage_rows
 
@@ -39,7 +40,8 @@ choose_rows() {
 await_reports() {
 	local row
 	for row in "${rows[@]}"; do
-		[[ $row == @(holder|bulkhead|work|busy|run) ]] || wait_for 90 has_reported_or_exited "$row"
+		[[ $row == @(holder|bulkhead|work|busy|run) ]] ||
+		    wait_for 90 has_reported_or_exited "$row"
 	done
 }
 

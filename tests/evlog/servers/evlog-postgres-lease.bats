@@ -1,7 +1,7 @@
 # Consumers and projections with -f that lose the lease of their cursor in PostgreSQL.
 #
 # The lease lasts 60 seconds, so these tests make it expire on the server.  A save then fails at
-# once, and the keeper notices at its next renewal.  tests/cross/servers/outages.bats has real outages.
+# once, and the keeper notices at its next renewal.  cross/servers/outages.bats has real outages.
 
 load ../lib/evlog
 load ../../lib/postgres
@@ -13,6 +13,7 @@ setup() {
 	evlog_setup
 	schema=$(postgres_schema)
 	EVLOG_STORE=$(postgres_store)
+	export EVLOG_STORE
 	evlog append a -q -t T <<<1
 	echo .data >data.jq
 	# The command prints its batch, and then waits for the file `go`.
