@@ -8,7 +8,6 @@
 #include "base/count.h"
 #include "base/stall.h"
 #include "cache.h"
-#include "evlog/read/prefetch.h"
 #include "gc.h"
 #include "job/failures.h"
 #include "sagarun/journal/journal_impl.h"
@@ -118,7 +117,7 @@ static bool get_event(struct saga_catalog *c, uint64_t seq, struct frame *f)
 	struct err e;
 	const int n = evlog_get(c->log, seq, f, &e);
 
-	if (n < 0 && !is_journal_damage(&e))
+	if (n < 0 && !journal_error_is_damage(&e))
 		tool_fail(&e);
 	return n > 0;
 }
@@ -340,7 +339,7 @@ static bool scan_new_events(struct saga_catalog *c, uint64_t last)
 	       (c->through == 0 || f.seq == ++position) && note_event(&f, c, &e) == 0)
 		;
 	scan_free(scan);
-	if (result == SCAN_ERROR && !is_journal_damage(&e))
+	if (result == SCAN_ERROR && !journal_error_is_damage(&e))
 		tool_fail(&e);
 	return result == SCAN_END && (c->through == 0 || position == last);
 }

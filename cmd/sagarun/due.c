@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "catalog.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"
+#include "sagarun.h"
 #include "tool/helper.h"
 #include "tool/out.h"
 #include "tool/store/store_timeout.h"
@@ -141,22 +141,6 @@ static int worse_saga_status(int a, int b)
 	return saga_status_severity(b) > saga_status_severity(a) ? b : a;
 }
 
-/* Each saga is read only when its turn comes, because the sagas before it may run for long. */
-static void list_resumable_ids(struct saga_store *store, struct buf *ret)
-{
-	struct saga_catalog c;
-
-	catalog_open(&c, store, CATALOG_SUMMARY);
-	for (size_t i = 0; i < c.count; i++) {
-		const struct catalog_entry *x = catalog_get(&c, i, CATALOG_SAGA);
-
-		if (x != NULL && !x->facts.is_job)
-			buf_add(ret, x->name.p, x->name.len + 1);
-	}
-	catalog_close(&c);
-	out_check_memory(ret);
-}
-
 int resume_many_sagas(const char *store_url, bool only_due, bool trusts)
 {
 	static const int stops[] = {SIGTERM, SIGINT, SIGHUP, 0};
@@ -177,7 +161,8 @@ int resume_many_sagas(const char *store_url, bool only_due, bool trusts)
 	if (sig_open(&sig, stops, &e) < 0 || tool_sibling_path("sagarun", &self, &e) < 0)
 		tool_fail(&e);
 	saga_store_sync(&store);
-	list_resumable_ids(&store, &ids);
+	/* Each saga is read only when its turn comes, because the sagas before it may run for long. */
+	list_saga_ids(&store, false, &ids);
 	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
 		int status = TOOL_OK;
 

@@ -142,10 +142,12 @@ static bool is_inner_saga(struct removals *r, const struct saga_journal *j)
 /* Returns true if the saga is kept because its outer saga exists. */
 static bool queue_saga_removal(struct removals *r, const struct saga_journal *j, size_t number)
 {
-	struct saga_lock *l = journal_is_job(j) ? NULL : lock_saga_for_removal(r->store, j->id);
+	struct saga_lock *l = NULL;
 	bool is_needed;
 	struct err e;
 
+	if (!journal_is_job(j) && lock_saga_for_removal(r->store, j->id, &l, &e) < 0)
+		tool_fail(&e);
 	if (l == NULL && !journal_is_job(j))
 		return false;
 	is_needed = is_saga_still_needed(r, j);
@@ -294,8 +296,9 @@ static int delete_if_leftover(struct saga_store *p, int dir, const char *name, b
 	if (saga_store_has_lost_leases(p))
 		return err_set(e, EVLOG_LEASE_LOST, "lock '%s': the lease has been lost", id);
 	/* The lock keeps a new saga with this id from beginning. */
-	l = lock_saga_for_removal(p, id);
-	r = l == NULL ? 0 : was_saga_removed(p, id, e);
+	r = lock_saga_for_removal(p, id, &l, e);
+	if (r > 0)
+		r = was_saga_removed(p, id, e);
 	if (r > 0 && is_output)
 		(void)io_os.unlinkat(dir, name);
 	if (r > 0)

@@ -2,15 +2,8 @@
 #ifndef SHOAL_CMD_SAGARUN_GC_H
 #define SHOAL_CMD_SAGARUN_GC_H
 
-#include <errno.h>
-
+#include "sagarun/journal/journal_damage.h"
 #include "store.h"
-
-/* Returns true if an error of journal_read() concerns only that journal, and not the store. */
-static inline bool is_journal_damage(const struct err *e)
-{
-	return e->code == EBADMSG || e->code == EVLOG_DAMAGED || e->code == EVLOG_GAP;
-}
 
 /* A search for the lock files, keys and outputs of sagas that no longer exist. */
 struct file_sweep {

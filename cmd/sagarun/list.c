@@ -24,24 +24,19 @@ const struct opt list_options[] = {
     {0},
 };
 
-static int collect_saga_id(const struct frame *head, void *arg, struct err *e)
+void list_saga_ids(struct saga_store *store, bool are_jobs, struct buf *ret)
 {
-	const struct span id = saga_id_of_stream(head->stream);
-	struct buf *ids = arg;
+	struct saga_catalog c;
 
-	if (id.len == 0)
-		return 0;
-	buf_add(ids, id.p, id.len);
-	buf_add_char(ids, '\0');
-	return buf_ok(ids, e);
-}
+	catalog_open(&c, store, CATALOG_SUMMARY);
+	for (size_t i = 0; i < c.count; i++) {
+		const struct catalog_entry *x = catalog_get(&c, i, CATALOG_SAGA);
 
-void list_saga_ids(struct evlog *s, struct buf *ret)
-{
-	struct err e;
-
-	if (evlog_each_stream(s, evlog_durable(s), collect_saga_id, ret, &e) < 0)
-		tool_fail(&e);
+		if (x != NULL && x->facts.is_job == are_jobs)
+			buf_add(ret, x->name.p, x->name.len + 1);
+	}
+	catalog_close(&c);
+	out_check_memory(ret);
 }
 
 bool list_read_saga(struct saga_journal *j, struct evlog *s, const char *id, int *status)
@@ -59,7 +54,7 @@ bool list_read_saga(struct saga_journal *j, struct evlog *s, const char *id, int
 	journal_done(j);
 	if (is_read || e.code == EVLOG_DELETED) /* The saga was removed in the meantime. */
 		return false;
-	if (!is_journal_damage(&e))
+	if (!journal_error_is_damage(&e))
 		tool_fail(&e);
 	tool_warn("skipping saga '%s': %s", id, e.msg);
 	*status = TOOL_IOERR;

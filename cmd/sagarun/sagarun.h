@@ -386,8 +386,11 @@ int sagarun_fail(struct opts *o);
 extern const struct opt list_options[];
 int sagarun_list(struct opts *o);
 
-/* Appends the ids of all sagas, each terminated by NUL. */
-void list_saga_ids(struct evlog *s, struct buf *ret);
+/*
+ * Appends the ids of either the jobs or the other sagas, each terminated by NUL.  Those that have
+ * ended are left out, except for failed jobs that have not been cleared.
+ */
+void list_saga_ids(struct saga_store *store, bool are_jobs, struct buf *ret);
 
 /*
  * Reads a saga for a listing.  Returns true on success, and the caller must then call
@@ -399,9 +402,6 @@ bool list_read_saga(struct saga_journal *j, struct evlog *s, const char *id, int
 
 extern const struct opt gc_options[];
 int sagarun_gc(struct opts *o);
-
-/* Deletes the lock files, keys and outputs of sagas that no longer exist. */
-void delete_files_of_removed_sagas(struct saga_store *p);
 
 /*
  * Returns true if the saga is an inner saga, OUTER.STEP, and OUTER still exists and has that step.

@@ -123,8 +123,12 @@ struct saga_lock *lock_saga(struct saga_store *p, const char *id, int64_t wait_m
 /* Like lock_saga(), but waits forever, and has no fencing token, which would cost a sync. */
 struct saga_lock *lock_script_saga(struct saga_store *p, const char *id);
 
-/* Like lock_saga(), but does not wait, has no token, and can be held for many sagas at once. */
-struct saga_lock *lock_saga_for_removal(struct saga_store *p, const char *id);
+/*
+ * Like lock_saga(), but does not wait, has no token, and can be held for many sagas at once.  Returns
+ * 1 and sets *ret, or 0 if another sagarun holds the lock, or -1 on error.
+ */
+int lock_saga_for_removal(struct saga_store *p, const char *id, struct saga_lock **ret,
+                          struct err *e);
 
 /* Acquires a shared lock.  `holder` is borrowed until saga_store_close_lock(). */
 struct saga_lock *saga_store_share_lock(struct saga_store *p, const char *name, struct span holder,

@@ -187,33 +187,43 @@ bool saga_store_use_leases(struct saga_store *p, const struct lock_keeper *keepe
 
 /* ---- Sagas. */
 
-static struct saga_lock *acquire_saga_lock(struct saga_store *p, const char *id, int64_t wait_ms,
-                                           bool no_token)
+static int try_saga_lock(struct saga_store *p, const char *id, int64_t wait_ms, bool no_token,
+                         struct saga_lock **ret, struct err *e)
 {
 	char name[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
 	struct saga_lock *l;
-	struct err e;
 	int n;
 
+	*ret = NULL;
 	snprintf(name, sizeof(name), SAGA_STREAM_PREFIX "%s", id);
 	/* A runner also needs this directory for the locks of its attempts. */
-	if (saga_store_open_locks(p, true, &e) < 0)
-		tool_fail(&e);
+	if (saga_store_open_locks(p, true, e) < 0)
+		return -1;
 	if (wait_ms >= 0 && wait_ms <= SHORT_WAIT_MS && saga_store_writers(p)->scope != WRITERS_US)
 		store_timeout_start(evlog_path(p->log));
-	l = open_store_lock(p, (struct lock_options){.name = name, .no_token = no_token}, &e);
-	n = l == NULL ? -1 : try_store_lock(l, &e);
+	l = open_store_lock(p, (struct lock_options){.name = name, .no_token = no_token}, e);
+	n = l == NULL ? -1 : try_store_lock(l, e);
 	if (n == 0)
-		n = p->kind->await_lock(l, wait_ms, &e);
-	if (n < 0)
-		tool_fail(&e);
-	if (n > 0)
-		saga_store_sync(p);
+		n = p->kind->await_lock(l, wait_ms, e);
+	if (n > 0 && journal_sync_store(p->log, e) < 0)
+		n = -1;
 	store_timeout_stop();
 	if (n > 0)
-		return l;
-	saga_store_close_lock(l);
-	return NULL;
+		*ret = l;
+	else
+		saga_store_close_lock(l);
+	return n;
+}
+
+static struct saga_lock *acquire_saga_lock(struct saga_store *p, const char *id, int64_t wait_ms,
+                                           bool no_token)
+{
+	struct saga_lock *l;
+	struct err e;
+
+	if (try_saga_lock(p, id, wait_ms, no_token, &l, &e) < 0)
+		tool_fail(&e);
+	return l;
 }
 
 struct saga_lock *lock_saga(struct saga_store *p, const char *id, int64_t wait_ms)
@@ -235,9 +245,10 @@ struct saga_lock *lock_script_saga(struct saga_store *p, const char *id)
 	return l;
 }
 
-struct saga_lock *lock_saga_for_removal(struct saga_store *p, const char *id)
+int lock_saga_for_removal(struct saga_store *p, const char *id, struct saga_lock **ret,
+                          struct err *e)
 {
-	return acquire_saga_lock(p, id, 0, true);
+	return try_saga_lock(p, id, 0, true, ret, e);
 }
 
 /* ---- Jobs. */

@@ -76,7 +76,7 @@ static int add_job_removal(struct worker *w, const char *id, uint64_t seq, struc
 		        : journal_add_removal_with_inner(&j, c, NULL, e);
 	journal_done(&j);
 	/* A damaged journal must not keep the jobs after it from being removed. */
-	return r < 0 && e->code != EVLOG_DELETED && !is_journal_damage(e) ? -1 : 0;
+	return r < 0 && e->code != EVLOG_DELETED && !journal_error_is_damage(e) ? -1 : 0;
 }
 
 /* Collects removals, and advances *position.  Returns 1 if the pass has more to read, or 0. */

@@ -386,7 +386,7 @@ static void resubmit_failed_jobs(struct submitter *s)
 	struct buf ids = {0};
 	size_t stuck = 0;
 
-	list_saga_ids(s->store.log, &ids);
+	list_saga_ids(&s->store, true, &ids);
 	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
 		struct saga_journal j;
 

@@ -8,6 +8,7 @@
 #include "job/worker.h"
 #include "os/wait.h"
 #include "sagarun/definition/params.h"
+#include "sagarun/journal/journal_damage.h"
 #include "tool/out.h"
 
 /* The state of the process that runs the jobs of one slot of a worker. */
@@ -294,8 +295,7 @@ static bool read_claimed_job(struct slot_process *r, const struct runner_order *
 		saga_store_sync(r->runner.store);
 		n = journal_read(j, &e);
 	}
-	if (n < 0 && e.code != EVLOG_DELETED && e.code != EBADMSG && e.code != EMSGSIZE &&
-	    e.code != EVLOG_DAMAGED && e.code != EVLOG_GAP)
+	if (n < 0 && e.code != EVLOG_DELETED && !journal_error_is_damage(&e))
 		runner_fail(&r->runner, &e);
 	if (n < 0 && e.code != EVLOG_DELETED) {
 		tool_warn("skipping job '%s': %s", j->id, e.msg);

@@ -597,6 +597,14 @@ static void free_pg_scan(struct scan *base)
 	free(sc);
 }
 
+static void set_wanted_pg_seqs(struct evlog *s, const struct seqs *sorted)
+{
+	struct err ignored;
+
+	s->pg->wanted.len = 0;
+	(void)copy_seqs(&s->pg->wanted, sorted, &ignored);
+}
+
 const struct evlog_reader pg_reader = {
     .get = get_pg_event,
     .next_frame = read_next_pg_frame,
@@ -609,6 +617,7 @@ const struct evlog_reader pg_reader = {
     .find_by_id = find_pg_event_by_id,
     .selected_seqs = list_selected_pg_seqs,
     .each_head = visit_pg_heads,
+    .prefetch_seqs = set_wanted_pg_seqs,
     .scan_new = new_pg_scan,
     .scan_next = read_pg_scan,
     .scan_free = free_pg_scan,

@@ -134,6 +134,12 @@ bool seqs_has(const struct seqs *sorted, uint64_t seq);
 size_t seqs_position(const struct seqs *sorted, uint64_t seq);
 void seqs_done(struct seqs *q);
 
+/*
+ * Announces that evlog_get() will be called for these sequences, in ascending order.  A server then
+ * sends them in pages.  This only affects speed.
+ */
+void evlog_prefetch_seqs(struct evlog *s, const struct seqs *sorted);
+
 /* Callback that returns true for the streams that evlog_selected_seqs() should include. */
 typedef bool stream_selects_fn(struct span stream, void *arg);
 /*

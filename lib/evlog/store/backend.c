@@ -154,6 +154,12 @@ int evlog_selected_seqs(struct evlog *s, stream_selects_fn *selects, void *arg, 
 	return s->backend->reader->selected_seqs(s, &which, seqs, e);
 }
 
+void evlog_prefetch_seqs(struct evlog *s, const struct seqs *sorted)
+{
+	if (s->backend->reader->prefetch_seqs != NULL)
+		s->backend->reader->prefetch_seqs(s, sorted);
+}
+
 void evlog_prefetch(struct evlog *s, const struct span *streams, size_t n)
 {
 	if (s->backend->reader->prefetch != NULL)

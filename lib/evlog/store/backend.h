@@ -63,6 +63,7 @@ struct evlog_reader {
 	                     struct seqs *seqs, struct err *e);
 	int (*each_head)(struct evlog *s, uint64_t at_most, head_fn *fn, void *arg, struct err *e);
 	void (*prefetch)(struct evlog *s, const struct span *streams, size_t n); /* May be NULL. */
+	void (*prefetch_seqs)(struct evlog *s, const struct seqs *sorted);       /* May be NULL. */
 
 	struct scan *(*scan_new)(struct evlog *s, uint64_t first, struct err *e);
 	enum scan_result (*scan_next)(struct scan *sc, uint64_t last, struct frame *f,

@@ -3,11 +3,6 @@
 #include "evlog/store/store_impl.h"
 #include "os/clock.h"
 
-bool evlog_is_remote(const struct evlog *s)
-{
-	return s->backend->server != NULL;
-}
-
 int evlog_refresh(struct evlog *s, struct err *e)
 {
 	return s->backend->server != NULL ? s->backend->server->refresh(s, e) : 0;

@@ -11,8 +11,6 @@
 #include "dlock/pg/keeper.h"
 #include "evlog/store/store.h"
 
-bool evlog_is_remote(const struct evlog *s);
-
 /*
  * Brings evlog_durable() and evlog_written() up to date.  On a server they otherwise advance only
  * with a commit, a sync, evlog_wait() and the functions for cursors.
