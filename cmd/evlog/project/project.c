@@ -15,7 +15,6 @@
 #include "evlog.h"
 #include "evlog/projection/jq_lint.h"
 #include "evlog/projection/modelref.h"
-#include "evlog/store/outage.h"
 #include "evlog/store/remote.h"
 #include "os/clock.h"
 #include "os/wait.h"

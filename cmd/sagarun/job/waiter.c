@@ -11,7 +11,7 @@
 
 #include "base/deadline.h"
 #include "base/json/json_out.h"
-#include "evlog/store/outage.h"
+#include "evlog/store/remote.h"
 #include "job/job.h"
 #include "os/clock.h"
 #include "os/wait.h"
@@ -44,7 +44,10 @@ struct waited_job {
 	/* The outcome in the log, or WAIT_MISSING.  It counts if the journal has been removed. */
 	enum wait_state logged;
 	bool has_output; /* The log has shown an output of the job. */
-	char *result;    /* The text to print for the job, or NULL. */
+	/* The job prints nothing if it commits, as far as its journal and the log have shown. */
+	bool is_silent;
+	bool has_just_committed; /* Its newest record is the end of a committed job. */
+	char *result;            /* The text to print for the job, or NULL. */
 	size_t result_len;
 };
 
@@ -283,6 +286,7 @@ static void read_waited_job(struct waiter *w, struct waited_job *job, bool is_la
 		settle_unread_job(w, job, n < 0 ? &e : &(struct err){0});
 	} else {
 		set_wait_state(w, job, find_wait_state(&r.journal));
+		job->is_silent = !w->request->json && r.journal.output_count == 0;
 		if (!is_pending(job->state) || is_last)
 			put_job_result(&result, &r, w->request->json);
 		if ((job->state == WAIT_UNDONE || job->state == WAIT_STUCK) && !w->request->quiet)
@@ -349,6 +353,9 @@ static void note_job_event(struct waiter *w, struct waited_job *job, const struc
 	if (!ev->is_removal && ev->kind == SAGA_ENDED &&
 	    json_scan(ev->frame.data.p, ev->frame.data.len, &d, &ignored) == 0)
 		job->has_output |= json_find(&d, "output") != NULL;
+	job->has_just_committed =
+	    !ev->is_removal && ev->kind == SAGA_FINISHED && job->logged == WAIT_COMMITTED;
+	job->is_silent &= !job->has_output && !ev->is_removal && ev->kind != SAGA_SIGNALLED;
 	if (!ev->is_removal && (ev->kind == SAGA_BEGUN || ev->kind == SAGA_STARTED))
 		return;
 	if (!job->must_read)
@@ -378,7 +385,10 @@ static void read_new_records(struct waiter *w)
 				note_job_event(w, w->by_id[i], &ev);
 	for (size_t i = 0; i < w->unread_count; i++) {
 		w->unread[i]->must_read = false;
-		read_waited_job(w, w->unread[i], false);
+		if (w->unread[i]->is_silent && w->unread[i]->has_just_committed)
+			set_wait_state(w, w->unread[i], WAIT_COMMITTED);
+		else
+			read_waited_job(w, w->unread[i], false);
 	}
 	w->unread_count = 0;
 	if (w->feed.has_lost_events)

@@ -19,11 +19,11 @@
 #define STOP_QUERY_AFTER_MS 3000
 
 /* With notifications, polling only makes up for those that were lost. */
-#define POLL_MIN_MS       5
-#define POLL_MAX_MS       250
-#define POLL_LISTENING_MS 1000
-#define POLL_REPLY_MS     5000
-#define LISTEN_AGAIN_MS 60000
+#define POLL_MIN_MS        5
+#define POLL_MAX_MS        250
+#define POLL_LISTENING_MS  1000
+#define POLL_REPLY_MS      5000
+#define LISTEN_AGAIN_MS    60000
 /* A follower of a busy log pauses this long for each new event, and so reads them in batches. */
 #define QUIET_MS_PER_EVENT 2
 
@@ -298,8 +298,10 @@ static bool get_pg_alarm(struct evlog *s, struct evlog_alarm *ret)
 	/* Any call of the client may have read a notification from the socket. */
 	if (p->is_listening && (fd < 0 || pg_wait(p->client, PG_LOG_TOPIC, 0)))
 		note_pg_notification(p, 0);
-	ret->fd = p->next_poll_ns > p->quiet_until_ns && p->next_poll_ns > clock_mono_ns() ? fd : -1;
-	ret->deadline_ns = p->next_poll_ns > p->quiet_until_ns ? p->next_poll_ns : p->quiet_until_ns;
+	ret->fd =
+	    p->next_poll_ns > p->quiet_until_ns && p->next_poll_ns > clock_mono_ns() ? fd : -1;
+	ret->deadline_ns =
+	    p->next_poll_ns > p->quiet_until_ns ? p->next_poll_ns : p->quiet_until_ns;
 	return true;
 }
 
@@ -327,7 +329,8 @@ static bool wait_for_pg_events(struct evlog *s, uint64_t seen, int64_t timeout_m
 		if (clock_mono_ns() >= alarm.deadline_ns)
 			poll_pg_end(s);
 		else
-			(void)wait_readable(alarm.fd, lock_min_ns(alarm.deadline_ns, deadline_ns), &ignored);
+			(void)wait_readable(alarm.fd, lock_min_ns(alarm.deadline_ns, deadline_ns),
+			                    &ignored);
 		if (clock_mono_ns() >= deadline_ns)
 			break;
 	}
@@ -338,9 +341,11 @@ static bool wait_for_pg_events(struct evlog *s, uint64_t seen, int64_t timeout_m
 
 static int load_pg_identity(struct evlog *s, int64_t deadline_ns, struct err *e)
 {
-	struct pg_query q = {.sql = "select e.*, uuid, has_function_privilege(to_regproc('@s.write_stream'), 'execute')"
-	                            " from @s.log_end() e, @s.store",
-	                     .deadline_ns = deadline_ns};
+	struct pg_query q = {
+	    .sql =
+		"select e.*, uuid, has_function_privilege(to_regproc('@s.write_stream'), 'execute')"
+		" from @s.log_end() e, @s.store",
+	    .deadline_ns = deadline_ns};
 	int r = pg_run(s->pg->client, &q, e);
 
 	if (r == 0 && id_parse(pg_text(&q, 0, 4).p, pg_text(&q, 0, 4).len, s->uuid, e) < 0)
@@ -451,6 +456,14 @@ static int reconnect_to_pg_log(struct evlog *s, bool retries, struct err *e)
 	           : err_set(e, EVLOG_FOREIGN, "the store '%s' has been replaced", s->path);
 }
 
+static void set_pg_outage_policy(struct evlog *s, int64_t limit_ms,
+                                 void (*warn)(const struct err *why))
+{
+	s->lock_timeout_ms = limit_ms;
+	if (warn != NULL)
+		s->pg->warn = warn;
+}
+
 static bool is_pg_outage(const struct err *e)
 {
 	return pg_error_is_transient(e) || lock_error_is_transient(e) || e->code == EVLOG_UNKNOWN ||
@@ -475,6 +488,7 @@ static const struct server_backend pg_server = {
     .clock_ns = get_pg_clock,
     .adopt = adopt_pg_log,
     .connect = reconnect_to_pg_log,
+    .set_outage_policy = set_pg_outage_policy,
     .is_outage = is_pg_outage,
     .set_tick = set_pg_tick,
     .lease_fd = pg_lease_fd,

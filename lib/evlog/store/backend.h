@@ -92,6 +92,8 @@ struct server_backend {
 	int64_t (*clock_ns)(const struct evlog *s);
 	bool (*adopt)(struct evlog *s);
 	int (*connect)(struct evlog *s, bool retries, struct err *e);
+	void (*set_outage_policy)(struct evlog *s, int64_t limit_ms,
+	                          void (*warn)(const struct err *why));
 	bool (*is_outage)(const struct err *e);
 	void (*set_tick)(struct evlog *s, evlog_tick_fn *tick, void *arg);
 	int (*lease_fd)(const struct evlog *s);

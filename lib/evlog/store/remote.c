@@ -33,6 +33,12 @@ int evlog_connect(struct evlog *s, bool retries, struct err *e)
 	return s->backend->server != NULL ? s->backend->server->connect(s, retries, e) : 0;
 }
 
+void evlog_set_outage_policy(struct evlog *s, int64_t limit_ms, void (*warn)(const struct err *why))
+{
+	if (s->backend->server != NULL)
+		s->backend->server->set_outage_policy(s, limit_ms, warn);
+}
+
 bool evlog_error_is_outage(const struct evlog *s, const struct err *e)
 {
 	return s->backend->server != NULL && s->backend->server->is_outage(e);

@@ -48,6 +48,13 @@ bool evlog_adopt(struct evlog *s);
  */
 int evlog_connect(struct evlog *s, bool retries, struct err *e);
 
+/*
+ * Makes later calls retry for limit_ms during an outage, or forever if that is negative.  Unless it
+ * is NULL, `warn` replaces the function of that name in struct evlog_config.
+ */
+void evlog_set_outage_policy(struct evlog *s, int64_t limit_ms,
+                             void (*warn)(const struct err *why));
+
 /* Returns true if the error comes from a server that is unavailable for now. */
 bool evlog_error_is_outage(const struct evlog *s, const struct err *e);
 
