@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "append/interrupt.h"
 #include "base/url/url.h"
 #include "evlog/write/append.h"
 #include "os/clock.h"
@@ -60,6 +61,7 @@ void fail_to_create_store(const struct err *e)
 static void warn_of_absent_server(const struct err *why)
 {
 	tool_warn("retrying: %s", why->msg);
+	note_reported_wait();
 }
 
 static void warn_of_empty_stray(const char *name)

@@ -15,7 +15,7 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "sagarun.h"
-#include "store_kind.h"
+#include "store_ops.h"
 #include "tool/store/location.h"
 #include "tool/store/store_timeout.h"
 
@@ -114,7 +114,7 @@ static void save_store_identity(struct saga_store *p)
 	const char *path = evlog_dir_path(p->log);
 	struct stat st;
 
-	p->kind = path != NULL ? &store_in_directory : &store_on_server;
+	p->ops = path != NULL ? &store_in_directory : &store_on_server;
 	if (path != NULL && stat(path, &st) == 0) {
 		p->device = st.st_dev;
 		p->inode = st.st_ino;
@@ -213,8 +213,8 @@ void saga_store_open_for_worker(struct saga_store *p, const char *url, int64_t t
 
 void saga_store_set_outage_stop(struct saga_store *p, evlog_stop_fn *stop, void *arg)
 {
-	if (p->kind->set_outage_stop != NULL)
-		p->kind->set_outage_stop(p->log, EVLOG_STOP_SLICES, stop, arg);
+	if (p->ops->set_outage_stop != NULL)
+		p->ops->set_outage_stop(p->log, EVLOG_STOP_SLICES, stop, arg);
 }
 
 void saga_store_reopen(struct saga_store *p)
@@ -230,7 +230,7 @@ void saga_store_reopen(struct saga_store *p)
 		p->log = NULL;
 	saga_store_done(p);
 	*p = (struct saga_store){.log = is_adopted ? before.log : open_saga_log(path, -1, &e),
-	                         .kind = before.kind,
+	                         .ops = before.ops,
 	                         .dir = -1,
 	                         .claims = -1,
 	                         .device = before.device,

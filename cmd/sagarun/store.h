@@ -13,7 +13,7 @@ struct saga_lock;
 
 struct saga_store {
 	struct evlog *log;
-	const struct store_kind *kind; /* See store_kind.h. */
+	const struct saga_store_ops *ops; /* See store_ops.h. */
 	int dir; /* Directory of the locks, or -1 until saga_store_open_locks() is called. */
 	/* C string with a path under /proc that always refers to that directory. */
 	struct buf locks;

@@ -10,7 +10,7 @@
 #include "os/untrusted.h"
 #include "sagarun.h"
 #include "sagarun/run/attempt.h"
-#include "store_kind.h"
+#include "store_ops.h"
 #include "tool/store/service_dir.h"
 
 #define LOCKS     "sagarun"
@@ -94,7 +94,7 @@ static int create_saga_lock_dir(struct saga_store *p, int store, struct err *e)
 
 int saga_store_open_locks(struct saga_store *p, bool make, struct err *e)
 {
-	return p->dir >= 0 ? 0 : p->kind->open_locks(p, make, e);
+	return p->dir >= 0 ? 0 : p->ops->open_locks(p, make, e);
 }
 
 int open_locks_in_directory(struct saga_store *p, bool make, struct err *e)
@@ -223,7 +223,7 @@ int open_private_for_server(struct saga_store *p, bool make, struct err *e)
 
 int saga_store_open_private(struct saga_store *p, bool make, struct err *e)
 {
-	return p->private_dir >= 0 ? 0 : p->kind->open_private(p, make, e);
+	return p->private_dir >= 0 ? 0 : p->ops->open_private(p, make, e);
 }
 
 int open_private_for_directory(struct saga_store *p, bool make, struct err *e)

@@ -8,7 +8,7 @@
 
 #include "os/clock.h"
 #include "os/wait.h"
-#include "store_kind.h"
+#include "store_ops.h"
 
 #define REQUEST_MS      10000
 #define ORPHAN_CHECK_MS 200
@@ -157,7 +157,7 @@ static int open_local_locks(struct saga_store *p, bool make, struct err *e)
 	return 0;
 }
 
-const struct store_kind store_on_server = {
+const struct saga_store_ops store_on_server = {
     .open_lock = open_lease,
     .inspect_lock = inspect_lease,
     .await_lock = await_lease,

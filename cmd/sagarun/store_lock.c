@@ -12,7 +12,7 @@
 #include "os/wait.h"
 #include "sagarun.h"
 #include "sagarun/run/attempt.h"
-#include "store_kind.h"
+#include "store_ops.h"
 #include "tool/store/store_timeout.h"
 
 #define SHORT_WAIT_MS 60000 /* This is well below the time limit in tool/store/store_timeout.h. */
@@ -77,7 +77,7 @@ static void release_job_byte(struct saga_store *p, uint64_t seq)
 	file_unlock(p->claims, (off_t)seq);
 }
 
-const struct store_kind store_in_directory = {
+const struct saga_store_ops store_in_directory = {
     .open_lock = open_file_lock,
     .inspect_lock = inspect_file_lock,
     .await_lock = await_file_lock,
@@ -97,7 +97,7 @@ struct saga_lock *open_store_lock(struct saga_store *p, struct lock_options opti
 	struct saga_lock *l = tool_alloc(1, sizeof(*l));
 
 	*l = (struct saga_lock){.store = p, .holder = "{}"};
-	if (p->kind->open_lock(l, options, e) == 0)
+	if (p->ops->open_lock(l, options, e) == 0)
 		return l;
 	free(l);
 	return NULL;
@@ -109,7 +109,7 @@ int try_store_lock(struct saga_lock *l, struct err *e)
 	int n;
 
 	do
-		n = lock_try_acquire(l->lock, wait_deadline_ms(l->store->kind->request_ms), e);
+		n = lock_try_acquire(l->lock, wait_deadline_ms(l->store->ops->request_ms), e);
 	while (n < 0 && saga_store_wait_for_server(l->store, e));
 	l->is_held = n > 0;
 	return n;
@@ -132,13 +132,12 @@ struct saga_lock *saga_store_share_lock(struct saga_store *p, const char *name, 
 int saga_store_list_holders(struct saga_store *p, const char *name, struct buf *ret, struct err *e)
 {
 	char full_name[LOCK_NAME_MAX + 1];
-	struct lock *l =
-	    p->kind->inspect_lock(p, (struct lock_options){.name = name}, full_name, e);
+	struct lock *l = p->ops->inspect_lock(p, (struct lock_options){.name = name}, full_name, e);
 	int n;
 
 	if (l == NULL)
 		return e->code == ENOENT ? 0 : -1;
-	n = lock_holders(l, ret, wait_deadline_ms(p->kind->request_ms), e);
+	n = lock_holders(l, ret, wait_deadline_ms(p->ops->request_ms), e);
 	lock_close(l);
 	return n;
 }
@@ -150,20 +149,20 @@ uint64_t saga_store_lock_token(const struct saga_lock *l)
 
 int saga_store_remove_lock(struct saga_lock *l, struct err *e)
 {
-	return l->store->kind->remove_lock != NULL ? l->store->kind->remove_lock(l->lock, e) : 0;
+	return l->store->ops->remove_lock != NULL ? l->store->ops->remove_lock(l->lock, e) : 0;
 }
 
 void saga_store_close_lock(struct saga_lock *l)
 {
 	if (l != NULL)
-		l->store->kind->close_lock(l);
+		l->store->ops->close_lock(l);
 	free(l);
 }
 
 static void fence_commits(struct saga_lock *l)
 {
-	if (l->store->kind->fence != NULL)
-		l->store->kind->fence(l);
+	if (l->store->ops->fence != NULL)
+		l->store->ops->fence(l);
 }
 
 bool saga_store_has_lost_leases(const struct saga_store *p)
@@ -174,7 +173,7 @@ bool saga_store_has_lost_leases(const struct saga_store *p)
 int saga_store_share_leases(struct saga_store *p, struct lock_keeper *ret, struct err *e)
 {
 	*ret = (struct lock_keeper){.fd = -1};
-	return p->kind->share_leases != NULL ? p->kind->share_leases(p->log, ret, e) : 0;
+	return p->ops->share_leases != NULL ? p->ops->share_leases(p->log, ret, e) : 0;
 }
 
 bool saga_store_use_leases(struct saga_store *p, const struct lock_keeper *keeper, int stop_fd)
@@ -204,7 +203,7 @@ static int try_saga_lock(struct saga_store *p, const char *id, int64_t wait_ms, 
 	l = open_store_lock(p, (struct lock_options){.name = name, .no_token = no_token}, e);
 	n = l == NULL ? -1 : try_store_lock(l, e);
 	if (n == 0)
-		n = p->kind->await_lock(l, wait_ms, e);
+		n = p->ops->await_lock(l, wait_ms, e);
 	if (n > 0 && journal_sync_store(p->log, e) < 0)
 		n = -1;
 	store_timeout_stop();
@@ -255,15 +254,15 @@ int lock_saga_for_removal(struct saga_store *p, const char *id, struct saga_lock
 
 int saga_store_claim_job(struct saga_store *p, uint64_t seq, enum claim_mode mode, struct err *e)
 {
-	return p->kind->claim_job(p, seq, mode, e);
+	return p->ops->claim_job(p, seq, mode, e);
 }
 
 void saga_store_release_job(struct saga_store *p, uint64_t seq)
 {
-	p->kind->release_job(p, seq);
+	p->ops->release_job(p, seq);
 }
 
 bool saga_store_has_costly_claims(const struct saga_store *p)
 {
-	return p->kind->has_costly_claims;
+	return p->ops->has_costly_claims;
 }

@@ -27,6 +27,7 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -240,6 +241,9 @@ static void take_client(const struct proxy_link *l)
 		die(l->name, "too many connections");
 	*c = (struct conn){.link = l, .fd = {fd, -1}};
 	c->fd[1] = rule_of(c, UP)->mode == CUT ? -1 : dial(l->target);
+	/* Nagle's algorithm would hold back the second of two small messages for 40 ms. */
+	for (int end = 0; end < 2; end++)
+		(void)setsockopt(c->fd[end], IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
 	if (c->fd[1] < 0)
 		reset(c);
 	else

@@ -98,6 +98,11 @@ int input_signal_fd(void)
 
 static bool warned;
 
+void note_reported_wait(void)
+{
+	warned = true;
+}
+
 /*
  * Checks at most once per STALL_WARNING_MS, because finding the other process takes milliseconds.
  */

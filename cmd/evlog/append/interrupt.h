@@ -30,5 +30,7 @@ _Noreturn void exit_after_interrupted_wait(const struct err *e);
  * their own stop callback, and pass how long they have waited.
  */
 void warn_of_stopped_writer(struct evlog *s, int64_t waited_ms);
+/* Suppresses that warning, because the cause of the wait has already been reported. */
+void note_reported_wait(void);
 
 #endif

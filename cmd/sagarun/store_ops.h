@@ -1,6 +1,6 @@
-/* store_kind: the operations of store.h that differ between a directory and a server. */
-#ifndef SHOAL_CMD_SAGARUN_STORE_KIND_H
-#define SHOAL_CMD_SAGARUN_STORE_KIND_H
+/* store_ops: the operations of store.h that differ between a directory and a server. */
+#ifndef SHOAL_CMD_SAGARUN_STORE_OPS_H
+#define SHOAL_CMD_SAGARUN_STORE_OPS_H
 
 #include "os/proc/proc_life.h"
 #include "store.h"
@@ -13,7 +13,7 @@ struct saga_lock {
 	char holder[PROC_LIFE_MAX + 20];
 };
 
-struct store_kind {
+struct saga_store_ops {
 	/* Sets l->name and l->lock, for options.name. */
 	int (*open_lock)(struct saga_lock *l, struct lock_options options, struct err *e);
 	/* Opens a lock only to list its holders. */
@@ -39,7 +39,7 @@ struct store_kind {
 	bool has_costly_claims;
 };
 
-extern const struct store_kind store_in_directory, store_on_server;
+extern const struct saga_store_ops store_in_directory, store_on_server;
 
 /* ---- store_lock.c */
 
