@@ -161,7 +161,9 @@ int resume_many_sagas(const char *store_url, bool only_due, bool trusts)
 	if (sig_open(&sig, stops, &e) < 0 || tool_sibling_path("sagarun", &self, &e) < 0)
 		tool_fail(&e);
 	saga_store_sync(&store);
-	/* Each saga is read only when its turn comes, because the sagas before it may run for long. */
+	/*
+	 * Each saga is read only when its turn comes, because the sagas before it may run for long.
+	 */
 	list_saga_ids(&store, false, &ids);
 	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
 		int status = TOOL_OK;

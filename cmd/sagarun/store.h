@@ -66,8 +66,8 @@ void fail_unless_stopping(const struct evlog *log, const struct err *e);
 void saga_store_set_outage_stop(struct saga_store *p, evlog_stop_fn *stop, void *arg);
 
 /*
- * Makes the store usable after detached_fork(), because a handle belongs to one process.  Requests to
- * a server are then retried without a time limit.
+ * Makes the store usable after detached_fork(), because a handle belongs to one process.  Requests
+ * to a server are then retried without a time limit.
  */
 void saga_store_reopen(struct saga_store *p);
 
@@ -124,8 +124,8 @@ struct saga_lock *lock_saga(struct saga_store *p, const char *id, int64_t wait_m
 struct saga_lock *lock_script_saga(struct saga_store *p, const char *id);
 
 /*
- * Like lock_saga(), but does not wait, has no token, and can be held for many sagas at once.  Returns
- * 1 and sets *ret, or 0 if another sagarun holds the lock, or -1 on error.
+ * Like lock_saga(), but does not wait, has no token, and can be held for many sagas at once.
+ * Returns 1 and sets *ret, or 0 if another sagarun holds the lock, or -1 on error.
  */
 int lock_saga_for_removal(struct saga_store *p, const char *id, struct saga_lock **ret,
                           struct err *e);
@@ -163,8 +163,9 @@ enum claim_mode {
 
 /*
  * Claims the job whose SagaSubmitted has this sequence.  Returns 1, or 0 if another runner has it,
- * or -1 on error.  The claim ends with saga_store_release_job(), or when this process dies.  It takes the place of
- * lock_saga(), which creates and syncs a file and would cost more than a short job.
+ * or -1 on error.  The claim ends with saga_store_release_job(), or when this process dies.  It
+ * takes the place of lock_saga(), which creates and syncs a file and would cost more than a short
+ * job.
  */
 int saga_store_claim_job(struct saga_store *p, uint64_t seq, enum claim_mode mode, struct err *e);
 void saga_store_release_job(struct saga_store *p, uint64_t seq);

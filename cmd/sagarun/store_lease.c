@@ -1,6 +1,7 @@
 /*
- * store_lease: the locks and claims of a store on a server.  They are leases (evlog/store/remote.h),
- * which last as long as their process or any of its supervisors and watchdogs lives.
+ * store_lease: the locks and claims of a store on a server.  They are leases
+ * (evlog/store/remote.h), which last as long as their process or any of its supervisors and
+ * watchdogs lives.
  */
 #include <stdio.h>
 #include <string.h>

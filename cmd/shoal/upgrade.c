@@ -52,8 +52,9 @@ struct upgrade {
 };
 
 /*
- * Lists the parts of the URL's schema, or of all schemas if the URL has no ?store=.  The query reads
- * only the catalog, so it needs no grant.  The caller frees *ret and *ret_pg, also after an error.
+ * Lists the parts of the URL's schema, or of all schemas if the URL has no ?store=.  The query
+ * reads only the catalog, so it needs no grant.  The caller frees *ret and *ret_pg, also after an
+ * error.
  */
 static int list_schema_parts(const char *text, struct pg **ret_pg, struct pg_query *ret,
                              struct err *e)

@@ -73,7 +73,8 @@ int fd_message_send_bytes(int socket, struct span bytes)
 		if (len > 0)
 			memcpy(packet + 1, span_take(&bytes, len).p, len);
 		packet[0] = (char)(bytes.len > 0);
-		if (fd_message_send(socket, &(struct fd_message){.data = packet, .len = 1 + len}) < 0)
+		if (fd_message_send(socket, &(struct fd_message){.data = packet, .len = 1 + len}) <
+		    0)
 			return -1;
 	} while (bytes.len > 0);
 	return 0;

@@ -93,6 +93,7 @@ first_version() { evlog read "$1" -n 1 -o tsv | cut -f 3; }
 
 @test "the index of a directory shrinks with the removed jobs" {
 	on_postgres && skip 'by design: PostgreSQL maintains its own indexes'
+	# shellcheck disable=SC1091 # That file is checked separately.
 	source "$BATS_TEST_DIRNAME/../sagarun/lib/history.bash"
 	import_jobs mail 5000
 	sagarun gc --older 0s

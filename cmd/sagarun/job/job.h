@@ -77,7 +77,9 @@ void job_feed_open(struct job_feed *f, struct evlog *store, uint64_t position);
 bool job_feed_next(struct job_feed *f, uint64_t last, struct job_event *ret);
 void job_feed_close(struct job_feed *f);
 
-/* Makes new events visible to poll(2).  If the store has no alarm, a helper process waits for them. */
+/*
+ * Makes new events visible to poll(2).  If the store has no alarm, a helper process waits for them.
+ */
 struct log_watch {
 	struct evlog_alarm
 	    alarm;      /* After log_watch_arm(), it reports that the log may have grown. */

@@ -416,14 +416,20 @@ static struct worker_slot *find_slot_for_loan(struct work_loop *l)
 	return NULL;
 }
 
-/* Sets l->submission, which saves a runner from reading a journal that probably has no other record. */
+/*
+ * Sets l->submission, which saves a runner from reading a journal that probably has no other
+ * record.
+ */
 static void load_submission(struct work_loop *l, const struct queue_job *job)
 {
 	struct err ignored;
 	struct frame f;
 
 	buf_clear(&l->submission);
-	/* A traced runner records a span before its first commit, so it has to hold the claim by then. */
+	/*
+	 * A traced runner records a span before its first commit, so it has to hold the claim by
+	 * then.
+	 */
 	if (l->expects_queued_job && !job->may_have_begun && tool_env("SHOAL_TRACE") == NULL &&
 	    evlog_get(l->worker->store.log, job->seq, &f, &ignored) > 0 &&
 	    f.len <= SUBMISSION_MAX && span_is(saga_id_of_stream(f.stream), span_str(job->id)))
@@ -625,7 +631,9 @@ static int64_t find_loop_deadline(const struct work_loop *l)
 	         due_ns != INT64_MAX)
 		deadline_ns =
 		    clock_mono_ns() + (left_ns < CLOCK_CHECK_NS ? left_ns : CLOCK_CHECK_NS);
-	/* A server's notifications are read even while they do not matter, or they would pile up. */
+	/*
+	 * A server's notifications are read even while they do not matter, or they would pile up.
+	 */
 	if (l->watch.has_alarm)
 		deadline_ns =
 		    lock_min_ns(deadline_ns, l->watches_log ? l->watch.alarm.deadline_ns

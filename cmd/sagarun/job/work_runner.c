@@ -372,7 +372,9 @@ static struct runner_reply run_ordered_job(struct slot_process *r, const struct 
 	struct err e;
 	int claimed;
 
-	/* A supervisor may have to open the store by its path.  The worker reports that it is gone. */
+	/*
+	 * A supervisor may have to open the store by its path.  The worker reports that it is gone.
+	 */
 	if (!saga_store_is_in_place(store))
 		tool_exit(TOOL_CONFIG);
 	claimed = saga_store_claim_job(store, order->seq, order->claim, &e);
@@ -404,8 +406,8 @@ static struct runner_reply run_ordered_job(struct slot_process *r, const struct 
 /* ---- The process. */
 
 /*
- * Called by the store while a request waits for the server.  Returns true to abandon it.  A stopping
- * worker closes the socket for writing, and still waits for a job while its lease lasts.
+ * Called by the store while a request waits for the server.  Returns true to abandon it.  A
+ * stopping worker closes the socket for writing, and still waits for a job while its lease lasts.
  */
 static bool should_abandon_request(void *arg, int64_t waited_ms)
 {

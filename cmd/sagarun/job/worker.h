@@ -129,7 +129,7 @@ enum runner_problem {
 enum runner_news {
 	RUNNER_HAS_FINISHED, /* The runner has finished its order, and waits for the next. */
 	RUNNER_IS_READY,     /* It waits for its first order, or has reconnected. */
-	RUNNER_IS_OFFLINE /* It cannot connect because of `error`, and has left its order, if any. */
+	RUNNER_IS_OFFLINE    /* It has failed to connect with `error`, and left its order. */
 };
 
 struct runner_reply {

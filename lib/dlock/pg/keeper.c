@@ -99,7 +99,8 @@ static void read_owner_message(struct keeper *k, struct kept_owner *o)
 
 /*
  * Waits until boot_ns or for messages.  Returns false when all descriptors of the owners have been
- * closed, or on error.  Exiting after an error stops the holders, and leaves their leases to expire.
+ * closed, or on error.  Exiting after an error stops the holders, and leaves their leases to
+ * expire.
  */
 static bool wait_while_in_use(struct keeper *k, int64_t boot_ns)
 {
@@ -124,7 +125,9 @@ static bool wait_while_in_use(struct keeper *k, int64_t boot_ns)
 	return k->owners.len > 0;
 }
 
-/* All statements run in one transaction.  The last statement counts the leases that have expired. */
+/*
+ * All statements run in one transaction.  The last statement counts the leases that have expired.
+ */
 static void put_renewal(struct buf *to, const struct keeper *k)
 {
 	buf_add_str(to, "set transaction isolation level read committed;");
@@ -176,7 +179,9 @@ static void stop_lease_holders(struct keeper *k)
 		;
 }
 
-/* Lets the new owners begin if the server is available.  Returns true if any owner needs renewals. */
+/*
+ * Lets the new owners begin if the server is available.  Returns true if any owner needs renewals.
+ */
 static bool admit_owners(struct keeper *k)
 {
 	bool needs_renewals = false;
@@ -191,7 +196,8 @@ static bool admit_owners(struct keeper *k)
 
 static void keep_leases(struct keeper *k)
 {
-	while (wait_while_in_use(k, admit_owners(k) ? lease_next_action_ns(&k->lease) : INT64_MAX)) {
+	while (
+	    wait_while_in_use(k, admit_owners(k) ? lease_next_action_ns(&k->lease) : INT64_MAX)) {
 		const enum lease_action due =
 		    admit_owners(k) ? lease_due_action(&k->lease, clock_boot_ns()) : LEASE_HOLD;
 

@@ -38,8 +38,8 @@ int lock_keeper_start(struct lock_keeper *k, const struct url *url, int64_t ttl_
 int lock_keeper_add_owner(const struct lock_keeper *k, struct lock_keeper *ret, struct err *e);
 
 /*
- * Waits until the keeper of an added owner has reached the server.  Returns false if it has given up,
- * or if stop_fd becomes readable first.
+ * Waits until the keeper of an added owner has reached the server.  Returns false if it has given
+ * up, or if stop_fd becomes readable first.
  */
 bool lock_keeper_await_server(const struct lock_keeper *k, int stop_fd);
 

@@ -42,7 +42,7 @@ enum {
 };
 enum { PUT_DURABLE, PUT_FIRST, PUT_TIME, PUT_BASES, PUT_LISTENERS, PUT_FENCED };
 
-/* What a commit does with the lease of its fence; see put_stream() in pg_write.sql. */
+/* The action of a commit on the lease of its fence; see put_stream() in pg_write.sql. */
 enum lease_step { STEP_NONE, STEP_CHECK, STEP_ACQUIRE, STEP_RELEASE };
 
 /* The reply of put() or put_stream().  `first` is -1 if the events were not written. */

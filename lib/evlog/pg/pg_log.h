@@ -15,10 +15,10 @@
 #include "evlog/store/store_impl.h"
 #include "net/pg/pg.h"
 
-#define PG_LOG_TOPIC "log" /* The text of the notification after a commit. */
+#define PG_LOG_TOPIC     "log" /* The text of the notification after a commit. */
 /* A writer notifies at most once in this time, so a follower polls for as long afterwards. */
 #define PG_NOTIFY_GAP_MS 20
-#define PG_PAGE_ROWS 1024
+#define PG_PAGE_ROWS     1024
 
 /* The columns of a frame, in the table `log` and in the view `frames`. */
 #define PG_FRAME "seq, time_us, version, is_deletion, stream, type, id, attrs, data"
@@ -47,8 +47,8 @@ struct pg_log {
 	evlog_tick_fn *tick;
 	void *tick_arg;
 	bool has_put_stream; /* The schema has that procedure, and the role may use it. */
-	bool has_warned; /* The current outage has been reported. */
-	bool is_away;    /* The last poll of evlog_wait() has failed. */
+	bool has_warned;     /* The current outage has been reported. */
+	bool is_away;        /* The last poll of evlog_wait() has failed. */
 
 	uint64_t durable, written;
 	/* The newest event of RETAIN_STREAM up to the sequence rules_seen, or 0. */
@@ -80,7 +80,7 @@ struct pg_log {
 	struct lock_keeper keeper;
 	pid_t keeper_parent;
 	int64_t lease_ttl_ns;
-	size_t open_leases; /* Number of leases that are open or could not be released. */
+	size_t open_leases;       /* Number of leases that are open or could not be released. */
 	struct evlog_fence fence; /* Its lock is NULL if there is no fence. */
 	enum evlog_fence_use fence_use;
 };

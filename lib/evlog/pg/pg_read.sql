@@ -14,8 +14,8 @@ end $$;
 
 -- Returns the last deletion of a stream, if there is one, and then events after it.  The events up
 -- to the sequence `hidden` are left out, except for the version `kept`.
-create or replace function @s.read_stream(name text, first bigint, last bigint, at_most bigint, hidden bigint,
-                               kept bigint, max_rows bigint)
+create or replace function @s.read_stream(name text, first bigint, last bigint, at_most bigint,
+  hidden bigint, kept bigint, max_rows bigint)
 returns setof @s.frames language plpgsql stable
 set enable_seqscan = off set enable_bitmapscan = off set jit = off
 set plan_cache_mode = force_generic_plan as $$
@@ -56,7 +56,8 @@ revoke execute on function @s.log_end, @s.read_stream, @s.heads from public;
 -- Returns the streams that have hidden events, each with its oldest and first visible version.  An
 -- event is hidden by a later deletion, by a version below `belows`, or by a sequence up to `olds`.
 -- The version in `lasts` is always visible.
-create or replace function @s.hidden_prefixes(streams text[], lasts bigint[], belows bigint[], olds bigint[])
+create or replace function @s.hidden_prefixes(streams text[], lasts bigint[], belows bigint[],
+  olds bigint[])
 returns table (n bigint, oldest bigint, visible bigint, follows_deletion boolean)
 language sql stable set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
   select h.n, o.version, v.version, coalesce(d.version = v.version - 1, false)

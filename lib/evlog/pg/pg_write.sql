@@ -158,8 +158,8 @@ begin
   end;
 end $$;
 
--- ---- The usual commit, which adds events to a single stream.  Each statement, parameter and setting
--- of a routine has a noticeable cost, so these routines have as few as possible.
+-- ---- The usual commit, which adds events to a single stream.  Each statement, parameter and
+-- setting of a routine has a noticeable cost, so these routines have as few as possible.
 
 -- Like write(), but checks at most the first id.  Returns the sequence, time and version of the
 -- first event, or null if write() has to decide.  `known` is 0 or a version that the stream has
@@ -216,9 +216,11 @@ begin
   end if;
   if lease[1] <> 'release' then
     if not (case when lease[1] = 'check' then @s.holds_lock(lease[2], lease[3])
-        else @s.claim_lease(lease[2], lease[3], lease[4]::bigint, lease[5]::bigint, lease[6]) end) then
+        else @s.claim_lease(lease[2], lease[3], lease[4]::bigint, lease[5]::bigint, lease[6]) end)
+    then
       -- A request that is sent again may have been carried out while the lease lasted.
-      if not exists (select from @s.log where id = ids[1] and stream = name and commit_id = request) then
+      if not exists (
+          select from @s.log where id = ids[1] and stream = name and commit_id = request) then
         result := '{-1, -1, -1, -1, 0, 1}';
         return;
       end if;
@@ -251,8 +253,8 @@ begin
   end;
 end $$;
 
--- Like lock_acquire() for an exclusive lock without a token.  The commit need not be durable, because
--- the flush of the events covers it.
+-- Like lock_acquire() for an exclusive lock without a token.  The commit need not be durable,
+-- because the flush of the events covers it.
 create or replace function @s.claim_lease(lock_name text, lock_owner text, lock_request bigint,
                                           ttl_ms bigint, description text) returns boolean
 language plpgsql set enable_seqscan = off as $$
@@ -273,15 +275,16 @@ begin
   if found then
     return true;
   end if;
-  call @s.lock_acquire(lock_name, lock_owner, lock_request, 'x', 0, false, false, ttl_ms, description,
-                       granted, blocked_ms, ahead, is_watched, next_owner);
+  call @s.lock_acquire(lock_name, lock_owner, lock_request, 'x', 0, false, false, ttl_ms,
+                       description, granted, blocked_ms, ahead, is_watched, next_owner);
   return granted is not null;
 end $$;
 
 create or replace function @s.drop_lease(lock_name text, lock_owner text, lock_request bigint)
 returns void language plpgsql set enable_seqscan = off as $$
 begin
-  delete from @s.lock_holds where name = lock_name and owner = lock_owner and request <= lock_request;
+  delete from @s.lock_holds
+    where name = lock_name and owner = lock_owner and request <= lock_request;
 end $$;
 
 revoke execute on function @s.write, @s.write_stream, @s.mark from public;

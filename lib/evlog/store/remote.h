@@ -76,7 +76,7 @@ int evlog_lease_fd(const struct evlog *s);
  */
 bool evlog_drop_lost_leases(struct evlog *s);
 
-/* What a commit has to do with the lease of evlog_set_fence(). */
+/* The relation of a commit to the lease of evlog_set_fence(). */
 enum evlog_fence_use {
 	EVLOG_FENCE_CHECK,  /* The commit fails with EVLOG_LEASE_LOST unless the lease is held. */
 	EVLOG_FENCE_IGNORE, /* The commit is right even after the lease has ended. */
@@ -93,8 +93,8 @@ void evlog_use_fence(struct evlog *s, enum evlog_fence_use use);
 void evlog_set_lease_ttl(struct evlog *s, int64_t ttl_ns);
 
 /*
- * Opens a lock.  Once acquired, it is renewed by a keeper (dlock/pg/keeper.h), which starts with the
- * first call.  The caller sets the options name, shared, no_token and holder, and ends with
+ * Opens a lock.  Once acquired, it is renewed by a keeper (dlock/pg/keeper.h), which starts with
+ * the first call.  The caller sets the options name, shared, no_token and holder, and ends with
  * evlog_close_lease().  The name must begin with a comma.
  */
 struct lock *evlog_open_lease(struct evlog *s, struct lock_options options, struct err *e);

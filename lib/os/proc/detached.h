@@ -33,8 +33,8 @@ struct detached {
 int detached_fork(struct detached *t, const struct detached_spec *spec, struct err *e);
 
 /*
- * Like detached_fork(), with a socket pair for packets.  The child finds its end in *theirs.  Returns
- * our end, or -1 on error.
+ * Like detached_fork(), with a socket pair for packets.  The child finds its end in *theirs.
+ * Returns our end, or -1 on error.
  */
 #define DETACHED_KEEP_MAX 8 /* The limit on spec.keep_count. */
 int detached_fork_with_socket(struct detached *t, struct detached_spec spec, int *theirs,

@@ -95,9 +95,9 @@ struct proc_spec {
 	/* A 0-terminated list of more descriptors for the watchdog to keep open, or NULL. */
 	const int *watchdog_more_fds;
 	/*
-	 * The socket of a keeper of leases (dlock/pg/keeper.h), above 2 and close-on-exec, or 0.  The
-	 * watchdog keeps it open, sends the stop signal when it reports POLLRDHUP, and sends KILL
-	 * when it reports POLLHUP.  If the lease is already lost, the start fails with
+	 * The socket of a keeper of leases (dlock/pg/keeper.h), above 2 and close-on-exec, or 0.
+	 * The watchdog keeps it open, sends the stop signal when it reports POLLRDHUP, and sends
+	 * KILL when it reports POLLHUP.  If the lease is already lost, the start fails with
 	 * PROC_LEASE_LOST.
 	 */
 	int lease_fd;

@@ -61,8 +61,8 @@ struct queue_job {
 	unsigned crashes; /* For the caller: how many runners in a row have died with this job. */
 	unsigned lost_claims; /* For the caller: how often in a row another runner has had it. */
 	uint32_t released_by; /* The gate that has made the job ready, or 0. */
-	bool
-	    may_have_begun; /* For the caller: the job has further records, or was passed to a runner. */
+	/* For the caller: the job has further records, or was passed to a runner. */
+	bool may_have_begun;
 	/* private: */
 	struct queue_gate *gate; /* The gate at which the job waits, or NULL. */
 	struct heap_node gate_node;

@@ -58,8 +58,8 @@ struct saga_journal {        /* Callers may read the members. */
 	uint16_t *output_order;
 	size_t output_count;
 	unsigned outputs_replaced;
-	uint32_t first, next; /* Versions of the first record, and of the next record. */
-	uint64_t last_seq; /* Sequence of the last record that was applied. */
+	uint32_t first, next;  /* Versions of the first record, and of the next record. */
+	uint64_t last_seq;     /* Sequence of the last record that was applied. */
 	uint32_t last_version; /* Version of that record. */
 	struct journal_job job;
 	/* The name of the worker for which this process writes records, or NULL. */
@@ -171,11 +171,12 @@ int journal_begin(struct saga_journal *j, const struct saga_record *begun, struc
 
 /* Like journal_append(), for records that begin a job and belong to the definition `def`. */
 int journal_append_with(struct saga_journal *j, const struct saga_def *def,
-                      const struct saga_record *records, size_t count, struct err *e);
+                        const struct saga_record *records, size_t count, struct err *e);
 
 /*
  * Records the end of an attempt, regardless of what others have written meanwhile.  Does nothing if
- * the end of this attempt is already recorded.  Fails if the records that were read no longer exist.
+ * the end of this attempt is already recorded.  Fails if the records that were read no longer
+ * exist.
  */
 int journal_end_attempt(struct saga_journal *j, const struct saga_record *r, struct err *e);
 

@@ -1,4 +1,6 @@
-/* journal_transcript: copies events between the processes of a worker, which run the same program. */
+/*
+ * journal_transcript: copies events between the processes of a worker, which run the same program.
+ */
 #include <errno.h>
 #include <string.h>
 

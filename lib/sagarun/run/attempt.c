@@ -71,7 +71,7 @@ static int start_supervisor(struct attempt *a, struct supervisor *w, struct err 
 	w->lock_fd = keep[0];
 	w->context_fd = keep[1];
 	r = w->place->pool != NULL ? supervisor_pool_start(w->place->pool, w, &a->supervisor, e)
-	                            : detached_fork(&a->supervisor.process, &spec, e);
+	                           : detached_fork(&a->supervisor.process, &spec, e);
 	file_close(&io_os, w->context_fd);
 	return r;
 }

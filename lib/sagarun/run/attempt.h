@@ -77,7 +77,7 @@ struct attempt {
 	uint64_t seq;                         /* Sequence of the record that started the attempt. */
 	struct supervisor_process supervisor; /* Its pid is 0 unless this runner has started it. */
 	bool is_start_durable; /* The supervisor knows that this record is durable. */
-	bool is_stopped;                      /* attempt_stop() has been called. */
+	bool is_stopped;       /* attempt_stop() has been called. */
 	/* Waits for the lock of another runner's supervisor, or of a watchdog. */
 	struct file_wait wait;
 	bool ours; /* This runner has started the attempt. */

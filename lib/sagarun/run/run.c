@@ -331,8 +331,8 @@ static int append_outcome(struct saga_loop *r, struct saga_record *records, stru
 }
 
 /*
- * Records the outcome that the supervisor of attempt i sends, and starts the next attempts.  Returns
- * 1 on success, 0 if the supervisor has exited without an outcome, or -1 on error.
+ * Records the outcome that the supervisor of attempt i sends, and starts the next attempts.
+ * Returns 1 on success, 0 if the supervisor has exited without an outcome, or -1 on error.
  */
 static int record_sent_outcome(struct saga_loop *r, size_t i, struct err *e)
 {

@@ -478,7 +478,8 @@ static void detach_after_lease(void *arg)
 
 	if (w->lease_fd == 0 || !proc_is_lease_lost(w->lease_fd))
 		return;
-	report_unrecorded_outcome(w, "the server is unavailable; it is recorded when the server returns");
+	report_unrecorded_outcome(
+	    w, "the server is unavailable; it is recorded when the server returns");
 	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
 		(void)detached_drop_stream(fd);
 	close(w->lease_fd);

@@ -19,8 +19,8 @@ struct supervisor {
 	/* An error that prevents the command from starting, or code 0 if context_fd is ready. */
 	struct err setup_error;
 	int lock_fd, context_fd;
-	int lease_fd; /* The runner's lease on a server, or 0. */
-	int socket; /* The socket to the runner of a pool, or 0. */
+	int lease_fd;          /* The runner's lease on a server, or 0. */
+	int socket;            /* The socket to the runner of a pool, or 0. */
 	bool is_start_durable; /* The start record is known to be durable. */
 	/* Where the command's watchdog stays afterwards, or NULL to let it exit. */
 	struct proc_spare_watchdog *watchdog;

@@ -10,7 +10,10 @@
 #include "os/wait.h"
 #include "sagarun/run/supervisor.h"
 
-/* The message that starts a further attempt.  It has the descriptors below, and a transcript follows. */
+/*
+ * The message that starts a further attempt.  It has the descriptors below, and a transcript
+ * follows.
+ */
 struct supervisor_order {
 	char id[SAGA_ID_MAX + 1];
 	char trace[TRACE_TEXT_LEN + 1];
@@ -56,7 +59,8 @@ static bool deliver_outcome(struct supervisor *w, bool can_continue)
 
 	buf_add_char(&text, (char)can_continue);
 	saga_record_encode(&text, &w->end, w->place->journal->def);
-	is_confirmed = !text.failed && (w->is_start_durable || supervisor_await_confirmation(w->socket)) &&
+	is_confirmed = !text.failed &&
+	               (w->is_start_durable || supervisor_await_confirmation(w->socket)) &&
 	               fd_message_send_bytes(w->socket, buf_span(&text)) == 0 &&
 	               supervisor_await_confirmation(w->socket);
 	buf_done(&text);
@@ -71,7 +75,8 @@ static bool run_pooled_attempt(struct supervisor *w)
 	if (!supervisor_run_attempt(w))
 		return false;
 	/* Stopping a command makes this process adopt orphans, which it would never reap. */
-	can_continue = suits_kept_supervisor(w) && (w->end.why == SAGA_EXIT || w->end.why == SAGA_DEFERRED);
+	can_continue =
+	    suits_kept_supervisor(w) && (w->end.why == SAGA_EXIT || w->end.why == SAGA_DEFERRED);
 	if (!deliver_outcome(w, can_continue)) {
 		(void)supervisor_write_outcome(w);
 		return false;
@@ -111,15 +116,17 @@ static bool receive_order(struct pooled_supervisor *s)
 	r = update_journal(s, buf_span(&transcript), &e);
 	buf_done(&transcript);
 	if (r < 0) {
-		dprintf(STDERR_FILENO, "sagarun: '%s': cannot start a step: %s\n", s->order.id, e.msg);
+		dprintf(STDERR_FILENO, "sagarun: '%s': cannot start a step: %s\n", s->order.id,
+		        e.msg);
 		return false;
 	}
-	s->attempt = (struct supervisor){.place = &s->place,
-	                                 .used = s->order.used,
-	                                 .lock_fd = m.fds[ORDER_LOCK_FD],
-	                                 .context_fd = m.fds[ORDER_CONTEXT_FD],
-	                                 .lease_fd = m.fd_count > ORDER_LEASE_FD ? m.fds[ORDER_LEASE_FD] : 0,
-	                                 .is_start_durable = s->order.is_start_durable};
+	s->attempt =
+	    (struct supervisor){.place = &s->place,
+	                        .used = s->order.used,
+	                        .lock_fd = m.fds[ORDER_LOCK_FD],
+	                        .context_fd = m.fds[ORDER_CONTEXT_FD],
+	                        .lease_fd = m.fd_count > ORDER_LEASE_FD ? m.fds[ORDER_LEASE_FD] : 0,
+	                        .is_start_durable = s->order.is_start_durable};
 	supervisor_set_step(&s->attempt, s->order.step);
 	return true;
 }
@@ -227,7 +234,8 @@ bool supervisor_pool_receive(struct supervisor_process *p, const struct saga_def
 	struct err ignored;
 
 	if (!fd_message_receive_bytes(p->socket, text) || text->len == 0 ||
-	    saga_record_decode(type, (struct span){text->data + 1, text->len - 1}, def, ret, &ignored) < 0) {
+	    saga_record_decode(type, (struct span){text->data + 1, text->len - 1}, def, ret,
+	                       &ignored) < 0) {
 		proc_standby_wake(&p->standby);
 		return false;
 	}

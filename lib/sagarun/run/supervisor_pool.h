@@ -1,13 +1,15 @@
 /*
- * supervisor_pool: the supervisors of a worker's runner, which need neither the store nor a watchdog.
+ * supervisor_pool: the supervisors of a worker's runner, which need neither the store nor a
+ * watchdog.
  *
- * Such a supervisor sends its outcome to the runner, which writes it together with the next records.
- * The supervisor keeps the attempt's lock until the runner confirms that.  If the runner exits first,
- * the supervisor opens the store and writes the outcome itself.  In turn, the runner stands in for
- * the watchdog of the command (os/proc/proc_standby.h).
+ * Such a supervisor sends its outcome to the runner, which writes it together with the next
+ * records.  The supervisor keeps the attempt's lock until the runner confirms that.  If the runner
+ * exits first, the supervisor opens the store and writes the outcome itself.  In turn, the runner
+ * stands in for the watchdog of the command (os/proc/proc_standby.h).
  *
- * For a short command, a fork costs more than the command itself, so the runner keeps one supervisor
- * for its next attempt.  That supervisor gets the new records of the job as a transcript.
+ * For a short command, a fork costs more than the command itself, so the runner keeps one
+ * supervisor for its next attempt.  That supervisor gets the new records of the job as a
+ * transcript.
  */
 #ifndef SHOAL_SAGARUN_RUN_SUPERVISOR_POOL_H
 #define SHOAL_SAGARUN_RUN_SUPERVISOR_POOL_H
@@ -30,15 +32,17 @@ struct supervisor_process {
 
 struct supervisor_pool {
 	/*
-	 * Called in a kept supervisor after it has applied a transcript.  It must repeat the runner's
-	 * changes of the journal.
+	 * Called in a kept supervisor after it has applied a transcript.  It must repeat the
+	 * runner's changes of the journal.
 	 */
 	void (*bind_job)(void *arg, struct saga_journal *j);
 	void *arg;
 	struct supervisor_process idle; /* Its pid is 0 if no supervisor is idle. */
 };
 
-/* Passes an attempt to the idle supervisor, or else to a new supervisor, which is stored in *ret. */
+/*
+ * Passes an attempt to the idle supervisor, or else to a new supervisor, which is stored in *ret.
+ */
 int supervisor_pool_start(struct supervisor_pool *pool, const struct supervisor *w,
                           struct supervisor_process *ret, struct err *e);
 

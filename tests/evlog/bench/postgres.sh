@@ -19,7 +19,8 @@ set -eu -o pipefail
 [ -z "${QUICK-}" ] || : "${LARGE:=20000}" "${OPEN:=1}"
 : "${LARGE:=10000000}" "${OPEN:=600}"
 : "${COMMITS:=4000}" "${BULK:=200000}" "${JOBS:=500}" "${SAMPLES:=30}" "${RUNS:=3}"
-: "${CASES:=writers bulk shell jobs latency sagas large open}" "${TMPDIR:?is set by scripts/with-build}"
+: "${CASES:=writers bulk shell jobs latency sagas large open}"
+: "${TMPDIR:?is set by scripts/with-build}"
 data='{"total":30,"currency":"EUR","items":[{"sku":"A-17","count":2}],"customer":"c-1234"}'
 graphile=$(realpath "$B")/graphile dbos=$(realpath "$B")/dbos
 export LC_ALL=C
@@ -220,7 +221,8 @@ case_latency() {
 	start_proxy "db=127.0.0.1:$POSTGRES_PORT" 3>/dev/null
 	link delay=1 db up
 	start_both_workers "${POSTGRES_URL/:$POSTGRES_PORT/:$(link_port db)}"
-	compare "those jobs, 1 ms added to each round trip" "$JOBS" jobs sagarun_work graphile_worker
+	compare "those jobs, 1 ms added to each round trip" \
+	    "$JOBS" jobs sagarun_work graphile_worker
 	stop_workers
 }
 
@@ -248,7 +250,8 @@ case_sagas() {
 	DBOS.setConfig({name: "bench", systemDatabaseUrl: process.argv[2], logLevel: "error"});
 	DBOS.launch().then(async () => {
 	    for await (let left of require("readline").createInterface({input: process.stdin})) {
-	        await Promise.all([1, 2, 3, 4].map(async () => { while (left-- > 0) await saga(); }));
+	        const slot = async () => { while (left-- > 0) await saga(); };
+	        await Promise.all([1, 2, 3, 4].map(slot));
 	        console.log("done");
 	    }
 	});

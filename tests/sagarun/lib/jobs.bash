@@ -54,8 +54,8 @@ worker_exits_with() {
 # Prints the process ids of the runners of $worker.
 runners() { pgrep -P "$worker" -x shoal-runner; }
 
-# Succeeds if $worker waits for new events.  With a server it needs no process for that, so its entry
-# in the list of workers counts instead.
+# Succeeds if $worker waits for new events.  With a server it needs no process for that, so its
+# entry in the list of workers counts instead.
 worker_is_ready() {
 	if [[ $SAGARUN_STORE == postgresql:* ]]; then
 		sql -c "select holder from $(postgres_schema).lock_holds" | grep -q ":$worker\""
