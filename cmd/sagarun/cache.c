@@ -1,6 +1,7 @@
 #include "cache.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "base/hash.h"
 #include "evlog/read/read.h"
@@ -58,4 +59,12 @@ bool cache_write(struct saga_store *store, const char *name, struct log_mark mar
 	                                   0600, &e) == 0;
 	buf_done(data);
 	return is_written;
+}
+
+void cache_remove(struct saga_store *store, const char *name)
+{
+	struct err ignored;
+
+	if (saga_store_open_private(store, false, &ignored) == 0)
+		(void)unlinkat(store->private_dir, name, 0);
 }

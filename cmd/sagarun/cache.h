@@ -29,4 +29,6 @@ uint64_t cache_read(struct saga_store *store, const char *name, struct buf *ret)
 bool cache_write(struct saga_store *store, const char *name, struct log_mark mark,
                  struct buf *data);
 
+void cache_remove(struct saga_store *store, const char *name);
+
 #endif

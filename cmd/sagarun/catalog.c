@@ -8,6 +8,7 @@
 #include "base/count.h"
 #include "base/stall.h"
 #include "cache.h"
+#include "evlog/shrink/retain.h"
 #include "gc.h"
 #include "job/failures.h"
 #include "sagarun/journal/journal_impl.h"
@@ -185,9 +186,9 @@ struct saga_journal *catalog_read(struct saga_catalog *c, size_t i)
 
 	if (x == NULL)
 		return NULL;
-	if (!c->has_damage && (i < c->batch_begin || i >= c->batch_end))
+	if (!c->reads_by_id && (i < c->batch_begin || i >= c->batch_end))
 		load_batch(c, i, false);
-	if (!c->has_damage && apply_entry_records(c, x)) {
+	if (!c->reads_by_id && apply_entry_records(c, x)) {
 		c->is_open_failure = x->facts.is_marked_failed && journal_is_job(j) &&
 		                     j->saga->state == SAGA_ROLLED_BACK && !failure_is_cleared(j);
 		return j;
@@ -403,6 +404,18 @@ static void sort_entries(struct saga_catalog *c)
 		qsort(c->entries, c->count, sizeof(struct catalog_entry *), compare_entry_seqs);
 }
 
+/* A scan returns the events that a rule hides from every other reader of a journal. */
+static int note_retention_rule(const struct retain_rule *rule, void *arg, struct err *e)
+{
+	const struct span prefix = span_str(SAGA_STREAM_PREFIX);
+	struct saga_catalog *c = arg;
+
+	(void)e;
+	c->reads_by_id |= span_has_prefix(rule->selector, prefix) ||
+	                  evlog_selector_matches(rule->selector, prefix);
+	return 0;
+}
+
 void catalog_open(struct saga_catalog *c, struct saga_store *store, enum catalog_scope scope)
 {
 	struct log_mark mark;
@@ -410,21 +423,26 @@ void catalog_open(struct saga_catalog *c, struct saga_store *store, enum catalog
 	struct err e;
 
 	*c = (struct saga_catalog){.log = store->log};
-	if (scope == CATALOG_SUMMARY)
+	if (evlog_each_rule(c->log, note_retention_rule, c, &e) < 0)
+		c->reads_by_id = true;
+	if (scope == CATALOG_SUMMARY && !c->reads_by_id)
 		load_summary(c, store);
 	last = evlog_durable(c->log);
 	/* The mark is read first, so that a failover during the scan makes the summary invalid. */
 	mark = log_mark_at(c->log, last);
-	while (!c->has_damage && !scan_new_events(c, last)) {
+	while (!c->reads_by_id && !scan_new_events(c, last)) {
 		const bool has_damage = c->through == 0;
 
 		catalog_close(c);
-		*c = (struct saga_catalog){.log = store->log, .has_damage = has_damage};
+		*c = (struct saga_catalog){.log = store->log, .reads_by_id = has_damage};
+		/* The summary would hide the damage from the next caller. */
+		if (has_damage)
+			cache_remove(store, SUMMARY_FILE);
 	}
-	if (c->has_damage && evlog_each_stream(c->log, last, note_event, c, &e) < 0)
+	if (c->reads_by_id && evlog_each_stream(c->log, last, note_event, c, &e) < 0)
 		tool_fail(&e);
 	sort_entries(c);
-	if (c->has_damage || scope == CATALOG_COMPLETE)
+	if (c->reads_by_id || scope == CATALOG_COMPLETE)
 		return;
 	count_finished_sagas(c);
 	sort_entries(c);

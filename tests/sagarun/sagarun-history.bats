@@ -127,6 +127,23 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_summary
 }
 
+@test "journals that a retention rule has cut are reported, although they were counted" {
+	has_counts 'mail committed 100'
+	evlog retain -s "$SAGARUN_STORE" 'saga-*' --max-count 2
+	fails_with 74 'skipping saga' sagarun list --state stuck
+	fails_with 74 'skipping saga' sagarun list
+}
+
+@test "after a listing has found damage in a counted journal, the summary does not hide it" {
+	local segment
+	has_counts 'mail committed 100'
+	segment=$(grep -rla SagaSubmitted "$SAGARUN_STORE" | head -n 1)
+	printf X | dd of="$segment" bs=1 conv=notrunc status=none \
+	    seek="$(grep -abo SagaSubmitted "$segment" | sed -n '9s/:.*//p')"
+	run -74 sagarun list
+	run -74 sagarun list --state stuck
+}
+
 @test "wait in a job whose children are only counted does not wait for older jobs" {
 	submit older print
 	submit parent outer

@@ -46,7 +46,8 @@ $script$;
 
     -- The roles that can call the main routine also get the new routines.  Readers need the new
     -- read-only routines, even if the owner's default privileges exclude PUBLIC.  The schema may
-    -- also have routines of an application, which the script does not name.
+    -- also have routines of an application, which the script does not name.  Default privileges
+    -- must not give any other role a new routine that has the owner's rights.
     for command in
       with own as (
         select *, oid <> all (old_routines) as is_new from pg_proc
@@ -57,6 +58,11 @@ $script$;
       union all
       select format('grant execute on routine %s to public', oid::regprocedure) from own
         where oid = any (public_routines) or (is_new and provolatile <> 'v' and not prosecdef)
+      union all
+      select format('revoke all on routine %s from %s', oid::regprocedure, grantee::regrole)
+        from own, aclexplode(own.proacl)
+        where is_new and prosecdef and grantee not in (0, main.proowner)
+          and grantee not in (select grantee from aclexplode(main.proacl))
     loop
       execute command;
     end loop;

@@ -133,6 +133,16 @@ shoal_sagarun: log upgraded to revision 2" ]
 	SHOAL_STORE=$(url_of reader) evlog streams | grep item-1
 }
 
+@test "default privileges do not let a role that may only submit jobs write records" {
+	sql -c 'alter default privileges grant execute on routines to app'
+	shoal upgrade "$POSTGRES_URL"
+	[ "$(sql -c "select has_function_privilege(name, 'shoal_sagarun.write_stream'::regproc,
+	    'execute') from unnest('{app,worker}'::text[]) name" | xargs)" = 'f t' ]
+	sql_as app -c "select shoal_sagarun.submit('job', id => 'one')"
+	sagarun work --drain job -- true
+	sagarun wait one
+}
+
 @test "doctor reports a due upgrade only to a terminal, and its status stays 0" {
 	needs script
 	is_due
