@@ -150,8 +150,7 @@ bool saga_store_has_lost_leases(const struct saga_store *p);
  * saga_store_use_leases() after saga_store_reopen().  The descriptor is -1 if there are no leases.
  */
 int saga_store_share_leases(struct saga_store *p, struct lock_keeper *ret, struct err *e);
-/* Waits until the leases can be renewed.  Returns false if stop_fd is readable or they are lost. */
-bool saga_store_use_leases(struct saga_store *p, const struct lock_keeper *keeper, int stop_fd);
+void saga_store_use_leases(struct saga_store *p, const struct lock_keeper *keeper);
 
 enum claim_mode {
 	CLAIM_NOW,

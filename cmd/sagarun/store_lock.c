@@ -176,12 +176,10 @@ int saga_store_share_leases(struct saga_store *p, struct lock_keeper *ret, struc
 	return p->ops->share_leases != NULL ? p->ops->share_leases(p->log, ret, e) : 0;
 }
 
-bool saga_store_use_leases(struct saga_store *p, const struct lock_keeper *keeper, int stop_fd)
+void saga_store_use_leases(struct saga_store *p, const struct lock_keeper *keeper)
 {
-	if (keeper->fd < 0)
-		return true;
-	evlog_set_keeper(p->log, keeper);
-	return lock_keeper_await_server(keeper, stop_fd);
+	if (keeper->fd >= 0)
+		evlog_set_keeper(p->log, keeper);
 }
 
 /* ---- Sagas. */

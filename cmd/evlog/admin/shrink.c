@@ -9,7 +9,7 @@
 #include "base/json/json_out.h"
 #include "evlog.h"
 #include "evlog/cursor/cursor.h"
-#include "evlog/projection/modelref.h"
+#include "evlog/cursor/modelref.h"
 #include "evlog/shrink/retain.h"
 #include "evlog/shrink/shrink.h"
 #include "handle/handled.h"

@@ -13,7 +13,7 @@
 #include "base/json/json_out.h"
 #include "consume/retry_delay.h"
 #include "evlog.h"
-#include "evlog/projection/modelref.h"
+#include "evlog/cursor/modelref.h"
 #include "evlog/projection/row.h"
 #include "evlog/projection/rowdir.h"
 #include "helper.h"

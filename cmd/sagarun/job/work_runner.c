@@ -364,6 +364,14 @@ static struct runner_reply describe_lost_claim(const struct slot_process *r)
 	    .has_lost_claim = true};
 }
 
+static bool has_worker_exited(const struct slot_process *r)
+{
+	struct pollfd fd = {.fd = r->fd};
+	struct err ignored;
+
+	return wait_ready(&fd, 1, 0, &ignored) > 0;
+}
+
 static struct runner_reply run_ordered_job(struct slot_process *r, const struct runner_order *order)
 {
 	struct saga_store *store = r->runner.store;
@@ -382,6 +390,8 @@ static struct runner_reply run_ordered_job(struct slot_process *r, const struct 
 		return describe_lost_claim(r);
 	if (claimed < 0 || journal_init(j, store->log, order->id, &e) < 0)
 		runner_fail(&r->runner, &e);
+	if (order->claim == CLAIM_AFTER_ORPHANS && has_worker_exited(r))
+		tool_exit(TOOL_OK);
 	r->is_claim_pending = order->claim == CLAIM_WITH_COMMIT;
 	reply.seen_seq = r->submission.len > 0 ? 0 : evlog_durable(store->log);
 	j->worker = r->worker->name;
@@ -431,22 +441,37 @@ static void send_runner_reply(const struct slot_process *r, const struct runner_
 		tool_exit(TOOL_OK);
 }
 
+/* The keeper comes first, because no job can run without it.  Returns false after an outage. */
+static bool connect_runner(struct slot_process *r, bool waits, struct err *e)
+{
+	struct evlog *log = r->runner.store->log;
+	const int n = r->keeper.fd < 0 ? 1 : lock_keeper_check_server(&r->keeper, waits, r->fd, e);
+
+	if (n < 0) {
+		supervisor_pool_close(&r->pool);
+		tool_exit(RUNNER_LOST_LEASES);
+	}
+	if (n == 0)
+		return false;
+	if (evlog_connect(log, waits, e) == 0)
+		return true;
+	if (waits || !evlog_error_is_outage(log, e))
+		runner_fail(&r->runner, e);
+	return false;
+}
+
 /*
- * Returns true if the runner has a connection, or gets one at once.  Otherwise it hands back its
- * order, which another slot may be able to run, and returns false when it is connected again.
+ * Returns true if the runner and the keeper are connected.  Otherwise the runner hands back its
+ * order, which another slot may be able to run, and returns false when both are connected again.
  */
 static bool check_runner_connection(struct slot_process *r)
 {
 	struct runner_reply reply = {.news = RUNNER_IS_OFFLINE, .next = LOOK_AGAIN};
-	struct evlog *log = r->runner.store->log;
 
-	if (evlog_connect(log, false, &reply.error) == 0)
+	if (connect_runner(r, false, &reply.error))
 		return true;
-	if (!evlog_error_is_outage(log, &reply.error))
-		runner_fail(&r->runner, &reply.error);
 	send_runner_reply(r, &reply);
-	if (evlog_connect(log, true, &reply.error) < 0)
-		runner_fail(&r->runner, &reply.error);
+	(void)connect_runner(r, true, &reply.error);
 	return false;
 }
 
@@ -486,9 +511,7 @@ static int run_runner_process(void *arg)
 	r->runner.pool = &r->pool;
 	r->runner.worker_fd = r->fd;
 	saga_store_set_outage_stop(&w->store, should_abandon_request, r);
-	/* The keeper connects first, because no job can run without it. */
-	if (!saga_store_use_leases(&w->store, &r->keeper, r->fd))
-		return RUNNER_LOST_LEASES;
+	saga_store_use_leases(&w->store, &r->keeper);
 	(void)check_runner_connection(r);
 	send_runner_reply(r, &ready);
 	while (!r->runner.was_stopped && receive_runner_order(r, &order)) {

@@ -25,10 +25,14 @@ struct keeper_message {
 	char owner[KEEPER_OWNER_LEN + 1];
 };
 
+enum keeper_link { LINK_UNKNOWN, LINK_UP, LINK_DOWN };
+
 struct kept_owner {
 	char name[KEEPER_OWNER_LEN + 1];
 	int socket;
-	bool awaits_server;
+	enum keeper_link reported; /* The state that an added owner has last been sent. */
+	bool is_added;
+	bool awaits_server; /* The owner has never been allowed to acquire a lock. */
 	bool has_released_all;
 };
 
@@ -40,7 +44,8 @@ struct keeper {
 	struct buf fds;    /* An array of struct pollfd, for the owners and the timer. */
 	struct lease lease;
 	int timer;
-	bool has_renewed; /* The last request for a renewal has succeeded. */
+	enum keeper_link link; /* The result of the last request for a renewal. */
+	struct err error;      /* The reason for LINK_DOWN. */
 	bool is_stopping;
 };
 
@@ -80,7 +85,7 @@ static void read_owner_message(struct keeper *k, struct kept_owner *o)
 {
 	struct keeper_message text;
 	struct fd_message m = {.data = &text, .len = sizeof(text)};
-	struct kept_owner added = {.awaits_server = true};
+	struct kept_owner added = {.is_added = true, .awaits_server = true};
 
 	if (!fd_message_receive(o->socket, &m)) {
 		remove_owner(k, o);
@@ -92,7 +97,7 @@ static void read_owner_message(struct keeper *k, struct kept_owner *o)
 		memcpy(added.name, text.owner, sizeof(added.name));
 		added.socket = m.fds[0];
 		buf_add(&k->owners, &added, sizeof(added));
-		if (!k->has_renewed)
+		if (k->link != LINK_UP)
 			k->lease.renew_ns = 0;
 	}
 }
@@ -150,14 +155,15 @@ static bool renew_kept_leases(struct keeper *k)
 	struct pg_query q = {.deadline_ns = clock_mono_ns() +
 	                                    lease_request_deadline(&k->lease, sent_ns) - sent_ns};
 	struct buf sql = {0};
-	struct err ignored;
-	bool has_expired;
+	bool has_renewed, has_expired;
 
 	put_renewal(&sql, k);
 	q.sql = sql.data;
-	k->has_renewed = !sql.failed && pg_run(k->pg, &q, &ignored) == 0 && !q.has_warning;
-	has_expired = k->has_renewed && pg_int(&q, 0, 0) > 0;
-	if (!k->has_renewed)
+	err_set(&k->error, EIO, "the leases could not be renewed");
+	has_renewed = !sql.failed && pg_run(k->pg, &q, &k->error) == 0 && !q.has_warning;
+	has_expired = has_renewed && pg_int(&q, 0, 0) > 0;
+	k->link = has_renewed ? LINK_UP : LINK_DOWN;
+	if (!has_renewed)
 		lease_schedule_retry(&k->lease, clock_boot_ns());
 	else if (!has_expired)
 		lease_begin(&k->lease, k->lease.ttl_ns, k->lease.kill_after_ns, sent_ns);
@@ -180,15 +186,19 @@ static void stop_lease_holders(struct keeper *k)
 }
 
 /*
- * Lets the new owners begin if the server is available.  Returns true if any owner needs renewals.
+ * Sends each change of the link to the added owners: an error message, or an empty string if the
+ * server is available.  Returns true if any owner needs renewals.
  */
 static bool admit_owners(struct keeper *k)
 {
+	const char *text = k->link == LINK_UP ? "" : k->error.msg;
 	bool needs_renewals = false;
 
 	for (struct kept_owner *o = owners_begin(k); o < owners_end(k); o++) {
-		if (o->awaits_server && k->has_renewed)
-			o->awaits_server = send(o->socket, "", 1, MSG_NOSIGNAL | MSG_DONTWAIT) != 1;
+		if (o->is_added && o->reported != k->link &&
+		    send(o->socket, text, strlen(text) + 1, MSG_NOSIGNAL | MSG_DONTWAIT) > 0)
+			o->reported = k->link;
+		o->awaits_server &= o->reported != LINK_UP;
 		needs_renewals |= !o->has_released_all;
 	}
 	return needs_renewals;
@@ -312,14 +322,29 @@ int lock_keeper_add_owner(const struct lock_keeper *k, struct lock_keeper *ret, 
 	return 0;
 }
 
-bool lock_keeper_await_server(const struct lock_keeper *k, int stop_fd)
+int lock_keeper_check_server(struct lock_keeper *k, bool waits, int stop_fd, struct err *e)
 {
-	struct pollfd fds[] = {{.fd = k->fd, .events = POLLIN}, {.fd = stop_fd, .events = POLLIN}};
-	struct err ignored;
-	char byte;
+	struct pollfd fds[] = {{.fd = k->fd, .events = POLLIN},
+	                       {.fd = stop_fd, .events = POLLRDHUP}};
+	bool has_failed = false;
 
-	return wait_ready(fds, COUNT(fds), WAIT_FOREVER, &ignored) > 0 && fds[0].revents != 0 &&
-	       wait_read(k->fd, &byte, 1) == 1;
+	for (;;) {
+		char text[sizeof(e->msg)];
+		const ssize_t n = recv(k->fd, text, sizeof(text), MSG_DONTWAIT);
+
+		if (n > 0) {
+			k->is_connected = text[0] == '\0';
+			has_failed = !k->is_connected;
+			err_set(e, EIO, "%.*s", (int)n, text);
+		} else if (n == 0 || errno != EAGAIN) {
+			return -1;
+		} else if (k->is_connected || (has_failed && !waits)) {
+			return k->is_connected;
+		} else if (wait_ready(fds, COUNT(fds), WAIT_FOREVER, e) < 0 ||
+		           fds[1].revents != 0) {
+			return -1;
+		}
+	}
 }
 
 bool lock_keeper_has_lost(const struct lock_keeper *k)

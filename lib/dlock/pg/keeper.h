@@ -26,6 +26,7 @@ struct lock_keeper {
 	int fd;                           /* Close-on-exec. */
 	char owner[KEEPER_OWNER_LEN + 1]; /* For lock_options.owner of the locks to keep. */
 	int64_t ttl_ns;                   /* For their lock_options.ttl_ns. */
+	bool is_connected;                /* The last report of the keeper to an added owner. */
 };
 
 /* Starts a keeper for a new, random owner.  The URL must name the schema, like pg_url(). */
@@ -33,15 +34,16 @@ int lock_keeper_start(struct lock_keeper *k, const struct url *url, int64_t ttl_
 
 /*
  * Adds another owner to a running keeper.  The new descriptor is usually meant for a child process,
- * which calls lock_keeper_await_server() before it acquires a lock.
+ * which calls lock_keeper_check_server() before it acquires a lock.
  */
 int lock_keeper_add_owner(const struct lock_keeper *k, struct lock_keeper *ret, struct err *e);
 
 /*
- * Waits until the keeper of an added owner has reached the server.  Returns false if it has given
- * up, or if stop_fd becomes readable first.
+ * Returns 1 if the keeper of an added owner has reached the server.  If a renewal has failed since
+ * the last call, it returns 0 with the reason in *e, or waits for the server if `waits` is set.
+ * Returns -1 if the keeper has given up, or if the peer of stop_fd shuts it down first.
  */
-bool lock_keeper_await_server(const struct lock_keeper *k, int stop_fd);
+int lock_keeper_check_server(struct lock_keeper *k, bool waits, int stop_fd, struct err *e);
 
 /* Returns true if the leases must no longer be relied on. */
 bool lock_keeper_has_lost(const struct lock_keeper *k);

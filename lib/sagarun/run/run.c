@@ -119,6 +119,13 @@ static int adopt_active_attempts(struct saga_loop *r, struct err *e)
 	return dead;
 }
 
+static void start_attempt_watchdogs(struct saga_loop *r)
+{
+	for (struct attempt *a = r->attempts; a < r->attempts + r->count; a++)
+		if (attempt_is_pooled(a))
+			proc_standby_wake(&a->supervisor.standby);
+}
+
 static int start_attempt(struct saga_loop *r, uint16_t step, struct err *e)
 {
 	if (runner_step_state(r, step)->state != SAGA_STEP_ACTIVE)
@@ -126,7 +133,9 @@ static int start_attempt(struct saga_loop *r, uint16_t step, struct err *e)
 	if (reserve_attempt(r, e) < 0 ||
 	    attempt_start(&r->attempts[r->count], &r->place, step, e) < 0)
 		return -1;
-	r->count++;
+	/* The report of one step's outcome can block on stderr while another step is running. */
+	if (++r->count > 1)
+		start_attempt_watchdogs(r);
 	return 0;
 }
 
@@ -509,9 +518,7 @@ static int evaluate_step_condition(struct saga_loop *r, uint16_t step, struct er
 	int yes, n;
 
 	/* The program may run for long, and the runner cannot guard any command meanwhile. */
-	for (struct attempt *a = r->attempts; a < r->attempts + r->count; a++)
-		if (attempt_is_pooled(a))
-			proc_standby_wake(&a->supervisor.standby);
+	start_attempt_watchdogs(r);
 	yes = when_evaluate(r->journal->def->steps[step].when, &x, e);
 	if (yes >= 0) {
 		r->journal->saga->conditions[step] = yes ? SAGA_WHEN_TRUE : SAGA_WHEN_FALSE;

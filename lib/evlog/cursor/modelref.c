@@ -1,4 +1,4 @@
-#include "evlog/projection/modelref.h"
+#include "evlog/cursor/modelref.h"
 
 #include <errno.h>
 #include <stdio.h>

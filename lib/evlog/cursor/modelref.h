@@ -9,8 +9,8 @@
  * A store in PostgreSQL has the same text in the cursor's row.  Several hosts share that store, so
  * the row also names the host of a model in SQLite or files.
  */
-#ifndef SHOAL_EVLOG_PROJECTION_MODELREF_H
-#define SHOAL_EVLOG_PROJECTION_MODELREF_H
+#ifndef SHOAL_EVLOG_CURSOR_MODELREF_H
+#define SHOAL_EVLOG_CURSOR_MODELREF_H
 
 #include "base/buf.h"
 #include "base/err.h"
