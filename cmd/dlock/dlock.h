@@ -347,7 +347,7 @@ void slot_record_outcome(struct lock_set *g, const struct job_verdict *v);
 
 /* Adds the run to the history of `dlock jobs`.  `status` is the exit status of the command. */
 void slot_record_history(struct lock_set *g, const struct job_verdict *v, int64_t began_ns,
-                         int status);
+                         int64_t ended_ns, int status);
 
 /* ---- environ.c */
 

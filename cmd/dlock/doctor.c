@@ -189,6 +189,9 @@ static const char *remedy_for_lock_error(const struct doctor *d, const struct er
 	case TOOL_UNAVAILABLE:
 		return "start the server, or check the URL and the network";
 	case TOOL_TEMPFAIL:
+		if (d->target.url.scheme == URL_POSTGRESQL)
+			return "try again; check that the server accepts writes and more "
+			       "connections";
 		return "try again; in a cluster, check that a majority of the servers is running";
 	case TOOL_NOPERM:
 		if (d->target.url.scheme == URL_REDIS || d->target.url.scheme == URL_REDIS_QUORUM)

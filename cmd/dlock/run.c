@@ -131,9 +131,12 @@ static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struc
 	g->has_reported_outage = false;
 	g->finish_sig = held.lost || held.stopped ? NULL : sig;
 	if (g->slot != 0 && !held.lost && !held.stopped) {
+		/* Recording the outcome may have to wait for the end of an outage. */
+		const int64_t ended_ns = clock_wall_ns();
+
 		if (end->may_have_worked)
 			slot_record_outcome(g, &verdict);
-		slot_record_history(g, &verdict, began_ns, held.code);
+		slot_record_history(g, &verdict, began_ns, ended_ns, held.code);
 	}
 	if (g->job->min_hold_ns > 0 && !held.lost && !held.stopped &&
 	    keep_locks_until(g, sig, from_ns + g->job->min_hold_ns, &e) < 0)

@@ -259,7 +259,7 @@ static void record_run_in_history(struct lock_set *g, const struct once_run *run
 }
 
 void slot_record_history(struct lock_set *g, const struct job_verdict *v, int64_t began_ns,
-                         int status)
+                         int64_t ended_ns, int status)
 {
 	char host[HOST_MAX + 1] = "";
 	const struct once_run run = {.name = g->locks[0].name,
@@ -267,7 +267,7 @@ void slot_record_history(struct lock_set *g, const struct job_verdict *v, int64_
 	                             .slot = g->slot,
 	                             .start = slot_start(g),
 	                             .began_ns = began_ns,
-	                             .ended_ns = clock_wall_ns(),
+	                             .ended_ns = ended_ns,
 	                             .status = status,
 	                             .skip = v->kind == JOB_SKIPPED ? v->reason : SKIP_NONE};
 

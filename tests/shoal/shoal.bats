@@ -27,6 +27,12 @@ teardown() { raftd_teardown; }
 }
 
 # bats test_tags=quick
+@test "upgrade refuses a directory, which needs no upgrade" {
+	run -64 shoal upgrade events
+	[[ $output == *'only stores in PostgreSQL need upgrades'* && ! -e events ]]
+}
+
+# bats test_tags=quick
 @test "a host that uses no stores is healthy" {
 	run --separate-stderr shoal doctor
 	[[ $status -eq 0 && -z $output && -z $stderr ]]

@@ -471,6 +471,8 @@ int compact_run(struct opts *o)
 		clean_up_after_erasure(s, &total);
 	if (!quiet && (r == 0 || total.events > 0))
 		print_compaction_counts(NULL, total.events, total.bytes, total.segments);
+	if (r < 0 && e.code == EPERM)
+		tool_dief(tool_status_of(&e), "%s; run compact as the owner of the store", e.msg);
 	if (r < 0)
 		tool_fail(&e);
 	evlog_close(s);

@@ -81,7 +81,9 @@ struct work_loop {
 	bool lacks_program; /* A runner has reported a missing program. */
 	bool was_signalled;
 	bool has_reported_server; /* The current wait for the server has been reported. */
-	size_t offline;           /* Number of slots with is_offline. */
+	struct err cause;         /* The cause of that wait, as of cause_reported_ms. */
+	int64_t cause_reported_ms;
+	size_t offline; /* Number of slots with is_offline. */
 	/* The last job was still queued, so the next job probably is too, and need not be read. */
 	bool expects_queued_job;
 	bool is_table_stale; /* A runner has found that the table lacks records. */
@@ -170,6 +172,20 @@ static void pause_after_error(struct work_loop *l, int status)
 
 /* ---- A store on a server. */
 
+/* A restart needs no explanation, but a refused password does not end by itself. */
+static void report_outage_cause(struct work_loop *l, int64_t waited_ms)
+{
+	struct err cause;
+
+	if (waited_ms < l->cause_reported_ms + EVLOG_WARN_AGAIN_MS)
+		return;
+	(void)evlog_explain_wait(l->worker->store.log, &cause);
+	if (l->cause_reported_ms == 0 || strcmp(cause.msg, l->cause.msg) != 0)
+		tool_warn("%s; still waiting", cause.msg);
+	l->cause = cause;
+	l->cause_reported_ms = waited_ms;
+}
+
 /* Called by the store while a request waits for the server.  Returns true to abandon it. */
 static bool handle_server_wait(void *arg, int64_t waited_ms)
 {
@@ -183,6 +199,7 @@ static bool handle_server_wait(void *arg, int64_t waited_ms)
 		tool_warn("the server of '%s' does not reply; the worker waits for it",
 		          evlog_path(l->worker->store.log));
 	l->has_reported_server = true;
+	report_outage_cause(l, waited_ms);
 	return false;
 }
 
@@ -590,6 +607,7 @@ static void start_due_work(struct work_loop *l)
 	int64_t now_ns;
 
 	l->has_reported_server = false;
+	l->cause_reported_ms = 0;
 	worker_update_queue(w, choose_poll_gap(l));
 	l->is_table_stale = false;
 	if (is_stop_signal_pending())

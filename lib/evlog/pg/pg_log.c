@@ -64,6 +64,18 @@ void pg_log_begin_call(struct evlog *s)
 	s->pg->cancellations = 0;
 }
 
+/* The cause of an outage can change, for example from a shutdown to a refused password. */
+static void warn_of_outage(struct pg_log *p, const struct err *e)
+{
+	if (p->warn == NULL || (p->has_warned && (clock_mono_ns() < p->next_warning_ns ||
+	                                          strcmp(e->msg, p->warning.msg) == 0)))
+		return;
+	p->has_warned = true;
+	p->warning = *e;
+	p->next_warning_ns = wait_deadline_ms(EVLOG_WARN_AGAIN_MS);
+	p->warn(e);
+}
+
 bool pg_log_may_retry(struct evlog *s, struct err *e)
 {
 	struct pg_log *p = s->pg;
@@ -77,10 +89,8 @@ bool pg_log_may_retry(struct evlog *s, struct err *e)
 	p->last_error = *e;
 	if (p->tick != NULL)
 		p->tick(p->tick_arg);
-	if (waited_ms >= WARN_AFTER_MS && p->warn != NULL && !p->has_warned) {
-		p->has_warned = true;
-		p->warn(e);
-	}
+	if (waited_ms >= WARN_AFTER_MS)
+		warn_of_outage(p, e);
 	if (s->stop != NULL ? s->stop(s->stop_arg, waited_ms)
 	                    : waited_ms >= SIGNAL_AFTER_MS && is_termination_pending()) {
 		e->code = EINTR;
@@ -276,8 +286,8 @@ static void poll_pg_end(struct evlog *s)
 	p->is_listening = listens > 0;
 	/* A replica refuses LISTEN, but it can be polled. */
 	if ((listens < 0 && e.code != EAGAIN) || fetch_pg_end(s, false, &e) < 0) {
-		if (p->is_away && !p->has_warned && p->warn != NULL)
-			p->warn(&e);
+		if (p->is_away)
+			warn_of_outage(p, &e);
 		p->has_warned = p->is_away;
 		p->is_away = true;
 		p->is_listening = false;

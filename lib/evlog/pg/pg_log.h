@@ -48,7 +48,9 @@ struct pg_log {
 	void *tick_arg;
 	bool has_put_stream; /* The schema has that procedure, and the role may use it. */
 	bool has_warned;     /* The current outage has been reported. */
-	bool is_away;        /* The last poll of evlog_wait() has failed. */
+	struct err warning;  /* The cause that was reported last. */
+	int64_t next_warning_ns;
+	bool is_away; /* The last poll of evlog_wait() has failed. */
 
 	uint64_t durable, written;
 	/* The newest event of RETAIN_STREAM up to the sequence rules_seen, or 0. */

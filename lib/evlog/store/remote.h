@@ -55,6 +55,9 @@ int evlog_connect(struct evlog *s, bool retries, struct err *e);
 void evlog_set_outage_policy(struct evlog *s, int64_t limit_ms,
                              void (*warn)(const struct err *why));
 
+/* If the cause of an outage has changed, it is reported again at most this often. */
+#define EVLOG_WARN_AGAIN_MS 20000
+
 /* Returns true if the error comes from a server that is unavailable for now. */
 bool evlog_error_is_outage(const struct evlog *s, const struct err *e);
 

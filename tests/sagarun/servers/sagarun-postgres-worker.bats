@@ -62,6 +62,7 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 	postgres_ctl restart
 	seq 21 40 | sagarun submit -q s --lines >ids
 	wait_for 60 grep -q 'the worker waits for it' worker.err
+	wait_for 90 grep -q 'not permitted to log in.*still waiting' worker.err
 	admin_sql -c "alter role $role login"
 	await - <ids
 	sort -n did | cmp - <(seq 40)
@@ -77,6 +78,40 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 	[ "$(wc -l <worker.err)" -eq 1 ]
 	admin_sql -c "alter role $role connection limit -1"
 	wait_for 60 has_sessions 10
+}
+
+@test "while the keeper cannot connect, the worker says so and starts no job" {
+	on a start_worker -s "$worker_store" --ttl 20s --once s -- ./note
+	wait_for 60 has_sessions 3
+	admin_sql -c "alter role $role connection limit 2"
+	admin_sql -c "select pg_terminate_backend(pid) from pg_stat_activity
+	    where usename = '$role' and query like '%lock_renew_all%'"
+	wait_for 60 grep -q "too many connections for role .$role" "$POSTGRES_DIR/log"
+	submit j s x
+	wait_for 60 grep -q 'too many connections.*slots without a connection' worker.err
+	is j queued
+	admin_sql -c "alter role $role connection limit -1"
+	await j
+	did x
+}
+
+@test "a lost lease stops a parallel step while the runner is blocked on its standard error" {
+	mkfifo errors
+	exec {errors}<>errors
+	define '{"id":"a","needs":[],"retry":{"delay":"1h","cap":"1h"},
+	    "run":"until [ -e go ]; do sleep 0.05; done; exit 75"},
+	    {"id":"b","needs":[],"run":"exec ./attempt b"}'
+	submit j s
+	TEST_HOST=$PWD/a sagarun work --ttl 2s s.json 2>errors 3>&- {errors}>&- &
+	started $!
+	await_line b-a
+	dd if=/dev/zero of=errors bs=1 oflag=nonblock 2>/dev/null || :
+	touch go
+	has_failed_step() { [ "$(ends j)" = exit ]; }
+	wait_for 60 has_failed_step
+	postgres_ctl stop
+	wait_for 30 flock -n lock-b true
+	exec {errors}>&-
 }
 
 @test "a known outcome is recorded after an outage that is longer than the lease" {
