@@ -33,6 +33,8 @@ killed() {
 	{
 		killed
 		tr '|' '\n' <<<"$reads"
+		# This verb writes no file, and the server applies each of its statements atomically.
+		echo 'shoal upgrade'
 	} >known
 	for tool in backoff breaker bulkhead deadline ratelimit \
 	    chordctl chordd dcache dlock evlog jlog raftctl raftd sagarun shoal span tally vigil; do

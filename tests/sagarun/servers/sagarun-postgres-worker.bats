@@ -48,8 +48,8 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 	: >"$POSTGRES_DIR/log"
 	drain -s "$worker_store" s -- true
 	await - <ids
-	[ "$(grep -c 'parameters: .*"\?,job-' "$POSTGRES_DIR/log")" -le 202 ]
-	[ "$(grep -c 'parameters: .*{release,' "$POSTGRES_DIR/log")" -eq 100 ]
+	[ "$(grep -c '[Pp]arameters: .*"\?,job-' "$POSTGRES_DIR/log")" -le 202 ]
+	[ "$(grep -c '[Pp]arameters: .*{release,' "$POSTGRES_DIR/log")" -eq 100 ]
 	[ "$(grep -cE 'lock_acquire|lock_release|read_stream|\.put\(' "$POSTGRES_DIR/log")" -le 10 ]
 	[ "$(sql -c "select count(*) from $role.lock_holds where name like ',job-%'")" -eq 0 ]
 }
