@@ -33,7 +33,7 @@ killed() {
 	{
 		killed
 		tr '|' '\n' <<<"$reads"
-		# This verb writes no file, and the server applies each of its statements atomically.
+		# This verb writes no file, and each of its SQL statements is atomic.
 		echo 'shoal upgrade'
 	} >known
 	for tool in backoff breaker bulkhead deadline ratelimit \
