@@ -328,23 +328,21 @@ int lock_keeper_check_server(struct lock_keeper *k, bool waits, int stop_fd, str
 	                       {.fd = stop_fd, .events = POLLRDHUP}};
 	bool has_failed = false;
 
-	for (;;) {
+	do {
 		char text[sizeof(e->msg)];
-		const ssize_t n = recv(k->fd, text, sizeof(text), MSG_DONTWAIT);
+		ssize_t n;
 
-		if (n > 0) {
+		while ((n = recv(k->fd, text, sizeof(text), MSG_DONTWAIT)) > 0) {
 			k->is_connected = text[0] == '\0';
 			has_failed = !k->is_connected;
 			err_set(e, EIO, "%.*s", (int)n, text);
-		} else if (n == 0 || errno != EAGAIN) {
-			return -1;
-		} else if (k->is_connected || (has_failed && !waits)) {
-			return k->is_connected;
-		} else if (wait_ready(fds, COUNT(fds), WAIT_FOREVER, e) < 0 ||
-		           fds[1].revents != 0) {
-			return -1;
 		}
-	}
+		if (n == 0 || errno != EAGAIN)
+			return -1;
+		if (k->is_connected || (has_failed && !waits))
+			return k->is_connected;
+	} while (wait_ready(fds, COUNT(fds), WAIT_FOREVER, e) >= 0 && fds[1].revents == 0);
+	return -1;
 }
 
 bool lock_keeper_has_lost(const struct lock_keeper *k)

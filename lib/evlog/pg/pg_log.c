@@ -265,7 +265,7 @@ static void schedule_pg_poll(struct pg_log *p, uint64_t before)
 	if (p->poll_interval_ms > POLL_MAX_MS)
 		p->poll_interval_ms = POLL_MAX_MS;
 	p->last_poll_ns = clock_mono_ns();
-	p->quiet_until_ns = wait_deadline_ms(quiet_ms - QUIET_MS_PER_EVENT * (events > 0));
+	p->quiet_until_ns = wait_deadline_ms(quiet_ms - (events > 0 ? QUIET_MS_PER_EVENT : 0));
 	p->next_poll_ns = wait_deadline_ms(p->is_listening && p->poll_interval_ms > PG_NOTIFY_GAP_MS
 	                                       ? POLL_LISTENING_MS
 	                                       : p->poll_interval_ms);
