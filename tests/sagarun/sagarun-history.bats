@@ -136,6 +136,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 
 @test "after a listing has found damage in a counted journal, the summary does not hide it" {
 	local segment
+	! is_on_postgres || skip 'by design: a server has no segment files'
 	has_counts 'mail committed 100'
 	segment=$(grep -rla SagaSubmitted "$SAGARUN_STORE" | head -n 1)
 	printf X | dd of="$segment" bs=1 conv=notrunc status=none \
