@@ -345,7 +345,9 @@ static void forget_host(struct jobs *j, struct host_entry *host)
 		jobs_note_forgotten_job(j, j->jobs[end]);
 		free_job(j->jobs[end]);
 	}
-	memmove(j->jobs + first, j->jobs + end, (j->count - end) * sizeof(struct job_entry *));
+	if (end > first) /* A table without jobs has no array. */
+		memmove(j->jobs + first, j->jobs + end,
+		        (j->count - end) * sizeof(struct job_entry *));
 	j->count -= end - first;
 	while (j->hosts[at] != host)
 		at++;
