@@ -364,6 +364,13 @@ static struct runner_reply describe_lost_claim(const struct slot_process *r)
 	    .has_lost_claim = true};
 }
 
+/* The idle supervisor is reaped first, because it signals its runner when it ends. */
+static _Noreturn void exit_runner(struct slot_process *r, int status)
+{
+	supervisor_pool_close(&r->pool);
+	tool_exit(status);
+}
+
 static bool has_worker_exited(const struct slot_process *r)
 {
 	struct pollfd fd = {.fd = r->fd};
@@ -391,7 +398,7 @@ static struct runner_reply run_ordered_job(struct slot_process *r, const struct 
 	if (claimed < 0 || journal_init(j, store->log, order->id, &e) < 0)
 		runner_fail(&r->runner, &e);
 	if (order->claim == CLAIM_AFTER_ORPHANS && has_worker_exited(r))
-		tool_exit(TOOL_OK);
+		exit_runner(r, TOOL_OK);
 	r->is_claim_pending = order->claim == CLAIM_WITH_COMMIT;
 	reply.seen_seq = r->submission.len > 0 ? 0 : evlog_durable(store->log);
 	j->worker = r->worker->name;
@@ -435,10 +442,10 @@ static bool should_abandon_request(void *arg, int64_t waited_ms)
 	          sigismember(&pending, RUNNER_INTERRUPT_SIGNAL) == 1)));
 }
 
-static void send_runner_reply(const struct slot_process *r, const struct runner_reply *reply)
+static void send_runner_reply(struct slot_process *r, const struct runner_reply *reply)
 {
 	if (send(r->fd, reply, sizeof(*reply), MSG_NOSIGNAL) < 0)
-		tool_exit(TOOL_OK);
+		exit_runner(r, TOOL_OK);
 }
 
 /* The keeper comes first, because no job can run without it.  Returns false after an outage. */
@@ -447,10 +454,8 @@ static bool connect_runner(struct slot_process *r, bool waits, struct err *e)
 	struct evlog *log = r->runner.store->log;
 	const int n = r->keeper.fd < 0 ? 1 : lock_keeper_check_server(&r->keeper, waits, r->fd, e);
 
-	if (n < 0) {
-		supervisor_pool_close(&r->pool);
-		tool_exit(RUNNER_LOST_LEASES);
-	}
+	if (n < 0)
+		exit_runner(r, RUNNER_LOST_LEASES);
 	if (n == 0)
 		return false;
 	if (evlog_connect(log, waits, e) == 0)
