@@ -360,11 +360,14 @@ void runner_open(struct runner *r, struct saga_store *p, int interrupt_signal)
 	}
 }
 
-/* If the worker has exited or has ended the wait for a server, it needs no message. */
+/*
+ * If the worker has exited or has ended the wait for a server, it needs no message.  That exit
+ * skips the exit handlers, because a supervisor's SIGCONT at that moment makes LeakSanitizer hang.
+ */
 void runner_fail(const struct runner *r, const struct err *e)
 {
 	if (r->worker_fd != 0 && (e->code == ECANCELED || e->code == EINTR))
-		tool_exit(TOOL_OK);
+		_exit(TOOL_OK);
 	if (r->worker_fd != 0 && e->code == EVLOG_LEASE_LOST)
 		tool_die(RUNNER_LOST_LEASES, e);
 	tool_fail(e);
