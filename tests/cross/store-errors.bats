@@ -272,6 +272,7 @@ answers() {
 		DCACHE_STORE=$store run -78 dcache run 1m -- touch ran
 		EVLOG_STORE=$store run -78 evlog append s -t a <<<'{}'
 		run -78 evlog -s "$store" append s -t a <<<'{}'
+		run -78 evlog init "$store"
 		SAGARUN_STORE=$store run -78 sagarun submit job
 		# An observer reports the mistake, and still runs its command.
 		VIGIL_STORE=$store run -0 vigil run job -- true

@@ -454,6 +454,8 @@ release_db() {
 
 @test "a store that lost events of the model is refused, even if new events replaced them" {
 	fill a 1 5
+	p
+	evlog project files -j p.jq --into file:files
 	on_postgres || cp -a s before
 	fill a 6 9
 	p
@@ -466,7 +468,11 @@ release_db() {
 	fi
 	run -78 --separate-stderr p
 	[[ $stderr == *"the store has lost events that are in the model"*"--rebuild"* ]]
+	run -0 --separate-stderr evlog query files a
+	[[ $stderr == *"the model has events that the store lacks"* ]]
 	fill a 10 19
+	run -78 evlog query files a --min-seq 7
+	run -78 evlog query "${db[0]}" --min-seq 7
 	run -78 p
 	run -78 evlog project files -j p.jq --into file:files
 	p --rebuild

@@ -12,6 +12,7 @@
 #include "os/file.h"
 #include "read/read.h"
 #include "store_option.h"
+#include "tool/control_chars.h"
 #include "tool/progress.h"
 
 const struct opt init_options[] = {
@@ -52,8 +53,10 @@ int init_run(struct opts *o)
 	opts_need(o, 0, 1, NULL);
 	if (o->operand_count > 0 && store.url != NULL)
 		tool_usage("-s and DIR both name a store; give only one of them");
-	if (o->operand_count > 0)
+	if (o->operand_count > 0) {
 		store.url = o->operands[0];
+		refuse_control_chars("the name of the store", store.url);
+	}
 	path = find_event_store(&store, &is_default);
 	if (url_is_postgresql(path) && settings.shared)
 		tool_warn(

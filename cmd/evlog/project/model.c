@@ -16,6 +16,7 @@
 #include "evlog/cursor/modelref.h"
 #include "evlog/projection/row.h"
 #include "evlog/projection/rowdir.h"
+#include "evlog/store/remote.h"
 #include "helper.h"
 #include "os/clock.h"
 #include "os/wait.h"
@@ -266,8 +267,8 @@ static int query_file_model(struct row_query *q, bool want_row)
 	 * A caller that only waits will read the row files itself, so use the sequence that those
 	 * files have reached.
 	 */
-	if (q->key_count == 0)
-		q->checkpoint.sequence = in_files;
+	if (q->key_count == 0 && in_files != q->checkpoint.sequence)
+		q->checkpoint = (struct checkpoint){.sequence = in_files};
 	return want_row && r > 0 && q->key_count > 0 ? read_file_row(q) : PROJECT_CONTINUE;
 }
 
@@ -375,6 +376,27 @@ static int poll_model_until_min_seq(struct row_query *q, int64_t deadline)
 	}
 }
 
+/*
+ * A model that is only ahead of the store gets a warning, because the store may be a replica, and
+ * the model may be the last copy of its rows.  After a loss, new events reuse the sequences, so
+ * --min-seq would accept a model that lacks the caller's event.
+ */
+static int check_for_lost_events(const struct row_query *q)
+{
+	const struct cursor_state at = {.sequence = q->checkpoint.sequence,
+	                                .event_ns = q->checkpoint.event_ns};
+	struct err e;
+
+	if (at.sequence > evlog_durable(q->s) && evlog_refresh(q->s, &e) < 0)
+		return report_error_status(&e);
+	if (cursor_matches_log(q->s, &at))
+		return PROJECT_CONTINUE;
+	tool_warn("%s: the model has events that the store lacks; if the store has lost them, run "
+	          "'evlog project' with --rebuild",
+	          q->name);
+	return q->has_min && at.sequence <= evlog_durable(q->s) ? TOOL_CONFIG : PROJECT_CONTINUE;
+}
+
 static void parse_row_query_operands(struct row_query *q, const struct opts *o)
 {
 	const char *slash;
@@ -452,6 +474,8 @@ int query_run(struct opts *o)
 	deadline = clock_mono_ns() + q.timeout_ns;
 	find_model(&q, &target, deadline);
 	status = poll_model_until_min_seq(&q, deadline);
+	if (status == PROJECT_CONTINUE)
+		status = check_for_lost_events(&q);
 	if (status == PROJECT_CONTINUE && q.row.len > 0) {
 		tool_show(q.row.data, q.row.len);
 		tool_print("\n");

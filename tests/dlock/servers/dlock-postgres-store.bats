@@ -75,6 +75,32 @@ expire_leases() { sql -c "update $schema.lock_holds set until = clock_timestamp(
 	[ "$(dlock job printenv DLOCK_TOKEN)" -gt "$token" ]
 }
 
+@test "the duration of a --once job does not include an outage after its end" {
+	local job
+	dlock $once --ttl 600 daily sh -c 'touch began; until [ -e go ]; do sleep 0.05; done' \
+	    2>err 3>&- &
+	job=$!
+	started $job
+	wait_for 60 test -e began
+	is_reconfigured=1
+	postgres_ctl stop
+	touch go
+	wait_for 60 test -s err
+	date -u +%FT%T.%3NZ >before_return
+	postgres_ctl start
+	wait $job
+	dlock jobs --json | jq -e --arg time "$(cat before_return)" '.ended <= $time'
+}
+
+@test "doctor gives PostgreSQL's advice if the server refuses writes" {
+	dlock job true
+	configure default_transaction_read_only on
+	run dlock doctor
+	PGOPTIONS='-c default_transaction_read_only=off' \
+	    admin_sql -c 'alter system reset default_transaction_read_only'
+	[[ $status -ne 0 && $output == *'check that the server accepts writes'* ]]
+}
+
 has_standby() { [ "$(admin_sql -c 'select count(*) from pg_stat_replication')" -eq 1 ]; }
 
 @test "doctor reports an asynchronous standby, and tokens increase across a failover to it" {

@@ -160,5 +160,6 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 	[ "$output" = '{"n":3}' ]
 	[ "$(evlog compact --dry-run | jq .events)" = 2 ]
 	run -77 evlog compact
+	[[ $output == *'run compact as the owner of the store' ]]
 	[ "$(counts)" = '[4,0,2]' ]
 }

@@ -68,6 +68,18 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 	sort -n did | cmp - <(seq 40)
 }
 
+@test "a follower reports an outage again when its cause changes" {
+	evlog -s "$worker_store" append a -q -t Begun <<<'{}'
+	evlog -s "$worker_store" tail --all -f >followed 2>follower.err 3>&- &
+	started $!
+	wait_for 60 test -s followed
+	admin_sql -c "alter role $role nologin"
+	postgres_ctl stop
+	wait_for 60 grep -q retrying follower.err
+	postgres_ctl start
+	wait_for 90 grep -q 'retrying.*not permitted to log in' follower.err
+}
+
 @test "a worker that gets too few connections runs each job once in its remaining slots" {
 	admin_sql -c "alter role $role connection limit 4"
 	seq 30 | sagarun submit -q s --lines >ids
