@@ -1,6 +1,11 @@
 # Installation, static programs, Debian packages and the archive of a release.
 
 MAN := $(wildcard man/*.[1-8])
+# The further names in the section NAME of a page, as LINK:PAGE.  Each verb of a tool with several
+# pages has such a name.
+MAN_LINKS = $(if $(MAN),$(shell awk '/^\.Sh / { names = $$2 == "NAME" ? 0 : -1 } \
+	names >= 0 && $$1 == ".Nm" && names++ { n = split(FILENAME, part, /[.\/]/); \
+	    print "man" part[n] "/" $$2 "." part[n] ":" part[n - 1] "." part[n] }' $(MAN)))
 DATA := $(patsubst %/.,,$(wildcard share/*.* share/prometheus/* share/grafana/*))
 # The pages keep their places relative to each other, so that their links work.  examples/fleet
 # reads the cron file.
@@ -18,6 +23,7 @@ INSTALLED = $(TOOLS:%=bin/%) $(GUARDS:%=bin/%) $(HELPERS:%=libexec/shoal/%) \
 	$(SERVICES:%=lib/systemd/system/%) \
 	$(if $(SERVICES),lib/sysusers.d/shoal.conf libexec/shoal/unit) \
 	$(foreach m,$(MAN),share/man/man$(subst .,,$(suffix $m))/$(notdir $m)) \
+	$(foreach l,$(MAN_LINKS),share/man/$(firstword $(subst :, ,$l))) \
 	$(patsubst %,share/bash-completion/completions/%,$(TOOLS) $(GUARDS)) \
 	$(patsubst %,share/zsh/site-functions/_%,$(TOOLS) $(GUARDS)) \
 	$(patsubst %,share/fish/vendor_completions.d/%.fish,$(TOOLS) $(GUARDS))
@@ -49,6 +55,7 @@ install: all	## install under $(DESTDIR)$(PREFIX), /usr/local by default
 	put 644 share/systemd/sysusers.conf lib/sysusers.d/shoal.conf; \
 	put 755 share/systemd/unit libexec/shoal/unit;) \
 	for m in $(MAN); do put 644 $$m share/man/man$${m##*.}/$${m#man/}; done; \
+	for l in $(MAN_LINKS); do ln -sf "$${l#*:}" "$$root/share/man/$${l%:*}"; done; \
 	printf 'installed shoal %s under %s\n' $(VERSION) "$$root"; \
 	$(if $(DESTDIR),,[ "$$(id -u)" -ne 0 ] || \
 	    echo "to watch the cron jobs of all users, run: vigil setup";) \

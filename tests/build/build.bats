@@ -85,8 +85,10 @@ source_file() {
 
 @test "make: install and uninstall cover the same files" {
 	small_tree
-	mkdir man && touch man/tool.1 man/tool-format.5
+	mkdir man && touch man/tool-format.5
+	printf '%s\n' '.Sh NAME' '.Nm tool ,' '.Nm tool-verb' '.Sh SYNOPSIS' '.Nm other' >man/tool.1
 	build install DESTDIR="$PWD/dest" PREFIX=/usr
+	[ "$(find dest -type l -printf '%P %l')" = 'usr/share/man/man1/tool-verb.1 tool.1' ]
 	[ -x dest/usr/bin/tool ]
 	[ -f dest/usr/share/man/man5/tool-format.5 ]
 	[ "$(find dest -type f | wc -l)" -eq 6 ]

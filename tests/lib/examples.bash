@@ -16,13 +16,16 @@
 # A command without output lines may print anything.  "first" stops after the first block.  Blocks
 # without a "$ " line are skipped, and a page without any example fails.
 #
+# In a command's page, the blocks of DESCRIPTION are examples too, and the programs that stand for
+# the reader's own are stubs; see create_stubs().
+#
 # In a Markdown page, a block fenced as ```sh is text to paste.  It runs as a whole, and each of its
 # commands must succeed.  A block fenced as ```text after it holds the expected output.
 
 # Prints the examples as tagged lines: "B" starts a block, "C text" is a command, "P text" is text
 # to paste, "+ text" is a continuation, "O text" is output, and "X status" is an exit status.
 examples_of() { # FILE
-	awk -v mdoc="$([[ $1 == *.md ]] || echo 1)" '
+	awk -v mdoc="$([[ $1 == *.md ]] || echo 1)" -v command="$([[ $1 != *.[18] ]] || echo 1)" '
 	function plain(s) {
 		if (!mdoc) return s
 		gsub(/\\&/, "", s); gsub(/\\-/, "-", s); gsub(/\\\(aq/, "\047", s)
@@ -30,7 +33,7 @@ examples_of() { # FILE
 		gsub(/\\\(ti/, "~", s); gsub(/\\e/, "\\", s); gsub(/\\\(rs/, "\\", s)
 		return s
 	}
-	mdoc && /^\.Sh / { wanted = /^\.Sh EXAMPLES/ }
+	mdoc && /^\.Sh / { wanted = /^\.Sh EXAMPLES/ || command && /^\.Sh DESCRIPTION/ }
 	mdoc && wanted && /^\.Bd .*-literal/ { open = 1; started = 0; next }
 	mdoc && /^\.Ed/ { open = 0 }
 	!mdoc && /^```sh$/ { paste = 1; print "B"; next }
@@ -46,6 +49,21 @@ examples_of() { # FILE
 	/^> / { print "+ " plain(substr($0, 3)); next }
 	/^# exit [0-9]+$/ { print "X " $3; next }
 	{ print "O " plain($0) }' "$1"
+}
+
+# Creates programs that do nothing and succeed, for the commands on standard input: each ./NAME.sh
+# in the current directory, and in DIR the programs that would contact other hosts or build something.
+# curl is real, except for addresses in example.com.
+create_stubs() { # DIR
+	local name
+	mkdir -p "$1"
+	for name in $(grep -oE '\./[a-z0-9_-]+\.sh' | sort -u) \
+	    "$1"/{aws,kubectl,make,npm,pg_dump,psql,rsync,scp,ssh}; do
+		[ -e "$name" ] || { echo '#!/bin/sh' >"$name" && chmod +x "$name"; }
+	done
+	printf '#!/bin/sh\ncase $* in *example.com*) ;; *) exec %q "$@" ;; esac\n' \
+	    "$(command -v curl)" >"$1/curl"
+	chmod +x "$1/curl"
 }
 
 # The function is exported so that a test can also call it in a child shell.
@@ -118,6 +136,10 @@ _examples_main() { # FILE [first]
 	trap 'rm -rf "$_scratch"' EXIT
 	: >"$_scratch/want"
 	mapfile -t _lines < <(examples_of "$1")
+	if [[ $1 == *.[18] ]]; then
+		printf '%s\n' "${_lines[@]}" | create_stubs "$_scratch/bin"
+		PATH=$_scratch/bin:$PATH
+	fi
 	for _line in "${_lines[@]}"; do
 		case $_line in
 		B)
