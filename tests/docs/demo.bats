@@ -72,6 +72,28 @@ nodes_have_stopped() { # TRANSCRIPT
 	TMPDIR=$PWD run_examples README.md 3>&-
 }
 
+@test "the README's example also works when it is pasted into an interactive zsh" {
+	sed -n "s/127.0.0.1:1860/127.0.0.1:$((1100 + SRANDOM % 50))/g; /^\`\`\`sh/,/^\`\`\`\$/{/^\`/!p}" \
+	    "$root/README.md" >pasted
+	echo 'wait; exit' >>pasted
+	TMPDIR=$PWD timeout 120 zsh -fi <pasted >output 2>&1 3>&-
+	cat output
+	[ "$(grep -c 'report on web. failed: exit 1' output)" -eq 1 ]
+}
+
+@test "the README's one-line uses and its pipeline run" {
+	sed -n '/^## One tool/,/^## Run/{/^```$/,/^```$/{/^`/!p}}' "$root/README.md" >commands
+	[ "$(wc -l <commands)" -eq 6 ]
+	create_stubs "$PWD/bin" <commands
+	touch a.jpg
+	echo '{"page":1}' >page
+	echo "file://$PWD/page" >urls
+	export STATE_DIRECTORY=$PWD/state
+	PATH=$PWD/bin:$PATH bash -e -o pipefail commands
+	[ "$(evlog read pages -o data)" = '{"page":1}' ]
+	[[ $(vigil ls) == *backup*ok* && $(sagarun list) == *thumb* ]]
+}
+
 @test "an unknown demo is refused with a list of the available demos" {
 	mkdir scratch
 	cd "$root"
