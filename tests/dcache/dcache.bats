@@ -10,7 +10,7 @@ teardown() { dcache_teardown; }
 
 # bats test_tags=quick
 @test "the examples of the man page run as they stand" {
-	unset DCACHE_STORE
+	mkdir src
 	run_examples "$BATS_TEST_DIRNAME/../../man/dcache.1"
 }
 
