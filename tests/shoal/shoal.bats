@@ -3,6 +3,7 @@
 bats_require_minimum_version 1.5.0
 
 load ../raftd/lib/raftd
+load ../lib/examples
 load ../lib/faults
 
 setup() {
@@ -13,6 +14,13 @@ setup() {
 }
 
 teardown() { raftd_teardown; }
+
+# bats test_tags=quick
+@test "the examples of the man page run as they stand" {
+	echo 30 | evlog append -q order-42 -t Placed
+	run_examples "$BATS_TEST_DIRNAME/../../man/shoal.1"
+	evlog read order-42 | grep Placed
+}
 
 # bats test_tags=quick
 @test "a usage error exits with status 64 and prints one line" {
