@@ -1,4 +1,4 @@
-# What sagarun(1) promises of guards as keys of a step: they are those of the commands.
+# What sagarun-format(5) promises of guards as keys of a step: they are those of the commands.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/sagarun"

@@ -1,4 +1,4 @@
-# What sagarun(1) promises about requests, with a server that answers as a test says.
+# What sagarun-format(5) promises about requests, with a server that answers as a test says.
 # shellcheck disable=SC2317 # with_enough_time calls the scenarios
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")

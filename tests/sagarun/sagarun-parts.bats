@@ -1,4 +1,4 @@
-# What sagarun(1) promises about sagas within sagas, locks and hooks.
+# What sagarun-format(5) promises about sagas within sagas, locks and hooks.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/sagarun"

@@ -1,7 +1,8 @@
-# What sagarun(1) promises about sagas in ordinary scripts.
+# What sagarun-script(1) promises about sagas in ordinary scripts.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/sagarun"
+load "$tests/../lib/examples"
 
 setup() { sagarun_setup; }
 teardown() { sagarun_teardown; }
@@ -478,4 +479,9 @@ done_steps() {
 	wait_for 60 test -s status
 	[ "$(<status)" -eq 4 ]
 	exec 6<&-
+}
+
+@test "the examples of the man page run" {
+	run_examples "$tests/../../man/sagarun-script.1"
+	is vol7 undone
 }

@@ -1,5 +1,5 @@
-# The order saga of sagarun(1) in a shop with failing services: shop/shop.py.  SEED repeats the
-# orders and their faults, and ORDERS sets their number.
+# The order saga of sagarun-format(5) in a shop with failing services: shop/shop.py.
+# SEED repeats the orders and their faults, and ORDERS sets their number.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/sagarun"

@@ -794,7 +794,8 @@ stoppable='echo "$PPID" >supervisor; trap "./note stopped; exit" TERM; ./gate x 
 }
 
 @test "the examples of the man page run" {
-	unset SAGARUN_STORE EVLOG_STORE
 	remove_store
+	touch a.jpg b.jpg
 	run_examples "$tests/../../man/sagarun-jobs.1"
+	[ "$(sagarun list --state committed | grep -c 'thumb.*jpg')" -eq 2 ]
 }

@@ -1,4 +1,4 @@
-# What sagarun(1) promises about definitions, outcomes and exit statuses.
+# What sagarun-format(5) promises about definitions, outcomes and exit statuses.
 # shellcheck disable=SC2317 # with_enough_time calls the scenarios
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
@@ -417,7 +417,17 @@ teardown() { sagarun_teardown; }
 }
 
 @test "the examples of the man page run" {
-	unset SAGARUN_STORE
 	remove_store
 	run_examples "$tests/../../man/sagarun.1"
+	is monday committed
+}
+
+@test "the definitions in sagarun-format(5) pass sagarun check without warnings" {
+	local file
+	awk '/^\.Ed/ { file = "" } file { gsub(/\\-/, "-"); print >file }
+	    /^\.Bd -literal/ { file = "page-" ++n ".json" }' "$tests/../../man/sagarun-format.5"
+	for file in page-*.json; do
+		run -0 sagarun check "$file"
+		[ -z "$output" ]
+	done
 }

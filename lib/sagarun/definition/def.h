@@ -1,5 +1,5 @@
 /*
- * def: parses the JSON definition of a saga, as described in sagarun(1).
+ * def: parses the JSON definition of a saga, as described in sagarun-format(5).
  *
  * Pure.  A struct saga_def owns everything that it points to.  It does not change after parsing,
  * except that a script adds steps to its definition.  Steps are numbered in the order of the text.

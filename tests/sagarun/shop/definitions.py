@@ -1,16 +1,16 @@
-"""The order saga of sagarun(1), and the edited versions that the shop deploys."""
+"""The order saga of sagarun-format(5), and the edited versions that the shop deploys."""
 import json
 import os
 import re
 from pathlib import Path
 
-MANUAL = Path(__file__).resolve().parents[3] / "man/sagarun.1"
+MANUAL = Path(__file__).resolve().parents[3] / "man/sagarun-format.5"
 ATTEMPTS = 3
 
 
 def read_manual(timeout):
-    """Returns the example of the section Definitions, with short timeouts and retries."""
-    example = re.search(r"^\.Ss Definitions$.*?^\.Bd -literal$(.*?)^\.Ed$", MANUAL.read_text(),
+    """Returns the example of the section EXAMPLES, with short timeouts and retries."""
+    example = re.search(r"^\.Sh EXAMPLES$.*?^\.Bd -literal$(.*?)^\.Ed$", MANUAL.read_text(),
                         re.DOTALL | re.MULTILINE)
     saga = json.loads(example[1].replace(r"\-", "-"))
     saga["retry"] = {"max": ATTEMPTS, "delay": "10ms"}
