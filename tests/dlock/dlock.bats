@@ -383,6 +383,13 @@ teardown() { dlock_teardown; }
 	run_examples "$BATS_TEST_DIRNAME/../../man/dlock.1"
 }
 
+@test "the examples of dlock-admin(1) run" {
+	dlock --once report true
+	hold backup
+	run_examples "$BATS_TEST_DIRNAME/../../man/dlock-admin.1"
+	run -1 dlock who backup
+}
+
 @test "dlock who truncates a long command at a UTF-8 character boundary" {
 	local prefix words
 	for prefix in a ab abc; do
