@@ -10,6 +10,9 @@ setup() { vigil_setup; }
 teardown() { [ -z "${pid-}" ] || stop "$pid"; }
 
 @test "the examples in the man page run unchanged" {
+	# The page shows what to do after an alert about this job.
+	run -1 vigil run backup 24h -- false
+	export DLOCK_STORE=$PWD/locks
 	run_examples "$BATS_TEST_DIRNAME/../../man/vigil.1"
 }
 

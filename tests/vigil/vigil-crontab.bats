@@ -2,6 +2,7 @@
 
 bats_require_minimum_version 1.5.0
 load ../lib/common
+load ../lib/examples
 
 setup() {
 	cd "$BATS_TEST_TMPDIR" || return
@@ -18,6 +19,18 @@ setup() {
 		@daily  vigil run old 24h -- old.sh
 		  @hourly mail "it's" 1\% joe%a%%?%
 	END
+}
+
+@test "the examples in vigil-crontab(1) run on a host with two crontabs" {
+	mkdir -p root/etc/cron.d
+	echo '@daily www clean.sh' >root/etc/cron.d/shop
+	cp table own
+	printf '#!/bin/sh\n[ "$1" = -l ] && exec cat own\nexec cp "$1" own\n' >bin/crontab
+	sed '/^\$ /s| /etc/| root/etc/|; s/^\$ vigil crontab$/& --root root/' \
+	    "$BATS_TEST_DIRNAME/../../man/vigil-crontab.1" >page.1
+	run_examples page.1
+	grep -F "vigil run backup '0 2 * * *' -- " own
+	grep '^@daily www .*vigil run clean @daily -- ' shop.new
 }
 
 # bats test_tags=quick

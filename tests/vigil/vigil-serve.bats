@@ -2,6 +2,7 @@
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
+load ../lib/examples
 load ../lib/faults
 load lib/server
 
@@ -12,6 +13,25 @@ teardown() { server_teardown; }
 ping() { curl -s -m 60 -o body -w '%{http_code}' "${@:2}" "$at/ping/$1"; }
 
 state_of() { json ".list[] | select(.job == \"$1\") | \"\(.host) \(.state) \(.status)\""; }
+
+@test "the examples in vigil-serve(8) run with a local port and a system image" {
+	local address failed=0
+	local wait='echo $! >pid; backoff --for 1m --delay 50ms -- test -s port'
+	address=127.0.0.1:$(free_port)
+	mkdir image
+	sed -E "/^[\$>] /{ s/[a-z0-9.]+:8520/$address/; s/vigil join/& --root image/
+	    s/ &\$/ --port-file port 2>log \& $wait/; }" \
+	    "$BATS_TEST_DIRNAME/../../man/vigil-serve.8" >page.8
+	run_examples page.8 3>&- || failed=1
+	servers+=("$(<pid)")
+	[ "$failed" = 0 ]
+	grep -F "http://$address" image/etc/cron.d/vigil
+	vigil run backup 24h -- true
+	vigil check --no-host --server "http://$address" --key-file image/etc/shoal/vigil.key
+	vigil ls -s "http://$address" | grep 'backup .* ok'
+	stop "$(<pid)"
+	wait_for 60 gone "$(<pid)"
+}
 
 # bats test_tags=quick
 @test "a token with the add right can add records, but cannot read" {

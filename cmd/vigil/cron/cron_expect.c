@@ -2,6 +2,8 @@
  * cron_expect: registers the jobs that crontabs contain, so that even a job that never starts
  * becomes late.
  *
+ * Only a line that always starts its job is used.  A job that is not expected goes unwatched only
+ * until its first run, but a job that is wrongly expected causes an alert that never ends.
  * vigil-crontab(1) describes the rules and the limits.
  */
 

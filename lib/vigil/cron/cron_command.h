@@ -16,7 +16,8 @@
 /*
  * Returns the leading conditions of a command, such as "test -x a && " in "test -x a && a", if the
  * whole rest of the command depends on them.  Such a line exits with status 1 on purpose when a
- * condition is false, which is not a failure of its job.
+ * condition is false, which is not a failure of its job.  Only the rest is therefore wrapped, and
+ * without a schedule, because nobody knows how often the condition is true.
  */
 struct span cron_command_conditions(struct span command);
 

@@ -2,7 +2,8 @@
  * ping_record: turns a ping into a record, with the meaning that the ping has in Healthchecks.
  *
  * Pure.  The period counts from the end of the last run.  Only the latest start is monitored, and
- * its end must follow within the grace period.  Any status other than 0 is a failure.
+ * its end must follow within the grace period.  A retried start thus causes no alert.  Any status
+ * other than 0 is a failure.
  */
 #ifndef SHOAL_VIGIL_PROTOCOL_PING_RECORD_H
 #define SHOAL_VIGIL_PROTOCOL_PING_RECORD_H
