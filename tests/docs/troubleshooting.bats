@@ -1,0 +1,286 @@
+# docs/troubleshooting.md: it covers all that doctor reports, and its commands do what it says.
+bats_require_minimum_version 1.5.0
+
+load ../raftd/lib/raftd
+load ../shoal/lib/doctor
+
+setup() {
+	root=$BATS_TEST_DIRNAME/../..
+	page=$root/docs/troubleshooting.md
+	raftd_setup
+	doctor_setup
+}
+
+teardown() {
+	stop_started
+	raftd_teardown
+}
+
+# ---- The page and the source
+
+# Prints C files as one line, with adjacent string literals joined.
+source_text() { (cd "$root" && cat "$@") | tr -s ' \t\n' ' ' | sed 's/" "//g; s/( /(/g'; }
+
+# kinds_in PART PREFIX FILE...: prints PART/KIND for each string literal that follows the regular
+# expression PREFIX.
+kinds_in() {
+	source_text "${@:3}" | grep -oE "($2)\"[a-z-]+[\"/]" |
+	    sed -E "s|.*\"([a-z-]+).\$|$1/\\1|" | grep .
+}
+
+# The source of shoal itself does not show which part a kind belongs to, so any part matches.
+problem_kinds() {
+	local call='add_[a-z]+_problem\([a-z]+, |add_problems_from_stderr\([^()"]*'
+	call+='|problems_add\([^()]*span_str\(|(kind|failure) = |job_symptom [a-z_]+ = \{'
+	(cd "$root" && kinds_in '[A-Za-z]*' "$call" cmd/shoal/*.c) || return
+	kinds_in raftd '\.kind = |problem_with_name\(' cmd/raftctl/doctor.c || return
+	kinds_in chordd '\[RING_[A-Z_]+\] = ' cmd/chordctl/check.c || return
+	kinds_in dlock 'outcome_bad\("[a-z]+", |sizeof\(id\), ([^"]*\? )?' cmd/dlock/doctor.c |
+	    grep -vx dlock/doctor- || return
+	(cd "$root" && kinds_in dlock 'problem_id = ' lib/dlock/*/*.c)
+}
+
+@test "the page has an entry for each kind of problem in doctor's source" {
+	local kind
+	problem_kinds >kinds
+	# A lower number means that the patterns above no longer match the source.
+	[ "$(sort -u kinds | wc -l)" -ge 53 ]
+	sort -u kinds | while read -r kind; do
+		grep -q "\`$kind\`" "$page" || echo "no entry for $kind"
+	done >missing
+	diff /dev/null missing
+}
+
+@test "the messages that the page quotes are in the source" {
+	local words
+	(cd "$root" && source_text cmd/{shoal,chordctl,dcache}/*.c cmd/{dlock,raftctl}/doctor.c \
+	    cmd/raftd/api/api_health.c lib/dlock/*/*.c) >text
+	# Two messages are put together from several literals, so they cannot be found.
+	grep -o '"[^"]*"' "$page" | tr -d '"' | grep -vxE 'job NAME on HOST|more problems' |
+	    while read -r words; do
+		grep -qF -- "$words" text || echo "no message contains: $words"
+	done >missing
+	diff /dev/null missing
+}
+
+# ---- The main symptoms
+
+# use_section HEADING: selects the section from which the functions below read.
+use_section() {
+	section=$(sed -n "/^## $1\$/,/^## /p" "$page")
+	[ -n "$section" ]
+}
+
+# from_page PREFIX: runs the first command of the section that begins with PREFIX.  Each
+# placeholder, such as NAME, gets the value of the variable with the prefix "the_".
+from_page() {
+	local command
+	command=$(grep -o "\`$1[^\`]*\`" <<<"$section" | head -n 1 | tr -d '`' |
+	    sed -E 's/\<(NAME|ID|STEP|TEXT|COMMAND|DIR)\>/$the_\1/g')
+	[ -n "$command" ] || {
+		echo "the section has no command '$1'" >&2
+		return 99
+	}
+	eval "$command"
+}
+export the_NAME the_ID the_STEP the_COMMAND the_DIR the_TEXT=reason
+
+# doctor_reports KIND WORDS: doctor reports this problem, and the section has its id and words.
+doctor_reports() {
+	[[ $section == *"\`$1\`"* && $section == *"$2"* ]] || return
+	shoal doctor --json | jq -r '"\(.id) \(.text)"' | grep -q "^$1[/ ].*$2"
+}
+
+doctor_is_silent() { shoal doctor; }
+
+@test "a job failed" {
+	use_section 'A job failed or is late'
+	the_NAME=backup the_COMMAND=true
+	run -3 vigil run backup 24h -- sh -c 'echo disk full; exit 3'
+	doctor_reports vigil/job FAILED
+	run -0 from_page 'vigil show'
+	[[ $output == *'exit 3'*'disk full' ]]
+	from_page 'vigil run'
+	doctor_is_silent
+	run -0 from_page 'vigil show NAME --failed'
+	[[ $output == *'disk full' ]]
+	run -0 from_page 'vigil log'
+	[ "${#lines[@]}" -eq 2 ]
+}
+
+@test "a job is late" {
+	use_section 'A job failed or is late'
+	the_NAME=backup the_COMMAND=true
+	faketime -f -3d vigil run backup 24h -- true
+	doctor_reports vigil/job LATE
+	run -0 from_page 'vigil show'
+	[[ $output == *LATE* ]]
+	from_page 'vigil run'
+	doctor_is_silent
+
+	the_NAME=retired
+	faketime -f -3d vigil run retired 24h -- true
+	doctor_reports vigil/job LATE
+	from_page 'vigil mute'
+	doctor_is_silent
+	from_page 'vigil forget NAME'
+	run -0 vigil ls
+	[[ $output != *retired* ]]
+}
+
+@test "a lock is held" {
+	local holder
+	use_section 'A lock is held'
+	the_NAME=deploy
+	dlock deploy sh -c ': >held; exec tail -f /dev/null' 3>&- &
+	holder=$!
+	started $holder
+	wait_for 60 test -e held
+	run ! dlock -n deploy true
+	run -0 from_page 'dlock who'
+	[[ $output == *" $holder "* ]]
+	run -0 from_page 'dlock ls'
+	[[ $output == *deploy* ]]
+	from_page 'dlock release'
+	exits_with 70 wait $holder
+	dlock -w 1m deploy true
+}
+
+@test "a saga is stuck" {
+	local fix
+	use_section 'A saga is stuck'
+	the_STEP=pay
+	echo '{"saga":"order","steps":[{"id":"pay","once":true,
+	    "run":"test -e fixed || { echo no reply >&2; kill -9 $$; }"}]}' >order.json
+	for fix in retry:0 done:0 skip:0 fail:1; do
+		the_ID=order-${fix%:*}
+		rm -f fixed
+		run -3 sagarun run order.json -i "$the_ID"
+		doctor_reports sagarun/stuck 'is stuck'
+		run from_page 'sagarun status'
+		[[ $output == *'pay '*stuck* ]]
+		run -0 from_page 'sagarun log'
+		[[ $output == *'no reply'* ]]
+		touch fixed
+		from_page "sagarun ${fix%:*}"
+		exits_with "${fix#*:}" from_page 'sagarun resume ID'
+		doctor_is_silent
+	done
+}
+
+# Starts the page's worker, and sets $worker to its pid.
+start_worker() {
+	# shellcheck disable=SC2317 # from_page calls it
+	(sagarun() { exec sagarun "$@"; } && from_page 'sagarun work') 3>&- &
+	worker=$!
+	started $worker
+}
+
+job_is() { sagarun list --state "$2" | grep -q "^$1 "; }
+
+@test "the queue does not move without a worker, and a failed job is retried" {
+	use_section 'The queue does not move'
+	the_NAME=mail the_ID=mail-1 the_COMMAND=./send
+	printf '#!/bin/sh\ntest -e fixed || { echo refused >&2; exit 1; }\n' >send
+	chmod +x send
+	faketime -f -1h sagarun submit mail -i mail-1
+	doctor_reports sagarun/no-worker 'has no worker'
+	run -0 from_page 'sagarun list --state queued'
+	[[ $output == mail-1* ]]
+	run from_page 'sagarun status'
+	[[ $output == *'no worker'* ]]
+	start_worker
+	wait_for 60 doctor_reports sagarun/failed-jobs 'has failed'
+	run -0 from_page 'sagarun list --state failed'
+	[[ $output == mail-1* ]]
+	run -0 from_page 'sagarun log'
+	[[ $output == *refused* ]]
+	from_page 'sagarun abort --failed'
+	doctor_is_silent
+
+	run -1 sagarun submit mail -i mail-2 --wait
+	touch fixed
+	from_page 'sagarun submit'
+	wait_for 60 job_is mail-2 committed
+	doctor_is_silent
+}
+
+@test "the queue does not move while a job blocks the worker" {
+	use_section 'The queue does not move'
+	the_NAME=mail the_ID=hangs the_COMMAND=./send
+	printf '#!/bin/sh\n[ "$1" != hang ] || { : >began; exec tail -f /dev/null; }\n' >send
+	chmod +x send
+	sagarun submit mail hang -i hangs
+	start_worker
+	wait_for 60 test -e began
+	sagarun submit mail pass -i next
+	faketime -f +3d doctor_reports sagarun/stalled-jobs ' stalled'
+	run -0 from_page 'sagarun list --state running'
+	[[ $output == hangs* ]]
+	from_page 'sagarun abort ID'
+	wait_for 60 job_is next committed
+	wait_for 60 doctor_is_silent
+}
+
+lose_majority() {
+	kill_node b
+	kill_node c
+	wait_for 60 doctor_reports raftd/no-leader 'there is no leader'
+}
+
+@test "there is no leader" {
+	use_section 'There is no leader'
+	use_cluster
+	raftctl put colour red
+	lose_majority
+	run -1 from_page 'raftctl status'
+	[[ $output == *'1 of 3 voters reachable'* ]]
+	run -1 from_page 'raftctl doctor'
+	restart_node b
+	restart_node c
+	cluster_settles
+
+	lose_majority
+	stop_node a
+	the_DIR=a
+	run -1 from_page 'raftctl recover DIR'
+	from_page 'raftctl recover DIR --yes'
+	restart_node a
+	[ "$(raftctl get colour --timeout 1m)" = red ]
+}
+
+# runs_once PREFIX: the page's command runs ./slow once in two calls.  The second call is
+# made in the directory $elsewhere, if that is set.
+runs_once() {
+	rm -f runs
+	from_page "$1" <input
+	(cd "${elsewhere-.}" && from_page "$1") <input
+	[ "$(wc -l <runs)" -eq 1 ]
+}
+
+@test "the cache always misses" {
+	use_section 'The cache always misses'
+	mkdir other
+	echo data >input
+	printf '#!/bin/sh\necho >>"$HOME/runs"\n"$@"\n' >slow
+	chmod +x slow
+
+	the_COMMAND="$PWD/slow true"
+	(cd other && dcache run 1h -- "$HOME/slow" true)
+	run -1 from_page 'dcache why'
+	[[ $output == *"$PWD "*'was different'* ]]
+	elsewhere=other runs_once 'dcache run --key'
+
+	the_COMMAND='./slow cat'
+	run -0 dcache run 1h -- ./slow cat <input
+	[[ $output == *'standard input was read'* ]]
+	runs_once 'dcache run --stdin'
+
+	the_COMMAND='./slow false'
+	run -1 dcache run 1h -- ./slow false
+	run -1 from_page 'dcache why'
+	rm runs
+	run -1 from_page 'dcache run --ok'
+	run -1 from_page 'dcache run --ok'
+	[ "$(wc -l <runs)" -eq 1 ]
+}
