@@ -327,7 +327,7 @@ pages() { mandoc -T ascii "$@" "$BATS_TEST_DIRNAME"/../../man/evlog*.1 | col -bx
 	for verb in $(verbs); do
 		evlog "$verb" --help | awk '/^Options:/ { on = 1; next } on' |
 		    grep -oE -- '(^|[ ,])--?[a-z0-9-]+' | tr -d ' ,' |
-		    grep -vx -- -h >options # shoal(7) describes -h for all tools
+		    grep -vxE -- '-h|--help|--version' >options # shoal(7) describes these
 		while read -r option; do
 			grep -qE -- "(^|[[:space:],|[])$option([^a-z-]|$)" text || {
 				echo "$verb $option"

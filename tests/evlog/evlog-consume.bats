@@ -742,5 +742,19 @@ ended $code" ]
 }
 
 @test "the examples of evlog-consume(1) do what they say" {
+	export SAGARUN_STORE=$PWD/sagas
+	printf '#!/bin/sh\njq -r .subject >>sent\n' >send-mail.sh
+	chmod +x send-mail.sh
+	cat >ship.json <<-'END'
+		{"saga":"ship","params":{"order":{}},
+		 "steps":[{"id":"send","run":"echo $SAGA_PARAM_order >>shipped"}]}
+	END
+	evlog append -q order-1 -t Placed <<<1
+	evlog consume mail 'order-*' -- sh -c 'exit 65'
+	evlog append -q order-2 -t Placed <<<2
 	run_examples "$BATS_TEST_DIRNAME/../../man/evlog-consume.1"
+	[ "$(xargs <sent)" = "order-2 order-1" ]
+	[ "$(xargs <shipped)" = "order-1 order-2" ]
+	[ "$(cat part.1 part.2 | wc -l)" -eq 2 ]
+	run -1 evlog read '$parked-mail'
 }

@@ -15,11 +15,20 @@ setup() {
 }
 
 @test "the examples of evlog-admin(1) do what they say" {
+	echo '"secret"' | evlog append -q user-7 -t Joined
 	run_examples "$pages/man/evlog-admin.1"
+	evlog restore --check shop.backup
+	[ "$(evlog retain | jq -r .selector)" = 'log-*' ]
+	run -1 grep -r secret s
 }
 
 @test "the examples of evlog-handle(1) do what they say" {
+	echo '{"cents":500}' | evlog append -q account-7 -t Deposited
 	run_examples "$pages/man/evlog-handle.1"
+	# The handler was still a stub when the page used it.
+	evlog handle account-7 -e sum.jq -i atm-2 -- ./withdraw.sh 300
+	run -13 evlog handle account-7 -e sum.jq -i atm-3 -- ./withdraw.sh 300
+	[ "$(evlog fold account-7 -e sum.jq)" = 200 ]
 }
 
 @test "the pipelines of evlog-format(5) read a log without evlog" {

@@ -7,7 +7,8 @@ setup() { project_setup; }
 teardown() { evlog_teardown; }
 
 @test "the examples of evlog-project(1) do what they say" {
-	unset EVLOG_STORE
+	export EVLOG_STORE=$PWD/shop
+	printf '{"type":"%s"}\n' Placed Paid | evlog append -q order-42
 	run_examples "$BATS_TEST_DIRNAME/../../man/evlog-project.1"
 }
 
