@@ -639,11 +639,21 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 # ---- The page.
 
 @test "the examples of raftctl(1) do what they say" {
+	start_raftd
 	run_examples "$here/../../man/raftctl.1"
 }
 
+@test "the examples of raftctl-admin(1) do what they say" {
+	start_raftd
+	raftctl put k v --timeout 1m
+	run_examples "$here/../../man/raftctl-admin.1"
+	[ "$(raftctl snapshot verify kv.snap | jq -r .keys)" = 1 ]
+}
+
 @test "every verb and option of --help is in the manual page" {
-	mandoc -T ascii "$here/../../man/raftctl.1" | col -bx >page
+	mandoc -T ascii -O width=200 "$here"/../../man/raftctl{,-admin}.1 | col -bx >page
+	# shoal(7) describes the options that all tools have.
+	mandoc -T ascii "$here/../../man/shoal.7" | col -bx | grep -oE -- '--(help|version)' >>page
 	local verb option
 	for verb in $(raftctl --help | awk '/^  [a-z]/ && $1 != "help" { print $1 }'); do
 		grep -q "raftctl $verb" page || { echo "no $verb"; false; }
