@@ -16,7 +16,9 @@ start_alone() {
 
 # bats test_tags=quick
 @test "the examples of both man pages" {
+	start_alone
 	run_examples "$BATS_TEST_DIRNAME/../../man/chordctl.1"
+	grep -q builds/17 backup.jsonl
 	run_examples "$BATS_TEST_DIRNAME/../../man/chordd.8"
 }
 
