@@ -196,13 +196,13 @@ static const char *remedy_for_lock_error(const struct doctor *d, const struct er
 	case TOOL_NOPERM:
 		if (d->target.url.scheme == URL_REDIS || d->target.url.scheme == URL_REDIS_QUORUM)
 			return "check the password and certificates (see shoal-redis(7)), and that "
-			       "the Redis user has the rights listed in dlock(1)";
+			       "the Redis user has the rights listed in shoal-redis(7)";
 		if (d->target.url.scheme == URL_POSTGRESQL || d->target.url.scheme == URL_ETCD)
 			return "check the password, and that the role has the rights listed in "
-			       "dlock(1)";
+			       "dlock-stores(7)";
 		return "check SHOAL_TOKEN_FILE, SHOAL_KEY_FILE or ?password-file=";
 	case TOOL_CONFIG:
-		return "use another store; dlock(1) has a table of them";
+		return "use another store; dlock-stores(7) has a table of them";
 	default:
 		return "check the system's error message, and see EXIT STATUS in dlock(1)";
 	}
@@ -302,7 +302,7 @@ static void check_server(struct doctor *d)
 		print_dlock_finding(
 		    d, outcome_note("server"),
 		    "protect writes with dlock fence, or use raftd or etcd; see "
-		    "\"Redis failover\" in dlock(1)",
+		    "\"Redis failover\" in dlock-stores(7)",
 		    "a failover can lose a lock and let a second holder in, because "
 		    "Redis replicates asynchronously");
 	check_clock(d, &h, from_ns + (clock_wall_ns() - from_ns) / 2);

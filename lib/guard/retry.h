@@ -87,7 +87,7 @@ enum retry_decision {
 
 /*
  * Parses the list of failures to retry, such as "7,28,temp,timeout,signal", which replaces any
- * earlier list.  The items are exit statuses from 1 to 255 and the words of retry.on in sagarun(1),
+ * earlier list.  The items are exit statuses from 1 to 255 and the words of retry.on in a saga,
  * where temp is 75 and timeout is 124. Fails with EINVAL or ERANGE.
  */
 int retry_parse_list(struct retry_rules *rules, const char *text, struct err *e);

@@ -270,11 +270,11 @@ pages() { (cd "$root" && printf '%s\n' *.md docs/*.md docs/*/*.md); }
 	END { exit bad }' "$BATS_TEST_TMPDIR/files" $(pages | grep ^docs/ | grep -v /reference/)
 }
 
-@test "each docs page has at most 160 lines" {
+@test "each docs page has at most 160 lines, except for the tables of figures" {
 	local wrong=() page
 	while read -r page; do
 		[ "$(wc -l <"$root/$page")" -le 160 ] || wrong+=("$page has more than 160 lines")
-	done < <(pages | grep ^docs/ | grep -v ^docs/reference/)
+	done < <(pages | grep ^docs/ | grep -v -e ^docs/reference/ -e ^docs/benchmarks.md)
 	nothing_wrong "${wrong[@]}"
 }
 

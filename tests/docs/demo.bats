@@ -73,8 +73,8 @@ nodes_have_stopped() { # TRANSCRIPT
 }
 
 @test "the README's example also works when it is pasted into an interactive zsh" {
-	sed -n "s/127.0.0.1:1860/127.0.0.1:$((1100 + SRANDOM % 50))/g; /^\`\`\`sh/,/^\`\`\`\$/{/^\`/!p}" \
-	    "$root/README.md" >pasted
+	sed -n '/^```sh/,/^```$/{/^`/!p}' "$root/README.md" |
+	    sed "s/127.0.0.1:1860/127.0.0.1:$((1100 + SRANDOM % 50))/g" >pasted
 	echo 'wait; exit' >>pasted
 	TMPDIR=$PWD timeout 120 zsh -fi <pasted >output 2>&1 3>&-
 	cat output

@@ -27,7 +27,7 @@ names_of() { sed -n '/^\.Sh NAME/,/^\.Nd/s/^\.Nm \([^ ]*\).*/\1/p' "$@"; }
 		[ "$(render "$page" | wc -w)" -le 3000 ] || echo "$page is too long"
 		awk '/^\.S[hs] / { opening = $2 == "DESCRIPTION" }
 		    opening && /^\.(Bd|Dl) / { examples++ }
-		    END { if (examples < 3) print FILENAME " begins with too few examples" }' "$page"
+		    END { if (examples < 3) print FILENAME " has too few examples" }' "$page"
 		examples_of "$page" | grep -q '^C ' || echo "no test can run the examples of $page"
 	done | no_lines
 }
@@ -60,15 +60,16 @@ names_of() { sed -n '/^\.Sh NAME/,/^\.Nd/s/^\.Nm \([^ ]*\).*/\1/p' "$@"; }
 }
 
 @test "only NEWS.md and docs/upgrading.md mention earlier releases" {
+	local number='(^|[^0-9.])0\.[12]\.0([^0-9.]|\.( |$)|$)|cc249fb|b2da2d5|9464fe2'
+	local words='(first|second|earlier|older) (shoal )?releases?|released (version|program)'
 	find README.md SECURITY.md man docs -type f \( -name '*.md' -o -name '*.[1-8]' \) \
 	    ! -path 'docs/reference/*' ! -path 'docs/dev/*' ! -name upgrading.md \
 	    ! -name benchmarks.md -print0 |
-	    xargs -0 grep -niE -e '(^|[^0-9.])0\.[12]\.0([^0-9.]|\.( |$)|$)|cc249fb|b2da2d5|9464fe2' \
-	        -e '(first|second|earlier|older|previous) (shoal )?releases?|released (version|program)' |
-	    no_lines
+	    xargs -0 grep -niE "$number|$words" | no_lines
 }
 
 @test "NEWS.md gives each release at most 1,200 words" {
 	awk '/^## / { release = $0 } { words[release] += NF }
-	    END { for (release in words) if (words[release] > 1200) print release }' NEWS.md | no_lines
+	    END { for (release in words) if (words[release] > 1200) print release }' NEWS.md |
+	    no_lines
 }

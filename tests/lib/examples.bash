@@ -52,8 +52,8 @@ examples_of() { # FILE
 }
 
 # Creates programs that do nothing and succeed, for the commands on standard input: each ./NAME.sh
-# in the current directory, and in DIR the programs that would contact other hosts or build something.
-# curl is real, except for addresses in example.com.
+# in the current directory, and in DIR the programs that would contact other hosts or build
+# something.  curl is real, except for addresses in example.com.
 create_stubs() { # DIR
 	local name
 	mkdir -p "$1"

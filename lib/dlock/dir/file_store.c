@@ -137,7 +137,7 @@ static int explain_lock_open_error(const struct dir_lock *f, struct err *e)
 		return err_wrap(e, "'%s'", f->path);
 	return err_set(e, EACCES,
 	               "'%s/%s' belongs to another user: a directory store serves only one user; "
-	               "for several users, use a server (see dlock(1))",
+	               "for several users, use a server (see dlock-stores(7))",
 	               f->path, f->name);
 }
 

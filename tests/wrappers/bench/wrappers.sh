@@ -40,8 +40,6 @@ compare_wrapper() {
 	awk -v name="$name" '{ ms[NR] = $1 * 1000 } END {
 		printf "%-14s %9.3f %9.3f %+11.3f %7.2f\n", name, ms[1], ms[2], ms[3],
 		    ms[2] / ms[1] }' times
-	figure wrappers "${name/<file/with a file as input}" ms "$(median_ms 2)" \
-	    "shoal $RELEASE" "$(median_ms 1)"
 }
 
 echo "each wrapper around true: medians of $RUNS runs by turns and of their differences, in ms"
