@@ -9,7 +9,8 @@
  * Each message is a frame (net/peer/frame.h).
  *
  * A hung process or a proxy keeps its TCP connections alive, so nodes also send each other probes.
- * A node counts as down if no bytes have arrived from it for about four seconds.
+ * A node counts as down if no bytes have arrived from it for about four seconds.  Part of a frame
+ * is enough, so that a large snapshot on a slow link is not mistaken for silence.
  */
 #ifndef SHOAL_RAFTD_PEERS_H
 #define SHOAL_RAFTD_PEERS_H
