@@ -1,6 +1,9 @@
 /*
  * fail: measures lookups after many nodes have died at once.  Table II of the ToN paper does this
  * before the ring has repaired itself, and figure 11 of the SIGCOMM paper afterwards.
+ *
+ * Before the repair, a node cannot know which keys it has inherited from dead nodes.  Lookups then
+ * accept the owner that another node names, without asking that owner to confirm.
  */
 #include <stdlib.h>
 

@@ -4,6 +4,9 @@
  * Pure.  A bucket is sorted by id, which is a hash and says nothing about a name.  This second
  * order finds the names with a given prefix without reading any record.  Each name refers to its
  * entry by the entry's position in the bucket.
+ *
+ * A single tree of all names would save one search per bucket, but /v1/names pages through an arc
+ * in the order of ids.
  */
 #ifndef SHOAL_CHORDD_NAME_ORDER_H
 #define SHOAL_CHORDD_NAME_ORDER_H

@@ -4,7 +4,8 @@
  * Pure.  Chord forgets a node that does not reply, so the parts of a split ring would never find
  * each other again.  The roster remembers the missing neighbours and probes them.  If such a node
  * replies as a member but stays missing, it is in another part.  It then gets a CHORD_NOTIFY, which
- * corrects its predecessor, and ordinary stabilization merges the parts from there.
+ * corrects its predecessor, and ordinary stabilization merges the parts from there.  A node that
+ * has left is probed too, because a shutdown for a reboot looks the same.
  *
  * Parts must stay apart if either may have forgotten deletions that the other has missed.  Nodes
  * check this with chord_roster_has_diverged() before they use a link.
