@@ -160,7 +160,7 @@ static void run_dlock_command(struct chain *c, const struct bulkhead_link *b, in
 	c->command = (char **)(uintptr_t)p.argv; /* execvp(3) does not modify the strings. */
 	/*
 	 * Disable the alarms, which would count the wait for a place as running time of the
-	 * command.
+	 * command.  An enclosing breaker therefore records a slow call only when it has ended.
 	 */
 	c->alarms = NULL;
 	chain_run_inner(c, &b->link, ret);
