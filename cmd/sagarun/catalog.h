@@ -5,6 +5,7 @@
  * sagas are only counted, except for failed jobs that have not been cleared.  It is saved
  * (cache.h), and the next caller scans only the events after it.  If those events do not show how
  * the counts have changed, as after a compaction, the summary is built again from the whole log.
+ * A caller that continues a summary does not read older journals, and so misses damage in them.
  *
  * These functions exit if the store fails or memory runs out.
  */

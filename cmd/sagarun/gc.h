@@ -5,7 +5,10 @@
 #include "sagarun/journal/journal_damage.h"
 #include "store.h"
 
-/* A search for the lock files, keys and outputs of sagas that no longer exist. */
+/*
+ * A search for the lock files, keys and outputs of sagas that no longer exist.  With PostgreSQL,
+ * gc removes the sagas of all hosts, but can delete only the files of its own host.
+ */
 struct file_sweep {
 	bool is_due;    /* For the caller: the search has to begin or continue. */
 	bool takes_all; /* Also check the files that cannot belong to a job. */

@@ -6,6 +6,8 @@
  * leaves jobs copies this description to the stream $worker-NAME.  The stream $job-NAME keeps the
  * parameters of the worker that started last, also after that worker has exited.  No job depends on
  * any of this: it serves only messages and checks.
+ *
+ * A worker that is frozen, or whose slots are all busy, still holds the lock and counts as running.
  */
 #include <stdio.h>
 #include <stdlib.h>
