@@ -86,11 +86,13 @@ nodes_have_stopped() { # TRANSCRIPT
 	[ "$(wc -l <commands)" -eq 6 ]
 	create_stubs "$PWD/bin" <commands
 	touch a.jpg
-	echo '{"page":1}' >page
-	echo "file://$PWD/page" >urls
+	# Many servers end their reply without a newline.
+	printf '{"page":1}' >page1
+	echo '{"page":2}' >page2
+	printf 'file://%s\n' "$PWD"/page[12] >urls
 	export STATE_DIRECTORY=$PWD/state
 	PATH=$PWD/bin:$PATH bash -e -o pipefail commands
-	[ "$(evlog read pages -o data)" = '{"page":1}' ]
+	[ "$(evlog read pages -o data)" = $'{"page":1}\n{"page":2}' ]
 	[[ $(vigil ls) == *backup*ok* && $(sagarun list) == *thumb* ]]
 }
 
