@@ -205,6 +205,7 @@ static void put_update_times(struct buf *to, int tally)
 	buf_done(&names);
 }
 
+/* With --textfile, the metric uses the same file as with TALLY_TEXTFILE, to avoid a duplicate. */
 static void put_span_metric(struct buf *to, int tally, const char *name, const char *textfile)
 {
 	struct series_file f;
