@@ -6,7 +6,7 @@
  * recorded.  The record for each is an empty index on CHECKPOINT_TABLE, because older releases
  * would mistake an extra table for part of the model, and would fail on an extra column.  The
  * tables that a rebuild has kept are recorded in the same way, so that a query does not mistake
- * them for the model.
+ * them for the model.  In a database without these records, a rebuild drops no table.
  */
 #include <string.h>
 

@@ -66,7 +66,10 @@ static int64_t next_decide_wakeup(const struct decide_spec *spec, int64_t deadli
 	return lock_expires_first ? spec->retry_lock_until_ns : deadline_ns;
 }
 
-/* Collects all of DECIDE's output and waits for it to exit. */
+/*
+ * Collects all of DECIDE's output and waits for it to exit.  Processes that DECIDE leaves in the
+ * background are not waited for, and their later output is not part of the decision.
+ */
 static enum coproc_result wait_for_decide(const struct decide_spec *spec, struct coproc *c,
                                           struct decide_result *d, int64_t deadline_ns)
 {

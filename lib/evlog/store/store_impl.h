@@ -271,7 +271,10 @@ int store_list_dir(int dir, struct buf *names, struct err *e);
  * synced (create.c).
  */
 int store_open_subdir(const struct evlog *s, const char *name, bool make, struct err *e);
-/* Protects a file that processes share from cleanup by systemd-tmpfiles. */
+/*
+ * Protects a file that processes share from cleanup by systemd-tmpfiles.  The other files in the
+ * store's top directory are not protected, but a missing FORMAT is recreated from the log.
+ */
 void store_protect_from_tmpfiles(int fd);
 
 /* ---- Defined in format.c */
