@@ -212,7 +212,8 @@ struct host_entry {
 	char *name;
 	/*
 	 * The mutes that were set on the host and on the server.  They are separate, so that a
-	 * short mute in a reboot script does not end an operator's maintenance.
+	 * short mute in a reboot script does not end an operator's maintenance.  The host's own
+	 * table never learns of server_mute.
 	 */
 	struct mute local_mute, server_mute;
 	int64_t received_ns; /* When the last heartbeat arrived, by our own clock. */
