@@ -1,4 +1,9 @@
-/* watched: decides whether the result of a command depends only on its cache key. */
+/*
+ * watched: decides whether the result of a command depends only on its cache key.
+ *
+ * Files are compared only before and after the run.  A file that exists for just a part of the run
+ * goes unnoticed, such as an --optional-file or a file below a temporarily replaced directory.
+ */
 #include "cached.h"
 #include "os/clock.h"
 

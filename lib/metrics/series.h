@@ -23,7 +23,10 @@
 #include "metrics/metric.h"
 
 #define SERIES_PAGE      4096
-/* Maximum number of series in a metric.  All further series are merged into one overflow series. */
+/*
+ * Maximum number of series in a metric.  All further series are merged into one overflow series.
+ * In a gauge, that series has the value that was set last for any of them.
+ */
 #define SERIES_MAX       1000
 /* Maximum size of a file.  This is more than SERIES_MAX series can need. */
 #define SERIES_BYTES_MAX (8u << 20)
