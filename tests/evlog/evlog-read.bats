@@ -246,6 +246,8 @@ shop() {
 	evlog get a@0 -o raw | cmp - <(printf 'one\0\377')
 	evlog read a --from 1 -o raw | cmp - <(printf '{"n":2}\nthree\n')
 	evlog read a -o raw -0 | cmp - <(printf 'one\0\377\0{"n":2}\0three\n\0')
+	seq 2 | evlog append digits -q -t T
+	evlog read digits -o raw | cmp - <(seq 2)
 }
 
 @test "-o tsv prints sequence, stream, version, type, id and data" {

@@ -82,7 +82,7 @@ static void put_raw_event_data(struct printer *p, const struct frame *f)
 	event_put_raw(&p->out, f);
 	if (p->nul)
 		buf_add_char(&p->out, '\0');
-	else if (f->data.p[0] != '=' && f->data.len > 1)
+	else if (f->data.p[0] != '=' && !span_is(f->data, span_str("-")))
 		buf_add_char(&p->out, '\n');
 }
 
