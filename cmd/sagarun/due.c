@@ -91,10 +91,10 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
  * stays pending so that no further saga is resumed.
  */
 static int resume_saga_in_child(const char *self, const char *store_url, const char *id,
-                                bool trusts, const struct sig *sig)
+                                const struct resume_settings *with, const struct sig *sig)
 {
 	const char *metrics = metrics_path();
-	const char *words[11] = {self, "-s", store_url, "resume", "-q", "--one-of-many", id};
+	const char *words[16] = {self, "-s", store_url, "resume", "-q", "--one-of-many", id};
 	size_t n = 7;
 	/*
 	 * The cast drops const because execvp(3) takes non-const strings, which it does not modify.
@@ -104,8 +104,18 @@ static int resume_saga_in_child(const char *self, const char *store_url, const c
 	struct err e;
 	int status;
 
-	if (trusts)
+	if (with->trusts)
 		words[n++] = "--trust-store";
+	if (with->is_verbose)
+		words[n++] = "-v";
+	if (with->jobs != NULL) {
+		words[n++] = "-j";
+		words[n++] = with->jobs;
+	}
+	if (with->wait != NULL) {
+		words[n++] = "-w";
+		words[n++] = with->wait;
+	}
 	if (metrics != NULL) {
 		words[n++] = "--metrics-file";
 		words[n] = metrics;
@@ -141,9 +151,10 @@ static int worse_saga_status(int a, int b)
 	return saga_status_severity(b) > saga_status_severity(a) ? b : a;
 }
 
-int resume_many_sagas(const char *store_url, bool only_due, bool trusts)
+int resume_many_sagas(const char *store_url, bool only_due, const struct resume_settings *with)
 {
 	static const int stops[] = {SIGTERM, SIGINT, SIGHUP, 0};
+	const bool trusts = with->trusts;
 	struct buf ids = {0};
 	struct buf others = {0};
 	struct buf lacking = {0};
@@ -176,7 +187,7 @@ int resume_many_sagas(const char *store_url, bool only_due, bool trusts)
 		if (should_resume_saga(&store, id, only_due, &lacking, &status)) {
 			if (trusts || trust_is_own_saga(&store, id))
 				status = resume_saga_in_child(self.data, evlog_path(store.log), id,
-				                              trusts, &sig);
+				                              with, &sig);
 			else
 				buf_add(&others, id, strlen(id) + 1);
 		}

@@ -548,6 +548,7 @@ static struct saga_lock *open_existing_saga(struct run_job *job)
 int sagarun_resume(struct opts *o)
 {
 	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = DEFAULT_WAIT_NS};
+	struct resume_settings with = {0};
 	bool many = false, due = false;
 	struct saga_lock *l;
 	int status;
@@ -558,10 +559,14 @@ int sagarun_resume(struct opts *o)
 			due |= id == OPT_DUE;
 		} else {
 			parse_runner_option(&job, o, id);
+			with.is_verbose |= id == 'v';
+			with.jobs = id == 'j' ? o->arg : with.jobs;
+			with.wait = id == 'w' ? o->arg : with.wait;
 		}
 	opts_need(o, !many, !many, "ID");
+	with.trusts = job.trusts;
 	if (many)
-		return resume_many_sagas(job.store_url, due, job.trusts);
+		return resume_many_sagas(job.store_url, due, &with);
 	/* The span begins only here, so that the periodic runs of --due create no traces. */
 	own_span_begin(o->spec->name, o->verb->name, true);
 	job.id = o->operands[0];

@@ -412,7 +412,13 @@ bool has_outer_saga(struct saga_store *p, const char *id);
 
 /* ---- due.c: resuming many sagas. */
 
-int resume_many_sagas(const char *store_url, bool only_due, bool trusts);
+/* The options that apply to each saga.  The arguments of -j and -w are NULL if not given. */
+struct resume_settings {
+	bool trusts, is_verbose;
+	const char *jobs, *wait;
+};
+
+int resume_many_sagas(const char *store_url, bool only_due, const struct resume_settings *with);
 
 /* ---- plan.c: inspecting a definition without running it. */
 

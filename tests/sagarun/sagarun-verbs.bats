@@ -388,6 +388,16 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	[ "$(sagarun list --state undone | wc -l)" = 1 ]
 }
 
+@test "resume --all applies -w and -v to each saga" {
+	define "$(step a)"',{"id":"b","wait":{"for":"50s"}}'
+	run -4 sagarun run s.json -i one -w 0
+	sagarun resume --all -w 0
+	[ "$(sagarun list --json | jq -r .state)" = waiting ]
+	sagarun done one b --why now
+	run -0 sagarun resume --all -v
+	[[ $output == *committed* ]]
+}
+
 @test "resume --due exits with the worst status: 3, then 1, then 0" {
 	local ends
 	for ends in "exit 1" 'kill -9 $$'; do
