@@ -4,6 +4,8 @@
  * A file's name also marks the end of the previous segment, so a stray file hides valid events.  A
  * destroyed segment looks similar, but its name proves that earlier sequences were used.  A file
  * therefore counts as stray only if its own header or the previous segment contradicts its name.
+ * After an incomplete write, a stray file can therefore pass for a destroyed segment.  Repair then
+ * keeps all events, but writes stubs up to the sequence in the file's name.
  */
 #include "evlog/store/stray.h"
 
