@@ -11,6 +11,9 @@
  * 3. The leader unlocks and wakes all waiters.  Those whose events were covered return, and one of
  *    the rest leads the next sync.
  *
+ * A waiter that blocked on the sync lock instead of the futex would stay queued behind the next
+ * leader, even if its own events were already durable.
+ *
  * If the leader is killed, the kernel releases its lock, and the waiters notice because they wake
  * every LEADER_CHECK_NS.  A leader that is stopped keeps its lock, so after a second without
  * progress the waiters move on to a fallback lock, and so on.  Two concurrent syncs do no harm.
