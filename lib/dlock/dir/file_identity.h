@@ -11,7 +11,9 @@
  * Its next token is then greater than the current time in milliseconds since 1970.
  *
  * A copy may have replaced a file that is still held.  That file is found through the second name
- * or with dlock/replaced.h, and remains the lock until its last holder has exited.
+ * or with dlock/replaced.h, and remains the lock until its last holder has exited.  A second
+ * lock on the directory would avoid the search, but every command would inherit a directory
+ * descriptor.
  *
  * A file from an older version has no second name and no identity slot.  Its next holder adds both.
  */

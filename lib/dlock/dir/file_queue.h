@@ -4,7 +4,9 @@
  * The kernel gives a free lock to whichever process requests it at that moment.  For a fair order,
  * each waiter locks one byte of the lock file, at an offset that is its arrival time, and yields to
  * the waiters at lower offsets.  When a waiter gives up or dies, the kernel unlocks its byte.  A
- * suspended waiter keeps its byte, but later waiters pass it until it is resumed.
+ * suspended waiter keeps its byte, but later waiters pass it until it is resumed.  They find its
+ * state in /proc, so this works only for the same user in the same container.  A waiter that is
+ * suspended just as it gets the lock keeps it, although `dlock who` may name the previous holder.
  */
 #ifndef SHOAL_DLOCK_DIR_FILE_QUEUE_H
 #define SHOAL_DLOCK_DIR_FILE_QUEUE_H
