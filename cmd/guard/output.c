@@ -1,4 +1,8 @@
-/* output: relays the output of a command for the guards that hold it back or keep a copy. */
+/*
+ * output: relays the output of a command for the guards that hold it back or keep a copy.
+ *
+ * The command writes to pipes, because it would truncate a file if it opened /dev/stdout.
+ */
 #include <string.h>
 
 #include "os/clock.h"
