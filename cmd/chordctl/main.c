@@ -11,37 +11,48 @@ static const struct opt common_options[] = {
 
 static const struct verb verbs[] = {
     {"put", chordctl_put, "NAME [VALUE|-] [--ttl DURATION] [--w N] [--if-version VERSION|none]",
-     "write the value of a name", put_options, 0, "@name, -"},
-    {"get", chordctl_get, "NAME [--json]", "print the value of a name", get_options, 0, "@name, -"},
+     "write the value of a name", put_options, 0, "@name, -", "chordctl put motd hello --ttl 1d"},
+    {"get", chordctl_get, "NAME [--json]", "print the value of a name", get_options, 0, "@name, -",
+     "chordctl get motd"},
     {"add", chordctl_add, "[VALUE|-] [--ttl DURATION] [--w N]", "store a value, and print its id",
-     add_options, 0, NULL},
-    {"cat", chordctl_cat, "ID", "print the value with that id", NULL, 0, NULL},
+     add_options, 0, NULL, "id=$(chordctl add <report.pdf)"},
+    {"cat", chordctl_cat, "ID", "print the value with that id", NULL, 0, NULL,
+     "chordctl cat \"$id\" >report.pdf"},
     {"del", chordctl_del,
      "NAME [--if-version VERSION]\n"
      "--id ID",
-     "delete a name or a value", del_options, 0, "@name, -"},
-    {"ls", chordctl_ls, "[PREFIX] [--json] [-0]", "list names", ls_options, 0, "@name, -"},
+     "delete a name or a value", del_options, 0, "@name, -", "chordctl del motd"},
+    {"ls", chordctl_ls, "[PREFIX] [--json] [-0]", "list names", ls_options, 0, "@name, -",
+     "chordctl ls build/"},
     {"trace", chordctl_trace,
      "NAME [--json]\n"
      "--id ID [--json]",
-     "show which nodes are contacted to find a key", trace_options, 0, "@name, -"},
+     "show which nodes are contacted to find a key", trace_options, 0, "@name, -",
+     "chordctl trace motd"},
     {"ring", chordctl_ring, "[-o text|dot|json] [--json]", "list the nodes of the ring",
-     ring_options, VERB_REPORTS, NULL},
+     ring_options, VERB_REPORTS, NULL, "chordctl ring -o dot >ring.dot"},
     {"check", chordctl_check, "[-w DURATION] [-q] [--nodes N] [--forget] [--json]",
-     "check the ring and its copies", check_options, 0, NULL},
+     "check the ring and its copies", check_options, 0, NULL, "chordctl check -w 30s"},
     {"export", chordctl_export, "", "print all names and values, for import", NULL,
-     VERB_PRINTS_JSON, NULL},
+     VERB_PRINTS_JSON, NULL, "chordctl export >records.json"},
     {"import", chordctl_import, "[FILE|-]", "load records from the output of export", NULL, 0,
-     "file"},
+     "file", "chordctl import records.json"},
     {"leave", chordctl_leave, "HOST:PORT", "make a node hand over its records, and exit", NULL, 0,
-     NULL},
+     NULL, "chordctl leave node3:8510"},
     {"keygen", keygen_run, "[FILE]\n--tls HOST[,NAME]...", "create a cluster key, or certificates",
-     key_options, 0, "file"},
+     key_options, 0, "file", "chordctl keygen cluster.key"},
     {0},
 };
 
 static const struct name_list names[] = {
     {"name", "ls -0 -- %", NULL},
+    {0},
+};
+
+static const struct hint hints[] = {
+    {NULL, "set", "use 'put'"},
+    {NULL, "delete|remove", "use 'del'"},
+    {NULL, "status|nodes|members", "use 'ring' or 'check'"},
     {0},
 };
 
@@ -53,6 +64,7 @@ static const struct tool_spec spec = {
     .options = common_options,
     .names = names,
     .has_span = true,
+    .hints = hints,
 };
 
 int main(int argc, char **argv)

@@ -335,6 +335,7 @@ static const struct tool_spec spec = {
     .options = chordd_options,
     .run = run_chordd,
     .statuses = statuses,
+    .example = "chordd --dev --listen 127.0.0.1:8510",
 };
 
 int main(int argc, char **argv)

@@ -12,20 +12,24 @@ static const struct opt common[] = {
 
 static const struct verb verbs[] = {
     {"path", path_main, COMMON " [--lookups COUNT] [--successors COUNT]",
-     "measure how many hops a lookup takes", path_options, 0, NULL},
+     "measure how many hops a lookup takes", path_options, 0, NULL, "chordsim path --n 256"},
     {"load", load_main, COMMON " [--keys COUNT] [--places COUNT]",
-     "measure how many keys each node has", load_options, 0, NULL},
+     "measure how many keys each node has", load_options, 0, NULL,
+     "chordsim load --n 1000 --places 20"},
     {"fail", fail_main,
      COMMON " [--share SHARE] [--lookups COUNT] [--successors COUNT] [--repaired]",
-     "measure lookups after many nodes have failed at once", fail_options, 0, NULL},
+     "measure lookups after many nodes have failed at once", fail_options, 0, NULL,
+     "chordsim fail --n 256 --share 0.5 --lookups 1000"},
     {"churn", churn_main,
      COMMON " [--rate RATE] [--lookups COUNT] [--successors COUNT]\n"
             "[--round DURATION] [--fingers COUNT] [--abrupt] [--believe]",
-     "measure lookups while nodes join and leave", churn_options, 0, NULL},
+     "measure lookups while nodes join and leave", churn_options, 0, NULL,
+     "chordsim churn --n 64 --rate 0.4 --lookups 1000"},
     {"model", ring_model_main, COMMON " [--deaths COUNT] [--begin COUNT] [--states COUNT]",
-     "check all orders of events in a small ring", model_options, 0, NULL},
+     "check all orders of events in a small ring", model_options, 0, NULL, "chordsim model --n 4"},
     {"paper", paper_main, "[--seed NUMBER] [--json]",
-     "compare with the Chord papers; exit 1 on a mismatch", NULL, 0, NULL},
+     "compare with the Chord papers; exit 1 on a mismatch", NULL, 0, NULL,
+     "chordsim paper --seed 1"},
     {0},
 };
 

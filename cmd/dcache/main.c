@@ -6,28 +6,34 @@
 
 static const struct verb verbs[] = {
     {"run", dcache_run, "[OPTION]... TTL -- COMMAND [ARGUMENT]...",
-     "print a command's output; run it at most once per TTL", run_options, VERB_DASHES, NULL},
+     "print a command's output; run it at most once per TTL", run_options, VERB_DASHES, NULL,
+     "dcache run 10m -- curl -fsS https://example.com/rates"},
     {"why", dcache_why, "[OPTION]... -- COMMAND [ARGUMENT]...",
-     "show what the cached result of a command depends on", why_options, VERB_DASHES, NULL},
+     "show what the cached result of a command depends on", why_options, VERB_DASHES, NULL,
+     "dcache why -- curl -fsS https://example.com/rates"},
     {"forget", dcache_forget,
      "[OPTION]... -- COMMAND [ARGUMENT]...\n"
      "--tag TAG",
-     "remove a command's result, or all results with a tag", forget_options, VERB_DASHES, NULL},
-    {"get", dcache_get, "KEY", "print a value", NULL, 0, "@key"},
+     "remove a command's result, or all results with a tag", forget_options, VERB_DASHES, NULL,
+     "dcache forget -- curl -fsS https://example.com/rates"},
+    {"get", dcache_get, "KEY", "print a value", NULL, 0, "@key", "dcache get greeting"},
     {"set", dcache_set, "KEY [TTL [VALUE|-]]", "store a value, or standard input", NULL, 0,
-     "@key, -"},
-    {"del", dcache_del, "KEY...", "remove values", NULL, 0, "@key"},
-    {"touch", dcache_touch, "KEY TTL", "change when a value expires", NULL, 0, "@key, -"},
-    {"incr", dcache_incr, "KEY [N [TTL]]", "add to a counter, and print it", NULL, 0, "@key, -"},
+     "@key, -", "dcache set greeting 10m hello"},
+    {"del", dcache_del, "KEY...", "remove values", NULL, 0, "@key", "dcache del greeting"},
+    {"touch", dcache_touch, "KEY TTL", "change when a value expires", NULL, 0, "@key, -",
+     "dcache touch greeting 1h"},
+    {"incr", dcache_incr, "KEY [N [TTL]]", "add to a counter, and print it", NULL, 0, "@key, -",
+     "dcache incr visits"},
     {"stat", dcache_stat, "[KEY]... [--json]", "show the size of values, and when they expire",
-     json_options, 0, "@key"},
+     json_options, 0, "@key", "dcache stat greeting"},
     {"ls", dcache_ls, "[PREFIX] [--json]", "list the keys of all values, with size and expiry",
-     json_options, 0, "@key"},
-    {"pipe", dcache_pipe, "", "execute requests from standard input, one per line", NULL, 0, NULL},
+     json_options, 0, "@key", "dcache ls user/"},
+    {"pipe", dcache_pipe, "", "execute requests from standard input, one per line", NULL, 0, NULL,
+     "printf 'get greeting\\nincr visits 1\\n' | dcache pipe"},
     {"nodes", dcache_nodes, "[--json]", "list the servers of the store and their condition",
-     json_options, 0, NULL},
+     json_options, 0, NULL, "dcache -s memcached://cache1,cache2 nodes"},
     {"keygen", dcache_keygen, "FILE", "create a key for signing, and print its public key", NULL, 0,
-     "file"},
+     "file", "dcache keygen ci.key >ci.pub"},
     {0},
 };
 
@@ -49,6 +55,21 @@ static const struct name_list names[] = {
     {0},
 };
 
+static const struct hint hints[] = {
+    {NULL, "[0-9]*", "write 'dcache run TTL -- COMMAND'"},
+    {NULL, "put|setex", "use 'set KEY TTL VALUE'"},
+    {NULL, "delete|remove", "use 'del' for a value, or 'forget' for a result"},
+    {NULL, "clear|flush*|purge", "use 'forget' for results, or 'del' for values"},
+    {NULL, "keys|scan", "use 'ls'"},
+    {NULL, "ttl|exists", "use 'stat'"},
+    {NULL, "expire", "use 'touch'"},
+    {NULL, "ping|info|status", "use 'nodes'"},
+    {"run", "--ttl", "the TTL is an operand, as in 'dcache run 10m -- COMMAND'"},
+    {"run", "--force|--refresh", "use 'dcache forget -- COMMAND' first, or --no-cache"},
+    {"set", "--ttl|* is not a duration *|unexpected operand *", "write 'dcache set KEY TTL VALUE'"},
+    {0},
+};
+
 static const struct tool_spec spec = {
     .name = "dcache",
     .summary = "cache the output of a slow command, on one host or across many",
@@ -58,6 +79,7 @@ static const struct tool_spec spec = {
     .names = names,
     .statuses = statuses,
     .has_span = true,
+    .hints = hints,
 };
 
 int main(int argc, char **argv)

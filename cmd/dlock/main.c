@@ -29,6 +29,19 @@ static const struct name_list names[] = {
     {0},
 };
 
+static const struct hint hints[] = {
+    {NULL, "status|show|info", "to see locks, use 'dlock ls' or 'dlock who NAME'"},
+    {NULL, "unlock|break|-u|--unlock", "to free a lock, use 'dlock release'"},
+    {NULL, "lock|acquire|run", "no verb is needed: write 'dlock NAME COMMAND'"},
+    {NULL, "[3-9]|[1-9][0-9][0-9]",
+     "dlock does not lock descriptors; in a script, use 'dlock hold'"},
+    {NULL, "--timeout", "use -w"},
+    {NULL, "--nb|--nonblocking", "use -n"},
+    {NULL, "-e", "use -x"},
+    {NULL, "run '-*", "options belong before the name of the lock"},
+    {0},
+};
+
 int main(int argc, char **argv)
 {
 	static const struct tool_spec spec = {
@@ -37,7 +50,8 @@ int main(int argc, char **argv)
 			"who NAME [--json]\nls [--json]\nwatch NAME\n"
 			"hold [OPTION]... --pid PID NAME\nrelease NAME\nrelease --force NAME --why "
 			"TEXT\naudit [NAME] [--json]\n"
-			"jobs [--json] [--name NAME]\ndoctor [--json] [-q]\nassert [NAME]\n"
+			"jobs [--json] [--name NAME]\nexport\nimport\n"
+			"doctor [--json] [-q]\nassert [NAME]\n"
 			"fence [--token N] STATEFILE [COMMAND [ARGUMENT]...]",
 	    .summary = "run a command under a lock",
 	    .options = dlock_options,
@@ -49,6 +63,8 @@ int main(int argc, char **argv)
 	    .names = names,
 	    .statuses = statuses,
 	    .has_span = true,
+	    .example = "dlock -w 5m deploy ./deploy.sh",
+	    .hints = hints,
 	};
 
 	sig_survive_file_limit();

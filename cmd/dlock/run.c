@@ -14,6 +14,7 @@
 #include "os/proc/command.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "tool/out.h"
 #include "tool/store/inherited_store.h"
 
 static const struct backoff pauses = {CLOCK_NS_PER_SEC, 30 * CLOCK_NS_PER_SEC};
@@ -40,6 +41,15 @@ static void set_round_error(struct round_result *end, const struct err *e)
 	                                         e->code == LOCK_STORE_REPLACED,
 	                             .has_error = true,
 	                             .error = *e};
+}
+
+/* `dlock unlock job` is valid and locks "unlock", so only the missing command reveals it. */
+static void explain_missing_command(const struct err *e)
+{
+	const char *hint = e->code == PROC_NOT_FOUND ? hint_find("", e->msg) : NULL;
+
+	if (hint != NULL)
+		explain_no("%s", hint);
 }
 
 /* ---- One round */
@@ -319,6 +329,8 @@ int run_dlock_job(struct dlock_job *job)
 	report_dlock_outcome(job, end.outcome, end.status,
 	                     end.status == TOOL_SIGNAL + end.signal ? end.signal : 0,
 	                     end.has_error ? &end.error : NULL);
+	if (end.has_error && !job->json)
+		explain_missing_command(&end.error);
 	store_target_done(&target);
 	lock_names_done(&job->names);
 	status_done(&job->status);

@@ -32,7 +32,8 @@ static const struct opt options[] = {
     {OPT_FIXED_DELAY, "fixed-delay", "DURATION", NULL, "always pause exactly this long"},
     {OPT_RETRY_AFTER, "retry-after", "MAX", NULL, "obey $BACKOFF_RETRY_AFTER, up to this duration"},
     {OPT_BETWEEN, "between", "STRING", NULL, "run this with the shell before each pause"},
-    {OPT_ON, "on", "LIST", NULL, "retry only these: exit statuses, temp, timeout, signal"},
+    {OPT_ON, "on", "LIST", COMPLETE_FAILURES,
+     "retry only these: exit statuses, temp, timeout, signal"},
     {OPT_ON_OUTPUT, "on-output", "REGEX", NULL, "retry only if a line of the output matches"},
     {OPT_STDIN, "stdin", NULL, NULL, "read standard input first, and give it to each attempt"},
     {OPT_ALL_OUTPUT, "all-output", NULL, NULL, "show the output of all attempts"},
@@ -169,11 +170,13 @@ static bool parse_backoff_option(struct backoff_link *b, const struct opts *o, i
 	return id == 'n';
 }
 
+static const struct verb verbs[] = {STATUS_VERB("backoff"), {0}};
+
 static const struct tool_spec backoff_verbs = {
     .name = "backoff",
     .synopsis = "VERB [ARGUMENT]...",
     .summary = "retry a command until it succeeds",
-    .verbs = status_only_verbs,
+    .verbs = verbs,
     .statuses = guard_statuses,
 };
 
@@ -199,6 +202,13 @@ static int backoff_main(struct opts *o)
 	return chain_add(current_chain(), &b->link, o->command, o->command_count);
 }
 
+static const struct hint hints[] = {
+    {NULL, "--retries|--tries|--times|--attempts|-t", "use -n"},
+    {NULL, "--max-delay", "use --cap"},
+    {NULL, "--timeout", "use --for, or run the command with deadline"},
+    {0},
+};
+
 const struct tool_spec backoff_spec = {
     .name = "backoff",
     .synopsis = "[OPTION]... -- COMMAND [ARGUMENT]...\nstatus [NAME]... [--json]",
@@ -210,4 +220,6 @@ const struct tool_spec backoff_spec = {
     .instead = &backoff_verbs,
     .statuses = guard_statuses,
     .has_span = true,
+    .example = "backoff -n 5 -- curl -fsS https://example.com/api",
+    .hints = hints,
 };

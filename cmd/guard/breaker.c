@@ -42,9 +42,10 @@ struct breaker_link {
 };
 
 static const struct opt options[] = {
-    {'N', "name", "NAME", NULL, "the name of the breaker"},
+    {'N', "name", "NAME", "@breaker", "the name of the breaker"},
     BREAKER_RULES,
-    {OPT_ON, "on", "LIST", NULL, "only these are failures: statuses, temp, timeout, signal"},
+    {OPT_ON, "on", "LIST", COMPLETE_FAILURES,
+     "only these are failures: statuses, temp, timeout, signal"},
     {OPT_OK, "ok", "LIST", NULL, "these exit statuses count as successes"},
     {OPT_SLOW, "slow", "DURATION", NULL, "treat a call that takes this long as failed"},
     {OPT_ELSE, "else", "STRING", NULL, "if the command is not run, run this with the shell"},
@@ -427,6 +428,12 @@ static const struct name_list names[] = {
     {0},
 };
 
+static const struct hint hints[] = {
+    {NULL, "ls|list|show", "to list breakers, use 'breaker status'"},
+    {NULL, "open|close", "to open or close a breaker, use 'breaker trip' or 'breaker reset'"},
+    {0},
+};
+
 const struct tool_spec breaker_spec = {
     .name = "breaker",
     .synopsis = "-N NAME [OPTION]... -- COMMAND [ARGUMENT]...\nstatus [NAME]... [--all] [--json]\n"
@@ -441,4 +448,6 @@ const struct tool_spec breaker_spec = {
     .names = names,
     .statuses = guard_statuses,
     .has_span = true,
+    .example = "breaker -N api -- curl -fsS https://example.com/api",
+    .hints = hints,
 };

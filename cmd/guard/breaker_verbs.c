@@ -4,6 +4,7 @@
 #include "base/deadline.h"
 #include "breaker.h"
 #include "tool/metrics.h"
+#include "tool/out.h"
 
 enum { OPT_JSON = BREAKER_OPTIONS, OPT_ALL, OPT_METRICS, OPT_NO_SCAN };
 
@@ -107,6 +108,9 @@ static int run_breaker_check(struct opts *o)
 	update_named_breaker(o, store, &u, &b);
 	report_breaker_fallback(&b.store, u.name);
 	decision = breaker_decide(&b.store.b, b.store.now.boot_ns, &ignored, &wait_ns);
+	if (decision != BREAKER_REFUSED && b.store.b.calls == 0)
+		explain_no("'%s' has recorded no calls yet; 'breaker status' lists all names",
+		           u.name);
 	close_breakers(&b);
 	if (decision != BREAKER_REFUSED)
 		return TOOL_OK;
@@ -232,17 +236,17 @@ static const struct opt manual_options[] = {
 
 static const struct verb verbs[] = {
     {"status", run_breaker_status, "[NAME]... [--all] [--json]", "list breakers", status_options, 0,
-     "@breaker"},
+     "@breaker", "breaker status api"},
     {"watch", run_breaker_watch, "[NAME]... [--json]", "print a line for each change",
-     watch_options, 0, "@breaker"},
+     watch_options, 0, "@breaker", "breaker watch api"},
     {"trip", run_breaker_trip, "NAME", "open a breaker until it is reset", manual_options, 0,
-     "@breaker, -"},
+     "@breaker, -", "breaker trip api"},
     {"reset", run_breaker_reset, "NAME", "close a breaker, and forget its recent calls",
-     manual_options, 0, "@breaker, -"},
-    {"check", run_breaker_check, "NAME", "check whether a call may run now", NULL, 0,
-     "@breaker, -"},
+     manual_options, 0, "@breaker, -", "breaker reset api"},
+    {"check", run_breaker_check, "NAME", "check whether a call may run now", NULL, 0, "@breaker, -",
+     "breaker check api && ./sync.sh"},
     {"record", run_breaker_record, "[OPTION]... NAME ok|failed", "record the result of a call",
-     record_options, 0, "@breaker, ok failed, -"},
+     record_options, 0, "@breaker, ok failed, -", "breaker record api failed"},
     {0},
 };
 

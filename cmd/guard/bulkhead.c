@@ -371,11 +371,13 @@ void find_bulkhead_store(const char *given, struct store_target *ret)
 	tool_set_name(own_name);
 }
 
+static const struct verb verbs[] = {STATUS_VERB("bulkhead"), {0}};
+
 static const struct tool_spec bulkhead_verbs = {
     .name = "bulkhead",
     .synopsis = "VERB [ARGUMENT]...",
     .summary = "limit how many commands run at once",
-    .verbs = status_only_verbs,
+    .verbs = verbs,
     .statuses = guard_statuses,
 };
 
@@ -403,6 +405,11 @@ static int bulkhead_main(struct opts *o)
 	return chain_add(current_chain(), &b->link, o->command, o->command_count);
 }
 
+static const struct hint hints[] = {
+    {NULL, "-n|-P|--max|--limit", "use -j"},
+    {0},
+};
+
 const struct tool_spec bulkhead_spec = {
     .name = "bulkhead",
     .synopsis = "-N NAME -j N [OPTION]... -- COMMAND [ARGUMENT]...\nstatus [NAME]... [--json]",
@@ -414,4 +421,6 @@ const struct tool_spec bulkhead_spec = {
     .instead = &bulkhead_verbs,
     .statuses = guard_statuses,
     .has_span = true,
+    .example = "bulkhead -N transcode -j 4 -- ./transcode.sh",
+    .hints = hints,
 };

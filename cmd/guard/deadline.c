@@ -40,7 +40,8 @@ struct deadline {
 
 static const struct opt options[] = {
     {'k', "kill-after", "DURATION", NULL, "time from the first signal to KILL; default: 5s"},
-    {'S', "signal", "SIGNAL", NULL, "the signal that asks the command to end; default: TERM"},
+    {'S', "signal", "SIGNAL", COMPLETE_SIGNALS,
+     "the signal that asks the command to end; default: TERM"},
     {OPT_KEEP_DAEMONS, "keep-daemons", NULL, NULL, "do not end processes in other sessions"},
     {OPT_NO_EXPORT, "no-export", NULL, NULL, "do not set DEADLINE for the command"},
     {OPT_PRESERVE, "preserve-status", NULL, NULL, "exit with the command's status, not 124"},
@@ -162,8 +163,8 @@ static int run_left(struct opts *o)
 
 static const struct verb verbs[] = {
     {"left", run_left, "[DEFAULT] [--json]", "print the seconds until the deadline", NULL,
-     VERB_REPORTS, NULL},
-    STATUS_VERB,
+     VERB_REPORTS, NULL, "curl -fsS -m \"$(deadline left 30)\" https://example.com/health"},
+    STATUS_VERB("deadline"),
     {0},
 };
 
@@ -233,4 +234,5 @@ const struct tool_spec deadline_spec = {
     .instead = &deadline_verbs,
     .statuses = guard_statuses,
     .has_span = true,
+    .example = "deadline 10m -- ./backup.sh",
 };

@@ -309,14 +309,14 @@ void print_guard_json_line(struct buf *line);
 int show_guards(const struct opts *o, bool json);
 
 /* The table entry of the verb `status`, for every guard except breaker. */
-#define STATUS_VERB                                                                       \
-	{                                                                                 \
-		"status", run_status_verb, "[NAME]... [--json]",                          \
-		    "list all named guards and their state", status_verb_options, 0, NULL \
+#define STATUS_VERB(tool)                                                                  \
+	{                                                                                  \
+		"status", run_status_verb, "[NAME]... [--json]",                           \
+		    "list all named guards and their state", status_verb_options, 0, NULL, \
+		    tool " status"                                                         \
 	}
 int run_status_verb(struct opts *o);
 extern const struct opt status_verb_options[];
-extern const struct verb status_only_verbs[]; /* For the guards that have no other verb. */
 
 /* ---- budget.c: retry budgets that processes share */
 

@@ -38,7 +38,7 @@ struct ratelimit_link {
 };
 
 #define RATE_OPTIONS                                                                            \
-	{'N', "name", "NAME", NULL, "the name of the limit"},                                   \
+	{'N', "name", "NAME", "@limit", "the name of the limit"},                               \
 	    {OPT_BURST, "burst", "N", NULL, "calls allowed at once after a pause; default: 1"}, \
 	    ON_AWAY_OPTION(OPT_ON_AWAY),                                                        \
 	{                                                                                       \
@@ -469,11 +469,14 @@ static const struct opt reset_options[] = {
 
 static const struct verb verbs[] = {
     {"check", run_ratelimit_check, "-N NAME [OPTION]... RATE",
-     "take a turn if the rate allows a call now", check_options, 0, NULL},
+     "take a turn if the rate allows a call now", check_options, 0, NULL,
+     "ratelimit check -N alert 1/h && ./send-alert.sh"},
     {"lines", run_ratelimit_lines, "[--burst N] RATE",
-     "copy input lines to output at a limited rate", lines_options, 0, NULL},
-    {"reset", run_ratelimit_reset, "NAME", "remove a limit", reset_options, 0, NULL},
-    STATUS_VERB,
+     "copy input lines to output at a limited rate", lines_options, 0, NULL,
+     "ratelimit lines 10/s <urls.txt | xargs -n 1 ./fetch.sh"},
+    {"reset", run_ratelimit_reset, "NAME", "remove a limit", reset_options, 0, "@limit, -",
+     "ratelimit reset api"},
+    STATUS_VERB("ratelimit"),
     {0},
 };
 
@@ -516,6 +519,18 @@ static int ratelimit_main(struct opts *o)
 	return chain_add(current_chain(), &r->link, o->command, o->command_count);
 }
 
+static const struct name_list names[] = {
+    {"limit", "status --limits", ".name"},
+    {0},
+};
+
+static const struct hint hints[] = {
+    {NULL, "ls|list|show", "to list limits, use 'ratelimit status'"},
+    {NULL, "--rate|*[a-z]' is not a duration *",
+     "RATE is an operand such as 10/s, 100/m or 1000/h"},
+    {0},
+};
+
 const struct tool_spec ratelimit_spec = {
     .name = "ratelimit",
     .synopsis = "-N NAME [OPTION]... RATE -- COMMAND [ARGUMENT]...\n"
@@ -529,4 +544,7 @@ const struct tool_spec ratelimit_spec = {
     .instead = &verbs_spec,
     .statuses = guard_statuses,
     .has_span = true,
+    .example = "ratelimit -N api 100/m -- curl -fsS https://example.com/api",
+    .hints = hints,
+    .names = names,
 };

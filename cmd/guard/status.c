@@ -19,7 +19,7 @@
 #include "tool/out.h"
 #include "tool/table.h"
 
-enum { OPT_JSON = OPT_LONG };
+enum { OPT_JSON = OPT_LONG, OPT_LIMITS };
 
 struct status_view {
 	/* The operands are the names to show.  Without operands, all names are shown. */
@@ -30,6 +30,7 @@ struct status_view {
 	bool json;
 	struct table table;
 	size_t shown;
+	size_t own; /* How many of the lines shown belong to the running tool. */
 	int status; /* The exit status. */
 };
 
@@ -96,6 +97,7 @@ static void emit_guard_status_line(struct status_view *v, struct status_line *l)
 	char text[DEADLINE_TEXT_SIZE];
 
 	v->shown++;
+	v->own += strcmp(l->guard, tool_name()) == 0;
 	if (v->json) {
 		print_guard_json_line(&l->members);
 	} else {
@@ -369,6 +371,11 @@ int show_guards(const struct opts *o, bool json)
 	show_all_budgets(&v);
 	if (!json && v.shown > 0)
 		table_print(&v.table);
+	if (!json && v.shown > 0 && v.own == 0 && o->operand_count == 0) {
+		tool_flush();
+		explain_no("'status' lists the guards of all tools; none of these belongs to %s",
+		           tool_name());
+	}
 	buf_done(&v.table.cells);
 	for (int i = 0; i < o->operand_count; i++)
 		if (!v.found[i] && v.status == TOOL_OK)
@@ -380,16 +387,20 @@ int show_guards(const struct opts *o, bool json)
 
 int run_status_verb(struct opts *o)
 {
-	bool json = false;
+	bool json = false, lists_limits = false;
 
-	while (opts_next(o) != -1)
-		json = true;
-	return show_guards(o, json);
+	for (int id; (id = opts_next(o)) != -1;)
+		*(id == OPT_LIMITS ? &lists_limits : &json) = true;
+	if (!lists_limits)
+		return show_guards(o, json);
+	opts_need(o, 0, 0, NULL);
+	show_all_limits(&(struct status_view){.o = o, .json = true});
+	return TOOL_OK;
 }
 
 const struct opt status_verb_options[] = {
     {OPT_JSON, "json", NULL, NULL, "print JSON, one object per line"},
+    /* TAB completion gives up at a missing store, so it must not read those of other guards. */
+    {OPT_LIMITS, "limits", NULL, NULL, NULL},
     {0},
 };
-
-const struct verb status_only_verbs[] = {STATUS_VERB, {0}};

@@ -31,25 +31,33 @@ static int log_single_message(struct opts *o)
 	return status;
 }
 
-#define LEVEL(name, help)                                                                         \
-	{                                                                                         \
-		name, log_single_message, "MESSAGE [KEY=VALUE]...", help, target_options, 0, NULL \
+#define LEVEL(name, help, example)                                                                 \
+	{                                                                                          \
+		name, log_single_message, "MESSAGE [KEY=VALUE]...", help, target_options, 0, NULL, \
+		    example                                                                        \
 	}
 
 static const struct verb verbs[] = {
-    LEVEL("error", "something has failed"),
-    LEVEL("warn", "something may go wrong"),
-    LEVEL("info", "something has happened"),
-    LEVEL("debug", "a detail, written only with SHOAL_LOG=debug"),
+    LEVEL("error", "something has failed", "jlog error 'backup failed' host=db1"),
+    LEVEL("warn", "something may go wrong", "jlog warn 'disk is nearly full' free=3%"),
+    LEVEL("info", "something has happened", "jlog info 'backup started' host=db1"),
+    LEVEL("debug", "a detail, written only with SHOAL_LOG=debug",
+          "SHOAL_LOG=debug jlog debug 'cache miss' key=motd"),
     {"run", jlog_run, "[KEY=VALUE]... -- COMMAND [ARGUMENT]...",
      "turn the output of a command into log lines", target_options,
-     VERB_DASHES | VERB_CHECKS_PLACES | VERB_HAS_SPAN, NULL},
+     VERB_DASHES | VERB_CHECKS_PLACES | VERB_HAS_SPAN, NULL, "jlog run job=backup -- ./backup.sh"},
     {0},
 };
 
 static const struct error_status statuses[] = {
     {PROC_NOT_FOUND, TOOL_NOCOMMAND},
     {PROC_NOT_EXECUTABLE, TOOL_NOEXEC},
+    {0},
+};
+
+static const struct hint hints[] = {
+    {NULL, "warning", "use 'warn'"},
+    {NULL, "fatal|crit|critical", "use 'error'"},
     {0},
 };
 
@@ -60,6 +68,7 @@ static const struct tool_spec spec = {
     .verbs = verbs,
     .statuses = statuses,
     .only_watches = true,
+    .hints = hints,
 };
 
 int main(int argc, char **argv)

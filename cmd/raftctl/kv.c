@@ -46,6 +46,18 @@ static void require_nonempty_key(const char *key)
 		tool_usage("the key is empty");
 }
 
+static bool ends_with(const char *text, char c)
+{
+	return *text != '\0' && text[strlen(text) - 1] == c;
+}
+
+static void explain_wildcard(const char *key)
+{
+	if (ends_with(key, '*'))
+		explain_no(
+		    "'*' is not a wildcard; a prefix such as 'a/' selects all keys below it");
+}
+
 /* ---- get */
 
 struct get_command {
@@ -206,6 +218,9 @@ int raftctl_put(struct opts *o)
 			     &(struct raftd_write){.has_flags = p.has_flags, .flags = p.flags})
 		             ? TOOL_OK
 		             : TOOL_NO;
+	if (status == TOOL_OK && *o->operands[1] == '@' && access(o->operands[1] + 1, F_OK) == 0)
+		explain_no("stored the text '%s'; to store the file, use 'raftctl put KEY - <FILE'",
+		           o->operands[1]);
 	buf_done(&input);
 	client_close(&st);
 	return status;
@@ -303,6 +318,9 @@ int raftctl_del(struct opts *o)
 	done = client_check(result, &e) == 1;
 	if (!done)
 		explain_no("key '%s' has a different modify index", key);
+	else if (!d.w.recurse && ends_with(key, '/'))
+		explain_no("the keys below '%s' were kept; to delete them, add --recurse", key);
+	explain_wildcard(key);
 	client_close(&d.st);
 	return done ? TOOL_OK : TOOL_NO;
 }
@@ -443,6 +461,7 @@ int raftctl_ls(struct opts *o)
 		for_each_store_entry(&l.st, l.prefix, print_listed_entry, &l);
 	else
 		fetch_and_print_keys(&l);
+	explain_wildcard(l.prefix);
 	client_close(&l.st);
 	return TOOL_OK;
 }

@@ -433,6 +433,12 @@ static int run_raftd(struct opts *o)
 	return service_run(&d.service, &d.api, &d);
 }
 
+static const struct hint hints[] = {
+    {NULL, "--port|--bind", "use --listen HOST:PORT"},
+    {NULL, "--data-dir", "use --data"},
+    {0},
+};
+
 static const struct tool_spec spec = {
     .name = "raftd",
     .summary = "A replicated key-value store with locks and sessions.",
@@ -441,6 +447,8 @@ static const struct tool_spec spec = {
     .options = raftd_options,
     .run = run_raftd,
     .statuses = statuses,
+    .example = "raftd --data raftd-data --listen 127.0.0.1:8500 --bootstrap-expect 1",
+    .hints = hints,
 };
 
 int main(int argc, char **argv)

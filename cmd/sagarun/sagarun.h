@@ -242,7 +242,7 @@ enum { OPT_STEP_TIMEOUT = OPT_LONG + OPT_MAX, OPT_STEP_RETRY, OPT_STEP_ON, OPT_S
 	{OPT_STEP_TIMEOUT, "timeout", "DURATION", NULL, "the longest time for an attempt"}, \
 	    {OPT_STEP_RETRY, "retry", "N", NULL,                                            \
 	     "maximum number of attempts (see --on); 0: no limit"},                         \
-	    {OPT_STEP_ON, "on", "LIST", NULL,                                               \
+	    {OPT_STEP_ON, "on", "LIST", COMPLETE_FAILURES,                                  \
 	     "exit statuses to retry; default: temp,timeout,signal"},                       \
 	{                                                                                   \
 		OPT_STEP_ONCE, "once", NULL, NULL,                                          \

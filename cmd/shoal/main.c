@@ -26,23 +26,29 @@ static int shoal_jobs(struct opts *o)
 
 static const struct verb verbs[] = {
     {"status", shoal_status, "[--json]", "show a table of all parts (the default)", status_options,
-     0, NULL},
+     0, NULL, "shoal status"},
     {"doctor", shoal_doctor, "[--json] [--max-lag N]", "print problems, and nothing if all is well",
-     doctor_options, 0, NULL},
+     doctor_options, 0, NULL, "shoal doctor --max-lag 1000"},
     {"metrics", shoal_metrics, "[--textfile DIR]", "print the state of the stores for Prometheus",
-     metrics_options, 0, NULL},
+     metrics_options, 0, NULL, "shoal metrics >shoal.prom"},
     {"backup", shoal_backup, "[--keep N] [--keys] [--shared] DIR",
-     "back up the stores of this host", backup_options, 0, "dir"},
+     "back up the stores of this host", backup_options, 0, "dir", "shoal backup --keep 7 backups"},
     {"restore", shoal_restore, "[OPTION]... DIR", "restore the stores of this host from a backup",
-     restore_options, VERB_REPORTS, "dir"},
+     restore_options, VERB_REPORTS, "dir", "shoal restore --list backups"},
     {"upgrade", shoal_upgrade, "[--sql] [-w DURATION] [URL]...",
-     "upgrade the schemas of stores in PostgreSQL", upgrade_options, 0, NULL},
+     "upgrade the schemas of stores in PostgreSQL", upgrade_options, 0, NULL,
+     "shoal upgrade --sql postgresql://db1/shop >upgrade.sql"},
     {"jobs", shoal_jobs, "[--json]", "list which host ran each job of dlock --once", status_options,
-     0, NULL},
+     0, NULL, "shoal jobs"},
     {0},
 };
 
 static const struct error_status statuses[] = {{DIR_LOCK_BUSY, TOOL_TEMPFAIL}, {0}};
+
+static const struct hint hints[] = {
+    {NULL, "check|health", "use 'doctor'"},
+    {0},
+};
 
 int main(int argc, char **argv)
 {
@@ -54,6 +60,7 @@ int main(int argc, char **argv)
 	    .usual = "status",
 	    .has_span = true,
 	    .statuses = statuses,
+	    .hints = hints,
 	};
 
 	return tool_main(&spec, argc, argv);

@@ -6,14 +6,19 @@
 
 static const struct verb verbs[] = {
     {"run", span_run, "NAME [LABEL=VALUE]... -- COMMAND [ARGUMENT]...",
-     "run a command as a span of a trace", NULL, VERB_DASHES | VERB_CHECKS_PLACES, NULL},
+     "run a command as a span of a trace", NULL, VERB_DASHES | VERB_CHECKS_PLACES, NULL,
+     "span run deploy host=web1 -- ./deploy.sh"},
     {"start", span_start, "NAME [LABEL=VALUE]... [--owner PID]",
-     "start a span in a script: eval \"$(span start NAME)\"", start_options, 0, NULL},
+     "start a span in a script: eval \"$(span start NAME)\"", start_options, 0, NULL,
+     "eval \"$(span start deploy host=web1)\""},
     {"end", span_end, "[STATUS] [LABEL=VALUE]...", "end the span: eval \"$(span end)\"", NULL, 0,
-     NULL},
-    {"event", span_event, "NAME [LABEL=VALUE]...", "record an event", NULL, 0, NULL},
-    {"tree", span_tree, "[TRACE] [--json]", "show the last trace, or TRACE", tree_options, 0, NULL},
-    {"send", span_send, "[URL]", "send ended spans to a collector", send_options, 0, NULL},
+     NULL, "eval \"$(span end $?)\""},
+    {"event", span_event, "NAME [LABEL=VALUE]...", "record an event", NULL, 0, NULL,
+     "span event uploaded files=3"},
+    {"tree", span_tree, "[TRACE] [--json]", "show the last trace, or TRACE", tree_options, 0, NULL,
+     "span tree"},
+    {"send", span_send, "[URL]", "send ended spans to a collector", send_options, 0, NULL,
+     "span send http://collector:4318"},
     {0},
 };
 
@@ -29,6 +34,13 @@ static const struct error_status statuses[] = {
     {0},
 };
 
+static const struct hint hints[] = {
+    {NULL, "ls|list|show", "use 'tree'"},
+    {NULL, "stop|finish", "use 'end'"},
+    {NULL, "exec", "use 'run'"},
+    {0},
+};
+
 static const struct tool_spec spec = {
     .name = "span",
     .summary = "trace the parts of a script, and the commands that they start",
@@ -37,6 +49,7 @@ static const struct tool_spec spec = {
     .options = options,
     .statuses = statuses,
     .only_watches = true,
+    .hints = hints,
 };
 
 int main(int argc, char **argv)

@@ -37,37 +37,43 @@ static int run_verb_serve(struct opts *o)
 
 static const struct verb verbs[] = {
     {"run", run_verb_run, "NAME [EVERY] [OPTION]... -- COMMAND [ARGUMENT]...",
-     "run the command of a job", run_options, VERB_DASHES, "@job, -"},
+     "run the command of a job", run_options, VERB_DASHES, "@job, -",
+     "vigil run backup 24h -- ./backup.sh"},
     {"start", run_verb_start, "NAME [EVERY]", "record the start of a job that cannot be wrapped",
-     job_options, 0, "@job, -"},
-    {"end", run_verb_end, "NAME [STATUS]", "record the end of a started job", NULL, 0, "@job, -"},
-    {"ping", run_verb_ping, "NAME [EVERY]", "record a successful run", job_options, 0, "@job, -"},
+     job_options, 0, "@job, -", "vigil start import 24h"},
+    {"end", run_verb_end, "NAME [STATUS]", "record the end of a started job", NULL, 0, "@job, -",
+     "./import.sh; vigil end import $?"},
+    {"ping", run_verb_ping, "NAME [EVERY]", "record a successful run", job_options, 0, "@job, -",
+     "./sync.sh && vigil ping sync 1h"},
     {"check", run_verb_check, "[OPTION]...", "print new problems; run it from cron every minute",
-     check_options, VERB_NO_TRACE | VERB_REPORTS, NULL},
+     check_options, VERB_NO_TRACE | VERB_REPORTS, NULL, "vigil check --remind 4h"},
     {"notify", run_verb_notify, "[--test] [OPTION]...",
-     "show pending messages, or test the receivers", notify_options, VERB_REPORTS, NULL},
-    {"ls", run_verb_ls, "[--json]", "list all jobs (the default)", ls_options, 0, NULL},
+     "show pending messages, or test the receivers", notify_options, VERB_REPORTS, NULL,
+     "vigil notify --test"},
+    {"ls", run_verb_ls, "[--json]", "list all jobs (the default)", ls_options, 0, NULL,
+     "vigil ls --json | jq -r .job"},
     {"show", run_verb_show, "NAME [--failed] [--json]",
-     "show everything about a job, with its last output", show_options, VERB_REPORTS, "@job, -"},
-    {"log", run_verb_log, "[-n N] [--json] [NAME]", "list the last runs", log_options, 0,
-     "@job, -"},
-    {"top", run_verb_top, "", "show the table, refreshed every second", NULL, 0, NULL},
+     "show everything about a job, with its last output", show_options, VERB_REPORTS, "@job, -",
+     "vigil show backup"},
+    {"log", run_verb_log, "[-n N] [--json] [NAME]", "list the last runs", log_options, 0, "@job, -",
+     "vigil log -n 5 backup"},
+    {"top", run_verb_top, "", "show the table, refreshed every second", NULL, 0, NULL, "vigil top"},
     {"mute", run_verb_mute, "NAME DURATION\n--host HOST DURATION\n--all DURATION",
-     "send no alerts for this time", mute_options, 0, "@job, -"},
+     "send no alerts for this time", mute_options, 0, "@job, -", "vigil mute backup 2h"},
     {"forget", run_verb_forget, "NAME\n--host HOST", "remove a job until it runs again",
-     forget_options, 0, "@job, -"},
+     forget_options, 0, "@job, -", "vigil forget backup"},
     {"adopt", run_verb_adopt, "OLDHOST", "take over the jobs of an earlier name of this host", NULL,
-     0, "-"},
+     0, "-", "vigil adopt old-web1"},
     {"setup", run_verb_setup, "[OPTION]...", "let root's check watch the jobs of all users",
-     setup_options, 0, NULL},
+     setup_options, 0, NULL, "sudo vigil setup"},
     {"serve", run_verb_serve, VIGIL_SERVE_SYNOPSIS, VIGIL_SERVE_HELP, serve_options, VERB_NO_SPAN,
-     NULL},
+     NULL, VIGIL_SERVE_EXAMPLE},
     {"join", run_verb_join, "URL <KEY-FILE", "let this host report to a server", join_options, 0,
-     NULL},
+     NULL, "sudo vigil join http://mon:8520 <hosts.key"},
     {"keygen", keygen_run, "[FILE]\n--tls HOST...", "create a key for the hosts of a server",
-     key_options, 0, "file"},
+     key_options, 0, "file", "vigil keygen hosts.key"},
     {"crontab", run_verb_crontab, "[--wrap] [FILE|-]", "list jobs that are not monitored",
-     crontab_options, 0, "file"},
+     crontab_options, 0, "file", "vigil crontab --wrap >crontab.new"},
     {0},
 };
 
@@ -88,6 +94,17 @@ static const struct error_status statuses[] = {
     {EVLOG_READ_ONLY, TOOL_NOPERM},   {0},
 };
 
+static const struct hint hints[] = {
+    {NULL, "status", "use 'ls' for all jobs, or 'show NAME' for one"},
+    {NULL, "unmute|resume", "use 'mute NAME 0'"},
+    {NULL, "pause|silence|disable", "use 'mute NAME DURATION'"},
+    {NULL, "rm|del|remove|delete", "use 'forget'"},
+    {NULL, "add|create", "a job is created by its first 'run'"},
+    {NULL, "test", "use 'notify --test'"},
+    {"run", "--every", "the period follows the name, as in 'vigil run NAME 1h -- COMMAND'"},
+    {0},
+};
+
 int main(int argc, char **argv)
 {
 	static const struct tool_spec spec = {
@@ -101,6 +118,8 @@ int main(int argc, char **argv)
 	    .statuses = statuses,
 	    .has_span = true,
 	    .only_watches = true,
+	    .has_verb_pages = true,
+	    .hints = hints,
 	};
 
 	return tool_main(&spec, argc, argv);

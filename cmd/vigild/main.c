@@ -293,7 +293,8 @@ static const struct opt common[] = {
 static const struct opt options[] = {VIGIL_SERVE_OPTIONS, {0}};
 
 static const struct verb verbs[] = {
-    {"serve", run_server, VIGIL_SERVE_SYNOPSIS, VIGIL_SERVE_HELP, options, 0, NULL},
+    {"serve", run_server, VIGIL_SERVE_SYNOPSIS, VIGIL_SERVE_HELP, options, 0, NULL,
+     VIGIL_SERVE_EXAMPLE},
     {0},
 };
 
@@ -304,6 +305,7 @@ static const struct tool_spec spec = {
     .verbs = verbs,
     .options = common,
     .statuses = statuses,
+    .has_verb_pages = true,
 };
 
 int main(int argc, char **argv)

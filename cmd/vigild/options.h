@@ -10,6 +10,7 @@
 #define VIGIL_LISTEN         "127.0.0.1:8520"
 #define VIGIL_SERVE_SYNOPSIS "[OPTION]..."
 #define VIGIL_SERVE_HELP     "watch the jobs of many machines"
+#define VIGIL_SERVE_EXAMPLE  "vigil serve --listen 0.0.0.0:8520 --key-file hosts.key"
 
 enum {
 	SERVE_NOTIFY = OPT_LONG + 200,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/span.h"
 #include "tool/spelling.h"
 
 #define COLUMN_MAX 28 /* The description of an option wider than this starts on the next line. */
@@ -159,6 +160,23 @@ const struct opt *help_json_option(const struct verb *verb)
 	return verb->flags & VERB_PRINTS_JSON ? prints_json : NULL;
 }
 
+static void print_example_and_page(const struct tool_spec *spec, const struct verb *verb)
+{
+	const char *example = verb != NULL ? verb->example : spec->example;
+
+	if (example == NULL && verb == NULL && spec->verbs != NULL)
+		example = spec->verbs[0].example;
+	if (example != NULL) {
+		tool_print("\nExample:\n");
+		for (struct span rest = span_str(example), line; span_next_line(&rest, &line);)
+			tool_printf("  %.*s\n", (int)line.len, line.p);
+	}
+	if (verb != NULL && spec->has_verb_pages && (verb->flags & VERB_HIDDEN) == 0)
+		tool_printf("\nManual: man %s-%s\n", spec->name, verb->name);
+	else
+		tool_printf("\nManual: man %s\n", spec->name);
+}
+
 void help_print(const struct tool_spec *spec, const struct verb *verb)
 {
 	static const struct opt builtin[] = {
@@ -186,6 +204,7 @@ void help_print(const struct tool_spec *spec, const struct verb *verb)
 	print_options(builtin, width);
 	if (verb == NULL && spec->verbs != NULL)
 		tool_printf("\n'%s VERB --help' shows the options of a verb.\n", spec->name);
+	print_example_and_page(spec, verb);
 }
 
 void help_print_version(const struct tool_spec *spec)

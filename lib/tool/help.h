@@ -2,7 +2,8 @@
  * help: prints --help and --version of a tool or a verb, from its description in opt.h.
  *
  * The help begins with the synopsis as in the man page, one line per form: "usage: evlog get ID".
- * Further forms are aligned with the first.  No line is wider than 80 columns.
+ * Further forms are aligned with the first.  It ends with an example and the name of the man page.
+ * No line is wider than 80 columns.
  */
 #ifndef SHOAL_TOOL_HELP_H
 #define SHOAL_TOOL_HELP_H

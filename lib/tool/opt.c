@@ -410,6 +410,7 @@ static int run_tool(const struct tool_spec *spec, int argc, char **argv)
 	o.table = tool_alloc(1, sizeof(*o.table));
 	if (argc > 0)
 		memcpy(o.argv, argv, (size_t)argc * sizeof(*o.argv));
+	hint_set_table(spec->hints, o.argv[1]);
 	result = spec->verbs != NULL ? run_verb(&o) : parse_and_run(&o, &only);
 	free(o.argv);
 	free(o.table);

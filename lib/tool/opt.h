@@ -11,7 +11,8 @@
  *	    {0},
  *	};
  *	static const struct verb verbs[] = {
- *	    {"append", append_run, "STREAM [FILE|-]", "add events", append_options, 0, "file"},
+ *	    {"append", append_run, "STREAM [FILE|-]", "add events", append_options, 0, "file",
+ *	     "evlog append order-42 events.json"},
  *	    {0},
  *	};
  *	static const struct tool_spec spec = {
@@ -35,7 +36,8 @@
  * for the life of the process.
  *
  * Every tool gets the habits that shoal(7) describes from here: -h, the synonyms of verbs and
- * suggestions (tool/spelling.h), and the message for a missing "--" (tool/opt_command.h).
+ * suggestions (tool/spelling.h), hints (tool/hint.h), and the message for a missing "--"
+ * (tool/opt_command.h).
  */
 #ifndef SHOAL_TOOL_OPT_H
 #define SHOAL_TOOL_OPT_H
@@ -43,10 +45,15 @@
 #include <stdint.h>
 
 #include "tool/exit_status.h"
+#include "tool/hint.h"
 #include "tool/tool.h"
 
 #define OPT_LONG 256 /* Option ids from this value up have no short form. */
 #define OPT_MAX  64  /* Maximum number of options of a verb and its tool together. */
+
+/* TAB completions that several tools share. */
+#define COMPLETE_SIGNALS  "TERM INT HUP QUIT KILL USR1 USR2"
+#define COMPLETE_FAILURES "temp timeout signal"
 
 #define OPT_DURATION_MAX_NS (INT64_MAX / 4) /* 73 years */
 
@@ -111,6 +118,12 @@ struct verb {
 	 * means that nothing is offered.
 	 */
 	const char *complete;
+	/*
+	 * Shell commands for the end of the help, in lines of at most 78 columns.  Only a hidden
+	 * verb may have none.  tests/docs/help.bats runs them.  If scripts pass the verb's output
+	 * to eval, the example must not start other programs, because the help may be passed too.
+	 */
+	const char *example;
 };
 
 /*
@@ -152,6 +165,10 @@ struct tool_spec {
 	 * warning; see tool/settings.h.
 	 */
 	bool only_watches;
+	bool has_verb_pages; /* Each verb has a man page, or a link to one, named TOOL-VERB. */
+	/* As in struct verb.  If NULL, the help shows the example of the first verb. */
+	const char *example;
+	const struct hint *hints; /* Hints for common wrong guesses, or NULL. */
 };
 
 /*

@@ -17,7 +17,10 @@ void out_line(struct buf *b, char end);
  * bytes.  The result is borrowed from the operand or from *b.
  */
 struct span read_value_operand(const char *operand, size_t max, struct buf *b);
-/* Prints why the tool exits with status 1, but only if stderr is a terminal. */
+/*
+ * Explains status 1 or a result that may surprise, but only if stderr is a terminal, so that
+ * scripts and cron get no message.
+ */
 void explain_no(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* Appends the decoded text of a JSON string.  Does nothing for other JSON types. */
 void out_add_json_text(struct buf *b, const struct json_value *v);

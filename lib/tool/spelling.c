@@ -124,7 +124,8 @@ void spelling_refuse_verb(const struct verb *verbs, const char *word)
 {
 	const char *similar = spelling_similar_verb(verbs, word);
 
-	if (similar != NULL)
+	/* A hint knows better than the edit distance, which takes "set" for a typo of "get". */
+	if (similar != NULL && hint_find(tool_verb(), word) == NULL)
 		tool_usage("unknown verb '%s' (did you mean '%s'?)", without_url(word), similar);
 	tool_usage("unknown verb '%s'", without_url(word));
 }
@@ -221,7 +222,8 @@ void spelling_refuse_option(const struct verb *verb, const struct opt *common, c
 	 * After a single dash, suggest only an exact long name.  Anything else is a group of short
 	 * options.
 	 */
-	if (s.best.len > 0 && (word[1] == '-' || s.cost == 0))
+	if (s.best.len > 0 && (word[1] == '-' || s.cost == 0) &&
+	    hint_find(tool_verb(), word) == NULL)
 		tool_usage("unknown option '%.*s' (did you mean '--%s'?)", len, shown, s.best.p);
 	tool_usage("unknown option '%.*s'", len, shown);
 }

@@ -16,6 +16,7 @@
 #include "os/file.h"
 #include "os/wait.h"
 #include "tool/control_chars.h"
+#include "tool/hint.h"
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "tool/settings.h"
@@ -341,13 +342,21 @@ void tool_dief(int status, const char *fmt, ...)
 void tool_usage(const char *fmt, ...)
 {
 	const char *verb = running_verb != NULL ? running_verb : "";
-	char hint[128];
+	char message[TOOL_LINE_MAX], suffix[256];
+	const char *hint;
 	va_list ap;
+	int len;
 
 	flush_before_fatal_error();
-	snprintf(hint, sizeof(hint), "; see '%s%s%s --help'", self, *verb != '\0' ? " " : "", verb);
 	va_start(ap, fmt);
-	warn_line(hint, fmt, ap);
+	vsnprintf(message, sizeof(message), fmt, ap);
+	va_end(ap);
+	hint = hint_find(verb, message);
+	len = hint != NULL ? snprintf(suffix, sizeof(suffix), " (%.150s)", hint) : 0;
+	snprintf(suffix + len, sizeof(suffix) - (size_t)len, "; see '%s%s%s --help'", self,
+	         *verb != '\0' ? " " : "", verb);
+	va_start(ap, fmt);
+	warn_line(suffix, fmt, ap);
 	va_end(ap);
 	tool_exit(TOOL_USAGE);
 }

@@ -135,7 +135,10 @@ int tool_exit_status(void);
 _Noreturn void tool_die(int status, const struct err *e);
 _Noreturn void tool_dief(int status, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
-/* Prints "NAME: message; see 'NAME VERB --help'" and exits with status 64. */
+/*
+ * Prints "NAME: message; see 'NAME VERB --help'" and exits with status 64.  If tool/hint.h has a
+ * hint for the message, the hint follows it in parentheses.
+ */
 _Noreturn void tool_usage(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
 /*

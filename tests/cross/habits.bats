@@ -393,6 +393,12 @@ reports() {
 	export SHOAL_COMPLETE_WAIT=10m
 	breaker trip api
 	[ "$(offered breaker reset)" = api ]
+	[ "$(offered breaker -N)" = api ]
+	ratelimit -N mail 1/h -- true
+	[ "$(offered ratelimit reset)" = mail ]
+	[ "$(offered ratelimit -N)" = mail ]
+	[[ $(offered deadline -S) == 'TERM INT '* ]]
+	[ "$(offered backoff --on)" = 'temp timeout signal' ]
 	jq -n '{saga: "s", steps: [{id: "a", run: "true"},
 	    {id: "b", wait: {signal: "go"}}]}' >saga.json
 	run sagarun run saga.json -i one -w 0

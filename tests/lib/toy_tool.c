@@ -218,16 +218,18 @@ static int where_run(struct opts *o)
 
 static const struct verb toy_verbs[] = {
     {"add", add_run, "STREAM [-t TYPE] [FILE|-]\n--batch [FILE|-]", "add what's new", add_options,
-     0, "file"},
-    {"list", show_run, "", "list all", NULL, 0, "red green"},
+     0, "file",
+     "echo 1 >one\n"
+     "toy add s one"},
+    {"list", show_run, "", "list all", NULL, 0, "red green", NULL},
     {"wrap", show_run, "NAME [-0] [-e PROGRAM] -- COMMAND", "wrap a command", wrap_options,
-     VERB_DASHES, NULL},
-    {"pick", show_run, "NAME [COLOUR]", "take a name", pick_options, VERB_HIDDEN, "@odd"},
+     VERB_DASHES, NULL, NULL},
+    {"pick", show_run, "NAME [COLOUR]", "take a name", pick_options, VERB_HIDDEN, "@odd", NULL},
     {"near", show_run, "STORE COLOUR FILE...", "one after the other", NULL, VERB_HIDDEN,
-     "@store, red green, file"},
-    {"odd", odd_run, "", "not shown", NULL, VERB_HIDDEN, NULL},
-    {"where", where_run, "", "not shown", NULL, VERB_HIDDEN, NULL},
-    {"misc", misc_run, "WHAT", "not shown", NULL, VERB_HIDDEN, NULL},
+     "@store, red green, file", NULL},
+    {"odd", odd_run, "", "not shown", NULL, VERB_HIDDEN, NULL, NULL},
+    {"where", where_run, "", "not shown", NULL, VERB_HIDDEN, NULL, NULL},
+    {"misc", misc_run, "WHAT", "not shown", NULL, VERB_HIDDEN, NULL, NULL},
     {0},
 };
 
@@ -245,9 +247,9 @@ static const struct name_list toy_names[] = {
 
 /* The verbs that toylock accepts in place of a lock name. */
 static const struct verb lock_verbs[] = {
-    {"who", show_run, "NAME", "who has it", NULL, 0, "@lock"},
-    {"free", show_run, "NAME", "free it", NULL, 0, "red green"},
-    {"held", show_run, "", "not shown", NULL, VERB_HIDDEN, NULL},
+    {"who", show_run, "NAME", "who has it", NULL, 0, "@lock", NULL},
+    {"free", show_run, "NAME", "free it", NULL, 0, "red green", NULL},
+    {"held", show_run, "", "not shown", NULL, VERB_HIDDEN, NULL, NULL},
     {0},
 };
 

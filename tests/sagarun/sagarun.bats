@@ -103,7 +103,7 @@ teardown() { sagarun_teardown; }
 	  {"id": "b", "rum": 1}]}
 	END
 	run -65 --separate-stderr sagarun run s.json
-	[ "$stderr" = "sagarun: 's.json': line 3, column 15: unknown key 'rum'" ]
+	[[ $stderr == "sagarun: 's.json': line 3, column 15: unknown key 'rum' (valid keys: "* ]]
 	[ ! -e did ]
 	define '{"id":"a","run":"x","http":{}}'
 	run -65 sagarun run s.json

@@ -106,6 +106,8 @@ int def_check_shell_code(struct def_reader *r, const char *text, const char *at)
 
 /* ---- def_step.c */
 int def_parse_undo_on(struct def_reader *r, const struct json_value *v, enum saga_undo_on *ret);
+/* Calls def_parse_kind() for the command of the struct saga_step_def `into`. */
+int def_parse_step_kind(struct def_reader *r, const struct json_value *v, void *into);
 int def_parse_step(struct def_reader *r, const struct json_value *v, struct saga_step_def *s);
 
 /* ---- def_list.c */

@@ -37,7 +37,7 @@ static int save_needs_value(struct def_reader *r, const struct json_value *v, vo
 	return 0;
 }
 
-static int parse_step_kind(struct def_reader *r, const struct json_value *v, void *into)
+int def_parse_step_kind(struct def_reader *r, const struct json_value *v, void *into)
 {
 	return def_parse_kind(r, v, false, &((struct saga_step_def *)into)->run);
 }
@@ -303,7 +303,7 @@ static const struct def_key step_keys[] = {{"id", parse_step_id},
                                            {"x-stdin", parse_step_stdin},
                                            {"x-variables", parse_step_variables},
                                            {"on_unknown", parse_step_on_unknown},
-                                           {NULL, parse_step_kind}};
+                                           {NULL, def_parse_step_kind}};
 
 /*
  * Returns true if the step has exactly one kind and its keys are compatible.  Otherwise r->e has

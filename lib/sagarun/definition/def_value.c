@@ -5,6 +5,7 @@
 #include "base/json/json_each.h"
 #include "base/text.h"
 #include "sagarun/definition/def_impl.h"
+#include "sagarun/step/step.h"
 
 #define DELAY_MAX (INT64_C(366) * 86400 * TEXT_NS_PER_S)
 
@@ -140,6 +141,24 @@ static bool is_ignored_key(const struct json_member *m)
 	       (m->key_len >= 2 && memcmp(m->key, "x-", 2) == 0);
 }
 
+/* Sets the error for an unknown key, with a list of the keys that the object may have. */
+static void set_unknown_key_error(struct def_reader *r, const struct def_key *keys)
+{
+	struct buf valid = {0};
+
+	for (; keys->name != NULL; keys++)
+		if (strncmp(keys->name, "x-", 2) != 0)
+			buf_printf(&valid, "%s'%s'", valid.len > 0 ? ", " : "", keys->name);
+	/* The parser of the last entry accepts the keys that select the kind of a command. */
+	if (keys->parse != NULL) {
+		buf_add_str(&valid, ", and one of ");
+		step_kind_put_names(&valid, keys->parse != def_parse_step_kind);
+	}
+	err_set(r->e, EBADMSG, "unknown key '%.*s' (valid keys: %.*s)", (int)r->member.key_len,
+	        r->member.key, (int)valid.len, valid.len > 0 ? valid.data : "");
+	buf_done(&valid);
+}
+
 int def_parse_object(struct def_reader *r, const struct json_value *v, const struct def_key *keys,
                      void *into)
 {
@@ -162,7 +181,7 @@ int def_parse_object(struct def_reader *r, const struct json_value *v, const str
 		if (result < 0)
 			return -1;
 		if (result > 0 && !is_ignored_key(&m)) {
-			err_set(r->e, EBADMSG, "unknown key '%.*s'", (int)m.key_len, m.key);
+			set_unknown_key_error(r, keys);
 			return def_error_at(r, m.key - 1);
 		}
 	}

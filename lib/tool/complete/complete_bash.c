@@ -147,6 +147,12 @@ static void add_bash_option_names(struct buf *b, const struct opt *options)
 			buf_printf(b, "-%c ", o->id);
 		if (o->name != NULL)
 			buf_printf(b, "--%s ", o->name);
+		/*
+		 * An optional argument must follow "=".  With both forms as candidates, bash adds
+		 * no space after the name.
+		 */
+		if (o->name != NULL && o->arg != NULL && !complete_requires_argument(o))
+			buf_printf(b, "--%s= ", o->name);
 	}
 }
 

@@ -86,7 +86,11 @@ static void add_zsh_operands(struct buf *b, const char *tool, const char *kinds)
 			buf_printf(b, "'%d: :", n);
 		else
 			buf_add_str(b, "'*: :");
-		add_action(b, tool, kind);
+		/*
+		 * A blank action shows a message, after which zsh lists options but does not insert
+		 * them.  An empty list of words has no such effect.
+		 */
+		add_action(b, tool, strcmp(kind, "-") != 0 ? kind : "");
 		buf_add_str(b, kinds != NULL ? "' " : "'");
 	}
 }
@@ -111,7 +115,7 @@ static void add_zsh_verb(struct buf *b, const char *tool, const struct verb *v)
 	add_zsh_options(b, tool, help_json_option(v));
 	buf_add_str(b, "\t\t)\n\t\t_arguments -s -S $options ");
 	if (v->flags & VERB_COMMAND)
-		buf_add_str(b, "'1: : ' '*:::command:_normal'");
+		buf_add_str(b, "'1: :()' '*:::command:_normal'");
 	else
 		add_zsh_operands(b, tool, v->complete != NULL ? v->complete : "-");
 	buf_add_char(b, '\n');

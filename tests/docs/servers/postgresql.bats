@@ -124,3 +124,11 @@ teardown() { stop_started; }
 	[[ $output =~ host=(/tmp/shoal-demo\.[[:alnum:]]+) ]]
 	[ ! -e "${BASH_REMATCH[1]}" ]
 }
+
+@test "the example in the help of shoal upgrade runs" {
+	local example
+	cd "$BATS_TEST_TMPDIR" || return
+	example=$(shoal upgrade --help | sed -n '/^Example:$/,/^$/s/^  //p')
+	[[ $example == *' postgresql://db1/shop '* ]]
+	bash -ec "${example/postgresql:\/\/db1\/shop/"$POSTGRES_URL"}"
+}

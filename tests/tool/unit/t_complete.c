@@ -380,6 +380,24 @@ static void names_stay_text(void **state)
 	}
 }
 
+/* These tests press TAB, because a list of candidates does not show what is inserted. */
+static void bash_adds_no_space_before_an_optional_argument(void **state)
+{
+	(void)state;
+	if (!shell_has("bash") || !shell_has("zsh") || !shell_has_terminals())
+		skip();
+	shell_expect("zsh -f drive.keys bash 'add s --onc\t=1d' | grep 1d", 0, "2=1d\n", "");
+}
+
+static void zsh_inserts_an_option_after_an_operand(void **state)
+{
+	(void)state;
+	if (!shell_has("zsh") || !shell_has_terminals())
+		skip();
+	shell_expect("zsh -f drive.keys zsh 'wrap a --evo\tcat -- true' | grep cat", 0, "e=cat\n",
+	             "");
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
@@ -390,6 +408,8 @@ int main(int argc, char **argv)
 	    cmocka_unit_test(a_store_that_only_the_shell_knows_has_none),
 	    cmocka_unit_test(tab_runs_the_program_only),
 	    cmocka_unit_test(names_stay_text),
+	    cmocka_unit_test(bash_adds_no_space_before_an_optional_argument),
+	    cmocka_unit_test(zsh_inserts_an_option_after_an_operand),
 	};
 
 	if (toy_wanted())

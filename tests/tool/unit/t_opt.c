@@ -174,7 +174,13 @@ static const char toy_help[] = "usage: toy [-q] [-s URL] VERB [ARGUMENT]...\n"
 			       "  -h, --help       show this help\n"
 			       "      --version    show the version\n"
 			       "\n"
-			       "'toy VERB --help' shows the options of a verb.\n";
+			       "'toy VERB --help' shows the options of a verb.\n"
+			       "\n"
+			       "Example:\n"
+			       "  echo 1 >one\n"
+			       "  toy add s one\n"
+			       "\n"
+			       "Manual: man toy\n";
 
 static const char add_help[] = "usage: toy add STREAM [-t TYPE] [FILE|-]\n"
 			       "       toy add --batch [FILE|-]\n"
@@ -194,7 +200,13 @@ static const char add_help[] = "usage: toy add STREAM [-t TYPE] [FILE|-]\n"
 			       "  -s, --store URL       the store\n"
 			       "  -q, --quiet           say nothing that isn't [an] error: ever\n"
 			       "  -h, --help            show this help\n"
-			       "      --version         show the version\n";
+			       "      --version         show the version\n"
+			       "\n"
+			       "Example:\n"
+			       "  echo 1 >one\n"
+			       "  toy add s one\n"
+			       "\n"
+			       "Manual: man toy\n";
 
 static void help_goes_to_stdout_synopsis_first(void **state)
 {
@@ -217,7 +229,9 @@ static void help_goes_to_stdout_synopsis_first(void **state)
 	             "  -w, --wait DURATION  how long to wait\n"
 	             "  -v, --verbose        say more\n"
 	             "  -h, --help           show this help\n"
-	             "      --version        show the version\n",
+	             "      --version        show the version\n"
+	             "\n"
+	             "Manual: man toylock\n",
 	             "");
 }
 

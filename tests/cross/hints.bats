@@ -1,0 +1,127 @@
+# Hints for common wrong guesses (lib/tool/hint.h), and for valid commands with surprising results.
+bats_require_minimum_version 1.5.0
+
+load ../raftd/lib/raftd
+
+setup() {
+	raftd_setup
+	mkdir state
+	export STATE_DIRECTORY=$PWD/state RAFTD_STORE=unix:none CHORDD_STORE=unix:none
+}
+teardown() { raftd_teardown; }
+
+# hints_on_terminal STATUS TEXT COMMAND: the shell command prints TEXT only on a terminal.
+hints_on_terminal() {
+	run "-$1" script -qec "$3" /dev/null </dev/null
+	[[ $output == *"$2"* ]]
+	run "-$1" sh -c "$3"
+	[[ $output != *"$2"* ]]
+}
+
+no_hint_on_terminal() {
+	run -0 script -qec "$1 >/dev/null" /dev/null </dev/null
+	[ -z "$output" ]
+}
+
+@test "a usual wrong guess gets a hint in its one-line usage error" {
+	local line hint wrong=0
+	while IFS='|' read -r line hint; do
+		# shellcheck disable=SC2086 # a list of words
+		run --separate-stderr $line </dev/null
+		[[ $status -eq 64 && -z $output && ${#stderr_lines[@]} -eq 1 &&
+		    $stderr == *" ("*"$hint"*"); see '"* && $stderr != *'did you mean'* ]] || {
+			echo "$line: exit $status, $stderr"
+			wrong=1
+		}
+	done <<-'END'
+		backoff --retries 3 -- true|use -n
+		backoff --max-delay 3 -- true|use --cap
+		breaker ls|'breaker status'
+		breaker open api|'breaker trip'
+		bulkhead -N a -P 3 -- true|use -j
+		chordctl set k v|use 'put'
+		dcache 1h -- true|dcache run TTL
+		dcache run --ttl=1h -- true|dcache run 10m
+		dcache set k v|set KEY TTL VALUE
+		dcache flushall|'forget'
+		deadline 5min -- true|s, m, h or d
+		dlock status|'dlock who NAME'
+		dlock -u a|'dlock release'
+		dlock 9|'dlock hold'
+		dlock --timeout 5 a true|use -w
+		dlock -w 2hours a true|s, m, h or d
+		evlog ls|use 'streams'
+		evlog read s -f|'evlog tail -f'
+		jlog warning a|use 'warn'
+		raftctl member list|'raftctl status'
+		raftctl set k v|use 'put'
+		raftctl del --prefix a/|use --recurse
+		raftd --port 1 --check|use --listen
+		ratelimit -N a 100/min -- true|100/m
+		sagarun cancel a|use 'abort'
+		sagarun retry a|submit --failed
+		sagarun status|'sagarun list'
+		shoal version|use --version
+		span show|use 'tree'
+		tally dec a|use 'set'
+		vigil status|'show NAME'
+		vigil unmute a|'mute NAME 0'
+		vigil run a --every 1h -- true|NAME 1h
+	END
+	[ "$wrong" -eq 0 ]
+}
+
+@test "a hint follows the message, and appears only where it applies" {
+	run -64 raftctl set k v
+	[ "$output" = "raftctl: unknown verb 'set' (use 'put'); see 'raftctl --help'" ]
+	run -64 raftctl member set
+	[[ $output != *'('* ]]
+	run -64 breaker -N api ls
+	[[ $output != *'('* ]]
+	run -64 deadline soon -- true
+	[[ $output != *'('* ]]
+	run -64 dlock who --timeout 5 a
+	[[ $output != *'('* ]]
+	[ "$(dlock status echo ran)" = ran ]
+}
+
+@test "sagarun names the valid keys of the object that has an unknown key" {
+	run -65 sagarun check <(echo '{"name": "a"}')
+	[[ $output == *"unknown key 'name' (valid keys: "*"'saga', "*"'steps')" ]]
+	run -65 sagarun check <(echo '{"saga": "a", "steps": [{"cmd": "true"}]}')
+	[[ $output == *"(valid keys: 'id', "*"and one of 'run', "*"'wait'"*")" && $output != *x-* ]]
+	run -65 sagarun check <(echo '{"saga": "a", "steps": [{"undo": {"cmd": "true"}}]}')
+	[[ $output == *"(valid keys: 'retry', "*"'run'"* && $output != *"'wait'"* ]]
+}
+
+@test "dlock explains a missing command on a terminal if the line looks like a wrong guess" {
+	needs_terminal
+	hints_on_terminal 127 "'dlock release'" 'dlock unlock no-such-program'
+	hints_on_terminal 127 'options belong before' 'dlock job -n true'
+}
+
+@test "raftctl explains on a terminal that it has no wildcards, directories or @FILE" {
+	needs_terminal
+	start_raftd
+	raftctl put a/b 1
+	touch file
+	hints_on_terminal 0 'add --recurse' 'raftctl del a/'
+	hints_on_terminal 0 'not a wildcard' "raftctl del 'a/*'"
+	hints_on_terminal 0 'not a wildcard' "raftctl ls 'a/*'"
+	hints_on_terminal 0 'put KEY - <FILE' 'raftctl put k @file'
+	[ "$(raftctl get a/b)$(raftctl get k)" = 1@file ]
+	no_hint_on_terminal 'raftctl put k @ann'
+	no_hint_on_terminal 'raftctl del a/ --recurse'
+}
+
+@test "the guards and dcache explain an unexpected list or name on a terminal" {
+	needs_terminal
+	hints_on_terminal 0 'no calls yet' 'breaker check typo'
+	hints_on_terminal 0 'guards of all tools' 'bulkhead status'
+	breaker -N api -- true
+	no_hint_on_terminal 'breaker check api'
+	ratelimit -N api 1/h -- true
+	no_hint_on_terminal 'ratelimit status'
+	dcache run 1h -- true </dev/null
+	hints_on_terminal 0 "'dcache run' are not listed" 'dcache ls'
+}
