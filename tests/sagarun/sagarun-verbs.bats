@@ -393,7 +393,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	run -4 sagarun run s.json -i one -w 0
 	sagarun resume --all -w 0
 	[ "$(sagarun list --json | jq -r .state)" = waiting ]
-	sagarun done one b --why now
+	sagarun 'done' one b --why now
 	run -0 sagarun resume --all -v
 	[[ $output == *committed* ]]
 }
