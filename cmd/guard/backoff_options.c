@@ -90,9 +90,7 @@ static int64_t choose_first_pause_limit(const struct pause_options *p)
 
 	if (p->delay_ns != NOT_GIVEN)
 		return p->delay_ns;
-	if (p->min_ns == NOT_GIVEN)
-		return limit_ns;
-	if (p->min_ns > limit_ns / 2)
+	if (p->min_ns != NOT_GIVEN && p->min_ns > limit_ns / 2)
 		limit_ns =
 		    p->min_ns < OPT_DURATION_MAX_NS / 2 ? 2 * p->min_ns : OPT_DURATION_MAX_NS;
 	return p->cap_ns != NOT_GIVEN && p->cap_ns < limit_ns ? p->cap_ns : limit_ns;

@@ -31,6 +31,8 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 	in_range "$(first_pause --min-delay 1h -- false)" 3600000 7200000
 	in_range "$(first_pause --min-delay 60 --delay 61 -- false)" 60000 61000
 	in_range "$(first_pause --min-delay 0.1 --cap 0.11 -- false)" 100 110
+	run -1 backoff -n 5 --cap 10ms --status-fd 4 -- false 4>lines
+	jq -se 'map(.pause_ms // 0) | max <= 10' lines
 	for options in '--min-delay 2 --delay 1' '--min-delay 2 --cap 1' '--min-delay x' \
 	    '--fixed-delay 1 --cap 1' '--fixed-delay 1 --min-delay 1' '--retry-after x'; do
 		# shellcheck disable=SC2086 # several words
