@@ -223,7 +223,8 @@ void inputs_list(struct command_inputs *in, const struct cache_key *k)
 /*
  * Positions alone are not enough: the offset of a file misses pread() and /dev/stdin, and the byte
  * count of a pipe misses data that arrives and is read.  inotify detects these, but does not report
- * recv(), so it cannot watch a socket.
+ * recv(), so it cannot watch a socket.  Pipes are watched with inotify where possible, because
+ * treating every arrival of data as a read would prevent caching in a loop with a slow producer.
  */
 void inputs_watch(struct command_inputs *in)
 {
