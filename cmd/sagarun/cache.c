@@ -8,7 +8,7 @@
 
 #define CACHE_BYTES_MAX (1u << 30)
 /* The checksum begins with this value.  Change it when the contents of any file change. */
-#define CACHE_FORMAT    1u
+#define CACHE_FORMAT    2u
 
 /* The last bytes of a file.  A file never leaves its host, so the byte order is the native one. */
 struct cache_trailer {

@@ -133,7 +133,8 @@ static void load_batch(struct saga_catalog *c, size_t i, bool only_ended)
 	for (c->batch_begin = i; i < c->count && c->batch.len < BATCH_EVENTS; i++) {
 		const struct catalog_entry *x = catalog_get(c, i, CATALOG_SAGA);
 
-		if (x == NULL || (only_ended && !x->facts.has_ended))
+		if (x == NULL || (only_ended && !x->facts.has_ended) ||
+		    (c->skips_queued_jobs && catalog_is_queued_job(x)))
 			continue;
 		for (uint32_t k = 0; k < x->facts.count; k = next_needed_record(x, k))
 			if (seqs_add(&c->batch, x->seqs[k], &e) < 0)
@@ -281,6 +282,42 @@ static bool has_data_member(const struct frame *f, const char *name)
 	return json_scan(f->data.p, f->data.len, &d, &ignored) == 0 && json_find(&d, name) != NULL;
 }
 
+/* Returns the index of the name. */
+static uint32_t add_job_name(struct saga_catalog *c, struct span name, uint64_t seq)
+{
+	struct catalog_entry *x = find_or_add_entry(c, CATALOG_JOB_NAME, name);
+
+	if (x->facts.count == 0) {
+		add_entry_seq(c, x, seq);
+		x->facts.number = ++c->job_names;
+	}
+	return (uint32_t)x->facts.number;
+}
+
+static void note_job_name(struct saga_catalog *c, const struct frame *f, struct span prefix)
+{
+	struct span name = f->stream;
+
+	if (!span_has_prefix(name, prefix))
+		return;
+	(void)span_take(&name, prefix.len);
+	if (saga_name_is_valid(name.p, name.len))
+		(void)add_job_name(c, name, f->seq);
+}
+
+/* The summary keeps enough about a queued job that an overview need not read it again. */
+static void note_job_request(struct saga_catalog *c, struct catalog_entry *x, const struct frame *f)
+{
+	const int64_t time_ns = (int64_t)event_recorded_ns(f);
+	struct job_request r;
+	struct err ignored;
+
+	if (job_request_decode(f->data, &r, &ignored) < 0)
+		return;
+	x->facts.number = r.at_ns > time_ns ? r.at_ns : time_ns;
+	x->facts.job_name = add_job_name(c, span_str(r.name), f->seq);
+}
+
 /* Adds an event to its entry.  Returns 1 if the saved summary cannot be continued, or 0. */
 static int note_event(const struct frame *f, void *arg, struct err *e)
 {
@@ -302,8 +339,11 @@ static int note_event(const struct frame *f, void *arg, struct err *e)
 		/* Failures that were counted because they had been cleared may be open again. */
 		return is_removal && c->through > 0;
 	}
-	if (id.len == 0)
+	if (id.len == 0) {
+		note_job_name(c, f, span_str(SIGNATURE_PREFIX));
+		note_job_name(c, f, span_str(PAUSE_PREFIX));
 		return 0;
+	}
 	(void)saga_record_find_kind(f->type, &kind);
 	is_failed = kind == SAGA_FINISHED && has_data_member(f, "failed");
 	is_cancelled = kind == SAGA_UNDOING && has_data_member(f, "by");
@@ -318,6 +358,8 @@ static int note_event(const struct frame *f, void *arg, struct err *e)
 	x->facts.is_marked_failed = is_failed;
 	if (is_removal)
 		x->facts = (struct catalog_facts){.kind = CATALOG_SAGA};
+	else if (kind == SAGA_SUBMITTED && x->facts.count == 1)
+		note_job_request(c, x, f);
 	return 0;
 }
 
@@ -369,7 +411,9 @@ static void load_summary(struct saga_catalog *c, struct saga_store *store)
 			memcpy(&seq, span_take(&rest, sizeof(seq)).p, sizeof(seq));
 			add_entry_seq(c, x, seq);
 		}
-		counted += facts.kind == CATALOG_WORKER ? 0 : facts.number;
+		if (facts.kind == CATALOG_COMMITTED || facts.kind == CATALOG_UNDONE)
+			counted += facts.number;
+		c->job_names += facts.kind == CATALOG_JOB_NAME;
 	}
 	extra = (int64_t)(c->through / EVENTS_PER_LOOKUP) + 16;
 	c->lookups_max =

@@ -21,13 +21,16 @@ enum catalog_kind {
 	CATALOG_COMMITTED, /* `number` sagas of this name have committed and are not listed. */
 	CATALOG_UNDONE,    /* The same for sagas that were rolled back. */
 	CATALOG_WORKER,    /* This worker last ended a counted saga at the time `number`. */
-	CATALOG_FAILURES   /* The store has a stream of failures for this name (job/failures.h). */
+	CATALOG_FAILURES,  /* The store has a stream of failures for this name (job/failures.h). */
+	CATALOG_JOB_NAME /* Jobs of this name have been submitted or paused, or have had a worker. */
 };
 
 struct catalog_facts {
+	/* For a job, this is the time when it was first due.  For a job name, it is an index. */
 	int64_t number;
-	uint32_t count; /* Number of sequences.  If it is 0, the entry has been dropped. */
-	uint8_t kind;   /* An enum catalog_kind. */
+	uint32_t job_name; /* For a job, the index of its name, from 1, or 0 if it is unknown. */
+	uint32_t count;    /* Number of sequences.  If it is 0, the entry has been dropped. */
+	uint8_t kind;      /* An enum catalog_kind. */
 	bool is_job, is_cancelled;
 	bool has_ended, is_marked_failed; /* These two describe the last record. */
 };
@@ -44,6 +47,8 @@ struct saga_catalog {
 	size_t count;
 	int status;           /* TOOL_IOERR if catalog_read() has skipped a damaged saga. */
 	bool is_open_failure; /* The result of failure_is_open() for the saga that was read last. */
+	uint32_t job_names;   /* The greatest index of a job name. */
+	bool skips_queued_jobs; /* The caller will not read queued jobs, so pages omit them. */
 	/* private: */
 	struct evlog *log;
 	size_t capacity;
@@ -69,6 +74,12 @@ void catalog_close(struct saga_catalog *c);
 
 /* Returns entry i if it is of this kind and has not been dropped, or NULL. */
 struct catalog_entry *catalog_get(const struct saga_catalog *c, size_t i, enum catalog_kind kind);
+
+/* Returns true if the entry is a queued job, which its facts describe without catalog_read(). */
+static inline bool catalog_is_queued_job(const struct catalog_entry *x)
+{
+	return x->facts.count == 1 && x->facts.job_name != 0;
+}
 
 /* Returns false if the scan of a complete catalog has found no event of this saga. */
 bool catalog_has_seen(const struct saga_catalog *c, struct span id);

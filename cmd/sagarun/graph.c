@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "sagarun.h"
+#include "selection.h"
 #include "tool/json_row.h"
 
 const struct opt graph_options[] = {
@@ -285,7 +285,7 @@ int sagarun_graph(struct opts *o)
 		return TOOL_OK;
 	}
 	saga_store_open(&store, store_url, false);
-	read_saga(&j, store.log, o->operands[0]);
+	read_saga(&j, store.log, expand_saga_id(store.log, o->operands[0]));
 	print_graph(format, j.def, j.saga->steps);
 	journal_done(&j);
 	saga_store_done(&store);

@@ -3,20 +3,25 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "base/utf8_cut.h"
 #include "catalog.h"
 #include "gc.h"
 #include "job/failures.h"
+#include "os/wait.h"
+#include "selection.h"
 #include "stalled.h"
 #include "tool/json_row.h"
 #include "tool/out.h"
 #include "tool/table.h"
 
-enum { OPT_JSON = OPT_LONG, OPT_STATE, OPT_REMOVED, OPT_SUMMARY };
+enum { OPT_JSON = OPT_LONG, OPT_REMOVED, OPT_SUMMARY };
 
-#define STATES "queued running waiting open undoing stuck committed undone failed"
+/* The width of the columns before a job's id, and the least width of the last column. */
+#define JOB_ROW_WIDTH   (sizeof("committed  100m ago    ") - 1)
+#define JOB_SUMMARY_MIN 16u
 
 const struct opt list_options[] = {
-    {OPT_STATE, "state", "STATE", STATES, "only those that are " STATES},
+    SELECTION_OPTIONS,
     {OPT_JSON, "json", NULL, NULL, "print a JSON object for each saga"},
     {OPT_REMOVED, "removed", NULL, NULL, "with --json, also count removed jobs that had failed"},
     /* For `shoal doctor`: with --json, print counts instead of the finished sagas. */
@@ -62,7 +67,7 @@ bool list_read_saga(struct saga_journal *j, struct evlog *s, const char *id, int
 }
 
 struct saga_listing {
-	const char *only; /* The argument of --state, or NULL. */
+	struct saga_selection selection;
 	bool json, has_tables, counts_removed, counts_finished;
 	struct table sagas, jobs;
 	struct saga_store store;
@@ -70,42 +75,67 @@ struct saga_listing {
 	struct stall_view stalls;
 };
 
-/* Adds a saga to its table for a terminal. The names come last, because they may be long. */
-static void add_saga_table_row(struct saga_listing *l, const struct saga_journal *j,
-                               const char *state)
-{
-	static const char *const saga_headings[] = {"STATE", "SINCE", "SAGA", "ID"};
-	static const char *const job_headings[] = {"STATE", "SINCE", "WORKER", "ID", "JOB"};
-	struct table *t = journal_is_job(j) ? &l->jobs : &l->sagas;
-	uint16_t step = saga_find_signal_step(j->saga);
-	bool is_first = t->cells.len == 0;
-	char time[MINUTE_LEN + 1];
-	struct buf b = {0};
-
-	for (size_t i = 0; is_first && i < t->columns; i++)
-		table_add_str(t, (journal_is_job(j) ? job_headings : saga_headings)[i]);
-	format_saga_minute(time, j->saga->last_ns);
-	buf_add_str(&b, state);
-	if (step != SAGA_NO_STEP)
-		buf_printf(&b, " for %s", j->def->steps[step].run.signal);
-	table_add(t, b.data, b.len);
-	table_add_str(t, time);
-	table_add_str(t, journal_is_job(j) ? j->job.worker : j->def->name);
-	table_add_str(t, j->id);
-	if (journal_is_job(j)) {
-		buf_clear(&b);
-		buf_printf(&b, "%s ", j->def->name);
-		put_job_summary(&b, &j->job.request);
-		table_add(t, b.data, b.len);
-	}
-	buf_done(&b);
-}
-
 static const char *find_awaited_signal(const struct saga_journal *j)
 {
 	const uint16_t step = saga_find_signal_step(j->saga);
 
 	return step != SAGA_NO_STEP ? j->def->steps[step].run.signal : NULL;
+}
+
+/* Adds the headings if the table is empty, and the first cell of a row. */
+static void begin_table_row(struct table *t, const char *const *headings,
+                            const struct saga_journal *j, const char *state)
+{
+	const char *signal = find_awaited_signal(j);
+	const bool is_first = t->cells.len == 0;
+	struct buf b = {0};
+
+	for (size_t i = 0; is_first && i < t->columns; i++)
+		table_add_str(t, headings[i]);
+	buf_printf(&b, "%s%s%s", state, signal != NULL ? " for " : "",
+	           signal != NULL ? signal : "");
+	table_add(t, b.data, b.len);
+	buf_done(&b);
+}
+
+/* The names come last, because they may be long. */
+static void add_saga_table_row(struct table *t, const struct saga_journal *j, const char *state)
+{
+	static const char *const headings[] = {"STATE", "SINCE", "SAGA", "ID"};
+	char time[MINUTE_LEN + 1];
+
+	begin_table_row(t, headings, j, state);
+	format_saga_minute(time, j->saga->last_ns);
+	table_add_str(t, time);
+	table_add_str(t, j->def->name);
+	table_add_str(t, j->id);
+}
+
+/* Shows when the job is due, or else when it last changed.  Its arguments are cut to fit. */
+static void add_job_table_row(struct table *t, const struct saga_journal *j, const char *state)
+{
+	static const char *const headings[] = {"STATE", "WHEN", "ID", "JOB"};
+	const int64_t now_ns = evlog_clock_ns(j->store), due_ns = find_due_time(j);
+	const size_t used = JOB_ROW_WIDTH + strlen(j->id), width = table_terminal_width();
+	const size_t room = width > used + JOB_SUMMARY_MIN ? width - used : JOB_SUMMARY_MIN;
+	struct buf b = {0};
+
+	begin_table_row(t, headings, j, state);
+	if (due_ns > now_ns && due_ns != INT64_MAX)
+		buf_printf(&b, "in %s", format_job_age(due_ns - now_ns).text);
+	else
+		buf_printf(&b, "%s ago", format_job_age(now_ns - j->saga->last_ns).text);
+	table_add(t, b.data, b.len);
+	table_add_str(t, j->id);
+	buf_clear(&b);
+	buf_printf(&b, "%s ", j->def->name);
+	put_job_summary(&b, &j->job.request);
+	if (b.len > room) {
+		b.len = utf8_head(buf_span(&b), room - strlen("...")).len;
+		buf_add_str(&b, "...");
+	}
+	table_add(t, b.data, b.len);
+	buf_done(&b);
 }
 
 static void print_saga_line(const struct saga_journal *j, const char *state)
@@ -145,7 +175,7 @@ static void print_saga_json(struct saga_listing *l, const struct saga_journal *j
 		json_row_time(&row, "no_worker_since", unserved_ns);
 	if (stalled_ns != 0)
 		json_row_time(&row, "stalled_since", stalled_ns);
-	if (l->catalog.is_open_failure)
+	if (l->selection.has_ids ? failure_is_open(j) : l->catalog.is_open_failure)
 		json_row_bool(&row, "failed", true);
 	json_row_print(&row);
 }
@@ -162,39 +192,38 @@ static void print_count_json(const struct catalog_entry *x, const char *key, int
 	json_row_print(&row);
 }
 
-static void list_one_saga(struct saga_listing *l, const struct saga_journal *j)
+static void list_one_saga(void *arg, struct saga_journal *j)
 {
 	const char *state = saga_state_name(j->saga);
-	const bool has_failed = strcmp(state, "undone") == 0 || strcmp(state, "stuck") == 0;
+	struct saga_listing *l = arg;
 
-	if (l->only != NULL && strcmp(l->only, state) != 0 &&
-	    !(has_failed && strcmp(l->only, "failed") == 0))
-		return;
 	if (l->json)
 		print_saga_json(l, j, state);
-	else if (l->has_tables)
-		add_saga_table_row(l, j, state);
-	else
+	else if (!l->has_tables)
 		print_saga_line(j, state);
+	else if (journal_is_job(j))
+		add_job_table_row(&l->jobs, j, state);
+	else
+		add_saga_table_row(&l->sagas, j, state);
 }
 
 static bool needs_finished_sagas(const struct saga_listing *l)
 {
-	if (l->only == NULL)
-		return !l->counts_finished;
-	return strcmp(l->only, "committed") == 0 || strcmp(l->only, "undone") == 0 ||
-	       strcmp(l->only, "failed") == 0;
+	return l->selection.state == NULL ? !l->counts_finished
+	                                  : selection_needs_finished_sagas(&l->selection);
 }
 
-static void list_catalog(struct saga_listing *l)
+/* Returns the exit status for journals that cannot be read. */
+static int list_catalog(struct saga_listing *l)
 {
 	struct saga_catalog *c = &l->catalog;
 	const struct catalog_entry *x;
 
+	catalog_open(c, &l->store, needs_finished_sagas(l) ? CATALOG_COMPLETE : CATALOG_SUMMARY);
 	for (size_t i = 0; i < c->count; i++) {
-		const struct saga_journal *j = catalog_read(c, i);
+		struct saga_journal *j = catalog_read(c, i);
 
-		if (j != NULL)
+		if (j != NULL && selection_matches(&l->selection, j))
 			list_one_saga(l, j);
 		if (l->counts_finished && (x = catalog_get(c, i, CATALOG_COMMITTED)) != NULL)
 			print_count_json(x, "committed", x->facts.number);
@@ -202,37 +231,37 @@ static void list_catalog(struct saga_listing *l)
 			print_count_json(x, "undone", x->facts.number);
 	}
 	for (size_t i = 0; l->counts_removed && i < c->count; i++)
-		if ((x = catalog_get(c, i, CATALOG_FAILURES)) != NULL)
+		if ((x = catalog_get(c, i, CATALOG_FAILURES)) != NULL &&
+		    (l->selection.name == NULL || strcmp(l->selection.name, x->name.p) == 0))
 			print_count_json(x, "removed",
 			                 failures_count_removed(l->store.log, x->name.p));
+	catalog_close(c);
+	return c->status;
 }
 
 int sagarun_list(struct opts *o)
 {
-	struct saga_listing l = {.sagas.columns = 4, .jobs.columns = 5, .stalls.store = &l.store};
+	struct saga_listing l = {.sagas.columns = 4, .jobs.columns = 4, .stalls.store = &l.store};
 	const char *store_url = NULL;
+	int status;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 's')
 			store_url = o->arg;
-		else if (id == OPT_STATE)
-			l.only = o->arg;
 		else if (id == OPT_REMOVED)
 			l.counts_removed = true;
 		else if (id == OPT_SUMMARY)
 			l.json = l.counts_finished = true;
-		else
+		else if (!selection_parse_option(&l.selection, o, id))
 			l.json = true;
-	opts_need(o, 0, 0, NULL);
-	if (l.only != NULL && (strchr(l.only, ' ') != NULL || strstr(STATES, l.only) == NULL))
-		tool_usage("'%s' is not a state; use one of: " STATES, l.only);
+	selection_add_operands(&l.selection, o, WAIT_FOREVER);
 	if (l.counts_removed && !l.json)
 		tool_usage("--removed needs --json");
 	l.has_tables = tool_is_terminal(STDOUT_FILENO);
 	saga_store_open(&l.store, store_url, false);
-	catalog_open(&l.catalog, &l.store,
-	             needs_finished_sagas(&l) ? CATALOG_COMPLETE : CATALOG_SUMMARY);
-	list_catalog(&l);
+	selection_expand_operands(&l.selection, o, l.store.log);
+	status = l.selection.has_ids ? selection_each(&l.selection, &l.store, list_one_saga, &l)
+	                             : list_catalog(&l);
 	if (l.sagas.cells.len > 0) {
 		table_print(&l.sagas);
 		tool_print(l.jobs.cells.len > 0 ? "\n" : "");
@@ -240,7 +269,7 @@ int sagarun_list(struct opts *o)
 	if (l.jobs.cells.len > 0)
 		table_print(&l.jobs);
 	stall_view_done(&l.stalls);
-	catalog_close(&l.catalog);
+	selection_done(&l.selection);
 	saga_store_done(&l.store);
-	return l.catalog.status;
+	return status;
 }

@@ -3,7 +3,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "os/clock.h"
-#include "sagarun.h"
+#include "selection.h"
 #include "tool/json_row.h"
 
 #define POLL_INTERVAL_MS 1000
@@ -146,7 +146,7 @@ int sagarun_log(struct opts *o)
 {
 	struct saga_journal j;
 	struct saga_log_printer p = {.journal = &j};
-	const char *store_url = NULL;
+	const char *store_url = NULL, *saga_id;
 	struct saga_store store;
 	bool follow = false;
 	struct err e;
@@ -159,9 +159,10 @@ int sagarun_log(struct opts *o)
 	opts_need(o, 1, 1, "ID");
 	p.json = o->json;
 	saga_store_open(&store, store_url, false);
-	read_saga(&j, store.log, o->operands[0]);
+	saga_id = expand_saga_id(store.log, o->operands[0]);
+	read_saga(&j, store.log, saga_id);
 	journal_done(&j);
-	if (journal_init(&j, store.log, o->operands[0], &e) < 0)
+	if (journal_init(&j, store.log, saga_id, &e) < 0)
 		tool_fail(&e);
 	j.on_record = print_record;
 	j.on_record_arg = &p;

@@ -3,7 +3,7 @@
 #include <signal.h>
 
 #include "job/failures.h"
-#include "job/job.h"
+#include "job/steer.h"
 #include "os/proc/proc.h"
 #include "os/proc/sig.h"
 
@@ -30,10 +30,18 @@ static const struct verb verbs[] = {
     {"work", sagarun_work, "[OPTION]... [FILE|DIR]...\n[OPTION]... NAME -- COMMAND [ARGUMENT]...",
      "run the jobs of the queue", work_options, VERB_DASHES | VERB_NO_SPAN, "file",
      "sagarun work -j 4 resize -- ./resize.sh"},
-    {"wait", sagarun_wait, "[-w DURATION] [--json] [ID... | -]",
-     "wait for jobs, and print their outputs", wait_options, VERB_REPORTS, "@saga",
-     "sagarun wait -w 10m photo-7"},
-    {"list", sagarun_list, "[--state STATE] [--json]", "list all sagas", list_options, 0, NULL,
+    {"wait", sagarun_wait, "[OPTION]... [ID... | -]", "wait for jobs, and print their outputs",
+     wait_options, VERB_REPORTS, "@saga", "sagarun wait -w 10m photo-7"},
+    {"queues", sagarun_queues, "[-f] [--json]", "count the jobs and workers of each name",
+     queues_options, VERB_REPORTS, NULL, "sagarun queues"},
+    {"pause", sagarun_pause, "NAME", "stop all workers from taking the jobs of a name", NULL, 0,
+     "-", "sagarun pause resize"},
+    {"continue", sagarun_continue, "NAME", "end the pause of a name", NULL, 0, "-",
+     "sagarun continue resize"},
+    {"change", sagarun_change, "[OPTION]... [ID... | -]",
+     "change the priority or time of queued jobs", change_options, 0, "@saga",
+     "sagarun change photo-7 --priority 10"},
+    {"list", sagarun_list, "[OPTION]... [ID... | -]", "list all sagas", list_options, 0, "@saga",
      "sagarun list --state failed"},
     {"log", sagarun_log, "ID [-f] [--json]", "print the journal of a saga", log_options,
      VERB_REPORTS, "@saga, -", "sagarun log v42"},
@@ -50,10 +58,11 @@ static const struct verb verbs[] = {
      signal_options, 0, "@saga, @signal, -", "sagarun signal v43 approved '{\"by\":\"ann\"}'"},
     {"undo", sagarun_undo, "ID --why TEXT [OPTION]...", "undo a saga, even a committed one",
      undo_options, 0, "@saga, -", "sagarun undo v42 --why 'the release is broken'"},
-    {"abort", sagarun_abort, "ID --why TEXT", "undo a saga that has not ended", abort_options, 0,
-     "@saga, -", "sagarun abort v43 --why 'the release was cancelled'"},
-    {"retry", sagarun_retry, "ID STEP --why TEXT", "retry a step now", rule_options, 0,
-     "@saga, @step, -", "sagarun retry v43 upload --why 'the disk has space again'"},
+    {"abort", sagarun_abort, "[OPTION]... [ID... | -] --why TEXT", "undo a saga that has not ended",
+     abort_options, 0, "@saga, -", "sagarun abort v43 --why 'the release was cancelled'"},
+    {"retry", sagarun_retry, "ID STEP --why TEXT\n[OPTION]... [ID | -] --why TEXT",
+     "retry a step now, or failed jobs", retry_options, 0, "@saga, @step, -",
+     "sagarun retry v43 upload --why 'the disk has space again'"},
     {"skip", sagarun_skip, "ID STEP --why TEXT", "continue without a step", rule_options, 0,
      "@saga, @step, -", "sagarun skip v43 upload --why 'the files are not needed'"},
     {"done", sagarun_done, "ID STEP --why TEXT", "declare that a step was done, or undone",
@@ -113,6 +122,8 @@ static const struct error_status statuses[] = {
 static const struct hint hints[] = {
     {NULL, "add|enqueue", "use 'submit'"},
     {NULL, "start", "use 'run' for a saga file, or 'work' for queued jobs"},
+    {NULL, "top|stats|overview", "use 'queues'"},
+    {NULL, "unpause", "use 'continue'"},
     {NULL, "worker", "use 'work'"},
     {NULL, "kill|cancel|stop", "use 'abort'"},
     {NULL, "restart|rerun", "use 'submit --failed', or 'submit --again -i ID'"},
@@ -121,7 +132,7 @@ static const struct hint hints[] = {
     {NULL, "follow|tail", "use 'log -f'"},
     {NULL, "show|info", "use 'status'"},
     {NULL, "validate|lint", "use 'check'"},
-    {"retry", "missing ID and STEP", "to repeat failed jobs, use 'sagarun submit --failed'"},
+    {"retry", "missing ID and STEP", "to repeat failed jobs, use --name or '--state failed'"},
     {"status", "missing ID", "'sagarun list' shows all sagas and jobs"},
     {"list", "--failed", "use '--state failed'"},
     {"run", "--dry-run|-n", "use 'sagarun plan' or 'sagarun test'"},

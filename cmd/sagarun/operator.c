@@ -8,7 +8,8 @@
 #include "base/json/json.h"
 #include "base/json/json_out.h"
 #include "job/failures.h"
-#include "sagarun.h"
+#include "job/steer.h"
+#include "os/wait.h"
 #include "tool/out.h"
 
 enum { OPT_WHY = OPT_LONG, OPT_TRUST, OPT_FAILED };
@@ -19,9 +20,17 @@ const struct opt rule_options[] = {
     {0},
 };
 
+const struct opt retry_options[] = {
+    {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
+    SELECTION_OPTIONS,
+    {OPT_TRUST, "trust-store", NULL, NULL, "also act on records of other users"},
+    {0},
+};
+
 const struct opt abort_options[] = {
     {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
     {OPT_FAILED, "failed", NULL, NULL, "ID is a job name; cancel its failed jobs"},
+    SELECTION_OPTIONS,
     {OPT_TRUST, "trust-store", NULL, NULL, "also act on records of other users"},
     {0},
 };
@@ -51,12 +60,9 @@ static int check_operator_record(const struct saga_journal *j, const struct saga
 	return saga_check_verdict(s, r->step, r->verdict, e);
 }
 
-/*
- * Writes an operator's record, and retries if another writer was faster.  Each try first checks
- * that the record is still allowed, and fails with the reason if it is not.
- */
-static int try_operator_record(struct saga_journal *j, struct saga_record r, const char *why,
-                               struct err *refusal)
+/* A saga can commit between two tries, and only `undo` may then roll it back. */
+static int try_record_unless_committed(struct saga_journal *j, struct saga_record r,
+                                       const char *why, bool may_be_committed, struct err *refusal)
 {
 	struct buf message = {0};
 	struct buf by = {0};
@@ -69,6 +75,10 @@ static int try_operator_record(struct saga_journal *j, struct saga_record r, con
 	r.message = buf_span(&message);
 	r.by = buf_span(&by);
 	while (n == 0 && check_operator_record(j, &r, refusal) == 0) {
+		if (j->saga->state == SAGA_COMMITTED && !may_be_committed) {
+			err_set(refusal, EINVAL, "it has already succeeded");
+			break;
+		}
 		n = saga_is_queued(j->saga) ? journal_cancel_queued(j, &r, &e)
 		                            : journal_append_and_sync(j, &r, 1, &e);
 		if (n == 0 && journal_read(j, &e) < 0)
@@ -81,15 +91,25 @@ static int try_operator_record(struct saga_journal *j, struct saga_record r, con
 	return n > 0 ? 0 : -1;
 }
 
+int try_operator_record(struct saga_journal *j, struct saga_record r, const char *why,
+                        struct err *refusal)
+{
+	return try_record_unless_committed(j, r, why, false, refusal);
+}
+
+static _Noreturn void exit_after_refusal(const struct saga_journal *j, struct err *e)
+{
+	if (j->saga->state != SAGA_FORWARD)
+		err_wrap(e, "'%s' is %s", j->id, saga_state_name(j->saga));
+	tool_die(e->code == ENOENT ? TOOL_NOINPUT : e->code == EAGAIN ? TOOL_TEMPFAIL : TOOL_NO, e);
+}
+
 static void write_operator_record(struct saga_journal *j, struct saga_record r, const char *why)
 {
 	struct err e;
 
-	if (try_operator_record(j, r, why, &e) == 0)
-		return;
-	if (j->saga->state != SAGA_FORWARD)
-		err_wrap(&e, "'%s' is %s", j->id, saga_state_name(j->saga));
-	tool_die(e.code == ENOENT ? TOOL_NOINPUT : e.code == EAGAIN ? TOOL_TEMPFAIL : TOOL_NO, &e);
+	if (try_record_unless_committed(j, r, why, true, &e) < 0)
+		exit_after_refusal(j, &e);
 }
 
 /* Returns true if the step is being stopped or was cut short, and its undo has not started. */
@@ -157,16 +177,28 @@ struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why)
 	return parts;
 }
 
-void request_saga_rollback(struct saga_journal *j, const char *why)
+static void cancel_parts_and_warn(const struct saga_journal *j, const char *why)
 {
-	size_t left;
+	const size_t left = cancel_job_parts(j, why).kept;
 
-	write_operator_record(j, undoing, why);
-	left = cancel_job_parts(j, why).kept;
 	if (left > 0)
 		tool_warn("'%s' has submitted jobs that are committed or past their pivot (%zu); "
 		          "they are not rolled back",
 		          j->id, left);
+}
+
+void request_saga_rollback(struct saga_journal *j, const char *why)
+{
+	write_operator_record(j, undoing, why);
+	cancel_parts_and_warn(j, why);
+}
+
+int try_to_abort_saga(struct saga_journal *j, const char *why, struct err *refusal)
+{
+	if (try_operator_record(j, undoing, why, refusal) < 0)
+		return -1;
+	cancel_parts_and_warn(j, why);
+	return 0;
 }
 
 /* ---- The verbs. */
@@ -174,9 +206,23 @@ void request_saga_rollback(struct saga_journal *j, const char *why)
 struct operator_command {
 	const char *why;
 	bool selects_failed; /* The operand is a job name, so no journal is read. */
+	bool is_bulk;        /* The verb applies to `selection`, so no journal is read either. */
+	bool trusts;
+	struct saga_selection selection;
 	struct saga_store store;
 	struct saga_journal journal;
 };
+
+/* Returns true unless the command line has the plain form, with this many operands. */
+static bool names_many_sagas(const struct operator_command *r, const struct opts *o, int operands)
+{
+	for (int i = 0; i < o->operand_count; i++)
+		if (strcmp(o->operands[i], "-") == 0)
+			return true;
+	/* For retry, a second operand is always a step. */
+	return selection_has_conditions(&r->selection) ||
+	       (operands == 1 ? o->operand_count > 1 : o->operand_count == 1);
+}
 
 /*
  * Parses the options of an operator's verb and reads the saga.  A reason is required, so that
@@ -186,36 +232,54 @@ static void open_operator_command(struct operator_command *r, struct opts *o, in
                                   const char *what)
 {
 	const char *store_url = NULL;
-	bool trusts = false;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_TRUST)
-			trusts = true;
+			r->trusts = true;
 		else if (id == OPT_FAILED)
 			r->selects_failed = true;
-		else
+		else if (!selection_parse_option(&r->selection, o, id))
 			*(id == 's' ? &store_url : &r->why) = o->arg;
-	opts_need(o, operands, operands, what);
+	if (r->selects_failed && selection_has_conditions(&r->selection))
+		tool_usage("--failed takes only a name, and no other selection");
+	r->is_bulk = o->verb->options != rule_options && !r->selects_failed &&
+	             names_many_sagas(r, o, operands);
+	if (!r->is_bulk)
+		opts_need(o, operands, operands, what);
 	if (r->why == NULL || *r->why == '\0')
 		tool_usage("missing --why TEXT");
+	if (r->is_bulk)
+		selection_add_operands(&r->selection, o, WAIT_FOREVER);
 	saga_store_open(&r->store, store_url, false);
 	saga_store_sync(&r->store);
-	if (!r->selects_failed)
-		trust_read_journal(&r->store, &r->journal, o->operands[0], trusts);
+	if (!r->selects_failed && !r->is_bulk)
+		trust_read_journal(&r->store, &r->journal, o->operands[0], r->trusts);
 }
 
 static int close_operator_command(struct operator_command *r)
 {
+	selection_done(&r->selection);
 	journal_done(&r->journal);
 	saga_store_done(&r->store);
 	return TOOL_OK;
 }
 
+static int run_bulk_command(struct operator_command *r, int (*run)(const struct bulk_command *c))
+{
+	const int status = run(&(struct bulk_command){&r->store, &r->selection, r->why, r->trusts});
+
+	(void)close_operator_command(r);
+	return status;
+}
+
 int sagarun_abort(struct opts *o)
 {
 	struct operator_command r = {0};
+	struct err e;
 
 	open_operator_command(&r, o, 1, "ID");
+	if (r.is_bulk)
+		return run_bulk_command(&r, abort_selected_jobs);
 	if (r.selects_failed) {
 		failures_clear(&r.store, o->operands[0], r.why);
 		return close_operator_command(&r);
@@ -223,7 +287,8 @@ int sagarun_abort(struct opts *o)
 	if (r.journal.saga->state == SAGA_COMMITTED && saga_can_roll_back(r.journal.saga))
 		tool_dief(TOOL_NO, "'%s' is committed; 'sagarun undo %s --why TEXT' undoes it",
 		          r.journal.id, r.journal.id);
-	request_saga_rollback(&r.journal, r.why);
+	if (try_to_abort_saga(&r.journal, r.why, &e) < 0)
+		exit_after_refusal(&r.journal, &e);
 	return close_operator_command(&r);
 }
 
@@ -233,6 +298,8 @@ static int run_verdict_verb(struct opts *o, enum saga_verdict verdict)
 	uint16_t step;
 
 	open_operator_command(&r, o, 2, "ID and STEP");
+	if (r.is_bulk)
+		return run_bulk_command(&r, retry_selected_jobs);
 	if (saga_is_queued(r.journal.saga))
 		tool_dief(TOOL_NO, "'%s' is still queued; no step has started", r.journal.id);
 	if (journal_is_job(&r.journal) && r.journal.saga->state == SAGA_ROLLED_BACK)
@@ -297,7 +364,8 @@ int sagarun_signal(struct opts *o)
 	json_out_string(&name, o->operands[1], strlen(o->operands[1]));
 	r.name = buf_span(&name);
 	r.output = buf_span(&output);
-	write_operator_record(&to.journal, r, NULL);
+	if (!keep_signal_for_job(&to.store, &to.journal, &r))
+		write_operator_record(&to.journal, r, NULL);
 	buf_done(&name);
 	buf_done(&output);
 	return close_operator_command(&to);

@@ -236,7 +236,13 @@ int sagarun_commit(struct opts *o);
 
 /* ---- step_settings.c: the options that `step` and `work` have for a command. */
 
-enum { OPT_STEP_TIMEOUT = OPT_LONG + OPT_MAX, OPT_STEP_RETRY, OPT_STEP_ON, OPT_STEP_ONCE };
+enum {
+	OPT_STEP_TIMEOUT = OPT_LONG + OPT_MAX,
+	OPT_STEP_RETRY,
+	OPT_STEP_ON,
+	OPT_STEP_DELAY,
+	OPT_STEP_ONCE
+};
 
 #define STEP_SETTINGS_OPTIONS                                                               \
 	{OPT_STEP_TIMEOUT, "timeout", "DURATION", NULL, "the longest time for an attempt"}, \
@@ -244,16 +250,18 @@ enum { OPT_STEP_TIMEOUT = OPT_LONG + OPT_MAX, OPT_STEP_RETRY, OPT_STEP_ON, OPT_S
 	     "maximum number of attempts (see --on); 0: no limit"},                         \
 	    {OPT_STEP_ON, "on", "LIST", COMPLETE_FAILURES,                                  \
 	     "exit statuses to retry; default: temp,timeout,signal"},                       \
+	    {OPT_STEP_DELAY, "delay", "DURATION", NULL,                                     \
+	     "the first pause before a retry; default: 1s"},                                \
 	{                                                                                   \
 		OPT_STEP_ONCE, "once", NULL, NULL,                                          \
 		    "never repeat the step if its outcome is unknown"                       \
 	}
 
 struct step_settings {
-	int64_t timeout_ns;
+	int64_t timeout_ns, delay_ns;
 	uint64_t retry;
 	struct retry_rules on; /* Only the list of failures from --on is used. */
-	bool has_retry, once;
+	bool has_retry, has_delay, once;
 };
 
 void step_settings_parse(struct step_settings *s, const struct opts *o, int id);
@@ -358,6 +366,7 @@ int sagarun_status(struct opts *o);
 /* ---- operator.c: the commands of an operator. */
 
 extern const struct opt rule_options[];
+extern const struct opt retry_options[];
 extern const struct opt signal_options[];
 int sagarun_abort(struct opts *o);
 int sagarun_signal(struct opts *o);
@@ -367,6 +376,16 @@ int sagarun_signal(struct opts *o);
  * not possible.
  */
 void request_saga_rollback(struct saga_journal *j, const char *why);
+
+/* Like request_saga_rollback(), but fails with the reason, and never undoes a committed saga. */
+int try_to_abort_saga(struct saga_journal *j, const char *why, struct err *refusal);
+
+/*
+ * Writes an operator's record, and retries if another writer was faster.  Each try first checks
+ * that the record is still allowed, and fails with the reason if it is not.
+ */
+int try_operator_record(struct saga_journal *j, struct saga_record r, const char *why,
+                        struct err *refusal);
 
 struct job_parts {
 	size_t running; /* Cancelled jobs that still have a running command. */

@@ -23,6 +23,9 @@ int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j);
 
 /* ---- job/presence.c */
 
+/* Returns when a saga can continue, or INT64_MAX if that does not depend on the time. */
+int64_t find_due_time(const struct saga_journal *j);
+
 /* Returns since when a saga could have continued, or 0 if it cannot continue now. */
 int64_t find_ready_time(const struct saga_journal *j);
 

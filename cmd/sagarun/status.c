@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "job/job.h"
 #include "os/clock.h"
+#include "selection.h"
 #include "stalled.h"
 #include "tool/out.h"
 #include "tool/table.h"
@@ -196,6 +197,8 @@ static void print_job_status(struct saga_store *store, const struct saga_journal
 	const struct job_request *r = &j->job.request;
 	struct worker_list workers = {0};
 	struct stall_view stalls = {.store = store};
+	struct job_signal signals[JOB_SIGNALS_MAX];
+	struct buf pause = {0};
 	char time[TEXT_TIME_LEN + 1] = "";
 	struct buf b = {0};
 
@@ -212,7 +215,15 @@ static void print_job_status(struct saga_store *store, const struct saga_journal
 		buf_printf(&b, "\nnot before: %s", time);
 	if (j->job.worker[0] != '\0')
 		buf_printf(&b, "\nworker: %s", j->job.worker);
-	if (job_unserved_since(&workers, store, j) != 0) {
+	for (size_t i = 0, count = saga_is_queued(j->saga) ? job_list_signals(r, signals) : 0;
+	     i < count; i++) {
+		buf_add_str(&b, "\nkept signal: ");
+		printable_add(&b, signals[i].name.p, signals[i].name.len);
+	}
+	put_pause_advice(&pause, j);
+	if (pause.len > 0) {
+		buf_printf(&b, "\n%.*s", (int)pause.len, pause.data);
+	} else if (job_unserved_since(&workers, store, j) != 0) {
 		buf_add_char(&b, '\n');
 		put_unserved_advice(&b, &workers, j);
 	} else if (saga_stalled_since(&stalls, j) != 0) {
@@ -221,6 +232,7 @@ static void print_job_status(struct saga_store *store, const struct saga_journal
 	}
 	out_line(&b, '\n');
 	buf_done(&b);
+	buf_done(&pause);
 	buf_done(&workers.lines);
 	stall_view_done(&stalls);
 }
@@ -241,7 +253,7 @@ int sagarun_status(struct opts *o)
 			json = true;
 	opts_need(o, 1, 1, "ID");
 	saga_store_open(&store, store_url, false);
-	read_saga(&j, store.log, o->operands[0]);
+	read_saga(&j, store.log, expand_saga_id(store.log, o->operands[0]));
 	if (!json)
 		tool_printf("%s %s: %s\n", j.def->name, j.id, saga_state_name(j.saga));
 	if (!json && journal_is_job(&j))

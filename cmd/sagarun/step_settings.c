@@ -3,6 +3,10 @@
 #include "os/clock.h"
 #include "sagarun.h"
 
+#define DELAY_MAX_NS (86400 * CLOCK_NS_PER_SEC)
+/* The longest pause is this multiple of the first, as with the defaults of 1 and 30 seconds. */
+#define CAP_FACTOR   30
+
 void step_settings_parse(struct step_settings *s, const struct opts *o, int id)
 {
 	struct err e;
@@ -14,6 +18,12 @@ void step_settings_parse(struct step_settings *s, const struct opts *o, int id)
 	case OPT_STEP_RETRY:
 		s->has_retry = true;
 		s->retry = opts_u64(o, 0, 1000000);
+		break;
+	case OPT_STEP_DELAY:
+		s->has_delay = true;
+		s->delay_ns = opts_duration_ns(o);
+		if (s->delay_ns > DELAY_MAX_NS)
+			opts_bad(o, "the greatest value is 1d");
 		break;
 	case OPT_STEP_ON:
 		if (retry_add_list(&s->on, o->arg, &e) < 0)
@@ -50,6 +60,12 @@ static void put_retry_member(struct buf *to, const struct step_settings *a)
 		buf_printf(to, "\"max\":%ju", (uintmax_t)a->retry);
 	if (a->on.has_list)
 		put_retry_conditions(to, &a->on);
+	if (a->has_delay) {
+		json_out_key(to, "delay");
+		buf_printf(to, "\"%jdms\",\"cap\":\"%jdms\"",
+		           (intmax_t)(a->delay_ns / CLOCK_NS_PER_MS),
+		           (intmax_t)(a->delay_ns / CLOCK_NS_PER_MS * CAP_FACTOR));
+	}
 	buf_add_char(to, '}');
 }
 
@@ -58,6 +74,6 @@ void step_settings_put(struct buf *to, const struct step_settings *s)
 	if (s->timeout_ns > 0)
 		buf_printf(to, ",\"timeout\":\"%jdms\"",
 		           (intmax_t)(s->timeout_ns / CLOCK_NS_PER_MS));
-	if (s->has_retry || s->on.has_list)
+	if (s->has_retry || s->has_delay || s->on.has_list)
 		put_retry_member(to, s);
 }

@@ -59,7 +59,7 @@ no_hint_on_terminal() {
 		raftd --port 1 --check|use --listen
 		ratelimit -N a 100/min -- true|100/m
 		sagarun cancel a|use 'abort'
-		sagarun retry a|submit --failed
+		sagarun retry|--state failed
 		sagarun status|'sagarun list'
 		shoal version|use --version
 		span show|use 'tree'

@@ -17,6 +17,7 @@ raftctl doctor|raftctl export|raftctl get|raftctl key status|raftctl ls
 raftctl session info|raftctl session ls|raftctl snapshot verify|raftctl status|raftctl token ls
 raftctl wal check
 span tree|tally get|tally push|tally show
+sagarun queues
 sagarun check|sagarun graph|sagarun list|sagarun log|sagarun plan|sagarun status|sagarun test
 shoal doctor|shoal jobs|shoal metrics|shoal status
 vigil crontab|vigil log|vigil ls|vigil notify|vigil show|vigil top

@@ -171,6 +171,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 @test "the examples of sagarun" {
 	tool=sagarun
 	run_example - run check plan test graph log status undo submit
+	run_example change pause queues 'continue'
 	start_example work
 	run_example wait
 	stop_example true

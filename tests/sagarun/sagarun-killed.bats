@@ -443,6 +443,56 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
+@test "sagarun change" {
+	helpers+=(drain)
+	world() {
+		store
+		sagarun submit job a -i one --in 1h
+	}
+	victim() { sagarun change one --in 0; }
+	promise() {
+		is one queued
+		victim
+		drain
+		is one committed
+		sound
+	}
+	killed_at_each_call
+}
+
+@test "sagarun pause" {
+	helpers+=(drain)
+	world() {
+		store
+		sagarun submit job a -i one
+	}
+	victim() { sagarun pause job; }
+	promise() {
+		victim
+		drain
+		is one queued
+		sound
+	}
+	killed_at_each_call
+}
+
+@test "sagarun continue" {
+	helpers+=(drain)
+	world() {
+		store
+		sagarun submit job a -i one
+		sagarun pause job
+	}
+	victim() { sagarun 'continue' job; }
+	promise() {
+		victim
+		drain
+		is one committed
+		sound
+	}
+	killed_at_each_call
+}
+
 @test "sagarun abort, of a queued job" {
 	helpers+=(drain)
 	world() {

@@ -440,10 +440,9 @@ signal_worker_until_gone() {
 	did g g. -g
 }
 
-@test "signal continues a waiting job, and exits with status 75 for a queued job" {
+@test "signal continues a waiting job" {
 	define "$signal_step,$(step a)"
 	submit one s
-	fails_with 75 'still queued' sagarun signal one go
 	start_worker s.json
 	wait_for 60 is one waiting
 	sagarun signal one go

@@ -141,6 +141,20 @@ int batch_add_job(struct job_batch *b, const char *id, const struct job_request 
 	return 0;
 }
 
+void batch_add_job_again(struct job_batch *b, const struct saga_journal *j, struct job_request r)
+{
+	struct err e;
+
+	r.order = 0;
+	r.signals.len = 0;
+	if (!check_job_origin(j)) {
+		b->status = TOOL_NOPERM;
+	} else if (batch_add_job(b, j->id, &r, 0, &e) < 0) {
+		tool_warn("%s", e.msg);
+		b->status = STATUS_CONFLICT;
+	}
+}
+
 /*
  * Handles a job whose event the store has rejected, because another process has just used its id.
  * Returns true if that process has submitted the same job.
@@ -180,7 +194,7 @@ static void print_accepted_job(struct job_batch *b, const struct batch_job *job)
 			json_row_number(&row, "line", job->line);
 		json_row_bool(&row, "new", job->is_new);
 		json_row_print(&row);
-	} else {
+	} else if (!b->is_silent) {
 		tool_printf("%s\n", job->id);
 	}
 }

@@ -18,6 +18,7 @@ struct job_batch {
 	struct saga_store *store;
 	bool replaces; /* A job that has ended is submitted again. */
 	bool json;
+	bool is_silent;            /* The ids are not printed. */
 	struct wait_request *wait; /* Collects the ids instead of printing them, or NULL. */
 	size_t accepted, repeated; /* Totals of the jobs that were flushed. */
 	int status;                /* The exit status so far. */
@@ -36,6 +37,9 @@ struct job_batch {
  */
 int batch_add_job(struct job_batch *b, const char *id, const struct job_request *r, size_t line,
                   struct err *e);
+
+/* Submits the job of this journal again, with the request `r`.  An error sets b->status. */
+void batch_add_job_again(struct job_batch *b, const struct saga_journal *j, struct job_request r);
 
 /* Makes the added jobs durable, and then prints their ids. */
 void batch_flush(struct job_batch *b);

@@ -1,4 +1,6 @@
 /* describe: shows what a job was submitted with. */
+#include <stdio.h>
+
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/printable.h"
@@ -58,4 +60,18 @@ void put_job_members(struct buf *to, const struct saga_journal *j)
 	}
 	if (j->job.worker[0] != '\0')
 		json_add_str(to, "worker", j->job.worker);
+}
+
+struct job_age format_job_age(int64_t ns)
+{
+	const intmax_t s = ns / TEXT_NS_PER_S;
+	const intmax_t unit = s < 120 ? 1 : s < 7200 ? 60 : s < 172800 ? 3600 : 86400;
+	struct job_age age;
+
+	snprintf(age.text, sizeof(age.text), "%jd%c", s / unit,
+	         unit == 1      ? 's'
+	         : unit == 60   ? 'm'
+	         : unit == 3600 ? 'h'
+	                        : 'd');
+	return age;
 }

@@ -45,6 +45,7 @@ bool job_feed_next(struct job_feed *f, uint64_t last, struct job_event *ret)
 			          (uintmax_t)damage.first, (uintmax_t)damage.last);
 			continue;
 		}
+		f->has_seen_pause |= span_has_prefix(ret->frame.stream, span_str(PAUSE_PREFIX));
 		id = saga_id_of_stream(ret->frame.stream);
 		ret->is_removal = ret->frame.kind == FRAME_DELETED;
 		if (id.len == 0 ||

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "base/text_file.h"
 #include "job/job.h"
+#include "os/clock.h"
 #include "os/wait.h"
 #include "tool/out.h"
 
@@ -125,4 +126,48 @@ void add_tag_option(struct buf *tags, const struct opts *o)
 	if (json_each_count(&(struct json_value){
 		.p = tags->data, .len = tags->len, .type = JSON_ARRAY}) > JOB_TAGS_MAX)
 		opts_bad(o, "there may be at most %u tags", JOB_TAGS_MAX);
+}
+
+static int parse_job_priority(const struct opts *o)
+{
+	const bool is_negative = o->arg[0] == '-';
+	struct err e;
+	uint64_t n;
+
+	if (text_u64(o->arg + is_negative, 0, JOB_PRIORITY_MAX, &n, &e) < 0)
+		opts_bad(o, "'%s' is not a whole number from -%d to %d", o->arg, JOB_PRIORITY_MAX,
+		         JOB_PRIORITY_MAX);
+	return is_negative ? -(int)n : (int)n;
+}
+
+static int64_t parse_job_time(struct job_schedule *s, const struct opts *o, int id)
+{
+	if (s->at_ns != 0)
+		opts_bad(o, "only one of --at and --in may be given");
+	s->is_delay = id == OPT_JOB_IN;
+	if (id == OPT_JOB_IN)
+		return clock_wall_ns() + opts_duration_ns(o);
+	/* opts_time_ns() would take a duration as a time in the past. */
+	if (o->arg[0] != '@' && (strlen(o->arg) < 5 || o->arg[4] != '-'))
+		opts_bad(
+		    o,
+		    "'%s' is not a date such as 2026-12-24T18:00 or @SECONDS; for a delay, use "
+		    "--in",
+		    o->arg);
+	return opts_time_ns(o);
+}
+
+void schedule_parse_option(struct job_schedule *s, const struct opts *o, int id)
+{
+	s->has_priority |= id == OPT_JOB_PRIORITY;
+	if (id == OPT_JOB_PRIORITY)
+		s->priority = parse_job_priority(o);
+	else
+		s->at_ns = parse_job_time(s, o, id);
+}
+
+void schedule_use_store_clock(struct job_schedule *s, const struct evlog *log)
+{
+	if (s->is_delay)
+		s->at_ns += evlog_clock_ns(log) - clock_wall_ns();
 }

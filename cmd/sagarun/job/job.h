@@ -18,6 +18,20 @@ int sagarun_wait(struct opts *o);
 /* Returns true if the job was rolled back, and not because an operator has cancelled it. */
 bool has_job_failed(struct saga_journal *j);
 
+/*
+ * Returns false, after a warning, if the job's command is from a backup that other users may have
+ * written.  A new request would make that command look like the user's own.
+ */
+bool check_job_origin(const struct saga_journal *j);
+
+/* The streams that name jobs, for the parameters of their workers and for pauses. */
+#define SIGNATURE_PREFIX "$job-"
+#define PAUSE_PREFIX     "$pause-"
+
+bool is_job_name_paused(struct evlog *log, const char *name);
+/* If a pause keeps the job from continuing, appends that and what to do about it. */
+void put_pause_advice(struct buf *to, const struct saga_journal *j);
+
 /* ---- input.c: the lines and words that the verbs are given. */
 
 /* Reads standard input line by line.  Zero the struct, and set `separator` and `max`. */
@@ -52,6 +66,27 @@ void add_to_string_array(struct buf *array, const char *text);
 /* Checks the argument of --tag, and adds it to such an array. */
 void add_tag_option(struct buf *tags, const struct opts *o);
 
+enum { OPT_JOB_AT = OPT_STEP_ONCE + 8, OPT_JOB_IN, OPT_JOB_PRIORITY };
+
+#define SCHEDULE_OPTIONS                                                                      \
+	{OPT_JOB_AT, "at", "TIME", NULL, "do not start before this time"},                    \
+	    {OPT_JOB_IN, "in", "DURATION", NULL, "do not start before this time has passed"}, \
+	{                                                                                     \
+		OPT_JOB_PRIORITY, "priority", "N", NULL,                                      \
+		    "-1000 to 1000; higher starts first; default: 0"                          \
+	}
+
+/* The arguments of SCHEDULE_OPTIONS.  Zero the struct before use. */
+struct job_schedule {
+	int64_t at_ns; /* 0 if no time was given. */
+	int priority;
+	bool has_priority;
+	bool is_delay; /* at_ns comes from --in, and so from the clock of this host. */
+};
+
+void schedule_parse_option(struct job_schedule *s, const struct opts *o, int id);
+void schedule_use_store_clock(struct job_schedule *s, const struct evlog *log);
+
 /* ---- feed.c: following the records of all sagas. */
 
 struct job_feed {
@@ -63,6 +98,8 @@ struct job_feed {
 	 */
 	bool has_lost_events;
 	bool has_damage; /* Some events could not be read. */
+	bool
+	    has_seen_pause; /* A name was paused or continued since the caller cleared this flag. */
 };
 
 struct job_event {
@@ -115,6 +152,11 @@ struct presence *presence_publish(struct saga_store *store, const struct worker_
 /* If record_in is not NULL, records there that the jobs have had a worker until now. */
 void presence_withdraw(struct presence *p, struct saga_store *record_in);
 
+/* Appends the names of the running workers for these jobs, each with a NUL, and counts them. */
+size_t list_worker_names(struct saga_store *store, const char *name, struct buf *ret);
+/* Returns true if a worker for these jobs is of 0.2.0, which ignores pauses and kept signals. */
+bool find_old_worker(struct saga_store *store, const char *name, char ret[JOB_WORKER_MAX + 1]);
+
 /* The running workers for the name that was looked up last.  Zero the struct before use. */
 struct worker_list {
 	char name[SAGA_NAME_MAX + 16];
@@ -152,7 +194,16 @@ void put_job_summary(struct buf *to, const struct job_request *r);
 /* Appends the members that describe a job to a JSON object. */
 void put_job_members(struct buf *to, const struct saga_journal *j);
 
+/* A duration in its greatest whole unit, such as "45s" or "3h". */
+struct job_age {
+	char text[24];
+};
+struct job_age format_job_age(int64_t ns);
+
 /* ---- waiter.c */
+
+/* The callback for evlog_set_outage_policy(). */
+void warn_of_server_outage(const struct err *why);
 
 /*
  * Waits until workers have brought a job to an end or it is stuck, for at most wait_ns.  Returns
@@ -165,6 +216,7 @@ struct wait_request {
 	int64_t deadline_ns;       /* A time of clock_mono_ns(). */
 	char job[SAGA_ID_MAX + 1]; /* The result of find_enclosing_job(). */
 	bool json, quiet;
+	bool has_hidden_ids; /* The user has not seen the ids, so Ctrl-C has to name them. */
 };
 
 /* Implements `wait` and `submit --wait`.  Returns the exit status. */

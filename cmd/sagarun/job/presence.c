@@ -22,11 +22,12 @@
 #include "stalled.h"
 #include "tool/out.h"
 
-#define LOCK_NAME_SIZE   (SAGA_NAME_MAX + 16)
-#define SIGNATURE_PREFIX "$job-"
-#define SIGNATURE_TYPE   "JobDefined"
-#define STOPPED_TYPE     "WorkerStopped"
-#define ANY_PARAMS       "{}"
+#define LOCK_NAME_SIZE (SAGA_NAME_MAX + 16)
+#define SIGNATURE_TYPE "JobDefined"
+#define STOPPED_TYPE   "WorkerStopped"
+#define ANY_PARAMS     "{}"
+/* The description of a worker has this member if the worker heeds pauses and kept signals. */
+#define STEERABLE_KEY  "steerable"
 
 /* Reads the newest event of a stream.  Returns false if there is none. */
 static bool read_newest_event(struct saga_store *store, const char *stream, struct frame *ret)
@@ -61,6 +62,7 @@ struct presence *presence_publish(struct saga_store *store, const struct worker_
 	json_add_optional(&p->holder, "worker", offer->worker);
 	json_add_optional(&p->holder, "tags", offer->tags);
 	json_add_optional(&p->holder, "definitions", offer->definitions);
+	json_add_bool(&p->holder, STEERABLE_KEY, true);
 	buf_add_char(&p->holder, '}');
 	out_check_memory(&p->holder);
 	p->lock = saga_store_share_lock(store, p->name, buf_span(&p->holder), &e);
@@ -84,6 +86,58 @@ void presence_withdraw(struct presence *p, struct saga_store *record_in)
 	saga_store_close_lock(p->lock);
 	buf_done(&p->holder);
 	free(p);
+}
+
+static size_t add_worker_names(struct saga_store *store, const char *name, bool only_old,
+                               struct buf *ret)
+{
+	char lock[LOCK_NAME_SIZE];
+	struct buf lines = {0};
+	struct err ignored;
+	struct json_doc d;
+	size_t count = 0;
+
+	make_worker_lock_name(lock, name);
+	(void)saga_store_list_holders(store, lock, &lines, &ignored);
+	for (struct span rest = buf_span(&lines), line; span_next_line(&rest, &line);) {
+		const struct json_value *worker =
+		    json_scan(line.p, line.len, &d, &ignored) == 0 ? json_find(&d, "worker") : NULL;
+
+		if (worker == NULL || worker->type != JSON_STRING ||
+		    (only_old && json_find(&d, STEERABLE_KEY) != NULL))
+			continue;
+		buf_printf(ret, "%.*s%c", (int)worker->len - 2, worker->p + 1, '\0');
+		count++;
+	}
+	buf_done(&lines);
+	out_check_memory(ret);
+	return count;
+}
+
+/* Submitted commands have a lock of their own, but share their name with jobs of that name. */
+static size_t list_workers_of_name(struct saga_store *store, const char *name, bool only_old,
+                                   struct buf *ret)
+{
+	const size_t count = add_worker_names(store, name, only_old, ret);
+
+	return strcmp(name, JOB_COMMAND_NAME) == 0
+	           ? count + add_worker_names(store, NULL, only_old, ret)
+	           : count;
+}
+
+size_t list_worker_names(struct saga_store *store, const char *name, struct buf *ret)
+{
+	return list_workers_of_name(store, name, false, ret);
+}
+
+bool find_old_worker(struct saga_store *store, const char *name, char ret[JOB_WORKER_MAX + 1])
+{
+	struct buf names = {0};
+	const bool is_found = list_workers_of_name(store, name, true, &names) > 0;
+
+	snprintf(ret, JOB_WORKER_MAX + 1, "%s", is_found ? names.data : "");
+	buf_done(&names);
+	return is_found;
 }
 
 static void list_workers(struct worker_list *workers, struct saga_store *store,
@@ -177,20 +231,26 @@ bool would_worker_take_job(struct span line, const struct saga_journal *j)
 	return judge_worker(line, j) == FIT_TAKES_JOB;
 }
 
-int64_t find_ready_time(const struct saga_journal *j)
+int64_t find_due_time(const struct saga_journal *j)
 {
-	const int64_t now_ns = evlog_clock_ns(j->store);
 	int64_t ready_ns = j->saga->last_ns;
 	struct saga_todo todo;
 
 	saga_next(j->saga, ready_ns, &todo);
 	if (todo.action == SAGA_OVER || todo.action == SAGA_STUCK)
-		return 0;
+		return INT64_MAX;
 	if (todo.action == SAGA_QUEUED && j->job.request.at_ns > ready_ns)
 		ready_ns = j->job.request.at_ns;
 	if (todo.action == SAGA_WAIT && todo.active == 0)
 		ready_ns = todo.wake_ns;
-	return ready_ns <= now_ns ? ready_ns : 0;
+	return ready_ns;
+}
+
+int64_t find_ready_time(const struct saga_journal *j)
+{
+	const int64_t due_ns = find_due_time(j);
+
+	return due_ns <= evlog_clock_ns(j->store) ? due_ns : 0;
 }
 
 int64_t job_unserved_since(struct worker_list *workers, struct saga_store *store,

@@ -7,11 +7,9 @@
 #include "base/hash.h"
 #include "base/json/json_each.h"
 #include "base/le.h"
-#include "base/text.h"
 #include "evlog/admin/origin.h"
 #include "job/batch.h"
 #include "job/failures.h"
-#include "os/clock.h"
 #include "os/wait.h"
 #include "sagarun/definition/params.h"
 #include "sagarun/job/job_def.h"
@@ -20,25 +18,14 @@
 
 #define LINE_HASH_LEN 16 /* Hex digits of a line's hash in the id of its job. */
 
-enum {
-	OPT_LINES = OPT_LONG,
-	OPT_AT,
-	OPT_IN,
-	OPT_PRIORITY,
-	OPT_TAG,
-	OPT_AGAIN,
-	OPT_FAILED,
-	OPT_WAIT
-};
+enum { OPT_LINES = OPT_LONG, OPT_TAG, OPT_AGAIN, OPT_FAILED, OPT_WAIT };
 
 const struct opt submit_options[] = {
     {'i', "id", "ID", NULL, "the id of the job; the same id is never queued twice"},
     {'p', "param", "NAME=VALUE", NULL, "a parameter"},
     {OPT_LINES, "lines", NULL, NULL, "make a job of each line of standard input"},
     {'0', "null", NULL, NULL, "like --lines, but the lines end in NUL"},
-    {OPT_AT, "at", "TIME", NULL, "do not start before this time"},
-    {OPT_IN, "in", "DURATION", NULL, "do not start before this time has passed"},
-    {OPT_PRIORITY, "priority", "N", NULL, "-1000 to 1000; higher starts first; default: 0"},
+    SCHEDULE_OPTIONS,
     {OPT_TAG, "tag", "TAG", NULL, "run only on a worker with this tag or host name"},
     {OPT_AGAIN, "again", NULL, NULL, "replace a job with this id that has ended"},
     {OPT_FAILED, "failed", NULL, NULL, "submit all failed jobs again, or those of NAME"},
@@ -48,11 +35,11 @@ const struct opt submit_options[] = {
 };
 
 struct submitter {
-	bool has_delay; /* request.at_ns comes from --in, and so from the clock of this host. */
+	struct job_schedule schedule;
 	const char *store_url, *id, *name, *argument;
 	const char **pairs; /* The arguments of -p, with room for the job's argument. */
 	size_t pair_count;
-	bool reads_lines, only_failed, has_priority;
+	bool reads_lines, only_failed;
 	char separator;
 	struct job_request request; /* The members that all jobs share. */
 	struct buf tags, command, dir, variables, by;
@@ -81,35 +68,6 @@ static void parse_job_param(struct submitter *s, const struct opts *o)
 	s->pairs[s->pair_count++] = o->arg;
 }
 
-static int parse_job_priority(const struct opts *o)
-{
-	const bool is_negative = o->arg[0] == '-';
-	struct err e;
-	uint64_t n;
-
-	if (text_u64(o->arg + is_negative, 0, JOB_PRIORITY_MAX, &n, &e) < 0)
-		opts_bad(o, "'%s' is not a whole number from -%d to %d", o->arg, JOB_PRIORITY_MAX,
-		         JOB_PRIORITY_MAX);
-	return is_negative ? -(int)n : (int)n;
-}
-
-static int64_t parse_job_time(struct submitter *s, const struct opts *o, int id)
-{
-	if (s->request.at_ns != 0)
-		opts_bad(o, "only one of --at and --in may be given");
-	s->has_delay = id == OPT_IN;
-	if (id == OPT_IN)
-		return clock_wall_ns() + opts_duration_ns(o);
-	/* opts_time_ns() would take a duration as a time in the past. */
-	if (o->arg[0] != '@' && (strlen(o->arg) < 5 || o->arg[4] != '-'))
-		opts_bad(
-		    o,
-		    "'%s' is not a date such as 2026-12-24T18:00 or @SECONDS; for a delay, use "
-		    "--in",
-		    o->arg);
-	return opts_time_ns(o);
-}
-
 static void parse_submit_option(struct submitter *s, const struct opts *o, int id)
 {
 	switch (id) {
@@ -129,13 +87,10 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 	case OPT_LINES:
 		s->reads_lines = true;
 		break;
-	case OPT_AT:
-	case OPT_IN:
-		s->request.at_ns = parse_job_time(s, o, id);
-		break;
-	case OPT_PRIORITY:
-		s->request.priority = parse_job_priority(o);
-		s->has_priority = true;
+	case OPT_JOB_AT:
+	case OPT_JOB_IN:
+	case OPT_JOB_PRIORITY:
+		schedule_parse_option(&s->schedule, o, id);
 		break;
 	case OPT_TAG:
 		add_tag_option(&s->tags, o);
@@ -147,6 +102,7 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 		break;
 	case OPT_WAIT:
 		s->batch.wait = &s->wait;
+		s->wait.has_hidden_ids = true;
 		break;
 	default:
 		s->wait.quiet = true;
@@ -337,25 +293,13 @@ static void submit_new_jobs(struct submitter *s)
 static void resubmit_job(struct submitter *s, const struct saga_journal *j)
 {
 	struct job_request r = j->job.request;
-	struct err e;
 
-	/* A new record would make a command from an untrusted backup look like the user's own. */
-	if (r.command.len > 0 && j->job.seq <= evlog_untrusted_through(s->store.log)) {
-		tool_warn("'%s' has a command from a backup that other users may have written; "
-		          "review 'sagarun status %s', and submit the command yourself",
-		          j->id, j->id);
-		s->batch.status = TOOL_NOPERM;
-		return;
-	}
 	r.at_ns = s->request.at_ns;
 	r.by = s->request.by;
 	r.parent = s->request.parent.len > 0 ? s->request.parent : r.parent;
-	r.priority = s->has_priority ? s->request.priority : r.priority;
+	r.priority = s->schedule.has_priority ? s->request.priority : r.priority;
 	r.tags = s->tags.len > 0 ? s->request.tags : r.tags;
-	if (batch_add_job(&s->batch, j->id, &r, 0, &e) < 0) {
-		tool_warn("%s", e.msg);
-		s->batch.status = STATUS_CONFLICT;
-	}
+	batch_add_job_again(&s->batch, j, r);
 }
 
 static void resubmit_job_by_id(struct submitter *s)
@@ -367,6 +311,16 @@ static void resubmit_job_by_id(struct submitter *s)
 		tool_dief(STATUS_CONFLICT, "the saga '%s' was not submitted as a job", s->id);
 	resubmit_job(s, &j);
 	journal_done(&j);
+}
+
+bool check_job_origin(const struct saga_journal *j)
+{
+	if (j->job.request.command.len == 0 || j->job.seq > evlog_untrusted_through(j->store))
+		return true;
+	tool_warn("'%s' has a command from a backup that other users may have written; "
+	          "review 'sagarun status %s', and submit the command yourself",
+	          j->id, j->id);
+	return false;
 }
 
 bool has_job_failed(struct saga_journal *j)
@@ -464,8 +418,9 @@ int sagarun_submit(struct opts *o)
 	if (s.batch.wait != NULL || tool_env("SAGA_ID") != NULL)
 		find_enclosing_job(s.store.log, s.wait.job);
 	s.request.parent = span_str(s.wait.job);
-	if (s.has_delay)
-		s.request.at_ns += evlog_clock_ns(s.store.log) - clock_wall_ns();
+	schedule_use_store_clock(&s.schedule, s.store.log);
+	s.request.at_ns = s.schedule.at_ns;
+	s.request.priority = s.schedule.priority;
 	if (s.batch.replaces)
 		saga_store_sync(&s.store);
 	if (s.only_failed)

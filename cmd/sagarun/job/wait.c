@@ -5,37 +5,19 @@
 #include "job/job.h"
 #include "os/clock.h"
 #include "os/wait.h"
+#include "selection.h"
+#include "tool/out.h"
 
 const struct opt wait_options[] = {
     {'w', "wait", "DURATION", NULL, "exit with status 4 after this time; default: no limit"},
     {'q', "quiet", NULL, NULL, "do not report failed jobs or missing workers"},
+    SELECTION_OPTIONS,
     {0},
 };
 
-static void read_ids_from_stdin(struct wait_request *r)
-{
-	struct stdin_lines reader = {.separator = '\n', .max = SAGA_ID_MAX};
-	enum line_result result;
-	struct span id;
-
-	while ((result = stdin_lines_next(&reader, r->deadline_ns, &id)) != LINE_END) {
-		if (result == LINE_TIMEOUT)
-			tool_dief(STATUS_SUSPENDED, "the list of ids has not ended in time");
-		if (!saga_id_is_valid(id.p, id.len))
-			tool_dief(TOOL_DATA,
-			          "line %zu: '%.*s' is not the id of a job; give each id a line of "
-			          "its own",
-			          reader.number, (int)(id.len < 60 ? id.len : 60), id.p);
-		buf_add(&r->ids, id.p, id.len);
-		buf_add_char(&r->ids, '\0');
-	}
-	if (r->ids.len == 0 && !r->quiet)
-		tool_warn("there are no ids on standard input, so there is nothing to wait for");
-	buf_done(&reader.text);
-}
-
 /* The jobs that `wait` without ids is about. */
 struct job_selection {
+	const struct saga_selection *conditions;
 	const struct span *parent; /* The job that has submitted them, or NULL for all jobs. */
 	uint64_t before_seq;
 	size_t count, failed;
@@ -49,10 +31,12 @@ static void select_jobs(struct saga_catalog *c, struct job_selection *s, struct 
 		if (j == NULL || !journal_is_job(j) || j->job.seq >= s->before_seq ||
 		    (s->parent != NULL && !span_is(j->job.request.parent, *s->parent)))
 			continue;
+		s->count++;
+		if (!selection_matches(s->conditions, j))
+			continue;
 		if (!saga_has_ended(j->saga))
 			buf_add(ret_unfinished, j->id, strlen(j->id) + 1);
 		s->failed += c->is_open_failure || has_job_failed(j);
-		s->count++;
 	}
 }
 
@@ -80,10 +64,13 @@ static bool has_submitted_jobs(const struct saga_journal *j)
  * Lists the jobs that have not ended.  Returns the exit status for journals that cannot be read.
  * A job waits only for its children, or else for its older siblings, so these waits form no cycle.
  */
-static int list_unfinished_jobs(struct saga_store *store, struct wait_request *r)
+static int list_unfinished_jobs(struct saga_store *store, const struct saga_selection *conditions,
+                                struct wait_request *r)
 {
 	const struct span own = span_str(r->job);
-	struct job_selection s = {.parent = own.len > 0 ? &own : NULL, .before_seq = UINT64_MAX};
+	struct job_selection s = {.conditions = conditions,
+	                          .parent = own.len > 0 ? &own : NULL,
+	                          .before_seq = UINT64_MAX};
 	struct saga_catalog c;
 	struct saga_journal j;
 
@@ -111,36 +98,58 @@ static int list_unfinished_jobs(struct saga_store *store, struct wait_request *r
 	return c.status;
 }
 
+static void add_waited_id(void *arg, struct saga_journal *j)
+{
+	struct wait_request *r = arg;
+
+	if (strcmp(j->id, r->job) != 0)
+		buf_add(&r->ids, j->id, strlen(j->id) + 1);
+}
+
+/* Sets r->ids.  Returns the exit status for journals that cannot be read. */
+static int list_waited_jobs(struct saga_store *store, const struct saga_selection *s,
+                            struct wait_request *r)
+{
+	int status = TOOL_OK;
+
+	if (!s->has_ids && !selection_needs_finished_sagas(s))
+		status = list_unfinished_jobs(store, s, r);
+	else if (selection_has_conditions(s))
+		status = selection_each(s, store, add_waited_id, r);
+	else
+		buf_add(&r->ids, s->ids.data, s->ids.len);
+	if (r->ids.len == 0 && selection_has_conditions(s) && !r->quiet)
+		explain_no("no such job is left to wait for");
+	return status;
+}
+
 int sagarun_wait(struct opts *o)
 {
+	struct saga_selection selection = {0};
 	struct wait_request request = {.deadline_ns = WAIT_FOREVER};
 	const char *store_url = NULL;
 	struct saga_store store;
-	int listed = TOOL_OK;
-	int status;
+	int listed, status;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 's')
 			store_url = o->arg;
 		else if (id == 'w')
 			request.deadline_ns = clock_mono_ns() + opts_duration_ns(o);
-		else
+		else if (!selection_parse_option(&selection, o, id))
 			request.quiet = true;
 	request.json = o->json;
-	for (char **id = o->operands; *id != NULL; id++)
-		if (strcmp(*id, "-") == 0) {
-			read_ids_from_stdin(&request);
-		} else {
-			check_saga_id(*id);
-			buf_add(&request.ids, *id, strlen(*id) + 1);
-		}
+	selection_add_operands(&selection, o, request.deadline_ns);
+	if (selection.has_ids && selection.ids.len == 0 && !request.quiet)
+		tool_warn("there are no ids on standard input, so there is nothing to wait for");
 	/* The store is opened last, because the `submit` that prints the ids may create it. */
 	saga_store_open_until(&store, store_url, request.deadline_ns);
 	find_enclosing_job(store.log, request.job);
-	if (o->operand_count == 0)
-		listed = list_unfinished_jobs(&store, &request);
+	selection_expand_operands(&selection, o, store.log);
+	listed = list_waited_jobs(&store, &selection, &request);
 	status = wait_for_jobs(&store, &request);
 	buf_done(&request.ids);
+	selection_done(&selection);
 	saga_store_done(&store);
 	return listed != TOOL_OK ? listed : status;
 }

@@ -5,9 +5,13 @@
  * that may have ended the job or made it stuck.
  */
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/deadline.h"
 #include "base/json/json_out.h"
@@ -253,7 +257,7 @@ static void settle_unread_job(struct waiter *w, struct waited_job *job, const st
 	keep_job_result(job, &row);
 }
 
-static void warn_of_outage(const struct err *why)
+void warn_of_server_outage(const struct err *why)
 {
 	progress_clear();
 	tool_warn("retrying: %s", why->msg);
@@ -266,7 +270,7 @@ static void limit_outage_wait(const struct waiter *w)
 	const int64_t left_ms = deadline_left_ns(deadline_ns, clock_mono_ns()) / CLOCK_NS_PER_MS;
 
 	evlog_set_outage_policy(w->store->log, deadline_ns == WAIT_FOREVER ? -1 : left_ms,
-	                        warn_of_outage);
+	                        warn_of_server_outage);
 }
 
 /* Updates the state of a job.  Its result is kept if it has one, or if this is the last look. */
@@ -433,8 +437,11 @@ static void check_for_worker(struct waiter *w)
 	    !list_read_saga(&j, w->store->log, w->jobs[w->printed].id, &status))
 		return;
 	w->check_ns = clock_mono_ns() + WORKER_CHECK_NS;
-	if (job_unserved_since(&workers, w->store, &j) != 0) {
+	if (job_unserved_since(&workers, w->store, &j) != 0)
 		put_unserved_advice(&advice, &workers, &j);
+	else
+		put_pause_advice(&advice, &j);
+	if (advice.len > 0) {
 		if (!w->request->quiet)
 			tool_warn("still waiting for '%s': %.*s", j.id, (int)advice.len,
 			          advice.data);
@@ -443,6 +450,72 @@ static void check_for_worker(struct waiter *w)
 	journal_done(&j);
 	buf_done(&advice);
 	buf_done(&workers.lines);
+}
+
+/* ---- Ctrl-C. */
+
+static volatile sig_atomic_t is_interrupted;
+
+static void note_interrupt(int signal)
+{
+	(void)signal;
+	is_interrupted = 1;
+}
+
+/* A second Ctrl-C ends the process at once, for example while it waits for a server. */
+static void catch_first_interrupt(void)
+{
+	const struct sigaction once = {.sa_handler = note_interrupt,
+	                               .sa_flags = (int)(SA_RESETHAND | SA_RESTART)};
+	struct sigaction before;
+
+	if (sigaction(SIGINT, NULL, &before) == 0 && before.sa_handler == SIG_DFL)
+		(void)sigaction(SIGINT, &once, NULL);
+}
+
+/* Replaces a long list of ids by a redirection from a file with those ids. */
+static void move_ids_to_file(struct buf *ids)
+{
+	const char *dir = tool_env("TMPDIR");
+	char path[PATH_MAX];
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/sagarun-ids.XXXXXX", dir != NULL ? dir : "/tmp");
+	fd = mkostemp(path, O_CLOEXEC);
+	for (size_t i = 0; i < ids->len; i++)
+		ids->data[i] = ids->data[i] == ' ' ? '\n' : ids->data[i];
+	buf_add_char(ids, '\n');
+	if (fd < 0 || wait_write(fd, ids->data, ids->len) < 0) {
+		buf_clear(ids);
+		buf_add_str(ids, "--name NAME");
+	} else {
+		buf_clear(ids);
+		buf_printf(ids, "- <'%s'", path);
+	}
+	file_close(&io_os, fd);
+}
+
+static void exit_after_interrupt(const struct waiter *w)
+{
+	const size_t pending = count_pending(w);
+	struct buf ids = {0};
+
+	for (const struct waited_job *job = w->jobs; job < w->jobs + w->count; job++)
+		if (is_pending(job->state))
+			buf_printf(&ids, "%s%s", ids.len > 0 ? " " : "", job->id);
+	if (pending > 1)
+		move_ids_to_file(&ids);
+	out_check_memory(&ids);
+	progress_clear();
+	if (pending > 0) {
+		tool_warn("%zu of %zu jobs have not ended; they stay in the queue", pending,
+		          w->count);
+		tool_warn("to wait for them: sagarun wait %.*s", (int)ids.len, ids.data);
+		tool_warn("to cancel them: sagarun abort --why TEXT %.*s", (int)ids.len, ids.data);
+	}
+	buf_done(&ids);
+	tool_flush();
+	(void)raise(SIGINT);
 }
 
 /* ---- The verb. */
@@ -510,6 +583,8 @@ int wait_for_jobs(struct saga_store *store, const struct wait_request *request)
 	struct waiter w = {.store = store, .request = request, .lend.fd = -1};
 	struct err ignored;
 
+	if (request->has_hidden_ids && tool_is_terminal(STDERR_FILENO))
+		catch_first_interrupt();
 	open_waiter(&w);
 	progress_begin("wait", "jobs", w.count);
 	for (;;) {
@@ -518,6 +593,8 @@ int wait_for_jobs(struct saga_store *store, const struct wait_request *request)
 
 		limit_outage_wait(&w);
 		print_ready_results(&w, left_ms <= 0);
+		if (is_interrupted)
+			exit_after_interrupt(&w);
 		if (w.printed == w.count)
 			return close_waiter(&w);
 		if (progress_is_due())

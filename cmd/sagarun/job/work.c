@@ -108,9 +108,9 @@ static void parse_work_operands(struct worker *w, const struct opts *o)
 		w->kind = o->operand_count > 0 ? WORKER_OF_FILES : WORKER_OF_STORE;
 	}
 	if (w->kind == WORKER_OF_FILES && w->settings.len > 0)
-		tool_usage(
-		    "--retry, --on, --timeout, --once and --output are for 'NAME -- COMMAND'; "
-		    "a definition has keys for them");
+		tool_usage("--delay, --retry, --on, --timeout, --once and --output are for 'NAME "
+		           "-- COMMAND'; "
+		           "a definition has keys for them");
 	for (int i = 0; w->kind == WORKER_OF_FILES && i < o->operand_count; i++)
 		worker_load_operand(w, o->operands[i]);
 	if (w->kind == WORKER_OF_FILES)

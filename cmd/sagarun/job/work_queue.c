@@ -6,12 +6,41 @@
 #include "job/worker.h"
 #include "os/rand.h"
 #include "sagarun/job/checkpoint.h"
+#include "tool/out.h"
 
 /*
  * A checkpoint is written after this many events plus one for each unfinished job.  The work of a
  * starting worker, and the cost of checkpoints per event, are then both bounded.
  */
 #define CHECKPOINT_EVENTS 1000u
+
+/* The group of a job in the table is the index of the first definition with its name. */
+static uint8_t find_job_group(const struct worker *w, const char *name)
+{
+	for (size_t i = 0; i < w->file_count; i++)
+		if (strcmp(w->files[i].def->name, name) == 0)
+			return (uint8_t)i;
+	return 0;
+}
+
+static void load_pause(struct worker *w, const char *name)
+{
+	const bool is_paused = is_job_name_paused(w->store.log, name);
+
+	queue_pause_group(&w->queue, find_job_group(w, name), is_paused);
+	if (is_paused)
+		explain_no("'%s' is paused; 'sagarun continue %s' lets its jobs start", name, name);
+}
+
+static void load_pauses(struct worker *w)
+{
+	w->feed.has_seen_pause = false;
+	if (w->kind != WORKER_OF_FILES)
+		load_pause(w, w->kind == WORKER_OF_COMMAND ? w->job_name : JOB_COMMAND_NAME);
+	for (size_t i = 0; i < w->file_count; i++)
+		if (w->files[i].is_current)
+			load_pause(w, w->files[i].def->name);
+}
 
 /* Adds the job whose SagaSubmitted is *f.  Does nothing if *f is another event. */
 static void add_submitted_job(struct worker *w, const struct frame *f)
@@ -31,6 +60,9 @@ static void add_submitted_job(struct worker *w, const struct frame *f)
 	if (job == NULL)
 		tool_fail(&e);
 	queue_set_parent(&w->queue, job, r.parent);
+	job->group = find_job_group(w, r.name);
+	if (r.order != 0 && r.order < job->order)
+		job->order = r.order;
 	if (worker_takes_job(w, &r, f->seq))
 		queue_schedule(&w->queue, job, (struct queue_time){r.at_ns, QUEUE_DELAYED});
 	else if (w->kind == WORKER_OF_STORE && r.command.len > 0 &&
@@ -181,6 +213,7 @@ void worker_open_queue(struct worker *w)
 	job_feed_open(&w->feed, w->store.log, load_checkpoint(w));
 	/* The workers that wrote these records may be gone, so all their jobs are looked at. */
 	apply_new_events(w, (struct queue_time){0});
+	load_pauses(w);
 	if (w->has_untrusted_jobs)
 		tool_warn("commands from a backup that other users may have written are not run; "
 		          "review 'sagarun list', then pass --trust-store");
@@ -201,6 +234,8 @@ void worker_update_queue(struct worker *w, int64_t gap_ms)
 		w->checkpoint_seq = 0;
 		worker_open_queue(w);
 	}
+	if (w->feed.has_seen_pause)
+		load_pauses(w);
 	save_checkpoint_if_due(w);
 }
 

@@ -87,6 +87,18 @@ static int reject_queued_job(struct slot_process *r, const struct err *why, stru
 	return result;
 }
 
+/* `sagarun signal` cannot check a signal for a queued job, which has no definition yet. */
+static void warn_of_unawaited_signals(const struct saga_journal *j)
+{
+	struct job_signal signals[JOB_SIGNALS_MAX];
+	const size_t count = job_list_signals(&j->job.request, signals);
+
+	for (const struct job_signal *s = signals; s < signals + count; s++)
+		if (!saga_def_awaits_signal(j->def, s->name))
+			tool_warn("'%s': dropping the signal %.*s, because no step waits for it",
+			          j->id, (int)s->name.len, s->name.p);
+}
+
 /* Returns false if another process has claimed the job or written to its journal first. */
 static bool begin_queued_job(struct slot_process *r)
 {
@@ -108,6 +120,8 @@ static bool begin_queued_job(struct slot_process *r)
 		begun.variables = buf_span(&r->variables);
 		n = saga_begin_job(&r->journal, def, &begun, &e);
 	}
+	if (n > 0 && def != NULL)
+		warn_of_unawaited_signals(&r->journal);
 	saga_def_free(def);
 	r->has_lost_claim = n < 0 && e.code == EVLOG_LEASE_LOST && r->is_claim_pending;
 	if (n < 0 && !r->has_lost_claim)

@@ -86,7 +86,8 @@ declare
   is_same boolean;
 begin
   select type = e.type and
-      coalesce(@s.outbox_parse(data) - array['by', 'priority', 'at'] = e.data::jsonb - 'by', false)
+      coalesce(@s.outbox_parse(data) - array['by', 'priority', 'at', 'order', 'signals'] =
+               e.data::jsonb - 'by', false)
     into is_same from @s.log where stream = e.stream and version > deleted order by version limit 1;
   if not is_same then
     raise sqlstate 'EV002' using hint = 'Use another id.', message = format(

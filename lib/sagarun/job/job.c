@@ -44,6 +44,9 @@ void job_request_encode(struct buf *to, const struct job_request *r)
 	json_add_optional(to, "by", r->by);
 	if (r->parent.len > 0)
 		json_add_span(to, "parent", r->parent);
+	if (r->order != 0)
+		json_add_u64_string(to, "order", r->order);
+	json_add_optional(to, "signals", r->signals);
 	buf_add_char(to, '}');
 }
 
@@ -101,6 +104,10 @@ static bool decode_request_member(const struct json_member *m, struct job_reques
 		r->variables = json;
 	} else if (json_key_is(m, "parent")) {
 		r->parent = text;
+	} else if (json_key_is(m, "signals") && v->type == JSON_ARRAY) {
+		r->signals = json;
+	} else if (json_key_is(m, "order")) {
+		return json_get_u64(v, &r->order, &ignored) == 0;
 	} else if (json_key_is(m, "at")) {
 		return text_get_time(text.p, text.len, &r->at_ns, &ignored) == 0;
 	} else if (json_key_is(m, "dir") || json_key_is(m, "by")) {
@@ -127,6 +134,38 @@ int job_request_decode(struct span data, struct job_request *ret, struct err *e)
 			return err_set(e, EBADMSG, "invalid job: bad member '%.*s'", (int)m.key_len,
 			               m.key);
 	return ret->name[0] == '\0' ? err_set(e, EBADMSG, "invalid job: it has no name") : 0;
+}
+
+static struct span find_signal_member(const struct json_value *signal, const char *key,
+                                      enum json_type type)
+{
+	const struct json_value v = json_each_find(signal, key);
+
+	return v.type != JSON_NONE && (type == JSON_NONE || v.type == type)
+	           ? (struct span){v.p, v.len}
+	           : span_str("");
+}
+
+size_t job_list_signals(const struct job_request *r, struct job_signal ret[JOB_SIGNALS_MAX])
+{
+	const struct json_value array = {
+	    .p = r->signals.p, .len = r->signals.len, .type = JSON_ARRAY};
+	struct json_each it;
+	struct json_member m;
+	size_t count = 0;
+
+	if (array.len == 0)
+		return 0;
+	json_each_begin(&it, &array);
+	while (count < JOB_SIGNALS_MAX && json_each_next(&it, &m)) {
+		if (m.value.type != JSON_OBJECT)
+			continue;
+		ret[count] = (struct job_signal){find_signal_member(&m.value, "name", JSON_STRING),
+		                                 find_signal_member(&m.value, "output", JSON_NONE),
+		                                 find_signal_member(&m.value, "by", JSON_STRING)};
+		count += ret[count].name.len > 0;
+	}
+	return count;
 }
 
 bool job_requests_match(const struct job_request *a, const struct job_request *b)

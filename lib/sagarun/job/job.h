@@ -19,6 +19,7 @@
 #define JOB_TAGS_MAX     16u    /* Maximum tags of a job or of a worker. */
 #define JOB_TAG_MAX      64u    /* Maximum bytes of a tag, which may be a host name. */
 #define JOB_VALUE_MAX    65536u /* Maximum bytes of a parameter's value. */
+#define JOB_SIGNALS_MAX  16u    /* Maximum signals that are kept for a queued job. */
 #define JOB_WORKER_MAX   96u    /* Maximum bytes of a worker's name, HOST:PID. */
 
 /* The parameter that a job's command gets as its last argument. */
@@ -38,14 +39,25 @@ struct job_request {
 	struct span dir;     /* A string with the working directory of that command. */
 	struct span by;      /* A string with the name of the submitter. */
 	struct span parent;  /* The id of the submitting job, without quotes. */
-	int priority;        /* Jobs with a higher priority start first. */
-	int64_t at_ns;       /* The job does not start before this time, or 0 for no delay. */
+	struct span signals; /* An array of the signals that arrived while the job was queued. */
+	/* If the request was changed, the sequence of the first one, which keeps the job's place. */
+	uint64_t order;
+	int priority;  /* Jobs with a higher priority start first. */
+	int64_t at_ns; /* The job does not start before this time, or 0 for no delay. */
 };
 
 void job_request_encode(struct buf *to, const struct job_request *r);
 
 /* Parses and validates a request.  Its spans point into `data`.  Fails with EBADMSG. */
 int job_request_decode(struct span data, struct job_request *ret, struct err *e);
+
+/* The members are borrowed JSON values, as in a record SagaSignalled. */
+struct job_signal {
+	struct span name, output, by;
+};
+
+/* Stores the valid signals of a request in the order of their arrival.  Returns their number. */
+size_t job_list_signals(const struct job_request *r, struct job_signal ret[JOB_SIGNALS_MAX]);
 
 /* Returns true if two requests ask for the same work.  Times and priorities may differ. */
 bool job_requests_match(const struct job_request *a, const struct job_request *b);

@@ -74,7 +74,7 @@ struct queue_job *queue_add(struct job_queue *q, struct span id, uint64_t seq, i
 		return NULL;
 	}
 	memcpy(job->id, id.p, id.len);
-	job->seq = job->last_seq = job->root_seq = seq;
+	job->seq = job->order = job->last_seq = job->root_seq = seq;
 	job->priority = priority;
 	job->place = QUEUE_FOREIGN;
 	if (old != NULL)
@@ -134,7 +134,7 @@ void queue_done(struct job_queue *q)
 
 uint64_t queue_rank(const struct queue_job *job)
 {
-	return (uint64_t)(JOB_PRIORITY_MAX - job->priority) << SEQ_BITS | job->seq;
+	return (uint64_t)(JOB_PRIORITY_MAX - job->priority) << SEQ_BITS | job->order;
 }
 
 void queue_schedule(struct job_queue *q, struct queue_job *job, struct queue_time when)
@@ -145,10 +145,24 @@ void queue_schedule(struct job_queue *q, struct queue_job *job, struct queue_tim
 	} else if (when.ns > 0) {
 		move_job(q, job, QUEUE_SCHEDULED);
 		(void)heap_add(&q->scheduled, &job->node, (uint64_t)when.ns);
+	} else if (q->is_group_paused[job->group]) {
+		move_job(q, job, QUEUE_WITHHELD);
 	} else {
 		move_job(q, job, QUEUE_READY);
 		(void)heap_add(&q->ready, &job->node, queue_rank(job));
 	}
+}
+
+void queue_pause_group(struct job_queue *q, uint8_t group, bool pauses)
+{
+	if (q->is_group_paused[group] == pauses)
+		return;
+	q->is_group_paused[group] = pauses;
+	for (size_t i = 0; i < q->bucket_count; i++)
+		for (struct queue_job *job = q->buckets[i]; job != NULL; job = job->next)
+			if (job->group == group &&
+			    job->place == (pauses ? QUEUE_READY : QUEUE_WITHHELD))
+				queue_schedule(q, job, (struct queue_time){0, job->reason});
 }
 
 void queue_note_record(struct job_queue *q, struct queue_job *job, uint64_t seq,

@@ -11,6 +11,7 @@
  * - Scheduled: it becomes ready at a certain time.
  * - Taken: a runner of this worker has it.
  * - Parked: nothing can happen until the job gets a new record, as when it is stuck.
+ * - Withheld: it would be ready, but an operator has paused its group.
  * - Foreign: it is for other workers, and is kept only for checkpoints (checkpoint.h).
  *
  * A scheduled or parked job may also wait at the gate of a guard that has refused it.  A gate makes
@@ -27,7 +28,14 @@
 #include "base/span.h"
 #include "sagarun/state/saga.h"
 
-enum queue_place { QUEUE_READY, QUEUE_SCHEDULED, QUEUE_TAKEN, QUEUE_PARKED, QUEUE_FOREIGN };
+enum queue_place {
+	QUEUE_READY,
+	QUEUE_SCHEDULED,
+	QUEUE_TAKEN,
+	QUEUE_PARKED,
+	QUEUE_WITHHELD,
+	QUEUE_FOREIGN
+};
 
 /* Why a job is scheduled for later. */
 enum queue_reason {
@@ -53,8 +61,15 @@ struct queue_gate {
 	uint32_t polls;    /* Number of refusals in a row that did not say how long to wait. */
 };
 
+/* The caller can divide the jobs into this many groups, which are paused separately. */
+#define QUEUE_GROUPS 256u
+
 struct queue_job {
 	uint64_t seq; /* Sequence of the job's SagaSubmitted. */
+	/* The caller may change these two before it schedules the job. */
+	uint64_t
+	    order; /* Among jobs of one priority, a lower number comes first.  Initially seq. */
+	uint8_t group;
 	int priority;
 	enum queue_place place;
 	enum queue_reason reason;
@@ -84,6 +99,7 @@ struct job_queue {
 	size_t bucket_count;
 	struct heap ready, scheduled;
 	struct queue_gate gates[QUEUE_GATES];
+	bool is_group_paused[QUEUE_GROUPS];
 };
 
 void queue_done(struct job_queue *q);
@@ -110,6 +126,9 @@ void queue_schedule(struct job_queue *q, struct queue_job *job, struct queue_tim
  */
 void queue_note_record(struct job_queue *q, struct queue_job *job, uint64_t seq,
                        struct queue_time when);
+
+/* Withholds the jobs of a group whenever they become ready, or makes them ready again. */
+void queue_pause_group(struct job_queue *q, uint8_t group, bool pauses);
 
 /* Makes the jobs ready that are due at now_ns. */
 void queue_advance(struct job_queue *q, int64_t now_ns);

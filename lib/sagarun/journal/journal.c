@@ -326,6 +326,10 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
 		return -1;
 	if (saga_record_decode(f->type, f->data, j->def, &r, e) < 0)
 		return -1;
+	/* journal_replace_request() has changed the job since it was read. */
+	if (r.kind == SAGA_SUBMITTED && j->def != NULL && saga_is_queued(j->saga) &&
+	    f->version > j->next)
+		journal_rewind(j);
 	if (!is_in_valid_position(j, &r))
 		return err_set(e, EBADMSG,
 		               "the journal must have exactly one SagaBegun record, at its start");

@@ -227,4 +227,19 @@ int journal_add_removal_with_inner(const struct saga_journal *j, struct commit *
  */
 int journal_cancel_queued(struct saga_journal *j, const struct saga_record *undoing, struct err *e);
 
+struct queued_job {
+	char id[SAGA_ID_MAX + 1];
+	uint32_t next_version; /* The member `next` of its journal. */
+};
+
+/* Adds the records of journal_cancel_queued() to a commit, which must be atomic. */
+int journal_add_cancellation(struct evlog *store, const struct queued_job *job,
+                             const struct saga_record *undoing, struct commit *c, struct err *e);
+
+/*
+ * Replaces the journal of a queued job by a journal with this request, without a sync.  Returns the
+ * same values as journal_append(), but does not apply the change to *j.
+ */
+int journal_replace_request(struct saga_journal *j, const struct job_request *r, struct err *e);
+
 #endif

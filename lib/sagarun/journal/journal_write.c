@@ -265,3 +265,35 @@ int journal_add_removal(const struct saga_journal *j, struct commit *c, struct e
 	buf_done(&id);
 	return r;
 }
+
+int journal_add_cancellation(struct evlog *store, const struct queued_job *job,
+                             const struct saga_record *undoing, struct commit *c, struct err *e)
+{
+	const struct saga_record records[] = {*undoing, {.kind = SAGA_FINISHED}};
+	struct saga_journal j = {.store = store, .commit = c};
+	int r = 0;
+
+	memcpy(j.id, job->id, sizeof(j.id));
+	for (uint32_t i = 0, version = job->next_version; r == 0 && i < 2; i++, version++)
+		r = add_record_to_commit(&j, &records[i], NULL,
+		                         (struct expect){EXPECT_VERSION, version - 1}, version, e);
+	buf_done(&j.data);
+	return r;
+}
+
+int journal_replace_request(struct saga_journal *j, const struct job_request *r, struct err *e)
+{
+	struct job_submission job = {.id = j->id, .trace = j->job.trace};
+	struct commit_result result;
+
+	commit_clear(j->commit);
+	buf_clear(&j->data);
+	job_request_encode(&j->data, r);
+	job.request = buf_span(&j->data);
+	if (buf_ok(&j->data, e) < 0 || journal_add_removal(j, j->commit, e) < 0 ||
+	    journal_add_submission(j->store, &job, j->commit, e) < 0)
+		return -1;
+	if (evlog_commit(j->store, j->commit, COMMIT_ATOMIC, clock_wall_ns(), &result, e) == 0)
+		return 1;
+	return commit_error_is_rejection(e) ? 0 : -1;
+}

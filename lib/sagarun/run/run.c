@@ -269,15 +269,36 @@ static void plan_next_records(struct saga *copy, struct saga_record record, int6
 		*ret = (struct saga_todo){.action = SAGA_WAIT};
 }
 
+/* Stores a record for each kept signal that a step waits for.  Returns their number. */
+static size_t list_kept_signals(const struct saga_journal *j, const struct saga_def *def,
+                                struct saga_record *ret)
+{
+	struct job_signal signals[JOB_SIGNALS_MAX];
+	const size_t all = job_list_signals(&j->job.request, signals);
+	size_t count = 0;
+
+	for (const struct job_signal *s = signals; s < signals + all; s++)
+		if (saga_def_awaits_signal(def, s->name))
+			ret[count++] = (struct saga_record){.kind = SAGA_SIGNALLED,
+			                                    .name = s->name,
+			                                    .output = s->output,
+			                                    .by = s->by};
+	return count;
+}
+
 int saga_begin_job(struct saga_journal *j, const struct saga_def *def,
                    const struct saga_record *begun, struct err *e)
 {
 	struct saga_record records[BATCH_MAX];
-	struct saga *copy = saga_new(def, span_str(j->id));
+	const size_t signals = list_kept_signals(j, def, records + 1);
+	struct saga *copy;
 	struct saga_todo todo;
 	int n;
 
 	records[0] = *begun;
+	if (signals > 0)
+		return journal_append_with(j, def, records, 1 + signals, e);
+	copy = saga_new(def, span_str(j->id));
 	if (copy != NULL)
 		copy->is_job = true;
 	plan_next_records(copy, *begun, evlog_clock_ns(j->store), &todo);

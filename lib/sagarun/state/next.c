@@ -71,6 +71,14 @@ bool saga_step_awaits_signal(const struct saga_step_def *d, struct span name)
 	       span_is(span_str(d->run.signal), (struct span){name.p + 1, name.len - 2});
 }
 
+bool saga_def_awaits_signal(const struct saga_def *def, struct span name)
+{
+	for (size_t i = 0; i < def->count; i++)
+		if (saga_step_awaits_signal(&def->steps[i], name))
+			return true;
+	return false;
+}
+
 int saga_check_signal(const struct saga *s, struct span name, struct err *e)
 {
 	uint16_t step;
@@ -81,9 +89,8 @@ int saga_check_signal(const struct saga *s, struct span name, struct err *e)
 		return err_set(
 		    e, EAGAIN,
 		    "the job is still queued; send the signal after a worker has begun it");
-	for (size_t i = 0; i < s->def->count; i++)
-		if (saga_step_awaits_signal(&s->def->steps[i], name))
-			return 0;
+	if (saga_def_awaits_signal(s->def, name))
+		return 0;
 	step = saga_find_signal_step(s);
 	err_set(e, ENOENT, "no step waits for %.*s", (int)name.len, name.p);
 	return step == SAGA_NO_STEP

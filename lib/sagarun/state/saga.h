@@ -292,6 +292,7 @@ int saga_check_abort(const struct saga *s, struct err *e);
 
 /* Returns true if `name`, a JSON string, is the signal that the step waits for. */
 bool saga_step_awaits_signal(const struct saga_step_def *d, struct span name);
+bool saga_def_awaits_signal(const struct saga_def *def, struct span name);
 int saga_check_signal(const struct saga *s, struct span name, struct err *e);
 /*
  * Returns true if all steps that wait for this signal have timed out.  Such a step counts as failed

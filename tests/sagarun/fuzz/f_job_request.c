@@ -7,6 +7,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+	struct job_signal signals[JOB_SIGNALS_MAX];
 	struct job_request r, again;
 	struct buf text = {0};
 	struct err e;
@@ -21,6 +22,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CHECK(job_request_decode(buf_span(&text), &again, &e) == 0);
 	CHECK(job_requests_match(&r, &again));
 	CHECK(again.priority == r.priority && span_is(again.by, r.by));
+	CHECK(again.order == r.order);
+	CHECK(job_list_signals(&r, signals) == job_list_signals(&again, signals));
 	buf_done(&text);
 	return 0;
 }

@@ -307,9 +307,31 @@ static void a_backlog_passes_a_gate_in_order_with_few_refusals(void **state)
 		pass_backlog_through_gate(&rand, i % 2 == 0);
 }
 
+static void paused_group_is_withheld_until_it_continues(void **state)
+{
+	struct job_queue q = {0};
+	struct queue_job *ready = add_job(&q, "ready", 5, 0), *later = add_job(&q, "later", 6, 0);
+	struct queue_job *other = add_job(&q, "other", 7, 0);
+
+	(void)state;
+	ready->group = later->group = 1;
+	later->order = 2;
+	queue_schedule(&q, ready, NOW);
+	queue_schedule(&q, later, (struct queue_time){10, QUEUE_DELAYED});
+	queue_schedule(&q, other, NOW);
+	queue_pause_group(&q, 1, true);
+	assert_ptr_equal(queue_take(&q, 20), other);
+	assert_null(queue_take(&q, 20));
+	queue_pause_group(&q, 1, false);
+	assert_ptr_equal(queue_take(&q, 20), later);
+	assert_ptr_equal(queue_take(&q, 20), ready);
+	queue_done(&q);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+	    cmocka_unit_test(paused_group_is_withheld_until_it_continues),
 	    cmocka_unit_test(random_operations_agree_with_the_model),
 	    cmocka_unit_test(a_decision_during_a_run_is_not_lost),
 	    cmocka_unit_test(a_later_job_is_taken_only_from_the_highest_priority),

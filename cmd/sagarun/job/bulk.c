@@ -1,0 +1,214 @@
+/* bulk: the verbs abort and retry for a selection of jobs. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json/json_out.h"
+#include "job/batch.h"
+#include "job/steer.h"
+#include "os/clock.h"
+#include "tool/out.h"
+
+/* A worker that begins one of these jobs makes their commit fail, and they are cancelled singly. */
+#define CANCELS_PER_COMMIT 256u
+
+struct bulk_state {
+	const struct bulk_command *command;
+	struct buf queued; /* An array of struct queued_job. */
+	struct buf others; /* The ids of the sagas that are handled one at a time. */
+	size_t count;      /* Number of jobs that were acted on. */
+	int status;
+};
+
+int report_bulk_result(size_t count, const char *action, int status)
+{
+	if (count > 0)
+		explain_no("%s %zu job%s", action, count, count == 1 ? "" : "s");
+	if (count > 0 || status != TOOL_OK)
+		return status;
+	tool_warn("no job was %s; 'sagarun list' with the same options shows the selected jobs",
+	          action);
+	return TOOL_NO;
+}
+
+static void add_other_saga(struct bulk_state *b, const char *id)
+{
+	buf_add(&b->others, id, strlen(id) + 1);
+	out_check_memory(&b->others);
+}
+
+/* Returns false if the saga is gone or damaged.  Only the records of a job need no signature. */
+static bool read_saga_to_change(struct bulk_state *b, struct saga_journal *j, const char *id)
+{
+	const struct bulk_command *c = b->command;
+
+	if (!list_read_saga(j, c->store->log, id, &b->status))
+		return false;
+	if (!journal_is_job(j) && !saga_has_ended(j->saga)) {
+		journal_done(j);
+		trust_read_journal(c->store, j, id, c->trusts);
+	}
+	return true;
+}
+
+static void report_refused_job(struct bulk_state *b, const char *id, const char *why)
+{
+	tool_warn("'%s': %s", id, why);
+	if (b->status == TOOL_OK)
+		b->status = TOOL_NO;
+}
+
+static int finish_bulk_command(struct bulk_state *b, const char *action, int listed)
+{
+	buf_done(&b->queued);
+	buf_done(&b->others);
+	return report_bulk_result(b->count, action, listed != TOOL_OK ? listed : b->status);
+}
+
+/* ---- abort */
+
+static void note_job_to_abort(void *arg, struct saga_journal *j)
+{
+	struct bulk_state *b = arg;
+	struct queued_job job = {.next_version = j->next};
+
+	memcpy(job.id, j->id, sizeof(job.id));
+	if (saga_is_queued(j->saga))
+		buf_add(&b->queued, &job, sizeof(job));
+	else if (j->saga->state == SAGA_FORWARD || b->command->selection->has_ids)
+		add_other_saga(b, j->id);
+}
+
+static void cancel_queued_jobs(struct bulk_state *b, const struct queued_job *jobs, size_t count,
+                               const struct saga_record *undoing)
+{
+	struct evlog *log = b->command->store->log;
+	struct commit *c = commit_new();
+	struct commit_result result;
+	struct err e;
+
+	if (c == NULL)
+		tool_dief(TOOL_OSERR, "out of memory");
+	for (size_t i = 0; i < count; i++)
+		if (journal_add_cancellation(log, &jobs[i], undoing, c, &e) < 0)
+			tool_fail(&e);
+	if (evlog_commit(log, c, COMMIT_ATOMIC, clock_wall_ns(), &result, &e) == 0)
+		b->count += count;
+	else if (commit_error_is_rejection(&e))
+		for (size_t i = 0; i < count; i++)
+			add_other_saga(b, jobs[i].id);
+	else
+		tool_fail(&e);
+	commit_free(c);
+}
+
+/* Workers take the oldest jobs, so beginning with the newest avoids most conflicts. */
+static void cancel_all_queued_jobs(struct bulk_state *b)
+{
+	struct saga_record undoing = {.kind = SAGA_UNDOING, .step = SAGA_NO_STEP};
+	const struct queued_job *jobs = (const void *)b->queued.data;
+	struct buf message = {0};
+	struct buf by = {0};
+
+	json_out_string(&message, b->command->why, strlen(b->command->why));
+	put_operator_name(&by);
+	undoing.message = buf_span(&message);
+	undoing.by = buf_span(&by);
+	out_check_memory(&b->queued);
+	for (size_t left = b->queued.len / sizeof(*jobs), count; left > 0; left -= count) {
+		count = left < CANCELS_PER_COMMIT ? left : CANCELS_PER_COMMIT;
+		cancel_queued_jobs(b, jobs + left - count, count, &undoing);
+	}
+	saga_store_sync(b->command->store);
+	buf_done(&message);
+	buf_done(&by);
+}
+
+int abort_selected_jobs(const struct bulk_command *c)
+{
+	struct bulk_state b = {.command = c};
+	const int listed = selection_each(c->selection, c->store, note_job_to_abort, &b);
+	struct saga_journal j;
+	struct err why;
+
+	cancel_all_queued_jobs(&b);
+	for (const char *id = NULL; span_next_name(buf_span(&b.others), &id);) {
+		if (!read_saga_to_change(&b, &j, id))
+			continue;
+		if (j.saga->state == SAGA_ROLLING_BACK || j.saga->state == SAGA_ROLLED_BACK ||
+		    try_to_abort_saga(&j, c->why, &why) == 0)
+			b.count++;
+		else
+			report_refused_job(&b, id, why.msg);
+		journal_done(&j);
+	}
+	return finish_bulk_command(&b, "cancelled", listed);
+}
+
+/* ---- retry */
+
+static bool can_retry_step(const struct saga *s, uint16_t step)
+{
+	struct err ignored;
+
+	return (s->steps[step].state == SAGA_STEP_STUCK ||
+	        s->steps[step].state == SAGA_STEP_SCHEDULED) &&
+	       saga_check_verdict(s, step, SAGA_VERDICT_RETRY, &ignored) == 0;
+}
+
+static void note_job_to_retry(void *arg, struct saga_journal *j)
+{
+	struct bulk_state *b = arg;
+	bool is_wanted = b->command->selection->has_ids || j->saga->state == SAGA_ROLLED_BACK;
+
+	for (uint16_t i = 0; !is_wanted && i < j->def->count; i++)
+		is_wanted = can_retry_step(j->saga, i);
+	if (is_wanted)
+		add_other_saga(b, j->id);
+}
+
+static bool retry_saga_steps(struct saga_journal *j, const char *why)
+{
+	struct saga_record r = {.kind = SAGA_RULED, .verdict = SAGA_VERDICT_RETRY};
+	struct err ignored;
+	bool has_retried = false;
+
+	for (; !saga_has_ended(j->saga) && r.step < j->def->count; r.step++)
+		if (can_retry_step(j->saga, r.step))
+			has_retried |= try_operator_record(j, r, why, &ignored) == 0;
+	return has_retried;
+}
+
+int retry_selected_jobs(const struct bulk_command *c)
+{
+	struct bulk_state b = {.command = c};
+	const int listed = selection_each(c->selection, c->store, note_job_to_retry, &b);
+	struct job_batch batch = {.store = c->store, .replaces = true, .is_silent = true};
+	struct buf by = {0};
+	struct saga_journal j;
+
+	put_operator_name(&by);
+	for (const char *id = NULL; span_next_name(buf_span(&b.others), &id);) {
+		if (!read_saga_to_change(&b, &j, id))
+			continue;
+		/* An id also selects a job that was cancelled, or whose failure was cleared. */
+		if (c->selection->has_ids ? journal_is_job(&j) && j.saga->state == SAGA_ROLLED_BACK
+		                          : has_job_failed(&j)) {
+			struct job_request r = j.job.request;
+
+			r.at_ns = 0;
+			r.by = buf_span(&by);
+			batch_add_job_again(&batch, &j, r);
+		} else if (retry_saga_steps(&j, c->why)) {
+			b.count++;
+		} else if (c->selection->has_ids) {
+			report_refused_job(&b, id, "it has not failed, and no step is stuck");
+		}
+		journal_done(&j);
+	}
+	batch_flush(&batch);
+	b.count += batch.accepted - batch.repeated;
+	batch_done(&batch);
+	buf_done(&by);
+	return finish_bulk_command(&b, "retried", listed != TOOL_OK ? listed : batch.status);
+}

@@ -1,0 +1,256 @@
+# Watching and steering many jobs: queues, selections, pause, change, and signals for queued jobs.
+
+tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$tests/lib/jobs"
+load "$tests/../lib/released"
+
+setup() { jobs_setup; }
+teardown() { jobs_teardown; }
+
+selected() { sagarun list "$@" | cut -d ' ' -f 1 | sort | paste -sd ' '; }
+queue_has() { sagarun queues --json | jq -se "map(select(.name == \"$1\"))[0] | $2" >/dev/null; }
+has_lines() { [ "$(wc -l <did)" -ge "$1" ]; }
+
+# Leaves the jobs good and bad of the name t, and the job stuck of the name s.
+make_ended_jobs() {
+	submit good t 0
+	submit bad t 7
+	drain t -- sh -c 'exit "$1"' sh 2>/dev/null
+	define '{"id":"a","run":"[ -e go ] || kill -KILL $$","once":true}'
+	submit stuck s
+	drain s.json 2>/dev/null
+}
+
+# bats test_tags=quick
+@test "queues counts the jobs and workers of each name" {
+	make_ended_jobs
+	submit now t 1 --tag gpu
+	submit later t 1 --in 1h
+	submit busy g x
+	start_worker g -- ./gate
+	await_line x
+	queue_has t '[.queued, .running, .waiting, .failed, .workers] == [2, 0, 0, 1, []]'
+	queue_has t ".due_since == $(sagarun list now --json | jq .since) and .per_minute == 0.4"
+	queue_has s '.failed == 1 and .due_since == null'
+	queue_has g ".running == 1 and .workers == [\"$HOSTNAME:$worker\"] and .paused == false"
+	run -0 sagarun queues
+	[[ ${lines[0]} == NAME*QUEUED*WORKERS && ${#lines[@]} -eq 4 ]]
+	[[ ${lines[3]} =~ ^t\ +2\ +0\ +0\ +1\ +[0-9]+[sm]\ +0.4\ +0$ ]]
+	sagarun gc --older 0
+	queue_has t '.failed == 1'
+	touch go
+}
+
+@test "queues -f shows later changes" {
+	submit a t
+	sagarun queues -f --json >seen 3>&- &
+	started $!
+	wait_for 60 grep -q '"queued":1' seen
+	submit b t
+	wait_for 60 grep -q '"queued":2' seen
+}
+
+@test "list selects by name, state, tag and ids" {
+	make_ended_jobs
+	submit one t 1 --tag gpu --tag eu
+	submit two u 1 --tag gpu
+	[ "$(selected --name t)" = 'bad good one' ]
+	[ "$(selected --name t --state failed)" = bad ]
+	[ "$(selected --tag gpu)" = 'one two' ]
+	[ "$(selected --tag gpu --tag eu)" = one ]
+	[ "$(printf '%s\n' two good two | selected -)" = 'good two' ]
+	[ "$(selected --state queued good two)" = two ]
+	[ -z "$(selected - </dev/null)" ]
+	sagarun list bad --json | jq -e .failed
+	fails_with 66 "there is no saga 'nothing'" sagarun list one nothing
+	[[ $output == one* ]]
+}
+
+@test "wait selects the unfinished jobs of a name or tag" {
+	submit a t a
+	submit b t b --tag gpu
+	submit c u c
+	drain --output t -- echo
+	run -4 sagarun wait -q -w 0 --name t
+	drain --output --tag gpu t -- echo
+	sagarun wait -w 60s --name t
+	[ "$(sagarun wait -w 60s --state committed --tag gpu)" = b ]
+	run -4 sagarun wait -q -w 0 --state queued
+}
+
+@test "abort cancels a selection of jobs, and never undoes a job that has succeeded" {
+	make_ended_jobs
+	seq 600 | sagarun submit -q g --lines >ids
+	submit other u
+	start_worker g -- ./gate
+	await_line 1
+	sagarun abort --name g --why test
+	run -1 sagarun wait -q -w 60s - <ids
+	[ "$(sagarun list --name g --state undone | wc -l)" -eq 600 ]
+	[[ $(sagarun log "$(tail -n 1 ids)") == *'rolling back: test; by '* ]]
+	queue_has g '.failed == 0'
+	[ "$(selected --state queued)" = other ]
+	fails_with 1 'no job was cancelled' sagarun abort --name g --why test
+	fails_with 1 "'good': it has already succeeded" sagarun abort - --why test <<<$'good\nother'
+	[ "$(selected --state committed)" = good ]
+	[ -z "$(selected --state queued)" ]
+	run -64 sagarun abort --why test
+}
+
+@test "abort takes many ids from standard input, beside a worker that takes the same jobs" {
+	seq 700 | sagarun submit -q t --lines >ids
+	touch did
+	start_worker -j 2 t -- ./note
+	wait_for 60 has_lines 1
+	run sagarun abort - --why test <ids
+	[ "$status" -le 1 ]
+	run sagarun wait -q -w 120s - <ids
+	[ "$status" -le 1 ]
+	sagarun list --json | jq -se 'length == 700 and all(.state | test("committed|undone"))'
+	[ -z "$(sort did | uniq -d)" ]
+}
+
+@test "retry repeats the failed and stuck jobs of a selection" {
+	make_ended_jobs
+	submit cancelled t 0
+	sagarun abort cancelled --why test
+	touch go
+	run -0 sagarun retry --state failed --why test
+	[ -z "$output" ]
+	[ "$(selected --state queued)" = bad ]
+	drain s.json
+	drain t -- true
+	[ "$(selected --state committed)" = 'bad good stuck' ]
+	fails_with 1 'no job was retried' sagarun retry --name t --why test
+	fails_with 1 'it has not failed' sagarun retry good --why test
+	sagarun retry - --why test <<<cancelled
+	[ "$(selected --state queued)" = cancelled ]
+}
+
+# bats test_tags=quick
+@test "pause holds the jobs of one name on all workers, and running jobs finish" {
+	define '{"id":"a","run":"echo s >>did"}'
+	echo '{"saga":"g","params":{"arg":{}},
+	    "steps":[{"id":"a","run":["./gate","${params.arg}"]}]}' >g.json
+	submit a g a
+	start_worker s.json g.json
+	await_line a
+	sagarun pause g
+	submit b g b
+	submit other s
+	touch go
+	await a other
+	drain g.json
+	[ "$(selected --state queued)" = b ]
+	queue_has g .paused
+	[[ $(sagarun status b) == *"'g' is paused; run 'sagarun continue g'"* ]]
+	sagarun 'continue' g
+	await b
+	[[ $(sagarun continue g 2>&1) == *"'g' is not paused" ]]
+	[[ $(sagarun pause typo 2>&1) == *"no worker for 'typo' has been started"* ]]
+}
+
+# bats test_tags=quick
+@test "change sets the priority or time of queued jobs, which keep their order" {
+	local id
+	for id in a b c d; do submit "$id" t "$id"; done
+	submit e t e --in 1h --tag gpu
+	sagarun log -f c >followed 3>&- &
+	local follower=$!
+	started $follower
+	wait_for 60 test -s followed
+	sagarun change c --priority 5
+	sagarun change a --priority 0
+	sagarun change b --in 1h
+	sagarun change --tag gpu --in 0
+	job_has e '.tags == ["gpu"] and .params.arg == "e"'
+	submit c t c
+	drain --tag gpu t -- ./note
+	[ "$(paste -sd ' ' did)" = 'c a d e' ]
+	wait $follower
+	fails_with 1 "'a' is committed; only a queued job" sagarun change a b --priority 1
+	job_has b '.priority == 1 and .at != null'
+	run -64 sagarun change b
+}
+
+@test "a signal for a queued job is kept for it" {
+	define '{"id":"w","wait":{"signal":"paid"}},
+	    {"id":"a","run":"jq .steps.w.output.n $SAGA_CONTEXT >>did"}'
+	submit one s
+	submit two s
+	sagarun wait -q -w 120s one 3>&- &
+	local waiter=$!
+	started $waiter
+	sagarun signal two paid '{"n":2}'
+	sagarun signal one typo
+	sagarun signal one paid '{"n":1}'
+	[[ $(sagarun status one) == *'kept signal: "paid"'* ]]
+	run -0 drain s.json
+	[[ $output == *'dropping the signal "typo"'* ]]
+	[ "$(paste -sd ' ' did)" = '1 2' ]
+	wait $waiter
+	sagarun submit -q --again -i one
+	drain s.json
+	[ "$(selected --state waiting)" = one ]
+}
+
+@test "a worker of 0.2.0 runs changed jobs, and makes pause warn and a kept signal fail" {
+	release=59a4223
+	[ -d "$released/$release/bin" ] || skip "by design: $release is not built"
+	define '{"id":"a","run":"echo s >>did"}'
+	submit one s --in 1h
+	with_old start_worker s.json
+	wait_for 60 queue_has s '.workers != []'
+	fails_with 75 'too old to keep a signal' sagarun signal one paid
+	[[ $(sagarun pause s 2>&1) == *'too old to pause'* ]]
+	sagarun change one --in 0
+	await one
+	with_old sagarun list
+}
+
+@test "--delay sets the pause before a retry" {
+	submit a t
+	drain -w 0 --delay 1h t -- sh -c 'exit 75' 2>/dev/null
+	sagarun log a --json | jq -se '.[1].data.definition.steps[0].retry.delay == "3600000ms"'
+	queue_has t '.waiting == 1 and .due_since == null'
+	sagarun retry --name t --why now
+	drain t -- true
+	await a
+}
+
+@test "verbs that only read accept a unique prefix of a generated id" {
+	local one two
+	{ read -r one && read -r two; } < <(seq 2 | sagarun submit -q t --lines)
+	[[ $(sagarun status "${one:0:35}") == "t $one: queued"* ]]
+	[ "$(selected "${two:0:30}")" = "$two" ]
+	sagarun log "${one:0:30}"
+	sagarun graph "${one:0:30}"
+	run -4 sagarun wait -q -w 0 "${one:0:30}"
+	[ "${one:0:8}" != "${two:0:8}" ] || fails_with 66 '2 ids begin' sagarun status "${one:0:8}"
+	fails_with 66 'there is no saga' sagarun status "${one:0:7}"
+	fails_with 66 'there is no saga' sagarun abort "${one:0:30}" --why test
+}
+
+@test "on a terminal, list fits 80 columns and shows when a job is due" {
+	needs_terminal
+	sagarun submit -q thumbnail "/srv/photos/$(printf %060d 0).jpg" --in 150m
+	run -0 on_terminal 'stty cols 80; sagarun list'
+	[[ ${#lines[@]} -eq 2 && ${lines[1]} == queued*'in 2h'*'thumbnail /srv'*...* ]]
+	[ "${#lines[1]}" -le 81 ]
+}
+
+@test "Ctrl-C on submit --wait says how to cancel the remaining jobs" {
+	local command
+	needs_terminal
+	mkfifo keys
+	seq 3 >lines
+	env --default-signal=INT script -qefc 'exec sagarun submit t --lines --wait <lines' seen \
+	    <>keys >/dev/null 3>&- &
+	started $!
+	wait_for 60 grep -qs 'still waiting' seen
+	printf '\3' >keys
+	exits_with 130 wait $!
+	command=$(sed -n 's/.*to cancel them: \(.*\)\r/\1/p' seen)
+	eval "$command"
+	[ "$(sagarun list --state undone | wc -l)" -eq 3 ]
+}

@@ -1,0 +1,1 @@
+../sagarun-steer.bats
