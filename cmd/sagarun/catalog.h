@@ -22,7 +22,7 @@ enum catalog_kind {
 	CATALOG_UNDONE,    /* The same for sagas that were rolled back. */
 	CATALOG_WORKER,    /* This worker last ended a counted saga at the time `number`. */
 	CATALOG_FAILURES,  /* The store has a stream of failures for this name (job/failures.h). */
-	CATALOG_JOB_NAME /* Jobs of this name have been submitted or paused, or have had a worker. */
+	CATALOG_JOB_NAME   /* This name has had a job, a worker or a pause. */
 };
 
 struct catalog_facts {

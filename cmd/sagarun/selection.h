@@ -1,4 +1,4 @@
-/* selection: the options and operands with which list, wait, abort, retry and change choose jobs. */
+/* selection: the options and operands with which several verbs choose jobs. */
 #ifndef SHOAL_CMD_SAGARUN_SELECTION_H
 #define SHOAL_CMD_SAGARUN_SELECTION_H
 
@@ -28,8 +28,8 @@ struct saga_selection {
 bool selection_parse_option(struct saga_selection *s, const struct opts *o, int id);
 
 /*
- * Adds the operands as ids, and reads standard input for "-".  Exits with status 4 if that input has
- * not ended at the deadline, which is a time of clock_mono_ns().
+ * Adds the operands as ids, and reads standard input for "-".  Exits with status 4 if that input
+ * has not ended at the deadline, which is a time of clock_mono_ns().
  */
 void selection_add_operands(struct saga_selection *s, const struct opts *o, int64_t deadline_ns);
 

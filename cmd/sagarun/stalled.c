@@ -18,6 +18,7 @@ struct served_queue {
 	struct worker_list workers;
 	struct buf stopped; /* The description of the worker that has stopped last. */
 	int64_t stopped_ns;
+	bool is_paused;
 	struct served_queue *next;
 };
 
@@ -43,6 +44,7 @@ static struct served_queue *find_served_queue(struct stall_view *v, const struct
 		buf_add(&q->stopped, f.data.p, f.data.len);
 		q->stopped_ns = (int64_t)f.time_ns;
 	}
+	q->is_paused = is_job_name_paused(log, j->job.request.name);
 	q->next = v->queues;
 	return v->queues = q;
 }
@@ -125,11 +127,14 @@ static void load_worker_progress(struct stall_view *v)
 /* Returns true if a worker that would take the job makes progress, with jobs of any name. */
 static bool is_backlog_moving(struct stall_view *v, const struct saga_journal *j)
 {
-	const struct worker_list *workers = &find_served_queue(v, j)->workers;
+	const struct served_queue *q = find_served_queue(v, j);
+	const struct worker_list *workers = &q->workers;
 	struct span rest = buf_span(&workers->lines);
 	struct err ignored;
 	struct json_doc d;
 
+	if (q->is_paused)
+		return false;
 	if (!v->knows_progress)
 		load_worker_progress(v);
 	for (struct span line; span_next_line(&rest, &line);) {

@@ -220,7 +220,7 @@ make_ended_jobs() {
 
 @test "verbs that only read accept a unique prefix of a generated id" {
 	local one two
-	{ read -r one && read -r two; } < <(seq 2 | sagarun submit -q t --lines)
+	read -r one two < <(seq 2 | sagarun submit -q t --lines | paste -s)
 	[[ $(sagarun status "${one:0:35}") == "t $one: queued"* ]]
 	[ "$(selected "${two:0:30}")" = "$two" ]
 	sagarun log "${one:0:30}"

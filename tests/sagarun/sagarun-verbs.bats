@@ -355,7 +355,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	abort one
 	abort --why x
 	retry one a b --why x
-	list one
+	list no/id
 	list --state lost
 	list --state "stuck committed"
 	resume --due one

@@ -156,6 +156,16 @@ fail_job() {
 	at +2d shoal metrics | grep -E '^shoal_consumer_waiting_seconds.*"nightly"} 17[0-9]{4}$'
 }
 
+@test "a forgotten pause stalls its jobs, although their worker runs other jobs" {
+	define mail '"run":"true"'
+	define thumb "\"run\":\"$BLOCK\""
+	at -9d sagarun submit -q mail
+	sagarun pause mail
+	sagarun submit -q thumb
+	start_blocked work mail.json thumb.json
+	[ "$(ids_at +0)" = sagarun/stalled-jobs/mail ]
+}
+
 @test "a consumer with an old backlog is not stalled while it moves" {
 	seq 3 | at -9d evlog append -q orders -t T
 	run -1 evlog consume slow -n 1 -- mkdir first

@@ -40,7 +40,7 @@ struct job_request {
 	struct span by;      /* A string with the name of the submitter. */
 	struct span parent;  /* The id of the submitting job, without quotes. */
 	struct span signals; /* An array of the signals that arrived while the job was queued. */
-	/* If the request was changed, the sequence of the first one, which keeps the job's place. */
+	/* After a change, the sequence of the first request, which keeps the job's place. */
 	uint64_t order;
 	int priority;  /* Jobs with a higher priority start first. */
 	int64_t at_ns; /* The job does not start before this time, or 0 for no delay. */

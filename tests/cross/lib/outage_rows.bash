@@ -224,6 +224,16 @@ start_submit() { launch submit sagarun submit --wait -i second late; }
 ready_submit() { is_waiting_for_job submit; }
 check_submit() { check_job_waiter submit; }
 
+start_queues() {
+	sagarun submit -q counted >/dev/null 2>&1
+	launch queues sagarun queues -f --json
+}
+ready_queues() { grep -q '"counted".*"queued":1' queues.out; }
+check_queues() {
+	sagarun submit -q counted >/dev/null
+	wait_for 90 grep -q '"counted".*"queued":2' queues.out
+}
+
 # ---- sagarun's workers and runners.
 
 has_committed() { sagarun wait -q -w 90s "$@"; }

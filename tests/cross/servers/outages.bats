@@ -9,7 +9,7 @@ load ../lib/outage_faults
 load ../lib/outage_rows
 
 lock_rows=(holder waiter once release restart watch bulkhead bulkhead_waiter)
-log_rows=(append tail consume successor stream project wait submit work busy run)
+log_rows=(append tail consume successor stream project wait submit queues work busy run)
 
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
