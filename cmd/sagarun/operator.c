@@ -141,7 +141,7 @@ static void list_job_parts(struct buf *ids, const struct saga_journal *j)
 	while (job_feed_next(&feed, end, &ev))
 		if (!ev.is_removal && ev.kind == SAGA_SUBMITTED &&
 		    job_request_decode(ev.frame.data, &r, &(struct err){0}) == 0 &&
-		    span_is(r.parent, span_str(j->id)))
+		    span_is(r.parent, span_str(j->id)) && (r.order == 0 || r.order > from))
 			buf_add(ids, ev.id, strlen(ev.id) + 1);
 	job_feed_close(&feed);
 	out_check_memory(ids);

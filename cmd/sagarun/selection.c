@@ -14,6 +14,14 @@
 
 /* ---- The command line. */
 
+static bool is_state_name(const char *text)
+{
+	for (struct span rest = span_str(SELECTION_STATES); rest.len > 0;)
+		if (span_is(span_cut(&rest, ' '), span_str(text)))
+			return true;
+	return false;
+}
+
 bool selection_parse_option(struct saga_selection *s, const struct opts *o, int id)
 {
 	if (id == OPT_SELECT_NAME)
@@ -24,8 +32,7 @@ bool selection_parse_option(struct saga_selection *s, const struct opts *o, int 
 		add_tag_option(&s->tags, o);
 	else
 		return false;
-	if (id == OPT_SELECT_STATE &&
-	    (strchr(s->state, ' ') != NULL || strstr(SELECTION_STATES, s->state) == NULL))
+	if (id == OPT_SELECT_STATE && !is_state_name(s->state))
 		tool_usage("'%s' is not a state; use one of: " SELECTION_STATES, s->state);
 	return true;
 }

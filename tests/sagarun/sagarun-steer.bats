@@ -76,6 +76,7 @@ make_ended_jobs() {
 	sagarun wait -w 60s --name t
 	[ "$(sagarun wait -w 60s --state committed --tag gpu)" = b ]
 	run -4 sagarun wait -q -w 0 --state queued
+	run -64 sagarun wait --state queue
 }
 
 @test "abort cancels a selection of jobs, and never undoes a job that has succeeded" {
@@ -95,6 +96,8 @@ make_ended_jobs() {
 	[ "$(selected --state committed)" = good ]
 	[ -z "$(selected --state queued)" ]
 	run -64 sagarun abort --why test
+	sagarun abort other "$(tail -n 1 ids)" --why again
+	fails_with 1 "'bad': the saga has already ended" sagarun abort other bad --why test
 }
 
 @test "abort takes many ids from standard input, beside a worker that takes the same jobs" {
@@ -108,6 +111,36 @@ make_ended_jobs() {
 	[ "$status" -le 1 ]
 	sagarun list --json | jq -se 'length == 700 and all(.state | test("committed|undone"))'
 	[ -z "$(sort did | uniq -d)" ]
+}
+
+@test "abort --state queued interrupts no job that a worker has begun in the meantime" {
+	seq 700 | sagarun submit -q t --lines >ids
+	touch did
+	start_worker -j 2 t -- ./note
+	wait_for 60 has_lines 1
+	run sagarun abort --state queued --why test
+	[ "$status" -le 1 ]
+	run sagarun wait -q -w 120s - <ids
+	sagarun list --state undone --json | jq -se 'all(.worker == null)'
+}
+
+@test "a changed job is still older than the jobs that were submitted after it" {
+	submit older t x
+	submit last final
+	sagarun change older --priority 5
+	drain final -- sh -c 'sagarun wait -q -w 0; echo $? >status'
+	[ "$(<status)" -eq 4 ]
+}
+
+@test "a changed job still belongs to the step that submitted it" {
+	define '{"id":"a","run":"sagarun submit -q t -i child"},{"id":"b","run":"./gate b"}'
+	submit parent s
+	start_worker s.json
+	await_line b
+	sagarun change child --priority 1
+	sagarun abort parent --why test
+	run -1 sagarun wait -q -w 60s parent
+	[ "$(selected --state queued)" = child ]
 }
 
 @test "retry repeats the failed and stuck jobs of a selection" {
@@ -183,6 +216,7 @@ make_ended_jobs() {
 	started $waiter
 	sagarun signal two paid '{"n":2}'
 	sagarun signal one typo
+	run -65 sagarun signal one paid "$(printf '[%.0s' {1..63})$(printf ']%.0s' {1..63})"
 	sagarun signal one paid '{"n":1}'
 	[[ $(sagarun status one) == *'kept signal: "paid"'* ]]
 	run -0 drain s.json

@@ -48,7 +48,7 @@ static bool is_outdated_part(const struct saga_journal *j, struct span parent)
 	snprintf(id, sizeof(id), "%.*s", (int)parent.len, parent.p);
 	if (!list_read_saga(&outer, j->store, id, &ignored))
 		return false;
-	is_older = j->job.seq < outer.job.seq;
+	is_older = journal_job_order(j) < journal_job_order(&outer);
 	journal_done(&outer);
 	return is_older;
 }

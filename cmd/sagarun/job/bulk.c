@@ -14,9 +14,10 @@
 
 struct bulk_state {
 	const struct bulk_command *command;
-	struct buf queued; /* An array of struct queued_job. */
-	struct buf others; /* The ids of the sagas that are handled one at a time. */
-	size_t count;      /* Number of jobs that were acted on. */
+	struct buf queued;          /* An array of struct queued_job. */
+	struct buf others;          /* The ids of the sagas that are handled one at a time. */
+	struct saga_record undoing; /* The reason and the operator, for abort. */
+	size_t count;               /* Number of jobs that were acted on. */
 	int status;
 };
 
@@ -67,81 +68,106 @@ static int finish_bulk_command(struct bulk_state *b, const char *action, int lis
 
 /* ---- abort */
 
-static void note_job_to_abort(void *arg, struct saga_journal *j)
+static struct queued_job describe_queued_job(const struct saga_journal *j)
 {
-	struct bulk_state *b = arg;
 	struct queued_job job = {.next_version = j->next};
 
 	memcpy(job.id, j->id, sizeof(job.id));
+	return job;
+}
+
+static void note_job_to_abort(void *arg, struct saga_journal *j)
+{
+	const struct queued_job job = describe_queued_job(j);
+	struct bulk_state *b = arg;
+
 	if (saga_is_queued(j->saga))
 		buf_add(&b->queued, &job, sizeof(job));
 	else if (j->saga->state == SAGA_FORWARD || b->command->selection->has_ids)
 		add_other_saga(b, j->id);
 }
 
-static void cancel_queued_jobs(struct bulk_state *b, const struct queued_job *jobs, size_t count,
-                               const struct saga_record *undoing)
+/* Returns false, without cancelling any of the jobs, if one of them has a new record. */
+static bool cancel_queued_jobs(struct bulk_state *b, const struct queued_job *jobs, size_t count)
 {
 	struct evlog *log = b->command->store->log;
 	struct commit *c = commit_new();
 	struct commit_result result;
+	bool is_done;
 	struct err e;
 
 	if (c == NULL)
 		tool_dief(TOOL_OSERR, "out of memory");
 	for (size_t i = 0; i < count; i++)
-		if (journal_add_cancellation(log, &jobs[i], undoing, c, &e) < 0)
+		if (journal_add_cancellation(log, &jobs[i], &b->undoing, c, &e) < 0)
 			tool_fail(&e);
-	if (evlog_commit(log, c, COMMIT_ATOMIC, clock_wall_ns(), &result, &e) == 0)
-		b->count += count;
-	else if (commit_error_is_rejection(&e))
-		for (size_t i = 0; i < count; i++)
-			add_other_saga(b, jobs[i].id);
-	else
+	is_done = evlog_commit(log, c, COMMIT_ATOMIC, clock_wall_ns(), &result, &e) == 0;
+	if (!is_done && !commit_error_is_rejection(&e))
 		tool_fail(&e);
 	commit_free(c);
+	saga_store_sync(b->command->store);
+	b->count += is_done ? count : 0;
+	return is_done;
 }
 
 /* Workers take the oldest jobs, so beginning with the newest avoids most conflicts. */
 static void cancel_all_queued_jobs(struct bulk_state *b)
 {
-	struct saga_record undoing = {.kind = SAGA_UNDOING, .step = SAGA_NO_STEP};
 	const struct queued_job *jobs = (const void *)b->queued.data;
-	struct buf message = {0};
-	struct buf by = {0};
 
-	json_out_string(&message, b->command->why, strlen(b->command->why));
-	put_operator_name(&by);
-	undoing.message = buf_span(&message);
-	undoing.by = buf_span(&by);
 	out_check_memory(&b->queued);
 	for (size_t left = b->queued.len / sizeof(*jobs), count; left > 0; left -= count) {
 		count = left < CANCELS_PER_COMMIT ? left : CANCELS_PER_COMMIT;
-		cancel_queued_jobs(b, jobs + left - count, count, &undoing);
+		if (!cancel_queued_jobs(b, jobs + left - count, count))
+			for (size_t i = left - count; i < left; i++)
+				add_other_saga(b, jobs[i].id);
 	}
-	saga_store_sync(b->command->store);
-	buf_done(&message);
-	buf_done(&by);
+}
+
+/* Returns false if the saga has to be read again, because a worker was faster. */
+static bool abort_one_saga(struct bulk_state *b, struct saga_journal *j)
+{
+	const struct saga_selection *s = b->command->selection;
+	const struct queued_job job = describe_queued_job(j);
+	struct err why;
+
+	/* With --state queued, a job that has begun in the meantime must not be interrupted. */
+	if (!selection_matches(s, j) || (!s->has_ids && j->saga->state != SAGA_FORWARD))
+		return true;
+	if (saga_is_queued(j->saga))
+		return cancel_queued_jobs(b, &job, 1);
+	if (j->saga->state == SAGA_ROLLED_BACK) { /* Only its last record has been read. */
+		journal_rewind(j);
+		if (journal_read(j, &why) < 0)
+			tool_fail(&why);
+	}
+	if (j->def == NULL || j->job.is_cancelled ||
+	    try_to_abort_saga(j, b->command->why, &why) == 0)
+		b->count++;
+	else
+		report_refused_job(b, j->id, why.msg);
+	return true;
 }
 
 int abort_selected_jobs(const struct bulk_command *c)
 {
 	struct bulk_state b = {.command = c};
 	const int listed = selection_each(c->selection, c->store, note_job_to_abort, &b);
+	struct buf message = {0};
+	struct buf by = {0};
 	struct saga_journal j;
-	struct err why;
 
+	json_out_string(&message, c->why, strlen(c->why));
+	put_operator_name(&by);
+	b.undoing = (struct saga_record){.message = buf_span(&message), .by = buf_span(&by)};
 	cancel_all_queued_jobs(&b);
-	for (const char *id = NULL; span_next_name(buf_span(&b.others), &id);) {
-		if (!read_saga_to_change(&b, &j, id))
-			continue;
-		if (j.saga->state == SAGA_ROLLING_BACK || j.saga->state == SAGA_ROLLED_BACK ||
-		    try_to_abort_saga(&j, c->why, &why) == 0)
-			b.count++;
-		else
-			report_refused_job(&b, id, why.msg);
-		journal_done(&j);
-	}
+	for (const char *id = NULL; span_next_name(buf_span(&b.others), &id);)
+		for (bool is_done = false; !is_done && read_saga_to_change(&b, &j, id);) {
+			is_done = abort_one_saga(&b, &j);
+			journal_done(&j);
+		}
+	buf_done(&message);
+	buf_done(&by);
 	return finish_bulk_command(&b, "cancelled", listed);
 }
 

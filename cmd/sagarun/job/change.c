@@ -5,6 +5,7 @@
  * replaces the journal by one with the new request, in one commit that fails if a worker has begun
  * the job.  The request keeps the job's place in the queue.
  */
+#include <errno.h>
 #include <string.h>
 
 #include "base/json/json_out.h"
@@ -19,13 +20,14 @@ static bool replace_queued_job(struct saga_store *store, struct saga_journal *j,
 	struct err e;
 	int n;
 
-	r.order = r.order != 0 ? r.order : j->job.seq;
+	r.order = journal_job_order(j);
 	r.keys = j->keys;
 	n = journal_replace_request(j, &r, &e);
-	if (n >= 0)
-		saga_store_sync(store);
+	if (n < 0)
+		tool_die(e.code == EINVAL ? TOOL_DATA : tool_status_of(&e), &e);
+	saga_store_sync(store);
 	journal_rewind(j);
-	if (n < 0 || journal_read(j, &e) < 0)
+	if (journal_read(j, &e) < 0)
 		tool_fail(&e);
 	if (n == 0 && j->def == NULL)
 		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", j->id);

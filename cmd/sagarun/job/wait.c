@@ -28,7 +28,7 @@ static void select_jobs(struct saga_catalog *c, struct job_selection *s, struct 
 	for (size_t i = 0; i < c->count; i++) {
 		struct saga_journal *j = catalog_read(c, i);
 
-		if (j == NULL || !journal_is_job(j) || j->job.seq >= s->before_seq ||
+		if (j == NULL || !journal_is_job(j) || journal_job_order(j) >= s->before_seq ||
 		    (s->parent != NULL && !span_is(j->job.request.parent, *s->parent)))
 			continue;
 		s->count++;
@@ -85,7 +85,7 @@ static int list_unfinished_jobs(struct saga_store *store, const struct saga_sele
 	if (own.len > 0 && s.count == 0) {
 		read_saga(&j, store->log, r->job);
 		s.parent = &j.job.request.parent;
-		s.before_seq = j.job.seq;
+		s.before_seq = journal_job_order(&j);
 		if (!has_submitted_jobs(&j))
 			select_jobs(&c, &s, &r->ids);
 		journal_done(&j);

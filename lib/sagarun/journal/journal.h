@@ -203,6 +203,12 @@ static inline bool journal_is_job(const struct saga_journal *j)
 	return j->job.seq != 0;
 }
 
+/* Returns the sequence at which the job was first submitted, before any change of its request. */
+static inline uint64_t journal_job_order(const struct saga_journal *j)
+{
+	return j->job.request.order != 0 ? j->job.request.order : j->job.seq;
+}
+
 struct job_submission {
 	const char *id;
 	struct span request; /* The result of job_request_encode(). */
@@ -238,7 +244,8 @@ int journal_add_cancellation(struct evlog *store, const struct queued_job *job,
 
 /*
  * Replaces the journal of a queued job by a journal with this request, without a sync.  Returns the
- * same values as journal_append(), but does not apply the change to *j.
+ * same values as journal_append(), but does not apply the change to *j.  Fails with EINVAL if the
+ * request could not be read again, as when a signal is nested too deeply.
  */
 int journal_replace_request(struct saga_journal *j, const struct job_request *r, struct err *e);
 

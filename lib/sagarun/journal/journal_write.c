@@ -269,14 +269,20 @@ int journal_add_removal(const struct saga_journal *j, struct commit *c, struct e
 int journal_add_cancellation(struct evlog *store, const struct queued_job *job,
                              const struct saga_record *undoing, struct commit *c, struct err *e)
 {
-	const struct saga_record records[] = {*undoing, {.kind = SAGA_FINISHED}};
+	const struct saga_record first = {.kind = SAGA_UNDOING,
+	                                  .step = SAGA_NO_STEP,
+	                                  .message = undoing->message,
+	                                  .by = undoing->by};
+	const uint32_t version = job->next_version;
 	struct saga_journal j = {.store = store, .commit = c};
-	int r = 0;
+	int r;
 
 	memcpy(j.id, job->id, sizeof(j.id));
-	for (uint32_t i = 0, version = job->next_version; r == 0 && i < 2; i++, version++)
-		r = add_record_to_commit(&j, &records[i], NULL,
-		                         (struct expect){EXPECT_VERSION, version - 1}, version, e);
+	r = add_record_to_commit(&j, &first, NULL, (struct expect){EXPECT_VERSION, version - 1},
+	                         version, e);
+	if (r == 0)
+		r = add_record_to_commit(&j, &(struct saga_record){.kind = SAGA_FINISHED}, NULL,
+		                         (struct expect){EXPECT_VERSION, version}, version + 1, e);
 	buf_done(&j.data);
 	return r;
 }
@@ -290,7 +296,13 @@ int journal_replace_request(struct saga_journal *j, const struct job_request *r,
 	buf_clear(&j->data);
 	job_request_encode(&j->data, r);
 	job.request = buf_span(&j->data);
-	if (buf_ok(&j->data, e) < 0 || journal_add_removal(j, j->commit, e) < 0 ||
+	if (buf_ok(&j->data, e) < 0)
+		return -1;
+	if (job_request_decode(job.request, &(struct job_request){0}, e) < 0) {
+		e->code = EINVAL;
+		return err_wrap(e, "'%s' is not changed", j->id);
+	}
+	if (journal_add_removal(j, j->commit, e) < 0 ||
 	    journal_add_submission(j->store, &job, j->commit, e) < 0)
 		return -1;
 	if (evlog_commit(j->store, j->commit, COMMIT_ATOMIC, clock_wall_ns(), &result, e) == 0)
