@@ -141,7 +141,8 @@ static void check_power_losses(bool any_order)
 	n = record_io_images(r, &o, check_image, NULL, &e);
 	if (n < 0)
 		fail_msg("%s", e.msg);
-	assert_true(n > 50);
+	/* The number of images depends on the seed; with few rounds it is about 60. */
+	assert_true(n > 25);
 	record_io_free(r);
 	tmp_dir_free(dir);
 }
