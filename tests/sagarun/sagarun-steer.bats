@@ -77,6 +77,7 @@ make_ended_jobs() {
 	[ "$(sagarun wait -w 60s --state committed --tag gpu)" = b ]
 	run -4 sagarun wait -q -w 0 --state queued
 	run -64 sagarun wait --state queue
+	fails_with 66 'has never had a worker' sagarun wait --name typo
 }
 
 @test "abort cancels a selection of jobs, and never undoes a job that has succeeded" {
