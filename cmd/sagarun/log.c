@@ -2,13 +2,17 @@
 #include "base/json/json.h"
 #include "base/printable.h"
 #include "base/text.h"
+#include "job/job.h"
 #include "os/clock.h"
 #include "selection.h"
 #include "tool/json_row.h"
 
 #define POLL_INTERVAL_MS 1000
 
+enum { OPT_OUTPUT = OPT_LONG };
+
 const struct opt log_options[] = {
+    {OPT_OUTPUT, "output", NULL, NULL, "print the output of the job's commands instead"},
     {'f', "follow", NULL, NULL, "continue until the saga has ended"},
     {0},
 };
@@ -58,6 +62,7 @@ void describe_saga_record(struct buf *to, const struct saga *s, const struct sag
 	case SAGA_SUBMITTED:
 		buf_printf(to, "%s is submitted", def->name);
 		put_printable_json_string(to, " by ", r->by);
+		put_printable_json_string(to, ": ", r->message);
 		break;
 	case SAGA_BEGUN:
 		buf_printf(to, "%s begins", def->name);
@@ -148,18 +153,26 @@ int sagarun_log(struct opts *o)
 	struct saga_log_printer p = {.journal = &j};
 	const char *store_url = NULL, *saga_id;
 	struct saga_store store;
-	bool follow = false;
+	bool follow = false, shows_output = false;
 	struct err e;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 's')
 			store_url = o->arg;
+		else if (id == OPT_OUTPUT)
+			shows_output = true;
 		else
 			follow = true;
 	opts_need(o, 1, 1, "ID");
 	p.json = o->json;
 	saga_store_open(&store, store_url, false);
 	saga_id = expand_saga_id(store.log, o->operands[0]);
+	if (shows_output) {
+		const int status = print_job_output(&store, saga_id, follow, o->json);
+
+		saga_store_done(&store);
+		return status;
+	}
 	read_saga(&j, store.log, saga_id);
 	journal_done(&j);
 	if (journal_init(&j, store.log, saga_id, &e) < 0)

@@ -33,20 +33,7 @@ void read_saga(struct saga_journal *j, struct evlog *s, const char *id)
 
 const char *saga_state_name(struct saga *s)
 {
-	struct saga_todo todo;
-
-	saga_next(s, clock_wall_ns(), &todo);
-	if (todo.action == SAGA_OVER)
-		return s->state == SAGA_COMMITTED ? "committed" : "undone";
-	if (todo.action == SAGA_STUCK)
-		return "stuck";
-	if (todo.action == SAGA_OPEN)
-		return "open";
-	if (todo.action == SAGA_QUEUED)
-		return "queued";
-	if (s->state == SAGA_ROLLING_BACK)
-		return "undoing";
-	return todo.active == 0 ? "waiting" : "running";
+	return saga_state_word(s, clock_wall_ns());
 }
 
 static const char *step_state_name(const struct saga_step *st)

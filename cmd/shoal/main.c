@@ -38,6 +38,8 @@ static const struct verb verbs[] = {
     {"upgrade", shoal_upgrade, "[--sql] [-w DURATION] [URL]...",
      "upgrade the schemas of stores in PostgreSQL", upgrade_options, 0, NULL,
      "shoal upgrade --sql postgresql://db1/shop >upgrade.sql"},
+    {"grants", shoal_grants, "KIND [ROLE]", "print the SQL grants for a worker, app or reader",
+     NULL, 0, "worker app reader, -", "shoal grants app shop_web >grants.sql"},
     {"jobs", shoal_jobs, "[--json]", "list which host ran each job of dlock --once", status_options,
      0, NULL, "shoal jobs"},
     {0},

@@ -194,6 +194,7 @@ int shoal_metrics(struct opts *o);
 int shoal_backup(struct opts *o);
 int shoal_restore(struct opts *o);
 int shoal_upgrade(struct opts *o);
+int shoal_grants(struct opts *o);
 
 extern const struct opt doctor_options[];
 extern const struct opt status_options[];

@@ -19,7 +19,7 @@ raftctl wal check
 span tree|tally get|tally push|tally show
 sagarun queues
 sagarun check|sagarun graph|sagarun list|sagarun log|sagarun plan|sagarun status|sagarun test
-shoal doctor|shoal jobs|shoal metrics|shoal status
+shoal doctor|shoal grants|shoal jobs|shoal metrics|shoal status
 vigil crontab|vigil log|vigil ls|vigil notify|vigil show|vigil top
 '
 

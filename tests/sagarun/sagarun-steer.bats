@@ -181,6 +181,7 @@ make_ended_jobs() {
 	sagarun 'continue' g
 	await b
 	[[ $(sagarun continue g 2>&1) == *"'g' is not paused" ]]
+	fails_with 66 'is not paused' sagarun 'continue' typo
 	[[ $(sagarun pause typo 2>&1) == *"no worker for 'typo' has been started"* ]]
 }
 

@@ -210,9 +210,11 @@ int retry_selected_jobs(const struct bulk_command *c)
 	struct bulk_state b = {.command = c};
 	const int listed = selection_each(c->selection, c->store, note_job_to_retry, &b);
 	struct job_batch batch = {.store = c->store, .replaces = true, .is_silent = true};
+	struct buf why = {0};
 	struct buf by = {0};
 	struct saga_journal j;
 
+	json_out_string(&why, c->why, strlen(c->why));
 	put_operator_name(&by);
 	for (const char *id = NULL; span_next_name(buf_span(&b.others), &id);) {
 		if (!read_saga_to_change(&b, &j, id))
@@ -224,6 +226,7 @@ int retry_selected_jobs(const struct bulk_command *c)
 
 			r.at_ns = 0;
 			r.by = buf_span(&by);
+			r.why = buf_span(&why);
 			batch_add_job_again(&batch, &j, r);
 		} else if (retry_saga_steps(&j, c->why)) {
 			b.count++;
@@ -235,6 +238,7 @@ int retry_selected_jobs(const struct bulk_command *c)
 	batch_flush(&batch);
 	b.count += batch.accepted - batch.repeated;
 	batch_done(&batch);
+	buf_done(&why);
 	buf_done(&by);
 	return finish_bulk_command(&b, "retried", listed != TOOL_OK ? listed : batch.status);
 }

@@ -72,8 +72,7 @@ enum { OPT_JOB_AT = OPT_STEP_ONCE + 8, OPT_JOB_IN, OPT_JOB_PRIORITY };
 	{OPT_JOB_AT, "at", "TIME", NULL, "do not start before this time"},                    \
 	    {OPT_JOB_IN, "in", "DURATION", NULL, "do not start before this time has passed"}, \
 	{                                                                                     \
-		OPT_JOB_PRIORITY, "priority", "N", NULL,                                      \
-		    "-1000 to 1000; higher starts first; default: 0"                          \
+		OPT_JOB_PRIORITY, "priority", "N", NULL, "-1000 to 1000; higher starts first" \
 	}
 
 /* The arguments of SCHEDULE_OPTIONS.  Zero the struct before use. */
@@ -221,5 +220,16 @@ struct wait_request {
 
 /* Implements `wait` and `submit --wait`.  Returns the exit status. */
 int wait_for_jobs(struct saga_store *store, const struct wait_request *request);
+
+/* ---- log_output.c */
+
+/* Output may contain secrets, so by default it is kept only where no other user can read it. */
+static inline bool keeps_output_by_default(struct saga_store *store)
+{
+	return saga_store_writers(store)->scope == WRITERS_US;
+}
+
+/* Returns the exit status. */
+int print_job_output(struct saga_store *store, const char *id, bool follows, bool json);
 
 #endif

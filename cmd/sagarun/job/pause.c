@@ -40,21 +40,29 @@ void put_pause_advice(struct buf *to, const struct saga_journal *j)
 		buf_printf(to, "'%s' is paused; run 'sagarun continue %s'", name, name);
 }
 
+static bool has_had_worker(struct saga_store *store, const char *name)
+{
+	struct saga_def *signature = NULL;
+	const bool has =
+	    strcmp(name, JOB_COMMAND_NAME) == 0 || signature_find(store, name, &signature);
+
+	saga_def_free(signature);
+	return has;
+}
+
 static void warn_of_ineffective_pause(struct saga_store *store, const char *name)
 {
 	char worker[JOB_WORKER_MAX + 1];
-	struct saga_def *signature = NULL;
 
 	if (find_old_worker(store, name, worker))
 		tool_warn(
 		    "the worker %s is too old to pause, and goes on taking jobs of '%s'; stop "
 		    "or upgrade it",
 		    worker, name);
-	if (strcmp(name, JOB_COMMAND_NAME) != 0 && !signature_find(store, name, &signature))
+	if (!has_had_worker(store, name))
 		tool_warn("no worker for '%s' has been started yet; check the name with 'sagarun "
 		          "queues'",
 		          name);
-	saga_def_free(signature);
 }
 
 static int set_job_name_paused(struct opts *o, bool pauses)
@@ -77,6 +85,12 @@ static int set_job_name_paused(struct opts *o, bool pauses)
 	put_operator_name(&data);
 	buf_add_char(&data, '}');
 	out_check_memory(&data);
+	/* A mistyped name would leave the intended name paused. */
+	if (!pauses && !is_job_name_paused(store.log, name) && !has_had_worker(&store, name))
+		tool_dief(TOOL_NOINPUT,
+		          "'%s' is not paused and has never had a worker; check the name with "
+		          "'sagarun queues'",
+		          name);
 	if (!pauses && !is_job_name_paused(store.log, name))
 		tool_warn("'%s' is not paused", name);
 	else if (saga_store_replace_stream(&store, make_pause_stream(stream, name),

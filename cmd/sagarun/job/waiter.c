@@ -486,8 +486,9 @@ static void move_ids_to_file(struct buf *ids)
 		ids->data[i] = ids->data[i] == ' ' ? '\n' : ids->data[i];
 	buf_add_char(ids, '\n');
 	if (fd < 0 || wait_write(fd, ids->data, ids->len) < 0) {
-		buf_clear(ids);
-		buf_add_str(ids, "--name NAME");
+		ids->len--;
+		for (size_t i = 0; i < ids->len; i++)
+			ids->data[i] = ids->data[i] == '\n' ? ' ' : ids->data[i];
 	} else {
 		buf_clear(ids);
 		buf_printf(ids, "- <'%s'", path);

@@ -6,6 +6,7 @@
 
 #include "base/json/json_out.h"
 #include "evlog/admin/origin.h"
+#include "evlog/store/attachment.h"
 #include "job/worker.h"
 #include "os/clock.h"
 #include "tool/out.h"
@@ -16,7 +17,16 @@
 #define DRAIN_WAIT_NS  (60 * CLOCK_NS_PER_SEC)
 #define HOST_SIZE      65
 
-enum { OPT_TAG = OPT_LONG, OPT_DRAIN, OPT_KEEP, OPT_TTL, OPT_OUTPUT, OPT_TRUST, OPT_METRICS };
+enum {
+	OPT_TAG = OPT_LONG,
+	OPT_DRAIN,
+	OPT_KEEP,
+	OPT_TTL,
+	OPT_OUTPUT,
+	OPT_LOG_SIZE,
+	OPT_TRUST,
+	OPT_METRICS
+};
 
 const struct opt work_options[] = {
     {'j', "jobs", "N", NULL, "run at most N jobs at a time; default: 1"},
@@ -27,6 +37,8 @@ const struct opt work_options[] = {
     {OPT_TTL, "ttl", "DURATION", NULL, "maximum delay until a dead worker's jobs go on"},
     STEP_SETTINGS_OPTIONS,
     {OPT_OUTPUT, "output", NULL, NULL, "keep the command's output for 'sagarun wait'"},
+    {OPT_LOG_SIZE, "log-size", "SIZE", NULL,
+     "output to keep for 'log --output'; 1M if store is private"},
     {OPT_TRUST, "trust-store", NULL, NULL, "also run commands that come from the store"},
     {'v', "verbose", NULL, NULL, "report each step"},
     METRICS_OPTION(OPT_METRICS),
@@ -36,7 +48,7 @@ const struct opt work_options[] = {
 struct work_command_line {
 	const char *store_url;
 	struct step_settings settings;
-	bool keeps_output, has_wait;
+	bool keeps_output, has_wait, has_log_size;
 };
 
 static int64_t parse_recheck_interval(const struct opts *o)
@@ -80,6 +92,10 @@ static void parse_work_option(struct worker *w, struct work_command_line *c, con
 		break;
 	case OPT_OUTPUT:
 		c->keeps_output = true;
+		break;
+	case OPT_LOG_SIZE:
+		w->log_size = opts_size(o, 0, ATTEMPT_LOG_MAX);
+		c->has_log_size = true;
 		break;
 	case OPT_TRUST:
 		w->trusts = true;
@@ -213,6 +229,18 @@ void worker_withdraw(struct worker *w, bool records_stop)
 	w->offers = NULL;
 }
 
+static void choose_log_size(struct worker *w, const struct work_command_line *c)
+{
+	struct err e;
+
+	if (!c->has_log_size)
+		w->log_size = keeps_output_by_default(&w->store) ? ATTEMPT_LOG_DEFAULT : 0;
+	if (w->log_size > 0 && attachment_check_store(w->store.log, &e) < 0) {
+		err_wrap(&e, "--log-size cannot be used");
+		tool_fail(&e);
+	}
+}
+
 static void free_worker(struct worker *w)
 {
 	for (size_t i = 0; i < w->file_count; i++) {
@@ -255,6 +283,7 @@ int sagarun_work(struct opts *o)
 	saga_store_open_for_worker(&w.store, c.store_url, w.ttl_ns);
 	refuse_commands_of_others(&w);
 	worker_check_privacy(&w);
+	choose_log_size(&w, &c);
 	for (size_t i = 0; i < w.file_count; i++)
 		warn_of_shell_mistakes(&w.store, w.files[i].def, "work");
 	/* A step that submits further jobs has to reach the same store. */

@@ -44,6 +44,7 @@ struct worker {
 	int64_t recheck_ns;    /* Interval at which jobs of other workers are looked at. */
 	int64_t ttl_ns;        /* The argument of --ttl. */
 	int64_t keep_ns;       /* The argument of --keep, or -1. */
+	size_t log_size;       /* How many bytes of each attempt's output are kept. */
 	/* No other user can have written the jobs after this sequence, which may be UINT64_MAX. */
 	uint64_t private_after_seq;
 	struct saga_store store;

@@ -155,6 +155,7 @@ const struct admin_backend dir_admin = {
     .each_loss = dir_each_loss,
     .read_origin = dir_read_origin,
     .snapshots = &dir_snapshots,
+    .attachments = &dir_attachments,
     .modelrefs = &dir_modelrefs,
     .compaction = &dir_compaction,
 };

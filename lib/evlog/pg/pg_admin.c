@@ -156,6 +156,7 @@ const struct admin_backend pg_admin = {
     .writers = find_pg_writers,
     .verify = verify_pg_log,
     .snapshots = &pg_snapshots,
+    .attachments = &pg_attachments,
     .modelrefs = &pg_modelrefs,
     .compaction = &pg_compaction,
 };

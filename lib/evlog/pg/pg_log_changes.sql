@@ -12,8 +12,8 @@ declare
 begin
   for routine in
     select oid from pg_proc
-    where proname in ('write', 'write_stream', 'mark', 'append', 'submit', 'outbox_flush',
-                      'outbox_commit')
+    where proname in ('write', 'write_stream', 'mark', 'attach', 'append', 'submit', 'schedule',
+                      'outbox_flush', 'outbox_commit')
       and pronamespace = '@s'::regnamespace and prosecdef and pg_has_role(proowner, 'usage')
       and (proacl is null or proacl::text like '{=X%')
   loop
@@ -53,6 +53,32 @@ begin
       execute function @s.outbox_flush();
     -- Scripts that load data turn ordinary triggers off with session_replication_role = replica.
     alter table @s.outbox enable always trigger outbox_flush;
+  end if;
+
+  if to_regclass('@s.attachments') is null then
+    create table @s.attachments (
+      stream text collate "C",
+      seq bigint,
+      position bigint,
+      bytes bytea not null,
+      primary key (stream, seq, position));
+    -- Whatever the default privileges are, only roles that can dump the schema get to read these.
+    for reader in
+      select distinct case grantee when 0 then 'public' else grantee::regrole::text end
+      from pg_class, aclexplode(relacl)
+      where oid in ('@s.attachments'::regclass, '@s.jobs'::regclass) and grantee <> relowner
+    loop
+      execute format('revoke all on @s.attachments, @s.jobs from %s', reader);
+    end loop;
+    for reader in
+      select case grantee when 0 then 'public' else grantee::regrole::text end
+      from pg_class, aclexplode(relacl)
+      where oid in ('@s.log'::regclass, '@s.pending'::regclass) and privilege_type = 'SELECT'
+        and grantee <> relowner
+      group by grantee having count(distinct oid) = 2
+    loop
+      execute format('grant select on @s.attachments, @s.jobs to %s', reader);
+    end loop;
   end if;
 
   -- In a publication, a table without a key allows updates and deletions only if it has a replica

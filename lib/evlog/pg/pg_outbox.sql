@@ -79,16 +79,32 @@ begin
   return is_same is not null;
 end $$;
 
+-- Parses a record SagaSubmitted.  Its signals are left out, because they may contain any JSON.
+create or replace function @s.parse_job(data text) returns jsonb language plpgsql immutable as $$
+declare
+  request jsonb;
+begin
+  request := case when strpos(data, ',"signals":[') = 0 then data
+                  else split_part(data, ',"signals":[', 1) || '}' end;
+  -- encode_request_tags() in lib/sagarun explains "own_tags".
+  return request || jsonb_build_object('tags', coalesce(
+    nullif(coalesce(request->'own_tags', request->'tags'), 'null'), '[]'));
+exception when data_exception then
+  return null;
+end $$;
+
 -- As in job_requests_match(), the submitter, the priority and the start time may differ.
 create or replace function @s.outbox_is_repeated_job(e @s.pending, deleted bigint) returns boolean
 language plpgsql as $$
 declare
   is_same boolean;
 begin
-  select type = e.type and
-      coalesce(@s.outbox_parse(data) - array['by', 'priority', 'at', 'order', 'signals'] =
-               e.data::jsonb - 'by', false)
-    into is_same from @s.log where stream = e.stream and version > deleted order by version limit 1;
+  select type = e.type and coalesce(
+      a->'saga' = b->'saga' and a->'params' = b->'params' and not a ? 'command' and
+      a->'tags' @> (b->'tags') and b->'tags' @> (a->'tags'), false)
+    into is_same
+    from (select type, data from @s.log where stream = e.stream and version > deleted
+          order by version limit 1) first, @s.parse_job(data) a, @s.parse_job(e.data) b;
   if not is_same then
     raise sqlstate 'EV002' using hint = 'Use another id.', message = format(
       'the saga %L already exists with a different name, parameters or tags', substr(e.stream, 6));
@@ -254,10 +270,32 @@ begin
           from jsonb_each_text(params));
 end $$;
 
+-- Encodes the members of a request that say when and where a job runs, each after a comma.
+create or replace function @s.outbox_encode_schedule(run_at timestamptz, priority int, tags text[])
+returns text language plpgsql as $$
+begin
+  if priority not between -1000 and 1000 then
+    raise invalid_parameter_value using message = 'the priority must be from -1000 to 1000';
+  end if;
+  if run_at >= '2262-01-01Z' then
+    raise invalid_parameter_value using message = 'run_at must be before the year 2262';
+  end if;
+  if cardinality(tags) > 16 or exists (
+      select from unnest(tags) tag
+      where tag is null or tag collate "C" !~ '^[A-Za-z0-9._-]+$' or length(tag) > 64) then
+    raise invalid_parameter_value using
+      message = 'a job may have at most 16 tags, each of up to 64 letters, digits and ._-';
+  end if;
+  return concat(
+    ',"priority":' || nullif(priority, 0),
+    (select ',"tags":["' || string_agg(distinct tag, '","') || '"]' from unnest(tags) tag),
+    case when run_at > clock_timestamp() then
+      to_char(run_at at time zone 'UTC', ',\"at\":\"YYYY-MM-DD"T"HH24:MI:SS.US"Z"\"') end);
+end $$;
+
 -- Writes the same record as journal_add_submission() in lib/sagarun.
-create or replace function @s.submit(name text, params jsonb default '{}', id text default null)
-returns text language plpgsql security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+create or replace function @s.outbox_add_job(name text, params jsonb, id text, schedule text)
+returns text language plpgsql as $$
 begin
   id := coalesce(id, @s.outbox_new_id());
   if name is null or name collate "C" !~ '^[A-Za-z0-9_][A-Za-z0-9_-]*$' or length(name) > 64 then
@@ -271,14 +309,70 @@ begin
       left(id, 140));
   end if;
   perform @s.outbox_add(row('saga-' || id, 'SagaSubmitted', 'SagaSubmitted',
-    format('{"saga":"%s","params":%s,"by":%s}', name,
-           @s.outbox_encode_params(coalesce(params, '{}')),
+    format('{"saga":"%s","params":%s%s,"by":%s}', name,
+           @s.outbox_encode_params(coalesce(params, '{}')), schedule,
            to_json(session_user || '@' || coalesce(host(inet_client_addr()), 'localhost'))),
     -1, true)::@s.pending);
   return id;
 end $$;
 
-revoke execute on function @s.append, @s.submit, @s.outbox_check_name, @s.outbox_compact,
-  @s.outbox_parse, @s.outbox_new_id, @s.outbox_add, @s.outbox_is_repeated_event,
+create or replace function @s.submit(name text, params jsonb default '{}', id text default null)
+returns text language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+begin
+  return @s.outbox_add_job(name, params, id, '');
+end $$;
+
+-- This is not a second submit(), because calls and grants that name only the function would become
+-- ambiguous.
+create or replace function @s.schedule(
+  name text, params jsonb default '{}', id text default null, run_at timestamptz default null,
+  priority int default 0, tags text[] default null)
+returns text language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+begin
+  return @s.outbox_add_job(name, params, id, @s.outbox_encode_schedule(run_at, priority, tags));
+end $$;
+
+revoke execute on function @s.append, @s.submit, @s.schedule, @s.outbox_check_name,
+  @s.outbox_compact, @s.outbox_parse, @s.outbox_new_id, @s.outbox_add, @s.outbox_is_repeated_event,
   @s.outbox_is_repeated_job, @s.outbox_write, @s.outbox_begin, @s.outbox_flush, @s.outbox_commit,
-  @s.outbox_encode_params from public;
+  @s.outbox_encode_params, @s.outbox_encode_schedule, @s.outbox_add_job from public;
+grant execute on function @s.parse_job to public;
+
+-- ---- The jobs as applications read them.
+--
+-- The records (lib/sagarun/journal/record.h) are matched as text, because PostgreSQL cannot parse
+-- all JSON that a command may print.  The joins are left out of a query that does not need them.
+create or replace view @s.jobs as
+  select substr(s.stream, 6) as id, split_part(s.data, '"', 4) as name,
+    (select case when type = 'SagaSubmitted' then 'queued'
+        when type = 'SagaEnded' then substring(data from '"outcome":"([a-z]+)"')
+        when starts_with(data, '{"state":') then split_part(data, '"', 4)
+        when exists (select from @s.log where stream = s.stream and version > s.version
+                     and type = 'SagaUndoing') then 'undoing'
+        when type = 'StepStarted' then 'running' else 'waiting' end
+     from @s.log where stream = s.stream and seq + 0 <= durable order by version desc limit 1)
+      as state,
+    @s.parse_job(s.data)->'params' as params,
+    coalesce((@s.parse_job(s.data)->>'priority')::int, 0) as priority,
+    array(select jsonb_array_elements_text(@s.parse_job(s.data)->'tags')) as tags,
+    timestamptz 'epoch' + s.time_us * interval '1 microsecond' as submitted_at,
+    (@s.parse_job(s.data)->>'at')::timestamptz as run_at,
+    r.started_at, r.ended_at, r.attempts, r.worker
+  from (select max(seq) as durable from @s.marks) marks
+  join @s.log s on s.id = 'SagaSubmitted' and s.type = 'SagaSubmitted' and s.seq <= durable
+    and starts_with(s.stream, 'saga-')
+  left join lateral (
+    select min(at) filter (where type = 'SagaBegun') as started_at,
+      max(at) filter (where type = 'SagaEnded') as ended_at,
+      count(*) filter (where type = 'StepStarted') -
+        count(*) filter (where type = 'StepEnded' and strpos(data, '"stopped","cause":') > 0)
+        as attempts,
+      (array_agg(substring(data from ',"worker":"([^"]*)"') order by version desc)
+        filter (where type = 'StepStarted'))[1] as worker
+    from (select *, timestamptz 'epoch' + time_us * interval '1 microsecond' as at from @s.log
+          where stream = s.stream and version > s.version and seq + 0 <= durable) records) r on true
+  where not exists (
+    select from @s.log where stream = s.stream and is_deletion and version > s.version
+      and seq + 0 <= durable);

@@ -37,10 +37,11 @@ begin
   lock @s.turn in exclusive mode;
   -- The most common request adds one event with a new id to a stream that has events.  One
   -- statement accepts it, which shortens the time under the lock.  Only the code below rejects.
-  if cardinality(ids) = 1 and cardinality(guarded) = 1 and times_us[1] is null then
+  if cardinality(ids) = 1 and cardinality(guarded) = 1 and times_us[1] is null and deletions[1] = 0
+  then
     insert into @s.log
       select l.seq + 1, greatest(l.time_us, (date_part('epoch', clock_timestamp()) * 1e6)::bigint),
-             h.version + 1, request, deletions[1] <> 0, true, streams[1], types[1], ids[1],
+             h.version + 1, request, false, true, streams[1], types[1], ids[1],
              attributes[1], datas[1]
       from (select seq, time_us from @s.log order by seq desc limit 1) l,
         (select version, is_deletion from @s.log where stream = streams[1]
@@ -91,6 +92,27 @@ begin
            e.data
     from unnest(slots, offsets, deletions, streams, types, ids, attributes, datas)
       with ordinality e(slot, position, deletion, stream, type, id, attrs, data, n);
+  if 0 <> any (deletions) then
+    delete from @s.attachments where stream = any (array(
+      select stream from unnest(streams, deletions) e(stream, deletion) where deletion <> 0));
+  end if;
+end $$;
+
+-- Adds pieces in base64 to the attachment of an event (lib/evlog/store/attachment.h).
+create or replace function @s.attach(name text, event bigint, replaces boolean, positions bigint[],
+                                     pieces text[]) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set lock_timeout = '1s' as $$
+begin
+  perform set_config('synchronous_commit', 'off', true);
+  if replaces then
+    delete from @s.attachments where stream = name and seq = event;
+  end if;
+  insert into @s.attachments
+    select name, event, position, decode(piece, 'base64')
+    from unnest(positions, pieces) p(position, piece)
+    where not exists (select from @s.log where stream = name and is_deletion and seq + 0 > event)
+    on conflict do nothing;
 end $$;
 
 -- Makes all committed events durable, as soon as the calling transaction commits.  That commit is
@@ -287,7 +309,7 @@ begin
     where name = lock_name and owner = lock_owner and request <= lock_request;
 end $$;
 
-revoke execute on function @s.write, @s.write_stream, @s.mark from public;
+revoke execute on function @s.write, @s.write_stream, @s.mark, @s.attach from public;
 revoke execute on procedure @s.put from public;
 
 -- A role that was set up before write_stream() existed needs no new grant.

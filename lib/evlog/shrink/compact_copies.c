@@ -226,7 +226,8 @@ int dir_clean_files(struct evlog *s, const struct compact_hooks *hooks, struct e
 
 int compact_copies(struct evlog *s, const struct compact_hooks *hooks, struct err *e)
 {
-	if (snapshot_each(s, remove_stale_snapshot, s, e) < 0)
+	if (snapshot_each(s, remove_stale_snapshot, s, e) < 0 ||
+	    s->backend->admin->attachments->sweep(s, e) < 0)
 		return -1;
 	return compaction_of(s)->clean_files == NULL ? 0
 	                                             : compaction_of(s)->clean_files(s, hooks, e);

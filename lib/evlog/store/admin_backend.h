@@ -8,6 +8,7 @@
 #define SHOAL_EVLOG_STORE_ADMIN_BACKEND_H
 
 #include "evlog/read/snapshot.h"
+#include "evlog/store/attachment.h"
 #include "evlog/store/backend.h"
 
 /* Stores the text of each snapshot under its name, without interpreting it. */
@@ -17,6 +18,16 @@ struct snapshot_backend {
 	int (*write)(struct evlog *s, const char *name, struct span text, struct err *e);
 	int (*each)(struct evlog *s, snapshot_fn *fn, void *arg, struct err *e);
 	int (*remove)(struct evlog *s, const char *name, struct err *e);
+};
+
+struct attachment_backend {
+	int (*check)(struct evlog *s, struct err *e); /* May be NULL. */
+	int (*write)(struct evlog *s, struct attachment a, enum attachment_write how,
+	             const struct attachment_piece *pieces, size_t count, struct err *e);
+	int (*read)(struct evlog *s, struct attachment a, uint64_t from, attachment_fn *fn,
+	            void *arg, struct err *e);
+	/* Removes the attachments that a retention rule, a crash or an old release has left. */
+	int (*sweep)(struct evlog *s, struct err *e);
 };
 
 struct modelref_backend {
@@ -43,11 +54,13 @@ struct admin_backend {
 	int (*read_origin)(const struct evlog *s, const char *name, struct buf *ret, struct err *e);
 
 	const struct snapshot_backend *snapshots;
+	const struct attachment_backend *attachments;
 	const struct modelref_backend *modelrefs;
 	const struct compact_backend *compaction; /* See compact_impl.h. */
 };
 
 extern const struct snapshot_backend dir_snapshots, pg_snapshots;
+extern const struct attachment_backend dir_attachments, pg_attachments;
 extern const struct modelref_backend dir_modelrefs, pg_modelrefs;
 extern const struct compact_backend dir_compaction, pg_compaction;
 

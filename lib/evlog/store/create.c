@@ -103,15 +103,15 @@ static int share_dir_with_group(int fd, const char *name, struct err *e)
 	return fchmod(fd, 02770) < 0 ? err_sys(e, "set the mode of '%s'", name) : 0;
 }
 
-static int open_subdir(const struct evlog *s, const char *name, bool make, struct err *e)
+int store_open_dir_in(const struct evlog *s, int parent, const char *name, bool make, struct err *e)
 {
-	int fd = untrusted_open_dir(s->io, s->dir, name, e);
+	int fd = untrusted_open_dir(s->io, parent, name, e);
 	int made;
 
 	if (fd >= 0 || e->code != ENOENT || !make)
 		return fd;
-	made = create_store_dir(s->io, s->dir, name, e);
-	fd = made < 0 ? -1 : untrusted_open_dir(s->io, s->dir, name, e);
+	made = create_store_dir(s->io, parent, name, e);
+	fd = made < 0 ? -1 : untrusted_open_dir(s->io, parent, name, e);
 	if (fd < 0 || made == 0 || s->mode != 0660 || share_dir_with_group(fd, name, e) == 0)
 		return fd;
 	file_close(s->io, fd);
@@ -124,7 +124,7 @@ static int open_subdir(const struct evlog *s, const char *name, bool make, struc
  */
 int store_open_subdir(const struct evlog *s, const char *name, bool make, struct err *e)
 {
-	const int fd = open_subdir(s, name, make, e);
+	const int fd = store_open_dir_in(s, s->dir, name, make, e);
 
 	if (fd >= 0)
 		tmpfiles_hold_dir(fd);

@@ -271,6 +271,14 @@ int store_list_dir(int dir, struct buf *names, struct err *e);
  * synced (create.c).
  */
 int store_open_subdir(const struct evlog *s, const char *name, bool make, struct err *e);
+/* Like store_open_subdir(), for a directory within such a subdirectory. */
+int store_open_dir_in(const struct evlog *s, int parent, const char *name, bool make,
+                      struct err *e);
+/*
+ * Removes the attachments of a stream's events before a sequence.  Compaction removes whatever this
+ * function cannot (attachment.c).
+ */
+void dir_remove_attachments(const struct evlog *s, struct span stream, uint64_t before);
 /*
  * Protects a file that processes share from cleanup by systemd-tmpfiles.  The other files in the
  * store's top directory are not protected, but a missing FORMAT is recreated from the log.

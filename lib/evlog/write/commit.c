@@ -330,6 +330,9 @@ int dir_commit(struct evlog *s, struct commit *c, enum commit_mode mode, struct 
 	result = planned;
 out:
 	store_unlock(s);
+	for (const struct commit_entry *n = c->entries; result == 0 && n < c->entries + end; n++)
+		if (n->kind == FRAME_DELETED && !n->known)
+			dir_remove_attachments(s, entry_stream(c, n), n->seq);
 	if (planned < 0 && commit_error_is_rejection(e) && evlog_sync_others(s, &plan_error) < 0)
 		*e = plan_error;
 	return result;

@@ -62,9 +62,12 @@ struct child_pipes {
 
 static void keep_stderr(struct relay *r, enum relay_index index, struct span data)
 {
-	struct buf *tail = &container_of(r, struct coproc, relay)->err;
+	struct coproc *c = container_of(r, struct coproc, relay);
+	struct buf *tail = &c->err;
 
 	(void)index;
+	if (c->on_output != NULL)
+		c->on_output(c->arg, data);
 	buf_add(tail, data.p, data.len);
 	if (tail->len > COPROC_STDERR_MAX)
 		buf_consume(tail, tail->len - COPROC_STDERR_MAX);
@@ -81,6 +84,8 @@ static int open_relay(struct coproc *c, const struct coproc_spec *spec, struct e
 	c->relay = (struct relay){.stream = {{.to = STDOUT_FILENO}, {.to = STDERR_FILENO}},
 	                          .joins = true,
 	                          .reader_grace_ms = -1,
+	                          .locks_lines = spec->tees_lines,
+	                          .holds_lines = spec->tees_lines,
 	                          .on_data = keep_stderr};
 	if (spec->tee_stderr)
 		err->mode = RELAY_PASS;
@@ -151,7 +156,11 @@ int coproc_start(struct coproc *c, const struct coproc_spec *spec, struct err *e
 {
 	struct child_pipes p = {{-1, -1}, {-1, -1}};
 
-	*c = (struct coproc){.to = -1, .from = -1, .replies_on_3 = spec->replies_on_3};
+	*c = (struct coproc){.to = -1,
+	                     .from = -1,
+	                     .replies_on_3 = spec->replies_on_3,
+	                     .on_output = spec->on_output,
+	                     .arg = spec->arg};
 	if (make_half_nonblocking_pipe(p.in, 1, e) == 0 &&
 	    (spec->no_replies || make_half_nonblocking_pipe(p.out, 0, e) == 0) &&
 	    open_relay(c, spec, e) == 0 && start_child(c, spec, &p, e) == 0) {
@@ -259,6 +268,8 @@ static size_t unread_bytes(const struct coproc *c)
 static ssize_t buffer_child_replies(struct coproc *c, size_t max, const struct read_limits *limits,
                                     struct err *e)
 {
+	ssize_t n;
+
 	if (c->taken > 0 && (c->taken == c->replies.len || c->taken > CHUNK)) {
 		buf_consume(&c->replies, c->taken);
 		c->scanned -= c->taken;
@@ -268,7 +279,11 @@ static ssize_t buffer_child_replies(struct coproc *c, size_t max, const struct r
 		return err_set(e, EMSGSIZE, "the command wrote more output than was requested");
 	if (unread_bytes(c) >= limits->max_unread && limits->full == FULL_DROP)
 		c->replies.len = c->taken = c->scanned = 0;
-	return read_available(&c->from, &c->replies, max, e);
+	n = read_available(&c->from, &c->replies, max, e);
+	if (n > 0 && c->on_output != NULL)
+		c->on_output(c->arg,
+		             (struct span){c->replies.data + c->replies.len - n, (size_t)n});
+	return n;
 }
 
 /*
@@ -306,6 +321,7 @@ static void close_pipes(struct coproc *c, int64_t deadline_ns)
 	file_close_and_clear(&c->to);
 	(void)relay_collect(&c->relay, NULL, 0);
 	(void)relay_flush(&c->relay, NULL, deadline_ns);
+	c->on_output = NULL; /* The process that forwards later output must not call it. */
 	if (c->from >= 0 && !c->replies_on_3 && c->relay.is_open) {
 		c->relay.on_data = NULL;
 		relay_adopt(&c->relay, RELAY_OUT, c->from, STDERR_FILENO);

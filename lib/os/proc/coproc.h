@@ -45,6 +45,7 @@ struct coproc_spec {
 	bool keep_stderr;       /* Keep the end of the child's stderr instead of passing it on. */
 	bool tee_stderr;        /* Keep the end of the child's stderr and also pass it on. */
 	bool tee_stdout;        /* With no_replies: handle the child's stdout like its stderr. */
+	bool tees_lines;        /* Pass on only whole lines; see holds_lines in relay.h. */
 	int kill_after_ms;      /* Time between TERM and KILL when the child is stopped. */
 	const struct proc_fd *fds; /* Extra descriptors for the child: above 3, or its stdin. */
 	size_t fd_count;           /* at most COPROC_FDS_MAX */
@@ -57,6 +58,8 @@ struct coproc_spec {
 	 * not run.
 	 */
 	int (*before)(void *arg, struct err *e);
+	/* Gets the replies, and the output that is kept or passed on, until the child has ended. */
+	void (*on_output)(void *arg, struct span data);
 	void *arg;
 };
 
@@ -80,6 +83,8 @@ struct coproc {
 	int to, from;       /* Our ends of the pipes to and from the child, or -1 once closed. */
 	bool replies_on_3;
 	bool end_input;
+	void (*on_output)(void *arg, struct span data);
+	void *arg;
 	char mark[ID_HEX_LEN + 1]; /* Identifies the descendants, or is empty. */
 	/* Input for the child; the bytes from `sent` onward are not written yet. */
 	struct buf queue;

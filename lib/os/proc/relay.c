@@ -20,6 +20,8 @@
  */
 #define CHUNK 65536
 
+#define HELD_LINE_MAX (1u << 20)
+
 enum { FD_FROM, FD_TO, STREAM_FDS };
 
 /* ---- Opening. */
@@ -315,6 +317,26 @@ static void queue_bytes(struct relay *r, struct relay_stream *s, struct span dat
 		handle_write_error(r, s, ENOMEM);
 }
 
+/* On a terminal, a progress bar that redraws its line has to stay visible. */
+static void queue_lines(struct relay *r, struct relay_stream *s, struct span data)
+{
+	size_t len = data.len;
+
+	while (len > 0 && data.p[len - 1] != '\n' &&
+	       (data.p[len - 1] != '\r' || s->target != RELAY_TO_TERMINAL))
+		len--;
+	if (len == 0 && s->line.len + data.len > HELD_LINE_MAX)
+		len = data.len;
+	if (data.len == 0 && s->line.len > 0)
+		buf_add_char(&s->line, '\n');
+	if (len > 0 || data.len == 0) {
+		queue_bytes(r, s, buf_span(&s->line));
+		queue_bytes(r, s, span_take(&data, len));
+		buf_clear(&s->line);
+	}
+	buf_add(&s->line, data.p, data.len);
+}
+
 void relay_send(struct relay *r, struct span data)
 {
 	queue_bytes(r, &r->stream[RELAY_OUT], data);
@@ -340,11 +362,14 @@ size_t relay_read(struct relay *r, struct relay_stream *s)
 		return 0;
 	if (r->on_data != NULL)
 		r->on_data(r, (enum relay_index)(s - r->stream), data);
+	if (r->holds_lines)
+		queue_lines(r, s, data);
 	if (data.len == 0) {
 		file_close_and_clear(&s->from);
 		return 0;
 	}
-	if (s->mode != RELAY_CONSUME && (!is_kept(r, s) || keep_bytes(r, s, data) < 0))
+	if (s->mode != RELAY_CONSUME && !r->holds_lines &&
+	    (!is_kept(r, s) || keep_bytes(r, s, data) < 0))
 		queue_bytes(r, s, data);
 	if (s->to < 0 && (clock_mono_ns() >= s->close_ns || (wants_copy(s) && !is_kept(r, s))))
 		close_command_pipe(r, s);

@@ -70,6 +70,7 @@ struct relay_stream {
 	int writer;
 	enum relay_target target;
 	uint64_t kept_sent;
+	struct buf line;  /* With holds_lines, the line that is not complete yet. */
 	struct buf queue; /* Pending output, which is written after the bytes in `kept`. */
 	uint64_t queue_sent;
 	int64_t close_ns;
@@ -92,6 +93,11 @@ struct relay {
 	 */
 	int reader_grace_ms;
 	bool locks_lines; /* long lines stay whole among writers that use os/pipe_lock.h */
+	/*
+	 * With RELAY_PASS, pass on only complete lines, and end the last line, so that the lines of
+	 * other writers stay apart.  A very long line is passed on in parts.
+	 */
+	bool holds_lines;
 	/* Prints a warning on standard error; its first argument is the relay.  It may be NULL. */
 	void (*warn)(void *relay, const struct err *e);
 	/* Gets all output, and an empty span at the end of a stream.  It may be NULL. */

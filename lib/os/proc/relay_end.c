@@ -254,6 +254,7 @@ void relay_close(struct relay *r)
 		pipe_lock_release(&s->lock, s->to);
 		file_close_and_clear(&s->from);
 		spool_done(&s->kept);
+		buf_done(&s->line);
 		buf_done(&s->queue);
 		s->to = -1;
 	}

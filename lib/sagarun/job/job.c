@@ -42,6 +42,7 @@ void job_request_encode(struct buf *to, const struct job_request *r)
 	json_add_optional(to, "variables", r->variables);
 	json_add_optional(to, "dir", r->dir);
 	json_add_optional(to, "by", r->by);
+	json_add_optional(to, "said", r->why);
 	if (r->parent.len > 0)
 		json_add_span(to, "parent", r->parent);
 	if (r->order != 0)

@@ -38,6 +38,7 @@ struct job_request {
 	struct span command; /* An array with a command and its arguments. */
 	struct span dir;     /* A string with the working directory of that command. */
 	struct span by;      /* A string with the name of the submitter. */
+	struct span why;     /* For encoding: a string with the reason of `sagarun retry`. */
 	struct span parent;  /* The id of the submitting job, without quotes. */
 	struct span signals; /* An array of the signals that arrived while the job was queued. */
 	/* After a change, the sequence of the first request, which keeps the job's place. */

@@ -6,6 +6,7 @@
 #include "evlog/read/read.h"
 #include "os/clock.h"
 #include "sagarun/journal/journal_impl.h"
+#include "sagarun/step/step.h"
 
 /*
  * Appends the attributes of an event: its traceparent, in which each attempt has its own span id,
@@ -170,6 +171,42 @@ static enum evlog_fence_use choose_fence_use(const struct saga_journal *j,
 	                                                                     : EVLOG_FENCE_IGNORE;
 }
 
+/*
+ * Returns the state that a job has after these records, or NULL if the type of the last record
+ * shows it.  SQL cannot derive a state such as "stuck" from the records.
+ */
+static const char *predict_job_state(const struct saga_journal *j, const struct saga_def *def,
+                                     const struct saga_record *records, size_t count)
+{
+	const struct saga_record *last = &records[count - 1];
+	const int64_t now_ns = evlog_clock_ns(j->store);
+	const char *state = NULL;
+	struct saga *copy;
+	struct err ignored;
+	size_t applied = 0;
+
+	if (!journal_is_job(j) || last->kind == SAGA_FINISHED ||
+	    (last->kind == SAGA_STARTED && !step_needs_no_process(&def->steps[last->step])))
+		return NULL;
+	copy = saga_new(def, span_str(j->id));
+	if (copy == NULL)
+		return NULL;
+	copy->is_job = true;
+	if (def == j->def)
+		saga_copy(copy, j->saga);
+	for (; applied < count; applied++) {
+		struct saga_record r = records[applied];
+
+		r.time_ns = now_ns;
+		if (saga_apply(copy, &r, &ignored) < 0)
+			break;
+	}
+	if (applied == count)
+		state = saga_state_word(copy, now_ns);
+	saga_free(copy);
+	return state;
+}
+
 int journal_append_with(struct saga_journal *j, const struct saga_def *def,
                         const struct saga_record *records, size_t count, struct err *e)
 {
@@ -177,11 +214,15 @@ int journal_append_with(struct saga_journal *j, const struct saga_def *def,
 	int r;
 
 	commit_clear(j->commit);
-	for (size_t i = 0; i < count; i++, version++)
-		if (add_record_to_commit(j, &records[i], def,
+	for (size_t i = 0; i < count; i++, version++) {
+		struct saga_record record = records[i];
+
+		record.state = i + 1 == count ? predict_job_state(j, def, records, count) : NULL;
+		if (add_record_to_commit(j, &record, def,
 		                         (struct expect){EXPECT_VERSION, version - 1}, version,
 		                         e) < 0)
 			return -1;
+	}
 	evlog_use_fence(j->store, choose_fence_use(j, records, count));
 	r = commit_journal_events(j, e);
 	return r > 0 && apply_written_records(j, count, e) < 0 ? -1 : r;
@@ -242,8 +283,11 @@ static int commit_attempt_end(struct saga_journal *j, const struct saga_record *
 /* The first try expects a version.  Its conflict makes sure that the start record still exists. */
 int journal_end_attempt(struct saga_journal *j, const struct saga_record *r, struct err *e)
 {
-	int n = commit_attempt_end(j, r, (struct expect){EXPECT_VERSION, j->next - 1}, e);
+	struct saga_record with_state = *r;
+	int n;
 
+	with_state.state = predict_job_state(j, j->def, r, 1);
+	n = commit_attempt_end(j, &with_state, (struct expect){EXPECT_VERSION, j->next - 1}, e);
 	if (n == 0)
 		n = commit_attempt_end(j, r, (struct expect){EXPECT_EXISTS, 0}, e);
 	return n < 0 ? -1 : journal_sync(j, e);

@@ -111,6 +111,8 @@ static void encode_attempt_members(struct buf *to, const struct saga_record *r)
 	json_add_u64(to, "status", (uint64_t)r->status);
 	if (r->after_s > 0)
 		json_add_u64(to, "after", r->after_s);
+	if (r->logged > 0)
+		json_add_u64(to, "logged", r->logged);
 	if (r->why != SAGA_DEFERRED)
 		return;
 	json_add_str(to, "guard", guards[r->refusal.guard]);
@@ -134,6 +136,8 @@ void saga_record_encode(struct buf *to, const struct saga_record *r, const struc
 		return;
 	}
 	buf_add_char(to, '{');
+	if (r->state != NULL)
+		json_add_str(to, "state", r->state);
 	if (r->token > 0)
 		json_add_u64_string(to, "token", r->token);
 	if (r->kind == SAGA_BEGUN)
@@ -253,6 +257,9 @@ static int decode_attempt_members(const struct json_doc *d, struct saga_record *
 	if (json_find(d, "after") != NULL &&
 	    decode_number_member(d, "after", SAGA_AFTER_MAX, &n, e) == 0)
 		r->after_s = (uint32_t)n;
+	if (json_find(d, "logged") != NULL &&
+	    decode_number_member(d, "logged", INT64_MAX, &n, e) == 0)
+		r->logged = n;
 	return r->why == SAGA_DEFERRED ? decode_refusal_members(d, &r->refusal, e) : 0;
 }
 

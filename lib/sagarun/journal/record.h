@@ -16,6 +16,7 @@
  *	SagaEnded      {"token":"1","outcome":"committed"}
  *
  * The records that a worker writes also have its name, as in "worker":"web1:4711".
+ * The last record of a commit may begin with the job's new "state", for the view `jobs` in SQL.
  *
  * An attempt that was withheld has "why":"stopped", and its real reason in "cause".  Version 0.2.0
  * then does not count the attempt either, and accepts all records that can follow it.

@@ -138,6 +138,7 @@ bool attempt_done(struct attempt *a, const struct attempt_env *p)
 	struct err ignored;
 	int status = 0;
 
+	attempt_log_save(a->supervisor.log, p->journal, LOG_SAVE_LAST);
 	/* A signal that came too late for this attempt would stop the supervisor's next attempt. */
 	if (attempt_is_pooled(a))
 		supervisor_pool_finish(p->pool, &a->supervisor, !a->is_stopped);

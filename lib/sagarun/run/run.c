@@ -376,6 +376,8 @@ static int record_sent_outcome(struct saga_loop *r, size_t i, struct err *e)
 		buf_done(&text);
 		return n;
 	}
+	/* A reader that sees the outcome expects the output to be complete. */
+	attempt_log_save(a->supervisor.log, r->journal, LOG_SAVE_END);
 	while (n == 0 && is_attempt_unfinished(r, a->step, a->seq))
 		n = append_outcome(r, records, e);
 	buf_done(&text);
@@ -464,6 +466,8 @@ static int wait_for_saga_progress(struct saga_loop *r, int64_t wake_ns, struct e
 		recorded = record_sent_outcome(r, i, e);
 	if (recorded != 0)
 		return recorded < 0 ? -1 : 0;
+	for (struct attempt *a = r->attempts; a < r->attempts + r->count; a++)
+		attempt_log_save(a->supervisor.log, r->journal, LOG_SAVE_PROGRESS);
 	if (check_runner_lease(r, e) < 0 || evlog_refresh(r->journal->store, e) < 0)
 		return -1;
 	if (i < r->count && (check_runner_lease(r, e) < 0 || handle_attempt_exit(r, i, e) < 0))

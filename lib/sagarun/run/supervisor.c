@@ -9,9 +9,11 @@
 
 #include "base/json/json.h"
 #include "base/json/json_out.h"
+#include "base/mask.h"
 #include "base/utf8_cut.h"
 #include "evlog/write/append.h"
 #include "os/clock.h"
+#include "os/pipe_lock.h"
 #include "os/proc/coproc.h"
 #include "os/wait.h"
 #include "sagarun/job/job_def.h"
@@ -32,31 +34,36 @@ const struct saga_step_def *supervisor_step_def(const struct supervisor *w)
 	return &w->place->journal->def->steps[w->end.step];
 }
 
-/*
- * Replaces the values of secret variables with "***", so that no record contains a secret that a
- * command has printed.
- */
+static struct span get_secret(const struct supervisor *w, size_t i)
+{
+	const char *value = w->place->variable(w->place->journal->def->variables[i]);
+
+	return span_str(value != NULL ? value : "");
+}
+
+/* Masks the values of secret variables, so that the store has no secret that a command printed. */
 static void hide_secrets(const struct supervisor *w, struct buf *text)
 {
-	const struct saga_def *d = w->place->journal->def;
+	for (size_t i = 0; i < w->place->journal->def->secret_count; i++)
+		mask_secret(text, get_secret(w, i));
+}
 
-	for (size_t i = 0; i < d->secret_count; i++) {
-		const char *value = w->place->variable(d->variables[i]);
-		size_t len = value != NULL ? strlen(value) : 0;
-		struct buf clean = {0};
-		const char *p = text->data;
-		const char *end = p + text->len;
-		const char *at;
+/* Bytes that may be the beginning of a secret wait in w->unlogged until more output follows. */
+static void log_command_output(void *arg, struct span data)
+{
+	struct supervisor *w = arg;
+	struct buf *text = &w->unlogged;
+	size_t held = 0;
 
-		while (len > 0 && p < end && (at = memmem(p, (size_t)(end - p), value, len))) {
-			buf_add(&clean, p, (size_t)(at - p));
-			buf_add_str(&clean, "***");
-			p = at + len;
-		}
-		buf_add(&clean, p, (size_t)(end - p));
-		buf_done(text);
-		*text = clean;
+	buf_add(text, data.p, data.len);
+	hide_secrets(w, text);
+	for (size_t i = 0; i < w->place->journal->def->secret_count; i++) {
+		const size_t len = mask_count_undecided(buf_span(text), get_secret(w, i));
+
+		held = len > held ? len : held;
 	}
+	attempt_log_add(w->log, (struct span){text->data, text->len - held});
+	buf_consume(text, text->len - held);
 }
 
 /* Appends the end of a text as a JSON string, without its trailing newlines. */
@@ -238,6 +245,19 @@ static void translate_wrapper_status(struct supervisor *w)
 		w->end.status = STATUS_TEMPFAIL;
 }
 
+/* No record keeps the output of a failed command, and it often explains the failure. */
+static void print_unused_output(const struct supervisor *w, struct span text)
+{
+	struct buf lines = {0};
+
+	buf_add(&lines, text.p, text.len);
+	if (text.len > 0 && text.p[text.len - 1] != '\n' && journal_is_job(w->place->journal))
+		buf_add_char(&lines, '\n');
+	if (lines.len > 0)
+		(void)pipe_lock_write(STDERR_FILENO, lines.data, lines.len);
+	buf_done(&lines);
+}
+
 static void supervise_step_command(struct supervisor *w, struct coproc *c, bool has_output)
 {
 	const size_t limit = w->place->journal->def->script ? OUTPUT_FILE_MAX : ATTEMPT_OUTPUT_MAX;
@@ -264,11 +284,7 @@ static void supervise_step_command(struct supervisor *w, struct coproc *c, bool 
 		if (has_output && w->end.why == SAGA_EXIT && w->end.status == 0)
 			supervisor_set_output(w, text);
 		else
-			/*
-			 * No record keeps the output of a failed command, and it often explains the
-			 * failure.
-			 */
-			(void)wait_write(STDERR_FILENO, text.p, text.len);
+			print_unused_output(w, text);
 		return;
 	}
 	w->end.why = r == COPROC_TIMEOUT ? SAGA_TIMEOUT : SAGA_STOPPED;
@@ -283,7 +299,7 @@ static void supervise_step_command(struct supervisor *w, struct coproc *c, bool 
 	/* The output so far may name a resource that the command has created. */
 	text = coproc_unread(c);
 	if (has_output && text.len > 0 && wait_until_writable(STDERR_FILENO, 0))
-		(void)wait_write(STDERR_FILENO, text.p, text.len < PIPE_BUF ? text.len : PIPE_BUF);
+		print_unused_output(w, utf8_head(text, PIPE_BUF - 1));
 }
 
 static int sync_before_exec(void *arg, struct err *e)
@@ -337,6 +353,8 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 	    .no_replies = !has_output,
 	    .tee_stderr = true,
 	    .tee_stdout = !has_output,
+	    .tees_lines = journal_is_job(w->place->journal),
+	    .on_output = w->log != NULL && !w->is_probe ? log_command_output : NULL,
 	    .fds = fds,
 	    .fd_count = is_undo || has_input ? 2 : 1,
 	    .kill_after_ms = (int)(cmd->kill_after_ns / CLOCK_NS_PER_MS),
@@ -370,6 +388,8 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 	if (w->end.why == SAGA_SIGNAL || saga_exit_means_killed(&w->end))
 		(void)coproc_stop(&child, &(struct err){0});
 	coproc_done(&child);
+	attempt_log_add(w->log, buf_span(&w->unlogged));
+	buf_done(&w->unlogged);
 	return 0;
 }
 
@@ -495,8 +515,12 @@ bool supervisor_write_outcome(struct supervisor *w)
 		/* This process exits next, so the original journal is not used again. */
 		j.store = w->store;
 		evlog_set_tick(w->store, detach_after_lease, w);
-		if (journal_end_attempt(&j, &w->end, &e) == 0)
+		attempt_log_take_over(w->log);
+		attempt_log_save(w->log, &j, LOG_SAVE_END);
+		if (journal_end_attempt(&j, &w->end, &e) == 0) {
+			attempt_log_save(w->log, &j, LOG_SAVE_LAST);
 			return true;
+		}
 	}
 	report_unrecorded_outcome(w, e.msg);
 	return false;
@@ -556,6 +580,7 @@ bool supervisor_run_attempt(struct supervisor *w)
 	supervisor_leave_guards(w, &guards);
 	w->end.message = buf_span(&w->message);
 	w->end.result = saga_classify_end(w->place->journal->def, &w->end);
+	w->end.logged = attempt_log_total(w->log);
 	w->end.output = buf_span(&w->output);
 	w->end.printed = buf_span(&w->printed);
 	file_close(&io_os, inherited_lock);

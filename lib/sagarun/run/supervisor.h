@@ -28,7 +28,8 @@ struct supervisor {
 	struct saga_record end;
 	/* This process's own handle of the journal's store, or NULL if not open. */
 	struct evlog *store;
-	struct buf output, printed, message;
+	struct attempt_log *log; /* NULL if the output is not kept. */
+	struct buf output, printed, message, unlogged;
 	struct sig sig;
 	bool is_probe;       /* See struct call_context. */
 	bool is_listening;   /* place->listener is open. */

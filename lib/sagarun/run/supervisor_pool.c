@@ -41,6 +41,7 @@ struct pooled_supervisor {
 	struct saga_journal journal; /* It starts as the copy of the runner's journal. */
 	struct proc_spare_watchdog watchdog;
 	struct supervisor_order order;
+	struct attempt_log *log;
 	int socket;
 };
 
@@ -142,6 +143,7 @@ static int serve_orders(void *arg)
 	s->attempt.place = &s->place;
 	do {
 		s->attempt.socket = s->socket;
+		s->attempt.log = s->log;
 		s->attempt.watchdog = &s->watchdog;
 	} while (run_pooled_attempt(&s->attempt) && receive_order(s));
 	proc_spare_watchdog_close(&s->watchdog);
@@ -158,6 +160,7 @@ static void end_supervisor_process(struct supervisor_process *p)
 	file_close_and_clear(&p->socket);
 	detached_signal(&p->process, SIGCONT); /* A stopped process would never exit. */
 	(void)detached_wait(&p->process);
+	attempt_log_free(p->log);
 }
 
 static int fork_supervisor(const struct supervisor_pool *pool, const struct supervisor *w,
@@ -172,11 +175,15 @@ static int fork_supervisor(const struct supervisor_pool *pool, const struct supe
 	if (proc_standby_open(&ret->standby, &s.watchdog, e) < 0)
 		return -1;
 	keep[COUNT(keep) - 1] = s.watchdog.socket;
+	ret->log = s.log = attempt_log_new(pool->log_size);
+	attempt_log_begin(s.log, w->seq);
 	ret->socket = detached_fork_with_socket(&ret->process, spec, &s.socket, e);
 	close(s.watchdog.socket);
-	if (ret->socket < 0)
-		proc_standby_close(&ret->standby);
-	return ret->socket < 0 ? -1 : 0;
+	if (ret->socket >= 0)
+		return 0;
+	proc_standby_close(&ret->standby);
+	attempt_log_free(ret->log);
+	return -1;
 }
 
 /* Returns false if the supervisor cannot take the attempt, for example because it was killed. */
@@ -194,6 +201,7 @@ static bool send_order(const struct supervisor_process *p, const struct supervis
 	                             .fd_count =
 	                                 w->lease_fd != 0 ? ORDER_LEASE_FD + 1 : ORDER_LEASE_FD};
 
+	attempt_log_begin(p->log, w->seq);
 	memset(&order, 0, sizeof(order)); /* The padding is sent too. */
 	memcpy(order.id, j->id, sizeof(order.id));
 	snprintf(order.trace, sizeof(order.trace), "%s", j->trace != NULL ? j->trace : "");
@@ -268,6 +276,7 @@ void supervisor_pool_abandon(struct supervisor_process *p)
 	proc_standby_wake(&p->standby);
 	close(p->socket);
 	close(p->process.pidfd);
+	attempt_log_free(p->log);
 	*p = (struct supervisor_process){.socket = -1};
 }
 

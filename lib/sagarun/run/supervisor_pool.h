@@ -16,7 +16,7 @@
 
 #include "os/proc/detached.h"
 #include "os/proc/proc_standby.h"
-#include "sagarun/journal/journal.h"
+#include "sagarun/run/attempt_log.h"
 
 struct supervisor;
 
@@ -24,6 +24,7 @@ struct supervisor_process {
 	struct detached process;
 	int socket; /* For orders and outcomes, or -1 if the supervisor is not from a pool. */
 	struct proc_standby standby;
+	struct attempt_log *log; /* The output of its attempt, or NULL. */
 	/* private: */
 	uint64_t job_seq; /* The job whose records the supervisor has, up to the version `next`. */
 	uint32_t next;
@@ -37,6 +38,7 @@ struct supervisor_pool {
 	 */
 	void (*bind_job)(void *arg, struct saga_journal *j);
 	void *arg;
+	size_t log_size;                /* How many bytes of each attempt's output are kept. */
 	struct supervisor_process idle; /* Its pid is 0 if no supervisor is idle. */
 };
 

@@ -85,10 +85,6 @@ int saga_check_signal(const struct saga *s, struct span name, struct err *e)
 
 	if (s->state != SAGA_FORWARD)
 		return err_set(e, EINVAL, "the saga no longer accepts signals");
-	if (saga_is_queued(s))
-		return err_set(
-		    e, EAGAIN,
-		    "the job is still queued; send the signal after a worker has begun it");
 	if (saga_def_awaits_signal(s->def, name))
 		return 0;
 	step = saga_find_signal_step(s);
@@ -409,6 +405,24 @@ void saga_next(struct saga *s, int64_t now_ns, struct saga_todo *ret)
 		plan_forward(s, ret, now_ns, &counts);
 	if (ret->action == SAGA_WAIT && end_ns < ret->wake_ns && end_ns > now_ns)
 		ret->wake_ns = end_ns;
+}
+
+const char *saga_state_word(struct saga *s, int64_t now_ns)
+{
+	struct saga_todo todo;
+
+	saga_next(s, now_ns, &todo);
+	if (todo.action == SAGA_OVER)
+		return s->state == SAGA_COMMITTED ? "committed" : "undone";
+	if (todo.action == SAGA_STUCK)
+		return "stuck";
+	if (todo.action == SAGA_OPEN)
+		return "open";
+	if (todo.action == SAGA_QUEUED)
+		return "queued";
+	if (s->state == SAGA_ROLLING_BACK)
+		return "undoing";
+	return todo.active == 0 ? "waiting" : "running";
 }
 
 uint16_t saga_find_input_step(const struct saga *s, const struct saga_todo *todo)

@@ -136,10 +136,12 @@ struct saga_record {
 	enum saga_end_reason why;
 	int status;
 	uint32_t after_s; /* Seconds that the server or guard asks us to wait before a retry. */
+	uint64_t logged;  /* The bytes that the command has printed, if its output is kept. */
 	struct saga_refusal refusal;
 	enum saga_verdict verdict;
 	bool committed;
-	bool is_failure; /* A worker ends a job that is neither committed nor cancelled. */
+	bool is_failure;   /* A worker ends a job that is neither committed nor cancelled. */
+	const char *state; /* For encoding: the state of a job after this record, or NULL. */
 	/*
 	 * The following spans are borrowed JSON values, and empty if absent.  They do not affect
 	 * the state of the saga, except for the name of a signal.
@@ -278,6 +280,9 @@ struct saga_todo {
 
 /* Computes what the runner must do next, given the state and the current time. */
 void saga_next(struct saga *s, int64_t now_ns, struct saga_todo *ret);
+
+/* Returns the state as a word, such as "committed" or "stuck". */
+const char *saga_state_word(struct saga *s, int64_t now_ns);
 
 /* Returns the step that `todo` would run and that needs its script's input, or SAGA_NO_STEP. */
 uint16_t saga_find_input_step(const struct saga *s, const struct saga_todo *todo);

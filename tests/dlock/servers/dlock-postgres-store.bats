@@ -176,14 +176,12 @@ has_standby() { [ "$(admin_sql -c 'select count(*) from pg_stat_replication')" -
 	bulkhead -w 0 -N pool -j 2 -- true
 }
 
-@test "another role can use the store with the rights that dlock-stores(7) lists" {
+@test "another role can use the store with the rights that shoal grants prints" {
 	dlock job true
 	admin_sql -c "create role worker_$schema login"
 	DLOCK_STORE=${DLOCK_STORE/shoal@/worker_$schema@}
 	run -77 dlock job true
-	sed -n '/^GRANT USAGE/,/^GRANT EXECUTE/p' \
-	    "$BATS_TEST_DIRNAME/../../../man/dlock-stores.7" |
-	    sed "s/shoal_dlock/$schema/; s/worker/&_$schema/" | sql
+	shoal grants worker "worker_$schema" | sql
 	sql -c "select setval('$schema.lock_cleaned_at', 1)"
 	dlock $once job true
 	hold job

@@ -33,7 +33,7 @@ setup_file() {
 	block postgresql.md 'Create the stores' 1 >create
 	sed "s|postgresql://shoal@db/shop|$POSTGRES_URL|" create | bash -e 3>&-
 	block postgresql.md 'Grant the rights' 1 >grants
-	sql -f grants
+	SHOAL_STORE=$POSTGRES_URL PATH=$PATH:$POSTGRES_BIN bash -eo pipefail grants
 }
 
 teardown_file() { postgres_stop; }
@@ -61,6 +61,7 @@ teardown() { stop_started; }
 	run -0 bash -ec "$(tail -n 1 try)"
 	[[ $output != *'on one host only' ]]
 	run ! grep -i denied worker.log
+	[ "$(sagarun log --output "$(sagarun list --name greet | cut -d ' ' -f 1)")" = 'hello world' ]
 	run shoal doctor
 	echo "$output"
 	[[ $output == *postgresql* && $output != *denied* ]]
@@ -103,12 +104,16 @@ teardown() { stop_started; }
 	is_denied app "select shoal_sagarun.append('saga-x', 'SagaBegun', '{}')"
 	is_denied app 'select shoal_evlog.mark()'
 	is_denied reader "select shoal_evlog.append('a', 'T', '1')"
-	is_denied reader 'select from shoal_evlog.log'
+	is_denied reader 'select from shoal_sagarun.log'
+
+	block evlog/sql.md 'submit and schedule' 1 >later
+	sql_as app -f later
+	block evlog/sql.md 'The view jobs' 1 >query
+	[[ $(sql_as reader -f query) == *'remind|queued|1'* ]]
+	is_denied app 'select from shoal_sagarun.jobs'
+	is_denied reader 'select from shoal_sagarun.attachments'
 
 	SHOAL_STORE=$(url_of reader)
-	run -77 evlog read order-7
-	block postgresql.md 'Grant the rights' 2 >grants
-	sql -f grants
 	[ "$(evlog read order-7 -o data)" = '{"cents":1200}' ]
 	evlog tail --all | grep -q order-7
 	evlog streams | grep -q order-7

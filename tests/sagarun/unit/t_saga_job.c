@@ -94,8 +94,7 @@ static void a_job_is_queued_until_it_begins(void **state)
 	assert_int_equal(next_action(s, NOW_NS), SAGA_QUEUED);
 	/* The time in the queue does not count towards the saga's timeout. */
 	assert_int_equal(next_action(s, 100000 * NOW_NS), SAGA_QUEUED);
-	assert_int_equal(saga_check_signal(s, span_str("\"go\""), &e), -1);
-	assert_int_equal(e.code, EAGAIN);
+	assert_string_equal(saga_state_word(s, NOW_NS), "queued");
 	apply_record(s, begun);
 	assert_false(saga_is_queued(s));
 	assert_int_equal(next_action(s, NOW_NS), SAGA_WRITE);

@@ -106,6 +106,20 @@ shoal_sagarun: log upgraded to revision 2" ]
 	[[ $output != *secret* ]]
 }
 
+@test "keeping output needs the upgrade, and no new grant" {
+	sagarun submit -q t -i a
+	run -78 sagarun work --drain --log-size 1M t -- echo kept
+	[[ $output == *"run 'shoal upgrade'"* ]]
+	sagarun log a --output
+	evlog compact -s "$POSTGRES_URL?store=shoal_sagarun"
+	shoal upgrade "$POSTGRES_URL"
+	sagarun work --drain --log-size 1M t -- echo kept
+	[ "$(sagarun log a --output)" = kept ]
+	run -1 sql_as app -c 'table shoal_sagarun.attachments'
+	with_old sagarun gc --older 0
+	[ -z "$(sql -c 'table shoal_sagarun.attachments')" ]
+}
+
 @test "only the owner can upgrade, and a newer revision is not downgraded" {
 	print_definitions >before
 	run -77 shoal upgrade

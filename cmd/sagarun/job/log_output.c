@@ -1,0 +1,235 @@
+/* log_output: `sagarun log --output`, which prints the output that workers have kept. */
+#include <stdio.h>
+#include <string.h>
+
+#include "evlog/store/attachment.h"
+#include "job/job.h"
+#include "os/wait.h"
+#include "tool/json_row.h"
+#include "tool/out.h"
+
+#define POLL_INTERVAL_MS 250
+
+struct shown_attempt {
+	uint64_t seq; /* Sequence of its start record. */
+	uint16_t step;
+	enum saga_phase phase;
+	uint32_t number;
+	uint64_t position; /* The output before this position has been printed or left out. */
+	uint64_t logged;   /* See struct saga_record. */
+	struct buf message;
+	bool has_ended, is_printed;
+};
+
+struct output_printer {
+	struct saga_store *store;
+	struct saga_journal journal;
+	struct buf attempts; /* An array of struct shown_attempt. */
+	struct shown_attempt *current;
+	uint64_t last_seq; /* The attempt that has printed last, or 0. */
+	bool json, is_inside_line, lacks_output;
+};
+
+static struct shown_attempt *attempts_begin(const struct output_printer *p)
+{
+	return (void *)p->attempts.data;
+}
+
+static size_t count_attempts(const struct output_printer *p)
+{
+	return p->attempts.len / sizeof(struct shown_attempt);
+}
+
+/* Returns true if the record's message is the end of a command's output, and not sagarun's own. */
+static bool has_command_message(const struct saga_record *r)
+{
+	return r->message.len > 2 && (r->why == SAGA_EXIT || r->why == SAGA_SIGNAL ||
+	                              r->why == SAGA_TIMEOUT || r->why == SAGA_STOPPED);
+}
+
+static void note_attempt_end(struct output_printer *p, const struct saga_record *r)
+{
+	const uint64_t seq = p->journal.saga->steps[r->step].seq;
+	struct shown_attempt *a = attempts_begin(p);
+	size_t i = count_attempts(p);
+	struct err ignored;
+
+	while (i > 0 && a[i - 1].seq != seq)
+		i--;
+	if (i == 0)
+		return;
+	a += i - 1;
+	a->has_ended = true;
+	a->logged = r->logged;
+	if (has_command_message(r) &&
+	    json_unescape(&a->message, r->message.p + 1, r->message.len - 2, &ignored) == 0)
+		buf_add_char(&a->message, '\n');
+}
+
+static void note_record(void *arg, const struct saga_record *r)
+{
+	struct output_printer *p = arg;
+
+	if (r->kind == SAGA_ENDED)
+		note_attempt_end(p, r);
+	if (r->kind == SAGA_STARTED) {
+		const struct shown_attempt a = {
+		    .seq = r->seq,
+		    .step = r->step,
+		    .phase = r->phase,
+		    .number = r->attempt - p->journal.saga->steps[r->step].withheld[r->phase]};
+
+		buf_add(&p->attempts, &a, sizeof(a));
+		out_check_memory(&p->attempts);
+	}
+}
+
+/* ---- Printing. */
+
+static void begin_line(struct output_printer *p)
+{
+	if (p->is_inside_line)
+		tool_print("\n");
+	p->is_inside_line = false;
+}
+
+/* The usual job has one attempt of one step, and a script gets only that output. */
+static void print_heading(struct output_printer *p)
+{
+	const struct shown_attempt *a = p->current;
+	const struct saga_def *def = p->journal.def;
+
+	if (p->last_seq != a->seq && (def->count > 1 || count_attempts(p) > 1)) {
+		begin_line(p);
+		tool_printf("==> %s %s, attempt %u <==\n", saga_phase_words[a->phase],
+		            def->steps[a->step].name, a->number);
+	}
+	p->last_seq = a->seq;
+}
+
+static void print_output_json(const struct output_printer *p, uint64_t left_out, struct span text)
+{
+	struct buf row = {0};
+
+	json_row_str(&row, "step", p->journal.def->steps[p->current->step].name);
+	json_row_str(&row, "phase", saga_phase_words[p->current->phase]);
+	json_row_number(&row, "attempt", p->current->number);
+	json_row_number(&row, "left_out", left_out);
+	json_row_text(&row, "text", text);
+	json_row_print(&row);
+}
+
+static void print_output(struct output_printer *p, uint64_t left_out, struct span text)
+{
+	if (p->json) {
+		print_output_json(p, left_out, text);
+		return;
+	}
+	print_heading(p);
+	if (left_out > 0) {
+		begin_line(p);
+		tool_printf("[sagarun: %ju bytes left out]\n", (uintmax_t)left_out);
+	}
+	if (text.len > 0) {
+		tool_show(text.p, text.len);
+		p->is_inside_line = text.p[text.len - 1] != '\n';
+	}
+}
+
+static void print_piece(const struct attachment_piece *piece, void *arg)
+{
+	struct output_printer *p = arg;
+	const uint64_t position = p->current->position, end = piece->position + piece->bytes.len;
+	struct span text = piece->bytes;
+
+	if (end <= position)
+		return;
+	if (piece->position < position)
+		(void)span_take(&text, (size_t)(position - piece->position));
+	print_output(p, piece->position > position ? piece->position - position : 0, text);
+	p->current->position = end;
+}
+
+/* If a worker has not kept the output, or could not, the journal still has its last kilobyte. */
+static void finish_attempt(struct output_printer *p, struct shown_attempt *a)
+{
+	const uint64_t missing = a->logged > a->position ? a->logged - a->position : 0;
+	const size_t known = a->message.len;
+
+	a->is_printed = true;
+	if (missing == 0 && (a->position > 0 || known == 0))
+		return;
+	print_output(p, missing > known ? missing - known : 0, buf_span(&a->message));
+	p->lacks_output = true;
+}
+
+static void print_new_output(struct output_printer *p)
+{
+	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
+	struct err e;
+
+	snprintf(stream, sizeof(stream), SAGA_STREAM_PREFIX "%s", p->journal.id);
+	for (size_t i = 0; i < count_attempts(p); i++) {
+		struct shown_attempt *a = p->current = attempts_begin(p) + i;
+
+		if (!a->is_printed &&
+		    attachment_read(p->store->log, (struct attachment){stream, a->seq}, a->position,
+		                    print_piece, p, &e) < 0)
+			tool_fail(&e);
+		if (a->has_ended && !a->is_printed)
+			finish_attempt(p, a);
+	}
+}
+
+static void explain_missing_output(const struct output_printer *p)
+{
+	const struct saga_journal *j = &p->journal;
+
+	tool_flush();
+	if (p->lacks_output)
+		tool_warn(
+		    "the output of '%s' was not kept, except for the end that its journal has; "
+		    "%s",
+		    j->id,
+		    journal_is_job(j) ? "see --log-size in 'sagarun work --help'"
+				      : "only workers keep output");
+	else if (saga_is_queued(j->saga))
+		explain_no("'%s' is still queued", j->id);
+	else if (p->last_seq == 0 && !p->json && !saga_has_ended(j->saga))
+		explain_no("'%s' has no output so far%s", j->id,
+		           keeps_output_by_default(p->store)
+		               ? ""
+		               : "; in this store, workers keep output only with --log-size");
+}
+
+int print_job_output(struct saga_store *store, const char *id, bool follows, bool json)
+{
+	struct output_printer p = {.store = store, .json = json};
+	struct err e;
+
+	if (journal_init(&p.journal, store->log, id, &e) < 0)
+		tool_fail(&e);
+	if (follows)
+		evlog_set_outage_policy(store->log, -1, warn_of_server_outage);
+	p.journal.on_record = note_record;
+	p.journal.on_record_arg = &p;
+	for (;;) {
+		if (journal_read(&p.journal, &e) < 0)
+			tool_fail(&e);
+		if (p.journal.def == NULL)
+			tool_dief(TOOL_NOINPUT, "there is no saga '%s'", id);
+		print_new_output(&p);
+		if (!follows || saga_has_ended(p.journal.saga))
+			break;
+		tool_flush();
+		(void)wait_ready(NULL, 0, wait_deadline_ms(POLL_INTERVAL_MS), &e);
+		if (evlog_refresh(store->log, &e) < 0)
+			tool_fail(&e);
+	}
+	explain_missing_output(&p);
+	for (size_t i = 0; i < count_attempts(&p); i++)
+		buf_done(&attempts_begin(&p)[i].message);
+	buf_done(&p.attempts);
+	journal_done(&p.journal);
+	return p.lacks_output ? TOOL_NO : TOOL_OK;
+}

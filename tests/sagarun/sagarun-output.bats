@@ -1,0 +1,192 @@
+# The output that workers keep, and that `sagarun log --output` prints.
+
+tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$tests/lib/jobs"
+load "$tests/../lib/faults"
+load "$tests/../lib/released"
+
+setup() { jobs_setup; }
+teardown() { jobs_teardown; }
+
+# run_job ID CODE [OPTION]...: runs shell code as a job whose output is kept.
+run_job() {
+	submit "$1" t
+	drain --log-size 1M "${@:3}" t -- sh -c "$2" sh 2>/dev/null
+}
+
+shows() { [ "$(sagarun log "$1" --output 2>/dev/null)" = "$2" ]; }
+
+# Prints the ids of the jobs whose output is in the store.
+kept() {
+	if is_on_postgres; then
+		sql -c "select distinct stream from $(postgres_schema).attachments order by 1"
+	else
+		ls sagas/attached 2>/dev/null
+	fi | sed 's/^saga-//' | paste -sd ' '
+}
+has_kept() { [ "$(kept)" = "$*" ]; }
+
+# bats test_tags=quick
+@test "both streams of each attempt are kept, byte for byte" {
+	run_job a 'echo one; echo two >&2; printf "\0\377"'
+	sagarun log a --output | cmp - <(printf 'one\ntwo\n\0\377')
+	run_job b 'printf "try $SAGA_ATTEMPT"; exit 75' --retry 2 --delay 0
+	shows b $'==> run command, attempt 1 <==\ntry 1\n==> run command, attempt 2 <==\ntry 2'
+	sagarun log b --output --json | jq -se 'map([.attempt, .text]) == [[1, "try 1"], [2, "try 2"]]'
+	run_job c 'echo result' --output
+	shows c result
+	run_job silent :
+	run -0 sagarun log silent --output
+	[ -z "$output" ]
+	has_kept a b c
+	fails_with 66 'there is no saga' sagarun log missing --output
+}
+
+@test "long output keeps its beginning and its end, and says how much is left out" {
+	run_job a 'seq 1000000'
+	seq 1000000 >all
+	{
+		head -c 512K all | sed '$a\'
+		echo "[sagarun: $(($(wc -c <all) - 1048576)) bytes left out]"
+		tail -c 512K all
+	} >expected
+	sagarun log a --output | cmp - expected
+}
+
+@test "the output of a running job can be read and followed" {
+	submit a t
+	sagarun log a --output -f >followed 3>&- &
+	local follower=$!
+	started $follower
+	start_worker --log-size 1K t -- sh -c 'echo first; ./gate x; seq 1000; ./gate y; echo last'
+	wait_for 60 shows a first
+	wait_for 60 grep -qx first followed
+	touch go-x
+	wait_for 60 grep -qx 1000 followed
+	touch go
+	wait $follower
+	[ "$(tail -n 2 followed | xargs)" = '1000 last' ]
+	[ "$(grep -c 'first\|left out' followed)" -eq 2 ]
+	[ "$(sagarun log a --output | grep -v 'left out' | wc -c)" -le 1025 ]
+}
+
+@test "the output outlives a killed worker, and a killed supervisor" {
+	submit a t
+	start_worker --log-size 1M t -- sh -c 'echo before; ./gate a; echo after'
+	await_line a
+	kill -KILL "$worker"
+	touch go-a
+	wait_for 60 shows a $'before\nafter'
+	submit b u
+	start_worker --log-size 1M --once u -- sh -c 'echo cause; ./gate b'
+	wait_for 60 grep -qx cause worker.err
+	pkill -KILL -P "$(runners)" -x shoal-step
+	wait_for 60 is b stuck
+	shows b cause
+}
+
+@test "output is removed with its job" {
+	local id
+	for id in a b c d; do run_job "$id" "echo $id"; done
+	submit a --again
+	has_kept b c d
+	evlog rm saga-b
+	has_kept c d
+	evlog compact
+	shows c c
+	sagarun gc --older 0
+	has_kept
+	run_job e 'echo e' --keep 0
+	drain --keep 0 t -- true
+	has_kept
+}
+
+@test "compaction removes the output of a job that 0.2.0 has removed" {
+	remove_with_old() { with_old sagarun gc --older 0; }
+	run_job a 'echo a'
+	with_release 59a4223 remove_with_old
+	run_job b 'echo b'
+	evlog compact
+	has_kept b
+}
+
+# bats test_tags=quick
+@test "output is kept by default only in a private store, and its absence is reported" {
+	submit a t
+	drain t -- echo secret 2>/dev/null
+	if ! is_on_postgres; then
+		has_kept a
+		[ -z "$(find sagas/attached -perm /077)" ]
+		share_store
+		submit a t
+		drain t -- echo secret 2>/dev/null
+	fi
+	run_job b 'echo b' --log-size 0
+	has_kept
+	fails_with 1 --log-size sagarun log a --output
+	[ "$output" = secret ]
+	run_job c 'echo c'
+	shows c c
+}
+
+@test "secrets are masked, and control characters are escaped on a terminal" {
+	needs_terminal
+	define '{"id":"a","run":"./leak"}' '"secret":["TOKEN"]'
+	printf '%s\n' '#!/bin/sh' 'printf "<hun"; ./gate x; printf "ter2>\\033[2J hun"' >leak
+	chmod +x leak
+	submit a s
+	TOKEN=hunter2 start_worker --log-size 1M s.json
+	wait_for 60 shows a '<'
+	touch go
+	await a
+	shows a $'<***>\e[2J hun'
+	[ "$(on_terminal 'sagarun log a --output')" = '<***>\u001b[2J hun' ]
+}
+
+@test "a log that cannot be written does not fail its job" {
+	run_job a 'echo a'
+	submit b t
+	if is_on_postgres; then
+		sql -c "alter table $(postgres_schema).attachments add check (length(bytes) < 9)"
+		drain --log-size 1M t -- seq 1000 2>err
+	else
+		mkdir faults-of-sagas
+		set_disk_faults sagas/attached 'full 100'
+		with_faulty_disk sagas/attached drain t -- seq 1000 2>err
+		[ -z "$(ls sagas/attached/saga-b)" ]
+	fi
+	await b
+	[ "$(grep -c 'is not kept' err)" -eq 1 ]
+	fails_with 1 'was not kept' sagarun log b --output
+	[[ $output == '[sagarun: '*' bytes left out]'*1000 ]]
+}
+
+@test "output that is printed during an outage is saved afterwards" {
+	is_on_postgres || skip 'by design: a directory has no outages'
+	submit a t
+	start_worker --log-size 1M t -- sh -c 'echo before; ./gate a; echo during'
+	wait_for 60 shows a before
+	postgres_ctl stop
+	touch go
+	wait_for 60 grep -qx during worker.err
+	postgres_ctl start
+	await a
+	wait_for 60 shows a $'before\nduring'
+}
+
+@test "the lines of different jobs stay apart in the worker's output" {
+	printf '%s\n' a b c d | sagarun submit -q t --lines >/dev/null
+	drain -j 4 t -- sh -c 'for i in $(seq 300); do printf "$1"; printf "$1\n"; done
+	    head -c 100000 /dev/zero | tr "\0" "$1"' sh 2>&1 | tr -s abcd | sort | uniq -c >counts
+	[ "$(xargs <counts)" = '301 a 301 b 301 c 301 d' ]
+}
+
+@test "a daemon that a job has left does not write into the next job's output" {
+	submit a t a
+	submit b t b
+	drain --log-size 1M t -- sh -c 'echo "$1"
+	    if [ "$1" = a ]; then (./gate x; echo late) & else touch go
+	    until grep -q late err; do sleep 0.05; done; fi' sh 2>err
+	shows a a
+	shows b b
+}

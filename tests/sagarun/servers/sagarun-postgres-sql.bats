@@ -1,0 +1,66 @@
+# Jobs from SQL: the function schedule() and the view jobs.
+
+load ../lib/jobs
+
+setup() { jobs_setup; }
+teardown() { jobs_teardown; }
+
+app() { PGOPTIONS="-c search_path=$(postgres_schema)" sql -v VERBOSITY=verbose -c "$1"; }
+
+view_matches_list() {
+	diff <(app 'select id, state from jobs' | tr '|' ' ' | sort) \
+	    <(sagarun list | awk '{ print $1, $2 }' | sort)
+}
+
+# bats test_tags=quick
+@test "schedule() submits with a time, a priority and tags, as the command does" {
+	app "select schedule('t', '{\"arg\": 1}', 'low'), schedule('t', '{\"arg\": 2}', 'high',
+	    run_at => '-infinity', priority => 5), schedule('t', id => 'gpu', tags => '{gpu,big}'),
+	    schedule('t', id => 'later', run_at => '2200-01-02 03:04:05.678+01')"
+	job_has later '.at == "2200-01-02T02:04:05.678000Z"'
+	drain t -- ./note
+	did 2 1
+	[ "$(ids queued)" = 'gpu later' ]
+	submit gpu t --tag gpu --tag big
+	sagarun change gpu --priority 7
+	sagarun signal gpu go '"\u0000"'
+	app "select schedule('t', id => 'gpu', tags => '{big,gpu,big}')"
+	[ "$(app "select priority, tags from jobs where id = 'gpu'")" = '7|{big,gpu}' ]
+	fails_with 1 EV002 app "select submit('t', id => 'gpu')"
+	local argument
+	for argument in 'priority => 1001' "tags => '{\"a b\"}'" "tags => '{NULL}'" \
+	    "run_at => 'infinity'"; do
+		fails_with 1 22023 app "select schedule('t', $argument)"
+	done
+}
+
+@test "the view shows each job in the state that list shows" {
+	submit good t 0
+	submit bad t 7
+	submit retrying t 75
+	drain -w 0 --delay 1h t -- sh -c 'printf "\0"; exit "$1"' sh 2>/dev/null
+	define '{"id":"a","run":"kill -KILL $$","once":true}'
+	submit stuck s
+	drain s.json 2>/dev/null
+	define '{"id":"a","wait":{"signal":"go"}}'
+	submit listening s
+	drain --trust-store s.json
+	define '{"id":"a","run":"true","undo":"./gate undo"},{"id":"b","run":"false"}'
+	submit undoing s
+	start_worker --trust-store s.json
+	submit running g x
+	start_worker g -- ./gate
+	await_line undo
+	await_line x
+	submit queued none
+	submit cancelled none
+	submit removed none
+	sagarun abort cancelled --why test
+	evlog rm saga-removed
+	view_matches_list
+	[ "$(app 'select count(distinct state) from jobs')" -eq 7 ]
+	[ "$(app "select name, params, attempts, worker, started_at > submitted_at, ended_at
+	    from jobs where id = 'running'")" = "g|{\"arg\": \"x\"}|1|$HOSTNAME:$worker|t|" ]
+	sagarun retry - --why test <<<$'bad\nstuck'
+	view_matches_list
+}
