@@ -32,7 +32,8 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 	sagarun log a --output | cmp - <(printf 'one\ntwo\n\0\377')
 	run_job b 'printf "try $SAGA_ATTEMPT"; exit 75' --retry 2 --delay 0
 	shows b $'==> run command, attempt 1 <==\ntry 1\n==> run command, attempt 2 <==\ntry 2'
-	sagarun log b --output --json | jq -se 'map([.attempt, .text]) == [[1, "try 1"], [2, "try 2"]]'
+	sagarun log b --output --json |
+	    jq -se 'map([.attempt, .text]) == [[1, "try 1"], [2, "try 2"]]'
 	run_job c 'echo result' --output
 	shows c result
 	run_job silent :
@@ -46,7 +47,7 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 	run_job a 'seq 1000000'
 	seq 1000000 >all
 	{
-		head -c 512K all | sed '$a\'
+		head -c 512K all | awk 1
 		echo "[sagarun: $(($(wc -c <all) - 1048576)) bytes left out]"
 		tail -c 512K all
 	} >expected
