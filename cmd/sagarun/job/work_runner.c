@@ -526,8 +526,10 @@ static int run_runner_process(void *arg)
 	saga_store_reopen(&w->store);
 	runner_open(&r->runner, &w->store, RUNNER_INTERRUPT_SIGNAL);
 	r->runner.sig.before = w->sig.before;
-	r->pool = (struct supervisor_pool){
-	    .bind_job = bind_job_in_supervisor, .arg = w, .log_size = w->log_size};
+	r->pool = (struct supervisor_pool){.bind_job = bind_job_in_supervisor,
+	                                   .arg = w,
+	                                   .runs_beside_others = w->slots > 1,
+	                                   .log_size = w->log_size};
 	r->runner.pool = &r->pool;
 	r->runner.worker_fd = r->fd;
 	saga_store_set_outage_stop(&w->store, should_abandon_request, r);

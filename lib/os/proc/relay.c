@@ -318,12 +318,16 @@ static void queue_bytes(struct relay *r, struct relay_stream *s, struct span dat
 }
 
 /* On a terminal, a progress bar that redraws its line has to stay visible. */
+static bool is_line_end(const struct relay_stream *s, char c)
+{
+	return c == '\n' || c == '\0' || (c == '\r' && s->target == RELAY_TO_TERMINAL);
+}
+
 static void queue_lines(struct relay *r, struct relay_stream *s, struct span data)
 {
 	size_t len = data.len;
 
-	while (len > 0 && data.p[len - 1] != '\n' &&
-	       (data.p[len - 1] != '\r' || s->target != RELAY_TO_TERMINAL))
+	while (len > 0 && !is_line_end(s, data.p[len - 1]))
 		len--;
 	if (len == 0 && s->line.len + data.len > HELD_LINE_MAX)
 		len = data.len;

@@ -245,13 +245,18 @@ static void translate_wrapper_status(struct supervisor *w)
 		w->end.status = STATUS_TEMPFAIL;
 }
 
+static bool shares_stderr(const struct supervisor *w)
+{
+	return w->place->pool != NULL && w->place->pool->runs_beside_others;
+}
+
 /* No record keeps the output of a failed command, and it often explains the failure. */
 static void print_unused_output(const struct supervisor *w, struct span text)
 {
 	struct buf lines = {0};
 
 	buf_add(&lines, text.p, text.len);
-	if (text.len > 0 && text.p[text.len - 1] != '\n' && journal_is_job(w->place->journal))
+	if (text.len > 0 && text.p[text.len - 1] != '\n' && shares_stderr(w))
 		buf_add_char(&lines, '\n');
 	if (lines.len > 0)
 		(void)pipe_lock_write(STDERR_FILENO, lines.data, lines.len);
@@ -353,7 +358,7 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 	    .no_replies = !has_output,
 	    .tee_stderr = true,
 	    .tee_stdout = !has_output,
-	    .tees_lines = journal_is_job(w->place->journal),
+	    .tees_lines = shares_stderr(w),
 	    .on_output = w->log != NULL && !w->is_probe ? log_command_output : NULL,
 	    .fds = fds,
 	    .fd_count = is_undo || has_input ? 2 : 1,

@@ -38,6 +38,7 @@ struct supervisor_pool {
 	 */
 	void (*bind_job)(void *arg, struct saga_journal *j);
 	void *arg;
+	bool runs_beside_others;        /* Other jobs write to the same standard error meanwhile. */
 	size_t log_size;                /* How many bytes of each attempt's output are kept. */
 	struct supervisor_process idle; /* Its pid is 0 if no supervisor is idle. */
 };

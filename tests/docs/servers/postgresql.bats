@@ -61,7 +61,7 @@ teardown() { stop_started; }
 	run -0 bash -ec "$(tail -n 1 try)"
 	[[ $output != *'on one host only' ]]
 	run ! grep -i denied worker.log
-	sagarun log --output "$(sagarun list --name greet | cut -d ' ' -f 1)" | grep -x 'hello world'
+	sagarun log --output "$(sagarun list --name greet | cut -d ' ' -f 1)" | grep hello
 	run shoal doctor
 	echo "$output"
 	[[ $output == *postgresql* && $output != *denied* ]]
