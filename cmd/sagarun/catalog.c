@@ -314,7 +314,7 @@ static void note_job_request(struct saga_catalog *c, struct catalog_entry *x, co
 
 	if (job_request_decode(f->data, &r, &ignored) < 0)
 		return;
-	x->facts.number = r.at_ns > time_ns ? r.at_ns : time_ns;
+	x->facts.number = job_request_due_ns(&r, time_ns);
 	x->facts.job_name = add_job_name(c, span_str(r.name), f->seq);
 }
 

@@ -289,6 +289,7 @@ int sagarun_abort(struct opts *o)
 		          r.journal.id, r.journal.id);
 	if (try_to_abort_saga(&r.journal, r.why, &e) < 0)
 		exit_after_refusal(&r.journal, &e);
+	explain_job_delay(&r.store, &r.journal);
 	return close_operator_command(&r);
 }
 

@@ -22,12 +22,24 @@ static bool is_state_name(const char *text)
 	return false;
 }
 
+/* Scripts may rely on the last --state of `list`, which has always accepted several. */
+static const char *take_single_value(const char *earlier, const struct opts *o, int id)
+{
+	const bool is_lenient = id == OPT_SELECT_STATE && strcmp(o->verb->name, "list") == 0;
+
+	if (earlier != NULL && strcmp(earlier, o->arg) != 0 && !is_lenient)
+		opts_bad(o, "it can have only one value; run the command once for each");
+	if (earlier != NULL && strcmp(earlier, o->arg) != 0)
+		explain_no("only the last --state applies");
+	return o->arg;
+}
+
 bool selection_parse_option(struct saga_selection *s, const struct opts *o, int id)
 {
 	if (id == OPT_SELECT_NAME)
-		s->name = o->arg;
+		s->name = take_single_value(s->name, o, id);
 	else if (id == OPT_SELECT_STATE)
-		s->state = o->arg;
+		s->state = take_single_value(s->state, o, id);
 	else if (id == OPT_SELECT_TAG)
 		add_tag_option(&s->tags, o);
 	else

@@ -162,6 +162,18 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 	[[ $output == '[sagarun: '*' bytes left out]'*1000 ]]
 }
 
+@test "output leaves enough of a small disk for the queue" {
+	! is_on_postgres || skip 'by design: the server has the disk'
+	mkdir small
+	unshare -m mount -t tmpfs none small 2>/dev/null || skip 'by design: only root can mount'
+	SAGARUN_STORE=small/jobs unshare -m sh -ec 'mount -t tmpfs -o size=8m none small
+	    seq 300 | sagarun submit -q t --lines >ids
+	    sagarun work --drain t -- sh -c "seq 8000" 2>err
+	    sagarun wait - <ids
+	    sagarun gc --older 0'
+	grep -q 'the disk is almost full' err
+}
+
 @test "output that is printed during an outage is saved afterwards" {
 	is_on_postgres || skip 'by design: a directory has no outages'
 	submit a t

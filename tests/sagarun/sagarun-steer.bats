@@ -244,6 +244,29 @@ make_ended_jobs() {
 	with_old sagarun list
 }
 
+@test "a change keeps the waiting time of a job that stays due" {
+	local since
+	submit a t
+	since=$(sagarun queues --json | jq .due_since)
+	sagarun change a --priority 5
+	sagarun change a --in 0
+	sagarun signal a go
+	queue_has t ".due_since == $since"
+	job_has a ".no_worker_since == $since"
+	sagarun change a --in 1h
+	sagarun change a --at @1
+	queue_has t ".due_since > $since"
+}
+
+@test "a selection refuses a second name or state" {
+	submit a t
+	usage_errors abort <<-'END'
+	--name t --name u --why test | only one value
+	--state queued --state stuck --why test | only one value
+	END
+	[ "$(selected --state stuck --state queued)" = a ]
+}
+
 @test "--delay sets the pause before a retry" {
 	submit a t
 	drain -w 0 --delay 1h t -- sh -c 'exit 75' 2>/dev/null
@@ -280,13 +303,14 @@ make_ended_jobs() {
 	needs_terminal
 	mkfifo keys
 	seq 3 >lines
-	env --default-signal=INT script -qefc 'exec sagarun submit t --lines --wait <lines' seen \
+	env --default-signal=INT script -qefc \
+	    'exec sagarun -s "$SAGARUN_STORE" submit t --lines --wait <lines' seen \
 	    <>keys >/dev/null 3>&- &
 	started $!
 	wait_for 60 grep -qs 'still waiting' seen
 	printf '\3' >keys
 	exits_with 130 wait $!
 	command=$(sed -n 's/.*to cancel them: \(.*\)\r/\1/p' seen)
-	eval "$command"
+	SAGARUN_STORE=other eval "$command"
 	[ "$(sagarun list --state undone | wc -l)" -eq 3 ]
 }

@@ -11,15 +11,20 @@
 #include "base/json/json_out.h"
 #include "job/steer.h"
 #include "os/wait.h"
+#include "stalled.h"
 #include "tool/out.h"
 
 /* Returns false, after reading the journal again, if another writer was faster. */
 static bool replace_queued_job(struct saga_store *store, struct saga_journal *j,
                                struct job_request r)
 {
+	const int64_t now_ns = evlog_clock_ns(store->log), due_ns = find_due_time(j);
 	struct err e;
 	int n;
 
+	/* A job that stays due keeps its waiting time, so that an alert about it stays too. */
+	if (r.at_ns <= now_ns)
+		r.at_ns = due_ns < now_ns ? due_ns : now_ns;
 	r.order = journal_job_order(j);
 	r.keys = j->keys;
 	n = journal_replace_request(j, &r, &e);
@@ -125,8 +130,9 @@ static void change_one_job(struct job_change *c, const char *id)
 	}
 	c->count += is_changed;
 	if (!is_changed && !saga_is_queued(j.saga) && c->selection.has_ids) {
-		tool_warn("'%s' is %s; only a queued job can be changed", id,
-		          saga_state_name(j.saga));
+		tool_warn(
+		    "'%s' is %s; only a queued job can be changed%s", id, saga_state_name(j.saga),
+		    saga_has_ended(j.saga) ? "" : ", but 'sagarun retry' ends a step's pause");
 		c->status = c->status != TOOL_OK ? c->status : TOOL_NO;
 	}
 	journal_done(&j);

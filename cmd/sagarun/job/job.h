@@ -31,6 +31,8 @@ bool check_job_origin(const struct saga_journal *j);
 bool is_job_name_paused(struct evlog *log, const char *name);
 /* If a pause keeps the job from continuing, appends that and what to do about it. */
 void put_pause_advice(struct buf *to, const struct saga_journal *j);
+/* Explains on a terminal that a job is paused or has no worker. */
+void explain_job_delay(struct saga_store *store, const struct saga_journal *j);
 
 /* ---- input.c: the lines and words that the verbs are given. */
 
@@ -215,7 +217,8 @@ struct wait_request {
 	int64_t deadline_ns;       /* A time of clock_mono_ns(). */
 	char job[SAGA_ID_MAX + 1]; /* The result of find_enclosing_job(). */
 	bool json, quiet;
-	bool has_hidden_ids; /* The user has not seen the ids, so Ctrl-C has to name them. */
+	const char *store_url; /* The argument of -s, or NULL. */
+	bool has_hidden_ids;   /* The user has not seen the ids, so Ctrl-C has to name them. */
 };
 
 /* Implements `wait` and `submit --wait`.  Returns the exit status. */

@@ -1,6 +1,7 @@
 /* log_output: `sagarun log --output`, which prints the output that workers have kept. */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "evlog/store/attachment.h"
 #include "job/job.h"
@@ -27,7 +28,7 @@ struct output_printer {
 	struct buf attempts; /* An array of struct shown_attempt. */
 	struct shown_attempt *current;
 	uint64_t last_seq; /* The attempt that has printed last, or 0. */
-	bool json, is_inside_line, lacks_output;
+	bool json, is_terminal, is_inside_line, lacks_output;
 };
 
 static struct shown_attempt *attempts_begin(const struct output_printer *p)
@@ -119,6 +120,24 @@ static void print_output_json(const struct output_printer *p, uint64_t left_out,
 	json_row_print(&row);
 }
 
+/* A carriage return could hide text on a terminal, so each state of a progress bar gets a line. */
+static void show_text(struct output_printer *p, struct span text)
+{
+	while (text.len > 0) {
+		const char *cr = p->is_terminal ? memchr(text.p, '\r', text.len) : NULL;
+		const struct span part =
+		    span_take(&text, cr != NULL ? (size_t)(cr - text.p) : text.len);
+
+		tool_show(part.p, part.len);
+		if (part.len > 0)
+			p->is_inside_line = part.p[part.len - 1] != '\n';
+		if (cr != NULL)
+			(void)span_take(&text, 1);
+		if (cr != NULL && (text.len == 0 || text.p[0] != '\n'))
+			begin_line(p);
+	}
+}
+
 static void print_output(struct output_printer *p, uint64_t left_out, struct span text)
 {
 	if (p->json) {
@@ -130,10 +149,7 @@ static void print_output(struct output_printer *p, uint64_t left_out, struct spa
 		begin_line(p);
 		tool_printf("[sagarun: %ju bytes left out]\n", (uintmax_t)left_out);
 	}
-	if (text.len > 0) {
-		tool_show(text.p, text.len);
-		p->is_inside_line = text.p[text.len - 1] != '\n';
-	}
+	show_text(p, text);
 }
 
 static void print_piece(const struct attachment_piece *piece, void *arg)
@@ -204,7 +220,8 @@ static void explain_missing_output(const struct output_printer *p)
 
 int print_job_output(struct saga_store *store, const char *id, bool follows, bool json)
 {
-	struct output_printer p = {.store = store, .json = json};
+	struct output_printer p = {
+	    .store = store, .json = json, .is_terminal = tool_is_terminal(STDOUT_FILENO)};
 	struct err e;
 
 	if (journal_init(&p.journal, store->log, id, &e) < 0)
@@ -213,7 +230,7 @@ int print_job_output(struct saga_store *store, const char *id, bool follows, boo
 		evlog_set_outage_policy(store->log, -1, warn_of_server_outage);
 	p.journal.on_record = note_record;
 	p.journal.on_record_arg = &p;
-	for (;;) {
+	for (bool is_first = true;; is_first = false) {
 		if (journal_read(&p.journal, &e) < 0)
 			tool_fail(&e);
 		if (p.journal.def == NULL)
@@ -222,6 +239,8 @@ int print_job_output(struct saga_store *store, const char *id, bool follows, boo
 		if (!follows || saga_has_ended(p.journal.saga))
 			break;
 		tool_flush();
+		if (is_first)
+			explain_job_delay(store, &p.journal);
 		(void)wait_ready(NULL, 0, wait_deadline_ms(POLL_INTERVAL_MS), &e);
 		if (evlog_refresh(store->log, &e) < 0)
 			tool_fail(&e);

@@ -40,6 +40,21 @@ void put_pause_advice(struct buf *to, const struct saga_journal *j)
 		buf_printf(to, "'%s' is paused; run 'sagarun continue %s'", name, name);
 }
 
+void explain_job_delay(struct saga_store *store, const struct saga_journal *j)
+{
+	struct worker_list workers = {0};
+	struct buf advice = {0};
+
+	if (job_unserved_since(&workers, store, j) != 0)
+		put_unserved_advice(&advice, &workers, j);
+	else
+		put_pause_advice(&advice, j);
+	if (advice.len > 0)
+		explain_no("'%s' has to wait: %.*s", j->id, (int)advice.len, advice.data);
+	buf_done(&workers.lines);
+	buf_done(&advice);
+}
+
 static bool has_had_worker(struct saga_store *store, const char *name)
 {
 	struct saga_def *signature = NULL;

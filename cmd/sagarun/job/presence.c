@@ -239,8 +239,8 @@ int64_t find_due_time(const struct saga_journal *j)
 	saga_next(j->saga, ready_ns, &todo);
 	if (todo.action == SAGA_OVER || todo.action == SAGA_STUCK)
 		return INT64_MAX;
-	if (todo.action == SAGA_QUEUED && j->job.request.at_ns > ready_ns)
-		ready_ns = j->job.request.at_ns;
+	if (todo.action == SAGA_QUEUED)
+		ready_ns = job_request_due_ns(&j->job.request, ready_ns);
 	if (todo.action == SAGA_WAIT && todo.active == 0)
 		ready_ns = todo.wake_ns;
 	return ready_ns;

@@ -72,7 +72,7 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 {
 	switch (id) {
 	case 's':
-		s->store_url = o->arg;
+		s->store_url = s->wait.store_url = o->arg;
 		break;
 	case 'i':
 		s->id = o->arg;

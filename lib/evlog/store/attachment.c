@@ -13,11 +13,15 @@
 #include "base/le_buf.h"
 #include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
+#include "os/disk_space.h"
 #include "os/untrusted.h"
 
-#define DIR_NAME  "attached"
-#define HEADER    "evattach1\n"
-#define NAME_SIZE sizeof("18446744073709551615")
+#define DIR_NAME      "attached"
+#define HEADER        "evattach1\n"
+/* Attachments leave this much of the disk free, or a quarter of a small disk. */
+#define RESERVE_BYTES (UINT64_C(256) << 20)
+#define RESERVE_FILES UINT64_C(10000)
+#define NAME_SIZE     sizeof("18446744073709551615")
 
 int attachment_check_store(struct evlog *s, struct err *e)
 {
@@ -70,20 +74,40 @@ static int append_to_file(const struct evlog *s, int dir, const char *name, stru
 	return r;
 }
 
+static bool is_below_reserve(uint64_t used, uint64_t free, uint64_t needed, uint64_t reserve)
+{
+	const uint64_t quarter = (used + free) / 4;
+
+	return quarter > 0 && free < needed + (quarter < reserve ? quarter : reserve);
+}
+
+/* A full disk would stop all writers, and even the deletions that remove attachments. */
+static int check_disk_reserve(const struct evlog *s, size_t bytes, struct err *e)
+{
+	struct disk_space d;
+
+	if (disk_space_read(s->path, &d, e) == 0 &&
+	    (is_below_reserve(d.used, d.free, bytes, RESERVE_BYTES) ||
+	     is_below_reserve(d.files_used, d.files_free, 1, RESERVE_FILES)))
+		return err_set(e, ENOSPC, "the disk is almost full; remove old jobs");
+	return 0;
+}
+
 static int write_attachment_file(struct evlog *s, struct attachment a, enum attachment_write how,
                                  const struct attachment_piece *pieces, size_t count, struct err *e)
 {
 	char name[NAME_SIZE];
-	const int dir = locate_attachment(s, a, true, name, e);
 	struct buf file = {0};
-	int r = -1;
+	int dir = -1, r = -1;
 
 	buf_add_str(&file, how == ATTACHMENT_REPLACE ? HEADER : "");
 	for (size_t i = 0; i < count; i++) {
 		le_add64(&file, pieces[i].position);
 		le_add_span(&file, pieces[i].bytes);
 	}
-	if (dir >= 0 && buf_ok(&file, e) == 0)
+	if (buf_ok(&file, e) == 0 && check_disk_reserve(s, file.len, e) == 0)
+		dir = locate_attachment(s, a, true, name, e);
+	if (dir >= 0)
 		r = how == ATTACHMENT_REPLACE
 		        ? file_replace_unsynced(s->io, dir, name, file.data, file.len, s->mode, e)
 		        : append_to_file(s, dir, name, buf_span(&file), e);

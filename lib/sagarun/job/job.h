@@ -52,6 +52,12 @@ void job_request_encode(struct buf *to, const struct job_request *r);
 /* Parses and validates a request.  Its spans point into `data`.  Fails with EBADMSG. */
 int job_request_decode(struct span data, struct job_request *ret, struct err *e);
 
+/* Returns when a job is first due.  A changed request keeps its job's waiting time in at_ns. */
+static inline int64_t job_request_due_ns(const struct job_request *r, int64_t recorded_ns)
+{
+	return r->at_ns > recorded_ns || (r->order != 0 && r->at_ns != 0) ? r->at_ns : recorded_ns;
+}
+
 /* The members are borrowed JSON values, as in a record SagaSignalled. */
 struct job_signal {
 	struct span name, output, by;
