@@ -303,11 +303,12 @@ static int run_verdict_verb(struct opts *o, enum saga_verdict verdict)
 		return run_bulk_command(&r, retry_selected_jobs);
 	if (saga_is_queued(r.journal.saga))
 		tool_dief(TOOL_NO, "'%s' is still queued; no step has started", r.journal.id);
+	step = saga_def_find_step(r.journal.def, span_str(o->operands[1]));
 	if (journal_is_job(&r.journal) && r.journal.saga->state == SAGA_ROLLED_BACK)
 		tool_dief(TOOL_NO,
-		          "'%s' has ended; to run it again, use 'sagarun submit --again -i %s'",
-		          r.journal.id, r.journal.id);
-	step = saga_def_find_step(r.journal.def, span_str(o->operands[1]));
+		          "'%s' has ended; to run it again, use 'sagarun submit --again -i %s'%s",
+		          r.journal.id, r.journal.id,
+		          step == SAGA_NO_STEP ? ", or pass several ids to 'sagarun retry -'" : "");
 	if (step == SAGA_NO_STEP)
 		tool_dief(TOOL_NOINPUT, "'%s' has no step '%s'", o->operands[0], o->operands[1]);
 	write_operator_record(

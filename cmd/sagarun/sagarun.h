@@ -483,6 +483,7 @@ void describe_saga_record(struct buf *to, const struct saga *s, const struct sag
 
 /* Reads the journal of a saga, and exits with status 66 if it does not exist. */
 void read_saga(struct saga_journal *j, struct evlog *s, const char *id);
+_Noreturn void exit_for_missing_saga(struct evlog *log, const char *id);
 
 /*
  * format_saga_minute() formats a time to the minute, for a table on a terminal. The time 0 becomes

@@ -30,7 +30,7 @@ static const char *take_single_value(const char *earlier, const struct opts *o, 
 	if (earlier != NULL && strcmp(earlier, o->arg) != 0 && !is_lenient)
 		opts_bad(o, "it can have only one value; run the command once for each");
 	if (earlier != NULL && strcmp(earlier, o->arg) != 0)
-		explain_no("only the last --state applies");
+		tool_warn("only the last --state applies; run the command once for each state");
 	return o->arg;
 }
 

@@ -21,6 +21,21 @@ const struct opt status_options[] = {
     {0},
 };
 
+void exit_for_missing_saga(struct evlog *log, const char *id)
+{
+	const char *whole = expand_saga_id(log, id);
+
+	if (whole != id)
+		tool_dief(TOOL_NOINPUT, "there is no saga '%s'; this verb needs the whole id, %s",
+		          id, whole);
+	if (saga_name_is_valid(id, strlen(id)) && is_job_name_paused(log, id))
+		tool_dief(TOOL_NOINPUT,
+		          "there is no saga '%s'; to end the pause of these jobs, use "
+		          "'sagarun continue %s'",
+		          id, id);
+	tool_dief(TOOL_NOINPUT, "there is no saga '%s'", id);
+}
+
 void read_saga(struct saga_journal *j, struct evlog *s, const char *id)
 {
 	struct err e;
@@ -28,7 +43,7 @@ void read_saga(struct saga_journal *j, struct evlog *s, const char *id)
 	if (journal_init(j, s, id, &e) < 0 || journal_read(j, &e) < 0)
 		tool_fail(&e);
 	if (j->def == NULL)
-		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", id);
+		exit_for_missing_saga(s, id);
 }
 
 const char *saga_state_name(struct saga *s)

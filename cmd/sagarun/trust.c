@@ -317,7 +317,7 @@ void trust_read_journal(struct saga_store *p, struct saga_journal *j, const char
 	if (journal_read(j, &e) < 0)
 		tool_fail(&e);
 	if (j->def == NULL)
-		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", id);
+		exit_for_missing_saga(p->log, id);
 }
 
 bool trust_is_own_saga(struct saga_store *p, const char *id)

@@ -264,7 +264,8 @@ make_ended_jobs() {
 	--name t --name u --why test | only one value
 	--state queued --state stuck --why test | only one value
 	END
-	[ "$(selected --state stuck --state queued)" = a ]
+	[ "$(selected --state stuck --state queued 2>warning)" = a ]
+	grep -q 'only the last --state applies' warning
 }
 
 @test "--delay sets the pause before a retry" {
@@ -287,7 +288,7 @@ make_ended_jobs() {
 	run -4 sagarun wait -q -w 0 "${one:0:30}"
 	[ "${one:0:8}" != "${two:0:8}" ] || fails_with 66 '2 ids begin' sagarun status "${one:0:8}"
 	fails_with 66 'there is no saga' sagarun status "${one:0:7}"
-	fails_with 66 'there is no saga' sagarun abort "${one:0:30}" --why test
+	fails_with 66 "needs the whole id, $one" sagarun abort "${one:0:30}" --why test
 }
 
 @test "on a terminal, list fits 80 columns and shows when a job is due" {
@@ -296,6 +297,29 @@ make_ended_jobs() {
 	run -0 on_terminal 'stty cols 80; sagarun list'
 	[[ ${#lines[@]} -eq 2 && ${lines[1]} == queued*'in 2h'*'thumbnail /srv'*...* ]]
 	[ "${#lines[1]}" -le 81 ]
+}
+
+@test "Ctrl-C on submit --wait also names the jobs while the input is still open" {
+	needs_terminal
+	mkfifo keys lines
+	exec 8<>lines
+	env --default-signal=INT script -qefc 'exec sagarun submit t --lines --wait <lines' seen \
+	    <>keys >/dev/null 3>&- &
+	started $!
+	printf '1\n2\nincomplete' >&8
+	wait_for 60 queue_has t '.queued == 2'
+	printf '\3' >keys
+	exits_with 130 wait $!
+	grep -q '2 of 2 jobs have not ended' seen
+}
+
+@test "log --output -f reports that its job is stuck, and resume suggests continue" {
+	make_ended_jobs
+	sagarun log stuck --output -f >/dev/null 2>errors 3>&- &
+	started $!
+	wait_for 60 grep -q "'stuck' is stuck" errors
+	sagarun pause t
+	fails_with 66 "use 'sagarun continue t'" sagarun resume t
 }
 
 @test "Ctrl-C on submit --wait says how to cancel the remaining jobs" {

@@ -415,3 +415,9 @@ leaves_cluster_out() {
 	truncate -s 0 copies/*/*/raftd.snap
 	run -65 shoal restore --shared copies
 }
+
+# bats test_tags=quick
+@test "shoal grants prints SQL for the role that it is given" {
+	run -0 shoal grants worker app
+	[[ ${lines[0]} == 'GRANT '*' TO "app";' ]]
+}

@@ -221,6 +221,9 @@ struct wait_request {
 	bool has_hidden_ids;   /* The user has not seen the ids, so Ctrl-C has to name them. */
 };
 
+/* Returns true if Ctrl-C was pressed since the first call.  wait_for_jobs() then exits. */
+bool check_wait_interrupt(const struct wait_request *request);
+
 /* Implements `wait` and `submit --wait`.  Returns the exit status. */
 int wait_for_jobs(struct saga_store *store, const struct wait_request *request);
 

@@ -218,6 +218,18 @@ static void explain_missing_output(const struct output_printer *p)
 		               : "; in this store, workers keep output only with --log-size");
 }
 
+/* Returns true if the saga is stuck. */
+static bool warn_if_newly_stuck(const struct saga_journal *j, bool was_stuck)
+{
+	const bool is_stuck = strcmp(saga_state_name(j->saga), "stuck") == 0;
+
+	if (is_stuck && !was_stuck)
+		tool_warn(
+		    "'%s' is stuck, so no output follows until you act; see 'sagarun status %s'",
+		    j->id, j->id);
+	return is_stuck;
+}
+
 int print_job_output(struct saga_store *store, const char *id, bool follows, bool json)
 {
 	struct output_printer p = {
@@ -230,7 +242,7 @@ int print_job_output(struct saga_store *store, const char *id, bool follows, boo
 		evlog_set_outage_policy(store->log, -1, warn_of_server_outage);
 	p.journal.on_record = note_record;
 	p.journal.on_record_arg = &p;
-	for (bool is_first = true;; is_first = false) {
+	for (bool is_first = true, was_stuck = false;; is_first = false) {
 		if (journal_read(&p.journal, &e) < 0)
 			tool_fail(&e);
 		if (p.journal.def == NULL)
@@ -241,6 +253,7 @@ int print_job_output(struct saga_store *store, const char *id, bool follows, boo
 		tool_flush();
 		if (is_first)
 			explain_job_delay(store, &p.journal);
+		was_stuck = warn_if_newly_stuck(&p.journal, was_stuck);
 		(void)wait_ready(NULL, 0, wait_deadline_ms(POLL_INTERVAL_MS), &e);
 		if (evlog_refresh(store->log, &e) < 0)
 			tool_fail(&e);

@@ -16,7 +16,8 @@
 #include "sagarun/step/missing.h"
 #include "tool/out.h"
 
-#define LINE_HASH_LEN 16 /* Hex digits of a line's hash in the id of its job. */
+#define LINE_HASH_LEN     16 /* Hex digits of a line's hash in the id of its job. */
+#define INTERRUPT_POLL_MS 200
 
 enum { OPT_LINES = OPT_LONG, OPT_TAG, OPT_AGAIN, OPT_FAILED, OPT_WAIT };
 
@@ -225,8 +226,9 @@ static void submit_lines(struct submitter *s)
 	struct span line;
 	struct err e;
 
-	while ((result = stdin_lines_next(&reader, deadline_ns, &line)) != LINE_END) {
-		deadline_ns = result == LINE_TIMEOUT ? WAIT_FOREVER : 0;
+	while ((result = stdin_lines_next(&reader, deadline_ns, &line)) != LINE_END &&
+	       !check_wait_interrupt(&s->wait)) {
+		deadline_ns = result == LINE_TIMEOUT ? wait_deadline_ms(INTERRUPT_POLL_MS) : 0;
 		if (result == LINE_TIMEOUT) {
 			batch_flush(&s->batch);
 		} else if (submit_line(s, line, reader.number, &e) < 0) {

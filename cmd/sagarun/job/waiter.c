@@ -463,14 +463,18 @@ static void note_interrupt(int signal)
 }
 
 /* A second Ctrl-C ends the process at once, for example while it waits for a server. */
-static void catch_first_interrupt(void)
+bool check_wait_interrupt(const struct wait_request *request)
 {
 	const struct sigaction once = {.sa_handler = note_interrupt,
 	                               .sa_flags = (int)(SA_RESETHAND | SA_RESTART)};
 	struct sigaction before;
+	static bool has_begun;
 
-	if (sigaction(SIGINT, NULL, &before) == 0 && before.sa_handler == SIG_DFL)
+	if (!has_begun && request->has_hidden_ids && tool_is_terminal(STDERR_FILENO) &&
+	    sigaction(SIGINT, NULL, &before) == 0 && before.sa_handler == SIG_DFL)
 		(void)sigaction(SIGINT, &once, NULL);
+	has_begun = true;
+	return is_interrupted;
 }
 
 /* Replaces a long list of ids by a redirection from a file with those ids. */
@@ -586,8 +590,7 @@ int wait_for_jobs(struct saga_store *store, const struct wait_request *request)
 	struct waiter w = {.store = store, .request = request, .lend.fd = -1};
 	struct err ignored;
 
-	if (request->has_hidden_ids && tool_is_terminal(STDERR_FILENO))
-		catch_first_interrupt();
+	(void)check_wait_interrupt(request);
 	open_waiter(&w);
 	progress_begin("wait", "jobs", w.count);
 	for (;;) {
