@@ -480,6 +480,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	helpers+=(drain)
 	world() {
 		store
+		drain
 		sagarun submit job a -i one
 		sagarun pause job
 	}

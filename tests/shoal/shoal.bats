@@ -15,6 +15,9 @@ setup() {
 
 teardown() { raftd_teardown; }
 
+# A fleet saves the cluster's data once an hour, so some tests must not span two hours.
+hour_has_time_left() { ((EPOCHSECONDS % 3600 < 3540)); }
+
 # bats test_tags=quick
 @test "the examples of the man page run as they stand" {
 	echo 30 | evlog append -q order-42 -t Placed
@@ -288,6 +291,7 @@ is_begun() { compgen -G 'copies/*/*.part' >/dev/null; }
 
 @test "the last backup that contains the cluster's data is kept, and restore finds it" {
 	local first last
+	wait_for 90 hour_has_time_left
 	start_raftd
 	raftctl put a 1
 	echo 1 | evlog append -q s -t T
@@ -329,6 +333,7 @@ is_begun() { compgen -G 'copies/*/*.part' >/dev/null; }
 
 @test "a host that cannot save its own stores leaves the cluster's backup to other hosts" {
 	local saved
+	wait_for 90 hour_has_time_left
 	start_raftd
 	echo x >events
 	run -74 shoal backup one
@@ -344,6 +349,7 @@ is_begun() { compgen -G 'copies/*/*.part' >/dev/null; }
 
 @test "only one host of a fleet backs up the cluster's data each hour" {
 	local one two three
+	wait_for 90 hour_has_time_left
 	start_raftd
 	raftctl put a 1
 	one=$(shoal backup one)
@@ -368,6 +374,7 @@ leaves_cluster_out() {
 
 @test "a new cluster is reported, and --only fails if the backup has left the cluster out" {
 	local first last
+	wait_for 90 hour_has_time_left
 	start_raftd
 	raftctl put a 1
 	echo 1 | evlog append -q s -t T
