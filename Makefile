@@ -55,6 +55,7 @@ HELPER_DIRS := $(notdir $(wildcard cmd/guard cmd/vigild cmd/evlog-sqlite))
 TOOLS := $(filter-out $(HELPER_DIRS),$(sort $(patsubst cmd/%.c,%,$(wildcard cmd/*.c)) \
 	$(patsubst cmd/%/main.c,%,$(wildcard cmd/*/main.c))))
 HELPERS := $(sort $(HELPER_DIRS) $(patsubst cmd/libexec/%.c,%,$(wildcard cmd/libexec/*.c)))
+STATIC_SRCS := $(wildcard cmd/static/*.c)
 SIM := $(patsubst %.c,$(B)/%,$(wildcard tests/sim/sim.c))
 TESTLIB_SRCS := $(filter-out tests/sim/sim.c,$(sort \
 	$(wildcard tests/lib/*.c tests/*/lib/*.c tests/lin/*.c tests/sim/*.c)))
@@ -78,7 +79,7 @@ TESTLIB := $(B)/libtest.a
 TESTS := $(UNITS) $(FUZZERS) $(CRASHERS) $(SIM)
 
 OBJS := $(call obj,$(LIB_SRCS) $(foreach t,$(TOOLS),$(call tool_srcs,$t)) \
-	$(foreach h,$(HELPERS),$(call helper_srcs,$h)) $(TESTLIB_SRCS) \
+	$(foreach h,$(HELPERS),$(call helper_srcs,$h)) $(STATIC_SRCS) $(TESTLIB_SRCS) \
 	$(wildcard tests/lib/fuzz/replay.c)) \
 	$(TESTS:%=%.o) $(FAULTS:%=%.o) $(BENCHES:%=%.o)
 
@@ -140,12 +141,12 @@ page_parts := lib/daemon/page.css lib/daemon/page.js $(wildcard cmd/*/page*.css 
 $(B)/cmd/%/page.html.c: cmd/%/page.html $(page_html) $(page_parts)
 	@mkdir -p $(@D)
 	$(call say,GEN){ echo '#include "daemon/page.h"'; \
-	    echo 'const unsigned char page_html[] = {'; \
+	    echo 'static const unsigned char bytes[] = {'; \
 	    sed $(foreach p,$(page_html),-e '\,^<!-- $p -->$$,{r $p' -e 'd}') $< | \
 	        sed -e 's/@NAME@/$(notdir $*)/' \
 	            $(foreach p,$(page_parts),-e '\,^/\* $p \*/$$,{r $p' -e 'd}') | \
 	        od -An -v -tu1 | sed 's/  */,/g; s/^,//; s/$$/,/'; \
-	    echo '}; const size_t page_html_len = sizeof(page_html);'; } >$@
+	    echo '}; const struct span page_html = {(const char *)bytes, sizeof(bytes)};'; } >$@
 
 # What `sagarun begin` prints, without comments and indentation: it has to be short.
 $(B)/cmd/sagarun/begin.sh.c: cmd/sagarun/begin.sh

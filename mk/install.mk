@@ -1,4 +1,4 @@
-# Installation, static programs, Debian packages and the archive of a release.
+# Installation, Debian packages and the archive of a release.
 
 MAN := $(wildcard man/*.[1-8])
 # The further names in the section NAME of a page, as LINK:PAGE.  Each verb of a tool with several
@@ -77,38 +77,6 @@ uninstall:	## remove what install wrote, under the same $(DESTDIR)$(PREFIX)
 	rmdir libexec/shoal share/shoal/prometheus share/shoal/grafana share/shoal 2>/dev/null; \
 	printf 'removed shoal from %s\n' "$$root"
 
-# These run on any Linux with the same processor.  glibc finds hosts by /etc/hosts and name servers;
-# for other sources of nsswitch.conf, and for libcurl, the system has to have the very same glibc.
-DAEMONS := raftd chordd vigild
-static_tools := $(filter-out $(DAEMONS),$(TOOLS))
-static_helpers := $(filter-out $(DAEMONS),$(HELPERS))
-STATIC := $(patsubst %,build-static/bin/%,$(static_tools) $(GUARDS)) \
-	$(static_helpers:%=build-static/libexec/%)
-static:	## build every tool except the daemons without shared libraries, in build-static
-	@$(MAKE) --no-print-directory $(jobs) run-static
-
-run-static: $(STATIC)
-	@:
-
-# An archive does not name the libraries that it needs.  Those of OpenSSL depend on the system.
-STATIC_LDLIBS_evlog-sqlite := -lm
-STATIC_LDLIBS_keygen-tls = -lz $(call archive,zstd)
-
-define static_rule
-build-static/$1/$2: $(call obj,$3) $(call page_obj,$2) $(LIB) $(B)/.files
-	@mkdir -p $$(@D)
-	$$(call say,LD)$$(CC) $$(CFLAGS) $$(filter-out -pie,$$(LDFLAGS)) -static-pie -o $$@ \
-	    $$(filter %.o,$$^) $(LIB) $$(LDLIBS_$2) $$(STATIC_LDLIBS_$2) $$(LDLIBS)
-endef
-$(foreach t,$(static_tools),$(eval $(call static_rule,bin,$t,$(call tool_srcs,$t))))
-$(foreach h,$(static_helpers),$(eval $(call static_rule,libexec,$h,$(call helper_srcs,$h))))
-build-static/bin/sagarun: $(B)/cmd/sagarun/begin.sh.o
-build-static/bin/vigil: $(B)/cmd/vigil/shipped_cron.o
-
-$(GUARDS:%=build-static/bin/%): build-static/libexec/guard
-	@mkdir -p $(@D)
-	$(call say,LN)ln -sf ../libexec/guard $@
-
 deb:	## build the Debian packages, in $(B)/deb
 	@scripts/deps deb
 	@$(call settings,B) scripts/deb
@@ -118,6 +86,7 @@ dist:	## write the archive of a release, from what git has committed
 	@git archive --prefix=shoal-$(VERSION)/ HEAD | gzip -9n >$(B)/shoal-$(VERSION).tar.gz
 	@echo $(B)/shoal-$(VERSION).tar.gz
 
+include mk/static.mk
 include mk/parser.mk
 
-.PHONY: install uninstall static run-static deb dist
+.PHONY: install uninstall deb dist

@@ -98,6 +98,7 @@ static const struct route_group groups[] = {{"", routes, 0}, {NULL, NULL, 0}};
 const struct api_spec chordd_api = {
     .name = "chordd",
     .routes = groups,
+    .page = &page_html,
     .greeting = "chordd: a node of a distributed hash table; see /v1/node",
     .not_found = "no such route; see chordd(8) for the list of routes",
     .checks = api_ready_checks,

@@ -6,7 +6,6 @@
 #include "vigil.h"
 
 #include "cron/cron_sources.h"
-#include "os/linux.h"
 #include "tool/helper.h"
 #include <string.h>
 
@@ -21,12 +20,8 @@ static int run_verb_serve(struct opts *o)
 	struct buf path = {0};
 	struct err e;
 
-	if (tool_helper_path("vigild", &path, &e) < 0) {
-		if (linux_is_static())
-			tool_dief(TOOL_OSERR, "the static build does not include the server: "
-			                      "use 'make install' or the package shoal-server");
+	if (tool_helper_path("vigild", &path, &e) < 0)
 		tool_die(TOOL_OSERR, &e);
-	}
 	argv[0] = path.data;
 	argv[1] = verb;
 	if (o->argc > 1)

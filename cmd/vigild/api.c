@@ -132,6 +132,7 @@ static size_t request_body_tail_len(const struct http_in *in)
 const struct api_spec vigild_api = {
     .name = "vigil",
     .routes = groups,
+    .page = &page_html,
     .greeting = "vigil: monitors the jobs of many hosts; see /v1/jobs",
     .not_found = "no such endpoint; see vigil-serve(8)",
     .checks = checks,

@@ -302,5 +302,5 @@ void dispatch_readyz(const struct api_request *r)
 
 void dispatch_page(const struct api_request *r)
 {
-	page_send(r->call, r->spec->greeting);
+	page_send(r->call, *r->spec->page, r->spec->greeting);
 }

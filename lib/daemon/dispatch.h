@@ -12,7 +12,8 @@
  *	};
  *	static const struct route_group groups[] = {{"", routes, 0}, {NULL, NULL, 0}};
  *	static const struct api_spec api = {
- *	    .name = "jobd", .routes = groups, .greeting = "jobd: see /v1/jobs",
+ *	    .name = "jobd", .routes = groups, .page = &page_html,
+ *	    .greeting = "jobd: see /v1/jobs",
  *	};
  */
 #ifndef SHOAL_DAEMON_DISPATCH_H
@@ -23,6 +24,7 @@
 #include "base/buf.h"
 #include "base/span.h"
 #include "daemon/api.h"
+#include "daemon/page.h"
 #include "daemon/route.h"
 #include "daemon/serve.h"
 #include "net/http/consul_query.h"
@@ -51,6 +53,7 @@ struct api_spec {
 	const struct route_group *routes;
 	/* The text that programs get for GET /.  Browsers get the status page instead. */
 	const char *greeting;
+	const struct span *page; /* That page, which is usually &page_html. */
 	const char *not_found; /* The body of a reply with status 404, or NULL for an empty body. */
 	/* The checks of /readyz.  NULL means only dispatch_check_process(). */
 	const struct api_check *checks;

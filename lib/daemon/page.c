@@ -41,9 +41,8 @@ static void put_content_security_policy(struct buf *to, struct span html)
 	buf_add_char(to, '\0');
 }
 
-void page_send(struct http_call *c, const char *text)
+void page_send(struct http_call *c, struct span html, const char *text)
 {
-	const struct span html = {(const char *)page_html, page_html_len};
 	struct span accept = http_in_header(http_call_request(c), "Accept");
 	struct api_head h = {0};
 	struct buf policy = {0};

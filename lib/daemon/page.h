@@ -1,8 +1,8 @@
 /*
  * page: serves a daemon's status page, a single HTML file that loads no external resources.
  *
- * cmd/NAME/page.html is compiled into the program NAME.  The Makefile generates page_html and
- * page_html_len from it, and replaces these markers with the parts that all pages share:
+ * cmd/NAME/page.html is compiled into the program NAME.  The Makefile generates page_html
+ * from it, and replaces these markers with the parts that all pages share:
  *
  *	<!-- lib/daemon/page_head.html -->     everything up to and including the shared style
  *	(the page's own style)
@@ -22,14 +22,13 @@
 
 #include "net/server/http_server.h"
 
-extern const unsigned char page_html[];
-extern const size_t page_html_len;
+extern const struct span page_html;
 
 /*
  * Replies to GET /.  A browser, recognized by its Accept header, gets the status page, and other
  * clients get `text`.  The Content-Security-Policy lets only the page's own script run, allows
  * requests only to the daemon itself, and forbids framing.
  */
-void page_send(struct http_call *c, const char *text);
+void page_send(struct http_call *c, struct span html, const char *text);
 
 #endif

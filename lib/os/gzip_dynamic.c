@@ -4,31 +4,17 @@
 #include <errno.h>
 #include <limits.h>
 
-/* Makes zlib declare its input pointer as const. */
-#define ZLIB_CONST
-#include <zlib.h>
-
-#include "os/dynamic.h"
+#include "os/gzip_dynamic_impl.h"
 
 #define GZIP_WINDOW_BITS (15 + 16) /* The largest window; adding 16 selects the gzip format. */
 #define GZIP_MEM_LEVEL   8
-
-struct zlib_functions {
-	__typeof__(deflateInit2_) *init;
-	__typeof__(deflateBound) *bound;
-	__typeof__(deflate) *run;
-	__typeof__(deflateEnd) *end;
-};
 
 /* The library stays loaded, so that a later call only looks it up. */
 static bool load_zlib(struct zlib_functions *ret)
 {
 	void *library = dlopen("libz.so.1", RTLD_NOW | RTLD_LOCAL);
 
-	return library != NULL && dynamic_find(library, "deflateInit2_", &ret->init) &&
-	       dynamic_find(library, "deflateBound", &ret->bound) &&
-	       dynamic_find(library, "deflate", &ret->run) &&
-	       dynamic_find(library, "deflateEnd", &ret->end);
+	return library != NULL ZLIB_FUNCTIONS(DYNAMIC_FIND);
 }
 
 int gzip_dynamic_compress(struct buf *to, struct span data, struct err *e)

@@ -4,7 +4,6 @@
 #include <limits.h>
 #include <linux/fs.h>
 #include <linux/mman.h>
-#include <sys/auxv.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -24,12 +23,6 @@ int linux_exchange(int dir, const char *a, const char *b)
 int linux_prepare_writes(void *map, size_t size)
 {
 	return (int)syscall(SYS_madvise, map, size, MADV_POPULATE_WRITE);
-}
-
-/* AT_BASE is the address of the dynamic linker, which is 0 in a static program. */
-bool linux_is_static(void)
-{
-	return getauxval(AT_BASE) == 0;
 }
 
 /*

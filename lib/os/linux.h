@@ -6,7 +6,6 @@
 #ifndef SHOAL_OS_LINUX_H
 #define SHOAL_OS_LINUX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Renames a file, but fails with EEXIST if the new name exists. */
@@ -20,12 +19,6 @@ int linux_exchange(int dir, const char *a, const char *b);
  * them.
  */
 int linux_prepare_writes(void *map, size_t size);
-
-/*
- * Returns true if this program is statically linked.  Such a program can load only libraries that
- * were built for its own C library.
- */
-bool linux_is_static(void);
 
 /* Closes the descriptor `first` and all higher descriptors.  Works on any kernel version. */
 void linux_close_from(int first);

@@ -72,6 +72,16 @@ int tool_helper_path(const char *name, struct buf *path, struct err *e)
 	               dir, places[0], dir, places[1]);
 }
 
+int tool_data_path(const char *name, struct buf *path, struct err *e)
+{
+	char dir[PATH_MAX];
+
+	if (own_dir(dir, e) < 0)
+		return -1;
+	buf_printf(path, "%s/../share/shoal/%s%c", dir, name, '\0');
+	return buf_ok(path, e);
+}
+
 int tool_run_helper(const char *name, char **argv, int in, int out)
 {
 	struct proc_fd fds[2];

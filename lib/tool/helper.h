@@ -23,6 +23,9 @@ int tool_helper_path(const char *name, struct buf *path, struct err *e);
  */
 int tool_sibling_path(const char *name, struct buf *path, struct err *e);
 
+/* Appends the path that a file in share/shoal of this installation has, as a C string. */
+int tool_data_path(const char *name, struct buf *path, struct err *e);
+
 /*
  * Runs a helper, waits for it, and returns its exit status.  argv[0] is set to the helper's path.
  * `in` and `out` become its stdin and stdout; with -1, it inherits ours.

@@ -54,8 +54,9 @@ source_file() {
 
 @test "make -j: a goal that starts a second make waits for the build of the first" {
 	small_tree
-	build -j8 all static >log
-	[ -x build-static/bin/tool ]
+	printf '#!/bin/sh\n' | tee scripts/{deps,with-build} >/dev/null
+	build -j8 all demo-all >log
+	[ -x build/bin/tool ]
 	[ "$(grep -c ' CC ' log)" -eq 3 ]
 	[ "$(grep -c ' AR ' log)" -eq 1 ]
 }

@@ -310,6 +310,7 @@ static bool can_serve_raftd_request(const struct api_request *r, const struct ro
 const struct api_spec raftd_api = {
     .name = "raftd",
     .routes = groups,
+    .page = &page_html,
     .greeting = "Consul Agent",
     .not_found = "raftd has no such path: it supports keys, sessions and locks, but not services, "
 		 "health checks, ACLs or events; see raftd(8)",

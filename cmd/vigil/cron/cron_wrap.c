@@ -10,6 +10,7 @@
 
 #include "cron/crontab_impl.h"
 #include "setup/host_files.h"
+#include "tool/helper.h"
 #include "tool/out.h"
 #include "vigil/cron/cron_call.h"
 #include "vigil/cron/cron_command.h"
@@ -79,8 +80,18 @@ struct table_wrapper {
  */
 static const char *vigil_command_for_path(struct span path, char self[PATH_MAX])
 {
-	if (cron_is_in_path(path.p != NULL ? path : span_str(CRONTAB_PATH), span_str("vigil")) ||
-	    realpath("/proc/self/exe", self) == NULL)
+	struct buf found = {0};
+	struct err ignored;
+	bool has_path;
+
+	if (cron_is_in_path(path.p != NULL ? path : span_str(CRONTAB_PATH), span_str("vigil")))
+		return "vigil";
+	/* In the static build, /proc/self/exe is the program `shoal`. */
+	has_path = tool_sibling_path("vigil", &found, &ignored) == 0
+	               ? snprintf(self, PATH_MAX, "%s", found.data) < PATH_MAX
+	               : realpath("/proc/self/exe", self) != NULL;
+	buf_done(&found);
+	if (!has_path)
 		return "vigil";
 	/*
 	 * Do not use a path that would need quoting.  It is better for the user to add its

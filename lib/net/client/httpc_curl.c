@@ -11,8 +11,6 @@
 #include "net/client/httpc_curl_impl.h"
 #include "net/client/httpc_dial.h"
 #include "os/clock.h"
-#include "os/dynamic.h"
-#include "os/linux.h"
 #include "os/wait.h"
 
 /*
@@ -21,20 +19,14 @@
  */
 #define BODY_MAX (UINT64_C(1) << 20)
 
-static bool load_libcurl(struct httpc_curl *k)
+static bool load_libcurl(struct httpc_curl *ret)
 {
 	static const char *const names[] = {"libcurl.so.4", "libcurl-gnutls.so.4"};
+	void *library = NULL;
 
-	for (size_t i = 0; k->lib == NULL && i < COUNT(names); i++)
-		k->lib = dlopen(names[i], RTLD_NOW | RTLD_LOCAL);
-	return k->lib != NULL && dynamic_find(k->lib, "curl_easy_init", &k->init) &&
-	       dynamic_find(k->lib, "curl_easy_cleanup", &k->cleanup) &&
-	       dynamic_find(k->lib, "curl_easy_reset", &k->reset) &&
-	       dynamic_find(k->lib, "curl_easy_setopt", &k->set) &&
-	       dynamic_find(k->lib, "curl_easy_perform", &k->perform) &&
-	       dynamic_find(k->lib, "curl_easy_getinfo", &k->get) &&
-	       dynamic_find(k->lib, "curl_slist_append", &k->append) &&
-	       dynamic_find(k->lib, "curl_slist_free_all", &k->free_all);
+	for (size_t i = 0; library == NULL && i < COUNT(names); i++)
+		library = dlopen(names[i], RTLD_NOW | RTLD_LOCAL);
+	return library != NULL LIBCURL_FUNCTIONS(DYNAMIC_FIND);
 }
 
 struct httpc_curl *httpc_curl_open(struct err *e)
@@ -46,10 +38,7 @@ struct httpc_curl *httpc_curl_open(struct err *e)
 	if (!load_libcurl(k)) {
 		err_set(e, ENOTSUP,
 		        "https, mail, proxies and redirects need libcurl (Debian's libcurl4), "
-		        "which cannot be loaded%s",
-		        linux_is_static() ? " by this static program: use one that was built for "
-		                            "this system"
-		                          : "");
+		        "which cannot be loaded");
 		httpc_curl_close(k);
 		return NULL;
 	}

@@ -11,22 +11,25 @@
 #include <curl/curl.h>
 
 #include "net/client/httpc_curl.h"
+#include "os/dynamic.h"
+
+#define LIBCURL_FUNCTIONS(ROW) \
+	ROW(init, curl_easy_init) \
+	ROW(cleanup, curl_easy_cleanup) \
+	ROW(reset, curl_easy_reset) \
+	ROW(set, curl_easy_setopt) \
+	ROW(perform, curl_easy_perform) \
+	ROW(get, curl_easy_getinfo) \
+	ROW(append, curl_slist_append) \
+	ROW(free_all, curl_slist_free_all)
 
 /*
  * Pointers to the libcurl functions that we use.  libcurl's header is included only for types and
  * constants.
  */
 struct httpc_curl {
-	void *lib;
 	CURL *easy;
-	__typeof__(curl_easy_init) *init;
-	__typeof__(curl_easy_cleanup) *cleanup;
-	__typeof__(curl_easy_reset) *reset;
-	__typeof__(curl_easy_setopt) *set;
-	__typeof__(curl_easy_perform) *perform;
-	__typeof__(curl_easy_getinfo) *get;
-	__typeof__(curl_slist_append) *append;
-	__typeof__(curl_slist_free_all) *free_all;
+	LIBCURL_FUNCTIONS(DYNAMIC_MEMBER)
 };
 
 #endif

@@ -18,6 +18,5 @@ int libpq_load(struct libpq *ret, struct err *e)
 #undef LOAD
 	return err_set(
 	    e, EOPNOTSUPP,
-	    "a store in PostgreSQL needs libpq 12 or later (Debian: apt install libpq5), "
-	    "and a build of shoal that is not static");
+	    "a store in PostgreSQL needs libpq 12 or later (Debian: apt install libpq5)");
 }

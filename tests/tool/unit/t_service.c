@@ -26,8 +26,7 @@
 #define WAIT_NS (60 * CLOCK_NS_PER_SEC)
 
 /* cmd/NAME/page.html of a real daemon. */
-const unsigned char page_html[] = "<!doctype html>";
-const size_t page_html_len = sizeof(page_html) - 1;
+const struct span page_html = {"<html>", 6};
 
 /* ---- The daemon. */
 
@@ -68,7 +67,7 @@ static const struct route routes[] = {
 };
 static const struct route_group groups[] = {{"", routes, 0}, {NULL, NULL, 0}};
 static const struct api_spec api = {
-    .name = "greetd", .routes = groups, .greeting = "greetd: greets"};
+    .name = "greetd", .routes = groups, .page = &page_html, .greeting = "greetd: greets"};
 
 static const struct service_spec service = {.listen = "unix:socket", .api = &api};
 static const struct opt options[] = {SERVICE_OPTIONS("unix:socket"), {0}};
