@@ -47,10 +47,12 @@ static_wrapped := dlopen dlsym X509_get_default_cert_dir X509_get_default_cert_f
 static_archives := curl pq pgcommon_shlib pgport_shlib ssl crypto sqlite3 uv hiredis \
 	$(HTTP_PARSER) sodium z zstd
 # glibc makes the linker warn about each use of its name services, which dispatch.c configures.
+# A position-independent program would relocate the tables of all libraries at each start, which
+# makes a wrapper a quarter slower.
 $(STATIC)/bin/shoal: $(B)/static/programs.c $(call obj,$(STATIC_SRCS)) \
 	$(patsubst %,$(B)/static/%.o,$(TOOLS) $(HELPERS)) $(LIB) $(static_libs)/lib/libcurl.a
 	@rm -rf $(STATIC) && mkdir -p $(STATIC)/bin $(STATIC)/libexec
-	$(call say,LD)$(CC) $(CFLAGS) -Icmd/static $(filter-out -pie,$(LDFLAGS)) -static-pie -s \
+	$(call say,LD)$(CC) $(CFLAGS) -Icmd/static $(filter-out -pie,$(LDFLAGS)) -static -no-pie -s \
 	    -Wl,--gc-sections $(static_wrapped:%=-Wl,--wrap=%) -o $@ $(filter %.c %.o,$^) $(LIB) \
 	    $(static_archives:%=$(static_libs)/lib/lib%.a) -lm 2>$(B)/static/link.log || \
 	    { cat $(B)/static/link.log >&2; exit 1; }

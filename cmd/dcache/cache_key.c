@@ -12,6 +12,7 @@
 #include "os/file.h"
 #include "os/proc/sig.h"
 #include "os/wait.h"
+#include "tool/ci.h"
 
 #define NOTE_TTL_NS (CLOCK_NS_PER_SEC * 86400 * 7)
 #define NOTE_LEN    16 /* Bytes that are saved for each part: the hashes of its name and value. */
@@ -221,6 +222,10 @@ static void add_file_to_key(struct cache_key *k, size_t i)
 		return;
 	}
 	fd = file_open(&io_os, AT_FDCWD, k->files[i], O_RDONLY, 0, &e);
+	if (fd >= 0 && ci_is_job() && faccessat(fd, ".git", F_OK, 0) == 0)
+		tool_warn("the key includes '%s/.git', which differs in each clone; name only the "
+		          "files that the command reads",
+		          k->files[i]);
 	if (fd >= 0)
 		add_contents_to_key(k, name, k->files[i], fd, NULL);
 	else if (e.code == ENOENT && k->is_optional[i])

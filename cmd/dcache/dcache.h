@@ -8,6 +8,8 @@
 
 /* Time that the store may use before a command runs without it. */
 #define BUDGET_NS        (300 * INT64_C(1000000))
+/* Time allowed for each byte of a result that is transferred, outside the budget. */
+#define BYTE_NS          100
 /* Timeout for store operations that have no such fallback. */
 #define STORE_TIMEOUT_NS (5 * INT64_C(1000000000))
 

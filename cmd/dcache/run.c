@@ -16,12 +16,11 @@
 #include "os/proc/detached.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "tool/ci.h"
 
 #define STALE_NS       (86400 * CLOCK_NS_PER_SEC)
 #define RESERVE_MIN_NS (200 * CLOCK_NS_PER_MS)
 #define RESERVE_MAX_NS CLOCK_NS_PER_SEC
-/* Time allowed for each byte of a result that is read, outside the budget. */
-#define BYTE_NS        100
 
 enum {
 	OPT_TAG = OPT_CACHE_KEY_END,
@@ -138,6 +137,10 @@ static enum run_event_kind compute_result(struct cache_run *r, bool has_lease)
 	                            .kill_after_ns = r->reserve_ns / 4};
 	bool succeeded;
 
+	if (ci_is_step_cancelled()) {
+		cache_close(r->cache);
+		tool_die_by_signal(SIGTERM);
+	}
 	if (cached_fail_if_late(r))
 		return RUN_FAILED;
 	if (holds && r->reserve_ns != 0)

@@ -2,8 +2,8 @@
  * writeback: stores the result of the command while its output is being printed.
  *
  * Servers may be slow, and neither the output nor the exit status should wait for them.  A separate
- * process therefore writes the result, and continues even after we have exited.  We wait briefly
- * for it, so that the next call normally finds the result.
+ * process therefore writes the result, and continues even after we have exited.  We wait for it
+ * as long as a healthy server needs, so that the next call normally finds the result.
  */
 #include <errno.h>
 #include <unistd.h>
@@ -13,6 +13,7 @@
 #include "os/proc/detached.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"
+#include "tool/ci.h"
 
 #define MESSAGE_MAX 4096
 
@@ -50,6 +51,17 @@ static int writeback_main(void *arg)
 	return 0;
 }
 
+/* A CI job or pod ends with its command, and an upload in the background would be lost. */
+static int64_t choose_writeback_deadline(const struct cache_run *r)
+{
+	const int64_t wait_ns = BUDGET_NS + (int64_t)(r->end.out.len + r->end.err.len) * BYTE_NS;
+
+	if (ci_is_job())
+		return WAIT_FOREVER;
+	return clock_mono_ns() +
+	       (r->cache->user_timeout_ns > wait_ns ? r->cache->user_timeout_ns : wait_ns);
+}
+
 /*
  * Forks the process that writes the result, and returns false if that is not possible.  The lease
  * passes to that process, so the cache is not closed here, which would release the lease.
@@ -75,9 +87,7 @@ static bool fork_writeback(struct result_writeback *k)
 		return false;
 	}
 	r->writeback_fd = ends[0];
-	r->writeback_deadline_ns =
-	    clock_mono_ns() +
-	    (r->cache->user_timeout_ns > BUDGET_NS ? r->cache->user_timeout_ns : BUDGET_NS);
+	r->writeback_deadline_ns = choose_writeback_deadline(r);
 	if (r->cache->limit_ns != 0 && r->cache->limit_ns < r->writeback_deadline_ns)
 		r->writeback_deadline_ns = r->cache->limit_ns;
 	r->handed_over = r->cache;

@@ -72,9 +72,11 @@ const struct opt dlock_options[] = {
     {0},
 };
 
-/* The options of `dlock hold`.  Apart from --pid, they are a subset of the options above. */
+/* The options of `dlock hold`.  Apart from --pid and --job, all of them are also listed above. */
 const struct opt hold_options[] = {
     {OPT_PID, "pid", "PID", NULL, "the process that holds the lock: $$ in a script"},
+    {OPT_JOB, "job", NULL, NULL, "hold it for the later steps of this job of GitHub Actions"},
+    {OPT_FAIR, "fair", NULL, NULL, "serve waiting commands in order"},
     {'s', "shared", NULL, NULL, "hold the lock together with others that share it"},
     {'n', "nonblock", NULL, NULL, "do not wait for the lock"},
     {'w', "wait", "DURATION", NULL, "wait no longer than this"},
@@ -288,6 +290,9 @@ bool dlock_job_parse_option(struct dlock_job *job, const struct opts *o, int id)
 	case 'v':
 		job->verbose = true;
 		return true;
+	case OPT_FAIR:
+		job->fair = true;
+		return true;
 	case OPT_STORE:
 		job->store = o->arg;
 		return true;
@@ -310,7 +315,6 @@ static bool set_job_flag(struct dlock_job *job, int id)
 	} flags[] = {{'o', &job->close_fd},
 	             {OPT_JSON, &job->json},
 	             {OPT_SHOW_COMMAND, &job->show_command},
-	             {OPT_FAIR, &job->fair},
 	             {OPT_NO_REENTER, &job->no_reenter},
 	             {OPT_NO_EXPORT, &job->no_export},
 	             {OPT_RERUN_FAILED, &job->rerun_failed},

@@ -40,6 +40,8 @@ struct dlock_job {
 	 * a command.
 	 */
 	pid_t pid;
+	/* For `dlock hold --job`: the file GITHUB_ENV.  `pid` is then a sleeping process. */
+	const char *job_env_file;
 	bool shared, close_fd, verbose, restart, fair, no_reenter, no_export;
 	/*
 	 * The argument of --holders.  With 0 there is one holder, or any number if `shared` is set.
@@ -405,7 +407,7 @@ bool dlock_job_parse_option(struct dlock_job *job, const struct opts *o, int id)
 void dlock_job_validate(struct dlock_job *job);
 
 extern const struct opt hold_options[];
-enum { OPT_PID = OPT_LONG + 32 };
+enum { OPT_PID = OPT_LONG + 32, OPT_JOB };
 
 /* ---- script.c */
 
@@ -414,7 +416,13 @@ enum { OPT_PID = OPT_LONG + 32 };
  * sets the variables in `env` (from lock_environ_make()).  Then detaches this process from the
  * script.
  */
-void script_report_acquired(char *const *env);
+void script_report_acquired(const struct dlock_job *job, char *const *env);
+
+/*
+ * After the loss of a lock of --job, waits until a step is running.  Otherwise the next step would
+ * run without the lock.
+ */
+void script_await_step(const struct lock_set *g);
 
 /* ---- verbs.c */
 

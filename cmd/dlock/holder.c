@@ -10,7 +10,9 @@
 #include "base/utf8_cut.h"
 #include "dlock.h"
 #include "os/clock.h"
+#include "tool/ci.h"
 
+#define JOB_URL_MAX 200
 #define COMMAND_MAX 256 /* Maximum number of bytes of the command line in a description. */
 
 /* Appends the member "command": the arguments joined by spaces, in at most COMMAND_MAX bytes. */
@@ -30,6 +32,20 @@ static void add_holder_command(struct buf *to, char *const *command)
 		len += n;
 	}
 	json_add_span(to, "command", utf8_head((struct span){text, len}, COMMAND_MAX));
+}
+
+/* A URL needs no escapes, which could make the description exceed LOCK_HOLDER_MAX. */
+static void add_holder_job_url(struct buf *to)
+{
+	struct buf url = {0};
+	size_t plain = 0;
+
+	ci_put_job_url(&url);
+	while (plain < url.len && url.data[plain] > ' ' && strchr("\"\\", url.data[plain]) == NULL)
+		plain++;
+	if (plain > 0 && plain == url.len && plain <= JOB_URL_MAX)
+		json_add_span(to, "ci_job", buf_span(&url));
+	buf_done(&url);
 }
 
 void holder_describe(const struct dlock_job *job, const char *name,
@@ -52,6 +68,7 @@ void holder_describe(const struct dlock_job *job, const char *name,
 	json_add_bool(ret, "shared", job->shared);
 	if (job->holders > 0)
 		json_add_u64(ret, "holders", job->holders);
+	add_holder_job_url(ret);
 	add_holder_command(ret, with_arguments ? job->command : name_only);
 	buf_add_char(ret, '}');
 }
@@ -143,6 +160,7 @@ void holder_format_message(const struct holder *h, struct buf *ret)
 		append_labeled_member(ret, &d, " on ", "host");
 		append_labeled_member(ret, &d, " since ", "since");
 		append_labeled_member(ret, &d, ": ", "command");
+		append_labeled_member(ret, &d, "; see ", "ci_job");
 	}
 }
 

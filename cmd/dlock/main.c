@@ -46,13 +46,14 @@ int main(int argc, char **argv)
 {
 	static const struct tool_spec spec = {
 	    .name = "dlock",
-	    .synopsis = "[OPTION]... NAME COMMAND [ARGUMENT]...\n[OPTION]... NAME -c STRING\n"
-			"who NAME [--json]\nls [--json]\nwatch NAME\n"
-			"hold [OPTION]... --pid PID NAME\nrelease NAME\nrelease --force NAME --why "
-			"TEXT\naudit [NAME] [--json]\n"
-			"jobs [--json] [--name NAME]\nexport\nimport\n"
-			"doctor [--json] [-q]\nassert [NAME]\n"
-			"fence [--token N] STATEFILE [COMMAND [ARGUMENT]...]",
+	    .synopsis =
+		"[OPTION]... NAME COMMAND [ARGUMENT]...\n[OPTION]... NAME -c STRING\n"
+		"who NAME [--json]\nls [--json]\nwatch NAME\n"
+		"hold [OPTION]... --pid PID|--job NAME\nrelease NAME\nrelease --force NAME --why "
+		"TEXT\naudit [NAME] [--json]\n"
+		"jobs [--json] [--name NAME]\nexport\nimport\n"
+		"doctor [--json] [-q]\nassert [NAME]\n"
+		"fence [--token N] STATEFILE [COMMAND [ARGUMENT]...]",
 	    .summary = "run a command under a lock",
 	    .options = dlock_options,
 	    .run = dlock_run_command_line,

@@ -1,9 +1,11 @@
 /* report: reports dlock's progress, as messages on stderr and as status lines of JSON. */
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "dlock.h"
 #include "os/clock.h"
+#include "tool/ci.h"
 
 void dlock_warn(const struct dlock_job *job, const char *fmt, ...)
 {
@@ -41,6 +43,10 @@ void report_lock_holder(struct dlock_job *job, const char *name, const struct ho
 	if (job->verbose) {
 		holder_format_message(h, &text);
 		dlock_warn(job, "'%s' is held by %.*s", name, (int)text.len, text.data);
+	} else if (job->wait_ns > 0 ? ci_has_log() : ci_is_job()) {
+		holder_format_message(h, &text);
+		dlock_warn(job, "%s'%s'%s is held by %.*s", job->wait_ns > 0 ? "waiting for " : "",
+		           name, job->wait_ns > 0 ? ", which" : "", (int)text.len, text.data);
 	}
 	status_begin(st, "held");
 	status_json(st, "holder", h->line.p, h->line.len);
@@ -136,6 +142,9 @@ void report_dlock_outcome(struct dlock_job *job, const char *outcome, int status
 
 	if (why != NULL)
 		dlock_warn(job, "%s", why->msg);
+	if (strcmp(outcome, "held") == 0 && job->wait_ns > 0 && job->wait_ns != INT64_MAX &&
+	    ci_has_log())
+		dlock_warn(job, "the time of -w has passed, so the command is not run");
 	status_begin(st, "ended");
 	status_text(st, "outcome", outcome);
 	status_u64(st, "status", (uint64_t)status);

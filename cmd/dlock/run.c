@@ -14,6 +14,7 @@
 #include "os/proc/command.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/store/inherited_store.h"
 
@@ -73,7 +74,7 @@ static void exec_under_inherited_locks(struct lock_set *g, struct round_result *
 	struct err e;
 
 	if (g->job->pid > 0) {
-		script_report_acquired(env);
+		script_report_acquired(g->job, env);
 		lock_environ_free(env);
 		*end = (struct round_result){.outcome = "inside"};
 		return;
@@ -167,6 +168,17 @@ static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struc
 	    end->status != TOOL_OK && (!held.stopped || held.was_killed) && !g->was_interrupted;
 }
 
+static void exit_if_step_cancelled(struct lock_set *g)
+{
+	struct err ignored;
+
+	if (!ci_is_step_cancelled())
+		return;
+	(void)lock_set_release(g, &ignored);
+	lock_set_close(g);
+	tool_die_by_signal(SIGTERM);
+}
+
 /*
  * Acquires the locks, unless the time slot of --once is already done.  Returns true if the command
  * may run, or false with the reason in *end.
@@ -194,6 +206,7 @@ static bool acquire_unless_slot_done(struct lock_set *g, struct round_result *en
 			(void)lock_set_release(g, &e);
 		if (locks == LOCK_SET_HELD && state == SLOT_DUE) {
 			slot_warn_about_rerun(g);
+			exit_if_step_cancelled(g);
 			locks = lock_set_confirm(g, &e);
 		}
 	} while (state == SLOT_LOCK_LOST || locks == LOCK_SET_LOST);
@@ -303,6 +316,11 @@ int run_dlock_job(struct dlock_job *job)
 	if (target.is_default && tool_env("DLOCK_HELD_STORE") != NULL)
 		dlock_warn(job, "this lock is local, although the enclosing lock is on a server; "
 		                "name its store with --store or DLOCK_STORE");
+	/* A CI secret that is missing becomes an empty variable. */
+	if (target.is_default && ci_is_job() &&
+	    (getenv("DLOCK_STORE") != NULL || getenv("SHOAL_STORE") != NULL))
+		dlock_warn(job, "%s is empty, so this lock does not exclude other runners",
+		           getenv("DLOCK_STORE") != NULL ? "DLOCK_STORE" : "SHOAL_STORE");
 	if (job->store == NULL && !job->json)
 		warn_if_lock_store_inherited();
 	create_lock_store_parents(&target);

@@ -19,6 +19,8 @@
 #include "dlock.h"
 #include "os/file.h"
 #include "os/proc/background.h"
+#include "os/proc/detached.h"
+#include "os/proc/proc_descendants.h"
 #include "os/wait.h"
 #include "tool/eval.h"
 #include "tool/out.h"
@@ -27,6 +29,7 @@
 /* Maximum number of the script's arguments that are used to describe the holder. */
 #define ARGS_MAX         64
 #define READ_SIZE        4096
+#define STEP_POLL_MS     10
 
 /* ---- The foreground process */
 
@@ -38,6 +41,7 @@
 struct output_relay {
 	unsigned nul_count;
 	bool has_printed;
+	bool prints_code; /* The caller passes the output to eval. */
 };
 
 static void relay_hold_chunk(struct output_relay *r, const char *p, size_t len)
@@ -50,7 +54,7 @@ static void relay_hold_chunk(struct output_relay *r, const char *p, size_t len)
 		r->has_printed = true;
 		if (mark == NULL)
 			break;
-		if (r->nul_count++ == 0)
+		if (r->nul_count++ == 0 && r->prints_code)
 			eval_put_begin(&begin, "dlock_hold", "");
 		tool_write(begin.data, begin.len);
 		buf_clear(&begin);
@@ -59,10 +63,10 @@ static void relay_hold_chunk(struct output_relay *r, const char *p, size_t len)
 	buf_done(&begin);
 }
 
-static int relay_hold_output(pid_t pid, int fd)
+static int relay_hold_output(pid_t pid, int fd, bool prints_code)
 {
 	char chunk[READ_SIZE];
-	struct output_relay r = {0};
+	struct output_relay r = {.prints_code = prints_code};
 	int status = 0;
 	ssize_t n;
 
@@ -75,6 +79,8 @@ static int relay_hold_output(pid_t pid, int fd)
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	status = WIFEXITED(status) ? WEXITSTATUS(status) : TOOL_SIGNAL + WTERMSIG(status);
+	if (!prints_code)
+		return status;
 	if (r.nul_count > 0)
 		tool_printf("%d\n", status);
 	else if (status != TOOL_OK || !r.has_printed)
@@ -84,15 +90,74 @@ static int relay_hold_output(pid_t pid, int fd)
 
 /* ---- The background process */
 
-void script_report_acquired(char *const *env)
+/* The runner gives the variables in this file to the later steps. */
+static void export_to_later_steps(const char *path, char *const *env)
+{
+	struct buf lines = {0};
+	struct err e;
+	const int fd = file_open(&io_os, AT_FDCWD, path, O_WRONLY | O_APPEND, 0, &e);
+
+	if (fd < 0)
+		tool_die(TOOL_CANTCREAT, &e);
+	for (; *env != NULL; env++)
+		if (strpbrk(*env, "\r\n") == NULL)
+			buf_printf(&lines, "%s%s\n", *env, strchr(*env, '=') == NULL ? "=" : "");
+	out_check_memory(&lines);
+	if (wait_write(fd, lines.data, lines.len) < 0)
+		tool_dief(TOOL_IOERR, "write to '%s': %s", path, strerror(errno));
+	close(fd);
+	buf_done(&lines);
+}
+
+void script_await_step(const struct lock_set *g)
+{
+	const struct proc_descendants steps = {.mark = g->mark};
+	struct err ignored;
+
+	while (!proc_descendants_alive(&steps))
+		(void)wait_ready(NULL, 0, wait_deadline_ms(STEP_POLL_MS), &ignored);
+}
+
+static int sleep_for_job(void *arg)
+{
+	(void)arg;
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		(void)detached_drop_stream(fd);
+	return pause();
+}
+
+/*
+ * Returns a process that stands for the CI job, which the runner kills when the job ends.  The
+ * runner's own process must not be used, because the loss of the lock would terminate it.
+ */
+static pid_t start_job_process(void)
+{
+	const struct detached_spec spec = {
+	    .run = sleep_for_job, .name = "shoal-job", .ends_with_us = true};
+	struct detached child;
+	struct err e;
+
+	if (detached_fork(&child, &spec, &e) < 0)
+		tool_die(TOOL_OSERR, &e);
+	close(child.pidfd);
+	return child.pid;
+}
+
+void script_report_acquired(const struct dlock_job *job, char *const *env)
 {
 	struct buf code = {0};
 	struct err e;
 
 	job_notice_admitted();
-	for (; *env != NULL; env++)
+	if (job->job_env_file != NULL) {
+		export_to_later_steps(job->job_env_file, env);
+		/* The runner would wait for this stream before it ends the step. */
+		(void)detached_drop_stream(STDERR_FILENO);
+	}
+	for (; job->job_env_file == NULL && *env != NULL; env++)
 		eval_put_variable(&code, *env);
-	eval_put_end(&code);
+	if (job->job_env_file == NULL)
+		eval_put_end(&code);
 	out_check_memory(&code);
 	tool_write(code.data, code.len);
 	buf_done(&code);
@@ -132,16 +197,26 @@ static int hold_for_script(struct opts *o)
 	dlock_job_init(&job);
 	job.close_fd = true;
 	for (int id; (id = opts_next(o)) != -1;)
-		if (!dlock_job_parse_option(&job, o, id))
-			job.pid = (pid_t)opts_u64(o, 2, INT32_MAX);
+		if (id == OPT_JOB && (job.job_env_file = tool_env("GITHUB_ENV")) == NULL)
+			tool_usage("--job works only in GitHub Actions; elsewhere, use --pid");
+		else if (id == OPT_PID)
+			job.pid = (pid_t)opts_u64(o, 1, INT32_MAX);
+		else
+			(void)dlock_job_parse_option(&job, o, id);
 	opts_need(o, 1, 1, "NAME");
 	warn_if_name_is_path(o);
+	if (job.pid != 0 && job.job_env_file != NULL)
+		tool_usage("--job and --pid cannot be used together");
+	if (job.job_env_file != NULL)
+		job.pid = start_job_process();
 	if (job.pid == 0)
 		tool_usage("missing --pid: write 'eval \"$(dlock hold NAME --pid $$ || echo exit "
 		           "75)\"'");
 	if (lock_names_parse(&job.names, o->operands[0], &e) < 0)
 		tool_usage("%s", e.msg);
 	dlock_job_validate(&job);
+	if (proc_check_kernel(&e) < 0)
+		tool_die(TOOL_OSERR, &e);
 	pidfd = wait_open_pid(job.pid, &e);
 	if (pidfd < 0)
 		tool_dief(TOOL_USAGE, "option '--pid': %s", e.msg);
@@ -155,6 +230,15 @@ static int hold_for_script(struct opts *o)
 	return status;
 }
 
+/* Only the background process parses the options, so that its errors also end the script. */
+static bool has_job_option(const struct opts *o)
+{
+	for (int i = 1; i < o->argc && strcmp(o->argv[i], "--") != 0; i++)
+		if (strcmp(o->argv[i], "--job") == 0)
+			return tool_env("GITHUB_ENV") != NULL;
+	return false;
+}
+
 int run_hold(struct opts *o)
 {
 	struct err e;
@@ -164,7 +248,7 @@ int run_hold(struct opts *o)
 	if (pid == 0)
 		return hold_for_script(o);
 	if (pid > 0)
-		return relay_hold_output(pid, fd);
+		return relay_hold_output(pid, fd, !has_job_option(o));
 	tool_printf("exit %d\n", TOOL_OSERR);
 	tool_die(TOOL_OSERR, &e);
 }

@@ -7,6 +7,7 @@
 #include "dlock.h"
 #include "os/clock.h"
 #include "os/wait.h"
+#include "tool/ci.h"
 
 #define DAY_NS (86400 * CLOCK_NS_PER_SEC)
 
@@ -142,7 +143,8 @@ bool slot_fails_retry(const struct lock_set *g)
 
 void slot_report_skip(const struct lock_set *g)
 {
-	const bool has_hint = once_can_rerun(g->outcome) && isatty(STDERR_FILENO);
+	const bool has_hint = once_can_rerun(g->outcome) && ci_has_log();
+	const bool is_shown = g->job->verbose || ci_is_job();
 	struct buf text = {0};
 
 	if (is_skipped_by_clock_change(g))
@@ -150,7 +152,7 @@ void slot_report_skip(const struct lock_set *g)
 		           "'%s' is skipped because it ran in the same slot before the clocks went "
 		           "forward; if this run was due, use a shorter slot such as --once=1h",
 		           g->locks[0].name);
-	if (!g->job->verbose && !has_hint && !job_notice_has_listener())
+	if (!is_shown && !has_hint && !job_notice_has_listener())
 		return;
 	describe_run(g, &text);
 	if (has_hint)
@@ -158,7 +160,7 @@ void slot_report_skip(const struct lock_set *g)
 		           "%.*s; to run this failed slot again, add --rerun-failed before the "
 		           "slot ends, or leave out --once at any time",
 		           (int)text.len, text.data);
-	else if (g->job->verbose)
+	else if (is_shown)
 		dlock_warn(g->job, "%.*s", (int)text.len, text.data);
 	buf_add_char(&text, '\0');
 	job_notice_skipped(g->is_outcome_unread ? SKIP_REFUSED : once_skip_reason(g->outcome),

@@ -8,6 +8,7 @@
 #include "base/count.h"
 #include "dlock.h"
 #include "os/wait.h"
+#include "tool/ci.h"
 #include "tool/table.h"
 
 /* Length of a timestamp such as 2026-12-18T05:31:18.123456Z up to its whole seconds. */
@@ -92,6 +93,24 @@ static void show_lock_processes(struct table *t, const char *state, const struct
 			print_holder_with_state(state, h.line);
 }
 
+static void explain_ci_jobs(struct span lines)
+{
+	struct json_doc d;
+	struct holder h;
+	struct err ignored;
+
+	tool_flush();
+	while (holder_parse_next(&lines, &h)) {
+		struct buf url = {0};
+
+		if (json_scan(h.line.p, h.line.len, &d, &ignored) == 0)
+			holder_member_text(&d, "ci_job", &url);
+		if (url.len > 0)
+			tool_warn("the holder's CI job is %.*s", (int)url.len, url.data);
+		buf_done(&url);
+	}
+}
+
 int run_who(struct opts *o)
 {
 	const char *store;
@@ -119,6 +138,8 @@ int run_who(struct opts *o)
 	show_lock_processes(json ? NULL : &t, "waits", &queue);
 	if (!json && (n > 0 || waiting > 0))
 		table_print(&t);
+	if (!json && ci_has_log())
+		explain_ci_jobs(buf_span(&holders));
 	buf_done(&t.cells);
 	buf_done(&holders);
 	buf_done(&queue);

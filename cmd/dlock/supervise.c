@@ -101,7 +101,7 @@ static int start_locked_command(struct lock_supervisor *k, struct err *e)
 	update_watchdog_lease(k);
 	r = command_start(&k->command, e);
 	if (r == 0 && job->pid > 0)
-		script_report_acquired(env);
+		script_report_acquired(job, env);
 	lock_environ_free(env);
 	return r;
 }
@@ -201,6 +201,8 @@ static int renew_until_command_ends(struct lock_supervisor *k, struct err *e)
 	while ((event = wait_for_event(k, e)) == COMMAND_READY) {
 		if (!handle_revocation_signal(k, &why) || !lock_set_renew(k->g, &why)) {
 			handle_lost_lock(k, &why);
+			if (k->g->job->job_env_file != NULL)
+				script_await_step(k->g);
 			if (!k->g->job->continues_if_lost)
 				return command_stop(&k->command, e);
 		}

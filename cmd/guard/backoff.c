@@ -18,6 +18,7 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "streams.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 
 struct retry_loop {
@@ -337,6 +338,18 @@ static void write_retry_status(const struct retry_loop *t, const struct guard_re
 	chain_write_status(t->c);
 }
 
+/* A log that shows only the last attempt would hide a flaky command. */
+static void explain_retry(const struct retry_loop *t, const struct guard_result *end)
+{
+	if (!end->ran || t->c->status.fd == STDERR_FILENO ||
+	    !(end->has_survivors ? ci_has_log() : ci_is_job()))
+		return;
+	tool_set_name(t->b->link.name);
+	tool_warn("attempt %u of '%s' has failed with exit status %d%s; retrying", t->state.tries,
+	          innermost_command_name(t->c->command), end->status,
+	          end->has_survivors ? ", and processes of another user have survived it" : "");
+}
+
 static void discard_attempt_output(struct relay *r)
 {
 	relay_discard(r);
@@ -394,6 +407,7 @@ static int retry_until_done(struct retry_loop *t, struct guard_result *ret, stru
 		if (ret->stopped || ret->is_output_late)
 			return 0;
 		write_retry_status(t, ret, pause_ns);
+		explain_retry(t, ret);
 		signal = chain_pause(t->c, pause_ns, e);
 		if (signal > 0)
 			guard_result_set_stopped(ret, signal);

@@ -7,6 +7,7 @@
 #include "os/clock.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
+#include "tool/ci.h"
 #include "tool/due_env.h"
 #include "tool/out.h"
 #include "tool/wrapped.h"
@@ -199,6 +200,10 @@ void chain_run_command(struct chain *c, struct guard_result *ret)
 	    .c = c, .listener.fd = -1, .had_reader = !is_broken_pipe(STDOUT_FILENO)};
 	struct err e;
 
+	if (ci_is_step_cancelled()) {
+		guard_result_set_stopped(ret, SIGTERM);
+		return;
+	}
 	if (chain_deadline_passed(c, ret))
 		return;
 	if (c->has_listener)

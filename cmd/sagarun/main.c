@@ -14,14 +14,14 @@ static const struct opt common_options[] = {
 
 static const struct verb verbs[] = {
     {"run", sagarun_run, "FILE [-i ID] [-p NAME=VALUE]... [OPTION]...",
-     "run a saga, or continue it", run_options, 0, "file",
+     "run a saga, or continue it", run_options, VERB_RUNS_STEPS, "file",
      "echo '{\"saga\": \"deploy\", \"steps\": [\n"
      "  {\"id\": \"upload\", \"run\": \"./upload.sh\", \"undo\": \"./remove.sh\"},\n"
      "  {\"id\": \"switch\", \"run\": \"./switch.sh\", \"undo\": \"./revert.sh\"}\n"
      "]}' >deploy.json\n"
      "sagarun run deploy.json -i v42"},
     {"resume", sagarun_resume, "ID|--due|--all [OPTION]...", "continue a saga, or all of them",
-     resume_options, VERB_NO_TRACE, "@saga, -", "sagarun resume --due"},
+     resume_options, VERB_NO_TRACE | VERB_RUNS_STEPS, "@saga, -", "sagarun resume --due"},
     {"submit", sagarun_submit,
      "NAME [ARGUMENT | --lines] [-p NAME=VALUE]... [OPTION]...\n[OPTION]... -- COMMAND "
      "[ARGUMENT]...",
@@ -57,7 +57,7 @@ static const struct verb verbs[] = {
     {"signal", sagarun_signal, "ID NAME [JSON]", "send a signal that a step waits for",
      signal_options, 0, "@saga, @signal, -", "sagarun signal v43 approved '{\"by\":\"ann\"}'"},
     {"undo", sagarun_undo, "ID --why TEXT [OPTION]...", "undo a saga, even a committed one",
-     undo_options, 0, "@saga, -", "sagarun undo v42 --why 'the release is broken'"},
+     undo_options, VERB_RUNS_STEPS, "@saga, -", "sagarun undo v42 --why 'the release is broken'"},
     {"abort", sagarun_abort, "[OPTION]... [ID... | -] --why TEXT", "undo a saga that has not ended",
      abort_options, 0, "@saga, -", "sagarun abort v43 --why 'the release was cancelled'"},
     {"retry", sagarun_retry, "ID STEP --why TEXT\n[OPTION]... [ID | -] --why TEXT",

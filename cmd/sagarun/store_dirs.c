@@ -141,11 +141,12 @@ void saga_store_put_writers(struct buf *to, const struct writers *w)
 
 /*
  * Builds the path of the directory for signing keys.  It uses the password database, because HOME
- * and STATE_DIRECTORY differ between cron and a systemd unit.
+ * and STATE_DIRECTORY differ between cron and a systemd unit.  In a container, the UID may have no
+ * entry there.
  */
 static int build_key_dir_path(struct buf *ret, struct err *e)
 {
-	const char *given = tool_env("SAGARUN_KEYS");
+	const char *given = tool_env("SAGARUN_KEYS"), *home = tool_env("HOME");
 	const struct passwd *us = getpwuid(geteuid());
 
 	if (given != NULL)
@@ -154,6 +155,9 @@ static int build_key_dir_path(struct buf *ret, struct err *e)
 		buf_add_str(ret, ROOT_KEYS);
 	else if (us != NULL && us->pw_dir[0] == '/')
 		buf_printf(ret, "%s/" USER_KEYS, us->pw_dir);
+	else if (us == NULL && home != NULL && home[0] == '/' &&
+	         tool_env("STATE_DIRECTORY") == NULL)
+		buf_printf(ret, "%s/" USER_KEYS, home);
 	else
 		return err_set(e, EPERM, "you have no home directory");
 	buf_add_char(ret, '\0');

@@ -44,7 +44,8 @@ static const struct static_program *find_linked_program(const char *start)
 	snprintf(path, sizeof(path), "%s", start);
 	for (int i = 0; found == NULL && i < LINKS_MAX; i++) {
 		const ssize_t len = readlink(path, target, sizeof(target));
-		const size_t kept = len > 0 && target[0] != '/' ? (size_t)(base_name(path) - path) : 0;
+		const size_t kept =
+		    len > 0 && target[0] != '/' ? (size_t)(base_name(path) - path) : 0;
 
 		if (len <= 0 || kept + (size_t)len >= sizeof(path))
 			break;
@@ -55,7 +56,7 @@ static const struct static_program *find_linked_program(const char *start)
 	return found;
 }
 
-/* For any other source in nsswitch.conf, glibc would load a module, which can crash this program. */
+/* For other sources in nsswitch.conf, glibc would load a module, which can crash this program. */
 static void use_built_in_name_services(void)
 {
 	static const char *const databases[] = {"passwd", "group", "initgroups", "services"};

@@ -168,6 +168,26 @@ static void warn_about_server_url(bool has_local_store)
 		tool_warn("%s", text);
 }
 
+bool store_is_direct(const char *given)
+{
+	struct buf path = {0};
+	struct err ignored;
+	bool is_checked;
+
+	if (!store_names_server(given))
+		return false;
+	is_checked = put_shared_store_path(&path, given);
+	buf_clear(&path);
+	if (!is_checked && (put_named_store_path(&path, tool_env(VARIABLE)) ||
+	                    tool_state_dir("vigil", &path, &ignored) == 0)) {
+		path.len = strlen(path.data);
+		buf_printf(&path, "/table%c", '\0');
+		is_checked = !path.failed && access(path.data, F_OK) == 0;
+	}
+	buf_done(&path);
+	return !is_checked;
+}
+
 int store_open_run_dir(const char *given, struct err *e)
 {
 	const char *named = given != NULL ? given : tool_env(VARIABLE);

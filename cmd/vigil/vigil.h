@@ -42,6 +42,11 @@ enum {
  * case the run is not recorded.
  */
 int store_open_run_dir(const char *given, struct err *e);
+/*
+ * Returns true if runs go straight to a server.  A host with its own vigil check goes on recording
+ * its runs on disk, because it may name a server only for the verbs that read.
+ */
+bool store_is_direct(const char *given);
 
 enum run_checker {
 	CHECKER_ROOT, /* Root's check collects the runs. */
@@ -212,6 +217,9 @@ void print_job_problems(const struct job_entry *job, const char *label, const ch
 
 /* Returns true if the argument of -s, or else VIGIL_STORE, is the URL of a server. */
 bool store_names_server(const char *given);
+/* Sends the text of a run's file.  Exits if the settings for the server are invalid. */
+int post_run_to_server(const char *given, const char *id, struct span text, int64_t timeout_ns,
+                       struct err *e);
 int list_jobs_of_server(const char *given, bool as_json);
 /* Returns how many messages the slowest receiver of a server has yet to accept. */
 uint64_t count_pending_messages_of_server(const char *given);

@@ -43,6 +43,10 @@ static bool admit_vigil_request(struct api_request *r, const struct route_found 
 {
 	if (to->needed != TOKENS_NOTHING && seems_proxied(http_call_request(r->call)))
 		vigild_warn_about_proxy(vigild_of(r), &r->serve->log);
+	if (to->needed == TOKENS_PING && to->route->serve == api_add_run)
+		return http_call_has_cluster_key(r->call) ||
+		       dispatch_admit(r, api_bearer_token(http_call_request(r->call)), TOKENS_PING,
+		                      NULL);
 	if (to->needed == TOKENS_PING)
 		return api_admit_ping(r);
 	if (is_allowed_by_key(r, to->needed))
@@ -64,6 +68,7 @@ static const struct route routes[] = {
     {"v1/jobs", "GET", ROUTE_READ, api_jobs},
     {"v1/job", "GET", ROUTE_READ, api_job},
     {"v1/run", "GET", ROUTE_READ, api_run},
+    {"v1/run", "POST", ROUTE_PING, api_add_run},
     {"v1/runs", "GET", ROUTE_READ, api_runs},
     {"v1/problems", "GET", ROUTE_READ, api_problems},
     {"v1/mute", "POST", ROUTE_WRITE, api_mute},

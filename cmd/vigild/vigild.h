@@ -174,6 +174,9 @@ void fleet_problems_put(struct buf *b, const struct jobs *jobs, const struct pro
 
 /* api_report.c */
 api_route_fn api_report; /* POST /v1/report */
+
+/* api_direct.c */
+api_route_fn api_add_run; /* POST /v1/run */
 /* api_ping.c */
 api_route_fn api_ping; /* /ping/UUID, /ping/KEY/JOB */
 /* Checks the credential in the URL of a ping.  Returns false after replying with an error. */

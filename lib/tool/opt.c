@@ -8,6 +8,7 @@
 
 #include "base/count.h"
 #include "os/proc/proc_init.h"
+#include "tool/ci.h"
 #include "tool/complete/complete.h"
 #include "tool/complete/complete_names.h"
 #include "tool/control_chars.h"
@@ -316,6 +317,8 @@ static int parse_and_run(struct opts *o, const struct verb *verb)
 		opt_table_add_long(o->table, "completion", required_argument, GOT_COMPLETION);
 	if (help_json_option(verb) != NULL)
 		opt_table_add_long(o->table, "json", no_argument, GOT_JSON);
+	if ((verb->flags & (VERB_COMMAND | VERB_DASHES | VERB_RUNS_STEPS)) != 0)
+		ci_watch_step();
 	result = verb->run(o);
 	free(o->operands);
 	return result;

@@ -96,6 +96,7 @@ enum verb_flags {
 	/* The verb accepts --json, which sets o->json, without an entry in its table of options. */
 	VERB_REPORTS = 128,
 	VERB_PRINTS_JSON = 256, /* Like VERB_REPORTS, for a verb that always prints JSON. */
+	VERB_RUNS_STEPS = 512,  /* The verb runs commands that are not on its command line. */
 };
 
 struct opts;

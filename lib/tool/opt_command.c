@@ -9,6 +9,7 @@
 
 #include "base/printable.h"
 #include "base/span.h"
+#include "os/proc/proc.h"
 #include "tool/spelling.h"
 
 #define MISSING_DASHES "'--' belongs before the command"
@@ -253,6 +254,7 @@ static void check_rest(const struct opts *o, const struct own_operands *own)
 void opts_need_command(const struct opts *o)
 {
 	const struct own_operands own = read_synopsis(o);
+	struct err e;
 
 	if (o->rest != NULL)
 		check_rest(o, &own);
@@ -260,6 +262,11 @@ void opts_need_command(const struct opts *o)
 		tool_usage("missing COMMAND after '--'");
 	if (o->command == NULL)
 		refuse_line(o, own.form, NULL);
+	if (o->spec->only_watches && proc_check_kernel(&e) < 0) {
+		tool_warn("the command runs unobserved: %s", e.msg);
+		(void)proc_exec(&(struct proc_spec){.argv = o->command}, &e);
+		tool_die(proc_start_error_status(&e), &e);
+	}
 }
 
 void opts_check_verb_typo(const struct opts *o, const struct tool_spec *verbs)

@@ -338,3 +338,26 @@ void change_target_on_server(const char *given, struct job_target target, const 
 		          duration != NULL ? ", or is too old to mute hosts" : "");
 	close_call(&c);
 }
+
+int post_run_to_server(const char *given, const char *id, struct span text, int64_t timeout_ns,
+                       struct err *e)
+{
+	const struct http_in *reply;
+	struct server_call c;
+	int r;
+
+	open_call(&c, given, "/v1/run");
+	remote_request_param(&c.request, "id", id);
+	c.request.method = "POST";
+	c.request.body = text;
+	c.request.writes = c.request.idempotent = true;
+	c.request.deadline_ns = clock_mono_ns() + timeout_ns;
+	c.client.remote.retry_unreachable = true;
+	c.client.remote.waits = NULL;
+	r = remote_call(&c.client.remote, &c.request, &reply, e);
+	if (c.client.remote.status == 404 || c.client.remote.status == 405)
+		r = err_set(e, REMOTE_UNSUPPORTED,
+		            "the server does not accept runs; check its URL, or upgrade it");
+	close_call(&c);
+	return r;
+}

@@ -9,6 +9,7 @@
 
 #include "base/text.h"
 #include "base/trace.h"
+#include "client/direct.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "schedule_zone.h"
@@ -205,6 +206,11 @@ int run_verb_ping(struct opts *o)
 	struct err e;
 
 	r.end_ns = r.at_ns;
+	if (store_is_direct(args.store))
+		return direct_run_end(&(struct direct_run){.store = args.store}, &r,
+		                      (struct span){0})
+		           ? TOOL_OK
+		           : TOOL_UNAVAILABLE;
 	if (run_file_create(&f, open_run_dir_or_die(args.store), &e) < 0 ||
 	    run_file_end(&f, &r, (struct span){0}, &e) < 0)
 		tool_fail(&e);

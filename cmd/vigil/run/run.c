@@ -1,8 +1,8 @@
 /*
  * run: runs the command of a job, and records the run in a file.
  *
- * Errors in recording the run are not reported and do not affect the command, because a job must
- * also run on a full disk or without a home directory.
+ * Errors in recording the run do not affect the command, because a job must also run on a full
+ * disk or without a home directory.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -13,10 +13,12 @@
 #include "base/buf.h"
 #include "base/container_of.h"
 #include "base/json/json_out.h"
+#include "client/direct.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "run/job_output.h"
 #include "schedule_zone.h"
+#include "tool/ci.h"
 #include "tool/due_env.h"
 #include "tool/job_notice.h"
 #include "tool/trace/new_span.h"
@@ -79,6 +81,8 @@ struct wrapper {
 	struct sig sig;
 	struct job_output output;
 	struct run_file file;
+	bool is_direct; /* The run goes to a server through `direct`, and has no file. */
+	struct direct_run direct;
 	struct run_record record;
 	struct buf shown_command;
 	int64_t mono_ns; /* Monotonic time at which the run began, or 0 before that. */
@@ -163,12 +167,17 @@ static void notices_finish(struct run_notices *n, bool is_shared, struct run_rec
 static void create_wrapper_run_file(struct wrapper *w)
 {
 	struct err e = {0};
-	int dir = store_open_run_dir(w->args.store, &e);
+	int dir;
 
 	w->file.fd = -1;
-	if (dir >= 0)
-		(void)run_file_create(&w->file, dir, &e);
-	else if (e.code == EINVAL)
+	w->direct.store = w->args.store;
+	w->is_direct = store_is_direct(w->args.store);
+	if (w->is_direct)
+		return;
+	dir = store_open_run_dir(w->args.store, &e);
+	if (dir >= 0 && run_file_create(&w->file, dir, &e) == 0)
+		return;
+	if ((dir < 0 && e.code == EINVAL) || ci_has_log())
 		tool_warn("the run is not recorded: %s", e.msg);
 }
 
@@ -213,7 +222,7 @@ static void finish_wrapper_run_file(struct wrapper *w)
 	struct rusage use = {0};
 	struct err ignored;
 
-	if (w->file.fd < 0)
+	if (w->file.fd < 0 && !w->is_direct)
 		return;
 	(void)getrusage(RUSAGE_CHILDREN, &use);
 	r->end_ns = clock_wall_ns();
@@ -225,8 +234,10 @@ static void finish_wrapper_run_file(struct wrapper *w)
 	success_rules_apply(&w->rules, r, (struct span){w->output.line, w->output.line_len}, &rule);
 	read_span_tree(&tree);
 	r->tree = (struct span){tree.data, tree.failed ? 0 : tree.len};
-	if (run_file_end(&w->file, r, job_output_tail(&w->output), &ignored) < 0 &&
-	    w->file.first_line_len == 0)
+	if (w->is_direct)
+		(void)direct_run_end(&w->direct, r, job_output_tail(&w->output));
+	else if (run_file_end(&w->file, r, job_output_tail(&w->output), &ignored) < 0 &&
+	         w->file.first_line_len == 0)
 		run_file_remove(&w->file);
 	run_file_close(&w->file);
 	buf_done(&tree);
@@ -244,7 +255,9 @@ static int write_run_begin(void *arg, struct err *e)
 	w->record.limit_ns = w->max_time_ns > 0 ? w->record.at_ns + w->max_time_ns : 0;
 	w->record.command = buf_span(&w->shown_command);
 	w->mono_ns = clock_mono_ns();
-	if (w->file.fd >= 0)
+	if (w->is_direct)
+		direct_run_begin(&w->direct, &w->record);
+	else if (w->file.fd >= 0)
 		(void)run_file_begin(&w->file, &w->record, e);
 	return 0;
 }

@@ -13,6 +13,7 @@
 #include "os/clock.h"
 #include "os/fd_message.h"
 #include "os/proc/detached.h"
+#include "os/proc/proc.h"
 #include "os/rand.h"
 #include "os/wait.h"
 
@@ -44,6 +45,7 @@ struct keeper {
 	struct buf fds;    /* An array of struct pollfd, for the owners and the timer. */
 	struct lease lease;
 	int timer;
+	int alive; /* The write end of a pipe, by which the parent sees the exit of the keeper. */
 	enum keeper_link link; /* The result of the last request for a renewal. */
 	struct err error;      /* The reason for LINK_DOWN. */
 	bool is_stopping;
@@ -237,10 +239,11 @@ static int run_keeper(void *arg)
 static int fork_keeper_again(void *arg)
 {
 	struct keeper *k = arg;
+	const int keep[] = {k->first.socket, k->alive};
 	const struct detached_spec spec = {.run = run_keeper,
 	                                   .arg = k,
-	                                   .keep = &k->first.socket,
-	                                   .keep_count = 1,
+	                                   .keep = keep,
+	                                   .keep_count = COUNT(keep),
 	                                   .name = "shoal-keeper"};
 	struct detached keeper;
 	struct err ignored;
@@ -257,7 +260,8 @@ static int fork_keeper_again(void *arg)
  */
 static int fork_keeper(struct keeper *k, struct err *e)
 {
-	const struct detached_spec spec = {.run = fork_keeper_again, .arg = k};
+	const struct detached_spec spec = {
+	    .run = fork_keeper_again, .arg = k, .keep = &k->alive, .keep_count = 1};
 	struct detached child;
 	sigset_t all, before;
 	int is_subreaper = 0;
@@ -291,6 +295,7 @@ static int choose_owner(struct lock_keeper *k, int64_t ttl_ns, struct err *e)
 int lock_keeper_start(struct lock_keeper *k, const struct url *url, int64_t ttl_ns, struct err *e)
 {
 	struct keeper keeper = {0};
+	int ends[2];
 
 	if (choose_owner(k, ttl_ns, e) < 0)
 		return -1;
@@ -300,7 +305,15 @@ int lock_keeper_start(struct lock_keeper *k, const struct url *url, int64_t ttl_
 		return -1;
 	/* Every lease of this owner begins later, so it also ends later. */
 	lease_begin(&keeper.lease, k->ttl_ns, lease_kill_after_max(k->ttl_ns), clock_boot_ns());
-	k->fd = fork_keeper(&keeper, e);
+	if (proc_pipe(ends, e) == 0) {
+		keeper.alive = ends[1];
+		k->fd = fork_keeper(&keeper, e);
+		close(ends[1]);
+		if (k->fd >= 0)
+			detached_await_at_exit(k->fd, ends[0]);
+		else
+			close(ends[0]);
+	}
 	pg_free(keeper.pg);
 	return k->fd < 0 ? -1 : 0;
 }
@@ -360,6 +373,6 @@ void lock_keeper_close(struct lock_keeper *k, bool has_released_all)
 	if (has_released_all)
 		(void)send(k->fd, &(struct keeper_message){0}, sizeof(struct keeper_message),
 		           MSG_NOSIGNAL | MSG_DONTWAIT);
-	close(k->fd);
+	detached_close_socket(k->fd, !has_released_all);
 	k->fd = -1;
 }

@@ -13,14 +13,14 @@
 #include "net/client/httpc_curl.h"
 #include "os/dynamic.h"
 
-#define LIBCURL_FUNCTIONS(ROW) \
-	ROW(init, curl_easy_init) \
+#define LIBCURL_FUNCTIONS(ROW)          \
+	ROW(init, curl_easy_init)       \
 	ROW(cleanup, curl_easy_cleanup) \
-	ROW(reset, curl_easy_reset) \
-	ROW(set, curl_easy_setopt) \
+	ROW(reset, curl_easy_reset)     \
+	ROW(set, curl_easy_setopt)      \
 	ROW(perform, curl_easy_perform) \
-	ROW(get, curl_easy_getinfo) \
-	ROW(append, curl_slist_append) \
+	ROW(get, curl_easy_getinfo)     \
+	ROW(append, curl_slist_append)  \
 	ROW(free_all, curl_slist_free_all)
 
 /*

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -13,6 +14,14 @@
 #include "os/linux.h"
 #include "os/proc/open_fds.h"
 #include "os/wait.h"
+
+#define EXIT_WAIT_MS 2000
+
+static struct {
+	pid_t owner; /* A child does not wait for the helper of its parent. */
+	int socket, done;
+	bool has_handler;
+} awaited;
 
 static bool is_kept_fd(const struct detached_spec *spec, int fd)
 {
@@ -101,6 +110,39 @@ int detached_fork_with_socket(struct detached *t, struct detached_spec spec, int
 		file_close_and_clear(&pair[0]);
 	close(pair[1]);
 	return pair[0];
+}
+
+static void await_helper(void)
+{
+	struct err ignored;
+
+	if (awaited.owner != getpid())
+		return;
+	file_close(&io_os, awaited.socket);
+	(void)wait_readable(awaited.done, wait_deadline_ms(EXIT_WAIT_MS), &ignored);
+}
+
+void detached_await_at_exit(int socket, int done)
+{
+	if (awaited.owner == getpid())
+		close(awaited.done);
+	if (!awaited.has_handler)
+		awaited.has_handler = atexit(await_helper) == 0;
+	awaited.owner = getpid();
+	awaited.socket = socket;
+	awaited.done = done;
+}
+
+void detached_close_socket(int socket, bool awaits)
+{
+	close(socket);
+	if (awaited.owner != getpid() || awaited.socket != socket)
+		return;
+	awaited.socket = -1;
+	if (!awaits) {
+		close(awaited.done);
+		awaited.owner = 0;
+	}
 }
 
 void detached_signal(const struct detached *t, int signal)

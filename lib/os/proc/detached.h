@@ -45,6 +45,15 @@ int detached_fork_with_socket(struct detached *t, struct detached_spec spec, int
  */
 bool detached_drop_stream(int fd);
 
+/*
+ * Makes exit(3) close `socket`, and then wait a short time until the pipe `done` has no writer.  A
+ * helper thereby finishes its work before a container ends.  Only the last pair is remembered.
+ */
+void detached_await_at_exit(int socket, int done);
+
+/* Closes a socket, which may be the one above.  Without `awaits`, the exit no longer waits. */
+void detached_close_socket(int socket, bool awaits);
+
 void detached_signal(const struct detached *t, int signal);
 
 /* Waits for the process to exit.  Returns its exit status, or -1 if a signal killed it. */

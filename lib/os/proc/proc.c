@@ -55,6 +55,18 @@ static void undo_start(struct proc *p)
 	*p = (struct proc){.pidfd = -1, .watchdog_socket = -1};
 }
 
+int proc_check_kernel(struct err *e)
+{
+	const int fd = wait_open_pid(getpid(), e);
+
+	file_close(&io_os, fd);
+	if (fd >= 0 || (e->code != ENOSYS && e->code != EPERM))
+		return 0;
+	return err_set(e, ENOSYS,
+	               "cannot supervise a command without the system call pidfd_open; use Linux "
+	               "5.3 or later, and allow that call in the container");
+}
+
 /* The watchdog is forked early, so that it starts up while the rest is prepared. */
 int proc_prepare(struct proc *p, const struct proc_spec *spec, struct err *e)
 {
@@ -62,6 +74,8 @@ int proc_prepare(struct proc *p, const struct proc_spec *spec, struct err *e)
 
 	assert(spec->fd_count <= PROC_FDS_MAX && spec->argv[0] != NULL);
 	*p = new_proc(spec);
+	if (proc_check_kernel(e) < 0)
+		return -1;
 	/* Some parents leave SIGCHLD ignored, and then we could not get the child's exit status. */
 	signal(SIGCHLD, SIG_DFL);
 	if (spec->watchdog && !spec->own_group)
@@ -111,7 +125,7 @@ int proc_attach(struct proc *p, const struct proc_spec *spec, pid_t pid, struct 
 	*p = new_proc(spec);
 	p->own_group = false;
 	p->attached = true;
-	p->pidfd = wait_open_pid(pid, e);
+	p->pidfd = proc_check_kernel(e) < 0 ? -1 : wait_open_pid(pid, e);
 	if (p->pidfd < 0 || (spec->watchdog && (proc_watchdog_start(p, spec, e) < 0 ||
 	                                        proc_watchdog_await_ready(p, e) < 0))) {
 		undo_start(p);
@@ -373,9 +387,12 @@ static int stop_child_only(struct proc *p, int64_t deadline_ns, struct err *e)
 static int stop_descendants(struct proc *p, struct proc_descendants r, int64_t deadline_ns,
                             const struct proc_pause *pause, struct err *e)
 {
-	if (stop_child_only(p, deadline_ns, e) < 0)
+	/* Process 1 is immune to signals, so its commands are killed for as long as it lives. */
+	const bool is_immune = p->attached && p->pid == 1;
+
+	if (!is_immune && stop_child_only(p, deadline_ns, e) < 0)
 		return -1;
-	if (!p->own_group)
+	if (!p->own_group && !is_immune)
 		r.pid = r.pidfd = 0; /* The child has been reaped, so its pid may be reused. */
 	while (proc_descendants_alive(&r)) {
 		int64_t next = wait_deadline_ms(POLL_MS);

@@ -163,6 +163,9 @@ struct proc {
 	bool defers_stop; /* After Ctrl-Z, we stop only once the child has stopped. */
 };
 
+/* Fails with ENOSYS if this kernel cannot supervise a child.  Each start checks this first. */
+int proc_check_kernel(struct err *e);
+
 /*
  * Start a child; call proc_done() later.  Returns when the command runs.  Fails with
  * PROC_NOT_FOUND, PROC_NOT_EXECUTABLE (message: "run 'NAME': reason"), or an errno value of fork(2)

@@ -12,7 +12,8 @@
 enum proc_stat_index {
 	PROC_STAT_PARENT = 4,
 	PROC_STAT_FLAGS = 9,
-	PROC_STAT_START = 22, /* In ticks since the boot. */
+	PROC_STAT_CHILD_FAULTS = 11, /* The page faults of the children that were reaped. */
+	PROC_STAT_START = 22,        /* In ticks since the boot. */
 	PROC_STAT_STACK = 28,
 	PROC_STAT_BLOCKED = 32,
 	PROC_STAT_IGNORED = 33

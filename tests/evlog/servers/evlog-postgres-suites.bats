@@ -36,7 +36,7 @@ run_suites() {
 	cat "$log".? >"$log"
 	grep -q '^ok ' "$log"
 	if grep -Ev '^(ok |1\.\.)' "$log"; then return 1; fi
-	[ -z "${CI-}" ] || run -1 grep -P '# skip (?!by design)' "$log"
+	[ -z "${FAILS_ON_SKIP-}" ] || run -1 grep -P '# skip (?!by design)' "$log"
 }
 
 @test "each test that is listed as an exception exists" {

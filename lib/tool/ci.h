@@ -1,0 +1,32 @@
+/* ci: what a tool knows about the CI job or pod in which it runs. */
+#ifndef SHOAL_TOOL_CI_H
+#define SHOAL_TOOL_CI_H
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+/* Returns true in a CI job or a pod of Kubernetes, whose processes and disk end with the job. */
+bool ci_is_job(void);
+
+/* Returns true if standard error goes to a job's log or a terminal, which cron does not mail. */
+bool ci_has_log(void);
+
+/* Appends the address of the job's web page, if the CI system names it. */
+void ci_put_job_url(struct buf *to);
+
+/* ---- ci_step.c: the cancellation of a step on GitHub's runners */
+
+/*
+ * If this process is in the foreground of a step, makes it get TERM when the step's shell dies.
+ * Only the first call has an effect.
+ */
+void ci_watch_step(void);
+
+/*
+ * Call this before starting a command after a wait.  Returns true if the step is cancelled.  It
+ * takes up to nine seconds if a cancellation seems to have begun.
+ */
+bool ci_is_step_cancelled(void);
+
+#endif

@@ -1,0 +1,269 @@
+/*
+ * ci_step: notices that GitHub's runner cancels the step in whose foreground a wrapper runs.
+ *
+ * The runner sends INT to the step's shell, TERM 7.5 seconds later, and KILL after 2.5 more.  The
+ * shell passes on nothing.  A helper process therefore sends the wrapper TERM when the shell dies.
+ *
+ * bash survives the INT while it waits for a command, and a lock may become free meanwhile.  The
+ * only trace of that signal is that the shell has woken up without reaping a child.  As that may
+ * have other causes, it only delays the start of a command until the TERM would have arrived.
+ */
+#include <fcntl.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "os/clock.h"
+#include "os/file.h"
+#include "os/proc/detached.h"
+#include "os/proc/proc_stat.h"
+#include "os/wait.h"
+#include "tool/ci.h"
+#include "tool/tool.h"
+
+#define ANCESTORS_MAX    32
+#define ENVIRON_MAX      (4u << 20)
+#define POLL_MS          100
+#define SUSPICION_MS     9000
+/* This lets a wrapper release what it has just acquired, or read the rest of a pipe. */
+#define TERM_DELAY_MS    200
+/* The shell whose death an enclosing wrapper passes on, so that TERM arrives only once. */
+#define WATCHED_VARIABLE "SHOAL_STEP_SHELL"
+
+/* The wrapper and its helper process share this memory. */
+struct shell_activity {
+	_Atomic uint64_t wakeups; /* 0 unless the shell was waiting for a child at the last look. */
+	_Atomic uint64_t reaped;  /* This number grows when the shell reaps a child. */
+	_Atomic int64_t suspected_until_ns;
+	_Atomic bool is_cancelled, has_left_foreground;
+};
+
+static struct {
+	pid_t wrapper, shell;
+	pid_t child; /* The shell waits for this process, which is the wrapper or its ancestor. */
+	int shell_fd, wrapper_fd;
+	bool sends_term;
+	struct shell_activity *activity; /* NULL if no step is watched. */
+} step;
+
+/* ---- Finding the step's shell. */
+
+static uint64_t read_stat_number(pid_t pid, enum proc_stat_index n)
+{
+	char stat[PROC_STAT_MAX];
+
+	proc_stat_read_pid(pid, stat);
+	return proc_stat_number(stat, n);
+}
+
+static pid_t read_parent(pid_t pid)
+{
+	return (pid_t)read_stat_number(pid, PROC_STAT_PARENT);
+}
+
+/* Reads a file of /proc/PID as a C string, which is empty after an error. */
+static const char *read_process_file(pid_t pid, const char *name, struct buf *text)
+{
+	char path[64];
+	struct err ignored;
+
+	snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
+	buf_clear(text);
+	(void)file_read(AT_FDCWD, path, ENVIRON_MAX, text, &ignored);
+	buf_add_char(text, '\0');
+	return text->failed ? "" : text->data;
+}
+
+/* The runner itself has GITHUB_ACTIONS, but GITHUB_ENV names another file in each step. */
+static bool belongs_to_step(pid_t pid)
+{
+	const char *name = tool_env("GITHUB_ENV") != NULL ? "GITHUB_ENV" : "GITHUB_ACTIONS";
+	const size_t len = strlen(name);
+	struct buf text = {0};
+	bool belongs = false;
+
+	(void)read_process_file(pid, "environ", &text);
+	for (const char *entry = NULL; !text.failed && span_next_name(buf_span(&text), &entry);)
+		belongs |= strncmp(entry, name, len) == 0 && entry[len] == '=' &&
+		           strcmp(entry + len + 1, tool_env(name)) == 0;
+	buf_done(&text);
+	return belongs;
+}
+
+static bool ignores(pid_t pid, int signal)
+{
+	return (read_stat_number(pid, PROC_STAT_IGNORED) >> (signal - 1) & 1) != 0;
+}
+
+static bool reads_null(pid_t pid)
+{
+	char path[32], target[sizeof("/dev/null")] = "";
+
+	snprintf(path, sizeof(path), "/proc/%d/fd/0", (int)pid);
+	return readlink(path, target, sizeof(target)) == sizeof(target) - 1 &&
+	       strcmp(target, "/dev/null") == 0;
+}
+
+/*
+ * Returns true if the shell may not be waiting for this child.  After '&' a shell makes its child
+ * ignore INT and read /dev/null, and programs may undo the first.  With job control, the child has
+ * its own process group instead.
+ */
+static bool may_be_background(pid_t child, pid_t shell)
+{
+	char label[PROC_LABEL_SIZE];
+
+	return ignores(child, SIGINT) || (ignores(child, SIGHUP) && !ignores(shell, SIGHUP)) ||
+	       (child != getpid() && reads_null(child) && !reads_null(shell)) ||
+	       (getpgid(child) != getpgid(shell) &&
+	        strstr(proc_stat_label(child, label), " (timeout)") == NULL);
+}
+
+/* Returns true if this process is in the foreground of a step's shell. */
+static bool find_waiting_shell(void)
+{
+	pid_t parent = getppid();
+
+	step.shell = step.wrapper;
+	for (int i = 0; i < ANCESTORS_MAX && parent > 1 && belongs_to_step(parent); i++) {
+		step.child = step.shell;
+		step.shell = parent;
+		parent = read_parent(parent);
+	}
+	return step.child != 0 && !ignores(step.wrapper, SIGINT) &&
+	       !may_be_background(step.child, step.shell);
+}
+
+/* ---- Watching it. */
+
+/* A program that exits and leaves the wrapper running has put it in the background. */
+static bool is_in_foreground(void)
+{
+	pid_t at = step.wrapper;
+
+	for (int i = 0; i < ANCESTORS_MAX && at > 1 && at != step.child; i++)
+		at = read_parent(at);
+	return at == step.child;
+}
+
+/* Returns how often the shell has gone to sleep, or 0 if it is not waiting for a child now. */
+static uint64_t count_shell_wakeups(void)
+{
+	static const char key[] = "\nvoluntary_ctxt_switches:";
+	struct buf text = {0};
+	const char *at = strcmp(read_process_file(step.shell, "wchan", &text), "do_wait") == 0
+	                     ? strstr(read_process_file(step.shell, "status", &text), key)
+	                     : NULL;
+	const uint64_t count = at != NULL ? strtoull(at + strlen(key), NULL, 10) : 0;
+
+	buf_done(&text);
+	return count;
+}
+
+/* This needs no descriptor, because a fork of the wrapper may have closed all of them. */
+static bool has_shell_exited(void)
+{
+	return read_parent(step.child) != step.shell;
+}
+
+static void examine_shell(void)
+{
+	struct shell_activity *a = step.activity;
+	const uint64_t before = a->wakeups, reaped_before = a->reaped;
+	const uint64_t wakeups = count_shell_wakeups();
+	const uint64_t reaped = read_stat_number(step.shell, PROC_STAT_CHILD_FAULTS);
+	const bool has_exited = has_shell_exited();
+
+	if (!is_in_foreground())
+		a->has_left_foreground = true;
+	else if (has_exited)
+		a->is_cancelled = true;
+	if (wakeups == 0)
+		return;
+	if (before != 0 && wakeups > before && reaped == reaped_before)
+		a->suspected_until_ns = wait_deadline_ms(SUSPICION_MS);
+	a->reaped = reaped;
+	a->wakeups = wakeups;
+}
+
+static int watch_shell(void *arg)
+{
+	struct pollfd fds[] = {{.fd = step.wrapper_fd, .events = POLLIN},
+	                       {.fd = step.shell_fd, .events = POLLIN}};
+	const struct shell_activity *a = step.activity;
+	struct err ignored;
+
+	(void)arg;
+	/* A second fork hides this process from a wrapper that waits for all of its children. */
+	if (fork() != 0)
+		return 0;
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		(void)detached_drop_stream(fd);
+	while (!a->is_cancelled && !a->has_left_foreground &&
+	       wait_ready(fds, 2, wait_deadline_ms(POLL_MS), &ignored) >= 0 && fds[0].revents == 0)
+		examine_shell();
+	if (a->is_cancelled && step.sends_term &&
+	    wait_readable(step.wrapper_fd, wait_deadline_ms(TERM_DELAY_MS), &ignored) == 0)
+		(void)syscall(SYS_pidfd_send_signal, step.wrapper_fd, SIGTERM, NULL, 0);
+	return 0;
+}
+
+static void start_shell_watcher(void)
+{
+	const int keep[] = {step.shell_fd, step.wrapper_fd};
+	const struct detached_spec spec = {
+	    .run = watch_shell, .keep = keep, .keep_count = 2, .name = "shoal-ci"};
+	void *memory = mmap(NULL, sizeof(*step.activity), PROT_READ | PROT_WRITE,
+	                    MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	struct detached child;
+	struct err ignored;
+
+	if (memory == MAP_FAILED)
+		return;
+	step.activity = memory;
+	if (detached_fork(&child, &spec, &ignored) == 0)
+		(void)detached_wait(&child);
+}
+
+void ci_watch_step(void)
+{
+	const char *watched = tool_env(WATCHED_VARIABLE);
+	char shell[16];
+	struct err ignored;
+
+	if (step.wrapper != 0 || tool_env("GITHUB_ACTIONS") == NULL)
+		return;
+	step.wrapper = getpid();
+	if (!find_waiting_shell())
+		return;
+	snprintf(shell, sizeof(shell), "%d", (int)step.shell);
+	step.sends_term = watched == NULL || strcmp(watched, shell) != 0;
+	step.shell_fd = wait_open_pid(step.shell, &ignored);
+	step.wrapper_fd = wait_open_pid(step.wrapper, &ignored);
+	if (step.shell_fd >= 0 && step.wrapper_fd >= 0 && setenv(WATCHED_VARIABLE, shell, 1) == 0)
+		start_shell_watcher();
+	file_close(&io_os, step.shell_fd);
+	file_close(&io_os, step.wrapper_fd);
+}
+
+bool ci_is_step_cancelled(void)
+{
+	const struct shell_activity *a = step.activity;
+	struct err ignored;
+
+	/* Before the helper's first look, the wrapper has not waited for anything. */
+	if (a == NULL || (a->wakeups == 0 && !has_shell_exited()))
+		return false;
+	examine_shell();
+	while (!a->is_cancelled && !a->has_left_foreground &&
+	       clock_mono_ns() < a->suspected_until_ns) {
+		(void)wait_ready(NULL, 0, wait_deadline_ms(POLL_MS), &ignored);
+		examine_shell();
+	}
+	return a->is_cancelled;
+}

@@ -1,0 +1,269 @@
+# The tools in CI jobs and containers: cancelled steps, locks for several steps, and messages.
+bats_require_minimum_version 1.5.0
+load ../lib/common
+load ../lib/runner
+
+setup() {
+	cd "$BATS_TEST_TMPDIR" || return
+	export STATE_DIRECTORY=$PWD/state DLOCK_STORE=$PWD/locks
+	mkfifo gate
+	cat >work <<'END'
+trap 'echo TERM >>signals; exit 1' TERM
+echo working
+: >started
+cat gate & wait
+END
+}
+teardown() {
+	job_end
+	stop_started
+}
+
+# hold_lock [WRAPPER...]: keeps the lock "production" until release_lock is called.
+hold_lock() {
+	rm -f unlock held
+	mkfifo unlock
+	"$@" dlock production sh -c ': >held; cat unlock' 3>&- &
+	started $!
+	wait_for 60 test -e held
+}
+release_lock() { : >unlock; }
+is_free() { dlock -n production true; }
+
+wrappers=('dlock production' 'backoff --' 'deadline 1h --' 'breaker -N b --' 'bulkhead -N h -j 1 --'
+    'ratelimit -N r 9/1s --' 'dcache run 1h --' 'span run s --' 'tally time t_seconds --'
+    'jlog run --' 'vigil run job --' 'span run s -- backoff -- dlock production')
+
+@test "each wrapper in a cancelled step stops its command, with one TERM" {
+	for wrapper in "${wrappers[@]}"; do
+		echo "$wrapper"
+		rm -f started signals
+		step_start "$wrapper sh work; touch later"
+		wait_for 60 test -e started
+		step_cancel
+		wait_for 60 job_is_idle
+		[ "$(cat signals)" = TERM ]
+		[ ! -e later ]
+	done
+}
+
+@test "a wrapper is also stopped in a script, a pipeline, a substitution and under sh" {
+	echo 'dlock production sh work; true' >script
+	# shellcheck disable=SC2016 # The step's shell expands this.
+	for line in 'sh script' 'dlock production sh work | cat' 'x=$(dlock production sh work)' \
+	    'timeout 1h dlock production sh work' 'dlock production sh work </dev/null'; do
+		for step_shell in bash sh; do
+			echo "$step_shell: $line"
+			rm -f started signals
+			step_start "$line; true"
+			wait_for 60 test -e started
+			step_cancel
+			wait_for 60 test -e signals
+			wait_for 60 is_free
+		done
+	done
+}
+
+@test "a saga in a cancelled step is suspended" {
+	echo '{"saga":"s","steps":[{"id":"a","run":"sh work"},{"id":"b","run":"touch b"}]}' >s.json
+	step_start 'sagarun run -i 1 s.json; true'
+	wait_for 60 test -e started
+	step_cancel
+	wait_for 60 job_is_idle
+	[ -e signals ]
+	[ ! -e b ]
+}
+
+@test "a waiting dlock gives up when its step is cancelled" {
+	hold_lock
+	step_start 'dlock --fair -w 30m production touch deployed; true'
+	wait_for 60 grep -q 'waiting for' "$log"
+	step_cancel
+	wait_for 60 job_is_idle
+	[ ! -e deployed ]
+}
+
+is_held_by_step() { [[ $(dlock who production) =~ touch|hold\ --job ]]; }
+# The helper process has to see the waiting shell once before it can notice a change.
+has_looked() {
+	local pid
+	for pid in $(job_processes); do
+		grep -qsx shoal-ci "/proc/$pid/comm" &&
+		    awk '/^voluntary/ { exit $2 < 3 }' "/proc/$pid/status" && return
+	done
+	return 1
+}
+
+@test "a lock that becomes free between the runner's INT and TERM starts no command" {
+	[ "$(cat /proc/1/wchan 2>/dev/null)" != '' ] || skip 'by design: /proc has no wchan here'
+	for line in 'dlock production touch deployed; true' \
+	    'dlock hold --job production; touch deployed'; do
+		hold_lock
+		step_start "$line"
+		wait_for 60 has_looked
+		kill -INT "$shell"
+		release_lock
+		wait_for 60 is_held_by_step
+		step_terminate
+		wait_for 60 job_is_idle
+		[ ! -e deployed ]
+		is_free
+	done
+}
+
+@test "without a cancellation, a step that has waited runs its command" {
+	hold_lock
+	step_start 'dlock -w 30m production touch deployed; true'
+	wait_for 60 has_looked
+	release_lock
+	wait "$shell"
+	[ -e deployed ]
+}
+
+@test "a wrapper that was put in the background outlives its step" {
+	local wrapper='dlock production sh work' wait='until [ -e started ]; do sleep 0.01; done'
+	echo "$wrapper &" >script
+	for line in "$wrapper &" "nohup $wrapper &" "($wrapper &)" "setsid -f $wrapper" \
+	    'sh script' "set -m; $wrapper &" "sh -c '$wrapper; true' &" \
+	    "{ $wrapper; true; } &" \
+	    "python3 -c 'import subprocess; subprocess.Popen(\"$wrapper\".split())'"; do
+		echo "$line"
+		rm -f started
+		step "$line"$'\n'"$wait"
+		wait_for 60 has_no_watcher
+		timeout 60 tee gate </dev/null
+		wait_for 60 job_is_idle
+		[ ! -e signals ]
+	done
+}
+has_no_watcher() {
+	local pid
+	for pid in $(job_processes); do ! grep -qsx shoal-ci "/proc/$pid/comm" || return; done
+}
+
+@test "a cancelled backoff prints the output that it was holding" {
+	step_start 'backoff -- sh work; true'
+	wait_for 60 test -e started
+	step_cancel
+	wait_for 60 grep -qx working "$log"
+}
+
+@test "dlock hold --job keeps a lock for later steps, until it is released or the job ends" {
+	step 'dlock hold --job --fair -w 1m production'
+	[ ! -s "$log" ]
+	run -75 is_free
+	step 'dlock assert production; dlock -n production touch nested'
+	step 'dlock release production'
+	is_free
+	job_end
+	step 'dlock hold --job production'
+	run -75 is_free
+	job_end
+	wait_for 60 is_free
+}
+
+@test "dlock hold --pid works in a step" {
+	# shellcheck disable=SC2016 # The step's shell expands this.
+	step 'eval "$(dlock hold production --pid $$ || echo exit 75)"; dlock assert production'
+	wait_for 60 is_free
+}
+
+@test "dlock hold --job fails its step without the lock, and is refused outside GitHub Actions" {
+	hold_lock
+	exits_with 75 step 'dlock hold --job -n production; touch later'
+	[ ! -e later ]
+	run -64 dlock hold --job production
+}
+
+@test "losing the lock of a job stops the step that is running" {
+	step 'dlock hold --job production'
+	step_start 'sh work; touch later'
+	wait_for 60 test -e started
+	dlock release --force production --why test
+	wait_for 60 test -e signals
+	exits_with 143 wait "$shell"
+	[ ! -e later ]
+}
+
+@test "losing the lock of a job between two steps stops the next step" {
+	step 'dlock hold --job production'
+	dlock release --force production --why test 3>&- &
+	started $!
+	exits_with 143 step 'cat gate'
+}
+
+@test "dlock hold works for process 1 of a container" {
+	needs_pid_namespace
+	# shellcheck disable=SC2016 # The inner shell expands this.
+	run -0 unshare -pf --mount-proc sh -c \
+	    'eval "$(dlock hold x --pid $$ || echo exit 75)"; echo "$$ $DLOCK_NAME"'
+	[ "$output" = '1 x' ]
+}
+
+@test "dlock names the holder's CI job while it waits, but not under cron" {
+	local url=https://github.com/shop/app/actions/runs/7
+	hold_lock env GITHUB_SERVER_URL=https://github.com GITHUB_REPOSITORY=shop/app \
+	    GITHUB_RUN_ID=7
+	[ "$(dlock who production --json | jq -r .ci_job)" = "$url" ]
+	for variable in CI=true KUBERNETES_SERVICE_HOST=10.0.0.1; do
+		run -75 --separate-stderr env "$variable" dlock -w 100ms production true
+		[[ -z $output && $stderr == "dlock: waiting for 'production', "*"; see $url"* ]]
+	done
+	run -0 --separate-stderr env CI=true dlock who production
+	[[ $output == "$(dlock who production)" && $stderr == *"$url" ]]
+	run -75 dlock -w 100ms production true
+	[ -z "$output" ]
+	run -75 env CI=false dlock -w 100ms production true
+	[ -z "$output" ]
+}
+
+@test "a job's address that would need escapes is not recorded" {
+	for url in $'https://a/\e[31m' 'https://a/"' "https://a/$(printf %0300d 0)"; do
+		run -0 env CI_JOB_URL="$url" dlock x dlock who x --json
+		[[ $output != *ci_job* ]]
+	done
+}
+
+@test "CI logs show a skipped --once job, a retry and an empty DLOCK_STORE; cron gets no mail" {
+	use_noon_zone
+	run -1 dlock --once=1d report false
+	run -0 env CI=true dlock --once=1d report true
+	[[ $output == *--rerun-failed* ]]
+	run -0 dlock --once=1d report true
+	[ -z "$output" ]
+
+	run -0 env CI=true backoff --delay 1ms -- sh -c 'rm flaky 2>/dev/null || ! touch flaky'
+	[ "$output" = "backoff: attempt 1 of 'sh' has failed with exit status 1; retrying" ]
+	run -0 backoff --delay 1ms -- sh -c 'rm flaky 2>/dev/null || ! touch flaky'
+	[ -z "$output" ]
+
+	run -0 env CI=true DLOCK_STORE= dlock x true
+	[[ $output == *'DLOCK_STORE is empty'* ]]
+	run -0 env -u DLOCK_STORE CI=true SHOAL_STORE= dlock x true
+	[[ $output == *'SHOAL_STORE is empty'* ]]
+}
+
+@test "in CI, dcache warns about a key that contains a git repository" {
+	mkdir -p checkout/.git
+	run -0 env CI=true dcache run 1h --file checkout -- true
+	[[ $output == *'checkout/.git'* ]]
+	run -0 dcache run 1h --file checkout -- true
+	[ -z "$output" ]
+}
+
+@test "without pidfd, a wrapper refuses before its command starts, or only gives up observing it" {
+	needs strace
+	[ -z "${SHOAL_SAN-}" ] || skip 'by design: the leak checker cannot run under strace'
+	for wrapper in "${wrappers[@]}"; do
+		rm -f ran
+		# shellcheck disable=SC2086 # The wrapper has several words.
+		run strace -o /dev/null -f -e inject=pidfd_open:error=ENOSYS $wrapper touch ran
+		echo "$wrapper: $status $output"
+		[[ $output == *'Linux 5.3'* ]]
+		case $wrapper in
+		*' -- '*) [[ $status = 71 && ! -e ran ]] ;;
+		span* | tally* | jlog* | vigil*) [[ $status = 0 && -e ran ]] ;;
+		*) [[ $status = 71 && ! -e ran ]] ;;
+		esac
+	done
+}

@@ -1,0 +1,49 @@
+# A container ends with its command, so a tool may leave no work to a background process.
+bats_require_minimum_version 1.5.0
+load ../../lib/postgres
+load ../../lib/redis
+
+setup() {
+	cd "$BATS_TEST_TMPDIR" || return
+	export STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys
+}
+teardown() {
+	stop_started
+	postgres_stop
+}
+
+pod() { KUBERNETES_SERVICE_HOST=10.0.0.1 unshare -pf --mount-proc "$@"; }
+
+@test "dcache finishes a slow upload before its pod ends" {
+	needs_pid_namespace
+	redis_node data r
+	DCACHE_STORE=$(redis_url '' '' r)
+	export DCACHE_STORE
+	mkfifo gate
+	pod dcache run 1h --key k -- sh -c ': >started; cat gate' >result 3>&- &
+	wait_for 60 test -e started
+	# Redis delays writes until the pause ends.
+	redis_cli r client pause 60000 write
+	echo value >gate
+	wait_for 60 test -s result
+	# Elsewhere, dcache gives up waiting for Redis meanwhile.
+	dcache run 1h --key other -- true
+	dcache run 1h --key other -- true
+	run ! gone $!
+	redis_cli r client unpause
+	wait $!
+	[ "$(dcache run 1h --key k -- false)" = value ]
+}
+
+@test "a verb that fails releases its lease before its pod ends" {
+	needs_pid_namespace
+	postgres_start
+	export SAGARUN_STORE=$POSTGRES_URL
+	echo '{"saga":"s","steps":[{"id":"a","run":"true","undo":"true"}]}' >s.json
+	sagarun run -q -i 1 s.json
+	for _ in 1 2 3 4 5; do
+		# A new host lacks the key that has signed the saga.
+		SAGARUN_KEYS=$PWD/other run -77 pod sagarun undo 1 --why test
+	done
+	pod sagarun undo 1 --why test --trust-store
+}

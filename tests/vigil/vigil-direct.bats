@@ -1,0 +1,122 @@
+# vigil run with the URL of a server as its store, as in a CI job whose disk is discarded.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
+bats_require_minimum_version 1.5.0
+load lib/server
+load lib/ping
+
+setup() {
+	server_setup
+	mkfifo gate
+}
+teardown() {
+	stop_started
+	server_teardown
+}
+
+# pod COMMAND...: runs a command on a new host whose disk cannot be written.
+pod() { VIGIL_HOST=pod-$RANDOM STATE_DIRECTORY=/proc/none VIGIL_STORE=$at "$@"; }
+has_state() { [ "$(state_of "$1")" = "$2" ]; }
+
+# start_run: starts a run of nightly that waits at the gate, and sets $wrapper.
+start_run() {
+	VIGIL_STORE=$at STATE_DIRECTORY=/proc/none vigil run nightly 1d "$@" -- cat gate 3>&- &
+	wrapper=$!
+	started "$wrapper"
+	wait_for 60 has_state nightly running
+}
+
+# bats test_tags=quick
+@test "the status and output reach the server, and the next host's success resolves a failure" {
+	serve
+	run -3 --separate-stderr pod vigil run nightly 1d -- sh -c 'echo no route; exit 3'
+	[[ $output == 'no route' && -z $stderr ]]
+	[ "$(json '[.problems[].kind] | join(" ")' /v1/problems)" = failed ]
+	[[ $(vigil show -s "$at" nightly) == *'no route'* ]]
+	pod vigil run nightly 1d -- true
+	[ "$(json .count /v1/problems)" = 0 ]
+	[ "$(vigil log -s "$at" --json nightly | jq -rs 'map(.status) | join(" ")')" = '3 0' ]
+	[ "$(job_names)" = nightly ]
+}
+
+@test "the server shows a run while it lasts, and a cancelled run as failed" {
+	serve
+	start_run
+	kill -TERM "$wrapper"
+	exits_with 143 wait "$wrapper"
+	has_state nightly FAILED
+}
+
+@test "a job that stops running is late, and its hosts are never gone" {
+	serve_with_clock
+	pod vigil run nightly 10m --grace 1m -- true
+	pod vigil run other 1d -- true
+	pass_minutes 30
+	wait_for 60 has_state nightly LATE
+	[ "$(json '[.problems[].kind] | join(" ")' /v1/problems)" = late ]
+}
+
+@test "a run whose machine vanishes is reported, and the next run resolves that" {
+	serve_with_clock
+	start_run --max-time 1m
+	kill -KILL "$wrapper"
+	pass_minutes 4
+	wait_for 60 has_state nightly HUNG
+	pod vigil run nightly 1d -- true
+	has_state nightly ok
+}
+
+@test "a skipped run neither succeeds nor fails" {
+	serve
+	use_noon_zone
+	export DLOCK_STORE=$PWD/locks
+	run -1 pod vigil run report 1d -- dlock --once=1d report false
+	pod vigil run report 1d -- dlock --once=1d report true
+	[ "$(json '[.problems[].kind] | join(" ")' /v1/problems)" = failed ]
+}
+
+@test "without a usable server, the command runs and vigil warns" {
+	receiver old 404
+	for at in "http://127.0.0.1:$(free_port)" "http://$receiver" 'http://[bad'; do
+		run -3 --separate-stderr pod vigil run nightly 1d -- sh -c 'echo ran; exit 3'
+		[[ $output == ran && $stderr == vigil:* && ${#stderr_lines[@]} -eq 1 ]]
+	done
+}
+
+@test "a token with the right to ping is enough, and a run without it is not recorded" {
+	make_tokens
+	serve --token-file tokens
+	umask 077
+	echo read >token
+	SHOAL_TOKEN_FILE=token run -0 pod vigil run nightly 1d -- true
+	[[ $output == *'the run is not recorded'* && -z $(job_names) ]]
+	echo ping >token
+	SHOAL_TOKEN_FILE=token run -0 pod vigil run nightly 1d -- true
+	[[ -z $output && $(job_names) == nightly ]]
+}
+
+@test "a host with its own vigil check still records its runs on disk" {
+	serve
+	unset VIGIL_STORE
+	export STATE_DIRECTORY=$PWD/host
+	vigil check --no-host
+	VIGIL_STORE=$at vigil run local 1d -- true
+	[[ $(vigil ls) == *local* && -z $(job_names) ]]
+}
+
+@test "the server ignores a repeated end and a late beginning, and refuses other bodies" {
+	local url
+	VIGIL_STORE=$PWD/other vigil run nightly 1d -- echo 'done'
+	cat other/runs/*/* >whole
+	serve
+	url='/v1/run?id=0194a5b0-0000-7000-8000-000000000001'
+	head -n 1 whole >beginning
+	for file in whole whole beginning; do
+		[ "$(call POST "$url" --data-binary "@$file")" = 200 ]
+	done
+	has_state nightly ok
+	[ "$(vigil log -s "$at" --json nightly | wc -l)" -eq 1 ]
+	[ "$(call POST /v1/run?id=1 --data-binary @whole)" = 400 ]
+	[ "$(call POST "$url" --data-binary '{"type":"JobForgotten"}')" = 400 ]
+	sed 's/"20[0-9][0-9]-/"2001-/g' whole >old
+	[ "$(call POST "$url" --data-binary @old)" = 400 ]
+}
