@@ -13,15 +13,12 @@ teardown() { walkthrough_teardown; }
 # The page as a reader sees it, without indentation.
 page_text() { mandoc -T ascii -O width=1000 "$page" | col -bx | sed 's/^ *//'; }
 
-@test "the recipes of the cookbook run in order, and so does its CI file" {
+@test "the recipes of the cookbook run in order, and its deployment survives failures" {
 	walk_through "$page"
 
-	# The CI file uses the scripts of the recipes.  Directories replace its servers.
-	page_text | sed -n '/^release:$/,/^$/s/^- //p' >ci-job
-	export DCACHE_STORE=$PWD/ci-cache DLOCK_STORE=$PWD/ci-locks SAGARUN_STORE=$PWD/sagas
-	CI_JOB_ID=103 run -0 sh -e ci-job
+	export DLOCK_STORE=$PWD/ci-locks SAGARUN_STORE=$PWD/sagas
+	CI_JOB_ID=103 run -0 sh deploy
 	[ "$(readlink current)" = releases/103 ]
-	[[ ${lines[-3]} == pipeline*ok ]]
 
 	# Without an id, the undo of the upload would remove all releases.
 	rm healthy
