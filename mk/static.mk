@@ -52,10 +52,10 @@ static_archives := curl pq pgcommon_shlib pgport_shlib ssl crypto sqlite3 uv hir
 $(STATIC)/bin/shoal: $(B)/static/programs.c $(call obj,$(STATIC_SRCS)) \
 	$(patsubst %,$(B)/static/%.o,$(TOOLS) $(HELPERS)) $(LIB) $(static_libs)/lib/libcurl.a
 	@rm -rf $(STATIC) && mkdir -p $(STATIC)/bin $(STATIC)/libexec
-	$(call say,LD)$(CC) $(CFLAGS) -Icmd/static $(filter-out -pie,$(LDFLAGS)) -static -no-pie -s \
-	    -Wl,--gc-sections $(static_wrapped:%=-Wl,--wrap=%) -o $@ $(filter %.c %.o,$^) $(LIB) \
-	    $(static_archives:%=$(static_libs)/lib/lib%.a) -lm 2>$(B)/static/link.log || \
-	    { cat $(B)/static/link.log >&2; exit 1; }
+	$(call say,LD)$(CC) $(CFLAGS) -Icmd/static $(filter-out -pie,$(LDFLAGS)) -static -no-pie \
+	    -s -Wl,--gc-sections $(static_wrapped:%=-Wl,--wrap=%) -o $@ $(filter %.c %.o,$^) \
+	    $(LIB) $(static_archives:%=$(static_libs)/lib/lib%.a) -lm \
+	    2>$(B)/static/link.log || { cat $(B)/static/link.log >&2; exit 1; }
 	@for name in $(filter-out shoal,$(TOOLS)) $(GUARDS); do ln -s shoal $(@D)/$$name; done
 	@for name in $(HELPERS); do ln -s ../bin/shoal $(STATIC)/libexec/$$name; done
 

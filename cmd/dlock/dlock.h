@@ -420,7 +420,7 @@ void script_report_acquired(const struct dlock_job *job, char *const *env);
 
 /*
  * After the loss of a lock of --job, waits until a step is running.  Otherwise the next step would
- * run without the lock.
+ * run without the lock.  Later messages go to the log of that step.
  */
 void script_await_step(const struct lock_set *g);
 

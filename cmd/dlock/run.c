@@ -304,6 +304,19 @@ static void notify_wrapper_of_error(const struct dlock_job *job, const struct er
 	job_notice_verdict(&v);
 }
 
+/* A missing CI secret becomes an empty variable.  Scripts may use that to choose a local lock. */
+static void check_for_missing_secret(const struct dlock_job *job)
+{
+	const char *name = getenv("DLOCK_STORE") != NULL ? "DLOCK_STORE" : "SHOAL_STORE";
+
+	if (getenv(name) == NULL)
+		return;
+	if (job->job_env_file != NULL)
+		tool_dief(TOOL_CONFIG,
+		          "%s is empty; check its secret, or unset it for a local lock", name);
+	dlock_warn(job, "%s is empty, so this lock does not exclude other runners", name);
+}
+
 int run_dlock_job(struct dlock_job *job)
 {
 	struct round_result end = {0};
@@ -316,11 +329,8 @@ int run_dlock_job(struct dlock_job *job)
 	if (target.is_default && tool_env("DLOCK_HELD_STORE") != NULL)
 		dlock_warn(job, "this lock is local, although the enclosing lock is on a server; "
 		                "name its store with --store or DLOCK_STORE");
-	/* A CI secret that is missing becomes an empty variable. */
-	if (target.is_default && ci_is_job() &&
-	    (getenv("DLOCK_STORE") != NULL || getenv("SHOAL_STORE") != NULL))
-		dlock_warn(job, "%s is empty, so this lock does not exclude other runners",
-		           getenv("DLOCK_STORE") != NULL ? "DLOCK_STORE" : "SHOAL_STORE");
+	if (target.is_default && ci_is_job())
+		check_for_missing_secret(job);
 	if (job->store == NULL && !job->json)
 		warn_if_lock_store_inherited();
 	create_lock_store_parents(&target);

@@ -109,9 +109,24 @@ static void export_to_later_steps(const char *path, char *const *env)
 	buf_done(&lines);
 }
 
+/* The first process that is visited is normally the step's shell. */
+static bool adopt_step_stderr(pid_t pid, const void *arg)
+{
+	static bool is_adopted;
+	char path[32];
+	int fd;
+
+	(void)arg;
+	snprintf(path, sizeof(path), "/proc/%d/fd/2", (int)pid);
+	fd = is_adopted ? -1 : open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+	is_adopted |= fd >= 0 && dup2(fd, STDERR_FILENO) >= 0;
+	file_close(&io_os, fd);
+	return true;
+}
+
 void script_await_step(const struct lock_set *g)
 {
-	const struct proc_descendants steps = {.mark = g->mark};
+	const struct proc_descendants steps = {.mark = g->mark, .accepts = adopt_step_stderr};
 	struct err ignored;
 
 	while (!proc_descendants_alive(&steps))
@@ -207,6 +222,8 @@ static int hold_for_script(struct opts *o)
 	warn_if_name_is_path(o);
 	if (job.pid != 0 && job.job_env_file != NULL)
 		tool_usage("--job and --pid cannot be used together");
+	if (job.job_env_file != NULL && job.conflict_status == TOOL_OK)
+		tool_usage("with --job, '-E 0' would let the later steps run without the lock");
 	if (job.job_env_file != NULL)
 		job.pid = start_job_process();
 	if (job.pid == 0)

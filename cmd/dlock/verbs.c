@@ -1,8 +1,10 @@
 /*
  * verbs: the table of dlock's verbs, the lock handle that they share, and the verb `dlock assert`.
  */
+#include "base/count.h"
 #include "dlock.h"
 #include "os/wait.h"
+#include "tool/store/store_variable.h"
 
 static const struct opt common_options[] = {
     {VERB_STORE, "store", "URL", "dir", "where locks are kept"},
@@ -87,6 +89,17 @@ static bool is_held_by_enclosing_dlock(const char *store, const char *name)
 	return ours;
 }
 
+/* `dlock hold` cannot pass the store's password on, so it is taken from the variable again. */
+static const char *read_held_store(void)
+{
+	static const char *const names[] = {"SHOAL_STORE", "DLOCK_STORE"};
+
+	for (size_t i = 0; i < COUNT(names); i++)
+		if (tool_env(names[i]) != NULL)
+			(void)hide_store_password(tool_env(names[i]));
+	return tool_env("DLOCK_HELD_STORE");
+}
+
 static int run_assert(struct opts *o)
 {
 	const char *list = tool_env("DLOCK_NAME");
@@ -100,7 +113,7 @@ static int run_assert(struct opts *o)
 	warn_if_name_is_path(o);
 	if (store == NULL && list != NULL &&
 	    (o->operand_count == 0 || strcmp(o->operands[0], list) == 0))
-		store = tool_env("DLOCK_HELD_STORE");
+		store = read_held_store();
 	if (o->operand_count > 0)
 		list = o->operands[0];
 	if (list == NULL)

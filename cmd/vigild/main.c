@@ -127,6 +127,7 @@ static void close_vigild_data(void *ctx)
 	alertmanagers_close(&d->managers);
 	peers_close(&d->peers);
 	uuids_close(&d->uuids);
+	direct_runs_close(d);
 	outbox_close(&d->outbox);
 	job_store_close(&d->store);
 	buf_done(&d->dir);

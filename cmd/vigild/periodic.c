@@ -203,6 +203,7 @@ void vigild_do_periodic_work(struct vigild *d, int64_t now_ns)
 	dispatcher_add_forgotten(d->targets.receivers, d->store.jobs, now_ns);
 	if (has_interval_elapsed(before_ns, now_ns, SELF_SECONDS))
 		check_own_health(d);
+	direct_runs_check(d, before_ns, now_ns);
 	check_hosts_for_silence(d, now_ns);
 	if (has_interval_elapsed(before_ns, now_ns, peer_interval_seconds(d)))
 		peers_send_heartbeats(d);

@@ -77,6 +77,7 @@ struct vigild {
 	struct peers peers;
 	struct daily_compactor compactor;
 	struct uuids uuids;
+	struct buf watched_runs;            /* An array that belongs to api_direct.c. */
 	struct ping_settings ping_defaults; /* Settings for new ping jobs. */
 	struct ping_warnings ping_warnings;
 	uv_timer_t clock;   /* Fires once a second. */
@@ -177,6 +178,10 @@ api_route_fn api_report; /* POST /v1/report */
 
 /* api_direct.c */
 api_route_fn api_add_run; /* POST /v1/run */
+/* Records the runs of that route as killed if their clients have been silent for too long. */
+void direct_runs_check(struct vigild *d, int64_t before_ns, int64_t now_ns);
+void direct_runs_close(struct vigild *d);
+
 /* api_ping.c */
 api_route_fn api_ping; /* /ping/UUID, /ping/KEY/JOB */
 /* Checks the credential in the URL of a ping.  Returns false after replying with an error. */

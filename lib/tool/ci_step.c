@@ -29,6 +29,7 @@
 #define ANCESTORS_MAX    32
 #define ENVIRON_MAX      (4u << 20)
 #define POLL_MS          100
+#define SETTLE_MS        1000
 #define SUSPICION_MS     9000
 /* This lets a wrapper release what it has just acquired, or read the rest of a pipe. */
 #define TERM_DELAY_MS    200
@@ -40,6 +41,8 @@ struct shell_activity {
 	_Atomic uint64_t wakeups; /* 0 unless the shell was waiting for a child at the last look. */
 	_Atomic uint64_t reaped;  /* This number grows when the shell reaps a child. */
 	_Atomic int64_t suspected_until_ns;
+	/* The shell's newest child at the last look, or 0 if it had just reaped a child. */
+	_Atomic pid_t newest_child;
 	_Atomic bool is_cancelled, has_left_foreground;
 };
 
@@ -171,23 +174,53 @@ static bool has_shell_exited(void)
 	return read_parent(step.child) != step.shell;
 }
 
+/* Returns the shell's newest child, or the wrapper's ancestor if the kernel lists no children. */
+static pid_t read_newest_child(void)
+{
+	struct buf text = {0};
+	pid_t newest = step.child;
+	char name[48], *end;
+
+	snprintf(name, sizeof(name), "task/%d/children", (int)step.shell);
+	for (const char *at = read_process_file(step.shell, name, &text);; at = end) {
+		const long pid = strtol(at, &end, 10);
+
+		if (pid <= 0)
+			break;
+		newest = (pid_t)pid;
+	}
+	buf_done(&text);
+	return newest;
+}
+
+/* A shell that exits by itself has waited for its last command, so that process is gone. */
+static bool has_shell_left_command(void)
+{
+	return step.activity->newest_child != 0 && read_parent(step.activity->newest_child) != 0;
+}
+
 static void examine_shell(void)
 {
 	struct shell_activity *a = step.activity;
 	const uint64_t before = a->wakeups, reaped_before = a->reaped;
 	const uint64_t wakeups = count_shell_wakeups();
 	const uint64_t reaped = read_stat_number(step.shell, PROC_STAT_CHILD_FAULTS);
+	const pid_t newest_child = read_newest_child();
 	const bool has_exited = has_shell_exited();
 
-	if (!is_in_foreground())
+	if (!is_in_foreground() || (has_exited && !has_shell_left_command()))
 		a->has_left_foreground = true;
 	else if (has_exited)
 		a->is_cancelled = true;
+	else
+		a->newest_child = reaped == reaped_before ? newest_child : 0;
+	if (reaped != reaped_before)
+		a->wakeups = 0;
+	a->reaped = reaped;
 	if (wakeups == 0)
 		return;
 	if (before != 0 && wakeups > before && reaped == reaped_before)
 		a->suspected_until_ns = wait_deadline_ms(SUSPICION_MS);
-	a->reaped = reaped;
 	a->wakeups = wakeups;
 }
 
@@ -226,6 +259,8 @@ static void start_shell_watcher(void)
 	if (memory == MAP_FAILED)
 		return;
 	step.activity = memory;
+	step.activity->newest_child = read_newest_child();
+	step.activity->reaped = read_stat_number(step.shell, PROC_STAT_CHILD_FAULTS);
 	if (detached_fork(&child, &spec, &ignored) == 0)
 		(void)detached_wait(&child);
 }
@@ -259,6 +294,9 @@ bool ci_is_step_cancelled(void)
 	/* Before the helper's first look, the wrapper has not waited for anything. */
 	if (a == NULL || (a->wakeups == 0 && !has_shell_exited()))
 		return false;
+	/* The shell may be handling the INT right now. */
+	for (int i = 0; i < SETTLE_MS && count_shell_wakeups() == 0 && !has_shell_exited(); i++)
+		(void)wait_ready(NULL, 0, wait_deadline_ms(1), &ignored);
 	examine_shell();
 	while (!a->is_cancelled && !a->has_left_foreground &&
 	       clock_mono_ns() < a->suspected_until_ns) {

@@ -136,6 +136,19 @@ has_looked() {
 		[ ! -e signals ]
 	done
 }
+
+@test "a background wrapper also outlives a step whose input is /dev/null" {
+	local wrapper='dlock production sh work' wait='until [ -e started ]; do sleep 0.01; done'
+	for line in "timeout 1h $wrapper &" "f() { $wrapper; }; f &"; do
+		rm -f started
+		step "exec </dev/null; $line"$'\n'"$wait"
+		wait_for 60 has_no_watcher
+		timeout 60 tee gate </dev/null
+		wait_for 60 job_is_idle
+		[ ! -e signals ]
+	done
+}
+
 has_no_watcher() {
 	local pid
 	for pid in $(job_processes); do ! grep -qsx shoal-ci "/proc/$pid/comm" || return; done
@@ -172,6 +185,8 @@ has_no_watcher() {
 	hold_lock
 	exits_with 75 step 'dlock hold --job -n production; touch later'
 	[ ! -e later ]
+	exits_with 64 step 'dlock hold --job -n -E 0 production'
+	exits_with 78 step 'DLOCK_STORE= dlock hold --job production'
 	run -64 dlock hold --job production
 }
 
@@ -183,6 +198,7 @@ has_no_watcher() {
 	wait_for 60 test -e signals
 	exits_with 143 wait "$shell"
 	[ ! -e later ]
+	wait_for 60 grep -q "'production' was released by .*test" "$log"
 }
 
 @test "losing the lock of a job between two steps stops the next step" {

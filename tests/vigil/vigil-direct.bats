@@ -19,7 +19,7 @@ has_state() { [ "$(state_of "$1")" = "$2" ]; }
 
 # start_run: starts a run of nightly that waits at the gate, and sets $wrapper.
 start_run() {
-	VIGIL_STORE=$at STATE_DIRECTORY=/proc/none vigil run nightly 1d "$@" -- cat gate 3>&- &
+	VIGIL_STORE=$at STATE_DIRECTORY=/proc/none vigil run nightly 1d -- cat gate 3>&- &
 	wrapper=$!
 	started "$wrapper"
 	wait_for 60 has_state nightly running
@@ -55,14 +55,59 @@ start_run() {
 	[ "$(json '[.problems[].kind] | join(" ")' /v1/problems)" = late ]
 }
 
-@test "a run whose machine vanishes is reported, and the next run resolves that" {
+@test "a run whose machine vanishes is reported as killed, and the next run resolves that" {
 	serve_with_clock
-	start_run --max-time 1m
+	start_run
 	kill -KILL "$wrapper"
 	pass_minutes 4
-	wait_for 60 has_state nightly HUNG
-	pod vigil run nightly 1d -- true
+	has_state nightly running
+	pass_minutes 2
+	wait_for 60 has_alert killed
+	pod faketime -f +6m vigil run nightly 1d -- true
 	has_state nightly ok
+}
+
+@test "a killed run that a retry has made up for is logged, without an alert" {
+	serve_with_clock
+	start_run
+	kill -KILL "$wrapper"
+	pod vigil run nightly 1d -- true
+	pass_minutes 8
+	has_state nightly ok
+	[[ $(vigil log -s "$at" nightly) == *'killed, end unknown'* ]]
+}
+
+@test "the late end of a run that only seemed killed resolves the alert" {
+	serve_with_clock
+	start_run
+	pass_minutes 6
+	wait_for 60 has_state nightly FAILED
+	: >gate
+	wait "$wrapper"
+	has_state nightly ok
+}
+
+@test "a run is alive for as long as its client repeats the beginning" {
+	local url='/v1/run?id=0194a5b0-0000-7000-8000-000000000001'
+	VIGIL_STORE=$PWD/other vigil run nightly 1d -- true
+	head -qn 1 other/runs/*/* >beginning
+	serve_with_clock
+	for _ in 1 2 3 4; do
+		[ "$(call POST "$url" --data-binary @beginning)" = 200 ]
+		pass_minutes 4
+	done
+	has_state nightly running
+}
+
+@test "the client repeats the beginning" {
+	needs faketime
+	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
+	receiver requests 200
+	faketime -f '+0 x100' vigil -s "http://$receiver" run nightly -- cat gate 3>&- &
+	started $!
+	wait_for 60 awk '/^POST/ { count++ } END { exit count < 3 }' requests
+	: >gate
+	wait $!
 }
 
 @test "a skipped run neither succeeds nor fails" {

@@ -11,9 +11,11 @@
 
 #include "os/clock.h"
 #include "os/rand.h"
+#include "os/wait.h"
 #include "vigil.h"
 
 #define BEGIN_TIMEOUT_NS (5 * CLOCK_NS_PER_SEC)
+#define REPEAT_MS        20000
 #define END_TIMEOUT_NS   (10 * CLOCK_NS_PER_SEC)
 
 struct run_request {
@@ -39,10 +41,23 @@ static int send_run_request(void *arg)
 	return TOOL_UNAVAILABLE;
 }
 
+/* The server records the run as killed when these repetitions stop. */
+static int repeat_run_beginning(void *arg)
+{
+	struct err ignored;
+
+	while (send_run_request(arg) != TOOL_OSERR)
+		(void)wait_ready(NULL, 0, wait_deadline_ms(REPEAT_MS), &ignored);
+	return TOOL_OSERR;
+}
+
 static void start_run_request(struct direct_run *d, struct run_request *q)
 {
-	const struct detached_spec spec = {
-	    .run = send_run_request, .arg = q, .name = "shoal-report"};
+	const struct detached_spec spec = {.run =
+	                                       q->is_end ? send_run_request : repeat_run_beginning,
+	                                   .arg = q,
+	                                   .name = "shoal-report",
+	                                   .ends_with_us = !q->is_end};
 	struct err e;
 
 	if (((d->id[0] == '\0' && rand_uuid7(d->id, clock_wall_ns(), &e) < 0) ||

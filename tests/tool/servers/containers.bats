@@ -47,3 +47,10 @@ pod() { KUBERNETES_SERVICE_HOST=10.0.0.1 unshare -pf --mount-proc "$@"; }
 	done
 	pod sagarun undo 1 --why test --trust-store
 }
+
+@test "dlock assert finds the password of a lock that dlock hold has taken" {
+	redis_node data r --requirepass secret
+	# shellcheck disable=SC2016 # The inner shell expands this.
+	DLOCK_STORE=redis://:secret@127.0.0.1:$(redis_port r) sh -ec \
+	    'eval "$(dlock hold x --pid $$ || echo exit 75)"; dlock assert; dlock release x'
+}
