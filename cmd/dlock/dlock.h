@@ -419,10 +419,10 @@ enum { OPT_PID = OPT_LONG + 32, OPT_JOB };
 void script_report_acquired(const struct dlock_job *job, char *const *env);
 
 /*
- * After the loss of a lock of --job, waits until a step is running.  Otherwise the next step would
- * run without the lock.  Later messages go to the log of that step.
+ * After the loss of a lock of --job, waits until a step is running and terminates its shell, so
+ * that the job fails.  Later messages go to the log of that step.
  */
-void script_await_step(const struct lock_set *g);
+void script_terminate_step(const struct lock_set *g);
 
 /* ---- verbs.c */
 

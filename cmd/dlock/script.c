@@ -10,6 +10,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +22,7 @@
 #include "os/proc/background.h"
 #include "os/proc/detached.h"
 #include "os/proc/proc_descendants.h"
+#include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "tool/eval.h"
 #include "tool/out.h"
@@ -29,6 +31,7 @@
 /* Maximum number of the script's arguments that are used to describe the holder. */
 #define ARGS_MAX         64
 #define READ_SIZE        4096
+#define SUSPEND_MS       1000
 #define STEP_POLL_MS     10
 
 /* ---- The foreground process */
@@ -109,28 +112,75 @@ static void export_to_later_steps(const char *path, char *const *env)
 	buf_done(&lines);
 }
 
-/* The first process that is visited is normally the step's shell. */
-static bool adopt_step_stderr(pid_t pid, const void *arg)
+static bool is_same_process(pid_t pid, const void *other)
 {
-	static bool is_adopted;
-	char path[32];
-	int fd;
-
-	(void)arg;
-	snprintf(path, sizeof(path), "/proc/%d/fd/2", (int)pid);
-	fd = is_adopted ? -1 : open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-	is_adopted |= fd >= 0 && dup2(fd, STDERR_FILENO) >= 0;
-	file_close(&io_os, fd);
-	return true;
+	return pid == *(const pid_t *)other;
 }
 
-void script_await_step(const struct lock_set *g)
+/* Returns false if the process exits first.  A process that is stopped cannot escape a signal. */
+static bool suspend_process(pid_t pid)
 {
-	const struct proc_descendants steps = {.mark = g->mark, .accepts = adopt_step_stderr};
+	char stat[PROC_STAT_MAX];
 	struct err ignored;
 
-	while (!proc_descendants_alive(&steps))
+	for (int i = 0; i < SUSPEND_MS && kill(pid, SIGSTOP) == 0; i++) {
+		const char *state;
+
+		proc_stat_read_pid(pid, stat);
+		state = proc_stat_field(stat, PROC_STAT_STATE);
+		if (state == NULL || *state == 'Z')
+			return false;
+		if (*state == 'T')
+			return true;
+		(void)wait_ready(NULL, 0, wait_deadline_ms(1), &ignored);
+	}
+	return kill(pid, 0) == 0;
+}
+
+struct step_search {
+	const char *mark;
+	pid_t *ret_shell;
+};
+
+/* A step's shell is a child of the runner, unlike the processes that earlier steps have left. */
+static bool note_if_step_shell(pid_t pid, const void *arg)
+{
+	const struct step_search *search = arg;
+	char stat[PROC_STAT_MAX];
+	pid_t parent;
+	const struct proc_descendants marked_parent = {
+	    .mark = search->mark, .accepts = is_same_process, .arg = &parent};
+
+	proc_stat_read_pid(pid, stat);
+	parent = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
+	if (stat[0] != '\0' && parent != 1 && !proc_descendants_alive(&marked_parent))
+		*search->ret_shell = pid;
+	return false;
+}
+
+void script_terminate_step(const struct lock_set *g)
+{
+	pid_t shell = 0;
+	const struct step_search search = {g->mark, &shell};
+	const struct proc_descendants steps = {
+	    .mark = g->mark, .accepts = note_if_step_shell, .arg = &search};
+	char path[32];
+	struct err ignored;
+	int fd;
+
+	for (;; shell = 0) {
+		(void)proc_descendants_alive(&steps);
+		if (shell != 0 && suspend_process(shell))
+			break;
 		(void)wait_ready(NULL, 0, wait_deadline_ms(STEP_POLL_MS), &ignored);
+	}
+	snprintf(path, sizeof(path), "/proc/%d/fd/2", (int)shell);
+	fd = open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+	if (fd >= 0)
+		(void)dup2(fd, STDERR_FILENO);
+	file_close(&io_os, fd);
+	(void)kill(shell, g->job->stop_signal != 0 ? g->job->stop_signal : SIGTERM);
+	(void)kill(shell, SIGCONT);
 }
 
 static int sleep_for_job(void *arg)

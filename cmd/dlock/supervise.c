@@ -201,7 +201,7 @@ static int renew_until_command_ends(struct lock_supervisor *k, struct err *e)
 	while ((event = wait_for_event(k, e)) == COMMAND_READY) {
 		if (!handle_revocation_signal(k, &why) || !lock_set_renew(k->g, &why)) {
 			if (k->g->job->job_env_file != NULL)
-				script_await_step(k->g);
+				script_terminate_step(k->g);
 			handle_lost_lock(k, &why);
 			if (!k->g->job->continues_if_lost)
 				return command_stop(&k->command, e);

@@ -71,10 +71,13 @@ class GitHub:
 
     def run_steps(self, steps, inputs):
         result = 0
+        conditions = {"always()"}
         for step in steps:
-            if step.get("if") == "always()" or not (result or is_cancelled):
+            if step["if"] in conditions if "if" in step else not (result or is_cancelled):
                 status = self.run_step(step, inputs)
-                result = result or status
+                if status == 0 and "id" in step:
+                    conditions.add(f"always() && steps.{step['id']}.outcome == 'success'")
+                result = result or (0 if step.get("continue-on-error") else status)
         return result
 
 

@@ -208,6 +208,14 @@ has_no_watcher() {
 	exits_with 143 step 'cat gate'
 }
 
+@test "after the loss of its lock, a job fails although its steps are short" {
+	step 'dlock hold --job production'
+	step 'cat gate >/dev/null 2>&1 &'
+	dlock release --force production --why test 3>&- &
+	started $!
+	wait_for 60 exits_with 143 step 'ls >/dev/null; ls >/dev/null'
+}
+
 @test "dlock hold works for process 1 of a container" {
 	needs_pid_namespace
 	# shellcheck disable=SC2016 # The inner shell expands this.

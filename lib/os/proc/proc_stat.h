@@ -10,6 +10,7 @@
 #define PROC_STAT_MAX 1024 /* 52 fields of at most 20 digits, most of them much shorter */
 
 enum proc_stat_index {
+	PROC_STAT_STATE = 3,
 	PROC_STAT_PARENT = 4,
 	PROC_STAT_FLAGS = 9,
 	PROC_STAT_CHILD_FAULTS = 11, /* The page faults of the children that were reaped. */

@@ -73,7 +73,8 @@ checkout() {
 	mkdir -p .github/actions dist secret
 	cp -r "$root/.github/actions/setup" .github/actions/shoal
 	block sh 1 >test.sh
-	block sh 2 >deploy.sh
+	block sh 2 >rollback.sh
+	block sh 3 >deploy.sh
 	# shellcheck disable=SC2154 # server.bash sets these variables.
 	for system in github gitlab kubernetes; do
 		count=$((count + 1))
@@ -147,9 +148,20 @@ check_releases() { # SYSTEM
 	wait_for 60 test -e "$top/checking"
 	kill -TERM "$runner"
 	finish_job || :
+	# GitLab's after_script leaves the rollback to the next job if dlock has not exited yet.
+	[[ $1 == gitlab || $(deployed) == 12 ]]
 	expire_leases
 
-	checkout 15 false
+	rm "$top/checking"
+	checkout 15 ": >$top/checking; exec sleep infinity"
+	start_job "$1" release
+	wait_for 60 test -e "$top/checking"
+	kill_job_processes
+	finish_job || :
+	[ "$(deployed)" = 15 ]
+	expire_leases
+
+	checkout 16 false
 	exits_with 1 run_job "$1" release
 	[ "$(deployed)" = 12 ]
 	[ "$(find "$top/web/releases" -mindepth 1 -maxdepth 1 | wc -l)" -eq 2 ]
