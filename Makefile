@@ -138,7 +138,7 @@ $(TESTLIB): $(call obj,$(TESTLIB_SRCS)) $(B)/.files
 # A large page includes its own style and scripts in the same way.
 page_html := $(patsubst %,lib/daemon/page_%.html,head body foot)
 page_parts := lib/daemon/page.css lib/daemon/page.js $(wildcard cmd/*/page*.css cmd/*/page*.js)
-$(B)/cmd/%/page.html.c: cmd/%/page.html $(page_html) $(page_parts)
+$(B)/cmd/%/page.html.c: cmd/%/page.html lib/daemon/page.h $(page_html) $(page_parts)
 	@mkdir -p $(@D)
 	$(call say,GEN){ echo '#include "daemon/page.h"'; \
 	    echo 'static const unsigned char bytes[] = {'; \

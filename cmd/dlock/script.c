@@ -128,7 +128,7 @@ static bool suspend_process(pid_t pid)
 
 		proc_stat_read_pid(pid, stat);
 		state = proc_stat_field(stat, PROC_STAT_STATE);
-		if (state == NULL || *state == 'Z')
+		if (*state == '\0' || *state == 'Z')
 			return false;
 		if (*state == 'T')
 			return true;

@@ -196,6 +196,7 @@ nothing_wrong() {
 		# These run in guides.bats, tutorial.bats, cookbook.bats and evlog-trouble.bats.
 		docs/*/README.md | docs/tutorial.md | man/shoal-cookbook.7) continue ;;
 		man/evlog-recovery.7) continue ;;
+		docs/ci.md) continue ;; # tests/docs/servers/ci.bats
 		esac
 		mkdir $((++n)) && cd $n || return
 		run_examples "$page" || wrong+=("$page")
@@ -267,7 +268,8 @@ pages() { (cd "$root" && printf '%s\n' *.md docs/*.md docs/*/*.md); }
 			bad = 1
 		}
 	}
-	END { exit bad }' "$BATS_TEST_TMPDIR/files" $(pages | grep ^docs/ | grep -v /reference/)
+	END { exit bad }' "$BATS_TEST_TMPDIR/files" $(pages | grep ^docs/ |
+	    grep -Ev '/reference/|^docs/ci.md')
 }
 
 @test "each docs page has at most 160 lines, except for the tables of figures" {

@@ -114,7 +114,7 @@ teardown() {
 		run -3 env HOME=/nowhere "VIGIL_STORE=$store" STATE_DIRECTORY=/proc/none \
 		    vigil run a 24h -- sh -c 'echo out; exit 3'
 		if [[ $store == http:* ]]; then
-			[[ $output == *'nothing is recorded on the server'*$'\nout' ]]
+			[[ $output == $'out\nvigil: the run is not recorded: '* ]]
 		else
 			[ "$output" = out ]
 		fi

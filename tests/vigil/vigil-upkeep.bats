@@ -91,9 +91,10 @@ has_gone_host() { [ "$(json '.gone | length')" = 1 ]; }
 	[ "$(json .jobs)" = 1 ]
 }
 
-@test "run warns once that it does not report to a URL" {
+@test "on a host with its own check, run warns once that it does not report to a URL" {
 	serve
 	export STATE_DIRECTORY=$PWD/state
+	vigil check --no-host
 	run -0 vigil run -s "$at" backup -- true
 	[[ $output == *'nothing is recorded on the server'* ]]
 	run -0 vigil run -s "$at" backup -- true
