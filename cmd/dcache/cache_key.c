@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "base/le.h"
@@ -28,6 +29,8 @@ bool cache_key_parse_option(struct cache_key *k, const struct opts *o, int id)
 		k->key = o->arg;
 	else if (id == OPT_STDIN)
 		k->has_stdin = true;
+	else if (id == OPT_OUTPUT)
+		outputs_parse_option(&k->outputs, o);
 	else if (id != OPT_ENV && id != OPT_FILE && id != OPT_OPTIONAL_FILE && id != OPT_MTIME)
 		return false;
 	else if (*count == CACHE_KEY_PARTS_MAX)
@@ -401,6 +404,26 @@ void cache_key_derive_id(struct cache_key *k, const char *text)
 	k->has_former_id = false;
 }
 
+/* The outputs of a build are often programs, which run on only one kind of processor. */
+static void add_outputs_to_key(struct cache_key *k)
+{
+	struct utsname system;
+	char name[32];
+
+	for (size_t i = 0; i < k->file_count; i++)
+		outputs_check_input(&k->outputs, k->files[i]);
+	for (size_t i = 0; i < k->mtime_count; i++)
+		outputs_check_input(&k->outputs, k->mtimes[i]);
+	for (size_t i = 0; i < k->outputs.count; i++) {
+		const char *path = k->outputs.path[i] + strlen("./");
+
+		snprintf(name, sizeof(name), "output %zu", i + 1);
+		add_cache_key_part(k, name, span_str(path), path);
+	}
+	if (k->outputs.count > 0 && uname(&system) == 0)
+		add_cache_key_part(k, "architecture", span_str(system.machine), system.machine);
+}
+
 void cache_key_compute(struct cache_key *k, char *const *command)
 {
 	const struct span prefix = key_prefix();
@@ -415,6 +438,7 @@ void cache_key_compute(struct cache_key *k, char *const *command)
 	hash_to_result_id(k->command_id, &k->hash);
 	if (k->key == NULL)
 		add_directory_to_key(k);
+	add_outputs_to_key(k);
 	add_variables_to_key(k);
 	add_files_to_key(k);
 	add_mtimes_to_key(k);

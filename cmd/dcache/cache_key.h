@@ -2,7 +2,7 @@
  * cache_key: computes the cache key that identifies a cached result.
  *
  * The cache key consists of the command, its arguments and the current directory, or else of --key.
- * The options --prefix, --env, --file, --mtime and --stdin add further parts.
+ * The options --prefix, --env, --file, --mtime, --stdin and --output add further parts.
  */
 #ifndef SHOAL_CMD_DCACHE_CACHE_KEY_H
 #define SHOAL_CMD_DCACHE_CACHE_KEY_H
@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "contents.h"
 #include "dcache.h"
+#include "outputs.h"
 
 #define CACHE_KEY_PARTS_MAX 64 /* Maximum number each of --env, --file and --mtime. */
 
@@ -22,6 +23,7 @@ enum {
 	OPT_OPTIONAL_FILE,
 	OPT_MTIME,
 	OPT_STDIN,
+	OPT_OUTPUT,
 	OPT_CACHE_KEY_END, /* The first id that is free for other options. */
 };
 
@@ -33,6 +35,8 @@ enum {
 	     "like --file, but the file may be missing"},                                          \
 	    {OPT_MTIME, "mtime", "FILE", "file",                                                   \
 	     "make a file's modification time part of the key"},                                   \
+	    {OPT_OUTPUT, "output", "PATH", "file",                                                 \
+	     "cache this file or directory; a hit replaces it"},                                   \
 	{                                                                                          \
 		OPT_STDIN, "stdin", NULL, NULL, "read standard input first, and add it to the key" \
 	}
@@ -51,6 +55,7 @@ struct cache_key {
 	/* For each file, whether it was given with --optional-file. */
 	bool is_optional[CACHE_KEY_PARTS_MAX];
 	bool has_stdin;
+	struct outputs outputs;
 
 	char id[CACHE_ID_LEN];
 	/* Older releases do not sort the variables, and store the result under this id. */

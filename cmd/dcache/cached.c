@@ -45,20 +45,46 @@ static int64_t compute_result_age(const struct cached_result *a, int64_t store_a
 	return age_ns > 0 ? age_ns : 0;
 }
 
+static bool is_result_rejected(const struct cache_run *r, const struct cached_result *a)
+{
+	return r->cache_key.outputs.count > 0 && a->made_ns == r->rejected_made_ns;
+}
+
 /* Decodes the blob in *k.  Returns true if it is valid, has this id, and is trusted. */
-static bool decode_trusted_result(const struct cache_run *r, struct loaded_result *k,
+static bool decode_trusted_result(struct cache_run *r, struct loaded_result *k,
                                   const char id[CACHE_ID_LEN], int64_t store_age_ns)
 {
 	struct span blob = {k->blob.data, k->blob.len};
-	struct err ignored;
+	struct err e;
 
 	fast_hash_enable_for(blob.len);
-	if (result_decode(blob, &k->a, &ignored) < 0 ||
-	    !span_is(k->a.id, (struct span){id, CACHE_ID_LEN}) ||
+	if (result_decode(blob, &k->a, &e) < 0) {
+		if (!r->has_reported_damage)
+			tool_warn("the cache is ignored: %s", e.msg);
+		r->has_reported_damage = true;
+		return false;
+	}
+	if (is_result_rejected(r, &k->a) || !span_is(k->a.id, (struct span){id, CACHE_ID_LEN}) ||
 	    !is_result_trusted(&r->signing, blob))
 		return false;
 	k->age_ns = compute_result_age(&k->a, store_age_ns);
 	return true;
+}
+
+/* Spares the download of an archive that will not be restored. */
+static bool is_archive_wanted(void *arg, struct span blob)
+{
+	const struct cache_run *r = arg;
+	struct cached_result a;
+	struct err ignored;
+	int64_t age_ns;
+
+	if (r->command == NULL || result_decode(blob, &a, &ignored) < 0 ||
+	    !is_result_trusted(&r->signing, blob) || is_result_rejected(r, &a))
+		return false;
+	age_ns = compute_result_age(&a, -1);
+	return age_ns < run_jittered_ttl(r->state.rules.ttl_ns, a.spread) ||
+	       age_ns < clock_boot_ns() - r->began_ns;
 }
 
 /*
@@ -124,8 +150,7 @@ void cached_set_store_deadline(struct cache_run *r)
  */
 static bool ensure_cache_open(struct cache_run *r)
 {
-	const unsigned needs =
-	    CACHE_NEEDS_RESULTS | CACHE_NEEDS_VALUES | (r->tag_count > 0 ? CACHE_NEEDS_TAGS : 0);
+	const unsigned needs = CACHE_NEEDS_RESULTS | (r->tag_count > 0 ? CACHE_NEEDS_TAGS : 0);
 
 	if (r->cache != NULL)
 		return true;
@@ -145,7 +170,7 @@ bool cached_use_local_lock(struct cache_run *r)
 	struct cache *own;
 
 	if (r->store_error.code != CACHE_UNAVAILABLE || r->cache == NULL || r->local_ns != 0 ||
-	    r->state.has_failed || r->state.rules.background ||
+	    r->state.has_failed || r->state.rules.background || r->cache_key.outputs.count > 0 ||
 	    is_computed_by_ancestor(r->cache_key.id) ||
 	    (r->signing.trust_path != NULL && signing_key(&r->signing) == NULL))
 		return false;
@@ -171,8 +196,10 @@ static int read_usable_result(struct cache_run *r, const char id[CACHE_ID_LEN],
 	int n;
 
 	buf_clear(&k->blob);
-	n = r->cache->store->read(r->cache, id, &k->blob, &store_age_ns, store_deadline(r),
-	                          &r->store_error);
+	cache_archive_close(&k->archive);
+	n = r->cache->store->read(r->cache, id, &k->blob, &store_age_ns,
+	                          r->cache_key.outputs.count > 0 ? &k->archive : NULL,
+	                          store_deadline(r), &r->store_error);
 	if (n != 1)
 		return n;
 	if (!decode_trusted_result(r, k, id, store_age_ns) || !result_suits_options(r, &k->a) ||
@@ -185,7 +212,7 @@ static int read_usable_result(struct cache_run *r, const char id[CACHE_ID_LEN],
 /* After a store error, the result that was read earlier is kept as a fallback. */
 enum run_event_kind cached_read_result(struct cache_run *r, struct run_event *ev)
 {
-	struct loaded_result k = {0};
+	struct loaded_result k = {.archive = {.is_wanted = is_archive_wanted, .arg = r}};
 	int64_t since_ns;
 	int n;
 
@@ -202,9 +229,11 @@ enum run_event_kind cached_read_result(struct cache_run *r, struct run_event *ev
 		n = read_usable_result(r, r->cache_key.former_id, &k);
 	if (n <= 0) {
 		buf_done(&k.blob);
+		cache_archive_close(&k.archive);
 		return n < 0 ? RUN_STORE_ERROR : RUN_ABSENT;
 	}
 	buf_done(&r->cached.blob);
+	cache_archive_close(&r->cached.archive);
 	r->cached = k;
 	ev->age_ns = k.age_ns;
 	ev->took_ns = k.a.took_ns;
@@ -266,6 +295,25 @@ enum run_event_kind cached_wait_for_holder(struct cache_run *r)
 	if (n == 0 && cached_fail_if_late(r))
 		return RUN_FAILED;
 	return n < 0 ? RUN_STORE_ERROR : RUN_CHANGED;
+}
+
+static bool has_plain_values(const struct cache *c)
+{
+	return (c->store->features & CACHE_NEEDS_VALUES) != 0;
+}
+
+bool cached_execute_own(const struct cache_run *r, struct cache_op *op, int64_t timeout_ns)
+{
+	struct cache *c = has_plain_values(r->cache)
+	                      ? r->cache
+	                      : open_private_cache(r->cache, op->verb == CACHE_SET);
+	struct err ignored;
+	const bool is_done =
+	    c != NULL && c->store->values(c, op, 1, clock_mono_ns() + timeout_ns, &ignored) >= 0;
+
+	if (c != r->cache)
+		cache_close(c);
+	return is_done && op->result == 1;
 }
 
 /* ---- Notes, which inform waiting processes that a command produced no cacheable result. */
@@ -341,6 +389,7 @@ static int encode_command_result(const struct cache_run *r, struct buf *to, bool
 	                          .stale_ns = r->state.rules.stale_ns,
 	                          .tag_count = is_note ? 0 : r->tag_count};
 
+	a.archive = is_note ? (struct result_archive){0} : r->packed_as;
 	if (rand_bytes(&a.spread, sizeof(a.spread), e) < 0)
 		return -1;
 	if (r->stdin_state.kind == STDIN_EMPTY)
@@ -372,7 +421,7 @@ void cached_write_note(struct cache_run *r)
 	struct buf blob = {0};
 	struct err ignored;
 
-	if (encode_command_result(r, &blob, true, &ignored) == 0) {
+	if (has_plain_values(r->cache) && encode_command_result(r, &blob, true, &ignored) == 0) {
 		op.value = buf_span(&blob);
 		(void)r->cache->store->values(r->cache, &op, 1, clock_mono_ns() + BUDGET_NS,
 		                              &ignored);
@@ -388,7 +437,8 @@ void cached_write_result(struct cache_run *r)
 	struct err e;
 
 	if ((encode_command_result(r, &blob, false, &e) < 0 ||
-	     r->cache->store->write(r->cache, &blob, keep_ns > KEEP_NS ? keep_ns : KEEP_NS,
+	     r->cache->store->write(r->cache, &blob, &r->packed,
+	                            keep_ns > KEEP_NS ? keep_ns : KEEP_NS,
 	                            clock_mono_ns() + STORE_TIMEOUT_NS, &e) < 0) &&
 	    e.code != CACHE_LOST) {
 		tool_warn("the result is not cached: %s", e.msg);

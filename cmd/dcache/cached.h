@@ -12,6 +12,7 @@ struct loaded_result { /* A result that was read from the store, together with i
 	struct buf blob;
 	struct cached_result a;
 	int64_t age_ns;
+	struct cache_archive archive;
 };
 
 struct cache_run {
@@ -41,6 +42,12 @@ struct cache_run {
 	int64_t budget_ns;
 	struct err store_error; /* The reason why the command runs without the store. */
 	struct loaded_result cached, note;
+	/* Identifies a result whose files could not be restored, and which counts as missing. */
+	int64_t rejected_made_ns;
+	bool has_reported_damage;
+	struct cache_archive packed; /* The outputs of our command. */
+	struct result_archive packed_as;
+	struct err pack_error;
 	struct command_end end;
 	int64_t began_ns; /* Start of this call, by clock_boot_ns(). */
 	int64_t due_ns;   /* The time in $DEADLINE, minus reserve_ns. */
@@ -81,6 +88,12 @@ void cached_set_store_deadline(struct cache_run *r);
 
 /* Returns true if the deadline has passed, and then records that as the failure of the command. */
 bool cached_fail_if_late(struct cache_run *r);
+
+/*
+ * Executes a request for a value that dcache keeps about a result.  If the store has no values, the
+ * user's private cache is used.  Returns true if the request has succeeded.
+ */
+bool cached_execute_own(const struct cache_run *r, struct cache_op *op, int64_t timeout_ns);
 
 /* Stores the result of our command, and saves the parts of its cache key for `dcache why`. */
 void cached_write_result(struct cache_run *r);

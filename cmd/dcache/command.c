@@ -101,18 +101,20 @@ static int64_t find_renewal_deadline(const struct cache *lease)
 	return late_ns > soon_ns ? late_ns : soon_ns;
 }
 
-/*
- * Waits for the command to end, and renews the lease meanwhile.  Errors of a renewal are ignored,
- * since a lost lease is detected when the result is written.
- */
+void renew_lease_if_due(struct cache *lease)
+{
+	struct err ignored;
+
+	if (lease != NULL && lease->renew_at_ns <= clock_boot_ns())
+		(void)lease->store->renew(lease, find_renewal_deadline(lease), &ignored);
+}
+
 static int wait_and_renew_lease(struct command *c, struct cache *lease, struct err *e)
 {
 	enum command_event event;
-	struct err ignored;
 
 	do {
-		if (lease != NULL && lease->renew_at_ns <= clock_boot_ns())
-			(void)lease->store->renew(lease, find_renewal_deadline(lease), &ignored);
+		renew_lease_if_due(lease);
 		c->alarm_ns = lease != NULL ? lease->renew_at_ns : 0;
 		event = command_wait(c, NULL, 0, WAIT_FOREVER, e);
 	} while (event == COMMAND_READY);

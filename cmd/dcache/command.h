@@ -43,6 +43,9 @@ struct command_end {
  */
 bool is_computed_by_ancestor(const char *id);
 
+/* Errors are ignored, since a lost lease is detected when the result is written. */
+void renew_lease_if_due(struct cache *lease);
+
 /*
  * Runs the command.  Afterwards the caller must reap the watchdog, and call flush_command_output()
  * or discard_command_output().

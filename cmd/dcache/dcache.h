@@ -27,7 +27,7 @@ bool parse_cache_store_option(const struct opts *o, int id);
 
 /*
  * Opens the store that the options or DCACHE_STORE select.  Returns NULL on error.  A missing
- * directory is created, except for listing keys, which fails with ENOENT.
+ * directory is created, except for a listing, which fails with ENOENT.
  */
 struct cache *open_cache(unsigned needs, struct err *e);
 /* Like open_cache(), but exits on error. */
@@ -106,6 +106,14 @@ bool is_result_trusted(const struct signing *s, struct span blob);
 void warn_if_unverified(const struct signing *s, struct span blob);
 int dcache_keygen(struct opts *o);
 
+/* ---- ls.c */
+
+/*
+ * Opens the store and appends its results as an array of struct cache_listed, newest first.
+ * Returns NULL if the store does not exist yet, and exits on error.
+ */
+struct cache *list_cached_results(struct buf *ret);
+
 /* ---- The verbs. */
 
 int dcache_run(struct opts *o);
@@ -121,6 +129,7 @@ int dcache_ls(struct opts *o);
 int dcache_pipe(struct opts *o);
 int dcache_nodes(struct opts *o);
 
-extern const struct opt run_options[], why_options[], forget_options[], json_options[];
+extern const struct opt run_options[], why_options[], forget_options[], ls_options[],
+    json_options[];
 
 #endif

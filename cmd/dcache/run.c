@@ -346,6 +346,23 @@ static void refine_run_event(struct cache_run *r, struct run_event *ev)
 		ev->kind = RUN_LOCAL;
 }
 
+/* Returns false if the result that was read must be treated as missing. */
+static bool restore_cached_outputs(struct cache_run *r)
+{
+	struct err e;
+
+	if (r->cache_key.outputs.count == 0)
+		return true;
+	r->cache->store->release(r->cache);
+	if (outputs_restore(&r->cache_key.outputs, &r->cached.archive, &r->cached.a.archive, &e) ==
+	    0)
+		return true;
+	tool_warn("the cached files are not restored: %s", e.msg);
+	r->rejected_made_ns = r->cached.a.made_ns;
+	cache_archive_close(&r->cached.archive);
+	return false;
+}
+
 static int run_cache_state_machine(struct cache_run *r)
 {
 	struct run_event ev = {.kind = RUN_BEGIN};
@@ -361,6 +378,12 @@ static int run_cache_state_machine(struct cache_run *r)
 		if (r->state.rules.early)
 			(void)rand_bytes(&ev.random, sizeof(ev.random), &ignored);
 		action = choose_feasible_action(r, &ev);
+		if (action == RUN_SERVE && !restore_cached_outputs(r)) {
+			r->state = (struct run_state){.rules = r->state.rules};
+			r->budget_ns = BUDGET_NS;
+			ev.kind = RUN_BEGIN;
+			continue;
+		}
 		if (action > RUN_UNCACHED)
 			return perform_final_action(r, action);
 		reserve_time_for_stale(r);
@@ -474,7 +497,7 @@ int dcache_run(struct opts *o)
 {
 	static struct cache_run r = {.status = {.fd = -1}, .is_ok = {true}};
 
-	r.state.rules.stale_ns = STALE_NS;
+	r.state.rules.stale_ns = -1;
 	r.due_ns = time_limit_due_ns();
 	for (int id; (id = opts_next(o)) != -1;)
 		parse_cache_run_option(&r, o, id);
@@ -482,6 +505,11 @@ int dcache_run(struct opts *o)
 	r.state.rules.ttl_ns = parse_ttl_operand(o->operands[0]);
 	opts_need_command(o);
 	r.command = o->command;
+	if (r.cache_key.outputs.count > 0 && (r.state.rules.early || r.state.rules.stale_ns > 0))
+		tool_usage("--output cannot be used with --early or --stale, which would restore "
+		           "outdated files");
+	if (r.state.rules.stale_ns < 0)
+		r.state.rules.stale_ns = r.cache_key.outputs.count > 0 ? 0 : STALE_NS;
 	r.is_disabled = r.is_disabled || is_disabled_by_variable();
 	if (r.is_disabled) /* The code 0 suppresses the warning. */
 		err_set(&r.store_error, 0, "caching is turned off");

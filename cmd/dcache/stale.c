@@ -94,13 +94,11 @@ void stale_record_failed_refresh(const struct cache_run *r)
 	                      .key = format_own_key(key, RECORD_KIND, r->cache_key.id),
 	                      .ttl_ns = r->state.rules.ttl_ns + r->state.rules.stale_ns};
 	struct buf record = {0};
-	struct err ignored;
 
 	le_add64(&record, (uint64_t)r->cached.a.made_ns);
 	put_failure_reason(&record, r);
 	op.value = buf_span(&record);
-	(void)r->cache->store->values(r->cache, &op, 1, clock_mono_ns() + STORE_TIMEOUT_NS,
-	                              &ignored);
+	(void)cached_execute_own(r, &op, STORE_TIMEOUT_NS);
 	buf_done(&record);
 }
 
@@ -111,10 +109,8 @@ void stale_report_failed_refresh(const struct cache_run *r)
 	                      .key = format_own_key(key, RECORD_KIND, r->cache_key.id)};
 	const struct buf *record = &op.value_got;
 	const size_t head = sizeof(uint64_t);
-	struct err ignored;
 
-	if (r->cache->store->values(r->cache, &op, 1, clock_mono_ns() + BUDGET_NS, &ignored) >= 0 &&
-	    op.result == 1 && record->len > head &&
+	if (cached_execute_own(r, &op, BUDGET_NS) && record->len > head &&
 	    le_get64(record->data) == (uint64_t)r->cached.a.made_ns)
 		report_stale_result(r, (struct span){record->data + head, record->len - head});
 	buf_done(&op.value_got);

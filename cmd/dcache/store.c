@@ -15,7 +15,7 @@
 enum { OPT_HASH = OPT_LONG + 100, OPT_PREFIX }; /* Above the option ids of the verbs. */
 
 const struct opt store_options[] = {
-    {'s', "store", "STORE", "dir", "a directory, memcached:// or redis://; default: $DCACHE_STORE"},
+    {'s', "store", "STORE", "dir", "a directory, or the URL of servers; default: $DCACHE_STORE"},
     {OPT_HASH, "hash", "NAME", "rendezvous ketama ketama-plain modula",
      "how keys are placed on servers; same as ?hash=NAME"},
     {OPT_PREFIX, "prefix", "TEXT", NULL, "put this before all keys; default: $DCACHE_PREFIX"},
@@ -167,7 +167,7 @@ struct cache *open_cache(unsigned needs, struct err *e)
 		options.former_dir = find_own_dir()->parent.data;
 	c = cache_open(&target.url, &options, e);
 	if (c != NULL || e->code != ENOENT || needs == CACHE_NEEDS_KEYS ||
-	    target.url.scheme != URL_FILE)
+	    needs == CACHE_NEEDS_LIST || target.url.scheme != URL_FILE)
 		return c;
 	is_expected = !target.is_default ||
 	              (options.former_dir != NULL && access(options.former_dir, F_OK) == 0);

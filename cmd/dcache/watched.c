@@ -32,24 +32,22 @@ static bool confirm_input_rewrite_is_harmless(struct cache_run *r)
 	char key[OWN_KEY_SIZE];
 	unsigned char hash[HASH_BLAKE2B_LEN];
 	const struct span output = {(const char *)hash, sizeof(hash)};
-	const int64_t deadline_ns = clock_mono_ns() + BUDGET_NS;
 	struct cache_op get = {.verb = CACHE_GET,
 	                       .key = format_own_key(key, "rewrite", r->cache_key.id)};
 	struct cache_op set = {
 	    .verb = CACHE_SET, .key = get.key, .value = output, .ttl_ns = REWRITE_TTL_NS};
 	struct hash_blake2b h;
-	struct err ignored;
 	bool is_confirmed;
 
 	hash_blake2b_init(&h);
 	hash_blake2b_update(&h, &r->end.status, sizeof(r->end.status));
 	hash_length_prefixed(&h, r->end.out);
 	hash_blake2b_final(&h, hash);
-	is_confirmed = r->cache->store->values(r->cache, &get, 1, deadline_ns, &ignored) >= 0 &&
-	               get.result == 1 && span_is(buf_span(&get.value_got), output);
+	is_confirmed =
+	    cached_execute_own(r, &get, BUDGET_NS) && span_is(buf_span(&get.value_got), output);
 	buf_done(&get.value_got);
 	if (!is_confirmed)
-		(void)r->cache->store->values(r->cache, &set, 1, deadline_ns, &ignored);
+		(void)cached_execute_own(r, &set, BUDGET_NS);
 	return is_confirmed;
 }
 

@@ -10,7 +10,7 @@
 #include "tool/out.h"
 #include "tool/table.h"
 
-enum { OPT_JSON = OPT_CACHE_KEY_END, OPT_TAG };
+enum { OPT_JSON = OPT_CACHE_KEY_END, OPT_TAG, OPT_ALL };
 
 const struct opt why_options[] = {
     CACHE_KEY_OPTIONS,
@@ -21,6 +21,7 @@ const struct opt why_options[] = {
 const struct opt forget_options[] = {
     CACHE_KEY_OPTIONS,
     {OPT_TAG, "tag", "TAG", NULL, "remove all results with this tag; can be repeated"},
+    {OPT_ALL, "all", NULL, NULL, "remove all results, but no values"},
     {0},
 };
 
@@ -54,6 +55,7 @@ static void print_why_json(const struct cache_key *k, const struct result_state 
 	buf_add_char(&line, '{');
 	json_add_str(&line, "answer", s->name);
 	json_add_u64(&line, "age_ms", (uint64_t)(s->age_ns / CLOCK_NS_PER_MS));
+	json_add_span(&line, "id", (struct span){k->id, CACHE_ID_LEN});
 	json_out_key(&line, "parts");
 	buf_add_char(&line, '[');
 	for (size_t i = 0; i < k->part_count; i++) {
@@ -101,11 +103,12 @@ static void print_why_text(const struct cache_key *k, const struct result_state 
 	table_print(&t);
 }
 
-static void parse_cache_key_options(struct opts *o, struct cache_run *r, bool *json)
+/* `flag` is the verb's --json or --all. */
+static void parse_cache_key_options(struct opts *o, struct cache_run *r, bool *flag)
 {
 	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_JSON)
-			*json = true;
+		if (id == OPT_JSON || id == OPT_ALL)
+			*flag = true;
 		else if (id == OPT_TAG)
 			cached_parse_tag_option(r, o);
 		else
@@ -162,14 +165,39 @@ static int remove_cached_result(const struct cache_run *r, struct err *e)
 	return former != 0 ? former : n;
 }
 
+/* The prefix is hashed into the id of a result, so the results of one prefix cannot be found. */
+static int forget_all_results(void)
+{
+	struct buf list = {0};
+	struct cache *c;
+	struct err e;
+
+	if (key_prefix().len > 0)
+		tool_usage("--all removes the results of every prefix; if that is intended, add "
+		           "--prefix ''");
+	c = list_cached_results(&list);
+	for (size_t at = 0; at < list.len; at += sizeof(struct cache_listed))
+		if (c->store->remove(c, list.data + at + offsetof(struct cache_listed, id),
+		                     clock_mono_ns() + STORE_TIMEOUT_NS, &e) < 0)
+			tool_fail(&e);
+	cache_close(c);
+	buf_done(&list);
+	return TOOL_OK;
+}
+
 int dcache_forget(struct opts *o)
 {
 	static struct cache_run r = {.budget_ns = STORE_TIMEOUT_NS};
 	struct err e;
-	bool json;
+	bool is_all = false;
 	int n = 1;
 
-	parse_cache_key_options(o, &r, &json);
+	parse_cache_key_options(o, &r, &is_all);
+	if (is_all && (o->command != NULL || r.cache_key.key != NULL || r.tag_count > 0 ||
+	               r.cache_key.file_count + r.cache_key.outputs.count > 0))
+		tool_usage("give either --all, or a tag or command");
+	if (is_all)
+		return forget_all_results();
 	if (r.tag_count > 0 && (o->command != NULL || r.cache_key.key != NULL))
 		tool_usage("give either a tag or a command, not both");
 	if (r.tag_count == 0)

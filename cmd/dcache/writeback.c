@@ -54,7 +54,8 @@ static int writeback_main(void *arg)
 /* A CI job or pod ends with its command, and an upload in the background would be lost. */
 static int64_t choose_writeback_deadline(const struct cache_run *r)
 {
-	const int64_t wait_ns = BUDGET_NS + (int64_t)(r->end.out.len + r->end.err.len) * BYTE_NS;
+	const int64_t wait_ns =
+	    BUDGET_NS + (int64_t)(r->end.out.len + r->end.err.len + r->packed.size) * BYTE_NS;
 
 	if (ci_is_job())
 		return WAIT_FOREVER;
@@ -71,16 +72,17 @@ static bool fork_writeback(struct result_writeback *k)
 	struct cache_run *r = k->run;
 	struct detached child;
 	struct err ignored;
-	int ends[2];
+	int ends[2], keep[2];
 	int n;
 
 	if (r->cache->store->after_fork == NULL || proc_pipe(ends, &ignored) < 0)
 		return false;
-	k->messages = ends[1];
-	n = detached_fork(&child,
-	                  &(struct detached_spec){
-			      .run = writeback_main, .arg = k, .keep = &ends[1], .keep_count = 1},
-	                  &ignored);
+	k->messages = keep[0] = ends[1];
+	keep[1] = r->packed.size > 0 ? r->packed.fd : -1;
+	n = detached_fork(
+	    &child,
+	    &(struct detached_spec){.run = writeback_main, .arg = k, .keep = keep, .keep_count = 2},
+	    &ignored);
 	close(ends[1]);
 	if (n < 0) {
 		close(ends[0]);
@@ -109,6 +111,10 @@ void writeback_start(struct cache_run *r, bool succeeded)
 		r->cache->store->release(r->cache);
 		return;
 	}
+	if (succeeded && r->end.uncacheable == NULL && r->cache_key.outputs.count > 0 &&
+	    outputs_pack(&r->cache_key.outputs, r->cache, &r->packed, &r->packed_as,
+	                 &r->pack_error) < 0)
+		r->end.uncacheable = r->pack_error.msg;
 	if (r->end.uncacheable != NULL && (succeeded || r->end.output.overflow.code == EPIPE))
 		tool_warn("the result is not cached: %s", r->end.uncacheable);
 	/* A background refresh delays no caller, so it writes the result itself. */

@@ -48,7 +48,7 @@ const struct opt dlock_options[] = {
      "time from the first signal to KILL; at most 2/5 of --ttl"},
     {'S', "signal", "SIGNAL", COMPLETE_SIGNALS,
      "the signal that asks the command to end; default: TERM"},
-    {OPT_TTL, "ttl", "DURATION", NULL, "how long the lock outlives a dead machine; default: 10s"},
+    {OPT_TTL, "ttl", "DURATION", NULL, "how long it outlives a dead machine; default: 10s, S3: 1m"},
     {OPT_HOLDERS, "holders", "N", NULL, "let up to N commands hold the lock at once"},
     {OPT_FAIR, "fair", NULL, NULL, "serve waiting commands in order"},
     {OPT_NO_REENTER, "no-reenter", NULL, NULL, "wait even if an enclosing command holds the lock"},
@@ -85,7 +85,7 @@ const struct opt hold_options[] = {
      "time from the first signal to KILL; at most 2/5 of --ttl"},
     {'S', "signal", "SIGNAL", COMPLETE_SIGNALS,
      "signal to send to PID if the lock is lost; default: TERM"},
-    {OPT_TTL, "ttl", "DURATION", NULL, "how long the lock outlives a dead machine; default: 10s"},
+    {OPT_TTL, "ttl", "DURATION", NULL, "how long it outlives a dead machine; default: 10s, S3: 1m"},
     {'v', "verbose", NULL, NULL, "report the lock's holder and the waiting time on stderr"},
     {0},
 };
@@ -224,8 +224,6 @@ static void parse_lock_operands(struct dlock_job *job, const struct opts *o, con
 
 void dlock_job_validate(struct dlock_job *job)
 {
-	int64_t max = lease_kill_after_max(job->ttl_ns);
-
 	if (job->shared && job->holders > 0)
 		tool_usage("option '--holders' cannot be used with -s");
 	if (job->slot_ns != 0 && job->names.count > 1)
@@ -235,9 +233,6 @@ void dlock_job_validate(struct dlock_job *job)
 	if (job->rerun_failed && (job->shared || job->holders > 1))
 		tool_usage(
 		    "option '--rerun-failed' needs an exclusive lock: remove -s and --holders");
-	if (job->ttl_ns + job->takeover_ns > LEASE_TTL_MAX_NS)
-		tool_usage(
-		    "option '--takeover-delay': the delay plus --ttl must not exceed one day");
 	if (job->json && job->status.fd >= 0)
 		tool_usage("option '--json' cannot be used with --status-fd, because it means "
 		           "--status-fd 2");
@@ -245,6 +240,18 @@ void dlock_job_validate(struct dlock_job *job)
 		signal(SIGPIPE, SIG_IGN); /* Ignore SIGPIPE, as for --status-fd. */
 		job->status.fd = STDERR_FILENO;
 	}
+}
+
+void dlock_job_choose_lease(struct dlock_job *job, const struct url *store)
+{
+	int64_t max;
+
+	if (job->ttl_ns == 0)
+		job->ttl_ns = lock_default_ttl_ns(store);
+	max = lease_kill_after_max(job->ttl_ns);
+	if (job->ttl_ns + job->takeover_ns > LEASE_TTL_MAX_NS)
+		tool_usage(
+		    "option '--takeover-delay': the delay plus --ttl must not exceed one day");
 	if (job->kill_after_ns < 0)
 		job->kill_after_ns = max < KILL_AFTER_NS ? max : KILL_AFTER_NS;
 	if (job->kill_after_ns > max)
@@ -261,7 +268,6 @@ void dlock_job_init(struct dlock_job *job)
 	const char *shell = tool_env("SHELL");
 
 	*job = (struct dlock_job){.wait_ns = INT64_MAX,
-	                          .ttl_ns = TTL_MS * CLOCK_NS_PER_MS,
 	                          .max_hold_ns = INT64_MAX,
 	                          .kill_after_ns = -1,
 	                          .stop_signal = SIGTERM,

@@ -21,7 +21,6 @@
 #include "tool/table.h"
 
 #define CONFLICT_STATUS TOOL_TEMPFAIL
-#define TTL_MS          10000
 /* Maximum length of a host name in bytes.  A longer name is truncated. */
 #define HOST_MAX        64
 
@@ -400,11 +399,11 @@ void dlock_job_init(struct dlock_job *job);
  */
 bool dlock_job_parse_option(struct dlock_job *job, const struct opts *o, int id);
 
-/*
- * Checks that the options are compatible and exits if they are not.  Also sets the defaults that
- * depend on other options.
- */
+/* Checks that the options are compatible and exits if they are not. */
 void dlock_job_validate(struct dlock_job *job);
+
+/* Does the same for the options of the lease, and sets their defaults, which depend on the store. */
+void dlock_job_choose_lease(struct dlock_job *job, const struct url *store);
 
 extern const struct opt hold_options[];
 enum { OPT_PID = OPT_LONG + 32, OPT_JOB };

@@ -19,8 +19,8 @@
 #define PROBE             "dlock-doctor" /* Name of the lock that is acquired as a test. */
 #define MEMBER_TIMEOUT_MS 3000
 #define ROUNDS            5
-/* Acquiring and releasing a lock should take less than this. */
-#define SLOW_NS           (500 * CLOCK_NS_PER_MS)
+/* Acquiring and releasing a lock should take less than the store's default TTL divided by this. */
+#define SLOW_DIVISOR      20
 /* Maximum clock difference to a server whose leases use the wall clock. */
 #define LEASE_SKEW_MAX_NS CLOCK_NS_PER_SEC
 /* Maximum clock difference for --once: half of its default slot. */
@@ -130,7 +130,7 @@ static struct lock *open_probe_lock(const struct doctor *d, struct err *e)
 	return open_lock_at(&d->target,
 	                    &(struct lock_options){.name = PROBE,
 	                                           .owner = owner,
-	                                           .ttl_ns = TTL_MS * CLOCK_NS_PER_MS,
+	                                           .ttl_ns = LOCK_TTL_NS,
 	                                           .holder = span_str("{\"name\":\"" PROBE "\"}")},
 	                    e);
 }
@@ -145,6 +145,9 @@ static int64_t time_probe_lock(const struct doctor *d, struct err *e)
 	struct lock *l = open_probe_lock(d, e);
 	int n = l == NULL ? -1 : lock_try_acquire(l, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 
+	/* An earlier doctor was killed, and its lock would otherwise never expire. */
+	while (n == 0 && lock_takeover_ns(l) != 0 && lock_wait(l, WAIT_FOREVER, e) == 0)
+		n = lock_try_acquire(l, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	if (n > 0)
 		n = lock_release(l, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	lock_close(l);
@@ -194,6 +197,8 @@ static const char *remedy_for_lock_error(const struct doctor *d, const struct er
 			       "connections";
 		return "try again; in a cluster, check that a majority of the servers is running";
 	case TOOL_NOPERM:
+		if (d->target.url.scheme == URL_S3)
+			return "check the credentials, and the rights listed in shoal-s3(7)";
 		if (d->target.url.scheme == URL_REDIS || d->target.url.scheme == URL_REDIS_QUORUM)
 			return "check the password and certificates (see shoal-redis(7)), and that "
 			       "the Redis user has the rights listed in shoal-redis(7)";
@@ -230,7 +235,7 @@ static bool check_locks(struct doctor *d)
 	}
 	qsort(took_ns, ROUNDS, sizeof(took_ns[0]), compare_probe_times);
 	median_ns = took_ns[ROUNDS / 2];
-	if (median_ns > SLOW_NS)
+	if (median_ns > lock_default_ttl_ns(&d->target.url) / SLOW_DIVISOR)
 		remedy = d->target.url.scheme == URL_FILE
 		             ? "the disk is slow: use a directory on a different disk"
 		             : "the disk or the network is slow: set --ttl to at least "

@@ -282,12 +282,33 @@ static enum lock_set_result try_acquire_entry(struct lock_set *g, struct lock_en
 	return LOCK_SET_HELD;
 }
 
+/*
+ * Returns the time until which to wait for a busy lock.  A dead holder would block -n and a short
+ * -w forever, so the wait is extended once, to *extended_ns, for as long as the holder seems dead.
+ */
+static int64_t find_wait_limit(const struct lock_set *g, const struct lock_entry *entry,
+                               int64_t *extended_ns)
+{
+	const int64_t takeover_ns = lock_takeover_ns(entry->lock);
+	const int64_t now_ns = clock_mono_ns();
+
+	if (takeover_ns == 0 || now_ns < g->retry.deadline_ns)
+		return g->retry.deadline_ns;
+	if (*extended_ns == 0) {
+		*extended_ns = takeover_ns + REPLY_TIMEOUT_MS * CLOCK_NS_PER_MS;
+		dlock_warn(g->job,
+		           "the holder of '%s' has stopped renewing it; waiting %jd s to make sure",
+		           entry->name, (intmax_t)((takeover_ns - now_ns) / CLOCK_NS_PER_SEC + 1));
+	}
+	return *extended_ns;
+}
+
 /* Returns LOCK_SET_HELD, LOCK_SET_REFUSED, LOCK_SET_LOST or LOCK_SET_ERROR. */
 static enum lock_set_result acquire_entry(struct lock_set *g, struct lock_entry *entry,
                                           struct err *e)
 {
 	int64_t from_ns = clock_mono_ns();
-	int64_t until_ns = g->retry.deadline_ns;
+	int64_t extended_ns = 0;
 	bool inspected = false;
 
 	for (;;) {
@@ -301,6 +322,8 @@ static enum lock_set_result acquire_entry(struct lock_set *g, struct lock_entry 
 		if (r == LOCK_SET_BUSY && !inspected)
 			r = inspect_lock_holders(g, entry, e);
 		if (r == LOCK_SET_BUSY) {
+			const int64_t until_ns = find_wait_limit(g, entry, &extended_ns);
+
 			inspected = true;
 			if (clock_mono_ns() >= until_ns) {
 				update_lock_refusal(g, entry);

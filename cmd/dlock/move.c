@@ -301,7 +301,7 @@ static int import_under_lock(const struct store_target *target, const struct mov
 	char owner[ID_HEX_LEN + 1] = "";
 	struct lock_options options = {.name = job != NULL ? job->name.data : IMPORT_LOCK,
 	                               .owner = owner,
-	                               .ttl_ns = TTL_MS * CLOCK_NS_PER_MS};
+	                               .ttl_ns = LOCK_TTL_NS};
 	unsigned char id[ID_LEN];
 	struct buf holder = {0};
 	struct err ignored;

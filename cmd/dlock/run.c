@@ -326,6 +326,7 @@ int run_dlock_job(struct dlock_job *job)
 	struct store_target target;
 
 	find_lock_store(job->store, &target);
+	dlock_job_choose_lease(job, &target.url);
 	if (target.is_default && tool_env("DLOCK_HELD_STORE") != NULL)
 		dlock_warn(job, "this lock is local, although the enclosing lock is on a server; "
 		                "name its store with --store or DLOCK_STORE");

@@ -36,7 +36,7 @@ static const struct opt options[] = {
     {OPT_QUEUE, "queue", "N", NULL, "wait only if fewer than N commands are waiting"},
     {OPT_CLOSE, "close", NULL, NULL, "free the place when the command ends"},
     {OPT_STRICT, "strict", NULL, NULL, "enforce the limit on nested commands, too"},
-    {OPT_TTL, "ttl", "DURATION", NULL, "the lease of a place on a server (10s)"},
+    {OPT_TTL, "ttl", "DURATION", NULL, "the lease of a place on a server (10s, S3: 1m)"},
     ON_AWAY_OPTION(OPT_ON_AWAY),
     {'s', "store", "URL", "dir", "where places are kept, as dlock locks"},
     METRICS_OPTION(OPT_METRICS),

@@ -220,7 +220,7 @@ void dir_swap_commit(struct dir_swap *s)
 
 	chown_new_dir(s);
 	rename_to_aside_name(s);
-	if (linux_exchange(AT_FDCWD, s->aside.data, path) < 0)
+	if (linux_exchange(AT_FDCWD, s->aside.data, AT_FDCWD, path) < 0)
 		tool_dief(TOOL_CANTCREAT,
 		          "exchange '%s' and '%s': %s; the first directory is complete: move it to "
 		          "the second path by hand",

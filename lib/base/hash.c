@@ -174,6 +174,17 @@ void hash_sha256_final(struct hash_sha256 *h, unsigned char ret[HASH_SHA256_LEN]
 	(void)crypto_hash_sha256_final(sha256_state(h), ret);
 }
 
+void hash_hmac_sha256(const void *key, size_t key_len, const void *p, size_t len,
+                      unsigned char ret[HASH_SHA256_LEN])
+{
+	crypto_auth_hmacsha256_state state;
+
+	(void)crypto_auth_hmacsha256_init(&state, key, key_len);
+	(void)crypto_auth_hmacsha256_update(&state, p, len);
+	(void)crypto_auth_hmacsha256_final(&state, ret);
+	sodium_memzero(&state, sizeof(state));
+}
+
 bool hash_is_equal(const void *a, const void *b, size_t len)
 {
 	return sodium_memcmp(a, b, len) == 0;

@@ -64,6 +64,10 @@ void hash_sha256_init(struct hash_sha256 *h);
 void hash_sha256_update(struct hash_sha256 *h, const void *p, size_t len);
 void hash_sha256_final(struct hash_sha256 *h, unsigned char ret[HASH_SHA256_LEN]);
 
+/* Computes HMAC-SHA-256 (RFC 2104).  `ret` may be the same memory as `key`. */
+void hash_hmac_sha256(const void *key, size_t key_len, const void *p, size_t len,
+                      unsigned char ret[HASH_SHA256_LEN]);
+
 /*
  * Returns true if the two byte arrays are equal. Runs in constant time, so that timing does not
  * reveal where they differ.

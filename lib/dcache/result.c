@@ -46,6 +46,15 @@ int result_decode_header(struct span blob, struct result_header *ret, struct err
 	return 0;
 }
 
+size_t result_blob_len(struct span start)
+{
+	struct result_header head = {0};
+	struct err ignored;
+
+	return result_decode_header(start, &head, &ignored) == 0 ? (size_t)head.size
+	                                                         : RESULT_HEADER_LEN;
+}
+
 /* ---- Signatures. */
 
 /* Returns the body of a blob whose header was already checked. */
@@ -115,6 +124,10 @@ static void encode_result_body(struct buf *to, const struct cached_result *a)
 	}
 	le_add_span(to, a->out);
 	le_add_span(to, a->err);
+	if (a->archive.size == 0)
+		return;
+	le_add64(to, a->archive.size);
+	buf_add(to, a->archive.sum, sizeof(a->archive.sum));
 }
 
 int result_encode(struct buf *to, const struct cached_result *a,
@@ -190,6 +203,11 @@ static bool decode_result_body(struct le_reader *r, struct cached_result *ret)
 		return false;
 	ret->out = le_read_span(r, RESULT_OUTPUT_MAX);
 	ret->err = le_read_span(r, RESULT_OUTPUT_MAX - ret->out.len);
+	if (r->left == sizeof(ret->archive.size) + sizeof(ret->archive.sum)) {
+		ret->archive.size = le_read64(r);
+		memcpy(ret->archive.sum, r->p, sizeof(ret->archive.sum));
+		return !r->failed && ret->archive.size > 0;
+	}
 	return !r->failed && r->left == 0;
 }
 

@@ -26,6 +26,7 @@
 #include "base/buf.h"
 #include "base/crypt.h"
 #include "base/err.h"
+#include "base/hash.h"
 #include "base/span.h"
 
 #define CACHE_ID_LEN   40 /* Number of hex digits in the id of a result, without a NUL. */
@@ -55,6 +56,12 @@ enum result_input {
 	RESULT_INPUT_FILE = 255 /* `spread` holds a hash of the file's identity, size and times. */
 };
 
+/* Describes the archive that follows the blob (dcache/archive.h). */
+struct result_archive {
+	uint64_t size; /* 0 if the result has no archive. */
+	unsigned char sum[HASH_BLAKE2B_LEN];
+};
+
 struct cached_result {
 	struct span id;  /* Hash of the cache key, as CACHE_ID_LEN hex digits. */
 	int status;      /* Exit status, from 0 to 255. */
@@ -69,6 +76,8 @@ struct cached_result {
 	struct result_tag tags[CACHE_TAGS_MAX];
 	size_t tag_count;
 	struct span out, err;
+	/* Stored only if there is an archive.  Older releases never compute the id of such a result. */
+	struct result_archive archive;
 };
 
 struct result_header {
@@ -78,6 +87,11 @@ struct result_header {
 
 /* Parses the header in the first RESULT_HEADER_LEN bytes of a blob.  Fails with EBADMSG. */
 int result_decode_header(struct span blob, struct result_header *ret, struct err *e);
+/*
+ * Returns the length of the blob that begins with these bytes, or RESULT_HEADER_LEN if its header
+ * is incomplete or invalid.
+ */
+size_t result_blob_len(struct span start);
 /* Sets the version and writer in a blob that result_encode() has created. */
 void result_set_version(char *blob, uint64_t version, uint64_t writer);
 /* Returns how long the command of an encoded result ran. */

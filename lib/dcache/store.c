@@ -60,8 +60,9 @@ static int check_cache_features(const struct cache_store *store, unsigned needs,
 	    {CACHE_NEEDS_VALUES, "does not keep plain values", "do"},
 	    {CACHE_NEEDS_INCR, "has no counters", "can count"},
 	    {CACHE_NEEDS_TAGS, "has no tags", "have them"},
-	    {CACHE_NEEDS_NODES, "has no nodes", "can have several"},
+	    {CACHE_NEEDS_NODES, "has no nodes", "have them"},
 	    {CACHE_NEEDS_KEYS, "does not list keys", "does"},
+	    {CACHE_NEEDS_LIST, "does not list results", "do"},
 	};
 	struct buf names = {0};
 	size_t i = 0;

@@ -3,7 +3,7 @@
  *
  * A store holds two kinds of data.  The cached results of `dcache run` are blobs (dcache/result.h)
  * under ids of CACHE_ID_LEN hex digits.  Only one process at a time computes a result: the lease
- * holder.  Plain values are bytes under keys that users choose, and other clients of the same
+ * holder.  A store without leases lets every acquire() succeed, and has no wait().  Plain values are bytes under keys that users choose, and other clients of the same
  * servers can read and write them too.  No key of a user can collide with a result.  `dcache run`
  * also keeps short notes, without any guarantees, as plain values whose keys begin with
  * CACHE_OWN_KEY.
@@ -38,6 +38,7 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "base/url/url.h"
+#include "dcache/archive.h"
 #include "dcache/result.h"
 #include "dcache/value.h"
 
@@ -58,6 +59,7 @@ enum cache_needs {
 	CACHE_NEEDS_TAGS = 8,
 	CACHE_NEEDS_NODES = 16,
 	CACHE_NEEDS_KEYS = 32,
+	CACHE_NEEDS_LIST = 64, /* Listing results. */
 };
 
 struct cache_options {  /* The strings are borrowed until close(). */
@@ -70,6 +72,12 @@ struct cache_options {  /* The strings are borrowed until close(). */
 	/* A directory in which older releases store the values of this store, or NULL. */
 	const char *former_dir;
 	struct span prefix; /* Empty, or a text that cache_check_prefix() accepts. */
+};
+
+struct cache_listed {
+	char id[CACHE_ID_LEN];
+	uint64_t size;
+	int64_t age_ns;
 };
 
 /* ---- The interface of a store. */
@@ -94,19 +102,19 @@ struct cache_store {
 
 	/*
 	 * Takes over the cache and its lease in a forked child that has not kept the parent's
-	 * descriptors.  The parent must not use the cache afterwards.  NULL if the lease is a
-	 * kernel lock, which stays with its process.
+	 * descriptors.  The parent must not use the cache afterwards.  NULL if results must be
+	 * written in the foreground.
 	 */
 	void (*after_fork)(struct cache *c);
 
 	/*
-	 * Appends the newest result for an id to *ret.  Returns 1 if found, 0 if not, or -1 on
+	 * Reads the newest result for an id into the empty *ret, and its archive into the empty *archive, which is NULL if the result cannot have any.  Returns 1 if found, 0 if not, or -1 on
 	 * error.  *ret_age_ns is its age by the store's clock, or -1 if the time in the result must
 	 * be used.  A result that was replaced or removed is not returned.  Expired results are
 	 * returned for as long as they are kept, and the caller decides about them.
 	 */
 	int (*read)(struct cache *c, const char *id, struct buf *ret, int64_t *ret_age_ns,
-	            int64_t deadline_ns, struct err *e);
+	            struct cache_archive *archive, int64_t deadline_ns, struct err *e);
 
 	/*
 	 * Tries to acquire the lease for computing a result.  Returns 1 on success, 0 if another
@@ -130,13 +138,13 @@ struct cache_store {
 	int (*wait)(struct cache *c, const char *id, int64_t deadline_ns, struct err *e);
 
 	/*
-	 * Stores the result of the lease holder for keep_ns, and releases the lease.  Sets the
+	 * Stores the result of the lease holder for keep_ns, followed by an archive that is empty or from cache_archive_add(), and releases the lease.  Sets the
 	 * version in the blob's header with result_set_version().  Fails with CACHE_LOST, and
 	 * stores nothing, if the result was removed since acquire() or another process holds the
 	 * lease now.
 	 */
-	int (*write)(struct cache *c, struct buf *answer, int64_t keep_ns, int64_t deadline_ns,
-	             struct err *e);
+	int (*write)(struct cache *c, struct buf *result, const struct cache_archive *archive,
+	             int64_t keep_ns, int64_t deadline_ns, struct err *e);
 	void (*release)(struct cache *c); /* Releases the lease, if it is held. */
 
 	/*
@@ -145,6 +153,9 @@ struct cache_store {
 	 * get it.
 	 */
 	int (*remove)(struct cache *c, const char *id, int64_t deadline_ns, struct err *e);
+
+	/* Appends a struct cache_listed for each result, of any prefix.  Needs CACHE_NEEDS_LIST. */
+	int (*results)(struct cache *c, struct buf *ret, struct err *e);
 
 	/*
 	 * Gets the current numbers of tags, which are greater than 0. A tag that has no number, or
@@ -177,7 +188,8 @@ struct cache_store {
 };
 
 /* All stores, in the order in which messages list them. */
-#define CACHE_STORES(ROW) ROW(cache_dir_store) ROW(cache_memcached_store) ROW(cache_redis_store)
+#define CACHE_STORES(ROW) \
+	ROW(cache_dir_store) ROW(cache_memcached_store) ROW(cache_redis_store) ROW(cache_s3_store)
 
 #define CACHE_STORE_DECLARE(store) extern const struct cache_store store;
 CACHE_STORES(CACHE_STORE_DECLARE)

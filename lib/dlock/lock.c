@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/json/json.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
@@ -27,6 +28,32 @@ int lock_check_name(const char *name, struct err *e)
 		if ((unsigned char)name[i] < ' ' || name[i] == 0x7f)
 			return err_set(e, EINVAL, "the name of a lock has a control character");
 	return 0;
+}
+
+static bool is_safe_as_file_name(const char *name)
+{
+	size_t len = strlen(name);
+
+	for (size_t i = 0; i < len; i++)
+		if (!((name[i] >= 'a' && name[i] <= 'z') || (name[i] >= 'A' && name[i] <= 'Z') ||
+		      (name[i] >= '0' && name[i] <= '9') || strchr("._-", name[i]) != NULL))
+			return false;
+	return len < LOCK_STEM_SIZE && name[0] != '.';
+}
+
+void lock_name_stem(char to[LOCK_STEM_SIZE], const char *name)
+{
+	unsigned char hash[HASH_BLAKE2B_LEN];
+
+	if (is_safe_as_file_name(name)) {
+		memcpy(to, name, strlen(name) + 1);
+		return;
+	}
+	hash_blake2b_256(name, strlen(name), hash);
+	*to++ = '%';
+	for (size_t i = 0; i < sizeof(hash); i++, to += 2)
+		text_put_hex(to, hash[i], 2);
+	*to = '\0';
 }
 
 void lock_close(struct lock *l)
@@ -123,6 +150,11 @@ int64_t lock_ttl_ns(const struct lock *l)
 int64_t lock_since_ns(const struct lock *l)
 {
 	return l->since_ns;
+}
+
+int64_t lock_takeover_ns(const struct lock *l)
+{
+	return l->takeover_ns;
 }
 
 uint64_t lock_token(const struct lock *l)

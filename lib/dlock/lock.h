@@ -42,6 +42,7 @@
 #define LOCK_NOTE_MAX   1024 /* Maximum size in bytes of a note; see lock_read_note(). */
 #define LOCK_RUNS_MAX   ((size_t)256 * 1024)
 #define LOCK_SEATS_MAX  1000
+#define LOCK_TTL_NS     INT64_C(10000000000) /* The default duration of a lease in most stores. */
 
 struct lock;
 struct pg;
@@ -108,6 +109,9 @@ struct lock_options {
  */
 int lock_check_name(const char *name, struct err *e);
 
+/* Returns the duration of a lease that suits a store, for users that have not chosen any. */
+int64_t lock_default_ttl_ns(const struct url *url);
+
 /*
  * Opens a handle for a lock in a store, without acquiring the lock.  The URL is borrowed until
  * lock_close(), and the caller must have checked the name.  Returns NULL on failure, with
@@ -146,6 +150,13 @@ int lock_renew(struct lock *l, int64_t deadline_ns, struct err *e);
  * unknown, in which case the lock expires by itself.
  */
 int lock_release(struct lock *l, int64_t deadline_ns, struct err *e);
+
+/*
+ * In some stores, only a process that keeps trying can find out that a lease has expired.  If the
+ * last lock_try_acquire() failed only because of holders that seem dead, returns the time of
+ * clock_mono_ns() at which it can succeed.  Otherwise returns 0.
+ */
+int64_t lock_takeover_ns(const struct lock *l);
 
 /* Waits until another lock_try_acquire() may succeed, or until deadline_ns. */
 int lock_wait(struct lock *l, int64_t deadline_ns, struct err *e);

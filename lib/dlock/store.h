@@ -28,6 +28,7 @@ struct lock_store {
 	 * features and must not be recommended.
 	 */
 	const char *name;
+	int64_t default_ttl_ns; /* The value of lock_default_ttl_ns(), or 0 for LOCK_TTL_NS. */
 
 	/* Allocates a lock and sets all members of its struct lock.  Returns NULL on failure. */
 	struct lock *(*open_lock)(const struct url *url, const struct lock_options *options,
@@ -70,13 +71,14 @@ struct lock_store {
 };
 
 /* All stores, in the order in which error messages list them. */
-#define LOCK_STORES(ROW)  \
-	ROW(file_store)   \
-	ROW(raftd_store)  \
-	ROW(etcd_store)   \
-	ROW(redis_store)  \
-	ROW(quorum_store) \
-	ROW(pg_lock_store)
+#define LOCK_STORES(ROW)   \
+	ROW(file_store)    \
+	ROW(raftd_store)   \
+	ROW(etcd_store)    \
+	ROW(redis_store)   \
+	ROW(quorum_store)  \
+	ROW(pg_lock_store) \
+	ROW(s3_lock_store)
 
 #define LOCK_STORE_DECLARE(store) extern const struct lock_store store;
 LOCK_STORES(LOCK_STORE_DECLARE)
@@ -89,9 +91,10 @@ struct lock {
 	const struct lock_store *store;
 	struct lock_options options;
 	uint64_t token;
-	int64_t ttl_ns;   /* Granted duration of the lease, or 0 if the lock does not expire. */
-	int64_t since_ns; /* The value of lock_since_ns(). */
-	int fd;           /* The value of lock_fd(), or -1 if there is no descriptor. */
+	int64_t ttl_ns;      /* Granted duration of the lease, or 0 if the lock does not expire. */
+	int64_t since_ns;    /* The value of lock_since_ns(). */
+	int64_t takeover_ns; /* The value of lock_takeover_ns(). */
+	int fd;              /* The value of lock_fd(), or -1 if there is no descriptor. */
 };
 
 /*
@@ -99,6 +102,14 @@ struct lock {
  * postgresql:// can", which lists the stores that support every feature.
  */
 int lock_error_unsupported(const char *lacks, struct err *e);
+
+#define LOCK_STEM_SIZE 201
+
+/*
+ * Writes a form of a lock's name that is safe in the name of a file or an object: the name itself,
+ * or else '%' and its hash.
+ */
+void lock_name_stem(char to[LOCK_STEM_SIZE], const char *name);
 
 /*
  * Appends one line of the output of lock_holders(), lock_list() or lock_waiters().  The members of

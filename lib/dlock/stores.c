@@ -58,6 +58,14 @@ static const struct lock_store *lock_store_for_scheme(enum url_scheme scheme, st
 	return NULL;
 }
 
+int64_t lock_default_ttl_ns(const struct url *url)
+{
+	struct err ignored;
+	const struct lock_store *store = lock_store_for_scheme(url->scheme, &ignored);
+
+	return store != NULL && store->default_ttl_ns != 0 ? store->default_ttl_ns : LOCK_TTL_NS;
+}
+
 static int check_store_supports_options(const struct lock *l, struct err *e)
 {
 	if (l->options.seats > 0 && !l->store->seats)

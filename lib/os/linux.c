@@ -15,9 +15,9 @@ int linux_rename_new(int from_dir, const char *from, int to_dir, const char *to)
 	return (int)syscall(SYS_renameat2, from_dir, from, to_dir, to, RENAME_NOREPLACE);
 }
 
-int linux_exchange(int dir, const char *a, const char *b)
+int linux_exchange(int a_dir, const char *a, int b_dir, const char *b)
 {
-	return (int)syscall(SYS_renameat2, dir, a, dir, b, RENAME_EXCHANGE);
+	return (int)syscall(SYS_renameat2, a_dir, a, b_dir, b, RENAME_EXCHANGE);
 }
 
 int linux_prepare_writes(void *map, size_t size)

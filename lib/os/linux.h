@@ -11,8 +11,8 @@
 /* Renames a file, but fails with EEXIST if the new name exists. */
 int linux_rename_new(int from_dir, const char *from, int to_dir, const char *to);
 
-/* Atomically swaps two names in a directory. */
-int linux_exchange(int dir, const char *a, const char *b);
+/* Atomically swaps two names in one file system. */
+int linux_exchange(int a_dir, const char *a, int b_dir, const char *b);
 
 /*
  * Faults in the pages of a mapping for writing.  Fails with EFAULT if there is no disk space for

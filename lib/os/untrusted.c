@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "os/writers.h"
 
@@ -96,4 +97,36 @@ int untrusted_read(int dir, const char *name, size_t max, struct buf *b, struct 
 	r = file_read_fd(fd, name, max, b, e);
 	file_close(&io_os, fd);
 	return r;
+}
+
+#define TREE_DEPTH_MAX 256
+
+/* NOLINTNEXTLINE(misc-no-recursion): the depth is limited */
+static int remove_tree_at_depth(int parent, const char *name, unsigned depth, struct err *e)
+{
+	struct buf names = {0};
+	struct stat st;
+	int dir, r;
+
+	if (io_os.unlinkat(parent, name) == 0 || errno == ENOENT)
+		return 0;
+	if ((errno != EISDIR && errno != EPERM) || depth == TREE_DEPTH_MAX)
+		return err_sys(e, "remove '%s'", name);
+	dir = untrusted_open_dir(&io_os, parent, name, e);
+	/* Some programs, such as Go, make their directories read-only. */
+	if (dir >= 0 && fstat(dir, &st) == 0 && (st.st_mode & S_IWUSR) == 0)
+		(void)fchmod(dir, (st.st_mode & 07777) | S_IWUSR);
+	r = dir < 0 ? -1 : file_list(&io_os, dir, &names, e);
+	for (const char *entry = NULL; r == 0 && span_next_name(buf_span(&names), &entry);)
+		r = remove_tree_at_depth(dir, entry, depth + 1, e);
+	file_close(&io_os, dir);
+	buf_done(&names);
+	if (r == 0 && unlinkat(parent, name, AT_REMOVEDIR) < 0 && errno != ENOENT)
+		return err_sys(e, "remove '%s'", name);
+	return r;
+}
+
+int untrusted_remove_tree(int dir, const char *name, struct err *e)
+{
+	return remove_tree_at_depth(dir, name, 0, e);
 }

@@ -25,6 +25,12 @@
 int untrusted_open(const struct io *io, int dir, const char *name, int flags, mode_t mode,
                    struct err *e);
 
+/*
+ * Removes a file, or a directory with its contents, without following links.  It is not an error if
+ * the name does not exist.
+ */
+int untrusted_remove_tree(int dir, const char *name, struct err *e);
+
 /* Like file_open_dir(), but refuses a symbolic link. */
 int untrusted_open_dir(const struct io *io, int dir, const char *name, struct err *e);
 

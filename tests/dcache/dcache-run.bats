@@ -1,19 +1,14 @@
 # What dcache(1) promises of run, why and forget on every store.  This file runs once for each: by
-# its own name with a directory, and by links to it, dcache-run-KIND.bats, with two servers.
+# its own name with a directory, and by links to it, dcache-run-KIND.bats, with two servers or a
+# bucket.
 
 here=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$here/../lib/faults"
+load "$here/../lib/s3"
 load "$here/lib/dcache"
 load "$here/lib/nodes"
 
-setup() {
-	local kind=${BATS_TEST_FILENAME##*dcache-run}
-	dcache_setup
-	kind=${kind%.bats}
-	[ -n "$kind" ] || return 0
-	start_nodes "${kind#-}" 2 'copies=2&timeout=5'
-	export DCACHE_STORE=$nodes_store
-}
+setup() { dcache_setup_store dcache-run; }
 teardown() {
 	dcache_teardown
 	end_nodes
@@ -189,6 +184,7 @@ teardown() {
 
 @test "100 concurrent callers share one run, and one more if the lease holder is killed" {
 	local i pids=() leader
+	skip_in_bucket leases
 	# On a busy machine, 200 TLS handshakes can take longer than the usual timeout.  The late
 	# callers would then share a second run without the cache.
 	DCACHE_STORE=${DCACHE_STORE/timeout=5/timeout=60}
@@ -220,6 +216,7 @@ teardown() {
 }
 
 @test "a failure is shared with the waiting callers, but not with later callers" {
+	skip_in_bucket leases
 	mkfifo go
 	echo 'echo run >>ran; read -r _ <go; echo broken; exit 9' >slow
 	dcache run 1h -- sh slow >first 3>&- &
@@ -271,6 +268,7 @@ teardown() {
 }
 
 @test "forget invalidates results by tag or command, including a result still being computed" {
+	skip_in_bucket tags
 	dcache run 1h --tag a --tag b -- sh count
 	dcache run 1h -- sh count
 	runs 1
@@ -299,6 +297,7 @@ teardown() {
 }
 
 @test "a result is a miss if it lacks the caller's --tag or has a status outside its --ok" {
+	skip_in_bucket tags
 	dcache run 1h -- sh count
 	[ "$(dcache run 1h --tag t -- sh count)" = 2 ]
 	[ "$(dcache run 1h -- sh count)" = 2 ]
@@ -311,6 +310,7 @@ teardown() {
 
 @test "if a result cannot be cached, all its waiters run the command concurrently" {
 	local i pids=()
+	skip_in_bucket leases
 	cat >slow <<-'END'
 	echo run >>ran
 	if [ -e go ]; then
@@ -363,6 +363,7 @@ teardown() {
 	[[ $stderr == \
 	    "dcache: using a stale result, "*": 'sh' was not started: the deadline"*DEADLINE* ]]
 	runs 1
+	[ "$kind" != s3 ] || return 0 # No caller waits in a bucket.
 	mkfifo go
 	dcache run 1h --key k -- sh -c 'echo run >>ran; read -r _ <go' 3>&- &
 	leader=$!
@@ -492,6 +493,7 @@ teardown() {
 }
 
 @test "--prefix separates results, tags and forget" {
+	skip_in_bucket tags
 	[ "$(dcache run 1h --tag t -- sh count)" = 1 ]
 	[ "$(dcache --prefix a/: run 1h --tag t -- sh count)" = 2 ]
 	[ "$(DCACHE_PREFIX=b: dcache run 1h --tag t -- sh count)" = 3 ]
@@ -506,6 +508,7 @@ teardown() {
 }
 
 @test "--prefix precedes the keys of plain values, and is not printed" {
+	skip_in_bucket values
 	dcache set k 1h plain
 	dcache set --prefix a: k 1h prefixed
 	[ "$(dcache get k) $(dcache get a:k)" = 'plain prefixed' ]

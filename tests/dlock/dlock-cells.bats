@@ -328,7 +328,7 @@ teardown() { dlock_teardown; }
 
 @test "a lock that is lost just before the command exits is still reported" {
 	needs_server
-	export -f lose redis redis_at consul_call etcd_call etcd_queue sql
+	export -f lose redis redis_at consul_call etcd_call etcd_queue sql s3_curl
 	export store DLOCK_STORE
 	run -70 --separate-stderr dlock job bash -c 'lose job'
 	[[ $stderr == *"lost 'job' while the command ran"* ]]

@@ -81,13 +81,13 @@ tell() { # SCENARIO MS
 	[ ! -e ran ]
 }
 
-# Until the command may start Redis and PostgreSQL reply twice, and the others three times.
+# Until the command may start Redis, PostgreSQL and S3 reply twice, and the others three times.
 @test "--once with a store that replies too slowly for --ttl gives status 69, and nothing runs" {
 	local ms=100
 	needs_server
 	has_notes || return 0
 	[ "$store" != etcd ] || skip "by design: its --ttl is never so short"
-	[[ $store != @(redis|postgres) ]] || ms=150
+	[[ $store != @(redis|postgres|s3) ]] || ms=150
 	make_way
 	link delay=$ms 'store*' up
 	run -69 --separate-stderr dlock --store "$way" --once --ttl 0.5 --takeover-delay 60 \

@@ -8,7 +8,9 @@ teardown() { dlock_teardown; }
 
 # wait_in_line NAME COMMAND: a dlock in the background that waits, its pid in $waiter.
 wait_in_line() {
-	dlock --status-fd 4 "$1" "$2" 4>"$1.$2.status" 3>&- &
+	local options=()
+	[ "$store" != s3 ] || options=(--fair) # A bucket does not record other waiters.
+	dlock "${options[@]}" --status-fd 4 "$1" "$2" 4>"$1.$2.status" 3>&- &
 	waiter=$!
 	started $waiter
 	wait_for 60 is_waiting "$1" $waiter

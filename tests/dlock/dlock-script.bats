@@ -76,7 +76,7 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	hold job
 	dlock hold --ttl 3 job --pid $$ >answer 3>&- &
 	local asker=$!
-	wait_for 60 eval 'dlock who job | grep -q ^waits'
+	[ "$store" = s3 ] || wait_for 60 eval 'dlock who job | grep -q ^waits'
 	wait_for 60 test -s answer
 	kill -9 $asker
 	wait_for 60 gone $asker

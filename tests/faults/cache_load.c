@@ -209,7 +209,7 @@ static void read_one(struct host *h, unsigned key)
 	int r;
 
 	put_id(id, key);
-	r = h->cache->store->read(h->cache, id, &blob, &age, deadline(), &e);
+	r = h->cache->store->read(h->cache, id, &blob, &age, NULL, deadline(), &e);
 	atomic_fetch_add(&all->reads, 1);
 	if (r == 1) {
 		atomic_fetch_add(&all->hits, 1);
@@ -238,7 +238,8 @@ static void make_one(struct host *h, unsigned key)
 	atomic_store(&all->made[number].begin, clock_mono_ns());
 	put_answer(h, number, &blob);
 	(void)wait_ready(NULL, 0, clock_mono_ns() + (int64_t)prng_below(&h->random, 2000000), &e);
-	if (h->cache->store->write(h->cache, &blob, KEEP_NS, deadline(), &e) == 0) {
+	if (h->cache->store->write(h->cache, &blob, &(struct cache_archive){0}, KEEP_NS, deadline(),
+	                           &e) == 0) {
 		atomic_fetch_add(&all->writes, 1);
 		atomic_store(&all->made[number].end, clock_mono_ns());
 		raise_to(&all->replaced[key], begin);

@@ -398,7 +398,7 @@ static int exchange_model_dirs(int dir, const char *built, const char *live)
 {
 	char old[NAME_MAX + 1];
 
-	if (linux_exchange(dir, built, live) == 0)
+	if (linux_exchange(dir, built, dir, live) == 0)
 		return 0;
 	if (errno != EINVAL && errno != ENOSYS)
 		return -1;

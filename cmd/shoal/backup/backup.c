@@ -16,6 +16,7 @@
 #include "backup/missing.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/untrusted.h"
 #include "shoal.h"
 #include "tool/job_notice.h"
 #include "tool/out.h"
@@ -98,7 +99,7 @@ static void save_store(struct host_backup *b, struct host_store *s)
 	 */
 	if (done < 0 && as != NULL && s->user == NULL && s->file == NULL &&
 	    (e.code == EACCES || e.code == CALL_STATUS_BASE + TOOL_NOPERM) &&
-	    tree_delete(b->dir, s->name, &ignored) == 0)
+	    untrusted_remove_tree(b->dir, s->name, &ignored) == 0)
 		done = save_store_as_user(&j, NULL, &e);
 	s->state = done == 0 ? STORE_SAVED : STORE_FAILED;
 	if (j.previous_was_damaged)
@@ -111,7 +112,7 @@ static void save_store(struct host_backup *b, struct host_store *s)
 	if (done == 0)
 		return;
 	s->why = format_permanent("%s", e.msg);
-	(void)tree_delete(b->dir, s->name, &ignored);
+	(void)untrusted_remove_tree(b->dir, s->name, &ignored);
 }
 
 /* ---- Saving all stores. */
@@ -263,13 +264,13 @@ static int make_backup(struct host_backup *b)
 	save_all_stores(b);
 	failed = count_stores(l, STORE_FAILED);
 	if (failed > 0 && count_stores(l, STORE_SAVED) == 0) {
-		if (tree_delete(b->g.dir, b->part, &e) < 0)
+		if (untrusted_remove_tree(b->g.dir, b->part, &e) < 0)
 			tool_warn("%s", e.msg);
 		tool_warn("no backup was made; the older ones are kept");
 		return TOOL_IOERR;
 	}
 	if (finish_backup(b, &e) < 0) {
-		(void)tree_delete(b->g.dir, b->part, &(struct err){0});
+		(void)untrusted_remove_tree(b->g.dir, b->part, &(struct err){0});
 		tool_dief(TOOL_IOERR, "no backup was made: %s", e.msg);
 	}
 	tool_printf("%s/%s\n", b->g.path, b->name);

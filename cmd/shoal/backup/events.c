@@ -38,7 +38,7 @@ static int remove_abandoned_temp_dir(int dir, const char *name, void *arg, struc
 	(void)arg;
 	if (pid > 0 && *end == '\0' &&
 	    (pid == getpid() || (kill((pid_t)pid, 0) < 0 && errno == ESRCH)))
-		(void)tree_delete(dir, name, e);
+		(void)untrusted_remove_tree(dir, name, e);
 	return 0;
 }
 
@@ -80,7 +80,7 @@ static void remove_backup_temp_dir(const struct temp_dir *t)
 	struct err e;
 
 	account_enter(t->dir.as);
-	if (tree_delete(t->parent, t->name, &e) < 0)
+	if (untrusted_remove_tree(t->parent, t->name, &e) < 0)
 		tool_warn("'%s': %s", t->path, e.msg);
 	account_leave(t->dir.as);
 	file_close(&io_os, t->dir.fd);
@@ -135,7 +135,8 @@ static int try_save_events(const struct save_job *j, bool uses_previous, struct 
 	const char *path = format_permanent("%s/%s", tree_safe_path(j->backup), name);
 	struct err ignored;
 	int previous = uses_previous ? untrusted_open_dir(&io_os, j->previous, name, &ignored) : -1;
-	int to = tree_delete(j->backup, name, e) < 0 ? -1 : tree_make_dir(j->backup, name, e);
+	int to =
+	    untrusted_remove_tree(j->backup, name, e) < 0 ? -1 : tree_make_dir(j->backup, name, e);
 	int done = -1;
 
 	if (to >= 0 && j->from.as != NULL) {

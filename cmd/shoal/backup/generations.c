@@ -54,7 +54,7 @@ static int add_generation(int dir, const char *name, void *arg, struct err *e)
 	int fd;
 
 	if (g->lock >= 0 && is_generation_name(name, GENERATION_PART) &&
-	    tree_delete(dir, name, e) < 0)
+	    untrusted_remove_tree(dir, name, e) < 0)
 		tool_warn("'%s': %s", g->path, e->msg);
 	if (!is_generation_name(name, ""))
 		return 0;
@@ -305,14 +305,14 @@ static int remove_whole_generation(const struct generations *g, const char *name
 
 	if (io_os.renameat(g->dir, name, g->dir, part) < 0)
 		return err_sys(e, "rename '%s'", name);
-	return tree_delete(g->dir, part, e);
+	return untrusted_remove_tree(g->dir, part, e);
 }
 
 static int remove_expired_stores(const struct contents *c, int dir, struct err *e)
 {
 	for (size_t i = 0; i < c->stores.count; i++)
 		if (c->stores.at[i].state == STORE_EXPIRED &&
-		    tree_delete(dir, c->stores.at[i].name, e) < 0)
+		    untrusted_remove_tree(dir, c->stores.at[i].name, e) < 0)
 			return -1;
 	return 0;
 }

@@ -189,30 +189,6 @@ void tree_link_events(int from, int to)
 
 /* ---- Whole trees.  The depth is limited because these functions are recursive. */
 
-/* NOLINTNEXTLINE(misc-no-recursion) */
-static int remove_tree_entry(int dir, const char *name, void *arg, struct err *e)
-{
-	int depth = *(const int *)arg + 1, inner, done;
-
-	if (io_os.unlinkat(dir, name) == 0 || errno == ENOENT)
-		return 0;
-	if ((errno != EISDIR && errno != EPERM) || depth > DEPTH_MAX)
-		return err_sys(e, "remove '%s'", name);
-	inner = untrusted_open_dir(&io_os, dir, name, e);
-	done = inner < 0 ? -1 : tree_each(inner, remove_tree_entry, &depth, e);
-	file_close(&io_os, inner);
-	if (done == 0 && unlinkat(dir, name, AT_REMOVEDIR) < 0)
-		return err_sys(e, "remove '%s'", name);
-	return done;
-}
-
-int tree_delete(int dir, const char *name, struct err *e)
-{
-	int depth = 0;
-
-	return remove_tree_entry(dir, name, &depth, e);
-}
-
 struct writers_walk {
 	struct writers *writers;
 	/* The group and other write bits, or 0 if those users cannot enter a parent directory. */

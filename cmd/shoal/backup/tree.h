@@ -1,5 +1,5 @@
 /*
- * tree: copies, checks and removes directories that other users may change concurrently.
+ * tree: copies and checks directories that other users may change concurrently.
  *
  * All functions work on descriptors and do not follow symbolic links.
  */
@@ -43,11 +43,6 @@ int tree_copy_events(struct tree_dir from, struct tree_dir to, int previous, str
  * skipped.
  */
 void tree_link_events(int from, int to);
-
-/*
- * Removes a file, or a directory and its contents.  It is not an error if the name does not exist.
- */
-int tree_delete(int dir, const char *name, struct err *e);
 
 /*
  * Adds to *w the users who could have modified a backup.  Segments are skipped, because checksums

@@ -20,7 +20,7 @@
 #define KNOWN_STORES                                                                          \
 	"a directory, file:DIR, unix:SOCKET, http://HOST:PORT, https://, etcd://, etcds://, " \
 	"redis://, rediss://, redis+sentinel://, redis+cluster://, redis+quorum://, "         \
-	"postgresql://, memcached://"
+	"postgresql://, memcached://, s3://"
 
 static const char *const scheme_names[] = {
     [URL_FILE] = "file",
@@ -32,6 +32,7 @@ static const char *const scheme_names[] = {
     [URL_REDIS_QUORUM] = "redis+quorum",
     [URL_POSTGRESQL] = "postgresql",
     [URL_MEMCACHED] = "memcached",
+    [URL_S3] = "s3",
 };
 
 #define SCHEMES COUNT(scheme_names)

@@ -5,7 +5,7 @@
  *	file:DIR  file:///DIR         a directory as a URL
  *	http://a:8500,b:8500,c:8500   several hosts of one store
  *	unix:/run/raftd.sock          a Unix socket
- *	https:// etcd:// etcds:// redis:// redis+quorum:// postgresql:// memcached://
+ *	https:// etcd:// etcds:// redis:// redis+quorum:// postgresql:// memcached:// s3://
  *
  * A URL with hosts has this form:
  *
@@ -52,6 +52,7 @@ enum url_scheme {
 	URL_REDIS_QUORUM,
 	URL_POSTGRESQL,
 	URL_MEMCACHED,
+	URL_S3,
 };
 
 /* The role of the hosts in a URL of Redis. */

@@ -304,6 +304,30 @@ void dir_count_written(struct dir_cache *d, const char *name, uint64_t size)
 	file_close(&io_os, fd);
 }
 
+int dir_list_results(struct cache *cache, struct buf *ret, struct err *e)
+{
+	const struct dir_cache *d = (struct dir_cache *)cache;
+	struct buf names = {0};
+	const int r = file_list(&io_os, d->dir, &names, e);
+
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		struct cache_listed item = {0};
+		struct stat st;
+		bool is_temp;
+
+		if (dir_classify_name(name, &is_temp) != DIR_RESULT || is_temp ||
+		    fstatat(d->dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || st.st_size == 0 ||
+		    !dir_is_own_file(d->dir, name))
+			continue;
+		memcpy(item.id, name + 2, CACHE_ID_LEN);
+		item.size = (uint64_t)st.st_size;
+		item.age_ns = clock_wall_ns() - saturating_timespec_ns(st.st_ctim);
+		buf_add(ret, &item, sizeof(item));
+	}
+	buf_done(&names);
+	return r < 0 ? -1 : buf_ok(ret, e);
+}
+
 int dir_stat(struct cache *cache, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
 	struct dir_cache *d = (struct dir_cache *)cache;

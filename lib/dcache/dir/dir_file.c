@@ -14,24 +14,39 @@
 
 /* ---- Writing. */
 
-static int write_parts_and_expiry(int fd, const struct span *parts, size_t count, int64_t until_ns,
+struct file_position {
+	int fd;
+	off_t at;
+};
+
+static int append_file_piece(void *arg, struct span piece, struct err *e)
+{
+	struct file_position *to = arg;
+
+	to->at += (off_t)piece.len;
+	return file_write_all(&io_os, to->fd, piece.p, piece.len, to->at - (off_t)piece.len, e);
+}
+
+static int write_parts_and_expiry(int fd, const struct span *parts, size_t count,
+                                  const struct cache_archive *archive, int64_t until_ns,
                                   struct err *e)
 {
 	const struct timespec times[2] = {
 	    {.tv_nsec = UTIME_OMIT},
 	    {.tv_sec = until_ns / CLOCK_NS_PER_SEC, .tv_nsec = until_ns % CLOCK_NS_PER_SEC}};
-	off_t at = 0;
+	struct file_position to = {.fd = fd};
 
-	for (size_t i = 0; i < count; i++) {
-		if (file_write_all(&io_os, fd, parts[i].p, parts[i].len, at, e) < 0)
+	for (size_t i = 0; i < count; i++)
+		if (append_file_piece(&to, parts[i], e) < 0)
 			return -1;
-		at += (off_t)parts[i].len;
-	}
+	if (archive != NULL && cache_archive_each(archive, append_file_piece, &to, e) < 0)
+		return -1;
 	return futimens(fd, times) < 0 ? err_sys(e, "set the expiry time of the file") : 0;
 }
 
 int dir_write_temp(struct dir_cache *d, const char *name, const struct span *parts, size_t count,
-                   int64_t until_ns, char ret_temp[FILE_TEMP_MAX], struct err *e)
+                   const struct cache_archive *archive, int64_t until_ns,
+                   char ret_temp[FILE_TEMP_MAX], struct err *e)
 {
 	int fd = -1;
 	int r = -1;
@@ -39,7 +54,7 @@ int dir_write_temp(struct dir_cache *d, const char *name, const struct span *par
 	if (file_temp_name(ret_temp, name, e) == 0)
 		fd = file_open_new(&io_os, d->dir, ret_temp, DIR_FILE_MODE, e);
 	if (fd >= 0) {
-		r = write_parts_and_expiry(fd, parts, count, until_ns, e);
+		r = write_parts_and_expiry(fd, parts, count, archive, until_ns, e);
 		file_close(&io_os, fd);
 		if (r < 0)
 			(void)io_os.unlinkat(d->dir, ret_temp);

@@ -5,8 +5,8 @@
  * of that user, which are never changed.  Each file of the store is written completely and then
  * renamed.  Its modification time is its expiry time, or 0 for never.
  *
- *	a-ID            a cached result (dcache/result.h), or an empty file if the result
- *	                was removed while it was being computed
+ *	a-ID            a cached result (dcache/result.h) and its archive, or an empty file if
+ *	                the result was removed while it was being computed
  *	v-HASH          a plain value after a header of VALUE_HEAD_LEN bytes; for listings,
  *	                its key is in the xattr(7) DIR_KEY_ATTRIBUTE, where supported
  *	t-TAG           the number of a tag
@@ -65,9 +65,13 @@ int64_t dir_expiry_time(int64_t keep_ns);
 
 /* ---- dir_file.c */
 
-/* Writes a temporary file and stores its name in ret_temp.  The file is removed on error. */
+/*
+ * Writes the parts, and the archive unless it is NULL, to a temporary file, and stores its name in
+ * ret_temp.  The file is removed on error.
+ */
 int dir_write_temp(struct dir_cache *d, const char *name, const struct span *parts, size_t count,
-                   int64_t until_ns, char ret_temp[FILE_TEMP_MAX], struct err *e);
+                   const struct cache_archive *archive, int64_t until_ns,
+                   char ret_temp[FILE_TEMP_MAX], struct err *e);
 /* Renames a temporary file to its final name, replacing the old file. */
 int dir_rename_temp(struct dir_cache *d, const char *temp, const char *name, struct err *e);
 
@@ -88,6 +92,7 @@ bool dir_is_counter(int dir, const char *name);
 /* Adds a new file to the size of the store, and occasionally removes expired and excess files. */
 void dir_count_written(struct dir_cache *d, const char *name, uint64_t size);
 
+int dir_list_results(struct cache *c, struct buf *ret, struct err *e);
 int dir_stat(struct cache *c, struct buf *ret, int64_t deadline_ns, struct err *e);
 
 /* ---- dir_values.c */

@@ -191,19 +191,45 @@ static off_t result_file_size(const struct dir_cache *d, const char *name)
 	return fstatat(d->dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0 ? st.st_size : -1;
 }
 
+/* Reads the blob at the start of an open file, and hands the file over to the archive. */
+static int read_blob_before_archive(int fd, struct buf *ret, struct cache_archive *archive,
+                                    struct err *e)
+{
+	off_t size = 0;
+	ssize_t n = io_os.size(fd, &size) < 0 ? err_sys(e, "examine the result") : 1;
+
+	for (size_t len; n > 0 && (len = result_blob_len(buf_span(ret)) - ret->len) > 0;) {
+		char *to = buf_reserve(ret, len);
+
+		n = to != NULL ? file_read_at(&io_os, fd, to, len, (off_t)ret->len, e)
+		               : buf_ok(ret, e);
+		ret->len += n > 0 ? (size_t)n : 0;
+	}
+	if (n <= 0 || size <= (off_t)ret->len) {
+		file_close(&io_os, fd);
+		return n < 0 ? -1 : ret->len > 0;
+	}
+	archive->fd = fd;
+	archive->at = ret->len;
+	archive->size = (uint64_t)size - ret->len;
+	return 1;
+}
+
 static int dir_read_result(struct cache *c, const char *id, struct buf *ret, int64_t *ret_age_ns,
-                           int64_t deadline_ns, struct err *e)
+                           struct cache_archive *archive, int64_t deadline_ns, struct err *e)
 {
 	struct dir_cache *d = (struct dir_cache *)c;
 	char name[DIR_NAME_SIZE];
-	size_t before = ret->len;
+	int fd;
 
 	(void)deadline_ns;
 	*ret_age_ns = -1;
 	make_result_file_name(name, id);
-	if (file_read(d->dir, name, RESULT_BLOB_MAX, ret, e) < 0)
-		return e->code == ENOENT ? 0 : -1;
-	return ret->len > before;
+	if (archive == NULL && file_read(d->dir, name, RESULT_BLOB_MAX, ret, e) == 0)
+		return ret->len > 0;
+	if (archive != NULL && (fd = file_open(&io_os, d->dir, name, O_RDONLY, 0, e)) >= 0)
+		return read_blob_before_archive(fd, ret, archive, e);
+	return e->code == ENOENT ? 0 : -1;
 }
 
 /*
@@ -285,7 +311,8 @@ static int publish_result_file(struct dir_cache *d, const char *temp, const char
 	return r;
 }
 
-static int dir_write_result(struct cache *c, struct buf *result, int64_t keep_ns,
+static int dir_write_result(struct cache *c, struct buf *result,
+                            const struct cache_archive *archive, int64_t keep_ns,
                             int64_t deadline_ns, struct err *e)
 {
 	struct dir_cache *d = (struct dir_cache *)c;
@@ -299,9 +326,9 @@ static int dir_write_result(struct cache *c, struct buf *result, int64_t keep_ns
 		return err_set(e, CACHE_LOST, "another process is now computing this result");
 	make_result_file_name(name, d->lease);
 	result_set_version(result->data, (uint64_t)clock_wall_ns(), 0);
-	r = dir_check_size(d, blob.len, e);
+	r = dir_check_size(d, blob.len + archive->size, e);
 	if (r == 0)
-		r = dir_write_temp(d, name, &blob, 1, dir_expiry_time(keep_ns), temp, e);
+		r = dir_write_temp(d, name, &blob, 1, archive, dir_expiry_time(keep_ns), temp, e);
 	if (r == 0) {
 		r = publish_result_file(d, temp, name, e);
 		if (r < 0)
@@ -309,7 +336,7 @@ static int dir_write_result(struct cache *c, struct buf *result, int64_t keep_ns
 	}
 	dir_release_lease(c);
 	if (r == 0)
-		dir_count_written(d, name, result->len);
+		dir_count_written(d, name, result->len + archive->size);
 	return r;
 }
 
@@ -323,7 +350,7 @@ static int write_removal_marker(struct dir_cache *d, const char *id, const char 
 	char temp[FILE_TEMP_MAX];
 	int r;
 
-	if (dir_write_temp(d, name, NULL, 0, dir_expiry_time(REMOVAL_MARKER_NS), temp, e) < 0)
+	if (dir_write_temp(d, name, NULL, 0, NULL, dir_expiry_time(REMOVAL_MARKER_NS), temp, e) < 0)
 		return -1;
 	if (dir_lock_name(d, id, e) < 0) {
 		(void)io_os.unlinkat(d->dir, temp);
@@ -452,7 +479,7 @@ const struct cache_store cache_dir_store = {
     .schemes = 1u << URL_FILE,
     .name = "a directory",
     .features = CACHE_NEEDS_RESULTS | CACHE_NEEDS_VALUES | CACHE_NEEDS_INCR | CACHE_NEEDS_TAGS |
-                CACHE_NEEDS_KEYS,
+                CACHE_NEEDS_KEYS | CACHE_NEEDS_LIST,
     .make = open_dir_cache,
     .close = close_dir_cache,
     .read = dir_read_result,
@@ -461,6 +488,7 @@ const struct cache_store cache_dir_store = {
     .write = dir_write_result,
     .release = dir_release_lease,
     .remove = dir_remove_result,
+    .results = dir_list_results,
     .tags = dir_get_tag_numbers,
     .invalidate_tag = dir_invalidate_tag,
     .values = dir_execute_ops,

@@ -116,7 +116,7 @@ static int write_value_file(struct dir_cache *d, const struct value_file *f, str
 
 	le_put32(head + 4, crc32c(0, value.p, value.len));
 	le_put64(head + 8, value.len);
-	if (dir_write_temp(d, f->name, parts, 2, f->until_ns, temp, e) < 0)
+	if (dir_write_temp(d, f->name, parts, 2, NULL, f->until_ns, temp, e) < 0)
 		return -1;
 	save_key_attribute(d, temp, f->key);
 	locked = is_locked ? 0 : lock_value(d, f, e);

@@ -298,9 +298,9 @@ void value_execute_moved(struct cache_nodes *n, struct cache_op *op, int64_t dea
 /* ---- The operations of dcache/store.h. */
 
 int nodes_read_result(struct cache *c, const char *id, struct buf *ret, int64_t *ret_age_ns,
-                      int64_t deadline_ns, struct err *e);
-int nodes_write_result(struct cache *c, struct buf *result, int64_t keep_ns, int64_t deadline_ns,
-                       struct err *e);
+                      struct cache_archive *archive, int64_t deadline_ns, struct err *e);
+int nodes_write_result(struct cache *c, struct buf *result, const struct cache_archive *archive,
+                       int64_t keep_ns, int64_t deadline_ns, struct err *e);
 int nodes_remove_result(struct cache *c, const char *id, int64_t deadline_ns, struct err *e);
 int nodes_acquire_lease(struct cache *c, const char *id, int64_t deadline_ns, struct err *e);
 int nodes_renew_lease(struct cache *c, int64_t deadline_ns, struct err *e);

@@ -39,7 +39,7 @@ static int64_t cell_time_to_live_ns(const struct cell *c)
  * Renews the lease between two pieces if that is due.  Transferring all pieces can take so long
  * that waiters would consider the holder dead.
  */
-static void renew_lease_if_due(struct cache_nodes *n)
+static void renew_between_pieces(struct cache_nodes *n)
 {
 	struct err ignored;
 
@@ -63,7 +63,7 @@ static enum blob_read_status read_pieces(struct cache_nodes *n, const struct cop
 		char key[NODES_KEY_MAX];
 		struct node_op *op;
 
-		renew_lease_if_due(n);
+		renew_between_pieces(n);
 		nodes_begin_batch(n);
 		op = nodes_add_command(n, v->node[i], NODE_GET, pieces_key(key, v->key, c, k));
 		nodes_run_batch(n, deadline_ns);
@@ -153,7 +153,7 @@ static unsigned write_pieces_to_copies(struct cache_nodes *n, const struct copie
 		                              .ttl_ns = cell_time_to_live_ns(c),
 		                              .result = NODE_SILENT};
 
-		renew_lease_if_due(n);
+		renew_between_pieces(n);
 		to = write_piece_to_copies(n, v, to, &piece, &refused, deadline_ns);
 	}
 	pieces_delete(n, v, refused, c, deadline_ns);
@@ -207,7 +207,7 @@ static void repair_result_copies(struct cache_nodes *n, struct span key, const s
 }
 
 int nodes_read_result(struct cache *cache, const char *id, struct buf *ret, int64_t *ret_age_ns,
-                      int64_t deadline_ns, struct err *e)
+                      struct cache_archive *archive, int64_t deadline_ns, struct err *e)
 {
 	struct cache_nodes *n = (struct cache_nodes *)cache;
 	size_t before = ret->len;
@@ -248,7 +248,7 @@ int nodes_read_result(struct cache *cache, const char *id, struct buf *ret, int6
 		repair_result_copies(n, v.key, &current,
 		                     (struct span){ret->data + before, ret->len - before},
 		                     deadline_ns);
-	return 1;
+	return archive != NULL && cache_archive_split(ret, archive, e) < 0 ? -1 : 1;
 }
 
 /* ---- Writing the result of the lease holder. */
@@ -373,19 +373,22 @@ static unsigned write_pieces_that_fit(struct result_write *w, struct span blob, 
 	}
 }
 
-int nodes_write_result(struct cache *cache, struct buf *result, int64_t keep_ns,
-                       int64_t deadline_ns, struct err *e)
+int nodes_write_result(struct cache *cache, struct buf *result, const struct cache_archive *archive,
+                       int64_t keep_ns, int64_t deadline_ns, struct err *e)
 {
 	struct cache_nodes *n = (struct cache_nodes *)cache;
 	struct node_lease *l = &n->lease;
 	struct result_write w = {.n = n, .v = &l->view};
-	struct span blob = {result->data, result->len};
+	struct span blob;
 	struct buf packet = {0};
 	unsigned all, with_pieces;
 	int r;
 
 	if (!l->is_held)
 		return err_set(e, CACHE_LOST, "another process is now computing this result");
+	if (cache_archive_join(result, archive, e) < 0)
+		return -1;
+	blob = buf_span(result);
 	n->rides_out_pauses = true;
 	l->view.key = span_str(l->key);
 	result_set_version(result->data, l->version, l->writer);

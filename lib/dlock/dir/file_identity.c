@@ -14,7 +14,7 @@
 #include "os/tmpfiles.h"
 
 #define SUFFIX    ".last"
-#define NAME_SIZE (1 + PLAIN_NAME_MAX + sizeof(SUFFIX))
+#define NAME_SIZE (LOCK_STEM_SIZE + sizeof(SUFFIX))
 
 static void format_second_name(char to[NAME_SIZE], const struct dir_lock *f)
 {

@@ -23,8 +23,7 @@
 
 #define FILE_SUFFIX    ".lock"
 #define NOTE_SUFFIX    ".note"
-#define PLAIN_NAME_MAX 200
-#define FILE_NAME_SIZE (PLAIN_NAME_MAX + sizeof(FILE_SUFFIX))
+#define FILE_NAME_SIZE (LOCK_STEM_SIZE + sizeof(FILE_SUFFIX) - 1)
 #define SIDE_NAME_SIZE (FILE_NAME_SIZE + 8)
 #define FILE_MODE      0600
 

@@ -16,13 +16,12 @@
 #include "evlog/shrink/compact_impl.h"
 #include "os/untrusted.h"
 
-#define TEMP_MARK        ".tmp."
-#define BACKUP_PREFIX    "shoal-backup" TEMP_MARK
-#define BACKUP_DEPTH_MAX 4
-#define PIECE_MAX        (SIZE_MAX / 2)
-#define PIECE_NAME_MIN   sizeof("0123456789abcdef-01234567")
-#define HEX_DIGITS       "0123456789abcdef"
-#define MASK             '*'
+#define TEMP_MARK      ".tmp."
+#define BACKUP_PREFIX  "shoal-backup" TEMP_MARK
+#define PIECE_MAX      (SIZE_MAX / 2)
+#define PIECE_NAME_MIN sizeof("0123456789abcdef-01234567")
+#define HEX_DIGITS     "0123456789abcdef"
+#define MASK           '*'
 
 int stream_is_erased(struct evlog *s, struct span stream, struct err *e)
 {
@@ -184,27 +183,6 @@ static int clean_lost(struct evlog *s, const struct compact_hooks *hooks, struct
 
 /* ---- Hard links to old segments that a killed `shoal backup` has left. */
 
-/* NOLINTNEXTLINE(misc-no-recursion): the depth is limited */
-static int remove_tree(int parent, const char *name, unsigned depth, struct err *e)
-{
-	struct buf names = {0};
-	int dir, r;
-
-	if (unlinkat(parent, name, 0) == 0 || errno == ENOENT)
-		return 0;
-	if (errno != EISDIR || depth == 0)
-		return err_sys(e, "remove '%s'", name);
-	dir = untrusted_open_dir(&io_os, parent, name, e);
-	r = dir < 0 ? -1 : store_list_dir(dir, &names, e);
-	for (const char *entry = NULL; r == 0 && span_next_name(buf_span(&names), &entry);)
-		r = remove_tree(dir, entry, depth - 1, e);
-	file_close(&io_os, dir);
-	buf_done(&names);
-	if (r == 0 && unlinkat(parent, name, AT_REMOVEDIR) < 0 && errno != ENOENT)
-		r = err_sys(e, "remove '%s'", name);
-	return r;
-}
-
 static int remove_abandoned_backups(const struct evlog *s, struct err *e)
 {
 	struct buf names = {0};
@@ -212,7 +190,7 @@ static int remove_abandoned_backups(const struct evlog *s, struct err *e)
 
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);) {
 		if (strncmp(name, BACKUP_PREFIX, strlen(BACKUP_PREFIX)) == 0 &&
-		    is_abandoned(name) && remove_tree(s->dir, name, BACKUP_DEPTH_MAX, e) < 0)
+		    is_abandoned(name) && untrusted_remove_tree(s->dir, name, e) < 0)
 			r = err_wrap(e, "remove the abandoned directory '%s'", name);
 	}
 	buf_done(&names);

@@ -20,7 +20,8 @@
 #include "os/rand.h"
 #include "os/wait.h"
 
-#define READ_SIZE ((size_t)32 * 1024)
+#define READ_SIZE       ((size_t)32 * 1024)
+#define FILE_PIECE_SIZE ((size_t)256 * 1024)
 
 /* ---- Opening an encrypted channel or a TLS stream */
 
@@ -332,7 +333,8 @@ static int compose_request(struct httpc *c, const struct httpc_request *from, st
 	struct httpc_request r = add_cluster_header(c, from, fields);
 
 	buf_clear(&c->out);
-	http_put_request(&c->out, r.method, r.target, name, r.fields, r.count, (int64_t)r.body.len);
+	http_put_request(&c->out, r.method, r.target, name, r.fields, r.count,
+	                 (int64_t)(r.body.len + r.file.size));
 	buf_add(&c->out, r.body.p, r.body.len);
 	return buf_ok(&c->out, e);
 }
@@ -346,6 +348,28 @@ static const struct buf *request_wire_bytes(const struct httpc *c)
 	return c->channel != NULL || c->tls_stream != NULL ? &c->ciphertext : &c->out;
 }
 
+static bool is_request_sent(const struct httpc *c, const struct exchange *x)
+{
+	return x->wire_sent == request_wire_bytes(c)->len && x->file_read == x->r->file.size;
+}
+
+/* Replaces the bytes that were sent by the next piece of the request's file. */
+static int load_file_piece(struct httpc *c, struct exchange *x, struct err *e)
+{
+	ssize_t n;
+
+	buf_clear(&c->out);
+	x->wire_sent = 0;
+	if (buf_reserve(&c->out, FILE_PIECE_SIZE) == NULL)
+		return buf_ok(&c->out, e);
+	n = httpc_read_file(&x->r->file, x->file_read, c->out.data, FILE_PIECE_SIZE, e);
+	if (n < 0)
+		return -1;
+	c->out.len = (size_t)n;
+	x->file_read += (uint64_t)n;
+	return 0;
+}
+
 /*
  * Sends as much of the request as the socket accepts.  A send error is only recorded, because the
  * server may have replied and closed before it read the whole request, and that reply must still be
@@ -355,15 +379,15 @@ static void send_request_bytes(struct httpc *c, struct exchange *x)
 {
 	const struct buf *wire = request_wire_bytes(c);
 
-	while (x->sent < wire->len && !x->broken) {
-		ssize_t n = send(c->fd, wire->data + x->sent, wire->len - x->sent, MSG_NOSIGNAL);
+	while (x->wire_sent < wire->len && !x->broken) {
+		ssize_t n =
+		    send(c->fd, wire->data + x->wire_sent, wire->len - x->wire_sent, MSG_NOSIGNAL);
 
-		if (n >= 0)
-			x->sent += (size_t)n;
-		else if (errno == EAGAIN)
+		if (n < 0 && errno == EAGAIN)
 			return;
-		else if (errno != EINTR)
-			x->broken = true;
+		x->broken = n < 0 && errno != EINTR;
+		x->wire_sent += n > 0 ? (size_t)n : 0;
+		x->sent += n > 0 ? (size_t)n : 0;
 	}
 }
 
@@ -505,8 +529,13 @@ static int exchange_messages(struct httpc *c, struct exchange *x, size_t hosts_l
 		struct pollfd p = {.fd = c->fd, .events = POLLIN};
 		int n;
 
+		if (!is_request_sent(c, x) && x->wire_sent == request_wire_bytes(c)->len) {
+			if (load_file_piece(c, x, e) < 0)
+				return -1;
+			deadline_ns = silence_deadline(x->r, hosts_left);
+		}
 		send_request_bytes(c, x);
-		if (x->sent < request_wire_bytes(c)->len && !x->broken)
+		if (!is_request_sent(c, x) && !x->broken)
 			p.events |= POLLOUT;
 		n = wait_ready(&p, 1, deadline_ns, e);
 		if (n < 0)
@@ -549,6 +578,7 @@ static int try_host_with_curl(struct httpc *c, struct exchange *x, size_t hosts_
 	prepare_reply_parser(c, x);
 	status = httpc_curl_call(c->curl, &a, &c->out, e);
 	x->sent = a.sent;
+	x->body_delivered = a.body_delivered;
 	if (status < 0)
 		return -1;
 	x->begun = true;
@@ -577,7 +607,7 @@ int httpc_try_host(struct httpc *c, struct exchange *x, size_t hosts_left, struc
 		return -1;
 	}
 	status = exchange_messages(c, x, hosts_left, e);
-	if (x->sent < request_wire_bytes(c)->len)
+	if (!is_request_sent(c, x))
 		reset_connection(c);
 	else if (status < 0 || x->must_close || !http_in_keeps_alive(c->in))
 		httpc_disconnect(c);

@@ -76,7 +76,7 @@ struct httpc_config {
 	bool (*read_key)(unsigned char ret[CRYPT_KEY_LEN]);
 	/*
 	 * Borrowed TLS settings for the client's own connections, or NULL.  Unlike https://, this
-	 * supports client certificates and on_body_piece.  Not for use with `key` or is_cluster.
+	 * supports client certificates.  Not for use with `key` or is_cluster.
 	 */
 	const struct tls_client_config *tls;
 	const char *tls_name; /* The name in the servers' certificates, or NULL for the host's. */
@@ -117,6 +117,12 @@ enum httpc_outcome {
 	HTTPC_UNKNOWN,
 };
 
+/* The first `size` bytes of a regular file. */
+struct httpc_file {
+	int fd;
+	uint64_t size;
+};
+
 struct httpc_request {
 	const char *method;
 	struct span target; /* The percent-encoded request target, which starts with '/'. */
@@ -128,6 +134,11 @@ struct httpc_request {
 	 */
 	uint64_t secret;
 	struct span body; /* The request body.  PUT and POST send it even if it is empty. */
+	/*
+	 * The rest of the body, which is sent without being held in memory.  Not for use with
+	 * `key`, `tls` or redirects.
+	 */
+	struct httpc_file file;
 	bool idempotent;
 	/*
 	 * The request is harmless at the wrong cluster, as reads are, so it may be sent before the

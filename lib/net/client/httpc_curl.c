@@ -11,6 +11,7 @@
 #include "net/client/httpc_curl_impl.h"
 #include "net/client/httpc_dial.h"
 #include "os/clock.h"
+#include "os/file.h"
 #include "os/wait.h"
 
 /*
@@ -64,6 +65,10 @@ void httpc_curl_close(struct httpc_curl *k)
 /* ---- The reply. */
 
 struct curl_response {
+	const struct httpc_curl *k;
+	struct httpc_curl_request *a;
+	uint64_t uploaded;    /* Number of bytes of the request's body that libcurl has read. */
+	struct err own_error; /* Set if a callback has ended the transfer. */
 	uint64_t body_max;
 	struct buf head; /* Status line and headers of the latest reply, each followed by "\r\n". */
 	struct buf body;
@@ -107,8 +112,19 @@ static size_t on_curl_header_line(char *p, size_t size, size_t n, void *ctx)
 static size_t on_curl_body_data(char *p, size_t size, size_t n, void *ctx)
 {
 	struct curl_response *c = ctx;
+	const struct httpc_request *r = c->a->r;
 	size_t len = size * n;
+	long status = 0;
 
+	if (r->on_body_piece != NULL)
+		c->k->get(c->k->easy, CURLINFO_RESPONSE_CODE, &status);
+	if (status / 100 == 2) {
+		c->a->body_delivered = true;
+		if (r->on_body_piece(r->ctx, (struct span){p, len}) == 0)
+			return len;
+		err_set(&c->own_error, ECANCELED, "the request was canceled by the caller");
+		return 0;
+	}
 	c->too_large = c->body.len + len > c->body_max;
 	if (!c->too_large)
 		buf_add(&c->body, p, len);
@@ -116,6 +132,36 @@ static size_t on_curl_body_data(char *p, size_t size, size_t n, void *ctx)
 }
 
 /* ---- The request. */
+
+ssize_t httpc_read_file(const struct httpc_file *f, uint64_t at, char *to, size_t max,
+                        struct err *e)
+{
+	const size_t len = f->size - at < max ? (size_t)(f->size - at) : max;
+	const ssize_t n = file_read_at(&io_os, f->fd, to, len, (off_t)at, e);
+
+	return n != 0 ? n : err_set(e, EIO, "the file to send has become shorter");
+}
+
+static size_t on_curl_upload(char *p, size_t size, size_t n, void *ctx)
+{
+	struct curl_response *c = ctx;
+	const struct httpc_request *r = c->a->r;
+	ssize_t len = 0;
+
+	if (c->uploaded < r->body.len) {
+		const size_t left = r->body.len - (size_t)c->uploaded;
+
+		len = (ssize_t)(left < size * n ? left : size * n);
+		memcpy(p, r->body.p + c->uploaded, (size_t)len);
+	} else if (c->uploaded < r->body.len + r->file.size) {
+		len = httpc_read_file(&r->file, c->uploaded - r->body.len, p, size * n,
+		                      &c->own_error);
+	}
+	if (len < 0)
+		return CURL_READFUNC_ABORT;
+	c->uploaded += (uint64_t)len;
+	return (size_t)len;
+}
 
 /* The request to send next.  Each redirect modifies it. */
 struct redirect_hop {
@@ -156,9 +202,10 @@ static struct curl_slist *build_curl_headers(const struct httpc_curl *k,
 	const struct httpc_request *r = &h->r;
 	/*
 	 * Suppress "Expect: 100-continue", because our own client does not wait before sending a
-	 * body either.
+	 * body either.  With a file, libcurl would miss an early refusal and report a reset.
 	 */
-	struct curl_slist *list = k->append(NULL, "Expect:");
+	struct curl_slist *list =
+	    k->append(NULL, r->file.size > 0 ? "Expect: 100-continue" : "Expect:");
 	struct buf line = {0};
 
 	for (size_t i = 0; list != NULL && i < r->count; i++) {
@@ -197,14 +244,31 @@ static void set_curl_method(const struct httpc_curl *k, const struct httpc_reque
 	bool has_body =
 	    r->body.len > 0 || strcmp(r->method, "POST") == 0 || strcmp(r->method, "PUT") == 0;
 
-	if (has_body) {
-		k->set(k->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->body.len);
+	if (has_body)
+		k->set(k->easy, CURLOPT_POSTFIELDSIZE_LARGE,
+		       (curl_off_t)(r->body.len + r->file.size));
+	if (r->file.size > 0)
+		k->set(k->easy, CURLOPT_POST, 1L);
+	else if (has_body)
 		k->set(k->easy, CURLOPT_POSTFIELDS, r->body.len > 0 ? r->body.p : "");
-	}
 	if (strcmp(r->method, "HEAD") == 0)
 		k->set(k->easy, CURLOPT_NOBODY, 1L);
 	else if (strcmp(r->method, has_body ? "POST" : "GET") != 0)
 		k->set(k->easy, CURLOPT_CUSTOMREQUEST, r->method);
+}
+
+/* A streamed body may take any time, so only a silence ends the request before its deadline. */
+static void set_curl_timeouts(const struct httpc_curl *k, const struct httpc_curl_request *a)
+{
+	const bool is_streamed = a->r->file.size > 0 || a->r->on_body_piece != NULL;
+
+	k->set(k->easy, CURLOPT_CONNECTTIMEOUT_MS, (long)HTTPC_CONNECT_MS);
+	k->set(k->easy, CURLOPT_TIMEOUT_MS,
+	       timeout_ms(is_streamed ? a->r->deadline_ns : a->deadline_ns));
+	if (!is_streamed)
+		return;
+	k->set(k->easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
+	k->set(k->easy, CURLOPT_LOW_SPEED_TIME, (timeout_ms(a->deadline_ns) + 999) / 1000);
 }
 
 static void set_curl_options(const struct httpc_curl *k, const struct httpc_curl_request *a,
@@ -223,14 +287,15 @@ static void set_curl_options(const struct httpc_curl *k, const struct httpc_curl
 	 * request again, even a POST.
 	 */
 	k->set(k->easy, CURLOPT_FORBID_REUSE, 1L);
-	k->set(k->easy, CURLOPT_TIMEOUT_MS, timeout_ms(a->deadline_ns));
-	k->set(k->easy, CURLOPT_CONNECTTIMEOUT_MS, (long)HTTPC_CONNECT_MS);
+	set_curl_timeouts(k, a);
 	if (a->cfg->ca != NULL)
 		k->set(k->easy, CURLOPT_CAINFO, a->cfg->ca);
 	k->set(k->easy, CURLOPT_HEADERFUNCTION, on_curl_header_line);
 	k->set(k->easy, CURLOPT_HEADERDATA, c);
 	k->set(k->easy, CURLOPT_WRITEFUNCTION, on_curl_body_data);
 	k->set(k->easy, CURLOPT_WRITEDATA, c);
+	k->set(k->easy, CURLOPT_READFUNCTION, on_curl_upload);
+	k->set(k->easy, CURLOPT_READDATA, c);
 	set_curl_method(k, &h->r);
 }
 
@@ -293,7 +358,8 @@ static int perform_hop(const struct httpc_curl *k, struct httpc_curl_request *a,
                        const struct redirect_hop *h, struct buf *reply, struct err *e)
 {
 	const struct http_limits *limits = &a->cfg->limits;
-	struct curl_response c = {.body_max = limits->body_max > 0 ? limits->body_max : BODY_MAX};
+	struct curl_response c = {
+	    .k = k, .a = a, .body_max = limits->body_max > 0 ? limits->body_max : BODY_MAX};
 	char why[CURL_ERROR_SIZE] = "";
 	CURLcode status;
 	int r;
@@ -305,6 +371,8 @@ static int perform_hop(const struct httpc_curl *k, struct httpc_curl_request *a,
 	a->sent = h->changed_to_get || (was_sent(k, h) && status != CURLE_PEER_FAILED_VERIFICATION);
 	if (status == CURLE_OK)
 		r = serialize_curl_response(reply, &c, e);
+	else if (c.own_error.code != 0)
+		r = err_set(e, c.own_error.code, "%s", c.own_error.msg);
 	else
 		r = err_set(e, curl_error_to_errno(status, &c), "%.150s%s",
 		            c.too_large ? "the reply is too large" : why,

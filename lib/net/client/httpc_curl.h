@@ -27,15 +27,20 @@ struct httpc_curl_request {
 	int64_t deadline_ns; /* Deadline on the clock_mono_ns() clock, or WAIT_FOREVER. */
 	/* Set by httpc_curl_call(): true if any part of the request may have been sent. */
 	bool sent;
+	bool body_delivered; /* Set likewise: on_body_piece() was called. */
 };
 
 /*
  * Sends a request once, following redirects.  Appends the final reply to *reply in HTTP/1.1 format,
- * with a Content-Length and without any encoding.  Returns -1 on error: EKEYREJECTED (untrusted
+ * with a Content-Length and without any encoding or bytes that on_body_piece() got.  Returns -1 on error: EKEYREJECTED (untrusted
  * server certificate), ETIMEDOUT, ECONNREFUSED, EMSGSIZE, ENOMEM, ELOOP (too many redirects),
- * EINVAL, or ECONNRESET for all other errors.
+ * EINVAL, ECANCELED, or ECONNRESET for all other errors.
  */
 int httpc_curl_call(struct httpc_curl *k, struct httpc_curl_request *a, struct buf *reply,
                     struct err *e);
+
+/* Reads at least one byte of a request's file, from an offset below its size. */
+ssize_t httpc_read_file(const struct httpc_file *f, uint64_t at, char *to, size_t max,
+                        struct err *e);
 
 #endif

@@ -37,9 +37,11 @@ struct httpc {
 /* The progress of one request and its reply on a connection. */
 struct exchange {
 	const struct httpc_request *r;
-	size_t sent; /* Number of bytes of request_wire_bytes() that were sent. */
-	bool broken; /* Sending failed, so nothing more can be sent. */
-	bool begun;  /* At least one byte of the reply has arrived. */
+	uint64_t sent;      /* Number of bytes of the request that were sent. */
+	size_t wire_sent;   /* Number of bytes of request_wire_bytes() that were sent. */
+	uint64_t file_read; /* Number of bytes of the request's file that were read. */
+	bool broken;        /* Sending failed, so nothing more can be sent. */
+	bool begun;         /* At least one byte of the reply has arrived. */
 	/* Part of the reply was passed to the caller's on_body_piece() callback. */
 	bool body_delivered;
 	/*

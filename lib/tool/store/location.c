@@ -214,7 +214,7 @@ static void check_daemon_url(const struct url *url, const char *text,
  */
 static bool lacks_scheme(const char *text)
 {
-	for (int i = URL_FILE; i <= URL_MEMCACHED; i++) {
+	for (int i = URL_FILE; i <= URL_S3; i++) {
 		const char *name = url_scheme_name((enum url_scheme)i);
 		size_t len = strlen(name);
 

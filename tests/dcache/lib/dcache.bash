@@ -17,6 +17,25 @@ dcache_setup() {
 	END
 }
 
+# dcache_setup_store SUITE: also starts the store that the name of the file, SUITE-KIND.bats,
+# selects, and sets $kind.  It needs nodes.bash and s3.bash.
+dcache_setup_store() {
+	kind=${BATS_TEST_FILENAME##*"$1"}
+	kind=${kind%.bats}
+	kind=${kind#-}
+	dcache_setup
+	if [ "$kind" = s3 ]; then
+		start_minio
+		DCACHE_STORE=s3://ci-data/cache
+	elif [ -n "$kind" ]; then
+		start_nodes "$kind" 2 'copies=2&timeout=5'
+		# shellcheck disable=SC2154 # start_nodes sets it.
+		DCACHE_STORE=$nodes_store
+	fi
+}
+
+skip_in_bucket() { [ "$kind" != s3 ] || skip "by design: a bucket has no $1"; } # FEATURE
+
 dcache_teardown() {
 	stop_started
 }

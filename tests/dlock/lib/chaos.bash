@@ -105,7 +105,7 @@ fault_hung() {
 fault_restarted() {
 	if [ "$locker" = dlock ]; then
 		two
-		wait_for 60 waits 1
+		[ "$store" = s3 ] || wait_for 60 waits 1
 		restart_store
 	else
 		locked first "$chaos_long"
@@ -132,7 +132,7 @@ fault_clock() {
 	set_disk_faults here
 	with_faulty_disk here restart_store
 	with_faulty_disk here two
-	[ "$locker" != dlock ] || wait_for 60 waits 1
+	[[ $locker != dlock || $store == s3 ]] || wait_for 60 waits 1
 	set_disk_faults here "wall 3600"
 	[ "$store" != redis ] || redis publish dlock:job free >/dev/null # wakes the waiter
 	second_comes $((chaos_ttl + 1))
@@ -161,6 +161,7 @@ restart_store() {
 	raftd) start_raftd --data raftd --listen "127.0.0.1:$(<port)" ;;
 	consul) start_consul -server -bootstrap-expect 1 -data-dir "$PWD/consul" ;;
 	etcd) start_etcd ;;
+	s3) start_minio ;;
 	esac
 }
 
@@ -180,6 +181,11 @@ make_way() {
 	postgres)
 		start_proxy "store=127.0.0.1:$(cut -d ' ' -f 2 server.port)"
 		way=$(postgres_url_at "$(link_port store)")
+		return
+		;;
+	s3)
+		start_proxy "store=127.0.0.1:$(<minio.port)"
+		way="$DLOCK_STORE?endpoint=http://127.0.0.1:$(link_port store)"
 		return
 		;;
 	raftd) start_proxy "store=127.0.0.1:$(<port)" ;;

@@ -4,6 +4,7 @@
 # dlock-KIND.bats or dlock-KIND-TOPIC.bats, selects the kind of store:
 #
 #     redis, raftd, consul, etcd, postgres  a single server
+#     s3                                    MinIO
 #     rediss, sentinel, cluster             Redis in that form, which is in $redis_form
 #     quorum                                three Redis servers
 #     hosts                                 a single raftd that the URL names three times
@@ -19,6 +20,8 @@ source "${BASH_SOURCE[0]%/*}/../../lib/lease.bash"
 source "${BASH_SOURCE[0]%/*}/../../lib/postgres.bash"
 # shellcheck source=tests/lib/redis.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/redis.bash"
+# shellcheck source=tests/lib/s3.bash
+source "${BASH_SOURCE[0]%/*}/../../lib/s3.bash"
 PATH+=:$(realpath "${BASH_SOURCE[0]%/*}/../../..")/build/consul/bin # from make deps-servers
 
 # PostgreSQL is slow to create, so the tests of a file share a server.
@@ -59,6 +62,10 @@ dlock_setup() {
 		;;
 	consul) start_consul ;;
 	etcd) start_etcd ;;
+	s3)
+		start_minio
+		export DLOCK_STORE=s3://ci-data/locks
+		;;
 	postgres | pgbouncer) connect_postgres ;;
 	*)
 		store="file"
@@ -220,6 +227,10 @@ lose() {
 	consul) consul_call "kv/dlock%2F$1" -X DELETE ;;
 	postgres) sql -v name="$1" <<<"delete from $schema.lock_holds where name = :'name'" ;;
 	etcd) etcd_call kv/deleterange "{$(etcd_queue "$1")}" ;;
+	s3)
+		s3_curl "locks/$1.dlock" | jq -c '.holders = []' |
+		    s3_curl "locks/$1.dlock" -X PUT --data-binary @-
+		;;
 	esac
 }
 

@@ -105,10 +105,10 @@ static void names_change_places_or_are_new(void **state)
 	assert_true(dir >= 0);
 	put_file(dir, "a");
 	put_file(dir, "b");
-	assert_int_equal(linux_exchange(dir, "a", "b"), 0);
+	assert_int_equal(linux_exchange(dir, "a", dir, "b"), 0);
 	assert_int_equal(first_byte(dir, "a"), 'b');
 	assert_int_equal(first_byte(dir, "b"), 'a');
-	assert_int_equal(linux_exchange(dir, "a", "c"), -1);
+	assert_int_equal(linux_exchange(dir, "a", dir, "c"), -1);
 	assert_int_equal(errno, ENOENT);
 	assert_int_equal(linux_rename_new(dir, "a", dir, "b"), -1);
 	assert_int_equal(errno, EEXIST);

@@ -1,0 +1,130 @@
+/* output_paths: decides which paths can be outputs.  A restore deletes whatever is at the path. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "contents.h"
+#include "os/untrusted.h"
+#include "outputs.h"
+#include "tool/out.h"
+
+/* Returns the rest of `path` from its slash on if it is `dir` or below it, or else NULL. */
+static const char *path_below(const char *path, const char *dir)
+{
+	const size_t len = strcmp(dir, "/") == 0 ? 0 : strlen(dir);
+
+	return strncmp(path, dir, len) == 0 && (path[len] == '/' || path[len] == '\0') ? path + len
+	                                                                               : NULL;
+}
+
+/* Returns "." or "./a/b" in new memory, or NULL if the path may leave the current directory. */
+static char *normalize_path(const char *text)
+{
+	char *cwd = text[0] == '/' ? getcwd(NULL, 0) : NULL;
+	const char *pwd = tool_env("PWD");
+	const char *rest = text[0] != '/' ? text : cwd != NULL ? path_below(text, cwd) : NULL;
+	struct stat named, real;
+	struct buf path = {0};
+
+	free(cwd);
+	if (rest == NULL && pwd != NULL && stat(pwd, &named) == 0 && stat(".", &real) == 0 &&
+	    is_same_file(&named, &real))
+		rest = path_below(text, pwd);
+	if (rest == NULL)
+		return NULL;
+	buf_add_char(&path, '.');
+	for (struct span parts = span_str(rest); parts.len > 0;) {
+		const struct span part = span_cut(&parts, '/');
+
+		if (span_is(part, span_str(".."))) {
+			buf_done(&path);
+			return NULL;
+		}
+		if (!span_has_prefix(span_str("."), part))
+			buf_printf(&path, "/%.*s", (int)part.len, part.p);
+	}
+	buf_add_char(&path, '\0');
+	out_check_memory(&path);
+	return path.data;
+}
+
+int output_open_parent(int root, const char *path, bool creates, const char **ret_name,
+                       struct err *e)
+{
+	struct span rest = span_str(path);
+	int dir = file_open_dir(&io_os, root, ".", e);
+
+	*ret_name = strrchr(path, '/') + 1;
+	for ((void)span_cut(&rest, '/'); dir >= 0 && rest.p != *ret_name;) {
+		const struct span part = span_cut(&rest, '/');
+		const int parent = dir;
+		char name[NAME_MAX + 2];
+
+		snprintf(name, sizeof(name), "%.*s", (int)part.len, part.p);
+		if (creates)
+			(void)mkdirat(parent, name, 0777);
+		dir = untrusted_open_dir(&io_os, parent, name, e);
+		close(parent);
+	}
+	return dir;
+}
+
+void outputs_parse_option(struct outputs *list, const struct opts *o)
+{
+	char *path = normalize_path(o->arg);
+	const char *name;
+	size_t kept = 0;
+	struct err e;
+	int parent;
+
+	if (path == NULL || strcmp(path, ".") == 0)
+		opts_bad(o, "'%s' is not below the current directory", o->arg);
+	parent = output_open_parent(AT_FDCWD, path, false, &name, &e);
+	if (parent < 0 && e.code == EOPNOTSUPP)
+		opts_bad(o, "%s; name the real path, which must be below the current directory",
+		         e.msg);
+	file_close(&io_os, parent);
+	for (size_t i = 0; i < list->count; i++)
+		if (path_below(path, list->path[i]) != NULL) {
+			free(path);
+			return;
+		}
+	for (size_t i = 0; i < list->count; i++)
+		if (path_below(list->path[i], path) != NULL)
+			free(list->path[i]);
+		else
+			list->path[kept++] = list->path[i];
+	if (kept == OUTPUTS_MAX)
+		opts_bad(o, "given more than %d times", OUTPUTS_MAX);
+	list->path[kept] = path;
+	list->count = kept + 1;
+	qsort((void *)list->path, list->count, sizeof(list->path[0]), compare_string_pointers);
+}
+
+/* The input is compared both as it is written, since it may be missing, and with links resolved. */
+void outputs_check_input(const struct outputs *list, const char *input)
+{
+	char *real = list->count > 0 ? realpath(input, NULL) : NULL;
+	char *cwd = real != NULL ? getcwd(NULL, 0) : NULL;
+	char *forms[] = {list->count > 0 && input[0] != '\0' ? normalize_path(input) : NULL,
+	                 cwd == NULL ? NULL
+	                             : normalize_path(path_below(cwd, real) != NULL ? "." : real)};
+
+	for (size_t k = 0; k < 2; k++) {
+		for (size_t i = 0; forms[k] != NULL && i < list->count; i++)
+			if (path_below(forms[k], list->path[i]) != NULL)
+				tool_usage("--output '%s' contains the input '%s', which a restore "
+				           "would replace",
+				           list->path[i] + 2, input);
+			else if (path_below(list->path[i], forms[k]) != NULL)
+				tool_usage(
+				    "--output '%s' is inside the input '%s', so each run would "
+				    "change the key; name only the files that the command reads",
+				    list->path[i] + 2, input);
+		free(forms[k]);
+	}
+	free(real);
+	free(cwd);
+}

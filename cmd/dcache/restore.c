@@ -1,0 +1,175 @@
+/*
+ * restore: replaces the outputs by the contents of an archive.
+ *
+ * The archive is unpacked into an empty directory beside the outputs, and only the declared paths
+ * are renamed out of it.  Whatever else a forged archive contains is deleted with that directory,
+ * as are the old outputs.  The directory is locked while it is in use, so that a later restore can
+ * recognize and remove it if we are killed.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "os/linux.h"
+#include "os/untrusted.h"
+#include "outputs.h"
+
+#define STAGE_PREFIX ".dcache-restore-"
+#define STAGE_NAME   STAGE_PREFIX "XXXXXX"
+
+struct restore_stage {
+	int parent, dir;
+	char path[PATH_MAX];
+	const char *name;
+};
+
+static void remove_abandoned_stages(int parent)
+{
+	struct buf names = {0};
+	struct err ignored;
+
+	(void)file_list(&io_os, parent, &names, &ignored);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		const bool is_stage = strlen(name) == strlen(STAGE_NAME) &&
+		                      strncmp(name, STAGE_PREFIX, strlen(STAGE_PREFIX)) == 0;
+		const int dir = is_stage ? untrusted_open_dir(&io_os, parent, name, &ignored) : -1;
+
+		if (dir >= 0 && flock(dir, LOCK_EX | LOCK_NB) == 0)
+			(void)untrusted_remove_tree(parent, name, &ignored);
+		file_close(&io_os, dir);
+	}
+	buf_done(&names);
+}
+
+/* The list is sorted, so all outputs are in a directory that contains the first and the last. */
+static int choose_stage_path(struct restore_stage *s, const struct outputs *list, struct err *e)
+{
+	const char *first = list->path[0], *last = list->path[list->count - 1];
+	int len = 0;
+
+	for (int i = 0; first[i] != '\0' && first[i] == last[i]; i++)
+		len = first[i] == '/' ? i : len;
+	if (snprintf(s->path, sizeof(s->path), "%.*s/" STAGE_NAME, len, first) <
+	    (int)sizeof(s->path))
+		return 0;
+	return err_set(e, ENAMETOOLONG, "the path is too long");
+}
+
+static int create_stage(struct restore_stage *s, const struct outputs *list, struct err *e)
+{
+	struct stat st = {0};
+
+	/* Another restore can remove the new directory before we have locked it. */
+	while (st.st_nlink == 0) {
+		file_close_and_clear(&s->parent);
+		file_close_and_clear(&s->dir);
+		if (choose_stage_path(s, list, e) < 0 ||
+		    (s->parent = output_open_parent(AT_FDCWD, s->path, true, &s->name, e)) < 0)
+			return -1;
+		remove_abandoned_stages(s->parent);
+		if (mkdtemp(s->path) == NULL)
+			return err_sys(e, "create a directory beside '%s'", list->path[0] + 2);
+		s->dir = untrusted_open_dir(&io_os, s->parent, s->name, e);
+		if (s->dir < 0 && e->code == ENOENT)
+			continue;
+		if (s->dir < 0)
+			return -1;
+		(void)flock(s->dir, LOCK_EX);
+		if (fstat(s->dir, &st) < 0)
+			return err_sys(e, "examine '%s'", s->path);
+	}
+	return 0;
+}
+
+/*
+ * Puts `name` from one directory in the place of the same name in another, and leaves the old file
+ * somewhere in `from`.  Where two names cannot be exchanged, the path is missing for a moment.
+ */
+static int move_into_place(int from, int to, const char *name)
+{
+	char aside[sizeof(STAGE_NAME) + 32];
+	struct stat st;
+	int saved;
+
+	if (linux_exchange(from, name, to, name) == 0)
+		return 0;
+	if (errno != ENOENT && errno != EINVAL && errno != ENOSYS)
+		return -1;
+	if (fstatat(to, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+		/* Another restore may have just created the path. */
+		return renameat(from, name, to, name) == 0 ? 0
+		       : errno != ENOTEMPTY                ? -1
+		                                           : linux_exchange(from, name, to, name);
+	snprintf(aside, sizeof(aside), STAGE_PREFIX "%ju", (uintmax_t)st.st_ino);
+	if (renameat(to, name, from, aside) < 0)
+		return -1;
+	if (renameat(from, name, to, name) == 0)
+		return 0;
+	saved = errno;
+	(void)renameat(from, aside, to, name);
+	errno = saved;
+	return -1;
+}
+
+/* With is_check, only makes sure that the archive has contained the path. */
+static int install_output(int stage, const char *path, bool is_check, struct err *e)
+{
+	const char *name;
+	const int from = output_open_parent(stage, path, false, &name, e);
+	int to = -1, r = -1;
+	struct stat st;
+
+	if (from < 0 || fstatat(from, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+		err_set(e, EBADMSG, "the archive does not contain '%s'", path + 2);
+	else if (is_check || ((to = output_open_parent(AT_FDCWD, path, true, &name, e)) >= 0 &&
+	                      move_into_place(from, to, name) == 0))
+		r = 0;
+	else if (to >= 0 && (errno == EXDEV || errno == EBUSY))
+		err_set(e, EXDEV,
+		        "'%s' cannot be renamed, because it is mounted or belongs to a container's "
+		        "image; remove it first, or name a path inside it",
+		        path + 2);
+	else if (to >= 0)
+		err_sys(e, "replace '%s'", path + 2);
+	file_close(&io_os, from);
+	file_close(&io_os, to);
+	return r;
+}
+
+static int restore_through_stage(const struct outputs *list, const struct cache_archive *a,
+                                 const struct sig *sig, struct err *e)
+{
+	struct restore_stage s = {.parent = -1, .dir = -1};
+	int r = create_stage(&s, list, e) < 0 ? -1 : outputs_unpack(a, s.path, s.dir, sig, e);
+	struct err why;
+
+	for (size_t i = 0; r == 0 && i < list->count; i++)
+		r = install_output(s.dir, list->path[i], true, e);
+	for (size_t i = 0; r == 0 && i < list->count; i++)
+		r = install_output(s.dir, list->path[i], false, e);
+	if (s.dir >= 0 && untrusted_remove_tree(s.parent, s.name, &why) < 0)
+		tool_warn("cannot remove the old files in '%s': %s", s.path, why.msg);
+	file_close(&io_os, s.dir);
+	file_close(&io_os, s.parent);
+	return r;
+}
+
+/* A signal that would end dcache stays pending until the temporary directory is removed. */
+int outputs_restore(const struct outputs *list, const struct cache_archive *a,
+                    const struct result_archive *expected, struct err *e)
+{
+	static const int signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, 0};
+	struct sig sig;
+	int r;
+
+	if (cache_archive_verify(a, expected, e) < 0)
+		return -1;
+	if (sig_open(&sig, signals, e) < 0)
+		return -1;
+	r = restore_through_stage(list, a, &sig, e);
+	sig_close(&sig);
+	return r;
+}

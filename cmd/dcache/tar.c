@@ -1,0 +1,224 @@
+/* tar: packs and unpacks the outputs with tar(1), and with zstd(1) or else gzip(1). */
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "command.h"
+#include "os/clock.h"
+#include "os/fast_hash.h"
+#include "os/file.h"
+#include "os/proc/proc.h"
+#include "os/wait.h"
+#include "outputs.h"
+
+#define PIPE_SIZE  (1 << 20)
+#define READ_SIZE  65536
+#define ZSTD_MAGIC "\x28\xb5\x2f\xfd"
+#define LOCK_FD    3
+
+/* Two programs, of which the first writes to the second. */
+struct tar_pipeline {
+	struct proc proc[2];
+	const char *name[2];
+	int link[2];
+	int messages; /* A file in memory with the standard error of both programs. */
+	int64_t deadline_ns;
+};
+
+static int open_tar_pipeline(struct tar_pipeline *p, struct err *e)
+{
+	*p = (struct tar_pipeline){.link = {-1, -1},
+	                           .messages = file_from_bytes("", 0, e),
+	                           .deadline_ns = time_limit_end_ns()};
+	if (p->messages < 0 || proc_pipe(p->link, e) < 0)
+		return -1;
+	wait_enlarge_pipe(p->link[1], PIPE_SIZE);
+	return 0;
+}
+
+static void close_tar_pipeline(struct tar_pipeline *p)
+{
+	for (size_t i = 0; i < 2; i++) {
+		proc_done(&p->proc[i]);
+		file_close_and_clear(&p->link[i]);
+	}
+	file_close_and_clear(&p->messages);
+}
+
+/* `outer` is the input of the first program, or the output of the second.  It and `lock` may be -1. */
+static int start_pipeline_program(struct tar_pipeline *p, size_t i, const char *const *argv,
+                                  int outer, int lock, struct err *e)
+{
+	/* These variables could change which files are stored, and where they are unpacked. */
+	static const char *const env[] = {"TAR_OPTIONS", "GZIP", NULL};
+	struct proc_fd fds[4] = {{p->link[1 - i], i == 0 ? STDOUT_FILENO : STDIN_FILENO},
+	                         {p->messages, STDERR_FILENO}};
+	struct proc_spec spec = {
+	    .argv = (char *const *)(uintptr_t)argv, .fds = fds, .fd_count = 2, .env = env};
+
+	if (outer >= 0)
+		fds[spec.fd_count++] =
+		    (struct proc_fd){outer, i == 0 ? STDIN_FILENO : STDOUT_FILENO};
+	if (lock >= 0)
+		fds[spec.fd_count++] = (struct proc_fd){lock, LOCK_FD};
+	p->name[i] = argv[0];
+	if (proc_start(&p->proc[i], &spec, e) < 0)
+		return -1;
+	file_close_and_clear(&p->link[1 - i]);
+	return 0;
+}
+
+static int fail_at_deadline(struct err *e)
+{
+	return err_set(e, ETIMEDOUT, "the time in DEADLINE has passed");
+}
+
+static int fail_with_program_message(const struct tar_pipeline *p, size_t i, struct err *e)
+{
+	char text[ERR_MSG_MAX / 2];
+	const ssize_t len = pread(p->messages, text, sizeof(text), 0);
+	struct span line;
+
+	if (span_next_line(&(struct span){text, len > 0 ? (size_t)len : 0}, &line))
+		return err_set(e, EIO, "%.*s", (int)line.len, line.p);
+	return err_set(e, EIO, "'%s' has failed with exit status %d", p->name[i], p->proc[i].code);
+}
+
+static int await_tar_pipeline(struct tar_pipeline *p, const struct sig *sig, struct err *e)
+{
+	for (size_t i = 2; i-- > 0;) {
+		struct pollfd fds[] = {{.fd = p->proc[i].pidfd, .events = POLLIN},
+		                       {.fd = sig != NULL ? sig->fd : -1, .events = POLLIN}};
+		const int n = wait_ready(fds, 2, p->deadline_ns, e);
+
+		if (n <= 0)
+			return n < 0 ? -1 : fail_at_deadline(e);
+		if (fds[1].revents != 0)
+			return err_set(e, EINTR, "a signal has arrived");
+		if (proc_wait(&p->proc[i], NULL, WAIT_FOREVER, e) < 0)
+			return -1;
+		/* tar may exit at the end of the archive, without reading the padding after it. */
+		if (p->proc[i].code != 0 && (sig == NULL || i == 1 || p->proc[i].signal != SIGPIPE))
+			return fail_with_program_message(p, i, e);
+	}
+	return 0;
+}
+
+/* ---- Packing. */
+
+static int check_outputs_exist(const struct outputs *list, struct err *e)
+{
+	for (size_t i = 0; i < list->count; i++) {
+		const char *name;
+		const int parent = output_open_parent(AT_FDCWD, list->path[i], false, &name, e);
+		struct stat st;
+		const int r = parent < 0 ? -1
+		              : fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0
+		                  ? err_sys(e, "read '%s'", name)
+		                  : 0;
+
+		file_close(&io_os, parent);
+		if (r < 0)
+			return e->code == ENOENT
+			           ? err_set(e, ENOENT,
+			                     "the command has not created the --output '%s'",
+			                     list->path[i] + 2)
+			           : -1;
+	}
+	return 0;
+}
+
+static int collect_archive(const struct tar_pipeline *p, int from, struct cache *lease,
+                           struct cache_archive *ret, struct hash_blake2b *hash, struct err *e)
+{
+	char data[READ_SIZE];
+	ssize_t n;
+
+	for (;;) {
+		int64_t until_ns = p->deadline_ns;
+
+		renew_lease_if_due(lease);
+		if (lease->renew_at_ns - clock_boot_ns() < until_ns - clock_mono_ns() &&
+		    lease->renew_at_ns != INT64_MAX)
+			until_ns = clock_mono_ns() + lease->renew_at_ns - clock_boot_ns();
+		if (clock_mono_ns() >= p->deadline_ns)
+			return fail_at_deadline(e);
+		n = wait_readable(from, until_ns, e);
+		if (n == 0)
+			continue;
+		n = n < 0 ? -1 : wait_read(from, data, sizeof(data));
+		if (n <= 0)
+			return n < 0 ? err_sys(e, "read the archive") : 0;
+		if (ret->size + (uint64_t)n > CACHE_ARCHIVE_MAX)
+			return err_set(e, EMSGSIZE, "the compressed files have more than 5 GB");
+		if (cache_archive_add(ret, (struct span){data, (size_t)n}, e) < 0)
+			return -1;
+		fast_hash_enable_for(ret->size);
+		hash_blake2b_update(hash, data, (size_t)n);
+	}
+}
+
+/* With threads, zstd needs more than 50 MB. */
+static int start_compressor(struct tar_pipeline *p, int to, struct err *e)
+{
+	if (start_pipeline_program(p, 1, (const char *[]){"zstd", "-q", "--single-thread", NULL},
+	                           to, -1, e) == 0)
+		return 0;
+	return e->code != PROC_NOT_FOUND
+	           ? -1
+	           : start_pipeline_program(p, 1, (const char *[]){"gzip", "-1", NULL}, to, -1, e);
+}
+
+int outputs_pack(const struct outputs *list, struct cache *lease, struct cache_archive *ret,
+                 struct result_archive *ret_as, struct err *e)
+{
+	const char *tar[4 + OUTPUTS_MAX + 1] = {"tar", "-c", "-f", "-"};
+	struct tar_pipeline p;
+	int packed[2] = {-1, -1};
+	struct hash_blake2b hash;
+	int r = -1;
+
+	hash_blake2b_init(&hash);
+	memcpy(tar + 4, list->path, list->count * sizeof(list->path[0]));
+	if (open_tar_pipeline(&p, e) == 0 && check_outputs_exist(list, e) == 0 &&
+	    proc_pipe(packed, e) == 0 && start_pipeline_program(&p, 0, tar, -1, -1, e) == 0 &&
+	    start_compressor(&p, packed[1], e) == 0) {
+		file_close_and_clear(&packed[1]);
+		r = collect_archive(&p, packed[0], lease, ret, &hash, e) < 0
+		        ? -1
+		        : await_tar_pipeline(&p, NULL, e);
+	}
+	file_close(&io_os, packed[0]);
+	file_close(&io_os, packed[1]);
+	close_tar_pipeline(&p);
+	if (r < 0)
+		cache_archive_close(ret);
+	ret_as->size = ret->size;
+	hash_blake2b_final(&hash, ret_as->sum);
+	return r;
+}
+
+/* ---- Unpacking. */
+
+/* The files get their modes, the current time so that make(1) accepts them, and us as the owner. */
+int outputs_unpack(const struct cache_archive *a, const char *dir, int lock, const struct sig *sig,
+                   struct err *e)
+{
+	const char *tar[] = {"tar", "-x", "-p", "-m", "-o", "-f", "-", "-C", dir, NULL};
+	const char *expand[] = {"gzip", "-d", "-c", NULL};
+	char magic[sizeof(ZSTD_MAGIC)] = "";
+	struct tar_pipeline p;
+	int r = -1;
+
+	if (pread(a->fd, magic, strlen(ZSTD_MAGIC), (off_t)a->at) < 0 ||
+	    lseek(a->fd, (off_t)a->at, SEEK_SET) < 0)
+		return err_sys(e, "read the archive");
+	if (strcmp(magic, ZSTD_MAGIC) == 0)
+		expand[0] = "zstd";
+	if (open_tar_pipeline(&p, e) == 0 &&
+	    start_pipeline_program(&p, 0, expand, a->fd, -1, e) == 0 &&
+	    start_pipeline_program(&p, 1, tar, -1, lock, e) == 0)
+		r = await_tar_pipeline(&p, sig, e);
+	close_tar_pipeline(&p);
+	return r;
+}

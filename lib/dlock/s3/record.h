@@ -1,0 +1,84 @@
+/*
+ * record: the state of a lock in a bucket, which is one JSON object, and the rules for changing it.
+ *
+ *	{"format":1,"nonce":HEX,"checked":ENDPOINT,"token":"N","holders":[ENTRY...],
+ *	 "waiters":[ENTRY...],"note":TEXT,"runs":TEXT}
+ *	ENTRY: {"owner":HEX,"seats":N,"token":"N","ttl_ms":N,"beat":N,"at":MS,"holder":{...}}
+ *
+ * Expiry compares no clocks.  The owner of an entry increments its beat to renew it, and counts its
+ * lease from before that request.  Another client may remove a holder after it has itself seen the
+ * same beat for the entry's TTL.  "at" is the server's time of the last beat.  It is only a hint,
+ * which never ends a holder's lease.
+ *
+ * Pure.  Times that end in _ns are those of one monotonic clock, and server_ms is the server's.
+ */
+#ifndef SHOAL_DLOCK_S3_RECORD_H
+#define SHOAL_DLOCK_S3_RECORD_H
+
+#include "base/buf.h"
+#include "base/id.h"
+
+#define RECORD_ENTRIES_MAX 2000
+#define RECORD_SHARED      0 /* The number of seats of a shared lock. */
+
+struct record_entry {
+	char owner[ID_HEX_LEN + 1];
+	unsigned seats; /* The maximum number of holders, or RECORD_SHARED. */
+	uint64_t token; /* 0 for a waiter. */
+	uint64_t ttl_ms, beat, at_ms;
+	struct span holder; /* The description of the process, which is a JSON object. */
+	int64_t seen_ns;    /* When we first saw this beat.  It is not stored. */
+};
+
+/* The spans are borrowed from the decoded text, or from the caller that has set them. */
+struct lock_record {
+	uint64_t token;                  /* The last token that was granted. */
+	struct span checked, note, runs; /* JSON strings, or empty. */
+	struct record_entry *entries;    /* Holders and waiters, each kind in order of arrival. */
+	size_t count;
+	struct record_entry *seen; /* The entries as they were decoded, before any change. */
+	size_t seen_count;
+};
+
+/*
+ * Replaces *r by the record in a text that was read at now_ns, or by an empty record if text.p is
+ * NULL.  An entry that is unchanged keeps its seen_ns.  Fails with LOCK_DAMAGED, LOCK_UNSUPPORTED
+ * or ENOMEM, and *r is then empty.
+ */
+int record_decode(struct lock_record *r, struct span text, int64_t now_ns, struct err *e);
+void record_encode(struct buf *to, const struct lock_record *r, uint64_t nonce);
+void record_done(struct lock_record *r);
+
+struct record_entry *record_find(const struct lock_record *r, const char *owner);
+void record_remove(struct lock_record *r, struct record_entry *entry);
+
+/* Returns the time until the entry is overdue by its "at", which is negative afterwards. */
+int64_t record_left_ms(const struct record_entry *entry, uint64_t server_ms);
+
+/*
+ * Removes the holders whose lease has certainly ended, and the waiters that seem dead.  Returns the
+ * time when the next entry can expire, or INT64_MAX.
+ */
+int64_t record_expire(struct lock_record *r, int64_t now_ns, uint64_t server_ms);
+
+/* Returns true if the holders, and with in_order the earlier waiters, leave room for `own`. */
+bool record_admits(const struct lock_record *r, const struct record_entry *own, bool in_order);
+
+/*
+ * If only overdue holders keep `own` out, returns the time by which record_expire() will have
+ * removed them unless they renew.  Otherwise returns 0.
+ */
+int64_t record_takeover_ns(const struct lock_record *r, const struct record_entry *own,
+                           bool in_order, uint64_t server_ms);
+
+/*
+ * Makes own->owner a holder, or renews its entry if it is already a holder, and returns that entry.
+ * record_admits() must have returned true.
+ */
+struct record_entry *record_grant(struct lock_record *r, const struct record_entry *own,
+                                  uint64_t server_ms);
+/* Renews the entry of own->owner, or adds a waiter.  Returns NULL if the record is full. */
+struct record_entry *record_beat(struct lock_record *r, const struct record_entry *own,
+                                 uint64_t server_ms);
+
+#endif

@@ -1,0 +1,277 @@
+# What dcache(1) promises of --output on every store.  Like dcache-run.bats, this file runs once for
+# each.
+
+here=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$here/../lib/faults"
+load "$here/../lib/s3"
+load "$here/lib/dcache"
+load "$here/lib/nodes"
+
+setup() {
+	dcache_setup_store dcache-output
+	mkdir work bin
+	cd work || exit
+	cat >../build <<-'END'
+	echo run >>../ran
+	rm -rf dist && mkdir -p 'dist/a b' dist/empty dist/closed
+	seq 100000 >'dist/a b/ü'
+	echo '#!/bin/sh' >dist/-run && chmod 751 dist/-run
+	ln dist/-run dist/hard
+	ln -s 'a b/ü' dist/link
+	ln -s /no/such/file dist/dangling
+	: >dist/closed/file && chmod 555 dist/closed
+	echo built
+	END
+}
+teardown() {
+	cd "$BATS_TEST_TMPDIR" || exit
+	chmod -R u+w work
+	dcache_teardown
+	end_nodes
+}
+
+build() { dcache run 1h --output dist "$@" -- sh ../build; }
+built() { [ "$(wc -l <../ran)" -eq "$1" ]; }
+describe() {
+	find "$1" -printf '%p %y %m %n %l\n' | sort
+	find "$1" -type f -exec sha256sum {} + | sort
+}
+clean() { chmod -R u+w . && rm -rf ./*; }
+
+# fake PROGRAM: creates a script from standard input, which with_fakes puts first in PATH.
+fake() { { echo '#!/bin/bash' && echo "PATH=$PATH" && cat; } >"../bin/$1" && chmod +x "../bin/$1"; }
+with_fakes() { PATH=$BATS_TEST_TMPDIR/bin:$PATH "$@"; }
+
+# change_stored COMMAND...: runs the command with the file of the only result as its last argument.
+change_stored() {
+	local key
+	case $kind in
+	'') "$@" ../cache/a-* ;;
+	s3)
+		key=cache/$(dcache ls --results --json | jq -r .id).dcache
+		s3_curl "$key" -o ../object
+		"$@" ../object
+		s3_curl "$key" -T ../object
+		;;
+	*) skip "by design: the pieces of a result are tested in dcache-nodes.bats" ;;
+	esac
+}
+
+# bats test_tags=quick
+@test "a hit restores the same tree with the current time, and replaces the old files" {
+	run -0 build
+	[ "$output" = built ]
+	describe dist >../expected
+	clean
+	touch -d '1 minute ago' ../before
+	run -0 eval '(umask 077; build)'
+	[ "$output" = built ]
+	describe dist | diff ../expected -
+	[ -z "$(find dist ! -newer ../before)" ]
+	touch dist/extra
+	build
+	describe dist | diff ../expected -
+	[ "$(ls -A)" = dist ]
+	built 1
+}
+
+@test "outputs can be files, links and nested paths, in any spelling and order" {
+	echo 'echo run >>../ran; mkdir -p a/b/c; echo 1 >a/b/c/f; echo 2 >./-x; ln -sf ./-x l' >../make
+	dcache run 1h --output a/b/c --output=-x --output l -- sh ../make
+	clean
+	mkdir -p ./-x/old a
+	echo kept >a/other
+	dcache run 1h --output "$PWD/l" --output ./a//b/c/ --output a/b/c/f --output ./-x -- sh ../make
+	[ "$(cat a/b/c/f ./-x l a/other | paste -sd ' ')" = '1 2 2 kept' ]
+	[ -L l ]
+	built 1
+	dcache why --output l --output a/b/c --output=-x -- sh ../make >../why
+	grep "^architecture  *$(uname -m) " ../why
+	run -1 dcache why --output l -- sh ../make
+}
+
+@test "a path that is outside, or overlaps an input, is refused before anything runs" {
+	mkdir -p src dist ../elsewhere
+	touch dist/lock
+	ln -s ../elsewhere link
+	ln -s dist/lock alias
+	for path in . '' ./ .. ../x a/../../x /tmp "$PWD" "$PWD-2/x" link/x; do
+		run -64 dcache run 1h --output "$path" -- sh ../build
+	done
+	for options in '--file dist/lock' '--file alias' '--optional-file dist/none' '--mtime dist' \
+	    '--file .' '--file ..' '--file src --output src/gen' --early '--stale 1h'; do
+		# shellcheck disable=SC2086 # These are several words.
+		run -64 build $options
+	done
+	[ ! -e ../ran ]
+}
+
+@test "nothing is stored after a failure or without the output, and a failure is never hidden" {
+	run -0 dcache run 1h --output dist --output other -- sh ../build
+	[[ $output == *"not cached: the command has not created the --output 'other'" ]]
+	run -1 dcache why --output dist --output other -- sh ../build
+	dcache run 0 --key k --output dist -- true
+	run -3 dcache run 0 --key k --output dist -- sh -c 'exit 3'
+	fake tar <<<'tar "$@"; echo "tar: dist: file changed as we read it" >&2; exit 1'
+	clean
+	run -0 with_fakes build
+	[[ $output == *"not cached: tar: dist: file changed as we read it" ]]
+	run -1 dcache why --output dist -- sh ../build
+}
+
+@test "a damaged result is a miss with one warning, and is replaced" {
+	flip() { flip_bit "$2" "$1"; }
+	build
+	for damage in 'flip 1000' 'flip 100' 'flip 30' 'truncate -s -1' 'truncate -s 90'; do
+		# shellcheck disable=SC2086 # These are several words.
+		change_stored $damage
+		clean
+		run -0 --separate-stderr build
+		[[ $output == built && $stderr == dcache:* && $stderr != *$'\n'* ]]
+		run -0 build
+		[ "$output" = built ]
+	done
+	built 6
+}
+
+@test "if unpacking fails or is interrupted, the old output stays and no files are left" {
+	local pid
+	dcache run 1h --key k --output dist -- sh ../build
+	echo old >dist/old
+	describe dist >../expected
+	fake tar <<<'tar "$@"; echo "tar: No space left on device" >&2; exit 2'
+	run -9 with_fakes dcache run 1h --key k --output dist -- sh -c 'exit 9'
+	[ "$output" = 'dcache: the cached files are not restored: tar: No space left on device' ]
+	fake tar <<<'tar "$@"; echo $$ >../unpacked; exec sleep 1000'
+	for signal in TERM KILL; do
+		rm -f ../unpacked
+		PATH=$BATS_TEST_TMPDIR/bin:$PATH dcache run 1h --key k --output dist -- false 3>&- &
+		pid=$!
+		wait_for 60 test -s ../unpacked
+		kill -$signal $pid
+		exits_with $((128 + $(kill -l $signal))) wait $pid
+		describe dist | diff ../expected -
+		[[ $signal == KILL || $(ls -A) == dist ]]
+	done
+	kill "$(<../unpacked)"
+	wait_for 60 eval 'dcache run 1h --key k --output dist -- false && [ "$(ls -A)" = dist ]'
+	[ ! -e dist/old ]
+}
+
+@test "an archive with other members, or with links in place of directories, changes only PATH" {
+	needs python3
+	mkdir -p ../victim/app out/app
+	echo precious >../victim/app/file
+	describe ../victim >../expected
+	fake tar <<-'END'
+	exec python3 -c '
+	import sys, tarfile
+	with tarfile.open(fileobj=sys.stdout.buffer, mode="w|") as archive:
+	    for member in sys.argv[1:]:
+	        name, _, target = member.partition("=")
+	        info = tarfile.TarInfo(name)
+	        if target:
+	            info.type, info.linkname = tarfile.SYMTYPE, target
+	        archive.addfile(info)' $MEMBERS
+	END
+	local victim=$BATS_TEST_TMPDIR/victim
+	for members in 'out/app/f other out/other' 'out/app/f ../../../victim/new' \
+	    "out/app/f $victim/new" "out=$victim" "out/app/l=$victim out/app/l/new" \
+	    'out/app/l=../../../../../victim out/app/l/new'; do
+		MEMBERS=$members with_fakes dcache run 1h --key "$members" --output out/app -- true
+		dcache run 1h --key "$members" --output out/app -- true
+		describe ../victim | diff ../expected -
+		[ "$(ls -A . out | paste -sd ' ')" = '.: out  out: app' ]
+	done
+}
+
+@test "without zstd, gzip is used, and a result that needs zstd is a miss" {
+	needs zstd gzip
+	for program in dcache tar gzip sh mkdir; do ln -s "$(type -P $program)" ../bin; done
+	dcache run 1h --output d -- mkdir -p d
+	run -0 env PATH="$BATS_TEST_TMPDIR/bin" dcache run 1h --output d -- mkdir -p d
+	[[ $output == "dcache: the cached files are not restored: run 'zstd': "* ]]
+	rmdir d
+	run -0 env PATH="$BATS_TEST_TMPDIR/bin" dcache run 1h --status-fd 4 --output d -- mkdir -p d \
+	    4>../status
+	[[ -z $output && -d d ]]
+	has_event ../status hit
+}
+
+@test "BusyBox and GNU tar restore each other's results" {
+	needs busybox
+	fake tar <<<'exec busybox tar "$@"'
+	with_fakes build --key a
+	describe dist >../expected
+	clean
+	build --key b
+	for caller in 'build --key a' 'with_fakes build --key b'; do
+		clean
+		run -0 $caller
+		[ "$output" = built ]
+		describe dist | diff ../expected -
+	done
+	built 2
+}
+
+@test "the signature covers the files, and an untrusted result is not unpacked" {
+	dcache keygen ../key >../public
+	dcache run 1h --key k --output f -- sh -c 'echo forged >f'
+	dcache run 1h --key k --output f --trust ../public --sign ../key -- sh -c 'echo signed >f'
+	rm f
+	dcache run 1h --key k --output f --trust ../public -- false
+	[ "$(<f)" = signed ]
+}
+
+@test "concurrent callers in one directory all get the complete output" {
+	local i pids=()
+	build
+	describe dist >../expected
+	clean
+	for i in 1 2 3 4 5 6 7 8; do
+		build >"../out$i" 2>&1 3>&- &
+		pids+=($!)
+	done
+	for i in "${pids[@]}"; do wait "$i"; done
+	[ "$(sort -u ../out?)" = built ]
+	describe dist | diff ../expected -
+	[ "$(ls -A)" = dist ]
+}
+
+@test "a result above 64 MiB is streamed in a directory or bucket, and refused by other stores" {
+	echo 'echo run >>../ran; head -c 70M /dev/urandom >big; sha256sum big >../sum' >../make
+	run -0 dcache run 1h --output big -- sh ../make
+	if [[ $kind != @(|s3) ]]; then
+		[[ $output == *"not cached: the result has more than 64 MiB; use a directory or s3://" ]]
+		return
+	fi
+	rm big
+	dcache run 1h --output big -- sh ../make
+	sha256sum -c ../sum
+	built 1
+}
+
+# bats test_tags=quick
+@test "ls --results lists the results, and forget --all removes them" {
+	if [[ $kind != @(|s3) ]]; then
+		run -78 dcache ls --results
+		[[ $output == *"does not list results; a directory and s3:// do" ]]
+		run -78 dcache forget --all
+		return
+	fi
+	run -0 dcache ls --results
+	[ -z "$output" ]
+	build
+	dcache run 1h -- true
+	[ "$kind" = s3 ] || dcache set k 1h v
+	dcache ls --results --json | jq -s -e --argjson why "$(dcache why --json -- true)" \
+	    'length == 2 and (min_by(.size) | .id == $why.id) and (max_by(.size).size > 1000)'
+	[[ $(dcache ls --results) == ID*SIZE*AGE*" s" ]]
+	run -64 dcache forget --all --prefix a:
+	run -64 dcache forget --all -- true
+	dcache forget -- true
+	run -1 dcache forget -- true
+	dcache forget --all
+	[ -z "$(dcache ls --results)" ]
+	[ "$kind" = s3 ] || dcache get k
+}

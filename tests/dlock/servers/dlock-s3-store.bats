@@ -1,0 +1,161 @@
+# What dlock(1) and bulkhead(1) do only in a bucket: expiry without clocks, the test of the server's
+# conditions, and writes whose outcome is unknown.
+
+load ../lib/dlock
+
+setup() { dlock_setup; }
+teardown() { dlock_teardown; }
+
+record() { s3_curl locks/job.dlock | jq "$@"; }
+faults() { printf '%s\n' "$@" >s3_faults; }
+
+# bats test_tags=quick
+@test "a server that ignores conditions is refused with status 78, even for an existing lock" {
+	dlock job true
+	s3_curl locks/job.dlock -o object
+	start_rclone
+	run -78 dlock job touch ran
+	[[ $output == *"ignores the conditions of writes"* ]]
+	s3_curl locks/job.dlock -T object
+	run -78 dlock --once job touch ran
+	run -78 bulkhead -j 2 --on-away run -N job -- touch ran
+	run -78 dlock doctor
+	[ ! -e ran ]
+	s3_curl locks/job.dlock | cmp - object
+}
+
+@test "a server that ignores only If-Match is refused, and doctor finds a server that races" {
+	start_s3_proxy
+	faults 'PUT pass' 'PUT pass' 'PUT blind'
+	run -78 dlock job touch ran
+	[ ! -e ran ]
+	dlock doctor --json >findings || [ $? -eq 1 ] # A machine may be too slow for locks.
+	grep 'S3, where 1 of 8 competing writes succeeded' findings
+	# Five locks and the probe come first.
+	faults 'PUT pass'{,,,,,,,,,,,} 'PUT blind'{,,}
+	run -1 dlock doctor -q
+	[[ $output == *"a lock can have two holders"* ]]
+}
+
+@test "-n takes over from a dead holder after it has watched the lock for its TTL" {
+	use_short_ttl
+	hold job --ttl "$ttl"
+	kill -9 "$holder"
+	wait_for 60 exits_with 1 dlock who job
+	run -0 dlock -n job true
+	[[ $output == "dlock: the holder of 'job' has stopped renewing it; waiting "*" s to make sure" ]]
+}
+
+@test "-n does not take the lock from a living holder that only seems overdue" {
+	hold job --ttl 20
+	record -c '.holders[0].at = 1' | s3_curl locks/job.dlock -X PUT --data-binary @-
+	run -75 dlock -n job touch ran
+	[ ! -e ran ]
+	kill -0 "$(<job.pid)"
+}
+
+@test "a dead holder expires although another holder keeps renewing the object" {
+	use_short_ttl
+	hold job --holders 2 --ttl "$ttl"
+	local living=$holder
+	hold job --holders 2 --ttl "$ttl"
+	kill -9 "$holder"
+	timeout 60 dlock --holders 2 job true
+	kill -0 "$living"
+	record -e --argjson pid "$living" '[.holders[].holder.pid] == [$pid]'
+}
+
+@test "a write that succeeds without a reply grants, renews or releases exactly once" {
+	local fault before
+	start_s3_proxy
+	dlock job true
+	for fault in lose fail late 409 429 503; do
+		before=$(record -r .token)
+		faults "PUT $fault" 'PUT pass' "PUT $fault"
+		run -0 dlock -n job printenv DLOCK_TOKEN
+		[ "$output" -eq $((before + 1)) ]
+		record -e '.holders == []'
+	done
+	use_short_ttl
+	hold job --ttl "$ttl"
+	faults 'PUT lose' 'PUT fail' 'PUT 429' 'PUT pass'
+	wait_for 60 test ! -s s3_faults
+	kill "$holder"
+	exits_with 143 wait "$holder"
+}
+
+@test "a holder that has lost its lock cannot record a run of --once" {
+	export -f lose s3_curl
+	export store
+	run -70 dlock --once=365d job bash -c 'lose job'
+	dlock --once=365d job touch ran
+	[ -e ran ]
+}
+
+@test "tokens grow after the object was deleted, and a foreign object is not replaced" {
+	local first
+	first=$(dlock job printenv DLOCK_TOKEN)
+	s3_curl locks/job.dlock -X DELETE
+	wait_for 60 eval '((EPOCHSECONDS > first / 1000 + 1))'
+	[ "$(dlock job printenv DLOCK_TOKEN)" -gt "$first" ]
+	s3_curl locks/job.dlock -X PUT -d '{"mine":1}'
+	run -74 dlock job true
+	record -e .mine
+}
+
+@test "bulkhead limits the callers, and lists them" {
+	hold db --holders 2
+	bulkhead -j 2 -N db -- sh -c 'echo $$ >pid; exec sleep 1000' 3>&- &
+	started $!
+	pid_in pid >/dev/null
+	run -75 bulkhead -j 2 -w 0.2 -N db -- touch ran
+	bulkhead status db --json | grep '"db"'
+	kill "$holder"
+	bulkhead -j 2 -N db -- touch ran
+	[ -e ran ]
+}
+
+# The command holds a kernel lock, which a second command at the same time cannot get.  dlock and its
+# watchdog are never suspended together, so dlock(1) predicts no overlap at all.
+@test "16 clients under kills, pauses, lost replies, 409, 429 and 503 never overlap" {
+	local grants i pid clients=()
+	grants=$(rounds 200)
+	start_s3_proxy
+	echo 0.05 >s3_fault_rate
+	cat >work <<-'END'
+	exec 9>busy
+	flock -n 9 || echo "$DLOCK_TOKEN" >>overlaps
+	echo "$DLOCK_TOKEN" >>tokens
+	case $(wc -l <tokens) in
+	*10) echo KILL >>signals; kill -KILL $PPID; exec sleep 1000 ;;
+	*20) echo STOP >>signals; echo $PPID >>paused; kill -STOP $PPID; exec sleep 1000 ;;
+	*15) exec sleep 1 ;;
+	esac
+	END
+	is_done() { [ "$(wc -l <tokens)" -ge "$grants" ]; }
+	: >tokens
+	for ((i = 0; i < 16; i++)); do
+		until is_done; do
+			# shellcheck disable=SC2046 # The option may be missing.
+			dlock --ttl 3 -w 5 $( ((i % 4)) || echo --fair) job sh work &
+			echo $! >"client$i"
+			wait $! || :
+		done 2>>log 3>&- &
+		clients+=($!)
+		started $!
+	done
+	until is_done; do
+		pid=$(cat "client$((RANDOM % 16))" 2>/dev/null) || continue
+		if ((RANDOM % 2)); then i=KILL; else i=STOP; fi
+		! kill -$i "$pid" 2>/dev/null || echo $i >>signals
+		hold_fault_for 4
+		cat - paused <<<"$pid" 2>/dev/null | while read -r pid; do wake "$pid"; done
+	done
+	for pid in "${clients[@]}"; do
+		wait_for 60 eval 'cat client* | while read -r i; do wake "$i"; done; gone $pid'
+	done
+	echo "# $(wc -l <tokens) grants; faults:" "$({ cat signals; cut -d ' ' -f 3 s3_requests; } |
+	    grep -v pass | sort | uniq -c | xargs)" >&3
+	[ ! -e overlaps ]
+	sort -n -u tokens | cmp - tokens
+}

@@ -1,0 +1,273 @@
+# What shoal-s3(7) promises of the S3 client: URLs, credentials, regions, TLS, retries and lists.
+
+load ../../lib/faults
+load ../../lib/s3
+
+bats_require_minimum_version 1.5.0
+setup() {
+	cd "$BATS_TEST_TMPDIR" || exit
+	export DCACHE_STORE=s3://ci-data/cache DLOCK_STORE=s3://ci-data/locks STATE_DIRECTORY=$PWD/own
+	echo 'echo run >>ran; wc -l <ran' >count
+}
+teardown() { stop_started; }
+
+# script_server LINE...: replaces the endpoint by tests/faults/answers.
+script_server() {
+	printf '%s\n' "$@" >script
+	ANSWERS_LOG_AUTHORIZATION=1 "$B/tests/faults/answers" port script requests 3>&- &
+	started $!
+	wait_for 60 test -s port
+	s3_use "$(<port)"
+}
+
+# policy ACTION...: prints the policy of shoal-s3(7), with only these actions on objects.
+policy() {
+	jq -n '{Version: "2012-10-17", Statement: [
+	    {Effect: "Allow", Action: "s3:ListBucket", Resource: "arn:aws:s3:::ci-data"},
+	    {Effect: "Allow", Action: $ARGS.positional, Resource: "arn:aws:s3:::ci-data/*"}]}' \
+	    --args "$@"
+}
+as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
+
+# bats test_tags=quick
+@test "a hit costs one GET, a miss two GETs and a PUT, and a lock one GET and two PUTs" {
+	start_minio
+	start_s3_proxy
+	dcache run 1h --output ran -- sh count
+	[ "$(s3_requests)" = 'GET GET PUT' ]
+	dcache run 1h --output ran -- sh count
+	[ "$(s3_requests)" = GET ]
+	dlock job true
+	[ "$(s3_requests)" = 'GET PUT PUT PUT PUT PUT' ]
+	dlock job sh -c '[ "$DLOCK_TTL_MS" = 60000 ]'
+	[ "$(s3_requests)" = 'GET PUT PUT' ]
+}
+
+@test "any prefix works, and the parameter endpoint overrides the variable" {
+	local endpoint
+	start_minio
+	endpoint=$AWS_ENDPOINT_URL
+	AWS_ENDPOINT_URL=http://127.0.0.1:$(free_port)
+	for prefix in '' / /a/b/ '/a b+c&d=ü:<%25>*~'; do
+		export DCACHE_STORE="s3://ci-data$prefix?endpoint=$endpoint/&region=eu-west-1"
+		dcache forget --all
+		dcache run 1h -- true
+		[ "$(dcache ls --results --json | wc -l)" -eq 1 ]
+		DLOCK_STORE=$DCACHE_STORE dlock job dlock ls | grep '^job '
+	done
+}
+
+@test "an invalid URL or setting is refused with status 78" {
+	script_server 200
+	for url in s3://host:9000/bucket s3://key@b 's3://b?x=1' s3://a,b s3://b/a/../c s3://b/a//c \
+	    's3://b?region=a/b' 's3://b?endpoint=host:9000' 's3://b?endpoint=http://h/path'; do
+		run -78 dlock --store "$url" job touch ran
+		run -78 dcache -s "$url" run 1h -- touch ran
+	done
+	for tool in 'dcache get k' 'dcache run 1h --tag t -- true' "evlog -s $DLOCK_STORE read" \
+	    "ratelimit -s $DLOCK_STORE -N r 1/s -- true" "breaker -s $DLOCK_STORE -N b -- true"; do
+		run -78 $tool
+	done
+	[[ ! -e ran && ! -s requests ]]
+}
+
+@test "without usable credentials nothing is contacted: dlock fails, and dcache runs the command" {
+	script_server 200
+	for change in AWS_ACCESS_KEY_ID= AWS_SECRET_ACCESS_KEY= $'AWS_SESSION_TOKEN=a\r\nX: y'; do
+		run -78 env "$change" dlock job touch never
+		[[ $output == *AWS_ACCESS_KEY_ID* ]]
+		run -0 env "$change" dcache run 1h -- true
+		[[ $output == "dcache: 'true' runs without the cache: "*AWS_ACCESS_KEY_ID* ]]
+	done
+	[[ ! -e never && ! -s requests ]]
+}
+
+@test "a wrong key and a missing bucket are explained, without the secret" {
+	start_minio
+	AWS_SECRET_ACCESS_KEY=hunter2 run -77 dlock job true
+	[[ $output == *"403 SignatureDoesNotMatch"* && $output != *hunter2* ]]
+	run -66 dlock --store s3://missing/x job true
+	[[ $output == *"s3://missing/x: 404 NoSuchBucket"* ]]
+	dcache nodes --json | jq -e '.state == "up"'
+	dcache -s s3://missing nodes | grep ' away .*NoSuchBucket'
+	shoal doctor | grep '1 of 1 servers up'
+	run -0 dcache -s s3://missing run 1h -- true
+	[[ $output == *"runs without the cache: "*NoSuchBucket* ]]
+}
+
+@test "read-only keys give hits, and one warning for a miss" {
+	start_minio
+	minio_user reader "$(policy s3:GetObject)"
+	minio_user writer "$(policy s3:GetObject s3:PutObject)"
+	as_user writer dlock --once --fair job true
+	as_user writer dcache run 1h --output ran -- sh count
+	rm ran
+	run -0 as_user reader dcache run 1h --output ran -- sh count
+	[[ $output == 1 && -e ran ]]
+	run -0 --separate-stderr as_user reader dcache run 1h --output big -- \
+	    sh -c 'head -c 30M /dev/urandom >big'
+	[[ $stderr == "dcache: the result is not cached: "*"the keys lack s3:PutObject" ]]
+	[[ $stderr != *$'\n'* ]]
+	run -77 as_user reader dlock job touch never
+	[ ! -e never ]
+}
+
+@test "https streams results in both directions, and needs a trusted certificate" {
+	start_minio
+	raftctl keygen --tls localhost >/dev/null 2>&1
+	start_s3_proxy localhost.pem localhost.key
+	run -69 dlock job true
+	[[ $output == *SHOAL_CA_FILE* ]]
+	export AWS_CA_BUNDLE=$PWD/ca.pem
+	dlock job true
+	echo 'sh count; head -c 20M /dev/urandom >big; sha256sum big >sum' >make
+	dcache run 1h --output big -- sh make
+	rm big
+	[ "$(dcache run 1h --output big -- sh make 2>&1)" = 1 ]
+	sha256sum -c sum
+	[ "$(dcache run 0 --output big -- sh make 2>&1)" = 2 ]
+	dcache forget --output big -- sh make
+}
+
+@test "temporary errors are retried, and a download that is cut off is a miss" {
+	start_minio
+	start_s3_proxy
+	printf '%s\n' 'GET 503' 'GET 429' 'PUT lose' 'PUT 500' >s3_faults
+	run -0 dcache run 1h --output ran -- sh count
+	[[ $output == 1 && ! -s s3_faults ]]
+	[ "$(dcache run 1h --output ran -- sh count)" = 1 ]
+	echo 'GET cut' >s3_faults
+	run -0 dcache run 1h --output ran -- sh count
+	[[ $output == *"runs without the cache: "*$'\n'2 ]]
+}
+
+@test "a client whose clock is hours off uses the server's time" {
+	start_minio
+	for seconds in 10800 -10800; do
+		set_disk_faults here "wall $seconds"
+		with_faulty_disk here dlock job true
+	done
+}
+
+@test "the region that the server names is used, and no redirect is followed" {
+	script_server '301 x-amz-bucket-region: eu-west-1' \
+	    '400 <Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-north-1</Region></Error>' \
+	    '404 <Error><Code>NoSuchKey</Code></Error>' '307 Location: /elsewhere' '404 Not here'
+	run -1 dlock assert job
+	[ "$(grep -o '[a-z0-9-]*/s3/' requests | paste -sd ' ')" = \
+	    'us-east-1/s3/ eu-west-1/s3/ eu-north-1/s3/' ]
+	run -78 dlock who job
+	run -78 dlock who job
+	run -1 grep elsewhere requests
+}
+
+@test "a list is read page by page, and other objects are left alone" {
+	start_minio
+	echo x >object
+	s3_curl "cache/$(printf %036d 0)[0001-1010].dcache" -T object
+	s3_curl 'cache/{notes.dcache,README}' -T object
+	s3_curl "cache/below/$(printf %040d 0).dcache" -T object
+	[ "$(dcache ls --results --json | jq -r .id | sort -u | wc -l)" -eq 1010 ]
+	dcache forget --all
+	[ -z "$(dcache ls --results)" ]
+	[ "$(s3_curl "cache/{notes.dcache,README,below/$(printf %040d 0).dcache}" | grep -c '^x')" = 3 ]
+}
+
+@test "an incomplete list is an error" {
+	script_server '200 <ListBucketResult><Contents>' \
+	    '200 <ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>'
+	run -69 dcache ls --results
+	run -78 dlock ls
+}
+
+@test "the cache works on a server that ignores conditions" {
+	start_rclone
+	dcache run 1h --output ran -- sh count
+	rm ran
+	[ "$(dcache run 1h --output ran -- sh count 2>&1)" = 1 ]
+	[ "$(dcache ls --results --json | wc -l)" -eq 1 ]
+	dcache forget --all
+}
+
+# --- temporary credentials ---
+
+# credentials NAME SECONDS: prints the JSON of credential_process for a user of minio_user.
+credentials() {
+	printf '{"Version": 1, "AccessKeyId": "%s", "SecretAccessKey": "%s", "Expiration": "%s"}\n' \
+	    "$1" "$1-secret" "$(date -u -d "$2 seconds" +%FT%T+00:00)"
+}
+
+@test "a credential command is run again before its keys expire, without delaying renewals" {
+	start_minio
+	minio_user first "$(policy s3:GetObject s3:PutObject)"
+	minio_user second "$(policy s3:GetObject s3:PutObject)"
+	start_s3_proxy
+	unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+	mkfifo keys go
+	SHOAL_AWS_CREDENTIAL_PROCESS='echo >>calls; cat keys' \
+	    dlock --ttl 5 job sh -c 'read -r _ <go' 3>&- &
+	local holder=$!
+	started $holder
+	credentials first 20 >keys
+	wait_for 60 eval '[ "$(wc -l <calls)" -eq 2 ]'
+	: >s3_requests
+	wait_for 60 eval '[ "$(grep -c "^PUT .* first$" s3_requests)" -ge 2 ]'
+	credentials second 3600 >keys
+	wait_for 60 grep -q '^PUT .* second$' s3_requests
+	echo >go
+	wait $holder
+}
+
+@test "the output of a credential command is checked, and never shown" {
+	script_server 200
+	unset AWS_ACCESS_KEY_ID
+	for command in 'exit 3' 'echo hunter2' 'echo "{\"SecretAccessKey\":\"hunter2\"}"' \
+	    'printf %s "{\"AccessKeyId\":\"a\\r\\nb\",\"SecretAccessKey\":\"hunter2\"}"'; do
+		SHOAL_AWS_CREDENTIAL_PROCESS=$command run -77 dlock job true
+		[[ $output == *SHOAL_AWS_CREDENTIAL_PROCESS* && $output != *hunter2* ]]
+	done
+	[ ! -s requests ]
+}
+
+@test "web identity: MinIO exchanges the token of an OpenID provider for keys" {
+	local issuer claims
+	needs python3 openssl
+	base64url() { basenc --base64url -w 0 | tr -d =; }
+	issuer=http://127.0.0.1:$(free_port)
+	mkdir provider
+	openssl genrsa -out key.pem 2048
+	jq -n --arg n "$(openssl rsa -in key.pem -noout -modulus | cut -d = -f 2 | basenc -d --base16 |
+	    base64url)" '{keys: [{kty: "RSA", kid: "k", alg: "RS256", e: "AQAB", n: $n}]}' >provider/keys
+	jq -n --arg url "$issuer" '{issuer: $url, jwks_uri: "\($url)/keys"}' >provider/config
+	python3 -m http.server -b 127.0.0.1 -d provider "${issuer##*:}" >/dev/null 2>&1 3>&- &
+	started $!
+	wait_for 60 curl -fs -o /dev/null "$issuer/keys"
+	MINIO_IDENTITY_OPENID_CONFIG_URL=$issuer/config MINIO_IDENTITY_OPENID_CLIENT_ID=shoal \
+	    MINIO_IDENTITY_OPENID_ROLE_POLICY=readwrite start_minio
+	claims=$(printf '{"alg":"RS256","kid":"k"}' | base64url).$(
+	    printf '{"aud":"shoal","sub":"ci","exp":%d}' $((EPOCHSECONDS + 3600)) | base64url)
+	echo "$claims.$(printf %s "$claims" | openssl dgst -sha256 -sign key.pem | base64url)" >token
+	unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+	AWS_ROLE_ARN=arn:minio:iam:::role/$(printf shoal | openssl dgst -sha1 -binary | base64url)
+	export AWS_ROLE_ARN AWS_WEB_IDENTITY_TOKEN_FILE=token
+	wait_for 60 dlock job true
+	dcache run 1h -- sh count
+	[ "$(dcache run 1h -- sh count 2>&1)" = 1 ]
+	echo "$claims.forged" >token
+	run -77 dlock job true
+	[[ $output == "dlock: get credentials from AWS_WEB_IDENTITY_TOKEN_FILE: 400 "* ]]
+	AWS_ROLE_ARN='' run -78 dlock job true
+}
+
+@test "if keys in variables expire, the message about the lost lock says so" {
+	local reply
+	start_minio
+	minio_user ci-job "$(policy s3:GetObject s3:PutObject)"
+	reply=$(curl -fsS --aws-sigv4 aws:amz:us-east-1:sts -u ci-job:ci-job-secret \
+	    "$AWS_ENDPOINT_URL/" -d 'Action=AssumeRole&Version=2011-06-15')
+	element() { sed -n "s|.*<$1>\(.*\)</$1>.*|\1|p" <<<"$reply"; }
+	AWS_ACCESS_KEY_ID=$(element AccessKeyId) AWS_SECRET_ACCESS_KEY=$(element SecretAccessKey) \
+	    AWS_SESSION_TOKEN=$(element SessionToken) MC_CONFIG_DIR=$PWD/mc \
+	    run -70 dlock --ttl 10 job sh -c 'mc admin user rm here ci-job; exec sleep 1000'
+	[[ $output == *"lost 'job'"*"keys in variables expire and cannot be refreshed"* ]]
+}
