@@ -255,8 +255,9 @@ deps-servers:	## install the servers and clients that check-servers needs
 	    micromamba create -y -q -p build/valkey -c conda-forge valkey-server >/dev/null
 	@[ -x build/redis/bin/redis-server ] || ! command -v micromamba >/dev/null || \
 	    micromamba create -y -q -p build/redis -c conda-forge 'redis-server>=8' >/dev/null
-	@[ -x build/s3/bin/minio ] || ! command -v micromamba >/dev/null || micromamba create -y -q \
-	    -p build/s3 -c conda-forge minio-server minio-client rclone >/dev/null
+	@[ -x build/s3/bin/minio ] || ! command -v micromamba >/dev/null || \
+	    micromamba create -y -q -p build/s3 -c conda-forge minio-server minio-client rclone \
+	    >/dev/null
 
 deps-lint: deps
 	@scripts/deps lint

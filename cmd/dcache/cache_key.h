@@ -55,7 +55,7 @@ struct cache_key {
 	/* For each file, whether it was given with --optional-file. */
 	bool is_optional[CACHE_KEY_PARTS_MAX];
 	bool has_stdin;
-	struct outputs outputs;
+	struct output_list outputs;
 
 	char id[CACHE_ID_LEN];
 	/* Older releases do not sort the variables, and store the result under this id. */

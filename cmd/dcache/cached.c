@@ -389,7 +389,8 @@ static int encode_command_result(const struct cache_run *r, struct buf *to, bool
 	                          .stale_ns = r->state.rules.stale_ns,
 	                          .tag_count = is_note ? 0 : r->tag_count};
 
-	a.archive = is_note ? (struct result_archive){0} : r->packed_as;
+	if (!is_note)
+		a.archive = r->packed_as;
 	if (rand_bytes(&a.spread, sizeof(a.spread), e) < 0)
 		return -1;
 	if (r->stdin_state.kind == STDIN_EMPTY)

@@ -71,7 +71,7 @@ int output_open_parent(int root, const char *path, bool creates, const char **re
 	return dir;
 }
 
-void outputs_parse_option(struct outputs *list, const struct opts *o)
+void outputs_parse_option(struct output_list *list, const struct opts *o)
 {
 	char *path = normalize_path(o->arg);
 	const char *name;
@@ -104,7 +104,7 @@ void outputs_parse_option(struct outputs *list, const struct opts *o)
 }
 
 /* The input is compared both as it is written, since it may be missing, and with links resolved. */
-void outputs_check_input(const struct outputs *list, const char *input)
+void outputs_check_input(const struct output_list *list, const char *input)
 {
 	char *real = list->count > 0 ? realpath(input, NULL) : NULL;
 	char *cwd = real != NULL ? getcwd(NULL, 0) : NULL;

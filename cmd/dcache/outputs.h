@@ -7,8 +7,10 @@
 
 #define OUTPUTS_MAX 64
 
-/* Sorted paths of the form "./a/b", so that tar cannot take them for options.  None is in another. */
-struct outputs {
+/*
+ * Sorted paths of the form "./a/b", so that tar cannot take them for options.  None is in another.
+ */
+struct output_list {
 	char *path[OUTPUTS_MAX];
 	size_t count;
 };
@@ -16,9 +18,9 @@ struct outputs {
 /* ---- output_paths.c */
 
 /* Parses the argument of --output, and exits if it is not below the current directory. */
-void outputs_parse_option(struct outputs *list, const struct opts *o);
+void outputs_parse_option(struct output_list *list, const struct opts *o);
 /* Exits if an output contains this input or is a part of it. */
-void outputs_check_input(const struct outputs *list, const char *input);
+void outputs_check_input(const struct output_list *list, const char *input);
 
 /*
  * Opens the directory that contains an output, below `root` and without following links.  Sets
@@ -29,8 +31,10 @@ int output_open_parent(int root, const char *path, bool creates, const char **re
 
 /* ---- tar.c: both functions give up at the time in $DEADLINE. */
 
-/* Packs the outputs into an empty archive and describes it, and renews the cache's lease meanwhile. */
-int outputs_pack(const struct outputs *list, struct cache *lease, struct cache_archive *ret,
+/*
+ * Packs the outputs into an empty archive and describes it, and renews the cache's lease meanwhile.
+ */
+int outputs_pack(const struct output_list *list, struct cache *lease, struct cache_archive *ret,
                  struct result_archive *ret_as, struct err *e);
 /*
  * Unpacks an archive into a directory.  tar keeps `lock` open.  Fails with EINTR if a signal of
@@ -42,7 +46,7 @@ int outputs_unpack(const struct cache_archive *a, const char *dir, int lock, con
 /* ---- restore.c */
 
 /* Verifies the archive, and replaces each output by its contents.  An output is never partial. */
-int outputs_restore(const struct outputs *list, const struct cache_archive *a,
+int outputs_restore(const struct output_list *list, const struct cache_archive *a,
                     const struct result_archive *expected, struct err *e);
 
 #endif

@@ -45,7 +45,7 @@ static void remove_abandoned_stages(int parent)
 }
 
 /* The list is sorted, so all outputs are in a directory that contains the first and the last. */
-static int choose_stage_path(struct restore_stage *s, const struct outputs *list, struct err *e)
+static int choose_stage_path(struct restore_stage *s, const struct output_list *list, struct err *e)
 {
 	const char *first = list->path[0], *last = list->path[list->count - 1];
 	int len = 0;
@@ -58,7 +58,7 @@ static int choose_stage_path(struct restore_stage *s, const struct outputs *list
 	return err_set(e, ENAMETOOLONG, "the path is too long");
 }
 
-static int create_stage(struct restore_stage *s, const struct outputs *list, struct err *e)
+static int create_stage(struct restore_stage *s, const struct output_list *list, struct err *e)
 {
 	struct stat st = {0};
 
@@ -139,7 +139,7 @@ static int install_output(int stage, const char *path, bool is_check, struct err
 	return r;
 }
 
-static int restore_through_stage(const struct outputs *list, const struct cache_archive *a,
+static int restore_through_stage(const struct output_list *list, const struct cache_archive *a,
                                  const struct sig *sig, struct err *e)
 {
 	struct restore_stage s = {.parent = -1, .dir = -1};
@@ -158,7 +158,7 @@ static int restore_through_stage(const struct outputs *list, const struct cache_
 }
 
 /* A signal that would end dcache stays pending until the temporary directory is removed. */
-int outputs_restore(const struct outputs *list, const struct cache_archive *a,
+int outputs_restore(const struct output_list *list, const struct cache_archive *a,
                     const struct result_archive *expected, struct err *e)
 {
 	static const int signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, 0};

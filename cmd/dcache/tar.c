@@ -45,7 +45,9 @@ static void close_tar_pipeline(struct tar_pipeline *p)
 	file_close_and_clear(&p->messages);
 }
 
-/* `outer` is the input of the first program, or the output of the second.  It and `lock` may be -1. */
+/*
+ * `outer` is the input of the first program, or the output of the second.  It and `lock` may be -1.
+ */
 static int start_pipeline_program(struct tar_pipeline *p, size_t i, const char *const *argv,
                                   int outer, int lock, struct err *e)
 {
@@ -106,7 +108,7 @@ static int await_tar_pipeline(struct tar_pipeline *p, const struct sig *sig, str
 
 /* ---- Packing. */
 
-static int check_outputs_exist(const struct outputs *list, struct err *e)
+static int check_outputs_exist(const struct output_list *list, struct err *e)
 {
 	for (size_t i = 0; i < list->count; i++) {
 		const char *name;
@@ -169,7 +171,7 @@ static int start_compressor(struct tar_pipeline *p, int to, struct err *e)
 	           : start_pipeline_program(p, 1, (const char *[]){"gzip", "-1", NULL}, to, -1, e);
 }
 
-int outputs_pack(const struct outputs *list, struct cache *lease, struct cache_archive *ret,
+int outputs_pack(const struct output_list *list, struct cache *lease, struct cache_archive *ret,
                  struct result_archive *ret_as, struct err *e)
 {
 	const char *tar[4 + OUTPUTS_MAX + 1] = {"tar", "-c", "-f", "-"};

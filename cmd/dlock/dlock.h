@@ -402,7 +402,9 @@ bool dlock_job_parse_option(struct dlock_job *job, const struct opts *o, int id)
 /* Checks that the options are compatible and exits if they are not. */
 void dlock_job_validate(struct dlock_job *job);
 
-/* Does the same for the options of the lease, and sets their defaults, which depend on the store. */
+/*
+ * Does the same for the options of the lease, and sets their defaults, which depend on the store.
+ */
 void dlock_job_choose_lease(struct dlock_job *job, const struct url *store);
 
 extern const struct opt hold_options[];

@@ -76,7 +76,10 @@ struct cached_result {
 	struct result_tag tags[CACHE_TAGS_MAX];
 	size_t tag_count;
 	struct span out, err;
-	/* Stored only if there is an archive.  Older releases never compute the id of such a result. */
+	/*
+	 * Stored only if there is an archive.  Older releases never compute the id of such a
+	 * result.
+	 */
 	struct result_archive archive;
 };
 

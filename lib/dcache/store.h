@@ -3,10 +3,10 @@
  *
  * A store holds two kinds of data.  The cached results of `dcache run` are blobs (dcache/result.h)
  * under ids of CACHE_ID_LEN hex digits.  Only one process at a time computes a result: the lease
- * holder.  A store without leases lets every acquire() succeed, and has no wait().  Plain values are bytes under keys that users choose, and other clients of the same
- * servers can read and write them too.  No key of a user can collide with a result.  `dcache run`
- * also keeps short notes, without any guarantees, as plain values whose keys begin with
- * CACHE_OWN_KEY.
+ * holder.  A store without leases lets every acquire() succeed, and has no wait().  Plain values
+ * are bytes under keys that users choose, and other clients of the same servers can read and write
+ * them too.  No key of a user can collide with a result.  `dcache run` also keeps short notes,
+ * without any guarantees, as plain values whose keys begin with CACHE_OWN_KEY.
  *
  * A prefix separates the users of one store.  cache_execute() adds it to the keys of plain values.
  * Each store applies it to tags, and servers get it before every key that begins with
@@ -108,10 +108,11 @@ struct cache_store {
 	void (*after_fork)(struct cache *c);
 
 	/*
-	 * Reads the newest result for an id into the empty *ret, and its archive into the empty *archive, which is NULL if the result cannot have any.  Returns 1 if found, 0 if not, or -1 on
-	 * error.  *ret_age_ns is its age by the store's clock, or -1 if the time in the result must
-	 * be used.  A result that was replaced or removed is not returned.  Expired results are
-	 * returned for as long as they are kept, and the caller decides about them.
+	 * Reads the newest result for an id into the empty *ret, and its archive into the empty
+	 * *archive, which is NULL if the result cannot have any.  Returns 1 if found, 0 if not, or
+	 * -1 on error.  *ret_age_ns is its age by the store's clock, or -1 if the time in the
+	 * result must be used.  A result that was replaced or removed is not returned.  Expired
+	 * results are returned for as long as they are kept, and the caller decides about them.
 	 */
 	int (*read)(struct cache *c, const char *id, struct buf *ret, int64_t *ret_age_ns,
 	            struct cache_archive *archive, int64_t deadline_ns, struct err *e);
@@ -138,10 +139,10 @@ struct cache_store {
 	int (*wait)(struct cache *c, const char *id, int64_t deadline_ns, struct err *e);
 
 	/*
-	 * Stores the result of the lease holder for keep_ns, followed by an archive that is empty or from cache_archive_add(), and releases the lease.  Sets the
-	 * version in the blob's header with result_set_version().  Fails with CACHE_LOST, and
-	 * stores nothing, if the result was removed since acquire() or another process holds the
-	 * lease now.
+	 * Stores the result of the lease holder for keep_ns, followed by an archive that is empty
+	 * or from cache_archive_add(), and releases the lease.  Sets the version in the blob's
+	 * header with result_set_version().  Fails with CACHE_LOST, and stores nothing, if the
+	 * result was removed since acquire() or another process holds the lease now.
 	 */
 	int (*write)(struct cache *c, struct buf *result, const struct cache_archive *archive,
 	             int64_t keep_ns, int64_t deadline_ns, struct err *e);

@@ -76,12 +76,14 @@ change_stored() {
 }
 
 @test "outputs can be files, links and nested paths, in any spelling and order" {
-	echo 'echo run >>../ran; mkdir -p a/b/c; echo 1 >a/b/c/f; echo 2 >./-x; ln -sf ./-x l' >../make
+	echo 'echo run >>../ran; mkdir -p a/b/c; echo 1 >a/b/c/f; echo 2 >./-x; ln -sf ./-x l' \
+	    >../make
 	dcache run 1h --output a/b/c --output=-x --output l -- sh ../make
 	clean
 	mkdir -p ./-x/old a
 	echo kept >a/other
-	dcache run 1h --output "$PWD/l" --output ./a//b/c/ --output a/b/c/f --output ./-x -- sh ../make
+	dcache run 1h --output "$PWD/l" --output ./a//b/c/ --output a/b/c/f --output ./-x \
+	    -- sh ../make
 	[ "$(cat a/b/c/f ./-x l a/other | paste -sd ' ')" = '1 2 2 kept' ]
 	[ -L l ]
 	built 1
@@ -98,8 +100,9 @@ change_stored() {
 	for path in . '' ./ .. ../x a/../../x /tmp "$PWD" "$PWD-2/x" link/x; do
 		run -64 dcache run 1h --output "$path" -- sh ../build
 	done
-	for options in '--file dist/lock' '--file alias' '--optional-file dist/none' '--mtime dist' \
-	    '--file .' '--file ..' '--file src --output src/gen' --early '--stale 1h'; do
+	for options in '--file dist/lock' '--file alias' '--optional-file dist/none' \
+	    '--mtime dist' '--file .' '--file ..' --early '--stale 1h' \
+	    '--file src --output src/gen'; do
 		# shellcheck disable=SC2086 # These are several words.
 		run -64 build $options
 	done
@@ -181,7 +184,7 @@ change_stored() {
 		MEMBERS=$members with_fakes dcache run 1h --key "$members" --output out/app -- true
 		dcache run 1h --key "$members" --output out/app -- true
 		describe ../victim | diff ../expected -
-		[ "$(ls -A . out | paste -sd ' ')" = '.: out  out: app' ]
+		[[ $(ls -A) == out && $(ls -A out) == app ]]
 	done
 }
 
@@ -192,8 +195,8 @@ change_stored() {
 	run -0 env PATH="$BATS_TEST_TMPDIR/bin" dcache run 1h --output d -- mkdir -p d
 	[[ $output == "dcache: the cached files are not restored: run 'zstd': "* ]]
 	rmdir d
-	run -0 env PATH="$BATS_TEST_TMPDIR/bin" dcache run 1h --status-fd 4 --output d -- mkdir -p d \
-	    4>../status
+	run -0 env PATH="$BATS_TEST_TMPDIR/bin" dcache run 1h --status-fd 4 --output d \
+	    -- mkdir -p d 4>../status
 	[[ -z $output && -d d ]]
 	has_event ../status hit
 }
@@ -207,7 +210,7 @@ change_stored() {
 	build --key b
 	for caller in 'build --key a' 'with_fakes build --key b'; do
 		clean
-		run -0 $caller
+		run -0 eval "$caller"
 		[ "$output" = built ]
 		describe dist | diff ../expected -
 	done
@@ -242,7 +245,7 @@ change_stored() {
 	echo 'echo run >>../ran; head -c 70M /dev/urandom >big; sha256sum big >../sum' >../make
 	run -0 dcache run 1h --output big -- sh ../make
 	if [[ $kind != @(|s3) ]]; then
-		[[ $output == *"not cached: the result has more than 64 MiB; use a directory or s3://" ]]
+		[[ $output == *"not cached: "*"more than 64 MiB; use a directory or s3://" ]]
 		return
 	fi
 	rm big

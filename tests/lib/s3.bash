@@ -42,7 +42,8 @@ start_rclone() {
 # s3_curl KEY [OPTION...]: sends a request that curl has signed.
 s3_curl() {
 	curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -u shoal-tests:not/a+secret \
-	    -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "$AWS_ENDPOINT_URL/ci-data${1:+/$1}" "${@:2}"
+	    -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
+	    "$AWS_ENDPOINT_URL/ci-data${1:+/$1}" "${@:2}"
 }
 
 # minio_user NAME POLICY: adds a user, whose secret key is NAME-secret.

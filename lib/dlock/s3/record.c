@@ -33,7 +33,7 @@ static struct span get_record_member(const struct json_value *object, const char
 	return v.type == type ? (struct span){v.p, v.len} : (struct span){0};
 }
 
-static bool decode_entry(const struct json_value *v, struct record_entry *ret)
+static bool decode_entry(const struct json_value *v, struct lock_record_entry *ret)
 {
 	const struct json_value owner = json_each_find(v, "owner");
 	uint64_t seats;
@@ -41,8 +41,8 @@ static bool decode_entry(const struct json_value *v, struct record_entry *ret)
 	if (owner.type != JSON_STRING || owner.escaped || owner.len - 2 > ID_HEX_LEN ||
 	    !get_record_number(v, "seats", RECORD_ENTRIES_MAX, &seats))
 		return false;
-	*ret = (struct record_entry){.seats = (unsigned)seats,
-	                             .holder = get_record_member(v, "holder", JSON_OBJECT)};
+	*ret = (struct lock_record_entry){.seats = (unsigned)seats,
+	                                  .holder = get_record_member(v, "holder", JSON_OBJECT)};
 	memcpy(ret->owner, owner.p + 1, owner.len - 2);
 	return get_record_number(v, "token", NUMBER_MAX, &ret->token) &&
 	       get_record_number(v, "ttl_ms", TTL_MAX_MS, &ret->ttl_ms) &&
@@ -101,8 +101,8 @@ int record_decode(struct lock_record *r, struct span text, int64_t now_ns, struc
 		d.value = (struct json_value){.type = JSON_NULL};
 	n = decode_record_members(r, &d.value, e);
 	for (size_t i = 0; n == 0 && i < r->count; i++) {
-		struct record_entry *entry = &r->entries[i];
-		const struct record_entry *old = record_find(&seen, entry->owner);
+		struct lock_record_entry *entry = &r->entries[i];
+		const struct lock_record_entry *old = record_find(&seen, entry->owner);
 		const bool is_same =
 		    old != NULL && old->token == entry->token && old->beat == entry->beat;
 
@@ -125,7 +125,7 @@ static void encode_entries(struct buf *to, const struct lock_record *r, bool are
 	json_out_key(to, are_holders ? "holders" : "waiters");
 	buf_add_char(to, '[');
 	for (size_t i = 0; i < r->count; i++) {
-		const struct record_entry *entry = &r->entries[i];
+		const struct lock_record_entry *entry = &r->entries[i];
 
 		if ((entry->token > 0) != are_holders)
 			continue;
@@ -164,7 +164,7 @@ void record_done(struct lock_record *r)
 
 /* ---- The rules. */
 
-struct record_entry *record_find(const struct lock_record *r, const char *owner)
+struct lock_record_entry *record_find(const struct lock_record *r, const char *owner)
 {
 	for (size_t i = 0; i < r->count; i++)
 		if (strcmp(r->entries[i].owner, owner) == 0)
@@ -172,18 +172,18 @@ struct record_entry *record_find(const struct lock_record *r, const char *owner)
 	return NULL;
 }
 
-void record_remove(struct lock_record *r, struct record_entry *entry)
+void record_remove(struct lock_record *r, struct lock_record_entry *entry)
 {
 	r->count--;
 	memmove(entry, entry + 1, (size_t)(r->entries + r->count - entry) * sizeof(*entry));
 }
 
-int64_t record_left_ms(const struct record_entry *entry, uint64_t server_ms)
+int64_t record_left_ms(const struct lock_record_entry *entry, uint64_t server_ms)
 {
 	return (int64_t)(entry->at_ms + entry->ttl_ms + DATE_STEP_MS) - (int64_t)server_ms;
 }
 
-static int64_t entry_expiry_ns(const struct record_entry *entry)
+static int64_t entry_expiry_ns(const struct lock_record_entry *entry)
 {
 	return entry->seen_ns + (int64_t)entry->ttl_ms * NS_PER_MS;
 }
@@ -194,7 +194,7 @@ int64_t record_expire(struct lock_record *r, int64_t now_ns, uint64_t server_ms)
 	int64_t next_ns = INT64_MAX;
 
 	for (size_t i = r->count; i-- > 0;) {
-		struct record_entry *entry = &r->entries[i];
+		struct lock_record_entry *entry = &r->entries[i];
 
 		if (now_ns >= entry_expiry_ns(entry) ||
 		    (entry->token == 0 && record_left_ms(entry, server_ms) < 0))
@@ -209,17 +209,17 @@ int64_t record_expire(struct lock_record *r, int64_t now_ns, uint64_t server_ms)
  * An earlier waiter counts like a holder, so that several free seats are taken at once.  Holders
  * that are overdue at server_ms are left out, unless that is 0.
  */
-static bool has_room(const struct lock_record *r, const struct record_entry *own, bool in_order,
-                     uint64_t server_ms)
+static bool has_room(const struct lock_record *r, const struct lock_record_entry *own,
+                     bool in_order, uint64_t server_ms)
 {
-	const struct record_entry *place = record_find(r, own->owner);
+	const struct lock_record_entry *place = record_find(r, own->owner);
 	unsigned seats = own->seats;
 	size_t taken = 0, others = 0;
 
 	if (place != NULL && place->token > 0)
 		return true;
 	for (size_t i = 0; i < r->count; i++) {
-		const struct record_entry *other = &r->entries[i];
+		const struct lock_record_entry *other = &r->entries[i];
 
 		if (other == place || (server_ms != 0 && record_left_ms(other, server_ms) < 0))
 			continue;
@@ -234,12 +234,12 @@ static bool has_room(const struct lock_record *r, const struct record_entry *own
 	return others < RECORD_ENTRIES_MAX && (seats == RECORD_SHARED || taken < seats);
 }
 
-bool record_admits(const struct lock_record *r, const struct record_entry *own, bool in_order)
+bool record_admits(const struct lock_record *r, const struct lock_record_entry *own, bool in_order)
 {
 	return has_room(r, own, in_order, 0);
 }
 
-int64_t record_takeover_ns(const struct lock_record *r, const struct record_entry *own,
+int64_t record_takeover_ns(const struct lock_record *r, const struct lock_record_entry *own,
                            bool in_order, uint64_t server_ms)
 {
 	const bool is_possible = has_room(r, own, in_order, server_ms);
@@ -252,10 +252,10 @@ int64_t record_takeover_ns(const struct lock_record *r, const struct record_entr
 	return last_ns;
 }
 
-struct record_entry *record_beat(struct lock_record *r, const struct record_entry *own,
-                                 uint64_t server_ms)
+struct lock_record_entry *record_beat(struct lock_record *r, const struct lock_record_entry *own,
+                                      uint64_t server_ms)
 {
-	struct record_entry *entry = record_find(r, own->owner);
+	struct lock_record_entry *entry = record_find(r, own->owner);
 
 	if (entry == NULL && r->count == RECORD_ENTRIES_MAX)
 		return NULL;
@@ -269,10 +269,10 @@ struct record_entry *record_beat(struct lock_record *r, const struct record_entr
 }
 
 /* A new record starts at the server's time, so that tokens still grow after a deletion. */
-struct record_entry *record_grant(struct lock_record *r, const struct record_entry *own,
-                                  uint64_t server_ms)
+struct lock_record_entry *record_grant(struct lock_record *r, const struct lock_record_entry *own,
+                                       uint64_t server_ms)
 {
-	struct record_entry *entry = record_find(r, own->owner);
+	struct lock_record_entry *entry = record_find(r, own->owner);
 
 	if (entry == NULL || entry->token == 0) {
 		if (entry != NULL)

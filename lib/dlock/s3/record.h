@@ -21,7 +21,7 @@
 #define RECORD_ENTRIES_MAX 2000
 #define RECORD_SHARED      0 /* The number of seats of a shared lock. */
 
-struct record_entry {
+struct lock_record_entry {
 	char owner[ID_HEX_LEN + 1];
 	unsigned seats; /* The maximum number of holders, or RECORD_SHARED. */
 	uint64_t token; /* 0 for a waiter. */
@@ -32,11 +32,11 @@ struct record_entry {
 
 /* The spans are borrowed from the decoded text, or from the caller that has set them. */
 struct lock_record {
-	uint64_t token;                  /* The last token that was granted. */
-	struct span checked, note, runs; /* JSON strings, or empty. */
-	struct record_entry *entries;    /* Holders and waiters, each kind in order of arrival. */
+	uint64_t token;                    /* The last token that was granted. */
+	struct span checked, note, runs;   /* JSON strings, or empty. */
+	struct lock_record_entry *entries; /* Holders and waiters, each kind in order of arrival. */
 	size_t count;
-	struct record_entry *seen; /* The entries as they were decoded, before any change. */
+	struct lock_record_entry *seen; /* The entries as they were decoded, before any change. */
 	size_t seen_count;
 };
 
@@ -49,11 +49,11 @@ int record_decode(struct lock_record *r, struct span text, int64_t now_ns, struc
 void record_encode(struct buf *to, const struct lock_record *r, uint64_t nonce);
 void record_done(struct lock_record *r);
 
-struct record_entry *record_find(const struct lock_record *r, const char *owner);
-void record_remove(struct lock_record *r, struct record_entry *entry);
+struct lock_record_entry *record_find(const struct lock_record *r, const char *owner);
+void record_remove(struct lock_record *r, struct lock_record_entry *entry);
 
 /* Returns the time until the entry is overdue by its "at", which is negative afterwards. */
-int64_t record_left_ms(const struct record_entry *entry, uint64_t server_ms);
+int64_t record_left_ms(const struct lock_record_entry *entry, uint64_t server_ms);
 
 /*
  * Removes the holders whose lease has certainly ended, and the waiters that seem dead.  Returns the
@@ -62,23 +62,23 @@ int64_t record_left_ms(const struct record_entry *entry, uint64_t server_ms);
 int64_t record_expire(struct lock_record *r, int64_t now_ns, uint64_t server_ms);
 
 /* Returns true if the holders, and with in_order the earlier waiters, leave room for `own`. */
-bool record_admits(const struct lock_record *r, const struct record_entry *own, bool in_order);
+bool record_admits(const struct lock_record *r, const struct lock_record_entry *own, bool in_order);
 
 /*
  * If only overdue holders keep `own` out, returns the time by which record_expire() will have
  * removed them unless they renew.  Otherwise returns 0.
  */
-int64_t record_takeover_ns(const struct lock_record *r, const struct record_entry *own,
+int64_t record_takeover_ns(const struct lock_record *r, const struct lock_record_entry *own,
                            bool in_order, uint64_t server_ms);
 
 /*
  * Makes own->owner a holder, or renews its entry if it is already a holder, and returns that entry.
  * record_admits() must have returned true.
  */
-struct record_entry *record_grant(struct lock_record *r, const struct record_entry *own,
-                                  uint64_t server_ms);
+struct lock_record_entry *record_grant(struct lock_record *r, const struct lock_record_entry *own,
+                                       uint64_t server_ms);
 /* Renews the entry of own->owner, or adds a waiter.  Returns NULL if the record is full. */
-struct record_entry *record_beat(struct lock_record *r, const struct record_entry *own,
-                                 uint64_t server_ms);
+struct lock_record_entry *record_beat(struct lock_record *r, const struct lock_record_entry *own,
+                                      uint64_t server_ms);
 
 #endif

@@ -18,7 +18,7 @@ static int put_record_holders(const struct s3_lock *c, struct buf *ret, struct e
 	int count = 0;
 
 	for (size_t i = c->record.count; i-- > 0;) {
-		const struct record_entry *entry = &c->record.entries[i];
+		const struct lock_record_entry *entry = &c->record.entries[i];
 		const int64_t left_ms = record_left_ms(entry, s3_lock_server_ms(c));
 
 		if (entry->token == 0 || left_ms < 0 || strcmp(entry->owner, c->own.owner) == 0)
@@ -45,7 +45,7 @@ int s3_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct
 	if (s3_lock_read(c, deadline_ns, e) < 0)
 		return -1;
 	for (size_t i = 0; i < c->record.count; i++) {
-		const struct record_entry *entry = &c->record.entries[i];
+		const struct lock_record_entry *entry = &c->record.entries[i];
 
 		if (entry->token > 0 || record_left_ms(entry, s3_lock_server_ms(c)) < 0)
 			continue;

@@ -33,7 +33,7 @@ struct s3_lock {
 	struct s3 *s3;
 	struct s3_copy object;
 	struct lock_record record; /* The decoded object.  Its spans are invalid after a write. */
-	struct record_entry own;
+	struct lock_record_entry own;
 	struct buf endpoint; /* The server, as a JSON string. */
 	bool is_checked;     /* The server is known to have passed the probe. */
 	bool is_releasing;   /* The last call was a release that failed. */

@@ -60,7 +60,9 @@ static int s3_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *
 	uint64_t token = 0;
 	int n;
 
-	/* Each step gets the whole time, because the first steps may also have to get credentials. */
+	/*
+	 * Each step gets the whole time, because the first steps may also have to get credentials.
+	 */
 	if (s3_lock_read(c, deadline_ns, e) < 0 ||
 	    ensure_endpoint_checked(c, clock_mono_ns() + timeout_ns, e) < 0)
 		return -1;
@@ -79,7 +81,7 @@ static int s3_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *
 
 static bool is_still_holder(const struct s3_lock *c)
 {
-	const struct record_entry *entry = record_find(&c->record, c->own.owner);
+	const struct lock_record_entry *entry = record_find(&c->record, c->own.owner);
 
 	return entry != NULL && entry->token == c->lock.token;
 }
@@ -98,7 +100,7 @@ static int s3_lock_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 
 static int remove_own_entry(struct s3_lock *c, void *arg, struct err *e)
 {
-	struct record_entry *entry = record_find(&c->record, c->own.owner);
+	struct lock_record_entry *entry = record_find(&c->record, c->own.owner);
 
 	(void)arg;
 	(void)e;
@@ -179,7 +181,7 @@ static void leave_lock_object_on_death(void *arg)
 
 static int add_waiter(struct s3_lock *c, void *is_available, struct err *e)
 {
-	struct record_entry waiter = c->own;
+	struct lock_record_entry waiter = c->own;
 
 	(void)e;
 	waiter.ttl_ms = WAITER_TTL_MS;
@@ -268,7 +270,7 @@ static struct lock *s3_lock_open(const struct url *url, const struct lock_option
 	}
 	c->lock = (struct lock){
 	    .store = &s3_lock_store, .options = *options, .ttl_ns = options->ttl_ns, .fd = -1};
-	c->own = (struct record_entry){
+	c->own = (struct lock_record_entry){
 	    .seats = options->shared      ? RECORD_SHARED
 	             : options->seats > 0 ? options->seats
 	                                  : 1,

@@ -32,9 +32,9 @@ struct httpc_curl_request {
 
 /*
  * Sends a request once, following redirects.  Appends the final reply to *reply in HTTP/1.1 format,
- * with a Content-Length and without any encoding or bytes that on_body_piece() got.  Returns -1 on error: EKEYREJECTED (untrusted
- * server certificate), ETIMEDOUT, ECONNREFUSED, EMSGSIZE, ENOMEM, ELOOP (too many redirects),
- * EINVAL, ECANCELED, or ECONNRESET for all other errors.
+ * with a Content-Length and without any encoding or bytes that on_body_piece() got.  Returns -1 on
+ * error: EKEYREJECTED (untrusted server certificate), ETIMEDOUT, ECONNREFUSED, EMSGSIZE, ENOMEM,
+ * ELOOP (too many redirects), EINVAL, ECANCELED, or ECONNRESET for all other errors.
  */
 int httpc_curl_call(struct httpc_curl *k, struct httpc_curl_request *a, struct buf *reply,
                     struct err *e);

@@ -80,29 +80,24 @@ static int put_web_identity_form(struct buf *to, const struct aws_env *v, struct
 	return buf_ok(to, e);
 }
 
-/* Appends the members of the JSON object.  The process exits soon, so it frees nothing. */
-static int assume_role(const struct s3 *s, struct buf *to, struct err *e)
+/* Appends the keys as members of a JSON object. */
+static int request_role_keys(struct httpc *sts, struct span form, struct buf *to, struct err *e)
 {
 	static const char *const names[] = {"AccessKeyId", "SecretAccessKey", "SessionToken",
 	                                    "Expiration", NULL};
-	static struct s3_server sts;
-	static struct buf form;
 	const struct http_field type = {span_str("Content-Type"),
 	                                span_str("application/x-www-form-urlencoded")};
-	struct httpc_request r = {.method = "POST",
-	                          .target = span_str("/"),
-	                          .fields = &type,
-	                          .count = 1,
-	                          .deadline_ns = wait_deadline_ms(STS_TIMEOUT_MS)};
+	const struct httpc_request r = {.method = "POST",
+	                                .target = span_str("/"),
+	                                .fields = &type,
+	                                .count = 1,
+	                                .body = form,
+	                                .deadline_ns = wait_deadline_ms(STS_TIMEOUT_MS)};
 	char value[S3_TOKEN_SIZE];
 	enum httpc_outcome outcome;
 	const struct http_in *in;
 
-	if (put_web_identity_form(&form, &s->env, e) < 0 ||
-	    s3_server_open(&sts, s, s->env.sts_endpoint, "sts", e) < 0)
-		return -1;
-	r.body = buf_span(&form);
-	if (httpc_call(sts.http, &r, &in, &outcome, e) < 0)
+	if (httpc_call(sts, &r, &in, &outcome, e) < 0)
 		return -1;
 	if (http_in_status(in) != 200) {
 		s3_fail_with_reply(in, e);
@@ -113,6 +108,20 @@ static int assume_role(const struct s3 *s, struct buf *to, struct err *e)
 		if (s3_xml_text(http_in_body(in), *name, value, sizeof(value)))
 			json_add_str(to, *name, value);
 	return 0;
+}
+
+static int assume_role(const struct s3 *s, struct buf *to, struct err *e)
+{
+	struct s3_server sts = {0};
+	struct buf form = {0};
+	int r = -1;
+
+	if (put_web_identity_form(&form, &s->env, e) == 0 &&
+	    s3_server_open(&sts, s, s->env.sts_endpoint, "sts", e) == 0)
+		r = request_role_keys(sts.http, buf_span(&form), to, e);
+	s3_server_close(&sts);
+	secret_done(&form);
+	return r;
 }
 
 struct refresh_job {

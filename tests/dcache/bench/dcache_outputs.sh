@@ -59,9 +59,10 @@ for ((i = 0; i < RUNS; i++)); do
 	measure dcache "${by_dcache[@]}" || exit
 done
 describe | cmp - ../expected || exit
+files=$(find node_modules | wc -l)
 median() { sort -g "../$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
 awk -v d="$(median dcache)" -v p="$(median pipeline)" -v n="$(median npm)" \
-    -v tree="$(du -sm --apparent-size node_modules | cut -f 1) MiB in $(find node_modules | wc -l)" \
+    -v tree="$(du -sm --apparent-size node_modules | cut -f 1) MiB in $files" \
     'BEGIN { printf "%s files: a hit takes %.2f s, %.2f times curl | zstd -d | tar x, and " \
     "%.2f times npm ci with its own cache filled\n", tree, d, d / p, d / n }'
 figure dcache 'node_modules from a bucket' s "$(median dcache)" 'curl, zstd and tar' \

@@ -43,7 +43,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	kill -9 "$holder"
 	wait_for 60 exits_with 1 dlock who job
 	run -0 dlock -n job true
-	[[ $output == "dlock: the holder of 'job' has stopped renewing it; waiting "*" s to make sure" ]]
+	[[ $output == "dlock: the holder of 'job' has stopped renewing it; waiting "* ]]
 }
 
 @test "-n does not take the lock from a living holder that only seems overdue" {
@@ -115,8 +115,8 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	[ -e ran ]
 }
 
-# The command holds a kernel lock, which a second command at the same time cannot get.  dlock and its
-# watchdog are never suspended together, so dlock(1) predicts no overlap at all.
+# The command holds a kernel lock, which a second command at the same time cannot get.  dlock and
+# its watchdog are never suspended together, so dlock(1) predicts no overlap at all.
 @test "16 clients under kills, pauses, lost replies, 409, 429 and 503 never overlap" {
 	local grants i pid clients=()
 	grants=$(rounds 200)

@@ -25,7 +25,7 @@ static const char sample[] =
     "9000}],"
     "\"note\":\"060\",\"runs\":\"{}\\n\"}\n";
 
-static void decode(struct lock_record *r, struct span text, int64_t now_ns)
+static void decode_valid(struct lock_record *r, struct span text, int64_t now_ns)
 {
 	struct err e;
 
@@ -39,7 +39,7 @@ static void format_1_is_written_as_it_was_read(void **state)
 	struct err e;
 
 	(void)state;
-	decode(&r, span_str(sample), 0);
+	decode_valid(&r, span_str(sample), 0);
 	record_encode(&text, &r, 7);
 	assert_true(span_is(buf_span(&text), span_str(sample)));
 	assert_int_equal(record_decode(&r, span_str("{\"format\":2}"), 0, &e), -1);
@@ -66,7 +66,7 @@ static void a_changed_text_is_refused_or_can_be_written_again(void **state)
 			    sample[seeded_below(&rand, sizeof(text) - 1)];
 		if (record_decode(&r, span_str(text), 0, &e) == 0) {
 			record_encode(&again, &r, 0);
-			decode(&r, buf_span(&again), 0);
+			decode_valid(&r, buf_span(&again), 0);
 		}
 		record_done(&r);
 		buf_done(&again);
@@ -75,18 +75,18 @@ static void a_changed_text_is_refused_or_can_be_written_again(void **state)
 
 static void dead_holders_expire_by_our_own_clock_and_not_by_the_hint(void **state)
 {
-	const struct record_entry own = {.owner = "c", .seats = 1};
+	const struct lock_record_entry own = {.owner = "c", .seats = 1};
 	struct lock_record r = {0};
 
 	(void)state;
-	decode(&r, span_str(sample), 1000 * MS);
+	decode_valid(&r, span_str(sample), 1000 * MS);
 	assert_int_equal(record_takeover_ns(&r, &own, true, 6200), 0);
 	assert_int_equal(record_takeover_ns(&r, &own, true, 9000), 1300 * MS);
 	assert_int_equal(record_expire(&r, 1099 * MS, 9000), 1100 * MS);
 	assert_int_equal(record_expire(&r, 1100 * MS, 9000), 1300 * MS);
 	assert_false(record_admits(&r, &own, true));
 	/* The first removal was never written, and must not restart the watch. */
-	decode(&r, span_str(sample), 1299 * MS);
+	decode_valid(&r, span_str(sample), 1299 * MS);
 	(void)record_expire(&r, 1300 * MS, 1);
 	assert_true(record_admits(&r, &own, true));
 	assert_int_equal(record_grant(&r, &own, 1)->token, 13);
@@ -95,11 +95,11 @@ static void dead_holders_expire_by_our_own_clock_and_not_by_the_hint(void **stat
 
 static void only_callers_in_order_respect_the_queue(void **state)
 {
-	const struct record_entry own = {.owner = "d", .seats = RECORD_SHARED};
+	const struct lock_record_entry own = {.owner = "d", .seats = RECORD_SHARED};
 	struct lock_record r = {0};
 
 	(void)state;
-	decode(&r, span_str(sample), 0);
+	decode_valid(&r, span_str(sample), 0);
 	assert_true(record_admits(&r, &own, false));
 	assert_false(record_admits(&r, &own, true));
 	record_done(&r);
@@ -108,7 +108,7 @@ static void only_callers_in_order_respect_the_queue(void **state)
 /* ---- Clients that stall between any two steps, and a server whose clock jumps. */
 
 struct client {
-	struct record_entry own;
+	struct lock_record_entry own;
 	struct lock_record record;
 	struct buf read, write;
 	unsigned version;
@@ -117,7 +117,7 @@ struct client {
 	uint64_t stored_token;
 };
 
-struct world {
+struct bucket_world {
 	struct client clients[CLIENTS];
 	struct buf object;
 	unsigned version, grants;
@@ -125,15 +125,15 @@ struct world {
 	int64_t now_ns;
 };
 
-static void prepare_write(struct world *w, struct client *c)
+static void prepare_write(struct bucket_world *w, struct client *c)
 {
 	const uint64_t server_ms = 1 + seeded_below(&w->rand, 100000);
-	struct record_entry *entry;
+	struct lock_record_entry *entry;
 
 	buf_clear(&c->read);
 	buf_add(&c->read, w->object.data, w->object.len);
 	c->version = w->version;
-	decode(&c->record, w->version > 0 ? buf_span(&c->read) : (struct span){0}, w->now_ns);
+	decode_valid(&c->record, w->version > 0 ? buf_span(&c->read) : (struct span){0}, w->now_ns);
 	(void)record_expire(&c->record, w->now_ns, server_ms);
 	entry = record_find(&c->record, c->own.owner);
 	c->token = 0;
@@ -149,7 +149,7 @@ static void prepare_write(struct world *w, struct client *c)
 	record_encode(&c->write, &c->record, 0);
 }
 
-static void finish_write(struct world *w, struct client *c)
+static void finish_write(struct bucket_world *w, struct client *c)
 {
 	if (c->version == w->version) {
 		w->version++;
@@ -170,12 +170,12 @@ static void finish_write(struct world *w, struct client *c)
 
 static void valid_leases_never_exceed_the_seats(void **state)
 {
-	struct world w = {.rand = seeded()};
+	struct bucket_world w = {.rand = seeded()};
 
 	(void)state;
 	for (unsigned seats = 1; seats <= 3; seats++) {
 		for (unsigned i = 0; i < CLIENTS; i++)
-			w.clients[i].own = (struct record_entry){
+			w.clients[i].own = (struct lock_record_entry){
 			    .owner = {(char)('a' + i)}, .seats = seats, .ttl_ms = TTL_MS};
 		for (unsigned step = seeded_rounds(30000); step > 0; step--) {
 			struct client *c = &w.clients[seeded_below(&w.rand, CLIENTS)];

@@ -1,4 +1,5 @@
 # What shoal-s3(7) promises of the S3 client: URLs, credentials, regions, TLS, retries and lists.
+# shellcheck disable=SC2030,SC2031 # Each test sets the variables that it reads.
 
 load ../../lib/faults
 load ../../lib/s3
@@ -6,7 +7,8 @@ load ../../lib/s3
 bats_require_minimum_version 1.5.0
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
-	export DCACHE_STORE=s3://ci-data/cache DLOCK_STORE=s3://ci-data/locks STATE_DIRECTORY=$PWD/own
+	export DCACHE_STORE=s3://ci-data/cache DLOCK_STORE=s3://ci-data/locks
+	export STATE_DIRECTORY=$PWD/own
 	echo 'echo run >>ran; wc -l <ran' >count
 }
 teardown() { stop_started; }
@@ -59,14 +61,15 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 
 @test "an invalid URL or setting is refused with status 78" {
 	script_server 200
-	for url in s3://host:9000/bucket s3://key@b 's3://b?x=1' s3://a,b s3://b/a/../c s3://b/a//c \
-	    's3://b?region=a/b' 's3://b?endpoint=host:9000' 's3://b?endpoint=http://h/path'; do
+	for url in s3://host:9000/bucket s3://key@b 's3://b?x=1' s3://a,b s3://b/a/../c \
+	    s3://b/a//c 's3://b?region=a/b' 's3://b?endpoint=host:9000' \
+	    's3://b?endpoint=http://h/path'; do
 		run -78 dlock --store "$url" job touch ran
 		run -78 dcache -s "$url" run 1h -- touch ran
 	done
 	for tool in 'dcache get k' 'dcache run 1h --tag t -- true' "evlog -s $DLOCK_STORE read" \
 	    "ratelimit -s $DLOCK_STORE -N r 1/s -- true" "breaker -s $DLOCK_STORE -N b -- true"; do
-		run -78 $tool
+		run -78 eval "$tool"
 	done
 	[[ ! -e ran && ! -s requests ]]
 }
@@ -120,13 +123,13 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	[[ $output == *SHOAL_CA_FILE* ]]
 	export AWS_CA_BUNDLE=$PWD/ca.pem
 	dlock job true
-	echo 'sh count; head -c 20M /dev/urandom >big; sha256sum big >sum' >make
-	dcache run 1h --output big -- sh make
+	echo 'sh count; head -c 20M /dev/urandom >big; sha256sum big >sum' >build
+	dcache run 1h --output big -- sh build
 	rm big
-	[ "$(dcache run 1h --output big -- sh make 2>&1)" = 1 ]
+	[ "$(dcache run 1h --output big -- sh build 2>&1)" = 1 ]
 	sha256sum -c sum
-	[ "$(dcache run 0 --output big -- sh make 2>&1)" = 2 ]
-	dcache forget --output big -- sh make
+	[ "$(dcache run 0 --output big -- sh build 2>&1)" = 2 ]
+	dcache forget --output big -- sh build
 }
 
 @test "temporary errors are retried, and a download that is cut off is a miss" {
@@ -151,7 +154,7 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 
 @test "the region that the server names is used, and no redirect is followed" {
 	script_server '301 x-amz-bucket-region: eu-west-1' \
-	    '400 <Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-north-1</Region></Error>' \
+	    '400 <Error><Region>eu-north-1</Region></Error>' \
 	    '404 <Error><Code>NoSuchKey</Code></Error>' '307 Location: /elsewhere' '404 Not here'
 	run -1 dlock assert job
 	[ "$(grep -o '[a-z0-9-]*/s3/' requests | paste -sd ' ')" = \
@@ -170,7 +173,8 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	[ "$(dcache ls --results --json | jq -r .id | sort -u | wc -l)" -eq 1010 ]
 	dcache forget --all
 	[ -z "$(dcache ls --results)" ]
-	[ "$(s3_curl "cache/{notes.dcache,README,below/$(printf %040d 0).dcache}" | grep -c '^x')" = 3 ]
+	[ "$(s3_curl "cache/{notes.dcache,README,below/$(printf %040d 0).dcache}" |
+	    grep -c '^x')" = 3 ]
 }
 
 @test "an incomplete list is an error" {
@@ -193,7 +197,7 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 
 # credentials NAME SECONDS: prints the JSON of credential_process for a user of minio_user.
 credentials() {
-	printf '{"Version": 1, "AccessKeyId": "%s", "SecretAccessKey": "%s", "Expiration": "%s"}\n' \
+	printf '{"Version": 1, "AccessKeyId": "%s", "SecretAccessKey": "%s", "Expiration": "%s"}' \
 	    "$1" "$1-secret" "$(date -u -d "$2 seconds" +%FT%T+00:00)"
 }
 
@@ -236,8 +240,8 @@ credentials() {
 	issuer=http://127.0.0.1:$(free_port)
 	mkdir provider
 	openssl genrsa -out key.pem 2048
-	jq -n --arg n "$(openssl rsa -in key.pem -noout -modulus | cut -d = -f 2 | basenc -d --base16 |
-	    base64url)" '{keys: [{kty: "RSA", kid: "k", alg: "RS256", e: "AQAB", n: $n}]}' >provider/keys
+	openssl rsa -in key.pem -noout -modulus | cut -d = -f 2 | basenc -d --base16 | base64url |
+	    jq -R '{keys: [{kty: "RSA", kid: "k", alg: "RS256", e: "AQAB", n: .}]}' >provider/keys
 	jq -n --arg url "$issuer" '{issuer: $url, jwks_uri: "\($url)/keys"}' >provider/config
 	python3 -m http.server -b 127.0.0.1 -d provider "${issuer##*:}" >/dev/null 2>&1 3>&- &
 	started $!
@@ -246,7 +250,8 @@ credentials() {
 	    MINIO_IDENTITY_OPENID_ROLE_POLICY=readwrite start_minio
 	claims=$(printf '{"alg":"RS256","kid":"k"}' | base64url).$(
 	    printf '{"aud":"shoal","sub":"ci","exp":%d}' $((EPOCHSECONDS + 3600)) | base64url)
-	echo "$claims.$(printf %s "$claims" | openssl dgst -sha256 -sign key.pem | base64url)" >token
+	echo "$claims.$(printf %s "$claims" | openssl dgst -sha256 -sign key.pem | base64url)" \
+	    >token
 	unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
 	AWS_ROLE_ARN=arn:minio:iam:::role/$(printf shoal | openssl dgst -sha1 -binary | base64url)
 	export AWS_ROLE_ARN AWS_WEB_IDENTITY_TOKEN_FILE=token
