@@ -153,7 +153,8 @@ int dcache_ls(struct opts *o)
 	keys = sort_name_list(buf_span(&text), &count);
 	print_value_list(c, keys, count, json);
 	if (count == 0 && !json)
-		explain_no("no values found; add --results for the results of 'dcache run'");
+		explain_no("no values found; the results of 'dcache run' are not listed without "
+		           "--results");
 	cache_close(c);
 	buf_done(&text);
 	free(keys);

@@ -60,7 +60,7 @@ static const struct hint hints[] = {
     {NULL, "[0-9]*", "write 'dcache run TTL -- COMMAND'"},
     {NULL, "put|setex", "use 'set KEY TTL VALUE'"},
     {NULL, "delete|remove", "use 'del' for a value, or 'forget' for a result"},
-    {NULL, "clear|flush*|purge", "use 'forget --all' for results, or 'del' for values"},
+    {NULL, "clear|flush*|purge", "use 'forget' for results, or 'del' for values"},
     {NULL, "keys|scan", "use 'ls'"},
     {NULL, "ttl|exists", "use 'stat'"},
     {NULL, "expire", "use 'touch'"},

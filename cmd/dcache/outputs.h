@@ -2,6 +2,8 @@
 #ifndef SHOAL_CMD_DCACHE_OUTPUTS_H
 #define SHOAL_CMD_DCACHE_OUTPUTS_H
 
+#include <sys/stat.h>
+
 #include "dcache.h"
 #include "os/proc/sig.h"
 
@@ -13,6 +15,9 @@
 struct output_list {
 	char *path[OUTPUTS_MAX];
 	size_t count;
+	/* Set by outputs_note_start(). */
+	bool existed[OUTPUTS_MAX];
+	struct timespec started; /* By the clock of the file system, or 0 if unknown. */
 };
 
 /* ---- output_paths.c */
@@ -28,6 +33,28 @@ void outputs_check_input(const struct output_list *list, const char *input);
  */
 int output_open_parent(int root, const char *path, bool creates, const char **ret_name,
                        struct err *e);
+
+/* ---- output_check.c */
+
+enum walk_step { WALK_ENTER, WALK_SKIP, WALK_STOP };
+
+struct output_walk {
+	enum walk_step (*visit)(struct output_walk *w, int parent, const char *name,
+	                        const struct stat *st);
+	struct buf path; /* The current file as a C string.  The caller frees it. */
+	unsigned depth;
+};
+
+/* Visits a file and those below it, without following links.  Unreadable files are skipped. */
+enum walk_step output_walk(struct output_walk *w, int parent, const char *name);
+
+/* Call this just before the command starts. */
+void outputs_note_start(struct output_list *list);
+/*
+ * Fails if an output is missing or has a file that the command has not written.  Warns if a file
+ * outside the outputs was written.  Renews the lease meanwhile.
+ */
+int outputs_check(const struct output_list *list, struct cache *lease, struct err *e);
 
 /* ---- tar.c: both functions give up at the time in $DEADLINE. */
 

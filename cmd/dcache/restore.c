@@ -139,6 +139,32 @@ static int install_output(int stage, const char *path, bool is_check, struct err
 	return r;
 }
 
+struct time_setter {
+	struct output_walk walk;
+	struct timespec times[2];
+};
+
+static enum walk_step set_file_time(struct output_walk *w, int parent, const char *name,
+                                    const struct stat *st)
+{
+	(void)st;
+	(void)utimensat(parent, name, ((struct time_setter *)w)->times, AT_SYMLINK_NOFOLLOW);
+	return WALK_ENTER;
+}
+
+/* With the times at which they were unpacked, make(1) would find some of the files outdated. */
+static void give_files_one_time(int stage)
+{
+	struct time_setter s = {.walk.visit = set_file_time};
+	struct stat st;
+
+	if (futimens(stage, NULL) < 0 || fstat(stage, &st) < 0)
+		return;
+	s.times[0] = s.times[1] = st.st_mtim;
+	(void)output_walk(&s.walk, stage, ".");
+	buf_done(&s.walk.path);
+}
+
 static int restore_through_stage(const struct output_list *list, const struct cache_archive *a,
                                  const struct sig *sig, struct err *e)
 {
@@ -148,6 +174,8 @@ static int restore_through_stage(const struct output_list *list, const struct ca
 
 	for (size_t i = 0; r == 0 && i < list->count; i++)
 		r = install_output(s.dir, list->path[i], true, e);
+	if (r == 0)
+		give_files_one_time(s.dir);
 	for (size_t i = 0; r == 0 && i < list->count; i++)
 		r = install_output(s.dir, list->path[i], false, e);
 	if (s.dir >= 0 && untrusted_remove_tree(s.parent, s.name, &why) < 0)

@@ -147,6 +147,8 @@ static enum run_event_kind compute_result(struct cache_run *r, bool has_lease)
 		spec.end_ns =
 		    deadline_after(clock_boot_ns(), deadline_left_ns(r->due_ns, clock_wall_ns()));
 	report_start(r, has_lease);
+	if (has_lease)
+		outputs_note_start(&r->cache_key.outputs);
 	if (spec.captures)
 		run_with_input_watch(r, &spec);
 	else

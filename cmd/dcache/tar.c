@@ -108,28 +108,6 @@ static int await_tar_pipeline(struct tar_pipeline *p, const struct sig *sig, str
 
 /* ---- Packing. */
 
-static int check_outputs_exist(const struct output_list *list, struct err *e)
-{
-	for (size_t i = 0; i < list->count; i++) {
-		const char *name;
-		const int parent = output_open_parent(AT_FDCWD, list->path[i], false, &name, e);
-		struct stat st;
-		const int r = parent < 0 ? -1
-		              : fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0
-		                  ? err_sys(e, "read '%s'", name)
-		                  : 0;
-
-		file_close(&io_os, parent);
-		if (r < 0)
-			return e->code == ENOENT
-			           ? err_set(e, ENOENT,
-			                     "the command has not created the --output '%s'",
-			                     list->path[i] + 2)
-			           : -1;
-	}
-	return 0;
-}
-
 static int collect_archive(const struct tar_pipeline *p, int from, struct cache *lease,
                            struct cache_archive *ret, struct hash_blake2b *hash, struct err *e)
 {
@@ -182,7 +160,7 @@ int outputs_pack(const struct output_list *list, struct cache *lease, struct cac
 
 	hash_blake2b_init(&hash);
 	memcpy(tar + 4, list->path, list->count * sizeof(list->path[0]));
-	if (open_tar_pipeline(&p, e) == 0 && check_outputs_exist(list, e) == 0 &&
+	if (open_tar_pipeline(&p, e) == 0 && outputs_check(list, lease, e) == 0 &&
 	    proc_pipe(packed, e) == 0 && start_pipeline_program(&p, 0, tar, -1, -1, e) == 0 &&
 	    start_compressor(&p, packed[1], e) == 0) {
 		file_close_and_clear(&packed[1]);
@@ -202,7 +180,7 @@ int outputs_pack(const struct output_list *list, struct cache *lease, struct cac
 
 /* ---- Unpacking. */
 
-/* The files get their modes, the current time so that make(1) accepts them, and us as the owner. */
+/* The files get their modes, the current time, and us as the owner. */
 int outputs_unpack(const struct cache_archive *a, const char *dir, int lock, const struct sig *sig,
                    struct err *e)
 {

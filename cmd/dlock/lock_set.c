@@ -292,7 +292,8 @@ static int64_t find_wait_limit(const struct lock_set *g, const struct lock_entry
 	const int64_t takeover_ns = lock_takeover_ns(entry->lock);
 	const int64_t now_ns = clock_mono_ns();
 
-	if (takeover_ns == 0 || now_ns < g->retry.deadline_ns)
+	if (takeover_ns == 0 ||
+	    (now_ns < g->retry.deadline_ns && takeover_ns - now_ns < CLOCK_NS_PER_SEC))
 		return g->retry.deadline_ns;
 	if (*extended_ns == 0) {
 		*extended_ns = takeover_ns + REPLY_TIMEOUT_MS * CLOCK_NS_PER_MS;
@@ -300,7 +301,7 @@ static int64_t find_wait_limit(const struct lock_set *g, const struct lock_entry
 		           "the holder of '%s' has stopped renewing it; waiting %jd s to make sure",
 		           entry->name, (intmax_t)((takeover_ns - now_ns) / CLOCK_NS_PER_SEC + 1));
 	}
-	return *extended_ns;
+	return *extended_ns > g->retry.deadline_ns ? *extended_ns : g->retry.deadline_ns;
 }
 
 /* Returns LOCK_SET_HELD, LOCK_SET_REFUSED, LOCK_SET_LOST or LOCK_SET_ERROR. */

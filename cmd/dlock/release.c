@@ -82,8 +82,10 @@ static int force_release_lock(struct lock_query *a, const char *name, const char
 	struct holder h;
 	uint64_t last = 0;
 	struct err e;
-	int n = lock_query_holders(a, &holders);
+	int n;
 
+	lock_include_overdue(a->lock);
+	n = lock_query_holders(a, &holders);
 	audit_format_record(name, why, &holders, &record);
 	if (n > 0 && buf_ok(&record, &e) < 0)
 		tool_die(TOOL_OSERR, &e);

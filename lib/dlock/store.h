@@ -91,8 +91,9 @@ struct lock {
 	const struct lock_store *store;
 	struct lock_options options;
 	uint64_t token;
-	int64_t ttl_ns;      /* Granted duration of the lease, or 0 if the lock does not expire. */
-	int64_t since_ns;    /* The value of lock_since_ns(). */
+	int64_t ttl_ns;   /* Granted duration of the lease, or 0 if the lock does not expire. */
+	int64_t since_ns; /* The value of lock_since_ns(). */
+	bool includes_overdue;
 	int64_t takeover_ns; /* The value of lock_takeover_ns(). */
 	int fd;              /* The value of lock_fd(), or -1 if there is no descriptor. */
 };

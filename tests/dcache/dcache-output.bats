@@ -68,6 +68,7 @@ change_stored() {
 	[ "$output" = built ]
 	describe dist | diff ../expected -
 	[ -z "$(find dist ! -newer ../before)" ]
+	[ "$(find dist ! -type d -printf '%T@\n' | sort -u | wc -l)" -eq 1 ]
 	touch dist/extra
 	build
 	describe dist | diff ../expected -
@@ -113,13 +114,38 @@ change_stored() {
 	run -0 dcache run 1h --output dist --output other -- sh ../build
 	[[ $output == *"not cached: the command has not created the --output 'other'" ]]
 	run -1 dcache why --output dist --output other -- sh ../build
-	dcache run 0 --key k --output dist -- true
+	clean
+	dcache run 0 --key k --output dist -- mkdir dist
 	run -3 dcache run 0 --key k --output dist -- sh -c 'exit 3'
 	fake tar <<<'tar "$@"; echo "tar: dist: file changed as we read it" >&2; exit 1'
 	clean
 	run -0 with_fakes build
 	[[ $output == *"not cached: tar: dist: file changed as we read it" ]]
 	run -1 dcache why --output dist -- sh ../build
+}
+
+@test "an output with files that the command has not written is not stored" {
+	local refusal="dcache: the result is not cached: the command has not written"
+	mkdir -p dist/sub real
+	echo secret >dist/sub/.env
+	ln -s real link
+	run -0 dcache run 1h --output dist -- cp -p ../build dist/app
+	[[ $output == "$refusal 'dist/sub/.env'; "* ]]
+	run -0 dcache run 1h --output link -- touch link/app
+	[[ $output == "$refusal 'link'; "* ]]
+	rm dist/sub/.env
+	run -0 dcache run 1h --output dist -- cp -p ../build dist/app
+	[ -z "$output" ]
+	dcache why --output dist -- cp -p ../build dist/app
+}
+
+@test "a file that is written outside the outputs causes a warning, but a log does not" {
+	mkdir -p packages/w .git
+	touch packages/w/source
+	run -0 dcache run 1h --output a -- touch a packages/w/state
+	[[ $output == "dcache: 'packages/w/state' was written while the command ran, but "* ]]
+	dcache run 1h --output b -- sh -c 'echo built; touch b .git/index' >log 2>&1
+	[ "$(<log)" = built ]
 }
 
 @test "a damaged result is a miss with one warning, and is replaced" {
@@ -181,6 +207,7 @@ change_stored() {
 	for members in 'out/app/f other out/other' 'out/app/f ../../../victim/new' \
 	    "out/app/f $victim/new" "out=$victim" "out/app/l=$victim out/app/l/new" \
 	    'out/app/l=../../../../../victim out/app/l/new'; do
+		rm -rf out/app/*
 		MEMBERS=$members with_fakes dcache run 1h --key "$members" --output out/app -- true
 		dcache run 1h --key "$members" --output out/app -- true
 		describe ../victim | diff ../expected -

@@ -82,7 +82,8 @@ nodes_have_stopped() { # TRANSCRIPT
 }
 
 @test "the README's one-line uses and its pipeline run" {
-	sed -n '/^## One tool/,/^## Run/{/^```$/,/^```$/{/^`/!p}}' "$root/README.md" >commands
+	sed -n '/^## One tool/,/^## Run/{/^```$/,/^```$/{/^`/!p}}' "$root/README.md" |
+	    grep -v s3:// >commands # net/servers/s3-client.bats runs those lines.
 	[ "$(wc -l <commands)" -eq 6 ]
 	create_stubs "$PWD/bin" <commands
 	touch a.jpg

@@ -32,7 +32,7 @@ struct s3_cache {
 /* A missing secret, as in a pull request from a fork, must not keep the command from running. */
 static int fail_s3_cache(struct err *e)
 {
-	if (e->code == ENOKEY)
+	if (e->code == ENOKEY || e->code == EKEYEXPIRED)
 		e->code = EPERM;
 	else if (e->code != EPERM && e->code != ENOMEM)
 		e->code = CACHE_UNAVAILABLE;
@@ -85,13 +85,19 @@ static int s3_read_result(struct cache *c, const char *id, struct buf *ret, int6
                           struct cache_archive *archive, int64_t deadline_ns, struct err *e)
 {
 	struct result_download d = {.blob = ret, .archive = archive};
-	const int n = call_for_result(
-	    (struct s3_cache *)c, id,
-	    (struct s3_request){.method = "GET", .on_body_piece = receive_result_piece, .ctx = &d},
-	    e);
+	const struct s3_request r = {
+	    .method = "GET", .on_body_piece = receive_result_piece, .ctx = &d};
+	int n = call_for_result((struct s3_cache *)c, id, r, e);
 
 	(void)deadline_ns;
 	*ret_age_ns = -1;
+	/* The client cannot retry a download that was interrupted. */
+	if (n < 0 && ret->len > 0 && !d.is_finished && d.error.code == 0) {
+		buf_clear(ret);
+		if (archive != NULL)
+			cache_archive_close(archive);
+		n = call_for_result((struct s3_cache *)c, id, r, e);
+	}
 	if (d.error.code != 0)
 		*e = d.error;
 	return d.is_finished ? 1 : n;

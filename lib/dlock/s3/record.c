@@ -86,7 +86,8 @@ static int decode_record_members(struct lock_record *r, const struct json_value 
 	     decode_entries(r, &holders, true) && decode_entries(r, &waiters, false)))
 		return 0;
 	return err_set(e, LOCK_DAMAGED,
-	               "the lock's object is damaged, or was not written by dlock");
+	               "the lock's object is damaged, or was not written by dlock; delete it while "
+	               "no command holds the lock");
 }
 
 int record_decode(struct lock_record *r, struct span text, int64_t now_ns, struct err *e)

@@ -21,7 +21,8 @@ static int put_record_holders(const struct s3_lock *c, struct buf *ret, struct e
 		const struct lock_record_entry *entry = &c->record.entries[i];
 		const int64_t left_ms = record_left_ms(entry, s3_lock_server_ms(c));
 
-		if (entry->token == 0 || left_ms < 0 || strcmp(entry->owner, c->own.owner) == 0)
+		if (entry->token == 0 || (left_ms < 0 && !c->lock.includes_overdue) ||
+		    strcmp(entry->owner, c->own.owner) == 0)
 			continue;
 		lock_format_holder(ret, entry->token, lock_min_ns(left_ms, (int64_t)entry->ttl_ms),
 		                   entry->holder);

@@ -15,6 +15,9 @@ int s3_lock_fail(struct err *e)
 	case EPERM:
 	case ENOMEM:
 		break;
+	case EKEYEXPIRED: /* dlock would wait for the end of an EPERM, as for a new password. */
+		e->code = EACCES;
+		break;
 	case EAGAIN:
 		e->code = LOCK_BUSY;
 		break;

@@ -118,14 +118,14 @@ int s3_fail_with_reply(const struct http_in *in, struct err *e)
 static const char *advise_after_refusal(const struct s3 *s, const struct s3_request *r,
                                         const char *code)
 {
-	if (strcmp(code, "AccessDenied") == 0 && !s->has_been_accepted)
-		return "the keys need s3:GetObject and s3:ListBucket";
 	if (strcmp(code, "AccessDenied") == 0 && strcmp(r->method, "GET") != 0)
 		return strcmp(r->method, "PUT") == 0 ? "the keys lack s3:PutObject"
 		                                     : "the keys lack s3:DeleteObject";
+	if (strcmp(code, "AccessDenied") == 0 && !s->has_been_accepted)
+		return "the keys need s3:GetObject and s3:ListBucket";
 	if (s->refresh.error.code != 0)
 		return s->refresh.error.msg;
-	if (s->env.key_id != NULL && s->env.session_token != NULL)
+	if (s3_has_fixed_keys(s) && s->env.session_token != NULL)
 		return "temporary keys in variables expire and cannot be refreshed, unlike those "
 		       "from web identity or " AWS_COMMAND_VARIABLE;
 	return "check the keys and the endpoint";
@@ -149,8 +149,11 @@ static int interpret_reply(const struct s3 *s, const struct s3_request *r, const
 	if (status == 412 || (status == 404 && strcmp(code, "NoSuchKey") == 0))
 		return 0;
 	s3_fail_with_reply(in, &why);
-	if (why.code == EPERM)
-		return err_set(e, EPERM, "%s; %s", why.msg, advise_after_refusal(s, r, code));
+	if (why.code == EPERM && s3_has_fixed_keys(s) &&
+	    (strstr(code, "Token") != NULL || strcmp(code, "InvalidAccessKeyId") == 0))
+		why.code = EKEYEXPIRED;
+	if (why.code == EPERM || why.code == EKEYEXPIRED)
+		return err_set(e, why.code, "%s; %s", why.msg, advise_after_refusal(s, r, code));
 	return err_set(e, why.code, "%s%s", why.msg,
 	               why.code == S3_UNSUPPORTED ? "; check the endpoint" : "");
 }

@@ -13,6 +13,7 @@
  *
  *	EAGAIN          the server or STS is overloaded or has failed
  *	EPERM           the credentials or the request were refused
+ *	EKEYEXPIRED     the keys in the variables are invalid, which a retry cannot change
  *	ENOKEY          there are no credentials
  *	S3_NO_BUCKET    the bucket does not exist
  *	S3_UNSUPPORTED  the settings are invalid, or the server does not support the request

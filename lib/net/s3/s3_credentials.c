@@ -36,6 +36,12 @@ static bool copy_key(char *to, size_t size, struct span text)
 	return snprintf(to, size, "%.*s", (int)text.len, text.len > 0 ? text.p : "") < (int)size;
 }
 
+/* The command is shoal's own setting, so a job can give its other programs different keys. */
+bool s3_has_fixed_keys(const struct s3 *s)
+{
+	return s->env.command == NULL && s->env.key_id != NULL;
+}
+
 static int read_keys_from_variables(struct s3 *s, struct err *e)
 {
 	const struct aws_env *v = &s->env;
@@ -142,7 +148,7 @@ static int print_credentials(void *arg)
 		return 1;
 	sigemptyset(&none);
 	buf_add_char(&json, '{');
-	r = job->s->env.token_file != NULL
+	r = job->s->env.command == NULL
 	        ? assume_role(job->s, &json, &e)
 	        : proc_exec(
 		      &(struct proc_spec){.argv = (char *const *)(uintptr_t)argv, .mask = &none},
@@ -267,8 +273,8 @@ static void collect_refresh(struct s3 *s, int64_t until_ns)
 	f->error.code = 0;
 	if (r < 0) {
 		err_wrap(&e, "get credentials from %s",
-		         s->env.token_file != NULL ? "AWS_WEB_IDENTITY_TOKEN_FILE"
-		                                   : AWS_COMMAND_VARIABLE);
+		         s->env.command == NULL ? "AWS_WEB_IDENTITY_TOKEN_FILE"
+		                                : AWS_COMMAND_VARIABLE);
 		f->error = e;
 	}
 	f->due_ns =
@@ -282,7 +288,7 @@ int s3_prepare_keys(struct s3 *s, int64_t *deadline_ns, struct err *e)
 	const bool is_first = s->keys.id[0] == '\0';
 	const bool has_expired = s3_now_ns(s) >= s->keys.expiry_ns;
 
-	if (s->env.key_id != NULL)
+	if (s3_has_fixed_keys(s))
 		return is_first ? read_keys_from_variables(s, e) : 0;
 	if (s->env.token_file == NULL && s->env.command == NULL)
 		return err_set(

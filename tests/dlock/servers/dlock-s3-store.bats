@@ -46,6 +46,15 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	[[ $output == "dlock: the holder of 'job' has stopped renewing it; waiting "* ]]
 }
 
+@test "release --force frees the lock of a dead holder at once" {
+	hold job --ttl 1h
+	kill -9 "$holder"
+	record -c '.holders[0].at = 1' | s3_curl locks/job.dlock -X PUT --data-binary @-
+	dlock release --force job --why 'the runner is gone'
+	timeout 60 dlock -n job true
+	dlock audit job | grep " $holder .*the runner is gone"
+}
+
 @test "-n does not take the lock from a living holder that only seems overdue" {
 	hold job --ttl 20
 	record -c '.holders[0].at = 1' | s3_curl locks/job.dlock -X PUT --data-binary @-

@@ -9,7 +9,8 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	export DCACHE_STORE=s3://ci-data/cache DLOCK_STORE=s3://ci-data/locks
 	export STATE_DIRECTORY=$PWD/own
-	echo 'echo run >>ran; wc -l <ran' >count
+	mkdir work
+	echo 'echo run >>ran; wc -l <ran' | tee count >work/count
 }
 teardown() { stop_started; }
 
@@ -43,6 +44,28 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	[ "$(s3_requests)" = 'GET PUT PUT PUT PUT PUT' ]
 	dlock job sh -c '[ "$DLOCK_TTL_MS" = 60000 ]'
 	[ "$(s3_requests)" = 'GET PUT PUT' ]
+}
+
+@test "the examples of the README and docs/ci.md run" {
+	local page
+	needs npm
+	start_minio
+	mkdir app app/local
+	cd app || exit
+	echo '{"name": "local", "version": "1.0.0"}' >local/package.json
+	echo '{}' >package.json
+	export npm_config_offline=true npm_config_audit=false npm_config_cache=$PWD/../npm
+	npm install ./local
+	printf '#!/bin/sh\necho "$DLOCK_TOKEN" >>../deployed\n' >deploy
+	chmod +x deploy
+	for page in README.md docs/ci.md; do
+		rm -r node_modules
+		sed -n '/^## .* bucket/,/^```$/{/^\(export\|dcache\|dlock\) /p}; /^d.* s3:/p' \
+		    "$BATS_TEST_DIRNAME/../../../$page" | sed s/my-ci/ci-data/g >../commands
+		sh -e ../commands </dev/null
+		[ -e node_modules/local/package.json ]
+	done
+	[ "$(dcache ls --results --json | wc -l) $(sort -u ../deployed | wc -l)" = '1 2' ]
 }
 
 @test "any prefix works, and the parameter endpoint overrides the variable" {
@@ -93,7 +116,9 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	[[ $output == *"s3://missing/x: 404 NoSuchBucket"* ]]
 	dcache nodes --json | jq -e '.state == "up"'
 	dcache -s s3://missing nodes | grep ' away .*NoSuchBucket'
-	shoal doctor | grep '1 of 1 servers up'
+	shoal doctor
+	DCACHE_STORE=s3://missing run -1 shoal doctor
+	[[ $output == *" is down: "*NoSuchBucket* ]]
 	run -0 dcache -s s3://missing run 1h -- true
 	[[ $output == *"runs without the cache: "*NoSuchBucket* ]]
 }
@@ -102,6 +127,7 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	start_minio
 	minio_user reader "$(policy s3:GetObject)"
 	minio_user writer "$(policy s3:GetObject s3:PutObject)"
+	cd work || exit
 	as_user writer dlock --once --fair job true
 	as_user writer dcache run 1h --output ran -- sh count
 	rm ran
@@ -111,6 +137,8 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	    sh -c 'head -c 30M /dev/urandom >big'
 	[[ $stderr == "dcache: the result is not cached: "*"the keys lack s3:PutObject" ]]
 	[[ $stderr != *$'\n'* ]]
+	run -77 as_user writer dcache forget --output ran -- sh count
+	[[ $output == *s3:DeleteObject ]]
 	run -77 as_user reader dlock job touch never
 	[ ! -e never ]
 }
@@ -122,24 +150,28 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	run -69 dlock job true
 	[[ $output == *SHOAL_CA_FILE* ]]
 	export AWS_CA_BUNDLE=$PWD/ca.pem
+	cd work || exit
 	dlock job true
 	echo 'sh count; head -c 20M /dev/urandom >big; sha256sum big >sum' >build
-	dcache run 1h --output big -- sh build
+	dcache run 1h --output big --output ran --output sum -- sh build
 	rm big
-	[ "$(dcache run 1h --output big -- sh build 2>&1)" = 1 ]
+	[ "$(dcache run 1h --output big --output ran --output sum -- sh build 2>&1)" = 1 ]
 	sha256sum -c sum
-	[ "$(dcache run 0 --output big -- sh build 2>&1)" = 2 ]
-	dcache forget --output big -- sh build
+	[ "$(dcache run 0 --output big --output ran --output sum -- sh build 2>&1)" = 2 ]
+	dcache forget --output big --output ran --output sum -- sh build
 }
 
-@test "temporary errors are retried, and a download that is cut off is a miss" {
+@test "temporary errors are retried, as is a download that is cut off" {
 	start_minio
 	start_s3_proxy
-	printf '%s\n' 'GET 503' 'GET 429' 'PUT lose' 'PUT 500' >s3_faults
+	cd work || exit
+	printf '%s\n' 'GET 503' 'GET 429' 'PUT lose' 'PUT 500' >../s3_faults
 	run -0 dcache run 1h --output ran -- sh count
-	[[ $output == 1 && ! -s s3_faults ]]
+	[[ $output == 1 && ! -s ../s3_faults ]]
 	[ "$(dcache run 1h --output ran -- sh count)" = 1 ]
-	echo 'GET cut' >s3_faults
+	echo 'GET cut' >../s3_faults
+	[ "$(dcache run 1h --output ran -- sh count 2>&1)" = 1 ]
+	printf 'GET cut\nGET cut\n' >../s3_faults
 	run -0 dcache run 1h --output ran -- sh count
 	[[ $output == *"runs without the cache: "*$'\n'2 ]]
 }
@@ -186,6 +218,7 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 
 @test "the cache works on a server that ignores conditions" {
 	start_rclone
+	cd work || exit
 	dcache run 1h --output ran -- sh count
 	rm ran
 	[ "$(dcache run 1h --output ran -- sh count 2>&1)" = 1 ]
@@ -206,7 +239,6 @@ credentials() {
 	minio_user first "$(policy s3:GetObject s3:PutObject)"
 	minio_user second "$(policy s3:GetObject s3:PutObject)"
 	start_s3_proxy
-	unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
 	mkfifo keys go
 	SHOAL_AWS_CREDENTIAL_PROCESS='echo >>calls; cat keys' \
 	    dlock --ttl 5 job sh -c 'read -r _ <go' 3>&- &
@@ -275,4 +307,12 @@ credentials() {
 	    AWS_SESSION_TOKEN=$(element SessionToken) MC_CONFIG_DIR=$PWD/mc \
 	    run -70 dlock --ttl 10 job sh -c 'mc admin user rm here ci-job; exec sleep 1000'
 	[[ $output == *"lost 'job'"*"keys in variables expire and cannot be refreshed"* ]]
+}
+
+@test "--once does not wait forever to record a run with keys that no longer exist" {
+	start_minio
+	minio_user ci-job "$(policy s3:GetObject s3:PutObject)"
+	MC_CONFIG_DIR=$PWD/mc run -0 as_user ci-job timeout -s KILL 50 \
+	    dlock --once job mc admin user rm here ci-job
+	[[ $output == *"cannot record that 'job' is done"*InvalidAccessKeyId* ]]
 }
