@@ -250,6 +250,7 @@ static void add_files_to_key(struct cache_key *k)
 	if (k->file_count == 0)
 		return;
 	k->hashed_s = clock_wall_ns() / CLOCK_NS_PER_SEC;
+	k->walk.has_execute_bit = k->outputs.count > 0;
 	hash_blake2b_init(&k->walk.stamps);
 	find_own_outputs(&k->walk);
 	for (size_t i = 0; i < k->file_count; i++)

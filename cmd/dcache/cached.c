@@ -379,6 +379,8 @@ static int encode_command_result(const struct cache_run *r, struct buf *to, bool
                                  struct err *e)
 {
 	const struct command_end *end = &r->end;
+	const struct err *omission = &r->cache_key.outputs.omission;
+	struct buf messages = {0};
 	char note_id[CACHE_ID_LEN];
 	struct cached_result a = {.id = {r->cache_key.id, CACHE_ID_LEN},
 	                          .status = end->uncacheable == NULL ? end->status : 0,
@@ -388,6 +390,7 @@ static int encode_command_result(const struct cache_run *r, struct buf *to, bool
 	                          .ttl_ns = r->state.rules.ttl_ns,
 	                          .stale_ns = r->state.rules.stale_ns,
 	                          .tag_count = is_note ? 0 : r->tag_count};
+	int n;
 
 	if (!is_note)
 		a.archive = r->packed_as;
@@ -409,8 +412,15 @@ static int encode_command_result(const struct cache_run *r, struct buf *to, bool
 		a.out = end->out;
 		a.err = end->err;
 	}
+	if (omission->code != 0 && !is_note) {
+		buf_add(&messages, a.err.p, a.err.len);
+		buf_printf(&messages, "dcache: %s\n", omission->msg);
+		a.err = buf_span(&messages);
+	}
 	fast_hash_enable_for(a.out.len + a.err.len);
-	return result_encode(to, &a, signing_key(&r->signing), e);
+	n = buf_ok(&messages, e) < 0 ? -1 : result_encode(to, &a, signing_key(&r->signing), e);
+	buf_done(&messages);
+	return n;
 }
 
 void cached_write_note(struct cache_run *r)

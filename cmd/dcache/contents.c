@@ -165,6 +165,8 @@ static int hash_resolved_name(int dir, const char *name, struct hash_blake2b *h,
 static int hash_regular_file(int fd, const struct stat *st, struct hash_blake2b *h,
                              struct contents_walk *w, struct err *e)
 {
+	if (w->has_execute_bit)
+		hash_blake2b_update(h, (st->st_mode & S_IXUSR) != 0 ? "x" : "-", 1);
 	if (w->mode == CONTENTS_STAMPS ||
 	    (w->mode == CONTENTS_RECHECK && is_own_output_file(w, st)))
 		return 0;

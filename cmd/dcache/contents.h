@@ -26,6 +26,7 @@ enum contents_mode {
 
 struct contents_walk {
 	enum contents_mode mode;
+	bool has_execute_bit;   /* Also hash whether each file is executable, as git does. */
 	struct stat outputs[2]; /* Our standard output and error, whose stamps are ignored. */
 	struct hash_blake2b stamps;
 	int64_t changed_s; /* The latest ctime of any file. */

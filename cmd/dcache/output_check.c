@@ -106,6 +106,19 @@ static enum walk_step find_older_file(struct output_walk *w, int parent, const c
 	                                                                          : WALK_STOP;
 }
 
+/* A local store changes all the time, and is recognized by a file in it. */
+static bool is_never_output(int parent, const char *name, const struct stat *st)
+{
+	const char *dot = strrchr(name, '.');
+	char path[NAME_MAX + sizeof("/.dcache-size")];
+
+	snprintf(path, sizeof(path), "%s/.dcache-size", name);
+	return strcmp(name, ".git") == 0 || strcmp(name, "__pycache__") == 0 ||
+	       (dot != NULL && strcmp(dot, ".log") == 0) ||
+	       span_has_prefix(span_str(name), span_str(".dcache")) ||
+	       (S_ISDIR(st->st_mode) && faccessat(parent, path, F_OK, 0) == 0);
+}
+
 static enum walk_step find_undeclared_file(struct output_walk *w, int parent, const char *name,
                                            const struct stat *st)
 {
@@ -113,16 +126,10 @@ static enum walk_step find_undeclared_file(struct output_walk *w, int parent, co
 
 	renew_lease_if_due(s->lease);
 	if (++s->outside > OUTSIDE_MAX || is_output_path(s->list, w->path.data) ||
-	    strcmp(name, ".git") == 0 || strcmp(name, "__pycache__") == 0 ||
-	    strncmp(name, ".dcache", strlen(".dcache")) == 0)
+	    is_never_output(parent, name, st))
 		return WALK_SKIP;
-	if (S_ISDIR(st->st_mode)) {
-		char path[NAME_MAX + sizeof("/.dcache-size")];
-
-		/* A local store changes all the time. */
-		snprintf(path, sizeof(path), "%s/.dcache-size", name);
-		return faccessat(parent, path, F_OK, 0) == 0 ? WALK_SKIP : WALK_ENTER;
-	}
+	if (S_ISDIR(st->st_mode))
+		return WALK_ENTER;
 	return (S_ISREG(st->st_mode) || S_ISLNK(st->st_mode)) &&
 	               !is_earlier(st->st_ctim, s->list->started) &&
 	               !is_same_file(st, &s->streams[0]) && !is_same_file(st, &s->streams[1])
@@ -153,20 +160,32 @@ static int check_one_output(struct output_search *s, size_t i, struct err *e)
 	return r;
 }
 
-int outputs_check(const struct output_list *list, struct cache *lease, struct err *e)
+int outputs_check(struct output_list *list, struct cache *lease, struct err *e)
 {
 	struct output_search s = {.walk.visit = find_older_file, .list = list, .lease = lease};
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < list->count; i++)
 		r = check_one_output(&s, i, e);
+	/* An incremental compiler that finds its state file may create only a part of the rest. */
+	for (size_t i = 1; r == 0 && i < list->count; i++)
+		if (list->existed[i] != list->existed[0])
+			r = err_set(e, EEXIST,
+			            "the --output '%s' existed before the run, but '%s' did not; "
+			            "remove all outputs before the run",
+			            list->path[list->existed[i] ? i : 0] + 2,
+			            list->path[list->existed[i] ? 0 : i] + 2);
 	s.walk.visit = find_undeclared_file;
 	(void)fstat(STDOUT_FILENO, &s.streams[0]);
 	(void)fstat(STDERR_FILENO, &s.streams[1]);
-	if (r == 0 && list->started.tv_sec != 0 && output_walk(&s.walk, AT_FDCWD, ".") == WALK_STOP)
-		tool_warn("'%s' was written while the command ran, but a hit will not restore it; "
-		          "if it is needed, add an --output",
-		          s.walk.path.data + 2);
+	if (r == 0 && list->started.tv_sec != 0 &&
+	    output_walk(&s.walk, AT_FDCWD, ".") == WALK_STOP) {
+		err_set(&list->omission, EEXIST,
+		        "'%.300s' was written while the command ran, but a hit does not restore "
+		        "it; if it is needed, add an --output",
+		        s.walk.path.data + 2);
+		tool_warn("%s", list->omission.msg);
+	}
 	buf_done(&s.walk.path);
 	return r;
 }

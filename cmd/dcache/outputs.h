@@ -18,6 +18,7 @@ struct output_list {
 	/* Set by outputs_note_start(). */
 	bool existed[OUTPUTS_MAX];
 	struct timespec started; /* By the clock of the file system, or 0 if unknown. */
+	struct err omission;     /* The warning of outputs_check(), which each hit repeats. */
 };
 
 /* ---- output_paths.c */
@@ -54,14 +55,14 @@ void outputs_note_start(struct output_list *list);
  * Fails if an output is missing or has a file that the command has not written.  Warns if a file
  * outside the outputs was written.  Renews the lease meanwhile.
  */
-int outputs_check(const struct output_list *list, struct cache *lease, struct err *e);
+int outputs_check(struct output_list *list, struct cache *lease, struct err *e);
 
 /* ---- tar.c: both functions give up at the time in $DEADLINE. */
 
 /*
  * Packs the outputs into an empty archive and describes it, and renews the cache's lease meanwhile.
  */
-int outputs_pack(const struct output_list *list, struct cache *lease, struct cache_archive *ret,
+int outputs_pack(struct output_list *list, struct cache *lease, struct cache_archive *ret,
                  struct result_archive *ret_as, struct err *e);
 /*
  * Unpacks an archive into a directory.  tar keeps `lock` open.  Fails with EINTR if a signal of

@@ -114,6 +114,30 @@ static int move_into_place(int from, int to, const char *name)
 	return -1;
 }
 
+/* Only a writable directory can get another parent.  Returns its mode if that was changed. */
+static mode_t make_dir_movable(int parent, const char *name)
+{
+	struct stat st;
+
+	return fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode) &&
+	               (st.st_mode & S_IWUSR) == 0 &&
+	               fchmodat(parent, name, (st.st_mode & 07777) | S_IWUSR, 0) == 0
+	           ? st.st_mode
+	           : 0;
+}
+
+static int move_keeping_mode(int from, int to, const char *name)
+{
+	const mode_t new_mode = make_dir_movable(from, name), old_mode = make_dir_movable(to, name);
+	const int r = move_into_place(from, to, name), saved = errno;
+	const mode_t mode = r == 0 ? new_mode : old_mode;
+
+	if (mode != 0)
+		(void)!fchmodat(to, name, mode & 07777, 0);
+	errno = saved;
+	return r;
+}
+
 /* With is_check, only makes sure that the archive has contained the path. */
 static int install_output(int stage, const char *path, bool is_check, struct err *e)
 {
@@ -125,7 +149,7 @@ static int install_output(int stage, const char *path, bool is_check, struct err
 	if (from < 0 || fstatat(from, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
 		err_set(e, EBADMSG, "the archive does not contain '%s'", path + 2);
 	else if (is_check || ((to = output_open_parent(AT_FDCWD, path, true, &name, e)) >= 0 &&
-	                      move_into_place(from, to, name) == 0))
+	                      move_keeping_mode(from, to, name) == 0))
 		r = 0;
 	else if (to >= 0 && (errno == EXDEV || errno == EBUSY))
 		err_set(e, EXDEV,

@@ -149,7 +149,7 @@ static int start_compressor(struct tar_pipeline *p, int to, struct err *e)
 	           : start_pipeline_program(p, 1, (const char *[]){"gzip", "-1", NULL}, to, -1, e);
 }
 
-int outputs_pack(const struct output_list *list, struct cache *lease, struct cache_archive *ret,
+int outputs_pack(struct output_list *list, struct cache *lease, struct cache_archive *ret,
                  struct result_archive *ret_as, struct err *e)
 {
 	const char *tar[4 + OUTPUTS_MAX + 1] = {"tar", "-c", "-f", "-"};

@@ -137,15 +137,39 @@ change_stored() {
 	run -0 dcache run 1h --output dist -- cp -p ../build dist/app
 	[ -z "$output" ]
 	dcache why --output dist -- cp -p ../build dist/app
+	run -0 dcache run 1h --output dist --output state -- touch dist/app state
+	[[ $output == *"the --output 'dist' existed before the run, but 'state' did not"* ]]
 }
 
 @test "a file that is written outside the outputs causes a warning, but a log does not" {
 	mkdir -p packages/w .git
 	touch packages/w/source
-	run -0 dcache run 1h --output a -- touch a packages/w/state
-	[[ $output == "dcache: 'packages/w/state' was written while the command ran, but "* ]]
-	dcache run 1h --output b -- sh -c 'echo built; touch b .git/index' >log 2>&1
+	for _ in miss hit; do
+		run -0 dcache run 1h --output a -- touch a packages/w/state
+		[[ $output == "dcache: 'packages/w/state' was written while the command ran, "* ]]
+	done
+	dcache run 1h --output b -- sh -c 'echo built; touch b b.log .git/index' >log 2>&1
 	[ "$(<log)" = built ]
+}
+
+@test "an input that becomes executable changes the key" {
+	mkdir src
+	touch src/script file
+	for path in '' src/script file; do
+		[ -z "$path" ] || chmod +x $path
+		build --file src --file file
+	done
+	built 3
+}
+
+@test "a read-only output is restored without the rights of root" {
+	local -a as=()
+	[ "$(id -u)" -ne 0 ] || as=(unshare --map-user=1000 --map-group=1000)
+	"${as[@]}" true || skip "by design: there are no user namespaces here"
+	for _ in miss hit; do
+		run -0 "${as[@]}" dcache run 1h --output m -- sh -ec 'mkdir -p m/n; chmod -R a-w m'
+		[[ -z $output && $(stat -c %A m) != *w* && $(ls -A) == m ]]
+	done
 }
 
 @test "a damaged result is a miss with one warning, and is replaced" {
