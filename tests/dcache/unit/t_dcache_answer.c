@@ -41,6 +41,10 @@ static struct cached_result make_answer(uint64_t *rand, char room[OUT])
 		a.tags[i] = (struct result_tag){span_str(names[i % 4]), seeded_next(rand)};
 	a.out = (struct span){room, out};
 	a.err = (struct span){room + out, seeded_below(rand, OUT - out)};
+	if (seeded_below(rand, 2) == 0) {
+		a.archive.size = 1 + (seeded_any_size(rand) >> 1);
+		memcpy(a.archive.sum, room, sizeof(a.archive.sum));
+	}
 	return a;
 }
 
@@ -61,6 +65,8 @@ static void assert_same(const struct cached_result *a, const struct cached_resul
 	}
 	assert_true(span_is(a->out, b->out));
 	assert_true(span_is(a->err, b->err));
+	assert_int_equal(a->archive.size, b->archive.size);
+	assert_memory_equal(a->archive.sum, b->archive.sum, sizeof(a->archive.sum));
 }
 
 static void an_answer_comes_back_as_it_was(void **state)
