@@ -35,7 +35,8 @@ knows_all_jobs() {
 	# For an ordinary user, "import" appears twice: as root's job, and with the moved run.
 	[ "$(vigil ls --json | jq -r 'select(.job != "import" or .user == "root").job' |
 	    sort | xargs)" = 'archive backup certs copy import ledger noisy report sync upload' ]
-	job_is certs '"\(.host) \(.user) \(.every) \(.status) \(.state)"' 'db1 root 24h 3 FAILED'
+	# The job is also late if this machine was up when it was due, so its state can differ.
+	job_is certs '"\(.host) \(.user) \(.every) \(.status) \(.failed)"' 'db1 root 24h 3 1'
 	evlog -s vigil/events verify --deep
 }
 
