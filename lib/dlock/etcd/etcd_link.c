@@ -176,11 +176,23 @@ static bool etcd_reply_contains(const struct http_in *in, const char *words)
 	return skip_past_text(&body, words);
 }
 
+/*
+ * Returns true if etcd refused our access token as outdated.  A signed token (--auth-token jwt)
+ * becomes invalid whenever any user or role changes.
+ */
+static bool etcd_token_is_outdated(const struct http_in *in)
+{
+	return http_in_status(in) == 400 &&
+	       etcd_reply_contains(in, "revision of auth store is old");
+}
+
 /* Sets an error that quotes an unexpected reply from the server, and returns -1. */
 static int etcd_error_from_reply(const struct etcd_link *l, const struct http_in *in, struct err *e)
 {
 	const unsigned status = http_in_status(in);
-	const bool is_transient = status >= 500 || status == 408 || status == 429;
+	/* The users can change again between a new login and the next request. */
+	const bool is_transient =
+	    status >= 500 || status == 408 || status == 429 || etcd_token_is_outdated(in);
 	struct span text = http_in_body(in);
 	int len = (int)(text.len < QUOTE_MAX ? text.len : QUOTE_MAX);
 
@@ -273,16 +285,6 @@ static int etcd_log_in(struct etcd_link *l, int64_t deadline_ns, struct err *e)
 static bool etcd_requires_user(const struct http_in *in)
 {
 	return http_in_status(in) == 400 && etcd_reply_contains(in, "user name is empty");
-}
-
-/*
- * Returns true if etcd refused our access token as outdated.  A signed token (--auth-token jwt)
- * becomes invalid whenever any user or role changes.
- */
-static bool etcd_token_is_outdated(const struct http_in *in)
-{
-	return http_in_status(in) == 400 &&
-	       etcd_reply_contains(in, "revision of auth store is old");
 }
 
 int etcd_link_call(struct etcd_link *l, const char *path, struct buf *body, bool at_most_once,

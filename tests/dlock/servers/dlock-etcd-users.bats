@@ -59,6 +59,18 @@ as_root() {
 	[ "$(jq -r .event job.status | paste -sd ,)" = taken,ended ]
 }
 
+@test "a change to the etcd users directly after a login is a temporary error" {
+	printf '%s\n' '200 {"token": "a"}' \
+	    '400 {"error": "etcdserver: revision of auth store is old", "code": 3}' >replies
+	cat replies replies >script
+	"$B/tests/faults/answers" port script log 3>&- &
+	started $!
+	wait_for 60 test -s port
+	(umask 077 && echo secret >password)
+	run -75 dlock --store "etcd://u@127.0.0.1:$(<port)?password-file=password" -n job true
+	[[ $output == *"revision of auth store is old"* ]]
+}
+
 @test "doctor finds no problems when authentication is enabled" {
 	begin_etcd
 	has_users
