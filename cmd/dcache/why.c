@@ -185,6 +185,11 @@ static int forget_all_results(void)
 	return TOOL_OK;
 }
 
+static bool has_key_options(const struct cache_key *k)
+{
+	return k->has_stdin || k->env_count + k->file_count + k->mtime_count + k->outputs.count > 0;
+}
+
 int dcache_forget(struct opts *o)
 {
 	static struct cache_run r = {.budget_ns = STORE_TIMEOUT_NS};
@@ -194,7 +199,7 @@ int dcache_forget(struct opts *o)
 
 	parse_cache_key_options(o, &r, &is_all);
 	if (is_all && (o->command != NULL || r.cache_key.key != NULL || r.tag_count > 0 ||
-	               r.cache_key.file_count + r.cache_key.outputs.count > 0))
+	               has_key_options(&r.cache_key)))
 		tool_usage("give either --all, or a tag or command");
 	if (is_all)
 		return forget_all_results();

@@ -53,7 +53,7 @@ change_stored() {
 		"$@" ../object
 		s3_curl "$key" -T ../object
 		;;
-	*) skip "by design: the pieces of a result are tested in dcache-nodes.bats" ;;
+	*) skip "by design: only a file or an object can be edited in place" ;;
 	esac
 }
 
@@ -322,7 +322,9 @@ change_stored() {
 	    'length == 2 and (min_by(.size) | .id == $why.id) and (max_by(.size).size > 1000)'
 	[[ $(dcache ls --results) == ID*SIZE*AGE*" s" ]]
 	run -64 dcache forget --all --prefix a:
-	run -64 dcache forget --all -- true
+	for selection in '-- true' '--key k' '--env HOME' '--mtime dist' '--output dist' --stdin; do
+		run -64 eval "dcache forget --all $selection"
+	done
 	dcache forget -- true
 	run -1 dcache forget -- true
 	dcache forget --all
