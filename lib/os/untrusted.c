@@ -112,6 +112,11 @@ static int remove_tree_at_depth(int parent, const char *name, unsigned depth, st
 		return 0;
 	if ((errno != EISDIR && errno != EPERM) || depth == TREE_DEPTH_MAX)
 		return err_sys(e, "remove '%s'", name);
+	/* This error also identifies a bind mount, which can have the device of its parent. */
+	if (unlinkat(parent, name, AT_REMOVEDIR) == 0)
+		return 0;
+	if (errno == EBUSY)
+		return err_set(e, EBUSY, "a file system is mounted on '%s'; unmount it", name);
 	dir = untrusted_open_dir(&io_os, parent, name, e);
 	/* Some programs, such as Go, make their directories read-only. */
 	if (dir >= 0 && fstat(dir, &st) == 0 && (st.st_mode & S_IWUSR) == 0)

@@ -26,8 +26,8 @@ int untrusted_open(const struct io *io, int dir, const char *name, int flags, mo
                    struct err *e);
 
 /*
- * Removes a file, or a directory with its contents, without following links.  It is not an error if
- * the name does not exist.
+ * Removes a file, or a directory with its contents, without following links or entering a mounted
+ * file system.  It is not an error if the name does not exist.
  */
 int untrusted_remove_tree(int dir, const char *name, struct err *e);
 

@@ -172,6 +172,17 @@ change_stored() {
 	done
 }
 
+@test "a hit deletes nothing in a file system that is mounted inside the old output" {
+	unshare -Urm true || skip "by design: there are no user namespaces here"
+	mkdir ../volume
+	echo kept >../volume/file
+	run -0 unshare -Urm sh -ec '"$@"; mount --bind ../volume dist/empty; "$@"' - \
+	    dcache run 1h --output dist -- sh ../build
+	[[ $output == *"a file system is mounted on 'empty'"* ]]
+	[ "$(<../volume/file)" = kept ]
+	built 1
+}
+
 @test "a damaged result is a miss with one warning, and is replaced" {
 	flip() { flip_bit "$2" "$1"; }
 	build
