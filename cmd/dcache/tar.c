@@ -51,8 +51,12 @@ static void close_tar_pipeline(struct tar_pipeline *p)
 static int start_pipeline_program(struct tar_pipeline *p, size_t i, const char *const *argv,
                                   int outer, int lock, struct err *e)
 {
-	/* These variables could change which files are stored, and where they are unpacked. */
-	static const char *const env[] = {"TAR_OPTIONS", "GZIP", NULL};
+	/*
+	 * The user's values could change which files are stored, and where they are unpacked.  With
+	 * records of 64 KiB, GNU tar needs fewer system calls.  BusyBox would refuse that option as
+	 * an argument, but ignores the variable.
+	 */
+	static const char *const env[] = {"TAR_OPTIONS=--blocking-factor=128", "GZIP", NULL};
 	struct proc_fd fds[4] = {{p->link[1 - i], i == 0 ? STDOUT_FILENO : STDIN_FILENO},
 	                         {p->messages, STDERR_FILENO}};
 	struct proc_spec spec = {

@@ -2,7 +2,7 @@
 # What restoring a real node_modules from MinIO on loopback costs, beside a pipeline that verifies
 # nothing and beside npm, and how much memory a large result needs.
 #
-# RUNS=5         runs of each command, by turns
+# RUNS=15        runs of dcache and of the pipeline, by turns
 # LARGE=2G       the size of the large result, which cannot be compressed
 # QUICK=1        a smoke run with one small package
 #
@@ -12,7 +12,7 @@ set -u -o pipefail
 packages=(next@14.2.15 react@18.3.1 react-dom@18.3.1 typescript@5.6.3 eslint@8.57.1 jest@29.7.0
 	webpack@5.95.0)
 [ -z "${QUICK-}" ] || : "${RUNS:=1}" "${LARGE:=1M}"
-: "${RUNS:=5}" "${LARGE:=2G}" "${TMPDIR:?is set by scripts/with-build}"
+: "${RUNS:=15}" "${LARGE:=2G}" "${TMPDIR:?is set by scripts/with-build}"
 # shellcheck source=tests/lib/common.bash
 source tests/lib/common.bash
 # shellcheck source=tests/lib/s3.bash
@@ -53,9 +53,11 @@ measure() {
 	rm -rf node_modules && sync
 	bench_time -s ::: -o "../$1" "${@:2}" >/dev/null
 }
+# The time to create files depends on those that were deleted just before, so the two close rivals
+# only follow each other.
+for ((i = 0; i < 3 && i < RUNS; i++)); do measure npm npm ci --prefer-offline || exit; done
 for ((i = 0; i < RUNS; i++)); do
 	measure pipeline bash -o pipefail -c 's3_curl peer.zst | zstd -d | tar x' || exit
-	measure npm npm ci --prefer-offline || exit
 	measure dcache "${by_dcache[@]}" || exit
 done
 describe | cmp - ../expected || exit
