@@ -177,6 +177,12 @@ static void inspect_ring(struct ring_check *c)
 		                      (unsigned long long)c->nodes);
 	for (size_t i = 0; i < c->w.count; i++)
 		check_arc_copies(c, i);
+	/* This is also a symptom of most other problems, so it is reported only on its own. */
+	for (size_t i = 0; i < c->w.count && c->w.problems.len == 0; i++)
+		if (!c->w.nodes[i].settled)
+			ring_walk_add_problem(&c->w, RING_INCONSISTENT, "",
+			                      "%s is still fetching its records",
+			                      c->w.nodes[i].address);
 }
 
 /*

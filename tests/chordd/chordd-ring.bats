@@ -96,6 +96,18 @@ read_calls_of() { awk '$1 == "syscr:" { print $2 }' "/proc/${pid[$1]}/io"; }
 }
 has_copies() { [ "$(chordctl ring -o json | jq -s 'map(.records) | add')" -eq "$1" ]; }
 
+@test "check does not succeed while a new node still fetches the only copies of its records" {
+	local i
+	start_ring 1 --replicas 1
+	put_many 3000
+	for i in 2 3 4 5; do
+		start_node "$i" --replicas 1
+		# Unlike -w, this polls often enough to meet the short phase.
+		wait_for 60 chordctl check --nodes "$i" >summary
+		[ "$(tail -n 1 summary)" = "$i nodes, 3000 records, 1 copies of each" ]
+	done
+}
+
 @test "dropped copies do not return at a restart, but can be stored again" {
 	start_ring 1 --replicas 1 --compare-every 1s
 	put_many 200
