@@ -177,7 +177,7 @@ static void inspect_ring(struct ring_check *c)
 		                      (unsigned long long)c->nodes);
 	for (size_t i = 0; i < c->w.count; i++)
 		check_arc_copies(c, i);
-	/* This is also a symptom of most other problems, so it is reported only on its own. */
+	/* Most other problems also make nodes fetch records, and are more useful to report. */
 	for (size_t i = 0; i < c->w.count && c->w.problems.len == 0; i++)
 		if (!c->w.nodes[i].settled)
 			ring_walk_add_problem(&c->w, RING_INCONSISTENT, "",

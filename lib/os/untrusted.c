@@ -112,7 +112,7 @@ static int remove_tree_at_depth(int parent, const char *name, unsigned depth, st
 		return 0;
 	if ((errno != EISDIR && errno != EPERM) || depth == TREE_DEPTH_MAX)
 		return err_sys(e, "remove '%s'", name);
-	/* This error also identifies a bind mount, which can have the device of its parent. */
+	/* EBUSY identifies every mount point.  A comparison of devices would miss bind mounts. */
 	if (unlinkat(parent, name, AT_REMOVEDIR) == 0)
 		return 0;
 	if (errno == EBUSY)

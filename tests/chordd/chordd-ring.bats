@@ -102,7 +102,7 @@ has_copies() { [ "$(chordctl ring -o json | jq -s 'map(.records) | add')" -eq "$
 	put_many 3000
 	for i in 2 3 4 5; do
 		start_node "$i" --replicas 1
-		# Unlike -w, this polls often enough to meet the short phase.
+		# The fetching is brief, and -w would poll too rarely to observe it.
 		wait_for 60 chordctl check --nodes "$i" >summary
 		[ "$(tail -n 1 summary)" = "$i nodes, 3000 records, 1 copies of each" ]
 	done

@@ -53,8 +53,7 @@ measure() {
 	rm -rf node_modules && sync
 	bench_time -s ::: -o "../$1" "${@:2}" >/dev/null
 }
-# The time to create files depends on those that were deleted just before, so the two close rivals
-# only follow each other.
+# npm runs separately, so that its many writes cannot slow down only one of the other two commands.
 for ((i = 0; i < 3 && i < RUNS; i++)); do measure npm npm ci --prefer-offline || exit; done
 for ((i = 0; i < RUNS; i++)); do
 	measure pipeline bash -o pipefail -c 's3_curl peer.zst | zstd -d | tar x' || exit
