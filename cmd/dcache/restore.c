@@ -14,11 +14,13 @@
 #include <unistd.h>
 
 #include "os/linux.h"
+#include "os/mountinfo.h"
 #include "os/untrusted.h"
 #include "outputs.h"
 
-#define STAGE_PREFIX ".dcache-restore-"
-#define STAGE_NAME   STAGE_PREFIX "XXXXXX"
+#define STAGE_PREFIX  ".dcache-restore-"
+#define STAGE_NAME    STAGE_PREFIX "XXXXXX"
+#define MOUNTINFO_MAX ((size_t)16 << 20)
 
 struct restore_stage {
 	int parent, dir;
@@ -42,6 +44,33 @@ static void remove_abandoned_stages(int parent)
 		file_close(&io_os, dir);
 	}
 	buf_done(&names);
+}
+
+/* A mount inside an output would move away with the old files.  Without /proc, none is found. */
+static int refuse_mounts(const struct output_list *list, struct err *e)
+{
+	struct buf mounts = {0}, path = {0}, found = {0};
+	char *cwd = getcwd(NULL, 0);
+	struct err ignored;
+	int r = 0;
+
+	(void)file_read(AT_FDCWD, "/proc/self/mountinfo", MOUNTINFO_MAX, &mounts, &ignored);
+	for (size_t i = 0; cwd != NULL && r == 0 && i < list->count; i++) {
+		buf_clear(&path);
+		buf_printf(&path, "%s%s", strcmp(cwd, "/") == 0 ? "" : cwd, list->path[i] + 1);
+		r = buf_ok(&path, e);
+		if (r == 0 && mountinfo_find_below(buf_span(&mounts), buf_span(&path), &found))
+			r = err_set(
+			    e, EBUSY,
+			    "'%s' cannot be replaced, because a file system is mounted on '%.*s'; "
+			    "unmount it, or name other paths",
+			    list->path[i] + 2, (int)found.len, found.data);
+	}
+	free(cwd);
+	buf_done(&mounts);
+	buf_done(&path);
+	buf_done(&found);
+	return r;
 }
 
 /* The list is sorted, so all outputs are in a directory that contains the first and the last. */
@@ -217,7 +246,7 @@ int outputs_restore(const struct output_list *list, const struct cache_archive *
 	struct sig sig;
 	int r;
 
-	if (cache_archive_verify(a, expected, e) < 0)
+	if (refuse_mounts(list, e) < 0 || cache_archive_verify(a, expected, e) < 0)
 		return -1;
 	if (sig_open(&sig, signals, e) < 0)
 		return -1;

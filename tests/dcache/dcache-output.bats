@@ -172,14 +172,24 @@ change_stored() {
 	done
 }
 
-@test "a hit deletes nothing in a file system that is mounted inside the old output" {
+@test "an output that contains a mount is not replaced, and the command runs" {
 	unshare -Urm true || skip "by design: there are no user namespaces here"
 	mkdir ../volume
 	echo kept >../volume/file
-	run -0 unshare -Urm sh -ec '"$@"; mount --bind ../volume dist/empty; "$@"' - \
+	# shellcheck disable=SC2016 # The inner shell expands these.
+	run -0 unshare -Urm sh -ec '"$@"; mount --bind ../volume "$0"; "$@"; cat "$0/file"' \
+	    'my dist/a volume' dcache run 1h --output 'my dist' -- \
+	    sh -c 'mkdir -p "my dist/a volume"; echo >>../ran'
+	[[ $output == *"a file system is mounted on '$PWD/my dist/a volume'"*kept ]]
+	[ "$(wc -l <../ran)" = 2 ]
+	[ "$(ls -A)" = 'my dist' ]
+}
+
+@test "a mount beside an output does not prevent a hit" {
+	unshare -Urm true || skip "by design: there are no user namespaces here"
+	mkdir ../volume dist2
+	run -0 unshare -Urm sh -ec 'mount --bind ../volume dist2; "$@"; "$@"' - \
 	    dcache run 1h --output dist -- sh ../build
-	[[ $output == *"a file system is mounted on 'empty'"* ]]
-	[ "$(<../volume/file)" = kept ]
 	built 1
 }
 
