@@ -11,14 +11,6 @@ teardown() {
 	[ -z "${daemon-}" ] || stop "$daemon"
 }
 
-# soon_after_writing FUNCTION: runs the function with the wall clock set to a minute after the
-# stores were written, because their delays and TTLs end on fixed dates.  Unlike libfaketime,
-# the fault library also works under sanitizers.
-soon_after_writing() {
-	set_disk_faults clock "wall $(($(<written) + 60 - EPOCHSECONDS))"
-	with_faulty_disk clock "$1"
-}
-
 opens_evlog() {
 	export EVLOG_STORE=$PWD/evlog
 	evlog verify --deep
@@ -154,6 +146,17 @@ check_cache() {
 # bats test_tags=quick
 @test "a cache written by a release keeps its values, cached results and tags" {
 	each_release opens_dcache dcache
+}
+
+opens_result() { soon_after_writing check_result; }
+check_result() {
+	cd result || return
+	DCACHE_STORE=$PWD/store check_sample_result
+}
+
+@test "the files of a result that a release has cached are restored" {
+	needs_sample_result
+	each_release opens_result result
 }
 
 opens_guards() {

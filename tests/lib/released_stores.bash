@@ -23,3 +23,11 @@ each_release() {
 	done
 	[ "$ran" -gt 0 ]
 }
+
+# soon_after_writing FUNCTION: runs the function with the wall clock set to a minute after the
+# stores were written, because their delays and TTLs end on fixed dates.  Unlike libfaketime,
+# the fault library also works under sanitizers.  It needs faults.bash.
+soon_after_writing() {
+	set_disk_faults clock "wall $(($(<written) + 60 - EPOCHSECONDS))"
+	with_faulty_disk clock "$1"
+}

@@ -1,10 +1,31 @@
-# sample_stores: writes sample data for the job queue and for PostgreSQL, and checks it later.
+# sample_stores: writes sample data for the job queue, PostgreSQL and S3, and checks it later.
 # tests/released/write-stores writes it with the programs of a release.  The checks must therefore
 # keep accepting the data of all earlier releases.
 # shellcheck disable=SC2016 # The inner shells expand the variables.
 
 work_on_squares() {
 	sagarun work --drain --output "$@" square -- sh -c '[ "$1" != 0 ] && echo $(($1 * $1))' sh
+}
+
+# A paused queue has a job that was delayed and then changed, and that has received a signal.
+write_steered_jobs() {
+	echo '{"saga":"refund","steps":[{"id":"approved","wait":{"signal":"approved"}}]}' \
+	    >refund.json
+	sagarun submit -q refund -i refund --in 3650d
+	sagarun change refund --in 0 --priority 3
+	sagarun signal refund approved
+	sagarun pause refund
+	sagarun submit -q greet -i greeting
+	sagarun work --drain --log-size 1M greet -- sh -c 'echo hello >&2'
+}
+
+check_steered_jobs() {
+	[ "$(sagarun log greeting --output)" = hello ]
+	sagarun queues --json | jq -e 'select(.name == "refund").paused'
+	[ "$(sagarun list refund --json | jq .priority)" = 3 ]
+	sagarun continue refund
+	sagarun work --drain refund.json
+	sagarun wait -w 0 refund
 }
 
 # The jobs are in the default store.  The job "order" has begun, and waits for a signal.
@@ -21,11 +42,14 @@ write_sample_jobs() {
 	sagarun submit -q square 3 -i queued
 	sagarun submit -q square 4 -i tagged --tag gpu --priority 5
 	sagarun submit -q square 5 -i delayed --in 3650d
+	write_steered_jobs
 }
 
 sagas_in_state() { sagarun list --state "$1" --json | jq -r .id | sort | xargs; }
 
 check_sample_jobs() {
+	# Version 0.2.0 could not steer jobs.
+	[ ! -e refund.json ] || check_steered_jobs
 	[ "$(sagarun wait -w 0 finished)" = 4 ]
 	[ "$(sagarun submit -q square 2 -i finished --json | jq .new)" = false ]
 	[ "$(sagas_in_state failed)" = failed ]
@@ -92,4 +116,66 @@ check_sample_database() {
 	[ "$(dlock jobs --json | jq -r .name)" = weekly ]
 	[ "$(ratelimit status mail --json | jq .burst)" = 2 ]
 	ratelimit -N mail --burst 2 -w 0 1/24h -- true
+}
+
+# The command writes a file that differs in each run.
+build_sample_site() {
+	dcache run 3650d --key site --file source --output site -- sh -ec 'mkdir -p site/empty
+	    date +%s%N >site/run; chmod 751 site/run; ln -s run site/link; echo built'
+}
+
+describe_sample_site() {
+	find site ! -type d -printf '%p %m %l\n' -o -print | sort
+	cat site/run
+}
+
+write_sample_result() {
+	echo 'a page' >source
+	build_sample_site
+	describe_sample_site >site.expected
+	rm -r site
+}
+
+check_sample_result() {
+	[ "$(build_sample_site)" = built ]
+	describe_sample_site | diff site.expected -
+}
+
+# The sample was packed with zstd, and the key of a result with files includes the architecture.
+needs_sample_result() {
+	needs zstd
+	[ "$(uname -m)" = x86_64 ] || skip 'by design: the sample result was built on x86_64'
+}
+
+use_sample_bucket() { export DCACHE_STORE=s3://ci-data/cache DLOCK_STORE=s3://ci-data/locks; }
+
+# Fills the bucket of s3.bash, and copies its objects into the directory "objects".  The holder of
+# the lock "crashed" has been killed.
+write_sample_bucket() {
+	local key
+	use_sample_bucket
+	write_sample_result
+	dlock job sh -c 'echo "$DLOCK_TOKEN"' >token
+	dlock --once=7d weekly true
+	bulkhead -N pool -j 2 -- true
+	dlock --ttl 2 crashed sh -c 'echo "$DLOCK_TOKEN" >crashed.token; exec sleep 600' &
+	wait_for 60 test -s crashed.token
+	kill -9 $!
+	for key in $(s3_curl '?list-type=2' | grep -oP '(?<=<Key>)[^<]+'); do
+		s3_curl "$key" --create-dirs -o "objects/$key"
+	done
+}
+
+upload_objects() { # DIRECTORY
+	local key
+	find "$1" -type f -printf '%P\n' | while read -r key; do s3_curl "$key" -T "$1/$key"; done
+}
+
+check_sample_bucket() {
+	use_sample_bucket
+	check_sample_result
+	[ "$(dlock -n job sh -c 'echo "$DLOCK_TOKEN"')" -eq $(($(<token) + 1)) ]
+	[ "$(dlock -w 1m crashed sh -c 'echo "$DLOCK_TOKEN"')" -eq $(($(<crashed.token) + 1)) ]
+	[ "$(dlock jobs --json | jq -r .name)" = weekly ]
+	bulkhead -N pool -j 2 -w 0 -- bulkhead -N pool -j 2 -w 0 -- true
 }
