@@ -23,7 +23,7 @@ hosts_build() {
 	[[ -n ${SOAK-} && $(id -u) -eq 0 ]] || return 0
 	local base=$B/hosts/base
 	bare_debian "$base" dbus,cron,jq,curl
-	rm -rf "$B/hosts/debs" "$base"/*.deb
+	rm -rf "$B/hosts/debs" "$base"/*.deb "$base"/root/*.deb
 	debs_of_build "$B/hosts/debs"
 	cp "$B"/hosts/debs/*.deb "$base/"
 	systemd-nspawn -q --register=no --keep-unit -D "$base" sh -ec '
