@@ -21,7 +21,7 @@ write_steered_jobs() {
 
 check_steered_jobs() {
 	[ "$(sagarun log greeting --output)" = hello ]
-	sagarun queues --json | jq -e 'select(.name == "refund").paused'
+	[ "$(sagarun queues --json | jq 'select(.name == "refund").paused')" = true ]
 	[ "$(sagarun list refund --json | jq .priority)" = 3 ]
 	sagarun continue refund
 	sagarun work --drain refund.json
