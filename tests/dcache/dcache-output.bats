@@ -185,6 +185,18 @@ change_stored() {
 	[ "$(ls -A)" = 'my dist' ]
 }
 
+@test "a hit deletes nothing in a mount inside the directory that a killed restore has left" {
+	unshare -Urm true || skip "by design: there are no user namespaces here"
+	build
+	mkdir -p ../volume .dcache-restore-killed/volume .dcache-restore-unused
+	echo kept >../volume/file
+	unshare -Urm sh -ec 'mount --bind ../volume .dcache-restore-killed/volume; "$@"' - \
+	    dcache run 1h --output dist -- sh ../build
+	built 1
+	[ ! -e .dcache-restore-unused ]
+	[ "$(<../volume/file)" = kept ]
+}
+
 @test "a mount beside an output does not prevent a hit" {
 	unshare -Urm true || skip "by design: there are no user namespaces here"
 	mkdir ../volume dist2
