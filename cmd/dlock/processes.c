@@ -14,12 +14,12 @@
 #include "os/clock.h"
 #include "os/proc/lock_holder.h"
 #include "os/proc/proc_descendants.h"
+#include "os/proc/proc_stat.h"
 #include "os/wait.h"
 
 #define PROC_FILE_MAX ((size_t)16 << 20)
 #define PATH_SIZE     40
-#define OWN_NAME      "dlock\n" /* Our program name as it appears in /proc/PID/comm. */
-#define WATCHDOG_NAME "shoal-guard\n"
+#define WATCHDOG_NAME "shoal-guard"
 #define HELD_PREFIX   "DLOCK_HELD="
 #define KILL_AFTER_MS 5000
 
@@ -64,18 +64,9 @@ static bool command_line_has_name(pid_t pid, const char *name)
 	return found;
 }
 
-static bool has_process_name(pid_t pid, const char *line)
-{
-	struct buf comm = {0};
-	const bool is_equal = read_proc_file(pid, "comm", &comm) && strcmp(comm.data, line) == 0;
-
-	buf_done(&comm);
-	return is_equal;
-}
-
 bool is_dlock_of(const struct lock_query *a, const char *name, pid_t pid)
 {
-	if (!has_process_name(pid, OWN_NAME))
+	if (!proc_has_name(pid, "dlock"))
 		return false;
 	if (a->target.url.scheme == URL_FILE)
 		return lock_is_held_by(pid, lock_fd(a->lock), LOCK_BYTE);
@@ -131,7 +122,7 @@ static bool is_holding_watchdog(pid_t pid, const void *arg)
 {
 	const struct orphans *o = arg;
 
-	return has_process_name(pid, WATCHDOG_NAME) && lock_is_held_by(pid, o->lock_fd, LOCK_BYTE);
+	return proc_has_name(pid, WATCHDOG_NAME) && lock_is_held_by(pid, o->lock_fd, LOCK_BYTE);
 }
 
 void terminate_orphans(const struct lock_query *a, const char *owner)

@@ -22,6 +22,7 @@
 #include "os/proc/background.h"
 #include "os/proc/detached.h"
 #include "os/proc/proc_descendants.h"
+#include "os/proc/proc_group.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "tool/eval.h"
@@ -146,14 +147,11 @@ struct step_search {
 static bool note_if_step_shell(pid_t pid, const void *arg)
 {
 	const struct step_search *search = arg;
-	char stat[PROC_STAT_MAX];
-	pid_t parent;
+	const pid_t parent = proc_parent(pid);
 	const struct proc_descendants marked_parent = {
 	    .mark = search->mark, .accepts = is_same_process, .arg = &parent};
 
-	proc_stat_read_pid(pid, stat);
-	parent = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
-	if (stat[0] != '\0' && parent != 1 && !proc_descendants_alive(&marked_parent))
+	if (proc_is_alive(pid) && parent != 1 && !proc_descendants_alive(&marked_parent))
 		*search->ret_shell = pid;
 	return false;
 }

@@ -112,19 +112,12 @@ static int64_t fire_due_alarms(const struct chain *c, int64_t began_ns)
 }
 
 /* timeout(1) does not announce its limit, so only the sender of the signal shows a timeout. */
-static bool is_timeout_program(pid_t pid)
-{
-	char label[PROC_LABEL_SIZE];
-
-	return pid > 0 && strstr(proc_stat_label(pid, label), " (timeout)") != NULL;
-}
-
 void chain_check_outer_timeout(const struct chain *c)
 {
 	for (struct chain_alarm *a = c->alarms; a != NULL; a = a->next)
 		if (a->is_for_outer_timeout && !a->has_fired &&
 		    (clock_wall_ns() >= c->outer_timeout_ns ||
-		     is_timeout_program(c->term_sender))) {
+		     proc_has_name(c->term_sender, "timeout"))) {
 			a->has_fired = true;
 			a->callback(a);
 		}

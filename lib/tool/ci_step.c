@@ -56,19 +56,6 @@ static struct {
 
 /* ---- Finding the step's shell. */
 
-static uint64_t read_stat_number(pid_t pid, enum proc_stat_index n)
-{
-	char stat[PROC_STAT_MAX];
-
-	proc_stat_read_pid(pid, stat);
-	return proc_stat_number(stat, n);
-}
-
-static pid_t read_parent(pid_t pid)
-{
-	return (pid_t)read_stat_number(pid, PROC_STAT_PARENT);
-}
-
 /* Reads a file of /proc/PID as a C string, which is empty after an error. */
 static const char *read_process_file(pid_t pid, const char *name, struct buf *text)
 {
@@ -98,20 +85,6 @@ static bool belongs_to_step(pid_t pid)
 	return belongs;
 }
 
-static bool ignores(pid_t pid, int signal)
-{
-	return (read_stat_number(pid, PROC_STAT_IGNORED) >> (signal - 1) & 1) != 0;
-}
-
-static bool reads_null(pid_t pid)
-{
-	char path[32], target[sizeof("/dev/null")] = "";
-
-	snprintf(path, sizeof(path), "/proc/%d/fd/0", (int)pid);
-	return readlink(path, target, sizeof(target)) == sizeof(target) - 1 &&
-	       strcmp(target, "/dev/null") == 0;
-}
-
 /*
  * Returns true if the shell may not be waiting for this child.  After '&' a shell makes its child
  * ignore INT and read /dev/null, and programs may undo the first.  With job control, the child has
@@ -119,12 +92,11 @@ static bool reads_null(pid_t pid)
  */
 static bool may_be_background(pid_t child, pid_t shell)
 {
-	char label[PROC_LABEL_SIZE];
-
-	return ignores(child, SIGINT) || (ignores(child, SIGHUP) && !ignores(shell, SIGHUP)) ||
-	       (child != getpid() && reads_null(child) && !reads_null(shell)) ||
-	       (getpgid(child) != getpgid(shell) &&
-	        strstr(proc_stat_label(child, label), " (timeout)") == NULL);
+	return proc_ignores(child, SIGINT) ||
+	       (proc_ignores(child, SIGHUP) && !proc_ignores(shell, SIGHUP)) ||
+	       (child != getpid() && proc_fd_is_null(child, STDIN_FILENO) &&
+	        !proc_fd_is_null(shell, STDIN_FILENO)) ||
+	       (getpgid(child) != getpgid(shell) && !proc_has_name(child, "timeout"));
 }
 
 /* Returns true if this process is in the foreground of a step's shell. */
@@ -136,9 +108,9 @@ static bool find_waiting_shell(void)
 	for (int i = 0; i < ANCESTORS_MAX && parent > 1 && belongs_to_step(parent); i++) {
 		step.child = step.shell;
 		step.shell = parent;
-		parent = read_parent(parent);
+		parent = proc_parent(parent);
 	}
-	return step.child != 0 && !ignores(step.wrapper, SIGINT) &&
+	return step.child != 0 && !proc_ignores(step.wrapper, SIGINT) &&
 	       !may_be_background(step.child, step.shell);
 }
 
@@ -150,7 +122,7 @@ static bool is_in_foreground(void)
 	pid_t at = step.wrapper;
 
 	for (int i = 0; i < ANCESTORS_MAX && at > 1 && at != step.child; i++)
-		at = read_parent(at);
+		at = proc_parent(at);
 	return at == step.child;
 }
 
@@ -171,7 +143,7 @@ static uint64_t count_shell_wakeups(void)
 /* This needs no descriptor, because a fork of the wrapper may have closed all of them. */
 static bool has_shell_exited(void)
 {
-	return read_parent(step.child) != step.shell;
+	return proc_parent(step.child) != step.shell;
 }
 
 /* Returns the shell's newest child, or the wrapper's ancestor if the kernel lists no children. */
@@ -196,7 +168,7 @@ static pid_t read_newest_child(void)
 /* A shell that exits by itself has waited for its last command, so that process is gone. */
 static bool has_shell_left_command(void)
 {
-	return step.activity->newest_child != 0 && read_parent(step.activity->newest_child) != 0;
+	return step.activity->newest_child != 0 && proc_parent(step.activity->newest_child) != 0;
 }
 
 static void examine_shell(void)
@@ -204,7 +176,7 @@ static void examine_shell(void)
 	struct shell_activity *a = step.activity;
 	const uint64_t before = a->wakeups, reaped_before = a->reaped;
 	const uint64_t wakeups = count_shell_wakeups();
-	const uint64_t reaped = read_stat_number(step.shell, PROC_STAT_CHILD_FAULTS);
+	const uint64_t reaped = proc_stat_read_number(step.shell, PROC_STAT_CHILD_FAULTS);
 	const pid_t newest_child = read_newest_child();
 	const bool has_exited = has_shell_exited();
 
@@ -260,7 +232,7 @@ static void start_shell_watcher(void)
 		return;
 	step.activity = memory;
 	step.activity->newest_child = read_newest_child();
-	step.activity->reaped = read_stat_number(step.shell, PROC_STAT_CHILD_FAULTS);
+	step.activity->reaped = proc_stat_read_number(step.shell, PROC_STAT_CHILD_FAULTS);
 	if (detached_fork(&child, &spec, &ignored) == 0)
 		(void)detached_wait(&child);
 }

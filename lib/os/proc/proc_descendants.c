@@ -93,25 +93,14 @@ static bool is_marked(const char *pid, const char *mark)
 	return found > 0;
 }
 
-static uint64_t read_start_ticks(pid_t pid)
-{
-	char stat[PROC_STAT_MAX];
-
-	proc_stat_read_pid(pid, stat);
-	return proc_stat_number(stat, PROC_STAT_START);
-}
-
 static bool is_below_adopter(const struct proc_descendants *r, pid_t pid)
 {
-	char stat[PROC_STAT_MAX];
 	pid_t at = pid;
 
 	if (r->adopter == 0 || pid == r->adopter || pid == r->watchdog)
 		return false;
-	for (int i = 0; i < DEPTH_MAX && at > 1 && at != r->adopter; i++) {
-		proc_stat_read_pid(at, stat);
-		at = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
-	}
+	for (int i = 0; i < DEPTH_MAX && at > 1 && at != r->adopter; i++)
+		at = proc_parent(at);
 	return at == r->adopter && proc_is_alive(pid);
 }
 
@@ -146,10 +135,8 @@ static bool is_forwarded_to(const struct proc_descendants *r, pid_t group, int s
 {
 	const unsigned long long forwarded = 1ULL << (signal - 1) | 1ULL << (SIGWINCH - 1);
 	char name[PID_TEXT_SIZE], stat[PROC_STAT_MAX];
-	pid_t wrapper;
+	const pid_t wrapper = proc_parent(group);
 
-	proc_stat_read_pid(group, stat);
-	wrapper = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
 	if (wrapper <= 0 || getpgid(wrapper) == group)
 		return false;
 	snprintf(name, sizeof(name), "%d", (int)wrapper);
@@ -173,7 +160,8 @@ static unsigned signal_others(const struct proc_descendants *r, int signal)
 	const bool is_stop_request =
 	    signal > 0 && (sig_is_termination(signal) || signal == SIGUSR1 || signal == SIGUSR2);
 	/* Skipping older processes saves most of the work on a busy host. */
-	const uint64_t first_tick = r->adopter != 0 ? read_start_ticks(r->adopter) : 0;
+	const uint64_t first_tick =
+	    r->adopter != 0 ? proc_stat_read_number(r->adopter, PROC_STAT_START) : 0;
 	struct buf members = {0};
 	const struct dirent *d;
 	unsigned count = 0;
@@ -190,7 +178,8 @@ static unsigned signal_others(const struct proc_descendants *r, int signal)
 
 		if (text_u64(d->d_name, 1, INT32_MAX, &pid, &ignored) < 0 || (pid_t)pid == r->pid ||
 		    (r->own_group && getpgid((pid_t)pid) == r->pid) ||
-		    (first_tick != 0 && read_start_ticks((pid_t)pid) < first_tick) ||
+		    (first_tick != 0 &&
+		     proc_stat_read_number((pid_t)pid, PROC_STAT_START) < first_tick) ||
 		    (r->is_one_session && getsid((pid_t)pid) != r->session) ||
 		    (!cgroup_has(&members, d->d_name) && !is_below_adopter(r, (pid_t)pid) &&
 		     (r->mark != NULL ? !is_marked(d->d_name, r->mark) : r->accepts == NULL)) ||

@@ -12,14 +12,6 @@
 
 #define FORKED_WITHOUT_EXEC 0x40 /* PF_FORKNOEXEC of the kernel */
 
-static pid_t parent_of(pid_t pid)
-{
-	char stat[PROC_STAT_MAX];
-
-	proc_stat_read_pid(pid, stat);
-	return (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
-}
-
 /*
  * Returns true if the process was forked from its current parent and has not called exec.  Equal
  * stack addresses show that the parent is the original, and has not just adopted an orphan.
@@ -43,7 +35,7 @@ pid_t proc_shell_script(void)
 	pid_t pid = getppid();
 
 	for (int i = 0; i < ANCESTORS_MAX && is_subshell(pid); i++)
-		pid = parent_of(pid);
+		pid = proc_parent(pid);
 	return pid;
 }
 
@@ -86,7 +78,7 @@ pid_t proc_shell_reader(void)
 
 	if (fstat(STDOUT_FILENO, &pipe) < 0 || !S_ISFIFO(pipe.st_mode))
 		return proc_shell_script();
-	for (int i = 0; i < ANCESTORS_MAX && pid > 0; i++, pid = parent_of(pid)) {
+	for (int i = 0; i < ANCESTORS_MAX && pid > 0; i++, pid = proc_parent(pid)) {
 		enum pipe_use use = find_pipe_use(pid, &pipe);
 
 		if (use == PIPE_READS)

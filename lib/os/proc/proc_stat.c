@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/span.h"
 #include "os/wait.h"
 
 void proc_stat_read(const char *pid, char ret[PROC_STAT_MAX])
@@ -46,6 +47,45 @@ const char *proc_stat_field(const char *stat, int n)
 uint64_t proc_stat_number(const char *stat, enum proc_stat_index n)
 {
 	return strtoull(proc_stat_field(stat, (int)n), NULL, 10);
+}
+
+uint64_t proc_stat_read_number(pid_t pid, enum proc_stat_index n)
+{
+	char stat[PROC_STAT_MAX];
+
+	proc_stat_read_pid(pid, stat);
+	return proc_stat_number(stat, n);
+}
+
+pid_t proc_parent(pid_t pid)
+{
+	return (pid_t)proc_stat_read_number(pid, PROC_STAT_PARENT);
+}
+
+bool proc_has_name(pid_t pid, const char *name)
+{
+	char stat[PROC_STAT_MAX];
+	const char *from, *to;
+
+	proc_stat_read_pid(pid, stat);
+	from = strchr(stat, '(');
+	to = strrchr(stat, ')');
+	return from != NULL && to != NULL &&
+	       span_is((struct span){from + 1, (size_t)(to - from - 1)}, span_str(name));
+}
+
+bool proc_ignores(pid_t pid, int signal)
+{
+	return (proc_stat_read_number(pid, PROC_STAT_IGNORED) >> (signal - 1) & 1) != 0;
+}
+
+bool proc_fd_is_null(pid_t pid, int fd)
+{
+	char path[48], target[sizeof("/dev/null")] = "";
+
+	snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)pid, fd);
+	return readlink(path, target, sizeof(target)) == sizeof(target) - 1 &&
+	       strcmp(target, "/dev/null") == 0;
 }
 
 const char *proc_stat_label(pid_t pid, char ret[PROC_LABEL_SIZE])

@@ -1,9 +1,10 @@
 /*
- * proc_stat: reads the fields of /proc/PID/stat; see proc(5).
+ * proc_stat: reads the state of a process, mostly from /proc/PID/stat; see proc(5).
  */
 #ifndef SHOAL_OS_PROC_PROC_STAT_H
 #define SHOAL_OS_PROC_PROC_STAT_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -32,6 +33,13 @@ const char *proc_stat_field(const char *stat, int n);
 
 /* Returns the value of a numeric field, or 0 if the field is missing. */
 uint64_t proc_stat_number(const char *stat, enum proc_stat_index n);
+uint64_t proc_stat_read_number(pid_t pid, enum proc_stat_index n);
+
+/* These functions return 0 or false if the process is gone, or if we may not inspect it. */
+pid_t proc_parent(pid_t pid);
+bool proc_has_name(pid_t pid, const char *name);
+bool proc_ignores(pid_t pid, int signal);
+bool proc_fd_is_null(pid_t pid, int fd); /* The descriptor is /dev/null. */
 
 #define PROC_LABEL_SIZE 48
 
