@@ -14,6 +14,7 @@
 #include "base/printable.h"
 #include "base/url/url.h"
 #include "os/file.h"
+#include "os/proc/sig.h"
 #include "os/wait.h"
 #include "tool/control_chars.h"
 #include "tool/hint.h"
@@ -28,6 +29,7 @@
 
 static const char *self = "shoal";
 static const char *running_verb;
+static int exit_status;
 
 static char out[OUT_MAX];
 static size_t out_len;
@@ -249,13 +251,16 @@ void tool_printf(const char *fmt, ...)
 
 /*
  * Flushes and closes stdout at exit.  Some file systems report a full disk or quota only when the
- * file is closed.
+ * file is closed.  This runs after all other exit handlers.
  */
-static void check_stdout(void)
+static void finish_tool(void)
 {
 	tool_flush();
 	if (out_used && close(STDOUT_FILENO) < 0)
 		die_of_stdout_error();
+	/* After Ctrl-C, bash stops a script only if its command dies of the signal. */
+	if (exit_status == TOOL_SIGNAL + SIGINT && sig_has_ctrl_c())
+		raise_default(SIGINT);
 }
 
 /*
@@ -286,7 +291,7 @@ void tool_init(const char *name)
 	sigemptyset(&set);
 	sigaddset(&set, SIGPIPE);
 	sigprocmask(SIG_UNBLOCK, &set, NULL);
-	if (atexit(check_stdout) != 0)
+	if (atexit(finish_tool) != 0)
 		_exit(TOOL_OSERR);
 }
 
@@ -304,8 +309,6 @@ static void flush_before_fatal_error(void)
 	if (wait_write(STDOUT_FILENO, out, n) < 0 && errno != EPIPE)
 		warn_stdout_error();
 }
-
-static int exit_status;
 
 int tool_end(int status)
 {

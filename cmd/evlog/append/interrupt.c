@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/count.h"
+#include "os/proc/sig.h"
 #include "tool/tool.h"
 
 /* Maximum time from a signal to the exit, even if another writer blocks us. */
@@ -61,10 +62,12 @@ static bool has_alarm(void)
 	return getitimer(ITIMER_REAL, &t) == 0 && timerisset(&t.it_value);
 }
 
-static void on_input_stop_signal(int sig)
+static void on_input_stop_signal(int sig, siginfo_t *info, void *context)
 {
 	int saved = errno;
 
+	(void)context;
+	sig_set_ctrl_c(sig == SIGINT && info->si_code == SI_KERNEL);
 	stop_signal = sig;
 	start_alarm_tick();
 	(void)!write(stop_fd, &(uint64_t){1}, sizeof(uint64_t));
@@ -74,7 +77,8 @@ static void on_input_stop_signal(int sig)
 void input_catch_signals(void)
 {
 	static const int signals[] = {SIGTERM, SIGINT, SIGHUP};
-	struct sigaction act = {.sa_handler = on_input_stop_signal, .sa_flags = (int)SA_RESETHAND};
+	struct sigaction act = {.sa_sigaction = on_input_stop_signal,
+	                        .sa_flags = (int)(SA_RESETHAND | SA_SIGINFO)};
 	struct sigaction old;
 
 	stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

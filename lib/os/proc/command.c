@@ -159,6 +159,9 @@ static void record_command_exit(struct command *c)
 	/* A terminal sends its signals to the command and to us, and ours may arrive later. */
 	if (c->kind == COMMAND_WRAPPED && c->sig != NULL)
 		forward_signals(c);
+	/* The command has handled Ctrl-C, so a script goes on as it would without the wrapper. */
+	if (c->kind == COMMAND_WRAPPED && c->proc.signal == 0 && c->proc.code == 128 + SIGINT)
+		sig_set_ctrl_c(false);
 }
 
 /*

@@ -16,6 +16,19 @@ const int sig_forwarded[] = {SIGHUP,  SIGINT,   SIGQUIT, SIGTERM, SIGUSR1,
 const int sig_at_terminal[] = {SIGHUP,  SIGINT,   SIGQUIT, SIGTERM, SIGUSR1,
                                SIGUSR2, SIGWINCH, SIGCONT, SIGCHLD, 0};
 
+/* Like the signal mask, this is a property of the whole process. */
+static volatile sig_atomic_t got_ctrl_c;
+
+bool sig_has_ctrl_c(void)
+{
+	return got_ctrl_c != 0;
+}
+
+void sig_set_ctrl_c(bool has_ctrl_c)
+{
+	got_ctrl_c = has_ctrl_c;
+}
+
 static bool is_ignored(int signal)
 {
 	struct sigaction now;
@@ -51,6 +64,8 @@ int sig_next(const struct sig *s, struct sig_received *ret)
 	ret->signal = (int)info.ssi_signo;
 	ret->from_kernel = info.ssi_code == SI_KERNEL;
 	ret->sender = (pid_t)info.ssi_pid;
+	if (ret->signal == SIGINT && ret->from_kernel)
+		sig_set_ctrl_c(true);
 	return 1;
 }
 

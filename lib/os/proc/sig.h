@@ -44,6 +44,13 @@ int sig_open(struct sig *s, const int *signals, struct err *e);
 /* Reads the next pending signal into *ret.  Returns 1, or 0 if no signal is pending. */
 int sig_next(const struct sig *s, struct sig_received *ret);
 
+/*
+ * Returns true if this process has received INT from its terminal.  sig_next() records that by
+ * itself.  A signal handler records it with sig_set_ctrl_c(), which can also clear the record.
+ */
+bool sig_has_ctrl_c(void);
+void sig_set_ctrl_c(bool has_ctrl_c);
+
 /* Returns true for the signals that ask a process to end: HUP, INT, QUIT and TERM. */
 bool sig_is_termination(int signal);
 
