@@ -135,6 +135,9 @@ void holder_explain_refusal(const char *name, struct span lines, struct job_verd
 /* Appends a member of a JSON object to *ret as plain text, or nothing if the member is missing. */
 void holder_member_text(const struct json_doc *d, const char *key, struct buf *ret);
 
+/* Returns the pid in a member of a holder's description, or 0 if it is missing or invalid. */
+pid_t holder_member_pid(const struct json_doc *d, const char *key);
+
 /* Adds the text from holder_member_text() to a table as its next cell. */
 void holder_add_cell(struct table *t, const struct json_doc *d, const char *key);
 
@@ -176,7 +179,9 @@ struct lock_set {
 	enum once_outcome outcome; /* Outcome of the time slot, if it has already been run. */
 	/* The slot's outcome is unknown because reading it from the store failed. */
 	bool is_outcome_unread;
-	bool has_slot_run; /* The store records a run in this time slot, with any outcome. */
+	bool has_slot_run;      /* The store records a run in this time slot, with any outcome. */
+	bool has_early_success; /* slot_record_early_success() has recorded our run. */
+	int64_t began_ns;       /* The wall-clock time at which the command was started. */
 	struct job_verdict refusal;   /* Why lock_set_acquire() did not get a lock. */
 	struct job_listener listener; /* Receives notices from the wrappers inside the command. */
 	/* Our random owner id, which is the same for all locks of the set. */
@@ -347,8 +352,14 @@ void slot_warn_about_rerun(const struct lock_set *g);
 void slot_record_outcome(struct lock_set *g, const struct job_verdict *v);
 
 /* Adds the run to the history of `dlock jobs`.  `status` is the exit status of the command. */
-void slot_record_history(struct lock_set *g, const struct job_verdict *v, int64_t began_ns,
-                         int64_t ended_ns, int status);
+void slot_record_history(struct lock_set *g, const struct job_verdict *v, int64_t ended_ns,
+                         int status);
+
+/*
+ * Tries to record that the command has exited with status 0, while its background processes still
+ * keep the lock.  A forced release then does not make another host repeat the job.
+ */
+void slot_record_early_success(struct lock_set *g);
 
 /* ---- environ.c */
 
@@ -486,6 +497,9 @@ int64_t get_run_time_member(const struct json_doc *d, const char *key);
 
 /* Returns true if the process is a dlock that was started for this lock. */
 bool is_dlock_of(const struct lock_query *a, const char *name, pid_t pid);
+
+/* Returns a process that keeps a lock in a directory after the holder's dlock has exited, or 0. */
+pid_t find_lock_keeper(const struct lock_query *a, const struct holder *h);
 
 /* Terminates the remaining processes of a holder in a directory store whose dlock has ended. */
 void terminate_orphans(const struct lock_query *a, const char *owner);

@@ -132,6 +132,15 @@ void holder_member_text(const struct json_doc *d, const char *key, struct buf *r
 		(void)json_compact(ret, v);
 }
 
+pid_t holder_member_pid(const struct json_doc *d, const char *key)
+{
+	const struct json_value *v = json_find(d, key);
+	struct err ignored;
+	uint64_t n;
+
+	return v != NULL && json_get_u64(v, &n, &ignored) == 0 && n <= INT32_MAX ? (pid_t)n : 0;
+}
+
 void holder_add_cell(struct table *t, const struct json_doc *d, const char *key)
 {
 	struct buf text = {0};

@@ -8,7 +8,9 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/count.h"
 #include "dlock.h"
 #include "dlock/dir/file_impl.h"
 #include "os/clock.h"
@@ -79,6 +81,7 @@ struct orphans {
 	const char *owner;
 	int lock_fd;
 	uid_t user; /* The user that owns the lock file. */
+	bool is_exclusive;
 };
 
 static bool runs_under_owner(pid_t pid, const char *owner)
@@ -151,4 +154,44 @@ void terminate_orphans(const struct lock_query *a, const char *owner)
 			proc_descendants_signal(&r, SIGKILL);
 		(void)wait_ready(NULL, 0, wait_deadline_ms(10), &ignored);
 	}
+}
+
+/* ---- The process that keeps a lock after its dlock has exited */
+
+/* A program such as nginx overwrites its environment, and with it the owner id. */
+static bool is_holding_program(pid_t pid, const void *arg)
+{
+	const struct orphans *o = arg;
+
+	return o->is_exclusive && !proc_has_name(pid, WATCHDOG_NAME) &&
+	       lock_is_held_by(pid, o->lock_fd, LOCK_BYTE);
+}
+
+static bool is_working_orphan(pid_t pid, const void *arg)
+{
+	return !proc_fd_is_null(pid, STDERR_FILENO) && is_orphan(pid, arg);
+}
+
+pid_t find_lock_keeper(const struct lock_query *a, const struct holder *h)
+{
+	/* If no program has the lock's descriptor, the watchdog holds it for an orphan. */
+	static bool (*const filters[])(pid_t, const void *) = {
+	    is_holding_orphan, is_holding_program, is_working_orphan, is_orphan,
+	    is_holding_watchdog};
+	struct orphans o = {.owner = h->owner,
+	                    .lock_fd = lock_fd(a->lock),
+	                    .is_exclusive = !h->shared && h->holders <= 1};
+	struct json_doc d;
+	struct stat st;
+	pid_t pid = 0;
+
+	if (a->target.url.scheme != URL_FILE || !holder_is_on_this_host(h, &d) ||
+	    lock_is_held_by(holder_member_pid(&d, "pid"), o.lock_fd, LOCK_BYTE) ||
+	    fstat(o.lock_fd, &st) < 0)
+		return 0;
+	o.user = st.st_uid;
+	for (size_t i = 0; pid == 0 && i < COUNT(filters); i++)
+		pid = proc_descendants_find(
+		    &(struct proc_descendants){.accepts = filters[i], .arg = &o});
+	return pid;
 }

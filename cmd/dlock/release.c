@@ -17,16 +17,6 @@
  */
 #define EXIT_TIMEOUT_MS 30000
 
-/* Returns the pid in a member of a holder's description, or 0 if it is missing or invalid. */
-static pid_t get_pid_member(const struct json_doc *d, const char *key)
-{
-	const struct json_value *v = json_find(d, key);
-	struct err ignored;
-	uint64_t n;
-
-	return v != NULL && json_get_u64(v, &n, &ignored) == 0 && n <= INT32_MAX ? (pid_t)n : 0;
-}
-
 /* ---- Forced release */
 
 /*
@@ -38,7 +28,7 @@ static void notify_local_holder(const struct lock_query *a, const char *name,
                                 const struct holder *h)
 {
 	struct json_doc d;
-	const pid_t pid = holder_is_on_this_host(h, &d) ? get_pid_member(&d, "pid") : 0;
+	const pid_t pid = holder_is_on_this_host(h, &d) ? holder_member_pid(&d, "pid") : 0;
 
 	if (pid <= 1)
 		return;
@@ -120,8 +110,8 @@ static void stop_hold_process(const struct lock_query *a, const char *name, cons
 	struct err e;
 	int pidfd;
 
-	if (json_scan(h->line.p, h->line.len, &d, &e) == 0 && get_pid_member(&d, "for") > 0)
-		pid = get_pid_member(&d, "pid");
+	if (json_scan(h->line.p, h->line.len, &d, &e) == 0 && holder_member_pid(&d, "for") > 0)
+		pid = holder_member_pid(&d, "pid");
 	if (pid == 0)
 		tool_dief(TOOL_NOPERM,
 		          "'%s' is held by an enclosing command, and is released only when that "

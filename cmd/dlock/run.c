@@ -116,11 +116,11 @@ static struct job_verdict locked_command_verdict(const struct lock_set *g,
 static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struct round_result *end)
 {
 	int64_t from_ns = clock_boot_ns();
-	int64_t began_ns = clock_wall_ns();
 	struct supervise_result held = {0};
 	struct job_verdict verdict;
 	struct err e;
 
+	g->began_ns = clock_wall_ns();
 	if (supervise_and_listen(g, sig, &held, &e) < 0) {
 		set_round_error(end, &e);
 		end->may_have_worked = e.code != PROC_NOT_FOUND && e.code != PROC_NOT_EXECUTABLE;
@@ -141,13 +141,13 @@ static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struc
 	    held.code == TOOL_OK || !job_started_nothing(&g->listener.evidence, g->job->command);
 	g->has_reported_outage = false;
 	g->finish_sig = held.lost || held.stopped ? NULL : sig;
-	if (g->slot != 0 && !held.lost && !held.stopped) {
+	if (g->slot != 0 && !held.lost && !held.stopped && (!g->has_early_success || held.late)) {
 		/* Recording the outcome may have to wait for the end of an outage. */
 		const int64_t ended_ns = clock_wall_ns();
 
 		if (end->may_have_worked)
 			slot_record_outcome(g, &verdict);
-		slot_record_history(g, &verdict, began_ns, ended_ns, held.code);
+		slot_record_history(g, &verdict, ended_ns, held.code);
 	}
 	if (g->job->min_hold_ns > 0 && !held.lost && !held.stopped &&
 	    keep_locks_until(g, sig, from_ns + g->job->min_hold_ns, &e) < 0)

@@ -194,14 +194,20 @@ static enum once_outcome outcome_of_verdict(const struct job_verdict *v)
 }
 
 /* Adds the time slot and its outcome to the lock's note.  The result is that of the write. */
-static int write_slot_outcome(struct lock_set *g, enum once_outcome outcome, struct err *e)
+static int write_slot_outcome(struct lock_set *g, enum once_outcome outcome, int64_t timeout_ms,
+                              struct err *e)
 {
 	struct lock *l = g->locks[0].lock;
-	int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
+	int64_t deadline_ns = wait_deadline_ms(timeout_ms);
 	struct buf old = {0};
 	struct buf new = {0};
 	int n = lock_read_note(l, &old, deadline_ns, e);
 
+	/* once_add() keeps a success, so remove ours if --max-hold has since stopped the work. */
+	if (g->has_early_success && !g->has_delayed_finish && !g->job->shared &&
+	    g->job->holders <= 1)
+		while (old.len > 0 && old.data[--old.len] != ' ')
+			;
 	if (n == 0) {
 		once_add(buf_span(&old), g->slot, outcome, &new);
 		n = buf_ok(&new, e);
@@ -226,10 +232,10 @@ void slot_record_outcome(struct lock_set *g, const struct job_verdict *v)
 	int n;
 
 	do {
-		n = write_slot_outcome(g, outcome, &e);
+		n = write_slot_outcome(g, outcome, REPLY_TIMEOUT_MS, &e);
 		if (n == 0 && g->has_delayed_finish &&
 		    (n = lock_set_reacquire(g, &g->locks[0], &e)) > 0)
-			n = write_slot_outcome(g, outcome, &e);
+			n = write_slot_outcome(g, outcome, REPLY_TIMEOUT_MS, &e);
 	} while (n < 0 && lock_set_await_finish_retry(g, &e));
 	if (n == 0)
 		err_set(&e, ESTALE, "the lock was lost");
@@ -260,19 +266,34 @@ static void record_run_in_history(struct lock_set *g, const struct once_run *run
 	buf_done(&new);
 }
 
-void slot_record_history(struct lock_set *g, const struct job_verdict *v, int64_t began_ns,
-                         int64_t ended_ns, int status)
+void slot_record_history(struct lock_set *g, const struct job_verdict *v, int64_t ended_ns,
+                         int status)
 {
 	char host[HOST_MAX + 1] = "";
 	const struct once_run run = {.name = g->locks[0].name,
 	                             .host = host,
 	                             .slot = g->slot,
 	                             .start = slot_start(g),
-	                             .began_ns = began_ns,
+	                             .began_ns = g->began_ns,
 	                             .ended_ns = ended_ns,
 	                             .status = status,
 	                             .skip = v->kind == JOB_SKIPPED ? v->reason : SKIP_NONE};
 
 	(void)gethostname(host, HOST_MAX);
 	record_run_in_history(g, &run);
+}
+
+void slot_record_early_success(struct lock_set *g)
+{
+	const struct job_verdict v = job_verdict_of(&g->listener.evidence, TOOL_OK);
+	/* A store that does not reply must not delay the next renewal for long. */
+	const int64_t timeout_ms = g->job->ttl_ns / 10 / CLOCK_NS_PER_MS;
+	struct err ignored;
+
+	if (g->slot == 0 || g->has_early_success)
+		return;
+	g->has_early_success =
+	    write_slot_outcome(g, outcome_of_verdict(&v), timeout_ms, &ignored) > 0;
+	if (g->has_early_success)
+		slot_record_history(g, &v, clock_wall_ns(), TOOL_OK);
 }

@@ -7,8 +7,10 @@
 
 #include "base/count.h"
 #include "dlock.h"
+#include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "tool/ci.h"
+#include "tool/out.h"
 #include "tool/table.h"
 
 /* Length of a timestamp such as 2026-12-18T05:31:18.123456Z up to its whole seconds. */
@@ -67,7 +69,7 @@ static void add_holder_row(struct table *t, const char *first, struct span line)
 			holder_add_cell(t, &d, "name");
 		holder_add_cell(t, &d, "token");
 		holder_add_cell(t, &d, "host");
-		holder_add_cell(t, &d, "pid");
+		holder_add_cell(t, &d, json_find(&d, "kept_by") != NULL ? "kept_by" : "pid");
 		add_since_cell(t, &d);
 		add_time_left_cell(t, &d);
 		holder_add_cell(t, &d, "command");
@@ -111,6 +113,29 @@ static void explain_ci_jobs(struct span lines)
 	}
 }
 
+/* Adds the member "kept_by" to the holders whose dlock has exited. */
+static void add_lock_keepers(const struct lock_query *a, struct buf *lines, bool explains)
+{
+	char label[PROC_LABEL_SIZE];
+	struct buf result = {0};
+	struct holder h;
+
+	for (struct span rest = buf_span(lines); holder_parse_next(&rest, &h);) {
+		const pid_t keeper = find_lock_keeper(a, &h);
+
+		buf_add(&result, h.line.p, h.line.len - (keeper != 0));
+		if (keeper != 0)
+			buf_printf(&result, ",\"kept_by\":%d}", (int)keeper);
+		buf_add_char(&result, '\n');
+		if (keeper != 0 && explains)
+			tool_warn("the command has ended, but %s keeps the lock",
+			          proc_stat_label(keeper, label));
+	}
+	out_check_memory(&result);
+	buf_done(lines);
+	*lines = result;
+}
+
 int run_who(struct opts *o)
 {
 	const char *store;
@@ -129,6 +154,7 @@ int run_who(struct opts *o)
 		tool_usage("the name of a lock is empty");
 	lock_query_open(store, o->operands[0], &a);
 	n = lock_query_holders(&a, &holders);
+	add_lock_keepers(&a, &holders, !json && ci_has_log());
 	waiting = lock_waiters(a.lock, &queue, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 	if (waiting < 0 && e.code != LOCK_UNSUPPORTED)
 		tool_fail(&e);

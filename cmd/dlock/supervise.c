@@ -180,6 +180,9 @@ static enum command_event wait_for_event(struct lock_supervisor *k, struct err *
 
 	if (k->command.has_exited)
 		report_awaited_orphan(k);
+	if (k->command.has_exited && k->command.proc.code == 0 && k->command.stop_request == 0 &&
+	    !k->result->lost)
+		slot_record_early_success(k->g);
 	k->command.alarm_ns = lock_set_next_action_ns(k->g);
 	event = command_wait(&k->command, fds, 2, WAIT_FOREVER, e);
 	if (fds[1].revents != 0)
@@ -230,8 +233,12 @@ static void record_command_result(struct lock_supervisor *k)
 {
 	const struct command *c = &k->command;
 	struct supervise_result *result = k->result;
+	char label[PROC_LABEL_SIZE];
 
-	result->code = c->proc.code;
+	if (c->abandoned != 0)
+		dlock_warn(k->g->job, "no longer waiting for %s, which keeps running",
+		           proc_stat_label(c->abandoned, label));
+	result->code = c->is_wait_interrupted ? TOOL_SIGNAL + SIGINT : c->proc.code;
 	result->signal = c->proc.signal;
 	result->stopped = c->stop_request != 0;
 	/* We did not stop the command ourselves. */

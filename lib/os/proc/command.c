@@ -4,6 +4,8 @@
 #include <unistd.h>
 
 #include "os/clock.h"
+#include "os/proc/proc_descendants.h"
+#include "os/proc/proc_stat.h"
 #include "os/wait.h"
 
 #define DESCENDANTS_POLL_MS 50
@@ -142,7 +144,7 @@ int command_start(struct command *c, struct err *e)
 
 /* ---- Ending. */
 
-static void forward_signals(struct command *c)
+static int forward_signals(struct command *c)
 {
 	const int signal = proc_forward(&c->proc, c->sig);
 
@@ -150,6 +152,7 @@ static void forward_signals(struct command *c)
 		c->stop_request = signal;
 	if (c->relay != NULL)
 		c->relay->stop_request = c->stop_request;
+	return signal;
 }
 
 static void record_command_exit(struct command *c)
@@ -158,9 +161,10 @@ static void record_command_exit(struct command *c)
 	c->took_ns = clock_boot_ns() - c->began_ns;
 	/* A terminal sends its signals to the command and to us, and ours may arrive later. */
 	if (c->kind == COMMAND_WRAPPED && c->sig != NULL)
-		forward_signals(c);
+		(void)forward_signals(c);
 	/* The command has handled Ctrl-C, so a script goes on as it would without the wrapper. */
-	if (c->kind == COMMAND_WRAPPED && c->proc.signal == 0 && c->proc.code == 128 + SIGINT)
+	if (c->kind == COMMAND_WRAPPED && c->proc.signal == 0 && c->proc.code == 128 + SIGINT &&
+	    !c->is_wait_interrupted)
 		sig_set_ctrl_c(false);
 }
 
@@ -207,7 +211,7 @@ int command_stop(struct command *c, struct err *e)
 	    proc_finish_stop(&c->proc, deadline_ns, &pause, e) < 0)
 		return -1;
 	if (c->awaits_descendants)
-		(void)proc_has_orphans(&c->proc); /* This reaps the adopted processes. */
+		(void)proc_find_orphan(&c->proc); /* This reaps the adopted processes. */
 	record_command_exit(c);
 	return 0;
 }
@@ -229,8 +233,17 @@ static enum command_event stop_at_limit(struct command *c, struct err *e)
 	return COMMAND_ENDED;
 }
 
+static void reset_leftover_rule(struct proc *p)
+{
+	p->leftovers = (struct leftover_rule){.command = p->pid, .session = getsid(0)};
+}
+
 static enum command_event reap_command(struct command *c, struct err *e)
 {
+	if (c->awaits_descendants && c->stop_request != 0) {
+		reset_leftover_rule(&c->proc);
+		c->abandoned = proc_find_orphan(&c->proc);
+	}
 	if (c->kind != COMMAND_ATTACHED && proc_wait(&c->proc, NULL, WAIT_FOREVER, e) < 0)
 		return COMMAND_FAILED;
 	record_command_exit(c);
@@ -286,7 +299,7 @@ static void replace_watchdog(struct command *c)
 /* The search for descendants also reaps those that have ended, so it runs after every wait. */
 static bool is_finished(const struct command *c)
 {
-	const bool has_descendants = c->awaits_descendants && proc_has_orphans(&c->proc);
+	const bool has_descendants = c->awaits_descendants && proc_find_orphan(&c->proc) != 0;
 
 	return c->has_exited && (!has_descendants || c->kind == COMMAND_ATTACHED);
 }
@@ -304,19 +317,62 @@ static void examine_command_exit(struct command *c)
 	proc_peek_status(&c->proc);
 	c->needs_stop = c->stops_after_failure && c->proc.code != 0 && c->stop_request == 0 &&
 	                clock_boot_ns() < never_if_zero(c->end_ns);
-	if (!c->needs_stop && c->keeps_watchdog_after_signal && was_killed(&c->proc))
+	reset_leftover_rule(&c->proc);
+	if (!c->needs_stop && c->keeps_watchdog_after_signal && was_killed(&c->proc)) {
+		leftover_skip_daemons(&c->proc.leftovers);
 		proc_leave_to_watchdog(&c->proc);
+	}
+	/* With a time limit we stay, because a daemon could keep a lock file beyond that limit. */
+	if ((c->stop_request == SIGINT || c->stop_request == SIGTERM) && c->end_ns == 0)
+		leftover_skip_daemons(&c->proc.leftovers);
+}
+
+/* A shell's background jobs ignore INT, and Ctrl-C reaches only our process group. */
+static bool has_missed_int(pid_t pid, const void *rule)
+{
+	return leftover_counts(pid, rule) &&
+	       (proc_ignores(pid, SIGINT) || (sig_has_ctrl_c() && getpgid(pid) != getpgrp()));
+}
+
+/*
+ * Handles signals after the command has exited.  After INT or TERM we wait only for the descendants
+ * that it stops, so that they keep the lock while they clean up.  Ctrl-C spares other sessions,
+ * where a service that the command has deployed would be.
+ */
+static void signal_leftovers(struct command *c)
+{
+	struct leftover_rule *rule = &c->proc.leftovers;
+	struct proc_descendants below = {.adopter = getpid(),
+	                                 .watchdog = c->proc.watchdog_pid,
+	                                 .mark = c->proc.mark,
+	                                 .accepts = leftover_is_unstoppable,
+	                                 .arg = rule};
+	/* This is tested first, because many programs ignore TERM during their cleanup. */
+	const bool has_unstoppable = proc_descendants_alive(&below);
+	const int signal = forward_signals(c);
+
+	if (signal != SIGINT && signal != SIGTERM)
+		return;
+	rule->skips_unstoppable |= has_unstoppable;
+	if (signal == SIGINT && sig_has_ctrl_c())
+		rule->skips_other_sessions = c->is_wait_interrupted = true;
+	below.accepts = has_missed_int;
+	if (signal == SIGINT)
+		proc_descendants_signal(&below, SIGTERM);
 }
 
 static enum command_event handle_events(struct command *c, const struct pollfd *own, struct err *e)
 {
 	if (own[FD_SIGNAL].revents != 0 && c->kind != COMMAND_WRAPPED)
 		return COMMAND_SIGNAL;
-	if (own[FD_SIGNAL].revents != 0)
-		forward_signals(c);
+	if (own[FD_SIGNAL].revents != 0 && c->proc.has_only_orphans)
+		signal_leftovers(c);
+	else if (own[FD_SIGNAL].revents != 0)
+		(void)forward_signals(c);
 	c->has_exited |= own[FD_END].revents != 0;
 	c->proc.has_only_orphans = c->has_exited && c->awaits_descendants;
-	if (own[FD_END].revents != 0 && (c->stops_after_failure || c->keeps_watchdog_after_signal))
+	if (own[FD_END].revents != 0 &&
+	    (c->stops_after_failure || c->keeps_watchdog_after_signal || c->awaits_descendants))
 		examine_command_exit(c);
 	if (c->needs_stop)
 		return COMMAND_READY;

@@ -66,7 +66,10 @@ struct command {
 
 	/* The caller may change these two between calls of command_wait(). */
 	int64_t alarm_ns; /* command_wait() returns at this time; 0 or INT64_MAX means never */
-	/* The command counts as running until its descendants have ended; needs proc_adopt(). */
+	/*
+	 * The command counts as running until its descendants have ended (leftover.h), or until INT
+	 * or TERM ends that wait.  It needs proc_adopt().
+	 */
 	bool awaits_descendants;
 
 	/* Results: */
@@ -77,6 +80,8 @@ struct command {
 	bool has_survivors;
 	bool has_exited; /* The command itself has exited, but its descendants may still run. */
 	bool needs_stop; /* See stops_after_failure. */
+	bool is_wait_interrupted; /* Ctrl-C has ended the wait for the descendants. */
+	pid_t abandoned; /* A descendant that was no longer awaited after a signal, or 0. */
 	int64_t took_ns;
 	pid_t former_pid; /* set by command_done(), which clears proc.pid */
 

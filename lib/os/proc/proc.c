@@ -200,6 +200,12 @@ void proc_signal(const struct proc *p, int signal)
 		r.mark = NULL;
 		r.cgroup = NULL;
 	}
+	/* An orphan can hide its mark, as nginx and ssh-agent do. */
+	if (p->has_only_orphans && sig_is_termination(signal)) {
+		r.adopter = getpid();
+		r.accepts = leftover_counts;
+		r.arg = &p->leftovers;
+	}
 	if (p->pid > 0 && !p->ended)
 		proc_descendants_signal(&r, signal);
 }
@@ -216,10 +222,12 @@ void proc_peek_status(struct proc *p)
 
 void proc_leave_to_watchdog(struct proc *p)
 {
-	const struct proc_descendants r = descendants_of(p);
+	struct proc_descendants r = descendants_of(p);
 	const int64_t deadline_ns = wait_deadline_ms(SETTLE_MS);
 	struct err ignored;
 
+	r.accepts = leftover_counts;
+	r.arg = &p->leftovers;
 	while (p->watchdog_socket >= 0 && proc_descendants_alive(&r)) {
 		const int64_t next_ns = wait_deadline_ms(POLL_MS);
 

@@ -26,6 +26,7 @@
 
 #include "base/err.h"
 #include "os/proc/cgroup.h"
+#include "os/proc/leftover.h"
 #include "os/proc/sig.h"
 #include "os/proc/terminal.h"
 
@@ -141,9 +142,10 @@ struct proc {
 	bool ended; /* The child has exited, so `code` and `signal` are valid. */
 	/* The child has exited, so it cannot pass a request to stop on to its descendants. */
 	bool has_only_orphans;
-	pid_t term_sender; /* The sender of the first TERM that was forwarded, or 0. */
-	int code;          /* the exit status, or 128 + signal */
-	int signal;        /* the signal that ended it, or 0 */
+	struct leftover_rule leftovers; /* Selects the descendants that count after that exit. */
+	pid_t term_sender;              /* The sender of the first TERM that was forwarded, or 0. */
+	int code;                       /* the exit status, or 128 + signal */
+	int signal;                     /* the signal that ended it, or 0 */
 
 	bool own_group;
 	bool attached; /* The process is not our child; see proc_attach(). */
@@ -228,20 +230,20 @@ void proc_set_time_limit(const struct proc *p, int64_t stop_ns, int64_t kill_ns)
 void proc_peek_status(struct proc *p);
 
 /*
- * If the child, which has exited but is not reaped, has left descendants, makes the watchdog
- * outlive us and keep its descriptors until they have ended.  SIGURG makes it stop them.
+ * If the child, which has exited but is not reaped, has left descendants that count by
+ * p->leftovers, makes the watchdog outlive us and keep its descriptors until they have ended.
+ * SIGURG makes it stop them.
  */
 void proc_leave_to_watchdog(struct proc *p);
 
 /*
  * These functions detect processes that the child has left running.  Call proc_adopt() before
- * proc_start(), so that orphans become our children.  Call proc_has_orphans() when p->pidfd is
- * readable but before the child is reaped; we must have no other children.  Calling it earlier from
- * time to time reaps orphans that have exited.
+ * proc_start(), so that orphans become our children.  Call proc_find_orphan() when p->pidfd is
+ * readable but before the child is reaped.  It returns an orphan that counts by p->leftovers, or
+ * 0.  Calling it earlier from time to time reaps orphans that have exited.
  */
 int proc_adopt(struct err *e);
-bool proc_has_orphans(const struct proc *p);
-pid_t proc_find_orphan(const struct proc *p); /* Returns such a process, or 0. */
+pid_t proc_find_orphan(const struct proc *p);
 void proc_stop_adopting(void);
 
 /* Returns true if we have a child that we may not signal, because it belongs to another user. */

@@ -151,9 +151,9 @@ static bool is_forwarded_to(const struct proc_descendants *r, pid_t group, int s
 
 /*
  * Signals the descendants that a signal to the command's pid or process group does not reach, and
- * returns their number.  Signal 0 only counts them.
+ * returns the first of them, or 0.  Signal 0 only searches.
  */
-static unsigned signal_others(const struct proc_descendants *r, int signal)
+static pid_t signal_others(const struct proc_descendants *r, int signal)
 {
 	DIR *dir =
 	    r->mark != NULL || r->cgroup != NULL || r->accepts != NULL ? opendir("/proc") : NULL;
@@ -164,8 +164,7 @@ static unsigned signal_others(const struct proc_descendants *r, int signal)
 	    r->adopter != 0 ? proc_stat_read_number(r->adopter, PROC_STAT_START) : 0;
 	struct buf members = {0};
 	const struct dirent *d;
-	unsigned count = 0;
-	pid_t last_group = 0;
+	pid_t first = 0, last_group = 0;
 	bool is_forwarded = false;
 
 	if (r->cgroup != NULL)
@@ -189,12 +188,13 @@ static unsigned signal_others(const struct proc_descendants *r, int signal)
 			last_group = getpgid((pid_t)pid);
 			is_forwarded = is_forwarded_to(r, last_group, signal);
 		}
-		count += !is_forwarded && kill((pid_t)pid, signal) == 0;
+		if (!is_forwarded && kill((pid_t)pid, signal) == 0 && first == 0)
+			first = (pid_t)pid;
 	}
 	if (dir != NULL)
 		closedir(dir);
 	buf_done(&members);
-	return count;
+	return first;
 }
 
 void proc_descendants_signal(const struct proc_descendants *r, int signal)
@@ -204,7 +204,7 @@ void proc_descendants_signal(const struct proc_descendants *r, int signal)
 	else if (r->pid > 0)
 		kill(r->own_group ? -r->pid : r->pid, signal);
 	(void)signal_others(r, signal);
-	if (signal == SIGKILL && r->cgroup != NULL)
+	if (signal == SIGKILL && r->cgroup != NULL && r->accepts == NULL)
 		cgroup_kill(r->cgroup);
 }
 
@@ -217,7 +217,12 @@ bool proc_descendants_alive(const struct proc_descendants *r)
 	if (r->pidfd <= 0 && r->pid > 0 &&
 	    (r->own_group ? proc_group_is_alive(r->pid) : proc_is_alive(r->pid)))
 		return true;
-	if (r->cgroup != NULL && cgroup_is_populated(r->cgroup))
+	if (r->cgroup != NULL && r->accepts == NULL && cgroup_is_populated(r->cgroup))
 		return true;
 	return signal_others(r, 0) > 0;
+}
+
+pid_t proc_descendants_find(const struct proc_descendants *r)
+{
+	return signal_others(r, 0);
 }

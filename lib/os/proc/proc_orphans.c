@@ -45,17 +45,13 @@ static pid_t test_children(bool (*test)(pid_t child, const struct proc *p), cons
 
 static bool is_running_orphan(pid_t child, const struct proc *p)
 {
-	return child != p->pid && child != p->watchdog_pid && waitpid(child, NULL, WNOHANG) == 0;
+	return child != p->pid && child != p->watchdog_pid && waitpid(child, NULL, WNOHANG) == 0 &&
+	       leftover_counts(child, &p->leftovers);
 }
 
 pid_t proc_find_orphan(const struct proc *p)
 {
 	return test_children(is_running_orphan, p);
-}
-
-bool proc_has_orphans(const struct proc *p)
-{
-	return proc_find_orphan(p) != 0;
 }
 
 static bool is_foreign(pid_t child, const struct proc *p)

@@ -37,6 +37,7 @@ struct watchdog_message {
 	pid_t pid;       /* The command's pid.  With ATTACHED, it is not the wrapper's child. */
 	int64_t stop_ns; /* When to send the stop signal, or 0 to keep the current time limit. */
 	int64_t kill_ns;
+	struct leftover_rule leftovers; /* With DETACH, the descendants to wait for. */
 };
 
 static void send_message(int fd, struct watchdog_message w)
@@ -140,13 +141,17 @@ static _Noreturn void stop_command_and_exit(struct proc_descendants *r, struct c
 	_exit(0);
 }
 
-/* Exits when all descendants have ended.  SIGURG is a request to stop them. */
+/* Exits when the descendants that count have ended.  SIGURG is a request to stop them. */
 static _Noreturn void await_descendants_and_exit(struct proc_descendants *r, struct cgroup *cgroup,
-                                                 const struct proc_spec *spec)
+                                                 const struct proc_spec *spec,
+                                                 struct leftover_rule *rule)
 {
 	struct timespec pause = {0};
 	sigset_t request;
 
+	rule->command = 0;
+	r->accepts = leftover_counts;
+	r->arg = rule;
 	sigemptyset(&request);
 	sigaddset(&request, SIGURG);
 	cgroup_reopen(cgroup);
@@ -235,7 +240,7 @@ static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, p
 		if (w.type == GOODBYE)
 			_exit(0);
 		if (w.type == DETACH)
-			await_descendants_and_exit(&r, cgroup, spec);
+			await_descendants_and_exit(&r, cgroup, spec, &w.leftovers);
 		if (w.type == RELEASE)
 			return;
 		if (w.type == COMMAND || w.type == ATTACHED)
@@ -542,7 +547,8 @@ void proc_watchdog_dismiss(struct proc *p)
 
 void proc_watchdog_detach(struct proc *p)
 {
-	send_message(p->watchdog_socket, (struct watchdog_message){.type = DETACH});
+	send_message(p->watchdog_socket,
+	             (struct watchdog_message){.type = DETACH, .leftovers = p->leftovers});
 	kill(p->watchdog_pid, SIGCONT);
 	file_close_and_clear(&p->watchdog_socket);
 	p->watchdog_pid = 0;

@@ -1,0 +1,172 @@
+# The processes that a command leaves running, and whether they keep its lock.  The tests with
+# --max-hold also apply to a directory, because dlock then waits for those processes as on a server.
+# shellcheck disable=SC2016 # The inner shells expand the variables.
+
+load lib/dlock
+load ../lib/terminal
+
+setup() {
+	dlock_setup
+	mkfifo gate
+	# `./linger NAME [SCRIPT]` closes the lock's descriptor, and runs until the gate is opened.
+	cat >linger <<-'END'
+		#!/bin/bash
+		for fd in {3..30}; do exec {fd}>&-; done
+		eval "${2-}"
+		echo $$ >"$1.pid"
+		read -r _ <>gate
+	END
+	chmod +x linger
+}
+teardown() {
+	cat ./*.pid 2>/dev/null | xargs -r kill -KILL 2>/dev/null || :
+	[ -z "${GNUPGHOME-}" ] || { gpgconf --kill all && rm -r "$GNUPGHOME"; }
+	dlock_teardown
+}
+
+is_free() { dlock -n job true; }
+kept_by() { dlock who job --json | jq -e .kept_by; }
+needs_directory() { [ "$store" = file ] || skip 'by design: only a lock file outlives dlock'; }
+
+# start_dlock SCRIPT [OPTION...]: sets $holder, and writes the messages to the file $errors.
+start_dlock() {
+	env --default-signal dlock "${@:2}" job sh -c "$1" >/dev/null 2>"${errors-err}" 3>&- &
+	holder=$!
+	started $holder
+}
+start_waiting_dlock() {
+	rm -f err
+	start_dlock "$1" --max-hold 1h "${@:2}"
+	wait_for 60 has_line err 'waiting for process'
+}
+holder_ends_with() {
+	wait_for 60 gone "$holder"
+	exits_with "$1" wait "$holder"
+}
+
+@test "after TERM, a daemon does not keep the lock, but a worker in another session does" {
+	start_dlock 'setsid ./linger daemon 2>/dev/null & setsid ./linger worker & wait'
+	wait_for 60 test -s daemon.pid -a -s worker.pid
+	kill "$holder"
+	if [ "$store" = file ]; then holder_ends_with 143; else wait_for 60 test -s err; fi
+	run -75 is_free
+	kill "$(<worker.pid)"
+	wait_for 60 is_free
+	run ! ended daemon.pid
+}
+
+@test "a worker that has inherited /dev/null from dlock is not taken for a daemon" {
+	needs_directory
+	errors=/dev/null start_dlock 'setsid ./linger worker & wait'
+	wait_for 60 test -s worker.pid
+	kill "$holder"
+	holder_ends_with 143
+	[ "$(kept_by)" = "$(<worker.pid)" ]
+}
+
+@test "who names the worker that keeps a lock, and a forced release spares the daemon" {
+	needs_directory
+	start_dlock 'setsid ./linger daemon 2>/dev/null & setsid ./linger worker & wait'
+	wait_for 60 test -s daemon.pid -a -s worker.pid
+	run -1 kept_by
+	kill "$holder"
+	holder_ends_with 143
+	[ "$(kept_by)" = "$(<worker.pid)" ]
+	[ "$(dlock who job --json | jq .pid)" = "$holder" ]
+	[ "$(dlock who job 2>&1 | awk 'NR > 1 { print $4 }')" = "$(<worker.pid)" ]
+	dlock release --force job --why test
+	ended worker.pid
+	run ! ended daemon.pid
+}
+
+@test "who names a process that has the lock's descriptor but not its variables" {
+	needs_directory
+	dlock job env -i sh -c 'cat gate & echo $! >cat.pid' >/dev/null 2>&1 3>&-
+	run -0 env CI=true dlock who job
+	[[ $output == *"process $(<cat.pid) ("*") keeps the lock"* ]]
+}
+
+@test "dlock waits for gpg-agent only if the agent is the command" {
+	needs gpg gpg-agent
+	GNUPGHOME=$(mktemp -d /tmp/gpg.XXXXXX) # The path of the agent's socket has to be short.
+	export GNUPGHOME
+	start_dlock 'echo data | gpg -q --batch --passphrase x -c >backup.gpg' --max-hold 1h
+	holder_ends_with 0
+	[ -s backup.gpg ]
+	is_free
+	[ "$(gpg-connect-agent --no-autostart killagent /bye)" = 'OK closing connection' ]
+	wait_for 60 test ! -e "$(gpgconf --list-dirs agent-socket)"
+	start_waiting_dlock 'exec gpg-agent --daemon'
+	run -75 is_free
+}
+
+@test "dlock does not wait for a child that it has inherited from the shell" {
+	run -0 timeout -s KILL 60 bash -c 'exec > >(cat); exec dlock --max-hold 1h job echo ran'
+	[ "$output" = ran ]
+}
+
+@test "INT and TERM stop a leftover that has cleared its environment, and end the wait" {
+	for signal in INT TERM; do
+		rm -f left.pid
+		start_waiting_dlock 'env -i setsid ./linger left &'
+		wait_for 60 test -s left.pid
+		kill -"$signal" "$holder"
+		holder_ends_with 0
+		ended left.pid
+		is_free
+	done
+}
+
+@test "after TERM, a leftover keeps the lock while it cleans up" {
+	echo 'trap "" TERM; dlock assert job; : >cleaning; read -r _ <>gate; exit' >cleanup
+	start_waiting_dlock './linger left "trap \". ./cleanup\" TERM" &'
+	wait_for 60 test -s left.pid
+	kill "$holder"
+	wait_for 60 test -e cleaning
+	run -75 dlock -w 300ms job true
+	echo >gate
+	holder_ends_with 0
+}
+
+@test "TERM ends the wait for a leftover that ignores it, and dlock names that process" {
+	start_waiting_dlock 'trap "" TERM; ./linger left &'
+	wait_for 60 test -s left.pid
+	kill "$holder"
+	holder_ends_with 0
+	has_line err "no longer waiting for process $(<left.pid) "
+}
+
+@test "Ctrl-C ends the wait and the script, stops background jobs, and spares a service" {
+	terminal_start 'dlock --max-hold 1h job sh -c "./linger job & setsid ./linger service &"; :'
+	wait_for 60 has_line screen 'waiting for process'
+	wait_for 60 test -s job.pid -a -s service.pid
+	press_ctrl_c
+	script_ends_with 130
+	is_free
+	ended job.pid
+	run ! ended service.pid
+	terminal_close
+}
+
+@test "a --once job that has exited with status 0 is not repeated after a forced release" {
+	start_waiting_dlock './linger left &' --once=1d
+	dlock release --force job --why test
+	holder_ends_with 70
+	dlock --once=1d --rerun-failed job touch again
+	[ ! -e again ]
+	[ "$(dlock jobs --name job --json | jq .status)" = 0 ]
+}
+
+@test "a --once job is recorded once if its leftovers end by themselves" {
+	start_waiting_dlock './linger left &' --once=1d
+	echo >gate
+	holder_ends_with 0
+	[ "$(dlock jobs --name job --json | jq .status)" = 0 ]
+}
+
+@test "a --once job has failed if --max-hold stops its background work" {
+	start_dlock './linger left &' --once=1d --max-hold 500ms
+	holder_ends_with 124
+	dlock --once=1d --rerun-failed job touch again
+	[ -e again ]
+}
