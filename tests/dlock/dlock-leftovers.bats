@@ -170,3 +170,38 @@ holder_ends_with() {
 	dlock --once=1d --rerun-failed job touch again
 	[ -e again ]
 }
+
+has_lines() { [ "$(wc -l <"$1")" -eq "$2" ]; } # FILE COUNT
+
+@test "--restart restarts a service that has survived HUP, and stops its workers" {
+	cat >service <<-'END'
+		trap 'echo >>reloads' HUP
+		rm -f worker.pid
+		nohup ./linger worker &
+		echo $$ >service.pid
+		echo >>starts
+		while :; do wait; done
+	END
+	touch starts reloads
+	start_dlock 'exec sh service' --restart
+	for round in 1 2 3; do
+		wait_for 60 has_lines starts $round
+		[ ! -e old.pid ] || ended old.pid
+		pid_in worker.pid >old.pid
+		kill -HUP "$holder"
+		wait_for 60 has_lines reloads $round
+		case $round in
+		1) kill -KILL "$(<service.pid)" ;;
+		2) dlock release --force job --why test ;;
+		3) kill "$holder" ;;
+		esac
+	done
+	holder_ends_with 143
+}
+
+@test "--restart does not restart a service that HUP has ended" {
+	start_dlock 'exec ./linger service' --restart
+	wait_for 60 test -s service.pid
+	kill -HUP "$holder"
+	holder_ends_with 129
+}

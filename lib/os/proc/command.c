@@ -9,6 +9,7 @@
 #include "os/wait.h"
 
 #define DESCENDANTS_POLL_MS 50
+#define HUP_EXIT_NS         (COMMAND_KILL_AFTER_MS * CLOCK_NS_PER_MS)
 
 enum { FD_END, FD_SIGNAL, FD_WATCHDOG, FD_TIMER, OWN_FDS };
 
@@ -147,9 +148,12 @@ int command_start(struct command *c, struct err *e)
 static int forward_signals(struct command *c)
 {
 	const int signal = proc_forward(&c->proc, c->sig);
+	const bool may_be_reloading = c->stops_after_failure && c->stop_request == SIGHUP;
 
-	if (c->stop_request == 0 && sig_is_termination(signal))
+	if (sig_is_termination(signal) && (c->stop_request == 0 || may_be_reloading)) {
 		c->stop_request = signal;
+		c->stop_request_ns = clock_boot_ns();
+	}
 	if (c->relay != NULL)
 		c->relay->stop_request = c->stop_request;
 	return signal;
@@ -202,6 +206,9 @@ int command_stop(struct command *c, struct err *e)
 
 	if (c->proc.ended)
 		return 0;
+	/* A service that we have to stop has survived its HUP. */
+	if (c->stops_after_failure && c->stop_request == SIGHUP && !c->has_exited)
+		c->stop_request = 0;
 	/* From now on the watchdog may send signals, so it must exit before the child is reaped. */
 	c->proc.leaves_watchdog = false;
 	c->proc.spare_watchdog = NULL;
@@ -311,10 +318,19 @@ static bool was_killed(const struct proc *p)
 	       (p->code > 128 && p->code <= 128 + SIGSYS && p->code != 128 + SIGPIPE);
 }
 
+/* HUP asks many services to reload.  It is a request to stop only if the service ends by it. */
+static bool has_survived_hup(const struct command *c)
+{
+	return c->stop_request == SIGHUP && c->proc.code != 128 + SIGHUP &&
+	       (was_killed(&c->proc) || clock_boot_ns() - c->stop_request_ns > HUP_EXIT_NS);
+}
+
 /* Decides what happens to the descendants of a command that has just exited. */
 static void examine_command_exit(struct command *c)
 {
 	proc_peek_status(&c->proc);
+	if (c->stops_after_failure && has_survived_hup(c))
+		c->stop_request = 0;
 	c->needs_stop = c->stops_after_failure && c->proc.code != 0 && c->stop_request == 0 &&
 	                clock_boot_ns() < never_if_zero(c->end_ns);
 	reset_leftover_rule(&c->proc);

@@ -53,7 +53,8 @@ struct command {
 	int64_t end_ns; /* the command is stopped at this time; 0 or INT64_MAX means never */
 	/*
 	 * If the command fails without a request to stop, command_wait() sets needs_stop, and the
-	 * caller must call command_stop() for the remaining processes.
+	 * caller must call command_stop() for the remaining processes.  A HUP that the command
+	 * survives is not such a request.
 	 */
 	bool stops_after_failure;
 	/* If the command dies of a signal, the watchdog stays until its descendants have ended. */
@@ -86,7 +87,7 @@ struct command {
 	pid_t former_pid; /* set by command_done(), which clears proc.pid */
 
 	/* Private: */
-	int64_t began_ns, lease_stop_ns, lease_kill_ns, timer_ns;
+	int64_t began_ns, stop_request_ns, lease_stop_ns, lease_kill_ns, timer_ns;
 	int timer; /* A timerfd, or 0 until it is first needed. */
 };
 
