@@ -21,6 +21,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/proc/detached.h"
+#include "os/proc/proc_shell.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "tool/ci.h"
@@ -110,8 +111,9 @@ static bool find_waiting_shell(void)
 		step.shell = parent;
 		parent = proc_parent(parent);
 	}
-	return step.child != 0 && !proc_ignores(step.wrapper, SIGINT) &&
-	       !may_be_background(step.child, step.shell);
+	/* Other programs may exit without waiting for a child, which is not a cancellation. */
+	return step.child != 0 && proc_is_shell(step.shell) &&
+	       !proc_ignores(step.wrapper, SIGINT) && !may_be_background(step.child, step.shell);
 }
 
 /* ---- Watching it. */

@@ -149,6 +149,19 @@ has_looked() {
 	done
 }
 
+@test "a wrapper outlives a step that is not a shell" {
+	cat >step.py <<-'END'
+		import subprocess
+		command = 'backoff -n 1 -- sh work'.split()
+		subprocess.Popen(command, stdout=subprocess.PIPE).stdout.readline()
+	END
+	step 'exec python3 step.py'
+	wait_for 60 has_no_watcher
+	timeout 60 tee gate </dev/null
+	wait_for 60 job_is_idle
+	[ ! -e signals ]
+}
+
 has_no_watcher() {
 	local pid
 	for pid in $(job_processes); do ! grep -qsx shoal-ci "/proc/$pid/comm" || return; done

@@ -1,10 +1,13 @@
 #include "os/proc/proc_shell.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/count.h"
 #include "os/file.h"
 #include "os/proc/proc_stat.h"
 
@@ -37,6 +40,24 @@ pid_t proc_shell_script(void)
 	for (int i = 0; i < ANCESTORS_MAX && is_subshell(pid); i++)
 		pid = proc_parent(pid);
 	return pid;
+}
+
+/* The name of the process would be that of its script.  A suffix, as in "ksh93", is ignored. */
+bool proc_is_shell(pid_t pid)
+{
+	static const char *const shells[] = {"sh",  "ash",  "bash", "busybox", "dash", "fish",
+	                                     "ksh", "mksh", "pwsh", "yash",    "zsh"};
+	char link[32], path[PATH_MAX] = "";
+	char *name;
+
+	snprintf(link, sizeof(link), "/proc/%d/exe", (int)pid);
+	if (readlink(link, path, sizeof(path) - 1) < 0 || (name = strrchr(path, '/')) == NULL)
+		return false;
+	name[strcspn(name, " -.0123456789")] = '\0';
+	for (size_t i = 0; i < COUNT(shells); i++)
+		if (strcmp(name + 1, shells[i]) == 0)
+			return true;
+	return false;
 }
 
 enum pipe_use { PIPE_UNUSED, PIPE_WRITES, PIPE_READS };

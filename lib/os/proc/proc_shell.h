@@ -7,6 +7,7 @@
 #ifndef SHOAL_OS_PROC_PROC_SHELL_H
 #define SHOAL_OS_PROC_PROC_SHELL_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 
 /* Returns the nearest ancestor that is not a subshell, which is the shell's $$. */
@@ -14,5 +15,8 @@ pid_t proc_shell_script(void);
 
 /* Returns the ancestor that reads standard output through a pipe, or else proc_shell_script(). */
 pid_t proc_shell_reader(void);
+
+/* Returns true if the process runs a well-known shell. */
+bool proc_is_shell(pid_t pid);
 
 #endif
