@@ -41,6 +41,8 @@ struct dlock_job {
 	pid_t pid;
 	/* For `dlock hold --job`: the file GITHUB_ENV.  `pid` is then a sleeping process. */
 	const char *job_env_file;
+	/* The runner's process or 0, and the shell and session of the step that runs dlock. */
+	pid_t runner, first_step, step_session;
 	bool shared, close_fd, verbose, restart, fair, no_reenter, no_export;
 	/*
 	 * The argument of --holders.  With 0 there is one holder, or any number if `shared` is set.
@@ -430,11 +432,22 @@ enum { OPT_PID = OPT_LONG + 32, OPT_JOB };
  */
 void script_report_acquired(const struct dlock_job *job, char *const *env);
 
+/* ---- ci_job.c: `dlock hold --job` */
+
+/* Sets job->pid and the members about the runner. */
+void ci_job_start(struct dlock_job *job);
+
+/* Appends the variables to the file GITHUB_ENV, from which the later steps get them. */
+void ci_job_export(const char *path, char *const *env);
+
+/* Returns true if the runner is known, and has ended together with all of its steps. */
+bool ci_job_has_ended(const struct lock_set *g);
+
 /*
- * After the loss of a lock of --job, waits until a step is running and terminates its shell, so
- * that the job fails.  Later messages go to the log of that step.
+ * After the loss of the lock, waits for a running step and terminates its shell, so that the job
+ * fails.  Later messages go to the log of that step.  A signal or a time limit ends the wait.
  */
-void script_terminate_step(const struct lock_set *g);
+void ci_job_terminate_step(const struct lock_set *g, const struct sig *sig);
 
 /* ---- verbs.c */
 

@@ -193,5 +193,8 @@ pid_t find_lock_keeper(const struct lock_query *a, const struct holder *h)
 	for (size_t i = 0; pid == 0 && i < COUNT(filters); i++)
 		pid = proc_descendants_find(
 		    &(struct proc_descendants){.accepts = filters[i], .arg = &o});
+	/* A service's main process is more useful than one of its workers. */
+	while (pid != 0 && is_holding_program(proc_parent(pid), &o))
+		pid = proc_parent(pid);
 	return pid;
 }

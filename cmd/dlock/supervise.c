@@ -10,6 +10,8 @@
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
 
+#define RUNNER_POLL_NS (500 * CLOCK_NS_PER_MS)
+
 _Static_assert(LOCK_NAMES_MAX <= PROC_FDS_MAX, "a command can have all its locks");
 
 struct lock_supervisor {
@@ -183,7 +185,12 @@ static enum command_event wait_for_event(struct lock_supervisor *k, struct err *
 	if (k->command.has_exited && k->command.proc.code == 0 && k->command.stop_request == 0 &&
 	    !k->result->lost)
 		slot_record_early_success(k->g);
+	if (ci_job_has_ended(k->g))
+		return COMMAND_ENDED;
 	k->command.alarm_ns = lock_set_next_action_ns(k->g);
+	if (k->g->job->runner != 0)
+		k->command.alarm_ns =
+		    lock_min_ns(k->command.alarm_ns, clock_boot_ns() + RUNNER_POLL_NS);
 	event = command_wait(&k->command, fds, 2, WAIT_FOREVER, e);
 	if (fds[1].revents != 0)
 		job_listener_read(&k->g->listener);
@@ -204,7 +211,7 @@ static int renew_until_command_ends(struct lock_supervisor *k, struct err *e)
 	while ((event = wait_for_event(k, e)) == COMMAND_READY) {
 		if (!handle_revocation_signal(k, &why) || !lock_set_renew(k->g, &why)) {
 			if (k->g->job->job_env_file != NULL)
-				script_terminate_step(k->g);
+				ci_job_terminate_step(k->g, k->sig);
 			handle_lost_lock(k, &why);
 			if (!k->g->job->continues_if_lost)
 				return command_stop(&k->command, e);

@@ -3,6 +3,7 @@
 #define SHOAL_TOOL_CI_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 #include "base/buf.h"
 
@@ -28,5 +29,11 @@ void ci_watch_step(void);
  * takes up to nine seconds if a cancellation seems to have begun.
  */
 bool ci_is_step_cancelled(void);
+
+/*
+ * Returns the runner's process, which lives at least as long as the job, or 0 if no ancestor is a
+ * known runner.  Sets *ret_step to the runner's child that we descend from.
+ */
+pid_t ci_find_runner(pid_t *ret_step);
 
 #endif

@@ -116,6 +116,21 @@ static bool find_waiting_shell(void)
 	       !proc_ignores(step.wrapper, SIGINT) && !may_be_background(step.child, step.shell);
 }
 
+/* The parent of a step may be a launcher that exits with the step, so only the name is certain. */
+pid_t ci_find_runner(pid_t *ret_step)
+{
+	pid_t at = getpid();
+
+	for (int i = 0; i < ANCESTORS_MAX && at > 1; i++) {
+		*ret_step = at;
+		at = proc_parent(at);
+		if ((proc_has_name(at, "Runner.Worker") || proc_has_name(at, "act")) &&
+		    !belongs_to_step(at))
+			return at;
+	}
+	return 0;
+}
+
 /* ---- Watching it. */
 
 /* A program that exits and leaves the wrapper running has put it in the background. */

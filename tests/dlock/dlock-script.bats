@@ -167,3 +167,29 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	dlock -n job true
 	dlock audit --json | jq -e '.from | length == 2'
 }
+
+@test "hold refuses the pid of its own command substitution, but not that of a subshell" {
+	for rest in '' '|| echo exit 75'; do
+		run -64 bash -c '( eval "$(dlock hold job --pid $BASHPID '"$rest"')"; touch ran )'
+		[[ $output == *'p=$BASHPID'* && ! -e ran ]]
+	done
+	bash -ec 'for _ in 1 2; do
+		( p=$BASHPID; eval "$(dlock hold job --pid $p || echo exit 75)"; dlock assert job )
+	done'
+}
+
+@test "with the manual's line that restarts a script under dlock, TERM also stops its work" {
+	{
+		echo '#!/bin/sh'
+		grep -o 'dlock assert nightly .*' "$BATS_CWD/docs/reference/dlock.1.md"
+		echo 'sh -c '\''echo $$ >"$0"; exec sleep 1000'\'' "$1"; :'
+	} >script
+	chmod +x script
+	./script 'the work.pid' 3>&- &
+	started $!
+	wait_for 60 test -s 'the work.pid'
+	run -75 ./script other.pid
+	kill $!
+	wait_for 60 dlock -n nightly true
+	ended 'the work.pid'
+}

@@ -229,6 +229,45 @@ has_no_watcher() {
 	wait_for 60 exits_with 143 step 'ls >/dev/null; ls >/dev/null'
 }
 
+# runner_start NAME STEP...: runs the steps below a process with this name, and sets $runner.
+runner_start() {
+	ln -sf "$BASH" "$1"
+	# shellcheck disable=SC2016 # The inner shell expands this.
+	"./$1" -c 'source "$0"; for line; do step "$line"; done' \
+	    "$BATS_TEST_DIRNAME/../lib/runner.bash" "${@:2}" 3>&- &
+	runner=$!
+}
+
+@test "the lock of a job ends with a known runner, but not before the running step" {
+	for name in Runner.Worker act; do
+		rm -f started
+		runner_start $name 'dlock hold --job production' \
+		    'setsid -f tail -f /dev/null >/dev/null 2>&1' 'sh work'
+		wait_for 60 test -e started
+		kill -KILL "$runner"
+		run -75 dlock -w 1.2s production true
+		: >gate
+		wait_for 60 is_free
+		[ ! -e signals ]
+		job_end
+	done
+}
+
+@test "the lock of a job outlives an unknown parent, and ends after a forced release" {
+	runner_start launcher 'dlock hold --job production'
+	wait "$runner"
+	run -75 dlock -w 1.2s production true
+	dlock release --force production --why test
+	wait_for 60 job_is_idle
+}
+
+@test "TERM ends the lock of a job" {
+	step 'dlock hold --job production'
+	kill "$(dlock who production --json | jq .pid)"
+	wait_for 60 job_is_idle
+	is_free
+}
+
 @test "dlock hold works for process 1 of a container" {
 	needs_pid_namespace
 	# shellcheck disable=SC2016 # The inner shell expands this.

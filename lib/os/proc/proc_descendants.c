@@ -151,7 +151,7 @@ static bool is_forwarded_to(const struct proc_descendants *r, pid_t group, int s
 
 /*
  * Signals the descendants that a signal to the command's pid or process group does not reach, and
- * returns the first of them, or 0.  Signal 0 only searches.
+ * returns the last of them, or 0.  Signal 0 only searches.
  */
 static pid_t signal_others(const struct proc_descendants *r, int signal)
 {
@@ -164,7 +164,7 @@ static pid_t signal_others(const struct proc_descendants *r, int signal)
 	    r->adopter != 0 ? proc_stat_read_number(r->adopter, PROC_STAT_START) : 0;
 	struct buf members = {0};
 	const struct dirent *d;
-	pid_t first = 0, last_group = 0;
+	pid_t last = 0, last_group = 0;
 	bool is_forwarded = false;
 
 	if (r->cgroup != NULL)
@@ -188,13 +188,13 @@ static pid_t signal_others(const struct proc_descendants *r, int signal)
 			last_group = getpgid((pid_t)pid);
 			is_forwarded = is_forwarded_to(r, last_group, signal);
 		}
-		if (!is_forwarded && kill((pid_t)pid, signal) == 0 && first == 0)
-			first = (pid_t)pid;
+		if (!is_forwarded && kill((pid_t)pid, signal) == 0)
+			last = (pid_t)pid;
 	}
 	if (dir != NULL)
 		closedir(dir);
 	buf_done(&members);
-	return first;
+	return last;
 }
 
 void proc_descendants_signal(const struct proc_descendants *r, int signal)

@@ -48,7 +48,7 @@ void proc_descendants_signal(const struct proc_descendants *r, int signal);
 /* Returns true if any descendant is still alive and not a zombie. */
 bool proc_descendants_alive(const struct proc_descendants *r);
 
-/* Returns the lowest pid of a descendant outside r->pid and its group, or 0. */
+/* Returns the highest pid of a descendant outside r->pid and its group, or 0. */
 pid_t proc_descendants_find(const struct proc_descendants *r);
 
 #endif
