@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/count.h"
@@ -34,6 +35,7 @@ enum {
 	OPT_RESTART,
 	OPT_SHOW_COMMAND,
 	OPT_RERUN_FAILED,
+	OPT_TIMEOUT,
 };
 
 const struct opt dlock_options[] = {
@@ -41,6 +43,7 @@ const struct opt dlock_options[] = {
     {'x', "exclusive", NULL, NULL, "hold the lock exclusively (the default)"},
     {'n', "nonblock", NULL, NULL, "do not wait for the lock"},
     {'w', "wait", "DURATION", NULL, "wait no longer than this"},
+    {OPT_TIMEOUT, "timeout", "DURATION", NULL, "the same as --wait, as in flock"},
     {'E', "conflict-exit-code", "N", NULL, "exit status if the lock is not obtained; default: 75"},
     {'o', "close", NULL, NULL, "release the lock when the command ends"},
     {'c', "command", "STRING", NULL, "run this with the shell"},
@@ -80,6 +83,7 @@ const struct opt hold_options[] = {
     {'s', "shared", NULL, NULL, "hold the lock together with others that share it"},
     {'n', "nonblock", NULL, NULL, "do not wait for the lock"},
     {'w', "wait", "DURATION", NULL, "wait no longer than this"},
+    {OPT_TIMEOUT, "timeout", "DURATION", NULL, "the same as --wait, as in flock"},
     {'E', "conflict-exit-code", "N", NULL, "exit status if the lock is not obtained; default: 75"},
     {'k', "kill-after", "DURATION", NULL,
      "time from the first signal to KILL; at most 2/5 of --ttl"},
@@ -96,6 +100,7 @@ static void parse_lock_duration_option(struct dlock_job *job, const struct opts 
 
 	switch (id) {
 	case 'w':
+	case OPT_TIMEOUT:
 		job->wait_ns = value;
 		break;
 	case 'k':
@@ -303,6 +308,7 @@ bool dlock_job_parse_option(struct dlock_job *job, const struct opts *o, int id)
 		job->store = o->arg;
 		return true;
 	case 'w':
+	case OPT_TIMEOUT:
 	case 'k':
 	case OPT_TTL:
 		parse_lock_duration_option(job, o, id);
@@ -334,26 +340,51 @@ static bool set_job_flag(struct dlock_job *job, int id)
 	return false;
 }
 
+static bool looks_like_path(const char *name)
+{
+	return name[strspn(name, ".")] == '/';
+}
+
 void warn_if_name_is_path(const struct opts *o)
 {
-	const char *name = o->operand_count > 0 && !o->dashes ? o->operands[0] : "";
+	const char *name = o->operand_count > 0 ? o->operands[0] : "";
+	const char *verb = tool_verb();
 
-	if (name[strspn(name, ".")] == '/')
+	if (!looks_like_path(name) || !tool_is_terminal(STDERR_FILENO))
+		return;
+	if (*verb != '\0')
+		tool_warn(
+		    "'%s' is taken as a verb, and '%s' is used as the name of a lock; to run it "
+		    "as a command, write 'dlock -- %s %s'",
+		    verb, name, verb, name);
+	else if (!o->dashes)
 		tool_warn(
 		    "'%s' is used as the name of a lock, not as a file, a store or a command; "
 		    "if that is intended, write '--' before it",
 		    name);
 }
 
+/* A path that does not exist counts, unless it is relative or named like a lock file. */
+static bool looks_like_directory(const char *name)
+{
+	const char *suffix = strrchr(name, '.');
+	struct stat st;
+
+	if (stat(name, &st) == 0)
+		return looks_like_path(name) && S_ISDIR(st.st_mode);
+	return *name == '/' && (suffix == NULL || strcmp(suffix, ".lock") != 0);
+}
+
 /*
- * Warns if the lock name after -s looks like the URL of a store, because -s selects the store in
- * the other tools.
+ * Warns if the lock name after -s looks like a store, because -s selects the store in the other
+ * tools.
  */
-static void warn_if_name_is_store(const struct dlock_job *job)
+static void warn_if_name_is_store(const struct dlock_job *job, const struct opts *o)
 {
 	const char *name = job->names.name[0];
 	bool is_store = strstr(name, "://") != NULL || strncmp(name, "file:", 5) == 0 ||
-	                strncmp(name, "unix:", 5) == 0;
+	                strncmp(name, "unix:", 5) == 0 ||
+	                (!o->dashes && looks_like_directory(name));
 
 	/* A URL with several hosts has been split at its commas into several names. */
 	for (size_t i = 1; i < job->names.count; i++)
@@ -425,7 +456,7 @@ int dlock_run_command_line(struct opts *o)
 	if (names == NULL && !job.json)
 		warn_if_name_is_path(o);
 	if (has_letter_s && names == NULL)
-		warn_if_name_is_store(&job);
+		warn_if_name_is_store(&job, o);
 	if (names == NULL)
 		warn_if_name_is_slot(&job, o);
 	return run_dlock_job(&job);

@@ -398,8 +398,9 @@ extern const struct opt dlock_options[];
 int dlock_run_command_line(struct opts *o);
 
 /*
- * Warns if the first operand, the lock's name, looks like a path.  The user may expect a lock on
- * that file as with flock(1), or may have named a lock like a verb, as in `dlock audit ./audit.sh`.
+ * Warns on a terminal if the first operand, the lock's name, looks like a path.  The user may
+ * expect a lock on that file as with flock(1), or may have named a lock like a verb, as in
+ * `dlock audit ./audit.sh`.
  */
 void warn_if_name_is_path(const struct opts *o);
 

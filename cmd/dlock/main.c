@@ -35,7 +35,6 @@ static const struct hint hints[] = {
     {NULL, "lock|acquire|run", "no verb is needed: write 'dlock NAME COMMAND'"},
     {NULL, "[3-9]|[1-9][0-9][0-9]",
      "dlock does not lock descriptors; in a script, use 'dlock hold'"},
-    {NULL, "--timeout", "use -w"},
     {NULL, "--nb|--nonblocking", "use -n"},
     {NULL, "-e", "use -x"},
     {NULL, "run '-*", "options belong before the name of the lock"},

@@ -48,7 +48,6 @@ no_hint_on_terminal() {
 		dlock status|'dlock who NAME'
 		dlock -u a|'dlock release'
 		dlock 9|'dlock hold'
-		dlock --timeout 5 a true|use -w
 		dlock -w 2hours a true|s, m, h or d
 		evlog ls|use 'streams'
 		evlog read s -f|'evlog tail -f'

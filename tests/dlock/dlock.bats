@@ -11,27 +11,38 @@ teardown() { dlock_teardown; }
 
 # bats test_tags=quick
 @test "-s before a name that looks like a store gets a warning" {
-	for name in http://a:1,b:1 unix:raftd.sock; do
+	mkdir dir
+	for name in /srv/locks ./dir http://a:1,b:1 unix:raftd.sock; do
 		run -0 dlock -s "$name" true
 		[[ $output == *"write --store for a store"* ]]
 	done
-	run -0 dlock --shared unix:raftd.sock true
+	run -0 sh -ec 'dlock --shared /srv/locks true; dlock --shared unix:raftd.sock true
+	    dlock -s /run/job.lock true; dlock -s dir true; dlock -s -- ./dir true'
 	[ -z "$output" ]
 }
 
-@test "a lock name that looks like a path gets a warning, also after a verb" {
+@test "a lock name that looks like a path gets a warning only on a terminal" {
 	local line
-	for line in '-n /tmp/a true' '/tmp/a -- true' '-s ../dir true' \
-	    {audit,who,assert,release}' ./job'; do
-		run sh -c "dlock $line"
+	needs_terminal
+	for line in '-n /tmp/a true' '/tmp/a -- true' {audit,who,assert,release}' ./job'; do
+		run script -qc "dlock $line" /dev/null </dev/null
 		[[ $output == *"is used as the name of a lock"* ]]
+		run env CI=true sh -c "dlock $line"
+		[[ $output != *"is used as the name of a lock"* ]]
 	done
-	dlock watch ./job 2>err 3>&- &
-	started $!
-	wait_for 60 has_line err 'is used as the name of a lock'
-	run -0 --separate-stderr sh -ec 'dlock -- /tmp/a true; dlock --lock ./a true
-	    dlock a/b true; dlock audit -- ./job'
-	[ -z "$stderr" ]
+	run -0 script -qec 'dlock audit -- ./scan' /dev/null </dev/null
+	[[ $output == *"'audit' is taken as a verb"*"'dlock -- audit ./scan'"* ]]
+	run -0 script -qec 'dlock -- /tmp/a true; dlock --lock ./a true; dlock a/b true' \
+	    /dev/null </dev/null
+	[ -z "$output" ]
+}
+
+@test "--timeout limits the wait, as in flock" {
+	dlock --timeout 1 job touch ran
+	[ -e ran ]
+	hold job
+	run -75 dlock --timeout 0.1 job true
+	run -75 dlock hold --timeout=0.1 --pid $$ job
 }
 
 @test "a duration separated from --once by a space gets a warning" {
