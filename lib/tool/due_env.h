@@ -12,7 +12,8 @@
 
 /*
  * Sets *ret_ns to the deadline as a wall-clock time, or to DEADLINE_NEVER if the variable is unset
- * or invalid.  An invalid value is an error.
+ * or invalid.  An invalid value is an error.  A deadline whose time for KILL has passed is removed
+ * from the environment.
  */
 int tool_read_due(int64_t *ret_ns, struct err *e);
 

@@ -252,7 +252,7 @@ recording_command() {
 	[ "$(head -n 1 got)" = TERM ]
 }
 
-@test "guards run a cleanup between the signal and KILL, but not later" {
+@test "guards run a cleanup between the signal and KILL" {
 	export {BREAKER,RATELIMIT,DLOCK}_STORE="$PWD/store"
 	cat >job <<-'END'
 	clean_up() {
@@ -268,7 +268,7 @@ recording_command() {
 	scenario() { run -124 setsid -w deadline -k 60 "$limit" -- bash job; }
 	with_enough_time 300 scenario test -e ready
 	[ "$(paste -sd ' ' cleaned)" = 'guards dcache' ]
-	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000000:5000 run -124 backoff -- true
+	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000000:5000 run -0 backoff -- true
 	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000001:5000000000000 run -124 backoff -- true
 }
 
@@ -310,8 +310,8 @@ recording_command() {
 @test "after the signal, left DEFAULT prints the time until KILL" {
 	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000000:5000000000000 run -124 deadline left 30
 	[ "${output%.*}" -gt 0 ]
-	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000000:5000 run -124 deadline left 30
-	[ "$output" = 0.001 ]
+	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000000:5000 run -0 deadline left 30
+	[ "$output" = 30.000 ]
 }
 
 @test "the options of timeout(1) are accepted, and -s points to -S" {
@@ -323,4 +323,19 @@ recording_command() {
 	[[ $status == 7 && $output == *'was ended after'* ]]
 	run -64 deadline -s INT 1 -- true
 	[[ $output == *'use -S or --signal'* ]]
+}
+
+@test "a daemon's tools ignore its inherited deadline once the time for KILL has passed" {
+	local inherited line
+	export STATE_DIRECTORY=$PWD/state
+	wait_for 60 eval 'deadline -k 10ms 200ms -- env >variables'
+	mapfile -t inherited < <(grep -E '^(DEADLINE|SHOAL_TIMEOUT)=' variables)
+	wait_for 60 exits_with 1 env "${inherited[@]}" deadline left
+	for line in 'backoff --' 'dcache run 1h --' 'dlock --max-hold 1h job backoff --' \
+	    'vigil run --timeout 1h job -- backoff --' 'deadline --no-export 1h -- env backoff --'; do
+		# shellcheck disable=SC2086 # The line has several words.
+		env "${inherited[@]}" $line touch ran
+		rm ran
+	done
+	run -124 env "$(grep ^DEADLINE= variables)" backoff -- touch ran
 }
