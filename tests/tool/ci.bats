@@ -261,6 +261,14 @@ runner_start() {
 	wait_for 60 job_is_idle
 }
 
+@test "a runner whose process group is outside its container keeps the lock of a job" {
+	needs_pid_namespace
+	ln -s "$BASH" act
+	# shellcheck disable=SC2016 # The inner shell expands this.
+	run -75 unshare -pf --mount-proc ./act -c 'source "$0"; step "dlock hold --job production"
+	    dlock -w 1.2s production true; exit' "$BATS_TEST_DIRNAME/../lib/runner.bash"
+}
+
 @test "TERM ends the lock of a job" {
 	step 'dlock hold --job production'
 	kill "$(dlock who production --json | jq .pid)"

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "os/proc/proc_stat.h"
 
-/* The process group of a running process, or 0. */
+/* The process group of a running process, or -1.  A group of an outer namespace is 0. */
 static pid_t group_of(const char *pid)
 {
 	char stat[PROC_STAT_MAX];
@@ -22,8 +22,8 @@ static pid_t group_of(const char *pid)
 	state = proc_stat_field(stat, 3);
 	group = proc_stat_field(stat, 5);
 	if (*state == 'Z' || *state == 'X' ||
-	    text_get_u64(group, strcspn(group, " "), 1, INT32_MAX, &ret, &ignored) < 0)
-		return 0;
+	    text_get_u64(group, strcspn(group, " "), 0, INT32_MAX, &ret, &ignored) < 0)
+		return -1;
 	return (pid_t)ret;
 }
 
@@ -36,7 +36,7 @@ bool proc_is_alive(pid_t pid)
 	if (access("/proc/self/stat", R_OK) < 0)
 		return true;
 	snprintf(text, sizeof(text), "%d", (int)pid);
-	return group_of(text) != 0;
+	return group_of(text) >= 0;
 }
 
 bool proc_group_is_alive(pid_t group)
