@@ -304,9 +304,11 @@ static void record_final_decision(const struct retry_loop *t, enum retry_decisio
 		guard_result_set_message(
 		    ret, name,
 		    "'%s' has failed with exit status %d on attempt %u, and is not retried "
-		    "because it has consumed its input from a pipe; use %s",
+		    "because it has consumed its input from a pipe; %s",
 		    command, ret->status, tries,
-		    t->exhausted->fd == t->in.fd ? "--stdin" : "a file");
+		    t->exhausted->fd == t->in.fd
+			? "add </dev/null if that input is not meant for it, or use --stdin"
+			: "use a file");
 	if (decision == RETRY_NO_BUDGET)
 		guard_result_set_message(ret, name,
 		                         "'%s' has failed with exit status %d on attempt %u, and "

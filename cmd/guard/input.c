@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -58,19 +59,25 @@ int retry_input_prepare_retry(struct retry_input *in, struct err *e)
 		if (in->is_rewound[fd])
 			(void)lseek(fd, 0, SEEK_SET);
 	for (size_t i = 0; i < in->pipe_count; i++) {
-		if (input_pipe_replay(&in->pipes[i], e) < 0)
+		struct input_pipe *p = &in->pipes[i];
+		const enum pipe_loss loss = input_pipe_loss(p);
+		char path[32];
+
+		if (input_pipe_replay(p, e) < 0)
 			return -1;
-		if (!in->pipes[i].needs_warning || input_pipe_loss(&in->pipes[i]) == PIPE_INTACT)
+		if (p->has_warned || loss == PIPE_INTACT ||
+		    (loss == PIPE_MAYBE_READ && !p->warns_in_doubt))
 			continue;
-		if (in->pipes[i].name == NULL)
+		snprintf(path, sizeof(path), "/dev/fd/%d", p->fd);
+		if (p->fd == STDIN_FILENO)
 			tool_warn("the retry may get incomplete input: standard input is a pipe, "
 			          "which can be read only once; use --stdin, or </dev/null");
 		else
 			tool_warn(
 			    "the retry may get incomplete input: '%s' is a pipe, which can be "
 			    "read only once; use a file",
-			    in->pipes[i].name);
-		in->pipes[i].needs_warning = false;
+			    p->name != NULL ? p->name : path);
+		p->has_warned = true;
 	}
 	return 0;
 }

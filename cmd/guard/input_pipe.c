@@ -16,12 +16,13 @@
 #include <unistd.h>
 
 #include "os/file.h"
+#include "os/proc/proc_group.h"
+#include "os/proc/proc_shell.h"
 #include "os/proc/proc_stat.h"
 #include "streams.h"
 
 #define PIPE_SIZE_DEFAULT (64 << 10)
 #define PIPE_SIZE_MAX     (1 << 20) /* The default limit of Linux for ordinary users. */
-#define PF_FORKNOEXEC     0x40      /* The process flag of a subshell; see proc(5). */
 #define WRITER_WAIT_MS    100
 
 static int count_unread_bytes(int fd)
@@ -122,33 +123,76 @@ static void await_here_document(const struct input_pipe *p, const struct stat *p
 			return;
 }
 
-/*
- * Returns true if a shell that also has the pipe has started us in the background, as in `while
- * read x; do backoff ... & done`.  A shell makes its background commands ignore SIGINT.  For a
- * function or a group in the background, the sign in bash is a subshell that ignores SIGQUIT.  The
- * caller has checked that our parent has the pipe.
- */
-static bool has_concurrent_reader(int fd, const struct stat *pipe)
+/* Returns the number of bytes that a process itself has read, or 0 if it is gone. */
+static uint64_t count_read_bytes(pid_t pid)
 {
-	struct sigaction action;
-	const bool ignores_int =
-	    sigaction(SIGINT, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
-	char stat[PROC_STAT_MAX];
-	uint64_t ignored = 0;
-	pid_t pid = getppid();
+	char path[64], text[32] = "";
+	int fd;
 
-	do {
-		if (!ignores_int && (ignored >> (SIGQUIT - 1) & 1) != 0)
+	snprintf(path, sizeof(path), "/proc/%d/task/%d/io", (int)pid, (int)pid);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	(void)!read(fd, text, sizeof(text) - 1);
+	file_close(&io_os, fd);
+	return strtoull(text + strlen("rchar:"), NULL, 10);
+}
+
+/* A loop of these shells could read the pipe, as in `while read x; do backoff ... & done`. */
+static void find_enclosing_shells(struct input_pipe *p, const struct stat *pipe)
+{
+	pid_t child = getpid(), pid = getppid();
+
+	while (p->shell_count < PIPE_SHELLS_MAX && process_has_pipe(pid, p->fd, pipe, false) > 0) {
+		if (proc_is_shell(pid))
+			p->shells[p->shell_count++] =
+			    (struct pipe_shell){pid, child, count_read_bytes(pid)};
+		child = pid;
+		pid = proc_parent(pid);
+	}
+}
+
+/* A shell that is waiting for us reads nothing, except perhaps our output. */
+static bool may_shell_have_read(const struct input_pipe *p)
+{
+	for (const struct pipe_shell *s = p->shells; s < p->shells + p->shell_count; s++)
+		if ((count_read_bytes(s->pid) != s->read_bytes || !proc_is_alive(s->pid)) &&
+		    !proc_reads_output_of(s->pid, s->child))
 			return true;
-		proc_stat_read_pid(pid, stat);
-		ignored = proc_stat_number(stat, PROC_STAT_IGNORED);
-		if (ignores_int && (ignored >> (SIGINT - 1) & 1) == 0)
-			return true;
-		if (!ignores_int && (proc_stat_number(stat, PROC_STAT_FLAGS) & PF_FORKNOEXEC) == 0)
-			break;
-		pid = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
-	} while (process_has_pipe(pid, fd, pipe, false) > 0);
 	return false;
+}
+
+static void record_pipe_write(int signal, siginfo_t *info, void *context)
+{
+	const int saved = errno;
+
+	(void)signal;
+	(void)context;
+	if (info->si_code == POLL_IN)
+		(void)fcntl(info->si_fd, F_SETFL, 0);
+	errno = saved;
+}
+
+/*
+ * The command can read data before poll(2) reports it to us, but the signal of O_ASYNC always
+ * comes.  Its handler clears that flag, which records the write and prevents further signals.  The
+ * pipe is opened again because the command shares our flags.  SIGURG is ignored by default.
+ */
+static void watch_for_writes(struct input_pipe *p)
+{
+	const struct sigaction action = {.sa_sigaction = record_pipe_write,
+	                                 .sa_flags = SA_SIGINFO | SA_RESTART};
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", p->fd);
+	p->async = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	if (sigaction(SIGURG, &action, NULL) < 0 || fcntl(p->async, F_SETSIG, SIGURG) < 0 ||
+	    fcntl(p->async, F_SETOWN, getpid()) < 0 || fcntl(p->async, F_SETFL, O_ASYNC) < 0)
+		file_close_and_clear(&p->async);
+}
+
+/* The result is also true after the last writer has closed the pipe. */
+static bool was_written(const struct input_pipe *p)
+{
+	return p->async >= 0 && (fcntl(p->async, F_GETFL) & O_ASYNC) == 0;
 }
 
 /*
@@ -185,18 +229,22 @@ bool input_pipe_open(struct input_pipe *p, int fd, const char *name)
 	    !(S_ISFIFO(st.st_mode) || (fd == STDIN_FILENO && S_ISSOCK(st.st_mode))) ||
 	    (fcntl(fd, F_GETFL) & O_ACCMODE) == O_WRONLY)
 		return false;
-	*p = (struct input_pipe){
-	    .fd = fd, .name = name, .copy = -1, .original = -1, .watch = -1, .arrival.fd = -1};
-	p->needs_warning = S_ISFIFO(st.st_mode) && (fd == STDIN_FILENO || name != NULL);
+	*p = (struct input_pipe){.fd = fd,
+	                         .name = name,
+	                         .copy = -1,
+	                         .original = -1,
+	                         .watch = -1,
+	                         .async = -1,
+	                         .arrival.fd = -1};
+	p->warns_in_doubt = S_ISFIFO(st.st_mode) && (fd == STDIN_FILENO || name != NULL);
 	inspect_pipe(p);
 	if (!p->is_complete) {
+		find_enclosing_shells(p, &st);
 		/* The parent of a command in a pipeline does not have the pipe. */
-		const int in_parent = process_has_pipe(getppid(), fd, &st, false);
-
-		p->is_shared = in_parent > 0 && has_concurrent_reader(fd, &st);
-		if (in_parent != 0)
+		if (process_has_pipe(getppid(), fd, &st, false) != 0)
 			await_here_document(p, &st);
 		watch_for_data(p);
+		watch_for_writes(p);
 		inspect_pipe(p);
 	}
 	if (p->is_complete)
@@ -210,19 +258,23 @@ bool input_pipe_open(struct input_pipe *p, int fd, const char *name)
 
 enum pipe_loss input_pipe_loss(const struct input_pipe *p)
 {
+	const bool has_new_data = was_written(p);
 	struct input_pipe now = {.fd = p->fd};
 
 	if (p->copy >= 0)
 		return PIPE_INTACT;
 	inspect_pipe(&now);
-	if (now.is_complete && now.size == 0 && !p->is_shared && has_carried_data(p))
-		return PIPE_EXHAUSTED;
+	if (now.is_complete && now.size == 0 && has_carried_data(p))
+		return may_shell_have_read(p) ? PIPE_MAYBE_READ : PIPE_EXHAUSTED;
+	if (now.size < p->size || (now.size == p->size && has_new_data && !now.is_complete))
+		return may_shell_have_read(p) ? PIPE_MAYBE_READ : PIPE_PARTLY_READ;
+	/* A pipe of another user cannot be watched for writes. */
 	if (p->size == 0)
-		return !p->is_complete && (now.size > 0 || now.is_complete) ? PIPE_MAYBE_READ
-		                                                            : PIPE_INTACT;
+		return !p->is_complete && (now.size > 0 || now.is_complete || p->async < 0)
+		           ? PIPE_MAYBE_READ
+		           : PIPE_INTACT;
 	peek_pipe_head(p, now.head);
-	return now.size < p->size || memcmp(now.head, p->head, PIPE_HEAD_LEN) != 0 ? PIPE_MAYBE_READ
-	                                                                           : PIPE_INTACT;
+	return memcmp(now.head, p->head, PIPE_HEAD_LEN) != 0 ? PIPE_MAYBE_READ : PIPE_INTACT;
 }
 
 int input_pipe_replay(struct input_pipe *p, struct err *e)
@@ -257,6 +309,7 @@ void input_pipe_close(struct input_pipe *p)
 {
 	if (p->is_replaced)
 		restore_original_pipe(p);
+	file_close_and_clear(&p->async);
 	file_close_and_clear(&p->watch);
 	file_close_and_clear(&p->original);
 	file_close_and_clear(&p->copy);

@@ -15,7 +15,15 @@
 
 /* ---- input_pipe.c */
 
-#define PIPE_HEAD_LEN 256
+#define PIPE_HEAD_LEN   256
+#define PIPE_SHELLS_MAX 8
+
+/* An enclosing shell that also has the pipe, and how much it had read before the first attempt. */
+struct pipe_shell {
+	pid_t pid;
+	pid_t child; /* The child of that shell from which we descend. */
+	uint64_t read_bytes;
+};
 
 /* A pipe that the command inherits.  Descriptors that are not needed are -1. */
 struct input_pipe {
@@ -30,14 +38,19 @@ struct input_pipe {
 	int watch;    /* An epoll instance that records whether data has arrived. */
 	/* The chain polls this while the command runs, because `watch` misses splice(2). */
 	struct pollfd arrival;
-	bool is_shared; /* Another process may read the pipe while the command runs. */
-	bool is_replaced, needs_warning;
+	int async; /* The pipe, opened again with O_ASYNC. */
+	struct pipe_shell shells[PIPE_SHELLS_MAX];
+	size_t shell_count;
+	bool
+	    warns_in_doubt; /* It is false for a pipe that the command has probably just inherited. */
+	bool is_replaced, has_warned;
 };
 
 enum pipe_loss {
-	PIPE_INTACT,     /* A retry gets all data. */
-	PIPE_MAYBE_READ, /* A retry may miss some data. */
-	PIPE_EXHAUSTED   /* The pipe had data, but a retry would read nothing. */
+	PIPE_INTACT,      /* A retry gets all data. */
+	PIPE_MAYBE_READ,  /* A retry may miss some data. */
+	PIPE_PARTLY_READ, /* A retry misses some data. */
+	PIPE_EXHAUSTED    /* The pipe had data, but a retry would read nothing. */
 };
 
 /* Returns false if fd is neither a readable pipe nor a socket on standard input. */

@@ -101,6 +101,34 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	END
 	env --default-signal bash job
 	env --default-signal bash job in_function
+	env --ignore-signal=INT,QUIT bash job
+	run -0 bash job 'timeout 60'
+	[[ $output == *'may get incomplete input'*'</dev/null' ]]
+	needs_terminal
+	script -qec 'bash --norc -i job' /dev/null </dev/null
+}
+
+@test "a retry on consumed input is refused inside a wrapper, a script and a substitution" {
+	echo '[ $BACKOFF_TRY != 1 ] || exit 1; [ $BACKOFF_TRY = 2 ] || exit 0
+	    echo >go; cat >got; exit 7' >load
+	export CI=true VIGIL_STORE=$PWD/runs retry='backoff --delay 0 -- sh load'
+	for line in '$retry' 'timeout 60 $retry' 'vigil run job -- $retry' 'x=$($retry 2>&1)' \
+	    'x=$($retry 2>&1 >out)' 'set -o pipefail; x=$($retry 2>&1 | cat)'; do
+		run -7 bash -c "$line"'; status=$?; echo "$x"; exit $status' \
+		    < <(read -r _ <go; echo data)
+		[[ $output == *'is not retried'*'</dev/null'*--stdin* ]]
+	done
+}
+
+@test "a retry warns after a partial read, even if backoff has never seen data in the pipe" {
+	local script='[ $BACKOFF_TRY = 1 ] || exit 0
+	    kill -STOP $PPID; echo a >go; read -r _ <&$0; kill -CONT $PPID'
+	run -0 third_succeeds "$script" 0 <>go
+	[[ $output == *'may get incomplete input: standard input'* ]]
+	run -0 third_succeeds "$script" 6 7<>go 6<go
+	[[ $output == *"may get incomplete input: '/dev/fd/6'"* ]]
+	run -0 third_succeeds : <>go
+	[ -z "$output" ]
 }
 
 @test "a retry in the background does not rewind the file of the enclosing loop" {

@@ -92,6 +92,20 @@ static enum pipe_use find_pipe_use(pid_t pid, const struct stat *pipe)
 	return use;
 }
 
+bool proc_reads_output_of(pid_t reader, pid_t writer)
+{
+	for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++) {
+		char path[48];
+		struct stat pipe;
+
+		snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)writer, fd);
+		if (stat(path, &pipe) == 0 && S_ISFIFO(pipe.st_mode) &&
+		    find_pipe_use(reader, &pipe) == PIPE_READS)
+			return true;
+	}
+	return false;
+}
+
 pid_t proc_shell_reader(void)
 {
 	pid_t pid = getppid();

@@ -2,7 +2,8 @@
  * proc_shell: finds the shell that has started this process.
  *
  * The parent is often not that shell: `$(cmd 2>/dev/null)` and `$(cmd || true)` put a short-lived
- * subshell in between.  If /proc cannot be read, both functions return the parent.
+ * subshell in between.  If /proc cannot be read, the first two functions return
+ * the parent.
  */
 #ifndef SHOAL_OS_PROC_PROC_SHELL_H
 #define SHOAL_OS_PROC_PROC_SHELL_H
@@ -18,5 +19,8 @@ pid_t proc_shell_reader(void);
 
 /* Returns true if the process runs a well-known shell. */
 bool proc_is_shell(pid_t pid);
+
+/* Returns true if a process reads the output of another, as the shell of `$(...)` does. */
+bool proc_reads_output_of(pid_t reader, pid_t writer);
 
 #endif
