@@ -21,6 +21,8 @@
 #include "tool/ci.h"
 #include "tool/out.h"
 
+#define LAST_ERROR_MAX (1 << 20)
+
 struct retry_loop {
 	struct chain *c;
 	const struct backoff_link *b;
@@ -111,6 +113,16 @@ static enum relay_mode choose_attempt_relay_mode(const struct backoff_link *b, i
 	return b->rules.on_output ? RELAY_KEEP : RELAY_OFF;
 }
 
+/* The only retry is not held back, but its error has to be compared with the first error. */
+static int keep_error_output(struct relay *r, struct err *e)
+{
+	r->keep_max = LAST_ERROR_MAX;
+	r->stream[RELAY_ERR].mode = RELAY_KEEP;
+	if (relay_is_same_target(r->stream[RELAY_OUT].to, r->stream[RELAY_ERR].to))
+		r->stream[RELAY_OUT].mode = RELAY_KEEP;
+	return relay_open(r, e);
+}
+
 static int prepare_attempt_streams(struct retry_loop *t, struct err *e)
 {
 	/*
@@ -123,7 +135,9 @@ static int prepare_attempt_streams(struct retry_loop *t, struct err *e)
 		return -1;
 	t->out = chain_new_relay(t->c);
 	if (retry_is_last(&t->state, &t->b->rules))
-		return 0;
+		return t->state.tries == 1 && t->first_error[0] != '\0'
+		           ? keep_error_output(&t->out, e)
+		           : 0;
 	for (size_t i = 0; i < RELAY_STREAMS; i++)
 		t->out.stream[i].mode = choose_attempt_relay_mode(t->b, t->out.stream[i].to);
 	return relay_open(&t->out, e);
@@ -148,6 +162,7 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 {
 	struct chain *c = t->c;
 	const struct chain saved = *c;
+	const bool is_last = retry_is_last(&t->state, &t->b->rules);
 	bool is_final;
 	int match = 0;
 
@@ -167,9 +182,9 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 	c->attempt_id = saved.attempt_id;
 	c->in = saved.in;
 	c->input_arrival = saved.input_arrival;
-	is_final = attempt_output_overflowed(t, ret) || ret->has_lost_reader ||
+	is_final = (!is_last && attempt_output_overflowed(t, ret)) || ret->has_lost_reader ||
 	           (!ret->ran && !ret->refused);
-	if (t->b->rules.on_output && ret->status != 0 && !is_final)
+	if (t->b->rules.on_output && ret->status != 0 && !is_final && !is_last)
 		match = chain_search_output(c, &t->out, &t->b->pattern, ret, e);
 	*ret_end = (struct retry_end){.status = ret->status,
 	                              .by_signal = ret->signal != 0,
@@ -246,7 +261,7 @@ static enum retry_decision prepare_retry(const struct retry_loop *t, int64_t pau
 	struct retry_time at = {0};
 
 	/* The command of --between may have started helpers that the retries need. */
-	if (t->b->between == NULL && !ret->timed_out && ret->status == TOOL_SIGNAL + SIGKILL)
+	if (t->b->between == NULL && !ret->timed_out && ret->signal == SIGKILL)
 		stop_leftover_processes(t->c);
 	if (t->b->between == NULL || !ret->ran)
 		return RETRY_AGAIN;
@@ -366,9 +381,12 @@ static void compare_with_first_error(struct retry_loop *t)
 {
 	char error[ERROR_TAIL_SIZE];
 
-	read_held_error_tail(&t->out, t->state.tries == 0 ? t->first_error : error);
-	if (t->state.tries == 1 || (t->state.tries > 1 && t->out.is_open))
+	if (t->state.tries == 0) {
+		read_error_tail(&t->out, true, t->first_error);
+	} else if (t->out.is_open) {
+		read_error_tail(&t->out, false, error);
 		t->has_other_error = strcmp(error, t->first_error) != 0;
+	}
 }
 
 /* A later error, such as "File exists", is often only a result of the first error. */
@@ -377,8 +395,9 @@ static void print_first_error(const struct retry_loop *t)
 	tool_set_name(t->b->link.name);
 	for (struct span rest = span_str(t->first_error); rest.len > 0;) {
 		const struct span line = span_cut(&rest, '\n');
+		const bool has_return = line.len > 0 && line.p[line.len - 1] == '\r';
 
-		tool_warn("attempt 1: %.*s", (int)line.len, line.p);
+		tool_warn("attempt 1: %.*s", (int)line.len - has_return, line.p);
 	}
 }
 

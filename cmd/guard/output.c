@@ -59,12 +59,12 @@ void chain_flush_output(const struct chain *c, struct relay *r, struct guard_res
 	    c->command[0]);
 }
 
-void read_held_error_tail(const struct relay *r, char ret[ERROR_TAIL_SIZE])
+void read_error_tail(const struct relay *r, bool only_held, char ret[ERROR_TAIL_SIZE])
 {
 	const struct relay_stream *s = &r->stream[r->has_one_target ? RELAY_OUT : RELAY_ERR];
 	const uint64_t at = s->kept.size < ERROR_TAIL_SIZE ? 0 : s->kept.size - ERROR_TAIL_SIZE + 1;
 	struct err ignored;
-	const ssize_t n = s->mode == RELAY_HOLD
+	const ssize_t n = s->mode == RELAY_HOLD || (s->mode == RELAY_KEEP && !only_held)
 	                      ? spool_read(&s->kept, at, ret, ERROR_TAIL_SIZE - 1, &ignored)
 	                      : 0;
 	const char *line_end;

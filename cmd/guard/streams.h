@@ -126,8 +126,8 @@ int chain_search_output(const struct chain *c, const struct relay *r, const rege
 
 #define ERROR_TAIL_SIZE 400
 
-/* Copies the last lines of the error output that the relay holds back, or "" if it has no text. */
-void read_held_error_tail(const struct relay *r, char ret[ERROR_TAIL_SIZE]);
+/* Copies the last lines of the error output that the relay holds back or keeps, or else "". */
+void read_error_tail(const struct relay *r, bool only_held, char ret[ERROR_TAIL_SIZE]);
 
 /* ---- last_output.c */
 

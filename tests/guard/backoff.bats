@@ -386,3 +386,25 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	END
 	backoff -n 2 --delay 0 -- sh job
 }
+
+@test "an attempt that only exits with status 137 keeps its helper" {
+	mkfifo gate
+	cat >job <<-'END'
+	[ "$BACKOFF_TRY" = 1 ] || exec timeout 60 tee gate </dev/null
+	nohup cat gate >/dev/null 2>&1 3>&- &
+	timeout -s KILL 0.01 tail -f /dev/null
+	exit
+	END
+	backoff -n 2 --on 137 --delay 0 -- sh job
+}
+
+@test "with two attempts, an identical error is shown once, and a carriage return is not shown" {
+	run -1 backoff -n 2 --delay 0 -- sh -c 'echo same >&2; false'
+	[[ ${lines[0]} == same && ${#lines[@]} == 2 ]]
+	run -1 --separate-stderr backoff -n 2 --delay 0 -- sh -c 'echo out; echo same >&2; false'
+	[[ $output == out && $stderr == same* && $stderr != *'attempt 1'* ]]
+	run -1 backoff -n 2 --delay 0 -- sh -c 'printf "error $BACKOFF_TRY\r\n" >&2; false'
+	[ "${lines[1]}" = 'backoff: attempt 1: error 1' ]
+	exits_with 1 backoff -n 2 --delay 0 -- sh -c 'seq 400000; false' >got 2>&1
+	grep -v ^backoff: got | cmp - <(seq 400000)
+}
