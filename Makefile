@@ -280,9 +280,9 @@ check-released: deps	## the released programs beside these, in one cluster and o
 	@scripts/released
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,^released/.*$(TEST))
 
-check-compat: deps	## the bats tests of the last release against these programs
+check-compat: deps	## the bats tests of past releases against these programs; RELEASE=VERSION
 	+@$(build_briefly) -s all $(FAULTS) $(PRELOADS)
-	@$(call settings,B TEST) scripts/compat
+	@$(call settings,B TEST RELEASE) scripts/compat
 
 check-packages:	## as root: build, install and upgrade the Debian packages
 	@[ "$$(id -u)" -eq 0 ] || { echo 'make: the package tests need root' >&2; exit 77; }

@@ -323,6 +323,18 @@ source_file() {
 	[ "${lines[-1]}" = "1 passed, 1 failed, 1 skipped" ]
 }
 
+@test "an excused failure is counted separately, and not as a skip" {
+	program t_a <<-'PROGRAM'
+	printf '%s\n' 1..3 'ok 1 one' 'not ok 2 two' 'ok 3 three # skip by design: no'
+	PROGRAM
+	printf 'base/unit/t_a: %s\n' one two >excuses
+	runner MAY_FAIL=excuses
+	[ "$status" -eq 0 ]
+	[ "${lines[-3]}" = 'excused: base/unit/t_a: two' ]
+	[ "${lines[-2]}" = 'excused failures: 1' ]
+	[ "${lines[-1]}" = '1 passed, 0 failed, 1 skipped' ]
+}
+
 @test "a sanitizer report from any process fails the run" {
 	program t_a <<<'echo report >"${ASAN_OPTIONS##*log_path=}.123"'
 	runner

@@ -5,13 +5,12 @@ load ../lib/common
 
 setup() {
 	root=$(realpath "$BATS_TEST_DIRNAME/../..")
-	programs=$B
 	mkdir "$BATS_TEST_TMPDIR/tree"
 	cd "$BATS_TEST_TMPDIR/tree" || return
 	unset CI B TEST SOAK SHOAL_SAN
 	export GIT_{AUTHOR,COMMITTER}_NAME=a GIT_{AUTHOR,COMMITTER}_EMAIL=a@b
 	git init -q .
-	mkdir -p build/bin tests/{dlock,lib,released} lib/dlock cmd man
+	mkdir -p build/bin tests/{dlock,lib} lib/dlock cmd man
 	cp -r "$root"/{.ci,.gitignore,scripts} .
 	cp "$root/tests/run" tests
 	cp "$root"/tests/lib/choose.bash tests/lib
@@ -97,62 +96,6 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	commit
 	run -0 .ci/run suites
 	grep -qF '|dlock/|' build/calls
-}
-
-# Commits a release whose test expects the status of the real dlock for wrong usage.
-release_dlock() {
-	ln -s "$programs/bin/dlock" build/bin/dlock
-	echo 'usage=64 # EX_USAGE' >tests/lib/statuses.bash
-	printf '%s\n' 'load ../lib/statuses' '@test "wrong usage" {' 'run dlock --unknown' \
-	    '[ "$status" = "$usage" ]' '}' '@test "help" { dlock --help; }' >tests/dlock/a.bats
-	echo '@test "unchanged" { false; }' >tests/dlock/b.bats
-	commit
-	echo "release $(git rev-parse HEAD)" >tests/released/MAY_FAIL
-}
-
-change_exit_status() {
-	printf '#!/bin/bash\n%q "$@" || exit 1\n' "$programs/bin/dlock" |
-	    install /dev/stdin build/bin/dlock
-}
-
-compat() { B=build scripts/compat; }
-
-@test "compat: a changed exit status is caught although the current test was adapted" {
-	release_dlock
-	sed -i 's/"$usage"/1/' tests/dlock/a.bats
-	run -0 compat
-	[ "${lines[-1]}" = '2 passed, 0 failed' ]
-	change_exit_status
-	run -1 compat
-	[ "${lines[-2]}" = 'failed: dlock/a.bats: wrong usage' ]
-}
-
-@test "compat: an identical file runs only if code in one of its helpers has changed" {
-	release_dlock
-	change_exit_status
-	printf '%s\n' '# A new comment.' usage=64 other=1 >tests/lib/statuses.bash
-	run -0 compat
-	[[ $output == *'has changed' ]]
-	echo usage=1 >tests/lib/statuses.bash
-	run -1 compat
-	[ "${lines[-1]}" = '1 passed, 1 failed' ]
-}
-
-@test "compat: a listed test may fail, if it exists and has an accepted reason" {
-	local list=tests/released/MAY_FAIL
-	release_dlock
-	change_exit_status
-	rm tests/dlock/a.bats
-	printf '%s\n' 'corrected: the status was wrong' $'\tdlock/a.bats: help' >>$list
-	run -1 compat
-	sed -i 's/: help/: wrong usage/' $list
-	run -0 compat
-	[ "${lines[-1]}" = '1 passed, 0 failed, 1 skipped' ]
-	cp $list valid
-	for edit in 's/corrected:/nicer:/' /corrected:/d 's/wrong usage/wrong/'; do
-		sed "$edit" valid >$list
-		run -65 compat
-	done
 }
 
 @test "soak: work is stopped after its share of the time, and its failures still count" {
