@@ -134,6 +134,31 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[ "$(vigil notify --json)" = '' ]
 }
 
+@test "a rate-limited command gets every alert after an outage" {
+	receivers 'command [ -e up ] && echo >>n && [ $(($(wc -l <n) % 5)) = 1 ] && cat >>got'
+	for job in {a..h}; do
+		fail_job "$job"
+		check
+	done
+	for _ in {1..15}; do check; done
+	touch up
+	for _ in {1..40}; do check; done
+	[ "$(jobs_in <(sort got))" = 'a b c d e f g h' ]
+	[ "$(vigil notify --json)" = '' ]
+}
+
+@test "a resolution arrives once if its alert is always rejected" {
+	receivers 'command [ "$VIGIL_STATUS" != firing ] && cat >>got'
+	fail_job one
+	check
+	vigil run one -- true
+	for _ in {1..4}; do check; done
+	[ "$(jobs_in got)" = one ]
+	for _ in {1..5}; do check; done
+	[ "$(jobs_in got)" = one ]
+	[ "$(vigil notify --json)" = '' ]
+}
+
 @test "a receiver that recovers between two messages gets the newer message last" {
 	receivers 'command echo >>calls; [ "$(wc -l <calls)" -gt 5 ] && cat >>got'
 	fail_job one

@@ -8,12 +8,15 @@
  *     that a resolution does not overtake its alert.
  *  3. A command that is down looks as if it rejected every message.  Until it accepts a message, a
  *     round therefore tries only the oldest message and the new messages.
- *  4. A message is discarded after QUEUE_TRIES rejections, but only if it was also rejected right
- *     after a later message was accepted.  An outage thus loses nothing.
- *  5. If the oldest message has QUEUE_TRIES rejections without such evidence, all other messages
- *     are tried as probes.  When a probe is accepted, the messages before it get a last attempt.
- *     If the receiver has recovered at just that moment, a probe that has overtaken a message with
- *     the same subject is repeated, so that the receiver ends with the newer state.
+ *  4. A rejected message becomes a suspect when a later message is accepted in the same round.
+ *     Only suspects are discarded, so an outage loses nothing.
+ *  5. A rate limit creates suspects too.  A suspect therefore gets a further round for each of its
+ *     rejections so far, up to QUEUE_GRACE_ROUNDS.  It is then discarded if it has QUEUE_TRIES
+ *     rejections and fails as the first request of a round.  A successful retry shows that
+ *     rejections were temporary, and clears all earlier suspicions.
+ *  6. If the oldest message has QUEUE_TRIES rejections, the other messages are tried as probes.  A
+ *     probe that overtakes a message with the same subject stays in the queue.  It is repeated if
+ *     that message is accepted later, so that the receiver ends with the newer state.
  */
 #ifndef SHOAL_VIGIL_NOTIFY_DELIVERY_QUEUE_H
 #define SHOAL_VIGIL_NOTIFY_DELIVERY_QUEUE_H
@@ -23,6 +26,7 @@
 #include <stdint.h>
 
 #define QUEUE_TRIES         5
+#define QUEUE_GRACE_ROUNDS  10
 /* A long queue is probed less often, so that a round has at most this many probes on average. */
 #define QUEUE_PROBES        4
 #define QUEUE_SUBJECT_WORDS 64
@@ -32,15 +36,16 @@ struct subject_set {
 	uint64_t bits[QUEUE_SUBJECT_WORDS];
 };
 
-/* A new message has only an id and subjects.  The next three members must survive a restart. */
+/* A new message has only an id and subjects.  The next four members must survive a restart. */
 struct queued_message {
 	uint64_t id; /* Positive, and greater than the ids of older messages. */
 	struct subject_set subjects;
 	uint64_t rejections;
-	uint64_t progress; /* For the sender, which may deliver a message in parts. */
-	bool is_refused;   /* True if there is the evidence of rule 4. */
-	bool is_tried;     /* True if it was sent in this round. */
-	bool is_removed;   /* Rounds ignore such a message, so the caller need not delete it. */
+	uint64_t progress;    /* For the sender, which may deliver a message in parts. */
+	uint64_t rounds_left; /* Positive for a suspect (rule 5), and otherwise 0. */
+	bool is_delivered;    /* True for an accepted probe that need not be repeated so far. */
+	bool is_tried;        /* True if it was sent in this round. */
+	bool is_removed;      /* Rounds ignore such a message, so the caller need not delete it. */
 };
 
 enum queue_result { QUEUE_ACCEPTED, QUEUE_REJECTED, QUEUE_UNAVAILABLE };

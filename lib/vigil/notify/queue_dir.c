@@ -136,7 +136,8 @@ static void restore_message_state(struct delivery_queue *q, const struct json_va
 		if (q->messages[i].id == id) {
 			q->messages[i].rejections = notification_get_number(object, "rejections");
 			q->messages[i].progress = notification_get_number(object, "requests_done");
-			q->messages[i].is_refused = notification_get_number(object, "refused") != 0;
+			q->messages[i].rounds_left = notification_get_number(object, "refused");
+			q->messages[i].is_delivered = notification_get_number(object, "sent") != 0;
 		}
 }
 
@@ -188,7 +189,8 @@ void queue_dir_write_status(int queue, const struct queue_status *s, const struc
 		json_add_u64_string(&text, "message", q->messages[i].id);
 		json_add_u64(&text, "rejections", q->messages[i].rejections);
 		json_add_u64_string(&text, "requests_done", q->messages[i].progress);
-		json_add_u64(&text, "refused", q->messages[i].is_refused);
+		json_add_u64(&text, "refused", q->messages[i].rounds_left);
+		json_add_u64(&text, "sent", q->messages[i].is_delivered);
 		buf_add_char(&text, '}');
 	}
 	buf_add_str(&text, "]}\n");

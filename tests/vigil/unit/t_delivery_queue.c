@@ -23,6 +23,9 @@ struct queue_history {
 	unsigned requests;
 	unsigned down_until; /* The receiver is down until it has had this many requests. */
 	enum queue_result outage;
+	/* Each request takes one tick.  After a success, the rate limit lasts `interval` ticks. */
+	uint64_t now, interval, limited_until;
+	uint64_t pause; /* The number of ticks between two rounds. */
 };
 
 static enum queue_result receive_message(void *ctx, struct queued_message *m)
@@ -31,8 +34,9 @@ static enum queue_result receive_message(void *ctx, struct queued_message *m)
 
 	if (h->requests++ < h->down_until)
 		return h->outage;
-	if (h->by_id[m->id].is_bad)
+	if (++h->now < h->limited_until || h->by_id[m->id].is_bad)
 		return QUEUE_REJECTED;
+	h->limited_until = h->now + h->interval;
 	h->by_id[m->id].copies++;
 	h->by_id[m->id].arrival = h->requests;
 	return QUEUE_ACCEPTED;
@@ -66,10 +70,12 @@ static void restart_queue(struct queue_history *h)
 
 	for (const struct queued_message *m = h->stored; m < h->stored + h->q.count; m++)
 		if (!m->is_removed)
-			h->stored[count++] = (struct queued_message){.id = m->id,
-			                                             .subjects = m->subjects,
-			                                             .rejections = m->rejections,
-			                                             .is_refused = m->is_refused};
+			h->stored[count++] =
+			    (struct queued_message){.id = m->id,
+			                            .subjects = m->subjects,
+			                            .rejections = m->rejections,
+			                            .rounds_left = m->rounds_left,
+			                            .is_delivered = m->is_delivered};
 	h->q = (struct delivery_queue){.messages = h->stored,
 	                               .count = count,
 	                               .probe_credit = h->q.probe_credit,
@@ -83,6 +89,7 @@ static void drain_and_check(struct queue_history *h, unsigned copies_max)
 	for (unsigned i = 0; i < MESSAGES * MESSAGES && h->q.count > 0; i++) {
 		(void)delivery_queue_run(&h->q);
 		restart_queue(h);
+		h->now += h->pause;
 	}
 	for (uint64_t id = 1; id <= h->last_id; id++) {
 		if (h->by_id[id].is_bad)
@@ -136,6 +143,35 @@ static void a_recovery_within_a_round_loses_nothing_and_ends_with_the_newest_sta
 	}
 }
 
+static void a_rate_limit_after_an_outage_loses_nothing(void **state)
+{
+	uint64_t rand = seeded();
+
+	(void)state;
+	for (unsigned round = seeded_rounds(1000); round > 0; round--) {
+		const uint64_t bad_tenths = seeded_below(&rand, 3);
+		struct queue_history h = {.outage = QUEUE_REJECTED, .down_until = UINT32_MAX};
+
+		/* The limit may end within a round, or last for several rounds. */
+		h.pause = seeded_below(&rand, 10);
+		h.interval = 1 + seeded_below(&rand, 5 * (h.pause + 1));
+		restart_queue(&h);
+		for (unsigned i = 0; i < 25; i++) {
+			if (i < 8)
+				add_message(&h, &rand, seeded_below(&rand, 10) < bad_tenths);
+			(void)delivery_queue_run(&h.q);
+		}
+		h.down_until = 0;
+		drain_and_check(&h, UINT32_MAX);
+		/* A bad message is discarded only after a later message has been accepted. */
+		for (unsigned i = 0; i < 8 && h.q.count > 0; i++) {
+			add_message(&h, &rand, false);
+			drain_and_check(&h, UINT32_MAX);
+		}
+		assert_int_equal(h.q.count, 0);
+	}
+}
+
 static void a_receiver_that_is_down_gets_few_requests(void **state)
 {
 	uint64_t rand = seeded();
@@ -159,6 +195,7 @@ int main(void)
 	    cmocka_unit_test(each_acceptable_message_arrives_once_and_in_order),
 	    cmocka_unit_test(
 		a_recovery_within_a_round_loses_nothing_and_ends_with_the_newest_state),
+	    cmocka_unit_test(a_rate_limit_after_an_outage_loses_nothing),
 	    cmocka_unit_test(a_receiver_that_is_down_gets_few_requests),
 	};
 
