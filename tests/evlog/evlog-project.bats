@@ -304,7 +304,7 @@ teardown() { evlog_teardown; }
 	[ "$(files files)" = "a 6 21 6" ]
 }
 
-@test "a program that does not compile exits 65 and creates no model" {
+@test "a program that does not compile exits 65 and creates nothing" {
 	echo '{upsert: ' >bad.jq
 	fill a 1 3
 	for into in sqlite:bad.db file:bad 'cmd:cat'; do
@@ -314,7 +314,30 @@ teardown() { evlog_teardown; }
 	done
 	[ ! -e bad.db ]
 	[ ! -e bad ]
-	[ "$(evlog cursor lag bad)" = 3 ]
+	[ -z "$(evlog cursor ls)" ]
+}
+
+@test "a run-time error creates a cursor, and a later syntax error keeps it" {
+	echo 'error("no")' >fails.jq
+	echo '{upsert: ' >bad.jq
+	fill a 1 3
+	for into in sqlite:bad.db file:bad 'cmd:cat'; do
+		for program in fails.jq bad.jq; do
+			run -65 evlog project "${into%:*}" -j $program --into "$into" --accept
+			[ "$(evlog cursor lag "${into%:*}")" = 3 ]
+		done
+	done
+}
+
+@test "a missing target directory leaves a cursor only if the program compiles" {
+	echo empty >good.jq
+	echo '{upsert: ' >bad.jq
+	fill a 1 3
+	run -73 evlog project m -j bad.jq --into file:missing/m
+	[ -z "$(evlog cursor ls)" ]
+	run -73 evlog project m -j good.jq --into file:missing/m
+	run -65 evlog project m -j bad.jq --into file:m
+	[ "$(evlog cursor lag m)" = 3 ]
 }
 
 @test "jq builtins that would consume events or halt the program are refused" {

@@ -388,18 +388,14 @@ static int check_model_location(const struct project *p)
 	return status;
 }
 
-/*
- * Opens and checks the model.  For a new model or program, the program is compiled first, so that
- * an error creates no model and is reported even if there are no events.
- */
+/* Opens and checks the model. */
 static int open_model(struct project *p, bool is_new)
 {
-	bool compile_first = is_new || p->rebuild || p->accept;
 	bool exists = p->kind == TARGET_POSTGRES ||
 	              (p->kind != TARGET_CMD && access(p->path.data, F_OK) == 0);
-	int status = compile_first ? pipeline_check_program(p) : PROJECT_CONTINUE;
+	int status = PROJECT_CONTINUE;
 
-	if (status == PROJECT_CONTINUE && !is_new && !p->rebuild && !exists)
+	if (!is_new && !p->rebuild && !exists)
 		status = check_model_location(p);
 	if (status == PROJECT_CONTINUE)
 		status = p->target->open(p);
@@ -412,7 +408,7 @@ static int open_model(struct project *p, bool is_new)
 		return check_model_checkpoint(p);
 	memcpy(p->checkpoint.program, p->map.hash, sizeof(p->checkpoint.program));
 	memcpy(p->checkpoint.selector, p->selector, strlen(p->selector) + 1);
-	return compile_first ? PROJECT_CONTINUE : pipeline_check_program(p);
+	return p->map.running ? PROJECT_CONTINUE : pipeline_check_program(p);
 }
 
 static int update_read_model(struct project *p, bool is_new)
@@ -447,25 +443,28 @@ static int update_read_model(struct project *p, bool is_new)
 	return status;
 }
 
-/*
- * Saves the cursor of a projection that has no model yet, so that monitoring and compaction know it
- * even if the target cannot be opened.  Returns true if the projection is that new.
- */
-static bool register_first_attempt(struct project *p, bool is_new_cursor)
+static bool has_no_model_yet(const struct project *p)
 {
-	struct cursor_state *state = cursor_state(p->cursor);
 	struct buf target = {0};
 	struct err ignored;
-	const bool is_new = is_new_cursor || (state->sequence == 0 &&
-	                                      modelref_read(p->s, p->name, &target, &ignored) == 0);
+	const bool is_new = cursor_state(p->cursor)->sequence == 0 &&
+	                    modelref_read(p->s, p->name, &target, &ignored) == 0;
 
 	buf_done(&target);
-	if (is_new) {
-		memcpy(state->program, p->map.hash, sizeof(state->program));
-		memcpy(state->selector, p->selector, strlen(p->selector) + 1);
-		claim_save_attempt(p->cursor);
-	}
 	return is_new;
+}
+
+/*
+ * Saves the cursor of a projection that has no model yet, so that monitoring and compaction know it
+ * even if the target cannot be opened.
+ */
+static void register_first_attempt(struct project *p)
+{
+	struct cursor_state *state = cursor_state(p->cursor);
+
+	memcpy(state->program, p->map.hash, sizeof(state->program));
+	memcpy(state->selector, p->selector, strlen(p->selector) + 1);
+	claim_save_attempt(p->cursor);
 }
 
 /*
@@ -487,13 +486,21 @@ static int claim_and_update_model(struct project *p, const struct cursor_state *
 	reject_consumer_cursor(p);
 	if (known != NULL)
 		claim_resume(p->s, p->cursor, p->name, known);
-	is_new = register_first_attempt(p, is_new);
+	is_new = is_new || has_no_model_yet(p);
+	if (sig_open(&p->sig, signals, &e) < 0)
+		tool_fail(&e);
+	/*
+	 * A new program is compiled first, so that an error in it is reported even without events,
+	 * and leaves neither a model nor a cursor that would hold back compaction.
+	 */
+	status = is_new || p->rebuild || p->accept ? pipeline_check_program(p) : PROJECT_CONTINUE;
+	if (is_new && status != TOOL_DATA)
+		register_first_attempt(p);
 	/* This exits if the directory is missing, so the cursor must already be saved. */
 	if (known == NULL && (p->kind == TARGET_SQLITE || p->kind == TARGET_FILE))
 		target_absolute_path(strchr(p->into, ':') + 1, &p->path);
-	if (sig_open(&p->sig, signals, &e) < 0)
-		tool_fail(&e);
-	status = update_read_model(p, is_new);
+	if (status == PROJECT_CONTINUE)
+		status = update_read_model(p, is_new);
 	p->target->close(p);
 	/*
 	 * Save the cursor even after an error, since the applied changes are already in the model.

@@ -450,3 +450,10 @@ release_locks() { rm -f held; }
 	EVLOG_STORE=other fill a 1 1
 	run -78 project -s other --rebuild
 }
+
+@test "a program that does not compile leaves no cursor" {
+	fill a 1 3
+	echo '{upsert: ' >p.jq
+	run -65 project
+	[ -z "$(evlog cursor ls)" ]
+}
