@@ -232,3 +232,41 @@ begin_with_variable() {
 	sagarun resume --due
 	did a
 }
+
+@test "a lost variable in a comment does not stop a saga" {
+	local code n=0
+	for code in '"echo ok # was builds/$V"' '["sh","-c","echo ok # was builds/$V"]' \
+	    '"# It\u0027s unused.\ncat <<E\n\"\nE\n# rm -r builds/$V\necho ok"'; do
+		paused_step '"run":'"$code"
+		begin_with_variable $((++n))
+		sagarun resume $n
+	done
+}
+
+@test "a lost variable is noticed after a comment and in a here-document" {
+	local code n=0
+	for code in '"# It\u0027s used.\necho $# a#b builds/$V"' '"cat <<E\n# builds/$V\nE"'; do
+		paused_step '"run":'"$code"
+		begin_with_variable $((++n))
+		fails_with 3 "the variable 'V' was set when the saga began" sagarun resume $n
+	done
+}
+
+@test "a missing output in a comment does not stop an undo" {
+	local undo
+	for undo in '"./note x # builds/$(cat $SAGA_OUT)"' \
+	    '"n=$(cat $SAGA_OUT); ./note x # builds/$n"' \
+	    '["sh","-c","./note x # builds/$1","sh","${steps.mk.output}"]'; do
+		killed_step "$undo"
+		run -1 sagarun run s.json
+	done
+	did x x x
+}
+
+@test "variables, placeholders and commands in a comment cause no warning or error" {
+	define '{"id":"a","run":"./note x # builds/$V $SAGA_OLD ${params.old} | sort; make | tee"}'
+	run -0 --separate-stderr sagarun run -q s.json
+	[ -z "$stderr" ]
+	run -0 sagarun check s.json
+	[[ $output != *'$V'* ]]
+}

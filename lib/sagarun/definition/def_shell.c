@@ -65,7 +65,8 @@ int saga_def_check_shell_code(const struct saga_def *d, const char *text,
 		if (p > text && (p[-1] == '$' || p[-1] == '\\'))
 			continue;
 		for (size_t i = 0; i < PLACEHOLDERS; i++)
-			if (is_placeholder(d, text, name, i, variable))
+			if (is_placeholder(d, text, name, i, variable) &&
+			    !shell_text_is_comment(text, p))
 				return refuse_placeholder(name, i, e);
 	}
 	return 0;

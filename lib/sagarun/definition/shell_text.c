@@ -7,6 +7,7 @@
 #define BLANKS      " \t"
 #define SEPARATORS  ";&|\n"
 #define WORD_BREAKS BLANKS SEPARATORS "<>()"
+#define NESTING_MAX 16
 
 static bool is_shell_name_char(char c)
 {
@@ -59,6 +60,72 @@ bool shell_text_has_env(const struct saga_def *d, struct span name)
 	for (const char *const *v = d->env; v != NULL && *v != NULL; v++)
 		if (strncmp(*v, name.p, name.len) == 0 && (*v)[name.len] == '=')
 			return true;
+	return false;
+}
+
+/* ---- Comments. */
+
+/* Returns the end of the here-document that follows the newline at p.  `word` follows its "<<". */
+static const char *skip_here_document(const char *p, const char *word)
+{
+	const char *indent = *word == '-' ? "\t" : "";
+	const char *name = word + strspn(word, BLANKS "-\\'\"");
+	const struct span delimiter = {name, strcspn(name, WORD_BREAKS "'\"")};
+
+	while (*p != '\0') {
+		const char *line = p + 1 + strspn(p + 1, indent);
+
+		p = strchrnul(line, '\n');
+		if (span_is((struct span){line, (size_t)(p - line)}, delimiter))
+			break;
+	}
+	return p;
+}
+
+/* Returns the character that closes a quote or group that opens at p, or NUL if nothing opens. */
+static char find_closer(const char *p, char outer_closer)
+{
+	if (outer_closer == '\'' || outer_closer == '`')
+		return '\0';
+	if (*p == '$' && p[1] == '{')
+		return '}';
+	if ((*p == '$' && p[1] == '(') || (*p == '(' && outer_closer != '"'))
+		return ')';
+	return *p == '"' || *p == '`' || (*p == '\'' && outer_closer != '"') ? *p : '\0';
+}
+
+bool shell_text_is_comment(const char *text, const char *at)
+{
+	char closers[NESTING_MAX + 1] = "";
+	size_t depth = 0;
+	const char *word = text; /* A '#' begins a comment only at the start of a word. */
+	const char *here = NULL; /* The delimiter of a here-document that begins after this line. */
+
+	for (const char *p = text; p <= at && depth < NESTING_MAX; p++) {
+		const bool is_code = depth == 0 || closers[depth] == ')';
+		const char closer = find_closer(p, closers[depth]);
+
+		if (*p == '\\' && closers[depth] != '\'') {
+			p++;
+			continue;
+		}
+		if (is_code && p == word && *p == '#' && (p = strchrnul(p, '\n')) > at)
+			return true;
+		if (depth > 0 && *p == closers[depth]) {
+			depth--;
+		} else if (closer != '\0') {
+			closers[++depth] = closer;
+			p += *p == '$';
+		} else if (is_code && *p == '<') {
+			here = strspn(p, "<") == 2 ? p + 2 : here;
+			p += strspn(p + 1, "<");
+		} else if (is_code && *p == '\n' && here != NULL) {
+			p = skip_here_document(p, here);
+			here = NULL;
+		}
+		if (strchr(BLANKS SEPARATORS "(", *p) != NULL)
+			word = p + 1;
+	}
 	return false;
 }
 
@@ -163,12 +230,14 @@ enum shell_text_risk shell_text_find_unchecked(const char *text, char *const *sh
 			p = skip_shell_text_piece(p);
 			continue;
 		}
-		if (*p == '|' && p[1] != '|' && !sees_pipes && !is_harmless_command(command)) {
+		if (*p == '|' && p[1] != '|' && !sees_pipes && !is_harmless_command(command) &&
+		    !shell_text_is_comment(text, p)) {
 			*ret = command;
 			return SHELL_TEXT_PIPE;
 		}
 		if (is_end && !ends && !is_handled && !is_harmless_command(command) &&
-		    !is_control_syntax(trim_shell_blanks(after, after + strlen(after)))) {
+		    !is_control_syntax(trim_shell_blanks(after, after + strlen(after))) &&
+		    !shell_text_is_comment(text, command.p) && !shell_text_is_comment(text, p)) {
 			*ret = command;
 			return SHELL_TEXT_LINE;
 		}
@@ -248,7 +317,7 @@ bool shell_text_next_missing(const struct saga_def *d, const char *text, const c
 		if (name.len == 0 || (braces && strchr(":-=+?", name.p[name.len]) != NULL) ||
 		    is_standard_variable(name) || is_set_by_sagarun(d, name) ||
 		    is_secret_variable(d, name) || shell_text_has_env(d, name) ||
-		    shell_text_sets_variable(text, name))
+		    shell_text_sets_variable(text, name) || shell_text_is_comment(text, p))
 			continue;
 		*ret = name;
 		*at = name.p + name.len;
@@ -404,7 +473,7 @@ static bool find_output_variable(const char *text, const char *at, enum value_pl
 
 		if (set != NULL && set < at && set + strcspn(set, SEPARATORS) > at &&
 		    shell_text_variable_place(text, use) >= least &&
-		    !shell_text_allows_unset(text, use))
+		    !shell_text_allows_unset(text, use) && !shell_text_is_comment(text, use.p))
 			return true;
 	}
 	return false;
@@ -418,6 +487,8 @@ bool shell_text_find_output(const char *text, const char *name, enum value_place
 		if (is_operand_of_test(text, find_expansion_start(text, use.p),
 		                       use.len > 0 ? "nz" : "s"))
 			return false;
+		if (shell_text_is_comment(text, p))
+			continue;
 		if ((use.len > 0 && placeholder_find_place(text, use, WORD_BREAKS) >= least) ||
 		    find_output_variable(text, p, least))
 			return true;

@@ -21,6 +21,9 @@ bool shell_text_sets_variable(const char *text, struct span name);
 /* Returns true if the saga's `env` defines this variable. */
 bool shell_text_has_env(const struct saga_def *d, struct span name);
 
+/* Returns true if the character at `at` is part of a comment, or false when in doubt. */
+bool shell_text_is_comment(const char *text, const char *at);
+
 enum shell_text_risk {
 	SHELL_TEXT_FINE,
 	SHELL_TEXT_PIPE, /* A command is followed by a pipe, where only the last status counts. */

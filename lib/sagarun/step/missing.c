@@ -121,7 +121,7 @@ static int check_shell_arguments(const struct call_context *x, size_t step, char
 
 		if (placeholder_next_piece(&rest, &text, &p) != PIECE_PLACEHOLDER || rest.len > 0 ||
 		    p.kind != PLACEHOLDER_OUTPUT || p.fallback.p != NULL ||
-		    shell_text_allows_unset(code, use))
+		    shell_text_allows_unset(code, use) || shell_text_is_comment(code, use.p))
 			continue;
 		of = saga_def_find_step(x->def, p.name);
 		if ((x->outputs[of].len == 0 || span_is(x->outputs[of], span_str("\"\""))) &&
@@ -174,7 +174,8 @@ static bool find_lost_variable(const struct call_context *x, size_t step, const 
 		if (step == SAGA_NO_STEP && shell_text_variable_place(code, *ret) == VALUE_ALONE)
 			continue;
 		if (shell_text_lists_name(names, *ret) && !is_variable_set(x, *ret) &&
-		    !shell_text_is_assigned(code, *ret) && !shell_text_allows_unset(code, *ret))
+		    !shell_text_is_assigned(code, *ret) && !shell_text_allows_unset(code, *ret) &&
+		    !shell_text_is_comment(code, ret->p))
 			return true;
 	}
 	return false;

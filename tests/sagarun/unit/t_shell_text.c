@@ -86,12 +86,42 @@ static void variables_that_cron_lacks_are_found(void **state)
 	saga_def_free(d);
 }
 
+/* In each text, $C is in a comment and $V is not. */
+static void comments_are_distinguished_from_other_uses_of_the_hash_sign(void **state)
+{
+	static const char *const texts[] = {
+	    "#$C\na $V;#$C",
+	    "a $# ${#X} ${X#x} ${X##*/} a#b $((16#1)) $V # $C",
+	    "a ${X:- #$V} ${X%% #*} $V # $C",
+	    "a \\# \\ #$V ''#$V $(b)#$V c\\\n#$V # $C",
+	    "a ' # ' \"it's # $V\" '\\' # $C",
+	    "a \"\n# $V\n\" # $C",
+	    "# it's $C \\\na $V ' # ' $V # \"$C\n# $C",
+	    "a \"$(b \" # $V\")\" `c # d` $V # $C",
+	    "x=$(\n# it's ) $C\na $V\n) # $C",
+	    "case $V in\na) b;; # $C\nesac # $C",
+	    "cat <<E # $C\n# it's $V\nEE\n\tE\n# $V\nE\n# $C",
+	    "cat <<- 'E' | sh\n\t# $V\n\tE\n# $C",
+	    "cat <<A 3<<B <c\n# $V\nA\n# $V\nB\n# $C",
+	    "cat <<<$V '<<E' # <<E\n# $C",
+	    "cat <<E\n# $V",
+	    "(((((((((((((((((((( $V",
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(texts); i++)
+		for (const char *p = strchr(texts[i], '$'); p != NULL; p = strchr(p + 1, '$'))
+			if (shell_text_is_comment(texts[i], p) != (p[1] == 'C'))
+				fail_msg("%s: wrong result at '%s'", texts[i], p);
+}
+
 /* The text has its exact size, so that a sanitizer notices a read outside it. */
 static char *make_random_code(uint64_t *rand)
 {
 	static const char *const pieces[] = {
-	    "$", "${", "}", "V",  "$V",  "$SAGA_OUT", "$(", ")", "`",     "\"",    "'", "\\",
-	    "/", " ",  ";", "[ ", "-n ", "=",         ":",  ".", "read ", "case ", "#", "then "};
+	    "$",  "${", "}",     "V",     "$V", "$SAGA_OUT", "$(", ")",   "`",
+	    "\"", "'",  "\\",    "/",     " ",  ";",         "[ ", "-n ", "=",
+	    ":",  ".",  "read ", "case ", "#",  "then ",     "<<", "\n"};
 	struct buf code = {0};
 	char *exact;
 
@@ -119,8 +149,10 @@ static void findings_in_random_code_have_a_cause(void **state)
 			            shell_text_find_output(code, "SAGA_OUT", VALUE_IN_PATH));
 		assert_true(!shell_text_reads_code(code) || strchr(code, '.') != NULL);
 		for (const char *at = code; shell_text_next_variable(&none, &at, &use);) {
+			assert_true(!shell_text_is_comment(code, use.p) ||
+			            strchr(code, '#') != NULL);
 			assert_true(!shell_text_is_assigned(code, use) ||
-			            strchr(code, ';') != NULL);
+			            strpbrk(code, ";\n") != NULL);
 			assert_true(!shell_text_allows_unset(code, use) ||
 			            strpbrk(code, "[=c") != NULL);
 			assert_true(shell_text_variable_place(code, use) != VALUE_ENDS_PATH ||
@@ -135,6 +167,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(failures_that_nobody_sees_are_found),
 	    cmocka_unit_test(variables_that_cron_lacks_are_found),
+	    cmocka_unit_test(comments_are_distinguished_from_other_uses_of_the_hash_sign),
 	    cmocka_unit_test(findings_in_random_code_have_a_cause),
 	};
 
