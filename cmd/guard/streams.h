@@ -41,8 +41,7 @@ struct input_pipe {
 	int async; /* The pipe, opened again with O_ASYNC. */
 	struct pipe_shell shells[PIPE_SHELLS_MAX];
 	size_t shell_count;
-	bool
-	    warns_in_doubt; /* It is false for a pipe that the command has probably just inherited. */
+	bool warns_in_doubt; /* The pipe is standard input, or an argument names it. */
 	bool is_replaced, has_warned;
 };
 

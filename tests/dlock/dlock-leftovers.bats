@@ -20,7 +20,7 @@ setup() {
 }
 teardown() {
 	cat ./*.pid 2>/dev/null | xargs -r kill -KILL 2>/dev/null || :
-	[ -z "${GNUPGHOME-}" ] || { gpgconf --kill all && rm -r "$GNUPGHOME"; }
+	[ -z "${GNUPGHOME-}" ] || { gpgconf --kill all; rm -r "$GNUPGHOME"; }
 	dlock_teardown
 }
 

@@ -125,7 +125,8 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	    kill -STOP $PPID; echo a >go; read -r _ <&$0; kill -CONT $PPID'
 	run -0 third_succeeds "$script" 0 <>go
 	[[ $output == *'may get incomplete input: standard input'* ]]
-	run -0 third_succeeds "$script" 6 7<>go 6<go
+	exec 7<>go
+	run -0 third_succeeds "$script" 6 6<go
 	[[ $output == *"may get incomplete input: '/dev/fd/6'"* ]]
 	run -0 third_succeeds : <>go
 	[ -z "$output" ]

@@ -332,7 +332,8 @@ recording_command() {
 	mapfile -t inherited < <(grep -E '^(DEADLINE|SHOAL_TIMEOUT)=' variables)
 	wait_for 60 exits_with 1 env "${inherited[@]}" deadline left
 	for line in 'backoff --' 'dcache run 1h --' 'dlock --max-hold 1h job backoff --' \
-	    'vigil run --timeout 1h job -- backoff --' 'deadline --no-export 1h -- env backoff --'; do
+	    'vigil run --timeout 1h job -- backoff --' \
+	    'deadline --no-export 1h -- env backoff --'; do
 		# shellcheck disable=SC2086 # The line has several words.
 		env "${inherited[@]}" $line touch ran
 		rm ran
