@@ -169,7 +169,9 @@ static bool is_holding_program(pid_t pid, const void *arg)
 
 static bool is_working_orphan(pid_t pid, const void *arg)
 {
-	return !proc_fd_is_null(pid, STDERR_FILENO) && is_orphan(pid, arg);
+	const struct orphans *o = arg;
+
+	return !proc_fd_is_null(pid, STDERR_FILENO) && runs_under_owner(pid, o->owner);
 }
 
 pid_t find_lock_keeper(const struct lock_query *a, const struct holder *h)

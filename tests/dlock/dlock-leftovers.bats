@@ -45,14 +45,26 @@ holder_ends_with() {
 }
 
 @test "after TERM, a daemon does not keep the lock, but a worker in another session does" {
+	needs_directory
 	start_dlock 'setsid ./linger daemon 2>/dev/null & setsid ./linger worker & wait'
 	wait_for 60 test -s daemon.pid -a -s worker.pid
 	kill "$holder"
-	if [ "$store" = file ]; then holder_ends_with 143; else wait_for 60 test -s err; fi
+	holder_ends_with 143
 	run -75 is_free
 	kill "$(<worker.pid)"
 	wait_for 60 is_free
 	run ! ended daemon.pid
+}
+
+@test "a dlock that waits keeps the lock for detached work after TERM has ended the command" {
+	start_dlock 'setsid ./linger worker 2>/dev/null & wait' --max-hold 1h
+	wait_for 60 test -s worker.pid
+	kill "$holder"
+	wait_for 60 has_line err 'dlock: waiting for process'
+	run -75 is_free
+	kill "$holder"
+	holder_ends_with 143
+	ended worker.pid
 }
 
 @test "a worker that has inherited /dev/null from dlock is not taken for a daemon" {

@@ -338,9 +338,6 @@ static void examine_command_exit(struct command *c)
 		leftover_skip_daemons(&c->proc.leftovers);
 		proc_leave_to_watchdog(&c->proc);
 	}
-	/* With a time limit we stay, because a daemon could keep a lock file beyond that limit. */
-	if ((c->stop_request == SIGINT || c->stop_request == SIGTERM) && c->end_ns == 0)
-		leftover_skip_daemons(&c->proc.leftovers);
 }
 
 /* A shell's background jobs ignore INT, and Ctrl-C reaches only our process group. */
