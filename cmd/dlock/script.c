@@ -20,6 +20,7 @@
 #include "os/file.h"
 #include "os/proc/background.h"
 #include "os/proc/detached.h"
+#include "os/proc/proc_shell.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "tool/eval.h"
@@ -135,7 +136,7 @@ static void begin_hold_output(const struct dlock_job *job)
 	struct buf code = {0};
 	char check[256] = "";
 
-	if (proc_parent(job->pid) != 0)
+	if (proc_reads_output_of(proc_parent(job->pid), job->pid))
 		snprintf(check, sizeof(check),
 		         "test -d /proc/%d||{ echo 'dlock: the process of --pid has ended, so the "
 		         "lock is not held; set p=$BASHPID before the substitution, and use "
