@@ -296,6 +296,7 @@ struct supervise_result {
 	int signal;   /* The signal that ended the command, or 0. */
 	/* The command got SIGKILL, as from the OOM killer, and dlock was not asked to stop. */
 	bool was_killed;
+	int stop_request; /* The signal that asked dlock to stop, or 0. */
 };
 
 /*

@@ -92,7 +92,8 @@ static int force_release_lock(struct lock_query *a, const char *name, const char
 	buf_done(&record);
 	if (n > 0 && a->target.url.scheme == URL_FILE && !wait_for_holders_to_exit(a, last))
 		tool_dief(TOOL_TEMPFAIL,
-		          "'%s' is still held: its processes were asked to end, and have not yet",
+		          "'%s' is still held: its processes were asked to end, and have not yet; "
+		          "'dlock who' as root shows them",
 		          name);
 	return n > 0 ? TOOL_OK : TOOL_NO;
 }

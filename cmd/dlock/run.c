@@ -109,6 +109,26 @@ static struct job_verdict locked_command_verdict(const struct lock_set *g,
 	return job_verdict_of(&g->listener.evidence, status);
 }
 
+static void record_time_slot(struct lock_set *g, const struct supervise_result *held,
+                             const struct round_result *end)
+{
+	/* Recording the outcome may have to wait for the end of an outage. */
+	const int64_t ended_ns = clock_wall_ns();
+	struct job_verdict verdict = locked_command_verdict(g, held, end->status);
+	int status = held->code;
+
+	if (g->has_early_success && (held->late || held->stopped)) {
+		/* We have stopped background processes that may have been doing the work. */
+		status = held->late ? TOOL_TIMEOUT : TOOL_SIGNAL + held->stop_request;
+		verdict = (struct job_verdict){.kind = JOB_FAILED, .status = status};
+	} else if (g->has_early_success || held->stopped) {
+		return;
+	}
+	if (end->may_have_worked)
+		slot_record_outcome(g, &verdict);
+	slot_record_history(g, &verdict, ended_ns, status);
+}
+
 /*
  * Runs the command while the locks are held, records the time slot, releases the locks, and stores
  * the result in *end.
@@ -136,19 +156,12 @@ static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struc
 		end->outcome = "late";
 		end->status = TOOL_TIMEOUT;
 	}
-	verdict = locked_command_verdict(g, &held, end->status);
 	end->may_have_worked =
 	    held.code == TOOL_OK || !job_started_nothing(&g->listener.evidence, g->job->command);
 	g->has_reported_outage = false;
 	g->finish_sig = held.lost || held.stopped ? NULL : sig;
-	if (g->slot != 0 && !held.lost && !held.stopped && (!g->has_early_success || held.late)) {
-		/* Recording the outcome may have to wait for the end of an outage. */
-		const int64_t ended_ns = clock_wall_ns();
-
-		if (end->may_have_worked)
-			slot_record_outcome(g, &verdict);
-		slot_record_history(g, &verdict, ended_ns, held.code);
-	}
+	if (g->slot != 0 && !held.lost)
+		record_time_slot(g, &held, end);
 	if (g->job->min_hold_ns > 0 && !held.lost && !held.stopped &&
 	    keep_locks_until(g, sig, from_ns + g->job->min_hold_ns, &e) < 0)
 		dlock_warn(g->job, "%s", e.msg);

@@ -203,7 +203,7 @@ static int write_slot_outcome(struct lock_set *g, enum once_outcome outcome, int
 	struct buf new = {0};
 	int n = lock_read_note(l, &old, deadline_ns, e);
 
-	/* once_add() keeps a success, so remove ours if --max-hold has since stopped the work. */
+	/* once_add() keeps a success, so remove ours if the work has since been stopped. */
 	if (g->has_early_success && !g->has_delayed_finish && !g->job->shared &&
 	    g->job->holders <= 1)
 		while (old.len > 0 && old.data[--old.len] != ' ')

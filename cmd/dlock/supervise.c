@@ -10,7 +10,8 @@
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
 
-#define RUNNER_POLL_NS (500 * CLOCK_NS_PER_MS)
+/* How often to look for the end of a CI runner, and for adopted processes that must be reaped. */
+#define POLL_NS (500 * CLOCK_NS_PER_MS)
 
 _Static_assert(LOCK_NAMES_MAX <= PROC_FDS_MAX, "a command can have all its locks");
 
@@ -24,6 +25,8 @@ struct lock_supervisor {
 	int fds[LOCK_NAMES_MAX + 1]; /* The same descriptors for the watchdog, terminated by 0. */
 	int64_t orphan_report_ns;    /* 0 while the command runs, and INT64_MAX after the report. */
 	struct proc hook;            /* The process of --on-lost=exec:. */
+	/* Adoption lets us stop a process that its own user may not inspect, such as ssh-agent. */
+	bool adopts;
 	struct supervise_result *result;
 };
 
@@ -85,17 +88,18 @@ static int start_locked_command(struct lock_supervisor *k, struct err *e)
 	char **env = lock_environ_make(k->g, k->command.end_ns);
 	int r;
 
-	k->command.spec =
-	    (struct proc_spec){.argv = job->command,
-	                       .fds = k->keep,
-	                       .fd_count = job->close_fd ? 0 : count,
-	                       .env = (const char *const *)env,
-	                       .watchdog_more_fds = k->fds,
-	                       .mark = k->g->mark,
-	                       .own_cgroup = true,
-	                       .may_share_cgroup = job->on_lost_command == NULL,
-	                       .stop_signal = job->stop_signal,
-	                       .kill_after_ms = (int)(job->kill_after_ns / CLOCK_NS_PER_MS)};
+	k->command.spec = (struct proc_spec){
+	    .argv = job->command,
+	    .fds = k->keep,
+	    .fd_count = job->close_fd ? 0 : count,
+	    .env = (const char *const *)env,
+	    .watchdog_more_fds = k->fds,
+	    .mark = k->g->mark,
+	    .own_cgroup = true,
+	    .is_only_child = k->adopts && job->on_lost_command == NULL && !proc_has_children(),
+	    .may_share_cgroup = job->on_lost_command == NULL,
+	    .stop_signal = job->stop_signal,
+	    .kill_after_ms = (int)(job->kill_after_ns / CLOCK_NS_PER_MS)};
 	/*
 	 * Give the watchdog the lease first, because dlock may be suspended as soon as the command
 	 * runs.
@@ -188,9 +192,8 @@ static enum command_event wait_for_event(struct lock_supervisor *k, struct err *
 	if (ci_job_has_ended(k->g))
 		return COMMAND_ENDED;
 	k->command.alarm_ns = lock_set_next_action_ns(k->g);
-	if (k->g->job->runner != 0)
-		k->command.alarm_ns =
-		    lock_min_ns(k->command.alarm_ns, clock_boot_ns() + RUNNER_POLL_NS);
+	if (k->g->job->runner != 0 || k->adopts)
+		k->command.alarm_ns = lock_min_ns(k->command.alarm_ns, clock_boot_ns() + POLL_NS);
 	event = command_wait(&k->command, fds, 2, WAIT_FOREVER, e);
 	if (fds[1].revents != 0)
 		job_listener_read(&k->g->listener);
@@ -247,6 +250,7 @@ static void record_command_result(struct lock_supervisor *k)
 		           proc_stat_label(c->abandoned, label));
 	result->code = c->is_wait_interrupted ? TOOL_SIGNAL + SIGINT : c->proc.code;
 	result->signal = c->proc.signal;
+	result->stop_request = c->stop_request;
 	result->stopped = c->stop_request != 0;
 	/* We did not stop the command ourselves. */
 	if (!result->late && (!result->lost || k->g->job->continues_if_lost))
@@ -281,8 +285,8 @@ int supervise_locked_command(struct lock_set *g, const struct sig *sig,
 	    .before = sync_tokens,
 	    .warn = report_command_warning,
 	    .arg = &k};
-	if ((k.command.awaits_descendants && proc_adopt(e) < 0) ||
-	    sig_open(&k.revocation, signals, e) < 0)
+	k.adopts = (has_time_limit || job->restart) && !job->close_fd;
+	if ((k.adopts && proc_adopt(e) < 0) || sig_open(&k.revocation, signals, e) < 0)
 		return -1;
 	r = start_locked_command(&k, e) < 0 ? -1 : renew_until_command_ends(&k, e);
 	if (r >= 0)

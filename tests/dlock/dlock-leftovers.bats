@@ -183,6 +183,15 @@ holder_ends_with() {
 	[ -e again ]
 }
 
+@test "a --once job has failed if TERM stops its background work" {
+	start_waiting_dlock './linger left &' --once=1d
+	kill "$holder"
+	holder_ends_with 0
+	[ "$(dlock jobs --json | jq .status)" = 143 ]
+	dlock --once=1d --rerun-failed job touch again
+	[ -e again ]
+}
+
 has_lines() { [ "$(wc -l <"$1")" -eq "$2" ]; } # FILE COUNT
 
 @test "--restart restarts a service that has survived HUP, and stops its workers" {

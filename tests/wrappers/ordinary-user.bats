@@ -90,3 +90,11 @@ all_run() {
 	done
 	[ "$(in_host cat /home/root/key)" = secret ]
 }
+
+# This user has no control group, so only parentage leads to such a process, as with ssh-agent.
+@test "dlock --max-hold and --restart stop a daemon whose environment does not identify it" {
+	local daemon='env -i setsid -f sh -c "echo; exec sleep 1000" 2>&- | read -r _'
+	run -124 as ann dlock --max-hold 1s job sh -c "$daemon" 3>&-
+	as ann dlock -n job true
+	as ann dlock -w 60 --restart job sh -c "cd; rm ran && exit; : >ran; $daemon; false" 3>&-
+}

@@ -217,7 +217,7 @@ int command_stop(struct command *c, struct err *e)
 	if (serve_until_exit(c->relay, c->proc.pidfd, deadline_ns, e) < 0 ||
 	    proc_finish_stop(&c->proc, deadline_ns, &pause, e) < 0)
 		return -1;
-	if (c->awaits_descendants)
+	if (c->awaits_descendants || c->stops_after_failure)
 		(void)proc_find_orphan(&c->proc); /* This reaps the adopted processes. */
 	record_command_exit(c);
 	return 0;
@@ -306,9 +306,11 @@ static void replace_watchdog(struct command *c)
 /* The search for descendants also reaps those that have ended, so it runs after every wait. */
 static bool is_finished(const struct command *c)
 {
-	const bool has_descendants = c->awaits_descendants && proc_find_orphan(&c->proc) != 0;
+	const bool has_descendants =
+	    (c->awaits_descendants || c->stops_after_failure) && proc_find_orphan(&c->proc) != 0;
 
-	return c->has_exited && (!has_descendants || c->kind == COMMAND_ATTACHED);
+	return c->has_exited &&
+	       (!has_descendants || !c->awaits_descendants || c->kind == COMMAND_ATTACHED);
 }
 
 /* A shell exits with 128 + N if signal N has killed its command, which is routine for SIGPIPE. */

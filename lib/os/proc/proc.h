@@ -82,7 +82,7 @@ struct proc_spec {
 	bool may_share_cgroup;
 	/*
 	 * We have no other children, so proc_stop() can adopt and stop all processes below us, even
-	 * if they have cleared their environment.  Requires a mark and reaps_group.
+	 * if they have cleared their environment.  Requires a mark, and reaps_group or proc_adopt().
 	 */
 	bool is_only_child;
 	/* proc_stop() reaps the orphans in the child's group, as it always does without a mark. */
@@ -245,6 +245,7 @@ void proc_leave_to_watchdog(struct proc *p);
 int proc_adopt(struct err *e);
 pid_t proc_find_orphan(const struct proc *p);
 void proc_stop_adopting(void);
+bool proc_has_children(void);
 
 /* Returns true if we have a child that we may not signal, because it belongs to another user. */
 bool proc_has_foreign_children(void);

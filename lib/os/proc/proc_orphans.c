@@ -22,6 +22,11 @@ void proc_stop_adopting(void)
 	prctl(PR_SET_CHILD_SUBREAPER, 0);
 }
 
+bool proc_has_children(void)
+{
+	return waitid(P_ALL, 0, &(siginfo_t){0}, WEXITED | WNOHANG | WNOWAIT) == 0;
+}
+
 /* Calls test() for each of our children, and returns the last child that passed, or 0. */
 static pid_t test_children(bool (*test)(pid_t child, const struct proc *p), const struct proc *p)
 {
