@@ -248,7 +248,7 @@ static void record_command_result(struct lock_supervisor *k)
 	if (c->abandoned != 0)
 		dlock_warn(k->g->job, "no longer waiting for %s, which keeps running",
 		           proc_stat_label(c->abandoned, label));
-	result->code = c->is_wait_interrupted ? TOOL_SIGNAL + SIGINT : c->proc.code;
+	result->code = c->wait_interrupt != 0 ? TOOL_SIGNAL + c->wait_interrupt : c->proc.code;
 	result->signal = c->proc.signal;
 	result->stop_request = c->stop_request;
 	result->stopped = c->stop_request != 0;

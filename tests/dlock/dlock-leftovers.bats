@@ -137,14 +137,14 @@ holder_ends_with() {
 	wait_for 60 test -e cleaning
 	run -75 dlock -w 300ms job true
 	echo >gate
-	holder_ends_with 0
+	holder_ends_with 143
 }
 
 @test "TERM ends the wait for a leftover that ignores it, and dlock names that process" {
 	start_waiting_dlock 'trap "" TERM; ./linger left &'
 	wait_for 60 test -s left.pid
 	kill "$holder"
-	holder_ends_with 0
+	holder_ends_with 143
 	has_line err "no longer waiting for process $(<left.pid) "
 }
 
@@ -186,7 +186,7 @@ holder_ends_with() {
 @test "a --once job has failed if TERM stops its background work" {
 	start_waiting_dlock './linger left &' --once=1d
 	kill "$holder"
-	holder_ends_with 0
+	holder_ends_with 143
 	[ "$(dlock jobs --json | jq .status)" = 143 ]
 	dlock --once=1d --rerun-failed job touch again
 	[ -e again ]

@@ -168,7 +168,7 @@ static void record_command_exit(struct command *c)
 		(void)forward_signals(c);
 	/* The command has handled Ctrl-C, so a script goes on as it would without the wrapper. */
 	if (c->kind == COMMAND_WRAPPED && c->proc.signal == 0 && c->proc.code == 128 + SIGINT &&
-	    !c->is_wait_interrupted)
+	    c->wait_interrupt == 0)
 		sig_set_ctrl_c(false);
 }
 
@@ -362,15 +362,23 @@ static void signal_leftovers(struct command *c)
 	                                 .mark = c->proc.mark,
 	                                 .accepts = leftover_is_unstoppable,
 	                                 .arg = rule};
-	/* This is tested first, because many programs ignore TERM during their cleanup. */
+	const struct proc_descendants jobs = {.adopter = getpid(),
+	                                      .mark = c->proc.mark,
+	                                      .is_one_session = true,
+	                                      .session = rule->session,
+	                                      .accepts = leftover_counts,
+	                                      .arg = rule};
+	/* Look first, because the signal makes programs exit, or ignore a further TERM. */
+	const bool has_jobs = proc_descendants_alive(&jobs);
 	const bool has_unstoppable = proc_descendants_alive(&below);
 	const int signal = forward_signals(c);
 
 	if (signal != SIGINT && signal != SIGTERM)
 		return;
 	rule->skips_unstoppable |= has_unstoppable;
-	if (signal == SIGINT && sig_has_ctrl_c())
-		rule->skips_other_sessions = c->is_wait_interrupted = true;
+	rule->skips_other_sessions |= signal == SIGINT && sig_has_ctrl_c();
+	if (rule->skips_other_sessions || (has_jobs && c->proc.code == 0))
+		c->wait_interrupt = signal;
 	below.accepts = has_missed_int;
 	if (signal == SIGINT)
 		proc_descendants_signal(&below, SIGTERM);

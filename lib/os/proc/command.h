@@ -81,7 +81,8 @@ struct command {
 	bool has_survivors;
 	bool has_exited; /* The command itself has exited, but its descendants may still run. */
 	bool needs_stop; /* See stops_after_failure. */
-	bool is_wait_interrupted; /* Ctrl-C has ended the wait for the descendants. */
+	/* The signal that ended the wait for descendants, unless it only stopped a service. */
+	int wait_interrupt;
 	pid_t abandoned; /* A descendant that was no longer awaited after a signal, or 0. */
 	int64_t took_ns;
 	pid_t former_pid; /* set by command_done(), which clears proc.pid */
