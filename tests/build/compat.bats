@@ -8,6 +8,7 @@ setup() {
 	cd "$BATS_TEST_TMPDIR/tree" || return
 	unset CI B TEST RELEASE SOAK SHOAL_SAN
 	export GIT_{AUTHOR,COMMITTER}_NAME=a GIT_{AUTHOR,COMMITTER}_EMAIL=a@b
+	echo 1.0.0 >VERSION
 	git init -q .
 	mkdir -p build/bin tests/{tool,lib} $releases man
 	cp -r "$root"/{.gitignore,scripts} .
