@@ -70,12 +70,6 @@ leave_worker() {
 	dlock -n job kill "$(<worker)"
 }
 
-# needs_cgroup: control groups that we can make, or by design the test is none.
-needs_cgroup() {
-	dlock doctor --json | jq -e 'select(.about == "cgroup") | .state == "ok"' >/dev/null ||
-	    skip "by design: $(dlock doctor --json | jq -r 'select(.about == "cgroup") | .text')"
-}
-
 @test "kill -9 also stops a process that has left its session and cleared its environment" {
 	needs_cgroup
 	cat >daemon <<-'END'

@@ -178,6 +178,12 @@ needs_pid_namespace() {
 	unshare -pf --mount-proc true 2>/dev/null || skip 'by design: only root can be process 1'
 }
 
+# needs_cgroup: control groups that we can make, or by design the test is none.
+needs_cgroup() {
+	dlock doctor --json | jq -e 'select(.about == "cgroup") | .state == "ok"' >/dev/null ||
+	    skip "by design: $(dlock doctor --json | jq -r 'select(.about == "cgroup") | .text')"
+}
+
 # assert_usage_errors TOOL: runs the tool with each line of stdin as its arguments, and checks that
 # it exits with status 64 and prints a one-line error.
 assert_usage_errors() {
