@@ -148,6 +148,19 @@ holder_ends_with() {
 	has_line err "no longer waiting for process $(<left.pid) "
 }
 
+@test "TERM ends the wait for a process that dlock may not signal, as after sudo" {
+	((EUID == 0)) || skip 'by design: only root can start a process of another user'
+	setpriv --bounding-set -kill --inh-caps -kill dlock --max-hold 1h job sh -c \
+	    'setpriv --reuid 61001 tail -f /dev/null & echo $! >left.pid' >/dev/null 2>err 3>&- &
+	local pid=$!
+	started $pid
+	wait_for 60 has_line err 'waiting for process'
+	wait_for 60 has_line "/proc/$(<left.pid)/comm" tail
+	kill "$pid"
+	wait_for 60 gone "$pid"
+	has_line err "no longer waiting for process $(<left.pid) "
+}
+
 @test "Ctrl-C ends the wait and the script, stops background jobs, and spares a service" {
 	terminal_start 'dlock --max-hold 1h job sh -c "./linger job & setsid ./linger service &"; :'
 	wait_for 60 has_line screen 'waiting for process'

@@ -375,6 +375,7 @@ static void signal_leftovers(struct command *c)
 
 	if (signal != SIGINT && signal != SIGTERM)
 		return;
+	rule->skips_other_users = true;
 	rule->skips_unstoppable |= has_unstoppable;
 	rule->skips_other_sessions |= signal == SIGINT && sig_has_ctrl_c();
 	if (rule->skips_other_sessions || (has_jobs && c->proc.code == 0))

@@ -34,16 +34,13 @@ static bool is_older_than(pid_t pid, pid_t command)
 	return ticks != 0 && (ticks < command_ticks || (ticks == command_ticks && pid < command));
 }
 
-static bool survives_term(pid_t pid)
-{
-	return proc_ignores(pid, SIGTERM) || kill(pid, 0) < 0;
-}
-
 bool leftover_counts(pid_t pid, const void *rule)
 {
 	const struct leftover_rule *r = rule;
 
-	if (is_older_than(pid, r->command) || (r->skips_unstoppable && survives_term(pid)))
+	if (is_older_than(pid, r->command) ||
+	    (r->skips_unstoppable && proc_ignores(pid, SIGTERM)) ||
+	    (r->skips_other_users && kill(pid, 0) < 0))
 		return false;
 	if (getsid(pid) == r->session)
 		return true;
@@ -53,5 +50,5 @@ bool leftover_counts(pid_t pid, const void *rule)
 
 bool leftover_is_unstoppable(pid_t pid, const void *rule)
 {
-	return leftover_counts(pid, rule) && survives_term(pid);
+	return leftover_counts(pid, rule) && proc_ignores(pid, SIGTERM);
 }

@@ -15,6 +15,7 @@ struct leftover_rule {
 	pid_t session;             /* The session in which the command was started. */
 	bool skips_daemons;        /* See leftover_skip_daemons(). */
 	bool skips_other_sessions; /* A terminal's signals do not reach those processes. */
+	bool skips_other_users;    /* We may not signal those processes. */
 	bool skips_unstoppable;    /* See leftover_is_unstoppable(). */
 };
 
@@ -26,7 +27,7 @@ void leftover_skip_daemons(struct leftover_rule *rule);
 
 /*
  * These are filters for proc_descendants.h, whose argument is a struct leftover_rule.  The second
- * accepts a process that counts, but that ignores TERM or may not be signalled.
+ * accepts a process that counts, but that ignores TERM.
  */
 bool leftover_counts(pid_t pid, const void *rule);
 bool leftover_is_unstoppable(pid_t pid, const void *rule);

@@ -82,7 +82,8 @@ struct proc_spec {
 	bool may_share_cgroup;
 	/*
 	 * We have no other children, so proc_stop() can adopt and stop all processes below us, even
-	 * if they have cleared their environment.  Requires a mark, and reaps_group or proc_adopt().
+	 * if they have cleared their environment.  Requires a mark, and either reaps_group or
+	 * proc_adopt().
 	 */
 	bool is_only_child;
 	/* proc_stop() reaps the orphans in the child's group, as it always does without a mark. */
