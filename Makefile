@@ -149,7 +149,7 @@ $(B)/cmd/%/page.html.c: cmd/%/page.html lib/daemon/page.h $(page_html) $(page_pa
 	    echo '}; const struct span page_html = {(const char *)bytes, sizeof(bytes)};'; } >$@
 
 # What `sagarun begin` prints, without comments and indentation: it has to be short.
-$(B)/cmd/sagarun/begin.sh.c: cmd/sagarun/begin.sh
+$(B)/cmd/sagarun/script/begin.sh.c: cmd/sagarun/script/begin.sh
 	@mkdir -p $(@D)
 	$(call say,GEN){ echo 'extern const char begin_sh[]; const char begin_sh[] = {'; \
 	    sed -e 's/^[[:blank:]]*//' -e '/^#/d' -e '/^$$/d' $< | \
@@ -163,10 +163,10 @@ $(SQL_OBJS:.o=.c): $(B)/%.sql.c: %.sql
 	    od -An -v -td1 $< | sed 's/  */,/g; s/^,//; s/$$/,/'; \
 	    echo '0};'; } >$@
 
-$(SQL_OBJS) $(B)/cmd/sagarun/begin.sh.o $(B)/cmd/vigil/shipped_cron.o: %.o: %.c $(B)/.flags
+$(SQL_OBJS) $(B)/cmd/sagarun/script/begin.sh.o $(B)/cmd/vigil/shipped_cron.o: %.o: %.c $(B)/.flags
 	$(call say,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
 
-$(B)/bin/sagarun: $(B)/cmd/sagarun/begin.sh.o
+$(B)/bin/sagarun: $(B)/cmd/sagarun/script/begin.sh.o
 
 # The file that `vigil setup` writes to /etc/cron.d.
 $(B)/cmd/vigil/shipped_cron.c: share/cron/shoal

@@ -2,10 +2,10 @@
 #include <errno.h>
 #include <signal.h>
 
-#include "job/failures.h"
-#include "job/steer.h"
 #include "os/proc/proc.h"
 #include "os/proc/sig.h"
+#include "store/store.h"
+#include "verbs/verbs.h"
 
 static const struct opt common_options[] = {
     {'s', "store", "STORE", "dir", "a directory or postgresql://; default: $SAGARUN_STORE"},

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "base/utf8_cut.h"
 #include "job/job.h"
+#include "store/failures.h"
 #include "tool/out.h"
 
 #define SUMMARY_MAX 200u
@@ -74,4 +75,16 @@ struct job_age format_job_age(int64_t ns)
 	         : unit == 3600 ? 'h'
 	                        : 'd');
 	return age;
+}
+
+bool has_job_failed(struct saga_journal *j)
+{
+	struct err e;
+
+	if (j->saga->state != SAGA_ROLLED_BACK || failure_is_cleared(j))
+		return false;
+	journal_rewind(j);
+	if (journal_read(j, &e) < 0)
+		tool_fail(&e);
+	return journal_is_job(j) && j->saga->state == SAGA_ROLLED_BACK && !j->job.is_cancelled;
 }

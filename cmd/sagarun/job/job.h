@@ -1,38 +1,14 @@
 /*
- * job: the verbs submit, work and wait, which make a job queue out of sagas.
+ * job: the code that the verbs submit, work and wait share to make a job queue out of sagas.
  *
  * sagarun-jobs(1) describes them, and docs/sagarun/design.md explains how they work together.
  */
 #ifndef SHOAL_CMD_SAGARUN_JOB_H
 #define SHOAL_CMD_SAGARUN_JOB_H
 
-#include "evlog/read/read.h"
 #include "job/lend.h"
-#include "sagarun.h"
-
-extern const struct opt submit_options[], work_options[], wait_options[];
-int sagarun_submit(struct opts *o);
-int sagarun_work(struct opts *o);
-int sagarun_wait(struct opts *o);
-
-/* Returns true if the job was rolled back, and not because an operator has cancelled it. */
-bool has_job_failed(struct saga_journal *j);
-
-/*
- * Returns false, after a warning, if the job's command is from a backup that other users may have
- * written.  A new request would make that command look like the user's own.
- */
-bool check_job_origin(const struct saga_journal *j);
-
-/* The streams that name jobs, for the parameters of their workers and for pauses. */
-#define SIGNATURE_PREFIX "$job-"
-#define PAUSE_PREFIX     "$pause-"
-
-bool is_job_name_paused(struct evlog *log, const char *name);
-/* If a pause keeps the job from continuing, appends that and what to do about it. */
-void put_pause_advice(struct buf *to, const struct saga_journal *j);
-/* Explains on a terminal that a job is paused or has no worker. */
-void explain_job_delay(struct saga_store *store, const struct saga_journal *j);
+#include "saga/saga.h"
+#include "store/feed.h"
 
 /* ---- input.c: the lines and words that the verbs are given. */
 
@@ -88,54 +64,6 @@ struct job_schedule {
 void schedule_parse_option(struct job_schedule *s, const struct opts *o, int id);
 void schedule_use_store_clock(struct job_schedule *s, const struct evlog *log);
 
-/* ---- feed.c: following the records of all sagas. */
-
-struct job_feed {
-	struct evlog *store;
-	struct scan *scan;
-	uint64_t position; /* All events up to this sequence have been returned. */
-	/*
-	 * A server has lost events that were read, so the caller must start over with a new feed.
-	 */
-	bool has_lost_events;
-	bool has_damage; /* Some events could not be read. */
-	bool
-	    has_seen_pause; /* A name was paused or continued since the caller cleared this flag. */
-};
-
-struct job_event {
-	struct frame frame;
-	char id[SAGA_ID_MAX + 1];
-	bool is_removal;            /* The event deletes the saga's journal. */
-	enum saga_record_kind kind; /* The kind of record, unless is_removal is set. */
-};
-
-void job_feed_open(struct job_feed *f, struct evlog *store, uint64_t position);
-/* Returns the next event of a saga with a sequence up to `last`, or false if there is none. */
-bool job_feed_next(struct job_feed *f, uint64_t last, struct job_event *ret);
-void job_feed_close(struct job_feed *f);
-
-/*
- * Makes new events visible to poll(2).  If the store has no alarm, a helper process waits for them.
- */
-struct log_watch {
-	struct evlog_alarm
-	    alarm;      /* After log_watch_arm(), it reports that the log may have grown. */
-	bool has_alarm; /* The alarm is that of the store. */
-	bool is_armed;  /* The helper is waiting. */
-	int fd;         /* The socket to the helper. */
-	struct detached process;
-};
-
-/* Asks for a notice when the log has events after `position`.  Starts the process if necessary. */
-void log_watch_arm(struct log_watch *w, struct saga_store *store, uint64_t position);
-
-enum log_notice { LOG_HAS_GROWN, LOG_IS_GONE, LOG_WATCH_FAILED };
-
-/* Reads the notice.  LOG_IS_GONE means that the store has been removed or replaced. */
-enum log_notice log_watch_read(struct log_watch *w);
-void log_watch_close(struct log_watch *w);
-
 /* ---- presence.c: what workers publish about themselves. */
 
 /* The description of a worker for one name of jobs.  The spans are JSON. */
@@ -175,6 +103,11 @@ int64_t job_unserved_since(struct worker_list *workers, struct saga_store *store
 void put_unserved_advice(struct buf *to, const struct worker_list *workers,
                          const struct saga_journal *j);
 
+/* If a pause keeps the job from continuing, appends that and what to do about it. */
+void put_pause_advice(struct buf *to, const struct saga_journal *j);
+/* Explains on a terminal that a job is paused or has no worker. */
+void explain_job_delay(struct saga_store *store, const struct saga_journal *j);
+
 /*
  * Stores which parameters the jobs of this name have, as job_def_put_signature() writes them.  An
  * empty span means that any parameters are accepted.
@@ -187,7 +120,37 @@ void signature_publish(struct saga_store *store, const char *name, struct span s
  */
 bool signature_find(struct saga_store *store, const char *name, struct saga_def **ret);
 
+/* Returns when a saga can continue, or INT64_MAX if that does not depend on the time. */
+int64_t find_due_time(const struct saga_journal *j);
+
+/* Returns since when a saga could have continued, or 0 if it cannot continue now. */
+int64_t find_ready_time(const struct saga_journal *j);
+
+/* Returns true if this line of a worker_list describes a worker that would take the job. */
+bool would_worker_take_job(struct span line, const struct saga_journal *j);
+
+/* ---- change.c: jobs that are still queued. */
+
+/*
+ * Keeps a signal for the worker that begins the job.  Returns false, after reading the journal
+ * again, if the job is no longer queued.
+ */
+bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
+                         const struct saga_record *signal);
+
+/* Returns false, after reading the journal again, if another writer was faster. */
+bool replace_queued_job(struct saga_store *store, struct saga_journal *j, struct job_request r);
+
+/*
+ * Returns false, after a warning, if the job's command is from a backup that other users may have
+ * written.  A new request would make that command look like the user's own.
+ */
+bool check_job_origin(const struct saga_journal *j);
+
 /* ---- describe.c */
+
+/* Returns true if the job was rolled back, and not because an operator has cancelled it. */
+bool has_job_failed(struct saga_journal *j);
 
 /* Appends the command of a job, or its parameters, as printable text. */
 void put_job_summary(struct buf *to, const struct job_request *r);

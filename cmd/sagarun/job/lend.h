@@ -9,8 +9,8 @@
 #ifndef SHOAL_CMD_SAGARUN_LEND_H
 #define SHOAL_CMD_SAGARUN_LEND_H
 
-#include "sagarun.h"
 #include "sagarun/job/queue.h"
+#include "store/store.h"
 
 #define LEND_DELAY_MS  10           /* Jobs that take less time than this get no socket. */
 #define LEND_BYTES_MAX (256u << 20) /* Maximum bytes of the ids from one command. */

@@ -19,7 +19,7 @@
 #include "evlog/admin/origin.h"
 #include "job/job.h"
 #include "sagarun/job/job_def.h"
-#include "stalled.h"
+#include "store/ops.h"
 #include "tool/out.h"
 
 #define LOCK_NAME_SIZE (SAGA_NAME_MAX + 16)
@@ -328,4 +328,32 @@ bool signature_find(struct saga_store *store, const char *name, struct saga_def 
 		return false;
 	*ret = saga_def_parse(f.data, &ignored); /* ANY_PARAMS is not a definition. */
 	return true;
+}
+
+/* ---- Explaining a delay. */
+
+void put_pause_advice(struct buf *to, const struct saga_journal *j)
+{
+	const char *name = j->job.request.name;
+	struct saga_todo todo;
+
+	saga_next(j->saga, evlog_clock_ns(j->store), &todo);
+	if (journal_is_job(j) && todo.action != SAGA_OVER && todo.active == 0 &&
+	    is_job_name_paused(j->store, name))
+		buf_printf(to, "'%s' is paused; run 'sagarun continue %s'", name, name);
+}
+
+void explain_job_delay(struct saga_store *store, const struct saga_journal *j)
+{
+	struct worker_list workers = {0};
+	struct buf advice = {0};
+
+	if (job_unserved_since(&workers, store, j) != 0)
+		put_unserved_advice(&advice, &workers, j);
+	else
+		put_pause_advice(&advice, j);
+	if (advice.len > 0)
+		explain_no("'%s' has to wait: %.*s", j->id, (int)advice.len, advice.data);
+	buf_done(&workers.lines);
+	buf_done(&advice);
 }

@@ -1,0 +1,209 @@
+#include "manage/due.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "os/proc/proc.h"
+#include "os/wait.h"
+#include "script/script.h"
+#include "store/catalog.h"
+#include "tool/helper.h"
+#include "tool/out.h"
+#include "tool/store/store_timeout.h"
+
+/*
+ * Warns once if the script of an open saga was killed.  Nothing is undone, because the script may
+ * run again, but an operator has to know about it.
+ */
+static void report_killed_script(struct saga_store *p, const char *id, bool can_undo, int *status)
+{
+	struct script_shell shell;
+
+	if (!shell_find(p, id, &shell) || shell.life != PROC_HAS_ENDED)
+		return;
+	shell_remove_files(p, id);
+	if (!can_undo)
+		tool_warn(
+		    "'%s' is not committed, and its script is no longer running: run it again", id);
+	else
+		tool_warn("'%s' is not committed, and its script is no longer running: run it "
+		          "again, or roll back with 'sagarun undo %s --why TEXT'",
+		          id, id);
+	*status = STATUS_STUCK;
+}
+
+/* Returns true if the only thing to do is to poll an inner saga that is still stuck. */
+static bool polls_stuck_inner_saga(const struct saga_journal *j, const struct saga_todo *todo)
+{
+	const uint16_t step = saga_find_stuck_inner_step(j->saga);
+	char id[SAGA_ID_MAX + 1];
+	struct saga_journal inner;
+	bool is_stuck;
+	int ignored;
+
+	if (step == SAGA_NO_STEP || todo->count != 1 || todo->records[0].step != step ||
+	    todo->records[0].phase != j->saga->steps[step].phase ||
+	    snprintf(id, sizeof(id), "%s.%s", j->id, j->def->steps[step].name) >= (int)sizeof(id) ||
+	    !list_read_saga(&inner, j->store, id, &ignored))
+		return false;
+	is_stuck = strcmp(saga_state_name(inner.saga), "stuck") == 0;
+	journal_done(&inner);
+	return is_stuck;
+}
+
+/*
+ * Returns true if the saga should be resumed.  A stuck saga is skipped.  A saga that needs an unset
+ * variable is skipped too, and added to *lacking.  A saga whose script was killed is reported.
+ */
+static bool should_resume_saga(struct saga_store *p, const char *id, bool only_due,
+                               struct buf *lacking, int *status)
+{
+	int64_t now_ns = evlog_clock_ns(p->log);
+	struct saga_journal j;
+	struct saga_todo todo;
+	bool due;
+
+	if (!list_read_saga(&j, p->log, id, status))
+		return false;
+	saga_next(j.saga, now_ns, &todo);
+	/* Only workers continue jobs and their inner sagas. */
+	if (journal_is_job(&j) || j.job.first_worker[0] != '\0')
+		todo.action = SAGA_QUEUED;
+	else if (polls_stuck_inner_saga(&j, &todo))
+		todo.action = SAGA_STUCK;
+	if (saga_find_input_step(j.saga, &todo) != SAGA_NO_STEP)
+		todo.action = SAGA_OPEN;
+	due = todo.action == SAGA_WRITE || todo.action == SAGA_EVALUATE ||
+	      (todo.action == SAGA_WAIT && (todo.active > 0 || !only_due));
+	if (due && find_missing_variable(j.def) != NULL) {
+		buf_add(lacking, id, strlen(id) + 1);
+		due = false;
+	}
+	if (todo.action == SAGA_OPEN)
+		report_killed_script(p, id, saga_can_roll_back(j.saga), status);
+	journal_done(&j);
+	return due;
+}
+
+/*
+ * Runs `sagarun resume` for one saga.  Returns its exit status.  A stop signal is passed on, and
+ * stays pending so that no further saga is resumed.
+ */
+static int resume_saga_in_child(const char *self, const char *store_url, const char *id,
+                                const struct resume_settings *with, const struct sig *sig)
+{
+	const char *metrics = metrics_path();
+	const char *words[16] = {self, "-s", store_url, "resume", "-q", "--one-of-many", id};
+	size_t n = 7;
+	/*
+	 * The cast drops const because execvp(3) takes non-const strings, which it does not modify.
+	 */
+	struct proc_spec spec = {.argv = (char *const *)(uintptr_t)words, .mask = &sig->before};
+	struct proc p;
+	struct err e;
+	int status;
+
+	if (with->trusts)
+		words[n++] = "--trust-store";
+	if (with->is_verbose)
+		words[n++] = "-v";
+	if (with->jobs != NULL) {
+		words[n++] = "-j";
+		words[n++] = with->jobs;
+	}
+	if (with->wait != NULL) {
+		words[n++] = "-w";
+		words[n++] = with->wait;
+	}
+	if (metrics != NULL) {
+		words[n++] = "--metrics-file";
+		words[n] = metrics;
+	}
+	store_timeout_stop(); /* A saga may run for any length of time. */
+	if (proc_start(&p, &spec, &e) < 0 ||
+	    wait_ready((struct pollfd[]){{p.pidfd, POLLIN, 0}, {sig->fd, POLLIN, 0}}, 2,
+	               WAIT_FOREVER, &e) < 0)
+		tool_fail(&e);
+	if (wait_readable(sig->fd, 0, &e) > 0)
+		proc_signal(&p, SIGTERM);
+	if (proc_wait(&p, NULL, WAIT_FOREVER, &e) < 0)
+		tool_fail(&e);
+	store_timeout_start(store_url);
+	status = p.code;
+	proc_done(&p);
+	return status;
+}
+
+/*
+ * Ranks an exit status.  A stuck saga is the most severe, then any other error, and then a saga
+ * that was rolled back.
+ */
+static int saga_status_severity(int status)
+{
+	if (status == TOOL_OK || status == STATUS_SUSPENDED || status == TOOL_TEMPFAIL)
+		return 0;
+	return status == STATUS_STUCK ? 3 : status == TOOL_NO ? 1 : 2;
+}
+
+static int worse_saga_status(int a, int b)
+{
+	return saga_status_severity(b) > saga_status_severity(a) ? b : a;
+}
+
+int resume_many_sagas(const char *store_url, bool only_due, const struct resume_settings *with)
+{
+	static const int stops[] = {SIGTERM, SIGINT, SIGHUP, 0};
+	const bool trusts = with->trusts;
+	struct buf ids = {0};
+	struct buf others = {0};
+	struct buf lacking = {0};
+	struct buf self = {0};
+	struct saga_store store;
+	int result = TOOL_OK;
+	struct sig sig;
+	struct err e;
+
+	/* A crontab may call this before the first saga has created the store. */
+	if (only_due && !saga_store_open_if_exists(&store, store_url))
+		return TOOL_OK;
+	if (!only_due)
+		saga_store_open(&store, store_url, false);
+	if (sig_open(&sig, stops, &e) < 0 || tool_sibling_path("sagarun", &self, &e) < 0)
+		tool_fail(&e);
+	saga_store_sync(&store);
+	/*
+	 * Each saga is read only when its turn comes, because the sagas before it may run for long.
+	 */
+	list_saga_ids(&store, false, &ids);
+	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
+		int status = TOOL_OK;
+
+		if (wait_readable(sig.fd, 0, &e) > 0)
+			break;
+		/* A saga without a local key belongs to another host, which resumes it itself. */
+		if (evlog_dir_path(store.log) == NULL && !trusts && !trust_has_key(&store, id))
+			continue;
+		if (should_resume_saga(&store, id, only_due, &lacking, &status)) {
+			if (trusts || trust_is_own_saga(&store, id))
+				status = resume_saga_in_child(self.data, evlog_path(store.log), id,
+				                              with, &sig);
+			else
+				buf_add(&others, id, strlen(id) + 1);
+		}
+		result = worse_saga_status(result, status);
+	}
+	if (others.len > 0 &&
+	    warn_skipped_sagas_once(&store, "told", &others, &ids,
+	                            "other users may have written to it, here or before a restore, "
+	                            "so it needs --trust-store"))
+		result = worse_saga_status(result, TOOL_NOPERM);
+	if (warn_skipped_sagas_once(&store, "told-variables", &lacking, &lacking,
+	                            "a variable that it needs is not set"))
+		result = worse_saga_status(result, TOOL_CONFIG);
+	buf_done(&others);
+	buf_done(&lacking);
+	buf_done(&ids);
+	buf_done(&self);
+	saga_store_done(&store);
+	return result;
+}

@@ -1,0 +1,21 @@
+/* report: prints the final message after a saga has run, and chooses the exit status. */
+#ifndef SHOAL_CMD_SAGARUN_REPORT_H
+#define SHOAL_CMD_SAGARUN_REPORT_H
+
+#include "saga/saga.h"
+
+struct run_report {
+	struct saga_store *store;
+	const struct saga_journal *journal;
+	bool quiet;
+	bool undoes; /* The user has asked for the rollback. */
+	bool is_old; /* The saga had already ended before this run. */
+};
+
+/* Reports the outcome on stderr unless it is a success, and returns its exit status. */
+int report_outcome(const struct run_report *r, enum saga_outcome outcome);
+
+/* Reports that a saga which the user has started is already committed. */
+void report_replay(const struct saga_journal *j);
+
+#endif

@@ -1,0 +1,206 @@
+#include "manage/stalled.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json/json.h"
+#include "base/stall.h"
+#include "sagarun/run/attempt.h"
+#include "store/catalog.h"
+#include "tool/out.h"
+
+/* ---- The workers for each name of jobs. */
+
+struct served_queue {
+	char name[SAGA_NAME_MAX + 1]; /* Empty for the jobs that bring their own command. */
+	struct worker_list workers;
+	struct buf stopped; /* The description of the worker that has stopped last. */
+	int64_t stopped_ns;
+	bool is_paused;
+	struct served_queue *next;
+};
+
+/* Returns the workers for a job that is ready. */
+static struct served_queue *find_served_queue(struct stall_view *v, const struct saga_journal *j)
+{
+	const char *name = j->job.request.command.len > 0 ? "" : j->job.request.name;
+	struct evlog *log = v->store->log;
+	struct served_queue *q = v->queues;
+	char stream[sizeof(q->workers.name) + 1];
+	struct err ignored;
+	struct frame f;
+
+	while (q != NULL && strcmp(q->name, name) != 0)
+		q = q->next;
+	if (q != NULL)
+		return q;
+	q = tool_alloc(1, sizeof(*q));
+	snprintf(q->name, sizeof(q->name), "%s", name);
+	(void)job_unserved_since(&q->workers, v->store, j);
+	snprintf(stream, sizeof(stream), "$%s", q->workers.name);
+	if (evlog_stream_head(log, span_str(stream), evlog_durable(log), &f, &ignored) > 0) {
+		buf_add(&q->stopped, f.data.p, f.data.len);
+		q->stopped_ns = (int64_t)f.time_ns;
+	}
+	q->is_paused = is_job_name_paused(log, j->job.request.name);
+	q->next = v->queues;
+	return v->queues = q;
+}
+
+int64_t stall_find_unserved_time(struct stall_view *v, const struct saga_journal *j)
+{
+	const int64_t ready_ns = journal_is_job(j) ? find_ready_time(j) : 0;
+	const struct served_queue *q = ready_ns != 0 ? find_served_queue(v, j) : NULL;
+
+	if (q == NULL || q->workers.is_unknown)
+		return 0;
+	for (struct span rest = buf_span(&q->workers.lines), line; span_next_line(&rest, &line);)
+		if (would_worker_take_job(line, j))
+			return 0;
+	return q->stopped.len > 0 && would_worker_take_job(buf_span(&q->stopped), j)
+	           ? stall_waiting_since(ready_ns, q->stopped_ns)
+	           : ready_ns;
+}
+
+void stall_view_done(struct stall_view *v)
+{
+	for (struct served_queue *q; (q = v->queues) != NULL; free(q)) {
+		v->queues = q->next;
+		buf_done(&q->workers.lines);
+		buf_done(&q->stopped);
+	}
+	buf_done(&v->moving);
+}
+
+/* ---- The progress of workers. */
+
+/* A running step counts as progress until its timeout, which declares how long it may take. */
+static int64_t find_progress_time(const struct saga_journal *j, int64_t now_ns)
+{
+	const struct saga_step *refused = saga_find_deferred_step(j->saga);
+
+	for (size_t i = 0; i < j->def->count; i++) {
+		const struct saga_step *st = &j->saga->steps[i];
+
+		if (st->state == SAGA_STEP_ACTIVE &&
+		    now_ns - st->started_ns <
+		        saga_phase_command(&j->def->steps[i], st->phase)->timeout_ns)
+			return now_ns;
+	}
+	return refused != NULL ? refused->refused_ns : j->saga->last_ns;
+}
+
+static void note_worker_progress(struct stall_view *v, const char *worker, int64_t time_ns)
+{
+	if (worker[0] == '\0' ||
+	    stall_is_overdue(time_ns, STALL_DEFAULT_NS, evlog_clock_ns(v->store->log)))
+		return;
+	for (const char *known = NULL; span_next_name(buf_span(&v->moving), &known);)
+		if (strcmp(known, worker) == 0)
+			return;
+	buf_add(&v->moving, worker, strlen(worker) + 1);
+	out_check_memory(&v->moving);
+}
+
+/* Progress is derived from the journals, so that workers need not write anything for it. */
+static void load_worker_progress(struct stall_view *v)
+{
+	struct saga_catalog c;
+
+	catalog_open(&c, v->store, CATALOG_SUMMARY);
+	for (size_t i = 0; i < c.count; i++) {
+		const struct catalog_entry *worker = catalog_get(&c, i, CATALOG_WORKER);
+		const struct saga_journal *j = catalog_read(&c, i);
+
+		if (worker != NULL)
+			note_worker_progress(v, worker->name.p, worker->facts.number);
+		if (j != NULL)
+			note_worker_progress(v, j->job.worker,
+			                     find_progress_time(j, evlog_clock_ns(j->store)));
+	}
+	catalog_close(&c);
+	v->knows_progress = true;
+}
+
+/* Returns true if a worker that would take the job makes progress, with jobs of any name. */
+static bool is_backlog_moving(struct stall_view *v, const struct saga_journal *j)
+{
+	const struct served_queue *q = find_served_queue(v, j);
+	const struct worker_list *workers = &q->workers;
+	struct span rest = buf_span(&workers->lines);
+	struct err ignored;
+	struct json_doc d;
+
+	if (q->is_paused)
+		return false;
+	if (!v->knows_progress)
+		load_worker_progress(v);
+	for (struct span line; span_next_line(&rest, &line);) {
+		const struct json_value *name = NULL;
+
+		if (would_worker_take_job(line, j) &&
+		    json_scan(line.p, line.len, &d, &ignored) == 0)
+			name = json_find(&d, "worker");
+		for (const char *worker = NULL;
+		     name != NULL && span_next_name(buf_span(&v->moving), &worker);)
+			if (json_string_is(name, worker))
+				return true;
+	}
+	return workers->is_unknown;
+}
+
+/* ---- Sagas. */
+
+/* Returns true if the saga has a runner, or a step that has outlived its runner. */
+static bool has_saga_process(struct saga_store *store, const struct saga_journal *j)
+{
+	char name[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
+	struct buf holders = {0};
+	struct err ignored;
+	bool has;
+	int fd;
+
+	snprintf(name, sizeof(name), SAGA_STREAM_PREFIX "%s", j->id);
+	has = saga_store_list_holders(store, name, &holders, &ignored) != 0;
+	buf_done(&holders);
+	if (has || store->dir < 0)
+		return has;
+	fd = file_open(&io_os, store->dir, ATTEMPT_LOCK_NAME, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0,
+	               &ignored);
+	for (size_t i = 0; fd >= 0 && i < j->def->count; i++)
+		has |= j->saga->steps[i].state == SAGA_STEP_ACTIVE &&
+		       file_is_locked(fd, (off_t)j->saga->steps[i].seq);
+	file_close(&io_os, fd);
+	return has;
+}
+
+int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j)
+{
+	struct saga_store *store = v->store;
+	const struct saga_step *st = saga_find_deferred_step(j->saga);
+	const int64_t now_ns = evlog_clock_ns(store->log);
+	/* Polling a lock is not progress.  An open breaker is reported as a problem of its own. */
+	const int64_t due_ns = st == NULL ? find_ready_time(j)
+	                       : st->refusal.guard == SAGA_GUARD_BREAKER || st->refusal.wait_ms > 0
+	                           ? 0
+	                           : st->refused_ns;
+	struct saga_todo todo;
+	bool is_stalled;
+
+	if (!stall_is_overdue(due_ns, STALL_NO_RUNNER_NS, now_ns))
+		return 0;
+	saga_next(j->saga, now_ns, &todo);
+	/* Only a script can continue such a saga, and it may do other work between its steps. */
+	if (todo.action == SAGA_OPEN || saga_find_input_step(j->saga, &todo) != SAGA_NO_STEP)
+		return 0;
+	is_stalled = todo.active == 0 && stall_is_overdue(due_ns, STALL_DEFAULT_NS, now_ns);
+	if (journal_is_job(j))
+		is_stalled =
+		    is_stalled && stall_find_unserved_time(v, j) == 0 && !is_backlog_moving(v, j);
+	else /* An inner saga continues with its outer saga, which is reported instead. */
+		is_stalled =
+		    !has_outer_saga(store, j->id) && (is_stalled || !has_saga_process(store, j));
+	return is_stalled ? due_ns : 0;
+}

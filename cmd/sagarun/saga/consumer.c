@@ -1,0 +1,290 @@
+/* consumer: adapts `sagarun run` to being the command of `evlog consume`. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "evlog/cursor/cursor.h"
+#include "os/clock.h"
+#include "os/untrusted.h"
+#include "saga/saga.h"
+#include "sagarun/step/step.h"
+#include "tool/out.h"
+
+/*
+ * This variable holds the consumer's process id, by which its direct children recognize it as their
+ * parent.
+ */
+#define CONSUMER_VARIABLE "EVLOG_CONSUMER"
+
+/*
+ * The file ID.event holds these NUL-terminated fields: the sequence of the event, the cursor, the
+ * store's path and UUID, and either NEW_CURSOR or an empty string.  The file of a new cursor is
+ * empty, and disappears if the first batch fails, so its absence does not mean that the user has
+ * removed it.
+ */
+#define NEW_CURSOR   "new"
+#define EVENT_SUFFIX ".event"
+#define EVENT_FIELDS 5u
+#define UUID_BYTES   16u
+#define UUID_SIZE    (2 * UUID_BYTES + 1)
+#define NUMBERS_MAX  (TEXT_U64_LEN + UUID_SIZE)
+#define EVENT_MAX    (PATH_MAX + CURSOR_TEXT_MAX + NUMBERS_MAX + sizeof(NEW_CURSOR) + 1)
+#define NAME_SIZE    (SAGA_ID_MAX + sizeof(EVENT_SUFFIX))
+
+/* Statuses by which shells and wrappers report a command that they could not run. */
+enum { NOT_EXECUTABLE = 126, NOT_FOUND = 127 };
+
+static bool has_consumer(void)
+{
+	return tool_env(CONSUMER_VARIABLE) != NULL;
+}
+
+static bool is_child_of_consumer(void)
+{
+	const char *pid = tool_env(CONSUMER_VARIABLE);
+	uint64_t n;
+	struct err ignored;
+
+	return pid != NULL && text_u64(pid, 1, INT32_MAX, &n, &ignored) == 0 &&
+	       n == (uint64_t)getppid();
+}
+
+int status_for_consumer(int status)
+{
+	switch (status) {
+	/* The saga is undone, stuck or waiting, which does not affect the next event. */
+	case TOOL_NO:
+	case STATUS_STUCK:
+	case STATUS_SUSPENDED:
+		return is_child_of_consumer() ? TOOL_DATA : status;
+	case TOOL_DATA: /* The definition is invalid, which affects all events. */
+		return has_consumer() ? TOOL_CONFIG : status;
+	default:
+		return status;
+	}
+}
+
+/* ---- Commands that cannot be run. */
+
+/*
+ * Returns true if the command may be found in this PATH.  A relative directory counts as a match,
+ * because it depends on where the step runs.
+ */
+static bool may_be_in_path(const char *path, const char *name)
+{
+	char file[PATH_MAX];
+
+	for (size_t len;; path += len + 1) {
+		len = strcspn(path, ":");
+		snprintf(file, sizeof(file), "%.*s/%s", (int)len, path, name);
+		if (*path != '/' || access(file, X_OK) == 0)
+			return true;
+		if (path[len] == '\0')
+			return false;
+	}
+}
+
+/*
+ * Commands with a slash are not checked, since an earlier step may create them.  Steps with `when`
+ * are not checked either, since they may be skipped.
+ */
+const struct saga_step_def *find_step_without_program(const struct saga_def *def)
+{
+	const struct call_context x = {.def = def, .variable = tool_env};
+	const char *own = tool_env("PATH");
+	const char *path = call_get_variable(&x, "PATH");
+
+	for (size_t i = 0; own != NULL && i < def->count; i++) {
+		const struct saga_step_def *s = &def->steps[i];
+
+		if (s->run.kind != &step_command || s->run.shell || s->when != NULL ||
+		    strpbrk(s->run.argv[0], "/$") != NULL || may_be_in_path(own, s->run.argv[0]) ||
+		    may_be_in_path(path, s->run.argv[0]))
+			continue;
+		return s;
+	}
+	return NULL;
+}
+
+void consumer_check_commands(const struct saga_def *def)
+{
+	const struct saga_step_def *s = has_consumer() ? find_step_without_program(def) : NULL;
+
+	if (s != NULL)
+		tool_dief(TOOL_CONFIG, "step '%s': the command '%s' is not found; nothing was run",
+		          s->name, s->run.argv[0]);
+}
+
+bool consumer_is_saga_broken(const struct saga *s)
+{
+	const struct saga_step *st;
+
+	if (!has_consumer() || s->state != SAGA_ROLLED_BACK || s->failed_step == SAGA_NO_STEP)
+		return false;
+	st = &s->steps[s->failed_step];
+	if (st->state != SAGA_STEP_FAILED || (st->why != SAGA_EXIT && st->why != SAGA_NOT_RUN))
+		return false;
+	if (s->def->steps[s->failed_step].run.kind == &step_saga)
+		return st->status == TOOL_CONFIG || st->status == TOOL_NOINPUT;
+	return st->status == NOT_FOUND || st->status == NOT_EXECUTABLE;
+}
+
+/* ---- The event that started a saga. */
+
+static void make_event_name(const char *id, char ret[NAME_SIZE])
+{
+	snprintf(ret, NAME_SIZE, "%s" EVENT_SUFFIX, id);
+}
+
+static struct evlog *open_consumer_store(const char *path, char ret_uuid[UUID_SIZE], struct err *e)
+{
+	const struct evlog_config cfg = {.no_recover = true, .now_ns = clock_wall_ns()};
+	struct buf ignored = {0};
+	struct evlog *s = evlog_open(path, &cfg, &ignored, e);
+
+	buf_done(&ignored);
+	memset(ret_uuid, 0, UUID_SIZE);
+	for (size_t i = 0; s != NULL && i < UUID_BYTES; i++)
+		text_put_hex(ret_uuid + 2 * i, evlog_uuid(s)[i], 2);
+	return s;
+}
+
+/* Returns true if the cursor has no saved position yet.  `events` is NULL if it is unreadable. */
+static bool is_cursor_new(struct evlog *events, const char *store, const char *cursor)
+{
+	char name[CURSOR_NAME_MAX + 1];
+	char path[PATH_MAX];
+	struct cursor_state state;
+	struct cursor_id id;
+	struct err ignored;
+	struct stat st;
+
+	if (events != NULL && evlog_dir_path(events) == NULL)
+		return cursor_parse_id(cursor, name, &id, &ignored) < 0 ||
+		       cursor_read(events, &id, &state, &ignored) <= 0;
+	snprintf(path, sizeof(path), "%s/cursors/%s", store, cursor);
+	return stat(path, &st) < 0 || st.st_size == 0;
+}
+
+/* The saga can run without the file ID.event, so a failure to write it is only a warning. */
+void consumer_save_event(struct saga_store *p, const char *id)
+{
+	const char *last = tool_env("EVLOG_LAST");
+	const char *cursor = tool_env("EVLOG_CURSOR");
+	const char *store = cursor != NULL ? tool_env("EVLOG_STORE") : NULL;
+	char name[NAME_SIZE];
+	char uuid[UUID_SIZE];
+	struct evlog *events;
+	bool is_new;
+	struct buf note = {0};
+	struct err e;
+
+	if (last == NULL || store == NULL)
+		return;
+	make_event_name(id, name);
+	events = open_consumer_store(store, uuid, &e);
+	is_new = is_cursor_new(events, store, cursor);
+	if (events != NULL)
+		evlog_close(events);
+	buf_printf(&note, "%s%c%s%c%s%c%s%c", last, '\0', cursor, '\0', store, '\0', uuid, '\0');
+	buf_printf(&note, "%s%c", is_new ? NEW_CURSOR : "", '\0');
+	out_check_memory(&note);
+	if (saga_store_open_private(p, true, &e) < 0 ||
+	    file_replace_unsynced(&io_os, p->private_dir, name, note.data, note.len, 0600, &e) < 0)
+		tool_warn("cannot record which event started '%s', so gc may remove the saga too "
+		          "early: %s",
+		          id, e.msg);
+	buf_done(&note);
+}
+
+struct event_note {
+	struct buf text;
+	uint64_t sequence;
+	char cursor_name[CURSOR_NAME_MAX + 1];
+	struct cursor_id cursor;
+	const char *store;
+	const char *uuid; /* Empty if the store could not be opened. */
+	bool was_new;
+};
+
+/*
+ * Reads the file ID.event.  Returns false if it is missing or invalid.  The caller must free
+ * ret->text in either case.
+ */
+static bool read_event_note(struct saga_store *p, const char *id, struct event_note *ret)
+{
+	const struct buf *text = &ret->text;
+	char name[NAME_SIZE];
+	const char *cursor;
+	struct err ignored;
+	size_t fields = 0;
+
+	*ret = (struct event_note){0};
+	make_event_name(id, name);
+	if (saga_store_open_private(p, false, &ignored) < 0 ||
+	    untrusted_read(p->private_dir, name, EVENT_MAX, &ret->text, &ignored) < 0)
+		return false;
+	for (size_t i = 0; i < text->len; i++)
+		fields += text->data[i] == '\0';
+	if (fields != EVENT_FIELDS)
+		return false;
+	cursor = text->data + strlen(text->data) + 1;
+	ret->store = cursor + strlen(cursor) + 1;
+	ret->uuid = ret->store + strlen(ret->store) + 1;
+	ret->was_new = strcmp(ret->uuid + strlen(ret->uuid) + 1, NEW_CURSOR) == 0;
+	return text_u64(text->data, 0, UINT64_MAX, &ret->sequence, &ignored) == 0 &&
+	       cursor_parse_id(cursor, ret->cursor_name, &ret->cursor, &ignored) == 0;
+}
+
+/*
+ * Returns 1 if the consumer's cursor is still before the event, 0 if it has passed the event or was
+ * removed, or -1 on error.
+ */
+static int is_event_pending(const struct event_note *n, struct err *e)
+{
+	struct cursor_state state;
+	char uuid[UUID_SIZE];
+	struct evlog *s = open_consumer_store(n->store, uuid, e);
+	int r = -1;
+
+	if (s == NULL)
+		return -1;
+	if (*n->uuid != '\0' && strcmp(n->uuid, uuid) != 0)
+		err_set(e, EVLOG_NO_STORE, "'%s' has been replaced by a different store", n->store);
+	else
+		r = cursor_read(s, &n->cursor, &state, e);
+	evlog_close(s);
+	if (r < 0)
+		return -1;
+	return r == 0 ? n->was_new : state.sequence < n->sequence;
+}
+
+bool consumer_may_redeliver(struct saga_store *p, const char *id, const char *lost_store)
+{
+	struct event_note note;
+	struct err e;
+	int r = read_event_note(p, id, &note) ? is_event_pending(&note, &e) : 0;
+
+	if (r < 0 && lost_store != NULL && strcmp(lost_store, note.store) == 0)
+		r = 0;
+	if (r < 0)
+		tool_warn(
+		    "'%s' is kept, since its event may be delivered again: %s; if that store is "
+		    "gone for good, add --lost-store '%s'",
+		    id, e.msg, note.store);
+	buf_done(&note.text);
+	return r != 0;
+}
+
+void consumer_remove_event(struct saga_store *p, const char *id)
+{
+	struct event_note note;
+	char name[NAME_SIZE];
+
+	make_event_name(id, name);
+	if (read_event_note(p, id, &note))
+		(void)io_os.unlinkat(p->private_dir, name);
+	buf_done(&note.text);
+}

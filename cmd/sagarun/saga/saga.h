@@ -1,0 +1,236 @@
+/* saga: reads definitions, runs one saga, and writes the records of operators. */
+#ifndef SHOAL_CMD_SAGARUN_SAGA_H
+#define SHOAL_CMD_SAGARUN_SAGA_H
+
+#include "guard/retry.h"
+#include "sagarun/run/run.h"
+#include "store/store.h"
+#include "tool/metrics.h"
+#include "tool/status.h"
+
+/* ---- definition.c */
+
+/*
+ * Parses the definition in a file, or on stdin for "-", and stores its text in *ret_text.  Exits
+ * with status 65 if it is invalid, or 66 if it cannot be read.  If ret_new is not NULL, a
+ * definition that is only valid for an existing saga is accepted too, and *ret_new explains why a
+ * new saga cannot use it.
+ */
+struct saga_def *read_definition(const char *path, struct buf *ret_text, struct err *ret_new);
+
+/* Like read_definition(), but stores compact JSON in *ret, and refuses the saga of a script. */
+struct saga_def *read_compact_definition(const char *path, struct buf *ret, struct err *ret_new);
+
+/* Parses the definition in the file that is the only operand of a verb. */
+struct saga_def *read_definition_operand(struct opts *o);
+
+/* ---- lint.c */
+
+/* Prints all warnings of `check`, and exits if the definition in this file has an error. */
+void check_definition(const struct saga_def *d, const char *path, bool json);
+
+/* Warns if shell code uses an unset variable SAGA_..., or any unset variable at a path's end. */
+void warn_of_unset_variables(const struct saga_def *d, const char *where, const char *code);
+
+/* Prints those warnings of `check` that matter to the verb that is about to run a definition. */
+void warn_of_shell_mistakes(const struct saga_store *store, const struct saga_def *d,
+                            const char *verb);
+
+/* ---- origin.c */
+
+/* Appends the current directory as a JSON string. */
+void put_current_dir_json(struct buf *to);
+
+/*
+ * Returns the name of an environment variable that the saga requires and that is not set, or NULL.
+ */
+const char *find_missing_variable(const struct saga_def *def);
+
+/*
+ * Fills an empty buffer with the member "variables" for a saga that begins now.  `outer` is that
+ * member of its outer saga, or NULL.
+ */
+void list_saga_variables(struct buf *to, const struct saga_def *def, const char *outer);
+
+/* Adds the generations of keys that a step has passed on for the saga or job with this id. */
+void add_inherited_keys(struct buf *table, const char *id);
+
+/* ---- step_settings.c: the options that `step` and `work` have for a command. */
+
+enum {
+	OPT_STEP_TIMEOUT = OPT_LONG + OPT_MAX,
+	OPT_STEP_RETRY,
+	OPT_STEP_ON,
+	OPT_STEP_DELAY,
+	OPT_STEP_ONCE
+};
+
+#define STEP_SETTINGS_OPTIONS                                                               \
+	{OPT_STEP_TIMEOUT, "timeout", "DURATION", NULL, "the longest time for an attempt"}, \
+	    {OPT_STEP_RETRY, "retry", "N", NULL,                                            \
+	     "maximum number of attempts (see --on); 0: no limit"},                         \
+	    {OPT_STEP_ON, "on", "LIST", COMPLETE_FAILURES,                                  \
+	     "exit statuses to retry; default: temp,timeout,signal"},                       \
+	    {OPT_STEP_DELAY, "delay", "DURATION", NULL,                                     \
+	     "the first pause before a retry; default: 1s"},                                \
+	{                                                                                   \
+		OPT_STEP_ONCE, "once", NULL, NULL,                                          \
+		    "never repeat the step if its outcome is unknown"                       \
+	}
+
+struct step_settings {
+	int64_t timeout_ns, delay_ns;
+	uint64_t retry;
+	struct retry_rules on; /* Only the list of failures from --on is used. */
+	bool has_retry, has_delay, once;
+};
+
+void step_settings_parse(struct step_settings *s, const struct opts *o, int id);
+/* Appends the members "timeout" and "retry" of a step, each after a comma, if they are set. */
+void step_settings_put(struct buf *to, const struct step_settings *s);
+
+/* ---- consumer.c: `sagarun run` as the command of `evlog consume`. */
+
+/*
+ * Translates an exit status of `run` for a consumer, which parks the event after status 65 and
+ * stops after status 78. An invalid definition becomes 78 under any consumer.  The outcomes of a
+ * saga become 65 only if the consumer is the direct parent, since a script between them expects
+ * sagarun's own statuses.
+ */
+int status_for_consumer(int status);
+
+/* Returns a step whose program is certainly not in the PATH, or NULL. */
+const struct saga_step_def *find_step_without_program(const struct saga_def *def);
+
+/* Under a consumer, exits with status 78 if a command of the definition is not in the PATH. */
+void consumer_check_commands(const struct saga_def *def);
+
+/*
+ * Under a consumer, returns true if the saga was rolled back for a reason that would affect all
+ * events, such as a missing command.
+ */
+bool consumer_is_saga_broken(const struct saga *s);
+
+/* Under a consumer, records which event has started a new saga. */
+void consumer_save_event(struct saga_store *p, const char *id);
+
+/*
+ * Returns true if the consumer has not yet passed the event that started the saga.  If the event's
+ * store cannot be read, returns true unless its path is lost_store.
+ */
+bool consumer_may_redeliver(struct saga_store *p, const char *id, const char *lost_store);
+void consumer_remove_event(struct saga_store *p, const char *id);
+
+/* ---- describe.c */
+
+/*
+ * Appends a description of a record, without its time.  Appends nothing for a record that adds a
+ * step.
+ */
+void describe_saga_record(struct buf *to, const struct saga *s, const struct saga_record *r);
+
+/*
+ * format_saga_minute() formats a time to the minute, for a table on a terminal. The time 0 becomes
+ * "".
+ */
+#define MINUTE_LEN 16 /* Length of "2026-11-23T10:00". */
+void format_saga_minute(char ret[MINUTE_LEN + 1], int64_t time_ns);
+
+/* ---- control.c: the records of an operator. */
+
+/*
+ * Records in the caller's name that the saga is to be rolled back.  Exits with status 1 if that is
+ * not possible.
+ */
+void request_saga_rollback(struct saga_journal *j, const char *why);
+
+/* Like request_saga_rollback(), but fails with the reason, and never undoes a committed saga. */
+int try_to_abort_saga(struct saga_journal *j, const char *why, struct err *refusal);
+
+/*
+ * Writes an operator's record, and retries if another writer was faster.  Each try first checks
+ * that the record is still allowed, and fails with the reason if it is not.
+ */
+int try_operator_record(struct saga_journal *j, struct saga_record r, const char *why,
+                        struct err *refusal);
+
+/* Like try_operator_record(), but exits after a refusal, and also accepts a committed saga. */
+void write_operator_record(struct saga_journal *j, struct saga_record r, const char *why);
+_Noreturn void exit_after_refusal(const struct saga_journal *j, struct err *e);
+
+struct job_parts {
+	size_t running; /* Cancelled jobs that still have a running command. */
+	size_t kept;    /* Jobs that are committed or past their pivot. */
+};
+
+/* Cancels the jobs that the interrupted steps of a job have submitted, at any depth. */
+struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why);
+
+/* ---- runner.c */
+
+/*
+ * Reports the journal's records from now on.  Failures, or all records if `all` is set, are
+ * described on stderr, and each record is written as a status line to *st.
+ */
+void report_saga_records(struct saga_journal *j, bool all, struct status *st);
+/* Like report_saga_records(), for a worker, whose messages have to name the job. */
+void report_job_records(struct saga_journal *j, bool all);
+/* Writes the final status line, with the outcome of the saga. */
+void write_final_status_line(const char *outcome, int status);
+
+/* The signal with which a worker makes its runners interrupt their steps. */
+#define RUNNER_INTERRUPT_SIGNAL SIGUSR1
+
+/* The state of a process that runs sagas.  While it is open, its stop signals are blocked. */
+struct runner {
+	struct saga_store *store;
+	int interrupt_signal; /* See struct saga_loop. */
+	struct sig sig;
+	struct buf sagarun, dlock;    /* Paths of these two programs. */
+	struct supervisor_pool *pool; /* See struct attempt_env. */
+	int worker_fd;                /* The socket to the worker, or 0. */
+	/* These three describe the last runner_run(). */
+	bool was_stopped, has_written, is_undo_held;
+};
+
+struct runner_task {
+	uint64_t token;
+	int64_t max_wait_ns;
+	bool leaves_stuck_inner, starts_active_steps; /* See struct saga_loop. */
+	struct context_file *context;                 /* The file that the commands read. */
+	const struct attempt_input *input; /* NULL unless a step of a script has --stdin. */
+	bool *ret_was_stopped; /* If not NULL, it is set to true if a stop signal has arrived. */
+};
+
+/* The exit status of a worker's runner that has lost its leases, which is not the job's fault. */
+#define RUNNER_LOST_LEASES 99
+/* Like tool_fail(), but the runner of a worker has its own statuses. */
+_Noreturn void runner_fail(const struct runner *r, const struct err *e);
+
+void runner_open(struct runner *r, struct saga_store *p, int interrupt_signal);
+/* Runs a saga until it ends or is blocked, and then runs the hook for that outcome. */
+enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct runner_task task);
+
+/* Runs one saga with a runner of its own.  The saga must not be a job. */
+enum saga_outcome runner_continue_saga(struct saga_journal *j, struct saga_store *p,
+                                       struct runner_task task);
+
+/* ---- trace.c */
+
+/*
+ * Records the start or end of an attempt as a trace span, if this runner is being traced
+ * (tool/trace/new_span.h).
+ */
+void trace_attempt(const struct saga_journal *j, const struct saga_record *r);
+
+/*
+ * Continues the trace of a job's submitter, with a span for the time that this runner has the job.
+ * Sets or removes TRACEPARENT for the job's commands.
+ */
+void trace_begin_job(const struct saga_journal *j);
+void trace_end_job(const struct saga_journal *j);
+
+/* Sets TRACEPARENT in this process, or removes it if the value is NULL. */
+void trace_set_variable(const char *value);
+
+#endif

@@ -1,0 +1,178 @@
+/*
+ * script: sagas whose steps are added one by one by an ordinary shell script.
+ *
+ * The definition grows with each new step.  A step that is already done is not run again.  It
+ * prints its recorded output instead, so that a restarted script reaches the point where it was
+ * interrupted.
+ */
+#include <string.h>
+
+#include "script/script.h"
+
+/* From this number of records on, the context of a script is saved in a file between steps. */
+#define MANY_RECORDS 40u
+
+#define LONG_OUTPUT_STEP "sagarun-long-output"
+
+/* Reads the whole journal from its beginning.  The indexes of the steps may change. */
+static void read_whole_journal(struct saga_script *s)
+{
+	struct err e;
+
+	context_file_close(&s->context);
+	s->context.dir = -1;
+	journal_rewind(&s->journal);
+	if (journal_read(&s->journal, &e) < 0)
+		tool_fail(&e);
+}
+
+static void read_script_journal(struct saga_script *s)
+{
+	struct err e;
+	int n = s->step == NULL ? 0 : journal_read_partial(&s->journal, span_str(s->step), &e);
+
+	if (n < 0)
+		tool_fail(&e);
+	if (n == 0)
+		read_whole_journal(s);
+}
+
+void script_open(struct saga_script *s, const char *store_url, bool create)
+{
+	struct err e;
+
+	if (!saga_id_is_valid(s->id, strlen(s->id)))
+		tool_usage("'%s' is not a valid id", s->id);
+	s->context = CONTEXT_FILE_NONE;
+	saga_store_open(&s->store, store_url, create);
+	/* This must happen before we wait for the lock, which a parallel verb may hold. */
+	if (s->is_verb)
+		shell_track_refusal(&s->store, s->id);
+	s->lock = lock_script_saga(&s->store, s->id);
+	if (journal_init(&s->journal, s->store.log, s->id, &e) < 0)
+		tool_fail(&e);
+	trust_restrict_journal(&s->store, &s->journal, s->trusts);
+	read_script_journal(s);
+	if (s->journal.def != NULL && !s->journal.def->script)
+		tool_dief(STATUS_CONFLICT, "the saga '%s' was not started by a script", s->id);
+	report_saga_records(&s->journal, false, NULL);
+}
+
+void script_open_from_env(struct saga_script *s, const char *store_url)
+{
+	s->id = tool_env("SAGA_ID");
+	if (s->id == NULL)
+		tool_usage("there is no saga; begin one with: eval \"$(sagarun begin -i ID || echo "
+		           "exit 75)\"");
+	s->trusts = tool_env(SCRIPT_TRUSTS) != NULL;
+	script_open(s, store_url, false);
+	if (s->journal.def == NULL)
+		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", s->id);
+}
+
+int script_close(struct saga_script *s, int status)
+{
+	context_file_close(&s->context);
+	saga_store_close_lock(s->lock);
+	journal_done(&s->journal);
+	saga_store_done(&s->store);
+	return status;
+}
+
+/*
+ * Returns the fencing token of the previous runner.  A script needs no new token, because a process
+ * cannot lose a file lock that it holds, and a server refuses the records of a lost lease.
+ */
+static uint64_t script_fencing_token(const struct saga_script *s)
+{
+	return s->journal.saga != NULL ? s->journal.saga->token : 0;
+}
+
+/*
+ * An operator may write concurrently, so the caller must check afterwards whether its record was
+ * written or is still appropriate.  The record is durable after the runner has finished, or after
+ * journal_sync().
+ */
+void script_try_to_write(struct saga_script *s, struct saga_record r)
+{
+	struct err e;
+	int n;
+
+	r.token = script_fencing_token(s);
+	n = journal_append(&s->journal, &r, 1, &e);
+	if (n < 0 || (n == 0 && journal_read(&s->journal, &e) < 0))
+		tool_fail(&e);
+	if (s->journal.is_outdated)
+		read_whole_journal(s);
+}
+
+enum saga_outcome script_continue_saga(struct saga_script *s)
+{
+	enum saga_outcome outcome;
+
+	while ((outcome = runner_continue_saga(
+		    &s->journal, &s->store,
+		    (struct runner_task){.token = script_fencing_token(s),
+	                                 .max_wait_ns = INT64_MAX,
+	                                 .context = &s->context,
+	                                 .input = s->input,
+	                                 .ret_was_stopped = &s->was_stopped})) == SAGA_IS_OUTDATED)
+		read_whole_journal(s);
+	if (s->context.dir >= 0)
+		context_file_save(&s->context, &s->journal);
+	return outcome;
+}
+
+/*
+ * A long script reuses the context file that the previous step has saved.  If that file is missing
+ * or outdated, the whole journal is read to rebuild it.
+ */
+void script_load_outputs(struct saga_script *s)
+{
+	if (!s->journal.is_partial && s->journal.next < MANY_RECORDS)
+		return;
+	s->context.dir = s->store.private_dir;
+	shell_make_context_name(s->id, s->context.name);
+	if (context_file_reuse(&s->context, &s->journal) || !s->journal.is_partial)
+		return;
+	read_whole_journal(s);
+	s->context.dir = s->store.private_dir;
+}
+
+/* A committed saga is complete, so a new step means that the script has changed. */
+void script_require_open(const struct saga_script *s, const char *name)
+{
+	if (s->journal.saga->state == SAGA_COMMITTED)
+		tool_dief(STATUS_CONFLICT,
+		          "the script has changed: '%s' was committed without step '%s'", s->id,
+		          name);
+	if (s->journal.saga->state != SAGA_FORWARD)
+		tool_dief(TOOL_NO, "'%s' cannot continue: it is rolling back or was rolled back",
+		          s->id);
+}
+
+/*
+ * The length of an output is not known when its step is recorded, so an empty step after it carries
+ * CALL_RELEASE_PLACEHOLDER.  One such step is enough for a saga.
+ */
+void script_mark_long_output(struct saga_script *s)
+{
+	const struct saga_record r = {
+	    .kind = SAGA_ADDED_STEP,
+	    .definition = span_str("{\"id\":\"" LONG_OUTPUT_STEP "\",\"wait\":{\"for\":0},"
+	                           "\"dir\":\"" CALL_RELEASE_PLACEHOLDER "/\"}")};
+	const struct saga_journal *j = &s->journal;
+	uint16_t mark;
+
+	if (j->is_partial)
+		read_whole_journal(s);
+	while ((mark = saga_def_find_step(j->def, span_str(LONG_OUTPUT_STEP))) == SAGA_NO_STEP) {
+		if (!saga_can_roll_back(j->saga) || j->saga->state != SAGA_FORWARD ||
+		    j->def->count == SAGA_STEPS_MAX ||
+		    strcmp(j->def->steps[j->def->count - 1].name, s->step) != 0)
+			return;
+		script_try_to_write(s, r);
+	}
+	if (j->saga->state == SAGA_FORWARD && !saga_step_is_settled(j->saga, mark))
+		(void)script_continue_saga(s);
+}

@@ -1,0 +1,140 @@
+/* script: sagas whose steps are added by an ordinary script. */
+#ifndef SHOAL_CMD_SAGARUN_SCRIPT_H
+#define SHOAL_CMD_SAGARUN_SCRIPT_H
+
+#include "os/proc/proc_life.h"
+#include "os/spool.h"
+#include "saga/saga.h"
+
+/* ---- script.c */
+
+struct saga_script {
+	const char *id;
+	bool trusts; /* Also accept the records of other users that can write the store. */
+	/*
+	 * The verb is `step`, `pivot` or `commit`, whose refusals are recorded by
+	 * shell_track_refusal().
+	 */
+	bool is_verb;
+	bool was_stopped; /* A stop signal has arrived while steps were running. */
+	const char *step; /* Read only the records that this step needs, or all records if NULL. */
+	const struct attempt_input *input; /* Input of that step, or NULL without --stdin. */
+	/* The context for commands.  In a long script it is saved for the next step. */
+	struct context_file context;
+	struct saga_store store;
+	struct saga_lock *lock;
+	struct saga_journal journal; /* The saga may not have begun yet. */
+};
+
+/*
+ * The variable through which `begin --trust-store` also applies to the later verbs of the script.
+ */
+#define SCRIPT_TRUSTS "SAGA_TRUST_STORE"
+
+/*
+ * Waits for the saga's lock and reads its journal. Exits if the saga does not belong to a script.
+ * The caller has set `id` and `trusts`.
+ */
+void script_open(struct saga_script *s, const char *store_url, bool create);
+/*
+ * Like script_open(), but uses the variables that `begin` has set.  Exits if the saga does not
+ * exist.
+ */
+void script_open_from_env(struct saga_script *s, const char *store_url);
+enum saga_outcome script_continue_saga(struct saga_script *s);
+int script_close(struct saga_script *s, int status); /* Returns `status`. */
+
+/*
+ * Appends a record.  If another writer was faster, reads its records instead, so the caller must
+ * check the state again afterwards.
+ */
+void script_try_to_write(struct saga_script *s, struct saga_record r);
+/* Makes the outputs of earlier steps available to a new step. */
+void script_load_outputs(struct saga_script *s);
+/*
+ * Adds a marker step that keeps older releases from undoing s->step, whose output is in a file.
+ * The indexes of the steps may change.
+ */
+void script_mark_long_output(struct saga_script *s);
+/* Exits unless a step can still be added to the saga. */
+void script_require_open(const struct saga_script *s, const char *name);
+
+/* ---- script_run.c: one run of a script.  The caller has called saga_store_open_private(). */
+
+void script_run_begin(struct saga_store *p, const char *id);
+void script_run_remove_file(const struct saga_store *p, const char *id);
+
+/*
+ * Records that this run has called a step that the saga already has.  Returns true if this run has
+ * called it before.
+ */
+bool script_run_note_step(const struct saga_script *s, const struct saga_step *st);
+
+/*
+ * Arranges to record a rejected step if this process exits with an error before
+ * script_run_accept_step().
+ */
+void script_run_expect_step(void);
+void script_run_accept_step(void);
+bool script_run_has_rejected_step(const struct saga_script *s);
+
+/*
+ * The checksum of a step's input has only 16 bits, since it is stored in the journal and the input
+ * may be a password.
+ */
+#define INPUT_CHECKSUM_SIZE sizeof("ffff")
+
+/*
+ * Reads all of standard input into the spool.  Returns a descriptor of the data, which belongs to
+ * the spool.
+ */
+int script_input_read(struct spool *spool, char ret_checksum[INPUT_CHECKSUM_SIZE]);
+
+/*
+ * Warns if standard input has data that s->step will not receive.  Each input is reported once per
+ * run.
+ */
+void script_input_warn(const struct saga_script *s);
+
+/* ---- shell.c: which shell runs a script. */
+
+struct script_shell {
+	enum proc_life life;
+	bool is_parent;    /* The shell is the parent of this process. */
+	bool is_other_run; /* The shell is alive, and is not an ancestor of this process. */
+	bool has_errexit;  /* The shell had the option -e when the saga began. */
+};
+
+/* Records that our parent process is the shell that runs the script, with these options. */
+void shell_register(struct saga_store *p, const char *id, const char *options);
+
+/*
+ * Looks up the shell that runs a script.  Returns false if no shell is recorded, which is also the
+ * case after the script has reported its exit.
+ */
+bool shell_find(struct saga_store *p, const char *id, struct script_shell *ret);
+void shell_remove_files(struct saga_store *p, const char *id);
+
+/*
+ * Builds the name of the context file that the steps of a script pass to each other
+ * (context_file.h).
+ */
+void shell_make_context_name(const char *id, char ret[CONTEXT_NAME_MAX]);
+
+/*
+ * Arranges to record a refusal if this process exits with a status from 3 to 5, which means that
+ * the script cannot continue.  `id` is borrowed.
+ */
+void shell_track_refusal(struct saga_store *p, const char *id);
+/*
+ * Declares that the exit status comes from a step's command, so that it is not recorded as a
+ * refusal.
+ */
+void shell_mark_command_status(void);
+/*
+ * Returns true if a verb has refused to continue with this status, which is the script's exit
+ * status, and no other verb has begun since.
+ */
+bool shell_was_refused(struct saga_store *p, const char *id, int status);
+
+#endif

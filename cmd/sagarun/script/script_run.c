@@ -1,0 +1,235 @@
+/*
+ * script_run: state that the steps of one run of a script share, and their standard input.
+ *
+ * The file ID.run exists while the script runs.  Its first line has the last sequence of the store
+ * and the identity of the script's standard input when the run began.  Each further line marks a
+ * step that was replayed, retried or rejected, or an input that was reported.  A new step adds
+ * nothing, since its sequence shows that it belongs to this run.  Errors are ignored, because the
+ * file is only used for warnings.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "base/hash.h"
+#include "os/untrusted.h"
+#include "os/wait.h"
+#include "script/script.h"
+
+#define SUFFIX    ".run"
+#define NAME_SIZE (SAGA_ID_MAX + sizeof(SUFFIX))
+#define RUN_MAX   (4u << 20) /* Maximum size of the file, in bytes. */
+#define MARK_SIZE 128
+#define REJECTED  "!rejected" /* This mark cannot be confused with the name of a step. */
+#define CHUNK     65536
+
+static void make_run_name(const char *id, char ret[NAME_SIZE])
+{
+	snprintf(ret, NAME_SIZE, "%s" SUFFIX, id);
+}
+
+/*
+ * Builds a string that identifies an input.  For a regular file it includes the modification time,
+ * because the temporary files of here-documents reuse their inodes.
+ */
+static void identify_input(const struct stat *st, char ret[MARK_SIZE])
+{
+	const struct timespec time = S_ISREG(st->st_mode) ? st->st_mtim : (struct timespec){0};
+
+	snprintf(ret, MARK_SIZE, "<%ju:%ju:%jd.%ld", (uintmax_t)st->st_dev, (uintmax_t)st->st_ino,
+	         (intmax_t)time.tv_sec, time.tv_nsec);
+}
+
+void script_run_begin(struct saga_store *p, const char *id)
+{
+	char line[MARK_SIZE + 32];
+	char input[MARK_SIZE] = "<0:0:0";
+	char name[NAME_SIZE];
+	struct err ignored;
+	struct stat st;
+
+	if (fstat(STDIN_FILENO, &st) == 0)
+		identify_input(&st, input);
+	make_run_name(id, name);
+	snprintf(line, sizeof(line), "%ju %s \n", (uintmax_t)evlog_written(p->log), input);
+	(void)file_replace_unsynced(&io_os, p->private_dir, name, line, strlen(line), 0600,
+	                            &ignored);
+}
+
+void script_run_remove_file(const struct saga_store *p, const char *id)
+{
+	char name[NAME_SIZE];
+
+	make_run_name(id, name);
+	remove_file_if_matches(p->private_dir, name, "[0-9]* <[0-9]*:[0-9]*:* \n*");
+}
+
+/* Reads the file ID.run as a C string.  Returns false if it cannot be read. */
+static bool read_script_run_file(const struct saga_script *s, struct buf *ret)
+{
+	char name[NAME_SIZE];
+	struct err ignored;
+
+	make_run_name(s->id, name);
+	if (untrusted_read(s->store.private_dir, name, RUN_MAX, ret, &ignored) < 0)
+		return false;
+	buf_add_char(ret, '\0');
+	return buf_ok(ret, &ignored) == 0;
+}
+
+/*
+ * Appends a line to the file ID.run.  Returns true, and appends nothing, if the file already has
+ * that line.  The caller holds the saga's lock.
+ */
+static bool add_run_mark(const struct saga_script *s, const struct buf *run, const char *mark)
+{
+	char line[MARK_SIZE + 2];
+	char name[NAME_SIZE];
+	struct err ignored;
+	int fd;
+
+	snprintf(line, sizeof(line), "\n%s\n", mark);
+	if (strstr(run->data, line) != NULL)
+		return true;
+	make_run_name(s->id, name);
+	fd = untrusted_open(&io_os, s->store.private_dir, name, O_WRONLY, 0, &ignored);
+	if (fd >= 0)
+		(void)file_write_all(&io_os, fd, line + 1, strlen(line + 1), (off_t)run->len - 1,
+		                     &ignored);
+	file_close(&io_os, fd);
+	return false;
+}
+
+/*
+ * The sequence identifies a step of this run only for a first attempt.  A retry may have been
+ * started by an earlier verb of this run, without the script calling the step.
+ */
+bool script_run_note_step(const struct saga_script *s, const struct saga_step *st)
+{
+	struct buf run = {0};
+	const bool is_repeated =
+	    read_script_run_file(s, &run) &&
+	    ((st->attempts[SAGA_RUN] == 1 && st->seq > strtoull(run.data, NULL, 10)) ||
+	     add_run_mark(s, &run, s->step));
+
+	buf_done(&run);
+	return is_repeated;
+}
+
+/* ---- Calls of `step` that never reach the journal. */
+
+static bool is_step_accepted;
+
+/*
+ * Marks the run as having a rejected step, if this process exits with an error.  The options may be
+ * invalid, so the directory comes from the variable that `begin` has set.
+ */
+static void note_rejected_step(void)
+{
+	struct saga_script s = {.id = getenv("SAGA_ID")};
+	const char *dir = getenv("saga_dir_");
+	struct buf run = {0};
+	struct err ignored;
+
+	if (is_step_accepted || tool_exit_status() == TOOL_OK || dir == NULL || s.id == NULL ||
+	    !saga_id_is_valid(s.id, strlen(s.id)))
+		return;
+	s.store.private_dir = file_open_dir(&io_os, AT_FDCWD, dir, &ignored);
+	if (s.store.private_dir >= 0 && read_script_run_file(&s, &run))
+		(void)add_run_mark(&s, &run, REJECTED);
+	file_close(&io_os, s.store.private_dir);
+	buf_done(&run);
+}
+
+void script_run_expect_step(void)
+{
+	if (atexit(note_rejected_step) != 0)
+		tool_dief(TOOL_OSERR, "out of memory");
+}
+
+void script_run_accept_step(void)
+{
+	is_step_accepted = true;
+}
+
+bool script_run_has_rejected_step(const struct saga_script *s)
+{
+	struct buf run = {0};
+	const bool has_mark =
+	    read_script_run_file(s, &run) && strstr(run.data, "\n" REJECTED "\n") != NULL;
+
+	buf_done(&run);
+	return has_mark;
+}
+
+/* ---- Standard input. */
+
+int script_input_read(struct spool *spool, char ret_checksum[INPUT_CHECKSUM_SIZE])
+{
+	unsigned char digest[HASH_BLAKE2B_LEN];
+	struct hash_blake2b hash;
+	char chunk[CHUNK];
+	struct err e;
+	ssize_t n;
+	int fd;
+
+	hash_blake2b_init(&hash);
+	while ((n = read(STDIN_FILENO, chunk, sizeof(chunk))) != 0) {
+		if (n < 0 && errno != EINTR && errno != EAGAIN)
+			tool_dief(TOOL_IOERR, "read standard input: %s", strerror(errno));
+		if (n < 0 && wait_readable(STDIN_FILENO, WAIT_FOREVER, &e) < 0)
+			tool_fail(&e);
+		if (n > 0 && spool_add(spool, (struct span){chunk, (size_t)n}, &e) < 0)
+			tool_dief(TOOL_IOERR, "save standard input: %s", e.msg);
+		if (n > 0)
+			hash_blake2b_update(&hash, chunk, (size_t)n);
+	}
+	hash_blake2b_final(&hash, digest);
+	snprintf(ret_checksum, INPUT_CHECKSUM_SIZE, "%02x%02x", digest[0], digest[1]);
+	fd = spool_descriptor(spool, &e);
+	if (fd < 0)
+		tool_dief(TOOL_IOERR, "save standard input: %s", e.msg);
+	return fd;
+}
+
+static bool has_unread_input(const struct stat *st)
+{
+	int count = 0;
+
+	if (S_ISREG(st->st_mode))
+		return lseek(STDIN_FILENO, 0, SEEK_CUR) < st->st_size;
+	return ioctl(STDIN_FILENO, FIONREAD, &count) == 0 && count > 0;
+}
+
+/*
+ * cron, ssh and CI systems give a whole script a pipe that stays empty, which is not reported.  Any
+ * other pipe was set up by the script, and is reported even if it is empty, since its writer may
+ * just be slow.
+ */
+void script_input_warn(const struct saga_script *s)
+{
+	char input[MARK_SIZE];
+	char word[MARK_SIZE + 2];
+	struct buf run = {0};
+	struct stat st;
+	bool warns;
+
+	if (fstat(STDIN_FILENO, &st) < 0 ||
+	    !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
+		return;
+	identify_input(&st, input);
+	snprintf(word, sizeof(word), " %s ", input);
+	warns = has_unread_input(&st);
+	if ((warns || !S_ISREG(st.st_mode)) && read_script_run_file(s, &run))
+		warns = (warns || strstr(run.data, word) == NULL) && !add_run_mark(s, &run, input);
+	buf_done(&run);
+	if (warns)
+		tool_warn(
+		    "step '%s' does not get the %s on its standard input; add --stdin to pass "
+		    "it on, or </dev/null if it is not meant for the step",
+		    s->step, S_ISREG(st.st_mode) ? "file" : "pipe");
+}

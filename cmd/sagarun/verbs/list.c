@@ -1,0 +1,238 @@
+/* list: the verb `list`, which prints all sagas of a store. */
+#include <string.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "base/utf8_cut.h"
+#include "manage/selection.h"
+#include "manage/stalled.h"
+#include "os/wait.h"
+#include "store/catalog.h"
+#include "store/failures.h"
+#include "tool/json_row.h"
+#include "tool/out.h"
+#include "tool/table.h"
+#include "verbs/verbs.h"
+
+enum { OPT_JSON = OPT_LONG, OPT_REMOVED, OPT_SUMMARY };
+
+/* The width of the columns before a job's id, and the least width of the last column. */
+#define JOB_ROW_WIDTH   (sizeof("committed  100m ago    ") - 1)
+#define JOB_SUMMARY_MIN 16u
+
+const struct opt list_options[] = {
+    SELECTION_OPTIONS,
+    {OPT_JSON, "json", NULL, NULL, "print a JSON object for each saga"},
+    {OPT_REMOVED, "removed", NULL, NULL, "with --json, also count removed jobs that had failed"},
+    /* For `shoal doctor`: with --json, print counts instead of the finished sagas. */
+    {OPT_SUMMARY, "summary", NULL, NULL, NULL},
+    {0},
+};
+
+struct saga_listing {
+	struct saga_selection selection;
+	bool json, has_tables, counts_removed, counts_finished;
+	struct table sagas, jobs;
+	struct saga_store store;
+	struct saga_catalog catalog;
+	struct stall_view stalls;
+};
+
+static const char *find_awaited_signal(const struct saga_journal *j)
+{
+	const uint16_t step = saga_find_signal_step(j->saga);
+
+	return step != SAGA_NO_STEP ? j->def->steps[step].run.signal : NULL;
+}
+
+/* Adds the headings if the table is empty, and the first cell of a row. */
+static void begin_table_row(struct table *t, const char *const *headings,
+                            const struct saga_journal *j, const char *state)
+{
+	const char *signal = find_awaited_signal(j);
+	const bool is_first = t->cells.len == 0;
+	struct buf b = {0};
+
+	for (size_t i = 0; is_first && i < t->columns; i++)
+		table_add_str(t, headings[i]);
+	buf_printf(&b, "%s%s%s", state, signal != NULL ? " for " : "",
+	           signal != NULL ? signal : "");
+	table_add(t, b.data, b.len);
+	buf_done(&b);
+}
+
+/* The names come last, because they may be long. */
+static void add_saga_table_row(struct table *t, const struct saga_journal *j, const char *state)
+{
+	static const char *const headings[] = {"STATE", "SINCE", "SAGA", "ID"};
+	char time[MINUTE_LEN + 1];
+
+	begin_table_row(t, headings, j, state);
+	format_saga_minute(time, j->saga->last_ns);
+	table_add_str(t, time);
+	table_add_str(t, j->def->name);
+	table_add_str(t, j->id);
+}
+
+/* Shows when the job is due, or else when it last changed.  Its arguments are cut to fit. */
+static void add_job_table_row(struct table *t, const struct saga_journal *j, const char *state)
+{
+	static const char *const headings[] = {"STATE", "WHEN", "ID", "JOB"};
+	const int64_t now_ns = evlog_clock_ns(j->store), due_ns = find_due_time(j);
+	const size_t used = JOB_ROW_WIDTH + strlen(j->id), width = table_terminal_width();
+	const size_t room = width > used + JOB_SUMMARY_MIN ? width - used : JOB_SUMMARY_MIN;
+	struct buf b = {0};
+
+	begin_table_row(t, headings, j, state);
+	if (due_ns > now_ns && due_ns != INT64_MAX)
+		buf_printf(&b, "in %s", format_job_age(due_ns - now_ns).text);
+	else
+		buf_printf(&b, "%s ago", format_job_age(now_ns - j->saga->last_ns).text);
+	table_add(t, b.data, b.len);
+	table_add_str(t, j->id);
+	buf_clear(&b);
+	buf_printf(&b, "%s ", j->def->name);
+	put_job_summary(&b, &j->job.request);
+	if (b.len > room) {
+		b.len = utf8_head(buf_span(&b), room - strlen("...")).len;
+		buf_add_str(&b, "...");
+	}
+	table_add(t, b.data, b.len);
+	buf_done(&b);
+}
+
+static void print_saga_line(const struct saga_journal *j, const char *state)
+{
+	const char *signal = find_awaited_signal(j);
+	char time[TEXT_TIME_LEN + 1] = "";
+	struct buf b = {0};
+
+	text_put_time(time, j->saga->last_ns);
+	buf_printf(&b, "%-30s %-10s %-20s %s", j->id, state, j->def->name, time);
+	if (journal_is_job(j)) {
+		buf_printf(&b, "  %s  ", j->job.worker[0] != '\0' ? j->job.worker : "-");
+		put_job_summary(&b, &j->job.request);
+	}
+	if (signal != NULL)
+		buf_printf(&b, "  sagarun signal %s %s", j->id, signal);
+	out_line(&b, '\n');
+	buf_done(&b);
+}
+
+static void print_saga_json(struct saga_listing *l, const struct saga_journal *j, const char *state)
+{
+	const int64_t unserved_ns = stall_find_unserved_time(&l->stalls, j);
+	const int64_t stalled_ns = saga_stalled_since(&l->stalls, j);
+	const char *signal = find_awaited_signal(j);
+	struct buf row = {0};
+
+	json_row_str(&row, "id", j->id);
+	json_row_str(&row, "saga", j->def->name);
+	json_row_str(&row, "state", state);
+	json_row_time(&row, "since", j->saga->last_ns);
+	if (signal != NULL)
+		json_row_str(&row, "signal", signal);
+	if (journal_is_job(j))
+		put_job_members(&row, j);
+	if (unserved_ns != 0)
+		json_row_time(&row, "no_worker_since", unserved_ns);
+	if (stalled_ns != 0)
+		json_row_time(&row, "stalled_since", stalled_ns);
+	if (l->selection.has_ids ? failure_is_open(j) : l->catalog.is_open_failure)
+		json_row_bool(&row, "failed", true);
+	json_row_print(&row);
+}
+
+/* Prints {"saga":NAME,KEY:COUNT}, unless the count is 0. */
+static void print_count_json(const struct catalog_entry *x, const char *key, int64_t count)
+{
+	struct buf row = {0};
+
+	if (count == 0)
+		return;
+	json_row_str(&row, "saga", x->name.p);
+	json_row_number(&row, key, count);
+	json_row_print(&row);
+}
+
+static void list_one_saga(void *arg, struct saga_journal *j)
+{
+	const char *state = saga_state_name(j->saga);
+	struct saga_listing *l = arg;
+
+	if (l->json)
+		print_saga_json(l, j, state);
+	else if (!l->has_tables)
+		print_saga_line(j, state);
+	else if (journal_is_job(j))
+		add_job_table_row(&l->jobs, j, state);
+	else
+		add_saga_table_row(&l->sagas, j, state);
+}
+
+static bool needs_finished_sagas(const struct saga_listing *l)
+{
+	return l->selection.state == NULL ? !l->counts_finished
+	                                  : selection_needs_finished_sagas(&l->selection);
+}
+
+/* Returns the exit status for journals that cannot be read. */
+static int list_catalog(struct saga_listing *l)
+{
+	struct saga_catalog *c = &l->catalog;
+	const struct catalog_entry *x;
+
+	catalog_open(c, &l->store, needs_finished_sagas(l) ? CATALOG_COMPLETE : CATALOG_SUMMARY);
+	for (size_t i = 0; i < c->count; i++) {
+		struct saga_journal *j = catalog_read(c, i);
+
+		if (j != NULL && selection_matches(&l->selection, j))
+			list_one_saga(l, j);
+		if (l->counts_finished && (x = catalog_get(c, i, CATALOG_COMMITTED)) != NULL)
+			print_count_json(x, "committed", x->facts.number);
+		if (l->counts_finished && (x = catalog_get(c, i, CATALOG_UNDONE)) != NULL)
+			print_count_json(x, "undone", x->facts.number);
+	}
+	for (size_t i = 0; l->counts_removed && i < c->count; i++)
+		if ((x = catalog_get(c, i, CATALOG_FAILURES)) != NULL &&
+		    (l->selection.name == NULL || strcmp(l->selection.name, x->name.p) == 0))
+			print_count_json(x, "removed",
+			                 failures_count_removed(l->store.log, x->name.p));
+	catalog_close(c);
+	return c->status;
+}
+
+int sagarun_list(struct opts *o)
+{
+	struct saga_listing l = {.sagas.columns = 4, .jobs.columns = 4, .stalls.store = &l.store};
+	const char *store_url = NULL;
+	int status;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == 's')
+			store_url = o->arg;
+		else if (id == OPT_REMOVED)
+			l.counts_removed = true;
+		else if (id == OPT_SUMMARY)
+			l.json = l.counts_finished = true;
+		else if (!selection_parse_option(&l.selection, o, id))
+			l.json = true;
+	selection_add_operands(&l.selection, o, WAIT_FOREVER);
+	if (l.counts_removed && !l.json)
+		tool_usage("--removed needs --json");
+	l.has_tables = tool_is_terminal(STDOUT_FILENO);
+	saga_store_open(&l.store, store_url, false);
+	selection_expand_operands(&l.selection, o, l.store.log);
+	status = l.selection.has_ids ? selection_each(&l.selection, &l.store, list_one_saga, &l)
+	                             : list_catalog(&l);
+	if (l.sagas.cells.len > 0) {
+		table_print(&l.sagas);
+		tool_print(l.jobs.cells.len > 0 ? "\n" : "");
+	}
+	if (l.jobs.cells.len > 0)
+		table_print(&l.jobs);
+	stall_view_done(&l.stalls);
+	selection_done(&l.selection);
+	saga_store_done(&l.store);
+	return status;
+}

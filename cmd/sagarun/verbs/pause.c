@@ -1,0 +1,69 @@
+/* pause: the verbs `pause` and `continue`. */
+#include <string.h>
+
+#include "job/job.h"
+#include "verbs/verbs.h"
+
+static bool has_had_worker(struct saga_store *store, const char *name)
+{
+	struct saga_def *signature = NULL;
+	const bool has =
+	    strcmp(name, JOB_COMMAND_NAME) == 0 || signature_find(store, name, &signature);
+
+	saga_def_free(signature);
+	return has;
+}
+
+static void warn_of_ineffective_pause(struct saga_store *store, const char *name)
+{
+	char worker[JOB_WORKER_MAX + 1];
+
+	if (find_old_worker(store, name, worker))
+		tool_warn(
+		    "the worker %s is too old to pause, and goes on taking jobs of '%s'; stop "
+		    "or upgrade it",
+		    worker, name);
+	if (!has_had_worker(store, name))
+		tool_warn("no worker for '%s' has been started yet; check the name with 'sagarun "
+		          "queues'",
+		          name);
+}
+
+static int set_job_name_paused(struct opts *o, bool pauses)
+{
+	struct saga_store store;
+	const char *store_url = parse_store_option(o);
+	const char *name;
+
+	opts_need(o, 1, 1, "NAME");
+	name = o->operands[0];
+	if (!saga_name_is_valid(name, strlen(name)))
+		tool_usage("'%s' is not the name of a job: use up to %u letters, digits, _ and -",
+		           name, SAGA_NAME_MAX);
+	saga_store_open(&store, store_url, false);
+	saga_store_sync(&store);
+	/* A mistyped name would leave the intended name paused. */
+	if (!pauses && !is_job_name_paused(store.log, name) && !has_had_worker(&store, name))
+		tool_dief(TOOL_NOINPUT,
+		          "'%s' is not paused and has never had a worker; check the name with "
+		          "'sagarun queues'",
+		          name);
+	if (!pauses && !is_job_name_paused(store.log, name))
+		tool_warn("'%s' is not paused", name);
+	else
+		store_job_name_pause(&store, name, pauses);
+	if (pauses)
+		warn_of_ineffective_pause(&store, name);
+	saga_store_done(&store);
+	return TOOL_OK;
+}
+
+int sagarun_pause(struct opts *o)
+{
+	return set_job_name_paused(o, true);
+}
+
+int sagarun_continue(struct opts *o)
+{
+	return set_job_name_paused(o, false);
+}

@@ -1,0 +1,521 @@
+/* run: the verbs `run`, `resume` and `undo`, which continue a saga until it ends or is blocked. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/id.h"
+#include "base/json/json.h"
+#include "base/text_file.h"
+#include "job/job.h"
+#include "manage/due.h"
+#include "manage/report.h"
+#include "os/clock.h"
+#include "os/rand.h"
+#include "sagarun/definition/params.h"
+#include "store/ops.h"
+#include "tool/out.h"
+#include "tool/trace/new_span.h"
+#include "verbs/verbs.h"
+
+#define DEFAULT_WAIT_NS (60 * CLOCK_NS_PER_SEC)
+
+/*
+ * Time to wait for the saga's lock.  If a runner is killed while it starts a step, its lock stays
+ * held for a moment.
+ */
+#define LOCK_WAIT_MS 1000
+
+enum {
+	OPT_DUE = OPT_LONG,
+	OPT_ALL,
+	OPT_ONE_OF_MANY,
+	OPT_WHY,
+	OPT_STATUS_FD,
+	OPT_METRICS,
+	OPT_TRUST,
+	OPT_FOR_WORKER,
+	OPT_VARIABLES,
+	OPT_DEFINITION
+};
+
+/* The options of all verbs that continue a saga. */
+#define RUNNER_OPTIONS                                                                         \
+	{'j', "jobs", "N", NULL, "run at most N steps at a time"},                             \
+	    {'w', "wait", "DURATION", NULL, "maximum wait when no step can run; default: 1m"}, \
+	    {'v', "verbose", NULL, NULL, "report each step"},                                  \
+	    {'q', "quiet", NULL, NULL, "do not report that a saga waits"},                     \
+	    {OPT_FOR_WORKER, "for-worker", "NAME", NULL, NULL}, METRICS_OPTION(OPT_METRICS),   \
+	    {OPT_TRUST, "trust-store", NULL, NULL, "also run what other users have written"},  \
+	{                                                                                      \
+		OPT_STATUS_FD, "status-fd", "N", NULL,                                         \
+		    "write a JSON line for each step to descriptor N"                          \
+	}
+
+const struct opt run_options[] = {
+    {'i', "id", "ID", NULL, "the id of this saga; the same id never starts twice"},
+    {'p', "param", "NAME=VALUE", NULL, "a parameter"},
+    {OPT_VARIABLES, "variables", "NAMES", NULL, NULL},
+    RUNNER_OPTIONS,
+    {0},
+};
+
+const struct opt resume_options[] = {
+    {OPT_DUE, "due", NULL, NULL, "all sagas that have something to do now"},
+    {OPT_ALL, "all", NULL, NULL, "all sagas that have not ended"},
+    {OPT_ONE_OF_MANY, "one-of-many", NULL, NULL, NULL},
+    RUNNER_OPTIONS,
+    {0},
+};
+
+struct run_job {
+	const char *store_url;
+	const char *id;
+	char new_id[ID_UUID_LEN + 1];
+	const char **params; /* The NAME=VALUE arguments of -p. */
+	size_t param_count;
+	uint32_t jobs; /* Argument of -j, or 0 to use the definition's value. */
+	int64_t max_wait_ns;
+	const char *worker;    /* For the inner saga of a job, the name of the job's worker. */
+	const char *file;      /* The file with the definition, or NULL. */
+	const char *variables; /* For an inner saga, the member "variables" of its outer saga. */
+	bool verbose, quiet;
+	bool is_one_of_many; /* `resume --due` or --all has further sagas to continue. */
+	bool trusts;         /* Also accept the records of other users that can write the store. */
+	struct status status;
+	bool undoes; /* The user has asked for the rollback. */
+	bool is_old; /* The saga had already ended before this run. */
+	enum saga_outcome outcome;
+	struct saga_store store;
+	struct saga_journal journal;
+};
+
+static void parse_runner_option(struct run_job *job, const struct opts *o, int id)
+{
+	switch (id) {
+	case 's':
+		job->store_url = o->arg;
+		break;
+	case 'i':
+		job->id = o->arg;
+		break;
+	case 'j':
+		job->jobs = (uint32_t)opts_u64(o, 1, SAGA_JOBS_MAX);
+		break;
+	case 'w':
+		job->max_wait_ns = opts_duration_ns(o);
+		break;
+	case 'q':
+		job->quiet = true;
+		break;
+	case OPT_TRUST:
+		job->trusts = true;
+		break;
+	case OPT_FOR_WORKER:
+		job->worker = o->arg;
+		break;
+	case OPT_VARIABLES:
+		job->variables = o->arg;
+		break;
+	case OPT_ONE_OF_MANY:
+		job->is_one_of_many = true;
+		break;
+	case OPT_METRICS:
+		metrics_option(o);
+		break;
+	case OPT_STATUS_FD:
+		status_option(&job->status, o);
+		break;
+	default:
+		job->verbose = true;
+	}
+}
+
+static void parse_param_option(struct run_job *job, const struct opts *o)
+{
+	if (strchr(o->arg, '=') == NULL)
+		opts_bad(o, "'%s' is not of the form NAME=VALUE", o->arg);
+	job->params[job->param_count++] = o->arg;
+}
+
+static void build_params_json(const struct run_job *job, const struct saga_def *def,
+                              struct buf *ret)
+{
+	struct buf given = {0};
+	struct err e;
+
+	saga_params_encode(&given, job->params, job->param_count);
+	if (buf_ok(&given, &e) < 0)
+		tool_fail(&e);
+	if (saga_params_resolve(ret, def, buf_span(&given), &e) < 0)
+		tool_usage("%s", e.msg);
+	buf_done(&given);
+}
+
+/* ---- Code that the verbs share. */
+
+static struct saga_lock *lock_saga_or_exit(struct run_job *job)
+{
+	struct saga_lock *l = lock_saga(&job->store, job->id, LOCK_WAIT_MS);
+
+	/* With -q, as from cron, stay silent: the other runner will report the outcome. */
+	if (l == NULL && job->quiet)
+		tool_exit(TOOL_TEMPFAIL);
+	if (l == NULL)
+		tool_dief(TOOL_TEMPFAIL, "another sagarun process is running '%s'", job->id);
+	return l;
+}
+
+static void check_variables(const struct run_job *job, const struct saga_def *def)
+{
+	const char *missing = find_missing_variable(def);
+
+	if (missing != NULL)
+		tool_dief(TOOL_CONFIG, "'%s' needs the variable '%s', which is not set",
+		          job->id != job->new_id ? job->id : def->name, missing);
+}
+
+/*
+ * Returns the fencing token for our records, which is normally that of our lock.  If the store was
+ * restored without its locks, their tokens start at 1 again, so a token greater than all in the
+ * journal is used instead.  The same applies to a lock without a token.
+ */
+static uint64_t choose_runner_token(const struct saga *s, const struct saga_lock *l)
+{
+	const uint64_t token = saga_store_lock_token(l);
+
+	return token == 0 || token < s->token ? s->token + 1 : token;
+}
+
+/* A submitted job is left to the workers.  Only `undo` waits for them. */
+static enum saga_outcome continue_or_await_saga(struct run_job *job, const struct saga_lock *l)
+{
+	const struct saga *s = job->journal.saga;
+	struct context_file context = CONTEXT_FILE_NONE;
+	enum saga_outcome outcome;
+
+	if (journal_is_job(&job->journal))
+		return await_job_outcome(&job->journal, job->undoes ? job->max_wait_ns : 0);
+	if (!saga_has_ended(s))
+		check_variables(job, job->journal.def);
+	if (job->jobs > 0)
+		job->journal.saga->jobs = job->jobs;
+	outcome =
+	    runner_continue_saga(&job->journal, &job->store,
+	                         (struct runner_task){.token = choose_runner_token(s, l),
+	                                              .max_wait_ns = job->max_wait_ns,
+	                                              .leaves_stuck_inner = job->is_one_of_many,
+	                                              .context = &context});
+	context_file_close(&context);
+	return outcome;
+}
+
+static int run_saga_and_report(struct run_job *job, const struct saga_lock *l)
+{
+	static const char *const words[] = {"committed", "undone", "stuck", "waiting",
+	                                    "suspended", "open",   "taken", "outdated"};
+	const enum saga_outcome outcome = continue_or_await_saga(job, l);
+	int status;
+
+	job->outcome = outcome;
+	status = report_outcome(&(struct run_report){.store = &job->store,
+	                                             .journal = &job->journal,
+	                                             .quiet = job->quiet,
+	                                             .undoes = job->undoes,
+	                                             .is_old = job->is_old},
+	                        outcome);
+	write_final_status_line(words[outcome], status);
+	status_done(&job->status);
+	return status;
+}
+
+static bool is_definition_in_file(const struct saga_journal *j, const char *path)
+{
+	struct buf compact = {0};
+	struct buf text = {0};
+	struct err ignored;
+	struct json_doc d;
+	const bool is_read = file_read(AT_FDCWD, path, SAGA_DEF_MAX, &text, &ignored) == 0;
+	const struct span json = text_file_skip_bom(buf_span(&text));
+	const bool is_equal = is_read && json_scan(json.p, json.len, &d, &ignored) == 0 &&
+	                      json_compact(&compact, &d.value) == 0 &&
+	                      span_is(buf_span(&compact), buf_span(&j->definition));
+
+	buf_done(&compact);
+	buf_done(&text);
+	return is_equal;
+}
+
+/*
+ * The inner saga of a job may have records of another host or user, whose key we lack.  It is
+ * then accepted like the job itself: its definition must equal our file, and it runs in our
+ * directory.  Otherwise the journal is left unread, so that its signatures decide.
+ */
+static void read_inner_saga_of_any_host(struct run_job *job)
+{
+	struct saga_journal *j = &job->journal;
+	struct err e;
+	char *dir;
+
+	j->is_checked_by_caller = true;
+	if (journal_read(j, &e) < 0)
+		tool_fail(&e);
+	if (j->def == NULL || j->def->script || !is_definition_in_file(j, job->file)) {
+		j->is_checked_by_caller = false;
+		journal_rewind(j);
+		return;
+	}
+	if (!job->store.sign.has_key)
+		j->sign = NULL;
+	dir = getcwd(NULL, 0);
+	if (dir == NULL)
+		tool_dief(TOOL_OSERR, "get the current directory: %s", strerror(errno));
+	buf_clear(&j->dir);
+	buf_add(&j->dir, dir, strlen(dir) + 1);
+	free(dir);
+	out_check_memory(&j->dir);
+}
+
+static void open_job_journal(struct run_job *job)
+{
+	struct err e;
+
+	if (journal_init(&job->journal, job->store.log, job->id, &e) < 0)
+		tool_fail(&e);
+	trust_restrict_journal(&job->store, &job->journal, job->trusts);
+	if (job->worker != NULL && job->file != NULL &&
+	    (saga_store_writers(&job->store)->scope == WRITERS_DATABASE ||
+	     (job->journal.sign != NULL && !job->trusts &&
+	      !trust_is_own_saga(&job->store, job->id))))
+		read_inner_saga_of_any_host(job);
+	if (journal_read(&job->journal, &e) < 0)
+		tool_fail(&e);
+	/*
+	 * Any writer of the store chooses the ids and records of jobs.  It could otherwise make a
+	 * worker undo any saga of its user that has an id of the form ID.STEP.
+	 */
+	if (job->worker != NULL && job->journal.def != NULL &&
+	    job->journal.job.first_worker[0] == '\0')
+		tool_dief(STATUS_CONFLICT, "the saga '%s' exists, but was not begun by a job",
+		          job->id);
+	/* Such a writer could also replace a signed saga by a job, whose records are not signed. */
+	if (journal_is_job(&job->journal) && job->store.sign.has_key && !job->trusts)
+		tool_dief(TOOL_NOPERM,
+		          "your saga '%s' has been replaced by a job; review 'sagarun log %s', "
+		          "then pass --trust-store",
+		          job->id, job->id);
+	job->journal.worker = job->worker;
+	report_saga_records(&job->journal, job->verbose, &job->status);
+}
+
+static int close_job(struct run_job *job, struct saga_lock *l, int status)
+{
+	saga_store_close_lock(l);
+	journal_done(&job->journal);
+	saga_store_done(&job->store);
+	free(job->params);
+	return status;
+}
+
+/* ---- run */
+
+/*
+ * Begins the saga unless its id already exists.  An existing saga must have the same definition and
+ * parameters, and is then continued.
+ */
+static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
+                                struct saga_def *def, const struct buf *definition,
+                                const struct err *new)
+{
+	struct saga_journal *j = &job->journal;
+	struct buf params = {0};
+	struct buf dir = {0};
+	struct buf variables = {0};
+	struct buf keys = {0};
+	struct err e;
+
+	if (j->def == NULL && new->code != 0)
+		tool_die(status_for_consumer(TOOL_DATA), new);
+	/* The inner saga of a job keeps its definition, so that an update does not fail the job. */
+	if (job->worker != NULL && j->def != NULL)
+		def = j->def;
+	check_variables(job, def);
+	build_params_json(job, def, &params);
+	if (buf_ok(&params, &e) == 0 && saga_def_set_params(def, buf_span(&params), &e) < 0)
+		tool_usage("%s", e.msg);
+	put_current_dir_json(&dir);
+	add_inherited_keys(&keys, job->id);
+	list_saga_variables(&variables, def, job->variables);
+	if (j->def == NULL) {
+		consumer_check_commands(def);
+		warn_of_shell_mistakes(&job->store, def, "run");
+	}
+	if (j->def == NULL && job->id != job->new_id)
+		consumer_save_event(&job->store, job->id);
+	if (buf_ok(&params, &e) < 0 || buf_ok(&dir, &e) < 0 ||
+	    (j->def == NULL &&
+	     trust_begin_saga(&job->store, j,
+	                      &(struct saga_record){.token = saga_store_lock_token(l),
+	                                            .definition = buf_span(definition),
+	                                            .params = buf_span(&params),
+	                                            .keys = buf_span(&keys),
+	                                            .variables = buf_span(&variables),
+	                                            .dir = buf_span(&dir)},
+	                      &e) < 0))
+		tool_fail(&e);
+	if (journal_is_job(j))
+		tool_dief(STATUS_CONFLICT, "the id '%s' belongs to a submitted job", job->id);
+	/*
+	 * A changed definition is accepted for a broken saga under a consumer, because the event
+	 * that stopped the consumer is delivered again after the definition was corrected.
+	 */
+	if ((!span_is(buf_span(&j->definition), buf_span(definition)) && job->worker == NULL &&
+	     !consumer_is_saga_broken(j->saga)) ||
+	    !span_is(buf_span(&j->params), buf_span(&params)))
+		tool_dief(STATUS_CONFLICT,
+		          "the saga '%s' already exists with a different definition or different "
+		          "parameters",
+		          job->id);
+	buf_done(&params);
+	buf_done(&dir);
+	buf_done(&keys);
+	buf_done(&variables);
+}
+
+static void generate_saga_id(struct run_job *job)
+{
+	struct err e;
+
+	if (rand_uuid7(job->new_id, clock_wall_ns(), &e) < 0)
+		tool_fail(&e);
+	job->id = job->new_id;
+}
+
+int sagarun_run(struct opts *o)
+{
+	struct run_job job = {.status = STATUS_NONE,
+	                      .max_wait_ns = DEFAULT_WAIT_NS,
+	                      .params = tool_alloc((size_t)o->argc, sizeof(*job.params))};
+	struct buf definition = {0};
+	struct err new = {0};
+	struct saga_def *def;
+	struct saga_lock *l;
+	int status;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == 'p')
+			parse_param_option(&job, o);
+		else
+			parse_runner_option(&job, o, id);
+	opts_need(o, 1, 1, "FILE");
+	if (job.id == NULL)
+		generate_saga_id(&job);
+	check_saga_id(job.id);
+	job.file = o->operands[0];
+	def = read_compact_definition(job.file, &definition, &new);
+	saga_store_open(&job.store, job.store_url, true);
+	l = lock_saga_or_exit(&job);
+	open_job_journal(&job);
+	begin_or_match_saga(&job, l, def, &definition, &new);
+	saga_def_free(def);
+	job.is_old = saga_has_ended(job.journal.saga);
+	buf_done(&definition);
+	status = run_saga_and_report(&job, l);
+	if (!job.is_old && consumer_is_saga_broken(job.journal.saga)) {
+		tool_warn("step '%s' could not be run; stopping the consumer, because every event "
+		          "would fail in the same way",
+		          job.journal.def->steps[job.journal.saga->failed_step].name);
+		status = TOOL_CONFIG;
+	} else if (job.outcome != SAGA_IS_SUSPENDED) {
+		/* A suspended saga continues when its event is delivered again. */
+		status = status_for_consumer(status);
+	}
+	return close_job(&job, l, status);
+}
+
+/* ---- resume */
+
+/* Locks an existing saga and reads its journal. */
+static struct saga_lock *open_existing_saga(struct run_job *job)
+{
+	struct saga_lock *l;
+
+	check_saga_id(job->id);
+	saga_store_open(&job->store, job->store_url, false);
+	saga_store_sync(&job->store);
+	read_saga(&job->journal, job->store.log, job->id);
+	journal_done(&job->journal);
+	l = lock_saga_or_exit(job);
+	open_job_journal(job);
+	return l;
+}
+
+int sagarun_resume(struct opts *o)
+{
+	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = DEFAULT_WAIT_NS};
+	struct resume_settings with = {0};
+	bool many = false, due = false;
+	struct saga_lock *l;
+	int status;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_DUE || id == OPT_ALL) {
+			many = true;
+			due |= id == OPT_DUE;
+		} else {
+			parse_runner_option(&job, o, id);
+			with.is_verbose |= id == 'v';
+			with.jobs = id == 'j' ? o->arg : with.jobs;
+			with.wait = id == 'w' ? o->arg : with.wait;
+		}
+	opts_need(o, !many, !many, "ID");
+	with.trusts = job.trusts;
+	if (many)
+		return resume_many_sagas(job.store_url, due, &with);
+	/* The span begins only here, so that the periodic runs of --due create no traces. */
+	own_span_begin(o->spec->name, o->verb->name, true);
+	job.id = o->operands[0];
+	l = open_existing_saga(&job);
+	status = run_saga_and_report(&job, l);
+	if (job.is_one_of_many && job.outcome == SAGA_IS_WAITING &&
+	    saga_find_stuck_inner_step(job.journal.saga) != SAGA_NO_STEP)
+		status = STATUS_STUCK;
+	return close_job(&job, l, status);
+}
+
+/* ---- undo */
+
+const struct opt undo_options[] = {
+    {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
+    {OPT_DEFINITION, "definition", "FILE", NULL, NULL},
+    RUNNER_OPTIONS,
+    {0},
+};
+
+/* If the saga is already rolling back or rolled back, no further SagaUndoing record is written. */
+int sagarun_undo(struct opts *o)
+{
+	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = DEFAULT_WAIT_NS};
+	const char *why = NULL;
+	struct saga_lock *l;
+	int status;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_WHY)
+			why = o->arg;
+		else if (id == OPT_DEFINITION)
+			job.file = o->arg;
+		else
+			parse_runner_option(&job, o, id);
+	opts_need(o, 1, 1, "ID");
+	if (why == NULL || *why == '\0')
+		tool_usage("missing --why TEXT");
+	job.id = o->operands[0];
+	l = open_existing_saga(&job);
+	if (job.journal.saga->state == SAGA_FORWARD || job.journal.saga->state == SAGA_COMMITTED)
+		request_saga_rollback(&job.journal, why);
+	job.undoes = true;
+	status = run_saga_and_report(&job, l);
+	return close_job(&job, l, status == TOOL_NO ? TOOL_OK : status);
+}

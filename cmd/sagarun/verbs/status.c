@@ -1,0 +1,233 @@
+/* status: the verb `status`, which shows the state of a saga and its steps. */
+#include <unistd.h>
+
+#include "base/json/json.h"
+#include "base/json/json_out.h"
+#include "base/printable.h"
+#include "base/text.h"
+#include "manage/selection.h"
+#include "manage/stalled.h"
+#include "tool/out.h"
+#include "tool/table.h"
+#include "verbs/verbs.h"
+
+enum { OPT_JSON = OPT_LONG };
+
+const struct opt status_options[] = {
+    {OPT_JSON, "json", NULL, NULL, "print a JSON object for each step"},
+    {0},
+};
+
+static const char *step_state_name(const struct saga_step *st)
+{
+	static const char *const words[][SAGA_PHASES] = {
+	    [SAGA_STEP_IDLE] = {"-", "-", "-"},
+	    [SAGA_STEP_ACTIVE] = {"running", "checking", "undoing"},
+	    [SAGA_STEP_SCHEDULED] = {"waits to run", "waits to be checked", "waits to be undone"},
+	    [SAGA_STEP_WAITING] = {"waits", "waits", "waits"},
+	    [SAGA_STEP_DONE] = {"done", "done", "done"},
+	    [SAGA_STEP_FAILED] = {"failed", "failed", "failed"},
+	    [SAGA_STEP_SKIPPED] = {"left out", "left out", "left out"},
+	    [SAGA_STEP_STUCK] = {"stuck", "stuck", "stuck undoing"},
+	    [SAGA_STEP_UNDONE] = {"undone", "undone", "undone"},
+	};
+
+	return words[st->state][st->phase];
+}
+
+static bool awaits_signal(const struct saga_journal *j, size_t i)
+{
+	return j->saga->steps[i].state == SAGA_STEP_WAITING && !j->saga->steps[i].signalled &&
+	       j->def->steps[i].run.signal != NULL;
+}
+
+/*
+ * Returns the last message of a step, or else the command that sends the signal it is waiting for.
+ * The caller frees the buffer.
+ */
+static struct buf step_status_message(const struct saga_journal *j, size_t i)
+{
+	struct buf message = {0};
+	struct err ignored;
+
+	if (j->message[i].len > 1)
+		(void)json_unescape(&message, j->message[i].p + 1, j->message[i].len - 2, &ignored);
+	message.len = printable_replace(message.data, message.len, ' ');
+	if (message.len == 0 && awaits_signal(j, i))
+		buf_printf(&message, "sagarun signal %s %s", j->id, j->def->steps[i].run.signal);
+	return message;
+}
+
+/*
+ * Prints the steps as a table for a terminal. The names come last, because they may be long, and
+ * messages follow on separate lines.
+ */
+static void print_step_table(const struct saga_journal *j)
+{
+	static const char *const headings[] = {"STATE", "ATTEMPTS", "SINCE", "STEP"};
+	struct table t = {.columns = 4};
+	struct buf b = {0};
+
+	for (size_t i = 0; i < t.columns; i++)
+		table_add_str(&t, headings[i]);
+	for (size_t i = 0; i < j->def->count; i++) {
+		const struct saga_step *st = &j->saga->steps[i];
+		char time[MINUTE_LEN + 1];
+
+		format_saga_minute(time, st->since_ns);
+		buf_clear(&b);
+		buf_printf(&b, "%u", st->attempts[SAGA_RUN] - st->withheld[SAGA_RUN]);
+		table_add_str(&t, step_state_name(st));
+		table_add(&t, b.data, b.len);
+		table_add_str(&t, time);
+		table_add_str(&t, j->def->steps[i].name);
+	}
+	table_print(&t);
+	for (size_t i = 0; i < j->def->count; i++) {
+		struct buf message = step_status_message(j, i);
+
+		if (message.len > 0)
+			tool_printf("%s: %.*s\n", j->def->steps[i].name, (int)message.len,
+			            message.data);
+		buf_done(&message);
+	}
+	buf_done(&b);
+}
+
+static void print_step_status_line(const struct saga_journal *j, size_t i)
+{
+	const struct saga_step *st = &j->saga->steps[i];
+	char time[TEXT_TIME_LEN + 1] = "";
+	struct buf message = step_status_message(j, i);
+
+	if (st->since_ns > 0)
+		text_put_time(time, st->since_ns);
+	tool_printf("%-20s %-20s %5u%s%s%s%.*s\n", j->def->steps[i].name, step_state_name(st),
+	            st->attempts[SAGA_RUN] - st->withheld[SAGA_RUN], st->since_ns > 0 ? "  " : "",
+	            time, message.len > 0 ? "  " : "", (int)message.len, message.data);
+	buf_done(&message);
+}
+
+/* Prints the commands that can resolve each stuck step; see saga_check_verdict(). */
+static void print_operator_hints(const struct saga_journal *j)
+{
+	for (size_t i = 0; i < j->def->count; i++) {
+		const struct saga_step *st = &j->saga->steps[i];
+
+		if (st->state == SAGA_STEP_STUCK)
+			tool_printf(
+			    "sagarun retry %s %s --why TEXT (or, instead of retry: done, skip%s)\n",
+			    j->id, j->def->steps[i].name,
+			    st->phase == SAGA_UNDO || j->saga->pivot_done ? "" : ", fail");
+	}
+}
+
+static void put_step_status_json(const struct saga_journal *j, size_t i, struct buf *b)
+{
+	const struct saga_step *st = &j->saga->steps[i];
+	char time[TEXT_TIME_LEN];
+
+	buf_add_char(b, '{');
+	json_add_str(b, "step", j->def->steps[i].name);
+	json_add_str(b, "state", step_state_name(st));
+	json_add_u64(b, "attempts", st->attempts[SAGA_RUN] - st->withheld[SAGA_RUN]);
+	if (st->since_ns > 0) {
+		text_put_time(time, st->since_ns);
+		json_add_span(b, "since", (struct span){time, sizeof(time)});
+	}
+	if (awaits_signal(j, i))
+		json_add_str(b, "signal", j->def->steps[i].run.signal);
+	if (j->outputs[i].len > 0) {
+		json_out_key(b, "output");
+		buf_add(b, j->outputs[i].p, j->outputs[i].len);
+	}
+	if (j->message[i].len > 0) {
+		json_out_key(b, "said");
+		buf_add(b, j->message[i].p, j->message[i].len);
+	}
+	buf_add_str(b, "}\n");
+}
+
+/* Prints what a job was submitted with, its worker, and why it does not continue. */
+static void print_job_status(struct saga_store *store, const struct saga_journal *j)
+{
+	const struct job_request *r = &j->job.request;
+	struct worker_list workers = {0};
+	struct stall_view stalls = {.store = store};
+	struct job_signal signals[JOB_SIGNALS_MAX];
+	struct buf pause = {0};
+	char time[TEXT_TIME_LEN + 1] = "";
+	struct buf b = {0};
+
+	buf_printf(&b, "job: %s ", r->name);
+	put_job_summary(&b, r);
+	if (b.len > 0 && b.data[b.len - 1] == ' ')
+		b.len--;
+	if (r->priority != 0)
+		buf_printf(&b, "\npriority: %d", r->priority);
+	if (r->tags.len > 0)
+		buf_printf(&b, "\ntags: %.*s", (int)r->tags.len, r->tags.p);
+	text_put_time(time, r->at_ns);
+	if (r->at_ns != 0)
+		buf_printf(&b, "\nnot before: %s", time);
+	if (j->job.worker[0] != '\0')
+		buf_printf(&b, "\nworker: %s", j->job.worker);
+	for (size_t i = 0, count = saga_is_queued(j->saga) ? job_list_signals(r, signals) : 0;
+	     i < count; i++) {
+		buf_add_str(&b, "\nkept signal: ");
+		printable_add(&b, signals[i].name.p, signals[i].name.len);
+	}
+	put_pause_advice(&pause, j);
+	if (pause.len > 0) {
+		buf_printf(&b, "\n%.*s", (int)pause.len, pause.data);
+	} else if (job_unserved_since(&workers, store, j) != 0) {
+		buf_add_char(&b, '\n');
+		put_unserved_advice(&b, &workers, j);
+	} else if (saga_stalled_since(&stalls, j) != 0) {
+		buf_add_str(&b, "\nits workers make no progress; look for a step that hangs with "
+		                "'sagarun list --state running'");
+	}
+	out_line(&b, '\n');
+	buf_done(&b);
+	buf_done(&pause);
+	buf_done(&workers.lines);
+	stall_view_done(&stalls);
+}
+
+int sagarun_status(struct opts *o)
+{
+	const char *store_url = NULL;
+	struct saga_journal j;
+	struct buf b = {0};
+	struct saga_store store;
+	bool json = false;
+	bool shows;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == 's')
+			store_url = o->arg;
+		else
+			json = true;
+	opts_need(o, 1, 1, "ID");
+	saga_store_open(&store, store_url, false);
+	read_saga(&j, store.log, expand_saga_id(store.log, o->operands[0]));
+	if (!json)
+		tool_printf("%s %s: %s\n", j.def->name, j.id, saga_state_name(j.saga));
+	if (!json && journal_is_job(&j))
+		print_job_status(&store, &j);
+	shows = !json && tool_is_terminal(STDOUT_FILENO);
+	if (shows && (j.def->count > 0 || !journal_is_job(&j)))
+		print_step_table(&j);
+	for (size_t i = 0; i < j.def->count && !shows; i++)
+		if (json)
+			put_step_status_json(&j, i, &b);
+		else
+			print_step_status_line(&j, i);
+	tool_show(b.data, b.len);
+	if (!json)
+		print_operator_hints(&j);
+	buf_done(&b);
+	journal_done(&j);
+	saga_store_done(&store);
+	return TOOL_OK;
+}

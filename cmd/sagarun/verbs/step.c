@@ -1,0 +1,384 @@
+/* step: the verb `step`, which runs a step of a script or prints its earlier output. */
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/json/json_out.h"
+#include "os/wait.h"
+#include "sagarun/definition/placeholder.h"
+#include "sagarun/definition/shell_text.h"
+#include "script/script.h"
+#include "verbs/verbs.h"
+
+enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_STDIN };
+
+/*
+ * The member of a step that holds the checksum of its input.  Older versions ignore keys that begin
+ * with "x-".
+ */
+#define CHECKSUM_MEMBER ",\"x-input\":\""
+
+const struct opt step_options[] = {
+    {OPT_UNDO, "undo", "TEXT", NULL, "shell code to undo the step; $SAGA_OUT has its output"},
+    {OPT_CHECK, "check", "TEXT", NULL, "shell code that exits 0 if the step happened, 1 if not"},
+    STEP_SETTINGS_OPTIONS,
+    {OPT_STDIN, "stdin", NULL, NULL, "read standard input, and give it to each attempt"},
+    {0},
+};
+
+/*
+ * Appends an argument as a JSON string, with "${" escaped so that it is not expanded as a
+ * placeholder.
+ */
+static void put_literal_argument(struct buf *to, const char *word)
+{
+	struct buf b = {0};
+
+	placeholder_put_literal(&b, span_str(word));
+	json_out_string(to, b.data, b.len);
+	to->failed |= b.failed;
+	buf_done(&b);
+}
+
+static void put_optional_step_member(struct buf *to, const char *key, const char *value)
+{
+	if (value == NULL)
+		return;
+	json_add_str(to, key, value);
+}
+
+struct step_spec {
+	const char *undo, *check;
+	struct step_settings settings;
+	struct buf variables; /* The variables of its shell code that are set; see missing.h. */
+	bool has_input;
+	char checksum[INPUT_CHECKSUM_SIZE]; /* Checksum of the step's input. */
+};
+
+/*
+ * Appends the JSON definition of a step, without the closing brace.  It omits the directory, which
+ * may differ when the script runs again.
+ */
+static void put_step_definition(struct buf *to, const struct opts *o, const struct step_spec *a)
+{
+	buf_add_char(to, '{');
+	put_optional_step_member(to, "id", o->operands[0]);
+	json_out_key(to, "run");
+	buf_add_char(to, '[');
+	for (char **p = o->command; *p != NULL; p++) {
+		if (p > o->command)
+			buf_add_char(to, ',');
+		put_literal_argument(to, *p);
+	}
+	buf_add_str(to, "],\"output\":\"text\"");
+	put_optional_step_member(to, "undo", a->undo);
+	put_optional_step_member(to, "check", a->check);
+	step_settings_put(to, &a->settings);
+	if (a->has_input)
+		buf_add_str(to, ",\"x-stdin\":true");
+	if (a->settings.once)
+		buf_add_str(to, ",\"once\":true");
+}
+
+static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
+                            const struct buf *text)
+{
+	struct buf whole = {0};
+	struct buf path = {0};
+	char *dir = getcwd(NULL, 0);
+	struct err e;
+
+	buf_add(&whole, text->data, text->len);
+	buf_printf(&path, "%s%s%c", a->has_input ? CALL_RELEASE_PLACEHOLDER : "",
+	           dir != NULL ? dir : "/", '\0');
+	free(dir);
+	if (buf_ok(&path, &e) < 0)
+		tool_fail(&e);
+	put_optional_step_member(&whole, "dir", path.data);
+	buf_done(&path);
+	/* Members after the directory are not compared when the script runs again. */
+	json_add_optional(&whole, "x-variables", buf_span(&a->variables));
+	if (a->has_input)
+		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->checksum);
+	buf_add_char(&whole, '}');
+	if (buf_ok(&whole, &e) < 0)
+		tool_fail(&e);
+	script_try_to_write(
+	    s, (struct saga_record){.kind = SAGA_ADDED_STEP, .definition = buf_span(&whole)});
+	buf_done(&whole);
+}
+
+/* Validates the name and the options before anything is written, and sets a->variables. */
+static void validate_step_definition(const struct buf *text, struct step_spec *a)
+{
+	struct buf whole = {0};
+	struct saga_def *def;
+	struct err e;
+
+	buf_add_str(&whole, "{\"saga\":\"s\",\"steps\":[");
+	buf_add(&whole, text->data, text->len);
+	buf_add_str(&whole, "}]}");
+	def = saga_def_parse(buf_span(&whole), &e);
+	if (def == NULL)
+		tool_usage("%s", e.msg);
+	list_saga_variables(&a->variables, def, NULL);
+	saga_def_free(def);
+	buf_done(&whole);
+}
+
+/*
+ * Checks the shell code of --undo or --check.  Only new steps are checked, so that a saga that has
+ * already begun with faulty code can continue.
+ */
+static void check_shell_option(const struct saga_def *d, const char *option, const char *text)
+{
+	struct err e;
+
+	if (text == NULL)
+		return;
+	if (saga_def_check_shell_code(d, text, tool_env, &e) < 0) {
+		if (!shell_text_reads_code(text))
+			tool_usage("%s: %s", option, e.msg);
+		tool_warn("%s: placeholders are not expanded in shell code, so it fails unless the "
+		          "code that it reads sets a variable of that name",
+		          option);
+	}
+	warn_of_unset_variables(d, option, text);
+}
+
+/*
+ * Returns the index of the step, after adding it if it is new.  Exits if the script has changed the
+ * step since an earlier run.
+ */
+static uint16_t find_or_add_step(struct saga_script *s, const struct step_spec *a,
+                                 const struct buf *text, const char *name)
+{
+	struct span there;
+	uint16_t step;
+
+	while ((step = saga_def_find_step(s->journal.def, span_str(name))) == SAGA_NO_STEP) {
+		script_require_open(s, name);
+		if (s->journal.def->count == SAGA_STEPS_MAX)
+			tool_dief(TOOL_DATA, "'%s' has %u steps, which is the limit", s->id,
+			          SAGA_STEPS_MAX);
+		check_shell_option(s->journal.def, "--undo", a->undo);
+		check_shell_option(s->journal.def, "--check", a->check);
+		script_load_outputs(s);
+		try_to_add_step(s, a, text);
+	}
+	there = s->journal.texts[step];
+	if (there.len <= text->len || memcmp(there.p, text->data, text->len) != 0 ||
+	    strncmp(there.p + text->len, ",\"dir\":", 7) != 0)
+		tool_dief(STATUS_CONFLICT,
+		          "the script has changed: step '%s' had a different command or different "
+		          "options in an earlier run",
+		          name);
+	return step;
+}
+
+/*
+ * Copies the output of a completed step.  It is printed only after the saga is unlocked, since its
+ * reader may be another step.
+ */
+static void load_step_output(const struct saga_script *s, uint16_t step, struct buf *ret)
+{
+	const struct output_ref place = {&s->journal, step, s->store.private_path.data};
+	struct err e;
+
+	if (s->journal.saga->steps[step].state == SAGA_STEP_DONE &&
+	    output_load(&place, ret, &e) < 0)
+		tool_fail(&e);
+}
+
+/* Explains why a failed step was not retried further, for a user that has asked for retries. */
+static void explain_no_retry(const struct saga_journal *j, uint16_t step)
+{
+	const struct saga_step_def *d = &j->def->steps[step];
+	const struct saga_step *st = &j->saga->steps[step];
+	const uint32_t max = d->run.retry.max;
+
+	if (st->state != SAGA_STEP_FAILED || max == 1)
+		return;
+	if (max > 0 && st->tries[SAGA_RUN] >= max)
+		tool_warn("step '%s' has failed in all %u attempts", d->name, max);
+	else if (st->why == SAGA_EXIT)
+		tool_warn(
+		    "step '%s' is not retried: status %d is a final failure unless --on lists it",
+		    d->name, st->status);
+	else if (st->why == SAGA_TIMEOUT || st->why == SAGA_SIGNAL)
+		tool_warn("step '%s' is not retried: --on does not list '%s'", d->name,
+		          saga_why_words[st->why]);
+	else if (st->why == SAGA_NOT_RUN)
+		tool_warn("step '%s' is not retried: its command could not be started", d->name);
+	else if (st->why == SAGA_BAD_OUTPUT)
+		tool_warn("step '%s' is not retried: its output could not be saved", d->name);
+}
+
+static int step_exit_status(const struct saga_script *s, uint16_t step)
+{
+	const struct saga_step *st = &s->journal.saga->steps[step];
+
+	switch (st->state) {
+	case SAGA_STEP_DONE:
+	case SAGA_STEP_SKIPPED:
+		return TOOL_OK;
+	case SAGA_STEP_STUCK:
+		tool_warn("'%s' is stuck and needs an operator: see 'sagarun status %s'", s->id,
+		          s->id);
+		return STATUS_STUCK;
+	case SAGA_STEP_FAILED:
+		if (st->why == SAGA_TIMEOUT)
+			return TOOL_TIMEOUT;
+		shell_mark_command_status();
+		return st->status > 0 && st->why != SAGA_SIGNAL ? st->status : TOOL_NO;
+	default: /* The saga was suspended, or an operator has rolled it back. */
+		return STATUS_SUSPENDED;
+	}
+}
+
+static void parse_step_options(struct opts *o, struct step_spec *a, const char **store_url)
+{
+	for (int id; (id = opts_next(o)) != -1;)
+		switch (id) {
+		case OPT_UNDO:
+			a->undo = o->arg;
+			break;
+		case OPT_CHECK:
+			a->check = o->arg;
+			break;
+		case OPT_STDIN:
+			a->has_input = true;
+			break;
+		case 's':
+			*store_url = o->arg;
+			break;
+		default:
+			step_settings_parse(&a->settings, o, id);
+		}
+}
+
+/* Reports why the command of a step that the saga already has is not run. */
+static void report_known_step(struct saga_script *s, uint16_t step)
+{
+	const struct saga_step *st = &s->journal.saga->steps[step];
+	const bool is_repeated = script_run_note_step(s, st);
+
+	if (st->state == SAGA_STEP_FAILED && !saga_can_roll_back(s->journal.saga))
+		tool_warn("step '%s' has failed before, and is not run again", s->step);
+	else if (st->state == SAGA_STEP_FAILED)
+		tool_warn(
+		    "step '%s' has failed before, and is not run again; 'sagarun undo %s --why "
+		    "TEXT' undoes the other steps",
+		    s->step, s->id);
+	else if (is_repeated && saga_step_is_settled(s->journal.saga, step))
+		tool_warn(
+		    "step '%s' is named twice in this run of the script, and is not run again; "
+		    "give each step a name of its own",
+		    s->step);
+}
+
+static void report_changed_input(const struct saga_script *s, const struct step_spec *a,
+                                 uint16_t step)
+{
+	const struct span text = s->journal.texts[step];
+	const char *member = memmem(text.p, text.len, CHECKSUM_MEMBER, strlen(CHECKSUM_MEMBER));
+	const size_t rest = member != NULL ? (size_t)(text.p + text.len - member) : 0;
+
+	if (rest < strlen(CHECKSUM_MEMBER) + strlen(a->checksum) ||
+	    memcmp(member + strlen(CHECKSUM_MEMBER), a->checksum, strlen(a->checksum)) == 0)
+		return;
+	tool_warn("the input of step '%s' has changed since its first call; %s", s->step,
+	          saga_step_is_settled(s->journal.saga, step)
+	              ? "the step is not run again, so the new input is ignored"
+	              : "further attempts get the new input");
+}
+
+/* Runs the step, and returns its index, which changes if the whole journal is read meanwhile. */
+static uint16_t run_script_step(struct saga_script *s, const struct step_spec *a)
+{
+	enum saga_outcome outcome;
+	uint16_t step;
+
+	if (!a->has_input)
+		script_input_warn(s);
+	outcome = script_continue_saga(s);
+	step = saga_def_find_step(s->journal.def, span_str(s->step));
+	if (outcome == SAGA_IS_OPEN && s->journal.saga->steps[step].state == SAGA_STEP_IDLE)
+		tool_warn("step '%s' is not run: an earlier step with --stdin has not ended, and "
+		          "needs its input again",
+		          s->step);
+	if (s->journal.saga->steps[step].attempts[SAGA_RUN] > 1)
+		(void)script_run_note_step(s, &s->journal.saga->steps[step]);
+	if (a->settings.has_retry || a->settings.on.has_list)
+		explain_no_retry(&s->journal, step);
+	return step;
+}
+
+/*
+ * A stop signal may arrive just as the step ends.  The runner has then consumed the signal, so a
+ * stalled reader must not keep this process alive.  Returns false if output remains.
+ */
+static bool print_output_after_stop(struct span text)
+{
+	const int64_t stall_ms = 1000;
+
+	for (size_t at = 0; at < text.len; at += PIPE_BUF) {
+		if (!wait_until_writable(STDOUT_FILENO, wait_deadline_ms(stall_ms)))
+			return false;
+		tool_write(text.p + at, text.len - at < PIPE_BUF ? text.len - at : PIPE_BUF);
+		tool_flush();
+	}
+	return true;
+}
+
+int sagarun_step(struct opts *o)
+{
+	struct step_spec a = {0};
+	struct saga_script s = {.is_verb = true};
+	struct attempt_input input;
+	struct spool spool = {0};
+	struct buf text = {0};
+	const char *store_url = NULL;
+	bool is_known;
+	uint16_t step;
+	int status;
+
+	script_run_expect_step();
+	parse_step_options(o, &a, &store_url);
+	opts_need(o, 1, 1, "NAME");
+	opts_need_command(o);
+	put_step_definition(&text, o, &a);
+	validate_step_definition(&text, &a);
+	s.step = o->operands[0];
+	/* The input is read before the saga is locked, since its writer may be another step. */
+	if (a.has_input) {
+		input = (struct attempt_input){s.step, script_input_read(&spool, a.checksum)};
+		s.input = &input;
+	}
+	script_open_from_env(&s, store_url);
+	is_known = saga_def_find_step(s.journal.def, span_str(s.step)) != SAGA_NO_STEP;
+	step = find_or_add_step(&s, &a, &text, s.step);
+	script_run_accept_step();
+	if (is_known)
+		report_known_step(&s, step);
+	if (is_known && a.has_input)
+		report_changed_input(&s, &a, step);
+	if (s.journal.saga->state == SAGA_FORWARD && !saga_step_is_settled(s.journal.saga, step))
+		step = run_script_step(&s, &a);
+	buf_clear(&text);
+	load_step_output(&s, step, &text);
+	status = step_exit_status(&s, step);
+	if (a.undo != NULL && text.len > OUTPUT_RECORD_MAX)
+		script_mark_long_output(&s);
+	status = script_close(&s, status);
+	if (!s.was_stopped && text.len > 0)
+		tool_write(text.data, text.len);
+	if (s.was_stopped && !print_output_after_stop(buf_span(&text)))
+		status = STATUS_SUSPENDED;
+	buf_done(&text);
+	buf_done(&a.variables);
+	spool_done(&spool);
+	return status;
+}

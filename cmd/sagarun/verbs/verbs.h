@@ -1,0 +1,59 @@
+/* verbs: the options and functions of all verbs.  Only main.c uses them. */
+#ifndef SHOAL_CMD_SAGARUN_VERBS_H
+#define SHOAL_CMD_SAGARUN_VERBS_H
+
+#include "sagarun.h"
+
+extern const struct opt abort_options[];
+extern const struct opt begin_options[];
+extern const struct opt change_options[];
+extern const struct opt commit_options[];
+extern const struct opt gc_options[];
+extern const struct opt graph_options[];
+extern const struct opt list_options[];
+extern const struct opt log_options[];
+extern const struct opt queues_options[];
+extern const struct opt resume_options[];
+extern const struct opt retry_options[];
+extern const struct opt rule_options[];
+extern const struct opt run_options[];
+extern const struct opt signal_options[];
+extern const struct opt status_options[];
+extern const struct opt step_options[];
+extern const struct opt submit_options[];
+extern const struct opt undo_options[];
+extern const struct opt wait_options[];
+extern const struct opt work_options[];
+
+int sagarun_abort(struct opts *o);
+int sagarun_begin(struct opts *o);
+int sagarun_change(struct opts *o);
+int sagarun_check(struct opts *o);
+int sagarun_commit(struct opts *o);
+int sagarun_continue(struct opts *o);
+int sagarun_done(struct opts *o);
+int sagarun_enter(struct opts *o);
+int sagarun_fail(struct opts *o);
+int sagarun_gc(struct opts *o);
+int sagarun_graph(struct opts *o);
+int sagarun_leave(struct opts *o);
+int sagarun_list(struct opts *o);
+int sagarun_log(struct opts *o);
+int sagarun_pause(struct opts *o);
+int sagarun_pivot(struct opts *o);
+int sagarun_plan(struct opts *o);
+int sagarun_queues(struct opts *o);
+int sagarun_resume(struct opts *o);
+int sagarun_retry(struct opts *o);
+int sagarun_run(struct opts *o);
+int sagarun_signal(struct opts *o);
+int sagarun_skip(struct opts *o);
+int sagarun_status(struct opts *o);
+int sagarun_step(struct opts *o);
+int sagarun_submit(struct opts *o);
+int sagarun_test(struct opts *o);
+int sagarun_undo(struct opts *o);
+int sagarun_wait(struct opts *o);
+int sagarun_work(struct opts *o);
+
+#endif

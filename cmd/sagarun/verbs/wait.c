@@ -1,0 +1,172 @@
+/* wait: the verb `wait`, which collects the ids of the jobs to wait for. */
+#include <string.h>
+
+#include "manage/selection.h"
+#include "os/clock.h"
+#include "os/wait.h"
+#include "store/catalog.h"
+#include "tool/out.h"
+#include "verbs/verbs.h"
+
+const struct opt wait_options[] = {
+    {'w', "wait", "DURATION", NULL, "exit with status 4 after this time; default: no limit"},
+    {'q', "quiet", NULL, NULL, "do not report failed jobs or missing workers"},
+    SELECTION_OPTIONS,
+    {0},
+};
+
+/* The jobs that `wait` without ids is about. */
+struct job_selection {
+	const struct saga_selection *conditions;
+	const struct span *parent; /* The job that has submitted them, or NULL for all jobs. */
+	uint64_t before_seq;
+	size_t count, failed;
+};
+
+static void select_jobs(struct saga_catalog *c, struct job_selection *s, struct buf *ret_unfinished)
+{
+	for (size_t i = 0; i < c->count; i++) {
+		struct saga_journal *j = catalog_read(c, i);
+
+		if (j == NULL || !journal_is_job(j) || journal_job_order(j) >= s->before_seq ||
+		    (s->parent != NULL && !span_is(j->job.request.parent, *s->parent)))
+			continue;
+		s->count++;
+		if (!selection_matches(s->conditions, j))
+			continue;
+		if (!saga_has_ended(j->saga))
+			buf_add(ret_unfinished, j->id, strlen(j->id) + 1);
+		s->failed += c->is_open_failure || has_job_failed(j);
+	}
+}
+
+/* Finds children that a summary only counts.  An earlier job with this id may have had some too. */
+static bool has_submitted_jobs(const struct saga_journal *j)
+{
+	struct job_request request;
+	struct job_event ev;
+	struct job_feed feed;
+	struct err ignored;
+	bool has = false;
+	const bool is_first =
+	    evlog_get(j->store, j->job.seq, &ev.frame, &ignored) > 0 && ev.frame.version == 0;
+
+	job_feed_open(&feed, j->store, is_first ? j->job.seq : 0);
+	while (!has && job_feed_next(&feed, evlog_durable(j->store), &ev))
+		has = !ev.is_removal && ev.kind == SAGA_SUBMITTED &&
+		      job_request_decode(ev.frame.data, &request, &ignored) == 0 &&
+		      span_is(request.parent, span_str(j->id));
+	job_feed_close(&feed);
+	return has;
+}
+
+/*
+ * Lists the jobs that have not ended.  Returns the exit status for journals that cannot be read.
+ * A job waits only for its children, or else for its older siblings, so these waits form no cycle.
+ */
+static int list_unfinished_jobs(struct saga_store *store, const struct saga_selection *conditions,
+                                struct wait_request *r)
+{
+	const struct span own = span_str(r->job);
+	struct job_selection s = {.conditions = conditions,
+	                          .parent = own.len > 0 ? &own : NULL,
+	                          .before_seq = UINT64_MAX};
+	struct saga_catalog c;
+	struct saga_journal j;
+
+	/* To save time, `submit` has not looked for its job in this environment. */
+	if (own.len > 0 && tool_env("SAGA_ID") == NULL)
+		tool_usage(
+		    "cannot find the jobs that '%s' has submitted, because SAGA_ID is not set; "
+		    "pass their ids, or use 'submit --wait'",
+		    r->job);
+	catalog_open(&c, store, CATALOG_SUMMARY);
+	select_jobs(&c, &s, &r->ids);
+	if (own.len > 0 && s.count == 0) {
+		read_saga(&j, store->log, r->job);
+		s.parent = &j.job.request.parent;
+		s.before_seq = journal_job_order(&j);
+		if (!has_submitted_jobs(&j))
+			select_jobs(&c, &s, &r->ids);
+		journal_done(&j);
+	}
+	if (s.failed > 0 && !r->quiet)
+		tool_warn("the exit status ignores %zu job%s that had already failed (see 'sagarun "
+		          "list --state failed'); pass the ids, or use 'submit --wait'",
+		          s.failed, s.failed == 1 ? "" : "s");
+	catalog_close(&c);
+	return c.status;
+}
+
+static void add_waited_id(void *arg, struct saga_journal *j)
+{
+	struct wait_request *r = arg;
+
+	if (strcmp(j->id, r->job) != 0)
+		buf_add(&r->ids, j->id, strlen(j->id) + 1);
+}
+
+/* A name that has never had a worker has no finished jobs either, so it is probably mistyped. */
+static void refuse_unknown_job_name(struct saga_store *store, const char *name)
+{
+	struct saga_def *signature;
+
+	if (strcmp(name, JOB_COMMAND_NAME) == 0)
+		return;
+	if (!signature_find(store, name, &signature))
+		tool_dief(TOOL_NOINPUT,
+		          "no job named '%s' is selected, and that name has never had a worker; "
+		          "see 'sagarun queues'",
+		          name);
+	saga_def_free(signature);
+}
+
+/* Sets r->ids.  Returns the exit status for journals that cannot be read. */
+static int list_waited_jobs(struct saga_store *store, const struct saga_selection *s,
+                            struct wait_request *r)
+{
+	int status = TOOL_OK;
+
+	if (!s->has_ids && !selection_needs_finished_sagas(s))
+		status = list_unfinished_jobs(store, s, r);
+	else if (selection_has_conditions(s))
+		status = selection_each(s, store, add_waited_id, r);
+	else
+		buf_add(&r->ids, s->ids.data, s->ids.len);
+	if (r->ids.len == 0 && s->name != NULL && !s->has_ids)
+		refuse_unknown_job_name(store, s->name);
+	if (r->ids.len == 0 && selection_has_conditions(s) && !r->quiet)
+		explain_no("no such job is left to wait for");
+	return status;
+}
+
+int sagarun_wait(struct opts *o)
+{
+	struct saga_selection selection = {0};
+	struct wait_request request = {.deadline_ns = WAIT_FOREVER};
+	const char *store_url = NULL;
+	struct saga_store store;
+	int listed, status;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == 's')
+			store_url = o->arg;
+		else if (id == 'w')
+			request.deadline_ns = clock_mono_ns() + opts_duration_ns(o);
+		else if (!selection_parse_option(&selection, o, id))
+			request.quiet = true;
+	request.json = o->json;
+	selection_add_operands(&selection, o, request.deadline_ns);
+	if (selection.has_ids && selection.ids.len == 0 && !request.quiet)
+		tool_warn("there are no ids on standard input, so there is nothing to wait for");
+	/* The store is opened last, because the `submit` that prints the ids may create it. */
+	saga_store_open_until(&store, store_url, request.deadline_ns);
+	find_enclosing_job(store.log, request.job);
+	selection_expand_operands(&selection, o, store.log);
+	listed = list_waited_jobs(&store, &selection, &request);
+	status = wait_for_jobs(&store, &request);
+	buf_done(&request.ids);
+	selection_done(&selection);
+	saga_store_done(&store);
+	return listed != TOOL_OK ? listed : status;
+}
