@@ -13,8 +13,9 @@ static const struct opt common_options[] = {
 };
 
 static const struct verb verbs[] = {
-    {"run", sagarun_run, "FILE [-i ID] [-p NAME=VALUE]... [OPTION]...",
-     "run a saga, or continue it", run_options, VERB_RUNS_STEPS, "file",
+    {"run", sagarun_run,
+     "FILE [-i ID] [-p NAME=VALUE]... [OPTION]...\nNAME [OPTION]... -- COMMAND [ARGUMENT]...",
+     "run a script or a definition as a saga, or continue it", run_options, VERB_DASHES, "file",
      "echo '{\"saga\": \"deploy\", \"steps\": [\n"
      "  {\"id\": \"upload\", \"run\": \"./upload.sh\", \"undo\": \"./remove.sh\"},\n"
      "  {\"id\": \"switch\", \"run\": \"./switch.sh\", \"undo\": \"./revert.sh\"}\n"
@@ -58,6 +59,9 @@ static const struct verb verbs[] = {
      signal_options, 0, "@saga, @signal, -", "sagarun signal v43 approved '{\"by\":\"ann\"}'"},
     {"undo", sagarun_undo, "ID --why TEXT [OPTION]...", "undo a saga, even a committed one",
      undo_options, VERB_RUNS_STEPS, "@saga, -", "sagarun undo v42 --why 'the release is broken'"},
+    {"dismiss", sagarun_dismiss, "ID --why TEXT",
+     "end an unfinished run of a script without undoing it", dismiss_options, 0, "@saga, -",
+     "sagarun dismiss v45 --why 'repaired by hand'"},
     {"abort", sagarun_abort, "[OPTION]... [ID... | -] --why TEXT", "undo a saga that has not ended",
      abort_options, 0, "@saga, -", "sagarun abort v43 --why 'the release was cancelled'"},
     {"retry", sagarun_retry, "ID STEP --why TEXT\n[OPTION]... [ID | -] --why TEXT",
@@ -136,6 +140,7 @@ static const struct hint hints[] = {
     {"retry", "missing ID and STEP", "to repeat failed jobs, use --name or '--state failed'"},
     {"status", "missing ID", "'sagarun list' shows all sagas and jobs"},
     {"list", "--failed", "use '--state failed'"},
+    {"run", "unexpected operand*", "a script runs with 'sagarun run NAME -- COMMAND'"},
     {"run", "--dry-run|-n", "use 'sagarun plan' or 'sagarun test'"},
     {0},
 };

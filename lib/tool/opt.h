@@ -229,6 +229,15 @@ int opts_next(struct opts *o);
  */
 void opts_need(const struct opts *o, int min, int max, const char *what);
 
+/*
+ * Appends a shell-quoted word to the suggested command line.  Returns false if the word is
+ * unprintable or may contain a secret.
+ */
+bool opts_put_word(struct buf *line, const char *word);
+
+/* Returns true if the word names an executable file, directly or through PATH. */
+bool opts_is_program(const char *word);
+
 /* Exits with status 64 unless a command was given after "--".  Used by verbs with VERB_DASHES. */
 void opts_need_command(const struct opts *o);
 

@@ -32,7 +32,7 @@ static bool is_executable(const char *path)
 	return stat(path, &st) == 0 && S_ISREG(st.st_mode) && access(path, X_OK) == 0;
 }
 
-static bool is_program(const char *word)
+bool opts_is_program(const char *word)
 {
 	const char *dirs = getenv("PATH");
 	char path[PATH_MAX];
@@ -110,7 +110,7 @@ static int find_command(const struct opts *o, const struct own_operands *own)
 {
 	int at = own->required;
 
-	if (own->has_optional && at < o->operand_count && !is_program(o->operands[at]) &&
+	if (own->has_optional && at < o->operand_count && !opts_is_program(o->operands[at]) &&
 	    strncmp(o->operands[at], "./", 2) != 0 && *o->operands[at] != '/')
 		at++;
 	while (own->has_labels && at < o->operand_count && strchr(o->operands[at], '=') != NULL)
@@ -120,11 +120,7 @@ static int find_command(const struct opts *o, const struct own_operands *own)
 
 /* ---- The message. */
 
-/*
- * Appends a shell-quoted word to the suggested command line.  Returns false if the word is
- * unprintable or may contain a secret.
- */
-static bool add_word(struct buf *line, const char *word)
+bool opts_put_word(struct buf *line, const char *word)
 {
 	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 				    "0123456789%+,-./:=@_";
@@ -165,7 +161,8 @@ static _Noreturn void refuse_line(const struct opts *o, struct span form, const 
 	for (int i = 1; is_shown && i < o->argc; i++) {
 		if (o->argv[i] == command)
 			buf_add_str(&line, " --");
-		is_shown = add_word(&line, o->argv[i]) && line.len <= SHOWN_MAX && !line.failed;
+		is_shown =
+		    opts_put_word(&line, o->argv[i]) && line.len <= SHOWN_MAX && !line.failed;
 	}
 	if (is_shown)
 		tool_usage(MISSING_DASHES ": %s%s%s%.*s", o->spec->name, blank, verb, (int)line.len,
@@ -181,11 +178,11 @@ static _Noreturn void refuse_line(const struct opts *o, struct span form, const 
 static bool is_ambiguous(const struct opts *o, const struct own_operands *own, int at,
                          const char *next)
 {
-	if (at > 0 && is_program(o->operands[at - 1]))
+	if (at > 0 && opts_is_program(o->operands[at - 1]))
 		return true;
 	/* In `evlog consume mail test cat`, the first program may be the optional stream. */
 	return own->has_optional && at == own->required && strchr(o->operands[at], '/') == NULL &&
-	       is_program(next);
+	       opts_is_program(next);
 }
 
 /*
@@ -199,7 +196,7 @@ static void check_word_among_labels(const struct opts *o, const struct own_opera
 {
 	const char *word = o->operands[at];
 
-	if (is_program(word))
+	if (opts_is_program(word))
 		refuse_line(o, own->form, is_ambiguous(o, own, at, next) ? NULL : word);
 	if (at == own->required && o->operand_count > at + 1 &&
 	    strchr(o->operands[at + 1], '=') == NULL)
@@ -228,7 +225,7 @@ void opts_check_dashes(const struct opts *o, int next, bool is_help)
 	/* An earlier "--" was taken as the argument of an option, so no line would be right. */
 	if (has_dashes(o->argv))
 		refuse_line(o, own.form, NULL);
-	if (is_program(o->operands[at]))
+	if (opts_is_program(o->operands[at]))
 		refuse_line(o, own.form,
 		            is_ambiguous(o, &own, at, o->argv[next]) ? NULL : o->operands[at]);
 	if (!own.is_command_optional)
@@ -248,7 +245,7 @@ static void check_rest(const struct opts *o, const struct own_operands *own)
 	/* In `backoff test -- true`, the "--" is in its place, and the word before it is extra. */
 	if (words[1] != NULL && strcmp(words[1], "--") == 0)
 		tool_usage("unexpected operand '%s' before '--'", *words);
-	refuse_line(o, own->form, is_program(*words) ? *words : NULL);
+	refuse_line(o, own->form, opts_is_program(*words) ? *words : NULL);
 }
 
 void opts_need_command(const struct opts *o)
@@ -271,7 +268,7 @@ void opts_need_command(const struct opts *o)
 
 void opts_check_verb_typo(const struct opts *o, const struct tool_spec *verbs)
 {
-	if (o->rest != NULL && !has_dashes(o->argv) && !is_program(o->rest[0]) &&
+	if (o->rest != NULL && !has_dashes(o->argv) && !opts_is_program(o->rest[0]) &&
 	    spelling_similar_verb(verbs->verbs, o->rest[0]) != NULL)
 		spelling_refuse_verb(verbs->verbs, o->rest[0]);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "manage/report.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"
 #include "script/script.h"
@@ -15,14 +16,17 @@
  * Warns once if the script of an open saga was killed.  Nothing is undone, because the script may
  * run again, but an operator has to know about it.
  */
-static void report_killed_script(struct saga_store *p, const char *id, bool can_undo, int *status)
+static void report_killed_script(struct saga_store *p, const struct saga_journal *j, int *status)
 {
+	const char *id = j->id;
 	struct script_shell shell;
 
 	if (!shell_find(p, id, &shell) || shell.life != PROC_HAS_ENDED)
 		return;
 	shell_remove_files(p, id);
-	if (!can_undo)
+	if (j->def->wrapping != SAGA_UNWRAPPED)
+		(void)report_outcome(&(struct run_report){.store = p, .journal = j}, SAGA_IS_OPEN);
+	else if (!saga_can_roll_back(j->saga))
 		tool_warn(
 		    "'%s' is not committed, and its script is no longer running: run it again", id);
 	else
@@ -71,7 +75,9 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 		todo.action = SAGA_QUEUED;
 	else if (polls_stuck_inner_saga(&j, &todo))
 		todo.action = SAGA_STUCK;
-	if (saga_find_input_step(j.saga, &todo) != SAGA_NO_STEP)
+	/* Only a script has the variables and locks for its steps. */
+	if (j.def->script && !saga_has_ended(j.saga) &&
+	    (j.saga->state == SAGA_FORWARD || j.def->wrapping != SAGA_UNWRAPPED))
 		todo.action = SAGA_OPEN;
 	due = todo.action == SAGA_WRITE || todo.action == SAGA_EVALUATE ||
 	      (todo.action == SAGA_WAIT && (todo.active > 0 || !only_due));
@@ -80,7 +86,7 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 		due = false;
 	}
 	if (todo.action == SAGA_OPEN)
-		report_killed_script(p, id, saga_can_roll_back(j.saga), status);
+		report_killed_script(p, &j, status);
 	journal_done(&j);
 	return due;
 }

@@ -1,4 +1,7 @@
-/* due: implements `resume --due` and `resume --all`.  Each saga runs in its own process, so that a fatal error in one does not affect the others. */
+/*
+ * due: implements `resume --due` and `resume --all`.  Each saga runs in its own process, so that a
+ * fatal error in one does not affect the others.
+ */
 #ifndef SHOAL_CMD_SAGARUN_DUE_H
 #define SHOAL_CMD_SAGARUN_DUE_H
 

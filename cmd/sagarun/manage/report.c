@@ -1,8 +1,11 @@
 #include "manage/report.h"
 
+#include <unistd.h>
+
 #include "base/text.h"
 #include "sagarun/step/step.h"
 #include "script/script.h"
+#include "tool/out.h"
 
 void report_replay(const struct saga_journal *j)
 {
@@ -53,6 +56,11 @@ static void report_undone(const struct run_report *r)
 	const struct saga *s = r->journal->saga;
 	struct buf left = {0};
 
+	if (is_plain_failure_on_terminal(r->journal))
+		return;
+	if (s->is_dismissed)
+		tool_dief(TOOL_NO, "'%s' was dismissed, so it can be neither continued nor undone",
+		          r->journal->id);
 	for (size_t i = 0; i < s->def->count; i++)
 		if (s->steps[i].state == SAGA_STEP_DONE &&
 		    !step_needs_no_process(&s->def->steps[i]))
@@ -69,8 +77,54 @@ static void report_undone(const struct run_report *r)
 	buf_done(&left);
 }
 
+/* Appends the options that another command needs for this saga, as a C string. */
+static void put_saga_options(struct buf *to, struct saga_store *p, const char *id)
+{
+	/* A server's URL from the environment may be a secret. */
+	if (evlog_dir_path(p->log) != NULL || p->is_named_by_option) {
+		buf_add_str(to, " -s");
+		if (!opts_put_word(to, evlog_path(p->log)))
+			buf_printf(to, " '%s'", evlog_path(p->log));
+	}
+	buf_printf(to, "%s%c", trust_is_own_saga(p, id) ? "" : " --trust-store", '\0');
+	out_check_memory(to);
+}
+
+void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j)
+{
+	const uint16_t stuck = saga_find_stuck_step(j->saga);
+	const bool has_id = j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID;
+	struct buf options = {0};
+
+	put_saga_options(&options, p, j->id);
+	if (stuck != SAGA_NO_STEP && j->saga->steps[stuck].phase == SAGA_RUN &&
+	    j->def->steps[stuck].once)
+		tool_warn("first find out whether step '%s' has happened: see 'sagarun status %s'",
+		          j->def->steps[stuck].name, j->id);
+	if (j->saga->state == SAGA_FORWARD && has_id)
+		tool_warn("to continue it, repeat its command line");
+	else if (j->saga->pivot_done)
+		tool_warn("it is past its pivot; to continue it, repeat its command line as "
+		          "'sagarun run %s -i %s -- COMMAND'",
+		          j->def->name, j->id);
+	if (!j->saga->pivot_done && !has_id && access(j->dir.data, X_OK) < 0)
+		tool_warn("to undo it in the current directory: sagarun run %s%s --recover -- true",
+		          j->def->name, options.data);
+	else if (!j->saga->pivot_done)
+		tool_warn("to undo it: sagarun undo %s%s --why unfinished", j->id, options.data);
+	tool_warn("to dismiss it and undo nothing: sagarun dismiss %s%s --why repaired", j->id,
+	          options.data);
+	buf_done(&options);
+}
+
 int report_outcome(const struct run_report *r, enum saga_outcome outcome)
 {
+	if (r->journal->def->wrapping != SAGA_UNWRAPPED && !saga_has_ended(r->journal->saga)) {
+		tool_warn("'%s' is %s", r->journal->id,
+		          outcome == SAGA_IS_STUCK ? "stuck" : "unfinished");
+		advise_on_unfinished_run(r->store, r->journal);
+		return outcome == SAGA_IS_STUCK ? STATUS_STUCK : STATUS_SUSPENDED;
+	}
 	switch (outcome) {
 	case SAGA_IS_COMMITTED:
 		if (r->is_old && !r->quiet)

@@ -18,4 +18,7 @@ int report_outcome(const struct run_report *r, enum saga_outcome outcome);
 /* Reports that a saga which the user has started is already committed. */
 void report_replay(const struct saga_journal *j);
 
+/* Prints the commands that continue, undo and dismiss a wrapped saga. */
+void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j);
+
 #endif

@@ -12,6 +12,8 @@ static int check_operator_record(const struct saga_journal *j, const struct saga
 {
 	const struct saga *s = j->saga;
 
+	if (r->kind == SAGA_FINISHED)
+		return saga_has_ended(s) ? err_set(e, EINVAL, "the saga has already ended") : 0;
 	if (r->kind == SAGA_UNDOING)
 		return saga_check_abort(s, e);
 	if (r->kind == SAGA_SIGNALLED && saga_check_signal(s, r->name, e) < 0)

@@ -90,7 +90,11 @@ void describe_saga_record(struct buf *to, const struct saga *s, const struct sag
 		put_printable_json_string(to, " by ", r->by);
 		break;
 	case SAGA_FINISHED:
-		buf_add_str(to, r->committed ? "committed" : "undone");
+		buf_add_str(to, r->committed      ? "committed"
+		                : s->is_dismissed ? "dismissed"
+		                                  : "undone");
+		put_printable_json_string(to, ": ", r->message);
+		put_printable_json_string(to, "; by ", r->by);
 		break;
 	}
 }

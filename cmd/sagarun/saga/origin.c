@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "saga/saga.h"
 #include "sagarun/job/keys.h"
@@ -64,6 +65,7 @@ void put_current_dir_json(struct buf *to)
 	if (dir == NULL)
 		tool_dief(TOOL_OSERR, "get the current directory: %s", strerror(errno));
 	json_out_string(to, dir, strlen(dir));
+	out_check_memory(to);
 	free(dir);
 }
 
@@ -74,4 +76,28 @@ void add_inherited_keys(struct buf *table, const char *id)
 	if (inherited != NULL)
 		keys_select(table, span_str(inherited), span_str(id));
 	out_check_memory(table);
+}
+
+/* Each release refuses to run a saga while a variable in its list of secrets is not set. */
+void require_this_release(struct buf *definition)
+{
+	struct buf changed = {0};
+	struct json_value secret;
+	size_t at;
+
+	out_check_memory(definition);
+	secret = json_each_find(&(struct json_value){.p = definition->data,
+	                                             .len = definition->len,
+	                                             .type = JSON_OBJECT},
+	                        "secret");
+	at = secret.type == JSON_ARRAY ? (size_t)(secret.p - definition->data) + 1 : 1;
+	buf_add(&changed, definition->data, at);
+	if (secret.type == JSON_ARRAY)
+		buf_printf(&changed, "\"" CALL_RELEASE_VARIABLE "\"%s", secret.len > 2 ? "," : "");
+	else
+		buf_add_str(&changed, "\"secret\":[\"" CALL_RELEASE_VARIABLE "\"],");
+	buf_add(&changed, definition->data + at, definition->len - at);
+	out_check_memory(&changed);
+	buf_done(definition);
+	*definition = changed;
 }

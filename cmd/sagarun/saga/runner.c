@@ -11,6 +11,7 @@
 #include "os/wait.h"
 #include "saga/saga.h"
 #include "sagarun/definition/shell_text.h"
+#include "sagarun/job/job_def.h"
 #include "tool/helper.h"
 #include "tool/job_notice.h"
 #include "tool/store/state_store.h"
@@ -82,7 +83,7 @@ static void write_record_status_line(const struct saga_def *def, const struct sa
 	struct saga_record brief = *r;
 	struct buf data = {0};
 
-	brief.definition.len = 0;
+	brief.definition.len = brief.env.len = 0;
 	saga_record_encode(&data, &brief, def);
 	status_begin(lines, saga_record_type(r->kind));
 	if (data.len > 2) {
@@ -98,7 +99,7 @@ static void warn_if_unset(const struct saga_step_def *d, enum saga_phase phase, 
 	char *text = memcpy(tool_alloc(name.len + 1, 1), name.p, name.len);
 
 	text[name.len] = '\0';
-	if (tool_env(text) == NULL)
+	if (tool_env(text) == NULL && saga_env_find(d->env, name) == NULL)
 		tool_warn("step '%s': the variable '%s' was set for the step, but its %s lacks it; "
 		          "export it, or write ${%s-} if it is optional",
 		          d->name, text, saga_phase_words[phase], text);
@@ -125,6 +126,12 @@ static void warn_of_lost_variables(const struct saga_def *def, const struct saga
 	}
 }
 
+bool is_plain_failure_on_terminal(const struct saga_journal *j)
+{
+	return j->worker != NULL && j->saga->failed_step != SAGA_NO_STEP &&
+	       job_def_is_command(buf_span(&j->definition)) && tool_is_terminal(STDERR_FILENO);
+}
+
 static void report_saga_record(void *arg, const struct saga_record *r)
 {
 	const struct saga_journal *j = arg;
@@ -139,7 +146,7 @@ static void report_saga_record(void *arg, const struct saga_record *r)
 		warn_of_lost_variables(j->def, r);
 	if (lines != NULL && lines->fd >= 0)
 		write_record_status_line(j->def, r);
-	if (reports_all || r->kind == SAGA_UNDOING ||
+	if (reports_all || (r->kind == SAGA_UNDOING && !is_plain_failure_on_terminal(j)) ||
 	    (r->kind == SAGA_ENDED && r->result != SAGA_OK && !is_job_poll))
 		describe_saga_record(&words, j->saga, r);
 	if (words.len > 0 && journal_is_job(j))
@@ -176,15 +183,6 @@ void write_final_status_line(const char *outcome, int status)
 
 /* ---- Hooks. */
 
-/* Returns the first stuck step, or else the step that caused the rollback. */
-static uint16_t find_stuck_step(const struct saga *s)
-{
-	for (size_t i = 0; i < s->def->count; i++)
-		if (s->steps[i].state == SAGA_STEP_STUCK)
-			return (uint16_t)i;
-	return s->failed_step;
-}
-
 /* Runs a hook, which shares our stdout and stderr.  A failing hook does not affect the saga. */
 static void run_hook(const struct attempt_env *p, enum saga_hook hook, const struct sig *sig)
 {
@@ -195,8 +193,8 @@ static void run_hook(const struct attempt_env *p, enum saga_hook hook, const str
 	struct proc child;
 	struct err e;
 
-	if (hook == SAGA_ON_STUCK)
-		x.failed_step = find_stuck_step(p->journal->saga);
+	if (hook == SAGA_ON_STUCK && saga_find_stuck_step(p->journal->saga) != SAGA_NO_STEP)
+		x.failed_step = saga_find_stuck_step(p->journal->saga);
 	if (hook == SAGA_ON_WAITING)
 		x.signal =
 		    p->journal->def->steps[saga_find_signal_step(p->journal->saga)].run.signal;
@@ -388,7 +386,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	                                  .variable = tool_env,
 	                                  .sagarun = r->sagarun.data,
 	                                  .dlock = r->dlock.data,
-	                                  .mask = &r->sig.before,
+	                                  .mask = task.mask != NULL ? task.mask : &r->sig.before,
 	                                  .context = task.context,
 	                                  .listener = &refusal_listener,
 	                                  .input = task.input,
@@ -399,6 +397,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	                        .parent_fd = r->worker_fd,
 	                        .starts_active_steps = task.starts_active_steps,
 	                        .leaves_stuck_inner = task.leaves_stuck_inner,
+	                        .ignores_first_stop = task.ignores_first_stop,
 	                        .interrupt_signal = r->interrupt_signal};
 	/* The records that have begun a job count as part of this run. */
 	const uint64_t before_seq = task.starts_active_steps ? j->job.seq : evlog_written(j->store);

@@ -55,6 +55,30 @@ void list_saga_variables(struct buf *to, const struct saga_def *def, const char 
 /* Adds the generations of keys that a step has passed on for the saga or job with this id. */
 void add_inherited_keys(struct buf *table, const char *id);
 
+/* Changes a compact definition, so that older releases can read its saga but refuse to run it. */
+void require_this_release(struct buf *definition);
+
+/* ---- variables.c */
+
+bool is_variable_name(struct span name);
+/* Returns the entry NAME=VALUE of this process's environment, or NULL. */
+const char *find_own_variable(struct span name);
+void set_own_variable(const char *name, const char *value); /* NULL unsets the variable. */
+
+/* The names of --env, each after a space.  The steps of a script and inner sagas inherit them. */
+#define RECORDED_NAMES "SAGA_ENV"
+
+void parse_env_option(const struct opts *o);
+/* Fills an empty buffer with those variables for saga_env_add_json(), if there are any. */
+void put_recorded_variables(struct buf *to);
+/* Exits with status 5 if such an array is not empty and differs from that of the saga. */
+void check_recorded_variables(const struct saga_journal *j, struct span env);
+
+/* Lists a variable that a script has changed, with a checksum of its earlier entry or of NULL. */
+void put_changed_variable(struct buf *to, struct span name, const char *old_entry);
+/* Appends the names of the listed variables that are not recorded and have their earlier value. */
+void list_lacking_variables(struct buf *to, const struct saga_step_def *step);
+
 /* ---- step_settings.c: the options that `step` and `work` have for a command. */
 
 enum {
@@ -175,6 +199,8 @@ struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why)
 void report_saga_records(struct saga_journal *j, bool all, struct status *st);
 /* Like report_saga_records(), for a worker, whose messages have to name the job. */
 void report_job_records(struct saga_journal *j, bool all);
+/* Returns true if the line about a worker's failed command needs no further line on a rollback. */
+bool is_plain_failure_on_terminal(const struct saga_journal *j);
 /* Writes the final status line, with the outcome of the saga. */
 void write_final_status_line(const char *outcome, int status);
 
@@ -196,9 +222,11 @@ struct runner {
 struct runner_task {
 	uint64_t token;
 	int64_t max_wait_ns;
-	bool leaves_stuck_inner, starts_active_steps; /* See struct saga_loop. */
-	struct context_file *context;                 /* The file that the commands read. */
+	bool leaves_stuck_inner, starts_active_steps,
+	    ignores_first_stop;            /* See struct saga_loop. */
+	struct context_file *context;      /* The file that the commands read. */
 	const struct attempt_input *input; /* NULL unless a step of a script has --stdin. */
+	const sigset_t *mask;  /* The signal mask for commands, or NULL for that of the caller. */
 	bool *ret_was_stopped; /* If not NULL, it is set to true if a stop signal has arrived. */
 };
 

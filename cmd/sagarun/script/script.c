@@ -7,6 +7,7 @@
  */
 #include <string.h>
 
+#include "script/channel.h"
 #include "script/script.h"
 
 /* From this number of records on, the context of a script is saved in a file between steps. */
@@ -37,17 +38,11 @@ static void read_script_journal(struct saga_script *s)
 		read_whole_journal(s);
 }
 
-void script_open(struct saga_script *s, const char *store_url, bool create)
+void script_lock(struct saga_script *s)
 {
 	struct err e;
 
-	if (!saga_id_is_valid(s->id, strlen(s->id)))
-		tool_usage("'%s' is not a valid id", s->id);
 	s->context = CONTEXT_FILE_NONE;
-	saga_store_open(&s->store, store_url, create);
-	/* This must happen before we wait for the lock, which a parallel verb may hold. */
-	if (s->is_verb)
-		shell_track_refusal(&s->store, s->id);
 	s->lock = lock_script_saga(&s->store, s->id);
 	if (journal_init(&s->journal, s->store.log, s->id, &e) < 0)
 		tool_fail(&e);
@@ -55,15 +50,41 @@ void script_open(struct saga_script *s, const char *store_url, bool create)
 	read_script_journal(s);
 	if (s->journal.def != NULL && !s->journal.def->script)
 		tool_dief(STATUS_CONFLICT, "the saga '%s' was not started by a script", s->id);
-	report_saga_records(&s->journal, false, NULL);
+	report_saga_records(&s->journal, s->is_verbose, NULL);
+}
+
+void script_unlock(struct saga_script *s)
+{
+	context_file_close(&s->context);
+	saga_store_close_lock(s->lock);
+	journal_done(&s->journal);
+}
+
+void script_open(struct saga_script *s, const char *store_url, bool create)
+{
+	if (!saga_id_is_valid(s->id, strlen(s->id)))
+		tool_usage("'%s' is not a valid id", s->id);
+	saga_store_open(&s->store, store_url, create);
+	/* This must happen before we wait for the lock, which a parallel verb may hold. */
+	if (s->is_verb)
+		shell_track_refusal(&s->store, s->id);
+	script_lock(s);
+	if (!script_is_wrapped(s))
+		return;
+	if (s->own_step == NULL)
+		tool_dief(create ? STATUS_CONFLICT : TOOL_USAGE,
+		          "'%s' belongs to 'sagarun run', which begins and commits it; remove "
+		          "'sagarun begin' and 'sagarun commit' from the script",
+		          s->id);
+	channel_enter(&s->journal);
 }
 
 void script_open_from_env(struct saga_script *s, const char *store_url)
 {
 	s->id = tool_env("SAGA_ID");
 	if (s->id == NULL)
-		tool_usage("there is no saga; begin one with: eval \"$(sagarun begin -i ID || echo "
-		           "exit 75)\"");
+		tool_usage("there is no saga; run this script with 'sagarun run NAME -- COMMAND', "
+		           "or begin one with: eval \"$(sagarun begin -i ID || echo exit 75)\"");
 	s->trusts = tool_env(SCRIPT_TRUSTS) != NULL;
 	script_open(s, store_url, false);
 	if (s->journal.def == NULL)
@@ -72,9 +93,8 @@ void script_open_from_env(struct saga_script *s, const char *store_url)
 
 int script_close(struct saga_script *s, int status)
 {
-	context_file_close(&s->context);
-	saga_store_close_lock(s->lock);
-	journal_done(&s->journal);
+	channel_leave(status == TOOL_OK ? RUN_OK : RUN_INTERRUPTED);
+	script_unlock(s);
 	saga_store_done(&s->store);
 	return status;
 }
@@ -106,21 +126,97 @@ void script_try_to_write(struct saga_script *s, struct saga_record r)
 		read_whole_journal(s);
 }
 
-enum saga_outcome script_continue_saga(struct saga_script *s)
+/* If `own_step` is not NULL, no other step is started. */
+static enum saga_outcome run_script_saga(struct saga_script *s, const char *own_step)
 {
 	enum saga_outcome outcome;
 
-	while ((outcome = runner_continue_saga(
+	for (;; read_whole_journal(s)) {
+		s->journal.saga->is_driven_by_script = own_step != NULL;
+		if (own_step != NULL)
+			s->journal.saga->own_step =
+			    saga_def_find_step(s->journal.def, span_str(own_step));
+		outcome = runner_continue_saga(
 		    &s->journal, &s->store,
 		    (struct runner_task){.token = script_fencing_token(s),
-	                                 .max_wait_ns = INT64_MAX,
-	                                 .context = &s->context,
-	                                 .input = s->input,
-	                                 .ret_was_stopped = &s->was_stopped})) == SAGA_IS_OUTDATED)
-		read_whole_journal(s);
+		                         .max_wait_ns = INT64_MAX,
+		                         .context = &s->context,
+		                         .input = s->input,
+		                         .mask = s->mask,
+		                         .ignores_first_stop = s->ignores_first_stop,
+		                         .ret_was_stopped = &s->was_stopped});
+		if (outcome != SAGA_IS_OUTDATED)
+			break;
+	}
+	s->journal.saga->is_driven_by_script = false;
 	if (s->context.dir >= 0)
 		context_file_save(&s->context, &s->journal);
 	return outcome;
+}
+
+enum saga_outcome script_continue_saga(struct saga_script *s)
+{
+	return run_script_saga(s, s->own_step);
+}
+
+uint16_t script_find_unfinished_step(const struct saga_script *s)
+{
+	const struct saga *saga = s->journal.saga;
+
+	for (size_t i = 0; saga->state == SAGA_FORWARD && i < saga->def->count; i++)
+		if (!saga_step_is_settled(saga, i) && saga->steps[i].state != SAGA_STEP_STUCK &&
+		    (s->own_step == NULL || strcmp(saga->def->steps[i].name, s->own_step) != 0))
+			return (uint16_t)i;
+	return SAGA_NO_STEP;
+}
+
+void script_await_steps(struct saga_script *s)
+{
+	struct saga_todo todo;
+
+	saga_next(s->journal.saga, evlog_clock_ns(s->store.log), &todo);
+	if (todo.active > 0 && s->journal.saga->state == SAGA_FORWARD)
+		(void)run_script_saga(s, "");
+}
+
+bool script_report_omitted_step(struct saga_script *s)
+{
+	const char *name;
+	uint16_t step;
+
+	script_await_steps(s);
+	step = script_find_unfinished_step(s);
+	if (step == SAGA_NO_STEP)
+		return false;
+	name = s->journal.def->steps[step].name;
+	tool_warn("step '%s' was interrupted, and the script has not repeated it; to continue "
+	          "without it, use 'sagarun skip %s %s --why TEXT' and run the script again",
+	          name, s->id, name);
+	return true;
+}
+
+/*
+ * A lost output is an error from the start.  If only the replayed step failed, the next
+ * command of its pipeline would run with an empty input, and a redirection would already have
+ * emptied its file.
+ */
+void script_prepare_replay(struct saga_script *s)
+{
+	struct output_ref place = {.journal = &s->journal};
+	struct err e;
+
+	if (saga_store_open_private(&s->store, true, &e) < 0)
+		tool_fail(&e);
+	place.dir = s->store.private_path.data;
+	for (; place.step < s->journal.def->count; place.step++)
+		if (output_check(&place, &e) < 0)
+			tool_dief(TOOL_IOERR,
+			          "'%s' cannot be replayed: %s; restore the file to '%s', or use a "
+			          "new id",
+			          s->id, e.msg, place.dir);
+	if (s->journal.saga->state != SAGA_COMMITTED && s->journal.def->count > 0)
+		tool_warn("'%s' continues an earlier run; its completed steps are not run again",
+		          s->id);
 }
 
 /*
@@ -149,6 +245,10 @@ void script_require_open(const struct saga_script *s, const char *name)
 	if (s->journal.saga->state != SAGA_FORWARD)
 		tool_dief(TOOL_NO, "'%s' cannot continue: it is rolling back or was rolled back",
 		          s->id);
+	if (saga_has_required_failure(s->journal.saga))
+		tool_dief(TOOL_NO,
+		          "'%s' accepts no further steps, because an earlier step has failed",
+		          s->id);
 }
 
 /*
@@ -174,5 +274,5 @@ void script_mark_long_output(struct saga_script *s)
 		script_try_to_write(s, r);
 	}
 	if (j->saga->state == SAGA_FORWARD && !saga_step_is_settled(j->saga, mark))
-		(void)script_continue_saga(s);
+		(void)run_script_saga(s, LONG_OUTPUT_STEP);
 }

@@ -16,7 +16,11 @@ struct saga_script {
 	 * shell_track_refusal().
 	 */
 	bool is_verb;
-	bool was_stopped; /* A stop signal has arrived while steps were running. */
+	bool is_verbose;
+	bool ignores_first_stop; /* For this member and the next, see struct runner_task. */
+	const sigset_t *mask;
+	const char *own_step; /* For `step` and `pivot`, the only step that they may start. */
+	bool was_stopped;     /* A stop signal has arrived while steps were running. */
 	const char *step; /* Read only the records that this step needs, or all records if NULL. */
 	const struct attempt_input *input; /* Input of that step, or NULL without --stdin. */
 	/* The context for commands.  In a long script it is saved for the next step. */
@@ -44,6 +48,25 @@ void script_open_from_env(struct saga_script *s, const char *store_url);
 enum saga_outcome script_continue_saga(struct saga_script *s);
 int script_close(struct saga_script *s, int status); /* Returns `status`. */
 
+/* The parts of script_open() and script_close() for a caller that keeps the store open. */
+void script_lock(struct saga_script *s);
+void script_unlock(struct saga_script *s);
+
+static inline bool script_is_wrapped(const struct saga_script *s)
+{
+	return s->journal.def != NULL && s->journal.def->wrapping != SAGA_UNWRAPPED;
+}
+
+/* Reports that an earlier run is continued.  Exits if the stored output of any step is lost. */
+void script_prepare_replay(struct saga_script *s);
+
+/* Returns a step other than own_step that is neither settled nor stuck, or SAGA_NO_STEP. */
+uint16_t script_find_unfinished_step(const struct saga_script *s);
+/* Waits for the attempts that have outlived their `sagarun step`. */
+void script_await_steps(struct saga_script *s);
+/* Returns true, after a message, if such an unfinished step prevents the pivot or the commit. */
+bool script_report_omitted_step(struct saga_script *s);
+
 /*
  * Appends a record.  If another writer was faster, reads its records instead, so the caller must
  * check the state again afterwards.
@@ -69,6 +92,8 @@ void script_run_remove_file(const struct saga_store *p, const char *id);
  * called it before.
  */
 bool script_run_note_step(const struct saga_script *s, const struct saga_step *st);
+/* Returns true if the last attempt of the step has started during this run. */
+bool script_run_has_started(const struct saga_script *s, const struct saga_step *st);
 
 /*
  * Arranges to record a rejected step if this process exits with an error before
@@ -105,8 +130,8 @@ struct script_shell {
 	bool has_errexit;  /* The shell had the option -e when the saga began. */
 };
 
-/* Records that our parent process is the shell that runs the script, with these options. */
-void shell_register(struct saga_store *p, const char *id, const char *options);
+/* Records the shell or wrapper that runs the script, and its options. */
+void shell_register(struct saga_store *p, const char *id, pid_t pid, const char *options);
 
 /*
  * Looks up the shell that runs a script.  Returns false if no shell is recorded, which is also the

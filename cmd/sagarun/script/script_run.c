@@ -5,7 +5,7 @@
  * and the identity of the script's standard input when the run began.  Each further line marks a
  * step that was replayed, retried or rejected, or an input that was reported.  A new step adds
  * nothing, since its sequence shows that it belongs to this run.  Errors are ignored, because the
- * file is only used for warnings.
+ * file only helps to detect mistakes.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -118,6 +118,15 @@ bool script_run_note_step(const struct saga_script *s, const struct saga_step *s
 
 	buf_done(&run);
 	return is_repeated;
+}
+
+bool script_run_has_started(const struct saga_script *s, const struct saga_step *st)
+{
+	struct buf run = {0};
+	const bool has = read_script_run_file(s, &run) && st->seq > strtoull(run.data, NULL, 10);
+
+	buf_done(&run);
+	return has;
 }
 
 /* ---- Calls of `step` that never reach the journal. */

@@ -63,7 +63,7 @@ static void clear_refusals(const struct saga_store *p, const char *id)
 	}
 }
 
-void shell_register(struct saga_store *p, const char *id, const char *options)
+void shell_register(struct saga_store *p, const char *id, pid_t pid, const char *options)
 {
 	char name[NAME_SIZE];
 	char life[PROC_LIFE_MAX];
@@ -71,7 +71,7 @@ void shell_register(struct saga_store *p, const char *id, const char *options)
 	struct err e;
 
 	make_script_file_name(id, SUFFIX, name);
-	if (proc_life_name(getppid(), life, &e) < 0 || saga_store_open_private(p, true, &e) < 0)
+	if (proc_life_name(pid, life, &e) < 0 || saga_store_open_private(p, true, &e) < 0)
 		tool_fail(&e);
 	buf_printf(&note, "%s %s\n", life, options);
 	if (buf_ok(&note, &e) < 0 || file_replace_unsynced(&io_os, p->private_dir, name, note.data,

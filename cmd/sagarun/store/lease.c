@@ -13,20 +13,6 @@
 
 #define REQUEST_MS      10000
 #define ORPHAN_CHECK_MS 200
-#define PROCESS_MEMBER  "\"process\":\""
-
-/* Describes this process, so that is_lease_orphaned() can recognize its death. */
-static void describe_lease_holder(struct saga_lock *l)
-{
-	static char life[PROC_LIFE_MAX];
-	static pid_t described; /* A runner would otherwise read /proc for each job. */
-	struct err ignored;
-
-	if (described == getpid() || proc_life_name(getpid(), life, &ignored) == 0) {
-		described = getpid();
-		snprintf(l->holder, sizeof(l->holder), "{" PROCESS_MEMBER "%s\"}", life);
-	}
-}
 
 static int open_lease(struct saga_lock *l, struct lock_options options, struct err *e)
 {
@@ -35,7 +21,7 @@ static int open_lease(struct saga_lock *l, struct lock_options options, struct e
 	/* A token would leave a row for each name, and the journal has tokens of its own. */
 	options.no_token = true;
 	if (options.holder.len == 0) {
-		describe_lease_holder(l);
+		describe_lock_holder(l);
 		options.holder = span_str(l->holder);
 	}
 	l->lock = evlog_open_lease(l->store->log, options, e);

@@ -6,9 +6,12 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "os/clock.h"
 #include "os/proc/proc.h"
+#include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "sagarun/run/attempt.h"
 #include "store/ops.h"
@@ -91,11 +94,25 @@ const struct saga_store_ops store_in_directory = {
 
 /* ---- Any lock. */
 
+void describe_lock_holder(struct saga_lock *l)
+{
+	static char life[PROC_LIFE_MAX];
+	static pid_t described; /* A runner would otherwise read /proc for each job. */
+	struct err ignored;
+
+	if (described == getpid() || proc_life_name(getpid(), life, &ignored) == 0) {
+		described = getpid();
+		snprintf(l->holder, sizeof(l->holder), "{" PROCESS_MEMBER "%s\"}", life);
+	}
+}
+
 struct saga_lock *open_store_lock(struct saga_store *p, struct lock_options options, struct err *e)
 {
 	struct saga_lock *l = tool_alloc(1, sizeof(*l));
 
 	*l = (struct saga_lock){.store = p, .holder = "{}"};
+	if (options.in_order)
+		describe_lock_holder(l);
 	if (p->ops->open_lock(l, options, e) == 0)
 		return l;
 	free(l);
@@ -245,6 +262,58 @@ int lock_saga_for_removal(struct saga_store *p, const char *id, struct saga_lock
                           struct err *e)
 {
 	return try_saga_lock(p, id, 0, true, ret, e);
+}
+
+/* ---- Turns. */
+
+struct saga_lock *open_turn_lock(struct saga_store *p, const char *name, bool is_shared)
+{
+	/* A file names its exclusive holder only with a token, which is unused and never synced. */
+	const struct lock_options options = {.name = name,
+	                                     .shared = is_shared,
+	                                     .in_order = true,
+	                                     .no_token = is_shared,
+	                                     .defers_token_sync = true};
+	struct err e;
+	struct saga_lock *l = open_store_lock(p, options, &e);
+
+	if (l == NULL)
+		tool_fail(&e);
+	store_timeout_stop(); /* Another run may take any length of time. */
+	return l;
+}
+
+bool await_turn_lock(struct saga_lock *l, int64_t deadline_ns)
+{
+	struct err e;
+	int n;
+
+	while ((n = try_store_lock(l, &e)) == 0 && clock_mono_ns() < deadline_ns)
+		(void)lock_wait(l->lock, deadline_ns, &e);
+	if (n < 0)
+		tool_fail(&e);
+	return n > 0;
+}
+
+bool is_lock_held_by_ancestor(struct saga_lock *l)
+{
+	char life[PROC_LIFE_MAX];
+	struct buf holders = {0};
+	struct err ignored;
+	bool is_held = false;
+
+	(void)lock_holders(l->lock, &holders, wait_deadline_ms(l->store->ops->request_ms),
+	                   &ignored);
+	for (pid_t pid = getppid(); holders.len > 0 && pid > 0 && !is_held; pid = proc_parent(pid))
+		is_held = proc_life_name(pid, life, &ignored) == 0 &&
+		          memmem(holders.data, holders.len, life, strlen(life)) != NULL;
+	buf_done(&holders);
+	return is_held;
+}
+
+int saga_store_lock_fd(const struct saga_lock *l)
+{
+	return l != NULL && lock_fd(l->lock) > 0 ? lock_fd(l->lock) : 0;
 }
 
 /* ---- Jobs. */

@@ -43,6 +43,10 @@ extern const struct saga_store_ops store_in_directory, store_on_server;
 
 /* ---- lock.c */
 
+#define PROCESS_MEMBER "\"process\":\""
+/* Names this process in l->holder, so that other processes can recognize it. */
+void describe_lock_holder(struct saga_lock *l);
+
 struct saga_lock *open_store_lock(struct saga_store *p, struct lock_options options, struct err *e);
 int try_store_lock(struct saga_lock *l, struct err *e);
 

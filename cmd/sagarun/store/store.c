@@ -66,6 +66,7 @@ static char *locate_saga_store(struct saga_store *p, const char *url, bool *ret_
 	                         .claims = -1,
 	                         .private_dir = -1,
 	                         .key = -1,
+	                         .is_named_by_option = url != NULL,
 	                         .ttl_ns = EVLOG_LEASE_DEFAULT_NS};
 	return find_store_dir(&rules, url, ret_default);
 }
@@ -289,7 +290,7 @@ void put_operator_name(struct buf *to)
 	buf_done(&name);
 }
 
-const char *parse_store_option(struct opts *o)
+const char *parse_saga_store_option(struct opts *o)
 {
 	const char *store_url = NULL;
 

@@ -24,6 +24,7 @@ struct saga_store {
 	int64_t ttl_ns;          /* On a server, the duration of the leases. */
 	dev_t device;            /* The identity of the store's directory when it was opened. */
 	ino_t inode;
+	bool is_named_by_option;
 	bool knows_writers;
 	struct writers writers;
 	/* The caller's private directory, or -1 until saga_store_open_private() is called. */
@@ -113,7 +114,7 @@ void saga_store_sync(struct saga_store *p);
 void put_operator_name(struct buf *to);
 
 /* Returns the argument of -s, for a verb that has no other options. */
-const char *parse_store_option(struct opts *o);
+const char *parse_saga_store_option(struct opts *o);
 
 /* ---- read.c */
 
@@ -175,6 +176,14 @@ struct saga_lock *lock_script_saga(struct saga_store *p, const char *id);
  */
 int lock_saga_for_removal(struct saga_store *p, const char *id, struct saga_lock **ret,
                           struct err *e);
+
+/* Opens a lock whose waiters are served in order. */
+struct saga_lock *open_turn_lock(struct saga_store *p, const char *name, bool is_shared);
+/* Returns false if the lock is still busy at the deadline, a time of clock_mono_ns(). */
+bool await_turn_lock(struct saga_lock *l, int64_t deadline_ns);
+bool is_lock_held_by_ancestor(struct saga_lock *l);
+/* Returns a descriptor that keeps the lock held, or 0 for a lease or for NULL. */
+int saga_store_lock_fd(const struct saga_lock *l);
 
 /* Acquires a shared lock.  `holder` is borrowed until saga_store_close_lock(). */
 struct saga_lock *saga_store_share_lock(struct saga_store *p, const char *name, struct span holder,

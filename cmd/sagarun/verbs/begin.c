@@ -10,11 +10,13 @@
 #include <unistd.h>
 
 #include "base/json/json_out.h"
+#include "manage/parts.h"
 #include "manage/report.h"
 #include "script/script.h"
 #include "store/ops.h"
 #include "tool/eval.h"
 #include "tool/helper.h"
+#include "tool/out.h"
 #include "verbs/verbs.h"
 
 extern const char begin_sh[]; /* The Makefile generates this string from begin.sh. */
@@ -115,50 +117,22 @@ static void print_shell_variables(struct saga_script *s, bool has_store_option)
 static void begin_script_saga(struct saga_script *s, const char *name)
 {
 	struct buf definition = {0};
-	struct err e;
 
 	buf_add_str(&definition, "{\"saga\":");
 	json_out_string(&definition, name, strlen(name));
 	buf_add_str(&definition, ",\"script\":true,\"steps\":[]}");
 	if (s->journal.def == NULL)
 		consumer_save_event(&s->store, s->id);
-	if (buf_ok(&definition, &e) < 0 ||
-	    (s->journal.def == NULL &&
-	     trust_begin_saga(&s->store, &s->journal,
-	                      &(struct saga_record){.token = saga_store_lock_token(s->lock),
-	                                            .definition = buf_span(&definition),
-	                                            .params = span_str("{}")},
-	                      &e) < 0)) {
-		if (e.code == EBADMSG)
-			tool_usage("%s", e.msg);
-		tool_fail(&e);
-	}
+	out_check_memory(&definition);
+	if (s->journal.def == NULL)
+		begin_own_saga(&s->store, &s->journal,
+		               (struct saga_record){.definition = buf_span(&definition),
+		                                    .params = span_str("{}")});
 	saga_store_sync(&s->store);
 	if (strcmp(s->journal.def->name, name) != 0)
 		tool_dief(STATUS_CONFLICT, "the saga '%s' was started with the name '%s', not '%s'",
 		          s->id, s->journal.def->name, name);
 	buf_done(&definition);
-}
-
-/*
- * Exits if the stored output of any step is lost.  If only the replayed step failed, the next
- * command of its pipeline would run with an empty input, and a redirection would already have
- * emptied its file.
- */
-static void check_stored_outputs(struct saga_script *s)
-{
-	struct output_ref place = {.journal = &s->journal};
-	struct err e;
-
-	if (saga_store_open_private(&s->store, true, &e) < 0)
-		tool_fail(&e);
-	place.dir = s->store.private_path.data;
-	for (; place.step < s->journal.def->count; place.step++)
-		if (output_check(&place, &e) < 0)
-			tool_dief(TOOL_IOERR,
-			          "'%s' cannot be replayed: %s; restore the file to '%s', or use a "
-			          "new id",
-			          s->id, e.msg, place.dir);
 }
 
 /*
@@ -229,12 +203,9 @@ int sagarun_begin(struct opts *o)
 		          s.id);
 	if (s.journal.saga->state == SAGA_ROLLED_BACK)
 		tool_dief(TOOL_NO, "'%s' failed earlier and was rolled back; use a new id", s.id);
-	check_stored_outputs(&s);
+	script_prepare_replay(&s);
 	if (s.journal.saga->state == SAGA_COMMITTED)
 		report_replay(&s.journal);
-	else if (s.journal.def->count > 0)
-		tool_warn("'%s' continues an earlier run; its completed steps are not run again",
-		          s.id);
 	print_shell_variables(&s, store_url != NULL);
 	return script_close(&s, TOOL_OK);
 }
@@ -244,7 +215,7 @@ int sagarun_begin(struct opts *o)
 /* Registers the shell of a script.  The shell is our parent, and the operand lists its options. */
 int sagarun_enter(struct opts *o)
 {
-	const char *store_url = parse_store_option(o);
+	const char *store_url = parse_saga_store_option(o);
 	const char *id = tool_env("SAGA_ID");
 	struct saga_store store;
 	struct saga_lock *lock;
@@ -256,7 +227,7 @@ int sagarun_enter(struct opts *o)
 	/* Two runs that start together both pass `begin`, so the lock decides between them here. */
 	lock = lock_script_saga(&store, id);
 	refuse_second_run(&store, id);
-	shell_register(&store, id, o->operands[0]);
+	shell_register(&store, id, getppid(), o->operands[0]);
 	saga_store_close_lock(lock);
 	saga_store_done(&store);
 	return TOOL_OK;
@@ -304,11 +275,13 @@ int sagarun_leave(struct opts *o)
 	struct saga_script s = {0};
 	struct script_shell shell;
 
-	script_open_from_env(&s, parse_store_option(o));
+	script_open_from_env(&s, parse_saga_store_option(o));
 	opts_need(o, 1, 1, "STATUS");
 	if (shell_find(&s.store, s.id, &shell) && !shell.is_parent)
 		return script_close(&s, TOOL_OK);
 	handle_script_exit(&s, (int)strtol(o->operands[0], NULL, 10));
-	shell_remove_files(&s.store, s.id);
+	/* The files make `resume --due` report a step that only this script would repeat. */
+	if (script_find_unfinished_step(&s) == SAGA_NO_STEP)
+		shell_remove_files(&s.store, s.id);
 	return script_close(&s, TOOL_OK);
 }

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "script/channel.h"
 #include "script/script.h"
 #include "verbs/verbs.h"
 
@@ -11,6 +12,12 @@ const struct opt commit_options[] = {
     {OPT_FAILED, "failed", "STEP", NULL, "accept that this step has failed"},
     {0},
 };
+
+static bool has_failed_unexpectedly(const struct saga_journal *j, size_t step)
+{
+	return j->saga->steps[step].state == SAGA_STEP_FAILED &&
+	       j->def->steps[step].necessity != SAGA_OPTIONAL;
+}
 
 static void report_rejected_step(const struct saga_script *s, const char *verb)
 {
@@ -32,7 +39,7 @@ static void report_failed_at_pivot(struct saga_script *s)
 	if (!shell_find(&s->store, s->id, &shell) || shell.has_errexit)
 		return;
 	for (size_t i = 0; i < j->def->count; i++)
-		if (j->saga->steps[i].state == SAGA_STEP_FAILED)
+		if (has_failed_unexpectedly(j, i))
 			tool_warn(
 			    "'%s' has passed its pivot although step '%s' has failed; it cannot "
 			    "be undone, and 'sagarun commit' needs '--failed %s'",
@@ -44,10 +51,13 @@ int sagarun_pivot(struct opts *o)
 	const struct saga_record r = {
 	    .kind = SAGA_ADDED_STEP,
 	    .definition = span_str("{\"id\":\"pivot\",\"wait\":{\"for\":0},\"pivot\":true}")};
-	struct saga_script s = {.is_verb = true};
+	struct saga_script s = {.is_verb = true, .own_step = "pivot"};
 
-	script_open_from_env(&s, parse_store_option(o));
+	channel_join();
+	script_open_from_env(&s, parse_saga_store_option(o));
 	opts_need(o, 0, 0, NULL);
+	if (!s.journal.saga->pivot_done && script_report_omitted_step(&s))
+		tool_exit(STATUS_CONFLICT);
 	while (saga_def_find_step(s.journal.def, span_str("pivot")) == SAGA_NO_STEP) {
 		script_require_open(&s, "pivot");
 		script_try_to_write(&s, r);
@@ -78,7 +88,7 @@ static void report_failed_steps(const struct saga_script *s, const char *const *
 	const struct saga_journal *j = &s->journal;
 
 	for (size_t i = 0; i < j->def->count; i++)
-		if (j->saga->steps[i].state == SAGA_STEP_FAILED &&
+		if (has_failed_unexpectedly(j, i) &&
 		    !is_step_listed(named, count, j->def->steps[i].name))
 			tool_warn("'%s' is committed although step '%s' has failed; if that is "
 			          "intended, use 'sagarun commit --failed %s'",
@@ -101,7 +111,7 @@ static void check_failed_steps(struct saga_script *s, const char *const *named, 
 	if (!shell_find(&s->store, s->id, &shell) || shell.has_errexit)
 		return;
 	for (size_t i = 0; i < j->def->count; i++)
-		if (j->saga->steps[i].state == SAGA_STEP_FAILED &&
+		if (has_failed_unexpectedly(j, i) &&
 		    !is_step_listed(named, count, j->def->steps[i].name))
 			tool_dief(TOOL_NO,
 			          "step '%s' has failed, and the shell runs without -e; to commit "
@@ -125,6 +135,8 @@ int sagarun_commit(struct opts *o)
 			store_url = o->arg;
 	opts_need(o, 0, 0, NULL);
 	script_open_from_env(&s, store_url);
+	if (script_report_omitted_step(&s))
+		tool_exit(STATUS_CONFLICT);
 	while (s.journal.saga->state != SAGA_COMMITTED) {
 		saga_next(s.journal.saga, evlog_clock_ns(s.store.log), &todo);
 		if (todo.action != SAGA_OPEN)

@@ -32,7 +32,7 @@ static void warn_of_ineffective_pause(struct saga_store *store, const char *name
 static int set_job_name_paused(struct opts *o, bool pauses)
 {
 	struct saga_store store;
-	const char *store_url = parse_store_option(o);
+	const char *store_url = parse_saga_store_option(o);
 	const char *name;
 
 	opts_need(o, 1, 1, "NAME");

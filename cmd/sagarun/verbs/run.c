@@ -1,6 +1,7 @@
-/* run: the verbs `run`, `resume` and `undo`, which continue a saga until it ends or is blocked. */
+/* run: the verbs `run`, `resume`, `undo` and `dismiss`, which lock a saga and try to end it. */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -10,11 +11,15 @@
 #include "base/text_file.h"
 #include "job/job.h"
 #include "manage/due.h"
+#include "manage/parts.h"
 #include "manage/report.h"
+#include "manage/wrapper.h"
 #include "os/clock.h"
 #include "os/rand.h"
+#include "os/wait.h"
 #include "sagarun/definition/params.h"
 #include "store/ops.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/trace/new_span.h"
 #include "verbs/verbs.h"
@@ -37,7 +42,10 @@ enum {
 	OPT_TRUST,
 	OPT_FOR_WORKER,
 	OPT_VARIABLES,
-	OPT_DEFINITION
+	OPT_DEFINITION,
+	OPT_ENV,
+	OPT_RECOVER,
+	OPT_PARALLEL
 };
 
 /* The options of all verbs that continue a saga. */
@@ -56,6 +64,9 @@ enum {
 const struct opt run_options[] = {
     {'i', "id", "ID", NULL, "the id of this saga; the same id never starts twice"},
     {'p', "param", "NAME=VALUE", NULL, "a parameter"},
+    {OPT_ENV, "env", "NAME", NULL, "record this variable for all later attempts and undos"},
+    {OPT_RECOVER, "recover", NULL, NULL, "first roll back an unfinished run of NAME"},
+    {OPT_PARALLEL, "parallel", NULL, NULL, "with -i: run beside other such runs of NAME"},
     {OPT_VARIABLES, "variables", "NAMES", NULL, NULL},
     RUNNER_OPTIONS,
     {0},
@@ -80,7 +91,8 @@ struct run_job {
 	const char *worker;    /* For the inner saga of a job, the name of the job's worker. */
 	const char *file;      /* The file with the definition, or NULL. */
 	const char *variables; /* For an inner saga, the member "variables" of its outer saga. */
-	bool verbose, quiet;
+	bool verbose, quiet, has_wait, recovers, is_parallel;
+	struct run_turn turn;
 	bool is_one_of_many; /* `resume --due` or --all has further sagas to continue. */
 	bool trusts;         /* Also accept the records of other users that can write the store. */
 	struct status status;
@@ -105,6 +117,7 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 		break;
 	case 'w':
 		job->max_wait_ns = opts_duration_ns(o);
+		job->has_wait = true;
 		break;
 	case 'q':
 		job->quiet = true;
@@ -120,6 +133,15 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 		break;
 	case OPT_ONE_OF_MANY:
 		job->is_one_of_many = true;
+		break;
+	case OPT_ENV:
+		parse_env_option(o);
+		break;
+	case OPT_RECOVER:
+		job->recovers = true;
+		break;
+	case OPT_PARALLEL:
+		job->is_parallel = true;
 		break;
 	case OPT_METRICS:
 		metrics_option(o);
@@ -312,6 +334,7 @@ static void open_job_journal(struct run_job *job)
 static int close_job(struct run_job *job, struct saga_lock *l, int status)
 {
 	saga_store_close_lock(l);
+	turn_release(&job->turn);
 	journal_done(&job->journal);
 	saga_store_done(&job->store);
 	free(job->params);
@@ -320,19 +343,36 @@ static int close_job(struct run_job *job, struct saga_lock *l, int status)
 
 /* ---- run */
 
+/* Stores the variables of --env in *env.  The inner saga of a job gets them from its worker. */
+static void bind_recorded_variables(struct run_job *job, struct saga_def *def,
+                                    struct buf *definition, struct buf *env)
+{
+	struct err e;
+
+	if (job->worker != NULL)
+		return;
+	put_recorded_variables(env);
+	if (job->journal.def != NULL)
+		check_recorded_variables(&job->journal, buf_span(env));
+	if (env->len > 0 || job->journal.env.len > 0)
+		require_this_release(definition);
+	if (saga_env_add_json(def, &def->env, job->journal.env, &e) < 0)
+		tool_fail(&e);
+}
+
 /*
  * Begins the saga unless its id already exists.  An existing saga must have the same definition and
  * parameters, and is then continued.
  */
 static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
-                                struct saga_def *def, const struct buf *definition,
-                                const struct err *new)
+                                struct saga_def *def, struct buf *definition, const struct err *new)
 {
 	struct saga_journal *j = &job->journal;
 	struct buf params = {0};
 	struct buf dir = {0};
 	struct buf variables = {0};
 	struct buf keys = {0};
+	struct buf env = {0};
 	struct err e;
 
 	if (j->def == NULL && new->code != 0)
@@ -340,6 +380,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	/* The inner saga of a job keeps its definition, so that an update does not fail the job. */
 	if (job->worker != NULL && j->def != NULL)
 		def = j->def;
+	bind_recorded_variables(job, def, definition, &env);
 	check_variables(job, def);
 	build_params_json(job, def, &params);
 	if (buf_ok(&params, &e) == 0 && saga_def_set_params(def, buf_span(&params), &e) < 0)
@@ -353,17 +394,16 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	}
 	if (j->def == NULL && job->id != job->new_id)
 		consumer_save_event(&job->store, job->id);
-	if (buf_ok(&params, &e) < 0 || buf_ok(&dir, &e) < 0 ||
-	    (j->def == NULL &&
-	     trust_begin_saga(&job->store, j,
-	                      &(struct saga_record){.token = saga_store_lock_token(l),
-	                                            .definition = buf_span(definition),
-	                                            .params = buf_span(&params),
-	                                            .keys = buf_span(&keys),
-	                                            .variables = buf_span(&variables),
-	                                            .dir = buf_span(&dir)},
-	                      &e) < 0))
-		tool_fail(&e);
+	out_check_memory(&params);
+	if (j->def == NULL)
+		begin_own_saga(&job->store, j,
+		               (struct saga_record){.token = saga_store_lock_token(l),
+		                                    .definition = buf_span(definition),
+		                                    .params = buf_span(&params),
+		                                    .keys = buf_span(&keys),
+		                                    .variables = buf_span(&variables),
+		                                    .env = buf_span(&env),
+		                                    .dir = buf_span(&dir)});
 	if (journal_is_job(j))
 		tool_dief(STATUS_CONFLICT, "the id '%s' belongs to a submitted job", job->id);
 	/*
@@ -380,6 +420,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	buf_done(&params);
 	buf_done(&dir);
 	buf_done(&keys);
+	buf_done(&env);
 	buf_done(&variables);
 }
 
@@ -390,6 +431,50 @@ static void generate_saga_id(struct run_job *job)
 	if (rand_uuid7(job->new_id, clock_wall_ns(), &e) < 0)
 		tool_fail(&e);
 	job->id = job->new_id;
+}
+
+static int64_t find_turn_deadline(const struct run_job *job, int64_t default_ms)
+{
+	return wait_deadline_ms(job->has_wait ? job->max_wait_ns / CLOCK_NS_PER_MS : default_ms);
+}
+
+static int run_command_as_saga(struct run_job *job, const struct opts *o)
+{
+	struct wrapper_request r = {.store_url = job->store_url,
+	                            .name = o->operands[0],
+	                            .id = job->id,
+	                            .command = o->command,
+	                            .wrapping = job->is_parallel ? SAGA_WRAPPED_PARALLEL
+	                                                         : SAGA_WRAPPED_WITH_ID,
+	                            .deadline_ns = find_turn_deadline(job, -1),
+	                            .recovers = job->recovers,
+	                            .trusts = job->trusts,
+	                            .is_verbose = job->verbose,
+	                            .is_quiet = job->quiet};
+	char id[SAGA_NAME_MAX + 1 + sizeof(job->new_id)];
+
+	if (!saga_name_is_valid(r.name, strlen(r.name)))
+		tool_usage("'%s' is not a name for a command's saga: use up to %u letters, digits, "
+		           "_ and -",
+		           r.name, SAGA_NAME_MAX);
+	if (job->param_count > 0 || job->jobs > 0 || job->status.fd >= 0)
+		tool_usage("-p, -j and --status-fd apply only to a FILE");
+	if (job->is_parallel && job->id == job->new_id)
+		tool_usage("--parallel needs -i ID");
+	/* A mistyped command must not use up the id. */
+	if (!opts_is_program(o->command[0]))
+		tool_dief(strchr(o->command[0], '/') != NULL && access(o->command[0], F_OK) == 0
+		              ? TOOL_NOEXEC
+		              : TOOL_NOCOMMAND,
+		          "run '%s': it does not exist or is not executable", o->command[0]);
+	if (job->id == job->new_id) {
+		/* The end of a UUID is random. */
+		snprintf(id, sizeof(id), "%s-%s", r.name, strrchr(job->new_id, '-') + 1);
+		r.id = id + strspn(id, "_-");
+		r.wrapping = SAGA_WRAPPED_WITHOUT_ID;
+	}
+	free(job->params);
+	return run_wrapped_command(&r);
 }
 
 int sagarun_run(struct opts *o)
@@ -408,10 +493,19 @@ int sagarun_run(struct opts *o)
 			parse_param_option(&job, o);
 		else
 			parse_runner_option(&job, o, id);
-	opts_need(o, 1, 1, "FILE");
+	/* In `run -- FILE`, the dashes only end the options. */
+	if (o->operand_count == 0 && o->command_count == 1) {
+		o->operands[o->operand_count++] = o->command[0];
+		o->command = NULL;
+	}
+	opts_need(o, 1, 1, o->command != NULL ? "NAME before '--'" : "FILE");
 	if (job.id == NULL)
 		generate_saga_id(&job);
 	check_saga_id(job.id);
+	if (o->command != NULL)
+		return run_command_as_saga(&job, o);
+	if (job.recovers || job.is_parallel)
+		tool_usage("--recover and --parallel need NAME -- COMMAND");
 	job.file = o->operands[0];
 	def = read_compact_definition(job.file, &definition, &new);
 	saga_store_open(&job.store, job.store_url, true);
@@ -436,6 +530,19 @@ int sagarun_run(struct opts *o)
 
 /* ---- resume */
 
+/* An operator must not work on a wrapped saga beside a run of its name. */
+static void take_turn_of_saga(struct run_job *job)
+{
+	const struct wrapper_request r = {.name = job->journal.def->name,
+	                                  .id = job->id,
+	                                  .wrapping = job->journal.def->wrapping,
+	                                  .deadline_ns = find_turn_deadline(job, LOCK_WAIT_MS),
+	                                  .is_quiet = job->quiet};
+
+	(void)turn_take(&job->turn, &job->store, &r);
+	await_surviving_steps(&job->store, &job->journal, &r);
+}
+
 /* Locks an existing saga and reads its journal. */
 static struct saga_lock *open_existing_saga(struct run_job *job)
 {
@@ -445,10 +552,31 @@ static struct saga_lock *open_existing_saga(struct run_job *job)
 	saga_store_open(&job->store, job->store_url, false);
 	saga_store_sync(&job->store);
 	read_saga(&job->journal, job->store.log, job->id);
+	if (job->journal.def->wrapping != SAGA_UNWRAPPED)
+		take_turn_of_saga(job);
 	journal_done(&job->journal);
 	l = lock_saga_or_exit(job);
 	open_job_journal(job);
 	return l;
+}
+
+/* Sitting through the pause before a retry would look like a hang. */
+static void announce_retry_pauses(const struct saga_journal *j)
+{
+	const int64_t now_ns = evlog_clock_ns(j->store);
+
+	for (size_t i = 0; i < j->def->count && !journal_is_job(j) && !saga_has_ended(j->saga);
+	     i++) {
+		const struct saga_step *st = &j->saga->steps[i];
+
+		if (st->state == SAGA_STEP_SCHEDULED && st->tries[st->phase] > 0 &&
+		    st->due_ns > now_ns && ci_has_log())
+			tool_warn("%s %s: attempt %u has failed, and the next is in %s; 'sagarun "
+			          "retry %s %s --why TEXT' ends the pause",
+			          saga_phase_words[st->phase], j->def->steps[i].name,
+			          st->tries[st->phase], format_job_age(st->due_ns - now_ns).text,
+			          j->id, j->def->steps[i].name);
+	}
 }
 
 int sagarun_resume(struct opts *o)
@@ -477,6 +605,10 @@ int sagarun_resume(struct opts *o)
 	own_span_begin(o->spec->name, o->verb->name, true);
 	job.id = o->operands[0];
 	l = open_existing_saga(&job);
+	if (job.journal.saga->state == SAGA_ROLLING_BACK)
+		check_undo_environment(&job.journal);
+	if (!job.quiet)
+		announce_retry_pauses(&job.journal);
 	status = run_saga_and_report(&job, l);
 	if (job.is_one_of_many && job.outcome == SAGA_IS_WAITING &&
 	    saga_find_stuck_inner_step(job.journal.saga) != SAGA_NO_STEP)
@@ -484,7 +616,7 @@ int sagarun_resume(struct opts *o)
 	return close_job(&job, l, status);
 }
 
-/* ---- undo */
+/* ---- undo and dismiss */
 
 const struct opt undo_options[] = {
     {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
@@ -493,29 +625,60 @@ const struct opt undo_options[] = {
     {0},
 };
 
-/* If the saga is already rolling back or rolled back, no further SagaUndoing record is written. */
-int sagarun_undo(struct opts *o)
+const struct opt dismiss_options[] = {
+    {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
+    {OPT_TRUST, "trust-store", NULL, NULL, "also act on records of other users"},
+    {0},
+};
+
+static const char *parse_reason_and_id(struct run_job *job, struct opts *o)
 {
-	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = DEFAULT_WAIT_NS};
 	const char *why = NULL;
-	struct saga_lock *l;
-	int status;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_WHY)
 			why = o->arg;
 		else if (id == OPT_DEFINITION)
-			job.file = o->arg;
+			job->file = o->arg;
 		else
-			parse_runner_option(&job, o, id);
+			parse_runner_option(job, o, id);
 	opts_need(o, 1, 1, "ID");
 	if (why == NULL || *why == '\0')
 		tool_usage("missing --why TEXT");
-	job.id = o->operands[0];
+	job->id = o->operands[0];
+	return why;
+}
+
+/* If the saga is already rolling back or rolled back, no further SagaUndoing record is written. */
+int sagarun_undo(struct opts *o)
+{
+	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = DEFAULT_WAIT_NS};
+	const char *why = parse_reason_and_id(&job, o);
+	struct saga_lock *l;
+	int status;
+
 	l = open_existing_saga(&job);
+	check_undo_environment(&job.journal);
 	if (job.journal.saga->state == SAGA_FORWARD || job.journal.saga->state == SAGA_COMMITTED)
 		request_saga_rollback(&job.journal, why);
+	if (job.journal.def->wrapping != SAGA_UNWRAPPED)
+		retry_stuck_steps(&job.journal, why);
 	job.undoes = true;
 	status = run_saga_and_report(&job, l);
 	return close_job(&job, l, status == TOOL_NO ? TOOL_OK : status);
+}
+
+int sagarun_dismiss(struct opts *o)
+{
+	struct run_job job = {.status = STATUS_NONE};
+	const char *why = parse_reason_and_id(&job, o);
+	struct saga_lock *l = open_existing_saga(&job);
+
+	if (job.journal.def->wrapping == SAGA_UNWRAPPED)
+		tool_dief(TOOL_NO,
+		          "'%s' was not begun by 'sagarun run NAME -- COMMAND'; use 'sagarun skip' "
+		          "or 'sagarun abort'",
+		          job.id);
+	write_operator_record(&job.journal, (struct saga_record){.kind = SAGA_FINISHED}, why);
+	return close_job(&job, l, TOOL_OK);
 }

@@ -9,10 +9,11 @@
 #include "os/wait.h"
 #include "sagarun/definition/placeholder.h"
 #include "sagarun/definition/shell_text.h"
+#include "script/channel.h"
 #include "script/script.h"
 #include "verbs/verbs.h"
 
-enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_STDIN };
+enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_STDIN, OPT_OPTIONAL };
 
 /*
  * The member of a step that holds the checksum of its input.  Older versions ignore keys that begin
@@ -25,6 +26,7 @@ const struct opt step_options[] = {
     {OPT_CHECK, "check", "TEXT", NULL, "shell code that exits 0 if the step happened, 1 if not"},
     STEP_SETTINGS_OPTIONS,
     {OPT_STDIN, "stdin", NULL, NULL, "read standard input, and give it to each attempt"},
+    {OPT_OPTIONAL, "optional", NULL, NULL, "let the saga commit even if this step fails"},
     {0},
 };
 
@@ -53,7 +55,8 @@ struct step_spec {
 	const char *undo, *check;
 	struct step_settings settings;
 	struct buf variables; /* The variables of its shell code that are set; see missing.h. */
-	bool has_input;
+	struct buf changed;   /* The result of channel_save_variables(). */
+	bool has_input, is_optional;
 	char checksum[INPUT_CHECKSUM_SIZE]; /* Checksum of the step's input. */
 };
 
@@ -82,24 +85,43 @@ static void put_step_definition(struct buf *to, const struct opts *o, const stru
 		buf_add_str(to, ",\"once\":true");
 }
 
+/* A wrapped saga's steps have relative directories, so that another checkout can undo them. */
+static void put_step_dir(struct buf *to, const struct saga_script *s)
+{
+	const struct span base = span_str(s->journal.dir.data);
+	char *dir = getcwd(NULL, 0);
+
+	if (dir != NULL && base.len > 0 && span_has_prefix(span_str(dir), base) &&
+	    (dir[base.len] == '/' || dir[base.len] == '\0'))
+		buf_printf(to, ".%s%c", dir + base.len, '\0');
+	else
+		buf_printf(to, "%s%c", dir != NULL ? dir : "/", '\0');
+	free(dir);
+}
+
 static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
                             const struct buf *text)
 {
 	struct buf whole = {0};
 	struct buf path = {0};
-	char *dir = getcwd(NULL, 0);
+	struct buf env = {0};
 	struct err e;
 
 	buf_add(&whole, text->data, text->len);
-	buf_printf(&path, "%s%s%c", a->has_input ? CALL_RELEASE_PLACEHOLDER : "",
-	           dir != NULL ? dir : "/", '\0');
-	free(dir);
+	if (!script_is_wrapped(s) && (a->has_input || getenv(RECORDED_NAMES) != NULL))
+		buf_add_str(&path, CALL_RELEASE_PLACEHOLDER);
+	put_step_dir(&path, s);
 	if (buf_ok(&path, &e) < 0)
 		tool_fail(&e);
 	put_optional_step_member(&whole, "dir", path.data);
 	buf_done(&path);
 	/* Members after the directory are not compared when the script runs again. */
 	json_add_optional(&whole, "x-variables", buf_span(&a->variables));
+	if (a->changed.len > 0)
+		json_add_span(&whole, "x-changed", buf_span(&a->changed));
+	put_recorded_variables(&env);
+	json_add_optional(&whole, "x-env", buf_span(&env));
+	buf_done(&env);
 	if (a->has_input)
 		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->checksum);
 	buf_add_char(&whole, '}');
@@ -170,11 +192,16 @@ static uint16_t find_or_add_step(struct saga_script *s, const struct step_spec *
 	}
 	there = s->journal.texts[step];
 	if (there.len <= text->len || memcmp(there.p, text->data, text->len) != 0 ||
-	    strncmp(there.p + text->len, ",\"dir\":", 7) != 0)
-		tool_dief(STATUS_CONFLICT,
-		          "the script has changed: step '%s' had a different command or different "
+	    strncmp(there.p + text->len, ",\"dir\":", 7) != 0) {
+		tool_warn("the script has changed: step '%s' had a different command or different "
 		          "options in an earlier run",
 		          name);
+		if (!saga_step_is_settled(s->journal.saga, step))
+			tool_warn("to replace the step, give it a new name, and use 'sagarun skip "
+			          "%s %s --why TEXT'",
+			          s->id, name);
+		tool_exit(STATUS_CONFLICT);
+	}
 	return step;
 }
 
@@ -225,8 +252,9 @@ static int step_exit_status(const struct saga_script *s, uint16_t step)
 	case SAGA_STEP_SKIPPED:
 		return TOOL_OK;
 	case SAGA_STEP_STUCK:
-		tool_warn("'%s' is stuck and needs an operator: see 'sagarun status %s'", s->id,
-		          s->id);
+		if (!script_is_wrapped(s)) /* The wrapper reports it. */
+			tool_warn("'%s' is stuck and needs an operator: see 'sagarun status %s'",
+			          s->id, s->id);
 		return STATUS_STUCK;
 	case SAGA_STEP_FAILED:
 		if (st->why == SAGA_TIMEOUT)
@@ -251,6 +279,9 @@ static void parse_step_options(struct opts *o, struct step_spec *a, const char *
 		case OPT_STDIN:
 			a->has_input = true;
 			break;
+		case OPT_OPTIONAL:
+			a->is_optional = true;
+			break;
 		case 's':
 			*store_url = o->arg;
 			break;
@@ -260,12 +291,12 @@ static void parse_step_options(struct opts *o, struct step_spec *a, const char *
 }
 
 /* Reports why the command of a step that the saga already has is not run. */
-static void report_known_step(struct saga_script *s, uint16_t step)
+static void report_known_step(struct saga_script *s, uint16_t step, bool is_repeated)
 {
 	const struct saga_step *st = &s->journal.saga->steps[step];
-	const bool is_repeated = script_run_note_step(s, st);
 
-	if (st->state == SAGA_STEP_FAILED && !saga_can_roll_back(s->journal.saga))
+	if (st->state == SAGA_STEP_FAILED &&
+	    (script_is_wrapped(s) || !saga_can_roll_back(s->journal.saga)))
 		tool_warn("step '%s' has failed before, and is not run again", s->step);
 	else if (st->state == SAGA_STEP_FAILED)
 		tool_warn(
@@ -295,20 +326,64 @@ static void report_changed_input(const struct saga_script *s, const struct step_
 	              : "further attempts get the new input");
 }
 
-/* Runs the step, and returns its index, which changes if the whole journal is read meanwhile. */
-static uint16_t run_script_step(struct saga_script *s, const struct step_spec *a)
+/* Completes the definition in *text, and returns the index of the step. */
+static uint16_t prepare_script_step(struct saga_script *s, struct step_spec *a, struct buf *text)
 {
-	enum saga_outcome outcome;
-	uint16_t step;
+	uint16_t step = saga_def_find_step(s->journal.def, span_str(s->step));
+	const bool is_known = step != SAGA_NO_STEP;
+	const bool is_repeated = is_known && script_run_note_step(s, &s->journal.saga->steps[step]);
 
-	if (!a->has_input)
-		script_input_warn(s);
-	outcome = script_continue_saga(s);
-	step = saga_def_find_step(s->journal.def, span_str(s->step));
-	if (outcome == SAGA_IS_OPEN && s->journal.saga->steps[step].state == SAGA_STEP_IDLE)
+	if (is_repeated && script_is_wrapped(s))
+		tool_dief(TOOL_USAGE,
+		          "step '%s' is named twice in this run; give each step a name of its own",
+		          s->step);
+	if (a->is_optional || script_is_wrapped(s))
+		json_add_bool(text, "x-optional", a->is_optional);
+	if (script_is_wrapped(s) && (a->undo != NULL || a->check != NULL))
+		channel_save_variables(s->step, &a->changed);
+	/* The end of a lost attempt is recorded first, so that `sagarun skip` accepts its step. */
+	script_await_steps(s);
+	step = find_or_add_step(s, a, text, s->step);
+	script_run_accept_step();
+	if (is_known)
+		report_known_step(s, step, is_repeated);
+	if (is_known && a->has_input)
+		report_changed_input(s, a, step);
+	return step;
+}
+
+/*
+ * Returns true, after a message, if the script has gone on after an interrupted step.  A step that
+ * an earlier run has left may still be called, as by make -j, so it only prevents the commit.
+ */
+static bool report_blocking_step(const struct saga_script *s, uint16_t step)
+{
+	const uint16_t other = script_find_unfinished_step(s);
+
+	if (other > step)
+		return false;
+	if (s->journal.def->steps[other].has_input && !script_is_wrapped(s))
 		tool_warn("step '%s' is not run: an earlier step with --stdin has not ended, and "
 		          "needs its input again",
 		          s->step);
+	else if (script_run_has_started(s, &s->journal.saga->steps[other]))
+		tool_warn(
+		    "step '%s' is not run, because step '%s' was interrupted; run the script again",
+		    s->step, s->journal.def->steps[other].name);
+	else
+		return false;
+	return true;
+}
+
+/* Runs the step, and returns its index, which changes if the whole journal is read meanwhile. */
+static uint16_t run_script_step(struct saga_script *s, const struct step_spec *a, uint16_t step)
+{
+	if (s->was_stopped || report_blocking_step(s, step))
+		return step;
+	if (!a->has_input)
+		script_input_warn(s);
+	(void)script_continue_saga(s);
+	step = saga_def_find_step(s->journal.def, span_str(s->step));
 	if (s->journal.saga->steps[step].attempts[SAGA_RUN] > 1)
 		(void)script_run_note_step(s, &s->journal.saga->steps[step]);
 	if (a->settings.has_retry || a->settings.on.has_list)
@@ -341,35 +416,31 @@ int sagarun_step(struct opts *o)
 	struct spool spool = {0};
 	struct buf text = {0};
 	const char *store_url = NULL;
-	bool is_known;
 	uint16_t step;
 	int status;
 
+	channel_join();
 	script_run_expect_step();
 	parse_step_options(o, &a, &store_url);
 	opts_need(o, 1, 1, "NAME");
 	opts_need_command(o);
 	put_step_definition(&text, o, &a);
 	validate_step_definition(&text, &a);
-	s.step = o->operands[0];
+	s.step = s.own_step = o->operands[0];
 	/* The input is read before the saga is locked, since its writer may be another step. */
 	if (a.has_input) {
 		input = (struct attempt_input){s.step, script_input_read(&spool, a.checksum)};
 		s.input = &input;
 	}
 	script_open_from_env(&s, store_url);
-	is_known = saga_def_find_step(s.journal.def, span_str(s.step)) != SAGA_NO_STEP;
-	step = find_or_add_step(&s, &a, &text, s.step);
-	script_run_accept_step();
-	if (is_known)
-		report_known_step(&s, step);
-	if (is_known && a.has_input)
-		report_changed_input(&s, &a, step);
+	step = prepare_script_step(&s, &a, &text);
 	if (s.journal.saga->state == SAGA_FORWARD && !saga_step_is_settled(s.journal.saga, step))
-		step = run_script_step(&s, &a);
+		step = run_script_step(&s, &a, step);
 	buf_clear(&text);
 	load_step_output(&s, step, &text);
 	status = step_exit_status(&s, step);
+	if (s.journal.saga->steps[step].state == SAGA_STEP_FAILED)
+		channel_leave(a.is_optional ? RUN_OK : RUN_FAILED);
 	if (a.undo != NULL && text.len > OUTPUT_RECORD_MAX)
 		script_mark_long_output(&s);
 	status = script_close(&s, status);
@@ -379,6 +450,7 @@ int sagarun_step(struct opts *o)
 		status = STATUS_SUSPENDED;
 	buf_done(&text);
 	buf_done(&a.variables);
+	buf_done(&a.changed);
 	spool_done(&spool);
 	return status;
 }

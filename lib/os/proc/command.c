@@ -313,9 +313,10 @@ static bool is_finished(const struct command *c)
 	       (!has_descendants || !c->awaits_descendants || c->kind == COMMAND_ATTACHED);
 }
 
-/* A shell exits with 128 + N if signal N has killed its command, which is routine for SIGPIPE. */
-static bool was_killed(const struct proc *p)
+bool command_was_killed(const struct command *c)
 {
+	const struct proc *p = &c->proc;
+
 	return p->signal != 0 ||
 	       (p->code > 128 && p->code <= 128 + SIGSYS && p->code != 128 + SIGPIPE);
 }
@@ -324,7 +325,7 @@ static bool was_killed(const struct proc *p)
 static bool has_survived_hup(const struct command *c)
 {
 	return c->stop_request == SIGHUP && c->proc.code != 128 + SIGHUP &&
-	       (was_killed(&c->proc) || clock_boot_ns() - c->stop_request_ns > HUP_EXIT_NS);
+	       (command_was_killed(c) || clock_boot_ns() - c->stop_request_ns > HUP_EXIT_NS);
 }
 
 /* Decides what happens to the descendants of a command that has just exited. */
@@ -336,7 +337,7 @@ static void examine_command_exit(struct command *c)
 	c->needs_stop = c->stops_after_failure && c->proc.code != 0 && c->stop_request == 0 &&
 	                clock_boot_ns() < never_if_zero(c->end_ns);
 	reset_leftover_rule(&c->proc);
-	if (!c->needs_stop && c->keeps_watchdog_after_signal && was_killed(&c->proc)) {
+	if (!c->needs_stop && c->keeps_watchdog_after_signal && command_was_killed(c)) {
 		leftover_skip_daemons(&c->proc.leftovers);
 		proc_leave_to_watchdog(&c->proc);
 	}

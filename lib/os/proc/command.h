@@ -129,6 +129,9 @@ int command_run(struct command *c, struct err *e);
  */
 int command_stop(struct command *c, struct err *e);
 
+/* Also counts the status 128 + N of a shell whose child was killed, except by SIGPIPE. */
+bool command_was_killed(const struct command *c);
+
 /* Kills a command that still runs, unless it is attached.  The results stay valid. */
 void command_done(struct command *c);
 

@@ -223,6 +223,16 @@ static int parse_script_flag(struct def_reader *r, const struct json_value *v, v
 	return def_parse_bool(r, v, &((struct saga_def *)into)->script);
 }
 
+const char *const saga_wrapping_words[] = {"begin", "without-id", "with-id", "parallel", NULL};
+
+static int parse_saga_wrapping(struct def_reader *r, const struct json_value *v, void *into)
+{
+	const int word = r->d->script ? def_parse_choice(r, v, saga_wrapping_words) : 0;
+
+	((struct saga_def *)into)->wrapping = (enum saga_wrapping)word;
+	return word < 0 ? -1 : 0;
+}
+
 static int parse_sticky_flag(struct def_reader *r, const struct json_value *v, void *into)
 {
 	return def_parse_bool(r, v, &((struct saga_def *)into)->sticky);
@@ -234,21 +244,15 @@ static int parse_saga_shell(struct def_reader *r, const struct json_value *v, vo
 	return def_parse_shell_words(r, v, &r->d->inherit.shell_words);
 }
 
-static const struct def_key saga_keys[] = {{"script", parse_script_flag},
-                                           {"on", save_hooks_value},
-                                           {"saga", parse_saga_name},
-                                           {"env", parse_saga_env},
-                                           {"secret", parse_saga_secrets},
-                                           {"params", parse_saga_params},
-                                           {"timeout", parse_saga_timeout},
-                                           {"jobs", parse_saga_jobs},
-                                           {"retry", parse_saga_retry},
-                                           {"undo_on", parse_saga_undo_on},
-                                           {"undo_failure", parse_undo_failure},
-                                           {"shell", parse_saga_shell},
-                                           {"sticky", parse_sticky_flag},
-                                           {"steps", save_steps_value},
-                                           {0}};
+static const struct def_key saga_keys[] = {
+    {"script", parse_script_flag},   {"x-run", parse_saga_wrapping},
+    {"on", save_hooks_value},        {"saga", parse_saga_name},
+    {"env", parse_saga_env},         {"secret", parse_saga_secrets},
+    {"params", parse_saga_params},   {"timeout", parse_saga_timeout},
+    {"jobs", parse_saga_jobs},       {"retry", parse_saga_retry},
+    {"undo_on", parse_saga_undo_on}, {"undo_failure", parse_undo_failure},
+    {"shell", parse_saga_shell},     {"sticky", parse_sticky_flag},
+    {"steps", save_steps_value},     {0}};
 
 /* ---- The steps. */
 

@@ -100,6 +100,9 @@ enum saga_undo_on {
 	SAGA_UNDO_STARTED /* Also steps that have failed. */
 };
 
+/* Under `sagarun run NAME -- COMMAND` a step is required, unless it is optional. */
+enum saga_necessity { SAGA_SCRIPT_DECIDES, SAGA_REQUIRED, SAGA_OPTIONAL };
+
 struct saga_step_def {
 	const char *name;
 	/*
@@ -124,6 +127,10 @@ struct saga_step_def {
 	 * added, in the form " A B ", or NULL.
 	 */
 	const char *variables;
+	/* In a wrapped script: a list of the variables that the script had changed, or NULL. */
+	const char *changed_variables;
+	const char *const *env; /* If not NULL, this takes the place of the saga's `env`. */
+	enum saga_necessity necessity;
 	struct saga_command run;
 	/* Finds out whether the step took effect: exits with 0 if so, 1 if not. */
 	struct saga_command check;
@@ -155,6 +162,15 @@ struct saga_step_defaults {
 enum saga_hook { SAGA_ON_COMMITTED, SAGA_ON_UNDONE, SAGA_ON_STUCK, SAGA_ON_WAITING };
 #define SAGA_HOOKS 4
 
+/* The form of `sagarun run NAME -- COMMAND` that has begun a script's saga. */
+enum saga_wrapping {
+	SAGA_UNWRAPPED,
+	SAGA_WRAPPED_WITHOUT_ID,
+	SAGA_WRAPPED_WITH_ID,
+	SAGA_WRAPPED_PARALLEL
+};
+extern const char *const saga_wrapping_words[];
+
 struct saga_def {
 	const char *name;
 	struct saga_command hooks[SAGA_HOOKS];
@@ -166,13 +182,14 @@ struct saga_def {
 	/* Environment variables that the commands require, beginning with those in `secret`. */
 	const char **variables;
 	size_t variable_count, secret_count;
-	/* NULL-terminated NAME=VALUE pairs for all commands, or NULL if there is no `env`. */
+	/* The variables of all commands, from the key `env` and the option --env, or NULL. */
 	const char *const *env;
 	int64_t timeout_ns; /* Timeout of the whole saga, or 0 for no limit. */
 	uint32_t jobs;      /* Maximum number of steps that run at the same time. */
 	bool continue_undo; /* The rollback continues with other steps after an undo has failed. */
 	bool sticky;        /* A job stays on the host on which it has begun. */
 	bool script;        /* A script adds the steps one by one, and also ends the saga. */
+	enum saga_wrapping wrapping;
 	/*
 	 * A bit matrix with one row per step, marking the steps that it depends on directly or
 	 * indirectly.  Every step that does not come after the pivot counts as coming before it.
@@ -258,5 +275,20 @@ static inline bool saga_command_is_set(const struct saga_command *c)
 {
 	return c->kind != NULL;
 }
+
+/* ---- Lists of variables end with NULL.  An entry NAME=VALUE sets a variable, and NAME unsets it. */
+
+#define SAGA_ENV_MAX 10000u
+
+struct span saga_env_name(const char *entry);
+/* These two accept a list that is NULL. */
+const char *saga_env_find(const char *const *env, struct span name);
+size_t saga_env_count(const char *const *env);
+
+/* Copies the entries, each with a NUL, into a list of the definition, unless it has their names. */
+int saga_env_add(struct saga_def *d, const char *const **env, struct span entries, struct err *e);
+/* The same for a JSON array of entries, or an empty span. */
+int saga_env_add_json(struct saga_def *d, const char *const **env, struct span array,
+                      struct err *e);
 
 #endif

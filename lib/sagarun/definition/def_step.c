@@ -273,11 +273,29 @@ static int parse_step_stdin(struct def_reader *r, const struct json_value *v, vo
 static int parse_step_variables(struct def_reader *r, const struct json_value *v, void *into)
 {
 	struct saga_step_def *s = into;
+	const char **list =
+	    json_key_is(&r->member, "x-changed") ? &s->changed_variables : &s->variables;
 
 	if (!r->d->script || v->type != JSON_STRING)
 		return 0;
-	s->variables = def_parse_string(r, v);
-	return s->variables == NULL ? -1 : 0;
+	*list = def_parse_string(r, v);
+	return *list == NULL ? -1 : 0;
+}
+
+static int parse_step_env(struct def_reader *r, const struct json_value *v, void *into)
+{
+	if (!r->d->script || v->type != JSON_ARRAY)
+		return 0;
+	return saga_env_add_json(r->d, &((struct saga_step_def *)into)->env,
+	                         (struct span){v->p, v->len}, r->e);
+}
+
+static int parse_step_optional(struct def_reader *r, const struct json_value *v, void *into)
+{
+	if (r->d->script && v->type == JSON_BOOL)
+		((struct saga_step_def *)into)->necessity =
+		    *v->p == 't' ? SAGA_OPTIONAL : SAGA_REQUIRED;
+	return 0;
 }
 
 static const struct def_key step_keys[] = {{"id", parse_step_id},
@@ -302,6 +320,9 @@ static const struct def_key step_keys[] = {{"id", parse_step_id},
                                            {"once", parse_step_once},
                                            {"x-stdin", parse_step_stdin},
                                            {"x-variables", parse_step_variables},
+                                           {"x-changed", parse_step_variables},
+                                           {"x-env", parse_step_env},
+                                           {"x-optional", parse_step_optional},
                                            {"on_unknown", parse_step_on_unknown},
                                            {NULL, def_parse_step_kind}};
 

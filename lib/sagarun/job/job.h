@@ -19,6 +19,7 @@
 #define JOB_TAGS_MAX     16u    /* Maximum tags of a job or of a worker. */
 #define JOB_TAG_MAX      64u    /* Maximum bytes of a tag, which may be a host name. */
 #define JOB_VALUE_MAX    65536u /* Maximum bytes of a parameter's value. */
+#define JOB_ENV_MAX      64u    /* Maximum variables that --env records. */
 #define JOB_SIGNALS_MAX  16u    /* Maximum signals that are kept for a queued job. */
 #define JOB_WORKER_MAX   96u    /* Maximum bytes of a worker's name, HOST:PID. */
 

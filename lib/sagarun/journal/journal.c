@@ -39,7 +39,7 @@ void journal_rewind(struct saga_journal *j)
 	j->saga = NULL;
 	j->def = NULL;
 	j->outputs = j->printed = j->message = j->dirs = j->texts = NULL;
-	j->variables = j->keys = span_str("");
+	j->variables = j->env = j->keys = span_str("");
 	j->output_order = NULL;
 	j->capacity = j->output_count = 0;
 	j->next = 0;
@@ -133,6 +133,12 @@ static int load_begun_record(struct saga_journal *j, const struct saga_record *r
 	j->def = def;
 	j->saga = saga;
 	saga->is_job = journal_is_job(j);
+	if (r->parent.len > 2 && saga_id_is_valid(r->parent.p + 1, r->parent.len - 2))
+		memcpy(j->job.parent, r->parent.p + 1, r->parent.len - 2);
+	/* Variables such as LD_PRELOAD are commands, so they count only where signatures do. */
+	if (!saga->is_job && !j->is_checked_by_caller &&
+	    saga_env_add_json(def, &def->env, r->env, e) < 0)
+		return -1;
 	return reserve_journal_steps(j, e);
 }
 
@@ -357,6 +363,8 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
 	if (r.kind == SAGA_ENDED && store_journal_json(j, &j->message[r.step], r.message, e) < 0)
 		return -1;
 	if (r.variables.len > 0 && store_journal_json(j, &j->variables, r.variables, e) < 0)
+		return -1;
+	if (r.env.len > 0 && store_journal_json(j, &j->env, r.env, e) < 0)
 		return -1;
 	if (r.keys.len > 0 && store_journal_json(j, &j->keys, r.keys, e) < 0)
 		return -1;

@@ -29,7 +29,8 @@ struct journal_job {
 	char trace[TRACE_TEXT_LEN + 1]; /* The submitter's TRACEPARENT, or "". */
 	/* The workers that wrote first and last, or "".  The inner sagas of a job have them too. */
 	char first_worker[JOB_WORKER_MAX + 1], worker[JOB_WORKER_MAX + 1];
-	bool is_cancelled; /* An operator has asked for the rollback. */
+	char parent[SAGA_ID_MAX + 1]; /* The job whose command has begun this saga, or "". */
+	bool is_cancelled;            /* An operator has asked for the rollback. */
 };
 
 struct saga_journal {        /* Callers may read the members. */
@@ -41,7 +42,8 @@ struct saga_journal {        /* Callers may read the members. */
 	struct buf definition;
 	struct buf params; /* The parameters, as a JSON object of strings. */
 	struct buf dir; /* Working directory of the commands as a C string, or "" if any will do. */
-	struct span variables, keys; /* These members of the records, which the journal owns. */
+	struct span variables, env,
+	    keys; /* These members of the records, which the journal owns. */
 	/* The output of each step as JSON, or an empty span.  The journal owns the memory. */
 	struct span *outputs;
 	/* For each step of a script, how its exact output differs; see output.h. */
@@ -164,7 +166,7 @@ int journal_append_and_sync(struct saga_journal *j, const struct saga_record *re
 
 /*
  * Appends the first record of the saga, without a sync.  Only the members token, definition
- * (compact JSON), params, dir, variables and keys of *begun are used.  Returns 1 on success, 0 if a
+ * (compact JSON), params, dir, variables, env, parent and keys of *begun are used.  Returns 1 on success, 0 if a
  * saga with this id already exists, or -1 on error.
  */
 int journal_begin(struct saga_journal *j, const struct saga_record *begun, struct err *e);

@@ -160,6 +160,8 @@ void saga_record_encode(struct buf *to, const struct saga_record *r, const struc
 	json_add_optional(to, "said", r->message);
 	json_add_optional(to, "dir", r->dir);
 	json_add_optional(to, "variables", r->variables);
+	json_add_optional(to, "env", r->env);
+	json_add_optional(to, "parent", r->parent);
 	json_add_optional(to, "keys", r->keys);
 	json_add_optional(to, "params", r->params);
 	json_add_optional(to, "definition", r->definition);
@@ -307,6 +309,8 @@ int saga_record_decode(struct span type, struct span data, const struct saga_def
 	ret->definition = find_raw_member(&d, "definition", JSON_OBJECT);
 	ret->dir = find_raw_member(&d, "dir", JSON_STRING);
 	ret->variables = find_raw_member(&d, "variables", JSON_STRING);
+	ret->env = find_raw_member(&d, "env", JSON_ARRAY);
+	ret->parent = find_raw_member(&d, "parent", JSON_STRING);
 	ret->keys = find_raw_member(&d, "keys", JSON_OBJECT);
 	ret->params = find_raw_member(&d, "params", JSON_OBJECT);
 	if (json_find(&d, "token") != NULL &&

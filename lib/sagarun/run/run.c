@@ -396,6 +396,9 @@ static void handle_stop_signals(struct saga_loop *r)
 	struct sig_received got;
 	bool interrupts = false;
 
+	if (r->ignores_first_stop)
+		(void)sig_next(r->sig, &got);
+	r->ignores_first_stop = false;
 	while (sig_next(r->sig, &got) == 1) {
 		r->stopping = true;
 		interrupts |= r->interrupt_signal == 0 || got.signal == r->interrupt_signal;

@@ -39,6 +39,7 @@ struct saga_loop {
 	int parent_fd;
 	/* The caller has just appended the starts of the active attempts, which have yet to run. */
 	bool starts_active_steps;
+	bool ignores_first_stop; /* Only the second signal of `sig` has an effect. */
 	bool leaves_stuck_inner; /* Stop instead of polling an inner saga that is stuck. */
 	/* Returns true if the rollback has to wait for other processes.  May be NULL. */
 	bool (*holds_undo)(const struct saga_journal *j);

@@ -121,6 +121,14 @@ uint16_t saga_find_signal_step(const struct saga *s)
 	return SAGA_NO_STEP;
 }
 
+uint16_t saga_find_stuck_step(const struct saga *s)
+{
+	for (size_t i = 0; i < s->def->count; i++)
+		if (s->steps[i].state == SAGA_STEP_STUCK)
+			return (uint16_t)i;
+	return SAGA_NO_STEP;
+}
+
 uint16_t saga_find_stuck_inner_step(const struct saga *s)
 {
 	for (size_t i = 0; i < s->def->count; i++)
@@ -139,6 +147,15 @@ struct saga_step *saga_find_deferred_step(const struct saga *s)
 		    (s->state == SAGA_FORWARD || st->phase != SAGA_RUN))
 			return st;
 	return NULL;
+}
+
+bool saga_has_required_failure(const struct saga *s)
+{
+	for (size_t i = 0; i < s->def->count; i++)
+		if (s->steps[i].state == SAGA_STEP_FAILED &&
+		    s->def->steps[i].necessity == SAGA_REQUIRED)
+			return true;
+	return false;
 }
 
 /* ---- Counting steps. */
@@ -269,8 +286,7 @@ static void start_due_attempts(struct saga *s, struct saga_todo *t, int64_t now_
 
 /* ---- Rolling back. */
 
-/* Returns true if a rollback has to undo this step. */
-static bool saga_has_to_undo(const struct saga *s, size_t step)
+bool saga_has_to_undo(const struct saga *s, size_t step)
 {
 	const struct saga_step_def *d = &s->def->steps[step];
 	const struct saga_step *st = &s->steps[step];
@@ -382,6 +398,29 @@ static void plan_forward(struct saga *s, struct saga_todo *t, int64_t now_ns,
 		t->action = SAGA_STUCK;
 }
 
+/*
+ * An interrupted step does not block the script's other steps, because parallel steps may arrive in
+ * another order when the script runs again.
+ */
+static void plan_own_step(struct saga *s, struct saga_todo *t, int64_t now_ns,
+                          const struct step_counts *counts)
+{
+	const size_t i = s->own_step;
+
+	if (counts->active > 0)
+		return;
+	if (i == SAGA_NO_STEP || saga_step_is_settled(s, i) || s->state != SAGA_FORWARD)
+		t->action = SAGA_OPEN;
+	else if (counts->stuck > 0)
+		t->action = SAGA_STUCK;
+	else if (s->steps[i].state == SAGA_STEP_WAITING)
+		end_wait_steps(s, t, now_ns);
+	else if (s->steps[i].due_ns > now_ns)
+		t->wake_ns = s->steps[i].due_ns;
+	else
+		start_attempt(s, t, i, s->steps[i].phase);
+}
+
 void saga_next(struct saga *s, int64_t now_ns, struct saga_todo *ret)
 {
 	const struct step_counts counts = count_steps(s);
@@ -398,6 +437,12 @@ void saga_next(struct saga *s, int64_t now_ns, struct saga_todo *ret)
 		ret->action = SAGA_OVER;
 	else if (saga_is_queued(s))
 		ret->action = SAGA_QUEUED;
+	/* A step leaves the rollback to its wrapper, which has the variables of all steps. */
+	else if (s->is_driven_by_script &&
+	         (s->state == SAGA_FORWARD || s->def->wrapping != SAGA_UNWRAPPED))
+		plan_own_step(s, ret, now_ns, &counts);
+	else if (s->has_failed_command && counts.active == 0)
+		ret->action = SAGA_STUCK;
 	else if (s->state == SAGA_ROLLING_BACK || counts.failed > 0 ||
 	         (now_ns >= end_ns && counts.settled < s->def->count))
 		plan_rollback(s, ret, now_ns, &counts);

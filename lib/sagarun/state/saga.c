@@ -227,7 +227,7 @@ enum saga_result saga_classify_end(const struct saga_def *def, const struct saga
 
 static void give_up_step(struct saga *s, size_t i)
 {
-	if (s->state == SAGA_FORWARD &&
+	if (s->state == SAGA_FORWARD && s->def->steps[i].necessity != SAGA_OPTIONAL &&
 	    (s->pivot_done || (s->def->steps[i].pivot && s->steps[i].maybe_done))) {
 		/* A rollback is no longer possible. */
 		set_step_state(s, i, SAGA_STEP_STUCK, SAGA_RUN);
@@ -568,6 +568,7 @@ int saga_apply(struct saga *s, const struct saga_record *r, struct err *e)
 	if (s->state == SAGA_ROLLED_BACK || (s->state == SAGA_COMMITTED && r->kind != SAGA_UNDOING))
 		return fail_inconsistent(e, "a record follows the end of the saga");
 	s->last_ns = r->time_ns;
+	s->has_failed_command = s->def->script && span_is(r->name, span_str(SAGA_COMMAND_FAILED));
 	s->after_ns = (int64_t)r->after_s * TEXT_NS_PER_S;
 	if (r->token > s->token)
 		s->token = r->token;
@@ -582,6 +583,7 @@ int saga_apply(struct saga *s, const struct saga_record *r, struct err *e)
 		apply_rollback(s, r);
 	} else if (r->kind == SAGA_FINISHED) {
 		s->state = r->committed ? SAGA_COMMITTED : SAGA_ROLLED_BACK;
+		s->is_dismissed = s->def->script && r->by.len > 0;
 	} else if (r->kind == SAGA_ADDED_STEP) {
 		if (!s->def->script || s->state != SAGA_FORWARD)
 			return fail_inconsistent(

@@ -85,6 +85,12 @@ enum saga_end_reason {
  */
 #define SAGA_LOSSES_MAX 3u
 
+/*
+ * With this signal, the wrapper of a script makes its saga stuck after the pivot.  Older releases
+ * can read a signal, unlike a new kind of record.
+ */
+#define SAGA_COMMAND_FAILED "\"command-failed\""
+
 enum saga_record_kind {
 	SAGA_BEGUN,   /* The saga has begun; uses time_ns. */
 	SAGA_STARTED, /* An attempt has started; uses step, phase and attempt. */
@@ -158,8 +164,11 @@ struct saga_record {
 	struct span params; /* SAGA_BEGUN: the parameters, as an object of strings. */
 	struct span dir;    /* String with the working directory of the saga or the attempt. */
 	struct span
-	    variables;    /* SAGA_BEGUN: string with the variables that are set; see missing.h. */
-	struct span keys; /* In the first record: the generations of the keys; see keys.h. */
+	    variables; /* SAGA_BEGUN: string with the variables that are set; see missing.h. */
+	struct span
+	    env; /* SAGA_BEGUN: array with the variables of --env; see saga_env_add_json(). */
+	struct span parent;  /* SAGA_BEGUN: string with the job whose command begins the saga. */
+	struct span keys;    /* In the first record: the generations of the keys; see keys.h. */
 	struct span request; /* SAGA_SUBMITTED: the whole record, as described in job.h. */
 	struct span
 	    worker; /* In a job: string with the name of the worker that wrote the record. */
@@ -212,10 +221,15 @@ enum saga_condition { SAGA_WHEN_UNKNOWN, SAGA_WHEN_TRUE, SAGA_WHEN_FALSE };
 struct saga {
 	const struct saga_def *def; /* The definition is borrowed. */
 	enum saga_state state;
-	uint16_t failed_step; /* The step whose failure causes the rollback, or SAGA_NO_STEP. */
-	bool pivot_done;      /* The pivot is done, so a rollback is no longer possible. */
-	bool is_job;          /* The saga was submitted, so only workers run it. */
-	int64_t begun_ns;     /* Time when the saga began, or 0 if it has not begun. */
+	uint16_t failed_step;    /* The step whose failure causes the rollback, or SAGA_NO_STEP. */
+	bool pivot_done;         /* The pivot is done, so a rollback is no longer possible. */
+	bool is_job;             /* The saga was submitted, so only workers run it. */
+	bool has_failed_command; /* The last record is the signal SAGA_COMMAND_FAILED. */
+	bool is_dismissed;       /* An operator has ended the saga without a rollback. */
+	/* A verb of a script sets these.  Going forward, no other step than its own then starts. */
+	bool is_driven_by_script;
+	uint16_t own_step; /* It may be SAGA_NO_STEP. */
+	int64_t begun_ns;  /* Time when the saga began, or 0 if it has not begun. */
 	int64_t last_ns;
 	/* Minimum retry delay from the record that is being applied (its after_s). */
 	int64_t after_ns;
@@ -306,6 +320,8 @@ int saga_check_signal(const struct saga *s, struct span name, struct err *e);
 bool saga_signal_is_late(const struct saga *s, struct span name, int64_t now_ns);
 /* Returns the first step that waits after SAGA_DEFERRED, or NULL. */
 struct saga_step *saga_find_deferred_step(const struct saga *s);
+/* Returns the first stuck step, or SAGA_NO_STEP. */
+uint16_t saga_find_stuck_step(const struct saga *s);
 /* Returns the first step whose inner saga was stuck at the last poll, or SAGA_NO_STEP. */
 uint16_t saga_find_stuck_inner_step(const struct saga *s);
 /* Returns the pause before a guard is polled again, after this many refusals. */
@@ -318,6 +334,12 @@ uint16_t saga_find_signal_step(const struct saga *s);
  * it has committed.
  */
 bool saga_can_roll_back(const struct saga *s);
+
+/* Returns true if a rollback has to undo this step. */
+bool saga_has_to_undo(const struct saga *s, size_t step);
+
+/* Returns true if a SAGA_REQUIRED step has failed. */
+bool saga_has_required_failure(const struct saga *s);
 
 /* Derives the result of an attempt from the way it ended, by the rules of the step's kind. */
 enum saga_result saga_classify(const struct saga_step_def *d, enum saga_phase phase,

@@ -38,16 +38,21 @@ static int put_json_as_text(struct buf *to, struct span json, struct err *e)
 
 /* ---- Expanding placeholders. */
 
+static const char *const *get_own_variables(const struct call_context *x)
+{
+	return x->step_env != NULL ? x->step_env : x->def->env;
+}
+
 const char *call_get_variable(const struct call_context *x, const char *name)
 {
-	size_t len = strlen(name);
+	const char *entry = saga_env_find(get_own_variables(x), span_str(name));
+	const size_t len = strlen(name);
 
 	if (strcmp(name, CALL_RELEASE_VARIABLE) == 0)
 		return "";
-	for (const char *const *p = x->def->env; p != NULL && *p != NULL; p++)
-		if (strncmp(*p, name, len) == 0 && (*p)[len] == '=')
-			return *p + len + 1;
-	return x->variable(name);
+	if (entry == NULL)
+		return x->variable(name);
+	return entry[len] == '=' ? entry + len + 1 : NULL;
 }
 
 static int expand_env_placeholder(struct buf *to, const struct call_context *x, struct span name,
@@ -330,17 +335,16 @@ static int build_call_env(struct call_builder *m)
 {
 	const struct saga_def *def = m->x->def;
 	uint16_t failed_step = m->x->failed_step;
-	size_t own = 0;
+	const char *const *env = get_own_variables(m->x);
+	const size_t own = saga_env_count(env);
 
-	while (def->env != NULL && def->env[own] != NULL)
-		own++;
 	m->env =
 	    arena_alloc(&m->c->memory, ENV_FIXED + def->param_count + own, sizeof(*m->env), m->e);
 	if (m->env == NULL)
 		return -1;
 	m->c->env = m->env;
 	for (size_t i = 0; i < own; i++)
-		m->env[m->env_count++] = def->env[i];
+		m->env[m->env_count++] = env[i];
 	if (m->x->listener != NULL)
 		m->env[m->env_count++] = m->x->listener;
 	buf_clear(&m->scratch);
@@ -397,9 +401,11 @@ void call_put_context(struct buf *to, const struct call_context *x)
 int call_build(struct saga_call *c, const struct call_context *x, size_t step,
                enum saga_phase phase, uint32_t attempt, struct err *e)
 {
-	struct call_builder m = {.c = c, .x = x, .step = step, .phase = phase, .e = e};
+	struct call_context of_step = *x;
+	struct call_builder m = {.c = c, .x = &of_step, .step = step, .phase = phase, .e = e};
 	int r;
 
+	of_step.step_env = x->def->steps[step].env;
 	*c = (struct saga_call){0};
 	r = build_call_argv(&m, saga_phase_command(&x->def->steps[step], phase));
 	if (r == 0)

@@ -27,9 +27,10 @@
 struct call_context {
 	struct span id;
 	const struct saga_def *def;
-	struct span params;         /* The parameters, as a JSON object of strings. */
-	const struct span *outputs; /* The output of each step as JSON, or an empty span. */
-	const struct span *printed; /* How the exact outputs differ; see output.h. */
+	const char *const *step_env; /* call_build() sets this to the `env` of the step. */
+	struct span params;          /* The parameters, as a JSON object of strings. */
+	const struct span *outputs;  /* The output of each step as JSON, or an empty span. */
+	const struct span *printed;  /* How the exact outputs differ; see output.h. */
 	const struct saga *saga;
 	struct span keys;      /* The generations of the idempotency keys; see keys.h. */
 	struct span variables; /* The variables that were set when the saga began, as " A B ". */

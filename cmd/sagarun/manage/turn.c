@@ -1,0 +1,210 @@
+/*
+ * turn: lets the runs of one name take turns.
+ *
+ * Only the wrapper and its watchdog hold the lock of the turn, so a daemon cannot keep it.  A step
+ * that outlives them is found through the journal of its run.
+ */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "manage/report.h"
+#include "manage/wrapper.h"
+#include "os/clock.h"
+#include "os/wait.h"
+#include "store/catalog.h"
+#include "tool/ci.h"
+
+#define STEP_POLL_MS 100
+
+/* Call this before each wait.  It exits at the deadline. */
+static void announce_wait(const struct wrapper_request *r, const char *subject)
+{
+	static const char *announced;
+
+	if (clock_mono_ns() >= r->deadline_ns)
+		tool_dief(TOOL_TEMPFAIL, "%s of '%s' is still running; try again when it has ended",
+		          subject, r->name);
+	if (announced != subject && !r->is_quiet && ci_has_log())
+		tool_warn("waiting for %s of '%s'", subject, r->name);
+	announced = subject;
+}
+
+/* Returns NULL if an ancestor holds the lock. */
+static struct saga_lock *take_turn_lock(struct saga_store *p, const struct wrapper_request *r,
+                                        const char *name, bool is_shared)
+{
+	struct saga_lock *l = open_turn_lock(p, name, is_shared);
+	bool is_held = await_turn_lock(l, 0);
+
+	if ((!is_held || is_shared) && is_lock_held_by_ancestor(l)) {
+		saga_store_close_lock(l);
+		return NULL;
+	}
+	while (!is_held) {
+		announce_wait(r, "another run");
+		is_held = await_turn_lock(l, r->deadline_ns);
+		if (ci_is_step_cancelled())
+			tool_die_by_signal(SIGTERM);
+	}
+	return l;
+}
+
+bool turn_take(struct run_turn *t, struct saga_store *p, const struct wrapper_request *r)
+{
+	const bool is_parallel = r->wrapping == SAGA_WRAPPED_PARALLEL;
+	char name[LOCK_NAME_MAX + 1];
+
+	snprintf(name, sizeof(name), "run-%s", r->name);
+	t->name = take_turn_lock(p, r, name, is_parallel);
+	snprintf(name, sizeof(name), "parallel-%s", r->id);
+	t->id = is_parallel ? take_turn_lock(p, r, name, false) : NULL;
+	return t->name != NULL;
+}
+
+void turn_release(struct run_turn *t)
+{
+	if (t->id != NULL)
+		(void)saga_store_remove_lock(t->id, &(struct err){0});
+	saga_store_close_lock(t->id);
+	saga_store_close_lock(t->name);
+}
+
+/* ---- Rolling back. */
+
+void check_undo_environment(const struct saga_journal *j)
+{
+	if (j->def->wrapping == SAGA_UNWRAPPED || j->saga->state == SAGA_ROLLED_BACK)
+		return;
+	for (size_t i = 0; i < j->def->count; i++) {
+		const struct saga_step_def *d = &j->def->steps[i];
+		struct buf names = {0};
+
+		if (!saga_has_to_undo(j->saga, i) && j->saga->steps[i].state != SAGA_STEP_ACTIVE)
+			continue;
+		if (d->dir != NULL && d->dir[0] != '/' && access(j->dir.data, X_OK) < 0)
+			tool_dief(TOOL_CONFIG,
+			          "cannot undo '%s': its directory '%s' is missing; create it, and "
+			          "try again",
+			          j->id, j->dir.data);
+		list_lacking_variables(&names, d);
+		if (names.len > 0)
+			tool_dief(TOOL_CONFIG,
+			          "cannot undo step '%s' of '%s': its script had changed%.*s; set "
+			          "these variables as the script does, and try again. 'sagarun run "
+			          "--env' records them",
+			          d->name, j->id, (int)names.len, names.data);
+	}
+}
+
+void retry_stuck_steps(struct saga_journal *j, const char *why)
+{
+	struct saga_record retry = {.kind = SAGA_RULED, .verdict = SAGA_VERDICT_RETRY};
+
+	/* The record is refused for a step that is neither stuck nor pausing. */
+	for (; retry.step < j->def->count; retry.step++) {
+		const struct saga_step *st = &j->saga->steps[retry.step];
+		const bool is_undecided =
+		    j->def->steps[retry.step].once && (st->maybe_done || st->was_cut_short);
+
+		if (st->phase != SAGA_RUN || (st->state == SAGA_STEP_STUCK && !is_undecided))
+			(void)try_operator_record(j, retry, why, &(struct err){0});
+	}
+}
+
+enum saga_outcome roll_back_run(struct saga_script *s, const char *why)
+{
+	check_undo_environment(&s->journal);
+	(void)try_to_abort_saga(&s->journal, why, &(struct err){0});
+	retry_stuck_steps(&s->journal, why);
+	return s->journal.saga->state == SAGA_FORWARD ? SAGA_IS_STUCK : script_continue_saga(s);
+}
+
+/* ---- Earlier runs. */
+
+/* On a server, a running step holds the saga's lease.  In a directory it holds only its own lock. */
+static bool has_surviving_step(struct saga_store *p, struct saga_journal *j)
+{
+	struct saga_lock *l = NULL;
+	struct err e;
+	bool has;
+	int fd;
+
+	if (lock_saga_for_removal(p, j->id, &l, &e) < 0 || journal_read(j, &e) < 0)
+		tool_fail(&e);
+	fd = attempt_open_lock_file(p->dir, &e);
+	has = l == NULL;
+	for (const struct saga_step *st = j->saga->steps; st < j->saga->steps + j->def->count; st++)
+		has |= st->state == SAGA_STEP_ACTIVE && file_is_locked(fd, (off_t)st->seq);
+	file_close(&io_os, fd);
+	saga_store_close_lock(l);
+	return has;
+}
+
+void await_surviving_steps(struct saga_store *p, struct saga_journal *j,
+                           const struct wrapper_request *r)
+{
+	while (has_surviving_step(p, j)) {
+		announce_wait(r, "a step of an earlier run");
+		(void)wait_ready(NULL, 0, wait_deadline_ms(STEP_POLL_MS), &(struct err){0});
+	}
+}
+
+static void recover_earlier_run(struct saga_script *s)
+{
+	struct saga_journal *j = &s->journal;
+	enum saga_outcome outcome;
+
+	script_lock(s);
+	tool_warn("rolling back the unfinished run '%s'", s->id);
+	/* Another CI runner has its checkout in another place. */
+	if (access(j->dir.data, X_OK) < 0) {
+		tool_warn("'%s' is missing, so the undos run in the current directory",
+		          j->dir.data);
+		buf_clear(&j->dir);
+		buf_add(&j->dir, ".", sizeof("."));
+	}
+	outcome = roll_back_run(s, "a later run has --recover");
+	if (outcome != SAGA_IS_UNDONE)
+		tool_exit(report_outcome(&(struct run_report){.store = &s->store, .journal = j},
+		                         outcome));
+	shell_remove_files(&s->store, s->id);
+	script_unlock(s);
+}
+
+static void settle_earlier_run(struct saga_script *s, const struct wrapper_request *r,
+                               struct saga_journal *j)
+{
+	const bool is_own = strcmp(j->id, r->id) == 0;
+
+	if (!is_own && r->wrapping == SAGA_WRAPPED_PARALLEL && j->def->wrapping == r->wrapping)
+		return;
+	await_surviving_steps(&s->store, j, r);
+	if (is_own || j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID || saga_has_ended(j->saga))
+		return;
+	if (!r->recovers || j->saga->pivot_done) {
+		tool_warn("nothing was started, because the earlier run '%s' is unfinished", j->id);
+		advise_on_unfinished_run(&s->store, j);
+		tool_exit(STATUS_STUCK);
+	}
+	s->id = j->id;
+	recover_earlier_run(s);
+}
+
+void settle_earlier_runs(struct saga_script *s, const struct wrapper_request *r)
+{
+	struct saga_catalog c;
+
+	saga_store_sync(&s->store);
+	catalog_open(&c, &s->store, CATALOG_SUMMARY);
+	c.skips_queued_jobs = true;
+	for (size_t i = 0; i < c.count; i++) {
+		const struct catalog_entry *x = catalog_get(&c, i, CATALOG_SAGA);
+		struct saga_journal *j = x != NULL && !x->facts.is_job ? catalog_read(&c, i) : NULL;
+
+		if (j != NULL && j->def->wrapping != SAGA_UNWRAPPED &&
+		    strcmp(j->def->name, r->name) == 0)
+			settle_earlier_run(s, r, j);
+	}
+	catalog_close(&c);
+}

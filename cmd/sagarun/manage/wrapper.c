@@ -1,0 +1,228 @@
+#include "manage/wrapper.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/hash.h"
+#include "manage/parts.h"
+#include "manage/report.h"
+#include "os/wait.h"
+#include "script/channel.h"
+#include "tool/out.h"
+#include "tool/wrapped.h"
+
+#define CALLER_POLL_MS 20
+
+struct wrapper {
+	const struct wrapper_request *request;
+	struct saga_script script;
+	struct run_turn turn;
+	struct sig sig;
+	enum run_fault fault;
+	struct err why; /* The description of the fault. */
+};
+
+/* The arguments of the command may be secrets, so the journal gets only their checksum. */
+static void put_wrapped_definition(struct buf *to, const struct wrapper_request *r,
+                                   enum saga_wrapping wrapping)
+{
+	uint32_t checksum = 0;
+
+	for (char *const *word = r->command; *word != NULL; word++)
+		checksum = crc32c(checksum, *word, strlen(*word) + 1);
+	buf_printf(to,
+	           "{\"saga\":\"%s\",\"script\":true,\"x-run\":\"%s\",\"x-command\":\"%08x\","
+	           "\"steps\":[]}",
+	           r->name, saga_wrapping_words[wrapping], checksum);
+	require_this_release(to);
+}
+
+static void begin_wrapped_saga(struct saga_script *s, const struct wrapper_request *r)
+{
+	struct saga_journal *j = &s->journal;
+	/* A run without an id is continued by adding its generated id to the command line. */
+	const bool is_adopted = j->def != NULL && j->def->wrapping == SAGA_WRAPPED_WITHOUT_ID &&
+	                        r->wrapping == SAGA_WRAPPED_WITH_ID;
+	struct buf definition = {0};
+	struct buf dir = {0};
+	struct buf env = {0};
+
+	put_wrapped_definition(&definition, r, is_adopted ? j->def->wrapping : r->wrapping);
+	put_current_dir_json(&dir);
+	put_recorded_variables(&env);
+	if (j->def == NULL && r->wrapping != SAGA_WRAPPED_WITHOUT_ID)
+		consumer_save_event(&s->store, s->id);
+	if (j->def == NULL)
+		begin_own_saga(&s->store, j,
+		               (struct saga_record){.definition = buf_span(&definition),
+		                                    .params = span_str("{}"),
+		                                    .dir = buf_span(&dir),
+		                                    .env = buf_span(&env)});
+	saga_store_sync(&s->store);
+	if (!span_is(buf_span(&j->definition), buf_span(&definition)))
+		tool_dief(STATUS_CONFLICT,
+		          "the saga '%s' was started with a different command line; repeat that "
+		          "line, or use a new id",
+		          s->id);
+	check_recorded_variables(j, buf_span(&env));
+	buf_done(&definition);
+	buf_done(&dir);
+	buf_done(&env);
+}
+
+/* ---- The command. */
+
+static void export_run_variables(const struct saga_script *s, const struct wrapper_request *r)
+{
+	set_own_variable("SAGA_ID", s->id);
+	set_own_variable("SAGA_STEP", NULL);
+	set_own_variable(SCRIPT_TRUSTS, s->trusts ? "yes" : NULL);
+	/* A server's URL from the environment may have a password, which the steps need. */
+	if (s->store.is_named_by_option || evlog_dir_path(s->store.log) != NULL)
+		set_own_variable("SAGARUN_STORE", evlog_path(s->store.log));
+	channel_create(s->id, r->is_verbose);
+}
+
+static void await_wrapped_command(struct wrapper *w, struct command *c)
+{
+	enum command_event event;
+	struct err e;
+
+	do {
+		event = command_wait(c, NULL, 0, WAIT_FOREVER, &e);
+		if (c->stop_request != 0)
+			channel_stop_steps(RUN_INTERRUPTED);
+	} while (event == COMMAND_READY);
+	if (event != COMMAND_ENDED)
+		tool_fail(&e);
+	/* A step that the command has left in the background still belongs to the run. */
+	while (c->proc.code == 0 && c->stop_request == 0 && channel_has_callers()) {
+		(void)wait_readable(w->sig.fd, wait_deadline_ms(CALLER_POLL_MS), &e);
+		c->stop_request = sig_next_termination(&w->sig);
+	}
+	if (c->stop_request != 0 || c->proc.signal != 0)
+		err_set(&w->why, EINTR, "the command was interrupted by %s",
+		        sig_name(c->stop_request != 0 ? c->stop_request : c->proc.signal));
+	else if (c->proc.code != 0)
+		err_set(&w->why, ECANCELED, "the command exited with status %d", c->proc.code);
+	if (c->stop_request != 0 || command_was_killed(c))
+		channel_stop_steps(RUN_INTERRUPTED);
+	else if (c->proc.code != 0)
+		channel_stop_steps(RUN_FAILED);
+}
+
+/* The saga is unlocked meanwhile, because each step locks it. */
+static void run_command_of_saga(struct wrapper *w)
+{
+	struct saga_script *s = &w->script;
+	struct command c = wrapped_command(w->request->command, &w->sig);
+	const int id_lock[] = {saga_store_lock_fd(w->turn.id), 0};
+	struct err e;
+
+	script_prepare_replay(s);
+	retry_stuck_steps(&s->journal, "the command runs again");
+	export_run_variables(s, w->request);
+	c.spec.env = s->journal.def->env;
+	c.spec.watchdog_fd = saga_store_lock_fd(w->turn.name);
+	c.spec.watchdog_more_fds = id_lock;
+	c.spec.lease_fd = evlog_lease_fd(s->store.log);
+	if (command_start(&c, &w->why) < 0) {
+		/* A run with an id keeps its earlier steps until the program is available again. */
+		w->fault = RUN_INTERRUPTED;
+		command_done(&c);
+		return;
+	}
+	script_unlock(s);
+	await_wrapped_command(w, &c);
+	command_done(&c);
+	if (saga_store_has_lost_leases(&s->store))
+		tool_dief(TOOL_TEMPFAIL,
+		          "'%s' was stopped and is unfinished, because its turn could not be "
+		          "renewed; run it again when the server is reachable",
+		          s->id);
+	if (evlog_connect(s->store.log, true, &e) < 0)
+		tool_fail(&e);
+	script_lock(s);
+	w->fault = channel_get_fault();
+	channel_restore_variables(s->journal.def);
+}
+
+/* ---- The end. */
+
+/* Returns SAGA_IS_OPEN if the saga is left for the next run with this id. */
+static enum saga_outcome end_wrapped_saga(struct wrapper *w)
+{
+	const struct saga_record commit = {.kind = SAGA_FINISHED, .committed = true};
+	struct saga_script *s = &w->script;
+	const struct saga *saga = s->journal.saga;
+	const bool has_id = w->request->wrapping != SAGA_WRAPPED_WITHOUT_ID;
+
+	if (saga_has_required_failure(saga))
+		w->fault = RUN_FAILED;
+	if (w->fault == RUN_OK && script_report_omitted_step(s))
+		w->fault = RUN_CHANGED;
+	if (w->fault == RUN_OK && saga_find_stuck_step(saga) != SAGA_NO_STEP)
+		return SAGA_IS_STUCK;
+	while (w->fault == RUN_OK && saga->state == SAGA_FORWARD)
+		script_try_to_write(s, commit);
+	if (saga->state == SAGA_COMMITTED)
+		return script_continue_saga(s);
+	if (saga->state == SAGA_FORWARD && has_id && w->fault != RUN_FAILED)
+		return saga_find_stuck_step(saga) != SAGA_NO_STEP ? SAGA_IS_STUCK : SAGA_IS_OPEN;
+	/* A closed terminal and CI runners send a second signal, which must not end the rollback. */
+	(void)sig_next_termination(&w->sig);
+	s->ignores_first_stop = !has_id;
+	if (!saga->pivot_done)
+		return roll_back_run(s, w->why.msg);
+	script_try_to_write(
+	    s, (struct saga_record){.kind = SAGA_SIGNALLED, .name = span_str(SAGA_COMMAND_FAILED)});
+	saga_store_sync(&s->store);
+	return SAGA_IS_STUCK;
+}
+
+int run_wrapped_command(const struct wrapper_request *r)
+{
+	struct wrapper w = {.request = r,
+	                    .script = {.trusts = r->trusts, .is_verbose = r->is_verbose}};
+	struct saga_script *s = &w.script;
+	struct run_report report = {
+	    .store = &s->store, .journal = &s->journal, .quiet = r->is_quiet};
+	enum saga_outcome outcome;
+	struct err e;
+	int status;
+
+	wrapped_ignore_write_signals();
+	saga_store_open(&s->store, r->store_url, true);
+	if (!turn_take(&w.turn, &s->store, r))
+		tool_dief(
+		    TOOL_USAGE,
+		    "this is already a run of '%s', which would wait for itself; use another name",
+		    r->name);
+	settle_earlier_runs(s, r);
+	s->id = r->id;
+	script_lock(s);
+	if (command_open_signals(&w.sig, &e) < 0)
+		tool_fail(&e);
+	s->mask = &w.sig.before;
+	begin_wrapped_saga(s, r);
+	shell_register(&s->store, s->id, getpid(), "e");
+	report.is_old = saga_has_ended(s->journal.saga);
+	err_set(&w.why, ECANCELED, "a step has not succeeded");
+	if (s->journal.saga->state == SAGA_FORWARD)
+		run_command_of_saga(&w);
+	outcome = end_wrapped_saga(&w);
+	if (s->journal.saga->state == SAGA_FORWARD && w.fault != RUN_CHANGED)
+		tool_warn("%s", w.why.msg);
+	status = report_outcome(&report, outcome);
+	/* Otherwise the files stay, so that `resume --due` reports the saga. */
+	if (saga_has_ended(s->journal.saga) || outcome == SAGA_IS_STUCK)
+		shell_remove_files(&s->store, s->id);
+	if (s->journal.saga->state == SAGA_FORWARD && w.fault == RUN_CHANGED)
+		status = STATUS_CONFLICT;
+	script_unlock(s);
+	turn_release(&w.turn);
+	saga_store_done(&s->store);
+	/* An interrupted saga continues when its event is delivered again. */
+	return status == STATUS_SUSPENDED ? status : status_for_consumer(status);
+}

@@ -1,0 +1,50 @@
+/* wrapper: `sagarun run NAME -- COMMAND`, which commits or rolls back the steps of a command. */
+#ifndef SHOAL_CMD_SAGARUN_WRAPPER_H
+#define SHOAL_CMD_SAGARUN_WRAPPER_H
+
+#include "script/script.h"
+
+struct wrapper_request {
+	const char *store_url, *name, *id;
+	char *const *command;
+	enum saga_wrapping wrapping;
+	int64_t deadline_ns; /* The end of the wait for other runs, on clock_mono_ns(). */
+	bool recovers, trusts, is_verbose, is_quiet;
+};
+
+/* ---- wrapper.c */
+
+/* Returns the exit status. */
+int run_wrapped_command(const struct wrapper_request *r);
+
+/* ---- turn.c: the runs of one name take turns, and deal with what earlier runs have left. */
+
+struct run_turn {
+	struct saga_lock *name;
+	struct saga_lock *id; /* Only a parallel run has this lock, and it shares the other. */
+};
+
+/*
+ * Returns false if an ancestor of this process has the turn.  Exits at the deadline.  Only the
+ * name, id, wrapping, deadline and is_quiet of the request are used.
+ */
+bool turn_take(struct run_turn *t, struct saga_store *p, const struct wrapper_request *r);
+void turn_release(struct run_turn *t);
+
+/* Waits for the steps that have outlived the wrapper of this saga.  Exits at the deadline. */
+void await_surviving_steps(struct saga_store *p, struct saga_journal *j,
+                           const struct wrapper_request *r);
+
+/* Does that for all earlier runs, and exits unless a new run may start.  Changes s->id. */
+void settle_earlier_runs(struct saga_script *s, const struct wrapper_request *r);
+
+/* Exits if this process lacks the directory or the variables for the undos of a wrapped saga. */
+void check_undo_environment(const struct saga_journal *j);
+
+/* Makes stuck steps and pausing undos due now, unless a step with `once` may be done. */
+void retry_stuck_steps(struct saga_journal *j, const char *why);
+
+/* Rolls back a saga, or finishes its rollback.  The caller has called script_lock(). */
+enum saga_outcome roll_back_run(struct saga_script *s, const char *why);
+
+#endif

@@ -1,0 +1,132 @@
+/* variables: the variables that --env records, and those that a wrapped script has changed. */
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/count.h"
+#include "base/hash.h"
+#include "base/json/json_out.h"
+#include "saga/saga.h"
+#include "tool/ci.h"
+#include "tool/out.h"
+
+bool is_variable_name(struct span name)
+{
+	for (size_t i = 0; i < name.len; i++)
+		if (!isalnum((unsigned char)name.p[i]) && name.p[i] != '_')
+			return false;
+	return name.len > 0 && !isdigit((unsigned char)name.p[0]);
+}
+
+const char *find_own_variable(struct span name)
+{
+	return saga_env_find((const char *const *)environ, name);
+}
+
+void set_own_variable(const char *name, const char *value)
+{
+	if ((value != NULL ? setenv(name, value, 1) : unsetenv(name)) < 0)
+		tool_dief(TOOL_OSERR, "out of memory");
+}
+
+/* Steps through a list of words, each of which follows a space. */
+static bool next_listed_word(const char **at, struct span *ret)
+{
+	if (*at == NULL || **at != ' ')
+		return false;
+	*ret = (struct span){*at + 1, strcspn(*at + 1, " ")};
+	*at = ret->p + ret->len;
+	return true;
+}
+
+/* ---- The option --env. */
+
+void parse_env_option(const struct opts *o)
+{
+	const char *earlier = getenv(RECORDED_NAMES);
+	struct buf names = {0};
+
+	if (!is_variable_name(span_str(o->arg)) || strncmp(o->arg, "SAGA_", 5) == 0)
+		opts_bad(o, "expected the name of one of your variables, without its value");
+	if (getenv(o->arg) == NULL && ci_has_log())
+		tool_warn("'%s' is not exported, so it is recorded as unset", o->arg);
+	buf_printf(&names, "%s %s%c", earlier != NULL ? earlier : "", o->arg, '\0');
+	out_check_memory(&names);
+	set_own_variable(RECORDED_NAMES, names.data);
+	buf_done(&names);
+}
+
+void put_recorded_variables(struct buf *to)
+{
+	const char *list = find_own_variable(span_str(RECORDED_NAMES));
+	const char *at = getenv(RECORDED_NAMES);
+	struct span name;
+
+	if (list == NULL)
+		return;
+	buf_add_char(to, '[');
+	json_out_string(to, list, strlen(list));
+	for (unsigned count = 1; next_listed_word(&at, &name); count++) {
+		const char *entry = find_own_variable(name);
+		const struct span text = entry != NULL ? span_str(entry) : name;
+
+		if (count > JOB_ENV_MAX || to->len + text.len > JOB_VALUE_MAX ||
+		    !output_is_text(text))
+			tool_dief(TOOL_DATA,
+			          "cannot record '%.*s': --env takes up to %u variables, with %u "
+			          "bytes of UTF-8 text in all",
+			          (int)name.len, name.p, JOB_ENV_MAX, JOB_VALUE_MAX);
+		buf_add_char(to, ',');
+		json_out_string(to, text.p, text.len);
+	}
+	buf_add_char(to, ']');
+	out_check_memory(to);
+}
+
+void check_recorded_variables(const struct saga_journal *j, struct span env)
+{
+	if (env.len > 0 && !span_is(env, j->env))
+		tool_dief(STATUS_CONFLICT,
+		          "the saga '%s' was started with other variables for --env; repeat them, "
+		          "or use a new id",
+		          j->id);
+}
+
+/* ---- The variables that a script has changed. */
+
+/* The checksum has only 16 bits, since it is stored and the value may be a password. */
+static unsigned checksum_of_variable(const char *entry)
+{
+	return entry == NULL ? 0 : crc32c(0, entry, strlen(entry)) % UINT16_MAX + 1;
+}
+
+void put_changed_variable(struct buf *to, struct span name, const char *old_entry)
+{
+	/*
+	 * Scripts, launchers and wrappers often set these.  They select programs rather than data,
+	 * and an undo that lacks a program fails visibly.
+	 */
+	static const char *const prefixes[] = {"PYENV_", "RBENV_", "ASDF_", "npm_", "DLOCK_"};
+
+	for (size_t i = 0; i < COUNT(prefixes); i++)
+		if (span_has_prefix(name, span_str(prefixes[i])))
+			return;
+	if (!span_is(name, span_str("PATH")))
+		buf_printf(to, " %.*s=%x", (int)name.len, name.p, checksum_of_variable(old_entry));
+}
+
+void list_lacking_variables(struct buf *to, const struct saga_step_def *step)
+{
+	struct span word;
+
+	for (const char *at = step->changed_variables; next_listed_word(&at, &word);) {
+		const struct span name = saga_env_name(word.p);
+
+		if (name.len < word.len && saga_env_find(step->env, name) == NULL &&
+		    strtoul(name.p + name.len + 1, NULL, 16) ==
+		        checksum_of_variable(find_own_variable(name)))
+			buf_printf(to, " %.*s", (int)name.len, name.p);
+	}
+	out_check_memory(to);
+}

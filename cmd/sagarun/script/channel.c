@@ -1,0 +1,290 @@
+#include "script/channel.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/count.h"
+#include "tool/out.h"
+
+#define CHANNEL_VARIABLE "SAGA_RUN"
+
+/* The verbs hold process-owned locks on these bytes, so that the wrapper can look up their pids. */
+enum channel_byte { BYTE_CALLER, BYTE_RUNNING };
+
+/*
+ * The wrapper's environment follows this header.  Then each step appends its name, its changes of
+ * the environment, and an empty string.
+ */
+struct channel_header {
+	char id[SAGA_ID_MAX + 1];
+	size_t environ_size;
+	atomic_int fault; /* An enum run_fault. */
+	atomic_int calls; /* The number of verbs that have joined and not left. */
+	bool is_entered, is_verbose;
+};
+
+static struct channel_header *header;
+static int channel_fd = -1;
+static bool has_entered;
+
+static void map_channel_header(void)
+{
+	header = mmap(NULL, sizeof(*header), PROT_READ | PROT_WRITE, MAP_SHARED, channel_fd, 0);
+	if (header == MAP_FAILED)
+		tool_dief(TOOL_OSERR, "map the state of the run: %s", strerror(errno));
+}
+
+static void append_to_channel(struct span data)
+{
+	const off_t end = lseek(channel_fd, 0, SEEK_END);
+	struct err e;
+
+	if (file_write_all(&io_os, channel_fd, data.p, data.len, end, &e) < 0)
+		tool_dief(TOOL_OSERR, "save the state of the run: %s", e.msg);
+}
+
+/* The caller frees the result. */
+static char *read_from_channel(size_t at, size_t size)
+{
+	char *data = tool_alloc(size + 1, 1);
+	struct err e;
+
+	if (file_read_at(&io_os, channel_fd, data, size, (off_t)at, &e) < 0)
+		tool_fail(&e);
+	return data;
+}
+
+static void set_run_fault(enum run_fault fault)
+{
+	(void)atomic_compare_exchange_strong(&header->fault, &(int){RUN_OK}, (int)fault);
+}
+
+static void lock_channel_byte(enum channel_byte byte, short type)
+{
+	(void)fcntl(channel_fd, F_SETLK,
+	            &(struct flock){.l_type = type, .l_start = byte, .l_len = 1});
+}
+
+/* ---- The wrapper. */
+
+void channel_create(const char *id, bool is_verbose)
+{
+	struct channel_header first = {.is_verbose = is_verbose};
+	struct buf variables = {0};
+	char pid[16] = "";
+	char path[64];
+
+	for (char **v = environ; *v != NULL; v++)
+		buf_add(&variables, *v, strlen(*v) + 1);
+	out_check_memory(&variables);
+	first.environ_size = variables.len;
+	snprintf(first.id, sizeof(first.id), "%s", id);
+	channel_fd = memfd_create("sagarun", MFD_CLOEXEC);
+	/* This differs from getpid() if /proc belongs to an outer PID namespace. */
+	if (channel_fd < 0 || readlink("/proc/self", pid, sizeof(pid) - 1) < 0)
+		tool_dief(TOOL_OSERR, "create the state of the run: %s", strerror(errno));
+	append_to_channel((struct span){(const char *)&first, sizeof(first)});
+	append_to_channel(buf_span(&variables));
+	map_channel_header();
+	snprintf(path, sizeof(path), "/proc/%s/fd/%d", pid, channel_fd);
+	set_own_variable(CHANNEL_VARIABLE, path);
+	buf_done(&variables);
+}
+
+void channel_stop_steps(enum run_fault why)
+{
+	static bool has_stopped;
+	struct flock running = {.l_type = F_WRLCK, .l_start = BYTE_RUNNING, .l_len = 1};
+
+	set_run_fault(why);
+	if (!has_stopped && fcntl(channel_fd, F_GETLK, &running) == 0 && running.l_pid > 0)
+		(void)kill(running.l_pid, SIGTERM);
+	has_stopped = true;
+}
+
+bool channel_has_callers(void)
+{
+	return file_is_locked(channel_fd, BYTE_CALLER);
+}
+
+enum run_fault channel_get_fault(void)
+{
+	if (header->calls > 0)
+		set_run_fault(RUN_INTERRUPTED);
+	return (enum run_fault)header->fault;
+}
+
+void channel_restore_variables(struct saga_def *def)
+{
+	const size_t first = sizeof(*header) + header->environ_size;
+	const size_t size = (size_t)lseek(channel_fd, 0, SEEK_END) - first;
+	char *data = read_from_channel(first, size);
+	struct err e;
+
+	for (const char *name = data, *end;
+	     (end = memmem(name, size - (size_t)(name - data), "\0", 2)) != NULL; name = end + 2) {
+		const uint16_t i = saga_def_find_step(def, span_str(name));
+		const char *changes = name + strlen(name) + 1;
+
+		if (i == SAGA_NO_STEP)
+			continue;
+		def->steps[i].changed_variables = NULL;
+		if (saga_env_add(def, &def->steps[i].env,
+		                 (struct span){changes, (size_t)(end + 1 - changes)}, &e) < 0)
+			tool_fail(&e);
+	}
+	free(data);
+}
+
+/* ---- The verbs. */
+
+static void leave_channel_at_exit(void)
+{
+	switch (tool_exit_status()) {
+	case TOOL_OK:
+		channel_leave(RUN_OK);
+		break;
+	case STATUS_CONFLICT:
+		channel_leave(RUN_CHANGED);
+		break;
+	case TOOL_USAGE:
+	case TOOL_DATA:
+		channel_leave(RUN_FAILED);
+		break;
+	default:
+		channel_leave(RUN_INTERRUPTED);
+	}
+}
+
+void channel_join(void)
+{
+	const char *path = getenv(CHANNEL_VARIABLE), *id = getenv("SAGA_ID");
+	struct channel_header found;
+
+	if (path == NULL || id == NULL)
+		return;
+	/* The id differs after `sagarun begin`, or if the wrapper's pid has been reused. */
+	channel_fd = open(path, O_RDWR | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+	if (channel_fd < 0 ||
+	    pread(channel_fd, &found, sizeof(found), 0) != (ssize_t)sizeof(found) ||
+	    strncmp(found.id, id, sizeof(found.id)) != 0)
+		return;
+	map_channel_header();
+	lock_channel_byte(BYTE_CALLER, F_RDLCK);
+	header->calls++;
+	if (atexit(leave_channel_at_exit) != 0)
+		tool_dief(TOOL_OSERR, "out of memory");
+	if (getenv("SAGA_STEP") != NULL)
+		tool_dief(TOOL_USAGE,
+		          "the command of a step cannot add steps to '%s'; call it without "
+		          "'sagarun step', or wrap it in its own 'sagarun run'",
+		          id);
+}
+
+void channel_enter(struct saga_journal *j)
+{
+	const char *path = getenv(CHANNEL_VARIABLE);
+
+	if (header == NULL || path == NULL || access(path, F_OK) < 0)
+		tool_dief(STATUS_SUSPENDED,
+		          "only the command of its 'sagarun run' can continue '%s'; that run has "
+		          "ended, is another user's, or $" CHANNEL_VARIABLE " was removed",
+		          j->id);
+	/* The lock comes first, so that we either see a request to stop or get its signal. */
+	lock_channel_byte(BYTE_RUNNING, F_RDLCK);
+	/* The previous verb was killed, so the script has missed its output. */
+	if (header->is_entered)
+		set_run_fault(RUN_INTERRUPTED);
+	header->is_entered = has_entered = true;
+	if (header->fault != RUN_OK)
+		tool_dief(TOOL_NO, "'%s' accepts no further steps, because %s", j->id,
+		          header->fault == RUN_INTERRUPTED ? "it was interrupted"
+		                                           : "an earlier step has failed");
+	report_saga_records(j, header->is_verbose, NULL);
+}
+
+void channel_leave(enum run_fault fault)
+{
+	if (header == NULL)
+		return;
+	set_run_fault(fault);
+	if (has_entered)
+		header->is_entered = false;
+	header->calls--;
+	header = NULL;
+	file_close_and_clear(&channel_fd);
+}
+
+/* Shells, make, Python and shoal's wrappers set these by themselves, for one process. */
+static bool is_automatic_variable(const char *entry)
+{
+	static const char *const patterns[] = {"_=*",
+	                                       "PWD=*",
+	                                       "OLDPWD=*",
+	                                       "SHLVL=*",
+	                                       "MAKEFLAGS=*",
+	                                       "MAKELEVEL=*",
+	                                       "MAKEOVERRIDES=*",
+	                                       "MFLAGS=*",
+	                                       "MAKE_TERM*",
+	                                       "LC_CTYPE=*",
+	                                       "SAGA_*",
+	                                       "TRACEPARENT=*",
+	                                       "DEADLINE=*",
+	                                       "BACKOFF_TRY=*",
+	                                       "DLOCK_HELD=*",
+	                                       "DLOCK_OWNER=*",
+	                                       "SHOAL_GUARD*",
+	                                       "SHOAL_STEP_SHELL=*",
+	                                       "SHOAL_TIMEOUT=*"};
+
+	for (size_t i = 0; i < COUNT(patterns); i++)
+		if (fnmatch(patterns[i], entry, 0) == 0)
+			return true;
+	return !is_variable_name(saga_env_name(entry));
+}
+
+static const char *find_original_entry(struct span original, struct span name)
+{
+	for (const char *entry = NULL; span_next_name(original, &entry);)
+		if (span_is(saga_env_name(entry), name))
+			return entry;
+	return NULL;
+}
+
+void channel_save_variables(const char *step, struct buf *ret)
+{
+	char *data = read_from_channel(sizeof(*header), header->environ_size);
+	const struct span original = {data, header->environ_size};
+	struct buf record = {0};
+
+	buf_add(&record, step, strlen(step) + 1);
+	for (char **v = environ; *v != NULL; v++) {
+		const char *old = find_original_entry(original, saga_env_name(*v));
+
+		if ((old != NULL && strcmp(old, *v) == 0) || is_automatic_variable(*v))
+			continue;
+		buf_add(&record, *v, strlen(*v) + 1);
+		put_changed_variable(ret, saga_env_name(*v), old);
+	}
+	for (const char *old = NULL; span_next_name(original, &old);) {
+		const struct span name = saga_env_name(old);
+
+		if (find_own_variable(name) != NULL || is_automatic_variable(old))
+			continue;
+		buf_printf(&record, "%.*s%c", (int)name.len, name.p, '\0');
+		put_changed_variable(ret, name, old);
+	}
+	buf_add_char(&record, '\0');
+	out_check_memory(&record);
+	append_to_channel(buf_span(&record));
+	buf_done(&record);
+	free(data);
+}
