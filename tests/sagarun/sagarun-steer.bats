@@ -338,3 +338,16 @@ make_ended_jobs() {
 	SAGARUN_STORE=other eval "$command"
 	[ "$(sagarun list --state undone | wc -l)" -eq 3 ]
 }
+
+@test "--state due leaves out delayed jobs, and retry keeps their time" {
+	submit now t now
+	submit later t later --in 30d
+	[ "$(selected --state queued)" = 'later now' ]
+	sagarun abort --name t --state due --why backlog
+	[ "$(selected --state queued)" = later ]
+	sagarun abort later --why mistake
+	printf '%s\n' now later | sagarun retry - --why restore
+	drain t -- ./note
+	[ "$(<did)" = now ]
+	is later queued
+}

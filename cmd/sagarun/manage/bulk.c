@@ -226,7 +226,7 @@ int retry_selected_jobs(const struct bulk_command *c)
 		                          : has_job_failed(&j)) {
 			struct job_request r = j.job.request;
 
-			r.at_ns = 0;
+			r.at_ns = r.at_ns > evlog_clock_ns(j.store) ? r.at_ns : 0;
 			r.by = buf_span(&by);
 			r.why = buf_span(&why);
 			batch_add_job_again(&batch, &j, r);

@@ -115,6 +115,8 @@ bool selection_matches(const struct saga_selection *s, const struct saga_journal
 	if ((s->name != NULL && strcmp(s->name, j->def->name) != 0) ||
 	    !job_tags_are_met(buf_span(&s->tags), j->job.request.tags))
 		return false;
+	if (state != NULL && strcmp(s->state, "due") == 0)
+		return saga_is_queued(j->saga) && j->job.request.at_ns <= evlog_clock_ns(j->store);
 	return state == NULL || strcmp(s->state, state) == 0 ||
 	       (strcmp(s->state, "failed") == 0 &&
 	        (strcmp(state, "undone") == 0 || strcmp(state, "stuck") == 0));

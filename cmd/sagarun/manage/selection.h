@@ -4,7 +4,7 @@
 
 #include "job/job.h"
 
-#define SELECTION_STATES "queued running waiting open undoing stuck committed undone failed"
+#define SELECTION_STATES "queued due running waiting open undoing stuck committed undone failed"
 
 enum { OPT_SELECT_NAME = OPT_STEP_ONCE + 1, OPT_SELECT_STATE, OPT_SELECT_TAG };
 
