@@ -351,3 +351,31 @@ make_ended_jobs() {
 	[ "$(<did)" = now ]
 	is later queued
 }
+
+@test "change writes many jobs in each commit" {
+	seq 600 | sagarun submit -q t --lines >/dev/null
+	sagarun change --name t --priority 3
+	# The records of one commit have the same time.
+	sagarun list --json |
+	    jq -se 'length == 600 and all(.priority == 3) and (map(.since) | unique | length) <= 3'
+}
+
+@test "change keeps the new idempotency keys of a retried job" {
+	define '{"id":"a","run":"echo $SAGA_KEY >did","undo":"true"}, {"id":"b","run":"false"}'
+	submit one s
+	drain s.json
+	sagarun retry one --why test
+	sagarun change --name s --priority 3
+	drain s.json
+	[[ $(<did) == *:2 ]]
+}
+
+@test "concurrent changes of the same jobs both take effect" {
+	seq 300 | sagarun submit -q t --lines >/dev/null
+	sagarun change --name t --priority 3 3>&- &
+	started $!
+	sagarun change --name t --in 1d
+	wait $!
+	sagarun list --json | jq -se 'length == 300 and all(.priority == 3)'
+	[ -z "$(selected --state due)" ]
+}

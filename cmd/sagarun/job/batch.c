@@ -10,8 +10,6 @@
 #include "tool/json_row.h"
 #include "tool/out.h"
 
-#define BATCH_BYTES_MAX (4u << 20)
-
 enum id_use { ID_IS_FREE, ID_IS_REPEATED, ID_IS_OTHER_JOB, ID_IS_NOT_A_JOB };
 
 static int fail_taken_id(const char *id, enum id_use use, struct err *e)

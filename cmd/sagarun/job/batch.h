@@ -4,7 +4,8 @@
 
 #include "job/job.h"
 
-#define BATCH_JOBS_MAX 1024u
+#define BATCH_JOBS_MAX  1024u
+#define BATCH_BYTES_MAX (4u << 20)
 
 struct batch_job {
 	char id[SAGA_ID_MAX + 1];

@@ -7,22 +7,50 @@
  */
 #include <errno.h>
 
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "evlog/admin/origin.h"
 #include "job/job.h"
 #include "tool/out.h"
 
-bool replace_queued_job(struct saga_store *store, struct saga_journal *j, struct job_request r)
+static void keep_queue_position(const struct saga_journal *j, struct job_request *r)
 {
-	const int64_t now_ns = evlog_clock_ns(store->log), due_ns = find_due_time(j);
+	const int64_t now_ns = evlog_clock_ns(j->store), due_ns = find_due_time(j);
+	const struct json_value old = {
+	    .p = j->job.text.data, .len = j->job.text.len, .type = JSON_OBJECT};
+	/* A journal that was read for a listing does not have j->keys. */
+	const struct json_value keys = json_each_find(&old, "keys");
+
+	/* A job that stays due keeps its waiting time, so that an alert about it stays too. */
+	if (r->at_ns <= now_ns)
+		r->at_ns = due_ns < now_ns ? due_ns : now_ns;
+	r->order = journal_job_order(j);
+	r->keys = (struct span){keys.p, keys.len};
+}
+
+void add_job_replacement(struct commit *c, const struct saga_journal *j, struct job_request r)
+{
+	struct job_submission job = {.id = j->id, .trace = j->job.trace};
+	struct buf data = {0};
+	struct err e;
+
+	keep_queue_position(j, &r);
+	job_request_encode(&data, &r);
+	out_check_memory(&data);
+	job.request = buf_span(&data);
+	if (journal_add_removal(j, c, &e) < 0 || journal_add_submission(j->store, &job, c, &e) < 0)
+		tool_fail(&e);
+	buf_done(&data);
+}
+
+/* Returns false, after reading the journal again, if another writer was faster. */
+static bool replace_queued_job(struct saga_store *store, struct saga_journal *j,
+                               struct job_request r)
+{
 	struct err e;
 	int n;
 
-	/* A job that stays due keeps its waiting time, so that an alert about it stays too. */
-	if (r.at_ns <= now_ns)
-		r.at_ns = due_ns < now_ns ? due_ns : now_ns;
-	r.order = journal_job_order(j);
-	r.keys = j->keys;
+	keep_queue_position(j, &r);
 	n = journal_replace_request(j, &r, &e);
 	if (n < 0)
 		tool_die(e.code == EINVAL ? TOOL_DATA : tool_status_of(&e), &e);

@@ -138,8 +138,8 @@ bool would_worker_take_job(struct span line, const struct saga_journal *j);
 bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
                          const struct saga_record *signal);
 
-/* Returns false, after reading the journal again, if another writer was faster. */
-bool replace_queued_job(struct saga_store *store, struct saga_journal *j, struct job_request r);
+/* Adds the events that give a queued job this request to a commit, which must be atomic. */
+void add_job_replacement(struct commit *c, const struct saga_journal *j, struct job_request r);
 
 /*
  * Returns false, after a warning, if the job's command is from a backup that other users may have

@@ -11,9 +11,6 @@
 #include "store/failures.h"
 #include "tool/out.h"
 
-/* A worker that begins one of these jobs makes their commit fail, and they are cancelled singly. */
-#define CANCELS_PER_COMMIT 256u
-
 struct bulk_state {
 	const struct bulk_command *command;
 	struct buf queued;          /* An array of struct queued_job. */
@@ -32,6 +29,18 @@ int report_bulk_result(size_t count, const char *action, int status)
 	tool_warn("no job was %s; 'sagarun list' with the same options shows the selected jobs",
 	          action);
 	return TOOL_NO;
+}
+
+bool try_bulk_commit(struct saga_store *store, struct commit *c)
+{
+	struct commit_result result;
+	struct err e;
+	const int r = evlog_commit(store->log, c, COMMIT_ATOMIC, clock_wall_ns(), &result, &e);
+
+	if (r < 0 && !commit_error_is_rejection(&e))
+		tool_fail(&e);
+	saga_store_sync(store);
+	return r == 0;
 }
 
 static void add_other_saga(struct bulk_state *b, const char *id)
@@ -94,7 +103,6 @@ static bool cancel_queued_jobs(struct bulk_state *b, const struct queued_job *jo
 {
 	struct evlog *log = b->command->store->log;
 	struct commit *c = commit_new();
-	struct commit_result result;
 	bool is_done;
 	struct err e;
 
@@ -103,11 +111,8 @@ static bool cancel_queued_jobs(struct bulk_state *b, const struct queued_job *jo
 	for (size_t i = 0; i < count; i++)
 		if (journal_add_cancellation(log, &jobs[i], &b->undoing, c, &e) < 0)
 			tool_fail(&e);
-	is_done = evlog_commit(log, c, COMMIT_ATOMIC, clock_wall_ns(), &result, &e) == 0;
-	if (!is_done && !commit_error_is_rejection(&e))
-		tool_fail(&e);
+	is_done = try_bulk_commit(b->command->store, c);
 	commit_free(c);
-	saga_store_sync(b->command->store);
 	b->count += is_done ? count : 0;
 	return is_done;
 }
@@ -119,7 +124,7 @@ static void cancel_all_queued_jobs(struct bulk_state *b)
 
 	out_check_memory(&b->queued);
 	for (size_t left = b->queued.len / sizeof(*jobs), count; left > 0; left -= count) {
-		count = left < CANCELS_PER_COMMIT ? left : CANCELS_PER_COMMIT;
+		count = left < BULK_JOBS_MAX ? left : BULK_JOBS_MAX;
 		if (!cancel_queued_jobs(b, jobs + left - count, count))
 			for (size_t i = left - count; i < left; i++)
 				add_other_saga(b, jobs[i].id);

@@ -1,6 +1,7 @@
 /* change: the verb `change`, which changes the priority or time of queued jobs. */
 #include <string.h>
 
+#include "job/batch.h"
 #include "manage/bulk.h"
 #include "os/wait.h"
 #include "tool/out.h"
@@ -12,44 +13,68 @@ struct job_change {
 	struct saga_selection selection;
 	struct job_schedule schedule;
 	struct saga_store store;
-	struct buf ids;
+	struct commit *commit;
+	struct buf batch; /* The ids of the jobs in the commit, each followed by a NUL. */
+	size_t batch_count, batch_bytes;
+	struct buf rejected; /* The ids of the jobs whose commit has failed. */
 	size_t count;
 	int status;
 };
 
-static void note_job_to_change(void *arg, struct saga_journal *j)
+static void flush_job_changes(struct job_change *c)
 {
-	struct job_change *c = arg;
-
-	if (saga_is_queued(j->saga) || c->selection.has_ids)
-		buf_add(&c->ids, j->id, strlen(j->id) + 1);
+	out_check_memory(&c->batch);
+	if (c->batch_count == 0 || try_bulk_commit(&c->store, c->commit))
+		c->count += c->batch_count;
+	else
+		buf_add(&c->rejected, c->batch.data, c->batch.len);
+	out_check_memory(&c->rejected);
+	commit_clear(c->commit);
+	c->batch.len = c->batch_count = c->batch_bytes = 0;
 }
 
-static void change_one_job(struct job_change *c, const char *id)
+static void add_job_change(void *arg, struct saga_journal *j)
 {
-	struct saga_journal j;
-	bool is_changed = false;
+	struct job_request r = j->job.request;
+	struct job_change *c = arg;
 
-	read_saga(&j, c->store.log, id);
-	while (!is_changed && saga_is_queued(j.saga)) {
-		struct job_request r = j.job.request;
-
-		if (!check_job_origin(&j)) {
-			c->status = TOOL_NOPERM;
-			break;
-		}
-		r.priority = c->schedule.has_priority ? c->schedule.priority : r.priority;
-		r.at_ns = c->schedule.at_ns != 0 ? c->schedule.at_ns : r.at_ns;
-		is_changed = replace_queued_job(&c->store, &j, r);
-	}
-	c->count += is_changed;
-	if (!is_changed && !saga_is_queued(j.saga) && c->selection.has_ids) {
-		tool_warn(
-		    "'%s' is %s; only a queued job can be changed%s", id, saga_state_name(j.saga),
-		    saga_has_ended(j.saga) ? "" : ", but 'sagarun retry' ends a step's pause");
+	if (!saga_is_queued(j->saga) && c->selection.has_ids) {
+		tool_warn("'%s' is %s; only a queued job can be changed%s", j->id,
+		          saga_state_name(j->saga),
+		          saga_has_ended(j->saga) ? ""
+		                                  : ", but 'sagarun retry' ends a step's pause");
 		c->status = c->status != TOOL_OK ? c->status : TOOL_NO;
 	}
-	journal_done(&j);
+	if (!saga_is_queued(j->saga))
+		return;
+	if (!check_job_origin(j)) {
+		c->status = TOOL_NOPERM;
+		return;
+	}
+	r.priority = c->schedule.has_priority ? c->schedule.priority : r.priority;
+	r.at_ns = c->schedule.at_ns != 0 ? c->schedule.at_ns : r.at_ns;
+	add_job_replacement(c->commit, j, r);
+	buf_add(&c->batch, j->id, strlen(j->id) + 1);
+	c->batch_bytes += j->job.text.len;
+	if (++c->batch_count == BULK_JOBS_MAX || c->batch_bytes > BATCH_BYTES_MAX)
+		flush_job_changes(c);
+}
+
+static void change_selected_jobs(struct job_change *c)
+{
+	const int listed = selection_each(&c->selection, &c->store, add_job_change, c);
+	struct saga_journal j;
+
+	flush_job_changes(c);
+	/* The list grows while it is read, because a single job can be rejected again. */
+	for (size_t at = 0; at < c->rejected.len; at += strlen(c->rejected.data + at) + 1) {
+		read_saga(&j, c->store.log, c->rejected.data + at);
+		add_job_change(c, &j);
+		flush_job_changes(c);
+		journal_done(&j);
+	}
+	if (listed != TOOL_OK && c->status != TOOL_NOPERM)
+		c->status = listed;
 }
 
 int sagarun_change(struct opts *o)
@@ -69,11 +94,13 @@ int sagarun_change(struct opts *o)
 	saga_store_open(&c.store, store_url, false);
 	saga_store_sync(&c.store);
 	schedule_use_store_clock(&c.schedule, c.store.log);
-	c.status = selection_each(&c.selection, &c.store, note_job_to_change, &c);
-	out_check_memory(&c.ids);
-	for (const char *id = NULL; span_next_name(buf_span(&c.ids), &id);)
-		change_one_job(&c, id);
-	buf_done(&c.ids);
+	c.commit = commit_new();
+	if (c.commit == NULL)
+		tool_dief(TOOL_OSERR, "out of memory");
+	change_selected_jobs(&c);
+	commit_free(c.commit);
+	buf_done(&c.batch);
+	buf_done(&c.rejected);
 	selection_done(&c.selection);
 	saga_store_done(&c.store);
 	return report_bulk_result(c.count, "changed", c.status);
