@@ -379,3 +379,37 @@ make_ended_jobs() {
 	sagarun list --json | jq -se 'length == 300 and all(.priority == 3)'
 	[ -z "$(selected --state due)" ]
 }
+
+@test "a job that is queued again keeps its unused signals" {
+	define '{"id":"v","wait":{"signal":"ok"}}, {"id":"r","run":"test -e up"},
+	    {"id":"w","wait":{"signal":"paid"}},
+	    {"id":"a","run":"jq .steps.w.output $SAGA_CONTEXT >>did"}'
+	submit early s
+	sagarun signal early paid 1
+	sagarun abort early --why mistake
+	sagarun retry early --why restore
+	submit late s
+	submit deep s
+	drain s.json
+	sagarun signal late paid 2
+	sagarun signal deep paid "$(printf '[%.0s' {1..63})$(printf ']%.0s' {1..63})"
+	for id in early late deep; do sagarun signal $id ok; done
+	drain s.json
+	touch up
+	CI=true run -0 sagarun submit --failed
+	[[ $output == *'dropping the signal "ok"'* && $output == *"'deep': dropping its signals"* ]]
+	drain s.json
+	[ ! -e did ]
+	for id in early late deep; do sagarun signal $id ok; done
+	drain s.json
+	[ "$(sort did | paste -sd ' ')" = '1 2' ]
+	is deep waiting
+}
+
+@test "a job with other parameters does not inherit signals" {
+	submit a t v1
+	sagarun signal a approved
+	sagarun abort a --why mistake
+	submit a t v2 --again
+	[[ $(sagarun status a) != *approved* ]]
+}

@@ -71,6 +71,10 @@ static enum id_use examine_job_id(struct job_batch *b, const char *id, const str
 	           (replaces || is_outdated_part(&j, r->parent))) {
 		if (journal_add_removal_with_inner(&j, b->commit, &b->keys, &e) < 0)
 			tool_fail(&e);
+		/* An approval or a payment must not apply to different work. */
+		if (j.saga->state == SAGA_ROLLED_BACK && strcmp(j.job.request.name, r->name) == 0 &&
+		    span_is(j.job.request.params, r->params))
+			put_unused_signals(&b->signals, &j);
 	} else if (j.def != NULL) {
 		use = job_requests_match(&j.job.request, r) ? ID_IS_REPEATED : ID_IS_OTHER_JOB;
 	}
@@ -95,8 +99,17 @@ static void add_submission_event(struct job_batch *b, struct batch_job *job,
 
 	add_inherited_keys(&b->keys, job->id);
 	request.keys = buf_span(&b->keys);
+	request.signals = buf_span(&b->signals);
 	buf_clear(&b->data);
 	job_request_encode(&b->data, &request);
+	/* A request nests a signal more deeply than its record did, and must stay readable. */
+	if (request.signals.len > 0 &&
+	    job_request_decode(buf_span(&b->data), &(struct job_request){0}, &e) < 0) {
+		tool_warn("'%s': dropping its signals: %s", job->id, e.msg);
+		request.signals.len = b->data.len = 0;
+		job_request_encode(&b->data, &request);
+	}
+	buf_clear(&b->signals);
 	buf_clear(&b->keys);
 	out_check_memory(&b->data);
 	submission.request = buf_span(&b->data);
@@ -144,7 +157,6 @@ void batch_add_job_again(struct job_batch *b, const struct saga_journal *j, stru
 	struct err e;
 
 	r.order = 0;
-	r.signals.len = 0;
 	if (!check_job_origin(j)) {
 		b->status = TOOL_NOPERM;
 	} else if (batch_add_job(b, j->id, &r, 0, &e) < 0) {
@@ -226,5 +238,6 @@ void batch_done(struct job_batch *b)
 	commit_free(b->commit);
 	buf_done(&b->data);
 	buf_done(&b->keys);
+	buf_done(&b->signals);
 	free(b->jobs);
 }

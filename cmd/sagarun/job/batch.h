@@ -26,7 +26,8 @@ struct job_batch {
 	/* private: */
 	struct commit *commit;
 	struct buf data;
-	struct buf keys; /* The generations of the keys of the job that is being added. */
+	struct buf keys;    /* The generations of the keys of the job that is being added. */
+	struct buf signals; /* The signals that this job keeps from its earlier run. */
 	size_t bytes;
 	struct batch_job *jobs;
 	size_t count;

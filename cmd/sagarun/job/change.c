@@ -11,6 +11,7 @@
 #include "base/json/json_out.h"
 #include "evlog/admin/origin.h"
 #include "job/job.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 
 static void keep_queue_position(const struct saga_journal *j, struct job_request *r)
@@ -65,20 +66,16 @@ static bool replace_queued_job(struct saga_store *store, struct saga_journal *j,
 
 /* ---- Signals. */
 
-static void put_signals_with(struct buf *to, struct span earlier, const struct saga_record *signal)
+/* Adds a signal to a JSON array.  The buffer may be empty before the first signal. */
+static void add_to_signal_array(struct buf *to, const struct saga_record *signal, struct span by)
 {
-	struct buf by = {0};
-
-	put_operator_name(&by);
-	buf_clear(to);
-	buf_add(to, earlier.p, earlier.len > 2 ? earlier.len - 1 : 0);
+	to->len = to->len > 2 ? to->len - 1 : 0;
 	buf_add_str(to, to->len > 0 ? ",{" : "[{");
 	json_add_optional(to, "name", signal->name);
 	json_add_optional(to, "output", signal->output);
-	json_add_optional(to, "by", buf_span(&by));
+	json_add_optional(to, "by", by);
 	buf_add_str(to, "}]");
 	out_check_memory(to);
-	buf_done(&by);
 }
 
 bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
@@ -87,8 +84,10 @@ bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
 	struct job_signal earlier[JOB_SIGNALS_MAX];
 	char worker[JOB_WORKER_MAX + 1];
 	struct buf signals = {0};
+	struct buf by = {0};
 	bool is_kept = false;
 
+	put_operator_name(&by);
 	while (!is_kept && saga_is_queued(j->saga)) {
 		struct job_request r = j->job.request;
 
@@ -106,12 +105,64 @@ bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
 			          "the job is still queued, and already has %u signals; send the "
 			          "signal after a worker has begun it",
 			          JOB_SIGNALS_MAX);
-		put_signals_with(&signals, r.signals, signal);
+		buf_clear(&signals);
+		buf_add(&signals, r.signals.p, r.signals.len);
+		add_to_signal_array(&signals, signal, buf_span(&by));
 		r.signals = buf_span(&signals);
 		is_kept = replace_queued_job(store, j, r);
 	}
 	buf_done(&signals);
+	buf_done(&by);
 	return is_kept;
+}
+
+struct unused_signals {
+	const struct saga_journal *ended;
+	struct buf *array;
+	size_t count;
+};
+
+static void note_unused_signal(void *arg, const struct saga_record *r)
+{
+	struct unused_signals *u = arg;
+	const struct saga_journal *j = u->ended;
+	bool is_used = false;
+
+	if (r->kind != SAGA_SIGNALLED)
+		return;
+	for (size_t i = 0; i < j->def->count; i++)
+		is_used |= j->saga->steps[i].is_confirmed &&
+		           saga_step_awaits_signal(&j->def->steps[i], r->name);
+	if (!is_used && u->count++ < JOB_SIGNALS_MAX)
+		add_to_signal_array(u->array, r, r->by);
+	else if (ci_has_log())
+		tool_warn(
+		    "'%s': dropping the signal %.*s, because %s; repeat it with 'sagarun signal'",
+		    j->id, (int)r->name.len, r->name.p,
+		    is_used ? "the earlier run has used it" : "the job has too many signals");
+}
+
+void put_unused_signals(struct buf *to, const struct saga_journal *j)
+{
+	struct unused_signals unused = {.ended = j, .array = to};
+	struct saga_journal replay;
+	bool has_signals = false;
+	struct err e;
+
+	if (j->saga->begun_ns == 0)
+		buf_add(to, j->job.request.signals.p, j->job.request.signals.len);
+	out_check_memory(to);
+	for (size_t i = 0; i < j->def->count; i++)
+		has_signals |= j->saga->steps[i].signalled;
+	if (!has_signals)
+		return;
+	if (journal_init(&replay, j->store, j->id, &e) < 0)
+		tool_fail(&e);
+	replay.on_record = note_unused_signal;
+	replay.on_record_arg = &unused;
+	if (journal_read(&replay, &e) < 0)
+		tool_fail(&e);
+	journal_done(&replay);
 }
 
 bool check_job_origin(const struct saga_journal *j)

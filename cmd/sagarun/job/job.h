@@ -138,6 +138,9 @@ bool would_worker_take_job(struct span line, const struct saga_journal *j);
 bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
                          const struct saga_record *signal);
 
+/* Fills an empty buffer with the signals that no step of an ended job has used, for a request. */
+void put_unused_signals(struct buf *to, const struct saga_journal *j);
+
 /* Adds the events that give a queued job this request to a commit, which must be atomic. */
 void add_job_replacement(struct commit *c, const struct saga_journal *j, struct job_request r);
 
