@@ -413,3 +413,19 @@ make_ended_jobs() {
 	submit a t v2 --again
 	[[ $(sagarun status a) != *approved* ]]
 }
+
+@test "a running job is stalled after 36 hours, unless its timeout is longer" {
+	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
+	[[ $SAGARUN_STORE != postgresql:* ]] || skip "by design: the server's clock applies"
+	needs faketime
+	stalled_at() { faketime -f "$1" sagarun list --json | jq -r 'select(.stalled_since).id'; }
+	submit hung g hung
+	submit long h long
+	start_worker -j 2 g -- ./gate
+	start_worker --timeout 5d h -- ./gate
+	await_line hung
+	await_line long
+	[ -z "$(stalled_at +30h)" ]
+	[ "$(stalled_at +2d)" = hung ]
+	touch go
+}

@@ -195,6 +195,12 @@ int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j)
 	/* Only a script can continue such a saga, and it may do other work between its steps. */
 	if (todo.action == SAGA_OPEN || saga_find_input_step(j->saga, &todo) != SAGA_NO_STEP)
 		return 0;
+	/* Progress in the worker's other slots must not hide a job that hangs. */
+	if (journal_is_job(j) && todo.active > 0) {
+		is_stalled =
+		    stall_is_overdue(find_progress_time(j, now_ns), STALL_DEFAULT_NS, now_ns);
+		return is_stalled && stall_find_unserved_time(v, j) == 0 ? due_ns : 0;
+	}
 	is_stalled = todo.active == 0 && stall_is_overdue(due_ns, STALL_DEFAULT_NS, now_ns);
 	if (journal_is_job(j))
 		is_stalled =
