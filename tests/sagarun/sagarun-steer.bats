@@ -429,3 +429,33 @@ make_ended_jobs() {
 	[ "$(stalled_at +2d)" = hung ]
 	touch go
 }
+
+@test "submit warns of unread input, but only on a terminal or in CI" {
+	needs_terminal
+	echo a >list
+	[[ $(on_terminal 'echo a | sagarun submit t') == *'add --lines'* ]]
+	[[ $(CI=true sagarun submit -- cat <list 2>&1) == *'add --lines'* ]]
+	[[ $(: | CI=true sagarun submit t 2>&1) != *'add --lines'* ]]
+	[[ $(CI=true sagarun submit t a <list 2>&1) != *'add --lines'* ]]
+	[[ $(sagarun submit t <list 2>&1) != *'add --lines'* ]]
+}
+
+@test "in CI, submit and abort report a pause" {
+	define '{"id":"w","wait":{"signal":"go"}}'
+	for id in a b c; do submit $id s; done
+	drain s.json
+	sagarun pause s
+	[ "$(sagarun submit s -i d 2>&1)" = d ]
+	export CI=true
+	[[ $(sagarun submit s 2>&1) == *'sagarun continue s'* ]]
+	[[ $(sagarun abort a --why test 2>&1) == *'sagarun continue s'* ]]
+	[ "$(sagarun abort --name s --why test 2>&1 | grep -c 'sagarun continue s')" -eq 1 ]
+}
+
+@test "retry says that a saga which is not a job needs its id" {
+	define '{"id":"a","run":"kill -KILL $$","once":true}'
+	run -3 sagarun run s.json -i x
+	fails_with 1 'only by its id' sagarun retry --state stuck --why test
+	CI=true fails_with 1 'skipping 1 saga' sagarun retry --state stuck --why test
+	sagarun retry x --why test
+}

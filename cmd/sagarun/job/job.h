@@ -105,7 +105,9 @@ void put_unserved_advice(struct buf *to, const struct worker_list *workers,
 
 /* If a pause keeps the job from continuing, appends that and what to do about it. */
 void put_pause_advice(struct buf *to, const struct saga_journal *j);
-/* Explains on a terminal that a job is paused or has no worker. */
+/* Reports a pause on a terminal or in CI, once for each name. */
+void explain_job_pause(struct evlog *log, const char *name);
+/* Explains on a terminal or in CI that a job is paused or has no worker. */
 void explain_job_delay(struct saga_store *store, const struct saga_journal *j);
 
 /*

@@ -3,6 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/hash.h"
 #include "base/json/json_each.h"
@@ -13,6 +16,7 @@
 #include "sagarun/job/job_def.h"
 #include "sagarun/step/missing.h"
 #include "store/catalog.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
@@ -265,6 +269,22 @@ static void list_command_path_variables(struct submitter *s)
 	buf_done(&text);
 }
 
+/*
+ * CI systems give a whole script an empty pipe, but on a terminal an empty pipe probably has a slow
+ * writer.  A partly read file belongs to a loop of the caller.
+ */
+static bool has_piped_input(void)
+{
+	struct stat st;
+	int unread = 0;
+
+	if (fstat(STDIN_FILENO, &st) < 0 || ioctl(STDIN_FILENO, FIONREAD, &unread) < 0)
+		return false;
+	if (S_ISFIFO(st.st_mode))
+		return unread > 0 || !ci_is_job();
+	return S_ISREG(st.st_mode) && unread > 0 && unread == st.st_size;
+}
+
 static void submit_new_jobs(struct submitter *s)
 {
 	const struct span argument = {s->argument, s->argument != NULL ? strlen(s->argument) : 0};
@@ -280,6 +300,12 @@ static void submit_new_jobs(struct submitter *s)
 		tool_warn(
 		    "no worker for '%s' has been started yet; its jobs wait for 'sagarun work'",
 		    s->name);
+	if (!s->wait.quiet)
+		explain_job_pause(s->store.log, s->name);
+	if (!s->wait.quiet && !s->reads_lines && s->argument == NULL && s->pair_count == 0 &&
+	    ci_has_log() && has_piped_input())
+		tool_warn("the job does not get standard input; add --lines to submit a job for "
+		          "each line, or </dev/null if the input is not meant for the job");
 	if (s->reads_lines) {
 		submit_lines(s);
 	} else if (submit_one_job(s, s->id, argument, 0, &e) < 0) {
@@ -301,6 +327,8 @@ static void resubmit_job(struct submitter *s, const struct saga_journal *j)
 	r.parent = s->request.parent.len > 0 ? s->request.parent : r.parent;
 	r.priority = s->schedule.has_priority ? s->request.priority : r.priority;
 	r.tags = s->tags.len > 0 ? s->request.tags : r.tags;
+	if (!s->wait.quiet)
+		explain_job_pause(j->store, r.name);
 	batch_add_job_again(&s->batch, j, r);
 }
 
