@@ -295,7 +295,7 @@ make_ended_jobs() {
 	needs_terminal
 	sagarun submit -q thumbnail "/srv/photos/$(printf %060d 0).jpg" --in 150m
 	run -0 on_terminal 'stty cols 80; sagarun list'
-	[[ ${#lines[@]} -eq 2 && ${lines[1]} == queued*'in 2h'*'thumbnail /srv'*...* ]]
+	[[ ${#lines[@]} -eq 2 && ${lines[1]} == queued*'in 2h'*'thumbnail '*...*0.jpg ]]
 	[ "${#lines[1]}" -le 81 ]
 }
 
@@ -458,4 +458,28 @@ make_ended_jobs() {
 	fails_with 1 'only by its id' sagarun retry --state stuck --why test
 	CI=true fails_with 1 'skipping 1 saga' sagarun retry --state stuck --why test
 	sagarun retry x --why test
+}
+
+@test "on a terminal, status shows a timeout and the next attempt of an undo" {
+	needs_terminal
+	submit slow g x
+	drain --timeout 100ms --retry 1 g -- ./gate
+	[[ $(on_terminal 'sagarun status slow') == *'command: run failed 1 time (timeout)'* ]]
+	[[ $(sagarun status slow 2>&1) != *timeout* ]]
+	define '{"id":"a","run":"true","undo":{"run":"exit 7","retry":{"max":8,"delay":"1h"}}},
+	    {"id":"b","run":"false"}'
+	run -4 sagarun run s.json -i x -w 0
+	run -0 on_terminal 'sagarun status x'
+	[[ $output == *'a: undo failed 1 of 8 times (status 7); next attempt in '* ]]
+	[[ $output == *'sagarun retry x a --why TEXT'* ]]
+}
+
+@test "on a terminal, wait reports a failed command in one line" {
+	needs_terminal
+	make_ended_jobs
+	run on_terminal 'sagarun wait bad'
+	[[ ${#lines[@]} -eq 1 && $output == *"'bad' (t 7) failed: status 7"* ]]
+	submit a t
+	sagarun abort a --why mistake
+	[[ $(on_terminal 'sagarun wait a') == *'was cancelled: mistake; by '* ]]
 }

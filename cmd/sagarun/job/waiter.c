@@ -19,6 +19,7 @@
 #include "job/job.h"
 #include "os/clock.h"
 #include "os/wait.h"
+#include "sagarun/job/job_def.h"
 #include "sagarun/journal/journal_damage.h"
 #include "tool/out.h"
 #include "tool/progress.h"
@@ -198,9 +199,26 @@ static void put_job_result(struct buf *to, const struct job_reading *r, bool jso
 		buf_add_char(to, '\n');
 }
 
+/* A single command has no steps to name and nothing to roll back.  Scripts get the full text. */
+static struct span shorten_job_error(const struct job_reading *r)
+{
+	static const char *const prefixes[] = {"rolling back: ", "run command: ", "failed, ", NULL};
+	const struct span definition = buf_span(&r->journal.definition);
+	struct span error = buf_span(&r->error);
+
+	if (!tool_is_terminal(STDERR_FILENO) ||
+	    (definition.len > 0 && !job_def_is_command(definition)))
+		return error;
+	for (const char *const *p = prefixes; *p != NULL; p++)
+		if (span_has_prefix(error, span_str(*p)))
+			error = (struct span){error.p + strlen(*p), error.len - strlen(*p)};
+	return error;
+}
+
 static void report_failed_job(const struct job_reading *r, enum wait_state state)
 {
 	const struct saga_journal *j = &r->journal;
+	const struct span error = shorten_job_error(r);
 	struct buf text = {0};
 
 	buf_printf(&text, "'%s' (%s", j->id, j->def->name);
@@ -213,8 +231,8 @@ static void report_failed_job(const struct job_reading *r, enum wait_state state
 	           state == WAIT_STUCK   ? "is stuck and needs an operator"
 	           : j->job.is_cancelled ? "was cancelled"
 	                                 : "failed");
-	if (r->error.len > 0)
-		buf_printf(&text, ": %.*s", (int)r->error.len, r->error.data);
+	if (error.len > 0)
+		buf_printf(&text, ": %.*s", (int)error.len, error.p);
 	out_check_memory(&text);
 	tool_warn("%.*s", (int)text.len, text.data);
 	buf_done(&text);

@@ -19,6 +19,7 @@ enum { OPT_JSON = OPT_LONG, OPT_REMOVED, OPT_SUMMARY };
 /* The width of the columns before a job's id, and the least width of the last column. */
 #define JOB_ROW_WIDTH   (sizeof("committed  100m ago    ") - 1)
 #define JOB_SUMMARY_MIN 16u
+#define ELLIPSIS_LEN    3u
 
 const struct opt list_options[] = {
     SELECTION_OPTIONS,
@@ -94,8 +95,15 @@ static void add_job_table_row(struct table *t, const struct saga_journal *j, con
 	buf_printf(&b, "%s ", j->def->name);
 	put_job_summary(&b, &j->job.request);
 	if (b.len > room) {
-		b.len = utf8_head(buf_span(&b), room - strlen("...")).len;
-		buf_add_str(&b, "...");
+		/* Paths and URLs usually differ at their ends. */
+		const size_t wanted = strlen(j->def->name) + 1 + (room - JOB_SUMMARY_MIN) / 6;
+		const size_t head =
+		    utf8_head(buf_span(&b), wanted < room / 2 ? wanted : room / 2).len;
+		const struct span tail = utf8_tail(buf_span(&b), room - head - ELLIPSIS_LEN);
+
+		memset(b.data + head, '.', ELLIPSIS_LEN);
+		memmove(b.data + head + ELLIPSIS_LEN, tail.p, tail.len);
+		b.len = head + ELLIPSIS_LEN + tail.len;
 	}
 	table_add(t, b.data, b.len);
 	buf_done(&b);

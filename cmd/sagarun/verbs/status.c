@@ -1,4 +1,5 @@
 /* status: the verb `status`, which shows the state of a saga and its steps. */
+#include <stdio.h>
 #include <unistd.h>
 
 #include "base/json/json.h"
@@ -7,6 +8,7 @@
 #include "base/text.h"
 #include "manage/selection.h"
 #include "manage/stalled.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/table.h"
 #include "verbs/verbs.h"
@@ -122,6 +124,34 @@ static void print_operator_hints(const struct saga_journal *j)
 	}
 }
 
+/* Appends how the last attempt of a step has failed, and when the next attempt is due. */
+static void put_step_failure(struct buf *to, const struct saga_journal *j, size_t i)
+{
+	const struct saga_step *st = &j->saga->steps[i];
+	const struct saga_step_def *d = &j->def->steps[i];
+	const uint32_t tries = st->tries[st->phase],
+		       max = saga_phase_command(d, st->phase)->retry.max;
+	const int64_t left_ns = st->due_ns - evlog_clock_ns(j->store);
+	const bool is_retried = st->state == SAGA_STEP_SCHEDULED && !saga_has_ended(j->saga);
+
+	if ((!is_retried && st->state != SAGA_STEP_FAILED && st->state != SAGA_STEP_STUCK) ||
+	    tries == 0 || saga_was_withheld(st->why) || st->why == SAGA_ONGOING)
+		return;
+	buf_printf(to, "%s: %s failed %u", d->name, saga_phase_words[st->phase], tries);
+	if (is_retried && max > 0)
+		buf_printf(to, " of %u", max);
+	buf_printf(to, " time%s (%s", tries > 1 || (is_retried && max > 0) ? "s" : "",
+	           st->why == SAGA_EXIT ? "status" : saga_why_words[st->why]);
+	if (st->why == SAGA_EXIT || st->why == SAGA_SIGNAL || st->why == SAGA_HTTP)
+		buf_printf(to, " %d", st->status);
+	buf_add_char(to, ')');
+	if (is_retried && left_ns > 0)
+		buf_printf(
+		    to, "; next attempt in %s\nto skip the pause: sagarun retry %s %s --why TEXT",
+		    format_job_age(left_ns).text, j->id, d->name);
+	buf_add_char(to, '\n');
+}
+
 static void put_step_status_json(const struct saga_journal *j, size_t i, struct buf *b)
 {
 	const struct saga_step *st = &j->saga->steps[i];
@@ -223,7 +253,15 @@ int sagarun_status(struct opts *o)
 			put_step_status_json(&j, i, &b);
 		else
 			print_step_status_line(&j, i);
-	tool_show(b.data, b.len);
+	for (size_t i = 0; i < j.def->count && !json; i++)
+		put_step_failure(&b, &j, i);
+	/* Scripts parse the lines of the steps, so a pipe does not get the failures. */
+	if (json || shows) {
+		tool_show(b.data, b.len);
+	} else if (b.len > 0 && ci_has_log()) {
+		tool_flush();
+		fprintf(stderr, "%.*s", (int)b.len, b.data);
+	}
 	if (!json)
 		print_operator_hints(&j);
 	buf_done(&b);
