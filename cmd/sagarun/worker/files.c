@@ -37,12 +37,9 @@ const char *find_missing_program(const struct saga_def *def)
 	return access(path, X_OK) < 0 ? path : NULL;
 }
 
-bool worker_lacks_program(const struct worker *w)
+bool worker_is_group_blocked(const struct worker_group *g)
 {
-	for (size_t i = 0; i < w->file_count; i++)
-		if (w->files[i].is_current && find_missing_program(w->files[i].def) != NULL)
-			return true;
-	return w->kind == WORKER_OF_COMMAND && find_missing_program(w->command_def) != NULL;
+	return g->retry_ns != 0 && find_missing_program(g->def) != NULL;
 }
 
 static void check_runnable(const struct saga_def *def, const char *where)
@@ -149,6 +146,8 @@ void worker_check_command(struct worker *w)
 		warn_of_lost_argument(def->steps[0].run.argv);
 	}
 	w->command_def = def;
+	w->groups[w->group_count++] = (struct worker_group){
+	    .name = w->kind == WORKER_OF_COMMAND ? w->job_name : JOB_COMMAND_NAME, .def = def};
 	buf_done(&text);
 }
 
@@ -249,8 +248,13 @@ static struct worker_file *choose_version(struct worker *w, struct worker_file *
 void worker_choose_versions(struct worker *w)
 {
 	for (size_t i = 0; i < w->file_count; i++)
-		if (worker_find_file(w, w->files[i].def->name) == NULL)
-			choose_version(w, &w->files[i])->is_current = true;
+		if (worker_find_file(w, w->files[i].def->name) == NULL) {
+			struct worker_file *file = choose_version(w, &w->files[i]);
+
+			file->is_current = true;
+			w->groups[w->group_count++] =
+			    (struct worker_group){.name = file->def->name, .def = file->def};
+		}
 }
 
 const struct worker_file *worker_find_file(const struct worker *w, const char *name)

@@ -49,6 +49,7 @@ struct worker_slot {
 	bool has_lost_claim;      /* Another runner was faster at this slot's last job. */
 	bool was_expected_queued; /* The table showed no record of the job after its submission. */
 	struct runner_order order;
+	struct worker_group *group; /* The group of the job in `order`. */
 	struct lender lender;
 	int64_t listen_ns; /* When to open the lender's socket, on clock_mono_ns(). */
 	/* The slot whose job runs in place of this waiting job, and the reverse link, or NULL. */
@@ -77,7 +78,6 @@ struct work_loop {
 	unsigned errors;         /* Number of runners in a row that have failed. */
 	bool has_rechecked;      /* The jobs of other workers were looked at since our last job. */
 	int drain_status; /* The exit status for --drain, which says if a due job had to be left. */
-	bool lacks_program; /* A runner has reported a missing program. */
 	bool was_signalled;
 	bool has_reported_server; /* The current wait for the server has been reported. */
 	struct err cause;         /* The cause of that wait, as of cause_reported_ms. */
@@ -153,20 +153,52 @@ static void handle_worker_signals(struct work_loop *l)
 	}
 }
 
+static int64_t find_backoff_end(unsigned errors)
+{
+	return clock_mono_ns() + (errors < 5 ? 1 << errors : PAUSE_MAX_S) * CLOCK_NS_PER_SEC;
+}
+
 /*
  * Pauses the worker after an error that is probably not the fault of one job, such as a full disk.
  * Going on would only report the same error for each job in the queue.
  */
 static void pause_after_error(struct work_loop *l, int status)
 {
-	const int64_t seconds = l->errors < 5 ? 1 << l->errors : PAUSE_MAX_S;
-
 	if (l->is_paused)
 		return;
 	l->is_paused = true;
-	l->paused_until_ns = clock_mono_ns() + seconds * CLOCK_NS_PER_SEC;
+	l->paused_until_ns = find_backoff_end(l->errors);
 	if (++l->errors >= DRAIN_ERRORS_MAX && (l->worker->drains || l->stopping_ns != 0))
 		begin_stopping(l, status);
+}
+
+/* ---- Names whose program cannot be run.  The jobs of other names continue. */
+
+static void set_group_backoff(struct worker *w, struct worker_group *g, bool backs_off)
+{
+	g->retry_ns = backs_off ? find_backoff_end(g->errors++) : 0;
+	worker_update_group(w, g);
+	worker_publish(w);
+}
+
+/* Ends or extends the backoffs that are due.  Returns true if --drain has to wait for a retry. */
+static bool retry_blocked_groups(struct work_loop *l)
+{
+	struct worker *w = l->worker;
+	bool awaits_retry = false;
+
+	for (struct worker_group *g = w->groups; g < w->groups + w->group_count; g++) {
+		if (g->retry_ns != 0 && g->retry_ns <= clock_mono_ns())
+			set_group_backoff(w, g, worker_is_group_blocked(g));
+		if (g->retry_ns == 0)
+			continue;
+		/* A step that waits for a withheld job would keep the worker from exiting. */
+		if (g->errors < DRAIN_ERRORS_MAX)
+			awaits_retry = true;
+		else if ((w->drains || l->stopping_ns != 0) && has_waiting_step(l))
+			begin_stopping(l, TOOL_CONFIG);
+	}
+	return awaits_retry;
 }
 
 /* ---- A store on a server. */
@@ -216,8 +248,7 @@ static void republish_after_lost_leases(struct work_loop *l)
 		return;
 	worker_withdraw(w, false);
 	(void)evlog_drop_lost_leases(w->store.log);
-	if (!l->lacks_program)
-		worker_publish(w);
+	worker_publish(w);
 }
 
 /*
@@ -358,13 +389,12 @@ static void handle_runner_message(struct work_loop *l, struct worker_slot *slot)
 	l->is_table_stale |= slot->was_expected_queued && !reply.was_queued;
 	if (reply.problem != RUNNER_OK)
 		l->drain_status = reply.problem == RUNNER_CANNOT_READ ? TOOL_IOERR : TOOL_CONFIG;
-	if (reply.problem == RUNNER_LACKS_PROGRAM)
-		pause_after_error(l, TOOL_CONFIG);
-	else if (reply.next.reason != QUEUE_HELD)
-		l->errors = 0;
+	if (reply.problem == RUNNER_LACKS_PROGRAM && slot->group->retry_ns == 0)
+		set_group_backoff(l->worker, slot->group, true);
+	if (reply.problem != RUNNER_LACKS_PROGRAM && reply.next.reason != QUEUE_HELD)
+		l->errors = slot->group->errors = 0;
 	if (reply.refused.refusal.gate == 0 && reply.next.reason != QUEUE_HELD)
 		l->progress_ns = clock_mono_ns();
-	l->lacks_program |= reply.problem == RUNNER_LACKS_PROGRAM;
 	l->has_rechecked &= reply.next.reason == QUEUE_HELD;
 	slot->has_lost_claim =
 	    reply.has_lost_claim && saga_store_has_costly_claims(&l->worker->store);
@@ -462,6 +492,7 @@ static void pass_job_to_slot(struct work_loop *l, struct worker_slot *slot, stru
 	                                             : l->has_rechecked    ? CLAIM_AFTER_ORPHANS
 	                                                                   : CLAIM_NOW};
 	memcpy(slot->order.id, job->id, strlen(job->id) + 1);
+	slot->group = &l->worker->groups[job->group];
 	slot->was_expected_queued = !job->may_have_begun;
 	job->may_have_begun = true;
 	slot->is_busy = true;
@@ -578,18 +609,6 @@ static void stop_if_drained(struct work_loop *l)
 		begin_stopping(l, l->drain_status);
 }
 
-/* A worker without its program takes itself off the list, so that doctor reports its jobs. */
-static void wait_for_missing_program(struct work_loop *l)
-{
-	l->lacks_program = worker_lacks_program(l->worker);
-	if (l->lacks_program) {
-		worker_withdraw(l->worker, false);
-		pause_after_error(l, TOOL_CONFIG);
-	} else if (l->worker->offers == NULL) {
-		worker_publish(l->worker);
-	}
-}
-
 /* Returns the argument for worker_update_queue().  --drain must not miss a job when it decides. */
 static int64_t choose_poll_gap(const struct work_loop *l)
 {
@@ -604,6 +623,7 @@ static void start_due_work(struct work_loop *l)
 {
 	struct worker *w = l->worker;
 	int64_t now_ns;
+	bool awaits_retry;
 
 	l->has_reported_server = false;
 	l->cause_reported_ms = 0;
@@ -617,15 +637,15 @@ static void start_due_work(struct work_loop *l)
 		queue_recheck_held_jobs(&w->queue);
 	l->wall_ns = now_ns;
 	l->is_paused &= clock_mono_ns() < l->paused_until_ns;
-	if (l->lacks_program)
-		wait_for_missing_program(l);
+	awaits_retry = retry_blocked_groups(l);
 	start_missing_runners(l);
 	queue_advance(&w->queue, now_ns);
 	for (size_t i = 0; i < l->used; i++)
 		start_awaited_jobs(l, &l->slots[i]);
 	start_ready_jobs(l);
 	expiry_update(&l->expiry, w);
-	stop_if_drained(l);
+	if (!awaits_retry)
+		stop_if_drained(l);
 	/* While all slots are busy, new events can wait until a runner replies. */
 	l->watches_log = (may_start_jobs(l) && !queue_has_ready_job(&w->queue)) ||
 	                 (has_waiting_step(l) && !l->is_paused);
@@ -648,6 +668,9 @@ static int64_t find_loop_deadline(const struct work_loop *l)
 	         due_ns != INT64_MAX)
 		deadline_ns =
 		    clock_mono_ns() + (left_ns < CLOCK_CHECK_NS ? left_ns : CLOCK_CHECK_NS);
+	for (size_t i = 0; i < l->worker->group_count; i++)
+		if (l->worker->groups[i].retry_ns != 0)
+			deadline_ns = lock_min_ns(deadline_ns, l->worker->groups[i].retry_ns);
 	/*
 	 * A server's notifications are read even while they do not matter, or they would pile up.
 	 */

@@ -1,5 +1,4 @@
 /* offer: publishes which jobs a worker takes, and checks whose commands it may run. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "evlog/admin/origin.h"
@@ -67,22 +66,25 @@ static struct presence *offer_to_run(struct worker *w, const char *name, const s
 	return p;
 }
 
+static void withdraw_group_offer(struct worker_group *g, struct saga_store *record_in)
+{
+	if (g->offer != NULL)
+		presence_withdraw(g->offer, record_in);
+	g->offer = NULL;
+}
+
 void worker_publish(struct worker *w)
 {
-	w->offers = tool_alloc(w->file_count + 2, sizeof(struct presence *));
-	if (w->kind != WORKER_OF_FILES)
-		w->offers[0] = offer_to_run(w, w->job_name, NULL);
-	for (size_t i = 0, count = 0; i < w->file_count; i++)
-		if (w->files[i].is_current) {
-			w->offers[count] = offer_to_run(w, w->files[i].def->name, w->files[i].def);
-			count += w->offers[count] != NULL;
-		}
+	for (struct worker_group *g = w->groups; g < w->groups + w->group_count; g++)
+		if (worker_is_group_blocked(g))
+			withdraw_group_offer(g, NULL);
+		else if (g->offer == NULL)
+			g->offer = w->kind == WORKER_OF_FILES ? offer_to_run(w, g->name, g->def)
+			                                      : offer_to_run(w, w->job_name, NULL);
 }
 
 void worker_withdraw(struct worker *w, bool records_stop)
 {
-	for (size_t i = 0; w->offers != NULL && w->offers[i] != NULL; i++)
-		presence_withdraw(w->offers[i], records_stop ? &w->store : NULL);
-	free(w->offers);
-	w->offers = NULL;
+	for (size_t i = 0; i < w->group_count; i++)
+		withdraw_group_offer(&w->groups[i], records_stop ? &w->store : NULL);
 }

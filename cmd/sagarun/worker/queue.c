@@ -14,32 +14,29 @@
  */
 #define CHECKPOINT_EVENTS 1000u
 
-/* The group of a job in the table is the index of the first definition with its name. */
 static uint8_t find_job_group(const struct worker *w, const char *name)
 {
-	for (size_t i = 0; i < w->file_count; i++)
-		if (strcmp(w->files[i].def->name, name) == 0)
+	for (size_t i = 0; i < w->group_count; i++)
+		if (strcmp(w->groups[i].name, name) == 0)
 			return (uint8_t)i;
 	return 0;
 }
 
-static void load_pause(struct worker *w, const char *name)
+void worker_update_group(struct worker *w, const struct worker_group *g)
 {
-	const bool is_paused = is_job_name_paused(w->store.log, name);
-
-	queue_pause_group(&w->queue, find_job_group(w, name), is_paused);
-	if (is_paused)
-		explain_no("'%s' is paused; 'sagarun continue %s' lets its jobs start", name, name);
+	queue_pause_group(&w->queue, (uint8_t)(g - w->groups), g->is_paused || g->retry_ns != 0);
 }
 
 static void load_pauses(struct worker *w)
 {
 	w->feed.has_seen_pause = false;
-	if (w->kind != WORKER_OF_FILES)
-		load_pause(w, w->kind == WORKER_OF_COMMAND ? w->job_name : JOB_COMMAND_NAME);
-	for (size_t i = 0; i < w->file_count; i++)
-		if (w->files[i].is_current)
-			load_pause(w, w->files[i].def->name);
+	for (struct worker_group *g = w->groups; g < w->groups + w->group_count; g++) {
+		g->is_paused = is_job_name_paused(w->store.log, g->name);
+		worker_update_group(w, g);
+		if (g->is_paused)
+			explain_no("'%s' is paused; 'sagarun continue %s' lets its jobs start",
+			           g->name, g->name);
+	}
 }
 
 /* Adds the job whose SagaSubmitted is *f.  Does nothing if *f is another event. */

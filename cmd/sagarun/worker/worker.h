@@ -27,10 +27,22 @@ struct worker_file {
 	bool is_current; /* New jobs of this name begin with this version. */
 };
 
+/* The jobs of one name.  Its index in w->groups is their group in the table of jobs. */
+struct worker_group {
+	const char *name;
+	const struct saga_def *def; /* The definition with which new jobs begin. */
+	struct presence *offer;     /* NULL while the worker is not listed for this name. */
+	bool is_paused;             /* An operator has paused the name. */
+	unsigned errors;            /* How often in a row a program could not be run. */
+	int64_t retry_ns; /* The end of the backoff after that, on clock_mono_ns(), or 0. */
+};
+
 struct worker {
 	enum worker_kind kind;
 	struct worker_file *files;
 	size_t file_count;
+	struct worker_group groups[QUEUE_GROUPS];
+	size_t group_count;
 	const char *job_name;         /* With WORKER_OF_COMMAND, the name of the jobs. */
 	struct buf command;           /* With WORKER_OF_COMMAND, the command as a JSON array. */
 	struct saga_def *command_def; /* For plain commands, the definition of a typical job. */
@@ -49,8 +61,6 @@ struct worker {
 	uint64_t private_after_seq;
 	struct saga_store store;
 	struct sig sig;
-	struct presence *
-	    *offers; /* A list that ends with NULL, or NULL while the worker is unlisted. */
 	/* The remaining members belong to queue.c. */
 	struct job_queue queue;
 	struct job_feed feed;
@@ -72,7 +82,8 @@ void worker_check_privacy(struct worker *w);
 
 /*
  * These functions add the worker to the lists of running workers, and remove it.  With
- * records_stop, its jobs count as having had a worker until now.
+ * records_stop, its jobs count as having had a worker until now.  worker_publish() leaves out
+ * the names that lack a program, so that doctor reports their jobs.  It may be called repeatedly.
  */
 void worker_publish(struct worker *w);
 void worker_withdraw(struct worker *w, bool records_stop);
@@ -87,8 +98,8 @@ void worker_check_command(struct worker *w);
 
 /* Returns a program that the definition needs and that certainly cannot be run now, or NULL. */
 const char *find_missing_program(const struct saga_def *def);
-/* Returns true if there is such a program in any definition for new jobs. */
-bool worker_lacks_program(const struct worker *w);
+/* Returns true if the group is backing off, and its jobs still could not start. */
+bool worker_is_group_blocked(const struct worker_group *g);
 
 /* Returns the definition with which new jobs of this name begin, or NULL. */
 const struct worker_file *worker_find_file(const struct worker *w, const char *name);
@@ -106,6 +117,8 @@ void worker_open_queue(struct worker *w);
  */
 void worker_update_queue(struct worker *w, int64_t gap_ms);
 void worker_close_queue(struct worker *w);
+/* Withholds or releases the jobs of a group, after a change of is_paused or retry_ns. */
+void worker_update_group(struct worker *w, const struct worker_group *g);
 
 /* ---- slot.c: the runner processes. */
 

@@ -11,7 +11,7 @@
  * - Scheduled: it becomes ready at a certain time.
  * - Taken: a runner of this worker has it.
  * - Parked: nothing can happen until the job gets a new record, as when it is stuck.
- * - Withheld: it would be ready, but an operator has paused its group.
+ * - Withheld: it would be ready, but its group is paused.
  * - Foreign: it is for other workers, and is kept only for checkpoints (checkpoint.h).
  *
  * A scheduled or parked job may also wait at the gate of a guard that has refused it.  A gate makes

@@ -1,0 +1,48 @@
+# Workers that cannot start their jobs, and commands that have lost their worker.
+# shellcheck disable=SC2154 # start_worker sets $worker
+
+tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$tests/lib/jobs"
+
+setup() { jobs_setup; }
+teardown() { jobs_teardown; }
+
+# define_job NAME CODE: writes NAME.json, whose only step runs the code as the script ./NAME.
+define_job() {
+	printf '#!/bin/sh\n%s\n' "$2" >"$1"
+	chmod +x "$1"
+	printf '{"saga":"%s","steps":[{"id":"x","run":["./%s"]}]}\n' "$1" "$1" >"$1.json"
+}
+
+@test "a missing program holds only the jobs of its own name" {
+	define_job a './note a'
+	define_job b './note b'
+	start_worker a.json b.json
+	wait_for 60 worker_is_ready
+	mv a a.away
+	submit a1 a
+	wait_for 60 job_has a1 '.state == "queued" and has("no_worker_since")'
+	submit b1 b
+	await b1
+	mv a.away a
+	await a1
+	did b a
+}
+
+@test "--drain runs the other names before it exits with status 78 for a missing program" {
+	define_job a './note a'
+	define_job b 'rm -f a; ./note b'
+	submit b1 b
+	submit a1 a
+	submit b2 b
+	fails_with 78 "'a1' stays in the queue" drain a.json b.json
+	did b b
+	is a1 queued
+}
+
+@test "--drain exits if a step waits for a job whose program is missing" {
+	define_job a './note a'
+	define_job b 'rm a; sagarun submit a --wait'
+	submit b1 b
+	fails_with 78 'stays in the queue' drain a.json b.json
+}
