@@ -46,3 +46,23 @@ define_job() {
 	submit b1 b
 	fails_with 78 'stays in the queue' drain a.json b.json
 }
+
+@test "queued and begun jobs wait until the worker's removed directory exists again" {
+	define '{"id":"w","wait":{"signal":"go"}},{"id":"a","run":["true"]}'
+	define_job a true
+	mkdir release
+	cp a release
+	env -C release sagarun work ../s.json ../a.json 2>worker.err 3>&- &
+	started $!
+	submit begun s
+	wait_for 60 is begun waiting
+	rm -r release
+	sagarun signal begun go
+	submit new a
+	wait_for 60 grep -q "cannot enter the worker's directory.*'begun' stays" worker.err
+	wait_for 60 grep -q "cannot enter the worker's directory.*'new' stays" worker.err
+	mkdir next
+	cp a next
+	mv next release
+	await begun new
+}

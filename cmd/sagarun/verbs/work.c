@@ -1,4 +1,5 @@
 /* work: the verb `work`, which sets up a worker from its command line. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -143,7 +144,10 @@ static void name_worker(struct worker *w)
 	add_to_string_array(&w->tags, host);
 	snprintf(w->name, sizeof(w->name), "%s:%jd", host, (intmax_t)getpid());
 	json_out_string(&w->name_json, w->name, strlen(w->name));
-	put_current_dir_json(&w->dir_json);
+	w->dir = getcwd(NULL, 0);
+	if (w->dir == NULL)
+		tool_dief(TOOL_OSERR, "get the current directory: %s", strerror(errno));
+	json_out_string(&w->dir_json, w->dir, strlen(w->dir));
 	out_check_memory(&w->name_json);
 	out_check_memory(&w->dir_json);
 }
@@ -169,6 +173,7 @@ static void free_worker(struct worker *w)
 		saga_def_free(w->files[i].def);
 	}
 	free(w->files);
+	free(w->dir);
 	saga_def_free(w->command_def);
 	buf_done(&w->command);
 	buf_done(&w->settings);

@@ -37,9 +37,18 @@ const char *find_missing_program(const struct saga_def *def)
 	return access(path, X_OK) < 0 ? path : NULL;
 }
 
-bool worker_is_group_blocked(const struct worker_group *g)
+bool worker_enter_dir(const struct worker *w, const struct saga_def *def)
 {
-	return g->retry_ns != 0 && find_missing_program(g->def) != NULL;
+	for (size_t i = 0; i < def->count; i++)
+		if (def->steps[i].run.kind == &step_command || def->steps[i].run.kind == &step_saga)
+			return chdir(w->dir) == 0;
+	return true;
+}
+
+bool worker_is_group_blocked(const struct worker *w, const struct worker_group *g)
+{
+	return g->retry_ns != 0 &&
+	       (!worker_enter_dir(w, g->def) || find_missing_program(g->def) != NULL);
 }
 
 static void check_runnable(const struct saga_def *def, const char *where)

@@ -189,7 +189,7 @@ static bool retry_blocked_groups(struct work_loop *l)
 
 	for (struct worker_group *g = w->groups; g < w->groups + w->group_count; g++) {
 		if (g->retry_ns != 0 && g->retry_ns <= clock_mono_ns())
-			set_group_backoff(w, g, worker_is_group_blocked(g));
+			set_group_backoff(w, g, worker_is_group_blocked(w, g));
 		if (g->retry_ns == 0)
 			continue;
 		/* A step that waits for a withheld job would keep the worker from exiting. */

@@ -76,7 +76,7 @@ static void withdraw_group_offer(struct worker_group *g, struct saga_store *reco
 void worker_publish(struct worker *w)
 {
 	for (struct worker_group *g = w->groups; g < w->groups + w->group_count; g++)
-		if (worker_is_group_blocked(g))
+		if (worker_is_group_blocked(w, g))
 			withdraw_group_offer(g, NULL);
 		else if (g->offer == NULL)
 			g->offer = w->kind == WORKER_OF_FILES ? offer_to_run(w, g->name, g->def)

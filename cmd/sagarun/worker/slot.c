@@ -320,19 +320,24 @@ static bool read_claimed_job(struct slot_process *r, const struct runner_order *
 	       worker_takes_job(r->worker, &j->job.request, j->job.seq);
 }
 
-/* A program may be missing for a moment during an update, which must not fail the queued jobs. */
-static bool check_job_programs(struct slot_process *r)
+/* A program or directory may be missing during an update, which must not fail the backlog. */
+static bool check_job_programs(struct slot_process *r, bool is_queued)
 {
 	const struct worker *w = r->worker;
 	const struct worker_file *file = worker_find_file(w, r->journal.job.request.name);
-	const char *missing = w->kind == WORKER_OF_STORE
-	                          ? NULL
-	                          : find_missing_program(file != NULL ? file->def : w->command_def);
+	const struct saga_def *def = file != NULL ? file->def : w->command_def;
+	const char *missing;
 
-	if (missing == NULL)
+	if (!worker_enter_dir(w, def))
+		tool_warn("cannot enter the worker's directory '%s': %s; '%s' stays in the queue; "
+		          "restore the directory, or start the worker in another directory",
+		          w->dir, strerror(errno), r->journal.id);
+	else if (is_queued && (missing = find_missing_program(def)) != NULL)
+		tool_warn(
+		    "the command '%s' is not found or not executable; '%s' stays in the queue",
+		    missing, r->journal.id);
+	else
 		return true;
-	tool_warn("the command '%s' is not found or not executable; '%s' stays in the queue",
-	          missing, r->journal.id);
 	r->problem = RUNNER_LACKS_PROGRAM;
 	return false;
 }
@@ -355,7 +360,7 @@ static struct queue_time run_claimed_job(struct slot_process *r)
 
 	if (is_queued && j->job.request.at_ns > evlog_clock_ns(j->store))
 		return (struct queue_time){j->job.request.at_ns, QUEUE_DELAYED};
-	if (is_queued && !check_job_programs(r))
+	if (r->worker->kind != WORKER_OF_STORE && !check_job_programs(r, is_queued))
 		return LOOK_AGAIN;
 	if (r->worker->kind == WORKER_OF_STORE)
 		refuse_commands_of_others(r->worker);

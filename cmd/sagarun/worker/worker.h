@@ -49,6 +49,7 @@ struct worker {
 	struct buf settings; /* For plain commands, the settings for job_def_put_command(). */
 	struct buf tags;     /* A JSON array, which includes the host's name. */
 	char name[JOB_WORKER_MAX + 1];
+	char *dir; /* The path of the working directory at the start. */
 	struct buf name_json, dir_json;
 	size_t slots;
 	bool trusts, verbose, drains;
@@ -98,8 +99,13 @@ void worker_check_command(struct worker *w);
 
 /* Returns a program that the definition needs and that certainly cannot be run now, or NULL. */
 const char *find_missing_program(const struct saga_def *def);
+/*
+ * Enters the worker's directory by its path, as commands do, because it may have been replaced.
+ * Returns false and sets errno if that fails and the definition runs a command.
+ */
+bool worker_enter_dir(const struct worker *w, const struct saga_def *def);
 /* Returns true if the group is backing off, and its jobs still could not start. */
-bool worker_is_group_blocked(const struct worker_group *g);
+bool worker_is_group_blocked(const struct worker *w, const struct worker_group *g);
 
 /* Returns the definition with which new jobs of this name begin, or NULL. */
 const struct worker_file *worker_find_file(const struct worker *w, const char *name);
@@ -137,7 +143,7 @@ enum runner_problem {
 	RUNNER_OK,
 	RUNNER_LACKS_VERSION, /* The job was left, because it began with another definition. */
 	RUNNER_CANNOT_READ,   /* The job was left, because its journal is damaged. */
-	RUNNER_LACKS_PROGRAM  /* A program cannot be run, which affects the next job too. */
+	RUNNER_LACKS_PROGRAM  /* A program or its directory is unusable, also for the next job. */
 };
 
 enum runner_news {
