@@ -66,3 +66,13 @@ define_job() {
 	mv next release
 	await begun new
 }
+
+@test "--drain reports a pause in CI, and stays silent under cron" {
+	submit a t
+	sagarun pause t
+	CI=true run -0 drain t -- true
+	[[ $output == *"'t' is paused; 'sagarun continue t'"* ]]
+	unset CI GITHUB_ACTIONS TF_BUILD JENKINS_URL KUBERNETES_SERVICE_HOST
+	run -0 drain t -- true
+	[ -z "$output" ]
+}

@@ -5,6 +5,7 @@
 
 #include "os/rand.h"
 #include "sagarun/job/checkpoint.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 #include "worker/worker.h"
 
@@ -33,9 +34,9 @@ static void load_pauses(struct worker *w)
 	for (struct worker_group *g = w->groups; g < w->groups + w->group_count; g++) {
 		g->is_paused = is_job_name_paused(w->store.log, g->name);
 		worker_update_group(w, g);
-		if (g->is_paused)
-			explain_no("'%s' is paused; 'sagarun continue %s' lets its jobs start",
-			           g->name, g->name);
+		if (g->is_paused && ci_has_log())
+			tool_warn("'%s' is paused; 'sagarun continue %s' lets its jobs start",
+			          g->name, g->name);
 	}
 }
 
