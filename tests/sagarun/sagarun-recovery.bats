@@ -76,3 +76,52 @@ define_job() {
 	run -0 drain t -- true
 	[ -z "$output" ]
 }
+
+has_output() { sagarun log "$1" --output | grep -qx "$2"; }
+has_ended_attempt() { [ "$(events "$1" StepEnded | jq -r .why)" = "$2" ]; }
+
+# Leaves the job a running without a worker.  An earlier job makes it use a kept supervisor.
+orphan_job() {
+	touch go-first go-first2 go-first3
+	submit first t first
+	submit a t a
+	start_worker --log-size 1M "$@" t -- \
+	    sh -c './gate "$1"; echo one; ./gate "$1"2; echo two; ./gate "$1"3' sh
+	await_line a
+	local runner
+	runner=$(runners)
+	kill -KILL "$worker"
+	wait_for 60 gone "$runner"
+	touch go-a
+	wait_for 60 has_output a one
+}
+
+@test "abort stops the command of a killed worker" {
+	orphan_job
+	sagarun abort a --why test
+	wait_for 60 has_ended_attempt a stopped
+	start_worker t -- true
+	run -1 await a
+	[ "$(sagarun log a --output | grep -cx one)" = 1 ]
+}
+
+@test "abort lets the command of a killed worker finish if it has --once" {
+	orphan_job --once
+	sagarun abort a --why test
+	touch go-a2
+	wait_for 60 has_output a two
+	touch go
+	wait_for 60 has_ended_attempt a exit
+}
+
+@test "abort stops the command of a killed worker after a restart of the server" {
+	is_on_postgres || skip 'by design: a directory store has no server'
+	orphan_job
+	postgres_ctl stop
+	touch go-a2
+	wait_for 60 grep -qx a3 did
+	postgres_ctl start
+	wait_for 60 has_output a two
+	sagarun abort a --why test
+	wait_for 60 has_ended_attempt a stopped
+}

@@ -24,10 +24,10 @@
 #define STATUS_LOST        70
 #define STATUS_TEMPFAIL    75
 
-/* The store is closed while waiting for a command that takes longer than this. */
-#define CLOSE_STORE_AFTER_NS CLOCK_NS_PER_SEC
+/* At this interval, a waiting supervisor closes the store and checks that its runner exists. */
+#define CHECK_INTERVAL_MS 1000
 /* Notices are read this often, because their senders block when many are unread. */
-#define READ_NOTICES_NS      (50 * CLOCK_NS_PER_MS)
+#define READ_NOTICES_NS   (50 * CLOCK_NS_PER_MS)
 
 const struct saga_step_def *supervisor_step_def(const struct supervisor *w)
 {
@@ -187,6 +187,46 @@ int supervisor_sync_start_record(struct supervisor *w, struct err *e)
 
 /* ---- The command. */
 
+static bool has_lost_runner(const struct supervisor *w)
+{
+	struct pollfd fd = {.fd = w->socket};
+
+	return w->socket != 0 && wait_ready(&fd, 1, 0, &(struct err){0}) > 0;
+}
+
+static bool is_poll_overdue(void *arg, int64_t waited_ms)
+{
+	(void)arg;
+	return waited_ms >= CHECK_INTERVAL_MS;
+}
+
+/*
+ * Saves the output and reads the journal in place of the runner.  Returns true if the command has
+ * to be stopped, by the rule of stop_cancelled_steps() in run.c.  Errors are left to the next poll,
+ * because waiting for a server would block the command's output and its timeout.
+ */
+static bool poll_orphaned_job(struct supervisor *w)
+{
+	struct saga_journal *j = &w->polled;
+	struct err e;
+
+	if (j->def == NULL) {
+		attempt_log_take_over(w->log);
+		journal_done(j);
+		if (journal_init(j, NULL, w->place->journal->id, &e) < 0)
+			return false;
+	}
+	if (open_supervisor_store(w, &e) < 0)
+		return false;
+	j->store = w->store;
+	evlog_set_outage_policy(w->store, 0, NULL);
+	evlog_set_stop(w->store, EVLOG_STOP_SLICES, is_poll_overdue, NULL);
+	if (evlog_refresh(w->store, &e) == 0 && journal_read(j, &e) >= 0)
+		attempt_log_save(w->log, j, LOG_SAVE_PROGRESS);
+	close_supervisor_store(w); /* The next open restores the unlimited retries. */
+	return j->job.is_cancelled && w->end.phase == SAGA_RUN && !supervisor_step_def(w)->once;
+}
+
 /*
  * Waits until the command has ended or the deadline has passed.  Its output is read only if
  * output_max is greater than 0.
@@ -208,11 +248,11 @@ static enum coproc_result serve_step_command(struct supervisor *w, struct coproc
                                              size_t output_max, struct span *ret, struct err *e)
 {
 	const int64_t deadline_ns = supervisor_deadline(w);
-	int64_t close_ns = clock_mono_ns() + CLOSE_STORE_AFTER_NS;
+	int64_t check_ns = wait_deadline_ms(CHECK_INTERVAL_MS);
 
 	for (;;) {
 		const int64_t next_ns =
-		    w->is_listening ? clock_mono_ns() + READ_NOTICES_NS : close_ns;
+		    w->is_listening ? clock_mono_ns() + READ_NOTICES_NS : check_ns;
 		const enum coproc_result r = wait_for_step_command(
 		    c, output_max, ret, next_ns < deadline_ns ? next_ns : deadline_ns, e);
 
@@ -220,9 +260,12 @@ static enum coproc_result serve_step_command(struct supervisor *w, struct coproc
 			return r;
 		if (w->is_listening)
 			w->place->listener->read();
-		if (next_ns >= close_ns) {
+		if (next_ns >= check_ns) {
 			close_supervisor_store(w);
-			close_ns = WAIT_FOREVER;
+			if (has_lost_runner(w) && poll_orphaned_job(w))
+				return COPROC_SIGNAL;
+			check_ns =
+			    w->socket != 0 ? wait_deadline_ms(CHECK_INTERVAL_MS) : WAIT_FOREVER;
 		}
 	}
 }

@@ -28,6 +28,8 @@ struct supervisor {
 	struct saga_record end;
 	/* This process's own handle of the journal's store, or NULL if not open. */
 	struct evlog *store;
+	/* The journal as read after the runner has exited.  It lasts until this process exits. */
+	struct saga_journal polled;
 	struct attempt_log *log; /* NULL if the output is not kept. */
 	struct buf output, printed, message, unlogged;
 	struct sig sig;
