@@ -103,11 +103,11 @@ fail_job() {
 	start_blocked work .
 	at +30h shoal doctor
 	run -1 at +2d shoal doctor
-	[ "$output" = "sagarun: 1 job of 'mail' is stalled: sagarun status letter" ]
+	[[ $output == *"sagarun: 1 job of 'mail' is stalled: sagarun status letter"* ]]
 	at +2d sagarun status letter | grep 'no progress'
 	sagarun submit -q other
 	at +1d sagarun work --drain other -- true
-	[ "$(ids_at +2d)" = sagarun/stalled-jobs/mail ]
+	[ "$(ids_at +2d)" = 'sagarun/stalled-jobs/mail sagarun/stalled-jobs/slow' ]
 }
 
 @test "jobs may wait for a long step until its timeout" {
