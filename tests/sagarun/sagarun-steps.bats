@@ -64,7 +64,7 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	kill "$pid"
 	exits_with 4 wait $!
 	touch go
-	run -0 sagarun resume --due
+	run -3 sagarun resume --due
 	run -4 sagarun resume one
 	[[ $output == *"'one' is open: run its script again"* ]]
 	[ ! -e app.conf ]

@@ -263,6 +263,7 @@ teardown() { jobs_teardown; }
 	write_script "$slow_step"
 	start_run site -i one -- ./job
 	signal_run TERM 4
+	touch go
 	for release in $(built_releases | tail -n 2); do
 		with_old sagarun list | grep -q '^one '
 		exits_with 78 with_old sagarun resume one

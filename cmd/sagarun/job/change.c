@@ -167,7 +167,8 @@ void put_unused_signals(struct buf *to, const struct saga_journal *j)
 
 bool check_job_origin(const struct saga_journal *j)
 {
-	if (j->job.request.command.len == 0 || j->job.seq > evlog_untrusted_through(j->store))
+	if ((j->job.request.command.len == 0 && j->job.request.env.len == 0) ||
+	    j->job.seq > evlog_untrusted_through(j->store))
 		return true;
 	tool_warn("'%s' has a command from a backup that other users may have written; "
 	          "review 'sagarun status %s', and submit the command yourself",

@@ -71,6 +71,7 @@ struct worker_offer {
 	const char *name; /* The name of the jobs, or NULL for jobs that bring their own command. */
 	struct span worker, tags;
 	struct span definitions; /* An array of job_def_id(), or empty if any definition will do. */
+	bool accepts_env;
 };
 
 /*

@@ -10,12 +10,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "os/proc/proc_stat.h"
 #include "tool/out.h"
 
-#define ID_ENTRY    "SAGA_ID="
-#define ENVIRON_MAX (8u << 20)
-#define READ_SIZE   4096u
+#define READ_SIZE 4096u
 
 struct lend_waiter {
 	struct lend_waiter *next;
@@ -50,46 +47,6 @@ static bool is_peer_same_user(int fd)
 }
 
 /* ---- The waiting command. */
-
-/* A hook still belongs to a job that has ended, but a daemon that the job has started does not. */
-static bool is_active_job(struct evlog *log, const char *id)
-{
-	struct saga_journal j;
-	bool is_active;
-	int ignored;
-
-	if (!saga_id_is_valid(id, strlen(id)) || !list_read_saga(&j, log, id, &ignored))
-		return false;
-	is_active = journal_is_job(&j) && !saga_is_queued(j.saga) &&
-	            (!saga_has_ended(j.saga) || tool_env("SAGA_OUTCOME") != NULL);
-	journal_done(&j);
-	return is_active;
-}
-
-/* A saga within the job replaces SAGA_ID, and a wrapper may remove it, so ancestors count too. */
-void find_enclosing_job(struct evlog *log, char ret[SAGA_ID_MAX + 1])
-{
-	char stat[PROC_STAT_MAX];
-
-	ret[0] = '\0';
-	for (pid_t pid = getpid(); pid > 0 && ret[0] == '\0';
-	     pid = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT)) {
-		struct buf entries = {0};
-		struct err ignored;
-		char path[48];
-
-		snprintf(path, sizeof(path), "/proc/%jd/environ", (intmax_t)pid);
-		(void)file_read(AT_FDCWD, path, ENVIRON_MAX, &entries, &ignored);
-		buf_add_char(&entries, '\0');
-		out_check_memory(&entries);
-		for (const char *p = NULL; span_next_name(buf_span(&entries), &p);)
-			if (span_has_prefix(span_str(p), span_str(ID_ENTRY)) &&
-			    is_active_job(log, p + strlen(ID_ENTRY)))
-				snprintf(ret, SAGA_ID_MAX + 1, "%s", p + strlen(ID_ENTRY));
-		buf_done(&entries);
-		proc_stat_read_pid(pid, stat);
-	}
-}
 
 void lend_request_send(struct lend_request *r, struct evlog *log, const char *job, struct span ids)
 {
@@ -190,6 +147,7 @@ bool lender_is_blocked(const struct lender *l, const struct job_queue *q)
 			const struct queue_job *job = queue_find(q, span_str(id));
 
 			if (job != NULL && job->place != QUEUE_PARKED &&
+			    job->place != QUEUE_WITHHELD &&
 			    (job->place != QUEUE_SCHEDULED || job->reason == QUEUE_HELD))
 				return false;
 			is_blocked |= job != NULL;

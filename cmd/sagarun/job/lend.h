@@ -17,9 +17,6 @@
 
 /* ---- The waiting command. */
 
-/* Stores the id of the job in this store that has started this process, or "" outside a job. */
-void find_enclosing_job(struct evlog *log, char ret[SAGA_ID_MAX + 1]);
-
 /* Set `fd` to -1 at first, and close it when the wait is over. */
 struct lend_request {
 	int fd;

@@ -63,6 +63,8 @@ struct presence *presence_publish(struct saga_store *store, const struct worker_
 	json_add_optional(&p->holder, "worker", offer->worker);
 	json_add_optional(&p->holder, "tags", offer->tags);
 	json_add_optional(&p->holder, "definitions", offer->definitions);
+	if (offer->accepts_env)
+		json_add_bool(&p->holder, "env", true);
 	json_add_bool(&p->holder, STEERABLE_KEY, true);
 	buf_add_char(&p->holder, '}');
 	out_check_memory(&p->holder);
@@ -201,7 +203,8 @@ static enum worker_fit judge_worker(struct span line, const struct saga_journal 
 	/* A worker that is just starting has no description yet. */
 	if (name == NULL || name->type != JSON_STRING || tags == NULL || tags->type != JSON_ARRAY)
 		return FIT_TAKES_JOB;
-	if (!job_tags_are_met(j->job.request.tags, (struct span){tags->p, tags->len}))
+	if ((j->job.request.env.len > 0 && json_find(&d, "env") == NULL) ||
+	    !job_tags_are_met(j->job.request.tags, (struct span){tags->p, tags->len}))
 		return FIT_LACKS_TAGS;
 	if (j->definition.len == 0)
 		return FIT_TAKES_JOB;
@@ -291,6 +294,11 @@ void put_unserved_advice(struct buf *to, const struct worker_list *workers,
 		           "no worker for '%s' runs on %.*s, where the job has to continue; a "
 		           "worker with --trust-store takes it on any host",
 		           r->name, (int)host.len, host.p);
+	else if (r->env.len > 0 && workers->lines.len > 0)
+		buf_printf(to,
+		           "no worker for '%s' accepts a job with --env%s; a worker needs version "
+		           "0.4 or later, and --trust-store in a shared store",
+		           r->name, r->tags.len > 0 ? " and these tags" : "");
 	else if (r->tags.len > 0)
 		buf_printf(to,
 		           "no worker for '%s' has the tags %.*s; start 'sagarun work --tag TAG'",

@@ -12,6 +12,8 @@
 #include "tool/out.h"
 #include "tool/store/store_timeout.h"
 
+#define RESUME_ADVICE "; for details, run 'sagarun resume"
+
 /*
  * Warns once if the script of an open saga was killed.  Nothing is undone, because the script may
  * run again, but an operator has to know about it.
@@ -55,12 +57,35 @@ static bool polls_stuck_inner_saga(const struct saga_journal *j, const struct sa
 	return is_stuck;
 }
 
+/* The ids of the sagas that are skipped, for each reason. */
+struct skipped_sagas {
+	struct buf untrusted, lacking_variables, left_by_jobs;
+};
+
+/* The job's retry repeats or continues the saga, so it is reported only after the job has ended. */
+static bool skip_saga_of_job(const struct saga_journal *j, struct skipped_sagas *skipped)
+{
+	struct saga_journal job;
+	bool exists, is_left;
+	int ignored;
+
+	if (j->job.parent[0] == '\0' || j->saga->state != SAGA_FORWARD)
+		return false;
+	exists = list_read_saga(&job, j->store, j->job.parent, &ignored);
+	is_left = is_saga_left_by_job(j, exists ? &job : NULL);
+	if (is_left && (!exists || saga_has_ended(job.saga)))
+		buf_add(&skipped->left_by_jobs, j->id, strlen(j->id) + 1);
+	if (exists)
+		journal_done(&job);
+	return is_left;
+}
+
 /*
  * Returns true if the saga should be resumed.  A stuck saga is skipped.  A saga that needs an unset
- * variable is skipped too, and added to *lacking.  A saga whose script was killed is reported.
+ * variable is skipped too, and added to *skipped.  A saga whose script was killed is reported.
  */
 static bool should_resume_saga(struct saga_store *p, const char *id, bool only_due,
-                               struct buf *lacking, int *status)
+                               struct skipped_sagas *skipped, int *status)
 {
 	int64_t now_ns = evlog_clock_ns(p->log);
 	struct saga_journal j;
@@ -81,8 +106,10 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 		todo.action = SAGA_OPEN;
 	due = todo.action == SAGA_WRITE || todo.action == SAGA_EVALUATE ||
 	      (todo.action == SAGA_WAIT && (todo.active > 0 || !only_due));
+	if (due && skip_saga_of_job(&j, skipped))
+		due = false;
 	if (due && find_missing_variable(j.def) != NULL) {
-		buf_add(lacking, id, strlen(id) + 1);
+		buf_add(&skipped->lacking_variables, id, strlen(id) + 1);
 		due = false;
 	}
 	if (todo.action == SAGA_OPEN)
@@ -156,13 +183,37 @@ static int worse_saga_status(int a, int b)
 	return saga_status_severity(b) > saga_status_severity(a) ? b : a;
 }
 
+/* Frees the lists, and returns an exit status. */
+static int report_skipped_sagas(struct saga_store *p, struct skipped_sagas *s,
+                                const struct buf *all)
+{
+	int result = TOOL_OK;
+
+	if (s->untrusted.len > 0 &&
+	    warn_skipped_sagas_once(p, "told", &s->untrusted, all,
+	                            "other users may have written to it, here or before a restore, "
+	                            "so it needs --trust-store" RESUME_ADVICE))
+		result = worse_saga_status(result, TOOL_NOPERM);
+	if (warn_skipped_sagas_once(p, "told-variables", &s->lacking_variables,
+	                            &s->lacking_variables,
+	                            "a variable that it needs is not set" RESUME_ADVICE))
+		result = worse_saga_status(result, TOOL_CONFIG);
+	if (warn_skipped_sagas_once(p, "told-jobs", &s->left_by_jobs, &s->left_by_jobs,
+	                            "an interrupted job has left it unfinished; use 'sagarun undo' "
+	                            "or 'sagarun resume' after 'sagarun status"))
+		result = STATUS_STUCK;
+	buf_done(&s->left_by_jobs);
+	buf_done(&s->untrusted);
+	buf_done(&s->lacking_variables);
+	return result;
+}
+
 int resume_many_sagas(const char *store_url, bool only_due, const struct resume_settings *with)
 {
 	static const int stops[] = {SIGTERM, SIGINT, SIGHUP, 0};
 	const bool trusts = with->trusts;
 	struct buf ids = {0};
-	struct buf others = {0};
-	struct buf lacking = {0};
+	struct skipped_sagas skipped = {0};
 	struct buf self = {0};
 	struct saga_store store;
 	int result = TOOL_OK;
@@ -189,25 +240,16 @@ int resume_many_sagas(const char *store_url, bool only_due, const struct resume_
 		/* A saga without a local key belongs to another host, which resumes it itself. */
 		if (evlog_dir_path(store.log) == NULL && !trusts && !trust_has_key(&store, id))
 			continue;
-		if (should_resume_saga(&store, id, only_due, &lacking, &status)) {
+		if (should_resume_saga(&store, id, only_due, &skipped, &status)) {
 			if (trusts || trust_is_own_saga(&store, id))
 				status = resume_saga_in_child(self.data, evlog_path(store.log), id,
 				                              with, &sig);
 			else
-				buf_add(&others, id, strlen(id) + 1);
+				buf_add(&skipped.untrusted, id, strlen(id) + 1);
 		}
 		result = worse_saga_status(result, status);
 	}
-	if (others.len > 0 &&
-	    warn_skipped_sagas_once(&store, "told", &others, &ids,
-	                            "other users may have written to it, here or before a restore, "
-	                            "so it needs --trust-store"))
-		result = worse_saga_status(result, TOOL_NOPERM);
-	if (warn_skipped_sagas_once(&store, "told-variables", &lacking, &lacking,
-	                            "a variable that it needs is not set"))
-		result = worse_saga_status(result, TOOL_CONFIG);
-	buf_done(&others);
-	buf_done(&lacking);
+	result = worse_saga_status(result, report_skipped_sagas(&store, &skipped, &ids));
 	buf_done(&ids);
 	buf_done(&self);
 	saga_store_done(&store);

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "manage/parts.h"
 #include "manage/report.h"
 #include "os/wait.h"
 #include "script/channel.h"

@@ -90,12 +90,27 @@ static bool is_step_interrupted(const struct saga *s, size_t i)
 	                                     : st->maybe_done || st->was_cut_short;
 }
 
-/* Appends the ids of the jobs that a job has submitted since its interrupted steps began. */
-static void list_job_parts(struct buf *ids, const struct saga_journal *j)
+static bool is_begun_by_job(const struct job_event *ev, const char *job, uint64_t from)
+{
+	struct job_request request;
+	struct saga_record begun;
+	struct err ignored;
+
+	if (ev->kind == SAGA_BEGUN)
+		return saga_record_decode(ev->frame.type, ev->frame.data, NULL, &begun, &ignored) ==
+		           0 &&
+		       begun.parent.len > 0 &&
+		       span_is((struct span){begun.parent.p + 1, begun.parent.len - 2},
+		               span_str(job));
+	return job_request_decode(ev->frame.data, &request, &ignored) == 0 &&
+	       span_is(request.parent, span_str(job)) &&
+	       (request.order == 0 || request.order > from);
+}
+
+void list_job_parts(struct buf *ids, const struct saga_journal *j, enum saga_record_kind first)
 {
 	const uint64_t end = evlog_durable(j->store);
 	uint64_t from = end;
-	struct job_request r;
 	struct job_feed feed;
 	struct job_event ev;
 
@@ -106,9 +121,7 @@ static void list_job_parts(struct buf *ids, const struct saga_journal *j)
 		return;
 	job_feed_open(&feed, j->store, from);
 	while (job_feed_next(&feed, end, &ev))
-		if (!ev.is_removal && ev.kind == SAGA_SUBMITTED &&
-		    job_request_decode(ev.frame.data, &r, &(struct err){0}) == 0 &&
-		    span_is(r.parent, span_str(j->id)) && (r.order == 0 || r.order > from))
+		if (!ev.is_removal && ev.kind == first && is_begun_by_job(&ev, j->id, from))
 			buf_add(ids, ev.id, strlen(ev.id) + 1);
 	job_feed_close(&feed);
 	out_check_memory(ids);
@@ -121,7 +134,7 @@ struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why)
 	struct job_parts parts = {0};
 	struct buf ids = {0};
 
-	list_job_parts(&ids, j);
+	list_job_parts(&ids, j, SAGA_SUBMITTED);
 	for (size_t at = 0; at < ids.len; at += strlen(ids.data + at) + 1) {
 		struct saga_journal part;
 		struct saga_todo todo;
@@ -134,7 +147,7 @@ struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why)
 		if (part.saga->state == SAGA_ROLLING_BACK) {
 			saga_next(part.saga, evlog_clock_ns(j->store), &todo);
 			parts.running += todo.active > 0;
-			list_job_parts(&ids, &part);
+			list_job_parts(&ids, &part, SAGA_SUBMITTED);
 		}
 		parts.kept +=
 		    part.saga->state == SAGA_FORWARD || part.saga->state == SAGA_COMMITTED;

@@ -93,9 +93,10 @@ void require_this_release(struct buf *definition)
 	at = secret.type == JSON_ARRAY ? (size_t)(secret.p - definition->data) + 1 : 1;
 	buf_add(&changed, definition->data, at);
 	if (secret.type == JSON_ARRAY)
-		buf_printf(&changed, "\"" CALL_RELEASE_VARIABLE "\"%s", secret.len > 2 ? "," : "");
+		buf_printf(&changed, "\"" CALL_RELEASE_0_4_VARIABLE "\"%s",
+		           secret.len > 2 ? "," : "");
 	else
-		buf_add_str(&changed, "\"secret\":[\"" CALL_RELEASE_VARIABLE "\"],");
+		buf_add_str(&changed, "\"secret\":[\"" CALL_RELEASE_0_4_VARIABLE "\"],");
 	buf_add(&changed, definition->data + at, definition->len - at);
 	out_check_memory(&changed);
 	buf_done(definition);

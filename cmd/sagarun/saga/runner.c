@@ -371,10 +371,13 @@ void runner_fail(const struct runner *r, const struct err *e)
 	tool_fail(e);
 }
 
-/* Like the processes of an interrupted step, its jobs have to end before its undo. */
-static bool has_running_parts(const struct saga_journal *j)
+/* Like the processes of an interrupted step, its jobs and sagas have to end before its undo. */
+static bool end_job_parts(void *runner, const struct saga_journal *j)
 {
-	return cancel_job_parts(j, "the job that submitted it is rolling back").running > 0;
+	if (cancel_job_parts(j, "the job that submitted it is rolling back").running > 0)
+		return true;
+	undo_sagas_of_job(runner, j);
+	return false;
 }
 
 enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct runner_task task)
@@ -393,7 +396,8 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	                                  .pool = r->pool},
 	                        .sig = &r->sig,
 	                        .max_wait_ns = task.max_wait_ns,
-	                        .holds_undo = has_running_parts,
+	                        .holds_undo = end_job_parts,
+	                        .arg = r,
 	                        .parent_fd = r->worker_fd,
 	                        .starts_active_steps = task.starts_active_steps,
 	                        .leaves_stuck_inner = task.leaves_stuck_inner,

@@ -3,6 +3,7 @@
 #define SHOAL_CMD_SAGARUN_SAGA_H
 
 #include "guard/retry.h"
+#include "os/clock.h"
 #include "sagarun/run/run.h"
 #include "store/store.h"
 #include "tool/metrics.h"
@@ -65,11 +66,8 @@ bool is_variable_name(struct span name);
 const char *find_own_variable(struct span name);
 void set_own_variable(const char *name, const char *value); /* NULL unsets the variable. */
 
-/* The names of --env, each after a space.  The steps of a script and inner sagas inherit them. */
-#define RECORDED_NAMES "SAGA_ENV"
-
 void parse_env_option(const struct opts *o);
-/* Fills an empty buffer with those variables for saga_env_add_json(), if there are any. */
+/* Fills an empty buffer with the variables of --env for saga_env_add_json(), if there are any. */
 void put_recorded_variables(struct buf *to);
 /* Exits with status 5 if such an array is not empty and differs from that of the saga. */
 void check_recorded_variables(const struct saga_journal *j, struct span env);
@@ -187,6 +185,9 @@ struct job_parts {
 	size_t kept;    /* Jobs that are committed or past their pivot. */
 };
 
+/* Appends the ids of the jobs (SAGA_SUBMITTED) or sagas (SAGA_BEGUN) of a job's interrupted steps. */
+void list_job_parts(struct buf *ids, const struct saga_journal *j, enum saga_record_kind first);
+
 /* Cancels the jobs that the interrupted steps of a job have submitted, at any depth. */
 struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why);
 
@@ -203,6 +204,8 @@ void report_job_records(struct saga_journal *j, bool all);
 bool is_plain_failure_on_terminal(const struct saga_journal *j);
 /* Writes the final status line, with the outcome of the saga. */
 void write_final_status_line(const char *outcome, int status);
+
+#define RUNNER_DEFAULT_WAIT_NS (60 * CLOCK_NS_PER_SEC) /* The default of the option -w. */
 
 /* The signal with which a worker makes its runners interrupt their steps. */
 #define RUNNER_INTERRUPT_SIGNAL SIGUSR1
@@ -242,6 +245,23 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 /* Runs one saga with a runner of its own.  The saga must not be a job. */
 enum saga_outcome runner_continue_saga(struct saga_journal *j, struct saga_store *p,
                                        struct runner_task task);
+
+/* ---- parts.c */
+
+/* Stores the id of the job in this store that has started this process, or "" outside a job. */
+void find_enclosing_job(struct evlog *log, char ret[SAGA_ID_MAX + 1]);
+
+/* Like trust_begin_saga(), but also records the enclosing job, and exits after an error. */
+void begin_own_saga(struct saga_store *p, struct saga_journal *j, struct saga_record begun);
+
+/*
+ * Returns true if the saga was running, and not waiting, when its job was interrupted, or if the
+ * job may still be running it.  `job` is NULL if it no longer exists.
+ */
+bool is_saga_left_by_job(const struct saga_journal *part, const struct saga_journal *job);
+
+/* Rolls back those sagas, and returns when they have ended or are blocked. */
+void undo_sagas_of_job(const struct runner *r, const struct saga_journal *job);
 
 /* ---- trace.c */
 

@@ -44,7 +44,7 @@ static bool next_listed_word(const char **at, struct span *ret)
 
 void parse_env_option(const struct opts *o)
 {
-	const char *earlier = getenv(RECORDED_NAMES);
+	const char *earlier = getenv(SAGA_ENV_NAMES);
 	struct buf names = {0};
 
 	if (!is_variable_name(span_str(o->arg)) || strncmp(o->arg, "SAGA_", 5) == 0)
@@ -53,14 +53,14 @@ void parse_env_option(const struct opts *o)
 		tool_warn("'%s' is not exported, so it is recorded as unset", o->arg);
 	buf_printf(&names, "%s %s%c", earlier != NULL ? earlier : "", o->arg, '\0');
 	out_check_memory(&names);
-	set_own_variable(RECORDED_NAMES, names.data);
+	set_own_variable(SAGA_ENV_NAMES, names.data);
 	buf_done(&names);
 }
 
 void put_recorded_variables(struct buf *to)
 {
-	const char *list = find_own_variable(span_str(RECORDED_NAMES));
-	const char *at = getenv(RECORDED_NAMES);
+	const char *list = find_own_variable(span_str(SAGA_ENV_NAMES));
+	const char *at = getenv(SAGA_ENV_NAMES);
 	struct span name;
 
 	if (list == NULL)

@@ -281,7 +281,7 @@ bool trust_is_own_saga(struct saga_store *p, const char *id);
 
 /*
  * Warns that the sagas in `ids` are skipped for the reason `what`, but only once for each saga.
- * Returns true if it printed a warning.  `file` remembers the reported ids for as long as they are
+ * `what` ends within a quoted command, to which the id is added.  Returns true if it printed a warning.  `file` remembers the reported ids for as long as they are
  * in `all`.  Both lists have the format of list_saga_ids().
  */
 bool warn_skipped_sagas_once(struct saga_store *p, const char *file, const struct buf *ids,

@@ -366,8 +366,7 @@ bool warn_skipped_sagas_once(struct saga_store *p, const char *file, const struc
 		buf_add(&now, id, strlen(id) + 1);
 		if (is_reported)
 			continue;
-		tool_warn("skipping saga '%s': %s; for details, run 'sagarun resume %s'", id, what,
-		          id);
+		tool_warn("skipping saga '%s': %s %s'", id, what, id);
 		is_new = true;
 	}
 	if ((is_new || now.len < reported.len) && p->private_dir >= 0)

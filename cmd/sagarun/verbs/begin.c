@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "base/json/json_out.h"
-#include "manage/parts.h"
 #include "manage/report.h"
 #include "script/script.h"
 #include "store/ops.h"

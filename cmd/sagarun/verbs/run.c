@@ -11,7 +11,6 @@
 #include "base/text_file.h"
 #include "job/job.h"
 #include "manage/due.h"
-#include "manage/parts.h"
 #include "manage/report.h"
 #include "manage/wrapper.h"
 #include "os/clock.h"
@@ -23,8 +22,6 @@
 #include "tool/out.h"
 #include "tool/trace/new_span.h"
 #include "verbs/verbs.h"
-
-#define DEFAULT_WAIT_NS (60 * CLOCK_NS_PER_SEC)
 
 /*
  * Time to wait for the saga's lock.  If a runner is killed while it starts a step, its lock stays
@@ -480,7 +477,7 @@ static int run_command_as_saga(struct run_job *job, const struct opts *o)
 int sagarun_run(struct opts *o)
 {
 	struct run_job job = {.status = STATUS_NONE,
-	                      .max_wait_ns = DEFAULT_WAIT_NS,
+	                      .max_wait_ns = RUNNER_DEFAULT_WAIT_NS,
 	                      .params = tool_alloc((size_t)o->argc, sizeof(*job.params))};
 	struct buf definition = {0};
 	struct err new = {0};
@@ -581,7 +578,7 @@ static void announce_retry_pauses(const struct saga_journal *j)
 
 int sagarun_resume(struct opts *o)
 {
-	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = DEFAULT_WAIT_NS};
+	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = RUNNER_DEFAULT_WAIT_NS};
 	struct resume_settings with = {0};
 	bool many = false, due = false;
 	struct saga_lock *l;
@@ -652,7 +649,7 @@ static const char *parse_reason_and_id(struct run_job *job, struct opts *o)
 /* If the saga is already rolling back or rolled back, no further SagaUndoing record is written. */
 int sagarun_undo(struct opts *o)
 {
-	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = DEFAULT_WAIT_NS};
+	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = RUNNER_DEFAULT_WAIT_NS};
 	const char *why = parse_reason_and_id(&job, o);
 	struct saga_lock *l;
 	int status;

@@ -6,6 +6,7 @@
 #include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/text.h"
+#include "manage/report.h"
 #include "manage/selection.h"
 #include "manage/stalled.h"
 #include "tool/ci.h"
@@ -242,7 +243,8 @@ int sagarun_status(struct opts *o)
 	saga_store_open(&store, store_url, false);
 	read_saga(&j, store.log, expand_saga_id(store.log, o->operands[0]));
 	if (!json)
-		tool_printf("%s %s: %s\n", j.def->name, j.id, saga_state_name(j.saga));
+		tool_printf("%s %s: %s\n", j.def->name, j.id,
+		            j.saga->is_dismissed ? "dismissed" : saga_state_name(j.saga));
 	if (!json && journal_is_job(&j))
 		print_job_status(&store, &j);
 	shows = !json && tool_is_terminal(STDOUT_FILENO);
@@ -264,6 +266,10 @@ int sagarun_status(struct opts *o)
 	}
 	if (!json)
 		print_operator_hints(&j);
+	tool_flush();
+	if (!json && j.def->wrapping != SAGA_UNWRAPPED &&
+	    strcmp(saga_state_name(j.saga), "stuck") == 0)
+		advise_on_unfinished_run(&store, &j);
 	buf_done(&b);
 	journal_done(&j);
 	saga_store_done(&store);

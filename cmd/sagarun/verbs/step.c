@@ -108,7 +108,9 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 	struct err e;
 
 	buf_add(&whole, text->data, text->len);
-	if (!script_is_wrapped(s) && (a->has_input || getenv(RECORDED_NAMES) != NULL))
+	if (!script_is_wrapped(s) && getenv(SAGA_ENV_NAMES) != NULL)
+		buf_add_str(&path, "${env." CALL_RELEASE_0_4_VARIABLE "}");
+	else if (!script_is_wrapped(s) && a->has_input)
 		buf_add_str(&path, CALL_RELEASE_PLACEHOLDER);
 	put_step_dir(&path, s);
 	if (buf_ok(&path, &e) < 0)

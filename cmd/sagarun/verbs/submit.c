@@ -18,12 +18,13 @@
 #include "store/catalog.h"
 #include "tool/ci.h"
 #include "tool/out.h"
+#include "tool/warn_once.h"
 #include "verbs/verbs.h"
 
 #define LINE_HASH_LEN     16 /* Hex digits of a line's hash in the id of its job. */
 #define INTERRUPT_POLL_MS 200
 
-enum { OPT_LINES = OPT_LONG, OPT_TAG, OPT_AGAIN, OPT_FAILED, OPT_WAIT };
+enum { OPT_LINES = OPT_LONG, OPT_TAG, OPT_AGAIN, OPT_FAILED, OPT_WAIT, OPT_ENV };
 
 const struct opt submit_options[] = {
     {'i', "id", "ID", NULL, "the id of the job; the same id is never queued twice"},
@@ -32,6 +33,7 @@ const struct opt submit_options[] = {
     {'0', "null", NULL, NULL, "like --lines, but the lines end in NUL"},
     SCHEDULE_OPTIONS,
     {OPT_TAG, "tag", "TAG", NULL, "run only on a worker with this tag or host name"},
+    {OPT_ENV, "env", "NAME", NULL, "record this variable for all attempts and undos"},
     {OPT_AGAIN, "again", NULL, NULL, "replace a job with this id that has ended"},
     {OPT_FAILED, "failed", NULL, NULL, "submit all failed jobs again, or those of NAME"},
     {OPT_WAIT, "wait", NULL, NULL, "wait for the jobs, and print their outputs"},
@@ -47,7 +49,7 @@ struct submitter {
 	bool reads_lines, only_failed;
 	char separator;
 	struct job_request request; /* The members that all jobs share. */
-	struct buf tags, command, dir, variables, by;
+	struct buf tags, command, dir, variables, env, by;
 	struct saga_def *signature; /* The parameters that the workers accept, or NULL for any. */
 	struct saga_store store;
 	struct job_batch batch;
@@ -99,6 +101,11 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 		break;
 	case OPT_TAG:
 		add_tag_option(&s->tags, o);
+		break;
+	case OPT_ENV:
+		parse_env_option(o);
+		buf_clear(&s->env);
+		put_recorded_variables(&s->env);
 		break;
 	case OPT_FAILED:
 	case OPT_AGAIN:
@@ -295,6 +302,13 @@ static void submit_new_jobs(struct submitter *s)
 	s->request.dir = buf_span(&s->dir);
 	if (s->command.len > 0)
 		list_command_path_variables(s);
+	if (s->command.len > 0 && s->env.len == 0 && !s->wait.quiet &&
+	    tool_is_terminal(STDERR_FILENO))
+		warn_once(
+		    (struct warning_store){evlog_dir_path(s->store.log), evlog_uuid(s->store.log)},
+		    span_str(""),
+		    "a job runs with its worker's environment, not with yours; pass a variable "
+		    "with --env NAME");
 	if (s->command.len == 0 && !signature_find(&s->store, s->name, &s->signature) &&
 	    !s->wait.quiet)
 		tool_warn(
@@ -317,7 +331,7 @@ static void submit_new_jobs(struct submitter *s)
 
 /* ---- Jobs that are submitted again. */
 
-/* The job keeps its tags and priority, unless the command line has others. */
+/* The job keeps its tags, variables and priority, unless the command line has others. */
 static void resubmit_job(struct submitter *s, const struct saga_journal *j)
 {
 	struct job_request r = j->job.request;
@@ -326,6 +340,7 @@ static void resubmit_job(struct submitter *s, const struct saga_journal *j)
 	r.by = s->request.by;
 	r.parent = s->request.parent.len > 0 ? s->request.parent : r.parent;
 	r.priority = s->schedule.has_priority ? s->request.priority : r.priority;
+	r.env = s->env.len > 0 ? s->request.env : r.env;
 	r.tags = s->tags.len > 0 ? s->request.tags : r.tags;
 	if (!s->wait.quiet)
 		explain_job_pause(j->store, r.name);
@@ -400,6 +415,7 @@ static void free_submitter(struct submitter *s)
 	buf_done(&s->command);
 	buf_done(&s->dir);
 	buf_done(&s->variables);
+	buf_done(&s->env);
 	buf_done(&s->by);
 	buf_done(&s->wait.ids);
 	free(s->pairs);
@@ -420,6 +436,7 @@ int sagarun_submit(struct opts *o)
 	put_operator_name(&s.by);
 	s.request.by = buf_span(&s.by);
 	s.request.tags = buf_span(&s.tags);
+	s.request.env = buf_span(&s.env);
 	s.batch.store = &s.store;
 	s.batch.json = s.wait.json = o->json;
 	saga_store_open(&s.store, s.store_url, s.name != NULL && !s.only_failed);

@@ -279,6 +279,9 @@ bool worker_takes_job(const struct worker *w, const struct job_request *r, uint6
 	if (!job_tags_are_met(r->tags, buf_span(&w->tags)) ||
 	    (r->command.len > 0) != (w->kind == WORKER_OF_STORE))
 		return false;
+	/* A variable such as BASH_ENV or LD_PRELOAD can run any command. */
+	if (r->env.len > 0 && !w->trusts && seq <= w->private_after_seq)
+		return false;
 	if (w->kind == WORKER_OF_STORE)
 		return w->trusts || seq > evlog_untrusted_through(w->store.log);
 	return w->kind == WORKER_OF_COMMAND ? strcmp(r->name, w->job_name) == 0

@@ -177,6 +177,8 @@ static void bind_job_to_worker(const struct worker *w, struct saga_journal *j)
 		tool_fail(&e);
 	buf_add_char(&j->dir, '\0');
 	out_check_memory(&j->dir);
+	if (saga_env_add_json(j->def, &j->def->env, j->job.request.env, &e) < 0)
+		tool_fail(&e);
 	if (w->kind != WORKER_OF_FILES &&
 	    job_def_set_command(j->def, is_own ? buf_span(&w->command) : j->job.request.command,
 	                        &e) < 0)
@@ -364,8 +366,10 @@ static struct queue_time run_claimed_job(struct slot_process *r)
 		return LOOK_AGAIN;
 	if (r->worker->kind == WORKER_OF_STORE)
 		refuse_commands_of_others(r->worker);
-	if (!is_queued && r->worker->kind == WORKER_OF_FILES)
+	if ((!is_queued && r->worker->kind == WORKER_OF_FILES) || j->job.request.env.len > 0)
 		recheck_store_privacy(r);
+	if (!worker_takes_job(r->worker, &j->job.request, j->job.seq))
+		return PARKED;
 	trace_begin_job(j);
 	report_job_records(j, r->worker->verbose);
 	r->was_queued = is_queued && begin_queued_job(r);

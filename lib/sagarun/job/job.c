@@ -12,15 +12,23 @@
  * A worker of version 0.2.0 would run a job with its old keys, or change a value that is not UTF-8.
  * Such a job therefore has a tag that no worker can have, which the member "own_tags" replaces.  If
  * that version could not parse the request, its workers would omit the job from their checkpoints.
+ * The member "env_tags" does the same for version 0.3.0, which would ignore recorded variables.
  */
 static void encode_request_tags(struct buf *to, const struct job_request *r)
 {
+	const struct span own = r->tags.len > 0 ? r->tags : span_str("null");
+
+	if (r->env.len > 0) {
+		json_add_optional(to, "tags", span_str("[\"sagarun 0.4 or later\"]"));
+		json_add_optional(to, "env_tags", own);
+		return;
+	}
 	if (r->keys.len == 0 && !saga_params_have_bytes(r->params)) {
 		json_add_optional(to, "tags", r->tags);
 		return;
 	}
 	json_add_optional(to, "tags", span_str("[\"sagarun 0.3 or later\"]"));
-	json_add_optional(to, "own_tags", r->tags.len > 0 ? r->tags : span_str("null"));
+	json_add_optional(to, "own_tags", own);
 }
 
 void job_request_encode(struct buf *to, const struct job_request *r)
@@ -40,6 +48,7 @@ void job_request_encode(struct buf *to, const struct job_request *r)
 	}
 	json_add_optional(to, "command", r->command);
 	json_add_optional(to, "variables", r->variables);
+	json_add_optional(to, "env", r->env);
 	json_add_optional(to, "dir", r->dir);
 	json_add_optional(to, "by", r->by);
 	json_add_optional(to, "said", r->why);
@@ -79,6 +88,7 @@ static bool decode_request_member(const struct json_member *m, struct job_reques
 	const struct json_value *v = &m->value;
 	const struct span json = {v->p, v->len};
 	const struct span text = quoted_text(v);
+	const bool has_own_tags = json_key_is(m, "own_tags") || json_key_is(m, "env_tags");
 	struct err ignored;
 	int64_t n;
 
@@ -89,14 +99,17 @@ static bool decode_request_member(const struct json_member *m, struct job_reques
 	} else if (json_key_is(m, "params")) {
 		r->params = json;
 		return is_string_collection(v, JSON_OBJECT, SAGA_PARAMS_MAX);
-	} else if (json_key_is(m, "own_tags") && v->type == JSON_NULL) {
+	} else if (has_own_tags && v->type == JSON_NULL) {
 		r->tags.len = 0;
-	} else if (json_key_is(m, "tags") || json_key_is(m, "own_tags")) {
+	} else if (json_key_is(m, "tags") || has_own_tags) {
 		r->tags = json;
 		return is_string_collection(v, JSON_ARRAY, JOB_TAGS_MAX);
 	} else if (json_key_is(m, "command")) {
 		r->command = json;
 		return is_string_collection(v, JSON_ARRAY, SIZE_MAX);
+	} else if (json_key_is(m, "env")) {
+		r->env = json;
+		return is_string_collection(v, JSON_ARRAY, JOB_ENV_MAX + 1);
 	} else if (json_key_is(m, "priority")) {
 		if (!json_get_i64(v, &n) || n < -JOB_PRIORITY_MAX || n > JOB_PRIORITY_MAX)
 			return false;
@@ -173,7 +186,8 @@ bool job_requests_match(const struct job_request *a, const struct job_request *b
 {
 	return strcmp(a->name, b->name) == 0 && span_is(a->params, b->params) &&
 	       span_is(a->command, b->command) && span_is(a->dir, b->dir) &&
-	       job_tags_are_met(a->tags, b->tags) && job_tags_are_met(b->tags, a->tags);
+	       span_is(a->env, b->env) && job_tags_are_met(a->tags, b->tags) &&
+	       job_tags_are_met(b->tags, a->tags);
 }
 
 bool job_tag_is_valid(struct span tag)

@@ -36,6 +36,7 @@ struct job_request {
 	struct span keys;   /* For encoding: the generations of the keys; see keys.h. */
 	struct span
 	    variables;       /* The submitter's variables in the command's paths; see missing.h. */
+	struct span env;     /* An array with the variables of --env; see saga_env_add_json(). */
 	struct span command; /* An array with a command and its arguments. */
 	struct span dir;     /* A string with the working directory of that command. */
 	struct span by;      /* A string with the name of the submitter. */

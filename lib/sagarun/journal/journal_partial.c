@@ -1,8 +1,7 @@
 /*
  * journal_partial: reads only the part of a journal that the next step of a script needs.
  *
- * A step of a script begins only when all earlier steps are settled, and a settled step does not
- * change until a rollback.  It is therefore enough to know how the last step ended, whether the
+ * A step of a script begins only when no earlier step is running or stuck, and a settled step does not change until a rollback.  It is therefore enough to know how the last step ended, whether the
  * pivot was passed, and what happened to an earlier step with the same name, if there is any.
  *
  * The records of a step are adjacent, from its StepAdded to the next StepAdded.  They are found
@@ -163,6 +162,10 @@ static bool are_all_steps_settled(struct saga *s, int64_t now_ns)
 {
 	struct saga_todo todo;
 
+	/* A step that was interrupted may have ended after later steps. */
+	for (size_t i = 0; i < s->def->count; i++)
+		if (!saga_step_is_settled(s, i))
+			return false;
 	saga_next(s, now_ns, &todo);
 	return todo.action == SAGA_OPEN || (todo.action == SAGA_OVER && s->state == SAGA_COMMITTED);
 }

@@ -604,7 +604,7 @@ static bool is_undo_held(const struct saga_loop *r, const struct saga_todo *todo
 		return false;
 	last = &todo->records[todo->count - 1];
 	return (last->kind == SAGA_FINISHED ? !last->committed : last->phase == SAGA_UNDO) &&
-	       r->holds_undo(r->journal);
+	       r->holds_undo(r->arg, r->journal);
 }
 
 static int run_until_blocked(struct saga_loop *r, enum saga_outcome *ret, struct err *e)

@@ -42,7 +42,8 @@ struct saga_loop {
 	bool ignores_first_stop; /* Only the second signal of `sig` has an effect. */
 	bool leaves_stuck_inner; /* Stop instead of polling an inner saga that is stuck. */
 	/* Returns true if the rollback has to wait for other processes.  May be NULL. */
-	bool (*holds_undo)(const struct saga_journal *j);
+	bool (*holds_undo)(void *arg, const struct saga_journal *j);
+	void *arg;
 	bool is_undo_held; /* After saga_run(): this is the reason for SAGA_IS_WAITING. */
 	bool stopping;     /* After saga_run(): a signal has asked the runner to stop. */
 	/* private: */

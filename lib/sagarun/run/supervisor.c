@@ -36,7 +36,8 @@ const struct saga_step_def *supervisor_step_def(const struct supervisor *w)
 
 static struct span get_secret(const struct supervisor *w, size_t i)
 {
-	const char *value = w->place->variable(w->place->journal->def->variables[i]);
+	const struct call_context x = attempt_context(w->place);
+	const char *value = call_get_variable(&x, x.def->variables[i]);
 
 	return span_str(value != NULL ? value : "");
 }

@@ -48,7 +48,8 @@ const char *call_get_variable(const struct call_context *x, const char *name)
 	const char *entry = saga_env_find(get_own_variables(x), span_str(name));
 	const size_t len = strlen(name);
 
-	if (strcmp(name, CALL_RELEASE_VARIABLE) == 0)
+	if (strcmp(name, CALL_RELEASE_VARIABLE) == 0 ||
+	    strcmp(name, CALL_RELEASE_0_4_VARIABLE) == 0)
 		return "";
 	if (entry == NULL)
 		return x->variable(name);

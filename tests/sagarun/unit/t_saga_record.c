@@ -34,6 +34,9 @@ static void assert_same(const struct saga_record *read, const struct saga_record
 	assert_true(span_is(got.worker, want->worker) && span_is(got.request, want->request));
 	assert_true(span_is(got.variables, want->variables) && span_is(got.keys, want->keys));
 	got.variables = want->variables;
+	assert_true(span_is(got.env, want->env) && span_is(got.parent, want->parent));
+	got.env = want->env;
+	got.parent = want->parent;
 	got.keys = want->keys;
 	got.worker = want->worker;
 	got.request = want->request;

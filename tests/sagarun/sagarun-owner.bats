@@ -1,0 +1,214 @@
+# Only the owner continues work: the steps of scripts, the sagas of jobs, and recorded variables.
+
+tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$tests/lib/wrapper"
+load "$tests/../lib/released"
+
+setup() {
+	jobs_setup
+	# Like psql, this program reads a variable that no shell code names.
+	printf '%s\n' '#!/bin/sh' './note "$1:${DB-default}"' >db
+	chmod +x db
+	printf '%s\n' 'eval "$(sagarun begin -i "$1" || echo exit 75)"' '. ./job' \
+	    'sagarun commit' >begun
+}
+
+teardown() { jobs_teardown; }
+
+# run_script FORM: runs ./job in the form `begin` or `wrapper`, which is also the id.
+run_script() {
+	case $1 in
+	begin) timeout 60 sh -e begun begin ;;
+	wrapper) timeout 60 sagarun run site -i wrapper -- ./job ;;
+	esac
+}
+
+# interrupt_script FORM: stops the script during the step b.
+interrupt_script() {
+	rm -f did go
+	run_script "$1" 3>&- &
+	await_line b
+	pkill -P $! timeout
+	wait $! || :
+	wait_for 60 is "$1" waiting
+	touch go
+}
+
+# ---- The steps of scripts.
+
+# bats test_tags=quick
+@test "a step that was removed from a script does not run, and has to be skipped" {
+	for form in begin wrapper; do
+		write_script "$slow_step"
+		interrupt_script $form
+		write_script 'sagarun step b -- ./note corrected'
+		fails_with 5 "sagarun skip $form b" run_script $form
+		write_script 'sagarun step c -- ./note c'
+		fails_with 5 "sagarun skip $form b" run_script $form
+		sagarun skip $form b --why test
+		run_script $form
+		did a b c
+	done
+}
+
+@test "parallel steps may arrive in another order, also in a long script" {
+	many='for i in $(seq 20); do sagarun step "s$i" -- true; done'
+	others='for s in c d; do sagarun step $s -- ./note $s; done'
+	for form in begin wrapper; do
+		write_script "$many" "$slow_step"
+		interrupt_script $form
+		write_script "$many" "$others" "$slow_step" 'sagarun step e -- ./note e'
+		run_script $form
+		run_script $form
+		did a b c d b b. e
+	done
+}
+
+@test "a shell without -e neither repeats nor passes a step that was just interrupted" {
+	write_script "$slow_step & echo \$! >pid" wait 'sagarun step c -- ./note c'
+	sh begun one 3>&- &
+	await_line b
+	wait_for 60 test -s pid
+	kill "$(<pid)"
+	exits_with 5 wait $!
+	did a b
+}
+
+@test "resume --due reports an interrupted step once, and resume ID runs it" {
+	write_script "$slow_step"
+	for form in begin wrapper; do
+		interrupt_script $form
+		fails_with 3 "'$form'" sagarun resume --due
+		sagarun resume --all
+		did a b
+		exits_with 4 sagarun resume $form
+		did a b b b.
+	done
+}
+
+# ---- The sagas of jobs.
+
+@test "a cancelled job rolls back its running saga, but not a committed or waiting saga" {
+	write_script "$slow_step"
+	define "$(step x)" && mv s.json short.json
+	define "$(step y)"',{"id":"ok","wait":{"signal":"ok"}}' && mv s.json wait.json
+	define "$(step a)"',{"id":"b","run":"./gate b","undo":"./note -b"},'"$(step c)"
+	start_worker task -- sh -c
+	for line in 'sagarun run s.json' 'sh -e begun one' 'sagarun run site -i two -- ./job' \
+	    'sagarun run site -- ./job'; do
+		rm -f did
+		id=$(sagarun submit -q task "sagarun run short.json; sagarun run wait.json; $line")
+		await_line b
+		sagarun abort "$id" --why test
+		exits_with 1 await "$id"
+		sagarun signal "$(ids waiting)" ok
+		sagarun resume --due
+		did x y a b -b -a
+	done
+	[ "$(ids committed | wc -w)" -eq 8 ]
+}
+
+@test "cron does not run the saga of an interrupted job, and reports it after the retry" {
+	define '{"id":"b","run":"./gate b"},'"$(step c)"
+	submit one task 'echo $$ >pid; sagarun run s.json; :'
+	start_worker --delay 1h task -- sh -c
+	await_line b
+	kill "$(<pid)"
+	wait_for 60 is one waiting
+	touch go
+	sagarun resume --due
+	sagarun retry one "$(sagarun status one --json | jq -r .step)" --why test
+	await one
+	fails_with 3 'an interrupted job' sagarun resume --due
+	sagarun resume --due
+	did b b b. c
+}
+
+# ---- Variables.
+
+# bats test_tags=quick
+@test "an undo gets the variables that the script had at its step, which are not stored" {
+	write_script 'export DB=staging' "sagarun step b --undo './db -b' -- ./db b" 'unset DB' \
+	    "sagarun step c --undo './db -c' -- ./db c" false
+	DB=prod exits_with 1 sagarun run site -- ./job
+	did a b:staging c:default -c:default -b:staging -a
+	dump_store | exits_with 1 grep -aq staging
+}
+
+@test "a later undo is refused without the script's variables, unless --env has recorded them" {
+	write_script 'export DB=staging' "sagarun step b --undo './db -b' -- ./gate b"
+	export DB=prod
+	crash_run site -- ./job
+	fails_with 78 'had changed DB;' sagarun run site --recover -- ./note x
+	DB=staging sagarun undo "$(ids)" --why test
+	did a b -b:staging -a
+	rm did
+	crash_run site --env DB -- ./job
+	sagarun run site --recover -- ./db new
+	did a b -b:staging -a new:prod
+}
+
+@test "run --env applies to resumed steps, inner sagas and undos" {
+	define_inner '{"id":"ok","wait":{"signal":"ok"}},{"id":"i","run":["./db","i"]}'
+	define '{"id":"a","run":"./db a","undo":"./db -a"},{"id":"in","saga":"inner.json"}' \
+	    '"secret":["HOME"]'
+	DB=staging exits_with 4 sagarun run s.json -i one --env DB -w 0
+	DB=prod exits_with 5 sagarun run s.json -i one --env DB
+	exits_with 4 sagarun run s.json -i one -w 0
+	sagarun signal one.in ok
+	sagarun resume one.in
+	DB=prod sagarun undo one --why test
+	did a:staging i:staging -a:staging
+}
+
+# bats test_tags=quick
+@test "submit --env applies only to its own job, and survives a change and a retry" {
+	mkdir bin
+	ln -s ../db bin/own-db
+	DB=staging PATH=$PWD/bin:$PATH submit one --env DB --env PATH -- own-db one
+	submit two --env DB -- ./db two
+	DB=staging submit three -- ./db three
+	DB=other exits_with 5 submit two --env DB -- ./db two
+	sagarun change one --priority 1
+	DB=worker drain --trust-store
+	submit one --again
+	drain --trust-store
+	did one:staging two:default three:worker one:staging
+	usage_errors submit <<<'task --env DB=x | without its value'
+	DB=$'\xff' fails_with 65 UTF-8 sagarun submit task --env DB
+}
+
+@test "a worker accepts variables from a shared store only with --trust-store" {
+	is_on_postgres || share_store
+	DB=staging submit one task one --env DB
+	submit two task two
+	start_worker task -- ./db
+	await two
+	sagarun status one | grep -q 'accepts a job with --env'
+	drain --trust-store task -- ./db
+	did two:default one:staging
+}
+
+@test "released programs do not run work with recorded variables" {
+	needs_released
+	define '{"id":"ok","wait":{"signal":"ok"}},{"id":"a","run":"./db a"}'
+	DB=staging exits_with 4 sagarun run s.json -i one --env DB
+	sagarun signal one ok
+	DB=staging submit two task two --env DB
+	for release in $(built_releases | tail -n 2); do
+		exits_with 78 with_old sagarun resume one
+		with_old drain --trust-store task -- ./db
+	done
+	sagarun resume --due
+	drain --trust-store task -- ./db
+	did a:staging two:staging
+}
+
+@test "a terminal shows the advice on variables once, and a failed job in one line" {
+	needs_terminal
+	[[ $(on_terminal 'sagarun submit -- true') == *"worker's environment"* ]]
+	[ "$(on_terminal 'sagarun submit -i bad -- false')" = bad ]
+	[[ $(on_terminal 'sagarun work --drain --trust-store' | grep bad) =~ ^[^$'\n']*status\ 1 ]]
+	submit bad --again
+	[[ $(on_terminal 'sagarun work --drain --trust-store') != *roll* ]]
+}
