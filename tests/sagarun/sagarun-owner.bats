@@ -65,7 +65,7 @@ interrupt_script() {
 }
 
 @test "a shell without -e neither repeats nor passes a step that was just interrupted" {
-	write_script "$slow_step & echo \$! >pid" wait 'sagarun step c -- ./note c'
+	write_script "command $slow_step & echo \$! >pid" wait 'sagarun step c -- ./note c'
 	sh begun one 3>&- &
 	await_line b
 	wait_for 60 test -s pid
@@ -90,14 +90,16 @@ interrupt_script() {
 
 @test "a cancelled job rolls back its running saga, but not a committed or waiting saga" {
 	write_script "$slow_step"
-	define "$(step x)" && mv s.json short.json
-	define "$(step y)"',{"id":"ok","wait":{"signal":"ok"}}' && mv s.json wait.json
+	define "$(step x)"
+	mv s.json x.json
+	define "$(step y)"',{"id":"ok","wait":{"signal":"ok"}}'
+	mv s.json y.json
 	define "$(step a)"',{"id":"b","run":"./gate b","undo":"./note -b"},'"$(step c)"
-	start_worker task -- sh -c
+	start_worker --trust-store
 	for line in 'sagarun run s.json' 'sh -e begun one' 'sagarun run site -i two -- ./job' \
 	    'sagarun run site -- ./job'; do
 		rm -f did
-		id=$(sagarun submit -q task "sagarun run short.json; sagarun run wait.json; $line")
+		id=$(sagarun submit -- sh -c "sagarun run x.json; sagarun run y.json; $line")
 		await_line b
 		sagarun abort "$id" --why test
 		exits_with 1 await "$id"
@@ -110,8 +112,8 @@ interrupt_script() {
 
 @test "cron does not run the saga of an interrupted job, and reports it after the retry" {
 	define '{"id":"b","run":"./gate b"},'"$(step c)"
-	submit one task 'echo $$ >pid; sagarun run s.json; :'
-	start_worker --delay 1h task -- sh -c
+	submit one -- sh -c 'echo $$ >pid; sagarun run s.json; :'
+	start_worker --delay 1h --trust-store
 	await_line b
 	kill "$(<pid)"
 	wait_for 60 is one waiting
@@ -195,6 +197,7 @@ interrupt_script() {
 	DB=staging exits_with 4 sagarun run s.json -i one --env DB
 	sagarun signal one ok
 	DB=staging submit two task two --env DB
+	# shellcheck disable=SC2034 # with_old uses it.
 	for release in $(built_releases | tail -n 2); do
 		exits_with 78 with_old sagarun resume one
 		with_old drain --trust-store task -- ./db

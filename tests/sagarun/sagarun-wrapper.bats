@@ -79,7 +79,8 @@ teardown() { jobs_teardown; }
 	exits_with 1 sagarun run site -- make -j 3
 	[[ ! -e x && ! -e y && ! -e z ]]
 	write_script
-	exits_with 1 sagarun run site -- python3 -c 'import subprocess; subprocess.run("./job"); 1/0'
+	exits_with 1 sagarun run site -- \
+	    python3 -c 'import subprocess; subprocess.run("./job"); 1/0'
 	did a -a
 }
 
@@ -219,11 +220,10 @@ teardown() { jobs_teardown; }
 	write_script "$slow_step"
 	mkdir old
 	mv job note gate old
-	cd old
+	cd old || exit
 	crash_run site -- ./job
-	cd ..
-	mv old new
-	cd new
+	mv ../old ../new
+	cd -P . || exit
 	export SAGARUN_KEYS=$PWD/keys
 	fails_with 77 --trust-store sagarun run site --recover -- ./note x
 	fails_with 78 'is missing' sagarun undo "$(ids)" --trust-store --why test
@@ -264,6 +264,7 @@ teardown() { jobs_teardown; }
 	start_run site -i one -- ./job
 	signal_run TERM 4
 	touch go
+	# shellcheck disable=SC2034 # with_old uses it.
 	for release in $(built_releases | tail -n 2); do
 		with_old sagarun list | grep -q '^one '
 		exits_with 78 with_old sagarun resume one
