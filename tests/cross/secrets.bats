@@ -41,3 +41,24 @@ setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 	raftctl keygen key
 	SHOAL_KEY_FILE=key run -69 raftctl get k -s "http://$here:1"
 }
+
+@test "SHOAL_TOKEN is not sent unencrypted beyond loopback" {
+	unshare -n true || skip 'by design: only root can create a network namespace'
+	for tool in 'raftctl get k' 'chordctl get k' 'dlock ls' 'vigil ls'; do
+		# shellcheck disable=SC2086 # The variable has several words.
+		SHOAL_TOKEN=hunter2 run -78 unshare -n $tool --store http://192.0.2.1:1
+		[[ $output == *'SHOAL_TOKEN: '*unencrypted* && $output != *hunter2* ]]
+	done
+}
+
+@test "no message reveals an invalid or misplaced SHOAL_TOKEN" {
+	local url
+	url=http://127.0.0.1:$(free_port)
+	for token in 'Bearer hunter2' $'hunter2\r\nmore' ' ' "hunter2$(printf %05000d 0)"; do
+		SHOAL_TOKEN=$token run -78 raftctl get k -s "$url"
+		[[ $output == *'SHOAL_TOKEN must contain only one'* && $output != *hunter2* ]]
+	done
+	echo SHOAL_TOKEN=hunter2 >settings
+	SHOAL_ENV=settings run -78 raftctl get k -s "$url"
+	[[ $output == *SHOAL_TOKEN* && $output != *hunter2* ]]
+}

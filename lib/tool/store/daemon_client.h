@@ -3,7 +3,7 @@
  * exit statuses involved.
  *
  * Requests block and use net/client/remote.h.  They are encrypted with the cluster key from
- * $SHOAL_KEY_FILE, and carry the access token from $SHOAL_TOKEN_FILE.
+ * $SHOAL_KEY_FILE, and carry the access token from $SHOAL_TOKEN_FILE or $SHOAL_TOKEN.
  */
 #ifndef SHOAL_TOOL_STORE_DAEMON_CLIENT_H
 #define SHOAL_TOOL_STORE_DAEMON_CLIENT_H

@@ -45,7 +45,7 @@ static bool is_loopback(const struct httpc_address *a)
  * path could read the access token.  Hosts that cannot be resolved are ignored, since nothing is
  * sent to them.
  */
-static void refuse_plaintext_token(const struct url *url)
+static void refuse_plaintext_token(const struct url *url, const char *variable)
 {
 	struct httpc_address to[HTTPC_ADDRESSES_MAX];
 	struct err ignored;
@@ -56,15 +56,15 @@ static void refuse_plaintext_token(const struct url *url)
 		for (int i = httpc_resolve(url, host, 0, to, &ignored); i > 0; i--)
 			if (!is_loopback(&to[i - 1]))
 				tool_dief(TOOL_CONFIG,
-				          "SHOAL_TOKEN_FILE: '%s' would get the token unencrypted: "
+				          "%s: '%s' would get the token unencrypted: "
 				          "set SHOAL_KEY_FILE, or use https://; or set "
 				          "SHOAL_ALLOW_PLAINTEXT=yes on a trusted network",
-				          url->host[host].name);
+				          variable, url->host[host].name);
 }
 
 /*
- * Reduces the file contents at offset `from` in b to the bare access token.  Exits with status 78
- * unless the file has just one line with one token.
+ * Reduces the text at offset `from` in b to the bare access token.  Exits with status 78 unless the
+ * text has just one line with one token.  `path` is NULL if the text comes from $SHOAL_TOKEN.
  */
 static void extract_access_token(struct buf *b, size_t from, const char *path)
 {
@@ -80,6 +80,10 @@ static void extract_access_token(struct buf *b, size_t from, const char *path)
 	is_one = !text_file_next_line(&rest, &other, &number);
 	for (size_t i = 0; i < token.len && is_one; i++)
 		is_one = token.p[i] > ' ' && token.p[i] <= '~';
+	if (path == NULL && (!is_one || token.len == 0 || all.len > TOKEN_MAX))
+		tool_dief(TOOL_CONFIG,
+		          "SHOAL_TOKEN must contain only one token, of at most %d bytes",
+		          TOKEN_MAX);
 	if (!is_one) {
 		err_set(&e, EBADMSG, "SHOAL_TOKEN_FILE: '%s' must contain only one token", path);
 		text_file_explain(&e, all, TEXT_FILE_ANY, true);
@@ -90,8 +94,8 @@ static void extract_access_token(struct buf *b, size_t from, const char *path)
 }
 
 /*
- * Appends the value of the Authorization header, with the access token from $SHOAL_TOKEN_FILE.
- * Appends nothing if that variable is unset.  The caller frees b with secret_done().
+ * Appends the value of the Authorization header, with the access token from $SHOAL_TOKEN_FILE, or
+ * else $SHOAL_TOKEN.  Appends nothing if both are unset.  The caller frees b with secret_done().
  *
  * Exits with status 78 if the token would leave the loopback interface unencrypted, unless
  * $SHOAL_ALLOW_PLAINTEXT is set.  is_encrypted means that the connection is encrypted with the
@@ -100,19 +104,22 @@ static void extract_access_token(struct buf *b, size_t from, const char *path)
 static void read_bearer_token(struct buf *b, const struct url *url, bool is_encrypted)
 {
 	const char *path = location_env("SHOAL_TOKEN_FILE");
+	const char *token = getenv("SHOAL_TOKEN");
 	struct err e;
 
-	if (path == NULL)
+	if (path == NULL && (token == NULL || *token == '\0'))
 		return;
 	if (!is_encrypted)
-		refuse_plaintext_token(url);
+		refuse_plaintext_token(url, path != NULL ? "SHOAL_TOKEN_FILE" : "SHOAL_TOKEN");
 	/*
 	 * Reserve the space up front: a reallocation would leave a copy of the secret in freed
 	 * memory.
 	 */
 	buf_reserve(b, TOKEN_MAX + 64);
 	buf_add_str(b, BEARER);
-	if (secret_read(path, TOKEN_MAX, b, &e) < 0)
+	if (path == NULL)
+		buf_add_str(b, token);
+	else if (secret_read(path, TOKEN_MAX, b, &e) < 0)
 		tool_dief(TOOL_CONFIG, "SHOAL_TOKEN_FILE: %s", e.msg);
 	extract_access_token(b, strlen(BEARER), path);
 }
