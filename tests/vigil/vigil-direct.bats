@@ -139,6 +139,26 @@ start_run() {
 	[[ -z $output && $(job_names) == nightly ]]
 }
 
+@test "SHOAL_TOKEN is used unless SHOAL_TOKEN_FILE is set" {
+	make_tokens
+	serve --token-file tokens
+	(umask 077 && echo read >token)
+	SHOAL_TOKEN=ping SHOAL_TOKEN_FILE=token run -0 pod vigil run nightly 1d -- true
+	[[ $output == *'the run is not recorded'* && -z $(job_names) ]]
+	SHOAL_TOKEN=$'ping\n' run -0 pod vigil run nightly 1d -- true
+	[[ -z $output && $(job_names) == nightly ]]
+}
+
+@test "with --no-output, an alert links to the CI job, and no file contains the token" {
+	echo "ping $(hash_of hunter2) ci" >tokens
+	serve --token-file tokens --notify 'cat >>alerts'
+	SHOAL_TOKEN=hunter2 CI_JOB_URL=https://ci.example.org/jobs/7 \
+	    run -3 pod vigil run --no-output nightly 1d -- sh -c 'printenv SHOAL_TOKEN; exit 3'
+	[ "$output" = hunter2 ]
+	wait_for 60 grep -qs https://ci.example.org/jobs/7 alerts
+	run ! grep -r hunter2 .
+}
+
 @test "a host with its own vigil check still records its runs on disk" {
 	serve
 	unset VIGIL_STORE

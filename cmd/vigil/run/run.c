@@ -217,7 +217,7 @@ static void read_span_tree(struct buf *json)
 
 static void finish_wrapper_run_file(struct wrapper *w)
 {
-	struct buf tree = {0}, rule = {0};
+	struct buf tree = {0}, rule = {0}, job_url = {0};
 	struct run_record *r = &w->record;
 	struct rusage use = {0};
 	struct err ignored;
@@ -234,14 +234,20 @@ static void finish_wrapper_run_file(struct wrapper *w)
 	success_rules_apply(&w->rules, r, (struct span){w->output.line, w->output.line_len}, &rule);
 	read_span_tree(&tree);
 	r->tree = (struct span){tree.data, tree.failed ? 0 : tree.len};
+	/* The log of a CI job has the output with its secrets masked, so the alert links to it. */
+	if (w->is_direct && !w->records_output)
+		ci_put_job_url(&job_url);
 	if (w->is_direct)
-		(void)direct_run_end(&w->direct, r, job_output_tail(&w->output));
+		(void)direct_run_end(&w->direct, r,
+		                     job_url.len > 0 ? buf_span(&job_url)
+		                                     : job_output_tail(&w->output));
 	else if (run_file_end(&w->file, r, job_output_tail(&w->output), &ignored) < 0 &&
 	         w->file.first_line_len == 0)
 		run_file_remove(&w->file);
 	run_file_close(&w->file);
 	buf_done(&tree);
 	buf_done(&rule);
+	buf_done(&job_url);
 }
 
 /* ---- The command. */
