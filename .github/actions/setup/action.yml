@@ -2,7 +2,7 @@ name: Set up shoal
 description: Downloads the static archive of shoal, verifies it, and adds its tools to PATH.
 inputs:
   url:
-    description: The address of the archive for this runner's processor.
+    description: The URL of the archive for this runner's processor; file:// needs curl.
     required: true
   sha256:
     description: The checksum of that archive, from the file SHA256SUMS.

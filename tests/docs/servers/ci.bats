@@ -1,216 +1,377 @@
-# The recipes of docs/ci.md, with servers on loopback.  A directory stands for the host "web".
+# Runs the recipes of docs/ci.md under act and gitlab-ci-local.  The runners and servers share a
+# network namespace that has only a loopback interface, so they cannot contact another host.
 bats_require_minimum_version 1.5.0
 
 load ../../lib/postgres
-load ../../vigil/lib/server
 load ../../vigil/lib/ping
 
 # block LANGUAGE N: prints the Nth such code block of the page.
 block() {
 	awk -v fence="\`\`\`$1" -v wanted="$2" '
 	/^```/ { open = !open && $0 == fence && ++count == wanted; next }
-	open' "$root/docs/ci.md"
+	open' "$root/docs/ci.md" | sed s/vigil.example.org/localhost/
 }
 
-program() { # PATH SCRIPT
+write_program() { # PATH SCRIPT
 	printf '#!/bin/sh\n%s\n' "$2" >"$1"
 	chmod +x "$1"
 }
 
-setup_file() { postgres_start; }
-teardown_file() { postgres_stop; }
+# ---- The servers
 
-# The action gets an archive with links to the programs under test.
+in_network() { nsenter "--net=$POSTGRES_NETNS" "$@"; }
+
+start_in_network() { # LOG COMMAND...
+	nsenter "--net=$POSTGRES_NETNS" "${@:2}" >"$1" 2>&1 3>&- &
+	started $!
+}
+
+setup_file() {
+	root=$(realpath "$BATS_TEST_DIRNAME/../../..")
+	export root PATH=$root/build/runners/bin:$PATH BATS_NO_PARALLELIZE_WITHIN_FILE=true
+	unshare -n true || skip 'by design: only root can create a network namespace'
+	needs act gitlab-ci-local rsync ssh /usr/sbin/sshd
+	unshare -n sh -c 'ip link set lo up && : >"$0" && exec sleep infinity' \
+	    "$BATS_FILE_TMPDIR/ready" 3>&- &
+	network_pid=$!
+	wait_for 60 test -e "$BATS_FILE_TMPDIR/ready"
+	export POSTGRES_NETNS=/proc/$network_pid/ns/net
+	postgres_start
+}
+
+teardown_file() {
+	postgres_stop
+	[ -z "${network_pid-}" ] || stop "$network_pid"
+}
+
+# The host "web" is an unprivileged sshd whose only user has the home directory $web.
+configure_ssh() {
+	local program
+	web=$(mktemp -d /tmp/shoal-web.XXXXXX)
+	ssh-keygen -q -t ed25519 -N '' -f "$web/key"
+	printf '%s\n' 'ListenAddress 127.0.0.1:2222' "HostKey $web/key" 'PidFile none' \
+	    'AuthorizedKeysFile key.pub' 'AuthenticationMethods publickey' 'StrictModes no' \
+	    'DisableForwarding yes' 'Subsystem sftp internal-sftp' >"$web/sshd_config"
+	echo "ann:x:$(id -u nobody):$(id -g nobody)::$web:/bin/sh" >"$web/passwd"
+	chown -R nobody "$web"
+	printf '%s\n' 'HostName 127.0.0.1' 'Port 2222' 'User ann' "IdentityFile $web/key" \
+	    "UserKnownHostsFile $top/known_hosts" 'BatchMode yes' \
+	    'KexAlgorithms curve25519-sha256' >ssh_config
+	echo "[127.0.0.1]:2222 $(<"$web/key.pub")" >known_hosts
+	mkdir bin
+	for program in ssh scp; do
+		write_program "bin/$program" "exec /usr/bin/$program -F $top/ssh_config \"\$@\""
+	done
+}
+
+start_sshd() {
+	rm -f "$top/sshd.log"
+	start_in_network "$top/sshd.log" setpriv --reuid nobody --regid nogroup --clear-groups \
+	    env LD_PRELOAD=libnss_wrapper.so NSS_WRAPPER_PASSWD="$web/passwd" \
+	    NSS_WRAPPER_GROUP=/etc/group /usr/sbin/sshd -D -e -f "$web/sshd_config"
+	sshd_pid=$!
+	wait_for 60 grep -qs 'Server listening' "$top/sshd.log"
+}
+
+# The setup action gets an archive with links to the programs under test.
 serve_archive() {
-	local port
 	mkdir -p public/bin
 	ln -s "$B"/bin/* public/bin
 	tar -czf public/shoal.tar.gz -C public bin
-	port=$(free_port)
-	python3 -m http.server -b 127.0.0.1 -d public "$port" >/dev/null 2>&1 3>&- &
-	servers+=($!)
-	export SHOAL_URL=http://127.0.0.1:$port/shoal.tar.gz
-	SHOAL_SHA256=$(sha256sum <public/shoal.tar.gz | cut -d ' ' -f 1)
-	export SHOAL_SHA256
-	wait_for 60 curl -fso /dev/null "$SHOAL_URL"
+	start_in_network http.log python3 -um http.server -b 127.0.0.1 -d public 8000
+	archive_url=http://127.0.0.1:8000/shoal.tar.gz
+	archive_sha256=$(sha256sum <public/shoal.tar.gz | cut -d ' ' -f 1)
+	wait_for 60 grep -qs Serving http.log
+}
+
+start_vigil() {
+	vigil keygen --tls localhost >/dev/null 2>&1
+	make_tokens
+	start_in_network vigil.log vigil serve -s server --port-file port --token-file tokens \
+	    --tls-cert localhost.pem --tls-key localhost.key --gather 0 --notify 'cat >>alerts'
+	wait_for 60 test -s port
 }
 
 setup() {
-	root=$(realpath "$BATS_TEST_DIRNAME/../../..")
-	server_setup
-	unset VIGIL_STORE DLOCK_STORE SAGARUN_STORE SPAN_STORE
-	use_noon_zone
-	top=$PWD
-	admin_sql -c "create database ci$BATS_TEST_NUMBER owner shoal"
-	export SHOAL_STORE=postgresql://shoal:hunter2@127.0.0.1:$POSTGRES_PORT/ci$BATS_TEST_NUMBER
-	export VIGIL_TOKEN=ping SHOAL_CA_FILE=$PWD/ca.pem
-	vigil keygen --tls localhost >/dev/null 2>&1
-	make_tokens
-	serve -s server --token-file tokens --tls-cert localhost.pem --tls-key localhost.key
-	receiver spans 200
+	cd "$BATS_TEST_TMPDIR" || return
+	top=$PWD database=ci$BATS_TEST_NUMBER
+	admin_sql -c "create database $database owner shoal"
+	store=postgresql://shoal:hunter2@127.0.0.1:$POSTGRES_PORT/$database
+	configure_ssh
+	start_sshd
 	serve_archive
-	mkdir -p bin web/releases/first
-	ln -s releases/first web/current
-	program bin/ssh "cd $PWD/web && shift && eval \"\$*\""
-	program bin/scp "cp -r \"\$2\" $PWD/web/\"\${3#web:}\""
-	PATH=$PWD/bin:$PATH
 }
+
 teardown() {
-	cd "$top" || return
-	[[ -z ${home-} ]] || kill_job_processes
-	server_teardown
+	local runner
+	for runner in "$top"/runner-*; do
+		tail -n 40 "$runner/log" || :
+		signal_processes KILL "HOME=$runner"
+	done
+	rm -rf "$web"
+	stop_started
 }
 
-# checkout NUMBER [HEALTH-CHECK]: enters a new runner with its own disk, for that pipeline.
+# ---- The runners
+
+# checkout PIPELINE [HEALTH-CHECK]: enters the repository on a new runner with its own disk.
 checkout() {
-	local system count=0
-	cd "$top" && rm -rf runner-*
-	cd "$(mktemp -d "$top/runner-XXXXXX")" || return
-	home=$PWD
-	export STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys
-	export GITHUB_SHA=5f2c1d CI_COMMIT_SHA=5f2c1d
-	export GITHUB_RUN_NUMBER=$1 CI_PIPELINE_IID=$1
-	mkdir -p .github/actions dist secret
+	pipeline=$1
+	runner=$(mktemp -d "$top/runner-$1-XXXXXX")
+	mkdir -p "$runner"/shop/{.github/{actions,workflows},dist}
+	cd "$runner/shop" || return
 	cp -r "$root/.github/actions/setup" .github/actions/shoal
-	block sh 1 >test.sh
-	block sh 2 >rollback.sh
-	block sh 3 >deploy.sh
-	# shellcheck disable=SC2154 # server.bash sets these variables.
-	for system in github gitlab kubernetes; do
-		count=$((count + 1))
-		block yaml "$count" | sed -e "s|https://otel.example.org|http://$receiver|" \
-		    -e "s|vigil.example.org:8520|localhost:${at##*:}|" >"$system.yml"
-	done
-	printf 'all:\ncheck:\n\t@test -e warm || { touch warm; echo connection reset; false; }\n' \
-	    >Makefile
-	echo "$1" >dist/number
-	program dist/check-health "${2-true}"
-	program report.sh "echo sent >>$top/reports; ${2-true}"
-	echo "$VIGIL_TOKEN" >secret/VIGIL_TOKEN
+	block sh 2 >deploy.sh
+	block yaml 1 >.github/workflows/release.yml
+	block yaml 2 >.gitlab-ci.yml
+	echo all: >Makefile
+	echo "$1" >dist/version
+	write_program dist/check-health "${2-true}"
+	git init -q -b main
+	git remote add origin https://localhost/example/shop.git
+	git -c user.name=ann -c user.email=ann@localhost commit -q --allow-empty -m "$1"
 }
 
-start_job() { # SYSTEM JOB
-	HOME=$home /usr/bin/python3 "$root/tests/lib/pipeline.py" "$1" "$1.yml" "$2" \
-	    >log 2>&1 3>&- &
-	runner=$!
+edit_workflows() { sed -i "$@" .github/workflows/*.yml .gitlab-ci.yml; }
+
+start_on_runner() { # COMMAND...
+	start_in_network "$runner/log" env -i --default-signal HOME="$runner" TMPDIR="$runner" \
+	    PATH="$top/bin:${PATH//"$B/bin:"/}" SHOAL_ENV=/dev/null SHOAL_CA_FILE="$top/ca.pem" \
+	    STATE_DIRECTORY="$runner/state" SAGARUN_KEYS="$runner/keys" \
+	    unshare -u sh -c 'hostname "$0" && exec "$@"' "${runner##*/}" "$@"
+	job_pid=$!
 }
 
-kill_job_processes() {
-	local pid
-	# shellcheck disable=SC2013 # The words are numbers.
-	for pid in $(grep -lsxzF "HOME=$home" /proc/[0-9]*/environ | cut -d/ -f3); do
-		kill -KILL "$pid" 2>/dev/null || :
-	done
+start_github() { # EVENT
+	start_on_runner env ACT_DISABLE_VERSION_CHECK=1 act "$1" -P ubuntu-24.04=-self-hosted \
+	    --no-cache-server --action-offline-mode --container-daemon-socket - \
+	    --env "GITHUB_RUN_ID=$pipeline" --env "GITHUB_RUN_NUMBER=${run_number-$pipeline}" \
+	    --var "SHOAL_URL=$archive_url" --var "SHOAL_SHA256=$archive_sha256" \
+	    -s GITHUB_TOKEN=unused -s SHOAL_TOKEN=ping ${store:+-s "SHOAL_STORE=$store"}
 }
 
-# finish_job: returns the status of the job, and then kills the processes that it has left.
+start_gitlab() { # EVENT
+	start_on_runner env PATH="$top/bin:$PATH" gitlab-ci-local --force-shell-executor \
+	    --no-color --variable "CI_PIPELINE_SOURCE=$1" --variable "CI_PIPELINE_ID=$pipeline" \
+	    --variable "CI_PIPELINE_IID=${run_number-$pipeline}" --variable SHOAL_TOKEN=ping \
+	    --variable "JOB_RUNNER=$runner" ${store:+--variable "SHOAL_STORE=$store"}
+}
+
+# The container's command runs as process 1, with its variables and without a writable store.
+start_kubernetes() {
+	local words
+	mapfile -t words < <(block yaml 3 | /usr/bin/python3 -c \
+	    'import json, sys, yaml; print(json.dumps(yaml.safe_load(sys.stdin)))' |
+	    jq -r '.spec.jobTemplate.spec.template.spec.containers[0] |
+	        (.env[] | "\(.name)=\(.value // "ping")"), .command[]')
+	start_on_runner unshare -pf --mount-proc env PATH="$PATH" STATE_DIRECTORY=/proc/none \
+	    KUBERNETES_SERVICE_HOST=127.0.0.1 "${words[@]}"
+}
+
 finish_job() {
-	local status=0
-	wait "$runner" || status=$?
-	cat log
-	kill_job_processes
-	return "$status"
+	wait_for 360 gone "$job_pid" || return 124
+	wait "$job_pid"
 }
 
-run_job() { start_job "$@" && finish_job; }
-deployed() { cat "$top/web/current/number"; }
+run_job() { "start_$1" "${2-push}" && finish_job; }
+live_version() { cat "$web/${1-shop}/current/version"; }
+release_count() { find "$web/shop" -name version | wc -l; }
 
-# The killed holders of a lock or saga would otherwise keep it for up to a minute.
+# signal_processes SIGNAL VARIABLE=VALUE: signals the processes with that environment entry.
+signal_processes() {
+	grep -lsxzF "$2" /proc/[0-9]*/environ | cut -d / -f 3 | xargs -r kill "-$1" 2>/dev/null || :
+}
+
+cancel_github() { kill -INT "$job_pid"; }
+# gitlab-ci-local just exits on a signal, so the test signals the job as GitLab's runner does.
+cancel_gitlab() { signal_processes TERM "JOB_RUNNER=$runner"; }
+
+# This health check lasts until the test removes the file $web/paused.
+pause=': >paused; while [ -e paused ]; do sleep 0.1; done'
+start_until_paused() { "start_$1" push && wait_for 180 test -e "$web/paused"; }
+
+# The killed holder of a lock or saga would otherwise keep it for up to a minute.
 expire_leases() {
-	admin_sql -d "ci$BATS_TEST_NUMBER" -c "$(admin_sql -d "ci$BATS_TEST_NUMBER" -c "
+	admin_sql -d "$database" -c "$(admin_sql -d "$database" -c "
 	    select format('update %I.%I set %I = now();', table_schema, table_name, column_name)
 	    from information_schema.columns natural join information_schema.tables
 	    where column_name = 'until' and table_type = 'BASE TABLE'")"
 }
 
-check_releases() { # SYSTEM
-	checkout 12
-	run_job "$1" release
-	[ "$(deployed)" = 12 ]
-	grep -q "attempt 1 of 'make' has failed" log
-	grep -q '^  test .*ok' log
-	grep -q pipeline "$top/spans"
-	run ! grep hunter2 log
-	expire_leases
+# ---- The scenarios.  The argument of each is the CI system.
 
-	checkout 11
-	run_job "$1" release
-	[ "$(deployed)" = 12 ]
-	expire_leases
-
-	checkout 13 false
-	exits_with 1 run_job "$1" release
-	[ "$(deployed)" = 12 ]
-	expire_leases
-
-	checkout 14 ": >$top/checking; exec sleep infinity"
-	start_job "$1" release
-	wait_for 60 test -e "$top/checking"
-	kill -TERM "$runner"
-	finish_job || :
-	# GitLab's after_script leaves the rollback to the next job if dlock has not exited yet.
-	[[ $1 == gitlab || $(deployed) == 12 ]]
-	expire_leases
-
-	rm "$top/checking"
-	checkout 15 ": >$top/checking; exec sleep infinity"
-	start_job "$1" release
-	wait_for 60 test -e "$top/checking"
-	kill_job_processes
-	finish_job || :
-	[ "$(deployed)" = 15 ]
-	expire_leases
-
-	checkout 16 false
-	exits_with 1 run_job "$1" release
-	[ "$(deployed)" = 12 ]
-	[ "$(find "$top/web/releases" -mindepth 1 -maxdepth 1 | wc -l)" -eq 2 ]
-}
-
-reported_state() {
-	echo read >"$top/token" && chmod 600 "$top/token"
-	SHOAL_TOKEN_FILE=$top/token vigil ls -s "https://localhost:${at##*:}" --json | jq -r .state
-}
-
-check_reports() { # SYSTEM
-	checkout 1 'exit 3'
-	exits_with 3 run_job "$1" report
-	[ "$(reported_state)" = FAILED ]
-	checkout 2
-	run_job "$1" report
-	[ "$(reported_state)" = ok ]
-}
-
-@test "GitHub: a release is retried, traced, never older, and rolled back by another runner" {
-	check_releases github
-}
-
-@test "GitLab: a release is retried, traced, never older, and rolled back by another runner" {
-	check_releases gitlab
-}
-
-@test "GitHub: the schedule is monitored" { check_reports github; }
-
-@test "GitLab: the schedule is monitored" { check_reports gitlab; }
-
-@test "Kubernetes: a failed pod is repeated, and a second pod does nothing" {
-	check_reports kubernetes
-	checkout 3
-	run_job kubernetes report
-	[ "$(wc -l <"$top/reports")" -eq 2 ]
-}
-
-@test "the setup action refuses an archive with another checksum" {
+check_lock() {
 	checkout 1
-	SHOAL_SHA256=0 exits_with 65 run_job github report
-	[ ! -e "$top/reports" ]
+	write_program deploy "echo \"\$DLOCK_NAME\" >$top/locked"
+	edit_workflows -e '/deploy.sh/d' -e "s|test .* make\$|$(block sh 1 | sed 's/&/\\&/g')|"
+	store='' exits_with 1 run_job "$1"
+	[ ! -e "$top/locked" ]
+	run_job "$1"
+	[ "$(<"$top/locked")" = production ]
+}
+
+check_order() {
+	checkout 8 false
+	exits_with 1 run_job "$1"
+	[[ $(readlink "$web/shop/current") == empty && $(release_count) == 0 ]]
+
+	checkout 10
+	run_job "$1"
+	[ "$(live_version)" = 10 ]
+	run ! grep hunter2 "$runner/log"
+
+	checkout 9
+	exits_with 1 run_job "$1"
+	grep -q 'the newer pipeline 10 is live' "$runner/log"
+	[ "$(live_version)" = 10 ]
+
+	checkout 20000000000
+	mv .github/workflows/{release,renamed}.yml
+	run_number=1 run_job "$1"
+	[ "$(live_version)" = 20000000000 ]
+
+	# A failed repetition of the live pipeline must not remove the live files.
+	checkout 20000000000 false
+	exits_with 1 run_job "$1"
+	[ "$(live_version) $(release_count)" = '20000000000 2' ]
+}
+
+check_missing_secret() {
+	checkout 1
+	store='' exits_with 1 run_job "$1"
+	grep -q 'SHOAL_STORE: parameter' "$runner/log"
+	[ ! -e "$web/shop" ]
+}
+
+check_similar_names() {
+	local admin_pid
+	checkout 22 "$pause"
+	edit_workflows s/shop-production/shop-production-admin/
+	sed -i 's|shop/|shop-admin/|g' deploy.sh
+	start_until_paused "$1"
+	admin_pid=$job_pid
+
+	checkout 21
+	run_job "$1"
+	rm "$web/paused"
+	job_pid=$admin_pid finish_job
+	[ "$(live_version shop) $(live_version shop-admin)" = '21 22' ]
+}
+
+# Deploys version 1, and leaves version 2 in a health check that will fail.
+start_second_deployment() {
+	checkout 1
+	run_job "$1"
+	checkout 2 "$pause; false"
+	start_until_paused "$1"
+	[ "$(live_version)" = 2 ]
+}
+
+check_cancellation() {
+	start_second_deployment "$1"
+	"cancel_$1"
+	wait_for 180 gone "$job_pid"
+	[ "$(live_version) $(release_count)" = '1 1' ]
+}
+
+check_target_down() {
+	start_second_deployment "$1"
+	stop "$sshd_pid"
+	rm "$web/paused"
+	exits_with 1 finish_job
+	grep -q stuck "$runner/log"
+	[ "$(live_version)" = 2 ]
+
+	start_sshd
+	checkout 3
+	run_job "$1"
+	[ "$(live_version) $(release_count)" = '3 2' ]
+}
+
+check_lost_runner() {
+	local lost
+	start_second_deployment "$1"
+	lost=$runner
+	signal_processes STOP "HOME=$lost"
+	signal_processes KILL "HOME=$lost"
+	exits_with 137 finish_job
+	expire_leases
+	[ "$(live_version)" = 2 ]
+
+	checkout 3 false
+	rm -rf "$lost"
+	exits_with 1 run_job "$1"
+	[ "$(live_version) $(release_count)" = '1 1' ]
+}
+
+check_schedule() {
+	start_vigil
+	checkout 77
+	write_program report.sh 'echo hunter2; exit 1'
+	exits_with 1 run_job "$1" schedule
+	wait_for 60 grep -qs shop-report "$top/alerts"
+	[ "$1" = kubernetes ] || wait_for 60 grep -qE 'https://.*/(runs/77|jobs/)' "$top/alerts"
+
+	checkout 78
+	write_program report.sh true
+	run_job "$1" schedule
+	wait_for 60 grep -q 'well again' "$top/alerts"
+	run ! grep -r hunter2 "$top/alerts" "$top/server"
+}
+
+@test "GitHub: the first recipe takes a lock, and needs its secret" { check_lock github; }
+@test "GitLab: the first recipe takes a lock, and needs its secret" { check_lock gitlab; }
+
+@test "GitHub: first, older, renamed and repeated pipelines" { check_order github; }
+@test "GitLab: first, older, renumbered and repeated pipelines" { check_order gitlab; }
+
+@test "GitHub: nothing is deployed without the secret" { check_missing_secret github; }
+@test "GitLab: nothing is deployed without the secret" { check_missing_secret gitlab; }
+
+@test "GitHub: applications with similar names are independent" { check_similar_names github; }
+@test "GitLab: applications with similar names are independent" { check_similar_names gitlab; }
+
+@test "GitHub: a cancelled job rolls back" { check_cancellation github; }
+@test "GitLab: a cancelled job rolls back" { check_cancellation gitlab; }
+
+@test "GitHub: the next job retries a rollback whose target was down" { check_target_down github; }
+@test "GitLab: the next job retries a rollback whose target was down" {
+	[ -n "${SOAK-}" ] || skip 'by design: with after_script, the retries take three minutes'
+	check_target_down gitlab
+}
+
+@test "GitHub: a runner with another path rolls back a killed job" { check_lost_runner github; }
+@test "GitLab: a runner with another path rolls back a killed job" { check_lost_runner gitlab; }
+
+@test "GitHub: a scheduled job alerts without its output" { check_schedule github; }
+@test "GitLab: a scheduled job alerts without its output" { check_schedule gitlab; }
+@test "Kubernetes: a scheduled job alerts without its output" { check_schedule kubernetes; }
+
+@test "a test is retried after a reset connection, and the collector gets no access token" {
+	echo 200 >replies
+	start_in_network collector.log env ANSWERS_LOG_AUTHORIZATION=1 \
+	    "$B/tests/faults/answers" port replies spans
+	wait_for 60 test -s port
+	printf 'check:\n\t@test -e warm || { : >warm; echo Connection reset by peer; false; }\n' \
+	    >Makefile
+	block sh 3 | sed "s|https://otel.example.org|http://127.0.0.1:$(<port)|" >test.sh
+	SHOAL_TOKEN=hunter2 SPAN_STORE=$PWD/traces in_network sh -e test.sh
+	grep -q '"test"' spans
+	run ! grep -r hunter2 spans traces
+}
+
+@test "the setup action accepts a downloaded archive, but not another checksum" {
+	checkout 1
+	archive_url=file://$top/public/shoal.tar.gz
+	archive_sha256=0 exits_with 1 run_job github
+	grep -q "The archive's checksum is $archive_sha256" "$runner/log"
+	[ ! -e "$web/shop" ]
+	run_job github
 }
 
 @test "actionlint accepts the workflow" {
 	PATH=$PATH:$root/build/actionlint/bin
 	needs actionlint
 	checkout 1
-	mkdir .git .github/workflows
-	block yaml 1 >.github/workflows/release.yml
 	actionlint
 }
