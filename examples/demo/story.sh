@@ -51,25 +51,23 @@ show 'cat runs; du -h v1.tgz'
 
 say '3. A deployment is a saga: if a step fails, the steps before it are undone.'
 show 'cat >deploy <<'\''END'\''
-eval "$(sagarun begin -i "deploy-$1-$(date +%s%N)" || echo exit 75)"
-old=$(sagarun step look -- sh -c "readlink current || echo none") || exit
-sagarun step unpack --undo "rm -r $1" -- tar -xzf "$1.tgz" --one-top-level || exit
-sagarun step switch --undo "ln -sfn $old current" -- ln -sfn "$1" current || exit
-sagarun step check -- test -e current/shoal.7 || exit
-sagarun commit
+old=$(sagarun step look -- sh -c "readlink current || echo none")
+sagarun step unpack --undo "rm -rf $1" -- tar -xzf "$1.tgz" --one-top-level
+sagarun step switch --undo "ln -sfn $old current" -- ln -sfn "$1" current
+sagarun step check -- test -e current/shoal.7
 END'
 show 'export VIGIL_HOST=web1 VIGIL_STORE=$PWD/web1'
-show 'vigil run deploy -- dlock deploy sh deploy v1; readlink current'
+show 'vigil run deploy -- sagarun run site -- sh -e deploy v1; readlink current'
 say 'Release v2 lacks a page, so its check fails and the site is rolled back to v1.'
 show 'tar -czf v2.tgz -C "$MANUAL" --exclude shoal.7 .'
-show 'vigil run deploy -- dlock deploy sh deploy v2' 1
+show 'vigil run deploy -- sagarun run site -- sh -e deploy v2' 1
 show 'readlink current; ls -d v?'
 [[ current -ef v1 && ! -e v2 ]] || fail 'the deployment was not rolled back'
 
 say '4. cron runs `vigil check` every minute and mails its output. It reports a problem once.'
 show 'vigil check --no-host'
 show 'vigil check --no-host'
-show 'vigil run deploy -- dlock deploy sh deploy v1; vigil check --no-host'
+show 'vigil run deploy -- sagarun run site -- sh -e deploy v1; vigil check --no-host'
 
 say 'Stop the cluster.'
 show 'kill $(cat *.pid)'

@@ -9,7 +9,7 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	# It is noon in this zone, so the day of --once=1d cannot end during a test.
 	TZ=XXX$(($(date -u +%-H) - 12))
-	export TZ
+	export TZ STATE_DIRECTORY=$PWD/state
 }
 
 teardown() {
@@ -82,8 +82,8 @@ nodes_have_stopped() { # TRANSCRIPT
 }
 
 @test "the README's one-line uses and its pipeline run" {
-	sed -n '/^## One tool/,/^## Run/{/^```$/,/^```$/{/^`/!p}}' "$root/README.md" |
-	    grep -v s3:// >commands # net/servers/s3-client.bats runs those lines.
+	sed -n '/^## Short/,/^`sagarun run/{/^```$/,/^```$/{/^[`#]/!p}}' "$root/README.md" \
+	    >commands
 	[ "$(wc -l <commands)" -eq 6 ]
 	create_stubs "$PWD/bin" <commands
 	touch a.jpg
@@ -91,10 +91,23 @@ nodes_have_stopped() { # TRANSCRIPT
 	printf '{"page":1}' >page1
 	echo '{"page":2}' >page2
 	printf 'file://%s\n' "$PWD"/page[12] >urls
-	export STATE_DIRECTORY=$PWD/state
 	PATH=$PWD/bin:$PATH bash -e -o pipefail commands
 	[ "$(evlog read pages -o data)" = $'{"page":1}\n{"page":2}' ]
 	[[ $(vigil ls) == *backup*ok* && $(sagarun list) == *thumb* ]]
+}
+
+@test "the README's deployment keeps a release only if it is healthy" {
+	sed -n '/^#!/,/^```$/{/^`/!p}' "$root/README.md" >deploy
+	grep -o 'sagarun run site[^`]*' "$root/README.md" >commands
+	printf '#!/bin/sh\ntest -e current/healthy\n' >check-health
+	chmod +x deploy check-health
+	mkdir empty v2
+	ln -s empty current
+	run -1 sh commands
+	[ "$(readlink current)" = empty ]
+	touch v2/healthy
+	sh commands
+	[ "$(readlink current)" = v2 ]
 }
 
 @test "an unknown demo is refused with a list of the available demos" {
