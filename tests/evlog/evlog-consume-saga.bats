@@ -76,3 +76,22 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 	run -7 evlog consume two order-1 -- sh script wrong
 	[ "$(paste -sd ' ' statuses)" = "1 78" ]
 }
+
+@test "the page's command for a script parks a rolled-back event, and ships each order once" {
+	mandoc -T ascii "$BATS_TEST_DIRNAME/../../man/evlog-consume.1" | col -bx |
+	    grep -B 1 'exec sagarun run ship -i' >recipe
+	cat >ship <<-'END'
+	#!/bin/sh -e
+	order=$(jq -r .subject)
+	sagarun step reserve --undo "rm $order" -- touch "$order"
+	sagarun step pay -- test "$order" != order-2
+	sagarun step send -- sh -c "echo $order >>shipped"
+	END
+	chmod +x ship
+	sh recipe
+	[ "$(parked)" = order-2 ]
+	[ "$(echo order-*)" = "order-1 order-3" ]
+	evlog cursor set ship 0
+	sh recipe
+	[ "$(shipped)" = "order-1 order-3" ]
+}
