@@ -13,28 +13,33 @@ teardown() { walkthrough_teardown; }
 # The page as a reader sees it, without indentation.
 page_text() { mandoc -T ascii -O width=1000 "$page" | col -bx | sed 's/^ *//'; }
 
+# deploy NUMBER: runs the page's command line with another release number.
+deploy() {
+	sh -c "$(page_text | sed -n 's/^\$ \(sagarun run .*\) 101$/\1/p') '$1'"
+}
+
 @test "the recipes of the cookbook run in order, and its deployment survives failures" {
 	walk_through "$page"
 
 	export DLOCK_STORE=$PWD/ci-locks SAGARUN_STORE=$PWD/sagas
-	CI_JOB_ID=103 run -0 sh deploy
+	deploy 103
 	[ "$(readlink current)" = releases/103 ]
 
-	# Without an id, the undo of the upload would remove all releases.
+	# Without a number, the undo of the upload would remove all releases.
 	rm healthy
-	CI_JOB_ID='' run -2 sh deploy
+	run -1 deploy ''
 	[ -d releases/103 ]
-	CI_JOB_ID=100 run -1 sh deploy
+	run -1 deploy 100
 	[ -d releases/100 ]
-	# A cancelled job is rolled back by the next one, which fails too.
-	sed 's/^sagarun step health.*/kill -9 $$/' deploy >cancelled
-	CI_JOB_ID=104 run -137 sh cancelled
+	# A crashed deployment is rolled back by the next deployment, which fails too.
+	sed 's/^sagarun step health.*/kill -9 $PPID $$/' deploy >crash
+	run -137 sagarun run site -- sh crash 104
 	[ "$(readlink current)" = releases/104 ]
-	CI_JOB_ID=105 run -1 sh deploy
+	run -1 deploy 105
 	[ "$(readlink current)" = releases/103 ]
 	[ ! -e releases/104 ]
 	touch healthy
-	CI_JOB_ID=106 keeps_other_deployments sh deploy
+	keeps_other_deployments deploy 106
 }
 
 @test "the cookbook's crontab prints nothing when there are no problems" {

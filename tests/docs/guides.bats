@@ -102,16 +102,25 @@ program() { # NAME SCRIPT
 	sagarun signal release-8 approved
 	run -0 run_crontab < <(block sagarun crontab)
 	[ "$output" = published ]
+}
 
-	# The next deployment rolls an interrupted one back, so no late undo can replace it.
-	cd tmp/*/ && export DLOCK_STORE=$PWD/locks SAGARUN_STORE=$PWD/sagas
-	sed 's/^sagarun step health.*/kill -9 $$/' deploy >interrupted
-	run -137 sh -e interrupted v3
-	./deploy v1
-	sagarun resume --due
+@test "the sagarun guide's deployment recovers from its crash, and can be the first deployment" {
+	run_guide sagarun
+	cd tmp/*/ && export SAGARUN_STORE=$PWD/sagas
+	run -3 run_crontab < <(block sagarun crontab)
+	[ "$(readlink current)" = v2 ]
+	grep -o 'sagarun run site --recover[^`]*' "$docs/sagarun/README.md" >recover
+	rm v2/healthy
+	run -1 sh recover
 	[ "$(readlink current)" = v1 ]
-	[ "$(sagarun list | grep -c '^deploy-v3.* undone')" -eq 2 ]
-	keeps_other_deployments ./deploy v2
+	touch v2/healthy
+	keeps_other_deployments sh recover
+	[ "$(readlink current)" = v2 ]
+
+	export SAGARUN_STORE=$PWD/new-store
+	ln -sfn empty current
+	run -1 sagarun run site -- ./deploy v3
+	[ "$(readlink current)" = empty ]
 }
 
 @test "the guide to the guards runs" {

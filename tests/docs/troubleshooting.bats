@@ -168,6 +168,21 @@ doctor_is_silent() { shoal doctor; }
 	done
 }
 
+@test "an unfinished script is reported, and then undone or dismissed" {
+	local fix
+	use_section 'A saga is stuck'
+	for fix in undo dismiss; do
+		run -137 sagarun run site -- sh -c \
+		    "sagarun step a --undo 'rm $fix' -- touch $fix"'; kill -9 $PPID'
+		run -3 from_page 'sagarun resume --due'
+		[[ -e $fix && $output =~ site-[0-9a-f]+ ]]
+		the_ID=${BASH_REMATCH[0]}
+		from_page "sagarun $fix"
+		sagarun run site -- true
+	done
+	[[ ! -e undo && -e dismiss ]]
+}
+
 # Starts the page's worker, and sets $worker to its pid.
 start_worker() {
 	# shellcheck disable=SC2317 # from_page calls it

@@ -31,11 +31,11 @@ walkthrough_teardown() {
 }
 
 # keeps_other_deployments COMMAND...: the command does not roll back an interrupted deployment of
-# another application in the caller's store.
+# an application with a similar name in the same store.
 keeps_other_deployments() {
-	local -x SAGARUN_STORE=$PWD/other-sagas
-	run -137 sh -c 'eval "$(sagarun begin -i deploy-other)"
-	    sagarun step create --undo "rm other" -- touch other; kill -9 $$'
+	# shellcheck disable=SC2016 # The inner shell expands $PPID.
+	run -137 sagarun run site-admin -- sh -c '
+	    sagarun step create --undo "rm other" -- touch other; kill -9 $PPID'
 	"$@"
 	[ -e other ]
 }
