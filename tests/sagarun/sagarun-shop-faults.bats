@@ -1,4 +1,5 @@
 # The order saga of sagarun-format(5) in a shop with failing services: shop/shop.py.
+# Orders run as jobs, as files and as wrapped scripts, beside the shipped cron line.
 # SEED repeats the orders and their faults, and ORDERS sets their number.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")

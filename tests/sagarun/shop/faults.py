@@ -21,6 +21,8 @@ class Injector:
 
     def serve(self, request):
         order = self.shop.orders[request.headers["Test-Order"]]
+        if order.is_script:
+            order.check_caller(request.action, request.headers["Test-Caller"])
         with self.world.lock:
             if not request.is_connected():
                 return
@@ -96,7 +98,7 @@ class Injector:
         elif fault in OPERATIONS:
             self.shop.cancel(order, fault)
         elif self.kill(request, fault):
-            self.shop.count(fault)
+            self.shop.count(f"script: {fault}" if order.is_script else fault)
         if order.random.random() < 0.5:
             self.delay(request, order, undo_count)
         request.reply(*(result or self.execute(request, order)))

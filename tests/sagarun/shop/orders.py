@@ -1,5 +1,6 @@
 """Generates orders with their faults, and checks what the services have done for an order."""
 import itertools
+import os
 import random
 import time
 from collections import Counter, defaultdict
@@ -8,19 +9,25 @@ from definitions import ATTEMPTS
 from services import STEPS, UNDOS
 
 SERVICE_FAULTS = ("refused", "unavailable", "delayed", "reply lost", "connection broken")
-KILLS = ("client killed", "supervisor killed", "sagarun killed", "sagarun terminated", "all killed")
+INTERRUPTIONS = ("sagarun killed", "sagarun terminated", "all killed")
+KILLS = ("client killed", "supervisor killed") + INTERRUPTIONS
 OPERATIONS = ("abort", "undo", "deploy")
 FAULTS = SERVICE_FAULTS + KILLS + OPERATIONS
 START = time.monotonic()
 
 
 class Order:
-    def __init__(self, seed, number):
+    def __init__(self, seed, number, form=None, edit=None):
         # With a generator for each order, its choices do not depend on the timing of other orders.
         self.random = random.Random(f"{seed}/{number}")
         self.id = f"order-{number}"
         self.amount = str(100 + number)
-        self.is_job = self.random.random() < 0.6
+        self.form = form or ("job" if self.random.random() < 0.6 else "run")
+        self.is_job = self.form == "job"
+        self.is_script = self.form.startswith("script")
+        self.edit = edit  # An interrupted step of the script is "changed" or "removed".
+        self.last_step = None
+        self.is_continued_by_id = False
         self.repairs_left = self.random.choice((0, 1, 2))
         self.faults = defaultdict(list)  # For each action, the faults of its next requests.
         self.state = "missing"
@@ -31,6 +38,12 @@ class Order:
         self.journal = None  # Saved for the report after a violation, before gc removes it.
         self.violations = set()
 
+    @property
+    def saga_id(self):
+        """A script saves the id of its latest run, which sagarun may have generated."""
+        link = f"{self.id}.saga"
+        return os.readlink(link) if os.path.islink(link) else self.id
+
     def log(self, text):
         self.history.append(f"{time.monotonic() - START:8.3f}  {text}")
 
@@ -38,6 +51,28 @@ class Order:
         """A fault of a service may last for all attempts."""
         count = self.random.choice((1, ATTEMPTS)) if fault in SERVICE_FAULTS else 1
         self.faults[action] += [fault] * count
+
+    def add_faults(self, step, fault):
+        """Adds the fault of a step, and further faults at random."""
+        chance, choose = self.random.random, self.random.choice
+        self.add_fault(step, fault)
+        if chance() < 0.3:
+            self.add_fault(choose((step, choose(STEPS))), choose(FAULTS))
+        if chance() < 0.3:
+            self.add_fault(choose(("charge", "ship")), "refused")
+        if chance() < 0.5:
+            self.add_fault(choose(UNDOS), choose(FAULTS))
+        if chance() < 0.3:
+            self.add_fault("was-charged", choose(("unavailable", "reply lost") + KILLS))
+
+    def check_caller(self, action, caller):
+        """CALLER is the variable SHOP_CALLER, which a script's command inherits from sagarun."""
+        if action in STEPS:
+            self.last_step = action
+        if caller == "cron" or (caller == "operator" and action in STEPS):
+            self.violations.add(f"{caller} ran a command of a script")
+        if caller == f"script without {action}":
+            self.violations.add(f"a {self.edit} step ran")
 
     def check(self, is_reported):
         """The state that sagarun prints is only a claim, which the services' records must prove."""
@@ -67,15 +102,18 @@ def generate_orders(seed):
     random.Random(seed).shuffle(pairs)
     for number, (step, fault) in enumerate(itertools.cycle(pairs)):
         order = Order(seed, number)
-        chance, choose = order.random.random, order.random.choice
         if fault:
-            order.add_fault(step, fault)
-            if chance() < 0.3:
-                order.add_fault(choose((step, choose(STEPS))), choose(FAULTS))
-            if chance() < 0.3:
-                order.add_fault(choose(("charge", "ship")), "refused")
-            if chance() < 0.5:
-                order.add_fault(choose(UNDOS), choose(FAULTS))
-            if chance() < 0.3:
-                order.add_fault("was-charged", choose(("unavailable", "reply lost") + KILLS))
+            order.add_faults(step, fault)
+        yield order
+
+
+def generate_script_orders(seed, first_number):
+    """Interrupts each step of each kind of script in each way.  None stands for another fault."""
+    kinds = (("script with id", "changed"), ("script with id", "removed"), ("script without id",))
+    cases = list(itertools.product(kinds, STEPS, INTERRUPTIONS + (None,)))
+    others = itertools.cycle(fault for fault in FAULTS if fault not in INTERRUPTIONS)
+    random.Random(seed).shuffle(cases)
+    for number, (kind, step, fault) in enumerate(itertools.cycle(cases), first_number):
+        order = Order(seed, number, *kind)
+        order.add_faults(step, fault or next(others))
         yield order

@@ -83,7 +83,7 @@ def log_change(record, change, caller):
 
 
 class Request(BaseHTTPRequestHandler):
-    """The headers Test-Order and Test-Pid serve only to inject faults and to attribute changes."""
+    """The headers that begin with Test- serve only to inject faults and to attribute changes."""
 
     def dispatch(self):
         self.body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()

@@ -7,14 +7,19 @@ seconds; it makes the store's server unavailable for a short time.  In each roun
 handles the failed orders, new orders arrive, all sagas run as far as they can, and all orders are
 checked.  Exits with status 1 after a violation, and otherwise with status 75 if a fault, verb or
 outcome was too rare.
+
+For every four of the ORDERS, a further order runs as a script.  The shipped cron line for sagarun
+runs all the time.
 """
 import itertools
 import json
 import os
 import re
+import shlex
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections import Counter
@@ -23,17 +28,24 @@ from pathlib import Path
 
 from definitions import make_version
 from faults import Injector
-from orders import FAULTS, generate_orders
+from orders import FAULTS, INTERRUPTIONS, generate_orders, generate_script_orders
+from scripts import complete_script
 from services import ROUTES, Service, World
 
-WORKERS, SLOTS, PARALLEL_RUNS = 2, 10, 14
+WORKERS, SLOTS, PARALLEL_RUNS = 2, 10, 22
 ROUND_ORDERS_MAX = 500
 REPAIR_ROUNDS = 2
 DEADLINE_SECONDS = 300
 SAGA_STATUSES = (0, 1, 3, 4, 75)
 NO_SERVER_STATUSES = (69, 75)
 OUTAGE_GAP_SECONDS = 4
-REQUIRED_EVENTS = FAULTS + (
+CRON_GAP_SECONDS = 1
+CRON_FILE = Path(__file__).resolve().parents[3] / "share/cron/shoal"
+CRON_LINE = re.search(r"^[* ]+root +(.*sagarun resume --due.*)", CRON_FILE.read_text(), re.M)[1]
+REQUIRED_EVENTS = FAULTS + tuple(f"script: {fault}" for fault in INTERRUPTIONS) + (
+    "changed step refused", "removed step refused", "--recover", "generated id continued",
+    "cron reported a script", "script with id committed", "script without id committed",
+    "script without id undone",
     "retry", "resume", "resume --all", "submit --again", "submit --failed", "gc", "check",
     "undo by URL", "repeated key", "status 124", "status 137", "timed out",
     "job committed", "job undone", "job stuck", "run committed", "run undone", "run stuck")
@@ -73,36 +85,58 @@ class Shop:
             subprocess.run(command, shell=True, executable="bash", check=True)
             self.is_available.set()
 
-    def run(self, command, statuses=(0,), order=None):
+    def run_cron_line(self):
+        """Cron can reach the services, because it may continue the sagas of order.json."""
+        killed = (128 + signal.SIGKILL,)
+        cron = self.run(f"sh -c {shlex.quote(CRON_LINE)}", SAGA_STATUSES + killed,
+                        variables={"SHOP_CALLER": "cron"})
+        self.count("cron reported a script", cron.messages.count("repeat its command line"))
+
+    def run_cron(self, stop):
+        while not stop.wait(CRON_GAP_SECONDS):
+            self.run_cron_line()
+
+    def run(self, command, statuses=(0,), order=None, variables=None):
         """Returns the ended process.  A status that is not in STATUSES fails the test.
 
-        A command that finds no server at its start fails at once, so it is repeated."""
+        A command that finds no server at its start fails at once, so it is repeated.  A run without
+        an id is left to the caller, because it may have committed."""
         while True:
             outages = self.events["outage"]
             self.is_available.wait()
-            process = self.start_and_wait(command)
+            process = self.start_and_wait(command, variables or {})
             status = process.returncode
             if outages == self.events["outage"] or process.is_signalled or not (
                     status in NO_SERVER_STATUSES or command.startswith("shoal doctor")):
+                break
+            if "--recover" in process.args:
+                statuses += NO_SERVER_STATUSES
                 break
         was_killed = process.is_signalled and -status in (signal.SIGTERM, signal.SIGKILL)
         if status not in statuses and not was_killed:
             with self.lock:
                 self.errors[f"{' '.join(process.args[:2])} exited with status {status}"] += 1
+                print(f"{command}: status {status}\n{process.messages}")
         if order:
-            order.log(f"{command}: status {status}")
+            order.log(f"{command}: status {status}\n{process.messages}".rstrip())
         return process
 
-    def start_and_wait(self, command):
-        with self.lock, open("stderr", "a") as stderr:
-            if self.closing.is_set():
-                sys.exit(1)
-            process = subprocess.Popen(command.split(), stdout=subprocess.PIPE, stderr=stderr,
-                                       text=True)
-            process.is_signalled = False
-            self.processes[process.pid] = process
-        process.output = process.communicate(timeout=DEADLINE_SECONDS)[0]
-        with self.lock:
+    def start_and_wait(self, command, variables):
+        """The output goes to files, because a pipe would wait for the steps that survive a kill."""
+        with tempfile.TemporaryFile("a+") as stdout, tempfile.TemporaryFile("a+") as stderr:
+            with self.lock:
+                if self.closing.is_set():
+                    sys.exit(1)
+                process = subprocess.Popen(shlex.split(command), stdout=stdout, stderr=stderr,
+                                           env={**os.environ, **variables})
+                process.is_signalled = False
+                self.processes[process.pid] = process
+            process.wait(timeout=DEADLINE_SECONDS)
+            stdout.seek(0)
+            stderr.seek(0)
+            process.output, process.messages = stdout.read(), stderr.read()
+        with self.lock, open("stderr", "a") as log:
+            log.write(process.messages)
             del self.processes[process.pid]
         return process
 
@@ -146,7 +180,9 @@ class Shop:
 
     def place(self, order):
         arguments = f"-i {order.id} -p order={order.id} -p amount={order.amount}"
-        if order.is_job:
+        if order.is_script:
+            complete_script(self, order)
+        elif order.is_job:
             self.run(f"sagarun submit -q order {arguments}", order=order)
         elif self.run(f"sagarun run order.json {arguments}", SAGA_STATUSES, order).is_signalled:
             verb = order.random.choice(("resume", "resume", "undo", "abort", None))
@@ -161,7 +197,8 @@ class Shop:
 
     def cancel(self, order, verb):
         """The operator does not look at the state first, so sagarun has to refuse if necessary."""
-        command = f"sagarun {verb} {order.id} --why cancelled" + (" -w 0" if verb == "undo" else "")
+        wait = " -w 0" if verb == "undo" else ""
+        command = f"sagarun {verb} {order.saga_id} --why cancelled{wait}"
         if self.run(command, SAGA_STATUSES, order).returncode in (0, 4):
             self.count(verb)
 
@@ -171,6 +208,9 @@ class Shop:
             if order.is_job:
                 self.run(f"sagarun submit -q --again -i {order.id}", order=order)
                 self.count("submit --again")
+        elif order.is_script:
+            if order.state == "stuck":
+                complete_script(self, order)
         elif order.random.random() < 0.2:
             self.cancel(order, order.random.choice(("abort", "undo")))
         elif order.state == "stuck":
@@ -195,7 +235,7 @@ class Shop:
     def update_states(self):
         states = self.read_states()
         for order in self.stored_orders():
-            state = states.get(order.id, "missing")
+            state = states.get(order.saga_id, "missing")
             if state != order.state:
                 order.state = state
                 order.log(f"the saga is {state}")
@@ -206,7 +246,7 @@ class Shop:
         self.run("sagarun gc --older 0s")
         states = self.read_states()
         for order in self.stored_orders():
-            if order.id not in states and order.state in ("committed", "undone"):
+            if order.saga_id not in states and order.state in ("committed", "undone"):
                 order.is_removed = True
                 order.log("sagarun gc removed the saga")
                 self.count("gc")
@@ -223,7 +263,7 @@ class Shop:
             self.injector.flush()
             self.update_states()
             pending = [order for order in self.stored_orders()
-                       if not (order.is_settled() or order.violations
+                       if not (order.is_settled() or order.violations or order.is_script
                                or (has_failed and order.is_job))]
             if not pending or time.monotonic() > deadline:
                 return
@@ -241,9 +281,9 @@ class Shop:
         for order in self.orders.values():
             was_wrong = order.journal is not None
             order.check(are_jobs_reported if order.is_job
-                        else f"sagarun/stuck/{order.id}" in problems)
+                        else f"sagarun/stuck/{order.saga_id}" in problems)
             if order.violations and not was_wrong:
-                order.journal = self.run(f"sagarun log {order.id}", (0, 66)).output
+                order.journal = self.run(f"sagarun log {order.saga_id}", (0, 66)).output
 
     def run_round(self, pool, number, new_orders):
         # Most rounds keep their definition, so that a bug in handling edits hides no other bugs.
@@ -286,7 +326,7 @@ def report_coverage(shop):
         shop.count(result, messages.count(result))
     for order in shop.orders.values():
         shop.count(order.state)
-        shop.count(f"{'job' if order.is_job else 'run'} {order.state}")
+        shop.count(f"{order.form} {order.state}")
     print(", ".join(f"{event}: {count}" for event, count in sorted(shop.events.items())))
     rare = [event for event in REQUIRED_EVENTS if not shop.events[event]]
     rare += [state for state, share in REQUIRED_SHARES.items()
@@ -305,14 +345,20 @@ def main(directory, seed, count, timeout_ms):
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     orders = list(itertools.islice(generate_orders(seed), count))
     size = min(count // 3 + 1, ROUND_ORDERS_MAX)
+    scripts = generate_script_orders(seed, count)
     rounds = [orders[i:i + size] for i in range(0, count, size)] + [[]] * REPAIR_ROUNDS
+    rounds = [list(itertools.islice(scripts, len(batch) // 4)) + batch for batch in rounds]
     shop = Shop(timeout_ms)
-    pool = ThreadPoolExecutor(WORKERS + PARALLEL_RUNS)
+    pool = ThreadPoolExecutor(WORKERS + PARALLEL_RUNS + 1)
+    stop_cron = threading.Event()
+    cron = pool.submit(shop.run_cron, stop_cron)
     if "SHOP_OUTAGE" in os.environ:
         threading.Thread(target=shop.cause_outages, args=(os.environ["SHOP_OUTAGE"],)).start()
     try:
         for number, new_orders in enumerate(rounds):
             shop.run_round(pool, number, new_orders)
+        stop_cron.set()
+        cron.result()
     finally:
         shop.close()
     is_covered = report_coverage(shop)
