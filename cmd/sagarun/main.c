@@ -20,7 +20,10 @@ static const struct verb verbs[] = {
      "  {\"id\": \"upload\", \"run\": \"./upload.sh\", \"undo\": \"./remove.sh\"},\n"
      "  {\"id\": \"switch\", \"run\": \"./switch.sh\", \"undo\": \"./revert.sh\"}\n"
      "]}' >deploy.json\n"
-     "sagarun run deploy.json -i v42"},
+     "sagarun run deploy.json -i v42\n"
+     "sagarun run site -- sh -ec '\n"
+     "  sagarun step upload --undo ./remove.sh -- ./upload.sh\n"
+     "  sagarun step switch -- ./switch.sh'"},
     {"resume", sagarun_resume, "ID|--due|--all [OPTION]...", "continue a saga, or all of them",
      resume_options, VERB_NO_TRACE | VERB_RUNS_STEPS, "@saga, -", "sagarun resume --due"},
     {"submit", sagarun_submit,

@@ -273,3 +273,10 @@ teardown() { jobs_teardown; }
 	done
 	did a b
 }
+
+@test "a missing command stops a consumer instead of failing every event" {
+	seq 2 | evlog append -q orders -t Placed
+	exits_with 78 evlog consume ship orders -n 1 -- \
+	    sh -c 'exec sagarun run order -i "o$EVLOG_LAST" -- sagarun step a -- ./typo'
+	[ "$(ids | wc -w)" -eq 1 ]
+}

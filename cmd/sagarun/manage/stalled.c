@@ -162,7 +162,10 @@ static bool has_saga_process(struct saga_store *store, const struct saga_journal
 	bool has;
 	int fd;
 
-	snprintf(name, sizeof(name), SAGA_STREAM_PREFIX "%s", j->id);
+	if (j->def->wrapping == SAGA_WRAPPED_WITHOUT_ID)
+		snprintf(name, sizeof(name), TURN_LOCK_PREFIX "%s", j->def->name);
+	else
+		snprintf(name, sizeof(name), SAGA_STREAM_PREFIX "%s", j->id);
 	has = saga_store_list_holders(store, name, &holders, &ignored) != 0;
 	buf_done(&holders);
 	if (has || store->dir < 0)
@@ -189,6 +192,12 @@ int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j)
 	struct saga_todo todo;
 	bool is_stalled;
 
+	/* A run that has crashed between two steps blocks all later runs of its name. */
+	if (j->def->wrapping == SAGA_WRAPPED_WITHOUT_ID &&
+	    strcmp(saga_state_name(j->saga), "open") == 0 &&
+	    stall_is_overdue(j->saga->last_ns, STALL_NO_RUNNER_NS, now_ns) &&
+	    !has_saga_process(store, j))
+		return j->saga->last_ns;
 	if (!stall_is_overdue(due_ns, STALL_NO_RUNNER_NS, now_ns))
 		return 0;
 	saga_next(j->saga, now_ns, &todo);

@@ -55,7 +55,7 @@ bool turn_take(struct run_turn *t, struct saga_store *p, const struct wrapper_re
 	const bool is_parallel = r->wrapping == SAGA_WRAPPED_PARALLEL;
 	char name[LOCK_NAME_MAX + 1];
 
-	snprintf(name, sizeof(name), "run-%s", r->name);
+	snprintf(name, sizeof(name), TURN_LOCK_PREFIX "%s", r->name);
 	t->name = take_turn_lock(p, r, name, is_parallel);
 	snprintf(name, sizeof(name), "parallel-%s", r->id);
 	t->id = is_parallel ? take_turn_lock(p, r, name, false) : NULL;
@@ -122,7 +122,9 @@ enum saga_outcome roll_back_run(struct saga_script *s, const char *why)
 
 /* ---- Earlier runs. */
 
-/* On a server, a running step holds the saga's lease.  In a directory it holds only its own lock. */
+/*
+ * On a server, a running step holds the saga's lease.  In a directory it holds only its own lock.
+ */
 static bool has_surviving_step(struct saga_store *p, struct saga_journal *j)
 {
 	struct saga_lock *l = NULL;

@@ -13,7 +13,7 @@
 
 #define CALLER_POLL_MS 20
 
-struct wrapper {
+struct saga_wrapper {
 	const struct wrapper_request *request;
 	struct saga_script script;
 	struct run_turn turn;
@@ -83,7 +83,7 @@ static void export_run_variables(const struct saga_script *s, const struct wrapp
 	channel_create(s->id, r->is_verbose);
 }
 
-static void await_wrapped_command(struct wrapper *w, struct command *c)
+static void await_wrapped_command(struct saga_wrapper *w, struct command *c)
 {
 	enum command_event event;
 	struct err e;
@@ -112,7 +112,7 @@ static void await_wrapped_command(struct wrapper *w, struct command *c)
 }
 
 /* The saga is unlocked meanwhile, because each step locks it. */
-static void run_command_of_saga(struct wrapper *w)
+static void run_command_of_saga(struct saga_wrapper *w)
 {
 	struct saga_script *s = &w->script;
 	struct command c = wrapped_command(w->request->command, &w->sig);
@@ -150,14 +150,14 @@ static void run_command_of_saga(struct wrapper *w)
 /* ---- The end. */
 
 /* Returns SAGA_IS_OPEN if the saga is left for the next run with this id. */
-static enum saga_outcome end_wrapped_saga(struct wrapper *w)
+static enum saga_outcome end_wrapped_saga(struct saga_wrapper *w)
 {
 	const struct saga_record commit = {.kind = SAGA_FINISHED, .committed = true};
 	struct saga_script *s = &w->script;
 	const struct saga *saga = s->journal.saga;
 	const bool has_id = w->request->wrapping != SAGA_WRAPPED_WITHOUT_ID;
 
-	if (saga_has_required_failure(saga))
+	if (saga->failed_step != SAGA_NO_STEP)
 		w->fault = RUN_FAILED;
 	if (w->fault == RUN_OK && script_report_omitted_step(s))
 		w->fault = RUN_CHANGED;
@@ -169,7 +169,9 @@ static enum saga_outcome end_wrapped_saga(struct wrapper *w)
 		return script_continue_saga(s);
 	if (saga->state == SAGA_FORWARD && has_id && w->fault != RUN_FAILED)
 		return saga_find_stuck_step(saga) != SAGA_NO_STEP ? SAGA_IS_STUCK : SAGA_IS_OPEN;
-	/* A closed terminal and CI runners send a second signal, which must not end the rollback. */
+	/*
+	 * A closed terminal and CI runners send a second signal, which must not end the rollback.
+	 */
 	(void)sig_next_termination(&w->sig);
 	s->ignores_first_stop = !has_id;
 	if (!saga->pivot_done)
@@ -182,8 +184,8 @@ static enum saga_outcome end_wrapped_saga(struct wrapper *w)
 
 int run_wrapped_command(const struct wrapper_request *r)
 {
-	struct wrapper w = {.request = r,
-	                    .script = {.trusts = r->trusts, .is_verbose = r->is_verbose}};
+	struct saga_wrapper w = {.request = r,
+	                         .script = {.trusts = r->trusts, .is_verbose = r->is_verbose}};
 	struct saga_script *s = &w.script;
 	struct run_report report = {
 	    .store = &s->store, .journal = &s->journal, .quiet = r->is_quiet};
@@ -219,9 +221,9 @@ int run_wrapped_command(const struct wrapper_request *r)
 		shell_remove_files(&s->store, s->id);
 	if (s->journal.saga->state == SAGA_FORWARD && w.fault == RUN_CHANGED)
 		status = STATUS_CONFLICT;
+	status = outcome_for_consumer(report.is_old ? NULL : s->journal.saga, outcome, status);
 	script_unlock(s);
 	turn_release(&w.turn);
 	saga_store_done(&s->store);
-	/* An interrupted saga continues when its event is delivered again. */
-	return status == STATUS_SUSPENDED ? status : status_for_consumer(status);
+	return status;
 }

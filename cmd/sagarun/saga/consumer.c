@@ -131,6 +131,20 @@ bool consumer_is_saga_broken(const struct saga *s)
 	return st->status == NOT_FOUND || st->status == NOT_EXECUTABLE;
 }
 
+int outcome_for_consumer(const struct saga *s, enum saga_outcome outcome, int status)
+{
+	if (s != NULL && consumer_is_saga_broken(s)) {
+		tool_warn("step '%s' could not be run; stopping the consumer, because every event "
+		          "would fail in the same way",
+		          s->def->steps[s->failed_step].name);
+		return TOOL_CONFIG;
+	}
+	/* An interrupted saga continues when its event is delivered again. */
+	return outcome == SAGA_IS_SUSPENDED || outcome == SAGA_IS_OPEN
+	           ? status
+	           : status_for_consumer(status);
+}
+
 /* ---- The event that started a saga. */
 
 static void make_event_name(const char *id, char ret[NAME_SIZE])

@@ -120,6 +120,8 @@ void step_settings_put(struct buf *to, const struct step_settings *s);
  * sagarun's own statuses.
  */
 int status_for_consumer(int status);
+/* The same after a saga has run.  `s` is NULL if it had ended before this run. */
+int outcome_for_consumer(const struct saga *s, enum saga_outcome outcome, int status);
 
 /* Returns a step whose program is certainly not in the PATH, or NULL. */
 const struct saga_step_def *find_step_without_program(const struct saga_def *def);
@@ -185,7 +187,9 @@ struct job_parts {
 	size_t kept;    /* Jobs that are committed or past their pivot. */
 };
 
-/* Appends the ids of the jobs (SAGA_SUBMITTED) or sagas (SAGA_BEGUN) of a job's interrupted steps. */
+/*
+ * Appends the ids of the jobs (SAGA_SUBMITTED) or sagas (SAGA_BEGUN) of a job's interrupted steps.
+ */
 void list_job_parts(struct buf *ids, const struct saga_journal *j, enum saga_record_kind first);
 
 /* Cancels the jobs that the interrupted steps of a job have submitted, at any depth. */

@@ -245,7 +245,7 @@ void script_require_open(const struct saga_script *s, const char *name)
 	if (s->journal.saga->state != SAGA_FORWARD)
 		tool_dief(TOOL_NO, "'%s' cannot continue: it is rolling back or was rolled back",
 		          s->id);
-	if (saga_has_required_failure(s->journal.saga))
+	if (s->journal.saga->failed_step != SAGA_NO_STEP)
 		tool_dief(TOOL_NO,
 		          "'%s' accepts no further steps, because an earlier step has failed",
 		          s->id);

@@ -177,6 +177,8 @@ struct saga_lock *lock_script_saga(struct saga_store *p, const char *id);
 int lock_saga_for_removal(struct saga_store *p, const char *id, struct saga_lock **ret,
                           struct err *e);
 
+#define TURN_LOCK_PREFIX "run-" /* The name of a wrapped saga follows. */
+
 /* Opens a lock whose waiters are served in order. */
 struct saga_lock *open_turn_lock(struct saga_store *p, const char *name, bool is_shared);
 /* Returns false if the lock is still busy at the deadline, a time of clock_mono_ns(). */
@@ -281,8 +283,9 @@ bool trust_is_own_saga(struct saga_store *p, const char *id);
 
 /*
  * Warns that the sagas in `ids` are skipped for the reason `what`, but only once for each saga.
- * `what` ends within a quoted command, to which the id is added.  Returns true if it printed a warning.  `file` remembers the reported ids for as long as they are
- * in `all`.  Both lists have the format of list_saga_ids().
+ * `what` ends within a quoted command, to which the id is added.  Returns true if it printed a
+ * warning.  `file` remembers the reported ids for as long as they are in `all`.  Both lists have
+ * the format of list_saga_ids().
  */
 bool warn_skipped_sagas_once(struct saga_store *p, const char *file, const struct buf *ids,
                              const struct buf *all, const char *what);

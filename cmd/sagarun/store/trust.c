@@ -314,6 +314,8 @@ void trust_read_journal(struct saga_store *p, struct saga_journal *j, const char
 		j->trusts = true;
 	else
 		trust_restrict_journal(p, j, trusts);
+	if (p->sign.has_key) /* The key file may count records that are not visible yet. */
+		saga_store_sync(p);
 	if (journal_read(j, &e) < 0)
 		tool_fail(&e);
 	if (j->def == NULL)
@@ -329,6 +331,8 @@ bool trust_is_own_saga(struct saga_store *p, const char *id)
 	if (journal_init(&j, p->log, id, &e) < 0)
 		tool_fail(&e);
 	trust_restrict_journal(p, &j, false);
+	/* The key file counts the records that a running saga has added since the last sync. */
+	saga_store_sync(p);
 	holds = journal_read(&j, &e) >= 0;
 	if (!holds && e.code != EPERM)
 		tool_fail(&e);

@@ -46,16 +46,16 @@ enum {
 };
 
 /* The options of all verbs that continue a saga. */
-#define RUNNER_OPTIONS                                                                         \
-	{'j', "jobs", "N", NULL, "run at most N steps at a time"},                             \
-	    {'w', "wait", "DURATION", NULL, "maximum wait when no step can run; default: 1m"}, \
-	    {'v', "verbose", NULL, NULL, "report each step"},                                  \
-	    {'q', "quiet", NULL, NULL, "do not report that a saga waits"},                     \
-	    {OPT_FOR_WORKER, "for-worker", "NAME", NULL, NULL}, METRICS_OPTION(OPT_METRICS),   \
-	    {OPT_TRUST, "trust-store", NULL, NULL, "also run what other users have written"},  \
-	{                                                                                      \
-		OPT_STATUS_FD, "status-fd", "N", NULL,                                         \
-		    "write a JSON line for each step to descriptor N"                          \
+#define RUNNER_OPTIONS                                                                           \
+	{'j', "jobs", "N", NULL, "run at most N steps at a time"},                               \
+	    {'w', "wait", "DURATION", NULL, "maximum wait for a retry (default: 1m) or a turn"}, \
+	    {'v', "verbose", NULL, NULL, "report each step"},                                    \
+	    {'q', "quiet", NULL, NULL, "do not report that a saga waits"},                       \
+	    {OPT_FOR_WORKER, "for-worker", "NAME", NULL, NULL}, METRICS_OPTION(OPT_METRICS),     \
+	    {OPT_TRUST, "trust-store", NULL, NULL, "also run what other users have written"},    \
+	{                                                                                        \
+		OPT_STATUS_FD, "status-fd", "N", NULL,                                           \
+		    "write a JSON line for each step to descriptor N"                            \
 	}
 
 const struct opt run_options[] = {
@@ -446,7 +446,7 @@ static int run_command_as_saga(struct run_job *job, const struct opts *o)
 	                            .deadline_ns = find_turn_deadline(job, -1),
 	                            .recovers = job->recovers,
 	                            .trusts = job->trusts,
-	                            .is_verbose = job->verbose,
+	                            .is_verbose = job->verbose || (!job->quiet && ci_has_log()),
 	                            .is_quiet = job->quiet};
 	char id[SAGA_NAME_MAX + 1 + sizeof(job->new_id)];
 
@@ -513,15 +513,7 @@ int sagarun_run(struct opts *o)
 	job.is_old = saga_has_ended(job.journal.saga);
 	buf_done(&definition);
 	status = run_saga_and_report(&job, l);
-	if (!job.is_old && consumer_is_saga_broken(job.journal.saga)) {
-		tool_warn("step '%s' could not be run; stopping the consumer, because every event "
-		          "would fail in the same way",
-		          job.journal.def->steps[job.journal.saga->failed_step].name);
-		status = TOOL_CONFIG;
-	} else if (job.outcome != SAGA_IS_SUSPENDED) {
-		/* A suspended saga continues when its event is delivered again. */
-		status = status_for_consumer(status);
-	}
+	status = outcome_for_consumer(job.is_old ? NULL : job.journal.saga, job.outcome, status);
 	return close_job(&job, l, status);
 }
 

@@ -276,7 +276,9 @@ static inline bool saga_command_is_set(const struct saga_command *c)
 	return c->kind != NULL;
 }
 
-/* ---- Lists of variables end with NULL.  An entry NAME=VALUE sets a variable, and NAME unsets it. */
+/*
+ * ---- Lists of variables end with NULL.  An entry NAME=VALUE sets a variable, and NAME unsets it.
+ */
 
 #define SAGA_ENV_MAX 10000u
 

@@ -1,7 +1,8 @@
 /*
  * journal_partial: reads only the part of a journal that the next step of a script needs.
  *
- * A step of a script begins only when no earlier step is running or stuck, and a settled step does not change until a rollback.  It is therefore enough to know how the last step ended, whether the
+ * A step of a script begins only when no earlier step is running or stuck, and a settled step does
+ * not change until a rollback.  It is therefore enough to know how the last step ended, whether the
  * pivot was passed, and what happened to an earlier step with the same name, if there is any.
  *
  * The records of a step are adjacent, from its StepAdded to the next StepAdded.  They are found

@@ -149,15 +149,6 @@ struct saga_step *saga_find_deferred_step(const struct saga *s)
 	return NULL;
 }
 
-bool saga_has_required_failure(const struct saga *s)
-{
-	for (size_t i = 0; i < s->def->count; i++)
-		if (s->steps[i].state == SAGA_STEP_FAILED &&
-		    s->def->steps[i].necessity == SAGA_REQUIRED)
-			return true;
-	return false;
-}
-
 /* ---- Counting steps. */
 
 struct step_counts {

@@ -234,7 +234,8 @@ static void give_up_step(struct saga *s, size_t i)
 		return;
 	}
 	set_step_state(s, i, SAGA_STEP_FAILED, SAGA_RUN);
-	if (s->failed_step == SAGA_NO_STEP && !s->def->script)
+	if (s->failed_step == SAGA_NO_STEP &&
+	    (!s->def->script || s->def->steps[i].necessity == SAGA_REQUIRED))
 		s->failed_step = (uint16_t)i;
 }
 

@@ -338,9 +338,6 @@ bool saga_can_roll_back(const struct saga *s);
 /* Returns true if a rollback has to undo this step. */
 bool saga_has_to_undo(const struct saga *s, size_t step);
 
-/* Returns true if a SAGA_REQUIRED step has failed. */
-bool saga_has_required_failure(const struct saga *s);
-
 /* Derives the result of an attempt from the way it ended, by the rules of the step's kind. */
 enum saga_result saga_classify(const struct saga_step_def *d, enum saga_phase phase,
                                enum saga_end_reason why, int status);
