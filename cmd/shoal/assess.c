@@ -481,7 +481,7 @@ static void add_stuck_saga_problem(struct part_report *r, const struct json_doc 
 static void put_resume_advice(struct buf *to, struct span name)
 {
 	(void)name;
-	buf_add_str(to, "; run 'sagarun resume --due', also from cron");
+	buf_add_str(to, "; run 'sagarun resume --due', also from cron; for a script, run it again");
 }
 
 static void put_clear_advice(struct buf *to, struct span name)

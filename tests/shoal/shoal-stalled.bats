@@ -241,3 +241,11 @@ fail_job() {
 	for name in g h; do evlog consume $name --group 2/2 -- true; done
 	at +2d shoal doctor
 }
+
+@test "a run that has crashed between its steps is reported, but a live run is not" {
+	start_blocked run site -- sh -c "$BLOCK"
+	[ -z "$(ids_at +3d)" ]
+	kill -KILL $!
+	run -3 sagarun run site -- true
+	[ "$(ids_at +3d)" = sagarun/stalled/site ]
+}

@@ -106,7 +106,7 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 		todo.action = SAGA_OPEN;
 	due = todo.action == SAGA_WRITE || todo.action == SAGA_EVALUATE ||
 	      (todo.action == SAGA_WAIT && (todo.active > 0 || !only_due));
-	if (due && skip_saga_of_job(&j, skipped))
+	if (!j.def->script && skip_saga_of_job(&j, skipped))
 		due = false;
 	if (due && find_missing_variable(j.def) != NULL) {
 		buf_add(&skipped->lacking_variables, id, strlen(id) + 1);

@@ -81,8 +81,9 @@ static bool is_long_wait(const struct saga_step *st, const struct saga_step_def 
 
 static bool has_interrupted_attempt(const struct saga_step *st)
 {
-	return st->state == SAGA_STEP_ACTIVE || (st->state == SAGA_STEP_SCHEDULED &&
-	                                         (st->why == SAGA_STOPPED || st->why == SAGA_LOST));
+	return st->state == SAGA_STEP_ACTIVE ||
+	       (st->state == SAGA_STEP_SCHEDULED &&
+	        (st->why == SAGA_STOPPED || st->why == SAGA_LOST || st->why == SAGA_SIGNAL));
 }
 
 /* Returns true if this sequence may be within an attempt that is running or was interrupted. */
