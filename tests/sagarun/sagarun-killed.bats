@@ -510,3 +510,31 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	}
 	killed_at_each_call
 }
+
+@test "sagarun run, of a command" {
+	world() { store; }
+	victim() {
+		sagarun run site --recover -- sagarun step a --undo 'bash work -a' -- bash work a
+	}
+	promise() {
+		victim
+		[[ ! -e wrong && $(tail -n 1 did) == a ]]
+		sagarun list --json | jq -se 'all(.state == "committed" or .state == "undone")'
+		sound
+	}
+	killed_at_each_call
+}
+
+@test "sagarun dismiss" {
+	world() {
+		store
+		sagarun run site -i one -- sh -c 'sagarun pivot; false' || [ $? -eq 3 ]
+	}
+	victim() { sagarun dismiss one --why 'it was repaired'; }
+	promise() {
+		victim || :
+		is one dismissed
+		sound
+	}
+	killed_at_each_call
+}

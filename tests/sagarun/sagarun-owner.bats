@@ -89,7 +89,7 @@ interrupt_script() {
 # ---- The sagas of jobs.
 
 @test "a cancelled job rolls back its running saga, but not a committed or waiting saga" {
-	write_script "$slow_step"
+	write_script 'export DB=staging' "$slow_step"
 	define "$(step x)"
 	mv s.json x.json
 	define "$(step y)"',{"id":"ok","wait":{"signal":"ok"}}'
@@ -126,6 +126,14 @@ interrupt_script() {
 	did b b b. c
 }
 
+@test "the retry of a job rolls back the run that its earlier attempt has left" {
+	write_script '[ -e crashed ] || { touch crashed; kill -KILL $PPID; }'
+	submit one -- sagarun run site -- ./job
+	drain --delay 10ms --trust-store
+	is one committed
+	did a -a a
+}
+
 # ---- Variables.
 
 # bats test_tags=quick
@@ -141,13 +149,22 @@ interrupt_script() {
 	write_script 'export DB=staging' "sagarun step b --undo './db -b' -- ./gate b"
 	export DB=prod
 	crash_run site -- ./job
-	fails_with 78 'had changed DB;' sagarun run site --recover -- ./note x
+	fails_with 78 'other values of DB;' sagarun run site --recover -- ./note x
 	DB=staging sagarun undo "$(ids)" --why test
 	did a b -b:staging -a
 	rm did
 	crash_run site --env DB -- ./job
 	sagarun run site --recover -- ./db new
 	did a b -b:staging -a new:prod
+}
+
+@test "a later undo does not use another value of a variable that it names, unless asked to" {
+	write_script 'export LC_ALL=POSIX' \
+	    "sagarun step b --undo './note -\$V' -- sh -c './note \$V\$W'"
+	V=v3 W=w sagarun run site -i one -- ./job
+	V=v2 fails_with 78 'other values of V;' sagarun undo one --why test
+	V=v2 sagarun undo one --env V --why test
+	did a v3w -v2 -a
 }
 
 @test "run --env applies to resumed steps, inner sagas and undos" {
@@ -176,6 +193,7 @@ interrupt_script() {
 	submit one --again
 	drain --trust-store
 	did one:staging two:default three:worker one:staging
+	usage_errors submit <<<'--failed --env DB | keeps its variables'
 	usage_errors submit <<<'task --env DB=x | without its value'
 	DB=$'\xff' fails_with 65 UTF-8 sagarun submit task --env DB
 }

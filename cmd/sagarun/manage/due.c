@@ -67,16 +67,16 @@ static bool skip_saga_of_job(const struct saga_journal *j, struct skipped_sagas 
 {
 	struct saga_journal job;
 	bool exists, is_left;
-	int ignored;
+	struct err e;
 
 	if (j->job.parent[0] == '\0' || j->saga->state != SAGA_FORWARD)
 		return false;
-	exists = list_read_saga(&job, j->store, j->job.parent, &ignored);
+	/* list_read_saga() would omit the attempts of a job that has ended. */
+	exists = journal_init(&job, j->store, j->job.parent, &e) == 0 && journal_read(&job, &e) > 0;
 	is_left = is_saga_left_by_job(j, exists ? &job : NULL);
 	if (is_left && (!exists || saga_has_ended(job.saga)))
 		buf_add(&skipped->left_by_jobs, j->id, strlen(j->id) + 1);
-	if (exists)
-		journal_done(&job);
+	journal_done(&job);
 	return is_left;
 }
 

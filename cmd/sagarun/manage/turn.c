@@ -72,7 +72,7 @@ void turn_release(struct run_turn *t)
 
 /* ---- Rolling back. */
 
-void check_undo_environment(const struct saga_journal *j)
+void check_undo_environment(const struct saga_journal *j, struct span accepted)
 {
 	if (j->def->wrapping == SAGA_UNWRAPPED || j->saga->state == SAGA_ROLLED_BACK)
 		return;
@@ -87,13 +87,14 @@ void check_undo_environment(const struct saga_journal *j)
 			          "cannot undo '%s': its directory '%s' is missing; create it, and "
 			          "try again",
 			          j->id, j->dir.data);
-		list_lacking_variables(&names, d);
+		list_differing_variables(&names, d, accepted);
 		if (names.len > 0)
-			tool_dief(TOOL_CONFIG,
-			          "cannot undo step '%s' of '%s': its script had changed%.*s; set "
-			          "these variables as the script does, and try again. 'sagarun run "
-			          "--env' records them",
-			          d->name, j->id, (int)names.len, names.data);
+			tool_dief(
+			    TOOL_CONFIG,
+			    "cannot undo step '%s' of '%s': it had other values of%.*s; set those "
+			    "values, or accept yours with 'sagarun undo %s --env NAME --why TEXT'. "
+			    "In future, record them with 'sagarun run --env NAME'",
+			    d->name, j->id, (int)names.len, names.data, j->id);
 	}
 }
 
@@ -114,7 +115,7 @@ void retry_stuck_steps(struct saga_journal *j, const char *why)
 
 enum saga_outcome roll_back_run(struct saga_script *s, const char *why)
 {
-	check_undo_environment(&s->journal);
+	check_undo_environment(&s->journal, span_str(""));
 	(void)try_to_abort_saga(&s->journal, why, &(struct err){0});
 	retry_stuck_steps(&s->journal, why);
 	return s->journal.saga->state == SAGA_FORWARD ? SAGA_IS_STUCK : script_continue_saga(s);
@@ -166,7 +167,7 @@ static void recover_earlier_run(struct saga_script *s)
 		buf_clear(&j->dir);
 		buf_add(&j->dir, ".", sizeof("."));
 	}
-	outcome = roll_back_run(s, "a later run has --recover");
+	outcome = roll_back_run(s, "a later run recovers it");
 	if (outcome != SAGA_IS_UNDONE)
 		tool_exit(report_outcome(&(struct run_report){.store = &s->store, .journal = j},
 		                         outcome));
@@ -178,13 +179,18 @@ static void settle_earlier_run(struct saga_script *s, const struct wrapper_reque
                                struct saga_journal *j)
 {
 	const bool is_own = strcmp(j->id, r->id) == 0;
+	char job[SAGA_ID_MAX + 1] = "";
 
 	if (!is_own && r->wrapping == SAGA_WRAPPED_PARALLEL && j->def->wrapping == r->wrapping)
 		return;
 	await_surviving_steps(&s->store, j, r);
 	if (is_own || j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID || saga_has_ended(j->saga))
 		return;
-	if (!r->recovers || j->saga->pivot_done) {
+	/* The retry of a job owns the run that its earlier attempt has left. */
+	if (j->job.parent[0] != '\0')
+		find_enclosing_job(s->store.log, job);
+	if (!(r->recovers || (job[0] != '\0' && strcmp(job, j->job.parent) == 0)) ||
+	    j->saga->pivot_done) {
 		tool_warn("nothing was started, because the earlier run '%s' is unfinished", j->id);
 		advise_on_unfinished_run(&s->store, j);
 		tool_exit(STATUS_STUCK);

@@ -149,6 +149,20 @@ static void run_command_of_saga(struct saga_wrapper *w)
 
 /* ---- The end. */
 
+/* The job's worker would roll the saga back too, but lacks the variables of its script. */
+static bool is_job_rolling_back(const struct saga_journal *j)
+{
+	struct saga_journal job;
+	bool is_rolling_back;
+	int ignored;
+
+	if (j->job.parent[0] == '\0' || !list_read_saga(&job, j->store, j->job.parent, &ignored))
+		return false;
+	is_rolling_back = job.saga->state == SAGA_ROLLING_BACK;
+	journal_done(&job);
+	return is_rolling_back;
+}
+
 /* Returns SAGA_IS_OPEN if the saga is left for the next run with this id. */
 static enum saga_outcome end_wrapped_saga(struct saga_wrapper *w)
 {
@@ -167,7 +181,8 @@ static enum saga_outcome end_wrapped_saga(struct saga_wrapper *w)
 		script_try_to_write(s, commit);
 	if (saga->state == SAGA_COMMITTED)
 		return script_continue_saga(s);
-	if (saga->state == SAGA_FORWARD && has_id && w->fault != RUN_FAILED)
+	if (saga->state == SAGA_FORWARD && has_id && w->fault != RUN_FAILED &&
+	    !is_job_rolling_back(&s->journal))
 		return saga_find_stuck_step(saga) != SAGA_NO_STEP ? SAGA_IS_STUCK : SAGA_IS_OPEN;
 	/*
 	 * A closed terminal and CI runners send a second signal, which must not end the rollback.

@@ -38,8 +38,11 @@ void await_surviving_steps(struct saga_store *p, struct saga_journal *j,
 /* Does that for all earlier runs, and exits unless a new run may start.  Changes s->id. */
 void settle_earlier_runs(struct saga_script *s, const struct wrapper_request *r);
 
-/* Exits if this process lacks the directory or the variables for the undos of a wrapped saga. */
-void check_undo_environment(const struct saga_journal *j);
+/*
+ * Exits if this process lacks the directory or the variables for the undos of a wrapped saga.
+ * `accepted` is as for list_differing_variables().
+ */
+void check_undo_environment(const struct saga_journal *j, struct span accepted);
 
 /* Makes stuck steps and pausing undos due now, unless a step with `once` may be done. */
 void retry_stuck_steps(struct saga_journal *j, const char *why);

@@ -136,6 +136,9 @@ static void undo_saga_of_job(const struct runner *r, const struct saga_journal *
 	c.spec.env = job->def->env;
 	if (command_run(&c, &e) < 0)
 		tool_warn("%s", e.msg);
+	else if (c.proc.code != 0)
+		tool_warn("'%s': its saga '%s' is not rolled back with it; see 'sagarun status %s'",
+		          job->id, id, id);
 	command_done(&c);
 }
 

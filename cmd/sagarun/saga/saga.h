@@ -72,10 +72,11 @@ void put_recorded_variables(struct buf *to);
 /* Exits with status 5 if such an array is not empty and differs from that of the saga. */
 void check_recorded_variables(const struct saga_journal *j, struct span env);
 
-/* Lists a variable that a script has changed, with a checksum of its earlier entry or of NULL. */
-void put_changed_variable(struct buf *to, struct span name, const char *old_entry);
-/* Appends the names of the listed variables that are not recorded and have their earlier value. */
-void list_lacking_variables(struct buf *to, const struct saga_step_def *step);
+/* Adds a variable of this process to a list for the member `checksums` of a step. */
+void put_variable_checksum(struct buf *to, struct span name);
+/* Appends those names that have another value now, and are not recorded or in the list " A B ". */
+void list_differing_variables(struct buf *to, const struct saga_step_def *step,
+                              struct span accepted);
 
 /* ---- step_settings.c: the options that `step` and `work` have for a command. */
 

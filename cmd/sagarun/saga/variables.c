@@ -1,4 +1,4 @@
-/* variables: the variables that --env records, and those that a wrapped script has changed. */
+/* variables: the variables that --env records, and those that a wrapped script's undos need. */
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/json/json_out.h"
 #include "saga/saga.h"
+#include "sagarun/definition/shell_text.h"
 #include "tool/ci.h"
 #include "tool/out.h"
 
@@ -93,39 +94,40 @@ void check_recorded_variables(const struct saga_journal *j, struct span env)
 		          j->id);
 }
 
-/* ---- The variables that a script has changed. */
+/* ---- The variables that an undo needs. */
 
 /* The checksum has only 16 bits, since it is stored and the value may be a password. */
-static unsigned checksum_of_variable(const char *entry)
+static unsigned checksum_of_variable(struct span name)
 {
+	const char *entry = find_own_variable(name);
+
 	return entry == NULL ? 0 : crc32c(0, entry, strlen(entry)) % UINT16_MAX + 1;
 }
 
-void put_changed_variable(struct buf *to, struct span name, const char *old_entry)
+void put_variable_checksum(struct buf *to, struct span name)
 {
-	/*
-	 * Scripts, launchers and wrappers often set these.  They select programs rather than data,
-	 * and an undo that lacks a program fails visibly.
-	 */
-	static const char *const prefixes[] = {"PYENV_", "RBENV_", "ASDF_", "npm_", "DLOCK_"};
+	/* Scripts and launchers often set these, which select programs and languages, not data. */
+	static const char *const prefixes[] = {"LC_",   "PYENV_", "RBENV_",
+	                                       "ASDF_", "npm_",   "DLOCK_"};
 
 	for (size_t i = 0; i < COUNT(prefixes); i++)
 		if (span_has_prefix(name, span_str(prefixes[i])))
 			return;
-	if (!span_is(name, span_str("PATH")))
-		buf_printf(to, " %.*s=%x", (int)name.len, name.p, checksum_of_variable(old_entry));
+	if (!span_is(name, span_str("PATH")) && !span_is(name, span_str("LANG")))
+		buf_printf(to, " %.*s=%x", (int)name.len, name.p, checksum_of_variable(name));
 }
 
-void list_lacking_variables(struct buf *to, const struct saga_step_def *step)
+void list_differing_variables(struct buf *to, const struct saga_step_def *step,
+                              struct span accepted)
 {
 	struct span word;
 
-	for (const char *at = step->changed_variables; next_listed_word(&at, &word);) {
+	for (const char *at = step->checksums; next_listed_word(&at, &word);) {
 		const struct span name = saga_env_name(word.p);
 
 		if (name.len < word.len && saga_env_find(step->env, name) == NULL &&
-		    strtoul(name.p + name.len + 1, NULL, 16) ==
-		        checksum_of_variable(find_own_variable(name)))
+		    !shell_text_lists_name(accepted, name) &&
+		    strtoul(name.p + name.len + 1, NULL, 16) != checksum_of_variable(name))
 			buf_printf(to, " %.*s", (int)name.len, name.p);
 	}
 	out_check_memory(to);

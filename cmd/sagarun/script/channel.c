@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/count.h"
+#include "sagarun/definition/shell_text.h"
 #include "tool/out.h"
 
 #define CHANNEL_VARIABLE "SAGA_RUN"
@@ -135,7 +136,7 @@ void channel_restore_variables(struct saga_def *def)
 
 		if (i == SAGA_NO_STEP)
 			continue;
-		def->steps[i].changed_variables = NULL;
+		def->steps[i].checksums = NULL;
 		if (saga_env_add(def, &def->steps[i].env,
 		                 (struct span){changes, (size_t)(end + 1 - changes)}, &e) < 0)
 			tool_fail(&e);
@@ -259,7 +260,7 @@ static const char *find_original_entry(struct span original, struct span name)
 	return NULL;
 }
 
-void channel_save_variables(const char *step, struct buf *ret)
+void channel_save_variables(const char *step, struct span named, struct buf *ret)
 {
 	char *data = read_from_channel(sizeof(*header), header->environ_size);
 	const struct span original = {data, header->environ_size};
@@ -267,12 +268,14 @@ void channel_save_variables(const char *step, struct buf *ret)
 
 	buf_add(&record, step, strlen(step) + 1);
 	for (char **v = environ; *v != NULL; v++) {
-		const char *old = find_original_entry(original, saga_env_name(*v));
+		const struct span name = saga_env_name(*v);
+		const char *old = find_original_entry(original, name);
+		const bool is_same = old != NULL && strcmp(old, *v) == 0;
 
-		if ((old != NULL && strcmp(old, *v) == 0) || is_automatic_variable(*v))
+		if ((is_same && !shell_text_lists_name(named, name)) || is_automatic_variable(*v))
 			continue;
 		buf_add(&record, *v, strlen(*v) + 1);
-		put_changed_variable(ret, saga_env_name(*v), old);
+		put_variable_checksum(ret, name);
 	}
 	for (const char *old = NULL; span_next_name(original, &old);) {
 		const struct span name = saga_env_name(old);
@@ -280,7 +283,7 @@ void channel_save_variables(const char *step, struct buf *ret)
 		if (find_own_variable(name) != NULL || is_automatic_variable(old))
 			continue;
 		buf_printf(&record, "%.*s%c", (int)name.len, name.p, '\0');
-		put_changed_variable(ret, name, old);
+		put_variable_checksum(ret, name);
 	}
 	buf_add_char(&record, '\0');
 	out_check_memory(&record);

@@ -38,9 +38,9 @@ void channel_enter(struct saga_journal *j);
 void channel_leave(enum run_fault fault);
 
 /*
- * Sends the variables that the script has changed to the wrapper.  Appends their list for the
- * journal to *ret, in the format of put_changed_variable().
+ * Sends the variables that the script has changed to the wrapper.  Calls put_variable_checksum()
+ * for them, and for the variables in the step's shell code, which `named` lists as in missing.h.
  */
-void channel_save_variables(const char *step, struct buf *ret);
+void channel_save_variables(const char *step, struct span named, struct buf *ret);
 
 #endif

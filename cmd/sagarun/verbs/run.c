@@ -89,6 +89,7 @@ struct run_job {
 	const char *file;      /* The file with the definition, or NULL. */
 	const char *variables; /* For an inner saga, the member "variables" of its outer saga. */
 	bool verbose, quiet, has_wait, recovers, is_parallel;
+	struct buf accepted; /* The arguments of `undo --env`, each between spaces. */
 	struct run_turn turn;
 	bool is_one_of_many; /* `resume --due` or --all has further sagas to continue. */
 	bool trusts;         /* Also accept the records of other users that can write the store. */
@@ -332,6 +333,7 @@ static int close_job(struct run_job *job, struct saga_lock *l, int status)
 {
 	saga_store_close_lock(l);
 	turn_release(&job->turn);
+	buf_done(&job->accepted);
 	journal_done(&job->journal);
 	saga_store_done(&job->store);
 	free(job->params);
@@ -595,7 +597,7 @@ int sagarun_resume(struct opts *o)
 	job.id = o->operands[0];
 	l = open_existing_saga(&job);
 	if (job.journal.saga->state == SAGA_ROLLING_BACK)
-		check_undo_environment(&job.journal);
+		check_undo_environment(&job.journal, buf_span(&job.accepted));
 	if (!job.quiet)
 		announce_retry_pauses(&job.journal);
 	status = run_saga_and_report(&job, l);
@@ -609,6 +611,7 @@ int sagarun_resume(struct opts *o)
 
 const struct opt undo_options[] = {
     {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
+    {OPT_ENV, "env", "NAME", NULL, "accept that a script had another value of this variable"},
     {OPT_DEFINITION, "definition", "FILE", NULL, NULL},
     RUNNER_OPTIONS,
     {0},
@@ -627,6 +630,8 @@ static const char *parse_reason_and_id(struct run_job *job, struct opts *o)
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_WHY)
 			why = o->arg;
+		else if (id == OPT_ENV)
+			buf_printf(&job->accepted, " %s ", o->arg);
 		else if (id == OPT_DEFINITION)
 			job->file = o->arg;
 		else
@@ -647,7 +652,7 @@ int sagarun_undo(struct opts *o)
 	int status;
 
 	l = open_existing_saga(&job);
-	check_undo_environment(&job.journal);
+	check_undo_environment(&job.journal, buf_span(&job.accepted));
 	if (job.journal.saga->state == SAGA_FORWARD || job.journal.saga->state == SAGA_COMMITTED)
 		request_saga_rollback(&job.journal, why);
 	if (job.journal.def->wrapping != SAGA_UNWRAPPED)

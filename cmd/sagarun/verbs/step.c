@@ -55,7 +55,8 @@ struct step_spec {
 	const char *undo, *check;
 	struct step_settings settings;
 	struct buf variables; /* The variables of its shell code that are set; see missing.h. */
-	struct buf changed;   /* The result of channel_save_variables(). */
+	struct buf undo_variables; /* The same for only its undo and check. */
+	struct buf checksums;      /* The result of channel_save_variables(). */
 	bool has_input, is_optional;
 	char checksum[INPUT_CHECKSUM_SIZE]; /* Checksum of the step's input. */
 };
@@ -119,8 +120,8 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 	buf_done(&path);
 	/* Members after the directory are not compared when the script runs again. */
 	json_add_optional(&whole, "x-variables", buf_span(&a->variables));
-	if (a->changed.len > 0)
-		json_add_span(&whole, "x-changed", buf_span(&a->changed));
+	if (a->checksums.len > 0)
+		json_add_span(&whole, "x-checksums", buf_span(&a->checksums));
 	put_recorded_variables(&env);
 	json_add_optional(&whole, "x-env", buf_span(&env));
 	buf_done(&env);
@@ -148,6 +149,8 @@ static void validate_step_definition(const struct buf *text, struct step_spec *a
 	if (def == NULL)
 		tool_usage("%s", e.msg);
 	list_saga_variables(&a->variables, def, NULL);
+	def->steps[0].run.argv = NULL;
+	list_saga_variables(&a->undo_variables, def, NULL);
 	saga_def_free(def);
 	buf_done(&whole);
 }
@@ -342,7 +345,7 @@ static uint16_t prepare_script_step(struct saga_script *s, struct step_spec *a, 
 	if (a->is_optional || script_is_wrapped(s))
 		json_add_bool(text, "x-optional", a->is_optional);
 	if (script_is_wrapped(s) && (a->undo != NULL || a->check != NULL))
-		channel_save_variables(s->step, &a->changed);
+		channel_save_variables(s->step, buf_span(&a->undo_variables), &a->checksums);
 	/* The end of a lost attempt is recorded first, so that `sagarun skip` accepts its step. */
 	script_await_steps(s);
 	step = find_or_add_step(s, a, text, s->step);
@@ -452,7 +455,8 @@ int sagarun_step(struct opts *o)
 		status = STATUS_SUSPENDED;
 	buf_done(&text);
 	buf_done(&a.variables);
-	buf_done(&a.changed);
+	buf_done(&a.undo_variables);
+	buf_done(&a.checksums);
 	spool_done(&spool);
 	return status;
 }

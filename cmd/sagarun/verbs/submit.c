@@ -156,6 +156,9 @@ static void check_submit_options(const struct submitter *s)
 	if (s->only_failed && (has_values || s->id != NULL))
 		tool_usage("--failed submits jobs as they were, so it takes no id, argument or "
 		           "parameters");
+	if (s->env.len > 0 && s->batch.replaces && (s->only_failed || s->name == NULL))
+		tool_usage("a job that is submitted again keeps its variables; to change them, "
+		           "repeat its whole command line with --again");
 	if (s->batch.replaces && !s->only_failed && s->id == NULL)
 		tool_usage("--again needs -i ID; to submit all failed jobs again, use --failed");
 	if (s->name == NULL && (!s->batch.replaces || has_values))
@@ -331,7 +334,7 @@ static void submit_new_jobs(struct submitter *s)
 
 /* ---- Jobs that are submitted again. */
 
-/* The job keeps its tags, variables and priority, unless the command line has others. */
+/* The job keeps its tags and priority, unless the command line has others. */
 static void resubmit_job(struct submitter *s, const struct saga_journal *j)
 {
 	struct job_request r = j->job.request;
@@ -340,7 +343,6 @@ static void resubmit_job(struct submitter *s, const struct saga_journal *j)
 	r.by = s->request.by;
 	r.parent = s->request.parent.len > 0 ? s->request.parent : r.parent;
 	r.priority = s->schedule.has_priority ? s->request.priority : r.priority;
-	r.env = s->env.len > 0 ? s->request.env : r.env;
 	r.tags = s->tags.len > 0 ? s->request.tags : r.tags;
 	if (!s->wait.quiet)
 		explain_job_pause(j->store, r.name);

@@ -127,8 +127,8 @@ struct saga_step_def {
 	 * added, in the form " A B ", or NULL.
 	 */
 	const char *variables;
-	/* In a wrapped script: a list of the variables that the script had changed, or NULL. */
-	const char *changed_variables;
+	/* In a wrapped script: a list " A=1f B=0" of the variables that the undo needs, or NULL. */
+	const char *checksums;
 	const char *const *env; /* If not NULL, this takes the place of the saga's `env`. */
 	enum saga_necessity necessity;
 	struct saga_command run;

@@ -273,8 +273,7 @@ static int parse_step_stdin(struct def_reader *r, const struct json_value *v, vo
 static int parse_step_variables(struct def_reader *r, const struct json_value *v, void *into)
 {
 	struct saga_step_def *s = into;
-	const char **list =
-	    json_key_is(&r->member, "x-changed") ? &s->changed_variables : &s->variables;
+	const char **list = json_key_is(&r->member, "x-checksums") ? &s->checksums : &s->variables;
 
 	if (!r->d->script || v->type != JSON_STRING)
 		return 0;
@@ -320,7 +319,7 @@ static const struct def_key step_keys[] = {{"id", parse_step_id},
                                            {"once", parse_step_once},
                                            {"x-stdin", parse_step_stdin},
                                            {"x-variables", parse_step_variables},
-                                           {"x-changed", parse_step_variables},
+                                           {"x-checksums", parse_step_variables},
                                            {"x-env", parse_step_env},
                                            {"x-optional", parse_step_optional},
                                            {"on_unknown", parse_step_on_unknown},

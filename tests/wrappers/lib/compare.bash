@@ -23,6 +23,7 @@ declare -gA wrappers=(
 	[span-run]='span run job --'
 	[jlog-run]='jlog run --'
 	[tally-time]='tally time job_seconds --'
+	[sagarun-run]='sagarun run job --'
 	[sagarun-step]='sagarun step job --'
 )
 

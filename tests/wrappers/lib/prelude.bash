@@ -35,7 +35,7 @@ for fd in "/proc/$$/fd"/*; do
 	[ "$fd" -le 2 ] || [ "$fd" -eq 255 ] || exec {fd}>&-
 done
 
-if [[ $W == sagarun* ]]; then
+if [[ $W == 'sagarun step'* ]]; then
 	eval "$(sagarun begin -i saga 2>/dev/null)"
 	unset -f trap
 	trap - EXIT
