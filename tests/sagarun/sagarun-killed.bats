@@ -512,6 +512,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 }
 
 @test "sagarun run, of a command" {
+	may_stay+='|/(saga-)?site-[0-9a-f]*\.[a-z]*$' # Each run has a random id.
 	world() { store; }
 	victim() {
 		sagarun run site --recover -- sagarun step a --undo 'bash work -a' -- bash work a

@@ -11,7 +11,8 @@
 #include "tool/out.h"
 #include "tool/wrapped.h"
 
-#define CALLER_POLL_MS 20
+#define CALLER_POLL_MS    20
+#define STALLED_READER_MS 2000
 
 struct saga_wrapper {
 	const struct wrapper_request *request;
@@ -109,6 +110,10 @@ static void await_wrapped_command(struct saga_wrapper *w, struct command *c)
 		channel_stop_steps(RUN_INTERRUPTED);
 	else if (c->proc.code != 0)
 		channel_stop_steps(RUN_FAILED);
+	/* After a signal, a reader that has stalled must not block the rollback. */
+	for (int fd = STDOUT_FILENO; c->stop_request != 0 && fd <= STDERR_FILENO; fd++)
+		if (!wait_until_writable(fd, wait_deadline_ms(STALLED_READER_MS)))
+			(void)detached_drop_stream(fd);
 }
 
 /* The saga is unlocked meanwhile, because each step locks it. */

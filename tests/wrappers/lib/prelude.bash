@@ -35,6 +35,7 @@ for fd in "/proc/$$/fd"/*; do
 	[ "$fd" -le 2 ] || [ "$fd" -eq 255 ] || exec {fd}>&-
 done
 
+[[ $W != 'sagarun run'* ]] || evlog init "$SAGARUN_STORE"
 if [[ $W == 'sagarun step'* ]]; then
 	eval "$(sagarun begin -i saga 2>/dev/null)"
 	unset -f trap
