@@ -14,7 +14,7 @@ static const struct opt common_options[] = {
 
 static const struct verb verbs[] = {
     {"run", sagarun_run,
-     "FILE [-i ID] [-p NAME=VALUE]... [OPTION]...\nNAME [OPTION]... -- COMMAND [ARGUMENT]...",
+     "NAME [OPTION]... -- COMMAND [ARGUMENT]...\nFILE [-i ID] [-p NAME=VALUE]... [OPTION]...",
      "run a script or a definition as a saga, or continue it", run_options, VERB_DASHES, "file",
      "echo '{\"saga\": \"deploy\", \"steps\": [\n"
      "  {\"id\": \"upload\", \"run\": \"./upload.sh\", \"undo\": \"./remove.sh\"},\n"
@@ -143,7 +143,6 @@ static const struct hint hints[] = {
     {"retry", "missing ID and STEP", "to repeat failed jobs, use --name or '--state failed'"},
     {"status", "missing ID", "'sagarun list' shows all sagas and jobs"},
     {"list", "--failed", "use '--state failed'"},
-    {"run", "unexpected operand*", "a script runs with 'sagarun run NAME -- COMMAND'"},
     {"run", "--dry-run|-n", "use 'sagarun plan' or 'sagarun test'"},
     {0},
 };

@@ -129,9 +129,23 @@ interrupt_script() {
 @test "the retry of a job rolls back the run that its earlier attempt has left" {
 	write_script '[ -e crashed ] || { touch crashed; kill -KILL $PPID; }'
 	submit one -- sagarun run site -- ./job
-	drain --delay 10ms --trust-store
+	drain --delay 1h --trust-store
+	run -0 sagarun resume --due
+	sagarun retry one command --why test
+	drain --trust-store
 	is one committed
 	did a -a a
+}
+
+@test "the worker completes a rollback that outlasts the cancelled command" {
+	# The first attempt of this undo hangs until the worker kills the command.
+	write_script "sagarun step b --undo '! mkdir first || ./gate hung' -- ./gate b"
+	submit one -- sagarun run site -- ./job
+	start_worker --trust-store
+	await_line b
+	sagarun abort one --why test
+	exits_with 1 sagarun wait -w 3m one
+	did a b hung -a
 }
 
 # ---- Variables.
@@ -161,7 +175,9 @@ interrupt_script() {
 @test "a later undo does not use another value of a variable that it names, unless asked to" {
 	write_script 'export LC_ALL=POSIX' \
 	    "sagarun step b --undo './note -\$V' -- sh -c './note \$V\$W'"
-	V=v3 W=w sagarun run site -i one -- ./job
+	V=v3 W=w AWS_PROFILE=test sagarun run site -i one -- ./job
+	V=v3 fails_with 78 'other values of AWS_PROFILE;' sagarun undo one --why test
+	export AWS_PROFILE=test
 	V=v2 fails_with 78 'other values of V;' sagarun undo one --why test
 	V=v2 sagarun undo one --env V --why test
 	did a v3w -v2 -a

@@ -33,7 +33,7 @@ teardown() { jobs_teardown; }
 	usage_errors run <<-'END'
 	s.json -- ./note x | is not a name
 	-- ./note x | missing NAME
-	site ./note x | NAME -- COMMAND
+	site ./note x | run site -- ./note x
 	site --parallel -- ./note x | needs -i
 	site -p a=b -- ./note x | only to a FILE
 	s.json --recover | need NAME -- COMMAND
@@ -189,6 +189,7 @@ teardown() { jobs_teardown; }
 	fails_with 3 'nothing was started' sagarun run site -- ./note x
 	follow_advice dismiss
 	exits_with 1 follow_advice undo
+	exits_with 1 sagarun dismiss "$(ids | cut -d " " -f 1)" --why again
 	sagarun run site -- ./note new
 	did a b new
 }
@@ -240,6 +241,12 @@ teardown() { jobs_teardown; }
 	rm did
 	crash_run site -i one -- ./job
 	sagarun run site --recover -- ./note other
+	fails_with 3 'may replace its work' sagarun resume --due
+	# shellcheck disable=SC2154 # fails_with sets it.
+	[[ $stderr != *'sagarun undo'* ]]
+	mkdir elsewhere
+	cp job elsewhere
+	fails_with 5 'continue it there' env -C elsewhere sagarun run site -i one -- ./job
 	fails_with 5 'different command line' sagarun run site -i one -- ./job changed
 	touch go
 	sagarun run site -i one -- ./job

@@ -22,8 +22,13 @@ static void report_killed_script(struct saga_store *p, const struct saga_journal
 {
 	const char *id = j->id;
 	struct script_shell shell;
+	enum saga_state job;
 
 	if (!shell_find(p, id, &shell) || shell.life != PROC_HAS_ENDED)
+		return;
+	/* A worker will run the script again, or roll it back. */
+	job = find_parent_job_state(j);
+	if (job == SAGA_FORWARD || job == SAGA_ROLLING_BACK)
 		return;
 	shell_remove_files(p, id);
 	if (j->def->wrapping != SAGA_UNWRAPPED)

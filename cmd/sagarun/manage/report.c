@@ -1,10 +1,12 @@
 #include "manage/report.h"
 
+#include <string.h>
 #include <unistd.h>
 
 #include "base/text.h"
 #include "sagarun/step/step.h"
 #include "script/script.h"
+#include "store/feed.h"
 #include "tool/out.h"
 
 void report_replay(const struct saga_journal *j)
@@ -93,10 +95,39 @@ static void put_saga_options(struct buf *to, struct saga_store *p, const char *i
 	out_check_memory(to);
 }
 
+/* Returns true, after a message, if a run of the same name has committed since the last record. */
+static bool report_later_run(const struct saga_journal *j)
+{
+	struct saga_journal later;
+	struct job_feed feed;
+	struct job_event ev;
+	bool exists = false;
+	int ignored;
+
+	job_feed_open(&feed, j->store, j->last_seq);
+	while (!exists && job_feed_next(&feed, evlog_durable(j->store), &ev)) {
+		/* The search for the key saves reading each job. */
+		if (ev.is_removal || ev.kind != SAGA_BEGUN ||
+		    memmem(ev.frame.data.p, ev.frame.data.len, "x-run", strlen("x-run")) == NULL ||
+		    !list_read_saga(&later, j->store, ev.id, &ignored))
+			continue;
+		exists = later.saga->state == SAGA_COMMITTED &&
+		         strcmp(later.def->name, j->def->name) == 0;
+		journal_done(&later);
+	}
+	job_feed_close(&feed);
+	if (exists)
+		tool_warn("the later run '%s' has committed, so continuing or undoing this run may "
+		          "replace its work",
+		          ev.id);
+	return exists;
+}
+
 void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j)
 {
 	const uint16_t stuck = saga_find_stuck_step(j->saga);
 	const bool has_id = j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID;
+	const bool is_superseded = j->def->wrapping == SAGA_WRAPPED_WITH_ID && report_later_run(j);
 	struct buf options = {0};
 
 	put_saga_options(&options, p, j->id);
@@ -113,7 +144,7 @@ void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j
 	if (!j->saga->pivot_done && !has_id && access(j->dir.data, X_OK) < 0)
 		tool_warn("to undo it in the current directory: sagarun run %s%s --recover -- true",
 		          j->def->name, options.data);
-	else if (!j->saga->pivot_done)
+	else if (!j->saga->pivot_done && !is_superseded)
 		tool_warn("to undo it: sagarun undo %s%s --why unfinished", j->id, options.data);
 	tool_warn("to dismiss it and undo nothing: sagarun dismiss %s%s --why repaired", j->id,
 	          options.data);

@@ -1,6 +1,7 @@
 #include "manage/wrapper.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -38,6 +39,13 @@ static void put_wrapped_definition(struct buf *to, const struct wrapper_request 
 	require_this_release(to);
 }
 
+static bool is_current_dir(const char *path)
+{
+	char here[PATH_MAX];
+
+	return getcwd(here, sizeof(here)) != NULL && strcmp(here, path) == 0;
+}
+
 static void begin_wrapped_saga(struct saga_script *s, const struct wrapper_request *r)
 {
 	struct saga_journal *j = &s->journal;
@@ -65,6 +73,9 @@ static void begin_wrapped_saga(struct saga_script *s, const struct wrapper_reque
 		          "the saga '%s' was started with a different command line; repeat that "
 		          "line, or use a new id",
 		          s->id);
+	if (!saga_has_ended(j->saga) && !is_current_dir(j->dir.data))
+		tool_dief(STATUS_CONFLICT, "the saga '%s' was started in '%s'; continue it there",
+		          s->id, j->dir.data);
 	check_recorded_variables(j, buf_span(&env));
 	buf_done(&definition);
 	buf_done(&dir);
@@ -154,20 +165,6 @@ static void run_command_of_saga(struct saga_wrapper *w)
 
 /* ---- The end. */
 
-/* The job's worker would roll the saga back too, but lacks the variables of its script. */
-static bool is_job_rolling_back(const struct saga_journal *j)
-{
-	struct saga_journal job;
-	bool is_rolling_back;
-	int ignored;
-
-	if (j->job.parent[0] == '\0' || !list_read_saga(&job, j->store, j->job.parent, &ignored))
-		return false;
-	is_rolling_back = job.saga->state == SAGA_ROLLING_BACK;
-	journal_done(&job);
-	return is_rolling_back;
-}
-
 /* Returns SAGA_IS_OPEN if the saga is left for the next run with this id. */
 static enum saga_outcome end_wrapped_saga(struct saga_wrapper *w)
 {
@@ -186,8 +183,9 @@ static enum saga_outcome end_wrapped_saga(struct saga_wrapper *w)
 		script_try_to_write(s, commit);
 	if (saga->state == SAGA_COMMITTED)
 		return script_continue_saga(s);
+	/* The worker of a cancelled job would roll back too, but lacks the script's variables. */
 	if (saga->state == SAGA_FORWARD && has_id && w->fault != RUN_FAILED &&
-	    !is_job_rolling_back(&s->journal))
+	    find_parent_job_state(&s->journal) != SAGA_ROLLING_BACK)
 		return saga_find_stuck_step(saga) != SAGA_NO_STEP ? SAGA_IS_STUCK : SAGA_IS_OPEN;
 	/*
 	 * A closed terminal and CI runners send a second signal, which must not end the rollback.

@@ -71,6 +71,19 @@ void begin_own_saga(struct saga_store *p, struct saga_journal *j, struct saga_re
 	tool_fail(&e);
 }
 
+enum saga_state find_parent_job_state(const struct saga_journal *j)
+{
+	enum saga_state state = SAGA_COMMITTED;
+	struct saga_journal job;
+	int ignored;
+
+	if (j->job.parent[0] != '\0' && list_read_saga(&job, j->store, j->job.parent, &ignored)) {
+		state = job.saga->state;
+		journal_done(&job);
+	}
+	return state;
+}
+
 /* Returns true if a runner would exit instead of waiting for this step. */
 static bool is_long_wait(const struct saga_step *st, const struct saga_step_def *d)
 {
@@ -120,11 +133,16 @@ bool is_saga_left_by_job(const struct saga_journal *part, const struct saga_jour
 	return is_in_unfinished_attempt(job, last_start);
 }
 
-/* A separate process checks whose saga it is, and takes its locks. */
+/*
+ * A separate process checks whose saga it is, and takes its locks.  On a server it may have to wait
+ * until the lease of a killed wrapper has expired.
+ */
 static void undo_saga_of_job(const struct runner *r, const struct saga_journal *job, const char *id)
 {
 	const char *words[] = {r->sagarun.data,
 	                       "undo",
+	                       "-w",
+	                       "2m",
 	                       id,
 	                       "--why",
 	                       "its job is rolling back",

@@ -259,6 +259,9 @@ void find_enclosing_job(struct evlog *log, char ret[SAGA_ID_MAX + 1]);
 /* Like trust_begin_saga(), but also records the enclosing job, and exits after an error. */
 void begin_own_saga(struct saga_store *p, struct saga_journal *j, struct saga_record begun);
 
+/* Returns the state of the job that has begun the saga, or SAGA_COMMITTED without such a job. */
+enum saga_state find_parent_job_state(const struct saga_journal *j);
+
 /*
  * Returns true if the saga was running, and not waiting, when its job was interrupted, or if the
  * job may still be running it.  `job` is NULL if it no longer exists.

@@ -15,6 +15,8 @@
 #include "tool/out.h"
 
 #define CHANNEL_VARIABLE "SAGA_RUN"
+/* These select the database or account on which a command acts, although its text lacks them. */
+#define TARGET_VARIABLES " AWS_PROFILE PGDATABASE PGHOST PGPORT PGSERVICE "
 
 /* The verbs hold process-owned locks on these bytes, so that the wrapper can look up their pids. */
 enum channel_byte { BYTE_CALLER, BYTE_RUNNING };
@@ -272,7 +274,9 @@ void channel_save_variables(const char *step, struct span named, struct buf *ret
 		const char *old = find_original_entry(original, name);
 		const bool is_same = old != NULL && strcmp(old, *v) == 0;
 
-		if ((is_same && !shell_text_lists_name(named, name)) || is_automatic_variable(*v))
+		if ((is_same && !shell_text_lists_name(named, name) &&
+		     !shell_text_lists_name(span_str(TARGET_VARIABLES), name)) ||
+		    is_automatic_variable(*v))
 			continue;
 		buf_add(&record, *v, strlen(*v) + 1);
 		put_variable_checksum(ret, name);

@@ -66,6 +66,12 @@ static void add_submitted_job(struct worker *w, const struct frame *f)
 	else if (w->kind == WORKER_OF_STORE && r.command.len > 0 &&
 	         job_tags_are_met(r.tags, buf_span(&w->tags)))
 		w->has_untrusted_jobs = true;
+	if (r.env.len > 0 && !w->trusts && f->seq <= w->private_after_seq && !w->has_reported_env &&
+	    ci_has_log()) {
+		tool_warn("jobs with --env are left to a worker with --trust-store, because other "
+		          "users can write to the store");
+		w->has_reported_env = true;
+	}
 }
 
 /* Adds a job that had committed and is now being undone, unless the saga is not a job. */

@@ -59,6 +59,8 @@ class Shop:
         self.events = Counter()
         self.errors = Counter()
         self.lock = threading.RLock()
+        # Without this lock, gc could remove a saga that cron has ended before its outcome is read.
+        self.cron_lock = threading.Lock()
         self.processes = {}
         self.closing = threading.Event()
         self.is_available = threading.Event()
@@ -94,7 +96,8 @@ class Shop:
 
     def run_cron(self, stop):
         while not stop.wait(CRON_GAP_SECONDS):
-            self.run_cron_line()
+            with self.cron_lock:
+                self.run_cron_line()
 
     def run(self, command, statuses=(0,), order=None, variables=None):
         """Returns the ended process.  A status that is not in STATUSES fails the test.
@@ -293,7 +296,8 @@ class Shop:
         if number % 3 == 2:
             self.submit_failed()
         if number % 2 == 1:
-            self.collect_garbage()
+            with self.cron_lock:
+                self.collect_garbage()
         for order in new_orders:
             self.orders[order.id] = order
             self.world.owners.update({order.id: order, order.amount: order})
