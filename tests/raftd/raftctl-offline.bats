@@ -169,7 +169,11 @@ spoil() {
 	# If c was the leader, the voters are counted only after the election.
 	wait_for 60 ill
 	kill_node b
-	dead() { run raftctl doctor; [[ $status -eq 1 && $output == *"there is no leader: "* ]]; }
+	# Until a has noticed that b is down, doctor only advises to wait.
+	dead() {
+		run raftctl doctor
+		[[ $status -eq 1 && $output == *"there is no leader: "*"start the members"* ]]
+	}
 	wait_for 60 dead
 	# Without a majority nobody can be removed.
 	[[ $output != *"member rm"* && $output == *"start the members that are missing"* ]]
