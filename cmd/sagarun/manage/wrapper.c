@@ -56,7 +56,7 @@ static void begin_wrapped_saga(struct saga_script *s, const struct wrapper_reque
 	struct buf dir = {0};
 	struct buf env = {0};
 
-	put_wrapped_definition(&definition, r, is_adopted ? j->def->wrapping : r->wrapping);
+	put_wrapped_definition(&definition, r, is_adopted ? SAGA_WRAPPED_WITHOUT_ID : r->wrapping);
 	put_current_dir_json(&dir);
 	put_recorded_variables(&env);
 	if (j->def == NULL && r->wrapping != SAGA_WRAPPED_WITHOUT_ID)
