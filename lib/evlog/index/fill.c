@@ -87,6 +87,12 @@ static int rebuild_run(struct evlog *s, enum run_family family, uint64_t base, s
 	if (g->last - g->base >= ACTIVE_EVENTS_MAX)
 		return err_set(e, EVLOG_DAMAGED, "log: a segment is missing after sequence %llu",
 		               (unsigned long long)base);
+	/*
+	 * An interrupted compaction may not have synced its rename.  A power cut could then bring
+	 * back events that this run lacks.
+	 */
+	if (g->map->gone > 0 && file_sync_dir(s->io, s->log_dir, e) < 0)
+		return -1;
 	if (active_create(&a, -1, 0, base, (uint32_t)(g->last - g->base + 1), e) < 0)
 		return -1;
 	m = g->map;

@@ -252,14 +252,15 @@ static void dropping_a_stream_keeps_the_index_valid_after_any_power_loss(void **
 	power_end(&p, check_dropped);
 }
 
-static void dropping_a_stream_continues_after_a_failure_of_any_call(void **state)
+/* A seed of 0 keeps the seed of the test run. */
+static void drop_stream_with_each_failure(uint64_t seed)
 {
 	bool is_complete = false;
 
-	(void)state;
 	for (unsigned n = 1; !is_complete; n++) {
 		struct power p = begin_with_lone_deletion();
 
+		p.o.seed = seed != 0 ? seed : p.o.seed;
 		p.o.max_images = 10;
 		p.o.mixes = 1;
 		power_record(&p, fault_io_start(&io_os));
@@ -278,6 +279,14 @@ static void dropping_a_stream_continues_after_a_failure_of_any_call(void **state
 		}
 		power_end(&p, check_dropped);
 	}
+}
+
+static void dropping_a_stream_continues_after_a_failure_of_any_call(void **state)
+{
+	(void)state;
+	drop_stream_with_each_failure(0);
+	/* With this seed, a rebuilt run survives a crash that loses the rename of its segment. */
+	drop_stream_with_each_failure(6921);
 }
 
 /* A backup that was there can be restored at every point; a finished one holds all. */
