@@ -249,3 +249,10 @@ interrupt_script() {
 	submit bad --again
 	[[ $(on_terminal 'sagarun work --drain --trust-store') != *roll* ]]
 }
+
+@test "a user's own variable SAGA_ENV records nothing" {
+	define "$(step a)"
+	SAGA_ENV=staging sagarun run s.json -i one
+	SAGA_ENV=production sagarun run s.json -i one
+	events one SagaBegun | jq -e 'has("env") | not'
+}

@@ -283,7 +283,7 @@ static inline bool saga_command_is_set(const struct saga_command *c)
 #define SAGA_ENV_MAX 10000u
 
 /* The names of --env, each after a space.  The steps of a script and inner sagas inherit them. */
-#define SAGA_ENV_NAMES "SAGA_ENV"
+#define SAGA_ENV_NAMES "SAGA_RECORDED_NAMES"
 
 struct span saga_env_name(const char *entry);
 /* These two accept a list that is NULL. */
