@@ -185,3 +185,18 @@ stop_worker() {
 	is top committed
 	did first
 }
+
+@test "a stopping worker interrupts a step whose job is paused" {
+	define "$(step part)"
+	job p 'sagarun submit s -i part --wait'
+	submit p p
+	sagarun pause s
+	start_worker jobs s.json
+	wait_for 60 is part queued
+	stop_worker
+	worker_exits_with 0
+	sagarun continue s
+	drain jobs s.json
+	is p committed
+	did part
+}

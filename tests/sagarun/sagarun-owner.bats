@@ -148,6 +148,29 @@ interrupt_script() {
 	did a b hung -a
 }
 
+@test "a saga that cannot be rolled back with its job is reported, and blocks its name" {
+	# A lost output makes an undo stuck without pauses for retries.
+	write_script "sagarun step x --undo './note -x' -- head -c 2000000 /dev/zero >/dev/null" \
+	    'mkdir away; find "$1" -size +1900k -exec mv -t away {} +' "$slow_step"
+	submit one -- sagarun run site -- ./job "$(local_dir)"
+	start_worker --trust-store
+	await_line b
+	sagarun abort one --why test
+	exits_with 1 await one
+	run -1 shoal doctor
+	[[ $output == *"$(ids stuck | grep site-)"*stuck* ]]
+	fails_with 3 'nothing was started' sagarun run site -- ./note x
+	mv away/* "$(local_dir)"
+	follow_advice undo
+	did a b -b -x -a
+}
+
+@test "resume explains the pause before a retry" {
+	define '{"id":"a","run":"exit 75","retry":{"max":2,"delay":"1h","cap":"1h"}}'
+	exits_with 4 sagarun run s.json -i one -w 0
+	CI=true fails_with 4 "'sagarun retry one a --why TEXT' ends" sagarun resume one -w 0
+}
+
 # ---- Variables.
 
 # bats test_tags=quick
@@ -206,6 +229,7 @@ interrupt_script() {
 	DB=other exits_with 5 submit two --env DB -- ./db two
 	sagarun change one --priority 1
 	DB=worker drain --trust-store
+	fails_with 5 'submitted with --env' submit one --again -- ./db one
 	submit one --again
 	drain --trust-store
 	did one:staging two:default three:worker one:staging
@@ -221,7 +245,10 @@ interrupt_script() {
 	start_worker task -- ./db
 	await two
 	sagarun status one | grep -q 'accepts a job with --env'
+	[[ $(CI='' drain task -- ./db 2>&1) == *'jobs with --env are left'* ]]
+	[[ $(drain other -- ./db 2>&1) != *--env* ]]
 	drain --trust-store task -- ./db
+	[[ $(drain task -- ./db 2>&1) != *--env* ]]
 	did two:default one:staging
 }
 

@@ -10,7 +10,7 @@
 #include "tool/json_row.h"
 #include "tool/out.h"
 
-enum id_use { ID_IS_FREE, ID_IS_REPEATED, ID_IS_OTHER_JOB, ID_IS_NOT_A_JOB };
+enum id_use { ID_IS_FREE, ID_IS_REPEATED, ID_IS_OTHER_JOB, ID_IS_NOT_A_JOB, ID_NEEDS_ENV };
 
 static int fail_taken_id(const char *id, enum id_use use, struct err *e)
 {
@@ -18,6 +18,11 @@ static int fail_taken_id(const char *id, enum id_use use, struct err *e)
 		return err_set(e, EEXIST,
 		               "the saga '%s' already exists and is not a job; use another id, or "
 		               "remove it with 'sagarun gc' after it has ended",
+		               id);
+	if (use == ID_NEEDS_ENV)
+		return err_set(e, EEXIST,
+		               "the job '%s' was submitted with --env; repeat those options, or "
+		               "use another id",
 		               id);
 	return err_set(
 	    e, EEXIST,
@@ -67,6 +72,8 @@ static enum id_use examine_job_id(struct job_batch *b, const char *id, const str
 	if (j.def != NULL && !journal_is_job(&j)) {
 		/* Only gc knows whether a script, a consumer or an outer saga still needs it. */
 		use = ID_IS_NOT_A_JOB;
+	} else if (j.def != NULL && j.job.request.env.len > 0 && r->env.len == 0) {
+		use = ID_NEEDS_ENV;
 	} else if (j.def != NULL && saga_has_ended(j.saga) &&
 	           (replaces || is_outdated_part(&j, r->parent))) {
 		if (journal_add_removal_with_inner(&j, b->commit, &b->keys, &e) < 0)
@@ -142,7 +149,7 @@ int batch_add_job(struct job_batch *b, const char *id, const struct job_request 
 		use = has_job_in_batch(b, id) ? ID_IS_REPEATED
 		                              : examine_job_id(b, id, r, b->replaces);
 	}
-	if (use == ID_IS_OTHER_JOB || use == ID_IS_NOT_A_JOB)
+	if (use != ID_IS_FREE && use != ID_IS_REPEATED)
 		return fail_taken_id(id, use, e);
 	if (use == ID_IS_FREE)
 		add_submission_event(b, job, r);

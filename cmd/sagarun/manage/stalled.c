@@ -160,7 +160,6 @@ static bool has_saga_process(struct saga_store *store, const struct saga_journal
 	struct buf holders = {0};
 	struct err ignored;
 	bool has;
-	int fd;
 
 	if (j->def->wrapping == SAGA_WRAPPED_WITHOUT_ID)
 		snprintf(name, sizeof(name), TURN_LOCK_PREFIX "%s", j->def->name);
@@ -168,15 +167,7 @@ static bool has_saga_process(struct saga_store *store, const struct saga_journal
 		snprintf(name, sizeof(name), SAGA_STREAM_PREFIX "%s", j->id);
 	has = saga_store_list_holders(store, name, &holders, &ignored) != 0;
 	buf_done(&holders);
-	if (has || store->dir < 0)
-		return has;
-	fd = file_open(&io_os, store->dir, ATTEMPT_LOCK_NAME, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0,
-	               &ignored);
-	for (size_t i = 0; fd >= 0 && i < j->def->count; i++)
-		has |= j->saga->steps[i].state == SAGA_STEP_ACTIVE &&
-		       file_is_locked(fd, (off_t)j->saga->steps[i].seq);
-	file_close(&io_os, fd);
-	return has;
+	return has || (store->dir >= 0 && attempt_is_any_running(store->dir, j->saga));
 }
 
 int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j)

@@ -131,15 +131,10 @@ static bool has_surviving_step(struct saga_store *p, struct saga_journal *j)
 	struct saga_lock *l = NULL;
 	struct err e;
 	bool has;
-	int fd;
 
 	if (lock_saga_for_removal(p, j->id, &l, &e) < 0 || journal_read(j, &e) < 0)
 		tool_fail(&e);
-	fd = attempt_open_lock_file(p->dir, &e);
-	has = l == NULL;
-	for (const struct saga_step *st = j->saga->steps; st < j->saga->steps + j->def->count; st++)
-		has |= st->state == SAGA_STEP_ACTIVE && file_is_locked(fd, (off_t)st->seq);
-	file_close(&io_os, fd);
+	has = l == NULL || attempt_is_any_running(p->dir, j->saga);
 	saga_store_close_lock(l);
 	return has;
 }

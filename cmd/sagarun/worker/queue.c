@@ -40,6 +40,12 @@ static void load_pauses(struct worker *w)
 	}
 }
 
+static bool is_refused_for_variables(const struct worker *w, struct job_request r, uint64_t seq)
+{
+	r.env.len = 0;
+	return worker_takes_job(w, &r, seq);
+}
+
 /* Adds the job whose SagaSubmitted is *f.  Does nothing if *f is another event. */
 static void add_submitted_job(struct worker *w, const struct frame *f)
 {
@@ -66,12 +72,8 @@ static void add_submitted_job(struct worker *w, const struct frame *f)
 	else if (w->kind == WORKER_OF_STORE && r.command.len > 0 &&
 	         job_tags_are_met(r.tags, buf_span(&w->tags)))
 		w->has_untrusted_jobs = true;
-	if (r.env.len > 0 && !w->trusts && f->seq <= w->private_after_seq && !w->has_reported_env &&
-	    ci_has_log()) {
-		tool_warn("jobs with --env are left to a worker with --trust-store, because other "
-		          "users can write to the store");
-		w->has_reported_env = true;
-	}
+	else if (is_refused_for_variables(w, r, f->seq))
+		snprintf(w->refused_id, sizeof(w->refused_id), "%.*s", (int)id.len, id.p);
 }
 
 /* Adds a job that had committed and is now being undone, unless the saga is not a job. */
@@ -125,6 +127,11 @@ static void apply_new_events(struct worker *w, struct queue_time held)
 
 	while (job_feed_next(&w->feed, last, &ev))
 		apply_job_event(w, &ev, held);
+	if (!w->has_reported_env && queue_find(&w->queue, span_str(w->refused_id)) != NULL) {
+		tool_warn("jobs with --env are left to a worker with --trust-store, because other "
+		          "users can write to the store");
+		w->has_reported_env = true;
+	}
 }
 
 /* ---- Checkpoints. */

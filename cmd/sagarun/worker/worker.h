@@ -68,6 +68,7 @@ struct worker {
 	uint64_t checkpoint_seq; /* Sequence of the newest checkpoint that is known. */
 	bool has_seen_end;       /* A job has ended since the caller last cleared this flag. */
 	bool has_untrusted_jobs; /* Jobs are skipped because their commands are from a backup. */
+	char refused_id[SAGA_ID_MAX + 1]; /* The last job that was skipped because of --env. */
 	bool has_reported_env;
 	bool is_incomplete; /* An event could not be read, so the table must not be saved. */
 };

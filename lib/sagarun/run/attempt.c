@@ -35,6 +35,20 @@ int attempt_open_lock_file(int dir, struct err *e)
 	return file_open(&io_store, dir, ATTEMPT_LOCK_NAME, O_RDWR | O_CREAT | O_NOFOLLOW, 0600, e);
 }
 
+bool attempt_is_any_running(int dir, const struct saga *s)
+{
+	struct err ignored;
+	const int fd = file_open(&io_os, dir, ATTEMPT_LOCK_NAME, O_RDONLY | O_NOFOLLOW | O_NONBLOCK,
+	                         0, &ignored);
+	bool is_running = false;
+
+	for (size_t i = 0; fd >= 0 && i < s->def->count; i++)
+		is_running |= s->steps[i].state == SAGA_STEP_ACTIVE &&
+		              file_is_locked(fd, (off_t)s->steps[i].seq);
+	file_close(&io_os, fd);
+	return is_running;
+}
+
 /*
  * Opens the context file for the attempt's command.  Returns -1 if the attempt runs no command, or
  * on an error, which is stored in w->setup_error.

@@ -90,6 +90,9 @@ struct attempt {
  */
 int attempt_open_lock_file(int dir, struct err *e);
 
+/* Returns true if the process of an active step still holds its lock in `dir`. */
+bool attempt_is_any_running(int dir, const struct saga *s);
+
 /* Returns the context for the commands of this saga.  It borrows from the journal. */
 struct call_context attempt_context(const struct attempt_env *p);
 
