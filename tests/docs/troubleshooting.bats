@@ -1,12 +1,13 @@
 # docs/troubleshooting.md: it covers all that doctor reports, and its commands do what it says.
+# shellcheck disable=SC2034,SC2154 # lib/troubleshooting.bash shares the variables.
 bats_require_minimum_version 1.5.0
 
 load ../raftd/lib/raftd
 load ../shoal/lib/doctor
+load lib/troubleshooting
 
 setup() {
 	root=$BATS_TEST_DIRNAME/../..
-	page=$root/docs/troubleshooting.md
 	raftd_setup
 	doctor_setup
 }
@@ -64,34 +65,6 @@ problem_kinds() {
 }
 
 # ---- The main symptoms
-
-# use_section HEADING: selects the section from which the functions below read.
-use_section() {
-	section=$(sed -n "/^## $1\$/,/^## /p" "$page")
-	[ -n "$section" ]
-}
-
-# from_page PREFIX: runs the first command of the section that begins with PREFIX.  Each
-# placeholder, such as NAME, gets the value of the variable with the prefix "the_".
-from_page() {
-	local command
-	command=$(grep -o "\`$1[^\`]*\`" <<<"$section" | head -n 1 | tr -d '`' |
-	    sed -E 's/\<(NAME|ID|STEP|TEXT|COMMAND|DIR)\>/$the_\1/g')
-	[ -n "$command" ] || {
-		echo "the section has no command '$1'" >&2
-		return 99
-	}
-	eval "$command"
-}
-export the_NAME the_ID the_STEP the_COMMAND the_DIR the_TEXT=reason
-
-# doctor_reports KIND WORDS: doctor reports this problem, and the section has its id and words.
-doctor_reports() {
-	[[ $section == *"\`$1\`"* && $section == *"$2"* ]] || return
-	shoal doctor --json | jq -r '"\(.id) \(.text)"' | grep -q "^$1[/ ].*$2"
-}
-
-doctor_is_silent() { shoal doctor; }
 
 @test "a job failed" {
 	use_section 'A job failed or is late'
