@@ -105,12 +105,18 @@ static int load_node_identity(struct dir *d, bool joins, struct err *e)
 	return r;
 }
 
-struct chord_id dir_node_id(const struct dir *d)
+struct chord_id dir_id_of_secret(const unsigned char secret[CRYPT_KEY_LEN])
 {
 	unsigned char key[CRYPT_KEY_LEN];
 
-	crypt_identity(key, d->secret);
+	crypt_identity(key, secret);
 	return chord_id_of_node(key, 0);
+}
+
+int dir_set_secret(struct dir *d, const unsigned char secret[CRYPT_KEY_LEN], struct err *e)
+{
+	memcpy(d->secret, secret, sizeof(d->secret));
+	return write_node_identity(d, e);
 }
 
 int dir_set_ring(struct dir *d, uint64_t ring, struct err *e)

@@ -67,7 +67,9 @@ struct dir {
 int dir_open(struct dir *d, const char *path, bool joins, struct err *e);
 void dir_close(struct dir *d);
 
-struct chord_id dir_node_id(const struct dir *d);
+struct chord_id dir_id_of_secret(const unsigned char secret[CRYPT_KEY_LEN]);
+/* Durably changes the id of a node that has never been a member. */
+int dir_set_secret(struct dir *d, const unsigned char secret[CRYPT_KEY_LEN], struct err *e);
 /* Durably records that the node belongs to `ring` from now on. */
 int dir_set_ring(struct dir *d, uint64_t ring, struct err *e);
 /* Durably replaces the list of lost arcs. */

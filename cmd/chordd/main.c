@@ -164,6 +164,15 @@ static void on_ring_id_assigned(void *ctx, uint64_t ring)
 	set_ring_header(d);
 }
 
+static void on_node_id_chosen(void *ctx, const unsigned char secret[CRYPT_KEY_LEN])
+{
+	struct chordd *d = ctx;
+	struct err e;
+
+	if (dir_set_secret(&d->dir, secret, &e) < 0)
+		ring_node_fail(&d->node, &e);
+}
+
 /*
  * Handles a change of the node's neighbours or settled arc.  Reports the service as ready the first
  * time that the whole arc is settled.
@@ -178,7 +187,7 @@ static void on_ring_node_changed(void *ctx)
 	if (d->was_ready || !replicator_is_settled(&d->node.replicator))
 		return;
 	d->was_ready = true;
-	chord_id_print(id, &d->self.id);
+	chord_id_print(id, &d->node.cfg.self.id);
 	chord_address_print(address, &d->self);
 	service_ready(&d->service, address, id, d->dir.dir.path.data);
 }
@@ -233,6 +242,7 @@ static struct ring_node_config make_ring_node_config(struct chordd *d)
 	    .join = d->join,
 	    .join_count = d->join_count,
 	    .save_ring_id = on_ring_id_assigned,
+	    .save_secret = on_node_id_chosen,
 	    .changed = on_ring_node_changed,
 	    .failed = on_ring_node_failed,
 	    .ctx = d,
@@ -286,7 +296,7 @@ static void open_chordd_dir(void *ctx)
 		log_event(
 		    &d->service.serve.log, LOG_WARN, d->dir.warning,
 		    (const struct log_field[]){{.name = "data", .text = d->dir.dir.path.data}}, 1);
-	d->self.id = dir_node_id(&d->dir);
+	d->self.id = dir_id_of_secret(d->dir.secret);
 	collect_contacts(d);
 	d->api.node = &d->node;
 	d->api.neighbours = &d->neighbours;

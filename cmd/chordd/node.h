@@ -8,6 +8,7 @@
  * - replicator: ensures that the holders of this node's arc have complete copies.
  * - ring: tracks membership.  It drives the Chord core in lib/chordd, lookups, and the creation of
  *   a ring.
+ * - survey: chooses the position of a new node.
  * - merge: brings records to their owners after a split ring has merged.
  * - rpc: sends requests to other nodes and matches their replies.
  * - stale: stops a node that has missed deletions which the ring has forgotten.
@@ -61,6 +62,8 @@ struct ring_node_config {
 	 * before it returns.
 	 */
 	void (*save_ring_id)(void *ctx, uint64_t ring);
+	/* Called when a new node has chosen its id.  It must save the secret durably, too. */
+	void (*save_secret)(void *ctx, const unsigned char secret[CRYPT_KEY_LEN]);
 	/* Called when the node's neighbours, its membership or its settled arc have changed. */
 	void (*changed)(void *ctx);
 	/* Called after a fatal error.  The node no longer acknowledges any request. */

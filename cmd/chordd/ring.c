@@ -164,6 +164,7 @@ bool ring_knows_address(const struct ring *r, const struct chord_peer *at)
 void ring_leave(struct ring *r)
 {
 	r->leaving = true;
+	survey_cancel(r);
 	alarms_clear(&r->node->alarms, &r->announce);
 	step_chord_core(r, &(struct chord_event){.type = CHORD_QUIT, .forced = true});
 }
@@ -177,7 +178,7 @@ void ring_handle_message(struct ring *r, const struct chord_peer *from, struct s
 	struct err ignored; /* A message that cannot be decoded is ignored. */
 
 	if (chord_message_decode(bytes, &m, &room, &ignored) < 0 || m.ring != r->cfg.ring ||
-	    ring_lookup_handle_reply(r, &m))
+	    ring_lookup_handle_reply(r, &m) || survey_handle_reply(r, &m))
 		return;
 	if (m.type == CHORD_LEAVE)
 		absent_note_departure(&r->node->absent, &m.from.id);
@@ -224,13 +225,23 @@ static void reset_chord_core(struct ring *r)
 	chord_init(r->core, &r->cfg, &r->node->cfg.self, ring_random_u64());
 }
 
-static void join_ring_via_sender(struct ring *r, const struct chord_bootstrap_message *m)
+void ring_join(struct ring *r, const struct chord_peer *seed)
 {
-	set_ring_id(r, m->ring);
+	r->bootstrap.me = r->node->cfg.self;
 	reset_chord_core(r);
 	r->joining_until = alarms_now() + JOIN_NS;
-	step_chord_core(r,
-	                &(struct chord_event){.type = CHORD_JOIN, .peers = &m->from, .count = 1});
+	step_chord_core(r, &(struct chord_event){.type = CHORD_JOIN, .peers = seed, .count = 1});
+}
+
+static void join_ring_via_sender(struct ring *r, const struct chord_bootstrap_message *m)
+{
+	const bool is_new = r->id == 0;
+
+	set_ring_id(r, m->ring);
+	if (is_new)
+		survey_start(r, &m->from);
+	else if (r->survey.state == SURVEY_IDLE)
+		ring_join(r, &m->from);
 }
 
 static void create_ring_with_members(struct ring *r, const struct chord_peer *members, size_t count,
@@ -242,6 +253,7 @@ static void create_ring_with_members(struct ring *r, const struct chord_peer *me
 	reset_chord_core(r);
 	if (chord_create_ring(r->core, members, count, alarms_now(), &e) < 0)
 		return; /* This node is not in the list of founding members. */
+	survey_cancel(r);
 	set_chord_timer(r);
 	handle_neighbour_change(r);
 }
@@ -428,6 +440,11 @@ static void on_announce_timer(struct alarm *a)
 	uint64_t now = alarms_now();
 	struct chord_view v;
 
+	/* A node that has found its ring must not take part in creating a ring. */
+	if (r->survey.state != SURVEY_IDLE) {
+		alarms_set(&r->node->alarms, &r->announce, now + CHORD_BOOTSTRAP_INTERVAL_NS);
+		return;
+	}
 	ring_get_view(r, &v);
 	if (v.state == CHORD_JOINING && now >= r->joining_until)
 		step_chord_core(r, &(struct chord_event){.type = CHORD_QUIT, .forced = true});

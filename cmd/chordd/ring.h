@@ -19,6 +19,7 @@
 #include "chordd/chord.h"
 #include "chordd/lookup.h"
 #include "daemon/alarm.h"
+#include "survey.h"
 
 struct ring_node;
 
@@ -43,6 +44,7 @@ struct ring {
 	struct chord *core;
 	uint64_t id; /* Id of the ring, or 0 if the node has never been in a ring. */
 	struct chord_bootstrap bootstrap;
+	struct ring_survey survey;
 	struct contact contact[RING_CONTACTS_MAX];
 	size_t contacts;
 	struct alarm tick, announce;
@@ -128,7 +130,9 @@ void ring_lookup_start(struct ring *r, struct ring_lookup *f, const struct chord
  */
 void ring_lookup_cancel(struct ring_lookup *f);
 
-/* ---- Shared only by ring.c and ring_lookup.c. */
+/* ---- Shared only by ring.c, ring_lookup.c and survey.c. */
+
+void ring_join(struct ring *r, const struct chord_peer *seed);
 
 /*
  * Passes a reply to the running lookup that it belongs to.  Returns false if there is no such

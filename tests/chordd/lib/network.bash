@@ -68,9 +68,13 @@ halt() {
 	done
 }
 
+# The later nodes start when the first three have formed the ring, so they choose their positions.
 boot_ring() {
 	local i
-	for ((i = 1; i <= $1; i++)); do boot "$i"; done
+	for ((i = 1; i <= $1; i++)); do
+		[ "$i" != 4 ] || ctl 1 check -q -w 60s --nodes 3
+		boot "$i"
+	done
 	ctl 1 check -q -w 60s --nodes "$1"
 }
 

@@ -1,0 +1,90 @@
+# chordd: a node that joins chooses its position.  unit/t_chord_placement.c checks the balance.
+# shellcheck disable=SC2154 # The arrays belong to lib/chordd.bash.
+bats_require_minimum_version 1.5.0
+
+load lib/chordd
+load ../lib/released
+
+setup() { chordd_setup; }
+teardown() { chordd_teardown; }
+
+id_of() { node_says "$1" /v1/node | jq -r .node.id; }
+
+retire() {
+	chordctl leave "${address[$1]}"
+	wait "${pid[$1]}"
+	unset "pid[$1]"
+	wait_for_ring -q
+}
+
+# join_as_new_node N: starts node N without data, and succeeds if it has surveyed all other nodes.
+# Callers repeat it, because a survey may time out on a busy machine.
+join_as_new_node() {
+	[ -z "${pid[$1]-}" ] || retire "$1" || return
+	rm -rf "d$1" "log$1"
+	start_node "$1"
+	wait_for_ring -q || return
+	grep -qw "chose a position.* nodes=$((${#pid[@]} - 1))" "log$1"
+}
+
+# bats test_tags=quick
+@test "only a new node chooses its position, and it keeps that id" {
+	start_ring 3 --bootstrap-expect 3
+	run -1 grep position log1 log2 log3
+	chordctl put name value
+	wait_for 60 join_as_new_node 4
+	id=$(id_of 4)
+	wait_for 60 grep -q "node=$id" log4
+	retire 4
+	rm -r d4/records
+	start_node 4
+	wait_for_ring -q
+	[ "$(id_of 4)" = "$id" ]
+	[ "$(chordctl -s "http://${address[4]}" get name)" = value ]
+}
+
+join_released_ring() {
+	pid=() address=()
+	with_old start_ring 12
+	chordctl put name value
+	wait_for 60 join_as_new_node 13
+	[ "$(chordctl -s "http://${address[13]}" get name)" = value ]
+	kill_nodes "${!pid[@]}"
+}
+
+@test "a node surveys a ring of released nodes that no single reply covers" {
+	each_old join_released_ring
+}
+
+@test "new nodes with --bootstrap-expect join the existing ring, and do not found a second ring" {
+	start_ring 3
+	start_node 4 --bootstrap-expect 2
+	wait_for 60 exits_with 1 grep -qx 'ring 0*' d4/identity
+	start_node 5 --bootstrap-expect 2 --join "${address[4]}"
+	wait_for_ring -q
+	run -1 grep 'starting a new ring' log4 log5
+}
+
+@test "a node joins although its contact is suspended during the survey" {
+	start_ring 4
+	start_node 5
+	wait_for 60 exits_with 1 grep -qx 'ring 0*' d5/identity
+	kill -STOP "${pid[1]}"
+	wait_for 60 grep -q position log5
+	kill -CONT "${pid[1]}"
+	wait_for_ring -q
+}
+
+@test "replacing nodes at their addresses loses no write, and leaves no problem" {
+	start_ring 5 --bootstrap-expect 5
+	use_node 1
+	write_until_stopped w 3>&- &
+	writer=$!
+	wait_for 60 acked_at_least 20
+	for node in 2 3 4; do wait_for 60 join_as_new_node $node; done
+	touch stop
+	wait $writer
+	nothing_lost
+	run -0 wait_for_ring
+	[ "${#lines[@]}" -eq 1 ]
+}
