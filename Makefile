@@ -396,6 +396,7 @@ bench-page:	## write the figures of the last complete `make bench` into docs/
 
 screenshots: all	## regenerate docs/images/ after a change of the web pages; needs Chromium
 	@$(call settings,B) scripts/with-build scripts/screenshots
+	@$(call settings,B) scripts/with-build scripts/chord-chart >docs/images/chordsim.svg
 
 tests: $(TESTS) $(FAULTS) $(PRELOADS)	## build the test programs only
 

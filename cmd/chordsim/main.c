@@ -13,7 +13,7 @@ static const struct opt common[] = {
 static const struct verb verbs[] = {
     {"path", path_main, COMMON " [--lookups COUNT] [--successors COUNT]",
      "measure how many hops a lookup takes", path_options, 0, NULL, "chordsim path --n 256"},
-    {"load", load_main, COMMON " [--keys COUNT] [--places COUNT]",
+    {"load", load_main, COMMON " [--keys COUNT] [--places COUNT]\n[--replicas COUNT] [--choose]",
      "measure how many keys each node has", load_options, 0, NULL,
      "chordsim load --n 1000 --places 20"},
     {"fail", fail_main,

@@ -77,9 +77,11 @@ struct load {
 	uint64_t seed;
 	uint64_t keys;
 	uint32_t places; /* Number of positions (virtual nodes) that each node has on the ring. */
+	unsigned extra_copies; /* Number of successors that also hold each key. */
+	bool chooses;          /* The nodes join one after another, and choose their positions. */
 
 	struct stats keys_per_node;
-	uint64_t max;
+	uint32_t p1, p99, max; /* Of the last run.  They can exceed the range of the histogram. */
 };
 
 void run_load_experiment(struct load *l);

@@ -141,3 +141,11 @@ field() { # NAME JQ-CONDITION
 		[[ $stderr == "chordsim: "* && ${#stderr_lines[@]} -eq 1 ]]
 	done
 }
+
+@test "load counts copies, and chosen positions balance a ring of 1,000 nodes" {
+	local ring=(--n 1000 --keys 2000000 --replicas 3 --seed 1 --json)
+	chordsim load "${ring[@]}" | jq -e '.mean == 6000 and .p99 > 2 * .mean'
+	chordsim load "${ring[@]}" --choose | jq -e '.mean == 6000 and .max < 1.4 * .mean'
+	run -64 chordsim load --n 5000 --choose
+	run -64 chordsim load --replicas 3 --places 2
+}

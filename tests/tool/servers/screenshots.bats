@@ -18,3 +18,8 @@ png_size() { od -An --endian=big -tu4 -j 16 -N 8 "$1" | tr -s ' '; }
 		[ "$(stat -c %s "$picture")" -gt 20000 ]
 	done
 }
+
+@test "the chart of the chordd guide shows the current results of chordsim" {
+	local root=$BATS_TEST_DIRNAME/../../..
+	"$root/scripts/chord-chart" | diff - "$root/docs/images/chordsim.svg"
+}
