@@ -190,6 +190,9 @@ static const char *remedy_for_lock_error(const struct doctor *d, const struct er
 		return remedy_for_directory(e);
 	switch (tool_status_of(e)) {
 	case TOOL_UNAVAILABLE:
+		if (d->target.url.scheme == URL_POSTGRESQL)
+			return "start the server, or check the URL and the network; writes also "
+			       "wait while a synchronous standby is missing";
 		return "start the server, or check the URL and the network";
 	case TOOL_TEMPFAIL:
 		if (d->target.url.scheme == URL_POSTGRESQL)

@@ -65,6 +65,9 @@ static void assess_durability(struct part_report *r, const char *url, const stru
 {
 	if (s->standbys == 0)
 		buf_add_str(&r->state, ", no standby");
+	else if (s->sync_connected < s->sync_needed)
+		buf_printf(&r->state, ", %u of %u synchronous standbys connected",
+		           s->sync_connected, s->sync_needed);
 	else
 		buf_printf(&r->state, ", %u standby%s, %ssynchronous", s->standbys,
 		           s->standbys == 1 ? "" : "s", s->has_sync_standby ? "" : "a");
@@ -83,6 +86,12 @@ static void assess_durability(struct part_report *r, const char *url, const stru
 		add_server_problem(r, "no-standby", url,
 		                   "no synchronous standby is connected, so all writes wait: start "
 		                   "the standby, or clear synchronous_standby_names");
+	else if (s->sync_connected < s->sync_needed)
+		add_server_problem(
+		    r, "no-standby", url,
+		    "too few synchronous standbys are connected, so all writes wait: start "
+		    "the missing standby, or make synchronous_standby_names match "
+		    "application_name in pg_stat_replication");
 }
 
 /* Returns false if the server cannot be used. */

@@ -89,20 +89,36 @@ int pg_open_part(struct pg *pg, const struct pg_part *part, bool create, int64_t
 	return check_schema_part(pg, part, deadline_ns, &ignored) > 0 ? 0 : -1;
 }
 
+/*
+ * Ordinary roles cannot read sync_state, so this subquery applies synchronous_standby_names as the
+ * server does.  The setting is "NAME, ..." or "[FIRST|ANY] NUMBER (NAME, ...)".  A name may be
+ * quoted or "*", and its case is ignored.  A base backup matches "*", but confirms no commits.
+ */
+#define SYNC_STANDBYS_SQL                                                                      \
+	"(select coalesce(form[1]::int, (setting <> '')::int) as needed,"                      \
+	" (select count(*) from pg_stat_replication"                                           \
+	"  where application_name <> 'pg_basebackup' and exists (select from regexp_matches("  \
+	"   coalesce(form[2], setting), '\"((?:[^\"]|\"\")*)\"|([^,\"[:space:]]+)', 'g') word" \
+	"   where coalesce(word[2], replace(word[1], '\"\"', '\"'))"                           \
+	"   in ('*', lower(application_name collate \"C\")))) as connected"                    \
+	" from lower(current_setting('synchronous_standby_names') collate \"C\") setting,"     \
+	" regexp_match(setting, '^[a-z[:space:]]*([0-9]+)[[:space:]]*[(](.*)[)]') form)"
+
 int pg_describe_server(struct pg *pg, struct pg_server *ret, int64_t deadline_ns, struct err *e)
 {
 	struct pg_query q = {
 	    .sql = "select split_part(current_setting('server_version'), ' ', 1),"
 		   " (extract(epoch from clock_timestamp()) * 1e6)::bigint, pg_backend_pid(),"
 		   " current_setting('fsync')::bool and current_setting('full_page_writes')::bool,"
-		   " current_setting('synchronous_standby_names') <> '',"
+		   " sync.needed > 0,"
 		   " (select count(*) from pg_stat_replication"
-		   "  where current_setting('synchronous_standby_names') <> ''"
+		   "  where sync.needed > 0"
 		   /* A backup or a logical subscriber cannot be promoted. */
 		   "  or application_name <> 'pg_basebackup' and not exists ("
 		   "   select from pg_replication_slots"
 		   "   where active_pid = pid and slot_type = 'logical')),"
-		   " " PG_IS_ACCEPTED("async-standby"),
+		   " " PG_IS_ACCEPTED("async-standby") ", sync.needed, sync.connected"
+						       " from " SYNC_STANDBYS_SQL " sync",
 	    .deadline_ns = deadline_ns};
 	const int r = pg_run(pg, &q, e);
 
@@ -113,7 +129,9 @@ int pg_describe_server(struct pg *pg, struct pg_server *ret, int64_t deadline_ns
 		                          .has_fsync = pg_bool(&q, 0, 3),
 		                          .has_sync_standby = pg_bool(&q, 0, 4),
 		                          .standbys = (unsigned)pg_int(&q, 0, 5),
-		                          .is_async_accepted = pg_bool(&q, 0, 6)};
+		                          .is_async_accepted = pg_bool(&q, 0, 6),
+		                          .sync_needed = (unsigned)pg_int(&q, 0, 7),
+		                          .sync_connected = (unsigned)pg_int(&q, 0, 8)};
 		snprintf(ret->version, sizeof(ret->version), "%s", pg_text(&q, 0, 0).p);
 	}
 	pg_query_done(&q);

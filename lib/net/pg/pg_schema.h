@@ -38,10 +38,12 @@ struct pg_server {
 	char version[32];
 	int64_t now_ns;
 	bool is_pooled;
-	bool has_fsync;         /* The settings fsync and full_page_writes are on. */
-	bool has_sync_standby;  /* The setting synchronous_standby_names is not empty. */
-	bool is_async_accepted; /* The operator has accepted asynchronous standbys. */
-	unsigned standbys;      /* Number of connected standbys. */
+	bool has_fsync;          /* The settings fsync and full_page_writes are on. */
+	bool has_sync_standby;   /* The setting synchronous_standby_names is not empty. */
+	bool is_async_accepted;  /* The operator has accepted asynchronous standbys. */
+	unsigned standbys;       /* Number of connected standbys. */
+	unsigned sync_needed;    /* Number of standbys that must confirm each commit. */
+	unsigned sync_connected; /* Number of connected standbys that the setting names. */
 };
 
 int pg_describe_server(struct pg *pg, struct pg_server *ret, int64_t deadline_ns, struct err *e);

@@ -62,6 +62,30 @@ configure() {
 	configure synchronous_standby_names ''
 }
 
+@test "only the standbys that synchronous_standby_names lists count as synchronous" {
+	local name names
+	export DLOCK_STORE='' EVLOG_STORE='' SAGARUN_STORE=''
+	for name in 15/main DB3 'a, "b" 2 (c)'; do
+		PGAPPNAME=$name "$POSTGRES_BIN/pg_receivewal" -h 127.0.0.1 -p "$POSTGRES_PORT" \
+		    -U postgres -D "$(mktemp -d wal.XXXXXX)" --synchronous --no-loop 3>&- &
+		started $!
+	done
+	wait_for 60 eval '[ "$(sql -c "select count(*) from pg_stat_replication")" -eq 3 ]'
+	for names in db2 main 15 a '2 (db3, db3)' 'ANY 4 (*)' 'first 2(db2,"15/main")'; do
+		configure synchronous_standby_names "$names"
+		server_ids_are postgresql/fsync postgresql/no-standby
+	done
+	[[ $(field_of postgresql state) == *', 1 of 2 synchronous standbys connected'* ]]
+	for names in '"15/Main"' db2,db3 '"a, ""b"" 2 (c)"' 'ANY 3 (*)' '"*"' \
+	    'FIRST 2 ( db2, Db3, "a, ""b"" 2 (c)" )'; do
+		configure synchronous_standby_names "$names"
+		server_ids_are postgresql/fsync
+		# The server agrees, because it commits.
+		echo 1 | timeout 60 evlog append a -q -t T -s "${SHOAL_STORE}_log"
+	done
+	configure synchronous_standby_names ''
+}
+
 @test "the tools report their stores in PostgreSQL, and a missing schema is not a problem" {
 	[ "$(shoal status --json | jq -r .part | paste -sd ' ')" = 'dlock postgresql' ]
 	evlog init
