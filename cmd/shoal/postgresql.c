@@ -190,8 +190,8 @@ static void check_unused_store(struct part_report *r, const struct host_part *p)
 
 		buf_printf(text, "SHOAL_STORE hides the store of %s in '", p->name);
 		printable_add(text, dir.data, strlen(dir.data));
-		buf_add_str(text, "': move its data with 'evlog export --move' if you need it, and "
-		                  "then rename the directory");
+		buf_add_str(text, "': if you need its data, move or merge it as described in "
+		                  "docs/evlog/moving.md; then rename the directory");
 	}
 	buf_done(&dir);
 }
@@ -235,8 +235,8 @@ static void assess_event_stores(struct part_report *r, bool are_servers_usable)
 			add_server_problem(r, "shared-log", named,
 			                   "?store= in SHOAL_STORE gives evlog and sagarun one "
 			                   "log, so a writer of events can "
-			                   "forge sagas: set EVLOG_STORE and SAGARUN_STORE; see "
-			                   "shoal-postgresql(7)");
+			                   "forge sagas: let all jobs finish, and then set "
+			                   "SAGARUN_STORE; see docs/evlog/moving.md");
 	}
 }
 
