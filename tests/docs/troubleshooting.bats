@@ -5,6 +5,7 @@ bats_require_minimum_version 1.5.0
 load ../raftd/lib/raftd
 load ../shoal/lib/doctor
 load lib/troubleshooting
+load lib/repair
 
 setup() {
 	root=$BATS_TEST_DIRNAME/../..
@@ -15,6 +16,7 @@ setup() {
 teardown() {
 	stop_started
 	raftd_teardown
+	remove_user
 }
 
 # ---- The page and the source
@@ -57,7 +59,8 @@ problem_kinds() {
 	(cd "$root" && source_text cmd/{shoal,chordctl,dcache}/*.c cmd/{dlock,raftctl}/doctor.c \
 	    cmd/raftd/api/api_health.c lib/dlock/*/*.c) >text
 	# Two messages are put together from several literals, so they cannot be found.
-	grep -o '"[^"]*"' "$page" | tr -d '"' | grep -vxE 'job NAME on HOST|more problems' |
+	# NAME is quoted in an SQL statement.
+	grep -o '"[^"]*"' "$page" | tr -d '"' | grep -vxE 'job NAME on HOST|more problems|NAME' |
 	    while read -r words; do
 		grep -qF -- "$words" text || echo "no message contains: $words"
 	done >missing
@@ -67,7 +70,7 @@ problem_kinds() {
 # ---- The main symptoms
 
 @test "a job failed" {
-	use_section 'A job failed or is late'
+	begin_repair 'A job failed or is late'
 	the_NAME=backup the_COMMAND=true
 	run -3 vigil run backup 24h -- sh -c 'echo disk full; exit 3'
 	doctor_reports vigil/job FAILED
@@ -79,10 +82,11 @@ problem_kinds() {
 	[[ $output == *'disk full' ]]
 	run -0 from_page 'vigil log'
 	[ "${#lines[@]}" -eq 2 ]
+	is_repaired
 }
 
 @test "a job is late" {
-	use_section 'A job failed or is late'
+	begin_repair 'A job failed or is late'
 	the_NAME=backup the_COMMAND=true
 	faketime -f -3d vigil run backup 24h -- true
 	doctor_reports vigil/job LATE
@@ -99,11 +103,58 @@ problem_kinds() {
 	from_page 'vigil forget NAME'
 	run -0 vigil ls
 	[[ $output != *retired* ]]
+	is_repaired
+}
+
+@test "a job is flapping" {
+	begin_repair 'A job failed or is late'
+	the_NAME=backup the_COMMAND=true
+	for _ in 1 2 3 4 5; do
+		run -1 vigil run backup -- false
+		vigil check --no-host
+		vigil run backup -- true
+		vigil check --no-host
+	done
+	doctor_reports vigil/job FLAPPING
+	for _ in 1 2 3 4 5; do from_page 'vigil run'; done
+	is_repaired
+}
+
+@test "a job hangs" {
+	begin_repair 'A job failed or is late'
+	the_NAME=backup the_COMMAND=true
+	vigil run backup 10m -- sh -c 'echo $$ >pid; exec tail -f /dev/null' 3>&- &
+	started $!
+	wait_for 60 test -s pid
+	faketime -f +3h doctor_reports vigil/job HUNG
+	the_PID=$(<pid)
+	as-user sh -c "$(page_text kill)"
+	exits_with 143 wait $!
+	from_page 'vigil run'
+	is_repaired
+}
+
+@test "a retired host is gone" {
+	begin_repair 'A job failed or is late'
+	the_HOST=old the_URL=http://127.0.0.1:$(free_port)
+	vigil serve -s server --listen "${the_URL#*//}" --port-file port --silence 2s 3>&- &
+	started $!
+	wait_for 60 test -s port
+	VIGIL_HOST=old vigil run -s old backup -- true
+	VIGIL_HOST=old vigil check -s old --no-host --server "$the_URL"
+	on_server() {
+		vigil check --no-host --server "$the_URL" && VIGIL_STORE=$the_URL "$@"
+	}
+	wait_for 60 on_server doctor_reports vigil/job GONE
+	from_page 'vigil forget --host'
+	[ "$(vigil ls --json -s "$the_URL" | jq -r .job)" = kept ]
+	wait_for 60 on_server doctor_is_silent
+	is_repaired
 }
 
 @test "a lock is held" {
 	local holder
-	use_section 'A lock is held'
+	begin_repair 'A lock is held'
 	the_NAME=deploy
 	dlock deploy sh -c ': >held; exec tail -f /dev/null' 3>&- &
 	holder=$!
@@ -117,11 +168,22 @@ problem_kinds() {
 	from_page 'dlock release'
 	exits_with 70 wait $holder
 	dlock -w 1m deploy true
+	is_repaired
+}
+
+@test "a service has failed repeatedly" {
+	begin_repair 'Locks are slow or unsafe'
+	dlock --restart web sh -c 'test -e fixed && : >up && exec tail -f /dev/null' 3>&- &
+	started $!
+	wait_for 60 doctor_reports dlock/service 'has failed repeatedly'
+	touch fixed
+	wait_for 60 test -e up
+	NO_FAKE_STAT=1 faketime -f +11m is_repaired
 }
 
 @test "a saga is stuck" {
 	local fix
-	use_section 'A saga is stuck'
+	begin_repair 'A saga is stuck'
 	the_STEP=pay
 	echo '{"saga":"order","steps":[{"id":"pay","once":true,
 	    "run":"test -e fixed || { echo no reply >&2; kill -9 $$; }"}]}' >order.json
@@ -139,11 +201,38 @@ problem_kinds() {
 		exits_with "${fix#*:}" from_page 'sagarun resume ID'
 		doctor_is_silent
 	done
+	is_repaired
+}
+
+@test "a job is stuck, and a worker continues it after the fix" {
+	begin_repair 'A saga is stuck'
+	the_ID=order-1 the_STEP=pay
+	echo '{"saga":"order","steps":[{"id":"pay","once":true,"run":"kill -9 $$"}]}' >order.json
+	sagarun submit order -i order-1
+	sagarun work order.json 3>&- &
+	started $!
+	wait_for 60 doctor_reports sagarun/stuck-jobs 'is stuck'
+	from_page 'sagarun done'
+	wait_for 60 job_is order-1 committed
+	is_repaired
+}
+
+@test "a saga is stalled" {
+	begin_repair 'A saga is stuck'
+	echo '{"saga":"order","steps":[{"id":"pay","run":"echo >>paid"},{"id":"ship",
+	    "wait":{"signal":"packed"}}]}' >order.json
+	run -4 sagarun run order.json -i order-1 -w 0
+	sagarun signal order-1 packed
+	faketime -f +3d doctor_reports sagarun/stalled 'is stalled'
+	from_page 'sagarun resume --due'
+	job_is order-1 committed
+	[ "$(wc -l <paid)" -eq 1 ]
+	is_repaired
 }
 
 @test "an unfinished script is reported, and then undone or dismissed" {
 	local fix
-	use_section 'A saga is stuck'
+	begin_repair 'A saga is stuck'
 	for fix in undo dismiss; do
 		run -137 sagarun run site -- sh -c \
 		    "sagarun step a --undo 'rm $fix' -- touch $fix"'; kill -9 $PPID'
@@ -154,6 +243,7 @@ problem_kinds() {
 		sagarun run site -- true
 	done
 	[[ ! -e undo && -e dismiss ]]
+	is_repaired
 }
 
 # Starts the page's worker, and sets $worker to its pid.
@@ -167,7 +257,7 @@ start_worker() {
 job_is() { sagarun list --state "$2" | grep -q "^$1 "; }
 
 @test "the queue does not move without a worker, and a failed job is retried" {
-	use_section 'The queue does not move'
+	begin_repair 'The queue does not move'
 	the_NAME=mail the_ID=mail-1 the_COMMAND=./send
 	printf '#!/bin/sh\ntest -e fixed || { echo refused >&2; exit 1; }\n' >send
 	chmod +x send
@@ -190,11 +280,11 @@ job_is() { sagarun list --state "$2" | grep -q "^$1 "; }
 	touch fixed
 	from_page 'sagarun submit'
 	wait_for 60 job_is mail-2 committed
-	doctor_is_silent
+	is_repaired
 }
 
 @test "the queue does not move while a job blocks the worker" {
-	use_section 'The queue does not move'
+	begin_repair 'The queue does not move'
 	the_NAME=mail the_ID=hangs the_COMMAND=./send
 	printf '#!/bin/sh\n[ "$1" != hang ] || { : >began; exec tail -f /dev/null; }\n' >send
 	chmod +x send
@@ -208,6 +298,7 @@ job_is() { sagarun list --state "$2" | grep -q "^$1 "; }
 	from_page 'sagarun abort ID'
 	wait_for 60 job_is next committed
 	wait_for 60 doctor_is_silent
+	is_repaired
 }
 
 lose_majority() {
@@ -247,7 +338,7 @@ runs_once() {
 }
 
 @test "the cache always misses" {
-	use_section 'The cache always misses'
+	begin_repair 'The cache always misses'
 	mkdir other
 	echo data >input
 	printf '#!/bin/sh\necho >>"$HOME/runs"\n"$@"\n' >slow
@@ -271,4 +362,117 @@ runs_once() {
 	run -1 from_page 'dcache run --ok'
 	run -1 from_page 'dcache run --ok'
 	[ "$(wc -l <runs)" -eq 1 ]
+
+	# Without --finish, the command gets SIGPIPE one second after its reader has exited.
+	echo 'seq 200000; sleep 2; echo end' >report
+	the_COMMAND='sh report'
+	run -1 from_page 'dcache why'
+	from_page 'dcache run --finish' | head -n 1
+	from_page 'dcache why'
+
+	export DCACHE_DISABLE=1
+	the_COMMAND='./slow true'
+	run ! runs_once 'dcache run --stdin'
+	from_page unset
+	runs_once 'dcache run --stdin'
+	is_repaired
+}
+
+@test "a receiver does not accept its messages" {
+	begin_repair 'Alerts do not arrive'
+	export VIGIL_RECEIVERS=$PWD/receivers
+	as-user sh -c 'umask 077; echo "command cat >>missing/inbox" >receivers'
+	run -1 vigil run backup -- false
+	run vigil check --no-host
+	faketime -f +20m doctor_reports vigil/receiver 'does not accept its messages'
+	run from_page 'vigil notify'
+	[[ $output == *command-1* ]]
+	echo 'command cat >>inbox' >receivers
+	from_page 'vigil notify --test'
+	vigil run backup -- true
+	faketime -f +20m vigil check --no-host
+	grep 'backup on db1 failed' inbox
+	faketime -f +20m is_repaired
+}
+
+@test "a breaker is open" {
+	begin_repair 'A breaker is open'
+	wait_for 60 eval 'breaker -N api -- false; [ $? -ne 1 ]'
+	breaker trip mail
+	doctor_reports breaker/open 'is open until a call succeeds'
+	run from_page 'breaker status'
+	[[ $output == *api*open* ]]
+	the_NAME=api from_page 'breaker reset'
+	breaker -N api -- true
+	doctor_reports breaker/open 'was tripped'
+	the_NAME=mail from_page 'breaker reset'
+	is_repaired
+}
+
+@test "a lagging consumer is started, and a retired consumer is removed" {
+	begin_repair 'Events are not processed'
+	echo 0 | evlog append orders -q -t T
+	for the_NAME in active retired; do evlog consume $the_NAME orders -- true; done
+	seq 1100 | evlog append orders -q -t T
+	doctor_reports evlog/lag 'events behind'
+	run -0 from_page 'evlog cursor ls'
+	[[ $output == *retired* ]]
+	from_page 'evlog cursor rm'
+	evlog consume active orders -- cat | jq .data | diff - <(seq 1100)
+	is_repaired
+}
+
+@test "the store is damaged" {
+	local segment word
+	begin_repair 'Events are not processed'
+	for word in older broken newer; do echo "\"$word\"" | evlog append orders -q -t T; done
+	segment=$(grep -l broken events/log/*)
+	flip_bit "$segment" "$(grep -abo broken "$segment" | cut -d : -f 1)"
+	run -8 evlog read orders
+	doctor_reports evlog/damaged 'the store is damaged'
+	run -8 from_page 'evlog verify'
+	from_page 'evlog repair'
+	echo '"next"' | evlog append orders -q -t T
+	[ "$(evlog read orders -o data | xargs)" = 'older newer next' ]
+	is_repaired
+}
+
+# Puts the stores of events and sagas on a small file system.
+use_small_disk() {
+	unshare -m true 2>/dev/null || skip 'by design: only root can mount a disk'
+	use_section 'Other messages of doctor'
+	use_ordinary_user
+	mkdir disk
+	unshare -m sh -ec 'mount -t tmpfs -o size=32m,nr_inodes=500,mode=755 none disk
+	    chown nobody disk; : >mounted; exec tail -f /dev/null' 3>&- &
+	started $!
+	wait_for 60 test -e mounted
+	export MOUNTS_OF=$! EVLOG_STORE=$PWD/disk/events SAGARUN_STORE=$PWD/disk/sagas
+}
+
+@test "a full disk is freed of deleted events and old sagas" {
+	use_small_disk
+	faketime -f -40d sagarun run old -i old-1 -- sagarun step a -- echo obsolete
+	printf '"%010000d"\n' {1..1000} | evlog append debug -q -t T
+	evlog rm debug
+	add_other_data
+	run ! as-user sh -c 'head -c 1M /dev/zero >disk/other; cat /dev/zero >disk/needed'
+	ids_are evlog/disk-space
+	as-user rm disk/other
+	ids_are evlog/disk-space
+	from_page 'evlog compact'
+	from_page 'sagarun gc'
+	as-user grep -rq obsolete disk/sagas
+	the_DIR=$SAGARUN_STORE from_page 'evlog compact -s'
+	run -1 as-user grep -rq obsolete disk/sagas
+	is_repaired
+}
+
+@test "a disk has no inodes left" {
+	use_small_disk
+	add_other_data
+	run ! as-user touch disk/other{1..500}
+	[[ $(ids) == *evlog/disk-inodes* ]]
+	as-user sh -c 'rm disk/other*'
+	is_repaired
 }
