@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "contents.h"
+#include "os/local_path.h"
 #include "os/untrusted.h"
 #include "outputs.h"
 #include "tool/out.h"
@@ -81,6 +82,8 @@ void outputs_parse_option(struct output_list *list, const struct opts *o)
 
 	if (path == NULL || strcmp(path, ".") == 0)
 		opts_bad(o, "'%s' is not below the current directory", o->arg);
+	if (local_path_check(o->arg, &e) < 0)
+		opts_bad(o, "%s", e.msg);
 	parent = output_open_parent(AT_FDCWD, path, false, &name, &e);
 	if (parent < 0 && e.code == EOPNOTSUPP)
 		opts_bad(o, "%s; name the real path, which must be below the current directory",

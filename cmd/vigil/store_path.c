@@ -12,6 +12,7 @@
 #include "base/url/url.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/local_path.h"
 #include "setup/host_files.h"
 #include "tool/control_chars.h"
 #include "tool/store/location.h"
@@ -74,6 +75,8 @@ bool is_store_of_server(int store)
 
 static int make_vigil_store_dir(const char *path, struct err *e)
 {
+	if (local_path_check(path, e) < 0)
+		return -1;
 	if (io_os.mkdirat(AT_FDCWD, path, 0700) == 0 || errno == EEXIST)
 		return 0;
 	if (errno == ENOENT && tool_make_parents(path, e) < 0)

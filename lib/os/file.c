@@ -15,6 +15,7 @@
 #include "base/span.h"
 #include "os/clock.h"
 #include "os/linux.h"
+#include "os/local_path.h"
 #include "os/wait.h"
 
 /* Size of the first read.  Most files are small, and touching more pages costs time. */
@@ -112,6 +113,8 @@ int file_open(const struct io *io, int dir, const char *name, int flags, mode_t 
 {
 	int fd;
 
+	if (dir == AT_FDCWD && (flags & O_CREAT) != 0 && local_path_check(name, e) < 0)
+		return -1;
 	do
 		fd = io->openat(dir, name, flags | O_CLOEXEC, mode);
 	while (fd < 0 && errno == EINTR);

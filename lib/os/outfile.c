@@ -1,4 +1,5 @@
 #include "os/outfile.h"
+#include "os/local_path.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -124,7 +125,7 @@ int outfile_open(struct outfile *f, const char *path, mode_t mode, struct err *e
 		f->fd = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0);
 		return f->fd < 0 ? err_sys(e, "open stdout") : 0;
 	}
-	if (resolve_path(f, path, e) == 0) {
+	if (local_path_check(path, e) == 0 && resolve_path(f, path, e) == 0) {
 		if (f->is_direct)
 			return open_direct(f, e);
 		if (file_temp_name(f->temp, f->name, e) == 0)

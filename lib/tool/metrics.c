@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/prometheus.h"
+#include "os/local_path.h"
 #include "os/untrusted.h"
 #include "tool/out.h"
 
@@ -251,7 +252,8 @@ void metrics_write(void)
 		return;
 	copies[0] = check_memory(strdup(path));
 	copies[1] = check_memory(strdup(path));
-	dir = file_open_dir(&io_os, AT_FDCWD, dirname(copies[0]), &e);
+	if (local_path_check(path, &e) == 0)
+		dir = file_open_dir(&io_os, AT_FDCWD, dirname(copies[0]), &e);
 	if (dir < 0 || update_file(dir, basename(copies[1]), &e) < 0)
 		tool_warn("metrics: %s", e.msg);
 	file_close(&io_os, dir);

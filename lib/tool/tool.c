@@ -14,6 +14,7 @@
 #include "base/printable.h"
 #include "base/url/url.h"
 #include "os/file.h"
+#include "os/local_path.h"
 #include "os/proc/sig.h"
 #include "os/wait.h"
 #include "tool/control_chars.h"
@@ -476,7 +477,7 @@ int tool_make_parents(const char *path, struct err *e)
 {
 	mode_t mode = geteuid() == 0 ? 0755 : 0700;
 	char *copy = strdup(path);
-	int result = 0;
+	int result = local_path_check(path, e);
 
 	if (copy == NULL)
 		return err_sys(e, "create the directories of '%s'", path);

@@ -19,6 +19,7 @@
 #include "evlog/store/remote.h"
 #include "helper.h"
 #include "os/clock.h"
+#include "os/local_path.h"
 #include "os/wait.h"
 #include "postgres.h"
 #include "project.h"
@@ -43,6 +44,7 @@ const struct opt query_options[] = {
 enum target_kind target_parse(const char *into, const char **ret_rest)
 {
 	static const char *const prefixes[] = {"sqlite:", "file:", "cmd:"};
+	struct err e;
 
 	*ret_rest = into;
 	if (url_is_postgresql(into))
@@ -56,6 +58,8 @@ enum target_kind target_parse(const char *into, const char **ret_rest)
 			tool_usage("'%s': nothing after the colon", into);
 		if (i != TARGET_CMD) /* A command may have several lines. */
 			refuse_control_chars("option '--into'", into);
+		if (i != TARGET_CMD && local_path_check(into + n, &e) < 0)
+			tool_usage("option '--into': %s", e.msg);
 		*ret_rest = into + n;
 		return (enum target_kind)i;
 	}

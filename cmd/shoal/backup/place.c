@@ -9,6 +9,7 @@
 #include "backup/contents.h"
 #include "backup/find.h"
 #include "backup/tree.h"
+#include "os/local_path.h"
 #include "os/untrusted.h"
 #include "tool/control_chars.h"
 #include "tool/out.h"
@@ -98,7 +99,9 @@ static const char *find_restore_path(const struct host_store *s, bool has_settin
 		err_set(e, PLACE_NO_ACCOUNT, "its user has no home directory on this host");
 		return NULL;
 	}
-	return dir != NULL ? format_permanent("%s%s", dir, s->tail != NULL ? s->tail : "") : NULL;
+	if (dir == NULL || local_path_check(dir, e) < 0)
+		return NULL;
+	return format_permanent("%s%s", dir, s->tail != NULL ? s->tail : "");
 }
 
 const char *place_find_target(const struct host_store *s, bool has_settings, struct err *e)

@@ -29,6 +29,7 @@
 #include "evlog/store/store_impl.h"
 #include "evlog/store/stray.h"
 #include "os/fast_hash.h"
+#include "os/local_path.h"
 #include "os/untrusted.h"
 
 #define END_COMPARED 4096
@@ -392,6 +393,8 @@ static int open_backup_target(struct backup *b, const char *to, const char *uuid
 {
 	char was[33];
 
+	if (local_path_check(to, e) < 0)
+		return -1;
 	if (b->io->mkdirat(AT_FDCWD, to, 0700) < 0 && errno != EEXIST)
 		return err_sys(e, "make directory '%s'", to);
 	b->to = file_open_dir(b->io, AT_FDCWD, to, e);

@@ -6,6 +6,7 @@
 
 #include "os/file.h"
 #include "os/keyfile.h"
+#include "os/local_path.h"
 #include "os/rand.h"
 #include "os/secret.h"
 #include "tool/control_chars.h"
@@ -70,7 +71,7 @@ static void create_key_file(const char *path, const struct buf *key)
 
 	if (parent == NULL)
 		tool_dief(TOOL_OSERR, "out of memory");
-	dir = file_open_dir(&io_os, AT_FDCWD, parent, &e);
+	dir = local_path_check(path, &e) < 0 ? -1 : file_open_dir(&io_os, AT_FDCWD, parent, &e);
 	free(parent);
 	if (dir < 0 || file_create(&io_os, dir, slash == NULL ? path : slash + 1, key->data,
 	                           key->len, 0600, &e) < 0)

@@ -14,6 +14,7 @@
 #include "base/url/url.h"
 #include "net/client/httpc_dial.h"
 #include "net/redis/redis_url.h"
+#include "os/local_path.h"
 #include "os/secret.h"
 #include "tool/complete/complete_names.h"
 #include "tool/control_chars.h"
@@ -270,6 +271,8 @@ static void parse_store(struct url *ret, const struct store_rules *rules, const 
 	kind = store_kind_of_url(ret);
 	if ((rules->kinds & kind) == 0)
 		refuse_store_kind(rules, text, ret);
+	if (kind == STORE_DIR && local_path_check(ret->path, &e) < 0)
+		tool_die(TOOL_CONFIG, &e);
 	/*
 	 * A tool that accepts every kind of store validates the URL itself, because the allowed
 	 * parts depend on the backend.

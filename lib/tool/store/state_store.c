@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "os/file.h"
+#include "os/local_path.h"
 #include "tool/control_chars.h"
 #include "tool/store/key.h"
 #include "tool/tool.h"
@@ -29,6 +30,8 @@ static int open_or_create(const char *path, bool is_default, bool *ret_is_new, s
 	*ret_is_new = false;
 	if (dir >= 0 || (e->code != ENOENT && access(path, F_OK) == 0))
 		return dir;
+	if (local_path_check(path, e) < 0)
+		return -1;
 	if (is_default && tool_make_parents(path, e) < 0) {
 		/* state_store_open() then exits with status 73, whatever the cause. */
 		e->code = ENOENT;
