@@ -282,4 +282,10 @@ const char *file_remote_type(int fd);
  */
 const char *file_maybe_remote_type(int fd);
 
+/*
+ * Returns true if syncfs() is as safe as an fsync() of each file.  It does not reach the server of
+ * FUSE and some network file systems, and it reports write errors only since Linux 5.8.
+ */
+bool file_has_reliable_syncfs(int fd);
+
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/utsname.h>
 #include <sys/vfs.h>
 
 #include "base/count.h"
@@ -115,4 +116,13 @@ const char *file_maybe_remote_type(int fd)
 		if (cluster_types[i].magic == magic)
 			return cluster_types[i].type;
 	return NULL;
+}
+
+bool file_has_reliable_syncfs(int fd)
+{
+	struct utsname kernel;
+
+	return file_system_magic(fd) != FUSE_MAGIC && file_remote_type(fd) == NULL &&
+	       file_maybe_remote_type(fd) == NULL && uname(&kernel) == 0 &&
+	       strverscmp(kernel.release, "5.8") >= 0;
 }

@@ -30,11 +30,18 @@
 
 /* ---- Saving. */
 
+/*
+ * The files of a store beyond this number are synced together.  Small stores avoid syncfs(),
+ * because it also waits for the writes of all other programs.
+ */
+#define SINGLE_SYNCS_MAX 100
+
 struct files_copy {
 	const struct save_job *job;
 	int to;
 	struct buf list;
 	int64_t bytes, count;
+	bool needs_syncfs;
 };
 
 /*
@@ -93,6 +100,10 @@ static int save_store_file(int dir, const char *name, void *arg, struct err *e)
 		err_set(e, EFBIG, "it has more than %d files or 4 GiB", FILES_MAX);
 	else if ((to = file_open_new(&io_os, c->to, name, 0600, e)) >= 0)
 		done = tree_copy_bytes(from, to, st.st_size, sum, e);
+	if (c->count == SINGLE_SYNCS_MAX + 1)
+		c->needs_syncfs = file_has_reliable_syncfs(c->to);
+	if (done == 0 && !c->needs_syncfs && io_os.fsync(to) < 0)
+		done = err_sys(e, "sync");
 	if (done == 0) {
 		c->bytes += st.st_size;
 		add_to_saved_file_list(&c->list, name, from, &st, sum);
@@ -132,6 +143,8 @@ int files_save(struct save_job *j, struct err *e)
 	done = j->store->file != NULL ? save_store_file(j->from.fd, j->store->file, &c, e)
 	                              : tree_each(j->from.fd, save_store_file, &c, e);
 	out_check_memory(&c.list);
+	if (done == 0 && c.needs_syncfs && syncfs(c.to) < 0)
+		done = err_sys(e, "sync");
 	if (done == 0)
 		done = file_replace(&io_os, c.to, LIST_FILE, c.list.data, c.list.len, 0600, e);
 	file_close(&io_os, c.to);

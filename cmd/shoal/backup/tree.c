@@ -56,7 +56,7 @@ int tree_copy_bytes(int from, int to, off_t size, char ret_sum[TREE_SUM_SIZE], s
 	}
 	hash_blake2b_final(&h, hash);
 	backup_put_hex(ret_sum, hash);
-	return to >= 0 && io_os.fsync(to) < 0 ? err_sys(e, "sync") : 0;
+	return 0;
 }
 
 /* ---- Backups of event stores. */
@@ -123,6 +123,8 @@ static int copy_events_file(const struct events_copy *c, const char *name, struc
 		account_leave(c->to.as);
 		if (to < 0 || tree_copy_bytes(from, to, st.st_size, sum, e) < 0)
 			done = err_wrap(e, "copy '%s'", name);
+		else if (io_os.fsync(to) < 0)
+			done = err_sys(e, "copy '%s': sync", name);
 	}
 	file_close(&io_os, from);
 	file_close(&io_os, to);

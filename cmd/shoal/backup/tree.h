@@ -28,7 +28,7 @@ int tree_make_dir(int parent, const char *name, struct err *e);
 
 /*
  * Copies at most the first `size` bytes of a file and computes their checksum.  If `to` is -1, only
- * the checksum is computed.
+ * the checksum is computed.  The caller has to sync the copy.
  */
 int tree_copy_bytes(int from, int to, off_t size, char ret_sum[TREE_SUM_SIZE], struct err *e);
 
