@@ -288,6 +288,8 @@ static int reject_nonempty_target(int dir, const char *name, void *arg, struct e
 	const struct restore_job *j = arg;
 
 	(void)dir;
+	if (strcmp(name, "lost+found") == 0)
+		return 0;
 	return err_set(e, ENOTEMPTY,
 	               "'%s' is not empty ('%s' is in it); move it away, then restore again",
 	               j->target, name);

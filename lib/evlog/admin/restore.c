@@ -165,17 +165,19 @@ static int clear_restore_subdir(const struct restore *r, const char *name, struc
 static int check_restore_target(const struct restore *r, const char *to, struct err *e)
 {
 	struct buf names = {0};
-	bool begun = false, other = false;
+	bool begun = false, has_store_files = false, other = false;
 
 	if (store_list_dir(r->to, &names, e) < 0)
 		return -1;
 	for (const char *p = NULL; span_next_name(buf_span(&names), &p);)
 		if (strncmp(p, RESTORING, sizeof(RESTORING) - 1) == 0)
 			begun = true;
-		else if (strcmp(p, "log") != 0 && strcmp(p, "cursors") != 0 &&
-		         !origin_is_store_file(p))
+		else if (strcmp(p, "log") == 0 || strcmp(p, "cursors") == 0 ||
+		         origin_is_store_file(p))
+			has_store_files = true;
+		else if (strcmp(p, "lost+found") != 0)
 			other = true;
-	other = other || (names.len > 0 && !begun);
+	other = other || (has_store_files && !begun);
 	buf_done(&names);
 	if (other)
 		return err_set(e, ENOTEMPTY, "'%s' is not empty: restore into a new directory", to);
