@@ -90,9 +90,11 @@ int shoal_grants(struct opts *o)
 		           "role's name",
 		           o->operands[0]);
 	role = o->operands[o->operand_count - 1];
+	if (strlen(role) > ROLE_NAME_MAX)
+		tool_usage("'%s' is not the name of a role: PostgreSQL allows at most %d bytes",
+		           role, ROLE_NAME_MAX);
 	/* PostgreSQL treats the name "public" as everybody, even in quotes. */
-	if (role[0] == '\0' || strlen(role) > ROLE_NAME_MAX || strpbrk(role, "\"\n\r") != NULL ||
-	    strcmp(role, "public") == 0)
+	if (role[0] == '\0' || strpbrk(role, "\"\n\r") != NULL || strcmp(role, "public") == 0)
 		tool_usage("'%s' is not the name of a role", role);
 	for (size_t i = 0; i < COUNT(tools); i++) {
 		schemas[i] = find_tool_schema(&tools[i]);
