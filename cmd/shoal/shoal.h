@@ -59,6 +59,8 @@ int tool_call_run(struct tool_call *q);
  * error code CALL_STATUS_BASE plus the tool's exit status.
  */
 int tool_call_checked(struct tool_call *q, struct err *e);
+/* Like tool_call_checked(), but for a tool that has already run. */
+int tool_call_finish(struct tool_call *q, struct err *e);
 
 /* ---- assess.c: derives the state and the problems of a part from the output of its tools. */
 

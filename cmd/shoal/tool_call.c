@@ -208,7 +208,13 @@ int tool_call_run(struct tool_call *q)
 
 int tool_call_checked(struct tool_call *q, struct err *e)
 {
-	const int status = tool_call_run(q);
+	tool_call_run(q);
+	return tool_call_finish(q, e);
+}
+
+int tool_call_finish(struct tool_call *q, struct err *e)
+{
+	const int status = q->status;
 	struct span rest = span_str(q->messages.len > 0 ? q->messages.data : ""), line;
 
 	while (status == 0 && q->shows_warnings && span_next_line(&rest, &line))

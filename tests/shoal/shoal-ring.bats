@@ -51,3 +51,18 @@ teardown() { chordd_teardown; }
 	shoal restore --only chordd.jsonl "$first"
 	[ "$(chordctl get precious)" = 1 ]
 }
+
+@test "the export of a node without a quorum does not displace the last complete copy" {
+	local complete
+	start_ring 3
+	chordctl put k v
+	wait_for_neighbours
+	back_up --keep 1 b
+	complete=$made
+	kill_nodes 2 3
+	use_node 1
+	wait_for 60 chordctl export
+	back_up --keep 1 b 2>err
+	grep 'chordd: the export may be incomplete' err
+	[[ -s $complete/chordd.jsonl && -s $made/chordd.jsonl ]]
+}

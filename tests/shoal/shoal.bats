@@ -5,6 +5,7 @@ bats_require_minimum_version 1.5.0
 load ../raftd/lib/raftd
 load ../lib/examples
 load ../lib/faults
+load ../lib/verdict
 
 setup() {
 	raftd_setup
@@ -295,9 +296,11 @@ is_begun() { compgen -G 'copies/*/*.part' >/dev/null; }
 	start_raftd
 	raftctl put a 1
 	echo 1 | evlog append -q s -t T
-	first=$(shoal backup --keep 1 copies)
+	first=$(shoal backup --shared --keep 1 copies)
+	needs_host_names
+	./on other shoal backup elsewhere
 	wait_for 10 next_second "$first"
-	last=$(shoal backup --keep 1 copies) # another host has saved them in this hour
+	last=$(shoal backup --keep 1 copies)
 	[[ -e $first/raftd.snap && ! -e $last/raftd.snap ]]
 	raftctl put a 2
 	mv "${first%/*}" copies/other
@@ -338,7 +341,8 @@ is_begun() { compgen -G 'copies/*/*.part' >/dev/null; }
 	echo x >events
 	run -74 shoal backup one
 	rm events
-	saved=$(shoal backup two)
+	needs_host_names
+	saved=$(./on other shoal backup two)
 	[ -e "$saved/raftd.snap" ]
 	saved=$(shoal backup three)
 	run shoal restore --shared "$saved"
@@ -352,7 +356,8 @@ is_begun() { compgen -G 'copies/*/*.part' >/dev/null; }
 	wait_for 90 hour_has_time_left
 	start_raftd
 	raftctl put a 1
-	one=$(shoal backup one)
+	needs_host_names
+	one=$(./on other shoal backup one)
 	two=$(shoal backup two || :)
 	[ -e "$one/raftd.snap" ]
 	[[ ! -e $two/raftd.snap ]]
@@ -368,7 +373,7 @@ is_begun() { compgen -G 'copies/*/*.part' >/dev/null; }
 # leaves_cluster_out BACKUP: a backup after that one lacks the cluster.
 leaves_cluster_out() {
 	local made
-	shoal backup "$(mktemp -d other.XXXXXX)" && wait_for 10 next_second "$1" &&
+	./on other shoal backup "$(mktemp -d other.XXXXXX)" && wait_for 10 next_second "$1" &&
 	    made=$(shoal backup --keep 1 copies) && [ ! -e "$made/raftd.snap" ]
 }
 
@@ -386,6 +391,7 @@ leaves_cluster_out() {
 	[[ $stderr == *"raftd: the store was replaced"* && -e $first/raftd.snap ]]
 	# Another host takes this hour's turn, so the next backup leaves the cluster out.
 	last=$output
+	needs_host_names
 	wait_for 60 leaves_cluster_out "$last"
 	run -66 shoal restore --only raftd.snap copies
 	[[ $output == *"raftctl import '$last/raftd.snap'"* ]]
@@ -427,4 +433,40 @@ leaves_cluster_out() {
 @test "shoal grants prints SQL for the role that it is given" {
 	run -0 shoal grants worker app
 	[[ ${lines[0]} == 'GRANT '*' TO "app";' ]]
+}
+
+@test "shoal grants states the limit for the name of a role" {
+	run -64 shoal grants app "$(printf %064d 0)"
+	[[ $output == *'at most 63 bytes'* ]]
+}
+
+@test "a host whose only store is a bucket learns that buckets are not backed up" {
+	DLOCK_STORE=s3://bucket/locks run -66 shoal backup copies
+	[[ $output == *'buckets'*'are not backed up'* ]]
+}
+
+@test "a store is restored to a volume that contains only lost+found" {
+	echo 1 | evlog append -q s -t T
+	shoal backup copies
+	rm -r events
+	mkdir -p events/lost+found
+	touch events/other
+	run -73 shoal restore copies
+	mv events/other events/lost+found
+	shoal restore copies
+	[[ $(evlog read s -o data) == 1 && -e events/lost+found/other ]]
+	shoal doctor
+}
+
+@test "many counters are synced together, and a failed sync fails the backup" {
+	needs strace
+	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0
+	seq 300 | xargs -n 1 dcache incr >/dev/null
+	strace -o calls -e trace=fsync,syncfs shoal backup copies
+	(($(grep -c ^fsync calls) < 150 && $(grep -c ^syncfs calls) == 1))
+	run -74 strace -o calls -e inject=syncfs:error=EIO shoal backup failed
+	[[ $output == *'no backup was made'* ]]
+	rm -r state
+	shoal restore copies
+	[ "$(dcache incr 300)" = 2 ]
 }

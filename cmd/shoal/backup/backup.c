@@ -37,7 +37,8 @@ struct host_backup {
 	const char *name, *part; /* Final and temporary names of the new backup. */
 	int dir;
 	uint64_t keep;
-	bool with_keys, with_shared;
+	bool with_keys;
+	struct shared_backup shared;
 	size_t opened; /* 1 + the index of the older backup that `previous` refers to, or 0. */
 	int previous;
 };
@@ -155,19 +156,10 @@ static bool warn_about_postgresql(const struct store_list *l)
 
 static void save_shared_stores(struct host_backup *b)
 {
-	struct host_store *keys =
-	    store_list_find(&b->contents.stores, store_kinds[KIND_RAFTD].name);
-	struct host_store *records =
-	    store_list_find(&b->contents.stores, store_kinds[KIND_CHORDD].name);
-
-	if (keys != NULL)
-		shared_save_keys(keys, b->dir, b->with_shared);
-	if (records != NULL && keys != NULL && keys->state == STORE_LEFT_OUT) {
-		records->state = STORE_LEFT_OUT;
-		records->why = keys->why;
-	} else if (records != NULL) {
-		shared_save_records(records, b->dir);
-	}
+	b->shared.keys = store_list_find(&b->contents.stores, store_kinds[KIND_RAFTD].name);
+	b->shared.records = store_list_find(&b->contents.stores, store_kinds[KIND_CHORDD].name);
+	b->shared.host = strrchr(b->g.path, '/') + 1;
+	shared_save(&b->shared, b->dir);
 }
 
 /*
@@ -189,6 +181,11 @@ static void save_all_stores(struct host_backup *b)
 	for (const struct host_store *s = l->at; s != store_list_end(l); s++)
 		if (s->state == STORE_FAILED)
 			missing_report_problem(s, "failed", s->why, true);
+		else if (store_is_incomplete(s))
+			missing_report_problem(s, "incomplete",
+			                       "the export may be incomplete, so the last complete "
+			                       "copy is kept too; 'chordctl check' shows the cause",
+			                       true);
 		else if (s->state == STORE_LEFT_OUT && !is_in_postgresql(s) &&
 		         tool_is_terminal(STDERR_FILENO))
 			tool_warn("%s: left out: %s", store_display_name(s), s->why);
@@ -273,6 +270,7 @@ static int make_backup(struct host_backup *b)
 		(void)untrusted_remove_tree(b->g.dir, b->part, &(struct err){0});
 		tool_dief(TOOL_IOERR, "no backup was made: %s", e.msg);
 	}
+	shared_finish(&b->shared);
 	tool_printf("%s/%s\n", b->g.path, b->name);
 	if (may_prune_old_backups(l) && generations_prune(&b->g, b->keep - 1, &b->contents, &e) < 0)
 		tool_fail(&e);
@@ -297,14 +295,16 @@ int shoal_backup(struct opts *o)
 		else if (id == OPT_KEYS)
 			b.with_keys = true;
 		else
-			b.with_shared = true;
+			b.shared.always = true;
 	opts_need(o, 1, 1, "DIR");
 	find_stores(stores, b.with_keys);
 	has_postgresql = warn_about_postgresql(stores);
 	if (count_stores(stores, STORE_LEFT_OUT) == stores->count)
 		tool_dief(TOOL_NOINPUT, "nothing to back up: %s",
-		          has_postgresql
-		              ? "this host has no other store"
+		          has_postgresql ? "this host has no other store"
+		          : stores->count > 0
+		              ? "buckets, servers such as Redis, and traces are not backed up, and "
+		                "this host has no other store"
 		              : "no variable names a store, and there is no default one");
 	begin_backup(&b, o->operands[0]);
 	status = make_backup(&b);

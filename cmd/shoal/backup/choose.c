@@ -17,6 +17,7 @@ struct host_search {
 	const char *store;
 	const char *newest_name, *newest_path;
 	size_t hosts;
+	bool is_trusted;
 };
 
 static int search_host_backups(int dir, const char *host, void *arg, struct err *e)
@@ -31,8 +32,14 @@ static int search_host_backups(int dir, const char *host, void *arg, struct err 
 	if (found != NULL && s->store == NULL && s->hosts++ < HOSTS_LISTED_MAX)
 		tool_warn("'%s' has backups, the newest from %s", g.path, found->name);
 	if (found != NULL && s->store != NULL && strcmp(found->name, s->newest_name) > 0) {
-		s->newest_name = found->name;
-		s->newest_path = format_permanent("%s/%s/%s", g.path, found->name, s->store);
+		const int fd = generation_open(g.dir, found->name, s->is_trusted, e);
+
+		if (fd >= 0) {
+			s->newest_name = found->name;
+			s->newest_path =
+			    format_permanent("%s/%s/%s", g.path, found->name, s->store);
+		}
+		file_close(&io_os, fd);
 	}
 	generations_close(&g);
 	return 0;
@@ -48,9 +55,10 @@ static void search_all_host_backups(struct host_search *s)
 	file_close(&io_os, dir);
 }
 
-const char *choose_newest_shared(const char *dir, enum kind_id kind)
+const char *choose_newest_shared(const char *dir, enum kind_id kind, bool is_trusted)
 {
-	struct host_search s = {dir, store_kinds[kind].name, .newest_name = ""};
+	struct host_search s = {dir, store_kinds[kind].name, .newest_name = "",
+	                        .is_trusted = is_trusted};
 
 	search_all_host_backups(&s);
 	return s.newest_path;

@@ -19,9 +19,9 @@ void choose_backup(struct chosen_backup *ret, const char *operand);
 void choose_done(struct chosen_backup *c);
 
 /*
- * Returns the path of the newest copy of a shared store in the backups of all hosts under `dir`, or
- * NULL if there is no copy.
+ * Returns the path of the newest complete copy of a shared store in the backups of all hosts under
+ * `dir`, or NULL.  Unless is_trusted is set, backups that others could have written are ignored.
  */
-const char *choose_newest_shared(const char *dir, enum kind_id kind);
+const char *choose_newest_shared(const char *dir, enum kind_id kind, bool is_trusted);
 
 #endif

@@ -105,6 +105,7 @@ static void put_contents_store_line(struct buf *b, const struct host_store *s)
 	contents_put_text(b, "user", s->user);
 	contents_put_text(b, "id", s->id);
 	contents_put_number(b, "last", s->last);
+	contents_put_number(b, "size", s->size);
 	contents_put_ownership(b, "directory", &s->dir);
 	contents_put_ownership(b, "files", &s->files);
 	contents_put_text(b, "parents", s->parents);
@@ -150,6 +151,7 @@ static int parse_contents_store_line(struct store_list *l, const struct json_doc
 	                       .user = contents_get_text(d, "user"),
 	                       .id = contents_get_text(d, "id"),
 	                       .last = number_member_or_zero(d, "last"),
+	                       .size = number_member_or_zero(d, "size"),
 	                       .dir = contents_get_ownership(d, "directory"),
 	                       .files = contents_get_ownership(d, "files"),
 	                       .parents = contents_get_text(d, "parents")};

@@ -7,6 +7,7 @@
 #include "backup/store.h"
 #include "backup/tree.h"
 #include "base/err.h"
+#include "shoal.h"
 
 struct save_job {
 	struct host_store *store;
@@ -49,12 +50,23 @@ enum restore_result fence_restore(const struct restore_job *j, struct err *e);
 
 /* ---- shared.c: the keys of raftd's cluster and the records of chordd's ring. */
 
+struct shared_backup {
+	struct host_store *keys, *records; /* NULL if this host uses no cluster, or no ring. */
+	const char *host;
+	bool always;
+	/* Identifies the hour and the ring.  NULL if hosts do not coordinate. */
+	const char *prefix;
+	struct tool_call lock; /* The dlock process that makes other hosts wait. */
+};
+
 /*
- * Saves a snapshot of the raftd cluster, and records the result in s->state.  Unless `always` is
- * set, only one host of the fleet saves a snapshot each hour.
+ * Saves the cluster and the ring, and records the results in their states.  Unless `always` is set,
+ * they are left out if another host has saved both in this hour.  Other hosts wait until
+ * shared_finish() is called or this process exits.
  */
-void shared_save_keys(struct host_store *s, int backup, bool always);
-void shared_save_records(struct host_store *s, int backup);
+void shared_save(struct shared_backup *b, int backup);
+/* Lets other hosts skip the stores that were saved.  The backup must already be durable. */
+void shared_finish(struct shared_backup *b);
 enum restore_result shared_restore(const struct restore_job *j, struct err *e);
 
 #endif

@@ -260,7 +260,7 @@ const struct generation *generations_find(const struct generations *g, size_t fr
 	for (size_t i = from; i < g->count; i++) {
 		const struct host_store *s = store_list_find(&g->at[i].contents.stores, name);
 
-		if (s != NULL && s->state == STORE_SAVED)
+		if (s != NULL && store_is_complete(s))
 			return &g->at[i];
 	}
 	return NULL;

@@ -50,7 +50,7 @@ const char *generation_name(int64_t wall_ns);
  */
 int generation_open(int dir, const char *name, bool is_trusted, struct err *e);
 
-/* Returns the newest backup at index `from` or later that has saved the named store, or NULL. */
+/* Returns the newest backup at index `from` or later with a complete copy of the store, or NULL. */
 const struct generation *generations_find(const struct generations *g, size_t from,
                                           const char *name);
 

@@ -80,7 +80,7 @@ static void report_replaced_store(const struct generations *g, size_t i, const s
 	 */
 	const bool is_reported = store_form(s) == FORM_SHARED ? is_new : store_holds_user_data(s);
 
-	if (is_reported && now != NULL && now->state == STORE_SAVED &&
+	if (is_reported && now != NULL && store_is_complete(now) &&
 	    generations_is_last_copy(g, i, s, newest))
 		missing_report_problem(
 		    s, "replaced",

@@ -1,6 +1,8 @@
 /* restore: the verb restore, which recreates the stores of this host from a backup. */
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -35,6 +37,7 @@ struct host_restore {
 	struct chosen_backup chosen;
 	int backup;
 	const char *only;
+	const char *fleet_dir; /* The directory with the backups of all hosts. */
 	bool with_shared, is_trusted, is_list;
 	bool has_settings, has_shared, has_own;
 	struct job_dirs job_dirs;
@@ -219,6 +222,31 @@ static bool was_set_up_again(const struct host_store *s, const struct err *e)
 	return store_kinds[s->kind].is_configuration && e->code == EEXIST;
 }
 
+/* Prints the command that restores the newest complete copy.  Returns false if there is no copy. */
+static bool suggest_shared_copy(const struct host_restore *r, enum kind_id kind)
+{
+	const struct host_store s = {kind, .name = store_kinds[kind].name};
+	const char *path = choose_newest_shared(r->fleet_dir, kind, r->is_trusted);
+
+	if (path != NULL)
+		tool_warn("to restore the newest complete backup of %s, run: %s '%s'",
+		          store_display_name(&s),
+		          kind == KIND_RAFTD ? "raftctl import" : "chordctl import", path);
+	return path != NULL;
+}
+
+/* An incomplete copy is restored only if the user has named it, or if no complete copy exists. */
+static bool accept_incomplete_copy(struct host_restore *r, const struct host_store *s)
+{
+	tool_warn("%s: the copy in '%s' may be incomplete", store_display_name(s), r->chosen.path);
+	if (!suggest_shared_copy(r, s->kind) || r->chosen.others.count == 0)
+		return true;
+	tool_warn("%s: not restored; to restore the incomplete copy, name its backup",
+	          store_display_name(s));
+	r->status = TOOL_NOINPUT;
+	return false;
+}
+
 static void restore_store(struct host_restore *r, const struct host_store *s, int backup)
 {
 	const bool is_shared = store_form(s) == FORM_SHARED;
@@ -229,7 +257,8 @@ static void restore_store(struct host_restore *r, const struct host_store *s, in
 
 	r->has_shared |= is_shared;
 	r->has_own |= !is_shared;
-	if (is_shared && !r->with_shared)
+	if (is_shared &&
+	    (!r->with_shared || (store_is_incomplete(s) && !accept_incomplete_copy(r, s))))
 		return;
 	result = is_shared ? shared_restore(&j, &e) : restore_local_store(r, &j, &e);
 	if (result == RESTORE_FAILED && r->only == NULL && was_set_up_again(s, &e))
@@ -319,7 +348,7 @@ static void report_earlier_stores(const struct host_restore *r)
 			if (s->id != NULL && is_store_requested(r, s) &&
 			    !depends_on_event_store(r, s) &&
 			    generations_is_last_copy(g, i, s, NULL) && newest != NULL &&
-			    newest->state == STORE_SAVED)
+			    store_is_complete(newest))
 				tool_warn(
 				    "%s: an earlier store, which was not restored, is in '%s/%s'; "
 				    "to restore it, name that backup and add --only %s",
@@ -332,25 +361,39 @@ static void report_earlier_stores(const struct host_restore *r)
  * Explains how to restore the shared stores if they were not restored.  Any host of the fleet may
  * have saved them, so the backups of all hosts are searched.
  */
-static void report_unrestored_shared(struct host_restore *r, const char *dir)
+static void report_unrestored_shared(struct host_restore *r)
 {
 	if (r->has_shared && !r->with_shared)
 		tool_warn("the backup also has data of the raftd cluster or chordd ring: --shared "
 		          "restores it, and replaces the current values");
-	if (r->has_shared || (!r->with_shared && r->has_own))
+	if (!r->with_shared && (r->has_shared || r->has_own))
 		return;
-	tool_warn("'%s' has no data of the raftd cluster or chordd ring", r->chosen.path);
+	if (!r->has_shared)
+		tool_warn("'%s' has no data of the raftd cluster or chordd ring", r->chosen.path);
 	for (enum kind_id kind = KIND_RAFTD; kind <= KIND_CHORDD; kind++) {
-		const struct host_store s = {kind, .name = store_kinds[kind].name};
-		const char *path = choose_newest_shared(dir, kind);
+		const struct host_store *s =
+		    store_list_find(&r->chosen.contents.stores, store_kinds[kind].name);
 
-		if (path != NULL)
-			tool_warn("to restore the newest backup of %s, run: %s '%s'",
-			          store_display_name(&s),
-			          kind == KIND_RAFTD ? "raftctl import" : "chordctl import", path);
+		if (s != NULL && s->state == STORE_FAILED && is_store_requested(r, s))
+			tool_warn("%s: not in the backup, because saving it failed",
+			          store_display_name(s));
+		else if (r->has_shared)
+			continue;
+		(void)suggest_shared_copy(r, kind);
+		if (r->status == TOOL_OK)
+			r->status = TOOL_NOINPUT;
 	}
-	if (r->status == TOOL_OK)
-		r->status = TOOL_NOINPUT;
+}
+
+/* Returns DIR for an operand of the form DIR, DIR/HOST or DIR/HOST/TIME. */
+static const char *find_fleet_dir(const struct host_restore *r, const char *operand)
+{
+	char path[PATH_MAX];
+
+	if (r->chosen.others.count > 0 && strcmp(r->chosen.others.path, operand) != 0)
+		return operand;
+	snprintf(path, sizeof(path), "%s", tree_real_path(r->backup));
+	return format_permanent("%s", dirname(dirname(path)));
 }
 
 /* Errors are ignored: without its marker, a store is merely reported as existing. */
@@ -427,11 +470,12 @@ int shoal_restore(struct opts *o)
 	if (only != NULL && !r.with_shared &&
 	    (only->state == STORE_EXPIRED || store_kinds[only->kind].why_left_out != NULL))
 		tool_dief(TOOL_NOINPUT, "'%s' lacks the store '%s'", r.chosen.path, r.only);
+	r.fleet_dir = find_fleet_dir(&r, o->operands[0]);
 	restore_all_stores(&r);
 	update_restore_markers(&r);
 	report_earlier_stores(&r);
 	if (only == NULL || r.with_shared)
-		report_unrestored_shared(&r, o->operands[0]);
+		report_unrestored_shared(&r);
 	file_close(&io_os, r.backup);
 	choose_done(&r.chosen);
 	buf_done(&r.targets);

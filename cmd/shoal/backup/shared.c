@@ -4,9 +4,25 @@
 
 #include "backup/contents.h"
 #include "backup/copy.h"
+#include "os/clock.h"
+#include "os/wait.h"
 #include "shoal.h"
 #include "tool/helper.h"
+#include "tool/job_notice.h"
 #include "tool/tool.h"
+
+/*
+ * A host holds SAVE_LOCK until its backup is durable, and only then writes "HOUR RING HOST" to
+ * SAVED_KEY.  A backup that fails or is killed therefore never causes another host to skip.
+ */
+#define SAVE_LOCK "shoal-backup-save"
+#define SAVED_KEY "dlock,backup" /* Users' keys do not have dlock's prefix. */
+
+/* chordctl prints this warning if the ring has too few nodes for a read. */
+#define INCOMPLETE_WARNING "the export may be incomplete"
+
+/* vigil must not mistake a stopped or skipped dlock for the result of the backup. */
+static const char *const without_notices[] = {JOB_NOTICE_VARIABLE, NULL};
 
 static void mark_shared_store_failed(struct host_store *s, int backup, const struct err *e)
 {
@@ -40,38 +56,63 @@ static const char *get_id_from_tool_output(struct tool_call q, const char *key)
 	return id;
 }
 
-/*
- * Saves a snapshot unless a host has already done so in this hour.  The lock that decides this is
- * in the cluster itself, and other hosts wait for it for at most 15 minutes.
- */
-static int save_once_an_hour(const char *path, struct err *e)
+static const char *get_ring_id(void)
 {
-	struct tool_call q = {.argv = {"dlock", "--store", tool_env("RAFTD_STORE"), "--once=1h",
-	                               "-w", "15m", "shoal-backup", "--", NULL, "snapshot", "save",
-	                               path}};
-	struct buf raftctl = {0};
-	int done = tool_sibling_path("raftctl", &raftctl, e);
-
-	q.argv[8] = raftctl.data;
-	if (done == 0)
-		done = tool_call_checked(&q, e);
-	buf_done(&raftctl);
-	return done;
+	return get_id_from_tool_output(
+	    (struct tool_call){.argv = {"chordctl", "ring", "-o", "json"}}, "ring");
 }
 
-void shared_save_keys(struct host_store *s, int backup, bool always)
+/* Errors are ignored, because hosts that fail to coordinate merely save additional copies. */
+static void run_coordination_tool(struct tool_call q)
+{
+	q.env = without_notices;
+	(void)tool_call_checked(&q, &(struct err){0});
+}
+
+/*
+ * Waits until a child process holds SAVE_LOCK, or has failed to get it.  `dlock hold` would kill
+ * the whole backup if the lock were lost.
+ */
+static void take_save_lock(struct tool_call *lock)
+{
+	struct err ignored;
+	struct stat out;
+
+	*lock =
+	    (struct tool_call){.argv = {"dlock", "--store", tool_env("RAFTD_STORE"), "-w", "15m",
+	                                SAVE_LOCK, "/bin/sh", "-c", "echo held; exec sleep 900"}};
+	lock->env = without_notices;
+	tool_call_start(lock);
+	while (fstat(lock->out_fd, &out) == 0 && out.st_size == 0)
+		if (proc_wait(&lock->proc, NULL, wait_deadline_ms(20), &ignored) != 0)
+			return;
+}
+
+/* Waits for other hosts' backups.  Returns the host that has saved this hour's copy, or NULL. */
+static const char *lock_and_find_saving_host(struct shared_backup *b)
+{
+	struct tool_call get = {.argv = {"raftctl", "get", SAVED_KEY}};
+	const char *ring = b->records != NULL ? get_ring_id() : "-", *host = NULL;
+
+	take_save_lock(&b->lock);
+	b->prefix =
+	    format_permanent("%jd %s ", (intmax_t)(clock_wall_ns() / CLOCK_NS_PER_SEC / 3600),
+	                     ring != NULL ? ring : b->host);
+	if (tool_call_run(&get) == 0 && strncmp(get.out, b->prefix, strlen(b->prefix)) == 0)
+		host = format_permanent("%s", get.out + strlen(b->prefix));
+	tool_call_done(&get);
+	return host;
+}
+
+static void save_cluster_keys(struct host_store *s, int backup)
 {
 	const char *path = format_permanent("%s/%s", tree_safe_path(backup), s->name);
 	struct tool_call save = {.argv = {"raftctl", "snapshot", "save", path}};
 	struct tool_call check = {.argv = {"raftctl", "snapshot", "verify", path}};
 	struct err e;
 
-	if (check_has_leader(&e) < 0 ||
-	    (always ? tool_call_checked(&save, &e) : save_once_an_hour(path, &e)) < 0) {
+	if (tool_call_checked(&save, &e) < 0) {
 		mark_shared_store_failed(s, backup, &e);
-	} else if (access(path, F_OK) < 0) {
-		s->state = STORE_LEFT_OUT;
-		s->why = "it was already saved in this hour, perhaps by another host";
 	} else if (tool_call_checked(&check, &e) < 0) {
 		err_wrap(&e, "verify the snapshot");
 		mark_shared_store_failed(s, backup, &e);
@@ -82,25 +123,74 @@ void shared_save_keys(struct host_store *s, int backup, bool always)
 	}
 }
 
-void shared_save_records(struct host_store *s, int backup)
+static void save_ring_records(struct host_store *s, int backup)
 {
 	const char *path = format_permanent("%s/%s", tree_safe_path(backup), s->name);
 	struct tool_call save = {.argv = {"chordctl", "export"}, .out_file = path};
 	struct stat st;
 	struct err e;
 
-	if (tool_call_checked(&save, &e) < 0) {
+	if (tool_call_run(&save) == 0 && strstr(save.messages.data, INCOMPLETE_WARNING) != NULL)
+		s->why = INCOMPLETE_WARNING;
+	if (tool_call_finish(&save, &e) < 0) {
 		mark_shared_store_failed(s, backup, &e);
 		return;
 	}
 	s->state = STORE_SAVED;
-	s->id = get_id_from_tool_output(
-	    (struct tool_call){.argv = {"chordctl", "ring", "-o", "json"}}, "ring");
+	s->id = get_ring_id();
+	s->size = stat(path, &st) == 0 ? (uint64_t)st.st_size : 0;
 	/*
-	 * Record whether the ring has any records.  Backups of version 0.1.0 have no ring id, so
-	 * this is what keeps the backup of an empty ring from superseding them.
+	 * A copy never supersedes a copy with a greater `last`.  An empty or incomplete export thus
+	 * cannot displace the last complete copy, even if a released version prunes the backups.
 	 */
-	s->last = stat(path, &st) == 0 && st.st_size > 0;
+	s->last = s->size > 0 && !store_is_incomplete(s);
+}
+
+void shared_save(struct shared_backup *b, int backup)
+{
+	const char *saved_by = NULL;
+	struct err e;
+
+	if (b->keys != NULL && check_has_leader(&e) < 0)
+		mark_shared_store_failed(b->keys, backup, &e);
+	else if (b->keys != NULL && !b->always)
+		saved_by = lock_and_find_saving_host(b);
+	if (saved_by != NULL && strcmp(saved_by, b->host) != 0) {
+		b->keys->state = STORE_LEFT_OUT;
+		b->keys->why =
+		    format_permanent("it was already saved in this hour, by host '%s'", saved_by);
+		if (b->records != NULL) {
+			b->records->state = STORE_LEFT_OUT;
+			b->records->why = b->keys->why;
+		}
+		return;
+	}
+	if (b->keys != NULL && b->keys->state != STORE_FAILED)
+		save_cluster_keys(b->keys, backup);
+	if (b->records != NULL)
+		save_ring_records(b->records, backup);
+}
+
+void shared_finish(struct shared_backup *b)
+{
+	const char *cluster = tool_env("RAFTD_STORE");
+
+	if (b->prefix == NULL)
+		return;
+	if (store_is_complete(b->keys) && (b->records == NULL || store_is_complete(b->records))) {
+		run_coordination_tool(
+		    (struct tool_call){.argv = {"raftctl", "put", "--ttl", "1h", SAVED_KEY,
+		                                format_permanent("%s%s", b->prefix, b->host)}});
+		/*
+		 * Hosts up to version 0.3.0 skip the cluster once this job has run.  Their own runs
+		 * of it prove nothing, because they record a run before the backup is complete.
+		 */
+		run_coordination_tool(
+		    (struct tool_call){.argv = {"dlock", "--store", cluster, "--once=1h", "-n",
+		                                "shoal-backup", "true"}});
+	}
+	tool_call_wait(&b->lock, wait_deadline_ms(0));
+	tool_call_done(&b->lock);
 }
 
 enum restore_result shared_restore(const struct restore_job *j, struct err *e)
@@ -110,7 +200,13 @@ enum restore_result shared_restore(const struct restore_job *j, struct err *e)
 	    .argv = {j->store->kind == KIND_RAFTD ? "raftctl" : "chordctl", "import", path},
 	    .shows_warnings = true};
 	struct tool_call check = {.argv = {"raftctl", "snapshot", "verify", path}};
+	/* Backups up to version 0.3.0 have no size, but `last` is 1 if the ring had records. */
+	const uint64_t size = j->store->size > 0 ? j->store->size : j->store->last;
+	struct stat st;
 
+	if (stat(path, &st) == 0 && (uint64_t)st.st_size < size)
+		return err_set(e, EBADMSG,
+		               "'%s' was truncated after the backup; restore another backup", path);
 	/* An import alone would accept a truncated, empty file as an export without keys. */
 	if (j->store->kind == KIND_RAFTD && tool_call_checked(&check, e) < 0)
 		return RESTORE_FAILED;

@@ -108,9 +108,10 @@ struct host_store {
 	const char *file; /* If the store is a single file, its name in that directory. */
 	const char *tail; /* The part of `path` below the tool's directory or the home directory. */
 	const char *user; /* The store's user, if root found it among another user's stores. */
-	const char *why;  /* The reason for STORE_LEFT_OUT, STORE_FAILED or STORE_GONE. */
+	const char *why;  /* Why the store was not saved, or was saved only in part. */
 	const char *id;   /* Identity of the store, which changes if another store replaces it. */
 	uint64_t last; /* The last sequence of an event store, or the fencing token of a fence. */
+	uint64_t size; /* The size of a ring's export in bytes, or 0 if it was not recorded. */
 	struct ownership dir, files; /* `files` is used only for event stores and fences. */
 	/* "OWNER:GROUP:MODE/" for each parent directory, from the innermost outward. */
 	const char *parents;
@@ -139,6 +140,17 @@ static inline const struct host_store *store_list_end(const struct store_list *l
 static inline enum store_form store_form(const struct host_store *s)
 {
 	return store_kinds[s->kind].form;
+}
+
+static inline bool store_is_complete(const struct host_store *s)
+{
+	return s->state == STORE_SAVED && s->why == NULL;
+}
+
+/* Returns true if the store was saved, but the copy may lack data. */
+static inline bool store_is_incomplete(const struct host_store *s)
+{
+	return s->state == STORE_SAVED && s->why != NULL;
 }
 
 /*

@@ -1,0 +1,159 @@
+# Backups of the cluster and the ring, which several hosts share.
+# shellcheck disable=SC2317 # with_release calls the functions
+
+load ../chordd/lib/chordd
+load ../lib/released
+load ../lib/verdict
+load lib/backup
+load lib/doctor
+
+hour_has_time_left() { ((EPOCHSECONDS % 3600 < 3540)); }
+
+setup() {
+	chordd_setup
+	doctor_setup
+	needs_host_names
+	wait_for 90 hour_has_time_left
+	raftd --dev --listen 127.0.0.1:0 --port-file port 2>log 3>&- &
+	raftd=$!
+	started "$raftd"
+	wait_for 60 test -s port
+	RAFTD_STORE=http://127.0.0.1:$(<port)
+	export RAFTD_STORE
+	start_node 1 --dev
+	use_all
+	raftctl put key 1
+	chordctl put name 1 --timeout 60s
+}
+
+teardown() {
+	stop_started
+	chordd_teardown
+}
+
+has_both() { [[ -s $1/raftd.snap && -s $1/chordd.jsonl ]]; }
+has_neither() { [[ -d $1 && ! -e $1/raftd.snap && ! -e $1/chordd.jsonl ]]; }
+
+# before_export SCRIPT: creates faulty/bin/shoal, whose chordctl runs the script before an export.
+before_export() {
+	local bin
+	bin=$(dirname "$(command -v shoal)")
+	mkdir -p faulty/bin
+	cp "$bin/shoal" faulty/bin
+	ln -sf "$bin"/{dlock,raftctl,evlog} faulty/bin
+	cat >faulty/bin/chordctl <<-END
+	#!/bin/sh
+	if [ "\$1" = export ]; then $1; fi
+	exec '$bin/chordctl' "\$@"
+	END
+	chmod +x faulty/bin/chordctl
+}
+
+@test "a host saves the cluster and the ring each time, and other hosts skip them" {
+	local skipped path
+	has_both "$(./on h1 shoal backup nightly)"
+	has_both "$(./on h1 vigil run backup -- shoal backup offsite)"
+	[ "$(vigil ls --json | jq -r .state)" = ok ]
+	skipped=$(./on h2 shoal backup nightly)
+	has_neither "$skipped"
+	[ -z "$(dlock --store "$RAFTD_STORE" ls --json)" ]
+	shoal doctor
+	for path in nightly nightly/h2 "$skipped"; do
+		run -66 ./on h2 shoal restore --only raftd "$path"
+		[[ $output == *"raftctl import '"*nightly/h1/*/raftd.snap* ]]
+	done
+}
+
+@test "only one of several simultaneous backups saves the cluster and the ring" {
+	seq 4 | xargs -P 4 -I{} ./on h{} shoal backup b
+	[ "$(find b -name raftd.snap -o -name chordd.jsonl | wc -l)" = 2 ]
+}
+
+@test "a backup that lacks the ring makes no other host skip, and its restore fails" {
+	./on h0 env -u CHORDD_STORE shoal backup b
+	before_export 'exit 75'
+	run -74 ./on h1 faulty/bin/shoal backup b
+	has_both "$(./on h2 shoal backup b)"
+	run -66 shoal restore --shared b/h1
+	[[ $output == *"chordctl import '"*b/h2/* ]]
+	shoal restore --only raftd b/h1
+}
+
+@test "after a killed backup, this host or another host saves the cluster and the ring" {
+	local host
+	before_export 'touch exporting; exec tail -f /dev/null'
+	for host in h1 h2; do
+		./on h1 faulty/bin/shoal backup "$host" 3>&- &
+		wait_for 60 rm exporting
+		kill -9 $!
+		wait $! || :
+		has_both "$(./on "$host" timeout 60 shoal backup "$host")"
+		raftctl del dlock,backup
+	done
+}
+
+@test "a backup is completed even if the cluster fails while the ring is saved" {
+	before_export "kill -9 $raftd"
+	faulty/bin/shoal backup b >name
+	has_both "$(<name)"
+}
+
+@test "a host of 0.3.0 skips after a complete backup, and its own failed backup is not trusted" {
+	check() {
+		has_both "$(../on h1 shoal backup b)"
+		has_neither "$(with_old ../on h2 shoal backup b)"
+		raftctl del --recurse dlock,
+		CHORDD_STORE=unix:absent run -74 with_old ../on h3 shoal backup b
+		has_both "$(../on h4 shoal backup b)"
+		with_old shoal restore --shared b/h4
+	}
+	with_release 4507114 check
+}
+
+@test "an incomplete export is reported, and does not displace the last complete copy" {
+	local complete
+	back_up --shared --keep 1 b
+	complete=$made
+	chordctl put name 2
+	before_export 'echo "chordctl: the export may be incomplete" >&2'
+	for _ in 1 2; do
+		PATH=$PWD/faulty/bin:$PATH back_up --keep 1 b 2>err
+		[[ $(<err) == *'may be incomplete'* && $(<err) != *replaced* ]]
+	done
+	[ "$(echo b/*/*/chordd.jsonl)" = "$complete/chordd.jsonl $made/chordd.jsonl" ]
+	has_both "$(./on h2 shoal backup other)"
+	chordctl put name 3
+	run -66 shoal restore --shared b
+	[[ $output == *"chordctl import '$complete/chordd.jsonl'"* && $(chordctl get name) == 3 ]]
+	run -0 shoal restore --only chordd "$made"
+	[[ $output == *'may be incomplete'* && $(chordctl get name) == 2 ]]
+	back_up --shared --keep 1 b
+	[ "$(echo b/*/*Z)" = "$made" ]
+}
+
+@test "a truncated export is refused, and the export of an empty ring is restored" {
+	chordctl put second 2
+	back_up b
+	for _ in 1 2; do
+		sed -i '$d' "$made/chordd.jsonl"
+		run -65 shoal restore --only chordd b
+	done
+	chordctl del name
+	chordctl del second
+	shoal backup empty
+	shoal restore --only chordd empty
+}
+
+@test "released backups of an empty ring are restored, and emptied exports are refused" {
+	check() {
+		unset RAFTD_STORE
+		chordctl del name
+		with_old shoal backup empty
+		shoal restore --only chordd empty
+		chordctl put name 1
+		with_old shoal backup b
+		truncate -s 0 b/*/*/chordd.jsonl
+		is_version_0_1 || run -65 shoal restore --only chordd b
+	}
+	each_old check shoal
+}
