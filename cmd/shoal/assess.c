@@ -446,6 +446,10 @@ void assess_evlog(struct part_report *r, const struct tool_call q[2])
 		failure = "damaged";
 		buf_add_str(&problems_add(&r->problems, span_str(failure), span_str(""))->text,
 		            "the store is damaged: see evlog-recovery(7)");
+	} else if (number_member_or_zero(&d, "poison") != 0) {
+		failure = "damaged";
+		buf_add_str(&problems_add(&r->problems, span_str(failure), span_str(""))->text,
+		            "a sync has failed, so all writes are refused: see evlog-recovery(7)");
 	}
 	rest = q[1].out;
 	for (; next_tool_output_object(&rest, &d); consumers++)

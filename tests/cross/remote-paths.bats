@@ -90,6 +90,7 @@ is_refused() {
 		shoal backup "$path"
 		shoal restore --list "$path"
 	done
+	[[ $(shoal backup s3://bucket/shoal 2>&1) == *"stays on this host, in './s3:'"* ]]
 	run -78 shoal backup s3://other/shoal
 	evlog init ann@host:/events
 }

@@ -437,6 +437,16 @@ runs_once() {
 	is_repaired
 }
 
+@test "a sync of the store has failed" {
+	begin_repair 'Events are not processed'
+	as-user sh -c 'echo 5 Input/output error >events/poisoned; rm events/ctl'
+	run -74 evlog append orders -t T <<<1
+	doctor_reports evlog/damaged 'a sync has failed'
+	from_page 'evlog repair'
+	evlog append orders -t T <<<1
+	is_repaired
+}
+
 # Puts the stores of events and sagas on a small file system.
 use_small_disk() {
 	unshare -m true 2>/dev/null || skip 'by design: only root can mount a disk'

@@ -242,6 +242,11 @@ static void begin_backup(struct host_backup *b, const char *dir)
 
 	if (generations_open(&b->g, dir, &e) < 0)
 		tool_fail(&e);
+	/* Earlier releases have created such directories for users who meant a server. */
+	if (strstr(dir, "://") != NULL && dir[0] != '/' && dir[0] != '.')
+		tool_warn(
+		    "the backup stays on this host, in './%.*s'; see REMOTE COPIES in shoal(1)",
+		    (int)strcspn(dir, "/"), dir);
 	b->name = choose_backup_name(&b->g);
 	b->part = format_permanent("%s" GENERATION_PART, b->name);
 	b->dir = tree_make_dir(b->g.dir, b->part, &e);
