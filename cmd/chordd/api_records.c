@@ -89,7 +89,16 @@ static void send_version_conflict(struct http_call *c, const struct chord_versio
 	api_send_text(c, 409, &h, span_str("the stored version does not match"));
 }
 
-static void send_no_quorum(struct http_call *c, const struct client_request *e)
+static const char *describe_no_quorum(const struct client_request *e)
+{
+	if (e->request.type != CHORD_REQ_SET)
+		return "too few holders of the key replied";
+	if (!e->reached_owner)
+		return "no node owns the key at the moment; nothing was written";
+	return "too few holders of the key replied; some may have stored the write";
+}
+
+static void send_unavailable(struct http_call *c, const struct client_request *e, const char *why)
 {
 	bool writes = e->request.type == CHORD_REQ_SET;
 	struct api_head h = {0};
@@ -99,12 +108,7 @@ static void send_no_quorum(struct http_call *c, const struct client_request *e)
 	 * net/client/httpc.h.
 	 */
 	api_head_add(&h, "X-Raftd-Outcome", writes && e->reached_owner ? "unknown" : "none");
-	api_send_text(
-	    c, 503, &h,
-	    span_str(!writes ? "too few holders of the key replied"
-	             : e->reached_owner
-	                 ? "too few holders of the key replied; some may have stored the write"
-	                 : "no node owns the key at the moment; nothing was written"));
+	api_send_text(c, 503, &h, span_str(why));
 }
 
 static void on_record_call_done(struct client_request *e, const struct chord_reply *r)
@@ -129,8 +133,13 @@ static void on_record_call_done(struct client_request *e, const struct chord_rep
 	case CHORD_DISK_FULL:
 		api_reply_text(c, 507, "the disk of the key's owner is full");
 		break;
+	case CHORD_LOST:
+		send_unavailable(c, e,
+		                 "the record may be lost, because all nodes that held its range of "
+		                 "ids are unreachable; run 'chordctl check'");
+		break;
 	default:
-		send_no_quorum(c, e);
+		send_unavailable(c, e, describe_no_quorum(e));
 		break;
 	}
 	free_record_call(v);

@@ -261,14 +261,16 @@ static void execute_owner_read(struct owner_op *o)
 
 static void execute_owner_op(struct owner_op *o)
 {
-	const struct chord_losses *missing = &o->node->restart.missing;
-	bool is_unknown = false;
+	const struct ring_node *n = o->node;
+	const bool needs_record = o->a.type == CHORD_REQ_GET ||
+	                          o->a.condition == CHORD_IF_VERSION ||
+	                          o->a.condition == CHORD_IF_EXISTS;
+	const bool lacks_record = needs_record && disk_find(&n->disk, &o->key) == NULL;
 
-	/* The record may exist on nodes that have not returned since a full stop. */
-	for (size_t i = 0; i < missing->count; i++)
-		is_unknown |= chord_arc_contains(&missing->loss[i].arc, &o->key);
-	if (is_unknown && disk_find(&o->node->disk, &o->key) == NULL &&
-	    (o->a.type != CHORD_REQ_SET || o->a.condition != CHORD_ALWAYS))
+	if (lacks_record && (chord_losses_contain_key(&n->restart.missing, &o->key) ||
+	                     chord_losses_contain_key(&n->replicator.losses, &o->key)))
+		send_owner_status(o, CHORD_LOST);
+	else if (lacks_record && replicator_key_may_be_lost(&n->replicator, &o->key))
 		send_owner_status(o, CHORD_NO_QUORUM);
 	else if (o->a.type == CHORD_REQ_SET)
 		execute_owner_write(o);

@@ -35,6 +35,12 @@ bool replicator_key_is_settled(const struct replicator *k, const struct chord_id
 	return k->settled && chord_arc_contains(&settled, key);
 }
 
+bool replicator_key_may_be_lost(const struct replicator *k, const struct chord_id *key)
+{
+	return k->settled && !replicator_key_is_settled(k, key) &&
+	       !chord_notes_contain_key(&k->complete_arcs, key, 0);
+}
+
 bool replicator_arc_is_settled(const struct replicator *k, const struct chord_arc *arc)
 {
 	const struct chord_id *me = &k->node->cfg.self.id;

@@ -105,6 +105,11 @@ void replicator_invalidate(struct replicator *k);
 
 /* Returns true if the key lies in the settled part of this node's arc. */
 bool replicator_key_is_settled(const struct replicator *k, const struct chord_id *key);
+/*
+ * Returns true if this node has taken over the key without a complete copy, and is still searching
+ * its successors for such a copy.
+ */
+bool replicator_key_may_be_lost(const struct replicator *k, const struct chord_id *key);
 /* Returns true if `arc` ends at this node and is settled, and restart.h reports no missing arc. */
 bool replicator_arc_is_settled(const struct replicator *k, const struct chord_arc *arc);
 /*

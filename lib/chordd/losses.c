@@ -22,6 +22,14 @@ void chord_losses_remove(struct chord_losses *l, size_t i)
 	memmove(&l->loss[i], &l->loss[i + 1], (l->count - i) * sizeof(l->loss[0]));
 }
 
+bool chord_losses_contain_key(const struct chord_losses *l, const struct chord_id *key)
+{
+	for (size_t i = 0; i < l->count; i++)
+		if (chord_arc_contains(&l->loss[i].arc, key))
+			return true;
+	return false;
+}
+
 static void append_hex_id(struct buf *b, const struct chord_id *id, char end)
 {
 	char text[CHORD_ID_TEXT];

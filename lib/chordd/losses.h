@@ -27,6 +27,7 @@ struct chord_losses {
 /* Appends a lost arc.  If the list is full, the oldest entry is dropped. */
 void chord_losses_add(struct chord_losses *l, const struct chord_loss *loss);
 void chord_losses_remove(struct chord_losses *l, size_t i);
+bool chord_losses_contain_key(const struct chord_losses *l, const struct chord_id *key);
 
 /*
  * Convert the list to and from the text of its file.  Decoding returns -1 with EBADMSG for any text

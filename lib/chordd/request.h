@@ -93,6 +93,8 @@ enum chord_status {
 	/* Too few holders replied.  After CHORD_REQ_SET, some of them may have stored the write. */
 	CHORD_NO_QUORUM,
 	CHORD_DISK_FULL, /* The recipient's disk is full. */
+	/* Earlier releases treat the following statuses like a missing reply, and retry. */
+	CHORD_LOST, /* The record may exist on nodes that are down.  Nothing was written. */
 	CHORD_STATUS_END
 };
 

@@ -156,7 +156,7 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 	while read -r id owner; do
 		i=$((i + 1))
 		if has_no_holder "$owner"; then
-			exits_with 1 chordctl get "k/$i"
+			exits_with 75 chordctl get "k/$i" --timeout 200ms
 			is_named "$id"
 			doomed=$((doomed + 1))
 		else
