@@ -67,6 +67,7 @@ struct walked_node {
 	struct chord_peer successor[CHORD_PEERS_MAX];
 	size_t successors;
 	uint64_t replicas;
+	uint64_t read_quorum;
 	uint64_t records; /* Number of records on the node's disk. */
 	struct chord_arc lost[LOST_MAX];
 	size_t lost_count;
@@ -122,6 +123,8 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p);
 void ring_walk_all(struct daemon_client *st, struct ring_walk *w);
 void ring_walk_done(struct ring_walk *w);
 
+/* Returns true if node number i has fetched the whole arc that it has in this walk. */
+bool ring_walk_node_is_settled(const struct ring_walk *w, size_t i);
 /* Adds the arc that node number i owns to a request, as the query ?from=ID&to=ID. */
 void ring_walk_put_arc(const struct ring_walk *w, size_t i, struct remote_request *a);
 const struct chord_id *ring_walk_arc_start(const struct ring_walk *w, size_t i);

@@ -73,8 +73,7 @@ static int check_ring_is_settled(struct ring_walk *w, struct err *e)
 
 		if (p->is_member && p->waiting[0] != '\0')
 			return err_set(e, EAGAIN, "%s", p->waiting);
-		if (!p->settled ||
-		    (p->has_pred && !chord_id_equal(&p->pred.id, ring_walk_arc_start(w, i))))
+		if (!ring_walk_node_is_settled(w, i))
 			return err_set(e, EAGAIN, "records are moving to or from %s", p->address);
 	}
 	return 0;

@@ -171,6 +171,8 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 	number = json_each_find(&d.value, "records");
 	if (json_get_u64(&number, &p->records, &e) < 0)
 		return false;
+	number = json_each_find(&d.value, "read_quorum");
+	(void)json_get_u64(&number, &p->read_quorum, &e);
 	chord_address_print(p->address, &p->at);
 	p->has_pred = parse_json_peer(&pred, &p->pred);
 	p->is_member = json_string_is(&state, "member");
@@ -290,6 +292,14 @@ void ring_walk_done(struct ring_walk *w)
 const struct chord_id *ring_walk_arc_start(const struct ring_walk *w, size_t i)
 {
 	return &w->nodes[(i + w->count - 1) % w->count].at.id;
+}
+
+bool ring_walk_node_is_settled(const struct ring_walk *w, size_t i)
+{
+	const struct walked_node *p = &w->nodes[i];
+
+	return p->settled &&
+	       (!p->has_pred || chord_id_equal(&p->pred.id, ring_walk_arc_start(w, i)));
 }
 
 void ring_walk_put_arc(const struct ring_walk *w, size_t i, struct remote_request *a)
