@@ -27,7 +27,7 @@ const struct opt check_options[] = {
 
 static const char *const kind_names[] = {
     [RING_NODE] = "node", [RING_INCONSISTENT] = "inconsistent", [RING_SAME_ID] = "same-id",
-    [RING_LOST] = "lost", [RING_TOO_FEW] = "too-few-nodes",
+    [RING_LOST] = "lost", [RING_TOO_FEW] = "too-few-nodes",     [RING_DISK] = "disk",
 };
 
 struct ring_check {
@@ -48,6 +48,10 @@ static void check_node_neighbours(struct ring_check *c, size_t i)
 	size_t others = w->count - 1;
 	size_t wanted = others < SUCCESSORS ? others : SUCCESSORS;
 
+	if (p->is_disk_full)
+		ring_walk_add_problem(&c->w, RING_DISK, p->address,
+		                      "%s: the disk is full; free some space, or stop that node",
+		                      p->address);
 	if (!p->is_member)
 		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "", "%s is not a member of a ring",
 		                      p->address);
@@ -231,21 +235,21 @@ static void report_absent_nodes(const struct ring_walk *w, bool json)
 }
 
 /*
- * Prints the problems as JSON.  If a node does not reply, inconsistencies are attributed to that
- * node, because they are symptoms of the same problem.
+ * Prints the problems as JSON.  If a node does not reply or has a full disk, inconsistencies are
+ * attributed to that node, because they are symptoms of the same problem.
  */
 static void print_findings_json(const struct ring_walk *w)
 {
 	const struct ring_finding *all = (const void *)w->findings.data;
 	const size_t count = w->findings.len / sizeof(*all);
-	const struct ring_finding *silent = NULL;
+	const struct ring_finding *faulty = NULL;
 
-	for (size_t i = 0; i < count && silent == NULL; i++)
-		if (all[i].kind == RING_NODE)
-			silent = &all[i];
+	for (size_t i = 0; i < count && faulty == NULL; i++)
+		if (all[i].kind == RING_NODE || all[i].kind == RING_DISK)
+			faulty = &all[i];
 	for (size_t i = 0; i < count; i++) {
 		const struct ring_finding *cause =
-		    all[i].kind == RING_INCONSISTENT && silent != NULL ? silent : &all[i];
+		    all[i].kind == RING_INCONSISTENT && faulty != NULL ? faulty : &all[i];
 
 		finding_print_json(
 		    &(struct tool_finding){.kind = kind_names[cause->kind],

@@ -60,7 +60,7 @@ struct walked_node {
 	char address[CHORD_ADDRESS_MAX];
 	/* The ring id, or "" if the node has not joined a ring yet. */
 	char ring[HTTPC_CLUSTER_ID_LEN + 1];
-	bool is_member, settled, merging;
+	bool is_member, settled, merging, is_disk_full;
 	char waiting[ERR_MSG_MAX]; /* The nodes that this node waits for, or "". */
 	bool has_pred;
 	struct chord_peer pred;
@@ -86,6 +86,7 @@ enum ring_problem {
 	/* The records of an arc are lost.  The finding is named after the end of the arc. */
 	RING_LOST,
 	RING_TOO_FEW,
+	RING_DISK, /* A node's disk is full.  The finding is named after its address. */
 };
 
 struct ring_finding {

@@ -178,6 +178,7 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 	p->is_member = json_string_is(&state, "member");
 	p->settled = is_json_member_true(&d.value, "settled");
 	p->merging = is_json_member_true(&d.value, "merging");
+	p->is_disk_full = is_json_member_true(&d.value, "disk_full");
 	waiting = json_each_find(&d.value, "waiting");
 	/* Escapes are not decoded, so that the text cannot contain control characters. */
 	if (waiting.type == JSON_STRING)

@@ -7,6 +7,7 @@
 #include "base/container_of.h"
 #include "base/hash.h"
 #include "base/text.h"
+#include "chordd/address.h"
 #include "client_request.h"
 #include "os/rand.h"
 
@@ -115,6 +116,7 @@ static void on_record_call_done(struct client_request *e, const struct chord_rep
 {
 	struct record_call *v = container_of(e, struct record_call, client);
 	struct http_call *c = v->wait.call;
+	char owner[CHORD_ADDRESS_MAX];
 
 	http_call_set_user(c, NULL);
 	switch (r == NULL ? CHORD_NO_QUORUM : r->status) {
@@ -131,7 +133,17 @@ static void on_record_call_done(struct client_request *e, const struct chord_rep
 		send_version_conflict(c, &r->version);
 		break;
 	case CHORD_DISK_FULL:
-		api_reply_text(c, 507, "the disk of the key's owner is full");
+		chord_address_print(owner, &e->q.to);
+		api_reply_textf(
+		    c, 507,
+		    "the disk of the key's owner is full; free some space on %s, or stop that node",
+		    owner);
+		break;
+	case CHORD_HOLDER_FULL:
+		e->reached_owner = true;
+		send_unavailable(c, e,
+		                 "too few copies were written, because a holder's disk is full; "
+		                 "'chordctl check' names the node");
 		break;
 	case CHORD_LOST:
 		send_unavailable(c, e,

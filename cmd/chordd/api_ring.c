@@ -99,6 +99,7 @@ void api_node(const struct api_request *r)
 	put_replication_json(&b, &n->replicator);
 	put_absent_nodes_json(&b, &n->absent);
 	json_add_bool(&b, "merging", n->merge.running);
+	json_add_bool(&b, "disk_full", n->disk.is_full);
 	if (v.state != CHORD_MEMBER && !n->ring.leaving) {
 		ring_describe_wait(&n->ring, &waiting);
 		json_add_span(&b, "waiting", buf_span(&waiting));

@@ -7,6 +7,7 @@
 
 #define COMPACT_INTERVAL_NS UINT64_C(100000000)
 #define COMPACT_STEP_BYTES  (4u << 20)
+#define SPACE_INTERVAL_NS   UINT64_C(1000000000)
 
 /* ---- Syncs. */
 
@@ -71,6 +72,34 @@ void disk_flush(struct disk *d)
 	start_store_sync(d);
 }
 
+/* ---- A full disk. */
+
+/* A node that is not ready may get no more writes, so it has to test its disk itself. */
+static void on_space_alarm(struct alarm *a)
+{
+	struct disk *d = container_of(a, struct disk, space_alarm);
+
+	d->is_full = d->failed || !chord_store_has_space(d->store);
+	if (d->is_full)
+		alarms_set(&d->node->alarms, a, alarms_now() + SPACE_INTERVAL_NS);
+	else
+		log_event(d->node->cfg.log, LOG_INFO, "the disk has free space again", NULL, 0);
+}
+
+static void handle_write_error(struct disk *d, const struct err *e)
+{
+	if (!file_is_full(e)) {
+		ring_node_fail(d->node, e);
+	} else if (!d->is_full) {
+		d->is_full = true;
+		log_event(d->node->cfg.log, LOG_ERROR,
+		          "the disk is full; free some space, or stop this node",
+		          &(struct log_field){.name = "error", .text = e->msg}, 1);
+		d->space_alarm.fire = on_space_alarm;
+		alarms_set(&d->node->alarms, &d->space_alarm, alarms_now() + SPACE_INTERVAL_NS);
+	}
+}
+
 /* ---- Records. */
 
 int disk_put(struct disk *d, const struct chord_record *r, struct disk_wait *w)
@@ -80,8 +109,8 @@ int disk_put(struct disk *d, const struct chord_record *r, struct disk_wait *w)
 	int result = d->failed ? -1 : chord_store_put(d->store, r, &e);
 
 	if (result < 0) {
-		if (!d->failed && !file_is_full(&e))
-			ring_node_fail(d->node, &e);
+		if (!d->failed)
+			handle_write_error(d, &e);
 		return -1;
 	}
 	chord_clock_observe(&d->node->clock, r->version.time);
@@ -140,9 +169,8 @@ static void on_compact_alarm(struct alarm *a)
 	struct err e;
 
 	if (!d->failed &&
-	    chord_store_compact_step(d->store, ring_node_wall_ms(), COMPACT_STEP_BYTES, &e) < 0 &&
-	    !file_is_full(&e))
-		ring_node_fail(d->node, &e);
+	    chord_store_compact_step(d->store, ring_node_wall_ms(), COMPACT_STEP_BYTES, &e) < 0)
+		handle_write_error(d, &e);
 	alarms_set(&d->node->alarms, &d->compact_alarm, alarms_now() + COMPACT_INTERVAL_NS);
 }
 

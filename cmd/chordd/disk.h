@@ -39,6 +39,8 @@ struct disk {
 	struct err error;
 	bool sync_failed;
 	bool failed;
+	bool is_full; /* True from a write that found no space until a trial write succeeds. */
+	struct alarm space_alarm;
 	uint64_t began_ns;
 	struct disk_wait *first, **last; /* The list of waiters, ordered by `written`. */
 	struct alarm compact_alarm;

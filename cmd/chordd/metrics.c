@@ -118,10 +118,14 @@ static void check_write_quorum_possible(const struct api_request *r, struct buf 
 		           n->cfg.write_quorum, v.successor_count + 1);
 }
 
+static void check_record_disk(const struct api_request *r, struct buf *why)
+{
+	if (chordd_api_of(r)->node->disk.is_full)
+		buf_add_str(why, "the disk is full");
+}
+
 const struct api_check api_ready_checks[] = {
-    {"process", check_not_leaving},
-    {"ring", check_ring_membership},
-    {"keys", check_arc_settled},
-    {"nodes", check_write_quorum_possible},
-    {NULL, NULL},
+    {"process", check_not_leaving}, {"ring", check_ring_membership},
+    {"keys", check_arc_settled},    {"nodes", check_write_quorum_possible},
+    {"disk", check_record_disk},    {NULL, NULL},
 };

@@ -45,6 +45,7 @@ struct owner_op {
 	struct ring_rpc fetch;
 	struct disk_wait own;
 	bool own_durable;
+	bool has_full_holder;
 	struct buf room; /* Storage that `record` points into. */
 	/* The record to write or, in a read, to send to outdated holders. */
 	struct chord_record record;
@@ -115,7 +116,7 @@ static void check_write_quorum(struct owner_op *o)
 		                                          .version = o->record.version,
 		                                          .copies = copies});
 	else if (possible < o->quorum)
-		send_owner_status(o, CHORD_NO_QUORUM);
+		send_owner_status(o, o->has_full_holder ? CHORD_HOLDER_FULL : CHORD_NO_QUORUM);
 }
 
 static void on_holder_store_reply(struct ring_rpc *q, const struct chord_reply *r)
@@ -128,6 +129,7 @@ static void on_holder_store_reply(struct ring_rpc *q, const struct chord_reply *
 	if (r != NULL && r->status == CHORD_DONE) {
 		o->replies++;
 	} else {
+		o->has_full_holder |= r != NULL && r->status == CHORD_DISK_FULL;
 		replicator_recheck_holder(&o->node->replicator, &q->to);
 		if (o->record.deleted)
 			stale_note_failed_deletion(&o->node->stale, &q->to, o->record.expires_ms);
@@ -290,7 +292,8 @@ static void on_newest_record_fetched(struct ring_rpc *q, const struct chord_repl
 		    disk_put(&o->node->disk, &r->record, NULL) >= 0)
 			execute_owner_op(o);
 		else
-			send_owner_status(o, CHORD_NO_QUORUM);
+			send_owner_status(o, o->node->disk.is_full ? CHORD_DISK_FULL
+			                                           : CHORD_NO_QUORUM);
 	}
 	free_owner_op_if_done(o);
 }

@@ -94,7 +94,8 @@ enum chord_status {
 	CHORD_NO_QUORUM,
 	CHORD_DISK_FULL, /* The recipient's disk is full. */
 	/* Earlier releases treat the following statuses like a missing reply, and retry. */
-	CHORD_LOST, /* The record may exist on nodes that are down.  Nothing was written. */
+	CHORD_LOST,        /* The record may exist on nodes that are down.  Nothing was written. */
+	CHORD_HOLDER_FULL, /* Like CHORD_NO_QUORUM, because another holder's disk is full. */
 	CHORD_STATUS_END
 };
 

@@ -150,6 +150,17 @@ int chord_store_put(struct chord_store *s, const struct chord_record *r, struct 
 	return chord_store_append(s, r, e) < 0 ? -1 : 1;
 }
 
+/* A trial write also detects quotas and file size limits, which statvfs() does not show. */
+bool chord_store_has_space(struct chord_store *s)
+{
+	static char zeros[FRAME_HEAD + CHORD_RECORD_BYTES_MAX + FRAME_ALIGN];
+	const struct record_segment *at = &s->segment[s->segments - 1];
+	struct err ignored;
+	int r = file_write_all(s->cfg.io, at->fd, zeros, sizeof(zeros), (off_t)at->used, &ignored);
+
+	return s->cfg.io->ftruncate(at->fd, (off_t)at->used) == 0 && r == 0;
+}
+
 /* ---- Reading records. */
 
 static const struct record_segment *find_record_segment(const struct chord_store *s,

@@ -98,6 +98,9 @@ const struct chord_index *chord_store_index(const struct chord_store *s);
  */
 int chord_store_put(struct chord_store *s, const struct chord_record *r, struct err *e);
 
+/* Returns true if the disk has space for a record of the maximum size. */
+bool chord_store_has_space(struct chord_store *s);
+
 /*
  * Reads a record, whose name and value are borrowed from *room.  Returns 1 if it was found, 0 if
  * not, or -1 on error.  A damaged record is counted, removed from the index, and treated as not
