@@ -13,8 +13,12 @@
 #include "os/wait.h"
 #include "tool/finding.h"
 
-#define SUCCESSORS 8 /* Length of a node's successor list in a ring that has enough nodes. */
-#define POLL_NS    (200 * CLOCK_NS_PER_MS)
+#define SUCCESSORS      8 /* Length of a node's successor list in a ring that has enough nodes. */
+#define POLL_NS         (200 * CLOCK_NS_PER_MS)
+/* How long a holder may take to receive a write. */
+#define COPY_LAG_NS     (500 * CLOCK_NS_PER_MS)
+/* Limits the search for a lasting difference between two copies of an arc. */
+#define COMPARISONS_MAX 2000
 
 const struct opt check_options[] = {
     {'w', "wait", "DURATION", NULL, "retry for up to this long until there is no problem"},
@@ -37,6 +41,7 @@ struct ring_check {
 	/* The minimum number of nodes (--nodes), or 0 if any number is acceptable. */
 	uint64_t nodes;
 	bool json, quiet, forgets;
+	bool has_difference; /* After the first difference, the check waits for no other holder. */
 };
 
 /* ---- Neighbours. */
@@ -90,32 +95,91 @@ static void check_node_neighbours(struct ring_check *c, size_t i)
 
 /* ---- Copies. */
 
-/*
- * Requests the checksum of an arc from the node at `address`, and appends the reply's body to
- * `ret`.  Records a problem and returns false if the request fails.
- */
-static bool request_arc_checksum(struct ring_check *c, size_t arc, const char *address,
-                                 struct buf *ret)
+/* A node's checksum of a range of ids. */
+struct arc_checksum {
+	uint64_t records;
+	struct chord_id digest; /* The hash of the whole reply. */
+};
+
+struct copy_comparison {
+	struct ring_check *check;
+	const char *owner, *holder;
+	unsigned count;  /* Number of comparisons so far. */
+	bool has_failed; /* True if a node did not reply. */
+};
+
+/* Requests a checksum from the node at `address`.  Records a problem if the request fails. */
+static struct arc_checksum request_arc_checksum(struct copy_comparison *p,
+                                                const struct chord_arc *arc, const char *address)
 {
+	struct arc_checksum sum = {0};
 	struct remote_request a = {0};
 	const struct http_in *in;
 	struct daemon_client node;
+	struct json_doc d;
 	struct err e;
-	bool ok;
 
-	chordd_open_at(&node, &c->st, address);
+	chordd_open_at(&node, &p->check->st, address);
 	node.has_timeout = false;
 	remote_request_begin(&a, "GET", "/v1/sum", span_str(""));
-	ring_walk_put_arc(&c->w, arc, &a);
-	ok = client_try_request(&node, &a, &in, &e) == TOOL_OK && http_in_status(in) == 200;
-	if (ok)
-		buf_add(ret, http_in_body(in).p, http_in_body(in).len);
-	else
-		ring_walk_add_problem(&c->w, RING_NODE, address, "%s does not reply", address);
-	out_check_memory(ret);
+	ring_walk_put_arc(arc, &a);
+	if (client_try_request(&node, &a, &in, &e) == TOOL_OK && http_in_status(in) == 200 &&
+	    json_scan(http_in_body(in).p, http_in_body(in).len, &d, &e) == 0) {
+		const struct json_value count = json_each_find(&d.value, "records");
+
+		(void)json_get_u64(&count, &sum.records, &e);
+		sum.digest = chord_id_of_value(http_in_body(in));
+	} else {
+		ring_walk_add_problem(&p->check->w, RING_NODE, address, "%s does not reply",
+		                      address);
+		p->has_failed = true;
+	}
 	remote_request_done(&a);
 	client_close(&node);
-	return ok;
+	return sum;
+}
+
+/*
+ * Returns true if the holder's copy of a record stays at `before`.  The copies of a record that is
+ * rewritten constantly may never be seen equal, but they do change.
+ */
+static bool is_copy_stuck(struct copy_comparison *p, const struct chord_arc *arc,
+                          const struct chord_id *before)
+{
+	const int64_t until = clock_mono_ns() + (p->check->has_difference ? 0 : COPY_LAG_NS);
+	struct err e;
+
+	do {
+		const struct arc_checksum now = request_arc_checksum(p, arc, p->holder);
+
+		if (p->has_failed || !chord_id_equal(&now.digest, before))
+			return false;
+		(void)wait_ready(NULL, 0, clock_mono_ns() + COPY_LAG_NS / 100, &e);
+	} while (clock_mono_ns() < until);
+	return true;
+}
+
+/*
+ * Any write between the two requests makes the checksums differ.  The arc is therefore halved until
+ * its parts are equal, or until the difference is narrowed down to one record.  The holder is
+ * queried first, because it must not appear to be ahead of the owner.
+ */
+static bool do_copies_differ(struct copy_comparison *p, const struct chord_arc *arc)
+{
+	const struct arc_checksum copy = request_arc_checksum(p, arc, p->holder);
+	const struct arc_checksum own = request_arc_checksum(p, arc, p->owner);
+	const uint64_t half = chord_id_distance(&arc->from, &arc->to).w[0] / 2;
+	struct chord_id middle = arc->from;
+
+	if (p->has_failed || chord_id_equal(&own.digest, &copy.digest))
+		return false;
+	if (++p->count > COMPARISONS_MAX)
+		return true;
+	if (half == 0 || (own.records <= 1 && copy.records <= 1))
+		return is_copy_stuck(p, arc, &copy.digest);
+	middle.w[0] += half;
+	return do_copies_differ(p, &(struct chord_arc){arc->from, middle}) ||
+	       (!p->has_failed && do_copies_differ(p, &(struct chord_arc){middle, arc->to}));
 }
 
 static void check_arc_copies(struct ring_check *c, size_t i)
@@ -124,43 +188,31 @@ static void check_arc_copies(struct ring_check *c, size_t i)
 	const struct walked_node *p = &w->nodes[i];
 	struct chord_peer next[CHORD_PEERS_MAX];
 	struct chord_peer holder[CHORD_REPLICAS_MAX];
-	struct buf own = {0};
-	struct json_doc d;
-	uint64_t records = 0;
+	const struct chord_arc arc = {*ring_walk_arc_start(w, i), p->at.id};
+	struct copy_comparison own = {.check = c};
 	size_t n = 0;
-	struct err e;
 
 	while (n + 1 < w->count && n < SUCCESSORS) {
 		next[n] = w->nodes[(i + 1 + n) % w->count].at;
 		n++;
 	}
-	if (p->replicas == 0 || p->replicas > CHORD_REPLICAS_MAX ||
-	    !request_arc_checksum(c, i, p->address, &own)) {
-		buf_done(&own);
+	if (p->replicas == 0 || p->replicas > CHORD_REPLICAS_MAX)
 		return;
-	}
-	if (json_scan(own.data, own.len, &d, &e) == 0) {
-		const struct json_value count = json_each_find(&d.value, "records");
-
-		if (json_get_u64(&count, &records, &e) == 0)
-			c->records += records;
-	}
+	c->records += request_arc_checksum(&own, &arc, p->address).records;
 	n = chord_choose_holders(&p->at, next, n, p->replicas - 1, holder);
-	for (size_t k = 0; k < n; k++) {
-		struct buf remote = {0};
+	for (size_t k = 0; k < n && !own.has_failed; k++) {
 		char address[CHORD_ADDRESS_MAX];
+		struct copy_comparison pair = {.check = c, .owner = p->address, .holder = address};
 
 		chord_address_print(address, &holder[k]);
-		if (request_arc_checksum(c, i, address, &remote) &&
-		    !span_is(buf_span(&own), buf_span(&remote)))
-			ring_walk_add_problem(
-			    &c->w, RING_INCONSISTENT, "",
-			    "the records of %s and %s differ in the id range from %s to %s",
-			    address, p->address, short_id(ring_walk_arc_start(w, i)).text,
-			    short_id(&p->at.id).text);
-		buf_done(&remote);
+		if (!do_copies_differ(&pair, &arc))
+			continue;
+		c->has_difference = true;
+		ring_walk_add_problem(
+		    &c->w, RING_INCONSISTENT, "",
+		    "the records of %s and %s differ in the id range from %s to %s", address,
+		    p->address, short_id(&arc.from).text, short_id(&arc.to).text);
 	}
-	buf_done(&own);
 }
 
 /* ---- The whole check. */
@@ -168,6 +220,7 @@ static void check_arc_copies(struct ring_check *c, size_t i)
 static void inspect_ring(struct ring_check *c)
 {
 	c->records = 0;
+	c->has_difference = false;
 	ring_walk_all(&c->st, &c->w);
 	for (size_t i = 0; i < c->w.count; i++)
 		check_node_neighbours(c, i);

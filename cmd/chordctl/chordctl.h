@@ -126,8 +126,8 @@ void ring_walk_done(struct ring_walk *w);
 
 /* Returns true if node number i has fetched the whole arc that it has in this walk. */
 bool ring_walk_node_is_settled(const struct ring_walk *w, size_t i);
-/* Adds the arc that node number i owns to a request, as the query ?from=ID&to=ID. */
-void ring_walk_put_arc(const struct ring_walk *w, size_t i, struct remote_request *a);
+/* Adds an arc to a request, as the query ?from=ID&to=ID. */
+void ring_walk_put_arc(const struct chord_arc *arc, struct remote_request *a);
 const struct chord_id *ring_walk_arc_start(const struct ring_walk *w, size_t i);
 
 struct arc_reader {

@@ -303,13 +303,13 @@ bool ring_walk_node_is_settled(const struct ring_walk *w, size_t i)
 	       (!p->has_pred || chord_id_equal(&p->pred.id, ring_walk_arc_start(w, i)));
 }
 
-void ring_walk_put_arc(const struct ring_walk *w, size_t i, struct remote_request *a)
+void ring_walk_put_arc(const struct chord_arc *arc, struct remote_request *a)
 {
 	char id[CHORD_ID_TEXT + 1] = "";
 
-	chord_id_print(id, ring_walk_arc_start(w, i));
+	chord_id_print(id, &arc->from);
 	remote_request_param(a, "from", id);
-	chord_id_print(id, &w->nodes[i].at.id);
+	chord_id_print(id, &arc->to);
 	remote_request_param(a, "to", id);
 }
 
