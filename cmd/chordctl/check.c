@@ -80,11 +80,6 @@ static void check_node_neighbours(struct ring_check *c, size_t i)
 			                      "%s has a wrong list of successors", p->address);
 			break;
 		}
-	for (size_t k = 0; k < i; k++)
-		if (chord_id_equal(&p->at.id, &w->nodes[k].at.id))
-			ring_walk_add_problem(&c->w, RING_SAME_ID, short_id(&p->at.id).text,
-			                      "%s and %s have the same id", p->address,
-			                      w->nodes[k].address);
 	for (size_t k = 0; k < p->lost_count; k++)
 		ring_walk_add_problem(&c->w, RING_LOST, short_id(&p->lost[k].to).text,
 		                      "lost: all nodes that held the records from id %s to %s "
@@ -222,6 +217,7 @@ static void inspect_ring(struct ring_check *c)
 	c->records = 0;
 	c->has_difference = false;
 	ring_walk_all(&c->st, &c->w);
+	one_ring_check_ids(&c->st, &c->w);
 	for (size_t i = 0; i < c->w.count; i++)
 		check_node_neighbours(c, i);
 	if (c->w.count < c->w.nodes[0].replicas)

@@ -64,6 +64,7 @@ struct walked_node {
 	char waiting[ERR_MSG_MAX]; /* The nodes that this node waits for, or "". */
 	bool has_pred;
 	struct chord_peer pred;
+	struct chord_peer duplicate; /* A suspected copy of a node, unless the port is 0. */
 	struct chord_peer successor[CHORD_PEERS_MAX];
 	size_t successors;
 	uint64_t replicas;
@@ -163,6 +164,9 @@ void one_ring_check_hosts(struct daemon_client *st);
  * another part of a split ring.
  */
 void one_ring_check_walk(const struct daemon_client *st, struct ring_walk *w);
+
+/* Records a problem for each running node outside the walk that has the id of a walked node. */
+void one_ring_check_ids(const struct daemon_client *st, struct ring_walk *w);
 
 /* Replaces *node with a host of the URL that is a member, if *node is not a member itself. */
 void one_ring_prefer_member(const struct daemon_client *st, struct walked_node *node);

@@ -115,12 +115,12 @@ static const struct walked_node *find_walked_node(const struct ring_walk *w, con
 	return NULL;
 }
 
-static bool failed_during_walk(const struct ring_walk *w, const char *address)
+static bool has_ring_finding(const struct ring_walk *w, enum ring_problem kind, const char *name)
 {
 	const struct ring_finding *all = (const void *)w->findings.data;
 
 	for (size_t i = 0; i < w->findings.len / sizeof(*all); i++)
-		if (all[i].kind == RING_NODE && strcmp(all[i].name, address) == 0)
+		if (all[i].kind == kind && strcmp(all[i].name, name) == 0)
 			return true;
 	return false;
 }
@@ -154,7 +154,7 @@ void one_ring_check_walk(const struct daemon_client *st, struct ring_walk *w)
 		walked = find_walked_node(w, h->host);
 		if (walked != NULL)
 			memcpy(h->id, walked->ring, sizeof(h->id));
-		if (walked != NULL || failed_during_walk(w, h->host) ||
+		if (walked != NULL || has_ring_finding(w, RING_NODE, h->host) ||
 		    !fetch_host_node_info(st, i, &node))
 			continue;
 		memcpy(h->id, node.ring, sizeof(h->id));
@@ -165,4 +165,45 @@ void one_ring_check_walk(const struct daemon_client *st, struct ring_walk *w)
 			                      w->nodes[0].address, node.address);
 	}
 	refuse_two_rings(&all);
+}
+
+/* ---- Nodes that were started from a copy of another node's directory. */
+
+static void check_duplicate_id(const struct daemon_client *st, struct ring_walk *w,
+                               const struct chord_peer *suspect)
+{
+	const struct short_id id = short_id(&suspect->id);
+	char address[CHORD_ADDRESS_MAX];
+	struct daemon_client client;
+	struct walked_node node;
+
+	for (const struct walked_node *p = w->nodes; p < w->nodes + w->count; p++) {
+		if (!chord_id_equal(&p->at.id, &suspect->id) ||
+		    chord_address_equal(&p->at, suspect) ||
+		    has_ring_finding(w, RING_SAME_ID, id.text))
+			continue;
+		chord_address_print(address, suspect);
+		chordd_open_at(&client, st, address);
+		if (fetch_host_node_info(&client, 0, &node) &&
+		    chord_id_equal(&node.at.id, &p->at.id) &&
+		    !chord_address_equal(&node.at, &p->at))
+			ring_walk_add_problem(w, RING_SAME_ID, id.text,
+			                      "%s and %s have the same id", address, p->address);
+		client_close(&client);
+	}
+}
+
+void one_ring_check_ids(const struct daemon_client *st, struct ring_walk *w)
+{
+	struct walked_node node;
+
+	for (size_t i = 0; i < st->store.url.hosts; i++)
+		if (w->is_joining[i] && fetch_host_node_info(st, i, &node))
+			check_duplicate_id(st, w, &node.at);
+	/* A walk visits each id only once.  Peers that are not set have an id of zero. */
+	for (size_t i = 0; i < w->count; i++) {
+		check_duplicate_id(st, w, &w->nodes[i].duplicate);
+		check_duplicate_id(st, w, &w->nodes[i].pred);
+		check_duplicate_id(st, w, &w->nodes[i].successor[0]);
+	}
 }

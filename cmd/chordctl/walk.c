@@ -175,6 +175,8 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 	(void)json_get_u64(&number, &p->read_quorum, &e);
 	chord_address_print(p->address, &p->at);
 	p->has_pred = parse_json_peer(&pred, &p->pred);
+	node = json_each_find(&d.value, "duplicate");
+	(void)parse_json_peer(&node, &p->duplicate);
 	p->is_member = json_string_is(&state, "member");
 	p->settled = is_json_member_true(&d.value, "settled");
 	p->merging = is_json_member_true(&d.value, "merging");

@@ -5,7 +5,9 @@
 #include "base/container_of.h"
 #include "base/json/json_out.h"
 
-#define NAMES_MAX 1000 /* Maximum number of names that one reply covers. */
+#define NAMES_MAX    1000 /* Maximum number of names that one reply covers. */
+/* How long a node with a duplicate id is listed after its last message. */
+#define DUPLICATE_NS UINT64_C(30000000000)
 
 /* ---- /v1/node */
 
@@ -100,6 +102,8 @@ void api_node(const struct api_request *r)
 	put_absent_nodes_json(&b, &n->absent);
 	json_add_bool(&b, "merging", n->merge.running);
 	json_add_bool(&b, "disk_full", n->disk.is_full);
+	if (n->duplicate_ns != 0 && alarms_now() - n->duplicate_ns < DUPLICATE_NS)
+		put_peer_member(&b, "duplicate", &n->duplicate);
 	if (v.state != CHORD_MEMBER && !n->ring.leaving) {
 		ring_describe_wait(&n->ring, &waiting);
 		json_add_span(&b, "waiting", buf_span(&waiting));

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "base/le.h"
+#include "chordd/address.h"
 #include "holder.h"
 #include "os/clock.h"
 #include "owner.h"
@@ -27,6 +28,26 @@ void ring_node_fail(struct ring_node *n, const struct err *e)
 }
 
 /* ---- Input from other nodes. */
+
+void ring_node_note_sender(struct ring_node *n, const struct chord_peer *from)
+{
+	const struct chord_peer *known = &n->cfg.self;
+	struct chord_view v;
+
+	/* A node that is not a member yet omits its address. */
+	if (from->port == 0)
+		return;
+	ring_get_view(&n->ring, &v);
+	for (size_t i = 0; i < v.successor_count; i++)
+		if (chord_id_equal(&v.successors[i].id, &from->id))
+			known = &v.successors[i];
+	if (v.pred != NULL && chord_id_equal(&v.pred->id, &from->id))
+		known = v.pred;
+	if (chord_id_equal(&known->id, &from->id) && !chord_address_equal(known, from)) {
+		n->duplicate = *from;
+		n->duplicate_ns = alarms_now();
+	}
+}
 
 static void dispatch_record_request(struct ring_node *n, const struct chord_peer *from,
                                     struct span payload)

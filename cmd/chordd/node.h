@@ -94,6 +94,9 @@ struct ring_node {
 	struct stale_check stale;
 	struct restart_check restart;
 	struct ring_node_stat stat;
+	/* The last sender that used a known id at another address, and the time of its message. */
+	struct chord_peer duplicate;
+	uint64_t duplicate_ns;
 	uint64_t clock; /* The hybrid logical clock: the greatest version time seen so far. */
 	uint64_t last_iteration_ns; /* Time of the last iteration of the event loop. */
 	uv_check_t check;
@@ -110,6 +113,12 @@ int ring_node_open(struct ring_node *n, const struct ring_node_config *cfg, stru
 void ring_node_close(struct ring_node *n);
 
 void ring_node_fail(struct ring_node *n, const struct err *e);
+
+/*
+ * Remembers a sender that has the id of this node or a neighbour, but another address.  The node
+ * may only have moved, so `chordctl check` verifies that both addresses reply.
+ */
+void ring_node_note_sender(struct ring_node *n, const struct chord_peer *from);
 
 /* Returns the wall-clock time in milliseconds since 1970. */
 uint64_t ring_node_wall_ms(void);
