@@ -23,6 +23,7 @@ enum {
 	OPT_ID,
 	OPT_IF_VERSION,
 	OPT_JSON,
+	OPT_LOST,
 	OPT_TTL,
 	OPT_W,
 };
@@ -61,6 +62,7 @@ struct walked_node {
 	/* The ring id, or "" if the node has not joined a ring yet. */
 	char ring[HTTPC_CLUSTER_ID_LEN + 1];
 	bool is_member, settled, merging, is_disk_full;
+	bool restores_lost;        /* True if the node supports `import --lost`. */
 	char waiting[ERR_MSG_MAX]; /* The nodes that this node waits for, or "". */
 	bool has_pred;
 	struct chord_peer pred;
@@ -174,7 +176,7 @@ void one_ring_prefer_member(const struct daemon_client *st, struct walked_node *
 /* ---- The verbs. */
 
 extern const struct opt put_options[], get_options[], add_options[], del_options[], ls_options[];
-extern const struct opt trace_options[], ring_options[], check_options[];
+extern const struct opt trace_options[], ring_options[], check_options[], import_options[];
 
 int chordctl_put(struct opts *o);
 int chordctl_get(struct opts *o);

@@ -181,6 +181,7 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 	p->settled = is_json_member_true(&d.value, "settled");
 	p->merging = is_json_member_true(&d.value, "merging");
 	p->is_disk_full = is_json_member_true(&d.value, "disk_full");
+	p->restores_lost = is_json_member_true(&d.value, "restores_lost");
 	waiting = json_each_find(&d.value, "waiting");
 	/* Escapes are not decoded, so that the text cannot contain control characters. */
 	if (waiting.type == JSON_STRING)

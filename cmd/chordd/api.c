@@ -86,6 +86,7 @@ static const struct route routes[] = {
     {"v1/sum", "GET", ROUTE_READ, api_sum},
     {"v1/names", "GET", ROUTE_READ, api_names},
     {"v1/records", "GET", ROUTE_READ, api_export},
+    {"v1/records", "POST", ROUTE_WRITE, api_import},
     {"v1/lost", "DELETE", ROUTE_WRITE, api_lost},
     {"v1/leave", "POST", ROUTE_WRITE, handle_leave_request},
     {&RING_PEERS_PATH[1], "GET", ROUTE_NODE, handle_link_request},

@@ -35,6 +35,8 @@ api_route_fn api_names; /* /v1/names */
 api_route_fn api_lost;  /* /v1/lost */
 /* Defined in api_export.c. */
 api_route_fn api_export; /* /v1/records */
+/* Defined in api_import.c. */
+api_route_fn api_import; /* /v1/records */
 /* Defined in metrics.c. */
 void api_put_metrics(struct buf *to, const struct api_request *r);
 extern const struct api_check api_ready_checks[]; /* The readiness checks that /readyz runs. */

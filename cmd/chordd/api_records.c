@@ -235,8 +235,8 @@ static bool choose_write_id(const struct api_request *r, uint64_t *ret)
 }
 
 /*
- * Parses the condition of a write from the header If-Match: "VERSION" or If-None-Match: *.  On
- * failure, sends an error reply and returns false.
+ * Parses the condition of a write from the header If-Match: "VERSION", If-None-Match: * or
+ * If-None-Match: lost.  On failure, sends an error reply and returns false.
  */
 static bool parse_write_condition(const struct api_request *r, struct chord_request *a)
 {
@@ -249,6 +249,10 @@ static bool parse_write_condition(const struct api_request *r, struct chord_requ
 	a->condition = CHORD_IF_VERSION;
 	if (match.p == NULL && span_is(none, span_str("*")))
 		return true;
+	if (match.p == NULL && span_is(none, span_str("lost")) && !a->record.deleted) {
+		a->condition = CHORD_IF_LOST;
+		return true;
+	}
 	if (none.p == NULL && match.len == CHORD_VERSION_TEXT + 2 && match.p[0] == '"' &&
 	    match.p[match.len - 1] == '"' &&
 	    chord_version_parse((struct span){match.p + 1, CHORD_VERSION_TEXT}, &a->version) == 0)
@@ -305,14 +309,6 @@ static void start_record_call(const struct api_request *r, struct record_call *v
 	client_request_start(&v->client, chordd_api_of(r)->node);
 }
 
-static bool is_valid_record_name(const struct buf *name)
-{
-	for (size_t i = 0; i < name->len; i++)
-		if ((unsigned char)name->data[i] < ' ' || name->data[i] == 0x7f)
-			return false;
-	return name->len > 0 && name->len <= CHORD_NAME_MAX && text_is_utf8(name->data, name->len);
-}
-
 void api_kv(const struct api_request *r)
 {
 	struct record_call *v = new_record_call(r);
@@ -324,7 +320,7 @@ void api_kv(const struct api_request *r)
 		free_record_call(v);
 		return;
 	}
-	if (!is_valid_record_name(&v->name)) {
+	if (!chord_name_is_valid(buf_span(&v->name))) {
 		api_reply_textf(r->call, 400,
 		                "a name must be 1 to %u bytes of UTF-8 without control characters",
 		                CHORD_NAME_MAX);

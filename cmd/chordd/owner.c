@@ -206,6 +206,14 @@ static bool reject_failed_condition(struct owner_op *o, const struct chord_recor
 	return true;
 }
 
+/* A restored record is recognized by its version time; see execute_owner_write(). */
+static bool is_repeated_write(const struct chord_request *a, const struct chord_record *old)
+{
+	return old->version.write_id == a->record.version.write_id ||
+	       (a->condition == CHORD_IF_LOST && old->version.time <= ring_node_wall_ms() &&
+	        span_is(old->value, a->record.value));
+}
+
 /*
  * Checks the condition of a write, assigns its version and stores it.  This node must already have
  * the newest existing version.
@@ -223,15 +231,25 @@ static void execute_owner_write(struct owner_op *o)
 	 * This write was already applied but its reply was lost, so only the replication has to be
 	 * repeated.
 	 */
-	if (has_old && old.version.write_id == write) {
+	if (has_old && is_repeated_write(&o->a, &old)) {
 		o->record = old;
 		replicate_owner_write(o);
+		return;
+	}
+	if (o->a.condition == CHORD_IF_LOST && has_old) {
+		send_owner_status(o, CHORD_CONFLICT);
 		return;
 	}
 	if (reject_failed_condition(o, &old, exists))
 		return;
 	o->record = o->a.record;
 	o->record.version = (struct chord_version){chord_clock_next(&n->clock, now), write};
+	/*
+	 * If the former holders return, their values and deletions must win over a restored record.
+	 * Without the clock's shift by 16 bits, the time lies in January 1970.
+	 */
+	if (o->a.condition == CHORD_IF_LOST)
+		o->record.version.time = now;
 	if (o->record.deleted)
 		o->record.expires_ms = now;
 	/*

@@ -87,6 +87,14 @@ bool chord_record_id_is_valid(const struct chord_record *r)
 	return chord_id_equal(&id, &r->id);
 }
 
+bool chord_name_is_valid(struct span name)
+{
+	for (size_t i = 0; i < name.len; i++)
+		if ((unsigned char)name.p[i] < ' ' || name.p[i] == 0x7f)
+			return false;
+	return name.len > 0 && name.len <= CHORD_NAME_MAX && text_is_utf8(name.p, name.len);
+}
+
 void chord_version_print(char to[CHORD_VERSION_TEXT], const struct chord_version *v)
 {
 	text_put_hex(to, v->time, 16);

@@ -81,6 +81,8 @@ struct chord_record {
  * a value with the same bytes.
  */
 struct chord_id chord_id_of_name(struct span name);
+/* Returns true for 1 to CHORD_NAME_MAX bytes of UTF-8 without control characters. */
+bool chord_name_is_valid(struct span name);
 
 /* Appends the encoded record to `b`.  The name and the value must be within their size limits. */
 void chord_record_encode(struct buf *b, const struct chord_record *r);

@@ -97,7 +97,7 @@ static int decode_set_request(struct le_reader *r, struct chord_request *ret, st
 	ret->quorum = le_read8(r);
 	ret->condition = (enum chord_condition)le_read8(r);
 	ret->version = decode_record_version(r);
-	if (ret->condition > CHORD_IF_EXISTS)
+	if (ret->condition > CHORD_IF_LOST)
 		r->failed = true;
 	return decode_trailing_record(r, &ret->record, e);
 }

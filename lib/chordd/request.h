@@ -28,6 +28,9 @@
 #define CHORD_REPLICAS_MAX      16u
 #define CHORD_REQUEST_BYTES_MAX (CHORD_RECORD_BYTES_MAX + 64)
 
+/* Maximum number of records in one POST to /v1/records. */
+#define CHORD_BATCH_MAX 256u
+
 enum chord_request_type {
 	/* Requests to the owner of a key. */
 	CHORD_REQ_GET = 1, /* Reads the record `id` from `quorum` holders. */
@@ -61,6 +64,11 @@ enum chord_condition {
 	 */
 	CHORD_IF_VERSION,
 	CHORD_IF_EXISTS, /* Write only if the record exists, in any version.  Used for deletions. */
+	/*
+	 * Write only if neither the record nor its deletion is known, and with a version that is
+	 * older than that of any other write.  Earlier releases ignore such a request.
+	 */
+	CHORD_IF_LOST,
 };
 
 struct chord_request {
