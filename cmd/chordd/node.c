@@ -150,6 +150,11 @@ int ring_node_open(struct ring_node *n, const struct ring_node_config *cfg, stru
 	                                  .ctx = n};
 
 	n->cfg = *cfg;
+	if (cfg->dir->ring == 0 && cfg->expect == 1 && cfg->write_quorum > 1)
+		log_event(
+		    cfg->log, LOG_WARN,
+		    "writes will fail until more nodes join; for a single node, use --replicas 1",
+		    NULL, 0);
 	n->alarms = (struct alarms){.loop = cfg->loop, .failed = on_alarm_out_of_memory, .ctx = n};
 	alarms_open(&n->alarms);
 	replicator_open(&n->replicator, n);
