@@ -17,7 +17,7 @@ teardown() { chordd_teardown; }
 	export CHORDD_STORE=http://${address[1]}
 	for i in {1..20}; do chordctl put "$i" "$i"; done
 	read_page "http://${address[1]}" >text
-	grep -qx 'All is well' text
+	grep -qx 'This node is healthy' text
 	grep -qx 'This node knows 5 nodes and owns [0-9.]*% of the ring' text
 	for i in {1..5}; do grep -qx "${address[i]}" text; done
 	[ "$(grep -c 'holds replicas' text)" = 2 ]
