@@ -216,3 +216,18 @@ EOF
 	run chordctl check --nodes 2
 	[[ $status -eq 1 && $output == "the ring has 1 nodes, expected at least 2" ]]
 }
+
+@test "check does not report writes in progress, even to a single name" {
+	local writer failures=0
+	start_ring 3
+	until [ -e stop ]; do
+		curl -sZ --parallel-max 8 -X PUT -d v "http://${address[1]}/v1/kv/k[1-300]" \
+		    "http://${address[1]}/v1/kv/hot?ttl=[1001-1300]s"
+	done &>/dev/null 3>&- &
+	writer=$!
+	wait_for 60 chordctl get hot
+	for _ in {1..30}; do [[ $(chordctl check) != *differ* ]] || failures=$((failures + 1)); done
+	touch stop
+	wait "$writer"
+	[ "$failures" -eq 0 ]
+}

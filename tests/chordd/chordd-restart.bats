@@ -84,7 +84,8 @@ exports_all() { chordctl export >all && [ "$(wc -l <all)" -eq 100 ]; }
 	fill_ring 3
 	kill_nodes 1 2 3
 	start_nodes 1
-	exports_all
+	exports_all 2>warning
+	grep "the export may be incomplete" warning
 }
 
 @test "a node that returns to a running ring does not wait for nodes that have left" {

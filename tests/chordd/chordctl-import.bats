@@ -1,0 +1,145 @@
+# chordctl import: batches, and the restoration of lost records.
+bats_require_minimum_version 1.5.0
+
+load lib/chordd
+load ../lib/released
+
+setup() { chordd_setup; }
+teardown() { chordd_teardown; }
+
+# records COUNT VALUE: prints records with the names 1 to COUNT.
+records() { seq "$1" | jq -c --arg value "$2" '{name: tostring, $value}'; }
+ring_contains() { diff <(chordctl export | sort) <(sort "$1"); }
+
+# Writes a backup and newer values to five nodes.  Sets `holders` to the three holders of the
+# largest arc, `survivors` to the other nodes, and `names` to the names in that arc.
+prepare_loss() {
+	local order i arc own
+	start_ring 5
+	records 200 old >backup
+	records 200 new | chordctl import
+	wait_for_ring -q
+	wait_for_neighbours
+	mapfile -t order < <(in_order)
+	order+=("${order[@]}") names=()
+	for i in {0..4}; do
+		arc=$(node_says "${order[i]}" /v1/node |
+		    jq -r '"from=\(.predecessor.id)&to=\(.node.id)"')
+		mapfile -t own < <(node_says "${order[i]}" "/v1/names?$arc" | jq -r .name)
+		[ ${#own[@]} -gt ${#names[@]} ] || continue
+		names=("${own[@]}") holders=("${order[@]:i:3}") survivors=("${order[@]:i+3:2}")
+	done
+}
+
+# Two nodes are too few for three copies, which is the only other problem to expect.
+has_settled_after_loss() {
+	[ "$(chordctl check | cut -c1-4 | uniq | paste -sd ,)" = 'lost,too ' ]
+}
+
+@test "the last line for a name wins, within a batch and across batches" {
+	start_ring 3
+	{ records 600 first; for i in {1..30}; do records 3 "$i"; done; records 600 last; } >input
+	chordctl import input
+	records 600 last >expected
+	ring_contains expected
+}
+
+@test "an invalid line stops the import after exactly the earlier records" {
+	local line
+	start_ring 1 --replicas 1
+	for line in '{' '{"name":"a\nb","value":""}' \
+	    "$(jq -nc '{name: "big", value: ("x" * 1048577)}')"; do
+		records 300 "${#line}" >expected
+		{ cat expected; echo "$line"; records 400 later; } >input
+		run -65 chordctl import input
+		[[ $output == *'line 301: '*'300 earlier records were imported' ]]
+		ring_contains expected
+	done
+	http POST /v1/records 400 -d garbage
+	http POST /v1/records 400 -d ''
+}
+
+@test "records from a pipe are written before the input ends" {
+	start_ring 1 --replicas 1
+	{ records 2 value; wait_for 60 chordctl get 2 >seen; } | chordctl import
+	[ "$(<seen)" = value ]
+}
+
+@test "a single node with three replicas suggests --replicas 1" {
+	start_node 1 --bootstrap-expect 1
+	use_all
+	wait_for 60 grep -q 'has all records' log1
+	grep -e '--replicas 1' log1
+	run -76 chordctl import --timeout 6s < <(records 2 value)
+	[[ $output == *'line 1: '*'--replicas 1'*'0 earlier records'* ]]
+}
+
+import_beside_old_nodes() {
+	with_old start_ring 2 --replicas 2
+	start_node 3 --replicas 2
+	wait_for_ring -q
+	for node in 1 3; do
+		use_node "$node"
+		records 100 "$node" >expected
+		chordctl import expected
+		exits_with 78 chordctl import --lost < <(records 100 old) 2>error
+		grep 'upgrade that node' error
+		ring_contains expected
+	done
+}
+
+@test "import works with nodes of 0.3.0, and --lost refuses them" {
+	with_release 4507114 import_beside_old_nodes
+}
+
+@test "--lost fails if nothing is lost" {
+	start_ring 3
+	run -1 chordctl import --lost < <(records 5 old)
+	[[ $output == *'reports no lost records'* ]]
+	ring_contains /dev/null
+}
+
+@test "lost names are not denied, and --lost keeps writes and deletions since the loss" {
+	prepare_loss
+	jq -nc --arg name "${names[3]}" '{$name, value: ("x" * 1048576)}' >large
+	kill_nodes "${holders[@]}"
+	run -75 chordctl get "${names[0]}" --timeout 1s
+	wait_for 60 has_settled_after_loss
+	run -75 chordctl del "${names[0]}" --timeout 2s
+	[[ $output == *'may be lost'* ]]
+	run -75 chordctl put "${names[0]}" value --if-version none --timeout 2s
+	chordctl put "${names[1]}" newest
+	chordctl put "${names[2]}" deleted
+	chordctl del "${names[2]}"
+	[ "$(chordctl import --lost large)" = 'restored 1 record' ]
+	[ "$(chordctl import --lost backup)" = "restored $((${#names[@]} - 3)) records" ]
+	[ "$(chordctl get "${names[0]}"),$(chordctl get "${names[1]}")" = old,newest ]
+	run -1 chordctl get "${names[2]}"
+}
+
+@test "values and deletions of returning holders win over restored records" {
+	local i
+	prepare_loss
+	chordctl del "${names[0]}"
+	chordctl export >expected
+	for i in "${holders[@]}"; do kill -STOP "${pid[i]}"; done
+	use_node "${survivors[@]}"
+	wait_for 60 has_settled_after_loss
+	chordctl import --lost backup
+	[ "$(chordctl get "${names[0]}")" = old ]
+	for i in "${holders[@]}"; do wake "${pid[i]}"; done
+	use_all
+	wait_for_ring -q
+	ring_contains expected
+}
+
+@test "--lost restores the records of nodes that have not returned after a full stop" {
+	local i
+	prepare_loss
+	kill_nodes "${!pid[@]}"
+	for i in "${survivors[@]}"; do start_node "$i"; done
+	use_all
+	restores_all() { [ "$(chordctl import --lost backup)" = "restored ${#names[@]} records" ]; }
+	wait_for 60 restores_all
+	[ "$(chordctl get "${names[0]}")" = old ]
+}
