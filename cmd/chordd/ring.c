@@ -182,6 +182,7 @@ void ring_handle_message(struct ring *r, const struct chord_peer *from, struct s
 		return;
 	if (m.type == CHORD_LEAVE)
 		absent_note_departure(&r->node->absent, &m.from.id);
+	ring_node_note_sender(r->node, &m.from);
 	chord_roster_receive(&r->node->stale.roster, &m);
 	r->reply_to = from;
 	step_chord_core(r, &(struct chord_event){.type = CHORD_RECEIVE, .message = &m});
