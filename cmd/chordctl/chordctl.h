@@ -18,6 +18,7 @@
 
 enum {
 	OPT_TIMEOUT = OPT_LONG + 1,
+	OPT_FINGERS,
 	OPT_FORGET,
 	OPT_NODES,
 	OPT_ID,
@@ -69,6 +70,8 @@ struct walked_node {
 	struct chord_peer duplicate; /* A suspected copy of a node, unless the port is 0. */
 	struct chord_peer successor[CHORD_PEERS_MAX];
 	size_t successors;
+	struct chord_peer finger[CHORD_PEERS_MAX];
+	size_t fingers;
 	uint64_t replicas;
 	uint64_t read_quorum;
 	uint64_t records; /* Number of records on the node's disk. */
@@ -169,6 +172,9 @@ void one_ring_check_walk(const struct daemon_client *st, struct ring_walk *w);
 
 /* Records a problem for each running node outside the walk that has the id of a walked node. */
 void one_ring_check_ids(const struct daemon_client *st, struct ring_walk *w);
+
+/* Returns the node at this address, or NULL. */
+const struct walked_node *find_walked_node(const struct ring_walk *w, const char *address);
 
 /* Replaces *node with a host of the URL that is a member, if *node is not a member itself. */
 void one_ring_prefer_member(const struct daemon_client *st, struct walked_node *node);

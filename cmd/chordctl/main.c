@@ -29,8 +29,9 @@ static const struct verb verbs[] = {
      "--id ID [--json]",
      "show which nodes are contacted to find a key", trace_options, 0, "@name, -",
      "chordctl trace motd"},
-    {"ring", chordctl_ring, "[-o text|dot|json] [--json]", "list the nodes of the ring",
-     ring_options, VERB_REPORTS, NULL, "chordctl ring -o dot >ring.dot"},
+    {"ring", chordctl_ring, "[-o text|dot|json] [--json] [--fingers ADDRESS]",
+     "list the nodes of the ring", ring_options, VERB_REPORTS, NULL,
+     "chordctl ring -o dot >ring.dot"},
     {"check", chordctl_check, "[-w DURATION] [-q] [--nodes N] [--forget] [--json]",
      "check the ring and its copies", check_options, 0, NULL, "chordctl check -w 30s"},
     {"export", chordctl_export, "", "print all names and values, for import", NULL,
@@ -50,6 +51,8 @@ static const struct name_list names[] = {
 };
 
 static const struct hint hints[] = {
+    {NULL, "fingers|finger", "use 'ring --fingers ADDRESS'"},
+    {NULL, "lookup", "use 'trace'"},
     {NULL, "set", "use 'put'"},
     {NULL, "delete|remove", "use 'del'"},
     {NULL, "status|nodes|members", "use 'ring' or 'check'"},

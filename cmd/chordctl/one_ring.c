@@ -107,7 +107,7 @@ void one_ring_prefer_member(const struct daemon_client *st, struct walked_node *
 			*node = other;
 }
 
-static const struct walked_node *find_walked_node(const struct ring_walk *w, const char *address)
+const struct walked_node *find_walked_node(const struct ring_walk *w, const char *address)
 {
 	for (size_t i = 0; i < w->count; i++)
 		if (strcmp(w->nodes[i].address, address) == 0)

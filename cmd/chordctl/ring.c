@@ -6,9 +6,11 @@
 #include "chordctl.h"
 #include "os/wait.h"
 #include "tool/control_chars.h"
+#include "tool/json_row.h"
 
 const struct opt ring_options[] = {
     {'o', "output", "FORMAT", "text dot json", "text, dot (for Graphviz) or json"},
+    {OPT_FINGERS, "fingers", "ADDRESS", NULL, "print the finger table of that node instead"},
     {0},
 };
 const struct opt trace_options[] = {
@@ -77,15 +79,60 @@ static void print_ring_json(const struct ring_walk *w)
 	buf_done(&b);
 }
 
+static void print_finger(const struct chord_peer *p, unsigned exponent, bool json)
+{
+	char address[CHORD_ADDRESS_MAX];
+	char id[CHORD_ID_TEXT + 1] = "";
+	struct buf row = {0};
+
+	chord_address_print(address, p);
+	chord_id_print(id, &p->id);
+	if (!json) {
+		tool_printf("2^%-6u  %.*s  %s\n", exponent, SHORT_ID, id, address);
+		return;
+	}
+	json_row_number(&row, "exponent", exponent);
+	json_row_str(&row, "id", id);
+	json_row_str(&row, "address", address);
+	json_row_print(&row);
+}
+
+/* A node stores no fingers for the distances that its successors cover, so both lists count. */
+static void print_finger_table(const struct ring_walk *w, const char *address, bool json)
+{
+	const struct walked_node *p = find_walked_node(w, address);
+	unsigned next_exponent = 0;
+
+	if (p == NULL)
+		tool_dief(TOOL_NO,
+		          "the ring has no node at '%s'; 'chordctl ring' lists the addresses",
+		          address);
+	if (!json)
+		tool_printf("DISTANCE  %-*s  ADDRESS\n", SHORT_ID, "NODE");
+	for (size_t i = 0; i < p->successors + p->fingers; i++) {
+		const struct chord_peer *to =
+		    i < p->successors ? &p->successor[i] : &p->finger[i - p->successors];
+		const struct chord_id distance = chord_id_distance(&p->at.id, &to->id);
+		const unsigned exponent = chord_id_log2(&distance);
+
+		if (exponent < next_exponent)
+			continue;
+		print_finger(to, exponent, json);
+		next_exponent = exponent + 1;
+	}
+}
+
 int chordctl_ring(struct opts *o)
 {
 	struct daemon_client st = {0};
 	struct ring_walk w = {0};
-	const char *format = NULL;
+	const char *format = NULL, *fingers_of = NULL;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 'o')
 			format = o->arg;
+		else if (id == OPT_FINGERS)
+			fingers_of = o->arg;
 		else
 			client_option(&st, o, id);
 	opts_need(o, 0, 0, NULL);
@@ -94,9 +141,13 @@ int chordctl_ring(struct opts *o)
 	if (strcmp(format, "text") != 0 && strcmp(format, "dot") != 0 &&
 	    strcmp(format, "json") != 0)
 		tool_usage("-o: '%s' is not one of text, dot, json", format);
+	if (fingers_of != NULL && *format == 'd')
+		tool_usage("--fingers prints only text or json");
 	chordd_open_for_walk(&st);
 	ring_walk_all(&st, &w);
-	if (*format == 't')
+	if (fingers_of != NULL)
+		print_finger_table(&w, fingers_of, *format == 'j');
+	else if (*format == 't')
 		print_ring_table(&w);
 	else if (*format == 'd')
 		print_ring_dot(&w);

@@ -76,17 +76,20 @@ static bool parse_json_peer(const struct json_value *v, struct chord_peer *ret)
 	return chord_address_parse(text, ret) == 0;
 }
 
-static void parse_successor_list(const struct json_value *v, struct walked_node *p)
+static size_t parse_peer_list(const struct json_value *v, const char *name,
+                              struct chord_peer ret[CHORD_PEERS_MAX])
 {
-	struct json_value list = json_each_find(v, "successors");
+	struct json_value list = json_each_find(v, name);
 	struct json_each it;
 	struct json_member m;
+	size_t count = 0;
 
 	if (list.type != JSON_ARRAY)
-		return;
+		return 0;
 	json_each_begin(&it, &list);
-	while (p->successors < CHORD_PEERS_MAX && json_each_next(&it, &m))
-		p->successors += parse_json_peer(&m.value, &p->successor[p->successors]);
+	while (count < CHORD_PEERS_MAX && json_each_next(&it, &m))
+		count += parse_json_peer(&m.value, &ret[count]);
+	return count;
 }
 
 static void parse_lost_arc_list(const struct json_value *v, struct walked_node *p)
@@ -188,7 +191,8 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 		snprintf(p->waiting, sizeof(p->waiting), "%.*s", (int)waiting.len - 2,
 		         waiting.p + 1);
 	parse_ring_id_field(&d.value, p);
-	parse_successor_list(&d.value, p);
+	p->successors = parse_peer_list(&d.value, "successors", p->successor);
+	p->fingers = parse_peer_list(&d.value, "fingers", p->finger);
 	parse_lost_arc_list(&d.value, p);
 	parse_absent_list(&d.value, p);
 	return true;

@@ -88,3 +88,30 @@ join_released_ring() {
 	run -0 wait_for_ring
 	[ "${#lines[@]}" -eq 1 ]
 }
+
+# Computes the finger table of the first listed node from the ids of the whole ring.
+expected_fingers() {
+	chordctl ring --json | python3 -c '
+import json, sys
+first, *others = map(json.loads, sys.stdin)
+table = {}
+for node in others:
+    distance = (int(node["id"], 16) - int(first["id"], 16)) % 2**256
+    table.setdefault(distance.bit_length() - 1, node)
+for exponent, node in table.items():
+    print(f"2^{exponent}    ", node["id"][:8], "", node["address"])'
+}
+
+has_correct_fingers() {
+	chordctl ring --fingers "${address[1]}" | tail -n +2 | diff - <(expected_fingers)
+}
+
+@test "ring --fingers prints the first node at each distance" {
+	needs python3
+	start_ring 20
+	use_node 1
+	wait_for 60 has_correct_fingers
+	chordctl ring --fingers "${address[2]}" --json | jq -se 'last.exponent == 255'
+	run -1 chordctl ring --fingers 127.0.0.99:1
+	kill_nodes "${!pid[@]}"
+}
