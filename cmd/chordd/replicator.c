@@ -182,6 +182,32 @@ static void withdraw_recovered_losses(struct replicator *k)
 		save_losses(k);
 }
 
+/* A node that joins in a lost arc would otherwise reply that the lost records do not exist. */
+static void send_losses_to_predecessor(struct replicator *k)
+{
+	struct chord_view v;
+
+	ring_get_view(&k->node->ring, &v);
+	for (size_t i = 0; v.pred != NULL && i < k->losses.count; i++) {
+		const struct chord_loss *loss = &k->losses.loss[i];
+		const struct chord_request a = {
+		    .type = CHORD_REQ_LOSS, .arc = loss->arc, .id = loss->owner};
+
+		if (chord_between(&loss->arc.from, &v.pred->id, &v.me->id))
+			ring_rpc_notify(k->node, v.pred, &a);
+	}
+}
+
+void replicator_inherit_loss(struct replicator *k, const struct chord_loss *loss)
+{
+	if (k->was_ever_settled || k->node->cfg.dir->found != HAS_NOTHING ||
+	    chord_losses_contain_key(&k->losses, &loss->arc.to))
+		return;
+	chord_losses_add(&k->losses, loss);
+	save_losses(k);
+	replicator_neighbours_changed(k);
+}
+
 static void finish_settling(struct replicator *k)
 {
 	/*
@@ -190,7 +216,7 @@ static void finish_settling(struct replicator *k)
 	 */
 	if (k->settled && !chord_id_equal(&k->complete_from, &k->gained.from))
 		record_lost_arc(k, &(struct chord_arc){k->gained.from, k->complete_from});
-	k->settled = true;
+	k->settled = k->was_ever_settled = true;
 	k->settled_from = k->gained.from;
 	k->job = REPLICATOR_IDLE;
 	log_arc(k, LOG_INFO, "this node now has all records of its arc", &k->gained);
@@ -490,6 +516,7 @@ void replicator_neighbours_changed(struct replicator *k)
 {
 	k->changes++;
 	withdraw_recovered_losses(k);
+	send_losses_to_predecessor(k);
 	invalidate_departed_holders(k);
 	if (k->job != REPLICATOR_LEAVING)
 		schedule_replicator(k, DEBOUNCE_NS);

@@ -55,6 +55,7 @@ struct replicator {
 	 * whole ring.
 	 */
 	bool settled;
+	bool was_ever_settled;
 	struct chord_id settled_from;
 	/*
 	 * State of the running job: the arc being settled, the index of the node being compared,
@@ -102,6 +103,9 @@ void replicator_neighbours_changed(struct replicator *k);
  * for a while, or when its disk is damaged.
  */
 void replicator_invalidate(struct replicator *k);
+
+/* Adopts a loss that the successor reports, if this node is new and is still fetching its arc. */
+void replicator_inherit_loss(struct replicator *k, const struct chord_loss *loss);
 
 /* Returns true if the key lies in the settled part of this node's arc. */
 bool replicator_key_is_settled(const struct replicator *k, const struct chord_id *key);

@@ -85,6 +85,10 @@ void chord_request_encode(struct buf *b, const struct chord_request *a)
 		encode_arc(b, &a->arc);
 		le_add8(b, a->complete);
 		break;
+	case CHORD_REQ_LOSS:
+		encode_arc(b, &a->arc);
+		chord_encode_id(b, &a->id);
+		break;
 	case CHORD_REQ_RECHECK:
 		break;
 	case CHORD_REQ_END:
@@ -134,6 +138,10 @@ int chord_request_decode(struct span bytes, struct chord_request *ret, struct er
 	case CHORD_REQ_HOLD:
 		ret->arc = decode_arc(&r);
 		ret->complete = decode_bool_byte(&r);
+		break;
+	case CHORD_REQ_LOSS:
+		ret->arc = decode_arc(&r);
+		ret->id = chord_decode_id(&r);
 		break;
 	case CHORD_REQ_RECHECK:
 		break;
@@ -185,6 +193,7 @@ static void encode_success_reply(struct buf *b, enum chord_request_type type,
 	case CHORD_REQ_STORE:
 	case CHORD_REQ_HOLD:
 	case CHORD_REQ_RECHECK:
+	case CHORD_REQ_LOSS:
 	case CHORD_REQ_END:
 		break;
 	}
@@ -244,6 +253,7 @@ static int decode_success_reply(struct le_reader *r, enum chord_request_type typ
 	case CHORD_REQ_STORE:
 	case CHORD_REQ_HOLD:
 	case CHORD_REQ_RECHECK:
+	case CHORD_REQ_LOSS:
 	case CHORD_REQ_END:
 		break;
 	}

@@ -159,3 +159,18 @@ owned_name() {
 	mv restored expected
 	is_repaired
 }
+
+@test "chordd/lost: the dead nodes are replaced before the records are restored" {
+	local node
+	use_ring 6
+	lose_records
+	for node in 7 8 9 10; do start_node $node --join "${address[$(in_order | head -n 1)]}"; done
+	for node in 7 8 9 10; do wait_for 60 grep -qw serving "log$node"; done
+	run -75 chordctl get 100 --timeout 1s
+	the_FILE=backup
+	wait_for 60 from_page 'chordctl import'
+	from_page 'chordctl check -w 1m --forget'
+	{ grep -Ff lost backup; grep -vFf lost expected; } | sort >restored
+	mv restored expected
+	is_repaired
+}
