@@ -257,6 +257,16 @@ static void put_error_reply_metrics(struct buf *to, const struct api_request *r)
 	}
 }
 
+static void put_certificate_metric(struct buf *to, const struct api_request *r)
+{
+	char name[80];
+
+	snprintf(name, sizeof(name), "%s_tls_expiry_timestamp_seconds", r->spec->name);
+	if (r->serve->cert_expiry_s > 0)
+		prometheus_put_value(to, name, "gauge", "Time at which the certificate expires.",
+		                     (uint64_t)r->serve->cert_expiry_s);
+}
+
 void dispatch_metrics(const struct api_request *r)
 {
 	struct buf text = {0};
@@ -267,6 +277,7 @@ void dispatch_metrics(const struct api_request *r)
 		dispatch_put_traffic(&text, r);
 	put_error_reply_metrics(&text, r);
 	put_loop_turn_metric(&text, r);
+	put_certificate_metric(&text, r);
 	prometheus_put_process(&text, r->serve->started_ns);
 	api_send_buffer(r->call, PROMETHEUS_TEXT, &text);
 }

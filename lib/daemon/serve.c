@@ -48,13 +48,23 @@ static int check_tls_client_auth(const struct serve *s, const char *address, str
 	               address);
 }
 
-/* Checks that the TLS files can be loaded.  The HTTP server loads them again for its own use. */
-static int check_tls_files(const struct serve *s, struct err *e)
+/*
+ * Checks that the TLS files can be loaded.  The HTTP server loads them again for its own use.  An
+ * expired certificate is not an error, because peers and clients with the cluster key still work.
+ */
+static int check_tls_files(struct serve *s, struct err *e)
 {
-	struct tls *tls = s->cfg.tls.cert != NULL ? tls_open(&s->cfg.tls, e) : NULL;
+	struct tls *tls = tls_open(&s->cfg.tls, e);
 
+	if (tls == NULL)
+		return -1;
+	s->cert_expiry_s = tls_expiry_s(tls);
 	tls_close(tls);
-	return tls != NULL || s->cfg.tls.cert == NULL ? 0 : -1;
+	if (s->cert_expiry_s > 0 && s->cert_expiry_s < clock_wall_ns() / CLOCK_NS_PER_SEC)
+		log_event(&s->log, LOG_WARN,
+		          "the certificate has expired: renew it, and send SIGHUP",
+		          (const struct log_field[]){{.name = "file", .text = s->cfg.tls.cert}}, 1);
+	return 0;
 }
 
 /*
@@ -100,7 +110,7 @@ int serve_open(struct serve *s, struct err *e)
 		if (access_check_listen_address(&s->access, s->cfg.listen[i], e) < 0 ||
 		    check_tls_client_auth(s, s->cfg.listen[i], e) < 0)
 			return -1;
-	if (check_tls_files(s, e) < 0 ||
+	if ((s->cfg.tls.cert != NULL && check_tls_files(s, e) < 0) ||
 	    (s->cfg.token_file != NULL && load_tokens(s, &s->tokens, e) < 0))
 		return -1;
 	/*
@@ -167,7 +177,7 @@ static void reload_tls(struct serve *s)
 {
 	struct err e;
 
-	if (http_server_set_tls(s->server, &s->cfg.tls, &e) < 0)
+	if (check_tls_files(s, &e) < 0 || http_server_set_tls(s->server, &s->cfg.tls, &e) < 0)
 		log_failed_reload(s, "reload failed; keeping the old certificate", &e);
 	else
 		log_event(&s->log, LOG_INFO, "certificate reloaded", NULL, 0);

@@ -81,8 +81,9 @@ struct serve {
 	uint16_t port; /* Port of the first listen address, or 0 if that is a Unix socket. */
 	/* cfg.advertise, or else the first listen address with its actual port. */
 	char address[SERVE_ADDRESS_LEN];
-	int64_t started_ns; /* Start time in nanoseconds since the Unix epoch. */
-	bool is_draining;   /* True once serve_drain() has been called. */
+	int64_t cert_expiry_s; /* When the certificate expires, in Unix seconds, or 0. */
+	int64_t started_ns;    /* Start time in nanoseconds since the Unix epoch. */
+	bool is_draining;      /* True once serve_drain() has been called. */
 	/* Number of the cluster key that was added last, or 0 if unknown; see keychange.h. */
 	uint64_t newest_key;
 	/* Records spans for traced requests.  NULL if tracing is off. */

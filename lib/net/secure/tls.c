@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "net/secure/tls_impl.h"
 #include "os/dynamic.h"
@@ -153,6 +154,16 @@ struct tls *tls_open(const struct tls_config *cfg, struct err *e)
 		return t;
 	tls_close(t);
 	return NULL;
+}
+
+int64_t tls_expiry_s(const struct tls *t)
+{
+	const X509 *cert = t->o.SSL_CTX_get0_certificate(t->ctx);
+	struct tm end;
+
+	if (cert == NULL || t->o.ASN1_TIME_to_tm(t->o.X509_get0_notAfter(cert), &end) != 1)
+		return 0;
+	return timegm(&end);
 }
 
 void tls_close(struct tls *t)

@@ -40,6 +40,8 @@ struct tls;
  * missing, or another errno.
  */
 struct tls *tls_open(const struct tls_config *cfg, struct err *e);
+/* Returns the time at which the server's certificate expires, in Unix seconds, or 0 if unknown. */
+int64_t tls_expiry_s(const struct tls *t);
 /* Releases the TLS context, which may be NULL.  Existing streams keep working. */
 void tls_close(struct tls *t);
 

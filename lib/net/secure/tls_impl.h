@@ -27,7 +27,7 @@
 	use(SSL_get0_peer_certificate) use(TLS_client_method) use(SSL_set_connect_state) \
 	use(OPENSSL_init_ssl) use(SSL_CTX_set_default_verify_dir) \
 	use(SSL_CTX_set_default_verify_file) use(SSL_CTX_set_cert_verify_callback) \
-	use(SSL_CTX_get_cert_store)
+	use(SSL_CTX_get_cert_store) use(SSL_CTX_get0_certificate)
 #define TLS_OF_CRYPTO(use) \
 	use(BIO_new) use(BIO_s_mem) use(BIO_new_mem_buf) use(BIO_free) use(BIO_read) \
 	use(BIO_write) use(BIO_ctrl_pending) use(PEM_read_bio_PrivateKey) \
@@ -36,7 +36,7 @@
 	use(X509_check_ip_asc) use(X509_verify_cert) use(X509_verify_cert_error_string) \
 	use(X509_STORE_set_flags) use(X509_STORE_CTX_new) use(X509_STORE_CTX_free) \
 	use(X509_STORE_CTX_init) use(X509_STORE_CTX_get0_cert) \
-	use(X509_STORE_CTX_get0_untrusted)
+	use(X509_STORE_CTX_get0_untrusted) use(X509_get0_notAfter) use(ASN1_TIME_to_tm)
 /* clang-format on */
 
 struct openssl {
