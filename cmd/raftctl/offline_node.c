@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -11,6 +12,9 @@
 #include "os/file.h"
 #include "os/linux.h"
 #include "raftctl.h"
+#include "raftd/replica/others.h"
+
+#define NEW_IDENTITY NODEDIR_IDENTITY ".recovered"
 
 static void lock_offline_node(struct offline_node *p)
 {
@@ -141,17 +145,30 @@ static bool remove_unused_new_dir(const char *path)
 	return rmdir(path) == 0;
 }
 
+/*
+ * Renaming "." always fails, and fails with EXDEV if the parent is on another mount.  A comparison
+ * of device numbers would miss bind mounts, which containers use for volumes.
+ */
+static bool can_rename_dir(int dir)
+{
+	return faccessat(dir, "..", W_OK, 0) == 0 && renameat(dir, ".", dir, "../.") < 0 &&
+	       errno != EXDEV;
+}
+
 void dir_swap_begin(struct dir_swap *s, const struct offline_node *old, const char *what,
                     uint64_t id)
 {
 	const char *path = old->dir.path;
+	const bool is_inside = !can_rename_dir(old->dir.fd);
+	const char *stem = is_inside ? "/raftd" : "";
 	size_t len = strlen(path);
 
 	while (len > 1 && path[len - 1] == '/')
 		len--;
-	*s = (struct dir_swap){.old = old};
-	buf_printf(&s->path, "%.*s.new%c", (int)len, path, '\0');
-	buf_printf(&s->aside, "%.*s.%s-%016jx%c", (int)len, path, what, (uintmax_t)id, '\0');
+	*s = (struct dir_swap){.old = old, .is_inside = is_inside};
+	buf_printf(&s->path, "%.*s%s.new%c", (int)len, path, stem, '\0');
+	buf_printf(&s->aside, "%.*s%s.%s-%016jx%c", (int)len, path, stem, what, (uintmax_t)id,
+	           '\0');
 	out_check_memory(&s->path);
 	out_check_memory(&s->aside);
 	/*
@@ -212,6 +229,43 @@ static void rename_to_aside_name(struct dir_swap *s)
 	}
 }
 
+/* Checks the result of a rename and makes it durable.  Either directory may lack the file. */
+static void finish_file_move(const struct dir_swap *s, int aside, int result)
+{
+	struct err e;
+
+	if (result < 0 && errno != ENOENT)
+		tool_dief(TOOL_CANTCREAT,
+		          "move files to '%s': %s; fix that, and run raftctl wal repair",
+		          s->aside.data, strerror(errno));
+	if (file_sync_dir(&io_os, aside, &e) < 0 || file_sync_dir(&io_os, s->old->dir.fd, &e) < 0)
+		tool_die(TOOL_IOERR, &e);
+}
+
+/*
+ * The old identity is moved first and the new identity last.  After a crash in between, the
+ * directory has a complete old or new log but no identity.  raftd then refuses to start, and `wal
+ * repair` rebuilds the identity from that log.
+ */
+static void exchange_node_files(const struct dir_swap *s)
+{
+	struct err e;
+	const int dir = s->old->dir.fd;
+	const int aside = file_open_dir(&io_os, AT_FDCWD, s->aside.data, &e);
+
+	if (aside < 0)
+		tool_die(TOOL_IOERR, &e);
+	finish_file_move(s, aside, renameat(aside, NODEDIR_IDENTITY, aside, NEW_IDENTITY));
+	finish_file_move(s, aside, renameat(dir, NODEDIR_IDENTITY, aside, NODEDIR_IDENTITY));
+	finish_file_move(s, aside, renameat(dir, OTHERS_NAME, aside, OTHERS_NAME));
+	if (faccessat(aside, NODEDIR_LOG, F_OK, 0) == 0)
+		finish_file_move(s, aside, linux_exchange(dir, NODEDIR_LOG, aside, NODEDIR_LOG));
+	else
+		finish_file_move(s, aside, renameat(dir, NODEDIR_LOG, aside, NODEDIR_LOG));
+	finish_file_move(s, aside, renameat(aside, NEW_IDENTITY, dir, NODEDIR_IDENTITY));
+	file_close(&io_os, aside);
+}
+
 /* The exchange is the last step, so a crash before it leaves the node's directory unchanged. */
 void dir_swap_commit(struct dir_swap *s)
 {
@@ -220,7 +274,9 @@ void dir_swap_commit(struct dir_swap *s)
 
 	chown_new_dir(s);
 	rename_to_aside_name(s);
-	if (linux_exchange(AT_FDCWD, s->aside.data, AT_FDCWD, path) < 0)
+	if (s->is_inside)
+		exchange_node_files(s);
+	else if (linux_exchange(AT_FDCWD, s->aside.data, AT_FDCWD, path) < 0)
 		tool_dief(TOOL_CANTCREAT,
 		          "exchange '%s' and '%s': %s; the first directory is complete: move it to "
 		          "the second path by hand",

@@ -38,9 +38,14 @@ void offline_node_close(const struct offline_node *p);
 /* Prints the lines in `note` on stderr and frees the buffer. */
 void print_recovery_note(struct buf *note);
 
-/* A new directory that is built next to a node's directory and then exchanged with it. */
+/*
+ * A new directory that is built next to a node's directory and then exchanged with it.  If the
+ * node's directory cannot be renamed, as on a mount point, the new directory is built inside it,
+ * with DIR/raftd in place of DIR in the names below, and the node's files are exchanged.
+ */
 struct dir_swap {
 	const struct offline_node *old;
+	bool is_inside;
 	struct buf path;  /* Path of the new directory while it is being built. */
 	struct buf aside; /* Path that the old directory gets after the exchange: DIR.WHAT-ID. */
 };
@@ -52,7 +57,7 @@ struct dir_swap {
 void dir_swap_begin(struct dir_swap *s, const struct offline_node *old, const char *what,
                     uint64_t id);
 /*
- * Atomically puts the new directory at the old directory's path, and gives it the old directory's
+ * Puts the new directory at the old directory's path, and gives it the old directory's
  * owner.  All files in the new directory must already be durable.
  */
 void dir_swap_commit(struct dir_swap *s);
