@@ -316,3 +316,17 @@ is_over() { ! raftctl session info "$1" >/dev/null; }
 	cmp own.key old.key
 	[ ! -e own.key.new ]
 }
+
+@test "key change says that a chordd with the same key file needs SIGHUP" {
+	start_raftd --key-file own.key
+	CHORDD_STORE=http://127.0.0.1:$(free_port)
+	export CHORDD_STORE
+	chordd --data ring --listen "${CHORDD_STORE#http://}" --replicas 1 \
+	    --key-file own.key 2>log.ring 3>&- &
+	nodes+=("$!")
+	chordctl put k v --timeout 1m
+	CI=true run -0 raftctl key change
+	[[ $output == *chordd*SIGHUP* ]]
+	kill -HUP "${nodes[-1]}"
+	wait_for 60 chordctl get k
+}
