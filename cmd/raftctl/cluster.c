@@ -63,8 +63,10 @@ static void find_foreign_hosts(const struct daemon_client *st, struct cluster_vi
 	size_t count = c->count > 0 ? client_probe_clusters(st, all) : 0;
 
 	for (size_t i = 0; i < count; i++)
-		if (all[i].id[0] != '\0' && !span_is(buf_span(&c->name), span_str(all[i].id)))
+		if (all[i].id[0] != '\0' && !span_is(buf_span(&c->name), span_str(all[i].id))) {
+			c->other_host[c->other_count] = i;
 			c->others[c->other_count++] = all[i];
+		}
 }
 
 static void parse_node_status(const struct json_value *v, struct cluster_view *c)

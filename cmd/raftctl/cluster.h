@@ -38,6 +38,7 @@ struct cluster_view {
 	size_t count;
 	struct httpc_host_cluster
 	    others[URL_HOSTS_MAX]; /* The hosts in the URL that belong to a different cluster. */
+	size_t other_host[URL_HOSTS_MAX]; /* For each of these hosts, its index in the URL. */
 	size_t other_count;
 };
 

@@ -11,6 +11,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "cluster.h"
+#include "os/wait.h"
 #include "tool/finding.h"
 
 /* A disk that stalls for this long will make a leader lose its leadership. */
@@ -22,7 +23,12 @@
 #define SLOW_PART 100 /* Up to one in this many syncs may be slow without being reported. */
 #define SLOW_MIN  10  /* This many additional slow syncs are always tolerated. */
 
+#define RECHECK_MS    100
+/* The last check of --wait gets this long for its request, although the time is up. */
+#define LAST_CHECK_NS (2 * CLOCK_NS_PER_SEC)
+
 const struct opt doctor_options[] = {
+    {'w', "wait", "DURATION", NULL, "retry for up to this long until there is no problem"},
     {OPT_JSON, "json", NULL, NULL, "print a JSON object for each finding"},
     {0},
 };
@@ -52,6 +58,7 @@ struct host_views {
 
 static unsigned finding_count;
 static bool prints_json;
+static bool will_retry; /* Findings are only counted, because --wait has time left. */
 
 static struct problem_id problem_with_name(const char *kind, const struct buf *name)
 {
@@ -67,6 +74,8 @@ static void print_cluster_finding(struct problem_id id, const char *what, const 
 	struct buf text = {0};
 
 	finding_count++;
+	if (will_retry)
+		return;
 	if (prints_json) {
 		finding_print_json(&(struct tool_finding){id.kind, id.name, span_str(what), remedy,
 		                                          id.is_partial});
@@ -95,6 +104,18 @@ static void print_member_finding(struct problem_id id, const struct member_view 
 #define JOIN_AGAIN                                                                               \
 	"a node that starts with an empty directory creates a new cluster: stop it, then mount " \
 	"its disk, or empty the directory and start it with --join"
+#define COMPARE_CLUSTERS                                                                        \
+	"do not empty a directory until raftctl status and ls on each host show which cluster " \
+	"has "                                                                                  \
+	"your data; then start the other cluster's nodes with empty directories and --join"
+
+static const struct member_view *find_member_at(const struct cluster_view *c, struct span address)
+{
+	for (size_t i = 0; i < c->count; i++)
+		if (span_is(buf_span(&c->members[i].address), address))
+			return &c->members[i];
+	return NULL;
+}
 
 /*
  * Returns the problem id for a host that belongs to another cluster.  If a member has that address,
@@ -102,25 +123,69 @@ static void print_member_finding(struct problem_id id, const struct member_view 
  */
 static struct problem_id foreign_host_problem(const struct cluster_view *c, const char *host)
 {
+	const struct member_view *m = find_member_at(c, span_str(host));
+
+	return m != NULL ? problem_with_name("member", &m->name)
+	                 : (struct problem_id){.kind = "other-cluster"};
+}
+
+/*
+ * Returns true if `node` is a cluster of its own at the address of a member of `cluster`.  That
+ * cluster must have a leader, because otherwise `node` may be the result of raftctl recover.
+ */
+static bool is_stray_node(const struct cluster_view *node, const struct cluster_view *cluster)
+{
+	return node->count == 1 && cluster->count > 1 && cluster->leader_id.len > 0 &&
+	       find_member_at(cluster, buf_span(&node->members[0].address)) != NULL;
+}
+
+static void put_cluster_description(struct buf *to, const struct cluster_view *c)
+{
+	buf_add(to, c->name.data, c->name.len);
+	if (c->count == 0)
+		return;
+	buf_printf(to, " (log position %ju, members", (uintmax_t)c->last);
 	for (size_t i = 0; i < c->count; i++)
-		if (span_is(buf_span(&c->members[i].address), span_str(host)))
-			return problem_with_name("member", &c->members[i].name);
-	return (struct problem_id){.kind = "other-cluster"};
+		buf_printf(to, " %.*s", (int)c->members[i].name.len, c->members[i].name.data);
+	buf_add_char(to, ')');
+}
+
+static void report_foreign_host(const struct cluster_view *c, const char *host,
+                                const struct cluster_view *other)
+{
+	const struct member_view *stray = is_stray_node(c, other) ? c->members : NULL;
+	struct buf text = {0};
+
+	if (is_stray_node(other, c))
+		stray = other->members;
+	buf_printf(&text, "%s belongs to cluster ", host);
+	put_cluster_description(&text, other);
+	buf_printf(&text, ", but %.*s belongs to ", (int)c->node_name.len, c->node_name.data);
+	put_cluster_description(&text, c);
+	if (stray != NULL)
+		buf_printf(&text, "; the stray node is %.*s at %.*s", (int)stray->name.len,
+		           stray->name.data, (int)stray->address.len, stray->address.data);
+	buf_add_char(&text, '\0');
+	out_check_memory(&text);
+	print_cluster_finding(foreign_host_problem(c, host), text.data,
+	                      stray != NULL ? "change only the stray node; " JOIN_AGAIN
+	                                    : COMPARE_CLUSTERS);
+	buf_done(&text);
 }
 
 /*
  * Reports the hosts that belong to another cluster.  Together with check_rejected_peer(), this
  * detects a node that lost its directory and founded a new cluster, whichever side replied first.
  */
-static void check_foreign_hosts(const struct cluster_view *c)
+static void check_foreign_hosts(const struct daemon_client *st, const struct cluster_view *c)
 {
-	char text[ERR_MSG_MAX];
-
 	for (size_t i = 0; i < c->other_count; i++) {
-		snprintf(text, sizeof(text), "%s belongs to cluster %s, but %.*s belongs to %.*s",
-		         c->others[i].host, c->others[i].id, (int)c->node_name.len,
-		         c->node_name.data, (int)c->name.len, c->name.data);
-		print_cluster_finding(foreign_host_problem(c, c->others[i].host), text, JOIN_AGAIN);
+		struct cluster_view other = {.count = 0};
+
+		if (!cluster_view_host(st, c->other_host[i], &other))
+			buf_add_str(&other.name, c->others[i].id);
+		report_foreign_host(c, c->others[i].host, &other);
+		cluster_view_done(&other);
 	}
 }
 
@@ -133,7 +198,7 @@ static void check_rejected_peer(const struct cluster_view *c)
 		    text, sizeof(text), "%.*s, is trying to reach a member of that cluster at %.*s",
 		    (int)c->refused.len, c->refused.data, (int)c->node_name.len, c->node_name.data);
 		print_cluster_finding((struct problem_id){.kind = "other-cluster"}, text,
-		                      JOIN_AGAIN);
+		                      COMPARE_CLUSTERS);
 	}
 }
 
@@ -158,7 +223,7 @@ static const char *unreachable_member_remedy(const struct cluster_view *c,
 	if (link_error_contains(m, "another cluster key"))
 		return "give it the cluster key of the other members, and restart it";
 	if (link_error_contains(m, "another cluster"))
-		return JOIN_AGAIN;
+		return c->leader_id.len > 0 ? JOIN_AGAIN : COMPARE_CLUSTERS;
 	if (c->leader_id.len == 0)
 		return "start it, or check the network; if it has moved, start it with --join and "
 		       "the address of a running member";
@@ -254,6 +319,19 @@ static struct problem_id cut_off_problem(const struct cluster_view *c)
 	    .kind = "member", .name = buf_span(&c->node_name), .is_partial = true};
 }
 
+#define STOP_REMOVED_NODE                                                                         \
+	"stop this node; to add it again, empty its directory, and start it with --join and the " \
+	"address of a member"
+
+/*
+ * A removed node keeps running and waits for a leader forever.  If it was down at the time, its own
+ * list of members still contains it, and only its reason for having no leader shows the removal.
+ */
+static bool replier_was_removed(const struct cluster_view *c)
+{
+	return span_has_prefix(buf_span(&c->no_leader_reason), span_str("this node was removed"));
+}
+
 /*
  * Reports a finding and returns true if another host in the URL knows a leader, which means that
  * only the node of view c is cut off.
@@ -267,26 +345,17 @@ static bool report_if_cut_off(const struct host_views *all, const struct cluster
 
 		if (other->leader_id.len == 0)
 			continue;
-		snprintf(text, sizeof(text),
-		         "%.*s cannot reach the other members, whose leader is %.*s",
-		         (int)c->node_name.len, c->node_name.data, (int)other->leader.len,
-		         other->leader.data);
+		snprintf(text, sizeof(text), "%.*s %s, whose leader is %.*s", (int)c->node_name.len,
+		         c->node_name.data,
+		         replier_was_removed(c) ? "was removed from the cluster"
+		                                : "cannot reach the other members",
+		         (int)other->leader.len, other->leader.data);
 		print_cluster_finding(cut_off_problem(c), text,
-		                      "check the network of that machine; no data is lost");
+		                      replier_was_removed(c)
+		                          ? STOP_REMOVED_NODE
+		                          : "check the network of that machine; no data is lost");
 		return true;
 	}
-	return false;
-}
-
-/*
- * Returns true if the node that replied is still a member.  A removed node keeps running and waits
- * for a leader forever.
- */
-static bool replier_is_member(const struct cluster_view *c)
-{
-	for (size_t i = 0; i < c->count; i++)
-		if (c->members[i].is_self)
-			return true;
 	return false;
 }
 
@@ -294,9 +363,8 @@ static const char *remedy_without_leader(const struct cluster_view *c, const str
 {
 	if (c->count == 0)
 		return "start the other members, with --join and the address of one of them";
-	if (!replier_is_member(c))
-		return "stop this node; to add it again, empty its directory, and "
-		       "start it with --join and the address of a member";
+	if (replier_was_removed(c))
+		return STOP_REMOVED_NODE;
 	if (n->up > n->voters / 2)
 		return "wait a moment and retry; if there is still no leader, check that the "
 		       "members can reach each other, and read their logs";
@@ -357,18 +425,12 @@ static uint64_t find_metric_value(struct span text, const char *name)
 }
 
 /* Reports a slow disk if too many of a member's syncs since its start took longer than 250 ms. */
-static void check_sync_latency(const struct daemon_client *st, size_t host,
-                               const struct cluster_view *c)
+static void check_sync_latency(const struct cluster_view *c, struct span metrics)
 {
+	const uint64_t all = find_metric_value(metrics, SYNCS "_count");
+	const uint64_t quick = find_metric_value(metrics, SYNCS "_bucket{le=\"0.25\"}");
 	char text[ERR_MSG_MAX];
-	struct buf metrics = {0};
-	uint64_t all;
-	uint64_t quick;
 
-	cluster_host_metrics(st, host, &metrics);
-	all = find_metric_value(buf_span(&metrics), SYNCS "_count");
-	quick = find_metric_value(buf_span(&metrics), SYNCS "_bucket{le=\"0.25\"}");
-	buf_done(&metrics);
 	if (all - quick <= all / SLOW_PART + SLOW_MIN)
 		return;
 	snprintf(text, sizeof(text), "%ju of %ju writes to the disk of %.*s took over 250 ms",
@@ -377,6 +439,20 @@ static void check_sync_latency(const struct daemon_client *st, size_t host,
 	print_cluster_finding(
 	    problem_with_name("slow-disk", &c->node_name), text,
 	    "give the log a disk of its own, or check what else writes to that disk");
+}
+
+static void check_certificate(const struct cluster_view *c, struct span metrics)
+{
+	const uint64_t expiry_s = find_metric_value(metrics, "raftd_tls_expiry_timestamp_seconds");
+	char text[ERR_MSG_MAX];
+
+	if (expiry_s == 0 || expiry_s >= (uint64_t)(clock_wall_ns() / CLOCK_NS_PER_SEC))
+		return;
+	snprintf(text, sizeof(text), "the certificate of %.*s has expired", (int)c->node_name.len,
+	         c->node_name.data);
+	print_cluster_finding(
+	    problem_with_name("certificate", &c->node_name), text,
+	    "renew the files of --tls-cert and --tls-key, and send the node SIGHUP");
 }
 
 static void check_member_disk(const struct cluster_view *c)
@@ -446,7 +522,7 @@ static void run_cluster_checks(const struct daemon_client *st, const struct clus
 	const struct cluster_view *c = choose_best_view(all, first);
 	struct problem_id outage;
 
-	check_foreign_hosts(first);
+	check_foreign_hosts(st, first);
 	for (size_t i = 0; i < all->count; i++)
 		check_rejected_peer(&all->view[i]);
 	outage = check_cluster_has_leader(all, c);
@@ -454,33 +530,68 @@ static void run_cluster_checks(const struct daemon_client *st, const struct clus
 	if (find_host_view(all, &first->id) == NULL)
 		check_member_disk(first);
 	for (size_t i = 0; i < all->count; i++) {
+		struct buf metrics = {0};
+
+		cluster_host_metrics(st, all->host[i], &metrics);
 		check_member_disk(&all->view[i]);
-		check_sync_latency(st, all->host[i], &all->view[i]);
+		check_sync_latency(&all->view[i], buf_span(&metrics));
+		check_certificate(&all->view[i], buf_span(&metrics));
+		buf_done(&metrics);
 	}
-	for (size_t i = 0; i < c->count; i++)
+	for (size_t i = 0; i < c->count && !replier_was_removed(c); i++)
 		check_member_health(c, &c->members[i], outage);
 	check_voter_count(c);
+}
+
+static void examine_cluster(struct daemon_client *st)
+{
+	struct host_views all = {.count = 0};
+	struct cluster_view first;
+
+	finding_count = 0;
+	cluster_view_get(st, &first);
+	fetch_all_host_views(st, &first, &all);
+	run_cluster_checks(st, &first, &all);
+	for (size_t i = 0; i < all.count; i++)
+		cluster_view_done(&all.view[i]);
+	cluster_view_done(&first);
+}
+
+static void wait_until_healthy(struct daemon_client *st, int64_t wait_ns)
+{
+	const int64_t end_ns = clock_mono_ns() + wait_ns;
+	struct err ignored;
+
+	/* A client with a timeout also retries while no node is listening yet. */
+	st->has_timeout = true;
+	for (;;) {
+		will_retry = clock_mono_ns() < end_ns;
+		st->remote.deadline_ns = (will_retry ? end_ns : clock_mono_ns()) + LAST_CHECK_NS;
+		examine_cluster(st);
+		if (finding_count == 0 || !will_retry)
+			return;
+		(void)wait_ready(NULL, 0, wait_deadline_ms(RECHECK_MS), &ignored);
+	}
 }
 
 int raftctl_doctor(struct opts *o)
 {
 	struct daemon_client st = {.given = NULL};
-	struct host_views all = {.count = 0};
-	struct cluster_view first;
+	int64_t wait_ns = 0;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_JSON)
 			prints_json = true;
+		else if (id == 'w')
+			wait_ns = opts_duration_ns(o);
 		else
 			client_option(&st, o, id);
 	opts_need(o, 0, 0, NULL);
 	cluster_view_open(&st);
-	cluster_view_get(&st, &first);
-	fetch_all_host_views(&st, &first, &all);
-	run_cluster_checks(&st, &first, &all);
-	for (size_t i = 0; i < all.count; i++)
-		cluster_view_done(&all.view[i]);
-	cluster_view_done(&first);
+	if (wait_ns > 0)
+		wait_until_healthy(&st, wait_ns);
+	else
+		examine_cluster(&st);
 	client_close(&st);
 	return finding_count == 0 ? TOOL_OK : TOOL_NO;
 }

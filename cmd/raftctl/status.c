@@ -155,17 +155,22 @@ static void print_cluster_table(const struct cluster_view *c)
 	buf_done(&b);
 }
 
-/* The host is chosen at random, and may be cut off from a cluster that has a leader. */
+/*
+ * The host is chosen at random, and may be cut off from a cluster that has a leader.  The leader's
+ * own view is the best, because only the leader knows the log positions of the other members.
+ */
 static void prefer_view_with_leader(const struct daemon_client *st, struct cluster_view *c)
 {
 	const size_t hosts = c->other_count == 0 ? st->store.url.hosts : 0;
 
-	for (size_t i = 0; hosts > 1 && i < hosts && c->leader_id.len == 0; i++) {
+	for (size_t i = 0; hosts > 1 && i < hosts; i++) {
 		struct cluster_view other;
 
+		if (span_is(buf_span(&c->id), buf_span(&c->leader_id)))
+			return;
 		if (!cluster_view_host(st, i, &other))
 			continue;
-		if (other.leader_id.len == 0 ||
+		if (other.leader_id.len == 0 || (c->leader_id.len > 0 && other.term < c->term) ||
 		    !span_is(buf_span(&other.name), buf_span(&c->name))) {
 			cluster_view_done(&other);
 			continue;
