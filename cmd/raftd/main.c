@@ -213,7 +213,8 @@ static void log_rejected_peer(struct raftd *d)
 static void log_own_removal(struct raftd *d, const struct raft_view *v)
 {
 	bool is_removed =
-	    v->leader == 0 && v->conf->count > 0 && conf_find(v->conf, d->self.from) == NULL;
+	    v->leader == 0 && v->conf->count > 0 &&
+	    (conf_find(v->conf, d->self.from) == NULL || node_is_removed(d->api.node));
 
 	if (is_removed && !d->is_removed)
 		log_event(&d->service.serve.log, LOG_WARN,

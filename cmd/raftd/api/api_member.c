@@ -77,7 +77,10 @@ static void on_member_request_done(void *arg, enum node_outcome outcome, uint64_
 	c = api_wait_end(&o->wait);
 	if (is_transfer)
 		api_head_add(&h, "Content-Type", "application/json");
-	if (outcome == NODE_REFUSED)
+	/* Clients take Consul's status 500 to mean that the change may have taken effect. */
+	if (outcome == NODE_REFUSED && span_is(result, span_str(NODE_NO_MAJORITY)))
+		api_reply_text(c, 409, NODE_NO_MAJORITY);
+	else if (outcome == NODE_REFUSED)
 		api_reply_textf(c, is_transfer ? 404 : 500, "%s%.*s",
 		                is_transfer ? "Failed to transfer Leader: " : "", (int)result.len,
 		                result.p);

@@ -231,6 +231,8 @@ void cluster_explain_no_leader(struct cluster *cl, struct buf *to)
 		           voters / 2 + 1);
 	else
 		buf_add_str(to, "an election is under way");
+	if (node_disk_full_error(cl->node) != NULL)
+		buf_printf(to, "; the disk of %s is full", cl->cfg.self->name);
 	for (uint32_t i = 0; i < v.conf->count && reached <= voters / 2; i++) {
 		const char *link_error = cluster_peers_link_error(cl->peers, v.conf->member[i].id);
 		const struct member_info info = members_get_info(&v.conf->member[i]);

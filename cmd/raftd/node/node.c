@@ -131,6 +131,8 @@ void node_arm_timer(struct raftd_node *n)
 		at = earlier_time_ns(at, n->isolated_at);
 	if (n->retry_at != 0)
 		at = earlier_time_ns(at, n->retry_at);
+	if (n->admin_retry_at != 0)
+		at = earlier_time_ns(at, n->admin_retry_at);
 	/*
 	 * Leave a timer alone if it is set too early: it fires and is then set again, which is
 	 * cheaper than moving it after every step.

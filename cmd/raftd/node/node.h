@@ -98,11 +98,16 @@ enum node_outcome {
 	NODE_UNKNOWN, /* The request may or may not take effect. */
 	NODE_STOPPED, /* The node was closed.  It is unknown whether a proposal took effect. */
 	/*
-	 * The request had no effect, because the disk is full.  Other nodes receive NODE_BUSY
-	 * instead.
+	 * The request had no effect, because the disk is full.  Between nodes it is sent as
+	 * NODE_BUSY with a marker, because older nodes do not accept this value.
 	 */
 	NODE_FULL,
 };
+
+/* The result of NODE_REFUSED for a membership change that would stop the cluster. */
+#define NODE_NO_MAJORITY                                                                      \
+	"the change would leave no reachable majority of voters; first repair or remove the " \
+	"members that raftctl doctor reports"
 
 struct node_ticket;
 
@@ -126,7 +131,8 @@ struct node_ticket *node_propose(struct raftd_node *n, struct span command, node
                                  void *arg);
 /*
  * Requests a membership change.  The request completes when the change is committed.  It is refused
- * if the change is invalid or the node to be promoted has not caught up.
+ * if the change is invalid, would leave no reachable majority, or promotes a node that has not
+ * caught up.
  */
 struct node_ticket *node_change_members(struct raftd_node *n, const struct raft_change *changes,
                                         size_t count, node_done_fn *done, void *arg);

@@ -20,6 +20,8 @@
 #define REQUEST_HEADER_LEN 9
 #define REPLY_HEADER_LEN   17
 #define REMOVAL_NOTICE_ID  (PROBE_NOT_RECEIVING + 1)
+/* A reply of NODE_BUSY with this index means NODE_FULL.  Older nodes ignore the index. */
+#define DISK_FULL_INDEX    UINT64_MAX
 
 _Static_assert(PROBE_KIND == TICKET_CHANGE, "older nodes must refuse a probe");
 
@@ -83,6 +85,8 @@ static void handle_forward_reply(struct raftd_node *n, uint64_t from, struct spa
 	if (r.failed || t == NULL || t->leader != from || outcome > NODE_STOPPED)
 		return;
 	ticket_list_remove(&n->forwarded, t);
+	if (outcome == NODE_BUSY && index == DISK_FULL_INDEX)
+		outcome = NODE_FULL;
 	if (outcome == NODE_NO_LEADER)
 		ticket_retry(t);
 	else
@@ -137,7 +141,7 @@ static void send_forward_reply(void *arg, enum node_outcome outcome, uint64_t in
 
 	le_put64(head, t->request_id);
 	head[8] = (char)(outcome == NODE_FULL ? NODE_BUSY : outcome);
-	le_put64(head + 9, index);
+	le_put64(head + 9, outcome == NODE_FULL ? DISK_FULL_INDEX : index);
 	/*
 	 * A failure to send is ignored: the follower notices the broken link and treats the outcome
 	 * as unknown.

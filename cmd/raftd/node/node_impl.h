@@ -59,6 +59,8 @@ struct node_ticket {
 	enum node_outcome outcome; /* The outcome to report, in the state TICKET_READY. */
 	/* Index and term of the log entry of a submitted command or membership change. */
 	struct raft_point at;
+	/* For a queued change of voters: when its barrier, the entry `at`, was appended. */
+	uint64_t barrier_ns;
 	/*
 	 * For a submitted read: the number of its read round, which is the context of the core's
 	 * event.
@@ -136,6 +138,7 @@ struct raftd_node {
 	uint64_t request_id; /* Id of the latest request that was forwarded to a leader. */
 	/* No request is passed to the core before this time.  0 means no delay. */
 	uint64_t retry_at;
+	uint64_t admin_retry_at; /* Like retry_at, but delays only the admin requests. */
 	/*
 	 * True while an empty command is proposed to advance the cluster's clock, so that items
 	 * expire.
@@ -167,8 +170,21 @@ void node_schedule_flush(struct raftd_node *n);
 /* Sets the timer earlier if necessary.  Must be called when a deadline may precede the timer. */
 void node_arm_timer(struct raftd_node *n);
 
+/* ---- node_quorum.c */
+
+enum quorum_check { QUORUM_KEPT, QUORUM_PENDING, QUORUM_LOST };
+
+/*
+ * Checks on the leader whether the cluster could still commit after the membership change of ticket
+ * t.  After QUORUM_PENDING, the caller must repeat the call later.
+ */
+enum quorum_check quorum_check_change(struct raftd_node *n, struct node_ticket *t,
+                                      const struct raft_event *change);
+
 /* ---- node_wait.c */
 
+/* Moves the time at which a waiting ticket expires. */
+void ticket_set_deadline(struct node_ticket *t, uint64_t at_ns);
 /*
  * Passes the queued requests to the core or the leader, and completes the tickets that are ready.
  */

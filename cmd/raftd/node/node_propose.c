@@ -160,6 +160,21 @@ static void refuse_admin_request(struct node_ticket *t, const char *why)
 	ticket_complete(t, NODE_REFUSED, 0, span_str(why));
 }
 
+/* Returns true if the change may start.  Otherwise it has been refused or postponed. */
+static bool admit_member_change(struct raftd_node *n, struct node_ticket *t,
+                                const struct raft_event *change)
+{
+	const enum quorum_check check = quorum_check_change(n, t, change);
+
+	if (check == QUORUM_LOST) {
+		refuse_admin_request(t, NODE_NO_MAJORITY);
+	} else if (check == QUORUM_PENDING) {
+		n->admin_retry_at = node_now() + NODE_RETRY_NS;
+		node_arm_timer(n);
+	}
+	return check == QUORUM_KEPT;
+}
+
 /*
  * Passes one membership change or leadership transfer to the core.  If the core cannot accept the
  * request yet, it stays at the head of its queue.
@@ -181,6 +196,8 @@ static void submit_admin_request(struct raftd_node *n, struct node_ticket *t)
 	           !decode_member_changes((struct span){t->command, t->len}, changes,
 	                                  &event.count)) {
 		refuse_admin_request(t, "invalid membership change or leadership transfer request");
+		return;
+	} else if (!admit_member_change(n, t, &event)) {
 		return;
 	}
 	node_step(n, &event, &a);
@@ -222,12 +239,17 @@ static void forward_all_to_leader(struct raftd_node *n, struct ticket_list *list
 
 void propose_queued_requests(struct raftd_node *n)
 {
+	/* A change that arrived during an election would expire before its quorum check ends. */
+	for (struct node_ticket *t = n->admin_requests.first; t != NULL; t = t->next)
+		if (t->kind == TICKET_CHANGE)
+			ticket_set_deadline(t, t->since_ns + NODE_REPLY_WAIT_NS);
 	if (n->leader == n->cfg.id) {
 		while (n->proposals.first != NULL && is_blocked_by_full_disk(n))
 			ticket_mark_ready(n->proposals.first, NODE_FULL);
 		while (n->proposals.first != NULL && n->retry_at == 0 && !n->failed)
 			propose_batch(n);
-		while (n->admin_requests.first != NULL && n->retry_at == 0 && !n->failed)
+		while (n->admin_requests.first != NULL && n->retry_at == 0 &&
+		       n->admin_retry_at == 0 && !n->failed)
 			submit_admin_request(n, n->admin_requests.first);
 	} else {
 		forward_all_to_leader(n, &n->proposals);

@@ -10,6 +10,11 @@
 
 /* Check the loop's time budget each time this many tickets have been completed. */
 #define BUDGET_CHECK_INTERVAL 16
+/*
+ * A follower with a full disk acknowledges nothing, so the leader soon stops sending it entries.
+ * Its reads then cannot complete, and fail after this time so that the client tries another member.
+ */
+#define FULL_READ_WAIT_NS     UINT64_C(250000000)
 
 /* ---- Life cycle of a ticket */
 
@@ -31,13 +36,23 @@ static void ticket_free(struct node_ticket *t)
 	free(t);
 }
 
+static uint64_t ticket_timeout_ns(const struct node_ticket *t)
+{
+	const struct raftd_node *n = t->node;
+
+	if (n->leader == 0)
+		return NODE_LEADER_WAIT_NS;
+	if (t->kind == TICKET_READ && n->is_full && n->leader != n->cfg.id)
+		return FULL_READ_WAIT_NS;
+	return NODE_REPLY_WAIT_NS;
+}
+
 struct node_ticket *ticket_enqueue(struct node_ticket *t)
 {
 	struct raftd_node *n = t->node;
 
 	t->since_ns = node_now();
-	if (!heap_add(&n->timeouts, &t->timeout,
-	              t->since_ns + (n->leader == 0 ? NODE_LEADER_WAIT_NS : NODE_REPLY_WAIT_NS))) {
+	if (!heap_add(&n->timeouts, &t->timeout, t->since_ns + ticket_timeout_ns(t))) {
 		ticket_free(t);
 		return NULL;
 	}
@@ -262,7 +277,8 @@ bool tickets_need_flush(const struct raftd_node *n)
 {
 	return n->ready.first != NULL ||
 	       (n->leader != 0 && n->retry_at == 0 &&
-	        (n->proposals.first != NULL || n->admin_requests.first != NULL ||
+	        (n->proposals.first != NULL ||
+	         (n->admin_requests.first != NULL && n->admin_retry_at == 0) ||
 	         n->reads.first != NULL));
 }
 
@@ -307,6 +323,13 @@ void tickets_check_transfers(struct raftd_node *n, const struct raft_view *v)
 
 /* ---- Deadlines */
 
+void ticket_set_deadline(struct node_ticket *t, uint64_t at_ns)
+{
+	heap_remove(&t->node->timeouts, &t->timeout);
+	/* Cannot fail: the timeout was just removed from this heap, so there is room for it. */
+	(void)heap_add(&t->node->timeouts, &t->timeout, at_ns);
+}
+
 void tickets_on_leader_lost(struct raftd_node *n)
 {
 	struct ticket_list *const all[] = {&n->proposals, &n->admin_requests, &n->reads,
@@ -317,14 +340,8 @@ void tickets_on_leader_lost(struct raftd_node *n)
 	n->isolated_at = end;
 	for (size_t i = 0; i < COUNT(all); i++)
 		for (struct node_ticket *t = all[i]->first; t != NULL; t = t->next) {
-			if (t->timeout.key <= end)
-				continue;
-			heap_remove(&n->timeouts, &t->timeout);
-			/*
-			 * Cannot fail: the timeout was just removed from this heap, so there is
-			 * room for it.
-			 */
-			(void)heap_add(&n->timeouts, &t->timeout, end);
+			if (t->timeout.key > end)
+				ticket_set_deadline(t, end);
 		}
 }
 
@@ -334,6 +351,8 @@ static enum node_outcome timeout_outcome(const struct node_ticket *t)
 		return NODE_UNKNOWN;
 	if (t->state == TICKET_SUBMITTED && t->kind != TICKET_READ)
 		return NODE_UNKNOWN;
+	if (t->node->is_full && t->node->leader != 0)
+		return NODE_FULL;
 	/*
 	 * The request had no effect.  If there is a leader, the request was held up, as a
 	 * membership change is by the previous change.
@@ -349,6 +368,10 @@ void tickets_expire(struct raftd_node *n, uint64_t now)
 		mark_node_isolated(n);
 	if (n->retry_at != 0 && n->retry_at <= now) {
 		n->retry_at = 0;
+		node_schedule_flush(n);
+	}
+	if (n->admin_retry_at != 0 && n->admin_retry_at <= now) {
+		n->admin_retry_at = 0;
 		node_schedule_flush(n);
 	}
 	while ((first = heap_first(&n->timeouts)) != NULL && first->key <= now) {

@@ -349,6 +349,7 @@ struct raft_peer {
 	uint64_t last_contact; /* Time of the peer's last reply, or 0 if there was none. */
 	uint64_t sent_offset;  /* Number of snapshot bytes sent to the peer. */
 	bool caught_up;
+	bool is_alive; /* The peer has replied within the last election timeout. */
 	/*
 	 * If the index is not 0, the peer acknowledged the log up to this position and has since
 	 * lost part of it.  Such a peer does not count toward a quorum.
