@@ -10,7 +10,8 @@ here=$(cd "$(dirname "$0")" && pwd)
 part 'Keys on three nodes, and the leader is killed'
 export SHOAL_LOG_FORMAT=human NO_COLOR=1
 declare -A pid
-a='' b='' c='' # their addresses
+ports=$(choose_ports $((1300 + RANDOM % 100)))
+a=127.0.0.1:${ports}1 b=127.0.0.1:${ports}2 c=127.0.0.1:${ports}3
 
 stop_all() {
 	local p
@@ -22,39 +23,30 @@ stop_all() {
 }
 trap stop_all EXIT
 
-# node NAME [OPTION...]: start one, and wait until it listens.
+# node NAME [OPTION...]: starts a node in the background.
 node() {
 	local name=$1
 	shift
-	rm -f "$name.port"
-	raftd --name "$name" --data "$name" --port-file "$name.port" "$@" 2>>"$name.log" &
+	raftd --name "$name" --data "$name" "$@" 2>>"$name.log" &
 	pid[$name]=$!
 	disown
-	until [ -s "$name.port" ]; do
-		kill -0 "${pid[$name]}" 2>/dev/null || {
-			cat "$name.log"
-			exit 1
-		}
-		sleep 0.02
-	done
-	eval "$name=127.0.0.1:$(<"$name.port")"
 }
 # Until it is stopped: put the next number, and note it only when that was acknowledged.
 writer() {
 	local i=0
 	while [ ! -e stop ]; do
 		i=$((i + 1))
-		raftctl put "order/$i" "$i" 2>>trouble && echo "$i" >>acknowledged
+		raftctl put "order/$i" "$i" 2>>errors && echo "$i" >>acknowledged
 	done
 }
 numbers() { raftctl -s "$1" ls order/ | sed 's,.*/,,' | sort -n; }
 
 say "Three nodes. One address is enough for them to find each other."
-show "node a --listen 127.0.0.1:0 --bootstrap-expect 3"
-show "node b --listen 127.0.0.1:0 --bootstrap-expect 3 --join \$a"
-show "node c --listen 127.0.0.1:0 --bootstrap-expect 3 --join \$a"
+show "node a --listen $a --bootstrap-expect 3"
+show "node b --listen $b --bootstrap-expect 3 --join $a"
+show "node c --listen $c --bootstrap-expect 3 --join $a"
 export RAFTD_STORE="http://$a,$b,$c"
-show "until raftctl status >status; do sleep 0.02; done; cat status"
+show "raftctl doctor -w 1m && raftctl status"
 show "raftctl put greeting 'hello, shell'; raftctl get greeting"
 
 say "A script that writes all the time, and the leader is killed."
@@ -72,12 +64,12 @@ say "It comes back with its old disk, and catches up."
 show "node $leader --listen ${!leader}"
 touch stop
 wait "$writing"
-until [ "$(numbers "http://${!leader}" | wc -l)" -ge "$(wc -l <acknowledged)" ]; do sleep 0.02; done
+show "raftctl doctor -w 1m"
 
 say "Each number that was acknowledged is on each node." \
-    "Of what had no answer when the leader died, nobody knows; raftctl said so."
-show "wc -l <acknowledged; sort -u trouble"
-say "What is acknowledged and missing there? 0 is nothing."
+    "raftctl reports any write whose outcome is unknown because the leader died."
+show "wc -l <acknowledged; sort -u errors"
+say "Count the acknowledged writes that each node lacks:"
 for name in a b c; do
 	show "numbers http://\$$name >$name.keys
 comm -23 <(sort acknowledged) <(sort $name.keys) | wc -l"

@@ -8,13 +8,12 @@ set -u
 . "$(dirname "$0")/show.sh"
 part 'Four hosts with the same crontab'
 export SHOAL_LOG_FORMAT=human NO_COLOR=1
-raftd --dev --listen 127.0.0.1:0 --port-file port --session-ttl-min 1s 2>raftd.log &
+raftd --dev --listen unix:raftd.sock --session-ttl-min 1s 2>raftd.log &
 server=$!
 disown
 trap 'kill "$server" $(jobs -p) 2>/dev/null; wait; rm -rf "$PWD"' EXIT
-until [ -s port ]; do sleep 0.02; done
-DLOCK_STORE=http://127.0.0.1:$(<port)
-export DLOCK_STORE
+export DLOCK_STORE=unix:$PWD/raftd.sock
+raftctl -s "$DLOCK_STORE" doctor -w 1m || exit
 
 # The job takes until there is a file "finish".
 cat >report <<'END'

@@ -25,15 +25,13 @@ show "on web3 vigil"
 
 say "With several machines, one of them listens, and the others report to it each minute:"
 vigil keygen hosts.key || exit
+address=127.0.0.1:$(choose_ports $((1400 + RANDOM % 100)))1
 # shellcheck disable=SC2016 # the server's shell expands it
-VIGIL_STORE=$PWD/mon vigil serve --listen 127.0.0.1:0 --port-file port --key-file hosts.key \
+VIGIL_STORE=$PWD/mon vigil serve --listen "$address" --key-file hosts.key \
     --silence 4 --gather 1 --notify 'echo "To: me   Subject: $ALERT" >>mail' 2>log &
 server=$!
-until [ -s port ]; do
-	kill -0 "$server" || exit
-	sleep 0.02
-done
-url=http://127.0.0.1:$(<port)
+url=http://$address
+backoff --for 1m -- curl -fs -o /dev/null "$url/readyz" 2>/dev/null || exit
 report() { on "$1" vigil check --no-host --server "$url" --key-file hosts.key; }
 
 on db1 vigil run backup 24h -- true
@@ -49,4 +47,4 @@ until grep -q 'db2.* gone' mail 2>/dev/null; do
 done
 show "cat mail"
 
-shown 'A job that fails, and a host that goes away, are told once, and so is their end.'
+shown 'A failed job or a silent host causes one alert, and another when it is resolved.'

@@ -21,6 +21,15 @@ say() {
 	printf '# %s\n' "$@"
 }
 
+# choose_ports FIRST: prints a prefix P such that the ports P1, P2 and P3 are free.
+choose_ports() {
+	local ports=${DEMO_PORTS:-$1}
+	while grep -qsE ":($(printf '%04X|%04X|%04X' "$ports"{1,2,3})) " /proc/net/tcp{,6}; do
+		ports=$((ports + 1))
+	done
+	echo "$ports"
+}
+
 fail() {
 	echo "demo: $1" >&2
 	exit 1

@@ -13,11 +13,7 @@ bin=$(dirname "$(command -v raftd)")
 trap 'cat ./*.pid 2>/dev/null | xargs -r kill -9 2>/dev/null; rm -rf "$work"' EXIT
 
 # The nodes listen on the ports ${ports}1 to ${ports}3.
-ports_are_free() {
-	! grep -qsE ":($(printf '%04X|%04X|%04X' "$ports"{1,2,3})) " /proc/net/tcp /proc/net/tcp6
-}
-ports=${DEMO_PORTS:-1850}
-until ports_are_free; do ports=$((ports + 1)); done
+ports=$(choose_ports 1850)
 
 echo "# Three hosts publish shoal's manual. To follow along, paste the commands into bash."
 show "export PATH=$(printf %q "$bin"):\$PATH MANUAL=$(printf %q "$top/man")"
@@ -32,7 +28,7 @@ show "for i in 1 2 3; do
 done"
 show "export RAFTD_STORE=http://127.0.0.1:${ports}1,127.0.0.1:${ports}2,127.0.0.1:${ports}3"
 show 'export DLOCK_STORE=$RAFTD_STORE'
-show 'raftctl put greeting hello --timeout 20s && raftctl status'
+show 'raftctl doctor -w 20s && raftctl status'
 
 say '2. Three hosts start the same nightly job, and the leader is killed while it runs.'
 show 'cat >pack <<'\''END'\''
