@@ -31,7 +31,7 @@ no_guide_processes() { [ -z "$(guide_processes)" ]; }
 
 run_guide() { # TOOL
 	# Other ports keep simultaneous runs of the tests apart.
-	sed "s/127.0.0.1:1864/127.0.0.1:$((1200 + SRANDOM % 100))/g" "$docs/$1/README.md" >guide.md
+	sed "s/:1864/:$((1200 + SRANDOM % 100))/g" "$docs/$1/README.md" >guide.md
 	GUIDE_TEST=$BATS_TEST_TMPDIR run_examples "$PWD/guide.md" 3>&-
 	wait_for 60 no_guide_processes
 }

@@ -39,4 +39,3 @@ time_import new
 old_ms=$(<old/ms) new_ms=$(<new/ms)
 echo "import of $RECORDS records: $new_ms ms, and $old_ms ms with 0.3.0:" \
     "$(awk "BEGIN { printf \"%.1f\", $old_ms / $new_ms }") times as fast"
-figure chordd "import of $RECORDS records, three nodes" ms "$new_ms" "shoal 0.3.0" "$old_ms"
