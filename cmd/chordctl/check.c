@@ -261,8 +261,13 @@ static bool is_reported_or_back(const struct ring_walk *w, size_t place, const c
  */
 static void report_absent_nodes(const struct ring_walk *w, bool json)
 {
+	const char *advice = "";
 	char text[ERR_MSG_MAX];
 
+	for (size_t i = 0; i < w->count; i++)
+		if (w->nodes[i].lost_count > 0)
+			advice =
+			    ", but first restore its records with 'chordctl import --lost FILE'";
 	for (size_t i = 0; i < w->count; i++)
 		for (size_t k = 0; k < w->nodes[i].absent_count; k++) {
 			const struct reported_absent_node *a = &w->nodes[i].absent[k];
@@ -271,8 +276,8 @@ static void report_absent_nodes(const struct ring_walk *w, bool json)
 				continue;
 			snprintf(text, sizeof(text),
 			         "%s has been unreachable since %s; use --forget if it does not "
-			         "come back",
-			         a->address, a->since);
+			         "come back%s",
+			         a->address, a->since, advice);
 			if (json)
 				finding_print_json(
 				    &(struct tool_finding){.kind = kind_names[RING_NODE],

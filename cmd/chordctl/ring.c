@@ -278,6 +278,11 @@ int chordctl_leave(struct opts *o)
 	remote_request_begin(&a, "GET", "/healthz", span_str(""));
 	a.writes = false;
 	while (client_try_request(&st, &a, &in, &e) == TOOL_OK) {
+		if (http_in_header(in, "X-Chordd-Handover").len > 0)
+			tool_dief(TOOL_TEMPFAIL,
+			          "'%s' could not hand over all its records; keep its directory, "
+			          "and run 'chordctl check'",
+			          o->operands[0]);
 		if (clock_mono_ns() >= st.remote.deadline_ns)
 			tool_dief(TOOL_TEMPFAIL, "'%s' is still handing over its records",
 			          o->operands[0]);
