@@ -3,6 +3,9 @@
 #include "base/container_of.h"
 #include "node.h"
 #include "os/clock.h"
+#include <sys/statvfs.h>
+#include <unistd.h>
+
 #include "os/rand.h"
 
 #define COMPACT_INTERVAL_NS UINT64_C(100000000)
@@ -166,8 +169,15 @@ const struct chord_entry *disk_find(const struct disk *d, const struct chord_id 
 static void on_compact_alarm(struct alarm *a)
 {
 	struct disk *d = container_of(a, struct disk, compact_alarm);
+	struct statvfs fs;
 	struct err e;
 
+	/*
+	 * Some file systems report no size.  Root may also use the blocks that are reserved for it.
+	 */
+	if (fstatvfs(d->node->cfg.dir->records, &fs) == 0 && fs.f_blocks > 0)
+		chord_store_set_free_space(
+		    d->store, (uint64_t)(geteuid() == 0 ? fs.f_bfree : fs.f_bavail) * fs.f_frsize);
 	if (!d->failed &&
 	    chord_store_compact_step(d->store, ring_node_wall_ms(), COMPACT_STEP_BYTES, &e) < 0)
 		handle_write_error(d, &e);

@@ -291,19 +291,22 @@ static void update_holder_list(struct replicator *k, const struct chord_arc *own
 	for (size_t i = 0; i < k->holders; i++) {
 		k->holder[i] = (struct replicator_holder){.at = peers[i]};
 		for (size_t o = 0; o < olds && same_arc; o++)
-			if (chord_id_equal(&old[o].at.id, &peers[i].id))
+			if (chord_id_equal(&old[o].at.id, &peers[i].id)) {
 				k->holder[i].compared = old[o].compared;
+				k->holder[i].has_failed = old[o].has_failed;
+			}
 	}
 }
 
 /*
- * Starts a comparison with the next holder whose copy is unverified.  Returns false if all copies
- * are verified.
+ * Starts a comparison with the next holder whose copy is unverified.  Returns false if each holder
+ * has had its turn.
  */
 static bool compare_with_next_holder(struct replicator *k, const struct chord_arc *own)
 {
 	k->step = 0;
-	while (k->step < k->holders && k->holder[k->step].compared)
+	while (k->step < k->holders &&
+	       (k->holder[k->step].compared || k->holder[k->step].has_failed))
 		k->step++;
 	if (k->step == k->holders)
 		return false;
@@ -361,18 +364,26 @@ void replicator_recheck_holder(struct replicator *k, const struct chord_peer *ho
 }
 
 /*
- * Called when all holders have verified copies.  Waits for the next periodic comparison, or starts
- * it together with a handoff if it is due.
+ * Waits for the next periodic comparison, or starts it together with a handoff if it is due.  A
+ * holder with a full disk must not prevent that: the other holders would drop their unclaimed
+ * copies, and this node would never free space.
  */
 static void schedule_periodic_comparison(struct replicator *k)
 {
 	uint64_t now = alarms_now();
+	bool must_retry = false;
 
-	restart_update(k->node, RESTART_COPIED);
+	for (size_t i = 0; i < k->holders; i++) {
+		must_retry |= k->holder[i].has_failed;
+		k->holder[i].has_failed = false;
+	}
+	if (!must_retry)
+		restart_update(k->node, RESTART_COPIED);
 	if (k->compared_ns == 0)
 		k->compared_ns = now;
 	if (now < k->compared_ns + k->node->cfg.compare_ns) {
-		schedule_replicator(k, k->compared_ns + k->node->cfg.compare_ns - now);
+		schedule_replicator(k, must_retry ? 0
+		                                  : k->compared_ns + k->node->cfg.compare_ns - now);
 		return;
 	}
 	for (size_t i = 0; i < k->holders; i++)
@@ -448,6 +459,7 @@ static void on_comparison_done(struct compare *c, bool ok)
 			break;
 		ok &= !k->holder[k->step].missed;
 		k->holder[k->step].compared = ok;
+		k->holder[k->step].has_failed = !ok;
 		if (ok)
 			send_hold_notice(k, &k->holder[k->step].at, true);
 		break;

@@ -72,6 +72,7 @@ struct replicator {
 		bool compared;
 		/* True if the holder may have missed a write since its comparison started. */
 		bool missed;
+		bool has_failed; /* The last comparison failed, so the other holders come first. */
 	} holder[CHORD_REPLICAS_MAX];
 	size_t holders;
 	struct chord_id holders_from;

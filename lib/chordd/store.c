@@ -11,6 +11,33 @@
 #include "base/text.h"
 #include "chordd/store_impl.h"
 
+#define SMALL_SEGMENT      (UINT64_C(4) << 20)
+#define SEGMENTS_PER_STORE 32
+
+/* ---- Disk space. */
+
+uint64_t chord_store_segment_limit(const struct chord_store *s)
+{
+	const uint64_t share = s->stat.bytes / SEGMENTS_PER_STORE;
+	const uint64_t limit = share > SMALL_SEGMENT ? share : SMALL_SEGMENT;
+
+	return limit < s->cfg.segment_size ? limit : s->cfg.segment_size;
+}
+
+void chord_store_set_free_space(struct chord_store *s, uint64_t bytes)
+{
+	s->capacity = s->stat.bytes + bytes;
+}
+
+/* Deletions may use a part of the reserve, because they let compaction free space. */
+bool chord_store_can_grow(const struct chord_store *s, uint64_t bytes, bool is_deletion)
+{
+	const uint64_t segment = s->segments > 1 ? chord_store_segment_limit(s) : 0;
+	const uint64_t reserve = is_deletion ? segment + segment / 4 : 2 * segment;
+
+	return s->stat.bytes + bytes + reserve <= s->capacity;
+}
+
 /* ---- Segments. */
 
 void chord_segment_name(char to[SEGMENT_NAME_LEN + 1], uint64_t number)
@@ -124,7 +151,7 @@ int chord_store_append(struct chord_store *s, const struct chord_record *r, stru
 
 	if (encode_store_frame(&s->frame, r, s->cfg.salt, e) < 0)
 		return -1;
-	if (at->used > SEGMENT_HEAD && at->used + s->frame.len > s->cfg.segment_size) {
+	if (at->used > SEGMENT_HEAD && at->used + s->frame.len > chord_store_segment_limit(s)) {
 		if (chord_store_add_segment(s, e) < 0)
 			return -1;
 		at = &s->segment[s->segments - 1];
@@ -147,6 +174,9 @@ int chord_store_put(struct chord_store *s, const struct chord_record *r, struct 
 
 	if (old != NULL && chord_version_compare(&old->version, &r->version) >= 0)
 		return 0;
+	if (!chord_store_can_grow(s, r->value.len, r->deleted))
+		return err_set(e, ENOSPC,
+		               "no space is left, apart from the reserve for compaction");
 	return chord_store_append(s, r, e) < 0 ? -1 : 1;
 }
 
@@ -156,8 +186,11 @@ bool chord_store_has_space(struct chord_store *s)
 	static char zeros[FRAME_HEAD + CHORD_RECORD_BYTES_MAX + FRAME_ALIGN];
 	const struct record_segment *at = &s->segment[s->segments - 1];
 	struct err ignored;
-	int r = file_write_all(s->cfg.io, at->fd, zeros, sizeof(zeros), (off_t)at->used, &ignored);
+	int r;
 
+	if (!chord_store_can_grow(s, sizeof(zeros), false))
+		return false;
+	r = file_write_all(s->cfg.io, at->fd, zeros, sizeof(zeros), (off_t)at->used, &ignored);
 	return s->cfg.io->ftruncate(at->fd, (off_t)at->used) == 0 && r == 0;
 }
 
@@ -216,7 +249,7 @@ void chord_store_drop(struct chord_store *s, const struct chord_id *id)
 	                                    .expires_ms = 1};
 	struct err ignored;
 
-	if (chord_store_append(s, &marker, &ignored) == 0)
+	if (chord_store_can_grow(s, 0, true) && chord_store_append(s, &marker, &ignored) == 0)
 		chord_store_remove_entry(s, chord_index_find(&s->index, id));
 }
 

@@ -7,25 +7,26 @@
  * segment to the newest segment.  Old versions of a key therefore always precede newer versions, so
  * a deletion can be dropped together with the oldest segment.
  *
+ * Compaction needs free space, so puts leave a reserve of two segments on the disk.  It starts
+ * early when the dead bytes exceed the remaining space.  Small stores have small segments, which
+ * keeps their reserve small.
+ *
  * The store guarantees the following:
  *
  * - Records that were put before chord_store_sync_begin() survive kill -9 and power loss once
- *   chord_store_sync_end() has returned.
- * - Records are independent of each other.  A damaged or torn record is skipped and the others
- *   remain readable.  Damage is not fatal, because other nodes have copies: it is counted, and the
- *   caller fetches the missing records.
- * - After a failed sync, the process must exit.  A full disk (see file_is_full()) is not fatal: the
- *   put fails and the store is unchanged.
+ * chord_store_sync_end() has returned.  - Records are independent of each other.  A damaged or torn
+ * record is skipped and the others   remain readable.  Damage is not fatal, because other nodes
+ * have copies: it is counted, and the   caller fetches the missing records.  - After a failed sync,
+ * the process must exit.  A full disk (see file_is_full()) is not fatal: the   put fails and the
+ * store is unchanged.
  *
  * A segment is named NUMBER.records, where NUMBER has 16 hex digits.  It consists of a 32-byte
  * header (left), followed by frames (right) at offsets that are multiples of 8:
  *
- *	 0   8  "shoalrec"             0   4  CRC32C of the bytes [4, 16), seeded with the salt
- *	 8   4  version, 1             4   4  N
- *	12   4  salt                   8   4  CRC32C of the N bytes, seeded with the salt
- *	16   8  number                12   4  0
- *	24   4  0                     16   N  the record (record.h)
- *	28   4  CRC32C of [0, 28)
+ *          0   8  "shoalrec"             0   4  CRC32C of the bytes [4, 16), seeded with the salt
+ * 8   4  version, 1             4   4  N         12   4  salt                   8   4  CRC32C of
+ * the N bytes, seeded with the salt         16   8  number                12   4  0         24   4
+ * 0                     16   N  the record (record.h)         28   4  CRC32C of [0, 28)
  *
  * The salt is random and the same in all segments.  It prevents a client from embedding a valid
  * frame in a value.
@@ -97,6 +98,9 @@ const struct chord_index *chord_store_index(const struct chord_store *s);
  * stat.written.
  */
 int chord_store_put(struct chord_store *s, const struct chord_record *r, struct err *e);
+
+/* Sets the free bytes of the disk; call it periodically.  Until then, space counts as unlimited. */
+void chord_store_set_free_space(struct chord_store *s, uint64_t bytes);
 
 /* Returns true if the disk has space for a record of the maximum size. */
 bool chord_store_has_space(struct chord_store *s);

@@ -12,7 +12,7 @@
 
 /*
  * Subtracts newly expired records from the live bytes, because compaction will rewrite them without
- * their values.
+ * their values.  A deletion stays live until it is forgotten, or it would be copied endlessly.
  */
 static void sweep_expired_entries(struct chord_store *s, uint64_t now_ms)
 {
@@ -23,7 +23,8 @@ static void sweep_expired_entries(struct chord_store *s, uint64_t now_ms)
 		for (uint32_t k = 0; k < b->count; k++) {
 			struct chord_entry *entry = &b->entry[k];
 
-			if (entry->expired || !chord_has_expired(entry->expires_ms, now_ms))
+			if (entry->expired || !chord_has_expired(entry->expires_ms, now_ms) ||
+			    (entry->deleted && !chord_is_forgotten(entry->expires_ms, now_ms)))
 				continue;
 			entry->expired = true;
 			s->stat.live_bytes -= entry->len;
@@ -101,6 +102,19 @@ static int remove_compacted_segment(struct chord_store *s, struct err *e)
 	return 0;
 }
 
+static bool is_store_compaction_due(const struct chord_store *s)
+{
+	const uint64_t dead = s->stat.bytes - s->stat.live_bytes;
+
+	if (s->segments < 2)
+		return false;
+	if (dead >= s->stat.live_bytes)
+		return true;
+	/* A compaction that cannot finish would only use up the remaining space. */
+	return !chord_store_can_grow(s, dead, false) && dead > chord_store_segment_limit(s) / 2 &&
+	       s->stat.bytes + s->segment[0].used <= s->capacity;
+}
+
 int chord_store_compact_step(struct chord_store *s, uint64_t now_ms, uint32_t bytes, struct err *e)
 {
 	struct chord_record r;
@@ -114,7 +128,7 @@ int chord_store_compact_step(struct chord_store *s, uint64_t now_ms, uint32_t by
 		           ? 0
 		           : remove_compacted_segment(s, e);
 	if (s->compaction == NULL) {
-		if (s->segments < 2 || s->stat.live_bytes > s->stat.bytes / 2)
+		if (!is_store_compaction_due(s))
 			return 0;
 		if (start_segment_compaction(s, e) < 0)
 			return -1;

@@ -38,7 +38,8 @@ struct chord_store {
 	struct record_segment *segment;
 	size_t segments, room;
 	struct buf frame;
-	bool dir_dirty; /* True if a segment was created since the directory was last synced. */
+	uint64_t capacity; /* The value of stat.bytes at which the disk is full. */
+	bool dir_dirty;    /* True if a segment was created since the directory was last synced. */
 
 	/* State of the running sync. */
 	bool syncing;
@@ -91,6 +92,9 @@ int chord_scan_next(struct chord_scan *c, struct chord_record *ret, uint32_t *re
 bool chord_frame_decode(struct span frame, uint32_t salt, struct chord_record *ret);
 
 void chord_segment_name(char to[SEGMENT_NAME_LEN + 1], uint64_t number);
+uint64_t chord_store_segment_limit(const struct chord_store *s);
+/* Returns true if the disk has this many free bytes besides the reserve. */
+bool chord_store_can_grow(const struct chord_store *s, uint64_t bytes, bool is_deletion);
 /* Creates a new segment after the last one. */
 int chord_store_add_segment(struct chord_store *s, struct err *e);
 /* Ensures that the array of segments has room for one more. */

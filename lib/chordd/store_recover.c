@@ -282,6 +282,7 @@ struct chord_store *chord_store_open(const struct chord_store_config *cfg, struc
 	if (s == NULL)
 		return err_set(e, ENOMEM, "out of memory"), NULL;
 	s->cfg = *cfg;
+	s->capacity = UINT64_MAX;
 	if (s->cfg.segment_size == 0)
 		s->cfg.segment_size = CHORD_SEGMENT_DEFAULT;
 	if (recover_record_store(s, e) < 0) {

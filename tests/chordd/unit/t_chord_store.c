@@ -259,6 +259,29 @@ static void deletions_and_what_has_expired_are_forgotten(void **state)
 	chord_store_close(m.s);
 }
 
+static void recent_deletions_are_not_compacted_endlessly(void **state)
+{
+	struct store_model m = begin(state);
+	struct chord_store_stat before, after;
+
+	for (uint64_t i = 0; i < 200; i++) {
+		const struct chord_record r = {.kind = CHORD_VALUE,
+		                               .id = {{i}},
+		                               .version = {2, 1},
+		                               .expires_ms = 1000,
+		                               .deleted = true};
+
+		assert_int_equal(chord_store_put(m.s, &r, &e), 1);
+	}
+	tidy_until_quiet(&m, 2000);
+	chord_store_get_stat(m.s, &before);
+	tidy_until_quiet(&m, 2000);
+	chord_store_get_stat(m.s, &after);
+	assert_true(before.segments > 1);
+	assert_int_equal(before.written, after.written);
+	chord_store_close(m.s);
+}
+
 /* One flipped bit costs one record, at most, and is counted. */
 static void damage_is_passed_over(void **state)
 {
@@ -422,6 +445,7 @@ int main(void)
 	    in_place(an_older_version_changes_nothing),
 	    in_place(old_versions_go),
 	    in_place(deletions_and_what_has_expired_are_forgotten),
+	    in_place(recent_deletions_are_not_compacted_endlessly),
 	    in_place(damage_is_passed_over),
 	    in_place(a_missing_segment_is_damage),
 	    in_place(a_torn_end_is_cut),

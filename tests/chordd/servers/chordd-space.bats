@@ -1,0 +1,72 @@
+# chordd: nodes on small disks, which fill up.
+# shellcheck disable=SC2154 # The arrays belong to lib/chordd.bash.
+bats_require_minimum_version 1.5.0
+
+load ../lib/chordd
+
+setup() {
+	chordd_setup
+	unshare -m true 2>/dev/null || skip 'by design: only root can mount a disk'
+	head -c 100000 /dev/urandom >value
+	mkdir small disk
+	cat >small/chordd <<-END
+		#!/bin/sh
+		exec unshare -m sh -c 'mount -t tmpfs -o size=48m none disk && exec "\$@"' sh \
+		    $(type -P chordd) "\$@"
+	END
+	chmod +x small/chordd
+}
+
+teardown() { [ ${#pid[@]} -eq 0 ] || kill_nodes "${!pid[@]}"; }
+
+start_small_node() { PATH=$PWD/small:$PATH start_node "$@" --data disk/d --compare-every 1s; }
+
+# put_values PREFIX COUNT [CURL-OPTION...]
+put_values() {
+	curl -fs -X PUT --data-binary @value "${@:3}" \
+	    "http://${address[1]}/v1/kv/$1[1-$2]" >/dev/null
+}
+
+fill_ring() {
+	run ! put_values old 480 -Z
+	grep 'the disk is full' log*
+}
+
+has_room_for() { put_values new "$1" --fail-early --retry 60 --retry-delay 1 --retry-all-errors; }
+old_values_exist() { [ "$(chordctl ls old | wc -l)" -ge 350 ]; }
+
+@test "a full ring accepts writes again after nodes have joined" {
+	for node in 1 2 3; do start_small_node "$node"; done
+	use_all
+	wait_for_ring -q
+	fill_ring
+	for node in {4..10}; do start_small_node "$node"; done
+	wait_for_ring -q
+	has_room_for 100
+	wait_for 60 old_values_exist
+	chordctl get old1 | cmp - value
+}
+
+@test "deleting a third of the records makes room on a full node" {
+	start_small_node 1 --replicas 1
+	use_all
+	wait_for_ring -q
+	fill_ring
+	curl -fsS --fail-early -X DELETE "http://${address[1]}/v1/kv/old[1-350:3]"
+	has_room_for 50
+	wait_for_ring -q
+}
+
+@test "leave fails if the remaining node has no room for the records" {
+	start_node 1 --replicas 1 --leave-timeout 2s
+	use_all
+	wait_for_ring -q
+	start_small_node 2 --replicas 1
+	wait_for_ring -q
+	exits_with 1 head -c 50M /dev/zero >"/proc/${pid[2]}/cwd/disk/filler"
+	run put_values new 1000
+	run -75 chordctl leave "${address[1]}"
+	[[ $output == *'keep its directory'* ]]
+	exits_with 75 wait "${pid[1]}"
+	forget_nodes 1
+}
