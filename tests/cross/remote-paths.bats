@@ -94,3 +94,14 @@ is_refused() {
 	run -78 shoal backup s3://other/shoal
 	evlog init ann@host:/events
 }
+
+@test "a backup to a new directory named HOST:PATH gives advice once, and not under cron" {
+	CI=true run -0 shoal backup vault:shoal/a
+	[[ $output == *"stays on this host, in './vault:shoal'"* ]]
+	CI=true run -0 shoal backup vault:shoal/b
+	[[ $output != *stays* ]]
+	CI=true run -0 shoal backup ./local:shoal
+	[[ $output != *stays* ]]
+	run -0 env -i PATH="$PATH" STATE_DIRECTORY="$STATE_DIRECTORY" shoal backup cron:shoal
+	[[ $output != *stays* ]]
+}

@@ -18,6 +18,7 @@
 #include "os/file.h"
 #include "os/untrusted.h"
 #include "shoal.h"
+#include "tool/ci.h"
 #include "tool/job_notice.h"
 #include "tool/out.h"
 #include "tool/tool.h"
@@ -238,15 +239,17 @@ static const char *choose_backup_name(const struct generations *g)
 static void begin_backup(struct host_backup *b, const char *dir)
 {
 	const char *host = tool_env("VIGIL_HOST");
+	const char *top = format_permanent("%.*s", (int)strcspn(dir, "/"), dir);
+	/* rsync would take this name for HOST:PATH, but it is also a valid local name. */
+	const bool needs_advice = strchr(top, ':') != NULL && access(top, F_OK) < 0 && ci_has_log();
 	struct err e;
 
 	if (generations_open(&b->g, dir, &e) < 0)
 		tool_fail(&e);
 	/* Earlier releases have created such directories for users who meant a server. */
-	if (strstr(dir, "://") != NULL && dir[0] != '/' && dir[0] != '.')
-		tool_warn(
-		    "the backup stays on this host, in './%.*s'; see REMOTE COPIES in shoal(1)",
-		    (int)strcspn(dir, "/"), dir);
+	if (needs_advice || (strstr(dir, "://") != NULL && dir[0] != '/' && dir[0] != '.'))
+		tool_warn("the backup stays on this host, in './%s'; see REMOTE COPIES in shoal(1)",
+		          top);
 	b->name = choose_backup_name(&b->g);
 	b->part = format_permanent("%s" GENERATION_PART, b->name);
 	b->dir = tree_make_dir(b->g.dir, b->part, &e);
