@@ -305,3 +305,68 @@ setup() {
 	run -0 --separate-stderr shoal backup sticky
 	[ -z "$stderr" ]
 }
+
+# rebuild_host COUNT: sets $old to a backup, loses the host, makes COUNT backups as cron does, and
+# then copies the old backups back.
+rebuild_host() {
+	export BREAKER_STORE=$PWD/breakers
+	vigil run old-job -- true
+	breaker trip api
+	back_up b
+	old=$made
+	mkdir lost
+	mv b jobs breakers lost
+	rm -rf events
+	vigil run shoal-doctor -- true
+	for _ in $(seq "$1"); do back_up b; done
+	cp -a lost/b .
+}
+
+run_suggested_command() { eval "${output##*run: }"; }
+
+@test "restore names a backup that was copied back after the rebuilt host's first backup" {
+	echo 1 | evlog append -q a -t T
+	rebuild_host 1
+	run -0 shoal restore "$made"
+	[ -z "$output" ]
+	run -66 shoal restore --only evlog b
+	[[ $output == *"shoal restore --only evlog '$old'"* ]]
+	run -66 shoal restore b
+	run_suggested_command
+	[ "$(evlog read a -o data)" = 1 ]
+	vigil ls | grep old-job
+	run ! breaker check api
+	back_up b
+	rm -r events jobs breakers
+	shoal restore b
+}
+
+@test "a backup that was copied back survives pruning, and restore reports its vigil jobs" {
+	echo 1 | evlog append -q a -t T
+	rebuild_host 1
+	wait_for 10 next_second "$made"
+	run -74 shoal backup --keep 1 b
+	run -66 --separate-stderr shoal restore b
+	output=$stderr run_suggested_command
+	[ "$(evlog read a -o data)" = 1 ]
+	vigil ls | grep old-job
+}
+
+@test "a backup without event stores that was copied back is named, and keeps its last copies" {
+	rebuild_host 2
+	run -66 shoal restore b
+	[[ $output == *"breaker: "*"shoal restore '$old'"* ]]
+	back_up --keep 1 b
+	shoal restore b
+	run ! breaker check api
+}
+
+@test "restore ignores a store that was retired before the host was lost" {
+	echo 1 | evlog append -q a -t T
+	echo 1 | evlog -s shop append -q a -t T
+	SHOAL_BACKUP=$PWD/shop back_up b
+	back_up b
+	rm -r events shop
+	run -0 shoal restore b
+	[[ $output == 'evlog: restored' && ! -e shop ]]
+}

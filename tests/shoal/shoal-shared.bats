@@ -125,6 +125,7 @@ before_export() {
 	chordctl put name 3
 	run -66 shoal restore --shared b
 	[[ $output == *"chordctl import '$complete/chordd.jsonl'"* && $(chordctl get name) == 3 ]]
+	[[ $output == *"in use"*"chordctl import --lost '$complete/chordd.jsonl'"* ]]
 	run -0 shoal restore --only chordd "$made"
 	[[ $output == *'may be incomplete'* && $(chordctl get name) == 2 ]]
 	back_up --shared --keep 1 b

@@ -266,6 +266,16 @@ const struct generation *generations_find(const struct generations *g, size_t fr
 	return NULL;
 }
 
+bool generations_was_copied_back(const struct generations *g, size_t i)
+{
+	const struct generation *next = &g->at[i - 1];
+
+	for (const struct generation *later = g->at; later < next; later++)
+		if (strcmp(later->name, next->name) < 0)
+			return false;
+	return next->contents.number > 0 && next->contents.number == g->at[i].contents.number;
+}
+
 static bool is_superseded_in(const struct contents *c, const struct host_store *old)
 {
 	for (size_t i = 0; i < c->stores.count; i++)

@@ -37,7 +37,8 @@ struct host_restore {
 	struct chosen_backup chosen;
 	int backup;
 	const char *only;
-	const char *fleet_dir; /* The directory with the backups of all hosts. */
+	const char *fleet_dir;             /* The directory with the backups of all hosts. */
+	const struct generation *fallback; /* The newest older backup that was used, or NULL. */
 	bool with_shared, is_trusted, is_list;
 	bool has_settings, has_shared, has_own;
 	struct job_dirs job_dirs;
@@ -228,6 +229,10 @@ static bool suggest_shared_copy(const struct host_restore *r, enum kind_id kind)
 	const struct host_store s = {kind, .name = store_kinds[kind].name};
 	const char *path = choose_newest_shared(r->fleet_dir, kind, r->is_trusted);
 
+	if (path != NULL && kind == KIND_CHORDD)
+		tool_warn("a full import rolls back a ring that is in use; to restore only its "
+		          "lost records, run: chordctl import --lost '%s'",
+		          path);
 	if (path != NULL)
 		tool_warn("to restore the newest complete backup of %s, run: %s '%s'",
 		          store_display_name(&s),
@@ -294,6 +299,8 @@ static void restore_from_older_backup(struct host_restore *r, const struct host_
 	path = format_permanent("%s/%s", g->path, older->name);
 	tool_warn("%s: the newest backup lacks this store, so it is restored from '%s'", s->name,
 	          path);
+	if (r->fallback == NULL || older < r->fallback)
+		r->fallback = older;
 	backup = open_trusted_backup(r, path);
 	restore_store(r, store_list_find(&older->contents.stores, s->name), backup);
 	file_close(&io_os, backup);
@@ -331,10 +338,48 @@ static void restore_all_stores(struct host_restore *r)
 }
 
 /*
+ * Returns true if store s of backup i was lost with the host, and the newest backup does not record
+ * the loss.  A store that was retired is not listed either, so its absence alone is not enough.
+ */
+static bool is_unrecorded_loss(const struct host_restore *r, size_t i, const struct host_store *s)
+{
+	const struct generations *g = &r->chosen.others;
+	const struct host_store *newest = store_list_find(&r->chosen.contents.stores, s->name);
+
+	if (s->state != STORE_SAVED || store_form(s) == FORM_SHARED ||
+	    r->chosen.contents.number == 0 || (r->only != NULL && strcmp(r->only, s->name) != 0))
+		return false;
+	if (s->kind != KIND_VIGIL_RUNS)
+		return newest == NULL && generations_is_last_copy(g, i, s, NULL) &&
+		       (store_is_primary(s) || generations_was_copied_back(g, i));
+	/* Before the first `vigil check`, the runs are the only record of the jobs. */
+	if (s->path == NULL || s->id == NULL ||
+	    backup_has_events_for_runs(&g->at[i].contents.stores, s) ||
+	    (r->fallback != &g->at[i] && g->at[i].rank != g->at[0].rank))
+		return false;
+	if (newest == NULL || newest->id == NULL)
+		return !depends_on_event_store(r, s);
+	return strcmp(newest->id, s->id) != 0;
+}
+
+static void report_unrecorded_loss(struct host_restore *r, size_t i, const struct host_store *s)
+{
+	const struct generations *g = &r->chosen.others;
+	const bool needs_only = r->only != NULL || r->fallback == &g->at[i];
+
+	tool_warn("%s: the store was lost before the newest backup was made; to restore it, run: "
+	          "shoal restore %s'%s/%s'",
+	          s->name, needs_only ? format_permanent("--only %s ", s->name) : "", g->path,
+	          g->at[i].name);
+	if (r->status == TOOL_OK)
+		r->status = TOOL_NOINPUT;
+}
+
+/*
  * Warns about stores in older backups that the newest backup does not supersede.  The newest backup
  * may have been made after the host had already lost its stores.
  */
-static void report_earlier_stores(const struct host_restore *r)
+static void report_earlier_stores(struct host_restore *r)
 {
 	const struct generations *g = &r->chosen.others;
 
@@ -345,10 +390,12 @@ static void report_earlier_stores(const struct host_restore *r)
 			const struct host_store *newest =
 			    store_list_find(&g->at[0].contents.stores, s->name);
 
-			if (s->id != NULL && is_store_requested(r, s) &&
-			    !depends_on_event_store(r, s) &&
-			    generations_is_last_copy(g, i, s, NULL) && newest != NULL &&
-			    store_is_complete(newest))
+			if (is_unrecorded_loss(r, i, s))
+				report_unrecorded_loss(r, i, s);
+			else if (s->id != NULL && is_store_requested(r, s) &&
+			         !depends_on_event_store(r, s) &&
+			         generations_is_last_copy(g, i, s, NULL) && newest != NULL &&
+			         store_is_complete(newest))
 				tool_warn(
 				    "%s: an earlier store, which was not restored, is in '%s/%s'; "
 				    "to restore it, name that backup and add --only %s",
@@ -462,9 +509,11 @@ int shoal_restore(struct opts *o)
 	if (contents_read(&r.chosen.contents, r.backup, &e) < 0)
 		tool_fail(&e);
 	only = r.only != NULL ? store_list_find(&r.chosen.contents.stores, r.only) : NULL;
-	if (r.only != NULL && only == NULL)
+	if (r.only != NULL && only == NULL) {
+		report_earlier_stores(&r);
 		tool_dief(TOOL_NOINPUT, "'%s' has no store '%s'; --list shows their names",
 		          r.chosen.path, r.only);
+	}
 	if (only != NULL)
 		r.with_shared = store_form(only) == FORM_SHARED;
 	if (only != NULL && !r.with_shared &&
