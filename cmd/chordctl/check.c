@@ -159,6 +159,7 @@ static bool is_copy_stuck(struct copy_comparison *p, const struct chord_arc *arc
  * its parts are equal, or until the difference is narrowed down to one record.  The holder is
  * queried first, because it must not appear to be ahead of the owner.
  */
+/* NOLINTNEXTLINE(misc-no-recursion): each call halves a distance of 64 bits. */
 static bool do_copies_differ(struct copy_comparison *p, const struct chord_arc *arc)
 {
 	const struct arc_checksum copy = request_arc_checksum(p, arc, p->holder);

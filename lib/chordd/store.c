@@ -183,14 +183,16 @@ int chord_store_put(struct chord_store *s, const struct chord_record *r, struct 
 /* A trial write also detects quotas and file size limits, which statvfs() does not show. */
 bool chord_store_has_space(struct chord_store *s)
 {
-	static char zeros[FRAME_HEAD + CHORD_RECORD_BYTES_MAX + FRAME_ALIGN];
+	static const char zeros[4096];
 	const struct record_segment *at = &s->segment[s->segments - 1];
 	struct err ignored;
-	int r;
+	int r = 0;
 
-	if (!chord_store_can_grow(s, sizeof(zeros), false))
+	if (!chord_store_can_grow(s, FRAME_MAX, false))
 		return false;
-	r = file_write_all(s->cfg.io, at->fd, zeros, sizeof(zeros), (off_t)at->used, &ignored);
+	for (size_t i = 0; r == 0 && i < FRAME_MAX; i += sizeof(zeros))
+		r = file_write_all(s->cfg.io, at->fd, zeros, sizeof(zeros), (off_t)(at->used + i),
+		                   &ignored);
 	return s->cfg.io->ftruncate(at->fd, (off_t)at->used) == 0 && r == 0;
 }
 
