@@ -393,6 +393,24 @@ static void schedule_periodic_comparison(struct replicator *k)
 	schedule_replicator(k, 0);
 }
 
+/*
+ * A node with a full disk may be unable to settle for a long time.  It still has to claim its arc,
+ * so that the holders keep their copies, and to hand off records, so that it gains space.
+ */
+static void maintain_unsettled_arc(struct replicator *k)
+{
+	struct chord_request claim = {.type = CHORD_REQ_SUM, .sender_owns = true};
+
+	if (alarms_now() < k->compared_ns + k->node->cfg.compare_ns ||
+	    !replicator_owned_arc(k, &claim.arc))
+		return;
+	k->compared_ns = alarms_now();
+	update_holder_list(k, &claim.arc);
+	for (size_t i = 0; i < k->holders; i++)
+		ring_rpc_notify(k->node, &k->holder[i].at, &claim);
+	record_handoff_start(&k->handoff);
+}
+
 /* ---- Leaving. */
 
 /*
@@ -453,6 +471,8 @@ static void on_comparison_done(struct compare *c, bool ok)
 			settle_with_next_successor(k);
 			return;
 		}
+		if (k->node->disk.is_full)
+			maintain_unsettled_arc(k);
 		break;
 	case REPLICATOR_COPYING:
 		if (k->step_changes != k->changes)

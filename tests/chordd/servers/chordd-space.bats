@@ -3,6 +3,7 @@
 bats_require_minimum_version 1.5.0
 
 load ../lib/chordd
+load ../../lib/faults
 
 setup() {
 	chordd_setup
@@ -69,4 +70,21 @@ old_values_exist() { [ "$(chordctl ls old | wc -l)" -ge 350 ]; }
 	[[ $output == *'keep its directory'* ]]
 	exits_with 75 wait "${pid[1]}"
 	forget_nodes 1
+}
+
+@test "holders keep their copies while a full owner cannot fetch the writes that it has missed" {
+	for node in 1 2 3; do start_small_node "$node"; done
+	use_node 1
+	wait_for_ring -q
+	truncate -s 10000 value
+	put_values old 300
+	wait_for_ring -q
+	exits_with 1 head -c 50M /dev/zero >"/proc/${pid[3]}/cwd/disk/filler"
+	kill -STOP "${pid[3]}"
+	put_values new 300 --retry 9
+	kill -CONT "${pid[3]}"
+	wait_for 60 grep -q 'the disk is full' log3
+	# Unclaimed copies would be dropped after five comparison periods.
+	hold_fault_for 9
+	for node in 1 2; do node_says "$node" /v1/node | jq -e '.records == 600'; done
 }
