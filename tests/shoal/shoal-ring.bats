@@ -66,3 +66,14 @@ teardown() { chordd_teardown; }
 	grep 'chordd: the export may be incomplete' err
 	[[ -s $complete/chordd.jsonl && -s $made/chordd.jsonl ]]
 }
+
+@test "restoring the backup of an empty replacement ring fails, unless that backup is named" {
+	start_ring 1 --dev
+	chordctl put precious 1
+	back_up b
+	kill_nodes 1
+	start_ring 1 --dev
+	back_up b
+	exits_with 66 shoal restore --only chordd b
+	shoal restore --only chordd "$made"
+}

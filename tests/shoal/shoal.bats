@@ -470,3 +470,20 @@ leaves_cluster_out() {
 	shoal restore copies
 	[ "$(dcache incr 300)" = 2 ]
 }
+
+@test "restoring the backup of an empty replacement cluster fails, and names the earlier backup" {
+	local first
+	start_raftd
+	raftctl put a 1
+	first=$(shoal backup copies)
+	stop "$raftd"
+	start_raftd --data new
+	wait_for 10 next_second "$first"
+	run -0 --separate-stderr shoal backup copies
+	wait_for 10 next_second "$output"
+	run -66 shoal restore --only raftd copies
+	[[ $output == *"$first"*'no data was restored'* ]]
+	shoal restore --only raftd "$first"
+	shoal backup copies
+	shoal restore --only raftd copies
+}

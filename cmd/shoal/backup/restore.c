@@ -366,13 +366,32 @@ static void report_unrecorded_loss(struct host_restore *r, size_t i, const struc
 {
 	const struct generations *g = &r->chosen.others;
 	const bool needs_only = r->only != NULL || r->fallback == &g->at[i];
+	const char *all = r->with_shared ? "--shared " : "";
 
 	tool_warn("%s: the store was lost before the newest backup was made; to restore it, run: "
 	          "shoal restore %s'%s/%s'",
-	          s->name, needs_only ? format_permanent("--only %s ", s->name) : "", g->path,
+	          s->name, needs_only ? format_permanent("--only %s ", s->name) : all, g->path,
 	          g->at[i].name);
 	if (r->status == TOOL_OK)
 		r->status = TOOL_NOINPUT;
+}
+
+static void report_earlier_store(struct host_restore *r, size_t i, const struct host_store *s,
+                                 const struct host_store *newest)
+{
+	const struct generations *g = &r->chosen.others;
+
+	tool_warn("%s: an earlier store, which was not restored, is in '%s/%s'; "
+	          "to restore it, name that backup and add --only %s",
+	          store_display_name(s), g->path, g->at[i].name, s->name);
+	if (r->status != TOOL_OK || !r->with_shared || store_form(s) != FORM_SHARED ||
+	    !shared_restored_nothing(newest) ||
+	    (newest->id != NULL && strcmp(newest->id, s->id) == 0))
+		return;
+	tool_warn(
+	    "%s: no data was restored, because the newest backup has only an empty replacement",
+	    store_display_name(s));
+	r->status = TOOL_NOINPUT;
 }
 
 /*
@@ -396,10 +415,7 @@ static void report_earlier_stores(struct host_restore *r)
 			         !depends_on_event_store(r, s) &&
 			         generations_is_last_copy(g, i, s, NULL) && newest != NULL &&
 			         store_is_complete(newest))
-				tool_warn(
-				    "%s: an earlier store, which was not restored, is in '%s/%s'; "
-				    "to restore it, name that backup and add --only %s",
-				    store_display_name(s), g->path, g->at[i].name, s->name);
+				report_earlier_store(r, i, s, newest);
 		}
 	}
 }

@@ -212,3 +212,19 @@ enum restore_result shared_restore(const struct restore_job *j, struct err *e)
 		return RESTORE_FAILED;
 	return tool_call_checked(&q, e) < 0 ? RESTORE_FAILED : RESTORE_DONE;
 }
+
+bool shared_restored_nothing(const struct host_store *s)
+{
+	struct tool_call q = {.argv = {"raftctl", "ls"}};
+	struct span rest, key;
+	bool is_empty;
+
+	if (s->kind == KIND_CHORDD)
+		return s->id != NULL && s->last == 0;
+	is_empty = tool_call_run(&q) <= TOOL_NO;
+	for (rest = span_str(q.out); is_empty && span_next_line(&rest, &key);)
+		is_empty = span_has_prefix(key, span_str("dlock,")) ||
+		           span_has_prefix(key, span_str("dlock/"));
+	tool_call_done(&q);
+	return is_empty;
+}

@@ -81,10 +81,10 @@ start_vault() {
 	printf '%s\n' "ListenAddress 127.0.0.1:$port" "HostKey $vault/key" 'PidFile none' \
 	    "AuthorizedKeysFile $vault/key.pub" 'AuthenticationMethods publickey' \
 	    'StrictModes no' 'DisableForwarding yes' >"$vault/config"
-	printf '%s\n' 'HostName 127.0.0.1' "Port $port" 'User ann' 'IdentityFile key' \
+	printf '%s\n' 'HostName 127.0.0.1' "Port $port" 'IdentityFile key' \
 	    'UserKnownHostsFile known_hosts' 'IdentityAgent none' 'BatchMode yes' >ssh_config
 	echo "[127.0.0.1]:$port $(<key.pub)" >known_hosts
-	echo "ann:x:$(id -u nobody):$(id -g nobody)::$vault:/bin/sh" >"$vault/passwd"
+	echo "backup:x:$(id -u nobody):$(id -g nobody)::$vault:/bin/sh" >"$vault/passwd"
 	chown -R nobody "$vault"
 	setpriv --reuid nobody --regid nogroup --clear-groups env LD_PRELOAD=libnss_wrapper.so \
 	    NSS_WRAPPER_PASSWD="$vault/passwd" NSS_WRAPPER_GROUP=/etc/group \
