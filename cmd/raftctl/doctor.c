@@ -103,7 +103,7 @@ static void print_member_finding(struct problem_id id, const struct member_view 
 
 #define JOIN_AGAIN                                                                               \
 	"a node that starts with an empty directory creates a new cluster: stop it, then mount " \
-	"its disk, or empty the directory and start it with --join"
+	"its disk, or move the directory aside and start it with --join"
 #define COMPARE_CLUSTERS                                                                        \
 	"do not empty a directory until raftctl status and ls on each host show which cluster " \
 	"has "                                                                                  \
@@ -131,11 +131,13 @@ static struct problem_id foreign_host_problem(const struct cluster_view *c, cons
 
 /*
  * Returns true if `node` is a cluster of its own at the address of a member of `cluster`.  That
- * cluster must have a leader, because otherwise `node` may be the result of raftctl recover.
+ * cluster must have a leader and the longer log, because otherwise `node` may be the result of
+ * raftctl recover.
  */
 static bool is_stray_node(const struct cluster_view *node, const struct cluster_view *cluster)
 {
 	return node->count == 1 && cluster->count > 1 && cluster->leader_id.len > 0 &&
+	       cluster->last > node->last &&
 	       find_member_at(cluster, buf_span(&node->members[0].address)) != NULL;
 }
 

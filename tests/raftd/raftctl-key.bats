@@ -136,7 +136,7 @@ doctor_names_key() {
 	again c
 	RAFTD_STORE=http://${address[a]},${address[b]}
 	wait_for 60 doctor_names_key
-	[[ $output == *"give it the cluster key"* && $output != *"empty the directory"* ]]
+	[[ $output == *"give it the cluster key"* && $output != *"the directory aside"* ]]
 }
 
 @test "a host in the URL that has not joined the cluster does not hide the members" {

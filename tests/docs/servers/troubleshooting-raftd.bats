@@ -122,7 +122,7 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 	recover_from_a
 	restart_node b
 	run -1 from_page 'raftctl doctor'
-	[[ $output == *'do not empty'* && $output != *'empty the directory'* ]]
+	[[ $output == *'do not empty'* && $output != *'stray node'* ]]
 	stop_node b
 	# The restart makes a forget that it has rejected b, which doctor reports for a minute.
 	stop_node a
@@ -305,4 +305,21 @@ start_stray_node() {
 	kill -HUP "${pid_of[a]}"
 	is_repaired a b c
 	curl -fsS --cacert ca.pem "https://${address[a]}/healthz"
+}
+
+@test "a recovered node with newer writes is not called stray when the old members return" {
+	start_busy_cluster
+	for node in a b c; do stop_node $node; done
+	raftctl recover a --yes
+	restart_node a
+	wait_for 60 raftctl -s "http://${address[a]}" put new value
+	curl -fsZ -X PUT -d value "http://${address[a]}/v1/kv/new[1-2000]" &>/dev/null
+	for node in b c; do
+		raftd --data $node --name $node --listen "${address[$node]}" 2>"$node.log" 3>&- &
+		started $!
+	done
+	wait_for 60 raftctl -s "http://${address[b]}" put old value
+	wait_for 60 doctor_prints 'belongs to cluster'
+	run -1 raftctl doctor
+	[[ $output == *'do not empty'* && $output != *'stray node'* ]]
 }
