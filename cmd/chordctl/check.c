@@ -54,9 +54,10 @@ static void check_node_neighbours(struct ring_check *c, size_t i)
 	size_t wanted = others < SUCCESSORS ? others : SUCCESSORS;
 
 	if (p->is_disk_full)
-		ring_walk_add_problem(&c->w, RING_DISK, p->address,
-		                      "%s: the disk is full; free some space, or stop that node",
-		                      p->address);
+		ring_walk_add_problem(
+		    &c->w, RING_DISK, p->address,
+		    "%s: the disk is full; free some space, delete records or add nodes",
+		    p->address);
 	if (!p->is_member)
 		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "", "%s is not a member of a ring",
 		                      p->address);

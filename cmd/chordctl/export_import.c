@@ -94,7 +94,7 @@ struct record_import {
 	const char *path;
 	size_t line;
 	struct json_lines record;
-	uint64_t done;
+	uint64_t done, offered;
 	struct buf name, value;
 	bool only_lost;
 	struct ring_walk walk; /* With --lost, the nodes and their lost arcs. */
@@ -202,6 +202,7 @@ static void queue_imported_record(struct record_import *i, const struct chord_re
 	                                .condition = i->only_lost ? CHORD_IF_LOST : CHORD_ALWAYS};
 	size_t start;
 
+	i->offered++;
 	/* An invalid record is also sent alone, so that its error stops the import at its line. */
 	if (r->value.len > BATCH_BYTES ||
 	    (r->kind == CHORD_NAME && !chord_name_is_valid(r->name))) {
@@ -413,6 +414,10 @@ int chordctl_import(struct opts *o)
 	progress_clear();
 	if (i.only_lost)
 		tool_printf("restored %ju record%s\n", (uintmax_t)i.done, i.done == 1 ? "" : "s");
+	if (i.only_lost && i.offered > i.done)
+		tool_warn(
+		    "records in the lost ranges that keep their current value or deletion: %ju",
+		    (uintmax_t)(i.offered - i.done));
 	ring_walk_done(&i.walk);
 	buf_done(&i.batch);
 	buf_done(&b);

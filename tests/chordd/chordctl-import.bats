@@ -112,7 +112,8 @@ import_beside_old_nodes() {
 	chordctl put "${names[2]}" deleted
 	chordctl del "${names[2]}"
 	[ "$(chordctl import --lost large)" = 'restored 1 record' ]
-	[ "$(chordctl import --lost backup)" = "restored $((${#names[@]} - 3)) records" ]
+	[ "$(chordctl import --lost backup 2>err)" = "restored $((${#names[@]} - 3)) records" ]
+	grep 'keep their current value or deletion: 3' err
 	[ "$(chordctl get "${names[0]}"),$(chordctl get "${names[1]}")" = old,newest ]
 	run -1 chordctl get "${names[2]}"
 }
