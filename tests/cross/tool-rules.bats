@@ -272,14 +272,10 @@ pages() { (cd "$root" && printf '%s\n' *.md docs/*.md docs/*/*.md); }
 	    grep -Ev '/reference/|^docs/ci.md')
 }
 
-@test "each docs page has at most 160 lines, or 200 if readers only search it" {
-	local wrong=() page max
+@test "each docs page has at most 160 lines, except for the tables of figures" {
+	local wrong=() page
 	while read -r page; do
-		case $page in
-		docs/troubleshooting.md | docs/upgrading.md) max=200 ;;
-		*) max=160 ;;
-		esac
-		[ "$(wc -l <"$root/$page")" -le $max ] || wrong+=("$page has more than $max lines")
+		[ "$(wc -l <"$root/$page")" -le 160 ] || wrong+=("$page has more than 160 lines")
 	done < <(pages | grep ^docs/ | grep -v -e ^docs/reference/ -e ^docs/benchmarks.md)
 	nothing_wrong "${wrong[@]}"
 }

@@ -1,4 +1,4 @@
-# docs/troubleshooting.md: the repairs of a chordd ring work, and leave all other records unchanged.
+# docs/troubleshooting-servers.md: the repairs of a chordd ring work, and change no other records.
 # shellcheck disable=SC2034,SC2154 # The libraries share the variables.
 bats_require_minimum_version 1.5.0
 

@@ -49,7 +49,7 @@ problem_kinds() {
 	# A lower number means that the patterns above no longer match the source.
 	[ "$(sort -u kinds | wc -l)" -ge 53 ]
 	sort -u kinds | while read -r kind; do
-		grep -q "\`$kind\`" "$page" || echo "no entry for $kind"
+		grep -q "\`$kind\`" "${pages[@]}" || echo "no entry for $kind"
 	done >missing
 	diff /dev/null missing
 }
@@ -60,7 +60,8 @@ problem_kinds() {
 	    cmd/raftd/api/api_health.c lib/dlock/*/*.c) >text
 	# Two messages are put together from several literals, so they cannot be found.
 	# NAME is quoted in an SQL statement.
-	grep -o '"[^"]*"' "$page" | tr -d '"' | grep -vxE 'job NAME on HOST|more problems|NAME' |
+	grep -oh '"[^"]*"' "${pages[@]}" | tr -d '"' |
+	    grep -vxE 'job NAME on HOST|more problems|NAME' |
 	    while read -r words; do
 		grep -qF -- "$words" text || echo "no message contains: $words"
 	done >missing

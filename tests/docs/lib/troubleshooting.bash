@@ -1,10 +1,13 @@
-# troubleshooting: runs the commands of docs/troubleshooting.md as the page prints them.
+# troubleshooting: runs the commands of docs/troubleshooting*.md as the pages print them.
 
-page=$(realpath "${BASH_SOURCE[0]%/*}/../../../docs/troubleshooting.md")
+docs=$(realpath "${BASH_SOURCE[0]%/*}/../../../docs")
+pages=("$docs"/troubleshooting*.md)
 
-# use_section HEADING: selects the section from which the functions below read.
+# use_section HEADING [PAGE]: selects the section from which the functions below read.
 use_section() {
-	section=$(sed -n "/^## $1\$/,/^## /p" "$page")
+	local files=("${pages[@]}")
+	[ -z "${2-}" ] || files=("$docs/$2")
+	section=$(sed -sn "/^## $1\$/,/^## /p" "${files[@]}")
 	[ -n "$section" ]
 }
 

@@ -1,4 +1,4 @@
-# docs/troubleshooting.md: the repairs of Redis, etcd and buckets, while a lock is held.
+# docs/troubleshooting-servers.md: the repairs of Redis, etcd and buckets, while a lock is held.
 # shellcheck disable=SC2030,SC2031,SC2034,SC2154 # The libraries share the variables.
 bats_require_minimum_version 1.5.0
 

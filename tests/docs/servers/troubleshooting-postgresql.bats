@@ -1,4 +1,4 @@
-# docs/troubleshooting.md: the repairs of PostgreSQL, with the roles of docs/postgresql.md.
+# docs/troubleshooting-servers.md: the repairs of PostgreSQL, with the roles of docs/postgresql.md.
 # shellcheck disable=SC2030,SC2031,SC2034,SC2154 # The libraries share the variables.
 bats_require_minimum_version 1.5.0
 
@@ -49,7 +49,7 @@ use_database() {
 
 app_sql() { POSTGRES_URL=${POSTGRES_URL/shoal@/app@} sql "$@"; }
 misconfigure() { admin_sql -c "alter system set $1" -c 'select pg_reload_conf()'; }
-use_moving_section() { page=${page%/*}/evlog/moving.md use_section "$1"; }
+use_moving_section() { use_section "$1" evlog/moving.md; }
 
 # set_from_page PREFIX: changes a setting of the server with the page's statements.
 set_from_page() {

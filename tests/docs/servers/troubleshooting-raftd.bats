@@ -1,4 +1,4 @@
-# The raftd entries of docs/troubleshooting.md.  Each test causes a problem in a cluster that a
+# docs/troubleshooting-servers.md, for raftd.  Each test causes a problem in a cluster that a
 # client is writing to, and follows the page.  Doctor must then be silent, and no data may be lost.
 # shellcheck disable=SC2034,SC2154 # The helpers share the variables.
 bats_require_minimum_version 1.5.0
