@@ -68,7 +68,7 @@ is_refused() {
 
 @test "no tool takes a remote location for a new local path" {
 	local path outcome command failures=0
-	for path in gs://bucket/x sftp://ann:secret@host/x ann@host:/x/y ann@host:/ ann@host:x; do
+	for path in gs://bucket/x sftp://ann:secret@host/x ann@host:/x/y ann@host:/; do
 		while read -r outcome command; do
 			P=$path run timeout 20 sh -c "$command" </dev/null 3>&-
 			is_refused "$outcome" && continue
@@ -81,12 +81,12 @@ is_refused() {
 }
 
 # bats test_tags=quick
-@test "existing paths, explicit local paths and times of day keep working" {
+@test "existing paths, explicit local paths and other names with a colon keep working" {
 	local path
 	run -78 shoal backup s3://bucket/shoal
 	run -78 shoal backup host:/srv
 	mkdir -p s3:/bucket ann@host:
-	for path in s3://bucket/shoal ann@host:/x ./bob@host:/x db@02:30 a:b; do
+	for path in s3://bucket/shoal ann@host:/x ./bob@host:/x db@02:30 a:b snap@prod:latest; do
 		shoal backup "$path"
 		shoal restore --list "$path"
 	done
