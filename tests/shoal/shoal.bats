@@ -471,6 +471,18 @@ leaves_cluster_out() {
 	[ "$(dcache incr 300)" = 2 ]
 }
 
+@test "the backup of a replacement is restored if both clusters have held only locks" {
+	local first
+	start_raftd
+	dlock --store "$RAFTD_STORE" --once=1d job true
+	first=$(shoal backup copies)
+	stop "$raftd"
+	start_raftd --data new
+	wait_for 10 next_second "$first"
+	shoal backup copies
+	shoal restore --only raftd copies
+}
+
 @test "restoring the backup of an empty replacement cluster fails, and names the earlier backup" {
 	local first
 	start_raftd

@@ -68,7 +68,7 @@ void shared_save(struct shared_backup *b, int backup);
 /* Lets other hosts skip the stores that were saved.  The backup must already be durable. */
 void shared_finish(struct shared_backup *b);
 enum restore_result shared_restore(const struct restore_job *j, struct err *e);
-/* After shared_restore(), returns true if the copy has brought back no data of users. */
-bool shared_restored_nothing(const struct host_store *s);
+/* Returns false if the copy of a cluster or ring is known to have no data apart from locks. */
+bool shared_copy_has_data(const char *backup_path, const struct host_store *s);
 
 #endif

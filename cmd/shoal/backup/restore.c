@@ -385,8 +385,9 @@ static void report_earlier_store(struct host_restore *r, size_t i, const struct 
 	          "to restore it, name that backup and add --only %s",
 	          store_display_name(s), g->path, g->at[i].name, s->name);
 	if (r->status != TOOL_OK || !r->with_shared || store_form(s) != FORM_SHARED ||
-	    !shared_restored_nothing(newest) ||
-	    (newest->id != NULL && strcmp(newest->id, s->id) == 0))
+	    (newest->id != NULL && strcmp(newest->id, s->id) == 0) ||
+	    shared_copy_has_data(format_permanent("%s/%s", g->path, g->at[0].name), newest) ||
+	    !shared_copy_has_data(format_permanent("%s/%s", g->path, g->at[i].name), s))
 		return;
 	tool_warn(
 	    "%s: no data was restored, because the newest backup has only an empty replacement",

@@ -1,4 +1,7 @@
 /* shared: saves and restores the keys of raftd's cluster and the records of chordd's ring. */
+#include <fnmatch.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -213,18 +216,26 @@ enum restore_result shared_restore(const struct restore_job *j, struct err *e)
 	return tool_call_checked(&q, e) < 0 ? RESTORE_FAILED : RESTORE_DONE;
 }
 
-bool shared_restored_nothing(const struct host_store *s)
+bool shared_copy_has_data(const char *backup_path, const struct host_store *s)
 {
-	struct tool_call q = {.argv = {"raftctl", "ls"}};
-	struct span rest, key;
-	bool is_empty;
+	const char *path = format_permanent("%s/%s", backup_path, s->name);
+	char *argv[] = {NULL, (char *)(uintptr_t) "--keys", (char *)(uintptr_t)path, NULL};
+	char *line = NULL;
+	size_t size = 0;
+	bool has_data;
+	FILE *keys;
 
 	if (s->kind == KIND_CHORDD)
-		return s->id != NULL && s->last == 0;
-	is_empty = tool_call_run(&q) <= TOOL_NO;
-	for (rest = span_str(q.out); is_empty && span_next_line(&rest, &key);)
-		is_empty = span_has_prefix(key, span_str("dlock,")) ||
-		           span_has_prefix(key, span_str("dlock/"));
-	tool_call_done(&q);
-	return is_empty;
+		return s->id == NULL || s->last > 0;
+	keys = tmpfile();
+	if (keys == NULL)
+		return true;
+	/* The keys follow a binary fencing token. */
+	has_data = tool_run_helper("raftctl-snapshot", argv, -1, fileno(keys)) != TOOL_OK ||
+	           fseek(keys, sizeof(uint64_t), SEEK_SET) < 0;
+	while (!has_data && getline(&line, &size, keys) > 0)
+		has_data = fnmatch("{\"key\":\"dlock[,/]*", line, 0) != 0;
+	free(line);
+	(void)fclose(keys);
+	return has_data;
 }
