@@ -251,11 +251,34 @@ int chordctl_trace(struct opts *o)
 
 /* ---- leave */
 
+static void request_handover(struct daemon_client *st, const char *node)
+{
+	struct remote_request a = {.writes = true};
+	const struct http_in *in;
+	struct err e;
+	int status;
+
+	remote_request_begin(&a, "POST", "/v1/leave", span_str(""));
+	a.field = (struct http_field){span_str("X-Chordd-Wait"), span_str("1")};
+	status = client_try_request(st, &a, &in, &e);
+	remote_request_done(&a);
+	if (status == TOOL_OK)
+		return;
+	if (e.code != REMOTE_UNKNOWN)
+		(void)client_check(-1, &e);
+	if (clock_mono_ns() >= st->remote.deadline_ns)
+		tool_dief(TOOL_TEMPFAIL, "'%s' is still handing over its records", node);
+	tool_dief(TOOL_TEMPFAIL,
+	          "'%s' could not hand over all its records; keep its directory, "
+	          "and run 'chordctl check'",
+	          node);
+}
+
 int chordctl_leave(struct opts *o)
 {
 	struct daemon_client like = {0};
 	struct daemon_client st;
-	struct remote_request a = {.writes = true, .idempotent = true};
+	struct remote_request a = {0};
 	struct chord_peer at;
 	const struct http_in *in;
 	struct err e;
@@ -272,17 +295,10 @@ int chordctl_leave(struct opts *o)
 	like.has_timeout = true;
 	chordd_open_at(&st, &like, o->operands[0]);
 	st.has_timeout = false; /* Do not retry: a node that no longer replies has left. */
-	remote_request_begin(&a, "POST", "/v1/leave", span_str(""));
-	(void)client_request_or_die(&st, &a);
-	/* The node keeps replying until it has handed over its records, so poll until it stops. */
+	request_handover(&st, o->operands[0]);
+	/* Nodes up to 0.3.0 reply before the handover, so poll until the node stops. */
 	remote_request_begin(&a, "GET", "/healthz", span_str(""));
-	a.writes = false;
 	while (client_try_request(&st, &a, &in, &e) == TOOL_OK) {
-		if (http_in_header(in, "X-Chordd-Handover").len > 0)
-			tool_dief(TOOL_TEMPFAIL,
-			          "'%s' could not hand over all its records; keep its directory, "
-			          "and run 'chordctl check'",
-			          o->operands[0]);
 		if (clock_mono_ns() >= st.remote.deadline_ns)
 			tool_dief(TOOL_TEMPFAIL, "'%s' is still handing over its records",
 			          o->operands[0]);

@@ -69,10 +69,33 @@ static void handle_link_request(const struct api_request *r)
 		ring_peers_accept(chordd_api_of(r)->node->peers, r->call);
 }
 
+static void cancel_leave_call(struct pending_call *p)
+{
+	p->call = NULL;
+}
+
+void chordd_api_confirm_leave(struct chordd_api *api)
+{
+	if (api->leave_request.call != NULL)
+		api_reply_text(api->leave_request.call, 200, "the node has handed over its keys");
+	api->leave_request.call = NULL;
+}
+
+/* chordctl waits for the reply, because a node that exits may also have failed or crashed. */
 static void handle_leave_request(const struct api_request *r)
 {
-	api_reply_text(r->call, 202, "the node is handing over its keys and will then exit");
-	chordd_api_of(r)->leave(chordd_api_of(r)->ctx);
+	struct chordd_api *api = chordd_api_of(r);
+
+	if (api->leave_request.call == NULL &&
+	    http_in_header(http_call_request(r->call), "X-Chordd-Wait").len > 0) {
+		api->leave_request.call = r->call;
+		api->leave_request.cancel = cancel_leave_call;
+		http_call_set_user(r->call, &api->leave_request);
+	} else {
+		api_reply_text(r->call, 202,
+		               "the node is handing over its keys and will then exit");
+	}
+	api->leave(api->ctx);
 }
 
 static const struct route routes[] = {

@@ -14,7 +14,10 @@ struct chordd_api {
 	bool leaving;
 	void (*leave)(void *ctx); /* Called when a client asks this node to leave the ring. */
 	void *ctx;
+	struct pending_call leave_request; /* Its call, unless NULL, waits for the handover. */
 };
+
+void chordd_api_confirm_leave(struct chordd_api *api);
 
 extern const struct api_spec chordd_api;
 

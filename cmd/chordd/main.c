@@ -18,7 +18,6 @@
 
 /* Time allowed for the leave notifications to reach the neighbours.  They are not acknowledged. */
 #define DRAIN_MS     100
-#define ANNOUNCE_MS  500
 #define CONTACTS_MAX 64
 #define RING_DIGITS  16
 /* Time that systemd is to allow for closing the store after --leave-timeout has passed. */
@@ -38,7 +37,7 @@ struct chordd {
 	size_t join_count;
 	struct chord_peer self;
 	char ring[RING_DIGITS + 1];
-	struct http_field fields[2]; /* The headers that are added to every reply. */
+	struct http_field ring_field; /* The header that is added to every reply. */
 	bool was_ready;
 };
 
@@ -67,7 +66,10 @@ static void leave_ring(struct chordd *d, int status)
 
 static void on_records_handed_over(void *ctx)
 {
-	leave_ring(ctx, 0);
+	struct chordd *d = ctx;
+
+	chordd_api_confirm_leave(&d->api);
+	leave_ring(d, 0);
 }
 
 static void on_leave_timeout(uv_timer_t *timer)
@@ -78,16 +80,6 @@ static void on_leave_timeout(uv_timer_t *timer)
 	          "not all records could be handed over; they stay in this node's directory", NULL,
 	          0);
 	leave_ring(d, TOOL_TEMPFAIL);
-}
-
-/* `chordctl leave` polls this node, and would take a sudden exit for a success. */
-static void announce_failed_handover(uv_timer_t *timer)
-{
-	struct chordd *d = timer->data;
-
-	d->fields[1] = (struct http_field){span_str("X-Chordd-Handover"), span_str("failed")};
-	http_server_set_fields(d->service.serve.server, d->fields, 2);
-	uv_timer_start(timer, on_leave_timeout, ANNOUNCE_MS, 0);
 }
 
 /* Without this request, systemd would kill the node after TimeoutStopSec, during the handover. */
@@ -111,9 +103,7 @@ static void start_graceful_leave(void *ctx)
 	serve_notify(&d->service.serve, "STOPPING=1");
 	extend_stop_timeout(d);
 	uv_update_time(&d->service.serve.loop);
-	uv_timer_start(&d->leave_timer,
-	               d->dir.ring != 0 ? announce_failed_handover : on_leave_timeout,
-	               d->set.leave_ns / 1000000, 0);
+	uv_timer_start(&d->leave_timer, on_leave_timeout, d->set.leave_ns / 1000000, 0);
 	replicator_leave(&d->node.replicator, on_records_handed_over, d);
 }
 
@@ -163,8 +153,8 @@ static void set_ring_header(struct chordd *d)
 	if (d->dir.ring == 0)
 		return;
 	text_put_hex(d->ring, d->dir.ring, RING_DIGITS);
-	d->fields[0] = (struct http_field){span_str("X-Chordd-Ring"), span_str(d->ring)};
-	http_server_set_fields(d->service.serve.server, d->fields, 1);
+	d->ring_field = (struct http_field){span_str("X-Chordd-Ring"), span_str(d->ring)};
+	http_server_set_fields(d->service.serve.server, &d->ring_field, 1);
 }
 
 static void on_ring_id_assigned(void *ctx, uint64_t ring)

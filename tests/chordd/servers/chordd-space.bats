@@ -72,6 +72,25 @@ old_values_exist() { [ "$(chordctl ls old | wc -l)" -ge 350 ]; }
 	forget_nodes 1
 }
 
+is_leaving() { curl -s "http://${address[1]}/readyz" | grep -q leaving; }
+
+@test "leave fails if the node is killed during the handover" {
+	local client
+	start_node 1 --replicas 1
+	use_all
+	wait_for_ring -q
+	start_small_node 2 --replicas 1
+	wait_for_ring -q
+	exits_with 1 head -c 50M /dev/zero >"/proc/${pid[2]}/cwd/disk/filler"
+	run put_values new 1000
+	chordctl leave "${address[1]}" 2>err 3>&- &
+	client=$!
+	wait_for 20 is_leaving
+	kill_nodes 1
+	exits_with 75 wait "$client"
+	grep 'keep its directory' err
+}
+
 @test "holders keep their copies while a full owner cannot fetch the writes that it has missed" {
 	for node in 1 2 3; do start_small_node "$node"; done
 	use_node 1
