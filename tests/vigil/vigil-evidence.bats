@@ -110,3 +110,13 @@ check_at() { later "$1" vigil check --no-host; }
 	vigil run q --max 100 -- echo 50
 	[[ $(check_at +0) == *'well again'* ]]
 }
+
+@test "log --output prints the output of stored and new runs in order, as plain text" {
+	vigil run job -- printf 'one\ntwo\n'
+	vigil run job -- printf '\033[2Jthree\n'
+	vigil check
+	vigil run job -- printf 'four\nfive\n'
+	[ "$(vigil log --output job | sed 's/^[0-9].*exit 0.*/run/' | xargs)" = \
+	    'run one two run three run four five' ]
+	[ "$(vigil log --output -n 1 job | wc -l)" -eq 3 ]
+}

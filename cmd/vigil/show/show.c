@@ -17,7 +17,7 @@
 #define SHOW_LINES 1000 /* Maximum number of lines of the last run's output that are shown. */
 #define PIPE_WIDTH 80   /* The width for the graph if stdout is not a terminal. */
 
-enum { OPT_FAILED = OPT_LONG + 64 };
+enum { OPT_FAILED = OPT_LONG + 64, OPT_LOG_OUTPUT };
 
 const struct opt show_options[] = {
     {OPT_FAILED, "failed", NULL, NULL, "print the output of the last failed run"},
@@ -26,6 +26,7 @@ const struct opt show_options[] = {
 
 const struct opt log_options[] = {
     {'n', "count", "N", NULL, "how many runs to list (20)"},
+    {OPT_LOG_OUTPUT, "output", NULL, NULL, "also print the output of each run"},
     {OPT_JSON, "json", NULL, NULL, "print the records"},
     {0},
 };
@@ -287,18 +288,23 @@ int run_verb_show(struct opts *o)
 struct run_log {
 	struct job_view view;
 	const struct job_entry *job; /* The job whose runs are listed, or NULL for all jobs. */
-	struct buf stored;           /* A line for each stored run, newest first. */
-	struct buf uncollected; /* A line for each run that no check has collected, oldest first. */
+	struct buf stored;           /* Stored runs, newest first.  A NUL ends each entry. */
+	struct buf uncollected;      /* The runs that no check has collected, oldest first. */
 	size_t count, count_max;
-	bool as_json;
+	bool as_json, with_output;
 };
 
 static int add_log_line(struct run_log *l, struct buf *to, const struct run_record *r,
                         struct err *e)
 {
+	static const struct output_format format = {.lines_max = SHOW_LINES, .indent = "    "};
+
 	l->count++;
 	(l->as_json ? record_put_event : put_run_log_line)(to, r);
 	buf_add_char(to, '\n');
+	if (l->with_output && !l->as_json)
+		(void)output_text_put_json(to, r->output, &format);
+	buf_add_char(to, '\0');
 	return buf_ok(to, e);
 }
 
@@ -341,7 +347,8 @@ static void read_log_of_directory(struct run_log *l, const char *store, const ch
 
 static void read_log_of_server(struct run_log *l, const char *store, const char *name)
 {
-	struct buf lines = fetch_runs_of_server(store, name, l->count_max, l->as_json);
+	struct buf lines =
+	    fetch_runs_of_server(store, name, l->count_max, l->as_json || l->with_output);
 	struct err e;
 
 	for (struct span line, rest = buf_span(&lines); span_next_line(&rest, &line);) {
@@ -355,17 +362,17 @@ static void read_log_of_server(struct run_log *l, const char *store, const char 
 
 static void print_run_log(const struct run_log *l)
 {
-	struct span line, newest = buf_span(&l->uncollected);
+	const char *entry = NULL;
 
 	for (size_t begin, end = l->stored.len; end > 0; end = begin) {
-		const char *newline = memrchr(l->stored.data, '\n', end - 1);
+		const char *nul = memrchr(l->stored.data, '\0', end - 1);
 
-		begin = newline != NULL ? (size_t)(newline - l->stored.data) + 1 : 0;
-		tool_show(l->stored.data + begin, end - begin);
+		begin = nul != NULL ? (size_t)(nul - l->stored.data) + 1 : 0;
+		tool_show(l->stored.data + begin, end - 1 - begin);
 	}
-	for (size_t left = l->count; span_next_line(&newest, &line); left--)
+	for (size_t left = l->count; span_next_name(buf_span(&l->uncollected), &entry); left--)
 		if (left <= l->count_max)
-			tool_show(line.p, line.len + 1);
+			tool_show(entry, strlen(entry));
 }
 
 int run_verb_log(struct opts *o)
@@ -378,6 +385,8 @@ int run_verb_log(struct opts *o)
 			l.count_max = opts_u64(o, 1, 1000000);
 		else if (id == OPT_JSON)
 			l.as_json = true;
+		else if (id == OPT_LOG_OUTPUT)
+			l.with_output = true;
 		else
 			store = o->arg;
 	opts_need(o, 0, 1, NULL);
