@@ -103,7 +103,7 @@ static const struct verb verbs[] = {
     {"repair", repair_run, "", "make a damaged or poisoned store writable again", NULL,
      VERB_PRINTS_JSON, NULL, "evlog repair"},
     {"reindex", reindex_run, "", "rebuild the index from the log", NULL, 0, NULL, "evlog reindex"},
-    {"backup", backup_run, "[--copy] DIR [--json]", "back up the store while it is in use",
+    {"backup", backup_run, "[--copy] [-q] DIR [--json]", "back up the store while it is in use",
      backup_options, VERB_REPORTS, "dir", "evlog backup events.bak"},
     {"restore", restore_run, "[--check] DIR", "create the store from a backup", restore_options, 0,
      "dir", "evlog -s restored restore events.bak"},

@@ -122,3 +122,26 @@ state() { find "$1" -printf '%P %m %s %T@\n' | sort && { [ ! -f "$1" ] || b2sum 
 		    mv "$EVLOG_STORE/$name.was" "$EVLOG_STORE/$name"
 	done
 }
+
+@test "init --shared gives the store to the group of an existing directory" {
+	local alice=(setpriv --reuid 60001 --regid 60001 --groups 60000)
+	local bob=(setpriv --reuid 60002 --regid 60002 --groups 60000)
+	"${alice[@]}" true || skip 'by design: only root can act as two users'
+	open=$(mktemp -d -p /tmp)
+	chmod 755 "$open"
+	cp "$(type -P evlog)" "$open"
+	cd "$open"
+	install -d -o 60001 -g 60000 -m 775 own
+	"${alice[@]}" ./evlog init --shared own
+	echo 1 | "${bob[@]}" ./evlog -s own append a -t T
+	[ -z "$(find own ! -gid 60000)" ]
+	install -d -g 60000 -m 775 other
+	run -0 "${alice[@]}" ./evlog init --shared other
+	[[ $output == *'chmod g+s'* ]]
+}
+
+@test "init --shared leaves an existing private store unchanged" {
+	evlog init s
+	run ! evlog init --shared s
+	[ "$(stat -c %a s)" = 700 ]
+}

@@ -4,6 +4,8 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "admin.h"
 #include "base/url/url.h"
@@ -23,6 +25,7 @@ const struct opt init_options[] = {
 
 const struct opt backup_options[] = {
     {OPT_COPY, "copy", NULL, NULL, "copy every file instead of linking complete ones"},
+    {'q', "quiet", NULL, NULL, "print no sequence"},
     {0},
 };
 
@@ -36,6 +39,7 @@ int init_run(struct opts *o)
 	struct store_option store = {0};
 	struct evlog_init settings = {0};
 	bool is_default;
+	struct stat st;
 	struct err e;
 	char *path;
 
@@ -65,6 +69,11 @@ int init_run(struct opts *o)
 		tool_warn("--segment-size has no effect in PostgreSQL, where the log is one table");
 	if (create_event_store(path, is_default, &settings, &e) < 0)
 		fail_to_create_store(&e);
+	if (settings.shared && stat(path, &st) == 0 && (st.st_mode & S_ISGID) == 0 &&
+	    st.st_gid != getegid())
+		tool_warn("the store is shared with your primary group, because you may not change "
+		          "the directory; to use the directory's group, empty it, run 'chmod g+s' "
+		          "on it as root, and repeat this command");
 	free(path);
 	return TOOL_OK;
 }
@@ -112,7 +121,7 @@ static void warn_of_saga_files(const struct evlog *s)
 int backup_run(struct opts *o)
 {
 	struct store_option store = {0};
-	bool copy = false;
+	bool copy = false, quiet = false;
 	struct evlog *s;
 	struct err e;
 	uint64_t last;
@@ -120,6 +129,8 @@ int backup_run(struct opts *o)
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_COPY)
 			copy = true;
+		else if (id == 'q')
+			quiet = true;
 		else
 			parse_store_option(&store, o, id);
 	opts_need(o, 1, 1, "DIR");
@@ -130,7 +141,8 @@ int backup_run(struct opts *o)
 		fail_to_create_store(&e);
 	progress_clear();
 	warn_of_saga_files(s);
-	print_sequence(last, o->json);
+	if (!quiet)
+		print_sequence(last, o->json);
 	evlog_close(s);
 	return TOOL_OK;
 }

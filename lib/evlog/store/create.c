@@ -177,6 +177,16 @@ static int create_store_files(struct evlog *s, const char *path, const struct ev
 	return format_write(s->io, s->dir, init, e);
 }
 
+/* Only its owner can change the directory.  `evlog init` warns if the group is not inherited. */
+static void share_existing_dir(int dir)
+{
+	struct stat st;
+
+	if (faccessat(dir, "FORMAT", F_OK, 0) < 0 && fstat(dir, &st) == 0 &&
+	    (st.st_mode & S_ISGID) == 0)
+		(void)fchmod(dir, (st.st_mode & 07777) | S_ISGID | S_IRWXG);
+}
+
 int dir_create(const char *path, const struct evlog_init *init, struct err *e)
 {
 	struct evlog s = {.io = init->io != NULL ? init->io : &io_store, .dir = -1, .lock = -1};
@@ -190,6 +200,8 @@ int dir_create(const char *path, const struct evlog_init *init, struct err *e)
 		goto out;
 	if (check_local_filesystem(s.dir, path, e) < 0 || check_no_store(s.dir, e) < 0)
 		goto out;
+	if (made == 0 && init->shared)
+		share_existing_dir(s.dir);
 	s.lock = untrusted_open(&io_store, s.dir, "lock", O_RDWR | O_CREAT, s.mode, e);
 	if (s.lock < 0)
 		goto out;
