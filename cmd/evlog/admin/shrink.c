@@ -15,6 +15,7 @@
 #include "handle/handled.h"
 #include "read/read.h"
 #include "store_option.h"
+#include "tool/ci.h"
 #include "tool/json_row.h"
 #include "tool/out.h"
 #include "util.h"
@@ -152,6 +153,7 @@ int rm_run(struct opts *o)
 /* ---- retain */
 
 struct retain {
+	struct evlog *store;
 	struct retain_rule rule; /* The rule given on the command line. */
 	bool sets, none;
 	struct buf data, current; /* JSON of the new rule, and of the rule that is in effect. */
@@ -186,6 +188,30 @@ static void parse_retention_selector(struct retain *r, const char *operand)
 	r->rule.selector = span_str(operand);
 }
 
+/* Limits of different kinds may be meant to add up, so cron does not get that warning. */
+static void warn_of_rule_conflict(const struct retain_rule *wide, const struct retain_rule *narrow)
+{
+	const enum retain_conflict conflict = retain_find_conflict(wide, narrow);
+	struct buf json = {0};
+
+	if (conflict == RETAIN_NO_CONFLICT || (conflict == RETAIN_OTHER_LIMIT && !ci_has_log()))
+		return;
+	retain_rule_put_json(&json, wide);
+	out_check_memory(&json);
+	tool_warn("'%.*s' also loses the events that the rule %.*s expires, because all matching "
+	          "rules apply; to keep them, replace that rule by rules for the other streams",
+	          (int)narrow->selector.len, narrow->selector.p, (int)json.len, json.data);
+	buf_done(&json);
+}
+
+static int warn_of_overlapping_rule(const struct retain_rule *other, void *rule, struct err *e)
+{
+	(void)e;
+	warn_of_rule_conflict(rule, other);
+	warn_of_rule_conflict(other, rule);
+	return 0;
+}
+
 /* Prints a retention rule, unless the command line asks for the rule of a different selector. */
 static int print_retention_rule(const struct retain_rule *rule, void *arg, struct err *e)
 {
@@ -200,6 +226,7 @@ static int print_retention_rule(const struct retain_rule *rule, void *arg, struc
 		return -1;
 	tool_write(r->data.data, r->data.len);
 	r->none = false;
+	evlog_each_wider_rule(r->store, rule, warn_of_rule_conflict);
 	return 0;
 }
 
@@ -259,7 +286,7 @@ int retain_run(struct opts *o)
 		tool_usage("--none removes a rule and cannot be combined with limits");
 	if (o->operand_count > 0)
 		parse_retention_selector(&r, o->operands[0]);
-	s = open_event_store(&store);
+	r.store = s = open_event_store(&store);
 	if (r.sets || r.none) {
 		status = set_retention_rule(&r, s);
 		if (r.sets)
@@ -270,6 +297,8 @@ int retain_run(struct opts *o)
 			tool_fail(&e);
 		status = r.none ? TOOL_NO : TOOL_OK;
 	}
+	if (r.sets || r.none)
+		(void)evlog_each_rule(s, warn_of_overlapping_rule, &r.rule, &e);
 	evlog_close(s);
 	buf_done(&r.data);
 	buf_done(&r.current);
@@ -438,6 +467,7 @@ int compact_run(struct opts *o)
 {
 	struct store_option store = {0};
 	struct compact_hooks hooks = {.held = warn_of_retained_events,
+	                              .conflict = warn_of_rule_conflict,
 	                              .unreadable = warn_of_unreadable,
 	                              .is_needed = saga_journal_is_needed,
 	                              .is_disposable = saga_journal_is_removal};

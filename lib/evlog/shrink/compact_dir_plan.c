@@ -127,8 +127,7 @@ static struct compact_part *find_compact_part(const struct compact_plan *p, uint
 	return &p->parts[lo];
 }
 
-static void count_in_segment(struct compact_plan *p, const struct stream_cut *c,
-                             const struct frame *f)
+static void count_in_segment(struct compact_plan *p, struct stream_cut *c, const struct frame *f)
 {
 	struct compact_part *part = find_compact_part(p, f->seq);
 
@@ -182,7 +181,7 @@ static int count_cuts_by_scan(struct compact_plan *p, struct err *e)
 	if (sc == NULL)
 		return -1;
 	while (r > 0) {
-		const struct stream_cut *c;
+		struct stream_cut *c;
 
 		r = scan_next(sc, last, &f, &d, e);
 		if (r == SCAN_DAMAGE)

@@ -14,9 +14,14 @@ struct stream_cut {
 	uint64_t key; /* The stream's key in the index of heads. */
 	/* Events with a lower version are hidden, and are candidates for removal. */
 	uint32_t version;
-	uint64_t newest;       /* Sequence of the newest hidden event. */
-	uint64_t hold;         /* Events above this sequence are still needed and must be kept. */
-	uint64_t parked;       /* Sequence of the stream's oldest parked event, or 0. */
+	uint64_t newest; /* Sequence of the newest hidden event. */
+	uint64_t hold;   /* Events above this sequence are still needed and must be kept. */
+	uint64_t parked; /* Sequence of the stream's oldest parked event, or 0. */
+	uint32_t head_version;
+	/* The newest event to remove, unless a deletion hides it.  Otherwise the sequence is 0. */
+	uint32_t expired_version;
+	uint64_t expired_seq;
+	bool ends_in_deletion;
 	bool is_needed;        /* The result of compact_hooks.is_needed for this stream. */
 	bool follows_deletion; /* True if the newest hidden event is a deletion. */
 	bool is_erased;        /* True if the stream was deleted permanently. */
@@ -118,7 +123,7 @@ struct stream_cut *compact_plan_find_cut(const struct compact_plan *p, struct sp
 bool compact_plan_removes(const struct compact_plan *p, const struct frame *f);
 
 /* Returns true if the plan removes a hidden event, and otherwise counts it as held. */
-bool compact_plan_count(struct compact_plan *p, const struct stream_cut *c, const struct frame *f);
+bool compact_plan_count(struct compact_plan *p, struct stream_cut *c, const struct frame *f);
 
 /* Returns 1 if the stream was deleted permanently, 0 if not, -1 on error. */
 int stream_is_erased(struct evlog *s, struct span stream, struct err *e);

@@ -87,7 +87,9 @@ static int add_stream_cut(const struct frame *head, uint64_t key, void *arg, str
 	buf_add(&p->names, head->stream.p, head->stream.len);
 	if (buf_ok(&p->names, e) < 0 || note_parked_stream(p, cut_stream_name(p, c), e) < 0)
 		return -1;
-	c->is_erased = head->kind == FRAME_DELETED && frame_is_hard_delete(head);
+	c->head_version = head->version;
+	c->ends_in_deletion = head->kind == FRAME_DELETED;
+	c->is_erased = c->ends_in_deletion && frame_is_hard_delete(head);
 	c->drops_stream = !c->is_erased && is_disposable_deletion(p, head);
 	r = compaction_of(p->s)->locate_cut(p, c, *head, e);
 	if (r > 0)
@@ -277,10 +279,15 @@ static void count_held(struct compact_held *held, const struct frame *f)
 	held->bytes += f->len;
 }
 
-bool compact_plan_count(struct compact_plan *p, const struct stream_cut *c, const struct frame *f)
+bool compact_plan_count(struct compact_plan *p, struct stream_cut *c, const struct frame *f)
 {
-	if (cut_removes_frame(c, f))
+	if (cut_removes_frame(c, f)) {
+		if (f->seq > c->expired_seq && !c->follows_deletion && !c->ends_in_deletion) {
+			c->expired_seq = f->seq;
+			c->expired_version = f->version;
+		}
 		return true;
+	}
 	if (c->is_needed)
 		count_held(&p->for_caller, f);
 	if (c->parked > 0 && f->seq >= c->parked)

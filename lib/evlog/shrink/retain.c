@@ -190,14 +190,35 @@ static int refresh_retain_rules(struct evlog *s, uint64_t at_most, struct err *e
  * with '$' matches internal streams, so that "$handled-*" can limit the records of handled
  * commands.  No rule applies to RETAIN_STREAM itself.
  */
-static bool rule_matches_stream(struct span selector, struct span stream)
+bool retain_rule_matches(const struct retain_rule *rule, struct span stream)
 {
+	const struct span selector = rule->selector;
+
 	if (span_is(stream, (struct span){RETAIN_STREAM, sizeof(RETAIN_STREAM) - 1}))
 		return false;
 	if (selector.len > 1 && selector.p[0] == '$' && selector.p[selector.len - 1] == '*')
 		return stream.len >= selector.len - 1 &&
 		       memcmp(stream.p, selector.p, selector.len - 1) == 0;
 	return evlog_selector_matches(selector, stream);
+}
+
+enum retain_conflict retain_find_conflict(const struct retain_rule *wide,
+                                          const struct retain_rule *narrow)
+{
+	const bool has_age = narrow->max_age.len > 0;
+	const bool by_age =
+	    wide->max_age.len > 0 && (!has_age || wide->max_age_ns < narrow->max_age_ns);
+	const bool by_count =
+	    wide->max_count > 0 && (narrow->max_count == 0 || wide->max_count < narrow->max_count);
+	const bool by_version = wide->before > narrow->before;
+
+	if (span_is(wide->selector, narrow->selector) ||
+	    !retain_rule_matches(wide, narrow->selector))
+		return RETAIN_NO_CONFLICT;
+	if ((by_age && has_age) || (by_count && narrow->max_count > 0) ||
+	    (by_version && narrow->before > 0))
+		return RETAIN_STRICTER_LIMIT;
+	return by_age || by_count || by_version ? RETAIN_OTHER_LIMIT : RETAIN_NO_CONFLICT;
 }
 
 /*
@@ -224,25 +245,27 @@ int rules_count(struct evlog *s, uint64_t at_most, struct err *e)
 	return refresh_retain_rules(s, at_most, e) < 0 ? -1 : (int)s->rules.count;
 }
 
+int rule_add_hidden(struct evlog *s, struct cached_rule *cached, struct hidden *h, struct err *e)
+{
+	const struct retain_rule *r = &cached->rule;
+
+	if (r->max_count > 0 && h->last >= r->max_count && h->below < h->last + 1 - r->max_count)
+		h->below = h->last + 1 - r->max_count;
+	if (h->below < r->before)
+		h->below = r->before;
+	return find_last_expired(s, cached, &h->old, e);
+}
+
 int rules_find_hidden(struct evlog *s, struct span stream, uint32_t last, uint64_t at_most,
                       struct hidden *ret, struct err *e)
 {
 	*ret = (struct hidden){.last = last};
 	if (refresh_retain_rules(s, at_most, e) < 0)
 		return -1;
-	for (size_t i = 0; i < s->rules.count; i++) {
-		const struct retain_rule *r = &s->rules.v[i].rule;
-
-		if (!rule_matches_stream(r->selector, stream))
-			continue;
-		if (r->max_count > 0 && last >= r->max_count &&
-		    ret->below < last + 1 - r->max_count)
-			ret->below = last + 1 - r->max_count;
-		if (ret->below < r->before)
-			ret->below = r->before;
-		if (find_last_expired(s, &s->rules.v[i], &ret->old, e) < 0)
+	for (size_t i = 0; i < s->rules.count; i++)
+		if (retain_rule_matches(&s->rules.v[i].rule, stream) &&
+		    rule_add_hidden(s, &s->rules.v[i], ret, e) < 0)
 			return -1;
-	}
 	return 0;
 }
 
@@ -253,4 +276,12 @@ int evlog_each_rule(struct evlog *s, retain_fn *fn, void *arg, struct err *e)
 	for (size_t i = 0; r == 0 && i < s->rules.count; i++)
 		r = fn(&s->rules.v[i].rule, arg, e);
 	return r < 0 ? -1 : 0;
+}
+
+void evlog_each_wider_rule(const struct evlog *s, const struct retain_rule *narrow,
+                           retain_pair_fn *fn)
+{
+	for (size_t i = 0; i < s->rules.count; i++)
+		if (retain_rule_matches(&s->rules.v[i].rule, narrow->selector))
+			fn(&s->rules.v[i].rule, narrow);
 }

@@ -40,11 +40,27 @@ struct retain_rule {
 /* Appends a rule as JSON, in the form that its event stores as data. */
 void retain_rule_put_json(struct buf *data, const struct retain_rule *rule);
 
+bool retain_rule_matches(const struct retain_rule *rule, struct span stream);
+
+/* How a rule for a prefix can hide events that a rule for some of its streams would keep. */
+enum retain_conflict {
+	RETAIN_NO_CONFLICT,
+	RETAIN_OTHER_LIMIT,   /* It has another kind of limit, and both may be intended. */
+	RETAIN_STRICTER_LIMIT /* A limit of the narrower rule can never have an effect. */
+};
+enum retain_conflict retain_find_conflict(const struct retain_rule *wide,
+                                          const struct retain_rule *narrow);
+
 /*
  * Callback for evlog_each_rule(), which visits the rules in force, newest first, until the callback
  * returns a value other than 0.
  */
 typedef int retain_fn(const struct retain_rule *rule, void *arg, struct err *e);
 int evlog_each_rule(struct evlog *s, retain_fn *fn, void *arg, struct err *e);
+
+/* Visits the rules that cover a rule's streams.  It is for callbacks of evlog_each_rule(). */
+typedef void retain_pair_fn(const struct retain_rule *wide, const struct retain_rule *narrow);
+void evlog_each_wider_rule(const struct evlog *s, const struct retain_rule *narrow,
+                           retain_pair_fn *fn);
 
 #endif

@@ -15,6 +15,7 @@
 
 #include "base/err.h"
 #include "evlog/event/frame.h"
+#include "evlog/shrink/retain.h"
 #include "evlog/store/store.h"
 
 /* Followers without a cursor have this long to see a disposable deletion. */
@@ -55,6 +56,8 @@ struct compact_hooks {
 	 * Reports hidden events that must be kept.  All calls come before the first call of part().
 	 */
 	int (*held)(const struct compact_held *h, void *arg, struct err *e);
+	/* Reports that a wider rule removes events which a narrower rule would keep. */
+	retain_pair_fn *conflict;
 	/* Reports a segment that was compacted, or would be in a dry run. */
 	int (*part)(const struct compact_part *p, void *arg, struct err *e);
 	/* Reports a file in lost/ with lines that are too damaged to be assigned to a stream. */

@@ -476,6 +476,8 @@ int store_last_older_than(struct evlog *s, uint64_t time_ns, uint64_t *ret, stru
  */
 int rules_find_hidden(struct evlog *s, struct span stream, uint32_t last, uint64_t at_most,
                       struct hidden *ret, struct err *e);
+/* Adds the events that one rule hides in a stream whose newest version is h->last. */
+int rule_add_hidden(struct evlog *s, struct cached_rule *cached, struct hidden *h, struct err *e);
 /* Returns the number of rules in force, or -1 on error. */
 int rules_count(struct evlog *s, uint64_t at_most, struct err *e);
 void rules_drop(struct rules *r);

@@ -1,0 +1,68 @@
+# evlog names a wider retention rule that defeats a narrower rule.
+load lib/evlog
+
+setup() {
+	evlog_setup
+	fill log-audit 1 10
+	fill log-web 1 10
+}
+teardown() { evlog_teardown; }
+
+names_wider_rule() {
+	run -0 --separate-stderr evlog "$@"
+	[[ $stderr == *"'log-audit"*'"selector":"log-*"'* && $stderr != *$'\n'* ]]
+}
+
+is_silent() {
+	run -0 --separate-stderr evlog "$@"
+	[ -z "$stderr" ]
+}
+
+# bats test_tags=quick
+@test "setting, showing and compacting name the rule that defeats a longer retention" {
+	is_silent retain 'log-*' --max-age 1ms
+	names_wider_rule retain log-audit --max-age 2555d
+	names_wider_rule retain log-audit
+	[ "$output" = '{"selector":"log-audit","max_age":"2555d"}' ]
+	names_wider_rule retain
+	names_wider_rule compact --dry-run
+	names_wider_rule compact
+	[ "$(evlog read log-audit | wc -l)" -eq 1 ]
+	is_silent compact
+}
+
+@test "a wider rule that is set later names the rule that it defeats" {
+	is_silent retain 'log-audit*' --max-count 8
+	names_wider_rule retain 'log-*' --max-count 2
+	names_wider_rule compact
+	evlog retain 'log-*' --none
+	is_silent retain 'log-audit*' --before 3
+	names_wider_rule retain 'log-*' --before 5
+}
+
+@test "a stricter exception and selectors that do not overlap cause no warning" {
+	CI=true is_silent retain 'log-*' --max-count 5
+	CI=true is_silent retain log-audit --max-count 2
+	CI=true is_silent retain 'audit-*' --max-count 100
+	CI=true is_silent retain
+	CI=true is_silent compact
+}
+
+@test "limits of different kinds, and --none, cause a warning except under cron" {
+	evlog retain 'log-*' --max-count 5
+	is_silent retain log-audit --max-age 2555d
+	is_silent compact --dry-run
+	CI=true names_wider_rule retain log-audit
+	CI=true names_wider_rule compact
+	CI=true names_wider_rule retain log-audit --none
+}
+
+# bats test_tags=quick
+@test "compact names no rule if a deletion or the narrower rule itself removes the events" {
+	evlog retain 'log-*' --max-count 5
+	evlog retain log-audit --max-count 100 --before 7
+	is_silent compact
+	fill log-audit 11 30
+	evlog rm log-audit
+	is_silent compact
+}
