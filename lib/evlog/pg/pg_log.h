@@ -71,6 +71,9 @@ struct pg_log {
 	struct pg_query lookups[2];
 	unsigned last_lookup;
 	struct seqs wanted; /* The result of the last search, which the caller is about to read. */
+	/* The stream of the last search by name, or "", and the first version that it found. */
+	char wanted_stream[FRAME_NAME_MAX + 1];
+	uint32_t wanted_version;
 	uint64_t last_get, last_miss; /* The last sequence, and the last that needed a query. */
 	size_t read_ahead;
 	struct pg_scan *scan; /* The scan whose pages evlog_get() may use, or NULL. */

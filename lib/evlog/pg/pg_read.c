@@ -6,6 +6,7 @@
  * finds the events that a scan has just loaded.
  */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/container_of.h"
@@ -58,6 +59,31 @@ static int look_up_pg_frame(struct evlog *s, struct pg_query *q, struct frame *f
 	return r < 0 ? -1 : pg_rows(kept) == 0 ? 0 : pg_get_frame(kept, 0, f, e);
 }
 
+/*
+ * Loads the wanted events from the index `first` on.  A range of one stream's versions costs the
+ * server much less than a lookup of each sequence.  The limit makes it use the index's order.
+ */
+static int load_wanted_page(struct evlog *s, size_t first, uint64_t seq, struct err *e)
+{
+	struct pg_log *p = s->pg;
+	struct pg_query q = {.sql = "select * from @s.frames where stream = $1 and version between"
+	                            " $2 and $2::bigint + 1023 and seq + 0 <= $3"
+	                            " order by version limit (select 1024)"};
+
+	if (p->wanted_stream[0] != '\0') {
+		pg_add_str(&q, p->wanted_stream);
+		pg_add_seq(&q, p->wanted_version + first);
+		pg_add_seq(&q, p->wanted.v[p->wanted.len - 1]);
+		if (pg_page_load(s, &p->page, &q, e) < 0)
+			return -1;
+		if (pg_page_find(&p->page.rows, seq) >= 0)
+			return 0;
+		/* The caller wants other events by now, or they have been removed. */
+		p->wanted_stream[0] = '\0';
+	}
+	return pg_page_load_seqs(s, &p->page, p->wanted.v + first, p->wanted.len - first, e);
+}
+
 /* Loads the page that a caller who wants this sequence is most likely to continue with. */
 static int read_pg_ahead(struct evlog *s, uint64_t seq, struct err *e)
 {
@@ -71,8 +97,7 @@ static int read_pg_ahead(struct evlog *s, uint64_t seq, struct err *e)
 		const bool is_last = seq < p->last_get || at + 1 == p->wanted.len;
 
 		first = !is_last ? at : at < PG_PAGE_ROWS ? 0 : at + 1 - PG_PAGE_ROWS;
-		return pg_page_load_seqs(s, &p->page, p->wanted.v + first, p->wanted.len - first,
-		                         e);
+		return load_wanted_page(s, first, seq, e);
 	}
 	if (seq > p->last_get + NEAR_EVENTS || seq + NEAR_EVENTS < p->last_get)
 		p->read_ahead = 0;
@@ -331,6 +356,9 @@ static int list_pg_stream_seqs(struct evlog *s, const struct stream_range *range
 		return -1;
 	if (p->wanted.len > 0)
 		seqs->first = (uint32_t)pg_int(rows, (size_t)row, PG_VERSION);
+	p->wanted_version = seqs->first;
+	snprintf(p->wanted_stream, sizeof(p->wanted_stream), "%.*s", (int)r.range.stream.len,
+	         r.name);
 	r.range.from = (uint32_t)pg_int(rows, pg_rows(rows) - 1, PG_VERSION) + 1;
 	if (p->wanted.len == PG_PAGE_ROWS && add_remaining_pg_seqs(s, &r, &p->wanted, e) < 0)
 		return -1;

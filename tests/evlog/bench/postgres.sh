@@ -43,6 +43,7 @@ export SHOAL_STORE=$POSTGRES_URL SAGARUN_KEYS=$PWD/keys
 
 declare -A peer_titles=([peer_with_one_category]="message-db's method"
     [peer_with_16_categories]='that method with 16 categories' [copy_in]=COPY [copy_out]=COPY
+    [copy_all_as_JSON]='COPY of JSON' [copy_stream_as_JSON]='COPY of JSON'
     [psql_from_the_shell]=psql [graphile_worker]='graphile-worker 0.16'
     [parallel_in_SQL_mode]="GNU parallel's SQL mode" [append_to_small]='shoal with 10000'
     [read_from_small]='shoal with 10000' [append_without_it]='shoal without it'
@@ -137,6 +138,16 @@ copy_in() {
 }
 evlog_read() { evlog -s "$SHOAL_STORE?store=bulk0" read --all -o tsv; }
 copy_out() { sql -c 'copy bulk0.log to stdout'; }
+evlog_read_all() { evlog -s "$SHOAL_STORE?store=bulk0" read --all; }
+evlog_read_stream() { evlog -s "$SHOAL_STORE?store=bulk0" read order-1; }
+
+# The server puts the stored texts into JSON, with fewer keys than evlog prints.
+copy_json() { # CLAUSES
+	sql -c "copy (select row_to_json(e) from (select seq, to_timestamp(time_us / 1e6::float8) at,
+	    stream, version, type, id, data::json from bulk0.log $1) e) to stdout"
+}
+copy_all_as_JSON() { copy_json 'order by seq'; }
+copy_stream_as_JSON() { copy_json "where stream = 'order-1' order by version"; }
 
 case_bulk() {
 	local run
@@ -148,6 +159,10 @@ case_bulk() {
 	    "$BULK" events evlog_append copy_in
 	compare "reading them" \
 	    "$BULK" events evlog_read copy_out
+	compare "reading all streams as JSON" \
+	    "$BULK" events evlog_read_all copy_all_as_JSON
+	compare "reading one stream as JSON" \
+	    "$BULK" events evlog_read_stream copy_stream_as_JSON
 }
 
 # ---- One append from the shell.

@@ -149,6 +149,16 @@ read_with_pending_page() {
 	    where relid = '$schema.log'::regclass")" -lt 20000 ]
 }
 
+@test "a long stream is read by ranges of versions, in both directions" {
+	seq 9000 | jq -c '{subject: "s\(. % 2)", id: "\(.)", type: "T", data: .}' | evlog import -q
+	[ "$(evlog read s1 -o data)" = "$(seq 1 2 9000)" ]
+	[ "$(evlog read s0 -r -o data)" = "$(seq 9000 -2 1)" ]
+	[ "$(evlog read s0 --from 100 --to 3099 -o data)" = "$(seq 202 2 6200)" ]
+	evlog retain s0 --max-count 3000
+	[ "$(evlog read s0 -o data)" = "$(seq 3002 2 9000)" ]
+	run -1 grep "\"$schema\".frames where seq = n" "$POSTGRES_DIR/log"
+}
+
 # The server reports the rows that each statement has read, which do not depend on its load.
 @test "no statement of stat, streams, verify or a search by prefix reads the whole log" {
 	local explain='-csession_preload_libraries%3Dauto_explain' setting
