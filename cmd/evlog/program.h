@@ -19,6 +19,9 @@ struct program {
 /* Returns the program text without the terminating NUL. */
 struct span program_span(const struct program *p);
 
+/* Returns the length of the directives, such as `import`, which must precede all definitions. */
+size_t program_header_len(const struct program *p);
+
 /*
  * Reads a jq program from a file.  Exits if the file cannot be read, is too large or contains a
  * NUL.

@@ -25,10 +25,8 @@ setup() {
 @test "the examples of evlog-handle(1) do what they say" {
 	echo '{"cents":500}' | evlog append -q account-7 -t Deposited
 	run_examples "$pages/man/evlog-handle.1"
-	# The handler was still a stub when the page used it.
-	evlog handle account-7 -e sum.jq -i atm-2 -- ./withdraw.sh 300
-	run -13 evlog handle account-7 -e sum.jq -i atm-3 -- ./withdraw.sh 300
-	[ "$(evlog fold account-7 -e sum.jq)" = 200 ]
+	run -13 evlog handle account-7 -e account.jq -i atm-2 -d cents:=300
+	[ "$(evlog fold account-7 -e account.jq)" = 200 ]
 }
 
 @test "the pipelines of evlog-format(5) read a log without evlog" {

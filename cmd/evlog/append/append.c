@@ -15,6 +15,7 @@
 #include "evlog.h"
 #include "evlog/event/id_from.h"
 #include "store_option.h"
+#include "tool/out.h"
 #include "util.h"
 
 #define LINES_DEFAULT 1000u
@@ -22,6 +23,7 @@
 
 const struct opt append_options[] = {
     {'t', "type", "TYPE", "@type", "type of the events; each line is only the data"},
+    {'d', "data", "NAME=TEXT", NULL, "member of the event's data; NAME:=JSON for JSON"},
     {'x', "expect", "VERSION", "any none exists",
      "expected last version of the stream; implies --atomic"},
     {'i', "id", "ID", NULL, "id of the event"},
@@ -47,6 +49,7 @@ struct append {
 	struct store_option store;
 	struct writer writer;
 	struct input input;
+	struct buf data; /* The object from -d, or empty if the events come from the input. */
 	bool each, atomic, batch, raw, text, expects;
 	uint64_t commit; /* Lines per commit (--commit), or 0 if the option was not given. */
 	struct check_option checks[COMMIT_CHECKS_MAX];
@@ -119,6 +122,9 @@ static void parse_append_options(struct append *a, struct opts *o)
 		case 't':
 			p->type = parse_name_option(o, "type");
 			break;
+		case 'd':
+			data_parse_option(&a->data, o);
+			break;
 		case 'x':
 			parse_expect_option(o, o->arg, &p->expect);
 			a->expects = true;
@@ -167,10 +173,15 @@ static void reject_option_conflict(bool one, bool other, const char *message)
 		tool_usage("%s", message);
 }
 
-static void check_append_options(const struct append *a)
+static void check_append_options(const struct append *a, bool has_files)
 {
 	bool splits_commits = a->each || a->commit > 0;
 
+	reject_option_conflict(
+	    a->data.len > 0, has_files || a->raw || a->text || a->batch,
+	    "-d sets the data and cannot be used with FILE, --raw, --text or --batch");
+	reject_option_conflict(a->data.len > 0, a->writer.parser.type.len == 0,
+	                       "-d needs a type: -t TYPE");
 	reject_option_conflict(a->each, a->commit > 0, "--each and --commit exclude each other");
 	reject_option_conflict(
 	    splits_commits, a->atomic,
@@ -348,21 +359,30 @@ static int append_input_lines(struct append *a)
 			commit_pending_events(a);
 		writer_flush(&a->writer);
 	} while (step == INPUT_PAUSE);
+	if (step == INPUT_END && a->writer.count + a->writer.known == 0)
+		explain_no("nothing was appended, because the input has no events; "
+		           "pass lines of JSON, or use -d NAME=TEXT");
 	return step == INPUT_END ? TOOL_OK : TOOL_SIGNAL + input_signal();
 }
 
-static int append_raw(struct append *a)
+/* Appends the event of -d or --raw. */
+static int append_single_event(struct append *a)
 {
-	struct span bytes;
+	struct event_parser *p = &a->writer.parser;
 	struct event ev;
 	struct err e;
-	enum input_step step = input_read_all(&a->input, EVENT_RAW_MAX, &bytes, &e);
 
-	if (step == INPUT_STOP)
-		return TOOL_SIGNAL + input_signal();
-	if (step == INPUT_BAD ||
-	    event_from_raw_bytes(&a->writer.parser, bytes.p, bytes.len, &ev, &e) < 0)
+	if (a->raw) {
+		struct span bytes;
+		enum input_step step = input_read_all(&a->input, EVENT_RAW_MAX, &bytes, &e);
+
+		if (step == INPUT_STOP)
+			return TOOL_SIGNAL + input_signal();
+		if (step == INPUT_BAD || event_from_raw_bytes(p, bytes.p, bytes.len, &ev, &e) < 0)
+			tool_fail(&e);
+	} else if (event_parse(p, a->data.data, a->data.len, &ev, &e) < 0) {
 		tool_fail(&e);
+	}
 	writer_add(&a->writer, &ev, &a->input);
 	writer_commit(&a->writer);
 	writer_flush(&a->writer);
@@ -375,7 +395,7 @@ int append_run(struct opts *o)
 	int status;
 
 	parse_append_options(a, o);
-	check_append_options(a);
+	check_append_options(a, o->operand_count > 1);
 	if (!a->batch) {
 		opts_need(o, 1, -1, "STREAM");
 		a->writer.parser.stream = parse_stream_operand(o->operands[0]);
@@ -389,10 +409,11 @@ int append_run(struct opts *o)
 	a->input.is_json = a->writer.parser.form != EVENT_TEXT;
 	a->input.has_events =
 	    a->writer.parser.form == EVENT_OBJECT || a->writer.parser.form == EVENT_BATCH;
-	status = a->raw ? append_raw(a) : append_input_lines(a);
+	status = a->raw || a->data.len > 0 ? append_single_event(a) : append_input_lines(a);
 	input_close(&a->input);
 	evlog_close(a->writer.store);
 	writer_done(&a->writer);
+	buf_done(&a->data);
 	free(a);
 	return status;
 }

@@ -180,6 +180,14 @@ _Noreturn void writer_fail(struct writer *w, const struct err *e);
 void meta_parse_option(struct event_parser *p, const struct opts *o); /* Parses -m NAME=VALUE. */
 void meta_add_from_env(struct event_parser *p);
 
+/* ---- data_option.c */
+
+/*
+ * Adds the member that -d NAME=TEXT or -d NAME:=JSON describes to `object`, which is empty or holds
+ * the result of earlier calls.  Exits with status 64 if the argument is invalid.
+ */
+void data_parse_option(struct buf *object, const struct opts *o);
+
 /* ---- journald.c: parses the output of `journalctl -o json`. */
 
 struct journald_parser;

@@ -118,6 +118,10 @@ static int open_next_input_file(struct input *in, struct err *e)
 		return 1;
 	}
 	in->fd = file_open(&io_os, AT_FDCWD, name, O_RDONLY, 0, e);
+	if (in->fd < 0 && (e->code == ENOENT || e->code == ENAMETOOLONG) &&
+	    strpbrk(name, "{\"") != NULL)
+		err_wrap(e, "expected a file name, not JSON (use '-' for standard input, "
+		            "or -d NAME=TEXT with append and handle)");
 	return in->fd < 0 ? -1 : 1;
 }
 

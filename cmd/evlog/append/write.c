@@ -236,6 +236,9 @@ static _Noreturn void fail_rejected_commit(struct writer *w, const struct commit
 		sync_and_print_receipts(w, r);
 	if (e->code == EVLOG_CONFLICT && w->parser.form == EVENT_IMPORT)
 		explain_import_conflict(w, r);
+	else if (e->code == EVLOG_CONFLICT && r->actual.kind == EXPECT_NONE &&
+	         r->expected.kind == EXPECT_VERSION && r->expected.version == 0)
+		explain_no("version 0 means a stream with one event; use -x none for a new stream");
 	if (e->code == EVLOG_CONFLICT)
 		exit_with_conflict(r, e);
 	origin_prefix_error(&w->origins[r->bad_event], e);

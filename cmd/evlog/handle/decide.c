@@ -6,6 +6,7 @@
 #include "base/count.h"
 #include "base/json/json_out.h"
 #include "base/text_file.h"
+#include "evolve.h"
 #include "os/wait.h"
 #include "tool/tool.h"
 #include "util.h"
@@ -124,7 +125,26 @@ static void warn_of_broken_decide(const struct decide_spec *spec, const struct c
 			tool_warn(
 			    "'%s' seems to have failed, but its status %d counts as a rejection; "
 			    "fix the handler, and let it exit with status 70 on errors",
-			    spec->argv[0], c->command.proc.code);
+			    spec->name, c->command.proc.code);
+	}
+}
+
+/* jq's own errors have the statuses 2, 3 and 5, so only status 1 is a rejection. */
+static void classify_jq_exit(const struct decide_spec *spec, struct decide_result *d)
+{
+	const size_t end_len = strlen(DECIDE_JQ_END "\n");
+
+	if (d->status == 1) {
+		d->what = DECIDE_REJECTED;
+	} else if (d->status == 0 && d->lines.len >= end_len) {
+		d->what = DECIDE_ACCEPTED;
+		d->lines.len -= end_len;
+	} else {
+		err_set(&d->e, EBADMSG, "'%s': decide %s; nothing was written", spec->name,
+		        d->status == 0 ? "halted without a result" : "failed");
+		/* A reader of --status-fd would take jq's status for a rejection. */
+		d->status = TOOL_DATA;
+		mark_decide_failed(d, TOOL_DATA);
 	}
 }
 
@@ -134,11 +154,13 @@ static void classify_decide_exit(const struct decide_spec *spec, const struct co
 	d->status = c->command.proc.code;
 	if (c->command.proc.signal != 0) {
 		err_set(&d->e, ECHILD, "'%s' was killed by signal %d (%s); nothing was written",
-		        spec->argv[0], c->command.proc.signal, sig_name(c->command.proc.signal));
+		        spec->name, c->command.proc.signal, sig_name(c->command.proc.signal));
 		mark_decide_failed(d, TOOL_OSERR);
+	} else if (spec->program != NULL) {
+		classify_jq_exit(spec, d);
 	} else if (d->status > DECIDE_REJECT_MAX) {
 		err_set(&d->e, ECHILD, "'%s' exited with status %d; nothing was written",
-		        spec->argv[0], d->status);
+		        spec->name, d->status);
 		mark_decide_failed(d, TOOL_OSERR);
 	} else {
 		d->what = d->status == 0 ? DECIDE_ACCEPTED : DECIDE_REJECTED;
@@ -170,7 +192,7 @@ static void record_decide_error(const struct decide_spec *spec, struct decide_re
 
 	if (too_much)
 		err_set(&d->e, EBADMSG, "'%s' printed more than %u MiB; nothing was written",
-		        spec->argv[0], DECIDE_BYTES_MAX >> 20);
+		        spec->name, DECIDE_BYTES_MAX >> 20);
 	mark_decide_failed(d, too_much ? TOOL_DATA : TOOL_OSERR);
 }
 
@@ -190,7 +212,8 @@ void decide_run(const struct decide_spec *spec, struct span line, struct decide_
 	buf_clear(&ret->err);
 	ret->status = 0;
 	if (coproc_start(&c, &how, &ret->e) < 0) {
-		mark_decide_failed(ret, proc_start_error_status(&ret->e));
+		mark_decide_failed(ret, spec->program != NULL ? evolve_exit_status(&ret->e)
+		                                              : proc_start_error_status(&ret->e));
 		return;
 	}
 	coproc_send(&c, line.p, line.len);
@@ -206,7 +229,7 @@ void decide_run(const struct decide_spec *spec, struct span line, struct decide_
 		break;
 	case COPROC_TIMEOUT:
 		err_set(&ret->e, ETIMEDOUT, "'%s' took longer than %jd ms; nothing was written",
-		        spec->argv[0], (intmax_t)spec->timeout_ms);
+		        spec->name, (intmax_t)spec->timeout_ms);
 		mark_decide_failed(ret, TOOL_TIMEOUT);
 		break;
 	case COPROC_FAILED:
@@ -241,5 +264,5 @@ int decide_next_event(const struct decide_spec *spec, const struct decide_result
 		r = err_set(e, EVLOG_BAD_EVENT, "more than %u events", DECIDE_EVENTS_MAX);
 	else if (event_parse(p, line.p, line.len, ev, e) < 0)
 		r = -1;
-	return r < 0 ? err_wrap(e, "'%s' line %ju", spec->argv[0], (uintmax_t)at->line) : r;
+	return r < 0 ? err_wrap(e, "'%s' line %ju", spec->name, (uintmax_t)at->line) : r;
 }

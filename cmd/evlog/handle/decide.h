@@ -15,14 +15,18 @@
 #include "evlog/store/retry_lock.h"
 #include "evlog/write/append.h"
 #include "os/proc/coproc.h"
+#include "program.h"
 
 #define DECIDE_BYTES_MAX  COMMIT_BYTES_MAX
 /* The commit reserves one event for the record that the command was handled. */
 #define DECIDE_EVENTS_MAX (COMMIT_EVENTS_MAX - 1)
-#define DECIDE_REJECT_MAX 9    /* Exit statuses from 1 to this value reject the command. */
-#define DECIDE_KILL_MS    5000 /* Time between SIGTERM and SIGKILL. */
+#define DECIDE_REJECT_MAX 9      /* Exit statuses from 1 to this value reject the command. */
+#define DECIDE_KILL_MS    5000   /* Time between SIGTERM and SIGKILL. */
+#define DECIDE_JQ_END     "true" /* The line that follows the events of the jq function. */
 
 struct decide_spec {
+	const char *name;              /* The name of DECIDE, or the path of the jq file. */
+	const struct program *program; /* The jq file that defines `decide`, or NULL. */
 	char *const *argv;
 	const char *const *env; /* Environment changes, as in struct proc_spec. */
 	int64_t timeout_ms;     /* Time limit for DECIDE, or negative for no limit. */
@@ -74,6 +78,10 @@ void decide_put_input(struct buf *out, struct span stream, const struct expect *
 
 /* Runs DECIDE with `line` and an LF on its stdin, and stores the result in *ret. */
 void decide_run(const struct decide_spec *spec, struct span line, struct decide_result *ret);
+/* Works like decide_run(), but calls the function `decide` of spec.program instead of spec.argv. */
+void decide_run_jq(struct decide_spec spec, struct span line, struct decide_result *ret);
+/* Returns false if the program certainly lacks `decide`.  Otherwise jq finds out when it runs. */
+bool decide_may_be_defined(const struct program *p);
 void decide_result_done(struct decide_result *d);
 
 /*

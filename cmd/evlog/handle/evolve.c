@@ -9,7 +9,6 @@
 #include "base/json/json_out.h"
 #include "os/proc/jq_round.h"
 #include "os/wait.h"
-#include "program.h"
 #include "tool/exit_status.h"
 #include "tool/out.h"
 #include "tool/tool.h"
@@ -107,6 +106,11 @@ void evolve_close(struct evolve *v)
 	buf_done(&v->state);
 	free(v->dir);
 	free(v);
+}
+
+const struct program *evolve_program(const struct evolve *v)
+{
+	return &v->program;
 }
 
 bool evolve_hash(const struct evolve *v, unsigned char ret[SNAPSHOT_PROGRAM_LEN])

@@ -17,6 +17,7 @@
 
 #include "evlog/read/snapshot.h"
 #include "os/proc/jq.h"
+#include "program.h"
 
 struct evolve_spec {
 	const char *file;
@@ -38,6 +39,7 @@ struct evolve;
 /* Loads the jq program, or exits if it cannot be read. */
 struct evolve *evolve_open(const struct evolve_spec *spec);
 void evolve_close(struct evolve *v);
+const struct program *evolve_program(const struct evolve *v);
 
 /*
  * Computes a hash of the program and its initial state, which identifies compatible snapshots.

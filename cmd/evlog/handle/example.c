@@ -92,8 +92,6 @@ static bool fold_given_events(struct spec *sp, const struct json_value *given)
 	if (sp->fold.evolve.file == NULL)
 		tool_usage("missing the jq program that computes the state: use -e FILE, or a line "
 		           "with \"evolve\"");
-	if (sp->evolve == NULL)
-		sp->evolve = evolve_open(&sp->fold.evolve);
 	evolve_reset(sp->evolve);
 	sp->version = 0;
 	spec_begin_array(sp, given, "given", &it);
@@ -129,7 +127,10 @@ static void run_example_decide(struct spec *sp, const struct json_value *when)
 	/* Unset it, so that a test does not use a real store. */
 	static const char *const env[] = {"EVLOG_STORE", NULL};
 	char *argv[2 * SPEC_ARGS_MAX + 1] = {NULL};
-	const struct decide_spec spec = {.argv = argv,
+	const bool is_jq = sp->decide.count == 0;
+	const struct decide_spec spec = {.name = is_jq ? sp->fold.evolve.file : sp->decide.v[0],
+	                                 .program = is_jq ? evolve_program(sp->evolve) : NULL,
+	                                 .argv = argv,
 	                                 .env = env,
 	                                 .timeout_ms = sp->fold.evolve.timeout_ms,
 	                                 .keep_stderr = true};
@@ -148,13 +149,19 @@ static void run_example_decide(struct spec *sp, const struct json_value *when)
 	                 buf_span(&sp->command));
 	if (buf_ok(&sp->input, &e) < 0 || buf_ok(&sp->command, &e) < 0)
 		tool_fail(&e);
-	decide_run(&spec, buf_span(&sp->input), &sp->decided);
+	if (is_jq)
+		decide_run_jq(spec, buf_span(&sp->input), &sp->decided);
+	else
+		decide_run(&spec, buf_span(&sp->input), &sp->decided);
 	if (sp->decided.what == DECIDE_REJECTED)
 		sp->outcome = "rejected";
 	else if (sp->decided.what == DECIDE_ACCEPTED)
 		fold_decided_events(sp, &spec);
 	else
 		mark_example_failed(sp, &sp->decided.e);
+	if (is_jq && sp->decided.what == DECIDE_FAILED && sp->decided.err.len > 0)
+		err_set(&sp->why, EBADMSG, "%s\n%.*s", sp->decided.e.msg, (int)sp->decided.err.len,
+		        sp->decided.err.data);
 }
 
 void example_run(struct spec *sp, const struct json_doc *doc)

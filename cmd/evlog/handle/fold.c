@@ -106,7 +106,7 @@ void fold_open(struct fold *f, struct evlog *s, struct span stream, const struct
 {
 	*f = (struct fold){.s = s, .stream = stream, .spec = spec, .key = {.stream = stream}};
 	f->writer.source = default_event_source(&f->source, s);
-	f->evolve = evolve_open(&spec->evolve);
+	f->evolve = spec->opened != NULL ? spec->opened : evolve_open(&spec->evolve);
 	f->uses_snapshots = evolve_hash(f->evolve, f->key.program) && spec->snapshot_every > 0;
 	sync_other_writers(s);
 }

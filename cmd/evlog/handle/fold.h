@@ -22,6 +22,8 @@
 /* The values of the options -e, --init, --snapshot-every and --timeout. */
 struct fold_spec {
 	struct evolve_spec evolve;
+	/* The program if it is already open, or NULL.  fold_open() takes ownership of it. */
+	struct evolve *opened;
 	/* Save a snapshot after folding this many events.  0 disables both saving and loading. */
 	uint64_t snapshot_every;
 	/* private: */

@@ -28,9 +28,10 @@
 #define SCRIPT_MAX   (1u << 20) /* Larger handlers are not examined for a warning. */
 
 const struct opt handle_options[] = {
-    {'e', "evolve", "FILE", "file", "the jq program that defines init and evolve($e)"},
+    {'e', "evolve", "FILE", "file", "the jq program that defines init, evolve and decide"},
     {OPT_INIT, "init", "JSON", NULL, "the initial state, in place of init"},
     {'i', "id", "ID", NULL, "id of the command, which is then executed only once"},
+    {'d', "data", "NAME=TEXT", NULL, "member of the command; NAME:=JSON for JSON"},
     {OPT_COMMAND, "command", "FILE", "file", "read the command as JSON from a file or - for stdin"},
     {'m', "meta", "NAME=VALUE", NULL, "attribute for all events that do not have it"},
     {OPT_TIMEOUT, "timeout", "DURATION", NULL, "time limit for the DECIDE program (60s)"},
@@ -61,6 +62,9 @@ static void parse_handle_option(struct handle *h, const struct opts *o, int id)
 	switch (id) {
 	case 'i':
 		parse_command_id_option(h, o);
+		break;
+	case 'd':
+		data_parse_option(&h->command, o);
 		break;
 	case 'm':
 		meta_parse_option(&h->parser, o);
@@ -108,6 +112,23 @@ static void read_command_file(struct handle *h)
 	out_check_memory(&h->command);
 }
 
+static void choose_handler(struct handle *h, const struct opts *o)
+{
+	/* After "--", an empty shell variable must not select the jq function instead. */
+	if (o->dashes) {
+		opts_need_command(o);
+		h->decide.argv = o->command;
+		h->decide.name = o->command[0];
+		return;
+	}
+	h->spec.opened = evolve_open(&h->spec.evolve);
+	h->decide.program = evolve_program(h->spec.opened);
+	h->decide.name = h->spec.evolve.file;
+	if (!decide_may_be_defined(h->decide.program))
+		tool_usage("missing the handler: define decide in '%s', or add '-- DECIDE'",
+		           h->decide.name);
+}
+
 static void parse_handle_command_line(struct handle *h, struct opts *o)
 {
 	struct err e;
@@ -116,17 +137,23 @@ static void parse_handle_command_line(struct handle *h, struct opts *o)
 		parse_handle_option(h, o, id);
 	opts_need(o, 1, 1, "STREAM");
 	fold_check_options(&h->spec);
-	opts_need_command(o);
+	choose_handler(h, o);
 	h->stream = parse_stream_operand(o->operands[0]);
 	if (h->id.len > 0 && h->stream.len > HANDLED_STREAM_MAX)
 		tool_usage("with -i, the stream name may have at most %u bytes",
 		           HANDLED_STREAM_MAX);
-	if (h->command_file != NULL)
+	if (h->command.len > 0) {
+		if (h->command_file != NULL || o->command_count > 1)
+			tool_usage("-d sets the command and cannot be used with --command "
+			           "or with arguments for DECIDE");
+	} else if (h->command_file != NULL) {
 		read_command_file(h);
-	else if (decide_put_command(&h->command, o->command + 1, (size_t)o->command_count - 1, &e) <
-	         0)
+	} else if (h->decide.program != NULL) {
+		buf_add_str(&h->command, "{}");
+	} else if (decide_put_command(&h->command, o->command + 1, (size_t)o->command_count - 1,
+	                              &e) < 0) {
 		tool_fail(&e);
-	h->decide.argv = o->command;
+	}
 }
 
 static bool is_interpreter(const char *path)
@@ -216,7 +243,10 @@ static int attempt_command(struct handle *h)
 	fold_update(&h->fold, UINT32_MAX);
 	build_decide_input(h, fold_state(&h->fold));
 	h->decide.retry_lock_until_ns = h->retry_lock_until_ns;
-	decide_run(&h->decide, buf_span(&h->line), &h->decided);
+	if (h->decide.program != NULL)
+		decide_run_jq(h->decide, buf_span(&h->line), &h->decided);
+	else
+		decide_run(&h->decide, buf_span(&h->line), &h->decided);
 	if (h->decided.what == DECIDE_SIGNAL)
 		return TOOL_SIGNAL + h->decided.status;
 	status_begin(&h->status, "decided");
@@ -264,7 +294,6 @@ static void open_store_and_init_handle(struct handle *h)
 	h->decide.sig = &h->sig;
 	h->decide.timeout_ms = h->spec.evolve.timeout_ms;
 	h->decide.retry_lock = &h->retry_lock;
-	h->spec.evolve.sig = &h->sig;
 	h->parser.stream = h->stream;
 	meta_add_from_env(&h->parser);
 	if (h->id.len > 0) {
@@ -306,6 +335,7 @@ int handle_run(struct opts *o)
 	h->retry.for_ns = RETRY_FOR_NS;
 	h->status = STATUS_NONE;
 	fold_spec_init(&h->spec);
+	h->spec.evolve.sig = &h->sig;
 	parse_handle_command_line(h, o);
 	open_store_and_init_handle(h);
 	warn_of_script_in_command(h, o->command, o->command_count);

@@ -20,7 +20,7 @@
 #define SPEC_MAX (64u << 20) /* Maximum size of the file in bytes. */
 
 const struct opt test_options[] = {
-    {'e', "evolve", "FILE", "file", "the jq program that defines init and evolve($e)"},
+    {'e', "evolve", "FILE", "file", "the jq program that defines init, evolve and decide"},
     {OPT_INIT, "init", "JSON", NULL, "the initial state, in place of init"},
     {OPT_TIMEOUT, "timeout", "DURATION", NULL, "time limit for the DECIDE program (60s)"},
     {0},
@@ -330,9 +330,14 @@ static void run_and_report_example(struct spec *sp, const struct json_doc *doc)
 
 	check_example_expectations(sp, doc);
 	parse_spec_args(sp, args, "args", &sp->args);
-	if ((args != NULL || json_find(doc, "when") != NULL) && sp->decide.count == 0)
+	if (sp->evolve == NULL && sp->fold.evolve.file != NULL)
+		sp->evolve = evolve_open(&sp->fold.evolve);
+	if ((args != NULL || json_find(doc, "when") != NULL) && sp->decide.count == 0 &&
+	    (sp->evolve == NULL || !decide_may_be_defined(evolve_program(sp->evolve))))
 		fail_spec_member(
-		    sp, "requires a DECIDE program: give it after --, or in a line with \"decide\"",
+		    sp,
+		    "requires a DECIDE program: give it after --, or in a line with \"decide\", "
+		    "or define decide in the jq file",
 		    "when");
 	example_run(sp, doc);
 	build_comparison_input(sp, doc);

@@ -1,0 +1,137 @@
+# The jq functions decide and reject in `evlog handle` and `evlog test`.
+
+load lib/evlog
+
+setup() {
+	evlog_setup
+	evlog init
+}
+
+# define BODY [HEADER]: writes a program whose state is the number of events.
+define() {
+	printf '%s\n' "${2-}" 'def init: 0; def evolve($e): . + 1;' "def decide: $1;" >a.jq
+	printf '# The file ends without a newline.' >>a.jq
+}
+
+# exits_with STATUS [OPTION]...: runs a command with the later jq of `make deps`, and the system's.
+exits_with() {
+	PATH=${quick_jq%/*}:$PATH run "-$1" evlog handle a -e a.jq "${@:2}"
+	run "-$1" evlog handle a -e a.jq "${@:2}"
+}
+
+store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
+
+# bats test_tags=quick
+@test "decide gets a handler's input, and its events are appended once for an id" {
+	define '{type: "A", data: .}, {type: "B"}'
+	exits_with 0 -i first -d n:=1
+	[ "$(evlog version a)" = 1 ]
+	[ "$(evlog get a@0 -o data)" = \
+	    '{"stream":"a","version":"none","state":0,"command":{"n":1}}' ]
+	define '{type: "A", data: .command}'
+	run -0 evlog handle a -e <(cat a.jq) --dry-run
+	[ "$output" = '{"type":"A","data":{}}' ]
+	define empty
+	exits_with 0
+	[ "$(evlog version a)" = 1 ]
+}
+
+@test "a rejection cannot be caught, and discards earlier events" {
+	for body in 'reject("no")' 'reject("no")?' '(reject("no") // {type: "B"})' \
+	    'try reject("no") catch {type: "B"}' '(1? | reject("no"))'; do
+		define "{type: \"A\"}, $body"
+		exits_with 13 -i first
+		[ "$output" = no ]
+	done
+	for reason in null empty '{a: 1}'; do
+		define "reject($reason)"
+		exits_with 13
+	done
+	store_is_empty
+}
+
+@test "an error in decide is a failure, and discards earlier events" {
+	for body in 'error("no")' 'error(null)' '(null | error)' '1 + "a"' unknown 'if' halt \
+	    halt_error 'reject(1 + "a")' null true '{data: 1}'; do
+		define "{type: \"A\"}, $body"
+		exits_with 65 -i first
+	done
+	# With --init and no events, the fold does not compile the file first.
+	define 'if'
+	exits_with 65 --init 0 --status-fd 1
+	[[ $output == *'line 3'*'"status":65'* ]]
+	store_is_empty
+}
+
+@test "decide can catch its own errors, and break out of a loop" {
+	define 'label $out | {type: (try error("A") catch .)}, break $out'
+	exits_with 0 --dry-run
+	[ "$output" = '{"type":"A"}' ]
+	# This is the manual's workaround for jq 1.6.
+	define '["1" | tonumber?][] | error("later")'
+	exits_with 65
+}
+
+@test "a missing decide, or a rejection in evolve, is an error" {
+	echo 'def init: 0; def evolve($e): .;' >a.jq
+	exits_with 64
+	echo '# decide' >>a.jq
+	exits_with 65
+	[[ $output == *'decide/0 is not defined'* ]]
+	define empty
+	exits_with 64 --
+	echo 'def init: 0; def evolve($e): reject("no"); def decide: empty;' >a.jq
+	exits_with 65
+}
+
+@test "a file can define its own reject, and import modules" {
+	define '{type: "A", data: [1, 2 | reject(. == 1)]}' 'def reject(f): select(f | not);'
+	exits_with 0 --dry-run
+	[ "$output" = '{"type":"A","data":[2]}' ]
+	define '"no" | reject' 'def reject: halt_error(1);'
+	exits_with 13
+	echo 'def why: "no";' >m.jq
+	define 'reject(m::why)' $'# a; "\nmodule {a: "#\\";"}; \nimport "m" as m;'
+	exits_with 13
+	[ "$output" = no ]
+}
+
+@test "a decision that depends on a rounded number fails" {
+	local big=9007199254740993
+	define '{type: "A", data: (.command.n + 2)}'
+	exits_with 65 -d n:=$big
+	[[ $output == *".command.n is $big, which jq rounds"* ]]
+	define 'if .command.n - .command.m == 0 then reject("equal") else empty end'
+	exits_with 65 -d n:=$big -d m:=$((big - 1))
+	exits_with 13 -d n:=$big -d m:=$big
+	exits_with 0 -d n:=$big -d m:=1
+	define '{type: "A", data: .command.n}'
+	for path in "${quick_jq%/*}:$PATH" "$PATH"; do
+		PATH=$path run evlog handle a -e a.jq --dry-run -d n:=$big
+		[[ $status == 65 || $output == *":$big}" ]]
+	done
+}
+
+@test "an endless decide times out" {
+	define 'def loop: loop; loop'
+	exits_with 124 --init 0 --timeout 100ms
+}
+
+@test "concurrent calls of decide never exceed its limit" {
+	define 'if .state < 3 then {type: "A"} else reject("full") end'
+	run -123 xargs -P 6 -n 1 evlog handle a -e a.jq -i < <(seq 6)
+	[ "$(grep -o full <<<"$output" | wc -l)" -eq 3 ]
+	[ "$(evlog version a)" = 2 ]
+}
+
+@test "test calls decide, and does not take an error for a rejection" {
+	define 'if .command + 1 > 1 then {type: "A"} else reject("too small") end'
+	printf '%s\n' '{"when":0,"rejected":"small"}' '{"when":1,"then":[{"type":"A"}],"state":1}' \
+	    '{"given":[{"type":"A"}],"state":1}' >spec
+	evlog test spec -e a.jq
+	echo '{"when":"text","rejected":true}' >spec
+	run -1 evlog test spec -e a.jq
+	[[ $output == *'cannot be added'* ]]
+	# A program takes precedence over the function.
+	evlog test spec -e a.jq -- false
+}
