@@ -55,16 +55,16 @@ say "A question over all streams, answered by jq: the newest versions."
 show "evlog read --all -t Upgraded -t Installed |
     jq -r '[.time[:10], .type, .subject, .data.to] | @tsv' | tail -n 5"
 
-say "Two that decide on what they have read: the second finds that the stream has moved on."
+say "Two writers expect the same version. The second fails, because the stream has changed."
 show "v=\$(evlog version $package); echo \"\$v\""
-show "echo '{\"by\":\"ann\"}' | evlog append $package -t Held -x \"\$v\""
-show "echo '{\"by\":\"bob\"}' | evlog append $package -t Held -x \"\$v\"" 10
+show "evlog append $package -t Held -d by=ann -x \"\$v\""
+show "evlog append $package -t Held -d by=bob -x \"\$v\"" 10
 
 say "Follow: tail prints each event as it comes, here until there were three."
 show "after=\$(evlog head); echo \"\$after\""
 show "evlog tail 'package-*' -f --after \$after --take 3 --timeout 20s -o tsv >followed & tail=\$!"
 show "for note in one two three; do
-    echo \"\\\"\$note\\\"\" | evlog append -q package-demo -t Noted
+    evlog append -q package-demo -t Noted -d note=\$note
 done"
 show "wait \$tail; cut -f 2-4,6 followed"
 

@@ -56,11 +56,11 @@ show "evlog -s sagas read saga-deploy-2 -r -n 6 |
 
 say "So a table of all attempts is a projection away."
 cat >steps.jq <<'END'
-select(.type == "StepEnded") | {upsert: "attempts", key: {seq: .sequence},
-    set: {saga: .subject, step: .data.step, phase: .data.phase, result: .data.result}}
+select(.type == "StepEnded") | {upsert: "attempts", key: {saga: .subject, id},
+    set: {step: .data.step, phase: .data.phase, result: .data.result}}
 END
-echo 'CREATE TABLE attempts(seq TEXT PRIMARY KEY, saga TEXT, step TEXT, phase TEXT, result TEXT);' \
-    >steps.sql
+echo 'CREATE TABLE attempts(saga TEXT, id TEXT, step TEXT, phase TEXT, result TEXT,
+    PRIMARY KEY (saga, id));' >steps.sql
 show "evlog -s sagas project steps 'saga-*' -j steps.jq --schema steps.sql --into sqlite:steps.db"
 show "sqlite3 steps.db 'SELECT phase, result, count(*) FROM attempts GROUP BY 1, 2'"
 

@@ -1,4 +1,4 @@
-# The state of a cart, from its events. Prices are in cents.
+# The state of a cart, and the commands that change it. Prices are in cents.
 
 def init: {open: true, items: {}, total: 0};
 
@@ -15,3 +15,30 @@ def evolve($e):
 	else
 		.
 	end;
+
+def add_item($c):
+	if ($c.sku | type) != "string" or ($c.qty | numbers // 0) < 1
+	    or ($c.price | numbers // -1) < 0 then
+		reject("an item needs sku, qty and price")
+	elif .items[$c.sku] and .items[$c.sku].price != $c.price then
+		reject("\($c.sku) is in the cart at another price")
+	else
+		{type: "ItemAdded", data: ($c | {sku, qty, price})}
+	end;
+
+# Removing an item that is not in the cart succeeds without an event.
+def remove_item($sku):
+	if .items[$sku] then {type: "ItemRemoved", data: {sku: $sku}} else empty end;
+
+def checkout:
+	if .items == {} then reject("the cart is empty")
+	else {type: "CheckedOut", data: {items, total}} end;
+
+def decide:
+	.command as $c
+	| .state
+	| if .open | not then reject("the cart is closed")
+	elif $c.action == "add" then add_item($c)
+	elif $c.action == "remove" then remove_item($c.sku)
+	elif $c.action == "checkout" then checkout
+	else reject("the action must be add, remove or checkout") end;

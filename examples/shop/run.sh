@@ -16,27 +16,26 @@ export EVLOG_STORE="$models/store"
 cd "$shop"
 
 # Two customers, three commands each. A command that is repeated with its id does nothing twice.
-tea='{"sku":"tea","qty":2,"price":450}'
-cup='{"sku":"cup","qty":1,"price":900}'
+cart() { evlog handle -e cart.jq "$@"; }
 for n in 1 2; do
-	evlog handle "cart-$n" -e cart.jq -i "web-$n-a" -- ./add-item "$tea"
-	evlog handle "cart-$n" -e cart.jq -i "web-$n-b" -- ./add-item "$cup"
-	evlog handle "cart-$n" -e cart.jq -i "web-$n-b" -- ./add-item "$cup"
-	evlog handle "cart-$n" -e cart.jq -- ./checkout
+	cart "cart-$n" -i "web-$n-a" -d action=add -d sku=tea -d qty:=2 -d price:=450
+	cart "cart-$n" -i "web-$n-b" -d action=add -d sku=cup -d qty:=1 -d price:=900
+	cart "cart-$n" -i "web-$n-b" -d action=add -d sku=cup -d qty:=1 -d price:=900
+	cart "cart-$n" -d action=checkout
 done
 
-# A rule that says no: the cart is closed, exit 13.
-if evlog handle cart-1 -e cart.jq -- ./add-item "$tea"; then
+# The cart is closed, so this command is rejected with status 13.
+if cart cart-1 -d action=remove -d sku=tea; then
 	exit 1
 elif [ $? -ne 13 ]; then
 	exit 1
 fi
 
-# What follows from it, as cron would do it, as often as it likes.
+# The consumers run twice to show that repeating them, as cron does, adds no events.
 for _ in 1 2; do
 	evlog consume place-orders 'cart-*' -- ./place-orders
 done
-evlog handle order-1 -e order.jq -i bank-77 -- ./pay '{"amount":1800}'
+evlog handle order-1 -e order.jq -i bank-77 -d amount:=1800
 for _ in 1 2; do
 	evlog consume book 'order-*' -- ./book
 done

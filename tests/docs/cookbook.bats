@@ -6,6 +6,7 @@ load ../lib/walkthrough
 setup() {
 	walkthrough_setup
 	page=$BATS_TEST_DIRNAME/../../man/shoal-cookbook.7
+	export EVLOG_STORE=$PWD/events
 }
 
 teardown() { walkthrough_teardown; }
@@ -43,13 +44,20 @@ deploy() {
 }
 
 @test "the cookbook's crontab prints nothing when there are no problems" {
-	export EVLOG_STORE=$PWD/events
 	evlog init
 	page_text | sed -nE 's/^([0-9*\/]+ +){5}//p' >cron
 	[ "$(wc -l <cron)" -eq 3 ]
 	run -0 sh -e cron
 	[ -z "$output" ]
 	[ "$(evlog read load | jq -r .type)" = Sampled ]
+}
+
+@test "the cookbook's conditional append can start again after its conflict" {
+	evlog append orders -t Placed -d total=30
+	examples_of "$page" | sed -n '/^C version=$(evlog/,/Billed/s/^. //p' >bill
+	sh -e bill
+	sh -e bill
+	[ "$(evlog read orders -t Billed -o data | paste -sd ' ')" = '{"sum":30} {"sum":30}' ]
 }
 
 @test "the cookbook has a recipe for every tool" {

@@ -247,7 +247,7 @@ shows() {
 	for file in shop/*.spec.jsonl; do
 		evlog test "$file"
 	done
-	sed -i 's/"the cart is closed" | reject/empty/' shop/add-item
+	sed -i 's/reject("the cart is closed")/empty/' shop/cart.jq
 	run -1 evlog test shop/cart.spec.jsonl
 	[[ $output == *"not ok 3 - nothing goes into a closed cart"* ]]
 }
