@@ -26,9 +26,10 @@ static const struct opt common_options[] = {
 static const struct verb verbs[] = {
     {"append", append_run,
      "STREAM [-t TYPE] [-x VERSION] [-i ID] [-m NAME=VALUE]... [FILE|-]...\n"
+     "STREAM -t TYPE -d NAME=TEXT|NAME:=JSON... [OPTION]...\n"
      "--batch [--check STREAM=VERSION]... [FILE|-]...",
      "append events from lines of JSON", append_options, VERB_PRINTS_JSON, "@stream, file",
-     "echo '{\"total\":30}' | evlog append order-42 -t Placed"},
+     "evlog append order-42 -t Placed -d user=ann -d total:=30"},
     {"read", read_verb_run, "[" SELECTOR "|-] [OPTION]...", "print events", read_options,
      VERB_PRINTS_JSON, "@stream", "evlog read 'order-*' --since 2h"},
     {"tail", tail_run, "[" SELECTOR "] [-f] [OPTION]...",
@@ -60,7 +61,7 @@ static const struct verb verbs[] = {
      VERB_REPORTS, NULL, "evlog streams -l 'order-*'"},
     {"types", types_run, "[--json]", "count the events of each type", NULL, VERB_REPORTS, NULL,
      "evlog types"},
-    {"handle", handle_run, "STREAM -e FILE [-i ID] [OPTION]... -- DECIDE [ARG]...",
+    {"handle", handle_run, "STREAM -e FILE [-i ID] [OPTION]... [-- DECIDE [ARG]...]",
      "run a command handler on a stream's state", handle_options, VERB_DASHES | VERB_PRINTS_JSON,
      "@stream, -", "evlog handle order-42 -e order.jq -i request-7 -- ./pay.sh"},
     {"fold", fold_run, "STREAM -e FILE [--init JSON] [--at VERSION] [OPTION]...",

@@ -131,3 +131,17 @@ kept_at() { faketime -f "$1" evlog read s -o data | digits; }
 	evlog retain s --max-age 1d
 	[ "$(kept_at '@2026-12-24 10:00:00')" = "2 3 4 5 6" ]
 }
+
+@test "the guide's retention rules keep audit events longer than other logs" {
+	local age stream guide=$BATS_TEST_DIRNAME/../../docs/evlog/README.md
+	needs_clock
+	for age in 3000 100 10 0; do
+		for stream in log-web audit-login; do
+			faketime -f "-${age}d" evlog append "$stream" -q -t T -d "n:=$age"
+		done
+	done
+	CI=true run -0 sh -ec "$(sed -n '/^## Remove old events/,/^## /{/^evlog /p}' "$guide")"
+	[ -z "$output" ]
+	[ "$(numbers 'log-*')" = '10 0' ]
+	[ "$(numbers 'audit-*')" = '100 10 0' ]
+}
