@@ -221,12 +221,17 @@ static void report_outage_cause(struct work_loop *l, int64_t waited_ms)
 static bool handle_server_wait(void *arg, int64_t waited_ms)
 {
 	struct work_loop *l = arg;
+	struct err cause;
 
 	if (waited_ms < SERVER_WAIT_MS)
 		return false;
 	if ((l->stopping_ns != 0 && !has_waiting_step(l)) || is_stop_signal_pending())
 		return true;
-	if (!l->has_reported_server)
+	(void)evlog_explain_wait(l->worker->store.log, &cause);
+	if (!l->has_reported_server && cause.code == EAGAIN)
+		tool_warn("the server of '%s' refuses requests (%s); the worker waits for it",
+		          evlog_path(l->worker->store.log), cause.msg);
+	else if (!l->has_reported_server)
 		tool_warn("the server of '%s' does not reply; the worker waits for it",
 		          evlog_path(l->worker->store.log));
 	l->has_reported_server = true;
