@@ -18,9 +18,10 @@ static const char *const role_words[ROLE_KINDS] = {"worker", "app", "reader"};
 	"EXECUTE ON ALL ROUTINES IN SCHEMA @\nSELECT ON ALL TABLES IN SCHEMA @\n" \
 	"SELECT, UPDATE ON ALL SEQUENCES IN SCHEMA @\n"
 #define CHANGE_LOCKS "INSERT, UPDATE, DELETE ON @.lock_holds, @.lock_names, @.lock_waits"
-#define READ_LOG                                                           \
-	"SELECT ON @.events, @.parts, @.store, @.log, @.marks, @.frames\n" \
-	"EXECUTE ON FUNCTION @.log_end, @.read_stream, @.heads\n"
+#define READ_LOG                                                                      \
+	"SELECT ON @.events, @.parts, @.store, @.log, @.marks, @.frames, @.cursors, " \
+	"@.lock_holds\n"                                                              \
+	"EXECUTE ON FUNCTION @.log_end, @.read_stream, @.heads, @.lock_is_held\n"
 
 static const struct tool_rights {
 	const char *variable, *default_schema;
