@@ -134,6 +134,9 @@ static void start_part_commands(struct part_view *l, bool needs_state)
  */
 static bool is_missing_schema(const struct part_view *l)
 {
+	/* dlock tries to create its schema, which a role other than the owner may not do. */
+	if (l->part->assess == assess_dlock && l->q[0].status == TOOL_NOPERM)
+		return strstr(l->q[0].out, "create the schema '") != NULL;
 	return l->part->is_events && url_is_postgresql(l->store.data) &&
 	       l->q[0].status == TOOL_NOINPUT &&
 	       strstr(l->q[0].messages.data, "PostgreSQL: ") == NULL;
