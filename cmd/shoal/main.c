@@ -35,6 +35,8 @@ static const struct verb verbs[] = {
      "back up the stores of this host", backup_options, 0, "dir", "shoal backup --keep 7 backups"},
     {"restore", shoal_restore, "[OPTION]... DIR", "restore the stores of this host from a backup",
      restore_options, VERB_REPORTS, "dir", "shoal restore --list backups"},
+    {"init", shoal_init, "[URL]", "create the schemas of all stores in PostgreSQL", NULL, 0, NULL,
+     "shoal init postgresql://db1/shop"},
     {"upgrade", shoal_upgrade, "[--sql] [-w DURATION] [URL]...",
      "upgrade the schemas of stores in PostgreSQL", upgrade_options, 0, NULL,
      "shoal upgrade --sql postgresql://db1/shop >upgrade.sql"},

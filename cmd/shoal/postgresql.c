@@ -206,7 +206,7 @@ static void check_fleet_locks(struct part_report *r)
 		    "DLOCK_STORE to the same store on all hosts");
 }
 
-static bool has_schema_parameter(const char *text)
+bool has_schema_parameter(const char *text)
 {
 	struct url url;
 	struct err ignored;

@@ -122,6 +122,9 @@ size_t list_postgresql_stores(const char **ret_urls);
 /* Returns true if `shoal upgrade URL` would change a schema, or false if not or on error. */
 bool is_upgrade_due(const char *url);
 
+/* Returns true if the URL selects a schema with ?store=. */
+bool has_schema_parameter(const char *text);
+
 /* ---- parts.c: the parts (tools and their stores) that can be in use on this host. */
 
 struct host_part {
@@ -195,6 +198,7 @@ int shoal_status(struct opts *o);
 int shoal_metrics(struct opts *o);
 int shoal_backup(struct opts *o);
 int shoal_restore(struct opts *o);
+int shoal_init(struct opts *o);
 int shoal_upgrade(struct opts *o);
 int shoal_grants(struct opts *o);
 

@@ -1,5 +1,5 @@
 /*
- * upgrade: the verb upgrade, which brings the schemas in PostgreSQL to the current revision.
+ * upgrade: the verbs upgrade and init, which update and create the schemas in PostgreSQL.
  *
  * The function PART_revision() of a schema records the revision of a part.  A part without that
  * function has revision 1.  docs/dev/schemas.md describes how to change a schema.
@@ -9,10 +9,14 @@
 
 #include "backup/store.h"
 #include "base/count.h"
+#include "dlock/pg/pg_lock_schema.h"
 #include "evlog/pg/pg_create.h"
+#include "guard/rate_postgres.h"
 #include "os/clock.h"
+#include "os/rand.h"
 #include "os/wait.h"
 #include "shoal.h"
+#include "tool/control_chars.h"
 #include "tool/out.h"
 
 #define REVISION         2
@@ -22,18 +26,24 @@
 /* The text before this line of a part's first file runs only when the part is created. */
 #define REPEATABLE_MARK  "-- ---- The statements below also run in each upgrade"
 
-extern const char pg_upgrade_sql[], lock_schema_sql[], rate_postgres_sql[], read_model_sql[];
+extern const char pg_init_sql[], pg_upgrade_sql[], lock_schema_sql[], rate_postgres_sql[],
+    read_model_sql[];
 
 static const struct schema_part {
 	const char *name;
 	const char *table, *routine; /* A schema has the part if it has both of these. */
 	const char *const *files;
+	/* The tables that all revisions have, and the checksum of their columns in pg_init.sql. */
+	const char *tables, *checksum;
 } schema_parts[] = {
-    {"locks", "lock_floor", "lock_acquire", (const char *const[]){lock_schema_sql, NULL}},
-    {"log", "turn", "write", pg_log_sql_files},
-    {"ratelimit", "rate_limits", "rate_reserve", (const char *const[]){rate_postgres_sql, NULL}},
+    {"locks", "lock_floor", "lock_acquire", (const char *const[]){lock_schema_sql, NULL},
+     "lock_floor,lock_forced,lock_holds,lock_names,lock_waits", "b8bc6e56"},
+    {"log", "turn", "write", pg_log_sql_files, "cursors,log,marks,pending,snapshots,store,turn",
+     "991d46bc"},
+    {"ratelimit", "rate_limits", "rate_reserve", (const char *const[]){rate_postgres_sql, NULL},
+     "rate_limits", "72796fa2"},
     {"evlog_projection", "evlog_projection", "evlog_apply",
-     (const char *const[]){read_model_sql, NULL}},
+     (const char *const[]){read_model_sql, NULL}, NULL, NULL},
 };
 
 enum { COLUMN_SCHEMA, COLUMN_PART, COLUMN_REVISION };
@@ -45,6 +55,7 @@ const struct opt upgrade_options[] = {
 };
 
 struct upgrade {
+	bool is_init; /* The parts get their initial rows, and keep their revision. */
 	bool prints_sql;
 	int64_t wait_ns;
 	size_t found_parts;
@@ -160,6 +171,24 @@ static int run_upgrade_sql(struct pg *pg, const char *sql, int64_t wait_ns, stru
 	return r;
 }
 
+static int init_schema_part(struct pg *pg, const char *schema, const struct schema_part *part,
+                            int64_t revision, struct err *e)
+{
+	struct buf sql = {0};
+	int r;
+
+	buf_add(&sql, pg_init_sql, strlen(pg_init_sql) + 1);
+	out_check_memory(&sql);
+	replace_placeholder(&sql, "@part", part->name);
+	replace_placeholder(&sql, "@tables", part->tables);
+	replace_placeholder(&sql, "@checksum", part->checksum);
+	replace_placeholder(&sql, "@is_newer", revision > REVISION ? "true" : "false");
+	replace_placeholder(&sql, "@s", format_permanent("\"%s\"", schema));
+	r = run_upgrade_sql(pg, sql.data, DEFAULT_WAIT_MS * CLOCK_NS_PER_MS, e);
+	buf_done(&sql);
+	return r < 0 ? err_wrap(e, "initialize %s in '%s'", part->name, schema) : 0;
+}
+
 static int upgrade_schema_part(const struct upgrade *u, struct pg *pg, const struct pg_query *list,
                                size_t row, struct err *e)
 {
@@ -170,12 +199,16 @@ static int upgrade_schema_part(const struct upgrade *u, struct pg *pg, const str
 	struct buf sql = {0};
 	int r = 0;
 
+	if (u->is_init && part->tables == NULL)
+		return 0;
 	/* The name goes into quoted strings.  Only the schema of a read model can have any name. */
 	if (strpbrk(schema, "\"'$\\\n\r") != NULL)
 		return err_set(e, EOPNOTSUPP,
 		               "upgrade '%s': the name has a quote, '$', '\\' or a line break; "
 		               "rename the schema",
 		               schema);
+	if (u->is_init)
+		return init_schema_part(pg, schema, part, pg_int(list, row, COLUMN_REVISION), e);
 	if (!u->prints_sql)
 		buf_add_str(&sql, "set transaction isolation level read committed; "
 		                  "set local synchronous_commit = on;\n");
@@ -210,7 +243,7 @@ static void upgrade_store(struct upgrade *u, const char *url, bool must_exist)
 	if (r == 0 && must_exist && pg_rows(&q) == 0)
 		r = err_set(&e, ENOENT, "no store or read model was found; check the URL");
 	if (r < 0) {
-		err_wrap(&e, "upgrade%s%s", pg != NULL ? " " : "", pg != NULL ? url : "");
+		err_wrap(&e, "%s%s%s", tool_verb(), pg != NULL ? " " : "", pg != NULL ? url : "");
 		report_upgrade_error(u, &e);
 	}
 	for (size_t row = 0; r == 0 && row < pg_rows(&q); row++, u->found_parts++)
@@ -243,5 +276,46 @@ int shoal_upgrade(struct opts *o)
 		upgrade_store(&u, stores[i], false);
 	if (u.status == TOOL_OK && u.found_parts == 0)
 		tool_dief(TOOL_NOINPUT, "this host has no store in PostgreSQL: give a URL");
+	return u.status;
+}
+
+/* Creates each tool's default schema, unless it exists. */
+static int create_default_schemas(const char *url, struct err *e)
+{
+	struct evlog_init logs[] = {{.default_schema = "shoal_evlog"},
+	                            {.default_schema = "shoal_sagarun"}};
+	struct pg *pg = pg_log_new_client(url, LOCK_DEFAULT_SCHEMA, e);
+	int r = pg != NULL ? lock_open_schema(pg, true, wait_deadline_ms(PG_OPEN_MS), e) : -1;
+
+	pg_free(pg);
+	if (r < 0 || (pg = pg_log_new_client(url, "shoal_ratelimit", e)) == NULL)
+		return -1;
+	r = pg_open_part(pg, &rate_part, true, wait_deadline_ms(PG_OPEN_MS), e);
+	pg_free(pg);
+	for (size_t i = 0; r >= 0 && i < COUNT(logs); i++)
+		if (rand_bytes(logs[i].uuid, sizeof(logs[i].uuid), e) < 0 ||
+		    (pg_log_create(url, &logs[i], e) < 0 && e->code != EEXIST))
+			return -1;
+	return r;
+}
+
+int shoal_init(struct opts *o)
+{
+	struct upgrade u = {.is_init = true};
+	const char *url;
+	struct err e;
+
+	while (opts_next(o) != -1)
+		;
+	opts_need(o, 0, 1, NULL);
+	url = o->operand_count > 0 ? o->operands[0] : location_env("SHOAL_STORE");
+	if (url == NULL || !url_is_postgresql(url))
+		tool_usage("give a URL that begins with postgresql://, or set SHOAL_STORE");
+	/* A schema's name does not say which tool will use it, so a named schema must exist. */
+	upgrade_store(&u, url, has_schema_parameter(url));
+	/* After an error above, this step would only report the same cause again. */
+	if (!has_schema_parameter(url) && create_default_schemas(url, &e) < 0 &&
+	    u.status == TOOL_OK)
+		tool_fail(&e);
 	return u.status;
 }

@@ -1,11 +1,12 @@
 /* rate_postgres: stores rate limits in PostgreSQL, in the table of rate_postgres.sql. */
+#include "guard/rate_postgres.h"
+
 #include <errno.h>
 #include <stdio.h>
 
 #include "base/deadline.h"
 #include "base/state_name.h"
 #include "guard/rate_impl.h"
-#include "net/pg/pg_schema.h"
 #include "os/clock.h"
 #include "os/wait.h"
 
@@ -15,7 +16,7 @@
 
 extern const char rate_postgres_sql[];
 
-static const struct pg_part rate_part = {"ratelimit", 1, rate_postgres_sql};
+const struct pg_part rate_part = {"ratelimit", 1, rate_postgres_sql, "rate_reserve"};
 
 /*
  * Reserves a turn with rules that the function rate_reserve refuses, and has the same parameters

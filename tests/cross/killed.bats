@@ -34,7 +34,8 @@ killed() {
 	{
 		killed
 		tr '|' '\n' <<<"$reads"
-		# This verb writes no file, and each of its SQL statements is atomic.
+		# These verbs write no file, and each of their SQL statements is atomic.
+		echo 'shoal init'
 		echo 'shoal upgrade'
 	} >known
 	for tool in backoff breaker bulkhead deadline ratelimit \

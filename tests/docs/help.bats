@@ -315,6 +315,6 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	tool=shoal
 	evlog append -q order-42 -t Placed <<<30
 	dlock --once report true
-	has_run[upgrade]=1 # servers/postgresql.bats runs this example.
+	has_run[init]=1 has_run[upgrade]=1 # servers/postgresql.bats runs these examples.
 	run_other_examples
 }

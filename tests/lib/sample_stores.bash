@@ -75,7 +75,7 @@ project_totals() {
 
 totals_are() { [ "$(sql -c 'select n from shoal_totals.totals order by id' | xargs)" = "$1" ]; }
 
-# Fills each kind of schema at POSTGRES_URL, and dumps them as shoal-postgresql(7) describes.
+# Fills each kind of schema at POSTGRES_URL, and dumps those schemas.
 write_sample_database() {
 	use_sample_database
 	echo 'def init: 0; def evolve($e): . + $e.data.n;' >sum.jq

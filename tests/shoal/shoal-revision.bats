@@ -11,7 +11,8 @@ read_revision() { awk '$1 == "#define" && $2 == "REVISION" { print $3 }'; }
 	git cat-file -e "$release" 2>/dev/null ||
 	    skip "by design: this clone has no history to compare with $release"
 	released=$(git show "$release:cmd/shoal/upgrade.c" 2>/dev/null | read_revision)
-	git diff --stat --exit-code "$release" -- 'lib/*.sql' ':!lib/net/pg/pg_upgrade.sql' ||
+	git diff --stat --exit-code "$release" -- 'lib/*.sql' ':!lib/net/pg/pg_upgrade.sql' \
+	    ':!lib/net/pg/pg_init.sql' ||
 	    [ "$(read_revision <cmd/shoal/upgrade.c)" -gt "${released:-1}" ]
 }
 

@@ -17,6 +17,22 @@ static int fail_missing_part(const struct pg *pg, struct err *e)
 	return err_set(e, ENOENT, "the database has no such store in the schema '%s'", pg->schema);
 }
 
+/* The query reads `parts` again, because another process may just have created the part. */
+static int check_part_is_absent(struct pg *pg, const struct pg_part *part, struct pg_query *q,
+                                struct err *e)
+{
+	q->sql = "select from pg_proc where pronamespace = to_regnamespace('@s') and proname = $2"
+		 " and not exists (select from @s.parts where name = $1)";
+	pg_add_str(q, part->routine);
+	if (pg_run(pg, q, e) < 0)
+		return -1;
+	if (pg_rows(q) == 0)
+		return 0;
+	return err_set(e, EOPNOTSUPP,
+	               "the tables in '%s' are not initialized; run 'shoal init' as their owner",
+	               pg->schema);
+}
+
 /* Returns 1 if the part exists and can be used, 0 if it is missing, or -1 on error. */
 static int check_schema_part(struct pg *pg, const struct pg_part *part, int64_t deadline_ns,
                              struct err *e)
@@ -40,7 +56,7 @@ static int check_schema_part(struct pg *pg, const struct pg_part *part, int64_t 
 		            "the schema '%s' has format %d, which needs a newer version of shoal",
 		            pg->schema, (int)pg_int(&q, 0, 0));
 	else if (r == 0)
-		r = pg_rows(&q) > 0;
+		r = pg_rows(&q) > 0 ? 1 : check_part_is_absent(pg, part, &q, e);
 	pg_query_done(&q);
 	return r;
 }
@@ -66,6 +82,11 @@ static int create_schema_part(struct pg *pg, const struct pg_part *part, int64_t
 		    "create the schema '%s' (the role needs the right CREATE on the database, or "
 		    "must own that schema)",
 		    pg->schema);
+	else if (r < 0 && strcmp(q.sqlstate, "42P07") == 0)
+		err_wrap(e,
+		         "create the schema '%s' (it has tables of an unknown format; use another "
+		         "schema, or load a dump that includes the functions)",
+		         pg->schema);
 	else if (r < 0)
 		err_wrap(e, "create the schema '%s'", pg->schema);
 	pg_query_done(&q);

@@ -14,12 +14,14 @@
 struct pg_part {
 	const char *name;
 	int format;
-	const char *sql; /* The statements that create the part. */
+	const char *sql;     /* The statements that create the part. */
+	const char *routine; /* A routine that those statements create. */
 };
 
 /*
  * Checks that this program can use a part of the schema.  If the part is missing, creates it if
  * `create` is set, and otherwise fails with ENOENT.  Returns 1 if this call has created it, or 0.
+ * Fails with EOPNOTSUPP if the part exists without its initial rows, which `shoal init` adds.
  */
 int pg_open_part(struct pg *pg, const struct pg_part *part, bool create, int64_t deadline_ns,
                  struct err *e);

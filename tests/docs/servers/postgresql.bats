@@ -130,10 +130,12 @@ teardown() { stop_started; }
 	[ ! -e "${BASH_REMATCH[1]}" ]
 }
 
-@test "the example in the help of shoal upgrade runs" {
-	local example
+@test "the examples in the help of shoal init and shoal upgrade run" {
+	local example verb
 	cd "$BATS_TEST_TMPDIR" || return
-	example=$(shoal upgrade --help | sed -n '/^Example:$/,/^$/s/^  //p')
-	[[ $example == *' postgresql://db1/shop '* ]]
-	bash -ec "${example/postgresql:\/\/db1\/shop/"$POSTGRES_URL"}"
+	for verb in init upgrade; do
+		example=$(shoal "$verb" --help | sed -n '/^Example:$/,/^$/s/^  //p')
+		[[ $example == *' postgresql://db1/shop'* ]]
+		bash -ec "${example/postgresql:\/\/db1\/shop/"$POSTGRES_URL"}"
+	done
 }
