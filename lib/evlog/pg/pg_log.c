@@ -360,7 +360,8 @@ static int load_pg_identity(struct evlog *s, int64_t deadline_ns, struct err *e)
 
 	if (r == 0 && id_parse(pg_text(&q, 0, 4).p, pg_text(&q, 0, 4).len, s->uuid, e) < 0)
 		r = err_set(e, EVLOG_DAMAGED,
-		            "the table 'store' is empty; restore it from a backup");
+		            "the table 'store' is empty; restore it from a backup, or run "
+		            "'shoal init' if the tables were emptied on purpose");
 	if (r == 0) {
 		load_pg_end(s, &q);
 		s->pg->has_put_stream = pg_bool(&q, 0, 5);

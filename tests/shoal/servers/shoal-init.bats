@@ -142,6 +142,7 @@ check_old_dump() { check_dump with_old; }
 	for exception in '' parts store marks; do
 		truncate_tables "$exception"
 		run ! evlog read till-1
+		[[ $output == *"'shoal init'"* ]]
 		shoal init
 		[ "$(sql -c 'select count(*) from shoal_dlock.lock_floor')" = 1 ]
 		use_stores
