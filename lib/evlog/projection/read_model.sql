@@ -15,14 +15,14 @@ create table evlog_projection (
   built timestamptz not null default clock_timestamp(),
   -- The tables that a rebuild empties.  Names, unlike oids, survive a dump and a restore.
   tables text[] not null default '{}',
-  -- What --schema has created, as "KIND NAME", and the hash of its text.
+  -- What --schema has created, as "KIND NAME" or a GRANT statement, and the hash of its text.
   objects text[] not null default '{}',
   schema_hash bytea,
   schema_has_rows boolean not null default false);
 
 -- ---- The statements below also run in each upgrade, so they must be repeatable.
 
-create or replace function evlog_projection_revision() returns int language sql as 'select 2';
+create or replace function evlog_projection_revision() returns int language sql as 'select 3';
 
 -- Lists the objects that a schema file can create and that DROP TABLE does not remove.
 create or replace function evlog_objects(out kind text, out identity text, out creator xid)
@@ -45,13 +45,33 @@ begin
   return has_rows;
 end $$;
 
--- Runs the text of --schema, and records what it has created.
+-- Lists the statements that restore the rights of other roles on these objects.  Row security is
+-- included, because the grants alone would expose rows that a policy has hidden.
+create or replace function evlog_grants(objects text[]) returns setof text language sql as $$
+  select unnest(array_remove(array[
+    format('grant %s %s on %s to %s %s', privilege_type, '(' || quote_ident(attname) || ')',
+           identity, case grantee when 0 then 'public' else grantee::regrole::text end,
+           case when is_grantable then 'with grant option' end),
+    case when is_secured then format('alter table %s enable row level security', identity) end
+  ], null))
+  from (select tableoid, oid, null as attname, relacl as acl, relrowsecurity as is_secured
+          from pg_class
+        union all select c.tableoid, oid, attname, attacl, relrowsecurity
+          from pg_class c join pg_attribute on attrelid = oid and not attisdropped) o,
+       aclexplode(acl), pg_identify_object(o.tableoid, o.oid, 0)
+  where pg_get_userbyid(grantee) <> current_user and type || ' ' || identity = any (objects)
+$$;
+
+-- Runs the text of --schema, records what it has created, and restores the grants that
+-- evlog_begin() has saved.
 create or replace function evlog_run_schema(projection text, script text) returns void
 language plpgsql as $$
 declare
   before text[] := array(select kind || ' ' || identity from evlog_objects());
   settings text[] := array[current_setting('search_path'), current_setting('lock_timeout'),
                            current_setting('synchronous_commit')];
+  grants text[] := nullif(current_setting('evlog.grants', true), '');
+  command text;
   own_xid xid;
   created text[];
   new_tables text[];
@@ -70,12 +90,19 @@ begin
     into created, new_tables
     from evlog_objects() where creator = own_xid and kind || ' ' || identity <> all (before);
   update evlog_projection
-    set objects = created,
+    set objects = created || array(select evlog_grants(created)),
         tables = array(select distinct t from unnest(tables || new_tables) t
                        where to_regclass(t) is not null),
         schema_has_rows = exists (select from unnest(new_tables) t
                                   where evlog_has_rows(t::regclass))
     where name = projection;
+  foreach command in array coalesce(grants, '{}') loop
+    begin
+      execute command;
+    -- The new schema may lack the object, or have another kind of object with its name.
+    exception when undefined_table or undefined_column or invalid_grant_operation then null;
+    end;
+  end loop;
 end $$;
 
 -- Drops objects without CASCADE, so that nothing of another owner is lost.  Each pass drops the
@@ -166,6 +193,9 @@ begin
     m.schema_has_rows or m.schema_hash is distinct from sha256(convert_to(script, 'UTF8'))
     or exists (select from unnest(m.tables) t where to_regclass(t) is null));
   if needs_schema then
+    -- The grants of the old schema file are left out, so that the new file can withdraw them.
+    perform set_config('evlog.grants', array(
+      select evlog_grants(m.objects) except select unnest(m.objects))::text, true);
     perform evlog_drop_objects(m.objects);
   end if;
   perform evlog_empty_tables(projection);
@@ -224,6 +254,54 @@ begin
   end loop;
 end $$;
 
+-- Plans a batch of a rebuild.  Within the rebuild's transaction the server cannot remove old
+-- versions of a row, and a lookup by key visits all of them.
+--
+-- `merged` is `arguments`, but with the increments of a counter summed in its second upsert, and
+-- with null for its later upserts.  Increments are merged only if no trigger, constraint, rounding
+-- or other statement can depend on the intermediate values.  They must not be negative, so that
+-- the sum overflows if any intermediate value does.
+--
+-- The patterns match the statements of sql_put_update() in sql.c.
+create or replace function evlog_plan_batch(slots bigint[], statements text[], inserts text[],
+  arguments text[], out merged text[]) language sql as $$
+  with shapes as materialized (
+    select slot, c.oid, cardinality(key_columns) as keys, counters,
+      relkind = 'r' and not (relhasrules or relhassubclass or relrowsecurity)
+        and c.oid not in (select tgrelid from pg_trigger where not tgisinternal) as is_plain,
+      exists (select from pg_index where indrelid = c.oid and indisunique and indpred is null
+              and indimmediate and indkey::int2[] <@ key_columns) as has_key,
+      not (relhastriggers or has_generated) and relchecks = 0
+        and 1 = (select count(*) from pg_index where indrelid = c.oid
+                 and (indisunique or indisexclusion or coalesce(indexprs, indpred) is not null))
+        and count(*) over (partition by c.oid) = 1 as is_unconstrained
+    from unnest(slots, statements, inserts) u(slot, statement, ins)
+      left join pg_class c on c.oid = to_regclass(substring(ins from '(?:"[^"]*")+')), lateral (
+        select array_agg(attnum) filter (where strpos(statement, name || '=') > 0) as key_columns,
+          count(*) filter (where strpos(statement, name || ',0)+') > 0 and atttypmod = -1
+                           and atttypid = any ('{int2,int4,int8,numeric}'::regtype[])) as counters,
+          bool_or(attgenerated <> '') as has_generated
+        from pg_attribute, format('."%s"', attname) name where attrelid = c.oid) a
+    where statement <> ''),
+  outputs as (
+    select n, argument, args, keys, oid,
+      bool_and(is_plain is true) over () and bool_and(has_key and is_unconstrained
+        and cardinality(args) = keys + counters and args[keys + 1:]::text ~ '^[{0-9,}]+$')
+        over (partition by oid) and n > min(n) over same_row as merges
+    from unnest(slots, arguments) with ordinality u(slot, argument, n) join shapes using (slot),
+      cast(argument as text[]) args
+    -- A batch with too many statements reuses slots, and is left as it is.
+    where (select count(*) = count(distinct slot) from shapes)
+    window same_row as (partition by oid, args[:keys])),
+  sums as (
+    select n, (key || array_agg(total::text order by i))::text as sum
+    from (select min(n) as n, args[:keys] as key, i, sum(value::numeric) as total
+          from outputs, unnest(args[keys + 1:]) with ordinality v(value, i)
+          where merges group by oid, key, i) s group by n, key)
+  select coalesce(array_agg(case when merges then sum else argument end order by n), arguments)
+  from outputs left join sums using (n)
+$$;
+
 -- Applies a batch and moves the position, if the position is from_seq.
 --
 -- The five arrays have an element for each output; cmd/evlog/project/pg_batch.c describes them.
@@ -249,6 +327,7 @@ declare
   args text[];
   list text;
   changed int;
+  merged text[] := arguments;
 begin
   perform set_config('search_path',
                      coalesce(quote_ident(path), current_setting('search_path')), true),
@@ -267,10 +346,14 @@ begin
   end if;
   -- A cancelled call leaves its statements in the session.
   perform evlog_deallocate('evlog %');
+  if is_rebuild then
+    merged := evlog_plan_batch(slots, statements, inserts, arguments);
+  end if;
 
-  begin
-    for o in select * from unnest(slots, statements, inserts, kinds, arguments)
-                           with ordinality u(slot, statement, ins, kind, argument, n) loop
+  loop begin
+    for o in select * from unnest(slots, statements, inserts, kinds, merged)
+             with ordinality u(slot, statement, ins, kind, argument, n)
+             where argument is not null loop
       failed := o.n;
       args := o.argument::text[];
       if o.statement <> '' then
@@ -319,6 +402,7 @@ begin
       end if;
     end loop;
     failed := null;
+    exit;
   exception when others then
     perform evlog_deallocate('evlog %');
     -- Errors in values, constraints, statements and triggers are the event's fault.  A missing
@@ -330,9 +414,13 @@ begin
       raise sqlstate 'EV078' using message = sqlerrm ||
         '; use --schema FILE to create the tables, with --rebuild if they were dropped';
     end if;
-    reason := sqlerrm;
-    return;
-  end;
+    if merged = arguments then
+      reason := sqlerrm;
+      return;
+    end if;
+    -- Only the unmerged outputs show which event is at fault.
+    merged := arguments;
+  end; end loop;
   perform evlog_deallocate('evlog %');
   update evlog_projection set sequence = to_seq, recorded = to_recorded
     where name = projection and sequence = from_seq;
@@ -343,4 +431,4 @@ end $$;
 
 revoke execute on function evlog_objects, evlog_has_rows, evlog_run_schema, evlog_drop_objects,
   evlog_empty_tables, evlog_begin, evlog_locked_tables, evlog_adopt_table, evlog_prepare,
-  evlog_deallocate, evlog_apply from public;
+  evlog_deallocate, evlog_apply, evlog_grants, evlog_plan_batch from public;

@@ -1,0 +1,127 @@
+# evlog project --rebuild in PostgreSQL: grants, and rows that change many times.
+bats_require_minimum_version 1.5.0
+
+load ../../lib/common
+load ../../lib/postgres
+
+setup_file() { postgres_start; }
+teardown_file() { postgres_stop; }
+
+setup() {
+	cd "$BATS_TEST_TMPDIR" || return
+	export EVLOG_STORE=$PWD/events
+	name=$(postgres_schema)
+	echo '{upsert: "t", key: {k: .type}, add: {n: .data}}' >p.jq
+}
+
+project() { evlog project "$name" -j p.jq --schema t.sql --into "$POSTGRES_URL?store=$name" "$@"; }
+model() { PGOPTIONS="-c search_path=$name" sql -c "$1"; }
+table() { echo "create table t (k text primary key, $1);" >t.sql; }
+
+# append VALUE...: appends each value twice, with alternating types.
+append() { printf '%s\n' "$@" | jq -c '{type: ("a", "b"), data: .}' | evlog append -q s; }
+
+describe_model() {
+	model 'select * from t order by k'
+	evlog read "\$parked-$name" | jq -c .data
+}
+
+# A first build applies each output separately, so it defines the expected result.
+rebuild_equals_first_build() {
+	name+=f
+	project --park
+	describe_model >expected
+	name+=r
+	project --park --rebuild
+	describe_model | diff expected -
+}
+
+@test "a rebuild merges the increments of alternating keys" {
+	table 'n bigint'
+	append {1..5000}
+	project --rebuild
+	[ "$(model 'select n from t' | xargs)" = '12502500 12502500' ]
+	# Without merging, the row versions would fill more than 50 pages.
+	[ "$(model "select pg_relation_size('t')")" -eq 8192 ]
+}
+
+@test "a rebuild parks the same events with overflows and constraints" {
+	append 1 2 2 5 30000 30000 4
+	for columns in 'n smallint' 'n int check (n <> 5)' 'n int unique' \
+	    'n int, g int generated always as (10 / (n - 5)) stored'; do
+		table "$columns"
+		rebuild_equals_first_build
+		grep -q reason expected
+	done
+	append -30000 0.5
+	table 'n smallint'
+	rebuild_equals_first_build
+}
+
+@test "a rebuild rounds in the same way" {
+	append 16777216 1 1 1 1
+	table 'n real'
+	rebuild_equals_first_build
+	append 0.1 0.2 0.3 0.004 0.004
+	for type in float numeric 'numeric(12, 2)'; do
+		table "n $type"
+		rebuild_equals_first_build
+	done
+}
+
+@test "a rebuild keeps the order of upserts, deletions and statements" {
+	append {1..9}
+	table 'n int, m int'
+	for change in '{delete: "t", key: {k: "a"}}' '{sql: "update t set n = n * 2"}' \
+	    '{upsert: "t", key: {k: "a"}, set: {n: 0}}' '{upsert: "t", key: {k: "c"}}' \
+	    '{upsert: "t", key: {k: "a"}, set: {m: "text"}}' '{upsert: "missing", key: {k: 1}}' \
+	    '{sql: "select \(range(70))"}' empty; do
+		echo '{upsert: "t", key: {k: .type}, add: {n: .data, m: 1}},' >p.jq
+		echo "(select(.data == 5) | $change)" >>p.jq
+		rebuild_equals_first_build
+	done
+}
+
+@test "a trigger sees each change of a rebuild" {
+	append {1..9}
+	table 'n int, calls int default 0'
+	cat >>t.sql <<-'END'
+	create function f() returns trigger language plpgsql as
+	  'begin new.calls := old.calls + 1; return new; end';
+	create trigger f before update on t for each row execute function f();
+	END
+	project --rebuild
+	[ "$(model 'select * from t order by k' | xargs)" = 'a|45|8 b|45|8' ]
+}
+
+@test "a rebuild keeps grants on tables, columns, views and sequences" {
+	local rights="select relname, relacl, relrowsecurity, attacl from pg_class
+	    left join pg_attribute on attrelid = oid and attname = 'n'
+	    where relnamespace = '$name'::regnamespace and relname <> 'gone' order by 1"
+	local views='create view v as select k from t; create materialized view w as select 1;'
+	admin_sql -c 'create role "the app"'
+	append 1
+	table 'n int, id serial, dropped int'
+	echo "$views create table gone ()" >>t.sql
+	project
+	model 'grant select on t, gone, w to "the app" with grant option;
+	    grant update (n, dropped) on t to "the app"; grant select on v to public;
+	    grant usage on t_id_seq to "the app"; alter table t enable row level security'
+	model "$rights" >expected
+	for column in first second; do
+		table "$column int, n int, id serial"
+		echo "$views" >>t.sql
+		project --rebuild
+		model "$rights" | diff expected -
+	done
+}
+
+@test "a grant that is removed from the schema file is withdrawn" {
+	append 1
+	table 'n int'
+	echo 'grant select on t to public' >>t.sql
+	project
+	table 'n int'
+	project --rebuild
+	[ "$(model "select has_table_privilege('public', 't', 'select')")" = f ]
+}
