@@ -7,11 +7,12 @@
  * line of JSON on stdin, and each reply a line of JSON on stdout:
  *
  *	{"do":"open","name":N,"store":UUID,"program":P,"selector":S,"wait_ms":W,
- *	 "schema":TEXT,"rebuild":BOOL}
+ *	 "schema":TEXT,"rebuild":BOOL,"old_store":UUID}
  *	    Replies {"sequence":"0042","recorded":"17...","program":P,"selector":S},
- *	    or {"sequence":"0000"} for a new projection.
- *	{"do":"accept"}
- *	    Records the program given to "open" as the model's program.
+ *	    or {"sequence":"0000"} for a new projection. If the model belongs to the optional
+ *	    "old_store", the reply also has that member.
+ *	{"do":"accept","to":SEQ,"recorded":NS}
+ *	    Records the program and the store given to "open", with the position in that store.
  *	{"do":"apply","count":N,"from":SEQ,"to":SEQ,"recorded":NS,"park":BOOL,"erase":BOOL}
  *	    Followed by N lines "SEQ OUTPUTS". "erase" means that one of the events deletes
  *	    a stream permanently. Replies {"sequence":TO} once the batch is durable. If
@@ -155,7 +156,7 @@ void tables_warn_of_dropped(struct db *live, struct db *built);
 
 struct projection_model {
 	const char *path;
-	char *name, *store, *program, *selector;
+	char *name, *store, *old_store, *program, *selector;
 	char *schema; /* The SQL text of --schema, or NULL. */
 	int64_t wait_ms;
 	/* The remaining members are private. */
@@ -172,7 +173,7 @@ struct projection_model {
  * is new, "recorded", "program" and "selector".
  */
 void projection_model_open(struct projection_model *m, bool rebuild, struct buf *members);
-void projection_model_accept(struct projection_model *m);
+void projection_model_accept(struct projection_model *m, uint64_t sequence, uint64_t recorded);
 void projection_model_publish(struct projection_model *m, const char *keep_suffix);
 /*
  * Appends the members of the reply to a query: the checkpoint and, if `keys` is not NULL, the

@@ -118,6 +118,7 @@ static void handle_open_request(struct projection_model *m, const struct json_do
 
 	m->name = require_request_string(d, "name");
 	m->store = require_request_string(d, "store");
+	m->old_store = get_request_string(d, "old_store");
 	m->program = require_request_string(d, "program");
 	m->selector = require_request_string(d, "selector");
 	m->schema = get_request_string(d, "schema");
@@ -225,7 +226,8 @@ static void dispatch_helper_request(struct projection_model *m, const struct jso
 	} else if (json_string_is(what, "apply")) {
 		handle_apply_request(m, d, in);
 	} else if (json_string_is(what, "accept")) {
-		projection_model_accept(m);
+		projection_model_accept(m, require_request_number(d, "to"),
+		                        require_request_number(d, "recorded"));
 		reply_with_sequence(0);
 	} else if (json_string_is(what, "publish") && m->built != NULL) {
 		char *keep_suffix = get_request_string(d, "keep");

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/json/json_out.h"
+#include "evlog/projection/checkpoint.h"
 #include "helper.h"
 #include "os/file.h"
 #include "tool/tool.h"
@@ -54,12 +55,16 @@ static sqlite3_stmt *prepare_for_projection(struct db *d, const struct projectio
  */
 static void check_same_store(struct db *d, const struct projection_model *m)
 {
-	sqlite3_stmt *s = db_prepare(d, "SELECT name FROM " CHECKPOINT_TABLE " WHERE store<>?1");
+	sqlite3_stmt *s = db_prepare(d, "SELECT name FROM " CHECKPOINT_TABLE
+	                                " WHERE store<>?1 AND store IS NOT ?2");
 
 	db_bind_text(d, s, 1, m->store, "position");
+	db_bind_text(d, s, 2, m->old_store, "position");
 	if (db_step(d, s, "position"))
-		reply_error_and_exit(TOOL_CONFIG, "'%s' holds the projection '%s' of another store",
-		                     d->path, (const char *)sqlite3_column_text(s, 0));
+		reply_error_and_exit(
+		    TOOL_CONFIG,
+		    "'%s' holds the projection '%s' of another store" CHECKPOINT_MOVE_ADVICE,
+		    d->path, (const char *)sqlite3_column_text(s, 0));
 	sqlite3_finalize(s);
 }
 
@@ -88,13 +93,16 @@ static bool put_checkpoint_members(struct db *d, const struct projection_model *
 	check_same_store(d, m);
 	s = prepare_for_projection(
 	    d, m,
-	    "SELECT sequence,program,selector,recorded FROM " CHECKPOINT_TABLE " WHERE name=?1");
+	    "SELECT sequence,program,selector,recorded,store FROM " CHECKPOINT_TABLE
+	    " WHERE name=?1");
 	found = db_step(d, s, "position");
 	json_out_seq(members, found ? (uint64_t)sqlite3_column_int64(s, 0) : 0);
 	if (found) {
 		json_add_u64_string(members, "recorded", (uint64_t)sqlite3_column_int64(s, 3));
 		put_text_column(members, "program", s, 1);
 		put_text_column(members, "selector", s, 2);
+		if (strcmp((const char *)sqlite3_column_text(s, 4), m->store) != 0)
+			put_text_column(members, "old_store", s, 4);
 	}
 	sqlite3_finalize(s);
 	return found;
@@ -183,6 +191,7 @@ void projection_model_done(struct projection_model *m)
 	free(m->build_path);
 	free(m->name);
 	free(m->store);
+	free(m->old_store);
 	free(m->program);
 	free(m->selector);
 	free(m->schema);
@@ -232,13 +241,18 @@ static void create_tables(struct projection_model *m)
 		run_schema(m);
 }
 
-void projection_model_accept(struct projection_model *m)
+void projection_model_accept(struct projection_model *m, uint64_t sequence, uint64_t recorded)
 {
 	struct db *d = db_being_written(m);
-	sqlite3_stmt *s = prepare_for_projection(
-	    d, m, "UPDATE " CHECKPOINT_TABLE " SET program=?2 WHERE name=?1");
+	sqlite3_stmt *s = prepare_for_projection(d, m,
+	                                         "UPDATE " CHECKPOINT_TABLE
+	                                         " SET program=?2,store=?3,sequence=?4,recorded=?5 "
+	                                         "WHERE name=?1 AND (store<>?3 OR sequence=?4)");
 
 	db_bind_text(d, s, 2, m->program, "position");
+	db_bind_text(d, s, 3, m->store, "position");
+	sqlite3_bind_int64(s, 4, (int64_t)sequence);
+	sqlite3_bind_int64(s, 5, (int64_t)recorded);
 	db_step(d, s, "position");
 	sqlite3_finalize(s);
 }

@@ -12,6 +12,7 @@
 #include "handle/handled.h"
 #include "read/read.h"
 #include "store_option.h"
+#include "tool/ci.h"
 #include "tool/json_row.h"
 #include "tool/out.h"
 #include "util.h"
@@ -186,6 +187,10 @@ int move_export(struct evlog *s, uint64_t first)
 	is_intact = export_renumbered_events(&x, first);
 	if (is_intact)
 		export_summary_and_cursors(&x);
+	if (is_intact && x.events < evlog_durable(s) && ci_has_log())
+		tool_warn("the store was compacted, so the move renumbers its events and reuses "
+		          "sequences; ids that are derived from sequences will repeat, so derive "
+		          "them from the event's stream and id");
 	free(x.runs);
 	buf_done(&x.id);
 	buf_done(&x.data);

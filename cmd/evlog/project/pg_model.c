@@ -193,21 +193,25 @@ int pg_model_run(struct pg_model *m, struct pg_query *q, struct err *e)
 int pg_model_read_checkpoint(struct pg_model *m, const char *name, const char *store,
                              struct checkpoint *ret, struct err *e)
 {
-	struct pg_query q = {.sql = "select sequence, recorded, program, selector, store "
-	                            "from @mevlog_projection where name = $1"};
+	struct pg_query q = {.sql =
+	                         "select sequence, recorded, program, selector, store, store = $2 "
+	                         "from @mevlog_projection where name = $1"};
 	int r;
 
 	pg_add_str(&q, name);
+	pg_add_str(&q, m->old_store);
 	r = pg_model_run(m, &q, e);
 	if (r < 0 && strcmp(m->sqlstate, "42P01") == 0)
 		r = 0;
-	if (r == 0 && pg_rows(&q) > 0 && strcmp(pg_text(&q, 0, 4).p, store) != 0)
+	if (r == 0 && pg_rows(&q) > 0 && strcmp(pg_text(&q, 0, 4).p, store) != 0 &&
+	    !pg_bool(&q, 0, 5))
 		r = err_set(e, EVLOG_FOREIGN,
 		            "the database holds a projection '%s' of another store; use another "
-		            "schema, or drop its tables and delete its row from evlog_projection",
+		            "schema" CHECKPOINT_MOVE_ADVICE,
 		            name);
 	*ret = (struct checkpoint){.sequence = (uint64_t)pg_int(&q, 0, 0),
-	                           .event_ns = (uint64_t)pg_int(&q, 0, 1)};
+	                           .event_ns = (uint64_t)pg_int(&q, 0, 1),
+	                           .is_of_old_store = pg_bool(&q, 0, 5)};
 	snprintf(ret->program, sizeof(ret->program), "%s", pg_text(&q, 0, 2).p);
 	snprintf(ret->selector, sizeof(ret->selector), "%s", pg_text(&q, 0, 3).p);
 	pg_query_done(&q);

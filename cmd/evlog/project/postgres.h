@@ -16,8 +16,9 @@ struct pg_model {
 	const char *schema; /* The value of ?store=, or NULL to follow the role's search path. */
 	/* The schema in quotes and a dot, or "", to put before the name of a table or function. */
 	char prefix[72];
-	int64_t deadline_ns; /* For each query, or 0 for no deadline. */
-	char sqlstate[6];    /* The code of the last query's error, or "". */
+	int64_t deadline_ns;   /* For each query, or 0 for no deadline. */
+	char sqlstate[6];      /* The code of the last query's error, or "". */
+	const char *old_store; /* The UUID of the store of --moved-from, or NULL. */
 	struct buf sql;
 };
 

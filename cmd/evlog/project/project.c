@@ -20,6 +20,7 @@
 #include "os/wait.h"
 #include "postgres.h"
 #include "project.h"
+#include "read/read.h"
 #include "tool/json_row.h"
 #include "tool/out.h"
 #include "util.h"
@@ -38,6 +39,7 @@ const struct opt project_options[] = {
     {OPT_ONCE, "once", NULL, NULL, "exit when all present events are processed (the default)"},
     {OPT_REBUILD, "rebuild", NULL, NULL, "rebuild the model, and then replace the present one"},
     {OPT_ACCEPT, "accept", NULL, NULL, "continue with a changed program, without a rebuild"},
+    {OPT_FROM, "moved-from", "STORE", "dir", "keep a model of this store after import --move"},
     {OPT_PARK, "park", NULL, NULL, "set aside events that cannot be processed, and continue"},
     {OPT_SKIP_DAMAGED, "skip-damaged", NULL, NULL,
      "continue after damage in the log, and exit with 8 at the end"},
@@ -82,6 +84,9 @@ static void parse_project_option(struct project *p, struct opts *o, int id, cons
 		break;
 	case OPT_ACCEPT:
 		p->accept = true;
+		break;
+	case OPT_FROM:
+		p->moved_from.url = o->arg;
 		break;
 	case OPT_PARK:
 		p->park = true;
@@ -140,8 +145,9 @@ static void parse_project_options(struct project *p, struct opts *o)
 		parse_project_option(p, o, id, &file, &all, &once);
 	if (once && p->follow)
 		tool_usage("--once and -f exclude each other");
-	if (p->rebuild && p->accept)
-		tool_usage("--rebuild and --accept exclude each other");
+	if (p->rebuild && (p->accept || p->moved_from.url != NULL))
+		tool_usage("--rebuild and --%s exclude each other",
+		           p->accept ? "accept" : "moved-from");
 	opts_need(o, p->check ? 0 : 1, all ? 1 : 2, "NAME");
 	if (file == NULL)
 		tool_usage("missing -j FILE: the jq program");
@@ -338,6 +344,36 @@ static int reject_incompatible_model(const struct project *p, const char *why)
 }
 
 /*
+ * Converts the checkpoint to the sequences of the new store, in which `export --move` has numbered
+ * the remaining events consecutively.  The moved cursor cannot be used, because it may differ from
+ * the model's position after a crash or a restore.  Returns false if the stores do not match.
+ */
+static bool translate_moved_checkpoint(struct project *p)
+{
+	struct scan *sc = scan_new_or_die(p->old, 1);
+	struct damage_report damage = {0};
+	uint64_t count = 0, applied = 0, last = 0;
+	struct frame old, now;
+	struct err ignored;
+
+	for (; scan_next_skipping_damage(&damage, sc, evlog_durable(p->old), &old); count++) {
+		last = old.seq;
+		applied += last <= p->checkpoint.sequence;
+	}
+	scan_free(sc);
+	p->checkpoint = project_checkpoint_at(p, applied);
+	/*
+	 * The last event shows whether the copy is complete and the numbering still agrees.  A move
+	 * changes the ids of parked records, so their times are compared, in microseconds.
+	 */
+	return count == 0 ||
+	       (evlog_get(p->old, last, &old, &ignored) > 0 &&
+	        evlog_get(p->s, count, &now, &ignored) > 0 && span_is(old.stream, now.stream) &&
+	        old.version == now.version &&
+	        (span_is(old.id, now.id) || old.time_ns / 1000 == now.time_ns / 1000));
+}
+
+/*
  * Checks that the model's checkpoint matches the log, the selector and the program.  With --accept,
  * a changed program is recorded instead of rejected.
  */
@@ -345,8 +381,9 @@ static int check_model_checkpoint(struct project *p)
 {
 	const struct cursor_state at = {.sequence = p->checkpoint.sequence,
 	                                .event_ns = p->checkpoint.event_ns};
+	const bool moves = p->checkpoint.is_of_old_store;
 
-	if (!cursor_matches_log(p->s, &at))
+	if (!cursor_matches_log(moves ? p->old : p->s, &at))
 		return reject_incompatible_model(p,
 		                                 "the store has lost events that are in the model");
 	if (strcmp(p->checkpoint.selector, p->selector) != 0) {
@@ -354,8 +391,14 @@ static int check_model_checkpoint(struct project *p)
 		          p->checkpoint.selector, p->selector);
 		return reject_incompatible_model(p, "the selector has changed since the last run");
 	}
+	if (moves && !translate_moved_checkpoint(p)) {
+		tool_warn("%s: the store does not match that of --moved-from; complete the move, "
+		          "and compact neither store before this step",
+		          p->name);
+		return TOOL_CONFIG;
+	}
 	if (strcmp(p->checkpoint.program, p->map.hash) == 0)
-		return PROJECT_CONTINUE;
+		return moves ? p->target->accept(p) : PROJECT_CONTINUE;
 	if (!p->accept)
 		return reject_incompatible_model(p, "the program has changed since the last run "
 		                                    "(--accept applies it to new events only)");
@@ -377,6 +420,10 @@ static int check_model_location(const struct project *p)
 
 	if (r < 0)
 		return report_error_status(&e);
+	/* If the first run has failed before any event, a local target abandons no data. */
+	if (cursor_state(p->cursor)->sequence == 0 &&
+	    (p->kind != TARGET_POSTGRES || (r > 0 && !url_is_postgresql(old.data))))
+		r = 0;
 	put_absolute_target(p, &now);
 	if (r > 0 && !target_is_same_location(p->kind, old.data, now.data)) {
 		tool_warn("%s: its model is %s", p->name, old.data);
@@ -406,6 +453,10 @@ static int open_model(struct project *p, bool is_new)
 		return status;
 	if (p->checkpoint.program[0] != '\0')
 		return check_model_checkpoint(p);
+	if (p->old != NULL) {
+		tool_warn("%s: --moved-from found no model to keep; check --into", p->name);
+		return TOOL_CONFIG;
+	}
 	memcpy(p->checkpoint.program, p->map.hash, sizeof(p->checkpoint.program));
 	memcpy(p->checkpoint.selector, p->selector, strlen(p->selector) + 1);
 	return p->map.running ? PROJECT_CONTINUE : pipeline_check_program(p);
@@ -425,9 +476,8 @@ static int update_read_model(struct project *p, bool is_new)
 		status = project_register_model(p);
 	if (status != PROJECT_CONTINUE)
 		return status;
-	/* A model that was removed, or restored from a copy, misses compacted events too. */
-	if (p->rebuild || p->checkpoint.sequence < reached ||
-	    (p->kind == TARGET_CMD && !is_new && p->checkpoint.sequence == 0))
+	/* A model that was restored from a copy misses compacted events too. */
+	if (p->checkpoint.sequence == 0 || p->checkpoint.sequence < reached)
 		rebuild_warn_of_compacted_events(p);
 	status_begin(&p->status, "taken");
 	status_seq(&p->status, "last", p->checkpoint.sequence);
@@ -532,6 +582,12 @@ static int run_projection(struct project *p)
 	if (p->follow)
 		evlog_set_outage_policy(p->s, -1, NULL);
 	id_put_hex(p->store, evlog_uuid(p->s));
+	if (p->moved_from.url != NULL) {
+		p->old = open_event_store(&p->moved_from);
+		id_put_hex(p->old_store, evlog_uuid(p->old));
+	}
+	if (strcmp(p->old_store, p->store) == 0)
+		tool_usage("--moved-from names the current store; select the new store with -s");
 	status = claim_and_update_model(p, NULL);
 	while (status == CLAIM_LOST && p->follow && p->signal == 0)
 		status = resume_projection(p);
@@ -544,6 +600,7 @@ static int run_projection(struct project *p)
 	mapper_done(&p->map);
 	sig_close(&p->sig);
 	cursor_close(p->cursor);
+	evlog_close(p->old);
 	evlog_close(p->s);
 	return saved != PROJECT_CONTINUE && status == TOOL_OK ? saved : status;
 }

@@ -104,7 +104,7 @@ struct target {
 	 * has sequence 0 and no program hash.  A rebuild also sets p->replaced.
 	 */
 	int (*open)(struct project *p);
-	/* Stores the new program hash that p->checkpoint has after --accept. */
+	/* Stores p->checkpoint after --accept or --moved-from has changed it. */
 	int (*accept)(struct project *p);
 	/*
 	 * begin() starts applying a change, and does not block for long.  flush() sends any
@@ -149,13 +149,13 @@ void target_absolute_path(const char *path, struct buf *ret);
 /* ---- project.c */
 
 struct project {
-	struct store_option option;
+	struct store_option option, moved_from;
 	const char *name, *operand, *selector, *into, *schema_file;
 	size_t count;
 	bool follow, rebuild, accept, park, skip_damaged, check, json;
 	int64_t timeout_ns; /* Time limit for one batch, or 0 for no limit. */
 	/* Runtime state: */
-	struct evlog *s;
+	struct evlog *s, *old; /* `old` is the store of --moved-from, or NULL. */
 	struct query q;
 	struct status status;
 	struct cursor *cursor;
@@ -166,12 +166,12 @@ struct project {
 	bool must_exit_now;
 	int status_of_check;
 	struct mapper map;
-	struct checkpoint checkpoint; /* The model's durable checkpoint. */
-	bool is_registered;           /* The saved cursor belongs to this model. */
-	int64_t saved_ns;             /* Monotonic time at which the cursor was last saved. */
-	char store[33];               /* The store's UUID in hex. */
-	struct checkpoint replaced;   /* The checkpoint of the model before a rebuild. */
-	struct buf kept;              /* The path or table that keeps that model, or empty. */
+	struct checkpoint checkpoint;  /* The model's durable checkpoint. */
+	bool is_registered;            /* The saved cursor belongs to this model. */
+	int64_t saved_ns;              /* Monotonic time at which the cursor was last saved. */
+	char store[33], old_store[33]; /* The UUIDs of these stores in hex. */
+	struct checkpoint replaced;    /* The checkpoint of the model before a rebuild. */
+	struct buf kept;               /* The path or table that keeps that model, or empty. */
 	/* The target: */
 	const struct target *target;
 	enum target_kind kind;

@@ -15,8 +15,9 @@ void rebuild_warn_of_compacted_events(const struct project *p)
 	if (removed.streams > 0)
 		tool_warn(
 		    "%s: compact has removed events from %ju of its streams, such as '%s'; the "
-		    "rebuilt model will not include them, so sums and counts may change",
-		    p->name, (uintmax_t)removed.streams, removed.example);
+		    "%s model will not include them, so sums and counts may change",
+		    p->name, (uintmax_t)removed.streams, removed.example,
+		    p->rebuild ? "rebuilt" : "new");
 }
 
 bool rebuild_must_keep_model(struct project *p)

@@ -248,9 +248,8 @@ static int open_model_dir(struct project *p, const char *path, bool building)
 {
 	struct file_target *own = p->target_state;
 	mode_t mask = umask(0);
-	struct rowdir_config cfg = {.mode = 0666 & ~mask,
-	                            .building = building,
-	                            .owner = {.name = p->name, .store = p->store}};
+	struct rowdir_config cfg = {
+	    .mode = 0666 & ~mask, .building = building, .owner = {p->name, p->store, p->old_store}};
 	struct err e;
 
 	umask(mask);
@@ -339,9 +338,11 @@ static int accept_file_program(struct project *p)
 	struct file_target *own = p->target_state;
 	struct err e;
 
-	return rowdir_apply(own->d, NULL, 0, false, &p->checkpoint, &e) < 0
-	           ? report_error_status(&e)
-	           : PROJECT_CONTINUE;
+	if ((p->checkpoint.is_of_old_store &&
+	     rowdir_limit_sequences(own->d, p->checkpoint.sequence, &e) < 0) ||
+	    rowdir_apply(own->d, NULL, 0, false, &p->checkpoint, &e) < 0)
+		return report_error_status(&e);
+	return PROJECT_CONTINUE;
 }
 
 static size_t collect_non_poison_events(struct file_target *own, const struct target_change *c)

@@ -152,6 +152,7 @@ static int open_postgres_target(struct project *p)
 	p->target_state = own;
 	if (pg_model_init(&own->model, p->into, &e) < 0)
 		return pg_model_report(&e);
+	own->model.old_store = p->old_store;
 	pg_set_stop(own->model.pg, should_stop_waiting, p);
 	status = run_with_retries(p, try_to_read_checkpoint);
 	own->is_open = true;
@@ -165,12 +166,17 @@ static int open_postgres_target(struct project *p)
 
 static int try_to_accept_program(struct project *p, struct err *e)
 {
-	struct pg_query q = {.sql = "update evlog_projection set program = $2 where name = $1"};
+	struct pg_query q = {
+	    .sql = "update evlog_projection set program = $2, store = $3, sequence = $4, "
+		   "recorded = $5 where name = $1 and (store <> $3 or sequence = $4)"};
 
 	if (begin_model_transaction(p, e) < 0)
 		return -1;
 	pg_add_str(&q, p->name);
 	pg_add_str(&q, p->map.hash);
+	pg_add_str(&q, p->store);
+	pg_add_int(&q, (int64_t)p->checkpoint.sequence);
+	pg_add_int(&q, (int64_t)p->checkpoint.event_ns);
 	return run_and_free(p, &q, e) < 0 ? -1 : run_model_sql(p, "commit", e);
 }
 

@@ -161,7 +161,7 @@ int helper_parse_checkpoint(const struct json_doc *d, struct checkpoint *ret)
 	const struct json_value *recorded = json_find(d, "recorded");
 	struct err e;
 
-	*ret = (struct checkpoint){.sequence = 0};
+	*ret = (struct checkpoint){.is_of_old_store = json_find(d, "old_store") != NULL};
 	if (seq == NULL || json_get_u64(seq, &ret->sequence, &e) < 0)
 		return report_bad_sqlite_reply();
 	if (recorded != NULL && json_get_u64(recorded, &ret->event_ns, &e) < 0)
@@ -177,6 +177,7 @@ static void put_sqlite_open_request(const struct project *p, struct buf *b)
 	buf_add_str(b, "{\"do\":\"open\"");
 	json_add_str(b, "name", p->name);
 	json_add_str(b, "store", p->store);
+	json_add_str(b, "old_store", p->old_store);
 	json_add_str(b, "program", p->map.hash);
 	json_add_str(b, "selector", p->selector);
 	if (p->schema.len > 0)
@@ -218,6 +219,8 @@ static int call_sqlite_helper(struct project *p, const char *action, const char 
 	buf_clear(&own->request);
 	buf_add_char(&own->request, '{');
 	json_add_str(&own->request, "do", action);
+	json_add_u64_string(&own->request, "to", p->checkpoint.sequence);
+	json_add_u64_string(&own->request, "recorded", p->checkpoint.event_ns);
 	if (keep != NULL)
 		json_add_str(&own->request, "keep", keep);
 	buf_add_char(&own->request, '}');

@@ -7,6 +7,7 @@
 #ifndef SHOAL_EVLOG_PROJECTION_CHECKPOINT_H
 #define SHOAL_EVLOG_PROJECTION_CHECKPOINT_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "evlog/cursor/cursor_slot.h"
@@ -17,6 +18,9 @@ struct checkpoint {
 	char program[CURSOR_PROGRAM_LEN + 1]; /* BLAKE2b-128 hash of the program's text, in hex. */
 	/* The projection's selector, such as "order-*" or "--all". */
 	char selector[CURSOR_SELECTOR_MAX + 1];
+	bool is_of_old_store; /* The position refers to the store of --moved-from. */
 };
+
+#define CHECKPOINT_MOVE_ADVICE "; if that store has moved here, use --moved-from"
 
 #endif

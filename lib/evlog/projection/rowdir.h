@@ -33,8 +33,9 @@
 struct rowdir;
 
 struct rowdir_owner {
-	const char *name;  /* The name of the projection. */
-	const char *store; /* The uuid of the store, in hex. */
+	const char *name;      /* The name of the projection. */
+	const char *store;     /* The uuid of the store, in hex. */
+	const char *old_store; /* Another uuid that is accepted after a move, or NULL. */
 };
 
 struct rowdir_config {
@@ -54,6 +55,12 @@ struct rowdir_config {
 struct rowdir *rowdir_open(const char *path, const struct rowdir_config *cfg,
                            struct checkpoint *ret, struct err *e);
 void rowdir_close(struct rowdir *d);
+
+/*
+ * Durably lowers the "_sequence" of each row to at most `limit`.  After a move has renumbered the
+ * events, a row would otherwise ignore new events.  An interrupted call can be repeated.
+ */
+int rowdir_limit_sequences(struct rowdir *d, uint64_t limit, struct err *e);
 
 /* Most bytes of rows that a rebuild buffers in memory before it writes them to their files. */
 #define ROWDIR_HOLD_MAX (256u << 20)

@@ -2,6 +2,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -174,6 +175,44 @@ int rowdir_write_buffered(struct rowdir *d, struct err *e)
 	return r < 0 ? -1 : close_table_dir(d, &t, e);
 }
 
+static int limit_table_sequences(struct rowdir *d, const char *table, uint64_t limit, struct err *e)
+{
+	static const struct output no_change = {.kind = OUTPUT_UPSERT};
+	struct open_tables t = {.fd = open_table(d, table, e)};
+	struct buf files = {0}, row = {0};
+	int r = t.fd < 0 ? -1 : file_list(d->io, t.fd, &files, e);
+	uint64_t seq;
+
+	for (const char *file = NULL; r == 0 && span_next_name(buf_span(&files), &file);) {
+		if (fnmatch("*.json", file, 0) != 0)
+			continue;
+		buf_clear(&row);
+		buf_clear(&d->merged);
+		r = untrusted_read(t.fd, file, ROW_MAX + 1, &row, e);
+		if (row.len > 0 && row.data[row.len - 1] == '\n')
+			row.len--;
+		if (r < 0 || row_check(buf_span(&row), &seq, e) < 0 || seq <= limit)
+			continue;
+		r = row_merge(&d->merged, buf_span(&row), &no_change, limit, e);
+		if (r == 0)
+			r = write_row(d, t.fd, file, buf_span(&d->merged), e);
+	}
+	buf_done(&files);
+	buf_done(&row);
+	return close_table_dir(d, &t, e) < 0 ? -1 : r;
+}
+
+int rowdir_limit_sequences(struct rowdir *d, uint64_t limit, struct err *e)
+{
+	struct buf tables = {0};
+	int r = rowdir_list_tables(d->path, &tables, e);
+
+	for (const char *table = NULL; r == 0 && span_next_name(buf_span(&tables), &table);)
+		r = limit_table_sequences(d, table, limit, e);
+	buf_done(&tables);
+	return r;
+}
+
 /* ---- Opening. */
 
 static int read_own_state_file(int own_dir, struct buf *text, struct rowdir_state *s, struct err *e)
@@ -195,9 +234,12 @@ int rowdir_check_owner(const char *path, const struct rowdir_owner *o, const str
 	if (!span_is(s->name, span_str(o->name)))
 		return err_set(e, EVLOG_FOREIGN, "'%s' holds the projection '%.*s'", path,
 		               (int)s->name.len, s->name.p);
-	if (!span_is(s->store, span_str(o->store)))
-		return err_set(e, EVLOG_FOREIGN, "'%s' holds the projection '%s' of another store",
-		               path, o->name);
+	if (!span_is(s->store, span_str(o->store)) &&
+	    (o->old_store == NULL || !span_is(s->store, span_str(o->old_store))))
+		return err_set(
+		    e, EVLOG_FOREIGN,
+		    "'%s' holds the projection '%s' of another store" CHECKPOINT_MOVE_ADVICE, path,
+		    o->name);
 	return 0;
 }
 
@@ -269,6 +311,7 @@ static int open_state(struct rowdir *d, const struct rowdir_owner *owner, struct
 	if (rowdir_check_owner(d->path, owner, &s, e) < 0)
 		return -1;
 	*ret = s.checkpoint;
+	ret->is_of_old_store = !span_is(s.store, span_str(owner->store));
 	d->sequence = s.checkpoint.sequence;
 	return s.applied ? 0 : rowdir_apply_pending(d, &s, e);
 }

@@ -57,12 +57,15 @@ static int count_if_compacted(const struct frame *head, uint64_t key, void *arg,
 	int r;
 
 	(void)key;
-	if (!evlog_selector_matches(c->selector, head->stream))
+	if (head->version == 0 || !evlog_selector_matches(c->selector, head->stream))
 		return 0;
 	if (c->result->streams == 0)
 		snprintf(c->result->example, sizeof(c->result->example), "%.*s",
 		         (int)head->stream.len, head->stream.p);
 	r = evlog_seek_oldest(c->s, &f, e);
+	/* A moved or imported stream has no pointer to its removed events. */
+	if (r == 0)
+		r = f.version > 0;
 	c->result->streams += r > 0;
 	c->result->has_expired |= r > 0 && !is_deleted && f.kind != FRAME_DELETED;
 	return r < 0 ? -1 : 0;

@@ -88,7 +88,7 @@ struct rowdir *rowdir_model_open(const char *path, const struct io *io, struct c
                                  struct err *e)
 {
 	struct rowdir_config cfg = {
-	    .io = io, .mode = 0600, .owner = {"p", "0123456789abcdef0123456789abcdef"}};
+	    .io = io, .mode = 0600, .owner = {"p", "0123456789abcdef0123456789abcdef", NULL}};
 
 	return rowdir_open(path, &cfg, ret, e);
 }

@@ -30,7 +30,7 @@ struct fixture {
 
 static struct rowdir_config config(void)
 {
-	return (struct rowdir_config){.mode = 0644, .owner = {"orders", STORE}};
+	return (struct rowdir_config){.mode = 0644, .owner = {"orders", STORE, NULL}};
 }
 
 static void open_again(struct fixture *f)
