@@ -255,16 +255,18 @@ begin
 end $$;
 
 -- Plans a batch of a rebuild.  Within the rebuild's transaction the server cannot remove old
--- versions of a row, and a lookup by key visits all of them.
+-- versions of a row, and a lookup by key visits all of them.  Both results avoid such lookups:
 --
 -- `merged` is `arguments`, but with the increments of a counter summed in its second upsert, and
 -- with null for its later upserts.  Increments are merged only if no trigger, constraint, rounding
 -- or other statement can depend on the intermediate values.  They must not be negative, so that
 -- the sum overflows if any intermediate value does.
 --
+-- `row_ids` gives equal numbers to the upserts of one row, which can then find it by its address.
+--
 -- The patterns match the statements of sql_put_update() in sql.c.
 create or replace function evlog_plan_batch(slots bigint[], statements text[], inserts text[],
-  arguments text[], out merged text[]) language sql as $$
+  arguments text[], out merged text[], out row_ids int[]) language sql as $$
   with shapes as materialized (
     select slot, c.oid, cardinality(key_columns) as keys, counters,
       relkind = 'r' and not (relhasrules or relhassubclass or relrowsecurity)
@@ -284,7 +286,8 @@ create or replace function evlog_plan_batch(slots bigint[], statements text[], i
         from pg_attribute, format('."%s"', attname) name where attrelid = c.oid) a
     where statement <> ''),
   outputs as (
-    select n, argument, args, keys, oid,
+    select n, argument, args, keys,
+      case when is_plain and has_key then min(n) over same_row end as row_id,
       bool_and(is_plain is true) over () and bool_and(has_key and is_unconstrained
         and cardinality(args) = keys + counters and args[keys + 1:]::text ~ '^[{0-9,}]+$')
         over (partition by oid) and n > min(n) over same_row as merges
@@ -297,8 +300,9 @@ create or replace function evlog_plan_batch(slots bigint[], statements text[], i
     select n, (key || array_agg(total::text order by i))::text as sum
     from (select min(n) as n, args[:keys] as key, i, sum(value::numeric) as total
           from outputs, unnest(args[keys + 1:]) with ordinality v(value, i)
-          where merges group by oid, key, i) s group by n, key)
-  select coalesce(array_agg(case when merges then sum else argument end order by n), arguments)
+          where merges group by row_id, key, i) s group by n, key)
+  select coalesce(array_agg(case when merges then sum else argument end order by n), arguments),
+         array_agg(row_id::int order by n)
   from outputs left join sums using (n)
 $$;
 
@@ -326,8 +330,10 @@ declare
   has_insert boolean[]; -- by slot
   args text[];
   list text;
-  changed int;
+  changed text;
   merged text[] := arguments;
+  row_ids int[];
+  addresses tid[];      -- by row id: the newest version of the row
 begin
   perform set_config('search_path',
                      coalesce(quote_ident(path), current_setting('search_path')), true),
@@ -347,12 +353,12 @@ begin
   -- A cancelled call leaves its statements in the session.
   perform evlog_deallocate('evlog %');
   if is_rebuild then
-    merged := evlog_plan_batch(slots, statements, inserts, arguments);
+    select * into merged, row_ids from evlog_plan_batch(slots, statements, inserts, arguments);
   end if;
 
   loop begin
-    for o in select * from unnest(slots, statements, inserts, kinds, merged)
-             with ordinality u(slot, statement, ins, kind, argument, n)
+    for o in select * from unnest(slots, statements, inserts, kinds, merged, row_ids)
+             with ordinality u(slot, statement, ins, kind, argument, row_id, n)
              where argument is not null loop
       failed := o.n;
       args := o.argument::text[];
@@ -362,6 +368,9 @@ begin
           raise 'the table evlog_projection is reserved for evlog';
         end if;
         perform evlog_deallocate(format('evlog %s %%', o.slot));
+        if o.row_id is not null then
+          o.statement := regexp_replace(o.statement, '1$', 'ctid');
+        end if;
         commands[o.slot] := case when o.statement ~* '^\s*(create|alter|drop|truncate)\s'
                                  then o.statement end;
         types := case when commands[o.slot] is not null then '{}' else evlog_prepare(
@@ -369,6 +378,10 @@ begin
         has_insert[o.slot] := o.ins <> '';
         if has_insert[o.slot] then
           perform evlog_prepare(format('evlog %s insert', o.slot), o.ins, projection, false, false);
+        end if;
+        if o.row_id is not null then
+          execute format('prepare "evlog %s again" as %s and ctid = $%s returning ctid', o.slot,
+                         regexp_replace(o.statement, 'RETURNING ctid$', ''), cardinality(args) + 1);
         end if;
         if cardinality(types) <> cardinality(args) then
           raise 'the statement has % parameters, but "args" has % values',
@@ -394,7 +407,18 @@ begin
         execute coalesce(commands[o.slot], 'execute "evlog ' || o.slot || ' first"' || list);
         continue;
       end if;
-      execute 'execute "evlog ' || o.slot || ' first"' || list into changed;
+      changed := addresses[o.row_id];
+      if changed is not null then
+        execute format('execute "evlog %s again"%s,%L)', o.slot, left(list, -1), changed)
+          into changed;
+      end if;
+      -- The address is outdated if another statement has changed the row.
+      if changed is null then
+        execute 'execute "evlog ' || o.slot || ' first"' || list into changed;
+      end if;
+      if o.row_id is not null then
+        addresses[o.row_id] := changed;
+      end if;
       continue when changed is not null;
       execute 'execute "evlog ' || o.slot || ' insert"' || list into changed;
       if changed is null then

@@ -125,3 +125,15 @@ rebuild_equals_first_build() {
 	project --rebuild
 	[ "$(model "select has_table_privilege('public', 't', 'select')")" = f ]
 }
+
+@test "a rebuild finds a row by its address if it cannot merge the upserts" {
+	append {1..500}
+	# The last event records how often this transaction has searched the table by key.
+	cat >>p.jq <<-'END'
+	, (select(.data == 500) | {sql: "update t set scans = (select seq_scan + idx_scan
+	    from pg_stat_xact_user_tables where relid = 't'::regclass)"})
+	END
+	table 'n float check (n > 0), scans int'
+	project --rebuild
+	[ "$(model 'select max(scans) from t')" -lt 50 ]
+}
