@@ -170,6 +170,7 @@ struct project {
 	bool is_registered;            /* The saved cursor belongs to this model. */
 	int64_t saved_ns;              /* Monotonic time at which the cursor was last saved. */
 	char store[33], old_store[33]; /* The UUIDs of these stores in hex. */
+	bool has_parked;               /* This process has parked an event. */
 	struct checkpoint replaced;    /* The checkpoint of the model before a rebuild. */
 	struct buf kept;               /* The path or table that keeps that model, or empty. */
 	/* The target: */

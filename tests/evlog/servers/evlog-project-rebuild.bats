@@ -126,6 +126,18 @@ rebuild_equals_first_build() {
 	[ "$(model "select has_table_privilege('public', 't', 'select')")" = f ]
 }
 
+@test "a rebuild that applies the parked events prints the command that clears them" {
+	export CI=true GITLAB_CI=true
+	append 40000
+	table 'n smallint'
+	run -0 project --park --rebuild
+	[[ $output != *'evlog rm'* ]]
+	table 'n int'
+	run -0 project --park --rebuild
+	eval "${output##*run: }"
+	run -1 evlog read "\$parked-$name"
+}
+
 @test "a rebuild finds a row by its address if it cannot merge the upserts" {
 	append {1..500}
 	# The last event records how often this transaction has searched the table by key.
