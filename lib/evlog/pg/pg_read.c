@@ -194,6 +194,16 @@ static int seek_oldest_pg_frame(struct evlog *s, struct frame *f, struct err *e)
 	return r <= 0 ? r : pg_bool(&s->pg->lookups[s->pg->last_lookup], 0, PG_DATA + 1);
 }
 
+static int has_removed_pg_events(struct evlog *s, struct err *e)
+{
+	struct pg_query q = {
+	    .sql = "select from @s.log group by stream having min(version) > 0 limit 1"};
+	const int r = pg_log_run(s, &q, e) < 0 ? -1 : pg_rows(&q) > 0;
+
+	pg_query_done(&q);
+	return r;
+}
+
 static int find_pg_event_by_id(struct evlog *s, const struct stream_range *in, struct span id,
                                struct frame *f, struct err *e)
 {
@@ -639,6 +649,7 @@ const struct evlog_reader pg_reader = {
     .newest_frame = read_newest_pg_frame,
     .previous_frame = read_previous_pg_frame,
     .seek_oldest = seek_oldest_pg_frame,
+    .has_removed = has_removed_pg_events,
     .first_version = find_first_pg_version,
     .get_version = get_pg_version,
     .stream_seqs = list_pg_stream_seqs,

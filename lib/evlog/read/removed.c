@@ -77,6 +77,8 @@ int evlog_count_removed(struct evlog *s, struct span selector, struct removed_ev
 	struct removed_count c = {.s = s, .selector = selector, .result = ret};
 
 	*ret = (struct removed_events){0};
+	if (s->backend->reader->has_removed != NULL && s->backend->reader->has_removed(s, e) == 0)
+		return 0;
 	return s->backend->reader->each_head(s, evlog_durable(s), count_if_compacted, &c, e);
 }
 

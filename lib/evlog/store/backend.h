@@ -61,6 +61,8 @@ struct evlog_reader {
 	                  struct frame *f, struct err *e);
 	int (*selected_seqs)(struct evlog *s, const struct stream_selection *which,
 	                     struct seqs *seqs, struct err *e);
+	/* Returns 0 if each stream has its first event.  NULL if seek_oldest() is cheap. */
+	int (*has_removed)(struct evlog *s, struct err *e);
 	int (*each_head)(struct evlog *s, uint64_t at_most, head_fn *fn, void *arg, struct err *e);
 	void (*prefetch)(struct evlog *s, const struct span *streams, size_t n); /* May be NULL. */
 	void (*prefetch_seqs)(struct evlog *s, const struct seqs *sorted);       /* May be NULL. */
