@@ -393,8 +393,10 @@ static bool is_lag_harmless(const struct json_doc *d)
 	       since.len > 0 && !has_waited_for(since, STALL_NO_WORKER_NS);
 }
 
-static void assess_cursor(struct part_report *r, const struct json_doc *d)
+static void assess_cursor(struct part_report *r, const struct json_doc *d, struct span *previous)
 {
+	const struct span cursor = raw_string_member(d, "name");
+	const struct span name = {cursor.p, strcspn(cursor.p, "@\"")};
 	const uint64_t lag = number_member_or_zero(d, "lag"),
 		       parked = number_member_or_zero(d, "parked");
 	struct problem *p;
@@ -416,13 +418,17 @@ static void assess_cursor(struct part_report *r, const struct json_doc *d)
 		add_printable_member(&p->text, d, "absent_since");
 		buf_add_str(&p->text, "; start all members of its group");
 	}
-	if (parked > 0) {
-		p = add_named_problem(r, "parked", "consumer", d, "name");
-		buf_printf(&p->text, " has parked %ju events: evlog read '$parked-",
-		           (uintmax_t)parked);
-		add_printable_member(&p->text, d, "name");
-		buf_add_char(&p->text, '\'');
+	/*
+	 * The cursors of a group are listed together and share their parked events.  The problem
+	 * has the id of the first cursor, because open alerts refer to cursors.
+	 */
+	if (parked > 0 && !span_is(name, *previous)) {
+		p = problems_add(&r->problems, span_str("parked"), cursor);
+		buf_printf(&p->text,
+		           "consumer %.*s has parked %ju events: evlog read '$parked-%.*s'",
+		           (int)name.len, name.p, (uintmax_t)parked, (int)name.len, name.p);
 	}
+	*previous = name;
 }
 
 void assess_evlog(struct part_report *r, const struct tool_call q[2])
@@ -431,6 +437,7 @@ void assess_evlog(struct part_report *r, const struct tool_call q[2])
 	const char *failure = "unavailable";
 	struct json_doc d;
 	uint64_t events, streams;
+	struct span previous = span_str("");
 	size_t consumers = 0;
 
 	if (!next_tool_output_object(&rest, &d)) {
@@ -453,7 +460,7 @@ void assess_evlog(struct part_report *r, const struct tool_call q[2])
 	}
 	rest = q[1].out;
 	for (; next_tool_output_object(&rest, &d); consumers++)
-		assess_cursor(r, &d);
+		assess_cursor(r, &d, &previous);
 	add_problems_from_stderr(r, &q[1], failure);
 	if (consumers > 0)
 		buf_printf(&r->state, ", %zu consumer%s", consumers,
