@@ -3,7 +3,7 @@
  *
  * The variables are EVLOG_STORE, and the sequences EVLOG_FIRST and EVLOG_LAST.  A batch of one
  * event also gets EVLOG_CORRELATION and EVLOG_CAUSATION, so that events that the command appends
- * refer to their cause.
+ * refer to their cause, and EVLOG_HASH, which identifies the event by its stream and id.
  */
 #ifndef SHOAL_EVLOG_CMD_ENVIRON_H
 #define SHOAL_EVLOG_CMD_ENVIRON_H
