@@ -8,6 +8,7 @@
  * always sees the first.
  */
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -337,6 +338,21 @@ struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const
 	if (must_save)
 		claim_save_attempt(cursor);
 	return cursor;
+}
+
+struct cursor *claim_replay_lock(struct evlog *s, const struct store_option *p, const char *name)
+{
+	char lock[CURSOR_TEXT_MAX];
+	struct group g;
+	bool is_new;
+
+	cursor_group_load(s, name, &g);
+	if (!g.has_plain && g.members == 0)
+		tool_dief(TOOL_NO, "there is no consumer '%s'; see 'evlog cursor ls'", name);
+	if (g.has_plain && strcmp(g.plain.program, "-") != 0)
+		tool_dief(TOOL_CONFIG, "'%s' is a projection; use 'evlog project --rebuild'", name);
+	snprintf(lock, sizeof(lock), "%s@parked", name);
+	return claim_lock_cursor(s, p, &(struct cursor_id){.name = lock}, &is_new);
 }
 
 /* ---- After the loss of a lease. */

@@ -32,6 +32,7 @@ const struct opt consume_options[] = {
     {OPT_GROUP, "group", "K/N", NULL, "run as member K of a consumer group of N"},
     {OPT_STREAM, "stream", NULL, NULL,
      "use one command for all batches; it replies on descriptor 3"},
+    {OPT_PARK, "parked", NULL, NULL, "retry the parked events, one at a time, and exit"},
     {OPT_MAX_TRIES, "max-tries", "N", NULL, "park a batch that has failed N times"},
     {OPT_TIMEOUT, "timeout", "DURATION", NULL,
      "time limit for a batch; exit with 124 if it is exceeded"},
@@ -43,7 +44,9 @@ const struct opt consume_options[] = {
     {0},
 };
 
-#define REASON_MAX 64
+#define REASON_MAX   64
+/* An event that keeps failing must not block the other parked events. */
+#define REPLAY_TRIES 3
 
 /* ---- The command line. */
 
@@ -71,6 +74,9 @@ static void parse_consume_options(struct consumer *c, struct opts *o)
 			break;
 		case OPT_STREAM:
 			c->stream = true;
+			break;
+		case OPT_PARK:
+			c->is_replay = true;
 			break;
 		case OPT_MAX_TRIES:
 			c->max_tries = opts_u64(o, 1, UINT32_MAX);
@@ -121,7 +127,7 @@ int consume_save_cursor(struct consumer *c)
 {
 	struct err e;
 
-	if (cursor_save(c->cursor, clock_wall_ns(), &e) < 0)
+	if (!c->is_replay && cursor_save(c->cursor, clock_wall_ns(), &e) < 0)
 		return claim_error_status(&e);
 	c->saved_ns = clock_mono_ns();
 	return CONSUME_CONTINUE;
@@ -307,10 +313,13 @@ int consume_handle_reply(struct consumer *c, const struct feed_batch *b,
                          const struct batch_reply *a, struct span err, bool *ret_again)
 {
 	char reason[REASON_MAX];
+	struct err e;
 
 	*ret_again = false;
 	switch (a->verdict) {
 	case VERDICT_OK:
+		if (c->is_replay && replay_note_success(&c->replay, b, &e) < 0)
+			return report_error_status(&e);
 		return acknowledge_batch(c, b);
 	case VERDICT_END:
 		if (a->status != 0 && err.len == 0)
@@ -371,6 +380,8 @@ static int consume_from_cursor(struct consumer *c)
 	                         .member = c->claim.id.member,
 	                         .members = c->claim.id.members,
 	                         .count_max = c->count,
+	                         .only = c->is_replay ? &c->replay.events : NULL,
+	                         .skip_erased = c->is_replay,
 	                         .follow = c->follow,
 	                         .skip_damaged = c->skip_damaged,
 	                         .sig = &c->sig};
@@ -390,6 +401,33 @@ static int consume_from_cursor(struct consumer *c)
 	return c->stream ? consume_in_stream_mode(c) : consume_in_batch_mode(c);
 }
 
+static int replay_parked_events(struct consumer *c)
+{
+	const struct cursor_id *id = &c->claim.id;
+	struct err e;
+	int status;
+
+	c->replay = (struct parked_replay){.s = c->s, .id = *id};
+	c->follow = false;
+	c->count = 1; /* An event that fails again must not keep others parked. */
+	c->max_tries = c->max_tries > 0 ? c->max_tries : REPLAY_TRIES;
+	c->cursor = claim_replay_lock(c->s, &c->store, id->name);
+	if (replay_update_records(&c->replay, &e) < 0)
+		tool_fail(&e);
+	status = consume_from_cursor(c);
+	if (status == CLAIM_LOST)
+		status = claim_report_loss(id->name);
+	else if (replay_update_records(&c->replay, &e) < 0)
+		status = report_error_status(&e);
+	if (c->replay.events.len > 0)
+		tool_warn("events that are still parked: %zu; see evlog read '" PARK_PREFIX "%s'",
+		          c->replay.events.len, id->name);
+	if (status == TOOL_OK && (c->replay.events.len > 0 || c->replay.has_lost_events))
+		status = TOOL_DATA;
+	seqs_done(&c->replay.events);
+	return status;
+}
+
 static int run_consumer(struct consumer *c)
 {
 	const struct store_option no_timeout = {.url = c->store.url};
@@ -399,6 +437,8 @@ static int run_consumer(struct consumer *c)
 	signal(SIGPIPE, SIG_IGN); /* Keep working even if the reader of stderr exits. */
 	/* -w applies only to the cursor lock.  Parking waits for other writers without a limit. */
 	c->s = c->follow ? open_event_store_to_follow(&no_timeout) : open_event_store(&no_timeout);
+	if (c->is_replay)
+		return replay_parked_events(c);
 	c->cursor = claim_cursor(c->s, &c->store, &c->claim, &c->q, &is_new);
 	while ((status = consume_from_cursor(c)) == CLAIM_LOST && c->follow && c->signal == 0) {
 		struct cursor_state known;

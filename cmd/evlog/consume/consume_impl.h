@@ -13,6 +13,7 @@
 
 #include "feed.h"
 #include "os/proc/coproc.h"
+#include "replay.h"
 #include "tool/status.h"
 
 #define CONSUME_CONTINUE      (-1)
@@ -27,6 +28,7 @@ struct consumer {
 	char **command;
 	size_t count;
 	bool follow, stream, skip_damaged;
+	bool is_replay;     /* --parked: `cursor` is the lock NAME@parked, and is never saved. */
 	uint64_t max_tries; /* Park a batch after this many failures; 0 means no limit. */
 	int64_t timeout_ns; /* Time limit for one batch, or 0 for no limit. */
 	/* Runtime state: */
@@ -39,6 +41,7 @@ struct consumer {
 	bool is_parking;
 	struct status status;
 	int64_t saved_ns; /* Monotonic time at which the cursor was last saved. */
+	struct parked_replay replay;
 };
 
 /* The action that a command requests for a batch. */

@@ -21,6 +21,7 @@ struct feed {
 	struct erased_streams erased;
 	uint64_t end;    /* The last sequence to read. */
 	uint64_t passed; /* The last sequence that has been read. */
+	size_t listed;   /* The number of sequences in spec.only that have been read. */
 	bool skipped;
 	/* FEED_DAMAGED or FEED_FAILED once the feed has stopped, otherwise FEED_END. */
 	enum feed_result stop_reason;
@@ -138,6 +139,15 @@ static void handle_feed_damage(struct feed *f, const struct damage *d)
 		f->passed = d->last;
 }
 
+static enum scan_result read_listed_event(struct feed *f, struct frame *fr)
+{
+	int found = 0;
+
+	while (found == 0 && f->listed < f->spec.only->len)
+		found = evlog_get(f->s, f->spec.only->v[f->listed++], fr, &f->why);
+	return found < 0 ? SCAN_ERROR : found > 0 ? SCAN_EVENT : SCAN_END;
+}
+
 /* Adds available events to the batch until the batch is full or no event is left. */
 static void fill_feed_batch(struct feed *f, struct feed_batch *b)
 {
@@ -147,7 +157,9 @@ static void fill_feed_batch(struct feed *f, struct feed_batch *b)
 
 	while (f->stop_reason == FEED_END && b->count < f->spec.count_max &&
 	       b->text.len < FEED_BATCH_BYTES) {
-		enum scan_result r = scan_next(f->sc, f->end, &fr, &d, &f->why);
+		enum scan_result r = f->spec.only != NULL
+		                         ? read_listed_event(f, &fr)
+		                         : scan_next(f->sc, f->end, &fr, &d, &f->why);
 
 		if (r == SCAN_END) {
 			/* Also move past events that were removed at the end of the log. */

@@ -55,6 +55,9 @@ struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const
 struct cursor *claim_lock_cursor(struct evlog *s, const struct store_option *p,
                                  const struct cursor_id *id, bool *ret_new);
 
+/* Takes the lock for a replay of parked events.  Exits if there is no consumer with this name. */
+struct cursor *claim_replay_lock(struct evlog *s, const struct store_option *p, const char *name);
+
 /*
  * A result that ends the work with a cursor whose lease is lost, and is passed up like an exit
  * status.  With -f the verb then locks the cursor again, and otherwise calls claim_report_loss().
@@ -156,6 +159,7 @@ void feed_batch_done(struct feed_batch *b);
 struct feed_spec {
 	const struct query *query; /* Borrowed.  Its kind, name and types select the events. */
 	uint64_t after; /* The feed starts after this sequence, which is the cursor's position. */
+	const struct seqs *only;  /* If not NULL, only these sorted sequences are read. */
 	uint32_t member, members; /* Member number and group size, as in struct cursor_id. */
 	size_t count_max; /* Maximum number of events in a batch, from 1 to FEED_BATCH_MAX. */
 	/* Wait for new events.  Otherwise stop at the events that were durable at feed_open(). */

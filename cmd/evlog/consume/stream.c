@@ -299,7 +299,7 @@ static int deliver_stream_batch(struct stream_command *st)
 		status = attempt_stream_batch(st, &a);
 		if (status == CONSUME_CONTINUE)
 			st->awaits_reply = false;
-		if (status == CONSUME_CONTINUE && a.verdict == VERDICT_OK) {
+		if (status == CONSUME_CONTINUE && a.verdict == VERDICT_OK && !c->is_replay) {
 			consume_advance_cursor(c, b->events[b->count - 1].seq);
 			st->unsaved = true;
 		} else if (status == CONSUME_CONTINUE) {

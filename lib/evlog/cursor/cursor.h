@@ -10,6 +10,7 @@
  *
  * Each member of a consumer group has its own cursor, in the file NAME@K-N.  Other names with an
  * '@' are not cursors: NAME@new is a cursor being created, and projections store NAME@model here.
+ * NAME@parked is never saved, and only carries the lock of `evlog consume --parked`.
  */
 #ifndef SHOAL_EVLOG_CURSOR_CURSOR_H
 #define SHOAL_EVLOG_CURSOR_CURSOR_H

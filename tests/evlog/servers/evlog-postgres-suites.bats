@@ -12,8 +12,9 @@ setup_file() { postgres_start; }
 teardown_file() { postgres_stop; }
 
 # The other suites are about files, use no store, or set the clock, which here is the server's.
-suites=(admin append cleanup consume consume-saga consume-stream cursor data decide fold handle
-    project project-trouble query read removed-sagas rule-conflicts shrink skipped spellings tail)
+suites=(admin append cleanup consume consume-parked consume-saga consume-stream cursor data decide
+    fold handle project project-trouble query read removed-sagas rule-conflicts shrink skipped
+    spellings tail)
 
 # run_suite PREFIX TAGS SUITE: PREFIX begins the names of the schemas.
 run_suite() {

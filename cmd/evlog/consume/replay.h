@@ -1,0 +1,28 @@
+/*
+ * replay: finds and clears the parked records that `evlog consume --parked` works on.
+ *
+ * A single record cannot be deleted from a stream.  Each event that succeeds is therefore first
+ * noted in the stream `$parked-NAME@done`.  Later one atomic commit deletes both streams, and
+ * appends the remaining records again.  The notes have the form of parked records, so that a move
+ * of the store translates their sequences too.
+ */
+#ifndef SHOAL_EVLOG_CMD_REPLAY_H
+#define SHOAL_EVLOG_CMD_REPLAY_H
+
+#include "feed.h"
+
+struct parked_replay {
+	struct evlog *s;
+	struct cursor_id id;
+	/* The sorted sequences of the parked events, or of the member's share of them. */
+	struct seqs events;
+	bool has_lost_events; /* A record referred to an event that is no longer in the store. */
+};
+
+/* Notes durably that the events of a batch have been processed. */
+int replay_note_success(const struct parked_replay *r, const struct feed_batch *b, struct err *e);
+
+/* Clears the records of processed and removed events, and lists the other events in r->events. */
+int replay_update_records(struct parked_replay *r, struct err *e);
+
+#endif

@@ -1,0 +1,249 @@
+# evlog consume --parked, and the saga ids that evlog-consume(1) recommends.
+# shellcheck disable=SC2034 # The libraries read these variables.
+
+load lib/evlog
+load ../lib/released
+
+setup() {
+	evlog_setup
+	export SAGARUN_STORE=$PWD/sagas
+	add_orders 1 2 3 4
+	cat >handler <<-'END'
+		#!/bin/sh
+		n=$(jq .data)
+		[ ! -e "hook-$n" ] || . "./hook-$n"
+		echo "$n" >>handled
+	END
+	chmod +x handler
+}
+teardown() { evlog_teardown; }
+
+add_orders() { for n; do evlog append "order-$n" -q -t T -i 'same/id' <<<"$n"; done; }
+park_all() { evlog consume mail "$@" -- sh -c 'exit 65'; }
+replay() { evlog consume mail --parked "$@" -- ./handler; }
+handled_are() { [ "$(xargs <handled)" = "$*" ]; }
+parked_are() { [ "$(evlog read '$parked-mail' | jq -r .data.stream | digits)" = "$*" ]; }
+fail_on() { echo "exit ${2-65}" >"hook-$1"; }
+
+# block_on N: the handler creates the file `blocked` at that event, and waits for `unblock`.
+block_on() {
+	mkfifo gate
+	echo "rm hook-$1; : >blocked; cat gate" >"hook-$1"
+}
+unblock() { timeout 60 sh -c ': >gate'; }
+
+start_blocked_replay() {
+	block_on "$1"
+	evlog consume mail --parked -- ./handler 3>&- &
+	replay_pid=$!
+	started $replay_pid
+	wait_for 60 test -e blocked
+}
+
+move_store() {
+	evlog export --move >dump
+	EVLOG_STORE=$PWD/moved
+	evlog import --move <dump
+}
+
+add_removed_events() {
+	fill log 1 4
+	evlog rm -q log
+	evlog compact -q
+}
+
+# bats test_tags=quick
+@test "an event that fails again stays parked, and the others are cleared" {
+	park_all
+	add_orders 5
+	fail_on 2
+	run -65 replay -f
+	handled_are 1 3 4
+	parked_are 2
+	[ "$(evlog cursor ls --json | jq -c '[(.sequence | tonumber), .parked]')" = '[4,1]' ]
+	rm hook-2
+	replay
+	replay
+	handled_are 1 3 4 2
+	parked_are
+	evlog verify
+}
+
+@test "status 75 is retried three times, and another failure ends the replay" {
+	park_all
+	echo 'echo >>tries; exit 75' >hook-1
+	fail_on 3 7
+	run -7 replay
+	[ "$(lines_in tries)" -eq 3 ]
+	parked_are 1 3 4
+}
+
+@test "events of streams that are not selected stay parked" {
+	park_all
+	run -65 replay order-3
+	parked_are 1 2 4
+}
+
+@test "a replay in stream mode obeys each reply, and does not move the cursor" {
+	park_all
+	evlog cursor ls | cut -f 1,2,4,5 >before
+	run -65 evlog consume mail --parked --stream -- sh -c 'while read -r event && read -r _; do
+		case $event in *order-2*) echo park ;; *) echo ok ;; esac >&3
+	done'
+	parked_are 2
+	evlog cursor ls | cut -f 1,2,4,5 | diff before -
+}
+
+@test "a replay covers one member or the whole group" {
+	add_orders 5 6 7 8 9
+	for k in 1 2 3; do park_all --group $k/3; done
+	replay --group 2/3
+	evlog consume other --group 2/3 -- jq .data | diff - handled
+	replay
+	sort handled | diff - <(seq 9)
+	parked_are
+}
+
+@test "an unknown name and a projection's name are refused" {
+	run -1 replay
+	[[ $output == *"no consumer 'mail'"* && -z $(evlog cursor ls) ]]
+	echo 'error("bad")' >model.jq
+	evlog project mail -j model.jq --into file:model --park
+	run -78 replay
+	[[ $output == *--rebuild* ]]
+	parked_are 1 2 3 4
+}
+
+@test "a deleted event is retried, unless the deletion was permanent" {
+	park_all
+	evlog rm -q order-1
+	evlog rm -q --hard order-2
+	fail_on 1
+	run -65 replay
+	parked_are 1 2
+	evlog compact -q
+	rm hook-1
+	run -65 replay
+	[[ $output == *'removed from the store'* ]]
+	handled_are 3 4 1
+	parked_are
+	replay
+}
+
+@test "an event can be parked again after a reset of the cursor, but only once" {
+	park_all
+	fail_on 2
+	for _ in 1 2 3; do
+		run -65 replay
+		parked_are 2
+		evlog cursor set mail 0
+		park_all
+		parked_are 2 1 3 4
+	done
+	handled_are 1 3 4 1 3 4 1 3 4
+}
+
+@test "a killed replay continues after a move that changes the sequences" {
+	add_removed_events
+	add_orders 5 6 7
+	park_all 'order-*'
+	run -65 replay order-1
+	start_blocked_replay 6
+	kill -KILL $replay_pid
+	evlog cursor set mail 12
+	evlog rm -q --hard order-7
+	evlog compact -q
+	move_store
+	run -65 replay
+	handled_are 1 2 3 4 5 6
+	parked_are
+}
+
+@test "the notes of a killed replay do not clear later records" {
+	park_all
+	start_blocked_replay 3
+	kill -KILL $replay_pid
+	evlog rm -q '$parked-mail'
+	evlog cursor set mail 0
+	park_all
+	replay
+	handled_are 1 2 1 2 3 4
+}
+
+@test "a second replay waits for the first, and repeats nothing" {
+	park_all
+	start_blocked_replay 2
+	run -75 replay -w 0
+	replay 3>&- &
+	started $!
+	unblock
+	wait $!
+	wait $replay_pid
+	handled_are 1 2 3 4
+}
+
+@test "no record is lost while a running consumer parks more events" {
+	evlog consume mail -f -n 1 -- sh -c 'exit 65' 3>&- &
+	started $!
+	wait_for 60 parked_are 1 2 3 4
+	echo 'seq 5 60 | evlog append order-0 -q -t T' >hook-4
+	has_handled_all() { replay && has_lines 60 handled; }
+	wait_for 120 has_handled_all
+	seq 60 | diff - handled
+	parked_are
+}
+
+@test "released programs park events for a replay, and count the remaining records" {
+	local release=4507114
+	needs_released
+	remove_store
+	with_old add_orders 1 2 3
+	with_old park_all
+	fail_on 2
+	run -65 replay
+	[ "$(with_old evlog cursor ls --json | jq .parked)" = 1 ]
+	with_old evlog compact
+	with_old evlog verify
+	with_old parked_are 2
+}
+
+# Saves the manual's command line for a script as `recipe`.
+use_saga_recipe() {
+	mandoc -T ascii "$BATS_TEST_DIRNAME/../../man/evlog-consume.1" | col -bx |
+	    grep -B 1 'exec sagarun run ship -i' >recipe
+	cat >ship <<-'END'
+		#!/bin/sh -e
+		sagarun step send -- sh -c "echo '{\"data\":$(jq .data)}' | ./handler"
+	END
+	chmod +x ship
+}
+
+@test "the manual's saga ids ship each order once, also after a move" {
+	use_saga_recipe
+	add_removed_events
+	add_orders 5 6
+	sh recipe
+	move_store
+	add_orders 7 8 9 10
+	evlog cursor set ship 0
+	sh recipe
+	handled_are {1..10}
+}
+
+@test "the event of a rolled-back saga stays parked until the saga gets another id" {
+	use_saga_recipe
+	fail_on 2 1
+	sh recipe
+	rm hook-2
+	sed -i 's/-n 1/--parked/' recipe
+	run -65 sh recipe
+	sed -i 's/"ship-/"reship-/' recipe
+	sh recipe
+	handled_are 1 3 4 2
+}
+
+# bats test_tags=quick
+@test "the value of EVLOG_HASH never changes" {
+	run -0 evlog consume mail order-1 -- printenv EVLOG_HASH
+	[ "$output" = 13b7ccf4fb8eab9b ]
+}
