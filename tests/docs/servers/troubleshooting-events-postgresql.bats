@@ -1,0 +1,1 @@
+../troubleshooting-events.bats
