@@ -247,3 +247,51 @@ use_saga_recipe() {
 	run -0 evlog consume mail order-1 -- printenv EVLOG_HASH
 	[ "$output" = 13b7ccf4fb8eab9b ]
 }
+
+# ---- The command never runs twice at once.
+
+@test "a running consumer finishes its batch, pauses for the replay, and continues" {
+	park_all
+	add_orders 5
+	block_on 5
+	evlog consume mail -f -n 1 -w 0 -- ./handler 3>&- &
+	started $!
+	wait_for 60 test -e blocked
+	run -75 replay -w 0
+	unblock
+	wait_for 60 handled_are 5
+	rm gate blocked
+	start_blocked_replay 2
+	add_orders 6
+	unblock
+	wait $replay_pid
+	wait_for 60 handled_are 5 1 2 3 4 6
+}
+
+@test "a group in stream mode continues after the replay is killed" {
+	for k in 1 2; do
+		park_all --group $k/2
+		evlog consume mail -f -n 1 --group $k/2 --stream -- sh -c '
+		    while read -r event && read -r _; do echo >>new; echo ok >&3; done' 3>&- &
+		started $!
+	done
+	add_orders {5..9}
+	wait_for 60 has_lines 5 new
+	run -78 replay --group 1/3
+	start_blocked_replay 2
+	kill -KILL $replay_pid
+	add_orders {10..14}
+	wait_for 60 has_lines 10 new
+	replay
+	sort handled | diff - <(seq 4)
+}
+
+@test "a consumer that keeps retrying a batch pauses too" {
+	park_all
+	add_orders 5
+	evlog consume mail -f -- sh -c ': >tried; exit 75' 3>&- &
+	started $!
+	wait_for 60 test -e tried
+	replay -w 60
+	handled_are 1 2 3 4
+}

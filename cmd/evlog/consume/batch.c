@@ -94,9 +94,7 @@ int consume_in_batch_mode(struct consumer *c)
 
 		status = r == FEED_BATCH ? deliver_batch_with_retries(c, &b, &v)
 		                         : consume_handle_no_batch(c, r, &e);
-		(void)consume_read_signals(c);
-		if (status == CONSUME_CONTINUE && c->signal != 0)
-			status = TOOL_SIGNAL + c->signal;
+		status = consume_check_interruption(c, status);
 	}
 	feed_batch_done(&b);
 	environ_done(&v);

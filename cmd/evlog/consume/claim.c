@@ -8,7 +8,6 @@
  * always sees the first.
  */
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -340,19 +339,25 @@ struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const
 	return cursor;
 }
 
-struct cursor *claim_replay_lock(struct evlog *s, const struct store_option *p, const char *name)
+uint32_t claim_select_members(struct evlog *s, struct cursor_id *id)
 {
-	char lock[CURSOR_TEXT_MAX];
 	struct group g;
-	bool is_new;
 
-	cursor_group_load(s, name, &g);
+	cursor_group_load(s, id->name, &g);
 	if (!g.has_plain && g.members == 0)
-		tool_dief(TOOL_NO, "there is no consumer '%s'; see 'evlog cursor ls'", name);
+		tool_dief(TOOL_NO, "there is no consumer '%s'; see 'evlog cursor ls'", id->name);
 	if (g.has_plain && strcmp(g.plain.program, "-") != 0)
-		tool_dief(TOOL_CONFIG, "'%s' is a projection; use 'evlog project --rebuild'", name);
-	snprintf(lock, sizeof(lock), "%s@parked", name);
-	return claim_lock_cursor(s, p, &(struct cursor_id){.name = lock}, &is_new);
+		tool_dief(TOOL_CONFIG,
+		          "'%s' is a projection; to retry its parked events, run 'evlog project' "
+		          "with --rebuild",
+		          id->name);
+	if (id->members > 0 && id->members != g.members)
+		tool_dief(TOOL_CONFIG, "'%s' is not a group of %u; omit --group", id->name,
+		          id->members);
+	if (id->members > 0)
+		return id->member;
+	*id = (struct cursor_id){id->name, g.members > 0 ? 1 : 0, g.members};
+	return g.members;
 }
 
 /* ---- After the loss of a lease. */

@@ -5,6 +5,9 @@
  * The order of the steps keeps the cursor accurate.  First the command exits or replies.  Then the
  * cursor is written and synced.  Only after that is the position reported on --status-fd, and the
  * next batch may be delivered.
+ *
+ * A replay of parked events locks the cursor too, so that the command never runs twice at once.  It
+ * first takes the lock NAME@parked, which makes a consumer with -f release the cursor and wait.
  */
 #include "consume_impl.h"
 
@@ -44,9 +47,10 @@ const struct opt consume_options[] = {
     {0},
 };
 
-#define REASON_MAX   64
-/* An event that keeps failing must not block the other parked events. */
-#define REPLAY_TRIES 3
+#define REASON_MAX      64
+/* The consumer is paused during a replay, so a replay must not retry for ever by default. */
+#define REPLAY_TRIES    3
+#define REPLAY_CHECK_NS CLOCK_NS_PER_SEC
 
 /* ---- The command line. */
 
@@ -171,6 +175,19 @@ bool consume_read_signals(struct consumer *c)
 	return second;
 }
 
+int consume_check_interruption(struct consumer *c, int status)
+{
+	consume_read_signals(c);
+	if (status != CONSUME_CONTINUE)
+		return status;
+	if (c->signal != 0)
+		return TOOL_SIGNAL + c->signal;
+	if (!c->follow || clock_mono_ns() - c->checked_ns < REPLAY_CHECK_NS)
+		return CONSUME_CONTINUE;
+	c->checked_ns = clock_mono_ns();
+	return cursor_is_held(c->s, c->replay_lock) ? CONSUME_PAUSE : CONSUME_CONTINUE;
+}
+
 int64_t consume_deadline(const struct consumer *c)
 {
 	return c->timeout_ns > 0 ? clock_mono_ns() + c->timeout_ns : WAIT_FOREVER;
@@ -267,8 +284,7 @@ static int sleep_before_batch_retry(struct consumer *c, int64_t delay_ns)
 	/* Skip the sleep if a signal has already arrived. */
 	if (c->signal == 0 && wait_readable(c->sig.fd, deadline, &e) < 0)
 		return report_error_status(&e);
-	consume_read_signals(c);
-	return c->signal != 0 ? TOOL_SIGNAL + c->signal : CONSUME_CONTINUE;
+	return consume_check_interruption(c, CONSUME_CONTINUE);
 }
 
 static int schedule_batch_retry(struct consumer *c, const struct batch_reply *a)
@@ -401,24 +417,56 @@ static int consume_from_cursor(struct consumer *c)
 	return c->stream ? consume_in_stream_mode(c) : consume_in_batch_mode(c);
 }
 
+/* As at the start, a signal then ends a wait for a cursor at once. */
+static void restore_default_signals(struct consumer *c)
+{
+	evlog_set_stop(c->s, EVLOG_STOP_SLICES, NULL, NULL);
+	sig_close(&c->sig);
+}
+
+static struct cursor *take_replay_lock(struct consumer *c, const struct store_option *p)
+{
+	bool is_new;
+
+	return claim_lock_cursor(c->s, p, &(struct cursor_id){.name = c->replay_lock}, &is_new);
+}
+
+/* Replays the events of the ungrouped consumer, or of the member in c->claim.id. */
+static int replay_with_cursor(struct consumer *c)
+{
+	bool is_new;
+
+	if (c->cursor != NULL)
+		restore_default_signals(c);
+	cursor_close(c->cursor);
+	c->cursor = claim_lock_cursor(c->s, &c->store, &c->claim.id, &is_new);
+	*cursor_state(c->cursor) = (struct cursor_state){0};
+	return consume_from_cursor(c);
+}
+
 static int replay_parked_events(struct consumer *c)
 {
-	const struct cursor_id *id = &c->claim.id;
+	struct cursor_id *id = &c->claim.id;
+	struct cursor *lock;
+	uint32_t last;
 	struct err e;
-	int status;
+	int status = TOOL_OK;
 
 	c->replay = (struct parked_replay){.s = c->s, .id = *id};
 	c->follow = false;
 	c->count = 1; /* An event that fails again must not keep others parked. */
 	c->max_tries = c->max_tries > 0 ? c->max_tries : REPLAY_TRIES;
-	c->cursor = claim_replay_lock(c->s, &c->store, id->name);
+	last = claim_select_members(c->s, id);
+	lock = take_replay_lock(c, &c->store);
 	if (replay_update_records(&c->replay, &e) < 0)
 		tool_fail(&e);
-	status = consume_from_cursor(c);
+	for (; status == TOOL_OK && id->member <= last; id->member++)
+		status = replay_with_cursor(c);
 	if (status == CLAIM_LOST)
 		status = claim_report_loss(id->name);
 	else if (replay_update_records(&c->replay, &e) < 0)
 		status = report_error_status(&e);
+	cursor_close(lock);
 	if (c->replay.events.len > 0)
 		tool_warn("events that are still parked: %zu; see evlog read '" PARK_PREFIX "%s'",
 		          c->replay.events.len, id->name);
@@ -426,6 +474,22 @@ static int replay_parked_events(struct consumer *c)
 		status = TOOL_DATA;
 	seqs_done(&c->replay.events);
 	return status;
+}
+
+/* Like consume_from_cursor(), but releases the cursor for the duration of each replay. */
+static int consume_between_replays(struct consumer *c)
+{
+	const struct store_option no_timeout = {0};
+	bool is_new;
+	int status;
+
+	while ((status = consume_from_cursor(c)) == CONSUME_PAUSE && c->signal == 0) {
+		restore_default_signals(c);
+		(void)claim_close_lost(c->s, c->cursor);
+		cursor_close(take_replay_lock(c, &no_timeout));
+		c->cursor = claim_cursor(c->s, &no_timeout, &c->claim, &c->q, &is_new);
+	}
+	return status == CONSUME_PAUSE ? TOOL_SIGNAL + c->signal : status;
 }
 
 static int run_consumer(struct consumer *c)
@@ -437,15 +501,14 @@ static int run_consumer(struct consumer *c)
 	signal(SIGPIPE, SIG_IGN); /* Keep working even if the reader of stderr exits. */
 	/* -w applies only to the cursor lock.  Parking waits for other writers without a limit. */
 	c->s = c->follow ? open_event_store_to_follow(&no_timeout) : open_event_store(&no_timeout);
+	snprintf(c->replay_lock, sizeof(c->replay_lock), "%s@parked", c->claim.id.name);
 	if (c->is_replay)
 		return replay_parked_events(c);
 	c->cursor = claim_cursor(c->s, &c->store, &c->claim, &c->q, &is_new);
-	while ((status = consume_from_cursor(c)) == CLAIM_LOST && c->follow && c->signal == 0) {
+	while ((status = consume_between_replays(c)) == CLAIM_LOST && c->follow && c->signal == 0) {
 		struct cursor_state known;
 
-		/* As at the start, a signal ends the wait for the cursor at once. */
-		evlog_set_stop(c->s, EVLOG_STOP_SLICES, NULL, NULL);
-		sig_close(&c->sig);
+		restore_default_signals(c);
 		known = claim_close_lost(c->s, c->cursor);
 		c->cursor = claim_cursor(c->s, &c->store, &c->claim, &c->q, &is_new);
 		claim_resume(c->s, c->cursor, c->claim.id.name, &known);

@@ -17,6 +17,7 @@
 #include "tool/status.h"
 
 #define CONSUME_CONTINUE      (-1)
+#define CONSUME_PAUSE         (-3) /* The consumer must release its cursor for a replay. */
 #define CONSUME_KILL_AFTER_MS 5000 /* Milliseconds between SIGTERM and SIGKILL. */
 /* How often to save a cursor that only moves past unselected events. */
 #define CONSUME_SAVE_NS       CLOCK_NS_PER_SEC
@@ -28,7 +29,7 @@ struct consumer {
 	char **command;
 	size_t count;
 	bool follow, stream, skip_damaged;
-	bool is_replay;     /* --parked: `cursor` is the lock NAME@parked, and is never saved. */
+	bool is_replay;     /* --parked: the cursor is locked, but never saved. */
 	uint64_t max_tries; /* Park a batch after this many failures; 0 means no limit. */
 	int64_t timeout_ns; /* Time limit for one batch, or 0 for no limit. */
 	/* Runtime state: */
@@ -42,6 +43,8 @@ struct consumer {
 	struct status status;
 	int64_t saved_ns; /* Monotonic time at which the cursor was last saved. */
 	struct parked_replay replay;
+	char replay_lock[CURSOR_TEXT_MAX]; /* The name of the lock that a replay holds. */
+	int64_t checked_ns;                /* Monotonic time at which that lock was last checked. */
 };
 
 /* The action that a command requests for a batch. */
@@ -82,6 +85,12 @@ int consume_report_ack(struct consumer *c);
  * not wait for the current batch.
  */
 bool consume_read_signals(struct consumer *c);
+
+/*
+ * Returns `status`, unless that is CONSUME_CONTINUE and the consumer has to exit after a signal or
+ * pause for a replay.  Call it between batches.
+ */
+int consume_check_interruption(struct consumer *c, int status);
 
 /* Returns the deadline for a batch that starts now. */
 int64_t consume_deadline(const struct consumer *c);

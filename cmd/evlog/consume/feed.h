@@ -55,8 +55,11 @@ struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const
 struct cursor *claim_lock_cursor(struct evlog *s, const struct store_option *p,
                                  const struct cursor_id *id, bool *ret_new);
 
-/* Takes the lock for a replay of parked events.  Exits if there is no consumer with this name. */
-struct cursor *claim_replay_lock(struct evlog *s, const struct store_option *p, const char *name);
+/*
+ * Sets id to the first cursor whose parked events a replay covers, and returns the number of the
+ * last member, or 0 without a group.  Exits if id does not name an existing consumer.
+ */
+uint32_t claim_select_members(struct evlog *s, struct cursor_id *id);
 
 /*
  * A result that ends the work with a cursor whose lease is lost, and is passed up like an exit

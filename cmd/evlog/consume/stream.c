@@ -409,9 +409,7 @@ int consume_in_stream_mode(struct consumer *c)
 		status = advance_to_next_batch(st, &got);
 		if (status == CONSUME_CONTINUE && got)
 			status = deliver_stream_batch(st);
-		(void)consume_read_signals(c);
-		if (status == CONSUME_CONTINUE && c->signal != 0)
-			status = TOOL_SIGNAL + c->signal;
+		status = consume_check_interruption(c, status);
 	}
 	status = shut_down_stream_command(st, status);
 	worker_thread_stop(st->saver);

@@ -1,11 +1,16 @@
 #include "evlog/cursor/cursor.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "evlog/cursor/cursor_impl.h"
+#include "evlog/store/remote.h"
 #include "evlog/store/store_impl.h"
+#include "os/wait.h"
+
+#define INSPECT_REPLY_MS 2000
 
 struct cursor *cursor_open(struct evlog *s, const struct cursor_id *id, int64_t wait_ms,
                            bool *ret_new, struct err *e)
@@ -111,6 +116,25 @@ int cursor_read(struct evlog *s, const struct cursor_id *id, struct cursor_state
 
 	cursor_id_text(name, id);
 	return s->backend->cursors->read(s, name, ret, &held, e);
+}
+
+bool cursor_is_held(struct evlog *s, const char *name)
+{
+	struct cursor c;
+	struct buf holders = {0};
+	struct err e;
+	bool held = false;
+
+	if (evlog_dir_path(s) != NULL)
+		return s->backend->cursors->read(s, name, &c.state, &held, &e) >= 0 && held;
+	snprintf(c.lease_name, sizeof(c.lease_name), CURSOR_LEASE_PREFIX "%s", name);
+	c.lease = evlog_inspect_lease(s, c.lease_name, &e);
+	if (c.lease == NULL)
+		return false;
+	held = lock_holders(c.lease, &holders, wait_deadline_ms(INSPECT_REPLY_MS), &e) > 0;
+	lock_close(c.lease);
+	buf_done(&holders);
+	return held;
 }
 
 int cursor_remove(struct evlog *s, const struct cursor_id *id, struct err *e)

@@ -97,6 +97,9 @@ bool cursor_matches_log(struct evlog *s, const struct cursor_state *state);
 int cursor_read(struct evlog *s, const struct cursor_id *id, struct cursor_state *ret,
                 struct err *e);
 
+/* Returns true if a process holds the cursor, even an unsaved one.  An error counts as false. */
+bool cursor_is_held(struct evlog *s, const char *name);
+
 /*
  * Removes a cursor, even a damaged one.  Fails with ENOENT if it does not exist, or with EBUSY if
  * another process holds it.

@@ -4,6 +4,8 @@
 
 #include "evlog/cursor/cursor.h"
 
+#define CURSOR_LEASE_PREFIX ",cursor-"
+
 struct cursor {
 	struct evlog *s;
 	char name[CURSOR_TEXT_MAX];
