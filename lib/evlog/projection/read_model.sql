@@ -60,6 +60,12 @@ create or replace function evlog_grants(objects text[]) returns setof text langu
           from pg_class c join pg_attribute on attrelid = oid and not attisdropped) o,
        aclexplode(acl), pg_identify_object(o.tableoid, o.oid, 0)
   where pg_get_userbyid(grantee) <> current_user and type || ' ' || identity = any (objects)
+  union all
+  select format('create policy %I on %I.%I as %s for %s to %s %s %s', policyname, schemaname,
+                tablename, permissive, cmd,
+                (select string_agg(quote_ident(r), ',') from unnest(roles) r),
+                'using (' || qual || ')', 'with check (' || with_check || ')')
+  from pg_policies where format('table %I.%I', schemaname, tablename) = any (objects)
 $$;
 
 -- Runs the text of --schema, records what it has created, and restores the grants that
@@ -100,7 +106,11 @@ begin
     begin
       execute command;
     -- The new schema may lack the object, or have another kind of object with its name.
-    exception when undefined_table or undefined_column or invalid_grant_operation then null;
+    exception when undefined_table or undefined_column or invalid_grant_operation or duplicate_object
+    then
+      if sqlstate = '42703' and command like 'create policy %' then
+        raise '%; drop or change this policy first: %', sqlerrm, command;
+      end if;
     end;
   end loop;
 end $$;

@@ -116,6 +116,24 @@ rebuild_equals_first_build() {
 	done
 }
 
+@test "a rebuild keeps policies, and fails if the new schema lacks a policy's column" {
+	local policies="select * from pg_policies where schemaname = current_schema() order by 3"
+	append 1
+	table 'n int, region text'
+	project
+	model "create policy a on t using (true) with check (n > 0);
+	    create policy b on t as restrictive for select to shoal using (region = 'eu')"
+	model "$policies" >expected
+	[ "$(wc -l <expected)" -eq 2 ]
+	table 'n int, extra int, region text'
+	project --rebuild
+	model "$policies" | diff expected -
+	table 'n int'
+	run -65 project --rebuild
+	[[ $output == *'drop or change this policy'* ]]
+	model "$policies" | diff expected -
+}
+
 @test "a grant that is removed from the schema file is withdrawn" {
 	append 1
 	table 'n int'
