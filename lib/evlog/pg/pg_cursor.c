@@ -9,7 +9,6 @@
 #include "os/proc/proc.h"
 #include "os/wait.h"
 
-#define LEASE_PREFIX     ",cursor-"
 /* The keeper of a process that has just exited needs a moment to release its lease. */
 #define RELEASE_DELAY_MS 500
 #define ACQUIRE_REPLY_MS 20000
@@ -40,7 +39,7 @@ static int try_cursor_lease(struct cursor *c, int64_t wait_ms, struct err *e)
 	struct lock *l;
 	int r;
 
-	snprintf(c->lease_name, sizeof(c->lease_name), LEASE_PREFIX "%s", c->name);
+	snprintf(c->lease_name, sizeof(c->lease_name), CURSOR_LEASE_PREFIX "%s", c->name);
 	l = evlog_open_lease(c->s,
 	                     (struct lock_options){
 				 .name = c->lease_name, .no_token = true, .holder = span_str("{}")},
@@ -72,7 +71,7 @@ static int read_pg_cursor(struct evlog *s, const char *name, struct cursor_state
 {
 	struct pg_query q = {.sql =
 	                         "select seq, saves, time_ns, event_ns, tries, selector, program,"
-	                         " @s.lock_is_held('" LEASE_PREFIX "' || name)"
+	                         " @s.lock_is_held('" CURSOR_LEASE_PREFIX "' || name)"
 	                         " from @s.cursors where name = $1"};
 	int r;
 
