@@ -341,7 +341,7 @@ struct cursor *claim_cursor(struct evlog *s, const struct store_option *p, const
 
 uint32_t claim_select_members(struct evlog *s, struct cursor_id *id)
 {
-	struct group g;
+	struct group g = {0};
 
 	cursor_group_load(s, id->name, &g);
 	if (!g.has_plain && g.members == 0)

@@ -153,7 +153,7 @@ static void fill_feed_batch(struct feed *f, struct feed_batch *b)
 {
 	unsigned scanned = 0;
 	struct frame fr;
-	struct damage d;
+	struct damage d = {0};
 
 	while (f->stop_reason == FEED_END && b->count < f->spec.count_max &&
 	       b->text.len < FEED_BATCH_BYTES) {

@@ -120,7 +120,7 @@ int cursor_read(struct evlog *s, const struct cursor_id *id, struct cursor_state
 
 bool cursor_is_held(struct evlog *s, const char *name)
 {
-	struct cursor c;
+	struct cursor c = {0};
 	struct buf holders = {0};
 	struct err e;
 	bool held = false;

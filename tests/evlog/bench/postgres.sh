@@ -143,8 +143,8 @@ evlog_read_stream() { evlog -s "$SHOAL_STORE?store=bulk0" read order-1; }
 
 # The server puts the stored texts into JSON, with fewer keys than evlog prints.
 copy_json() { # CLAUSES
-	sql -c "copy (select row_to_json(e) from (select seq, to_timestamp(time_us / 1e6::float8) at,
-	    stream, version, type, id, data::json from bulk0.log $1) e) to stdout"
+	sql -c "copy (select row_to_json(e) from (select seq, stream, version, type, id,
+	    to_timestamp(time_us / 1e6::float8) at, data::json from bulk0.log $1) e) to stdout"
 }
 copy_all_as_JSON() { copy_json 'order by seq'; }
 copy_stream_as_JSON() { copy_json "where stream = 'order-1' order by version"; }
