@@ -135,3 +135,14 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	# A program takes precedence over the function.
 	evlog test spec -e a.jq -- false
 }
+
+# bats test_tags=quick
+@test "a command is not reported as rejected if another process has executed it meanwhile" {
+	define '{type: "A"}'
+	printf '#!/bin/sh\nevlog handle -q a -e a.jq -i twin --command command\nexit 1\n' >late
+	chmod +x late
+	echo 1 >command
+	run -0 evlog handle a -e a.jq -i twin --command command -- ./late
+	[ "$(jq .duplicate <<<"$output")" = true ]
+	[ "$(evlog version a)" = 0 ]
+}

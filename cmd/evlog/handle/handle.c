@@ -150,6 +150,9 @@ static void parse_handle_command_line(struct handle *h, struct opts *o)
 		read_command_file(h);
 	} else if (h->decide.program != NULL) {
 		buf_add_str(&h->command, "{}");
+		if (!tool_is_terminal(STDIN_FILENO))
+			explain_no(
+			    "the command is {}; to read it from standard input, add --command -");
 	} else if (decide_put_command(&h->command, o->command + 1, (size_t)o->command_count - 1,
 	                              &e) < 0) {
 		tool_fail(&e);
@@ -253,6 +256,12 @@ static int attempt_command(struct handle *h)
 	status_u64(&h->status, "try", h->tries);
 	status_u64(&h->status, "status", (uint64_t)h->decided.status);
 	handle_write_status(h);
+	/* The state may already contain this command, if another process has just executed it. */
+	if (h->decided.what != DECIDE_ACCEPTED && h->id.len > 0) {
+		sync_other_writers(h->s);
+		if (handled_find(&h->handled, h->s, &o))
+			return handle_print_receipt(h, &o);
+	}
 	if (h->decided.what == DECIDE_FAILED)
 		tool_die(h->decided.exit, &h->decided.e);
 	if (h->decided.what == DECIDE_REJECTED)
