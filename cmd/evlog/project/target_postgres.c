@@ -12,6 +12,7 @@
 
 #include "os/wait.h"
 #include "postgres.h"
+#include "tool/ci.h"
 #include "util.h"
 
 extern const char read_model_sql[];
@@ -226,16 +227,24 @@ static int run_model_schema(struct project *p, struct err *e)
 
 /*
  * Copies the rows of the old model into the table p->kept.  They are stored as JSON, so that the
- * copy does not depend on types that the rebuild has to drop.
+ * copy does not depend on types that the rebuild has to drop.  Default privileges must not show
+ * the copy to a role that cannot read all rows of the model.
  */
 static int keep_model_rows(struct project *p, struct err *e)
 {
 	struct postgres_target *own = p->target_state;
 	struct pg_query q = {
-	    .sql = "select format('create table %I (table_name text, data json); %s', $2::text, "
-		   "string_agg(format('insert into %I select %L, to_json(r.*) from %s r', "
-		   "$2, t, to_regclass(t)), ';')) from evlog_projection, unnest(tables) t "
-		   "where name = $1 and to_regclass(t) is not null"};
+	    .sql =
+		"select format('create table %I (table_name text, data json); %s; %s', $2::text, "
+		"string_agg(format('insert into %I select %L, to_json(r.*) from %s r', "
+		"$2, t, to_regclass(t)), ';'), case when bool_or(relrowsecurity or exists ("
+		"select from pg_default_acl, aclexplode(defaclacl) where defaclobjtype = 'r' "
+		"and defaclnamespace in (0, relnamespace) and privilege_type = 'SELECT' "
+		"and defaclrole = quote_ident(current_user)::regrole "
+		"and not has_table_privilege(grantee, c.oid, 'select'))) "
+		"then format('alter table %I enable row level security', $2) end) "
+		"from evlog_projection, unnest(tables) t, pg_class c "
+		"where name = $1 and c.oid = to_regclass(t)"};
 	int r;
 
 	pg_add_str(&q, p->name);
@@ -248,11 +257,29 @@ static int keep_model_rows(struct project *p, struct err *e)
 	return r < 0 ? err_wrap(e, "keep the old model") : 0;
 }
 
+/* Lists the indexes, triggers and publications of the model, and those of `before` that are gone. */
+static int list_model_attachments(struct project *p, const char *before, struct pg_query *q,
+                                  struct err *e)
+{
+	struct postgres_target *own = p->target_state;
+
+	q->sql = "with found as (select pg_describe_object(classid, objid, 0) as name "
+		 "from evlog_projection, unnest(tables) t, pg_depend where name = $1 "
+		 "and refobjid = to_regclass(t) and deptype = 'a' "
+		 "and classid = any ('{pg_class,pg_trigger,pg_publication_rel}'::regclass[])) "
+		 "select array(table found), "
+		 "array_to_string(array(select unnest($2::text[]) except table found), ', ')";
+	pg_add_str(q, p->name);
+	pg_add_str(q, before);
+	return pg_model_run(&own->model, q, e);
+}
+
 /* Begins the transaction that creates or rebuilds the model, and leaves it open. */
 static int set_up_model(struct project *p, struct err *e)
 {
 	struct postgres_target *own = p->target_state;
 	struct pg_query q = {.sql = "select * from evlog_begin($1, $2, $3, $4, $5, $6)"};
+	struct pg_query before = {0}, after = {0};
 	int r;
 
 	if (install_model_functions(p, e) < 0 || begin_model_transaction(p, e) < 0 ||
@@ -267,9 +294,15 @@ static int set_up_model(struct project *p, struct err *e)
 	else
 		pg_add_str(&q, NULL);
 	pg_add_bool(&q, p->rebuild);
-	r = pg_model_run(&own->model, &q, e);
-	if (r == 0 && pg_bool(&q, 0, 0))
-		r = run_model_schema(p, e);
+	r = list_model_attachments(p, NULL, &before, e) < 0 ? -1 : pg_model_run(&own->model, &q, e);
+	if (r == 0 && pg_bool(&q, 0, 0) && (r = run_model_schema(p, e)) == 0)
+		r = list_model_attachments(p, pg_text(&before, 0, 0).p, &after, e);
+	if (pg_text(&after, 0, 1).len > 0 && ci_has_log())
+		tool_warn(
+		    "%s: the rebuild drops these objects, which are not in the schema file: %s",
+		    p->name, pg_text(&after, 0, 1).p);
+	pg_query_done(&before);
+	pg_query_done(&after);
 	snprintf(own->build, sizeof(own->build), "%s", pg_text(&q, 0, 1).p);
 	pg_query_done(&q);
 	own->is_set_up = r == 0 && p->rebuild;

@@ -48,18 +48,19 @@ end $$;
 -- Lists the statements that restore the rights of other roles on these objects.  Row security is
 -- included, because the grants alone would expose rows that a policy has hidden.
 create or replace function evlog_grants(objects text[]) returns setof text language sql as $$
-  select unnest(array_remove(array[
-    format('grant %s %s on %s to %s %s', privilege_type, '(' || quote_ident(attname) || ')',
-           identity, case grantee when 0 then 'public' else grantee::regrole::text end,
-           case when is_grantable then 'with grant option' end),
-    case when is_secured then format('alter table %s enable row level security', identity) end
-  ], null))
-  from (select tableoid, oid, null as attname, relacl as acl, relrowsecurity as is_secured
-          from pg_class
-        union all select c.tableoid, oid, attname, attacl, relrowsecurity
+  select format('grant %s %s on %s to %s %s', privilege_type, '(' || quote_ident(attname) || ')',
+                identity, case grantee when 0 then 'public' else grantee::regrole::text end,
+                case when is_grantable then 'with grant option' end)
+  from (select tableoid, oid, relowner, null as attname, relacl as acl from pg_class
+        union all select c.tableoid, oid, relowner, attname, attacl
           from pg_class c join pg_attribute on attrelid = oid and not attisdropped) o,
        aclexplode(acl), pg_identify_object(o.tableoid, o.oid, 0)
-  where pg_get_userbyid(grantee) <> current_user and type || ' ' || identity = any (objects)
+  where grantee <> relowner and type || ' ' || identity = any (objects)
+  union all
+  select format('alter table %s %s row level security', identity, action)
+  from pg_class, pg_identify_object(tableoid, oid, 0),
+       lateral (values ('enable', relrowsecurity), ('force', relforcerowsecurity)) f(action, is_set)
+  where is_set and 'table ' || identity = any (objects)
   union all
   select format('create policy %I on %I.%I as %s for %s to %s %s %s', policyname, schemaname,
                 tablename, permissive, cmd,
@@ -68,8 +69,8 @@ create or replace function evlog_grants(objects text[]) returns setof text langu
   from pg_policies where format('table %I.%I', schemaname, tablename) = any (objects)
 $$;
 
--- Runs the text of --schema, records what it has created, and restores the grants that
--- evlog_begin() has saved.
+-- Runs the text of --schema, records what it has created, and restores the owner and the grants
+-- that evlog_begin() has saved.
 create or replace function evlog_run_schema(projection text, script text) returns void
 language plpgsql as $$
 declare
@@ -77,6 +78,7 @@ declare
   settings text[] := array[current_setting('search_path'), current_setting('lock_timeout'),
                            current_setting('synchronous_commit')];
   grants text[] := nullif(current_setting('evlog.grants', true), '');
+  owner text := nullif(current_setting('evlog.owner', true), '');
   command text;
   own_xid xid;
   created text[];
@@ -95,6 +97,11 @@ begin
          coalesce(array_agg(identity) filter (where kind = 'table'), '{}')
     into created, new_tables
     from evlog_objects() where creator = own_xid and kind || ' ' || identity <> all (before);
+  -- An administrator's rebuild must not take the tables from the role that runs the projection.
+  for command in select format('alter %s owner to %s', o, owner) from unnest(created) o
+                 where owner <> quote_ident(current_user) order by o like 'sequence %' loop
+    execute command;
+  end loop;
   update evlog_projection
     set objects = created || array(select evlog_grants(created)),
         tables = array(select distinct t from unnest(tables || new_tables) t
@@ -106,8 +113,8 @@ begin
     begin
       execute command;
     -- The new schema may lack the object, or have another kind of object with its name.
-    exception when undefined_table or undefined_column or invalid_grant_operation or duplicate_object
-    then
+    exception when undefined_table or undefined_column or invalid_grant_operation
+        or duplicate_object or undefined_object then
       if sqlstate = '42703' and command like 'create policy %' then
         raise '%; drop or change this policy first: %', sqlerrm, command;
       end if;
@@ -177,6 +184,7 @@ language plpgsql as $$
 declare
   m record;
   other record;
+  grants text[];
 begin
   perform pg_advisory_xact_lock(hashtext('evlog projection'), hashtext(projection));
   insert into evlog_projection (name, sequence, recorded, program, selector, store)
@@ -204,8 +212,17 @@ begin
     or exists (select from unnest(m.tables) t where to_regclass(t) is null));
   if needs_schema then
     -- The grants of the old schema file are left out, so that the new file can withdraw them.
-    perform set_config('evlog.grants', array(
-      select evlog_grants(m.objects) except select unnest(m.objects))::text, true);
+    -- Those that were revoked since must not return, for example through default privileges.
+    grants := array(select evlog_grants(m.objects));
+    grants := array(
+      select regexp_replace(g, '^grant (.*) to (\w+|(?:"[^"]*")+) [a-z ]*$', 'revoke \1 from \2')
+      from unnest(m.objects) g
+      where g like 'grant %' and g <> all (grants)
+        and not exists (select from unnest(m.tables) t where to_regclass(t) is null))
+      || array(select unnest(grants) except select unnest(m.objects));
+    perform set_config('evlog.grants', grants::text, true), set_config('evlog.owner', (
+      select min(relowner::regrole::text) from pg_class, unnest(m.tables) t
+      where oid = to_regclass(t) and 'table ' || t = any (m.objects)), true);
     perform evlog_drop_objects(m.objects);
   end if;
   perform evlog_empty_tables(projection);
@@ -279,7 +296,7 @@ create or replace function evlog_plan_batch(slots bigint[], statements text[], i
   arguments text[], out merged text[], out row_ids int[]) language sql as $$
   with shapes as materialized (
     select slot, c.oid, cardinality(key_columns) as keys, counters,
-      relkind = 'r' and not (relhasrules or relhassubclass or relrowsecurity)
+      relkind = 'r' and not (relhasrules or relhassubclass or row_security_active(c.oid))
         and c.oid not in (select tgrelid from pg_trigger where not tgisinternal) as is_plain,
       exists (select from pg_index where indrelid = c.oid and indisunique and indpred is null
               and indimmediate and indkey::int2[] <@ key_columns) as has_key,

@@ -134,6 +134,47 @@ rebuild_equals_first_build() {
 	model "$policies" | diff expected -
 }
 
+@test "a rebuild and its kept rows do not give a revoked default right back" {
+	local kept
+	admin_sql -c 'create role guest'
+	model "create schema $name; grant usage on schema $name to guest;
+	    alter default privileges in schema $name grant select on tables to guest"
+	append 1 2
+	table 'n int'
+	project
+	model 'revoke all on t from guest'
+	table 'n bigint'
+	project --rebuild
+	evlog retain s --max-count 1
+	evlog compact
+	table 'n numeric'
+	project --rebuild
+	[ "$(model "select has_table_privilege('guest', 't', 'select')")" = f ]
+	kept=$(model "select tablename from pg_tables
+	    where schemaname = '$name' and tablename like 'evlog_kept%'")
+	[ "$(model "select count(*) from \"$kept\"")" = 2 ]
+	[ "$(admin_sql -c "set role guest; select count(*) from $name.\"$kept\"")" = 0 ]
+}
+
+@test "an administrator's rebuild keeps the owner and row security, and names dropped objects" {
+	append 1
+	table 'n int, id serial'
+	project
+	model "alter table t enable row level security, force row level security;
+	    create policy everything on t using (true); create index extra on t (id);
+	    create trigger quiet before update on t
+	        for each row execute function suppress_redundant_updates_trigger();
+	    create publication feed for table t"
+	table 'n bigint, id serial'
+	CI=true POSTGRES_URL=${POSTGRES_URL/shoal@/postgres@} run -0 project --rebuild
+	[[ $output == *'index extra'* && $output == *'trigger quiet'* && $output == *feed* ]]
+	[ "$(model "select relowner::regrole, relrowsecurity, relforcerowsecurity
+	    from pg_class where oid = 't'::regclass")" = 'shoal|t|t' ]
+	append 1
+	project
+	[ "$(model 'select sum(n) from t')" = 4 ]
+}
+
 @test "a grant that is removed from the schema file is withdrawn" {
 	append 1
 	table 'n int'

@@ -17,7 +17,7 @@ setup() {
 	unset EVLOG_STORE SAGARUN_STORE DLOCK_STORE RATELIMIT_STORE
 	export STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys HOME=$PWD SHOAL_STORE=$POSTGRES_URL
 	PATH=$PATH:$POSTGRES_BIN
-	echo 'create table if not exists sales (k text primary key, n bigint)' >n.sql
+	echo 'create table sales (k text primary key, n bigint)' >n.sql
 	echo '{upsert: "sales", key: {k: "all"}, add: {n: .data}}' >n.jq
 	recreate_database
 }
@@ -81,10 +81,10 @@ check_dump() {
 	init_concurrently
 	as_role worker "$@" use_stores
 	sagarun wait -w 60 early
-	project
+	evlog project n -j n.jq --into "$POSTGRES_URL"
 	has_total 5050
 	dump --schema-only | diff before -
-	project --rebuild
+	evlog project n -j n.jq --into "$POSTGRES_URL" --rebuild
 	has_total 5050
 	shoal upgrade
 }
@@ -146,6 +146,7 @@ check_old_dump() { check_dump with_old; }
 		shoal init
 		[ "$(sql -c 'select count(*) from shoal_dlock.lock_floor')" = 1 ]
 		use_stores
+		sql -c "drop table sales"
 		project
 		has_total 5050
 	done
