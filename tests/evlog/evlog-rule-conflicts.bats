@@ -48,8 +48,11 @@ is_silent() {
 	CI=true is_silent compact
 }
 
-@test "limits of different kinds, and --none, cause a warning except under cron" {
+@test "under cron, limits of different kinds cause a warning only when a rule changes" {
 	evlog retain 'log-*' --max-count 5
+	is_silent retain log-web --before 2
+	evlog retain log-web --none
+	names_wider_rule retain log-audit --max-age 2555d
 	is_silent retain log-audit --max-age 2555d
 	is_silent compact --dry-run
 	CI=true names_wider_rule retain log-audit

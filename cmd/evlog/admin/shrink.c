@@ -188,13 +188,17 @@ static void parse_retention_selector(struct retain *r, const char *operand)
 	r->rule.selector = span_str(operand);
 }
 
-/* Limits of different kinds may be meant to add up, so cron does not get that warning. */
-static void warn_of_rule_conflict(const struct retain_rule *wide, const struct retain_rule *narrow)
+static void print_rule_conflict(const struct retain_rule *wide, const struct retain_rule *narrow,
+                                bool is_new)
 {
 	const enum retain_conflict conflict = retain_find_conflict(wide, narrow);
+	const bool says_to_keep = narrow->max_age.len > 0 || narrow->max_count > 0;
 	struct buf json = {0};
 
-	if (conflict == RETAIN_NO_CONFLICT || (conflict == RETAIN_OTHER_LIMIT && !ci_has_log()))
+	if (conflict == RETAIN_NO_CONFLICT)
+		return;
+	/* Limits of different kinds may be meant to add up, so a script is warned only once. */
+	if (conflict == RETAIN_OTHER_LIMIT && !(is_new && says_to_keep) && !ci_has_log())
 		return;
 	retain_rule_put_json(&json, wide);
 	out_check_memory(&json);
@@ -204,11 +208,19 @@ static void warn_of_rule_conflict(const struct retain_rule *wide, const struct r
 	buf_done(&json);
 }
 
-static int warn_of_overlapping_rule(const struct retain_rule *other, void *rule, struct err *e)
+static void warn_of_rule_conflict(const struct retain_rule *wide, const struct retain_rule *narrow)
 {
+	print_rule_conflict(wide, narrow, false);
+}
+
+static int warn_of_overlapping_rule(const struct retain_rule *other, void *arg, struct err *e)
+{
+	const struct retain *r = arg;
+	const bool is_new = !span_is(buf_span(&r->current), buf_span(&r->data));
+
 	(void)e;
-	warn_of_rule_conflict(rule, other);
-	warn_of_rule_conflict(other, rule);
+	print_rule_conflict(&r->rule, other, is_new);
+	print_rule_conflict(other, &r->rule, is_new);
 	return 0;
 }
 
@@ -298,7 +310,7 @@ int retain_run(struct opts *o)
 		status = r.none ? TOOL_NO : TOOL_OK;
 	}
 	if (r.sets || r.none)
-		(void)evlog_each_rule(s, warn_of_overlapping_rule, &r.rule, &e);
+		(void)evlog_each_rule(s, warn_of_overlapping_rule, &r, &e);
 	evlog_close(s);
 	buf_done(&r.data);
 	buf_done(&r.current);
