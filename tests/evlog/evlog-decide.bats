@@ -30,7 +30,7 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	    '{"stream":"a","version":"none","state":0,"command":{"n":1}}' ]
 	define '{type: "A", data: .command}'
 	run -0 evlog handle a -e <(cat a.jq) --dry-run
-	[ "$output" = '{"type":"A","data":{}}' ]
+	[ "$output" = '{"type":"A","data":[]}' ]
 	define empty
 	exits_with 0
 	[ "$(evlog version a)" = 1 ]
@@ -139,10 +139,17 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 # bats test_tags=quick
 @test "a command is not reported as rejected if another process has executed it meanwhile" {
 	define '{type: "A"}'
-	printf '#!/bin/sh\nevlog handle -q a -e a.jq -i twin --command command\nexit 1\n' >late
+	printf '#!/bin/sh\nevlog handle -q a -e a.jq -i twin --command request\nexit 1\n' >late
 	chmod +x late
-	echo 1 >command
-	run -0 evlog handle a -e a.jq -i twin --command command -- ./late
+	echo 1 >request
+	run -0 evlog handle a -e a.jq -i twin --command request -- ./late
 	[ "$(jq .duplicate <<<"$output")" = true ]
 	[ "$(evlog version a)" = 0 ]
+}
+
+@test "a handler that reads a member fails if the command was only piped" {
+	define '{type: "Set", data: {email: .command.email}}'
+	exits_with 65 -i first <<<'{"email":"a"}'
+	[[ $output == *'--command -'* ]]
+	store_is_empty
 }

@@ -149,10 +149,8 @@ static void parse_handle_command_line(struct handle *h, struct opts *o)
 	} else if (h->command_file != NULL) {
 		read_command_file(h);
 	} else if (h->decide.program != NULL) {
-		buf_add_str(&h->command, "{}");
-		if (!tool_is_terminal(STDIN_FILENO))
-			explain_no(
-			    "the command is {}; to read it from standard input, add --command -");
+		/* With {}, a forgotten command would put nulls into events instead of failing. */
+		buf_add_str(&h->command, "[]");
 	} else if (decide_put_command(&h->command, o->command + 1, (size_t)o->command_count - 1,
 	                              &e) < 0) {
 		tool_fail(&e);
@@ -262,6 +260,10 @@ static int attempt_command(struct handle *h)
 		if (handled_find(&h->handled, h->s, &o))
 			return handle_print_receipt(h, &o);
 	}
+	if (h->decided.what == DECIDE_FAILED && h->decide.program != NULL &&
+	    span_is(buf_span(&h->command), span_str("[]")))
+		tool_warn(
+		    "the command is []; set it with -d, or with '--command -' from standard input");
 	if (h->decided.what == DECIDE_FAILED)
 		tool_die(h->decided.exit, &h->decided.e);
 	if (h->decided.what == DECIDE_REJECTED)
