@@ -295,3 +295,11 @@ use_saga_recipe() {
 	replay -w 60
 	handled_are 1 2 3 4
 }
+
+@test "a replay with the options of a cron line is not skipped beside an idle consumer" {
+	evlog consume mail -f -n 1 -- sh -c 'exit 65' 3>&- &
+	started $!
+	wait_for 60 parked_are 1 2 3 4
+	wait_for 60 replay -w 0 -E 0
+	handled_are 1 2 3 4
+}

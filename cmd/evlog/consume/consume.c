@@ -50,6 +50,7 @@ const struct opt consume_options[] = {
 #define REASON_MAX      64
 /* The consumer is paused during a replay, so a replay must not retry for ever by default. */
 #define REPLAY_TRIES    3
+#define REPLAY_WAIT_MS  5000
 #define REPLAY_CHECK_NS CLOCK_NS_PER_SEC
 
 /* ---- The command line. */
@@ -434,12 +435,16 @@ static struct cursor *take_replay_lock(struct consumer *c, const struct store_op
 /* Replays the events of the ungrouped consumer, or of the member in c->claim.id. */
 static int replay_with_cursor(struct consumer *c)
 {
+	/* A running consumer needs time to notice the replay, and -E must not hide a failure. */
+	struct store_option wait = {.has_wait = c->store.has_wait, .wait_ms = c->store.wait_ms};
 	bool is_new;
 
+	if (wait.wait_ms < REPLAY_WAIT_MS)
+		wait.wait_ms = REPLAY_WAIT_MS;
 	if (c->cursor != NULL)
 		restore_default_signals(c);
 	cursor_close(c->cursor);
-	c->cursor = claim_lock_cursor(c->s, &c->store, &c->claim.id, &is_new);
+	c->cursor = claim_lock_cursor(c->s, &wait, &c->claim.id, &is_new);
 	*cursor_state(c->cursor) = (struct cursor_state){0};
 	return consume_from_cursor(c);
 }
