@@ -499,3 +499,10 @@ leaves_cluster_out() {
 	shoal backup copies
 	shoal restore --only raftd copies
 }
+
+# bats test_tags=quick
+@test "init refuses a store that is not in PostgreSQL, and creates nothing" {
+	run -64 shoal init
+	run -64 shoal init new-store
+	[[ $output == *postgresql://* && ! -e new-store ]]
+}

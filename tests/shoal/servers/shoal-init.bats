@@ -33,7 +33,7 @@ as_role() { # ROLE COMMAND...
 	SHOAL_STORE=$url POSTGRES_URL=$url "${@:2}"
 }
 
-project() { evlog project n -j n.jq --schema n.sql --into "$POSTGRES_URL${model-}" "$@"; }
+project() { evlog project n -j n.jq --schema n.sql --into "$POSTGRES_URL"; }
 has_total() { [ "$(admin_sql -c 'select n from sales')" = "$1" ]; }
 grant_rights() { for role in worker app reader; do shoal grants $role | sql; done; }
 
