@@ -257,7 +257,7 @@ static int keep_model_rows(struct project *p, struct err *e)
 	return r < 0 ? err_wrap(e, "keep the old model") : 0;
 }
 
-/* Lists the indexes, triggers and publications of the model, and those of `before` that are gone. */
+/* Lists the indexes, triggers and publications of the model, and those lost since `before`. */
 static int list_model_attachments(struct project *p, const char *before, struct pg_query *q,
                                   struct err *e)
 {
@@ -268,7 +268,8 @@ static int list_model_attachments(struct project *p, const char *before, struct 
 		 "and refobjid = to_regclass(t) and deptype = 'a' "
 		 "and classid = any ('{pg_class,pg_trigger,pg_publication_rel}'::regclass[])) "
 		 "select array(table found), "
-		 "array_to_string(array(select unnest($2::text[]) except table found), ', ')";
+		 "array_to_string(array(select unnest($2::text[]) except table found), ', '), "
+		 "to_regproc('evlog_grants') is null";
 	pg_add_str(q, p->name);
 	pg_add_str(q, before);
 	return pg_model_run(&own->model, q, e);
@@ -301,6 +302,10 @@ static int set_up_model(struct project *p, struct err *e)
 		tool_warn(
 		    "%s: the rebuild drops these objects, which are not in the schema file: %s",
 		    p->name, pg_text(&after, 0, 1).p);
+	if (p->rebuild && pg_bool(&after, 0, 2) && ci_has_log())
+		tool_warn("%s: grants that are not in the schema file are lost; grant them again, "
+		          "and run 'shoal upgrade' so that later rebuilds keep them",
+		          p->name);
 	pg_query_done(&before);
 	pg_query_done(&after);
 	snprintf(own->build, sizeof(own->build), "%s", pg_text(&q, 0, 1).p);

@@ -62,6 +62,10 @@ create or replace function evlog_grants(objects text[]) returns setof text langu
        lateral (values ('enable', relrowsecurity), ('force', relforcerowsecurity)) f(action, is_set)
   where is_set and 'table ' || identity = any (objects)
   union all
+  select format('alter view %s set (%s)', identity, setting)
+  from pg_class, pg_identify_object(tableoid, oid, 0), unnest(reloptions) setting
+  where 'view ' || identity = any (objects) and setting !~ '=(false|off)$'
+  union all
   select format('create policy %I on %I.%I as %s for %s to %s %s %s', policyname, schemaname,
                 tablename, permissive, cmd,
                 (select string_agg(quote_ident(r), ',') from unnest(roles) r),
@@ -114,7 +118,7 @@ begin
       execute command;
     -- The new schema may lack the object, or have another kind of object with its name.
     exception when undefined_table or undefined_column or invalid_grant_operation
-        or duplicate_object or undefined_object then
+        or duplicate_object or undefined_object or wrong_object_type then
       if sqlstate = '42703' and command like 'create policy %' then
         raise '%; drop or change this policy first: %', sqlerrm, command;
       end if;
@@ -136,6 +140,7 @@ begin
     for command in
       select format('drop %s if exists %s', kind, string_agg(identity, ', '))
       from evlog_objects() where kind || ' ' || identity = any (objects) group by kind
+      order by kind = 'table'  -- Other obstacles may only follow from that of a table.
     loop
       begin
         execute command;

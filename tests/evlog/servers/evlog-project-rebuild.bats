@@ -95,7 +95,7 @@ rebuild_equals_first_build() {
 }
 
 @test "a rebuild keeps grants on tables, columns, views and sequences" {
-	local rights="select relname, relacl, relrowsecurity, attacl from pg_class
+	local rights="select relname, relacl, relrowsecurity, reloptions, attacl from pg_class
 	    left join pg_attribute on attrelid = oid and attname = 'n'
 	    where relnamespace = '$name'::regnamespace and relname <> 'gone' order by 1"
 	local views='create view v as select k from t; create materialized view w as select 1;'
@@ -106,6 +106,7 @@ rebuild_equals_first_build() {
 	project
 	model 'grant select on t, gone, w to "the app" with grant option;
 	    grant update (n, dropped) on t to "the app"; grant select on v to public;
+	    alter view v set (security_barrier);
 	    grant usage on t_id_seq to "the app"; alter table t enable row level security'
 	model "$rights" >expected
 	for column in first second; do
