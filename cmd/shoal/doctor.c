@@ -351,7 +351,7 @@ int shoal_doctor(struct opts *o)
 		problems_omit_known(&views[i].report.problems,
 		                    parts[i].assess == assess_vigil ? "receiver" : NULL);
 	for (size_t i = 0; i < PARTS_MAX; i++)
-		if (views[i].report.problems.count > 0) {
+		if (views[i].part != NULL && views[i].report.problems.count > 0) {
 			print_part_problems(&views[i], json);
 			status = TOOL_NO;
 		}
