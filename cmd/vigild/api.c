@@ -71,6 +71,7 @@ static const struct route routes[] = {
     {"v1/run", "POST", ROUTE_PING, api_add_run},
     {"v1/runs", "GET", ROUTE_READ, api_runs},
     {"v1/problems", "GET", ROUTE_READ, api_problems},
+    {"v1/system", "GET", ROUTE_READ, api_system},
     {"v1/mute", "POST", ROUTE_WRITE, api_mute},
     {"v1/forget", "POST", ROUTE_WRITE, api_forget},
     {"v1/schedule", "POST", ROUTE_WRITE, api_set_schedule},

@@ -79,7 +79,7 @@ static int add_run_to_list(const struct run_record *r, void *arg, struct err *e)
 	if (r->kind != RECORD_ENDED)
 		return 0;
 	if (!list->has_output)
-		copy.output = copy.tree = (struct span){0};
+		copy.output = copy.tree = copy.overview = (struct span){0};
 	list->left--;
 	record_put_event(&list->lines, &copy);
 	buf_add_char(&list->lines, '\n');
@@ -155,7 +155,7 @@ void api_problems(const struct api_request *r)
 	if (q.host != NULL)
 		member_put_time(&b, "last_report", q.host->received_ns);
 	put_active_mutes(&b, d->store.jobs, &q);
-	fleet_problems_put(&b, d->store.jobs, &q);
+	fleet_problems_put(&b, &vigild_of(r)->store, &q);
 	buf_add_char(&b, '}');
 	api_send_json(r->call, &b);
 	buf_done(&b);

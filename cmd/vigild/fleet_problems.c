@@ -201,7 +201,7 @@ static void put_problem_hosts(struct buf *b, const struct fleet_problem *p)
 	json_add_u64(b, "host_count", count);
 }
 
-static void put_fleet_problem(struct buf *b, const struct fleet_problem *p)
+static void put_fleet_problem(struct buf *b, struct job_store *store, const struct fleet_problem *p)
 {
 	const struct incident_ref *ref = &p->findings->ref;
 	struct buf text = {0};
@@ -214,8 +214,10 @@ static void put_fleet_problem(struct buf *b, const struct fleet_problem *p)
 		json_add_str(b, "user", ref->job->user);
 		json_add_str(b, "job", ref->job->name);
 	}
-	if (ref->problem != NULL)
+	if (ref->problem != NULL) {
 		json_add_str(b, "id", ref->problem->id);
+		overview_put_details(b, store, ref);
+	}
 	if (ref->host_problem != NULL)
 		json_add_str(b, "id", ref->host_problem->name);
 	put_problem_text(&text, ref);
@@ -228,7 +230,8 @@ static void put_fleet_problem(struct buf *b, const struct fleet_problem *p)
 	buf_done(&text);
 }
 
-static void put_problem_members(struct buf *b, const struct fleet_problem *problems, size_t count,
+static void put_problem_members(struct buf *b, struct job_store *store,
+                                const struct fleet_problem *problems, size_t count,
                                 size_t count_max)
 {
 	size_t muted = 0;
@@ -244,20 +247,20 @@ static void put_problem_members(struct buf *b, const struct fleet_problem *probl
 	member_put_time(b, "since", since_ns);
 	member_begin_array(b, "problems");
 	for (size_t i = 0; i < count && i < count_max; i++)
-		put_fleet_problem(b, &problems[i]);
+		put_fleet_problem(b, store, &problems[i]);
 	buf_add_char(b, ']');
 }
 
-void fleet_problems_put(struct buf *b, const struct jobs *jobs, const struct problem_query *q)
+void fleet_problems_put(struct buf *b, struct job_store *store, const struct problem_query *q)
 {
 	struct buf list = {0};
 	struct fleet_problem *problems;
 
-	add_selected_findings(&list, jobs, q);
+	add_selected_findings(&list, store->jobs, q);
 	problems = calloc(list.len / sizeof(struct problem_finding) + 1, sizeof(*problems));
 	b->failed |= problems == NULL || list.failed;
 	if (problems != NULL)
-		put_problem_members(b, problems, merge_findings(&list, q->now_ns, problems),
+		put_problem_members(b, store, problems, merge_findings(&list, q->now_ns, problems),
 		                    q->count_max);
 	buf_done(&list);
 	free(problems);

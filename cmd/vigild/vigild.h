@@ -169,9 +169,15 @@ struct problem_query {
 };
 
 /* Appends the members "count", "muted_count", "since" and "problems" to a JSON object. */
-void fleet_problems_put(struct buf *b, const struct jobs *jobs, const struct problem_query *q);
+void fleet_problems_put(struct buf *b, struct job_store *store, const struct problem_query *q);
+
+/* Appends "title", "advice" and "command" of a listed problem, if its host sent them. */
+void overview_put_details(struct buf *b, struct job_store *store, const struct incident_ref *ref);
 
 /* ---- The routes */
+
+/* overview.c */
+api_route_fn api_system; /* GET /v1/system */
 
 /* api_report.c */
 api_route_fn api_report; /* POST /v1/report */

@@ -15,6 +15,7 @@
 #include "tool/tool.h"
 
 #define ADDRESS_LEN      (2 * ID_HEX_LEN + 1) /* Length of "NAME:SECRET". */
+#define PIECE_BYTES      (JOB_NOTICE_MAX - 128)
 #define SEND_WAIT_S      1
 /* Limits one round of reading, so that a busy sender cannot delay signals and output. */
 #define READ_MAX         64
@@ -153,6 +154,17 @@ void job_notice_problems_done(void)
 	send_notice(TO_VIGIL,
 	            &(struct job_notice){.kind = JOB_PROBLEMS_DONE, .number = problem_count});
 	problem_count = 0;
+}
+
+void job_notice_overview(struct span json)
+{
+	for (uint32_t at = 0; at < json.len; at += PIECE_BYTES) {
+		const size_t len = json.len - at < PIECE_BYTES ? json.len - at : PIECE_BYTES;
+
+		send_notice(TO_VIGIL, &(struct job_notice){.kind = JOB_OVERVIEW,
+		                                           .number = at,
+		                                           .text = {json.p + at, len}});
+	}
 }
 
 /* ---- Listening. */

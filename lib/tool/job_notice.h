@@ -57,6 +57,9 @@ void job_notice_problem(const char *id, const char *scope, const char *text, boo
 /* Completes the list, which may be empty.  A list that is not completed is ignored. */
 void job_notice_problems_done(void);
 
+/* Sends the overview that vigil/run/run_record.h describes. */
+void job_notice_overview(struct span json);
+
 /* ---- Listening. */
 
 struct job_listener {

@@ -19,6 +19,7 @@ static const char *const kind_names[JOB_NOTICE_KINDS] = {
     [JOB_PROBLEM] = "problem",
     [JOB_PARTIAL_PROBLEM] = "partial-problem",
     [JOB_PROBLEMS_DONE] = "problems-done",
+    [JOB_OVERVIEW] = "overview",
 };
 
 /* ---- Datagrams. */

@@ -36,6 +36,7 @@ enum job_notice_kind {
 	JOB_PROBLEM,
 	JOB_PARTIAL_PROBLEM,
 	JOB_PROBLEMS_DONE, /* `number` is the length of the list */
+	JOB_OVERVIEW,      /* a piece of the overview; `number` is its offset */
 	JOB_NOTICE_KINDS
 };
 

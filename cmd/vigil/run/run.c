@@ -62,6 +62,7 @@ struct run_notices {
 	struct job_verdict verdict;
 	struct buf problems; /* The last problem list that arrived completely. */
 	struct buf pending;  /* The problem list that is being received. */
+	struct buf overview;
 	uint32_t pending_count;
 	bool has_gap; /* True if an entry of the pending list was lost. */
 };
@@ -119,6 +120,15 @@ static void complete_pending_problems(struct run_notices *n)
 	begin_pending_problems(n);
 }
 
+/* After a lost piece the text stays incomplete, and record_set_overview() refuses it. */
+static void add_overview_piece(struct buf *overview, const struct job_notice *piece)
+{
+	if (piece->number == 0)
+		buf_clear(overview);
+	if (piece->number == overview->len && overview->len < RECORD_OVERVIEW_MAX)
+		buf_add(overview, piece->text.p, piece->text.len);
+}
+
 static void on_problem_notice(struct job_listener *l, const struct job_notice *notice)
 {
 	struct run_notices *n = container_of(l, struct run_notices, listener);
@@ -126,6 +136,10 @@ static void on_problem_notice(struct job_listener *l, const struct job_notice *n
 	                           .text = notice->text,
 	                           .is_partial = notice->kind == JOB_PARTIAL_PROBLEM};
 
+	if (notice->kind == JOB_OVERVIEW) {
+		add_overview_piece(&n->overview, notice);
+		return;
+	}
 	(void)span_next_line(&p.scope, &p.id);
 	if (notice->number == 0)
 		begin_pending_problems(n);
@@ -157,6 +171,7 @@ static void notices_finish(struct run_notices *n, bool is_shared, struct run_rec
 	}
 	job_notice_verdict(v);
 
+	record_set_overview(r, buf_span(&n->overview));
 	r->problems = buf_span(&n->problems);
 	r->skip = v->kind == JOB_SKIPPED ? v->reason : SKIP_NONE;
 	r->skip_detail = span_str(v->detail);
@@ -377,6 +392,7 @@ static int run_and_record_command(struct wrapper *w, char **argv)
 	finish_wrapper_run_file(w);
 	buf_done(&w->notices.problems);
 	buf_done(&w->notices.pending);
+	buf_done(&w->notices.overview);
 	command_done(&w->command);
 	return wrapped_status(end);
 }

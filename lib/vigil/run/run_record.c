@@ -196,6 +196,9 @@ void record_put_end(struct buf *b, const struct run_record *r, struct span outpu
 	buf_add_char(b, '{');
 	put_end_members(b, r);
 	json_add_optional(b, "tree", r->tree);
+	/* Older versions have the same RECORD_FILE_MAX, so the overview uses the output's room. */
+	if (output.len + r->overview.len / 6 < RECORD_OUTPUT_MAX)
+		json_add_optional(b, "overview", r->overview);
 	member_put_text(b, "output", output);
 	buf_add_str(b, "}\n");
 }
@@ -218,6 +221,7 @@ void record_put_event(struct buf *b, const struct run_record *r)
 	if (r->kind == RECORD_ENDED) {
 		put_end_members(b, r);
 		json_add_optional(b, "tree", r->tree);
+		json_add_optional(b, "overview", r->overview);
 		json_add_optional(b, "output", r->output);
 	}
 	buf_add_char(b, '}');
@@ -309,12 +313,26 @@ enum run_end record_classify_end(const struct run_record *r)
 	return r->status == 0 ? RUN_SUCCEEDED : RUN_FAILED;
 }
 
+void record_set_overview(struct run_record *r, struct span json)
+{
+	struct json_doc d;
+	struct err ignored;
+
+	if (json.len > 0 && json.len <= RECORD_OVERVIEW_MAX &&
+	    memchr(json.p, '\n', json.len) == NULL && memchr(json.p, '\r', json.len) == NULL &&
+	    json_scan(json.p, json.len, &d, &ignored) == 0 && d.value.type == JSON_OBJECT)
+		r->overview = (struct span){d.value.p, d.value.len};
+}
+
 /* Reads the skip reason and the problem list that tools inside the run sent to the wrapper. */
 static int get_notice_members(const struct json_doc *d, struct run_record *r, struct err *e)
 {
 	const struct json_value *problems = json_find(d, "problems");
+	const struct json_value *overview = json_find(d, "overview");
 	struct span skipped;
 
+	if (overview != NULL)
+		record_set_overview(r, (struct span){overview->p, overview->len});
 	if (member_get_text(d, "skipped", RECORD_DETAIL_MAX, &skipped, e) < 0 ||
 	    member_get_text(d, "skip_detail", RECORD_DETAIL_MAX, &r->skip_detail, e) < 0)
 		return -1;

@@ -60,7 +60,8 @@
 #define RECORD_TREE_MAX   8192u
 #define RECORD_FAILS_MAX  1000
 
-#define RECORD_COMMAND_MAX 400
+#define RECORD_COMMAND_MAX  400
+#define RECORD_OVERVIEW_MAX (32u << 10)
 
 /* Largest run file.  JSON escaping can turn each byte of output into six. */
 #define RECORD_FILE_MAX  (6 * (RECORD_OUTPUT_MAX + RECORD_TREE_MAX) + 65536)
@@ -188,6 +189,11 @@ struct run_record {
 	struct span skip_detail;
 	/* A JSON array (see vigil/run/problem_list.h), or empty if the run sent no list. */
 	struct span problems;
+	/*
+	 * What shoal doctor has seen in the stores, for the web page, or empty.  It has the form
+	 * {"parts":[...],"problems":[...],"omitted":N}; cmd/shoal/overview.h describes the elements.
+	 */
+	struct span overview;
 	struct measurement measured;
 	bool is_status_ok; /* The status is not 0, but counts as success. */
 	/* Why the run failed despite its status, such as "it took less than 1m", or empty. */
@@ -222,6 +228,9 @@ int record_check_name(const char *what, struct span name, size_t max, struct err
  * set `end` to RUN_FAILED instead of calling this function.
  */
 enum run_end record_classify_end(const struct run_record *r);
+
+/* Sets the overview, unless the text is too long or is not a JSON object on one line. */
+void record_set_overview(struct run_record *r, struct span json);
 
 /*
  * Sets due_ns of a run.  If the schedule has fixed times and the run has lasted beyond that time,

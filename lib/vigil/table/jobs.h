@@ -197,6 +197,7 @@ struct job_entry {
 	struct past_incident past[JOBS_PAST_INCIDENTS];
 	struct job_problem *problems;
 	uint32_t problem_count;
+	char overview_run[RECORD_ID_MAX + 1]; /* Id of the last run that had an overview, or "". */
 };
 
 /* A problem of a host itself, such as a full disk.  JSON and alert labels call it a "note". */

@@ -266,6 +266,8 @@ static int64_t due_time_after_run(const struct run_record *r)
 static void copy_run_result(struct job_entry *job, const struct run_record *r)
 {
 	jobs_copy_text(job->last, sizeof(job->last), r->id);
+	if (r->overview.len > 0)
+		jobs_copy_text(job->overview_run, sizeof(job->overview_run), r->id);
 	job->end = r->end;
 	job->end_ns = r->end_ns;
 	job->took_ns = r->took_ns;

@@ -68,6 +68,7 @@ static const struct struct_field job_fields[] = {
     SPAN("period", job_entry, period_ns),
     SPAN("grace", job_entry, grace_ns),
     TEXT("last", job_entry, last),
+    TEXT("overview", job_entry, overview_run),
     ENUM("result", job_entry, end, RUN_LOST + 1, run_end_field_name),
     TIME("end", job_entry, end_ns),
     SPAN("took", job_entry, took_ns),

@@ -1,0 +1,75 @@
+# /v1/system: the server merges the overviews in the runs of shoal doctor.
+bats_require_minimum_version 1.5.0
+
+load lib/server
+
+setup() {
+	server_setup
+	serve --gather 0
+}
+teardown() { server_teardown; }
+
+# send HOST AGE MEMBERS: reports a run of doctor that began AGE seconds ago.
+send() {
+	{
+		word "$1"
+		ended "$1" doctor "-$2" 1 0 | with "$3"
+	} | report | jq -e '.refused == 0'
+}
+send_parts() { send "$1" "$2" "{overview: {parts: [$3]}}"; }
+shown() { json "[.parts[] | $1] | join(\" \")" "/v1/system${2-}"; }
+
+# bats test_tags=quick
+@test "a shared store appears once, with the newest report of a host that could read it" {
+	local shared='kind: "locks", scope: "1"' own='{kind: "locks", store: "/locks"}'
+	send_parts a 30 "{$shared}, $own"
+	send_parts b 20 "{$shared}, $own"
+	send_parts c 10 "{$shared, state: \"unreadable\"}, {kind: \"cluster\", scope: \"1\"}"
+	[ "$(shown '"\(.part.kind):\(.host):\(.host_count)"')" = \
+	    'locks:b:3 locks:a:1 locks:b:1 cluster:c:1' ]
+	[ "$(shown '.part.state // empty' '?host=c')" = unreadable ]
+}
+
+@test "data is stale if it is old, or if a later run has no overview" {
+	send_parts fresh 10 '{kind: "locks"}'
+	send_parts old 1000 '{kind: "locks"}'
+	send_parts silent 30 '{kind: "locks"}'
+	send silent 10 '{}'
+	[ "$(shown '"\(.host):\(.stale)"')" = 'old:true silent:true fresh:null' ]
+	send_parts old 5 ''
+	[ "$(shown .host)" = 'silent fresh' ]
+}
+
+@test "the view survives a crash of the server, and loses a host that is forgotten" {
+	send_parts a 10 '{kind: "locks"}'
+	kill -KILL "$server"
+	wait_for 60 gone "$server"
+	serve
+	[ "$(shown .host)" = a ]
+	vigil forget -s "$at" --host a
+	[ -z "$(shown .host)" ]
+}
+
+@test "the list is bounded, keeps the parts with problems, and counts the others" {
+	send a 10 '{overview: {omitted: 7,
+	    parts: [(range(250) | {kind: "locks", store: "\(.)"}), {kind: "sagas", bad: true}]}}'
+	[ "$(json '"\(.parts | length) \(.omitted) \(.parts[0].part.kind)"' /v1/system)" = \
+	    '200 58 sagas' ]
+}
+
+@test "an invalid or oversized overview is ignored, and its run is recorded" {
+	local overview n=0
+	for overview in 1 '[]' '{parts: 1}' '{parts: [1, null, "x"], omitted: -1}' \
+	    '{parts: [{kind: ("x" * 40000)}]}'; do
+		send "h$((++n))" 10 "{overview: $overview}"
+	done
+	[ "$(json '"\(.parts) \(.omitted)"' /v1/system)" = '[] 0' ]
+	[ "$(json .jobs)" -eq "$n" ]
+}
+
+@test "a problem has the title, advice and command of its host, and keeps its text" {
+	send a 10 '{problems: [{id: "p/1", text: "long"}, {id: "p/2", text: "plain"}],
+	    overview: {problems: [{id: "p/1", title: "short", command: "a \"b\"", advice: 1}]}}'
+	[ "$(json '[.problems[] | [.text, .title, .advice, .command]] | tojson' /v1/problems)" = \
+	    '[["long","short",null,"a \"b\""],["plain",null,null,null]]' ]
+}
