@@ -5,7 +5,7 @@ load lib/server
 
 setup() {
 	server_setup
-	serve --gather 0
+	serve
 }
 teardown() { server_teardown; }
 
@@ -72,4 +72,24 @@ shown() { json "[.parts[] | $1] | join(\" \")" "/v1/system${2-}"; }
 	    overview: {problems: [{id: "p/1", title: "short", command: "a \"b\"", advice: 1}]}}'
 	[ "$(json '[.problems[] | [.text, .title, .advice, .command]] | tojson' /v1/problems)" = \
 	    '[["long","short",null,"a \"b\""],["plain",null,null,null]]' ]
+}
+
+@test "random members never make a reply invalid, and each store appears once" {
+	local values=(1 null true '"a"' '"b\"<\u0000é"' '[]' '{a: [1]}') host key parts
+	RANDOM=${SEED-1}
+	for host in {1..10}; do
+		parts=null
+		for _ in {1..15}; do
+			parts+=", {scope: \"$((RANDOM % 40))\", kind: \"locks\""
+			for key in store state bad rows id title; do
+				parts+=", $key: ${values[RANDOM % ${#values[@]}]}"
+			done
+			parts+='}'
+		done
+		jq -n "$parts | .scope // empty" >>scopes
+		send "h$host" "$((RANDOM % 2000 + 5))" \
+		    "{problems: [{id: \"a\"}], overview: {parts: [$parts], problems: [$parts]}}"
+	done
+	json '.parts[].part.scope | tojson' /v1/system | sort | diff - <(sort -u scopes)
+	[ "$(json .count /v1/problems)" -eq 10 ]
 }
