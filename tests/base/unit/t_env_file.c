@@ -51,6 +51,7 @@ static void a_wrong_line_is_named_and_passed_over(void **state)
 	                     "accept it)");
 	expect("A='x", "(line 1: the closing quote ' is missing)");
 	expect("A='", "(line 1: the closing quote ' is missing)");
+	expect("A=x \t# y", "(line 1: a comment needs its own line)");
 	expect("A='x' # y", "(line 1: unexpected text after the closing quote)");
 }
 
