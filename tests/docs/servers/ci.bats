@@ -309,7 +309,7 @@ check_schedule() {
 	checkout 77
 	write_program report.sh 'echo hunter2; exit 1'
 	exits_with 1 run_job "$1" schedule
-	wait_for 60 grep -qs shop-report "$top/alerts"
+	wait_for 60 grep -qs shop-prod-report "$top/alerts"
 	[ "$1" = kubernetes ] || wait_for 60 grep -qE 'https://.*/(runs/77|jobs/)' "$top/alerts"
 
 	checkout 78
