@@ -19,6 +19,8 @@ enum { NOTIFY_TEST = OPT_LONG + 80, NOTIFY_COMMAND, NOTIFY_WEBHOOK, NOTIFY_ALERT
 /* The test alert outlasts Alertmanager's default group_interval of five minutes. */
 #define TEST_ALERT_NS (360 * CLOCK_NS_PER_SEC)
 
+#define ROUTED_JOBS_MAX 10 /* Maximum number of jobs that are named for a receiver. */
+
 struct test_targets {
 	struct receiver_list receivers, alertmanagers;
 	const char *file; /* The argument of --receivers, or NULL. */
@@ -111,7 +113,46 @@ static int test_target(const struct test_targets *t, size_t i, const struct aler
 	return r;
 }
 
-static int test_all_targets(struct test_targets *t, bool as_json)
+static void print_routed_jobs(const struct receiver_list *l, const struct receiver *r,
+                              const struct jobs *j)
+{
+	struct buf names = {0};
+	size_t count = 0;
+
+	for (size_t i = 0; i < jobs_count(j); i++) {
+		const struct job_entry *job = jobs_at(j, i);
+
+		if (receiver_list_routes_to(l, r, span_str(job->host->name), span_str(job->name)) &&
+		    count++ < ROUTED_JOBS_MAX)
+			buf_printf(&names, "%s %s on %s", count == 1 ? ":" : ",", job->name,
+			           job->host->name);
+	}
+	tool_warn("%s gets the alerts of %zu of %zu jobs%.*s%s", r->label, count, jobs_count(j),
+	          (int)names.len, names.len > 0 ? names.data : "",
+	          count > ROUTED_JOBS_MAX ? ", ..." : "");
+	buf_done(&names);
+}
+
+/* If a server runs on this machine, its table is used, because that has the jobs of all hosts. */
+static void print_routes(const struct receiver_list *l, const char *store)
+{
+	int shared_dir;
+	char *path = store_path_for_reading(store, &shared_dir);
+	char server[PATH_MAX];
+	struct job_store s;
+	struct err ignored;
+
+	snprintf(server, sizeof(server), "%s/server", path);
+	if (job_store_open(&s, access(server, F_OK) == 0 ? server : path, false, clock_wall_ns(),
+	                   &ignored) == 0)
+		for (size_t i = 0; i < l->count; i++)
+			print_routed_jobs(l, &l->list[i], s.jobs);
+	job_store_close(&s);
+	file_close(&io_os, shared_dir);
+	free(path);
+}
+
+static int test_all_targets(struct test_targets *t, const char *store, bool as_json)
 {
 	char found[PATH_MAX], summary[RECORD_HOST_MAX + 32];
 	struct alert test = {.name = "Test",
@@ -135,6 +176,8 @@ static int test_all_targets(struct test_targets *t, bool as_json)
 	for (size_t i = 0; i < t->receivers.count + t->alertmanagers.count; i++)
 		if (test_target(t, i, &test, as_json) < 0)
 			status = TOOL_UNAVAILABLE;
+	if (tool_is_terminal(STDERR_FILENO) && !store_names_server(store))
+		print_routes(&t->receivers, store);
 	receiver_list_done(&t->receivers);
 	return status;
 }
@@ -208,7 +251,7 @@ int run_verb_notify(struct opts *o)
 		tool_usage(
 		    "--test cannot use a server: run it on the server's machine, without -s");
 	if (is_test)
-		return test_all_targets(&t, o->json);
+		return test_all_targets(&t, store, o->json);
 	if (t.file != NULL || t.receivers.count + t.alertmanagers.count > 0)
 		tool_usage("receivers can be named only with --test");
 	return store_names_server(store) ? show_pending_messages_of_server(store, o->json)

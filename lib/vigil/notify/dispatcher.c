@@ -64,15 +64,12 @@ static bool is_routed_to(const struct dispatcher *d, const struct alert *a,
                          const struct receiver *r)
 {
 	const struct span broken = find_broken_receiver(d, a);
-	bool has_match = false;
 
 	if (span_is(a->summary, span_str(ALERT_FORGOTTEN)))
 		return receiver_tracks_incidents(r);
 	if (broken.len > 0)
 		return !span_is(broken, span_str(r->label));
-	for (size_t i = 0; i < d->all.count && !has_match; i++)
-		has_match = receiver_matches(&d->all.list[i], a->host, a->job);
-	return !has_match || receiver_matches(r, a->host, a->job) ||
+	return receiver_list_routes_to(&d->all, r, a->host, a->job) ||
 	       matches_job_of_gone_host(d->store->jobs, a, r);
 }
 

@@ -78,3 +78,12 @@ void receiver_list_done(struct receiver_list *l)
 	secret_done(&l->text);
 	l->count = 0;
 }
+
+bool receiver_list_routes_to(const struct receiver_list *l, const struct receiver *r,
+                             struct span host, struct span job)
+{
+	for (size_t i = 0; i < l->count; i++)
+		if (receiver_matches(&l->list[i], host, job))
+			return receiver_matches(r, host, job);
+	return true;
+}

@@ -29,4 +29,8 @@ int receiver_list_read(struct receiver_list *l, const char *path, struct err *e)
 /* Wipes and frees the contents of the file. */
 void receiver_list_done(struct receiver_list *l);
 
+/* Returns true if an alert matches r, or matches no receiver and therefore goes to all. */
+bool receiver_list_routes_to(const struct receiver_list *l, const struct receiver *r,
+                             struct span host, struct span job);
+
 #endif
