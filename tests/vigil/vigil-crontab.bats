@@ -290,23 +290,31 @@ setup() {
 	vigil check --no-host | grep 'ls: .*/none'
 }
 
-@test "an alert shows the command of a wrapped line, without its secrets" {
+@test "an unescaped percent sign in a date format gets a warning" {
+	printf '@daily %s\n' 'dump >$(date +%F)' 'dump `date +%F`' 'date +%F' 'date +"%F"' \
+	    'dump $(date +\%F)' 'mail joe%hello' 'dump # 5%' >table
+	for option in --json --wrap; do
+		vigil crontab $option table 2>warnings
+		[ "$(grep -o '[0-9]: cron ends' warnings | tr -dc 0-9)" = 1234 ]
+	done
+}
+
+@test "an alert shows the program of a wrapped line, without its arguments" {
 	local script shown n=0
-	while read -r script && read -r shown; do
+	while read -r shown script; do
 		run -2 vigil run job$((n++)) -- /bin/sh -c "exit 2; $script"
-		vigil check --no-host | sed 1d | diff - <(echo "    command: exit 2; $shown")
+		vigil check --no-host | sed 1d | diff - <(echo "    command: $shown")
 	done <<-'END'
-		cd /app && php artisan mail:send --to=all $TOKEN >out # hush
-		cd /app && php artisan mail:send --to=all $TOKEN >out
-		A=hush dump -phush --Password=hush --api-key 'a hush' db
-		A=*** dump -p*** --Password=*** --api-key *** db
-		echo hush | get -u a:hush -H 'X-Id: hush' https://a.example/hush
-		echo *** | get -u *** -H 'X-Id:*** https:***
-		bash -l -c 'TOKEN=hush rake db:clean'
-		bash -l -c 'TOKEN=*** rake db:clean'
+		php cd /hush && php hush >hush # hush
+		expdp expdp system/hush@orcl full=y
+		get A='a hush' nice -n19 /opt/get -fsSu admin:hush
+		echo echo hush | get
+		rake bash -l -c 'TOKEN=hush rake hush'
+		dump flock -n lock -c 'dump a/hush'
+		dlock dlock --ttl 1m --store a/hush name dump
 	END
-	vigil show job0 | grep -q '^command  exit 2; cd /app'
-	[[ $(vigil show --json job0 | jq -r .command) == 'exit 2; cd /app'* ]]
+	vigil show job0 | grep -qx 'command  php'
+	[ "$(vigil show --json job0 | jq -r .command)" = php ]
 	vigil run quiet --no-output -- /bin/sh -c ': hush'
 	vigil run direct -- true hush
 	run -1 grep -r hush store

@@ -151,6 +151,10 @@ void cron_warn_if_failure_hidden(const struct cron_table *t, const struct cronta
 		tool_warn(
 		    "%s:%zu: the command has a carriage return; save the file with Unix line ends",
 		    t->where, line->number);
+	} else if (line->input.len > 0 && shell_has_any(line->text, " +% +'% +\"% ")) {
+		tool_warn("%s:%zu: cron ends the command at the first '%%'; put a backslash before "
+		          "each '%%'",
+		          t->where, line->number);
 	} else if (cron_command_put_corrected(&corrected, buf_span(&wrapped)) || script.len > 0) {
 		buf_add(&corrected, line->input.p, line->input.len);
 		out_check_memory(&corrected);

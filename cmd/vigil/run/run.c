@@ -26,7 +26,8 @@
 #include "tool/trace/trace_tree.h"
 #include "tool/wrapped.h"
 #include "vigil.h"
-#include "vigil/cron/cron_command.h"
+#include "vigil/cron/job_names.h"
+#include "vigil/cron/shell_words.h"
 #include "vigil/run/problem_list.h"
 #include "vigil/run/run_file.h"
 #include "vigil/run/run_record.h"
@@ -85,7 +86,7 @@ struct wrapper {
 	bool is_direct; /* The run goes to a server through `direct`, and has no file. */
 	struct direct_run direct;
 	struct run_record record;
-	struct buf shown_command;
+	char program[JOB_NAMES_LEN_MAX + 1];
 	int64_t mono_ns; /* Monotonic time at which the run began, or 0 before that. */
 };
 
@@ -179,6 +180,28 @@ static void notices_finish(struct run_notices *n, bool is_shared, struct run_rec
 	    v->kind == JOB_FAILED && v->reason != SKIP_NONE ? RUN_FAILED : record_classify_end(r);
 }
 
+/* view_open() cannot be used here, because an unreadable store must not stop the command. */
+static void warn_if_job_of_other_user(int run_dir, struct span name)
+{
+	const struct span user = user_name_of(geteuid());
+	struct job_store s;
+	struct err ignored;
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d/../..", run_dir);
+	if (job_store_open(&s, path, false, clock_wall_ns(), &ignored) == 0)
+		for (size_t i = 0; i < jobs_count(s.jobs); i++) {
+			const struct job_entry *job = jobs_at(s.jobs, i);
+
+			if (span_is(name, span_str(job->name)) &&
+			    jobs_find(s.jobs, span_str(job->host->name), user, name) == NULL)
+				tool_warn("this creates a second job '%s'; to rerun the existing "
+				          "job, use 'sudo -u %s vigil run ...'",
+				          job->name, job->user);
+		}
+	job_store_close(&s);
+}
+
 static void create_wrapper_run_file(struct wrapper *w)
 {
 	struct err e = {0};
@@ -190,6 +213,8 @@ static void create_wrapper_run_file(struct wrapper *w)
 	if (w->is_direct)
 		return;
 	dir = store_open_run_dir(w->args.store, &e);
+	if (dir >= 0 && tool_is_terminal(STDERR_FILENO))
+		warn_if_job_of_other_user(dir, w->args.name);
 	if (dir >= 0 && run_file_create(&w->file, dir, &e) == 0)
 		return;
 	if ((dir < 0 && e.code == EINVAL) || ci_has_log())
@@ -274,7 +299,7 @@ static int write_run_begin(void *arg, struct err *e)
 
 	w->record = make_run_begin_record(&w->args, clock_wall_ns());
 	w->record.limit_ns = w->max_time_ns > 0 ? w->record.at_ns + w->max_time_ns : 0;
-	w->record.command = buf_span(&w->shown_command);
+	w->record.command = span_str(w->program);
 	w->mono_ns = clock_mono_ns();
 	if (w->is_direct)
 		direct_run_begin(&w->direct, &w->record);
@@ -372,8 +397,11 @@ static int run_and_record_command(struct wrapper *w, char **argv)
 	struct err e;
 
 	wrapped_ignore_write_signals();
-	if (w->records_output)
-		cron_command_put_shown(&w->shown_command, argv);
+	/* A wrapped crontab line has the form /PATH/sh -c SCRIPT. */
+	if (w->records_output && **argv == '/' && argv[1] != NULL && argv[2] != NULL &&
+	    shell_is_listed(shell_base_name(span_str(*argv)), SHELL_NAMES) &&
+	    shell_is_script_option(span_str(argv[1])))
+		job_names_find_program(span_str(argv[2]), w->program);
 	w->notices.listener.on_problem = on_problem_notice;
 	job_listener_open(&w->notices.listener);
 	create_wrapper_run_file(w);

@@ -91,6 +91,7 @@ static void parse_call_option(const struct simple_command *c, size_t *i, struct 
 	const struct span word = c->raw[*i];
 	struct span ignored;
 
+	call->has_no_output |= shell_is_listed(word, " --no-output ");
 	if (match_call_option(c, i, "-s", &call->store) ||
 	    match_call_option(c, i, "--store", &call->store)) {
 		call->is_store_unknown |= call->store.p == NULL;
@@ -123,6 +124,11 @@ static size_t parse_vigil_call(struct call_scan *s, const struct simple_command 
 			parse_call_option(c, &i, &call);
 		else if (operands < 3)
 			operand[operands++] = c->value[i];
+	if (i + 1 < c->count) {
+		const struct span first = c->raw[i + 1], last = c->raw[c->count - 1];
+
+		call.command = (struct span){first.p, (size_t)(last.p - first.p) + last.len};
+	}
 	call.has_every = operands == 3;
 	call.name = operand[1];
 	call.every = operand[2];

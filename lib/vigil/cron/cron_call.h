@@ -31,6 +31,8 @@ struct cron_call {
 	struct span name, every;
 	bool has_every; /* True if EVERY is given, even if it is empty or unknown. */
 	struct span grace, fails;
+	struct span command; /* The text after "--", with its quotes. */
+	bool has_no_output;
 	struct span store;           /* The argument of -s. */
 	const struct shell_env *env; /* The environment that vigil will see. */
 	bool is_conditional;  /* True if the call follows &&, ||, if, or a program such as flock. */

@@ -48,11 +48,4 @@ bool cron_command_put_corrected(struct buf *b, struct span command);
  */
 struct span cron_command_partly_monitored(struct span command);
 
-/*
- * Appends the script of "/PATH/sh -c SCRIPT" with "***" for each recognizable secret.  Appends
- * nothing for any other command, because a shell has already expanded variables such as $TOKEN in
- * its arguments.  Defined in shown_command.c.
- */
-void cron_command_put_shown(struct buf *b, char *const *argv);
-
 #endif

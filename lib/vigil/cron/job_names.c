@@ -1,5 +1,6 @@
 #include "vigil/cron/job_names.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -232,27 +233,66 @@ static bool is_random_delay(const struct command_words *w, size_t i)
 	       strpbrk(text, ";&") == NULL;
 }
 
+/* Returns the index of the first simple command that does more than prepare for another. */
+static size_t find_main_command(const struct command_words *w)
+{
+	size_t first = w->count;
+
+	for (size_t i = 0; i < w->count; i++) {
+		const size_t start = i;
+
+		i = find_program_word(w, i);
+		if (*w->word[i] != '\0' && !shell_is_listed(span_str(w->word[i]), preparing) &&
+		    !is_random_delay(w, i))
+			return start;
+		if (*w->word[i] != '\0' && first == w->count)
+			first = start;
+		while (*w->word[i] != '\0')
+			i++;
+	}
+	return first;
+}
+
 static void derive_name_from_command(struct span command, struct name_text *ret,
                                      char ret_text[WORD_MAX + 1])
 {
 	struct command_words w = {.count = 0};
-	size_t first = SIZE_MAX;
+	size_t start;
 
 	split_command_words(command, &w);
-	for (size_t i = 0; i < w.count; i++) {
-		i = find_program_word(&w, i);
-		if (*w.word[i] != '\0' && !shell_is_listed(span_str(w.word[i]), preparing) &&
-		    !is_random_delay(&w, i)) {
-			derive_name_from_program(&w, i, ret, ret_text);
-			return;
-		}
-		if (*w.word[i] != '\0' && first == SIZE_MAX)
-			first = i;
-		while (*w.word[i] != '\0')
+	start = find_main_command(&w);
+	if (start < w.count)
+		derive_name_from_program(&w, find_program_word(&w, start), ret, ret_text);
+}
+
+void job_names_find_program(struct span command, char ret[JOB_NAMES_LEN_MAX + 1])
+{
+	struct command_words w = {.count = 0};
+	const char *name;
+	size_t start, i;
+
+	/* Further lines may be the text of a here-document. */
+	split_command_words(span_cut(&command, '\n'), &w);
+	start = find_main_command(&w);
+	i = find_program_word(&w, start);
+	/*
+	 * The argument of a wrapper's long or combined option could be mistaken for the program,
+	 * and may be a password.  The wrapper itself is used in that case.
+	 */
+	for (size_t k = start; k < i; k++)
+		if (fnmatch("-?*[!0-9]", w.word[k], 0) == 0)
+			i = skip_option_words(&w, start, "");
+	name = program_base_name(w.word[i]);
+	if (shell_is_listed(span_str(name), SHELL_NAMES))
+		for (i++; *w.word[i] == '-' || strcmp(w.word[i], "pipefail") == 0;)
 			i++;
+	if (i > 0 && shell_is_script_option(span_str(w.word[i - 1]))) {
+		job_names_find_program(span_str(w.word[i]), ret);
+		return;
 	}
-	if (first != SIZE_MAX)
-		derive_name_from_program(&w, first, ret, ret_text);
+	if (strpbrk(w.word[i], " \t") != NULL || name[strspn(name, LETTERS DIGITS "._+-")] != '\0')
+		name = "";
+	snprintf(ret, JOB_NAMES_LEN_MAX + 1, "%.*s", JOB_NAMES_LEN_MAX, name);
 }
 
 /* ---- Names that are in use */

@@ -33,4 +33,7 @@ void job_names_add(struct job_names *n, struct span name);
 int job_names_make(struct job_names *n, struct span command, struct span when,
                    char ret[JOB_NAMES_LEN_MAX + 1], struct err *e);
 
+/* Copies the file name of a shell command's main program, or "" if the program is not known. */
+void job_names_find_program(struct span command, char ret[JOB_NAMES_LEN_MAX + 1]);
+
 #endif

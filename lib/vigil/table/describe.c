@@ -2,6 +2,8 @@
 
 #include "base/printable.h"
 #include "os/clock.h"
+#include "vigil/cron/job_names.h"
+#include "vigil/cron/shell_words.h"
 #include "vigil/run/output_text.h"
 
 static int put_alert_output(const struct run_record *r, void *arg, struct err *e)
@@ -14,11 +16,29 @@ static int put_alert_output(const struct run_record *r, void *arg, struct err *e
 	return 1;
 }
 
-static int put_run_command(const struct run_record *r, void *b, struct err *e)
+/* Older hosts record the arguments too, so any text but "PROGRAM (CRONTAB:LINE)" is reduced. */
+static int put_recorded_command(const struct run_record *r, void *b, struct err *e)
 {
+	char program[JOB_NAMES_LEN_MAX + 1];
+	struct span place = r->command;
+
 	(void)e;
-	printable_add(b, r->command.p, r->command.len);
+	if (r->command.len == 0)
+		return r->line == LINE_REMOVED || (r->kind == RECORD_ENDED && r->end != RUN_LOST);
+	(void)span_cut(&place, ' ');
+	job_names_find_program(r->command, program);
+	if (place.len == 0 || (*place.p == '(' && shell_find_text(place, " ") == NULL))
+		printable_add(b, r->command.p, r->command.len);
+	else
+		buf_add_str(b, program);
 	return 1;
+}
+
+void describe_job_command(struct buf *b, struct job_store *store, const struct job_entry *job)
+{
+	struct err ignored;
+
+	(void)job_store_each(store, job, JOB_STORE_RUNS, put_recorded_command, b, &ignored);
 }
 
 /* A resolution does not repeat the details that its alert has shown. */
@@ -29,12 +49,8 @@ static bool shows_run_details(const struct incident_ref *ref)
 
 void describe_command(struct buf *b, struct job_store *store, const struct incident_ref *ref)
 {
-	const char *run = ref->kind != INCIDENT_HUNG ? ref->incident->run : "";
-	struct err ignored;
-
 	if (shows_run_details(ref))
-		(void)job_store_visit_run(store, ref->job, *run != '\0' ? run : ref->job->last,
-		                          put_run_command, b, &ignored);
+		describe_job_command(b, store, ref->job);
 }
 
 int describe_alert(struct describer *d, const struct incident_ref *ref, struct alert *ret,

@@ -24,7 +24,10 @@ struct describer {
 int describe_alert(struct describer *d, const struct incident_ref *ref, struct alert *ret,
                    struct err *e);
 
-/* Appends the command for an alert, from the incident's run or else from the job's last run. */
+/* Appends the job's program and crontab line, as they were last recorded. */
+void describe_job_command(struct buf *b, struct job_store *store, const struct job_entry *job);
+
+/* Works like describe_job_command(), but appends nothing to the resolution of a sent alert. */
 void describe_command(struct buf *b, struct job_store *store, const struct incident_ref *ref);
 
 #endif
