@@ -31,7 +31,8 @@ events() { as root grep -rao JobScheduled /var/lib/shoal/vigil/events | wc -l; }
 checks() {
 	local minute
 	for minute in $(seq -w "$1" "$2"); do
-		check_at "10:$minute" "${3-root}" | sed -E "s/^([^ ]+) .* is late.*/$minute \\1/"
+		check_at "10:$minute" "${3-root}" |
+		    sed -E "/^    command: /d; s/^([^ ]+) .* is late.*/$minute \\1/"
 	done | paste -sd ,
 }
 
@@ -190,4 +191,21 @@ unseen() {
 	table /etc/cron.d/jobs '*/2 * * * * root vigil run a 2m --grace 30 --timout 1m -- x'
 	touch -d '2030-01-07 10:00:30 UTC' etc/cron.d/jobs
 	[ "$(checks 01 04)" = '03 a' ]
+}
+
+@test "an alert shows the current file, number and program of the job's line" {
+	local line="@reboot vigil run dump -- /bin/sh -c 'cd /; false system/hush@orcl'"
+	table $spool/ann '' "$line"
+	run -1 at 10:00 ann sh -c "${line#* }"
+	check_at 10:00 | grep -Fx "    command: false ($spool/ann:2)"
+
+	line='2 10 * * * root vigil run late 24h --grace 30s -- /opt/late.sh hush'
+	table /etc/cron.d/jobs "$line"
+	check_at 10:01
+	table /etc/cron.d/jobs '' '' "$line"
+	check_at 10:02
+	before=$(events)
+	check_at 10:03 | grep -Fx '    command: late.sh (/etc/cron.d/jobs:3)'
+	[ "$(events)" = "$before" ]
+	run -1 as root grep -r hush /var/lib/shoal/vigil
 }

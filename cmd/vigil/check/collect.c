@@ -235,6 +235,7 @@ static int add_run_to_store(struct dir_reading *d, const struct run_found *found
 	struct run_record r;
 
 	complete_run_record(&r, found, c->now_ns);
+	cron_add_line_to_run(c, &r);
 	if (complete_run_from_table(c, &r, e) < 0)
 		return -1;
 	if (r.job.len == 0 && r.user.len > 0)
@@ -417,6 +418,7 @@ int collect_runs(struct collector *c, struct err *e)
 	collector_finish_problems(c);
 	buf_done(&c->done);
 	buf_done(&c->claimers);
+	buf_done(&c->cron_lines);
 	return result;
 }
 

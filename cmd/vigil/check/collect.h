@@ -44,6 +44,8 @@ struct collector {
 	char first_problem[sizeof(((struct host_problem *)NULL)->text)];
 	int64_t previous_ns; /* Time of the previous check, or 0 if unknown. */
 	int busy_lock;       /* The lock that root's check holds while it works; see own_check.c. */
+	struct buf cron_lines; /* The crontab lines that cron_add_line_to_run() has read. */
+	bool has_cron_lines;
 	struct run_claim claim; /* The claim, if this is a user's check. */
 };
 
@@ -97,6 +99,9 @@ bool fallback_check_yields(const char *store);
 void fallback_renew_lease(const char *store, int64_t now_ns);
 
 /* ---- cron_expect.c */
+
+/* Sets r->command if exactly one crontab line runs the job.  The text belongs to the collector. */
+void cron_add_line_to_run(struct collector *c, struct run_record *r);
 
 /*
  * Adds the records that make the job table agree with the crontabs, and returns their number.  The

@@ -26,6 +26,8 @@
 #include "schedule_zone.h"
 #include "vigil.h"
 #include "vigil/cron/crontab.h"
+#include "vigil/cron/job_names.h"
+#include "vigil/table/describe.h"
 
 #define MINUTE_NS (60 * CLOCK_NS_PER_SEC)
 
@@ -46,7 +48,8 @@ struct job_line {
 	int64_t grace_ns; /* The grace period, or -1 for the default. */
 	uint32_t fails;
 	bool is_conditional, is_delayed, lacks_every;
-	int64_t changed_ns; /* When the line's crontab was last changed. */
+	int64_t changed_ns;                   /* When the line's crontab was last changed. */
+	char command[RECORD_COMMAND_MAX + 1]; /* "PROGRAM (CRONTAB:LINE)", or "". */
 };
 
 struct crontab_sync {
@@ -57,8 +60,9 @@ struct crontab_sync {
 	/* The store's path, as given and with links resolved. */
 	char path[PATH_MAX], real_path[PATH_MAX];
 	bool is_host_store;
-	struct buf lines;  /* An array of struct job_line. */
-	size_t lines_left; /* How many more lines the current crontab may add. */
+	bool keeps_unscheduled; /* True if lines without a start time, such as @reboot, count. */
+	struct buf lines;       /* An array of struct job_line. */
+	size_t lines_left;      /* How many more lines the current crontab may add. */
 	/* True if a crontab could not be read this time.  No job is then forgotten. */
 	bool is_incomplete;
 	int added;
@@ -229,6 +233,20 @@ static bool parse_line_schedules(struct job_line *l, const struct resolved_call 
 	return every.kind != SCHEDULE_REBOOT;
 }
 
+/* Arguments are left out, because any argument may be a password. */
+static void describe_job_line(struct job_line *l, const struct resolved_call *p)
+{
+	/* The copy of the user's own crontab has no path, and begins with an additional line. */
+	const bool is_copy = p->table->where == NULL;
+	char program[JOB_NAMES_LEN_MAX + 1];
+
+	if (p->call->has_no_output || p->call->command.len == 0)
+		return;
+	job_names_find_program(p->call->command, program);
+	snprintf(l->command, sizeof(l->command), "%s (%s:%zu)", *program != '\0' ? program : "?",
+	         is_copy ? "crontab" : p->table->where, p->line->number - is_copy);
+}
+
 static void collect_job_line(struct call_finder *f, const struct resolved_call *p)
 {
 	struct crontab_sync *x = container_of(f, struct crontab_sync, finder);
@@ -251,7 +269,8 @@ static void collect_job_line(struct call_finder *f, const struct resolved_call *
 		(void)text_put_u64(l.user, p->user->uid);
 	copy_sanitized_job_name(l.name, p->call->name);
 	parse_grace_and_fails(&l, p->call);
-	if (parse_line_schedules(&l, p))
+	describe_job_line(&l, p);
+	if (x->keeps_unscheduled || parse_line_schedules(&l, p))
 		buf_add(&x->lines, &l, sizeof(l));
 }
 
@@ -292,6 +311,9 @@ static void read_all_job_lines(struct crontab_sync *x, const char *store_path)
 	char host_store[PATH_MAX];
 	char real[PATH_MAX];
 
+	x->reader = (struct table_reader){"", CRON_USER_TABLE_MAX, scan_table_for_jobs,
+	                                  mark_scan_incomplete};
+	x->finder = (struct call_finder){.root = "", .on_call = collect_job_line};
 	if (realpath(store_path, x->real_path) == NULL)
 		*x->real_path = '\0';
 	if (*store_path != '/' ||
@@ -308,6 +330,30 @@ static void read_all_job_lines(struct crontab_sync *x, const char *store_path)
 	if (x->lines.len > 0)
 		qsort(x->lines.data, x->lines.len / sizeof(struct job_line),
 		      sizeof(struct job_line), compare_job_lines);
+}
+
+void cron_add_line_to_run(struct collector *c, struct run_record *r)
+{
+	const struct job_line *lines, *found = NULL;
+
+	if (!c->has_cron_lines) {
+		struct crontab_sync x = {.store = c->store, .keeps_unscheduled = true};
+
+		read_all_job_lines(&x, c->path);
+		c->cron_lines = x.lines;
+		c->has_cron_lines = true;
+	}
+	lines = (const void *)c->cron_lines.data;
+	for (size_t i = 0; i < c->cron_lines.len / sizeof(*lines); i++) {
+		if (!span_is(r->job, span_str(lines[i].name)) ||
+		    !span_is(r->user, span_str(lines[i].user)))
+			continue;
+		if (found != NULL)
+			return;
+		found = &lines[i];
+	}
+	if (found != NULL)
+		r->command = span_str(found->command);
 }
 
 /* ---- Updating the job table */
@@ -353,6 +399,7 @@ static int add_scheduled_record(struct crontab_sync *x, const struct job_line *l
 	const struct run_record r = {.kind = RECORD_SCHEDULED,
 	                             .user = span_str(l->user),
 	                             .job = span_str(l->name),
+	                             .command = span_str(l->command),
 	                             .every = span_str(every),
 	                             .due_ns = due_ns,
 	                             .grace_ns = job_line_grace_ns(l, l->every, due_ns),
@@ -461,11 +508,12 @@ static int reschedule_after_edit(struct crontab_sync *x, const struct job_entry 
 }
 
 static int add_line_record(struct crontab_sync *x, const struct job_entry *job,
-                           enum line_presence line, struct err *e)
+                           enum line_presence line, const char *command, struct err *e)
 {
 	struct run_record r = job_make_schedule_record(job, x->now_ns);
 
 	r.line = line;
+	r.command = span_str(command);
 	return add_crontab_record(x, r, e);
 }
 
@@ -476,7 +524,7 @@ static int sync_started_job(struct crontab_sync *x, const struct job_entry *job,
 	const bool has_schedule = job->every[0] != '\0' && strcmp(job->every, "@reboot") != 0;
 	bool lacks_every = !x->is_incomplete;
 
-	if (job->line != LINE_PRESENT && add_line_record(x, job, LINE_PRESENT, e) < 0)
+	if (job->line != LINE_PRESENT && add_line_record(x, job, LINE_PRESENT, "", e) < 0)
 		return -1;
 	for (const struct job_line *l = lines; l < lines + count; l++) {
 		lacks_every &= l->lacks_every;
@@ -489,6 +537,21 @@ static int sync_started_job(struct crontab_sync *x, const struct job_entry *job,
 	return reschedule_after_edit(x, job, lines, count, e);
 }
 
+/* Records that a line has moved or changed, because a late job has no run that would show it. */
+static int sync_job_command(struct crontab_sync *x, const struct job_entry *job,
+                            const struct job_line *l, struct err *e)
+{
+	struct buf known = {0};
+	bool is_current;
+
+	if (*l->command == '\0' || l->changed_ns < job->begin_ns)
+		return 0;
+	describe_job_command(&known, x->store, job);
+	is_current = span_is(buf_span(&known), span_str(l->command));
+	buf_done(&known);
+	return is_current ? 0 : add_line_record(x, job, LINE_PRESENT, l->command, e);
+}
+
 static int sync_job_schedule(struct crontab_sync *x, const struct job_line *lines, size_t count,
                              struct err *e)
 {
@@ -497,6 +560,9 @@ static int sync_job_schedule(struct crontab_sync *x, const struct job_line *line
 	const struct job_entry *job = jobs_find(x->store->jobs, host, user, name);
 	struct err ignored;
 
+	if (job != NULL && count == 1 && (job->begin_ns != 0 || !lines->is_conditional) &&
+	    sync_job_command(x, job, lines, e) < 0)
+		return -1;
 	if (job != NULL && job->begin_ns != 0)
 		return sync_started_job(x, job, lines, count, e);
 	/* A full job table would reject the record, and every check would add it again. */
@@ -537,7 +603,7 @@ static int handle_removed_lines(struct crontab_sync *x, const struct job_line *l
 			continue;
 		if ((is_only_expected
 		         ? add_crontab_record(x, job_make_record(job, RECORD_FORGET, x->now_ns), e)
-		         : add_line_record(x, job, LINE_REMOVED, e)) < 0)
+		         : add_line_record(x, job, LINE_REMOVED, "", e)) < 0)
 			return -1;
 	}
 	return 0;
@@ -545,11 +611,7 @@ static int handle_removed_lines(struct crontab_sync *x, const struct job_line *l
 
 int cron_expect_jobs(struct job_store *s, const char *store_path, int64_t now_ns, struct err *e)
 {
-	struct crontab_sync x = {
-	    .reader = {"", CRON_USER_TABLE_MAX, scan_table_for_jobs, mark_scan_incomplete},
-	    .finder = {.root = "", .on_call = collect_job_line},
-	    .store = s,
-	    .now_ns = now_ns};
+	struct crontab_sync x = {.store = s, .now_ns = now_ns};
 	const struct job_line *lines;
 	size_t count;
 	int result;

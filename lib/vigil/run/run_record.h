@@ -155,7 +155,7 @@ struct run_record {
 	/* For a ping: the grace period was derived from the period, and does not limit a run. */
 	bool is_grace_derived;
 	bool is_superseded; /* The run is only logged, because a newer or measured run counts. */
-	/* The command to show to users, as member_put_plain() writes it, or empty. */
+	/* "PROGRAM" or "PROGRAM (CRONTAB:LINE)", as member_put_plain() writes it, or empty. */
 	struct span command;
 	/* Members for RECORD_BEGAN: */
 	/*
