@@ -327,3 +327,9 @@ setup() {
 	cp root/etc/crontab root/etc/cron.d/ops
 	vigil crontab --root root 2>&1 | grep 'ops:1: root/etc/crontab also checks this store'
 }
+
+@test "a job's name does not include the password of a login" {
+	printf '@daily %s\n' 'expdp system/hush@orcl' 'curl https://a:hush@web' 'ssh ann@db' >table
+	[ "$(vigil crontab --wrap table | grep -oP 'vigil run \K\S+' | xargs)" = \
+	    'expdp-orcl curl-web ssh-ann@db' ]
+}

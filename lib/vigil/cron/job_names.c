@@ -189,6 +189,16 @@ static bool is_system_program(const char *path)
 	return dir.len == 0 || shell_is_listed(dir, " /bin/ /sbin/ /usr/bin/ /usr/sbin/ ");
 }
 
+/* Skips USER:PASSWORD@ and USER/PASSWORD@, because a job's name appears in its alerts. */
+static const char *skip_login(const char *word)
+{
+	const char *at = strrchr(word, '@');
+	const bool has_password = at != NULL && strchr("/.~", *word) == NULL &&
+	                          word + strcspn(word, ":/") < at && word + strcspn(word, "?") > at;
+
+	return has_password ? at + 1 : word;
+}
+
 /*
  * Derives the name from the program at word i.  If that is a shell with an inline script (sh -c
  * 'text'), copies the script to ret_text instead, for the caller to examine.
@@ -215,7 +225,8 @@ static void derive_name_from_program(struct command_words *w, size_t i, struct n
 		while (strchr(w->word[operand], ' ') != NULL)
 			operand = skip_option_words(w, operand + 1, "");
 		append_name_part(ret, w->word[i]);
-		i = operand;
+		append_name_part(ret, skip_login(w->word[operand]));
+		return;
 	}
 	append_name_part(ret, w->word[i]);
 }
