@@ -3,10 +3,12 @@
  * lines of JSON.
  */
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/count.h"
 #include "dlock.h"
+#include "os/clock.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "tool/ci.h"
@@ -15,6 +17,9 @@
 
 /* Length of a timestamp such as 2026-12-18T05:31:18.123456Z up to its whole seconds. */
 #define SECONDS_LEN 19
+
+/* The waiters of each lock need a request of their own, which must not delay a long listing. */
+#define COUNT_WAITERS_MS 2000
 
 /* Adds the SINCE cell without the fraction of a second, which only --json shows. */
 static void add_since_cell(struct table *t, const struct json_doc *d)
@@ -211,6 +216,41 @@ static struct listed_lock *sort_locks(const struct buf *lines, size_t count)
 	return entries;
 }
 
+/* Returns the number of waiters of a lock, or -1 if it cannot be read before the deadline. */
+static int count_lock_waiters(struct lock_query *a, struct span name, int64_t deadline_ns)
+{
+	char text[LOCK_NAME_MAX + 1];
+	struct lock_options options = {.name = text, .owner = ""};
+	struct buf lines = {0};
+	struct lock *lock;
+	struct err ignored;
+	int count;
+
+	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.p);
+	if (clock_mono_ns() >= deadline_ns || lock_check_name(options.name, &ignored) < 0 ||
+	    (lock = open_lock_at(&a->target, &options, &ignored)) == NULL)
+		return -1;
+	count = lock_waiters(lock, &lines, deadline_ns, &ignored);
+	lock_close(lock);
+	buf_done(&lines);
+	return count;
+}
+
+static void print_locks_json(struct lock_query *a, const struct listed_lock *locks, int count)
+{
+	const int64_t deadline_ns = wait_deadline_ms(COUNT_WAITERS_MS);
+
+	for (int i = 0, waiters = -1; i < count; i++) {
+		if (locks[i].name.len > 0 &&
+		    (i == 0 || compare_bytes(&locks[i].name, &locks[i - 1].name) != 0))
+			waiters = count_lock_waiters(a, buf_span(&locks[i].name), deadline_ns);
+		tool_show(locks[i].line.p, locks[i].line.len - (waiters >= 0));
+		if (waiters >= 0)
+			tool_printf(",\"waiters\":%d}", waiters);
+		tool_print("\n");
+	}
+}
+
 int run_ls(struct opts *o)
 {
 	const char *store;
@@ -227,16 +267,14 @@ int run_ls(struct opts *o)
 	n = lock_list(a.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 	if (n < 0)
 		tool_fail(&e);
-	lock_query_close(&a);
 	entries = sort_locks(&lines, (size_t)n);
+	if (json)
+		print_locks_json(&a, entries, n);
+	lock_query_close(&a);
 	add_holders_header(&t, "NAME");
 	for (int i = 0; i < n; i++) {
-		if (json) {
-			tool_show(entries[i].line.p, entries[i].line.len);
-			tool_print("\n");
-		} else {
+		if (!json)
 			add_holder_row(&t, NULL, entries[i].line);
-		}
 		buf_done(&entries[i].name);
 	}
 	if (!json && n > 0)
