@@ -127,6 +127,24 @@ static void print_saga_line(const struct saga_journal *j, const char *state)
 	buf_done(&b);
 }
 
+/* Adds the step at which the saga is stuck or waits, and the status of its failed command. */
+static void put_blocked_step(struct buf *row, const struct saga *s)
+{
+	size_t at = saga_find_stuck_step(s);
+
+	if (at == SAGA_NO_STEP)
+		at = saga_find_signal_step(s);
+	for (size_t i = 0; at == SAGA_NO_STEP && i < s->def->count; i++)
+		if (s->steps[i].state == SAGA_STEP_WAITING ||
+		    s->steps[i].state == SAGA_STEP_SCHEDULED)
+			at = i;
+	if (at == SAGA_NO_STEP)
+		return;
+	json_row_str(row, "step", s->def->steps[at].name);
+	if (s->steps[at].why == SAGA_EXIT && s->steps[at].status > 0)
+		json_row_number(row, "exit", (uint64_t)s->steps[at].status);
+}
+
 static void print_saga_json(struct saga_listing *l, const struct saga_journal *j, const char *state)
 {
 	const int64_t unserved_ns = stall_find_unserved_time(&l->stalls, j);
@@ -148,6 +166,8 @@ static void print_saga_json(struct saga_listing *l, const struct saga_journal *j
 		json_row_time(&row, "stalled_since", stalled_ns);
 	if (l->selection.has_ids ? failure_is_open(j) : l->catalog.is_open_failure)
 		json_row_bool(&row, "failed", true);
+	if (l->counts_finished)
+		put_blocked_step(&row, j->saga);
 	json_row_print(&row);
 }
 

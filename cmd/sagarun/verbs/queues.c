@@ -32,6 +32,7 @@ enum job_count { COUNT_QUEUED, COUNT_RUNNING, COUNT_WAITING, COUNT_FAILED, JOB_C
 struct queue_row {
 	char name[SAGA_NAME_MAX + 1];
 	size_t counts[JOB_COUNTS];
+	size_t due;     /* Number of queued or waiting jobs that could run now. */
 	size_t begun;   /* Number of jobs that began in the period of the rate. */
 	int64_t due_ns; /* Since when the oldest job has been due, or 0 if no job is due. */
 };
@@ -70,6 +71,7 @@ static void count_idle_job(const struct queue_overview *v, struct queue_row *row
                            enum job_count kind, int64_t due_ns)
 {
 	row->counts[kind]++;
+	row->due += due_ns <= v->now_ns;
 	if (due_ns <= v->now_ns && (row->due_ns == 0 || due_ns < row->due_ns))
 		row->due_ns = due_ns;
 }
@@ -196,6 +198,7 @@ static void put_queue_json(struct queue_overview *v, const struct queue_facts *q
 	for (const char *worker = NULL; span_next_name(buf_span(&q->workers), &worker);)
 		json_row_element(&row, worker);
 	buf_add_char(&row, ']');
+	json_row_number(&row, "due", q->row->due);
 	json_row_end(&row);
 	out_check_memory(&row);
 	buf_add(&v->lines, row.data, row.len);
