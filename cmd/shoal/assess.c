@@ -147,7 +147,7 @@ static bool has_member_of_type(const struct json_doc *d, const char *key, enum j
 	return v != NULL && v->type == type;
 }
 
-static bool is_member_true(const struct json_doc *d, const char *key)
+bool is_member_true(const struct json_doc *d, const char *key)
 {
 	return has_member_of_type(d, key, JSON_BOOL) && *json_find(d, key)->p == 't';
 }
@@ -285,6 +285,8 @@ static void add_problems_from_findings(struct part_report *r, const struct tool_
 		}
 		add_printable_member(&p->text, &d, "text");
 		if (has_member_of_type(&d, "remedy", JSON_STRING)) {
+			buf_add(&p->title, p->text.data, p->text.len);
+			add_printable_member(&p->advice, &d, "remedy");
 			buf_add_str(&p->text, ": ");
 			add_printable_member(&p->text, &d, "remedy");
 		}
@@ -483,10 +485,13 @@ static void add_stuck_saga_problem(struct part_report *r, const struct json_doc 
 {
 	struct problem *p = add_named_problem(r, "stuck", "saga", d, "id");
 	const struct span since = raw_string_member(d, "since");
+	const struct span name = raw_string_member(d, "saga"), step = raw_string_member(d, "step");
 
 	buf_add_str(&p->text, " is stuck: sagarun status ");
 	add_printable_member(&p->text, d, "id");
 	buf_add(&p->since, since.p, since.len);
+	buf_printf(&p->title, "Saga %.*s is stuck%s%.*s", (int)name.len, name.p,
+	           step.len > 0 ? " at step " : "", (int)step.len, step.p);
 }
 
 static void put_resume_advice(struct buf *to, struct span name)

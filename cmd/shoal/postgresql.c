@@ -46,6 +46,7 @@ static struct problem *add_server_problem(struct part_report *r, const char *kin
 	struct problem *p = problems_add(&r->problems, span_str(kind), span_str(""));
 
 	buf_printf(&p->text, "'%s': %s", url, text);
+	buf_printf(&p->title, "PostgreSQL: %.*s", (int)strcspn(text, ",:"), text);
 	return p;
 }
 

@@ -54,6 +54,10 @@ struct problem *problems_add(struct problems *list, struct span kind, struct spa
 		buf_add(&p->id, name.p, name.len);
 	}
 	out_check_memory(&p->id);
+	buf_add(&p->raw_id, p->id.data, p->id.len);
+	buf_printf(&list->raw_ids, "%.*s\n", (int)p->id.len, p->id.data);
+	out_check_memory(&p->raw_id);
+	out_check_memory(&list->raw_ids);
 	sanitize_problem_id(&p->id);
 	buf_add_char(&p->id, '\0');
 	out_check_memory(&p->id);
@@ -65,6 +69,9 @@ static void free_problem(struct problem *p)
 	buf_done(&p->id);
 	buf_done(&p->text);
 	buf_done(&p->since);
+	buf_done(&p->raw_id);
+	buf_done(&p->title);
+	buf_done(&p->advice);
 }
 
 static int compare_problem_positions(const void *a, const void *b)
@@ -193,5 +200,6 @@ void problems_done(struct problems *list)
 	for (size_t i = 0; i < list->count; i++)
 		free_problem(&list->items[i]);
 	free(list->items);
+	buf_done(&list->raw_ids);
 	*list = (struct problems){0};
 }

@@ -16,10 +16,12 @@
 #define NAMED_PROBLEMS_MAX 10
 
 struct problem {
-	struct buf id;    /* "KIND" or "KIND/NAME" as a C string, without the part's name. */
-	struct buf text;  /* The description: one printable line without a newline. */
-	struct buf since; /* When the problem began, as sortable text, or empty if unknown. */
-	bool is_partial;  /* Because of this problem, other problems of the part may be missing. */
+	struct buf id;     /* "KIND" or "KIND/NAME" as a C string, without the part's name. */
+	struct buf text;   /* The description: one printable line without a newline. */
+	struct buf since;  /* When the problem began, as sortable text, or empty if unknown. */
+	struct buf raw_id; /* The id before it was sanitized, without a NUL. */
+	struct buf title, advice; /* For the overview.  Both may be empty. */
+	bool is_partial; /* Because of this problem, other problems of the part may be missing. */
 	bool is_known_to_vigil; /* vigil check reports this problem without doctor. */
 	size_t position;        /* Index in the order in which the problems were added. */
 };
@@ -27,6 +29,7 @@ struct problem {
 struct problems {
 	struct problem *items;
 	size_t count, capacity;
+	struct buf raw_ids; /* A line for each added problem, even after problems_limit(). */
 };
 
 /*

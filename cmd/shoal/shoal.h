@@ -78,6 +78,7 @@ extern int64_t max_age_ns;
 
 /* Parses the next line that is a JSON object, skipping other lines.  Returns false at the end. */
 bool next_tool_output_object(const char **rest, struct json_doc *d);
+bool is_member_true(const struct json_doc *d, const char *key);
 bool member_equals_string(const struct json_doc *d, const char *key, const char *text);
 /*
  * Returns a string member without its quotes but still escaped, or an empty byte span if there is
@@ -136,7 +137,8 @@ struct host_part {
 	void (*assess)(struct part_report *r, const struct tool_call q[2]);
 	/* The second command only describes the state, and reads all keys of a Redis server. */
 	bool state_scans_redis;
-	const char *const *env; /* Changes to the environment of the commands, or NULL. */
+	bool lists_for_overview; /* Only the overview needs the second command. */
+	const char *const *env;  /* Changes to the environment of the commands, or NULL. */
 	bool needs_redis; /* Examine the part only on Redis; other servers are parts themselves. */
 	bool needs_servers; /* Examine the part only if its store consists of servers. */
 	bool is_events;     /* The part's store is an event store. */
@@ -175,6 +177,7 @@ bool part_has_unused_store(const struct host_part *p, struct buf *dir);
 
 struct part_view {
 	const struct host_part *part; /* NULL if the part is not in use on this host. */
+	const char *owner; /* The user that owns the store, or NULL for the caller's stores. */
 	struct buf store;
 	bool is_dir; /* The store is a directory. */
 	struct tool_call q[2];

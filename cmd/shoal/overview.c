@@ -1,0 +1,244 @@
+#include "overview.h"
+
+#include "backup/store.h"
+#include "base/count.h"
+#include "base/json/json_each.h"
+#include "base/json/json_out.h"
+#include "base/utf8_cut.h"
+#include "store_identity.h"
+#include "tool/out.h"
+
+#define ROWS_MAX       20
+#define TEXT_BYTES_MAX 120
+#define BEHIND_ENTRIES 100000 /* The lag from which raftctl doctor reports a member. */
+
+struct overview_rows {
+	const struct part_view *view;
+	const char *rest; /* The lines of the listing after the current line. */
+	struct buf row;   /* The members of the current row. */
+	struct buf lines; /* The finished rows, each after a digit with its rank. */
+	size_t count, holders;
+};
+
+enum row_rank { RANK_BAD, RANK_BUSY, RANK_NORMAL, RANKS };
+
+void overview_add_text(struct buf *b, const char *key, struct span text)
+{
+	const struct span head = utf8_head(text, TEXT_BYTES_MAX - strlen("..."));
+
+	if (text.len > TEXT_BYTES_MAX)
+		text = span_str(format_permanent("%.*s...", (int)head.len, head.p));
+	json_add_span(b, key, text);
+}
+
+/* Copies a string, a number or `true` from the member `from` to the member `key` of the row. */
+static void copy_member(struct overview_rows *r, const char *key, const struct json_doc *d,
+                        const char *from)
+{
+	const struct json_value *v = json_find(d, from);
+	struct buf text = {0};
+
+	if (v != NULL && v->type == JSON_STRING) {
+		add_printable_member(&text, d, from);
+		overview_add_text(&r->row, key, buf_span(&text));
+	} else if (v != NULL && (v->type == JSON_NUMBER || is_member_true(d, from))) {
+		json_add_optional(&r->row, key, (struct span){v->p, v->len});
+	}
+	buf_done(&text);
+}
+
+static void finish_row(struct overview_rows *r, enum row_rank rank)
+{
+	if (rank == RANK_BAD)
+		json_add_bool(&r->row, "bad", true);
+	out_check_memory(&r->row);
+	buf_printf(&r->lines, "%d{%.*s}\n", (int)rank, (int)r->row.len, r->row.data);
+	buf_clear(&r->row);
+	r->count++;
+}
+
+/* A row is bad if doctor has a problem with its name.  A stuck saga's id does not name a queue. */
+static enum row_rank rank_row(const struct overview_rows *r, struct span name, bool is_busy)
+{
+	struct span ids = buf_span(&r->view->report.problems.raw_ids), id;
+
+	while (span_next_line(&ids, &id))
+		if (!span_is(span_cut(&id, '/'), span_str("stuck")) && span_is(id, name))
+			return RANK_BAD;
+	return is_busy ? RANK_BUSY : RANK_NORMAL;
+}
+
+static void add_cluster_rows(struct overview_rows *r, const struct json_doc *cluster)
+{
+	const struct json_value members = json_each_find(&cluster->value, "members");
+	const uint64_t last = number_member_or_zero(cluster, "last");
+	struct json_each it;
+	struct json_member m;
+	struct json_doc d;
+	struct err ignored;
+
+	json_each_begin(&it, &members);
+	while (json_each_next(&it, &m) && json_scan(m.value.p, m.value.len, &d, &ignored) == 0) {
+		const uint64_t match = number_member_or_zero(&d, "match");
+		const char *role = is_member_true(&d, "voter") ? "follower" : "learner";
+		const char *state = match > 0 && match + BEHIND_ENTRIES < last ? "behind" : "up";
+		const bool is_up = member_equals_string(&d, "link", "up");
+
+		copy_member(r, "name", &d, "name");
+		json_add_str(&r->row, "role", is_member_true(&d, "leader") ? "leader" : role);
+		json_add_str(&r->row, "state", is_up ? state : "down");
+		/* Only a leader knows the position of the other members. */
+		if (match > 0)
+			json_add_u64(&r->row, "lag", last > match ? last - match : 0);
+		finish_row(r, is_up ? rank_row(r, raw_string_member(&d, "name"), false) : RANK_BAD);
+	}
+}
+
+static void add_ring_row(struct overview_rows *r, const struct json_doc *d)
+{
+	copy_member(r, "name", d, "address");
+	json_add_str(&r->row, "state", "up");
+	finish_row(r, rank_row(r, raw_string_member(d, "address"), false));
+}
+
+/* The listing of a ring has only the nodes that replied, but the other nodes have problems. */
+static void add_missing_ring_rows(struct overview_rows *r)
+{
+	for (size_t i = 0; i < r->view->report.problems.count; i++) {
+		struct span id = buf_span(&r->view->report.problems.items[i].raw_id);
+
+		if (!span_is(span_cut(&id, '/'), span_str("node")) || id.len == 0 ||
+		    strstr(r->view->q[1].out, format_permanent("\"%.*s\"", (int)id.len, id.p)))
+			continue;
+		overview_add_text(&r->row, "name", id);
+		json_add_str(&r->row, "state", "down");
+		finish_row(r, RANK_BAD);
+	}
+}
+
+/* The holders of a lock are listed together.  The row describes the last, which is the oldest. */
+static void add_lock_row(struct overview_rows *r, const struct json_doc *d)
+{
+	const struct span name = raw_string_member(d, "name");
+	const char *rest = r->rest;
+	struct json_doc next;
+
+	r->holders++;
+	if (next_tool_output_object(&rest, &next) &&
+	    span_is(name, raw_string_member(&next, "name")))
+		return;
+	if (r->holders > 1)
+		json_add_u64(&r->row, "holders", r->holders);
+	r->holders = 0;
+	finish_row(r, rank_row(r, name, number_member_or_zero(d, "waiters") > 0));
+}
+
+static void add_queue_row(struct overview_rows *r, const struct json_doc *d)
+{
+	const struct json_value workers = json_each_find(&d->value, "workers");
+
+	copy_member(r, "since", d, "due_since");
+	json_add_u64(&r->row, "workers", json_each_count(&workers));
+	finish_row(r, rank_row(r, raw_string_member(d, "name"), json_find(d, "due_since") != NULL));
+}
+
+/* A job that waits for a retry or a guard is only counted in its queue. */
+static void add_saga_row(struct overview_rows *r, const struct json_doc *d)
+{
+	copy_member(r, "name", d, "saga");
+	if (member_equals_string(d, "state", "stuck"))
+		finish_row(r, RANK_BAD);
+	else if (member_equals_string(d, "state", "waiting") &&
+	         (json_find(d, "priority") == NULL || json_find(d, "signal") != NULL))
+		finish_row(r, json_find(d, "stalled_since") != NULL ? RANK_BAD : RANK_NORMAL);
+}
+
+static void add_consumer_row(struct overview_rows *r, const struct json_doc *d)
+{
+	const uint64_t lag = number_member_or_zero(d, "lag");
+	const bool is_bad =
+	    member_equals_string(d, "state", "damaged") || member_equals_string(d, "state", "lost");
+
+	if (json_find(d, "lag") != NULL)
+		json_add_u64(&r->row, "lag", lag);
+	if (raw_string_member(d, "program").len > strlen("-"))
+		json_add_bool(&r->row, "projection", true);
+	finish_row(r, is_bad ? RANK_BAD : rank_row(r, raw_string_member(d, "name"), lag > 0));
+}
+
+static void add_breaker_row(struct overview_rows *r, const struct json_doc *d)
+{
+	copy_member(r, "since", d, "changed");
+	if (!member_equals_string(d, "state", "closed"))
+		finish_row(r, RANK_BAD);
+}
+
+static const struct row_kind {
+	const char *name, *part;
+	size_t call; /* The index of the part's command that prints the listing. */
+	/* Completes the row for a line of the listing.  A row that is not finished is dropped. */
+	void (*add_rows)(struct overview_rows *r, const struct json_doc *d);
+	const char *members[7]; /* The members that are copied under their own names. */
+} row_kinds[] = {
+    {"cluster", "raftd", 0, add_cluster_rows, {NULL}},
+    {"ring", "chordd", 1, add_ring_row, {"records"}},
+    {"locks", "dlock", 1, add_lock_row, {"name", "host", "pid", "since", "waiters"}},
+    {"queues", "sagarun", 1, add_queue_row, {"name", "due", "running", "failed", "paused"}},
+    {"sagas", "sagarun", 0, add_saga_row, {"id", "state", "step", "exit", "signal", "since"}},
+    {"consumers", "evlog", 1, add_consumer_row, {"name", "parked", "state"}},
+    {"breakers", "breaker", 0, add_breaker_row, {"name", "state"}},
+};
+
+static void put_overview_part(struct buf *b, const struct row_kind *k,
+                              const struct overview_rows *r)
+{
+	const struct part_view *l = r->view;
+	const struct tool_call *q = &l->q[k->call];
+	/* Queues and sagas share a store, so a named problem counts only through its row. */
+	bool is_bad = q->status != 0;
+	size_t shown = 0;
+
+	for (size_t i = 0; i < l->report.problems.count; i++)
+		is_bad |= strchr(l->report.problems.items[i].id.data, '/') == NULL &&
+		          strcmp(l->report.problems.items[i].id.data, "more") != 0;
+	buf_printf(b, "{\"kind\":\"%s\"", k->name);
+	overview_add_text(b, "store", span_str(store_identity_label(l)));
+	if (*store_identity_scope(l) != '\0')
+		json_add_str(b, "scope", store_identity_scope(l));
+	if (l->owner != NULL)
+		overview_add_text(b, "owner", span_str(l->owner));
+	if (q->out == NULL || (q->status != 0 && r->count == 0))
+		json_add_str(b, "state", q->out == NULL ? "unlisted" : "unreadable");
+	buf_add_str(b, ",\"rows\":[");
+	for (int rank = 0; rank < RANKS; rank++)
+		for (struct span rest = buf_span(&r->lines), row; span_next_line(&rest, &row);)
+			if (*span_take(&row, 1).p == '0' + rank && shown < ROWS_MAX) {
+				buf_printf(b, "%s%.*s", shown++ ? "," : "", (int)row.len, row.p);
+				is_bad |= rank == RANK_BAD;
+			}
+	buf_printf(b, "],\"omitted\":%zu%s}\n", r->count - shown, is_bad ? ",\"bad\":true" : "");
+}
+
+void overview_put_parts(struct buf *lines, const struct part_view *l)
+{
+	for (const struct row_kind *k = row_kinds; k < row_kinds + COUNT(row_kinds); k++) {
+		struct overview_rows r = {.view = l, .rest = l->q[k->call].out};
+		struct json_doc d;
+
+		if (l->part == NULL || strcmp(k->part, l->part->name) != 0)
+			continue;
+		while (r.rest != NULL && next_tool_output_object(&r.rest, &d)) {
+			for (const char *const *key = k->members; *key != NULL; key++)
+				copy_member(&r, *key, &d, *key);
+			k->add_rows(&r, &d);
+			buf_clear(&r.row);
+		}
+		if (r.rest != NULL && k->add_rows == add_ring_row)
+			add_missing_ring_rows(&r);
+		out_check_memory(&r.lines);
+		if (r.count > 0 || r.rest == NULL || l->q[k->call].status != 0)
+			put_overview_part(lines, k, &r);
+		buf_done(&r.row);
+		buf_done(&r.lines);
+	}
+}
