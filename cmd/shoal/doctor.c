@@ -10,6 +10,7 @@
 #include "base/url/url.h"
 #include "os/disk_space.h"
 #include "os/wait.h"
+#include "overview.h"
 #include "shoal.h"
 #include "store_identity.h"
 #include "tool/control_chars.h"
@@ -114,6 +115,8 @@ static void start_part_commands(struct part_view *l, bool needs_state)
 	for (size_t k = 0; k < commands && l->part->commands[k][0] != NULL; k++) {
 		size_t count = 0;
 
+		if (k == 1 && l->part->lists_for_overview && !is_under_vigil)
+			break;
 		for (; l->part->commands[k][count] != NULL; count++)
 			l->q[k].argv[count] = l->part->commands[k][count];
 		l->q[k].env = l->part->env;
@@ -325,6 +328,7 @@ static void send_problems_to_vigil(struct part_view views[PARTS_MAX], bool is_ba
 	}
 	keep_problems_of_missing_stores(views);
 	job_notice_problems_done();
+	overview_send(views, PARTS_MAX);
 }
 
 int shoal_doctor(struct opts *o)
