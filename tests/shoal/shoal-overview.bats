@@ -1,0 +1,147 @@
+# The overview that shoal doctor adds to its run for the page of vigil serve.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
+
+load ../raftd/lib/raftd
+load lib/doctor
+
+setup() {
+	raftd_setup
+	doctor_setup
+}
+teardown() {
+	touch finish
+	stop_started
+	raftd_teardown
+}
+
+# Runs doctor, and writes its overview to the file "overview".
+examine() {
+	vigil run d -- shoal doctor >printed || :
+	vigil log -n 1 --json d | jq -c .overview | tee overview
+}
+
+part_has() { jq -e "[.parts[] | select(.kind == \"$1\")][0] | $2" overview; }
+problem() { jq -er --arg id "$1" ".problems[] | select(.id | startswith(\$id)).$2" overview; }
+
+# Runs the command of a problem in a shell that does not know the stores.
+paste_command() { env -i PATH="$PATH" HOME="$HOME" sh -c "$(problem "$1" command)"; }
+
+start_holder() {
+	dlock "$@" sh -c 'until [ -e finish ]; do sleep 0.1; done' SECRET 3>&- &
+	started $!
+}
+lock_has_processes() { [ "$(dlock who --json "$1" | wc -l)" -eq "$2" ]; }
+
+check_lock_rows() {
+	local first
+	start_holder -s db
+	first=$!
+	wait_for 60 lock_has_processes db 1
+	start_holder -s db
+	wait_for 60 lock_has_processes db 2
+	start_holder db
+	start_holder alone
+	wait_for 60 lock_has_processes db 3
+	wait_for 60 lock_has_processes alone 1
+	examine
+	part_has locks '[.rows[] | [.name, .holders, .waiters]] == [["db",2,1], ["alone",null,0]]'
+	part_has locks ".rows[0] | .pid == $first and .host and .since"
+	run ! grep SECRET overview
+}
+
+@test "stores with nothing to show have no parts" {
+	dlock job true
+	breaker -N api -- true
+	echo 1 | evlog append -q s -t T
+	examine
+	jq -e '.parts == [] and .problems == []' overview
+}
+
+@test "a lock shows its oldest holder and its waiters, but no command" {
+	check_lock_rows
+}
+
+@test "a cluster shows its locks, its leader and a member that is down" {
+	use_cluster
+	DLOCK_STORE=$RAFTD_STORE check_lock_rows
+	stop_node c
+	cluster_settles raftd/member/c
+	examine
+	part_has cluster '.bad and .scope and (.rows[0] | .name == "c" and .state == "down")'
+	part_has cluster "[.rows[] | select(.role == \"leader\").name] == [\"$(leader)\"]"
+	[ "$(problem raftd/member/c command)" = 'raftctl doctor' ]
+}
+
+@test "sagas show their step and status or signal, but no arguments or output" {
+	export SAGARUN_STORE="$PWD/it's \$HOME"
+	echo '{"saga":"order","steps":[{"id":"pay","run":"true","undo":"echo SECRET >&2; exit 65",
+		"retry":{"max":1}}, {"id":"ship","run":"exit 65"}]}' >order.json
+	echo '{"saga":"deploy","steps":[{"id":"review","wait":{"signal":"go"}}]}' >deploy.json
+	exits_with 3 sagarun run order.json
+	exits_with 4 sagarun run deploy.json -w 0
+	examine
+	part_has sagas '[.rows[] | [.name, .state, .step, .exit, .signal, .bad]] ==
+		[["order","stuck","pay",65,null,true], ["deploy","waiting","review",null,"go",null]]'
+	[ "$(problem sagarun/stuck title)" = 'Saga order is stuck at step pay' ]
+	[[ $(paste_command sagarun/stuck) == *'sagarun retry'* ]]
+	[ "$(shoal doctor)" = "$(<printed)" ]
+	run ! grep SECRET overview
+}
+
+@test "a queue counts only the jobs that are due" {
+	sagarun submit -i broken mail SECRET
+	sagarun work --drain mail -- false || :
+	sagarun submit mail SECRET
+	sagarun submit --in 1h mail SECRET
+	examine
+	part_has queues '.rows[0] | .since and del(.since) ==
+		{name: "mail", due: 1, running: 0, failed: 1, workers: 0, bad: true}'
+	[[ $(paste_command sagarun/failed-jobs) == broken* ]]
+	run ! grep SECRET overview
+}
+
+@test "consumers and projections show their lag and parked events" {
+	echo '"SECRET"' | evlog append -q s -t T
+	evlog consume mail --group 1/1 -- sh -c 'cat >&2; exit 65'
+	echo '{upsert: "t", key: {id: .subject}, set: {n: 1}}' >model.jq
+	evlog project all -j model.jq --into file:model
+	echo 2 | evlog append -q s -t T
+	examine
+	part_has consumers '.rows[0] | .bad and .parked == 1 and .projection == null'
+	part_has consumers '.rows[-1] | .name == "all" and .projection and .lag == 1'
+	[ "$(problem evlog/parked title)" = 'Consumer mail has parked events' ]
+	[[ $(paste_command evlog/parked) == *SECRET* ]]
+	run ! grep SECRET overview
+}
+
+@test "bad rows come first, even if their problems are only summarized" {
+	seq 1002 | evlog append -q s -t T
+	for name in a{1..10}; do evlog cursor set "$name" 1002; done
+	for name in z{1..15}; do evlog cursor set "$name" 1; done
+	examine
+	part_has consumers '.omitted == 5 and (.rows | length == 20 and all(.[:15][]; .bad))'
+}
+
+@test "a long id is cut in its row, but not in the command" {
+	local name
+	printf -v name 'b%0124d' 0
+	stuck_saga "$name"
+	examine
+	part_has sagas '.rows[0].id | length == 120 and endswith("...")'
+	[[ $(paste_command sagarun/stuck) == *"sagarun retry $name"* ]]
+}
+
+@test "a breaker is shown unless it is closed" {
+	breaker -N fine -- true
+	breaker trip api
+	examine
+	part_has breakers '.rows | length == 1 and (.[0] | .state == "tripped" and .since and .bad)'
+	[[ $(paste_command breaker/open) == *tripped* ]]
+}
+
+@test "an unreachable store is unreadable, and Redis is unlisted and shown without its password" {
+	RAFTD_STORE=unix:$PWD/socket DLOCK_STORE=redis://:SECRET@127.0.0.1:$(free_port) examine
+	part_has cluster '.state == "unreadable" and .bad'
+	part_has locks '.state == "unlisted" and .bad'
+	run ! grep SECRET overview
+}
