@@ -71,7 +71,7 @@ static void add_problem_command(struct buf *b, const struct part_view *l, const 
 
 void overview_put_problem(struct buf *b, const struct part_view *l, const struct problem *p)
 {
-	const char *id = part_problem_id(l, p);
+	const char *id = format_permanent("%s/%s", l->part->name, p->id.data);
 	const struct problem_help *h = problem_helps;
 	struct span name = buf_span(&p->raw_id),
 		    title = buf_span(p->title.len ? &p->title : &p->text);
@@ -86,7 +86,7 @@ void overview_put_problem(struct buf *b, const struct part_view *l, const struct
 	if (h->title != NULL)
 		title = span_str(insert_name(h->title, name.len ? name : span_str(l->part->name)));
 	buf_add_char(b, '{');
-	json_add_str(b, "id", id);
+	json_add_str(b, "id", part_problem_id(l, p));
 	overview_add_text(b, "title", title);
 	overview_add_text(b, "advice", h->advice != NULL ? span_str(h->advice) : advice);
 	/* A name with a backslash is still escaped for JSON. */

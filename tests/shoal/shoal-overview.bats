@@ -81,7 +81,8 @@ check_lock_rows() {
 	exits_with 4 sagarun run deploy.json -w 0
 	examine
 	part_has sagas '[.rows[] | [.name, .state, .step, .exit, .signal, .bad]] ==
-		[["order","stuck","pay",65,null,true], ["deploy","waiting","review",null,"go",null]]'
+		[["order","stuck","pay",65,null,true],
+		 ["deploy","waiting","review",null,"go",null]]'
 	[ "$(problem sagarun/stuck title)" = 'Saga order is stuck at step pay' ]
 	[[ $(paste_command sagarun/stuck) == *'sagarun retry'* ]]
 	[ "$(shoal doctor)" = "$(<printed)" ]
