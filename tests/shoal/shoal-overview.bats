@@ -50,6 +50,8 @@ check_lock_rows() {
 }
 
 @test "stores with nothing to show have no parts" {
+	start_holder dlock-doctor
+	wait_for 60 lock_has_processes dlock-doctor 1
 	dlock job true
 	breaker -N api -- true
 	echo 1 | evlog append -q s -t T
