@@ -76,8 +76,8 @@ check_lock_rows() {
 
 @test "sagas show their step and status or signal, but no arguments or output" {
 	export SAGARUN_STORE="$PWD/it's \$HOME"
-	echo '{"saga":"order","steps":[{"id":"pay","run":"true","undo":"echo SECRET >&2; exit 65",
-		"retry":{"max":1}}, {"id":"ship","run":"exit 65"}]}' >order.json
+	echo '{"saga":"order","steps":[{"id":"ship","run":"true","pivot":true},
+		{"id":"pay","run":"echo SECRET >&2; exit 65","retry":{"max":1}}]}' >order.json
 	echo '{"saga":"deploy","steps":[{"id":"review","wait":{"signal":"go"}}]}' >deploy.json
 	exits_with 3 sagarun run order.json
 	exits_with 4 sagarun run deploy.json -w 0
