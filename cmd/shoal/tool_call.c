@@ -69,12 +69,11 @@ static const char **make_other_user_env(const struct tool_call *q)
 static void start_as_user(struct tool_call *q, struct proc_spec spec, char **argv,
                           struct proc_fd fds[4])
 {
-	static char program[] = "/proc/self/fd/3";
 	const char **env = make_other_user_env(q);
 	struct err e;
 
 	fds[3] = (struct proc_fd){file_open(&io_os, AT_FDCWD, argv[0], O_RDONLY, 0, &e), 3};
-	argv[0] = program;
+	spec.program = "/proc/self/fd/3"; /* The guards need their own name in argv[0]. */
 	spec.fd_count = 4;
 	spec.env = env;
 	spec.user = &q->as->user;

@@ -57,6 +57,7 @@ struct proc_spare_watchdog {
 
 struct proc_spec {
 	char *const *argv;         /* ends with NULL; argv[0] is looked up in PATH */
+	const char *program;       /* If not NULL, this file is executed instead of argv[0]. */
 	const struct proc_fd *fds; /* `from` and `to` may overlap in any way */
 	size_t fd_count;           /* at most PROC_FDS_MAX */
 	/* NULL, or a NULL-terminated list of changes: "A=x" sets A, and "A" removes it. */

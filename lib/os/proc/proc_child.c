@@ -92,6 +92,7 @@ static int become_user(const struct proc_user *user)
 /* Execute the command; returns only on failure, with errno. */
 static void exec_command(const struct proc_spec *spec, const char *const *env)
 {
+	const char *program = spec->program != NULL ? spec->program : spec->argv[0];
 	sigset_t none;
 
 	sigemptyset(&none);
@@ -100,9 +101,9 @@ static void exec_command(const struct proc_spec *spec, const char *const *env)
 		signal(spec->stop_signal != 0 ? spec->stop_signal : SIGTERM, SIG_DFL);
 	sigprocmask(SIG_SETMASK, spec->mask != NULL ? spec->mask : &none, NULL);
 	if (env != NULL) /* The cast is safe: execve() does not modify the strings. */
-		execvpe(spec->argv[0], spec->argv, (char *const *)(uintptr_t)env);
+		execvpe(program, spec->argv, (char *const *)(uintptr_t)env);
 	else
-		execvp(spec->argv[0], spec->argv);
+		execvp(program, spec->argv);
 }
 
 /*
