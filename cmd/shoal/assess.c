@@ -363,6 +363,12 @@ void assess_chordd(struct part_report *r, const struct tool_call q[2])
 		add_printable_member(&r->state, &d, "text");
 }
 
+bool is_users_lock(const struct json_doc *d)
+{
+	return raw_string_member(d, "name").len > 0 &&
+	       !member_equals_string(d, "name", "dlock-doctor");
+}
+
 void assess_dlock(struct part_report *r, const struct tool_call q[2])
 {
 	const char *rest = q[1].out;

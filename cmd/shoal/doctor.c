@@ -2,13 +2,16 @@
  * doctor: the verbs doctor and status.  They query all parts of this host in parallel, and report
  * the results in a uniform format.
  */
+#include <stdlib.h>
 #include <string.h>
 
-#include "backup/store.h"
+#include "backup/find.h"
+#include "base/hash.h"
 #include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/url/url.h"
 #include "os/disk_space.h"
+#include "os/limit.h"
 #include "os/wait.h"
 #include "overview.h"
 #include "shoal.h"
@@ -22,6 +25,7 @@
 
 static bool is_under_vigil; /* doctor runs under `vigil run`. */
 
+/* This also limits the stores of other users, which must not delay the report for long. */
 #define SERVER_TIMEOUT_MS 30000
 /* Longer, because a local store may be large and is read completely. */
 #define DIR_TIMEOUT_MS    240000
@@ -29,6 +33,7 @@ static bool is_under_vigil; /* doctor runs under `vigil run`. */
 
 const struct opt doctor_options[] = {
     {OPT_JSON, "json", NULL, NULL, "print a JSON object for each problem"},
+    {OPT_ALL_USERS, "all-users", NULL, NULL, "as root, also examine the stores of other users"},
     {OPT_MAX_LAG, "max-lag", "N", NULL, "how many events a consumer can be behind (1000)"},
     {OPT_MAX_AGE, "max-age", "DURATION", NULL, "how long an event can wait for a consumer (36h)"},
     {0},
@@ -46,7 +51,7 @@ static bool is_nearly_full(uint64_t free, uint64_t used)
 
 /* The file systems that have been checked, so that each is reported only once. */
 struct disks {
-	unsigned long seen[PARTS_MAX];
+	unsigned long *seen; /* Has room for an entry for each view. */
 	size_t count;
 };
 
@@ -109,8 +114,9 @@ static void check_part_disk(struct part_view *l, struct disks *all)
 
 static void start_part_commands(struct part_view *l, bool needs_state)
 {
-	const size_t commands =
-	    !needs_state && l->part->state_scans_redis && url_is_redis(l->store.data) ? 1 : 2;
+	const bool is_slow =
+	    url_is_redis(l->store.data) || strncasecmp(l->store.data, "s3://", 5) == 0;
+	const size_t commands = !needs_state && l->part->state_scans_keys && is_slow ? 1 : 2;
 
 	for (size_t k = 0; k < commands && l->part->commands[k][0] != NULL; k++) {
 		size_t count = 0;
@@ -120,11 +126,12 @@ static void start_part_commands(struct part_view *l, bool needs_state)
 		for (; l->part->commands[k][count] != NULL; count++)
 			l->q[k].argv[count] = l->part->commands[k][count];
 		l->q[k].env = l->part->env;
-		if (l->part->is_server) {
-			l->q[k].argv[count++] = "-s";
+		if (l->part->is_server || l->owner != NULL) {
+			l->q[k].argv[count++] = "--store";
 			l->q[k].argv[count++] = l->store.data;
-			l->q[k].as = account_of_file_owner(l->store.data);
 		}
+		if (l->part->is_server)
+			l->q[k].as = account_of_file_owner(l->store.data);
 		if (k == 0 && is_under_vigil)
 			l->q[k].argv[count] = l->part->settle_option;
 		tool_call_start(&l->q[k]);
@@ -161,27 +168,41 @@ static void examine_postgresql(struct part_view *l)
 	check_report_memory(&l->report);
 }
 
-void examine_all_parts(struct part_view views[PARTS_MAX], bool needs_state)
+static struct part_views find_part_views(bool all_users)
 {
+	struct part_views views = {tool_alloc(PARTS_MAX, sizeof(*views.at)), PARTS_MAX};
+
+	for (size_t i = 0; parts[i].name != NULL; i++)
+		if (part_is_used(&parts[i], &views.at[i].store, &views.at[i].is_dir))
+			views.at[i].part = &parts[i];
+		else if (parts[i].is_events && location_env(parts[i].variable) != NULL)
+			views.at[i].missing = &parts[i];
+	if (all_users && getenv("STATE_DIRECTORY") == NULL) {
+		(void)limit_raise_files(); /* Each running tool takes several descriptors. */
+		find_other_users(part_views_add_user, &views);
+	}
+	return views;
+}
+
+struct part_views examine_all_parts(bool needs_state, bool all_users)
+{
+	const struct part_views views = find_part_views(all_users);
 	const int64_t deadline = wait_deadline_ms(SERVER_TIMEOUT_MS);
 	const int64_t dir_deadline = wait_deadline_ms(DIR_TIMEOUT_MS);
-	struct disks disks = {0};
+	struct disks disks = {.seen = tool_alloc(views.count, sizeof(*disks.seen))};
 
-	for (size_t i = 0; parts[i].name != NULL; i++) {
-		if (!part_is_used(&parts[i], &views[i].store, &views[i].is_dir))
-			continue;
-		views[i].part = &parts[i];
-		start_part_commands(&views[i], needs_state);
-	}
-	examine_postgresql(&views[PARTS_MAX - 1]);
-	for (size_t i = 0; parts[i].name != NULL; i++) {
-		struct part_view *l = &views[i];
-
-		if (l->part == NULL)
+	for (struct part_view *l = views.at; l < views.at + views.count; l++)
+		if (l->part != NULL)
+			start_part_commands(l, needs_state);
+	examine_postgresql(&views.at[PARTS_MAX - 1]);
+	for (struct part_view *l = views.at; l < views.at + views.count; l++) {
+		if (l->part == NULL || l->part->assess == NULL)
 			continue;
 		for (size_t k = 0; k < 2 && l->q[k].argv[0] != NULL; k++)
-			tool_call_wait(&l->q[k], l->is_dir ? dir_deadline : deadline);
+			tool_call_wait(&l->q[k],
+			               l->is_dir && l->owner == NULL ? dir_deadline : deadline);
 		if (is_missing_schema(l)) {
+			l->missing = l->part->is_events ? l->part : NULL;
 			l->part = NULL;
 			continue;
 		}
@@ -195,27 +216,43 @@ void examine_all_parts(struct part_view views[PARTS_MAX], bool needs_state)
 			check_part_disk(l, &disks);
 		check_report_memory(&l->report);
 	}
+	free(disks.seen);
+	return views;
 }
 
-void free_part_views(struct part_view views[PARTS_MAX])
+void free_part_views(struct part_views views)
 {
-	for (size_t i = 0; i < PARTS_MAX; i++) {
-		buf_done(&views[i].store);
-		tool_call_done(&views[i].q[0]);
-		tool_call_done(&views[i].q[1]);
-		buf_done(&views[i].report.state);
-		problems_done(&views[i].report.problems);
+	for (struct part_view *l = views.at; l < views.at + views.count; l++) {
+		buf_done(&l->store);
+		tool_call_done(&l->q[0]);
+		tool_call_done(&l->q[1]);
+		buf_done(&l->report.state);
+		problems_done(&l->report.problems);
 	}
+	free(views.at);
+}
+
+/* The owner is part of the name, because vigil resolves the problems of each name separately. */
+static const char *part_view_name(const struct part_view *l)
+{
+	const char *name = (l->part != NULL ? l->part : l->missing)->name;
+
+	return l->owner != NULL ? format_permanent("%s@%s", name, l->owner) : name;
 }
 
 const char *part_problem_id(const struct part_view *l, const struct problem *p)
 {
-	return format_permanent("%s/%s", l->part->name, p->id.data);
+	const char *id = format_permanent("%s/%s", part_view_name(l), p->id.data);
+
+	if (strlen(id) <= PROBLEM_ID_MAX)
+		return id;
+	/* A long user name can exceed the limit, and the checksum keeps the shortened id unique. */
+	return format_permanent("%.*s~%08x", PROBLEM_ID_MAX - 9, id, crc32c(0, id, strlen(id)));
 }
 
 static const char *part_problem_text(const struct part_view *l, const struct problem *p)
 {
-	return format_permanent("%s: %.*s", l->part->name, (int)p->text.len, p->text.data);
+	return format_permanent("%s: %.*s", part_view_name(l), (int)p->text.len, p->text.data);
 }
 
 static void put_part_problem_json(struct buf *b, const struct part_view *l, const struct problem *p)
@@ -223,6 +260,8 @@ static void put_part_problem_json(struct buf *b, const struct part_view *l, cons
 	buf_add_char(b, '{');
 	json_add_str(b, "id", part_problem_id(l, p));
 	json_add_str(b, "part", l->part->name);
+	if (l->owner != NULL)
+		json_add_str(b, "owner", l->owner);
 	json_add_span(b, "text", buf_span(&p->text));
 	if (p->is_partial)
 		json_add_bool(b, "partial", true);
@@ -284,63 +323,90 @@ static bool is_caused_by_outage(const struct part_view views[PARTS_MAX], const s
 }
 
 /* Makes vigil keep earlier problems of a part open without a new alert; see problem_list.h. */
-static void send_marker(const struct host_part *part, bool is_partial)
+static void send_marker(const struct part_view *l, bool is_partial)
 {
-	job_notice_problem(format_permanent("%s/", part->name), "", "", is_partial);
+	job_notice_problem(format_permanent("%s/", part_view_name(l)), "", "", is_partial);
 }
 
 /*
- * A store that the settings name may not have been created yet, so its absence is not a problem.
- * But it may also be on a disk that is not mounted, so a stuck saga in it must stay reported.
+ * Limits the problems of another user's store to an equal share of the `room` that is left in
+ * vigil's list.  The share can shrink between runs, so the summary is marked as partial.  Otherwise
+ * vigil would resolve the problems that no longer fit.
  */
-static void keep_problems_of_missing_stores(const struct part_view views[PARTS_MAX])
+static void limit_users_problems(struct part_view *l, const struct part_view *end, long room)
 {
-	for (size_t i = 0; parts[i].name != NULL; i++)
-		if (views[i].part == NULL && parts[i].is_events &&
-		    location_env(parts[i].variable) != NULL)
-			send_marker(&parts[i], false);
+	struct problems *list = &l->report.problems;
+	long stores = 1, named_max;
+
+	for (const struct part_view *later = l + 1; later < end; later++)
+		stores += later->report.problems.count > 0 || later->missing != NULL;
+	/* Two entries are reserved for the summary and for a problem of the store itself. */
+	named_max = room / stores - 2;
+	if (named_max >= NAMED_PROBLEMS_MAX || list->count <= 1) {
+		problems_limit(list, NAMED_PROBLEMS_MAX);
+		return;
+	}
+	problems_limit(list, named_max > 0 ? (size_t)named_max : 0);
+	if (strcmp(list->items[list->count - 1].id.data, "more") == 0)
+		list->items[list->count - 1].is_partial = true;
 }
 
 /*
- * Passes the problems of all parts to `vigil run`.  Six parts have named problems, and each part
- * has only a few unnamed problems.  Limiting each part separately therefore keeps the total below
- * PROBLEMS_MAX, so that no part can crowd out another.
+ * Passes the problems of all parts to `vigil run`.  Six of the caller's parts have named problems,
+ * and each part has only a few unnamed problems.  Limiting each part separately therefore keeps
+ * their total below PROBLEMS_MAX, so that no part can crowd out another.  Other users share the
+ * rest of the list.
  */
-static void send_problems_to_vigil(struct part_view views[PARTS_MAX], bool is_bare)
+static void send_problems_to_vigil(struct part_views views, bool is_bare)
 {
-	for (struct part_view *l = views; l < views + PARTS_MAX; l++) {
+	long room = PROBLEMS_MAX - 1; /* vigil reserves the last entry. */
+
+	for (struct part_view *l = views.at; l < views.at + views.count; l++) {
 		struct problems *list = &l->report.problems;
 		const size_t printed = list->count;
 
+		/*
+		 * A missing store may not have been created yet, which is not a problem.  But it
+		 * may also be on an unmounted disk, so a stuck saga in it must stay reported.
+		 */
+		if (l->missing != NULL)
+			send_marker(l, false);
 		problems_omit_known(list, NULL);
-		if (is_bare && list->count < printed)
+		if (is_bare && list->count < printed) {
 			job_notice_problem(PROBLEM_REPORTED, "", "", false);
-		problems_limit(list, NAMED_PROBLEMS_MAX);
+			room--;
+		}
+		if (l->owner != NULL)
+			limit_users_problems(l, views.at + views.count, room);
+		else
+			problems_limit(list, NAMED_PROBLEMS_MAX);
+		room -= (long)list->count + (l->missing != NULL);
 		for (size_t k = 0; k < list->count; k++) {
 			const struct problem *p = &list->items[k];
 
-			if (is_caused_by_outage(views, l, p))
-				send_marker(l->part, true);
+			if (is_caused_by_outage(views.at, l, p))
+				send_marker(l, true);
 			else
 				job_notice_problem(part_problem_id(l, p), store_identity_scope(l),
 				                   part_problem_text(l, p), p->is_partial);
 		}
 	}
-	keep_problems_of_missing_stores(views);
 	job_notice_problems_done();
-	overview_send(views, PARTS_MAX);
+	overview_send(views.at, views.count);
 }
 
 int shoal_doctor(struct opts *o)
 {
-	struct part_view views[PARTS_MAX] = {0};
+	struct part_views views;
 	const bool is_bare = job_notice_wants_problems() && tool_env(JOB_DOCTOR_VARIABLE) != NULL;
-	bool json = false;
+	bool json = false, all_users = false;
 	int status = TOOL_OK;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_JSON) {
 			json = true;
+		} else if (id == OPT_ALL_USERS) {
+			all_users = true;
 		} else if (id == OPT_MAX_AGE) {
 			max_age_ns = opts_duration_ns(o);
 		} else {
@@ -349,14 +415,15 @@ int shoal_doctor(struct opts *o)
 		}
 	opts_need(o, 0, 0, NULL);
 	is_under_vigil = job_notice_wants_problems();
-	examine_all_parts(views, false);
+	views = examine_all_parts(false, all_users);
 	/* A script may act on the result, so it gets all problems. */
-	for (size_t i = 0; is_bare && parts[i].name != NULL; i++)
-		problems_omit_known(&views[i].report.problems,
-		                    parts[i].assess == assess_vigil ? "receiver" : NULL);
-	for (size_t i = 0; i < PARTS_MAX; i++)
-		if (views[i].part != NULL && views[i].report.problems.count > 0) {
-			print_part_problems(&views[i], json);
+	for (size_t i = 0; is_bare && i < views.count; i++)
+		problems_omit_known(&views.at[i].report.problems,
+		                    i < PARTS_MAX && parts[i].assess == assess_vigil ? "receiver"
+		                                                                     : NULL);
+	for (size_t i = 0; i < views.count; i++)
+		if (views.at[i].part != NULL && views.at[i].report.problems.count > 0) {
+			print_part_problems(&views.at[i], json);
 			status = TOOL_NO;
 		}
 	if (is_under_vigil)
@@ -382,7 +449,7 @@ static void print_part_status_json(const struct part_view *l)
 int shoal_status(struct opts *o)
 {
 	static const char *const heads[] = {" ", "PART", "STATE", "STORE"};
-	struct part_view views[PARTS_MAX] = {0};
+	struct part_views views;
 	struct table t = {.columns = 4};
 	bool json = false;
 	size_t used = 0;
@@ -390,9 +457,9 @@ int shoal_status(struct opts *o)
 	while (opts_next(o) != -1)
 		json = true;
 	opts_need(o, 0, 0, NULL);
-	examine_all_parts(views, true);
-	for (size_t i = 0; i < PARTS_MAX; i++) {
-		const struct part_view *l = &views[i];
+	views = examine_all_parts(true, false);
+	for (size_t i = 0; i < views.count; i++) {
+		const struct part_view *l = &views.at[i];
 
 		if (l->part == NULL)
 			continue;

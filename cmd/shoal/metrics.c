@@ -6,8 +6,11 @@
  */
 #include "metrics.h"
 
+#include <assert.h>
 #include <errno.h>
+#include <string.h>
 
+#include "backup/store.h"
 #include "base/prometheus.h"
 #include "metrics/series_file.h"
 #include "metrics/textfile.h"
@@ -19,40 +22,69 @@
 #include "tool/trace/trace_keep.h"
 
 #define PROBLEM_SERIES_MAX 1000 /* Maximum number of named problems of one part. */
+#define LOCK_SERIES_MAX    200
+#define FAMILIES_MAX       32 /* More than the number of gauges that this program defines. */
 
 const struct opt metrics_options[] = {
+    {OPT_ALL_USERS, "all-users", NULL, NULL, "as root, also examine the stores of other users"},
     {OPT_TEXTFILE, "textfile", "DIR", "dir", "write files for node_exporter to this directory"},
     {0},
 };
 
+/* Prometheus requires each metric to be described once, followed by the samples of all stores. */
+static struct gauge_family {
+	const char *name;
+	struct buf text;
+} families[FAMILIES_MAX];
+
+static struct buf *find_or_add_family(const struct gauge *g)
+{
+	struct gauge_family *f = families;
+
+	while (f->name != NULL && strcmp(f->name, g->name) != 0)
+		f++;
+	assert(f < families + FAMILIES_MAX - 1);
+	if (f->name == NULL)
+		prometheus_put_head(&f->text, g->name, "gauge", g->help);
+	f->name = g->name;
+	return &f->text;
+}
+
+static void flush_families(struct buf *to)
+{
+	for (struct gauge_family *f = families; f->name != NULL; f++) {
+		out_check_memory(&f->text);
+		buf_add(to, f->text.data, f->text.len);
+		buf_done(&f->text);
+		f->name = NULL;
+	}
+}
+
 void gauge_put(struct gauge *g, double value, const char *const *labels)
 {
-	if (!g->has_samples)
-		prometheus_put_head(g->to, g->name, "gauge", g->help);
-	g->has_samples = true;
-	buf_add_str(g->to, g->name);
+	struct buf *to = find_or_add_family(g);
+
+	buf_add_str(to, g->name);
 	for (const char *const *l = labels; *l != NULL; l += 2) {
-		buf_add_char(g->to, l == labels ? '{' : ',');
-		prometheus_put_label(g->to, l[0], l[1]);
+		buf_add_char(to, l == labels ? '{' : ',');
+		prometheus_put_label(to, l[0], l[1]);
 	}
-	buf_add_str(g->to, *labels != NULL ? "} " : " ");
-	prometheus_put_number(g->to, value);
-	buf_add_char(g->to, '\n');
+	buf_add_str(to, *labels != NULL ? "} " : " ");
+	prometheus_put_number(to, value);
+	buf_add_char(to, '\n');
 }
 
 /* ---- The parts. */
 
-static void put_problem_metrics(struct buf *to, struct part_view views[PARTS_MAX])
+/* The ids omit the owner, so that the same rules match.  The label `store` distinguishes users. */
+static void put_problem_metrics(struct part_views views)
 {
-	struct buf named = {0};
-	struct gauge count = {.to = to,
-	                      .name = "shoal_problems",
+	struct gauge count = {.name = "shoal_problems",
 	                      .help = "Problems that shoal doctor finds in a part."};
-	struct gauge each = {.to = &named,
-	                     .name = "shoal_problem",
+	struct gauge each = {.name = "shoal_problem",
 	                     .help = "1 for each problem that shoal doctor finds."};
 
-	for (struct part_view *l = views; l < views + PARTS_MAX; l++) {
+	for (struct part_view *l = views.at; l < views.at + views.count; l++) {
 		struct problems *list = &l->report.problems;
 		const char *store;
 
@@ -63,14 +95,15 @@ static void put_problem_metrics(struct buf *to, struct part_view views[PARTS_MAX
 		gauge_put(&count, (double)list->count,
 		          (const char *[]){"store", store, "part", l->part->name, NULL});
 		problems_limit(list, PROBLEM_SERIES_MAX);
-		for (size_t i = 0; i < list->count; i++)
+		for (size_t i = 0; i < list->count; i++) {
+			const char *id =
+			    format_permanent("%s/%s", l->part->name, list->items[i].id.data);
+
 			gauge_put(&each, 1,
-			          (const char *[]){"store", store, "part", l->part->name, "id",
-			                           part_problem_id(l, &list->items[i]), NULL});
+			          (const char *[]){"store", store, "part", l->part->name, "id", id,
+			                           NULL});
+		}
 	}
-	out_check_memory(&named);
-	buf_add(to, named.data, named.len);
-	buf_done(&named);
 }
 
 /* Appends a sample for an object of a listing, with the object's name as the label `label`. */
@@ -97,10 +130,9 @@ static void put_consumer_gauge(struct gauge *g, const char *store, const char *r
 			                 "consumer", &d);
 }
 
-static void put_consumer_waits(struct buf *to, const char *store, const char *rest)
+static void put_consumer_waits(const char *store, const char *rest)
 {
-	struct gauge waited = {.to = to,
-	                       .name = "shoal_consumer_waiting_seconds",
+	struct gauge waited = {.name = "shoal_consumer_waiting_seconds",
 	                       .help = "Time that events have waited without progress."};
 	struct json_doc d;
 
@@ -112,14 +144,12 @@ static void put_consumer_waits(struct buf *to, const char *store, const char *re
 	}
 }
 
-static void put_evlog_metrics(struct buf *to, const char *store, const struct tool_call q[2])
+static void put_evlog_metrics(const char *store, const struct tool_call q[2])
 {
-	struct gauge events = {.to = to, .name = "evlog_events", .help = "Events in the store."};
-	struct gauge lag = {.to = to,
-	                    .name = "evlog_consumer_lag_events",
+	struct gauge events = {.name = "evlog_events", .help = "Events in the store."};
+	struct gauge lag = {.name = "evlog_consumer_lag_events",
 	                    .help = "Events in the store after the consumer's cursor."};
-	struct gauge parked = {.to = to,
-	                       .name = "evlog_parked_events",
+	struct gauge parked = {.name = "evlog_parked_events",
 	                       .help = "Events that the consumer has parked."};
 	const char *rest = q[0].out;
 	struct json_doc d;
@@ -129,17 +159,16 @@ static void put_evlog_metrics(struct buf *to, const char *store, const struct to
 		          (const char *[]){"store", store, NULL});
 	put_consumer_gauge(&lag, store, q[1].out, "lag");
 	put_consumer_gauge(&parked, store, q[1].out, "parked");
-	put_consumer_waits(to, store, q[1].out);
+	put_consumer_waits(store, q[1].out);
 }
 
 /*
  * The name differs from breaker_open, which `breaker --metrics-file` may write to the same
  * directory: node_exporter refuses a metric that two files describe differently.
  */
-static void put_breaker_metrics(struct buf *to, const char *store, const char *rest)
+static void put_breaker_metrics(const char *store, const char *rest)
 {
-	struct gauge is_open = {.to = to,
-	                        .name = "shoal_breaker_open",
+	struct gauge is_open = {.name = "shoal_breaker_open",
 	                        .help = "1 if the breaker is open, half-open or tripped."};
 	struct json_doc d;
 
@@ -148,14 +177,44 @@ static void put_breaker_metrics(struct buf *to, const char *store, const char *r
 		                 "name", &d);
 }
 
-static void put_part_metrics(struct buf *to, const struct part_view *l)
+/*
+ * The listing has a line for each holder, sorted by name.  Locks with and without waiters are
+ * limited separately, so that many uncontended locks cannot hide a lock that needs an alert.
+ */
+static void put_lock_metrics(const char *store, const char *rest)
+{
+	struct gauge held = {.name = "shoal_lock_held_seconds", .help = "Age of a held lock."};
+	struct gauge waiting = {.name = "shoal_lock_waiters", .help = "Waiters of a held lock."};
+	struct json_doc d, next;
+	size_t listed[2] = {0};
+	int64_t age_s = 0;
+
+	while (next_tool_output_object(&rest, &d)) {
+		const uint64_t waiters = number_member_or_zero(&d, "waiters");
+		const char *ahead = rest;
+
+		(void)raise_age(&age_s, raw_string_member(&d, "since"), clock_wall_ns());
+		if (next_tool_output_object(&ahead, &next) &&
+		    span_is(raw_string_member(&d, "name"), raw_string_member(&next, "name")))
+			continue;
+		if (is_users_lock(&d) && listed[waiters > 0]++ < LOCK_SERIES_MAX) {
+			put_named_sample(&held, (double)age_s, store, "name", &d);
+			put_named_sample(&waiting, (double)waiters, store, "name", &d);
+		}
+		age_s = 0;
+	}
+}
+
+static void put_part_metrics(const struct part_view *l)
 {
 	if (l->part->assess == assess_evlog)
-		put_evlog_metrics(to, store_identity_label(l), l->q);
+		put_evlog_metrics(store_identity_label(l), l->q);
 	else if (l->part->assess == assess_sagarun)
-		put_saga_metrics(to, store_identity_label(l), l->q[0].out);
+		put_saga_metrics(store_identity_label(l), l->q[0].out);
 	else if (l->part->assess == assess_breaker)
-		put_breaker_metrics(to, store_identity_label(l), l->q[0].out);
+		put_breaker_metrics(store_identity_label(l), l->q[0].out);
+	else if (l->part->assess == assess_dlock && l->q[1].out != NULL)
+		put_lock_metrics(store_identity_label(l), l->q[1].out);
 }
 
 /* ---- The store of tally.  A metric that cannot be read is left out with a warning. */
@@ -179,10 +238,9 @@ static void close_tally_metric(struct series_file *f)
 	(void)series_file_close(f, clock_boot_ns(), &ignored);
 }
 
-static void put_update_times(struct buf *to, int tally)
+static void put_update_times(int tally)
 {
-	struct gauge updated = {.to = to,
-	                        .name = "tally_updated_timestamp_seconds",
+	struct gauge updated = {.name = "tally_updated_timestamp_seconds",
 	                        .help = "When the stalest series of a tally gauge was last set."};
 	struct buf names = {0};
 	struct series_file f;
@@ -227,7 +285,8 @@ static void put_tally_metrics(struct buf *to, const char *textfile)
 
 	state_store_find(&tally, "tally", NULL, STORE_DIR);
 	if (tally.dir >= 0)
-		put_update_times(to, tally.dir);
+		put_update_times(tally.dir);
+	flush_families(to);
 	for (size_t i = 0; tally.dir >= 0 && trace_metric_names[i] != NULL; i++)
 		put_span_metric(to, tally.dir, trace_metric_names[i], textfile);
 	state_store_close(&tally);
@@ -237,26 +296,30 @@ static void put_tally_metrics(struct buf *to, const char *textfile)
 
 int shoal_metrics(struct opts *o)
 {
-	struct part_view views[PARTS_MAX] = {0};
+	struct part_views views;
+	bool all_users = false;
 	const char *textfile = NULL;
 	struct buf text = {0};
-	struct gauge time = {.to = &text,
-	                     .name = "shoal_metrics_timestamp_seconds",
+	struct gauge time = {.name = "shoal_metrics_timestamp_seconds",
 	                     .help = "When shoal metrics read the stores."};
 	const int64_t now_s = clock_wall_ns() / CLOCK_NS_PER_SEC;
 	struct err e;
 
-	while (opts_next(o) != -1)
-		textfile = o->arg;
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_ALL_USERS)
+			all_users = true;
+		else
+			textfile = o->arg;
 	opts_need(o, 0, 0, NULL);
-	examine_all_parts(views, false);
-	put_problem_metrics(&text, views);
-	for (size_t i = 0; i < PARTS_MAX; i++)
-		if (views[i].part != NULL)
-			put_part_metrics(&text, &views[i]);
+	views = examine_all_parts(false, all_users);
+	put_problem_metrics(views);
+	for (size_t i = 0; i < views.count; i++)
+		if (views.at[i].part != NULL)
+			put_part_metrics(&views.at[i]);
 	free_part_views(views);
 	put_tally_metrics(&text, textfile);
 	gauge_put(&time, (double)now_s, (const char *[]){NULL});
+	flush_families(&text);
 	out_check_memory(&text);
 	if (textfile == NULL)
 		tool_show(text.data, text.len);

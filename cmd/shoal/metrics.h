@@ -4,15 +4,12 @@
 
 #include "shoal.h"
 
-/* A gauge whose samples are being appended to a buffer. */
 struct gauge {
-	struct buf *to;
 	const char *name, *help;
-	bool has_samples;
 };
 
 /*
- * Appends a sample, preceded by the HELP and TYPE lines if it is the first.  `labels` holds
+ * Adds a sample to the output.  Gauges may get their samples in any order.  `labels` holds
  * alternating names and values, and ends with NULL.
  */
 void gauge_put(struct gauge *g, double value, const char *const *labels);
@@ -21,6 +18,6 @@ void gauge_put(struct gauge *g, double value, const char *const *labels);
 bool raise_age(int64_t *age_s, struct span time, int64_t now_ns);
 
 /* Appends the gauges of sagas and jobs, from the output of `sagarun list --summary`. */
-void put_saga_metrics(struct buf *to, const char *store, const char *listing);
+void put_saga_metrics(const char *store, const char *listing);
 
 #endif

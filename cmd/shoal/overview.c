@@ -123,8 +123,7 @@ static void add_lock_row(struct overview_rows *r, const struct json_doc *d)
 	const char *rest = r->rest;
 	struct json_doc next;
 
-	/* dlock doctor takes a lock during the listing.  A new holder may have no name yet. */
-	if (name.len == 0 || span_is(name, span_str("dlock-doctor")))
+	if (!is_users_lock(d))
 		return;
 	r->holders++;
 	if (next_tool_output_object(&rest, &next) &&

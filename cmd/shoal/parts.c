@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "backup/store.h"
+#include "backup/find.h"
 #include "base/url/url.h"
 #include "os/file.h"
 #include "shoal.h"
@@ -29,7 +29,7 @@ const struct host_part parts[] = {
      .variable = "DLOCK_STORE",
      .place = "dlock",
      .commands = {{"dlock", "doctor", "-q", "--json"}, {"dlock", "ls", "--json"}},
-     .state_scans_redis = true,
+     .state_scans_keys = true,
      .assess = assess_dlock},
     {.name = "evlog",
      .variable = "EVLOG_STORE",
@@ -158,6 +158,53 @@ bool part_is_used(const struct host_part *p, struct buf *store, bool *ret_dir)
 	buf_add(store, named, strlen(named) + 1);
 	out_check_memory(store);
 	return true;
+}
+
+static bool has_view_of_dir(const struct part_views *all, const struct host_part *p,
+                            const struct stat *dir)
+{
+	struct stat st;
+
+	for (const struct part_view *l = all->at; l < all->at + all->count; l++)
+		if (l->part == p && l->is_dir && stat(l->store.data, &st) == 0 &&
+		    st.st_dev == dir->st_dev && st.st_ino == dir->st_ino)
+			return true;
+	return false;
+}
+
+static void add_users_view(struct part_views *all, const struct host_part *p,
+                           const struct account *user)
+{
+	struct part_view l = {
+	    .owner = user->name, .is_dir = true, .q = {{.as = user}, {.as = user}}};
+	bool is_named, exists;
+	const char *dir = find_users_dir(user, p->place, p->variable, &is_named);
+	struct stat st;
+
+	if (dir == NULL || dir[0] != '/')
+		return;
+	account_enter(user);
+	exists = stat(dir, &st) == 0 && is_store_of_part(p, dir, is_named);
+	account_leave(user);
+	/* Only the owner counts, because a user with fewer rights would hide the problems. */
+	if (exists && st.st_uid == user->user.uid && !has_view_of_dir(all, p, &st))
+		l.part = p;
+	else if (!exists && is_named && p->is_events)
+		l.missing = p;
+	else
+		return;
+	buf_add(&l.store, dir, strlen(dir) + 1);
+	out_check_memory(&l.store);
+	all->at = tool_grow_array(all->at, all->count, all->count + 1, sizeof(l));
+	all->at[all->count++] = l;
+}
+
+/* vigil is left out, because root's `vigil check` collects the runs of all users. */
+void part_views_add_user(void *views, const struct account *user)
+{
+	for (const struct host_part *p = parts; p->name != NULL; p++)
+		if (p->place != NULL && strcmp(p->place, "vigil") != 0)
+			add_users_view(views, p, user);
 }
 
 bool part_store_dir(const struct host_part *p, struct buf *path)

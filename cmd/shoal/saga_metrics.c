@@ -83,36 +83,29 @@ static void put_group_sample(struct gauge *gauge, double value, const char *stor
 	gauge_put(gauge, value, (const char *[]){"store", store, "saga", g->label.data, NULL});
 }
 
-static void put_saga_gauges(struct buf *to, const char *store, const struct saga_groups *all)
+static void put_saga_gauges(const char *store, const struct saga_groups *all)
 {
-	struct gauge sagas = {
-	    .to = to, .name = "sagarun_sagas", .help = "Sagas and jobs in each state."};
-	struct gauge oldest = {.to = to,
-	                       .name = "sagarun_oldest_open_seconds",
+	struct gauge sagas = {.name = "sagarun_sagas", .help = "Sagas and jobs in each state."};
+	struct gauge oldest = {.name = "sagarun_oldest_open_seconds",
 	                       .help =
 	                           "Longest time since a started, unfinished saga last changed."};
-	struct gauge unserved = {.to = to,
-	                         .name = "sagarun_jobs_without_worker",
+	struct gauge unserved = {.name = "sagarun_jobs_without_worker",
 	                         .help = "Due jobs that no running worker would take."};
-	struct gauge waited = {.to = to,
-	                       .name = "sagarun_no_worker_seconds",
+	struct gauge waited = {.name = "sagarun_no_worker_seconds",
 	                       .help = "Longest time that a due job has had no worker."};
-	const struct saga_group *end = all->at + all->count;
 
-	for (const struct saga_group *g = all->at; g < end; g++)
+	for (const struct saga_group *g = all->at; g < all->at + all->count; g++) {
 		for (size_t k = 0; k < COUNT(states); k++)
 			gauge_put(&sagas, (double)g->in_state[k],
 			          (const char *[]){"store", store, "saga", g->label.data, "state",
 			                           states[k], NULL});
-	for (const struct saga_group *g = all->at; g < end; g++)
 		put_group_sample(&oldest, (double)g->open_s, store, g);
-	for (const struct saga_group *g = all->at; g < end; g++)
 		put_group_sample(&unserved, (double)g->without_worker, store, g);
-	for (const struct saga_group *g = all->at; g < end; g++)
 		put_group_sample(&waited, (double)g->no_worker_s, store, g);
+	}
 }
 
-void put_saga_metrics(struct buf *to, const char *store, const char *listing)
+void put_saga_metrics(const char *store, const char *listing)
 {
 	struct saga_groups all = {.at = tool_alloc(SAGA_NAMES_MAX + 1, sizeof(*all.at)),
 	                          .now_ns = clock_wall_ns()};
@@ -120,7 +113,7 @@ void put_saga_metrics(struct buf *to, const char *store, const char *listing)
 
 	while (next_tool_output_object(&listing, &d))
 		count_saga(&all, &d);
-	put_saga_gauges(to, store, &all);
+	put_saga_gauges(store, &all);
 	for (size_t i = 0; i < all.count; i++)
 		buf_done(&all.at[i].label);
 	free(all.at);

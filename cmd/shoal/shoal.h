@@ -93,6 +93,9 @@ void add_printable_member(struct buf *b, const struct json_doc *d, const char *k
 /* Returns the number in the member `key`, or 0 if that member is missing or invalid. */
 uint64_t number_member_or_zero(const struct json_doc *d, const char *key);
 
+/* Returns false for the lock of dlock doctor, and for a new holder that has no name yet. */
+bool is_users_lock(const struct json_doc *d);
+
 void assess_raftd(struct part_report *r, const struct tool_call q[2]);
 void assess_chordd(struct part_report *r, const struct tool_call q[2]);
 void assess_dlock(struct part_report *r, const struct tool_call q[2]);
@@ -135,8 +138,8 @@ struct host_part {
 	/* Up to two commands whose output describes the part's state. */
 	const char *commands[2][CALL_ARGS_MAX];
 	void (*assess)(struct part_report *r, const struct tool_call q[2]);
-	/* The second command only describes the state, and reads all keys of a Redis server. */
-	bool state_scans_redis;
+	/* The second command only describes the state, and scans Redis or a bucket. */
+	bool state_scans_keys;
 	bool lists_for_overview; /* Only the overview needs the second command. */
 	const char *const *env;  /* Changes to the environment of the commands, or NULL. */
 	bool needs_redis; /* Examine the part only on Redis; other servers are parts themselves. */
@@ -177,21 +180,32 @@ bool part_has_unused_store(const struct host_part *p, struct buf *dir);
 
 struct part_view {
 	const struct host_part *part; /* NULL if the part is not in use on this host. */
-	const char *owner; /* The user that owns the store, or NULL for the caller's stores. */
 	struct buf store;
-	bool is_dir; /* The store is a directory. */
+	bool is_dir;       /* The store is a directory. */
+	const char *owner; /* The name of the store's user, or NULL for the caller's stores. */
+	/* If the settings name an event store that is missing, this is set instead of `part`. */
+	const struct host_part *missing;
 	struct tool_call q[2];
 	struct part_report report;
 };
 
+/* The first PARTS_MAX views are the caller's, and the stores of other users follow. */
+struct part_views {
+	struct part_view *at;
+	size_t count;
+};
+
+/* Appends a view for each directory store of a user to a struct part_views; see parts.c. */
+void part_views_add_user(void *views, const struct account *user);
+
 /*
- * Examines all parts in parallel.  The caller zero-initializes the views.  Without needs_state,
+ * Examines all parts in parallel.  Without needs_state,
  * report.state may stay empty.
  */
-void examine_all_parts(struct part_view views[PARTS_MAX], bool needs_state);
-void free_part_views(struct part_view views[PARTS_MAX]);
+struct part_views examine_all_parts(bool needs_state, bool all_users);
+void free_part_views(struct part_views views);
 
-/* Returns the full id of a problem, which begins with the name of its part. */
+/* Returns the full id of a problem, which begins with "PART/" or "PART@OWNER/". */
 const char *part_problem_id(const struct part_view *l, const struct problem *p);
 
 /* ---- The verbs. */
@@ -214,6 +228,7 @@ extern const struct opt upgrade_options[];
 
 enum {
 	OPT_JSON = OPT_LONG + 1,
+	OPT_ALL_USERS,
 	OPT_KEEP,
 	OPT_KEYS,
 	OPT_LIST,

@@ -434,6 +434,24 @@ tests:
     eval_time: 10m
     exp_samples: []
 
+- name: a lock is an alert if it has a waiter for a day, even if a scrape fails
+  interval: 1m
+  input_series:
+  - {series: 'shoal_problems{store="h1:/l", part="dlock"}', values: 0x600 stale 0x900}
+  - {series: 'shoal_lock_waiters{store="h1:/l", name="db"}', values: 1x600 stale 1x850 0x50}
+  - {series: 'shoal_lock_waiters{store="h1:/l", name="busy"}', values: 1x700 0 1x800}
+  promql_expr_test:
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 23h59m
+    exp_samples: []
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 24h1m
+    exp_samples:
+    - {labels: '{alertname="LockContended", store="h1:/l", name="db"}', value: 1}
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 24h20m
+    exp_samples: []
+
 - name: a host on which shoal metrics no longer runs is an alert
   interval: 1m
   input_series:

@@ -145,7 +145,7 @@ groups:
         and on (store) store_part:shoal_unreadable{part="sagarun"}
     labels: {severity: critical}
     annotations:
-      summary: A saga needs an operator ({{ $labels.id }}). Run 'shoal doctor'.
+      summary: A saga needs an operator ({{ $labels.id }}). Run 'shoal doctor --all-users'.
 
   - alert: QueueWithoutWorker
     expr: |
@@ -182,7 +182,8 @@ groups:
         and on (store) store_part:shoal_unreadable{part="evlog"}
     labels: {severity: warning}
     annotations:
-      summary: The consumer {{ $labels.consumer }} has parked events. Run 'shoal doctor'.
+      summary:
+        The consumer {{ $labels.consumer }} has parked events. Run 'shoal doctor --all-users'.
 
   - alert: BreakerOpen
     expr: |
@@ -195,6 +196,19 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: The breaker {{ $labels.name }} in {{ $labels.store }} is open.
+
+  # A pending alert is kept too, so that a short outage does not restart the day.
+  - alert: LockContended
+    expr: |
+      max by (store, name) (
+        shoal_lock_waiters unless on (instance) instance:shoal_stale) > 0
+      or
+      max by (store, name) (ALERTS{alertname="LockContended"})
+        and on (store) store_part:shoal_unreadable{part="dlock"}
+    for: 1d
+    labels: {severity: warning}
+    annotations:
+      summary: The lock {{ $labels.name }} in {{ $labels.store }} has had a waiter for a day.
 
   # This rule covers the problems that have no rule of their own.  A PostgreSQL server that is down
   # is one problem, although it makes several stores unavailable, and so is a cluster without a
@@ -222,7 +236,8 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: "{{ $labels.store }} has the problem {{ $labels.id }}. Run 'shoal doctor'."
+      summary:
+        "{{ $labels.store }} has the problem {{ $labels.id }}. Run 'shoal doctor --all-users'."
 
   - alert: ShoalMetricsStale
     expr: instance:shoal_stale

@@ -135,3 +135,32 @@ identity() {
 	run -73 shoal metrics --textfile missing
 	run -64 shoal metrics prom
 }
+
+lock_has_waiter() { [ "$(samples shoal_lock_waiters)" = 'shoal_lock_waiters{name="db"} 1' ]; }
+
+@test "a lock with several holders has one age and one number of waiters" {
+	local i pids=()
+	for i in 1 2; do
+		dlock -s db sh -c "touch held$i; exec sleep 60" 3>&- &
+		pids+=($!)
+		wait_for 20 test -e "held$i"
+	done
+	dlock db true 3>&- &
+	wait_for 20 lock_has_waiter
+	[[ $(samples shoal_lock_held_seconds) =~ ^[a-z_]+'{name="db"} '[0-9]+$ ]]
+	kill "${pids[@]}"
+	wait "${pids[@]}" $!
+	[ -z "$(samples 'shoal_lock_.*')" ]
+}
+
+@test "only status lists the locks in a bucket" {
+	mkdir bin
+	cp "$(command -v shoal)" bin
+	printf '#!/bin/sh\necho "$*" >>calls\n' >bin/dlock
+	chmod +x bin/dlock
+	DLOCK_STORE=s3://bucket/locks bin/shoal doctor
+	DLOCK_STORE=s3://bucket/locks bin/shoal metrics
+	run -1 grep ^ls calls
+	DLOCK_STORE=s3://bucket/locks bin/shoal status
+	grep ^ls calls
+}

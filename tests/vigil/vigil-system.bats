@@ -1,4 +1,4 @@
-# /v1/system: the server merges the overviews in the runs of shoal doctor.
+# The server merges the overviews in the runs of shoal doctor for /v1/system.
 bats_require_minimum_version 1.5.0
 
 load lib/server

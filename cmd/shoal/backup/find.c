@@ -345,6 +345,20 @@ static void read_users_settings(const struct account *user, struct buf *settings
 	file_close(&io_os, fd);
 }
 
+const char *find_users_dir(const struct account *user, const char *tool, const char *variable,
+                           bool *ret_named)
+{
+	struct buf settings = {0};
+	const char *named;
+
+	read_users_settings(user, &settings);
+	named = find_user_setting(&settings, variable);
+	buf_done(&settings);
+	*ret_named = named != NULL;
+	return named != NULL ? find_named_dir(NULL, named)
+	                     : format_permanent("%s" USER_STATE "/%s", user->home, tool);
+}
+
 /* Lists a store that another user's settings put into PostgreSQL. */
 static void add_users_postgresql_store(struct store_search *s, enum kind_id id,
                                        const struct buf *settings)
@@ -361,8 +375,9 @@ static void add_users_postgresql_store(struct store_search *s, enum kind_id id,
 		                 STORE_LEFT_OUT, FIND_IN_POSTGRESQL);
 }
 
-static void add_stores_of_user(struct store_search s, const struct account *user)
+static void add_stores_of_user(void *search, const struct account *user)
 {
+	struct store_search s = *(struct store_search *)search;
 	const struct candidate home = {.place = PLACE_HOME, .label = "", .path = user->home};
 	struct candidate c = candidate_below(home, USER_STATE "/sagarun-keys");
 	struct buf settings = {0};
@@ -407,7 +422,7 @@ static bool uses_shoal(const struct account *user)
 	return uses;
 }
 
-static void add_stores_of_other_users(const struct store_search *s)
+void find_other_users(void (*visit)(void *arg, const struct account *user), void *arg)
 {
 	struct buf uids = {0};
 	const struct passwd *entry;
@@ -427,7 +442,7 @@ static void add_stores_of_other_users(const struct store_search *s)
 		memcpy(&uid, uids.data + at, sizeof(uid));
 		user = account_if_other(account_by_uid(uid));
 		if (uses_shoal(user))
-			add_stores_of_user(*s, user);
+			visit(arg, user);
 	}
 	buf_done(&uids);
 }
@@ -455,7 +470,7 @@ void find_stores(struct store_list *ret, bool with_keys)
 		add_system_wide_stores(&s);
 	add_callers_stores(&s);
 	if (is_whole_host)
-		add_stores_of_other_users(&s);
+		find_other_users(add_stores_of_user, &s);
 	for (enum kind_id kind = KIND_RAFTD; kind <= KIND_CHORDD; kind++)
 		if (location_env(store_kinds[kind].variable) != NULL)
 			candidate_reject(&s, &(struct candidate){kind, PLACE_VARIABLE, .label = ""},

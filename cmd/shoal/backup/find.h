@@ -21,4 +21,14 @@ const char *find_named_dir(const char *variable, const char *value);
 /* Returns the caller's default directory for a tool, or NULL if there is no home directory. */
 const char *find_default_dir(const char *tool);
 
+/* Calls `visit` for each other user who has stores or settings.  Only root finds any. */
+void find_other_users(void (*visit)(void *arg, const struct account *user), void *arg);
+
+/*
+ * Returns the directory that a user's settings file names in `variable`, or else the user's default
+ * directory for the tool.  Returns NULL if the setting is not a directory.
+ */
+const char *find_users_dir(const struct account *user, const char *tool, const char *variable,
+                           bool *ret_named);
+
 #endif

@@ -190,8 +190,8 @@ struct run_record {
 	/* A JSON array (see vigil/run/problem_list.h), or empty if the run sent no list. */
 	struct span problems;
 	/*
-	 * What shoal doctor has seen in the stores, for the web page, or empty.  It has the form
-	 * {"parts":[...],"problems":[...],"omitted":N}; cmd/shoal/overview.h describes the elements.
+	 * The state of the stores for the web page, or empty; see cmd/shoal/overview.h.  It has the
+	 * form {"parts":[...],"problems":[...],"omitted":N}.
 	 */
 	struct span overview;
 	struct measurement measured;
