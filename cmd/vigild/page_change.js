@@ -41,19 +41,19 @@ function openChangeDialog() {
 	$("zone").value = target.zone || "";
 	$("mute-token-field").hidden = true;
 	$("mute-token").value = "";
+	$("mute-remember").checked = false;
 	$("mute").showModal();
 }
 
 function askForWriteToken(wasTyped) {
-	put($("mute-error"), wasTyped ? "This token does not have the right to write." :
-		"This change requires a token. It is kept only in this tab.");
+	put($("mute-error"), wasTyped ? "This token does not have the right to write." : "This change requires a token.");
 	$("mute-token-field").hidden = false;
 	$("mute-token").value = "";
 	$("mute-token").focus();
 }
 
 async function submitChange() {
-	const typed = $("mute-token").value.trim(), token = typed || sessionStorage.getItem("token");
+	const typed = $("mute-token").value.trim(), token = typed || readToken();
 	const {verb, target} = change;
 	/* fetch() would throw an error for characters that a header cannot contain. */
 	if (/[^ -~]/.test(typed)) return askForWriteToken(true);
@@ -65,7 +65,7 @@ async function submitChange() {
 	if (reply.status === 401 || reply.status === 403) return askForWriteToken(typed !== "");
 	if (!reply.ok) return put($("mute-error"), "The server refused the change: " + text);
 	/* Only a token that works is kept, so that a typing error does not replace the token for reading. */
-	if (typed) sessionStorage.setItem("token", typed);
+	if (typed) saveToken(typed, $("mute-remember").checked);
 	$("mute-token").value = "";
 	$("mute").close();
 	if (verb === "Remove") location.hash = toQuery({host: target.job && target.host});

@@ -143,13 +143,48 @@ function showProcess(m) {
 		time(Date.now() / 1000 - m.process_start_time_seconds), keep("memory", m.process_resident_memory_bytes));
 }
 
+/* ---- The access token */
+
+/* A reverse proxy may serve several daemons below different paths of one origin. */
+const TOKEN_KEY = "token " + location.pathname;
+const readToken = () => sessionStorage.getItem(TOKEN_KEY) || localStorage.getItem(TOKEN_KEY);
+
+/*
+ * A remembered token has no copy in the tab, so that forgetting it affects all tabs.  A token for
+ * this tab alone, such as a token for writing, leaves the remembered token in place.
+ */
+function saveToken(token, shouldRemember) {
+	sessionStorage.removeItem(TOKEN_KEY);
+	(shouldRemember ? localStorage : sessionStorage).setItem(TOKEN_KEY, token);
+}
+
+function forgetToken() {
+	for (const storage of [sessionStorage, localStorage]) storage.removeItem(TOKEN_KEY);
+	location.reload();
+}
+
+async function fetchWithToken(path, timeoutMs) {
+	const token = readToken();
+	/* fetch() would report characters that a header cannot contain like a network error. */
+	if (token && /[^ -~]/.test(token)) throw "token";
+	return fetch(path, {headers: token ? {Authorization: "Bearer " + token} : {}, cache: "no-store",
+		signal: AbortSignal.timeout(timeoutMs)});
+}
+
+/* A link cannot send the token, so the page fetches its target and opens the reply as plain text. */
+function openFooterLink(e) {
+	if (!e.target.href || !readToken()) return;
+	e.preventDefault();
+	fetchWithToken(e.target.href, 30000).then((reply) => reply.blob())
+		.then((body) => location.assign(URL.createObjectURL(new Blob([body], {type: "text/plain;charset=utf-8"}))))
+		.catch(() => location.assign(e.target.href));
+}
+
 /* ---- Polling the daemon */
 
 let heard = null;
 async function get(path) {
-	const token = sessionStorage.getItem("token");
-	const r = await fetch(path, {headers: token ? {Authorization: "Bearer " + token} : {}, cache: "no-store",
-		signal: AbortSignal.timeout(5 * EVERY_MS)});
+	const r = await fetchWithToken(path, 5 * EVERY_MS);
 	if (r.status === 401 || r.status === 403) throw "token";
 	if (!r.ok) throw "status " + r.status;
 	return r.text();
@@ -158,6 +193,7 @@ async function get(path) {
 async function turn(look) {
 	try {
 		if (!document.hidden) {
+			$("forget").hidden = !readToken();
 			await look();
 			heard = new Date();
 			$("ask").hidden = true;
@@ -168,7 +204,9 @@ async function turn(look) {
 		document.body.className = "old";
 		if (why === "token") {
 			$("ask").hidden = false;
-			say("warn", "A token is needed", "Enter a token with the right to read. It is kept only in this tab.");
+			$("all").hidden = true;
+			say("warn", "A token is needed",
+				(readToken() ? "The token was refused. " : "") + "Enter a token with the right to read.");
 		} else {
 			say("bad", "This node does not respond", heard ? "The data below is from " + clock(heard) + "." : "");
 		}
@@ -179,8 +217,10 @@ async function turn(look) {
 function show(look) {
 	$("ask").addEventListener("submit", (e) => {
 		e.preventDefault();
-		sessionStorage.setItem("token", $("token").value);
+		saveToken($("token").value.trim(), $("remember").checked);
 		$("token").value = "";
 	});
+	$("forget").addEventListener("click", forgetToken);
+	document.querySelector("footer").addEventListener("click", openFooterLink);
 	turn(look);
 }
