@@ -73,15 +73,15 @@ async function submitChange() {
 }
 
 /* navigator.clipboard is not available to a page at an http:// URL. */
-function copyPingUrl() {
-	getSelection().selectAllChildren($("ping-url"));
+function copyCode(button) {
+	getSelection().selectAllChildren(button.closest("li, article").querySelector("code"));
 	document.execCommand("copy");
 }
 
 function setUpChanges() {
 	addEventListener("click", (e) => {
 		const button = e.target.closest("button[data-verb]");
-		if (e.target.id === "copy") copyPingUrl();
+		if (e.target.matches(".copy")) copyCode(e.target);
 		if (!button) return;
 		change = {verb: button.dataset.verb, target: readRoute("#" + button.dataset.target)};
 		openChangeDialog();

@@ -27,30 +27,34 @@ function makeNotices(status, route, now) {
 
 /* ---- Problems */
 
-function makeProblemHosts(p) {
+function makeHostLinks(p) {
 	const more = p.host_count - p.hosts.length;
 	const links = p.hosts.flatMap((host, i) => [i > 0 && ", ", link({host}, host, "plain")]);
 	return [...links, more > 0 && " and " + countOf(more, "more host")];
 }
 
-/* Returns the headline of a problem and the line below it. */
+/* Returns the headline of a problem and the line below it, and then any advice. */
 function describeProblem(p) {
 	const host = p.hosts[0], job = {...p, host};
 	if (p.kind === "gone") return [[link({host}, host, "name")], [p.text]];
-	if (!p.job) return [[link({host}, p.id, "name"), " on ", ...makeProblemHosts(p)], [p.text]];
-	if (p.kind !== "problem") return [[link(jobKey(job), p.job, "name"), " on ", ...makeProblemHosts(p)], [p.text]];
-	return [[link(jobKey(job), p.text, "name")], ["found by " + p.job + " on ", ...makeProblemHosts(p)]];
+	if (!p.job) return [[link({host}, p.id, "name"), " on ", ...makeHostLinks(p)], [p.text]];
+	if (p.kind !== "problem") return [[link(jobKey(job), p.job, "name"), " on ", ...makeHostLinks(p)], [p.text]];
+	/* Hosts of 0.3.0 send only the text, in which the advice follows a semicolon. */
+	const [title, advice] = p.title ? [p.title, p.advice] : p.text.split(/; (.*)/s);
+	return [[link(jobKey(job), title, "name")], ["found by " + p.job + " on ", ...makeHostLinks(p)], advice];
 }
 
 function makeProblem(p, now) {
-	const [headline, detail] = describeProblem(p);
+	const [headline, detail, advice] = describeProblem(p);
 	const state = p.kind === "problem" && !p.job ? "WARNING" : stateOfKind(p.kind);
 	const alert = p.muted ? "muted until " + formatTime(p.muted, now) :
 		p.told ? "alerted " + formatTime(p.told, now) : "";
 	return withKey([p.hosts[0], p.user, p.job, p.kind, p.id].join(" "), element("li", "", badge(state, p.muted),
 		element("div", "what", element("div", "", ...headline), element("small", "soft", ...detail)),
 		element("div", "since", make("div", "since " + formatTime(p.since, now)),
-			element("small", "soft", formatSpan(p.since, now), alert && " · " + alert))));
+			element("small", "soft", formatSpan(p.since, now), alert && " · " + alert)),
+		advice && make("p", advice, "advice"),
+		p.command && element("p", "command", make("code", p.command), make("button", "Copy", "copy"))));
 }
 
 function makeProblems(status, route, now) {

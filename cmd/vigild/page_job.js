@@ -34,10 +34,9 @@ function makeFacts({job, last}, now) {
 
 /* The URL has a placeholder, because the server stores only the hashes of tokens and UUIDs. */
 function makePingSection({job, every, grace_ms, zone}) {
-	const url = Object.assign(make("code", BASE_URL + "ping/KEY/" + job), {id: "ping-url"});
-	return section("Pings", element("article", "", url,
+	return section("Pings", element("article", "", make("code", BASE_URL + "ping/KEY/" + job),
 		make("p", "If the server requires tokens, replace KEY with a token that has the right to ping.", "soft"),
-		element("p", "actions", Object.assign(make("button", "Copy URL"), {id: "copy"}),
+		element("p", "actions", make("button", "Copy URL", "copy"),
 			changeButton("Schedule", {job, every, grace_ms, zone}, "Set period"))));
 }
 
@@ -83,11 +82,16 @@ function describeEnd(run) {
 
 function makeRunOutput(title, run, [text, tree], now) {
 	const problems = Array.isArray(run.problems) ? run.problems.filter((p) => typeof p?.text === "string" && p.text) : [];
+	const unprinted = problems.filter((p) => !text?.lines.includes(p.text));
+	const output = element("div", "",
+		unprinted.length > 0 && element("ul", "", ...unprinted.map((p) => make("li", p.text))),
+		text ? makeOutput(text) : make("p", "The run had no output.", "soft"));
 	return withKey(title, element("article", "",
 		element("h3", "", title + ": " + formatTime(run.begin || run.at, now), make("small", describeEnd(run), "soft")),
 		run.command && make("p", "Command: " + run.command, "soft"),
-		problems.length > 0 && element("ul", "", ...problems.map((p) => make("li", p.text))),
-		text ? makeOutput(text) : make("p", "The run had no output.", "soft"),
+		/* The top of the page already lists the open problems. */
+		problems.length === 0 ? output :
+			element("details", "", make("summary", "Output with " + countOf(problems.length, "problem")), output),
 		tree && element("details", "", make("summary", "Trace of this run"), makeOutput(tree))));
 }
 
