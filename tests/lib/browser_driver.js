@@ -100,6 +100,12 @@ const page = {
 		for (const type of ["mousePressed", "mouseReleased"])
 			await send("Input.dispatchMouseEvent", {type, ...point, button: "left", clickCount: 1});
 	},
+	/* Clicks an element that loads another document. */
+	async follow(selector, text) {
+		const before = loads;
+		await page.click(selector, text);
+		await waitFor("the document", () => loads > before);
+	},
 	async press(key) {
 		const event = {key, windowsVirtualKeyCode: KEY_CODES[key]};
 		await send("Input.dispatchKeyEvent", {type: "keyDown", text: KEY_TEXTS[key], ...event});

@@ -1,0 +1,185 @@
+# The system view, the problems of shoal doctor, and the access token on the page of vigil serve.
+bats_require_minimum_version 1.5.0
+
+load ../lib/server
+load ../lib/ping
+load ../../lib/browser
+
+setup() {
+	browser_setup
+	needs node
+	server_setup
+	export at
+}
+teardown() { server_teardown; }
+
+# doctor HOST BEGIN MEMBERS: reports a run of shoal doctor.  MEMBERS is part of a jq object.
+doctor() {
+	{
+		word "$1"
+		ended "$1" doctor "$2" 1 0 | with "{problems: [], $3}" |
+		    with '{status: (.data.problems | length)}'
+	} | report | jq -e '.refused == 0'
+}
+
+@test "the system view names holders, steps, backlogs and leaders, and marks old data" {
+	local cluster='{kind: "cluster", store: "c", scope: "5ca1ab1e",
+	    rows: [{name: "n1", role: "leader", state: "up"}]}'
+	serve --silence 24h
+	doctor web1 -5 "overview: {parts: [$cluster]}"
+	since=$(stamp -7230) doctor web2 -5 "overview: {parts: [$cluster,"'
+	    {kind: "locks", store: "l", owner: "app", omitted: 7, rows: [
+		{name: "migrate", host: "db1", user: "ann", pid: 9, since: env.since, waiters: 2}]},
+	    {kind: "locks", store: "redis://cache", state: "unlisted"},
+	    {kind: "queues", store: "q", rows: [{name: "mail", due: 40, running: 1, failed: 3,
+		since: env.since, workers: 0}]},
+	    {kind: "sagas", store: "q", rows: [{name: "order", state: "stuck", step: "pay",
+		exit: 7}]},
+	    {kind: "consumers", store: "e", state: "unreadable", bad: true}]}'
+	doctor db1 -3630 'overview: {parts: [{kind: "ring", rows: [{name: "r1", state: "up"}]}]}'
+	drive <<-'JS'
+	await page.open(env.at);
+	for (const text of ["leader, up", "and 1 more host", "held by ann on db1 for 2h · pid 9",
+		"2 waiters", "user app", "7 more locks not shown", "are not scanned", "40 due",
+		"oldest 2h · 1 running · 3 failed · 0 workers", "at step pay · exit status 7",
+		"could not be read", "Old data: 1h"]) await page.shows(text);
+	await page.lacks("Breakers");
+	assert.deepEqual(await page.texts(".stale b"), ["r1"]);
+	const [fresh, stale] = await page.evaluate(() =>
+		[...document.querySelectorAll(".part .good")].map((e) => getComputedStyle(e).color));
+	assert.notEqual(fresh, stale);
+
+	await page.click(".jobs a", "web1");
+	await page.lacks("migrate");
+	await page.shows("leader, up");
+	await page.evaluate(() => {
+		const real = fetch;
+		window.fetch = (url, options) => real(url.replace("system", "missing"), options);
+	});
+	await page.shows("The system view could not be loaded");
+	assert.deepEqual(await page.texts(".stale b"), ["n1"]);
+	await page.click(".jobs a", "doctor");
+	await page.lacks("Clusters");
+	JS
+}
+
+@test "the system view of many hosts neither buries nor delays the job list" {
+	local i
+	serve --silence 24h
+	for i in {1..30}; do
+		doctor "web$i" -5 'overview: {parts: [{kind: "locks", store: "l", rows: [range(20) |
+		    {name: "lock\(.)", waiters: (if . * '"$i"' == 19 * 17 then 4 else 0 end)}]}]}'
+	done
+	{ word web1 && ended web1 "$(printf 'long_name_%s' {1..9})" -60 1 0; } | report
+	drive <<-'JS'
+	await page.emulate("light", 1366, 768);
+	await page.open(env.at);
+	await page.shows("4 waiters");
+	assert.equal((await page.texts(".part li")).length, 6);
+	assert(await page.evaluate(() => [...document.querySelectorAll("td.host a")].every((a) =>
+		a.offsetHeight < 30)), "a long job name breaks the names of hosts");
+	await page.click("a", "Show 27 more stores");
+	await page.until(() => document.querySelectorAll(".part li").length === 600);
+	await page.click("a", "Show less");
+	await page.shows("18 more locks not shown");
+	await page.evaluate(() => {
+		const real = fetch;
+		window.fetch = (url, options) =>
+			url.includes("system") ? new Promise(() => {}) : real(url, options);
+	});
+	await page.click(".jobs a", "web2");
+	await page.until(() => document.querySelectorAll(".strip").length === 1);
+	assert.deepEqual(await page.texts(".part"), []);
+	JS
+}
+
+@test "a problem is shown once, with a title, advice and a command that can be copied" {
+	serve --silence 24h
+	doctor new -5 'problems: [{id: "a", text: "a long text"}], output: "a long text\n",
+	    overview: {parts: [], problems: [{id: "a", title: "order is stuck",
+		advice: "Fix the step.", command: "sagarun -s \"/a  b\" status 7"}]}'
+	doctor old -90 'problems: [{id: "b", text: "n3 is down; start it; or remove it"}]'
+	drive <<-'JS'
+	await page.open(env.at);
+	await page.shows("2 problems");
+	assert.deepEqual(await page.texts(".problems .name, .advice"),
+		["order is stuck", "Fix the step.", "n3 is down", "start it; or remove it"]);
+	/* Over plain http, only a page on loopback has navigator.clipboard. */
+	await page.evaluate(() => delete Navigator.prototype.clipboard);
+	await page.click("button", "Copy");
+	await page.reload();
+	assert.equal(await page.clipboard(), 'sagarun -s "/a  b" status 7');
+	await page.click("a", "order is stuck");
+	await page.shows("Incidents");
+	await page.lacks("a long text");
+	await page.click("summary", "Output with 1 problem");
+	assert.equal((await page.text()).match(/a long text/g).length, 1);
+	JS
+}
+
+@test "markup and members of the wrong type in an overview stay text" {
+	local i=0 value
+	export markup='<img src=x></script><i>'
+	serve --silence 24h
+	for value in 'env.markup + "\u202e" + "w" * 50' '{toString: 1}' null true '[[]]' -1; do
+		# shellcheck disable=SC2016 # for jq
+		doctor "web$((++i))" -5 'problems: [{id: "a", text: "text"}],
+		    overview: (('"$value"') as $v | {
+		    problems: [{id: "a", title: $v, advice: $v, command: $v}],
+		    parts: [{kind: $v}, {kind: "ring", rows: $v}, {store: $v, owner: $v, omitted: $v,
+			kind: ("cluster", "locks", "queues", "sagas", "consumers", "breakers"),
+			rows: [$v, ([{(("name", "role", "state", "lag", "host", "since", "due",
+			    "workers", "step", "waiters")): $v}] | add)]}]})'
+	done
+	drive <<-'JS'
+	await page.emulate("light", 360, 800);
+	for (let i = 6; i > 0; i--) {
+		await page.open(env.at + "/#host=web" + i);
+		await page.shows("Breakers");
+		assert.deepEqual(await page.texts("body img, body i"), []);
+		assert.doesNotMatch(await page.text(), /NaN|undefined|null|false|object|\u202e/);
+		assert(await page.evaluate(() =>
+			document.documentElement.scrollWidth <= innerWidth));
+	}
+	await page.shows("at step " + env.markup);
+	assert((await page.texts(".command code"))[0].startsWith(env.markup));
+	JS
+}
+
+@test "the token is remembered only on request, opens the footer's links, and can be forgotten" {
+	make_tokens
+	serve --silence 24h --token-file tokens
+	drive <<-'JS'
+	const enter = async (field, text) => {
+		await page.click(field);
+		await page.type(text);
+		await page.press("Enter");
+	};
+	const endSession = async () => {
+		await page.evaluate(() => sessionStorage.clear());
+		await page.reload();
+	};
+	const remembered = () => page.evaluate(() => Object.values(localStorage));
+	await page.open(env.at);
+	await enter("#token", "read");
+	await page.shows("No job has reported yet");
+	await endSession();
+	await page.click("#remember");
+	await enter("#token", "\u20ac");
+	await page.shows("The token was refused");
+	await enter("#token", "read");
+	await endSession();
+	await page.click("button", "Mute everything");
+	await page.click("dialog button", "Mute");
+	await enter("#mute-token", "write");
+	await page.shows("Everything is muted");
+	assert.deepEqual(await remembered(), ["read"]);
+
+	await page.follow("footer a", "metrics");
+	await page.shows("process_resident_memory_bytes");
+	await page.open(env.at);
+	await page.follow("button", "Forget token");
+	await page.shows("A token is needed");
+	assert.deepEqual(await remembered(), []);
+	JS
+}
