@@ -39,8 +39,9 @@ function describeProblem(p) {
 	if (p.kind === "gone") return [[link({host}, host, "name")], [p.text]];
 	if (!p.job) return [[link({host}, p.id, "name"), " on ", ...makeHostLinks(p)], [p.text]];
 	if (p.kind !== "problem") return [[link(jobKey(job), p.job, "name"), " on ", ...makeHostLinks(p)], [p.text]];
-	/* Hosts of 0.3.0 send only the text, in which the advice follows a semicolon. */
-	const [title, advice] = p.title ? [p.title, p.advice] : p.text.split(/; (.*)/s);
+	/* Hosts of 0.3.0 send only the text, "PART: WHAT", with any advice after a colon or semicolon. */
+	const [title, advice] = p.title ? [p.title, p.advice] :
+		p.text.match(/^((?:.*?: )?.*?)(?:[:;] (.*))?$/s).slice(1);
 	return [[link(jobKey(job), title, "name")], ["found by " + p.job + " on ", ...makeHostLinks(p)], advice];
 }
 

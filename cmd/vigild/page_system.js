@@ -62,15 +62,18 @@ function makePartRow(r, describe, time) {
 }
 
 function makePart(part, {noun, describe}, rowsMax, now) {
-	const {source} = part, rows = part.rows.slice(0, rowsMax);
+	const {source} = part, rows = part.rows.slice(0, rowsMax), store = String(part.store ?? "");
 	const isOld = source.stale || system.hasFailed || now - new Date(system.now) > SYSTEM_OLD_MS;
 	const omitted = part.rows.length - rows.length + (part.omitted > 0 ? +part.omitted : 0);
+	const error = part.state === "unreadable" ? "This store could not be read." :
+		part.bad && !part.rows.some((r) => r.bad) && "This store has a problem; see the list above.";
 	return element("div", isOld ? "part stale" : "part",
 		element("small", "source soft",
-			element("span", "", ...makeHostLinks({...source, hosts: [source.host]}), prefixed(" · user", part.owner)),
+			element("span", "", "from ", ...makeHostLinks({...source, hosts: [source.host]}),
+				prefixed(" · user", part.owner)),
 			make("span", (isOld ? "Old data: " : "") + formatSpan(source.time, now) + " ago", "age")),
-		make("small", part.store ?? "", "soft"),
-		part.state === "unreadable" && make("p", "This store could not be read.", "bad tone"),
+		make("small", store.startsWith(source.host + ":/") ? store.slice(source.host.length + 1) : store, "soft"),
+		error && make("p", error, "bad tone"),
 		part.state === "unlisted" && make("p", "Not listed: Redis and buckets are not scanned.", "soft"),
 		element("ul", "", ...rows.map((r) => makePartRow(r, describe, source.time))),
 		omitted > 0 && make("small", countOf(omitted, "more " + noun) + " not shown", "soft"));
@@ -95,7 +98,9 @@ let system = {}; /* The last reply, and the host and the time of its request. */
 
 function drawSystem(route, now) {
 	const cards = PART_KINDS.map((type) => makeSystemCard(type, route, now)).filter(Boolean);
-	update($("system"), cards.length === 0 && !system.hasFailed ? [] : [make("h2", "System"),
+	const skip = Object.assign(make("button", "Skip to jobs"), {onclick: () => $("list").scrollIntoView()});
+	update($("system"), cards.length === 0 && !system.hasFailed ? [] : [
+		element("div", "heading", make("h2", "System"), skip),
 		element("div", "parts", ...cards),
 		system.hasFailed && make("p", "The system view could not be loaded.", "bad tone"),
 		system.omitted > 0 && make("p", countOf(system.omitted, "more store") + " not shown." +

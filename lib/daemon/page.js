@@ -6,8 +6,9 @@ const EVERY_MS = 1000, KEEP = 120;
 /*
  * Shows data from the daemon as plain text, without control characters; see lib/base/printable.h.
  */
+const printable = (text) => String(text).replace(/[\0-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]/g, "?");
 function put(e, text) {
-	e.textContent = String(text).replace(/[\0-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]/g, "?");
+	e.textContent = printable(text);
 }
 function make(tag, text, className) {
 	const e = document.createElement(tag);
@@ -171,13 +172,15 @@ async function fetchWithToken(path, timeoutMs) {
 		signal: AbortSignal.timeout(timeoutMs)});
 }
 
-/* A link cannot send the token, so the page fetches its target and opens the reply as plain text. */
-function openFooterLink(e) {
+/* A link cannot send the token, so the page fetches its target and shows it below the footer. */
+async function openFooterLink(e) {
 	if (!e.target.href || !readToken()) return;
 	e.preventDefault();
-	fetchWithToken(e.target.href, 30000).then((reply) => reply.blob())
-		.then((body) => location.assign(URL.createObjectURL(new Blob([body], {type: "text/plain;charset=utf-8"}))))
-		.catch(() => location.assign(e.target.href));
+	const lines = await fetchWithToken(e.target.href, 30000).then((reply) => reply.text())
+		.catch(() => "The request failed. Try again.");
+	$("reply").textContent = lines.split("\n").map(printable).join("\n");
+	$("reply").hidden = false;
+	$("reply").focus();
 }
 
 /* ---- Polling the daemon */

@@ -35,6 +35,7 @@ doctor() {
 		since: env.since, workers: 0}]},
 	    {kind: "sagas", store: "q", rows: [{name: "order", state: "stuck", step: "pay",
 		exit: 7}]},
+	    {kind: "cluster", store: "d", bad: true, rows: [{name: "n2", role: "follower"}]},
 	    {kind: "consumers", store: "e", state: "unreadable", bad: true}]}'
 	doctor db1 -3630 'overview: {parts: [{kind: "ring", rows: [{name: "r1", state: "up"}]}]}'
 	drive <<-'JS'
@@ -42,11 +43,13 @@ doctor() {
 	for (const text of ["leader, up", "and 1 more host", "held by ann on db1 for 2h · pid 9",
 		"2 waiters", "user app", "7 more locks not shown", "are not scanned", "40 due",
 		"oldest 2h · 1 running · 3 failed · 0 workers", "at step pay · exit status 7",
-		"could not be read", "Old data: 1h"]) await page.shows(text);
+		"could not be read", "This store has a problem", "Old data: 1h"])
+		await page.shows(text);
 	await page.lacks("Breakers");
 	assert.deepEqual(await page.texts(".stale b"), ["r1"]);
 	const [fresh, stale] = await page.evaluate(() =>
-		[...document.querySelectorAll(".part .good")].map((e) => getComputedStyle(e).color));
+		[...document.querySelectorAll(".part .good")]
+			.map((e) => getComputedStyle(e).color));
 	assert.notEqual(fresh, stale);
 
 	await page.click(".jobs a", "web1");
@@ -80,6 +83,8 @@ doctor() {
 		a.offsetHeight < 30)), "a long job name breaks the names of hosts");
 	await page.click("a", "Show 27 more stores");
 	await page.until(() => document.querySelectorAll(".part li").length === 600);
+	await page.click("button", "Skip to jobs");
+	await page.until(() => document.querySelector("#list").getBoundingClientRect().top < 50);
 	await page.click("a", "Show less");
 	await page.shows("18 more locks not shown");
 	await page.evaluate(() => {
@@ -98,12 +103,13 @@ doctor() {
 	doctor new -5 'problems: [{id: "a", text: "a long text"}], output: "a long text\n",
 	    overview: {parts: [], problems: [{id: "a", title: "order is stuck",
 		advice: "Fix the step.", command: "sagarun -s \"/a  b\" status 7"}]}'
-	doctor old -90 'problems: [{id: "b", text: "n3 is down; start it; or remove it"}]'
+	doctor old -90 'problems: [{id: "b", text: "raftd: n3 is down: start it; or remove it"}]'
 	drive <<-'JS'
 	await page.open(env.at);
 	await page.shows("2 problems");
 	assert.deepEqual(await page.texts(".problems .name, .advice"),
-		["order is stuck", "Fix the step.", "n3 is down", "start it; or remove it"]);
+		["order is stuck", "Fix the step.", "raftd: n3 is down",
+			"start it; or remove it"]);
 	/* Over plain http, only a page on loopback has navigator.clipboard. */
 	await page.evaluate(() => delete Navigator.prototype.clipboard);
 	await page.click("button", "Copy");
@@ -126,7 +132,8 @@ doctor() {
 		doctor "web$((++i))" -5 'problems: [{id: "a", text: "text"}],
 		    overview: (('"$value"') as $v | {
 		    problems: [{id: "a", title: $v, advice: $v, command: $v}],
-		    parts: [{kind: $v}, {kind: "ring", rows: $v}, {store: $v, owner: $v, omitted: $v,
+		    parts: [{kind: $v}, {kind: "ring", rows: $v},
+			{store: $v, owner: $v, omitted: $v,
 			kind: ("cluster", "locks", "queues", "sagas", "consumers", "breakers"),
 			rows: [$v, ([{(("name", "role", "state", "lag", "host", "since", "due",
 			    "workers", "step", "waiters")): $v}] | add)]}]})'
@@ -175,9 +182,8 @@ doctor() {
 	await page.shows("Everything is muted");
 	assert.deepEqual(await remembered(), ["read"]);
 
-	await page.follow("footer a", "metrics");
+	await page.click("footer a", "metrics");
 	await page.shows("process_resident_memory_bytes");
-	await page.open(env.at);
 	await page.follow("button", "Forget token");
 	await page.shows("A token is needed");
 	assert.deepEqual(await remembered(), []);
