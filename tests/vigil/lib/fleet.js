@@ -3,9 +3,11 @@
  *
  * usage: node fleet.js URL          a small fleet with problems of many kinds
  *        node fleet.js URL HOSTS    HOSTS hosts with 10 hourly jobs each
+ *        node fleet.js URL HOSTS overviews
+ *                                   one day of HOSTS hosts with 99 hourly jobs and shoal doctor
  */
 "use strict";
-const [url, hostCount] = process.argv.slice(2);
+const [url, hostCount, mode] = process.argv.slice(2);
 const MINUTE = 60, HOUR = 3600, DAY = 86400, WEEK = 7 * DAY, REPORT_RUNS = 500;
 const now = Math.floor(Date.now() / 1000);
 const stamp = (seconds) => new Date((now + seconds) * 1000).toISOString().replace("Z", "000Z");
@@ -94,4 +96,32 @@ async function reportLargeFleet() {
 	}
 }
 
-hostCount ? reportLargeFleet() : reportSmallFleet();
+/* Returns the overview of a busy host: a shared cluster, and 50 rows in stores of its own. */
+function makeOverview(host) {
+	const since = stamp(-HOUR);
+	const part = (kind, row) => ({kind, store: "/var/lib/shoal/" + kind,
+		rows: Array.from({length: 10}, (_, i) => ({name: kind + i, ...row}))});
+	return {problems: [], parts: [
+		{kind: "cluster", store: "http://node0:8500", scope: "5ca1ab1e",
+			rows: ["leader", "follower", "follower"].map((role, i) => ({name: "node" + i, role, state: "up"}))},
+		part("locks", {host, user: "root", pid: 4711, since, waiters: 1}),
+		part("queues", {due: 12, running: 2, failed: 0, since, workers: 2}),
+		part("sagas", {id: "release-42", state: "waiting", step: "approval", signal: "approved", since}),
+		part("consumers", {lag: 8, parked: 0}),
+		part("breakers", {state: "half-open", since})]};
+}
+
+async function reportFleetWithOverviews() {
+	for (let n = 1; n <= hostCount; n++) {
+		const host = "host" + n;
+		const runs = Array.from({length: 24 * 99}, (_, i) => makeRun(host, "job" + i % 99, HOURLY,
+			-DAY + Math.floor(i / 99) * HOUR + 55 * MINUTE,
+			{took_s: 1 + 60 * random(), status: +(random() < .002), output: "processed 4123 records\n"}));
+		while (runs.length > 0) await report(host, runs.splice(0, REPORT_RUNS), {complete: false});
+		await report(host, [makeRun(host, "shoal-doctor", OFTEN, -1, {problems: [], overview: makeOverview(host)})]);
+	}
+}
+
+if (mode === "overviews") reportFleetWithOverviews();
+else if (hostCount) reportLargeFleet();
+else reportSmallFleet();
