@@ -9,6 +9,8 @@ png_size() { od -An --endian=big -tu4 -j 16 -N 8 "$1" | tr -s ' '; }
 @test "the screenshot script reproduces each PNG in docs/images at the same size" {
 	local root=$BATS_TEST_DIRNAME/../../.. picture
 	needs chromium
+	needs faketime
+	unshare --map-root-user --uts --mount true || skip "user namespaces are not available"
 	cd "$BATS_TEST_TMPDIR" || return
 	"$root/scripts/screenshots" images 3>&-
 	[ "$(ls images)" = "$(cd "$root/docs/images" && ls -- *.png)" ]
