@@ -77,6 +77,11 @@ struct incident {
 	int64_t resolved_ns;         /* When the incident was resolved, or 0 while it is open. */
 	int64_t notified_ns;         /* When the alert or its last reminder was sent, or 0. */
 	char run[RECORD_ID_MAX + 1]; /* Id of the run that revealed the problem, or "". */
+	/* The incident that this one has replaced, if its alert was sent but no resolution. */
+	struct replaced_incident {
+		enum incident_kind kind;
+		int64_t since_ns, notified_ns;
+	} replaced;
 };
 
 static inline bool incident_is_open(const struct incident *t)
@@ -266,10 +271,11 @@ void jobs_free(struct jobs *j);
 int jobs_apply_record(struct jobs *j, const struct run_record *r, struct err *e);
 
 /*
- * Completes the record of a run on its host, before it is stored or applied.  A run without a
+ * Completes the record of a run, before it is stored or applied.  A run without a
  * schedule gets the job's schedule, which it borrows from the table, and a run that is older than
- * the job's last run is marked as superseded.  A server could do neither, because it knows neither
- * the host's time zone nor whether its clock was just set back.
+ * the job's last run is marked as superseded.  A host does this for its own runs, because a server
+ * knows neither its time zone nor whether its clock was just set back.  If now_ns is 0, no run
+ * counts as older.
  */
 typedef schedule_east *schedule_zone_fn(const struct schedule *s);
 void jobs_complete_run(const struct jobs *j, struct run_record *r, schedule_zone_fn *zone_of,

@@ -29,6 +29,10 @@ static struct incident incident_for_history(const struct job_entry *job)
 {
 	const struct past_incident *last = &job->past[0];
 
+	/* An incident that incident_drop() has restored is already in the history. */
+	if (job->incident.resolved_ns != 0 && job->incident.notified_ns != 0 &&
+	    job->incident.since_ns < last->since_ns)
+		return (struct incident){0};
 	if (job->incident.kind != INCIDENT_NONE || job_count_problems(job) == 0)
 		return job->incident;
 	return (struct incident){.kind = INCIDENT_LISTED,

@@ -52,6 +52,9 @@
 #define FLAP_CHANGES 4
 #define FLAP_STEADY  5
 
+/* A longer pause between two runs ends flapping.  It allows for delays of an hourly job. */
+#define FLAP_PAUSE_MAX_NS (90 * JOBS_MINUTE)
+
 #define LIMIT_PROBLEM "jobs" /* Name of the problem of a host that has too many jobs. */
 
 struct jobs {
@@ -94,9 +97,11 @@ void jobs_copy_text(char *to, size_t size, struct span from);
 void incident_open(struct incident *t, enum incident_kind kind, int64_t since_ns, const char *run);
 /*
  * Resolves an open incident.  If `quiet` is true and the alert has not been sent yet, the incident
- * is dropped without any notification.
+ * is dropped with incident_drop().
  */
 void incident_resolve(struct incident *t, int64_t now_ns, bool quiet);
+/* Discards an unsent incident.  An alert that it has replaced still gets its resolution. */
+void incident_drop(struct incident *t, int64_t now_ns);
 
 /*
  * Returns true for an open incident of a late or missed job.  Both kinds count as the same alert.

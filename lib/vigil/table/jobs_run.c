@@ -3,6 +3,7 @@
  * failures and flapping.
  */
 #include <string.h>
+#include <sys/param.h>
 
 #include "vigil/table/jobs_impl.h"
 
@@ -12,12 +13,24 @@
 
 void incident_open(struct incident *t, enum incident_kind kind, int64_t since_ns, const char *run)
 {
+	const struct replaced_incident own = {t->kind, t->since_ns, t->notified_ns};
+
 	if (t->kind == kind && t->resolved_ns == 0)
 		return;
 	since_ns = jobs_clamp(since_ns, JOBS_TIME_MIN, JOBS_TIME_MAX);
 	/* Round to microseconds, as the stored record does, so that the two times compare equal. */
-	*t = (struct incident){.kind = kind, .since_ns = since_ns - since_ns % 1000};
+	*t = (struct incident){.kind = kind,
+	                       .since_ns = since_ns - since_ns % 1000,
+	                       .replaced = own.notified_ns != 0 ? own : t->replaced};
 	jobs_copy_text(t->run, sizeof(t->run), span_str(run));
+}
+
+void incident_drop(struct incident *t, int64_t now_ns)
+{
+	*t = (struct incident){.kind = t->replaced.kind,
+	                       .since_ns = t->replaced.since_ns,
+	                       .notified_ns = t->replaced.notified_ns,
+	                       .resolved_ns = t->replaced.kind != INCIDENT_NONE ? now_ns : 0};
 }
 
 void incident_resolve(struct incident *t, int64_t now_ns, bool quiet)
@@ -26,7 +39,7 @@ void incident_resolve(struct incident *t, int64_t now_ns, bool quiet)
 		return;
 	t->resolved_ns = now_ns;
 	if (quiet && t->notified_ns == 0)
-		*t = (struct incident){0};
+		incident_drop(t, now_ns);
 }
 
 /* ---- Runs */
@@ -223,21 +236,48 @@ static bool hung_run_still_running(const struct job_entry *job)
 	return false;
 }
 
-static void update_incident_after_run(struct job_entry *job)
+static int64_t east_of_utc(int64_t wall_ns)
+{
+	(void)wall_ns;
+	return 0;
+}
+
+/*
+ * Flapping hides the next failures, which for a slow job would last days or months.  The schedule
+ * counts as well as the actual pause, because runs by hand do not make a daily job frequent.
+ */
+static bool runs_at_least_hourly(const struct job_entry *job, const struct run_record *r)
+{
+	struct schedule s = {0};
+	struct err ignored;
+	int64_t first_ns;
+
+	if (r->at_ns - MAX(job->ok_ns, job->failure.end_ns) > FLAP_PAUSE_MAX_NS)
+		return false;
+	if (schedule_read(job->every, &s, &ignored) < 0 || !schedule_has_fixed_times(&s))
+		return s.period_ns <= JOBS_HOUR;
+	/* Compare the first two times of a day, so that a job that pauses at night can flap. */
+	first_ns = schedule_next_ns(&s, r->at_ns - r->at_ns % (24 * JOBS_HOUR) - 1, east_of_utc);
+	return first_ns != SCHEDULE_NEVER &&
+	       schedule_next_ns(&s, first_ns, east_of_utc) - first_ns <= JOBS_HOUR;
+}
+
+static void update_incident_after_run(struct job_entry *job, bool may_flap)
 {
 	enum incident_kind kind = INCIDENT_FAILED;
 
 	if (hung_run_still_running(job) || job->end == RUN_SKIPPED)
 		return;
 	if (job->end == RUN_SUCCEEDED) {
-		if (!has_open_incident(job, INCIDENT_FLAPPING) || has_steady_successes(job))
+		if (!may_flap || !has_open_incident(job, INCIDENT_FLAPPING) ||
+		    has_steady_successes(job))
 			incident_resolve(&job->incident, job->end_ns,
 			                 job->end_ns < job_muted_until(job));
 		return;
 	}
 	if (job->failure.count < job->fails)
 		return;
-	if (job->fails == 1 && job->failed < FLAP_STEADY &&
+	if (may_flap && job->fails == 1 && job->failed < FLAP_STEADY &&
 	    (has_open_incident(job, INCIDENT_FLAPPING) ||
 	     count_result_changes(job) >= FLAP_CHANGES))
 		kind = INCIDENT_FLAPPING;
@@ -293,7 +333,7 @@ static void count_failure(struct job_entry *job, const struct run_record *r)
 	if (has_open_incident(job, INCIDENT_FAILED) && job->incident.notified_ns != 0 &&
 	    job->other_done_ns > job->incident.since_ns &&
 	    job->failed + job->other_failed + 1 >= job->fails)
-		job->incident = (struct incident){0};
+		incident_resolve(&job->incident, job->other_done_ns, false);
 	job->failed++;
 	job->failure = (struct job_failure){.is_lost = r->end == RUN_LOST,
 	                                    .timed_out = r->timed_out,
@@ -337,6 +377,7 @@ static void open_incident_for_long_run(struct job_entry *job, const struct run_r
 static void apply_run_end(struct job_entry *job, const struct run_record *r)
 {
 	const bool was_refused = job_is_refused(job);
+	const bool may_flap = job->failure.count > 0 && runs_at_least_hourly(job, r);
 
 	remove_running_by_id(job, r->id);
 	if (r->is_open)
@@ -367,7 +408,7 @@ static void apply_run_end(struct job_entry *job, const struct run_record *r)
 		job->ok_ns = r->end_ns;
 	if (run_end_is_failure(r->end))
 		count_failure(job, r);
-	update_incident_after_run(job);
+	update_incident_after_run(job, may_flap);
 }
 
 void job_apply_run(struct job_entry *job, const struct run_record *r)
@@ -403,7 +444,9 @@ void jobs_complete_run(const struct jobs *j, struct run_record *r, schedule_zone
 	                   job->host->time_ns <= now_ns;
 	if (r->every.len == 0 && job->due_ns != 0) {
 		r->every = span_str(job->every);
+		r->zone = span_str(job->zone);
 		r->grace_ns = job->grace_ns;
+		r->is_grace_derived = job->is_grace_derived;
 		/* A run by hand that measures nothing does not show that the value is in bounds. */
 		r->is_superseded |= r->kind == RECORD_ENDED && r->end == RUN_SUCCEEDED &&
 		                    job->failed > 0 && job->measured.has_value &&

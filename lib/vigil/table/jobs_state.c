@@ -49,6 +49,9 @@ static const struct struct_field incident_fields[] = {
     TIME("alert_over", incident, resolved_ns),
     TIME("alert_reported", incident, notified_ns),
     TEXT("alert_run", incident, run),
+    ENUM("replaced_alert", incident, replaced.kind, INCIDENT_KINDS, incident_kind_field_name),
+    TIME("replaced_since", incident, replaced.since_ns),
+    TIME("replaced_reported", incident, replaced.notified_ns),
     {0},
 };
 
@@ -242,6 +245,8 @@ static void read_incident_fields(struct incident *t, const struct json_value *ob
 	fields_read(incident_fields, object, t);
 	if ((kinds >> t->kind & 1) == 0 || t->since_ns < JOBS_TIME_MIN)
 		*t = (struct incident){0};
+	if ((kinds >> t->replaced.kind & 1) == 0 || t->replaced.since_ns < JOBS_TIME_MIN)
+		t->replaced = (struct replaced_incident){0};
 }
 
 #define JOB_KINDS                                                            \
@@ -324,6 +329,8 @@ static void merge_incident(struct incident *own, const struct incident *sent, in
 	} else if (!incident_is_lateness(own) || !incident_is_lateness(sent)) {
 		incident_open(own, sent->kind, sent->since_ns, sent->run);
 		memcpy(own->run, sent->run, sizeof(own->run));
+		if (own->replaced.kind == INCIDENT_NONE)
+			own->replaced = sent->replaced;
 	}
 }
 
@@ -409,7 +416,7 @@ int job_merge_state(const struct jobs *j, struct job_entry *job, const struct ru
 		 */
 		if (sent.incident.kind == INCIDENT_NONE && own.incident.notified_ns == 0 &&
 		    own.failure.end_ns <= sent.failure.end_ns)
-			job->incident = (struct incident){0};
+			incident_drop(&job->incident, r->at_ns);
 		merge_incident(&job->incident, &sent.incident, r->at_ns);
 		/*
 		 * Another host has run the job since, and that host's state may yet resolve this

@@ -4,6 +4,7 @@
  * The model follows "The state of a job" in docs/vigil/design.md and the manual, and shares no code
  * with vigil.  If the two disagree, those pages decide which is wrong.  The model does not cover
  * mutes, listed problems, jumps of the clock, full disks, or jobs that several hosts share.
+ * model/alerts.py covers mutes, and runs that are reported straight to a server.
  */
 #ifndef SHOAL_TESTS_VIGIL_LIB_JOB_MODEL_H
 #define SHOAL_TESTS_VIGIL_LIB_JOB_MODEL_H
@@ -55,6 +56,7 @@ struct expected_job {
 	int successes, failures, failed_slots; /* Each in a row. */
 	bool is_series_over;                   /* A slot-done has followed the last failure. */
 	bool has_succeeded;
+	int last_end;          /* Of the last run that was not skipped. */
 	enum skip_reason skip; /* Of the last run. */
 	int tempfail_since;
 	struct expected_problem problem;
