@@ -17,13 +17,11 @@
 #define WATCHED_RUNS_MAX   10000
 /* A longer pause between two checks means that this server could not have heard its clients. */
 #define CHECK_PAUSE_MAX_NS (150 * CLOCK_NS_PER_SEC)
-#define LOST_RUN_KEEP_NS   (86400 * CLOCK_NS_PER_SEC)
 
 struct watched_run {
 	char id[ID_UUID_LEN + 1];
 	struct buf beginning;
 	int64_t silence_ns;
-	bool is_lost;
 };
 
 static struct watched_run *get_watched_runs(const struct vigild *d, size_t *ret_count)
@@ -48,10 +46,11 @@ static void watch_run(struct vigild *d, const char *id, struct span beginning)
 {
 	struct watched_run run = {0};
 
-	if (d->watched_runs.len / sizeof(run) >= WATCHED_RUNS_MAX || beginning.len > 4096 ||
+	if (find_watched_run(d, id) != NULL ||
+	    d->watched_runs.len / sizeof(run) >= WATCHED_RUNS_MAX || beginning.len > 4096 ||
 	    buf_reserve(&d->watched_runs, sizeof(run)) == NULL)
 		return;
-	memcpy(run.id, id, sizeof(run.id));
+	memcpy(run.id, id, ID_UUID_LEN);
 	buf_add(&run.beginning, beginning.p, beginning.len);
 	buf_add(&d->watched_runs, &run, sizeof(run));
 }
@@ -66,29 +65,101 @@ static void forget_watched_run(struct vigild *d, struct watched_run *run)
 	d->watched_runs.len -= sizeof(*run);
 }
 
-static void assign_run_to_ping_host(struct run_record *r, const char *id)
+/* ---- Records. */
+
+/* This is global because a schedule_zone_fn has no argument for it. */
+static schedule_east *job_zone;
+
+static schedule_east *get_job_zone(const struct schedule *s)
 {
-	r->host = r->user = span_str(PING_HOST);
+	(void)s;
+	return job_zone;
+}
+
+/*
+ * A client computes due times in its own zone, which it does not send.  If the job's due time does
+ * not fit our zone, a due time of ours could make the job late too early.  The run then keeps the
+ * job's due time, or gets the longest gap of the schedule.
+ */
+static void allow_for_client_zone(const struct job_entry *job, struct run_record *r)
+{
+	struct schedule s;
+	struct err ignored;
+
+	if (r->every.len > 0 || job->due_ns == 0 || schedule_read(job->every, &s, &ignored) < 0 ||
+	    !schedule_has_fixed_times(&s) ||
+	    schedule_next_ns(&s, job->due_ns - 1, job_zone) == job->due_ns)
+		return;
+	r->due_ns = job->due_ns > r->at_ns + job->grace_ns ? job->due_ns
+	                                                   : r->at_ns + schedule_longest_ns(&s);
+}
+
+/* Completes a run as vigil check does on a host, and adds it to the next commit. */
+static int add_direct_run(struct vigild *d, struct run_record *r, const char *id, struct err *e)
+{
+	const struct span host = span_str(PING_HOST);
+	const struct job_entry *job = jobs_find(d->store.jobs, host, host, r->job);
+	struct ping_context c = {.settings = ping_settings_of(job, &d->ping_defaults)};
+
+	r->host = r->user = host;
 	r->id = span_str(id);
-	r->is_open = true;
+	if (job == NULL)
+		return intake_add(&d->intake, r, e);
+	job_zone = ping_job_set_zone(&c, job->zone, e) == 0 ? c.east : clock_utc_offset_s;
+	allow_for_client_zone(job, r);
+	/* Clients report at once, so a run that seems older only comes from a slower clock. */
+	jobs_complete_run(d->store.jobs, r, get_job_zone, 0);
+	r->is_superseded |= r->end == RUN_LOST && job->ok_ns > r->end_ns; /* A retry succeeded. */
+	return intake_add(&d->intake, r, e);
 }
 
 static bool store_lost_run(struct vigild *d, const struct watched_run *run, int64_t now_ns)
 {
-	const struct job_entry *job;
 	struct run_record r;
 	struct err ignored;
 
 	if (record_read_file(buf_span(&run->beginning), &r, &ignored) < 0)
 		return true;
-	assign_run_to_ping_host(&r, run->id);
 	r.kind = RECORD_ENDED;
 	r.end = RUN_LOST;
 	r.end_ns = now_ns - run->silence_ns > r.at_ns ? now_ns - run->silence_ns : r.at_ns;
-	job = jobs_find(d->store.jobs, r.host, r.user, r.job);
-	r.is_superseded = job != NULL && job->ok_ns > r.end_ns; /* A retry has succeeded. */
-	return intake_add(&d->intake, &r, &ignored) == 0 &&
+	return intake_flush_ping_job(&d->intake, r.job, &ignored) == 0 &&
+	       add_direct_run(d, &r, run->id, &ignored) == 0 &&
 	       intake_commit(&d->intake, &ignored) == 0;
+}
+
+/* ---- Finding lost runs. */
+
+/* The start of a ping is marked as open, and is not watched because no client repeats it. */
+static int watch_stored_run(const struct run_record *r, void *arg, struct err *e)
+{
+	struct vigild *d = arg;
+	const struct job_entry *job = jobs_find(d->store.jobs, r->host, r->user, r->job);
+	struct buf text = {0};
+
+	(void)e;
+	if (job == NULL || r->kind != RECORD_BEGAN)
+		return 0;
+	record_put_begin(&text, r);
+	for (uint32_t i = 0; !r->is_open && i < job->running_count; i++)
+		if (span_is(r->id, span_str(job->running[i].id)))
+			watch_run(d, job->running[i].id, buf_span(&text));
+	buf_done(&text);
+	return span_is(r->id, span_str(job->running[0].id));
+}
+
+/* A run may have ended or vanished while this server was down. */
+static void watch_stored_runs(struct vigild *d)
+{
+	struct err e;
+
+	for (size_t i = 0; i < jobs_count(d->store.jobs); i++) {
+		const struct job_entry *job = jobs_at(d->store.jobs, i);
+
+		if (job->running_count > 0 && strcmp(job->host->name, PING_HOST) == 0 &&
+		    job_store_each(&d->store, job, JOB_STORE_RUNS, watch_stored_run, d, &e) < 0)
+			vigild_log_error(d, LOG_WARN, "cannot read the runs in progress", &e);
+	}
 }
 
 void direct_runs_check(struct vigild *d, int64_t before_ns, int64_t now_ns)
@@ -97,15 +168,15 @@ void direct_runs_check(struct vigild *d, int64_t before_ns, int64_t now_ns)
 	size_t count;
 	struct watched_run *runs = get_watched_runs(d, &count);
 
+	if (before_ns == 0)
+		watch_stored_runs(d);
 	if (now_ns < before_ns || now_ns - before_ns > CHECK_PAUSE_MAX_NS)
 		return;
 	while (count-- > 0) {
 		struct watched_run *run = &runs[count];
 
 		run->silence_ns += now_ns - before_ns;
-		if (!run->is_lost && run->silence_ns > limit_ns)
-			run->is_lost = store_lost_run(d, run, now_ns);
-		else if (run->is_lost && run->silence_ns > LOST_RUN_KEEP_NS)
+		if (run->silence_ns > limit_ns && store_lost_run(d, run, now_ns))
 			forget_watched_run(d, run);
 	}
 }
@@ -144,6 +215,15 @@ static const char *parse_run_request(const struct api_request *r, const char *id
 	return NULL;
 }
 
+/* A run that was stored as lost was only unreachable, and its real end needs an id of its own. */
+static int rename_end_of_lost_run(const struct run_record *stored, void *id, struct err *e)
+{
+	(void)e;
+	if (stored->end == RUN_LOST)
+		memcpy((char *)id + ID_UUID_LEN, ".end", sizeof(".end"));
+	return 0;
+}
+
 void api_add_run(const struct api_request *r)
 {
 	struct intake_wait wait = {.done = reply_to_run};
@@ -169,17 +249,17 @@ void api_add_run(const struct api_request *r)
 		watch_run(d, id, r->body);
 	else if (record.kind == RECORD_BEGAN)
 		watched->silence_ns = 0;
-	else if (watched != NULL && watched->is_lost)
-		memcpy(id + ID_UUID_LEN, ".end",
-		       sizeof(".end")); /* The run was only unreachable. */
 	else if (watched != NULL)
 		forget_watched_run(d, watched);
-	assign_run_to_ping_host(&record, id);
-	/* A run that vanishes while this server is down never ends, so a new start replaces it. */
+	/* A run that is not watched may never end, so this run removes it as a ping would. */
 	(void)ping_find_run(&c, PING_START);
-	if (record.kind == RECORD_BEGAN && strcmp(c.run, id) != 0)
-		record.replaces = span_str(c.run);
-	if (intake_add(&d->intake, &record, &e) < 0) {
+	if (c.run[0] != '\0' && strcmp(c.run, id) != 0 && find_watched_run(d, c.run) == NULL) {
+		record.is_open = record.kind == RECORD_ENDED;
+		record.replaces = span_str(record.is_open ? "" : c.run);
+	}
+	if (record.kind == RECORD_ENDED && c.job != NULL)
+		(void)job_store_visit_run(&d->store, c.job, id, rename_end_of_lost_run, id, &e);
+	if (add_direct_run(d, &record, id, &e) < 0) {
 		api_reply_store_error(r->call, &e);
 		return;
 	}

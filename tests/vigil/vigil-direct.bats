@@ -186,3 +186,31 @@ start_run() {
 	sed 's/"20[0-9][0-9]-/"2001-/g' whole >old
 	[ "$(call POST "$url" --data-binary @old)" = 400 ]
 }
+
+@test "a rerun by hand keeps a due time in the client's time zone" {
+	local due hour
+	serve
+	hour=$(TZ=EAST-5:45 date -d '12 hours' +%-H)
+	TZ=EAST-5:45 pod vigil run nightly "0 $hour * * *" -- true
+	due=$(json '.list[0].due')
+	pod vigil run nightly -- true
+	[[ $due == 20* && $(json '.list[0].due') == "$due" ]]
+}
+
+@test "a run that ends while the server is down is reported, but the start of a ping is not" {
+	serve_with_clock
+	start_run
+	curl -sf -m 60 "$at/ping/key/other/start"
+	kill -KILL "$server" "$wrapper"
+	wait_for 60 gone "$server"
+	serve_with_clock
+	pass_minutes 8
+	wait_for 60 has_alert killed
+	has_state other running
+}
+
+@test "in CI, vigil warns that it ignores VIGIL_HOST" {
+	serve
+	CI=true run -0 pod vigil run nightly 1d -- true
+	[[ $output == *'VIGIL_HOST is ignored'* && ${#lines[@]} -eq 1 ]]
+}

@@ -24,3 +24,12 @@ play_sample() {
 @test "a server with a host and pings agrees with the model" {
 	play_sample 0
 }
+
+@test "direct runs, mutes and restarts lose no alert and no resolution" {
+	local first=${SEED:-$RANDOM} count seed
+	count=$(rounds 3)
+	for ((seed = first; seed < first + count; seed++)); do
+		echo "SEED=$seed"
+		in_namespaces python3 -B "$BATS_TEST_DIRNAME/model/alerts.py" "$B" "$seed" 3>&-
+	done
+}

@@ -140,8 +140,11 @@ class Host:
         self.server.wait(TIMEOUT)
 
     def get(self, path):
+        return self.request('GET', path)
+
+    def request(self, method, path, body=None):
         connection = http.client.HTTPConnection('127.0.0.1', SERVER_PORT, timeout=TIMEOUT)
-        connection.request('GET', path)
+        connection.request(method, path, body)
         reply = connection.getresponse()
         text = reply.read().decode()
         connection.close()
