@@ -171,6 +171,15 @@ static void warn_about_server_url(bool has_local_store)
 		tool_warn("%s", text);
 }
 
+/* Only a check writes the table of a store. */
+static bool has_job_table(const char *store)
+{
+	char table[PATH_MAX];
+
+	return snprintf(table, sizeof(table), "%s/table", store) < (int)sizeof(table) &&
+	       access(table, F_OK) == 0;
+}
+
 bool store_is_direct(const char *given)
 {
 	struct buf path = {0};
@@ -179,14 +188,14 @@ bool store_is_direct(const char *given)
 
 	if (!store_names_server(given))
 		return false;
-	is_checked = put_shared_store_path(&path, given);
+	/* The package shares root's store even in an image, where no check ever runs. */
+	is_checked =
+	    put_shared_store_path(&path, given) &&
+	    (has_job_table(path.data) || store_checker_of_user("", geteuid()) == CHECKER_USER);
 	buf_clear(&path);
 	if (!is_checked && (put_named_store_path(&path, tool_env(VARIABLE)) ||
-	                    tool_state_dir("vigil", &path, &ignored) == 0)) {
-		path.len = strlen(path.data);
-		buf_printf(&path, "/table%c", '\0');
-		is_checked = !path.failed && access(path.data, F_OK) == 0;
-	}
+	                    tool_state_dir("vigil", &path, &ignored) == 0))
+		is_checked = !path.failed && has_job_table(path.data);
 	buf_done(&path);
 	return !is_checked;
 }

@@ -257,3 +257,14 @@ mails() {
 	[[ $(ahead=+3h as ann vigil 2>&1) != *'no check since'* ]]
 	[[ $(ahead=+5h as ann vigil 2>&1) == *'no check since'* ]]
 }
+
+@test "a user's run goes straight to a server until the shared store is checked" {
+	serve
+	as root vigil setup --no-cron
+	as www vigil -s "$at" run direct 1d -- true
+	as ann vigil check --no-host
+	as ann vigil -s "$at" run own 1d -- true
+	as root vigil check --no-host
+	as www vigil -s "$at" run shared 1d -- true
+	[ "$(json '[.list[].job] | join(" ")')" = direct ]
+}
