@@ -252,7 +252,8 @@ static bool runs_at_least_hourly(const struct job_entry *job, const struct run_r
 	struct err ignored;
 	int64_t first_ns;
 
-	if (r->at_ns - MAX(job->ok_ns, job->failure.end_ns) > FLAP_PAUSE_MAX_NS)
+	/* A failed run counts from its start, because the end of a killed run is unknown. */
+	if (r->at_ns - MAX(job->ok_ns, job->failure.begin_ns) > FLAP_PAUSE_MAX_NS)
 		return false;
 	if (schedule_read(job->every, &s, &ignored) < 0 || !schedule_has_fixed_times(&s))
 		return s.period_ns <= JOBS_HOUR;

@@ -118,7 +118,7 @@ static bool is_flapping(const struct expected_job *job)
 	char newer = job->results[0];
 	int changes = 0, runs = 0;
 
-	if (job->period > HOUR || job->run_start - job->last_end > 90 * MINUTE)
+	if (job->period > HOUR || job->run_start - job->pause_start > 90 * MINUTE)
 		return false;
 	if (job->fails > 1 || job->failures >= 5 || job->successes >= 5)
 		return false;
@@ -164,7 +164,7 @@ static void end_run(struct expected_job *job, bool has_failed, int now)
 		begin_failure(job);
 	else if (!has_failed)
 		resolve_problem(&job->problem);
-	job->last_end = now;
+	job->pause_start = has_failed ? job->run_start : now;
 }
 
 /* Returns 0 if the run has no limit. */

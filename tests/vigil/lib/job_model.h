@@ -56,7 +56,7 @@ struct expected_job {
 	int successes, failures, failed_slots; /* Each in a row. */
 	bool is_series_over;                   /* A slot-done has followed the last failure. */
 	bool has_succeeded;
-	int last_end;          /* Of the last run that was not skipped. */
+	int pause_start;       /* The end of the last success, or the start of a later failure. */
 	enum skip_reason skip; /* Of the last run. */
 	int tempfail_since;
 	struct expected_problem problem;
