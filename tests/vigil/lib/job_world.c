@@ -14,7 +14,7 @@
 #define SECOND       INT64_C(1000000000)
 #define FILES_MAX    100
 #define MESSAGES_MAX 200
-#define ROUNDS_MAX   60
+#define ROUNDS_MAX   180
 
 /* The file of a run that no check has removed yet. */
 struct world_file {
