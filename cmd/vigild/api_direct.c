@@ -103,6 +103,7 @@ static int add_direct_run(struct vigild *d, struct run_record *r, const char *id
 
 	r->host = r->user = host;
 	r->id = span_str(id);
+	r->is_watched = !r->is_open;
 	if (job == NULL)
 		return intake_add(&d->intake, r, e);
 	job_zone = ping_job_set_zone(&c, job->zone, e) == 0 ? c.east : clock_utc_offset_s;

@@ -35,6 +35,7 @@ start_run() {
 	pod vigil run nightly 1d -- true
 	[ "$(json .count /v1/problems)" = 0 ]
 	[ "$(vigil log -s "$at" --json nightly | jq -rs 'map(.status) | join(" ")')" = '3 0' ]
+	vigil log -s "$at" --json nightly | jq -se 'all(.open)'
 	vigil log -s "$at" --output nightly | grep -x "    no route"
 	[ "$(job_names)" = nightly ]
 }

@@ -114,7 +114,8 @@ static void put_begin_members(struct buf *b, const struct run_record *r)
 	member_put_time(b, "begin", r->at_ns);
 	put_schedule_members(b, r);
 	member_put_true(b, "superseded", r->is_superseded);
-	member_put_true(b, "open", r->is_open);
+	member_put_true(b, "open", r->is_open || r->is_watched);
+	member_put_true(b, "watched", r->is_watched);
 	member_put_text(b, "trace", r->trace);
 	member_put_time(b, "limit", r->limit_ns);
 	member_put_plain(b, "command", r->command, RECORD_COMMAND_MAX);
@@ -298,7 +299,8 @@ static int get_begin_members(const struct json_doc *d, struct run_record *r, str
 	if (r->job.len == 0 || r->at_ns == 0)
 		return err_set(e, EBADMSG, "a run needs \"job\" and \"begin\"");
 	r->is_superseded = member_is_true(d, "superseded");
-	r->is_open = member_is_true(d, "open");
+	r->is_watched = member_is_true(d, "watched");
+	r->is_open = member_is_true(d, "open") && !r->is_watched;
 	r->kind = RECORD_BEGAN;
 	return 0;
 }

@@ -144,6 +144,8 @@ struct run_record {
 	/* Alert only after this many consecutive failures; 1 alerts at the first. */
 	uint32_t fails;
 	bool is_open; /* True if no process holds a lock for the run, and vigil end will end it. */
+	/* A server notices if this run vanishes.  Its JSON still has the released key "open". */
+	bool is_watched;
 	struct span trace; /* Id of the run's trace, or empty if it is not traced. */
 	struct span zone;  /* Time zone of a ping job's schedule, or empty for the server's zone. */
 	bool is_from_crontab; /* For RECORD_SCHEDULED: vigil check found the job in a crontab. */
