@@ -18,6 +18,7 @@ struct overview_rows {
 	struct buf row;   /* The members of the current row. */
 	struct buf lines; /* The finished rows, each after a digit with its rank. */
 	size_t count, holders;
+	bool is_busy; /* A row has waiters or a backlog. */
 };
 
 enum row_rank { RANK_BAD, RANK_BUSY, RANK_NORMAL, RANKS };
@@ -55,6 +56,7 @@ static void finish_row(struct overview_rows *r, enum row_rank rank)
 	buf_printf(&r->lines, "%d{%.*s}\n", (int)rank, (int)r->row.len, r->row.data);
 	buf_clear(&r->row);
 	r->count++;
+	r->is_busy |= rank == RANK_BUSY;
 }
 
 /* A row is bad if doctor has a problem with its name.  A stuck saga's id does not name a queue. */
@@ -211,6 +213,8 @@ static void put_overview_part(struct buf *b, const struct row_kind *k,
 		overview_add_text(b, "owner", span_str(l->owner));
 	if (q->out == NULL || (q->status != 0 && r->count == 0))
 		json_add_str(b, "state", q->out == NULL ? "unlisted" : "unreadable");
+	if (r->is_busy)
+		json_add_bool(b, "busy", true);
 	buf_add_str(b, ",\"rows\":[");
 	for (int rank = 0; rank < RANKS; rank++)
 		for (struct span rest = buf_span(&r->lines), row; span_next_line(&rest, &row);)

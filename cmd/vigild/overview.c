@@ -23,7 +23,7 @@ struct system_part {
 	size_t at, len; /* The position of its JSON in system_view.text. */
 	int64_t time_ns;
 	size_t host_count;
-	bool is_stale, is_bad, is_readable;
+	bool is_stale, is_bad, is_busy, is_readable;
 };
 
 struct system_view {
@@ -87,6 +87,7 @@ static int collect_system_parts(const struct run_record *r, void *arg, struct er
 		    .time_ns = r->at_ns,
 		    .is_stale = is_overview_stale(v->job, v->now_ns - r->at_ns),
 		    .is_bad = json_each_find(&m.value, "bad").type == JSON_BOOL,
+		    .is_busy = json_each_find(&m.value, "busy").type == JSON_BOOL,
 		    .is_readable = json_each_find(&m.value, "state").type == JSON_NONE};
 
 		if (m.value.type != JSON_OBJECT)
@@ -106,14 +107,19 @@ static int compare_part_keys(const void *a, const void *b)
 	                        : (x->at > y->at) - (x->at < y->at);
 }
 
-/* Shared stores come before local stores, so that the limit rarely leaves them out. */
+/* Current problems come first, and idle local stores are the first that the limit leaves out. */
+static int part_urgency(const struct system_part *p)
+{
+	if (p->is_bad && !p->is_stale)
+		return 3;
+	return p->host_count > 1 || (p->is_busy && !p->is_stale) ? 2 : p->is_stale;
+}
+
 static int compare_part_urgency(const void *a, const void *b)
 {
 	const struct system_part *x = a, *y = b;
-	int order = (y->is_bad || y->is_stale) - (x->is_bad || x->is_stale);
+	const int order = part_urgency(y) - part_urgency(x);
 
-	if (order == 0)
-		order = (y->host_count > 1) - (x->host_count > 1);
 	return order != 0 ? order : (x->at > y->at) - (x->at < y->at);
 }
 

@@ -52,9 +52,11 @@ shown() { json "[.parts[] | $1] | join(\" \")" "/v1/system${2-}"; }
 
 @test "the list is bounded, keeps the parts with problems, and counts the others" {
 	send a 10 '{overview: {omitted: 7,
-	    parts: [(range(250) | {kind: "locks", store: "\(.)"}), {kind: "sagas", bad: true}]}}'
+	    parts: [(range(250) | {kind: "locks", store: "\(.)"}),
+	        {kind: "queues", busy: true}, {kind: "sagas", bad: true}]}}'
 	[ "$(json '"\(.parts | length) \(.omitted) \(.parts[0].part.kind)"' /v1/system)" = \
-	    '200 58 sagas' ]
+	    '200 59 sagas' ]
+	[ "$(json '.parts[1].part.kind' /v1/system)" = queues ]
 }
 
 @test "an invalid or oversized overview is ignored, and its run is recorded" {
