@@ -5,9 +5,12 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/utf8_cut.h"
+#include "metrics.h"
+#include "os/clock.h"
 #include "store_identity.h"
 #include "tool/out.h"
 
+#define SLOW_STEP_S    300
 #define ROWS_MAX       20
 #define TEXT_BYTES_MAX 120
 #define BEHIND_ENTRIES 100000 /* The lag from which raftctl doctor reports a member. */
@@ -146,15 +149,25 @@ static void add_queue_row(struct overview_rows *r, const struct json_doc *d)
 	finish_row(r, rank_row(r, raw_string_member(d, "name"), json_find(d, "due_since") != NULL));
 }
 
-/* A job that waits for a retry or a guard is only counted in its queue. */
+/*
+ * A saga that is not waiting appears once it has made no progress for a while.  A job is only
+ * counted in its queue, unless it is stuck or waits for a signal.
+ */
 static void add_saga_row(struct overview_rows *r, const struct json_doc *d)
 {
+	const bool is_job = json_find(d, "priority") != NULL;
+	const bool is_waiting = member_equals_string(d, "state", "waiting");
+	int64_t age_s = 0;
+
 	copy_member(r, "name", d, "saga");
-	if (member_equals_string(d, "state", "stuck"))
+	(void)raise_age(&age_s, raw_string_member(d, "since"), clock_wall_ns());
+	if (member_equals_string(d, "state", "stuck") ||
+	    (!is_job && json_find(d, "stalled_since") != NULL))
 		finish_row(r, RANK_BAD);
-	else if (member_equals_string(d, "state", "waiting") &&
-	         (json_find(d, "priority") == NULL || json_find(d, "signal") != NULL))
-		finish_row(r, json_find(d, "stalled_since") != NULL ? RANK_BAD : RANK_NORMAL);
+	else if (is_waiting && (!is_job || json_find(d, "signal") != NULL))
+		finish_row(r, RANK_NORMAL);
+	else if (!is_job && json_find(d, "step") != NULL && age_s > SLOW_STEP_S)
+		finish_row(r, RANK_BUSY);
 }
 
 static void add_consumer_row(struct overview_rows *r, const struct json_doc *d)

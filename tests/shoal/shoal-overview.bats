@@ -14,9 +14,9 @@ teardown() {
 	raftd_teardown
 }
 
-# Runs doctor, and writes its overview to the file "overview".
+# examine [WRAPPER...]: runs doctor, and writes its overview to the file "overview".
 examine() {
-	vigil run d -- shoal doctor >printed || :
+	vigil run d -- "$@" shoal doctor >printed || :
 	vigil log -n 1 --json d | jq -c .overview | tee overview
 }
 
@@ -89,6 +89,19 @@ check_lock_rows() {
 	[[ $(paste_command sagarun/stuck) == *'sagarun retry'* ]]
 	[ "$(shoal doctor)" = "$(<printed)" ]
 	run ! grep SECRET overview
+}
+
+@test "a saga shows a step that has been running for a long time" {
+	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
+	needs faketime
+	sagarun run slow -- sagarun step upload -- \
+	    sh -c ': >begun; until [ -e finish ]; do sleep 0.1; done' 3>&- &
+	started $!
+	wait_for 60 test -e begun
+	examine
+	part_has sagas '. == null'
+	examine faketime -f +1h
+	part_has sagas '[.rows[] | [.name, .state, .step]] == [["slow","running","upload"]]'
 }
 
 @test "a queue counts only the jobs that are due" {

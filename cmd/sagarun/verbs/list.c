@@ -127,7 +127,7 @@ static void print_saga_line(const struct saga_journal *j, const char *state)
 	buf_done(&b);
 }
 
-/* Adds the step at which the saga is stuck or waits, and the status of its failed command. */
+/* Adds the step at which the saga is stuck, waits or runs, and the status of its last failure. */
 static void put_blocked_step(struct buf *row, const struct saga *s)
 {
 	size_t at = saga_find_stuck_step(s);
@@ -136,7 +136,8 @@ static void put_blocked_step(struct buf *row, const struct saga *s)
 		at = saga_find_signal_step(s);
 	for (size_t i = 0; at == SAGA_NO_STEP && i < s->def->count; i++)
 		if (s->steps[i].state == SAGA_STEP_WAITING ||
-		    s->steps[i].state == SAGA_STEP_SCHEDULED)
+		    s->steps[i].state == SAGA_STEP_SCHEDULED ||
+		    s->steps[i].state == SAGA_STEP_ACTIVE)
 			at = i;
 	if (at == SAGA_NO_STEP)
 		return;
