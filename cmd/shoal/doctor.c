@@ -2,6 +2,7 @@
  * doctor: the verbs doctor and status.  They query all parts of this host in parallel, and report
  * the results in a uniform format.
  */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -235,9 +236,10 @@ void free_part_views(struct part_views views)
 /* The owner is part of the name, because vigil resolves the problems of each name separately. */
 static const char *part_view_name(const struct part_view *l)
 {
-	const char *name = (l->part != NULL ? l->part : l->missing)->name;
+	const struct host_part *p = l->part != NULL ? l->part : l->missing;
 
-	return l->owner != NULL ? format_permanent("%s@%s", name, l->owner) : name;
+	assert(p != NULL);
+	return l->owner != NULL ? format_permanent("%s@%s", p->name, l->owner) : p->name;
 }
 
 const char *part_problem_id(const struct part_view *l, const struct problem *p)

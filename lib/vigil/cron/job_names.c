@@ -276,6 +276,7 @@ static void derive_name_from_command(struct span command, struct name_text *ret,
 		derive_name_from_program(&w, find_program_word(&w, start), ret, ret_text);
 }
 
+/* NOLINTNEXTLINE(misc-no-recursion): each call gets a shorter text, of at most WORD_MAX bytes. */
 void job_names_find_program(struct span command, char ret[JOB_NAMES_LEN_MAX + 1])
 {
 	struct command_words w = {.count = 0};
