@@ -17,7 +17,7 @@ void rebuild_warn_of_compacted_events(const struct project *p)
 		    "%s: compact has removed events from %ju of its streams, such as '%s'; the "
 		    "%s model will not include them, so sums and counts may change",
 		    p->name, (uintmax_t)removed.streams, removed.example,
-		    p->rebuild ? "rebuilt" : "new");
+		    p->rebuild || p->checkpoint.sequence > 0 ? "rebuilt" : "new");
 }
 
 bool rebuild_must_keep_model(struct project *p)
