@@ -14,6 +14,7 @@
 #include "os/file.h"
 #include "read/read.h"
 #include "store_option.h"
+#include "tool/ci.h"
 #include "tool/control_chars.h"
 #include "tool/progress.h"
 
@@ -70,7 +71,7 @@ int init_run(struct opts *o)
 	if (create_event_store(path, is_default, &settings, &e) < 0)
 		fail_to_create_store(&e);
 	if (settings.shared && stat(path, &st) == 0 && (st.st_mode & S_ISGID) == 0 &&
-	    st.st_gid != getegid())
+	    st.st_gid != getegid() && ci_has_log())
 		tool_warn("the store is shared with your primary group, because you may not change "
 		          "the directory; to use the directory's group, empty it, run 'chmod g+s' "
 		          "on it as root, and repeat this command");
