@@ -22,6 +22,7 @@ struct watched_run {
 	char id[ID_UUID_LEN + 1];
 	struct buf beginning;
 	int64_t silence_ns;
+	bool is_confirmed; /* The client has reported since this server started. */
 };
 
 static struct watched_run *get_watched_runs(const struct vigild *d, size_t *ret_count)
@@ -42,9 +43,9 @@ static struct watched_run *find_watched_run(const struct vigild *d, const char *
 }
 
 /* A run that cannot be watched still counts as hung when its time is up. */
-static void watch_run(struct vigild *d, const char *id, struct span beginning)
+static void watch_run(struct vigild *d, const char *id, struct span beginning, bool is_confirmed)
 {
-	struct watched_run run = {0};
+	struct watched_run run = {.is_confirmed = is_confirmed};
 
 	if (find_watched_run(d, id) != NULL ||
 	    d->watched_runs.len / sizeof(run) >= WATCHED_RUNS_MAX || beginning.len > 4096 ||
@@ -123,6 +124,9 @@ static bool store_lost_run(struct vigild *d, const struct watched_run *run, int6
 		return true;
 	r.kind = RECORD_ENDED;
 	r.end = RUN_LOST;
+	if (!run->is_confirmed)
+		r.output = span_str("\"vigil: the server was restarted during this run, so the run "
+		                    "may have ended normally; check the job's own log\\n\"");
 	r.end_ns = now_ns - run->silence_ns > r.at_ns ? now_ns - run->silence_ns : r.at_ns;
 	return intake_flush_ping_job(&d->intake, r.job, &ignored) == 0 &&
 	       add_direct_run(d, &r, run->id, &ignored) == 0 &&
@@ -144,7 +148,7 @@ static int watch_stored_run(const struct run_record *r, void *arg, struct err *e
 	record_put_begin(&text, r);
 	for (uint32_t i = 0; !r->is_open && i < job->running_count; i++)
 		if (span_is(r->id, span_str(job->running[i].id)))
-			watch_run(d, job->running[i].id, buf_span(&text));
+			watch_run(d, job->running[i].id, buf_span(&text), false);
 	buf_done(&text);
 	return span_is(r->id, span_str(job->running[0].id));
 }
@@ -246,12 +250,10 @@ void api_add_run(const struct api_request *r)
 	if (!ping_job_find(r, record.job, &c))
 		return;
 	watched = find_watched_run(d, id);
-	if (record.kind == RECORD_BEGAN && watched == NULL)
-		watch_run(d, id, r->body);
-	else if (record.kind == RECORD_BEGAN)
-		watched->silence_ns = 0;
-	else if (watched != NULL)
+	if (watched != NULL)
 		forget_watched_run(d, watched);
+	if (record.kind == RECORD_BEGAN)
+		watch_run(d, id, r->body, true);
 	/* A run that is not watched may never end, so this run removes it as a ping would. */
 	(void)ping_find_run(&c, PING_START);
 	if (c.run[0] != '\0' && strcmp(c.run, id) != 0 && find_watched_run(d, c.run) == NULL) {

@@ -207,6 +207,7 @@ start_run() {
 	serve_with_clock
 	pass_minutes 8
 	wait_for 60 has_alert killed
+	grep -q 'may have ended normally' hook.requests
 	has_state other running
 }
 
