@@ -333,3 +333,12 @@ setup() {
 	[ "$(vigil crontab --wrap table | grep -oP 'vigil run \K\S+' | xargs)" = \
 	    'expdp-orcl curl-web ssh-ann@db' ]
 }
+
+@test "a job's name omits the value of a password option, and other values get a warning" {
+	printf '@daily %s\n' 'mongodump --password hush' 'redis-cli -a hush save' \
+	    'sshpass -p hush scp a b:' 'rsync -a /data b:' 'curl -fsSu me:hush http://web/x' >table
+	[ "$(vigil crontab --wrap table | grep -oP 'vigil run \K\S+' | xargs)" = \
+	    'mongodump redis-cli-save sshpass-scp rsync-data curl-x' ]
+	CI=true vigil crontab --wrap table 2>warnings
+	[ "$(grep secret warnings | grep -o 'table:[0-9]')" = table:5 ]
+}

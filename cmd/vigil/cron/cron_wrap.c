@@ -10,6 +10,7 @@
 
 #include "cron/crontab_impl.h"
 #include "setup/host_files.h"
+#include "tool/ci.h"
 #include "tool/helper.h"
 #include "tool/out.h"
 #include "vigil/cron/cron_call.h"
@@ -188,6 +189,10 @@ static void put_wrapped_job(struct table_wrapper *w, const struct crontab_line *
 		tool_warn("%s:%zu: only some crons use CRON_TZ, so '%s' gets its longest interval; "
 		          "for earlier alerts, write its five fields and their zone",
 		          w->table->where, line->number, name);
+	if (result >= 0 && w->names.may_have_secret && ci_has_log())
+		tool_warn("%s:%zu: the job's name includes an argument and will appear in alerts; "
+		          "change the name if that argument is a secret",
+		          w->table->where, line->number);
 	if (result >= 0 && cron_command_has_nonblocking_flock(line->command))
 		tool_warn("%s:%zu: '%s' is reported as failed whenever its lock is held; add '-E "
 		          "75' after flock to record that as a skip",

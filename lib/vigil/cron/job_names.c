@@ -137,6 +137,7 @@ static size_t find_program_word(const struct command_words *w, size_t i)
 struct name_text {
 	char text[JOB_NAMES_LEN_MAX + 1];
 	size_t len;
+	bool may_have_secret;
 };
 
 /*
@@ -200,6 +201,25 @@ static const char *skip_login(const char *word)
 }
 
 /*
+ * Leaving out every argument would be simpler, but would rename the jobs of users who generate
+ * their crontabs again at each deployment.
+ */
+static bool is_password_option(const char *program, const char *option)
+{
+	static const char *const patterns[][2] = {
+	    {"*", "--*password"}, {"*", "--*token"},   {"*", "--*secret"},
+	    {"*", "--pass"},      {"redis-cli", "-a"}, {"sshpass", "-p"},
+	    {"mongo*", "-p"},     {"curl", "-*u"},     {"curl", "--user"},
+	};
+
+	for (size_t i = 0; i < COUNT(patterns); i++)
+		if (fnmatch(patterns[i][0], program_base_name(program), 0) == 0 &&
+		    fnmatch(patterns[i][1], option, 0) == 0)
+			return true;
+	return false;
+}
+
+/*
  * Derives the name from the program at word i.  If that is a shell with an inline script (sh -c
  * 'text'), copies the script to ret_text instead, for the caller to examine.
  */
@@ -222,10 +242,15 @@ static void derive_name_from_program(struct command_words *w, size_t i, struct n
 	if (!strip_script_extension(w->word[i]) && !by_interpreter &&
 	    is_system_program(w->word[i])) {
 		/* Add the first operand that is a single word without spaces. */
-		while (strchr(w->word[operand], ' ') != NULL)
+		while (strchr(w->word[operand], ' ') != NULL ||
+		       (*w->word[operand] != '\0' &&
+		        is_password_option(w->word[i], w->word[operand - 1])))
 			operand = skip_option_words(w, operand + 1, "");
 		append_name_part(ret, w->word[i]);
 		append_name_part(ret, skip_login(w->word[operand]));
+		ret->may_have_secret =
+		    strstr(w->word[operand], "://") != NULL ||
+		    (*w->word[operand - 1] == '-' && strchr("/.~$", *w->word[operand]) == NULL);
 		return;
 	}
 	append_name_part(ret, w->word[i]);
@@ -350,6 +375,7 @@ int job_names_make(struct job_names *n, struct span command, struct span when,
 	for (unsigned i = 0; is_job_name_in_use(n, ret); i++, sum += i)
 		snprintf(ret + len, JOB_NAMES_LEN_MAX + 1 - len, i == 0 ? "-%04x" : "-%08x",
 		         i == 0 ? sum & 0xffff : sum);
+	n->may_have_secret = name.may_have_secret;
 	job_names_add(n, span_str(ret));
 	return buf_ok(&n->taken, e);
 }

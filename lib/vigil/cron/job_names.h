@@ -21,6 +21,8 @@ struct job_names { /* The names in use.  A zeroed struct is empty. */
 	/* The user to whom the next calls apply.  Each user has a separate set of names. */
 	struct span user;
 	struct buf taken; /* The caller frees this buffer. */
+	/* The last name has a part of a URL, or a word that may be the value of an option. */
+	bool may_have_secret;
 };
 
 /* Marks a name as in use by the current user. */
