@@ -199,7 +199,8 @@ static void put_lock_metrics(const char *store, const char *rest)
 			continue;
 		if (is_users_lock(&d) && listed[waiters > 0]++ < LOCK_SERIES_MAX) {
 			put_named_sample(&held, (double)age_s, store, "name", &d);
-			put_named_sample(&waiting, (double)waiters, store, "name", &d);
+			if (json_find(&d, "waiters") != NULL)
+				put_named_sample(&waiting, (double)waiters, store, "name", &d);
 		}
 		age_s = 0;
 	}
