@@ -18,6 +18,7 @@
 uint64_t max_lag = 1000;
 bool has_max_lag;
 int64_t max_age_ns = STALL_DEFAULT_NS;
+bool reports_hung_steps;
 
 static bool has_waited_for(struct span since, int64_t limit_ns)
 {
@@ -477,7 +478,8 @@ void assess_evlog(struct part_report *r, const struct tool_call q[2])
 
 struct saga_counts {
 	size_t all, open, stuck, queued, removed_failures;
-	struct job_groups stuck_jobs, unserved_jobs, stalled_jobs, stalled_sagas, failed_jobs;
+	struct job_groups stuck_jobs, unserved_jobs, stalled_jobs, failed_jobs;
+	struct job_groups stalled_sagas, hung_sagas;
 };
 
 static void add_affected_job(struct job_groups *g, const struct json_doc *d, const char *since_key)
@@ -545,6 +547,8 @@ static void assess_saga(struct part_report *r, struct saga_counts *c, const stru
 		add_affected_job(&c->failed_jobs, d, "since");
 	if (has_member_of_type(d, "stalled_since", JSON_STRING))
 		add_affected_job(is_job ? &c->stalled_jobs : &c->stalled_sagas, d, "stalled_since");
+	if (reports_hung_steps && is_member_true(d, "hung"))
+		add_affected_job(&c->hung_sagas, d, "since");
 	if (has_member_of_type(d, "no_worker_since", JSON_STRING))
 		add_affected_job(&c->unserved_jobs, d, "no_worker_since");
 	if (member_equals_string(d, "state", "stuck")) {
@@ -572,6 +576,8 @@ void assess_sagarun(struct part_report *r, const struct tool_call q[2])
 	static const struct job_symptom suspended = {"stalled", "is stalled", "are stalled",
 	                                             .is_of_sagas = true,
 	                                             .put_advice = put_resume_advice};
+	static const struct job_symptom hung = {"hung", "hangs in a step", "hang in a step",
+	                                        .is_of_sagas = true};
 	static const struct job_symptom failed = {"failed-jobs", "has failed", "have failed",
 	                                          .put_advice = put_failure_advice};
 	struct saga_counts c = {0};
@@ -589,6 +595,7 @@ void assess_sagarun(struct part_report *r, const struct tool_call q[2])
 	job_groups_report(&c.unserved_jobs, &unserved, &r->problems);
 	job_groups_report(&c.stalled_jobs, &stalled, &r->problems);
 	job_groups_report(&c.stalled_sagas, &suspended, &r->problems);
+	job_groups_report(&c.hung_sagas, &hung, &r->problems);
 	job_groups_report(&c.failed_jobs, &failed, &r->problems);
 	if (check_listing(r, &q[0], c.all))
 		buf_printf(&r->state, "%zu saga%s, %zu in progress, %zu stuck", c.all,
@@ -604,6 +611,7 @@ void assess_sagarun(struct part_report *r, const struct tool_call q[2])
 		buf_printf(&r->state, ", %zu failed", c.failed_jobs.count + c.removed_failures);
 	job_groups_done(&c.stalled_jobs);
 	job_groups_done(&c.stalled_sagas);
+	job_groups_done(&c.hung_sagas);
 	job_groups_done(&c.failed_jobs);
 	job_groups_done(&c.stuck_jobs);
 	job_groups_done(&c.unserved_jobs);

@@ -192,6 +192,7 @@ struct part_views examine_all_parts(bool needs_state, bool all_users)
 	const int64_t dir_deadline = wait_deadline_ms(DIR_TIMEOUT_MS);
 	struct disks disks = {.seen = tool_alloc(views.count, sizeof(*disks.seen))};
 
+	reports_hung_steps = all_users;
 	for (struct part_view *l = views.at; l < views.at + views.count; l++)
 		if (l->part != NULL)
 			start_part_commands(l, needs_state);

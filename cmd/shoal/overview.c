@@ -161,7 +161,7 @@ static void add_saga_row(struct overview_rows *r, const struct json_doc *d)
 
 	copy_member(r, "name", d, "saga");
 	(void)raise_age(&age_s, raw_string_member(d, "since"), clock_wall_ns());
-	if (member_equals_string(d, "state", "stuck") ||
+	if (member_equals_string(d, "state", "stuck") || is_member_true(d, "hung") ||
 	    (!is_job && json_find(d, "stalled_since") != NULL))
 		finish_row(r, RANK_BAD);
 	else if (is_waiting && (!is_job || json_find(d, "signal") != NULL))

@@ -22,6 +22,8 @@ static const struct problem_help {
     {"sagarun/stalled-jobs/*", "Queue % is stalled", "sagarun queues", "Check its workers."},
     {"sagarun/stalled/*", "Saga % is stalled", "sagarun list --name %",
      "Run 'sagarun resume --due', also from cron. If the saga is a script, run it again."},
+    {"sagarun/hung/*", "Saga % hangs in a step", "sagarun list --name %",
+     "Stop the step's command. If the step normally takes days, give it a timeout."},
     {"evlog/lag/*", "Consumer % is behind", "evlog cursor ls",
      "Run the consumer, or remove it with 'evlog cursor rm' if it is no longer needed."},
     {"evlog/parked/*", "Consumer % has parked events", "evlog read $parked-%",

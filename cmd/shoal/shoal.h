@@ -75,6 +75,8 @@ extern uint64_t max_lag;
 extern bool has_max_lag;
 /* A consumer whose next event has waited this long is reported too. */
 extern int64_t max_age_ns;
+/* True with --all-users.  Scripts rely on a plain `shoal doctor` accepting a step of any length. */
+extern bool reports_hung_steps;
 
 /* Parses the next line that is a JSON object, skipping other lines.  Returns false at the end. */
 bool next_tool_output_object(const char **rest, struct json_doc *d);

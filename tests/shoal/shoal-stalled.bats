@@ -142,6 +142,18 @@ fail_job() {
 	wait_for 60 eval '[ "$(ids_at +1h)" = sagarun/stalled/slow ]'
 }
 
+@test "--all-users reports a step that runs for days, unless it has a timeout" {
+	define slow "\"run\":\"$BLOCK\""
+	define outer '"saga":"slow.json"'
+	define limited "\"run\":\"$BLOCK\",\"timeout\":\"5d\""
+	start_blocked run outer.json
+	rm began
+	start_blocked run limited.json
+	export STATE_DIRECTORY=$PWD/state # This excludes the real users of the machine.
+	at +30h shoal doctor --all-users
+	[ "$(at +2d shoal doctor --all-users --json | jq -r .id)" = sagarun/hung/slow ]
+}
+
 @test "a consumer is stalled only by events that it selects" {
 	echo 1 | at -9d evlog append -q rare -t T
 	at -9d evlog consume nightly rare -- true

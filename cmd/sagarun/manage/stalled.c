@@ -8,6 +8,7 @@
 #include "base/json/json.h"
 #include "base/stall.h"
 #include "sagarun/run/attempt.h"
+#include "sagarun/step/step.h"
 #include "store/catalog.h"
 #include "tool/out.h"
 
@@ -209,4 +210,18 @@ int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j)
 		is_stalled =
 		    !has_outer_saga(store, j->id) && (is_stalled || !has_saga_process(store, j));
 	return is_stalled ? due_ns : 0;
+}
+
+bool saga_has_hung_step(const struct saga_journal *j)
+{
+	for (size_t i = 0; !journal_is_job(j) && i < j->def->count; i++) {
+		const struct saga_step *st = &j->saga->steps[i];
+		const struct saga_command *c = saga_phase_command(&j->def->steps[i], st->phase);
+
+		/* An inner saga may be waiting for a signal, and is examined on its own. */
+		if (st->state == SAGA_STEP_ACTIVE && c->kind != &step_saga && c->timeout_ns == 0 &&
+		    stall_is_overdue(st->started_ns, STALL_DEFAULT_NS, evlog_clock_ns(j->store)))
+			return true;
+	}
+	return false;
 }

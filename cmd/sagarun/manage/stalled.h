@@ -21,4 +21,7 @@ int64_t stall_find_unserved_time(struct stall_view *v, const struct saga_journal
 /* Returns since when a saga or job has been due if it is stalled, or 0 otherwise. */
 int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j);
 
+/* Returns true if a saga that is not a job has a command that is overdue and has no timeout. */
+bool saga_has_hung_step(const struct saga_journal *j);
+
 #endif

@@ -165,6 +165,8 @@ static void print_saga_json(struct saga_listing *l, const struct saga_journal *j
 		json_row_time(&row, "no_worker_since", unserved_ns);
 	if (stalled_ns != 0)
 		json_row_time(&row, "stalled_since", stalled_ns);
+	else if (l->counts_finished && saga_has_hung_step(j))
+		json_row_bool(&row, "hung", true);
 	if (l->selection.has_ids ? failure_is_open(j) : l->catalog.is_open_failure)
 		json_row_bool(&row, "failed", true);
 	if (l->counts_finished)
