@@ -494,12 +494,13 @@ static void add_stuck_saga_problem(struct part_report *r, const struct json_doc 
 	struct problem *p = add_named_problem(r, "stuck", "saga", d, "id");
 	const struct span since = raw_string_member(d, "since");
 	const struct span name = raw_string_member(d, "saga"), step = raw_string_member(d, "step");
+	const char *place = is_member_true(d, "undo") ? " while undoing step " : " at step ";
 
 	buf_add_str(&p->text, " is stuck: sagarun status ");
 	add_printable_member(&p->text, d, "id");
 	buf_add(&p->since, since.p, since.len);
 	buf_printf(&p->title, "Saga %.*s is stuck%s%.*s", (int)name.len, name.p,
-	           step.len > 0 ? " at step " : "", (int)step.len, step.p);
+	           step.len > 0 ? place : "", (int)step.len, step.p);
 }
 
 static void put_resume_advice(struct buf *to, struct span name)

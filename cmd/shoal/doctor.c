@@ -360,10 +360,12 @@ static void limit_users_problems(struct part_view *l, const struct part_view *en
  * their total below PROBLEMS_MAX, so that no part can crowd out another.  Other users share the
  * rest of the list.
  */
-static void send_problems_to_vigil(struct part_views views, bool is_bare)
+static void send_problems_to_vigil(struct part_views views, bool is_bare, bool all_users)
 {
-	long room = PROBLEMS_MAX - 1; /* vigil reserves the last entry. */
+	long room = PROBLEMS_MAX - 1 - all_users; /* vigil reserves the last entry. */
 
+	if (all_users)
+		job_notice_problem(PROBLEM_ALL_USERS, "", "", false);
 	for (struct part_view *l = views.at; l < views.at + views.count; l++) {
 		struct problems *list = &l->report.problems;
 		const size_t printed = list->count;
@@ -430,7 +432,7 @@ int shoal_doctor(struct opts *o)
 			status = TOOL_NO;
 		}
 	if (is_under_vigil)
-		send_problems_to_vigil(views, is_bare);
+		send_problems_to_vigil(views, is_bare, all_users);
 	free_part_views(views);
 	return status;
 }

@@ -1,5 +1,7 @@
 #include "overview.h"
 
+#include <fnmatch.h>
+
 #include "backup/store.h"
 #include "base/count.h"
 #include "base/json/json_each.h"
@@ -121,6 +123,16 @@ static void add_missing_ring_rows(struct overview_rows *r)
 	}
 }
 
+/* The first word of a shell command may be an assignment of a secret, so it must be a plain path. */
+static void add_holder_program(struct overview_rows *r, struct span command)
+{
+	const struct span word = span_cut(&command, ' ');
+
+	if (word.len > 0 &&
+	    fnmatch("*[!A-Za-z0-9/._+-]*", format_permanent("%.*s", (int)word.len, word.p), 0) != 0)
+		overview_add_text(&r->row, "program", word);
+}
+
 /* The holders of a lock are listed together.  The row describes the last, which is the oldest. */
 static void add_lock_row(struct overview_rows *r, const struct json_doc *d)
 {
@@ -137,6 +149,7 @@ static void add_lock_row(struct overview_rows *r, const struct json_doc *d)
 	if (r->holders > 1)
 		json_add_u64(&r->row, "holders", r->holders);
 	r->holders = 0;
+	add_holder_program(r, raw_string_member(d, "command"));
 	finish_row(r, rank_row(r, name, number_member_or_zero(d, "waiters") > 0));
 }
 
@@ -176,6 +189,7 @@ static void add_consumer_row(struct overview_rows *r, const struct json_doc *d)
 	const bool is_bad =
 	    member_equals_string(d, "state", "damaged") || member_equals_string(d, "state", "lost");
 
+	copy_member(r, "since", d, "waiting_since");
 	if (json_find(d, "lag") != NULL)
 		json_add_u64(&r->row, "lag", lag);
 	if (raw_string_member(d, "program").len > strlen("-"))
@@ -195,13 +209,17 @@ static const struct row_kind {
 	size_t call; /* The index of the part's command that prints the listing. */
 	/* Completes the row for a line of the listing.  A row that is not finished is dropped. */
 	void (*add_rows)(struct overview_rows *r, const struct json_doc *d);
-	const char *members[7]; /* The members that are copied under their own names. */
+	const char *members[8]; /* The members that are copied under their own names. */
 } row_kinds[] = {
     {"cluster", "raftd", 0, add_cluster_rows, {NULL}},
     {"ring", "chordd", 1, add_ring_row, {"records"}},
     {"locks", "dlock", 1, add_lock_row, {"name", "host", "pid", "since", "waiters"}},
     {"queues", "sagarun", 1, add_queue_row, {"name", "due", "running", "failed", "paused"}},
-    {"sagas", "sagarun", 0, add_saga_row, {"id", "state", "step", "exit", "signal", "since"}},
+    {"sagas",
+     "sagarun",
+     0,
+     add_saga_row,
+     {"id", "state", "step", "undo", "exit", "signal", "since"}},
     {"consumers", "evlog", 1, add_consumer_row, {"name", "parked", "state"}},
     {"breakers", "breaker", 0, add_breaker_row, {"name", "state"}},
 };

@@ -189,7 +189,7 @@ static void add_users_view(struct part_views *all, const struct host_part *p,
 	/* Only the owner counts, because a user with fewer rights would hide the problems. */
 	if (exists && st.st_uid == user->user.uid && !has_view_of_dir(all, p, &st))
 		l.part = p;
-	else if (!exists && is_named && p->is_events)
+	else if (exists ? st.st_uid != user->user.uid : is_named && p->is_events)
 		l.missing = p;
 	else
 		return;

@@ -13,14 +13,15 @@ const joinPresent = (texts, separator) => texts.filter(Boolean).join(separator);
 const describeMember = (r) => [joinPresent([r.role, r.state], ", "),
 	r.lag > 0 && "lag " + grouped(r.lag), positiveCount(r.records, "record")];
 const describeLock = (r, age) => [positiveCount(r.waiters, "waiter"),
-	joinPresent(["held", prefixed("by", r.user), prefixed("on", r.host), prefixed("for", age)], " "),
+	joinPresent(["held", prefixed("by", r.program), prefixed("on", r.host), prefixed("for", age)], " "),
 	prefixed("pid", r.pid), positiveCount(r.holders, "holder")];
 const describeQueue = (r, age) => [joinPresent([r.paused && "paused", grouped(+r.due || 0) + " due"], ", "),
 	prefixed("oldest", age), grouped(+r.running || 0) + " running", grouped(+r.failed || 0) + " failed",
 	r.workers >= 0 && countOf(+r.workers, "worker")];
-const describeSaga = (r, age) => [joinPresent([r.state, prefixed("for", age)], " "), prefixed("at step", r.step),
+const describeSaga = (r, age) => [joinPresent([r.state, prefixed("for", age)], " "),
+	prefixed(r.undo ? "undoing step" : "at step", r.step),
 	prefixed("exit status", r.exit), prefixed("awaits signal", r.signal), prefixed("id", r.id)];
-const describeConsumer = (r) => [r.lag >= 0 && countOf(+r.lag, "event") + " behind",
+const describeConsumer = (r, age) => [r.lag >= 0 && countOf(+r.lag, "event") + " behind", prefixed("waiting for", age),
 	r.projection && "projection", r.state, positiveCount(r.parked, "parked event")];
 const describeBreaker = (r, age) => [joinPresent([r.state, prefixed("for", age)], " ")];
 

@@ -45,7 +45,7 @@ check_lock_rows() {
 	wait_for 60 lock_has_processes alone 1
 	examine
 	part_has locks '[.rows[] | [.name, .holders, .waiters]] == [["db",2,1], ["alone",null,0]]'
-	part_has locks ".rows[0] | .pid == $first and .host and .since"
+	part_has locks ".rows[0] | .pid == $first and .host and .since and .program == \"sh\""
 	run ! grep SECRET overview
 }
 
@@ -59,7 +59,7 @@ check_lock_rows() {
 	jq -e '.parts == [] and .problems == []' overview
 }
 
-@test "a lock shows its oldest holder and its waiters, but no command" {
+@test "a lock shows its oldest holder and its waiters, but no arguments" {
 	check_lock_rows
 }
 
@@ -89,6 +89,30 @@ check_lock_rows() {
 	[[ $(paste_command sagarun/stuck) == *'sagarun retry'* ]]
 	[ "$(shoal doctor)" = "$(<printed)" ]
 	run ! grep SECRET overview
+}
+
+@test "a stuck undo is distinguished from a stuck step" {
+	echo '{"saga":"site","steps":[{"id":"upload","run":"true","undo":"exit 65"},
+		{"id":"switch","run":"false"}]}' >site.json
+	exits_with 3 sagarun run site.json
+	examine
+	[ "$(problem sagarun/stuck title)" = 'Saga site is stuck while undoing step upload' ]
+	part_has sagas '.rows[0].undo'
+}
+
+@test "the advice for failed jobs affects only one queue" {
+	local queue line
+	for queue in mail other charge; do
+		sagarun submit -q $queue
+		sagarun work --drain $queue -- false
+	done
+	examine
+	problem sagarun/failed-jobs/mail advice | grep -o "sagarun [^']*" >advice
+	for queue in mail other; do
+		read -r line
+		sh -c "${line/QUEUE/$queue}" </dev/null
+	done <advice
+	ids_are sagarun/failed-jobs/charge
 }
 
 @test "a saga shows a step that has been running for a long time" {

@@ -70,6 +70,18 @@ set_store() { on "$1" "mkdir -p .config/shoal; echo $2 >>.config/shoal/env"; }
 	[[ $output != *'sagarun@ann: 1 job'* ]]
 }
 
+@test "neither a plain doctor nor a change of a store's owner resolves a user's problem" {
+	on ann "$trip"
+	alerts
+	on root 'vigil run shoal-doctor -- shoal doctor'
+	[ -z "$(on root 'vigil check --no-host')" ]
+	on root 'cd /home/ann/.local/state/shoal; chmod 777 breaker; chown root breaker'
+	[ -z "$(alerts)" ]
+	on root 'cd /home/ann/.local/state/shoal; chmod 700 breaker; chown ann breaker'
+	on ann 'breaker reset pay'
+	[[ $(alerts) == *resolved* ]]
+}
+
 @test "a store that hangs does not hide the problems of other stores" {
 	on ann "$fail_job; $trip"
 	on bob "$fail_job"

@@ -142,6 +142,8 @@ static void put_blocked_step(struct buf *row, const struct saga *s)
 	if (at == SAGA_NO_STEP)
 		return;
 	json_row_str(row, "step", s->def->steps[at].name);
+	if (s->steps[at].phase == SAGA_UNDO)
+		json_row_bool(row, "undo", true);
 	if (s->steps[at].why == SAGA_EXIT && s->steps[at].status > 0)
 		json_row_number(row, "exit", (uint64_t)s->steps[at].status);
 }

@@ -34,6 +34,8 @@
 #define PROBLEM_SCOPE_MAX 16
 /* A marker that explains exit status 1 by a problem that vigil check reports itself. */
 #define PROBLEM_REPORTED  "reported/"
+/* A marker of shoal doctor --all-users.  Only such a run resolves the problems that need it. */
+#define PROBLEM_ALL_USERS "all-users/"
 
 struct listed_problem {
 	struct span id, text, scope;

@@ -49,7 +49,7 @@ static bool shows_run_details(const struct incident_ref *ref)
 
 void describe_command(struct buf *b, struct job_store *store, const struct incident_ref *ref)
 {
-	if (shows_run_details(ref))
+	if (shows_run_details(ref) && ref->incident->kind != INCIDENT_LISTED)
 		describe_job_command(b, store, ref->job);
 }
 

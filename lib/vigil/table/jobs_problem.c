@@ -45,6 +45,12 @@ static bool names_item_of_store(const char *id)
 	return strchr(id, '/') != strrchr(id, '/');
 }
 
+static bool problem_needs_all_users(struct span id)
+{
+	return memchr(id.p, '@', problem_id_prefix(id).len) != NULL ||
+	       span_has_prefix(id, span_str("sagarun/hung/"));
+}
+
 /*
  * Returns true if the new list contains the problem, or says that the problem could not be
  * examined.
@@ -52,6 +58,7 @@ static bool names_item_of_store(const char *id)
 static bool problem_may_still_exist(const struct job_problem *problem, struct span list)
 {
 	const struct span id = span_str(problem->id);
+	bool is_examined = !problem_needs_all_users(id);
 	struct problem_reader reader;
 	struct listed_problem listed;
 
@@ -63,8 +70,9 @@ static bool problem_may_still_exist(const struct job_problem *problem, struct sp
 		if (span_is(listed.id, id) ||
 		    (keeps && span_is(problem_id_prefix(listed.id), problem_id_prefix(id))))
 			return true;
+		is_examined |= span_is(listed.id, span_str(PROBLEM_ALL_USERS));
 	}
-	return false;
+	return !is_examined;
 }
 
 /*

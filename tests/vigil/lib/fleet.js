@@ -104,7 +104,7 @@ function makeOverview(host) {
 	return {problems: [], parts: [
 		{kind: "cluster", store: "http://node0:8500", scope: "5ca1ab1e",
 			rows: ["leader", "follower", "follower"].map((role, i) => ({name: "node" + i, role, state: "up"}))},
-		part("locks", {host, user: "root", pid: 4711, since, waiters: 1}),
+		part("locks", {host, program: "psql", pid: 4711, since, waiters: 1}),
 		part("queues", {due: 12, running: 2, failed: 0, since, workers: 2}),
 		part("sagas", {id: "release-42", state: "waiting", step: "approval", signal: "approved", since}),
 		part("consumers", {lag: 8, parked: 0}),

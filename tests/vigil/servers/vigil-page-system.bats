@@ -29,7 +29,7 @@ doctor() {
 	doctor web1 -5 "overview: {parts: [$cluster]}"
 	since=$(stamp -7230) doctor web2 -5 "overview: {parts: [$cluster,"'
 	    {kind: "locks", store: "l", owner: "app", omitted: 7, rows: [
-		{name: "migrate", host: "db1", user: "ann", pid: 9, since: env.since, waiters: 2}]},
+		{name: "migrate", host: "db1", program: "psql", pid: 9, since: env.since, waiters: 2}]},
 	    {kind: "locks", store: "redis://cache", state: "unlisted"},
 	    {kind: "queues", store: "q", rows: [{name: "mail", due: 40, running: 1, failed: 3,
 		since: env.since, workers: 0}]},
@@ -40,7 +40,7 @@ doctor() {
 	doctor db1 -3630 'overview: {parts: [{kind: "ring", rows: [{name: "r1", state: "up"}]}]}'
 	drive <<-'JS'
 	await page.open(env.at);
-	for (const text of ["leader, up", "and 1 more host", "held by ann on db1 for 2h · pid 9",
+	for (const text of ["leader, up", "and 1 more host", "held by psql on db1 for 2h · pid 9",
 		"2 waiters", "user app", "7 more locks not shown", "are not scanned", "40 due",
 		"oldest 2h · 1 running · 3 failed · 0 workers", "at step pay · exit status 7",
 		"could not be read", "This store has a problem", "Old data: 1h"])
