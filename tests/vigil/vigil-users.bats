@@ -258,6 +258,13 @@ mails() {
 	[[ $(ahead=+5h as ann vigil 2>&1) == *'no check since'* ]]
 }
 
+@test "a server learns the crontab line of a job that has not started before the join" {
+	as root sh -c 'umask 022; echo "0 3 * * * ann vigil run new 1d -- dump.sh" >/etc/cron.d/jobs'
+	join
+	report
+	evlog read --all -s store/server/events | grep -F 'dump.sh (/etc/cron.d/jobs:1)'
+}
+
 @test "a user's run goes straight to a server until the shared store is checked" {
 	serve
 	as root vigil setup --no-cron

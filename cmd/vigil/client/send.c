@@ -22,6 +22,7 @@
 #include "tool/tool.h"
 #include "vigil/member.h"
 #include "vigil/protocol/report.h"
+#include "vigil/table/describe.h"
 
 #define CURSOR    "server"
 #define REPLY_MAX 65536
@@ -346,12 +347,18 @@ static int emit_job_removal(const struct run_record *r, void *arg, struct err *e
 static int emit_job_state(struct sender *x, const struct job_entry *job, struct err *e)
 {
 	struct run_record r = job_make_record(job, RECORD_STATE, clock_wall_ns());
+	struct buf command = {0};
+	int result;
 
+	describe_job_command(&command, x->store, job);
+	r.command = buf_span(&command);
 	buf_clear(&x->state);
 	job_put_state(&x->state, job);
 	r.since_ns = job->begin_ns > job->scheduled_ns ? job->begin_ns : job->scheduled_ns;
 	r.state = buf_span(&x->state);
-	return buf_ok(&x->state, e) < 0 ? -1 : emit_with_new_id(x, r, e);
+	result = buf_ok(&x->state, e) < 0 ? -1 : emit_with_new_id(x, r, e);
+	buf_done(&command);
+	return result;
 }
 
 static int emit_host_mute(struct sender *x, struct err *e)

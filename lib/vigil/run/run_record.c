@@ -166,9 +166,9 @@ static void put_control_members(struct buf *b, const struct run_record *r)
 		member_put_text(b, "run", r->run);
 		json_add_optional(b, "output", r->output);
 	}
+	member_put_plain(b, "command", r->command, RECORD_COMMAND_MAX);
 	if (r->kind == RECORD_SCHEDULED) {
 		put_schedule_members(b, r);
-		member_put_plain(b, "command", r->command, RECORD_COMMAND_MAX);
 		member_put_true(b, "crontab", r->is_from_crontab);
 		member_put_true(b, r->line == LINE_PRESENT ? "has_line" : "lost_line",
 		                r->line != LINE_UNKNOWN);
@@ -428,6 +428,7 @@ static int get_control_members(const struct json_doc *d, enum run_record_kind ki
 	if (member_get_text(d, "order", 16, &word, e) < 0 ||
 	    get_name_member(d, "job", RECORD_NAME_MAX, &r->job, e) < 0 ||
 	    member_get_time(d, "at", &r->at_ns, e) < 0 ||
+	    member_get_text(d, "command", RECORD_COMMAND_MAX, &r->command, e) < 0 ||
 	    member_get_time(d, "until", &r->until_ns, e) < 0)
 		return -1;
 	if (!span_is(word, span_str(control_names[kind])))
@@ -448,8 +449,6 @@ static int get_control_members(const struct json_doc *d, enum run_record_kind ki
 		r->line = member_is_true(d, "has_line")    ? LINE_PRESENT
 		          : member_is_true(d, "lost_line") ? LINE_REMOVED
 		                                           : LINE_UNKNOWN;
-		if (member_get_text(d, "command", RECORD_COMMAND_MAX, &r->command, e) < 0)
-			return -1;
 		return get_schedule_members(d, r, e);
 	}
 	if (kind == RECORD_LOGGED)
