@@ -24,7 +24,7 @@ static int put_recorded_command(const struct run_record *r, void *b, struct err 
 
 	(void)e;
 	if (r->command.len == 0)
-		return r->line == LINE_REMOVED || (r->kind == RECORD_ENDED && r->end != RUN_LOST);
+		return r->kind == RECORD_ENDED && r->end != RUN_LOST;
 	(void)span_cut(&place, ' ');
 	job_names_find_program(r->command, program);
 	if (place.len == 0 || (*place.p == '(' && shell_find_text(place, " ") == NULL))
@@ -38,7 +38,8 @@ void describe_job_command(struct buf *b, struct job_store *store, const struct j
 {
 	struct err ignored;
 
-	(void)job_store_each(store, job, JOB_STORE_RUNS, put_recorded_command, b, &ignored);
+	if (job->line != LINE_REMOVED)
+		(void)job_store_each(store, job, JOB_STORE_RUNS, put_recorded_command, b, &ignored);
 }
 
 /* A resolution does not repeat the details that its alert has shown. */
