@@ -123,7 +123,7 @@ static void add_missing_ring_rows(struct overview_rows *r)
 	}
 }
 
-/* The first word of a shell command may be an assignment of a secret, so it must be a plain path. */
+/* The first word of a shell command may assign a secret, so only a plain path is shown. */
 static void add_holder_program(struct overview_rows *r, struct span command)
 {
 	const struct span word = span_cut(&command, ' ');

@@ -107,11 +107,11 @@ check_lock_rows() {
 		sagarun work --drain $queue -- false
 	done
 	examine
-	problem sagarun/failed-jobs/mail advice | grep -o "sagarun [^']*" >advice
+	problem sagarun/failed-jobs/mail advice | grep -o "sagarun [^']*" >commands
 	for queue in mail other; do
 		read -r line
 		sh -c "${line/QUEUE/$queue}" </dev/null
-	done <advice
+	done <commands
 	ids_are sagarun/failed-jobs/charge
 }
 

@@ -209,3 +209,15 @@ unseen() {
 	[ "$(events)" = "$before" ]
 	run -1 as root grep -r hush /var/lib/shoal/vigil
 }
+
+@test "a reminder shows a job's line again after that line was restored" {
+	local line='2 10 * * * root vigil run late 2m --grace 30s -- true'
+	table /etc/cron.d/jobs "$line"
+	at 10:02 root vigil run late 2m --grace 30s -- true
+	check_at 10:02
+	table /etc/cron.d/jobs "#$line"
+	run -0 check_at 10:06
+	[[ $output == *'line was removed'* && $output != *command:* ]]
+	table /etc/cron.d/jobs "$line"
+	check_at 10:08 root --remind 1m | grep -Fx '    command: true (/etc/cron.d/jobs:1)'
+}

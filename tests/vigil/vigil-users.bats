@@ -259,10 +259,10 @@ mails() {
 }
 
 @test "a server learns the crontab line of a job that has not started before the join" {
-	as root sh -c 'umask 022; echo "0 3 * * * ann vigil run new 1d -- dump.sh" >/etc/cron.d/jobs'
+	as root sh -c 'umask 022; echo "0 3 * * * ann vigil run new 1d -- dump" >/etc/cron.d/jobs'
 	join
 	report
-	evlog read --all -s store/server/events | grep -F 'dump.sh (/etc/cron.d/jobs:1)'
+	evlog read --all -s store/server/events | grep -F 'dump (/etc/cron.d/jobs:1)'
 }
 
 @test "a user's run goes straight to a server until the shared store is checked" {

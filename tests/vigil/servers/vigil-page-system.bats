@@ -29,7 +29,8 @@ doctor() {
 	doctor web1 -5 "overview: {parts: [$cluster]}"
 	since=$(stamp -7230) doctor web2 -5 "overview: {parts: [$cluster,"'
 	    {kind: "locks", store: "l", owner: "app", omitted: 7, rows: [
-		{name: "migrate", host: "db1", program: "psql", pid: 9, since: env.since, waiters: 2}]},
+		{name: "migrate", host: "db1", program: "psql", pid: 9,
+		 since: env.since, waiters: 2}]},
 	    {kind: "locks", store: "redis://cache", state: "unlisted"},
 	    {kind: "queues", store: "q", rows: [{name: "mail", due: 40, running: 1, failed: 3,
 		since: env.since, workers: 0}]},
