@@ -9,36 +9,40 @@
 
 #include "base/le.h"
 #include "base/text.h"
+#include "git.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/proc/sig.h"
 #include "os/wait.h"
 #include "tool/ci.h"
 
-#define NOTE_TTL_NS (CLOCK_NS_PER_SEC * 86400 * 7)
-#define NOTE_LEN    16 /* Bytes that are saved for each part: the hashes of its name and value. */
+static void add_option_argument(const char **list, size_t *count, const struct opts *o)
+{
+	if (*count == CACHE_KEY_PARTS_MAX)
+		opts_bad(o, "given more than %d times", CACHE_KEY_PARTS_MAX);
+	list[(*count)++] = o->arg;
+}
 
 bool cache_key_parse_option(struct cache_key *k, const struct opts *o, int id)
 {
-	const char **list = id == OPT_ENV ? k->env : id == OPT_MTIME ? k->mtimes : k->files;
-	size_t *count = id == OPT_ENV     ? &k->env_count
-	                : id == OPT_MTIME ? &k->mtime_count
-	                                  : &k->file_count;
-
 	if (id == OPT_KEY)
 		k->key = o->arg;
 	else if (id == OPT_STDIN)
 		k->has_stdin = true;
 	else if (id == OPT_OUTPUT)
 		outputs_parse_option(&k->outputs, o);
-	else if (id != OPT_ENV && id != OPT_FILE && id != OPT_OPTIONAL_FILE && id != OPT_MTIME)
-		return false;
-	else if (*count == CACHE_KEY_PARTS_MAX)
-		opts_bad(o, "given more than %d times", CACHE_KEY_PARTS_MAX);
+	else if (id == OPT_ENV)
+		add_option_argument(k->env, &k->env_count, o);
+	else if (id == OPT_GIT)
+		add_option_argument(k->git_paths, &k->git_count, o);
+	else if (id == OPT_MTIME)
+		add_option_argument(k->mtimes, &k->mtime_count, o);
+	else if (id == OPT_FILE || id == OPT_OPTIONAL_FILE)
+		add_option_argument(k->files, &k->file_count, o);
 	else
-		list[(*count)++] = o->arg;
+		return false;
 	if (id == OPT_OPTIONAL_FILE)
-		k->is_optional[*count - 1] = true;
+		k->is_optional[k->file_count - 1] = true;
 	return true;
 }
 
@@ -101,10 +105,19 @@ static void add_command_to_key(struct cache_key *k, char *const *command)
 static void add_directory_to_key(struct cache_key *k)
 {
 	char *path = getcwd(NULL, 0);
+	struct buf relative = {0};
+	struct err ignored;
 
 	if (path == NULL)
 		tool_dief(TOOL_OSERR, "find the current directory: %s", strerror(errno));
-	add_cache_key_part(k, "folder", span_str(path), path);
+	if (k->git_count > 0 && git_find_directory(&relative, &ignored) == 0) {
+		add_cache_key_part(k, "folder", span_str(relative.data), relative.data);
+		/* The packages of a repository often share a command, but each has its last run. */
+		hash_to_result_id(k->command_id, &k->hash);
+	} else {
+		add_cache_key_part(k, "folder", span_str(path), path);
+	}
+	buf_done(&relative);
 	free(path);
 }
 
@@ -203,6 +216,16 @@ static bool is_stdin_pipe(const char *path)
 	       is_same_file(&st, &in);
 }
 
+static void warn_if_pattern(const char *option, const char *missing)
+{
+	static bool has_warned;
+
+	if (has_warned || strpbrk(missing, "*?[") == NULL)
+		return;
+	tool_warn("%s '%s': no file has this name, and patterns are not expanded", option, missing);
+	has_warned = true;
+}
+
 /*
  * Adds the contents of file i to the cache key.  Its position among the files matters, but its name
  * does not.
@@ -227,7 +250,7 @@ static void add_file_to_key(struct cache_key *k, size_t i)
 	fd = file_open(&io_os, AT_FDCWD, k->files[i], O_RDONLY, 0, &e);
 	if (fd >= 0 && ci_is_job() && faccessat(fd, ".git", F_OK, 0) == 0)
 		tool_warn("the key includes '%s/.git', which differs in each clone; name only the "
-		          "files that the command reads",
+		          "files that the command reads, or use --git",
 		          k->files[i]);
 	if (fd >= 0)
 		add_contents_to_key(k, name, k->files[i], fd, NULL);
@@ -236,13 +259,9 @@ static void add_file_to_key(struct cache_key *k, size_t i)
 	else
 		tool_dief(TOOL_NOINPUT, "--file: %s%s", e.msg,
 		          e.code == ENOENT ? "; use --optional-file if it may be missing" : "");
+	if (fd < 0 && ci_has_log())
+		warn_if_pattern("--optional-file", k->files[i]);
 	file_close(&io_os, fd);
-}
-
-static void find_own_outputs(struct contents_walk *w)
-{
-	(void)fstat(STDOUT_FILENO, &w->outputs[0]);
-	(void)fstat(STDERR_FILENO, &w->outputs[1]);
 }
 
 static void add_files_to_key(struct cache_key *k)
@@ -251,8 +270,7 @@ static void add_files_to_key(struct cache_key *k)
 		return;
 	k->hashed_s = clock_wall_ns() / CLOCK_NS_PER_SEC;
 	k->walk.has_execute_bit = k->outputs.count > 0;
-	hash_blake2b_init(&k->walk.stamps);
-	find_own_outputs(&k->walk);
+	contents_begin(&k->walk);
 	for (size_t i = 0; i < k->file_count; i++)
 		add_file_to_key(k, i);
 }
@@ -313,7 +331,6 @@ enum files_state cache_key_check_files(const struct cache_key *k)
 
 static void add_mtime_to_key(struct cache_key *k, size_t i, struct contents_walk *w)
 {
-	static bool has_warned; /* The key is computed again after the run. */
 	unsigned char hash[HASH_BLAKE2B_LEN];
 	struct buf shown = {0};
 	char name[32];
@@ -325,11 +342,8 @@ static void add_mtime_to_key(struct cache_key *k, size_t i, struct contents_walk
 		tool_dief(TOOL_NOINPUT, "--mtime: the file name is empty");
 	if (contents_hash_mtimes(w, k->mtimes[i], &st, hash, &e) < 0)
 		tool_dief(TOOL_NOINPUT, "--mtime '%s': %s", k->mtimes[i], e.msg);
-	if (st.st_mode == 0 && strpbrk(k->mtimes[i], "*?[") != NULL && !has_warned) {
-		tool_warn("--mtime '%s': no file has this name, and patterns are not expanded",
-		          k->mtimes[i]);
-		has_warned = true;
-	}
+	if (st.st_mode == 0)
+		warn_if_pattern("--mtime", k->mtimes[i]);
 	snprintf(name, sizeof(name), "mtime %zu", i + 1);
 	if (st.st_mode == 0)
 		buf_printf(&shown, "%s (missing)%c", k->mtimes[i], '\0');
@@ -354,7 +368,7 @@ static void add_mtimes_to_key(struct cache_key *k)
 
 	if (k->mtime_count == 0)
 		return;
-	find_own_outputs(&w);
+	contents_begin(&w);
 	k->first_mtime_part = k->part_count;
 	for (size_t i = 0; i < k->mtime_count; i++)
 		add_mtime_to_key(k, i, &w);
@@ -371,7 +385,7 @@ bool cache_key_has_new_mtime(const struct cache_key *k)
 	struct stat st;
 
 	if (k->mtime_count > 0)
-		find_own_outputs(&w);
+		contents_begin(&w);
 	for (size_t i = 0; i < k->mtime_count; i++)
 		if (contents_hash_mtimes(&w, k->mtimes[i], &st, hash, &ignored) < 0 ||
 		    k->parts[k->first_mtime_part + i].value_hash !=
@@ -425,7 +439,23 @@ static void add_outputs_to_key(struct cache_key *k)
 		add_cache_key_part(k, "architecture", span_str(system.machine), system.machine);
 }
 
-void cache_key_compute(struct cache_key *k, char *const *command)
+static int add_sources_to_key(struct cache_key *k, struct err *e)
+{
+	const struct source_scan scan = {k->git_paths, &k->outputs, &k->last_sources, NULL};
+	unsigned char hash[HASH_BLAKE2B_LEN];
+	char shown[64];
+
+	cache_key_load_last_sources(k);
+	if (sources_scan(&scan, &k->sources, e) < 0)
+		return err_wrap(e, "--git");
+	sources_hash(&k->sources, hash);
+	snprintf(shown, sizeof(shown), "%zu, %02x%02x%02x%02x", k->sources.count, hash[0], hash[1],
+	         hash[2], hash[3]);
+	add_cache_key_part(k, "git files", (struct span){(const char *)hash, sizeof(hash)}, shown);
+	return 0;
+}
+
+int cache_key_compute(struct cache_key *k, char *const *command, struct err *e)
 {
 	const struct span prefix = key_prefix();
 
@@ -440,6 +470,8 @@ void cache_key_compute(struct cache_key *k, char *const *command)
 	if (k->key == NULL)
 		add_directory_to_key(k);
 	add_outputs_to_key(k);
+	if (k->git_count > 0 && add_sources_to_key(k, e) < 0)
+		return -1;
 	add_variables_to_key(k);
 	add_files_to_key(k);
 	add_mtimes_to_key(k);
@@ -448,77 +480,5 @@ void cache_key_compute(struct cache_key *k, char *const *command)
 	hash_to_result_id(k->id, &k->hash);
 	if (k->has_former_id)
 		hash_to_result_id(k->former_id, &k->former_hash);
-}
-
-/*
- * ---- Saved hashes of the parts, from which `dcache why` finds what has changed.  A short secret
- * could be guessed from its hash, so they are kept only in a private store.
- */
-
-void cache_key_save_parts(const struct cache_key *k, struct cache *c)
-{
-	struct cache *own = open_private_cache(c, true);
-	char text[OWN_KEY_SIZE];
-	struct cache_op op = {.verb = CACHE_SET,
-	                      .key = format_own_key(text, "why", k->command_id),
-	                      .ttl_ns = NOTE_TTL_NS};
-	struct buf note = {0};
-	struct err ignored;
-
-	if (own == NULL)
-		return;
-	for (size_t i = 0; i < k->part_count; i++) {
-		char hashes[NOTE_LEN];
-
-		le_put64(hashes, k->parts[i].name_hash);
-		le_put64(hashes + 8, k->parts[i].value_hash);
-		buf_add(&note, hashes, sizeof(hashes));
-	}
-	op.value = buf_span(&note);
-	if (!note.failed)
-		(void)own->store->values(own, &op, 1, clock_mono_ns() + BUDGET_NS, &ignored);
-	buf_done(&note);
-	if (own != c)
-		cache_close(own);
-}
-
-/*
- * Looks up a part in the saved hashes.  Returns true and stores the hash of its earlier value in
- * *ret if it is found.
- */
-static bool find_saved_part(const struct cache_key_part *part, const struct buf *note,
-                            uint64_t *ret)
-{
-	for (size_t at = 0; at + NOTE_LEN <= note->len; at += NOTE_LEN)
-		if (le_get64(note->data + at) == part->name_hash) {
-			*ret = le_get64(note->data + at + 8);
-			return true;
-		}
-	return false;
-}
-
-int cache_key_compare_parts(const struct cache_key *k, struct cache *c, bool *differs,
-                            size_t *ret_more)
-{
-	char text[OWN_KEY_SIZE];
-	struct cache_op op = {.verb = CACHE_GET, .key = format_own_key(text, "why", k->command_id)};
-	struct cache *own = open_private_cache(c, false);
-	struct err e;
-
-	if (own != NULL &&
-	    own->store->values(own, &op, 1, clock_mono_ns() + STORE_TIMEOUT_NS, &e) < 0)
-		tool_fail(&e);
-	if (own != c)
-		cache_close(own);
-	*ret_more = op.value_got.len / NOTE_LEN;
-	for (size_t i = 0; op.result == 1 && i < k->part_count; i++) {
-		uint64_t hash = 0;
-		bool was_there = find_saved_part(&k->parts[i], &op.value_got, &hash);
-
-		differs[i] = !was_there || hash != k->parts[i].value_hash;
-		/* The count could go below 0 if the same --env is given twice. */
-		*ret_more -= was_there && *ret_more > 0;
-	}
-	buf_done(&op.value_got);
-	return op.result == 1;
+	return 0;
 }

@@ -2,7 +2,7 @@
  * cache_key: computes the cache key that identifies a cached result.
  *
  * The cache key consists of the command, its arguments and the current directory, or else of --key.
- * The options --prefix, --env, --file, --mtime, --stdin and --output add further parts.
+ * The options --prefix, --git, --env, --file, --mtime, --stdin and --output add further parts.
  */
 #ifndef SHOAL_CMD_DCACHE_CACHE_KEY_H
 #define SHOAL_CMD_DCACHE_CACHE_KEY_H
@@ -13,11 +13,13 @@
 #include "contents.h"
 #include "dcache.h"
 #include "outputs.h"
+#include "sources.h"
 
-#define CACHE_KEY_PARTS_MAX 64 /* Maximum number each of --env, --file and --mtime. */
+#define CACHE_KEY_PARTS_MAX 64 /* Maximum number each of --git, --env, --file and --mtime. */
 
 enum {
 	OPT_KEY = OPT_LONG,
+	OPT_GIT,
 	OPT_ENV,
 	OPT_FILE,
 	OPT_OPTIONAL_FILE,
@@ -29,6 +31,8 @@ enum {
 
 #define CACHE_KEY_OPTIONS                                                                          \
 	{OPT_KEY, "key", "TEXT", NULL, "use this key instead of the command"},                     \
+	    {OPT_GIT, "git", "PATH", "file",                                                       \
+	     "make the files that git does not ignore part of the key"},                           \
 	    {OPT_ENV, "env", "NAME", NULL, "make a variable part of the key"},                     \
 	    {OPT_FILE, "file", "FILE", "file", "make a file or directory part of the key"},        \
 	    {OPT_OPTIONAL_FILE, "optional-file", "FILE", "file",                                   \
@@ -51,7 +55,8 @@ struct cache_key {
 	const char *key; /* Argument of --key, or NULL to use the command and the directory. */
 	const char *env[CACHE_KEY_PARTS_MAX], *files[CACHE_KEY_PARTS_MAX];
 	const char *mtimes[CACHE_KEY_PARTS_MAX];
-	size_t env_count, file_count, mtime_count;
+	const char *git_paths[CACHE_KEY_PARTS_MAX + 1];
+	size_t env_count, file_count, mtime_count, git_count;
 	/* For each file, whether it was given with --optional-file. */
 	bool is_optional[CACHE_KEY_PARTS_MAX];
 	bool has_stdin;
@@ -61,13 +66,15 @@ struct cache_key {
 	/* Older releases do not sort the variables, and store the result under this id. */
 	char former_id[CACHE_ID_LEN];
 	bool has_former_id;
-	/* Hash of only the command and its arguments, or of --key. */
+	/* Hash of only the command and its directory in a repository, or of --key. */
 	char command_id[CACHE_ID_LEN];
 	int in; /* The command's input: descriptor 0, or a copy of its data with --stdin. */
 	struct spool stdin_copy;
 	struct cache_key_part *parts;
 	size_t part_count;
 	struct hash_blake2b hash, former_hash;
+	struct source_table sources,
+	    last_sources; /* The files of --git, now and at the last run. */
 
 	/* The remaining members are for cache_key_check_files(). */
 	size_t file_part[CACHE_KEY_PARTS_MAX]; /* The index of each file in `parts`. */
@@ -89,9 +96,9 @@ bool cache_key_parse_option(struct cache_key *k, const struct opts *o, int id);
 
 /*
  * Hashes all parts of the cache key into its id.  `command` may be NULL if --key was given.  Exits
- * if a file is missing.
+ * if a file is missing, and fails if the files of --git cannot be listed or read.
  */
-void cache_key_compute(struct cache_key *k, char *const *command);
+int cache_key_compute(struct cache_key *k, char *const *command, struct err *e);
 
 /* Returns true if this is a regular file that --file or --mtime names. */
 bool cache_key_has_file(const struct cache_key *k, const struct stat *st);
@@ -104,6 +111,10 @@ bool cache_key_has_new_mtime(const struct cache_key *k);
 
 /* Replaces the id with a new id that is derived from the old id and this text. */
 void cache_key_derive_id(struct cache_key *k, const char *text);
+
+/* ---- last_run.c */
+
+void cache_key_load_last_sources(struct cache_key *k);
 
 /* Saves hashes of the key's parts for `dcache why`, in a store that only this user can read. */
 void cache_key_save_parts(const struct cache_key *k, struct cache *c);

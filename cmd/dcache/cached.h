@@ -47,7 +47,7 @@ struct cache_run {
 	bool has_reported_damage;
 	struct cache_archive packed; /* The outputs of our command. */
 	struct result_archive packed_as;
-	struct err pack_error;
+	struct err not_cached;
 	struct command_end end;
 	int64_t began_ns; /* Start of this call, by clock_boot_ns(). */
 	int64_t due_ns;   /* The time in $DEADLINE, minus reserve_ns. */

@@ -76,7 +76,14 @@ static int hash_descriptor_data(int from, struct spool *to, struct hash_blake2b 
 	}
 }
 
-static bool is_own_output_file(const struct contents_walk *w, const struct stat *st)
+void contents_begin(struct contents_walk *w)
+{
+	hash_blake2b_init(&w->stamps);
+	(void)fstat(STDOUT_FILENO, &w->outputs[0]);
+	(void)fstat(STDERR_FILENO, &w->outputs[1]);
+}
+
+bool contents_is_own_output(const struct contents_walk *w, const struct stat *st)
 {
 	return is_same_file(st, &w->outputs[0]) || is_same_file(st, &w->outputs[1]);
 }
@@ -87,7 +94,7 @@ static void hash_file_stamp(struct contents_walk *w, const struct stat *st)
 	                         st->st_mtim.tv_sec,  st->st_mtim.tv_nsec, st->st_ctim.tv_sec,
 	                         st->st_ctim.tv_nsec};
 
-	if (is_own_output_file(w, st) ||
+	if (contents_is_own_output(w, st) ||
 	    !(S_ISREG(st->st_mode) || S_ISDIR(st->st_mode) || S_ISLNK(st->st_mode)))
 		return;
 	hash_blake2b_update(&w->stamps, stamp, sizeof(stamp));
@@ -104,7 +111,7 @@ static void hash_file_mtime(struct contents_walk *w, const struct stat *st, stru
 	unsigned char fields[24];
 	int64_t mtime_ns;
 
-	if (st->st_mode == 0 || (S_ISREG(st->st_mode) && is_own_output_file(w, st)))
+	if (st->st_mode == 0 || (S_ISREG(st->st_mode) && contents_is_own_output(w, st)))
 		return;
 	le_put64(fields, (uint64_t)t.tv_sec);
 	le_put64(fields + 8, (uint64_t)t.tv_nsec);
@@ -117,20 +124,26 @@ static void hash_file_mtime(struct contents_walk *w, const struct stat *st, stru
 		w->settled_ns = mtime_ns + tick_ns;
 }
 
+size_t common_directory_length(const char *a, const char *b)
+{
+	size_t common = 0;
+
+	for (size_t i = 0;; i++) {
+		if ((a[i] == '/' || a[i] == '\0') && (b[i] == '/' || b[i] == '\0'))
+			common = i;
+		if (a[i] != b[i] || a[i] == '\0')
+			return common;
+	}
+}
+
 /*
  * Hashes the path that leads from the directory `from` to `to`, so that the location of a checkout
  * does not matter.  If the two share only the root directory, the absolute path is hashed.
  */
 static void hash_relative_path(struct hash_blake2b *h, const char *from, const char *to)
 {
-	size_t common = 0;
+	const size_t common = common_directory_length(from, to);
 
-	for (size_t i = 0;; i++) {
-		if ((from[i] == '/' || from[i] == '\0') && (to[i] == '/' || to[i] == '\0'))
-			common = i;
-		if (from[i] != to[i] || from[i] == '\0')
-			break;
-	}
 	hash_length_prefixed(h, span_str(common > 0 ? "." : "/"));
 	for (const char *p = from + common; common > 0 && *p != '\0'; p++)
 		if (*p == '/')
@@ -168,7 +181,7 @@ static int hash_regular_file(int fd, const struct stat *st, struct hash_blake2b 
 	if (w->has_execute_bit)
 		hash_blake2b_update(h, (st->st_mode & S_IXUSR) != 0 ? "x" : "-", 1);
 	if (w->mode == CONTENTS_STAMPS ||
-	    (w->mode == CONTENTS_RECHECK && is_own_output_file(w, st)))
+	    (w->mode == CONTENTS_RECHECK && contents_is_own_output(w, st)))
 		return 0;
 	return hash_descriptor_data(fd, NULL, h, &w->size, e);
 }

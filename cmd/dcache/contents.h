@@ -35,6 +35,10 @@ struct contents_walk {
 	int64_t settled_ns;
 };
 
+/* Initializes `outputs` and `stamps`. */
+void contents_begin(struct contents_walk *w);
+bool contents_is_own_output(const struct contents_walk *w, const struct stat *st);
+
 /* Hashes the contents of the descriptor `from`, and copies them to `to` unless that is NULL. */
 int contents_hash(struct contents_walk *w, int from, struct spool *to,
                   unsigned char ret[HASH_BLAKE2B_LEN], struct err *e);
@@ -63,6 +67,9 @@ int compare_string_pointers(const void *a, const void *b);
  * caller frees the array.
  */
 const char **sort_name_list(struct span list, size_t *ret_count);
+
+/* Returns the length of the whole components with which both paths begin. */
+size_t common_directory_length(const char *a, const char *b);
 
 bool is_same_file(const struct stat *a, const struct stat *b);
 

@@ -35,7 +35,8 @@ struct cache *open_cache_or_exit(unsigned needs);
 
 /*
  * Opens the user's private cache on this host, for data that other users must not see.  Returns c
- * itself if that is a directory, or NULL if the cache is missing or cannot be created.
+ * itself if that is a directory, or NULL if the cache is missing or cannot be created.  c is NULL if
+ * the store is not open yet.
  */
 struct cache *open_private_cache(struct cache *c, bool create);
 
@@ -44,6 +45,8 @@ struct cache *open_private_cache(struct cache *c, bool create);
  * the store.
  */
 const char *store_name(void);
+/* Returns the path of the store, or NULL if the store is not a directory. */
+const char *store_directory(void);
 
 /* Parses the operand TTL, and exits if it is invalid. */
 int64_t parse_ttl_operand(const char *text);

@@ -11,8 +11,7 @@
 #include "outputs.h"
 #include "tool/out.h"
 
-/* Returns the rest of `path` from its slash on if it is `dir` or below it, or else NULL. */
-static const char *path_below(const char *path, const char *dir)
+const char *path_below(const char *path, const char *dir)
 {
 	const size_t len = strcmp(dir, "/") == 0 ? 0 : strlen(dir);
 

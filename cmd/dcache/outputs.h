@@ -28,6 +28,9 @@ void outputs_parse_option(struct output_list *list, const struct opts *o);
 /* Exits if an output contains this input or is a part of it. */
 void outputs_check_input(const struct output_list *list, const char *input);
 
+/* Returns the rest of `path` from its slash on if it is `dir` or below it, or else NULL. */
+const char *path_below(const char *path, const char *dir);
+
 /*
  * Opens the directory that contains an output, below `root` and without following links.  Sets
  * *ret_name to the last part of the path.

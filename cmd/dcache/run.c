@@ -260,6 +260,10 @@ static int perform_final_action(struct cache_run *r, enum run_action action)
 
 	switch (action) {
 	case RUN_SERVE:
+		/* Otherwise each hit in a new checkout would read all files of --git. */
+		if (!span_is(buf_span(&r->cache_key.sources.records),
+		             buf_span(&r->cache_key.last_sources.records)))
+			cache_key_save_parts(&r->cache_key, r->cache);
 		return print_cached_result(r, &r->cached, "hit");
 	case RUN_SERVE_EARLY:
 		status = print_cached_result(
@@ -421,6 +425,16 @@ static int check_command_cacheable(const struct cache_run *r, struct err *e)
 	return 0;
 }
 
+static int compute_key_in_time(struct cache_run *r)
+{
+	int result;
+
+	time_limit_start("reading the input for the key", r->status.fd);
+	result = cache_key_compute(&r->cache_key, r->command, &r->store_error);
+	time_limit_stop();
+	return result;
+}
+
 /* ---- The command line. */
 
 /* Gives the listed statuses the value `listed`. */
@@ -517,12 +531,10 @@ int dcache_run(struct opts *o)
 		err_set(&r.store_error, 0, "caching is turned off");
 	else
 		load_signing_keys(&r.signing);
-	if (r.is_disabled || check_command_cacheable(&r, &r.store_error) < 0) {
+	if (r.is_disabled || check_command_cacheable(&r, &r.store_error) < 0 ||
+	    compute_key_in_time(&r) < 0) {
 		(void)compute_result(&r, false);
 		return pass_on_command_result(&r);
 	}
-	time_limit_start("reading the input for the key", r.status.fd);
-	cache_key_compute(&r.cache_key, r.command);
-	time_limit_stop();
 	return run_cache_state_machine(&r);
 }

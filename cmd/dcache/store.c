@@ -114,7 +114,9 @@ struct cache *open_private_cache(struct cache *c, bool create)
 	struct cache *own;
 	struct err e;
 
-	if (c->store == &cache_dir_store)
+	if (c == NULL && store_directory() != NULL)
+		return open_cache(CACHE_NEEDS_RESULTS, &e);
+	if (c != NULL && c->store == &cache_dir_store)
 		return c;
 	url.path = find_own_dir()->path.data;
 	if (url.path == NULL)
@@ -151,6 +153,13 @@ static int find_target(struct err *e)
 const char *store_name(void)
 {
 	return target.text;
+}
+
+const char *store_directory(void)
+{
+	struct err ignored;
+
+	return find_target(&ignored) == 0 && target.url.scheme == URL_FILE ? target.url.path : NULL;
 }
 
 struct cache *open_cache(unsigned needs, struct err *e)

@@ -6,6 +6,7 @@
  */
 #include "cached.h"
 #include "os/clock.h"
+#include "tool/ci.h"
 
 #define REWRITE_TTL_NS (CLOCK_NS_PER_SEC * 86400 * 7)
 
@@ -24,16 +25,17 @@ static const char *const input_reasons[] = {
 /*
  * Decides about a run during which a file of the cache key was rewritten with the same contents.
  * The file may have been changed and restored, or may be a lock file that the command itself
- * rewrites.  Only the latter happens in every run, so a second such run with the same output is
- * trusted.  Returns true for that second run, and otherwise records this run.
+ * rewrites.  Only the latter happens in every run, so a second such run with the same `evidence`
+ * is trusted.  Returns true for that second run, and otherwise records this run.
  */
-static bool confirm_input_rewrite_is_harmless(struct cache_run *r)
+static bool confirm_input_rewrite_is_harmless(struct cache_run *r, const char *kind,
+                                              struct span evidence)
 {
 	char key[OWN_KEY_SIZE];
 	unsigned char hash[HASH_BLAKE2B_LEN];
 	const struct span output = {(const char *)hash, sizeof(hash)};
 	struct cache_op get = {.verb = CACHE_GET,
-	                       .key = format_own_key(key, "rewrite", r->cache_key.id)};
+	                       .key = format_own_key(key, kind, r->cache_key.id)};
 	struct cache_op set = {
 	    .verb = CACHE_SET, .key = get.key, .value = output, .ttl_ns = REWRITE_TTL_NS};
 	struct hash_blake2b h;
@@ -41,7 +43,7 @@ static bool confirm_input_rewrite_is_harmless(struct cache_run *r)
 
 	hash_blake2b_init(&h);
 	hash_blake2b_update(&h, &r->end.status, sizeof(r->end.status));
-	hash_length_prefixed(&h, r->end.out);
+	hash_length_prefixed(&h, evidence);
 	hash_blake2b_final(&h, hash);
 	is_confirmed =
 	    cached_execute_own(r, &get, BUDGET_NS) && span_is(buf_span(&get.value_got), output);
@@ -49,6 +51,41 @@ static bool confirm_input_rewrite_is_harmless(struct cache_run *r)
 	if (!is_confirmed)
 		(void)cached_execute_own(r, &set, BUDGET_NS);
 	return is_confirmed;
+}
+
+/*
+ * Fails if a file of --git was written during the run.  The log of a build has times in it, so the
+ * names of the rewritten files serve as the evidence that the command always rewrites them.  CI
+ * needs no evidence: no user edits its checkout, and a runner may not last until a second run.
+ */
+static int check_sources_after_run(struct cache_run *r, struct cache *lease, struct err *e)
+{
+	const struct cache_key *k = &r->cache_key;
+	const struct source_scan scan = {k->git_paths, &k->outputs, &k->sources, lease};
+	struct source_table after = {0};
+	struct source_diff d = {.before = &k->sources, .after = &after};
+	struct buf rewritten = {0};
+	int result = sources_scan(&scan, &after, e);
+
+	while (result == 0 && sources_next_change(&d, SOURCE_REWRITTEN))
+		if (d.change == SOURCE_REWRITTEN)
+			buf_add(&rewritten, d.name, strlen(d.name) + 1);
+		else
+			result = err_set(
+			    e, ESTALE,
+			    "'%.200s' is part of the key, and was %s while the command ran; "
+			    "if the command generates it, add an --output or let git ignore it",
+			    d.name, source_change_name(d.change));
+	if (result == 0 && rewritten.len > 0 && lease != NULL && !ci_is_job() &&
+	    !confirm_input_rewrite_is_harmless(r, "git-rewrite", buf_span(&rewritten)))
+		result =
+		    err_set(e, ESTALE,
+		            "'%.200s' was written while the command ran, and may have had other "
+		            "contents; if the next run does the same, its result is cached",
+		            rewritten.data);
+	buf_done(&rewritten);
+	sources_done(&after);
+	return result;
 }
 
 /*
@@ -86,6 +123,9 @@ void run_with_input_watch(struct cache_run *r, const struct command_spec *spec)
 	if (reason == NULL && r->end.ran && !r->end.stopped && !r->end.timed_out) {
 		if (cache_key_has_new_mtime(&r->cache_key))
 			reason = "a file given with --mtime changed while the command ran";
+		else if (r->cache_key.git_count > 0 &&
+		         check_sources_after_run(r, spec->lease, &r->not_cached) < 0)
+			reason = r->not_cached.msg;
 		else
 			files = cache_key_check_files(&r->cache_key);
 	}
@@ -96,7 +136,7 @@ void run_with_input_watch(struct cache_run *r, const struct command_spec *spec)
 	if (r->end.uncacheable != NULL)
 		return;
 	if (files == FILES_REWRITTEN && spec->lease != NULL &&
-	    !confirm_input_rewrite_is_harmless(r))
+	    !confirm_input_rewrite_is_harmless(r, "rewrite", r->end.out))
 		reason = "a file given with --file or --optional-file was written while the "
 			 "command ran, and may have had other contents; if the next run does the "
 			 "same and has the same output, its result is cached";

@@ -47,6 +47,21 @@ static struct result_state read_result_state(struct cache_run *r)
 	return s;
 }
 
+static void add_changed_sources_json(struct buf *line, const struct cache_key *k)
+{
+	struct source_diff d = {.before = &k->last_sources, .after = &k->sources};
+
+	json_out_key(line, "files");
+	buf_add_char(line, '[');
+	for (size_t i = 0; d.before->count > 0 && sources_next_change(&d, SOURCE_CHANGED); i++) {
+		buf_add_str(line, i > 0 ? ",{" : "{");
+		json_add_str(line, "name", d.name);
+		json_add_str(line, "change", source_change_name(d.change));
+		buf_add_char(line, '}');
+	}
+	buf_add_char(line, ']');
+}
+
 static void print_why_json(const struct cache_key *k, const struct result_state *s,
                            const bool *differs)
 {
@@ -56,6 +71,8 @@ static void print_why_json(const struct cache_key *k, const struct result_state 
 	json_add_str(&line, "answer", s->name);
 	json_add_u64(&line, "age_ms", (uint64_t)(s->age_ns / CLOCK_NS_PER_MS));
 	json_add_span(&line, "id", (struct span){k->id, CACHE_ID_LEN});
+	if (k->git_count > 0)
+		add_changed_sources_json(&line, k);
 	json_out_key(&line, "parts");
 	buf_add_char(&line, '[');
 	for (size_t i = 0; i < k->part_count; i++) {
@@ -79,6 +96,7 @@ static void print_why_json(const struct cache_key *k, const struct result_state 
 static void print_why_text(const struct cache_key *k, const struct result_state *s,
                            const bool *differs, bool is_known, size_t more)
 {
+	struct source_diff d = {.before = &k->last_sources, .after = &k->sources};
 	struct table t = {.columns = 3};
 	char age[AGE_TEXT_SIZE];
 	char left[AGE_TEXT_SIZE];
@@ -100,6 +118,11 @@ static void print_why_text(const struct cache_key *k, const struct result_state 
 		table_add_str(&t, "");
 		table_add_str(&t, "was removed");
 	}
+	while (d.before->count > 0 && sources_next_change(&d, SOURCE_CHANGED)) {
+		table_add_str(&t, "git file");
+		table_add_str(&t, d.name);
+		table_add_str(&t, source_change_name(d.change));
+	}
 	table_print(&t);
 }
 
@@ -120,9 +143,12 @@ static void parse_cache_key_options(struct opts *o, struct cache_run *r, bool *f
 
 static void compute_key_from_operands(const struct opts *o, struct cache_run *r)
 {
+	struct err e;
+
 	if (r->cache_key.key == NULL)
 		opts_need_command(o);
-	cache_key_compute(&r->cache_key, o->command);
+	if (cache_key_compute(&r->cache_key, o->command, &e) < 0)
+		tool_dief(TOOL_NOINPUT, "%s", e.msg);
 }
 
 int dcache_why(struct opts *o)
@@ -187,7 +213,8 @@ static int forget_all_results(void)
 
 static bool has_key_options(const struct cache_key *k)
 {
-	return k->has_stdin || k->env_count + k->file_count + k->mtime_count + k->outputs.count > 0;
+	return k->has_stdin ||
+	       k->env_count + k->file_count + k->mtime_count + k->git_count + k->outputs.count > 0;
 }
 
 int dcache_forget(struct opts *o)

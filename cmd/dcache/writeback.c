@@ -113,8 +113,8 @@ void writeback_start(struct cache_run *r, bool succeeded)
 	}
 	if (succeeded && r->end.uncacheable == NULL && r->cache_key.outputs.count > 0 &&
 	    outputs_pack(&r->cache_key.outputs, r->cache, &r->packed, &r->packed_as,
-	                 &r->pack_error) < 0)
-		r->end.uncacheable = r->pack_error.msg;
+	                 &r->not_cached) < 0)
+		r->end.uncacheable = r->not_cached.msg;
 	if (r->end.uncacheable != NULL && (succeeded || r->end.output.overflow.code == EPIPE))
 		tool_warn("the result is not cached: %s", r->end.uncacheable);
 	/* A background refresh delays no caller, so it writes the result itself. */

@@ -44,3 +44,12 @@ dcache_teardown() {
 runs() { [ -e ran ] && [ "$(wc -l <ran)" -eq "$1" ]; }
 
 has_event() { grep -q "\"event\":\"$2\"" "$1" 2>/dev/null; }
+
+# Makes git independent of the user's settings, and of any repository around the current directory.
+dcache_isolate_git() {
+	export GIT_CEILING_DIRECTORIES=${PWD%/*} GIT_CONFIG_NOSYSTEM=1
+	export GIT_CONFIG_GLOBAL=$PWD/gitconfig
+	git config --global user.name test
+	git config --global user.email test@example.org
+	git config --global init.defaultBranch main
+}

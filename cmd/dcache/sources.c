@@ -1,0 +1,217 @@
+#include "sources.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "command.h"
+#include "contents.h"
+#include "git.h"
+#include "os/clock.h"
+#include "os/fast_hash.h"
+#include "os/file.h"
+
+/* The part of a record before the name.  It is in the byte order of this host. */
+struct source_record {
+	/* Unlike the change time, this is not affected by chmod(2) and link(2). */
+	uint64_t write_stamp;
+	/* 0 if the file is so new that another write could leave its times unchanged. */
+	uint64_t change_stamp;
+	unsigned char sum[HASH_BLAKE2B_LEN];
+};
+
+static struct source_record source_record_of(const char *name)
+{
+	struct source_record record;
+
+	memcpy(&record, name - sizeof(record), sizeof(record));
+	return record;
+}
+
+void sources_index(struct source_table *t)
+{
+	struct span rest = buf_span(&t->records);
+	size_t count = 0;
+
+	t->names = (const char **)tool_alloc(rest.len / sizeof(struct source_record) + 1,
+	                                     sizeof(*t->names));
+	while (rest.len > sizeof(struct source_record)) {
+		(void)span_take(&rest, sizeof(struct source_record));
+		t->names[count] = span_cut(&rest, '\0').p;
+		count += rest.p != NULL;
+	}
+	qsort((void *)t->names, count, sizeof(*t->names), compare_string_pointers);
+	/* Overlapping paths and merge conflicts give the same name several times. */
+	for (size_t i = 0; i < count; i++)
+		if (i == 0 || strcmp(t->names[i], t->names[t->count - 1]) != 0)
+			t->names[t->count++] = t->names[i];
+}
+
+void sources_done(struct source_table *t)
+{
+	buf_done(&t->records);
+	free((void *)t->names);
+}
+
+const char *sources_find(const struct source_table *t, const char *name)
+{
+	const char **found =
+	    (const char **)bsearch((const void *)&name, (const void *)t->names, t->count,
+	                           sizeof(*t->names), compare_string_pointers);
+
+	return found != NULL ? *found : NULL;
+}
+
+void sources_hash(const struct source_table *t, unsigned char ret[HASH_BLAKE2B_LEN])
+{
+	struct hash_blake2b h;
+
+	hash_blake2b_init(&h);
+	for (size_t i = 0; i < t->count; i++) {
+		const struct source_record record = source_record_of(t->names[i]);
+
+		hash_length_prefixed(&h, span_str(t->names[i]));
+		hash_blake2b_update(&h, record.sum, sizeof(record.sum));
+	}
+	hash_blake2b_final(&h, ret);
+}
+
+/* ---- Comparing two tables. */
+
+static enum source_change compare_sources(const char *before, const char *after)
+{
+	const struct source_record a = source_record_of(before), b = source_record_of(after);
+
+	if (memcmp(a.sum, b.sum, sizeof(a.sum)) != 0)
+		return SOURCE_CHANGED;
+	return a.write_stamp != b.write_stamp ? SOURCE_REWRITTEN : SOURCE_SAME;
+}
+
+bool sources_next_change(struct source_diff *d, enum source_change least)
+{
+	while (d->after_at < d->after->count) {
+		const char *before;
+
+		d->name = d->after->names[d->after_at++];
+		before = sources_find(d->before, d->name);
+		d->change = before != NULL ? compare_sources(before, d->name) : SOURCE_ADDED;
+		if (d->change >= least)
+			return true;
+	}
+	d->change = SOURCE_REMOVED;
+	while (d->before_at < d->before->count) {
+		d->name = d->before->names[d->before_at++];
+		if (sources_find(d->after, d->name) == NULL)
+			return true;
+	}
+	return false;
+}
+
+const char *source_change_name(enum source_change change)
+{
+	return change == SOURCE_ADDED ? "added" : change == SOURCE_REMOVED ? "removed" : "changed";
+}
+
+/* ---- Reading the files. */
+
+static uint64_t stamp_source(const struct stat *st, struct timespec time)
+{
+	static const unsigned char key[HASH_SIP_KEY_LEN] = {0};
+	const int64_t fields[] = {(int64_t)st->st_dev, (int64_t)st->st_ino, st->st_size,
+	                          time.tv_sec, time.tv_nsec};
+
+	return hash_sip(key, fields, sizeof(fields));
+}
+
+/* As in git, a symbolic link counts by its text.  A directory is a submodule without .git. */
+static int hash_source(struct contents_walk *w, const char *name, const struct stat *st,
+                       unsigned char ret[HASH_BLAKE2B_LEN], struct err *e)
+{
+	int fd, r;
+
+	if (S_ISLNK(st->st_mode)) {
+		char text[1 + PATH_MAX] = "l";
+		const ssize_t len = readlink(name, text + 1, PATH_MAX);
+
+		hash_blake2b_256(text, (size_t)(len + 1), ret);
+		return len < 0 ? err_sys(e, "read the link '%s'", name) : 0;
+	}
+	if (!S_ISREG(st->st_mode) && !S_ISDIR(st->st_mode))
+		return err_set(e, EINVAL, "'%s' is not a regular file", name);
+	fd = file_open(&io_os, AT_FDCWD, name, O_RDONLY, 0, e);
+	r = fd >= 0 ? contents_hash(w, fd, NULL, ret, e) : -1;
+	file_close(&io_os, fd);
+	return r;
+}
+
+static bool is_repository(const char *dir)
+{
+	char path[PATH_MAX + sizeof("/.git")];
+
+	snprintf(path, sizeof(path), "%s/.git", dir);
+	return access(path, F_OK) == 0;
+}
+
+struct source_reader {
+	struct contents_walk walk;
+	const struct source_scan *scan;
+	struct buf names; /* The files to read.  A submodule appends its files. */
+	int64_t settled_s;
+};
+
+static int add_source(struct source_reader *s, const char *name, struct buf *records, struct err *e)
+{
+	const char *earlier = sources_find(s->scan->earlier, name);
+	struct source_record record =
+	    earlier != NULL ? source_record_of(earlier) : (struct source_record){0};
+	struct stat st;
+
+	if (lstat(name, &st) < 0)
+		return errno == ENOENT || errno == ENOTDIR ? 0 : err_sys(e, "examine '%s'", name);
+	if (S_ISDIR(st.st_mode) && is_repository(name))
+		return git_list_files(name, s->scan->outputs, &s->names, e);
+	if (contents_is_own_output(&s->walk, &st))
+		return 0;
+	if (record.write_stamp != stamp_source(&st, st.st_mtim) ||
+	    record.change_stamp != stamp_source(&st, st.st_ctim)) {
+		const bool is_settled = !S_ISDIR(st.st_mode) && st.st_ctim.tv_sec < s->settled_s;
+
+		record.write_stamp = stamp_source(&st, st.st_mtim);
+		record.change_stamp = is_settled ? stamp_source(&st, st.st_ctim) : 0;
+		if (hash_source(&s->walk, name, &st, record.sum, e) < 0)
+			return -1;
+	}
+	buf_add(records, &record, sizeof(record));
+	buf_add(records, name, strlen(name) + 1);
+	return buf_ok(records, e);
+}
+
+int sources_scan(const struct source_scan *scan, struct source_table *ret, struct err *e)
+{
+	struct source_reader s = {.walk.has_execute_bit = true,
+	                          .scan = scan,
+	                          .settled_s = clock_wall_ns() / CLOCK_NS_PER_SEC - STAMP_TICK_S};
+	int r = 0;
+
+	fast_hash_enable_for(UINT64_MAX);
+	contents_begin(&s.walk);
+	for (const char *const *path = scan->paths; r == 0 && *path != NULL; path++) {
+		const size_t len = s.names.len;
+
+		r = git_list_files(*path, scan->outputs, &s.names, e);
+		if (r == 0 && s.names.len == len)
+			r = err_set(e, ENOENT,
+			            "git lists no file for '%s'; use --file for ignored files",
+			            *path);
+	}
+	for (size_t at = 0; r == 0 && at < s.names.len; at += strlen(s.names.data + at) + 1) {
+		renew_lease_if_due(scan->lease);
+		r = add_source(&s, s.names.data + at, &ret->records, e);
+	}
+	buf_done(&s.names);
+	sources_index(ret);
+	return r;
+}

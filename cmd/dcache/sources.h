@@ -1,0 +1,56 @@
+/*
+ * sources: a table of the files that --git adds to the cache key, with a hash of each file.
+ *
+ * The files themselves are hashed, because git's hashes do not describe what a command reads after
+ * a filter such as LFS or autocrlf, or with assume-unchanged.  A file is not read again while its
+ * status is the same as in an earlier table.
+ */
+#ifndef SHOAL_CMD_DCACHE_SOURCES_H
+#define SHOAL_CMD_DCACHE_SOURCES_H
+
+#include "base/hash.h"
+#include "outputs.h"
+
+struct source_table {
+	struct buf records; /* For each file, its hashes and its name.  These bytes can be saved. */
+	const char **names; /* Sorted pointers into `records`. */
+	size_t count;
+};
+
+struct source_scan {
+	const char *const *paths; /* Ends with NULL. */
+	const struct output_list *outputs;
+	const struct source_table *earlier;
+	struct cache *lease; /* Is renewed during the scan, unless it is NULL. */
+};
+
+enum source_change {
+	SOURCE_SAME,
+	SOURCE_REWRITTEN, /* The file was written, but has the same contents. */
+	SOURCE_CHANGED,
+	SOURCE_ADDED,
+	SOURCE_REMOVED
+};
+
+struct source_diff {
+	const struct source_table *before, *after;
+	size_t before_at, after_at;
+	/* Set by sources_next_change(). */
+	const char *name;
+	enum source_change change;
+};
+
+/* Fills an empty table.  Fails if git fails or lists no file for a path, or a file is unreadable. */
+int sources_scan(const struct source_scan *scan, struct source_table *ret, struct err *e);
+/* Sets `names` from saved records.  An incomplete record at the end is ignored. */
+void sources_index(struct source_table *t);
+void sources_done(struct source_table *t);
+
+/* Returns the table's own pointer to this name, or NULL. */
+const char *sources_find(const struct source_table *t, const char *name);
+void sources_hash(const struct source_table *t, unsigned char ret[HASH_BLAKE2B_LEN]);
+/* Advances to the next file with at least this change.  Returns false after the last file. */
+bool sources_next_change(struct source_diff *d, enum source_change least);
+const char *source_change_name(enum source_change change);
+
+#endif

@@ -1,0 +1,208 @@
+# What dcache-builds(7) promises of --git.
+
+load lib/dcache
+
+setup() {
+	needs git
+	dcache_setup
+	dcache_isolate_git
+	unset CI
+	export RAN=$PWD/ran
+	mkdir -p one/src
+	cd one || exit
+	printf '%s\n' dist node_modules .env >.gitignore
+	echo a >src/a
+	echo b >src/b
+	git init -q && commit
+}
+teardown() { dcache_teardown; }
+
+commit() { git add -A && git commit -qm change; }
+built() { [ "$(wc -l <"$RAN")" -eq "$1" ]; }
+
+# The command also runs $EXTRA, which is not part of the key.
+# shellcheck disable=SC2016 # The command's shell expands the variables.
+command=(sh -ec 'echo >>"$RAN"; rm -rf dist; mkdir dist; ls >dist/list; eval "${EXTRA-}"')
+build() { dcache run 1h --output dist "${@:---git=.}" -- "${command[@]}"; }
+why() { dcache why --git . --output dist "$@" -- "${command[@]}"; }
+
+# expect EVENT [OPTION...]: runs the build, which must print nothing and have this first event.
+expect() {
+	run -0 build --status-fd 7 "${2:---git=.}" "${@:3}" 7>"$RAN.status"
+	[ "$output" = '' ]
+	[ "$(jq -rs '.[0].event' "$RAN.status")" = "$1" ]
+}
+is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
+
+# bats test_tags=quick
+@test "clones and worktrees share a result, whatever their path, umask and commit" {
+	expect run
+	(umask 077 && git clone -q . '../deep/other clone')
+	git worktree add -q ../tree
+	cd '../deep/other clone'
+	git commit -q --allow-empty -m empty
+	expect hit --git="$PWD"
+	cmp dist/list ../../one/dist/list
+	cd ../../tree
+	expect hit --git=src --git=.
+}
+
+@test "each uncommitted change is a miss, and committing it is a hit" {
+	local change
+	expect run
+	for change in 'echo A >src/a' 'mv src/b src/c' 'chmod +x src/a' 'rm src/c' ': >src/empty' \
+	    'ln -s a src/link' 'ln -sfn empty src/link' ": >'-a \"ü"$'\n\xff'"*'" \
+	    'rm -r src; : >src' ': >.env; git add -f .env' 'echo tracked >.env'; do
+		eval "$change"
+		expect run
+		commit
+		expect hit
+	done
+}
+
+@test "the command and its directory in the repository are part of the key" {
+	expect run
+	(cd src && expect run --git=..)
+	command+=(argument)
+	expect run
+}
+
+@test "ignored files and files above the path are outside the key, unless another option adds them" {
+	echo 1 >'lock[1]'
+	cd src
+	expect run
+	expect run --git=. --git='../lock[1]'
+	echo 2 | tee .env ../lock1
+	expect hit --git=. --git='../lock[1]'
+	echo 2 >'../lock[1]'
+	expect hit
+	expect run --git=. --git='../lock[1]'
+}
+
+@test "the outputs, the store and dcache's own log are outside the key without being ignored" {
+	: >.gitignore
+	DCACHE_STORE=$PWD/.cache
+	cd src
+	EXTRA='echo progress' build --git=.. >log 2>&1
+	git add dist
+	build --git=.. >log 2>&1
+	built 1
+	[ "$(<log)" = progress ]
+}
+
+@test "changes that git does not show are in the key" {
+	expect run
+	git update-index --assume-unchanged src/a
+	echo A >src/a
+	expect run
+	git config core.fileMode false
+	chmod +x src/b
+	expect run
+	git config core.autocrlf true
+	rm .gitignore && git checkout -q .gitignore
+	[ -z "$(git status --porcelain)" ]
+	expect run
+}
+
+@test "a hit reads only changed files, even if a change has kept the size and the time" {
+	needs strace
+	[ -z "${SHOAL_SAN-}" ] || skip "by design: sanitizers do not work under strace"
+	expect run
+	wait_for 20 is_settled src/b
+	expect hit
+	strace -o ../trace -e trace=openat dcache run 1h --output dist --git . -- "${command[@]}"
+	run -1 grep src/a ../trace
+	touch -r src/a ../time && echo A >src/a && touch -r ../time src/a
+	expect run
+}
+
+@test "files in submodules and nested repositories count, also in a git hook" {
+	git clone -q . ../library
+	git -c protocol.file.allow=always submodule -q add "$PWD/../library" vendor
+	commit
+	git clone -q . vendor/nested
+	export GIT_DIR=$PWD/.git GIT_INDEX_FILE=$PWD/.git/index
+	expect run
+	: >vendor/.env
+	expect hit
+	for file in vendor/src/a vendor/new vendor/nested/src/a; do
+		echo edit >>"$file"
+		expect run
+	done
+	expect run --git=vendor/src
+	rm vendor/.git
+	expect run
+	echo edit >>vendor/src/a
+	expect run
+	mkdir vendor/.git
+	run -0 build
+	[[ $output == *"runs without the cache: "*vendor* ]]
+}
+
+@test "the command runs uncached with a warning if git fails or lists no file" {
+	local path
+	: >.env
+	for path in .env missing '' .. dist; do
+		run -0 build --git . --git "$path"
+		[[ $output == "dcache: 'sh' runs without the cache: --git: "* ]]
+	done
+	built 5
+	run -0 env PATH=/nowhere "$(type -P dcache)" run 1h --git . --stdin -- /bin/cat <<<input
+	[[ $output == *"runs without the cache: --git: "*git*input ]]
+	echo damaged >.git/index
+	EXTRA='exit 3' run -3 build
+	[[ $output == *'git has failed with exit status 128: '* ]]
+	run -66 why
+	[ -z "$(dcache ls --results --json)" ]
+}
+
+@test "why names the files that differ from the last run, and forget removes the result" {
+	expect run
+	git clone -q . ../two && cd ../two
+	echo A >src/a
+	mv src/b src/c
+	run -1 why
+	[ "$(awk '/^git file / { printf "%s %s,", $3, $4 }' <<<"$output")" = \
+	    'src/a changed,src/c added,src/b removed,' ]
+	run -1 why --json
+	jq -e '.files[1] == {name: "src/c", change: "added"}' <<<"$output"
+	cd ../one
+	dcache forget --git . --output dist -- "${command[@]}"
+	expect run
+}
+
+@test "a result is not stored if a source changes during the run" {
+	local change
+	for change in 'echo A >src/a' 'rm src/a' ': >src/new'; do
+		EXTRA=$change run -0 build
+		[[ $output == *"not cached: 'src/"*"' is part of the key"* ]]
+		git checkout -q . && git clean -qf
+	done
+	EXTRA='echo A >src/a; git checkout -q .' run -0 build
+	[[ $output == *"not cached: 'src/a' was written"* ]]
+	expect run
+}
+
+@test "a build that regenerates a committed file is stored at its second run, and at once in CI" {
+	export EXTRA='echo a >src/a; date +%N'
+	build && build && build
+	built 2
+	command+=(argument)
+	CI=true build && CI=true build
+	built 3
+}
+
+@test "only a written file that git does not ignore causes a warning" {
+	EXTRA='mkdir node_modules; ln src/a node_modules; chmod u+r src/b' expect run
+	expect hit
+	EXTRA=': >node_modules/b; : >report' run -0 build --git src
+	[[ $output == "dcache: 'report' was written while the command ran"* ]]
+	build --git src
+	built 2
+}
+
+@test "a pattern in --optional-file causes a warning in CI" {
+	expect run --optional-file '.env*'
+	CI=true run -0 build --optional-file '.env*'
+	[[ $output == *'patterns are not expanded' ]]
+}
