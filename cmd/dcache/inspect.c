@@ -1,4 +1,5 @@
 /* inspect: the verbs `stat`, `nodes` and `pipe`. */
+#include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,9 +12,10 @@
 #include "tool/out.h"
 #include "tool/table.h"
 
-#define CHUNK         65536
-#define BATCH_MAX     1024 /* Maximum requests that are passed to the store at once. */
-#define PIPE_LINE_MAX (CACHE_VALUE_MAX + 1024) /* Maximum bytes in an input line. */
+#define COLUMN_KEY_MAX 32
+#define CHUNK          65536
+#define BATCH_MAX      1024 /* Maximum requests that are passed to the store at once. */
+#define PIPE_LINE_MAX  (CACHE_VALUE_MAX + 1024) /* Maximum bytes in an input line. */
 
 enum { OPT_JSON = OPT_LONG };
 
@@ -22,68 +24,83 @@ const struct opt json_options[] = {
     {0},
 };
 
-/* ---- Printing JSON lines as a table.  The members of the first line are the columns. */
+/* ---- Printing JSON lines as a table, with a column for each key that any line has. */
 
-static void add_json_keys_as_heading(struct table *t, const struct json_doc *d)
+struct json_table {
+	struct table table;
+	char key[TABLE_COLUMNS_MAX][COLUMN_KEY_MAX];
+};
+
+static void add_column_if_new(struct json_table *t, const struct json_member *m)
 {
-	t->columns = (unsigned)(d->members < TABLE_COLUMNS_MAX ? d->members : TABLE_COLUMNS_MAX);
-	for (size_t i = 0; i < t->columns; i++) {
-		char name[32];
-		size_t len =
-		    d->member[i].key_len < sizeof(name) ? d->member[i].key_len : sizeof(name);
+	char heading[COLUMN_KEY_MAX];
 
-		for (size_t k = 0; k < len; k++) {
-			char c = d->member[i].key[k];
-
-			name[k] = (char)(c == '_' ? ' ' : c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c);
-		}
-		table_add(t, name, len);
-	}
+	for (size_t i = 0; i < t->table.columns; i++)
+		if (json_key_is(m, t->key[i]))
+			return;
+	if (t->table.columns == TABLE_COLUMNS_MAX || m->key_len >= COLUMN_KEY_MAX)
+		return;
+	memcpy(t->key[t->table.columns++], m->key, m->key_len);
+	for (size_t i = 0; i < m->key_len; i++)
+		heading[i] = (char)(m->key[i] == '_' ? ' ' : toupper((unsigned char)m->key[i]));
+	table_add(&t->table, heading, m->key_len);
 }
 
-static void add_json_values_as_row(struct table *t, const struct json_doc *d)
+static void add_json_values_as_row(struct json_table *t, const struct json_doc *d)
 {
-	for (size_t i = 0; i < t->columns; i++) {
-		const struct json_value *v = i < d->members ? &d->member[i].value : NULL;
+	for (size_t i = 0; i < t->table.columns; i++) {
+		const struct json_value *v = json_find(d, t->key[i]);
 		struct buf text = {0};
 
 		if (v != NULL && v->type == JSON_STRING)
 			out_add_json_text(&text, v);
 		else if (v != NULL)
 			buf_add(&text, v->p, v->len);
-		table_add(t, text.data, text.len);
+		table_add(&t->table, text.data, text.len);
 		buf_done(&text);
 	}
 }
 
-static void print_json_lines_or_table(const struct buf *lines, bool json)
+static bool scan_next_json_line(struct span *rest, struct json_doc *ret)
 {
-	struct table t = {0};
+	struct span line;
+	struct err e;
 
-	for (struct span rest = buf_span(lines), line; !json && span_next_line(&rest, &line);) {
-		struct json_doc doc;
-		struct err e;
-
-		if (json_scan(line.p, line.len, &doc, &e) < 0)
-			tool_fail(&e);
-		if (t.columns == 0)
-			add_json_keys_as_heading(&t, &doc);
-		add_json_values_as_row(&t, &doc);
-	}
-	if (json)
-		tool_show(lines->data, lines->len);
-	else if (t.columns > 0)
-		table_print(&t);
+	if (!span_next_line(rest, &line))
+		return false;
+	if (json_scan(line.p, line.len, ret, &e) < 0)
+		tool_fail(&e);
+	return true;
 }
 
-static int print_cache_statistics(unsigned needs, bool json)
+static void print_json_lines_or_table(const struct buf *lines, bool json)
+{
+	struct json_table t = {0};
+	struct json_doc doc;
+
+	/* Errors are long, so their column is added last, in a second pass. */
+	for (int pass = 0; !json && pass < 2; pass++)
+		for (struct span rest = buf_span(lines); scan_next_json_line(&rest, &doc);)
+			for (size_t i = 0; i < doc.members && i < TABLE_COLUMNS_MAX; i++)
+				if (pass == 1 || !json_key_is(&doc.member[i], "error"))
+					add_column_if_new(&t, &doc.member[i]);
+	for (struct span rest = buf_span(lines); !json && scan_next_json_line(&rest, &doc);)
+		add_json_values_as_row(&t, &doc);
+	if (json)
+		tool_show(lines->data, lines->len);
+	else if (t.table.columns > 0)
+		table_print(&t.table);
+}
+
+static int print_cache_statistics(unsigned needs, struct span key, bool json)
 {
 	struct cache *c = open_cache_or_exit(needs);
 	struct buf lines = {0};
 	struct err e;
-	int r = needs == CACHE_NEEDS_NODES
-	            ? c->store->nodes(c, &lines, clock_mono_ns() + STORE_TIMEOUT_NS, &e)
-	            : c->store->stat(c, &lines, clock_mono_ns() + STORE_TIMEOUT_NS, &e);
+	const int64_t deadline_ns = clock_mono_ns() + STORE_TIMEOUT_NS;
+	int r = key.len > 0                  ? c->store->locate(c, key, &lines, deadline_ns, &e)
+	        : needs == CACHE_NEEDS_NODES ? c->store->nodes(c, &lines, deadline_ns, &e)
+	                                     : c->store->stat(c, &lines, deadline_ns, &e);
 
 	if (r < 0)
 		tool_fail(&e);
@@ -97,8 +114,11 @@ int dcache_nodes(struct opts *o)
 {
 	bool json = parse_value_verb_options(o);
 
-	opts_need(o, 0, 0, NULL);
-	return print_cache_statistics(CACHE_NEEDS_NODES, json);
+	opts_need(o, 0, 1, NULL);
+	if (o->operand_count == 1)
+		return print_cache_statistics(CACHE_NEEDS_NODES | CACHE_NEEDS_VALUES,
+		                              parse_key_operand(o->operands[0]), json);
+	return print_cache_statistics(CACHE_NEEDS_NODES, (struct span){0}, json);
 }
 
 int dcache_stat(struct opts *o)
@@ -112,7 +132,7 @@ int dcache_stat(struct opts *o)
 	int status = TOOL_OK;
 
 	if (count == 0)
-		return print_cache_statistics(CACHE_NEEDS_VALUES, json);
+		return print_cache_statistics(CACHE_NEEDS_VALUES, (struct span){0}, json);
 	ops = tool_alloc(count, sizeof(*ops));
 	for (size_t i = 0; i < count; i++)
 		ops[i] =

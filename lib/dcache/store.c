@@ -71,7 +71,7 @@ static int check_cache_features(const struct cache_store *store, unsigned needs,
 		i++;
 	if (i == COUNT(table))
 		return 0;
-	put_capable_stores(&names, table[i].need, "and");
+	put_capable_stores(&names, (needs & CACHE_NEEDS_NODES) != 0 ? needs : table[i].need, "and");
 	if (buf_ok(&names, e) == 0)
 		err_set(e, CACHE_UNSUPPORTED, "this store %s; %s %s", table[i].lacks, names.data,
 		        table[i].others);

@@ -355,7 +355,7 @@ static struct span find_node_error(const struct cache_nodes *n, size_t i)
 
 	if (n->links->servers[i].state == LINK_FAILED)
 		return span_str(n->links->servers[i].why.msg);
-	if (op->result == NODE_YES &&
+	if (op->verb == NODE_INFO && op->result == NODE_YES &&
 	    span_is(find_server_statistic(op->value, "slave_read_only"), span_str("1")))
 		return span_str("it is a read-only replica; use the primary");
 	return op->result == NODE_REFUSED ? op->value : (struct span){NULL, 0};
@@ -365,7 +365,9 @@ static void put_node_status_json(struct cache_nodes *n, size_t i, struct buf *re
 {
 	const struct node_op *op = &n->op[i][0];
 	const struct span error = find_node_error(n, i);
-	const bool is_up = op->result == NODE_YES && error.p == NULL;
+	const bool has_looked_up =
+	    op->verb == NODE_MEASURE && (op->result == NODE_YES || op->result == NODE_NO);
+	const bool is_up = (has_looked_up || op->result == NODE_YES) && error.p == NULL;
 	int64_t retry_ns = health_retry_delay_ns(n, i);
 	char name[NODES_NAME_MAX];
 
@@ -375,7 +377,9 @@ static void put_node_status_json(struct cache_nodes *n, size_t i, struct buf *re
 	             n->url->topology == URL_DIRECT ? name : redis_links_address(&n->by.redis, 0));
 	json_out_key(ret, "state");
 	buf_add_str(ret, is_up ? "\"up\"" : "\"away\"");
-	if (op->result == NODE_YES)
+	if (has_looked_up)
+		json_add_bool(ret, "found", op->result == NODE_YES);
+	else if (op->result == NODE_YES)
 		put_server_statistics(ret, n->kind, op->value);
 	if (error.p != NULL)
 		json_add_span(ret, "error", error);
@@ -400,13 +404,27 @@ static int nodes_list_servers(struct cache *cache, struct buf *ret, int64_t dead
 	return buf_ok(ret, e);
 }
 
+static int nodes_locate_key(struct cache *cache, struct span key, struct buf *ret,
+                            int64_t deadline_ns, struct err *e)
+{
+	struct cache_nodes *n = (struct cache_nodes *)cache;
+	char joined[CACHE_KEY_MAX];
+	struct copies_view v = {.key = cache_join_key(joined, cache->prefix, key)};
+
+	v.count = place_find_nodes(&n->place, v.key, n->copies, v.node);
+	(void)nodes_send_to_copies(n, &v, ~0u, NODE_MEASURE, v.key, deadline_ns);
+	for (size_t i = 0; i < v.count; i++)
+		put_node_status_json(n, v.node[i], ret);
+	return buf_ok(ret, e);
+}
+
 #define CALLS                                                                                      \
 	.make = open_nodes_cache, .close = close_nodes_cache, .after_fork = nodes_after_fork,      \
 	.read = nodes_read_result, .acquire = nodes_acquire_lease, .renew = nodes_renew_lease,     \
 	.wait = nodes_wait_for_lease, .write = nodes_write_result, .release = nodes_release_lease, \
 	.remove = nodes_remove_result, .tags = nodes_get_tag_numbers,                              \
 	.invalidate_tag = nodes_invalidate_tag, .values = nodes_execute_ops,                       \
-	.stat = nodes_list_servers, .nodes = nodes_list_servers,                                   \
+	.stat = nodes_list_servers, .nodes = nodes_list_servers, .locate = nodes_locate_key,       \
 	.features = CACHE_NEEDS_RESULTS | CACHE_NEEDS_VALUES | CACHE_NEEDS_INCR |                  \
 	            CACHE_NEEDS_TAGS | CACHE_NEEDS_NODES
 

@@ -61,6 +61,16 @@ static void set_value_op_error(struct cache_op *op, const struct node_op *from)
 	        len, why.len > 0 ? why.p : "");
 }
 
+static void describe_failed_removal(const struct cache_nodes *n, size_t i, struct err *e)
+{
+	const struct links_server *server = &n->links->servers[i];
+	char name[NODES_NAME_MAX];
+
+	nodes_format_name(n, i, name);
+	err_set(e, e->code, "the value may remain on '%s' (%s); retry when that server is up", name,
+	        server->state == LINK_FAILED ? server->why.msg : "no reply in time");
+}
+
 /*
  * Combines the replies of a request's nodes into its result.  An unreachable node keeps its old
  * value, so a removal succeeds only if all nodes have replied.  A full Redis also keeps its old
@@ -70,13 +80,14 @@ static void combine_value_replies(struct cache_nodes *n, struct cache_op *op,
                                   const struct placed_value *p)
 {
 	const struct node_op *refused = NULL;
-	size_t silent = 0;
+	size_t silent = 0, failed_node = 0;
 
 	op->result = 0;
 	for (size_t i = 0; i < p->on.count; i++) {
 		const struct node_op *from = &n->op[p->on.node[i]][p->at[i]];
 
-		silent += from->result == NODE_SILENT;
+		if (from->result == NODE_SILENT && silent++ == 0)
+			failed_node = p->on.node[i];
 		if (from->result == NODE_REFUSED)
 			refused = from;
 		if (from->result == NODE_YES && op->result == 0)
@@ -87,6 +98,8 @@ static void combine_value_replies(struct cache_nodes *n, struct cache_op *op,
 	} else if (silent == p->on.count || (silent > 0 && op->verb == CACHE_DEL)) {
 		op->result = -1;
 		(void)nodes_fail_unavailable(n, &op->err);
+		if (silent < p->on.count)
+			describe_failed_removal(n, failed_node, &op->err);
 	}
 }
 

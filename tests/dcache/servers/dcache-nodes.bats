@@ -445,3 +445,55 @@ all_up() { [ "$(dcache nodes --json | grep -c '"state":"up"')" -eq 2 ]; }
 		[ "$output" = 2 ]
 	done
 }
+
+# ---- Inspecting the servers.
+
+@test "tables have every value in its own column, whichever row lacks some" {
+	use memcached 2 copies=2
+	dcache set present 1h value
+	run -1 dcache stat absent present
+	[[ ${lines[0]} == KEY*FOUND*SIZE*'TTL MS' ]]
+	for down in 0 1; do
+		kill_node node$down
+		run -0 dcache nodes
+		[[ ${lines[0]} == NODE*STATE*VERSION*EVICTIONS*ERROR ]]
+		[[ ${lines[down + 1]} =~ away(\ +-){7}\ +\' ]]
+		[[ ${lines[2 - down]} =~ up\ +[0-9].*-$ ]]
+		start_node node$down
+	done
+}
+
+@test "del names the server on which the value may remain" {
+	use memcached 3 copies=3
+	kill_node node1
+	run -69 dcache del key
+	[[ $output == "dcache: the value may remain on '127.0.0.1:$(link_port node1)' "* ]]
+}
+
+@test "nodes KEY lists the servers that hold the key" {
+	local key node
+	use memcached 4 'copies=2&hash=ketama'
+	dcache nodes a --json | jq -s -e 'map([.state, .found]) == [["up", false], ["up", false]]'
+	for key in a b c d; do
+		dcache --prefix app: set $key 1h value
+		dcache --prefix app: nodes $key --json >servers
+		jq -s -e 'map(.found) == [true, true]' servers
+		for node in $(jq -r .node servers); do
+			dcache -s "memcached://$node?timeout=5" get app:$key
+		done
+	done
+	for node in "${node_names[@]}"; do kill_node "$node"; done
+	dcache nodes a --json | jq -s -e 'map([.state, .found]) == [["away", null], ["away", null]]'
+	run -64 dcache --prefix app: nodes "$(printf '%0250d' 0)"
+	run -78 dcache -s "$PWD/directory" nodes a
+	[[ $output == *"; memcached:// and redis:// have them" ]]
+}
+
+@test "nodes KEY names the primary of the key in a Redis Cluster" {
+	use cluster 1
+	for key in a b c; do
+		dcache set $key 1h value
+		dcache nodes $key --json >>servers
+	done
+	jq -s -e 'all(.found) and (map(.node) | unique | length == 3)' servers
+}
