@@ -29,8 +29,8 @@ bool cache_key_parse_option(struct cache_key *k, const struct opts *o, int id)
 		k->key = o->arg;
 	else if (id == OPT_STDIN)
 		k->has_stdin = true;
-	else if (id == OPT_OUTPUT)
-		outputs_parse_option(&k->outputs, o);
+	else if (id == OPT_OUTPUT || id == OPT_OPTIONAL_OUTPUT)
+		outputs_parse_option(&k->outputs, o, id == OPT_OPTIONAL_OUTPUT);
 	else if (id == OPT_ENV)
 		add_option_argument(k->env, &k->env_count, o);
 	else if (id == OPT_GIT)
@@ -423,7 +423,7 @@ void cache_key_derive_id(struct cache_key *k, const char *text)
 static void add_outputs_to_key(struct cache_key *k)
 {
 	struct utsname system;
-	char name[32];
+	char name[48];
 
 	for (size_t i = 0; i < k->file_count; i++)
 		outputs_check_input(&k->outputs, k->files[i]);
@@ -432,7 +432,8 @@ static void add_outputs_to_key(struct cache_key *k)
 	for (size_t i = 0; i < k->outputs.count; i++) {
 		const char *path = k->outputs.path[i] + strlen("./");
 
-		snprintf(name, sizeof(name), "output %zu", i + 1);
+		snprintf(name, sizeof(name), "%soutput %zu",
+		         k->outputs.is_optional[i] ? "optional " : "", i + 1);
 		add_cache_key_part(k, name, span_str(path), path);
 	}
 	if (k->outputs.count > 0 && uname(&system) == 0)
@@ -448,6 +449,7 @@ static int add_sources_to_key(struct cache_key *k, struct err *e)
 	cache_key_load_last_sources(k);
 	if (sources_scan(&scan, &k->sources, e) < 0)
 		return err_wrap(e, "--git");
+	k->outputs.sources = &k->sources;
 	sources_hash(&k->sources, hash);
 	snprintf(shown, sizeof(shown), "%zu, %02x%02x%02x%02x", k->sources.count, hash[0], hash[1],
 	         hash[2], hash[3]);

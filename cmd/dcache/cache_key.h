@@ -26,6 +26,7 @@ enum {
 	OPT_MTIME,
 	OPT_STDIN,
 	OPT_OUTPUT,
+	OPT_OPTIONAL_OUTPUT,
 	OPT_CACHE_KEY_END, /* The first id that is free for other options. */
 };
 
@@ -41,6 +42,8 @@ enum {
 	     "make a file's modification time part of the key"},                                   \
 	    {OPT_OUTPUT, "output", "PATH", "file",                                                 \
 	     "cache this file or directory; a hit replaces it"},                                   \
+	    {OPT_OPTIONAL_OUTPUT, "optional-output", "PATH", "file",                               \
+	     "like --output, but the path may be missing"},                                        \
 	{                                                                                          \
 		OPT_STDIN, "stdin", NULL, NULL, "read standard input first, and add it to the key" \
 	}

@@ -71,7 +71,20 @@ int output_open_parent(int root, const char *path, bool creates, const char **re
 	return dir;
 }
 
-void outputs_parse_option(struct output_list *list, const struct opts *o)
+static void insert_sorted_output(struct output_list *list, char *path, bool is_optional)
+{
+	size_t i = list->count++;
+
+	for (; i > 0 && strcmp(list->path[i - 1], path) > 0; i--) {
+		list->path[i] = list->path[i - 1];
+		list->is_optional[i] = list->is_optional[i - 1];
+	}
+	list->path[i] = path;
+	list->is_optional[i] = is_optional;
+}
+
+/* Nested outputs are merged into the outermost, which is optional only if all of them are. */
+void outputs_parse_option(struct output_list *list, const struct opts *o, bool is_optional)
 {
 	char *path = normalize_path(o->arg);
 	const char *name;
@@ -90,19 +103,22 @@ void outputs_parse_option(struct output_list *list, const struct opts *o)
 	file_close(&io_os, parent);
 	for (size_t i = 0; i < list->count; i++)
 		if (path_below(path, list->path[i]) != NULL) {
+			list->is_optional[i] &= is_optional;
 			free(path);
 			return;
 		}
 	for (size_t i = 0; i < list->count; i++)
-		if (path_below(list->path[i], path) != NULL)
+		if (path_below(list->path[i], path) != NULL) {
+			is_optional &= list->is_optional[i];
 			free(list->path[i]);
-		else
+		} else {
+			list->is_optional[kept] = list->is_optional[i];
 			list->path[kept++] = list->path[i];
+		}
 	if (kept == OUTPUTS_MAX)
 		opts_bad(o, "given more than %d times", OUTPUTS_MAX);
-	list->path[kept] = path;
-	list->count = kept + 1;
-	qsort((void *)list->path, list->count, sizeof(list->path[0]), compare_string_pointers);
+	list->count = kept;
+	insert_sorted_output(list, path, is_optional);
 }
 
 /* The input is compared both as it is written, since it may be missing, and with links resolved. */
@@ -123,7 +139,8 @@ void outputs_check_input(const struct output_list *list, const char *input)
 			else if (path_below(list->path[i], forms[k]) != NULL)
 				tool_usage(
 				    "--output '%s' is inside the input '%s', so each run would "
-				    "change the key; name only the files that the command reads",
+				    "change the key; name only the files that the command reads, "
+				    "or use --git",
 				    list->path[i] + 2, input);
 		free(forms[k]);
 	}

@@ -14,17 +14,23 @@
  */
 struct output_list {
 	char *path[OUTPUTS_MAX];
+	bool is_optional[OUTPUTS_MAX];
 	size_t count;
+	bool keeps_times; /* Restored files get their stored modification times. */
+	const struct source_table *sources; /* The files of --git, or NULL. */
 	/* Set by outputs_note_start(). */
 	bool existed[OUTPUTS_MAX];
 	struct timespec started; /* By the clock of the file system, or 0 if unknown. */
-	struct err omission;     /* The warning of outputs_check(), which each hit repeats. */
+	int watches; /* An inotify descriptor for the old files in the outputs, or -1. */
+	/* Set by outputs_check(). */
+	bool is_missing[OUTPUTS_MAX];
+	struct err omission; /* The warnings, which each hit repeats. */
 };
 
 /* ---- output_paths.c */
 
 /* Parses the argument of --output, and exits if it is not below the current directory. */
-void outputs_parse_option(struct output_list *list, const struct opts *o);
+void outputs_parse_option(struct output_list *list, const struct opts *o, bool is_optional);
 /* Exits if an output contains this input or is a part of it. */
 void outputs_check_input(const struct output_list *list, const char *input);
 
@@ -51,12 +57,15 @@ struct output_walk {
 
 /* Visits a file and those below it, without following links.  Unreadable files are skipped. */
 enum walk_step output_walk(struct output_walk *w, int parent, const char *name);
+/* Like output_walk(), but starts a new walk at the path of an output. */
+enum walk_step output_walk_path(struct output_walk *w, const char *path);
 
 /* Call this just before the command starts. */
 void outputs_note_start(struct output_list *list);
 /*
- * Fails if an output is missing or has a file that the command has not written.  Warns if a file
- * outside the outputs was written.  Renews the lease meanwhile.
+ * Fails if a required output is missing, or an output has a file that the command has not touched.
+ * Warns if only a file's metadata was changed, or a file outside the outputs was written.  Renews
+ * the lease meanwhile.
  */
 int outputs_check(struct output_list *list, struct cache *lease, struct err *e);
 
@@ -71,8 +80,8 @@ int outputs_pack(struct output_list *list, struct cache *lease, struct cache_arc
  * Unpacks an archive into a directory.  tar keeps `lock` open.  Fails with EINTR if a signal of
  * `sig` is pending.
  */
-int outputs_unpack(const struct cache_archive *a, const char *dir, int lock, const struct sig *sig,
-                   struct err *e);
+int outputs_unpack(const struct cache_archive *a, const char *dir, int lock, bool keeps_times,
+                   const struct sig *sig, struct err *e);
 
 /* ---- restore.c */
 

@@ -17,6 +17,7 @@
 #include "os/mountinfo.h"
 #include "os/untrusted.h"
 #include "outputs.h"
+#include "tool/ci.h"
 
 #define STAGE_PREFIX  ".dcache-restore-"
 #define STAGE_NAME    STAGE_PREFIX "XXXXXX"
@@ -79,8 +80,12 @@ static int choose_stage_path(struct restore_stage *s, const struct output_list *
 	const char *first = list->path[0], *last = list->path[list->count - 1];
 	int len = 0;
 
-	for (int i = 0; first[i] != '\0' && first[i] == last[i]; i++)
-		len = first[i] == '/' ? i : len;
+	for (int i = 0; first[i] != '\0' && first[i] == last[i]; i++) {
+		/* The parents of an optional output are created only if the result contains it. */
+		snprintf(s->path, sizeof(s->path), "%.*s", i, first);
+		if (first[i] == '/' && (!list->is_optional[0] || access(s->path, F_OK) == 0))
+			len = i;
+	}
 	if (snprintf(s->path, sizeof(s->path), "%.*s/" STAGE_NAME, len, first) <
 	    (int)sizeof(s->path))
 		return 0;
@@ -167,15 +172,26 @@ static int move_keeping_mode(int from, int to, const char *name)
 	return r;
 }
 
-/* With is_check, only makes sure that the archive has contained the path. */
-static int install_output(int stage, const char *path, bool is_check, struct err *e)
+/*
+ * With is_check, only makes sure that the output can be installed.  If an optional output exists
+ * but the result lacks it, the command must run, since it may either keep or delete that path.
+ */
+static int install_output(int stage, const struct output_list *list, size_t i, bool is_check,
+                          struct err *e)
 {
-	const char *name;
+	const char *path = list->path[i], *name;
 	const int from = output_open_parent(stage, path, false, &name, e);
 	int to = -1, r = -1;
 	struct stat st;
+	const bool is_missing = from < 0 || fstatat(from, name, &st, AT_SYMLINK_NOFOLLOW) < 0;
 
-	if (from < 0 || fstatat(from, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+	if (is_missing && list->is_optional[i] && (from < 0 ? e->code : errno) == ENOENT)
+		r = lstat(path, &st) < 0 ? 0
+		                         : err_set(e, EEXIST,
+		                                   "the optional output '%s' exists, but is not in "
+		                                   "the result; remove it to get a hit",
+		                                   path + 2);
+	else if (is_missing)
 		err_set(e, EBADMSG, "the archive does not contain '%s'", path + 2);
 	else if (is_check || ((to = output_open_parent(AT_FDCWD, path, true, &name, e)) >= 0 &&
 	                      move_keeping_mode(from, to, name) == 0))
@@ -218,19 +234,55 @@ static void give_files_one_time(int stage)
 	buf_done(&s.walk.path);
 }
 
+struct deletion_search {
+	struct output_walk walk;
+	int stage;
+};
+
+static enum walk_step find_deleted_file(struct output_walk *w, int parent, const char *name,
+                                        const struct stat *st)
+{
+	const int stage = ((struct deletion_search *)w)->stage;
+	struct stat restored;
+
+	(void)parent;
+	(void)name;
+	if (S_ISDIR(st->st_mode))
+		return WALK_ENTER;
+	return fstatat(stage, w->path.data, &restored, AT_SYMLINK_NOFOLLOW) < 0 ||
+	               S_ISDIR(restored.st_mode)
+	           ? WALK_STOP
+	           : WALK_SKIP;
+}
+
 static int restore_through_stage(const struct output_list *list, const struct cache_archive *a,
                                  const struct sig *sig, struct err *e)
 {
 	struct restore_stage s = {.parent = -1, .dir = -1};
-	int r = create_stage(&s, list, e) < 0 ? -1 : outputs_unpack(a, s.path, s.dir, sig, e);
+	int r = create_stage(&s, list, e) < 0
+	            ? -1
+	            : outputs_unpack(a, s.path, s.dir, list->keeps_times, sig, e);
+	struct deletion_search search = {.walk.visit = find_deleted_file, .stage = s.dir};
+	bool may_warn = ci_has_log();
 	struct err why;
 
 	for (size_t i = 0; r == 0 && i < list->count; i++)
-		r = install_output(s.dir, list->path[i], true, e);
-	if (r == 0)
+		r = install_output(s.dir, list, i, true, e);
+	if (r == 0 && !list->keeps_times)
 		give_files_one_time(s.dir);
-	for (size_t i = 0; r == 0 && i < list->count; i++)
-		r = install_output(s.dir, list->path[i], false, e);
+	for (size_t i = 0; r == 0 && i < list->count; i++) {
+		const bool deletes =
+		    may_warn && output_walk_path(&search.walk, list->path[i]) == WALK_STOP;
+
+		r = install_output(s.dir, list, i, false, e);
+		if (r == 0 && deletes) {
+			tool_warn("deleted files that are not in the cached result, such as '%s'; "
+			          "keep other files outside the --output",
+			          search.walk.path.data + 2);
+			may_warn = false;
+		}
+	}
+	buf_done(&search.walk.path);
 	if (s.dir >= 0 && untrusted_remove_tree(s.parent, s.name, &why) < 0)
 		tool_warn("cannot remove the old files in '%s': %s", s.path, why.msg);
 	file_close(&io_os, s.dir);

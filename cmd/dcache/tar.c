@@ -11,10 +11,13 @@
 #include "os/wait.h"
 #include "outputs.h"
 
-#define PIPE_SIZE  (1 << 20)
-#define READ_SIZE  65536
-#define ZSTD_MAGIC "\x28\xb5\x2f\xfd"
-#define LOCK_FD    3
+#define PIPE_SIZE   (1 << 20)
+#define READ_SIZE   65536
+#define ZSTD_MAGIC  "\x28\xb5\x2f\xfd"
+#define LOCK_FD     3
+#define TAR_OPTIONS "TAR_OPTIONS=--blocking-factor=128"
+/* The default format drops fractions of a second, but this format needs 1 KiB more per file. */
+#define PAX_OPTIONS TAR_OPTIONS " --format=posix --pax-option=delete=atime,delete=ctime"
 
 /* Two programs, of which the first writes to the second. */
 struct tar_pipeline {
@@ -23,6 +26,7 @@ struct tar_pipeline {
 	int link[2];
 	int messages; /* A file in memory with the standard error of both programs. */
 	int64_t deadline_ns;
+	bool uses_pax;
 };
 
 static int open_tar_pipeline(struct tar_pipeline *p, struct err *e)
@@ -56,7 +60,7 @@ static int start_pipeline_program(struct tar_pipeline *p, size_t i, const char *
 	 * records of 64 KiB, GNU tar needs fewer system calls.  BusyBox would refuse that option as
 	 * an argument, but ignores the variable.
 	 */
-	static const char *const env[] = {"TAR_OPTIONS=--blocking-factor=128", "GZIP", NULL};
+	const char *const env[] = {p->uses_pax ? PAX_OPTIONS : TAR_OPTIONS, "GZIP", NULL};
 	struct proc_fd fds[4] = {{p->link[1 - i], i == 0 ? STDOUT_FILENO : STDIN_FILENO},
 	                         {p->messages, STDERR_FILENO}};
 	struct proc_spec spec = {
@@ -153,19 +157,31 @@ static int start_compressor(struct tar_pipeline *p, int to, struct err *e)
 	           : start_pipeline_program(p, 1, (const char *[]){"gzip", "-1", NULL}, to, -1, e);
 }
 
+static int start_archiver(struct tar_pipeline *p, const struct output_list *list, struct err *e)
+{
+	/* tar refuses to create an empty archive, and a restore ignores the entry for ".". */
+	static const char *const empty[] = {"tar", "-c", "-f", "-", "--no-recursion", ".", NULL};
+	const char *tar[4 + OUTPUTS_MAX + 1] = {"tar", "-c", "-f", "-"};
+	size_t count = 0;
+
+	for (size_t i = 0; i < list->count; i++)
+		if (!list->is_missing[i])
+			tar[4 + count++] = list->path[i];
+	p->uses_pax = list->keeps_times;
+	return start_pipeline_program(p, 0, count > 0 ? tar : empty, -1, -1, e);
+}
+
 int outputs_pack(struct output_list *list, struct cache *lease, struct cache_archive *ret,
                  struct result_archive *ret_as, struct err *e)
 {
-	const char *tar[4 + OUTPUTS_MAX + 1] = {"tar", "-c", "-f", "-"};
 	struct tar_pipeline p;
 	int packed[2] = {-1, -1};
 	struct hash_blake2b hash;
 	int r = -1;
 
 	hash_blake2b_init(&hash);
-	memcpy(tar + 4, list->path, list->count * sizeof(list->path[0]));
 	if (open_tar_pipeline(&p, e) == 0 && outputs_check(list, lease, e) == 0 &&
-	    proc_pipe(packed, e) == 0 && start_pipeline_program(&p, 0, tar, -1, -1, e) == 0 &&
+	    proc_pipe(packed, e) == 0 && start_archiver(&p, list, e) == 0 &&
 	    start_compressor(&p, packed[1], e) == 0) {
 		file_close_and_clear(&packed[1]);
 		r = collect_archive(&p, packed[0], lease, ret, &hash, e) < 0
@@ -184,11 +200,12 @@ int outputs_pack(struct output_list *list, struct cache *lease, struct cache_arc
 
 /* ---- Unpacking. */
 
-/* The files get their modes, the current time, and us as the owner. */
-int outputs_unpack(const struct cache_archive *a, const char *dir, int lock, const struct sig *sig,
-                   struct err *e)
+/* The files get their modes, and us as the owner. */
+int outputs_unpack(const struct cache_archive *a, const char *dir, int lock, bool keeps_times,
+                   const struct sig *sig, struct err *e)
 {
-	const char *tar[] = {"tar", "-x", "-p", "-m", "-o", "-f", "-", "-C", dir, NULL};
+	const char *tar[] = {
+	    "tar", "-x", "-p", "-o", "-f", "-", "-C", dir, keeps_times ? NULL : "-m", NULL};
 	const char *expand[] = {"gzip", "-d", "-c", NULL};
 	char magic[sizeof(ZSTD_MAGIC)] = "";
 	struct tar_pipeline p;

@@ -206,3 +206,13 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	CI=true run -0 build --optional-file '.env*'
 	[[ $output == *'patterns are not expanded' ]]
 }
+
+@test "chmod does not turn an old file in the output into a part of the result" {
+	command=(sh -c 'cp -p src/a dist; chmod -R a+rX dist')
+	mkdir dist && echo mine >dist/config
+	run -0 build
+	[[ $output == *"not cached: the command has not written 'dist/config'"* ]]
+	rm dist/config
+	expect run
+	expect hit
+}

@@ -364,3 +364,112 @@ change_stored() {
 	[ -z "$(dcache ls --results)" ]
 	[ "$kind" = s3 ] || dcache get k
 }
+
+@test "a missing optional output is stored as missing, also beside a kept output" {
+	mkdir dist
+	run -0 build --optional-output a/missing
+	[ "$output" = built ]
+	clean
+	build --optional-output a/missing
+	[ "$(ls -A)" = dist ]
+	built 1
+}
+
+@test "a hit creates parents only for the optional outputs that the result contains" {
+	needs busybox
+	fake tar <<<'exec busybox tar "$@"'
+	for caller in command with_fakes; do
+		$caller dcache run 1h --key $caller --optional-output a/b/c -- true
+		$caller dcache run 1h --key $caller --optional-output a/b/c -- false
+		[ -z "$(ls -A)" ]
+	done
+	dcache run 1h --key present --optional-output a/b/c -- mkdir -p a/b/c
+	clean
+	dcache run 1h --key present --optional-output a/b/c -- false
+	[ -d a/b/c ]
+}
+
+@test "the command runs if an optional output exists that the result lacks" {
+	build --optional-output extra
+	echo mine >extra
+	run -0 build --optional-output extra
+	[[ $output == *"the optional output 'extra' exists, but is not in the result"* ]]
+	[ "$(<extra)" = mine ]
+	rm extra
+	build --optional-output extra
+	built 2
+}
+
+@test "nested and repeated outputs are optional only if all of them are" {
+	for options in '--output m --optional-output m' '--optional-output m --output m/n' \
+	    '--output m/n --optional-output m' '--optional-output m/n --output m' \
+	    '--optional-output z --output m --optional-output a'; do
+		# shellcheck disable=SC2086 # These are several words.
+		run -0 dcache run 1h $options -- true
+		[[ $output == *"has not created the --output 'm'" ]]
+	done
+	run -0 dcache run 1h --optional-output m/n --optional-output m -- true
+	[ -z "$output" ]
+}
+
+@test "--keep-times restores exact times, from an archive that BusyBox can read" {
+	needs busybox
+	build --keep-times
+	describe dist >../expected
+	find dist -type f -printf '%p %T@\n' | sort >../times
+	clean
+	build --keep-times
+	find dist -type f -printf '%p %T@\n' | sort | diff ../times -
+	clean
+	fake tar <<<'exec busybox tar "$@"'
+	with_fakes build --keep-times
+	describe dist | diff ../expected -
+	built 1
+}
+
+@test "a hit that deletes files reports one of them in CI" {
+	build
+	CI=true run -0 build
+	[ "$output" = built ]
+	touch dist/empty/mine{1,2}
+	CI=true run -0 --separate-stderr build
+	[[ $stderr == "dcache: deleted files "*" 'dist/empty/mine"[12]"'; "* ]]
+	[[ $stderr != *$'\n'* ]]
+	touch dist/mine
+	run -0 build
+	[ "$output" = built ]
+}
+
+@test "a file of which only the metadata was changed causes a warning on every hit" {
+	mkdir dist
+	echo mine >dist/config
+	for _ in miss hit; do
+		run -0 dcache run 1h --output dist \
+		    -- sh -c 'touch dist/app other; chmod -R a+rX dist'
+		[[ $output == *"only the metadata of 'dist/config'"*"'other' was written"* ]]
+	done
+}
+
+@test "files that are written again with the same contents and times cause no warning" {
+	mkdir ../source
+	echo app >../source/app
+	touch ../source/empty
+	tar -cf ../source.tar -C ../source .
+	for script in 'cp -p ../source/* dist' 'tar -xf ../source.tar -C dist' \
+	    'echo app >dist/app; touch -d @1 dist/app' 'rm -r dist; cp -al ../source dist'; do
+		clean
+		mkdir dist
+		sh -c "$script"
+		run -0 dcache run 1h --key "$script" --output dist \
+		    -- sh -c "$script; chmod -R a+r dist"
+		[ -z "$output" ]
+		dcache run 1h --key "$script" --output dist -- false
+	done
+}
+
+@test "the advice for a kept output includes the compiler's state" {
+	mkdir dist
+	touch dist/old
+	run -0 dcache run 1h --output dist -- touch dist/new
+	[[ $output == *"without the outputs and the compiler's incremental state"* ]]
+}

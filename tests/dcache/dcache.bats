@@ -250,7 +250,7 @@ teardown() { dcache_teardown; }
 	incr a -1
 	stat 'a b'
 	pipe x
-	nodes x
+	nodes x y
 	END
 }
 
