@@ -1,4 +1,5 @@
 # What dcache-builds(7) promises of --git.
+# shellcheck disable=SC2030,SC2031 # Each test may change its own copy of the command.
 
 load lib/dcache
 
@@ -6,7 +7,6 @@ setup() {
 	needs git
 	dcache_setup
 	dcache_isolate_git
-	unset CI
 	export RAN=$PWD/ran
 	mkdir -p one/src
 	cd one || exit
@@ -81,7 +81,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 
 @test "the outputs, the store and dcache's own log are outside the key without being ignored" {
 	: >.gitignore
-	DCACHE_STORE=$PWD/.cache
+	export DCACHE_STORE=$PWD/.cache
 	cd src
 	EXTRA='echo progress' build --git=.. >log 2>&1
 	git add dist
@@ -185,10 +185,10 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 
 @test "a build that regenerates a committed file is stored at its second run, and at once in CI" {
 	export EXTRA='echo a >src/a; date +%N'
-	build && build && build
+	for _ in 1 2 3; do build; done
 	built 2
 	command+=(argument)
-	CI=true build && CI=true build
+	for _ in 1 2; do CI=true build; done
 	built 3
 }
 

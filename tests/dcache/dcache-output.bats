@@ -440,11 +440,11 @@ change_stored() {
 	[ "$output" = built ]
 }
 
-@test "a file of which only the metadata was changed causes a warning on every hit" {
+@test "a file of which only the metadata was changed causes a warning on every hit in CI" {
 	mkdir dist
 	echo mine >dist/config
 	for _ in miss hit; do
-		run -0 dcache run 1h --output dist \
+		CI=true run -0 dcache run 1h --output dist \
 		    -- sh -c 'touch dist/app other; chmod -R a+rX dist'
 		[[ $output == *"only the metadata of 'dist/config'"*"'other' was written"* ]]
 	done
@@ -460,7 +460,7 @@ change_stored() {
 		clean
 		mkdir dist
 		sh -c "$script"
-		run -0 dcache run 1h --key "$script" --output dist \
+		CI=true run -0 dcache run 1h --key "$script" --output dist \
 		    -- sh -c "$script; chmod -R a+r dist"
 		[ -z "$output" ]
 		dcache run 1h --key "$script" --output dist -- false

@@ -39,7 +39,9 @@ git -c gc.auto=0 -c user.name=test -c user.email=test@example.org commit -qm sou
 
 measure() { # NAME COMMAND...
 	rm -rf dist
-	bench_time -s ::: -o "../$1" "${@:2}" >../log 2>&1 && [ -s dist/1.js ]
+	bench_time -s ::: -o "../$1" "${@:2}" >../log 2>&1 && [ -s dist/1.js ] && return
+	cat ../log >&2
+	return 1
 }
 median() { sort -g "../$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
 by_dcache=(dcache run 30d --git . --output dist -- npm run build)

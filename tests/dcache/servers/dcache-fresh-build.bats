@@ -92,7 +92,9 @@ check_random_changes() { # STEPS
 	local kinds=(setting0 setting1 edit add rename delete chmod commit revert revert)
 	local checkouts=(one 'two b') step
 	for step in a b c; do echo "$step" >"$pages/$step"; done
-	git init -q && apply_change commit && git tag start
+	git init -q
+	apply_change commit
+	git tag start
 	git clone -q . '../two b'
 	build_and_compare
 	# Each kind of change is made once, and then the seed chooses.

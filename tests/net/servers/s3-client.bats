@@ -48,22 +48,24 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 
 @test "the examples of the README and docs/ci.md run" {
 	local page
-	needs npm
+	needs npm git
 	start_minio
 	mkdir app app/local
 	cd app || exit
 	echo '{"name": "local", "version": "1.0.0"}' >local/package.json
-	echo '{}' >package.json
+	echo '{"scripts": {"build": "cp -RL node_modules/local dist"}}' >package.json
+	git init -q
+	echo node_modules >.gitignore
 	export npm_config_offline=true npm_config_audit=false npm_config_cache=$PWD/../npm
 	npm install ./local
 	printf '#!/bin/sh\necho "$DLOCK_TOKEN" >>../deployed\n' >deploy
 	chmod +x deploy
 	for page in README.md docs/ci.md; do
-		rm -r node_modules
-		sed -n '/^## .* bucket/,/^```$/{/^\(export\|dcache\|dlock\) /p}; /^d.* s3:/p' \
+		rm -rf node_modules dist
+		sed -n '/^## .* bucket/,/^## /{/^\(export\|dcache\|dlock\) /p}' \
 		    "$BATS_TEST_DIRNAME/../../../$page" | sed s/my-ci/ci-data/g >../commands
 		sh -e ../commands </dev/null
-		[ -e node_modules/local/package.json ]
+		[ -e dist/package.json ]
 	done
 	[ "$(dcache ls --results --json | wc -l) $(sort -u ../deployed | wc -l)" = '1 2' ]
 }
