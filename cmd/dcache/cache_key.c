@@ -31,6 +31,8 @@ bool cache_key_parse_option(struct cache_key *k, const struct opts *o, int id)
 		k->has_stdin = true;
 	else if (id == OPT_OUTPUT || id == OPT_OPTIONAL_OUTPUT)
 		outputs_parse_option(&k->outputs, o, id == OPT_OPTIONAL_OUTPUT);
+	else if (id == OPT_KEEP_TIMES)
+		k->outputs.keeps_times = true;
 	else if (id == OPT_ENV)
 		add_option_argument(k->env, &k->env_count, o);
 	else if (id == OPT_GIT)
@@ -447,10 +449,10 @@ static int add_sources_to_key(struct cache_key *k, struct err *e)
 	char shown[64];
 
 	cache_key_load_last_sources(k);
-	if (sources_scan(&scan, &k->sources, e) < 0)
+	if (source_table_scan(&scan, &k->sources, e) < 0)
 		return err_wrap(e, "--git");
 	k->outputs.sources = &k->sources;
-	sources_hash(&k->sources, hash);
+	source_table_hash(&k->sources, hash);
 	snprintf(shown, sizeof(shown), "%zu, %02x%02x%02x%02x", k->sources.count, hash[0], hash[1],
 	         hash[2], hash[3]);
 	add_cache_key_part(k, "git files", (struct span){(const char *)hash, sizeof(hash)}, shown);

@@ -27,6 +27,7 @@ enum {
 	OPT_STDIN,
 	OPT_OUTPUT,
 	OPT_OPTIONAL_OUTPUT,
+	OPT_KEEP_TIMES,    /* Not part of the key, but users copy it together with the outputs. */
 	OPT_CACHE_KEY_END, /* The first id that is free for other options. */
 };
 
@@ -44,6 +45,7 @@ enum {
 	     "cache this file or directory; a hit replaces it"},                                   \
 	    {OPT_OPTIONAL_OUTPUT, "optional-output", "PATH", "file",                               \
 	     "like --output, but the path may be missing"},                                        \
+	    {OPT_KEEP_TIMES, "keep-times", NULL, NULL, "give restored files their stored times"},  \
 	{                                                                                          \
 		OPT_STDIN, "stdin", NULL, NULL, "read standard input first, and add it to the key" \
 	}

@@ -35,8 +35,8 @@ struct cache *open_cache_or_exit(unsigned needs);
 
 /*
  * Opens the user's private cache on this host, for data that other users must not see.  Returns c
- * itself if that is a directory, or NULL if the cache is missing or cannot be created.  c is NULL if
- * the store is not open yet.
+ * itself if that is a directory, or NULL if the cache is missing or cannot be created.  c is NULL
+ * if the store is not open yet.
  */
 struct cache *open_private_cache(struct cache *c, bool create);
 

@@ -65,7 +65,7 @@ static bool is_in_output(const struct output_list *outputs, const char *cwd, con
 {
 	const char *rest = path_below(path, cwd);
 
-	for (size_t i = 0; rest != NULL && i < outputs->count; i++)
+	for (size_t i = 0; rest != NULL && outputs != NULL && i < outputs->count; i++)
 		if (path_below(rest, outputs->path[i] + strlen(".")) != NULL)
 			return true;
 	return false;
@@ -97,11 +97,11 @@ static int add_listed_names(const char *dir, struct span listed, const struct ou
 }
 
 /* git runs in the directory of the path, which may belong to a submodule or another repository. */
-int git_list_files(const char *path, const struct output_list *outputs, struct buf *names,
-                   struct err *e)
+int git_list_files(const char *path, enum git_selection selection,
+                   const struct output_list *outputs, struct buf *names, struct err *e)
 {
 	char dir[PATH_MAX];
-	const char *only = ".";
+	const char *only = ".", *others = selection == GIT_TRACKED ? "--no-others" : "--others";
 	struct buf listed = {0};
 	struct stat st;
 	int r;
@@ -114,7 +114,7 @@ int git_list_files(const char *path, const struct output_list *outputs, struct b
 	}
 	r = read_git_output((const char *[]){"git", "-C", dir[0] != '\0' ? dir : "/",
 	                                     "--literal-pathspecs", "ls-files", "-z", "--cached",
-	                                     "--others", "--exclude-standard",
+	                                     others, "--exclude-standard",
 	                                     "--exclude=.dcache-restore-*", "--", only, NULL},
 	                    &listed, e);
 	if (r == 0)

@@ -1,6 +1,6 @@
 /*
  * last_run: saves hashes of the key's parts and files, from which `dcache why` finds what has
- * changed.  A short secret could be guessed from its hash, so they are kept only in a private store.
+ * changed.  A short secret could be guessed from its hash, so they stay in a private store.
  */
 #include "base/le.h"
 #include "cache_key.h"
@@ -61,7 +61,7 @@ void cache_key_load_last_sources(struct cache_key *k)
 
 	(void)execute_privately(NULL, &op, BUDGET_NS, &ignored);
 	k->last_sources.records = op.value_got;
-	sources_index(&k->last_sources);
+	source_table_index(&k->last_sources);
 }
 
 /*

@@ -257,9 +257,9 @@ static const char *find_write_outside(struct output_search *s)
 	if (s->list->sources == NULL)
 		return output_walk(&s->walk, AT_FDCWD, ".") == WALK_STOP ? s->walk.path.data + 2
 		                                                         : NULL;
-	(void)git_list_files(".", s->list, &names, &ignored);
+	(void)git_list_files(".", GIT_NOT_IGNORED, s->list, &names, &ignored);
 	for (const char *path = NULL; found == NULL && span_next_name(buf_span(&names), &path);)
-		if (sources_find(s->list->sources, path) == NULL &&
+		if (source_table_find(s->list->sources, path) == NULL &&
 		    output_walk(&s->walk, AT_FDCWD, path) == WALK_STOP)
 			found = s->walk.path.data;
 	buf_done(&names);

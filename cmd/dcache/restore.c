@@ -17,6 +17,7 @@
 #include "os/mountinfo.h"
 #include "os/untrusted.h"
 #include "outputs.h"
+#include "sources.h"
 #include "tool/ci.h"
 
 #define STAGE_PREFIX  ".dcache-restore-"
@@ -268,6 +269,8 @@ static int restore_through_stage(const struct output_list *list, const struct ca
 
 	for (size_t i = 0; r == 0 && i < list->count; i++)
 		r = install_output(s.dir, list, i, true, e);
+	for (size_t i = 0; r == 0 && list->sources != NULL && i < list->count; i++)
+		r = check_restore_keeps_sources(s.dir, list->path[i], e);
 	if (r == 0 && !list->keeps_times)
 		give_files_one_time(s.dir);
 	for (size_t i = 0; r == 0 && i < list->count; i++) {

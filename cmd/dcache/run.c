@@ -24,7 +24,6 @@
 
 enum {
 	OPT_TAG = OPT_CACHE_KEY_END,
-	OPT_KEEP_TIMES,
 	OPT_EARLY,
 	OPT_STALE,
 	OPT_STALE_ON,
@@ -38,7 +37,6 @@ enum {
 
 const struct opt run_options[] = {
     CACHE_KEY_OPTIONS,
-    {OPT_KEEP_TIMES, "keep-times", NULL, NULL, "give restored files their stored times"},
     {OPT_TAG, "tag", "TAG", NULL, "let 'dcache forget --tag TAG' remove the result"},
     {OPT_EARLY, "early", NULL, NULL, "print an old result at once, and renew it in the background"},
     {OPT_STALE, "stale", "DURATION", NULL,
@@ -461,9 +459,6 @@ static void parse_cache_run_option(struct cache_run *r, const struct opts *o, in
 	switch (id) {
 	case OPT_TAG:
 		cached_parse_tag_option(r, o);
-		break;
-	case OPT_KEEP_TIMES:
-		r->cache_key.outputs.keeps_times = true;
 		break;
 	case OPT_EARLY:
 		r->state.rules.early = true;

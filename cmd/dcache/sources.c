@@ -31,7 +31,7 @@ static struct source_record source_record_of(const char *name)
 	return record;
 }
 
-void sources_index(struct source_table *t)
+void source_table_index(struct source_table *t)
 {
 	struct span rest = buf_span(&t->records);
 	size_t count = 0;
@@ -50,13 +50,13 @@ void sources_index(struct source_table *t)
 			t->names[t->count++] = t->names[i];
 }
 
-void sources_done(struct source_table *t)
+void source_table_done(struct source_table *t)
 {
 	buf_done(&t->records);
 	free((void *)t->names);
 }
 
-const char *sources_find(const struct source_table *t, const char *name)
+const char *source_table_find(const struct source_table *t, const char *name)
 {
 	const char **found =
 	    (const char **)bsearch((const void *)&name, (const void *)t->names, t->count,
@@ -65,7 +65,7 @@ const char *sources_find(const struct source_table *t, const char *name)
 	return found != NULL ? *found : NULL;
 }
 
-void sources_hash(const struct source_table *t, unsigned char ret[HASH_BLAKE2B_LEN])
+void source_table_hash(const struct source_table *t, unsigned char ret[HASH_BLAKE2B_LEN])
 {
 	struct hash_blake2b h;
 
@@ -90,13 +90,13 @@ static enum source_change compare_sources(const char *before, const char *after)
 	return a.write_stamp != b.write_stamp ? SOURCE_REWRITTEN : SOURCE_SAME;
 }
 
-bool sources_next_change(struct source_diff *d, enum source_change least)
+bool source_diff_next(struct source_diff *d, enum source_change least)
 {
 	while (d->after_at < d->after->count) {
 		const char *before;
 
 		d->name = d->after->names[d->after_at++];
-		before = sources_find(d->before, d->name);
+		before = source_table_find(d->before, d->name);
 		d->change = before != NULL ? compare_sources(before, d->name) : SOURCE_ADDED;
 		if (d->change >= least)
 			return true;
@@ -104,7 +104,7 @@ bool sources_next_change(struct source_diff *d, enum source_change least)
 	d->change = SOURCE_REMOVED;
 	while (d->before_at < d->before->count) {
 		d->name = d->before->names[d->before_at++];
-		if (sources_find(d->after, d->name) == NULL)
+		if (source_table_find(d->after, d->name) == NULL)
 			return true;
 	}
 	return false;
@@ -127,21 +127,21 @@ static uint64_t stamp_source(const struct stat *st, struct timespec time)
 }
 
 /* As in git, a symbolic link counts by its text.  A directory is a submodule without .git. */
-static int hash_source(struct contents_walk *w, const char *name, const struct stat *st,
+static int hash_source(struct contents_walk *w, int dir, const char *name, const struct stat *st,
                        unsigned char ret[HASH_BLAKE2B_LEN], struct err *e)
 {
 	int fd, r;
 
 	if (S_ISLNK(st->st_mode)) {
 		char text[1 + PATH_MAX] = "l";
-		const ssize_t len = readlink(name, text + 1, PATH_MAX);
+		const ssize_t len = readlinkat(dir, name, text + 1, PATH_MAX);
 
 		hash_blake2b_256(text, (size_t)(len + 1), ret);
 		return len < 0 ? err_sys(e, "read the link '%s'", name) : 0;
 	}
 	if (!S_ISREG(st->st_mode) && !S_ISDIR(st->st_mode))
 		return err_set(e, EINVAL, "'%s' is not a regular file", name);
-	fd = file_open(&io_os, AT_FDCWD, name, O_RDONLY, 0, e);
+	fd = file_open(&io_os, dir, name, O_RDONLY, 0, e);
 	r = fd >= 0 ? contents_hash(w, fd, NULL, ret, e) : -1;
 	file_close(&io_os, fd);
 	return r;
@@ -164,7 +164,7 @@ struct source_reader {
 
 static int add_source(struct source_reader *s, const char *name, struct buf *records, struct err *e)
 {
-	const char *earlier = sources_find(s->scan->earlier, name);
+	const char *earlier = source_table_find(s->scan->earlier, name);
 	struct source_record record =
 	    earlier != NULL ? source_record_of(earlier) : (struct source_record){0};
 	struct stat st;
@@ -172,7 +172,7 @@ static int add_source(struct source_reader *s, const char *name, struct buf *rec
 	if (lstat(name, &st) < 0)
 		return errno == ENOENT || errno == ENOTDIR ? 0 : err_sys(e, "examine '%s'", name);
 	if (S_ISDIR(st.st_mode) && is_repository(name))
-		return git_list_files(name, s->scan->outputs, &s->names, e);
+		return git_list_files(name, GIT_NOT_IGNORED, s->scan->outputs, &s->names, e);
 	if (contents_is_own_output(&s->walk, &st))
 		return 0;
 	if (record.write_stamp != stamp_source(&st, st.st_mtim) ||
@@ -181,7 +181,7 @@ static int add_source(struct source_reader *s, const char *name, struct buf *rec
 
 		record.write_stamp = stamp_source(&st, st.st_mtim);
 		record.change_stamp = is_settled ? stamp_source(&st, st.st_ctim) : 0;
-		if (hash_source(&s->walk, name, &st, record.sum, e) < 0)
+		if (hash_source(&s->walk, AT_FDCWD, name, &st, record.sum, e) < 0)
 			return -1;
 	}
 	buf_add(records, &record, sizeof(record));
@@ -189,7 +189,7 @@ static int add_source(struct source_reader *s, const char *name, struct buf *rec
 	return buf_ok(records, e);
 }
 
-int sources_scan(const struct source_scan *scan, struct source_table *ret, struct err *e)
+int source_table_scan(const struct source_scan *scan, struct source_table *ret, struct err *e)
 {
 	struct source_reader s = {.walk.has_execute_bit = true,
 	                          .scan = scan,
@@ -201,7 +201,7 @@ int sources_scan(const struct source_scan *scan, struct source_table *ret, struc
 	for (const char *const *path = scan->paths; r == 0 && *path != NULL; path++) {
 		const size_t len = s.names.len;
 
-		r = git_list_files(*path, scan->outputs, &s.names, e);
+		r = git_list_files(*path, GIT_NOT_IGNORED, scan->outputs, &s.names, e);
 		if (r == 0 && s.names.len == len)
 			r = err_set(e, ENOENT,
 			            "git lists no file for '%s'; use --file for ignored files",
@@ -212,6 +212,52 @@ int sources_scan(const struct source_scan *scan, struct source_table *ret, struc
 		r = add_source(&s, s.names.data + at, &ret->records, e);
 	}
 	buf_done(&s.names);
-	sources_index(ret);
+	source_table_index(ret);
+	return r;
+}
+
+/* ---- Sources inside an output. */
+
+/* An untracked file with the name of a product is an earlier product, so it may be replaced. */
+static bool survives_restore(int stage, const char *name, enum git_selection selection)
+{
+	unsigned char old_sum[HASH_BLAKE2B_LEN], new_sum[HASH_BLAKE2B_LEN];
+	struct contents_walk w = {0};
+	struct stat old, restored;
+	struct err ignored;
+
+	if (lstat(name, &old) < 0)
+		return true;
+	if (fstatat(stage, name, &restored, AT_SYMLINK_NOFOLLOW) < 0)
+		return false;
+	if (selection != GIT_TRACKED)
+		return true;
+	contents_begin(&w);
+	return hash_source(&w, AT_FDCWD, name, &old, old_sum, &ignored) == 0 &&
+	       hash_source(&w, stage, name, &restored, new_sum, &ignored) == 0 &&
+	       memcmp(old_sum, new_sum, sizeof(old_sum)) == 0;
+}
+
+int check_restore_keeps_sources(int stage, const char *output, struct err *e)
+{
+	struct stat st;
+	int r = 0;
+
+	if (lstat(output, &st) < 0 || S_ISLNK(st.st_mode))
+		return 0;
+	for (enum git_selection s = GIT_TRACKED; s <= GIT_NOT_IGNORED; s++) {
+		struct buf names = {0};
+		struct err ignored;
+
+		(void)git_list_files(output, s, NULL, &names, &ignored);
+		for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
+			if (!survives_restore(stage, name, s))
+				r = err_set(
+				    e, EEXIST,
+				    "that would discard the contents of '%.200s'; let git ignore "
+				    "the file, or keep it outside the --output",
+				    name);
+		buf_done(&names);
+	}
 	return r;
 }

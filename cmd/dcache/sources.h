@@ -35,22 +35,28 @@ enum source_change {
 struct source_diff {
 	const struct source_table *before, *after;
 	size_t before_at, after_at;
-	/* Set by sources_next_change(). */
+	/* Set by source_diff_next(). */
 	const char *name;
 	enum source_change change;
 };
 
-/* Fills an empty table.  Fails if git fails or lists no file for a path, or a file is unreadable. */
-int sources_scan(const struct source_scan *scan, struct source_table *ret, struct err *e);
+/* Fills an empty table.  Fails if git lists no file for a path, or a file is unreadable. */
+int source_table_scan(const struct source_scan *scan, struct source_table *ret, struct err *e);
 /* Sets `names` from saved records.  An incomplete record at the end is ignored. */
-void sources_index(struct source_table *t);
-void sources_done(struct source_table *t);
+void source_table_index(struct source_table *t);
+void source_table_done(struct source_table *t);
 
 /* Returns the table's own pointer to this name, or NULL. */
-const char *sources_find(const struct source_table *t, const char *name);
-void sources_hash(const struct source_table *t, unsigned char ret[HASH_BLAKE2B_LEN]);
+const char *source_table_find(const struct source_table *t, const char *name);
+void source_table_hash(const struct source_table *t, unsigned char ret[HASH_BLAKE2B_LEN]);
 /* Advances to the next file with at least this change.  Returns false after the last file. */
-bool sources_next_change(struct source_diff *d, enum source_change least);
+bool source_diff_next(struct source_diff *d, enum source_change least);
 const char *source_change_name(enum source_change change);
+
+/*
+ * Fails if replacing an output by its copy below `stage` would change a tracked file, or delete a
+ * file that git does not ignore.  Outputs are not in the key, so such a file may be a user's work.
+ */
+int check_restore_keeps_sources(int stage, const char *output, struct err *e);
 
 #endif

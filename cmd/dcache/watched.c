@@ -65,9 +65,9 @@ static int check_sources_after_run(struct cache_run *r, struct cache *lease, str
 	struct source_table after = {0};
 	struct source_diff d = {.before = &k->sources, .after = &after};
 	struct buf rewritten = {0};
-	int result = sources_scan(&scan, &after, e);
+	int result = source_table_scan(&scan, &after, e);
 
-	while (result == 0 && sources_next_change(&d, SOURCE_REWRITTEN))
+	while (result == 0 && source_diff_next(&d, SOURCE_REWRITTEN))
 		if (d.change == SOURCE_REWRITTEN)
 			buf_add(&rewritten, d.name, strlen(d.name) + 1);
 		else
@@ -84,7 +84,7 @@ static int check_sources_after_run(struct cache_run *r, struct cache *lease, str
 		            "contents; if the next run does the same, its result is cached",
 		            rewritten.data);
 	buf_done(&rewritten);
-	sources_done(&after);
+	source_table_done(&after);
 	return result;
 }
 

@@ -53,7 +53,7 @@ static void add_changed_sources_json(struct buf *line, const struct cache_key *k
 
 	json_out_key(line, "files");
 	buf_add_char(line, '[');
-	for (size_t i = 0; d.before->count > 0 && sources_next_change(&d, SOURCE_CHANGED); i++) {
+	for (size_t i = 0; d.before->count > 0 && source_diff_next(&d, SOURCE_CHANGED); i++) {
 		buf_add_str(line, i > 0 ? ",{" : "{");
 		json_add_str(line, "name", d.name);
 		json_add_str(line, "change", source_change_name(d.change));
@@ -118,7 +118,7 @@ static void print_why_text(const struct cache_key *k, const struct result_state 
 		table_add_str(&t, "");
 		table_add_str(&t, "was removed");
 	}
-	while (d.before->count > 0 && sources_next_change(&d, SOURCE_CHANGED)) {
+	while (d.before->count > 0 && source_diff_next(&d, SOURCE_CHANGED)) {
 		table_add_str(&t, "git file");
 		table_add_str(&t, d.name);
 		table_add_str(&t, source_change_name(d.change));

@@ -67,7 +67,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect run
 }
 
-@test "ignored files and files above the path are outside the key, unless another option adds them" {
+@test "ignored files and files above the path count only if another option adds them" {
 	echo 1 >'lock[1]'
 	cd src
 	expect run
@@ -161,7 +161,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	git clone -q . ../two && cd ../two
 	echo A >src/a
 	mv src/b src/c
-	run -1 why
+	run -1 why --keep-times
 	[ "$(awk '/^git file / { printf "%s %s,", $3, $4 }' <<<"$output")" = \
 	    'src/a changed,src/c added,src/b removed,' ]
 	run -1 why --json
@@ -215,4 +215,21 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	rm dist/config
 	expect run
 	expect hit
+}
+
+@test "the command runs if a hit would change a tracked file or delete a file that is not ignored" {
+	command=(sh -c 'mkdir -p dist; echo generated >>dist/page')
+	echo .env >.gitignore
+	expect run
+	echo 'earlier product' | tee dist/page dist/.env
+	expect hit
+	commit
+	expect hit
+	echo mine >dist/notes
+	run -0 build
+	[[ $output == *"not restored: "*"'dist/notes'"* ]]
+	rm dist/notes
+	echo mine >dist/page
+	run -0 build
+	[ "$(xargs <dist/page)" = 'mine generated' ]
 }
