@@ -1,6 +1,6 @@
 /*
  * md5: computes MD5 digests (RFC 1321), only to assign keys to the same servers as other clients
- * do.
+ * do, and for the checksum that S3 requires.
  *
  * MD5 is not secure, so do not use it for anything else.  Pure.
  */

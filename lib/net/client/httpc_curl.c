@@ -62,6 +62,15 @@ void httpc_curl_close(struct httpc_curl *k)
 	free(k);
 }
 
+/* The old handle is abandoned, because its cleanup would use descriptors that are closed. */
+void httpc_curl_after_fork(struct httpc_curl *k)
+{
+	void *easy = k != NULL ? k->init() : NULL;
+
+	if (easy != NULL)
+		k->easy = easy;
+}
+
 /* ---- The reply. */
 
 struct curl_response {

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/base64.h"
+#include "base/md5.h"
 #include "net/http/http_date.h"
 #include "net/s3/s3_impl.h"
 #include "net/s3/s3_sign.h"
@@ -48,39 +50,64 @@ static struct http_field make_field(const char *name, const char *value)
 	return (struct http_field){span_str(name), span_str(value)};
 }
 
+static struct http_field make_condition(const struct s3_request *r)
+{
+	struct span etag = span_str(r->if_version);
+
+	if (etag.len == 0)
+		return make_field("if-none-match", "*");
+	if (r->has_bare_etag && etag.len > 2 && etag.p[0] == '"')
+		etag = (struct span){etag.p + 1, etag.len - 2};
+	return (struct http_field){span_str("if-match"), etag};
+}
+
+/* A bucket with Object Lock refuses a write without a checksum. */
+static struct http_field make_checksum(struct buf *value, struct span body)
+{
+	unsigned char digest[MD5_LEN];
+
+	md5(body.p, body.len, digest);
+	base64_encode(value, digest, sizeof(digest));
+	return (struct http_field){span_str("content-md5"), buf_span(value)};
+}
+
 /*
  * A file is sent without its hash, which would take longer than the transfer.  httpc adds the Host
  * header itself, so that field is only signed.
  */
-static int send_signed(struct s3 *s, struct httpc_request *h, const char *if_version,
+static int send_signed(struct s3 *s, struct httpc_request *h, const struct s3_request *request,
                        const struct http_in **ret, struct err *e)
 {
 	char time[S3_TIME_SIZE], hash[S3_HASH_SIZE] = "UNSIGNED-PAYLOAD";
-	struct http_field fields[FIELDS_MAX] = {make_field("host", s->server.host)};
-	struct s3_signed_request r = {h->method, h->target, fields, 1, time, hash, s->region};
+	struct http_field fields[FIELDS_MAX], *host;
+	struct s3_signed_request r = {h->method, h->target, fields, 0, time, hash, s->region};
 	struct httpc_request complete = *h;
-	struct buf signature = {0};
+	struct buf signature = {0}, checksum = {0};
 	enum httpc_outcome outcome;
-	int n;
+	int n = -1;
 
 	s3_format_time(time, s3_now_ns(s));
 	if (h->file.size == 0)
 		s3_hash_body(hash, h->body);
-	if (if_version != NULL)
-		fields[r.count++] = if_version[0] != '\0' ? make_field("if-match", if_version)
-		                                          : make_field("if-none-match", "*");
+	if (request->if_version != NULL)
+		fields[r.count++] = make_checksum(&checksum, h->body);
+	if (strcmp(h->method, "PUT") == 0)
+		fields[r.count++] = make_field("content-type", "application/octet-stream");
+	host = &fields[r.count++];
+	*host = make_field("host", s->server.host);
+	if (request->if_version != NULL)
+		fields[r.count++] = make_condition(request);
 	fields[r.count++] = make_field("x-amz-content-sha256", hash);
 	fields[r.count++] = make_field("x-amz-date", time);
 	if (s->keys.token[0] != '\0')
 		fields[r.count++] = make_field("x-amz-security-token", s->keys.token);
 	s3_sign(&signature, &r, s->keys.id, s->keys.secret);
-	fields[0] = (struct http_field){span_str("authorization"), buf_span(&signature)};
-	if (strcmp(h->method, "PUT") == 0)
-		fields[r.count++] = make_field("content-type", "application/octet-stream");
+	*host = (struct http_field){span_str("authorization"), buf_span(&signature)};
 	complete.fields = fields;
 	complete.count = r.count;
-	n = buf_ok(&signature, e) < 0 ? -1
-	                              : httpc_call(s->server.http, &complete, ret, &outcome, e);
+	if (buf_ok(&signature, e) == 0 && buf_ok(&checksum, e) == 0)
+		n = httpc_call(s->server.http, &complete, ret, &outcome, e);
+	buf_done(&checksum);
 	buf_done(&signature);
 	return n;
 }
@@ -139,7 +166,7 @@ static int interpret_reply(const struct s3 *s, const struct s3_request *r, const
 	char code[CODE_SIZE];
 	struct err why;
 
-	*ret = (struct s3_reply){.body = http_in_body(in)};
+	*ret = (struct s3_reply){.body = http_in_body(in), .is_throttled = status == 429};
 	if (status / 100 == 2 && etag.len > 0 && etag.len < sizeof(ret->etag))
 		memcpy(ret->etag, etag.p, etag.len);
 	if (status / 100 == 2)
@@ -149,6 +176,11 @@ static int interpret_reply(const struct s3 *s, const struct s3_request *r, const
 	if (status == 412 || (status == 404 && strcmp(code, "NoSuchKey") == 0))
 		return 0;
 	s3_fail_with_reply(in, &why);
+	if (status == 501 && r->if_version != NULL)
+		return err_set(e, why.code,
+		               "%s; the server has no conditional writes, so it cannot keep locks; "
+		               "use a server that shoal-s3(7) lists, or another kind of store",
+		               why.msg);
 	if (why.code == EPERM && s3_has_fixed_keys(s) &&
 	    (strstr(code, "Token") != NULL || strcmp(code, "InvalidAccessKeyId") == 0))
 		why.code = EKEYEXPIRED;
@@ -200,7 +232,7 @@ static int attempt_request(struct s3 *s, const struct s3_request *r, struct http
 
 		if ((s->server.http == NULL &&
 		     s3_server_open(&s->server, s, s->env.s3_endpoint, "s3", e) < 0) ||
-		    send_signed(s, h, r->if_version, &in, e) < 0)
+		    send_signed(s, h, r, &in, e) < 0)
 			return -1;
 		was_skewed = adopt_server_clock(s, in);
 		if (corrections == 2 || (http_in_status(in) != 301 && http_in_status(in) != 400 &&

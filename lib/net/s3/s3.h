@@ -50,6 +50,7 @@ struct s3_request {
 	struct httpc_file file;
 	/* Write only if the object has this ETag, or with "" if it is missing.  NULL: always. */
 	const char *if_version;
+	bool has_bare_etag; /* Send if_version without its quotes. */
 	/* The first request extends its deadline by the time that it takes to get credentials. */
 	int64_t deadline_ns;
 	int64_t silence_ns; /* Also fail if the server is silent for this long, unless it is 0. */
@@ -60,6 +61,7 @@ struct s3_request {
 struct s3_reply {
 	struct span body;        /* Borrowed until the next call. */
 	char etag[S3_ETAG_SIZE]; /* Empty if the server has sent no valid ETag. */
+	bool is_throttled;       /* The call has failed with the status 429. */
 };
 
 /* Returns 1 on success, 0 if the object is missing or the condition has failed, or -1. */
