@@ -103,6 +103,7 @@ void holder_update_time(const struct buf *holder);
 
 /* A parsed line of the output of lock_holders(). */
 struct holder {
+	bool is_overdue;  /* See lock_include_overdue(). */
 	struct span line; /* The line, without its newline. */
 	uint64_t token;
 	char owner[ID_HEX_LEN + 1]; /* The holder's owner id, or "" if unknown. */

@@ -195,7 +195,7 @@ static const char *remedy_for_lock_error(const struct doctor *d, const struct er
 			       "wait while a synchronous standby is missing";
 		return "start the server, or check the URL and the network";
 	case TOOL_TEMPFAIL:
-		if (d->target.url.scheme == URL_POSTGRESQL)
+		if (d->target.url.scheme == URL_POSTGRESQL || d->target.url.scheme == URL_S3)
 			return "try again; check that the server accepts writes and more "
 			       "connections";
 		return "try again; in a cluster, check that a majority of the servers is running";
@@ -238,6 +238,11 @@ static bool check_locks(struct doctor *d)
 	}
 	qsort(took_ns, ROUNDS, sizeof(took_ns[0]), compare_probe_times);
 	median_ns = took_ns[ROUNDS / 2];
+	if (median_ns == 0) {
+		print_dlock_finding(d, outcome_note("lock"), "try again",
+		                    "not tested, because another process holds '" PROBE "'");
+		return true;
+	}
 	if (median_ns > lock_default_ttl_ns(&d->target.url) / SLOW_DIVISOR)
 		remedy = d->target.url.scheme == URL_FILE
 		             ? "the disk is slow: use a directory on a different disk"
@@ -296,7 +301,7 @@ static void check_server(struct doctor *d)
 
 	lock_close(l);
 	if (n < 0) {
-		if (e.code != LOCK_UNSUPPORTED)
+		if (e.code != LOCK_UNSUPPORTED || d->target.url.scheme == URL_S3)
 			print_dlock_finding(d, outcome_failed("server", &e),
 			                    remedy_for_lock_error(d, &e), "%s", e.msg);
 		return;

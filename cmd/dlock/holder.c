@@ -116,6 +116,7 @@ bool holder_parse_next(struct span *lines, struct holder *ret)
 		ret->shared = v != NULL && *v->p == 't';
 		if ((v = json_find(&d, "holders")) != NULL)
 			(void)json_get_u64(v, &ret->holders, &ignored);
+		ret->is_overdue = json_find(&d, "overdue") != NULL;
 		ret->is_enclosing = holder_is_listed(ret->owner, tool_env("DLOCK_HELD"));
 	}
 	return true;

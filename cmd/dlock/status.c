@@ -44,6 +44,8 @@ static void add_time_left_cell(struct table *t, const struct json_doc *d)
 
 	if (v != NULL && json_get_u64(v, &ms, &ignored) == 0)
 		buf_printf(&text, "%" PRIu64 ".%" PRIu64 "s", ms / 1000, ms % 1000 / 100);
+	else if (json_find(d, "overdue") != NULL)
+		buf_add_str(&text, "overdue");
 	table_add(t, text.data, text.len);
 	buf_done(&text);
 }
@@ -89,15 +91,19 @@ static void print_holder_with_state(const char *state, struct span line)
 	tool_print("\n");
 }
 
-static void show_lock_processes(struct table *t, const char *state, const struct buf *lines)
+/* Returns the number of processes that are overdue. */
+static int show_lock_processes(struct table *t, const char *state, const struct buf *lines)
 {
 	struct holder h;
+	int overdue = 0;
 
-	for (struct span rest = buf_span(lines); holder_parse_next(&rest, &h);)
+	for (struct span rest = buf_span(lines); holder_parse_next(&rest, &h);
+	     overdue += h.is_overdue)
 		if (t != NULL)
-			add_holder_row(t, state, h.line);
+			add_holder_row(t, h.is_overdue ? "overdue" : state, h.line);
 		else
-			print_holder_with_state(state, h.line);
+			print_holder_with_state(h.is_overdue ? "overdue" : state, h.line);
+	return overdue;
 }
 
 static void explain_ci_jobs(struct span lines)
@@ -150,7 +156,7 @@ int run_who(struct opts *o)
 	struct lock_query a;
 	const bool json = lock_query_parse_options(o, &store);
 	struct err e;
-	int waiting;
+	int waiting, overdue;
 	int n;
 
 	opts_need(o, 1, 1, "NAME");
@@ -158,6 +164,7 @@ int run_who(struct opts *o)
 	if (o->operands[0][0] == '\0')
 		tool_usage("the name of a lock is empty");
 	lock_query_open(store, o->operands[0], &a);
+	lock_include_overdue(a.lock);
 	n = lock_query_holders(&a, &holders);
 	add_lock_keepers(&a, &holders, !json && ci_has_log());
 	waiting = lock_waiters(a.lock, &queue, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
@@ -165,7 +172,7 @@ int run_who(struct opts *o)
 		tool_fail(&e);
 	lock_query_close(&a);
 	add_holders_header(&t, "STATE");
-	show_lock_processes(json ? NULL : &t, "holds", &holders);
+	overdue = show_lock_processes(json ? NULL : &t, "holds", &holders);
 	show_lock_processes(json ? NULL : &t, "waits", &queue);
 	if (!json && (n > 0 || waiting > 0))
 		table_print(&t);
@@ -174,7 +181,7 @@ int run_who(struct opts *o)
 	buf_done(&t.cells);
 	buf_done(&holders);
 	buf_done(&queue);
-	return n > 0 ? TOOL_OK : TOOL_NO;
+	return n > overdue ? TOOL_OK : TOOL_NO;
 }
 
 /* ---- Listing all locks */
@@ -264,6 +271,7 @@ int run_ls(struct opts *o)
 
 	opts_need(o, 0, 0, NULL);
 	lock_query_open(store, "", &a);
+	lock_include_overdue(a.lock);
 	n = lock_list(a.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 	if (n < 0)
 		tool_fail(&e);

@@ -314,11 +314,13 @@ static int read_bulkhead_holders(const struct store_target *t, const char *name,
 	struct lock *l = open_bulkhead_lock(
 	    t, &(struct lock_options){.name = name, .owner = "", .holder = span_str("{}")}, e);
 	const int64_t deadline_ns = wait_deadline_ms(STORE_REPLY_MS);
-	int n = -1;
+	int n;
 
-	if (l != NULL)
-		n = *name == '\0' ? lock_list(l, ret, deadline_ns, e)
-		                  : lock_holders(l, ret, deadline_ns, e);
+	if (l == NULL)
+		return -1;
+	lock_include_overdue(l);
+	n = *name == '\0' ? lock_list(l, ret, deadline_ns, e)
+	                  : lock_holders(l, ret, deadline_ns, e);
 	lock_close(l);
 	return n;
 }

@@ -41,7 +41,7 @@ int lock_watch(struct lock *l, int64_t deadline_ns, struct err *e);
 
 /*
  * Makes lock_holders() also list the holders that seem dead, in a store where they still delay the
- * next holder (see lock_takeover_ns()).
+ * next holder (see lock_takeover_ns()).  They have the member "overdue", also in lock_list().
  */
 void lock_include_overdue(struct lock *l);
 

@@ -13,15 +13,51 @@ s3_use() {
 	export AWS_ACCESS_KEY_ID=shoal-tests AWS_SECRET_ACCESS_KEY=not/a+secret
 }
 
+# start_s3_server: starts the server of a conformance suite, and sets $server and $s3_root, which is
+# the bucket and prefix for the test.  MinIO uses TLS if the name of the test file has "https" or
+# S3_TLS is set.  S3_SERVER=HOST:PORT selects a running server instead, and $server is then a relay.
+start_s3_server() {
+	export s3_root=ci-data
+	if [ -n "${S3_SERVER-}" ]; then
+		s3_root+=/$(md5sum <<<"$BATS_TEST_TMPDIR $BATS_TEST_TRY_NUMBER" | cut -c 1-16)
+		needs socat
+		[ -s minio.port ] || free_port >minio.port
+		s3_use "$(<minio.port)"
+		set -m
+		socat "TCP-LISTEN:$(<minio.port),bind=127.0.0.1,reuseaddr,fork,nodelay,backlog=99" \
+		    "TCP:$S3_SERVER,nodelay" 2>/dev/null 3>&- &
+		set +m
+		server=-$!
+		started "$server"
+		wait_for 60 curl -s -o /dev/null "$AWS_ENDPOINT_URL"
+		return
+	fi
+	[[ -z ${S3_TLS-} && ${BATS_TEST_FILENAME##*/} != *https* ]] || make_minio_certificate
+	start_minio
+}
+
+make_minio_certificate() (
+	[ ! -e minio.certs ] || return 0
+	mkdir minio.certs
+	cd minio.certs || return
+	raftctl keygen --tls 127.0.0.1 >/dev/null 2>&1
+	mv 127.0.0.1.pem public.crt
+	mv 127.0.0.1.key private.key
+)
+
 # start_minio: sets $server.  After a kill, it starts on the same port with the same data.
 start_minio() {
 	needs minio
 	[ -s minio.port ] || free_port >minio.port
 	s3_use "$(<minio.port)"
+	if [ -e minio.certs/ca.pem ]; then
+		AWS_ENDPOINT_URL=https://127.0.0.1:$(<minio.port)
+		export AWS_CA_BUNDLE=$PWD/minio.certs/ca.pem
+	fi
 	mkdir -p minio/ci-data
 	MINIO_ROOT_USER=$AWS_ACCESS_KEY_ID MINIO_ROOT_PASSWORD=$AWS_SECRET_ACCESS_KEY \
 	    MINIO_BROWSER=off MINIO_UPDATE=off MINIO_CI_CD=on minio server --quiet \
-	    --certs-dir minio.certs --address "${AWS_ENDPOINT_URL#http://}" minio \
+	    --certs-dir minio.certs --address "${AWS_ENDPOINT_URL#*://}" minio \
 	    >>minio.log 2>&1 3>&- &
 	server=$!
 	started $server
@@ -43,7 +79,8 @@ start_rclone() {
 s3_curl() {
 	curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -u shoal-tests:not/a+secret \
 	    -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
-	    "$AWS_ENDPOINT_URL/ci-data${1:+/$1}" "${@:2}"
+	    ${AWS_CA_BUNDLE:+--cacert "$AWS_CA_BUNDLE"} \
+	    "$AWS_ENDPOINT_URL/${s3_root:-ci-data}${1:+/$1}" "${@:2}"
 }
 
 # minio_user NAME POLICY: adds a user, whose secret key is NAME-secret.

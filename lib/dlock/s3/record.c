@@ -44,6 +44,8 @@ static bool decode_entry(const struct json_value *v, struct lock_record_entry *r
 	*ret = (struct lock_record_entry){.seats = (unsigned)seats,
 	                                  .holder = get_record_member(v, "holder", JSON_OBJECT)};
 	memcpy(ret->owner, owner.p + 1, owner.len - 2);
+	if (!get_record_number(v, "silent_ms", TTL_MAX_MS, &ret->silent_ms))
+		ret->silent_ms = 0;
 	return get_record_number(v, "token", NUMBER_MAX, &ret->token) &&
 	       get_record_number(v, "ttl_ms", TTL_MAX_MS, &ret->ttl_ms) &&
 	       get_record_number(v, "beat", NUMBER_MAX, &ret->beat) &&
@@ -78,6 +80,7 @@ static int decode_record_members(struct lock_record *r, const struct json_value 
 	    (r->entries = calloc(2 * count + 1, sizeof(*r->entries))) == NULL)
 		return err_set(e, ENOMEM, "out of memory");
 	r->checked = get_record_member(v, "checked", JSON_STRING);
+	r->has_bare_etag = span_is(get_record_member(v, "bare_etag", JSON_BOOL), span_str("true"));
 	r->note = get_record_member(v, "note", JSON_STRING);
 	r->runs = get_record_member(v, "runs", JSON_STRING);
 	if (v->type == JSON_NONE ||
@@ -107,7 +110,11 @@ int record_decode(struct lock_record *r, struct span text, int64_t now_ns, struc
 		const bool is_same =
 		    old != NULL && old->token == entry->token && old->beat == entry->beat;
 
-		entry->seen_ns = is_same ? old->seen_ns : now_ns;
+		/* Observations can overlap, so the longer of the two counts, and not their sum. */
+		entry->seen_ns = now_ns - (int64_t)entry->silent_ms * NS_PER_MS;
+		if (is_same && old->seen_ns < entry->seen_ns)
+			entry->seen_ns = old->seen_ns;
+		entry->silent_ms = (uint64_t)((now_ns - entry->seen_ns) / NS_PER_MS);
 	}
 	record_done(&before);
 	if (n < 0) {
@@ -137,6 +144,8 @@ static void encode_entries(struct buf *to, const struct lock_record *r, bool are
 		json_add_u64(to, "ttl_ms", entry->ttl_ms);
 		json_add_u64(to, "beat", entry->beat);
 		json_add_u64(to, "at", entry->at_ms);
+		if (are_holders && entry->silent_ms > 0)
+			json_add_u64(to, "silent_ms", entry->silent_ms);
 		json_add_optional(to, "holder", entry->holder);
 		buf_add_char(to, '}');
 		comma = ",";
@@ -149,6 +158,8 @@ void record_encode(struct buf *to, const struct lock_record *r, uint64_t nonce)
 {
 	buf_printf(to, "{\"format\":%d,\"nonce\":\"%016jx\"", FORMAT, (uintmax_t)nonce);
 	json_add_optional(to, "checked", r->checked);
+	if (r->has_bare_etag)
+		json_add_bool(to, "bare_etag", true);
 	json_add_u64_string(to, "token", r->token);
 	encode_entries(to, r, true);
 	encode_entries(to, r, false);
@@ -265,6 +276,7 @@ struct lock_record_entry *record_beat(struct lock_record *r, const struct lock_r
 		*entry = *own;
 	}
 	entry->beat++;
+	entry->silent_ms = 0;
 	entry->at_ms = server_ms;
 	return entry;
 }

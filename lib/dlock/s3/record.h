@@ -5,10 +5,14 @@
  *	 "waiters":[ENTRY...],"note":TEXT,"runs":TEXT}
  *	ENTRY: {"owner":HEX,"seats":N,"token":"N","ttl_ms":N,"beat":N,"at":MS,"holder":{...}}
  *
+ * Two members are optional, and version 0.3.0 drops them: "bare_etag":true if the checked endpoint
+ * needs If-Match without quotes, and "silent_ms":N in the entry of a holder.
+ *
  * Expiry compares no clocks.  The owner of an entry increments its beat to renew it, and counts its
- * lease from before that request.  Another client may remove a holder after it has itself seen the
- * same beat for the entry's TTL.  "at" is the server's time of the last beat.  It is only a hint,
- * which never ends a holder's lease.
+ * lease from before that request.  Another client may remove a holder whose beat has been the same
+ * for the entry's TTL.  Each writer stores in "silent_ms" how much of that time has been observed,
+ * and a reader continues from there.  "at" is the server's time of the last beat.  It is only a
+ * hint, which never ends a holder's lease.
  *
  * Pure.  Times that end in _ns are those of one monotonic clock, and server_ms is the server's.
  */
@@ -26,14 +30,16 @@ struct lock_record_entry {
 	unsigned seats; /* The maximum number of holders, or RECORD_SHARED. */
 	uint64_t token; /* 0 for a waiter. */
 	uint64_t ttl_ms, beat, at_ms;
+	uint64_t silent_ms; /* The minimum age of the beat when the record was decoded. */
 	struct span holder; /* The description of the process, which is a JSON object. */
-	int64_t seen_ns;    /* When we first saw this beat.  It is not stored. */
+	int64_t seen_ns;    /* The beat existed at this time.  It is not stored. */
 };
 
 /* The spans are borrowed from the decoded text, or from the caller that has set them. */
 struct lock_record {
-	uint64_t token;                    /* The last token that was granted. */
-	struct span checked, note, runs;   /* JSON strings, or empty. */
+	uint64_t token;                  /* The last token that was granted. */
+	struct span checked, note, runs; /* JSON strings, or empty. */
+	bool has_bare_etag;
 	struct lock_record_entry *entries; /* Holders and waiters, each kind in order of arrival. */
 	size_t count;
 	struct lock_record_entry *seen; /* The entries as they were decoded, before any change. */
@@ -42,8 +48,8 @@ struct lock_record {
 
 /*
  * Replaces *r by the record in a text that was read at now_ns, or by an empty record if text.p is
- * NULL.  An entry that is unchanged keeps its seen_ns.  Fails with LOCK_DAMAGED, LOCK_UNSUPPORTED
- * or ENOMEM, and *r is then empty.
+ * NULL.  An entry that is unchanged never gets a later seen_ns.  Fails with LOCK_DAMAGED,
+ * LOCK_UNSUPPORTED or ENOMEM, and *r is then empty.
  */
 int record_decode(struct lock_record *r, struct span text, int64_t now_ns, struct err *e);
 void record_encode(struct buf *to, const struct lock_record *r, uint64_t nonce);

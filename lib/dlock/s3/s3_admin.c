@@ -2,7 +2,7 @@
  * s3_admin: lists and forcibly releases the locks in a bucket, and reads their notes.
  *
  * A dead holder stays in the record until another client wants the lock, so the lists leave out
- * the entries that are overdue.
+ * or mark the entries that are overdue.
  */
 #include <stdio.h>
 
@@ -26,6 +26,10 @@ static int put_record_holders(const struct s3_lock *c, struct buf *ret, struct e
 			continue;
 		lock_format_holder(ret, entry->token, lock_min_ns(left_ms, (int64_t)entry->ttl_ms),
 		                   entry->holder);
+		if (left_ms < 0 && !ret->failed) {
+			ret->len -= strlen("}\n");
+			buf_add_str(ret, ",\"overdue\":true}\n");
+		}
 		count++;
 	}
 	return buf_ok(ret, e) < 0 ? -1 : count;
@@ -188,7 +192,7 @@ int s3_lock_force_release(struct lock *l, struct span record, int64_t deadline_n
 	if (c->record.count == 0 || c->record.entries[0].token == 0)
 		return 0;
 	last_token = c->record.token;
-	n = s3_copy_update(c->s3, &log.object, append_forced_record, &log, deadline_ns, e);
+	n = s3_copy_update(c, &log.object, append_forced_record, &log, deadline_ns, e);
 	buf_done(&log.object.text);
 	return n < 0 || s3_lock_update(c, remove_holders_up_to, &last_token, deadline_ns, e) < 0
 	           ? -1

@@ -25,6 +25,7 @@ struct s3_copy {
 	char etag[S3_ETAG_SIZE]; /* Empty if the object is missing. */
 	bool is_current;         /* As far as we know, no other client has replaced this version. */
 	bool has_unsure_write;   /* A write has failed in a way that leaves its outcome unknown. */
+	bool is_throttled;       /* The last write was refused with the status 429. */
 	int64_t sent_ns;         /* The start of the last write, by clock_boot_ns(). */
 };
 
@@ -36,12 +37,14 @@ struct s3_lock {
 	struct lock_record_entry own;
 	struct buf endpoint; /* The server, as a JSON string. */
 	bool is_checked;     /* The server is known to have passed the probe. */
+	bool has_bare_etag;  /* The server has passed it only with ETags without quotes. */
 	bool is_releasing;   /* The last call was a release that failed. */
 	/* We may be a waiter, or a holder that has not learned of its grant. */
 	bool may_have_entry;
 	int64_t next_expiry_ns; /* The result of the last record_expire(). */
 	int64_t beat_due_ns;    /* When our entry in the queue must be renewed. */
 	uint32_t polls;
+	uint32_t throttled_beats; /* Consecutive writes as a waiter that were throttled. */
 	struct on_death on_death; /* While we are in the queue, removes our entry if we die. */
 };
 
@@ -61,7 +64,7 @@ typedef int s3_edit_fn(void *arg, struct buf *ret, struct err *e);
  * Edits the object, and starts over with its current version until a write succeeds.  Returns 1
  * then, 0 if `edit` has declined, or -1 on error.
  */
-int s3_copy_update(struct s3 *s3, struct s3_copy *o, s3_edit_fn *edit, void *arg,
+int s3_copy_update(struct s3_lock *c, struct s3_copy *o, s3_edit_fn *edit, void *arg,
                    int64_t deadline_ns, struct err *e);
 
 /* Reads the lock's object into c->record. */
@@ -74,8 +77,11 @@ int s3_lock_update(struct s3_lock *c, s3_change_fn *change, void *arg, int64_t d
 
 /* ---- s3_probe.c */
 
-/* Fails with LOCK_UNSUPPORTED if the server accepts a write whose condition is false. */
-int s3_lock_probe(struct s3 *s3, int64_t deadline_ns, struct err *e);
+/*
+ * Sets c->has_bare_etag.  Fails with LOCK_UNSUPPORTED if the server accepts a write whose condition
+ * is false, or refuses a true condition in both forms.
+ */
+int s3_lock_probe(struct s3_lock *c, int64_t deadline_ns, struct err *e);
 
 /* ---- Operations of struct lock_store. */
 

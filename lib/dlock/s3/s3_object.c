@@ -1,11 +1,19 @@
 /* s3_object: reads an object, and replaces it with compare-and-swap. */
 #include <errno.h>
+#include <stdio.h>
 
 #include "base/backoff.h"
 #include "dlock/s3/s3_lock_impl.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"
+
+/*
+ * After a 429, a holder pauses for up to 0.3 s and other clients for up to 1 s, so that renewals
+ * get most of the writes that the server allows.  These are the numbers of those steps in `pauses`.
+ */
+#define THROTTLED_HOLDER_STEP 6
+#define THROTTLED_OTHER_STEP  8
 
 static const struct backoff pauses = {10 * CLOCK_NS_PER_MS, CLOCK_NS_PER_SEC};
 
@@ -80,22 +88,24 @@ int s3_copy_read(struct s3 *s3, struct s3_copy *o, int64_t deadline_ns, struct e
 }
 
 /* Returns 1 on success, 0 if the object has changed, or -1.  On success, takes over *text. */
-static int write_if_unchanged(struct s3 *s3, struct s3_copy *o, struct buf *text,
+static int write_if_unchanged(struct s3_lock *c, struct s3_copy *o, struct buf *text,
                               int64_t deadline_ns, struct err *e)
 {
 	const struct s3_request r = {.method = "PUT",
 	                             .name = o->name,
 	                             .body = buf_span(text),
 	                             .if_version = o->etag,
+	                             .has_bare_etag = c->has_bare_etag,
 	                             .deadline_ns = deadline_ns};
-	struct s3_reply reply;
+	struct s3_reply reply = {0};
 	int n;
 
 	o->is_current = false;
 	o->sent_ns = clock_boot_ns();
 	if (buf_ok(text, e) < 0)
 		return -1;
-	n = s3_call(s3, &r, &reply, e);
+	n = s3_call(c->s3, &r, &reply, e);
+	o->is_throttled = reply.is_throttled;
 	o->has_unsure_write |= n < 0;
 	if (n <= 0)
 		return n < 0 ? s3_lock_fail(e) : 0;
@@ -111,28 +121,37 @@ static int write_if_unchanged(struct s3 *s3, struct s3_copy *o, struct buf *text
  * Only a reply of success ends the loop.  After an unknown outcome, `edit` sees whether the earlier
  * write took effect.  A renewal then writes again, because it cannot tell when that write was sent.
  */
-int s3_copy_update(struct s3 *s3, struct s3_copy *o, s3_edit_fn *edit, void *arg,
+int s3_copy_update(struct s3_lock *c, struct s3_copy *o, s3_edit_fn *edit, void *arg,
                    int64_t deadline_ns, struct err *e)
 {
+	const uint32_t throttled_step =
+	    c->lock.token != 0 ? THROTTLED_HOLDER_STEP : THROTTLED_OTHER_STEP;
+	char refused[S3_ETAG_SIZE] = "";
+
 	for (uint32_t attempt = 1;; attempt++) {
 		struct buf text = {0};
 		int n;
 
-		if (!o->is_current && s3_copy_read(s3, o, deadline_ns, e) < 0)
+		if (!o->is_current && s3_copy_read(c->s3, o, deadline_ns, e) < 0)
+			return -1;
+		/* A server that has refused the current ETag may need its other form. */
+		if (refused[0] != '\0' && strcmp(refused, o->etag) == 0 &&
+		    s3_lock_probe(c, deadline_ns, e) < 0)
 			return -1;
 		n = edit(arg, &text, e);
 		if (n <= 0) {
 			buf_done(&text);
 			return n;
 		}
-		n = write_if_unchanged(s3, o, &text, deadline_ns, e);
+		n = write_if_unchanged(c, o, &text, deadline_ns, e);
 		buf_done(&text);
 		if (n > 0 || (n < 0 && !lock_error_is_transient(e)))
 			return n;
+		snprintf(refused, sizeof(refused), "%s", n == 0 ? o->etag : "");
 		if (n == 0)
 			err_set(e, LOCK_BUSY, "other clients keep changing the object '%s'",
 			        o->name);
-		if (!s3_lock_await_retry(attempt, deadline_ns))
+		if (!s3_lock_await_retry(o->is_throttled ? throttled_step : attempt, deadline_ns))
 			return -1;
 	}
 }
@@ -181,5 +200,5 @@ int s3_lock_update(struct s3_lock *c, s3_change_fn *change, void *arg, int64_t d
 {
 	struct record_edit edit = {c, change, arg};
 
-	return s3_copy_update(c->s3, &c->object, edit_lock_record, &edit, deadline_ns, e);
+	return s3_copy_update(c, &c->object, edit_lock_record, &edit, deadline_ns, e);
 }

@@ -18,6 +18,8 @@
 
 /* A waiter reads the lock every 1 to 5 seconds. */
 static const struct backoff poll_pauses = {2 * CLOCK_NS_PER_SEC, 5 * CLOCK_NS_PER_SEC};
+/* A throttled waiter postpones its next write, and leaves the server's quota to the holders. */
+static const struct backoff throttled_pauses = {4 * CLOCK_NS_PER_SEC, 60 * CLOCK_NS_PER_SEC};
 
 /* ---- Acquiring. */
 
@@ -35,8 +37,11 @@ static bool is_lock_available(struct s3_lock *c)
 /* The record names the endpoint that has passed the probe, so most calls need no probe. */
 static int ensure_endpoint_checked(struct s3_lock *c, int64_t deadline_ns, struct err *e)
 {
-	if (!c->is_checked && !span_is(c->record.checked, buf_span(&c->endpoint)) &&
-	    s3_lock_probe(c->s3, deadline_ns, e) < 0)
+	if (c->is_checked)
+		return 0;
+	if (span_is(c->record.checked, buf_span(&c->endpoint)))
+		c->has_bare_etag = c->record.has_bare_etag;
+	else if (s3_lock_probe(c, deadline_ns, e) < 0)
 		return -1;
 	c->is_checked = true;
 	return 0;
@@ -48,6 +53,7 @@ static int add_holder(struct s3_lock *c, void *token, struct err *e)
 	if (!is_lock_available(c))
 		return 0;
 	c->record.checked = buf_span(&c->endpoint);
+	c->record.has_bare_etag = c->has_bare_etag;
 	c->may_have_entry = true;
 	*(uint64_t *)token = record_grant(&c->record, &c->own, s3_lock_server_ms(c))->token;
 	return 1;
@@ -90,6 +96,7 @@ static int renew_holder(struct s3_lock *c, void *arg, struct err *e)
 {
 	(void)arg;
 	(void)e;
+	(void)record_expire(&c->record, clock_mono_ns(), s3_lock_server_ms(c));
 	return is_still_holder(c) && record_beat(&c->record, &c->own, s3_lock_server_ms(c)) != NULL;
 }
 
@@ -187,7 +194,7 @@ static int add_waiter(struct s3_lock *c, void *is_available, struct err *e)
 	waiter.ttl_ms = WAITER_TTL_MS;
 	*(bool *)is_available = is_lock_available(c);
 	c->may_have_entry = true;
-	return !*(bool *)is_available &&
+	return !*(bool *)is_available && !c->object.is_throttled &&
 	       record_beat(&c->record, &waiter, s3_lock_server_ms(c)) != NULL;
 }
 
@@ -221,6 +228,7 @@ static int s3_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 	bool is_available = false;
 
 	if (l->options.in_order && clock_mono_ns() >= c->beat_due_ns) {
+		c->object.is_throttled = false;
 		/* A new helper has the current credentials. */
 		on_death_cancel(&c->on_death);
 		if (on_death_start(&c->on_death, leave_lock_object_on_death, c, e) < 0 ||
@@ -230,6 +238,11 @@ static int s3_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 		if (is_available)
 			return 0;
 		c->beat_due_ns = wait_deadline_ms(WAITER_BEAT_MS);
+		c->throttled_beats = c->object.is_throttled ? c->throttled_beats + 1 : 0;
+		if (c->throttled_beats > 0)
+			c->beat_due_ns = clock_mono_ns() +
+			                 backoff_delay_ns(&throttled_pauses, c->throttled_beats,
+			                                  (uint64_t)clock_mono_ns());
 	}
 	if (is_first_waiter(c))
 		c->polls = 0;

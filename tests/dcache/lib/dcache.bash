@@ -23,10 +23,12 @@ dcache_setup_store() {
 	kind=${BATS_TEST_FILENAME##*"$1"}
 	kind=${kind%.bats}
 	kind=${kind#-}
+	kind=${kind%-https}
 	dcache_setup
 	if [ "$kind" = s3 ]; then
-		start_minio
-		DCACHE_STORE=s3://ci-data/cache
+		start_s3_server
+		# shellcheck disable=SC2154 # start_s3_server sets it.
+		DCACHE_STORE=s3://$s3_root/cache
 	elif [ -n "$kind" ]; then
 		start_nodes "$kind" 2 'copies=2&timeout=5'
 		# shellcheck disable=SC2154 # start_nodes sets it.

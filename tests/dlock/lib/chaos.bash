@@ -161,7 +161,7 @@ restart_store() {
 	raftd) start_raftd --data raftd --listen "127.0.0.1:$(<port)" ;;
 	consul) start_consul -server -bootstrap-expect 1 -data-dir "$PWD/consul" ;;
 	etcd) start_etcd ;;
-	s3) start_minio ;;
+	s3) start_s3 ;;
 	esac
 }
 
@@ -185,7 +185,7 @@ make_way() {
 		;;
 	s3)
 		start_proxy "store=127.0.0.1:$(<minio.port)"
-		way="$DLOCK_STORE?endpoint=http://127.0.0.1:$(link_port store)"
+		way="$DLOCK_STORE?endpoint=${AWS_ENDPOINT_URL%:*}:$(link_port store)"
 		return
 		;;
 	raftd) start_proxy "store=127.0.0.1:$(<port)" ;;

@@ -62,10 +62,7 @@ dlock_setup() {
 		;;
 	consul) start_consul ;;
 	etcd) start_etcd ;;
-	s3)
-		start_minio
-		export DLOCK_STORE=s3://ci-data/locks
-		;;
+	s3) start_s3 ;;
 	postgres | pgbouncer) connect_postgres ;;
 	*)
 		store="file"
@@ -97,6 +94,11 @@ start_redis() { # [OPTION...]
 	started $server
 	export DLOCK_STORE="redis://localhost?socket=$PWD/redis.sock"
 	wait_for 60 redis_serves redis.sock
+}
+
+start_s3() {
+	start_s3_server
+	export DLOCK_STORE=s3://$s3_root/locks
 }
 
 start_rediss() { redis_form=rediss && start_redis; }

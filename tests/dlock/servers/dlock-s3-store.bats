@@ -31,8 +31,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	[ ! -e ran ]
 	dlock doctor --json >findings || [ $? -eq 1 ] # A machine may be too slow for locks.
 	grep 'S3, where 1 of 8 competing writes succeeded' findings
-	# Five locks and the probe come first.
-	faults 'PUT pass'{,,,,,,,,,,,} 'PUT blind'{,,}
+	echo not-atomic >s3_modes
 	run -1 dlock doctor -q
 	[[ $output == *"a lock can have two holders"* ]]
 }

@@ -93,6 +93,37 @@ static void dead_holders_expire_by_our_own_clock_and_not_by_the_hint(void **stat
 	record_done(&r);
 }
 
+/* A new process watches the object from one time to another, and then writes it. */
+static size_t watch_and_write(struct buf *object, int64_t from_ms, int64_t to_ms)
+{
+	struct lock_record r = {0};
+	struct buf text = {0};
+	size_t count;
+
+	decode_valid(&r, buf_span(object), from_ms * MS);
+	decode_valid(&r, buf_span(object), to_ms * MS);
+	(void)record_expire(&r, to_ms * MS, 1);
+	record_encode(&text, &r, 0);
+	count = r.count;
+	record_done(&r);
+	buf_done(object);
+	*object = text;
+	return count;
+}
+
+static void processes_with_unrelated_clocks_continue_an_observation(void **state)
+{
+	struct buf object = {0};
+
+	(void)state;
+	buf_add_str(&object, sample);
+	assert_int_equal(watch_and_write(&object, 5000, 5050), 3);
+	assert_int_equal(watch_and_write(&object, 0, 49), 3);
+	assert_int_equal(watch_and_write(&object, 900000, 900000), 3);
+	assert_int_equal(watch_and_write(&object, 7, 8), 2);
+	buf_done(&object);
+}
+
 static void only_callers_in_order_respect_the_queue(void **state)
 {
 	const struct lock_record_entry own = {.owner = "d", .seats = RECORD_SHARED};
@@ -128,13 +159,15 @@ struct bucket_world {
 static void prepare_write(struct bucket_world *w, struct client *c)
 {
 	const uint64_t server_ms = 1 + seeded_below(&w->rand, 100000);
+	/* The monotonic clocks of different hosts have unrelated origins. */
+	const int64_t now_ns = w->now_ns + (c - w->clients) * 7777 * MS;
 	struct lock_record_entry *entry;
 
 	buf_clear(&c->read);
 	buf_add(&c->read, w->object.data, w->object.len);
 	c->version = w->version;
-	decode_valid(&c->record, w->version > 0 ? buf_span(&c->read) : (struct span){0}, w->now_ns);
-	(void)record_expire(&c->record, w->now_ns, server_ms);
+	decode_valid(&c->record, w->version > 0 ? buf_span(&c->read) : (struct span){0}, now_ns);
+	(void)record_expire(&c->record, now_ns, server_ms);
 	entry = record_find(&c->record, c->own.owner);
 	c->token = 0;
 	if (entry != NULL && seeded_below(&w->rand, 4) == 0) {
@@ -145,6 +178,9 @@ static void prepare_write(struct bucket_world *w, struct client *c)
 	} else {
 		(void)record_beat(&c->record, &c->own, server_ms);
 	}
+	/* The first client writes like version 0.3.0. */
+	for (size_t i = 0; c == w->clients && i < c->record.count; i++)
+		c->record.entries[i].silent_ms = 0;
 	c->sent_ns = w->now_ns;
 	record_encode(&c->write, &c->record, 0);
 }
@@ -203,6 +239,7 @@ int main(void)
 	    cmocka_unit_test(format_1_is_written_as_it_was_read),
 	    cmocka_unit_test(a_changed_text_is_refused_or_can_be_written_again),
 	    cmocka_unit_test(dead_holders_expire_by_our_own_clock_and_not_by_the_hint),
+	    cmocka_unit_test(processes_with_unrelated_clocks_continue_an_observation),
 	    cmocka_unit_test(only_callers_in_order_respect_the_queue),
 	    cmocka_unit_test(valid_leases_never_exceed_the_seats),
 	};

@@ -26,15 +26,16 @@ servers_setup() {
 	unset DEADLINE SHOAL_GUARDS BACKOFF_TRY
 	store=${BATS_TEST_FILENAME##*/guard-}
 	store=${store%.bats}
+	store=${store%-https}
 	"start_$store"
 	export RATELIMIT_STORE=$DLOCK_STORE BREAKER_STORE=$PWD/breakers
 }
 
-# Succeeds if the store supports rate limits.  With etcd, asserts the error and returns 1.
+# Succeeds if the store supports rate limits.  Otherwise asserts the error and returns 1.
 has_limits() {
-	[ "$store" = etcd ] || return 0
+	[[ $store == @(etcd|s3) ]] || return 0
 	run -78 ratelimit -N api 1/h -- touch ran
-	[[ $output == "ratelimit: etcd: cannot store rate limits: use a "* &&
+	[[ $output == "ratelimit: $store: cannot store rate limits: use a "* &&
 	    ! -e ran ]] || exit
 	return 1
 }

@@ -41,7 +41,7 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	dcache run 1h --output ran -- sh count
 	[ "$(s3_requests)" = GET ]
 	dlock job true
-	[ "$(s3_requests)" = 'GET PUT PUT PUT PUT PUT' ]
+	[ "$(s3_requests)" = 'GET PUT PUT PUT GET PUT PUT PUT' ]
 	dlock job sh -c '[ "$DLOCK_TTL_MS" = 60000 ]'
 	[ "$(s3_requests)" = 'GET PUT PUT' ]
 }

@@ -1,0 +1,177 @@
+# Locks on S3 servers that differ from MinIO, which the modes of s3_proxy.py imitate.
+
+load ../lib/dlock
+load ../../lib/released
+
+setup() { dlock_setup; }
+teardown() { dlock_teardown; }
+
+record() { s3_curl locks/job.dlock | jq "$@"; }
+modes() { echo "$@" >s3_modes; }
+
+imitate() { # MODE...
+	start_s3_proxy
+	modes "$@"
+}
+
+start_https_proxy() {
+	raftctl keygen --tls localhost >/dev/null 2>&1
+	start_s3_proxy localhost.pem localhost.key
+	export AWS_CA_BUNDLE=$PWD/ca.pem
+}
+
+use_release_0_3() {
+	release=4507114
+	[ -d "$released/$release" ] || skip "by design: this clone has no history to build 0.3.0"
+}
+
+@test "locks work with either form of the ETag, also after the server has changed its form" {
+	start_s3_proxy
+	for mode in bare-etag quoted-etag bare-etag; do
+		modes $mode
+		run -0 dlock -n job true
+		[ -z "$output" ]
+		: >s3_requests
+		dlock -n job true
+		[ "$(s3_requests)" = 'GET PUT PUT' ]
+		timeout 60 dlock --once=365d "$mode" echo ran >>runs
+		run dlock doctor
+		[[ $output == *'1 of 8 competing writes succeeded'* ]]
+	done
+	[ "$(wc -l <runs)" -eq 2 ]
+}
+
+@test "a lock that 0.3.0 has left stuck on Ceph is taken over, or released by force" {
+	use_release_0_3
+	use_short_ttl
+	imitate bare-etag
+	for name in first second; do
+		with_old hold $name --ttl 1h
+		kill -9 "$holder"
+		dlock release --force $name --why stuck
+		dlock -n $name true
+	done
+	with_old hold job --ttl "$ttl"
+	kill -9 "$holder"
+	dlock -w 60 job true
+}
+
+@test "concurrent probes do not refuse a server" {
+	imitate bare-etag
+	seq 12 | xargs -P 12 -I {} dlock -w 60 job{} true
+	[ -z "$(dlock ls)" ]
+}
+
+@test "a server without a usable If-Match is refused with status 78, also for an existing lock" {
+	start_s3_proxy
+	dlock existing true
+	for name in new existing; do
+		modes bare-etag quoted-etag
+		run -78 dlock -n $name touch ran
+		[[ $output == *'refuses If-Match with the current ETag'* ]]
+		modes bare-etag ignore-bare
+		run -78 dlock -n $name touch ran
+		[[ $output == *'ignores the conditions of writes'* ]]
+	done
+	[ ! -e ran ]
+}
+
+@test "a 501 is reported as a server that cannot keep locks" {
+	imitate no-conditions
+	run -78 dlock job true
+	[[ $output == *' 501 '*'cannot keep locks'* ]]
+}
+
+@test "Content-Type is signed" {
+	imitate signed-type
+	dlock job true
+	run -0 dcache -s s3://ci-data/cache run 1h -- echo built
+	[ "$(dcache -s s3://ci-data/cache ls --results --json | wc -l)" -eq 1 ]
+}
+
+@test "locks work in a bucket with Object Lock" {
+	imitate object-lock
+	dlock --once job true
+}
+
+@test "a waiter returns to polling after a 429 instead of repeating its write" {
+	hold job --ttl 1h
+	start_s3_proxy
+	dlock -n other true
+	# The probe for the new endpoint sends three writes.
+	printf 'PUT %s\n' pass pass pass 429 >s3_faults
+	dlock --fair job true 3>&- &
+	started $!
+	wait_for 60 eval '[ "$(grep -c "^PUT .*/job.dlock" s3_requests)" -ge 2 ]'
+	[ "$(grep -A 2 'job.dlock 429' s3_requests | cut -d ' ' -f 1 | xargs)" = 'PUT GET GET' ]
+}
+
+@test "a bulkhead works with one write a second" {
+	imitate throttle
+	seq 3 | xargs -P 3 -I {} bulkhead -N job -j 2 -- touch ran{}
+	ls ran1 ran2 ran3
+}
+
+@test "doctor tests competing writes over HTTPS" {
+	start_https_proxy
+	run dlock doctor
+	[[ $output == *'1 of 8 competing writes succeeded'* ]]
+	modes not-atomic
+	run -1 dlock doctor -q
+	[[ $output == *'a lock can have two holders'* ]]
+}
+
+@test "doctor does not report ok for a check that has tested nothing" {
+	imitate failing-race
+	run -1 dlock doctor
+	[[ $output == *'bad   server   cannot test competing writes'* ]]
+	hold dlock-doctor
+	modes no-conditions
+	run -1 dlock doctor
+	[[ $output == *'note  lock     not tested'*'bad   server '*'cannot keep locks'* ]]
+}
+
+@test "short jobs that never wait return the place of a dead holder" {
+	use_short_ttl
+	hold job --holders 2 --ttl "$ttl"
+	kill -9 "$holder"
+	run_short_job() {
+		# This job lasts until it has renewed its place once, which is a fifth of the TTL.
+		hold job -n --holders 2 --ttl "$ttl"
+		wait_for 60 record -e '.holders[-1].beat > 1'
+		kill "$holder"
+		wait "$holder" || :
+		record -e '.holders == []'
+	}
+	wait_for 60 run_short_job
+}
+
+@test "a renewal removes a dead holder, but no live holder of 0.3.0 when the server's clock jumps" {
+	local old new
+	use_release_0_3
+	use_short_ttl
+	start_s3_proxy
+	with_old hold job --holders 4 --ttl 1m
+	with_old hold job --holders 4 --ttl "$ttl"
+	old=$holder
+	hold job --holders 4 --ttl "$ttl"
+	new=$holder
+	hold job --holders 4 --ttl "$ttl"
+	kill -9 "$holder"
+	modes clock-ahead
+	wait_for 60 record -e '.holders | length == 3'
+	record -e "[.holders[1:][].holder.pid] == [$old, $new]"
+	with_old dlock -n --holders 4 job true
+}
+
+@test "overdue holders are listed, but do not count as holding the lock" {
+	hold job --holders 2 --ttl 5m
+	kill -9 "$holder"
+	imitate clock-ahead
+	run -1 dlock who job --json
+	jq -en 'input | .state == "overdue"' <<<"$output"
+	dlock ls | grep '^job .* overdue '
+	bulkhead status job | grep '1 of 2 taken'
+	run shoal status
+	[[ $output == *'0 held'* ]]
+}
