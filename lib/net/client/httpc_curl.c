@@ -2,6 +2,7 @@
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -12,6 +13,7 @@
 #include "net/client/httpc_dial.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/proc/open_fds.h"
 #include "os/wait.h"
 
 /*
@@ -363,6 +365,30 @@ static const char *ca_advice(const struct httpc_config *cfg)
 	return cfg->ca == NULL ? "; name the server's CA certificate in SHOAL_CA_FILE" : "";
 }
 
+static void remember_inheritable_fd(int fd, bool is_cloexec, void *known)
+{
+	if (!is_cloexec && fd < FD_SETSIZE)
+		FD_SET(fd, (fd_set *)known);
+}
+
+static void set_cloexec_if_new(int fd, bool is_cloexec, void *known)
+{
+	if (!is_cloexec && fd < FD_SETSIZE && !FD_ISSET(fd, (fd_set *)known))
+		(void)fcntl(fd, F_SETFD, FD_CLOEXEC);
+}
+
+/* A command would inherit libcurl's sockets, and libcurl has no callback for its wakeup sockets. */
+static CURLcode perform_with_cloexec(const struct httpc_curl *k)
+{
+	fd_set known = {0};
+	const bool is_listed = open_fds_visit(remember_inheritable_fd, &known);
+	const CURLcode status = k->perform(k->easy);
+
+	if (is_listed)
+		(void)open_fds_visit(set_cloexec_if_new, &known);
+	return status;
+}
+
 static int perform_hop(const struct httpc_curl *k, struct httpc_curl_request *a,
                        const struct redirect_hop *h, struct buf *reply, struct err *e)
 {
@@ -375,7 +401,7 @@ static int perform_hop(const struct httpc_curl *k, struct httpc_curl_request *a,
 
 	set_curl_options(k, a, h, &c);
 	k->set(k->easy, CURLOPT_ERRORBUFFER, why);
-	status = k->perform(k->easy);
+	status = perform_with_cloexec(k);
 	k->set(k->easy, CURLOPT_ERRORBUFFER, NULL);
 	a->sent = h->changed_to_get || (was_sent(k, h) && status != CURLE_PEER_FAILED_VERIFICATION);
 	if (status == CURLE_OK)
