@@ -91,19 +91,15 @@ static void print_holder_with_state(const char *state, struct span line)
 	tool_print("\n");
 }
 
-/* Returns the number of processes that are overdue. */
-static int show_lock_processes(struct table *t, const char *state, const struct buf *lines)
+static void show_lock_processes(struct table *t, const char *state, const struct buf *lines)
 {
 	struct holder h;
-	int overdue = 0;
 
-	for (struct span rest = buf_span(lines); holder_parse_next(&rest, &h);
-	     overdue += h.is_overdue)
+	for (struct span rest = buf_span(lines); holder_parse_next(&rest, &h);)
 		if (t != NULL)
 			add_holder_row(t, h.is_overdue ? "overdue" : state, h.line);
 		else
 			print_holder_with_state(h.is_overdue ? "overdue" : state, h.line);
-	return overdue;
 }
 
 static void explain_ci_jobs(struct span lines)
@@ -156,8 +152,8 @@ int run_who(struct opts *o)
 	struct lock_query a;
 	const bool json = lock_query_parse_options(o, &store);
 	struct err e;
-	int waiting, overdue;
-	int n;
+	struct holder h;
+	int waiting, n;
 
 	opts_need(o, 1, 1, "NAME");
 	warn_if_name_is_path(o);
@@ -172,16 +168,18 @@ int run_who(struct opts *o)
 		tool_fail(&e);
 	lock_query_close(&a);
 	add_holders_header(&t, "STATE");
-	overdue = show_lock_processes(json ? NULL : &t, "holds", &holders);
+	show_lock_processes(json ? NULL : &t, "holds", &holders);
 	show_lock_processes(json ? NULL : &t, "waits", &queue);
 	if (!json && (n > 0 || waiting > 0))
 		table_print(&t);
 	if (!json && ci_has_log())
 		explain_ci_jobs(buf_span(&holders));
+	for (struct span rest = buf_span(&holders); holder_parse_next(&rest, &h);)
+		n -= h.is_overdue;
 	buf_done(&t.cells);
 	buf_done(&holders);
 	buf_done(&queue);
-	return n > overdue ? TOOL_OK : TOOL_NO;
+	return n > 0 ? TOOL_OK : TOOL_NO;
 }
 
 /* ---- Listing all locks */

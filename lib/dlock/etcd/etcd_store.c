@@ -258,7 +258,7 @@ static void etcd_leave_queue_on_death(void *arg)
 {
 	struct etcd_lock *c = arg;
 
-	httpc_after_fork(c->link.http);
+	httpc_next_host(c->link.http);
 	etcd_link_revoke(&c->link, wait_deadline_ms(REPLY_TIMEOUT_MS));
 }
 

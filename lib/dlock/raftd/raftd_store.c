@@ -116,7 +116,7 @@ static void raftd_leave_queue_on_death(void *arg)
 	struct raftd_lock *h = arg;
 	struct err ignored;
 
-	httpc_after_fork(h->remote.http);
+	httpc_next_host(h->remote.http);
 	(void)destroy_lock_session(h, wait_deadline_ms(REQUEST_TIMEOUT_MS), &ignored);
 }
 

@@ -44,7 +44,6 @@ struct s3_lock {
 	int64_t next_expiry_ns; /* The result of the last record_expire(). */
 	int64_t beat_due_ns;    /* When our entry in the queue must be renewed. */
 	uint32_t polls;
-	uint32_t throttled_beats; /* Consecutive writes as a waiter that were throttled. */
 	struct on_death on_death; /* While we are in the queue, removes our entry if we die. */
 };
 

@@ -12,8 +12,7 @@
  * After a 429, a holder pauses for up to 0.3 s and other clients for up to 1 s, so that renewals
  * get most of the writes that the server allows.  These are the numbers of those steps in `pauses`.
  */
-#define THROTTLED_HOLDER_STEP 6
-#define THROTTLED_OTHER_STEP  8
+enum { THROTTLED_HOLDER_STEP = 6, THROTTLED_OTHER_STEP = 8 };
 
 static const struct backoff pauses = {10 * CLOCK_NS_PER_MS, CLOCK_NS_PER_SEC};
 
@@ -124,8 +123,7 @@ static int write_if_unchanged(struct s3_lock *c, struct s3_copy *o, struct buf *
 int s3_copy_update(struct s3_lock *c, struct s3_copy *o, s3_edit_fn *edit, void *arg,
                    int64_t deadline_ns, struct err *e)
 {
-	const uint32_t throttled_step =
-	    c->lock.token != 0 ? THROTTLED_HOLDER_STEP : THROTTLED_OTHER_STEP;
+	const uint32_t step = c->lock.token != 0 ? THROTTLED_HOLDER_STEP : THROTTLED_OTHER_STEP;
 	char refused[S3_ETAG_SIZE] = "";
 
 	for (uint32_t attempt = 1;; attempt++) {
@@ -151,7 +149,7 @@ int s3_copy_update(struct s3_lock *c, struct s3_copy *o, s3_edit_fn *edit, void 
 		if (n == 0)
 			err_set(e, LOCK_BUSY, "other clients keep changing the object '%s'",
 			        o->name);
-		if (!s3_lock_await_retry(o->is_throttled ? throttled_step : attempt, deadline_ns))
+		if (!s3_lock_await_retry(o->is_throttled ? step : attempt, deadline_ns))
 			return -1;
 	}
 }

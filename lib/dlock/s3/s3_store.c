@@ -18,8 +18,6 @@
 
 /* A waiter reads the lock every 1 to 5 seconds. */
 static const struct backoff poll_pauses = {2 * CLOCK_NS_PER_SEC, 5 * CLOCK_NS_PER_SEC};
-/* A throttled waiter postpones its next write, and leaves the server's quota to the holders. */
-static const struct backoff throttled_pauses = {4 * CLOCK_NS_PER_SEC, 60 * CLOCK_NS_PER_SEC};
 
 /* ---- Acquiring. */
 
@@ -186,6 +184,7 @@ static void leave_lock_object_on_death(void *arg)
 	leave_lock_object(c);
 }
 
+/* After a 429, a waiter skips this beat, and leaves the server's quota to the holders. */
 static int add_waiter(struct s3_lock *c, void *is_available, struct err *e)
 {
 	struct lock_record_entry waiter = c->own;
@@ -238,11 +237,6 @@ static int s3_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 		if (is_available)
 			return 0;
 		c->beat_due_ns = wait_deadline_ms(WAITER_BEAT_MS);
-		c->throttled_beats = c->object.is_throttled ? c->throttled_beats + 1 : 0;
-		if (c->throttled_beats > 0)
-			c->beat_due_ns = clock_mono_ns() +
-			                 backoff_delay_ns(&throttled_pauses, c->throttled_beats,
-			                                  (uint64_t)clock_mono_ns());
 	}
 	if (is_first_waiter(c))
 		c->polls = 0;

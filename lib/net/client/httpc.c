@@ -211,12 +211,6 @@ void httpc_next_host(struct httpc *c)
 	c->at = (c->at + 1) % c->hosts;
 }
 
-void httpc_after_fork(struct httpc *c)
-{
-	httpc_next_host(c);
-	httpc_curl_after_fork(c->curl);
-}
-
 /* ---- Connecting. */
 
 /*

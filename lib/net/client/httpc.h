@@ -197,8 +197,6 @@ int httpc_call(struct httpc *c, const struct httpc_request *r, const struct http
 
 /* Closes the connection, and makes the next call start with the next host of the URL. */
 void httpc_next_host(struct httpc *c);
-/* Makes the client usable in a forked child that has closed the parent's descriptors. */
-void httpc_after_fork(struct httpc *c);
 
 /* Returns the id of the cluster that has replied, or "" if no reply has named a cluster. */
 const char *httpc_cluster(const struct httpc *c);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "base/count.h"
 #include "base/text.h"
@@ -46,6 +47,7 @@ struct httpc_curl *httpc_curl_open(struct err *e)
 		return NULL;
 	}
 	k->easy = k->init();
+	k->owner = getpid();
 	if (k->easy == NULL) {
 		err_set(e, ENOMEM, "out of memory");
 		httpc_curl_close(k);
@@ -62,15 +64,6 @@ void httpc_curl_close(struct httpc_curl *k)
 		k->cleanup(k->easy);
 	/* Do not dlclose() libcurl: its TLS library registers thread and exit handlers. */
 	free(k);
-}
-
-/* The old handle is abandoned, because its cleanup would use descriptors that are closed. */
-void httpc_curl_after_fork(struct httpc_curl *k)
-{
-	void *easy = k != NULL ? k->init() : NULL;
-
-	if (easy != NULL)
-		k->easy = easy;
 }
 
 /* ---- The reply. */
@@ -377,18 +370,6 @@ static void set_cloexec_if_new(int fd, bool is_cloexec, void *known)
 		(void)fcntl(fd, F_SETFD, FD_CLOEXEC);
 }
 
-/* A command would inherit libcurl's sockets, and libcurl has no callback for its wakeup sockets. */
-static CURLcode perform_with_cloexec(const struct httpc_curl *k)
-{
-	fd_set known = {0};
-	const bool is_listed = open_fds_visit(remember_inheritable_fd, &known);
-	const CURLcode status = k->perform(k->easy);
-
-	if (is_listed)
-		(void)open_fds_visit(set_cloexec_if_new, &known);
-	return status;
-}
-
 static int perform_hop(const struct httpc_curl *k, struct httpc_curl_request *a,
                        const struct redirect_hop *h, struct buf *reply, struct err *e)
 {
@@ -396,12 +377,17 @@ static int perform_hop(const struct httpc_curl *k, struct httpc_curl_request *a,
 	struct curl_response c = {
 	    .k = k, .a = a, .body_max = limits->body_max > 0 ? limits->body_max : BODY_MAX};
 	char why[CURL_ERROR_SIZE] = "";
+	fd_set known_fds = {0};
+	const bool has_fds = open_fds_visit(remember_inheritable_fd, &known_fds);
 	CURLcode status;
 	int r;
 
 	set_curl_options(k, a, h, &c);
 	k->set(k->easy, CURLOPT_ERRORBUFFER, why);
-	status = perform_with_cloexec(k);
+	status = k->perform(k->easy);
+	/* Commands must not inherit libcurl's sockets, and no callback covers all of them. */
+	if (has_fds)
+		(void)open_fds_visit(set_cloexec_if_new, &known_fds);
 	k->set(k->easy, CURLOPT_ERRORBUFFER, NULL);
 	a->sent = h->changed_to_get || (was_sent(k, h) && status != CURLE_PEER_FAILED_VERIFICATION);
 	if (status == CURLE_OK)
@@ -500,6 +486,10 @@ int httpc_curl_call(struct httpc_curl *k, struct httpc_curl_request *a, struct b
 	int r;
 
 	a->sent = false;
+	/* A forked child abandons the parent's handle, whose descriptors it may have closed. */
+	if (k->owner != getpid() && (k->easy = k->init()) == NULL)
+		return err_set(e, ENOMEM, "out of memory");
+	k->owner = getpid();
 	buf_printf(&h.url, "%s://%s%.*s%c", scheme, a->host, (int)a->r->target.len, a->r->target.p,
 	           '\0');
 	r = buf_ok(&h.url, e) < 0 ? -1 : 1;

@@ -18,8 +18,7 @@ struct httpc_curl;
  * or ENOMEM.
  */
 struct httpc_curl *httpc_curl_open(struct err *e);
-void httpc_curl_after_fork(struct httpc_curl *k); /* Accepts NULL. */
-void httpc_curl_close(struct httpc_curl *k);      /* Frees the libcurl handle.  k may be NULL. */
+void httpc_curl_close(struct httpc_curl *k); /* Frees the libcurl handle.  k may be NULL. */
 
 struct httpc_curl_request {
 	const struct httpc_config *cfg;

@@ -29,6 +29,7 @@
  */
 struct httpc_curl {
 	CURL *easy;
+	pid_t owner; /* The process that has created `easy`. */
 	LIBCURL_FUNCTIONS(DYNAMIC_MEMBER)
 };
 

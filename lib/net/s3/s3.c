@@ -61,16 +61,6 @@ static struct http_field make_condition(const struct s3_request *r)
 	return (struct http_field){span_str("if-match"), etag};
 }
 
-/* A bucket with Object Lock refuses a write without a checksum. */
-static struct http_field make_checksum(struct buf *value, struct span body)
-{
-	unsigned char digest[MD5_LEN];
-
-	md5(body.p, body.len, digest);
-	base64_encode(value, digest, sizeof(digest));
-	return (struct http_field){span_str("content-md5"), buf_span(value)};
-}
-
 /*
  * A file is sent without its hash, which would take longer than the transfer.  httpc adds the Host
  * header itself, so that field is only signed.
@@ -82,15 +72,19 @@ static int send_signed(struct s3 *s, struct httpc_request *h, const struct s3_re
 	struct http_field fields[FIELDS_MAX], *host;
 	struct s3_signed_request r = {h->method, h->target, fields, 0, time, hash, s->region};
 	struct httpc_request complete = *h;
-	struct buf signature = {0}, checksum = {0};
+	struct buf signature = {0}, sum = {0};
+	unsigned char digest[MD5_LEN];
 	enum httpc_outcome outcome;
 	int n = -1;
 
 	s3_format_time(time, s3_now_ns(s));
 	if (h->file.size == 0)
 		s3_hash_body(hash, h->body);
-	if (request->if_version != NULL)
-		fields[r.count++] = make_checksum(&checksum, h->body);
+	if (request->if_version != NULL) { /* A bucket with Object Lock requires a checksum. */
+		md5(h->body.p, h->body.len, digest);
+		base64_encode(&sum, digest, sizeof(digest));
+		fields[r.count++] = (struct http_field){span_str("content-md5"), buf_span(&sum)};
+	}
 	if (strcmp(h->method, "PUT") == 0)
 		fields[r.count++] = make_field("content-type", "application/octet-stream");
 	host = &fields[r.count++];
@@ -105,9 +99,9 @@ static int send_signed(struct s3 *s, struct httpc_request *h, const struct s3_re
 	*host = (struct http_field){span_str("authorization"), buf_span(&signature)};
 	complete.fields = fields;
 	complete.count = r.count;
-	if (buf_ok(&signature, e) == 0 && buf_ok(&checksum, e) == 0)
+	if (buf_ok(&signature, e) == 0 && buf_ok(&sum, e) == 0)
 		n = httpc_call(s->server.http, &complete, ret, &outcome, e);
-	buf_done(&checksum);
+	buf_done(&sum);
 	buf_done(&signature);
 	return n;
 }
@@ -177,9 +171,7 @@ static int interpret_reply(const struct s3 *s, const struct s3_request *r, const
 		return 0;
 	s3_fail_with_reply(in, &why);
 	if (status == 501 && r->if_version != NULL)
-		return err_set(e, why.code,
-		               "%s; the server has no conditional writes, so it cannot keep locks; "
-		               "use a server that shoal-s3(7) lists, or another kind of store",
+		return err_set(e, why.code, "%s; this server cannot keep locks, see shoal-s3(7)",
 		               why.msg);
 	if (why.code == EPERM && s3_has_fixed_keys(s) &&
 	    (strstr(code, "Token") != NULL || strcmp(code, "InvalidAccessKeyId") == 0))

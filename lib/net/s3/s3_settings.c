@@ -145,7 +145,7 @@ void s3_close(struct s3 *s)
 void s3_after_fork(struct s3 *s)
 {
 	if (s->server.http != NULL)
-		httpc_after_fork(s->server.http);
+		httpc_next_host(s->server.http);
 	s->refresh.process = (struct detached){0};
 }
 
