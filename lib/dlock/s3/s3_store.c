@@ -66,9 +66,11 @@ static int s3_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *
 
 	/*
 	 * Each step gets the whole time, because the first steps may also have to get credentials.
+	 * The probe gets it for each of its four writes, or else clients of a throttling server
+	 * would keep restarting their probes.
 	 */
 	if (s3_lock_read(c, deadline_ns, e) < 0 ||
-	    ensure_endpoint_checked(c, clock_mono_ns() + timeout_ns, e) < 0)
+	    ensure_endpoint_checked(c, clock_mono_ns() + 4 * timeout_ns, e) < 0)
 		return -1;
 	n = s3_lock_update(c, add_holder, &token, clock_mono_ns() + timeout_ns, e);
 	if (n <= 0)

@@ -288,6 +288,7 @@ at() {
 needs_faketime() {
 	has_notes || skip "by design: a majority of servers has no notes"
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: sanitizers want to be loaded first"
+	[ ! -e minio.certs/ca.pem ] || skip "by design: the certificate is invalid at a faked time"
 	needs faketime
 	export TZ=UTC
 	faketime=$(faketime -f +0 printenv LD_PRELOAD)

@@ -1,1 +1,1 @@
-../dlock.bats
+../dlock-cells.bats

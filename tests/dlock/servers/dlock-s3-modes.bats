@@ -106,6 +106,12 @@ use_release_0_3() {
 	[ "$(grep -A 2 'job.dlock 429' s3_requests | cut -d ' ' -f 1 | xargs)" = 'PUT GET GET' ]
 }
 
+@test "a throttled probe may take longer than a single request" {
+	start_s3_proxy
+	printf 'PUT 429\n%.0s' {1..16} >s3_faults
+	dlock -n job true
+}
+
 @test "a bulkhead works with one write a second" {
 	imitate throttle
 	seq 3 | xargs -P 3 -I {} bulkhead -N job -j 2 -- touch ran{}
