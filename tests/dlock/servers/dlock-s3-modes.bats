@@ -120,7 +120,8 @@ use_release_0_3() {
 
 @test "doctor tests competing writes over HTTPS" {
 	start_https_proxy
-	run dlock doctor
+	# Without the descriptors of bats, a child's connection reuses a number that libcurl had.
+	run sh -c 'exec dlock doctor 3>&- 4>&- 5>&-'
 	[[ $output == *'1 of 8 competing writes succeeded'* ]]
 	modes not-atomic
 	run -1 dlock doctor -q
