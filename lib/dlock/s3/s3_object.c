@@ -60,11 +60,12 @@ bool s3_lock_await_retry(uint32_t attempt, int64_t deadline_ns)
 {
 	struct err ignored;
 	uint64_t random = 0;
-	int64_t next_ns;
+	int64_t now_ns = clock_mono_ns(), pause;
 
 	(void)rand_bytes(&random, sizeof(random), &ignored);
-	next_ns = clock_mono_ns() + backoff_delay_ns(&pauses, attempt, random);
-	return next_ns < deadline_ns && wait_ready(NULL, 0, next_ns, &ignored) == 0;
+	pause = backoff_delay_ns(&pauses, attempt, random);
+	/* A request just before the deadline would time out, as if a busy server were down. */
+	return now_ns + 2 * pause < deadline_ns && !wait_ready(NULL, 0, now_ns + pause, &ignored);
 }
 
 int s3_copy_read(struct s3 *s3, struct s3_copy *o, int64_t deadline_ns, struct err *e)

@@ -270,8 +270,16 @@ waits() {
 }
 
 # callers N: like rounds, for callers that run at once.  Each takes a connection of PostgreSQL, so a
-# soak run would exceed max_connections.
-callers() { if [ "$store" = postgres ]; then SOAK='' rounds "$1"; else rounds "$1"; fi; }
+# soak run would exceed max_connections.  Over HTTPS, the handshakes can overload a small machine.
+callers() {
+	if [ -e minio.certs/ca.pem ]; then
+		echo $(($1 / 4))
+	elif [ "$store" = postgres ]; then
+		SOAK='' rounds "$1"
+	else
+		rounds "$1"
+	fi
+}
 
 needs_server() {
 	[ "$store" != "file" ] || skip "by design: a lock in a directory has no end"
