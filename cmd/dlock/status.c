@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/count.h"
 #include "dlock.h"
@@ -269,7 +270,9 @@ int run_ls(struct opts *o)
 
 	opts_need(o, 0, 0, NULL);
 	lock_query_open(store, "", &a);
-	lock_include_overdue(a.lock);
+	/* A script that waits for a name to leave this list would wait forever after a crash. */
+	if (isatty(STDOUT_FILENO))
+		lock_include_overdue(a.lock);
 	n = lock_list(a.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 	if (n < 0)
 		tool_fail(&e);

@@ -382,7 +382,7 @@ void assess_dlock(struct part_report *r, const struct tool_call q[2])
 	if (q[1].argv[0] == NULL)
 		return;
 	while (next_tool_output_object(&rest, &d))
-		held += !is_member_true(&d, "overdue");
+		held++;
 	if (q[1].status == 0)
 		buf_printf(&r->state, "%zu held", held);
 	else

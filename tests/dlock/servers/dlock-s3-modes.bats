@@ -177,8 +177,10 @@ use_release_0_3() {
 	imitate clock-ahead
 	run -1 dlock who job --json
 	jq -en 'input | .state == "overdue"' <<<"$output"
-	dlock ls | grep '^job .* overdue '
+	[ -z "$(dlock ls --json)" ]
 	bulkhead status job | grep '1 of 2 taken'
 	run shoal status
 	[[ $output == *'0 held'* ]]
+	needs_terminal
+	script -qec 'dlock ls' /dev/null | grep '^job .* overdue '
 }
