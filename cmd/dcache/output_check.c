@@ -155,8 +155,9 @@ static enum walk_step find_older_file(struct output_walk *w, int parent, const c
 	const struct output_search *s = (struct output_search *)w;
 
 	(void)parent;
-	(void)name;
 	renew_lease_if_due(s->lease);
+	if (s->list->sources != NULL && strcmp(name, ".gitkeep") == 0)
+		return WALK_SKIP;
 	if (s->list->omission.code == 0 && is_earlier(st->st_mtim, s->list->started) &&
 	    is_still_watched(s->list->watches, w->path.data)) {
 		if (s->list->sources != NULL)
@@ -207,6 +208,7 @@ static int check_one_output(struct output_search *s, size_t i, struct err *e)
 	const char *path = s->list->path[i], *name;
 	const int parent = output_open_parent(AT_FDCWD, path, false, &name, e);
 	struct stat st;
+	const bool is_pattern = strpbrk(path, "*?") != NULL;
 	int r = parent < 0 ? -1 : 0;
 
 	if (r == 0 && fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
@@ -214,7 +216,7 @@ static int check_one_output(struct output_search *s, size_t i, struct err *e)
 	s->list->is_missing[i] = r < 0 && e->code == ENOENT;
 	if (s->list->is_missing[i])
 		err_set(e, ENOENT, "the command has not created the --output '%s'%s", path + 2,
-		        strpbrk(path, "*?") != NULL ? "; patterns are not expanded" : "");
+		        is_pattern ? "; patterns are not expanded" : "");
 	if (r == 0 && s->list->existed[i] && output_walk_path(&s->walk, path) == WALK_STOP)
 		r = err_set(e, EEXIST,
 		            "the command has not written '%s'; start from a clean build, without "
@@ -223,7 +225,7 @@ static int check_one_output(struct output_search *s, size_t i, struct err *e)
 		            s->walk.path.data + 2);
 	buf_clear(&s->walk.path);
 	file_close(&io_os, parent);
-	return s->list->is_missing[i] && s->list->is_optional[i] ? 0 : r;
+	return s->list->is_missing[i] && s->list->is_optional[i] && !is_pattern ? 0 : r;
 }
 
 /* An incremental compiler that finds its state file may create only a part of the rest. */
@@ -275,6 +277,9 @@ int outputs_check(struct output_list *list, struct cache *lease, struct err *e)
 	for (size_t i = 0; r == 0 && i < list->count; i++)
 		r = check_one_output(&s, i, e);
 	file_close_and_clear(&list->watches);
+	if (memchr(list->is_missing, false, list->count) == NULL && ci_has_log())
+		err_set(&list->omission, ENOENT,
+		        "the command has created no output, so a hit restores nothing");
 	if (r == 0)
 		r = refuse_partly_kept_outputs(list, e);
 	if (r == 0 && list->started.tv_sec != 0 && (outside = find_write_outside(&s)) != NULL) {

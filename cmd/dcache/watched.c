@@ -74,7 +74,8 @@ static int check_sources_after_run(struct cache_run *r, struct cache *lease, str
 			result = err_set(
 			    e, ESTALE,
 			    "'%.200s' is part of the key, and was %s while the command ran; "
-			    "if the command generates it, add an --output or let git ignore it",
+			    "make that change before the run, add an --output, or let git ignore "
+			    "it",
 			    d.name, source_change_name(d.change));
 	if (result == 0 && rewritten.len > 0 && lease != NULL && !ci_is_job() &&
 	    !confirm_input_rewrite_is_harmless(r, "git-rewrite", buf_span(&rewritten)))

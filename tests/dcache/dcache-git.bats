@@ -233,3 +233,34 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	run -0 build
 	[ "$(xargs <dist/page)" = 'mine generated' ]
 }
+
+@test "an optional output that is a pattern or a typing error does not go unnoticed" {
+	run -0 build --git . --optional-output 'packages/*/dist'
+	[[ $output == *'not cached: '*'patterns are not expanded' ]]
+	for _ in miss hit; do
+		CI=true run -0 dcache run 1h --git . --optional-output dsit -- "${command[@]}"
+		[[ $output == *'has created no output'* ]]
+	done
+}
+
+@test "an output may contain .gitkeep" {
+	command=(cp src/a dist)
+	mkdir dist && : >dist/.gitkeep
+	git add -f dist
+	expect run
+	expect hit
+	[ -e dist/.gitkeep ]
+}
+
+@test "saved hashes that are truncated or followed by random bytes do not change the key" {
+	local file i
+	RANDOM=${SEED:-1}
+	expect run
+	file=$(grep -l src/a "$DCACHE_STORE"/*)
+	for ((i = 0; i < $(rounds 30); i++)); do
+		truncate -s $((RANDOM % $(stat -c %s "$file"))) "$file"
+		((RANDOM % 2)) || printf '%*s\0%s' $((RANDOM % 99)) "$RANDOM" "$RANDOM" >>"$file"
+		why --json | jq -e .files
+		expect hit
+	done
+}
