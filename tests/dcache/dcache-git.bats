@@ -253,11 +253,11 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 }
 
 @test "saved hashes that are truncated or followed by random bytes do not change the key" {
-	local file i
+	local file
 	RANDOM=${SEED:-1}
 	expect run
 	file=$(grep -l src/a "$DCACHE_STORE"/*)
-	for ((i = 0; i < $(rounds 30); i++)); do
+	for _ in $(seq "$(rounds 30)"); do
 		truncate -s $((RANDOM % $(stat -c %s "$file"))) "$file"
 		((RANDOM % 2)) || printf '%*s\0%s' $((RANDOM % 99)) "$RANDOM" "$RANDOM" >>"$file"
 		why --json | jq -e .files

@@ -102,6 +102,7 @@ struct httpc_config {
 	 * default text.
 	 */
 	const char *ca_advice;
+	bool caches_ca;     /* Parse the CA file once a day, and not for each request. */
 	unsigned redirects; /* Maximum number of redirects to follow. */
 	bool proxied; /* Apply http_proxy, no_proxy and similar variables to http:// URLs too. */
 };

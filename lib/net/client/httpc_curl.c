@@ -294,6 +294,9 @@ static void set_curl_options(const struct httpc_curl *k, const struct httpc_curl
 	set_curl_timeouts(k, a);
 	if (a->cfg->ca != NULL)
 		k->set(k->easy, CURLOPT_CAINFO, a->cfg->ca);
+	/* libcurl keeps the parsed CA file only if it has no directory of certificates. */
+	if (a->cfg->caches_ca && !k->needs_ca_directory)
+		k->set(k->easy, CURLOPT_CAPATH, NULL);
 	k->set(k->easy, CURLOPT_HEADERFUNCTION, on_curl_header_line);
 	k->set(k->easy, CURLOPT_HEADERDATA, c);
 	k->set(k->easy, CURLOPT_WRITEFUNCTION, on_curl_body_data);
@@ -496,6 +499,11 @@ int httpc_curl_call(struct httpc_curl *k, struct httpc_curl_request *a, struct b
 	while (r > 0) {
 		reply->len = before;
 		r = send_curl_hop(k, a, &h, reply, e) < 0 ? -1 : follow_redirect(k, a, &h, e);
+		if (r < 0 && e->code == EKEYREJECTED && a->cfg->caches_ca &&
+		    !k->needs_ca_directory) {
+			k->needs_ca_directory = true;
+			r = 1;
+		}
 	}
 	buf_done(&h.url);
 	return r;

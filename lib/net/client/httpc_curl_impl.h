@@ -29,7 +29,8 @@
  */
 struct httpc_curl {
 	CURL *easy;
-	pid_t owner; /* The process that has created `easy`. */
+	pid_t owner;             /* The process that has created `easy`. */
+	bool needs_ca_directory; /* The CA file alone has not verified a server. */
 	LIBCURL_FUNCTIONS(DYNAMIC_MEMBER)
 };
 

@@ -43,7 +43,7 @@ int s3_server_open(struct s3_server *ret, const struct s3 *s, const char *endpoi
 {
 	const bool has_bucket = s->has_bucket_host && strcmp(service, "s3") == 0;
 	struct httpc_config config = {
-	    .url = &ret->url, .limits.body_max = S3_REPLY_MAX, .ca = s->env.ca};
+	    .url = &ret->url, .limits.body_max = S3_REPLY_MAX, .ca = s->env.ca, .caches_ca = true};
 	char aws[2 * URL_HOST_LEN_MAX];
 
 	snprintf(aws, sizeof(aws), "https://%s%s%s.%s.amazonaws.com%s", has_bucket ? s->bucket : "",

@@ -184,3 +184,22 @@ use_release_0_3() {
 	needs_terminal
 	script -qec 'dlock ls' /dev/null | grep '^job .* overdue '
 }
+
+@test "the CA file is read once, and not for each request" {
+	needs strace
+	start_https_proxy
+	strace -o trace -e trace=openat dlock job true
+	[ "$(grep -c /ca.pem trace)" -eq 1 ]
+}
+
+@test "a CA that is only in the system's directory is still trusted" {
+	unshare -rm true || skip "by design: this needs a mount namespace"
+	start_https_proxy
+	mkdir certs
+	cp ca.pem certs
+	openssl rehash certs
+	openssl req -x509 -newkey ed25519 -nodes -subj /CN=other -keyout other.key -out other.pem
+	AWS_CA_BUNDLE=$PWD/other.pem
+	run ! dlock -n job true
+	unshare -rm sh -c 'mount --bind certs /etc/ssl/certs && dlock -n job true'
+}
