@@ -182,6 +182,25 @@ static pid_t read_newest_child(void)
 	return newest;
 }
 
+/* Between two commands, the newest child is a background job, so the shell must be asleep. */
+static pid_t find_awaited_child(void)
+{
+	char stat[PROC_STAT_MAX];
+	struct err ignored;
+
+	for (int i = 0; i < SETTLE_MS; i++) {
+		const pid_t newest = read_newest_child();
+		char state;
+
+		proc_stat_read_pid(step.shell, stat);
+		state = *proc_stat_field(stat, PROC_STAT_STATE);
+		if (state != 'R' && state != 'D' && read_newest_child() == newest)
+			return i > 0 && has_shell_exited() ? 0 : newest;
+		(void)wait_ready(NULL, 0, wait_deadline_ms(1), &ignored);
+	}
+	return 0;
+}
+
 /* A shell that exits by itself has waited for its last command, so that process is gone. */
 static bool has_shell_left_command(void)
 {
@@ -191,10 +210,10 @@ static bool has_shell_left_command(void)
 static void examine_shell(void)
 {
 	struct shell_activity *a = step.activity;
+	const pid_t newest_child = find_awaited_child();
 	const uint64_t before = a->wakeups, reaped_before = a->reaped;
 	const uint64_t wakeups = count_shell_wakeups();
 	const uint64_t reaped = proc_stat_read_number(step.shell, PROC_STAT_CHILD_FAULTS);
-	const pid_t newest_child = read_newest_child();
 	const bool has_exited = has_shell_exited();
 
 	if (!is_in_foreground() || (has_exited && !has_shell_left_command()))
@@ -248,7 +267,7 @@ static void start_shell_watcher(void)
 	if (memory == MAP_FAILED)
 		return;
 	step.activity = memory;
-	step.activity->newest_child = read_newest_child();
+	step.activity->newest_child = find_awaited_child();
 	step.activity->reaped = proc_stat_read_number(step.shell, PROC_STAT_CHILD_FAULTS);
 	if (detached_fork(&child, &spec, &ignored) == 0)
 		(void)detached_wait(&child);

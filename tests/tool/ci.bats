@@ -149,6 +149,15 @@ has_looked() {
 	done
 }
 
+@test "a background wrapper outlives a step whose shell starts no further command" {
+	step 'exec </dev/null; timeout 1h dlock production sh work &
+	    until [ -e started ]; do :; done'
+	wait_for 60 has_no_watcher
+	timeout 60 tee gate </dev/null
+	wait_for 60 job_is_idle
+	[ ! -e signals ]
+}
+
 @test "a wrapper outlives a step that is not a shell" {
 	cat >step.py <<-'END'
 		import subprocess
