@@ -441,7 +441,12 @@ static int renew_entry_lease(struct lock_set *g, struct lock_entry *entry, struc
 		if (holds_lease(&g->locks[i]))
 			until_ns = lock_min_ns(until_ns, g->locks[i].lease.stop_ns);
 	n = lock_renew(entry->lock, clock_mono_ns() + until_ns - sent_ns, why);
-	entry->renew_error = n < 0 ? *why : (struct err){.code = 0};
+	/* A last attempt that the end of the lease cuts short must not hide the earlier error. */
+	if (n >= 0)
+		entry->renew_error = (struct err){.code = 0};
+	else if (entry->renew_error.code == 0 ||
+	         lease_due_action(&entry->lease, clock_boot_ns()) != LEASE_STOP)
+		entry->renew_error = *why;
 	if (n > 0)
 		start_entry_lease(g, entry, sent_ns);
 	else if (n < 0)
