@@ -272,12 +272,15 @@ int outputs_check(struct output_list *list, struct cache *lease, struct err *e)
 {
 	struct output_search s = {.walk.visit = find_older_file, .list = list, .lease = lease};
 	const char *outside;
+	bool has_output = false;
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < list->count; i++)
+	for (size_t i = 0; r == 0 && i < list->count; i++) {
 		r = check_one_output(&s, i, e);
+		has_output |= !list->is_missing[i];
+	}
 	file_close_and_clear(&list->watches);
-	if (memchr(list->is_missing, false, list->count) == NULL && ci_has_log())
+	if (!has_output && ci_has_log())
 		err_set(&list->omission, ENOENT,
 		        "the command has created no output, so a hit restores nothing");
 	if (r == 0)
