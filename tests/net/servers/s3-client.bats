@@ -307,7 +307,7 @@ credentials() {
 	element() { sed -n "s|.*<$1>\(.*\)</$1>.*|\1|p" <<<"$reply"; }
 	AWS_ACCESS_KEY_ID=$(element AccessKeyId) AWS_SECRET_ACCESS_KEY=$(element SecretAccessKey) \
 	    AWS_SESSION_TOKEN=$(element SessionToken) MC_CONFIG_DIR=$PWD/mc \
-	    run -70 dlock --ttl 20 job sh -c 'mc admin user rm here ci-job; exec sleep 1000'
+	    run -70 dlock --ttl 10 job sh -c 'mc admin user rm here ci-job; exec sleep 1000'
 	echo "$output"
 	[[ $output == *"lost 'job'"*"keys in variables expire and cannot be refreshed"* ]]
 }
