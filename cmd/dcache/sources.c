@@ -245,11 +245,15 @@ int check_restore_keeps_sources(int stage, const char *output, struct err *e)
 
 	if (lstat(output, &st) < 0 || S_ISLNK(st.st_mode))
 		return 0;
-	for (enum git_selection s = GIT_TRACKED; s <= GIT_NOT_IGNORED; s++) {
-		struct buf names = {0};
+	for (enum git_selection s = GIT_TRACKED; r == 0 && s <= GIT_NOT_IGNORED; s++) {
+		struct buf names = {0}, directory = {0};
 		struct err ignored;
 
-		(void)git_list_files(output, s, NULL, &names, &ignored);
+		/* git also fails outside a repository, where an output has no sources. */
+		if (git_list_files(output, s, NULL, &names, e) < 0 &&
+		    git_find_directory(&directory, &ignored) == 0)
+			r = -1;
+		buf_done(&directory);
 		for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
 			if (!survives_restore(stage, name, s))
 				r = err_set(

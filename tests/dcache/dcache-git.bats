@@ -264,3 +264,21 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 		expect hit
 	done
 }
+
+@test "the command runs if git cannot list the files that a hit would replace" {
+	expect run
+	mkdir ../bin
+	printf '#!/bin/sh\ncase $2 in */dist) exit 128 ;; esac\nexec "%s" "$@"\n' "$(type -P git)" \
+	    >../bin/git
+	chmod +x ../bin/git
+	PATH=$BATS_TEST_TMPDIR/bin:$PATH run -0 build
+	[[ $output == *'not restored: git has failed'* ]]
+	built 2
+}
+
+@test "a build outside the repository gets hits" {
+	mkdir ../outside
+	cd ../outside
+	expect run --git=../one
+	expect hit --git=../one
+}
