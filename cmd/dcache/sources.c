@@ -240,22 +240,27 @@ static bool survives_restore(int stage, const char *name, enum git_selection sel
 
 int check_restore_keeps_sources(int stage, const char *output, struct err *e)
 {
+	char listed[PATH_MAX];
 	struct stat st;
 	int r = 0;
 
-	if (lstat(output, &st) < 0 || S_ISLNK(st.st_mode))
+	if (lstat(output, &st) < 0)
 		return 0;
+	/* git_list_files() follows a symbolic link, so a link is listed through its directory. */
+	snprintf(listed, sizeof(listed), "%.*s",
+	         S_ISLNK(st.st_mode) ? (int)(strrchr(output, '/') - output) : PATH_MAX - 1, output);
 	for (enum git_selection s = GIT_TRACKED; r == 0 && s <= GIT_NOT_IGNORED; s++) {
 		struct buf names = {0}, directory = {0};
 		struct err ignored;
 
 		/* git also fails outside a repository, where an output has no sources. */
-		if (git_list_files(output, s, NULL, &names, e) < 0 &&
+		if (git_list_files(listed, s, NULL, &names, e) < 0 &&
 		    git_find_directory(&directory, &ignored) == 0)
 			r = -1;
 		buf_done(&directory);
 		for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
-			if (!survives_restore(stage, name, s))
+			if (path_below(name, output + strlen("./")) != NULL &&
+			    !survives_restore(stage, name, s))
 				r = err_set(
 				    e, EEXIST,
 				    "that would discard the contents of '%.200s'; let git ignore "

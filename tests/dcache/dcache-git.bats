@@ -234,6 +234,19 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	[ "$(xargs <dist/page)" = 'mine generated' ]
 }
 
+@test "a hit does not replace an output that is a tracked symbolic link" {
+	command=(sh -c 'mkdir -p dist; echo generated >dist/page')
+	expect run
+	rm -r dist
+	mkdir ../public
+	ln -s ../public dist
+	git add -f dist
+	run -0 build
+	[[ $output == *"not restored: "*"'dist'"* ]]
+	[ -L dist ]
+	[ "$(<../public/page)" = generated ]
+}
+
 @test "an optional output that is a pattern or a typing error does not go unnoticed" {
 	run -0 build --git . --optional-output 'packages/*/dist'
 	[[ $output == *'not cached: '*'patterns are not expanded' ]]
