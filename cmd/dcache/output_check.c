@@ -88,6 +88,7 @@ struct output_search {
 	struct cache *lease;
 	size_t visited;
 	struct stat streams[2]; /* Our standard output and error, which may be log files. */
+	struct err advice;      /* It is not stored, because a hit under cron must not print it. */
 };
 
 static enum walk_step watch_old_file(struct output_walk *w, int parent, const char *name,
@@ -152,17 +153,17 @@ static bool is_output_path(const struct output_list *list, const char *path)
 static enum walk_step find_older_file(struct output_walk *w, int parent, const char *name,
                                       const struct stat *st)
 {
-	const struct output_search *s = (struct output_search *)w;
+	struct output_search *s = (struct output_search *)w;
 
 	(void)parent;
 	renew_lease_if_due(s->lease);
 	if (s->list->sources != NULL && strcmp(name, ".gitkeep") == 0)
 		return WALK_SKIP;
-	if (s->list->omission.code == 0 && is_earlier(st->st_mtim, s->list->started) &&
+	if (s->advice.code == 0 && is_earlier(st->st_mtim, s->list->started) &&
 	    is_still_watched(s->list->watches, w->path.data)) {
 		if (s->list->sources != NULL)
 			return WALK_STOP;
-		err_set(&s->list->omission, EEXIST,
+		err_set(&s->advice, EEXIST,
 		        "the command has changed only the metadata of '%.200s', but a hit replaces "
 		        "its contents; if it is not a product of the command, move it out of the "
 		        "--output",
@@ -268,35 +269,39 @@ static const char *find_write_outside(struct output_search *s)
 	return found;
 }
 
+void outputs_warn_if_all_missing(const struct output_list *list)
+{
+	struct stat st;
+
+	for (size_t i = 0; i < list->count; i++)
+		if (!list->is_optional[i] || lstat(list->path[i], &st) == 0)
+			return;
+	if (ci_has_log())
+		tool_warn("the command has created no output, so a hit restores nothing");
+}
+
 int outputs_check(struct output_list *list, struct cache *lease, struct err *e)
 {
 	struct output_search s = {.walk.visit = find_older_file, .list = list, .lease = lease};
 	const char *outside;
-	bool has_output = false;
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < list->count; i++) {
+	for (size_t i = 0; r == 0 && i < list->count; i++)
 		r = check_one_output(&s, i, e);
-		has_output |= !list->is_missing[i];
-	}
 	file_close_and_clear(&list->watches);
-	if (!has_output && ci_has_log())
-		err_set(&list->omission, ENOENT,
-		        "the command has created no output, so a hit restores nothing");
 	if (r == 0)
 		r = refuse_partly_kept_outputs(list, e);
+	if (r == 0)
+		outputs_warn_if_all_missing(list);
+	if (r == 0 && s.advice.code != 0)
+		tool_warn("%s", s.advice.msg);
 	if (r == 0 && list->started.tv_sec != 0 && (outside = find_write_outside(&s)) != NULL) {
-		const struct err earlier = list->omission;
-
 		err_set(&list->omission, EEXIST,
-		        "%s%s'%.300s' was written while the command ran, but a hit does not "
+		        "'%.300s' was written while the command ran, but a hit does not "
 		        "restore it; if it is needed, add an --output",
-		        earlier.msg, earlier.code != 0 ? "; also, " : "", outside);
-	}
-	if (r < 0)
-		list->omission = (struct err){0};
-	else if (list->omission.code != 0)
+		        outside);
 		tool_warn("%s", list->omission.msg);
+	}
 	buf_done(&s.walk.path);
 	return r;
 }

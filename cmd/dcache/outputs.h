@@ -24,7 +24,7 @@ struct output_list {
 	int watches; /* An inotify descriptor for the old files in the outputs, or -1. */
 	/* Set by outputs_check(). */
 	bool is_missing[OUTPUTS_MAX];
-	struct err omission; /* The warnings, which each hit repeats. */
+	struct err omission; /* The warning about an undeclared file, which each hit repeats. */
 };
 
 /* ---- output_paths.c */
@@ -68,6 +68,8 @@ void outputs_note_start(struct output_list *list);
  * the lease meanwhile.
  */
 int outputs_check(struct output_list *list, struct cache *lease, struct err *e);
+/* Warns on a terminal or in CI if no output exists, as after a mistyped --optional-output. */
+void outputs_warn_if_all_missing(const struct output_list *list);
 
 /* ---- tar.c: both functions give up at the time in $DEADLINE. */
 

@@ -307,5 +307,7 @@ int outputs_restore(const struct output_list *list, const struct cache_archive *
 		return -1;
 	r = restore_through_stage(list, a, &sig, e);
 	sig_close(&sig);
+	if (r == 0)
+		outputs_warn_if_all_missing(list);
 	return r;
 }

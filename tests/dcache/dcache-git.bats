@@ -254,6 +254,9 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 		CI=true run -0 dcache run 1h --git . --optional-output dsit -- "${command[@]}"
 		[[ $output == *'has created no output'* ]]
 	done
+	run -0 dcache run 1h --git . --optional-output dsit -- "${command[@]}"
+	[ "$output" = '' ]
+	built 2
 }
 
 @test "an output may contain .gitkeep" {

@@ -440,14 +440,16 @@ change_stored() {
 	[ "$output" = built ]
 }
 
-@test "a file of which only the metadata was changed causes a warning on every hit in CI" {
+@test "a file of which only the metadata was changed causes a warning in CI, but not under cron" {
+	local command=(sh -c 'touch dist/app; chmod -R a+rX dist')
 	mkdir dist
 	echo mine >dist/config
-	for _ in miss hit; do
-		CI=true run -0 dcache run 1h --output dist \
-		    -- sh -c 'touch dist/app other; chmod -R a+rX dist'
-		[[ $output == *"only the metadata of 'dist/config'"*"'other' was written"* ]]
-	done
+	CI=true run -0 dcache run 1h --output dist -- "${command[@]}"
+	[[ $output == *"only the metadata of 'dist/config'"* ]]
+	rm dist/app
+	run -0 dcache run 1h --status-fd 7 --output dist -- "${command[@]}" 7>../status
+	has_event ../status hit
+	[ "$output" = '' ]
 }
 
 @test "files that are written again with the same contents and times cause no warning" {
