@@ -1,6 +1,7 @@
 #include "overview.h"
 
 #include <fnmatch.h>
+#include <stdlib.h>
 
 #include "backup/store.h"
 #include "base/count.h"
@@ -17,16 +18,24 @@
 #define TEXT_BYTES_MAX 120
 #define BEHIND_ENTRIES 100000 /* The lag from which raftctl doctor reports a member. */
 
+enum row_rank { RANK_BAD, RANK_BUSY, RANK_NORMAL };
+
+struct overview_row {
+	enum row_rank rank;
+	uint64_t backlog; /* Waiters, due jobs or unread events. */
+	size_t at, len;   /* The position of the row's members in overview_rows.text. */
+};
+
 struct overview_rows {
 	const struct part_view *view;
 	const char *rest; /* The lines of the listing after the current line. */
 	struct buf row;   /* The members of the current row. */
-	struct buf lines; /* The finished rows, each after a digit with its rank. */
+	uint64_t backlog; /* The backlog of the current row. */
+	struct buf text;
+	struct overview_row *finished;
 	size_t count, holders;
 	bool is_busy; /* A row has waiters or a backlog. */
 };
-
-enum row_rank { RANK_BAD, RANK_BUSY, RANK_NORMAL, RANKS };
 
 void overview_add_text(struct buf *b, const char *key, struct span text)
 {
@@ -58,9 +67,10 @@ static void finish_row(struct overview_rows *r, enum row_rank rank)
 	if (rank == RANK_BAD)
 		json_add_bool(&r->row, "bad", true);
 	out_check_memory(&r->row);
-	buf_printf(&r->lines, "%d{%.*s}\n", (int)rank, (int)r->row.len, r->row.data);
+	r->finished = tool_grow_array(r->finished, r->count, r->count + 1, sizeof(*r->finished));
+	r->finished[r->count++] = (struct overview_row){rank, r->backlog, r->text.len, r->row.len};
+	buf_add(&r->text, r->row.data, r->row.len);
 	buf_clear(&r->row);
-	r->count++;
 	r->is_busy |= rank == RANK_BUSY;
 }
 
@@ -150,7 +160,8 @@ static void add_lock_row(struct overview_rows *r, const struct json_doc *d)
 		json_add_u64(&r->row, "holders", r->holders);
 	r->holders = 0;
 	add_holder_program(r, raw_string_member(d, "command"));
-	finish_row(r, rank_row(r, name, number_member_or_zero(d, "waiters") > 0));
+	r->backlog = number_member_or_zero(d, "waiters");
+	finish_row(r, rank_row(r, name, r->backlog > 0));
 }
 
 static void add_queue_row(struct overview_rows *r, const struct json_doc *d)
@@ -159,6 +170,7 @@ static void add_queue_row(struct overview_rows *r, const struct json_doc *d)
 
 	copy_member(r, "since", d, "due_since");
 	json_add_u64(&r->row, "workers", json_each_count(&workers));
+	r->backlog = number_member_or_zero(d, "due");
 	finish_row(r, rank_row(r, raw_string_member(d, "name"), json_find(d, "due_since") != NULL));
 }
 
@@ -194,6 +206,7 @@ static void add_consumer_row(struct overview_rows *r, const struct json_doc *d)
 		json_add_u64(&r->row, "lag", lag);
 	if (raw_string_member(d, "program").len > strlen("-"))
 		json_add_bool(&r->row, "projection", true);
+	r->backlog = lag;
 	finish_row(r, is_bad ? RANK_BAD : rank_row(r, raw_string_member(d, "name"), lag > 0));
 }
 
@@ -224,6 +237,18 @@ static const struct row_kind {
     {"breakers", "breaker", 0, add_breaker_row, {"name", "state"}},
 };
 
+/* Only the first ROWS_MAX rows are shown, so problems and the largest backlogs come first. */
+static int compare_row_urgency(const void *a, const void *b)
+{
+	const struct overview_row *x = a, *y = b;
+
+	if (x->rank != y->rank)
+		return x->rank < y->rank ? -1 : 1;
+	if (x->backlog != y->backlog)
+		return x->backlog > y->backlog ? -1 : 1;
+	return (x->at > y->at) - (x->at < y->at);
+}
+
 static void put_overview_part(struct buf *b, const struct row_kind *k,
                               const struct overview_rows *r)
 {
@@ -231,7 +256,7 @@ static void put_overview_part(struct buf *b, const struct row_kind *k,
 	const struct tool_call *q = &l->q[k->call];
 	/* Queues and sagas share a store, so a named problem counts only through its row. */
 	bool is_bad = q->status != 0;
-	size_t shown = 0;
+	const size_t shown = r->count < ROWS_MAX ? r->count : ROWS_MAX;
 
 	for (size_t i = 0; i < l->report.problems.count; i++)
 		is_bad |= strchr(l->report.problems.items[i].id.data, '/') == NULL &&
@@ -247,12 +272,12 @@ static void put_overview_part(struct buf *b, const struct row_kind *k,
 	if (r->is_busy)
 		json_add_bool(b, "busy", true);
 	buf_add_str(b, ",\"rows\":[");
-	for (int rank = 0; rank < RANKS; rank++)
-		for (struct span rest = buf_span(&r->lines), row; span_next_line(&rest, &row);)
-			if (*span_take(&row, 1).p == '0' + rank && shown < ROWS_MAX) {
-				buf_printf(b, "%s%.*s", shown++ ? "," : "", (int)row.len, row.p);
-				is_bad |= rank == RANK_BAD;
-			}
+	for (size_t i = 0; i < shown; i++) {
+		const struct overview_row *row = &r->finished[i];
+
+		buf_printf(b, "%s{%.*s}", i > 0 ? "," : "", (int)row->len, r->text.data + row->at);
+		is_bad |= row->rank == RANK_BAD;
+	}
 	buf_printf(b, "],\"omitted\":%zu%s}\n", r->count - shown, is_bad ? ",\"bad\":true" : "");
 }
 
@@ -272,10 +297,13 @@ void overview_put_parts(struct buf *lines, const struct part_view *l)
 		}
 		if (r.rest != NULL && k->add_rows == add_ring_row)
 			add_missing_ring_rows(&r);
-		out_check_memory(&r.lines);
+		out_check_memory(&r.text);
+		if (r.count > 1)
+			qsort(r.finished, r.count, sizeof(*r.finished), compare_row_urgency);
 		if (r.count > 0 || r.rest == NULL || l->q[k->call].status != 0)
 			put_overview_part(lines, k, &r);
 		buf_done(&r.row);
-		buf_done(&r.lines);
+		buf_done(&r.text);
+		free(r.finished);
 	}
 }

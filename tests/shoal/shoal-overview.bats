@@ -140,6 +140,12 @@ check_lock_rows() {
 	run ! grep SECRET overview
 }
 
+@test "the longest queue is shown, even if other queues are omitted" {
+	for name in a{1..21} z z; do sagarun submit -q "$name"; done
+	examine
+	part_has queues '.omitted == 2 and (.rows[0] | .name == "z" and .due == 2)'
+}
+
 @test "consumers and projections show their lag and parked events" {
 	echo '"SECRET"' | evlog append -q s -t T
 	evlog consume mail --group 1/1 -- sh -c 'cat >&2; exit 65'
