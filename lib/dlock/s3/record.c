@@ -112,8 +112,13 @@ int record_decode(struct lock_record *r, struct span text, int64_t now_ns, struc
 
 		/* Observations can overlap, so the longer of the two counts, and not their sum. */
 		entry->seen_ns = now_ns - (int64_t)entry->silent_ms * NS_PER_MS;
-		if (is_same && old->seen_ns < entry->seen_ns)
+		if (is_same && old->seen_ns < entry->seen_ns) {
+			const uint64_t ms = (uint64_t)((entry->seen_ns - old->seen_ns) / NS_PER_MS);
+
+			if (entry->token > 0 && ms > r->unsaved_ms)
+				r->unsaved_ms = ms;
 			entry->seen_ns = old->seen_ns;
+		}
 		entry->silent_ms = (uint64_t)((now_ns - entry->seen_ns) / NS_PER_MS);
 	}
 	record_done(&before);

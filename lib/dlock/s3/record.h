@@ -44,6 +44,7 @@ struct lock_record {
 	size_t count;
 	struct lock_record_entry *seen; /* The entries as they were decoded, before any change. */
 	size_t seen_count;
+	uint64_t unsaved_ms; /* The most silence of a holder that we have seen, but not stored. */
 };
 
 /*

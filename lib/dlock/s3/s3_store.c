@@ -15,6 +15,8 @@
 /* Every renewal of a waiter competes with those of the holders, so it is not more frequent. */
 #define WAITER_TTL_MS    30000
 #define WAITER_BEAT_MS   10000
+/* All waiters together store the silence of an overdue holder at most this often. */
+#define SAVE_SILENCE_MS  2000
 
 /* A waiter reads the lock every 1 to 5 seconds. */
 static const struct backoff poll_pauses = {2 * CLOCK_NS_PER_SEC, 5 * CLOCK_NS_PER_SEC};
@@ -199,6 +201,14 @@ static int add_waiter(struct s3_lock *c, void *is_available, struct err *e)
 	       record_beat(&c->record, &waiter, s3_lock_server_ms(c)) != NULL;
 }
 
+/* A waiter may be killed before the holder's TTL is over, and the next waiter continues. */
+static int save_holders_silence(struct s3_lock *c, void *arg, struct err *e)
+{
+	(void)arg;
+	(void)e;
+	return c->record.unsaved_ms >= SAVE_SILENCE_MS && !c->object.is_throttled;
+}
+
 static int pause_before_poll(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct s3_lock *c = (struct s3_lock *)l;
@@ -239,6 +249,10 @@ static int s3_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 		if (is_available)
 			return 0;
 		c->beat_due_ns = wait_deadline_ms(WAITER_BEAT_MS);
+	} else if (l->takeover_ns != 0 &&
+	           s3_lock_update(c, save_holders_silence, NULL, wait_deadline_ms(REPLY_TIMEOUT_MS),
+	                          e) < 0) {
+		return -1;
 	}
 	if (is_first_waiter(c))
 		c->polls = 0;

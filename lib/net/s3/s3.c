@@ -295,6 +295,8 @@ int s3_query(struct s3 *s, const struct s3_request *r, struct span query, struct
 		while (n < 0 && await_retry(&relay, ++attempt, h.deadline_ns, e));
 	buf_done(&target);
 	s->has_been_accepted |= n >= 0;
+	if (n < 0 && e->code == EPERM) /* The keys may have been replaced before their expiry. */
+		s->refresh.due_ns = 0;
 	return n < 0 ? err_wrap(e, "%s s3://%s/%.*s", r->method, s->bucket, (int)s->prefix.len,
 	                        s->prefix.p)
 	             : n;
