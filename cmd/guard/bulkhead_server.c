@@ -15,6 +15,7 @@
 #include "base/deadline.h"
 #include "base/json/json.h"
 #include "bulkhead.h"
+#include "dlock/store_retry.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "tool/helper.h"
@@ -279,11 +280,36 @@ static void run_nested_strict(struct chain *c, const struct bulkhead_link *b,
 	loan_run(loan, c, b, ret);
 }
 
+static bool may_try_again(const struct guard_result *r)
+{
+	return !r->stopped && (r->status == TOOL_TEMPFAIL || r->status == TOOL_UNAVAILABLE);
+}
+
+/*
+ * Works like run_through_dlock() without a time limit, but gives up on a server that replies only
+ * with errors, such as a proxy's 502.  The first attempt does not wait, so that the caller of a
+ * working server joins the queue only once.
+ */
+static bool run_unless_server_fails(struct chain *c, const struct bulkhead_link *b,
+                                    struct dlock_report *report, struct guard_result *ret)
+{
+	bool had_place = run_through_dlock(c, b, 0, report, ret);
+
+	if (!had_place && may_try_again(ret) && report->has_failed)
+		had_place = run_through_dlock(c, b, STORE_SILENCE_NS, report, ret);
+	if (!had_place && may_try_again(ret) && (report->was_held || !report->has_failed))
+		had_place = run_through_dlock(c, b, DEADLINE_NEVER, report, ret);
+	return had_place;
+}
+
 void run_in_server_place(struct chain *c, const struct bulkhead_link *b, struct guard_result *ret)
 {
+	const int64_t wait_ns = dlock_wait_limit_ns(c, b);
 	struct dlock_report report;
 
-	if (run_through_dlock(c, b, dlock_wait_limit_ns(c, b), &report, ret))
+	if (b->runs_without_store && wait_ns > OPT_DURATION_MAX_NS
+	        ? run_unless_server_fails(c, b, &report, ret)
+	        : run_through_dlock(c, b, wait_ns, &report, ret))
 		count_bulkhead_outcome(b, "run", report.wait_ns);
 	else
 		handle_no_server_place(c, b, &report, ret);

@@ -153,6 +153,48 @@ use_release_0_3() {
 	wait_for 60 run_short_job
 }
 
+@test "waiters that are killed before the TTL is over take over from a dead holder together" {
+	hold job --ttl 12s
+	kill -9 "$holder"
+	imitate clock-ahead
+	wait_for 120 timeout -s KILL 6 dlock -n job touch ran
+	[ -e ran ]
+}
+
+@test "bulkhead --on-away run does not wait forever for a server that replies only with errors" {
+	start_s3_proxy
+	printf 'GET 502\n%.0s' {1..2000} >s3_faults
+	timeout 120 bulkhead -N job -j 1 --on-away run -- touch ran
+	[ -e ran ]
+}
+
+@test "bulkhead --on-away run keeps the limit after a short outage" {
+	local first direct=$AWS_ENDPOINT_URL
+	hold job --holders 1 --ttl 1h
+	start_s3_proxy
+	printf 'GET 502\n%.0s' {1..8} >s3_faults
+	bulkhead -N job -j 1 --on-away run -- touch ran 3>&- &
+	started $!
+	AWS_ENDPOINT_URL=$direct
+	# The first wait has a time limit, so a second entry in the queue shows that it is over.
+	wait_for 60 record -e '.waiters[0]'
+	first=$(record '.waiters[0].owner')
+	wait_for 60 record -e ".waiters[0].owner // $first | . != $first"
+	[ ! -e ran ]
+	kill "$holder"
+	wait_for 60 test -e ran
+}
+
+@test "the credential command runs again if the server refuses its keys" {
+	jq -n '{Version: 1, AccessKeyId: env.AWS_ACCESS_KEY_ID,
+	        SecretAccessKey: env.AWS_SECRET_ACCESS_KEY}' >keys.json
+	start_s3_proxy
+	SHOAL_AWS_CREDENTIAL_PROCESS='echo >>calls; cat keys.json' hold job --ttl 30s
+	echo 'PUT 403' >s3_faults
+	wait_for 60 eval '[ "$(wc -l <calls)" -ge 2 ]'
+	kill -0 "$holder"
+}
+
 @test "a renewal removes a dead holder, but no live holder of 0.3.0 when the server's clock jumps" {
 	local old new
 	use_release_0_3
