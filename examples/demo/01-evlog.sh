@@ -1,6 +1,6 @@
 #!/bin/bash
-# The history of this machine's packages as an event log: import, read, a conflict, follow, and
-# the log as the text that it is. Everything happens in a temporary directory.
+# Stores the history of this machine's packages in an event log. Shows importing, reading, a write
+# conflict, following the log, and its plain-text format. The demo runs in a temporary directory.
 set -u
 
 here=$(cd "$(dirname "$0")" && pwd)
@@ -14,7 +14,7 @@ if ! command -v dpkg-query >/dev/null; then
 	exit 0
 fi
 
-say "What is installed, and what dpkg has logged, with its rotated parts, the oldest first."
+say "The input is the list of installed packages and dpkg's logs, oldest first."
 logs=()
 while IFS= read -r file; do
 	[ ! -r "$file" ] || logs+=("$file")
@@ -23,35 +23,35 @@ show "dpkg-query -W -f '\${Package}:\${Architecture} \${Version}\\n' >packages"
 if [ ${#logs[@]} -gt 0 ]; then
 	show "zcat -f ${logs[*]} >dpkg.log"
 else
-	say "There is no dpkg.log here; the packages alone will do."
+	say "There is no dpkg.log here; the demo uses only the package list."
 	show ": >dpkg.log"
 fi
 show "wc -l packages dpkg.log"
 
-say "Lines become events: one stream a package, the id made from the line." \
-    "A package that the log does not name begins with a Seeded event."
+say "Each line becomes an event whose id is derived from the line." \
+    "Each package has its own stream, which gets a Seeded event if dpkg.log never mentions it."
 cp "$here/dpkg-events.awk" .
 show "awk -f dpkg-events.awk packages dpkg.log >events.jsonl"
 show "sed -n '1p;\$p' events.jsonl"
 
-say "Import: atomic pieces of 5000 lines. Each receipt was printed when its events were on disk."
+say "Import in atomic batches of 5000 lines. A receipt is printed when its batch is on disk."
 show "time evlog append --batch --commit 5000 events.jsonl >receipts"
 totals="jq -cs '{events: map(.count) | add, known: map(.known // 0) | add}'"
 show "$totals receipts"
 
-say "Again: the ids are known, so nothing is added."
+say "A second import adds nothing, because the event ids are already in the log."
 show "evlog append --batch --commit 5000 events.jsonl | $totals"
 
-say "What is there now."
+say "List the event types and the five longest streams."
 show "evlog types"
 show "evlog streams -l | sort -t '	' -k 2,2nr | head -n 5"
 
 package=$(evlog streams -l | sort -t '	' -k 2,2nr | head -n 1 | cut -f 1)
-say "One package's history, and what its last event looks like in full."
+say "Show the history of one package, and its last event in full."
 show "evlog read $package -o tsv | cut -f 3,4,6 | tail -n 12"
 show "evlog tail $package -n 1 | jq ."
 
-say "A question over all streams, answered by jq: the newest versions."
+say "Query all streams with jq to find the most recent installations and upgrades."
 show "evlog read --all -t Upgraded -t Installed |
     jq -r '[.time[:10], .type, .subject, .data.to] | @tsv' | tail -n 5"
 
@@ -60,7 +60,7 @@ show "v=\$(evlog version $package); echo \"\$v\""
 show "evlog append $package -t Held -d by=ann -x \"\$v\""
 show "evlog append $package -t Held -d by=bob -x \"\$v\"" 10
 
-say "Follow: tail prints each event as it comes, here until there were three."
+say "tail -f prints each event as it is appended. Here it stops after three events."
 show "after=\$(evlog head); echo \"\$after\""
 show "evlog tail 'package-*' -f --after \$after --take 3 --timeout 20s -o tsv >followed & tail=\$!"
 show "for note in one two three; do
@@ -68,7 +68,7 @@ show "for note in one two three; do
 done"
 show "wait \$tail; cut -f 2-4,6 followed"
 
-say "The log is text: no tool is needed to read it. Columns of a frame, then the same by hand."
+say "The log is plain text, so tail, cut and grep can read it without evlog."
 show "ls $(basename "$EVLOG_STORE") $(basename "$EVLOG_STORE")/log"
 show "tail -n 1 packages.evlog/log/*.evl"
 show "cut -c104- packages.evlog/log/*.evl | grep '^package-demo ' | cut -d' ' -f2,5-"
@@ -77,8 +77,8 @@ show "grep -c ' package-[^ ]* Installed ' packages.evlog/log/*.evl" "$(
 	echo $?
 )"
 
-say "State of the store; verify says nothing when all is well."
+say "Show the store's statistics and check it. verify prints nothing if the store is intact."
 show "evlog stat"
 show "evlog verify --deep"
 
-shown 'Each change is an event that no crash loses, no import adds twice, and grep can read.'
+shown 'Events survive crashes, are not duplicated by a second import, and can be read with grep.'

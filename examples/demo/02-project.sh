@@ -1,13 +1,13 @@
 #!/bin/bash
-# What is installed on this machine, kept up to date from the log of dpkg: as a table equal to what
-# dpkg-query says, line by line, also after packages came, changed and went. dpkg works on a copy of
-# its database; everything happens in a temporary directory.
+# Maintains a table of the installed packages from dpkg's log. The table matches the output of
+# dpkg-query, even after a package is installed, upgraded and removed. dpkg works on a copy of its
+# database in a temporary directory.
 set -u
 
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=/dev/null
 . "$here/show.sh"
-part 'A table that follows the log: what is installed here'
+part 'A table of installed packages, updated from an event log'
 export EVLOG_STORE=$PWD/packages.evlog
 
 for program in dpkg-query dpkg-deb jq sqlite3; do
@@ -17,7 +17,7 @@ for program in dpkg-query dpkg-deb jq sqlite3; do
 	}
 done
 
-# What dpkg knows of in our copy of its database, and how it is told to use it.
+# installed lists the packages in the copy of dpkg's database, and in_copy runs dpkg on that copy.
 installed() {
 	dpkg-query --admindir=dpkg -W \
 	    -f '${db:Status-Status} ${Package}:${Architecture} ${Version}\n' |
@@ -27,7 +27,7 @@ in_copy() {
 	dpkg --admindir=dpkg --instdir="$PWD/root" --log="$PWD/dpkg.log" --force-not-root \
 	    --force-bad-path "$@" >/dev/null
 }
-# make_package VERSION: a package with one file.
+# make_package VERSION: builds a package that contains one file.
 make_package() {
 	mkdir -p "evlog-demo-$1/DEBIAN" "evlog-demo-$1/usr/share/evlog-demo"
 	printf '%s\n' 'Package: evlog-demo' "Version: $1" 'Architecture: all' \
@@ -36,8 +36,8 @@ make_package() {
 	echo "$1" >"evlog-demo-$1/usr/share/evlog-demo/version"
 	dpkg-deb --build --root-owner-group "evlog-demo-$1" evlog-demo.deb >/dev/null
 }
-# append [PACKAGES]: events of what dpkg has logged since the last time. All of the log is read,
-# because the id of a line that is there twice within a second says which of them it is.
+# append [PACKAGES]: appends events for the lines that dpkg has logged since the last call. It
+# parses the whole log, because the ids of identical lines are numbered in order of occurrence.
 append() {
 	awk -f "$here/dpkg-events.awk" "${1-/dev/null}" dpkg.log |
 	    tail -n +$((logged + 1)) >events
@@ -46,8 +46,8 @@ append() {
 }
 logged=0
 
-say "A copy of dpkg's database and its log: dpkg is going to change packages in it."
-cp -a /var/lib/dpkg dpkg 2>/dev/null # but for the locks, which are not for all
+say "Copy dpkg's database and log, so that the demo can change packages in the copy."
+cp -a /var/lib/dpkg dpkg 2>/dev/null # Only root can read the lock files.
 rm -f dpkg/lock*
 mkdir root
 : >dpkg.log
@@ -57,7 +57,7 @@ done < <(compgen -G '/var/log/dpkg.log*' | sort -rV)
 show "installed >packages; wc -l packages dpkg.log"
 show "append packages"
 
-say "A program that says what each event changes, and the table that it changes."
+say "A jq program maps each event to a change in this table."
 cat >installed.jq <<'END'
 (.subject | ltrimstr("package-")) as $name
 | if .type == "Seeded" then
@@ -77,14 +77,14 @@ show "evlog project --check -j installed.jq"
 
 project="evlog project installed 'package-*' -j installed.jq --into sqlite:installed.db"
 query="SELECT name || ' ' || version FROM packages WHERE status='installed' ORDER BY name"
-say "Project: rows and position are written in one transaction, batch by batch."
+say "Run the projection. Each batch writes its rows and the log position in one transaction."
 show "time $project --schema installed.sql"
-say "The table is what dpkg-query says, line by line."
+say "The table matches the output of dpkg-query."
 show "sqlite3 installed.db \"$query\" >table; head -n 3 table"
 show "installed | diff - table && echo equal"
 show "evlog query installed dpkg:$(dpkg --print-architecture)"
 
-say "A package is installed: real lines of a real log, appended and projected."
+say "Install a package, append dpkg's new log lines as events, and update the table."
 make_package 1.0
 show "in_copy -i evlog-demo.deb; tail -n 2 dpkg.log"
 show "append"
@@ -92,21 +92,21 @@ show "$project --once"
 show "evlog query installed evlog-demo:all"
 show "sqlite3 installed.db \"$query\" >table; installed | diff - table && echo equal"
 
-say "The receipt of a write is what a reader waits for: nobody reads what is not there yet." \
-    "Here the projection runs all the time."
+say "Now the projection runs continuously. With --min-seq, a query waits until the table" \
+    "includes a given event, so it does not return stale data."
 show "$project -f & service=\$!"
 make_package 1.1
 show "in_copy -i evlog-demo.deb; append; seq=\$(evlog head)"
 show "evlog query installed evlog-demo:all --min-seq \$seq | jq -r .version"
 show "kill \$service; wait \$service" 143
 
-say "And it is removed again."
+say "Remove the package."
 show "in_copy -P evlog-demo; append; $project"
 show "evlog query installed evlog-demo:all" 1
 show "sqlite3 installed.db \"$query\" >table; installed | diff - table && echo equal"
 
-say "The model belongs to its program. Another one is refused, and --rebuild makes it anew," \
-    "while readers go on with the old one."
+say "A table is tied to the jq program that built it, so a changed program is refused." \
+    "--rebuild builds a new table while readers continue to use the old table."
 sed -i 's/set: \.data}/set: .data, add: {changes: 1}}/' installed.jq
 sed -i 's/version TEXT/&, changes INTEGER/' installed.sql
 show "$project" 78
@@ -114,7 +114,7 @@ show "$project --rebuild --schema installed.sql"
 show "sqlite3 -separator ' ' installed.db \\
     'SELECT changes, name FROM packages ORDER BY changes DESC LIMIT 3'"
 
-say "The same as files, one for each package."
+say "The same projection can write one JSON file for each package."
 show "evlog project files 'package-*' -j installed.jq --into file:files --rebuild"
 show "cat files/packages/dpkg:*.json"
 show "cat files/packages/*.json | jq -r 'select(.status == \"installed\")
@@ -122,4 +122,4 @@ show "cat files/packages/*.json | jq -r 'select(.status == \"installed\")
     diff - table && echo equal"
 show "evlog cursor ls"
 
-shown 'The table was equal to what dpkg says, line by line, after each change.'
+shown 'The table matched the output of dpkg-query after each change.'

@@ -1,13 +1,13 @@
 #!/bin/bash
-# Three nodes of raftd, a script that writes without a pause, and kill -9 for the leader: what was
-# acknowledged is there afterwards, on every node. All of it on loopback addresses and in a
-# temporary directory.
+# Starts three raftd nodes and kills the leader while a script writes continuously. Afterwards,
+# every node has every acknowledged write. The demo uses loopback addresses and a temporary
+# directory.
 set -u
 
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=/dev/null
 . "$here/show.sh"
-part 'Keys on three nodes, and the leader is killed'
+part 'A three-node key-value store loses its leader'
 export SHOAL_LOG_FORMAT=human NO_COLOR=1
 declare -A pid
 ports=$(choose_ports $((1300 + RANDOM % 100)))
@@ -31,7 +31,7 @@ node() {
 	pid[$name]=$!
 	disown
 }
-# Until it is stopped: put the next number, and note it only when that was acknowledged.
+# Writes consecutive numbers until the file "stop" exists, and records the acknowledged writes.
 writer() {
 	local i=0
 	while [ ! -e stop ]; do
@@ -41,7 +41,7 @@ writer() {
 }
 numbers() { raftctl -s "$1" ls order/ | sed 's,.*/,,' | sort -n; }
 
-say "Three nodes. One address is enough for them to find each other."
+say "Start three nodes. They need only one address to find each other."
 show "node a --listen $a --bootstrap-expect 3"
 show "node b --listen $b --bootstrap-expect 3 --join $a"
 show "node c --listen $c --bootstrap-expect 3 --join $a"
@@ -49,24 +49,24 @@ export RAFTD_STORE="http://$a,$b,$c"
 show "raftctl doctor -w 1m && raftctl status"
 show "raftctl put greeting 'hello, shell'; raftctl get greeting"
 
-say "A script that writes all the time, and the leader is killed."
+say "Kill the leader while a script writes continuously."
 : >acknowledged
 writer &
 writing=$!
 until [ "$(wc -l <acknowledged)" -ge 200 ]; do sleep 0.02; done
 leader=$(raftctl status --json | jq -r .leader)
-show "wc -l <acknowledged; kill -9 ${pid[$leader]}   # $leader, which leads"
+show "wc -l <acknowledged; kill -9 ${pid[$leader]}   # $leader, the leader"
 before=$(wc -l <acknowledged)
 until [ "$(wc -l <acknowledged)" -ge $((before + 200)) ]; do sleep 0.02; done
 show "raftctl status"
 
-say "It comes back with its old disk, and catches up."
+say "The killed node restarts with its old data and catches up."
 show "node $leader --listen ${!leader}"
 touch stop
 wait "$writing"
 show "raftctl doctor -w 1m"
 
-say "Each number that was acknowledged is on each node." \
+say "Every acknowledged write must be on every node." \
     "raftctl reports any write whose outcome is unknown because the leader died."
 show "wc -l <acknowledged; sort -u errors"
 say "Count the acknowledged writes that each node lacks:"
@@ -77,4 +77,4 @@ comm -23 <(sort acknowledged) <(sort $name.keys) | wc -l"
 done
 [ "$(cat ./*.keys | sort | uniq -c | awk '$1 != 3' | wc -l)" -eq 0 ] || exit 1
 
-shown "The leader was killed in the middle, and none of $(wc -l <acknowledged) writes was lost."
+shown "The leader was killed, and none of $(wc -l <acknowledged) acknowledged writes was lost."

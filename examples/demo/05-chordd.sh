@@ -1,6 +1,7 @@
 #!/bin/bash
-# A ring of ten nodes of chordd, each on a loopback address of its own, and two neighbours killed at
-# once: nothing is lost, and the missing copies are made again. All of it in a temporary directory.
+# Starts a ring of ten chordd nodes, each on its own loopback address, and kills two neighbours at
+# once. No data is lost, and the ring replaces the missing copies. The demo runs in a temporary
+# directory.
 set -u
 
 here=$(cd "$(dirname "$0")" && pwd)
@@ -10,14 +11,14 @@ part 'Ten machines without a master, and two die at once'
 export SHOAL_LOG_FORMAT=human NO_COLOR=1
 declare -A pid # by address
 
-# All at once, without handing anything over: the directory goes, too.
+# The nodes need not hand over their data, because the directory is removed anyway.
 stop_all() {
 	kill -9 "${pid[@]}" 2>/dev/null
 	rm -rf "$PWD"
 }
 trap stop_all EXIT
 
-# node N [OPTION...]: on 127.0.0.N, its own machine to the others.
+# node N [OPTION...]: starts a node on 127.0.0.N, so that its peers treat it as a separate machine.
 node() {
 	local n=$1
 	shift
@@ -38,7 +39,7 @@ all_addresses() {
 	echo "http://${!pid[*]}"
 }
 
-say "Ten nodes. Each but the first is told of one other."
+say "Start ten nodes. Nodes 2 to 10 need only the address of the first node."
 show "node 1"
 first=${!pid[*]}
 show "for n in {2..10}; do node \$n --join $first; done"
@@ -46,7 +47,7 @@ CHORDD_STORE=$(all_addresses)
 export CHORDD_STORE
 show "chordctl check -w 20s --nodes 10"
 
-say "A hundred names, and a file by its hash, which b2sum computes, too."
+say "Store a hundred keys and one file. The file's id is its hash, the same as b2sum prints."
 show "for i in {1..100}; do chordctl put order/\$i \"paid \$i\"; done"
 show "seq 100000 | chordctl add | tee id; seq 100000 | b2sum -l 256"
 show "chordctl trace order/7"
@@ -54,14 +55,14 @@ show "chordctl check -w 20s"
 show "chordctl ring"
 
 mapfile -t ring < <(chordctl ring -o json | jq -r .address)
-say "Two neighbours die at once. What they held has a third copy, and the next node answers."
+say "Kill two neighbours at once. The next node has the third copy of their data and serves it."
 show "kill -9 ${pid[${ring[3]}]} ${pid[${ring[4]}]}   # ${ring[3]} and ${ring[4]}"
 unset "pid[${ring[3]}]" "pid[${ring[4]}]"
 CHORDD_STORE=$(all_addresses)
 show "for i in {1..100}; do chordctl get order/\$i; echo; done | sort -V | uniq | wc -l"
 show "chordctl cat \"\$(cat id)\" | b2sum -l 256"
 
-say "Soon there are three copies of everything again."
+say "The ring replicates the data until it has three copies of everything again."
 show "chordctl check -w 20s"
 
-shown 'Nothing was lost, and soon there were three copies of everything again.'
+shown 'No data was lost, and the ring replaced the missing copies.'

@@ -1,7 +1,7 @@
 #!/bin/bash
-# Four "hosts" with the same line in their crontabs: the job runs once, also when the host that runs
-# it dies, and a host that wakes up too late writes nothing. The hosts are four processes that have
-# nothing in common but a lock server, all in a temporary directory.
+# Four hosts have the same crontab line. The job completes once, even if the host that runs it dies,
+# and a host that resumes after losing its lock cannot write. The hosts are four processes in a
+# temporary directory that coordinate only through a lock server.
 set -u
 
 # shellcheck source=/dev/null
@@ -15,14 +15,14 @@ trap 'kill "$server" $(jobs -p) 2>/dev/null; wait; rm -rf "$PWD"' EXIT
 export DLOCK_STORE=unix:$PWD/raftd.sock
 raftctl -s "$DLOCK_STORE" doctor -w 1m || exit
 
-# The job takes until there is a file "finish".
+# The job runs until the file "finish" exists.
 cat >report <<'END'
 echo "$HOST begins" >>log
 until [ -e finish ]; do sleep 0.02; done
 echo "$HOST is done" >>log
 END
 
-# cron JOB: what each host does at noon.
+# cron JOB: starts the job on all four hosts, as cron would at noon.
 cron() {
 	local n
 	for n in 1 2 3 4; do
@@ -38,28 +38,28 @@ say "The crontab of each of the four hosts:" \
     "    0 12 * * *  dlock --ttl 2s --once=1d report sh report" \
     "It is noon."
 cron report
-# shellcheck disable=SC2016 # it is for eval
+# shellcheck disable=SC2016 # eval expands it
 until_so '[ "$(dlock who report --json | wc -l)" -eq 4 ]'
 show "dlock who report | cut -c1-72"
 touch finish
 show "wait; cat log"
 
-say "The next job. This time the host that runs it loses its power: all of it is killed."
+say "During the next job, the host that runs it loses power: all its processes are killed."
 rm log finish
 cron invoices 2>/dev/null
 until_so 'grep begins log'
 host=$(dlock who invoices --json | jq 'select(.token).pid')
-disown -a # the shell would have a word about it, too
-# None ends before its turn: whoever is stopped is still there to be killed.
-# shellcheck disable=SC2046 # they are several
+disown -a # Otherwise the shell would report the killed job.
+# Stop the processes first, so that they cannot exit in reaction to each other's death.
+# shellcheck disable=SC2046 # pgrep may print several ids
 kill -STOP "$host" $(pgrep -P "$host")
 show "kill -9 \$(pgrep -P $host) $host"
-say "One of the other three takes over when the lock has ended, 2 seconds after its last renewal."
+say "Another host takes over when the lock expires, 2 seconds after its last renewal."
 touch finish
 show "until grep 'is done' log >/dev/null; do sleep 0.02; done; cat log"
 
-say "Worse than a host that dies is one that hangs, and wakes up when its lock is another's." \
-    "The ledger has a guard of its own, which knows the newest token."
+say "A host can also hang, and resume after another host has taken its lock." \
+    "dlock fence protects the ledger: it rejects tokens older than the newest it has seen."
 cat >pay <<'END'
 echo "$HOST has token $DLOCK_TOKEN"
 [ "$HOST" = fast ] || { echo $$ >slow; until [ -e awake ]; do sleep 0.02; done; }
@@ -72,13 +72,13 @@ until [ -s slow ]; do sleep 0.02; done
 host=$(dlock who pay --json | jq .pid)
 show "kill -STOP $host \$(pgrep -P $host)"
 show "HOST=fast dlock --ttl 2s pay sh pay"
-say "Now the payment of the slow host wakes up, a moment before anything that could end it."
+say "The slow host's payment script resumes before its dlock process can stop it."
 touch awake
 show "kill -CONT $(<slow)"
 until_so 'test -e slow.ended'
-# shellcheck disable=SC2046 # they are several
+# shellcheck disable=SC2046 # pgrep may print several ids
 kill -CONT "$host" $(pgrep -P "$host")
 until_so "! kill -0 $host"
 show "cat ledger"
 
-shown 'Each job ran once, also when its host died, and the host that hung paid nothing twice.'
+shown 'Each job completed once, even when its host died. The hung host could not pay again.'

@@ -1,14 +1,14 @@
 #!/bin/bash
-# A script that gets through to a server which fails most of the time, and leaves one in peace that
-# is down.
+# Retries requests to a server that fails most of the time, and stops calling the server when it is
+# down.
 set -u
 
 # shellcheck source=/dev/null
 . "$(dirname "$0")/show.sh"
-part 'A server that fails, and one that is down'
+part 'Retries and a circuit breaker for an unreliable server'
 export BREAKER_STORE=$PWD/breakers
 
-# It answers each third request, and the others with 503.
+# The server replies to every third request with 200, and to the others with 503.
 perl -MIO::Socket::INET -e '
 	my $s = IO::Socket::INET->new(Listen => 9, LocalAddr => "127.0.0.1") or die;
 	open(F, ">", "port.new"); print F $s->sockport; close(F); rename("port.new", "port");
@@ -29,20 +29,21 @@ say "A server that fails two times out of three:"
 show "curl -fsS $url" 22
 show "curl -fsS $url" 22
 
-say "One word in front, and the script gets through; only the try that counts is seen:"
+say "backoff retries the command, and prints only the output of the final attempt:"
 show "backoff --delay 0.1 -- curl -fsS $url"
 show "backoff --delay 0.1 --status-fd 1 -- curl -fsS $url"
 
-say "Then it is down. After three failures in a row nobody calls it any more, and there is" \
-    "something else to show:"
+say "Now the server is down. After three consecutive failures, breaker stops calling it and can" \
+    "run a fallback command instead:"
 kill "$server"
 for _ in 1 2 3; do
 	show "breaker -N shop --in-a-row 3 -- curl -fsS $url" 7
 done
-show "breaker -N shop --else 'echo \"the last answer: order 42 is paid\"' -- curl -fsS $url"
+show "breaker -N shop --else 'echo \"cached reply: order 42 is paid\"' -- curl -fsS $url"
 show "breaker status"
 
-say "All in a row, in one minute at most. It gives up at once, since the breaker says so:"
+say "Combine retries, the breaker and a one-minute deadline. The breaker is open, so the" \
+    "command fails immediately:"
 show "deadline 1m -- backoff -n 3 --delay 0.1 --on 7 -- breaker -N shop -- curl -fsS $url" 75
 
-shown 'One word in front of a command tries again, stops calling, or ends in time.'
+shown 'backoff, breaker and deadline add retries, a circuit breaker and a timeout to any command.'

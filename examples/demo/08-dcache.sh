@@ -1,14 +1,14 @@
 #!/bin/bash
-# A hundred hosts ask a slow server for the same page at the same time, and it sees one request.
-# Then it dies, and all of them still have an answer.
+# A hundred clients request the same page from a slow server at once, and the server receives one
+# request. After the server dies, the clients still get the cached result.
 set -u
 
 # shellcheck source=/dev/null
 . "$(dirname "$0")/show.sh"
-part 'A slow server, and a hundred who ask it'
+part 'A hundred clients and one slow server'
 export DCACHE_STORE=$PWD/cache
 
-# It takes half a second for each answer, and counts them.
+# The server logs each request and takes half a second to reply.
 perl -MIO::Socket::INET -e '
 	my $s = IO::Socket::INET->new(Listen => 200, LocalAddr => "127.0.0.1") or die;
 	open(F, ">", "port.new"); print F $s->sockport; close(F); rename("port.new", "port");
@@ -27,7 +27,7 @@ trap 'kill "$server" 2>/dev/null; rm -rf "$PWD"' EXIT
 until [ -e port ]; do sleep 0.02; done
 url=http://127.0.0.1:$(<port)/rates
 
-# ask_all TTL: a hundred callers at once, whose answers are counted.
+# ask_all TTL: runs a hundred clients at once and counts their distinct results.
 ask_all() {
 	local pids=() i
 	for ((i = 0; i < 100; i++)); do
@@ -38,24 +38,24 @@ ask_all() {
 	cat answer.* | sort | uniq -c
 }
 
-say "The server takes half a second for each answer:"
+say "The server takes half a second to reply:"
 show "curl -fsS $url"
 rm requests
 
-say "A hundred ask at once, each with: dcache run 5m -- curl -fsS $url"
+say "A hundred clients run this at once: dcache run 5m -- curl -fsS $url"
 show "ask_all 5m"
-say "So many requests has the server seen:"
+say "Count the requests that the server received:"
 show "wc -l <requests"
 
-say "The server dies, and the answer gets old: with a TTL of 0 each one is."
+say "The server dies. With a TTL of 0 the cached result is stale, but dcache falls back to it:"
 kill "$server"
 show "curl -fsS $url" 7
 show "dcache run 0 -- curl -fsS $url"
-say "A hundred more ask, and all of them have an answer:"
+say "Another hundred clients all get the stale result:"
 show "ask_all 0"
 
-say "A deployment has changed the rates: nobody may see the old ones any more."
+say "A deployment has changed the rates, so remove the old result from the cache:"
 show "dcache forget -- curl -fsS $url"
 show "dcache run 0 -- curl -fsS $url" 7
 
-shown 'A hundred callers cost the server one request, and had an answer when it was gone.'
+shown 'A hundred clients caused one request, and still got a result when the server was down.'

@@ -1,29 +1,29 @@
 #!/bin/bash
-# One word in a crontab, and somebody hears when a job did not run: on one machine, then on several,
-# of which one goes away.
+# vigil wraps cron jobs and sends an alert when a job fails or does not run. The demo starts with
+# one machine, and then monitors several machines, one of which goes offline.
 set -u
 
 # shellcheck source=/dev/null
 . "$(dirname "$0")/show.sh"
-part 'Cron jobs that somebody hears of'
+part 'Alerts for cron jobs'
 server=
 trap '[ -z "$server" ] || kill "$server"; rm -rf "$PWD"' EXIT
 
-# A host of this demonstration is a directory and a name.
+# Each simulated host has its own store directory and host name.
 on() { VIGIL_STORE=$PWD/$1 VIGIL_HOST=$1 "${@:2}"; }
 
-say "Three nightly jobs, as cron would start them.  Status and output stay as they were:"
+say "Run three nightly jobs as cron would. vigil passes on their output and exit status:"
 show "on web3 vigil run backup 24h -- echo '4211 files saved'"
-show "on web3 vigil run certs '0 3 * * *' -- sh -c 'echo certs: no answer from the CA; exit 1'" 1
+show "on web3 vigil run certs '0 3 * * *' -- sh -c 'echo certs: no reply from the CA; exit 1'" 1
 show "on web3 vigil run report -- true"
 
-say "'* * * * * vigil check' in the crontab: cron mails what it prints.  It prints that once:"
+say "cron runs 'vigil check' every minute and mails its output. Each problem is reported once:"
 show "on web3 vigil check --no-host"
 show "on web3 vigil check --no-host"
 show "on web3 vigil run certs '0 3 * * *' -- true && on web3 vigil check --no-host"
 show "on web3 vigil"
 
-say "With several machines, one of them listens, and the others report to it each minute:"
+say "With several machines, one runs a server and the others report to it every minute:"
 vigil keygen hosts.key || exit
 address=127.0.0.1:$(choose_ports $((1400 + RANDOM % 100)))1
 # shellcheck disable=SC2016 # the server's shell expands it
@@ -39,7 +39,8 @@ on db2 vigil run backup 1 --grace 1 -- true
 show "report web3; report db1; report db2"
 show "curl -fsS $url/v1/jobs | jq -r '.list[] | \"\\(.host) \\(.job) \\(.state)\"'"
 
-say "Then db2 is unplugged.  (Hosts may be silent for 5 minutes; here it is 4 seconds.)"
+say "db2 goes offline. A host may normally be silent for 5 minutes; here the limit is 4" \
+    "seconds."
 until grep -q 'db2.* gone' mail 2>/dev/null; do
 	report web3
 	report db1

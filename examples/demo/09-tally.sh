@@ -1,5 +1,5 @@
 #!/bin/bash
-# A build that tells where its time went, what it has made, and what it has said.
+# Instruments a build script with tracing spans, metrics and structured logs.
 set -u
 
 # shellcheck source=/dev/null
@@ -7,7 +7,7 @@ set -u
 part 'Where does the time of a build go?'
 export SPAN_STORE=$PWD/traces TALLY_STORE=$PWD/counts
 
-# Three sources of different sizes, one of which does not compile.
+# Create three source files of different sizes, and a fourth that does not compile.
 for i in 1 100 1000; do
 	seq -f "int part${i}_%.0f(int x) { return x * 3 + 1; }" 1 $i >part$i.c
 done
@@ -22,18 +22,18 @@ span event compiled
 span run link -- ld -r -o all.o *.o
 END
 
-say "Each command of a build has a name, and the whole build has one, too:"
+say "Each command runs in a named span, and so does the whole build:"
 show "cat build.sh"
 show "span run build -- tally time build_seconds -- sh build.sh 2>said"
 
 say "Where did the time go?"
 show "span tree"
 
-say "What was counted, for Prometheus:"
+say "The metrics are in Prometheus format:"
 show "tally show objects_total"
 show "tally show build_seconds | tail -n 2"
 
-say "The log has the trace and the span that it belongs to:"
+say "Each log line has the ids of its trace and span:"
 show "jq -c '[.level, .msg, .trace_id]' build.log"
 
-shown 'Spans, counts and log lines came from the script itself, and belong together.'
+shown 'A shell script produced spans, metrics, and log lines that are linked to its trace.'

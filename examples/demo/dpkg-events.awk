@@ -1,10 +1,10 @@
-# dpkg-events.awk: makes events of a dpkg.log, one stream a package, for evlog append --batch.
+# dpkg-events.awk: converts a dpkg.log to events for evlog append --batch, one stream per package.
 #
 # usage: awk -f dpkg-events.awk packages dpkg.log
 #
-# packages has lines "NAME:ARCH VERSION", what dpkg-query knows; dpkg.log all parts of the log, the
-# oldest first. A package that the log does not name begins with a Seeded event. The id of an event
-# is made from its line, so that the same line is always the same event.
+# packages has the lines "NAME:ARCH VERSION" from dpkg-query. dpkg.log has all parts of the log,
+# oldest first. A package that the log never mentions gets a Seeded event. An event's id is derived
+# from its line, so importing a line again creates no duplicate.
 
 function quote(s) {
 	gsub(/\\/, "\\\\", s)
@@ -21,13 +21,13 @@ function version_data(version) { return "{\"version\":" quote(version) "}" }
 
 function from_to(from, to) { return "{\"from\":" quote(from) ",\"to\":" quote(to) "}" }
 
-# The log has local times, whose offset is another one in the other half of the year.
+# The log uses local time, whose offset from UTC changes with daylight saving time.
 function utc(local) {
 	gsub(/[-:]/, " ", local)
 	return strftime("%Y-%m-%dT%H:%M:%SZ", mktime(local), 1)
 }
 
-# The same line may stand there twice within a second: the id then ends in a count.
+# An identical line can occur twice within a second, so repeats get a counter in their id.
 function log_event(package, type, data,    id) {
 	id = $0
 	gsub(/ /, "_", id)

@@ -28,12 +28,12 @@ await() { # COMMAND
 	done
 }
 
-# Prints the processes of a host, which have inherited its variable.
+# Prints the ids of a host's processes, which are recognized by their DEMO_HOST variable.
 host_processes() { # HOST
 	grep -lsxzF "DEMO_HOST=$PWD/$1" /proc/[0-9]*/environ | cut -d/ -f3
 }
 
-# All processes are stopped first, so that none of them can react to the end of another.
+# All processes are stopped first, so that they cannot react to each other's death.
 power_off() { # HOST
 	local pids
 	while mapfile -t pids < <(host_processes "$1") && [ ${#pids[@]} -gt 0 ]; do

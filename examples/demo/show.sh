@@ -5,12 +5,12 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work" || exit
 
-# part TITLE: what this demonstration is about; PART is its place among those that run.
+# part TITLE: prints the demo's title. PART is its position when several demos run.
 part() {
 	printf '\n======== %s%s\n' "${PART:+$PART: }" "$1"
 }
 
-# shown LINE...: what it was all for, in a line or two at the end.
+# shown LINE...: prints the demo's conclusion.
 shown() {
 	echo
 	printf '==> %s\n' "$@"

@@ -1,18 +1,20 @@
 # shellcheck shell=bash disable=SC2154
-# faults: the day, and its end, when all disks are lost. fleet reads this in, inside of the room.
+# faults: injects the day's faults, and finally destroys all disks. fleet sources this file inside
+# its namespaces.
 
 minutes() { sleep $(($1 * MINUTE)); }
 
-# note HOST WHAT: into the books and the mail, which tell by it what was before and after.
+# note HOST WHAT: prints an event. It also marks it in the journal and the mail file, so that the
+# checks can see which lines came before and after it.
 note() {
 	printf '%(%T)T  %s %s\n' -1 "$1" "$2"
 	echo "$1 $2" >>"$LAB/books/journal"
 	echo "-- $1 $2" >>"$LAB/mail"
 }
 
-# back HOST: it was mended; nobody has to do anything for the rest.
+# back HOST: waits until the fleet has recovered by itself after the host's fault has ended.
 back() {
-	until_so "shoal doctor has nothing to say" are_well
+	until_so "shoal doctor reports no problems" are_well
 	note "$1" "is well again"
 	minutes 2
 }
@@ -36,7 +38,7 @@ fault_cut() {
 	back h3
 }
 fault_deaf() {
-	note h1 "hears nobody"
+	note h1 "hears no other host"
 	hears h1 off
 	minutes 8
 	hears h1 on
@@ -56,8 +58,8 @@ fault_disk() {
 day() {
 	local fault
 	[ $# -gt 0 ] || set -- reboot cut deaf shop service disk
-	for fault; do declare -F "fault_$fault" >/dev/null || die "'$fault' is no fault"; done
-	SECONDS=0 # a day begins
+	for fault; do declare -F "fault_$fault" >/dev/null || die "'$fault' is not a fault"; done
+	SECONDS=0 # The alert rate is measured from here.
 	note all "are well"
 	minutes 3
 	for fault; do "fault_$fault"; done
@@ -68,8 +70,8 @@ day() {
 	note all "lose their disks"
 	lose_all
 	count_restored
-	show_promises || die "something was not kept"
-	echo "the hosts have new disks now, and rest; '$here/fleet down' takes them apart"
+	show_promises || die "a guarantee was violated"
+	echo "the hosts are restored and idle; '$here/fleet down' removes them"
 }
 
 are_done() {
@@ -77,21 +79,21 @@ are_done() {
 	for host in h4 h5; do on "$host" evlog cursor lag --all --max 0 -q || return; done
 }
 
-# state HOST: what a backup has to bring back.
+# state HOST: prints the data that a backup must restore.
 state() {
-	# shellcheck disable=SC2016 # it is for the host
+	# shellcheck disable=SC2016 # the host's shell runs it
 	on "$1" sh -c 'raftctl export settings/; chordctl export | sort; [ ! -e /etc/shop ] || {
 		evlog read --all; sagarun list; }'
 }
 
-# A resource outside of the fleet, which lets in nobody with an older token than it has seen.
+# Uses a resource outside the fleet that rejects tokens older than the newest it has seen.
 use_fence() { on "$1" dlock till dlock fence "$LAB/books/till" true; }
 
 lose_all() {
 	local host snapshots
 	for host in h1 h2 h3; do use_fence "$host"; done
 	for host in "${hosts[@]}"; do state "$host" >"$LAB/books/$host.before"; done
-	# cron may be making one just now. What all hosts share is in that of h1.
+	# Retry, because cron may be running a backup now. h1's backup includes the shared stores.
 	until_so "a backup of h1" on h1 shoal backup --shared "$LAB/backup"
 	for host in "${hosts[@]:1}"; do
 		until_so "a backup of $host" on "$host" shoal backup "$LAB/backup"
@@ -111,7 +113,7 @@ lose_all() {
 	} >"$LAB/log/restore"
 }
 
-# shut_down: an orderly end of all hosts; each notes how many processes are left after a minute.
+# shut_down: stops all hosts cleanly. Each host records how many processes remain after a minute.
 shut_down() {
 	local host
 	for host in "${hosts[@]}"; do kill "$(<"$LAB/disk/$host.pid")"; done

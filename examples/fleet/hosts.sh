@@ -1,8 +1,8 @@
 # shellcheck shell=bash disable=SC2154
-# hosts: how a host is installed, started and broken. fleet reads this in, inside of the room.
+# hosts: installs, starts and breaks hosts. fleet sources this file inside its namespaces.
 hosts=(h1 h2 h3 h4 h5)
 
-# install HOST: a new disk with the lines of shoal-fleet(7), section "On each host".
+# install HOST: sets up a new disk as described in shoal-fleet(7), section "On each host".
 install() {
 	local disk=$LAB/disk/$1 me=10.0.0.${1#h} file
 	mkdir -p "$disk"/etc/{cron.d,default,shoal} "$disk/lib/root"
@@ -20,13 +20,13 @@ install() {
 	esac
 	[ "$1" != h1 ] || options h1 vigil "--listen $me:8520 --notify \"cat >>$LAB/mail\""
 	cp "$here/../../share/cron/shoal" "$here/cron" "$disk/etc/cron.d/"
-	for file in /etc/*; do # all else is as on this machine
+	for file in /etc/*; do # The other files are links to this machine's /etc.
 		[ -e "$disk/etc/${file##*/}" ] || ln -s "/run/etc/${file##*/}" "$disk/etc/"
 	done
 }
 options() { echo "OPTIONS='$3'" >"$LAB/disk/$1/etc/default/$2"; }
 
-# start HOST [rescue]: its power is on; with "rescue" only the daemons start.
+# start HOST [rescue]: boots the host. With "rescue", only the daemons start.
 start() {
 	ip link del "$1" 2>/dev/null || :
 	env -i PATH="$PATH" HOME=/var/lib/root LAB="$LAB" MINUTE="$MINUTE" JOBS="$here/jobs" \
@@ -39,25 +39,26 @@ start() {
 	ip link set "$1" master switch up
 }
 
-# power_off HOST: without a word to anybody.
+# power_off HOST: kills the host. Its link goes down first, so that its peers are not notified.
 power_off() {
 	ip link set "$1" down
 	kill -9 "$(<"$LAB/disk/$1.pid")"
 }
 
-# hears HOST on|off: whether the switch passes anything on to it; what it says reaches the others.
+# hears HOST on|off: sets whether the host receives packets. It can send packets in either case.
 hears() {
 	ip link set "$1" type bridge_slave learning "$2" flood "$2" bcast_flood "$2" \
 	    mcast_flood "$2" fdb_flush
 }
 
-# on HOST COMMAND...: as root there.
+# on HOST COMMAND...: runs the command as root on the host.
 on() {
 	nsenter --mount --net --pid --uts -t "$(<"$LAB/disk/$1.pid")" env -i PATH="$PATH" \
 	    HOME=/var/lib/root TERM="${TERM-dumb}" LAB="$LAB" MINUTE="$MINUTE" "${@:2}"
 }
 
-# All is well but for jobs that have failed a short while ago: vigil wants to see some good runs.
+# Succeeds if all hosts are healthy. Recently failed jobs are ignored, because vigil reports them
+# until they have succeeded several times.
 are_well() {
 	local host
 	for host in "${hosts[@]}"; do
@@ -66,7 +67,7 @@ are_well() {
 }
 
 join_vigil() {
-	# shellcheck disable=SC2016 # it is for the host
+	# shellcheck disable=SC2016 # the host's shell runs it
 	until_so "$1 joins vigil" on "$1" sh -c 'vigil join http://10.0.0.1:8520 </etc/shoal/key'
 }
 
@@ -77,8 +78,8 @@ up() {
 		start "$host"
 	done
 	for host in "${hosts[@]}"; do join_vigil "$host"; done
-	until_so "shoal doctor has nothing to say" are_well
-	echo "five hosts are up; '$here/fleet enter h1' is a shell on one of them"
+	until_so "shoal doctor reports no problems" are_well
+	echo "five hosts are up; '$here/fleet enter h1' opens a shell on h1"
 }
 
 status() { on h1 shoal status; }

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154
-# promises: what was promised, as counted in the books and on the hosts. fleet reads this in, inside
-# of the room. Each function prints what it has counted, and fails when the promise was not kept.
+# promises: checks shoal's guarantees against the journal and the hosts' data. fleet sources this
+# file inside its namespaces. Each check prints its counts, and fails if the guarantee was violated.
 
 table=()
 promise() { # WHAT FUNCTION
@@ -13,21 +13,21 @@ show_promises() {
 	[[ ${table[*]} != *$'\t'NO$'\t'* ]]
 }
 count_day() {
-	promise "each once-job once a slot" bills
+	promise "each --once job ran once per slot" bills
 	promise "no two leaders of the service" leaders
 	promise "each order shipped once" orders
 	promise "read model equals the log" models
-	promise "no saga forgotten" sagas
+	promise "every saga finished" sagas
 	promise "settings the same everywhere" settings
-	promise "each host tells a thing once" mails
+	promise "each host reports a problem once" mails
 }
 count_restored() {
 	promise "nothing left running" processes
 	promise "backups can be restored" backups
-	promise "fences go on after that" fences
+	promise "fencing works after the restore" fences
 }
 
-# A run comes again only when something has happened to the host of the first one.
+# A slot may run again only if a fault hit the host of its previous run.
 bills() {
 	awk -v minute="$MINUTE" '
 	/is well|loses|is cut|hears/ { down[$1] = $3 != "well"; hurt[$1] = NR }
@@ -44,19 +44,19 @@ bills() {
 	}
 	END {
 		missing = (last - first) / minute + 1 - slots
-		printf "%d slots, %d runs cut short and done again, %d more, %d missing\n",
+		printf "%d slots, %d interrupted and rerun, %d duplicated, %d missing\n",
 		       slots, again - bad, bad, missing
 		exit bad || missing || !slots
 	}' "$LAB/books/journal"
 }
 
-# Each holder has a greater token than all before it, and the lines are in the order of time.
+# The journal is in time order, so a token that decreases shows two holders at the same time.
 leaders() {
 	awk '
 	$2 == "serves" && $3 > token { token = $3; holders++ }
 	$2 == "serves" && $3 < token { late++ }
 	END {
-		printf "%d holders one after another, %d lines of an older one\n", holders, late
+		printf "%d successive holders, %d writes by a stale holder\n", holders, late
 		exit late || !holders
 	}' "$LAB/books/journal"
 }
@@ -73,7 +73,7 @@ orders() {
 	}' "$LAB/books/journal"
 }
 
-# For each shop: what the events say, and what the model has.
+# Compares each shop's read model with the state computed from its events.
 models() {
 	local host rows=0
 	for host in h4 h5; do
@@ -106,12 +106,12 @@ settings() {
 	[ -s "$LAB/books/settings" ]
 }
 
-# A line tells nothing when the same host has said it since the last fault.
+# A line is a duplicate if the same host has already reported it since the last fault.
 mails() {
 	awk -v minute="$MINUTE" -v seconds="$SECONDS" '
 	/^-- / { split("", seen); begun = 1; next }
-	/ load: .* processors/ { next } # that of this machine
-	/another vigil uses/ { next }   # a check may take 40 seconds, which are many minutes here
+	/ load: .* processors/ { next } # This is the load of the real machine.
+	/another vigil uses/ { next }   # A check can take 40 seconds: many simulated minutes.
 	begun {
 		gsub(/(at|after|since) [0-9][^ ,;]*( [0-9][0-9]:[0-9][0-9])?/, "")
 		if (match($0, / on h[0-9]/)) host = substr($0, RSTART, RLENGTH)
@@ -120,7 +120,7 @@ mails() {
 	}
 	END {
 		rate = nothing / (seconds / minute / 60)
-		printf "%d lines, %.1f an hour that tell nothing\n", lines, rate
+		printf "%d lines, %.1f duplicates per hour\n", lines, rate
 		exit rate >= 5
 	}' "$LAB/mail"
 }
@@ -145,5 +145,5 @@ backups() {
 fences() {
 	local host
 	for host in "${hosts[@]}"; do use_fence "$host" || return; done
-	echo "5 hosts were let in again"
+	echo "tokens of 5 hosts accepted"
 }

@@ -1,4 +1,4 @@
-# project: a row for each order.
+# A program for evlog project that keeps one row for each order.
 if .type == "OrderPlaced" then
 	{upsert: "orders", key: {id: .subject}, set: {total: .data.total, state: "placed"}}
 elif .type == "OrderPaid" then

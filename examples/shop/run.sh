@@ -2,7 +2,7 @@
 # One day in the shop: carts, orders, payments, a ledger, and two read models. Needs evlog and jq in
 # PATH.
 #
-# usage: run.sh [DIR]      all is made in DIR, which must not exist; else in a new one below /tmp
+# usage: run.sh [DIR]      creates DIR for the data; the default is a new temporary directory
 set -eu
 shop=$(cd "$(dirname "$0")" && pwd)
 if [ $# -gt 0 ]; then
@@ -15,7 +15,7 @@ echo "run.sh: the store and the tables are in $models" >&2
 export EVLOG_STORE="$models/store"
 cd "$shop"
 
-# Two customers, three commands each. A command that is repeated with its id does nothing twice.
+# Two customers send three commands each. A command that is repeated with the same id is ignored.
 cart() { evlog handle -e cart.jq "$@"; }
 for n in 1 2; do
 	cart "cart-$n" -i "web-$n-a" -d action=add -d sku=tea -d qty:=2 -d price:=450
@@ -40,7 +40,7 @@ for _ in 1 2; do
 	evlog consume book 'order-*' -- ./book
 done
 
-# Read models, and a read that waits for what was just written.
+# Build the read models. --min-seq makes the query wait until the model has the latest event.
 evlog project orders 'order-*' -j orders.jq --schema orders.sql --into "sqlite:$models/shop.db"
 evlog project ledger 'ledger-*' -j ledger.jq --into "file:$models/ledger"
 evlog query orders order-1 --min-seq "$(evlog head)"
