@@ -1,8 +1,8 @@
 # Installation, Debian packages and the archive of a release.
 
 MAN := $(wildcard man/*.[1-8])
-# The further names in the section NAME of a page, as LINK:PAGE.  Each verb of a tool with several
-# pages has such a name.
+# The additional names in each page's NAME section, as LINK:PAGE.  In a tool with several pages,
+# each verb has such a name.
 MAN_LINKS = $(if $(MAN),$(shell awk '/^\.Sh / { names = $$2 == "NAME" ? 0 : -1 } \
 	names >= 0 && $$1 == ".Nm" && names++ { n = split(FILENAME, part, /[.\/]/); \
 	    print "man" part[n] "/" $$2 "." part[n] ":" part[n - 1] "." part[n] }' $(MAN)))
@@ -14,7 +14,7 @@ DOCS = $(wildcard README.md NEWS.md SECURITY.md CONTRIBUTING.md LICENSE share/cr
 # The sources are not installed, so a link to one of them becomes plain text.
 source_dirs := lib|cmd|tests|scripts|mk|man|share|debian|completions
 unlink_sources := s,\[([^]]*)\]\((\.\./)*(($(source_dirs))/[^)]*|Makefile)\),\1,g
-# Units of systemd, where it looks for them.
+# The systemd units are installed only under the prefixes that systemd searches.
 SERVICES := $(if $(filter /usr /usr/local,$(PREFIX)),$(notdir \
 	$(wildcard share/systemd/*.service share/systemd/*.path)))
 INSTALLED = $(TOOLS:%=bin/%) $(GUARDS:%=bin/%) $(HELPERS:%=libexec/shoal/%) \
@@ -64,8 +64,8 @@ install: all	## install under $(DESTDIR)$(PREFIX), /usr/local by default
 	*) printf '%s/bin is not in your PATH\n' "$$root" ;; \
 	esac
 
-# All names are below the directory that cd has entered, so none of them comes from the caller.
-# Directories that are empty then go, too, but for those that every system has.
+# The paths are relative to the directory that cd enters, so they contain no text from the caller.
+# Directories that become empty are removed too, except the standard system directories.
 uninstall:	## remove what install wrote, under the same $(DESTDIR)$(PREFIX)
 	@root=$(call quote,$(root)); \
 	[ -d "$$root/" ] || { printf 'there is no %s\n' "$$root"; exit 0; }; \

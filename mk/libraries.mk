@@ -20,8 +20,8 @@ override CPPFLAGS += $(addprefix -isystem ,$(filter-out /usr/include,$(LIBPQ_INC
 
 LIBRARY_HEADERS := sodium.h sqlite3.h uv.h $(HTTP_PARSER).h zlib.h hiredis/hiredis.h libpq-fe.h
 
-# Small libraries become a part of the programs, which start up to a quarter sooner.  SHARED=1
-# loads them at each start, as does a system without their archives.
+# Small libraries are linked statically, which cuts the start-up time by up to a quarter.  They are
+# linked dynamically with SHARED=1, or if the system lacks their static archives.
 archive = $(filter /%,$(shell $(CC) -print-file-name=lib$1.a 2>/dev/null))
 library = $(or $(if $(SHARED),,$(call archive,$1)),-l$1)
 hiredis := $(call library,hiredis)

@@ -1,4 +1,4 @@
-# The HTTP tests with the parser that this build does not use.
+# Runs the HTTP tests with the parser that this build does not use.
 
 other_parser := $(filter-out $(HTTP_PARSER),llhttp http_parser)
 other_tree := $(B)/$(other_parser)
@@ -8,7 +8,7 @@ http_bats := raftd/raftd-hostile raftd/raftd-kv raftd/raftd-nodes chordd/chordd-
 	vigil/vigil-ping
 http_tests := ^($(subst $() ,|,$(http_programs:$(B)/tests/%=%) $(http_bats:%=%.bats)))
 
-check-parser: deps	## the HTTP tests with the other one of llhttp and http_parser
+check-parser: deps	## the HTTP tests with the other parser (llhttp or http_parser)
 	@scripts/deps parsers
 	@$(MAKE) --no-print-directory $(jobs) run-check-parser
 

@@ -1,6 +1,6 @@
 /*
- * For clang-tidy only (scripts/lint-tidy includes it first): what err.h says in words, that these
- * functions return -1, in a form that its analyser can see.
+ * scripts/lint-tidy includes this file first.  It shows clang-tidy's analyzer that these functions
+ * always return -1, which err.h states only in comments.
  */
 #include "base/err.h"
 
