@@ -155,7 +155,7 @@ static int serve_request(int fd, const char *line, const char *script, const cha
 	return -1;
 }
 
-/* Is there another request on a connection that was kept?  If not, it is closed. */
+/* Returns true if another request arrives on a kept-alive connection.  Otherwise closes it. */
 static bool has_more(int fd)
 {
 	char first;

@@ -1,5 +1,5 @@
 /*
- * evlog_reader: reads a store through one handle and one scan, as its input says.
+ * evlog_reader: reads a store through one handle and one scan, driven by commands on stdin.
  *
  * usage: evlog_reader STORE
  *
@@ -7,7 +7,7 @@
  *	get SEQ      prints the data of an event, or "missing"
  *	refresh      fetches the end of the log
  *
- * After each line of input it prints "done".  An error ends it with status 1.
+ * After each line of input it prints "done".  It exits with status 1 on an error.
  */
 #include <stdio.h>
 #include <stdlib.h>

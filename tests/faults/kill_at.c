@@ -46,7 +46,7 @@
 /* ---- The processes. */
 
 struct task {
-	pid_t pid;            /* 0: ended */
+	pid_t pid;            /* 0 after the task has exited */
 	char name[NAME_SIZE]; /* empty until the parent's fork event arrives */
 	unsigned started, calls;
 	bool is_counted, waits_for_name;
@@ -60,8 +60,8 @@ static struct {
 	unsigned seconds;
 	bool all;
 	int signal;
-	int fd;    /* of FILE */
-	pid_t pid; /* of the command */
+	int fd;    /* the descriptor of FILE */
+	pid_t pid; /* the pid of the command */
 	int front; /* the pipe that passes the command's status to main() */
 	bool ends; /* kill_all() has run, so new processes are killed too */
 } set = {.point = "-", .seconds = 20, .signal = SIGKILL};
@@ -226,7 +226,7 @@ static void free_orphans(void)
 	}
 }
 
-/* A process has stopped. */
+/* Handles a ptrace stop of a process. */
 static void at_stop(struct task *t, int status)
 {
 	unsigned event = (unsigned)status >> 16;

@@ -56,13 +56,13 @@
 #define ANSWER_MAX     4096
 
 struct load_client {
-	unsigned number; /* from 1; the owner in the history */
+	unsigned number; /* counted from 1; identifies the client in the history */
 	uint64_t rand;
 	struct httpc *server[SERVERS_MAX];
 	size_t at;
 	char session[ID_UUID_LEN + 1];
-	uint64_t written;                 /* values so far */
-	uint64_t version[KEYS_AT_A_TIME]; /* last read, by key % KEYS_AT_A_TIME */
+	uint64_t written;                 /* counter for unique values and idempotency keys */
+	uint64_t version[KEYS_AT_A_TIME]; /* last version read, indexed by key % KEYS_AT_A_TIME */
 	struct buf history;
 	pthread_t thread;
 };

@@ -30,14 +30,15 @@
 #define WAITING     "\nvigil_messages_waiting "
 
 /*
- * The seconds of each minute.  A real cron starts jobs and checks together, so a check sees a short
- * job either now or a minute later.  A fixed order gives each message a fixed time.
+ * The second of each minute at which each phase runs.  A real cron starts jobs and checks together,
+ * so a check sees a short job either now or a minute later.  A fixed order makes the time of each
+ * message deterministic.
  */
 enum second {
 	SECOND_JOBS = 1,
 	SECOND_CHECKS = 25,
 	SECOND_SERVER_NOTICES = 35,
-	SECOND_SERVER_SENDS = 50, /* more than the 10 seconds of --gather later */
+	SECOND_SERVER_SENDS = 50, /* after the 10 seconds of --gather have passed */
 };
 
 struct month_host {

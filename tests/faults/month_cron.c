@@ -247,7 +247,7 @@ static void note_hanging(int fd)
 			run->hangs = true;
 }
 
-/* Mails the output of the jobs that have ended; returns true if any other job is waited for. */
+/* Mails the output of finished jobs.  Returns true if a job must still be waited for. */
 static bool finish_runs(void)
 {
 	bool is_busy = false;

@@ -49,7 +49,7 @@
 #define RULES_MAX   256
 #define HEAD_MAX    1024        /* first bytes that "from" looks at */
 #define QUEUE_MAX   (4u << 20)  /* queued bytes at which the proxy stops reading */
-#define PIECE       (64u << 10) /* of one read */
+#define PIECE       (64u << 10) /* maximum size of one read */
 #define FROM_MAX    80
 #define COUNT_OF(a) (sizeof(a) / sizeof((a)[0]))
 
@@ -67,7 +67,7 @@ struct proxy_rule {
 	bool way[2]; /* up, down */
 	uint64_t number;
 	char link[64];
-	char from[FROM_MAX]; /* "": any client */
+	char from[FROM_MAX]; /* empty to match any client */
 };
 
 struct proxy_piece {

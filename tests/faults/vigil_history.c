@@ -1,6 +1,6 @@
 /*
- * vigil_history: prints a history of tests/vigil/lib/job_history.h, with the results that the model
- * expects, as a line of JSON for each step.
+ * vigil_history: prints a generated job history (tests/vigil/lib/job_history.h) with the results
+ * that the model expects, as one line of JSON for each step.
  *
  * usage: vigil_history SEED
  */

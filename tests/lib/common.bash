@@ -41,9 +41,10 @@ with_enough_time() {
 	return 1
 }
 
-# until_refused COMMAND...: for a URL with the hosts of two clusters.  A client waits only briefly
-# for the second host, so this repeats the command until it exits with status 78.
-# Sets $output and $stderr like run, and removes a file `ran` of earlier attempts.
+# until_refused COMMAND...: repeats the command until it exits with status 78, because its URL names
+# hosts of two different clusters.  A single attempt may miss that, since a client waits only
+# briefly for the second host.  Sets $output and $stderr like run.  Removes the file `ran` before
+# each attempt.
 until_refused() { wait_for 60 is_refused_now "$@"; }
 is_refused_now() {
 	rm -f ran
@@ -52,8 +53,8 @@ is_refused_now() {
 }
 
 # free_port: prints an unused TCP port that no other test of this run gets, so a test can keep using
-# the address of a server that it has stopped.  The ports are below the range from which the kernel
-# serves port 0 and outgoing connections.  Only a soak run can use them up; then they are reused.
+# the address of a server that it has stopped.  The ports are below the kernel's ephemeral range.
+# Only a soak run can exhaust them; they are then reused.
 free_port() (
 	local claims=${BATS_RUN_TMPDIR:+${BATS_RUN_TMPDIR%/*}} port hex tries=0
 	claims=${claims:-${TMPDIR:-/tmp}}/claimed-ports
@@ -68,8 +69,8 @@ free_port() (
 	echo "$port"
 )
 
-# socket_listens PATH: a server accepts connections on the unix socket that it bound as PATH.  The
-# file alone does not show that, because it exists before the server calls listen().
+# socket_listens PATH: succeeds if a server is listening on the Unix socket bound as PATH.  The file
+# alone does not show that, because it exists before the server calls listen().
 socket_listens() {
 	awk -v path="$1" '$4 == "00010000" && $8 == path { found = 1 } END { exit !found }' \
 	    /proc/net/unix
@@ -87,8 +88,8 @@ rounds() {
 	fi
 }
 
-# gone PID: the process has exited.  A zombie counts, because process 1 of a container may never
-# reap it.  The main thread can be a zombie while other threads still run, so they are counted too.
+# gone PID: succeeds if the process has exited.  A zombie counts, because process 1 of a container
+# may never reap it.  A zombie main thread does not count while other threads still run.
 gone() {
 	local stat fields
 	kill -0 "$1" 2>/dev/null || return 0
@@ -178,7 +179,7 @@ needs_pid_namespace() {
 	unshare -pf --mount-proc true 2>/dev/null || skip 'by design: only root can be process 1'
 }
 
-# needs_cgroup: control groups that we can make, or by design the test is none.
+# needs_cgroup: skips the test unless dlock can create control groups here.
 needs_cgroup() {
 	dlock doctor --json | jq -e 'select(.about == "cgroup") | .state == "ok"' >/dev/null ||
 	    skip "by design: $(dlock doctor --json | jq -r 'select(.about == "cgroup") | .text')"

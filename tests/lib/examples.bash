@@ -7,17 +7,17 @@
 # Examples are the literal blocks (`.Bd -literal` to `.Ed`) of the man page's section EXAMPLES,
 # or the fenced blocks of a Markdown page, that hold a line beginning with "$ ":
 #
-#	$ command                runs in bash, in the current directory; one shell runs a page
-#	> continuation           belongs to the line above
-#	output                   what it prints, on both streams; "..." stands for anything in a
-#	...                      line, and as a line of its own for any number of lines
-#	# exit N                 its exit status, when that is not 0
+#	$ command                runs in bash, in the current directory; a page shares one shell
+#	> continuation           continues the command above
+#	output                   the expected stdout and stderr; "..." matches any text within a
+#	...                      line, or any number of lines if it is alone on its line
+#	# exit N                 the expected exit status, if it is not 0
 #
 # A command without output lines may print anything.  "first" stops after the first block.  Blocks
 # without a "$ " line are skipped, and a page without any example fails.
 #
-# In a command's page, the blocks of DESCRIPTION are examples too, and the programs that stand for
-# the reader's own are stubs; see create_stubs().
+# In a command's page, the blocks of DESCRIPTION are examples too.  Placeholders for the reader's
+# own programs are replaced by stubs; see create_stubs().
 #
 # In a Markdown page, a block fenced as ```sh is text to paste.  It runs as a whole, and each of its
 # commands must succeed.  A block fenced as ```text after it holds the expected output.

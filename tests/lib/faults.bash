@@ -43,7 +43,8 @@ start_proxy() {
 
 link_port() { sed -n "s/^$1 //p" ports; }
 
-# link COMMAND...: sends one of its documented commands to the proxy, and waits until it is applied.
+# link COMMAND...: sends a command (see tests/faults/proxy.c) to the proxy, and waits until it is
+# applied.
 link() {
 	local before
 	before=$(wc -l <links.done)

@@ -21,7 +21,8 @@ figure() {
 # median_ms N: prints the median of the Nth command in the file "times", which bench_time wrote.
 median_ms() { awk -v n="$1" 'NR == n { print $1 * 1000 }' times; }
 
-# command_figure TABLE CASE N PEER N: compares two commands of that file.  Its first is true(1).
+# command_figure TABLE CASE N PEER N: compares two commands in the file "times".  The first command
+# in that file is true(1), which serves as the LIMIT.
 command_figure() {
 	figure "$1" "$2" ms "$(median_ms "$3")" "$4" "$(median_ms "$5")" true "$(median_ms 1)"
 }

@@ -4,7 +4,7 @@
 # store of its own from postgres_store.  A test that crashes or reconfigures a server starts that
 # server itself.  The role "shoal" owns the database "shop", and is not a superuser.
 #
-# POSTGRES_BIN chooses a directory with other server programs than Debian's newest.
+# POSTGRES_BIN is the directory of the server programs; the default is Debian's newest version.
 # POSTGRES_NETNS names the file of a network namespace for the server and for admin_sql.
 
 # shellcheck source=tests/lib/common.bash
@@ -13,7 +13,7 @@ declare -F wait_for >/dev/null || source "${BASH_SOURCE[0]%/*}/common.bash"
 : "${POSTGRES_BIN:=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)}"
 export POSTGRES_BIN
 
-# as_postgres COMMAND...: PostgreSQL and PgBouncer refuse to run as root.
+# as_postgres COMMAND...: runs the command unprivileged, because the servers refuse to run as root.
 as_postgres() (
 	cd / || exit
 	unset LD_PRELOAD
@@ -26,7 +26,7 @@ as_postgres() (
 # shellcheck disable=SC2120 # The arguments are optional.
 postgres_start() {
 	needs "$POSTGRES_BIN/initdb"
-	# The directory of the tests may be closed to the server's user.
+	# The server's user may not have access to the test directory.
 	POSTGRES_DIR=$(mktemp -d /tmp/shoal-pg.XXXXXX)
 	POSTGRES_PORT=$(free_port)
 	export POSTGRES_DIR POSTGRES_PORT
@@ -80,7 +80,7 @@ postgres_schema() { echo "t${BATS_SUITE_TEST_NUMBER-0}${1:+_$1}"; }
 # sql ARGUMENT...: runs psql as the role shoal, and prints bare values.
 sql() { "$POSTGRES_BIN/psql" -XqAt -v ON_ERROR_STOP=1 "$POSTGRES_URL" "$@"; }
 
-# admin_sql ARGUMENT...: the same as the superuser, directly on the server.
+# admin_sql ARGUMENT...: like sql, but connects as the superuser and bypasses PgBouncer.
 admin_sql() {
 	${POSTGRES_NETNS:+nsenter "--net=$POSTGRES_NETNS"} "$POSTGRES_BIN/psql" -XqAt \
 	    -v ON_ERROR_STOP=1 -h 127.0.0.1 -p "$POSTGRES_PORT" -U postgres -d shop "$@"

@@ -96,7 +96,7 @@ static ssize_t recording_pwrite(int fd, const void *p, size_t n, off_t at)
 	if (done <= 0 || fstat(fd, &st) < 0 || (node = record_find_node(r, &st)) == RECORD_NONE)
 		return done;
 	if ((fcntl(fd, F_GETFL) & O_APPEND) != 0)
-		at = st.st_size - done; /* Linux appends whatever the offset (pwrite(2), BUGS) */
+		at = st.st_size - done; /* Linux ignores the offset (pwrite(2), BUGS). */
 	snprintf(more, sizeof(more), " %zd at %lld", done, (long long)at);
 	record_add_write(r, node, p, (size_t)done, (size_t)at,
 	                 record_describe(r, "pwrite", node, more));

@@ -31,7 +31,7 @@ struct record_node {
 	bool is_dir;
 	bool mapped;   /* setup.mapped returned true for one of its names. */
 	bool dirty;    /* has changes that no sync has covered */
-	bool unlinked; /* its name is gone */
+	bool unlinked; /* Its current name has been removed. */
 	size_t dir;    /* The directory in which the node was last seen. */
 	char *name;
 	struct buf seen; /* For a mapped file, its contents as last recorded. */

@@ -116,11 +116,11 @@ static bool is_change_consistent(const struct record_names *names, const struct 
 /* Tracks which prefix of its pending changes one directory keeps. */
 struct prefix {
 	/*
-	 * Pending changes below this index are kept, because a change of this directory up to there
-	 * is durable.
+	 * Pending changes below this index are always kept, because this directory is already
+	 * durable up to that point.
 	 */
 	size_t forced;
-	size_t changes; /* Number of this directory's changes after those. */
+	size_t changes; /* Number of this directory's changes from `forced` on. */
 	size_t keep;    /* How many of these later changes are kept. */
 	bool stopped;
 };

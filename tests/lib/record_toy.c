@@ -1,4 +1,4 @@
-/* cmocka.h needs these before it */
+/* cmocka.h requires these headers to be included first. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

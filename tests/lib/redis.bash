@@ -48,7 +48,7 @@ redis_await() { # NAME...
 	for name; do wait_for 60 redis_says "$name" 'PONG|NOAUTH|NOPERM' ping; done
 }
 
-# redis_node data|sentinel|member NAME [OPTION...]: starts a node, which stop_started ends.
+# redis_node data|sentinel|member NAME [OPTION...]: starts a node; stop_started stops it.
 redis_node() {
 	redis_prepare "$2"
 	"redis_exec_$1" "${@:2}" &
@@ -100,7 +100,7 @@ redis_meet() { # NAME OTHER...
 	done
 }
 
-# Suites set the clocks of clients to any date, on which the certificate must still be valid.
+# Creates a long-lived certificate, because some suites set the clients' clocks to distant dates.
 redis_use_lasting_certificate() {
 	redis_tls=1
 	[ ! -e localhost.pem ] || return 0

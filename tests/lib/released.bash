@@ -9,7 +9,7 @@ needs_released() {
 	    skip "by design: this clone has no history to build releases from"
 }
 
-# with_old COMMAND...: the tools found on PATH are those of $release.
+# with_old COMMAND...: runs the command with the tools of $release first on PATH.
 with_old() { PATH=$released/$release/bin:$PATH "$@"; }
 
 # Succeeds if $release is one of the two releases of version 0.1.0.

@@ -1,8 +1,8 @@
-# released_stores: the stores that releases have written (tests/released/write-stores).
+# released_stores: unpacks the stores that past releases wrote (tests/released/write-stores).
 
-# each_release FUNCTION [STORE]: runs the function in a subshell, among the stores of each release
-# or of each that has STORE.  It must not be called in a condition or before ||, where bash would
-# ignore each command that fails in it.
+# each_release FUNCTION [STORE]: for each release, or each that has STORE, runs the function in a
+# subshell in the directory with that release's stores.  It must not be called in a condition or
+# before ||, where bash would ignore failing commands in it.
 each_release() {
 	local archives=${BASH_SOURCE[0]%/*}/../released releases release ran=0
 	releases=$(grep -v '^#' "$archives/RELEASES" | cut -d ' ' -f 1)

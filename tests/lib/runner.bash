@@ -1,4 +1,4 @@
-# runner: runs steps as GitHub's runner does.  Source it after common.bash.
+# runner: runs workflow steps as the GitHub Actions runner does.  Source it after common.bash.
 #
 # The runner gives each step a new file GITHUB_ENV, and a closed pipe as its input.  It cancels a
 # step with INT and later TERM, which it sends only to the step's shell.

@@ -7,7 +7,7 @@ work_on_squares() {
 	sagarun work --drain --output "$@" square -- sh -c '[ "$1" != 0 ] && echo $(($1 * $1))' sh
 }
 
-# A paused queue has a job that was delayed and then changed, and that has received a signal.
+# Creates a paused queue with a job that was delayed, then changed, and then sent a signal.
 write_steered_jobs() {
 	echo '{"saga":"refund","steps":[{"id":"approved","wait":{"signal":"approved"}}]}' \
 	    >refund.json
@@ -48,7 +48,7 @@ write_sample_jobs() {
 sagas_in_state() { sagarun list --state "$1" --json | jq -r .id | sort | xargs; }
 
 check_sample_jobs() {
-	# Version 0.2.0 could not steer jobs.
+	# Samples from version 0.2.0 lack these jobs, because it could not change queued jobs.
 	[ ! -e refund.json ] || check_steered_jobs
 	[ "$(sagarun wait -w 0 finished)" = 4 ]
 	[ "$(sagarun submit -q square 2 -i finished --json | jq .new)" = false ]

@@ -1,7 +1,8 @@
 # terminal: runs a script on a pseudo-terminal.  Source it after common.bash.
 
 # terminal_start SCRIPT: runs the text with bash, and saves its output in the file "screen".  An
-# outer shell keeps the terminal open afterwards, because closing it would send HUP to leftovers.
+# outer shell keeps the terminal open afterwards, because closing it would send HUP to any remaining
+# processes.
 terminal_start() {
 	needs_terminal
 	rm -f keys script.status

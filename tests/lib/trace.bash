@@ -28,7 +28,7 @@ ${BASH_SOURCE[*]:1}" ]] || BATS_DEBUG_LAST_STACK_TRACE=$BATS_DEBUG_LASTLAST_STAC
 	BATS_DEBUG_LAST_STACK_TRACE_IS_VALID=1
 }
 
-# bats_get_failure_stack_trace VARIABLE: "LINE FUNCTION FILE" for each level up to the test.
+# bats_get_failure_stack_trace VARIABLE: stores "LINE FUNCTION FILE" for each frame up to the test.
 bats_get_failure_stack_trace() {
 	local noted=$BATS_DEBUG_LAST_STACK_TRACE levels i
 	[ -n "$BATS_DEBUG_LAST_STACK_TRACE_IS_VALID" ] || noted=$BATS_DEBUG_LASTLAST_STACK_TRACE

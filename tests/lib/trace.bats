@@ -69,7 +69,7 @@ report() {
 	    sed 's/^ *# *//; s/^  *//'
 }
 
-@test "the place of a failure is told as bats itself tells it" {
+@test "the location of a failure is reported exactly as bats reports it" {
 	local file
 	for file in some.bats file.bats; do
 		report "" $file >own

@@ -30,8 +30,8 @@ walkthrough_teardown() {
 	for pid in $(leftover_processes); do kill -9 "$pid" 2>/dev/null || :; done
 }
 
-# keeps_other_deployments COMMAND...: the command does not roll back an interrupted deployment of
-# an application with a similar name in the same store.
+# keeps_other_deployments COMMAND...: checks that the command does not roll back an interrupted
+# deployment of an application with a similar name in the same store.
 keeps_other_deployments() {
 	# shellcheck disable=SC2016 # The inner shell expands $PPID.
 	run -137 sagarun run site-admin -- sh -c '
