@@ -1,4 +1,4 @@
-# shoal backup and restore keep the files that sagas have beside their journals.
+# shoal backup and restore preserve the files that sagas store outside their journals.
 # shellcheck disable=SC2016 # scripts for the host
 
 load ../shoal/lib/backup
@@ -10,7 +10,8 @@ job='eval "$(sagarun begin -i one || echo exit 75)"
 	sagarun step long -- seq 200000 | cksum
 	sagarun commit'
 
-# use_sagas: the consumer stops before it has passed the event of its saga.
+# use_sagas: runs a script and a consumer.  The consumer fails after its saga has run, so its cursor
+# stays before the event of that saga.
 use_sagas() {
 	on root "$job" </dev/null
 	run -7 on root 'echo "{\"saga\":\"s\",\"steps\":[{\"id\":\"a\",\"run\":\"true\"}]}" >s.json

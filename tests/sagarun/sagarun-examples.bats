@@ -1,4 +1,4 @@
-# examples/sagas: each of them ends well, and takes back all when it does not.
+# Each example in examples/sagas commits if its steps succeed, and otherwise rolls back completely.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/sagarun"
@@ -12,7 +12,7 @@ teardown() {
 	sagarun_teardown
 }
 
-# release VERSION STATUS: an archive whose probe ends so.
+# release VERSION STATUS: creates the archive VERSION.tar, whose probe exits with STATUS.
 release() {
 	mkdir "$1"
 	printf '#!/bin/sh\nexit %s\n' "$2" >"$1/probe"
@@ -41,7 +41,7 @@ deploy() {
 	[ "$(readlink site/current)" = releases/3 ]
 	deploy 1 again
 	[ "$(readlink site/current)" = releases/again ]
-	# A failed attempt with the live version leaves the live release.
+	# A failed deployment of the version that is already live must not remove the live release.
 	cp 2.tar 1.tar
 	run -1 deploy 1 broken
 	site/current/probe

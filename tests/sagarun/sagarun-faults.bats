@@ -1,4 +1,4 @@
-# sagarun on a disk that is full or fails: no step without its record, and none is forgotten.
+# sagarun on a full or failing disk: no step starts without a journal record, and no step is lost.
 
 load lib/sagarun
 load ../lib/faults
@@ -59,7 +59,8 @@ teardown() {
 	run -4 sagarun run s.json -i one -w 0
 	touch go
 	set_disk_faults sagas fail
-	# The lock is still saved, and this ends when nobody has its output any more.
+	# Only the log fails, so the lock can still be saved. `run` returns only after all processes
+	# have closed its output, so a step that had started would be noticed.
 	run -74 with_faulty_disk sagas env FAULT_DIR="$PWD/sagas/log" sagarun resume one
 	did a
 }
@@ -79,8 +80,8 @@ teardown() {
 	did b b. b b. c
 }
 
-# killed_unsynced TEXT COMMAND...: it is killed when it has written a record with this text, and
-# before that is on disk.
+# killed_unsynced TEXT COMMAND...: kills the command after it has written a record with this text,
+# but before that record is synced.
 killed_unsynced() {
 	local text=$1 victim
 	shift

@@ -8,7 +8,8 @@ teardown() { sagarun_teardown; }
 
 ids() { sagarun list | cut -d' ' -f1 | sort | paste -sd ' '; }
 
-# s.json contains middle.json, which contains inner.json; then it waits, and fails.
+# Starts the saga p, in which s.json calls middle.json, which calls inner.json.  It then waits for
+# the signal go, after which its last step fails.
 nested() {
 	define "$(step a)"
 	mv s.json inner.json
@@ -95,7 +96,7 @@ nested() {
 	did a
 	sagarun gc --older 0
 	[ "$(ls "$(local_dir)")" = steps ]
-	# The same with a cursor that was saved before, and is then removed.
+	# gc also keeps the saga if the consumer has a saved cursor, until that cursor is removed.
 	echo 2 | evlog -s events append -q order -t Placed
 	run -7 consume 7
 	sagarun gc --older 0

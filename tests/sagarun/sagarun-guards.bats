@@ -1,4 +1,5 @@
-# What sagarun-format(5) promises of guards as keys of a step: they are those of the commands.
+# Tests the guards that are set as keys of a step, as documented in sagarun-format(5).  They share
+# their state with the guard commands.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/sagarun"

@@ -65,7 +65,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_counts 'mail committed 100' 's stuck 1'
 }
 
-@test "failed jobs stay reported until they are cleared, and again if the clearing is removed" {
+@test "failed jobs are reported until they are cleared, and again if that record is removed" {
 	import_jobs mail 3 failed
 	has_counts 'mail committed 100' 'mail undone 3'
 	run -1 shoal doctor

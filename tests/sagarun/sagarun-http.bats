@@ -1,4 +1,4 @@
-# What sagarun-format(5) promises about requests, with a server that answers as a test says.
+# Tests the HTTP steps of sagarun-format(5), against a mock server with scripted replies.
 # shellcheck disable=SC2317 # with_enough_time calls the scenarios
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
@@ -12,7 +12,8 @@ teardown() {
 	sagarun_teardown
 }
 
-# answers LINE...: a server that answers so; $URL is its url, and the file asked has the requests.
+# answers LINE...: starts a mock server with these replies, and sets $URL. The server logs its
+# requests in the file "asked".
 answers() {
 	[ -z "${server-}" ] || stop "$server"
 	printf '%s\n' "$@" >script
@@ -24,16 +25,16 @@ answers() {
 	export URL
 }
 
-# another: the next server does not end this one, and both have the file asked.
+# another: keeps the current server running when the next server starts.  Both log to "asked".
 another() {
 	elsewhere=$server
 	server=
 }
 
-# asked LINE...: all requests were just these.
+# asked LINE...: succeeds if the server has received exactly these requests.
 asked() { printf '%s\n' "$@" | cmp asked -; }
 
-# charge [KEYS] [HTTP-KEYS]: a step that asks, with an undo that asks.
+# charge [KEYS] [HTTP-KEYS]: prints an HTTP step whose undo is also an HTTP request.
 charge() {
 	printf '{"id":"charge","http":{"url":"${env.URL}/charges","json":{"n":7}%s},
 	    "retry":{"delay":0%s},"undo":{"http":{"url":"${env.URL}/refunds","method":"DELETE"}}}' \
@@ -137,7 +138,8 @@ charge() {
 		[ "$(wc -l <asked)" -ge 6 ]
 		[ "$(sort -u asked | wc -l)" -eq 1 ]
 	done
-	# When its time is over nobody knows, and then it is undone like what was done.
+	# If the step times out while the replies are still 409, its outcome is unknown, so it is
+	# undone like a completed step.
 	scenario() {
 		answers 500 409
 		define "$(charge '"max":2')"
@@ -150,7 +152,7 @@ charge() {
 	[ "$status" -eq 1 ]
 	[[ $stderr == *"run charge: outcome unknown, timeout: the server is still processing "* ]]
 	[ "$(tail -n 1 asked)" = "DELETE /refunds never-$limit:charge:undo " ]
-	# Who says that it is a failure means that.
+	# If the definition lists 409 under "fail", that status is a failure even on a retry.
 	answers 500 409 200
 	define "$(charge "" '"fail":[409]')"
 	run -1 sagarun run s.json -i fail
@@ -219,7 +221,7 @@ charge() {
 	did 7
 }
 
-# A certificate authority ca.pem, and the certificate of localhost that it has signed, server.pem.
+# Creates a certificate authority, ca.pem, and a certificate for localhost, server.pem.
 make_certificates() {
 	local new=(openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes)
 	{
@@ -231,7 +233,7 @@ make_certificates() {
 	} 2>openssl.log
 }
 
-# over_tls: the server of answers() behind TLS, and $URL with it.
+# over_tls: puts a TLS proxy in front of the server of answers(), and points $URL at the proxy.
 over_tls() {
 	make_certificates
 	socat -d -d OPENSSL-LISTEN:0,bind=127.0.0.1,fork,cert=server.pem,verify=0 \
@@ -310,7 +312,7 @@ over_tls() {
 	    "headers":{"Idempotency-Key":"x${env.SECRET}"}}}'
 	SECRET=7 sagarun run s.json -i one
 	asked 'GET /a x7 ' 'GET /near x7 ' 'GET /far  '
-	# One that is no secret goes along.
+	# A header without an environment variable is sent to the other server too.
 	sed -i 's/env.SECRET/id/' s.json
 	answers "307 Location: $url/far"
 	sagarun run s.json -i two

@@ -1,5 +1,5 @@
 # The idempotency keys of a job that is submitted again.
-# shellcheck disable=SC2016 # texts for other shells
+# shellcheck disable=SC2016 # other shells expand these strings
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/jobs"

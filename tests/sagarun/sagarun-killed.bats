@@ -1,18 +1,18 @@
-# sagarun's verbs that write, killed at each call: tests/lib/killed.bash.
+# Kills each writing verb of sagarun at each system call; see tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
 setup() {
 	killed_setup
 	helpers=(store defined did_once is sound stuck script ends_well)
-	may_stay+='|^busy|^sagas/sagarun/.*\.waits$' # made when a runner has had to wait
+	may_stay+='|^busy|^sagas/sagarun/.*\.waits$' # created when a runner has had to wait
 }
 teardown() { killed_teardown; }
 
-# A step writes its word to the file did, and -WORD when it is undone.  It takes its time to end
-# when it is asked to, and notices when another one is at work.
+# Creates the store and the script of the steps.  A step writes WORD to the file did, and its undo
+# writes -WORD. The script exits slowly on TERM, and detects overlapping attempts of a step.
 store() {
 	evlog init "$SAGARUN_STORE" --segment-size 64K
 	cat >work <<-'END'
@@ -24,7 +24,7 @@ store() {
 	mkfifo ends
 }
 
-# defined [KEYS]: the saga s.json of the steps a, b and c; the keys are of the step b.
+# defined [KEYS]: writes s.json with the steps a, b and c.  KEYS are added to the step b.
 defined() {
 	local step
 	for step in a b c; do
@@ -35,8 +35,8 @@ defined() {
 	done | sed 's/.*/{"saga":"s","retry":{"delay":0},"steps":[&]}/' >s.json
 }
 
-# did_once WORD...: in this order; more than once only when not just a sagarun was killed, as then
-# nobody may know what a command has done.
+# did_once WORD...: the steps have written these words in this order.  Repeats are allowed only if a
+# process other than sagarun was killed, because the outcome of a command may then be unknown.
 did_once() {
 	[ ! -e wrong ]
 	if [[ $(cat ../calls) == *killed*" sagarun" && -z $KILL_MODE ]]; then
@@ -46,7 +46,7 @@ did_once() {
 	fi
 }
 is() { [ "$(sagarun status "$1" | sed -n '1s/.*: //p')" = "$2" ]; }
-# All other sagas of the store go on, too.
+# Checks that the store is intact, and that its sagas can still be listed and resumed.
 sound() {
 	sagarun list >/dev/null
 	sagarun resume --due
@@ -91,7 +91,7 @@ sound() {
 	victim() { sagarun run s.json -i one; }
 	promise() {
 		if victim; then false; else [ $? -eq 1 ]; fi
-		# What may have happened is undone, too.
+		# A step whose outcome is unknown is undone too.
 		did_once a b -b -a || did_once a b -c -b -a
 		is one undone
 		sound
@@ -118,7 +118,7 @@ sound() {
 		victim
 		is one committed
 		[ ! -e wrong ]
-		# However often it was asked, it is one request to who knows its key.
+		# All repeats of the request are identical, including the idempotency key.
 		[ "$(grep "/$key " ../asked | sort -u)" = "POST /$key one:a {\"n\":7}" ]
 		sound
 	}
@@ -196,7 +196,7 @@ sound() {
 	killed_at_each_call
 }
 
-# A step that has failed for good, and what people say about it.
+# Creates a saga that is stuck on a failed step, for the tests of the operator verbs.
 stuck() {
 	store
 	defined
@@ -267,7 +267,8 @@ stuck() {
 
 # ---- Scripts.
 
-# The script is run again until it has ended by itself: it has done all of it, or nothing is left.
+# Writes the script under test.  The tests rerun it until it exits by itself, after which either all
+# steps are done or all are undone.
 script() {
 	store
 	cat >job <<-'END'
@@ -291,7 +292,7 @@ ends_well() {
 		is one committed
 		;;
 	1)
-		# Whoever is killed in the midst of a step fails the script.
+		# A kill of any process during a step makes the script fail.
 		is one undone
 		[[ "$(uniq did 2>/dev/null | paste -sd ' ')" =~ ^("a "("b -b ")?-a)?$ ]]
 		;;

@@ -1,4 +1,4 @@
-# Jobs that wait for other jobs, and lend them their slots.
+# Tests jobs that wait for other jobs, and lend their worker slots to those jobs meanwhile.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/jobs"

@@ -1,4 +1,4 @@
-# Texts of sagarun for the person who has to do something next.
+# Tests the messages of sagarun that tell the user what to do next.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/sagarun"
@@ -38,7 +38,7 @@ teardown() { sagarun_teardown; }
 	[ "$stderr" = "sagarun: 'one' needs the variable 'DSN', which is not set" ]
 	DSN=x sagarun resume --due
 	did x
-	# And again when it is gone later.
+	# The variable is reported again if it is missing for a later step.
 	sagarun signal one on
 	run -78 --separate-stderr sagarun resume --due
 	[[ $stderr == *"skipping saga 'one': a variable"*"run 'sagarun resume one'"* ]]

@@ -1,5 +1,5 @@
-# A missing output or a lost variable never changes what a command acts on.
-# shellcheck disable=SC2016 # texts for other shells
+# A missing output or a lost variable never changes the path or URL that a command acts on.
+# shellcheck disable=SC2016 # other shells expand these strings
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/jobs"
@@ -72,7 +72,7 @@ begin_with_variable() {
 	did 'a ' --id= b/none c/ d
 }
 
-@test "an empty output does not make the undo of a definition or script name the parent" {
+@test "an empty output does not make an undo act on the parent directory" {
 	define '{"id":"mk","run":"true","output":"text","undo":["./note","b/${steps.mk.output}"]},
 	    {"id":"no","run":"false"}'
 	run -3 sagarun run s.json
@@ -89,7 +89,7 @@ begin_with_variable() {
 	[ ! -e did ]
 }
 
-@test "a step does not name the parent after a skipped step or a silent check" {
+@test "a step does not act on the parent directory after a skipped step or a silent check" {
 	local first
 	for first in '"when":"false","run":"echo 7"' '"run":"kill -9 $$","check":"true"'; do
 		define '{"id":"mk","output":"text",'"$first"'},

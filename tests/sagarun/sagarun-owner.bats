@@ -1,4 +1,5 @@
-# Only the owner continues work: the steps of scripts, the sagas of jobs, and recorded variables.
+# Work is continued only by its owner.  This covers the steps of scripts, the sagas that jobs start,
+# and recorded variables.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/wrapper"
@@ -64,7 +65,7 @@ interrupt_script() {
 	done
 }
 
-@test "a shell without -e neither repeats nor passes a step that was just interrupted" {
+@test "a shell without -e neither repeats nor skips a step that was just interrupted" {
 	write_script "command $slow_step & echo \$! >pid" wait 'sagarun step c -- ./note c'
 	sh begun one 3>&- &
 	await_line b
@@ -149,7 +150,7 @@ interrupt_script() {
 }
 
 @test "a saga that cannot be rolled back with its job is reported, and blocks its name" {
-	# A lost output makes an undo stuck without pauses for retries.
+	# Losing the output file makes an undo stuck at once, without pauses for retries.
 	write_script "sagarun step x --undo './note -x' -- head -c 2000000 /dev/zero >/dev/null" \
 	    'mkdir away; find "$1" -size +1900k -exec mv -t away {} +' "$slow_step"
 	submit one -- sagarun run site -- ./job "$(local_dir)"

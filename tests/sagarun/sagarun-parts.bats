@@ -1,4 +1,4 @@
-# What sagarun-format(5) promises about sagas within sagas, locks and hooks.
+# Tests sagas within sagas, locks and hooks, as documented in sagarun-format(5).
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/sagarun"
@@ -9,7 +9,7 @@ setup() {
 }
 teardown() { sagarun_teardown; }
 
-# inner STEPS [KEYS]: the file inner.json, a saga for others.
+# inner STEPS [KEYS]: writes inner.json, a saga that other sagas use as a step.
 inner() {
 	define "$1" "${2-}"
 	mv s.json inner.json

@@ -80,7 +80,8 @@ define_job() {
 has_output() { sagarun log "$1" --output | grep -qx "$2"; }
 has_ended_attempt() { [ "$(events "$1" StepEnded | jq -r .why)" = "$2" ]; }
 
-# Leaves the job a running without a worker.  An earlier job makes it use a kept supervisor.
+# Starts the job a and kills its worker, so that the job runs without a worker.  An earlier job
+# makes sure that the job runs under a reused supervisor.
 orphan_job() {
 	touch go-first go-first2 go-first3
 	submit first t first

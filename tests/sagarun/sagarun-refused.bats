@@ -1,5 +1,5 @@
 # In the queue, a refusal by a rate limit, a breaker or a lock uses no attempt and holds no slot.
-# shellcheck disable=SC2016 # texts for other shells
+# shellcheck disable=SC2016 # other shells expand these strings
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/jobs"

@@ -8,7 +8,7 @@ setup() {
 }
 teardown() { sagarun_teardown; }
 
-# restore_old_backup: replaces the store by a backup that, as those of b2da2d5, records no owner.
+# restore_old_backup: replaces the store with a backup in the old format, which records no owner.
 restore_old_backup() {
 	evlog -s "$SAGARUN_STORE" backup backup
 	rm -r backup/ORIGIN "$SAGARUN_STORE"

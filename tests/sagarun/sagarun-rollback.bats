@@ -1,5 +1,5 @@
-# After a rollback nothing of a step is left: neither its effect nor its processes.
-# shellcheck disable=SC2016 # texts for other shells
+# A rollback leaves neither the effect nor the processes of a step behind.
+# shellcheck disable=SC2016 # other shells expand these strings
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/jobs"
@@ -86,7 +86,7 @@ exiting_step() {
 	did -b
 }
 
-@test "the pivot, undo_on, once and on_unknown apply to such a status" {
+@test "the pivot, undo_on, once and on_unknown apply to the status of a timeout or a kill" {
 	exiting_step 124 '"undo":"./note -b","undo_on":"done"'
 	run -1 sagarun run s.json
 	did a b -a

@@ -1,4 +1,4 @@
-# What sagarun-script(1) promises about sagas in ordinary scripts.
+# Tests sagas in ordinary scripts, as documented in sagarun-script(1).
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/sagarun"
@@ -7,7 +7,7 @@ load "$tests/../lib/examples"
 setup() { sagarun_setup; }
 teardown() { sagarun_teardown; }
 
-# script: the file job from stdin, with the first lines that each one has.
+# script: writes the file job, with the common first lines and then the lines from stdin.
 script() {
 	{
 		echo '#!/bin/sh -e'
@@ -128,7 +128,7 @@ script() {
 		run "-$status" ./job "command$status"
 		did a -a
 	done
-	# A refusal that the script has passed over is not its end.
+	# A refusal that the script has ignored does not prevent the rollback.
 	script <<-'END'
 	sagarun step a --undo 'echo -a >>did' -- sh -c 'echo a >>did'
 	sagarun step a -- other || :
@@ -146,7 +146,7 @@ script() {
 	run -5 --separate-stderr ./job refused
 	[[ $stderr == *"'refused' is not committed"* ]]
 	did a
-	# One before the script was killed is not the end of its next run.
+	# Neither does a refusal from an earlier run that was killed.
 	script <<-'END'
 	[ ! -e did ] || exit 5
 	sagarun step a --undo 'echo -a >>did' -- sh -c 'echo a >>did'
@@ -163,7 +163,7 @@ script() {
 	sagarun step a --undo 'echo -a >>did' -- sh -c 'echo a >>did'
 	sagarun step first -- sh -c 'echo x >in; read -r _ <go' &
 	read -r _ <in
-	sagarun step a -- other & # both wait for the first one
+	sagarun step a -- other & # both wait for the first step
 	refused=$!
 	bash await 1
 	sagarun step b -- true &
@@ -172,7 +172,7 @@ script() {
 	wait $!
 	wait $refused
 	END
-	# So many wait for the locks of the saga.
+	# `await N` waits until N processes are blocked on the locks of the saga.
 	cat >await <<-'END'
 	locks=$(stat -c ':%i ' "$SAGARUN_STORE"/sagarun/saga-one.{lock,waits})
 	until [ "$(grep -e '->' /proc/locks | grep -cF "$locks")" -ge "$1" ]; do
@@ -208,7 +208,7 @@ script() {
 	sagarun undo one --why x
 }
 
-# traps SHELL ID: a script in which the traps are set in all places, and which fails.
+# traps SHELL ID: runs a failing script that sets traps before and after begin.
 traps() {
 	cat >traps <<-'END'
 	trap 'echo "before $?" >>did' EXIT
@@ -391,7 +391,8 @@ status 124' ]
 	SAGA_ID=one run -66 sagarun step a -- true
 }
 
-# done_steps N: the journal of a script that has done so many steps, as all releases write it.
+# done_steps N: generates the journal of a script with N completed steps, in the format that all
+# releases write.
 done_steps() {
 	awk -v n="$1" 'function event(type, id, data) {
 		printf "{\"type\":\"%s\",\"id\":\"%s\",\"data\":{%s}}\n", type, id, data
@@ -444,7 +445,7 @@ done_steps() {
 		20) sagarun step s20 -- ./outputs && [ -e killed ] || { : >killed; kill -9 $$; } ;;
 		*) sagarun step "s$i" -- ./outputs ;;
 		esac
-		[ $i != 22 ] || touch "$(local_dir)"/one.context # as if it was of another time
+		[ $i != 22 ] || touch "$(local_dir)"/one.context # makes the file look outdated
 	done
 	sagarun commit
 	END

@@ -1,8 +1,9 @@
-# A store that others can write, too: whoever writes a journal runs commands as who goes on with it,
-# so each user goes on with what he has written himself, and with no more unless he says so.
+# Tests stores that other users can write.  Anyone who writes a journal could run commands as the
+# user who resumes it.  Each user therefore resumes only their own records, unless --trust-store is
+# given.
 load lib/sagarun
 
-# The store of a group whose members the test is not: what they wrote is played by evlog.
+# The tests use evlog to forge the records that other members of the store's group could write.
 setup() {
 	sagarun_setup
 	define '{"id":"wait","wait":{"signal":"go"}},{"id":"who","run":"id -un >who"}'
@@ -15,7 +16,7 @@ teardown() {
 shared() {
 	rm -r "$SAGARUN_STORE"
 	evlog init --shared "$SAGARUN_STORE"
-	# The group of a user alone is nobody else.
+	# A store whose group contains only its owner does not count as shared.
 	if [ "$(id -u)" -eq 0 ]; then
 		chgrp -R 65534 "$SAGARUN_STORE"
 	else
@@ -23,7 +24,7 @@ shared() {
 	fi
 }
 
-# foreign ID: a saga that waits, as sagarun writes it where nobody else can write.
+# foreign ID: adds a waiting saga without signatures, copied from a private store.
 foreign() {
 	rm -rf private
 	evlog init private
@@ -77,7 +78,7 @@ refused() {
 	refused "done" x wait --why no
 	refused signal x go
 	events x | diff written -
-	# To look is no matter.
+	# Verbs that only read are allowed.
 	sagarun status x
 	sagarun log x
 	sagarun list
@@ -102,7 +103,7 @@ refused() {
 	run -7 --separate-stderr bash job
 	[[ $stderr == *--trust-store* && ! -e bad ]]
 	refused undo a --why no
-	# Nor is one's own in another place.
+	# A copy of the user's own signed record at another position is not trusted either.
 	run -4 sagarun run s.json -i b -w 0s
 	sagarun signal b go
 	evlog -s "$SAGARUN_STORE" read saga-b -t SagaSignalled |
@@ -132,7 +133,7 @@ refused() {
 	is x committed
 }
 
-# again ID FILE: put these events into the place of a saga.
+# again ID FILE: replaces the journal of a saga with the events in FILE.
 again() {
 	evlog -s "$SAGARUN_STORE" rm "saga-$1"
 	evlog -s "$SAGARUN_STORE" append "saga-$1" -q <"$2"
@@ -148,7 +149,7 @@ again() {
 	refused resume a
 	refused run s.json -i a
 	run -77 sagarun resume --due
-	# Nor when the log was written anew, so that they stand where they stood.
+	# The replay also fails in a new log, where the records have their original positions.
 	mkdir new
 	evlog init --shared new/s
 	[ "$(id -u)" -ne 0 ] || chgrp -R 65534 new/s
@@ -157,7 +158,7 @@ again() {
 	run -77 --separate-stderr sagarun -s new/s resume a
 	[[ $stderr == *missing* ]]
 	[ "$(grep -c ran who)" -eq 1 ]
-	# Nor do they count in the next saga of that id.
+	# It also fails after a new saga has used the same id.
 	evlog -s new/s rm saga-a
 	sagarun -s new/s run s.json -i a
 	evlog -s new/s rm saga-a
@@ -185,7 +186,8 @@ again() {
 		eval "$(sagarun begin -i a ${trust-} || echo exit 75)"
 		sagarun step one -- sh -c 'echo one >>did'
 		[ -e go ] || kill -9 $$
-		# What the shell reads as commands is where nobody else can write.
+		# The file that the shell executes must be in a directory that other users cannot
+		# write.
 		[[ $saga_dir_ == "$PWD"/keys/* && -e $saga_dir_/a.shell ]]
 		trap 'echo mine >>did' EXIT
 		sagarun step two -- sh -c 'echo two >>did'
@@ -237,7 +239,7 @@ again() {
 
 @test "root does not run a saga that a group member wrote, and names its owner" {
 	[ "$(id -u)" -eq 0 ] || skip 'by design: only root can be two users'
-	open=$(mktemp -d /tmp/shoal-shared.XXXXXX) # where another user may go
+	open=$(mktemp -d /tmp/shoal-shared.XXXXXX) # other users can enter this directory
 	cp -r "${B:?}/bin" "$B/libexec" "$open"
 	cp s.json "$open"
 	chmod -R a+rX "$open"
@@ -256,7 +258,7 @@ again() {
 	[[ $stderr == *"user '$(id -un 65534)'"* ]]
 	run -77 sagarun resume --due
 	[ ! -e "$open/who" ]
-	# A store of another user is his, whatever its mode.
+	# A store that another user owns is not trusted, whatever its mode.
 	chmod -R g-w "$SAGARUN_STORE"
 	chown -R 65534 "$SAGARUN_STORE"
 	run -77 sagarun resume evil
@@ -285,7 +287,7 @@ again() {
 		mkdir "$open/$user"
 		chown "$user" "$open/$user"
 	done
-	# What 0.1.0 has left there.
+	# Create the files as version 0.1.0 left them.
 	as 65533 mkdir -m 700 "$SAGARUN_STORE/sagarun"
 	as 65533 touch "$SAGARUN_STORE/sagarun/steps"
 	run -4 as 65533 bin/sagarun run s.json -i ann -w 0s
@@ -294,7 +296,7 @@ again() {
 	for user in 65533:ann 65532:bob; do
 		as "${user%:*}" bin/sagarun signal "${user#*:}" go
 	done
-	# Each goes on with his own, and is told once of the other one.
+	# Each user resumes their own saga, and gets one warning about the other user's saga.
 	run -77 --separate-stderr as 65532 bin/sagarun resume --due
 	[[ ${#stderr_lines[@]} -eq 1 && $stderr == "sagarun: skipping saga 'ann': "* ]]
 	is bob committed

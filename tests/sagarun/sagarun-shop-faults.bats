@@ -28,7 +28,7 @@ has_enough_coverage() { [ "$result" -eq 0 ]; }
 	with_enough_time 1000 run_shop has_enough_coverage
 }
 
-@test "the same holds if the server crashes and restarts every few seconds" {
+@test "each order also ends consistently if the server crashes every few seconds" {
 	is_on_postgres || skip 'by design: a directory has no server'
 	export -f postgres_ctl as_postgres
 	SHOP_OUTAGE='postgres_ctl restart' with_enough_time 1000 run_shop has_enough_coverage

@@ -1,4 +1,5 @@
-# Watching and steering many jobs: queues, selections, pause, change, and signals for queued jobs.
+# Tests monitoring and controlling many jobs: queues, selections, pause, change, and signals for
+# queued jobs.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/jobs"

@@ -1,4 +1,4 @@
-# A step of a script does what it appears to do, or says that it does not.
+# A step of a script either behaves as its command line suggests, or prints a warning or an error.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/sagarun"

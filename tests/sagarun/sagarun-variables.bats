@@ -1,5 +1,5 @@
 # An undo or a check that runs without a variable of its step is reported.
-# shellcheck disable=SC2016,SC2089,SC2090 # texts for other shells
+# shellcheck disable=SC2016,SC2089,SC2090 # other shells expand these strings
 # shellcheck disable=SC2030,SC2031 # each test sets its variables
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
@@ -36,7 +36,7 @@ job() { sh -ec 'eval "$(sagarun begin -i one)"; '"$1" </dev/null; }
 	kill "$undo" || true
 	wait "$undo" || true
 	[ ! -e did ]
-	sagarun retry one a --why "it is set now" || true # It may be due already.
+	sagarun retry one a --why "it is set now" || true # fails if it is already due
 	DEST=tmp run -1 sagarun resume one
 	did d/tmp
 }

@@ -1,4 +1,4 @@
-# What sagarun(1) promises about suspended and stuck sagas, people's words, and many sagas.
+# Tests the verbs of sagarun(1) for suspended and stuck sagas, operator decisions, and many sagas.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/sagarun"
@@ -6,7 +6,8 @@ load "$tests/lib/sagarun"
 setup() { sagarun_setup; }
 teardown() { sagarun_teardown; }
 
-# One that is done at its second attempt, for which somebody has to ask.
+# Keys of a step that succeeds at its second attempt.  The delay of an hour prevents an automatic
+# retry during the test.
 twice='"retry":{"delay":"1h"},"run":"echo a >>did; [ $SAGA_ATTEMPT = 2 ] || exit 75"'
 
 more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
@@ -65,7 +66,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 
 @test "when a watcher is killed, its command gets time to exit before it runs again" {
 	cat >b <<-'END'
-	exec 2>/dev/null # its reader is killed
+	exec 2>/dev/null # the reader of stderr gets killed
 	echo b >>did
 	[ ! -e again ] || exit 0
 	trap 'echo asked >>did; sleep 0.5; echo ended >>did; exit 1' TERM
@@ -273,7 +274,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	sagarun resume one
 }
 
-# --- people ---
+# --- operator commands ---
 
 @test "undo rolls back a committed saga unless it has a pivot" {
 	define "$(step a),$(step b)"
@@ -369,7 +370,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	run -1 sagarun "done" one a --why x
 }
 
-# --- many ---
+# --- many sagas ---
 
 # bats test_tags=quick
 @test "list shows all sagas, and resume --all continues the unfinished sagas" {
@@ -455,7 +456,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	evlog -s "$SAGARUN_STORE" verify
 }
 
-# --- a look ---
+# --- inspecting sagas and definitions ---
 
 # bats test_tags=quick
 @test "log prints the history of a saga, and -f follows it to the end" {
@@ -505,7 +506,8 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	define '{"id":"a","run":"true","when":".x = = 1"}'
 	run -65 --separate-stderr sagarun check s.json
 	[[ $stderr == "sagarun: step 'a': when: jq: "* ]]
-	# An earlier step may make it, and the saga may begin elsewhere.
+	# A missing inner saga is only a warning: an earlier step may create the file, or the saga
+	# may start in another directory.
 	define '{"id":"a","saga":"child.json"}'
 	run -0 --separate-stderr sagarun check s.json
 	[[ $stderr == *"step 'a': the saga 'child.json': No such file"* ]]
@@ -513,7 +515,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	cp s.json sub/child.json
 	mv s.json sub/
 	[ -z "$(sagarun check sub/s.json 2>&1)" ]
-	# shellcheck disable=SC2016 # the saga's
+	# shellcheck disable=SC2016 # the saga's shell expands it
 	define '{"id":"a","run":"pg_dump $DSN | gzip >x","undo":"cd x; rm y"}'
 	run -0 --separate-stderr sagarun check s.json
 	[[ $stderr == *"step 'a': a failure of 'pg_dump \$DSN' before a pipe would be ignored"* ]]
@@ -578,7 +580,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	[ "$(sagarun list | wc -l)" = 131 ]
 	sagarun gc --older 0
 	[ "$(sagarun list | cut -d' ' -f1)" = now ]
-	# The last event of a commit has a dot.
+	# In the log, a dot marks the last event of each commit.
 	[ "$(grep -c '^[0-9a-f]* D-\.' sagas/log/*.evl)" = 2 ]
 	[ "$(ls "$(local_dir)")" = "$(printf '%s\n' saga-now.lock steps)" ]
 	touch go
@@ -596,7 +598,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	done | evlog -s "$SAGARUN_STORE" import -q
 	sagarun gc --older 0
 	[ "$(sagarun list | wc -l)" = 1199 ]
-	# Two removals, by a commit each.
+	# The two removals took one commit each.
 	[ "$(grep -c '^[0-9a-f]* D-\.' sagas/log/*.evl)" = 2 ]
 }
 
@@ -639,7 +641,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	define "$(step a),$(step b)"
 	sagarun run s.json -i one
 	[ "$(graph one)" = $'* a  done\n* b  done' ]
-	# So many at once are a list.
+	# With this many parallel steps, graph prints a list instead of lines.
 	define "$(for i in {1..20}; do step "s$i" '"needs":[]'; echo ,; done) $(
 		step end "\"needs\":[$(printf '"s%d",' {1..19})\"s20\"]")"
 	[[ $(graph s.json) == *"s20 "*"at the start"* ]]

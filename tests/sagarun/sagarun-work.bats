@@ -370,7 +370,7 @@ signal_worker_until_gone() {
 }
 
 @test "a job that kills its worker three times is stuck, and retry continues it" {
-	# The parent of a step is the process that would record the step's outcome.
+	# The step's parent is the supervisor, which would record the step's outcome.
 	cat >crash <<-'END'
 	echo "$SAGA_ATTEMPT" >>did
 	[ ! -e go ] || exit 0
@@ -669,7 +669,7 @@ append_unrelated_events() { seq 4100 | evlog append -q other -t Counted --commit
 @test "a worker replaces a killed watcher or watchdog, and ends them when it is idle" {
 	start_worker n -- sh -c 'echo "$PPID" >watcher; echo "$1" >>did' sh
 	submit one n a --wait
-	pkill -KILL -P "$(<watcher)" -x shoal-guard || : # It may have ended after a second.
+	pkill -KILL -P "$(<watcher)" -x shoal-guard || : # An idle watcher may have exited.
 	submit two n b --wait
 	kill -KILL "$(<watcher)" || :
 	wait_for 60 gone "$(<watcher)"

@@ -205,7 +205,7 @@ teardown() { jobs_teardown; }
 }
 
 @test "--recover retries a stuck undo" {
-	# A lost output makes an undo stuck without pauses for retries.
+	# Losing the output file makes an undo stuck at once, without pauses for retries.
 	write_script "sagarun step b --undo './note -b' -- head -c 2000000 /dev/zero >/dev/null" \
 	    'mkdir away; find "$1" -size +1900k -exec mv -t away {} +' false
 	fails_with 3 'is stuck' sagarun run site -- ./job "$(local_dir)"

@@ -1,4 +1,4 @@
-# What sagarun-format(5) promises about definitions, outcomes and exit statuses.
+# Tests definitions, outcomes and exit statuses, as documented in sagarun-format(5).
 # shellcheck disable=SC2317 # with_enough_time calls the scenarios
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
@@ -132,7 +132,7 @@ teardown() { sagarun_teardown; }
 		[[ $stderr == *"'s.json': line 1, column "*"of \${id} write \$SAGA_ID; "* ]]
 	done
 	[ ! -e did ]
-	# One that has begun with it goes on.
+	# A saga that has already begun with such a definition can still continue.
 	evlog -s "$SAGARUN_STORE" append -q saga-one -t SagaBegun <<-END
 	{"token":"1","saga":"s","dir":"$PWD","params":{},"definition":$(<s.json)}
 	END
@@ -196,7 +196,6 @@ teardown() { sagarun_teardown; }
 
 # --- outcomes ---
 
-# attempts N: a command that is done at the N-th attempt, and ends as told before.
 @test "only status 75, or the statuses in retry.on, are retried" {
 	define '{"id":"a","retry":{"delay":0},
 	    "run":"echo a >>did; [ $SAGA_ATTEMPT = 3 ] || exit 75"}'
@@ -319,7 +318,7 @@ teardown() { sagarun_teardown; }
 # --- several at a time ---
 
 @test "independent steps run in parallel, up to the jobs limit" {
-	# Each of two waits for the other one.
+	# The two steps wait for each other, so they finish only if they run in parallel.
 	define '{"id":"a","needs":[],"run":"touch a; until [ -e b ]; do sleep 0.01; done"},
 	    {"id":"b","needs":[],"run":"touch b; until [ -e a ]; do sleep 0.01; done"},
 	    {"id":"c","needs":["a","b"],"run":"echo c >>did"}'

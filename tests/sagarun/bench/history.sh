@@ -1,6 +1,6 @@
 #!/bin/bash
-# The time of the verbs that monitor a store with many finished jobs, beside the same store with
-# few.  Each store also has 20 queued jobs.  `make bench BENCH=history` runs it.
+# Measures the verbs that monitor a store, comparing a store with many finished jobs to a store with
+# few.  Each store also has 20 queued jobs. `make bench BENCH=history` runs it.
 #
 # HISTORY=200000 finished jobs in the large store; the small store has a hundredth of them
 # RUNS=15        measurements of each variant, alternating
@@ -29,7 +29,7 @@ cd "$TMPDIR/bench-history"
 trap postgres_stop EXIT
 export SAGARUN_STORE SAGARUN_KEYS=$PWD/keys XDG_STATE_HOME=$PWD/state
 
-# measure TITLE PREFIX: PREFIX and a number of jobs make the name of a store.
+# measure TITLE PREFIX: the name of each store is PREFIX followed by its number of jobs.
 measure() {
 	local size run command
 	echo "$1, with $HISTORY and with $few finished jobs"

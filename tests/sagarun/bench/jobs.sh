@@ -1,6 +1,6 @@
 #!/bin/bash
-# The job queue with jobs that run `true`, beside task-spooler and xargs.  `make bench BENCH=jobs`
-# runs it.
+# Measures the job queue with jobs that run `true`, and compares it with task-spooler and xargs.
+# `make bench BENCH=jobs` runs it.
 #
 # SLOTS=4          jobs that run at a time
 # JOBS=1000        jobs in each measurement of throughput
@@ -158,7 +158,8 @@ compare_backlogs() {
 
 # ---- An idle worker.
 
-# time_to_start FILE COMMAND...: appends the microseconds until the time that the command prints.
+# time_to_start FILE COMMAND...: runs a command that prints a timestamp, and appends the delay until
+# that timestamp to FILE, in microseconds.
 time_to_start() {
 	local from=${EPOCHREALTIME/[.,]/}
 	"${@:2}" >started

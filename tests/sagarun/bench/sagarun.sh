@@ -1,14 +1,14 @@
 #!/bin/bash
-# What a step of a saga costs, beside make and a bash script that run the same commands, and many
-# sagas by several runners at once.  `make bench` runs it.
+# Measures the cost of a saga step, compared with make and a bash script that run the same commands.
+# It also measures many sagas with concurrent runners. `make bench` runs it.
 #
 # STEPS=100      steps of a saga
-# RUNS=20        runs of each command, by turns
+# RUNS=20        runs of each command, alternating
 # LONG=1000      steps of a script
-# SAGAS=1000     sagas of three steps, by RUNNERS=8 at a time
+# SAGAS=1000     sagas of three steps, RUNNERS=8 at a time
 # QUICK=1        a smoke run
 #
-# No time is asserted: the exit status is 0 unless something did not run, or a saga was lost.
+# No time is asserted: the exit status is 0 unless a command failed, or a saga was lost.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${RUNS:=2}" "${LONG:=200}" "${SAGAS:=40}"
@@ -18,7 +18,7 @@ dir=$TMPDIR/bench-sagarun
 mkdir -p "$dir" && cd "$dir" || exit
 trap 'rm -rf "$dir"' EXIT
 
-# chain N: a saga of N steps that run true, one after the other.
+# chain N: prints a saga of N sequential steps that run true.
 chain() {
 	printf '{"saga":"chain","steps":['
 	for i in $(seq "$1"); do
@@ -62,7 +62,7 @@ if command -v strace >/dev/null; then
 	echo "syncs a step: $(awk "BEGIN { print ($to - $from) / ($STEPS - 1) }")"
 fi
 
-# The first hundred steps of a script, and the last.
+# Compare the first hundred steps of a long script with the last hundred.
 cat >long.sh <<'END'
 eval "$(sagarun -s sagas begin -i long || echo exit 75)"
 for ((i = 0; i < LONG; i++)); do

@@ -1,11 +1,11 @@
 /*
- * sagarun_kill: sagas of ten steps, in branches, whose runner is killed again and again, and every
- * other time all their processes with it.  They are judged by what their targets have written down:
- * no step is applied twice, none is left when the saga goes back, and the order is right.  Where
- * only runners were killed, no command was even started twice.
+ * sagarun_kill: runs branching sagas of ten steps, and kills their runner repeatedly.  In half of
+ * the sagas, all other processes are killed too.  The log that the steps write must show that no
+ * step was applied twice, that a rollback left no effect, and that the order was right.  If only
+ * runners were killed, no command may even have started twice.
  *
- * The steps run this program: its log of a saga has a line for each call and for each effect, which
- * is there once, as a target does it that knows the key.
+ * The steps run this program, which logs a line for each call and for each effect.  Like a service
+ * that honors idempotency keys, it applies each effect only once.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -28,12 +28,12 @@
 
 static const struct crash_counts kill_counts = {.usual = 300, .soak = 5000, .few = 30};
 
-/* What each step needs. */
+/* The dependencies of the steps a to j. */
 static const char *const needs[STEPS] = {"", "a", "a", "a", "b", "c", "ef", "d", "gh", "i"};
 
 static char log_path[PATH_SIZE];
 
-/* ---- The target. */
+/* ---- The simulated service that the steps call. */
 
 static void write_line(int fd, const char *what, char step)
 {
@@ -44,7 +44,7 @@ static void write_line(int fd, const char *what, char step)
 		_exit(99);
 }
 
-/* How often a line stands in a log. */
+/* Returns how often the line "WHAT STEP" occurs in a log. */
 static unsigned count_lines(const char *text, const char *what, char step)
 {
 	char line[32];
@@ -94,9 +94,9 @@ static int be_target(const char *verb, char step)
 	return 0;
 }
 
-/* ---- The judge. */
+/* ---- Checks of the log. */
 
-/* Go through the effects in their order. */
+/* Replays the logged effects, and checks their order against the dependencies. */
 static void check_order(const char *id, const char *text, bool committed)
 {
 	bool there[STEPS] = {false};
@@ -139,9 +139,9 @@ static void judge(const char *id, bool committed, bool only_runners)
 			crash_die("saga %s: the command of step %c ran twice", id, step);
 }
 
-/* ---- Those who are killed. */
+/* ---- Running and killing sagas. */
 
-/* All that has come from us: orphans become our children. */
+/* Kills all descendants of this process.  Orphans are included, because it adopts them. */
 static void kill_all(void)
 {
 	pid_t pid;
@@ -182,7 +182,10 @@ struct tally {
 	unsigned sagas, committed, runners, everybody;
 };
 
-/* One saga, until a runner has come to its end.  Kills come faster when many are wanted. */
+/*
+ * Runs one saga, and kills its runners until a runner finishes.  After eight kills the runners get
+ * more time, so that the saga can end.
+ */
 static void run_saga(struct tally *t, uint64_t *rand)
 {
 	char id[16], fails[32];

@@ -1,10 +1,11 @@
 /*
- * sagarun_power: sagas of ten steps, in branches, whose machine loses power at any moment, by
- * recorded I/O.  In each image that a loss may leave the saga is brought to its end, and is judged
- * by its targets, whose effects no loss takes back: a step whose end was on disk is not run again,
- * none is applied twice, none is left or missing, and the order is right.
+ * sagarun_power: records the I/O of branching sagas of ten steps, and simulates a power loss at any
+ * point.  The saga is then run to its end in each disk image that the loss could leave.
  *
- * Which step fails, if any, and the order in which those side by side end are random.
+ * The effects of the steps are external and survive the loss.  They must show that a step whose
+ * outcome was on disk did not run again, that no effect is duplicated, left over or missing, and
+ * that the order was right.  The failing step, if any, and the order in which parallel steps end
+ * are random.
  */
 #include <errno.h>
 #include <setjmp.h>
@@ -25,18 +26,18 @@
 
 #define STEPS 10
 
-/* What each step needs. */
+/* The dependencies of the steps a to j. */
 static const char *const needs[STEPS] = {"", "a", "a", "a", "b", "c", "ef", "d", "gh", "i"};
 
 struct power_world {
-	struct record_io *r; /* NULL: after the loss */
+	struct record_io *r; /* NULL after the power loss */
 	uint64_t rand;
-	size_t fails; /* this step; STEPS: none */
+	size_t fails; /* the step that fails, or STEPS for no failure */
 	bool there[STEPS];
-	bool ended[2][STEPS]; /* it was on disk that they were run, and undone */
+	bool ended[2][STEPS]; /* the outcome of the run [0] or undo [1] was on disk */
 };
 
-/* ---- The targets.  They know the key of a step: a second call changes nothing. */
+/* ---- The simulated services.  They are idempotent: a second call changes nothing. */
 
 static int apply(struct power_world *w, size_t step, struct err *e)
 {
@@ -56,7 +57,7 @@ static int take_back(struct power_world *w, size_t step, struct err *e)
 	return 0;
 }
 
-/* 1: it is done, 0: it has failed. */
+/* Returns 1 if the call succeeded, 0 if the step failed, and -1 if a rule was violated. */
 static int call_target(struct power_world *w, size_t step, bool undo, struct err *e)
 {
 	if (w->ended[undo][step])
@@ -118,9 +119,9 @@ static int carry_on(struct saga_journal *j, struct power_world *w, struct err *e
 	}
 }
 
-/* ---- After the loss. */
+/* ---- After the power loss. */
 
-/* What was called had a record before, and what had ended is known. */
+/* Checks that the journal has a record of each call that was made, and of each synced outcome. */
 static int check_marks(const struct record_image *im, const struct saga_journal *j,
                        struct power_world *w, struct err *e)
 {
@@ -148,7 +149,7 @@ static int check_marks(const struct record_image *im, const struct saga_journal 
 	return 0;
 }
 
-/* Nobody knows what became of those that ran. */
+/* Records an unknown outcome for each attempt that was running at the power loss. */
 static int end_lost(struct saga_journal *j, struct err *e)
 {
 	for (uint16_t i = 0; i < STEPS; i++) {
@@ -205,7 +206,7 @@ static int check_image(const struct record_image *im, void *arg, struct err *e)
 	return r;
 }
 
-/* ---- A saga that is recorded. */
+/* ---- The saga whose I/O is recorded. */
 
 static void define(struct buf *b)
 {
@@ -231,7 +232,7 @@ static void lose_power(uint64_t *rand)
 
 	define(&b);
 	begun.definition = (struct span){b.data, b.len};
-	p.o.max_images /= 4; /* each one runs a saga */
+	p.o.max_images /= 4; /* each image runs a whole saga */
 	p.o.seed = seeded_next(rand);
 	power_record(&p, NULL);
 	power_open(&p);
@@ -247,7 +248,7 @@ static void lose_power(uint64_t *rand)
 	power_end(&p, check_image);
 }
 
-static void a_power_loss_leaves_a_saga_that_comes_to_its_end(void **state)
+static void a_saga_finishes_correctly_after_a_power_loss(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -259,7 +260,7 @@ static void a_power_loss_leaves_a_saga_that_comes_to_its_end(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_power_loss_leaves_a_saga_that_comes_to_its_end),
+	    cmocka_unit_test(a_saga_finishes_correctly_after_a_power_loss),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /*
- * saga_def: a definition from anywhere.  One that is taken keeps its promises, and a saga of it
- * comes to its end.
+ * saga_def: parses arbitrary input as a definition.  An accepted definition must satisfy the
+ * parser's invariants, and a saga that uses it must terminate.
  */
 #include <errno.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "sagarun/journal/record.h"
 #include "sagarun/state/saga.h"
 
-/* Whatever is told of a text is a part of it. */
+/* Checks that each span which shell_text reports lies within the command's text. */
 static void check_text(const struct saga_def *d, const struct saga_command *c)
 {
 	const char *at = c->shell ? c->argv[0] : "";
@@ -49,7 +49,7 @@ static void check_steps(const struct saga_def *d)
 	CHECK(pivots <= 1);
 }
 
-/* Nothing runs: what is waited for comes, a signal before a time. */
+/* Wakes an idle saga: delivers the awaited signals, or else advances to the next wake-up time. */
 static void pass_time(struct saga *s, const struct saga_todo *todo, int64_t *now_ns)
 {
 	bool signalled = false;
@@ -75,7 +75,7 @@ static void apply(struct saga *s, struct saga_record r, int64_t now_ns)
 	CHECK(saga_apply(s, &r, &e) == 0);
 }
 
-/* Steps that are done at once: a few turns for each, and the end. */
+/* Runs the saga with steps that succeed at once.  It must end within a few turns for each step. */
 static void run(const struct saga_def *d)
 {
 	struct saga *s = saga_new(d, span_str("x"));

@@ -1,6 +1,7 @@
 /*
- * saga_record: a journal from anywhere, a line for each record: its type, a space and its data.
- * What is taken is written as it was read, and no order of records harms the saga.
+ * saga_record: parses arbitrary input as a journal.  Each line is a record: its type, a space and
+ * its data.  An accepted record must survive a round trip, and no order of records may corrupt the
+ * saga.
  */
 #include <errno.h>
 #include <string.h>

@@ -28,7 +28,7 @@ signal_run() {
 	exits_with "$2" wait "$wrapper"
 }
 
-# crash_run ARGUMENT...: leaves a run whose wrapper was killed during the step b.
+# crash_run ARGUMENT...: starts a run, and kills its wrapper during the step b.
 crash_run() {
 	start_run "$@"
 	signal_run KILL 137

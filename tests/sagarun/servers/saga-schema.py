@@ -1,11 +1,12 @@
-"""Are saga.schema.json and `sagarun check` of one mind?
+"""Checks that saga.schema.json and `sagarun check` accept the same definitions.
 
 usage: saga-schema.py SCHEMA DEFINITION...
 
-Each definition has to be right for both.  Then everything in the first one is taken out, and
-replaced by other values (with SOAK by all of them), one at a time, and both have to say the same of
-what comes out.  What a schema cannot tell, as that a step needs one that is not there, or that jq
-cannot read a text, counts only against the schema: it must not refuse what sagarun takes.  Prints what they do not agree on, and a line of totals.
+Both must accept each DEFINITION.  Then each member of the first definition is removed, or replaced
+with other values (with SOAK, all of them), one at a time, and both must agree on the result.  A
+schema cannot detect some errors, such as a dependency on a missing step or an invalid jq program,
+so it may accept those definitions.  It must never reject a definition that sagarun accepts.
+Prints each disagreement, and a line of totals.
 """
 
 import copy
@@ -27,7 +28,7 @@ BEYOND = re.compile("no such parameter|is not a valid placeholder|two steps|ther
 
 
 def places(value, path=()):
-    """The path of everything inside."""
+    """Yields the path of each nested member and element."""
     items = value.items() if isinstance(value, dict) else enumerate(value)
     for key, inner in list(items):
         yield path + (key,)
@@ -36,7 +37,7 @@ def places(value, path=()):
 
 
 def mutants(definition):
-    """Each with a name."""
+    """Yields a description and a copy of the definition for each single change."""
     for number, path in enumerate(places(definition)):
         def changed(change):
             new = copy.deepcopy(definition)
@@ -62,7 +63,7 @@ def mutants(definition):
 
 
 def parser_says(definition):
-    """None, or what is wrong."""
+    """Returns the error message of `sagarun check`, or None if the definition is valid."""
     done = subprocess.run(["sagarun", "check", "-"], input=json.dumps(definition), text=True,
                           capture_output=True, check=False)
     if done.returncode not in (0, 65):

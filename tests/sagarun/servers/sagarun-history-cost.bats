@@ -1,4 +1,5 @@
-# The number of queries follows the unfinished work and the pages of the log, not the jobs.
+# The number of queries depends on the unfinished work and on the pages of the log that are read,
+# not on the number of jobs.
 
 load ../lib/jobs
 load ../lib/history

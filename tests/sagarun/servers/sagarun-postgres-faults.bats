@@ -40,7 +40,7 @@ run_round() {
 	release_step
 }
 
-@test "kills, crashes, cut links and a failover lose nothing, double nothing and overlap no step" {
+@test "kills, crashes, cut links and a failover cause no loss, duplicate or overlapping step" {
 	local rounds=3 kills=150 round log
 	[ -z "${SOAK-}" ] || rounds=50 kills=5000
 	for ((round = 1; round <= rounds; round++)); do

@@ -139,7 +139,7 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 	[ "$(ends j)" = exit ]
 }
 
-@test "that outcome is also recorded if the worker is killed during the outage" {
+@test "a known outcome is recorded even if the worker is killed during the outage" {
 	on a start_worker --ttl 10s --once s -- ./gate
 	submit j s x
 	await_line x

@@ -1,4 +1,4 @@
-# examples/sagas/migrate.json on a real PostgreSQL.
+# Runs examples/sagas/migrate.json against a real PostgreSQL server.
 
 load ../lib/sagarun
 
@@ -7,7 +7,7 @@ setup() {
 	PATH=$PATH:$(find /usr/lib/postgresql -maxdepth 2 -name bin 2>/dev/null | sort -V |
 	    tail -n 1)
 	needs initdb postgres psql pg_dump
-	# It does not run as root, and its socket's name is short.
+	# The server runs as a user other than root and needs a short socket path, so it uses /tmp.
 	sockets=$(mktemp -d /tmp/saga-pg.XXXXXX)
 	export PGHOST=$sockets PGDATA=$sockets/data PGUSER=postgres PGDATABASE=postgres
 	[ "$(id -u)" -ne 0 ] || chown nobody "$sockets"

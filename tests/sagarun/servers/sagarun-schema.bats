@@ -1,10 +1,10 @@
-# share/saga.schema.json against `sagarun check`, by Debian's validator.
+# Compares share/saga.schema.json with `sagarun check`, using Debian's python3-jsonschema.
 
 load ../lib/sagarun
 
 setup() {
 	sagarun_setup
-	# Debian's packages are those of Debian's interpreter.
+	# Debian's Python packages are installed only for Debian's own interpreter.
 	python=/usr/bin/python3
 	"$python" -c 'import jsonschema' 2>/dev/null || skip "python3-jsonschema is not installed"
 	tests=$BATS_TEST_DIRNAME/../..

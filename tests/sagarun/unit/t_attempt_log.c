@@ -1,4 +1,4 @@
-/* attempt_log: after any series of writes and saves, the store has the right bytes and no more. */
+/* attempt_log: after any series of writes and saves, the store has exactly the expected bytes. */
 #include "sagarun/run/attempt_log.h"
 
 #include <setjmp.h>

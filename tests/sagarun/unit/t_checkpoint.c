@@ -17,7 +17,7 @@
 #define EXAMPLE  STORE "\"through\":\"9120\",\"jobs\":[16,1,4000,250]}"
 #define SEQS_MAX 100u
 
-static void the_example_of_the_header_is_read_and_written(void **state)
+static void the_example_in_the_header_file_is_read_and_written(void **state)
 {
 	struct job_checkpoint c;
 	struct buf text = {0};
@@ -105,7 +105,7 @@ static void decoding_fails_without_memory(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_example_of_the_header_is_read_and_written),
+	    cmocka_unit_test(the_example_in_the_header_file_is_read_and_written),
 	    cmocka_unit_test(random_checkpoints_survive_a_round_trip),
 	    cmocka_unit_test(invalid_checkpoints_are_refused),
 	    cmocka_unit_test(decoding_fails_without_memory),

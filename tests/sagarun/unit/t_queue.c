@@ -261,7 +261,10 @@ static void a_failed_allocation_keeps_the_existing_jobs(void **state)
 	queue_done(&q);
 }
 
-/* The guard admits one job for each period, and a polled guard does not say when. */
+/*
+ * Simulates a guard that admits one job per period.  If it is polled, its refusals do not say when
+ * to retry.
+ */
 static void pass_backlog_through_gate(uint64_t *rand, bool is_polled)
 {
 	const unsigned count = 1 + (unsigned)seeded_below(rand, JOBS_MAX);

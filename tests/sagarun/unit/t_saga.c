@@ -1,4 +1,4 @@
-/* saga: what an end means, how long a pause is, and in which order steps are undone. */
+/* saga: tests how outcomes are classified, the delays between retries, and the order of undos. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -23,7 +23,7 @@ static struct saga_def *parse(const char *text)
 	return d;
 }
 
-static void an_end_has_a_meaning(void **state)
+static void exit_and_http_statuses_map_to_results(void **state)
 {
 	static const struct {
 		size_t step;
@@ -58,12 +58,12 @@ static void an_end_has_a_meaning(void **state)
 	    {1, SAGA_RUN, SAGA_HTTP, 408, SAGA_UNKNOWN},
 	    {1, SAGA_RUN, SAGA_HTTP, 429, SAGA_AGAIN},
 	    {1, SAGA_RUN, SAGA_HTTP, 500, SAGA_UNKNOWN},
-	    {1, SAGA_RUN, SAGA_HTTP, 503, SAGA_FAIL}, /* as `fail` says */
+	    {1, SAGA_RUN, SAGA_HTTP, 503, SAGA_FAIL}, /* listed in `fail` */
 	    {1, SAGA_RUN, SAGA_DISCONNECTED, 0, SAGA_UNKNOWN},
 	    {1, SAGA_RUN, SAGA_ONGOING, 425, SAGA_UNKNOWN},
 	    {1, SAGA_CHECK, SAGA_HTTP, 404, SAGA_FAIL},
 	    {1, SAGA_CHECK, SAGA_HTTP, 400, SAGA_UNKNOWN},
-	    {1, SAGA_UNDO, SAGA_HTTP, 404, SAGA_OK}, /* as `expect` says */
+	    {1, SAGA_UNDO, SAGA_HTTP, 404, SAGA_OK}, /* listed in `expect` */
 	    {1, SAGA_UNDO, SAGA_HTTP, 200, SAGA_AGAIN},
 	};
 	struct saga_def *d = parse(
@@ -81,7 +81,7 @@ static void an_end_has_a_meaning(void **state)
 	saga_def_free(d);
 }
 
-/* One attempt of the only step that ends so; when the next one is due. */
+/* Applies an attempt of the only step with the outcome `r`.  Returns the delay until the retry. */
 static int64_t pause_after(struct saga *s, int64_t now_ns, struct saga_record r)
 {
 	struct saga_record start = {
@@ -97,7 +97,7 @@ static int64_t pause_after(struct saga *s, int64_t now_ns, struct saga_record r)
 	return s->steps[0].due_ns - now_ns;
 }
 
-static void pauses_grow_as_the_definition_says(void **state)
+static void retry_delays_follow_the_definition(void **state)
 {
 	struct saga_def *d =
 	    parse("{\"saga\":\"s\",\"steps\":[{\"id\":\"a\",\"run\":\"x\",\"retry\":"
@@ -116,7 +116,7 @@ static void pauses_grow_as_the_definition_says(void **state)
 	saga_def_free(d);
 }
 
-static void pauses_double_up_to_their_cap_and_obey_the_other_side(void **state)
+static void retry_delays_double_up_to_the_cap_and_obey_retry_after(void **state)
 {
 	struct saga_def *d =
 	    parse("{\"saga\":\"s\",\"steps\":[{\"id\":\"a\",\"run\":\"x\",\"retry\":"
@@ -139,12 +139,12 @@ static void pauses_double_up_to_their_cap_and_obey_the_other_side(void **state)
 	                (struct saga_record){
 			    .result = SAGA_AGAIN, .why = SAGA_HTTP, .status = 429, .after_s = 60}),
 	    60 * S);
-	/* What is still being done is asked about at an even pace, and costs no try. */
+	/* A request in progress is polled at a fixed interval, and does not use up attempts. */
 	assert_int_equal(
 	    pause_after(s, S, (struct saga_record){.result = SAGA_UNKNOWN, .why = SAGA_ONGOING}),
 	    2 * S);
 	assert_int_equal(s->steps[0].tries[SAGA_RUN], s->steps[0].attempts[SAGA_RUN] - 1);
-	/* A runner that was killed is no reason to wait. */
+	/* An attempt that was lost with its runner is retried without a delay. */
 	assert_int_equal(
 	    pause_after(s, S, (struct saga_record){.result = SAGA_UNKNOWN, .why = SAGA_LOST}), 0);
 	saga_free(s);
@@ -174,8 +174,8 @@ static void steps_are_undone_in_the_reverse_order_of_their_start(void **state)
 	saga_def_free(d);
 }
 
-/* It waited for its next try when the saga went back. */
-static void a_step_that_was_done_after_all_is_undone(void **state)
+/* The step was waiting for a retry when the rollback began. */
+static void a_step_that_an_operator_marks_done_during_a_rollback_is_undone(void **state)
 {
 	struct saga_def *d = parse("{\"saga\":\"s\",\"retry\":{\"max\":0},\"steps\":["
 	                           "{\"id\":\"a\",\"run\":\"x\",\"undo\":\"x\"},"
@@ -221,8 +221,8 @@ static void play(struct dry_run_baseline *c, uint16_t step,
 		                 0);
 }
 
-/* The common part of the drills is played once; it does not matter which came before. */
-static void a_drill_does_not_depend_on_those_before_it(void **state)
+/* Dry runs share a baseline that is computed once, so their order must not affect the results. */
+static void a_dry_run_does_not_depend_on_earlier_dry_runs(void **state)
 {
 	struct saga_def *d =
 	    parse("{\"saga\":\"s\",\"jobs\":3,\"steps\":["
@@ -239,7 +239,7 @@ static void a_drill_does_not_depend_on_those_before_it(void **state)
 
 	(void)state;
 	course = dry_run_baseline_new(d, &e);
-	for (size_t i = 0; i < 2 * d->count; i++) { /* there, and back */
+	for (size_t i = 0; i < 2 * d->count; i++) { /* forwards, then backwards */
 		size_t step = i < d->count ? i : 2 * d->count - 1 - i;
 		struct dry_run_baseline *own = dry_run_baseline_new(d, &e);
 
@@ -248,7 +248,10 @@ static void a_drill_does_not_depend_on_those_before_it(void **state)
 		assert_memory_equal(in_order, alone, DRY_RUN_FAULTS * sizeof(*alone));
 		dry_run_baseline_free(own);
 	}
-	/* a has to be asked about, so b started before it. */
+	/*
+	 * The condition of step a has to be evaluated first, so b starts earlier and is undone
+	 * last.
+	 */
 	play(course, 5, in_order);
 	assert_int_equal(in_order[DRY_RUN_FAILS].undone_count, 4);
 	assert_int_equal(in_order[DRY_RUN_FAILS].undone[3], 1);
@@ -260,12 +263,12 @@ static void a_drill_does_not_depend_on_those_before_it(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(an_end_has_a_meaning),
-	    cmocka_unit_test(pauses_grow_as_the_definition_says),
-	    cmocka_unit_test(pauses_double_up_to_their_cap_and_obey_the_other_side),
+	    cmocka_unit_test(exit_and_http_statuses_map_to_results),
+	    cmocka_unit_test(retry_delays_follow_the_definition),
+	    cmocka_unit_test(retry_delays_double_up_to_the_cap_and_obey_retry_after),
 	    cmocka_unit_test(steps_are_undone_in_the_reverse_order_of_their_start),
-	    cmocka_unit_test(a_step_that_was_done_after_all_is_undone),
-	    cmocka_unit_test(a_drill_does_not_depend_on_those_before_it),
+	    cmocka_unit_test(a_step_that_an_operator_marks_done_during_a_rollback_is_undone),
+	    cmocka_unit_test(a_dry_run_does_not_depend_on_earlier_dry_runs),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* def: definitions, what is wrong with them, and placeholders. */
+/* def: tests the parsing of definitions, its error messages, and placeholders. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -43,7 +43,7 @@ static const char order[] =
     "     \"on\": [\"temp\", 7, \"http:409\", \"http:5xx\"]}, \"run\": \"mail\"}],\n"
     "  \"retry\": {\"max\": 3} }\n";
 
-static void a_definition_is_understood(void **state)
+static void a_valid_definition_is_parsed(void **state)
 {
 	struct saga_def *d = parse(order);
 
@@ -77,7 +77,7 @@ static void a_definition_is_understood(void **state)
 	saga_def_free(d);
 }
 
-static void steps_have_an_order(void **state)
+static void steps_are_ordered_by_their_dependencies(void **state)
 {
 	static const char *const before[] = {"......", "#.....", "#.....",
 	                                     "......", "####..", "#####."};
@@ -180,7 +180,7 @@ static const struct {
      "a saga can have only one pivot, but has two: 'a' and 'b'"},
 };
 
-static void what_is_wrong_is_told_by_line_and_column(void **state)
+static void errors_are_reported_with_line_and_column(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
@@ -195,9 +195,9 @@ static void what_is_wrong_is_told_by_line_and_column(void **state)
 	}
 }
 
-/* Of texts for the shell, with a variable `key` of the saga. */
+/* Shell commands, and the advice in their error messages.  The saga defines a variable `key`. */
 static const struct {
-	const char *text, *instead; /* NULL: it may stand there */
+	const char *text, *instead; /* instead is NULL if the text is valid */
 } texts[] = {
     {"rm -rf data/${id}", "${id} write $SAGA_ID"},
     {"echo '${params.x}'", "${params.x} write $SAGA_PARAM_x"},
@@ -212,7 +212,7 @@ static const struct {
     {"x | while read -r a id; do x ${id}; done", NULL},
 };
 
-static void a_new_definition_has_no_placeholders_for_the_shell(void **state)
+static void placeholders_in_shell_commands_of_a_new_definition_are_rejected(void **state)
 {
 	static const char *const places[][2] = {
 	    {"\"steps\":[{\"id\":\"a\",\"run\":\"", "\"}]"},
@@ -237,7 +237,7 @@ static void a_new_definition_has_no_placeholders_for_the_shell(void **state)
 	}
 }
 
-static void memory_may_run_out_at_any_time(void **state)
+static void any_allocation_may_fail(void **state)
 {
 	struct saga_def *d = NULL;
 	struct err e;
@@ -258,7 +258,7 @@ static void memory_may_run_out_at_any_time(void **state)
 
 /* ---- Placeholders. */
 
-static void a_word_is_taken_to_pieces(void **state)
+static void a_word_is_split_into_literals_and_placeholders(void **state)
 {
 	static const char *const words[][2] = {
 	    {"plain", "[plain]"},
@@ -332,12 +332,12 @@ static void members_of_an_output_are_found(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_definition_is_understood),
-	    cmocka_unit_test(steps_have_an_order),
-	    cmocka_unit_test(what_is_wrong_is_told_by_line_and_column),
-	    cmocka_unit_test(a_new_definition_has_no_placeholders_for_the_shell),
-	    cmocka_unit_test(memory_may_run_out_at_any_time),
-	    cmocka_unit_test(a_word_is_taken_to_pieces),
+	    cmocka_unit_test(a_valid_definition_is_parsed),
+	    cmocka_unit_test(steps_are_ordered_by_their_dependencies),
+	    cmocka_unit_test(errors_are_reported_with_line_and_column),
+	    cmocka_unit_test(placeholders_in_shell_commands_of_a_new_definition_are_rejected),
+	    cmocka_unit_test(any_allocation_may_fail),
+	    cmocka_unit_test(a_word_is_split_into_literals_and_placeholders),
 	    cmocka_unit_test(members_of_an_output_are_found),
 	};
 

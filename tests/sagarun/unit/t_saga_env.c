@@ -1,4 +1,4 @@
-/* Tests recorded variables with random lists: their merging, and their way through a request. */
+/* Tests recorded variables with random lists: merging, and a round trip through a request. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

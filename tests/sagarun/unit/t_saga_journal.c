@@ -1,4 +1,4 @@
-/* journal: who may write, and what ends once. */
+/* journal: tests concurrent writers, duplicate records, partial reads and signatures. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -18,7 +18,7 @@
 #include "os/file.h"
 #include "sagarun/journal/journal.h"
 
-/* a and b side by side, then c, then d. */
+/* The steps a and b run in parallel, followed by c and then d. */
 static const char definition[] =
     "{\"saga\":\"s\",\"params\":{\"fails\":{}},\"steps\":["
     "{\"id\":\"a\",\"run\":\"x\",\"undo\":\"x\"},"
@@ -53,7 +53,7 @@ static int begin(struct saga_journal *j, const char *params)
 
 static const struct saga_record start_a = {.kind = SAGA_STARTED, .attempt = 1, .token = 1};
 
-static void who_has_not_read_writes_nothing(void **state)
+static void a_writer_with_an_outdated_view_appends_nothing(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	struct saga_journal one = open_journal(p.s);
@@ -75,7 +75,7 @@ static void who_has_not_read_writes_nothing(void **state)
 	evlog_place_end(&p);
 }
 
-static void an_attempt_ends_once(void **state)
+static void an_attempt_gets_only_one_outcome(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	struct saga_journal j = open_journal(p.s);
@@ -96,8 +96,8 @@ static void an_attempt_ends_once(void **state)
 	evlog_place_end(&p);
 }
 
-/* A script's journal in which steps and ends stand twice, as if their writers had not seen them. */
-static void what_stands_twice_is_passed_over(void **state)
+/* The script's journal has duplicate steps and final records, as if their writers had raced. */
+static void duplicate_records_are_ignored(void **state)
 {
 	static const struct saga_record records[] = {
 	    {.kind = SAGA_ADDED_STEP, .definition = {"{\"id\":\"a\",\"run\":\"x\"}", 20}},
@@ -126,11 +126,11 @@ static void what_stands_twice_is_passed_over(void **state)
 	evlog_place_end(&p);
 }
 
-/* ---- A part of a script's journal. */
+/* ---- Partial reads of a script's journal. */
 
 #define MANY 40
 
-/* The next step of a script, the last one; before the pivot every fifth fails. */
+/* Appends a step to the script and runs it.  Before the pivot, every fifth step fails. */
 static void do_step(struct saga_journal *j, size_t i)
 {
 	const uint16_t step = (uint16_t)j->def->count;
@@ -168,7 +168,7 @@ static void do_steps(struct evlog_place *p, struct saga_journal *j)
 		do_step(j, i);
 }
 
-/* As one process after another reads it. */
+/* Reads only the end of the journal, as each new process of a script does. */
 static struct saga_journal read_last(struct evlog_place *p, const char *name, int expected)
 {
 	struct saga_journal j;
@@ -180,7 +180,7 @@ static struct saga_journal read_last(struct evlog_place *p, const char *name, in
 	return j;
 }
 
-static void the_last_steps_are_enough_for_the_next_one(void **state)
+static void a_partial_read_is_enough_to_add_the_next_step(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	struct saga_journal part;
@@ -206,7 +206,7 @@ static void the_last_steps_are_enough_for_the_next_one(void **state)
 	evlog_place_end(&p);
 }
 
-static void a_step_is_found_among_many(void **state)
+static void a_step_is_found_in_a_long_journal(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	struct saga_journal j;
@@ -237,8 +237,8 @@ static void a_step_is_found_among_many(void **state)
 	evlog_place_end(&p);
 }
 
-/* The saga goes back, before a part is read and after it. */
-static void a_part_is_no_longer_enough_on_the_way_back(void **state)
+/* A partial read is refused, or becomes outdated, once the saga needs its earlier steps. */
+static void a_rollback_needs_the_whole_journal(void **state)
 {
 	static const struct saga_record back = {.kind = SAGA_UNDOING, .step = SAGA_NO_STEP};
 	static const struct saga_record grew = {
@@ -263,8 +263,8 @@ static void a_part_is_no_longer_enough_on_the_way_back(void **state)
 	evlog_place_end(&p);
 }
 
-/* A script that asks for it again has to know of the pivot, too. */
-static void a_step_that_failed_behind_the_pivot_needs_a_person(void **state)
+/* A script that repeats the step must also see the pivot, so a partial read is not enough. */
+static void a_step_that_fails_after_the_pivot_is_stuck(void **state)
 {
 	const struct saga_record grew = {.kind = SAGA_ADDED_STEP,
 	                                 .definition = span_str("{\"id\":\"late\",\"run\":\"x\"}")};
@@ -287,7 +287,7 @@ static void a_step_that_failed_behind_the_pivot_needs_a_person(void **state)
 	evlog_place_end(&p);
 }
 
-static void an_end_tells_all_that_a_list_shows(void **state)
+static void the_final_record_is_enough_to_list_a_saga(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	const struct saga_record end = {.kind = SAGA_FINISHED, .committed = true};
@@ -316,8 +316,8 @@ static void count_record(void *arg, const struct saga_record *r)
 	++*(int *)arg;
 }
 
-/* A part was read first, and then the whole. */
-static void each_record_is_told_once(void **state)
+/* The journal is read partially first, and then completely. */
+static void the_callback_gets_each_record_once(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	struct saga_journal part;
@@ -342,7 +342,7 @@ static void each_record_is_told_once(void **state)
 
 static const struct saga_sign signs = {.has_key = true, .key = {7}, .others = "others"};
 
-/* The first records of a saga of ours: SagaBegun, StepStarted. */
+/* Writes the first records of a signed saga: SagaBegun and StepStarted. */
 static void begin_ours(struct evlog_place *p)
 {
 	struct saga_journal j = open_journal(p->s);
@@ -365,7 +365,7 @@ static int read_with(struct evlog_place *p, const struct saga_sign *s)
 	return n;
 }
 
-static void records_count_with_their_key_and_as_many_as_there_were(void **state)
+static void signed_records_need_the_right_key_and_the_expected_count(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	struct saga_sign s = signs;
@@ -387,7 +387,7 @@ static void records_count_with_their_key_and_as_many_as_there_were(void **state)
 	evlog_place_end(&p);
 }
 
-/* Full segments of the log are read where they are mapped. */
+/* Fills a segment of the log, because full segments are read through a memory mapping. */
 static void fill_segment(struct evlog_place *p)
 {
 	char id[] = "a";
@@ -408,7 +408,10 @@ static void fill_segment(struct evlog_place *p)
 	buf_done(&params);
 }
 
-/* Write over what the log has, as another user can, and look at what was read; then put it back. */
+/*
+ * Overwrites the log as another user could, checks that the record which was read is unchanged, and
+ * restores the log.
+ */
 static void change_the_log(void *arg, const struct saga_record *r)
 {
 	static const char params[] = "{\"fails\":\"no\"}";
@@ -435,7 +438,7 @@ static void change_the_log(void *arg, const struct saga_record *r)
 	buf_done(&log);
 }
 
-static void what_was_checked_is_what_is_read(void **state)
+static void a_verified_record_is_unaffected_by_later_changes_to_the_log(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	struct saga_journal j;
@@ -455,17 +458,17 @@ static void what_was_checked_is_what_is_read(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(who_has_not_read_writes_nothing),
-	    cmocka_unit_test(an_attempt_ends_once),
-	    cmocka_unit_test(what_stands_twice_is_passed_over),
-	    cmocka_unit_test(the_last_steps_are_enough_for_the_next_one),
-	    cmocka_unit_test(a_step_is_found_among_many),
-	    cmocka_unit_test(a_part_is_no_longer_enough_on_the_way_back),
-	    cmocka_unit_test(a_step_that_failed_behind_the_pivot_needs_a_person),
-	    cmocka_unit_test(an_end_tells_all_that_a_list_shows),
-	    cmocka_unit_test(each_record_is_told_once),
-	    cmocka_unit_test(records_count_with_their_key_and_as_many_as_there_were),
-	    cmocka_unit_test(what_was_checked_is_what_is_read),
+	    cmocka_unit_test(a_writer_with_an_outdated_view_appends_nothing),
+	    cmocka_unit_test(an_attempt_gets_only_one_outcome),
+	    cmocka_unit_test(duplicate_records_are_ignored),
+	    cmocka_unit_test(a_partial_read_is_enough_to_add_the_next_step),
+	    cmocka_unit_test(a_step_is_found_in_a_long_journal),
+	    cmocka_unit_test(a_rollback_needs_the_whole_journal),
+	    cmocka_unit_test(a_step_that_fails_after_the_pivot_is_stuck),
+	    cmocka_unit_test(the_final_record_is_enough_to_list_a_saga),
+	    cmocka_unit_test(the_callback_gets_each_record_once),
+	    cmocka_unit_test(signed_records_need_the_right_key_and_the_expected_count),
+	    cmocka_unit_test(a_verified_record_is_unaffected_by_later_changes_to_the_log),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

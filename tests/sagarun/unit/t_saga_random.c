@@ -1,9 +1,10 @@
 /*
- * saga: random sagas with random outcomes in a world of effects that can be looked at.
+ * saga: runs random sagas with random outcomes against a simulated world that tracks effects.
  *
- * The world does what the records say: a step's effect is there once or not at all, as its target
- * knows the key.  How an attempt ends, what is done by then, and when everybody is killed is
- * drawn.  The core sees records alone; what it promises is judged by the effects.
+ * The world executes what the records say.  Steps are idempotent, so each effect exists once or not
+ * at all.  The outcome of each attempt, whether it had an effect, and the times at which all
+ * processes are killed are random.  The state machine sees only the records, and the test checks
+ * its guarantees against the effects.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -23,7 +24,7 @@
 #define RECORDS 20000u
 #define S       INT64_C(1000000000)
 
-/* Undos that fail for ever end a saga only by a person's word. */
+/* The probability of each fault.  If undos keep failing, only an operator can end the saga. */
 struct luck {
 	unsigned fail, temp, unknown, kill, undo_fails; /* percent */
 };
@@ -34,14 +35,14 @@ struct saga_world {
 	struct luck luck;
 	uint64_t rand;
 	int64_t now_ns;
-	bool done[STEPS];      /* the effect is there */
-	bool was[STEPS];       /* it was there at some time */
-	bool pivoted;          /* the pivot's effect was there */
-	bool left_out[STEPS];  /* what its `when` says */
-	unsigned maybe[STEPS]; /* attempts of a `once` step after which nobody knows */
+	bool done[STEPS];      /* the step's effect exists */
+	bool was[STEPS];       /* the effect has existed at some time */
+	bool pivoted;          /* the pivot's effect has existed */
+	bool left_out[STEPS];  /* the step's `when` condition is false */
+	unsigned maybe[STEPS]; /* attempts of a `once` step with an unknown outcome */
 	struct saga_record *journal;
 	size_t records;
-	size_t turned; /* people's words */
+	size_t turned; /* the number of operator decisions */
 };
 
 static bool chance(struct saga_world *w, unsigned percent)
@@ -133,7 +134,7 @@ static void record(struct saga_world *w, struct saga_record r)
 	}
 }
 
-/* ---- What a step may count on when it starts, and when it is undone. */
+/* ---- The preconditions for starting and for undoing a step. */
 
 static void check_start(struct saga_world *w, const struct saga_record *r)
 {
@@ -147,7 +148,10 @@ static void check_start(struct saga_world *w, const struct saga_record *r)
 
 		if (r->phase == SAGA_RUN && saga_def_precedes(w->def, i, r->step))
 			assert_true(w->done[i] || other == SAGA_STEP_SKIPPED);
-		/* Whoever needed it is gone, unless nothing undoes that or a person gave it up. */
+		/*
+		 * Each dependent step was undone first, unless it has no undo or an operator
+		 * skipped it.
+		 */
 		if (r->phase == SAGA_UNDO && saga_def_precedes(w->def, r->step, i) &&
 		    w->def->steps[i].undo.argv != NULL)
 			assert_true(!w->done[i] || other == SAGA_STEP_SKIPPED);
@@ -158,7 +162,7 @@ static void check_start(struct saga_world *w, const struct saga_record *r)
 		assert_int_equal(w->maybe[r->step], 0);
 }
 
-/* A step that waits has its effect when it ends well. */
+/* A waiting step takes effect when it succeeds. */
 static void check_end_of_wait(struct saga_world *w, const struct saga_record *r)
 {
 	const struct saga_step *st = &w->s->steps[r->step];
@@ -200,7 +204,7 @@ static void end_run(struct saga_world *w, size_t step, struct saga_record *r)
 	} else {
 		set_done(w, step, true);
 	}
-	/* The target knows the key: what was done before is not refused now. */
+	/* The service is idempotent, so the repeat of a completed step succeeds. */
 	if (r->why == SAGA_EXIT && w->done[step])
 		r->status = 0;
 }
@@ -232,7 +236,7 @@ static void end_attempt(struct saga_world *w, size_t step, bool killed)
 	record(w, r);
 }
 
-/* One of those that run, or all of them at once. */
+/* Ends one random running attempt, or kills all running attempts at once. */
 static void end_some(struct saga_world *w)
 {
 	bool kill = chance(w, w->luck.kill);
@@ -247,7 +251,7 @@ static void end_some(struct saga_world *w)
 			end_attempt(w, i, kill);
 }
 
-/* ---- A person looks and tells the truth. */
+/* ---- An operator who inspects the effects and reports them correctly. */
 
 static void rule(struct saga_world *w)
 {
@@ -277,7 +281,7 @@ static void rule(struct saga_world *w)
 	fail_msg("stuck, and nothing to say");
 }
 
-/* ---- The end. */
+/* ---- Checks after the saga has ended. */
 
 static void check_end(struct saga_world *w)
 {
@@ -292,7 +296,7 @@ static void check_end(struct saga_world *w)
 	assert_true(w->s->state == SAGA_COMMITTED || !w->pivoted);
 }
 
-/* Whoever reads the journal later finds the same. */
+/* Checks that replaying the journal gives the same state. */
 static void check_replay(const struct saga_world *w)
 {
 	struct saga *again = saga_new(w->def, span_str("id"));
@@ -355,7 +359,7 @@ static enum saga_state run_random_saga(struct saga_world *w)
 	return way;
 }
 
-static void effects_are_all_there_or_undone(void **state)
+static void a_saga_either_applies_or_undoes_all_effects(void **state)
 {
 	static const struct luck lucks[] = {
 	    {0, 0, 0, 0, 0},   {5, 5, 5, 2, 5},   {2, 20, 20, 10, 30},
@@ -384,7 +388,7 @@ static void effects_are_all_there_or_undone(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(effects_are_all_there_or_undone),
+	    cmocka_unit_test(a_saga_either_applies_or_undoes_all_effects),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* record: what is written is read again, and what nobody wrote is refused. */
+/* record: journal records survive a round trip, and invalid records are rejected. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,7 +13,7 @@
 static const char definition[] =
     "{\"saga\":\"s\",\"steps\":[{\"id\":\"a\",\"run\":\"x\"},{\"id\":\"b\",\"run\":\"x\"}]}";
 
-/* Texts are compared by their bytes, all else as a whole. */
+/* Compares the text members by content, and all other members as raw memory. */
 static void assert_same(const struct saga_record *read, const struct saga_record *want)
 {
 	struct saga_record got = *read;
@@ -105,7 +105,7 @@ static void records_are_read_as_they_were_written(void **state)
 	saga_def_free(def);
 }
 
-static void what_is_no_record_is_refused(void **state)
+static void invalid_records_are_rejected(void **state)
 {
 	static const char *const bad[][2] = {
 	    {"Placed", "{}"},
@@ -135,7 +135,7 @@ static void what_is_no_record_is_refused(void **state)
 	saga_def_free(def);
 }
 
-static void ids_are_checked(void **state)
+static void saga_ids_are_validated(void **state)
 {
 	static const char *const good[] = {"a", "7", "deploy-1.2.3~rc1+b@x=y_z"};
 	static const char *const bad[] = {"",    ".a",       "-a", "a:b", "a/b",
@@ -153,7 +153,7 @@ static void ids_are_checked(void **state)
 	assert_false(saga_id_is_valid(longest, SAGA_ID_MAX + 1));
 }
 
-static void attempts_have_ids(void **state)
+static void attempt_ids_contain_the_saga_step_phase_and_number(void **state)
 {
 	struct buf b = {0};
 
@@ -169,9 +169,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(records_are_read_as_they_were_written),
-	    cmocka_unit_test(what_is_no_record_is_refused),
-	    cmocka_unit_test(ids_are_checked),
-	    cmocka_unit_test(attempts_have_ids),
+	    cmocka_unit_test(invalid_records_are_rejected),
+	    cmocka_unit_test(saga_ids_are_validated),
+	    cmocka_unit_test(attempt_ids_contain_the_saga_step_phase_and_number),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* sign: a record is known by its attribute, and no other one by the same. */
+/* sign: the signature attribute of a record verifies that record, and no other record. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,7 +16,7 @@
 static const struct sign_record record = {SPAN("saga-a"), SPAN("StepAdded-1"), SPAN("StepAdded"),
                                           SPAN("{\"n\":1}")};
 
-static void a_signed_record_is_known_among_other_attributes(void **state)
+static void a_signature_is_verified_among_other_attributes(void **state)
 {
 	const struct saga_sign s = {.key = {1}};
 	struct buf b = {0};
@@ -30,7 +30,7 @@ static void a_signed_record_is_known_among_other_attributes(void **state)
 	buf_done(&b);
 }
 
-static void any_other_record_or_key_has_another_one(void **state)
+static void a_signature_does_not_match_another_record_or_key(void **state)
 {
 	const struct saga_sign s = {.key = {1}}, key = {.key = {2}};
 	struct sign_record other[] = {record, record, record, record, record};
@@ -42,7 +42,7 @@ static void any_other_record_or_key_has_another_one(void **state)
 	other[1].id = span_str("StepAdded-2");
 	other[2].type = span_str("StepEnded");
 	other[3].data = span_str("{\"n\":2}");
-	/* The same bytes, divided otherwise. */
+	/* The bytes are the same, but the boundary between the two fields has moved. */
 	other[4].stream = span_str("saga-aS");
 	other[4].id = span_str("tepAdded-1");
 	sign_put_mac(&b, &s, &record);
@@ -56,8 +56,8 @@ static void any_other_record_or_key_has_another_one(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_signed_record_is_known_among_other_attributes),
-	    cmocka_unit_test(any_other_record_or_key_has_another_one),
+	    cmocka_unit_test(a_signature_is_verified_among_other_attributes),
+	    cmocka_unit_test(a_signature_does_not_match_another_record_or_key),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

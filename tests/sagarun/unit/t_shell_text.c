@@ -1,4 +1,4 @@
-/* shell_text: what is told of a text for the shell, and where it is silent. */
+/* shell_text: tests which shell commands cause a warning, and which do not. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -27,7 +27,7 @@ static void expect_unseen(const char *text, char *const *by, enum shell_text_ris
 		fail_msg("%s: '%.*s'", text, (int)found.len, found.p);
 }
 
-static void failures_that_nobody_sees_are_found(void **state)
+static void failures_that_the_shell_would_ignore_are_found(void **state)
 {
 	static const char *const fine[] = {
 	    "",
@@ -165,7 +165,7 @@ static void findings_in_random_code_have_a_cause(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(failures_that_nobody_sees_are_found),
+	    cmocka_unit_test(failures_that_the_shell_would_ignore_are_found),
 	    cmocka_unit_test(variables_that_cron_lacks_are_found),
 	    cmocka_unit_test(comments_are_distinguished_from_other_uses_of_the_hash_sign),
 	    cmocka_unit_test(findings_in_random_code_have_a_cause),

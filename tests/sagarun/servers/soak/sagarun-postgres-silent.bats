@@ -1,4 +1,4 @@
-# A connection to PostgreSQL that stays open, but does not reply.
+# Tests connections to PostgreSQL that stay open, but get no replies.
 
 load ../../../dlock/lib/dlock
 load ../../../lib/postgres
