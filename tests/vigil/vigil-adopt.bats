@@ -1,5 +1,5 @@
 # vigil adopt: the jobs of a host that has a new name.
-# shellcheck disable=SC2034 # host.bash reads ahead
+# shellcheck disable=SC2034 # host.bash reads $ahead
 
 load lib/host
 

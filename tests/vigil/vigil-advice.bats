@@ -19,7 +19,7 @@ on_terminal() { as root script -qec "$1" /dev/null </dev/null | tr -d '\r'; }
 	[ -z "$(as root vigil run dump -- true 2>&1)" ]
 }
 
-@test "a test message comes with the jobs of each receiver" {
+@test "a test message lists the jobs of each receiver" {
 	local write='umask 077; mkdir -p /etc/shoal; cat >/etc/shoal/vigil-receivers'
 	printf '%s\n' 'job=ann:dump command true 1' "job='backup*, dump' command true 2" \
 	    'command true 3' | as root sh -c "$write"

@@ -1,4 +1,4 @@
-# What vigil(1) promises for vigil check and the verbs that look.
+# Tests vigil check and the verbs that display jobs, as documented in vigil(1).
 
 # shellcheck disable=SC2030,SC2031 # each test has an environment of its own
 
@@ -77,7 +77,7 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 	[ "$(vigil log a | wc -l)" -eq 1 ]
 }
 
-@test "a run goes on as long as its command, also when the wrapper is killed" {
+@test "a run lasts as long as its command, even if the wrapper is killed" {
 	vigil run a -- sh -c 'trap "" TERM; echo $$ >new; mv new pid; while :; do sleep 0.1; done' \
 	    3>&- &
 	pid=$!
@@ -85,7 +85,7 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 	kill -9 "$pid"
 	wait "$pid" || :
 	now=$(state a)
-	kill -9 "$(<pid)" || now=running # it has ended before we looked: nothing is known
+	kill -9 "$(<pid)" || now=running # it ended before the check, so any state is valid
 	[ "$now" = running ]
 	wait_for 60 late
 	[[ $(<mail) == 'a on HOST failed: killed, end unknown'* ]]
@@ -143,7 +143,7 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 	[ "$(vigil check --disk 0% --memory 100% --load 10000)" = '' ]
 	vigil check --disk 100% --memory 100% --load 10000 | grep -q 'disk /: .*; well again since'
 	vigil check --disk 100% --memory 0 --load 10000 | grep -q ': memory: '
-	rm store/table # with the text in it
+	rm store/table # the table holds the text of the problem
 	vigil check --disk 100% --memory 100% --load 10000 | grep -q ': memory: well again since'
 }
 
@@ -191,7 +191,7 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 	check
 	evlog -s store/events retain | grep -q 500
 	[ "$(evlog -s store/events read --all -o data | jq -r '.job // empty')" = a ]
-	rm store/table # it is folded again
+	rm store/table # the table is rebuilt from the events
 	[ "$(state a)" = ok ]
 }
 
@@ -258,13 +258,13 @@ b on HOST failed: exit 1 at TIME, after TOOK' ]
 	set_disk_faults store 'full 0'
 	with_faulty_disk store check >mail
 	grep -q '^a on HOST failed: ' mail
-	set_disk_faults store 'full 0' 'wall 10800' # three hours later: between 128 and 256 minutes
+	set_disk_faults store 'full 0' 'wall 10800' # 3 hours later, between 128 and 256 minutes
 	[ "$(with_faulty_disk store check)" = '' ]
 	set_disk_faults store
 	check >mail
 	grep -q '^a on HOST failed: ' mail
 	[ "$(check)" = '' ]
-	# A store that cannot even be made.
+	# In this case the store cannot even be created.
 	export VIGIL_STORE=$PWD/other
 	mkdir other
 	set_disk_faults other 'full 0'

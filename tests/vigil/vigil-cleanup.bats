@@ -1,4 +1,4 @@
-# What vigil removes is its own, and is not needed any more.
+# vigil removes only files that it has created and no longer needs.
 
 load lib/vigil
 

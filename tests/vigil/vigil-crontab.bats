@@ -1,4 +1,4 @@
-# vigil crontab: which jobs nobody watches, and tables with vigil run in them.
+# vigil crontab: lists the unmonitored jobs, and wraps crontab lines in vigil run.
 
 bats_require_minimum_version 1.5.0
 load ../lib/common
@@ -8,7 +8,7 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || return
 	export VIGIL_STORE=$PWD/store
 	mkdir bin
-	# A host whose user has the table `own`.
+	# A stub of crontab(1) prints the file `own` as the user's crontab.
 	printf '#!/bin/sh\n[ "$*" = -l ] && exec cat "%s/own"\n' "$PWD" >bin/crontab
 	chmod +x bin/crontab
 	PATH=$PWD/bin:$PATH
@@ -56,7 +56,7 @@ setup() {
 	vigil crontab --wrap >new
 	grep -q "run backup '0 2" new
 	rm own
-	# crontab new would remove all jobs if this were empty and a success.
+	# If this succeeded with empty output, `crontab new` would then remove all jobs.
 	run --separate-stderr vigil crontab --wrap
 	[ "$status" -eq 66 ]
 	[ -z "$output" ]

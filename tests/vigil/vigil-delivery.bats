@@ -1,4 +1,5 @@
-# What the receivers and the API of vigil serve get: outputs, credentials, problems and verdicts.
+# Tests the data in the notifications and the API of vigil serve: outputs, credentials, problems and
+# verdicts.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -19,7 +20,7 @@ fails_and_recovers() {
 	} | report
 }
 
-# last_alerts PROGRAM: what jq says about the last request to the Alertmanager.
+# last_alerts PROGRAM: prints the last request to Alertmanager through a jq program.
 last_alerts() { grep '^POST' manager | tail -n 1 | cut -d ' ' -f 4- | jq -r "$1"; }
 last_alerts_are() { [ "$(last_alerts '[.[].labels.name] | sort | join(" ")')" = "$1" ]; }
 

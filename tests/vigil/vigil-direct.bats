@@ -69,7 +69,7 @@ start_run() {
 	has_state nightly ok
 }
 
-@test "a killed run that a retry has made up for is logged, without an alert" {
+@test "a killed run whose retry has succeeded is logged, without an alert" {
 	serve_with_clock
 	start_run
 	kill -KILL "$wrapper"
@@ -89,7 +89,7 @@ start_run() {
 	has_state nightly ok
 }
 
-@test "a run is alive for as long as its client repeats the beginning" {
+@test "a run counts as alive for as long as its client resends the start record" {
 	local url='/v1/run?id=0194a5b0-0000-7000-8000-000000000001'
 	VIGIL_STORE=$PWD/other vigil run nightly 1d -- true
 	head -qn 1 other/runs/*/* >beginning
@@ -101,7 +101,7 @@ start_run() {
 	has_state nightly running
 }
 
-@test "the client repeats the beginning" {
+@test "the client resends the start record while the run lasts" {
 	needs faketime
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
 	receiver requests 200
@@ -170,7 +170,7 @@ start_run() {
 	[[ $(vigil ls) == *local* && -z $(job_names) ]]
 }
 
-@test "the server ignores a repeated end and a late beginning, and refuses other bodies" {
+@test "the server ignores a repeated end and a late start, and refuses other bodies" {
 	local url
 	VIGIL_STORE=$PWD/other vigil run nightly 1d -- echo 'done'
 	cat other/runs/*/* >whole

@@ -27,7 +27,8 @@ known() {
 }
 events() { as root grep -rao JobScheduled /var/lib/shoal/vigil/events | wc -l; }
 
-# checks FROM TO [USER]: the jobs that the checks report from one minute after 10:00 to another.
+# checks FROM TO [USER]: runs a check each minute from 10:FROM to 10:TO, and prints the jobs that
+# are reported as late.
 checks() {
 	local minute
 	for minute in $(seq -w "$1" "$2"); do
@@ -159,7 +160,7 @@ checks() {
 	[[ $(known) == *root:mine* && $(known) != *bob:* ]]
 }
 
-# unseen USER [ARGUMENT]...: the jobs that vigil crontab warns about.
+# unseen USER [ARGUMENT]...: prints the jobs that vigil crontab warns about.
 unseen() {
 	as "$1" vigil crontab "${@:2}" 2>&1 >/dev/null |
 	    sed -n "s/.*job '\([^']*\)' will not be monitored.*/\1/p" | paste -sd ' '

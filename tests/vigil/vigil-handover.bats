@@ -1,4 +1,4 @@
-# The checks that pass jobs between root and a user, killed at each call.
+# Kills the checks that hand jobs over between root and a user, at each system call.
 # shellcheck disable=SC2034,SC2317 # host.bash reads ahead, and at_each_call runs promise
 
 load lib/host

@@ -1,5 +1,5 @@
-# Hosts that have joined a server: what vigil check sends, and what join writes.
-# shellcheck disable=SC2034 # serve takes listen
+# Tests hosts that have joined a server: the reports of vigil check, and the files that join writes.
+# shellcheck disable=SC2034 # serve reads $listen
 bats_require_minimum_version 1.5.0
 
 load lib/server
@@ -10,10 +10,10 @@ setup() {
 }
 teardown() { server_teardown; }
 
-# check: that of this host, for the server.
+# check: runs the check of this host, which reports to the server.
 check() { vigil check --no-host --server "$at" --key-file hosts.key; }
 
-# on HOST-STORE COMMAND...: with another store, as another host would have.
+# on HOST-STORE COMMAND...: runs the command with another store, to simulate another host.
 on() { VIGIL_STORE=$PWD/$1 "${@:2}"; }
 
 # bats test_tags=quick
@@ -30,7 +30,7 @@ on() { VIGIL_STORE=$PWD/$1 "${@:2}"; }
 	check
 	job="/v1/job?host=$(json '.list[0].host')&job=backup&user=$(id -un)"
 	[ "$(json '.job.history | length' "$job")" = 2 ]
-	# What was told there is told here, too.
+	# Alerts that were passed to the server count as sent on the host too.
 	run -0 vigil check --no-host
 	[ -z "$output" ]
 }
@@ -86,7 +86,7 @@ on() { VIGIL_STORE=$PWD/$1 "${@:2}"; }
 	VIGIL_STORE=$PWD/mon serve --key-file other.key
 	run -0 check
 	[ -z "$output" ]
-	# The same an hour later: then the host speaks for itself.
+	# After more than an hour of this, the host reports the outage and its own alerts itself.
 	[ -z "${SHOAL_SAN-}" ] || return 0
 	needs faketime
 	later=$(date -u -d '+2 hours' '+%F %T')
@@ -109,7 +109,7 @@ on() { VIGIL_STORE=$PWD/$1 "${@:2}"; }
 	line='check --server http://mon:8520 --key-file /etc/shoal/vigil.key'
 	grep -qE "^\* \* \* \* \*  root  test ! -x (/.*/vigil) \|\| \1 $line$" \
 	    image/etc/cron.d/vigil
-	# Another server and another key are fine: the files are join's own.
+	# join may overwrite its own files with another server and another key.
 	vigil keygen other.key
 	vigil join --root image http://other:1 <other.key
 	cmp other.key image/etc/shoal/vigil.key

@@ -1,6 +1,6 @@
-# The verbs of vigil that write, killed at each call: tests/lib/killed.bash.
+# Kills each writing verb of vigil at each system call; see tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
@@ -11,14 +11,14 @@ setup() {
 }
 teardown() { killed_teardown; }
 
-# Files without a line go when they are a minute old.
+# A check removes empty run files only after a minute, so they are backdated first.
 check_all() {
 	find v/runs -type f -empty -exec touch -d '1 hour ago' {} +
 	vigil check --no-host >told
 }
 
-# is_once JOB STATUS...: at most one run of it is there, with a true end or as one whose end is
-# unknown.
+# is_once JOB STATUS...: the job has at most one run, which either has one of these statuses or is
+# recorded as lost.
 is_once() {
 	local end
 	end=$(vigil log --json "$1" 2>/dev/null | jq 'if .lost then "lost" else .status end') || :
@@ -33,7 +33,7 @@ is_once() {
 		[ ! -e ran ] || [ "$(wc -l <ran)" -le 1 ]
 		wait_for 30 sh -c '! vigil ls --json | grep -q "\"running\":1"'
 		check_all
-		is_once a 3 137 143 # it may be the command that was killed
+		is_once a 3 137 143 # the kill may have hit the command
 		[ "$status" -ne 3 ] || [ "$(vigil log --json a | jq .status)" = 3 ]
 	}
 	helpers+=(wait_for)
@@ -110,13 +110,13 @@ is_once() {
 	victim() { vigil check --no-host --server "$at"; }
 	promise() {
 		vigil check --no-host --server "$at"
-		# The same two runs come again and again from each kill's copy of the host.
+		# Each iteration resends the same two runs from a new copy of the host.
 		vigil ls -s "$at" --json | jq -se 'length == 2 and all(.history | length == 1)'
 	}
 	killed_at_each_call
 }
 
-# server: it serves when this returns, unless it has ended; its pid in $server.
+# server: starts the server, and waits until it listens or has exited.  Sets $server to its pid.
 server() {
 	rm -f port
 	[ -p never ] || mkfifo never
@@ -125,7 +125,7 @@ server() {
 	server=$!
 	until [ -e port ] || ! kill -0 "$server" 2>/dev/null; do read -rt 0.01 <>never || :; done
 }
-# ping_all STATUS: says which jobs were acknowledged.
+# ping_all STATUS: pings the jobs a, b and c, and prints the jobs whose ping was acknowledged.
 ping_all() {
 	local job
 	for job in a b c; do
@@ -147,7 +147,7 @@ ping_all() {
 		vigil ls -s "http://127.0.0.1:$(cat port)" --json >seen
 		while read -r job; do grep "\"job\":\"$job\"" seen; done <../out
 		ping_all 1 | wc -l | grep -x 3
-		# Somebody hears of each, whatever was killed in between.
+		# Each failure must be reported, whichever process was killed.
 		for job in a b c; do wait_for 30 grep -q "$job on ping failed" mail; done
 		kill "$server"
 		wait "$server"
@@ -178,7 +178,7 @@ ping_all() {
 	}
 	victim() { vigil join --root image http://mon:8520 <key; }
 	promise() {
-		# Each file is whole or not there, and joining again ends it.
+		# Each file is either complete or absent, and a second join finishes the work.
 		[ ! -e image/etc/shoal/vigil.key ] || cmp key image/etc/shoal/vigil.key
 		[ ! -e image/etc/cron.d/vigil ] || grep -q 'check --server' image/etc/cron.d/vigil
 		vigil join --root image http://mon:8520 <key

@@ -1,4 +1,4 @@
-# All hosts report at the same second: nothing is lost, and the page stays quick.
+# All hosts report in the same second: no run is lost, and the page stays responsive.
 bats_require_minimum_version 1.5.0
 
 load lib/server
@@ -6,8 +6,8 @@ load lib/server
 setup() { server_setup; }
 teardown() { server_teardown; }
 
-# reports HOSTS JOBS: a file h1, h2 ... for each host, with the begin and the end of each job, and
-# the file curls, by which curl sends them all.
+# reports HOSTS JOBS: writes a report for each host to the files h1, h2 and so on, with the start
+# and end of each job.  The curl configuration in the file curls sends all of them.
 reports() {
 	awk -v hosts="$1" -v jobs="$2" -v at="$at" -v now="$(stamp 0)" \
 	    -v begin="$(stamp -60)" -v due="$(stamp 86340)" '
@@ -75,7 +75,7 @@ all_have_one() {
 		# Another process may get the port of a killed server, and never answer.
 		curl -sS -m 10 -Z --parallel-max 20 -K curls >answers 2>&1 3>&- &
 		sending=$!
-		sleep "0.0$((RANDOM % 100))" # any moment will do
+		sleep "0.0$((RANDOM % 100))" # kill at a random time
 		kill -9 "$server"
 		wait "$server" "$sending" || :
 		before=$at

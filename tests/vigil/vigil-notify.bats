@@ -18,7 +18,7 @@ teardown() {
 receivers() { printf '%s\n' "$@" >vigil-receivers; }
 fail_job() { run -1 vigil run "$1" 24h -- false; }
 check() { vigil check --no-host "$@"; }
-# jobs_in FILE: the jobs that the messages in the file are about, in order.
+# jobs_in FILE: prints the jobs that the messages in the file are about, in order.
 jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 
 # bats test_tags=quick
@@ -266,7 +266,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	fail_job two
 	check --server "$at" --key-file key
 	[ ! -e got ]
-	# Without a receiver that works, no process starts under libfaketime.
+	# The file's mode makes the check refuse it, so no receiver starts under libfaketime.
 	chmod 644 vigil-receivers
 	run -78 faketime -f +2h vigil check --no-host --server "$at" --key-file key
 	chmod 600 vigil-receivers

@@ -1,4 +1,4 @@
-# What vigil run does when it cannot write the output of its command.
+# Tests vigil run when it cannot write the output of its command.
 
 load lib/vigil
 

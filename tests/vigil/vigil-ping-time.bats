@@ -1,4 +1,4 @@
-# What vigil-ping(7) promises about schedules and alerts, as time passes.
+# Tests schedules and alerts over time, as documented in vigil-ping(7).
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -69,7 +69,7 @@ after() {
 @test "a start without an end is reported after the grace period, until the job succeeds" {
 	serve_with_clock
 	[ "$(ping 'any/a/start?every=24h&grace=5m')" = 200 ]
-	# Without a grace of its own, a tenth of the period would be too short for the run.
+	# Job b has no explicit grace period.  A tenth of its period would be too short for the run.
 	[ "$(ping 'any/b/start?every=10m')" = 200 ]
 	after 4 a running
 	after 2 a HUNG

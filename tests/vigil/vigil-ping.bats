@@ -1,4 +1,4 @@
-# What vigil-ping(7) promises about addresses, actions, output and rights.
+# Tests addresses, actions, output and rights, as documented in vigil-ping(7).
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -12,7 +12,7 @@ uuid=5bf66975-d4c7-4bf5-bcc8-b8d8a82ea278
 one=0b3dff70-2a5b-4d0f-9d4c-6a4e6d5b8a11
 two=5f0a9c3e-8f53-4c9e-8f0e-2b1a7f3d9c22
 
-# result_of JOB: its state and its last status.
+# result_of JOB: prints the job's state and its last status.
 result_of() { job "$1" '"\(.job.state) \(.last.status)"'; }
 
 # each_action_works ADDRESS JOB
@@ -303,7 +303,8 @@ each_action_works() {
 }
 
 @test "the requests of runitor work" {
-	# It sends POST and text/plain, the start without a body, and the status even if it is 0.
+	# runitor sends POST requests as text/plain.  Its start ping has no body, and it sends the
+	# exit status even if that is 0.
 	runitor_run() {
 		local how=(-H 'Content-Type: text/plain' -A runitor)
 		[ "$(ping "$1/start$3" "${how[@]}" -d '')" = 200 ]

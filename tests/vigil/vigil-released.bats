@@ -1,5 +1,5 @@
-# The stores of vigil that releases have written: today's programs know their jobs, and report each
-# problem once across the upgrade.  tests/released/write-stores says what is in them.
+# Tests stores that earlier releases wrote: the current programs know their jobs, and report each
+# problem once across the upgrade. tests/released/write-stores describes their content.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 

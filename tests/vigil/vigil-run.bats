@@ -1,10 +1,10 @@
-# What vigil(1) promises for vigil run, and for jobs that cannot be wrapped.
+# Tests vigil run, and the verbs for jobs that cannot be wrapped, as documented in vigil(1).
 
 load lib/vigil
 
 setup() { vigil_setup; }
 teardown() {
-	: >stop # what a command has left ends by that
+	: >stop # makes leftover processes of the commands exit
 	[ -z "${pid-}" ] || stop "$pid"
 }
 
@@ -162,7 +162,7 @@ teardown() {
 	vigil ping a 24h
 	[ "$(check)" = 'a on HOST is well again since TIME' ]
 	vigil start a
-	vigil start a # nobody will tell the end of the first one
+	vigil start a # the first run never gets an end
 	vigil end a
 	[ "$(vigil log --json a | jq -c .lost | paste -sd ' ')" = 'null null true null' ]
 }

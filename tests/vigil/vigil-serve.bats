@@ -1,4 +1,4 @@
-# What vigil-serve(8) promises: it records the reports of hosts, and delivers each alert.
+# Tests that vigil serve records the reports of hosts and delivers each alert; see vigil-serve(8).
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -9,7 +9,7 @@ load lib/server
 setup() { server_setup; }
 teardown() { server_teardown; }
 
-# ping PATH [CURL-ARGUMENT...]: the status, and the text of the answer in the file body.
+# ping PATH [CURL-ARGUMENT...]: prints the HTTP status, and leaves the reply in the file body.
 ping() { curl -s -m 60 -o body -w '%{http_code}' "${@:2}" "$at/ping/$1"; }
 
 state_of() { json ".list[] | select(.job == \"$1\") | \"\(.host) \(.state) \(.status)\""; }
@@ -71,7 +71,7 @@ state_of() { json ".list[] | select(.job == \"$1\") | \"\(.host) \(.state) \(.st
 	for bad in '' '{}' junk '{"host":"a b"}' "$(word ping)"; do
 		run -22 curl -sf --data-binary "$bad" "$at/v1/report"
 	done
-	# Text of others is text.
+	# Markup and escape sequences from a host must be treated as plain text.
 	{
 		word evil '"notes":[{"name":"<b>","text":"\u001b[31m"}]'
 		ended evil x -5 1 1 '\u001b]0;x\u0007\u0000<script>'
@@ -114,7 +114,7 @@ state_of() { json ".list[] | select(.job == \"$1\") | \"\(.host) \(.state) \(.st
 		ended host3 other -60 1 4
 	} | report
 	wait_for 60 grep -q 'other on host3 failed' mail
-	# A kill before the mail was noted as sent makes it come again.
+	# A notification is repeated if the kill came before it was recorded as sent.
 	[ "$(sort -u mail | grep -c 'failed')" = 2 ]
 }
 
@@ -151,7 +151,7 @@ state_of() { json ".list[] | select(.job == \"$1\") | \"\(.host) \(.state) \(.st
 	[ "$(json .untold)" = 1 ]
 	stop "$server"
 	touch up
-	# Another command takes the place of the one that has failed.
+	# A different command replaces the failing notifier, and gets its pending notification.
 	serve --notify 'test -e up && cat >>mail'
 	wait_for 60 grep -q 'backup on db1 failed' mail
 	wait_for 60 all_told
@@ -173,7 +173,7 @@ all_told() { [ "$(json .untold)" = 0 ]; }
 	stop "$server"
 	faketime=$(faketime -f +0 printenv LD_PRELOAD)
 	(
-		# It is back when it has failed five times; the first message is the one that waits.
+		# The notifier recovers after five failures, with the first message pending.
 		export LD_PRELOAD=$faketime FAKETIME='+0 x30'
 		serve --silence 100d --notify 'cat >text; echo >>tries
 		    [ "$(wc -l <tries)" -gt 5 ] || exit 1
@@ -222,7 +222,7 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	wait_for 60 grep -q ': server: cannot store runs: .*No space left' mail
 	wait_for 60 grep -q 'sending them from memory' log
 	curl -s "$at/readyz" | grep -q 'messages.*notifications are held only in memory: '
-	# Another server tells it, too.
+	# A peer server also reports the problem.
 	VIGIL_STORE=$PWD/other serve --notify 'cat >>others' --peer "$first"
 	wait_for 60 grep -q '^vigil@127.0.0.1: server: cannot store runs: ' others
 	at=$first
@@ -250,7 +250,7 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	serve --notify false --notify false
 	fails one 1
 	stop "$server"
-	# The second one is no more: nothing is kept for it.
+	# The second notifier is removed, so its queue is removed too.
 	serve --notify false
 	fails two 2
 	fails three 3
@@ -264,7 +264,7 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	grep -q 'one on db1' first
 	wait_for 60 grep -rq 'message is damaged' store/server/pending
 	rm store/server/pending/*/"${damaged##*/}"
-	# Without the first one, the second one goes on where it was itself.
+	# When the first notifier is removed, the second continues from its own position.
 	stop "$server"
 	serve --notify false --notify 'cat >>second'
 	fails four 1
@@ -304,7 +304,7 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	serve --notify 'cat >>mail'
 	{
 		word db1
-		ended db1 backup -89880 1 0 '' 24h # late in two minutes
+		ended db1 backup -89880 1 0 '' 24h # becomes late in two minutes
 		ended db1 certs -60 1 0
 	} | report
 	{
@@ -312,7 +312,8 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 		ended db2 backup -60 1 0
 	} | report
 	stop "$server"
-	# Ten minutes in two seconds: one host goes on, the other one is silent.
+	# The clock runs ten minutes in two seconds.  One host keeps reporting, and the other is
+	# silent.
 	faketime=$(faketime -f +0 printenv LD_PRELOAD)
 	(
 		export LD_PRELOAD=$faketime FAKETIME='+0 x300'
@@ -326,7 +327,7 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	wait_for 60 both_are_gone
 	run -1 grep 'is late' mail
 }
-# With that clock the server gives a request a thirtieth of a second.
+# With the accelerated clock, the server's request timeout is a thirtieth of a second.
 both_are_gone() { [ "$(json '.gone | length')" = 2 ]; }
 
 @test "two servers watch each other" {
@@ -335,7 +336,7 @@ both_are_gone() { [ "$(json '.gone | length')" = 2 ]; }
 	VIGIL_STORE=$PWD/other serve --peer "$first"
 	wait_for 60 knows_peer "$first"
 	wait_for 60 knows_peer "$at"
-	# A restart of one is no sign of life of the other one.
+	# Restarting one server must not count as a heartbeat from the other server.
 	stop "${servers[0]}"
 	heard=$(curl -s "$at/metrics" | grep '^vigil_host_last_heard')
 	stop "$server"
@@ -377,7 +378,7 @@ knows_peer() {
 	curl -sf -X POST "$at/v1/forget?$key"
 	[ "$(json .jobs)" = 0 ]
 	run -22 curl -sf -X POST "$at/v1/forget?$key"
-	# A host that is no more.
+	# A retired host can be forgotten too.
 	{
 		word db2
 		ended db2 a -60 12 0

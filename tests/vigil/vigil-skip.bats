@@ -22,7 +22,7 @@ open_breaker() {
 	breaker trip "$1"
 }
 
-# --- the channel ---
+# --- how a skip is passed to vigil run ---
 
 @test "a skip is passed up through shells, scripts, timeout and another vigil run" {
 	dlock $once job true
@@ -113,7 +113,8 @@ make_list_sender() {
 	[ "$(state nb)" = ok ]
 }
 
-# hourly COMMAND...: runs it as the job "sync" each hour for four hours, and prints the alerts.
+# hourly COMMAND...: runs the command as the job "sync" each hour for four hours, and prints the
+# alerts.
 hourly() {
 	local hour
 	vigil run sync 1h -- true
@@ -130,7 +131,7 @@ hourly() {
 	[[ ${#lines[@]} = 1 && $output == 'sync on '*' is late'*'breaker is open'* ]]
 }
 
-@test "a job that always exits with 75 is reported once" {
+@test "a job that always exits with status 75 is reported once" {
 	needs_faketime
 	run -0 hourly -- sh -c 'exit 75'
 	[[ ${#lines[@]} = 1 && $output == 'sync on '*' is late'*75* ]]
@@ -158,7 +159,7 @@ hourly() {
 
 # --- the recipe of README.md ---
 
-# as HOST COMMAND...: runs it with the stores and the name of that host.
+# as HOST COMMAND...: runs the command with the stores and the name of that host.
 as() { VIGIL_STORE=$PWD/$1/vigil TALLY_STORE=$PWD/$1/tally ./on "$@"; }
 
 # night 0|1 [OPTION]: all hosts run the crontab line at once, and then their check.  The two nights
@@ -180,7 +181,7 @@ check_hosts() {
 	done
 }
 
-# The recorded outcomes of the last run on each host, sorted.
+# Prints the recorded outcome of the last run on each host, sorted.
 outcomes() {
 	local host
 	for host in h1 h2 h3; do

@@ -1,4 +1,4 @@
-# What vigil check reports as minutes, hours and days pass.
+# Tests the reports of vigil check as minutes, hours and days pass.
 
 load lib/vigil
 

@@ -1,12 +1,12 @@
 #!/bin/bash
-# What vigil run adds to a command, beside env(1) and timeout(1), and what vigil check takes for
-# many runs.  `make bench BENCH=vigil` runs it.
+# Measures the overhead of vigil run, compared with env(1) and timeout(1), and the time that vigil
+# check needs for many runs. `make bench BENCH=vigil` runs it.
 #
-# RUNS=500       runs of each command, by turns
-# JOBS=1000      runs that one check takes
+# RUNS=500       runs of each command, alternating
+# JOBS=1000      runs that one check collects
 # QUICK=1        a smoke run: 10 runs of each, 20 for the check
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# No time is asserted: the exit status is 0 unless a command failed.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${RUNS:=10}" "${JOBS:=20}"
@@ -16,7 +16,7 @@ mkdir -p "$dir" && cd "$dir" || exit
 trap 'rm -rf "$dir"' EXIT
 export VIGIL_STORE=$dir/store
 
-# bench_time ends a command at "--", so each one is a script of its own.
+# bench_time treats "--" as the end of a command, so each command is put in a script.
 i=0 scripts=()
 for before in '' 'env' 'timeout 5' 'vigil run a 24h --' 'vigil run a 24h --no-output --'; do
 	i=$((i + 1))

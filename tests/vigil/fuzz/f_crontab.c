@@ -1,6 +1,6 @@
 /*
- * crontab: any table.  A line that can be wrapped is a line of a table again, of the same time,
- * with the same input, and watched; names are valid.
+ * crontab: parses arbitrary input as a crontab.  A wrapped line must again be one valid line with
+ * the same schedule and input, and must count as monitored.  Generated job names must be valid.
  */
 #include <stdint.h>
 #include <stdlib.h>

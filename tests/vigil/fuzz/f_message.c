@@ -1,4 +1,6 @@
-/* message: any input is handled as a receiver's line, a stored notification and an error reply. */
+/*
+ * message: parses arbitrary input as a receiver's line, a stored notification and an error reply.
+ */
 #include "fuzz.h"
 #include "vigil/notify/message_format.h"
 

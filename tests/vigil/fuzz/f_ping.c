@@ -1,4 +1,4 @@
-/* ping: any path is taken apart within its bounds, or refused. */
+/* ping: an arbitrary URL path is either rejected, or parsed without reading out of bounds. */
 #include <errno.h>
 #include <string.h>
 

@@ -1,4 +1,7 @@
-/* report: any body is read within its bounds; each line is a record of the host, or refused. */
+/*
+ * report: an arbitrary body is parsed without reading out of bounds.  Each line is either rejected
+ * or gives a record of the reporting host.
+ */
 #include <errno.h>
 
 #include "fuzz.h"

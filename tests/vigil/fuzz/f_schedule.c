@@ -1,4 +1,7 @@
-/* schedule: whatever is read, its begins come one after the other, and end at some time. */
+/*
+ * schedule: for any accepted schedule, the start times increase, and the search for them
+ * terminates.
+ */
 #include <errno.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -9,7 +12,7 @@
 
 #define S INT64_C(1000000000)
 
-/* An hour more in every second half of a year. */
+/* Returns a UTC offset that is one hour larger in the second half of each year. */
 static int64_t summer(int64_t wall_ns)
 {
 	return wall_ns / S % 31556952 > 15778476 ? 7200 : 3600;

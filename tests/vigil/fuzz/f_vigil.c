@@ -1,6 +1,6 @@
 /*
- * vigil: the files that users leave for vigil check, and the tables beside a store.  A record that
- * is taken for sound can be kept, and told of.
+ * vigil: parses arbitrary input as a run file, an event and a saved job table.  Any accepted record
+ * can be applied to a table, and its alerts can be formatted.
  */
 #include <string.h>
 

@@ -63,13 +63,13 @@ needs_clock() {
 	ahead=+0
 }
 
-# mail_of USER [OPTION]...: all that the user's check prints, without times.
+# mail_of USER [OPTION]...: runs the user's check, and prints its output without times.
 mail_of() {
 	{ as "$1" vigil check --no-host "${@:2}" 2>&1 || echo "exit $?"; } |
 	    sed -E 's/[0-9]{4}-[0-9]{2}-[0-9]{2} [0-9:]{5}/TIME/g; s/, after [0-9.a-z]+//'
 }
 
-# jobs_of USER: the table that the user sees, in one line.
+# jobs_of USER: prints the jobs that the user sees, on one line.
 jobs_of() {
 	as "$1" vigil ls --json | jq -r '"\(.user):\(.job):\(.state)"' | sort | paste -sd ' '
 }

@@ -27,7 +27,7 @@ struct simulated_job {
 	bool is_running;
 	int ends_at; /* 0 if the run never reports its end. */
 	bool has_failed, has_started;
-	bool has_given_every; /* The table has got the current EVERY from a run. */
+	bool has_given_every; /* A run has passed the current EVERY to the table. */
 	bool has_unchecked_success, has_unchecked_kill;
 };
 

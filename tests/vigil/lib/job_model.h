@@ -44,20 +44,20 @@ struct expected_job {
 	int period, grace, fails;
 	bool is_fixed, is_grace_derived;
 	int due;          /* 0 without a schedule. */
-	int start_due;    /* The same if all skips counted as on time. */
-	int previous_due; /* As it was before the current run began. */
+	int start_due;    /* The due time if all skips were on time. */
+	int previous_due; /* The due time before the current run began. */
 	int last_start;   /* Including skipped runs. */
 	bool is_running, is_killed;
-	int run_start, run_due, max_time, slept; /* Of the current run. */
+	int run_start, run_due, max_time, slept; /* These describe the current run. */
 	int replaced_limit; /* Of the first ping start that another start has replaced, or 0. */
 	struct expected_downtime downtime;
 	char results[32 +
 	             1]; /* Newest first: '+' for a success, '-' for a failure, 's' for a skip. */
-	int successes, failures, failed_slots; /* Each in a row. */
+	int successes, failures, failed_slots; /* Consecutive counts. */
 	bool is_series_over;                   /* A slot-done has followed the last failure. */
 	bool has_succeeded;
 	int pause_start;       /* The end of the last success, or the start of a later failure. */
-	enum skip_reason skip; /* Of the last run. */
+	enum skip_reason skip; /* Why the last run was skipped. */
 	int tempfail_since;
 	struct expected_problem problem;
 	enum expected_state checked_state; /* The state that a server knows. */

@@ -105,7 +105,7 @@ const char *news(struct job_story *s, int64_t at)
 		snprintf(s->text, sizeof(s->text), "%.*s", (int)b.len, b.data);
 		buf_done(&b);
 		jobs_make_notified_record(&n, day + at * S, &r);
-		assert_true(r.since_ns > 0); /* A store could not read the record otherwise. */
+		assert_true(r.since_ns > 0); /* Otherwise a store would reject the record. */
 		take_record(s, &r);
 	}
 	return s->told;

@@ -28,7 +28,7 @@ struct job_story {
 	bool is_awake;    /* heartbeats show that the host has not slept */
 	uint32_t fails;
 	bool is_open;          /* no process holds a lock for the runs, as with pings */
-	enum skip_reason skip; /* of runs that end with RUN_SKIPPED */
+	enum skip_reason skip; /* the reason for runs that end with RUN_SKIPPED */
 	const char *every;     /* cron fields, or NULL */
 	const char *problems;  /* the problems that each ending run reports, or NULL */
 	const char *host;
@@ -42,9 +42,9 @@ void end_story(struct job_story *s);
 
 void take_record(struct job_story *s, const struct run_record *r);
 
-/* A run begins; its id stays in s->last. */
+/* Records the start of a run, and stores its id in s->last. */
 void begins(struct job_story *s, const char *job, int64_t at, int64_t every);
-/* The run of s->last ends. */
+/* Records the end of the run s->last. */
 void ends(struct job_story *s, const char *job, int64_t from, int64_t every, int64_t to,
           enum run_end end);
 /* Records a run that takes one second. */

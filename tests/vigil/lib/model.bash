@@ -5,7 +5,7 @@ source "${BASH_SOURCE[0]%/*}/../../lib/common.bash"
 
 model_player=$(realpath "${BASH_SOURCE[0]%/*}/../model/play.py")
 
-# All processes of the command end with it.
+# Runs a command in new namespaces, so that all of its processes end when it exits.
 in_namespaces() {
 	local user=()
 	[ "$(id -u)" = 0 ] || user=(--map-root-user)

@@ -162,7 +162,7 @@ def apply_rate_limit(service):
     if service == "telegram":
         reply = {"ok": False, "error_code": 429, "parameters": {"retry_after": seconds}}
         raise Refusal(429, json.dumps(reply))
-    # The other two services name no time.
+    # The other two services do not say when to retry.
     raise Refusal(429, '{"code":42901}' if service == "ntfy" else "too many requests")
 
 

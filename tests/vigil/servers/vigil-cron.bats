@@ -1,4 +1,5 @@
-# vigil crontab --wrap with Debian's cron, which runs the lines and the wrapped ones at its start.
+# Tests vigil crontab --wrap with Debian's cron, which runs the original and the wrapped lines as
+# @reboot jobs.
 
 load ../../lib/common
 
@@ -10,8 +11,8 @@ setup() {
 }
 teardown() { [ -z "${cron-}" ] || stop "$cron"; }
 
-# cron_runs TABLE DIR FILE...: has cron run a table of root's and no other, until these files exist
-# in DIR.  Mail goes to DIR/mail.
+# cron_runs TABLE DIR FILE...: runs cron with TABLE as root's crontab and no other crontab, until
+# these files exist in DIR. Mail goes to DIR/mail.
 cron_runs() {
 	mkdir "$2"
 	{
@@ -20,7 +21,8 @@ cron_runs() {
 	} >table
 	cp "$(command -v cron)" cron
 	printf '#!/bin/sh\nsed "1,/^$/d" >%s; mv %s %s\n' "$PWD/$2/"{part,part,mail} >sendmail
-	# Its spool and /run are its own: cron knows by a file there whether the machine has booted.
+	# cron gets a private spool and /run, because a file in /run would tell it that the @reboot
+	# jobs have already run.
 	unshare -m --propagation private sh -ec '
 		for dir in /var/spool /run /etc/cron.d /usr/sbin; do mount -t tmpfs none $dir; done
 		mount --bind /dev/null /etc/crontab

@@ -67,7 +67,7 @@ doctor() {
 	JS
 }
 
-@test "the system view of many hosts neither buries nor delays the job list" {
+@test "the system view of many hosts neither hides nor delays the job list" {
 	local i
 	serve --silence 24h
 	for i in {1..30}; do

@@ -1,4 +1,4 @@
-# Prometheus reads the metrics of `vigil serve`, and an Alertmanager takes its alerts.
+# Prometheus reads the metrics of `vigil serve`, and Alertmanager accepts its alerts.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -7,7 +7,7 @@ load ../lib/server
 setup() { server_setup; }
 teardown() { server_teardown; }
 
-# The rules of the manual, as a rule file.
+# Extracts the alerting rules from the man page as a rule file.
 rules_of_manual() {
 	sed -n '/^groups:/,/^\.Ed/p' "$BATS_TEST_DIRNAME/../../../man/vigil-serve.8" |
 	    sed '$d; s/\\-/-/g'
@@ -22,7 +22,7 @@ some_troubles() {
 	printf ',"begin":"%s","every":"1h","due":"%s"}}\n' "$(stamp -9000)" "$(stamp -5400)"
 }
 
-# began JOB BEGIN: a daily run that goes on.
+# began JOB BEGIN: prints the start record of a daily job that is still running.
 began() {
 	printf '{"type":"RunBegan","id":"b","data":{"host":"db1","user":"root","job":"%s"' "$1"
 	printf ',"begin":"%s","every":"24h","due":"%s"}}\n' \
@@ -40,7 +40,7 @@ hard_cases() {
 	ended db1 muted -60 1 1
 }
 
-# query_is PORT EXPRESSION TEXT: the kinds and names in the result.
+# query_is PORT EXPRESSION TEXT: succeeds if the kinds and names in the query's result equal TEXT.
 query_is() {
 	[ "$(curl -s "http://127.0.0.1:$1/api/v1/query" --data-urlencode "query=$2" |
 	    jq -r '[.data.result[].metric | [.kind // empty, .name // .alertname] | join(" ")] |
@@ -72,7 +72,8 @@ query_is() {
 
 manager_has() { [ "$(curl -s "$manager/api/v2/alerts" | jq -r "$1")" = "$2" ]; }
 
-# start_manager: an Alertmanager at $manager, whose notifications are in the file hooked.
+# start_manager: starts Alertmanager at $manager.  Its notifications are logged in the file
+# "hooked".
 start_manager() {
 	needs prometheus-alertmanager
 	printf '200\n' >script
@@ -103,7 +104,7 @@ start_manager() {
 	wait_for 60 manager_has '[.[].labels.name] | sort | join(" ")' 'hung late'
 	wait_for 60 grep -q '"status":"resolved".*"name":"failed"' hooked
 	[ "$(grep -c '"status":"firing"' hooked)" = 3 ]
-	# It knows an alert by the number that webhooks of vigil have, too.
+	# Alertmanager's fingerprints have the same form as those in vigil's webhooks.
 	curl -s "$manager/api/v2/alerts" | jq -e 'all(.fingerprint | test("^[0-9a-f]{16}$"))'
 }
 has_hooked() { [ "$(wc -l <hooked)" -ge "$1" ]; }

@@ -1,4 +1,4 @@
-/* Alerts as they are told: titles, texts, and JSON that others understand. */
+/* Tests the formatting of alerts: titles, texts, and JSON for other programs. */
 #include "vigil/notify/alert.h"
 
 #include <setjmp.h>
@@ -39,8 +39,8 @@ static const char *text_of(struct buf *b)
 	return b->data;
 }
 
-/* Of Alertmanager 0.25 for the same labels. */
-static void fingerprints_are_those_of_an_alertmanager(void **state)
+/* The expected values come from Alertmanager 0.25 for the same labels. */
+static void fingerprints_match_alertmanager(void **state)
 {
 	struct alert a = {.name = "", .severity = "", .job = S("api")};
 
@@ -106,7 +106,7 @@ static struct json_value member(const struct json_value *v, const char *key)
 	return found;
 }
 
-static void the_body_of_a_webhook_has_all_of_it(void **state)
+static void a_webhook_body_has_all_fields(void **state)
 {
 	struct alert two[2] = {failed, failed};
 	struct json_value first, labels;
@@ -143,7 +143,7 @@ static void the_body_of_a_webhook_has_all_of_it(void **state)
 	buf_done(&b);
 }
 
-static void an_alert_that_lasts_ends_later(void **state)
+static void an_open_alert_ends_after_it_starts(void **state)
 {
 	struct json_doc doc;
 	struct buf b = {0};
@@ -155,7 +155,7 @@ static void an_alert_that_lasts_ends_later(void **state)
 	assert_true(json_string_is(json_find(&doc, "startsAt"), "2027-01-15T08:00:00.000000Z"));
 	assert_true(json_string_is(json_find(&doc, "endsAt"), "2027-01-15T08:04:00.000000Z"));
 	assert_null(json_find(&doc, "generatorURL"));
-	/* By the clock of its host it begins later than that. */
+	/* The host's clock is ahead, so the alert starts after the given end time. */
 	buf_clear(&b);
 	alert_put_json(&b, &failed, failed.since_ns - INT64_C(60000000000), "");
 	assert_int_equal(json_scan(b.data, b.len, &doc, &e), 0);
@@ -167,11 +167,11 @@ static void an_alert_that_lasts_ends_later(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(fingerprints_are_those_of_an_alertmanager),
+	    cmocka_unit_test(fingerprints_match_alertmanager),
 	    cmocka_unit_test(a_title_is_one_line),
 	    cmocka_unit_test(a_text_has_each_alert_and_no_control_characters),
-	    cmocka_unit_test(the_body_of_a_webhook_has_all_of_it),
-	    cmocka_unit_test(an_alert_that_lasts_ends_later),
+	    cmocka_unit_test(a_webhook_body_has_all_fields),
+	    cmocka_unit_test(an_open_alert_ends_after_it_starts),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -311,7 +311,7 @@ static void compare_with_model(uint64_t *rand, time_t from)
 	assert_true(next_ns >= (from + 2 * DAY) * S);
 }
 
-static void starts_equal_those_of_a_clock_that_ticks(void **state)
+static void start_times_match_a_minute_by_minute_simulation(void **state)
 {
 	static const char *const changes[][2] = {
 	    {berlin, "2027-03-27T00:00:00Z"},    {berlin, "2027-10-30T00:00:00Z"},
@@ -395,7 +395,7 @@ int main(void)
 	    cmocka_unit_test(invalid_expressions_are_explained),
 	    cmocka_unit_test(skipped_times_do_not_match_and_repeated_times_match_once),
 	    cmocka_unit_test(grace_periods_and_gaps_follow_the_starts),
-	    cmocka_unit_test(starts_equal_those_of_a_clock_that_ticks),
+	    cmocka_unit_test(start_times_match_a_minute_by_minute_simulation),
 	    cmocka_unit_test(no_gap_exceeds_the_longest_gap),
 	    cmocka_unit_test(random_text_never_changes_the_meaning_of_older_schedules),
 	};

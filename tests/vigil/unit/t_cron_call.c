@@ -1,4 +1,4 @@
-/* cron_call, shell_words and the times of crontab lines: what vigil check learns from a line. */
+/* Tests cron_call, shell_words and schedules: how vigil check finds the jobs in a crontab line. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -35,7 +35,7 @@ static void describe_call(const struct cron_call *call, void *arg)
 	           call->is_delayed ? " delayed" : "", call->is_store_unknown ? " unknown" : "");
 }
 
-static void calls_are_found_with_their_circumstances(void **state)
+static void vigil_calls_are_found_with_their_options(void **state)
 {
 	static const char *const lines[][2] = {
 	    {"vigil run a '0 2 * * *' --grace 5m -- x --grace 1", " a every=0 2 * * * grace=5m;"},
@@ -125,7 +125,7 @@ static bool is_same_rule(const struct calendar_rule *a, const struct calendar_ru
 	       a->matches_either_day == b->matches_either_day;
 }
 
-static void the_every_of_a_line_means_the_same_as_its_time(void **state)
+static void the_every_derived_from_a_line_matches_its_schedule(void **state)
 {
 	static const unsigned range[][2] = {{0, 59}, {0, 23}, {1, 31}, {1, 12}, {0, 7}};
 	uint64_t rand = seeded();
@@ -152,9 +152,9 @@ static void the_every_of_a_line_means_the_same_as_its_time(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(calls_are_found_with_their_circumstances),
+	    cmocka_unit_test(vigil_calls_are_found_with_their_options),
 	    cmocka_unit_test(tokens_cover_any_text_in_order),
-	    cmocka_unit_test(the_every_of_a_line_means_the_same_as_its_time),
+	    cmocka_unit_test(the_every_derived_from_a_line_matches_its_schedule),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

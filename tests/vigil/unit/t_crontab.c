@@ -1,8 +1,7 @@
 /*
- * crontab: lines of cron's tables, and that the wrapped line does what the line did.
+ * crontab: tests the parsing of crontab lines, and that wrapping a line preserves its behavior.
  *
- * as_cron() does with a line what Debian's cron does: tests/vigil/servers/cron.bats compares with
- * the real one.
+ * as_cron() imitates Debian's cron; tests/vigil/servers/vigil-cron.bats tests with the real cron.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -46,7 +45,7 @@ static void expect_span(struct span got, const char *want)
 		fail_msg("'%.*s' is not '%s'", (int)got.len, got.p, want);
 }
 
-static void lines_are_taken_apart_as_cron_does(void **state)
+static void lines_are_parsed_as_cron_parses_them(void **state)
 {
 	struct crontab_line l = read_one("  0 2 \t* * *  echo a\\%b%in%put\n", false);
 
@@ -71,7 +70,7 @@ static void lines_are_taken_apart_as_cron_does(void **state)
 	assert_int_equal(read_one("0 2 * * *", true).kind, CRONTAB_BAD);
 }
 
-static void settings_are_those_above_a_line(void **state)
+static void a_line_gets_the_settings_above_it(void **state)
 {
 	static const char text[] = "@daily a\nSHELL=/bin/bash\n@daily b\nPATH=/x\n@daily c";
 	struct crontab c = {.text = span_str(text)};
@@ -87,7 +86,7 @@ static void settings_are_those_above_a_line(void **state)
 	assert_false(crontab_next(&c, &l));
 }
 
-static void watched_jobs_are_known(void **state)
+static void monitored_lines_are_recognized(void **state)
 {
 	static const char *const watched[] = {
 	    "vigil run backup 24h -- backup.sh",
@@ -154,7 +153,7 @@ static void names_come_from_the_command(void **state)
 	}
 }
 
-static void no_name_comes_twice(void **state)
+static void job_names_are_unique(void **state)
 {
 	struct job_names n = {0};
 	struct job_names again = {0};
@@ -173,7 +172,7 @@ static void no_name_comes_twice(void **state)
 		for (size_t k = 0; k < i; k++)
 			assert_string_not_equal(name[i], name[k]);
 	}
-	/* It is the same when other lines have come and gone. */
+	/* A line keeps its name when other lines are added or removed. */
 	job_names_add(&again, span_str("backup"));
 	assert_int_equal(
 	    job_names_make(&again, span_str("backup.sh"), span_str("@daily"), other, &e), 0);
@@ -182,11 +181,11 @@ static void no_name_comes_twice(void **state)
 	buf_done(&again.taken);
 }
 
-/* ---- the wrapped line does the same ---- */
+/* ---- Wrapping preserves the behavior of a line ---- */
 
 /*
- * cron makes two things of a line's end: a text for the shell, and bytes for its stdin.
- * escapes has the characters before which a backslash goes: "%\\" in Debian, "%" elsewhere.
+ * Splits the command field as cron does, into the shell command and its standard input. `escapes`
+ * lists the characters whose preceding backslash is removed: "%\\" in Debian, "%" elsewhere.
  */
 static void as_cron(struct span s, const char *escapes, struct buf *command, struct buf *input)
 {
@@ -208,7 +207,7 @@ static void as_cron(struct span s, const char *escapes, struct buf *command, str
 	buf_add_char(command, '\0');
 }
 
-/* Run it as cron does; what it says and its status. */
+/* Runs the line as cron does, and stores its output and exit status in `said`. */
 static void run_line(const struct crontab_line *l, const char *escapes, char said[8192])
 {
 	struct buf command = {0};
@@ -243,7 +242,7 @@ static void run_line(const struct crontab_line *l, const char *escapes, char sai
 	buf_done(&input);
 }
 
-/* A vigil that only runs the command. */
+/* Creates a stub of vigil that only runs the command. */
 static int make_vigil(void **state)
 {
 	static const char text[] =
@@ -265,7 +264,10 @@ static int remove_vigil(void **state)
 	return 0;
 }
 
-/* Any text, of pieces that matter to cron and to shells; most of it is wrong for a shell. */
+/*
+ * Appends random pieces that are special to cron or the shell.  Most results are not valid shell
+ * code.
+ */
 static void add_any_command(struct buf *b, uint64_t *rand)
 {
 	static const char *const pieces[] = {
@@ -346,7 +348,7 @@ static void compare_runs(const char *text, const char *escapes)
 	buf_done(&wrapped);
 }
 
-static void a_wrapped_line_does_what_the_line_did(void **state)
+static void a_wrapped_line_behaves_like_the_original(void **state)
 {
 	static const char *const lines[] = {
 	    "* * * * * date +\\%Y | tr -d 0-9; echo \"it's\" '100\\%'",
@@ -380,7 +382,7 @@ static void a_wrapped_line_does_what_the_line_did(void **state)
 	}
 }
 
-static void a_corrected_line_prints_what_the_line_printed(void **state)
+static void a_corrected_line_prints_the_same_as_the_original(void **state)
 {
 	static const char *const commands[] = {"expr 1",
 	                                       "expr 0",
@@ -432,7 +434,7 @@ static void a_corrected_line_prints_what_the_line_printed(void **state)
 	}
 }
 
-static void guards_and_error_logs_stay_outside(void **state)
+static void conditions_and_error_logs_stay_outside_the_wrapper(void **state)
 {
 	static const char *const lines[][2] = {
 	    {"x >>log 2>&1", "V @daily -- S 'x' >>log 2>&1"},
@@ -496,7 +498,7 @@ static void expect_refusal(const char *text, struct span shell, const char *why)
 	buf_done(&b);
 }
 
-static void a_line_that_would_change_is_refused(void **state)
+static void a_line_is_not_wrapped_if_its_behavior_would_change(void **state)
 {
 	const struct span none = {NULL, 0};
 	char text[1024];
@@ -513,15 +515,15 @@ static void a_line_that_would_change_is_refused(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(lines_are_taken_apart_as_cron_does),
-	    cmocka_unit_test(settings_are_those_above_a_line),
-	    cmocka_unit_test(watched_jobs_are_known),
+	    cmocka_unit_test(lines_are_parsed_as_cron_parses_them),
+	    cmocka_unit_test(a_line_gets_the_settings_above_it),
+	    cmocka_unit_test(monitored_lines_are_recognized),
 	    cmocka_unit_test(names_come_from_the_command),
-	    cmocka_unit_test(no_name_comes_twice),
-	    cmocka_unit_test(a_wrapped_line_does_what_the_line_did),
-	    cmocka_unit_test(a_corrected_line_prints_what_the_line_printed),
-	    cmocka_unit_test(guards_and_error_logs_stay_outside),
-	    cmocka_unit_test(a_line_that_would_change_is_refused),
+	    cmocka_unit_test(job_names_are_unique),
+	    cmocka_unit_test(a_wrapped_line_behaves_like_the_original),
+	    cmocka_unit_test(a_corrected_line_prints_the_same_as_the_original),
+	    cmocka_unit_test(conditions_and_error_logs_stay_outside_the_wrapper),
+	    cmocka_unit_test(a_line_is_not_wrapped_if_its_behavior_would_change),
 	};
 
 	return cmocka_run_group_tests(tests, make_vigil, remove_vigil);

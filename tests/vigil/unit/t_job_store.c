@@ -1,4 +1,7 @@
-/* job_store: what was told stays told, also when the table is lost or older than its events. */
+/*
+ * job_store: an alert that was sent is not repeated, even if the saved table is lost or is older
+ * than the events.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,7 +35,7 @@ static void be_silent(struct job_store *s, int64_t from, int64_t to)
 		jobs_tick(s->jobs, day + at * S);
 }
 
-/* Tell all news, and note that: the count of them.  Nothing is left to tell. */
+/* Records all pending alerts as sent, checks that no alert is left, and returns their number. */
 static int tell_news(struct job_store *s, int64_t at)
 {
 	struct run_record told;
@@ -50,7 +53,7 @@ static int tell_news(struct job_store *s, int64_t at)
 	return count;
 }
 
-static void a_host_that_is_back_is_told_of_once(void **state)
+static void the_return_of_a_host_is_reported_once(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct job_store s;
@@ -63,7 +66,7 @@ static void a_host_that_is_back_is_told_of_once(void **state)
 	assert_int_equal(job_store_save(&s, &e), 0);
 	hear_host(&s, 8 * MIN);
 	assert_int_equal(tell_news(&s, 8 * MIN), 1);
-	/* A kill: the table is older than the host's return. */
+	/* Simulate a kill: the saved table predates the host's return. */
 	job_store_close(&s);
 	open_store(&s, dir);
 	hear_host(&s, 9 * MIN);
@@ -73,7 +76,7 @@ static void a_host_that_is_back_is_told_of_once(void **state)
 }
 
 /* A clock that was set back can give a second failure the time of the first. */
-static void a_trouble_that_comes_again_is_told_once_more(void **state)
+static void a_recurring_problem_is_reported_again(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct job_store s;
@@ -104,8 +107,8 @@ static void a_trouble_that_comes_again_is_told_once_more(void **state)
 	tmp_dir_free(dir);
 }
 
-/* A name may be that of a disk, and a host may say anything. */
-static void any_name_of_a_trouble_is_told_once(void **state)
+/* The name of a problem can contain a mount point, and a host can send any bytes. */
+static void a_problem_with_any_name_is_reported_once(void **state)
 {
 	static const struct host_problem notes[] = {{.name = "disk /a\"b\\c"},
 	                                            {.name = "a\tb\nc"},
@@ -172,8 +175,11 @@ static int count_record(const struct run_record *r, void *arg, struct err *ignor
 	return 0;
 }
 
-/* The others are kept, and all are told of once, also when another batch brings more of them. */
-static void a_job_whose_stream_was_deleted_for_good_stops_no_other(void **state)
+/*
+ * The records of the other jobs are stored, and each failure is reported once, even if a later
+ * batch has more records of these jobs.
+ */
+static void a_hard_deleted_stream_does_not_block_other_jobs(void **state)
 {
 	static const char *const jobs[] = {"a", "b", "c"};
 	char *dir = tmp_dir_new();
@@ -196,7 +202,7 @@ static void a_job_whose_stream_was_deleted_for_good_stops_no_other(void **state)
 
 		assert_int_equal(job->failed, i == 1 ? 4 : 3);
 		assert_int_equal(job_store_each(&s, job, 9, count_record, &count, &e), 0);
-		assert_int_equal(count, i == 1 ? 0 : 4); /* with what was told */
+		assert_int_equal(count, i == 1 ? 0 : 4); /* includes the notification record */
 		assert_int_equal(job_store_visit_run(&s, job, job->last, count_record, &count, &e),
 		                 i == 1 ? 0 : 1);
 	}
@@ -237,10 +243,10 @@ static void a_table_that_is_saved_in_several_parts_is_loaded_again(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_host_that_is_back_is_told_of_once),
-	    cmocka_unit_test(a_trouble_that_comes_again_is_told_once_more),
-	    cmocka_unit_test(any_name_of_a_trouble_is_told_once),
-	    cmocka_unit_test(a_job_whose_stream_was_deleted_for_good_stops_no_other),
+	    cmocka_unit_test(the_return_of_a_host_is_reported_once),
+	    cmocka_unit_test(a_recurring_problem_is_reported_again),
+	    cmocka_unit_test(a_problem_with_any_name_is_reported_once),
+	    cmocka_unit_test(a_hard_deleted_stream_does_not_block_other_jobs),
 	    cmocka_unit_test(a_table_that_is_saved_in_several_parts_is_loaded_again),
 	};
 

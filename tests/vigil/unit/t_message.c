@@ -90,7 +90,7 @@ static void invalid_lines_are_refused(void **state)
 	}
 }
 
-static void no_error_quotes_a_line(void **state)
+static void errors_do_not_quote_the_line(void **state)
 {
 	static const char *const starts[] = {"", "ntfy ", "telegram ", "pagerduty ", (MAIL " ")};
 	static const char *const pieces[] = {
@@ -115,7 +115,7 @@ static void no_error_quotes_a_line(void **state)
 	}
 }
 
-static void output_is_cut_before_alerts_are(void **state)
+static void output_is_truncated_before_alerts_are(void **state)
 {
 	const struct span text = span_str("a failed\n    1234567890123456789012345678901234567890\n"
 	                                  "    1234567890\n    error\nb failed\n    why\n");
@@ -129,7 +129,7 @@ static void output_is_cut_before_alerts_are(void **state)
 	buf_done(&b);
 }
 
-static void any_text_fits_is_escaped_and_notes_its_cuts(void **state)
+static void any_text_is_escaped_and_fits_with_truncation_marked(void **state)
 {
 	static const char *const pieces[] = {"a", "<", ">",  "&",      "`",
 	                                     "ä", "😀", "\n", "\n    ", "\n    "};
@@ -261,9 +261,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(options_may_be_quoted_and_followed_by_a_comment),
 	    cmocka_unit_test(invalid_lines_are_refused),
-	    cmocka_unit_test(no_error_quotes_a_line),
-	    cmocka_unit_test(output_is_cut_before_alerts_are),
-	    cmocka_unit_test(any_text_fits_is_escaped_and_notes_its_cuts),
+	    cmocka_unit_test(errors_do_not_quote_the_line),
+	    cmocka_unit_test(output_is_truncated_before_alerts_are),
+	    cmocka_unit_test(any_text_is_escaped_and_fits_with_truncation_marked),
 	    cmocka_unit_test(encoded_words_are_short_and_hold_whole_characters),
 	    cmocka_unit_test(a_wait_is_read_from_the_header_or_the_body_and_is_bounded),
 	    cmocka_unit_test(

@@ -1,4 +1,4 @@
-/* The output of a run as text for people. */
+/* Tests the conversion of a run's output to readable text. */
 #include "vigil/run/output_text.h"
 
 #include <setjmp.h>
@@ -35,7 +35,7 @@ static void escape_sequences_are_removed(void **state)
 	expect_text("a\001\177\377\342\200\250\303\244", &whole, "a????\303\244\n");
 }
 
-static void a_line_is_shown_in_its_last_state(void **state)
+static void an_overwritten_line_is_shown_in_its_last_state(void **state)
 {
 	(void)state;
 	expect_text("one\r\ntwo\r\r\n", &whole, "one\ntwo\n");
@@ -108,7 +108,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(escape_sequences_are_removed),
-	    cmocka_unit_test(a_line_is_shown_in_its_last_state),
+	    cmocka_unit_test(an_overwritten_line_is_shown_in_its_last_state),
 	    cmocka_unit_test(the_last_lines_are_kept),
 	    cmocka_unit_test(a_long_line_is_cut_between_characters),
 	    cmocka_unit_test(json_is_decoded_first),

@@ -1,4 +1,4 @@
-/* The addresses of pings, good and bad. */
+/* Tests the parsing of valid and invalid ping URLs. */
 #include "vigil/protocol/ping.h"
 
 #include <setjmp.h>
@@ -18,7 +18,7 @@ static int parse_address(struct span path, const char *query, struct ping *ret, 
 	return ping_parse(path, span_str(query), ping_guess_form(path), ret, e);
 }
 
-static void each_address_has_its_meaning(void **state)
+static void valid_ping_urls_are_parsed(void **state)
 {
 	static const struct {
 		const char *path, *key, *slug;
@@ -61,7 +61,7 @@ static void each_address_has_its_meaning(void **state)
 	}
 }
 
-static void what_is_none_is_refused(void **state)
+static void invalid_ping_urls_are_rejected(void **state)
 {
 	static const char *const bad[] = {
 	    "",       "k",           "k/",          "/backup",        "//",
@@ -123,7 +123,7 @@ static void an_action_is_found_after_the_query(void **state)
 	}
 }
 
-static void only_that_uuid_is_hidden(void **state)
+static void only_the_given_uuid_is_masked(void **state)
 {
 	char text[] =
 	    UUID " 0bf66975-d4c7-4bf5-bcc8-b8d8a82ea278 5BF66975-D4C7-4BF5-BCC8-B8D8A82EA278";
@@ -138,10 +138,10 @@ static void only_that_uuid_is_hidden(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(each_address_has_its_meaning),
-	    cmocka_unit_test(what_is_none_is_refused),
+	    cmocka_unit_test(valid_ping_urls_are_parsed),
+	    cmocka_unit_test(invalid_ping_urls_are_rejected),
 	    cmocka_unit_test(an_action_is_found_after_the_query),
-	    cmocka_unit_test(only_that_uuid_is_hidden),
+	    cmocka_unit_test(only_the_given_uuid_is_masked),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

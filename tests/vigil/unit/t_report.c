@@ -62,7 +62,7 @@ static void a_report_is_read_as_it_was_written(void **state)
 	assert_string_equal(r.heartbeat.problems[0].text, "91% \"full\"\n");
 	assert_int_equal(report_next_record(&r, &record, &e), 1);
 	assert_true(span_is(record.id, span_str("id-1")) && record.status == 3);
-	/* A host does not say what the server has told. */
+	/* A host may not send notification records, which only the server writes. */
 	assert_int_equal(report_next_record(&r, &record, &e), -1);
 	assert_int_equal(e.code, EBADMSG);
 	assert_int_equal(report_next_record(&r, &record, &e), 1);
@@ -74,8 +74,8 @@ static void a_report_is_read_as_it_was_written(void **state)
 	buf_done(&b);
 }
 
-/* Whatever is changed, a record that is taken is of this host. */
-static void a_changed_report_is_bounded(void **state)
+/* After any mutation, each accepted record still belongs to the reporting host. */
+static void a_mutated_report_is_parsed_safely(void **state)
 {
 	uint64_t random = seeded();
 	struct buf b = {0};
@@ -103,7 +103,7 @@ static void a_changed_report_is_bounded(void **state)
 	buf_done(&b);
 }
 
-static void an_event_that_no_report_could_hold_is_refused(void **state)
+static void an_event_too_large_for_a_report_is_rejected(void **state)
 {
 	struct run_record record;
 	struct buf b = {0};
@@ -125,8 +125,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_report_is_read_as_it_was_written),
-	    cmocka_unit_test(a_changed_report_is_bounded),
-	    cmocka_unit_test(an_event_that_no_report_could_hold_is_refused),
+	    cmocka_unit_test(a_mutated_report_is_parsed_safely),
+	    cmocka_unit_test(an_event_too_large_for_a_report_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* run_file: what cannot be read for the moment is no bad file. */
+/* run_file: a file that is temporarily unreadable is not treated as invalid. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -17,7 +17,7 @@
 
 struct looks {
 	struct rlimit all;
-	int lack; /* of descriptors, behind the first run */
+	int lack; /* run out of descriptors after the first run */
 	int found, bad;
 };
 
@@ -57,7 +57,7 @@ static void find_bad(int dir, const char *name, const struct err *why, void *arg
 	l->bad++;
 }
 
-static void a_lack_of_descriptors_makes_no_run_a_bad_one(void **state)
+static void running_out_of_descriptors_does_not_mark_a_run_as_invalid(void **state)
 {
 	char *store = tmp_dir_new();
 	struct looks l = {.lack = 1};
@@ -85,7 +85,7 @@ static void a_lack_of_descriptors_makes_no_run_a_bad_one(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_lack_of_descriptors_makes_no_run_a_bad_one),
+	    cmocka_unit_test(running_out_of_descriptors_does_not_mark_a_run_as_invalid),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

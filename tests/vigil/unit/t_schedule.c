@@ -1,8 +1,8 @@
 /*
- * schedule: what is read, and when a job begins, also when the clocks change.
+ * schedule: tests the parsing of schedules and their start times, also across clock changes.
  *
- * The second way to find the begins is cron's own: a clock that goes minute by minute, and a
- * virtual one that follows it (Debian's cron(8), NOTES).
+ * The reference model uses cron's own algorithm: a clock that advances minute by minute, and a
+ * virtual clock that follows it (Debian's cron(8), NOTES).
  */
 #include <errno.h>
 #include <setjmp.h>
@@ -38,13 +38,13 @@ static void set_zone(const char *zone)
 	tzset();
 }
 
-/* Samoa left out 30 December 2011, when it went from one side of the date line to the other. */
+/* Samoa skipped 30 December 2011, when it moved to the other side of the date line. */
 static int64_t in_samoa(int64_t wall_ns)
 {
 	return wall_ns / S < 1325239200 ? -10 * 3600 : 14 * 3600;
 }
 
-/* And a place that went back by more than cron takes for daylight saving. */
+/* In this zone the clock goes back by more than cron treats as a daylight saving change. */
 static int64_t far_back(int64_t wall_ns)
 {
 	return wall_ns / S < 1325239200 ? 4 * 3600 : 0;
@@ -83,7 +83,7 @@ static void begins(const char *fields, const char *after, const char *const *wan
 	}
 }
 
-static void what_is_refused_says_why(void **state)
+static void an_invalid_schedule_is_rejected_with_a_reason(void **state)
 {
 	static const char *const bad[][2] = {
 	    {"5/15 * * * *", "without a range"},
@@ -132,11 +132,11 @@ static void what_is_refused_says_why(void **state)
 	                 2 | 4 | 8 | 1 << 12);
 }
 
-static void both_day_fields_are_as_cron_has_them(void **state)
+static void the_two_day_fields_combine_as_in_cron(void **state)
 {
 	(void)state;
 	set_zone("UTC0");
-	/* The 1st or a Friday; the odd days that are Fridays. */
+	/* Matches the 1st or a Friday.  With a star, only Fridays with odd dates match. */
 	begins("0 4 1 * fri", "2026-12-24T10:00:00Z",
 	       (const char *const[]){"2026-12-25T04:00", "2027-01-01T04:00", "2027-01-08T04:00",
 	                             NULL});
@@ -149,18 +149,21 @@ static void both_day_fields_are_as_cron_has_them(void **state)
 	       (const char *const[]){"2026-12-27T00:00", "2027-01-03T00:00", NULL});
 }
 
-static void summer_time_begins_and_ends_as_in_cron(void **state)
+static void daylight_saving_changes_are_handled_as_in_cron(void **state)
 {
 	(void)state;
 	set_zone(berlin);
-	/* 02:30 is left out on 29 March: the job comes at the jump, and the hourly one does not. */
+	/*
+	 * 02:30 is skipped on 29 March.  The daily job runs at the jump, but the hourly job does
+	 * not.
+	 */
 	begins("30 2 * * *", "2026-03-28T12:00:00Z",
 	       (const char *const[]){"2026-03-29T01:00", "2026-03-30T00:30", NULL});
 	begins("30 * * * *", "2026-03-29T00:00:00Z",
 	       (const char *const[]){"2026-03-29T00:30", "2026-03-29T01:30", NULL});
 	begins("*/30 2 * * *", "2026-03-28T12:00:00Z",
 	       (const char *const[]){"2026-03-30T00:00", "2026-03-30T00:30", NULL});
-	/* 02:30 comes twice on 25 October. */
+	/* 02:30 occurs twice on 25 October. */
 	begins("30 2 * * *", "2026-10-24T12:00:00Z",
 	       (const char *const[]){"2026-10-25T00:30", "2026-10-26T01:30", NULL});
 	begins("*/30 2 * * *", "2026-10-24T12:00:00Z",
@@ -174,9 +177,9 @@ static void summer_time_begins_and_ends_as_in_cron(void **state)
 	       (const char *const[]){"2026-09-06T04:00", "2026-09-07T03:00", NULL});
 }
 
-/* ---- a second way ---- */
+/* ---- The reference model ---- */
 
-/* The values that a field was made of. */
+/* The values from which a cron field was generated. */
 struct made {
 	bool has[64];
 	bool is_star;
@@ -228,7 +231,10 @@ static bool matches(const struct made f[5], int64_t local_minute)
 	       (f[2].is_star || f[4].is_star ? day && weekday : day || weekday);
 }
 
-/* Does cron begin the job in this minute?  *virtual is the minute that it has come to. */
+/*
+ * Returns true if cron starts the job in this minute. *virtual_minute is the last minute that cron
+ * has processed.
+ */
 static bool cron_begins(const struct made f[5], int64_t local, int64_t *virtual_minute)
 {
 	const bool wild = f[0].is_star || f[1].is_star;
@@ -253,7 +259,10 @@ static void compare_begins(const char *text, const struct made f[5], int64_t fro
 	int64_t virtual_minute = from + east(from * MINUTES * S) / MINUTES;
 	int64_t next = schedule_next_ns(&s, from * MINUTES * S, east);
 
-	/* A job that begins once is looked for from a minute on that did not come before. */
+	/*
+	 * For a job that runs once in a repeated hour, the search must start at a minute that has
+	 * not occurred before.
+	 */
 	for (int64_t now = from + 1; now < from + 5 * DAY / MINUTES; now++) {
 		int64_t at = now * MINUTES * S;
 
@@ -287,7 +296,7 @@ static void compare_any(uint64_t *rand, int64_t from, schedule_east *east)
 	buf_done(&text);
 }
 
-static void every_begin_is_that_of_cron(void **state)
+static void start_times_match_the_model_of_cron(void **state)
 {
 	static const char *const zones[] = {berlin,   new_york, lord_howe,
 	                                    santiago, troll,    "IST-5:30"};
@@ -314,7 +323,7 @@ static void every_begin_is_that_of_cron(void **state)
 	}
 }
 
-/* ---- late ---- */
+/* ---- Lateness ---- */
 
 static int64_t late_after(const char *text, const char *begun)
 {
@@ -324,7 +333,7 @@ static int64_t late_after(const char *text, const char *begun)
 	return (due_ns + schedule_grace_ns(&s, utc(begun), clock_utc_offset_s) - utc(begun)) / S;
 }
 
-static void a_job_is_late_after_its_grace(void **state)
+static void a_job_is_late_after_its_grace_period(void **state)
 {
 	const struct schedule daily = read_schedule("24h");
 	const struct schedule once = read_schedule("@reboot");
@@ -334,13 +343,16 @@ static void a_job_is_late_after_its_grace(void **state)
 	assert_int_equal(late_after("24h", "2026-12-24T01:00:00Z"), 24 * 3600 + 8640);
 	assert_int_equal(late_after("5m", "2026-12-24T01:00:00Z"), 300 + 60);
 	assert_int_equal(late_after("0 2 * * *", "2026-12-24T01:00:03Z"), 24 * 3600 - 3 + 8640);
-	/* Begun by hand, or a moment too early: the clock was corrected. */
+	/*
+	 * The first run was started by hand.  The second began just early, as after a clock
+	 * correction.
+	 */
 	assert_int_equal(late_after("0 2 * * *", "2026-12-24T00:58:00Z"), 120 + 8640);
 	assert_int_equal(late_after("0 2 * * *", "2026-12-24T00:59:58Z"), 2 + 24 * 3600 + 8640);
-	/* From Friday to Monday, and over the night. */
+	/* The gaps from Friday to Monday, and overnight. */
 	assert_int_equal(late_after("0 2 * * 1-5", "2026-12-18T01:00:00Z"), 72 * 3600 + 8640);
 	assert_int_equal(late_after("*/5 9-17 * * *", "2026-12-18T16:55:00Z"), 905 * 60 + 60);
-	/* cron's next one in 6 hours comes after 7 when summer time ends. */
+	/* When daylight saving time ends, cron's interval of 6 hours lasts 7 hours. */
 	assert_int_equal(late_after("6h", "2026-10-24T22:00:00Z"), 7 * 3600 + 2160);
 	assert_int_equal(schedule_due_ns(&daily, 0, clock_utc_offset_s), DAY * S);
 	assert_int_equal(schedule_due_ns(&once, 0, clock_utc_offset_s), SCHEDULE_NEVER);
@@ -351,7 +363,7 @@ static void a_job_is_late_after_its_grace(void **state)
 	}
 }
 
-static void the_longest_time_between_two_begins(void **state)
+static void the_longest_gap_between_starts_is_computed(void **state)
 {
 	static const struct {
 		const char *every;
@@ -376,12 +388,12 @@ static void the_longest_time_between_two_begins(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(what_is_refused_says_why),
-	    cmocka_unit_test(both_day_fields_are_as_cron_has_them),
-	    cmocka_unit_test(summer_time_begins_and_ends_as_in_cron),
-	    cmocka_unit_test(every_begin_is_that_of_cron),
-	    cmocka_unit_test(a_job_is_late_after_its_grace),
-	    cmocka_unit_test(the_longest_time_between_two_begins),
+	    cmocka_unit_test(an_invalid_schedule_is_rejected_with_a_reason),
+	    cmocka_unit_test(the_two_day_fields_combine_as_in_cron),
+	    cmocka_unit_test(daylight_saving_changes_are_handled_as_in_cron),
+	    cmocka_unit_test(start_times_match_the_model_of_cron),
+	    cmocka_unit_test(a_job_is_late_after_its_grace_period),
+	    cmocka_unit_test(the_longest_gap_between_starts_is_computed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

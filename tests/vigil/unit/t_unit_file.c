@@ -20,7 +20,7 @@ static void expect_setting(const char *text, const char *section, const char *ke
 	buf_done(&b);
 }
 
-static void values_are_those_of_systemd(void **state)
+static void settings_are_parsed_as_in_systemd(void **state)
 {
 	static const char text[] = "[Unit]\nOnCalendar=no\n# OnCalendar=no\n"
 				   "[Timer]\r\n OnCalendar = daily \r\nOnCalendarX=no\n"
@@ -69,7 +69,7 @@ static void time_spans_have_the_units_of_systemd(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(values_are_those_of_systemd),
+	    cmocka_unit_test(settings_are_parsed_as_in_systemd),
 	    cmocka_unit_test(time_spans_have_the_units_of_systemd),
 	};
 

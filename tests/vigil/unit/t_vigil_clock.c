@@ -12,7 +12,7 @@
 #include "job_story.h"
 #include "seeded.h"
 
-static void a_time_of_day_stays_when_the_clock_is_set_back(void **state)
+static void a_due_time_of_day_is_kept_when_the_clock_is_set_back(void **state)
 {
 	struct job_story s;
 
@@ -61,7 +61,7 @@ static void a_large_jump_allows_the_longest_gap_of_the_schedule(void **state)
 	}
 }
 
-static void a_run_with_a_clock_that_was_ahead_hides_no_lateness(void **state)
+static void a_run_with_a_future_timestamp_does_not_hide_lateness(void **state)
 {
 	struct job_story s;
 
@@ -109,7 +109,7 @@ static void a_run_with_any_times_is_reported_a_bounded_number_of_times(void **st
 	}
 }
 
-static void a_hung_run_is_described_by_its_own_begin(void **state)
+static void the_alert_for_a_hung_run_shows_the_start_of_that_run(void **state)
 {
 	struct job_story s;
 
@@ -179,12 +179,12 @@ static void checks_that_are_minutes_apart_keep_the_time_to_catch_up(void **state
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_time_of_day_stays_when_the_clock_is_set_back),
+	    cmocka_unit_test(a_due_time_of_day_is_kept_when_the_clock_is_set_back),
 	    cmocka_unit_test(a_run_just_after_the_clock_was_set_back_counts),
 	    cmocka_unit_test(a_large_jump_allows_the_longest_gap_of_the_schedule),
-	    cmocka_unit_test(a_run_with_a_clock_that_was_ahead_hides_no_lateness),
+	    cmocka_unit_test(a_run_with_a_future_timestamp_does_not_hide_lateness),
 	    cmocka_unit_test(a_run_with_any_times_is_reported_a_bounded_number_of_times),
-	    cmocka_unit_test(a_hung_run_is_described_by_its_own_begin),
+	    cmocka_unit_test(the_alert_for_a_hung_run_shows_the_start_of_that_run),
 	    cmocka_unit_test(a_scheduled_job_that_never_starts_is_late),
 	    cmocka_unit_test(checks_that_are_minutes_apart_still_find_a_hung_run),
 	    cmocka_unit_test(checks_that_are_minutes_apart_keep_the_time_to_catch_up),

@@ -1,4 +1,4 @@
-/* jobs: what is told of hosts that are away or silent, and of clocks that jump. */
+/* jobs: tests the alerts for hosts that are down or silent, and for clocks that jump. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,7 +11,7 @@
 #include "job_story.h"
 #include "seeded.h"
 
-static void a_host_that_was_asleep_has_time_to_make_up(void **state)
+static void a_host_that_was_asleep_gets_time_to_catch_up(void **state)
 {
 	struct job_story s;
 
@@ -33,7 +33,7 @@ static void a_host_that_was_asleep_has_time_to_make_up(void **state)
 	end_story(&s);
 }
 
-static void a_restart_is_no_alarm(void **state)
+static void a_reboot_causes_no_alert(void **state)
 {
 	struct job_story s;
 
@@ -49,7 +49,7 @@ static void a_restart_is_no_alarm(void **state)
 	end_story(&s);
 }
 
-static void a_clock_that_jumps_makes_no_job_late(void **state)
+static void a_clock_jump_does_not_make_a_job_late(void **state)
 {
 	struct job_story s;
 
@@ -72,7 +72,7 @@ static void a_clock_that_jumps_makes_no_job_late(void **state)
 	}
 }
 
-static void daylight_saving_is_no_alarm(void **state)
+static void a_daylight_saving_change_causes_no_alert(void **state)
 {
 	struct job_story s;
 
@@ -87,7 +87,7 @@ static void daylight_saving_is_no_alarm(void **state)
 	end_story(&s);
 }
 
-static void silence_is_news_of_the_host_alone(void **state)
+static void a_silent_host_causes_one_alert_and_no_job_alerts(void **state)
 {
 	struct job_story s;
 
@@ -102,14 +102,14 @@ static void silence_is_news_of_the_host_alone(void **state)
 	jobs_tick(s.j, day + 7 * MIN * S);
 	assert_string_equal(news(&s, 7 * MIN), "gone db1;");
 	assert_string_equal(job_state_name(jobs_at(s.j, 0)), "GONE");
-	/* All that was on time comes later: only the host is told of. */
+	/* The runs were on time and only arrive late, so only the host is reported. */
 	for (int at = 5 * MIN; at < DAY; at += 5 * MIN)
 		runs(&s, "often", at, 5 * MIN, RUN_SUCCEEDED);
 	assert_string_equal(check_host(&s, DAY), "gone db1 over;");
 	end_story(&s);
 }
 
-static void a_server_that_was_away_blames_no_host(void **state)
+static void downtime_of_the_server_does_not_count_as_silence_of_a_host(void **state)
 {
 	struct job_story s;
 
@@ -126,7 +126,7 @@ static void a_server_that_was_away_blames_no_host(void **state)
 	end_story(&s);
 }
 
-static void silence_counts_also_when_our_clock_was_put_back(void **state)
+static void a_silent_host_is_detected_after_the_server_clock_is_set_back(void **state)
 {
 	struct job_story s;
 
@@ -143,7 +143,7 @@ static void silence_counts_also_when_our_clock_was_put_back(void **state)
 	end_story(&s);
 }
 
-static void troubles_of_a_host_come_and_go(void **state)
+static void host_problems_are_reported_and_resolved(void **state)
 {
 	const struct host_problem full = {.name = "disk /", .text = "95% full"};
 	struct heartbeat w = {.host = span_str("db1"),
@@ -166,7 +166,7 @@ static void troubles_of_a_host_come_and_go(void **state)
 	end_story(&s);
 }
 
-static void a_saved_table_is_the_same_one(void **state)
+static void a_table_survives_saving_and_loading(void **state)
 {
 	uint64_t rand = seeded();
 	struct job_story s;
@@ -215,8 +215,8 @@ static int add_job(struct job_story *s, const char *user, int number)
 	return jobs_apply_record(s->j, &r, &s->e);
 }
 
-/* The jobs of others are watched as before, and somebody hears of it once. */
-static void a_user_cannot_take_the_place_of_others(void **state)
+/* When a user reaches the job limit, other users are unaffected, and one alert is sent. */
+static void a_user_cannot_fill_the_table_at_the_expense_of_others(void **state)
 {
 	const struct run_record forget = {.kind = RECORD_FORGET,
 	                                  .host = span_str("db1"),
@@ -251,16 +251,16 @@ static void a_user_cannot_take_the_place_of_others(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_host_that_was_asleep_has_time_to_make_up),
-	    cmocka_unit_test(a_restart_is_no_alarm),
-	    cmocka_unit_test(a_clock_that_jumps_makes_no_job_late),
-	    cmocka_unit_test(daylight_saving_is_no_alarm),
-	    cmocka_unit_test(silence_is_news_of_the_host_alone),
-	    cmocka_unit_test(a_server_that_was_away_blames_no_host),
-	    cmocka_unit_test(silence_counts_also_when_our_clock_was_put_back),
-	    cmocka_unit_test(troubles_of_a_host_come_and_go),
-	    cmocka_unit_test(a_saved_table_is_the_same_one),
-	    cmocka_unit_test(a_user_cannot_take_the_place_of_others),
+	    cmocka_unit_test(a_host_that_was_asleep_gets_time_to_catch_up),
+	    cmocka_unit_test(a_reboot_causes_no_alert),
+	    cmocka_unit_test(a_clock_jump_does_not_make_a_job_late),
+	    cmocka_unit_test(a_daylight_saving_change_causes_no_alert),
+	    cmocka_unit_test(a_silent_host_causes_one_alert_and_no_job_alerts),
+	    cmocka_unit_test(downtime_of_the_server_does_not_count_as_silence_of_a_host),
+	    cmocka_unit_test(a_silent_host_is_detected_after_the_server_clock_is_set_back),
+	    cmocka_unit_test(host_problems_are_reported_and_resolved),
+	    cmocka_unit_test(a_table_survives_saving_and_loading),
+	    cmocka_unit_test(a_user_cannot_fill_the_table_at_the_expense_of_others),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

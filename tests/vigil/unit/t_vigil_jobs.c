@@ -1,4 +1,4 @@
-/* jobs: what is told of runs, and when, by stories (job_story.h). */
+/* jobs: tests which alerts runs cause and when, with the scenarios of job_story.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,14 +9,14 @@
 
 #include "job_story.h"
 
-static void a_job_is_late_once_and_then_well(void **state)
+static void a_late_job_is_reported_once_and_then_resolved(void **state)
 {
 	struct job_story s;
 
 	(void)state;
 	begin_story(&s);
 	runs(&s, "backup", 2 * HOUR, DAY, RUN_SUCCEEDED);
-	quiet(&s, 2 * HOUR, DAY + 4 * HOUR + 24 * MIN); /* a tenth of a day later */
+	quiet(&s, 2 * HOUR, DAY + 4 * HOUR + 24 * MIN); /* the grace is a tenth of a day */
 	assert_string_equal(check_host(&s, DAY + 4 * HOUR + 25 * MIN), "late backup;");
 	quiet(&s, DAY + 4 * HOUR + 26 * MIN, DAY + 9 * HOUR);
 	runs(&s, "backup", DAY + 9 * HOUR, DAY, RUN_SUCCEEDED);
@@ -25,7 +25,7 @@ static void a_job_is_late_once_and_then_well(void **state)
 	end_story(&s);
 }
 
-static void a_failure_is_told_once_also_when_it_is_over(void **state)
+static void a_failure_is_reported_once_even_if_it_has_already_ended(void **state)
 {
 	struct job_story s;
 
@@ -46,7 +46,7 @@ static void a_failure_is_told_once_also_when_it_is_over(void **state)
 	end_story(&s);
 }
 
-static void only_the_third_failure_in_a_row_is_told(void **state)
+static void only_the_third_consecutive_failure_is_reported(void **state)
 {
 	struct job_story s;
 
@@ -62,7 +62,7 @@ static void only_the_third_failure_in_a_row_is_told(void **state)
 	end_story(&s);
 }
 
-static void a_job_of_two_hosts_is_done_by_one_of_them(void **state)
+static void a_job_on_two_hosts_needs_to_run_on_only_one(void **state)
 {
 	struct job_story s;
 
@@ -83,14 +83,14 @@ static void a_job_of_two_hosts_is_done_by_one_of_them(void **state)
 	end_story(&s);
 }
 
-static void a_run_that_goes_on_hangs(void **state)
+static void a_run_that_lasts_too_long_is_reported_as_hung(void **state)
 {
 	struct job_story s;
 	char first[32];
 
 	(void)state;
 	begin_story(&s);
-	/* Longer than its period, but under an hour: nothing to tell. */
+	/* The run lasts longer than its period, but less than an hour, so there is no alert. */
 	begins(&s, "slow", 0, 5 * MIN);
 	quiet(&s, 0, 50 * MIN);
 	ends(&s, "slow", 0, 5 * MIN, 50 * MIN, RUN_SUCCEEDED);
@@ -99,7 +99,7 @@ static void a_run_that_goes_on_hangs(void **state)
 	memcpy(first, s.last, sizeof(first));
 	quiet(&s, 55 * MIN, 115 * MIN);
 	assert_string_equal(check_host(&s, 116 * MIN), "hung slow;");
-	/* A second run at once does not make the first one well. */
+	/* The success of a concurrent run does not resolve the alert for the hung run. */
 	runs(&s, "slow", 117 * MIN, 5 * MIN, RUN_SUCCEEDED);
 	quiet(&s, 118 * MIN, 120 * MIN);
 	memcpy(s.last, first, sizeof(first));
@@ -108,7 +108,7 @@ static void a_run_that_goes_on_hangs(void **state)
 	end_story(&s);
 }
 
-static void runs_that_pile_up_hang(void **state)
+static void overlapping_runs_that_never_end_are_reported_as_hung(void **state)
 {
 	struct job_story s;
 
@@ -122,8 +122,8 @@ static void runs_that_pile_up_hang(void **state)
 	end_story(&s);
 }
 
-/* A run that has told its begin and was killed hides no failure of those behind it. */
-static void an_open_run_that_never_ended_is_over_with_the_next_one(void **state)
+/* A run that reported its start and was then killed must not hide the failures of later runs. */
+static void an_open_run_without_an_end_is_superseded_by_the_next_run(void **state)
 {
 	struct job_story s;
 
@@ -142,7 +142,7 @@ static void an_open_run_that_never_ended_is_over_with_the_next_one(void **state)
 	end_story(&s);
 }
 
-static void turns_of_good_and_bad_are_told_once(void **state)
+static void a_flapping_job_is_reported_once(void **state)
 {
 	struct job_story s;
 	int told = 0, i = 0;
@@ -153,7 +153,7 @@ static void turns_of_good_and_bad_are_told_once(void **state)
 		runs(&s, "web", i * HOUR, HOUR, i % 2 == 0 ? RUN_FAILED : RUN_SUCCEEDED);
 		told += *check_host(&s, i * HOUR + MIN) != '\0';
 	}
-	assert_int_equal(told, 5); /* failed, well, failed, well, flapping */
+	assert_int_equal(told, 5); /* failed, resolved, failed, resolved, flapping */
 	for (int good = 1; good < 4; good++, i++) {
 		runs(&s, "web", i * HOUR, HOUR, RUN_SUCCEEDED);
 		assert_string_equal(check_host(&s, i * HOUR + MIN), "");
@@ -163,7 +163,7 @@ static void turns_of_good_and_bad_are_told_once(void **state)
 	end_story(&s);
 }
 
-static void a_muted_job_is_told_of_later(void **state)
+static void a_muted_job_is_reported_when_the_mute_ends(void **state)
 {
 	struct run_record mute = {.kind = RECORD_MUTE,
 	                          .host = span_str("db1"),
@@ -185,7 +185,7 @@ static void a_muted_job_is_told_of_later(void **state)
 	quiet(&s, HOUR + 20 * MIN, 2 * HOUR - MIN);
 	assert_string_equal(check_host(&s, 2 * HOUR), "failed certs;");
 	forget.kind = RECORD_FORGET;
-	take_record(&s, &forget); /* older than its last run */
+	take_record(&s, &forget); /* ignored, because it predates the last run */
 	assert_int_equal(jobs_count(s.j), 1);
 	forget.at_ns = day + 2 * HOUR * S;
 	take_record(&s, &forget);
@@ -193,8 +193,8 @@ static void a_muted_job_is_told_of_later(void **state)
 	end_story(&s);
 }
 
-/* A message takes its time, and meanwhile other things happen. */
-static void a_trouble_that_comes_while_another_one_is_told_is_not_lost(void **state)
+/* Sending a notification takes time, during which the job's state can change. */
+static void a_problem_that_begins_while_an_alert_is_being_sent_is_not_lost(void **state)
 {
 	struct job_story s;
 	struct incident_ref n;
@@ -258,16 +258,16 @@ static void a_muted_failure_is_reported_before_the_job_is_late(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_job_is_late_once_and_then_well),
-	    cmocka_unit_test(a_failure_is_told_once_also_when_it_is_over),
-	    cmocka_unit_test(only_the_third_failure_in_a_row_is_told),
-	    cmocka_unit_test(a_job_of_two_hosts_is_done_by_one_of_them),
-	    cmocka_unit_test(a_run_that_goes_on_hangs),
-	    cmocka_unit_test(runs_that_pile_up_hang),
-	    cmocka_unit_test(an_open_run_that_never_ended_is_over_with_the_next_one),
-	    cmocka_unit_test(turns_of_good_and_bad_are_told_once),
-	    cmocka_unit_test(a_muted_job_is_told_of_later),
-	    cmocka_unit_test(a_trouble_that_comes_while_another_one_is_told_is_not_lost),
+	    cmocka_unit_test(a_late_job_is_reported_once_and_then_resolved),
+	    cmocka_unit_test(a_failure_is_reported_once_even_if_it_has_already_ended),
+	    cmocka_unit_test(only_the_third_consecutive_failure_is_reported),
+	    cmocka_unit_test(a_job_on_two_hosts_needs_to_run_on_only_one),
+	    cmocka_unit_test(a_run_that_lasts_too_long_is_reported_as_hung),
+	    cmocka_unit_test(overlapping_runs_that_never_end_are_reported_as_hung),
+	    cmocka_unit_test(an_open_run_without_an_end_is_superseded_by_the_next_run),
+	    cmocka_unit_test(a_flapping_job_is_reported_once),
+	    cmocka_unit_test(a_muted_job_is_reported_when_the_mute_ends),
+	    cmocka_unit_test(a_problem_that_begins_while_an_alert_is_being_sent_is_not_lost),
 	    cmocka_unit_test(a_service_is_reported_for_each_crash_and_not_for_a_reboot),
 	    cmocka_unit_test(a_muted_failure_is_reported_before_the_job_is_late),
 	};

@@ -1,4 +1,4 @@
-/* measurement, success_rules and week: the numbers of a job, and their history. */
+/* Tests measurement, success_rules and week: the values that a job reports, and their history. */
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* jobs: each problem that a run lists is an alert of its own. */
+/* jobs: each problem that a run lists gets a separate alert. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -76,7 +76,7 @@ static void muting_the_job_mutes_its_problems(void **state)
 }
 
 /* Whatever bytes a tool sends, the list can be read back, and a user's share stays bounded. */
-static void any_lists_are_bounded(void **state)
+static void arbitrary_problem_lists_stay_within_the_limits(void **state)
 {
 	uint64_t random = seeded();
 	struct job_story s;
@@ -124,7 +124,7 @@ int main(void)
 	    cmocka_unit_test(each_problem_is_reported_once_and_resolved_once),
 	    cmocka_unit_test(a_part_that_cannot_be_examined_keeps_its_problems),
 	    cmocka_unit_test(muting_the_job_mutes_its_problems),
-	    cmocka_unit_test(any_lists_are_bounded),
+	    cmocka_unit_test(arbitrary_problem_lists_stay_within_the_limits),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

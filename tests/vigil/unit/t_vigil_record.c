@@ -1,4 +1,7 @@
-/* run_record: a run is the same from its file to its event, and no bytes do harm. */
+/*
+ * run_record: a run survives the conversion from file to event, and invalid input is handled
+ * safely.
+ */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -107,7 +110,7 @@ static void a_run_of_a_large_machine_is_read_back(void **state)
 	buf_done(&file);
 }
 
-static void times_of_others_can_be_added(void **state)
+static void extreme_times_are_clamped_so_that_sums_cannot_overflow(void **state)
 {
 	static const char file[] = "{\"job\":\"a\",\"begin\":\"2262-04-11T00:00:00Z\","
 				   "\"due\":\"2262-04-11T00:00:00Z\"}\n";
@@ -119,7 +122,7 @@ static void times_of_others_can_be_added(void **state)
 	assert_true(r.at_ns > 0 && r.due_ns <= INT64_MAX / 2);
 }
 
-static void a_torn_second_line_is_none(void **state)
+static void a_truncated_second_line_is_ignored(void **state)
 {
 	struct buf file = {0};
 	struct run_record r;
@@ -139,7 +142,7 @@ static void a_torn_second_line_is_none(void **state)
 	buf_done(&file);
 }
 
-static void orders_are_records_too(void **state)
+static void mute_and_notification_records_survive_a_round_trip(void **state)
 {
 	const struct run_record mute = {.kind = RECORD_MUTE,
 	                                .host = {"db1", 3},
@@ -174,7 +177,7 @@ static void orders_are_records_too(void **state)
 	buf_done(&b);
 }
 
-static void wrong_records_are_refused(void **state)
+static void invalid_records_are_rejected(void **state)
 {
 	static const char *const bad[] = {
 	    "",
@@ -206,7 +209,7 @@ static void wrong_records_are_refused(void **state)
 }
 
 /* A record that is read after random changes can be written, and read again. */
-static void changed_bytes_do_no_harm(void **state)
+static void mutated_records_are_handled_safely(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf file = {0}, event = {0};
@@ -242,11 +245,11 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_run_is_the_same_in_file_and_event),
 	    cmocka_unit_test(a_run_of_a_large_machine_is_read_back),
-	    cmocka_unit_test(times_of_others_can_be_added),
-	    cmocka_unit_test(a_torn_second_line_is_none),
-	    cmocka_unit_test(orders_are_records_too),
-	    cmocka_unit_test(wrong_records_are_refused),
-	    cmocka_unit_test(changed_bytes_do_no_harm),
+	    cmocka_unit_test(extreme_times_are_clamped_so_that_sums_cannot_overflow),
+	    cmocka_unit_test(a_truncated_second_line_is_ignored),
+	    cmocka_unit_test(mute_and_notification_records_survive_a_round_trip),
+	    cmocka_unit_test(invalid_records_are_rejected),
+	    cmocka_unit_test(mutated_records_are_handled_safely),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -133,7 +133,10 @@ static void a_failure_after_a_success_elsewhere_is_reported_again(void **state)
 	end_story(&s);
 }
 
-/* Three hosts report for an hour; returns their messages.  The winner ends with `end`. */
+/*
+ * Three hosts report their runs for one hourly slot.  The host that wins the slot ends its run with
+ * `end`.  Returns the alerts.
+ */
 static const char *run_slot(struct job_story *s, int hour, int winner, enum run_end end,
                             enum skip_reason of_others)
 {

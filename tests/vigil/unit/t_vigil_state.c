@@ -34,7 +34,7 @@ static void resync(struct job_story *server, const struct job_story *host)
 	}
 }
 
-static void a_new_server_reports_what_lasts_and_no_history(void **state)
+static void a_new_server_reports_only_current_problems(void **state)
 {
 	struct job_story s, server;
 
@@ -77,7 +77,7 @@ static void a_restored_server_resolves_what_has_recovered_since(void **state)
 	end_story(&server);
 }
 
-static void the_state_from_a_twin_drops_no_failure_that_it_does_not_know(void **state)
+static void state_from_a_host_with_the_same_name_does_not_drop_a_failure(void **state)
 {
 	struct job_story s, server;
 
@@ -94,7 +94,7 @@ static void the_state_from_a_twin_drops_no_failure_that_it_does_not_know(void **
 }
 
 /* A host can send any state; the server has to remain able to describe and save its table. */
-static void a_changed_state_is_bounded(void **state)
+static void a_mutated_state_is_handled_safely(void **state)
 {
 	uint64_t random = seeded();
 	struct job_story s, server;
@@ -184,7 +184,7 @@ static void many_copies_of_an_image_are_reported(void **state)
 	end_story(&s);
 }
 
-static void restarts_and_the_stores_of_two_users_are_one_machine(void **state)
+static void reboots_and_the_stores_of_two_users_count_as_one_machine(void **state)
 {
 	struct job_story s;
 
@@ -247,13 +247,13 @@ static void a_new_server_reports_no_single_failure_of_a_job_that_allows_it(void 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_new_server_reports_what_lasts_and_no_history),
+	    cmocka_unit_test(a_new_server_reports_only_current_problems),
 	    cmocka_unit_test(a_restored_server_resolves_what_has_recovered_since),
-	    cmocka_unit_test(the_state_from_a_twin_drops_no_failure_that_it_does_not_know),
-	    cmocka_unit_test(a_changed_state_is_bounded),
+	    cmocka_unit_test(state_from_a_host_with_the_same_name_does_not_drop_a_failure),
+	    cmocka_unit_test(a_mutated_state_is_handled_safely),
 	    cmocka_unit_test(two_machines_with_one_name_are_reported_once),
 	    cmocka_unit_test(many_copies_of_an_image_are_reported),
-	    cmocka_unit_test(restarts_and_the_stores_of_two_users_are_one_machine),
+	    cmocka_unit_test(reboots_and_the_stores_of_two_users_count_as_one_machine),
 	    cmocka_unit_test(a_new_server_repeats_no_failure_after_which_another_host_has_run),
 	    cmocka_unit_test(a_new_server_reports_no_single_failure_of_a_job_that_allows_it),
 	};

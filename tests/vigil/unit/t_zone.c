@@ -94,7 +94,7 @@ static void rules_agree_with_libc(void **state)
 	buf_done(&file);
 }
 
-/* Without tzdata there are none, and the other tests cover the format. */
+/* The test needs tzdata.  Without it, the other tests still cover the file format. */
 static void installed_zones_agree_with_libc(void **state)
 {
 	uint64_t rand = seeded();
