@@ -1,6 +1,6 @@
-# shoal's verbs that write, killed at each call: tests/lib/killed.bash.
+# Kills each writing verb of shoal at each system call; see tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
@@ -21,7 +21,7 @@ teardown() { killed_teardown; }
 	may_stay='\.tmp\.[0-9]+$|/[0-9TZ]+(\.part)?/|/[0-9TZ]+(\.part)?$'
 	promise() {
 		for backup in copies/*/*Z; do evlog restore --check "$backup/evlog"; done
-		until victim; do sleep 0.1; done # within one second there is one
+		until victim; do sleep 0.1; done # only one backup per second is possible
 		rm -r s
 		shoal restore copies
 		[ "$(evlog read s -o data | paste -sd ' ')" = "1 2 3" ]
@@ -38,7 +38,8 @@ teardown() { killed_teardown; }
 	}
 	victim() { shoal restore copies; }
 	promise() {
-		# The evlog of the killed one may still come to its end: then the store is there.
+		# The evlog child of the killed shoal may still finish the restore, and create the
+		# store.
 		[ -e s/FORMAT ] || victim || [ $? -eq 73 ]
 		[ "$(evlog read s -o data | paste -sd ' ')" = "1 2 3" ]
 	}

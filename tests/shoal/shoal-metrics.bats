@@ -100,7 +100,8 @@ samples() { shoal metrics | grep -E "^($1)[{ ]" | sed -E 's/store="[^"]*",?//'; 
 	run -1 grep 'ann@\|password' seen
 }
 
-# identity HOST URL: the label "store" and the scope that a host gives to a cluster that is down.
+# identity HOST URL: prints the "store" label and the scope that a host gives to a cluster that is
+# down.
 identity() {
 	local -x VIGIL_HOST=$1 VIGIL_STORE=$PWD/$1 RAFTD_STORE=$2
 	shoal metrics | sed -n 's/^shoal_problems{store="\(.*\)",part="raftd".*/\1/p'

@@ -25,7 +25,7 @@ teardown() { chordd_teardown; }
 	node=${address[4]}
 	wait_for_neighbours
 	kill_nodes 4
-	# The neighbours note its absence a moment after they have closed the gap.
+	# The neighbours record the node as missing shortly after they have closed the gap.
 	is_sent() { sent | tee -a lists | grep -q .; }
 	wait_for 60 is_sent
 	[ "$(grep . lists)" = "chordd/node/$node" ]

@@ -1,4 +1,4 @@
-# shoal: what is wrong on a host, and its stores in a backup.
+# Tests how shoal reports the problems of a host, and how it backs up and restores the stores.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -89,7 +89,8 @@ hour_has_time_left() { ((EPOCHSECONDS % 3600 < 3540)); }
 	vigil run shoal-doctor 5m -- shoal doctor
 	shoal doctor
 	vigil run broken -- false || :
-	# Without its variable, as under a released vigil run, doctor cannot pass its problems on.
+	# Without VIGIL_NOTICE, as under an older vigil run, doctor cannot pass its problems to
+	# vigil.
 	run -1 vigil run shoal-doctor 5m -- env -u VIGIL_NOTICE shoal doctor
 	[[ $output == *"job broken on "* && $output != *shoal-doctor* ]]
 }
@@ -132,7 +133,7 @@ hour_has_time_left() { ((EPOCHSECONDS % 3600 < 3540)); }
 	mkdir events events/lost+found sagas
 	run shoal doctor
 	[[ $status -eq 0 && -z $output ]]
-	unset EVLOG_STORE SAGARUN_STORE # all tools have one default place here
+	unset EVLOG_STORE SAGARUN_STORE # all tools now share one default directory
 	dlock x true
 	run shoal doctor
 	[[ $status -eq 0 && -z $output ]]
@@ -165,16 +166,16 @@ hour_has_time_left() { ((EPOCHSECONDS % 3600 < 3540)); }
 	cmp <(evlog -s older read --all -o data) <(seq 3)
 
 	run --separate-stderr shoal restore copies
-	[[ $status -eq 73 && $stderr == *"evlog: "* ]] # all is there still
+	[[ $status -eq 73 && $stderr == *"evlog: "* ]] # the stores still exist
 	rm -r events sagas jobs
-	mkdir -p copies/vigil/20200101T000000Z # of a host with that name
+	mkdir -p copies/vigil/20200101T000000Z # as from a host named vigil
 	run --separate-stderr shoal restore copies
 	[[ $status -eq 0 && $output == $'evlog: restored\nsagarun: restored\nvigil: restored' ]]
 	evlog export | cmp - second
 	[ "$(sagarun list --json | jq -r .state)" = committed ]
 	[ "$(vigil ls --json | jq -r .job)" = job ]
 }
-# A backup is named after its second.
+# A backup is named after its time in seconds, so the next backup must wait for a later second.
 next_second() { [[ $(date -u +%Y%m%dT%H%M%SZ) > ${1##*/} ]]; }
 
 @test "the last N backups are kept, and the leftovers of a killed backup are removed" {
@@ -219,7 +220,7 @@ next_second() { [[ $(date -u +%Y%m%dT%H%M%SZ) > ${1##*/} ]]; }
 	evlog init --segment-size 16K
 	for _ in 1 2 3; do seq -f '"%0100g"' 100 | evlog append -q s -t T; done
 	last=$(shoal backup copies)
-	sed -i '0,/00011/s//00012/' "$last/evlog/log/0000000000000001.evl" # a new file
+	sed -i '0,/00011/s//00012/' "$last/evlog/log/0000000000000001.evl" # sed creates a new file
 	run ! evlog restore --check "$last/evlog"
 	wait_for 10 next_second "$last"
 	run --separate-stderr shoal backup copies
@@ -264,7 +265,7 @@ is_begun() { compgen -G 'copies/*/*.part' >/dev/null; }
 	run --separate-stderr shoal backup --keep 1 copies
 	[[ $status -eq 74 && $stderr == *"evlog: its store is gone"* ]]
 	[[ -d $last/evlog && -d $output/vigil ]]
-	mkdir events # where its disk was mounted
+	mkdir events # an empty mount point
 	wait_for 10 next_second "$output"
 	run --separate-stderr shoal backup --keep 1 copies
 	[[ $status -eq 74 && $stderr == *"evlog: its store is gone"* ]]
@@ -370,7 +371,7 @@ is_begun() { compgen -G 'copies/*/*.part' >/dev/null; }
 	[ "$(raftctl get a)" = 1 ]
 }
 
-# leaves_cluster_out BACKUP: a backup after that one lacks the cluster.
+# leaves_cluster_out BACKUP: makes a backup after BACKUP, and succeeds if it omits the cluster.
 leaves_cluster_out() {
 	local made
 	./on other shoal backup "$(mktemp -d other.XXXXXX)" && wait_for 10 next_second "$1" &&
@@ -440,7 +441,7 @@ leaves_cluster_out() {
 	[[ $output == *'at most 63 bytes'* ]]
 }
 
-@test "a host whose only store is a bucket learns that buckets are not backed up" {
+@test "a host whose only store is a bucket is warned that buckets are not backed up" {
 	DLOCK_STORE=s3://bucket/locks run -66 shoal backup copies
 	[[ $output == *'buckets'*'are not backed up'* ]]
 }

@@ -16,8 +16,8 @@ back_up() {
 # state_of BACKUP STORE: the state that the backup lists for the store.
 state_of() { jq -r --arg name "$2" 'select(.name == $name).state' "$1/CONTENTS"; }
 
-# full_host_setup: the host of tests/vigil/lib/host.bash with all tools, the group shop of ann and
-# bob, and a /srv whose directory backup outlives lose_host.
+# full_host_setup: creates the host of tests/vigil/lib/host.bash with all tools.  The users ann and
+# bob are in the group shop, and /srv/backup survives lose_host.
 full_host_setup() {
 	local build
 	host_setup

@@ -51,7 +51,7 @@ sent() {
 	    jq -r ".problems[]? | select(.text) | ${1-.id}" | paste -sd ' '
 }
 
-# For suites that load raftd/lib/raftd.
+# Starts a raftd cluster.  The suite must have loaded raftd/lib/raftd.
 use_cluster() {
 	start_cluster 3
 	export RAFTD_STORE=http://${address[a]},${address[b]},${address[c]}

@@ -155,7 +155,7 @@ measure_queue() {
 	on h3 vigil run queue 1h --max 100 -- tally get queue_length --max-age 1h
 }
 
-# Repairs the stuck saga, the queue, the consumer, the breaker and the number.
+# Repairs the stuck saga, the queue, the consumer, the breaker and the gauge.
 repair_applications() {
 	resolve_saga order-7
 	sagarun work --drain mail -- true

@@ -1,6 +1,6 @@
 # Eight real incidents in a fleet of three hosts.  Each problem must give one alert and one
 # resolution in the whole fleet: through vigil alone, and through Prometheus and Alertmanager.
-# shellcheck disable=SC2030,SC2031 # each test is a process
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 
 load ../lib/incidents
 
@@ -77,7 +77,7 @@ vigil_is_idle() { vigil_metrics | grep -x 'vigil_messages_waiting 0'; }
 	measure_queue 150
 	expect 'firing JobFailed queue'
 
-	# The three problems of shared stores last until h1, too, has seen the repair.
+	# The three problems of shared stores stay open until h1 has also seen the repair.
 	repair_applications
 	on h2 run_doctor_and_report
 	on h3 run_doctor_and_report

@@ -69,7 +69,8 @@ init_concurrently() {
 	[ "$(sql -c 'select count(*) from shoal_evlog.store, shoal_dlock.lock_floor')" = 1 ]
 }
 
-# check_dump [WRAPPER]: the wrapper selects the programs that create the schemas and use them later.
+# check_dump [WRAPPER]: checks that the stores work after a dump without data is reloaded.  WRAPPER
+# selects the version of the programs that create the schemas and use them later.
 check_dump() {
 	cp -n "$BATS_TEST_TMPDIR"/n.* . 2>/dev/null || :
 	"$@" use_stores
@@ -112,7 +113,7 @@ check_old_dump() { check_dump with_old; }
 @test "a dump of 0.2.0 without data works" { with_release 59a4223 check_old_dump; }
 @test "a dump of 0.3.0 without data works" { with_release 4507114 check_old_dump; }
 
-@test "the tools name init, which only the owner can run" {
+@test "error messages suggest init, which only the owner can run" {
 	local command
 	shoal init
 	grant_rights

@@ -1,5 +1,5 @@
-# What shoal status and shoal doctor report about stores in PostgreSQL.
-# shellcheck disable=SC2030,SC2031 # each test is a process
+# Tests the reports of shoal status and shoal doctor about stores in PostgreSQL.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 
 load ../lib/doctor
 # shellcheck source=tests/lib/postgres.bash
@@ -80,7 +80,7 @@ configure() {
 	    'FIRST 2 ( db2, Db3, "a, ""b"" 2 (c)" )'; do
 		configure synchronous_standby_names "$names"
 		server_ids_are postgresql/fsync
-		# The server agrees, because it commits.
+		# The commit completes, so the server counts that standby as synchronous too.
 		echo 1 | timeout 60 evlog append a -q -t T -s "${SHOAL_STORE}_log"
 	done
 	configure synchronous_standby_names ''

@@ -1,5 +1,5 @@
 # shoal upgrade, starting from schemas that the programs of 0.2.0 have created.
-# shellcheck disable=SC2030,SC2031 # each test is a process
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
 load ../../lib/common
