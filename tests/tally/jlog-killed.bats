@@ -1,6 +1,6 @@
-# The verbs of jlog, killed at each call: tests/lib/killed.bash.
+# Kills each verb of jlog at each system call; see tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
@@ -11,7 +11,7 @@ teardown() { killed_teardown; }
 	world() { jlog info before --file log; }
 	victim() { jlog info one --file log && jlog error two --file log; }
 	promise() {
-		# Each line is whole.
+		# No line may be truncated.
 		[ "$(jq -r .msg log | wc -l)" = "$(wc -l <log)" ]
 		[ "$status" -ne 0 ] || [ "$(wc -l <log)" = 3 ]
 	}

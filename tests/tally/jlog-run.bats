@@ -1,4 +1,4 @@
-# jlog run delivers each line, or says that it could not.
+# jlog run logs each line of output, or reports that it could not.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 

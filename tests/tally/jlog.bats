@@ -1,4 +1,4 @@
-# What jlog(1) promises.
+# Tests the behavior that jlog(1) documents.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 

@@ -9,7 +9,7 @@ setup() {
 }
 teardown() { [ -z "${journal-}" ] || stop "$journal"; }
 
-# warns TEXT WORD...: the command after these words runs, and a warning contains the text.
+# warns TEXT WORD...: the wrapper WORD... still runs its command, and prints a warning with TEXT.
 warns() {
 	run -3 "${@:2}" -- sh -c 'exit 3'
 	[[ $output == *"$1"* ]]

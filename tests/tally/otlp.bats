@@ -63,7 +63,7 @@ send_both() {
 	run -64 tally push "$at" --compression zstd
 }
 
-@test "after status 415, an encoding from a variable gives way to JSON" {
+@test "after HTTP status 415, an encoding that a variable selected falls back to JSON" {
 	span run a -- true
 	collector 415 415 '200 {}'
 	run -78 span send "$at" --protocol http/protobuf
@@ -174,7 +174,7 @@ send_both() {
 	[ "$(request_count)" -lt 42 ]
 }
 
-@test "an invalid variable for one signal gives way to the general variable" {
+@test "an invalid variable for one signal falls back to the general variable" {
 	span run a -- true
 	collector 415 '200 {}'
 	OTEL_EXPORTER_OTLP_TRACES_PROTOCOL=udp OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf \

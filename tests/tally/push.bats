@@ -1,4 +1,4 @@
-# What tally(1) promises about credentials, groups and refusals of `tally push`.
+# Tests credentials, groups and refusals of `tally push`, as documented in tally(1).
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 
 load lib/collector

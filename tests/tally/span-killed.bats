@@ -1,6 +1,6 @@
-# The verbs of span that write, killed at each call: tests/lib/killed.bash.
+# Kills each writing verb of span at each system call; see tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
@@ -11,7 +11,7 @@ setup() {
 }
 teardown() { killed_teardown; }
 
-# Each span has its end, or says that it was killed.
+# Waits until each span has either ended or is marked as killed.
 all_have_ended() {
 	wait_for 30 sh -c '! span tree 2>/dev/null | grep -q "  runs$"'
 	! span tree 2>/dev/null | grep -vE '  (ok|exit [0-9]+|killed|-)$'
@@ -25,7 +25,7 @@ all_have_ended() {
 		all_have_ended
 		[ "$status" -ne 0 ] || span tree | grep -q '^  b .* ok$'
 	}
-	may_stay='\.trace$' # their names are random
+	may_stay='\.trace$' # trace files have random names
 	killed_at_each_call
 }
 
@@ -73,7 +73,8 @@ all_have_ended() {
 	}
 	victim() { span send "$at"; }
 	promise() {
-		# What was not noted is sent again, and nothing more.
+		# Spans that were not yet marked as sent are sent again, and a further send adds
+		# nothing.
 		span send "$at"
 		for trace in traces/*.trace; do
 			grep -qF "$(basename "$trace" .trace)" "$asked"

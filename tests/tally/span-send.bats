@@ -282,7 +282,7 @@ service.name=billing host.name=h env=a,b dc=1" ]
 	local foreign=traces/strace-of-the-billing-job-2026-1.trace
 	echo notes >$foreign
 	touch -d @800000000 $foreign
-	# Growth under a foreign parent causes a tidying, too.
+	# A trace with an external parent also triggers the cleanup when its file grows.
 	truncate -s $((1024 * 1024 - 10)) traces/0af7651916cd43dd8448eb211c80319c.trace
 	TRACEPARENT=00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01 span run new -- true
 	[ "$(find traces -size +20M | wc -l)/$(metric spans_lost_total)" = 8/1 ]

@@ -1,4 +1,4 @@
-# SHOAL_TRACE: what runs commands or speaks HTTP makes spans, as span(1) promises for all tools.
+# With SHOAL_TRACE, each tool that runs commands or uses HTTP records spans, as span(1) documents.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -13,10 +13,10 @@ setup() {
 }
 teardown() { stop_started; }
 
-# tree: names and ends of the last trace, without times and ports.
+# tree: prints the names and outcomes of the spans in the last trace, without times and ports.
 tree() { span tree | sed -E 's/  +[0-9.]+ m?s +/ /; s/:[0-9]+ / /'; }
 
-# serve DAEMON [ARGUMENT]...: it serves at $at when this returns.
+# serve DAEMON [ARGUMENT]...: starts the daemon, waits until it listens, and sets $at.
 serve() {
 	rm -f port
 	SHOAL_TRACE=1 "$@" --listen 127.0.0.1:0 --port-file port 2>>log 3>&- &
@@ -27,7 +27,7 @@ serve() {
 }
 serves_or_ended() { [ -s port ] || gone "$daemon"; }
 
-# Each tool, and the first line of its tree; a daemon has its own test below.
+# Each line has a tool, a command and the first line of its span tree.  Daemons are tested below.
 commands='
 backoff|backoff -- true|backoff ok
 breaker|breaker -N a -- true|breaker ok
@@ -89,7 +89,7 @@ chordctl|chordctl -s unix:nosuch get a|chordctl get exit 69
 }
 
 @test "a trace that is lost while a job runs causes no output for cron to mail" {
-	# shellcheck disable=SC2016 # of that shell
+	# shellcheck disable=SC2016 # the inner shell expands it
 	SHOAL_TRACE=1 run -0 vigil run a -- sh -c 'rm traces/*.trace &&
 	    mkdir "traces/$(echo "$TRACEPARENT" | cut -d - -f 2).trace"'
 	[ -z "$output" ]
@@ -150,7 +150,7 @@ http.request.method=PUT http.route=/v1/kv/" ]
 	tree
 	[ "$(tree | sed -n '1p; $p')" = $'chordctl put ok\n    chordd PUT /v1/kv/ 200' ]
 
-	# Without SHOAL_TRACE a tool is no span, and hands its place on.
+	# Without SHOAL_TRACE the client records no span, but still propagates the trace context.
 	serve vigil serve
 	span run outer -- vigil -s "http://$at" ls --json
 	wait_for 30 has_line 'vigil GET'
@@ -159,11 +159,13 @@ http.request.method=PUT http.route=/v1/kv/" ]
 }
 has_line() { span tree | grep -q "$1"; }
 
-# Cases of w3c/trace-context, test/test.py; t_trace.c has those of the value alone.
+# These cases come from test/test.py of w3c/trace-context. t_trace.c has the cases that concern only
+# the header's value.
 @test "a single traceparent header is accepted in any letter case and with surrounding blanks" {
 	local n=10 place
 	serve raftd --dev
-	# ask [HEADER]...: as a part of trace number n, which the headers name by PLACE.
+	# ask [HEADER]...: sends a request with these headers.  PLACE in a header is replaced by a
+	# valid traceparent with the next trace number, n.
 	ask() {
 		local headers=() h
 		place=00-123456789012345678901234567890$((++n))-1234567890123456-01
@@ -175,7 +177,7 @@ has_line() { span tree | grep -q "$1"; }
 	ask 'trace-parent: PLACE'
 	ask 'trace.parent: PLACE'
 	ask 'traceparent: PLACE.'
-	ask 'traceparent: 00-12345678901234567890123456789098-1234567890123456-00' # nobody keeps it
+	ask 'traceparent: 00-12345678901234567890123456789098-1234567890123456-00' # not sampled
 	ask 'TraceParent: PLACE'
 	ask 'TRACEPARENT: PLACE'
 	ask $'traceparent:\t PLACE \t'
@@ -191,7 +193,8 @@ has_line() { span tree | grep -q "$1"; }
 	started $!
 	wait_for 60 test -s tap
 	tap=http://127.0.0.1:$(<tap)
-	# asks HEADERS [VARIABLE...]: what the next request says of its trace, without its span.
+	# asks HEADERS [VARIABLE...]: a request made with these variables has these trace headers.
+	# The span id is replaced by S.
 	asks() {
 		rm -f up.*
 		env "${@:2}" raftctl -s "$tap" get a || [ $? = 1 ]
@@ -208,7 +211,8 @@ has_line() { span tree | grep -q "$1"; }
 	rm -f up.*
 	TRACEPARENT=$place-01 TRACESTATE=foo=1 sagarun run s.json
 	grep -q '^tracestate: foo=1' up.*
-	# Many requests are spans of one trace; where the place is void, of a new one.
+	# All requests of a command are spans of one trace.  That trace is new if TRACEPARENT is
+	# invalid or empty.
 	for place in "$place-01" "${place//[1-9]/0}-01" ''; do
 		rm -f up.*
 		SHOAL_TRACE=1 TRACEPARENT=$place dlock --store "$tap" a true
@@ -220,7 +224,7 @@ has_line() { span tree | grep -q "$1"; }
 		[[ ${lines[0]} != "${place:3:32}" || $place == *-12345* ]]
 		[[ ${lines[0]} == "${place:3:32}" || $place != *-12345* ]]
 	done
-	# Without a traceparent it has no meaning.
+	# TRACESTATE is ignored without TRACEPARENT.
 	rm -f up.*
 	TRACESTATE=foo=1 raftctl -s "$tap" get a || [ $? = 1 ]
 	run ! grep -i '^trace' up.*
@@ -251,7 +255,7 @@ has_line() { span tree | grep -q "$1"; }
     try 2 exit 3" ]
 }
 
-@test "the variables at the start of a span decide what its end does" {
+@test "the variables that were set when a span started also apply when it ends" {
 	local off
 	for off in OTEL_SDK_DISABLED=true OTEL_TRACES_SAMPLER=always_off; do
 		SPAN_STORE=$PWD/$off bash -c 'eval "$(span start outer)"

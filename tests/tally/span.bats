@@ -1,4 +1,4 @@
-# What span(1) promises.
+# Tests the behavior that span(1) documents.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -11,7 +11,7 @@ setup() {
 }
 teardown() { collector_stop; }
 
-# tree: names and ends of the last trace, without times.
+# tree: prints the names and outcomes of the spans in the last trace, without times.
 tree() { span tree "$@" | sed -E 's/  +([0-9.]+ m?s|unknown) +/ /'; }
 
 # bats test_tags=quick
@@ -42,10 +42,10 @@ tree() { span tree "$@" | sed -E 's/  +([0-9.]+ m?s|unknown) +/ /'; }
 	[ "$(tree "$id")" = $'outer ok\n  inner ok' ]
 	[ "$(span tree --json | jq -r '.resourceSpans[0].scopeSpans[0].spans[0] |
 	    .traceId + .parentSpanId')" = "${id}b7ad6b7169203331" ]
-	# Nobody keeps it, and so do we.
+	# If the parent is not sampled, no span is recorded, and the context is passed on unchanged.
 	TRACEPARENT=${TRACEPARENT%01}00 span run other -- sh -c 'echo "$TRACEPARENT" >seen'
 	[ "$(<seen)" = "00-$id-b7ad6b7169203331-00" ]
-	# What is no place is a new trace, without the state of the old one.
+	# An invalid TRACEPARENT starts a new trace, and the old TRACESTATE is dropped.
 	TRACEPARENT=${TRACEPARENT/0af/0AF} span run new -- sh -c \
 	    'echo "$TRACEPARENT ${TRACESTATE-none}" >seen'
 	[[ $(<seen) =~ ^00-[0-9a-f]{32}-[0-9a-f]{16}-03\ none$ ]]
@@ -80,7 +80,7 @@ tree() { span tree "$@" | sed -E 's/  +([0-9.]+ m?s|unknown) +/ /'; }
 	run -0 --separate-stderr bash script
 	[ "$output" = none ]
 	[[ $stderr == *"'whole' is not traced"* ]]
-	# Its own begin has failed: it ends nothing of others.
+	# If the script has started no span of its own, `span end` must not end the caller's span.
 	rm traces && mv gone traces
 	span run outer -- sh -c 'eval "$(span end 9)"; span run inner -- true'
 	[ "$(tree)" = $'outer ok\n  inner ok' ]
@@ -130,7 +130,8 @@ span_attributes() { span tree --json | attributes '.resourceSpans[].scopeSpans[]
 	sh -c '. ./step; eval "$(span end 0 rows=7)"'
 	[ "$(span_attributes)" = 'rows=7 process.exit.code=0' ]
 	rm -r traces
-	# Without --owner, the end corrects what a reader has concluded in between.
+	# Without --owner the span appears killed between the two steps, until `span end` corrects
+	# that.
 	sh -c 'span start job a=1 b=1 >step; :'
 	[ "$(tree)" = 'job killed' ]
 	sh -c '. ./step; eval "$(span end b=2)"'
@@ -180,7 +181,7 @@ span_attributes() { span tree --json | attributes '.resourceSpans[].scopeSpans[]
 	[[ $output == 'span: 1 span is kept for the next send: '*503* ]]
 	[ "$(metric spans_sent_total)" = "" ]
 	span send "$at"
-	span send "$at" # there is nothing
+	span send "$at" # nothing is left to send
 	[ "$(grep -c '^POST /v1/traces ' asked)" = 2 ]
 	tail -n 1 asked | sed 's/^[^{]*//' | jq -e '.resourceSpans[0].scopeSpans[0].spans[0] |
 	    .name == "a" and .kind == 1 and (.traceId | length) == 32 and
@@ -209,7 +210,7 @@ span_attributes() { span tree --json | attributes '.resourceSpans[].scopeSpans[]
 	tree
 	[ "$(tree)" = $'deadline exit 3\n  backoff exit 3\n    try 1 exit 3\n      dlock backup ok
       evlog append ok' ]
-	# It is in the trace around it, and no tool fails for its trace.
+	# A tool joins the enclosing trace, and still succeeds if its span cannot be stored.
 	SHOAL_TRACE=1 span run outer -- dlock backup -- true
 	[ "$(tree)" = $'outer ok\n  dlock backup ok' ]
 	SHOAL_TRACE=1 SPAN_STORE=/dev/null dlock backup -- true

@@ -1,6 +1,6 @@
-# The verbs of tally that write, killed at each call: tests/lib/killed.bash.
+# Kills each writing verb of tally at each system call; see tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
@@ -11,9 +11,9 @@ setup() {
 }
 teardown() { killed_teardown; }
 
-# value SERIES: 0 where there is none.
+# value SERIES: prints the value of the series, or 0 if it does not exist.
 value() { tally show | awk -v s="$1" '$1 == s { v = $2 } END { print v + 0 }'; }
-# in_step NAME: the next change brings the text file up to date.
+# in_step NAME: succeeds if the text file of the metric is up to date, as it must be after a change.
 in_step() {
 	tally show "$1" | cmp - "prom/tally-$1.prom"
 }
@@ -29,7 +29,7 @@ in_step() {
 		done
 	}
 	promise() {
-		# No less than what was acknowledged, and no more than was asked for.
+		# The counter includes all acknowledged increments, and no more than were attempted.
 		acked=$(wc -l <../out)
 		[ "$(value a_total)" -ge $((5 + acked)) ]; [ "$(value a_total)" -le 8 ]
 		[ "$(value 'new_total{x="1"}')" -ge "$acked" ]
@@ -48,7 +48,7 @@ in_step() {
 	victim() { tally set depth 2 && tally observe size_bytes 10; }
 	promise() {
 		[ "$(value depth)" = 1 ] || [ "$(value depth)" = 2 ]
-		# Count and sum are of the same values.
+		# The count and the sum must cover the same observations.
 		[ "$(value size_bytes_sum) $(value size_bytes_count)" = '1 1' ] ||
 		    [ "$(value size_bytes_sum) $(value size_bytes_count)" = '11 2' ]
 		[ "$status" -ne 0 ] || [ "$(value size_bytes_count)" = 2 ]

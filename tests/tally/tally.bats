@@ -1,4 +1,4 @@
-# What tally(1) promises.
+# Tests the behavior that tally(1) documents.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -10,7 +10,7 @@ setup() {
 	export TALLY_STORE=$PWD/counts
 }
 
-# value SERIES: of one sample.
+# value SERIES: prints the value of one sample.
 value() { tally show | grep -v '^#' | grep -F "$1 " | sed 's/.* //'; }
 
 # bats test_tags=quick
@@ -172,7 +172,7 @@ further series are merged into one, overflow=\"true\"" ]
 	[ "$(grep -v '^#' prom/tally-a_total.prom)" = 'a_total{x="2"} 1' ]
 	TALLY_TEXTFILE=prom tally rm a_total
 	[ "$(ls prom)" = tally-b.prom ]
-	# A directory that is gone costs no count.
+	# The update is kept even if the directory for the text file is missing.
 	run -0 --separate-stderr tally inc a_total --textfile nosuch
 	[[ $stderr == 'tally: the metric was updated, but its node_exporter file was not: '* ]]
 	[ "$(value a_total)" = 1 ]
@@ -201,7 +201,7 @@ further series are merged into one, overflow=\"true\"" ]
 	grep -q '^fsync(.* = 0$' calls
 }
 
-# taker SCRIPT-LINE...: a server at $at, whose requests are in the file asked.
+# taker SCRIPT-LINE...: starts a mock server at $at, which logs its requests in the file "asked".
 taker() {
 	rm -f port
 	printf '%s\n' "$@" >script
@@ -233,7 +233,7 @@ teardown() { [ -z "${server-}" ] || stop "$server"; }
 	J
 	)" ]
 	stop "$server"
-	at=http://127.0.0.1:$(free_port) # The port of the mock can go to another test.
+	at=http://127.0.0.1:$(free_port) # Another test may reuse the mock's port.
 	run -69 tally push "$at"
 	run -64 tally push "$at/else"
 	run -64 tally push nosuch

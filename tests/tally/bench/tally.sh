@@ -1,13 +1,13 @@
 #!/bin/bash
-# What a counter, a span and a line of a log cost in a script, beside curl to a Pushgateway and
-# logger(1), and whether 8 processes that count at once lose anything.  `make bench BENCH=tally`
-# runs it.
+# Measures the cost of a counter, a span and a log line in a script, compared with curl to a
+# Pushgateway and with logger(1).  It also checks that 8 concurrent processes lose no increments.
+# `make bench BENCH=tally` runs it.
 #
-# RUNS=500       runs of each command, by turns
-# COUNT=200000   how far the 8 processes count together
+# RUNS=500       runs of each command, alternating
+# COUNT=200000   total increments of the 8 processes
 # QUICK=1        a smoke run: 10 runs, up to 400
 #
-# No time is asserted: the exit status is 0 unless something did not run, or a count was lost.
+# No time is asserted: the exit status is 0 unless a command failed, or a count was lost.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${RUNS:=10}" "${COUNT:=400}"
@@ -19,7 +19,7 @@ mkdir -p "$dir" && cd "$dir" || exit
 export TALLY_STORE=$dir/counts SPAN_STORE=$dir/traces
 trap 'stop_started; rm -rf "$dir"' EXIT
 
-# Both peers have a server of their own here.
+# Start a private server for each of the two tools that are compared with shoal.
 free=$(/usr/bin/python3 -c 'import socket
 s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
 prometheus-pushgateway --web.listen-address="127.0.0.1:$free" --persistence.file= 2>gateway.log &

@@ -1,4 +1,7 @@
-/* otlp_reply: the body of a collector's reply.  No message is longer than the body. */
+/*
+ * otlp_reply: parses arbitrary input as a collector's reply.  The extracted message must not be
+ * longer than the input.
+ */
 #include "fuzz.h"
 #include "trace/otlp_reply.h"
 

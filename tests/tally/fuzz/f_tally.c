@@ -1,6 +1,6 @@
 /*
- * tally: the file of a metric, and the words of a command line.  Whatever is taken for a metric can
- * be shown and changed.
+ * tally: parses arbitrary input as a metric file and as command-line arguments.  Any accepted
+ * metric can be printed and updated.
  */
 #include <stdlib.h>
 #include <string.h>

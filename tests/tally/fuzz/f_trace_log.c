@@ -1,4 +1,7 @@
-/* trace_log: the lines of a trace, and labels.  Any file can be sent in both encodings. */
+/*
+ * trace_log: parses arbitrary input as a trace file and as labels.  Any file can be exported in
+ * both encodings.
+ */
 #include <string.h>
 
 #include "base/json/json.h"

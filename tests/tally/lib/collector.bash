@@ -26,15 +26,15 @@ collector_stop() {
 
 bodies() { sed -n 's/^POST [^{]*//p' asked; }
 
-# requests: the names of the spans, as in "a b|c" for two requests.
+# requests: prints the names of the spans that were sent, such as "a b|c" for two requests.
 requests() {
 	bodies | jq -r '[.resourceSpans[].scopeSpans[].spans[].name] | join(" ")' | paste -sd '|'
 }
 
-# attributes FILTER: the attributes that the filter selects from standard input, as "a=1 b=2".
+# attributes FILTER: prints the attributes of what the jq filter selects from stdin, as "a=1 b=2".
 attributes() { jq -r "$1"' | .attributes | map(.key + "=" + .value[]) | join(" ")'; }
 
 metric() { tally show | awk -v s="$1" '$1 == s { print $2 }'; }
 
-# trace_file: the file of the trace that $TRACEPARENT names.
+# trace_file: prints the path of the trace that $TRACEPARENT names.
 trace_file() { echo "$SPAN_STORE/${TRACEPARENT:3:32}.trace"; }

@@ -1,4 +1,4 @@
-# metrics: for suites of tally with real servers.
+# metrics: helpers for the suites that test tally with real servers.
 #
 # bats: load ../lib/metrics
 

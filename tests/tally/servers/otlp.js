@@ -1,7 +1,7 @@
-// otlp: are the bodies that go to collectors what the encoder of @opentelemetry makes of the same?
+// otlp: compares a request body with the output of the @opentelemetry encoder for the same data.
 //
 // usage: otlp.js spans BODY TRACE-FILE
-//        otlp.js metrics BODY TEXT        of tally show, for what tally-otlp.bats has counted
+//        otlp.js metrics BODY TEXT        TEXT is the output of tally show in tally-otlp.bats
 const assert = require("assert").strict;
 const fs = require("fs");
 const path = require("path");
@@ -16,8 +16,8 @@ const SECOND = 1000000000n;
 const time = (ns) => [Number(BigInt(ns) / SECOND), Number(BigInt(ns) % SECOND)];
 const decode = (bytes) => JSON.parse(Buffer.from(bytes).toString());
 
-// Theirs may have more members, if these say nothing.  Numbers of 64 bits are texts in JSON, and
-// may be numbers.
+// The reference, b, may have extra members if they are empty.  It may also use numbers for 64-bit
+// integers, which OTLP's JSON encodes as strings.
 function same(a, b, at) {
 	if (a === undefined && (!b || b.length === 0)) return;
 	if (b === null || typeof b !== "object") {
@@ -29,13 +29,13 @@ function same(a, b, at) {
 		same(a[key], b[key], at + "." + key);
 }
 
-// What a receiver understands: the classes that are made of the definitions of OTLP take the request,
-// and have all of it when it has been sent as protobuf.  A member that they do not know is lost.
+// The request must survive a protobuf round trip through the classes that are generated from the
+// OTLP definitions.  They drop unknown members, so this shows that a receiver understands it all.
 const AS_JSON = {longs: String, bytes: Buffer, arrays: true};
 
 function checkReceived(signal, name) {
 	const Request = generated.opentelemetry.proto.collector[signal].v1[name];
-	// Bytes are hex in OTLP's JSON, and base64 in that of protobuf.
+	// Bytes are hex in OTLP's JSON, and base64 in protobuf's JSON.
 	const ids = (key, value) =>
 		/^(traceId|spanId|parentSpanId)$/.test(key) ? Buffer.from(value, "hex") : value;
 	const message = Request.fromObject(changeAll(ours, ids));
@@ -116,7 +116,7 @@ function checkMetrics() {
 		if (le !== "+Inf") bounds.push(Number(le));
 		counts.push(Number(n) - counts.reduce((a, b) => a + b, 0));
 	}
-	// The times are ours; a gauge has no begin.
+	// The times are copied from the request.  A gauge has no start time.
 	function metric(name, type, member, values, isMonotonic) {
 		const point = given.find((m) => m.name === name)[member].dataPoints[0];
 		const startTime = time(point.startTimeUnixNano || 0), endTime = time(point.timeUnixNano);

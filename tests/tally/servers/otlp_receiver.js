@@ -16,7 +16,7 @@ const {trace, metrics} = generated.opentelemetry.proto.collector;
 const TRACES = [trace.v1.ExportTraceServiceRequest, trace.v1.ExportTraceServiceResponse];
 const METRICS = [metrics.v1.ExportMetricsServiceRequest, metrics.v1.ExportMetricsServiceResponse];
 
-// Ids are hex in OTLP's JSON, and base64 in that of protobuf.
+// Ids are hex in OTLP's JSON, and base64 in protobuf's JSON.
 const readIds = (key, value) =>
 	/^(traceId|spanId|parentSpanId)$/.test(key) ? Buffer.from(value, "hex") : value;
 

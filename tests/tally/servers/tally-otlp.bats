@@ -1,5 +1,5 @@
-# What goes to collectors of OpenTelemetry is what the encoder of its own packages for Node.js makes
-# of the same spans and metrics, and its decoder has all of it.
+# The spans and metrics that are sent to a collector must match the output of OpenTelemetry's own
+# encoder for Node.js, and its decoder must lose nothing of them.
 bats_require_minimum_version 1.5.0
 
 load ../lib/metrics
@@ -19,10 +19,10 @@ setup() {
 }
 teardown() { metrics_teardown; }
 
-# encoded PATH: the body of the last request there.
+# encoded PATH: prints the body of the last request to PATH.
 encoded() { grep -F " $1 " asked | tail -n 1 | sed 's/^[^{]*//'; }
 
-# as_theirs KIND BODY OTHER: tests/tally/servers/otlp.js
+# as_theirs KIND BODY OTHER: compares a request body with the reference encoder; see otlp.js.
 as_theirs() { NODE_PATH=$modules node "$BATS_TEST_DIRNAME/otlp.js" "$@"; }
 
 @test "spans: events, labels, failures, requests and a killed span match the reference encoder" {

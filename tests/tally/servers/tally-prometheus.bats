@@ -1,4 +1,4 @@
-# promtool, node_exporter and Prometheus take what tally writes.
+# promtool, node_exporter and Prometheus accept the output of tally.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 
 load ../lib/metrics
@@ -6,7 +6,7 @@ load ../lib/metrics
 setup() { metrics_setup; }
 teardown() { metrics_teardown; }
 
-# names: of all kinds, good and bad.
+# names: prints metric names of many styles, including names that promtool criticizes.
 names() {
 	local word
 	for word in a queue queue_total total_queue a_b A_b queueLength load_avg x_s x_s_y s_x \
@@ -33,7 +33,7 @@ names() {
 }
 
 # bats test_tags=quick
-@test "a node_exporter and a Prometheus show what was counted" {
+@test "node_exporter and Prometheus show the recorded values" {
 	needs prometheus prometheus-node-exporter
 	local at port
 	mkdir prom

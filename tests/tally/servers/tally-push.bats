@@ -1,4 +1,4 @@
-# A Pushgateway and VictoriaMetrics take what tally pushes.
+# A Pushgateway and VictoriaMetrics accept the metrics that tally pushes.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 
 load ../lib/metrics

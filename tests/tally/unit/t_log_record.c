@@ -1,4 +1,4 @@
-/* log_record: a line of os/log.h is read back, and no damaged line does any harm. */
+/* log_record: a line that os/log.h wrote can be parsed, and damaged lines are handled safely. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -43,7 +43,7 @@ static void parse_damaged(enum log_format format, const struct buf *line, uint64
 	free(copy);
 }
 
-static void a_record_that_was_read_is_written_the_same(void **state)
+static void a_record_survives_a_round_trip(void **state)
 {
 	uint64_t rand = seeded();
 	struct log_record r = {0};
@@ -94,7 +94,7 @@ static void other_json_is_not_a_record(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_record_that_was_read_is_written_the_same),
+	    cmocka_unit_test(a_record_survives_a_round_trip),
 	    cmocka_unit_test(other_json_is_not_a_record),
 	};
 

@@ -19,7 +19,7 @@ static void put_partial_success(struct buf *to, uint64_t rejected, size_t messag
 	const size_t partial = protobuf_begin_bytes(to, 1);
 	size_t message;
 
-	protobuf_put_tag(to, 1000, PROTOBUF_FIXED64); /* A field of a later version. */
+	protobuf_put_tag(to, 1000, PROTOBUF_FIXED64); /* an unknown field */
 	protobuf_put_fixed64(to, rejected);
 	protobuf_put_tag(to, 1, PROTOBUF_VARINT);
 	protobuf_put_varint(to, rejected);
@@ -56,7 +56,7 @@ static void a_reply_is_read_only_if_it_is_complete(void **state)
 	buf_done(&message);
 }
 
-static void a_ratio_keeps_its_share_and_all_traces_of_a_smaller_ratio(void **state)
+static void a_ratio_sampler_keeps_its_share_including_all_traces_of_a_smaller_ratio(void **state)
 {
 	struct trace_context context = {.trace = "0af7651916cd43dd8448eb211c80319c"};
 	struct trace_sampler tenth, half;
@@ -90,7 +90,7 @@ static void the_newest_removals_are_remembered(void **state)
 
 	(void)state;
 	for (int i = 0; i < SERIES_REMOVALS_MAX + 2; i++) {
-		/* The series n=0 is removed twice, the second time as the last. */
+		/* The series n=0 is removed twice: first and last. */
 		const int n = i <= SERIES_REMOVALS_MAX ? i : 0;
 
 		c.labels =
@@ -128,7 +128,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_reply_is_read_only_if_it_is_complete),
-	    cmocka_unit_test(a_ratio_keeps_its_share_and_all_traces_of_a_smaller_ratio),
+	    cmocka_unit_test(
+		a_ratio_sampler_keeps_its_share_including_all_traces_of_a_smaller_ratio),
 	    cmocka_unit_test(the_newest_removals_are_remembered),
 	    cmocka_unit_test(retry_after_is_seconds_or_a_date),
 	};

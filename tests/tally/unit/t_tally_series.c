@@ -1,6 +1,6 @@
 /*
- * series: random changes of a metric give what a simple table gives, whatever the pages look like;
- * and processes that change one file lose nothing.
+ * series: random updates of a metric match a simple model for any layout of the pages, and
+ * concurrent processes lose no updates.
  */
 #include <fcntl.h>
 #include <setjmp.h>
@@ -33,7 +33,7 @@ static struct buf labels_of(unsigned n)
 	struct buf b = {0};
 	struct err e;
 
-	/* Of many lengths, so that the ends of pages are reached in many ways. */
+	/* Labels of varying length make the records reach the ends of pages at many offsets. */
 	snprintf(word, sizeof(word), "n=%0*u", 1 + (int)(n * 37 % 500), n);
 	assert_int_equal(metric_parse_labels(words, 1, &b, &e), 0);
 	return b;
@@ -46,7 +46,7 @@ static unsigned number_of(struct span labels)
 	return (unsigned)strtoul(labels.p + 2, NULL, 10);
 }
 
-/* Only what was written may count for the next process. */
+/* Copies one reported change to the simulated disk.  The next process sees only these writes. */
 static void write_part(struct buf *disk, const struct buf *file, struct series_part part)
 {
 	assert_true(part.at / SERIES_PAGE == (part.at + part.len - (part.len > 0)) / SERIES_PAGE);
@@ -111,7 +111,7 @@ static void add_one(struct buf *disk, unsigned n, struct model_series *model)
 	buf_done(&labels);
 }
 
-static void random_changes_are_those_of_a_table(void **state)
+static void random_changes_agree_with_the_model(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -137,7 +137,7 @@ static void random_changes_are_those_of_a_table(void **state)
 	}
 }
 
-static void wrong_bytes_are_refused_or_left_out(void **state)
+static void a_damaged_series_is_skipped_and_a_damaged_header_is_rejected(void **state)
 {
 	const struct series_change c = {.type = METRIC_GAUGE, .labels = {"a\0b", 4}, .value = 1};
 	struct series_result result;
@@ -174,7 +174,10 @@ static int64_t change_at(int dir, int64_t boot_ns)
 	return synced_ns;
 }
 
-/* The file has the time of its last sync: a power cut costs what came within 5 s of it. */
+/*
+ * The file stores the time of its last sync.  A power cut loses only the changes that were made
+ * within 5 s after that sync.
+ */
 static void a_change_is_synced_when_the_last_sync_is_old(void **state)
 {
 	const int64_t s = 1000000000;
@@ -214,7 +217,7 @@ static void count_to(int dir, unsigned times)
 	_exit(0);
 }
 
-static void processes_lose_nothing(void **state)
+static void concurrent_processes_lose_no_updates(void **state)
 {
 	const unsigned times = seeded_soaks() ? 25000 : seeded_rounds(500);
 	char path[] = "/tmp/t_tally.XXXXXX";
@@ -248,10 +251,10 @@ static void processes_lose_nothing(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(random_changes_are_those_of_a_table),
-	    cmocka_unit_test(wrong_bytes_are_refused_or_left_out),
+	    cmocka_unit_test(random_changes_agree_with_the_model),
+	    cmocka_unit_test(a_damaged_series_is_skipped_and_a_damaged_header_is_rejected),
 	    cmocka_unit_test(a_change_is_synced_when_the_last_sync_is_old),
-	    cmocka_unit_test(processes_lose_nothing),
+	    cmocka_unit_test(concurrent_processes_lose_no_updates),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

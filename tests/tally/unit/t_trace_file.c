@@ -1,4 +1,4 @@
-/* trace_file: the order of traces, the room that is kept for ends, and safe removal. */
+/* trace_file: tests the order of traces, the space reserved for span ends, and safe removal. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -17,7 +17,7 @@
 #include "tmp_dir.h"
 #include "trace/trace_file.h"
 
-/* size: 0 for a new one; else that of one that is there. */
+/* Creates a trace if size is 0, and otherwise resizes an existing trace. */
 static void make_trace(int dir, int number, off_t size)
 {
 	const struct timespec times[2] = {{.tv_sec = 1000 + number}, {.tv_sec = 1000 + number}};
@@ -38,7 +38,7 @@ static void make_trace(int dir, int number, off_t size)
 
 #define FIRST "00000000000000000000000000000001"
 
-static void traces_are_listed_oldest_first_and_cost_whole_blocks(void **state)
+static void traces_are_listed_oldest_first_with_sizes_in_whole_blocks(void **state)
 {
 	char *path = tmp_dir_new_fast();
 	struct err e;
@@ -64,7 +64,7 @@ static void traces_are_listed_oldest_first_and_cost_whole_blocks(void **state)
 	tmp_dir_free(path);
 }
 
-static void a_full_trace_takes_ends_while_it_stays_readable(void **state)
+static void a_full_trace_accepts_span_ends_up_to_the_read_limit(void **state)
 {
 	char *path = tmp_dir_new_fast();
 	const struct span line = span_str("{}\n");
@@ -103,8 +103,8 @@ static void a_trace_that_has_grown_is_not_removed(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(traces_are_listed_oldest_first_and_cost_whole_blocks),
-	    cmocka_unit_test(a_full_trace_takes_ends_while_it_stays_readable),
+	    cmocka_unit_test(traces_are_listed_oldest_first_with_sizes_in_whole_blocks),
+	    cmocka_unit_test(a_full_trace_accepts_span_ends_up_to_the_read_limit),
 	    cmocka_unit_test(a_trace_that_has_grown_is_not_removed),
 	};
 
