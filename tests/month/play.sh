@@ -25,7 +25,7 @@ time_of() { # DAY HH:MM
 
 install_programs() {
 	local bin=installed/usr/local/bin name
-	# The programs are built already, possibly with other flags: -o keeps them as they are.
+	# The programs are already built, possibly with other flags, so -o prevents a rebuild.
 	make -s -C "$month/../.." -o all install B="$B" PREFIX=/usr/local DESTDIR="$PWD/installed"
 	install -D "$B/tests/faults/month_cron" installed/usr/local/sbin/month_cron
 	install -D "$B/tests/faults/month_preload.so" installed/usr/local/lib/month_preload.so

@@ -56,7 +56,8 @@ new_disk() {
 	)
 }
 
-# The first process of a host.  This machine's memory must not cause an alert, so it is hidden.
+# Runs as the first process of a host.  It hides this machine's memory figures, which must not cause
+# an alert.
 start_system() { # HOST
 	hostname "$1"
 	mount --rbind /usr "hosts/$1/usr"
@@ -73,7 +74,7 @@ start_system() { # HOST
 	exec env -i "$(command -v chroot)" . /usr/local/sbin/month_cron
 }
 
-# ---- The events that a host cannot cause itself.
+# ---- The events that are applied to a host from outside.
 
 event_power_on() { # HOST
 	local run=hosts/$1/run
@@ -82,7 +83,7 @@ event_power_on() { # HOST
 	mkdir "$run/month"
 	mkfifo -m 666 "$run"/month/{start,ended,hanging}
 	booted[$1]=$((now - 30))
-	# raftd would take each step of its monotonic clock for a stall.
+	# raftd would mistake each jump of its monotonic clock for a stall.
 	[ "$1" != locks ] || booted[$1]=0
 	run_until "$now"
 	unshare --mount --uts --pid --fork --kill-child \
