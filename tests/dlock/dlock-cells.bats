@@ -1,5 +1,5 @@
-# What dlock(1) promises on every store.  This file runs once for each: by its own name with a
-# directory, and by links to it, dlock-STORE.bats, with real servers.
+# Tests the behavior that dlock(1) documents for every store.  Under its own name, this file uses a
+# directory store.  The symbolic links dlock-STORE.bats run it with real servers.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/dlock"
 
@@ -193,7 +193,7 @@ teardown() { dlock_teardown; }
 }
 
 @test "who shows the command's arguments only with --show-command or in a directory store" {
-	# shellcheck disable=SC2016 # for the command
+	# shellcheck disable=SC2016 # The inner shell expands this.
 	tell='dlock who job --json | jq -r .command; : hunter2'
 	told=$(dlock job sh -c "$tell")
 	[ "$told" = sh ] || [[ $store == "file" && $told == *hunter2 ]]
@@ -243,7 +243,7 @@ teardown() { dlock_teardown; }
 	[[ $stderr == *"would deadlock"* ]]
 }
 
-# --- questions ---
+# --- who and assert ---
 
 @test "who shows the holder, and exits with status 1 if the lock is free" {
 	run -1 --separate-stderr dlock who job
@@ -268,7 +268,7 @@ teardown() { dlock_teardown; }
 	dlock -s job dlock assert
 }
 
-# --- those who are killed ---
+# --- dlock is killed ---
 
 @test "kill -9 of dlock stops the command before the next caller gets the lock" {
 	use_short_ttl
@@ -301,7 +301,7 @@ teardown() { dlock_teardown; }
 	dlock inner true
 }
 
-# --- locks with an end ---
+# --- leases ---
 
 @test "a lock is renewed as long as the command runs" {
 	needs_server
@@ -334,7 +334,7 @@ teardown() { dlock_teardown; }
 	[[ $stderr == *"lost 'job' while the command ran"* ]]
 }
 
-# How long that is depends on the machine, so it is only printed; tests of lease have the rule.
+# The delay depends on the machine, so it is only printed.  t_lock_lease.c checks the timing rules.
 @test "if the store stops replying, the command is stopped before the lock changes owner" {
 	local status=0 last lost
 	needs_server
@@ -509,7 +509,7 @@ teardown() { dlock_teardown; }
 	wait_for 60 test -e ran
 }
 
-# --- how long ---
+# --- hold times ---
 
 @test "--max-hold stops the command and its descendants, and exits with status 124" {
 	scenario() {
@@ -602,7 +602,7 @@ teardown() { dlock_teardown; }
 	[ -e ran ]
 }
 
-# --- when it is lost ---
+# --- --on-lost ---
 
 @test "--on-lost=warn lets the command continue, but the exit status is still 70" {
 	local status=0

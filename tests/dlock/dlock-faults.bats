@@ -1,8 +1,6 @@
-# What dlock(1) promises when things go wrong: nobody runs beside the next holder as long as dlock
-# or its guard can do anything about it, and when they cannot, the fence refuses the late writes.
-#
-# This file runs once for each store, as dlock-cells.bats does.  `make bench BENCH=dlock_faults` has
-# the same for others who lock.
+# Tests dlock under faults.  A command never overlaps with the next holder as long as dlock or its
+# watchdog can stop it.  Otherwise the fence refuses its late writes.  This file runs once for each
+# store, like dlock-cells.bats.  `make bench BENCH=dlock_faults` also covers other lock programs.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/dlock"
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/chaos"
@@ -16,8 +14,8 @@ teardown() {
 	dlock_teardown
 }
 
-# nobody_beside SCENARIO: what a machine does that keeps everybody from running is no fault of ours,
-# so it is tried again then.
+# nobody_beside SCENARIO: asserts that no two holders overlap.  The scenario is retried if the whole
+# machine stalled, because dlock cannot prevent an overlap then.
 nobody_beside() {
 	local tries=3 ms
 	while :; do
@@ -81,7 +79,7 @@ tell() { # SCENARIO MS
 	[ ! -e ran ]
 }
 
-# Until the command may start Redis, PostgreSQL and S3 reply twice, and the others three times.
+# The command starts after two replies from Redis, PostgreSQL or S3, or three from other stores.
 @test "--once with a store that replies too slowly for --ttl gives status 69, and nothing runs" {
 	local ms=100
 	needs_server
@@ -157,8 +155,8 @@ tell() { # SCENARIO MS
 	sort -n -u tokens | cmp - tokens
 }
 
-# A cron on each of four machines: two agree within a second, one is 9 seconds behind, and one more
-# than a slot ahead.  Whatever starts within a second of each other runs side by side.
+# Simulates cron on four machines.  Two clocks agree within a second, the third is 9 seconds behind,
+# and the fourth is more than a slot ahead.  Jobs that start within a second run concurrently.
 @test "four machines whose clocks differ run a job of --once exactly once in each slot" {
 	local slots=4 true_s own host slot last=0 together=()
 	needs_faketime

@@ -1,4 +1,4 @@
-# What dlock(1) promises about the guard and the terminal, whatever the store is.
+# Tests of dlock's watchdog and terminal handling, which do not depend on the store.
 
 load lib/dlock
 
@@ -41,7 +41,7 @@ leave_worker() {
 	[ -z "$(find /sys/fs/cgroup -name "shoal-$(<owner)")" ]
 }
 
-@test "the same holds if a shell reports the signal with its exit status" {
+@test "if a shell exits with 128+N for a signal, the lock is held until its descendants end" {
 	run -137 leave_worker 'sh -c "kill -9 \$\$" || exit'
 	run -75 dlock -n job true
 	kill "$(<worker)"
@@ -125,7 +125,7 @@ leave_worker() {
 	grep -x "0::.*/test-$$.service" seen
 }
 
-# As systemd-run --scope and a login by su(1) do.
+# systemd-run --scope and a login with su(1) move processes to another control group.
 @test "a process that the command leaves in another control group keeps the lock" {
 	local group
 	needs_cgroup
@@ -142,7 +142,7 @@ leave_worker() {
 	hold job
 	local guard
 	guard=$(pgrep -P "$holder" -x shoal-guard)
-	kill -STOP "$holder" # it would start another one
+	kill -STOP "$holder" # Otherwise dlock would start a new watchdog.
 	kill -9 "$guard" "$holder"
 	wait_for 60 gone "$holder"
 	run -75 dlock -n job true

@@ -1,19 +1,19 @@
-# dlock and its verbs that write, killed at each call: tests/lib/killed.bash.
+# Kills dlock, and its verbs that write, at each system call.  See tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call reads these.
 
 load ../lib/killed
 
 setup() {
 	killed_setup
 	helpers=(work goes_on)
-	may_stay+='|^locks/job\.(waits|shares)$' # made when somebody has had to wait
+	may_stay+='|^locks/job\.(waits|shares)$' # created when a caller has had to wait
 	export TZ=UTC
 }
 teardown() { killed_teardown; }
 
-# Who has the lock writes a word to the file did, and notices when another one is at work.  It takes
-# its time to end when it is asked to.
+# Writes the script "work", which appends a word to the file "did" and detects a concurrent run.
+# After TERM, the script waits briefly before it exits.
 work() {
 	cat >work <<-'END'
 	exec 9>>busy
@@ -27,7 +27,7 @@ work() {
 	mkfifo ends
 }
 
-# The next one gets the lock, when nobody is at work any more, and nobody has it then.
+# Asserts that the next caller gets the lock without an overlap, and that the lock is then free.
 goes_on() {
 	dlock -w 30 job bash work next
 	[ ! -e wrong ]
@@ -71,7 +71,7 @@ goes_on() {
 	promise() {
 		victim
 		[ ! -e wrong ]
-		# It is done; twice when nobody could note that.
+		# The job has run.  It runs twice if dlock was killed before it recorded the run.
 		[[ "$(paste -sd ' ' did)" =~ ^(one ("one. ")?)?"one one."$ ]]
 		victim
 		[ "$(grep -c 'one\.' did)" -le 2 ]

@@ -1,12 +1,12 @@
-# What dlock(1) promises about looking at locks, on every store.  Like dlock-cells.bats, this file
-# runs once for each: by links to it, dlock-STORE-look.bats, with real servers.
+# Tests the verbs that inspect locks.  Like dlock-cells.bats, this file runs once for each store:
+# the symbolic links dlock-STORE-look.bats run it with real servers.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/dlock"
 
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
-# wait_in_line NAME COMMAND: a dlock in the background that waits, its pid in $waiter.
+# wait_in_line NAME COMMAND: starts a waiting dlock in the background, and sets $waiter to its pid.
 wait_in_line() {
 	local options=()
 	[ "$store" != s3 ] || options=(--fair) # A bucket does not record other waiters.
@@ -47,7 +47,7 @@ is_unwanted() { [ -z "$(dlock who "$1")" ]; }
 	local left
 	left=$(dlock who job --json | jq .left_ms)
 	if [[ $store = @(file|consul) ]]; then
-		[ "$left" = null ] # no end, and one that Consul does not tell
+		[ "$left" = null ] # A file lock never expires, and Consul does not report the time.
 	else
 		((left > 50000 && left <= 100000))
 		[[ $(dlock who job) =~ \ [0-9]+\.[0-9]s\  ]]
@@ -69,7 +69,7 @@ is_unwanted() { [ -z "$(dlock who "$1")" ]; }
 
 # bats test_tags=quick
 @test "doctor reports the scope of the store's locks, and an unreachable store" {
-	dlock doctor --json >findings || [ $? -eq 1 ] # a machine may be too slow for locks
+	dlock doctor --json >findings || [ $? -eq 1 ] # A machine may be too slow for locks.
 	jq -s -e 'map(.about) | index("store") and index("lock")' findings
 	[ "$store" = consul ] || has_line findings '"about":"clock"'
 	if [ "$store" = "file" ]; then
@@ -103,7 +103,7 @@ is_unwanted() { [ -z "$(dlock who "$1")" ]; }
 	run -75 dlock -n job true
 	kill "$first"
 	wait_for 60 has_line changes released
-	# One that has it for a moment only need not be seen by a slow watcher.
+	# A slow watcher may miss a brief holder, so this holder stays until it is reported.
 	hold job
 	wait_for 60 eval '[ "$(wc -l <changes)" -eq 3 ]'
 	kill "$holder"
@@ -139,7 +139,7 @@ is_unwanted() { [ -z "$(dlock who "$1")" ]; }
 	jq -s -e --argjson pids "[$first, $holder, $holder, $first]" 'map(.pid) == $pids' changes
 }
 
-# many_runs NAME: of one job, as lines that take 400 KB.
+# many_runs NAME: prints a run history of 400 KB for the job.
 many_runs() { printf '{"name":"%s","host":"h","pad":"%0400000d"}\n' "$1" 0; }
 
 @test "jobs lists all jobs, even if their records are very large" {

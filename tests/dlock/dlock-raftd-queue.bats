@@ -1,4 +1,4 @@
-# The queue of those who wait for a lock in raftd.
+# Tests of the queue of waiters for a lock in raftd.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/dlock"
 
@@ -9,7 +9,7 @@ entries() { curl -sS "$DLOCK_STORE/metrics" | sed -n 's/^raftd_raft_last_index /
 places() { raftctl -s "$DLOCK_STORE" ls dlock,queue/ | wc -l; }
 has_waiting() { [ "$(places)" -eq "$1" ]; }
 
-# wait_behind OPTION... -- COMMAND...: one more that waits; its pid is $waiter.
+# wait_behind OPTION... -- COMMAND...: adds a waiter to the queue, and sets $waiter to its pid.
 wait_behind() {
 	local options=() before
 	before=$(places)
@@ -55,7 +55,7 @@ wait_behind() {
 	hold job
 	run -75 dlock -w 0.1 job true
 	[ "$(places)" -eq 0 ]
-	# Its place has to outlast the start of the next waiter, also on a busy machine.
+	# The queue entry has to outlast the start of the next waiter, even on a busy machine.
 	dlock --ttl 8 job true 3>&- 2>/dev/null &
 	started $!
 	wait_for 60 has_waiting 1
@@ -89,7 +89,7 @@ wait_behind() {
 	[ "$(paste -sd '' order)" = 123 ]
 }
 
-# As after a restore, or in a raftd of --dev that was started again.
+# Sessions disappear after a restore, or when a raftd with --dev restarts.
 @test "a waiter whose session was destroyed gets the lock, however long its --ttl is" {
 	hold job
 	wait_behind --ttl 1d -- touch first

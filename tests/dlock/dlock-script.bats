@@ -1,13 +1,12 @@
-# What dlock(1) promises about locks for the rest of a script, and about taking one away, on every
-# store.  Like dlock-cells.bats, this file runs once for each: by links to it,
-# dlock-STORE-script.bats, with real servers.
+# Tests dlock hold and dlock release.  Like dlock-cells.bats, this file runs once for each store:
+# the symbolic links dlock-STORE-script.bats run it with real servers.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/dlock"
 
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
-# run_script: stdin is a script, which runs in the background; its pid in $script.
+# run_script: runs the script on stdin in the background, and sets $script to its pid.
 run_script() {
 	cat >script
 	sh script >out 2>err 3>&- &

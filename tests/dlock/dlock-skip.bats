@@ -1,5 +1,5 @@
-# What dlock reports when it does not run its command, and --rerun-failed.  This file runs once for
-# each store, like dlock-cells.bats.
+# Tests how dlock reports that it has not run its command, and --rerun-failed.  This file runs once
+# for each store, like dlock-cells.bats.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/dlock"
@@ -72,7 +72,7 @@ once=--once=365d
 	dlock $once hidden breaker -N api --else true -- true
 	verdict_is '0 refused' dlock $once hidden touch ran
 	[ "$(dlock jobs --json --name hidden | jq -r .skipped)" = breaker-open ]
-	dlock $once --rerun-failed hidden touch ran # its status was 0
+	dlock $once --rerun-failed hidden touch ran # The run exited with status 0.
 	[ ! -e ran ]
 	dlock $once --rerun-failed open touch ran
 	[ -e ran ]

@@ -1,4 +1,4 @@
-# What dlock(1) promises about options, exit statuses and the command, with locks in a directory.
+# Tests dlock's options, exit statuses and handling of the command, with a directory store.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 
 load lib/dlock
@@ -291,7 +291,7 @@ teardown() { dlock_teardown; }
 	export STATE_DIRECTORY=$PWD/state/dlock
 	for store in '' --store=new; do
 		for verb in ls jobs audit 'who job' 'assert job'; do
-			# shellcheck disable=SC2086 # several words, or none
+			# shellcheck disable=SC2086 # These are split into words, and may be empty.
 			run --separate-stderr dlock $verb $store
 			[[ $status -le 1 && -z $output$stderr ]]
 		done

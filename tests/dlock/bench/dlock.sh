@@ -1,11 +1,11 @@
 #!/bin/bash
-# `dlock NAME true` on each store beside what people use there.  `make bench` runs it; the servers
-# are those of `make deps-servers`, and what is not installed is left out.
+# Times `dlock NAME true` on each store, and the usual lock program of that store for comparison.
+# `make bench` runs it with the servers of `make deps-servers`, and skips those not installed.
 #
-# RUNS=300       runs of each command, by turns
+# RUNS=300       runs of each command; the commands alternate
 # QUICK=1        a smoke run: 10 runs
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# Times are only printed.  The exit status is 0 unless a command could not run.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${RUNS:=10}"
@@ -20,7 +20,7 @@ tidy_up() {
 }
 trap tidy_up EXIT
 
-# up COMMAND...: it succeeds within a minute.
+# up COMMAND...: retries the command until it succeeds, and exits after a minute of failures.
 up() {
 	local end=$((SECONDS + 60))
 	until "$@" >/dev/null 2>&1; do
@@ -29,7 +29,7 @@ up() {
 	done
 }
 
-# beside LABEL PEER-COMMAND... -- STORE: a row of the table.
+# beside LABEL PEER-COMMAND... -- STORE: prints a table row that compares dlock with the peer.
 beside() {
 	local label=$1 peer=()
 	shift
@@ -45,10 +45,10 @@ beside() {
 	    kib[2] / 1024, kib[1] / 1024 }' times
 }
 
-# kib PID FIELD: Rss, or Pss, in which a page of several processes counts in part for each.
+# kib PID FIELD: prints Rss or Pss in KiB.  Pss divides a shared page among its processes.
 kib() { awk -v field="$2:" '$1 == field { print $2 }' "/proc/$1/smaps_rollup"; }
 
-# holding LABEL STORE: the memory of a dlock and its guard while the command runs.
+# holding LABEL STORE: prints the memory that dlock and its watchdog use while the command runs.
 holding() {
 	local dlock guard
 	rm -f taken
@@ -90,7 +90,7 @@ if command -v etcd >/dev/null && command -v etcdctl >/dev/null; then
 	raftd --data raftd --listen 127.0.0.1:0 --port-file port 2>raftd.log &
 	servers+=($!)
 	up test -s port
-	# etcd tells no port of its own choice, so it gets unix sockets.
+	# etcd does not report a port that it has chosen, so it listens on Unix sockets.
 	etcd --data-dir etcd --listen-client-urls unix://client:0 \
 	    --advertise-client-urls unix://client:0 \
 	    --listen-peer-urls unix://peer:0 --initial-advertise-peer-urls unix://peer:0 \

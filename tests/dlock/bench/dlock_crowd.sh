@@ -1,14 +1,14 @@
 #!/bin/bash
-# How long it takes until all of many that want the same lock at once have had their turn, on each
-# store, and what the server and the waiters need for that.  `make bench BENCH=dlock_crowd` runs it;
-# the servers are those of `make deps-servers`, and what is not installed is left out.
+# Measures, on each store, how long many concurrent callers take to get the same lock in turn, and
+# how much CPU time the server and the waiters use.  `make bench BENCH=dlock_crowd` runs it with the
+# servers of `make deps-servers`, and skips those not installed.
 #
-# CROWDS="5 50 500"   how many at once
-# STORES="raftd"      only these stores, beside the directory
+# CROWDS="5 50 500"   numbers of concurrent callers
+# STORES="raftd"      only these stores, in addition to the directory
 # OPTIONS="--fair"    options for each dlock
 # QUICK=1             a smoke run
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# Times are only printed.  The exit status is 0 unless a command could not run.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${CROWDS:=5 20}"
@@ -24,7 +24,7 @@ tidy_up() {
 }
 trap tidy_up EXIT
 
-# up COMMAND...: it succeeds within a minute.
+# up COMMAND...: retries the command until it succeeds, and exits after a minute of failures.
 up() {
 	local end=$((SECONDS + 60))
 	until "$@" >/dev/null 2>&1; do
@@ -33,7 +33,7 @@ up() {
 	done
 }
 
-# ticks PID: the processor time of the server until now; 0 without one.
+# ticks PID: prints the CPU time that the server has used so far, or 0 if there is no server.
 ticks() {
 	[ "$1" -gt 0 ] || { echo 0 && return; }
 	local stat
@@ -42,11 +42,11 @@ ticks() {
 	echo $((stat[11] + stat[12]))
 }
 
-# crowd N STORE: all of them begin at once.  A shell of its own has their processor time.
+# crowd N STORE: starts N callers at once.  Run it in a subshell, so that `times` counts only them.
 crowd() {
 	local i all=()
 	for ((i = 0; i < $1; i++)); do
-		# shellcheck disable=SC2086 # these are options
+		# shellcheck disable=SC2086 # OPTIONS is split into words.
 		dlock --store "$2" $OPTIONS crowd true &
 		all+=($!)
 	done
@@ -54,7 +54,7 @@ crowd() {
 	times
 }
 
-# row LABEL STORE PID: a row for each size of a crowd.
+# row LABEL STORE PID: prints a table row for each number of callers in CROWDS.
 row() {
 	local n from before
 	for n in $CROWDS; do
@@ -90,7 +90,7 @@ for store in $STORES; do
 		;;
 	etcd)
 		command -v etcd >/dev/null || continue
-		# It tells no port of its own choice, so it gets unix sockets.
+		# etcd does not report a port that it has chosen, so it listens on Unix sockets.
 		etcd --data-dir etcd --listen-client-urls unix://client:0 \
 		    --advertise-client-urls unix://client:0 \
 		    --listen-peer-urls unix://peer:0 --initial-advertise-peer-urls unix://peer:0 \

@@ -1,12 +1,12 @@
 #!/bin/bash
-# For how long two hold one lock at once, when something goes wrong: dlock on each store, beside
-# `etcdctl lock` and flock(1).  `make bench` runs it; tests/dlock/lib/chaos.bash says what happens.
+# Measures how long two processes hold the same lock during a fault, for dlock on each store,
+# `etcdctl lock` and flock(1).  `make bench` runs it.  tests/dlock/lib/chaos.bash has the faults.
 #
-# CROWD=200        how many want the lock at once, in the last column
-# QUICK=1          a smoke run: two of the faults, and 20
+# CROWD=200        number of concurrent callers in the column "crowd"
+# QUICK=1          a smoke run: two faults and 20 callers
 #
-# A time is only printed: the exit status is 0 unless something did not run.
-# shellcheck disable=SC1091,SC2034,SC2154 # the files of tests/lib set and look at more
+# Times are only printed.  The exit status is 0 unless a command could not run.
+# shellcheck disable=SC1091,SC2034,SC2154 # The sourced helpers set and read these variables.
 set -u -o pipefail
 
 faults="killed stopped frozen hung restarted cut clock"
@@ -14,7 +14,7 @@ faults="killed stopped frozen hung restarted cut clock"
 : "${CROWD:=200}" "${TMPDIR:?is set by scripts/with-build}"
 
 scripts/deps servers || exit
-bats_require_minimum_version() { :; } # what the helpers want to know of bats
+bats_require_minimum_version() { :; } # The helpers call this function of bats.
 source tests/dlock/lib/dlock.bash && source tests/dlock/lib/chaos.bash || exit
 top=$TMPDIR/bench-dlock-faults
 mkdir -p "$top" || exit
@@ -49,7 +49,7 @@ row() {
 	children=()
 } 2>"$top/err"
 
-# Nobody else ends the command: it has to end by itself, some time after the lock.
+# The first command must exit by itself some time after the lock is lost, as nothing may kill it.
 chaos_long=8000 chaos_short=1000
 cat <<END
 ms in which two commands ran under one lock, of $chaos_short; --ttl $chaos_ttl s
@@ -58,7 +58,7 @@ hung, restarted   the store; cut: the way to it; clock: the time of day goes for
 crowd             $CROWD want the lock at once
 refused           late writes in all columns that "dlock fence" did not let through
 END
-# shellcheck disable=SC2086 # words
+# shellcheck disable=SC2086 # The list of faults is split into words.
 printf '%-20s' "" && printf ' %9s' $faults crowd refused && echo
 row "dlock, directory" dlock file
 row "dlock, raftd" dlock raftd

@@ -1,4 +1,4 @@
-/* lock: a slot of a lock's file.  What is taken for sound is written again as the same bytes. */
+/* Fuzzes the parser for a slot of a lock file.  An accepted slot must encode to the same bytes. */
 #include <string.h>
 
 #include "dlock/dir/file_slot.h"

@@ -28,7 +28,7 @@ start_etcd() {
 # etcd_ask I PATH BODY: sends a request to the JSON gateway of member I.
 etcd_ask() { curl -sS -m 5 "http://${etcd_addresses[$1]}$2" -d "$3"; }
 
-# etcd_leader: the number of the member that leads.
+# etcd_leader: prints the index of the leader.
 etcd_leader() {
 	local i status
 	for i in "${!etcd_addresses[@]}"; do

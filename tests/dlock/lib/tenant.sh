@@ -10,7 +10,7 @@ export ASAN_OPTIONS="${ASAN_OPTIONS-}:detect_leaks=0"
 run=$1
 token=${DLOCK_TOKEN-${ETCD_LOCK_REV-}}
 
-# shellcheck disable=SC2016 # it is for the inner shell
+# shellcheck disable=SC2016 # The inner shell expands $0.
 note() {
 	[ -n "$token" ] || return 0
 	dlock fence --token "$token" fence sh -c 'echo "$0" >>journal' "$token $1 $run" ||

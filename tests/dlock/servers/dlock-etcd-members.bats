@@ -1,4 +1,4 @@
-# dlock leaves an etcd member that has stopped replying.
+# dlock switches to another etcd member when its member stops replying.
 
 load ../lib/dlock
 
@@ -12,7 +12,7 @@ setup() {
 	link cut b
 }
 
-@test "a holder, a waiter with a long lease and a watch all leave a silent member" {
+@test "a holder, a waiter with a long lease and a watch all fail over from a hung member" {
 	hold job --store "$members" --ttl 1h
 	dlock --store "$members" --ttl 1h job touch ran 3>&- &
 	started $!

@@ -1,19 +1,19 @@
-# What dlock(1) promises of etcd alone: the queue, numbers over a restart, users.
+# Tests of dlock that are specific to etcd: the queue, tokens across a restart, and users.
 
 load ../lib/dlock
 
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
-# queue NAME: how many hold it or wait for it.
+# queue NAME: prints the number of holders and waiters of the lock.
 queue() {
 	etcd_call kv/range "{$(etcd_queue "$1"), \"count_only\": true}" |
 	    jq -r '.count // "0"'
 }
 has_queue() { [ "$(queue "$1")" = "$2" ]; }
 
-# waits NAME WORD [OPTION...]: a dlock that writes the word when it has the lock; its pid is
-# $waiter.
+# waits NAME WORD [OPTION...]: starts a dlock that appends WORD to the file "order" when it gets the
+# lock.  Sets $waiter to its pid.
 waits() {
 	local name=$1 word=$2 before
 	before=$(queue "$name")

@@ -1,19 +1,19 @@
-# What dlock(1) promises of an etcd that has users, or no space.
+# Tests dlock with an etcd that requires authentication or is out of space.
 
 load ../lib/dlock
 
 setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 teardown() { dlock_teardown; }
 
-# begin_etcd OPTION...: one of its own, which is quick with passwords; $store is what lib/dlock goes
-# by.
+# begin_etcd OPTION...: starts an etcd with fast password hashing, and sets $store for lib/dlock.
 begin_etcd() {
 	# shellcheck disable=SC2034
 	store=etcd
 	start_etcd --bcrypt-cost 4 "$@"
 }
 
-# has_users: root, and locks, who may use the keys of locks and is the user of $DLOCK_STORE.
+# has_users: creates the users "root" and "locks".  The latter may access the keys of locks, and is
+# the user in $DLOCK_STORE.
 has_users() {
 	local range name
 	for name in root locks; do
@@ -78,12 +78,12 @@ as_root() {
 	[ -z "$output" ]
 }
 
-# Such an etcd 3.6 is not to be had, so its answers are written down.
+# No etcd 3.6 with this restriction is available, so a mock server sends scripted replies.
 @test "doctor succeeds if only administrators may read the server version" {
 	local i key range port
 	key=$(printf 'dlock/dlock-doctor,x%016x' 7 | base64 -w 0)
 	range="{\"response_range\": {\"kvs\": [{\"key\": \"$key\", \"create_revision\": \"5\"}]}}"
-	for ((i = 0; i < 5; i++)); do # a lock is taken and given back
+	for ((i = 0; i < 5; i++)); do # These replies grant and release a lock.
 		cat <<-END
 			200 {"ID": "7", "TTL": "10"}
 			200 {"succeeded": true, "responses": [{"response_put": {}}, $range]}

@@ -1,4 +1,4 @@
-# What is specific to locks in PostgreSQL: crashes, failover, rights, moving locks, and the keeper.
+# Tests of locks in PostgreSQL: crashes, failover, privileges, moving locks, and the lease keeper.
 
 # shellcheck disable=SC2030,SC2031 # each test sets its own DLOCK_STORE
 
@@ -39,7 +39,7 @@ expire_leases() { sql -c "update $schema.lock_holds set until = clock_timestamp(
 
 # --- the store ---
 
-# Beside an old snapshot, the index of owners keeps an entry for each job that a worker has run.
+# While an old snapshot is open, the owner index keeps an entry for each job that a worker has run.
 @test "a single lock is not looked up among all locks of its owner" {
 	dlock job true
 	acquire job worker 1

@@ -1,11 +1,11 @@
-# What dlock(1) promises of redis+quorum:// when some of the servers are away, or new.
+# Tests redis+quorum:// when some of the servers are down or have restarted empty.
 
 load ../lib/dlock
 
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
-# end_one I, begin_one I: one of the three servers, which forgets all.
+# end_one I, begin_one I: stop and start server I, which loses all its data.
 end_one() { redis_at "$1" shutdown nosave || :; }
 begin_one() {
 	(one_of_three "$1") &
@@ -13,7 +13,7 @@ begin_one() {
 	wait_for 60 redis_serves "redis$1"
 }
 
-# knows I: that server has a holder of the lock.
+# knows I: succeeds if server I has recorded a holder of the lock.
 knows() { [ "$(redis_at "$1" hlen dlock:job)" -gt 1 ]; }
 
 @test "locks work with a minority of servers down; a majority down gives status 69" {
@@ -86,8 +86,8 @@ knows() { [ "$(redis_at "$1" hlen dlock:job)" -gt 1 ]; }
 	for i in 1 2 3; do redis_at $i config set requirepass secret; done
 	export REDISCLI_AUTH=secret
 	link delay=20 s3 up
-	# The key outlives the release.  On a busy machine the order of the replies is chance, and
-	# the server can miss the short time that it is given, so three in a row must succeed.
+	# The key outlives the release.  On a busy machine the replies arrive in random order, and
+	# the server can miss its short deadline, so the test looks for three successes in a row.
 	all_have_it() {
 		for i in 1 2 3; do
 			redis_at 3 del dlock:job

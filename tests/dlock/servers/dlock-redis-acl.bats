@@ -1,14 +1,14 @@
-# What dlock(1) promises on a Redis server that says no: to a user without a right, when its memory
-# is full, and as a node of a cluster.  Redis 8 and Valkey, where installed, do the same.
-# shellcheck disable=SC2030,SC2031,SC2034 # each test is a process; what lib/dlock goes by
+# Tests dlock with a Redis server that refuses requests: the user lacks a permission, memory is
+# full, or the server is a cluster node.  The tests also run on Redis 8 and Valkey, if installed.
+# shellcheck disable=SC2030,SC2031,SC2034 # Each test is a process; lib/dlock reads $store.
 
 load ../lib/dlock
-installed=$(realpath "$BATS_TEST_DIRNAME/../../..")/build # by make deps-servers
+installed=$(realpath "$BATS_TEST_DIRNAME/../../..")/build # from make deps-servers
 
 setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 teardown() { dlock_teardown; }
 
-# on_each FUNCTION: in a directory with a new server of each kind, one after the other.
+# on_each FUNCTION: runs the function for each kind of server, with a new server and directory.
 on_each() {
 	local path
 	needs redis-server redis-cli
@@ -32,7 +32,7 @@ on_each() {
 	done
 }
 
-# as USER RULE...: a user with these rules, and from here on the one who asks.
+# as USER RULE...: creates a user with these ACL rules, and makes later commands log in as it.
 as() {
 	(umask 077 && echo secret >password)
 	[ "$(redis acl setuser "$1" reset on '>secret' "${@:2}")" = OK ]
@@ -74,7 +74,7 @@ takes_nothing() {
 	done
 	as few '~dlock:*' '&*' +@all
 	hold job
-	exits_with 77 dlock release --force job --why "a test" # the key dlock,forced
+	exits_with 77 dlock release --force job --why "a test" # needs the key dlock,forced
 	kill -0 "$holder"
 	exits_with 75 dlock -n job true
 	as few '~other:*' '&*' +@all
@@ -141,7 +141,7 @@ knows_its_settings() {
 takes_a_password() {
 	(umask 077 && echo secret >password)
 	DLOCK_STORE+="&password-file=$PWD/password"
-	dlock job true # it has no password, and needs none
+	dlock job true # The server has no password yet, and the login still works.
 	redis config set requirepass secret
 	dlock job true
 	echo wrong >password
@@ -153,7 +153,7 @@ takes_a_password() {
 
 # --- clusters ---
 
-# node I [OPTION...]: its links to others need a port, which it has at an address of this test.
+# node I [OPTION...]: starts a node.  The cluster bus needs a port, so it binds this test's address.
 node() {
 	mkdir "$1"
 	redis-server --bind "$address" --port "700$1" --unixsocket "$PWD/$1/sock" --save '' \

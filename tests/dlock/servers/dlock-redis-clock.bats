@@ -1,4 +1,4 @@
-# Redis knows no other time than that of day, so its locks seem to have ended when that is set.
+# Redis has only a wall clock, so its locks appear to have expired when that clock jumps forward.
 
 load ../lib/dlock
 load ../lib/chaos
@@ -10,7 +10,7 @@ setup() {
 }
 teardown() { dlock_teardown; }
 
-# How many scripts the server has run.
+# Prints how many scripts the server has run.
 scripts_run() { redis info commandstats | sed -n 's/^cmdstat_eval:calls=\([0-9]*\),.*/\1/p'; }
 one_more() { [ "$(scripts_run)" -gt "$1" ]; }
 

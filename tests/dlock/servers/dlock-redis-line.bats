@@ -1,15 +1,15 @@
-# Many who wait for a lock of a Redis server cost a holder no more than a few: each waits for the
-# one before it.
+# With Redis, the cost of a release does not grow with the number of waiters, because each waiter
+# waits for its predecessor in the queue.
 
 load ../lib/dlock
 
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
-# listens N: so many are called when the lock is free.
+# listens N: succeeds if N clients are subscribed to the release of the lock.
 listens() { [ "$(redis pubsub numsub dlock:job | tail -n 1)" = "$1" ]; }
 
-# wait_in_line I [OPTION...]: one that waits, as the last one.
+# wait_in_line I [OPTION...]: adds waiter number I to the end of the queue.
 wait_in_line() {
 	dlock "${@:2}" job sh -c "echo $1 >>ran" 3>&- &
 	started $!

@@ -1,5 +1,5 @@
-# What dlock(1) and bulkhead(1) do only in a bucket: expiry without clocks, the test of the server's
-# conditions, and writes whose outcome is unknown.
+# Tests of dlock and bulkhead that are specific to S3: expiry without clocks, the probe for
+# conditional writes, and writes whose outcome is unknown.
 
 load ../lib/dlock
 

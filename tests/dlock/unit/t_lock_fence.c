@@ -1,4 +1,4 @@
-/* fence: what was seen is remembered, over failures and power losses. */
+/* fence: the highest token survives I/O errors and power losses. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -29,7 +29,7 @@ static int enter(const struct io *io, const char *dir, uint64_t token, struct er
 	return fd < 0 ? -1 : 0;
 }
 
-/* Tokens 3, 6, 6, 9, 12: the last one that was let in. */
+/* Enters the fence with the tokens 3, 6, 6, 9 and 12.  Returns the last token that was accepted. */
 static uint64_t enter_some(const struct io *io, const char *dir, struct record_io *r)
 {
 	static const uint64_t tokens[] = {3, 6, 6, 9, 12};
@@ -57,7 +57,7 @@ static void expect_remembers(const char *dir, uint64_t seen)
 	assert_int_equal(enter(&io_os, dir, 12, &e), 0);
 }
 
-static void a_call_that_fails_lets_nobody_old_in(void **state)
+static void io_error_never_admits_an_older_token(void **state)
 {
 	unsigned trials = 0;
 
@@ -90,7 +90,7 @@ static int check(const struct record_image *im, void *arg, struct err *e)
 	return enter(&io_os, im->dir, 12, e);
 }
 
-static void what_was_let_in_is_remembered_over_a_power_loss(void **state)
+static void accepted_token_survives_a_power_loss(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct record_options o = RECORD_OPTIONS_DEFAULT;
@@ -148,8 +148,8 @@ static void the_floor_is_never_lowered(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_call_that_fails_lets_nobody_old_in),
-	    cmocka_unit_test(what_was_let_in_is_remembered_over_a_power_loss),
+	    cmocka_unit_test(io_error_never_admits_an_older_token),
+	    cmocka_unit_test(accepted_token_survives_a_power_loss),
 	    cmocka_unit_test(a_locked_fence_can_be_read),
 	    cmocka_unit_test(the_floor_is_never_lowered),
 	};

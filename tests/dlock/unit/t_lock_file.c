@@ -1,4 +1,4 @@
-/* file: locks in a directory: who has them, their numbers, failures and power losses. */
+/* Tests of locks in a directory: holders, tokens, I/O errors and power losses. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -61,7 +61,7 @@ static int take(struct lock *l)
 	return n;
 }
 
-/* Take it and give it back: its number. */
+/* Acquires and releases the lock, and returns its token. */
 static uint64_t take_once(const char *dir, const char *name)
 {
 	struct lock *l = open_lock(dir, name, false);
@@ -73,7 +73,7 @@ static uint64_t take_once(const char *dir, const char *name)
 	return token;
 }
 
-static void one_holds_it_alone_or_several_share_it(void **state)
+static void lock_has_one_exclusive_or_several_shared_holders(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct lock *a = open_lock(dir, "a", true);
@@ -100,7 +100,7 @@ static void one_holds_it_alone_or_several_share_it(void **state)
 	tmp_dir_free(dir);
 }
 
-static void who_has_it_is_told(void **state)
+static void holder_is_listed(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct lock *a = open_lock(dir, "a", false);
@@ -122,7 +122,7 @@ static void who_has_it_is_told(void **state)
 	tmp_dir_free(dir);
 }
 
-static void who_waits_is_told_until_it_is_gone(void **state)
+static void waiter_is_listed_until_it_closes_the_lock(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct lock *a = open_lock(dir, "a", false);
@@ -137,7 +137,7 @@ static void who_waits_is_told_until_it_is_gone(void **state)
 	assert_int_equal(lock_wait(b, clock_mono_ns() + CLOCK_NS_PER_MS, &e), 0);
 	assert_int_equal(lock_waiters(a, &text, WAIT_FOREVER, &e), 1);
 	assert_true(span_is((struct span){text.data, text.len}, span_str("{\"name\":\"x\"}\n")));
-	/* As when it dies: what it has written stays. */
+	/* The waiter's record stays in the file, as it would if the waiter died. */
 	lock_close(b);
 	assert_int_equal(lock_waiters(a, &text, WAIT_FOREVER, &e), 0);
 	lock_close(a);
@@ -145,7 +145,7 @@ static void who_waits_is_told_until_it_is_gone(void **state)
 	tmp_dir_free(dir);
 }
 
-static void a_release_by_force_is_on_record(void **state)
+static void forced_release_is_recorded(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct lock *a = open_lock(dir, "a", false);
@@ -167,7 +167,7 @@ static void a_release_by_force_is_on_record(void **state)
 	tmp_dir_free(dir);
 }
 
-static void a_wait_ends_with_the_lock_or_the_time(void **state)
+static void wait_ends_when_the_lock_is_free_or_on_timeout(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct lock *a = open_lock(dir, "a", false);
@@ -185,7 +185,7 @@ static void a_wait_ends_with_the_lock_or_the_time(void **state)
 	assert_int_equal(lock_wait(b, wait_deadline_ms(NEVER_MS), &e), 0);
 	assert_int_equal(take(b), 1);
 	lock_close(b);
-	/* Who stops waiting leaves nothing that would take the lock. */
+	/* A waiter that gives up leaves nothing behind that could still take the lock. */
 	a = open_lock(dir, "a", false);
 	b = open_lock(dir, "a", false);
 	assert_int_equal(take(a), 1);
@@ -197,7 +197,7 @@ static void a_wait_ends_with_the_lock_or_the_time(void **state)
 	tmp_dir_free(dir);
 }
 
-static void any_name_has_a_file_of_its_own(void **state)
+static void each_name_has_its_own_file(void **state)
 {
 	static const char *const names[] = {"a",   "A",   ".a",       "a/b",
 	                                    "a b", "a%b", "\xc3\xa4", "a.lock"};
@@ -217,7 +217,7 @@ static void any_name_has_a_file_of_its_own(void **state)
 	tmp_dir_free(dir);
 }
 
-/* ---- What was removed, copied, or came back. */
+/* ---- Lock files that were removed, copied or restored. */
 
 static void run(const char *dir, const char *command)
 {
@@ -229,7 +229,7 @@ static void run(const char *dir, const char *command)
 
 #define MS_NOW ((uint64_t)(clock_wall_ns() / CLOCK_NS_PER_MS))
 
-static void a_file_that_is_removed_comes_back_with_its_holder(void **state)
+static void removed_lock_file_is_restored_with_its_holder(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct lock *a = open_lock(dir, "a", false);
@@ -248,7 +248,7 @@ static void a_file_that_is_removed_comes_back_with_its_holder(void **state)
 	assert_int_equal(lock_token(b), 2);
 	lock_close(b);
 	buf_done(&text);
-	/* The second name alone is no loss, either. */
+	/* Removing only the second hard link does not reset the tokens either. */
 	run(dir, "rm .a.last");
 	token = take_once(dir, "a");
 	assert_uint_in_range(token, 3, 3 + TOKENS_PER_RANGE);
@@ -257,10 +257,10 @@ static void a_file_that_is_removed_comes_back_with_its_holder(void **state)
 	tmp_dir_free(dir);
 }
 
-static void a_copy_goes_on_above_the_time(void **state)
+static void copied_lock_file_issues_tokens_above_the_current_time(void **state)
 {
 	static const char *const ways[] = {
-	    "cp a.lock x && mv x a.lock", /* the second name is that of the old one */
+	    "cp a.lock x && mv x a.lock", /* the second hard link still points to the old file */
 	    "mkdir x && cp a.lock x && rm a.lock .a.last && cp x/a.lock . && rm -r x",
 	    "cp -a a.lock x && cp -a .a.last y && rm a.lock .a.last && mv x a.lock && mv y .a.last",
 	};
@@ -280,8 +280,8 @@ static void a_copy_goes_on_above_the_time(void **state)
 	}
 }
 
-/* As a version without second names leaves them: two slots and nothing else. */
-static void an_older_file_counts_on_and_is_protected_from_then_on(void **state)
+/* A version without the second hard link leaves a file with only two slots. */
+static void old_format_file_keeps_its_token_and_gets_a_second_link(void **state)
 {
 	char *dir = tmp_dir_new();
 
@@ -291,7 +291,7 @@ static void an_older_file_counts_on_and_is_protected_from_then_on(void **state)
 	assert_int_equal(take_once(dir, "a"), 2);
 	run(dir, "test $(stat -c %s a.lock) -ge 12288 && rm a.lock");
 	assert_int_equal(take_once(dir, "a"), 3);
-	/* It was removed and made anew by one: the greater number counts. */
+	/* If an old version has removed and recreated the file, the greater token counts. */
 	run(dir, "cp a.lock x && rm a.lock && head -c 8192 x >a.lock && truncate -s 0 x && rm x");
 	assert_uint_in_range(take_once(dir, "a"), 5, 5 + TOKENS_PER_RANGE);
 	tmp_dir_free(dir);
@@ -314,7 +314,7 @@ static void change_byte(const char *dir, off_t at)
 	close(fd);
 }
 
-static void one_damaged_slot_is_survived_and_two_are_told(void **state)
+static void one_damaged_slot_is_tolerated_and_two_are_an_error(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct lock *l;
@@ -323,7 +323,7 @@ static void one_damaged_slot_is_survived_and_two_are_told(void **state)
 	(void)state;
 	assert_int_equal(take_once(dir, "a"), 1);
 	run(dir, "truncate -s 12288 a.lock");     /* Without a grant slot, no range is reserved. */
-	assert_int_equal(take_once(dir, "a"), 2); /* its slot is the second to be written */
+	assert_int_equal(take_once(dir, "a"), 2); /* This writes the other slot. */
 	change_byte(dir, 10);
 	assert_int_equal(take_once(dir, "a"), 3);
 	change_byte(dir, 10);
@@ -339,8 +339,8 @@ static void one_damaged_slot_is_survived_and_two_are_told(void **state)
 static bool avoids_ranges;
 
 /*
- * Holders that differ from byte to byte, so that a half of one beside a half of another shows.
- * Every second holder syncs its token itself.
+ * Each holder's record is filled with a different letter, so that a torn write is detected.  Every
+ * second holder syncs its token itself.
  */
 static struct lock *open_long(const struct io *io, const char *dir, char letter, struct err *e)
 {
@@ -358,7 +358,7 @@ static struct lock *open_long(const struct io *io, const char *dir, char letter,
 	                 e);
 }
 
-/* 0 when all three were had; the last number that was given out is in *acked. */
+/* Takes the lock three times.  Returns 0 if all succeeded.  *acked is the last token issued. */
 static int take_three(const struct io *io, const char *dir, uint64_t *acked, struct record_io *r)
 {
 	static char letter = 'a';
@@ -384,7 +384,7 @@ static int take_three(const struct io *io, const char *dir, uint64_t *acked, str
 	return 0;
 }
 
-static void a_call_that_fails_gives_no_number_out_twice(void **state)
+static void io_error_never_issues_a_token_twice(void **state)
 {
 	unsigned trials = 0;
 
@@ -412,7 +412,10 @@ static void a_call_that_fails_gives_no_number_out_twice(void **state)
 	assert_true(trials > 10);
 }
 
-/* An image is a copy, whose numbers would begin above the time: here it is the file itself. */
+/*
+ * Makes a crash image look like the original file.  A copy would get tokens above the current time,
+ * which would hide a lost token.
+ */
 static void be_no_copy(const char *dir)
 {
 	char path[400];
@@ -425,7 +428,7 @@ static void be_no_copy(const char *dir)
 		assert_int_equal(truncate(path, 2 * (off_t)SLOT_SIZE), 0);
 }
 
-/* After the power loss the next number is greater than any that was given out. */
+/* After the power loss, the next token must be greater than all tokens issued before. */
 static int check_next(const struct record_image *im, void *arg, struct err *e)
 {
 	uint64_t acked = im->n_marks > 0 ? strtoul(im->marks[im->n_marks - 1], NULL, 10) : 0;
@@ -470,14 +473,14 @@ static void check_power_losses(enum fault_call failing, bool has_ranges)
 	tmp_dir_free(dir);
 }
 
-static void numbers_rise_over_a_power_loss(void **state)
+static void tokens_rise_across_a_power_loss(void **state)
 {
 	(void)state;
 	check_power_losses(FAULT_ANY, false);
 	check_power_losses(FAULT_ANY, true);
 }
 
-static void and_after_a_sync_that_failed(void **state)
+static void tokens_rise_across_a_power_loss_after_a_failed_sync(void **state)
 {
 	(void)state;
 	check_power_losses(FAULT_FDATASYNC, false);
@@ -487,19 +490,19 @@ static void and_after_a_sync_that_failed(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(one_holds_it_alone_or_several_share_it),
-	    cmocka_unit_test(who_has_it_is_told),
-	    cmocka_unit_test(who_waits_is_told_until_it_is_gone),
-	    cmocka_unit_test(a_release_by_force_is_on_record),
-	    cmocka_unit_test(a_wait_ends_with_the_lock_or_the_time),
-	    cmocka_unit_test(any_name_has_a_file_of_its_own),
-	    cmocka_unit_test(a_file_that_is_removed_comes_back_with_its_holder),
-	    cmocka_unit_test(a_copy_goes_on_above_the_time),
-	    cmocka_unit_test(an_older_file_counts_on_and_is_protected_from_then_on),
-	    cmocka_unit_test(one_damaged_slot_is_survived_and_two_are_told),
-	    cmocka_unit_test(a_call_that_fails_gives_no_number_out_twice),
-	    cmocka_unit_test(numbers_rise_over_a_power_loss),
-	    cmocka_unit_test(and_after_a_sync_that_failed),
+	    cmocka_unit_test(lock_has_one_exclusive_or_several_shared_holders),
+	    cmocka_unit_test(holder_is_listed),
+	    cmocka_unit_test(waiter_is_listed_until_it_closes_the_lock),
+	    cmocka_unit_test(forced_release_is_recorded),
+	    cmocka_unit_test(wait_ends_when_the_lock_is_free_or_on_timeout),
+	    cmocka_unit_test(each_name_has_its_own_file),
+	    cmocka_unit_test(removed_lock_file_is_restored_with_its_holder),
+	    cmocka_unit_test(copied_lock_file_issues_tokens_above_the_current_time),
+	    cmocka_unit_test(old_format_file_keeps_its_token_and_gets_a_second_link),
+	    cmocka_unit_test(one_damaged_slot_is_tolerated_and_two_are_an_error),
+	    cmocka_unit_test(io_error_never_issues_a_token_twice),
+	    cmocka_unit_test(tokens_rise_across_a_power_loss),
+	    cmocka_unit_test(tokens_rise_across_a_power_loss_after_a_failed_sync),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* lease: the rules of time, in virtual time. */
+/* lease: the timing rules, tested in virtual time. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +12,7 @@
 #define MS INT64_C(1000000)
 #define S  (1000 * MS)
 
-static void a_lease_counts_from_the_request(void **state)
+static void lease_starts_when_the_request_is_sent(void **state)
 {
 	struct lease l;
 
@@ -20,12 +20,12 @@ static void a_lease_counts_from_the_request(void **state)
 	lease_begin(&l, 10 * S, 4 * S, 1000 * S);
 	assert_true(l.end_ns < 1010 * S);
 	assert_true(l.end_ns > 1009 * S);
-	/* Renewed: from the second request on, and no earlier. */
+	/* After a renewal, the lease counts from the time of the renewal request. */
 	lease_begin(&l, 10 * S, 4 * S, 1003 * S);
 	assert_true(l.end_ns < 1013 * S && l.end_ns > 1012 * S);
 }
 
-static void the_command_has_its_grace_and_is_gone_before_the_end(void **state)
+static void command_gets_its_grace_period_and_is_killed_before_expiry(void **state)
 {
 	struct lease l;
 
@@ -37,12 +37,12 @@ static void the_command_has_its_grace_and_is_gone_before_the_end(void **state)
 		assert_true(l.kill_after_ns == grace);
 		assert_true(l.kill_ns - l.stop_ns == grace);
 		assert_true(l.end_ns - l.kill_ns >= ttl / 20);
-		/* There is time for two requests without an answer before it has to stop. */
+		/* Two requests can time out before the command has to be stopped. */
 		assert_true(l.stop_ns - l.renew_ns >= 2 * (ttl / 10));
 	}
 }
 
-static void steps_come_in_their_order(void **state)
+static void actions_are_due_in_the_order_hold_renew_stop(void **state)
 {
 	struct lease l;
 
@@ -56,8 +56,8 @@ static void steps_come_in_their_order(void **state)
 	assert_int_equal(lease_due_action(&l, l.end_ns + 100 * S), LEASE_STOP);
 }
 
-/* A store that does not answer: requests follow on each other, and none outlasts the stop. */
-static void failures_are_retried_until_it_is_too_late(void **state)
+/* If the store does not reply, requests are repeated, and none runs past the stop time. */
+static void renewal_is_retried_until_the_stop_time(void **state)
 {
 	struct lease l;
 	int64_t now;
@@ -107,8 +107,8 @@ static void the_documented_outages_are_survived(void **state)
 	}
 }
 
-/* Consul answers with a longer time under load, and may be set up for a shorter one. */
-static void the_store_decides_how_long_a_lease_is(void **state)
+/* Consul grants a longer TTL under load, and may be configured to grant a shorter TTL. */
+static void lease_uses_the_ttl_that_the_store_granted(void **state)
 {
 	struct lease l;
 
@@ -123,9 +123,9 @@ static void the_store_decides_how_long_a_lease_is(void **state)
 }
 
 /*
- * The whole rule by chance: a store that grants from the moment at which a request reaches it,
- * answers late or never, and a holder that goes by lease_due_action().  At no moment may the store
- * have given the lock free while the command can be running.
+ * A randomized test.  The store starts a lease when the request arrives, and replies late or never.
+ * The holder follows lease_due_action().  The lease must never expire in the store while the
+ * command may still be running.
  */
 static void no_command_outlives_its_lease(void **state)
 {
@@ -136,7 +136,7 @@ static void no_command_outlives_its_lease(void **state)
 		int64_t ttl = LEASE_TTL_MIN_NS + (int64_t)seeded_below(&r, 60 * S);
 		int64_t grace = (int64_t)seeded_below(&r, (uint64_t)lease_kill_after_max(ttl) + 1);
 		int64_t now = (int64_t)seeded_below(&r, 1000 * S);
-		int64_t free_at = now + ttl; /* by the store: at the earliest */
+		int64_t free_at = now + ttl; /* the earliest expiry in the store */
 		struct lease l;
 
 		lease_begin(&l, ttl, grace, now);
@@ -165,12 +165,12 @@ static void no_command_outlives_its_lease(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_lease_counts_from_the_request),
-	    cmocka_unit_test(the_command_has_its_grace_and_is_gone_before_the_end),
-	    cmocka_unit_test(steps_come_in_their_order),
-	    cmocka_unit_test(failures_are_retried_until_it_is_too_late),
+	    cmocka_unit_test(lease_starts_when_the_request_is_sent),
+	    cmocka_unit_test(command_gets_its_grace_period_and_is_killed_before_expiry),
+	    cmocka_unit_test(actions_are_due_in_the_order_hold_renew_stop),
+	    cmocka_unit_test(renewal_is_retried_until_the_stop_time),
 	    cmocka_unit_test(the_documented_outages_are_survived),
-	    cmocka_unit_test(the_store_decides_how_long_a_lease_is),
+	    cmocka_unit_test(lease_uses_the_ttl_that_the_store_granted),
 	    cmocka_unit_test(no_command_outlives_its_lease),
 	};
 

@@ -1,4 +1,4 @@
-/* lock: which names locks may have. */
+/* lock: the validation of lock names. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* once: slots and what is noted of them; names: several locks in one word. */
+/* Tests of the slots of --once and their records (notes), and of comma-separated lock names. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -40,7 +40,7 @@ static void a_slot_is_a_minute_an_hour_or_a_local_day(void **state)
 	assert_int_equal(once_slot((noon + 60) * S, 60 * S, 3600), noon + 60);
 	assert_int_equal(once_slot((noon + 3599) * S, HOUR, 3600), noon);
 	/*
-	 * 00:30 of two days that follow each other, before and after clocks go from +1 h to +2 h.
+	 * 00:30 on two consecutive days, before and after the UTC offset changes from +1 h to +2 h.
 	 */
 	assert_int_equal(once_slot(noon * S + 11 * HOUR + HOUR / 2, DAY, 3600),
 	                 noon + 12 * HOUR / S);
@@ -48,7 +48,7 @@ static void a_slot_is_a_minute_an_hour_or_a_local_day(void **state)
 	                 noon + 36 * HOUR / S);
 }
 
-static void a_note_has_the_last_runs(void **state)
+static void note_keeps_the_most_recent_slots(void **state)
 {
 	struct buf note = {0};
 	struct err e;
@@ -104,7 +104,7 @@ static void each_slot_keeps_its_latest_outcome(void **state)
 	buf_done(&note);
 }
 
-static void what_is_no_note_is_refused(void **state)
+static void malformed_note_is_rejected(void **state)
 {
 	static const char *const wrong[] = {" ",   "60  120", "60 x",
 	                                    "-60", "60\n",    "99999999999999999999"};
@@ -118,10 +118,10 @@ static void what_is_no_note_is_refused(void **state)
 }
 
 /*
- * Four machines with clocks up to 20 minutes apart, some of which miss a run: each minute is done
- * once if anybody was there for it.
+ * Four machines have clocks up to 20 minutes apart, and sometimes miss a run.  The job runs exactly
+ * once for each minute in which any machine tried it.
  */
-static void machines_with_other_clocks_do_each_minute_once(void **state)
+static void machines_with_skewed_clocks_run_each_minute_once(void **state)
 {
 	enum { MINUTES = 1000, HOSTS = 4 };
 	unsigned done[MINUTES] = {0};
@@ -157,7 +157,7 @@ static void machines_with_other_clocks_do_each_minute_once(void **state)
 	buf_done(&note);
 }
 
-static void the_last_runs_are_known_with_what_became_of_them(void **state)
+static void history_keeps_the_last_runs_and_their_outcomes(void **state)
 {
 	struct buf lines = {0};
 	struct span line;
@@ -191,7 +191,7 @@ static void the_last_runs_are_known_with_what_became_of_them(void **state)
 	buf_done(&lines);
 }
 
-static void names_are_in_the_order_of_their_bytes(void **state)
+static void names_are_sorted_bytewise_and_deduplicated(void **state)
 {
 	static const char *const want[] = {"B", "a", "a b", "b", "\xc3\xa4"};
 	struct lock_names n;
@@ -205,7 +205,7 @@ static void names_are_in_the_order_of_their_bytes(void **state)
 	lock_names_done(&n);
 }
 
-static void names_that_are_none_are_refused(void **state)
+static void invalid_name_lists_are_rejected(void **state)
 {
 	static const char *const wrong[] = {
 	    "", ",", "a,", ",a", "a,,b", "a,-b", "a,\n", "a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p,q"};
@@ -237,14 +237,14 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_slot_is_a_minute_an_hour_or_a_local_day),
-	    cmocka_unit_test(a_note_has_the_last_runs),
+	    cmocka_unit_test(note_keeps_the_most_recent_slots),
 	    cmocka_unit_test(each_slot_keeps_its_latest_outcome),
 	    cmocka_unit_test(merging_keeps_outcomes_and_adds_only_later_slots),
-	    cmocka_unit_test(what_is_no_note_is_refused),
-	    cmocka_unit_test(machines_with_other_clocks_do_each_minute_once),
-	    cmocka_unit_test(the_last_runs_are_known_with_what_became_of_them),
-	    cmocka_unit_test(names_are_in_the_order_of_their_bytes),
-	    cmocka_unit_test(names_that_are_none_are_refused),
+	    cmocka_unit_test(malformed_note_is_rejected),
+	    cmocka_unit_test(machines_with_skewed_clocks_run_each_minute_once),
+	    cmocka_unit_test(history_keeps_the_last_runs_and_their_outcomes),
+	    cmocka_unit_test(names_are_sorted_bytewise_and_deduplicated),
+	    cmocka_unit_test(invalid_name_lists_are_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

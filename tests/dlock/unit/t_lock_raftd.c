@@ -1,6 +1,7 @@
 /*
- * http: the calls that a lock makes of Consul, and what it makes of the answers: both as Consul's
- * documentation has them (session, kv, blocking queries), down to the spaces in the JSON.
+ * Tests the HTTP requests that a lock sends to Consul, and its handling of the replies.  Both
+ * follow Consul's documentation (session, kv, blocking queries), including the whitespace in the
+ * JSON.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -31,7 +32,7 @@ static const char renewed[] =
     "    \"TTL\": \"15s\",\n    \"NodeChecks\": [\"serfHealth\"],\n    \"ServiceChecks\": null,\n"
     "    \"CreateIndex\": 1086449,\n    \"ModifyIndex\": 1086449\n  }\n]\n";
 
-/* A key that a session has; the value is {"name":"x"}. */
+/* The reply for a key that the session holds.  The value is {"name":"x"}. */
 #define HELD(session)                                                                         \
 	"[\n  {\n    \"CreateIndex\": 100,\n    \"ModifyIndex\": 200,\n    \"LockIndex\": 3," \
 	"\n    \"Key\": \"dlock/nightly\",\n    \"Flags\": 0,\n"                              \
@@ -40,7 +41,7 @@ static const char renewed[] =
 	"[{\"CreateIndex\":100,\"ModifyIndex\":201,\"LockIndex\":3,\"Key\":\"dlock/nightly\"," \
 	"\"Flags\":0,\"Value\":\"eyJuYW1lIjoieCJ9\"}]"
 
-/* Of a transaction. */
+/* Replies to a transaction. */
 #define DONE                                                                                     \
 	"{\"Results\":[{\"KV\":{\"LockIndex\":3,\"Key\":\"dlock/nightly\",\"Flags\":0,"          \
 	"\"Value\":null,\"Session\":\"" SESSION "\",\"CreateIndex\":100,\"ModifyIndex\":200}}]," \
@@ -63,7 +64,7 @@ static const char *answer(const char *status, const char *body)
 	return to;
 }
 
-/* A lock in a store that gives these answers. */
+/* A lock whose store is a mock server with scripted replies. */
 struct raftd_world {
 	struct script_server server;
 	struct url store;
@@ -71,7 +72,7 @@ struct raftd_world {
 	struct err e;
 };
 
-/* The URL of the store ends with the port of the server and `others`. */
+/* The URL of the store is `store`, followed by the port of the server and `others`. */
 static void begin_at(struct raftd_world *w, const struct script *script, const char *store,
                      const char *others, int64_t ttl_ns)
 {
@@ -96,7 +97,7 @@ static void begin(struct raftd_world *w, const struct script *script)
 	begin_at(w, script, "http://127.0.0.1:", "", 15 * CLOCK_NS_PER_SEC);
 }
 
-/* Then w->server.seen is what it was asked. */
+/* Afterwards w->server.seen holds the requests that the server received. */
 static void end(struct raftd_world *w)
 {
 	lock_close(w->lock);
@@ -104,7 +105,7 @@ static void end(struct raftd_world *w)
 	script_server_stop(&w->server);
 }
 
-/* The first line of each request, and the last one, which is its body. */
+/* Checks the request line of each request, and its body if `want` lists a JSON body after it. */
 static void expect_calls(struct script_server *s, const char *const *want)
 {
 	const char *at;
@@ -129,7 +130,7 @@ static void expect_calls(struct script_server *s, const char *const *want)
 	assert_string_equal(at, "");
 }
 
-static void a_lock_is_taken_renewed_and_given_back(void **state)
+static void lock_is_acquired_renewed_and_released(void **state)
 {
 	const struct script script = {{answer("404 Not Found", ""), answer("200 OK", created),
 	                               answer("200 OK", DONE), answer("200 OK", renewed),
@@ -166,7 +167,7 @@ static void a_lock_is_taken_renewed_and_given_back(void **state)
 	script_server_done(&w.server);
 }
 
-/* The keys of a queue for "nightly", in which that session is the last one. */
+/* Returns a reply that lists the queue of "nightly", with SESSION as the last waiter. */
 static const char *queue_of(const char *before)
 {
 	unsigned char hash[HASH_BLAKE2B_LEN];
@@ -188,7 +189,7 @@ static const char *place(void)
 	return answer("200 OK", queue_of(NULL));
 }
 
-static void somebody_else_has_it_until_the_index_changes(void **state)
+static void waiter_blocks_until_the_index_of_the_key_changes(void **state)
 {
 	const struct script script = {
 	    {answer("200 OK", HELD(OTHER)), answer("200 OK", created), answer("200 OK", renewed),
@@ -213,8 +214,8 @@ static void somebody_else_has_it_until_the_index_changes(void **state)
 	script_server_done(&w.server);
 }
 
-/* The session was made before the wait, so the lock ends earlier than if it had been made now. */
-static void the_time_of_who_has_waited_began_with_the_session(void **state)
+/* The session was created before the wait, so the lease ends earlier than a new session's would. */
+static void lease_of_a_waiter_starts_with_its_session(void **state)
 {
 	const struct script script = {
 	    {answer("200 OK", HELD(OTHER)), answer("200 OK", created), answer("200 OK", renewed),
@@ -237,8 +238,8 @@ static void the_time_of_who_has_waited_began_with_the_session(void **state)
 	script_server_done(&w.server);
 }
 
-/* The second waiter asks nothing of the lock before the first one has gone. */
-static void a_waiter_waits_for_the_one_before_it(void **state)
+/* The second waiter does not query the lock until the first waiter has left the queue. */
+static void waiter_waits_for_its_predecessor(void **state)
 {
 	const char *before = "/x00000000000000000007\",";
 	const struct script script = {
@@ -267,8 +268,8 @@ static void a_waiter_waits_for_the_one_before_it(void **state)
 	script_server_done(&w.server);
 }
 
-/* Rules of Consul that were made for version 0.1 let it write below dlock/ only. */
-static void who_may_not_use_the_queue_waits_for_the_lock(void **state)
+/* Consul ACL rules that were written for version 0.1 allow writes only below dlock/. */
+static void waiter_without_queue_permission_watches_the_lock(void **state)
 {
 	const struct script script = {
 	    {answer("200 OK", HELD(OTHER)), answer("200 OK", created), answer("200 OK", renewed),
@@ -290,10 +291,10 @@ static void who_may_not_use_the_queue_waits_for_the_lock(void **state)
 }
 
 /*
- * By its owner the second of three hosts is the first one.  It is as silent as one that has hung:
- * that ends no waiting, and the next question is for another one.
+ * The owner id selects the second of three hosts to be tried first.  That host does not reply, as
+ * if it had hung.  The wait does not fail, and the next request goes to another host.
  */
-static void one_host_has_all_the_time_of_a_wait(void **state)
+static void blocking_query_spends_its_whole_timeout_on_one_host(void **state)
 {
 	const struct script script = {{answer("200 OK", HELD(OTHER)), answer("200 OK", created),
 	                               answer("200 OK", renewed), answer("200 OK", "true\n"),
@@ -327,7 +328,7 @@ static void expect_lost(const struct script *script)
 	script_server_done(&w.server);
 }
 
-static void a_session_that_has_ended_is_a_lock_that_is_lost(void **state)
+static void lock_is_lost_when_its_session_ends(void **state)
 {
 	const struct script script = {
 	    {answer("200 OK", FREE), answer("200 OK", created), answer("200 OK", DONE),
@@ -340,7 +341,7 @@ static void a_session_that_has_ended_is_a_lock_that_is_lost(void **state)
 	expect_lost(&script);
 }
 
-static void a_session_whose_key_was_taken_away_has_no_lock(void **state)
+static void lock_is_lost_when_another_session_holds_its_key(void **state)
 {
 	const struct script script = {{answer("200 OK", FREE), answer("200 OK", created),
 	                               answer("200 OK", DONE), answer("200 OK", renewed),
@@ -353,8 +354,8 @@ static void a_session_whose_key_was_taken_away_has_no_lock(void **state)
 	expect_lost(&script);
 }
 
-/* Where Consul does not take the name in a path it does so in a transaction. */
-static void a_name_that_no_path_may_have_is_read_by_a_transaction(void **state)
+/* Consul rejects some names in a URL path, but accepts them in a transaction. */
+static void name_rejected_in_a_path_is_read_by_a_transaction(void **state)
 {
 	static const char nothing[] = "{\"Results\":[],\"Errors\":null}";
 	const char *const refusals[] = {"301 Moved Permanently", "400 Bad Request"};
@@ -379,7 +380,7 @@ static void a_name_that_no_path_may_have_is_read_by_a_transaction(void **state)
 	}
 }
 
-static void a_note_is_written_with_the_lock(void **state)
+static void note_is_written_only_while_the_lock_is_held(void **state)
 {
 	const struct script script = {{answer("200 OK", FREE), answer("200 OK", created),
 	                               answer("200 OK", DONE), answer("200 OK", DONE),
@@ -399,7 +400,7 @@ static void a_note_is_written_with_the_lock(void **state)
 	script_server_done(&w.server);
 }
 
-static void a_ttl_that_consul_does_not_take_is_told(void **state)
+static void ttl_rejected_by_consul_is_reported(void **state)
 {
 	const struct script script = {
 	    {answer("200 OK", FREE),
@@ -419,8 +420,8 @@ static void a_ttl_that_consul_does_not_take_is_told(void **state)
 	script_server_done(&w.server);
 }
 
-/* Waiting for a store that is not the named one is of no use. */
-static void a_store_without_the_named_cluster_is_the_wrong_one(void **state)
+/* The error is permanent, because waiting does not help if the store is another cluster. */
+static void store_without_the_named_cluster_is_rejected(void **state)
 {
 	const struct script script = {{answer("200 OK", created)}, SCRIPT_LINGER, false, NULL};
 	struct raftd_world w;
@@ -436,18 +437,18 @@ static void a_store_without_the_named_cluster_is_the_wrong_one(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_lock_is_taken_renewed_and_given_back),
-	    cmocka_unit_test(somebody_else_has_it_until_the_index_changes),
-	    cmocka_unit_test(the_time_of_who_has_waited_began_with_the_session),
-	    cmocka_unit_test(a_waiter_waits_for_the_one_before_it),
-	    cmocka_unit_test(who_may_not_use_the_queue_waits_for_the_lock),
-	    cmocka_unit_test(one_host_has_all_the_time_of_a_wait),
-	    cmocka_unit_test(a_session_that_has_ended_is_a_lock_that_is_lost),
-	    cmocka_unit_test(a_session_whose_key_was_taken_away_has_no_lock),
-	    cmocka_unit_test(a_name_that_no_path_may_have_is_read_by_a_transaction),
-	    cmocka_unit_test(a_note_is_written_with_the_lock),
-	    cmocka_unit_test(a_ttl_that_consul_does_not_take_is_told),
-	    cmocka_unit_test(a_store_without_the_named_cluster_is_the_wrong_one),
+	    cmocka_unit_test(lock_is_acquired_renewed_and_released),
+	    cmocka_unit_test(waiter_blocks_until_the_index_of_the_key_changes),
+	    cmocka_unit_test(lease_of_a_waiter_starts_with_its_session),
+	    cmocka_unit_test(waiter_waits_for_its_predecessor),
+	    cmocka_unit_test(waiter_without_queue_permission_watches_the_lock),
+	    cmocka_unit_test(blocking_query_spends_its_whole_timeout_on_one_host),
+	    cmocka_unit_test(lock_is_lost_when_its_session_ends),
+	    cmocka_unit_test(lock_is_lost_when_another_session_holds_its_key),
+	    cmocka_unit_test(name_rejected_in_a_path_is_read_by_a_transaction),
+	    cmocka_unit_test(note_is_written_only_while_the_lock_is_held),
+	    cmocka_unit_test(ttl_rejected_by_consul_is_reported),
+	    cmocka_unit_test(store_without_the_named_cluster_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

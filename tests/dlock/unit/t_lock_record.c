@@ -49,7 +49,7 @@ static void format_1_is_written_as_it_was_read(void **state)
 	buf_done(&text);
 }
 
-static void a_changed_text_is_refused_or_can_be_written_again(void **state)
+static void mutated_record_is_rejected_or_can_be_encoded_again(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -85,7 +85,10 @@ static void dead_holders_expire_by_our_own_clock_and_not_by_the_hint(void **stat
 	assert_int_equal(record_expire(&r, 1099 * MS, 9000), 1100 * MS);
 	assert_int_equal(record_expire(&r, 1100 * MS, 9000), 1300 * MS);
 	assert_false(record_admits(&r, &own, true));
-	/* The first removal was never written, and must not restart the watch. */
+	/*
+	 * The first removal was never written.  Reading the record again must not restart the
+	 * timer.
+	 */
 	decode_valid(&r, span_str(sample), 1299 * MS);
 	(void)record_expire(&r, 1300 * MS, 1);
 	assert_true(record_admits(&r, &own, true));
@@ -93,7 +96,7 @@ static void dead_holders_expire_by_our_own_clock_and_not_by_the_hint(void **stat
 	record_done(&r);
 }
 
-/* A new process watches the object from one time to another, and then writes it. */
+/* Simulates a new process that watches the object from from_ms to to_ms, and then writes it. */
 static size_t watch_and_write(struct buf *object, int64_t from_ms, int64_t to_ms)
 {
 	struct lock_record r = {0};
@@ -124,7 +127,7 @@ static void processes_with_unrelated_clocks_continue_an_observation(void **state
 	buf_done(&object);
 }
 
-static void only_callers_in_order_respect_the_queue(void **state)
+static void only_fair_callers_respect_the_queue(void **state)
 {
 	const struct lock_record_entry own = {.owner = "d", .seats = RECORD_SHARED};
 	struct lock_record r = {0};
@@ -204,7 +207,7 @@ static void finish_write(struct bucket_world *w, struct client *c)
 	buf_clear(&c->write);
 }
 
-static void valid_leases_never_exceed_the_seats(void **state)
+static void valid_leases_never_exceed_the_holder_limit(void **state)
 {
 	struct bucket_world w = {.rand = seeded()};
 
@@ -237,11 +240,11 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(format_1_is_written_as_it_was_read),
-	    cmocka_unit_test(a_changed_text_is_refused_or_can_be_written_again),
+	    cmocka_unit_test(mutated_record_is_rejected_or_can_be_encoded_again),
 	    cmocka_unit_test(dead_holders_expire_by_our_own_clock_and_not_by_the_hint),
 	    cmocka_unit_test(processes_with_unrelated_clocks_continue_an_observation),
-	    cmocka_unit_test(only_callers_in_order_respect_the_queue),
-	    cmocka_unit_test(valid_leases_never_exceed_the_seats),
+	    cmocka_unit_test(only_fair_callers_respect_the_queue),
+	    cmocka_unit_test(valid_leases_never_exceed_the_holder_limit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* retry: when a store is asked again, in virtual time. */
+/* retry: when a request to a store is retried, tested in virtual time. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,7 +16,7 @@
 
 static uint64_t chance;
 
-/* Fail again and again with that code: how long that goes on. */
+/* Fails every attempt with this error code, and returns how long the retries go on. */
 static int64_t endure(struct store_retry *p, int code, int64_t from_ns, struct err *e)
 {
 	int64_t now_ns = from_ns;
@@ -34,7 +34,7 @@ static int64_t endure(struct store_retry *p, int code, int64_t from_ns, struct e
 	}
 }
 
-static void a_deadline_covers_every_reason_that_may_pass(void **state)
+static void transient_errors_are_retried_until_the_deadline(void **state)
 {
 	const int codes[] = {LOCK_UNREACHABLE, LOCK_BUSY};
 	struct store_retry p;
@@ -48,7 +48,7 @@ static void a_deadline_covers_every_reason_that_may_pass(void **state)
 	}
 }
 
-static void a_server_that_has_answered_once_counts_to_the_end(void **state)
+static void unreachable_server_that_replied_once_is_reported_as_busy(void **state)
 {
 	struct store_retry p;
 	struct err e;
@@ -65,7 +65,7 @@ static void a_server_that_has_answered_once_counts_to_the_end(void **state)
 	assert_int_equal(e.code, LOCK_BUSY);
 }
 
-static void without_a_deadline_only_silence_has_an_end(void **state)
+static void without_a_deadline_only_a_server_that_never_replied_times_out(void **state)
 {
 	struct store_retry p;
 	struct err e;
@@ -81,7 +81,7 @@ static void without_a_deadline_only_silence_has_an_end(void **state)
 	assert_true(endure(&p, LOCK_UNREACHABLE, 5 * S, &e) == INT64_MAX);
 }
 
-static void a_deadline_that_is_over_allows_one_try(void **state)
+static void expired_deadline_allows_no_retry(void **state)
 {
 	struct store_retry p;
 	struct err e = {.code = LOCK_BUSY};
@@ -92,7 +92,7 @@ static void a_deadline_that_is_over_allows_one_try(void **state)
 	assert_int_equal(e.code, LOCK_BUSY);
 }
 
-static void what_will_not_pass_ends_it_at_once(void **state)
+static void permanent_errors_are_not_retried(void **state)
 {
 	const int codes[] = {LOCK_NO_SERVER, LOCK_UNSUPPORTED, LOCK_DAMAGED, LOCK_WRONG_STORE,
 	                     EPERM,          ENOMEM,           EACCES};
@@ -112,11 +112,11 @@ static void what_will_not_pass_ends_it_at_once(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_deadline_covers_every_reason_that_may_pass),
-	    cmocka_unit_test(a_server_that_has_answered_once_counts_to_the_end),
-	    cmocka_unit_test(without_a_deadline_only_silence_has_an_end),
-	    cmocka_unit_test(a_deadline_that_is_over_allows_one_try),
-	    cmocka_unit_test(what_will_not_pass_ends_it_at_once),
+	    cmocka_unit_test(transient_errors_are_retried_until_the_deadline),
+	    cmocka_unit_test(unreachable_server_that_replied_once_is_reported_as_busy),
+	    cmocka_unit_test(without_a_deadline_only_a_server_that_never_replied_times_out),
+	    cmocka_unit_test(expired_deadline_allows_no_retry),
+	    cmocka_unit_test(permanent_errors_are_not_retried),
 	};
 
 	chance = seeded();
