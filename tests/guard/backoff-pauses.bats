@@ -1,4 +1,4 @@
-# What backoff(1) promises about --min-delay, --fixed-delay, --retry-after and --between.
+# Tests of backoff's --min-delay, --fixed-delay, --retry-after and --between.
 
 load lib/guard
 
@@ -21,7 +21,7 @@ first_pause() {
 
 in_range() { [ "$1" -ge "$2" ] && [ "$1" -le "$3" ]; }
 
-# ask VALUE: prints a command that writes VALUE to the file and fails.
+# ask VALUE: prints a command that writes VALUE to $BACKOFF_RETRY_AFTER and fails.
 ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 
 # bats test_tags=quick
@@ -70,7 +70,7 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 	run -1 backoff -n 1 -- printenv BACKOFF_RETRY_AFTER
 }
 
-@test "--retry-after: a nested backoff has its own file, and passes on only an unserved time" {
+@test "--retry-after: a nested backoff has its own file, and passes on only a delay it skipped" {
 	for wrapper in env ''; do
 		[ "$(first_pause --delay 0 --retry-after 1h -- \
 		    $wrapper backoff --retry-after 1m -- sh -c "$(ask 600)")" = 600000 ]
@@ -100,7 +100,7 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 }
 
 # bats test_tags=quick
-@test "--between runs only between attempts, apart from their input and output" {
+@test "--between runs only between attempts, and does not share their input and output" {
 	echo input >file
 	run --separate-stderr -13 backoff -n 3 --delay 0 \
 	    --between 'cat; echo "$BACKOFF_TRY:$BACKOFF_STATUS"' -- \

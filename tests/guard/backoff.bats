@@ -1,4 +1,4 @@
-# What backoff(1) promises.
+# Tests the behavior that backoff(1) documents.
 
 load lib/guard
 load ../lib/examples
@@ -6,7 +6,7 @@ load ../lib/examples
 setup() { guard_setup; }
 teardown() { guard_teardown; }
 
-# again N: the command of most tests succeeds at try N.
+# again N: prints a command that succeeds from attempt N on.
 again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 
 @test "the examples of the man page run as they stand" {
@@ -89,7 +89,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	run -0 backoff --on-output 429 --status-fd 3 -- echo 429 3>status
 	[ "$(wc -l <status)" -eq 1 ]
 	run -0 backoff --on-output 429 --on 7 --delay 0 -- sh -c "$(again 2) || exit 7"
-	# Over the borders of what is read at once, and without an end.
+	# The match comes after more output than one read returns, in a line without a newline.
 	run -0 backoff --on-output 'x429$' --delay 0 -- \
 	    sh -c "seq 20000; printf x429; $(again 2)"
 	# A NUL is neither the beginning nor the end of a line.
@@ -122,7 +122,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	[ "$(backoff --all-output --delay 0 -- sh -c "$command $(again 3)" | wc -l)" -eq 3 ]
 	[ "$(backoff --all-output --on-output t --delay 0 -- sh -c "$command $(again 3)" |
 	    wc -l)" -eq 3 ]
-	# As it comes: the command waits for its reader.
+	# The command waits for a reply from its reader, so it would hang if the output were held.
 	mkfifo back
 	backoff --all-output -- sh -c 'echo hello; read -r x <back; echo "$x"' |
 	    { read -r x; echo "$x, too" >back; cat; } >got
@@ -159,7 +159,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 @test "a file on stdin is rewound to where the first attempt began" {
 	seq 1000 >list
 	{
-		head -c 4 >/dev/null # 1 and 2
+		head -c 4 >/dev/null # consumes the lines 1 and 2
 		backoff --delay 0 -- sh -c "cat; $(again 3)"
 	} <list >got
 	seq 3 1000 | cmp - got
@@ -188,7 +188,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 @test "--budget: callers that share a budget retry only a fraction of their calls" {
 	local i
 	export BACKOFF_STORE=$PWD/budgets
-	# A new one has 10 further tries, and each call adds a half.
+	# A new budget has 10 retries, and each call adds half a retry.
 	for ((i = 0; i < 20; i++)); do
 		exits_with 1 backoff --delay 0 --budget api:50% -- \
 		    sh -c 'echo >>tries; exit 1' 2>>err
@@ -246,7 +246,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	    4>status >got 3>&- &
 	backoff=$!
 	wait_for 60 test -s status
-	kill -INT "$backoff" # which the shell has made it ignore
+	kill -INT "$backoff" # The shell starts background jobs with INT ignored.
 	kill -HUP "$backoff"
 	exits_with 129 wait "$backoff"
 	[ "$(<got)" = out ]
@@ -387,7 +387,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	backoff -n 2 --delay 0 -- sh job
 }
 
-@test "an attempt that only exits with status 137 keeps its helper" {
+@test "an attempt that exits with status 137 without being killed keeps its background process" {
 	mkfifo gate
 	cat >job <<-'END'
 	[ "$BACKOFF_TRY" = 1 ] || exec timeout 60 tee gate </dev/null

@@ -1,5 +1,5 @@
-# What breaker(1) promises on every store.  This file runs once for each: by its own name with a
-# directory, and by links to it in servers, breaker-STORE.bats, with real servers.
+# Tests the behavior that breaker(1) documents for every store.  Under its own name, this file uses
+# a directory.  The symbolic links servers/breaker-STORE.bats run it with real servers.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/breaker"
@@ -22,7 +22,7 @@ teardown() { guard_teardown; }
 	run -75 breaker -N api -- touch ran
 	[[ $output == "breaker: 'touch' was not run: 'api' is open because calls have failed;"* ]]
 	[ ! -e ran ]
-	# Another name is another breaker, and another store has others.
+	# Breakers with another name, or in another store, are independent.
 	breaker -N other -- true
 	breaker -s other -N api -- true
 }

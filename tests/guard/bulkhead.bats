@@ -1,4 +1,4 @@
-# What bulkhead(1) promises.
+# Tests the behavior that bulkhead(1) documents.
 
 load lib/guard
 load lib/places
@@ -10,7 +10,7 @@ setup() {
 }
 teardown() { guard_teardown; }
 
-# hold NAME N FILE: a command in one of N places that runs until the fifo FILE is written to.
+# hold NAME N FILE: occupies one of N places until the test writes to the FIFO FILE.
 hold() {
 	mkfifo "$3"
 	bulkhead -N "$1" -j "$2" -- sh -c 'touch "$1.ready"; read -r _ <"$1"' - "$3" 3>&- &
@@ -146,7 +146,7 @@ waiting() { [ "$(dlock who "$1" | grep -c ^waits)" -eq "$2" ]; }
 	[ "$(bulkhead -N disk -j 1 -- bulkhead -N disk -j 1 -w 60 -- echo in)" = in ]
 }
 
-@test "a second command in a borrowed place gets a warning" {
+@test "a second nested command that shares the enclosing place gets a warning" {
 	mkfifo go
 	cat >outer <<-'END'
 	bulkhead -N disk -j 1 -- sh -c 'echo >go; read -r _ <go' &
@@ -208,7 +208,8 @@ waiting() { [ "$(dlock who "$1" | grep -c ^waits)" -eq "$2" ]; }
 	needs perl
 	bulkhead -N disk -j 1 -- true
 	mkfifo go
-	# F_SETLK with a write lock on the whole file, as a stopped dlock would hold a part of it.
+	# This write lock on the whole file stands for a suspended dlock that has locked a part of
+	# it.
 	perl -MFcntl -e 'open F, "+<", $ARGV[0] or die; $l = pack "s x62", F_WRLCK;
 	    fcntl F, F_SETLK, $l or die; open R, ">ready"; open G, "<go"' places/disk.lock 3>&- &
 	started $!

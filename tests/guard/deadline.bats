@@ -1,4 +1,4 @@
-# What deadline(1) promises.
+# Tests the behavior that deadline(1) documents.
 # shellcheck disable=SC2030,SC2031 # each test has its own environment
 # shellcheck disable=SC2317 # with_enough_time calls the scenarios
 
@@ -45,7 +45,7 @@ limit_in_seconds() { echo "$((limit_ms / 1000)).$((limit_ms % 1000 / 100))"; }
 	END
 	run -124 deadline -k 0.5 1 -- bash stubborn
 	[ ! -e got ] || [ "$(grep -c term got)" -eq 1 ]
-	# Who ends well after TERM was late all the same.
+	# A command that exits with status 0 after TERM still counts as timed out.
 	run -124 deadline -k 1h 0.2 -- bash -c 'trap "exit 0" TERM; while :; do sleep 0.01; done'
 }
 
@@ -89,7 +89,7 @@ limit_in_seconds() { echo "$((limit_ms / 1000)).$((limit_ms % 1000 / 100))"; }
 }
 
 @test "a deadline after backoff limits each attempt; before backoff it limits all attempts" {
-	# A try that is too slow is followed by another, so the number of tries is not limited.
+	# On a busy machine any attempt can time out, so the number of attempts is not limited.
 	run -0 timeout 120 backoff -n 0 --delay 0 --on timeout -- deadline 0.5 -- \
 	    sh -c '[ $BACKOFF_TRY -ge 2 ] || exec sleep 1000'
 	scenario() {

@@ -1,13 +1,13 @@
-# The guards, killed at each call: tests/lib/killed.bash.
+# Kills the guards at each system call.  See tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call reads these.
 
 load ../lib/killed
 
 setup() { killed_setup; }
 teardown() { killed_teardown; }
 
-# The command runs until it is ended, or for three tries: after a kill nothing of it may run.
+# Writes the script "work", which logs each attempt and succeeds on the third.
 work() {
 	cat >work <<-'END'
 	echo "$BACKOFF_TRY" >>did
@@ -16,8 +16,8 @@ work() {
 	END
 }
 
-# Whoever is killed, no try ran twice, and only the last output is seen.  A command that is killed
-# before it begins is a try, too.
+# After any kill, no attempt has run twice, and only the output of the last attempt is shown.  A
+# command that is killed before it begins also counts as an attempt.
 in_order() {
 	[ ! -e did ] || sort -cnu did
 	[ ! -s ../out ] || [ "$(cat ../out)" = 'done' ]
@@ -31,7 +31,7 @@ in_order() {
 	killed_at_each_call
 }
 
-# Whoever is killed: the breaker goes on, and counts each call at most once.
+# After any kill, the breaker still works, and has counted each call at most once.
 breaker_goes_on() {
 	breaker reset api 2>/dev/null || breaker trip api
 	breaker reset api
@@ -56,7 +56,7 @@ breaker_goes_on() {
 		until breaker check api 2>/dev/null; do :; done
 	}
 	victim() { breaker -N api --open 0.001 --open-max 0.001 -- true; }
-	promise() { # a command that was killed was a probe that failed
+	promise() { # A killed command counts as a failed probe.
 		backoff --delay 0.01 -- breaker -N api -- true
 		[ "$(breaker status --json api | jq -r .state)" = closed ]
 	}
@@ -84,7 +84,7 @@ breaker_goes_on() {
 	killed_at_each_call
 }
 
-# Whoever is killed, no two work at once, and the place is free again.
+# After any kill, no two commands overlap, and the place becomes free again.
 @test "bulkhead" {
 	world() {
 		cat >work <<-'END'
@@ -103,11 +103,11 @@ breaker_goes_on() {
 		bulkhead -N disk -j 1 -w 30 -- bash work
 		[ ! -e wrong ]
 	}
-	may_stay+='|^locks/disk\.(waits|shares)$' # made when somebody has had to wait
+	may_stay+='|^locks/disk\.(waits|shares)$' # created when a caller has had to wait
 	killed_at_each_call
 }
 
-# Whoever is killed, a turn is taken once or not at all, and the limit goes on.
+# After any kill, a turn has been taken at most once, and the limit still works.
 @test "ratelimit, ratelimit check, ratelimit reset" {
 	export RATELIMIT_STORE=limits
 	world() { ratelimit check -N api --burst 9 1/h; }

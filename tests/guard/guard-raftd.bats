@@ -1,5 +1,5 @@
-# What ratelimit(1) and bulkhead(1) promise at a server.  This file runs once for each: by its own
-# name with raftd, and by links to it in servers, guard-STORE.bats, with those of other makers.
+# Tests ratelimit and bulkhead with a server as the store.  Under its own name, this file uses
+# raftd.  The symbolic links servers/guard-STORE.bats run it with other servers.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/servers"
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/places"

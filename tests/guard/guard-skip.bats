@@ -72,6 +72,6 @@ teardown() { guard_teardown; }
 	verdict_is '0 slot-done' backoff --delay 1ms -- sh try
 }
 
-@test "without a listener the guards add no variable" {
+@test "without an enclosing vigil run, the guards do not set VIGIL_NOTICE" {
 	run -1 deadline 1m -- printenv VIGIL_NOTICE
 }

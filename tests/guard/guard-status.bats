@@ -1,4 +1,4 @@
-# What the guards say about themselves: status of all, breaker watch, and --metrics-file.
+# Tests how the guards report their state: status, breaker watch, and --metrics-file.
 
 load lib/guard
 

@@ -1,4 +1,4 @@
-# All guards at a terminal: as if they were not there.
+# On a terminal, a command behaves the same with and without guards.
 
 load lib/guard
 
@@ -11,7 +11,7 @@ setup() {
 }
 teardown() { guard_teardown; }
 
-# at_terminal COMMAND: with keys from the descriptor 5.
+# at_terminal COMMAND: runs the command on a terminal whose input the test writes to descriptor 5.
 at_terminal() {
 	mkfifo in
 	env --default-signal TERM=xterm script -qc "$1" /dev/null <in >/dev/null 3>&- &
@@ -40,7 +40,8 @@ at_terminal() {
 }
 
 @test "Ctrl-Z stops the job when the program has cleaned up, not before" {
-	# It waits by itself: Ctrl-Z would stop a child that it waits for, and so the trap.
+	# The script waits without a child.  Ctrl-Z would suspend a child, which would delay the
+	# trap.
 	cat >tidy <<-'END'
 	trap 'stty echo; trap - TSTP; echo tidy >>got; kill -TSTP $$; echo on >>got; exit' TSTP
 	mkfifo hold

@@ -1,4 +1,4 @@
-# What ratelimit(1) promises.
+# Tests the behavior that ratelimit(1) documents.
 
 load lib/guard
 load lib/rates
@@ -46,7 +46,7 @@ teardown() { guard_teardown; }
 	wait "${pids[@]}"
 	[ "$(paste -sd ' ' order)" = "1 2 3" ]
 }
-# turns NAME: how many were taken, from the file (lib/guard/rate.h).
+# turns NAME: prints the number of turns taken, which it reads from the file (lib/guard/rate.h).
 turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
 
 # bats test_tags=quick
@@ -126,7 +126,7 @@ turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
 	run -75 ratelimit check -N api --early 61m 1/h
 }
 
-@test "lines does not pile lines up for a reader that is busy" {
+@test "lines does not queue up lines in the pipe while the reader is busy" {
 	# shellcheck disable=SC1091
 	source "$BATS_TEST_DIRNAME/../lib/faults.bash"
 	seq 50 | ratelimit lines 500/s | {

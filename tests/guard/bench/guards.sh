@@ -1,14 +1,14 @@
 #!/bin/bash
-# What a guard adds to a command, beside timeout(1), and how well places are used, beside
-# `xargs -P`.  `make bench BENCH=guards` runs it.
+# Measures the overhead of each guard compared with timeout(1), and the throughput of bulkhead
+# compared with `xargs -P`.  `make bench BENCH=guards` runs it.
 #
-# RUNS=300       runs of each command, by turns
-# chrt -r 1 before it keeps other work of a busy machine off the processors.
+# RUNS=300       runs of each command; the commands alternate
+#                On a busy machine, run under `chrt -r 1` to keep other work off the CPUs.
 # WAITERS=1000   length of a bulkhead queue, whose CPU time is compared with a quarter of it
 # PAIRS=5        number of such comparisons
 # QUICK=1        a smoke run: 10 runs and 40 waiters
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# Times are only printed.  The exit status is 0 unless a command could not run.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${RUNS:=10}" "${WAITERS:=40}" "${PAIRS:=1}"
@@ -20,7 +20,7 @@ export BREAKER_STORE=$dir/breakers DLOCK_STORE=$dir/places RATELIMIT_STORE=$dir/
 
 guards=('deadline 5' 'backoff' 'breaker -N a' 'bulkhead -N a -j 4' 'ratelimit -N a 1000000/s')
 chain='deadline 5 -- backoff -- breaker -N a -- bulkhead -N a -j 4 -- ratelimit -N a 1000000/s'
-# bench_time ends a command at "--", so each one is a script of its own.
+# bench_time separates commands at "--", so each command is put in a script.
 i=0 scripts=()
 for guard in '' 'timeout 5' "${guards[@]/%/ --}" "$chain --"; do
 	i=$((i + 1))
@@ -36,7 +36,7 @@ END { for (i = 1; i <= NR; i++) printf "%-28s %7.2f %7.2f\n", name[i], ms[i], ms
 for i in "${!guards[@]}"; do command_figure guards "${guards[i]%% *}" $((i + 3)) timeout 2; done
 command_figure guards 'all five, nested' 8 timeout 2
 
-# jobs_of COUNT SECONDS: the time of as many jobs, four at once, beside xargs.
+# jobs_of COUNT SECONDS: times COUNT jobs, four at once, with bulkhead and with xargs.
 jobs_of() {
 	local from to own peer pids=()
 	from=$(date +%s%N)

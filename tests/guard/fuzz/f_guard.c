@@ -1,6 +1,6 @@
 /*
- * guard: the texts of rates, shares and lists, and the files and values of breakers and limits.
- * When one is taken for sound, it can be used, whatever is in it.
+ * Fuzzes the parsers for rates, percentages and status lists, and for the stored state of breakers
+ * and rate limits.  Any input that is accepted must be safe to use.
  */
 #include <string.h>
 
@@ -35,7 +35,7 @@ static void use_texts(const uint8_t *data, size_t size)
 		CHECK(rules.has_list && !rules.on_status[0]);
 }
 
-/* With the right checksum, as a file has it that somebody has made. */
+/* The checksum is corrected first, as it would be in a crafted file. */
 static void use_breaker(const uint8_t *data, size_t size)
 {
 	static const struct breaker_rules rules = {.in_a_row = 2,
@@ -93,7 +93,7 @@ static void use_rate(const uint8_t *data, size_t size)
 	rate_reserve_with_rules(&r, &rules, &at);
 }
 
-/* A value that somebody else has written to a server. */
+/* The state of a rate limit, which another client has written to a server. */
 static void use_value(const uint8_t *data, size_t size)
 {
 	struct buf again = {0};

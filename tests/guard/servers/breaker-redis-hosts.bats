@@ -1,4 +1,4 @@
-# What breaker(1) promises of a breaker that hosts share on Redis, also when the server fails.
+# Tests a breaker that several hosts share on Redis, including failures of the server.
 
 load ../lib/breaker
 

@@ -1,6 +1,6 @@
 /*
- * breaker: random calls against the shipped core and against a plain reference, which is written
- * from the rules of the man page and keeps a list of all calls; and the sharing of its file.
+ * breaker: compares the implementation with a simple model on random calls.  The model follows the
+ * man page and keeps a list of all calls.  Also tests concurrent use of the state file.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -27,16 +27,16 @@
 
 static const unsigned char boot_id[BREAKER_BOOT_ID] = {1};
 
-/* ---- The reference. */
+/* ---- The model. */
 
 struct breaker_model {
 	const struct breaker_rules *rules;
 	bool is_open, is_tripped;
 	int64_t until_ns, closed_ns;
-	unsigned opened;        /* how often in a row */
-	uint64_t ended, failed; /* calls, ever */
-	unsigned period;        /* changes so far */
-	unsigned count;         /* calls of this period */
+	unsigned opened;        /* consecutive openings */
+	uint64_t ended, failed; /* total calls */
+	unsigned period;        /* state changes so far */
+	unsigned count;         /* calls since the last state change */
 	struct {
 		int64_t at_ns;
 		bool has_failed;
@@ -65,7 +65,7 @@ static bool model_opens(const struct breaker_model *m, int64_t now_ns)
 	       (double)failed / counted >= (double)r->rate / PERCENT_WHOLE;
 }
 
-/* Each further time is twice as long, until it was closed for longer than the longest. */
+/* The open time doubles with each opening, and is reset after more than open_max_ns closed. */
 static int64_t model_open_ns(struct breaker_model *m, bool was_closed, int64_t now_ns)
 {
 	int64_t open_ns = m->rules->open_ns;
@@ -110,9 +110,9 @@ static void model_record(struct breaker_model *m, unsigned period, bool has_fail
 		model_change(m, true, false);
 }
 
-/* ---- Both of them. */
+/* ---- Comparing the implementation with the model. */
 
-struct flight { /* a call that runs */
+struct flight { /* a call in progress */
 	bool is_used;
 	struct breaker_ticket ticket;
 	unsigned period;
@@ -189,7 +189,7 @@ static void run_trace(uint64_t *rand)
 	}
 }
 
-static void random_calls_go_as_the_rules_say(void **state)
+static void random_calls_match_the_model(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -198,12 +198,12 @@ static void random_calls_go_as_the_rules_say(void **state)
 		run_trace(&rand);
 }
 
-/* ---- What the page promises beyond that. */
+/* ---- Other behavior that the man page documents. */
 
 static const struct breaker_rules rules = {
     .in_a_row = 1, .calls_min = 1, .calls_max = 1, .open_ns = S, .open_max_ns = 8 * S};
 
-static void a_probe_that_never_returns_keeps_nothing_open(void **state)
+static void lost_probes_do_not_keep_the_breaker_open(void **state)
 {
 	struct breaker_ticket ticket;
 	struct breaker_time at = {.boot_ns = S};
@@ -214,15 +214,15 @@ static void a_probe_that_never_returns_keeps_nothing_open(void **state)
 	breaker_init(&b, boot_id);
 	assert_int_equal(breaker_decide(&b, at.boot_ns, &ticket, &wait_ns), BREAKER_RUN);
 	assert_int_equal(breaker_record(&b, &rules, &ticket, true, &at), BREAKER_OPENED);
-	/* Six days of probes of which nobody hears again. */
+	/* For six days, no probe reports a result. */
 	for (at.boot_ns += S; at.boot_ns < 518400 * S; at.boot_ns += 600 * S)
 		assert_int_equal(breaker_decide(&b, at.boot_ns, &ticket, &wait_ns), BREAKER_PROBE);
 	assert_int_equal(breaker_record(&b, &rules, &ticket, false, &at), BREAKER_HAS_CLOSED);
 }
 
-static void each_time_is_longer_until_it_was_closed_for_long(void **state)
+static void open_time_doubles_and_resets_after_a_long_closed_period(void **state)
 {
-	struct breaker_time at = {.boot_ns = S, .random = 0}; /* the shortest time, half of it */
+	struct breaker_time at = {.boot_ns = S, .random = 0}; /* the jitter halves the open time */
 	struct breaker_ticket ticket;
 	struct breaker b;
 	int64_t wait_ns;
@@ -245,7 +245,7 @@ static void each_time_is_longer_until_it_was_closed_for_long(void **state)
 	assert_int_equal(b.until_ns - at.boot_ns, S / 2);
 }
 
-static void another_boot_makes_an_open_one_half_open(void **state)
+static void reboot_makes_an_open_breaker_half_open(void **state)
 {
 	static const unsigned char other[BREAKER_BOOT_ID] = {2};
 	struct breaker_time at = {.boot_ns = 1000 * S};
@@ -263,7 +263,7 @@ static void another_boot_makes_an_open_one_half_open(void **state)
 	assert_int_equal(breaker_decide(&b, S, &ticket, &wait_ns), BREAKER_PROBE);
 }
 
-static void damage_is_found(void **state)
+static void flipped_bit_is_detected(void **state)
 {
 	uint64_t rand = seeded();
 	struct breaker b;
@@ -281,7 +281,7 @@ static void damage_is_found(void **state)
 	}
 }
 
-static void a_share_has_two_forms(void **state)
+static void share_is_parsed_as_a_fraction_or_a_percentage(void **state)
 {
 	static const struct {
 		const char *text;
@@ -304,7 +304,7 @@ static void a_share_has_two_forms(void **state)
 		assert_int_equal(percent_parse(bad[i], &share, &e), -1);
 }
 
-/* ---- The file. */
+/* ---- The state file. */
 
 static void record_many(const char *dir, unsigned count)
 {
@@ -329,7 +329,7 @@ static void record_many(const char *dir, unsigned count)
 	_exit(0);
 }
 
-static void no_outcome_of_many_processes_is_lost(void **state)
+static void concurrent_processes_lose_no_result(void **state)
 {
 	const unsigned each = seeded_soaks() ? 12500 : seeded_rounds(500);
 	char *dir = tmp_dir_new();
@@ -356,8 +356,8 @@ static void no_outcome_of_many_processes_is_lost(void **state)
 	tmp_dir_free(dir);
 }
 
-/* The upstream is well, and one call to it hangs: its process lives, and never says so. */
-static void a_probe_that_hangs_shuts_nobody_out(void **state)
+/* The service is healthy, but one probe hangs: its process stays alive and never reports. */
+static void hung_probe_does_not_block_later_probes(void **state)
 {
 	char *dir = tmp_dir_new();
 	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -371,7 +371,7 @@ static void a_probe_that_hangs_shuts_nobody_out(void **state)
 		assert_int_equal(breaker_open(f, fd, "api", true, &e), 0);
 		assert_int_equal(breaker_lock(f, &e), 0);
 		assert_int_equal(breaker_claim_probe(f, &e), i != 1);
-		if (i == 1) /* that was too soon; a minute later */
+		if (i == 1) /* That claim came too early, so simulate that a minute has passed. */
 			f->b.probed_ns = f->b.probed_ns > BREAKER_PROBE_TIMEOUT_NS
 			                     ? f->b.probed_ns - BREAKER_PROBE_TIMEOUT_NS
 			                     : 1;
@@ -386,14 +386,14 @@ static void a_probe_that_hangs_shuts_nobody_out(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(random_calls_go_as_the_rules_say),
-	    cmocka_unit_test(a_probe_that_never_returns_keeps_nothing_open),
-	    cmocka_unit_test(a_probe_that_hangs_shuts_nobody_out),
-	    cmocka_unit_test(each_time_is_longer_until_it_was_closed_for_long),
-	    cmocka_unit_test(another_boot_makes_an_open_one_half_open),
-	    cmocka_unit_test(damage_is_found),
-	    cmocka_unit_test(a_share_has_two_forms),
-	    cmocka_unit_test(no_outcome_of_many_processes_is_lost),
+	    cmocka_unit_test(random_calls_match_the_model),
+	    cmocka_unit_test(lost_probes_do_not_keep_the_breaker_open),
+	    cmocka_unit_test(hung_probe_does_not_block_later_probes),
+	    cmocka_unit_test(open_time_doubles_and_resets_after_a_long_closed_period),
+	    cmocka_unit_test(reboot_makes_an_open_breaker_half_open),
+	    cmocka_unit_test(flipped_bit_is_detected),
+	    cmocka_unit_test(share_is_parsed_as_a_fraction_or_a_percentage),
+	    cmocka_unit_test(concurrent_processes_lose_no_result),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

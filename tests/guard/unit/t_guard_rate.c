@@ -1,4 +1,4 @@
-/* rate: the promise of the man page, for random callers: no time has more turns than its rate. */
+/* rate: with random callers, no period has more turns than the rate and the burst allow. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,7 +15,7 @@
 
 static const unsigned char boot_id[RATE_BOOT_ID] = {1};
 
-static void a_rate_is_a_number_and_a_time(void **state)
+static void rate_is_parsed_as_count_per_duration(void **state)
 {
 	static const struct {
 		const char *text;
@@ -40,8 +40,8 @@ static void a_rate_is_a_number_and_a_time(void **state)
 	}
 }
 
-/* Callers come at random; each runs when its turn is, or goes away. */
-static void no_time_has_more_turns_than_its_rate(void **state)
+/* Callers arrive at random times.  Each either waits for its turn or gives up. */
+static void no_period_exceeds_the_rate(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -65,7 +65,7 @@ static void no_time_has_more_turns_than_its_rate(void **state)
 			rate_reserve(&r, &at);
 			turns[n] = at.boot_ns + wait_ns;
 			assert_true(n == 0 || turns[n] >= turns[n - 1]);
-			/* Between a turn and the one `burst` later, at least one interval. */
+			/* Turns that are `burst` apart are separated by at least one interval. */
 			for (unsigned k = rules.burst; k <= n && k < 20; k++)
 				assert_true(turns[n] - turns[n - k] >=
 				            (int64_t)(k - rules.burst + 1) * rules.interval_ns);
@@ -75,7 +75,7 @@ static void no_time_has_more_turns_than_its_rate(void **state)
 	}
 }
 
-static void after_a_pause_a_whole_burst_may_come(void **state)
+static void full_burst_is_allowed_after_an_idle_period(void **state)
 {
 	const struct rate_rules rules = {.interval_ns = S, .burst = 3};
 	const struct rate_time at = {.boot_ns = 100 * S};
@@ -90,7 +90,7 @@ static void after_a_pause_a_whole_burst_may_come(void **state)
 	assert_int_equal(rate_wait_ns(&r, at.boot_ns), S);
 }
 
-static void turns_count_over_a_restart(void **state)
+static void used_turns_still_count_after_a_reboot(void **state)
 {
 	static const unsigned char other[RATE_BOOT_ID] = {2};
 	const struct rate_rules rules = {.interval_ns = 3600 * S, .burst = 1};
@@ -108,7 +108,7 @@ static void turns_count_over_a_restart(void **state)
 	copy = r;
 	assert_int_equal(rate_validate(&r, other, &after, &e), 0);
 	assert_int_equal(rate_wait_ns(&r, after.boot_ns), 3000 * S);
-	/* A clock that was set back costs one turn, and not eleven days. */
+	/* If the clock was set back, the caller waits for one interval instead of eleven days. */
 	assert_int_equal(rate_validate(&copy, other, &set_back, &e), 0);
 	assert_int_equal(rate_wait_ns(&copy, set_back.boot_ns), 3600 * S);
 }
@@ -149,7 +149,7 @@ static void the_stored_rules_do_not_affect_a_caller(void **state)
 	}
 }
 
-static void damage_is_found(void **state)
+static void flipped_bit_is_detected(void **state)
 {
 	const struct rate_rules rules = {.interval_ns = S, .burst = 1};
 	const struct rate_time at = {.boot_ns = S};
@@ -170,7 +170,7 @@ static void damage_is_found(void **state)
 	}
 }
 
-static void a_limit_is_the_same_behind_a_server(void **state)
+static void limit_round_trips_through_json(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -202,13 +202,13 @@ static void a_limit_is_the_same_behind_a_server(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_rate_is_a_number_and_a_time),
-	    cmocka_unit_test(no_time_has_more_turns_than_its_rate),
-	    cmocka_unit_test(after_a_pause_a_whole_burst_may_come),
-	    cmocka_unit_test(turns_count_over_a_restart),
+	    cmocka_unit_test(rate_is_parsed_as_count_per_duration),
+	    cmocka_unit_test(no_period_exceeds_the_rate),
+	    cmocka_unit_test(full_burst_is_allowed_after_an_idle_period),
+	    cmocka_unit_test(used_turns_still_count_after_a_reboot),
 	    cmocka_unit_test(the_stored_rules_do_not_affect_a_caller),
-	    cmocka_unit_test(damage_is_found),
-	    cmocka_unit_test(a_limit_is_the_same_behind_a_server),
+	    cmocka_unit_test(flipped_bit_is_detected),
+	    cmocka_unit_test(limit_round_trips_through_json),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* retry: which failures are tried again, how often, and after which pauses; and the deadline. */
+/* retry: which failures are retried, how often, and after which pauses.  Also tests deadlines. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -28,7 +28,7 @@ static enum retry_decision first_answer(const struct retry_rules *r, struct retr
 	return retry_decide(&state, r, &end, &at, &pause_ns);
 }
 
-static void a_list_replaces_the_rule_for_failures(void **state)
+static void status_list_replaces_the_default_retry_rule(void **state)
 {
 	struct retry_rules r = rules;
 	struct err e;
@@ -52,7 +52,7 @@ static void a_list_replaces_the_rule_for_failures(void **state)
 	                 RETRY_AGAIN);
 }
 
-static void a_bad_list_changes_nothing(void **state)
+static void invalid_status_list_leaves_the_rules_unchanged(void **state)
 {
 	static const char *const bad[] = {"",
 	                                  ",",
@@ -79,8 +79,8 @@ static void a_bad_list_changes_nothing(void **state)
 	}
 }
 
-/* The rules as the page of backoff has them, for any run of failures. */
-static void any_run_keeps_the_rules(void **state)
+/* Checks the rules of backoff(1) on random sequences of failures. */
+static void random_failure_sequences_follow_the_rules(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -113,7 +113,7 @@ static void any_run_keeps_the_rules(void **state)
 			now_ns += pause_ns;
 			assert_true(now_ns < end_ns && now_ns - t.from_ns <= r.for_ns);
 			longest_ns = longest_ns > r.cap_ns / 2 ? r.cap_ns : 2 * longest_ns;
-			now_ns += S; /* the next try takes its time, so each run has an end */
+			now_ns += S; /* Each attempt takes time, so the loop ends. */
 		}
 	}
 }
@@ -204,7 +204,7 @@ static void damaged_headers_never_give_a_negative_delay(void **state)
 	}
 }
 
-static void a_deadline_is_a_time_in_ms(void **state)
+static void deadline_is_parsed_as_milliseconds(void **state)
 {
 	int64_t due_ns = 5;
 	struct err e;
@@ -223,8 +223,8 @@ static void a_deadline_is_a_time_in_ms(void **state)
 	assert_int_equal(deadline_after(S, DEADLINE_NEVER), DEADLINE_NEVER);
 }
 
-/* Whatever fails: never more further tries than the share of first ones, and those saved. */
-static void a_budget_is_kept(void **state)
+/* Retries never exceed the configured share of first attempts plus the initial balance. */
+static void retries_stay_within_the_budget(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -254,15 +254,15 @@ static void a_budget_is_kept(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_list_replaces_the_rule_for_failures),
-	    cmocka_unit_test(a_bad_list_changes_nothing),
-	    cmocka_unit_test(any_run_keeps_the_rules),
+	    cmocka_unit_test(status_list_replaces_the_default_retry_rule),
+	    cmocka_unit_test(invalid_status_list_leaves_the_rules_unchanged),
+	    cmocka_unit_test(random_failure_sequences_follow_the_rules),
 	    cmocka_unit_test(the_extremes_do_not_overflow),
 	    cmocka_unit_test(a_pause_respects_its_minimum_and_the_asked_delay),
 	    cmocka_unit_test(retry_after_is_found_in_headers_and_lines),
 	    cmocka_unit_test(damaged_headers_never_give_a_negative_delay),
-	    cmocka_unit_test(a_deadline_is_a_time_in_ms),
-	    cmocka_unit_test(a_budget_is_kept),
+	    cmocka_unit_test(deadline_is_parsed_as_milliseconds),
+	    cmocka_unit_test(retries_stay_within_the_budget),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
