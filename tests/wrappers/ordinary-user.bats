@@ -25,15 +25,15 @@ all_run() {
 	done
 }
 
-@test "without HOME" {
+@test "wrappers run the command when HOME is not set" {
 	all_run -u HOME
 	run -78 as ann env -u HOME dlock job echo ran
 	[[ $output == *'HOME is not set'* ]]
 }
 
-@test "with a home directory that does not exist" { all_run HOME=/nonexistent; }
+@test "wrappers work without a home directory" { all_run HOME=/nonexistent; }
 
-@test "with a read-only disk, before and after the stores exist" {
+@test "wrappers run the command on a read-only disk, before and after the stores exist" {
 	in_host mount -o remount,ro /home
 	all_run TMPDIR=/home/ann
 	in_host mount -o remount,rw /home
@@ -42,7 +42,7 @@ all_run() {
 	all_run TMPDIR=/home/ann
 }
 
-@test "with a full disk, before and after the stores exist" {
+@test "wrappers run the command on a full disk, before and after the stores exist" {
 	fill() { as ann dd if=/dev/zero of=/home/ann/fill bs=64k status=none 2>/dev/null || :; }
 	in_host mount -o remount,size=8m /home
 	fill
@@ -91,7 +91,8 @@ all_run() {
 	[ "$(in_host cat /home/root/key)" = secret ]
 }
 
-# This user has no control group, so only parentage leads to such a process, as with ssh-agent.
+# This user has no control group, so dlock can find such a daemon (ssh-agent is an example) only by
+# following parent pids.
 @test "dlock --max-hold and --restart stop a daemon whose environment does not identify it" {
 	local daemon='env -i setsid -f sh -c "echo; exec sleep 1000" 2>&- | read -r _'
 	run -124 as ann dlock --max-hold 1s job sh -c "$daemon" 3>&-

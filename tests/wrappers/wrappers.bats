@@ -1,4 +1,4 @@
-# What all wrappers have in common, besides the cases of the transparency test.
+# Behavior that all wrappers share and that transparency-*.bats does not cover.
 # shellcheck disable=SC2317 # with_enough_time calls the scenarios
 
 load lib/compare
@@ -79,7 +79,7 @@ stop_with_cont() {
 	local name size=1000000000
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: a sanitizer needs more memory'
 	[ -n "${SOAK-}" ] || size=100000000
-	# The command reads the peak of its parent when it has written everything.
+	# After writing everything, the command reads the peak memory use of its parent.
 	# shellcheck disable=SC2016 # the inner shell expands them
 	for name in backoff dcache-run vigil-run jlog-run; do
 		${wrappers[$name]} sh -c 'yes "$(printf %0999d 0)" | head -c $0
@@ -241,7 +241,7 @@ stop_with_cont() {
 	[ ! -e ran ]
 }
 
-@test "an observer runs the command if it cannot record it" {
+@test "jlog and tally run the command even if they cannot record it" {
 	run -0 jlog run --file no/such/log -- echo ran
 	[[ $output == *'the log goes to standard error'*'"msg":"ran"'* ]]
 	run -0 jlog run --journal=no-journal -- echo ran

@@ -1,12 +1,12 @@
 #!/bin/bash
-# The time of each wrapper around `true`, beside the same wrapper of a release.  The two programs
-# run by turns, so both see the same load.  `make bench BENCH=wrappers` runs it.
+# Times each wrapper around `true`, and the same wrapper of a release for comparison.  The two
+# programs alternate, so both see the same load.  `make bench BENCH=wrappers` runs it.
 #
 # RUNS=400         runs of each program
 # RELEASE=b2da2d5  a commit in tests/released/RELEASES; it is built if it is missing
 # QUICK=1          a smoke run: 10 runs
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# Times are only printed.  The exit status is 0 unless a command could not run.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${RUNS:=10}"
@@ -28,7 +28,7 @@ for tool in DLOCK BACKOFF BREAKER RATELIMIT DCACHE VIGIL SPAN TALLY SAGARUN; do
 	export "${tool}_STORE=$dir/$tool"
 done
 
-# compare_wrapper NAME WORD...: bench_time replaces the word {} by one that differs in each run.
+# compare_wrapper NAME WORD...: bench_time replaces the word {} with a value unique to each run.
 # INPUT names a file for standard input.
 compare_wrapper() {
 	local name=$1

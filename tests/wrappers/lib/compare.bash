@@ -8,7 +8,7 @@ bats_require_minimum_version 1.5.0
 here=${BASH_SOURCE[0]%/*}
 aspects=(stdout stderr status notes survivors)
 
-# The words in front of the command.  raftctl elect also stands for dlock with a server.
+# The command prefix of each wrapper.  raftctl elect also covers dlock with a server.
 declare -gA wrappers=(
 	[dlock]='dlock job'
 	[dlock-fence]='dlock fence --token 1 fence'
