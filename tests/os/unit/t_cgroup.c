@@ -1,4 +1,4 @@
-/* cgroup: where our group is, and a real one where the machine lets us make it. */
+/* cgroup: finding the path of our control group, and using a real group if we may create it. */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -29,7 +29,7 @@ static void check(const char *cgroup, const char *mounts, const char *want)
 	buf_done(&path);
 }
 
-static void the_path_is_that_of_the_mount_and_of_our_group(void **state)
+static void path_is_the_mount_point_plus_our_group(void **state)
 {
 	static const char usual[] = MOUNT("/", "/", "ext4") MOUNT("/", "/sys/fs/cgroup", "cgroup2");
 
@@ -42,7 +42,7 @@ static void the_path_is_that_of_the_mount_and_of_our_group(void **state)
 	check("0::/a\n", MOUNT("/", "/odd\\04", "cgroup2"), "/odd\\04/a");
 }
 
-static void of_a_part_that_is_mounted_only_what_is_below_counts(void **state)
+static void mounted_subtree_matches_only_groups_below_its_root(void **state)
 {
 	(void)state;
 	check("0::/a/b/c\n", MOUNT("/a/b", "/m", "cgroup2"), "/m/c");
@@ -51,7 +51,7 @@ static void of_a_part_that_is_mounted_only_what_is_below_counts(void **state)
 	check("0::/a/bc\n", MOUNT("/a/b", "/m", "cgroup2") MOUNT("/", "/n", "cgroup2"), "/n/a/bc");
 }
 
-static void where_there_is_none_it_says_so(void **state)
+static void no_path_is_found_without_a_usable_cgroup2_mount(void **state)
 {
 	(void)state;
 	check("", "", NULL);
@@ -62,7 +62,7 @@ static void where_there_is_none_it_says_so(void **state)
 	check("0::/a\n", " - cgroup2 \n1 2 - cgroup2 x", NULL);
 }
 
-/* A child that has left its session, and whose own child has, too. */
+/* Starts a child and a grandchild in the group.  Each starts its own session. */
 static pid_t start_strays(struct cgroup *c, int told[2])
 {
 	pid_t pid = cgroup_fork(c);
@@ -95,7 +95,7 @@ static void check_members(const struct cgroup *c, pid_t pid)
 	buf_done(&members);
 }
 
-static void whoever_is_born_there_is_reached_and_killed(void **state)
+static void all_processes_forked_in_the_group_are_signalled_and_killed(void **state)
 {
 	struct cgroup c;
 	int told[2];
@@ -126,7 +126,7 @@ static void whoever_is_born_there_is_reached_and_killed(void **state)
 	close(told[1]);
 }
 
-static void a_group_that_was_swept_away_before_its_use_is_made_again(void **state)
+static void group_removed_by_a_sweep_before_use_is_recreated(void **state)
 {
 	struct cgroup used, other;
 	struct err e;
@@ -154,7 +154,7 @@ static void a_group_that_was_swept_away_before_its_use_is_made_again(void **stat
 	cgroup_close(&used);
 }
 
-static void what_is_left_goes_on_when_the_group_is_closed(void **state)
+static void remaining_processes_survive_closing_the_group(void **state)
 {
 	struct cgroup c;
 	int told[2];
@@ -185,12 +185,12 @@ static void what_is_left_goes_on_when_the_group_is_closed(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_path_is_that_of_the_mount_and_of_our_group),
-	    cmocka_unit_test(of_a_part_that_is_mounted_only_what_is_below_counts),
-	    cmocka_unit_test(where_there_is_none_it_says_so),
-	    cmocka_unit_test(whoever_is_born_there_is_reached_and_killed),
-	    cmocka_unit_test(a_group_that_was_swept_away_before_its_use_is_made_again),
-	    cmocka_unit_test(what_is_left_goes_on_when_the_group_is_closed),
+	    cmocka_unit_test(path_is_the_mount_point_plus_our_group),
+	    cmocka_unit_test(mounted_subtree_matches_only_groups_below_its_root),
+	    cmocka_unit_test(no_path_is_found_without_a_usable_cgroup2_mount),
+	    cmocka_unit_test(all_processes_forked_in_the_group_are_signalled_and_killed),
+	    cmocka_unit_test(group_removed_by_a_sweep_before_use_is_recreated),
+	    cmocka_unit_test(remaining_processes_survive_closing_the_group),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

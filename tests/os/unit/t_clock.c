@@ -31,7 +31,7 @@ static void boot_and_monotonic_time_never_go_back(void **state)
 		boot = next_boot;
 		mono = next_mono;
 	}
-	/* Boot time also counts the sleep of the machine. */
+	/* Boot time also includes the time for which the machine was suspended. */
 	assert_true(clock_boot_ns() >= mono);
 }
 
@@ -47,7 +47,7 @@ static void wall_time_counts_nanoseconds_since_1970(void **state)
 	assert_true(wall / CLOCK_NS_PER_SEC <= after + 1);
 }
 
-static void the_boot_id_is_the_kernels(void **state)
+static void boot_id_matches_the_kernel(void **state)
 {
 	unsigned char id[CLOCK_BOOT_ID_SIZE];
 	unsigned char again[CLOCK_BOOT_ID_SIZE];
@@ -76,7 +76,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(boot_and_monotonic_time_never_go_back),
 	    cmocka_unit_test(wall_time_counts_nanoseconds_since_1970),
-	    cmocka_unit_test(the_boot_id_is_the_kernels),
+	    cmocka_unit_test(boot_id_matches_the_kernel),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* coproc: whatever a child does with its pipes, we neither hang nor lose what it said. */
+/* coproc: whatever a child does with its pipes, the parent neither hangs nor loses its output. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -17,7 +17,7 @@
 #include "os/proc/coproc.h"
 #include "os/wait.h"
 
-#define LONG_MS 60000 /* only a bug takes that long */
+#define LONG_MS 60000 /* reached only if there is a bug */
 
 static struct coproc start(const char *script, struct coproc_spec spec)
 {
@@ -66,7 +66,7 @@ static void say(struct coproc *c, const char *text)
 	coproc_send(c, text, strlen(text));
 }
 
-static void a_dialogue_of_lines(void **state)
+static void lines_are_exchanged_in_both_directions(void **state)
 {
 	struct coproc c =
 	    start("while read -r x; do echo \"<$x>\"; done; exit 3", (struct coproc_spec){0});
@@ -82,7 +82,7 @@ static void a_dialogue_of_lines(void **state)
 	expect_end(&c, 3);
 }
 
-static void answers_without_a_line_end_are_a_line(void **state)
+static void final_output_without_a_newline_is_a_line(void **state)
 {
 	struct coproc c = start("printf 'a\\n\\nb'", (struct coproc_spec){0});
 
@@ -93,7 +93,7 @@ static void answers_without_a_line_end_are_a_line(void **state)
 	expect_end(&c, 0);
 }
 
-/* More than all pipes hold goes to cat and comes back, though nobody reads before it is sent. */
+/* More data than the pipes can hold is sent through cat before the test reads any of it. */
 static void megabytes_go_through_both_pipes(void **state)
 {
 	size_t n = 6u << 20;
@@ -114,7 +114,7 @@ static void megabytes_go_through_both_pipes(void **state)
 	expect_end(&c, 0);
 }
 
-/* There is always more to send than the pipe takes: what was sent is not kept all the same. */
+/* The queue always holds more than the pipe accepts, but the part already sent must be freed. */
 static void a_queue_that_is_never_empty_does_not_grow(void **state)
 {
 	static char chunk[1 << 20];
@@ -134,7 +134,7 @@ static void a_queue_that_is_never_empty_does_not_grow(void **state)
 	coproc_done(&c);
 }
 
-static void a_child_that_does_not_read_is_no_error(void **state)
+static void child_that_does_not_read_is_not_an_error(void **state)
 {
 	struct coproc c = start("exec <&-; echo here; exit 7", (struct coproc_spec){0});
 	char *much = calloc(1, 4u << 20);
@@ -149,7 +149,7 @@ static void a_child_that_does_not_read_is_no_error(void **state)
 	expect_end(&c, 7);
 }
 
-static void a_deadline_ends_a_wait_and_nothing_is_lost(void **state)
+static void wait_times_out_without_losing_output(void **state)
 {
 	struct coproc c = start("read -r x; echo late; read -r x", (struct coproc_spec){0});
 	struct span line;
@@ -179,7 +179,7 @@ static void a_line_over_the_limit_is_an_error(void **state)
 	coproc_done(&c);
 }
 
-static void a_flood_is_an_error_that_ends(void **state)
+static void endless_output_fails_at_the_size_limit(void **state)
 {
 	struct coproc c = start("exec yes", (struct coproc_spec){0});
 	struct span all;
@@ -191,7 +191,7 @@ static void a_flood_is_an_error_that_ends(void **state)
 	coproc_done(&c);
 }
 
-static void a_flood_does_not_keep_the_end_from_being_seen(void **state)
+static void large_unread_output_does_not_block_the_wait_for_exit(void **state)
 {
 	struct coproc c = start("yes | head -c 9000000; exit 5", (struct coproc_spec){0});
 	struct err e;
@@ -202,7 +202,7 @@ static void a_flood_does_not_keep_the_end_from_being_seen(void **state)
 	coproc_done(&c);
 }
 
-/* What a child leaves behind in the background holds its pipes open: nobody waits for that. */
+/* A background process of the child keeps the pipes open, which must not delay the end. */
 static void a_background_process_with_the_pipes_is_not_waited_for(void **state)
 {
 	struct coproc c =
@@ -233,7 +233,7 @@ static void the_end_of_stderr_is_kept(void **state)
 	coproc_done(&c);
 }
 
-static void answers_may_come_on_descriptor_3(void **state)
+static void replies_can_use_descriptor_3(void **state)
 {
 	int saved = dup(STDOUT_FILENO);
 	int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
@@ -287,8 +287,8 @@ static void stop_ends_a_child_that_ignores_term(void **state)
 	coproc_done(&c);
 }
 
-/* A script whose pipe were closed first would see its command fail and go on to the next one. */
-static void stop_lets_a_script_do_nothing_more(void **state)
+/* If its pipe were closed first, the script's command would fail and its next command would run. */
+static void stop_does_not_let_a_script_run_its_next_command(void **state)
 {
 	char path[] = "/tmp/shoal-coproc-XXXXXX";
 	char script[100];
@@ -308,7 +308,7 @@ static void stop_lets_a_script_do_nothing_more(void **state)
 	assert_int_equal(unlink(path), 0);
 }
 
-static void a_command_that_is_not_there(void **state)
+static void missing_command_fails_without_leaking_descriptors(void **state)
 {
 	char *argv[] = {(char[]){"/no/such/command"}, NULL};
 	struct coproc_spec spec = {.argv = argv, .keep_stderr = true};
@@ -327,7 +327,7 @@ static void a_command_that_is_not_there(void **state)
 	close(after);
 }
 
-static void a_zeroed_one_may_be_released(void **state)
+static void zeroed_coproc_can_be_released(void **state)
 {
 	struct coproc c = {0};
 
@@ -339,23 +339,23 @@ static void a_zeroed_one_may_be_released(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_dialogue_of_lines),
-	    cmocka_unit_test(answers_without_a_line_end_are_a_line),
+	    cmocka_unit_test(lines_are_exchanged_in_both_directions),
+	    cmocka_unit_test(final_output_without_a_newline_is_a_line),
 	    cmocka_unit_test(megabytes_go_through_both_pipes),
 	    cmocka_unit_test(a_queue_that_is_never_empty_does_not_grow),
-	    cmocka_unit_test(a_child_that_does_not_read_is_no_error),
-	    cmocka_unit_test(a_deadline_ends_a_wait_and_nothing_is_lost),
+	    cmocka_unit_test(child_that_does_not_read_is_not_an_error),
+	    cmocka_unit_test(wait_times_out_without_losing_output),
 	    cmocka_unit_test(a_line_over_the_limit_is_an_error),
-	    cmocka_unit_test(a_flood_is_an_error_that_ends),
-	    cmocka_unit_test(a_flood_does_not_keep_the_end_from_being_seen),
+	    cmocka_unit_test(endless_output_fails_at_the_size_limit),
+	    cmocka_unit_test(large_unread_output_does_not_block_the_wait_for_exit),
 	    cmocka_unit_test(a_background_process_with_the_pipes_is_not_waited_for),
 	    cmocka_unit_test(the_end_of_stderr_is_kept),
-	    cmocka_unit_test(answers_may_come_on_descriptor_3),
+	    cmocka_unit_test(replies_can_use_descriptor_3),
 	    cmocka_unit_test(a_signal_is_left_to_the_caller),
 	    cmocka_unit_test(stop_ends_a_child_that_ignores_term),
-	    cmocka_unit_test(stop_lets_a_script_do_nothing_more),
-	    cmocka_unit_test(a_command_that_is_not_there),
-	    cmocka_unit_test(a_zeroed_one_may_be_released),
+	    cmocka_unit_test(stop_does_not_let_a_script_run_its_next_command),
+	    cmocka_unit_test(missing_command_fails_without_leaking_descriptors),
+	    cmocka_unit_test(zeroed_coproc_can_be_released),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

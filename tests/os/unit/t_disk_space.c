@@ -1,4 +1,4 @@
-/* disk_space: what the file system under a path says of itself. */
+/* disk_space: the size and state of the file system that holds a path. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +10,7 @@
 
 #include "os/disk_space.h"
 
-static void the_disk_of_a_directory_is_that_of_its_files(void **state)
+static void two_paths_to_a_directory_report_the_same_disk(void **state)
 {
 	struct disk_space here, file;
 	struct err e;
@@ -23,7 +23,7 @@ static void the_disk_of_a_directory_is_that_of_its_files(void **state)
 	assert_false(here.is_read_only);
 }
 
-static void a_path_that_is_not_there_has_none(void **state)
+static void missing_path_is_an_error(void **state)
 {
 	struct disk_space ignored;
 	struct err e;
@@ -36,8 +36,8 @@ static void a_path_that_is_not_there_has_none(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_disk_of_a_directory_is_that_of_its_files),
-	    cmocka_unit_test(a_path_that_is_not_there_has_none),
+	    cmocka_unit_test(two_paths_to_a_directory_report_the_same_disk),
+	    cmocka_unit_test(missing_path_is_an_error),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* file: whole writes, replacement and allocation, with every call failing in turn. */
+/* file: complete writes, atomic replacement and allocation, with each call failing in turn. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -51,7 +51,7 @@ static unsigned count_entries(int dir)
 
 /* --- open, write, read --- */
 
-static void an_opened_file_is_closed_on_exec_and_an_error_names_it(void **state)
+static void open_sets_close_on_exec_and_errors_name_the_file(void **state)
 {
 	int dir = place_dir(state);
 	int fd = place_file(dir, "f");
@@ -68,7 +68,7 @@ static void an_opened_file_is_closed_on_exec_and_an_error_names_it(void **state)
 	assert_int_equal(e.code, ENOTDIR);
 }
 
-static void opening_goes_on_after_a_signal(void **state)
+static void open_is_retried_after_eintr(void **state)
 {
 	const struct io *io = fault_io_start(&io_os);
 	struct err e;
@@ -81,7 +81,7 @@ static void opening_goes_on_after_a_signal(void **state)
 	file_close(io, fd);
 }
 
-static void all_is_written_over_short_writes_and_signals(void **state)
+static void write_all_handles_short_writes_and_eintr(void **state)
 {
 	const struct io *io = fault_io_start(&io_os);
 	int fd = place_file(place_dir(state), "f");
@@ -97,7 +97,7 @@ static void all_is_written_over_short_writes_and_signals(void **state)
 	file_close(io, fd);
 }
 
-static void a_write_that_cannot_go_on_is_an_error(void **state)
+static void failed_or_zero_length_write_is_an_error(void **state)
 {
 	const struct io *io = fault_io_start(&io_os);
 	int fd = place_file(place_dir(state), "f");
@@ -132,7 +132,7 @@ static void reading_at_an_offset_is_short_only_at_the_end(void **state)
 	assert_int_equal(e.code, EBADF);
 }
 
-static void a_whole_file_is_appended_to_the_buffer_or_nothing(void **state)
+static void file_read_appends_the_whole_file_or_nothing(void **state)
 {
 	int dir = place_dir(state);
 	int fd = place_file(dir, "f");
@@ -175,7 +175,7 @@ static void a_file_larger_than_a_chunk_or_of_unknown_size_is_read_whole(void **s
 
 /* --- replacement --- */
 
-static void a_file_is_made_or_replaced_with_its_mode_and_both_syncs(void **state)
+static void replace_sets_the_mode_and_syncs_file_and_directory(void **state)
 {
 	const struct io *io = fault_io_start(&io_os);
 	int dir = place_dir(state);
@@ -192,7 +192,7 @@ static void a_file_is_made_or_replaced_with_its_mode_and_both_syncs(void **state
 	assert_int_equal(count_entries(dir), 1);
 }
 
-static void a_rest_of_a_dead_process_is_no_obstacle(void **state)
+static void stale_temporary_file_does_not_block_replace(void **state)
 {
 	int dir = place_dir(state);
 	char tmp[64];
@@ -205,7 +205,7 @@ static void a_rest_of_a_dead_process_is_no_obstacle(void **state)
 	assert_int_equal(count_entries(dir), 1);
 }
 
-static void a_name_that_cannot_be_replaced_is_refused(void **state)
+static void replace_rejects_invalid_names(void **state)
 {
 	char long_name[300];
 	struct err e;
@@ -221,8 +221,8 @@ static void a_name_that_cannot_be_replaced_is_refused(void **state)
 	assert_int_equal(count_entries(place_dir(state)), 0);
 }
 
-/* What the n-th failing call leaves, and that no failed sync is tried again. */
-static void a_replacement_that_fails_leaves_the_old_file_and_no_other(void **state)
+/* Fails each call in turn.  Checks the files that remain, and that a failed sync is not retried. */
+static void failed_replace_leaves_the_old_file_and_no_temporary_file(void **state)
 {
 	int dir = place_dir(state);
 	struct err e;
@@ -240,7 +240,7 @@ static void a_replacement_that_fails_leaves_the_old_file_and_no_other(void **sta
 		assert_int_equal(r, -1);
 		assert_int_equal(e.code, EIO);
 		assert_non_null(strstr(e.msg, "replace 'f': "));
-		/* Only after the rename is it too late. */
+		/* The new contents appear only if the failure comes after the rename. */
 		assert_holds(dir, "f", fault_io_count(FAULT_FSYNC) == 2 ? "new" : "old");
 		assert_int_equal(count_entries(dir), 1);
 		assert_true(fault_io_count(FAULT_FSYNC) <= 2);
@@ -249,7 +249,7 @@ static void a_replacement_that_fails_leaves_the_old_file_and_no_other(void **sta
 	assert_holds(dir, "f", "new");
 }
 
-static void a_file_that_is_made_is_whole_or_not_there(void **state)
+static void created_file_is_complete_or_absent(void **state)
 {
 	int dir = place_dir(state);
 	struct err e;
@@ -264,7 +264,7 @@ static void a_file_that_is_made_is_whole_or_not_there(void **state)
 		r = file_create(io, dir, "f", "new", 3, 0600, &e);
 		if (fault_io_hits() == 0)
 			break;
-		/* A temporary file that cannot be removed is no failure. */
+		/* A failure to remove the temporary file is not an error. */
 		assert_true(r == 0 || (r == -1 && e.code == EIO));
 		if (fault_io_count(FAULT_FSYNC) < 2 && r < 0)
 			assert_int_equal(count_entries(dir), 0);
@@ -281,8 +281,8 @@ static void a_file_that_is_made_is_whole_or_not_there(void **state)
 	assert_int_equal(count_entries(dir), 1);
 }
 
-/* Whoever has the file mapped, or open, keeps all of it. */
-static void a_new_file_leaves_the_one_that_had_its_name_alone(void **state)
+/* A process that has the old file mapped or open keeps its contents. */
+static void open_new_does_not_truncate_the_previous_file(void **state)
 {
 	int dir = place_dir(state);
 	int was = place_file(dir, "f");
@@ -302,7 +302,7 @@ static void a_new_file_leaves_the_one_that_had_its_name_alone(void **state)
 	close(fd);
 }
 
-static void an_unsynced_replacement_is_whole_or_nothing(void **state)
+static void unsynced_replace_is_atomic(void **state)
 {
 	int dir = place_dir(state);
 	struct err e;
@@ -342,7 +342,7 @@ static int noting_fsync(int fd)
 	return fsync(fd);
 }
 
-/* By the real name: a link to a directory stands in one place, and the directory in another. */
+/* Symbolic links are resolved first, because a link and its target can have different parents. */
 static void the_directory_that_holds_a_path_is_synced(void **state)
 {
 	static const char *const paths[] = {"a/b", "a/b/", "a/b/.", "link", "a/../a/b"};
@@ -400,7 +400,7 @@ static void allocated_blocks_do_not_change_the_size(void **state)
 	file_close(&io_os, fd);
 }
 
-static void a_file_system_that_cannot_allocate_is_no_error_but_a_full_one_is(void **state)
+static void allocate_ignores_missing_support_but_reports_a_full_disk(void **state)
 {
 	static const struct {
 		int error;
@@ -438,24 +438,24 @@ static void a_local_file_system_has_no_remote_type(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(an_opened_file_is_closed_on_exec_and_an_error_names_it),
-	    TEST(opening_goes_on_after_a_signal),
-	    TEST(all_is_written_over_short_writes_and_signals),
-	    TEST(a_write_that_cannot_go_on_is_an_error),
+	    TEST(open_sets_close_on_exec_and_errors_name_the_file),
+	    TEST(open_is_retried_after_eintr),
+	    TEST(write_all_handles_short_writes_and_eintr),
+	    TEST(failed_or_zero_length_write_is_an_error),
 	    TEST(reading_at_an_offset_is_short_only_at_the_end),
-	    TEST(a_whole_file_is_appended_to_the_buffer_or_nothing),
+	    TEST(file_read_appends_the_whole_file_or_nothing),
 	    TEST(a_file_larger_than_a_chunk_or_of_unknown_size_is_read_whole),
-	    TEST(a_file_is_made_or_replaced_with_its_mode_and_both_syncs),
-	    TEST(a_rest_of_a_dead_process_is_no_obstacle),
-	    TEST(a_file_that_is_made_is_whole_or_not_there),
-	    TEST(a_name_that_cannot_be_replaced_is_refused),
-	    TEST(a_replacement_that_fails_leaves_the_old_file_and_no_other),
-	    TEST(a_new_file_leaves_the_one_that_had_its_name_alone),
-	    TEST(an_unsynced_replacement_is_whole_or_nothing),
+	    TEST(replace_sets_the_mode_and_syncs_file_and_directory),
+	    TEST(stale_temporary_file_does_not_block_replace),
+	    TEST(created_file_is_complete_or_absent),
+	    TEST(replace_rejects_invalid_names),
+	    TEST(failed_replace_leaves_the_old_file_and_no_temporary_file),
+	    TEST(open_new_does_not_truncate_the_previous_file),
+	    TEST(unsynced_replace_is_atomic),
 	    TEST(the_directory_that_holds_a_path_is_synced),
 	    TEST(a_parent_that_cannot_be_synced_is_an_error),
 	    TEST(allocated_blocks_do_not_change_the_size),
-	    TEST(a_file_system_that_cannot_allocate_is_no_error_but_a_full_one_is),
+	    TEST(allocate_ignores_missing_support_but_reports_a_full_disk),
 	    TEST(a_local_file_system_has_no_remote_type),
 	};
 

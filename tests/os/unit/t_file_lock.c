@@ -21,7 +21,7 @@
 #include "os/wait.h"
 #include "place.h"
 
-static void one_byte_is_one_lock_of_one_open_file(void **state)
+static void byte_lock_belongs_to_the_open_file_description(void **state)
 {
 	int a = place_file(place_dir(state), "lock");
 	int b = place_file(place_dir(state), "lock");
@@ -64,7 +64,7 @@ static void waiting_for_a_lock_ends_at_the_timeout(void **state)
 	close(b);
 }
 
-static void a_lock_that_the_fd_cannot_have_is_an_error(void **state)
+static void exclusive_lock_on_a_read_only_fd_is_an_error(void **state)
 {
 	int fd;
 	struct err e;
@@ -81,7 +81,9 @@ static void a_lock_that_the_fd_cannot_have_is_an_error(void **state)
 	close(fd);
 }
 
-/* A process that takes byte 0 of the lock file, tells so, and dies with it a little later. */
+/*
+ * Starts a process that locks byte 0, reports that, and dies shortly afterwards without unlocking.
+ */
 static pid_t hold_lock_and_die(int dir)
 {
 	int ready[2];
@@ -113,7 +115,7 @@ static void tick(int sig)
 	(void)sig;
 }
 
-static void a_killed_process_gives_its_lock_to_a_waiter_that_signals_do_not_disturb(void **state)
+static void waiter_gets_the_lock_of_a_killed_process_despite_signals(void **state)
 {
 	static const int64_t timeouts[] = {-1, 600000};
 	const struct sigaction on = {.sa_handler = tick}; /* no SA_RESTART: calls see EINTR */
@@ -140,8 +142,8 @@ static void a_killed_process_gives_its_lock_to_a_waiter_that_signals_do_not_dist
 	}
 }
 
-/* alarm(2) belongs to whoever has started us with one. */
-static void a_wait_within_a_time_ends_and_leaves_alarms_alone(void **state)
+/* The parent may have started the process with a pending alarm(2), which must be preserved. */
+static void timed_lock_wait_expires_and_preserves_a_pending_alarm(void **state)
 {
 	int a = place_file(place_dir(state), "lock");
 	int b = place_file(place_dir(state), "lock");
@@ -167,11 +169,11 @@ static void a_wait_within_a_time_ends_and_leaves_alarms_alone(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(one_byte_is_one_lock_of_one_open_file),
+	    TEST(byte_lock_belongs_to_the_open_file_description),
 	    TEST(waiting_for_a_lock_ends_at_the_timeout),
-	    TEST(a_wait_within_a_time_ends_and_leaves_alarms_alone),
-	    TEST(a_lock_that_the_fd_cannot_have_is_an_error),
-	    TEST(a_killed_process_gives_its_lock_to_a_waiter_that_signals_do_not_disturb),
+	    TEST(timed_lock_wait_expires_and_preserves_a_pending_alarm),
+	    TEST(exclusive_lock_on_a_read_only_fd_is_an_error),
+	    TEST(waiter_gets_the_lock_of_a_killed_process_despite_signals),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* file: the calls of the table that only look, and those built on them. */
+/* file: the read-only calls of struct io, and the functions built on them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -44,7 +44,7 @@ static int new_file(const char *name)
 	return fd;
 }
 
-static void a_short_read_goes_on_and_an_error_is_told(void **state)
+static void short_read_is_continued_and_an_error_is_reported(void **state)
 {
 	int fd = new_file("f");
 	const struct io *io = fault_io_start(&io_os);
@@ -66,7 +66,7 @@ static void a_short_read_goes_on_and_an_error_is_told(void **state)
 	file_close(&io_os, fd);
 }
 
-static void a_directory_is_listed_whole_and_again(void **state)
+static void directory_can_be_listed_repeatedly(void **state)
 {
 	int one = new_file("one");
 	int two = new_file("two");
@@ -94,7 +94,7 @@ static void a_directory_is_listed_whole_and_again(void **state)
 	file_close(&io_os, two);
 }
 
-static void a_file_is_held_by_one_fd_until_it_is_closed(void **state)
+static void file_lock_is_held_by_one_fd_until_it_is_closed(void **state)
 {
 	int one = new_file("f");
 	int two = openat(dir, "f", O_RDWR | O_CLOEXEC);
@@ -117,9 +117,9 @@ static void a_file_is_held_by_one_fd_until_it_is_closed(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(a_short_read_goes_on_and_an_error_is_told),
-	    TEST(a_directory_is_listed_whole_and_again),
-	    TEST(a_file_is_held_by_one_fd_until_it_is_closed),
+	    TEST(short_read_is_continued_and_an_error_is_reported),
+	    TEST(directory_can_be_listed_repeatedly),
+	    TEST(file_lock_is_held_by_one_fd_until_it_is_closed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -23,10 +23,10 @@
 
 #define DEADLINE_NS (600 * CLOCK_NS_PER_SEC)
 
-/* Two mappings of one file, one of them readable only, as a waiter may have it. */
+/* Two mappings of one file.  The second is read-only, as a waiter's mapping may be. */
 struct shared {
 	int fd;
-	_Atomic uint32_t *word; /* [0] is waited for, [1] counts those that are about to wait */
+	_Atomic uint32_t *word; /* [0] is the futex, [1] counts the processes about to wait */
 	const uint32_t *view;
 };
 
@@ -93,7 +93,7 @@ static void count_alarm(int sig)
 	alarms++;
 }
 
-static void a_signal_makes_the_waiter_look_again(void **state)
+static void signal_ends_the_wait_without_an_error(void **state)
 {
 	struct shared *s = *state;
 	const struct sigaction on = {.sa_handler = count_alarm};
@@ -133,7 +133,9 @@ static void all_waiting_processes_are_woken_through_any_mapping(void **state)
 		if (pid == 0)
 			wait_for_change(s);
 	}
-	/* Woken without a new value they sleep again: now all of them are, or soon will be. */
+	/*
+	 * A waiter that is woken without a new value sleeps again, so all are asleep now or soon.
+	 */
 	while (atomic_load(s->word + 1) < N || woken < N) {
 		int n = futex_wake_all(s->view);
 
@@ -150,7 +152,7 @@ static void all_waiting_processes_are_woken_through_any_mapping(void **state)
 	}
 }
 
-static void a_page_that_the_file_has_lost_is_an_error(void **state)
+static void futex_in_a_truncated_file_is_an_error(void **state)
 {
 	struct shared *s = *state;
 
@@ -168,9 +170,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    TEST(a_word_that_has_changed_is_not_waited_for),
 	    TEST(waiting_ends_at_the_timeout),
-	    TEST(a_signal_makes_the_waiter_look_again),
+	    TEST(signal_ends_the_wait_without_an_error),
 	    TEST(all_waiting_processes_are_woken_through_any_mapping),
-	    TEST(a_page_that_the_file_has_lost_is_an_error),
+	    TEST(futex_in_a_truncated_file_is_an_error),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* jq: results come when they are asked for, and failures in jq's own words. */
+/* jq: results are available on demand, and errors carry jq's own message. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -42,7 +42,7 @@ static void expect_result(struct jq *j, const char *json)
 	assert_memory_equal(line.p, json, line.len);
 }
 
-/* Its words begin so. */
+/* Expects a failure whose message begins with `words`. */
 static void expect_failure(struct jq *j, const char *words)
 {
 	struct span line;
@@ -59,7 +59,7 @@ static const char sum[] =
     "foreach inputs as $x (0; if $x | type == \"number\" then . + $x else . end;"
     " if $x | type == \"number\" then empty else (., $flush) end)";
 
-static void an_answer_comes_while_the_input_is_open(void **state)
+static void result_arrives_while_the_input_is_open(void **state)
 {
 	struct jq j = start(&(struct jq_spec){.program = sum});
 	struct span line;
@@ -80,7 +80,7 @@ static void an_answer_comes_while_the_input_is_open(void **state)
 	jq_done(&j);
 }
 
-static void a_long_result_comes_whole(void **state)
+static void large_result_arrives_complete(void **state)
 {
 	struct jq j = start(&(struct jq_spec){
 	    .program = "inputs | ([range(0; .)] | length, (map(1) | add)), $flush"});
@@ -123,7 +123,7 @@ static void arguments_are_json(void **state)
 	jq_done(&j);
 }
 
-static void a_program_that_does_not_compile_is_told(void **state)
+static void compile_error_is_reported(void **state)
 {
 	struct jq j = start(&(struct jq_spec){.program = "inputs | nosuch(.)"});
 
@@ -132,7 +132,7 @@ static void a_program_that_does_not_compile_is_told(void **state)
 	expect_failure(&j, "jq: nosuch/1 is not defined");
 }
 
-static void an_error_of_the_program_is_told(void **state)
+static void runtime_error_is_reported(void **state)
 {
 	struct jq j = start(&(struct jq_spec){.program = "inputs | error(\"no stock\")"});
 
@@ -141,7 +141,7 @@ static void an_error_of_the_program_is_told(void **state)
 	expect_failure(&j, "jq: (at <stdin>");
 }
 
-static void what_is_no_json_is_told(void **state)
+static void invalid_json_input_is_reported(void **state)
 {
 	struct jq j = start(&(struct jq_spec){.program = "inputs"});
 
@@ -166,7 +166,7 @@ static void a_program_over_the_limit_is_refused(void **state)
 	free(text);
 }
 
-static void no_jq_is_told_with_advice(void **state)
+static void missing_jq_is_reported_with_install_advice(void **state)
 {
 	const char *was = getenv("PATH");
 	char *path = strdup(was != NULL ? was : "/usr/bin:/bin");
@@ -186,15 +186,15 @@ static void no_jq_is_told_with_advice(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(an_answer_comes_while_the_input_is_open),
-	    cmocka_unit_test(a_long_result_comes_whole),
+	    cmocka_unit_test(result_arrives_while_the_input_is_open),
+	    cmocka_unit_test(large_result_arrives_complete),
 	    cmocka_unit_test(a_hundred_thousand_values_pass),
 	    cmocka_unit_test(arguments_are_json),
-	    cmocka_unit_test(a_program_that_does_not_compile_is_told),
-	    cmocka_unit_test(an_error_of_the_program_is_told),
-	    cmocka_unit_test(what_is_no_json_is_told),
+	    cmocka_unit_test(compile_error_is_reported),
+	    cmocka_unit_test(runtime_error_is_reported),
+	    cmocka_unit_test(invalid_json_input_is_reported),
 	    cmocka_unit_test(a_program_over_the_limit_is_refused),
-	    cmocka_unit_test(no_jq_is_told_with_advice),
+	    cmocka_unit_test(missing_jq_is_reported_with_install_advice),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

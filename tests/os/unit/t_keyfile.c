@@ -61,7 +61,7 @@ static void a_key_is_read(void **state)
 	assert_int_equal(read_one(HEX "\n", 0400, key, &e), 0);
 }
 
-static void a_key_is_read_as_people_save_it(void **state)
+static void key_may_have_whitespace_crlf_a_bom_or_upper_case(void **state)
 {
 	static const char *const good[] = {
 	    HEX,
@@ -82,7 +82,7 @@ static void a_key_is_read_as_people_save_it(void **state)
 	}
 }
 
-static void a_second_key_is_for_those_who_call(void **state)
+static void second_key_is_optional_and_defaults_to_the_first(void **state)
 {
 	static const char two[] = HEX "\nf0" HEX_REST "\n";
 	unsigned char key[CRYPT_KEY_LEN];
@@ -114,7 +114,7 @@ static void a_file_that_others_can_read_is_refused(void **state)
 	assert_non_null(strstr(e.msg, "mode 0644"));
 }
 
-static void what_is_no_key_is_refused_and_not_repeated(void **state)
+static void invalid_key_is_rejected_and_not_echoed(void **state)
 {
 	static const char *const bad[] = {
 	    "",
@@ -139,7 +139,7 @@ static void what_is_no_key_is_refused_and_not_repeated(void **state)
 	}
 }
 
-static void what_is_no_file_is_refused(void **state)
+static void missing_file_fifo_and_directory_are_rejected(void **state)
 {
 	unsigned char key[CRYPT_KEY_LEN];
 	struct err e;
@@ -148,7 +148,7 @@ static void what_is_no_file_is_refused(void **state)
 	(void)unlink(path);
 	assert_int_equal(keyfile_read(path, key, NULL, &e), -1);
 	assert_int_equal(e.code, ENOENT);
-	/* Nobody writes to it, and nobody waits for him. */
+	/* The FIFO has no writer, and the read must not block. */
 	assert_int_equal(mkfifo(path, 0600), 0);
 	assert_int_equal(keyfile_read(path, key, NULL, &e), -1);
 	assert_int_equal(e.code, EPERM);
@@ -156,7 +156,7 @@ static void what_is_no_file_is_refused(void **state)
 	assert_int_equal(e.code, EPERM);
 }
 
-static void a_file_gets_other_keys_and_stays_what_it_was(void **state)
+static void replacing_keys_keeps_the_symlink_and_the_mode(void **state)
 {
 	static const unsigned char new[CRYPT_KEY_LEN] = "a new one";
 	unsigned char key[CRYPT_KEY_LEN];
@@ -191,12 +191,12 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_key_is_read),
-	    cmocka_unit_test(a_key_is_read_as_people_save_it),
-	    cmocka_unit_test(a_second_key_is_for_those_who_call),
+	    cmocka_unit_test(key_may_have_whitespace_crlf_a_bom_or_upper_case),
+	    cmocka_unit_test(second_key_is_optional_and_defaults_to_the_first),
 	    cmocka_unit_test(a_file_that_others_can_read_is_refused),
-	    cmocka_unit_test(what_is_no_key_is_refused_and_not_repeated),
-	    cmocka_unit_test(what_is_no_file_is_refused),
-	    cmocka_unit_test(a_file_gets_other_keys_and_stays_what_it_was),
+	    cmocka_unit_test(invalid_key_is_rejected_and_not_echoed),
+	    cmocka_unit_test(missing_file_fifo_and_directory_are_rejected),
+	    cmocka_unit_test(replacing_keys_keeps_the_symlink_and_the_mode),
 	};
 
 	return cmocka_run_group_tests(tests, open_place, close_place);

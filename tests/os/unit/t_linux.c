@@ -23,7 +23,7 @@
 
 #define FIRST 5
 
-/* As in a container whose filter is older than the call. */
+/* Makes close_range(2) fail, as in a container whose seccomp filter predates that call. */
 static int refuse_close_range(void)
 {
 	struct sock_filter rules[] = {
@@ -41,7 +41,9 @@ static int refuse_close_range(void)
 	           : 0;
 }
 
-/* 0: FIRST and what is above it are closed, what is below it is open. */
+/*
+ * Returns 0 if the descriptors from FIRST up are closed, and the lower descriptors are still open.
+ */
 static int close_and_look(bool by_hand)
 {
 	for (int fd = 3; fd < FIRST + 300; fd++)
@@ -58,7 +60,7 @@ static int close_and_look(bool by_hand)
 	return 0;
 }
 
-static void descriptors_are_closed(void **state)
+static void descriptors_are_closed_with_and_without_close_range(void **state)
 {
 	(void)state;
 	for (int by_hand = 0; by_hand < 2; by_hand++) {
@@ -94,7 +96,7 @@ static char first_byte(int dir, const char *name)
 	return byte;
 }
 
-static void names_change_places_or_are_new(void **state)
+static void rename_can_exchange_files_or_refuse_to_replace(void **state)
 {
 	char path[] = "linux.XXXXXX";
 	int dir;
@@ -124,8 +126,8 @@ static void names_change_places_or_are_new(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(descriptors_are_closed),
-	    cmocka_unit_test(names_change_places_or_are_new),
+	    cmocka_unit_test(descriptors_are_closed_with_and_without_close_range),
+	    cmocka_unit_test(rename_can_exchange_files_or_refuse_to_replace),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* lock_holder: who has a lock, and whether that process is stopped or frozen. */
+/* lock_holder: finds the process that holds a lock, and whether it is stopped or frozen. */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -17,7 +17,7 @@
 #include "os/proc/lock_holder.h"
 #include "place.h"
 
-/* The child takes the byte and stays until it is killed. */
+/* The child locks the byte and runs until it is killed. */
 static _Noreturn void hold_byte(int dir, off_t byte, int told)
 {
 	int fd = place_file(dir, "lock");
@@ -52,7 +52,7 @@ static void stop_holder(pid_t pid)
 	assert_int_equal(waitpid(pid, NULL, 0), pid);
 }
 
-static void a_holder_is_found_and_told_from_a_stopped_one(void **state)
+static void holder_is_found_and_reported_as_running_or_stopped(void **state)
 {
 	int fd = place_file(place_dir(state), "lock");
 	pid_t pid = start_holder(NULL, place_dir(state), 7);
@@ -88,7 +88,7 @@ static void freeze(const struct cgroup *c, const char *on)
 	close(fd);
 }
 
-static void a_frozen_holder_is_not_taken_for_a_running_one(void **state)
+static void frozen_holder_is_not_reported_as_running(void **state)
 {
 	struct cgroup c = CGROUP_NONE;
 	struct lock_holder h;
@@ -118,10 +118,10 @@ static void a_frozen_holder_is_not_taken_for_a_running_one(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test_setup_teardown(a_holder_is_found_and_told_from_a_stopped_one,
+	    cmocka_unit_test_setup_teardown(holder_is_found_and_reported_as_running_or_stopped,
 	                                    place_open, place_close),
-	    cmocka_unit_test_setup_teardown(a_frozen_holder_is_not_taken_for_a_running_one,
-	                                    place_open, place_close),
+	    cmocka_unit_test_setup_teardown(frozen_holder_is_not_reported_as_running, place_open,
+	                                    place_close),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* log: one line, one write, nothing a value holds can break it. */
+/* log: each event is one line in one write, whatever bytes its values contain. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,7 +14,7 @@
 
 #include "os/log.h"
 
-/* Packets keep writes apart. */
+/* A SOCK_SEQPACKET socket preserves the boundaries between writes. */
 static int packets[2];
 
 static int set_up(void **state)
@@ -40,7 +40,7 @@ static void write_event(enum log_format format, const char *msg, const char *tex
 	log_event(&l, LOG_WARN, msg, fields, 2);
 }
 
-/* The time is of now: compare what comes after it. */
+/* The timestamp varies, so only the text after it is compared. */
 static void expect(enum log_format format, const char *msg, const char *text, const char *after)
 {
 	size_t skip =
@@ -113,7 +113,7 @@ static void events_above_the_level_are_dropped(void **state)
 	assert_non_null(strstr(next_write(), "\"level\":\"error\",\"msg\":\"yes\"}\n"));
 }
 
-static void a_log_that_cannot_be_written_is_no_error(void **state)
+static void write_error_is_ignored(void **state)
 {
 	struct log l = {-1, LOG_WARN, LOG_JSON};
 
@@ -121,7 +121,7 @@ static void a_log_that_cannot_be_written_is_no_error(void **state)
 	log_event(&l, LOG_WARN, "lost", NULL, 0);
 }
 
-static void levels_and_formats_have_names(void **state)
+static void level_and_format_names_are_parsed(void **state)
 {
 	enum log_format format;
 	enum log_level level;
@@ -145,8 +145,8 @@ int main(void)
 	    cmocka_unit_test(values_are_escaped),
 	    cmocka_unit_test(every_byte_in_a_value_gives_valid_json_on_one_line),
 	    cmocka_unit_test(events_above_the_level_are_dropped),
-	    cmocka_unit_test(a_log_that_cannot_be_written_is_no_error),
-	    cmocka_unit_test(levels_and_formats_have_names),
+	    cmocka_unit_test(write_error_is_ignored),
+	    cmocka_unit_test(level_and_format_names_are_parsed),
 	};
 
 	return cmocka_run_group_tests(tests, set_up, NULL);

@@ -1,4 +1,4 @@
-/* will: what is done when a process has died, and not when it has thought better of it. */
+/* on_death: an action runs when the process dies, unless the process has cancelled it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -25,8 +25,8 @@ static void make_file(void *path)
 }
 
 /*
- * A process makes a will and dies by kill -9.  What it leaves becomes our child: the file is there
- * or never will be when none is left.
+ * A process registers an action that creates a file, and dies of SIGKILL.  Its helper process is
+ * reparented to the test, so the result is final once the test has no children left.
  */
 static bool is_done(bool ended_before)
 {
@@ -50,13 +50,13 @@ static bool is_done(bool ended_before)
 	return done;
 }
 
-static void it_is_done_after_a_death(void **state)
+static void action_runs_after_the_process_dies(void **state)
 {
 	(void)state;
 	assert_true(is_done(false));
 }
 
-static void it_is_not_done_when_it_was_ended(void **state)
+static void cancelled_action_does_not_run(void **state)
 {
 	struct on_death none = {0};
 
@@ -68,8 +68,8 @@ static void it_is_not_done_when_it_was_ended(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(it_is_done_after_a_death),
-	    cmocka_unit_test(it_is_not_done_when_it_was_ended),
+	    cmocka_unit_test(action_runs_after_the_process_dies),
+	    cmocka_unit_test(cancelled_action_does_not_run),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

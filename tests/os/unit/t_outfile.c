@@ -17,7 +17,7 @@
 #include "os/untrusted.h"
 #include "place.h"
 
-/* The place is the working directory, as paths begin there. */
+/* The tests use relative paths, so the temporary directory becomes the working directory. */
 static int enter_place(void **state)
 {
 	int r = place_open(state);
@@ -84,7 +84,7 @@ static void a_file_is_replaced_when_all_is_written(void **state)
 	assert_int_equal(access(f.temp, F_OK), -1);
 }
 
-static void a_link_stays_and_what_it_leads_to_is_replaced(void **state)
+static void symlink_is_kept_and_its_target_is_replaced(void **state)
 {
 	(void)state;
 	assert_int_equal(mkdir("nas", 0700), 0);
@@ -126,7 +126,7 @@ static void a_pipe_and_a_device_are_written_to(void **state)
 	put_text("null", "text");
 	assert_int_equal(type_of("null"), S_IFLNK);
 	assert_int_equal(type_of("/dev/null"), S_IFCHR);
-	/* As >(...) of a shell has it. */
+	/* A shell passes such a path for >(...). */
 	assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
 	snprintf(path, sizeof(path), "/dev/fd/%d", ends[1]);
 	put_text(path, "more");
@@ -136,7 +136,7 @@ static void a_pipe_and_a_device_are_written_to(void **state)
 	close(ends[1]);
 }
 
-static void an_open_file_is_added_to(void **state)
+static void file_named_by_an_open_descriptor_is_appended_to(void **state)
 {
 	char path[32];
 	int fd = open("out", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -149,7 +149,7 @@ static void an_open_file_is_added_to(void **state)
 	close(fd);
 }
 
-static void what_is_no_name_of_a_file_is_refused(void **state)
+static void directory_or_missing_parent_is_rejected(void **state)
 {
 	(void)state;
 	assert_int_equal(mkdir("d", 0700), 0);
@@ -160,7 +160,7 @@ static void what_is_no_name_of_a_file_is_refused(void **state)
 	refused("none/f", ENOENT);
 }
 
-static void where_others_write_only_a_file_or_nothing_is_replaced(void **state)
+static void untrusted_check_accepts_only_a_regular_or_missing_file(void **state)
 {
 	struct err e;
 
@@ -182,11 +182,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    TEST(a_file_is_replaced_when_all_is_written),
-	    TEST(a_link_stays_and_what_it_leads_to_is_replaced),
+	    TEST(symlink_is_kept_and_its_target_is_replaced),
 	    TEST(a_pipe_and_a_device_are_written_to),
-	    TEST(an_open_file_is_added_to),
-	    TEST(what_is_no_name_of_a_file_is_refused),
-	    TEST(where_others_write_only_a_file_or_nothing_is_replaced),
+	    TEST(file_named_by_an_open_descriptor_is_appended_to),
+	    TEST(directory_or_missing_parent_is_rejected),
+	    TEST(untrusted_check_accepts_only_a_regular_or_missing_file),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* pipe_lock: writers take turns, and a holder that does not go on blocks nobody for ever. */
+/* pipe_lock: writers take turns, and a stalled holder does not block other writers forever. */
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,7 +11,7 @@
 
 #include "os/pipe_lock.h"
 
-/* Returns whether another process may write after so many failed attempts. */
+/* Returns whether another process may write after `failures` failed attempts. */
 static bool may_other_write(int fd, int failures)
 {
 	const pid_t pid = fork();

@@ -1,4 +1,4 @@
-/* proc: what a child gets, and how its start and its end are told. */
+/* proc: what a child inherits, and how start errors and exit statuses are reported. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -33,7 +33,7 @@ static void expect_output(const char *script, struct proc_spec spec, const char 
 	proc_done(&p);
 }
 
-static void arguments_arrive_as_they_are(void **state)
+static void arguments_are_passed_unchanged(void **state)
 {
 	char *argv[] = {(char[]){"printf"}, (char[]){"%s|"}, (char[]){"a b"}, (char[]){"$HOME"},
 	                (char[]){"*"},      (char[]){""},    (char[]){"'"},   NULL};
@@ -67,7 +67,7 @@ static void expect_code(const char *script, int code, int signal)
 	child_expect_none();
 }
 
-static void the_status_of_the_command_is_told(void **state)
+static void exit_status_and_signal_are_reported(void **state)
 {
 	(void)state;
 	expect_code("exit 0", 0, 0);
@@ -78,7 +78,7 @@ static void the_status_of_the_command_is_told(void **state)
 	expect_code("kill -TERM $$", 143, SIGTERM);
 }
 
-static void the_status_is_told_though_our_parent_ignored_sigchld(void **state)
+static void exit_status_is_reported_even_if_sigchld_was_ignored(void **state)
 {
 	(void)state;
 	signal(SIGCHLD, SIG_IGN);
@@ -100,7 +100,7 @@ static void expect_not_started(char *name, int code, int status, const char *msg
 	child_expect_none();
 }
 
-static void a_command_that_cannot_run_is_told_exactly(void **state)
+static void start_failure_is_reported_with_its_cause(void **state)
 {
 	char file[] = "/tmp/t_proc.XXXXXX";
 	int fd = mkstemp(file);
@@ -120,7 +120,7 @@ static void a_command_that_cannot_run_is_told_exactly(void **state)
 	assert_int_equal(proc_start_error_status(&(struct err){.code = EAGAIN}), 71);
 }
 
-static void descriptors_may_change_places(void **state)
+static void descriptors_can_be_swapped(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -152,7 +152,7 @@ static void descriptors_may_change_places(void **state)
 	proc_done(&p);
 	close(fd);
 
-	/* None of ours is open there, whatever its number. */
+	/* The child inherits none of these descriptors, whatever their numbers. */
 	snprintf(script, sizeof(script),
 	         "for n in %d %d %d %d %d %d; do [ -e /proc/$$/fd/$n ] && echo $n; done", a[0],
 	         a[1], b[0], b[1], c[0], c[1]);
@@ -169,7 +169,7 @@ static void descriptors_may_change_places(void **state)
 	}
 }
 
-static void the_environment_is_ours_with_changes(void **state)
+static void environment_is_inherited_with_the_given_changes(void **state)
 {
 	static const char *const changes[] = {"T_NEW=a b", "T_OLD=new", "T_GONE", "T_EMPTY=", NULL};
 
@@ -182,7 +182,7 @@ static void the_environment_is_ours_with_changes(void **state)
 	expect_output("echo $T_OLD.$T_GONE", (struct proc_spec){0}, "old.here\n");
 }
 
-/* Not by way of sh, which clears its mask itself. */
+/* The command is run without sh, because sh clears its signal mask. */
 static void expect_mask(const sigset_t *mask, unsigned long blocked)
 {
 	char *argv[] = {(char[]){"sed"}, (char[]){"-n"}, (char[]){"s/^Sig\\(Blk\\|Ign\\)://p"},
@@ -218,7 +218,7 @@ static void a_child_inherits_no_blocked_signal_and_dies_of_sigpipe(void **state)
 	sigprocmask(SIG_SETMASK, &before, NULL);
 }
 
-static void what_is_prepared_runs_when_it_may_and_else_never(void **state)
+static void prepared_command_runs_only_if_it_is_told_to_start(void **state)
 {
 	char *argv[] = {(char[]){"echo"}, (char[]){"it runs"}, NULL};
 
@@ -248,7 +248,7 @@ static void what_is_prepared_runs_when_it_may_and_else_never(void **state)
 	}
 }
 
-static void a_spec_that_never_started_can_be_released(void **state)
+static void proc_that_never_started_can_be_released(void **state)
 {
 	struct proc p = {0};
 
@@ -261,15 +261,15 @@ static void a_spec_that_never_started_can_be_released(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(arguments_arrive_as_they_are),
-	    cmocka_unit_test(the_status_of_the_command_is_told),
-	    cmocka_unit_test(the_status_is_told_though_our_parent_ignored_sigchld),
-	    cmocka_unit_test(a_command_that_cannot_run_is_told_exactly),
-	    cmocka_unit_test(descriptors_may_change_places),
-	    cmocka_unit_test(the_environment_is_ours_with_changes),
+	    cmocka_unit_test(arguments_are_passed_unchanged),
+	    cmocka_unit_test(exit_status_and_signal_are_reported),
+	    cmocka_unit_test(exit_status_is_reported_even_if_sigchld_was_ignored),
+	    cmocka_unit_test(start_failure_is_reported_with_its_cause),
+	    cmocka_unit_test(descriptors_can_be_swapped),
+	    cmocka_unit_test(environment_is_inherited_with_the_given_changes),
 	    cmocka_unit_test(a_child_inherits_no_blocked_signal_and_dies_of_sigpipe),
-	    cmocka_unit_test(what_is_prepared_runs_when_it_may_and_else_never),
-	    cmocka_unit_test(a_spec_that_never_started_can_be_released),
+	    cmocka_unit_test(prepared_command_runs_only_if_it_is_told_to_start),
+	    cmocka_unit_test(proc_that_never_started_can_be_released),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

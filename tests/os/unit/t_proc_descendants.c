@@ -1,4 +1,7 @@
-/* proc: what bears the mark of a command is reached, and the guard keeps the time. */
+/*
+ * proc: processes with the command's mark in their environment are found, and the watchdog enforces
+ * time limits.
+ */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -21,11 +24,11 @@
 
 static const char *const env[] = {"TEST_MARK=" MARK, NULL};
 
-/* One that makes its own session, and one that leaves its parent as well. */
+/* Starts a process in its own session, and a second such process that is also orphaned. */
 static const char strays[] =
     "setsid sleep 1000 & (setsid sleep 1000 &); echo ready; exec sleep 1000";
 
-static void stopping_reaches_who_has_left_the_group(void **state)
+static void stop_reaches_processes_that_left_the_group(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -43,7 +46,7 @@ static void stopping_reaches_who_has_left_the_group(void **state)
 	child_expect_none();
 }
 
-static void without_a_group_a_signal_goes_to_all_with_the_mark(void **state)
+static void without_a_group_a_signal_goes_to_all_marked_processes(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -60,7 +63,7 @@ static void without_a_group_a_signal_goes_to_all_with_the_mark(void **state)
 }
 
 /* In the middle of execve(2) a process has no environment that can be read. */
-static void who_begins_another_program_is_found(void **state)
+static void process_is_found_during_exec(void **state)
 {
 	static const char loop[] = "LOOP=exec sh -c \"$LOOP\"";
 	const char *changes[] = {env[0], loop, NULL};
@@ -79,7 +82,7 @@ static void who_begins_another_program_is_found(void **state)
 	assert_int_equal(missed, 0);
 }
 
-static void stopping_kills_strays_that_ignore_the_asking(void **state)
+static void stop_kills_detached_processes_that_ignore_term(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -95,9 +98,9 @@ static void stopping_kills_strays_that_ignore_the_asking(void **state)
 	close(fd);
 }
 
-#define PIECE 16384 /* as the environment is read */
+#define PIECE 16384 /* the size of each read of the environment */
 
-/* How far the first piece that begins behind our own variables is from their end. */
+/* Returns the distance from the end of the inherited variables to the second chunk boundary. */
 static size_t next_piece(void)
 {
 	size_t before = 0;
@@ -107,7 +110,7 @@ static size_t next_piece(void)
 	return PIECE - before % PIECE + PIECE;
 }
 
-/* The mark may lie across two pieces that are read one after the other. */
+/* The mark may span two consecutive chunks. */
 static void a_mark_is_found_anywhere_in_a_large_environment(void **state)
 {
 	char large[3 * PIECE];
@@ -132,9 +135,9 @@ static void a_mark_is_found_anywhere_in_a_large_environment(void **state)
 	}
 }
 
-/* ---- The guard's clock, while the wrapper does nothing. */
+/* ---- The watchdog enforces the time limit without help from the wrapper. */
 
-static void the_guard_ends_a_command_whose_time_has_come(void **state)
+static void watchdog_sends_term_at_the_stop_time(void **state)
 {
 	struct proc_spec spec = {.own_group = true, .watchdog = true};
 	struct proc p;
@@ -158,7 +161,7 @@ static void the_guard_ends_a_command_whose_time_has_come(void **state)
 }
 
 /* The wrapper may be stopped as soon as the command runs. */
-static void the_guard_knows_the_time_before_the_command_runs(void **state)
+static void watchdog_gets_the_time_limit_before_the_command_runs(void **state)
 {
 	int64_t now = clock_boot_ns();
 	struct proc_spec spec = {.own_group = true,
@@ -177,7 +180,7 @@ static void the_guard_knows_the_time_before_the_command_runs(void **state)
 	close(fd);
 }
 
-static void and_kills_it_when_that_has_passed_too(void **state)
+static void watchdog_sends_kill_at_the_kill_time(void **state)
 {
 	struct proc_spec spec = {.own_group = true, .watchdog = true};
 	struct proc p;
@@ -195,7 +198,7 @@ static void and_kills_it_when_that_has_passed_too(void **state)
 	close(fd);
 }
 
-static void a_new_time_takes_the_place_of_the_old_one(void **state)
+static void new_time_limit_replaces_the_old_limit(void **state)
 {
 	struct proc_spec spec = {.own_group = true, .watchdog = true};
 	struct proc p;
@@ -215,15 +218,15 @@ static void a_new_time_takes_the_place_of_the_old_one(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(stopping_reaches_who_has_left_the_group),
-	    cmocka_unit_test(without_a_group_a_signal_goes_to_all_with_the_mark),
-	    cmocka_unit_test(who_begins_another_program_is_found),
-	    cmocka_unit_test(stopping_kills_strays_that_ignore_the_asking),
+	    cmocka_unit_test(stop_reaches_processes_that_left_the_group),
+	    cmocka_unit_test(without_a_group_a_signal_goes_to_all_marked_processes),
+	    cmocka_unit_test(process_is_found_during_exec),
+	    cmocka_unit_test(stop_kills_detached_processes_that_ignore_term),
 	    cmocka_unit_test(a_mark_is_found_anywhere_in_a_large_environment),
-	    cmocka_unit_test(the_guard_ends_a_command_whose_time_has_come),
-	    cmocka_unit_test(the_guard_knows_the_time_before_the_command_runs),
-	    cmocka_unit_test(and_kills_it_when_that_has_passed_too),
-	    cmocka_unit_test(a_new_time_takes_the_place_of_the_old_one),
+	    cmocka_unit_test(watchdog_sends_term_at_the_stop_time),
+	    cmocka_unit_test(watchdog_gets_the_time_limit_before_the_command_runs),
+	    cmocka_unit_test(watchdog_sends_kill_at_the_kill_time),
+	    cmocka_unit_test(new_time_limit_replaces_the_old_limit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* proc: signals, stopping, and that nothing is left behind. */
+/* proc: forwarding signals, stopping a command, and leaving no process behind. */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -84,7 +84,7 @@ static void signals_without_a_group_go_to_the_child_alone(void **state)
 	close(fd);
 }
 
-/* A wrapper at a terminal of its own. */
+/* Starts a wrapper process with its own controlling terminal. */
 static pid_t start_wrapper_at(const char *terminal, const char *script, int *ret_fd)
 {
 	struct err e;
@@ -112,7 +112,7 @@ static pid_t start_wrapper_at(const char *terminal, const char *script, int *ret
 	return pid;
 }
 
-static void what_the_terminal_sends_to_both_is_not_sent_twice(void **state)
+static void terminal_signal_is_not_forwarded_a_second_time(void **state)
 {
 	static const char script[] = "trap 'echo int >&2' INT; trap 'echo term >&2; exit 4' TERM\n"
 				     "echo ready >&2; while :; do sleep 0.01; done";
@@ -123,7 +123,7 @@ static void what_the_terminal_sends_to_both_is_not_sent_twice(void **state)
 	int fd;
 
 	(void)state;
-	if (master < 0) /* as shell_has_terminals() */
+	if (master < 0) /* the same check as shell_has_terminals() */
 		skip();
 	assert_int_equal(grantpt(master), 0);
 	assert_int_equal(unlockpt(master), 0);
@@ -140,7 +140,7 @@ static void what_the_terminal_sends_to_both_is_not_sent_twice(void **state)
 	close(master);
 }
 
-static void stopping_asks_before_it_kills(void **state)
+static void stop_sends_term_before_kill(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -153,12 +153,12 @@ static void stopping_asks_before_it_kills(void **state)
 	assert_int_equal(proc_stop(&p, &e), 0);
 	assert_int_equal(p.code, 3);
 	child_expect_line(fd, "bye\n");
-	assert_int_equal(proc_stop(&p, &e), 0); /* again is harmless */
+	assert_int_equal(proc_stop(&p, &e), 0); /* a second call is harmless */
 	proc_done(&p);
 	close(fd);
 }
 
-static void stopping_kills_who_ignores_the_asking(void **state)
+static void stop_kills_a_child_that_ignores_term(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -186,7 +186,7 @@ static void stopping_wakes_a_stopped_child(void **state)
 
 	(void)state;
 	child_expect_line(fd, "ready\n");
-	kill(p.pid, SIGSTOP); /* not its group: sh may wait in vfork() */
+	kill(p.pid, SIGSTOP); /* Not the whole group, because sh may be blocked in vfork(). */
 	assert_int_equal(waitid(P_PID, (id_t)p.pid, &info, WSTOPPED | WNOWAIT), 0);
 	assert_int_equal(proc_stop(&p, &e), 0);
 	assert_int_equal(p.code, 3);
@@ -194,7 +194,7 @@ static void stopping_wakes_a_stopped_child(void **state)
 	close(fd);
 }
 
-static void a_process_that_outlives_the_child_has_its_grace_too(void **state)
+static void process_that_outlives_the_child_gets_the_grace_period(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -228,7 +228,7 @@ static void a_process_that_outlives_the_child_is_killed_in_the_end(void **state)
 	close(fd);
 }
 
-/* A wrapper in a process of its own, in its own group; it waits for ever. */
+/* Starts a wrapper in its own process and process group.  The wrapper waits forever. */
 static pid_t start_wrapper(const char *script, struct proc_spec spec, int *ret_fd)
 {
 	struct err e;
@@ -303,7 +303,7 @@ static void an_orphan_that_ignores_term_is_killed(void **state)
 	expect_all_gone(wrapper, fd);
 }
 
-static void an_orphan_without_a_group_is_ended_itself(void **state)
+static void orphan_without_its_own_group_is_stopped(void **state)
 {
 	struct proc_spec spec = {.watchdog = true, .kill_after_ms = CHILD_NEVER_MS};
 	int fd;
@@ -315,7 +315,7 @@ static void an_orphan_without_a_group_is_ended_itself(void **state)
 	expect_all_gone(wrapper, fd);
 }
 
-static void without_a_guard_there_would_be_an_orphan(void **state)
+static void without_a_watchdog_the_orphan_survives(void **state)
 {
 	struct proc_spec spec = {.own_group = true};
 	int fd;
@@ -335,8 +335,8 @@ static void without_a_guard_there_would_be_an_orphan(void **state)
 }
 
 /*
- * The moment of the kill moves through proc_start() and beyond.  Whatever has started holds the
- * pipe: its end means that nothing is left.
+ * Each round kills the wrapper later, during and after proc_start().  Every started process holds
+ * the pipe, so end of file shows that no process is left.
  */
 static void a_wrapper_may_be_killed_at_any_moment(void **state)
 {
@@ -355,8 +355,8 @@ static void a_wrapper_may_be_killed_at_any_moment(void **state)
 	}
 }
 
-/* What a command leaves in the background on purpose is not ours to end. */
-static void a_command_that_has_ended_keeps_what_it_left_behind(void **state)
+/* A process that the command deliberately leaves in the background must not be stopped. */
+static void background_process_survives_a_normal_exit(void **state)
 {
 	struct proc_spec spec = {.own_group = true, .watchdog = true};
 	char line[32] = {0};
@@ -375,7 +375,7 @@ static void a_command_that_has_ended_keeps_what_it_left_behind(void **state)
 	close(fd);
 }
 
-static void the_guard_holds_no_descriptor_open(void **state)
+static void watchdog_holds_no_descriptor_open(void **state)
 {
 	struct proc_spec spec = {.own_group = true, .watchdog = true};
 	struct proc p;
@@ -383,7 +383,7 @@ static void the_guard_holds_no_descriptor_open(void **state)
 	int fd = child_start_sh(&p, "echo done", spec);
 
 	(void)state;
-	child_expect_end(fd); /* before the child is reaped, so the guard is there */
+	child_expect_end(fd); /* The child is not reaped yet, so the watchdog still runs. */
 	assert_int_equal(kill(p.watchdog_pid, 0), 0);
 	assert_int_equal(proc_wait(&p, NULL, WAIT_FOREVER, &e), 1);
 	proc_done(&p);
@@ -391,7 +391,7 @@ static void the_guard_holds_no_descriptor_open(void **state)
 	child_expect_none();
 }
 
-/* Whether all writing ends of a pipe are closed. */
+/* Returns whether all write ends of the pipe are closed. */
 static bool has_ended(int fd)
 {
 	struct pollfd p = {.fd = fd, .events = POLLIN};
@@ -399,7 +399,7 @@ static bool has_ended(int fd)
 	return poll(&p, 1, 0) > 0 && (p.revents & POLLHUP) != 0;
 }
 
-static void what_the_guard_is_told_to_hold_is_open_until_the_orphan_has_ended(void **state)
+static void watchdog_fd_stays_open_until_the_orphan_has_exited(void **state)
 {
 	struct proc_spec spec = {
 	    .own_group = true, .watchdog = true, .kill_after_ms = CHILD_NEVER_MS};
@@ -430,7 +430,7 @@ static void what_the_guard_is_told_to_hold_is_open_until_the_orphan_has_ended(vo
 	close(fd);
 }
 
-/* The guard of a second child must not keep the first one's pipe open. */
+/* The watchdog of a second child must not keep the first child's pipe open. */
 static void two_guarded_children_do_not_wait_for_each_other(void **state)
 {
 	struct proc_spec spec = {
@@ -461,21 +461,21 @@ int main(void)
 	    cmocka_unit_test(a_deadline_ends_the_wait_and_not_the_child),
 	    cmocka_unit_test(signals_are_passed_on_to_the_group),
 	    cmocka_unit_test(signals_without_a_group_go_to_the_child_alone),
-	    cmocka_unit_test(what_the_terminal_sends_to_both_is_not_sent_twice),
-	    cmocka_unit_test(stopping_asks_before_it_kills),
-	    cmocka_unit_test(stopping_kills_who_ignores_the_asking),
+	    cmocka_unit_test(terminal_signal_is_not_forwarded_a_second_time),
+	    cmocka_unit_test(stop_sends_term_before_kill),
+	    cmocka_unit_test(stop_kills_a_child_that_ignores_term),
 	    cmocka_unit_test(stopping_wakes_a_stopped_child),
-	    cmocka_unit_test(a_process_that_outlives_the_child_has_its_grace_too),
+	    cmocka_unit_test(process_that_outlives_the_child_gets_the_grace_period),
 	    cmocka_unit_test(a_process_that_outlives_the_child_is_killed_in_the_end),
 	    cmocka_unit_test(a_killed_wrapper_leaves_no_orphan),
 	    cmocka_unit_test(a_killed_group_of_the_wrapper_leaves_no_orphan),
 	    cmocka_unit_test(an_orphan_that_ignores_term_is_killed),
-	    cmocka_unit_test(an_orphan_without_a_group_is_ended_itself),
-	    cmocka_unit_test(without_a_guard_there_would_be_an_orphan),
+	    cmocka_unit_test(orphan_without_its_own_group_is_stopped),
+	    cmocka_unit_test(without_a_watchdog_the_orphan_survives),
 	    cmocka_unit_test(a_wrapper_may_be_killed_at_any_moment),
-	    cmocka_unit_test(a_command_that_has_ended_keeps_what_it_left_behind),
-	    cmocka_unit_test(the_guard_holds_no_descriptor_open),
-	    cmocka_unit_test(what_the_guard_is_told_to_hold_is_open_until_the_orphan_has_ended),
+	    cmocka_unit_test(background_process_survives_a_normal_exit),
+	    cmocka_unit_test(watchdog_holds_no_descriptor_open),
+	    cmocka_unit_test(watchdog_fd_stays_open_until_the_orphan_has_exited),
 	    cmocka_unit_test(two_guarded_children_do_not_wait_for_each_other),
 	};
 

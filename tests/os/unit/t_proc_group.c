@@ -13,7 +13,7 @@
 
 #include "os/proc/proc_group.h"
 
-/* A process that leads a group of its own, or joins one, under a name that is hard to parse. */
+/* Starts a process that leads a new group or joins `group`.  Its name is hard to parse in /proc. */
 static pid_t start(pid_t group)
 {
 	pid_t pid = fork();
@@ -29,7 +29,7 @@ static pid_t start(pid_t group)
 	return pid;
 }
 
-/* It has ended and is not reaped. */
+/* Kills the process without reaping it. */
 static void make_zombie(pid_t pid)
 {
 	siginfo_t info;

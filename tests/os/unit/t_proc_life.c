@@ -1,4 +1,6 @@
-/* proc_life: a process is known again as long as it lives, and no other one is taken for it. */
+/*
+ * proc_life: a process is recognized for as long as it lives, and is never confused with another.
+ */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -21,7 +23,7 @@ static void name(pid_t pid, char ret[PROC_LIFE_MAX])
 		fail_msg("%s", e.msg);
 }
 
-static void it_lives_until_it_has_ended(void **state)
+static void process_is_alive_until_it_exits(void **state)
 {
 	char child[PROC_LIFE_MAX];
 	char again[PROC_LIFE_MAX];
@@ -43,7 +45,7 @@ static void it_lives_until_it_has_ended(void **state)
 	assert_int_equal(proc_life_name(pid, again, &e), -1);
 }
 
-/* Ours, as if one part of its name were another one's. */
+/* Changes one field of our own process name, and checks the result of proc_life_check(). */
 static void look_of(size_t part, char by, enum proc_life wanted)
 {
 	char text[PROC_LIFE_MAX];
@@ -56,7 +58,7 @@ static void look_of(size_t part, char by, enum proc_life wanted)
 	assert_int_equal(proc_life_check(text), wanted);
 }
 
-static void another_boot_namespace_or_start_is_another_process(void **state)
+static void changed_boot_id_namespace_or_start_time_does_not_match(void **state)
 {
 	(void)state;
 	look_of(0, '0', PROC_HAS_ENDED);
@@ -69,8 +71,8 @@ static void another_boot_namespace_or_start_is_another_process(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(it_lives_until_it_has_ended),
-	    cmocka_unit_test(another_boot_namespace_or_start_is_another_process),
+	    cmocka_unit_test(process_is_alive_until_it_exits),
+	    cmocka_unit_test(changed_boot_id_namespace_or_start_time_does_not_match),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

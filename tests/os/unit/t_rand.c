@@ -1,4 +1,4 @@
-/* rand: bytes that do not repeat, alone and from a pool. */
+/* rand: random bytes, read directly or from a pool, do not repeat. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,13 +18,15 @@ static int compare_words(const void *a, const void *b)
 	return memcmp(a, b, 8);
 }
 
-static void every_byte_that_was_asked_for_is_random_and_none_beyond(void **state)
+static void exactly_the_requested_bytes_are_filled(void **state)
 {
 	unsigned char ored[40] = {0};
 	struct err e;
 
 	(void)state;
-	/* A byte that stays 0 in 64 tries is not written: by chance once in 10^154. */
+	/*
+	 * A byte that stays 0 in 64 tries was not written.  The chance of a false alarm is 10^-154.
+	 */
 	for (int i = 0; i < 64; i++) {
 		unsigned char p[42] = {0};
 
@@ -108,7 +110,7 @@ static void a_pool_that_was_initialised_again_gives_other_bytes(void **state)
 
 	(void)state;
 	assert_non_null(rand_pool_bytes(&parent, 1, &e));
-	child = parent; /* as fork copies it */
+	child = parent; /* fork would make such a copy */
 	rand_pool_init(&child);
 	memcpy(a, rand_pool_bytes(&parent, 16, &e), 16);
 	memcpy(b, rand_pool_bytes(&child, 16, &e), 16);
@@ -118,7 +120,7 @@ static void a_pool_that_was_initialised_again_gives_other_bytes(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(every_byte_that_was_asked_for_is_random_and_none_beyond),
+	    cmocka_unit_test(exactly_the_requested_bytes_are_filled),
 	    cmocka_unit_test(a_large_request_is_filled_to_its_end),
 	    cmocka_unit_test(no_bytes_are_taken_twice_from_a_pool),
 	    cmocka_unit_test(a_pool_gives_up_to_its_whole_size_at_once),

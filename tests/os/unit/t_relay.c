@@ -19,7 +19,7 @@
 #include "os/wait.h"
 #include "seeded.h"
 
-#define LONG_MS 60000 /* only a bug takes that long */
+#define LONG_MS 60000 /* reached only if there is a bug */
 
 static int reader, writer; /* the destination */
 
@@ -194,7 +194,7 @@ static void an_overflow_releases_both_streams(void **state)
 	relay_close(&r);
 }
 
-static void a_stalled_reader_stalls_the_command_but_not_us(void **state)
+static void stalled_reader_blocks_the_command_but_not_the_relay(void **state)
 {
 	static const int signals[] = {SIGTERM, 0};
 	static const char block[4096];
@@ -388,7 +388,7 @@ int main(void)
 	    RELAY_TEST(held_output_waits_for_the_flush),
 	    RELAY_TEST(discarded_output_never_arrives),
 	    RELAY_TEST(an_overflow_releases_both_streams),
-	    RELAY_TEST(a_stalled_reader_stalls_the_command_but_not_us),
+	    RELAY_TEST(stalled_reader_blocks_the_command_but_not_the_relay),
 	    RELAY_TEST(a_reader_that_exits_closes_the_pipe_unless_the_grace_is_endless),
 	    RELAY_TEST(a_full_or_read_only_destination_is_an_error),
 	    RELAY_TEST(an_inner_relay_serves_the_outer_one),

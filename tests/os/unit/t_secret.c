@@ -1,4 +1,4 @@
-/* secret: who else may read a file decides whether it is read. */
+/* secret: a file is read only if other users cannot access it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -50,7 +50,7 @@ static void expect_refused(const char *path, size_t max, int code)
 	secret_done(&b);
 }
 
-static void what_only_we_can_read_is_appended(void **state)
+static void private_file_is_appended_to_the_buffer(void **state)
 {
 	struct buf b = {0};
 	struct secret_place p;
@@ -68,7 +68,7 @@ static void what_only_we_can_read_is_appended(void **state)
 	tmp_dir_free(p.dir);
 }
 
-static void what_others_may_read_is_no_secret(void **state)
+static void file_accessible_to_others_is_rejected(void **state)
 {
 	struct secret_place p;
 
@@ -80,7 +80,7 @@ static void what_others_may_read_is_no_secret(void **state)
 	tmp_dir_free(p.dir);
 }
 
-static void what_is_no_file_does_not_hold_us_up(void **state)
+static void directory_missing_file_and_fifo_are_rejected_without_blocking(void **state)
 {
 	struct secret_place p;
 
@@ -94,7 +94,7 @@ static void what_is_no_file_does_not_hold_us_up(void **state)
 	tmp_dir_free(p.dir);
 }
 
-static void a_credential_is_for_us_whatever_its_mode(void **state)
+static void systemd_credential_may_be_readable_by_others(void **state)
 {
 	struct buf b = {0};
 	struct secret_place p;
@@ -108,7 +108,7 @@ static void a_credential_is_for_us_whatever_its_mode(void **state)
 	assert_int_equal(chmod(p.path, 0460), 0);
 	expect_refused(p.path, 4, EPERM);
 	assert_int_equal(chmod(p.path, 0444), 0);
-	/* Another directory whose name begins like that one. */
+	/* A directory with a similar name is not the credentials directory. */
 	p.dir[strlen(p.dir) - 1] ^= 1;
 	assert_int_equal(setenv("CREDENTIALS_DIRECTORY", p.dir, 1), 0);
 	p.dir[strlen(p.dir) - 1] ^= 1;
@@ -122,7 +122,7 @@ static void a_credential_is_for_us_whatever_its_mode(void **state)
 
 #define NOBODY 65534u
 
-/* Mode 0440 with an ACL that lets a user read, and a group if that is not 0. */
+/* Sets mode 0440 with an ACL that lets `user` read, and gives the group `group_rights`. */
 static void let_read(const char *path, uint32_t user, unsigned group_rights)
 {
 	unsigned char acl[4 + 5 * 8] = {2};
@@ -165,7 +165,7 @@ static bool is_accepted_without_root(const struct secret_place *p)
 	return r == 0;
 }
 
-static void an_acl_for_us_alone_is_a_secret(void **state)
+static void acl_that_lets_only_our_user_read_is_accepted(void **state)
 {
 	const uid_t user = geteuid() == 0 ? NOBODY : geteuid();
 	struct secret_place p;
@@ -208,11 +208,11 @@ static void only_root_may_let_a_group_read_a_secret(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(what_only_we_can_read_is_appended),
-	    cmocka_unit_test(what_others_may_read_is_no_secret),
-	    cmocka_unit_test(what_is_no_file_does_not_hold_us_up),
-	    cmocka_unit_test(a_credential_is_for_us_whatever_its_mode),
-	    cmocka_unit_test(an_acl_for_us_alone_is_a_secret),
+	    cmocka_unit_test(private_file_is_appended_to_the_buffer),
+	    cmocka_unit_test(file_accessible_to_others_is_rejected),
+	    cmocka_unit_test(directory_missing_file_and_fifo_are_rejected_without_blocking),
+	    cmocka_unit_test(systemd_credential_may_be_readable_by_others),
+	    cmocka_unit_test(acl_that_lets_only_our_user_read_is_accepted),
 	    cmocka_unit_test(only_root_may_let_a_group_read_a_secret),
 	};
 

@@ -79,8 +79,8 @@ static void a_signal_that_is_ignored_stays_ignored(void **state)
 	signal(SIGUSR1, SIG_DFL);
 }
 
-/* A process with a terminal of its own, at which Ctrl-C is pressed. */
-static void a_signal_of_the_terminal_is_told_from_one_of_a_process(void **state)
+/* The child has its own terminal, on which the test presses Ctrl-C. */
+static void terminal_signal_is_distinguished_from_kill(void **state)
 {
 	int master = posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC);
 	struct sig_received got;
@@ -92,7 +92,7 @@ static void a_signal_of_the_terminal_is_told_from_one_of_a_process(void **state)
 	pid_t pid;
 
 	(void)state;
-	if (master < 0) /* as shell_has_terminals() */
+	if (master < 0) /* the same check as shell_has_terminals() */
 		skip();
 	assert_int_equal(grantpt(master), 0);
 	assert_int_equal(unlockpt(master), 0);
@@ -137,7 +137,7 @@ int main(void)
 	    cmocka_unit_test(a_blocked_signal_is_read_and_not_delivered),
 	    cmocka_unit_test(closing_restores_the_mask),
 	    cmocka_unit_test(a_signal_that_is_ignored_stays_ignored),
-	    cmocka_unit_test(a_signal_of_the_terminal_is_told_from_one_of_a_process),
+	    cmocka_unit_test(terminal_signal_is_distinguished_from_kill),
 	    cmocka_unit_test(signals_have_names),
 	};
 

@@ -104,7 +104,7 @@ static void a_failed_write_adds_nothing(void **state)
 	expect_contents(&s, size);
 }
 
-static void adding_after_the_descriptor_overwrites_nothing(void **state)
+static void adding_after_spool_descriptor_overwrites_nothing(void **state)
 {
 	struct spool s = {0};
 	char got[200];
@@ -145,7 +145,7 @@ int main(void)
 	    cmocka_unit_test(reads_return_what_was_added),
 	    cmocka_unit_test(small_contents_need_no_directory),
 	    cmocka_unit_test(a_failed_write_adds_nothing),
-	    cmocka_unit_test(adding_after_the_descriptor_overwrites_nothing),
+	    cmocka_unit_test(adding_after_spool_descriptor_overwrites_nothing),
 	    cmocka_unit_test(a_file_has_to_be_regular_and_keep_its_size),
 	};
 

@@ -1,4 +1,7 @@
-/* below: links, pipes and directories in the place of a file, and links in that of a directory. */
+/*
+ * untrusted: links, pipes and directories are rejected where a file is expected, and links where a
+ * directory is expected.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -24,7 +27,7 @@ static void refused(int dir, const char *name, int flags, int code)
 	assert_int_equal(e.code, code);
 }
 
-static void a_file_is_opened_made_and_read(void **state)
+static void regular_file_is_created_opened_and_read(void **state)
 {
 	int dir = place_dir(state);
 	struct buf b = {0};
@@ -48,7 +51,7 @@ static void a_file_is_opened_made_and_read(void **state)
 	refused(dir, "none", O_RDWR, ENOENT);
 }
 
-static void a_link_is_not_followed_and_its_target_not_made(void **state)
+static void symlink_is_not_followed_and_its_target_is_not_created(void **state)
 {
 	int dir = place_dir(state);
 	struct stat st;
@@ -70,7 +73,7 @@ static void a_link_is_not_followed_and_its_target_not_made(void **state)
 }
 
 /* A blocking open of a pipe would wait for the other end for ever. */
-static void a_pipe_or_directory_is_no_file(void **state)
+static void fifo_and_directory_are_rejected(void **state)
 {
 	int dir = place_dir(state);
 
@@ -83,7 +86,7 @@ static void a_pipe_or_directory_is_no_file(void **state)
 	refused(dir, "d", O_RDWR, EISDIR);
 }
 
-static void the_lock_of_a_directory_empties_no_other_file(void **state)
+static void dir_lock_does_not_truncate_the_target_of_a_symlink(void **state)
 {
 	int dir = place_dir(state);
 	int fd = place_file(dir, "f");
@@ -125,7 +128,7 @@ static void a_path_is_checked_for_links_of_other_users(void **state)
 	assert_int_equal(check_path_in(dir, "chain/..", dir), 0);
 	assert_int_equal(check_path_in(dir, "chain", dir), EPERM);
 	assert_int_equal(check_path_in(dir, "loop", -1), ELOOP);
-	/* Only root can give files away. */
+	/* Only root can change the owner of a file. */
 	if (geteuid() != 0 || fchownat(dir, "theirs", other, other, 0) < 0)
 		return;
 	assert_int_equal(fchownat(dir, "link", other, other, AT_SYMLINK_NOFOLLOW), 0);
@@ -141,10 +144,10 @@ static void a_path_is_checked_for_links_of_other_users(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    IN_PLACE(a_file_is_opened_made_and_read),
-	    IN_PLACE(a_link_is_not_followed_and_its_target_not_made),
-	    IN_PLACE(a_pipe_or_directory_is_no_file),
-	    IN_PLACE(the_lock_of_a_directory_empties_no_other_file),
+	    IN_PLACE(regular_file_is_created_opened_and_read),
+	    IN_PLACE(symlink_is_not_followed_and_its_target_is_not_created),
+	    IN_PLACE(fifo_and_directory_are_rejected),
+	    IN_PLACE(dir_lock_does_not_truncate_the_target_of_a_symlink),
 	    IN_PLACE(a_path_is_checked_for_links_of_other_users),
 	};
 

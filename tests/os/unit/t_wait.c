@@ -40,7 +40,7 @@ static void a_ready_descriptor_ends_the_wait(void **state)
 	close(fd[1]);
 }
 
-static void a_deadline_is_kept_and_not_early(void **state)
+static void wait_does_not_return_before_its_deadline(void **state)
 {
 	int64_t deadline = clock_mono_ns() + 30 * CLOCK_NS_PER_MS;
 	struct err e;
@@ -63,7 +63,7 @@ static void a_timer_is_ready_at_its_time(void **state)
 	assert_int_equal(wait_set_timer(fd, at, &e), 0);
 	assert_int_equal(wait_readable(fd, wait_deadline_ms(DEADLINE_MS), &e), 1);
 	assert_true(clock_boot_ns() >= at);
-	/* Set again it is not ready; a time that has passed is, and never is not. */
+	/* A timer that is set to "never" is not ready, and a timer that is set to the past is. */
 	assert_int_equal(wait_set_timer(fd, INT64_MAX, &e), 0);
 	assert_int_equal(wait_readable(fd, 0, &e), 0);
 	assert_int_equal(wait_set_timer(fd, 0, &e), 0);
@@ -190,7 +190,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_ready_descriptor_ends_the_wait),
-	    cmocka_unit_test(a_deadline_is_kept_and_not_early),
+	    cmocka_unit_test(wait_does_not_return_before_its_deadline),
 	    cmocka_unit_test(a_timer_is_ready_at_its_time),
 	    cmocka_unit_test(interruptions_do_not_change_the_deadline),
 	    cmocka_unit_test(deadlines_do_not_overflow),

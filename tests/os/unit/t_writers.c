@@ -1,4 +1,4 @@
-/* writers: owners and modes, and the words for them. */
+/* writers: who can write to a file, judged by its owner and mode, and how that is described. */
 #include <grp.h>
 #include <pwd.h>
 #include <setjmp.h>
@@ -18,7 +18,7 @@
 #define NO_SUCH_ID 4000000000u
 #define OUR_GROUP  4000000001u
 
-/* ---- The machine's users, in the place of libc's calls: we, and somebody else. */
+/* ---- Stubs for libc's user database, with two users: ours and another. */
 
 static gid_t other_group = OUR_GROUP + 1;
 static int next_user;
@@ -60,7 +60,7 @@ struct group *getgrgid(gid_t id)
 	return id == OUR_GROUP ? &ours : NULL;
 }
 
-/* ---- */
+/* ---- The tests. */
 
 static void words_are(const struct writers *w, const char *want)
 {
@@ -77,7 +77,7 @@ static struct stat file(uid_t user, gid_t group, mode_t mode)
 	return (struct stat){.st_uid = user, .st_gid = group, .st_mode = mode};
 }
 
-static void our_own_and_those_of_root_are_nobody_elses(void **state)
+static void files_of_our_user_or_root_have_no_other_writers(void **state)
 {
 	struct writers w = {0};
 	struct stat ours = file(geteuid(), NO_SUCH_ID, 0755);
@@ -90,7 +90,7 @@ static void our_own_and_those_of_root_are_nobody_elses(void **state)
 	words_are(&w, "nobody else");
 }
 
-static void the_widest_circle_counts(void **state)
+static void widest_set_of_writers_is_reported(void **state)
 {
 	struct writers w = {0};
 	struct stat user = file(NO_SUCH_ID, NO_SUCH_ID, 0700);
@@ -111,7 +111,7 @@ static void the_widest_circle_counts(void **state)
 	words_are(&w, "everybody");
 }
 
-static void a_group_of_ours_alone_is_nobody_elses(void **state)
+static void our_private_group_adds_no_other_writers(void **state)
 {
 	struct stat st = file(geteuid(), OUR_GROUP, 0770);
 	struct writers w = {0};
@@ -119,14 +119,14 @@ static void a_group_of_ours_alone_is_nobody_elses(void **state)
 	(void)state;
 	writers_add(&w, &st);
 	assert_int_equal(w.scope, WRITERS_US);
-	/* It is the primary group of somebody who is not among its members. */
+	/* The group is the primary group of another user, who is not listed as a member. */
 	other_group = OUR_GROUP;
 	writers_add(&w, &st);
 	assert_int_equal(w.scope, WRITERS_GROUP);
 	other_group = OUR_GROUP + 1;
 }
 
-static void a_directory_is_as_safe_as_those_above_it(void **state)
+static void writers_of_parent_directories_count(void **state)
 {
 	char path[] = "/tmp/t_writers.XXXXXX/a/b";
 	const size_t top = sizeof("/tmp/t_writers.XXXXXX") - 1;
@@ -165,10 +165,10 @@ static void a_directory_is_as_safe_as_those_above_it(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(our_own_and_those_of_root_are_nobody_elses),
-	    cmocka_unit_test(the_widest_circle_counts),
-	    cmocka_unit_test(a_group_of_ours_alone_is_nobody_elses),
-	    cmocka_unit_test(a_directory_is_as_safe_as_those_above_it),
+	    cmocka_unit_test(files_of_our_user_or_root_have_no_other_writers),
+	    cmocka_unit_test(widest_set_of_writers_is_reported),
+	    cmocka_unit_test(our_private_group_adds_no_other_writers),
+	    cmocka_unit_test(writers_of_parent_directories_count),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
