@@ -2,8 +2,9 @@
  * net_channel: feeds arbitrary bytes, and edited copies of a real conversation, to each end of an
  * encrypted channel.  The output must be a prefix of the data that was sent.
  *
- * The first byte says what the rest is: bytes for a server, for a client, for a server that has
- * shaken hands; or edits of what a client said, of four bytes each: where (two), how, and by what.
+ * The first byte selects the meaning of the rest: input for a server, for a client, or for a server
+ * after the handshake, or a list of edits to the client's output.  An edit has four bytes: the
+ * offset (two bytes), the kind of edit, and its argument.
  */
 #include <string.h>
 
@@ -47,7 +48,7 @@ static void free_conversation(struct talk *t)
 	buf_done(&t->plain);
 }
 
-/* All that the client sends, to_server; the server has been given nothing but the hello. */
+/* Collects all output of the client in to_server.  The server has received only the hello. */
 static void run_conversation(struct talk *t)
 {
 	struct err e;
@@ -61,7 +62,7 @@ static void run_conversation(struct talk *t)
 	channel_put_final_record(t->client, &t->to_server);
 }
 
-/* The same, with the proof and the first record given. */
+/* Like run_conversation(), but the server also receives the proof and the first record. */
 static void talk_on(struct talk *t)
 {
 	struct buf none = {0};
@@ -100,16 +101,16 @@ static void apply_edit(struct buf *b, const uint8_t *how)
 	case 0:
 		b->data[at] ^= (char)how[3];
 		break;
-	case 1: /* left out */
+	case 1: /* delete */
 		memmove(b->data + at, b->data + at + n, left - n);
 		b->len -= n;
 		break;
-	case 2: /* repeated */
+	case 2: /* duplicate */
 		CHECK(buf_reserve(b, n) != NULL);
 		memmove(b->data + at + n, b->data + at, left);
 		b->len += n;
 		break;
-	default: /* moved to the end */
+	default: /* move to the end */
 		CHECK(buf_reserve(b, n) != NULL);
 		memcpy(b->data + b->len, b->data + at, n);
 		memmove(b->data + at, b->data + at + n, left);
@@ -117,7 +118,7 @@ static void apply_edit(struct buf *b, const uint8_t *how)
 	}
 }
 
-/* The server has had the hello: with another one it would have answered something else. */
+/* The hello is not edited, because the server would have replied differently to another hello. */
 static void run_edits(const uint8_t *data, size_t size)
 {
 	struct buf wire = {0};

@@ -1,8 +1,6 @@
 /*
- * net_frame: whatever the pieces in which a stream comes, its frames are the same, and so is where
- * it is refused; and they are put as they were read.
- *
- * The first byte says how long the pieces are.
+ * net_frame: however a stream is split into chunks, it yields the same frames and is rejected at
+ * the same point.  The frames encode to the original bytes.  The first byte sets the chunk size.
  */
 #include <string.h>
 

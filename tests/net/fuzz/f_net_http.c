@@ -1,15 +1,14 @@
 /*
- * net_http: foreign bytes as a stream of messages.  Whatever the pieces they come in, the messages
- * are the same, and where they are refused.
- *
- * The first byte says which side and how long the pieces are.
+ * net_http: parses arbitrary bytes as a stream of messages.  However the stream is split, it yields
+ * the same messages and is rejected at the same point.  The first byte selects requests or
+ * responses, and the chunk size.
  */
 #include <string.h>
 
 #include "fuzz.h"
 #include "net/http/http.h"
 
-/* All that can be seen of a message, as text. */
+/* Appends every observable property of the message as text. */
 static void note(struct buf *to, const struct http_in *in)
 {
 	struct span body = http_in_body(in);
@@ -42,7 +41,7 @@ static void run(struct buf *to, enum http_side side, struct span bytes, size_t s
 		ssize_t taken = http_in_feed(in, bytes.p + at, n, &e);
 
 		if (taken < 0) {
-			buf_add_str(to, "refused"); /* for the first flaw that is met */
+			buf_add_str(to, "refused"); /* at the first error */
 			break;
 		}
 		CHECK((size_t)taken <= n && ((size_t)taken == n || http_in_is_complete(in)));

@@ -1,4 +1,4 @@
-/* net_http_date: a time of HTTP is one that RFC 3339 can say, or is refused. */
+/* net_http_date: an HTTP date is either rejected or can be written in RFC 3339 format. */
 #include "fuzz.h"
 
 #include <errno.h>

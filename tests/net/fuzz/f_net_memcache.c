@@ -1,4 +1,4 @@
-/* memcache: a reply is read alike however its bytes come, and lies within them. */
+/* memcache: a reply parses the same however its bytes arrive, and points only into those bytes. */
 #include <stdint.h>
 #include <string.h>
 
@@ -37,7 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_within(all, whole.flags);
 		check_within(all, whole.value);
 		check_flags(&whole);
-		/* With less than all of it there is no reply yet, and no failure. */
+		/* A truncated reply is incomplete, which is not an error. */
 		for (size_t less = 1; less <= all.len && less < 64; less++)
 			CHECK(memcache_parse_reply((struct span){rest.p, all.len - less}, &part,
 			                           &e) == 0);

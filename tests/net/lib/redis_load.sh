@@ -1,5 +1,5 @@
 #!/bin/bash
-# redis_load: uses one tool without a break until the file "stop" exists, for failovers.bats.
+# redis_load: runs one tool in a loop until the file "stop" exists, for failovers.bats.
 #
 # usage: redis_load.sh lock|cache|value|limit ID
 #
@@ -11,7 +11,7 @@
 set -u
 kind=$1 id=$2
 
-# call STATUSES COMMAND...: returns the status of the command.
+# call STATUSES COMMAND...: returns the command's status, and logs it if it is not in STATUSES.
 call() {
 	local allowed=$1 status=0
 	shift
@@ -21,7 +21,7 @@ call() {
 	return "$status"
 }
 
-# shellcheck disable=SC2016 # it is for the inner shell
+# shellcheck disable=SC2016 # The inner shell expands these.
 lock() {
 	call '0 69 70 75' dlock --ttl 3 -w 20 job bash -c '
 		begin=${EPOCHREALTIME/./}

@@ -1,4 +1,4 @@
-# What shoal-postgresql(7) promises about connections, tested through ratelimit.
+# Tests the connection handling that shoal-postgresql(7) documents, through ratelimit.
 # shellcheck disable=SC2030,SC2031 # each test is a process
 
 bats_require_minimum_version 1.5.0

@@ -1,4 +1,4 @@
-# What dlock, bulkhead, ratelimit and dcache have in common as clients of a Redis server.
+# Behavior that dlock, bulkhead, ratelimit and dcache share as clients of a Redis server.
 # shellcheck disable=SC2030,SC2031 # each test is a process
 
 load ../../dlock/lib/dlock

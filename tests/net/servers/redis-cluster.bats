@@ -1,4 +1,4 @@
-# What shoal-redis(7) promises about a Redis Cluster.
+# Tests the support for Redis Cluster that shoal-redis(7) documents.
 # shellcheck disable=SC2030,SC2031,SC2034 # each test is a process; lib/redis reads variables
 
 load ../../dlock/lib/dlock

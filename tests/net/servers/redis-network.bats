@@ -1,4 +1,4 @@
-# The clients of Redis with a server that is distant or silent.
+# Tests the Redis clients with a server that has a high latency or does not reply.
 # shellcheck disable=SC2030,SC2031,SC2034 # each test is a process; lib/redis reads variables
 
 load ../../dlock/lib/dlock
@@ -63,7 +63,7 @@ start_distant() {
 	wait_for 60 grep -q released changes
 }
 
-@test "a waiter of a quorum leaves a server that hangs" {
+@test "a waiter of a quorum stops waiting on a server that hangs" {
 	local node
 	for node in r1 r2 r3; do redis_node data $node; done
 	use_url "$(redis_url +quorum '' r1 r2 r3)"

@@ -1,4 +1,4 @@
-# What shoal-redis(7) promises about Sentinels.
+# Tests the support for Sentinel that shoal-redis(7) documents.
 # shellcheck disable=SC2030,SC2031,SC2034 # each test is a process; lib/redis reads variables
 
 load ../../dlock/lib/dlock
@@ -44,7 +44,7 @@ fail_over() {
 	[ -e ran ]
 }
 
-@test "a running process leaves an old primary that still accepts writes" {
+@test "a running process stops using an old primary that still accepts writes" {
 	redis_node data r1
 	redis_node data r2
 	start_sentinel_of s1 r1
@@ -142,7 +142,7 @@ fail_over() {
 	outlive_hung_primary r1 r2 promote
 }
 
-@test "dlock watch leaves a hung primary" {
+@test "dlock watch switches from a hung primary to the new primary" {
 	start_pair
 	wait_for 60 redis_says s1 '^slave$' sentinel replicas main
 	dlock watch job >changes 3>&- &

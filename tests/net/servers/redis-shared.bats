@@ -1,4 +1,4 @@
-# What shoal-redis(7) promises about a server that other applications use too.
+# Tests what shoal-redis(7) documents for a server that is shared with other applications.
 # shellcheck disable=SC2030,SC2031 # each test is a process
 
 load ../../dlock/lib/dlock
@@ -13,7 +13,7 @@ start_single() {
 	use_url "$url"
 }
 
-# use_team URL NODE...: creates the user of the page on the nodes, and logs in as that user.
+# use_team URL NODE...: creates the ACL user of shoal-redis(7) on the nodes, and logs in as it.
 use_team() {
 	local node words
 	read -ra words < <(mandoc -T ascii "$BATS_TEST_DIRNAME/../../../man/shoal-redis.7" |
@@ -60,7 +60,7 @@ nothing_was_denied() { # NODE...
 }
 
 # bats test_tags=quick
-@test "the page's ACL user can run every tool under its prefix" {
+@test "the ACL user of shoal-redis(7) can run every tool under its prefix" {
 	start_single
 	use_team "$url/2/team:" r1
 	use_every_verb
@@ -69,7 +69,7 @@ nothing_was_denied() { # NODE...
 	nothing_was_denied r1
 }
 
-@test "the page's ACL user can run every tool in a Cluster" {
+@test "the ACL user of shoal-redis(7) can run every tool in a Cluster" {
 	local node
 	for node in r1 r2 r3; do redis_node member $node; done
 	redis_join r1 r2 r3
@@ -78,7 +78,7 @@ nothing_was_denied() { # NODE...
 	nothing_was_denied r1 r2 r3
 }
 
-@test "the page's ACL user works with Sentinels and with a quorum" {
+@test "the ACL user of shoal-redis(7) works with Sentinels and with a quorum" {
 	local node
 	for node in r1 r2 r3; do redis_node data $node; done
 	redis_monitor s1 "$(redis_port r1)"
@@ -108,7 +108,7 @@ nothing_was_denied() { # NODE...
 	[[ $output == *+time* ]]
 }
 
-@test "an unknown parameter moves no key, and is reported once for each store" {
+@test "an unknown URL parameter does not change the keys, and is reported once for each store" {
 	use_all() {
 		dlock job true
 		bulkhead -N job -j 1 -- true

@@ -1,4 +1,4 @@
-# What shoal-redis(7) promises about TLS and about passwords in URLs.
+# Tests what shoal-redis(7) documents about TLS and about passwords in URLs.
 # shellcheck disable=SC2030,SC2031,SC2034,SC2016 # each test is a process; lib/redis reads variables
 
 load ../../dlock/lib/dlock
@@ -139,7 +139,7 @@ increment_through_pipe() { dcache pipe >replies; }
 	run ! grep hunter2 seen
 }
 
-@test "a password file that everybody can read is refused, except with a released form of URL" {
+@test "a world-readable password file is refused, except in URL forms of earlier releases" {
 	start_tls --requirepass secret
 	redis_tls='' redis_node data r2 --requirepass secret
 	install -m 644 <(echo secret) password

@@ -1,4 +1,4 @@
-# What shoal-s3(7) promises of the S3 client: URLs, credentials, regions, TLS, retries and lists.
+# Tests the S3 client of shoal-s3(7): URLs, credentials, regions, TLS, retries and listings.
 # shellcheck disable=SC2030,SC2031 # Each test sets the variables that it reads.
 
 load ../../lib/faults

@@ -42,7 +42,7 @@ static void both_ends_read_what_the_other_wrote(void **state)
 	}
 }
 
-static void any_length_passes_in_any_pieces(void **state)
+static void data_of_any_length_passes_in_any_chunks(void **state)
 {
 	static char text[300000];
 	uint64_t rand = seeded();
@@ -93,9 +93,9 @@ static void nothing_is_sent_in_clear_or_twice_alike(void **state)
 	buf_done(&first);
 }
 
-/* ---- Who is no peer. */
+/* ---- Rejected peers. */
 
-static void another_key_is_told_to_both(void **state)
+static void wrong_key_is_reported_to_both_ends(void **state)
 {
 	static const unsigned char other[CRYPT_KEY_LEN] = "the key of another cluster";
 	struct channel_pair p;
@@ -108,7 +108,7 @@ static void another_key_is_told_to_both(void **state)
 	p.client = channel_pair_make(CHANNEL_CLIENT, other, 1, &p.to_server);
 	assert_int_equal(channel_pair_to_server(&p, 1000, &e), -1);
 	assert_int_equal(e.code, EKEYREJECTED);
-	/* As long as any other answer. */
+	/* The rejection has the same length as a normal reply. */
 	assert_int_equal(p.to_client.len, HELLO_LEN);
 	e.code = 0;
 	assert_int_equal(channel_pair_to_client(&p, 1000, &e), -1);
@@ -117,7 +117,7 @@ static void another_key_is_told_to_both(void **state)
 	channel_pair_end(&p);
 }
 
-/* While a cluster changes its key. */
+/* The server accepts two keys while the cluster rotates its key. */
 static void a_client_may_have_either_key(void **state)
 {
 	static const unsigned char next[CRYPT_KEY_LEN] = "the next key of this cluster";
@@ -141,7 +141,7 @@ static void a_client_may_have_either_key(void **state)
 	}
 }
 
-static void another_version_is_told_to_both(void **state)
+static void version_mismatch_is_reported_to_both_ends(void **state)
 {
 	struct channel_pair p;
 	struct err e;
@@ -160,7 +160,7 @@ static void another_version_is_told_to_both(void **state)
 	channel_pair_end(&p);
 }
 
-static void what_is_not_sealed_is_told(void **state)
+static void unencrypted_input_is_a_protocol_error(void **state)
 {
 	struct channel_pair p;
 	struct err e;
@@ -178,7 +178,9 @@ static void what_is_not_sealed_is_told(void **state)
 	channel_pair_end(&p);
 }
 
-/* ---- The format, by a client that is written after the header. */
+/*
+ * ---- The wire format, checked with an independent client that follows the header's description.
+ */
 
 struct by_hand {
 	struct channel *server;
@@ -248,7 +250,7 @@ static void end_by_hand(struct by_hand *h)
 	buf_done(&h->out);
 }
 
-static void the_format_is_as_written(void **state)
+static void wire_format_matches_its_description(void **state)
 {
 	struct by_hand h;
 	char text[8];
@@ -266,14 +268,14 @@ static void the_format_is_as_written(void **state)
 	    crypt_stream_decrypt(&h.from, text, (struct span){h.out.data + 2, 4 + 17}, &last));
 	assert_memory_equal(text, "pong", 4);
 	assert_false(last);
-	/* The last record may have bytes, too. */
+	/* The final record may also carry data. */
 	assert_int_equal(send_by_hand(&h, "!", true, &e), 0);
 	assert_bytes(&h.plain, "ping!");
 	assert_true(channel_has_ended(h.server));
 	end_by_hand(&h);
 }
 
-static void records_that_say_nothing_are_refused(void **state)
+static void empty_record_is_rejected(void **state)
 {
 	struct by_hand h;
 	struct err e;
@@ -285,8 +287,8 @@ static void records_that_say_nothing_are_refused(void **state)
 	end_by_hand(&h);
 }
 
-/* With 0 as its public half, anybody would know what is in common. */
-static void a_key_that_hides_nothing_is_refused(void **state)
+/* With an all-zero public key, anyone could compute the shared secret. */
+static void all_zero_public_key_is_rejected(void **state)
 {
 	static const unsigned char zero[CRYPT_KEY_LEN];
 	struct by_hand h = {.server = NULL};
@@ -303,7 +305,10 @@ static void a_key_that_hides_nothing_is_refused(void **state)
 
 /* ---- Memory. */
 
-/* A client's side of a conversation, with the nth allocation failing: was there one? */
+/*
+ * Feeds a recorded client conversation to a server, with the nth allocation failing.  Returns
+ * whether that allocation was reached.
+ */
 static bool talk_without(uint64_t nth, const struct buf *talked)
 {
 	unsigned char random[CRYPT_KEY_LEN];
@@ -314,7 +319,7 @@ static bool talk_without(uint64_t nth, const struct buf *talked)
 	bool failed;
 	int r = 0;
 
-	/* The same as before: so that it is the same conversation. */
+	/* The server needs the same random bytes as in the recording. */
 	memset(random, 9, sizeof(random));
 	fail_alloc_at(nth);
 	s = channel_new(CHANNEL_SERVER, channel_pair_key, random, &out, &e);
@@ -334,7 +339,7 @@ static bool talk_without(uint64_t nth, const struct buf *talked)
 	return failed;
 }
 
-static void memory_that_runs_out_is_an_error(void **state)
+static void allocation_failure_is_an_error(void **state)
 {
 	struct channel_pair p;
 	uint64_t n = 1;
@@ -351,16 +356,16 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(both_ends_read_what_the_other_wrote),
-	    cmocka_unit_test(any_length_passes_in_any_pieces),
+	    cmocka_unit_test(data_of_any_length_passes_in_any_chunks),
 	    cmocka_unit_test(nothing_is_sent_in_clear_or_twice_alike),
-	    cmocka_unit_test(another_key_is_told_to_both),
+	    cmocka_unit_test(wrong_key_is_reported_to_both_ends),
 	    cmocka_unit_test(a_client_may_have_either_key),
-	    cmocka_unit_test(another_version_is_told_to_both),
-	    cmocka_unit_test(what_is_not_sealed_is_told),
-	    cmocka_unit_test(the_format_is_as_written),
-	    cmocka_unit_test(records_that_say_nothing_are_refused),
-	    cmocka_unit_test(a_key_that_hides_nothing_is_refused),
-	    cmocka_unit_test(memory_that_runs_out_is_an_error),
+	    cmocka_unit_test(version_mismatch_is_reported_to_both_ends),
+	    cmocka_unit_test(unencrypted_input_is_a_protocol_error),
+	    cmocka_unit_test(wire_format_matches_its_description),
+	    cmocka_unit_test(empty_record_is_rejected),
+	    cmocka_unit_test(all_zero_public_key_is_rejected),
+	    cmocka_unit_test(allocation_failure_is_an_error),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,7 +10,7 @@
 
 #include "channel_pair.h"
 
-/* Flip a bit of the hellos or the proof: neither end comes to speak with the other. */
+/* Flips one bit of the hellos or the proof, and checks that the handshake fails. */
 static void flip(size_t byte, unsigned bit)
 {
 	struct channel_pair p;
@@ -65,7 +65,7 @@ static void a_cut_at_any_byte_is_no_end(void **state)
 		struct buf answer = {0};
 		struct channel *s = channel_pair_make(CHANNEL_SERVER, channel_pair_key, 9, &answer);
 
-		/* The same chance as before: so that it is the same conversation. */
+		/* The server has the same random bytes as in the recording. */
 		assert_int_equal(channel_feed(s, (struct span){whole.client_talked.data, cut},
 		                              &plain, &answer, &e),
 		                 0);
@@ -112,7 +112,7 @@ static void a_recorded_conversation_cannot_be_held_again(void **state)
 	channel_pair_end(&old);
 }
 
-static void what_is_sent_back_is_not_taken(void **state)
+static void reflected_messages_are_rejected(void **state)
 {
 	struct buf plain = {0};
 	struct buf answer = {0};
@@ -122,7 +122,7 @@ static void what_is_sent_back_is_not_taken(void **state)
 	struct err e;
 
 	(void)state;
-	/* The client's hello to itself. */
+	/* The client receives its own hello. */
 	s = channel_pair_make(CHANNEL_CLIENT, channel_pair_key, 1, &wire);
 	assert_int_equal(channel_feed(s, channel_pair_wire(&wire), &plain, &answer, &e), -1);
 	assert_int_equal(e.code, EBADMSG);
@@ -130,7 +130,7 @@ static void what_is_sent_back_is_not_taken(void **state)
 	assert_int_equal(answer.len, 0);
 	channel_free(s);
 
-	/* The server's hello to a server: its proof is no client's. */
+	/* A server receives a server's hello, whose proof is not valid for a client. */
 	channel_pair_begin(&p, 1);
 	assert_int_equal(channel_pair_to_server(&p, 1000, &e), 0);
 	s = channel_pair_make(CHANNEL_SERVER, channel_pair_key, 9, &answer);
@@ -139,7 +139,7 @@ static void what_is_sent_back_is_not_taken(void **state)
 	channel_free(s);
 	channel_pair_end(&p);
 
-	/* A record to who wrote it. */
+	/* The server receives its own record. */
 	channel_pair_open(&p, 1, 1000);
 	channel_encrypt(p.server, span_str("transfer 100"), &p.to_client);
 	assert_int_equal(
@@ -171,7 +171,7 @@ static void expect_refused(const char *order, const char *passes)
 	    -1);
 	assert_int_equal(e.code, EBADMSG);
 	assert_bytes(&p.server_plain, passes);
-	/* It is over, whatever comes. */
+	/* After an error, the channel also rejects all later input. */
 	buf_clear(&wire);
 	channel_encrypt(p.client, span_str("d"), &wire);
 	e.code = 0;
@@ -205,7 +205,7 @@ static void no_bit_of_a_record_may_change(void **state)
 		channel_encrypt(p.client, span_str("x"), &p.to_server);
 		p.to_server.data[bit / 8] ^= (char)(1 << bit % 8);
 		r = channel_pair_to_server(&p, 1000, &e);
-		/* A length that is greater now has to be awaited first. */
+		/* If the flip increased the length, the error comes only after that many bytes. */
 		if (r == 0) {
 			assert_true(bit < 16 && channel_has_partial_input(p.server));
 			buf_reserve(&p.to_server, 70000);
@@ -220,7 +220,7 @@ static void no_bit_of_a_record_may_change(void **state)
 	}
 }
 
-static void nothing_comes_after_the_end(void **state)
+static void data_after_the_final_record_is_rejected(void **state)
 {
 	struct channel_pair p;
 	struct err e;
@@ -240,10 +240,10 @@ int main(void)
 	    cmocka_unit_test(no_bit_of_a_handshake_may_change),
 	    cmocka_unit_test(a_cut_at_any_byte_is_no_end),
 	    cmocka_unit_test(a_recorded_conversation_cannot_be_held_again),
-	    cmocka_unit_test(what_is_sent_back_is_not_taken),
+	    cmocka_unit_test(reflected_messages_are_rejected),
 	    cmocka_unit_test(records_come_once_and_in_order),
 	    cmocka_unit_test(no_bit_of_a_record_may_change),
-	    cmocka_unit_test(nothing_comes_after_the_end),
+	    cmocka_unit_test(data_after_the_final_record_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

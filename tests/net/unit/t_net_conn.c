@@ -1,6 +1,6 @@
 /*
- * Connections of net/conn, by clients that behave and clients that do not.  All of it is done
- * twice, in plain and with the cluster key: what is above a seal does not see it.
+ * Tests the HTTP server's connections with well-behaved and misbehaving clients.  All tests run
+ * twice, unencrypted and with the cluster key, because encryption must not change the behavior.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,7 +16,7 @@
 
 #define GET_OF(path) "GET " path " HTTP/1.1\r\nHost: a\r\n\r\n"
 
-static const unsigned char *key; /* of the clients of this round */
+static const unsigned char *key; /* the clients' key in this round, or NULL */
 
 static void begin(struct conn_world *w)
 {
@@ -58,7 +58,7 @@ static void a_connection_serves_many_requests(void **state)
 	conn_world_send(&w, 0, "GET /last HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
 	conn_world_until(&w, ended(&w, 0));
 	assert_true(conn_world_has_received(&w, 0, "\r\n\r\n/last"));
-	/* An end, and no cut. */
+	/* The channel was closed cleanly, not truncated. */
 	assert_true(key == NULL || channel_has_ended(w.clients[0].seal));
 	conn_world_end(&w);
 }
@@ -81,8 +81,11 @@ static void pipelined_requests_are_answered_in_order(void **state)
 	conn_world_end(&w);
 }
 
-/* Who sends on while he waits is read no more at some time, and loses nothing by it. */
-static void a_flood_behind_a_call_has_to_wait(void **state)
+/*
+ * If a client keeps sending while its request is pending, the server stops reading, but loses no
+ * request.
+ */
+static void requests_after_a_pending_call_get_backpressure(void **state)
 {
 	struct conn_world w = {.tcp = false};
 	struct http_server_stat stat;
@@ -96,7 +99,7 @@ static void a_flood_behind_a_call_has_to_wait(void **state)
 	for (size_t i = 0; i < n; i++)
 		conn_world_send(&w, 0, GET_OF("/x"));
 	conn_world_poll(&w);
-	/* All that can move has moved when a turn changes nothing. */
+	/* The buffers are full once an iteration of the loop sends nothing more. */
 	while (w.clients[0].out.len < left) {
 		left = w.clients[0].out.len;
 		conn_world_poll(&w);
@@ -110,15 +113,15 @@ static void a_flood_behind_a_call_has_to_wait(void **state)
 	conn_world_end(&w);
 }
 
-/* ---- Clients that take their time. */
+/* ---- Slow clients. */
 
-static void a_slow_head_is_ended(void **state)
+static void slow_request_head_times_out(void **state)
 {
 	struct conn_world w = {.cfg.head_ms = 100};
 
 	(void)state;
 	begin(&w);
-	/* Alive all the time, and no further. */
+	/* The client keeps sending, but never completes the head. */
 	conn_world_send(&w, 0, "GET / HTTP/1.1\r\n");
 	conn_world_set_timeout(&w, true);
 	while (!ended(&w, 0)) {
@@ -132,7 +135,7 @@ static void a_slow_head_is_ended(void **state)
 	conn_world_end(&w);
 }
 
-static void a_slow_body_is_ended(void **state)
+static void slow_request_body_times_out(void **state)
 {
 	struct conn_world w = {.cfg.body_ms = 100};
 
@@ -145,7 +148,7 @@ static void a_slow_body_is_ended(void **state)
 	conn_world_end(&w);
 }
 
-static void an_idle_connection_is_closed_without_a_word(void **state)
+static void idle_connection_is_closed_without_a_reply(void **state)
 {
 	struct conn_world w = {.cfg = {.idle_ms = 500, .head_ms = 100}};
 
@@ -153,7 +156,7 @@ static void an_idle_connection_is_closed_without_a_word(void **state)
 	begin(&w);
 	conn_world_until(&w, ended(&w, 0));
 	assert_int_equal(w.clients[0].got.len, 0);
-	/* After an answer the time begins anew. */
+	/* The idle timeout starts again after a reply. */
 	assert_true(conn_world_connect(&w, 0, key));
 	conn_world_send(&w, 0, GET_OF("/x"));
 	conn_world_until(&w, ended(&w, 0));
@@ -161,8 +164,8 @@ static void an_idle_connection_is_closed_without_a_word(void **state)
 	conn_world_end(&w);
 }
 
-/* A call has no deadline of the connection: its daemon has one. */
-static void a_call_may_wait_longer_than_all_deadlines(void **state)
+/* The timeouts of a connection do not apply to a pending call.  The daemon limits that wait. */
+static void pending_call_outlasts_all_connection_timeouts(void **state)
 {
 	struct conn_world w = {.cfg = {.idle_ms = 500, .head_ms = 500, .body_ms = 500}};
 
@@ -171,7 +174,7 @@ static void a_call_may_wait_longer_than_all_deadlines(void **state)
 	assert_true(conn_world_connect(&w, 1, key));
 	conn_world_send(&w, 0, GET_OF("/later"));
 	conn_world_until(&w, w.waiting == 1);
-	/* One that came later is over. */
+	/* Wait until a connection that was opened later has timed out. */
 	assert_true(conn_world_connect(&w, 2, key));
 	conn_world_until(&w, ended(&w, 1) && ended(&w, 2));
 	assert_false(ended(&w, 0));
@@ -180,7 +183,7 @@ static void a_call_may_wait_longer_than_all_deadlines(void **state)
 	conn_world_end(&w);
 }
 
-static void who_does_not_read_his_answer_is_reset(void **state)
+static void client_that_does_not_read_its_reply_is_reset(void **state)
 {
 	static char large[16 << 20];
 	struct conn_world w = {.tcp = true, .cfg.body_ms = 100};
@@ -196,16 +199,16 @@ static void who_does_not_read_his_answer_is_reset(void **state)
 		conn_world_turn(&w);
 		http_server_get_stat(w.server, &s);
 	}
-	/* What it may still read is not all. */
+	/* The client can read only a part of the reply. */
 	w.clients[0].deaf = false;
 	conn_world_until(&w, ended(&w, 0));
 	assert_true(w.clients[0].reset && w.clients[0].got.len < sizeof(large));
 	conn_world_end(&w);
 }
 
-/* ---- Clients that leave. */
+/* ---- Clients that disconnect. */
 
-static void a_client_that_hangs_up_is_gone(void **state)
+static void disconnect_cancels_the_pending_call(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -229,7 +232,7 @@ static void a_client_that_hangs_up_is_gone(void **state)
 	conn_world_end(&w);
 }
 
-static void at_the_end_calls_are_gone(void **state)
+static void closing_the_server_cancels_pending_calls(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -241,7 +244,7 @@ static void at_the_end_calls_are_gone(void **state)
 	assert_int_equal(w.gone, 1);
 }
 
-static void a_drain_finishes_what_was_begun(void **state)
+static void drain_finishes_pending_calls_and_refuses_new_clients(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -262,10 +265,10 @@ static void a_drain_finishes_what_was_begun(void **state)
 	conn_world_end(&w);
 }
 
-/* ---- Limits, and bytes that are no requests. */
+/* ---- Limits and malformed requests. */
 
-/* Whatever came before it, a request that cannot be trusted is the last one. */
-static void what_is_no_request_is_refused_and_ends_it(void **state)
+/* A malformed request closes the connection, so that no later request is served. */
+static void malformed_request_is_rejected_and_closes_the_connection(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -290,7 +293,7 @@ static void what_is_no_request_is_refused_and_ends_it(void **state)
 	conn_world_end(&w);
 }
 
-static void sizes_are_limited(void **state)
+static void oversized_head_or_body_is_rejected(void **state)
 {
 	static char value[100 << 10];
 	struct conn_world w = {.cfg.limits.body_max = 10};
@@ -313,9 +316,9 @@ static void sizes_are_limited(void **state)
 	conn_world_end(&w);
 }
 
-/* ---- Answers. */
+/* ---- Replies. */
 
-static void an_answer_may_come_in_pieces(void **state)
+static void reply_can_be_streamed_in_chunks(void **state)
 {
 	struct conn_world w = {.tcp = false};
 	const struct http_server_reply a = {.status = 200, .body = {"one", 3}};
@@ -333,7 +336,7 @@ static void an_answer_may_come_in_pieces(void **state)
 	conn_world_until(&w, conn_world_has_received(&w, 0, "0\r\n\r\nHTTP/1.1 200 OK"));
 	assert_true(conn_world_has_received(&w, 0, "/next"));
 
-	/* One that is broken off has no end. */
+	/* An aborted reply has no final chunk. */
 	conn_world_send(&w, 0, GET_OF("/later"));
 	conn_world_until(&w, w.waiting == 2);
 	http_call_begin(w.calls[1], &a);
@@ -345,7 +348,7 @@ static void an_answer_may_come_in_pieces(void **state)
 	conn_world_end(&w);
 }
 
-static void an_old_client_gets_a_stream_and_its_end(void **state)
+static void http_1_0_client_gets_a_stream_that_ends_with_the_connection(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -362,7 +365,7 @@ static void an_old_client_gets_a_stream_and_its_end(void **state)
 	conn_world_end(&w);
 }
 
-static void who_asks_is_told_to_continue(void **state)
+static void expect_header_gets_100_continue(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -377,7 +380,7 @@ static void who_asks_is_told_to_continue(void **state)
 	conn_world_end(&w);
 }
 
-static void a_head_has_no_body(void **state)
+static void reply_to_head_has_no_body(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -390,7 +393,7 @@ static void a_head_has_no_body(void **state)
 	conn_world_end(&w);
 }
 
-static void a_connection_without_memory_is_taken_later(void **state)
+static void connection_is_accepted_later_after_an_allocation_failure(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -419,22 +422,22 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_connection_serves_many_requests),
 	    cmocka_unit_test(pipelined_requests_are_answered_in_order),
-	    cmocka_unit_test(a_flood_behind_a_call_has_to_wait),
-	    cmocka_unit_test(a_slow_head_is_ended),
-	    cmocka_unit_test(a_slow_body_is_ended),
-	    cmocka_unit_test(an_idle_connection_is_closed_without_a_word),
-	    cmocka_unit_test(a_call_may_wait_longer_than_all_deadlines),
-	    cmocka_unit_test(who_does_not_read_his_answer_is_reset),
-	    cmocka_unit_test(a_client_that_hangs_up_is_gone),
-	    cmocka_unit_test(at_the_end_calls_are_gone),
-	    cmocka_unit_test(a_drain_finishes_what_was_begun),
-	    cmocka_unit_test(what_is_no_request_is_refused_and_ends_it),
-	    cmocka_unit_test(sizes_are_limited),
-	    cmocka_unit_test(an_answer_may_come_in_pieces),
-	    cmocka_unit_test(an_old_client_gets_a_stream_and_its_end),
-	    cmocka_unit_test(who_asks_is_told_to_continue),
-	    cmocka_unit_test(a_head_has_no_body),
-	    cmocka_unit_test(a_connection_without_memory_is_taken_later),
+	    cmocka_unit_test(requests_after_a_pending_call_get_backpressure),
+	    cmocka_unit_test(slow_request_head_times_out),
+	    cmocka_unit_test(slow_request_body_times_out),
+	    cmocka_unit_test(idle_connection_is_closed_without_a_reply),
+	    cmocka_unit_test(pending_call_outlasts_all_connection_timeouts),
+	    cmocka_unit_test(client_that_does_not_read_its_reply_is_reset),
+	    cmocka_unit_test(disconnect_cancels_the_pending_call),
+	    cmocka_unit_test(closing_the_server_cancels_pending_calls),
+	    cmocka_unit_test(drain_finishes_pending_calls_and_refuses_new_clients),
+	    cmocka_unit_test(malformed_request_is_rejected_and_closes_the_connection),
+	    cmocka_unit_test(oversized_head_or_body_is_rejected),
+	    cmocka_unit_test(reply_can_be_streamed_in_chunks),
+	    cmocka_unit_test(http_1_0_client_gets_a_stream_that_ends_with_the_connection),
+	    cmocka_unit_test(expect_header_gets_100_continue),
+	    cmocka_unit_test(reply_to_head_has_no_body),
+	    cmocka_unit_test(connection_is_accepted_later_after_an_allocation_failure),
 	};
 	int plain = cmocka_run_group_tests_name("plain", tests, NULL, NULL);
 

@@ -1,6 +1,6 @@
 /*
- * How those who have shown no right to a server of net/conn make room for those who have, in plain
- * and with the cluster key.
+ * Tests how the HTTP server drops unauthenticated clients to make room for authenticated clients.
+ * All tests run unencrypted and with the cluster key.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,7 +14,7 @@
 
 #define GET_OF(path) "GET " path " HTTP/1.1\r\nHost: a\r\n\r\n"
 
-static const unsigned char *key; /* of the clients of this round */
+static const unsigned char *key; /* the clients' key in this round, or NULL */
 
 static void begin(struct conn_world *w)
 {
@@ -44,7 +44,7 @@ static void ask(struct conn_world *w, int i, const char *request, const char *an
 	conn_world_until(w, conn_world_has_received(w, i, answer));
 }
 
-static void too_many_connections_are_turned_away(void **state)
+static void connection_over_the_limit_gets_503(void **state)
 {
 	struct conn_world w = {.tcp = true, .cfg.connections_max = 2};
 
@@ -56,7 +56,7 @@ static void too_many_connections_are_turned_away(void **state)
 	assert_true(conn_world_connect(&w, 2, NULL));
 	conn_world_until(&w, ended(&w, 2));
 	assert_true(conn_world_has_received(&w, 2, "HTTP/1.1 503 "));
-	/* The others go on, and there is room again when one leaves. */
+	/* The other connections still work, and a new client is accepted after a disconnect. */
 	ask(&w, 1, GET_OF("/y"), "/y");
 	conn_world_hang_up(&w, 0);
 	wait_for_connections(&w, 1);
@@ -65,8 +65,11 @@ static void too_many_connections_are_turned_away(void **state)
 	conn_world_end(&w);
 }
 
-/* Silent, in the midst of a head, or served what is open to all: the oldest of them goes first. */
-static void strangers_make_room_for_those_who_may(void **state)
+/*
+ * An anonymous client may be silent, be in the middle of a head, or have used a public path.  The
+ * oldest is dropped first.
+ */
+static void anonymous_clients_are_dropped_for_authenticated_clients(void **state)
 {
 	struct conn_world w = {.tcp = true, .cfg.connections_max = 4};
 
@@ -88,7 +91,7 @@ static void strangers_make_room_for_those_who_may(void **state)
 	conn_world_end(&w);
 }
 
-static void a_stranger_without_a_request_does_not_idle(void **state)
+static void anonymous_client_without_a_request_gets_the_head_timeout(void **state)
 {
 	struct conn_world w = {.tcp = true, .cfg.head_ms = 100};
 
@@ -102,7 +105,7 @@ static void a_stranger_without_a_request_does_not_idle(void **state)
 }
 
 /* Each reply is written before the next request is handled, until the socket is full. */
-static void answers_that_a_stranger_does_not_read_are_few(void **state)
+static void unread_replies_to_an_anonymous_client_are_bounded(void **state)
 {
 	struct conn_world w = {.tcp = true};
 	const uint64_t count = 200000;
@@ -136,7 +139,7 @@ static void answers_that_a_stranger_does_not_read_are_few(void **state)
 	conn_world_end(&w);
 }
 
-static void a_body_that_may_not_come_is_not_taken(void **state)
+static void forbidden_request_is_rejected_before_its_body(void **state)
 {
 	static char body[4 << 20];
 	struct conn_world w = {.cfg.limits.body_max = sizeof(body)};
@@ -154,7 +157,7 @@ static void a_body_that_may_not_come_is_not_taken(void **state)
 		if (i == 0)
 			ask(&w, 0, body, "/allowed");
 	}
-	/* It has heard why before it has sent anything. */
+	/* The client gets the error before it has sent any of the body. */
 	conn_world_until(&w, conn_world_has_received(&w, 0, "HTTP/1.1 403 "));
 	assert_true(conn_world_has_received(&w, 0, "Connection: close"));
 	conn_world_send(&w, 0, GET_OF("/smuggled"));
@@ -173,11 +176,11 @@ static int with_key(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(too_many_connections_are_turned_away),
-	    cmocka_unit_test(strangers_make_room_for_those_who_may),
-	    cmocka_unit_test(a_stranger_without_a_request_does_not_idle),
-	    cmocka_unit_test(answers_that_a_stranger_does_not_read_are_few),
-	    cmocka_unit_test(a_body_that_may_not_come_is_not_taken),
+	    cmocka_unit_test(connection_over_the_limit_gets_503),
+	    cmocka_unit_test(anonymous_clients_are_dropped_for_authenticated_clients),
+	    cmocka_unit_test(anonymous_client_without_a_request_gets_the_head_timeout),
+	    cmocka_unit_test(unread_replies_to_an_anonymous_client_are_bounded),
+	    cmocka_unit_test(forbidden_request_is_rejected_before_its_body),
 	};
 	int plain = cmocka_run_group_tests_name("plain", tests, NULL, NULL);
 

@@ -23,7 +23,7 @@ static void begin_world_with_key(struct conn_world *w)
 	conn_world_begin(w);
 }
 
-static void plain_and_sealed_share_a_port(void **state)
+static void plain_and_encrypted_clients_share_a_port(void **state)
 {
 	struct conn_world w = {.tcp = true};
 
@@ -41,7 +41,7 @@ static void plain_and_sealed_share_a_port(void **state)
 	conn_world_end(&w);
 }
 
-static void another_key_gets_nothing_through(void **state)
+static void client_with_the_wrong_key_is_rejected(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -57,7 +57,7 @@ static void another_key_gets_nothing_through(void **state)
 	conn_world_end(&w);
 }
 
-static void a_server_without_a_key_says_so(void **state)
+static void encrypted_client_gets_an_error_from_a_server_without_a_key(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -70,7 +70,7 @@ static void a_server_without_a_key_says_so(void **state)
 	conn_world_end(&w);
 }
 
-static void a_hello_that_stops_is_ended(void **state)
+static void incomplete_hello_times_out(void **state)
 {
 	static const char hello[] = "\xf5shoal\0\1and no more than this";
 	struct conn_world w = {.cfg.head_ms = 100};
@@ -86,7 +86,7 @@ static void a_hello_that_stops_is_ended(void **state)
 	conn_world_end(&w);
 }
 
-static void junk_behind_the_first_byte_is_hung_up_on(void **state)
+static void invalid_hello_closes_the_connection(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -101,8 +101,8 @@ static void junk_behind_the_first_byte_is_hung_up_on(void **state)
 	conn_world_end(&w);
 }
 
-/* All that a client with the key has sent, by somebody who has recorded it. */
-static void a_recorded_request_is_not_done_again(void **state)
+/* An eavesdropper replays everything that a client with the key has sent. */
+static void replayed_request_is_not_executed(void **state)
 {
 	struct conn_world w = {.tcp = false};
 	struct buf recorded;
@@ -120,7 +120,7 @@ static void a_recorded_request_is_not_done_again(void **state)
 	conn_world_until(&w, w.clients[1].ended);
 	assert_int_equal(w.bad_seal_code, EBADMSG);
 	assert_int_equal(w.requests, 1);
-	/* The connection that it was taken from does not take it again either. */
+	/* The original connection also rejects the replayed record. */
 	conn_world_send_raw(&w, 0, (struct span){recorded.data + 72 + 32, recorded.len - 72 - 32});
 	conn_world_until(&w, w.clients[0].ended);
 	assert_int_equal(w.bad_seals, 2);
@@ -129,7 +129,7 @@ static void a_recorded_request_is_not_done_again(void **state)
 	conn_world_end(&w);
 }
 
-static void a_bad_record_ends_a_call(void **state)
+static void invalid_record_cancels_the_pending_call(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -139,7 +139,9 @@ static void a_bad_record_ends_a_call(void **state)
 	conn_world_send(&w, 0, GET_OF("/later"));
 	conn_world_until(&w, w.waiting == 1);
 	conn_world_send_raw(&w, 0, span_str("\1 is the length of a record of junk"));
-	/* A length of 1 + 32 * 256: all of it has to come. */
+	/*
+	 * The first two bytes encode a length of 1 + 32 * 256, and the whole record has to arrive.
+	 */
 	for (int i = 0; i < 300; i++)
 		conn_world_send_raw(&w, 0, span_str("and this is the rest of it, also junk"));
 	conn_world_until(&w, w.gone == 1 && w.clients[0].ended);
@@ -150,7 +152,7 @@ static void a_bad_record_ends_a_call(void **state)
 #define PUT_OF(path) "PUT " path " HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\n"
 
 /* Clients 0 to 4 have the old key, and 5 has the new one. */
-static void who_has_a_removed_key_is_out(void **state)
+static void clients_with_a_removed_key_are_disconnected(void **state)
 {
 	unsigned char key[CRYPT_KEY_LEN];
 	unsigned char other[CRYPT_KEY_LEN];
@@ -180,7 +182,7 @@ static void who_has_a_removed_key_is_out(void **state)
 	assert_int_equal(http_server_key_use(w.server, 0).connections, 5);
 	conn_world_until(&w, w.clients[0].ended && w.clients[1].ended && w.clients[4].ended);
 	assert_int_equal(w.gone, 1);
-	/* A request that changes something gets its answer, and is the last. */
+	/* A write in progress still gets its reply, and the connection then closes. */
 	conn_world_reply(&w, 1, "done");
 	conn_world_send(&w, 3, "dy" GET_OF("/more"));
 	conn_world_until(&w, w.clients[2].ended && w.clients[3].ended);
@@ -196,7 +198,7 @@ static void who_has_a_removed_key_is_out(void **state)
 	conn_world_end(&w);
 }
 
-static void a_change_that_is_not_done_in_time_does_not_keep_a_removed_key_in(void **state)
+static void unfinished_write_does_not_keep_a_removed_key_connected(void **state)
 {
 	unsigned char key[CRYPT_KEY_LEN];
 	struct conn_world w = {.cfg = {.key = key}};
@@ -220,15 +222,15 @@ static void a_change_that_is_not_done_in_time_does_not_keep_a_removed_key_in(voi
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(plain_and_sealed_share_a_port),
-	    cmocka_unit_test(another_key_gets_nothing_through),
-	    cmocka_unit_test(a_server_without_a_key_says_so),
-	    cmocka_unit_test(a_hello_that_stops_is_ended),
-	    cmocka_unit_test(junk_behind_the_first_byte_is_hung_up_on),
-	    cmocka_unit_test(a_recorded_request_is_not_done_again),
-	    cmocka_unit_test(a_bad_record_ends_a_call),
-	    cmocka_unit_test(who_has_a_removed_key_is_out),
-	    cmocka_unit_test(a_change_that_is_not_done_in_time_does_not_keep_a_removed_key_in),
+	    cmocka_unit_test(plain_and_encrypted_clients_share_a_port),
+	    cmocka_unit_test(client_with_the_wrong_key_is_rejected),
+	    cmocka_unit_test(encrypted_client_gets_an_error_from_a_server_without_a_key),
+	    cmocka_unit_test(incomplete_hello_times_out),
+	    cmocka_unit_test(invalid_hello_closes_the_connection),
+	    cmocka_unit_test(replayed_request_is_not_executed),
+	    cmocka_unit_test(invalid_record_cancels_the_pending_call),
+	    cmocka_unit_test(clients_with_a_removed_key_are_disconnected),
+	    cmocka_unit_test(unfinished_write_does_not_keep_a_removed_key_connected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -15,7 +15,7 @@
 
 struct seen_frame {
 	struct buf types, payloads;
-	unsigned stop_at; /* 0: never */
+	unsigned stop_at; /* stop after this many frames; 0 means never */
 };
 
 static bool take(void *ctx, uint8_t type, struct span payload)
@@ -33,8 +33,7 @@ static void seen_done(struct seen_frame *s)
 	buf_done(&s->payloads);
 }
 
-/* However the bytes are cut, the same frames come. */
-static void frames_come_in_any_pieces(void **state)
+static void frames_are_the_same_however_the_input_is_split(void **state)
 {
 	uint64_t random = seeded();
 	struct buf all = {0};
@@ -62,7 +61,7 @@ static void frames_come_in_any_pieces(void **state)
 	buf_done(&all);
 }
 
-static void nothing_comes_after_a_stop(void **state)
+static void no_frame_is_delivered_after_a_stop(void **state)
 {
 	struct seen_frame s = {.stop_at = 1};
 	struct frame_reader r = {.max = 5, .on_frame = take, .ctx = &s};
@@ -79,8 +78,8 @@ static void nothing_comes_after_a_stop(void **state)
 	buf_done(&all);
 }
 
-/* Refused by the length alone, before the bytes are there. */
-static void lengths_are_limited(void **state)
+/* The frame is rejected on its length alone, before the payload arrives. */
+static void invalid_frame_length_is_rejected(void **state)
 {
 	const uint32_t bad[] = {0, 7, UINT32_MAX};
 
@@ -97,7 +96,7 @@ static void lengths_are_limited(void **state)
 	}
 }
 
-static void a_part_that_finds_no_memory_ends_the_link(void **state)
+static void allocation_failure_for_a_partial_frame_is_an_error(void **state)
 {
 	struct seen_frame s = {.stop_at = 0};
 	struct frame_reader r = {.max = 5, .on_frame = take, .ctx = &s};
@@ -116,10 +115,10 @@ static void a_part_that_finds_no_memory_ends_the_link(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(frames_come_in_any_pieces),
-	    cmocka_unit_test(nothing_comes_after_a_stop),
-	    cmocka_unit_test(lengths_are_limited),
-	    cmocka_unit_test(a_part_that_finds_no_memory_ends_the_link),
+	    cmocka_unit_test(frames_are_the_same_however_the_input_is_split),
+	    cmocka_unit_test(no_frame_is_delivered_after_a_stop),
+	    cmocka_unit_test(invalid_frame_length_is_rejected),
+	    cmocka_unit_test(allocation_failure_for_a_partial_frame_is_an_error),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

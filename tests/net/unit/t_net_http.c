@@ -30,8 +30,9 @@ static void same(struct span got, const char *want)
 }
 
 /*
- * Feed in pieces of `step` bytes until the message is complete: the status it is refused with, 0
- * when complete, 1 when it waits for more.  *ret_taken: the bytes of it.
+ * Feeds the bytes in chunks of `step` until the message is complete.  Returns the HTTP status if it
+ * is rejected, 0 if it is complete, or 1 if more input is needed.  *ret_taken is the number of
+ * bytes consumed.
  */
 static unsigned feed(struct http_in *in, struct span bytes, size_t step, size_t *ret_taken)
 {
@@ -40,7 +41,10 @@ static unsigned feed(struct http_in *in, struct span bytes, size_t step, size_t 
 
 	while (at < bytes.len && !http_in_is_complete(in)) {
 		size_t n = bytes.len - at < step ? bytes.len - at : step;
-		/* In memory of its own, so that nothing of it is kept. */
+		/*
+		 * Each chunk is a temporary copy, so that a pointer that the parser keeps is
+		 * detected.
+		 */
 		char *copy = malloc(n > 0 ? n : 1);
 		ssize_t taken;
 
@@ -67,7 +71,7 @@ static unsigned refused_by(struct span bytes, const struct http_limits *limits, 
 	return status;
 }
 
-static void what_a_request_may_not_be(void **state)
+static void malformed_requests_get_the_expected_status(void **state)
 {
 	static const size_t steps[] = {1, 2, 7, SIZE_MAX};
 
@@ -83,7 +87,10 @@ static void what_a_request_may_not_be(void **state)
 	}
 }
 
-/* "GET /xx HTTP/1.1", `headers` headers of `width` bytes in all, and the end. */
+/*
+ * Builds a GET request with a target of `target` bytes, and `headers` headers of `width` bytes
+ * each.
+ */
 static struct span large(struct buf *b, size_t target, size_t headers, size_t width)
 {
 	buf_clear(b);
@@ -102,7 +109,7 @@ static struct span large(struct buf *b, size_t target, size_t headers, size_t wi
 	return (struct span){b->data, b->len};
 }
 
-static void a_head_has_its_limits(void **state)
+static void head_size_and_header_count_are_limited(void **state)
 {
 	const struct http_limits exact = {.head_max =
 	                                      sizeof("GET /aa HTTP/1.1\r\nHost: a\r\n\r\n") - 1};
@@ -125,7 +132,7 @@ static void a_head_has_its_limits(void **state)
 	buf_done(&b);
 }
 
-static void a_body_has_its_limit(void **state)
+static void body_size_is_limited(void **state)
 {
 	const struct http_limits five = {.body_max = 5};
 
@@ -142,7 +149,7 @@ static void a_body_has_its_limit(void **state)
 	}
 }
 
-static void what_is_beside_chunks_has_a_limit(void **state)
+static void chunk_extensions_and_trailers_are_limited(void **state)
 {
 	struct buf b = {0};
 
@@ -159,7 +166,7 @@ static void what_is_beside_chunks_has_a_limit(void **state)
 	buf_done(&b);
 }
 
-static void the_parts_of_a_request(void **state)
+static void request_is_parsed_into_its_parts(void **state)
 {
 	static const char text[] =
 	    "POST /\xc3\xbc?b=\xff HTTP/1.1\r\nHost:  x:1  \r\nEMPTY:\r\nTwo: 1\r\ntwo: 2\r\n"
@@ -192,7 +199,7 @@ static void the_parts_of_a_request(void **state)
 	}
 }
 
-static void whether_a_connection_stays(void **state)
+static void keep_alive_and_upgrade_are_detected(void **state)
 {
 	static const struct {
 		bool keeps, upgrades;
@@ -218,7 +225,7 @@ static void whether_a_connection_stays(void **state)
 	}
 }
 
-/* A response, and whether the end of the stream is its end. */
+/* Parses a response.  needs_end says whether only the end of the stream completes it. */
 static void response(struct span bytes, bool no_body, bool needs_end, const char *body)
 {
 	struct http_in *in = http_in_new(HTTP_RESPONSES, NULL);
@@ -236,7 +243,7 @@ static void response(struct span bytes, bool no_body, bool needs_end, const char
 	http_in_free(in);
 }
 
-static void the_end_of_a_response(void **state)
+static void end_of_a_response_is_detected(void **state)
 {
 	struct http_in *in = http_in_new(HTTP_RESPONSES, NULL);
 	size_t taken;
@@ -251,7 +258,7 @@ static void the_end_of_a_response(void **state)
 	response(TEXT("HTTP/1.1 304 Not Modified\r\nContent-Length: 2\r\n\r\n"), false, false, "");
 	response(TEXT("HTTP/1.1 204 No Content\r\n\r\n"), false, false, "");
 	response(TEXT("HTTP/1.1 100 Continue\r\n\r\n"), false, false, "");
-	/* A short one is told. */
+	/* A truncated response is an error. */
 	assert_int_equal(feed(in, TEXT("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\na"), 9, &taken),
 	                 WAITS);
 	assert_int_equal(http_in_status(in), 200);
@@ -259,7 +266,7 @@ static void the_end_of_a_response(void **state)
 	http_in_free(in);
 }
 
-static void a_status_line_is_checked(void **state)
+static void invalid_status_line_is_rejected(void **state)
 {
 	static const char *const bad[] = {"HTTP/1.1 20 OK\r\n\r\n", "RTSP/1.0 200 OK\r\n\r\n"};
 
@@ -273,7 +280,7 @@ static void a_status_line_is_checked(void **state)
 	}
 }
 
-static void a_fold_in_a_response_is_spaces(void **state)
+static void folded_response_header_is_joined_with_spaces(void **state)
 {
 	const struct span folded = TEXT("HTTP/1.1 200 OK\r\nA: one\r\n two\r\n\t3\r\n \r\n"
 	                                "Content-Length:\r\n 2\r\n\r\nab");
@@ -287,14 +294,14 @@ static void a_fold_in_a_response_is_spaces(void **state)
 		same(http_in_header(in, "A"), "one   two  \t3");
 		same(http_in_body(in), "ab");
 		http_in_next(in);
-		/* The status line is no header. */
+		/* The status line cannot be folded. */
 		assert_int_equal(feed(in, TEXT("HTTP/1.1 200 OK\r\n A: b\r\n\r\n"), step, &taken),
 		                 400);
 		http_in_free(in);
 	}
 }
 
-static void a_stream_may_be_longer_than_memory(void **state)
+static void streamed_body_may_exceed_the_body_limit(void **state)
 {
 	const struct http_limits limits = {.body_max = 10};
 	static const char head[] = "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n";
@@ -313,7 +320,7 @@ static void a_stream_may_be_longer_than_memory(void **state)
 	http_in_free(in);
 }
 
-static void targets_and_queries(void **state)
+static void target_is_split_into_path_and_query(void **state)
 {
 	static const struct {
 		const char *target, *path, *query;
@@ -348,7 +355,7 @@ static void targets_and_queries(void **state)
 	assert_false(http_query_next(&query, &a, &b));
 }
 
-static void percent_codes(void **state)
+static void percent_encoding_and_decoding(void **state)
 {
 	static const char *const bad[] = {"%", "%4", "a%", "%4g", "%g4", "%%41", "%+1"};
 	struct buf b = {0};
@@ -379,7 +386,7 @@ static void percent_codes(void **state)
 	buf_done(&c);
 }
 
-static void what_is_written(void **state)
+static void messages_are_written_in_the_expected_format(void **state)
 {
 	const struct http_field f = {TEXT("X"), TEXT("y")};
 	struct buf b = {0};
@@ -407,8 +414,8 @@ static void what_is_written(void **state)
 	buf_done(&b);
 }
 
-/* What is written is read as it was, in any pieces. */
-static void a_round_trip(void **state)
+/* A written request parses to the same contents, however it is split. */
+static void random_requests_survive_a_round_trip(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf b = {0};
@@ -446,20 +453,20 @@ static void a_round_trip(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(what_a_request_may_not_be),
-	    cmocka_unit_test(a_head_has_its_limits),
-	    cmocka_unit_test(a_body_has_its_limit),
-	    cmocka_unit_test(what_is_beside_chunks_has_a_limit),
-	    cmocka_unit_test(the_parts_of_a_request),
-	    cmocka_unit_test(whether_a_connection_stays),
-	    cmocka_unit_test(the_end_of_a_response),
-	    cmocka_unit_test(a_status_line_is_checked),
-	    cmocka_unit_test(a_fold_in_a_response_is_spaces),
-	    cmocka_unit_test(a_stream_may_be_longer_than_memory),
-	    cmocka_unit_test(targets_and_queries),
-	    cmocka_unit_test(percent_codes),
-	    cmocka_unit_test(what_is_written),
-	    cmocka_unit_test(a_round_trip),
+	    cmocka_unit_test(malformed_requests_get_the_expected_status),
+	    cmocka_unit_test(head_size_and_header_count_are_limited),
+	    cmocka_unit_test(body_size_is_limited),
+	    cmocka_unit_test(chunk_extensions_and_trailers_are_limited),
+	    cmocka_unit_test(request_is_parsed_into_its_parts),
+	    cmocka_unit_test(keep_alive_and_upgrade_are_detected),
+	    cmocka_unit_test(end_of_a_response_is_detected),
+	    cmocka_unit_test(invalid_status_line_is_rejected),
+	    cmocka_unit_test(folded_response_header_is_joined_with_spaces),
+	    cmocka_unit_test(streamed_body_may_exceed_the_body_limit),
+	    cmocka_unit_test(target_is_split_into_path_and_query),
+	    cmocka_unit_test(percent_encoding_and_decoding),
+	    cmocka_unit_test(messages_are_written_in_the_expected_format),
+	    cmocka_unit_test(random_requests_survive_a_round_trip),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* http_date: what strftime(3) writes is read, and nothing else. */
+/* http_date: parses HTTP dates, as strftime(3) writes them, and rejects other text. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,7 +13,7 @@
 #include "net/http/http_date.h"
 #include "seeded.h"
 
-static void any_second_is_read(void **state)
+static void random_dates_from_strftime_are_parsed(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -76,7 +76,7 @@ static void other_texts_are_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(any_second_is_read),
+	    cmocka_unit_test(random_dates_from_strftime_are_parsed),
 	    cmocka_unit_test(obsolete_formats_are_read),
 	    cmocka_unit_test(other_texts_are_refused),
 	};

@@ -1,4 +1,4 @@
-/* httpc: connections that are kept, lost and refused, and what is known of a request then. */
+/* httpc: kept-alive, lost and refused connections, and the outcome that a request then reports. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -31,8 +31,8 @@ static void a_connection_serves_many_calls(void **state)
 	script_server_done(&s);
 }
 
-/* Also for a write, of which no byte went out. */
-static void a_connection_that_ended_meanwhile_is_made_anew(void **state)
+/* This also holds for a write, because none of its bytes had been sent. */
+static void connection_closed_while_idle_is_reopened(void **state)
 {
 	START({{OK("1", "a")}, SCRIPT_CLOSE, false, NULL},
 	      {{OK("1", "b")}, SCRIPT_CLOSE, false, NULL});
@@ -44,7 +44,7 @@ static void a_connection_that_ended_meanwhile_is_made_anew(void **state)
 	script_server_done(&s);
 }
 
-static void a_read_is_sent_again_when_its_kept_connection_ends(void **state)
+static void read_is_retried_when_a_reused_connection_closes(void **state)
 {
 	START({{OK("1", "a")}, SCRIPT_READ, false, NULL},
 	      {{OK("1", "b")}, SCRIPT_CLOSE, false, NULL});
@@ -56,7 +56,7 @@ static void a_read_is_sent_again_when_its_kept_connection_ends(void **state)
 	script_server_done(&s);
 }
 
-static void a_write_is_sent_once(void **state)
+static void write_is_not_retried_when_the_connection_closes(void **state)
 {
 	START({{OK("1", "a")}, SCRIPT_READ, false, NULL},
 	      {{OK("1", "b")}, SCRIPT_CLOSE, false, NULL});
@@ -68,7 +68,7 @@ static void a_write_is_sent_once(void **state)
 	script_server_done(&s);
 }
 
-static void connection_close_is_kept(void **state)
+static void connection_is_not_reused_after_close_or_excess_data(void **state)
 {
 	START({{"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 1\r\n\r\na"},
 	       SCRIPT_LINGER,
@@ -80,14 +80,14 @@ static void connection_close_is_kept(void **state)
 
 	expect_http_reply(&k, make_put_request("/a", "x"), 200, "a");
 	expect_http_reply(&k, make_put_request("/b", "x"), 200, "to the end");
-	/* More than the answer has: no next answer is to be believed. */
+	/* The server sends more than Content-Length, so the connection cannot be reused. */
 	expect_http_reply(&k, make_put_request("/c", "x"), 200, "c");
 	expect_http_reply(&k, make_put_request("/d", "x"), 200, "d");
 	stop_server_and_client(&s, &k, 4);
 	script_server_done(&s);
 }
 
-/* ---- Answers in pieces. */
+/* ---- Streamed replies. */
 
 struct pieces {
 	char text[64];
@@ -107,7 +107,7 @@ static int take_piece(void *ctx, struct span data)
 
 #define CHUNKED "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
 
-static void pieces_are_handed_out_as_they_come(void **state)
+static void body_is_passed_to_the_callback_as_it_arrives(void **state)
 {
 	struct httpc_request r = make_get_request("/a");
 	struct pieces p = {.stop_at = 60};
@@ -123,14 +123,14 @@ static void pieces_are_handed_out_as_they_come(void **state)
 	expect_http_reply(&k, r, 200, "");
 	assert_int_equal(p.len, 10);
 	assert_memory_equal(p.text, "abcdefghij", 10);
-	/* What is no success is no piece. */
+	/* The body of an error reply is not passed to the callback. */
 	expect_http_reply(&k, r, 404, "no");
 	assert_int_equal(p.len, 10);
 	stop_server_and_client(&s, &k, 1);
 	script_server_done(&s);
 }
 
-static void what_was_handed_out_is_not_asked_for_again(void **state)
+static void partly_streamed_request_is_not_retried(void **state)
 {
 	struct httpc_request r = make_get_request("/a");
 	struct pieces p = {.stop_at = 60};
@@ -148,7 +148,7 @@ static void what_was_handed_out_is_not_asked_for_again(void **state)
 	script_server_done(&s);
 }
 
-static void what_comes_before_the_answer_is_passed(void **state)
+static void informational_replies_are_skipped(void **state)
 {
 	struct httpc_request head = make_get_request("/b");
 
@@ -166,9 +166,9 @@ static void what_comes_before_the_answer_is_passed(void **state)
 	script_server_done(&s);
 }
 
-/* ---- What goes wrong. */
+/* ---- Errors. */
 
-static void an_answer_that_breaks_off_is_none(void **state)
+static void truncated_reply_is_an_error(void **state)
 {
 	START({{"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf"}, SCRIPT_CLOSE, false, NULL},
 	      {{"HTTP/1.1 200 OK\r\nConte"}, SCRIPT_CLOSE, false, NULL},
@@ -181,7 +181,7 @@ static void an_answer_that_breaks_off_is_none(void **state)
 	script_server_done(&s);
 }
 
-static void what_is_no_http_is_said(void **state)
+static void non_http_or_oversized_reply_is_an_error(void **state)
 {
 	char big[5100] = "HTTP/1.1 200 OK\r\nContent-Length: 5000\r\n\r\n";
 
@@ -196,7 +196,7 @@ static void what_is_no_http_is_said(void **state)
 	script_server_done(&s);
 }
 
-static void silence_has_an_end(void **state)
+static void request_without_a_reply_times_out(void **state)
 {
 	struct httpc_request r = make_put_request("/a", "x");
 	int64_t before = clock_mono_ns();
@@ -205,13 +205,16 @@ static void silence_has_an_end(void **state)
 	r.deadline_ns = wait_deadline_ms(SHORT_MS);
 	expect_failure(&k, r, ETIMEDOUT, HTTPC_UNKNOWN);
 	assert_true(clock_mono_ns() - before >= SHORT_MS * CLOCK_NS_PER_MS);
-	/* A late answer to the first one would not be taken for this one's. */
+	/*
+	 * A new connection is used, so a late reply to the first request cannot be mistaken for
+	 * this.
+	 */
 	expect_http_reply(&k, make_put_request("/b", "x"), 200, "a");
 	stop_server_and_client(&s, &k, 2);
 	script_server_done(&s);
 }
 
-static void a_host_may_be_less_patient_with_than_the_call(void **state)
+static void per_host_timeout_applies_without_a_deadline(void **state)
 {
 	struct httpc_request r = make_get_request("/a");
 
@@ -225,7 +228,7 @@ static void a_host_may_be_less_patient_with_than_the_call(void **state)
 
 #define PATIENCE_MS 1000
 
-/* The next piece comes when the time of the first one is over. */
+/* Lets the server send the next piece only after the per-host timeout has passed. */
 static int take_late(void *ctx, struct span data)
 {
 	struct err e;
@@ -236,7 +239,7 @@ static int take_late(void *ctx, struct span data)
 	return 0;
 }
 
-static void a_host_may_take_long_while_it_answers(void **state)
+static void per_host_timeout_does_not_end_a_reply_in_progress(void **state)
 {
 	struct httpc_request r = make_get_request("/a");
 	sem_t go;
@@ -254,8 +257,8 @@ static void a_host_may_take_long_while_it_answers(void **state)
 	sem_destroy(&go);
 }
 
-/* The body is larger than what sockets hold, and nobody reads it. */
-static void an_answer_is_heard_while_the_body_goes_out(void **state)
+/* The body is larger than the socket buffers, and the server does not read it. */
+static void early_reply_is_read_while_the_body_is_being_sent(void **state)
 {
 	size_t size = (size_t)32 << 20;
 	struct httpc_request r = make_put_request("/a", "");
@@ -277,19 +280,19 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_connection_serves_many_calls),
-	    cmocka_unit_test(a_connection_that_ended_meanwhile_is_made_anew),
-	    cmocka_unit_test(a_read_is_sent_again_when_its_kept_connection_ends),
-	    cmocka_unit_test(a_write_is_sent_once),
-	    cmocka_unit_test(connection_close_is_kept),
-	    cmocka_unit_test(pieces_are_handed_out_as_they_come),
-	    cmocka_unit_test(what_was_handed_out_is_not_asked_for_again),
-	    cmocka_unit_test(what_comes_before_the_answer_is_passed),
-	    cmocka_unit_test(an_answer_that_breaks_off_is_none),
-	    cmocka_unit_test(what_is_no_http_is_said),
-	    cmocka_unit_test(silence_has_an_end),
-	    cmocka_unit_test(a_host_may_be_less_patient_with_than_the_call),
-	    cmocka_unit_test(a_host_may_take_long_while_it_answers),
-	    cmocka_unit_test(an_answer_is_heard_while_the_body_goes_out),
+	    cmocka_unit_test(connection_closed_while_idle_is_reopened),
+	    cmocka_unit_test(read_is_retried_when_a_reused_connection_closes),
+	    cmocka_unit_test(write_is_not_retried_when_the_connection_closes),
+	    cmocka_unit_test(connection_is_not_reused_after_close_or_excess_data),
+	    cmocka_unit_test(body_is_passed_to_the_callback_as_it_arrives),
+	    cmocka_unit_test(partly_streamed_request_is_not_retried),
+	    cmocka_unit_test(informational_replies_are_skipped),
+	    cmocka_unit_test(truncated_reply_is_an_error),
+	    cmocka_unit_test(non_http_or_oversized_reply_is_an_error),
+	    cmocka_unit_test(request_without_a_reply_times_out),
+	    cmocka_unit_test(per_host_timeout_applies_without_a_deadline),
+	    cmocka_unit_test(per_host_timeout_does_not_end_a_reply_in_progress),
+	    cmocka_unit_test(early_reply_is_read_while_the_body_is_being_sent),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

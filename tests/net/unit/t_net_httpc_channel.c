@@ -1,4 +1,4 @@
-/* httpc with the cluster key, to a server of net/conn that runs in a thread of its own. */
+/* Tests httpc with the cluster key against the HTTP server, which runs in its own thread. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -22,12 +22,12 @@ struct served {
 	struct http_server *server;
 	pthread_t thread;
 	uint16_t port;
-	/* Looked at when the thread has ended. */
+	/* These are read after the thread has ended. */
 	struct http_server_stat stat;
 	int sealed;
 };
 
-/* The body comes back; /last ends the connection, and /cut does so in the middle. */
+/* Echoes the body.  /last closes the connection after the reply, and /cut in the middle of it. */
 static void on_request(void *ctx, struct http_call *c)
 {
 	struct served *s = ctx;
@@ -93,7 +93,7 @@ static void stop_client_and_server(struct served *s, struct checked_client *k)
 	assert_int_equal(uv_loop_close(&s->loop), 0);
 }
 
-static void calls_are_sealed_on_one_connection(void **state)
+static void encrypted_requests_share_one_connection(void **state)
 {
 	static char large[500000];
 	struct served s;
@@ -111,7 +111,7 @@ static void calls_are_sealed_on_one_connection(void **state)
 	assert_int_equal(s.stat.accepted, 1);
 }
 
-static void an_end_is_told_from_a_cut(void **state)
+static void clean_close_is_distinguished_from_truncation(void **state)
 {
 	struct served s;
 	struct checked_client k = {.in = NULL};
@@ -121,12 +121,12 @@ static void an_end_is_told_from_a_cut(void **state)
 	client_open_port_with(&k, s.port, cluster_key);
 	expect_failure(&k, make_put_request("/cut", "half"), ECONNRESET, HTTPC_UNKNOWN);
 	expect_http_reply(&k, make_put_request("/last", "all"), 200, "all");
-	/* And nobody listens any more. */
+	/* The server no longer listens. */
 	expect_failure(&k, make_put_request("/x", ""), ECONNREFUSED, HTTPC_NOT_DONE);
 	stop_client_and_server(&s, &k);
 }
 
-static void another_key_does_nothing(void **state)
+static void request_with_the_wrong_key_is_not_executed(void **state)
 {
 	struct served s;
 	struct checked_client k = {.in = NULL};
@@ -140,7 +140,7 @@ static void another_key_does_nothing(void **state)
 	assert_int_equal(s.stat.requests, 0);
 }
 
-static void a_server_without_a_key_does_nothing(void **state)
+static void encrypted_request_to_a_server_without_a_key_is_not_executed(void **state)
 {
 	struct served s;
 	struct checked_client k = {.in = NULL};
@@ -156,10 +156,10 @@ static void a_server_without_a_key_does_nothing(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(calls_are_sealed_on_one_connection),
-	    cmocka_unit_test(an_end_is_told_from_a_cut),
-	    cmocka_unit_test(another_key_does_nothing),
-	    cmocka_unit_test(a_server_without_a_key_does_nothing),
+	    cmocka_unit_test(encrypted_requests_share_one_connection),
+	    cmocka_unit_test(clean_close_is_distinguished_from_truncation),
+	    cmocka_unit_test(request_with_the_wrong_key_is_not_executed),
+	    cmocka_unit_test(encrypted_request_to_a_server_without_a_key_is_not_executed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

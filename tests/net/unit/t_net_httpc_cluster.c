@@ -1,4 +1,7 @@
-/* httpc: answers of one cluster count, and two of them are refused before anything is done. */
+/*
+ * httpc: only replies from one cluster are accepted.  If the hosts belong to two clusters, a write
+ * fails before it is sent.
+ */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,7 +27,7 @@ struct cluster_world {
 	struct checked_client k;
 };
 
-/* Two hosts, the first of which is asked first. */
+/* Starts two hosts.  The client tries the first host first. */
 static void begin(struct cluster_world *w, const struct script *of_a, size_t count_a,
                   const struct script *of_b, size_t count_b, const char *cluster)
 {
@@ -37,7 +40,7 @@ static void begin(struct cluster_world *w, const struct script *of_a, size_t cou
 	client_open_cluster(&w->k, text, cluster);
 }
 
-/* Then what they were asked can be looked at. */
+/* Afterwards the requests that the hosts received can be inspected. */
 static void end(struct cluster_world *w)
 {
 	client_done(&w->k);
@@ -51,7 +54,7 @@ static void done(struct cluster_world *w)
 	script_server_done(&w->b);
 }
 
-static void a_read_is_asked_beside_the_look(void **state)
+static void read_is_sent_while_the_other_hosts_are_probed(void **state)
 {
 	const struct script a = {
 	    {FROM("200 OK", ONE, "a"), FROM("200 OK", ONE, "b")}, SCRIPT_LINGER, false, NULL};
@@ -70,7 +73,7 @@ static void a_read_is_asked_beside_the_look(void **state)
 	done(&w);
 }
 
-static void a_write_comes_to_neither_of_two_clusters(void **state)
+static void write_is_not_sent_if_the_hosts_are_two_clusters(void **state)
 {
 	const struct script a = {
 	    {FROM("200 OK", ONE, "l"), FROM("200 OK", ONE, "x")}, SCRIPT_LINGER, false, NULL};
@@ -92,8 +95,8 @@ static void a_write_comes_to_neither_of_two_clusters(void **state)
 	done(&w);
 }
 
-/* A host that names no cluster is Consul, or older: it is taken, unless a name is wanted. */
-static void who_does_not_say_it_is_taken(void **state)
+/* Consul and older versions name no cluster.  They are accepted unless a cluster is required. */
+static void host_that_names_no_cluster_is_accepted(void **state)
 {
 	const struct script a[] = {{{OK("1", "l"), OK("1", "a")}, SCRIPT_LINGER, false, NULL},
 	                           {{OK("1", "l")}, SCRIPT_LINGER, false, NULL}};
@@ -113,7 +116,7 @@ static void who_does_not_say_it_is_taken(void **state)
 	done(&w);
 }
 
-static void hosts_of_others_are_passed_by(void **state)
+static void hosts_of_other_clusters_are_skipped(void **state)
 {
 	const struct script a = {
 	    {FROM("421 Misdirected Request", OTHER, "x")}, SCRIPT_LINGER, false, NULL};
@@ -131,8 +134,8 @@ static void hosts_of_others_are_passed_by(void **state)
 	done(&w);
 }
 
-/* The server that was asked first is gone, and at its address is another one. */
-static void a_later_answer_of_another_cluster_is_none(void **state)
+/* The first server is gone, and a server of another cluster has taken over its address. */
+static void later_reply_from_another_cluster_is_rejected(void **state)
 {
 	START({{FROM("200 OK", ONE, "a")}, SCRIPT_CLOSE, false, NULL},
 	      {{FROM("200 OK", OTHER, "b")}, SCRIPT_LINGER, false, NULL},
@@ -155,11 +158,11 @@ static void a_later_answer_of_another_cluster_is_none(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_read_is_asked_beside_the_look),
-	    cmocka_unit_test(a_write_comes_to_neither_of_two_clusters),
-	    cmocka_unit_test(who_does_not_say_it_is_taken),
-	    cmocka_unit_test(hosts_of_others_are_passed_by),
-	    cmocka_unit_test(a_later_answer_of_another_cluster_is_none),
+	    cmocka_unit_test(read_is_sent_while_the_other_hosts_are_probed),
+	    cmocka_unit_test(write_is_not_sent_if_the_hosts_are_two_clusters),
+	    cmocka_unit_test(host_that_names_no_cluster_is_accepted),
+	    cmocka_unit_test(hosts_of_other_clusters_are_skipped),
+	    cmocka_unit_test(later_reply_from_another_cluster_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

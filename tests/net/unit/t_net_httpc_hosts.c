@@ -1,4 +1,4 @@
-/* httpc: which of several hosts is asked, and after what the next one is. */
+/* httpc: which of several hosts gets a request, and when the client moves on to the next host. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -19,7 +19,7 @@
 #include "os/wait.h"
 #include "tmp_dir.h"
 
-/* A port that nobody listens on, and that is nobody else's until the descriptor is closed. */
+/* Reserves a port without listening on it.  The port stays reserved until the fd is closed. */
 static int dead_port(uint16_t *ret)
 {
 	struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
@@ -40,7 +40,7 @@ static void open_two(struct checked_client *k, uint16_t first, uint16_t second, 
 	client_open(k, text, start);
 }
 
-static void nobody_there_is_nothing_done(void **state)
+static void refused_connection_is_reported_as_not_done(void **state)
 {
 	struct checked_client k = {.in = NULL};
 	uint16_t port;
@@ -60,8 +60,8 @@ static void nobody_there_is_nothing_done(void **state)
 	close(fd);
 }
 
-/* No test can take the power of a host from here; examples/fleet does. */
-static void a_host_that_dies_in_silence_is_noticed(void **state)
+/* This checks only the socket options.  examples/fleet tests a host that loses power. */
+static void connection_uses_tcp_keepalive(void **state)
 {
 	struct url url = {0};
 	char text[64];
@@ -89,7 +89,7 @@ static void a_host_that_dies_in_silence_is_noticed(void **state)
 	url_done(&url);
 }
 
-static void the_next_host_is_asked_when_one_is_away(void **state)
+static void next_host_is_tried_when_a_host_is_down(void **state)
 {
 	uint16_t dead;
 	int fd = dead_port(&dead);
@@ -145,7 +145,7 @@ static void two_servers(struct script_server *a, const struct script *of_a, stru
 	script_server_start(b, NULL, of_b, 1);
 }
 
-static void a_silent_host_has_its_share_of_the_time(void **state)
+static void next_host_is_tried_after_the_per_host_timeout(void **state)
 {
 	const struct script silent = {{""}, SCRIPT_LINGER, false, NULL};
 	const struct script good = {{OK("1", "b")}, SCRIPT_LINGER, false, NULL};
@@ -167,9 +167,8 @@ static void a_silent_host_has_its_share_of_the_time(void **state)
 	script_server_done(&b);
 }
 
-/* It depends on chance which one is asked first. */
-/* The first of two is silent: for its hold_ns, although that is more than half of the time. */
-static void a_host_has_the_time_to_say_that_it_cannot(void **state)
+/* The first of two hosts is silent.  It gets all of hold_ns, which is more than half the time. */
+static void host_gets_at_least_hold_ns_to_reply(void **state)
 {
 	const struct script silent = {{""}, SCRIPT_LINGER, false, NULL};
 	const struct script good = {{OK("1", "b")}, SCRIPT_LINGER, false, NULL};
@@ -184,7 +183,7 @@ static void a_host_has_the_time_to_say_that_it_cannot(void **state)
 	open_two(&k, a.port, b.port, 0);
 	r.deadline_ns = from_ns + 300 * CLOCK_NS_PER_MS;
 	r.hold_ns = 250 * CLOCK_NS_PER_MS;
-	(void)client_call(&k, r); /* on a busy machine no time is left for the second one */
+	(void)client_call(&k, r); /* On a busy machine, no time is left for the second host. */
 	assert_true(clock_mono_ns() - from_ns >= r.hold_ns);
 	client_done(&k);
 	script_server_stop(&a);
@@ -193,7 +192,7 @@ static void a_host_has_the_time_to_say_that_it_cannot(void **state)
 	script_server_done(&b);
 }
 
-static void somebody_who_is_silent_is_not_nobody(void **state)
+static void timeout_takes_precedence_over_a_refused_connection(void **state)
 {
 	const struct script silent = {{""}, SCRIPT_LINGER, false, NULL};
 	struct httpc_request r = make_get_request("/x");
@@ -216,7 +215,7 @@ static void somebody_who_is_silent_is_not_nobody(void **state)
 	close(fd);
 }
 
-static void a_write_that_is_lost_goes_to_nobody_else(void **state)
+static void write_without_a_reply_is_not_sent_to_another_host(void **state)
 {
 	const struct script lost = {{""}, SCRIPT_CLOSE, false, NULL};
 	const struct script good = {{OK("1", "b"), OK("1", "c")}, SCRIPT_LINGER, false, NULL};
@@ -228,7 +227,7 @@ static void a_write_that_is_lost_goes_to_nobody_else(void **state)
 	open_two(&k, a.port, b.port, 0);
 	assert_int_equal(client_call(&k, make_put_request("/x", "1")), -1);
 	assert_int_equal(k.outcome, HTTPC_UNKNOWN);
-	/* The next call is another matter. */
+	/* A new request may go to the other host. */
 	expect_http_reply(&k, make_put_request("/y", "1"), 200, "b");
 	httpc_next_host(k.c);
 	httpc_next_host(k.c);
@@ -244,7 +243,7 @@ static void a_write_that_is_lost_goes_to_nobody_else(void **state)
 	"HTTP/1.1 500 Internal Server Error\r\nX-Raftd-Outcome: " outcome \
 	"\r\nContent-Length: 9\r\n\r\nno leader"
 
-static void an_answer_of_500_is_bettered_by_the_next_host(void **state)
+static void write_refused_with_500_is_retried_on_the_next_host(void **state)
 {
 	const struct script none = {{REFUSAL("none")}, SCRIPT_LINGER, false, NULL};
 	const struct script good = {{OK("1", "b")}, SCRIPT_LINGER, false, NULL};
@@ -264,8 +263,8 @@ static void an_answer_of_500_is_bettered_by_the_next_host(void **state)
 	script_server_done(&b);
 }
 
-/* A read may, whatever is known of it. */
-static void a_write_that_may_be_done_is_not_repeated_elsewhere(void **state)
+/* A read may be repeated, whatever its outcome was. */
+static void write_with_an_unknown_outcome_is_not_repeated_elsewhere(void **state)
 {
 	const struct script unknown = {
 	    {REFUSAL("unknown"), REFUSAL("unknown")}, SCRIPT_LINGER, false, NULL};
@@ -287,7 +286,7 @@ static void a_write_that_may_be_done_is_not_repeated_elsewhere(void **state)
 	script_server_done(&b);
 }
 
-static void nobody_did_it_is_known(void **state)
+static void write_that_no_host_executed_is_reported_as_not_done(void **state)
 {
 	const struct script none = {{REFUSAL("none")}, SCRIPT_LINGER, false, NULL};
 	struct script_server a, b;
@@ -312,7 +311,7 @@ static void nobody_did_it_is_known(void **state)
 	close(fd);
 }
 
-static void the_caller_passes_a_host(void **state)
+static void caller_can_switch_to_the_next_host(void **state)
 {
 	const struct script one = {{OK("1", "a")}, SCRIPT_CLOSE, false, NULL};
 	const struct script other = {{OK("1", "b")}, SCRIPT_CLOSE, false, NULL};
@@ -332,7 +331,7 @@ static void the_caller_passes_a_host(void **state)
 	script_server_done(&b);
 }
 
-static void a_unix_socket_is_a_host(void **state)
+static void unix_socket_can_be_the_host(void **state)
 {
 	const struct script one = {{OK("1", "a"), OK("1", "b")}, SCRIPT_LINGER, false, NULL};
 	char *dir = tmp_dir_new();
@@ -385,19 +384,19 @@ static void other_schemes_are_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(nobody_there_is_nothing_done),
-	    cmocka_unit_test(a_host_that_dies_in_silence_is_noticed),
-	    cmocka_unit_test(the_next_host_is_asked_when_one_is_away),
+	    cmocka_unit_test(refused_connection_is_reported_as_not_done),
+	    cmocka_unit_test(connection_uses_tcp_keepalive),
+	    cmocka_unit_test(next_host_is_tried_when_a_host_is_down),
 	    cmocka_unit_test(a_host_that_drops_packets_is_tried_last),
-	    cmocka_unit_test(a_silent_host_has_its_share_of_the_time),
-	    cmocka_unit_test(a_host_has_the_time_to_say_that_it_cannot),
-	    cmocka_unit_test(somebody_who_is_silent_is_not_nobody),
-	    cmocka_unit_test(a_write_that_is_lost_goes_to_nobody_else),
-	    cmocka_unit_test(an_answer_of_500_is_bettered_by_the_next_host),
-	    cmocka_unit_test(a_write_that_may_be_done_is_not_repeated_elsewhere),
-	    cmocka_unit_test(nobody_did_it_is_known),
-	    cmocka_unit_test(the_caller_passes_a_host),
-	    cmocka_unit_test(a_unix_socket_is_a_host),
+	    cmocka_unit_test(next_host_is_tried_after_the_per_host_timeout),
+	    cmocka_unit_test(host_gets_at_least_hold_ns_to_reply),
+	    cmocka_unit_test(timeout_takes_precedence_over_a_refused_connection),
+	    cmocka_unit_test(write_without_a_reply_is_not_sent_to_another_host),
+	    cmocka_unit_test(write_refused_with_500_is_retried_on_the_next_host),
+	    cmocka_unit_test(write_with_an_unknown_outcome_is_not_repeated_elsewhere),
+	    cmocka_unit_test(write_that_no_host_executed_is_reported_as_not_done),
+	    cmocka_unit_test(caller_can_switch_to_the_next_host),
+	    cmocka_unit_test(unix_socket_can_be_the_host),
 	    cmocka_unit_test(names_are_resolved),
 	    cmocka_unit_test(other_schemes_are_refused),
 	};

@@ -1,4 +1,4 @@
-/* t_net_links: the connection to a server that has become silent. */
+/* t_net_links: tests when the connection to a Redis server that does not reply is replaced. */
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>

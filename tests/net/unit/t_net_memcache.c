@@ -1,4 +1,4 @@
-/* memcache: any sequence of replies is read alike, however its bytes come. */
+/* memcache: any sequence of replies parses the same, however its bytes are split. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,7 +18,7 @@
 struct sent_reply {
 	enum memcache_status status;
 	uint64_t cas;
-	size_t from, size; /* its value */
+	size_t from, size; /* the position of the reply's value */
 };
 
 static void add_reply(uint64_t *rand, struct buf *to, struct sent_reply *s)
@@ -51,7 +51,7 @@ static void add_reply(uint64_t *rand, struct buf *to, struct sent_reply *s)
 	}
 }
 
-static void replies_are_read_as_they_come(void **state)
+static void replies_are_parsed_incrementally(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -89,7 +89,7 @@ static void replies_are_read_as_they_come(void **state)
 	}
 }
 
-static void what_is_no_reply_is_refused(void **state)
+static void malformed_reply_is_rejected(void **state)
 {
 	static const struct {
 		const char *text;
@@ -115,8 +115,8 @@ static void what_is_no_reply_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(replies_are_read_as_they_come),
-	    cmocka_unit_test(what_is_no_reply_is_refused),
+	    cmocka_unit_test(replies_are_parsed_incrementally),
+	    cmocka_unit_test(malformed_reply_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

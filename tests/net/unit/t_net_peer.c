@@ -1,6 +1,6 @@
 /*
- * Links between daemons: net/peer/peer.h dials, http_call_upgrade() of net/server/http_server.h
- * takes over.  All of it is done twice, in plain and with the cluster key.
+ * Tests links between daemons.  net/peer/peer.h connects, and http_call_upgrade() of
+ * net/server/http_server.h accepts.  All tests run twice, unencrypted and with the cluster key.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -17,7 +17,7 @@
 static const unsigned char cluster_key[CRYPT_KEY_LEN] = "the key of this cluster";
 static const unsigned char other_key[CRYPT_KEY_LEN] = "the key of another cluster";
 
-static const unsigned char *key; /* of both ends */
+static const unsigned char *key; /* the key of both ends in this round, or NULL */
 
 static void begin(struct peer_world *w)
 {
@@ -45,7 +45,7 @@ static void bytes_arrive_in_order(void **state)
 	assert_string_equal(peer_error(w.peer), "");
 	for (size_t i = 0; i < sizeof(block); i++)
 		block[i] = (char)(i * 7 % 251);
-	/* More than the kernel takes at once. */
+	/* This is more than the socket buffers hold. */
 	for (int i = 0; i < 200; i++) {
 		struct buf *out = peer_out(w.peer);
 
@@ -59,7 +59,7 @@ static void bytes_arrive_in_order(void **state)
 	peer_world_end(&w);
 }
 
-static void a_full_queue_takes_no_more(void **state)
+static void full_queue_accepts_no_more_data(void **state)
 {
 	static char block[1 << 20];
 	struct peer_world w = {.gone = 0};
@@ -80,7 +80,7 @@ static void a_full_queue_takes_no_more(void **state)
 	peer_world_end(&w);
 }
 
-static void a_link_that_ends_is_dialed_again(void **state)
+static void closed_link_is_reconnected(void **state)
 {
 	struct peer_world w = {.leave = true};
 
@@ -111,7 +111,7 @@ static void the_server_sees_a_peer_hang_up(void **state)
 	peer_world_end(&w);
 }
 
-static void a_refusal_is_the_trouble(void **state)
+static void refusal_is_reported_as_the_peer_error(void **state)
 {
 	struct peer_world w = {.refuse = 1};
 
@@ -125,7 +125,7 @@ static void a_refusal_is_the_trouble(void **state)
 	peer_world_end(&w);
 }
 
-/* ---- What it shows. */
+/* ---- Authentication. */
 
 static void offer(void *ctx, struct buf *request)
 {
@@ -157,7 +157,7 @@ static bool accepts(void *ctx, const struct peer_config *to, const struct http_i
 	return about != NULL;
 }
 
-static void more_is_shown_on_the_same_connection(void **state)
+static void challenge_is_answered_on_the_same_connection(void **state)
 {
 	struct peer_world w = {.asks = true, .refuse = 1};
 	const struct peer_prover prover = {
@@ -174,7 +174,7 @@ static void more_is_shown_on_the_same_connection(void **state)
 	assert_int_equal(w.asked, 2);
 	buf_add_str(peer_out(w.peer), "hello");
 	peer_world_until(&w, w.got.len == 5);
-	/* Now nothing is asked, and so nothing is shown. */
+	/* Without a challenge, the server proves nothing either, so the peer rejects it. */
 	w.asks = false;
 	peer_restart(w.peer);
 	peer_world_until(&w, w.lost == 2);
@@ -182,7 +182,7 @@ static void more_is_shown_on_the_same_connection(void **state)
 	peer_world_end(&w);
 }
 
-static void who_is_not_looked_for_is_left(void **state)
+static void unexpected_server_is_rejected_and_the_link_is_retried(void **state)
 {
 	struct peer_world w = {.other = 1};
 
@@ -195,7 +195,7 @@ static void who_is_not_looked_for_is_left(void **state)
 	peer_world_end(&w);
 }
 
-static void nobody_there_is_tried_until_somebody_is(void **state)
+static void connect_is_retried_until_a_server_is_reachable(void **state)
 {
 	struct peer_world w = {.gone = 0};
 	struct err e;
@@ -210,8 +210,8 @@ static void nobody_there_is_tried_until_somebody_is(void **state)
 	peer_world_end(&w);
 }
 
-/* The look-up of this name fails before it has begun. */
-static void a_name_that_is_none_is_lost_on_the_loop(void **state)
+/* The lookup of this name fails synchronously. */
+static void invalid_host_name_is_reported_from_the_event_loop(void **state)
 {
 	struct peer_world w = {.gone = 0};
 	struct err e;
@@ -239,7 +239,7 @@ static void names_are_looked_up(void **state)
 	peer_world_end(&w);
 }
 
-static void what_is_no_address_is_refused(void **state)
+static void malformed_address_is_rejected(void **state)
 {
 	static const char *const bad[] = {"", "host", "host:", ":80", "host:80x", "[]:80"};
 	struct peer_world w = {.gone = 0};
@@ -254,11 +254,11 @@ static void what_is_no_address_is_refused(void **state)
 		assert_int_equal(e.code, EINVAL);
 	}
 	dial(&w, w.address);
-	/* Closed before it is up. */
+	/* The peer is closed before its link is up. */
 	peer_world_end(&w);
 }
 
-static void another_key_is_the_trouble(void **state)
+static void wrong_key_is_reported_as_the_peer_error(void **state)
 {
 	struct peer_world w = {.gone = 0};
 
@@ -272,7 +272,7 @@ static void another_key_is_the_trouble(void **state)
 	peer_world_end(&w);
 }
 
-static void a_new_key_loses_nothing(void **state)
+static void key_change_loses_no_data(void **state)
 {
 	unsigned char now[CRYPT_KEY_LEN];
 	unsigned char old[CRYPT_KEY_LEN];
@@ -313,7 +313,7 @@ static void a_new_key_loses_nothing(void **state)
 	key = before;
 }
 
-static void a_new_key_that_is_refused_ends_no_link(void **state)
+static void old_link_stays_up_while_the_new_key_is_refused(void **state)
 {
 	unsigned char mine[CRYPT_KEY_LEN];
 	unsigned char more[CRYPT_KEY_LEN];
@@ -364,19 +364,19 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(bytes_arrive_in_order),
-	    cmocka_unit_test(a_full_queue_takes_no_more),
-	    cmocka_unit_test(more_is_shown_on_the_same_connection),
-	    cmocka_unit_test(a_link_that_ends_is_dialed_again),
+	    cmocka_unit_test(full_queue_accepts_no_more_data),
+	    cmocka_unit_test(challenge_is_answered_on_the_same_connection),
+	    cmocka_unit_test(closed_link_is_reconnected),
 	    cmocka_unit_test(the_server_sees_a_peer_hang_up),
-	    cmocka_unit_test(a_refusal_is_the_trouble),
-	    cmocka_unit_test(who_is_not_looked_for_is_left),
-	    cmocka_unit_test(nobody_there_is_tried_until_somebody_is),
-	    cmocka_unit_test(a_name_that_is_none_is_lost_on_the_loop),
+	    cmocka_unit_test(refusal_is_reported_as_the_peer_error),
+	    cmocka_unit_test(unexpected_server_is_rejected_and_the_link_is_retried),
+	    cmocka_unit_test(connect_is_retried_until_a_server_is_reachable),
+	    cmocka_unit_test(invalid_host_name_is_reported_from_the_event_loop),
 	    cmocka_unit_test(names_are_looked_up),
-	    cmocka_unit_test(what_is_no_address_is_refused),
-	    cmocka_unit_test(another_key_is_the_trouble),
-	    cmocka_unit_test(a_new_key_loses_nothing),
-	    cmocka_unit_test(a_new_key_that_is_refused_ends_no_link),
+	    cmocka_unit_test(malformed_address_is_rejected),
+	    cmocka_unit_test(wrong_key_is_reported_as_the_peer_error),
+	    cmocka_unit_test(key_change_loses_no_data),
+	    cmocka_unit_test(old_link_stays_up_while_the_new_key_is_refused),
 	};
 	int plain = cmocka_run_group_tests_name("plain", tests, NULL, NULL);
 

@@ -1,4 +1,4 @@
-/* redis_text: the words of many servers mean a few things. */
+/* redis_text: the error messages of many servers are sorted into a few classes. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,8 +11,8 @@
 #include "base/prng.h"
 #include "net/redis/redis_text.h"
 
-/* As Redis 6.2, 7.0 and 8.8 and Valkey 9.1 have said them; those about AUTH are from Redis 5. */
-static void an_error_tells_what_it_is_about(void **state)
+/* These messages come from Redis 6.2, 7.0 and 8.8 and Valkey 9.1, and for AUTH from Redis 5. */
+static void server_errors_are_classified(void **state)
 {
 	static const struct {
 		const char *error;
@@ -67,8 +67,8 @@ static void an_error_tells_what_it_is_about(void **state)
 			fail_msg("%s", all[i].error);
 }
 
-/* Redis 5 takes one argument only. */
-static void a_password_without_a_user_stands_alone(void **state)
+/* In Redis 5, AUTH takes only one argument. */
+static void auth_without_a_user_sends_only_the_password(void **state)
 {
 	struct span login[REDIS_LOGIN_ARGS];
 	struct url url;
@@ -87,7 +87,7 @@ static void a_password_without_a_user_stands_alone(void **state)
 	url_done(&url);
 }
 
-static void an_explanation_quotes_the_server(void **state)
+static void error_message_quotes_the_server(void **state)
 {
 	static const struct {
 		const char *error;
@@ -106,7 +106,7 @@ static void an_explanation_quotes_the_server(void **state)
 	}
 }
 
-static void an_explanation_never_repeats_the_arguments(void **state)
+static void error_message_never_includes_the_command_arguments(void **state)
 {
 	uint64_t seed = 1;
 
@@ -127,10 +127,10 @@ static void an_explanation_never_repeats_the_arguments(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(an_error_tells_what_it_is_about),
-	    cmocka_unit_test(a_password_without_a_user_stands_alone),
-	    cmocka_unit_test(an_explanation_quotes_the_server),
-	    cmocka_unit_test(an_explanation_never_repeats_the_arguments),
+	    cmocka_unit_test(server_errors_are_classified),
+	    cmocka_unit_test(auth_without_a_user_sends_only_the_password),
+	    cmocka_unit_test(error_message_quotes_the_server),
+	    cmocka_unit_test(error_message_never_includes_the_command_arguments),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

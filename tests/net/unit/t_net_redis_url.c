@@ -73,7 +73,7 @@ static void the_path_has_the_primary_and_the_database(void **state)
 	url_done(&url);
 }
 
-static void parts_that_do_not_fit_are_refused(void **state)
+static void contradictory_or_invalid_url_parts_are_rejected(void **state)
 {
 	static const char *const all[][2] = {
 	    {"redis+sentinel://h", "must end with the name"},
@@ -150,7 +150,7 @@ int main(void)
 	    cmocka_unit_test(each_scheme_is_written_in_its_usual_spelling),
 	    cmocka_unit_test(an_accepted_prefix_is_short_and_has_no_special_character),
 	    cmocka_unit_test(the_path_has_the_primary_and_the_database),
-	    cmocka_unit_test(parts_that_do_not_fit_are_refused),
+	    cmocka_unit_test(contradictory_or_invalid_url_parts_are_rejected),
 	    cmocka_unit_test(any_password_without_a_question_mark_is_removed_whole),
 	};
 

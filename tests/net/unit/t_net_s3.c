@@ -90,7 +90,7 @@ static void elements_are_found_by_their_whole_name(void **state)
 	assert_false(s3_xml_text((struct span){0}, "Key", text, sizeof(text)));
 }
 
-static void any_text_gives_a_string_that_fits(void **state)
+static void xml_text_never_overflows_its_buffer(void **state)
 {
 	static const char *const words[] = {"<K>", "</K>", "<", "K>", "&", "&amp;", "&amp", "x"};
 	uint64_t rand = seeded();
@@ -117,7 +117,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(signatures_match_the_published_examples),
 	    cmocka_unit_test(elements_are_found_by_their_whole_name),
-	    cmocka_unit_test(any_text_gives_a_string_that_fits),
+	    cmocka_unit_test(xml_text_never_overflows_its_buffer),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
-# All tools under load while primaries fail and slots move.  FAILOVERS=N overrides their number.
+# Runs all tools under load while primaries fail and slots move.  FAILOVERS=N sets the number of
+# failovers.
 # shellcheck disable=SC2030,SC2031,SC2034 # each test is a process; lib/redis reads variables
 
 load ../../../dlock/lib/dlock
@@ -138,7 +139,7 @@ replace_in_cluster() { # HOW OLD NEW
 
 cluster_agrees() { redis-cli --cluster check "127.0.0.1:$(redis_port r1)" >/dev/null; }
 
-@test "Cluster: failovers and a resharding under load cause none of these either" {
+@test "Cluster: failovers and resharding cause no hang, wrong result or unexplained overlap" {
 	local i name pair
 	for name in r{1..6}; do start_member "$name"; done
 	redis_join r{1..6}
