@@ -1,4 +1,4 @@
-/* env_file: every line is a setting or an error, and a value has nothing that a shell replaces. */
+/* env_file: every line is a setting or an error, and no value contains a shell expansion. */
 #include <errno.h>
 #include <string.h>
 

@@ -1,9 +1,11 @@
 /*
- * json: the scanner against jansson, which must accept and refuse the same texts, and what is
- * done with the values against what jansson makes of them.  They may differ in three things, all
- * meant: jansson refuses numbers that overflow and keys with a NUL, the scanner more than
- * JSON_DEPTH_MAX levels.  jansson also overlooks some NUL bytes between tokens (after a number, for
- * example), so that a text with one is not compared: the scanner must refuse it.
+ * json: compares the scanner with jansson.  Both must accept the same texts, and yield the same
+ * values.
+ *
+ * Three differences are intended: jansson rejects numbers that overflow and keys with a NUL, and
+ * the scanner rejects more than JSON_DEPTH_MAX levels.  jansson also overlooks some NUL bytes
+ * between tokens (after a number, for example), so a text with a NUL is not compared.  The scanner
+ * must reject it.
  */
 #include <errno.h>
 #include <stdint.h>
@@ -17,7 +19,7 @@
 #include "base/json/json_out.h"
 #include "fuzz.h"
 
-/* Both have these names. */
+/* jansson and our own JSON headers both define these names. */
 #define JSON_OBJECT JANSSON_OBJECT
 #define JSON_ARRAY  JANSSON_ARRAY
 #define JSON_STRING JANSSON_STRING
@@ -50,7 +52,7 @@ static bool same_type(enum json_type ours, json_type theirs)
 	}
 }
 
-/* Unescape, write it again, and find the same bytes both times. */
+/* Unescapes the string, encodes it again, and expects the same bytes both times. */
 static void check_string(const struct json_value *v, json_t *want)
 {
 	const char *bytes = json_string_value(want);
@@ -99,7 +101,7 @@ static void check_value(const struct json_value *v, json_t *want)
 
 static void check_each(const struct json_value *v, json_t *want);
 
-/* As the scanner would note it. */
+/* Checks a value, and all its members if it is an object or an array. */
 static void check_found(const struct json_value *v, json_t *want)
 {
 	check_value(v, want);
@@ -107,7 +109,7 @@ static void check_found(const struct json_value *v, json_t *want)
 		check_each(v, want);
 }
 
-/* Every member and element at every level.  Not deeper than JSON_DEPTH_MAX. */
+/* Checks every member and element recursively.  JSON_DEPTH_MAX bounds the recursion. */
 static void check_each(const struct json_value *v, json_t *want)
 {
 	struct json_each it;

@@ -1,4 +1,6 @@
-/* text: numbers, durations, sizes, times, hex and UTF-8, each against a second way to tell. */
+/*
+ * text: checks numbers, durations, sizes, times, hex and UTF-8 against independent implementations.
+ */
 #include <errno.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -47,7 +49,7 @@ static long double unit_of(const char **p)
 	return 1e9L;
 }
 
-/* As near as a double tells: long double is no more than that under valgrind. */
+/* The tolerance is that of a double, because long double has no more precision under valgrind. */
 static void check_near(uint64_t got, long double want)
 {
 	long double off = want - (long double)got;
@@ -161,7 +163,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_duration(s);
 	check_size(s);
 	free(s);
-	/* These have a length, and must not read what is behind it. */
+	/* These functions take a length, and must not read past it. */
 	check_time((const char *)data, size);
 	check_hex((const char *)data, size);
 	check_utf8((const char *)data, size);

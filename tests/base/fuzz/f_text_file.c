@@ -1,4 +1,6 @@
-/* text_file: the lines of a text are those of the clean text, and anything can be explained. */
+/*
+ * text_file: cleaning a text does not change its lines, and text_file_explain() accepts any input.
+ */
 #include <errno.h>
 #include <string.h>
 
@@ -13,7 +15,7 @@ static void check_lines(struct span text, const struct buf *clean)
 	size_t number = 0;
 	size_t second = 0;
 
-	/* A mark behind the mark is text. */
+	/* A second byte order mark is ordinary text, which the clean copy would skip. */
 	if (text_file_skip_bom(others).len != others.len)
 		return;
 	while (text_file_next_line(&text, &line, &number)) {

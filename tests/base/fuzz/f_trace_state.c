@@ -1,4 +1,4 @@
-/* trace_state: a list that goes on is a list, and goes on as it is. */
+/* trace_state: the output for an accepted list is accepted again, and stays unchanged. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* url: what was parsed and is written again as a URL must parse to the same. */
+/* url: a parsed URL that is written out again must parse to the same parts. */
 #include <errno.h>
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* arena: pieces that do not overlap, are zeroed and aligned, and memory that runs out. */
+/* arena: allocations are zeroed, aligned and disjoint, and oversized requests fail. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,7 +13,7 @@
 
 #define PIECES 200
 
-static void pieces_are_zeroed_aligned_and_apart(void **state)
+static void allocations_are_zeroed_aligned_and_disjoint(void **state)
 {
 	uint64_t rand = seeded();
 	struct arena a = {0};
@@ -40,7 +40,7 @@ static void pieces_are_zeroed_aligned_and_apart(void **state)
 	arena_done(&a);
 }
 
-static void too_much_is_refused(void **state)
+static void oversized_allocation_fails(void **state)
 {
 	struct arena a = {0};
 	struct err e;
@@ -55,8 +55,8 @@ static void too_much_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(pieces_are_zeroed_aligned_and_apart),
-	    cmocka_unit_test(too_much_is_refused),
+	    cmocka_unit_test(allocations_are_zeroed_aligned_and_disjoint),
+	    cmocka_unit_test(oversized_allocation_fails),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

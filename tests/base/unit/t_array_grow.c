@@ -27,7 +27,7 @@ static void old_elements_stay_and_new_ones_are_zero(void **state)
 	free(a);
 }
 
-static void without_memory_all_is_as_it_was(void **state)
+static void allocation_failure_leaves_the_array_unchanged(void **state)
 {
 	bool failed = false;
 	uint32_t *a = array_grow(NULL, 0, 1, sizeof(*a), &failed);
@@ -45,7 +45,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(old_elements_stay_and_new_ones_are_zero),
-	    cmocka_unit_test(without_memory_all_is_as_it_was),
+	    cmocka_unit_test(allocation_failure_leaves_the_array_unchanged),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

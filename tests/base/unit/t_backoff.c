@@ -10,7 +10,7 @@
 
 static const struct backoff b = {.base_ns = 100, .max_ns = 1500};
 
-static void half_of_the_delay_is_certain_and_half_is_chance(void **state)
+static void jitter_keeps_the_delay_between_half_and_full(void **state)
 {
 	(void)state;
 	assert_int_equal(backoff_delay_ns(&b, 1, 0), 50);
@@ -48,7 +48,7 @@ static void the_smallest_delay_is_not_zero(void **state)
 	assert_int_equal(backoff_delay_ns(&one, 7, UINT64_MAX), 1);
 }
 
-static void growth_and_chance_are_a_matter_of_choice(void **state)
+static void growth_factor_and_jitter_are_configurable(void **state)
 {
 	(void)state;
 	assert_int_equal(backoff_custom_delay_ns(&b, 1, BACKOFF_NONE, UINT32_MAX, 7), 100);
@@ -62,11 +62,11 @@ static void growth_and_chance_are_a_matter_of_choice(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(half_of_the_delay_is_certain_and_half_is_chance),
+	    cmocka_unit_test(jitter_keeps_the_delay_between_half_and_full),
 	    cmocka_unit_test(the_delay_doubles_up_to_the_maximum),
 	    cmocka_unit_test(large_delays_do_not_overflow),
 	    cmocka_unit_test(the_smallest_delay_is_not_zero),
-	    cmocka_unit_test(growth_and_chance_are_a_matter_of_choice),
+	    cmocka_unit_test(growth_factor_and_jitter_are_configurable),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

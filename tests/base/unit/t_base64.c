@@ -13,7 +13,7 @@
 
 #include "seeded.h"
 
-/* RFC 4648 section 10, and two that need + and /. */
+/* The test vectors of RFC 4648 section 10, and two more that need + and /. */
 static const struct {
 	const char *bytes;
 	size_t len;
@@ -32,7 +32,7 @@ static const struct {
 
 #define PAIRS (sizeof(pairs) / sizeof(pairs[0]))
 
-static void the_vectors_of_the_rfc_hold_both_ways(void **state)
+static void rfc_vectors_encode_and_decode(void **state)
 {
 	struct buf b = {0};
 	struct err e;
@@ -54,7 +54,7 @@ static void the_vectors_of_the_rfc_hold_both_ways(void **state)
 	buf_done(&b);
 }
 
-static void anything_but_the_one_strict_form_is_refused(void **state)
+static void non_canonical_input_is_rejected(void **state)
 {
 	static const char *const bad[] = {
 	    "Z",    "Zg",   "Zg=",  "Zg===",    "Zm9v\n",    "Zm 9v===",
@@ -104,8 +104,8 @@ static void random_bytes_survive_the_round_trip(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_vectors_of_the_rfc_hold_both_ways),
-	    cmocka_unit_test(anything_but_the_one_strict_form_is_refused),
+	    cmocka_unit_test(rfc_vectors_encode_and_decode),
+	    cmocka_unit_test(non_canonical_input_is_rejected),
 	    cmocka_unit_test(random_bytes_survive_the_round_trip),
 	};
 

@@ -43,7 +43,7 @@ static void wrapping_puts_the_context_in_front_and_keeps_the_code(void **state)
 	assert_string_equal(e.msg, "load snapshot: read: gone");
 }
 
-static void a_foreign_name_cannot_start_a_new_line_or_move_the_cursor(void **state)
+static void control_characters_in_a_message_are_replaced(void **state)
 {
 	struct err e;
 
@@ -96,7 +96,7 @@ int main(void)
 	    cmocka_unit_test(setting_an_error_keeps_code_and_text),
 	    cmocka_unit_test(a_system_error_carries_the_text_of_errno),
 	    cmocka_unit_test(wrapping_puts_the_context_in_front_and_keeps_the_code),
-	    cmocka_unit_test(a_foreign_name_cannot_start_a_new_line_or_move_the_cursor),
+	    cmocka_unit_test(control_characters_in_a_message_are_replaced),
 	    cmocka_unit_test(utf8_text_in_a_message_is_kept),
 	    cmocka_unit_test(a_long_message_is_cut_and_ends_in_dots),
 	    cmocka_unit_test(a_message_that_just_fits_is_not_cut),

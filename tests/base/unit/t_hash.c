@@ -32,7 +32,7 @@ static void crc32c_gives_the_known_values(void **state)
 	assert_int_equal(crc32c(0, bytes, sizeof(bytes)), 0x113fdb5c);
 }
 
-/* The definition, bit by bit. */
+/* Computes CRC-32C bit by bit, as it is defined. */
 static uint32_t crc32c_slow(uint32_t crc, const unsigned char *p, size_t len)
 {
 	crc = ~crc;
@@ -52,7 +52,7 @@ static void fill_random(unsigned char *p, size_t len)
 		p[i] = (unsigned char)seeded_next(&rand);
 }
 
-static void both_ways_to_crc32c_agree_with_the_definition(void **state)
+static void fast_and_portable_crc32c_match_the_definition(void **state)
 {
 	unsigned char bytes[600];
 
@@ -170,7 +170,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(crc32c_gives_the_known_values),
-	    cmocka_unit_test(both_ways_to_crc32c_agree_with_the_definition),
+	    cmocka_unit_test(fast_and_portable_crc32c_match_the_definition),
 	    cmocka_unit_test(crc32c_may_be_fed_in_pieces),
 	    cmocka_unit_test(crc32c_notices_each_single_bit),
 	    cmocka_unit_test(siphash_gives_the_value_of_its_paper),

@@ -1,4 +1,4 @@
-/* host_port: the form of an address, and what a wrong one lacks. */
+/* host_port: validates HOST:PORT addresses, and explains what is wrong with an invalid address. */
 #include "base/url/host_port.h"
 
 #include <errno.h>
@@ -13,7 +13,7 @@
 
 #include "base/count.h"
 
-static void hosts_and_ports_are_taken(void **state)
+static void valid_addresses_are_accepted(void **state)
 {
 	static const char *const good[] = {
 	    "127.0.0.1:8500", "localhost:0",      "db-1.example.org:65535",
@@ -71,7 +71,7 @@ static void a_list_has_commas_and_no_path(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(hosts_and_ports_are_taken),
+	    cmocka_unit_test(valid_addresses_are_accepted),
 	    cmocka_unit_test(a_message_says_what_is_missing),
 	    cmocka_unit_test(a_list_has_commas_and_no_path),
 	};

@@ -24,7 +24,7 @@ static void version_7_has_its_time_version_and_variant_in_place(void **state)
 	assert_memory_equal(id, "017f22e2-79b0-7cc3-98c4-dc0c0c07398f", ID_UUID_LEN);
 }
 
-static void all_ones_still_leave_version_and_variant(void **state)
+static void version_and_variant_override_the_random_bits(void **state)
 {
 	unsigned char random[10];
 	char id[ID_UUID_LEN];
@@ -38,7 +38,7 @@ static void all_ones_still_leave_version_and_variant(void **state)
 	assert_memory_equal(id, "00000000-0000-7000-8000-000000000000", ID_UUID_LEN);
 }
 
-static void later_ids_sort_behind_earlier_ones_as_text(void **state)
+static void later_ids_sort_after_earlier_ids_as_text(void **state)
 {
 	static const unsigned char low[10] = {0};
 	unsigned char high[10];
@@ -79,7 +79,7 @@ static void a_uuid_is_read_in_both_forms_and_both_cases(void **state)
 	assert_memory_equal(text, good[0], ID_UUID_LEN);
 }
 
-static void what_is_no_uuid_is_refused_and_changes_nothing(void **state)
+static void invalid_uuid_is_rejected_and_leaves_the_output_unchanged(void **state)
 {
 	static const char *const bad[] = {
 	    "",
@@ -134,10 +134,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(version_7_has_its_time_version_and_variant_in_place),
-	    cmocka_unit_test(all_ones_still_leave_version_and_variant),
-	    cmocka_unit_test(later_ids_sort_behind_earlier_ones_as_text),
+	    cmocka_unit_test(version_and_variant_override_the_random_bits),
+	    cmocka_unit_test(later_ids_sort_after_earlier_ids_as_text),
 	    cmocka_unit_test(a_uuid_is_read_in_both_forms_and_both_cases),
-	    cmocka_unit_test(what_is_no_uuid_is_refused_and_changes_nothing),
+	    cmocka_unit_test(invalid_uuid_is_rejected_and_leaves_the_output_unchanged),
 	    cmocka_unit_test(only_the_form_with_hyphens_is_a_uuid),
 	    cmocka_unit_test(version_4_keeps_all_other_bits),
 	};

@@ -16,8 +16,8 @@
 #include "base/json/json_number.h"
 
 /*
- * Scan a copy that ends where its allocation ends, so that a sanitizer sees each byte read behind
- * it.  Values point into *ret_copy, which the caller frees.
+ * Scans a copy in an allocation of exactly that size, so that a sanitizer detects any read past the
+ * end.  Values point into *ret_copy, which the caller frees.
  */
 static int scan_copy(const char *text, size_t len, struct json_doc *d, struct err *e,
                      char **ret_copy)
@@ -162,7 +162,7 @@ static const struct {
     {"1\x0c", "column 2"},
 };
 
-static void what_rfc_8259_does_not_allow_is_refused_with_its_column(void **state)
+static void invalid_json_is_rejected_with_its_column(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < COUNT(refused_texts); i++)
@@ -180,7 +180,7 @@ static void a_nul_byte_is_refused_wherever_it_is(void **state)
 	refuse_text("{\"\0\":1}", 7, "column 3");
 }
 
-/* At each place within the blocks of the inner loop, and at each distance from the end. */
+/* Tries each offset within the blocks of the inner loop, and each distance from the end. */
 static void bad_bytes_in_strings_are_found_wherever_they_are(void **state)
 {
 	static const char *const bad[] = {"\x01", "\x1f",     "\xff",         "\x80",
@@ -239,7 +239,7 @@ static void numbers_and_text_are_kept_as_typed(void **state)
 	assert_memory_equal(d.member[2].key, "big", 3);
 }
 
-static void whitespace_counts_only_inside_a_value(void **state)
+static void spaced_flag_is_set_only_for_whitespace_inside_a_value(void **state)
 {
 	static const struct {
 		const char *text;
@@ -324,7 +324,7 @@ static void strings_are_unescaped_to_the_bytes_they_mean(void **state)
 	buf_done(&b);
 }
 
-static void strings_and_keys_are_compared_by_what_they_mean(void **state)
+static void strings_and_keys_are_compared_after_unescaping(void **state)
 {
 	static const char text[] =
 	    "{\"t\\u0079pe\":\"\\u0050aid\",\"id\":\"Paid\",\"n\":1,\"\\\\\":\"\\\\\"}";
@@ -428,7 +428,7 @@ static void integers_are_numbers_without_fraction_and_exponent_that_fit(void **s
 	}
 }
 
-static void keys_fold_ascii_letters_and_nothing_else(void **state)
+static void case_insensitive_key_match_folds_only_ascii_letters(void **state)
 {
 	static const char text[] = "{\"NODEchecks\":1,\"\\u004eode\":2,\"no\\u00e9\":3,\"n[\":4}";
 	struct json_doc d;
@@ -464,16 +464,16 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(an_empty_buffer_may_have_a_null_pointer),
-	    cmocka_unit_test(keys_fold_ascii_letters_and_nothing_else),
+	    cmocka_unit_test(case_insensitive_key_match_folds_only_ascii_letters),
 	    cmocka_unit_test(every_kind_of_value_is_accepted),
-	    cmocka_unit_test(what_rfc_8259_does_not_allow_is_refused_with_its_column),
+	    cmocka_unit_test(invalid_json_is_rejected_with_its_column),
 	    cmocka_unit_test(a_nul_byte_is_refused_wherever_it_is),
 	    cmocka_unit_test(bad_bytes_in_strings_are_found_wherever_they_are),
 	    cmocka_unit_test(numbers_and_text_are_kept_as_typed),
-	    cmocka_unit_test(whitespace_counts_only_inside_a_value),
+	    cmocka_unit_test(spaced_flag_is_set_only_for_whitespace_inside_a_value),
 	    cmocka_unit_test(compacting_takes_out_just_the_insignificant_whitespace),
 	    cmocka_unit_test(strings_are_unescaped_to_the_bytes_they_mean),
-	    cmocka_unit_test(strings_and_keys_are_compared_by_what_they_mean),
+	    cmocka_unit_test(strings_and_keys_are_compared_after_unescaping),
 	    cmocka_unit_test(whole_numbers_come_from_numbers_and_strings_of_digits),
 	    cmocka_unit_test(integers_are_numbers_without_fraction_and_exponent_that_fit),
 	};

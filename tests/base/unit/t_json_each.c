@@ -20,7 +20,7 @@ static struct json_value scan(const char *text)
 	return d.value;
 }
 
-/* "key=value type;" for each member. */
+/* `want` has "key=value type;" for each member. */
 static void expect(const char *text, const char *want)
 {
 	struct json_value v = scan(text);
@@ -75,7 +75,7 @@ static void scalars_and_missing_values_have_no_members(void **state)
 	assert_false(json_each_next(&it, &m));
 }
 
-static void brackets_and_quotes_inside_strings_end_nothing(void **state)
+static void brackets_and_quotes_inside_strings_do_not_end_a_value(void **state)
 {
 	(void)state;
 	expect("{\"a}\":\"]},\\\"\",\"b\\\"\":[\"]\",\"}\\\\\"]}",
@@ -83,14 +83,14 @@ static void brackets_and_quotes_inside_strings_end_nothing(void **state)
 	expect("[\"\xc3\xa9,\xe2\x82\xac\",\"\"]", "=\"\xc3\xa9,\xe2\x82\xac\" 4;=\"\" 4;");
 }
 
-static void whitespace_inside_a_value_is_noted(void **state)
+static void whitespace_inside_a_value_sets_the_spaced_flag(void **state)
 {
 	(void)state;
 	expect("[[1, 2],[1],{\"a b\":1},{ }]",
 	       "=[1, 2] 5 spaced;=[1] 5;={\"a b\":1} 6;={ } 6 spaced;");
 }
 
-static void a_value_that_was_found_can_be_walked_over_itself(void **state)
+static void nested_values_can_be_iterated(void **state)
 {
 	struct json_value v = scan("[[[1],[2,3]]]");
 	struct json_each it;
@@ -110,7 +110,7 @@ static void a_value_that_was_found_can_be_walked_over_itself(void **state)
 	assert_false(json_each_next(&it, &m));
 }
 
-static void all_members_are_found_beyond_those_that_a_document_notes(void **state)
+static void iteration_finds_more_members_than_json_doc_stores(void **state)
 {
 	struct buf b = {0};
 	struct json_doc d;
@@ -141,10 +141,10 @@ int main(void)
 	    cmocka_unit_test(members_come_in_their_order_with_key_and_value),
 	    cmocka_unit_test(elements_have_no_key),
 	    cmocka_unit_test(scalars_and_missing_values_have_no_members),
-	    cmocka_unit_test(brackets_and_quotes_inside_strings_end_nothing),
-	    cmocka_unit_test(whitespace_inside_a_value_is_noted),
-	    cmocka_unit_test(a_value_that_was_found_can_be_walked_over_itself),
-	    cmocka_unit_test(all_members_are_found_beyond_those_that_a_document_notes),
+	    cmocka_unit_test(brackets_and_quotes_inside_strings_do_not_end_a_value),
+	    cmocka_unit_test(whitespace_inside_a_value_sets_the_spaced_flag),
+	    cmocka_unit_test(nested_values_can_be_iterated),
+	    cmocka_unit_test(iteration_finds_more_members_than_json_doc_stores),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,7 @@
-/* json_equal and json_number: the same value in other words, and another value in similar ones. */
+/*
+ * json_equal and json_number: equal values may be spelled differently, and similar texts may
+ * differ.
+ */
 #include "base/json/json_equal.h"
 
 #include <stdio.h>
@@ -64,7 +67,7 @@ static void values_are_compared_and_not_their_text(void **state)
 			fail_msg("%s and %s", cases[i].a, cases[i].b);
 }
 
-static void numbers_are_the_same_digit_by_digit(void **state)
+static void numbers_are_compared_exactly(void **state)
 {
 	static const struct {
 		const char *a, *b;
@@ -93,7 +96,7 @@ static void numbers_are_the_same_digit_by_digit(void **state)
 			fail_msg("%s and %s", cases[i].a, cases[i].b);
 }
 
-static void a_number_fits_a_double_when_it_comes_back(void **state)
+static void number_fits_a_double_only_if_it_round_trips(void **state)
 {
 	static const char *const fit[] = {
 	    "0",   "-0",    "1",     "0.1",   "0.30000000000000004", "123456789012345",     "1e23",
@@ -132,10 +135,10 @@ static void a_number_fits_a_double_when_it_comes_back(void **state)
 /* ---- Random values, each written twice. */
 
 struct json_writer {
-	uint64_t value;  /* what is written */
-	uint64_t style;  /* how */
-	unsigned values; /* so far */
-	unsigned change; /* the number of the scalar that is another one; 0: none */
+	uint64_t value;  /* random state that chooses the value */
+	uint64_t style;  /* random state that chooses its spelling */
+	unsigned values; /* scalars written so far */
+	unsigned change; /* number of the scalar to alter, or 0 for none */
 };
 
 static void put_space(struct buf *b, struct json_writer *w)
@@ -188,7 +191,10 @@ static void put_scalar(struct buf *b, struct json_writer *w)
 		buf_add_str(b, n % 2 == 0 ? "true" : "null");
 }
 
-/* A value of `depth` levels.  Each member has numbers of its own, so that any order will do. */
+/*
+ * Writes a random value of up to `depth` levels.  Members are generated first and then shuffled, so
+ * that their order does not affect their contents.
+ */
 static void put_value(struct buf *b, struct json_writer *w, int depth)
 {
 	struct buf members[8] = {{0}};
@@ -265,8 +271,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(values_are_compared_and_not_their_text),
-	    cmocka_unit_test(numbers_are_the_same_digit_by_digit),
-	    cmocka_unit_test(a_number_fits_a_double_when_it_comes_back),
+	    cmocka_unit_test(numbers_are_compared_exactly),
+	    cmocka_unit_test(number_fits_a_double_only_if_it_round_trips),
 	    cmocka_unit_test(a_value_is_the_same_however_it_is_written),
 	};
 

@@ -1,4 +1,4 @@
-/* The limits of json_scan(): equal keys, many members, depth. */
+/* The limits of json_scan(): duplicate keys, many members, and depth. */
 #include "base/json/json.h"
 
 #include <errno.h>
@@ -21,7 +21,7 @@ static int scan(const struct buf *b, struct json_doc *d, struct err *e)
 	return json_scan(b->data, b->len, d, e);
 }
 
-static void equal_keys_are_refused_at_every_level(void **state)
+static void duplicate_keys_are_rejected_at_every_level(void **state)
 {
 	static const struct {
 		const char *text;
@@ -75,7 +75,7 @@ static void keys_that_only_look_alike_are_accepted(void **state)
 			fail_msg("'%s': %s", good[i], e.msg);
 }
 
-/* {"k0":0,"k1":1,...} with the key of `twice` once more at the end, unless it is -1. */
+/* Writes {"k0":0,"k1":1,...}, and appends key number `twice` again unless it is -1. */
 static void put_object(struct buf *b, int n, int twice, const char *escape)
 {
 	buf_clear(b);
@@ -87,7 +87,7 @@ static void put_object(struct buf *b, int n, int twice, const char *escape)
 	buf_add_char(b, '}');
 }
 
-static void objects_of_any_size_are_checked(void **state)
+static void duplicates_are_found_in_objects_of_any_size(void **state)
 {
 	static const char *const escapes[] = {"k", "\\u006b"};
 	struct buf b = {0};
@@ -112,7 +112,7 @@ static void objects_of_any_size_are_checked(void **state)
 	buf_done(&b);
 }
 
-/* The keys of outer objects stay known while inner ones come and go, also on the heap. */
+/* The keys of outer objects are remembered across inner objects, also after moving to the heap. */
 static void keys_of_open_objects_survive_the_growth_of_inner_ones(void **state)
 {
 	struct buf b = {0};
@@ -148,7 +148,7 @@ static double seconds(void)
 	return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-/* Keys of one length that agree in all that the quick test looks at. */
+/* Times the scan of n keys that have the same length and look alike to the quick comparison. */
 static double time_alike(int n)
 {
 	struct buf b = {0};
@@ -168,7 +168,7 @@ static double time_alike(int n)
 	return begin;
 }
 
-/* Ten times the keys would take a hundred times as long if it were; 40 leaves room for noise. */
+/* With quadratic time, ten times the keys would take 100 times as long.  40 allows for noise. */
 static void a_hundred_thousand_keys_do_not_take_quadratic_time(void **state)
 {
 	double least = 1e9;
@@ -237,9 +237,9 @@ static void depth_is_limited_without_a_crash(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(equal_keys_are_refused_at_every_level),
+	    cmocka_unit_test(duplicate_keys_are_rejected_at_every_level),
 	    cmocka_unit_test(keys_that_only_look_alike_are_accepted),
-	    cmocka_unit_test(objects_of_any_size_are_checked),
+	    cmocka_unit_test(duplicates_are_found_in_objects_of_any_size),
 	    cmocka_unit_test(keys_of_open_objects_survive_the_growth_of_inner_ones),
 	    cmocka_unit_test(a_hundred_thousand_keys_do_not_take_quadratic_time),
 	    cmocka_unit_test(members_beyond_the_array_are_counted_and_checked),

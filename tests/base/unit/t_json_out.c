@@ -79,7 +79,7 @@ static void each_bad_byte_becomes_a_replacement_character(void **state)
 	check_string("\xc3\xa9\xff\xc3\xa9", 5, "\"\xc3\xa9" FFFD "\xc3\xa9\"");
 }
 
-static void keys_bring_their_own_commas(void **state)
+static void json_out_key_inserts_commas(void **state)
 {
 	struct buf b = {0};
 
@@ -122,7 +122,7 @@ static void a_sequence_number_always_has_twenty_digits(void **state)
 }
 
 /* Any bytes come out as one valid JSON string, and valid UTF-8 comes back unchanged. */
-static void what_is_written_is_read_back(void **state)
+static void written_strings_are_read_back(void **state)
 {
 	static const char *const bits[] = {"a",
 	                                   "\"",
@@ -174,9 +174,9 @@ int main(void)
 	    cmocka_unit_test(an_escape_is_found_at_every_position_of_a_short_string),
 	    cmocka_unit_test(valid_utf8_is_kept_as_it_is),
 	    cmocka_unit_test(each_bad_byte_becomes_a_replacement_character),
-	    cmocka_unit_test(keys_bring_their_own_commas),
+	    cmocka_unit_test(json_out_key_inserts_commas),
 	    cmocka_unit_test(a_sequence_number_always_has_twenty_digits),
-	    cmocka_unit_test(what_is_written_is_read_back),
+	    cmocka_unit_test(written_strings_are_read_back),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,7 +14,10 @@
 #include "base/json/json_each.h"
 #include "seeded.h"
 
-/* "element;" for each, or "element;!" before what is wrong; `size` bytes come at a time. */
+/*
+ * Feeds the text in chunks of `size` bytes.  Writes "element;" for each element, and "!" at an
+ * error.
+ */
 static void split_text(const char *text, size_t len, size_t size, struct buf *ret)
 {
 	struct json_split s = {0};
@@ -71,7 +74,7 @@ static void elements_come_one_by_one_however_the_text_is_cut(void **state)
 	                "\"]\";\"\\\"],\";{\"}\\\\\":\"[{\"};");
 }
 
-static void what_is_no_array_is_refused_and_what_is_cut_shows(void **state)
+static void non_array_is_rejected_and_truncated_array_is_incomplete(void **state)
 {
 	(void)state;
 	expect_elements("{}", "!");
@@ -108,7 +111,7 @@ static void put_random(uint64_t *rand, struct buf *b, unsigned depth)
 	buf_add_char(b, kind < 10 ? ']' : '}');
 }
 
-static void any_array_has_the_elements_that_a_whole_scan_finds(void **state)
+static void split_finds_the_same_elements_as_a_full_scan(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf text = {0}, want = {0}, got = {0};
@@ -148,8 +151,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(elements_come_one_by_one_however_the_text_is_cut),
-	    cmocka_unit_test(what_is_no_array_is_refused_and_what_is_cut_shows),
-	    cmocka_unit_test(any_array_has_the_elements_that_a_whole_scan_finds),
+	    cmocka_unit_test(non_array_is_rejected_and_truncated_array_is_incomplete),
+	    cmocka_unit_test(split_finds_the_same_elements_as_a_full_scan),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

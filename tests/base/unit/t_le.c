@@ -1,4 +1,4 @@
-/* le: the bytes are in this order on every machine, and nothing else is touched. */
+/* le: numbers are little-endian on every machine, and neighbouring bytes are not touched. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -23,7 +23,7 @@ static void numbers_are_written_low_byte_first(void **state)
 	assert_memory_equal(p, "\xee\x08\x07\x06\x05\x04\x03\x02\xf1\xee", 10);
 }
 
-static void they_are_read_back_from_any_address(void **state)
+static void numbers_are_read_back_at_any_alignment(void **state)
 {
 	unsigned char p[16];
 
@@ -42,7 +42,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(numbers_are_written_low_byte_first),
-	    cmocka_unit_test(they_are_read_back_from_any_address),
+	    cmocka_unit_test(numbers_are_read_back_at_any_alignment),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -34,7 +34,7 @@ static void numbers_are_little_endian(void **state)
 	buf_done(&b);
 }
 
-/* The n-th of a row of fields whose kinds and values come from a seed. */
+/* Appends one field of this kind with the value v. */
 static void put_field(struct buf *b, uint64_t kind, uint64_t v)
 {
 	switch (kind) {
@@ -79,7 +79,7 @@ static void check_field(struct le_reader *r, uint64_t kind, uint64_t v)
 	}
 }
 
-static void what_was_written_is_read(void **state)
+static void random_fields_survive_a_round_trip(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf b = {0};
@@ -111,7 +111,7 @@ static void what_was_written_is_read(void **state)
 	buf_done(&b);
 }
 
-/* In memory of exactly that size, where a sanitizer sees a byte too many. */
+/* The buffer is allocated tightly, so that a sanitizer detects a read past its end. */
 static void nothing_is_read_past_the_end(void **state)
 {
 	static const size_t width[] = {1, 2, 4, 8, 4, 3};
@@ -134,7 +134,7 @@ static void nothing_is_read_past_the_end(void **state)
 			assert_int_equal(got, 0);
 			assert_true(r.failed);
 			assert_false(le_is_done(&r));
-			/* And it stays so, although a byte may have been there. */
+			/* The failure is sticky, even if a byte is left to read. */
 			assert_int_equal(le_read8(&r), 0);
 			assert_int_equal(le_read_bytes(&r, 0).len, 0);
 			assert_true(r.failed);
@@ -143,7 +143,7 @@ static void nothing_is_read_past_the_end(void **state)
 	}
 }
 
-static void spans_have_a_limit(void **state)
+static void span_longer_than_the_limit_or_the_input_is_rejected(void **state)
 {
 	struct buf b = {0};
 	struct le_reader r;
@@ -156,7 +156,7 @@ static void spans_have_a_limit(void **state)
 	r = (struct le_reader){b.data, b.len, false};
 	assert_int_equal(le_read_span(&r, 4).len, 0);
 	assert_true(r.failed);
-	/* A length that promises more than there is. */
+	/* The length prefix exceeds the remaining input. */
 	le_put32(b.data, UINT32_MAX);
 	r = (struct le_reader){b.data, b.len, false};
 	assert_int_equal(le_read_span(&r, SIZE_MAX).len, 0);
@@ -164,7 +164,7 @@ static void spans_have_a_limit(void **state)
 	buf_done(&b);
 }
 
-static void a_reader_of_nothing_is_at_its_end(void **state)
+static void empty_reader_is_done(void **state)
 {
 	struct le_reader r = {NULL, 0, false};
 
@@ -179,10 +179,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(numbers_are_little_endian),
-	    cmocka_unit_test(what_was_written_is_read),
+	    cmocka_unit_test(random_fields_survive_a_round_trip),
 	    cmocka_unit_test(nothing_is_read_past_the_end),
-	    cmocka_unit_test(spans_have_a_limit),
-	    cmocka_unit_test(a_reader_of_nothing_is_at_its_end),
+	    cmocka_unit_test(span_longer_than_the_limit_or_the_input_is_rejected),
+	    cmocka_unit_test(empty_reader_is_done),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

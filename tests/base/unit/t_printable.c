@@ -1,4 +1,6 @@
-/* printable: what may steer a terminal or forge a line is replaced or escaped, and nothing else. */
+/*
+ * printable: only characters that could control a terminal or forge a line are replaced or escaped.
+ */
 #include "base/printable.h"
 
 #include <stdio.h>
@@ -12,14 +14,14 @@
 
 #include "base/text.h"
 
-/* What base/printable.h lists. */
+/* Returns whether base/printable.h lists the character as not printable. */
 static bool is_hidden(uint32_t c)
 {
 	return c < 0x20 || (c >= 0x7f && c <= 0x9f) || (c >= 0x2028 && c <= 0x202e) ||
 	       (c >= 0x2066 && c <= 0x2069);
 }
 
-static void each_character_is_printable_or_is_listed(void **state)
+static void only_the_listed_characters_are_unprintable(void **state)
 {
 	char text[4];
 
@@ -48,7 +50,7 @@ static void expect(const char *from, size_t len, const char *replaced, const cha
 	buf_done(&b);
 }
 
-static void one_character_takes_the_place_of_each(void **state)
+static void unprintable_characters_are_replaced_or_escaped(void **state)
 {
 #define TEXT(s) s, sizeof(s) - 1
 	(void)state;
@@ -68,8 +70,8 @@ static void one_character_takes_the_place_of_each(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(each_character_is_printable_or_is_listed),
-	    cmocka_unit_test(one_character_takes_the_place_of_each),
+	    cmocka_unit_test(only_the_listed_characters_are_unprintable),
+	    cmocka_unit_test(unprintable_characters_are_replaced_or_escaped),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -48,7 +48,7 @@ static void a_number_with_anything_else_in_it_is_refused(void **state)
 	assert_int_equal(e.code, EINVAL);
 }
 
-static void a_number_out_of_range_is_told_from_junk(void **state)
+static void out_of_range_number_gives_erange(void **state)
 {
 	uint64_t v = 7;
 	struct err e;
@@ -263,7 +263,7 @@ static void every_character_of_unicode_is_valid_utf8_but_surrogates(void **state
 	}
 }
 
-static void bytes_that_are_no_utf8_are_noticed(void **state)
+static void invalid_utf8_is_detected(void **state)
 {
 	static const char *const bad[] = {
 	    "\x80",
@@ -305,7 +305,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_number_is_digits_within_its_range),
 	    cmocka_unit_test(a_number_with_anything_else_in_it_is_refused),
-	    cmocka_unit_test(a_number_out_of_range_is_told_from_junk),
+	    cmocka_unit_test(out_of_range_number_gives_erange),
 	    cmocka_unit_test(numbers_survive_the_round_trip),
 	    cmocka_unit_test(durations_have_units_fractions_and_parts),
 	    cmocka_unit_test(durations_with_junk_signs_or_a_strange_order_are_refused),
@@ -314,7 +314,7 @@ int main(void)
 	    cmocka_unit_test(hex_of_any_width_survives_the_round_trip),
 	    cmocka_unit_test(only_lower_case_hex_digits_are_read),
 	    cmocka_unit_test(every_character_of_unicode_is_valid_utf8_but_surrogates),
-	    cmocka_unit_test(bytes_that_are_no_utf8_are_noticed),
+	    cmocka_unit_test(invalid_utf8_is_detected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,6 @@
-/* text_file: lines in any spelling, and words for what is no text. */
+/*
+ * text_file: handles any line ending and a byte order mark, and explains input of the wrong format.
+ */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,7 +26,7 @@ static void expect_lines(const char *text, const char *want)
 	buf_done(&got);
 }
 
-static void lines_have_no_ends(void **state)
+static void lines_are_trimmed_and_blank_lines_are_skipped(void **state)
 {
 	(void)state;
 	expect_lines("", "");
@@ -47,7 +49,7 @@ static void expect_clean(const char *text, const char *want)
 	buf_done(&b);
 }
 
-static void a_clean_text_has_neither_mark_nor_carriage_returns(void **state)
+static void clean_removes_the_bom_and_cr_at_line_ends(void **state)
 {
 	(void)state;
 	expect_clean("", "");
@@ -70,7 +72,7 @@ static void expect_word(struct span text, enum text_file_kind want, bool is_firs
 		fail_msg("'%.*s': %s", (int)text.len, text.p, e.msg);
 }
 
-static void other_formats_have_a_name(void **state)
+static void wrong_input_format_gets_advice(void **state)
 {
 	static const struct {
 		const char *text;
@@ -106,9 +108,9 @@ static void other_formats_have_a_name(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(lines_have_no_ends),
-	    cmocka_unit_test(a_clean_text_has_neither_mark_nor_carriage_returns),
-	    cmocka_unit_test(other_formats_have_a_name),
+	    cmocka_unit_test(lines_are_trimmed_and_blank_lines_are_skipped),
+	    cmocka_unit_test(clean_removes_the_bom_and_cr_at_line_ends),
+	    cmocka_unit_test(wrong_input_format_gets_advice),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -119,7 +119,7 @@ static void times_of_rfc_3339_are_read_in_all_their_forms(void **state)
 	}
 }
 
-static void what_is_no_time_is_refused(void **state)
+static void malformed_time_is_rejected(void **state)
 {
 	static const char *const bad[] = {
 	    "",
@@ -164,7 +164,7 @@ static void what_is_no_time_is_refused(void **state)
 	}
 }
 
-static void a_time_beyond_the_range_is_told_from_junk(void **state)
+static void out_of_range_time_gives_erange(void **state)
 {
 	static const char *const bad[] = {"0000-01-01T00:00:00Z", "0001-01-01T00:00:00Z",
 	                                  "9999-12-31T23:59:59Z", "1677-09-21T00:12:43.145224191Z",
@@ -187,8 +187,8 @@ int main(void)
 	    cmocka_unit_test(times_agree_with_the_c_library),
 	    cmocka_unit_test(every_day_of_eight_centuries_is_read_back),
 	    cmocka_unit_test(times_of_rfc_3339_are_read_in_all_their_forms),
-	    cmocka_unit_test(what_is_no_time_is_refused),
-	    cmocka_unit_test(a_time_beyond_the_range_is_told_from_junk),
+	    cmocka_unit_test(malformed_time_is_rejected),
+	    cmocka_unit_test(out_of_range_time_gives_erange),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

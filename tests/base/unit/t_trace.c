@@ -1,7 +1,7 @@
 /*
- * trace: what is continued, and what begins a new trace.  The values of W3C's own tests for the
- * header traceparent (w3c/trace-context, test/test.py) are among the cases; its tests of HTTP, such
- * as a header that is there twice, are in span-tools.bats.
+ * trace: which traceparent headers continue a trace, and which start a new trace.  The cases
+ * include the values of W3C's own tests for that header (w3c/trace-context, test/test.py).  Its
+ * HTTP tests, such as a duplicate header, are in span-tools.bats.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,7 +16,7 @@
 #define TRACE "12345678901234567890123456789012"
 #define SPAN  "1234567890123456"
 
-static void valid_ones_are_continued(void **state)
+static void valid_traceparent_is_accepted(void **state)
 {
 	static const struct {
 		const char *text;
@@ -40,12 +40,12 @@ static void valid_ones_are_continued(void **state)
 		assert_string_equal(p.trace, TRACE);
 		assert_string_equal(p.span, SPAN);
 		assert_int_equal(p.flags, cases[i].flags);
-		trace_context_format(text, &p); /* in the version that we know */
+		trace_context_format(text, &p); /* always written as version 00 */
 		assert_memory_equal(text, "00-" TRACE "-" SPAN "-0", TRACE_TEXT_LEN - 1);
 	}
 }
 
-static void others_are_none(void **state)
+static void invalid_traceparent_is_rejected(void **state)
 {
 	static const char *const cases[] = {
 	    "",
@@ -89,8 +89,8 @@ static void others_are_none(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(valid_ones_are_continued),
-	    cmocka_unit_test(others_are_none),
+	    cmocka_unit_test(valid_traceparent_is_accepted),
+	    cmocka_unit_test(invalid_traceparent_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

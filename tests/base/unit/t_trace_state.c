@@ -1,7 +1,7 @@
 /*
- * trace_state: lists that are passed on, and lists that are void.  Each test of the header
- * tracestate in W3C's own suite (w3c/trace-context, test/test.py) has a case here or in
- * span-tools.bats; the values are ours.
+ * trace_state: valid lists are passed on, and invalid lists are dropped.  Each tracestate test in
+ * W3C's own suite (w3c/trace-context, test/test.py) has a case here or in span-tools.bats, with our
+ * own values.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,7 +14,9 @@
 
 #include "base/trace_state.h"
 
-/* The list that goes on, borrowed until the next call; NULL: none. */
+/*
+ * Returns the list that is passed on, or NULL if it is dropped.  It is valid until the next call.
+ */
 static const char *pass(const char *text)
 {
 	static char room[40000];
@@ -31,12 +33,12 @@ static const char *pass(const char *text)
 	return is_list ? room : NULL;
 }
 
-static void a_list_goes_on_as_it_is(void **state)
+static void valid_list_is_passed_on_in_order(void **state)
 {
 	static const char *const cases[][2] = {
 	    {"a=1", "a=1"},
 	    {"a=1,b=2", "a=1,b=2"},
-	    {"b=2,a=1,7=x", "b=2,a=1,7=x"}, /* the newest is first, and stays there */
+	    {"b=2,a=1,7=x", "b=2,a=1,7=x"}, /* the order is kept, with the newest first */
 	    {" a=1", "a=1"},
 	    {"\ta=1", "a=1"},
 	    {"a=1 ", "a=1"},
@@ -46,7 +48,7 @@ static void a_list_goes_on_as_it_is(void **state)
 	    {"a=1,", "a=1"}, /* two headers, one of them empty */
 	    {",a=1", "a=1"},
 	    {"a=1,,b=2", "a=1,b=2"},
-	    {"a= 1", "a= 1"}, /* a blank is a part of the value where it begins */
+	    {"a= 1", "a= 1"}, /* a leading space is part of the value */
 	    {"abcdefghijklmnopqrstuvwxyz0123456789_-*/=1",
 	     "abcdefghijklmnopqrstuvwxyz0123456789_-*/=1"},
 	    {"0abc_-*/@xyz0_-*/=1", "0abc_-*/@xyz0_-*/=1"},
@@ -59,7 +61,7 @@ static void a_list_goes_on_as_it_is(void **state)
 		assert_string_equal(pass(cases[i][0]), cases[i][1]);
 }
 
-static void a_list_that_breaks_a_rule_is_void(void **state)
+static void invalid_list_is_dropped(void **state)
 {
 	static const char *const cases[] = {
 	    "",        ",",          " \t",         "a",          "a=",          "a=,b=3",
@@ -75,7 +77,7 @@ static void a_list_that_breaks_a_rule_is_void(void **state)
 			fail_msg("taken: '%s'", cases[i]);
 }
 
-static void it_has_up_to_32_members(void **state)
+static void list_has_at_most_32_members(void **state)
 {
 	char text[400] = "";
 	size_t len = 0;
@@ -89,7 +91,7 @@ static void it_has_up_to_32_members(void **state)
 	assert_null(pass(text));
 }
 
-/* For "a=1" and a member with so many letters before and behind an '@', and in its value. */
+/* Returns whether a member TENANT@SYSTEM=VALUE with parts of these lengths is accepted. */
 static bool has_room(int tenant, int system, int value_len)
 {
 	char text[1000];
@@ -99,7 +101,7 @@ static bool has_room(int tenant, int system, int value_len)
 	return pass(text) != NULL;
 }
 
-static void keys_and_values_have_their_lengths(void **state)
+static void key_and_value_lengths_are_limited(void **state)
 {
 	(void)state;
 	assert_true(has_room(256, 0, 1));
@@ -114,10 +116,10 @@ static void keys_and_values_have_their_lengths(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_list_goes_on_as_it_is),
-	    cmocka_unit_test(a_list_that_breaks_a_rule_is_void),
-	    cmocka_unit_test(it_has_up_to_32_members),
-	    cmocka_unit_test(keys_and_values_have_their_lengths),
+	    cmocka_unit_test(valid_list_is_passed_on_in_order),
+	    cmocka_unit_test(invalid_list_is_dropped),
+	    cmocka_unit_test(list_has_at_most_32_members),
+	    cmocka_unit_test(key_and_value_lengths_are_limited),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -21,7 +21,7 @@ static void parse(struct url *u, const char *text)
 		fail_msg("'%s': %s", text, e.msg);
 }
 
-/* Refused with that code and with a message that has that part in it. */
+/* Expects the URL to be rejected with this code, and with a message that contains `part`. */
 static void refuse(const char *text, int code, const char *part)
 {
 	struct url u;
@@ -35,7 +35,7 @@ static void refuse(const char *text, int code, const char *part)
 	url_done(&u);
 }
 
-static void a_path_is_a_directory_and_stands_as_it_is(void **state)
+static void plain_path_is_used_literally(void **state)
 {
 	static const char *const paths[] = {"/var/lib/x", "store", "./a:b", "../x y", "a%20b?c#d",
 	                                    "-",          "/",     "1:2",   ":",      "a/b:c"};
@@ -243,7 +243,7 @@ static void parameters_and_escapes_are_checked(void **state)
 		refuse(bad[i], EINVAL, "store's URL");
 }
 
-static void there_are_limits(void **state)
+static void url_length_hosts_and_parameters_are_limited(void **state)
 {
 	static char text[URL_LEN_MAX + 2];
 	struct url u;
@@ -283,7 +283,7 @@ static void there_are_limits(void **state)
 	refuse(text, EINVAL, "invalid host");
 }
 
-static void a_url_is_done_twice_without_harm(void **state)
+static void url_done_can_be_called_twice(void **state)
 {
 	struct url zero = {0};
 	struct url u;
@@ -333,7 +333,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(the_url_of_a_request_is_split_and_not_decoded),
-	    cmocka_unit_test(a_path_is_a_directory_and_stands_as_it_is),
+	    cmocka_unit_test(plain_path_is_used_literally),
 	    cmocka_unit_test(a_file_url_has_escapes_and_parameters),
 	    cmocka_unit_test(a_socket_has_a_path_that_fits_into_its_address),
 	    cmocka_unit_test(a_url_names_its_hosts_in_order),
@@ -342,8 +342,8 @@ int main(void)
 	    cmocka_unit_test(a_password_is_refused_and_never_shown),
 	    cmocka_unit_test(hosts_and_ports_are_checked),
 	    cmocka_unit_test(parameters_and_escapes_are_checked),
-	    cmocka_unit_test(there_are_limits),
-	    cmocka_unit_test(a_url_is_done_twice_without_harm),
+	    cmocka_unit_test(url_length_hosts_and_parameters_are_limited),
+	    cmocka_unit_test(url_done_can_be_called_twice),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
