@@ -1,5 +1,6 @@
 /*
- * proof: what a node shows of its tokens.  Foreign bytes are a proof only where one stands in them.
+ * proof: fuzzes the check that a node knows a token.  Input is accepted only if it contains the
+ * real proof.
  */
 #include <string.h>
 

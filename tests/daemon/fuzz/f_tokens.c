@@ -1,4 +1,4 @@
-/* tokens: any file is taken or refused, and what is taken has rights for hashes only. */
+/* tokens: any file is either rejected or parsed, and a parsed file has one valid right per hash. */
 #include <errno.h>
 
 #include "daemon/tokens.h"

@@ -48,7 +48,7 @@ static size_t lines_of(FILE *f)
 	return n;
 }
 
-static void strangers_fill_no_log(void **state)
+static void channel_errors_are_logged_at_a_limited_rate(void **state)
 {
 	const struct err why = {.code = EPROTO, .msg = "junk"};
 	FILE *f = tmpfile();
@@ -70,7 +70,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(without_a_key_only_local_addresses_are_served),
-	    cmocka_unit_test(strangers_fill_no_log),
+	    cmocka_unit_test(channel_errors_are_logged_at_a_limited_rate),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

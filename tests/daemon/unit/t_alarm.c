@@ -1,4 +1,4 @@
-/* Alarms ring once each, in their order, whatever is set while others wait or ring. */
+/* Each alarm fires once and in order, even if alarms are set while others are pending or firing. */
 #include "daemon/alarm.h"
 
 #include <setjmp.h>
@@ -12,10 +12,10 @@
 #define SOON_NS UINT64_C(2000000)
 
 struct bell {
-	struct alarm alarm; /* first */
+	struct alarm alarm; /* must be the first member */
 	struct alarms *as;
 	char name;
-	struct bell *sets; /* another one, when it rings */
+	struct bell *sets; /* an alarm to set when this alarm fires */
 };
 
 static char heard[16];
@@ -37,7 +37,7 @@ static void no_memory(void *ctx)
 	fail();
 }
 
-/* Bells a, b, c and z, the last of which ends the loop. */
+/* Runs the loop with the alarms a, b, c and z.  z fires last and ends the loop. */
 static void run(void (*set)(struct alarms *as, struct bell *b))
 {
 	struct bell b[4];
@@ -62,8 +62,8 @@ static void at_once(struct alarms *as, struct bell *b)
 	alarms_set(as, &b[0].alarm, alarms_now() + SOON_NS);
 }
 
-/* 0 is a time like any other: what is set behind it rings, too. */
-static void one_that_rings_at_once_leaves_the_others(void **state)
+/* The time 0 has no special meaning, so alarms with later times still fire. */
+static void alarm_at_time_zero_does_not_cancel_later_alarms(void **state)
 {
 	(void)state;
 	run(at_once);
@@ -77,7 +77,7 @@ static void from_within(struct alarms *as, struct bell *b)
 	alarms_set(as, &b[0].alarm, alarms_now() + SOON_NS);
 }
 
-static void one_that_rings_sets_others(void **state)
+static void callback_can_set_other_alarms(void **state)
 {
 	(void)state;
 	run(from_within);
@@ -93,7 +93,7 @@ static void again(struct alarms *as, struct bell *b)
 	alarms_clear(as, &b[2].alarm);
 }
 
-static void the_last_time_counts(void **state)
+static void setting_an_alarm_again_replaces_its_time(void **state)
 {
 	(void)state;
 	run(again);
@@ -123,9 +123,9 @@ static void pending_alarms_can_be_cleared_and_set_after_closing(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(one_that_rings_at_once_leaves_the_others),
-	    cmocka_unit_test(one_that_rings_sets_others),
-	    cmocka_unit_test(the_last_time_counts),
+	    cmocka_unit_test(alarm_at_time_zero_does_not_cancel_later_alarms),
+	    cmocka_unit_test(callback_can_set_other_alarms),
+	    cmocka_unit_test(setting_an_alarm_again_replaces_its_time),
 	    cmocka_unit_test(pending_alarms_can_be_cleared_and_set_after_closing),
 	};
 

@@ -1,6 +1,6 @@
 /*
- * Which steps of a new cluster key a daemon does, and which it refuses.  A child asks, as the
- * client blocks, and its exit status is the answer's.
+ * Tests which steps of a cluster key rotation a daemon accepts.  The client blocks, so a child
+ * process sends each request, and reports the reply in its exit status.
  */
 #include "daemon/keychange.h"
 
@@ -29,7 +29,7 @@ static const unsigned char new[CRYPT_KEY_LEN] = "the new key";
 static const unsigned char third[CRYPT_KEY_LEN] = "a key of somebody else";
 
 static struct serve s;
-static const char *step; /* of the next request */
+static const char *step; /* the step that the next request performs */
 static char *dir;
 
 static void on_request(void *ctx, struct http_call *c)
@@ -85,7 +85,7 @@ static int end(void **state)
 	return 0;
 }
 
-/* In the child: 2 for 200, 4 for 4xx, 5 for 5xx, 1 without an answer. */
+/* Runs in the child.  Returns 2 for status 200, 4 for 4xx, 5 for 5xx, and 1 without a reply. */
 static int ask(const unsigned char *by, struct span body)
 {
 	struct httpc_request r = {.method = body.len > 0 ? "PUT" : "GET",
@@ -104,7 +104,10 @@ static int ask(const unsigned char *by, struct span body)
 	return httpc_call(c, &r, &in, &outcome, &e) < 0 ? 1 : (int)http_in_status(in) / 100;
 }
 
-/* By whom, and which key; NULL: a look. */
+/*
+ * Requests the step `what` for `key`, as a client with the key `by`.  If `key` is NULL, the request
+ * only reads.  Returns the same as ask().
+ */
 static int does(const char *what, const unsigned char *by, const unsigned char *key)
 {
 	struct buf line = {0};
@@ -138,7 +141,7 @@ static void file_has(const unsigned char *first, const unsigned char *second)
 	assert_memory_equal(access_other_key(&s.access), second, sizeof(other));
 }
 
-static void the_steps_are_done_in_their_order_only(void **state)
+static void steps_are_accepted_only_in_order(void **state)
 {
 	(void)state;
 	assert_int_equal(does("", old, NULL), 2);
@@ -152,10 +155,10 @@ static void the_steps_are_done_in_their_order_only(void **state)
 	assert_int_equal(does("add", old, new), 2);
 	assert_int_equal(does("add", new, new), 2);
 	file_has(old, new);
-	/* Two who change it at once would shut each other out. */
+	/* Two concurrent rotations would lock each other out. */
 	assert_int_equal(does("add", old, third), 4);
 	assert_int_equal(does("only", new, new), 4);
-	/* Nor does a thief keep the new one out. */
+	/* A client that has stolen the old key cannot remove the new key. */
 	assert_int_equal(does("only", old, old), 4);
 	file_has(old, new);
 
@@ -163,7 +166,7 @@ static void the_steps_are_done_in_their_order_only(void **state)
 	assert_int_equal(does("first", old, new), 2);
 	file_has(new, old);
 	assert_int_equal(does("first", old, old), 4);
-	/* Nobody removes the key that he has himself. */
+	/* A client cannot remove the key that it is using. */
 	assert_int_equal(does("only", old, new), 4);
 	file_has(new, old);
 
@@ -173,7 +176,7 @@ static void the_steps_are_done_in_their_order_only(void **state)
 	assert_int_equal(does("", old, NULL), 1);
 }
 
-static void a_file_that_was_changed_by_hand_is_not_written_over(void **state)
+static void manually_edited_key_file_is_not_overwritten(void **state)
 {
 	struct err e;
 
@@ -182,13 +185,13 @@ static void a_file_that_was_changed_by_hand_is_not_written_over(void **state)
 	assert_int_equal(does("add", old, new), 4);
 	assert_int_equal(keychange_reload(&s, &e), 0);
 	file_has(old, third);
-	/* Another daemon with the same file was first. */
+	/* Another daemon that shares the file has already done this step. */
 	assert_int_equal(keyfile_replace("key", third, old, &e), 0);
 	assert_int_equal(does("first", old, third), 2);
 	file_has(third, old);
 }
 
-static void the_way_back_is_by_hand(void **state)
+static void rollback_needs_a_manual_edit_of_the_key_file(void **state)
 {
 	struct err e;
 
@@ -208,10 +211,11 @@ static void the_way_back_is_by_hand(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test_setup_teardown(the_steps_are_done_in_their_order_only, begin, end),
-	    cmocka_unit_test_setup_teardown(a_file_that_was_changed_by_hand_is_not_written_over,
-	                                    begin, end),
-	    cmocka_unit_test_setup_teardown(the_way_back_is_by_hand, begin, end),
+	    cmocka_unit_test_setup_teardown(steps_are_accepted_only_in_order, begin, end),
+	    cmocka_unit_test_setup_teardown(manually_edited_key_file_is_not_overwritten, begin,
+	                                    end),
+	    cmocka_unit_test_setup_teardown(rollback_needs_a_manual_edit_of_the_key_file, begin,
+	                                    end),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,7 @@
-/* loop_turn: whoever does a little each turn gets on, however long the others take. */
+/*
+ * loop_turn: a task that does a little work in each iteration makes progress, however slow the
+ * other tasks are.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +13,7 @@
 
 static void on_idle(uv_idle_t *idle)
 {
-	(void)idle; /* that it is there makes the loop turn */
+	(void)idle; /* An active idle handle keeps the loop from blocking. */
 }
 
 static void end_turn(uv_loop_t *loop)
@@ -18,14 +21,14 @@ static void end_turn(uv_loop_t *loop)
 	uv_run(loop, UV_RUN_NOWAIT);
 }
 
-/* Work until the turn has taken too long. */
+/* Spins until this iteration of the loop is over its time budget. */
 static void use_up(const struct loop_turn *t)
 {
 	while (!loop_turn_is_over_budget(t))
 		;
 }
 
-static void nobody_lets_two_turns_pass(void **state)
+static void task_never_skips_two_turns_in_a_row(void **state)
 {
 	struct loop_turn t = {0};
 	uv_loop_t loop;
@@ -57,7 +60,7 @@ static void nobody_lets_two_turns_pass(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(nobody_lets_two_turns_pass),
+	    cmocka_unit_test(task_never_skips_two_turns_in_a_row),
 	};
 
 	return cmocka_run_group_tests_name("loop_turn", tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Two files of tokens that have a line in common, and all that is no proof of it. */
+/* Two nodes can prove that their token files share a line, and all other proofs are rejected. */
 #include "daemon/proof.h"
 
 #include <setjmp.h>
@@ -16,7 +16,7 @@
 static const struct span asked = {"0123456789abcdef0123456789abcdef", PROOF_DIGITS};
 static const struct span own = {"fedcba9876543210fedcba9876543210", PROOF_DIGITS};
 
-/* A line for each letter: "w" and "r" say what it may, and behind them comes the token. */
+/* `lines` has two characters for each line: "w" or "r" for the right, and then the token. */
 static void make_tokens(struct tokens *t, const char *lines)
 {
 	struct buf text = {0};
@@ -49,7 +49,10 @@ static void about_request(unsigned char ret[HASH_BLAKE2B_LEN], struct span chall
 	buf_done(&b);
 }
 
-/* Does a node with the one file get into one with the other, and know it again? */
+/*
+ * Returns whether a node with the tokens `called` accepts a node with the tokens `caller`.  If so,
+ * also checks that the caller accepts the reply.
+ */
 static bool meet(const char *caller, const char *called)
 {
 	unsigned char about[HASH_BLAKE2B_LEN];
@@ -73,7 +76,7 @@ static bool meet(const char *caller, const char *called)
 	return is_in;
 }
 
-static void one_line_in_common_is_enough(void **state)
+static void one_shared_write_token_is_enough(void **state)
 {
 	(void)state;
 	assert_true(meet("wa", "wa"));
@@ -81,13 +84,13 @@ static void one_line_in_common_is_enough(void **state)
 	assert_false(meet("wa", "wb"));
 	assert_false(meet("", "wa"));
 	assert_false(meet("wa", ""));
-	/* Who may read is no node. */
+	/* A read token does not identify a node. */
 	assert_false(meet("ra", "ra"));
 	assert_false(meet("ra", "wa"));
 	assert_false(meet("wa", "ra"));
 }
 
-static void lines_behind_the_limit_do_not_count(void **state)
+static void lines_past_the_limit_are_ignored(void **state)
 {
 	char many[2 * (PROOF_LINES_MAX + 1) + 1];
 
@@ -102,7 +105,7 @@ static void lines_behind_the_limit_do_not_count(void **state)
 	assert_false(meet((char[]){'w', (char)(33 + PROOF_LINES_MAX), '\0'}, many));
 }
 
-static void a_proof_is_for_one_request(void **state)
+static void proof_is_valid_for_only_one_request(void **state)
 {
 	static const char first[] = "X-From: a\r\nX-To: b\r\n";
 	static const char *const others[] = {
@@ -121,7 +124,7 @@ static void a_proof_is_for_one_request(void **state)
 	about_request(about, asked, first);
 	proof_put(&proofs, &t, about);
 	put = (struct span){proofs.data, proofs.len};
-	/* What is said of the connection, and the proof itself, change nothing. */
+	/* The proof does not cover the Connection header or its own header. */
 	about_request(other, asked,
 	              "X-From: a\r\nConnection: x\r\nX-To: b\r\nX-Shoal-Proof: 1\r\n");
 	assert_true(proof_check(&t, put, other, answer));
@@ -131,14 +134,14 @@ static void a_proof_is_for_one_request(void **state)
 	}
 	about_request(other, own, first);
 	assert_false(proof_check(&t, put, other, answer));
-	/* Nor can it be sent back. */
+	/* A request's proof is not valid as the proof of a reply. */
 	assert_false(proof_check_reply(&t, put, about));
 	buf_done(&proofs);
 	tokens_done(&t);
 }
 
-/* Whatever is put before, behind or into the list: it holds if the proof stands in its place. */
-static void junk_is_no_proof(void **state)
+/* A list of random text is accepted only if it contains the real proof as one of its entries. */
+static void random_text_is_not_a_proof(void **state)
 {
 	uint64_t rand = seeded();
 	unsigned char about[HASH_BLAKE2B_LEN];
@@ -170,10 +173,10 @@ static void junk_is_no_proof(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(one_line_in_common_is_enough),
-	    cmocka_unit_test(lines_behind_the_limit_do_not_count),
-	    cmocka_unit_test(a_proof_is_for_one_request),
-	    cmocka_unit_test(junk_is_no_proof),
+	    cmocka_unit_test(one_shared_write_token_is_enough),
+	    cmocka_unit_test(lines_past_the_limit_are_ignored),
+	    cmocka_unit_test(proof_is_valid_for_only_one_request),
+	    cmocka_unit_test(random_text_is_not_a_proof),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* The rights that lines of a token file give, and what each of them is good for. */
+/* Tests the rights in a token file, and which operations each right allows. */
 #include "daemon/tokens.h"
 
 #include <setjmp.h>
@@ -24,7 +24,7 @@ static void put_line(struct buf *file, const char *right, const char *token)
 	buf_printf(file, " %s\n", token);
 }
 
-static void each_right_allows_its_own(void **state)
+static void each_right_allows_only_its_operations(void **state)
 {
 	static const struct {
 		const char *token;
@@ -57,7 +57,7 @@ static void each_right_allows_its_own(void **state)
 	buf_done(&file);
 }
 
-static void another_right_is_refused(void **state)
+static void unknown_right_is_rejected(void **state)
 {
 	struct buf file = {0};
 	struct tokens t;
@@ -73,8 +73,8 @@ static void another_right_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(each_right_allows_its_own),
-	    cmocka_unit_test(another_right_is_refused),
+	    cmocka_unit_test(each_right_allows_only_its_operations),
+	    cmocka_unit_test(unknown_right_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
