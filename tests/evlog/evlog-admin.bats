@@ -1,12 +1,12 @@
-# What evlog(1) promises about looking after a store: verify, repair, reindex, stat, backup,
-# restore, export, import, and its own help.
+# Tests the administrative verbs (verify, repair, reindex, stat, backup, restore, export, import)
+# and the help of evlog(1).
 
 load lib/evlog
 
 setup() { evlog_setup; }
 teardown() { evlog_teardown; }
 
-# A store with several sealed segments: 400 events in a, b and c.
+# Creates a store with several sealed segments and 400 events in the streams a, b and c.
 big_store() {
 	evlog init --segment-size 16K
 	events 1 400 | sed 's/{/{"stream":"a",/; n; s/{/{"stream":"b",/; n; s/{/{"stream":"c",/' |
@@ -266,7 +266,7 @@ big_store() {
 	[ "$(evlog head)" = 00000000000000000004 ]
 }
 
-# entry S I M [MEMBER]: a line of the journal, the entry of the time M in file S at place I.
+# entry S I M [MEMBER]: prints the journal entry with timestamp M, at index I of journal file S.
 entry() {
 	printf '{"__CURSOR":"s=%s;i=%s;b=b0;m=%s;t=t%s;x=x%s"%s,"MESSAGE":"%s"}\n' \
 	    "$1" "$2" "$3" "$3" "$3" "${4-}" "$3"
@@ -275,7 +275,7 @@ entry() {
 @test "import recognizes a journal entry despite reordered or new fields and another file" {
 	{ entry f 1 1 && entry f 2 2; } | evlog import -q 2>/dev/null
 	[ "$(evlog read journal-kernel -n 1 | jq -r .id)" = "b=b0;m=1;t=t1;x=x1" ]
-	# The next journalctl: other order, a field more, another file, and one that is new.
+	# A later journalctl run reorders and adds fields, reads another file, and has a new entry.
 	{ entry f 1 1 ',"__SEQNUM":"7","A":null' && entry g 9 2 && entry g a 3; } >later
 	jq -Sc . later | evlog import | jq -e '.count == 1 and .known == 2'
 	[ "$(evlog read journal-kernel -o data | jq -r .MESSAGE | paste -sd ' ')" = "1 2 3" ]
@@ -307,7 +307,7 @@ verbs() {
 	    on && $1 != "help" { print $1 }'
 }
 
-# The pages that describe verbs: evlog(1), evlog-handle(1) and so on.
+# Prints the man pages that describe verbs: evlog(1), evlog-handle(1) and so on.
 pages() { mandoc -T ascii "$@" "$BATS_TEST_DIRNAME"/../../man/evlog*.1 | col -bx; }
 
 @test "each verb's --help begins with its synopsis in the manual" {

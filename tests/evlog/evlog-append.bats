@@ -1,4 +1,4 @@
-# What evlog(1) promises about init and append: commits, receipts, versions, ids, bad input.
+# Tests evlog init and append: commits, receipts, versions, ids and invalid input.
 
 load lib/evlog
 
@@ -53,7 +53,7 @@ teardown() { evlog_teardown; }
 @test "init of an existing store exits 73 and changes nothing" {
 	evlog init
 	evlog append a -q -t T <<<1
-	evlog consume c -- cat >/dev/null # a file more than a new store has
+	evlog consume c -- cat >/dev/null # creates a file that a new store lacks
 	run -73 --separate-stderr evlog init
 	[[ $stderr == "evlog: "*"'$EVLOG_STORE': there is a store already" ]]
 	[ "$(numbers a)" = 1 ]
@@ -194,7 +194,7 @@ teardown() { evlog_teardown; }
 	evlog read a | jq -e '.time == "2001-01-01T00:00:00Z" and .recordedtime > "2020"'
 }
 
-@test "an event looks the same everywhere, with its keys in one order" {
+@test "an event is printed with its keys in a fixed order" {
 	EVLOG_CORRELATION=c EVLOG_CAUSATION=d evlog append order-42 -q -t T <<<'{"a":1}'
 	local want="specversion id source type subject time sequence streamversion"
 	[ "$(evlog read order-42 | jq -r 'keys_unsorted | join(" ")')" = \
@@ -227,7 +227,7 @@ teardown() { evlog_teardown; }
 	[ "$(numbers a)" = "1 2" ]
 }
 
-@test "an empty input gives no receipt and exit 0" {
+@test "empty input prints no receipt and exits with status 0" {
 	run -0 evlog append a -t T --atomic </dev/null
 	[ "$(grep -c stream <<<"$output")" -eq 0 ]
 	run -0 --separate-stderr evlog append a -t T </dev/null
@@ -274,7 +274,7 @@ receipt() { # STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]
 	    END { exit !(wrote && wrote < synced && synced < printed) }' trace
 }
 
-@test "a slow pipe commits each line at once" {
+@test "each line from a slow pipe is committed immediately" {
 	mkfifo pipe
 	evlog append a -t T <pipe >receipts 2>/dev/null 3>&- &
 	started $!
@@ -357,7 +357,7 @@ receipt() { # STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]
 	[ "$(jq .count <<<"$output")" = 1500 ]
 }
 
-@test "a slow pipe with --atomic commits only at its end" {
+@test "--atomic commits the input of a slow pipe only at EOF" {
 	mkfifo pipe
 	evlog init
 	evlog append a -t T --atomic <pipe >receipts 3>&- &
@@ -406,11 +406,11 @@ receipt() { # STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]
 		rm -f pipe
 		mkfifo pipe
 		[ "$options" = --batch ] || options="a -t T $options"
-		# shellcheck disable=SC2086 # options are words
+		# shellcheck disable=SC2086 # The options must be split into words.
 		evlog append $options <pipe >receipts 3>&- &
 		exec 9>pipe
-		# More than a pipe holds: when it is written, the reader has waited for input.
-		# TSan's runtime may lose a signal that comes just before that.
+		# The line exceeds the pipe buffer, so once it is written, evlog has already waited
+		# for input. TSan's runtime may lose a signal that arrives just before that wait.
 		printf '%99999s{"stream":"a","type":"T"}\n' '' >&9
 		evlog append b -q -t T <<<1
 		kill $!
@@ -535,7 +535,7 @@ receipt() { # STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]
 	[ "$(evlog version a)" = none ]
 }
 
-@test "expect is any, none, exists or a version, as text or number, and sees the lines before it" {
+@test "expect accepts any, none, exists or a version (text or number), and counts earlier lines" {
 	evlog append --batch -q <<-'END'
 	{"stream":"a","type":"T","expect":"none"}
 	{"stream":"a","type":"T","expect":0}
@@ -690,7 +690,7 @@ receipt() { # STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]
 	run -11 evlog append a -t T -i big <<<9007199254740993
 }
 
-# tick SOURCE [DATA]: event 1 of that source.
+# tick SOURCE [DATA]: prints an event with the id 1 from that source.
 tick() { printf '{"id":"1","source":"%s","type":"tick","data":%s}\n' "$1" "${2-{\}}"; }
 
 @test "events of different sources are different events, whatever their ids" {
@@ -704,7 +704,7 @@ tick() { printf '{"id":"1","source":"%s","type":"tick","data":%s}\n' "$1" "${2-{
 	[ "$(evlog read a | jq -r .source | paste -sd ' ')" = "/host-a /host-b /host-c /d /e /g" ]
 	evlog verify --deep
 
-	# Without a source it is any of them that says the same.
+	# An event without a source is a duplicate of any event with the same id and content.
 	evlog append a -i 1 -t tick <<<5 | jq -e '.duplicate and .first == "4"'
 	run -11 evlog append a -i 1 -t tick <<<6
 	on_postgres || evlog reindex
@@ -725,7 +725,7 @@ tick() { printf '{"id":"1","source":"%s","type":"tick","data":%s}\n' "$1" "${2-{
 	mv s moved
 	again moved
 	evlog -s moved read a | evlog -s moved append a | jq -e .duplicate
-	# Each of the two has put its own name into the line.
+	# Each of the two stores prints its own name as the source of the event.
 	evlog -s moved read a | evlog -s third append a -q 2>/dev/null
 	evlog -s restored read a | evlog -s third append a | jq -e .duplicate
 }
@@ -921,7 +921,7 @@ tick() { printf '{"id":"1","source":"%s","type":"tick","data":%s}\n' "$1" "${2-{
 
 @test "a usage error exits 64, prints one line on stderr, and changes nothing" {
 	while read -r words; do
-		# shellcheck disable=SC2086 # options are words
+		# shellcheck disable=SC2086 # The options must be split into words.
 		run -64 --separate-stderr evlog $words </dev/null
 		[[ -z $output && $stderr == "evlog: "* && ${#stderr_lines[@]} -eq 1 ]]
 	done <<-'END'
@@ -962,7 +962,7 @@ tick() { printf '{"id":"1","source":"%s","type":"tick","data":%s}\n' "$1" "${2-{
 	[ "$(evlog read b | jq -r .id | paste -sd ' ')" = "c-1 c-2" ]
 	head -n 2 orders | evlog append c -q -t T --id-from '."the \"no.\""'
 	[ "$(evlog read c | jq -r .id | paste -sd ' ')" = "x y" ]
-	# Of whole events it is the data's, unless they bring one.
+	# With full events as input, the id comes from the data unless the event has its own id.
 	printf '%s\n' '{"type":"T","data":{"n":5}}' '{"type":"T","id":"own","data":{"n":6}}' |
 	    evlog append d -q --id-from .n
 	[ "$(evlog read d | jq -r .id | paste -sd ' ')" = "5 own" ]
@@ -981,7 +981,7 @@ tick() { printf '{"id":"1","source":"%s","type":"tick","data":%s}\n' "$1" "${2-{
 		[[ $stderr == *"not a path of keys"* ]]
 	done
 	for options in "-i x" --text --raw; do
-		# shellcheck disable=SC2086 # options are words
+		# shellcheck disable=SC2086 # The options must be split into words.
 		run -64 evlog append a -t T --id-from .n $options <<<'{"n":1}'
 	done
 	run -1 evlog read a

@@ -13,7 +13,7 @@ secret=user1@example.org
 
 is_nowhere() { run -1 store_contains "$1"; }
 
-# The pid of a process that has ended.
+# Prints the pid of a process that has exited.
 dead_pid() { sh -c 'echo $$'; }
 
 sum_model() {
@@ -29,7 +29,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 
 # --- project --rebuild ---
 
-@test "a rebuild keeps the tables that are not the model's" {
+@test "a rebuild keeps tables that do not belong to the model" {
 	local before
 	foreign() {
 		sqlite3 app.db '.schema users' 'select rowid, *, typeof(x) from users' \
@@ -84,7 +84,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	[ "$(sqlite3 app.db 'select n from a')" = 15 ]
 }
 
-@test "a rebuild drops a table that has left the schema" {
+@test "a rebuild drops a table that was removed from the schema" {
 	sum_model
 	echo 'create table "o""ld"(x); create table a(id primary key, n);' >a.sql
 	into_db --once
@@ -158,7 +158,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	[ "$(sqlite3 app.db 'select n from a')" = 9 ]
 }
 
-# --- What compact keeps ---
+# --- Data that compact keeps ---
 
 # bats test_tags=quick
 @test "compact keeps a parked event until its record is deleted" {
@@ -216,7 +216,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	[[ $stderr == *"journal of an unfinished saga"* ]]
 }
 
-# --- What compact leaves nowhere ---
+# --- Data that compact erases completely ---
 
 @test "compact removes the snapshots of streams that lost events, and only those" {
 	echo 'def init: {}; def evolve($e): $e.data;' >f.jq
@@ -298,7 +298,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	ls -d "s/shoal-backup.tmp.$$/log" s/shoal-backup.tmp.mine outside/file
 }
 
-# A model of the last event of each stream, and two streams, of which "u" has the secret.
+# Creates two streams, with the secret in "u", and a model of the last event of each stream.
 copy_model() {
 	echo 'select(.type == "T") | {upsert: "a", key: {id: .subject}, set: {n: .data}}' >a.jq
 	echo 'create table a(id primary key, n);' >a.sql
@@ -328,7 +328,7 @@ into_store() { evlog project "$1" -j a.jq --into "sqlite:s/$1.db" --schema a.sql
 	[ "$(evlog query new v | jq -r .n)" = unrelated ]
 }
 
-@test "a row that is deleted with its stream leaves the database and its WAL" {
+@test "a row that is deleted with its stream is erased from the database and its WAL" {
 	copy_model
 	sed -i 's/^/(select(.streamdeleted) | {delete: "a", key: {id: .subject}}), (/; s/$/)/' a.jq
 	evlog project p -j a.jq --into sqlite:app.db --schema a.sql -f --status-fd 4 4>status 3>&- &
@@ -374,7 +374,7 @@ into_store() { evlog project "$1" -j a.jq --into "sqlite:s/$1.db" --schema a.sql
 
 # --- Copies ---
 
-@test "a copy that is kept by export and import can be compacted" {
+@test "a replica that is updated by export and import can be compacted" {
 	fill s 1 5
 	fill gone 1 2
 	evlog rm -q gone
@@ -386,7 +386,7 @@ into_store() { evlog project "$1" -j a.jq --into "sqlite:s/$1.db" --schema a.sql
 	[ "$(numbers -s two 's*')" = '4 5 6' ]
 }
 
-@test "an import reports a gap as a gap, and does not take versions that it never had as known" {
+@test "import reports a gap in the versions, and does not count missing versions as duplicates" {
 	fill s 1 2
 	evlog export >early
 	evlog -s two import -q early

@@ -159,7 +159,7 @@ add_removed_events() {
 	parked_are
 }
 
-@test "the notes of a killed replay do not clear later records" {
+@test "the progress saved by a killed replay does not clear records that are parked later" {
 	park_all
 	start_blocked_replay 3
 	kill -KILL $replay_pid
@@ -296,7 +296,7 @@ use_saga_recipe() {
 	handled_are 1 2 3 4
 }
 
-@test "a replay with the options of a cron line is not skipped beside an idle consumer" {
+@test "a replay with -w 0 -E 0, as used from cron, still runs while a consumer is idle" {
 	evlog consume mail -f -n 1 -- sh -c 'exit 65' 3>&- &
 	started $!
 	wait_for 60 parked_are 1 2 3 4

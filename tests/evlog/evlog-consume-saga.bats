@@ -1,4 +1,4 @@
-# A saga for each event: what evlog-consume(1) promises about `evlog consume ... -- sagarun run`.
+# Tests running one saga per event with `evlog consume ... -- sagarun run`; see evlog-consume(1).
 
 load lib/evlog
 
@@ -10,12 +10,12 @@ setup() {
 	done
 }
 
-# define STEPS: ship.json, a saga with these steps.
+# define STEPS: writes a saga with these steps to ship.json.
 define() {
 	printf '{"saga":"ship","params":{"order":{"default":"-"}},"steps":[%s]}' "$1" >ship.json
 }
 
-# The line that joins both, as on the page.
+# Runs a saga for each order, with the command line from the man page.
 ship() {
 	evlog consume ship 'order-*' -n 1 -- sh -c 'order=$(jq -r .subject) &&
 	    exec sagarun run ship.json -w "${patience-1m}" -i "ship-$order" -p "order=$order"'
@@ -56,7 +56,7 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 	    *"'ship-order-1' is stuck and needs an operator"*"'ship-order-2' is waiting"* ]]
 	sagarun signal ship-order-2 paid
 	sagarun resume ship-order-2
-	# Given again it is the same saga, which is committed.
+	# Delivering the event again finds the same saga, which is already committed.
 	evlog consume again order-2 -n 1 -- sh -c 'exec sagarun run ship.json -i ship-order-2 \
 	    -p order=order-2'
 	run -1 evlog read '$parked-again'
@@ -77,7 +77,7 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 	[ "$(paste -sd ' ' statuses)" = "1 78" ]
 }
 
-@test "the page's command for a script parks a rolled-back event, and ships each order once" {
+@test "the man page's command for a script parks a rolled-back event, and ships each order once" {
 	mandoc -T ascii "$BATS_TEST_DIRNAME/../../man/evlog-consume.1" | col -bx |
 	    grep -B 1 'exec sagarun run ship -i' >recipe
 	cat >ship <<-'END'

@@ -1,10 +1,10 @@
-# What evlog-consume(1) promises about --stream: one command for all batches.
+# Tests evlog consume --stream, where one long-running command handles all batches.
 
 load lib/evlog
 
 setup() {
 	evlog_setup
-	# Prints what it gets; what it answers to the batch number $n is the first word of `answer`.
+	# The worker prints its input, and replies to batch number $n with $answer.
 	cat >worker <<-'END'
 	n=0
 	while IFS= read -r line; do
@@ -25,7 +25,7 @@ sequences() { jq -r '.sequence | tonumber' | paste -sd ' '; }
 at() { evlog cursor ls | awk -F '\t' -v n="${1-mail}" '$1 == n { print $2 + 0 }'; }
 events_of() { jq -r '.event' "$1" | paste -sd ' '; }
 
-# begin ARGUMENT...: consume --stream in the background, with its output in `got`.
+# begin ARGUMENT...: starts consume --stream in the background, with its output in `got`.
 begin() {
 	evlog consume mail --stream --status-fd 4 "$@" 3>&- >got 4>status &
 	started $!
@@ -137,7 +137,7 @@ begin() {
 	run -71 --separate-stderr timeout 60 evlog consume mail --stream -n 3 -- \
 	    bash -c 'printf "ok\nok\nok\nok\n" >&3; sleep 1000'
 	[[ $stderr == "evlog: 'bash' sent a reply when no batch was pending" ]]
-	# One that comes a moment later is taken for the answer to the next batch.
+	# An extra reply that arrives slightly later counts as the reply to the next batch.
 	[ $(($(at) % 3)) -eq 0 ]
 	evlog cursor set mail 3
 	run -71 --separate-stderr timeout 60 evlog consume mail --stream -- \
@@ -162,13 +162,13 @@ begin() {
 @test "a command that hangs with a batch is stopped after --timeout, exit 124" {
 	local duration
 	fill a 1 9
-	for duration in 300ms 3s 30s; do # the first batch takes a slow machine longer
+	for duration in 300ms 3s 30s; do # a slow machine needs longer for the first batch
 		run -124 --separate-stderr timeout 60 evlog consume mail --stream -n 3 \
 		    --timeout $duration -- bash ./worker '[ $n -lt 2 ] || sleep 1000'
 		[ "$(at)" = 0 ] || break
 	done
 	[ "$(at)" = 3 ]
-	# One that reads nothing of more than a pipe holds, too.
+	# The timeout also applies if the command never reads a batch that fills the pipe.
 	long=$(printf 'x%.0s' {1..100000})
 	yes "\"$long\"" | head -n 30 | evlog append big -q -t T 2>/dev/null
 	run -124 timeout 60 evlog consume b big --stream -n 99 --timeout 300ms -- sleep 1000
@@ -215,7 +215,7 @@ begin() {
 	done
 	[ "$(lines_in pids)" -eq 1 ]
 	[ "$(jq .data.n got | paste -sd ' ')" = "1 2 3 4 5 6" ]
-	# What is answered is saved although nothing comes.
+	# The cursor is saved after the reply even if no further events arrive.
 	is_at_six() { [ "$(at)" = 9 ]; }
 	wait_for 20 is_at_six
 }

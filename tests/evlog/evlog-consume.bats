@@ -1,4 +1,4 @@
-# What evlog-consume(1) promises about consume with a command for each batch.
+# Tests evlog consume in its default mode, which starts a command for each batch.
 
 load lib/evlog
 load ../lib/examples
@@ -10,21 +10,21 @@ sequences() { jq -r '.sequence | tonumber' | paste -sd ' '; }
 at() { evlog cursor ls | awk -F '\t' -v n="${1-mail}" '$1 == n { print $2 + 0 }'; }
 is_at() { [ "$(at "$2")" = "$1" ]; }
 
-# steps FILE: the status lines, short: "taken 0", "batch 1-3", "acked 3", "retry 1", ...
+# steps FILE: abbreviates the status lines to "taken 0", "batch 1-3", "acked 3", "retry 1", ...
 steps() {
 	jq -r '.event + " " + if .first then "\(.first | tonumber)-\(.last | tonumber)"
 	    elif .tries then "\(.tries)" elif .event == "ended" then "\(.status)"
 	    else "\(.last | tonumber)" end' "$1" | paste -sd ,
 }
 
-# begin NAME ... -- CMD: a consumer in the background with its status lines in `status`.
+# begin NAME ... -- CMD: starts a consumer in the background, with its status lines in `status`.
 begin() {
 	evlog consume "$@" 3>&- 4>status &
 	started $!
 	wait_for 20 grep -qs taken status
 }
 
-# --- what the command gets ---
+# --- the command's input and environment ---
 
 # bats test_tags=quick
 @test "the command gets the events on stdin, one line each, as read prints them" {
@@ -84,7 +84,7 @@ begin() {
 	fill order-1 1 2
 	evlog consume mail 'order-*' -- cat >/dev/null
 	for selector in "" --all order-1 'order*'; do
-		# shellcheck disable=SC2086 # none is none
+		# shellcheck disable=SC2086 # An empty selector must add no argument.
 		run -78 --separate-stderr evlog consume mail $selector -- cat
 		[[ -z $output && $stderr == *"evlog cursor set mail 2"* ]]
 		[[ $stderr == *"evlog cursor rm mail"* ]]
@@ -98,14 +98,14 @@ begin() {
 	[ "$(evlog consume two -- cat | sequences)" = "1 2" ]
 	[ "$(evlog consume three '*' -- cat | sequences)" = "1 2" ]
 	[ "$(evlog consume four '$parked-one' -- cat | sequences)" = "3 4" ]
-	# Two that park do not feed each other.
+	# Two consumers that park events do not consume each other's parked records.
 	evlog consume five -- sh -c 'exit 65'
 	evlog consume one -- sh -c 'exit 65'
 	evlog consume five -- sh -c 'exit 65'
 	[ "$(evlog head)" = 00000000000000000006 ]
 }
 
-@test "the command finds the store, the batch and the cause in its environment" {
+@test "the command's environment has the store, batch range, correlation id and causation id" {
 	fill a 1 3
 	EVLOG_CORRELATION=c-7 evlog append b -q -t T -i b-1 <<<1
 	cat >show <<-'END'
@@ -118,12 +118,12 @@ begin() {
 	    "$EVLOG_STORE 00000000000000000004 00000000000000000004 c-7 b-1" ]
 	evlog consume two a -n 1 -- sh -c 'echo "$EVLOG_CORRELATION $EVLOG_CAUSATION"' >got
 	[ "$(sed -n 2p got)" = "e-2 e-2" ]
-	# So what it appends says why.
+	# Events that the command appends therefore record their cause.
 	evlog consume copy b -- sh -c 'jq -c .data | evlog append c -q -t Copied'
 	evlog read c | jq -e '.correlationid == "c-7" and .causationid == "b-1"'
 }
 
-# --- how the command ends ---
+# --- the command's exit status ---
 
 # bats test_tags=quick
 @test "exit 0 advances the cursor, even if the command read only part or none of its input" {
@@ -238,7 +238,7 @@ are in '\$parked-mail'" ]
 	[ "$(evlog consume mail -- cat | wc -l)" -eq 3 ]
 }
 
-@test "a command that hangs is stopped after --timeout, exit 124, and the batch comes again" {
+@test "a hanging command is stopped after --timeout with status 124, and its batch is redelivered" {
 	fill a 1 3
 	scenario() {
 		run -124 --separate-stderr timeout 60 evlog consume mail --timeout "$limit" -- \
@@ -402,7 +402,7 @@ ended $code" ]
 	    4>/dev/full'
 	[[ $stderr == "evlog: "*--status-fd* ]]
 	[ ! -s got ]
-	# A reader that goes after the first batch.
+	# The reader of the status lines exits after the first batch.
 	run bash -c 'evlog consume mail -n 1 --status-fd 4 -- sh -c "cat >>got" 4> >(head -n 2)'
 	[ "$status" -eq 74 ]
 	[ "$(lines_in got)" -ge 1 ]
@@ -425,7 +425,7 @@ ended $code" ]
 	[[ $stderr == "evlog: "* ]]
 }
 
-# --- one at a time ---
+# --- one consumer per cursor ---
 
 @test "a consumer waits at most -w for a locked cursor, then exits 75" {
 	fill a 1 3
@@ -466,7 +466,7 @@ ended $code" ]
 	[ "$(jq -r 'select(.event == "taken") | .last | tonumber' status.2)" = 5 ]
 }
 
-@test "the command of one that was killed is ended before the next one begins" {
+@test "the command of a killed consumer is stopped before the next consumer starts its command" {
 	fill a 1 3
 	begin mail --status-fd 4 -- bash -c 'trap "sleep 0.3; echo end >>log; exit 1" TERM
 	    echo begin >>log; sleep 1000 & wait'
@@ -533,7 +533,7 @@ ended $code" ]
 	fill a 1 3
 	evlog consume mail a --group 1/2 -- true
 	for words in "mail" "mail b" "mail a*"; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # The arguments must be split into words.
 		run -78 --separate-stderr evlog consume $words --group 2/2 -- cat
 		[[ -z $output && $stderr == *"evlog cursor set mail 0"* ]]
 	done
@@ -545,7 +545,7 @@ ended $code" ]
 	fill a 1 9
 	evlog consume mail --group 1/2 -- true
 	for group in "" "--group 1/3" "--group 3/4"; do
-		# shellcheck disable=SC2086 # none is none
+		# shellcheck disable=SC2086 # An empty $group must add no argument.
 		run -78 --separate-stderr evlog consume mail $group -- cat
 		[[ -z $output && $stderr == "evlog: "*"evlog cursor set mail 0"* ]]
 	done
@@ -581,7 +581,7 @@ ended $code" ]
 	run -78 evlog consume mail -- cat
 }
 
-# --- trouble ---
+# --- failures ---
 
 @test "damage stops a consumer with exit 8 after it has processed the intact events" {
 	fill a 1 9 1
@@ -621,7 +621,7 @@ ended $code" ]
 	run -78 evlog consume mail -- cat
 }
 
-@test "parking waits for other writers, whatever -w says of the cursor" {
+@test "parking waits for other writers, because -w applies only to the cursor lock" {
 	fill a 1 1
 	hold_lock
 	evlog consume mail -w 0 --status-fd 4 -- sh -c 'exit 65' 3>&- 4>status &
@@ -633,7 +633,7 @@ ended $code" ]
 	[ "$(evlog version '$parked-mail')" = 0 ]
 }
 
-@test "a signal ends the wait for other writers, and the batch comes again" {
+@test "a signal ends the wait for other writers, and the batch is delivered again" {
 	fill a 1 1
 	hold_lock
 	for when in before after; do
@@ -657,7 +657,7 @@ ended $code" ]
 	[ "$(evlog version '$parked-mail')" = 0 ]
 }
 
-@test "on a full disk a cursor that cannot be saved is exit 74, before the first batch" {
+@test "consume exits 74 before the first batch if a full disk prevents saving the cursor" {
 	on_small_disk 3M '
 	set -e
 	fill a 1 9
@@ -669,7 +669,7 @@ ended $code" ]
 	! grep -q acked ../status || false
 	rm filler
 	evlog consume mail -n 3 -- sh -c "cat >>../got"
-	# One that is there needs no room.
+	# Updating an existing cursor needs no free space.
 	fill a 10 12
 	cat /dev/zero >filler 2>/dev/null || :
 	evlog consume mail -n 3 -- sh -c "cat >>../got"
@@ -687,7 +687,7 @@ ended $code" ]
 	evlog consume mail -- sh -c "yes | head -c 9999 >&2; exit 65" 2>../err || got=$?
 	cp -r s ../after
 	exit $got' || got=$?
-	# Where room was allocated ahead for the log, parking works; either way nothing is lost.
+	# Parking succeeds if the log has preallocated space. No event is lost in either case.
 	export EVLOG_STORE=$PWD/after
 	if [ "${got-0}" -ne 0 ]; then
 		[ "$got" -eq 74 ]
@@ -699,7 +699,7 @@ ended $code" ]
 }
 
 # bats test_tags=quick
-@test "a batch that there is no memory for is not passed over" {
+@test "a batch is not skipped when memory runs out" {
 	local kib failed=0
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: a sanitizer takes all memory there is"
 	{ data 1 5 && printf '"%08000000d"\n' 0; } | evlog append a -q -t T 2>/dev/null
@@ -721,14 +721,14 @@ ended $code" ]
 	    "mail -n 0 -- cat" "mail -n 65537 -- cat" "mail --group 5/4 -- cat" \
 	    "mail --max-tries 0 -- cat" "mail --timeout x -- cat" "mail -f --once -- cat" \
 	    "a@1-2 -- cat" "a/b -- cat" "mail a/b -- cat" "mail -x -- cat"; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # The arguments must be split into words.
 		run -64 --separate-stderr evlog consume $words
 		[[ -z $output && $stderr == "evlog: "* && ${#stderr_lines[@]} -eq 1 ]]
 	done
 	run -66 evlog -s nowhere consume mail -- cat
 }
 
-@test "a service that starts before the first event waits for the store" {
+@test "a consumer with -f waits for a store that does not exist yet" {
 	local pid
 	evlog -s later consume mail -f -- tee -a got 2>said 3>&- >/dev/null &
 	pid=$!
@@ -741,7 +741,7 @@ ended $code" ]
 	exits_with 143 wait "$pid"
 }
 
-@test "the examples of evlog-consume(1) do what they say" {
+@test "the examples in evlog-consume(1) work as documented" {
 	export SAGARUN_STORE=$PWD/sagas
 	printf '#!/bin/sh\njq -r .subject >>sent\n' >send-mail.sh
 	chmod +x send-mail.sh

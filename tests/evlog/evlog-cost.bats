@@ -1,13 +1,14 @@
-# What a verb costs follows what it prints, not what the store has.  No time is measured: a read
-# that looks at events that it does not need finds the damage that was put there.
+# The cost of a verb depends on its output, not on the size of the store. These tests measure no
+# time: the log is damaged on purpose, so a read that visits unneeded events reports the damage.
 
 load lib/evlog
 
 setup() { evlog_setup; }
 teardown() { evlog_teardown; }
 
-# A log of 150,000 events in segments of 1 MiB: rare-1 and rare-2 have every 50,000th, and every
-# 1000th one of "big" is of the type Rare.  One of "big" in the middle is damaged.
+# Creates a log of 150,000 events in segments of 1 MiB. Every 50,000th event is in a stream rare-*,
+# and the others are in "big", where every 1000th has the type Rare. An event in the middle of "big"
+# is damaged.
 large() {
 	local file
 	evlog init --segment-size 1M
@@ -36,7 +37,7 @@ large() {
 	[ "$(numbers big -t Rare -n 2 --from 100000)" = "101001 102001" ]
 	[ "$(evlog tail big -t Rare -n 2 -o data | digits)" = "148001 149001" ]
 	run -1 evlog read 'none-*'
-	# All that there is, where it has to be looked for.
+	# A read that has to scan the whole stream hits the damage, and prints the other matches.
 	run -8 --separate-stderr evlog read big -t Rare -o data
 	[ "${#lines[@]}" -eq 149 ]
 }

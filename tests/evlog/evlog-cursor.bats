@@ -1,14 +1,14 @@
-# What evlog-consume(1) promises about next, ack and cursor: ls, set, rm, lag.
+# Tests evlog next, ack and cursor (ls, set, rm, lag); see evlog-consume(1).
 
 load lib/evlog
 
 setup() { evlog_setup; }
 teardown() { evlog_teardown; }
 
-# The sequences, without their zeros, of events as they are printed.
+# Prints the sequences of the events on stdin, without leading zeros.
 sequences() { jq -r '.sequence | tonumber' | paste -sd ' '; }
 
-# hold NAME [OPTION...]: a consumer that holds a cursor, in the background; its pid in $!.
+# hold NAME [OPTION...]: starts a background consumer that locks the cursor. Its pid is in $!.
 hold() {
 	rm -f held
 	evlog consume "$@" -f --status-fd 1 -- cat >held 2>held.err 3>&- &
@@ -42,7 +42,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	evlog next mail b -n 5 || [ $? -eq 1 ]
 }
 
-@test "next prints more than a batch" {
+@test "next can print more events than the maximum batch size" {
 	data 1 70000 | evlog append a -q -t T 2>/dev/null
 	[ "$(evlog next mail -n 69999 | wc -l)" -eq 69999 ]
 }
@@ -156,7 +156,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	[ -z "$output$stderr" ]
 }
 
-@test "cursor ls prints name, sequence, lag, selector, time and state, by name" {
+@test "cursor ls prints name, sequence, lag, selector, time and state, sorted by name" {
 	fill order-1 1 5
 	evlog ack b 2
 	evlog consume a 'order-*' -- true
@@ -170,7 +170,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	[ "$(column 6 <<<"$output")" = "idle idle" ]
 }
 
-@test "cursor ls --json prints the same and more as JSON" {
+@test "cursor ls --json prints the same fields and additional ones as JSON" {
 	fill order-1 1 5
 	evlog consume a 'order-*' -n 3 -- sh -c 'grep -q "\"n\":1}" || exit 4' || [ $? -eq 4 ]
 	evlog cursor ls --json | jq -e '.name == "a" and .sequence == "00000000000000000003" and
@@ -265,7 +265,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	where() { evlog cursor ls | cut -f 1,2 | sed "s/\(@2-2\).*/\1/"; }
 	where >before
 	for words in "set mail 2" "rm mail" "rm mail@2-2"; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # The arguments must be split into words.
 		run -75 --separate-stderr evlog cursor $words
 		[[ $stderr == "evlog: "*"mail@2-2"* ]]
 		where | cmp - before
@@ -357,7 +357,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	lose_events_from 7
 	rm -f s/ctl
 	for words in "consume mail -- cat" "ack mail 2" "next mail"; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # The arguments must be split into words.
 		run -78 --separate-stderr evlog $words
 		[[ -z $output && $stderr == *"evlog cursor set mail 6"* ]]
 	done
@@ -417,7 +417,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	evlog -s r restore copy
 	evlog -s r cursor ls --json | diff - <(grep -v '"bad"' before)
 	[ "$(evlog -s r consume mail a -- cat | sequences)" = 9 ]
-	# Brought up to date, it has those that are there then.
+	# An updated backup contains the cursors that exist at the time of the update.
 	evlog cursor rm pair
 	evlog backup copy >/dev/null
 	evlog -s r2 restore copy
@@ -438,7 +438,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	run -8 evlog -s r restore copy
 }
 
-# --- wrong use ---
+# --- usage errors ---
 
 @test "invalid names, sequences and verbs exit with status 64" {
 	evlog init
@@ -449,7 +449,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	    "cursor" "cursor mv a" "cursor ls a" "cursor set mail" "cursor set mail x" \
 	    "cursor rm" "cursor rm a b" "cursor rm a@x" "cursor lag" "cursor lag a --all" \
 	    "cursor ls --max 1" "cursor rm mail --json" "cursor lag mail --max x"; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # The arguments must be split into words.
 		run -64 --separate-stderr evlog $words
 		[[ -z $output && $stderr == "evlog: "* && ${#stderr_lines[@]} -eq 1 ]]
 	done

@@ -13,7 +13,8 @@ define() {
 	printf '# The file ends without a newline.' >>a.jq
 }
 
-# exits_with STATUS [OPTION]...: runs a command with the later jq of `make deps`, and the system's.
+# exits_with STATUS [OPTION]...: checks the exit status of handle with two versions of jq: the newer
+# one from `make deps`, and the system's.
 exits_with() {
 	PATH=${quick_jq%/*}:$PATH run "-$1" evlog handle a -e a.jq "${@:2}"
 	run "-$1" evlog handle a -e a.jq "${@:2}"
@@ -147,7 +148,7 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	[ "$(evlog version a)" = 0 ]
 }
 
-@test "a handler that reads a member fails if the command was only piped" {
+@test "a handler that reads a field of the command fails if it was piped without --command -" {
 	define '{type: "Set", data: {email: .command.email}}'
 	exits_with 65 -i first <<<'{"email":"a"}'
 	[[ $output == *'--command -'* ]]

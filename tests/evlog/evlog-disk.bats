@@ -1,4 +1,4 @@
-# What evlog promises where a mapped file cannot be written: exit 74, and not SIGBUS.
+# When a memory-mapped file cannot be written, evlog exits with status 74 and not by SIGBUS.
 
 load lib/evlog
 

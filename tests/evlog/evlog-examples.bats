@@ -1,6 +1,5 @@
-# What the pages show is what happens: the examples of evlog(1), the pages of its verbs and
-# evlog-format(5) run here. Those of shoal-cookbook(7) run in cookbook.bats, and those of
-# evlog-recovery(7) in evlog-trouble.bats.
+# Runs the examples in evlog(1), in the man pages of its verbs and in evlog-format(5). The examples
+# in shoal-cookbook(7) run in cookbook.bats, and those in evlog-recovery(7) in evlog-trouble.bats.
 
 load lib/evlog
 load ../lib/examples
@@ -10,11 +9,11 @@ setup() {
 	pages=$BATS_TEST_DIRNAME/../..
 }
 
-@test "the examples of evlog(1) do what they say" {
+@test "the examples in evlog(1) work as documented" {
 	run_examples "$pages/man/evlog.1"
 }
 
-@test "the examples of evlog-admin(1) do what they say" {
+@test "the examples in evlog-admin(1) work as documented" {
 	echo '"secret"' | evlog append -q user-7 -t Joined
 	run_examples "$pages/man/evlog-admin.1"
 	evlog restore --check shop.backup
@@ -22,7 +21,7 @@ setup() {
 	run -1 grep -r secret s
 }
 
-@test "the examples of evlog-handle(1) do what they say" {
+@test "the examples in evlog-handle(1) work as documented" {
 	echo '{"cents":500}' | evlog append -q account-7 -t Deposited
 	run_examples "$pages/man/evlog-handle.1"
 	run -13 evlog handle account-7 -e account.jq -i atm-2 -d cents:=300

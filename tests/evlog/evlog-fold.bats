@@ -1,4 +1,4 @@
-# What evlog-handle(1) promises about fold and snapshots.
+# Tests evlog fold and snapshots; see evlog-handle(1).
 
 load lib/evlog
 
@@ -98,7 +98,7 @@ snapshots() {
 	[ "$(lines_in starts)" -eq 1 ]
 }
 
-@test "a state of many members is folded in place" {
+@test "a state with many members is updated in place, without a copy per event" {
 	# Copying it for each event would take minutes.
 	seq 20000 | sed 's/.*/{"type":"T","data":{"k":"k-&","n":&}}/' |
 	    evlog append a -q 2>/dev/null
@@ -106,7 +106,7 @@ snapshots() {
 	[ "$(evlog fold a -e keys.jq --timeout 30 | jq length)" -eq 20000 ]
 }
 
-# --- programs that are wrong ---
+# --- faulty programs ---
 
 @test "an error in evolve exits 65 and names the file, sequence, type and jq's message" {
 	fill b 1 5
@@ -119,11 +119,11 @@ snapshots() {
 	sed -i 's/345.*else/600 then error("no!") else/' bad.jq
 	run -65 --separate-stderr evlog fold a -e bad.jq
 	[[ $stderr == *"sequence 00000000000000000605, type 'T': no!" ]]
-	# Up to there all is well.
+	# Folding up to the event before the failing one succeeds.
 	[ "$(evlog fold a -e bad.jq --at 598)" = 0 ]
 }
 
-# folds PROGRAM [OPTION...]: fold stream ids with this evolve, from 0.
+# folds PROGRAM [OPTION...]: folds the stream "ids" with this body of evolve, starting from 0.
 folds() {
 	echo "def init: 0; def evolve(\$e): $1;" >ids.jq
 	evlog fold ids -e ids.jq "${@:2}"
@@ -141,12 +141,13 @@ folds() {
 		[[ $stderr == *"sequence 00000000000000000001, type 'T': .data.id is "* &&
 		    $stderr == *" 50000000014435121, which jq rounds to 50000000014435120"* ]]
 	done
-	# What is forgotten again does no harm, but where it is remembered.
+	# A rounded number is harmless if it is overwritten later, but fails if it stays in the
+	# state.
 	evlog append ids -q -t T <<<'{"id":0}'
 	[ "$(folds '$e.data.id + 0')" = 0 ]
 	run -65 folds '$e.data.id + 0' --at 2
 	run -65 folds '. + $e.data.id' --init 9007199254740993
-	# Two numbers that are one to jq, and one that is there twice.
+	# "pairs" has two numbers that jq rounds to the same value. "twice" has one number twice.
 	evlog append pairs -q -t T <<<'{"a":50000000014435121,"b":50000000014435123}'
 	evlog append twice -q -t T <<<'{"a":50000000014435121,"b":50000000014435121}'
 	echo 'def init: 0;
@@ -297,7 +298,7 @@ folds() {
 	fill a 1501 2000
 	[ "$(evlog fold a -e sum.jq)" = "$(sum_to 2000)" ]
 	[ "$(evlog snapshot ls | cut -f 2)" = 1999 ]
-	# What is known needs no jq at all.
+	# If the snapshot is up to date, fold does not need jq.
 	[ "$(PATH=$(dirname "$(command -v evlog)") evlog fold a -e sum.jq)" = "$(sum_to 2000)" ]
 }
 
@@ -305,7 +306,7 @@ folds() {
 	fill a 1 100
 	evlog fold a -e sum.jq --snapshot-every 10
 	fill a 101 105
-	# A log of what jq gets: 5 events, not 105.
+	# This wrapper records the input of jq, which must be 5 events and not 105.
 	mkdir bin
 	cat >bin/jq <<-END
 	#!/bin/bash
@@ -326,7 +327,7 @@ folds() {
 	[ "$(evlog fold a -e sum.jq --snapshot-every 0)" = "$(sum_to 2000)" ]
 }
 
-# A snapshot with a right checksum and a wrong state, to see whether it is used.
+# Gives the snapshot a wrong state with a valid checksum, so that a test can see if it is used.
 spoil_state() {
 	local file
 	file=$(find s/snap -type f)
@@ -357,7 +358,7 @@ spoil_state() {
 	fill b 1 50
 	evlog fold a -e sum.jq --snapshot-every 10
 	spoil_state
-	[ "$(evlog fold a -e sum.jq | jq .sum)" -gt 10000 ] # it is used
+	[ "$(evlog fold a -e sum.jq | jq .sum)" -gt 10000 ] # the snapshot is used
 	[ "$(evlog fold b -e sum.jq)" = "$(sum_to 50)" ]
 	[ "$(evlog fold a -e sum.jq --init '{"count":0,"sum":0}')" = "$(sum_to 50)" ]
 	[ "$(evlog fold a -e sum.jq --at 48)" = "$(sum_to 49)" ]
@@ -442,7 +443,7 @@ spoil_state() {
 }
 
 # bats test_tags=quick
-@test "snapshot ls lists them by stream, rm removes those of a stream or a prefix" {
+@test "snapshot ls sorts by stream, and snapshot rm removes the snapshots of a stream or prefix" {
 	for stream in b a aa; do
 		fill $stream 1 40
 		evlog fold $stream -e sum.jq --snapshot-every 10
@@ -473,7 +474,7 @@ spoil_state() {
 	run -74 bash -c 'evlog fold a -e sum.jq >/dev/full'
 }
 
-@test "a state may have 16 MiB, and not a byte more" {
+@test "a state of 16 MiB is accepted, and a larger state exits with status 65" {
 	evlog append s -q -t T <<<16777214 2>/dev/null
 	echo 'def init: ""; def evolve($e): "a" * $e.data;' >long.jq
 	[ "$(evlog fold s -e long.jq | wc -c)" -eq 16777217 ]

@@ -1,5 +1,6 @@
-# A store of which a part is missing: what the rest knows is made anew, and where events are gone it
-# says so (8), whatever else is missing; no event that is left is written over.
+# Tests stores with missing files. evlog recreates whatever it can derive from the remaining files.
+# If events are lost, it reports that with status 8, whatever else is missing, and it never
+# overwrites a remaining event.
 
 load lib/evlog
 
@@ -17,21 +18,21 @@ setup() {
 }
 teardown() { evlog_teardown; }
 
-# without PART...: the store `half` is all but these.
+# without PART...: creates the store `half` as a copy of `whole` without these parts.
 without() {
 	rm -rf half
 	cp -a whole half
 	(cd half && rm -rf "$@")
 }
 
-# keeps_its_word: what is asked and written of `half` is as the missing parts allow.
+# keeps_its_word: checks that append and read on `half` behave correctly for the missing parts.
 keeps_its_word() {
 	local segment code=0 written=0 lost=
 	for segment in "${log[@]#whole/}"; do [ -e "half/$segment" ] || lost=1; done
 	evlog -s half append s -t b -q <<<'{"n":0}' 2>said || written=$?
 	evlog -s half read s 2>>said | jq -c .data.n >numbers || :
 	evlog -s half read s >/dev/null 2>&1 || code=$?
-	# What no process has ever opened may be a restore that was cut short.
+	# A store that was never opened may be an interrupted restore, so evlog may refuse it.
 	if [[ ! -e half/FORMAT && $written -eq 73 ]]; then
 		[ "$code" -eq 66 ]
 		return
@@ -40,7 +41,7 @@ keeps_its_word() {
 		[[ $written -eq 0 && $code -eq 0 ]] || return; cmp -s numbers <(seq 300 && echo 0)
 		return
 	fi
-	# What is missing before the end is missed by who reads it.
+	# A segment that is missing before the end of the log is detected when it is read.
 	[[ $written -eq 0 || $written -eq 8 || $written -eq 73 ]] || return
 	[[ $code -eq 8 || ! -e half/FORMAT ]] || return
 	[ -s said ] || [ "$written" -eq 0 ] || return

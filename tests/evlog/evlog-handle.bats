@@ -1,4 +1,5 @@
-# What evlog-handle(1) promises about handle: decisions, ids, conflicts, and DECIDEs that misbehave.
+# Tests evlog handle: decisions, ids, conflicts and misbehaving handlers. As in evlog-handle(1),
+# DECIDE is the program that turns a command and a state into events.
 
 load lib/evlog
 
@@ -18,7 +19,7 @@ setup() {
 }
 teardown() { evlog_teardown; }
 
-# script NAME: an executable shell script from stdin.
+# script NAME: saves stdin as an executable shell script.
 script() {
 	{ echo '#!/bin/bash' && cat; } >"$1"
 	chmod +x "$1"
@@ -27,10 +28,10 @@ script() {
 # handle STREAM [OPTION...] -- DECIDE...
 handle() { evlog handle -e count.jq "$@"; }
 
-# says TEXT: a DECIDE that prints it, whatever it is asked.
+# says TEXT: creates a DECIDE that ignores its input and prints TEXT.
 says() { printf 'cat >/dev/null\nprintf %%s %q\n' "$1" | script says; }
 
-# receipt: first, last, sequence, count, known and duplicate of the receipt in $output.
+# receipt: prints the fields first, last, sequence, count, known and duplicate of $output.
 receipt() {
 	jq -r '[.first // "-", .last, (.sequence | tonumber), .count, .known // "-", .duplicate]
 	    | map(tostring) | join(" ")' <<<"$output"
@@ -38,8 +39,8 @@ receipt() {
 
 head_is() { [ "$(evlog head)" = "$(printf %020d "$1")" ]; }
 
-# appends STREAM [UNTIL]: a DECIDE that counts, but in its first UNTIL (1) runs somebody else is
-# faster; the runs are in the file runs.
+# appends STREAM [UNTIL]: creates a counting DECIDE that causes a conflict in its first UNTIL runs
+# (default 1) by appending to STREAM itself. It logs the input of each run to the file `runs`.
 appends() {
 	script slow <<-END
 	line=\$(cat)
@@ -181,7 +182,7 @@ appends() {
 }
 
 # bats test_tags=quick
-@test "several events are one commit, all or none" {
+@test "the events of a decision are committed atomically" {
 	evlog init
 	says '{"type":"A"}
 {"type":"B","data":[1, 2]}
@@ -199,7 +200,7 @@ appends() {
 	[ "$(receipt)" = "2 2 3 0 1 true" ]
 }
 
-@test "numbers of any size come into the log as DECIDE wrote them" {
+@test "numbers of any size are stored exactly as DECIDE wrote them" {
 	evlog init
 	data='{"id":9007199254740993,"n":123456789012345678901234567890,"d":1.10,"e":1E400}'
 	says '{"type":"T","data":'"$data}"
@@ -250,7 +251,7 @@ no event'
 	done
 	[ ! -e ran ]
 	[ "$(evlog read --all)" = "$first" ]
-	# Of another stream it is another command.
+	# The same id on another stream is a different command.
 	handle b -q -i c-1 -- ./count
 	[ "$(evlog version b)" = 0 ]
 }
@@ -324,7 +325,8 @@ no event'
 
 @test "an id clash caused by deciding on an outdated state is not fatal" {
 	echo 'def init: 0; def evolve($e): . + 1;' >count.jq
-	# In its first run somebody else is faster, and takes the id, for the same event or another.
+	# In its first run, DECIDE simulates a writer that takes the id for the same or another
+	# event.
 	script name <<-END
 	line=\$(cat)
 	id=n-\$(jq .state <<<"\$line")
@@ -339,7 +341,7 @@ no event'
 	done
 	[ "$(evlog read a | jq -r '"\(.id) \(.type)"' | paste -sd ' ')" = \
 	    "n-0 Named n-1 Named n-2 Other n-3 Named" ]
-	# What stands there already when the state is new is as it was.
+	# Without a race, an event that is already in the stream is reported as a duplicate.
 	says '{"id":"n-1","type":"Named"}'
 	run -0 --separate-stderr handle a -- ./says
 	[ "$(receipt)" = "1 1 2 0 1 true" ]
@@ -366,7 +368,7 @@ no event'
 
 # --- conflicts ---
 
-@test "when other events come first they are folded, and DECIDE runs again" {
+@test "events that are appended concurrently are folded, and DECIDE runs again" {
 	fill a 1 3
 	appends a
 	run -0 --separate-stderr handle a --status-fd 3 -- ./slow 3>status
@@ -422,7 +424,7 @@ no event'
 	evlog handle a -e count.jq -q -i c -- ./count
 	exec ./count <<<"\$line"
 	END
-	for what in Counted Other; do # the same event, or another one under the same id
+	for what in Counted Other; do # the other run writes the same or a different event
 		remove_store
 		rm -f runs
 		evlog init
@@ -449,7 +451,7 @@ no event'
 	local duration
 	fill a 1 3
 	appends a 1000
-	for duration in 400ms 4s 40s; do # whoever is slow gets more of it
+	for duration in 400ms 4s 40s; do # a slow machine needs more time
 		: >runs
 		run -10 --separate-stderr \
 		    handle a --retry-for $duration --status-fd 3 -- ./slow 3>status
@@ -469,7 +471,7 @@ no event'
 	run -0 handle a -i c-2 -- ./count
 	[ "$(receipt)" = "3 3 5 0 1 true" ]
 	[ "$(evlog fold a -e count.jq)" = '{"n":1}' ]
-	# A command that was carried out before the deletion still was.
+	# A command that was executed before the deletion is still a duplicate.
 	run -0 handle a -i c-1 -- ./count
 	[ "$(receipt)" = "0 0 1 0 1 true" ]
 	evlog rm a --hard -q
@@ -512,7 +514,7 @@ no event'
 	[ "$(evlog version a)" = 15 ]
 }
 
-# turns: how many turns of this store are taken: locks of bytes from 2^32 on.
+# turns: prints how many retry locks are held. Each locks one byte at an offset of 2^32 or more.
 turns() {
 	awk -v inode="$(stat -c %i s/lock)" '
 	$4 == "WRITE" && $6 ~ ":" inode "$" && $7 >= 4294967296 { n++ }
@@ -534,7 +536,7 @@ turns() {
 @test "an attempt waits at most a second for the holder of the retry lock" {
 	command -v perl >/dev/null || skip "by design: perl is not installed"
 	evlog init
-	# All turns there are, 2^32 bytes from 2^32 on.
+	# This holds the retry locks of all streams: 2^32 bytes from offset 2^32 on.
 	perl -e 'open F, "+<", $ARGV[0] or die;
 	    my $lock = pack("ssx4qqix4", 1, 0, 1 << 32, 1 << 32, 0);
 	    fcntl(F, 37, $lock) or die; open R, ">", "held"; sleep 1000' s/lock &
@@ -695,7 +697,7 @@ turns() {
 	END
 	for signal in TERM INT HUP; do
 		rm -f ready got
-		# Not as a job of the shell, which would ignore SIGINT.
+		# A background job of the shell would ignore SIGINT, so env restores the default.
 		env --default-signal=INT evlog handle a -e count.jq -i c -- ./waits >out &
 		pid=$!
 		wait_for 60 test -e ready
@@ -739,7 +741,7 @@ turns() {
 	[ "$(evlog version a)" = 2 ]
 }
 
-@test "when handle is killed its DECIDE and its jq end" {
+@test "killing handle also ends its DECIDE and jq processes" {
 	evlog init
 	script waits <<-'END'
 	echo $$ >pid

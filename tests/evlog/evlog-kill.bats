@@ -1,5 +1,5 @@
-# The command itself under kill -9, in the midst of bulk input, where a second thread syncs.
-# (tests/evlog/crash/evlog_kill.c kills the library's writers at chosen places.)
+# Kills the evlog command with SIGKILL during bulk input, while a second thread syncs.
+# tests/evlog/crash/evlog_kill.c kills the library's writers at chosen points.
 
 load lib/evlog
 
@@ -7,13 +7,13 @@ COUNT=60000
 
 setup() { evlog_setup; }
 
-# killed_append MILLISECONDS: append all lines and kill it after that time; 137 when it was.
+# killed_append MILLISECONDS: appends all lines, and kills evlog after that time (status 137).
 killed_append() {
 	timeout -s KILL "$(printf '0.%03d' "$1")" evlog append s --commit 100 \
 	    <lines >>receipts 2>>notes
 }
 
-# A receipt that was printed whole names what is on disk.
+# Checks that the events of the last completely printed receipt are in the store.
 assert_receipts_hold() {
 	local last
 	last=$(grep '}$' receipts | tail -n 1 | jq -r .sequence)
@@ -34,7 +34,8 @@ assert_receipts_hold() {
 		killed_append $((1 + RANDOM % 80)) || status=$?
 		[ "$status" -eq 137 ] || [ "$status" -eq 0 ]
 		[ "$status" -eq 0 ] || killed=$((killed + 1))
-		# A line that was cut is no receipt.
+		# Terminate a truncated receipt line, so that it does not merge with the next
+		# receipt.
 		[ ! -s receipts ] || [ -z "$(tail -c 1 receipts)" ] || echo >>receipts
 		assert_receipts_hold
 	done
@@ -47,7 +48,7 @@ assert_receipts_hold() {
 	END { exit bad || NR != '$COUNT' }'
 }
 
-# dies_unsynced COMMAND...: its events are written, and it is killed at its first sync.
+# dies_unsynced COMMAND...: kills the command at its first sync, after it has written its events.
 dies_unsynced() {
 	run -137 strace -f -o /dev/null -e inject=fdatasync:signal=KILL:when=1 "$@"
 }
@@ -61,7 +62,7 @@ dies_unsynced() {
 	dies_unsynced evlog append a -q -t T <<<4
 	[ "$(evlog fold a -e <(echo 'def init: 0; def evolve($e): . + $e.data;'))" = 10 ]
 
-	# Also by who has not looked before: refused once, and told by what.
+	# A writer that has not read the stream first also sees them, and gets a conflict.
 	dies_unsynced evlog append b -q -t T <<<1
 	run -10 evlog append b -x none -t T <<<2
 	[ "$(evlog read b -o data)" = 1 ]
@@ -82,8 +83,8 @@ dies_unsynced() {
 	run -12 evlog read b
 }
 
-# stop_in CALL COMMAND...: it is stopped behind its first such call, with the lock of it; its
-# input is 2.  Before that it runs with the input 1.
+# stop_in CALL COMMAND...: runs the command with the input 1 to count its system calls. Then runs it
+# with the input 2, and stops it after its first CALL, while it holds the lock for that call.
 stop_in() {
 	local call=$1 at
 	shift
@@ -96,7 +97,7 @@ stop_in() {
 	wait_for 60 grep -q killed stopped
 }
 
-# The process that was stopped, and what lets it go on.
+# stopped_pid prints the pid of the stopped process, and goes_on resumes it.
 stopped_pid() { pgrep -P "$(pgrep -P "$tracer" kill_at)" evlog; }
 goes_on() {
 	kill -CONT "$(stopped_pid)"
@@ -111,7 +112,7 @@ goes_on() {
 	run -0 evlog append s -x 2 -t T <<<3
 	[[ $output == *'"first":"3"'*'"durable":true'* ]]
 	[ "$(evlog version s)" = 3 ]
-	# Nor do two of them.
+	# Two stopped writers do not block the others either.
 	stop_in fdatasync evlog append s -q -t T
 	run -0 timeout 300 evlog append s -q -t T <<<6
 	goes_on
@@ -124,7 +125,8 @@ goes_on() {
 says_it_waits() { grep -q waiting said; }
 has_read_input() { grep -q '^pos:.2$' "/proc/$1/fdinfo/0"; }
 
-# term_when CONDITION COMMAND...: TERM ends it once CONDITION PID holds; its input is 3.
+# term_when CONDITION COMMAND...: runs the command with the input 3, sends it SIGTERM once CONDITION
+# PID succeeds, and expects status 143.
 term_when() {
 	: >said
 	echo 3 >input
@@ -151,10 +153,10 @@ term_when() {
 	[ "$stderr" = "evlog: wait for other writers: $why" ]
 	term_when says_it_waits evlog rm s
 	[ "$(<said)" = "evlog: waiting: $why" ]
-	# TERM in its first second, unless the machine is slow.
+	# SIGTERM arrives during the first second of the wait, unless the machine is slow.
 	term_when has_read_input evlog append s -t T
 	[[ $(<said) == "evlog: "@(wait for other writers|waiting)": $why" ]]
-	# An alarm of the caller stays his.
+	# An alarm that evlog inherits from its caller still fires.
 	! command -v perl || run -142 timeout 60 perl -e 'alarm 1; exec @ARGV' \
 	    evlog append s -t T <<<3
 	goes_on

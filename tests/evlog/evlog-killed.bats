@@ -1,6 +1,6 @@
-# evlog's verbs that write, killed at each call: tests/lib/killed.bash.
+# Kills each evlog verb that writes at each of its system calls; see tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions.
 
 load ../lib/killed
 
@@ -10,7 +10,7 @@ setup() {
 }
 teardown() { killed_teardown; }
 
-# store [N]: with the events 1 to N of the stream s, one a commit.
+# store [N]: creates a store with the events 1 to N in the stream s, one per commit.
 store() {
 	evlog init --segment-size 64K
 	[ "${1-0}" -eq 0 ] || fill s 1 "$1"
@@ -119,13 +119,13 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-# ---- Less.
+# ---- Removing events.
 
 @test "evlog rm" {
 	world() { store 2; }
 	victim() { evlog rm s; }
 	promise() {
-		# What is not there cannot be deleted, nor read.
+		# If the killed run already deleted the stream, rm exits with status 1.
 		if victim; then :; else [ $? -eq 1 ]; fi
 		[ "$(evlog version s)" = none ]
 		if evlog read s; then false; else [ $? -eq 1 ]; fi
@@ -239,7 +239,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-# ---- Consumers.  Whoever handles a batch has the lock of the file busy.
+# ---- Consumers. The command locks the file `busy` while it handles a batch.
 
 @test "evlog consume" {
 	world() { store 5; }
@@ -343,7 +343,7 @@ verified() { evlog verify --deep; }
 }
 
 @test "evlog repair" {
-	may_stay+='|^s/lost/' # a second copy of what it takes out
+	may_stay+='|^s/lost/' # a second copy of the data that repair removes
 	world() {
 		local file=s/log/0000000000000001.evl at
 		store 5
@@ -421,7 +421,7 @@ verified() { evlog verify --deep; }
 	}
 	victim() { evlog -s new restore b; }
 	promise() {
-		# Nobody begins a store of his own in the midst of it.
+		# An append must not create a new store in a half-restored directory.
 		if [ -n "$(ls new 2>/dev/null)" ] && echo 301 | evlog -s new append s -t T; then
 			[ "$(evlog -s new version s)" = 300 ]
 			return

@@ -1,6 +1,6 @@
-# evlog project, killed at each call: tests/lib/killed.bash.
+# Kills evlog project at each of its system calls; see tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions.
 
 load ../lib/killed
 
@@ -10,7 +10,7 @@ setup() {
 }
 teardown() { killed_teardown; }
 
-# store: with the events 1 to 5 of the stream s, and a program that adds them up.
+# store: creates the events 1 to 5 in the stream s, and a program that adds them up.
 store() {
 	evlog init --segment-size 64K
 	fill 1 5
@@ -33,7 +33,7 @@ sum() { sqlite3 m.db 'SELECT sum FROM t'; }
 	killed_at_each_call
 }
 
-# Half of its calls are between two of its commits: rows and position have to be in one.
+# Half of the helper's calls fall between two commits. Rows and position must be in one commit.
 @test "evlog project, whose helper is killed" {
 	programs=$B/libexec/evlog-sqlite
 	kill_draws=16
@@ -85,7 +85,8 @@ sum() { sqlite3 m.db 'SELECT sum FROM t'; }
 	}
 	promise() {
 		victim
-		# At least once, and never two at once.
+		# Each event is delivered at least once, and two commands never run at the same
+		# time.
 		[ "$(sort -u got)" = "$(seq 5)" ]
 	}
 	killed_at_each_call

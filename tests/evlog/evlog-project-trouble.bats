@@ -1,12 +1,12 @@
-# What evlog-project(1) promises about project when something is in the way: locks, kills, signals,
-# full disks, damage, models that are not ours; making a model anew; commands as targets.
+# Tests evlog project with locks, kills, signals, full disks, damage and foreign models. Also tests
+# rebuilds and command targets.
 
 load lib/project
 
 setup() { project_setup; }
 teardown() { evlog_teardown; }
 
-# hold_db SQL: another process runs SQL in m.db and stays; its id in $holder.
+# hold_db SQL: starts a process that runs SQL in m.db and keeps it open. Its pid is in $holder.
 hold_db() {
 	mkfifo hold
 	sqlite3 m.db <hold >held 2>&1 3>&- &
@@ -34,12 +34,12 @@ release_db() {
 	evlog project two it -j ids.jq --schema t.sql --into sqlite:2.db --park 2>parked
 	[ "$(grep -c 'which jq rounds to' parked)" -eq 3 ]
 	[ -z "$(sqlite3 2.db 'SELECT * FROM t')" ]
-	# A program that leaves them alone has nothing to fear.
+	# A program that does not use the large numbers succeeds.
 	evlog project three it -j n.jq --schema t.sql --into sqlite:3.db
 	[ "$(sqlite3 3.db 'SELECT * FROM t' | paste -sd ' ')" = "1 2 3" ]
 }
 
-# --- models that are not ours ---
+# --- foreign models ---
 
 @test "a model of another store is refused" {
 	fill a 1 3
@@ -91,7 +91,7 @@ release_db() {
 	run -78 evlog project m -j p.jq --into sqlite:m.db --park
 	p
 	[ "$(rows)" = "$(wanted)" ]
-	# A table that is missing among others is the event's fault.
+	# If other tables exist, a missing table is reported as an error of the event.
 	echo '{upsert: "u", key: {id: 1}}' >u.jq
 	run -65 --separate-stderr evlog project u -j u.jq --into sqlite:m.db
 	[[ $stderr == *"no such table: u"* ]]
@@ -104,7 +104,7 @@ release_db() {
 	[ "$(rows)" = "$(wanted)" ]
 }
 
-@test "a schema is all or nothing, and may not end the transaction" {
+@test "a schema is applied atomically, and may not end the transaction" {
 	fill a 1 3
 	echo 'CREATE TABLE x(a); CREATE TABLE x(a);' >t.sql
 	run -65 --separate-stderr p
@@ -174,7 +174,7 @@ release_db() {
 	run -78 evlog consume f --group 1/2 -- cat
 }
 
-# --- making it anew ---
+# --- rebuilds ---
 
 @test "a reader keeps using the old model until the rebuild is complete" {
 	fill a 1 30
@@ -199,7 +199,7 @@ release_db() {
 	exec 8<m
 	f --rebuild
 	[ "$(jq .n m/t/a.json)" = 60 ]
-	# Who had the old directory open sees that one, until it is removed.
+	# A process that has the old directory open sees the old rows until they are removed.
 	[ ! -e /proc/$$/fd/8/t/a.json ] || [ "$(jq .n /proc/$$/fd/8/t/a.json)" = 30 ]
 	[ "$(compgen -G 'm*')" = m ]
 	fill a 31 31
@@ -309,7 +309,7 @@ release_db() {
 	sqlite3 m.db <t.sql
 	hold_db 'BEGIN; SELECT * FROM t; SELECT 1;'
 	fill a 1 3
-	# The reader keeps it from becoming a WAL database, and then from being written.
+	# The reader blocks the switch to WAL mode, and then blocks the write.
 	run -75 evlog project m -j p.jq --into sqlite:m.db -w 100ms
 	release_db
 	evlog project m -j p.jq --into sqlite:m.db
@@ -399,7 +399,7 @@ release_db() {
 	wait_for 20 evlog cursor lag m --max 0
 }
 
-@test "kill -9 at any moment: in the end no row is wrong" {
+@test "all rows are correct after repeated kill -9 at random times" {
 	for ((i = 0; i < $(rounds 6); i++)); do
 		fill "a-$((i % 3))" $((i * 50 + 1)) $((i * 50 + 50)) 9
 		evlog project "${db[@]}" -n 3 2>/dev/null &
@@ -538,7 +538,7 @@ release_db() {
 
 # --- the command line ---
 
-@test "--status-fd has a line for each step, after it is on disk" {
+@test "--status-fd reports each step after it is durable" {
 	poison
 	evlog project m -j p.jq --into file:m --park --status-fd 4 4>status 2>/dev/null
 	[ "$(jq -r '"\(.event) \((.last // 0) | tonumber)"' status | paste -sd ,)" = \
@@ -593,7 +593,7 @@ release_db() {
 	answer=$(apply 0 "$(row b)" | "$helper" m.db | tail -n 1)
 	[[ $answer == '{"error":75,'* ]]
 	[ "$(sqlite3 m.db 'SELECT group_concat(id) FROM t')" = a ]
-	# Half a request is none.
+	# A truncated request is not applied.
 	apply 3 "$(row c)" | head -c -1 | "$helper" m.db
 	[ "$(sqlite3 m.db 'SELECT group_concat(id) FROM t')" = a ]
 	run -64 "$helper"

@@ -1,4 +1,4 @@
-# What evlog-project(1) promises about project: programs, targets, positions.
+# Tests evlog project: programs, targets and positions; see evlog-project(1).
 
 load lib/project
 load ../lib/examples
@@ -6,13 +6,13 @@ load ../lib/examples
 setup() { project_setup; }
 teardown() { evlog_teardown; }
 
-@test "the examples of evlog-project(1) do what they say" {
+@test "the examples in evlog-project(1) work as documented" {
 	export EVLOG_STORE=$PWD/shop
 	printf '{"type":"%s"}\n' Placed Paid | evlog append -q order-42
 	run_examples "$BATS_TEST_DIRNAME/../../man/evlog-project.1"
 }
 
-# --- what gets into a model ---
+# --- which events are applied ---
 
 @test "each event is applied once, whatever the number of runs and the batch size" {
 	fill a 1 30
@@ -143,7 +143,7 @@ teardown() { evlog_teardown; }
 	[ "$(sqlite3 m.db 'SELECT id, n, sum FROM t')" = $'a-0|2|0\na-1|2|2\na-2|2|4' ]
 }
 
-@test "an event of 4 MiB gets through" {
+@test "an event of 4 MiB is projected" {
 	{ printf '{"n":1,"x":"'; head -c 4000000 /dev/zero | tr '\0' y; echo '"}'; } |
 	    evlog append a -q -t T 2>/dev/null
 	fill a 2 3
@@ -178,7 +178,7 @@ teardown() { evlog_teardown; }
 	    evlog append a -q -t T 2>/dev/null
 	evlog project n -j n.jq --into sqlite:n.db --schema n.sql
 	[ "$(sqlite3 n.db 'SELECT * FROM "a""b; DROP TABLE t; --"')" = '1|y' ]
-	# A name of no column is an error: not a string, which all rows would match.
+	# An unknown column is an error. If SQLite took it as a string, all rows would match.
 	echo '{delete: "t", key: {"3": "3"}}' >d.jq
 	run -65 --separate-stderr evlog project d -j d.jq --into sqlite:n.db
 	[[ $stderr == *"sequence 1 of stream 'a': d.jq: output 1: no such column: t.3"* ]]
@@ -267,7 +267,7 @@ teardown() { evlog_teardown; }
 
 # --- programs ---
 
-@test "a trigger that the program creates is bound by the same rules" {
+@test "a trigger that the program creates cannot change the checkpoint table either" {
 	cat >s.jq <<-'END'
 	if .data.n == 1 then {sql: "CREATE TRIGGER x AFTER INSERT ON t BEGIN
 	    UPDATE evlog_projection SET sequence = 99; END"}
@@ -413,7 +413,7 @@ teardown() { evlog_teardown; }
 	[[ $stderr == *"loop.jq took longer than --timeout"* ]]
 }
 
-# --- poison ---
+# --- poison events, which cannot be applied ---
 
 @test "a poison event exits 65: earlier events are applied, and no part of that event is" {
 	poison

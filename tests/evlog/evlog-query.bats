@@ -1,4 +1,4 @@
-# What evlog-project(1) promises about query: rows of a model, and reading what was written.
+# Tests evlog query: reading the rows of a model, and reading one's own writes.
 
 load lib/project
 
@@ -35,7 +35,7 @@ teardown() { evlog_teardown; }
 		[ "$(evlog query m a --min-seq "$seq" | jq .last)" -eq $i ]
 		[ "$(evlog query f a --min-seq "$seq" | jq .last)" -eq $i ]
 	done
-	# Without a key it only waits: then all is in the files.
+	# Without a key, query only waits until the files are up to date.
 	seq=$(echo '{"n":99}' | evlog append a -t T | jq -r .sequence)
 	run -0 --separate-stderr evlog query f --min-seq "$seq"
 	[ -z "$output$stderr" ]
@@ -127,7 +127,7 @@ teardown() { evlog_teardown; }
 @test "query returns the new row of a batch that a crash interrupted" {
 	fill a 1 3
 	f
-	# As a writer leaves it that is killed before the files are replaced.
+	# Recreate the state that a writer leaves if it is killed before it replaces the files.
 	cp -a m old
 	fill a 4 4
 	f
@@ -137,7 +137,7 @@ teardown() { evlog_teardown; }
 	sed '1s/applied/pending/' state >m/.evlog/state
 	[ "$(jq .last m/t/a.json)" -eq 3 ]
 	[ "$(evlog query f a --min-seq 4 | jq .last)" -eq 4 ]
-	# Who looks into the files himself has to wait.
+	# Without a key, query waits for the files themselves, because the caller will read them.
 	run -75 evlog query f --min-seq 4 --timeout 100ms
 	evlog query f --min-seq 3
 	f
@@ -211,7 +211,7 @@ teardown() { evlog_teardown; }
 	p
 	wait "${children[0]}"
 	[ "$(jq .n row)" -eq 3 ]
-	# Its database is not there yet, or has no tables.
+	# The projection's database does not exist yet, or has no tables.
 	rm m.db*
 	run -75 --separate-stderr evlog query m a --min-seq 1 --timeout 50ms
 	sqlite3 m.db 'PRAGMA user_version = 1'

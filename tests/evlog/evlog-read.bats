@@ -1,11 +1,11 @@
-# What evlog(1) promises about read, get, version, head, streams and types.
+# Tests evlog read, get, version, head, streams and types.
 
 load lib/evlog
 
 setup() { evlog_setup; }
 teardown() { evlog_teardown; }
 
-# Two streams of orders and one of a user, interleaved: sequences 1 to 8.
+# Appends interleaved events with sequences 1 to 8 to two order streams and one user stream.
 shop() {
 	evlog append --batch -q 2>/dev/null <<-'END'
 	{"stream":"order-1","type":"Placed","id":"a","data":{"n":1}}
@@ -20,7 +20,7 @@ shop() {
 }
 
 # bats test_tags=quick
-@test "an event has the same form everywhere" {
+@test "read, get and tail print an event in the same form" {
 	shop
 	run -0 evlog read order-1 -n 1
 	[[ $output =~ ^'{"specversion":"1.0","id":"a","source":"/evlog/'$store_name'",'\
@@ -88,7 +88,7 @@ shop() {
 @test "an empty range of an existing stream exits with status 0" {
 	shop
 	for range in "--from 4" "--from 3 --to 2" "--after 8" "--after 99999" "-t Nothing"; do
-		# shellcheck disable=SC2086 # options are words
+		# shellcheck disable=SC2086 # The options must be split into words.
 		run -0 --separate-stderr evlog read order-1 $range
 		[ -z "$output$stderr" ]
 	done
@@ -96,7 +96,7 @@ shop() {
 	[ -z "$output" ]
 }
 
-# So many that the active segment is copied into memory.
+# With this many names, read copies the active segment into memory.
 @test "read - with thousands of names prints the events of each stream" {
 	fill a 1 3
 	fill b 4 4
@@ -128,7 +128,7 @@ shop() {
 @test "without a store the reading verbs exit 66 and explain how to create a store" {
 	for verb in "read a" "read --all" "tail --all" "get 1" "version a" head streams types stat \
 	    verify export reindex repair "backup b"; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # The arguments must be split into words.
 		run -66 --separate-stderr evlog $verb
 		[ -z "$output" ]
 		[[ $stderr == "evlog: no store at '"*"'; 'evlog init "*"' creates one" ]]
@@ -203,7 +203,7 @@ shop() {
 	shop
 	for options in "--from x" "--from -1" "--to 1.5" "--after -1" "-n x" "-n -1" "--since x" \
 	    "--since -2h" "--since 2x" "-o xml" "--from 18446744073709551616" "-t"; do
-		# shellcheck disable=SC2086 # options are words
+		# shellcheck disable=SC2086 # The options must be split into words.
 		run -64 --separate-stderr evlog read order-1 $options
 		[[ -z $output && $stderr == "evlog: "* && ${#stderr_lines[@]} -eq 1 ]]
 	done
@@ -215,7 +215,7 @@ shop() {
 	evlog read --all -o data >out 3>&- &
 	started $!
 	exec 9<out
-	# Opened, the reader goes on; that this event comes after its start is what counts.
+	# The first line shows that the reader has started, so the append comes after its start.
 	read -r first <&9
 	evlog append order-1 -q -t T <<<'{"n":9}'
 	[ "$first $(paste -sd ' ' <&9)" = "$(seq -f '{"n":%g}' 1 8 | paste -sd ' ')" ]
@@ -315,7 +315,7 @@ shop() {
 	[ "$(evlog head)" = 00000000000000000008 ]
 }
 
-@test "streams prints names in the order of their bytes" {
+@test "streams prints the names in byte order" {
 	shop
 	fill a 1 1
 	fill Z 1 1
@@ -363,7 +363,7 @@ user-1\t1\t00000000000000000008' ]
 	[ "$(evlog read a -o data)" = "$(data 0 1999)" ]
 }
 
-# --- as a filter ---
+# --- behaviour in pipelines ---
 
 @test "options and operands may come in any order, even with POSIXLY_CORRECT" {
 	shop
@@ -378,13 +378,13 @@ user-1\t1\t00000000000000000008' ]
 	shop
 	for words in "read --all" "tail --all" "get 1" "version order-1" head streams types stat \
 	    "stat --json" export; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # The arguments must be split into words.
 		run -74 --separate-stderr bash -c '"$@" >/dev/full' - evlog $words
 		[[ $stderr == "evlog: "*"standard output"* ]]
 	done
 }
 
-@test "a reader that ends early ends evlog quietly by SIGPIPE" {
+@test "evlog exits silently by SIGPIPE when its output pipe is closed early" {
 	fill a 1 20000 1000
 	run --separate-stderr bash -c 'evlog read --all | head -n 1; exit "${PIPESTATUS[0]}"'
 	[[ $status -eq 141 && ${#lines[@]} -eq 1 && -z $stderr ]]

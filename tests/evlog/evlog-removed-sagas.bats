@@ -1,4 +1,4 @@
-# compact drops the old deletions of removed sagas, and no other deletion.
+# compact drops the old deletion events of removed sagas, and keeps all other deletion events.
 
 load lib/evlog
 load ../lib/released

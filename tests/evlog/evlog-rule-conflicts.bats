@@ -1,4 +1,4 @@
-# evlog names a wider retention rule that defeats a narrower rule.
+# evlog warns when a wider retention rule removes events that a narrower rule would keep.
 load lib/evlog
 
 setup() {
@@ -19,7 +19,7 @@ is_silent() {
 }
 
 # bats test_tags=quick
-@test "setting, showing and compacting name the rule that defeats a longer retention" {
+@test "retain and compact name the wider rule that overrides a longer retention" {
 	is_silent retain 'log-*' --max-age 1ms
 	names_wider_rule retain log-audit --max-age 2555d
 	names_wider_rule retain log-audit
@@ -31,7 +31,7 @@ is_silent() {
 	is_silent compact
 }
 
-@test "a wider rule that is set later names the rule that it defeats" {
+@test "setting a wider rule warns that it overrides an existing narrower rule" {
 	is_silent retain 'log-audit*' --max-count 8
 	names_wider_rule retain 'log-*' --max-count 2
 	names_wider_rule compact

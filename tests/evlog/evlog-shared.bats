@@ -1,4 +1,5 @@
-# A store that others can write, too: what one of them puts there leads nobody to files of his own.
+# Tests stores that several users can write. A user must not be able to plant a link that makes
+# evlog access another user's files.
 load lib/evlog
 
 setup() { evlog_setup; }
@@ -7,7 +8,7 @@ teardown() {
 	[ -z "${open-}" ] || rm -r "$open"
 }
 
-# Each file and directory of a store that is in use, without the store's name.
+# Creates and uses a store, then prints the relative path of each of its files and directories.
 parts() {
 	evlog init --shared --segment-size 16K s
 	fill a 1 400
@@ -18,17 +19,17 @@ parts() {
 	(cd s && find . -mindepth 1 -printf '%P\n' | sort)
 }
 
-# use: what everybody does with a store, none of it for ever; what comes of it is no matter here.
+# use: runs the common verbs on the store, and only checks that none of them hangs.
 use() {
 	local words
 	for words in 'append a -t T' 'read --all' 'consume reader a -- true' 'cursor ls' 'stat' \
 	    'fold a -e n.jq' 'verify --deep' 'reindex' 'repair' 'backup copy'; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # The arguments must be split into words.
 		timeout -k 5 300 evlog $words <<<'{"n":1}' >>out 2>&1 || [ $? -ne 124 ]
 	done
 }
 
-# state PATH: all that could have changed of a file or a directory.
+# state PATH: prints the modes, sizes, times and checksum that would reveal a change to PATH.
 state() { find "$1" -printf '%P %m %s %T@\n' | sort && { [ ! -f "$1" ] || b2sum "$1"; }; }
 
 @test "symlinks inside a store are never followed, and their targets stay unchanged" {
@@ -38,7 +39,7 @@ state() { find "$1" -printf '%P %m %s %T@\n' | sort && { [ ! -f "$1" ] || b2sum 
 	while read -r name; do
 		rm -rf s outside/* copy
 		cp -a whole s
-		cp -a "s/$name" outside/it # a cursor has two names, which are one file
+		cp -a "s/$name" outside/it # a cursor has two hard links
 		rm -r "s/${name:?}"
 		ln -s "$PWD/outside/it" "s/$name"
 		touch -d 2000-01-01 outside/it
@@ -61,7 +62,7 @@ state() { find "$1" -printf '%P %m %s %T@\n' | sort && { [ ! -f "$1" ] || b2sum 
 	rm s/log
 	mv elsewhere s/log
 	[ "$(numbers a)" = '1 2 3 4' ]
-	# The way to the store is the business of who names it.
+	# The path to the store itself may be a symlink, because the user chose that path.
 	ln -s s way
 	evlog -s way append a -q -t T <<<'{"n":5}'
 	[ "$(numbers a)" = '1 2 3 4 5' ]
@@ -98,7 +99,7 @@ state() { find "$1" -printf '%P %m %s %T@\n' | sort && { [ ! -f "$1" ] || b2sum 
 
 @test "a member of the store's group cannot access another member's files" {
 	[ "$(id -u)" -eq 0 ] || skip 'by design: only root can be two users'
-	open=$(mktemp -d /tmp/shoal-shared.XXXXXX) # where another user may go
+	open=$(mktemp -d /tmp/shoal-shared.XXXXXX) # accessible to other users
 	chmod 755 "$open"
 	export EVLOG_STORE=$open/s
 	evlog init --shared "$EVLOG_STORE"

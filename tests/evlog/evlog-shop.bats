@@ -1,10 +1,10 @@
-# examples/shop: its given/when/then tests hold, and a day in it comes out right.
+# Runs the given/when/then tests of examples/shop, and checks the results of its run.sh.
 
 load lib/evlog
 
 setup() {
 	evlog_setup
-	export EVLOG_STORE=$PWD/day/store # where run.sh makes one
+	export EVLOG_STORE=$PWD/day/store # run.sh creates this store
 	shop=$BATS_TEST_DIRNAME/../../examples/shop
 }
 
@@ -15,12 +15,12 @@ setup() {
 	[ "$(grep -c '^ok ' <<<"$output")" -eq 5 ]
 }
 
-@test "a day in the shop: two carts, two orders, one payment, a ledger that balances" {
+@test "the shop's run.sh produces two carts, two orders, one payment and a balanced ledger" {
 	run -0 --separate-stderr "$shop/run.sh" day
 	[[ $stderr == *"the cart is closed"* ]]
 	[ "${lines[-3]}" = "order-1|1800|paid" ]
 	[ "${lines[-2]}" = "order-2|1800|placed" ]
-	# Given twice with one id, a command counts once; and so does what follows from it.
+	# A command that is sent twice with the same id takes effect once, as do its follow-ups.
 	[ "$(jq .cents day/ledger/accounts/*.json | paste -sd +)" = "1800+-1800" ]
 	[ "$(evlog version cart-1)" = 2 ]
 	[ "$(evlog read 'order-*' -t OrderPlaced -o data | wc -l)" -eq 2 ]

@@ -1,4 +1,4 @@
-# What evlog(1) promises about rm: streams that are no longer there.
+# Tests evlog rm, retain and compact.
 
 load lib/evlog
 
@@ -153,7 +153,7 @@ teardown() { evlog_teardown; }
 	run -12 evlog -s new version b
 	[ "$(evlog -s new import all | jq -c '[.count, .known]')" = "[0,14]" ]
 	evlog -s new verify --deep
-	# What was copied by hand into another stream deletes nothing.
+	# A deletion event that is copied to another stream with append does not delete that stream.
 	evlog read --all | jq -c 'del(.id)' | evlog append copy -q
 	[ "$(evlog read copy | wc -l)" -eq 14 ]
 	evlog export copy | evlog -s other import -q 2>/dev/null
@@ -200,7 +200,7 @@ teardown() { evlog_teardown; }
 	evlog get a@5
 	[ "$(evlog export a | jq .data.n | paste -sd ' ')" = "6 7 8 9" ]
 	[ "$(numbers b)" = "1 2" ]
-	# What is in the log is seen by who reads the log, and counts.
+	# Hidden events stay in the log: reads by prefix or sequence see them, and their ids count.
 	[ "$(evlog read 'a*' | wc -l)" -eq 9 ]
 	evlog get 1
 	[ "$(evlog version a)" = 8 ]
@@ -279,7 +279,7 @@ teardown() { evlog_teardown; }
 
 # --- compact ---
 
-# small_segments: a store whose files hold 100 events or so.
+# small_segments: creates a store whose segments hold about 100 events.
 small_segments() { evlog init --segment-size 16K; }
 
 @test "compact removes hidden events and reports what it removed" {
@@ -410,7 +410,7 @@ small_segments() { evlog init --segment-size 16K; }
 	[ "$(evlog fold a -e sum.jq)" = 3810 ]
 }
 
-@test "on a full disk compact changes nothing, exit 74" {
+@test "on a full disk compact exits with status 74 and changes nothing" {
 	needs_mount
 	mkdir small
 	cat >inside <<'SCRIPT'

@@ -1,4 +1,4 @@
-# No event is skipped or lost unseen, and correct uses cause no warning.
+# evlog never skips or loses an event without a warning, and correct use causes no warning.
 
 load lib/evlog
 
@@ -33,7 +33,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "a consumer holds the events of its streams from its first attempt" {
+@test "a consumer protects the events of its streams from compaction from its first attempt" {
 	fill b 1 5
 	run -1 evlog consume c b -- false
 	run -127 evlog consume c a -- ./missing
@@ -44,7 +44,7 @@ project_both() {
 	run -78 evlog consume c b -- cat
 }
 
-@test "a failed first attempt does not hold events for a later group" {
+@test "a failed first attempt does not block compaction once a group has taken over" {
 	run -1 evlog consume c a -- false
 	for k in 1 2; do evlog consume c a --group $k/2 -- cat; done
 	expire a
@@ -52,7 +52,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "a projection holds its events from its first attempt" {
+@test "a projection protects its events from compaction from its first attempt" {
 	echo text >file
 	for target in sqlite:file file:file cmd:false "postgresql:///db?host=$PWD"; do
 		run ! evlog project "${target%%:*}" a -j a.jq --into "$target"
@@ -120,7 +120,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "a group holds the selected events of members that have never run" {
+@test "compaction keeps the selected events for group members that have never run" {
 	for stream in a{1..7} b; do fill "$stream" 1 5; done
 	evlog consume g 'a*' --group 1/2 -- cat >seen
 	warns "consumer 'g@2-2'" expire '*'

@@ -1,4 +1,4 @@
-# Times, numbers and text as real sources write them.
+# Tests the spellings of times, numbers and text that real data sources use.
 
 load lib/evlog
 load ../lib/released

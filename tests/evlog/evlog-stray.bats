@@ -1,4 +1,4 @@
-# Files in 'log' that have the name of a segment but are not part of the log must not cost events.
+# A stray file in 'log' that is named like a segment must not cause the loss of events.
 
 load lib/evlog
 

@@ -1,11 +1,11 @@
-# What evlog(1) promises about tail: the last events, following, and ending.
+# Tests evlog tail: printing the last events, following, and the conditions that end it.
 
 load lib/evlog
 
 setup() { evlog_setup; }
 teardown() { evlog_teardown; }
 
-# follow FILE ARGUMENT...: evlog tail -f into a file, in the background; its process id in $!.
+# follow FILE ARGUMENT...: starts evlog tail -f in the background, writing to FILE. Its pid is $!.
 follow() {
 	local out=$1
 	shift
@@ -44,7 +44,7 @@ follow() {
 }
 
 # bats test_tags=quick
-@test "-t picks types before they are counted" {
+@test "-t filters by type before -n counts the events" {
 	for i in 1 2 3 4 5 6; do
 		echo "{\"type\":\"T$((i % 2))\",\"data\":{\"n\":$i}}"
 	done | evlog append a -q 2>/dev/null
@@ -188,7 +188,7 @@ follow() {
 	started $!
 	wait_for 20 has_lines 20 out
 	stop $!
-	# Of the last commit the receipt may have been cut off with its process, not more.
+	# The kill may have prevented the receipt of the last commit, but of no earlier one.
 	[ "$(lines_in out)" -le $(($(receipts_sum receipts) + 1)) ]
 	[ "$(lines_in out)" -le $(($(evlog version a) + 1)) ]
 }
@@ -209,7 +209,7 @@ follow() {
 	[ "$(sort -u out.1 | wc -l)" -eq 300 ]
 }
 
-@test "a pipeline of tail and append runs on as events come" {
+@test "a pipeline of tail -f and append copies events as they arrive" {
 	evlog init
 	evlog tail orders -f --take 3 | jq -c --unbuffered 'select(.type == "T")' |
 	    evlog append copy -q 3>&- &
@@ -225,7 +225,7 @@ follow() {
 	fill a 1 1
 	for options in "-n x" "--after x" "--take x" "--take 0" "--until-idle x" "--timeout x" \
 	    "-n 1 --after 1"; do
-		# shellcheck disable=SC2086 # options are words
+		# shellcheck disable=SC2086 # The options must be split into words.
 		run -64 --separate-stderr evlog tail a $options
 		[[ -z $output && $stderr == "evlog: "* ]]
 	done

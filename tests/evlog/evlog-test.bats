@@ -1,4 +1,4 @@
-# What evlog-handle(1) promises about test: given, when, then.
+# Tests evlog test, which runs given/when/then examples; see evlog-handle(1).
 
 load lib/evlog
 
@@ -18,19 +18,19 @@ setup() {
 	END
 }
 
-# script NAME: an executable shell script from stdin.
+# script NAME: saves stdin as an executable shell script.
 script() {
 	{ echo '#!/bin/bash' && cat; } >"$1"
 	chmod +x "$1"
 }
 
-# spec: the file, from stdin, behind the line of settings.  OPEN stands for an event.
+# spec: writes a line of settings and then stdin to cart.spec. OPEN expands to an Opened event.
 spec() {
 	{ echo '{"evolve":"cart.jq","decide":["./add"]}' && cat; } |
 	    sed 's/OPEN/{"type":"Opened"}/g' >cart.spec
 }
 
-# shows TEXT: the one example on stdin fails, and the output has this.
+# shows TEXT: checks that the single example on stdin fails, and that the output contains TEXT.
 shows() {
 	spec
 	run -1 --separate-stderr evlog test cart.spec
@@ -129,7 +129,7 @@ shows() {
 	[[ $output == *"run './add': "* ]]
 }
 
-@test "the new events are folded like any other" {
+@test "the events that DECIDE emits are folded like given events" {
 	script add <<<"printf '%s\\n' '{\"type\":\"Opened\"}' '{\"type\":\"Bad\",\"data\":1}'"
 	shows "type 'Bad': bad 1" <<<'{"when":{},"then":[OPEN,{"type":"Bad"}]}'
 }
@@ -222,7 +222,7 @@ shows() {
 	run -66 evlog test cart.spec
 }
 
-@test "names cannot break the output" {
+@test "example names and rejection messages cannot inject lines into the TAP output" {
 	spec <<<'{"name":"a # skip\nok 7 - b","state":{"open":false,"total":0}}'
 	run -0 evlog test cart.spec
 	[ "$output" = "ok 1 - a   skip ok 7 - b"$'\n'1..1 ]
@@ -231,7 +231,7 @@ shows() {
 #   not ok 2 - second' <<<'{"when":{}}'
 }
 
-@test "two jq processes fold and compare for all examples" {
+@test "test starts only two jq processes for any number of examples" {
 	mkdir bin
 	printf '#!/bin/bash\necho x >>"%s/starts"\nexec %s "$@"\n' "$PWD" "$(type -P jq)" >bin/jq
 	chmod +x bin/jq

@@ -1,4 +1,4 @@
-# What evlog(1) promises about times: --since and --until, and clocks that were wrong.
+# Tests event times: --since, --until, and system clocks that were wrong.
 
 load lib/evlog
 
@@ -8,7 +8,7 @@ setup() {
 }
 teardown() { evlog_teardown; }
 
-# at TIME NUMBER...: events of the stream s, recorded at that time by the clock.
+# at TIME NUMBER...: appends events to the stream s while the clock is faked to TIME.
 at() {
 	local time=$1
 	shift
@@ -20,7 +20,7 @@ needs_clock() {
 	needs faketime
 }
 
-# Four days of events: 1 2, 3, 4 5 6, 7.
+# Appends events on four days: 1 and 2, then 3, then 4 to 6, then 7.
 four_days() {
 	at '@2026-12-21 08:00:00' 1 2
 	at '@2026-12-22 08:00:00' 3
@@ -90,12 +90,12 @@ four_days() {
 	[ "${#lines[@]}" -eq 1 ]
 	run -0 faketime -f '@2028-02-01 00:00:00' evlog verify --deep
 	[ -z "$output" ]
-	# A copy has the right times, too.
+	# An imported copy has the same times.
 	evlog export | evlog -s copy import -q 2>/dev/null
 	[ "$(evlog -s copy read s --from 3 --to 4 | jq -r '.time[:10]' | uniq)" = 2026-12-22 ]
 }
 
-# kept_at TIME: the events of s that are read by its name at that time.
+# kept_at TIME: prints the events that `evlog read s` returns when the clock shows TIME.
 kept_at() { faketime -f "$1" evlog read s -o data | digits; }
 
 @test "age rules use each event's own time, even if a clock was ahead or behind" {
@@ -103,7 +103,7 @@ kept_at() { faketime -f "$1" evlog read s -o data | digits; }
 	at '@2026-12-20 08:00:00' 1
 	at '@2028-01-01 00:00:00' 2 3
 	for day in 21 22 23; do at "@2026-12-$day 08:00:00" $day; done
-	# As a machine that has just started and knows no time.
+	# This simulates a machine that has just booted and has not set its clock yet.
 	at '@1980-01-01 00:00:00' 70
 	at '@2026-12-24 08:00:00' 24
 	evlog retain s --max-age 36h
@@ -112,7 +112,7 @@ kept_at() { faketime -f "$1" evlog read s -o data | digits; }
 	[ "$(faketime -f '@2026-12-24 09:00:00' evlog get s@4 -o data)" = "" ]
 	[ "$(faketime -f '@2026-12-24 09:00:00' evlog get s@5 -o data)" = '{"n":23}' ]
 	[ "$(kept_at '@2026-12-26 09:00:00')" = 24 ]
-	# Also when nothing is left of what was before them.
+	# The result is the same after compaction has removed the earlier events.
 	for time in 09:00 10:00 11:00; do
 		faketime -f "@2026-12-24 $time:00" evlog compact -q
 		[ "$(evlog read --all -t T -o data | digits)" = "23 70 24" ]

@@ -1,5 +1,5 @@
-# What evlog-recovery(7) and evlog(1) promise for the day when things go wrong. The procedures run
-# here as they stand, in the trouble that they are for; then the promises one by one.
+# Tests recovery from failures. The first part causes each failure in evlog-recovery(7) and runs its
+# procedure verbatim. The rest tests the individual guarantees of that page and of evlog(1).
 
 load lib/evlog
 load ../lib/examples
@@ -9,7 +9,7 @@ teardown() { evlog_teardown; }
 
 page=$BATS_TEST_DIRNAME/../../man/evlog-recovery.7
 
-# advice TITLE: make a page of the examples in one subsection of PROCEDURES.
+# advice TITLE: writes the examples of one subsection of PROCEDURES to the man page advice.1.
 advice() {
 	awk -v title="$1" '
 	/^\.Sh / { on = /PROCEDURES/; if (on) print ".Sh EXAMPLES"; wanted = 0; next }
@@ -18,7 +18,7 @@ advice() {
 	grep -q '^\.Bd' advice.1
 }
 
-# A store with a stream of jobs, the last of them job-7, and the files that the advice names.
+# Creates a stream with the events job-1 to job-7, and the files that the procedures use.
 jobs_store() {
 	echo '{"ok":true}' >done.json
 	{ printf '"'; head -c 900000 /dev/zero | tr '\0' x; echo '"'; } >big.json
@@ -28,12 +28,12 @@ jobs_store() {
 	done
 }
 
-# damage_in_the_middle: a bit of sequence 3 is wrong.
+# damage_in_the_middle: flips a bit in the event with sequence 3.
 damage_in_the_middle() { flip_bit "$(segment)" $(($(offset_of 3) + 105)) 2; }
 
 forget_boot() { rm -f s/ctl; }
 
-# --- the advice, executed ---
+# --- the procedures of evlog-recovery(7) ---
 
 @test "advice: a process or the machine died" {
 	jobs_store
@@ -106,7 +106,7 @@ forget_boot() { rm -f s/ctl; }
 	run_examples advice.1
 }
 
-@test "every subsection of the advice is executed here" {
+@test "every procedure in evlog-recovery(7) has a test in this file" {
 	awk '/^\.Sh / { on = /PROCEDURES/ }
 	    on && /^\.Ss / { print tolower(substr($0, 5)) }' "$page" >titles
 	[ "$(wc -l <titles)" -ge 8 ]
@@ -138,7 +138,7 @@ forget_boot() { rm -f s/ctl; }
 	assert_dense
 	evlog verify --deep
 	for w in 1 2 3 4; do
-		# Every acknowledged version is there; versions are dense, so the last one tells.
+		# Versions have no gaps, so it is enough to check the last acknowledged version.
 		acked=$(grep '}$' "receipts.$w" | jq -r .last | tail -n 1)
 		[ "$(evlog version "s-$w")" -ge "$acked" ]
 		[ -z "$(evlog read "s-$w" | jq -r .id | sort | uniq -d)" ]
@@ -175,7 +175,7 @@ forget_boot() { rm -f s/ctl; }
 	size=$(stat -c %s "$(segment)")
 	ends=("$(offset_of 1)" "$(offset_of 2)" "$(offset_of 3)" "$(offset_of 6)" "$size")
 	want=("" "1" "1 2" "1 2 3 4 5" "1 2 3 4 5 6")
-	# The two single events came as one commit.
+	# Events 1 and 2 were written in one commit.
 	want[1]=""
 	for ((cut = size, step = size / $(rounds 40); cut >= 192; cut -= step)); do
 		rm -rf t
@@ -266,7 +266,7 @@ forget_boot() { rm -f s/ctl; }
 	set -f
 	for words in "read a" "read a -r" "read --all -r" "read --all" "read *" "tail a" \
 	    "tail --all" "export" "get 3" "get a@1"; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # The arguments must be split into words.
 		run -8 --separate-stderr evlog $words
 		[[ $stderr == *"damaged: log/"* ]]
 	done
@@ -304,11 +304,11 @@ forget_boot() { rm -f s/ctl; }
 		got=0
 		evlog -s t read --all >out 2>err || got=$?
 		echo "round $round: byte $at bit $bit: exit $got"
-		# What was not hit is there, unchanged.
+		# The undamaged events are printed unchanged.
 		sed -i 's|/evlog/t|/evlog/s|' out
 		[ "$(comm -13 <(sort want) <(sort out) | wc -l)" -eq 0 ]
 		[ "$(lines_in out)" -ge 5 ] || [ "$at" -lt 192 ]
-		# A change in the last frame looks like a torn tail; it is said all the same.
+		# A change in the last frame looks like a torn tail, but is still reported.
 		[ "$got" -eq 8 ] || { [ "$got" -eq 0 ]; [ -s err ]; }
 		[ -s err ]
 	done
@@ -531,7 +531,7 @@ forget_boot() { rm -f s/ctl; }
 	evlog verify --deep
 }
 
-# --- another version, another place ---
+# --- other format versions and locations ---
 
 @test "a store on a network file system exits 78 before anything is written" {
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: a sanitizer wants to be loaded first"
@@ -567,7 +567,7 @@ forget_boot() { rm -f s/ctl; }
 		find s -type f -exec sha256sum {} + >before
 		for words in "append a -t T" "read a" "tail a" "get 1" "version a" head streams \
 		    types stat verify repair reindex "backup other" export; do
-			# shellcheck disable=SC2086 # words
+			# shellcheck disable=SC2086 # The arguments must be split into words.
 			run -78 --separate-stderr evlog $words <<<1
 			[[ -z $output && $stderr == "evlog: "*"FORMAT"* ]]
 		done
@@ -601,7 +601,7 @@ forget_boot() { rm -f s/ctl; }
 	evlog init --segment-size 16K
 	fill a 1 300
 	evlog read --all >want
-	# The id of the boot in ctl.
+	# Overwrite the boot id in ctl.
 	head -c 16 /dev/urandom | dd of=s/ctl bs=1 seek=16 conv=notrunc status=none
 	evlog read --all | cmp - want
 	fill a 301 301
@@ -613,7 +613,7 @@ forget_boot() { rm -f s/ctl; }
 	[ "$(evlog version a)" = 300 ]
 }
 
-@test "a copy of FORMAT and log alone is the whole store" {
+@test "FORMAT and the log directory are enough for a complete copy of the store" {
 	evlog init --segment-size 16K
 	fill a 1 300
 	mkdir t

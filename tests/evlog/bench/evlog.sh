@@ -1,17 +1,17 @@
 #!/bin/bash
-# evlog beside an event store on SQLite (sqlite_peer.c): one row per measure, ours and the peer's
-# figure in the same run, in turn, as medians over ROUNDS.  `make bench` runs it.
+# Compares evlog with an event store on SQLite (sqlite_peer.c). The two run alternately, and each
+# row shows the medians over ROUNDS for one measurement. `make bench` runs it.
 #
-# ROUNDS=3            rounds
-# EVENTS=500000       events of the bulk loads and reads
-# EVENTS10M=10000000  events of the big store; 0: without it
-# WRITERS=16          processes that write at once, for
-# SECONDS_EACH=4      seconds on each side
-# SEED=1              of the input
-# MEASURE=REGEX       only the measures whose function has such a name
-# QUICK=1             a smoke run: 100,000 events, one round, no big store
+#	ROUNDS=3		rounds
+#	EVENTS=500000		events in the bulk loads and reads
+#	EVENTS10M=10000000	events in the big store; 0 skips it
+#	WRITERS=16		concurrent writer processes
+#	SECONDS_EACH=4		seconds for which those writers run on each side
+#	SEED=1			seed of the input
+#	MEASURE=REGEX		runs only the measure_* functions that match
+#	QUICK=1			a smoke run: 100,000 events, one round, no big store
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# No time is asserted: the exit status is 0 unless a command failed.
 set -u -o pipefail
 
 if [ -n "${QUICK-}" ]; then
@@ -29,7 +29,7 @@ one='{"type":"OrderPlaced","data":{"customer":234699,"total":"979.88"}}'
 commit=1000
 names=$((EVENTS / 5))
 
-# In a part of a pipeline, exit ends that part only: the file tells the rest.
+# Inside a pipeline, exit ends only the subshell, so the file `failed` signals the failure.
 die() {
 	echo "evlog.sh: $*" >&2
 	: >failed
@@ -38,14 +38,14 @@ die() {
 must() { "$@" || die "failed: $*"; }
 calc() { awk "BEGIN { printf \"$1\", $2 }"; }
 
-# ---- Results: a line "SECONDS KIB CPU" for each run, in a file for each side of each measure.
+# ---- Results. Each side of a measurement has a file with a line "SECONDS KIB CPU" per run.
 
 median() { sort -g "result/$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
 cpu() { sort -g -k 3,3 "result/$1" | awk '{ v[NR] = $3 } END { print v[int((NR + 1) / 2)] }'; }
 peak() { awk '$2 > m { m = $2 } END { printf "%.0f", m / 1024 }' "result/$1"; }
 
-# timed SIDE COMMAND...: seconds, peak memory and seconds of CPU of a command, which may stand in
-# a pipeline.
+# timed SIDE COMMAND...: records the command's elapsed time, peak memory and CPU time. It also works
+# inside a pipeline.
 timed() {
 	local side=$1 seconds kib user system
 	shift
@@ -54,7 +54,7 @@ timed() {
 	read -r seconds _ kib user system <result/.one
 	echo "$seconds $kib $(calc '%.3f' "$user + $system")" >>"result/$side"
 }
-# What was written before must not reach the disk during what is measured now.
+# Flushes earlier writes, so that they do not disturb the next measurement.
 settle() { sync -f .; }
 
 # row NAME OURS [PEER [RATIO [TARGET [MEMORY [CPU]]]]]
@@ -64,7 +64,7 @@ row() {
 	    "${6-}" "${7-}"
 }
 
-# rate_row NAME SIDE PEER COUNT TARGET: how many in a second, out of seconds.
+# rate_row NAME SIDE PEER COUNT TARGET: prints a row with the rates of both sides for COUNT items.
 rate_row() {
 	local ours peer
 	ours=$(median "$2") peer=$(median "$3")
@@ -90,7 +90,7 @@ new_store() { rm -rf "$1" && must evlog init -s "$1"; }
 new_db() { rm -f "$1" "$1-wal" "$1-shm" && must sqlite_peer init "$1"; }
 load() { evlog append -s "$1" --batch --commit $commit -q; }
 
-# same_count STORE DB COUNT: what both must hold after a load.
+# same_count STORE DB COUNT: checks that both sides have COUNT events after a load.
 same_count() {
 	local ours peer
 	ours=$(evlog head -s "$1") peer=$(sqlite3 "$2" 'SELECT count(*) FROM events')
@@ -99,13 +99,13 @@ same_count() {
 	fi
 }
 
-# bulk NAME INPUT TARGET: load a file through a pipe, on both sides, into INPUT.store and INPUT.db.
+# bulk NAME INPUT TARGET: measures loading the file through a pipe into INPUT.store and INPUT.db.
 bulk() {
 	local round
 	for ((round = 0; round < ROUNDS; round++)); do
 		new_store "$2.store"
 		settle
-		# shellcheck disable=SC2002 # a pipe is what is to be measured
+		# shellcheck disable=SC2002 # The benchmark measures input from a pipe.
 		cat "$2" | timed "$2.ours" evlog append -s "$2.store" --batch --commit $commit -q
 		new_db "$2.db"
 		settle
@@ -120,9 +120,9 @@ bulk() {
 	rate_figure "bulk $1" "$EVENTS" events/s "$2.ours" SQLite "$2.peer" 'synced dd' "$2.dd"
 }
 
-# ---- The measures, in the order of the table.
+# ---- The measurements, in the order of the table.
 
-# input NAME MODE STREAMS: a file of events, made once.
+# input NAME MODE STREAMS: generates a file of events, unless it exists.
 input() { [ -e "$1" ] || must evlog_gen "$2" "$SEED" 0 "$EVENTS" "$3" >"$1"; }
 
 measure_1_bulk() {
@@ -142,7 +142,7 @@ measure_3_bulk_1k() {
 	rm -rf events1k*
 }
 
-# writers SIDE COMMAND...: as timed, with "PER_SECOND WORST SLOWEST FASTEST" in the result.
+# writers SIDE COMMAND...: runs concurrent writers, and records "PER_SECOND WORST SLOWEST FASTEST".
 writers() {
 	local side=$1 line commits
 	shift
@@ -184,7 +184,7 @@ measure_4_writers() {
 	row '  fastest process' "$(most writers.ours 4)/s" "$(most writers.peer 4)/s"
 }
 
-# Both sides full, for the measures that read.
+# Loads both stores for the read measurements, unless they are already loaded.
 to_read() {
 	input events events 1000000
 	[ ! -d events.store ] || return 0
@@ -236,7 +236,7 @@ measure_6_read_streams() {
 
 ms() { calc '%.3f ms' "($1) * 1000"; }
 
-# The median of RUNS processes of each command, in turn, in p50.
+# Runs the commands alternately, RUNS times each, and stores their median times in the array p50.
 processes() {
 	rm -f result/.runs
 	must bench_time -n "$RUNS" -o result/.runs "$@" >/dev/null
@@ -273,7 +273,7 @@ measure_8_follow() {
 	row '  receipt to printed event, p50 p99 max' "${us[6]} ${us[7]} ${us[8]}"
 }
 
-# A verb and an append at the size that the big store has now; the empty program for scale.
+# Times version and append at the big store's current size, with an empty program as a baseline.
 at_size() {
 	settle
 	processes -i one evlog version -s big order-1 -- evlog append -s big order-1 -q -- \
@@ -282,7 +282,7 @@ at_size() {
 	row "one append at $1 events" "$(ms "${p50[1]}")" '' '' same
 }
 
-# grow FROM TO: append events of the sequence, through a pipe; the rate.
+# grow FROM TO: pipes the generated events FROM to TO into the big store, and prints the rate.
 grow() {
 	evlog_gen events "$SEED" "$1" "$2" 1000000 |
 	    timed "grow.$2" evlog append -s big --batch --commit $commit -q
@@ -347,7 +347,7 @@ measure_10_disk() {
 	    "$(calc '%.0f MiB/s' "$bytes / 1048576 / $(median dd)")"
 }
 
-# ---- The settings, and all of it.
+# ---- Print the settings, and run all measurements.
 
 new_db settings.db
 printf 'machine: %s, %s cores, %s; seed %s, %s rounds, %s events\n' "$(uname -sr)" \

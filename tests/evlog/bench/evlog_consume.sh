@@ -1,14 +1,14 @@
 #!/bin/bash
-# evlog consume beside what does the same without a store: `split --filter` for a command that is
-# started for each batch, and the program itself on a plain file for --stream.  Both sides in turn,
-# medians over ROUNDS, and the median of the ratios.  `make bench` runs it.
+# Compares evlog consume with baselines that use no store: `split --filter` for one command per
+# batch, and the worker reading a plain file for --stream. The sides run alternately. It prints the
+# medians over ROUNDS and the median of the ratios. `make bench` runs it.
 #
-# ROUNDS=5         rounds
-# EVENTS=200000    events
-# BATCH=1000       of a batch
-# QUICK=1          a smoke run: 20,000 events, one round
+#	ROUNDS=5		rounds
+#	EVENTS=200000		events
+#	BATCH=1000		events per batch
+#	QUICK=1			a smoke run: 20,000 events, one round
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# No time is asserted: the exit status is 0 unless a command failed.
 set -u -o pipefail
 
 if [ -n "${QUICK-}" ]; then
@@ -31,7 +31,7 @@ must() { "$@" || die "failed: $*"; }
 calc() { awk "BEGIN { printf \"$1\", $2 }"; }
 median() { sort -g "$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
 
-# timed SIDE COMMAND...: its seconds, a line in the file of that side.
+# timed SIDE COMMAND...: appends the command's elapsed seconds to the file SIDE.
 timed() {
 	local side=$1
 	shift
@@ -40,7 +40,7 @@ timed() {
 	cut -d' ' -f1 once >>"$side"
 }
 
-# row NAME OURS PEER TARGET: PEER / OURS is how fast we are beside the peer.
+# row NAME OURS PEER TARGET: prints both rates, and evlog's speed relative to the baseline.
 row() {
 	local ours peer
 	ours=$(median "$2") peer=$(median "$3")

@@ -1,12 +1,12 @@
 /*
- * evlog_follow: how long an event takes from a writer to who follows the log.
+ * evlog_follow: measures the latency of an event from a writer to a reader that follows the log.
  *
  *	evlog_follow STORE LINES COUNT
  *
- * The store is empty.  Starts `evlog tail -f --all` and a long-lived `evlog append`, hands one line
- * after the other to the append, and takes the time until its receipt is there and until tail has
- * printed the event.  Prints p50, p99 and max in microseconds: of line to printed event, then of
- * line to receipt, then of receipt to printed event (below zero where tail was first).
+ * The store must be empty. This starts `evlog tail -f --all` and a long-lived `evlog append`, and
+ * sends append one line at a time. It prints p50, p99 and the maximum, in microseconds, of three
+ * intervals: from the line to tail's output, from the line to the receipt, and from the receipt to
+ * tail's output. The last is negative if tail was first.
  */
 #include <poll.h>
 #include <signal.h>
@@ -18,14 +18,14 @@
 #include "os/file.h"
 
 #define WARM_UP    20
-#define PAUSE_NS   500000 /* between events: both are asleep again */
+#define PAUSE_NS   500000 /* lets both processes go back to sleep between events */
 #define TIMEOUT_MS 60000
 
 enum what { PRINTED, RECEIPT, BETWEEN, WHATS };
 
 struct follower {
 	struct child child;
-	int64_t answered_ns; /* when its line came; 0: not yet */
+	int64_t answered_ns; /* when its output line arrived, or 0 */
 };
 
 static void stop(struct child *c)
@@ -37,7 +37,7 @@ static void stop(struct child *c)
 		die_errno("waitpid");
 }
 
-/* A whole line, which comes in one write and fits into the pipe. */
+/* Reads from the child, and records the time once a line is complete. */
 static void take_line(struct follower *c)
 {
 	char text[8192];

@@ -1,14 +1,14 @@
 /*
- * evlog_gen: input for the measurements of evlog, the same for the same seed.
+ * evlog_gen: generates input for the evlog benchmarks. The same seed gives the same output.
  *
- *	evlog_gen events SEED FIRST LAST STREAMS   lines for append --batch, LINE_LEN bytes each
- *	evlog_gen given SEED FIRST LAST STREAMS    the same with an id in each, longer by that
- *	evlog_gen plain SEED FIRST LAST            the same without stream, for append STREAM
- *	evlog_gen names SEED COUNT EVENTS STREAMS  streams that `events SEED 0 EVENTS` has
- *	                                           written to
+ *	evlog_gen events SEED FIRST LAST STREAMS	lines of LINE_LEN bytes for append --batch
+ *	evlog_gen given  SEED FIRST LAST STREAMS	the same, with an id added to each line
+ *	evlog_gen plain  SEED FIRST LAST		the same without a stream, for append STREAM
+ *	evlog_gen names  SEED COUNT EVENTS STREAMS	names of streams that `events SEED 0 EVENTS`
+ *							has written to
  *
- * FIRST counts from 0, LAST is not written.  Each event goes to a random one of STREAMS streams,
- * so a million events over up to a million streams are 632 thousand streams.
+ * FIRST counts from 0, and LAST is exclusive. Each event goes to a random one of STREAMS streams,
+ * so a million events with STREAMS set to a million use about 632,000 streams.
  */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -17,7 +17,7 @@
 #include "base/id.h"
 #include "bench/bench.h"
 
-#define LINE_LEN 200 /* with its LF */
+#define LINE_LEN 200 /* including the LF */
 #define FLUSH_AT (256u << 10)
 
 #define STREAM_SALT 1
@@ -45,7 +45,7 @@ static void put_id(struct buf *b, uint64_t event)
 	buf_add_str(b, "\",");
 }
 
-/* An order as a shop would note it, and a remark that makes the line as long as it should be. */
+/* Appends a typical shop order, with a remark that pads the line to line_len. */
 static void put_event(struct buf *b, uint64_t event, size_t line_len)
 {
 	static const char *const types[] = {"OrderPlaced", "OrderPaid", "OrderPacked", "OrderSent"};
@@ -73,7 +73,7 @@ static void flush(struct buf *out)
 	buf_clear(out);
 }
 
-/* streams 0: without a stream. */
+/* If `streams` is 0, the events have no stream member. */
 static void put_events(uint64_t first, uint64_t last, uint64_t streams, bool given)
 {
 	struct buf line = {0};
@@ -103,7 +103,7 @@ static void put_events(uint64_t first, uint64_t last, uint64_t streams, bool giv
 	buf_done(&out);
 }
 
-/* Random ones of the streams that have an event, each as likely as the others. */
+/* Prints names chosen uniformly from the streams that have at least one event. */
 static void put_names(uint64_t count, uint64_t events, uint64_t streams)
 {
 	bool *written = allocate(streams, sizeof(*written));

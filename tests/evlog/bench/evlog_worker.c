@@ -1,7 +1,7 @@
 /*
- * evlog_worker: a command for `evlog consume --stream` that does a little for each event: it
- * parses the line and adds up the lengths of its data.  A batch ends with an empty line and is
- * answered on descriptor 3; with "-q" nobody is answered, and the same program reads a plain file.
+ * evlog_worker: a lightweight command for `evlog consume --stream`. It parses each event and adds
+ * up the lengths of the data. At the empty line that ends a batch, it replies on descriptor 3. With
+ * "-q" it sends no replies, so that it can also read a plain file.
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,19 +1,19 @@
 /*
- * evlog_writers: many long-lived writers of one store at once.
+ * evlog_writers: measures many concurrent long-lived writers of one store.
  *
  *	evlog_writers COUNT SECONDS LINES COMMAND [ARG]...
  *
- * Starts COUNT processes of the command, in which {} is replaced by the number of the process,
- * keeps each supplied with lines of the file LINES, and counts what they print: a line for each
- * commit, when it is durable.  After SECONDS they get SIGTERM.  Prints one line:
+ * Starts COUNT processes of the command, with {} replaced by the number of the process. It feeds
+ * them lines from the file LINES and counts their output lines, each of which is a durable commit.
+ * After SECONDS it sends them SIGTERM, and prints one line:
  *
  *	COMMITS PER_SECOND WORST_WAIT_MS SLOWEST FASTEST
  *
- * The worst wait is the longest time in which a process printed nothing, its start and a wait
- * that the end cut off included; SLOWEST and FASTEST are commits per second of one process.
+ * The worst wait is the longest time without output from a process, including the time before its
+ * first line and after its last. SLOWEST and FASTEST are commits per second of one process.
  *
- * The pipes are looked at once a millisecond: being woken by each commit would take a good part
- * of a small machine from those who are measured.
+ * The pipes are polled once per millisecond, because waking up for each commit would take much of a
+ * small machine's CPU away from the writers.
  */
 #include <fcntl.h>
 #include <signal.h>
@@ -25,23 +25,23 @@
 #include "os/file.h"
 
 #define POLL_NS     1000000
-#define AHEAD       200 /* lines that a writer has before it, so that it never waits for us */
-#define FEED        100 /* lines handed to it at once: they fit into a pipe beside those */
+#define AHEAD       200 /* lines queued for each writer, so that it never waits for input */
+#define FEED        100 /* lines per write; these and the queued lines fit in a pipe */
 #define WRITERS_MAX 256
 #define WORDS_MAX   32
 
 struct bench_writer {
 	struct child child;
-	size_t fed;     /* lines */
-	size_t at;      /* in the lines */
-	size_t commits; /* lines it has printed */
+	size_t fed;     /* number of lines sent */
+	size_t at;      /* read position in `lines` */
+	size_t commits; /* number of lines received */
 	int64_t last_ns;
 	int64_t worst_ns;
 };
 
 static struct buf lines;
 
-/* A word of the command with the number of the process in the place of {}. */
+/* Returns a copy of the argument, with {} replaced by the number of the process. */
 static char *numbered(const char *word, size_t number)
 {
 	const char *mark = strstr(word, "{}");
@@ -135,7 +135,7 @@ static void run(struct bench_writer *w, size_t count, int64_t end)
 	}
 }
 
-/* What they still print is read away, so that none of them blocks on a full pipe. */
+/* Stops the writers, and drains their output so that they cannot block on a full pipe. */
 static void stop(struct bench_writer *w, size_t count)
 {
 	char text[4096];

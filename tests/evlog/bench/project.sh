@@ -1,14 +1,14 @@
 #!/bin/bash
-# evlog project beside the bare jq: events in a second through the same program, in turn, as
-# medians over ROUNDS.  jq is what takes the time; the rest of a projection is to hide behind it.
-# `make bench` runs it.
+# Compares the throughput of evlog project with jq alone running the same program. The two run
+# alternately, and the results are medians over ROUNDS. jq is the bottleneck, so the rest of a
+# projection should add little time. `make bench` runs it.
 #
-# ROUNDS=3         rounds
-# EVENTS=1000000   events
-# SEED=1           of the input
-# QUICK=1          a smoke run: 50,000 events, one round
+#	ROUNDS=3		rounds
+#	EVENTS=1000000		events
+#	SEED=1			seed of the input
+#	QUICK=1			a smoke run: 50,000 events, one round
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# No time is asserted: the exit status is 0 unless a command failed.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${ROUNDS:=1}" "${EVENTS:=50000}"
@@ -29,7 +29,7 @@ calc() { awk "BEGIN { printf \"$1\", $2 }"; }
 median() { sort -g "result/$1" | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
 cpu() { sort -g -k 3,3 "result/$1" | awk '{ v[NR] = $3 } END { print v[int((NR + 1) / 2)] }'; }
 
-# timed SIDE COMMAND...: seconds, peak memory and seconds of CPU of a command and its children.
+# timed SIDE COMMAND...: records elapsed time, peak memory and CPU time, including child processes.
 timed() {
 	local side=$1 seconds kib user system
 	shift
@@ -40,7 +40,7 @@ timed() {
 	echo "$seconds $kib $(calc '%.3f' "$user + $system")" >>"result/$side"
 }
 
-# row NAME SIDE [TARGET]: its rate, that of the bare jq, and the ratio of both.
+# row NAME SIDE [TARGET]: prints the rate of SIDE, the rate of jq alone, and their ratio.
 row() {
 	[ ! -e failed ] || exit 1
 	printf '%-40s %10s %10s %7s  %-8s %s\n' "$1" \
@@ -50,7 +50,7 @@ row() {
 	    "$(calc '%.1f / %.1f s' "$(cpu "$2"), $(cpu jq)")"
 }
 
-# An order has some events: 200,000 rows of a million of them.
+# An order has five events on average, so a million events produce about 200,000 rows.
 must evlog_gen events "$SEED" 0 "$EVENTS" $((EVENTS / 5)) |
     must evlog append -s store --batch --commit 1000 -q 2>/dev/null
 must evlog read -s store --all >events

@@ -1,25 +1,28 @@
 /*
- * sqlite_peer: an event store on SQLite, as good as SQLite can be; what evlog is measured beside.
+ * sqlite_peer: a well-tuned event store on SQLite, which the benchmarks compare with evlog.
  *
- *	sqlite_peer init DB          make the tables
- *	sqlite_peer settings DB      print what is set, as SQLite says it
- *	sqlite_peer load DB COMMIT   lines with "stream" on stdin; a durable commit each COMMIT
- *	sqlite_peer each DB STREAM   lines without; a durable commit and a receipt for each
- *	sqlite_peer read DB          the events of the streams named on stdin, by version
- *	sqlite_peer scan DB          all events, by sequence
+ *	sqlite_peer init DB		creates the tables
+ *	sqlite_peer settings DB		prints the settings that SQLite reports
+ *	sqlite_peer load DB COMMIT	appends lines that have a "stream", COMMIT lines per commit
+ *	sqlite_peer each DB STREAM	appends to STREAM, with a commit and a receipt per line
+ *	sqlite_peer read DB		prints the streams that are named on stdin, by version
+ *	sqlite_peer scan DB		prints all events, by sequence
  *
- * What both sides share is the same code: the scanner of the input, the making of ids, and the
- * printing of an event.  What they promise is the same too: every commit is on disk before the next
- * (WAL, synchronous=FULL), versions and sequences are dense, the expected version is checked for
- * each event, an id is unique within its stream.
+ * It uses evlog's code to parse input, generate ids and print events. It also gives the same
+ * guarantees: every commit is durable before the next (WAL, synchronous=FULL), versions and
+ * sequences have no gaps, the expected version is checked for each event, and an id is unique
+ * within its stream.
  *
- * What was tried and measured to make it fast: events refer to streams by number, so that new
- * streams go to the right end of each index; the last version comes out of the index that the
- * event goes into anyway, so that no row is ever updated (a column of streams took a sixth more
- * time); each statement is prepared once; a batch is one immediate transaction, reading is one too;
- * checkpoints are rare in a bulk load, where they are work, and as often as by default for single
- * commits, which are faster while the WAL is short and its blocks are written again; the file is
- * mapped for reading only.
+ * Each of these optimizations was measured:
+ *
+ *  - Events refer to streams by number, so new streams go to the end of each index.
+ *  - The last version is read from the index of the events, so no row is ever updated.
+ *    Keeping it in the table of streams took a sixth more time.
+ *  - Each statement is prepared once.
+ *  - A batch is one immediate transaction, and a read is one transaction too.
+ *  - Checkpoints are rare in a bulk load, where they only cost time. Single commits use the
+ *    default interval, because they are faster while the WAL is short and reuses its blocks.
+ *  - The file is memory-mapped only for reading.
  */
 #include <sqlite3.h>
 #include <stdbool.h>
@@ -85,7 +88,7 @@ struct sqlite_peer {
 	int64_t now_ns;
 };
 
-/* What the program can do, and the settings that it does it with. */
+/* A subcommand and its SQLite settings. */
 struct bench_verb {
 	const char *name;
 	void (*run)(struct sqlite_peer *p, const char *argument);
@@ -106,7 +109,7 @@ static void run_sql(struct sqlite_peer *p, const char *text)
 		die_sqlite(p, text);
 }
 
-/* A statement, prepared when it is first needed. */
+/* Returns a statement, and prepares it on first use. */
 static sqlite3_stmt *get(struct sqlite_peer *p, enum statement which)
 {
 	sqlite3_stmt **s = &p->statements[which];
@@ -117,7 +120,7 @@ static sqlite3_stmt *get(struct sqlite_peer *p, enum statement which)
 	return *s;
 }
 
-/* One step: is there a row? */
+/* Steps the statement, and returns true if it produced a row. */
 static bool step(struct sqlite_peer *p, enum statement which)
 {
 	int r = sqlite3_step(p->statements[which]);
@@ -197,7 +200,7 @@ static void print_settings(struct sqlite_peer *p, const char *argument)
 
 /* ---- Input. */
 
-/* What stands between the quotes; names with escapes are none of ours. */
+/* Returns the text between the quotes. Benchmark input never has escapes in names. */
 static struct span text_of(const struct json_value *v)
 {
 	if (v->type != JSON_STRING || v->escaped || v->len <= 2)
@@ -256,7 +259,7 @@ static void parse(struct sqlite_peer *p, struct span line, struct event *ev)
 
 /* ---- Writing. */
 
-/* The stream's number, and the version of its last event: -1 when there is none. */
+/* Returns the stream's number, and sets *ret_last to its last version, or -1 if it is empty. */
 static int64_t find_stream(struct sqlite_peer *p, struct span name, int64_t *ret_last)
 {
 	sqlite3_stmt *find = get(p, FIND_STREAM);
@@ -292,7 +295,7 @@ static void check_version(const struct event *ev, int64_t last)
 		    ev->stream.p, (long long)last);
 }
 
-/* In a transaction: the event's version. */
+/* Inserts an event in the current transaction, and returns its version. */
 static int64_t add_event(struct sqlite_peer *p, struct event *ev)
 {
 	sqlite3_stmt *add = get(p, ADD_EVENT);

@@ -1,16 +1,16 @@
 /*
- * evlog_compact: `evlog compact` under kill -9, while writers append and readers read.
+ * evlog_compact: kills `evlog compact` with SIGKILL while writers append and readers read.
  *
  * usage: evlog_compact [KILLS]
  *
- * Writers append to streams of their own, which they delete now and then, and to shared ones of
- * which a rule keeps the newest RETAINED events; they write the receipt of each commit to a file.
- * Readers read streams by name all the time.  A compaction is started, killed at a random moment,
- * and started again; sometimes a writer is killed as well, and repeats its last commit.
+ * Writers append to private streams, which they sometimes delete, and to shared streams, where a
+ * retention rule keeps the newest RETAINED events. They save each receipt in a file. Readers read
+ * streams by name continuously. A compaction is repeatedly started and killed at a random moment.
+ * Sometimes a writer is killed too, and then repeats its last commit.
  *
- * No reader ever misses an event that its stream shows.  In the end every event with a receipt
- * that is not deleted, or left out by the rule, is there; none is there twice; and when nobody is
- * killed any more, all the others go.
+ * A reader must never miss a visible event. In the end, each acknowledged event that is neither
+ * deleted nor expired must be present exactly once, and an uninterrupted compaction must remove all
+ * other events.
  */
 #include <dirent.h>
 #include <signal.h>
@@ -35,9 +35,9 @@
 #define SEGMENT_SIZE (24u << 10)
 #define DELETE_EVERY 23u
 
-/* In memory that all processes share: it outlives them. */
+/* This state is in shared memory, so it survives killed processes. */
 struct compact_shared {
-	volatile uint32_t number[WRITERS]; /* of the commit a writer is at */
+	volatile uint32_t number[WRITERS]; /* the number of each writer's current commit */
 	volatile uint32_t reads;
 	volatile int stopping;
 };
@@ -60,7 +60,10 @@ static struct evlog *open_store(void)
 
 /* --- writers --- */
 
-/* A commit's words are the same whenever it is repeated.  The numbers are in the ids. */
+/*
+ * Describes a commit in the notation of evlog_check.h, and returns true if it is a deletion. The
+ * result depends only on the writer and the number, so a retry is identical. Ids contain both.
+ */
 static bool make_words(char words[256], unsigned writer, uint32_t number)
 {
 	uint64_t h = ((uint64_t)writer << 32 | number) + 1;
@@ -95,7 +98,7 @@ static void write_one(struct evlog *s, struct commit *c, unsigned writer, int re
 	if (check_fill(s, c, words, &e) < 0)
 		crash_die("%s", e.msg);
 	done = evlog_commit(s, c, COMMIT_ATOMIC, CHECK_TIME_NS + number, &r, &e);
-	/* A deletion that is repeated because its receipt was lost. */
+	/* A deletion that is retried after a kill may find the stream already deleted. */
 	if (done < 0 && !(deletes && e.code == EVLOG_NO_STREAM))
 		crash_die("writer %u commit %u: %s", writer, number, e.msg);
 	if (done == 0 && evlog_sync(s, r.sequence, &e) < 0)
@@ -124,7 +127,7 @@ static void run_writer(unsigned writer)
 
 /* --- readers --- */
 
-/* All that a stream shows is there, from its first version to its last. */
+/* Checks that every event from the stream's first visible version to its last can be read. */
 static void read_stream(struct evlog *s, struct span stream)
 {
 	uint64_t end = evlog_durable(s);
@@ -142,7 +145,7 @@ static void read_stream(struct evlog *s, struct span stream)
 		if (r < 0 || (r > 0 && (f.version != version || !span_is(f.stream, stream))))
 			crash_die("'%.*s' version %u: %s", (int)stream.len, stream.p, version,
 			          r < 0 ? e.msg : "another event");
-		/* It may have been deleted or left out since. */
+		/* The event may have been deleted or may have expired in the meantime. */
 		if (r == 0 && evlog_first_version(s, stream, evlog_durable(s), &first, &e) > 0 &&
 		    first <= version)
 			crash_die("'%.*s' version %u is missing", (int)stream.len, stream.p,
@@ -172,7 +175,7 @@ static void run_reader(unsigned reader)
 	evlog_close(s);
 }
 
-/* --- the one that kills --- */
+/* --- the parent, which kills the others --- */
 
 static pid_t start(void (*run)(unsigned), unsigned which)
 {
@@ -191,7 +194,7 @@ static pid_t start_compact(void)
 	return crash_start(argv, NULL, NULL);
 }
 
-/* 1: it was killed, 0: it had ended by itself before. */
+/* Returns 1 if the compaction was killed, or 0 if it had already exited. */
 static int kill_compact(pid_t pid, uint64_t after_us)
 {
 	int status;
@@ -204,7 +207,7 @@ static int kill_compact(pid_t pid, uint64_t after_us)
 	return WIFSIGNALED(status);
 }
 
-/* A file was just being made. */
+/* Returns true if a temporary segment exists, which means that a kill interrupted its writing. */
 static bool left_a_rest(void)
 {
 	char log[400];
@@ -221,7 +224,7 @@ static bool left_a_rest(void)
 	return found;
 }
 
-/* How many of them were killed while they wrote a file. */
+/* Returns the number of compactions that were killed while they were writing a segment. */
 static unsigned kill_many(unsigned kills, pid_t writers[WRITERS])
 {
 	uint64_t longest = 20000;
@@ -258,7 +261,7 @@ static void stop_all(const pid_t *writers, const pid_t *readers)
 {
 	uint32_t before[WRITERS];
 
-	/* All get to write once more, so that each has repeated what it was killed in. */
+	/* Let each writer finish another commit, so that it has retried any interrupted commit. */
 	for (unsigned w = 0; w < WRITERS; w++) {
 		before[w] = shared->number[w];
 		while (shared->number[w] == before[w])
@@ -271,9 +274,12 @@ static void stop_all(const pid_t *writers, const pid_t *readers)
 		wait_for(readers[r], "reader");
 }
 
-/* --- what is left --- */
+/* --- checking the final store --- */
 
-/* Is the event still to be there?  Of a writer's stream what came after its last deletion. */
+/*
+ * Returns true if the event must still exist: in a shared stream if the rule retains it, and in a
+ * private stream if it is newer than the last deletion.
+ */
 static bool stays(const struct acked *k, const uint32_t last_shared[SHARED])
 {
 	unsigned which = (unsigned)strtoul(k->stream + 1, NULL, 10);

@@ -1,16 +1,16 @@
 /*
- * evlog_consume: `evlog consume` under kill -9, started again each time, until all is done.
+ * evlog_consume: kills `evlog consume` with SIGKILL and restarts it until all events are handled.
  *
  * usage: evlog_consume [KILLS]
  *
- * In each of three ways, a command for each batch, --stream, and a group of two: events are
- * appended while consumers are killed at any moment.  The command is this program.  At each batch
- * it reads the status lines that are there and then says what it got; sometimes it is slow, asks
- * for the batch again, parks it, or takes its time when it is told to end.
+ * It tests three modes: a command per batch, --stream, and a group of two. Events are appended
+ * while consumers are killed at random moments. This program is also the consumer's command. For
+ * each batch it reads the status lines so far, and logs the events that it got. At random it is
+ * slow, requests a retry, parks the batch, or delays its exit after SIGTERM.
  *
- * In the end every event was taken or parked; no batch was given again that a status line had
- * called acknowledged; of each stream the events came in order; and no two commands of a cursor
- * ever ran at the same time.
+ * In the end, every event must be handled or parked, no batch may have been redelivered after a
+ * status line acknowledged it, the events of each stream must have arrived in order, and two
+ * commands of one cursor must never have overlapped.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -38,14 +38,14 @@
 #define LINE         4096
 
 /*
- * Of the log that commands write, in one write a line: "B LAST" for a batch, "E SEQ" for an event
- * that was taken, "P SEQ" for one that is to be parked, "V TEXT" for a broken promise.
+ * The commands log one line per write: "B LAST" for a batch, "E SEQ" for a handled event, "P SEQ"
+ * for an event to be parked, and "V TEXT" for a violated guarantee.
  */
 
 struct consume_way {
 	const char *name;
 	bool stream;
-	unsigned members; /* 0: no group */
+	unsigned members; /* the group size, or 0 without a group */
 };
 
 static const struct consume_way ways[] = {
@@ -62,7 +62,7 @@ static void path_of(char to[400], const char *what, const char *way, unsigned me
 	snprintf(to, 400, "%s/%s.%s.%u", crash_dir, what, way, member);
 }
 
-/* ---- The command: argv is the word, DIR, the way and the member. */
+/* ---- The consumer's command. Its arguments are TAKE_WORD, DIR, the mode and the member. */
 
 static int log_fd;
 static volatile sig_atomic_t told_to_end;
@@ -88,7 +88,7 @@ static void say(char kind, const char *fmt, ...)
 		_exit(99);
 }
 
-/* The last sequence that a status line has called acknowledged. */
+/* Returns the last sequence that a status line has reported as acknowledged. */
 static uint64_t last_acked(const char *way, unsigned member)
 {
 	char name[400], line[LINE];
@@ -110,7 +110,7 @@ struct consumed_batch {
 	size_t n;
 };
 
-/* A batch from stdin: up to an empty line, or the end; false: there is none. */
+/* Reads a batch from stdin, up to an empty line or EOF. Returns false if there is no batch. */
 static bool read_batch(struct consumed_batch *b)
 {
 	static char line[LINE];
@@ -127,7 +127,7 @@ static bool read_batch(struct consumed_batch *b)
 	return b->n > 0;
 }
 
-/* What becomes of it is decided by its sequences and chance. */
+/* Checks that the batch is unacknowledged, then randomly handles, retries or parks it. */
 static int take_batch(const struct consumed_batch *b, const char *way, unsigned member)
 {
 	uint64_t acked = last_acked(way, member);
@@ -179,7 +179,7 @@ static int take(char **argv)
 	return 0;
 }
 
-/* ---- Consumers, and the one that kills them. */
+/* ---- Starting and killing consumers. */
 
 static pid_t start(const struct consume_way *w, unsigned member)
 {
@@ -229,7 +229,7 @@ static void end_one(pid_t pid)
 
 	kill(pid, SIGTERM);
 	status = crash_wait(pid);
-	/* Before it has the cursor, a signal just ends it. */
+	/* Until it has locked the cursor, a consumer simply dies from the signal. */
 	if (WIFSIGNALED(status) ? WTERMSIG(status) != SIGTERM
 	                        : WEXITSTATUS(status) != 128 + SIGTERM)
 		crash_die("a consumer ended with status %d", status);
@@ -247,7 +247,7 @@ static bool is_done(struct evlog *s, const struct consume_way *w, unsigned membe
 	return found > 0 && state.sequence >= evlog_durable(s);
 }
 
-/* ---- What came of it. */
+/* ---- Checking the results. */
 
 enum fate { NOTHING, TAKEN, PARKED };
 
@@ -256,7 +256,7 @@ struct consume_outcome {
 	size_t batches, again;
 };
 
-/* Of each stream events are new in order; those that come again were new once. */
+/* Checks that the first deliveries of each stream's events are in order. */
 static void read_log(struct evlog *s, const struct consume_way *w, unsigned member,
                      struct consume_outcome *o)
 {
@@ -295,7 +295,7 @@ static void read_log(struct evlog *s, const struct consume_way *w, unsigned memb
 		fclose(file);
 }
 
-/* Every event was taken or is parked, and only what was to be parked is. */
+/* Checks that every event was handled or parked, and that none was parked without a request. */
 static void check_all(struct evlog *s, const struct consume_way *w, struct consume_outcome *o)
 {
 	struct scan *sc;

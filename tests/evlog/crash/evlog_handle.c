@@ -1,16 +1,16 @@
 /*
- * evlog_handle: `evlog handle` under kill -9, with every command repeated until it has a receipt.
+ * evlog_handle: kills `evlog handle` with SIGKILL, and retries each command until it has a receipt.
  *
  * usage: evlog_handle [COMMANDS]
  *
- * Four clients give commands to two streams at once.  Each run of the program may be killed at
- * any moment, or one of its children (jq, DECIDE, a guard); the client then gives the same
- * command again, and sometimes also when it had its receipt.  DECIDE is this program: it prints
- * none to three events that say what they were counted from, or rejects.
+ * Four clients send commands to two streams concurrently. Each run of evlog, or one of its children
+ * (jq, DECIDE, a guard), may be killed at any moment. The client then repeats the command, and
+ * sometimes also repeats it after a receipt. This program is also the DECIDE program. It rejects
+ * the command, or prints up to three events that record the count of events before them.
  *
- * In the end each event was counted from all that stand before it, so that no update is lost and
- * nothing was decided on a stale state; no command is carried out twice or in part; each receipt
- * is true; of a command that was rejected there is no trace.
+ * In the end, each recorded count must match the log, which shows that no update was lost and no
+ * decision used a stale state. No command may be executed twice or partly, each receipt must match
+ * the log, and a rejected command must leave no trace.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -28,7 +28,7 @@
 
 #define CLIENTS      4
 #define STREAMS      2
-#define COMMANDS_MAX 4000 /* of a client */
+#define COMMANDS_MAX 4000 /* per client */
 #define SEGMENT_SIZE (32u << 10)
 #define KILL_MAX_US  60000
 #define DECIDE_WORD  "decide"
@@ -38,7 +38,7 @@ static const char evolve[] =
     "def evolve($e): if $e.type != \"Counted\" then .\n"
     "  elif $e.data.from != .n then error(\"a lost update\") else .n = .n + 1 end;\n";
 
-/* What a client knows of a command of its own; in memory that all processes share. */
+/* The result that a client has received for a command. It is kept in shared memory. */
 struct told {
 	bool done, rejected;
 	uint64_t first, last, count;
@@ -56,7 +56,7 @@ static const char *self;
 static char store[300], program[300], errors[300];
 static unsigned commands;
 
-/* ---- DECIDE: argv is the word, an id and how many events. */
+/* ---- The DECIDE program. Its arguments are DECIDE_WORD, an id and the number of events. */
 
 static int decide(char **argv)
 {
@@ -79,7 +79,7 @@ static int decide(char **argv)
 
 /* ---- A client. */
 
-/* How many events a command yields is decided by its name; 9: it is rejected. */
+/* Returns the number of events that a command yields, or 9 if it is to be rejected. */
 static unsigned size_of(unsigned client, unsigned number)
 {
 	uint64_t rng = (uint64_t)client << 32 | number;
@@ -107,13 +107,16 @@ static pid_t start(const char *stream, const char *id, unsigned size, const char
 	return crash_start(argv, errors, ret_out);
 }
 
-/* Whether a child was killed, so that strange statuses are no wonder. */
+/*
+ * Randomly kills evlog, one of its children, or nothing. Returns true if it chose a child, which
+ * makes unusual exit statuses legitimate.
+ */
 static bool strike(struct handle_client *me, pid_t pid, uint64_t *rng)
 {
 	uint64_t what = seeded_below(rng, 8);
 
 	if (what >= 6)
-		return false; /* this one may live */
+		return false; /* This run is not killed. */
 	crash_nap_us(seeded_below(rng, KILL_MAX_US));
 	if (what == 5) {
 		pid_t child = crash_child_of(pid, seeded_next(rng));
@@ -138,7 +141,7 @@ static uint64_t member(const struct json_doc *doc, const char *key)
 	return n;
 }
 
-/* Compare a receipt with what was told before, or remember it. */
+/* Saves the command's first receipt, or compares a later receipt with it. */
 static void take_receipt(struct handle_client *me, struct told *t, const char *text, size_t len,
                          unsigned size)
 {
@@ -164,7 +167,7 @@ static void take_receipt(struct handle_client *me, struct told *t, const char *t
 	*t = (struct told){.done = true, .first = first, .last = last, .count = count};
 }
 
-/* Give the command once: whether it has ended with an answer. */
+/* Runs the command once. Returns true if it ended with a receipt or a rejection. */
 static bool give(struct handle_client *me, unsigned client, unsigned number, uint64_t *rng)
 {
 	struct told *t = &me->told[number];
@@ -183,7 +186,7 @@ static bool give(struct handle_client *me, unsigned client, unsigned number, uin
 		len += (size_t)n;
 	close(out);
 	status = crash_wait(pid);
-	/* A line that was printed is a receipt, whatever happened then. */
+	/* A complete output line is a valid receipt, even if evlog was killed afterwards. */
 	if (len > 0 && text[len - 1] == '\n')
 		take_receipt(me, t, text, len, size);
 	if (WIFSIGNALED(status) || (odd && WEXITSTATUS(status) != 0 && WEXITSTATUS(status) != 13))
@@ -213,7 +216,7 @@ static _Noreturn void run_client(unsigned client, uint64_t rng)
 	_exit(0);
 }
 
-/* ---- What is in the store in the end. */
+/* ---- Checking the final store. */
 
 struct count {
 	uint32_t events, first, marks;
@@ -221,7 +224,7 @@ struct count {
 
 static struct count counts[CLIENTS][COMMANDS_MAX];
 
-/* Of a command "c-CLIENT-NUMBER". */
+/* Returns the counters of the command with the id "c-CLIENT-NUMBER". */
 static struct count *count_of(struct span id, size_t id_len)
 {
 	unsigned long client, number;

@@ -1,12 +1,12 @@
 /*
- * evlog_kill: writers on one store that are killed by kill -9 at any moment, and started again.
+ * evlog_kill: kills the writers of one store with SIGKILL at random moments, and restarts them.
  *
  * usage: evlog_kill [KILLS]
  *
- * Eight processes append commits, to a stream of their own and to shared ones, and write the
- * receipt of each to a file of their own.  A process that was killed is started again and repeats
- * its last commit, as a caller does who has no receipt.  In the end no receipt is lost, no event
- * is there twice, no commit in part, and everything is dense.
+ * Eight processes append commits to private and shared streams, and each saves its receipts in its
+ * own file. A restarted process repeats its last commit, like a caller that got no receipt. In the
+ * end, every acknowledged event must be present exactly once, no commit may be partial, and
+ * sequences and versions must have no gaps.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,11 +39,11 @@ enum kill_phase {
 static const char *const phase_names[PHASES] = {"open", "plan", "write", "tables",
                                                 "roll", "sync", "print", "maintain"};
 
-/* In memory that all processes share: it outlives them. */
+/* This state is in shared memory, so it survives killed processes. */
 struct kill_writer {
 	volatile enum kill_phase phase;
-	volatile uint32_t number; /* of the commit it is at; known before it is begun */
-	volatile uint32_t done;   /* commits with a receipt, in all lives */
+	volatile uint32_t number; /* the current commit; set before the commit starts */
+	volatile uint32_t done;   /* acknowledged commits, across all restarts */
 };
 
 struct kill_shared {
@@ -54,7 +54,7 @@ struct kill_shared {
 static const struct crash_counts kill_counts = {.usual = 500, .soak = 10000, .few = 50};
 
 static struct kill_shared *shared;
-static pid_t pids[WRITERS]; /* the parent's */
+static pid_t pids[WRITERS]; /* used only by the parent */
 static struct kill_writer *me;
 static char store[300];
 
@@ -78,7 +78,7 @@ static int watched_fsync(int fd)
 	return fsync(fd);
 }
 
-/* The words of a commit are the same whenever it is repeated. */
+/* Describes a commit in the notation of evlog_check.h. A retry gets the same description. */
 static void make_words(char words[512], unsigned writer, uint32_t number)
 {
 	uint64_t rng = (uint64_t)writer << 32 | number;
@@ -157,7 +157,7 @@ static void start(unsigned writer)
 		run_writer(writer);
 }
 
-/* --- the one that kills --- */
+/* --- the parent, which kills the writers --- */
 
 static unsigned landed[PHASES];
 
@@ -167,7 +167,7 @@ static void kill_one(unsigned writer)
 	landed[shared->writers[writer].phase]++;
 }
 
-/* Every 16th time all are killed at once, as when a machine's service is killed. */
+/* About every 16th time, all writers are killed at once, as when a whole service is killed. */
 static void kill_many(unsigned kills, uint64_t rng)
 {
 	for (unsigned n = 0; n < kills;) {
@@ -194,7 +194,7 @@ static void stop_all(void)
 {
 	uint32_t before = 0;
 
-	/* All get to write once more, so that each has repeated what it was killed in. */
+	/* Let each writer finish another commit, so that it has retried any interrupted commit. */
 	for (unsigned w = 0; w < WRITERS; w++) {
 		before = shared->writers[w].done;
 		while (shared->writers[w].done == before)

@@ -1,13 +1,12 @@
 /*
- * evlog_project: `evlog project` under kill -9, to a database and to files.
+ * evlog_project: kills `evlog project` with SIGKILL, for an SQLite model and for a file model.
  *
  * usage: evlog_project [ROUNDS]
  *
- * In each round one of the two models is brought forward, in small batches, at times made anew;
- * the process, or one of its children (jq, evlog-sqlite, a guard), is killed at any moment.  After
- * each kill the model is just what the events up to its own position make of it, told by a
- * second, simple way, and the position never goes back but when it was made anew.  In the end
- * both have all events.
+ * Each round updates one of the two models in small batches, or sometimes rebuilds it. The process
+ * or one of its children (jq, evlog-sqlite, a guard) is killed at a random moment. After each kill,
+ * the model must equal an independent computation over the events up to its position. The position
+ * may decrease only in a rebuild. In the end, both models must have applied all events.
  */
 #include <signal.h>
 #include <stdbool.h>
@@ -29,7 +28,7 @@
 #define KEYS         7
 #define SEGMENT_SIZE (1u << 20)
 #define KILL_MAX_US  120000
-#define ROWS_MAX     4096 /* bytes of all rows as text */
+#define ROWS_MAX     4096 /* the maximum size of all rows as text, in bytes */
 
 static const char program_text[] =
     "if .type == \"Gone\" then {delete: \"t\", key: {id: .subject}}\n"
@@ -47,7 +46,7 @@ static char store[300], program[300], schema[300], errors[300], into[MODELS][320
 static uint64_t end_of_log;
 static unsigned kills, child_kills, whole_runs, positions, rebuilds;
 
-/* ---- Events, and what they make. */
+/* ---- The events, and the rows that they should produce. */
 
 struct event_of {
 	unsigned key;
@@ -64,7 +63,7 @@ static struct event_of event_at(uint64_t seq)
 	                         .n = (int64_t)seeded_below(&rng, 1000) - 300};
 }
 
-/* "k0 LAST SUM N" for each row. */
+/* Computes the expected rows up to seq, as lines of "k0 LAST SUM N". */
 static void expect_rows(uint64_t seq, char rows[ROWS_MAX])
 {
 	struct {
@@ -122,9 +121,9 @@ static void append_events(struct evlog *s, unsigned count)
 	commit_free(c);
 }
 
-/* ---- Looking into the models. */
+/* ---- Reading the models. */
 
-/* What a command prints; false: it failed. */
+/* Captures the output of a command. Returns false if the command failed. */
 static bool read_command(const char *const *argv, char *text, size_t max)
 {
 	int out;
@@ -139,7 +138,7 @@ static bool read_command(const char *const *argv, char *text, size_t max)
 	return crash_wait(pid) == 0;
 }
 
-/* The position; 0: there is no model yet. */
+/* Reads the rows, and returns the model's position, or 0 if there is no model yet. */
 static uint64_t read_database(char rows[ROWS_MAX])
 {
 	static char sql[] = "BEGIN; SELECT sequence FROM evlog_projection; "
@@ -154,7 +153,7 @@ static uint64_t read_database(char rows[ROWS_MAX])
 	rows[0] = '\0';
 	if (access(path, F_OK) < 0)
 		return 0;
-	/* Tables come with the first batch. */
+	/* The tables do not exist until the first batch is committed. */
 	if (!read_command(argv, rows, ROWS_MAX)) {
 		if (begun)
 			crash_die("the database cannot be read");
@@ -262,7 +261,7 @@ static void strike(pid_t pid, uint64_t *rng)
 		child = crash_child_of(pid, seeded_next(rng));
 	if (child != 0 && kill(child, SIGKILL) == 0) {
 		child_kills++;
-		/* It may notice, or do without that child for now. */
+		/* Give evlog time to notice, although it may not need that child for now. */
 		crash_nap_us(20000);
 	}
 	kill(pid, SIGKILL);

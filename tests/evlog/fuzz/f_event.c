@@ -1,10 +1,10 @@
 /*
- * event: a line of input in each of its forms, and an event as it is printed.  What was accepted
- * must be fit for a frame, be printed as valid JSON, and come back as the same event when it is
- * imported.  Then the bytes stand for the attributes and the data of a frame that nobody checked:
- * printing must not read or write where it should not.
+ * event: fuzzes the parsing of input lines in each format, and the printing of events. An accepted
+ * event must be valid for a frame, print as valid JSON, and be unchanged after an import. The input
+ * is then used as the attributes and data of an unvalidated frame, and printing that frame must not
+ * access memory out of bounds.
  *
- * The first byte of the input chooses the form.
+ * The first byte of the input selects the format.
  */
 #include <stdint.h>
 #include <stdlib.h>
@@ -14,7 +14,7 @@
 #include "evlog/store/store.h"
 #include "fuzz.h"
 
-/* A field of a frame: not empty, no space but in the data, no control character. */
+/* A frame field must be non-empty, with no control characters, and spaces only in the data. */
 static void check_field(struct span s, bool is_data)
 {
 	CHECK(s.len > 0);
@@ -66,7 +66,7 @@ static void check_round_trip(const struct event *ev)
 	struct err e;
 
 	print_all(&out, &f);
-	/* Of so many attributes that the common ones no longer fit, importing refuses. */
+	/* The import may fail only if the attributes added by printing exceed the limit. */
 	if (event_parse(&again, out.data, out.len, &second, &e) == 0) {
 		CHECK(span_is(second.stream, f.stream) && span_is(second.type, f.type));
 		CHECK(span_is(second.id, f.id) && span_is(second.data, f.data));

@@ -1,7 +1,7 @@
 /*
- * frame: lines, heads and seals of foreign bytes.  What validates is within all limits, and is
- * made again from its parts byte for byte; nothing is read outside of the input.  So that bytes
- * validate at all, each input is tried as it is and with the CRC that it should have.
+ * frame: fuzzes the parsers of frames, segment heads and seals. A valid input must be within all
+ * limits and encode back to the same bytes, and no parser may read outside the input. Random input
+ * rarely has a valid CRC, so each input is also tried with its CRC corrected.
  */
 #include <stdint.h>
 #include <stdlib.h>
@@ -28,7 +28,9 @@ static void check_frame(const char *p, const struct frame *f)
 	CHECK(f->prev < f->seq && f->jump <= f->prev && f->seq <= FRAME_SEQ_MAX);
 	memcpy(again, p, f->len);
 	frame_seal(again, (size_t)(f->data.p - p), f, SALT);
-	/* Spaces between the columns may have been anything that the CRC covers. */
+	/*
+	 * The column separators are not compared, because any byte that the CRC covers is accepted.
+	 */
 	CHECK(frame_parse_header(again, f->len, SALT, &g) == FRAME_OK);
 	CHECK(g.seq == f->seq && g.prev == f->prev && g.jump == f->jump && g.lag == f->lag);
 	CHECK(g.kind == f->kind && g.flag == f->flag && g.last == f->last && g.len == f->len);
@@ -54,7 +56,7 @@ static void parse_all(const char *p, size_t n)
 	(void)frame_get_seal(p, n, SALT, &s);
 }
 
-/* Behind the fourth space of the body lies the data. */
+/* Returns the offset of the data, which follows the fourth space of the body. */
 static size_t data_offset(const char *p, size_t n)
 {
 	size_t at = FRAME_FIXED;

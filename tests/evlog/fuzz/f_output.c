@@ -1,6 +1,6 @@
 /*
- * output: what a jq program says about an event.  What is accepted can be walked over, keeps its
- * promises, and becomes SQL in which every name stays inside its quotes.
+ * output: fuzzes the parser of a projection's jq output. Accepted output must be iterable, satisfy
+ * its invariants, and produce SQL in which every name stays inside its quotes.
  */
 #include <errno.h>
 #include <string.h>
@@ -11,8 +11,8 @@
 #include "fuzz.h"
 
 /*
- * Outside of quotes there is nothing but our own words.  The number of names; one that holds a
- * doubled quote counts as two.
+ * Checks that only generated SQL appears outside quotes, and returns the number of quoted names. A
+ * name that contains a doubled quote counts as two.
  */
 static size_t count_names(const struct buf *sql)
 {

@@ -1,6 +1,6 @@
 /*
- * rowdir: the state of a model of files, and the rows in it.  What is accepted is written again as
- * the same bytes; a row that is one can be merged with an output, again and again.
+ * rowdir: fuzzes the state file and the rows of a file model. An accepted state must be written
+ * back in a form that parses again. A valid row must survive repeated merges with an output.
  */
 #include <errno.h>
 #include <stdbool.h>
@@ -32,7 +32,7 @@ static void check_state(struct span text)
 	}
 	CHECK(rest.len == 0);
 	rowdir_state_finish(&again);
-	/* Numbers may have been written with other zeros. */
+	/* The bytes may differ, because the input may pad its numbers with zeros differently. */
 	CHECK(buf_ok(&again, &e) == 0 &&
 	      rowdir_state_parse(&s, (struct span){again.data, again.len}, &e) == 0);
 	buf_done(&again);
@@ -64,7 +64,7 @@ static void check_row(struct span text)
 	buf_done(&rows[1]);
 }
 
-/* Once as it is, and once with the CRC that fits: few inputs would come so far. */
+/* Also tries the input with a corrected CRC, because few random inputs would pass that check. */
 static void check_states(struct span text)
 {
 	struct buf b = {0};

@@ -1,9 +1,9 @@
 /*
- * segment: a log of foreign bytes.  Recovery, scan, lookups, verify and repair end, and read
- * nothing outside of the file; what was repaired is clean.
+ * segment: fuzzes the contents of a log segment. Recovery, scan, lookups, verify and repair must
+ * terminate without reading outside the file, and a repaired store must have no faults.
  *
- * The input is split in lines.  Lines that look like frames get the CRCs they should have, and one
- * that ends in '!' keeps what it has, so that sound, torn and hostile lines mix.
+ * The input is split into lines. Lines that look like frames get correct CRCs unless they end in
+ * '!', so that the log mixes intact, torn and malicious lines.
  */
 #include <fcntl.h>
 #include <ftw.h>
@@ -121,7 +121,7 @@ static int take_stream(const struct frame *head, void *arg, struct err *err)
 	return head->stream.len > 0 ? 0 : -1;
 }
 
-/* Every way to read ends, whatever it says. */
+/* Every kind of read must terminate. Its result does not matter. */
 static void read_all(struct evlog *s)
 {
 	uint64_t last = evlog_durable(s), steps = 0, seq;
@@ -203,8 +203,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	memcpy(copy, data + 1, size - 1);
 	CHECK(evlog_create(dir, &init, &e) == 0);
 	/*
-	 * The first byte says whether it is a sealed one, and how far it should reach; a letter
-	 * that events were removed from it, a capital one that it has no successor then.
+	 * The first byte decides whether the segment has a successor, and at which sequence that
+	 * starts. A letter marks the segment as compacted; with a capital letter it has no
+	 * successor.
 	 */
 	if (data[0] >= '2' && data[0] <= '9')
 		next.base = (uint64_t)(data[0] - '0');

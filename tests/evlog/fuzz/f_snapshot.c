@@ -1,7 +1,7 @@
 /*
- * snapshot: files of foreign bytes.  What is sound lies within the input and is made again from
- * its parts.  So that bytes are sound at all, each input is tried as it is and with the CRC and
- * the length that it should have.
+ * snapshot: fuzzes the parser of snapshot files. A valid snapshot must lie within the input, and
+ * survive being encoded again. Random input is rarely valid, so each input is also tried with its
+ * CRC and length corrected.
  */
 #include <stdint.h>
 #include <stdlib.h>
@@ -21,7 +21,7 @@ static bool is_within(struct span s, const char *p, size_t n)
 	return s.p >= p && s.p + s.len <= p + n;
 }
 
-/* Whether it is sound. */
+/* Returns true if the input is a valid snapshot. */
 static bool parse(const char *p, size_t n)
 {
 	struct snapshot_head h, g;

@@ -85,7 +85,7 @@ tsv() { evlog read "$@" -o tsv | cut -f 2-4,6 | tr '\t' ' '; }
 digits() { sed 's/[^0-9]//g' | paste -sd ' '; }
 numbers() { evlog read "$@" -o data | digits; }
 
-# receipts_sum FILE...: how many events these receipts say were written.
+# receipts_sum FILE...: prints the total number of events that the receipts report as written.
 receipts_sum() { jq -s 'map(.count) | add // 0' "$@"; }
 
 lines_in() { wc -l <"$1"; }
@@ -194,7 +194,7 @@ bad_line() {
 	[ "$(evlog version a)" -eq $((before + 1)) ]
 }
 
-# Skip the test where system calls cannot be traced; the leak check of a sanitizer is a tracer, too.
+# Skips the test if strace is unusable. A sanitizer's leak check needs ptrace for itself.
 can_trace() {
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: sanitizers do not work under strace"
 	command -v strace >/dev/null || skip "by design: strace is not installed"

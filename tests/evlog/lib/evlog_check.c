@@ -203,13 +203,13 @@ int check_append(struct evlog *s, const char *words, struct acks *a, struct err 
 	return append(s, words, true, &r, a, e);
 }
 
-/* --- the walk --- */
+/* --- checking the whole log --- */
 
-/* What the walk remembers of an event, in order of sequence: seen[seq - 1]. */
+/* The data that the check keeps for each event, at seen[seq - 1]. */
 struct seen_event {
 	uint64_t stream, id; /* hashes of the name, and of name and id */
 	uint64_t prev_of_stream;
-	uint64_t floor; /* the stream's last deletion before it */
+	uint64_t floor; /* the sequence of the stream's last earlier deletion */
 	uint32_t version;
 	uint32_t crc;
 	bool deletes;
@@ -244,7 +244,7 @@ static void enter(uint64_t *table, size_t mask, uint64_t hash, uint64_t seq)
 	table[i] = seq;
 }
 
-/* The slot of a stream or an id, or the empty slot it would have. */
+/* Returns the hash table slot of a stream or an id, or the empty slot where it belongs. */
 static uint64_t *slot_of(const struct check_walk *w, uint64_t *table, uint64_t hash, bool id)
 {
 	size_t i = (size_t)hash & w->mask;

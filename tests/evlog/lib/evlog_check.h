@@ -35,7 +35,7 @@
 struct acked {
 	uint64_t seq;
 	uint32_t version;
-	uint32_t crc; /* of type, a space, data */
+	uint32_t crc; /* the CRC of the type, a space and the data */
 	char stream[CHECK_NAME_MAX];
 	char id[CHECK_NAME_MAX];
 };
@@ -84,7 +84,7 @@ enum {
  */
 int evlog_check_store(struct evlog *s, const struct acks *a, unsigned checks, struct err *e);
 
-/* Open, evlog_check_store(), close. */
+/* Opens the store, runs evlog_check_store(), and closes it. */
 int evlog_check_dir(const char *dir, const struct acks *a, unsigned checks, struct err *e);
 
 #endif

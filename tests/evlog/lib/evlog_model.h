@@ -24,9 +24,9 @@ struct model {
 	char from[300], to[300]; /* the store, and its copy */
 	struct acks acks;
 	size_t end[MODEL_COMMITS_MAX];   /* where the newest segment's n-th commit ends */
-	uint64_t seq[MODEL_COMMITS_MAX]; /* and its last sequence */
+	uint64_t seq[MODEL_COMMITS_MAX]; /* the last sequence of that commit */
 	size_t commits;
-	size_t bit; /* for messages */
+	size_t bit; /* the flipped bit, for failure messages */
 	struct err e;
 	struct buf note; /* the notes from the last model_open() */
 };
@@ -63,7 +63,7 @@ enum { KEEP_CTL = 1, KEEP_INDEX = 2 };
 
 /* Replaces m->to with a new copy of the store.  ctl and the index stay only if `keep` says so. */
 void model_copy(struct model *m, int keep);
-/* A file of the copy, open for reading and writing. */
+/* Opens a file of the copy for reading and writing. */
 int model_file(struct model *m, const char *name);
 
 /* Compacts the store and returns the number of removed events. */

@@ -19,7 +19,7 @@
 
 struct power {
 	char *root;
-	char path[300], backup[300]; /* of the store, and of a backup of it */
+	char path[300], backup[300]; /* the directories of the store and its backup */
 	const struct io *io;
 	struct record_io *r;
 	struct record_options o;
@@ -43,7 +43,7 @@ void power_append(struct power *p, const char *words);
 void power_mark(struct power *p);
 /* Updates the backup, marks that in the recording, and returns the backup's last sequence. */
 uint64_t power_back_up(struct power *p, bool copy);
-/* Check all images, and clean up. */
+/* Runs `check` on each disk image that a power loss could leave, and cleans up. */
 void power_end(struct power *p, record_check *check);
 
 /* Returns the number of events acknowledged before the power loss, or `before` without a mark. */

@@ -1,5 +1,5 @@
-# What evlog promises on other file systems than most tests have: btrfs and ext2, which give room
-# only when it is written, and FUSE.
+# Tests evlog on less common file systems: FUSE, and btrfs and ext2, which allocate space only when
+# it is written.
 
 load ../lib/evlog
 
@@ -9,7 +9,7 @@ teardown() {
 	[ ! -d disk ] || umount disk 2>/dev/null || true
 }
 
-# on_disk FILESYSTEM: the store is on a small one of its own.
+# on_disk FILESYSTEM: puts the store on a small, separate file system of this type.
 on_disk() {
 	[ "$(id -u)" -eq 0 ] || skip "by design: only root may mount"
 	needs "mkfs.$1"
@@ -20,7 +20,7 @@ on_disk() {
 	export EVLOG_STORE=$PWD/disk/s
 }
 
-# Until not even a small file fits.
+# Fills the disk until not even a small file fits.
 fill_up() {
 	local size
 	for size in 1M 4k 4k; do
@@ -55,7 +55,7 @@ stays_readable() {
 
 @test "a full disk is handled on btrfs, which is copy-on-write" { stays_readable btrfs; }
 
-# passed_through TYPE: the directory "there" is also at "disk", by FUSE.
+# passed_through TYPE: mounts the directory "there" at "disk" through FUSE, with this subtype.
 passed_through() {
 	mkdir -p there disk
 	bindfs -o "subtype=$1" there disk 2>/dev/null || skip "by design: no FUSE here"

@@ -1,5 +1,5 @@
-# What evlog(1) promises about importing the journal, with real journals: journalctl prints the
-# fields of an entry in another order each time, and the same entries stand in several files.
+# Tests evlog import with real systemd journals. journalctl prints the fields of an entry in a
+# different order each time, and the same entry can be in several files.
 
 load ../lib/evlog
 
@@ -9,7 +9,7 @@ setup() {
 	needs journalctl systemd-journal-remote
 }
 
-# journal NAME FROM TO: a file with these entries.
+# journal NAME FROM TO: creates NAME.journal with the entries FROM to TO.
 journal() {
 	seq "$2" "$3" | awk '{
 		printf "__REALTIME_TIMESTAMP=%d\n", 17e14 + $1 * 1000

@@ -27,7 +27,7 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 	evlog -s "$(postgres_store new)" stat
 }
 
-@test "stat has the keys of a directory" {
+@test "stat --json has the same keys as for a directory store" {
 	evlog init dir
 	[ "$(evlog stat --json | jq -c keys_unsorted)" = \
 	    "$(evlog -s dir stat --json | jq -c keys_unsorted)" ]
@@ -94,7 +94,7 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 	evlog verify --deep
 }
 
-# There are more streams than one query takes, and one stream is longer than a slice.
+# There are more streams than fit in one query, and one stream needs several compaction slices.
 @test "compact removes the same events as in a directory" {
 	for store in dir "$EVLOG_STORE"; do
 		seq 3300 | awk '{ printf "{\"stream\":\"s-%d\",\"type\":\"T\"}\n", $1 % 1100 }' |

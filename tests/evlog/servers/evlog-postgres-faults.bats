@@ -6,7 +6,7 @@ load ../lib/evlog
 load ../../lib/faults
 load ../../lib/postgres
 
-# The settings are the least helpful ones, since evlog must not depend on them.
+# These settings are unfavourable on purpose, because evlog must not depend on them.
 setup_file() {
 	postgres_start synchronous_commit=off wal_writer_delay=10s \
 	    "default_transaction_isolation='serializable'"
@@ -95,7 +95,7 @@ append_until_stopped() {
 	done
 }
 
-@test "crashes of the server and kills of writers lose, double and take back no event" {
+@test "no event is lost, duplicated or rolled back by server crashes and killed writers" {
 	local writer writers=() round
 	touch acknowledged
 	evlog tail --all -f -o tsv >followed 2>/dev/null 3>&- &

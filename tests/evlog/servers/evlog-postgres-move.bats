@@ -157,7 +157,7 @@ consume_once() { # CURSOR
 	[ "$(xargs <sent)" = '1 2 3 4' ]
 }
 
-@test "queued jobs, a waiting job and a saga of run continue after each move" {
+@test "queued jobs, a waiting job and a saga started by sagarun run continue after each move" {
 	local store n=0
 	cat >ship.json <<-'END'
 	{"saga": "ship", "steps": [

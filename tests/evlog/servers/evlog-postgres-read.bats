@@ -1,4 +1,4 @@
-# How reading from PostgreSQL uses the server: pages, requests in advance, and cached events.
+# Tests how reads use the PostgreSQL server: paging, prefetching and cached events.
 
 load ../lib/evlog
 load ../../lib/postgres
@@ -45,13 +45,13 @@ stop_reader() {
 }
 events_read() { grep -v '^done$' replies; }
 
-# The second page is the first after which a scan requests a page in advance.
+# A scan starts to prefetch after its second page.
 read_with_pending_page() {
 	send 'scan 1500'
 	wait_for 60 has_page_queries 3
 }
 
-@test "a scan requests the next page in advance, and keeps it while other queries run" {
+@test "a scan prefetches the next page, and keeps it while other queries run" {
 	append_numbers 1 3000
 	start_reader
 	read_with_pending_page
@@ -71,7 +71,7 @@ read_with_pending_page() {
 	[ "$(events_read)" = "$(seq 9000)" ]
 }
 
-@test "pages in advance work through PgBouncer, also if the reader stops early" {
+@test "prefetching works through PgBouncer, even if the reader stops early" {
 	append_numbers 1 9000
 	pgbouncer_start
 	EVLOG_STORE=$(postgres_store) start_reader
@@ -83,7 +83,7 @@ read_with_pending_page() {
 	run -1 grep 'unclean server' "$POSTGRES_DIR/pgbouncer.log"
 }
 
-@test "no large page is requested in advance, because it would hold a snapshot" {
+@test "a large page is not prefetched, because it would hold a snapshot" {
 	endless | head -n 3000 | evlog append a -q -t T
 	start_reader
 	send 'scan 1500' refresh
@@ -104,7 +104,7 @@ read_with_pending_page() {
 	has_page_queries 4
 }
 
-@test "scanned events are forgotten when the server has lost events" {
+@test "cached events are discarded when the server has lost events" {
 	append_numbers 1 5
 	start_reader
 	send 'scan 5'
@@ -116,7 +116,7 @@ read_with_pending_page() {
 	[ "$(events_read | tail -n 2 | xargs)" = '13 14' ]
 }
 
-@test "reading ahead grows with small gaps and with sequences that are out of order" {
+@test "read-ahead grows even if the requested sequences have small gaps or are out of order" {
 	local gets order
 	append_numbers 1 3000
 	order=$(for ((i = 10; i < 2990; i += 12)); do printf '%s\n' $((i + 6)) "$i"; done)

@@ -101,7 +101,7 @@ release_locks() { rm -f held; }
 	[ "$(admin_sql -c 'select * from "App".t')" = 'a|3|3' ]
 	[ "$(evlog query m a)" = '{"id":"a","last":3,"n":3}' ]
 
-	# A missing right is not the fault of the event.
+	# A missing privilege is not the fault of the event, so the event is not parked.
 	admin_sql -c 'revoke update on "App".t from "App"'
 	fill a 4 4
 	run -77 evlog project m -j p.jq --into "$into" --park
@@ -160,7 +160,7 @@ release_locks() { rm -f held; }
 	{"upsert": "t; DROP TABLE t", "key": {"id": "x"}}
 	END
 	evlog append a -q <lines
-	# These have more shapes than the server keeps prepared.
+	# These are more distinct statements than the server keeps prepared.
 	jq -nc '{type: "T", data: [{sql: "CREATE TABLE u(n int)"},
 	    (range(140) | {sql: "INSERT INTO u VALUES (\(. % 70) + $1)", args: [1]})]}' |
 	    evlog append a -q

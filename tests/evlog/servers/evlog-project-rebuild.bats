@@ -135,7 +135,7 @@ rebuild_equals_first_build() {
 	model "$policies" | diff expected -
 }
 
-@test "a rebuild and its kept rows do not give a revoked default right back" {
+@test "a rebuild does not restore a revoked default privilege on new or kept tables" {
 	local kept
 	admin_sql -c 'create role guest'
 	model "create schema $name; grant usage on schema $name to guest;

@@ -36,7 +36,7 @@ static void a_type_and_data_make_an_event(void **state)
 	parser_free(p);
 }
 
-static void data_stays_as_typed_but_for_the_spaces_around_its_parts(void **state)
+static void data_is_stored_verbatim_except_for_whitespace(void **state)
 {
 	static const char *const data[][2] = {
 	    {"1.10", "1.10"},
@@ -95,7 +95,7 @@ static void a_cloudevent_keeps_id_time_source_and_extensions(void **state)
 	parser_free(p);
 }
 
-static void what_the_store_sets_is_dropped(void **state)
+static void attributes_that_the_store_assigns_are_dropped_from_the_input(void **state)
 {
 	struct event_parser *p = parser_new(EVENT_OBJECT);
 	struct event ev = parse_ok(p, "{\"type\":\"T\",\"subject\":\"b\",\"sequence\":\"9\","
@@ -136,7 +136,7 @@ static void escapes_in_names_and_keys_are_resolved(void **state)
 	parser_free(p);
 }
 
-static void attributes_for_all_give_way_to_the_events_own(void **state)
+static void an_events_own_attributes_override_common_attributes(void **state)
 {
 	struct event_parser *p = parser_new(EVENT_OBJECT);
 	struct err e;
@@ -155,7 +155,7 @@ static void attributes_for_all_give_way_to_the_events_own(void **state)
 	parser_free(p);
 }
 
-static void an_attribute_for_all_must_be_one(void **state)
+static void invalid_or_reserved_common_attributes_are_rejected(void **state)
 {
 	static const char *const names[] = {"",
 	                                    "A",
@@ -192,7 +192,7 @@ static void an_attribute_for_all_must_be_one(void **state)
 	parser_free(p);
 }
 
-static void a_batch_line_names_its_stream_and_what_it_expects(void **state)
+static void a_batch_line_has_a_stream_and_an_expected_version(void **state)
 {
 	static const struct {
 		const char *text;
@@ -222,7 +222,7 @@ static void a_batch_line_names_its_stream_and_what_it_expects(void **state)
 	parser_free(p);
 }
 
-static void an_imported_line_goes_on_where_its_stream_was(void **state)
+static void an_imported_line_keeps_its_stream_and_version(void **state)
 {
 	struct event_parser *p = parser_new(EVENT_IMPORT);
 	struct event ev =
@@ -240,7 +240,7 @@ static void an_imported_line_goes_on_where_its_stream_was(void **state)
 	parser_free(p);
 }
 
-static void the_given_id_is_the_events_own_or_it_has_none(void **state)
+static void an_id_in_the_line_must_match_the_given_id(void **state)
 {
 	struct event_parser *p = parser_new(EVENT_OBJECT);
 	static const char other[] = "{\"type\":\"T\",\"id\":\"other\"}";
@@ -321,7 +321,7 @@ static const struct refusal bad[] = {
      "{\"subject\":\"a\",\"type\":\"T\",\"streamversion\":\"4294967296\"}", "streamversion"},
 };
 
-static void lines_that_are_no_events_are_refused(void **state)
+static void invalid_event_lines_are_rejected(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < COUNT(bad); i++) {
@@ -379,18 +379,18 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_type_and_data_make_an_event),
-	    cmocka_unit_test(data_stays_as_typed_but_for_the_spaces_around_its_parts),
+	    cmocka_unit_test(data_is_stored_verbatim_except_for_whitespace),
 	    cmocka_unit_test(with_a_type_given_the_line_is_the_data),
 	    cmocka_unit_test(a_cloudevent_keeps_id_time_source_and_extensions),
-	    cmocka_unit_test(what_the_store_sets_is_dropped),
+	    cmocka_unit_test(attributes_that_the_store_assigns_are_dropped_from_the_input),
 	    cmocka_unit_test(the_stores_own_source_is_not_kept),
 	    cmocka_unit_test(escapes_in_names_and_keys_are_resolved),
-	    cmocka_unit_test(attributes_for_all_give_way_to_the_events_own),
-	    cmocka_unit_test(an_attribute_for_all_must_be_one),
-	    cmocka_unit_test(a_batch_line_names_its_stream_and_what_it_expects),
-	    cmocka_unit_test(an_imported_line_goes_on_where_its_stream_was),
-	    cmocka_unit_test(the_given_id_is_the_events_own_or_it_has_none),
-	    cmocka_unit_test(lines_that_are_no_events_are_refused),
+	    cmocka_unit_test(an_events_own_attributes_override_common_attributes),
+	    cmocka_unit_test(invalid_or_reserved_common_attributes_are_rejected),
+	    cmocka_unit_test(a_batch_line_has_a_stream_and_an_expected_version),
+	    cmocka_unit_test(an_imported_line_keeps_its_stream_and_version),
+	    cmocka_unit_test(an_id_in_the_line_must_match_the_given_id),
+	    cmocka_unit_test(invalid_event_lines_are_rejected),
 	    cmocka_unit_test(too_many_attributes_are_refused_not_dropped),
 	    cmocka_unit_test(raw_bytes_have_a_limit),
 	};

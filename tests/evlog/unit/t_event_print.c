@@ -20,7 +20,7 @@
 #define GIVEN_ID  "id-1"
 #define TIME_TEXT "2026-11-23T10:00:00.123456Z"
 
-/* An event as the store would keep it. */
+/* Returns the frame that the store would write for an event. */
 static struct frame frame_of(const struct event *ev)
 {
 	return (struct frame){.kind = 'E',
@@ -51,7 +51,7 @@ static void assert_printed(const struct frame *f, const char *want)
 	assert_buf(&b, want);
 }
 
-static void spaces_in_attributes_are_escaped_and_come_back(void **state)
+static void spaces_in_attributes_are_escaped_and_round_trip(void **state)
 {
 	static const char *const values[] = {
 	    "\" \"",       "\"a b  c\"",        "\"\\\\u0020\"",   "\"\\\\ \\\" \\\\\"",
@@ -82,7 +82,7 @@ static void spaces_in_attributes_are_escaped_and_come_back(void **state)
 	parser_free(p);
 }
 
-static void raw_bytes_of_any_length_come_back(void **state)
+static void raw_bytes_of_any_length_round_trip(void **state)
 {
 	struct event_parser *p = parser_new(EVENT_DATA);
 	unsigned char bytes[300];
@@ -108,7 +108,7 @@ static void raw_bytes_of_any_length_come_back(void **state)
 	parser_free(p);
 }
 
-static void the_keys_have_the_order_of_the_manual(void **state)
+static void keys_are_printed_in_the_documented_order(void **state)
 {
 	static const char attrs[] = "{\"zeta\":1,\"traceparent\":\"00-a\",\"source\":\"urn:x\","
 				    "\"causationid\":\"d\",\"time\":\"2001-01-01T00:00:00Z\","
@@ -140,7 +140,7 @@ static void the_keys_have_the_order_of_the_manual(void **state)
 	                   "\"data_base64\":\"AAE=\"}");
 }
 
-static void names_are_escaped_where_json_asks_for_it(void **state)
+static void names_are_escaped_as_json_requires(void **state)
 {
 	struct frame f = {.seq = 1,
 	                  .time_ns = TIME_NS,
@@ -156,7 +156,7 @@ static void names_are_escaped_where_json_asks_for_it(void **state)
 	                   "\",\"sequence\":\"00000000000000000001\",\"streamversion\":\"0\"}");
 }
 
-static void the_time_is_right_in_any_order_of_events(void **state)
+static void times_are_printed_correctly_in_any_order(void **state)
 {
 	static const struct {
 		uint64_t ns;
@@ -187,7 +187,7 @@ static void the_time_is_right_in_any_order_of_events(void **state)
 	}
 }
 
-static void the_other_forms_print_the_data_as_it_is(void **state)
+static void the_other_output_formats_print_the_data_unchanged(void **state)
 {
 	static const struct {
 		const char *stored, *data, *raw;
@@ -284,7 +284,7 @@ static void assert_same(struct span a, struct span b, const struct buf *line)
 		         (int)line->len, line->data);
 }
 
-static void what_is_printed_can_be_read_again(void **state)
+static void a_printed_event_can_be_imported_again(void **state)
 {
 	struct event_parser *p = parser_new(EVENT_OBJECT);
 	struct event_parser *again = parser_new(EVENT_IMPORT);
@@ -320,7 +320,7 @@ static void what_is_printed_can_be_read_again(void **state)
 	parser_free(again);
 }
 
-static void attributes_that_were_never_ours_end_the_list(void **state)
+static void malformed_attributes_end_the_iteration(void **state)
 {
 	static const char *const bad[] = {"",           ",",           "x",      "\"",
 	                                  "\"a",        "\"a\"",       "\"a\":", "\"a\":\"b",
@@ -345,14 +345,14 @@ static void attributes_that_were_never_ours_end_the_list(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(spaces_in_attributes_are_escaped_and_come_back),
-	    cmocka_unit_test(raw_bytes_of_any_length_come_back),
-	    cmocka_unit_test(the_keys_have_the_order_of_the_manual),
-	    cmocka_unit_test(names_are_escaped_where_json_asks_for_it),
-	    cmocka_unit_test(the_time_is_right_in_any_order_of_events),
-	    cmocka_unit_test(the_other_forms_print_the_data_as_it_is),
-	    cmocka_unit_test(what_is_printed_can_be_read_again),
-	    cmocka_unit_test(attributes_that_were_never_ours_end_the_list),
+	    cmocka_unit_test(spaces_in_attributes_are_escaped_and_round_trip),
+	    cmocka_unit_test(raw_bytes_of_any_length_round_trip),
+	    cmocka_unit_test(keys_are_printed_in_the_documented_order),
+	    cmocka_unit_test(names_are_escaped_as_json_requires),
+	    cmocka_unit_test(times_are_printed_correctly_in_any_order),
+	    cmocka_unit_test(the_other_output_formats_print_the_data_unchanged),
+	    cmocka_unit_test(a_printed_event_can_be_imported_again),
+	    cmocka_unit_test(malformed_attributes_end_the_iteration),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

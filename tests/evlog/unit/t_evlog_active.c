@@ -1,4 +1,4 @@
-/* active: the tables of the active segment against plain arrays. */
+/* Compares the hash tables of the active segment with plain arrays. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -36,7 +36,7 @@ static void fill(struct active *a, const uint64_t *key, size_t n)
 	active_set_seq(a, BASE + n - 1);
 }
 
-/* Every head is the newest of its key, every id is found, nothing else is. */
+/* Checks that each head is the newest entry of its key, and that exactly these ids are found. */
 static void assert_holds(const struct active *a, const uint64_t *key, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
@@ -90,7 +90,7 @@ static void make_keys(uint64_t *key, size_t n, enum pattern p, uint64_t *state)
 	}
 }
 
-static void tables_answer_like_arrays_for_spread_few_and_crowded_keys(void **state)
+static void lookups_match_an_array_for_spread_repeated_and_clustered_keys(void **state)
 {
 	uint64_t s = seeded();
 	uint64_t key[300];
@@ -111,7 +111,7 @@ static void tables_answer_like_arrays_for_spread_few_and_crowded_keys(void **sta
 	}
 }
 
-static void a_full_table_still_answers(void **state)
+static void lookups_work_in_a_full_table(void **state)
 {
 	uint64_t s = 99;
 	uint64_t key[ACTIVE_EVENTS_MIN];
@@ -127,7 +127,7 @@ static void a_full_table_still_answers(void **state)
 	active_close(&a);
 }
 
-static void a_larger_table_holds_the_same_and_another_process_sees_it(void **state)
+static void an_enlarged_table_keeps_its_entries_and_is_visible_to_other_processes(void **state)
 {
 	char *dir = tmp_dir_new();
 	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -163,7 +163,7 @@ static void spoil(int dir, off_t at, const void *p, size_t n, off_t size)
 	close(fd);
 }
 
-static void a_file_that_is_no_table_of_this_segment_is_refused(void **state)
+static void a_file_that_is_not_a_table_of_this_segment_is_rejected(void **state)
 {
 	char *dir = tmp_dir_new();
 	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -214,8 +214,8 @@ static void enlarge_for_ever(int dir)
 	}
 }
 
-/* The tables say by their sequence that they are complete. */
-static void tables_whose_enlarging_was_killed_do_not_pass_for_complete(void **state)
+/* The tables count as complete if their recorded sequence is the last one. */
+static void a_kill_during_enlarging_never_leaves_partial_tables_marked_complete(void **state)
 {
 	char *dir = tmp_dir_new();
 	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -251,11 +251,11 @@ static void tables_whose_enlarging_was_killed_do_not_pass_for_complete(void **st
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(tables_answer_like_arrays_for_spread_few_and_crowded_keys),
-	    cmocka_unit_test(a_full_table_still_answers),
-	    cmocka_unit_test(a_larger_table_holds_the_same_and_another_process_sees_it),
-	    cmocka_unit_test(a_file_that_is_no_table_of_this_segment_is_refused),
-	    cmocka_unit_test(tables_whose_enlarging_was_killed_do_not_pass_for_complete),
+	    cmocka_unit_test(lookups_match_an_array_for_spread_repeated_and_clustered_keys),
+	    cmocka_unit_test(lookups_work_in_a_full_table),
+	    cmocka_unit_test(an_enlarged_table_keeps_its_entries_and_is_visible_to_other_processes),
+	    cmocka_unit_test(a_file_that_is_not_a_table_of_this_segment_is_rejected),
+	    cmocka_unit_test(a_kill_during_enlarging_never_leaves_partial_tables_marked_complete),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

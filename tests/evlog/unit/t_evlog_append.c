@@ -1,4 +1,4 @@
-/* append: what a commit may do to a store, and what it answers. */
+/* Tests the effects and results of commits. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -42,7 +42,7 @@ static struct append_place open_place(void)
 	return open_sized(0);
 }
 
-/* Whatever a test did, the store has to be sound in the end. */
+/* Checks that the store is consistent, and closes it. */
 static void close_place(struct append_place *p)
 {
 	if (p->s != NULL && evlog_check_store(p->s, &p->acks, CHECK_ALL, &p->e) < 0)
@@ -53,7 +53,7 @@ static void close_place(struct append_place *p)
 	tmp_dir_free(p->dir);
 }
 
-/* 0, or the error's code. */
+/* Returns 0 or the error code. */
 static int try_commit(struct append_place *p, enum commit_mode mode, const char *words)
 {
 	int r;
@@ -132,7 +132,7 @@ static void versions_begin_at_0_and_sequences_at_1(void **state)
 	close_place(&p);
 }
 
-static void an_expected_version_is_held_against_the_stream(void **state)
+static void the_expected_version_is_checked_against_the_stream(void **state)
 {
 	struct append_place p = open_place();
 
@@ -154,7 +154,7 @@ static void an_expected_version_is_held_against_the_stream(void **state)
 	close_place(&p);
 }
 
-static void expectations_run_along_with_the_events_of_a_commit(void **state)
+static void expected_versions_count_earlier_events_of_the_same_commit(void **state)
 {
 	struct append_place p = open_place();
 
@@ -186,7 +186,7 @@ static void an_atomic_commit_with_a_conflict_anywhere_writes_nothing(void **stat
 	close_place(&p);
 }
 
-static void a_repeated_commit_is_known_and_answers_as_the_first_one(void **state)
+static void a_repeated_commit_is_a_duplicate_and_returns_the_original_versions(void **state)
 {
 	struct append_place p = open_place();
 
@@ -211,7 +211,7 @@ static void a_repeated_commit_is_known_and_answers_as_the_first_one(void **state
 	close_place(&p);
 }
 
-static void an_atomic_commit_that_is_partly_known_writes_nothing(void **state)
+static void a_partly_duplicate_atomic_commit_writes_nothing(void **state)
 {
 	struct append_place p = open_place();
 
@@ -226,7 +226,7 @@ static void an_atomic_commit_that_is_partly_known_writes_nothing(void **state)
 	close_place(&p);
 }
 
-static void an_id_with_other_content_is_refused_and_in_another_stream_it_is_new(void **state)
+static void an_id_with_different_content_is_rejected_only_in_the_same_stream(void **state)
 {
 	struct append_place p = open_place();
 
@@ -239,7 +239,7 @@ static void an_id_with_other_content_is_refused_and_in_another_stream_it_is_new(
 	close_place(&p);
 }
 
-static void an_id_that_the_store_made_can_be_named_by_a_caller_later(void **state)
+static void a_generated_id_counts_as_a_duplicate_when_a_caller_reuses_it(void **state)
 {
 	struct append_place p = open_place();
 
@@ -251,7 +251,7 @@ static void an_id_that_the_store_made_can_be_named_by_a_caller_later(void **stat
 	close_place(&p);
 }
 
-static void a_plain_commit_skips_known_events_one_by_one(void **state)
+static void a_plain_commit_skips_each_duplicate_event(void **state)
 {
 	struct append_place p = open_place();
 
@@ -270,7 +270,7 @@ static void a_plain_commit_skips_known_events_one_by_one(void **state)
 	close_place(&p);
 }
 
-static void a_twin_in_a_plain_commit_is_known_too(void **state)
+static void a_duplicate_within_a_plain_commit_is_skipped(void **state)
 {
 	struct append_place p = open_place();
 
@@ -285,7 +285,7 @@ static void a_twin_in_a_plain_commit_is_known_too(void **state)
 	close_place(&p);
 }
 
-static void a_plain_commit_writes_all_before_its_bad_event(void **state)
+static void a_plain_commit_writes_the_events_before_the_rejected_event(void **state)
 {
 	struct append_place p = open_place();
 
@@ -309,8 +309,8 @@ static void a_plain_commit_writes_all_before_its_bad_event(void **state)
 	close_place(&p);
 }
 
-/* A refused event is left out, and the others are written: each stream stays whole. */
-static void the_rest_of_a_commit_can_be_written(void **state)
+/* COMMIT_REST skips a rejected event and writes the others, without a gap in any stream. */
+static void commit_rest_writes_all_events_that_are_not_rejected(void **state)
 {
 	struct append_place p = open_place();
 	struct event ev = {0};
@@ -330,8 +330,8 @@ static void the_rest_of_a_commit_can_be_written(void **state)
 	close_place(&p);
 }
 
-/* A writer that died before its sync: what refuses others for its sake has to be seen by them. */
-static void what_refuses_a_commit_is_on_disk(void **state)
+/* If an unsynced event of a dead writer causes a rejection, the caller must be able to read it. */
+static void the_event_that_causes_a_rejection_is_made_durable(void **state)
 {
 	static const struct {
 		const char *dead, *mine;
@@ -375,8 +375,8 @@ static int check_and_commit(struct append_place *p, const char *stream, const ch
 	return r == 0 ? evlog_sync(p->s, p->r.sequence, &p->e) : p->e.code;
 }
 
-/* The sequence of a writer that was stopped while repair cut what it had written. */
-static void what_repair_has_cut_is_never_acknowledged_nor_waited_for(void **state)
+/* A writer has such a sequence if repair truncated its events while it was stopped. */
+static void syncing_a_sequence_beyond_the_log_fails_immediately(void **state)
 {
 	struct append_place p = open_place();
 
@@ -386,7 +386,7 @@ static void what_repair_has_cut_is_never_acknowledged_nor_waited_for(void **stat
 	close_place(&p);
 }
 
-static void a_stream_that_is_only_checked_is_held_against_its_expectation(void **state)
+static void a_stream_can_be_checked_without_being_written(void **state)
 {
 	struct append_place p = open_place();
 
@@ -398,7 +398,7 @@ static void a_stream_that_is_only_checked_is_held_against_its_expectation(void *
 	assert_int_equal(written(&p), 2);
 	assert_int_equal(check_and_commit(&p, "z", "none", "b=1"), 0);
 	assert_int_equal(check_and_commit(&p, "a", "1", "a"), 0);
-	/* known: not looked at again */
+	/* A duplicate commit skips the checks. */
 	assert_int_equal(check_and_commit(&p, "a", "0", "b=1"), 0);
 	assert_int_equal(written(&p), 4);
 	assert_int_equal(check_and_commit(&p, "a", "7", ""), EVLOG_CONFLICT);
@@ -406,7 +406,7 @@ static void a_stream_that_is_only_checked_is_held_against_its_expectation(void *
 	close_place(&p);
 }
 
-static void limits_are_errors_and_the_commit_stays_usable(void **state)
+static void exceeding_a_limit_fails_and_leaves_the_commit_usable(void **state)
 {
 	struct append_place p = open_place();
 	char *big = malloc(FRAME_DATA_MAX + 1);
@@ -439,8 +439,8 @@ static void limits_are_errors_and_the_commit_stays_usable(void **state)
 	close_place(&p);
 }
 
-/* Attributes for all events make frames much larger than the input was. */
-static void a_commit_has_a_limit_of_bytes_too(void **state)
+/* Common attributes can make the frames much larger than the input. */
+static void the_size_of_a_commit_in_bytes_is_limited(void **state)
 {
 	struct append_place p = open_place();
 	char *attrs = malloc(FRAME_ATTRS_MAX);
@@ -465,22 +465,22 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(versions_begin_at_0_and_sequences_at_1),
-	    cmocka_unit_test(an_expected_version_is_held_against_the_stream),
-	    cmocka_unit_test(expectations_run_along_with_the_events_of_a_commit),
+	    cmocka_unit_test(the_expected_version_is_checked_against_the_stream),
+	    cmocka_unit_test(expected_versions_count_earlier_events_of_the_same_commit),
 	    cmocka_unit_test(an_atomic_commit_with_a_conflict_anywhere_writes_nothing),
-	    cmocka_unit_test(a_repeated_commit_is_known_and_answers_as_the_first_one),
-	    cmocka_unit_test(an_atomic_commit_that_is_partly_known_writes_nothing),
-	    cmocka_unit_test(an_id_with_other_content_is_refused_and_in_another_stream_it_is_new),
-	    cmocka_unit_test(an_id_that_the_store_made_can_be_named_by_a_caller_later),
-	    cmocka_unit_test(a_plain_commit_skips_known_events_one_by_one),
-	    cmocka_unit_test(a_twin_in_a_plain_commit_is_known_too),
-	    cmocka_unit_test(a_plain_commit_writes_all_before_its_bad_event),
-	    cmocka_unit_test(the_rest_of_a_commit_can_be_written),
-	    cmocka_unit_test(what_refuses_a_commit_is_on_disk),
-	    cmocka_unit_test(what_repair_has_cut_is_never_acknowledged_nor_waited_for),
-	    cmocka_unit_test(a_stream_that_is_only_checked_is_held_against_its_expectation),
-	    cmocka_unit_test(limits_are_errors_and_the_commit_stays_usable),
-	    cmocka_unit_test(a_commit_has_a_limit_of_bytes_too),
+	    cmocka_unit_test(a_repeated_commit_is_a_duplicate_and_returns_the_original_versions),
+	    cmocka_unit_test(a_partly_duplicate_atomic_commit_writes_nothing),
+	    cmocka_unit_test(an_id_with_different_content_is_rejected_only_in_the_same_stream),
+	    cmocka_unit_test(a_generated_id_counts_as_a_duplicate_when_a_caller_reuses_it),
+	    cmocka_unit_test(a_plain_commit_skips_each_duplicate_event),
+	    cmocka_unit_test(a_duplicate_within_a_plain_commit_is_skipped),
+	    cmocka_unit_test(a_plain_commit_writes_the_events_before_the_rejected_event),
+	    cmocka_unit_test(commit_rest_writes_all_events_that_are_not_rejected),
+	    cmocka_unit_test(the_event_that_causes_a_rejection_is_made_durable),
+	    cmocka_unit_test(syncing_a_sequence_beyond_the_log_fails_immediately),
+	    cmocka_unit_test(a_stream_can_be_checked_without_being_written),
+	    cmocka_unit_test(exceeding_a_limit_fails_and_leaves_the_commit_usable),
+	    cmocka_unit_test(the_size_of_a_commit_in_bytes_is_limited),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* compact: what goes, what stays, and who can still rely on what. */
+/* Tests which events compaction removes, and its effect on consumers, readers and writers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -25,7 +25,7 @@
 
 static const struct compact_hooks no_hooks;
 
-static void what_stays_is_the_same_byte_for_byte(void **state)
+static void remaining_events_are_unchanged_byte_for_byte(void **state)
 {
 	struct model m = model_shrinkable();
 	struct buf lines[2] = {{0}, {0}};
@@ -54,8 +54,8 @@ static void what_stays_is_the_same_byte_for_byte(void **state)
 	model_end(&m);
 }
 
-/* With and without what is disposable, and again. */
-static void a_compacted_store_is_sound_whatever_else_is_lost(void **state)
+/* The store is checked with and without ctl and the index. A second compaction removes nothing. */
+static void a_compacted_store_is_consistent_without_ctl_or_index(void **state)
 {
 	struct model m = model_shrinkable();
 	struct evlog *s = model_open(&m, m.from);
@@ -76,7 +76,7 @@ static void a_compacted_store_is_sound_whatever_else_is_lost(void **state)
 	model_end(&m);
 }
 
-static void a_segment_is_sealed_only_when_something_goes_from_it(void **state)
+static void the_active_segment_is_sealed_only_if_events_are_removed_from_it(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -100,7 +100,7 @@ static void a_segment_is_sealed_only_when_something_goes_from_it(void **state)
 	model_end(&m);
 }
 
-static void an_id_may_be_used_again_when_its_event_is_gone(void **state)
+static void an_id_can_be_reused_after_its_event_is_removed(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from), *other = model_open(&m, m.from);
@@ -113,7 +113,7 @@ static void an_id_may_be_used_again_when_its_event_is_gone(void **state)
 	assert_int_equal(evlog_durable(s), 4);
 	model_put(&m, s, "~a", true);
 	assert_int_equal(model_compact(&m, s), 3);
-	/* Also through a handle that knew it. */
+	/* This also works through a handle that has already looked up the id. */
 	model_must(&m, check_append(other, "a=x*99", &none, &m.e));
 	assert_int_equal(evlog_durable(s), 6);
 	assert_int_equal(none.v[0].version, 4);
@@ -169,7 +169,7 @@ static int note_part(const struct compact_part *p, void *arg, struct err *e)
 	return 0;
 }
 
-static void what_a_consumer_has_not_seen_stays_and_it_is_named(void **state)
+static void unconsumed_events_are_kept_and_their_consumer_is_reported(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -179,7 +179,7 @@ static void what_a_consumer_has_not_seen_stays_and_it_is_named(void **state)
 	struct frame f;
 
 	(void)state;
-	model_put(&m, s, "a a b b c", true); /* 1 to 5 */
+	model_put(&m, s, "a a b b c", true); /* sequences 1 to 5 */
 	model_put(&m, s, "a b a a b", true);
 	model_put(&m, s, "~a ~b !c", true);
 	save_cursor(&m, s, "early", 6, "a");
@@ -203,7 +203,7 @@ static void what_a_consumer_has_not_seen_stays_and_it_is_named(void **state)
 	model_end(&m);
 }
 
-static void a_cursor_that_nobody_has_used_yet_keeps_everything(void **state)
+static void a_cursor_without_a_selector_keeps_unconsumed_events_of_all_streams(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -217,9 +217,9 @@ static void a_cursor_that_nobody_has_used_yet_keeps_everything(void **state)
 	model_end(&m);
 }
 
-/* --- streams that share a key --- */
+/* --- streams whose index keys collide --- */
 
-/* The name of another stream with the same key, of the few that there are. */
+/* Finds another stream name with the same index key. The test limits the number of keys. */
 static void find_twin(const struct evlog *s, const char *name, char twin[8])
 {
 	const struct span none = {"", 0}, first = {name, strlen(name)};
@@ -233,10 +233,10 @@ static void find_twin(const struct evlog *s, const char *name, char twin[8])
 }
 
 /*
- * The later one of two has its second key.  If the first event of the earlier one went, an index
- * made anew would give it the first.
+ * Of two colliding streams, the later one uses its second key. If compaction removed the first
+ * event of the earlier stream, a rebuilt index would give the later stream the first key instead.
  */
-static void a_stream_that_shares_a_key_is_found_by_an_index_made_anew(void **state)
+static void a_stream_with_a_colliding_key_is_found_after_an_index_rebuild(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -268,9 +268,9 @@ static void a_stream_that_shares_a_key_is_found_by_an_index_made_anew(void **sta
 	model_end(&m);
 }
 
-/* --- others at work --- */
+/* --- concurrent readers and compactions --- */
 
-static void readers_go_on_with_what_they_have_mapped(void **state)
+static void a_scan_continues_on_its_mapped_files_during_compaction(void **state)
 {
 	struct model m = model_shrinkable();
 	struct evlog *s = model_open(&m, m.from), *reader = model_open(&m, m.from);
@@ -281,13 +281,13 @@ static void readers_go_on_with_what_they_have_mapped(void **state)
 	int r;
 
 	(void)state;
-	/* In the middle of the second segment. */
+	/* Advance the scan to the middle of the second segment. */
 	while (next < 13) {
 		assert_int_equal(scan_next(sc, end, &f, &d, &m.e), 1);
 		assert_int_equal(f.seq, next++);
 	}
 	assert_int_equal(model_compact(&m, s), MODEL_SHRINKS);
-	/* This makes the handle let go of the old files; the scan has its own. */
+	/* This makes the handle unmap the old files. The scan has its own mappings. */
 	assert_int_equal(evlog_stream_head(reader, (struct span){"a", 1}, end, &f, &m.e), 1);
 	assert_int_equal(evlog_get(reader, 1, &f, &m.e), 0);
 	assert_int_equal(evlog_get(reader, 3, &f, &m.e), 1);
@@ -303,8 +303,8 @@ static void readers_go_on_with_what_they_have_mapped(void **state)
 	model_end(&m);
 }
 
-/* Whoever only waits for news does not keep the space of files that are gone. */
-static void a_reader_that_waits_lets_go_of_replaced_files(void **state)
+/* An idle follower must not keep the disk space of replaced files in use. */
+static void a_waiting_reader_unmaps_replaced_files(void **state)
 {
 	struct model m = model_shrinkable();
 	struct evlog *s = model_open(&m, m.from), *reader = model_open(&m, m.from);
@@ -321,7 +321,7 @@ static void a_reader_that_waits_lets_go_of_replaced_files(void **state)
 	model_end(&m);
 }
 
-static void scans_end_and_go_on_in_a_gap(void **state)
+static void a_scan_can_stop_and_resume_inside_a_gap(void **state)
 {
 	struct model m = model_shrinkable();
 	struct evlog *s = model_open(&m, m.from);
@@ -361,7 +361,7 @@ static void two_compactions_wait_for_each_other(void **state)
 	model_must(&m, compact_lock(s, &m.e));
 	assert_int_equal(evlog_compact(other, false, false, &no_hooks, &t, &m.e), -1);
 	assert_int_equal(m.e.code, ETIMEDOUT);
-	/* Looking needs no lock, and neither do writers. */
+	/* Neither a dry run nor a writer needs the compaction lock. */
 	model_must(&m, evlog_compact(other, true, false, &no_hooks, &t, &m.e));
 	model_put(&m, other, "a", true);
 	compact_unlock(s);
@@ -373,8 +373,8 @@ static void two_compactions_wait_for_each_other(void **state)
 	model_end(&m);
 }
 
-/* Recovery removes what a killed process left, but not what another one is at. */
-static void recovery_leaves_a_compaction_at_work_alone(void **state)
+/* Recovery removes the temporary file of a killed compaction, but not of a running one. */
+static void recovery_keeps_the_temporary_file_of_a_running_compaction(void **state)
 {
 	struct model m = model_shrinkable();
 	struct evlog *s = model_open(&m, m.from), *other;
@@ -406,18 +406,18 @@ static void recovery_leaves_a_compaction_at_work_alone(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(what_stays_is_the_same_byte_for_byte),
-	    cmocka_unit_test(a_compacted_store_is_sound_whatever_else_is_lost),
-	    cmocka_unit_test(a_segment_is_sealed_only_when_something_goes_from_it),
-	    cmocka_unit_test(an_id_may_be_used_again_when_its_event_is_gone),
-	    cmocka_unit_test(what_a_consumer_has_not_seen_stays_and_it_is_named),
-	    cmocka_unit_test(a_cursor_that_nobody_has_used_yet_keeps_everything),
-	    cmocka_unit_test(a_stream_that_shares_a_key_is_found_by_an_index_made_anew),
-	    cmocka_unit_test(readers_go_on_with_what_they_have_mapped),
-	    cmocka_unit_test(a_reader_that_waits_lets_go_of_replaced_files),
-	    cmocka_unit_test(scans_end_and_go_on_in_a_gap),
+	    cmocka_unit_test(remaining_events_are_unchanged_byte_for_byte),
+	    cmocka_unit_test(a_compacted_store_is_consistent_without_ctl_or_index),
+	    cmocka_unit_test(the_active_segment_is_sealed_only_if_events_are_removed_from_it),
+	    cmocka_unit_test(an_id_can_be_reused_after_its_event_is_removed),
+	    cmocka_unit_test(unconsumed_events_are_kept_and_their_consumer_is_reported),
+	    cmocka_unit_test(a_cursor_without_a_selector_keeps_unconsumed_events_of_all_streams),
+	    cmocka_unit_test(a_stream_with_a_colliding_key_is_found_after_an_index_rebuild),
+	    cmocka_unit_test(a_scan_continues_on_its_mapped_files_during_compaction),
+	    cmocka_unit_test(a_waiting_reader_unmaps_replaced_files),
+	    cmocka_unit_test(a_scan_can_stop_and_resume_inside_a_gap),
 	    cmocka_unit_test(two_compactions_wait_for_each_other),
-	    cmocka_unit_test(recovery_leaves_a_compaction_at_work_alone),
+	    cmocka_unit_test(recovery_keeps_the_temporary_file_of_a_running_compaction),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,6 @@
-/* compact: damage is not taken for a gap, nor a gap for damage, and whatever fails is in order. */
+/*
+ * Tests that gaps from compaction are distinguished from damage, and compaction under I/O errors.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -25,7 +27,7 @@
 
 static const struct compact_hooks no_hooks;
 
-/* The whole file of the store, to be freed with buf_done(). */
+/* Reads a whole segment of the store. Free the result with buf_done(). */
 static struct buf load(const char *dir, const char *name)
 {
 	struct buf b = {0};
@@ -58,8 +60,8 @@ static void offsets_path(const struct model *m, char path[400])
 	snprintf(path, 400, "%s/index/offsets.0000000000000001", m->to);
 }
 
-/* Offsets that a power loss left empty, or of the segment as it was, make no event vanish. */
-static void offsets_of_another_file_are_not_believed(void **state)
+/* An offsets file that a power loss left empty, or that predates compaction, must hide no event. */
+static void stale_or_empty_offsets_are_ignored(void **state)
 {
 	struct model m = model_shrinkable();
 	char path[400];
@@ -102,8 +104,8 @@ static void offsets_of_another_file_are_not_believed(void **state)
 	model_end(&m);
 }
 
-/* And the other way: those of a compacted segment, when a copy of the old one was put back. */
-static void offsets_of_a_compacted_segment_do_not_hide_events_of_another(void **state)
+/* The reverse case: the offsets describe the compacted segment, but the original was restored. */
+static void offsets_of_a_compacted_segment_hide_no_events_of_the_restored_original(void **state)
 {
 	struct model m = model_shrinkable();
 	struct evlog *s;
@@ -126,7 +128,7 @@ static void offsets_of_a_compacted_segment_do_not_hide_events_of_another(void **
 
 /* --- damage --- */
 
-/* At m->to. */
+/* Compacts the store, and copies it to m->to. */
 static void copy_compacted(struct model *m)
 {
 	struct evlog *s = model_open(m, m->from);
@@ -144,7 +146,7 @@ static int faults(struct model *m, struct evlog *s)
 	return n;
 }
 
-/* Any flipped bit is found, and after repair nothing is lost but what it hit. */
+/* Any flipped bit is detected, and repair loses at most the damaged event. */
 static void a_flipped_bit_in_a_compacted_segment_is_found_and_repaired(void **state)
 {
 	struct model m = model_shrinkable();
@@ -172,7 +174,7 @@ static void a_flipped_bit_in_a_compacted_segment_is_found_and_repaired(void **st
 		if (faults(&m, s) != 0)
 			fail_msg("byte %zu of %zu: still damaged after repair", at, b.len);
 		lost = 0;
-		/* c and e of the first commits: 3, 5, 8, 10. */
+		/* These are the events of c and e in the first two commits: 3, 5, 8 and 10. */
 		for (uint64_t seq = 3; seq <= 10; seq += seq % 5 == 3 ? 2 : 3)
 			lost += evlog_get(s, seq, &f, &m.e) != 1;
 		if (lost > 1)
@@ -186,8 +188,8 @@ static void a_flipped_bit_in_a_compacted_segment_is_found_and_repaired(void **st
 	model_end(&m);
 }
 
-/* A line that a hand took out leaves no trace but in the numbers. */
-static void a_line_that_was_not_removed_by_compact_is_missed(void **state)
+/* A line that was deleted by hand can be detected only from the sequences and counts. */
+static void a_line_deleted_from_a_compacted_segment_is_detected(void **state)
 {
 	struct model m = model_shrinkable();
 	struct evlog *s;
@@ -227,7 +229,7 @@ static void a_damaged_store_is_not_compacted(void **state)
 	(void)state;
 	model_copy(&m, KEEP_CTL | KEEP_INDEX);
 	b = load(m.to, "0000000000000001.evl");
-	/* In an event that stays, so that nobody looks at it before. */
+	/* The damage is in an event that is kept, so it is not read until the segment is copied. */
 	memcpy(memmem(b.data, b.len, "\"e:", 3) == NULL ? b.data + b.len - 200
 	                                                : memmem(b.data, b.len, "\"e:", 3),
 	       "x", 1);
@@ -241,7 +243,7 @@ static void a_damaged_store_is_not_compacted(void **state)
 	model_end(&m);
 }
 
-/* The newest segment is lost: the one before it is not the active one for that. */
+/* Even if the newest segment is lost, the previous segment must not become active. */
 static void a_compacted_segment_never_becomes_the_active_one(void **state)
 {
 	struct model m = model_shrinkable();
@@ -269,7 +271,7 @@ static void a_compacted_segment_never_becomes_the_active_one(void **state)
 
 /* --- faults --- */
 
-static void whatever_call_fails_the_store_is_in_order(void **state)
+static void the_store_is_consistent_after_a_failure_of_any_call(void **state)
 {
 	static const int errors[] = {ENOSPC, EIO};
 	struct model m = model_shrinkable();
@@ -295,7 +297,7 @@ static void whatever_call_fails_the_store_is_in_order(void **state)
 			evlog_close(s);
 			s = check_open(m.to, NULL, &m.e);
 			assert_non_null(s);
-			/* A sync of the log itself that failed poisons, here as elsewhere. */
+			/* As in other operations, a failed sync of the log poisons the store. */
 			if (ctl_get32(&s->ctl->poison) != 0)
 				model_must(&m, evlog_repair(s, model_count, &lost, &m.e));
 			model_compact(&m, s);
@@ -306,7 +308,7 @@ static void whatever_call_fails_the_store_is_in_order(void **state)
 	model_end(&m);
 }
 
-static void a_full_disk_leaves_all_in_order_and_nothing_behind(void **state)
+static void a_full_disk_leaves_the_store_consistent_and_no_temporary_file(void **state)
 {
 	struct model m = model_shrinkable();
 	const struct io *io = fault_io_start(&io_os);
@@ -330,14 +332,15 @@ static void a_full_disk_leaves_all_in_order_and_nothing_behind(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(offsets_of_another_file_are_not_believed),
-	    cmocka_unit_test(offsets_of_a_compacted_segment_do_not_hide_events_of_another),
+	    cmocka_unit_test(stale_or_empty_offsets_are_ignored),
+	    cmocka_unit_test(
+		offsets_of_a_compacted_segment_hide_no_events_of_the_restored_original),
 	    cmocka_unit_test(a_flipped_bit_in_a_compacted_segment_is_found_and_repaired),
-	    cmocka_unit_test(a_line_that_was_not_removed_by_compact_is_missed),
+	    cmocka_unit_test(a_line_deleted_from_a_compacted_segment_is_detected),
 	    cmocka_unit_test(a_damaged_store_is_not_compacted),
 	    cmocka_unit_test(a_compacted_segment_never_becomes_the_active_one),
-	    cmocka_unit_test(whatever_call_fails_the_store_is_in_order),
-	    cmocka_unit_test(a_full_disk_leaves_all_in_order_and_nothing_behind),
+	    cmocka_unit_test(the_store_is_consistent_after_a_failure_of_any_call),
+	    cmocka_unit_test(a_full_disk_leaves_the_store_consistent_and_no_temporary_file),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /*
- * compact against a simple model: random appends, deletions, rules, compactions, reopenings and new
- * indexes, with a second handle on the store all the time.  What each name shows, and what the log
- * holds, is compared with lists that the model keeps.
+ * Compares compaction with a simple model, under random appends, deletions, rules, compactions,
+ * reopenings and index rebuilds. A second handle on the store stays open throughout. The visible
+ * events of each stream and the contents of the log must match the model.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -25,12 +25,12 @@
 #define STREAMS    6
 #define EVENTS_MAX 4000
 
-/* One event of the model, in order of sequence. */
+/* An event in the model. The events are stored in sequence order. */
 struct one {
-	unsigned stream; /* STREAMS: RETAIN_STREAM */
+	unsigned stream; /* the value STREAMS stands for RETAIN_STREAM */
 	uint32_t version;
 	uint64_t time_ns;
-	unsigned id; /* 0: one that is never given again */
+	unsigned id; /* 0 for an id that is never reused */
 	bool deletes, hard, gone;
 };
 
@@ -42,8 +42,8 @@ struct compact_model {
 	uint64_t now;
 	struct one v[EVENTS_MAX];
 	size_t n;
-	uint32_t next[STREAMS + 1];       /* versions */
-	struct retain_rule rule[STREAMS]; /* without their texts */
+	uint32_t next[STREAMS + 1];       /* the next version of each stream */
+	struct retain_rule rule[STREAMS]; /* only the numeric fields are set */
 	struct err e;
 };
 
@@ -77,7 +77,7 @@ static struct span span_of(unsigned stream)
 	return (struct span){name_of(stream), strlen(name_of(stream))};
 }
 
-/* ---- What the model says. */
+/* ---- Queries on the model. */
 
 /* The newest event of a stream, or NULL. */
 static struct one *newest(struct compact_model *m, unsigned stream)
@@ -112,7 +112,7 @@ static uint32_t first_shown(struct compact_model *m, unsigned stream)
 	return first;
 }
 
-/* ---- What is done. */
+/* ---- Operations. */
 
 static int commit(struct compact_model *m, struct event *ev, bool deletes, bool hard)
 {
@@ -142,7 +142,7 @@ static void note(struct compact_model *m, unsigned stream, unsigned id, bool del
 	                            .hard = hard};
 }
 
-/* Is an event with this id there, since the last deletion? */
+/* Returns true if the stream has an event with this id after its last deletion. */
 static bool is_known(struct compact_model *m, unsigned stream, unsigned id)
 {
 	for (size_t i = m->n; i-- > 0;)
@@ -244,8 +244,8 @@ static int sum_parts(const struct compact_part *p, void *arg, struct err *e)
 }
 
 /*
- * What is not in the log any more has to be hidden, and what is hidden must not be there, unless
- * streams share keys in the index: then it may stay.
+ * Checks that compaction removed exactly the hidden events, marks them as gone, and returns their
+ * number. Hidden events may remain if the index keys of streams collide.
  */
 static uint64_t take_out(struct compact_model *m)
 {
@@ -297,7 +297,7 @@ static void reopen(struct compact_model *m, int i)
 	open_handle(m, i);
 }
 
-/* Files of the index are lost; whoever comes next makes them anew. */
+/* Deletes random index files, which the next user of the store rebuilds. */
 static void lose_index_files(struct compact_model *m)
 {
 	struct buf names = {0};
@@ -311,7 +311,7 @@ static void lose_index_files(struct compact_model *m)
 	reopen(m, 1);
 }
 
-/* ---- What is compared. */
+/* ---- Comparing the store with the model. */
 
 static void check_stream(struct compact_model *m, struct evlog *s, unsigned stream)
 {
@@ -350,7 +350,7 @@ static void check_stream(struct compact_model *m, struct evlog *s, unsigned stre
 		assert_int_equal(f.version, got);
 }
 
-/* The log holds all that the model holds, and nothing else. */
+/* Checks that the log has exactly the events of the model. */
 static void check_log(struct compact_model *m, struct evlog *s)
 {
 	struct scan *sc = scan_new(s, 1, &m->e);
@@ -376,7 +376,7 @@ static void check_log(struct compact_model *m, struct evlog *s)
 	scan_free(sc);
 }
 
-/* A time finds its event also where many are gone. */
+/* Checks the search by time, which must also work where many events were removed. */
 static void check_time(struct compact_model *m, struct evlog *s)
 {
 	uint64_t time = m->v[below(m, (unsigned)m->n)].time_ns, end = evlog_durable(s), seq;
@@ -385,7 +385,7 @@ static void check_time(struct compact_model *m, struct evlog *s)
 	must(m, evlog_sequence_at_time(s, time, end, &seq, &m->e));
 	while (i < m->n && (m->v[i].gone || m->v[i].time_ns < time))
 		i++;
-	/* Any sequence between the last one before it and the first one of it will do. */
+	/* Any sequence after the last older event, up to the first matching event, is correct. */
 	assert_true(seq <= i + 1);
 	while (i > 0 && (m->v[i - 1].gone || m->v[i - 1].time_ns >= time))
 		i--;
@@ -470,7 +470,7 @@ static void run(uint64_t *rand, uint64_t mask, unsigned steps)
 	free(m);
 }
 
-static void a_random_history_is_read_as_the_model_says(void **state)
+static void a_random_history_matches_the_model(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -479,8 +479,8 @@ static void a_random_history_is_read_as_the_model_says(void **state)
 		run(&rand, UINT64_MAX, 300 + 60 * (i % 10));
 }
 
-/* Streams that share their keys are left as they are, and never lost. */
-static void streams_that_share_a_key_are_never_lost(void **state)
+/* Compaction may skip streams whose index keys collide, but must not lose them. */
+static void streams_with_colliding_keys_are_never_lost(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -492,8 +492,8 @@ static void streams_that_share_a_key_are_never_lost(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_random_history_is_read_as_the_model_says),
-	    cmocka_unit_test(streams_that_share_a_key_are_never_lost),
+	    cmocka_unit_test(a_random_history_matches_the_model),
+	    cmocka_unit_test(streams_with_colliding_keys_are_never_lost),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* A power loss at every point of a compaction, and of a backup that follows on one. */
+/* Simulates a power loss at every point of a compaction, and of a backup after a compaction. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,13 +20,13 @@
 #include "record_io.h"
 #include "tmp_dir.h"
 
-#define IMAGES 900 /* of each test */
+#define IMAGES 900 /* the maximum number of disk images per test */
 
 static const struct compact_hooks no_hooks;
 
 /*
- * A store of three segments in which a and b are deleted; c and d, and what follows on the deletion
- * of a, stay.  These alone remain in p.acks.
+ * Creates a store of three segments in which a and b are deleted. p.acks lists only the events that
+ * must survive: those of c and d, and those of a after its deletion.
  */
 static struct power begin(void)
 {
@@ -60,7 +60,7 @@ static int check_gone(struct evlog *s, struct err *e)
 	return 0;
 }
 
-/* What stays is there; what was said to be gone is; and the store goes on. */
+/* Checks that kept events exist, that a finished compaction is durable, and that appends work. */
 static int check_kept(const struct record_image *im, void *arg, struct err *e)
 {
 	struct power *p = arg;
@@ -103,7 +103,7 @@ static void compact(struct power *p)
 	record_io_mark(p->r, "compacted");
 }
 
-static void a_compaction_loses_nothing_that_stays_at_any_point(void **state)
+static void a_power_loss_during_compaction_loses_no_kept_event(void **state)
 {
 	struct power p = begin();
 
@@ -116,7 +116,7 @@ static void a_compaction_loses_nothing_that_stays_at_any_point(void **state)
 	power_end(&p, check_kept);
 }
 
-static void the_order_of_names_does_not_matter_for_it(void **state)
+static void compaction_survives_reordered_directory_updates(void **state)
 {
 	struct power p = begin();
 
@@ -130,8 +130,8 @@ static void the_order_of_names_does_not_matter_for_it(void **state)
 	power_end(&p, check_kept);
 }
 
-/* While the rename is not on disk nobody may write an id again that it made free. */
-static void an_id_that_was_removed_and_written_again_is_never_there_twice(void **state)
+/* An id that compaction frees must not be reused until the segment's rename is durable. */
+static void an_id_reused_after_compaction_is_never_duplicated(void **state)
 {
 	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a=x*5000 a=y*5000 c=0*100");
 	struct compact_total t;
@@ -155,8 +155,8 @@ static void an_id_that_was_removed_and_written_again_is_never_there_twice(void *
 	power_end(&p, check_shrunk);
 }
 
-/* A compaction that was killed at any of its calls, and what the next one makes of it. */
-static void a_compaction_that_goes_on_after_a_killed_one_loses_nothing(void **state)
+/* A compaction is interrupted at one call after another, and a second compaction follows it. */
+static void a_compaction_after_an_interrupted_compaction_loses_nothing(void **state)
 {
 	bool through = false;
 
@@ -175,7 +175,7 @@ static void a_compaction_that_goes_on_after_a_killed_one_loses_nothing(void **st
 		    (struct fault){.call = FAULT_ANY, .nth = n, .error = EIO, .always = true});
 		through = evlog_compact(p.s, false, false, &no_hooks, &t, &p.e) == 0;
 		evlog_close(p.s);
-		(void)fault_io_start(&io_os); /* no faults any more */
+		(void)fault_io_start(&io_os); /* This disables the faults. */
 		power_open(&p);
 		if (ctl_get32(&p.s->ctl->poison) == 0) {
 			power_must(&p, evlog_compact(p.s, false, false, &no_hooks, &t, &p.e));
@@ -289,7 +289,7 @@ static void dropping_a_stream_continues_after_a_failure_of_any_call(void **state
 	drop_stream_with_each_failure(6921);
 }
 
-/* A backup that was there can be restored at every point; a finished one holds all. */
+/* Checks that an existing backup is always restorable, and that a finished backup is complete. */
 static int check_backup(const struct record_image *im, void *arg, struct err *e)
 {
 	struct power *p = arg;
@@ -301,7 +301,7 @@ static int check_backup(const struct record_image *im, void *arg, struct err *e)
 	return power_check_in(im->dir, POWER_RESTORED, &p->acks, n, CHECK_ALL | CHECK_SHRUNK, e);
 }
 
-static void an_update_of_a_backup_with_compacted_segments_never_spoils_it(void **state)
+static void updating_a_backup_with_compacted_segments_never_corrupts_it(void **state)
 {
 	(void)state;
 	for (int copy = 0; copy < 2; copy++) {
@@ -326,13 +326,13 @@ static void an_update_of_a_backup_with_compacted_segments_never_spoils_it(void *
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_compaction_loses_nothing_that_stays_at_any_point),
-	    cmocka_unit_test(the_order_of_names_does_not_matter_for_it),
-	    cmocka_unit_test(an_id_that_was_removed_and_written_again_is_never_there_twice),
-	    cmocka_unit_test(a_compaction_that_goes_on_after_a_killed_one_loses_nothing),
+	    cmocka_unit_test(a_power_loss_during_compaction_loses_no_kept_event),
+	    cmocka_unit_test(compaction_survives_reordered_directory_updates),
+	    cmocka_unit_test(an_id_reused_after_compaction_is_never_duplicated),
+	    cmocka_unit_test(a_compaction_after_an_interrupted_compaction_loses_nothing),
 	    cmocka_unit_test(dropping_a_stream_keeps_the_index_valid_after_any_power_loss),
 	    cmocka_unit_test(dropping_a_stream_continues_after_a_failure_of_any_call),
-	    cmocka_unit_test(an_update_of_a_backup_with_compacted_segments_never_spoils_it),
+	    cmocka_unit_test(updating_a_backup_with_compacted_segments_never_corrupts_it),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* cursor: files, locks, and lists of cursors. */
+/* Tests the files, locks and listing of cursors. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -62,7 +62,7 @@ static struct cursor *take(struct cursor_fixture *f, const struct cursor_id *id,
 	return c;
 }
 
-/* A cursor that is there, saved at each of n sequences in turn, and let go. */
+/* Creates a cursor, saves it at the sequences 1 to n, and closes it. */
 static void make(struct cursor_fixture *f, const struct cursor_id *id, uint64_t n)
 {
 	bool is_new;
@@ -110,7 +110,7 @@ static void a_cursor_that_was_never_saved_leaves_nothing_behind(void **state)
 	assert_false(has_file(f, "mail"));
 }
 
-static void what_was_saved_is_found_again(void **state)
+static void a_saved_cursor_is_read_back(void **state)
 {
 	struct cursor_fixture *f = *state;
 	struct cursor_state st;
@@ -171,7 +171,7 @@ static void files_and_directory_have_the_modes_of_the_store(void **state)
 	umask(before);
 }
 
-static void a_damaged_slot_leaves_the_other_one(void **state)
+static void a_damaged_slot_falls_back_to_the_other_slot(void **state)
 {
 	struct cursor_fixture *f = *state;
 	struct cursor_state st;
@@ -184,7 +184,7 @@ static void a_damaged_slot_leaves_the_other_one(void **state)
 	assert_int_equal(pwrite(fd, "x", 1, CURSOR_SLOT + 10), 1);
 	assert_int_equal(cursor_read(f->s, &mail, &st, &f->e), 1);
 	assert_int_equal(st.sequence, 3);
-	/* The next save mends the damaged one. */
+	/* The next save overwrites the damaged slot. */
 	c = take(f, &mail, &is_new);
 	assert_int_equal(check_save_cursor(c, 5, &f->e), 0);
 	cursor_close(c);
@@ -201,7 +201,7 @@ static void a_damaged_slot_leaves_the_other_one(void **state)
 	close(fd);
 }
 
-static void a_cursor_of_another_store_is_none(void **state)
+static void a_cursor_of_another_store_is_rejected(void **state)
 {
 	struct cursor_fixture *f = *state;
 	struct cursor_state st;
@@ -213,7 +213,7 @@ static void a_cursor_of_another_store_is_none(void **state)
 	f->s->salt ^= 1;
 }
 
-static void a_store_that_cannot_be_written_is_said_so(void **state)
+static void changing_a_cursor_in_a_read_only_store_fails(void **state)
 {
 	struct cursor_fixture *f = *state;
 	struct cursor_state st;
@@ -227,7 +227,7 @@ static void a_store_that_cannot_be_written_is_said_so(void **state)
 	assert_int_equal(st.sequence, 2);
 }
 
-static void a_cursor_knows_the_event_it_stands_at(void **state)
+static void a_cursor_detects_whether_its_event_is_still_in_the_log(void **state)
 {
 	struct cursor_fixture *f = *state;
 	struct cursor_state st;
@@ -245,7 +245,7 @@ static void a_cursor_knows_the_event_it_stands_at(void **state)
 
 /* ---- Locks. */
 
-static void one_at_a_time_holds_a_cursor(void **state)
+static void a_cursor_lock_is_exclusive(void **state)
 {
 	struct cursor_fixture *f = *state;
 	const struct cursor_id member = {"mail", 2, 3};
@@ -269,7 +269,7 @@ static void one_at_a_time_holds_a_cursor(void **state)
 	cursor_close(m);
 }
 
-/* The child waits for the cursor, saves it one further, and ends. */
+/* Starts a child that waits for the cursor's lock, advances the cursor by one, and exits. */
 static pid_t wait_in_a_child(struct cursor_fixture *f, const struct cursor *ours)
 {
 	pid_t pid = fork();
@@ -292,7 +292,7 @@ static pid_t wait_in_a_child(struct cursor_fixture *f, const struct cursor *ours
 	return pid;
 }
 
-static void those_who_wait_take_turns_whatever_file_they_wait_for(void **state)
+static void waiters_get_the_lock_one_at_a_time_even_if_the_file_is_replaced(void **state)
 {
 	enum { WAITERS = 12 };
 	struct cursor_fixture *f = *state;
@@ -303,7 +303,8 @@ static void those_who_wait_take_turns_whatever_file_they_wait_for(void **state)
 	int status;
 
 	/*
-	 * Some open the empty file, some the one of the first save, some the one after a removal.
+	 * Depending on the round, a waiter opens the empty file, the file from the first save, or a
+	 * file that is removed while it waits.
 	 */
 	for (int round = 0; round < 3; round++) {
 		c = take(f, &mail, &is_new);
@@ -323,13 +324,13 @@ static void those_who_wait_take_turns_whatever_file_they_wait_for(void **state)
 			assert_int_equal(status, 0);
 		}
 		assert_int_equal(cursor_read(f->s, &mail, &st, &f->e), 1);
-		/* The position that was saved before the file was removed counts on. */
+		/* The position that was saved before the file was removed is preserved. */
 		assert_int_equal(st.sequence, WAITERS + (round > 0 ? 10 : 0));
 		assert_int_equal(cursor_remove(f->s, &mail, &f->e), 0);
 	}
 }
 
-/* ---- All of them. */
+/* ---- Listing and removing. */
 
 struct seen_cursor {
 	char text[400];
@@ -367,7 +368,7 @@ static void all_cursors_are_listed_by_name_and_member(void **state)
 		assert_int_equal(cursor_parse_id(names[i], name, &id, &f->e), 0);
 		make(f, &id, i % 4 + 1);
 	}
-	/* What is no cursor, or none yet. */
+	/* These files are not cursors, or not yet. */
 	close(file_of(f, "mail@model", O_RDWR | O_CREAT));
 	close(file_of(f, "b@new", O_RDWR | O_CREAT));
 	close(file_of(f, "empty", O_RDWR | O_CREAT));
@@ -389,7 +390,7 @@ static void all_cursors_are_listed_by_name_and_member(void **state)
 	assert_null(strstr(seen.text, "z"));
 }
 
-static void what_is_removed_is_gone(void **state)
+static void a_removed_cursor_no_longer_exists(void **state)
 {
 	struct cursor_fixture *f = *state;
 	struct cursor_state st;
@@ -409,16 +410,16 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    WITH_STORE(a_cursor_that_was_never_saved_leaves_nothing_behind),
-	    WITH_STORE(what_was_saved_is_found_again),
+	    WITH_STORE(a_saved_cursor_is_read_back),
 	    WITH_STORE(files_and_directory_have_the_modes_of_the_store),
-	    WITH_STORE(a_damaged_slot_leaves_the_other_one),
-	    WITH_STORE(a_cursor_of_another_store_is_none),
-	    WITH_STORE(a_store_that_cannot_be_written_is_said_so),
-	    WITH_STORE(a_cursor_knows_the_event_it_stands_at),
-	    WITH_STORE(one_at_a_time_holds_a_cursor),
-	    WITH_STORE(those_who_wait_take_turns_whatever_file_they_wait_for),
+	    WITH_STORE(a_damaged_slot_falls_back_to_the_other_slot),
+	    WITH_STORE(a_cursor_of_another_store_is_rejected),
+	    WITH_STORE(changing_a_cursor_in_a_read_only_store_fails),
+	    WITH_STORE(a_cursor_detects_whether_its_event_is_still_in_the_log),
+	    WITH_STORE(a_cursor_lock_is_exclusive),
+	    WITH_STORE(waiters_get_the_lock_one_at_a_time_even_if_the_file_is_replaced),
 	    WITH_STORE(all_cursors_are_listed_by_name_and_member),
-	    WITH_STORE(what_is_removed_is_gone),
+	    WITH_STORE(a_removed_cursor_no_longer_exists),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* cursor: every call failing once, and a power loss at every point. */
+/* Tests saving a cursor with a failure of each call, and with a power loss at every point. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -21,7 +21,7 @@ static const struct cursor_id mail = {.name = "mail"};
 
 /* ---- Every call fails once. */
 
-/* Saves 1 to 5; what was acknowledged last. */
+/* Saves the sequences 1 to 5, and returns the last sequence that was saved successfully. */
 static uint64_t try_saves(const char *path, const struct io *io, struct err *e)
 {
 	struct evlog *s = check_open(path, io, e);
@@ -37,7 +37,7 @@ static uint64_t try_saves(const char *path, const struct io *io, struct err *e)
 			acked = seq;
 			continue;
 		}
-		/* After a failure nothing is acknowledged any more. */
+		/* After a failure, all later saves must fail too. */
 		assert_int_equal(check_save_cursor(c, seq + 1, e), -1);
 		break;
 	}
@@ -94,7 +94,7 @@ static void a_short_write_is_finished(void **state)
 	tmp_dir_free(p.root);
 }
 
-/* ---- Power. */
+/* ---- Power loss. */
 
 static uint64_t last_mark(const struct record_image *im, const char *prefix)
 {
@@ -106,7 +106,7 @@ static uint64_t last_mark(const struct record_image *im, const char *prefix)
 	return v;
 }
 
-/* The cursor is where the last acknowledged save has put it, or the one that was under way. */
+/* Checks that the cursor is at the last acknowledged save, or at the save that was in progress. */
 static int check_saved(const struct record_image *im, void *arg, struct err *e)
 {
 	uint64_t saved = last_mark(im, "saved ");

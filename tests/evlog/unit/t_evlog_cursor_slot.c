@@ -1,4 +1,4 @@
-/* cursor: names, members, and the slots as text. */
+/* Tests cursor names, the assignment of streams to group members, and the encoding of slots. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -40,7 +40,7 @@ static void a_name_is_letters_digits_dot_underscore_and_dash(void **state)
 	assert_int_equal(cursor_check_name(longest, &e), -1);
 }
 
-static void an_id_goes_to_text_and_back(void **state)
+static void a_cursor_id_round_trips_through_text(void **state)
 {
 	static const char *const bad[] = {"a@",     "a@1",     "a@0-2",  "a@3-2",   "a@1-1025",
 	                                  "a@1-2x", "a@01-2",  "a@1-02", "a@-1-2",  "@1-2",
@@ -89,7 +89,7 @@ static void every_stream_has_one_member_and_every_member_has_streams(void **stat
 	}
 	for (int i = 0; i < 8; i++)
 		assert_uint_in_range(count[i], 800, 1200);
-	/* What an earlier version has written stays where it was. */
+	/* The assignment must stay the same as in earlier versions, whose cursors depend on it. */
 	assert_int_equal(cursor_member_of("order-42", 8, 1000), 999);
 }
 
@@ -108,7 +108,7 @@ static struct cursor_state full_state(void)
 	return st;
 }
 
-static void the_fullest_slot_goes_to_text_and_back(void **state)
+static void a_slot_with_maximum_values_round_trips_through_text(void **state)
 {
 	struct cursor_state st = full_state();
 	struct cursor_state back;
@@ -123,7 +123,7 @@ static void the_fullest_slot_goes_to_text_and_back(void **state)
 	assert_false(cursor_slot_get(slot, 8, &back));
 }
 
-static void no_slot_with_a_flipped_bit_is_sound(void **state)
+static void a_flipped_bit_or_truncation_never_yields_a_wrong_state(void **state)
 {
 	struct cursor_state st = full_state();
 	struct cursor_state back;
@@ -141,7 +141,7 @@ static void no_slot_with_a_flipped_bit_is_sound(void **state)
 		}
 		slot[bit / 8] = (char)(slot[bit / 8] ^ 1 << bit % 8);
 	}
-	/* The padding behind the checksum means nothing. */
+	/* Flipped bits in the padding after the checksum are harmless. */
 	assert_true(sound < 8 * (sizeof(slot) - 140));
 	for (size_t n = 0; n < sizeof(slot); n++) {
 		char cut[CURSOR_SLOT] = {0};
@@ -156,10 +156,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_name_is_letters_digits_dot_underscore_and_dash),
-	    cmocka_unit_test(an_id_goes_to_text_and_back),
+	    cmocka_unit_test(a_cursor_id_round_trips_through_text),
 	    cmocka_unit_test(every_stream_has_one_member_and_every_member_has_streams),
-	    cmocka_unit_test(the_fullest_slot_goes_to_text_and_back),
-	    cmocka_unit_test(no_slot_with_a_flipped_bit_is_sound),
+	    cmocka_unit_test(a_slot_with_maximum_values_round_trips_through_text),
+	    cmocka_unit_test(a_flipped_bit_or_truncation_never_yields_a_wrong_state),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

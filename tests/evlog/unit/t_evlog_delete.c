@@ -1,4 +1,4 @@
-/* deletion of streams: what is left under the name, versions, ids, and pointers that stop at it. */
+/* Tests the deletion of streams: reads by name, versions, ids, and the links between events. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +17,7 @@
 #include "seeded.h"
 #include "tmp_dir.h"
 
-/* Whatever a test did, the store has to be sound in the end, also with an index made anew. */
+/* Checks that the store is consistent, both before and after an index rebuild. */
 static void close_place(struct evlog_place *p)
 {
 	if (evlog_check_store(p->s, &p->acks, CHECK_ALL, &p->e) < 0 ||
@@ -26,19 +26,19 @@ static void close_place(struct evlog_place *p)
 	evlog_place_end(p);
 }
 
-/* 0, or the error's code. */
+/* Appends the events, and returns 0 or the error code. */
 static int put(struct evlog_place *p, const char *words)
 {
 	return check_append(p->s, words, &p->acks, &p->e) < 0 ? p->e.code : 0;
 }
 
-/* The same for what stands there already. */
+/* Like put(), for duplicates, which must not be added to p->acks again. */
 static int put_known(struct evlog_place *p, const char *words)
 {
 	return check_append(p->s, words, NULL, &p->e) < 0 ? p->e.code : 0;
 }
 
-/* The versions that are read of a stream, "3 4 5"; "none", "deleted". */
+/* Returns the visible versions of a stream, such as "3 4 5", or "none" or "deleted". */
 static const char *versions(struct evlog_place *p, const char *stream, uint32_t from, uint32_t to)
 {
 	struct frame f;
@@ -58,7 +58,7 @@ static uint32_t first_of(struct evlog_place *p, const char *stream)
 	return first;
 }
 
-static void by_its_name_a_deleted_stream_does_not_exist(void **state)
+static void a_deleted_stream_is_not_found_by_name(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 	struct frame f;
@@ -71,7 +71,7 @@ static void by_its_name_a_deleted_stream_does_not_exist(void **state)
 	assert_int_equal(evlog_get_version(p.s, span_str("a"), 1, 5, &f, &p.e), 0);
 	assert_int_equal(evlog_get_version(p.s, span_str("a"), 3, 5, &f, &p.e), 0);
 	assert_int_equal(evlog_first_version(p.s, span_str("a"), 5, &first, &p.e), 0);
-	/* As it was before: */
+	/* A read up to a sequence before the deletion still sees the stream. */
 	assert_int_equal(evlog_stream_head(p.s, span_str("a"), 4, &f, &p.e), 1);
 	assert_int_equal(f.version, 2);
 	assert_int_equal(evlog_get(p.s, 5, &f, &p.e), 1);
@@ -81,7 +81,7 @@ static void by_its_name_a_deleted_stream_does_not_exist(void **state)
 	close_place(&p);
 }
 
-static void a_deleted_stream_goes_on_with_the_next_version(void **state)
+static void a_deleted_stream_continues_with_the_next_version(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 	struct frame f;
@@ -105,7 +105,7 @@ static void a_deleted_stream_goes_on_with_the_next_version(void **state)
 	close_place(&p);
 }
 
-static void the_version_of_a_deletion_may_be_expected(void **state)
+static void a_deletion_checks_the_expected_version_and_has_its_own_version(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 
@@ -118,7 +118,7 @@ static void the_version_of_a_deletion_may_be_expected(void **state)
 	close_place(&p);
 }
 
-static void what_does_not_exist_cannot_be_deleted(void **state)
+static void a_missing_stream_cannot_be_deleted(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 
@@ -132,7 +132,7 @@ static void what_does_not_exist_cannot_be_deleted(void **state)
 	close_place(&p);
 }
 
-static void a_stream_that_is_deleted_for_good_takes_nothing_any_more(void **state)
+static void a_permanently_deleted_stream_rejects_appends(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 	struct frame f;
@@ -147,14 +147,14 @@ static void a_stream_that_is_deleted_for_good_takes_nothing_any_more(void **stat
 	assert_int_equal(put(&p, "a=1"), EVLOG_DELETED);
 	assert_int_equal(put(&p, "b a?none b"), EVLOG_DELETED);
 	assert_int_equal(evlog_durable(p.s), 4);
-	/* To delete it again changes nothing. */
+	/* Deleting it again changes nothing. */
 	assert_int_equal(put_known(&p, "!a"), 0);
 	assert_int_equal(put_known(&p, "~a"), 0);
 	assert_int_equal(evlog_durable(p.s), 4);
 	close_place(&p);
 }
 
-static void a_deleted_stream_can_still_be_deleted_for_good(void **state)
+static void a_soft_deletion_can_be_made_permanent(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 
@@ -195,7 +195,7 @@ static void an_id_is_free_again_after_a_deletion(void **state)
 	close_place(&p);
 }
 
-static void a_check_knows_deletions(void **state)
+static void a_version_check_takes_deletions_into_account(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 	struct commit *c = commit_new();
@@ -233,7 +233,7 @@ static int count(const struct frame *head, void *arg, struct err *e)
 	return 0;
 }
 
-static void the_list_of_streams_leaves_deleted_ones_out(void **state)
+static void the_list_of_streams_omits_deleted_streams(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 	int n = 0;
@@ -248,10 +248,10 @@ static void the_list_of_streams_leaves_deleted_ones_out(void **state)
 }
 
 /*
- * Streams of many versions with deletions at random places, over segments: reading by name is
- * compared with a model, the pointers are checked by close_place().
+ * Long streams across several segments are deleted at random points. Reads by name are compared
+ * with a model, and close_place() checks the links between events.
  */
-static void random_deletions_are_where_streams_begin(void **state)
+static void a_stream_begins_after_its_last_deletion_in_random_histories(void **state)
 {
 	uint64_t rand = seeded();
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
@@ -302,7 +302,7 @@ static void random_deletions_are_where_streams_begin(void **state)
 	close_place(&p);
 }
 
-/* An imported event keeps its version, and so does a stream that begins with a later one. */
+/* An imported event keeps its version, even if it is the first event of its stream. */
 static void an_imported_stream_may_begin_with_any_version(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
@@ -334,7 +334,7 @@ static void an_imported_stream_may_begin_with_any_version(void **state)
 		    evlog_sync(p.s, r.sequence, &p.e) < 0)
 			fail_msg("%s", p.e.msg);
 		assert_int_equal(r.receipts[0].last, v);
-		/* And again: all of it is known. */
+		/* Repeating the commit writes nothing, because it is a duplicate. */
 		assert_int_equal(evlog_commit(p.s, c, COMMIT_EACH, 1, &r, &p.e), 0);
 		assert_int_equal(r.receipts[0].count, 0);
 	}
@@ -350,16 +350,16 @@ static void an_imported_stream_may_begin_with_any_version(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(by_its_name_a_deleted_stream_does_not_exist),
-	    cmocka_unit_test(a_deleted_stream_goes_on_with_the_next_version),
-	    cmocka_unit_test(the_version_of_a_deletion_may_be_expected),
-	    cmocka_unit_test(what_does_not_exist_cannot_be_deleted),
-	    cmocka_unit_test(a_stream_that_is_deleted_for_good_takes_nothing_any_more),
-	    cmocka_unit_test(a_deleted_stream_can_still_be_deleted_for_good),
+	    cmocka_unit_test(a_deleted_stream_is_not_found_by_name),
+	    cmocka_unit_test(a_deleted_stream_continues_with_the_next_version),
+	    cmocka_unit_test(a_deletion_checks_the_expected_version_and_has_its_own_version),
+	    cmocka_unit_test(a_missing_stream_cannot_be_deleted),
+	    cmocka_unit_test(a_permanently_deleted_stream_rejects_appends),
+	    cmocka_unit_test(a_soft_deletion_can_be_made_permanent),
 	    cmocka_unit_test(an_id_is_free_again_after_a_deletion),
-	    cmocka_unit_test(a_check_knows_deletions),
-	    cmocka_unit_test(the_list_of_streams_leaves_deleted_ones_out),
-	    cmocka_unit_test(random_deletions_are_where_streams_begin),
+	    cmocka_unit_test(a_version_check_takes_deletions_into_account),
+	    cmocka_unit_test(the_list_of_streams_omits_deleted_streams),
+	    cmocka_unit_test(a_stream_begins_after_its_last_deletion_in_random_histories),
 	    cmocka_unit_test(an_imported_stream_may_begin_with_any_version),
 	};
 

@@ -1,6 +1,6 @@
 /*
- * Every call of every operation fails once: the answer is an error or a success, and the store is
- * right in both cases.
+ * Makes each I/O call of each operation fail once. Whether the operation then fails or succeeds,
+ * the store must stay consistent.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,14 +29,14 @@ struct trial {
 	struct acks acks;
 	struct evlog *s;
 	bool any_error; /* some operation failed */
-	bool hit;       /* the fault was met */
+	bool hit;       /* the injected fault was triggered */
 };
 
 typedef void operation(struct trial *t);
 
 static const int errors[] = {ENOSPC, EIO, EFBIG};
 
-/* --- operations: each remembers what was acknowledged, and does not stop at errors --- */
+/* --- operations, which record their acknowledged events and continue after errors --- */
 
 static void say(struct trial *t, int r)
 {
@@ -85,7 +85,7 @@ static void do_recover(struct trial *t)
 {
 	int fd = model_file(&t->m, MODEL_LOG);
 
-	/* a torn tail: the last commit was never finished */
+	/* Create a torn tail, as if the last commit had never finished. */
 	assert_int_equal(ftruncate(fd, (off_t)t->m.end[t->m.commits - 1] - 5), 0);
 	close(fd);
 	t->acks.n--;
@@ -114,11 +114,13 @@ static int ignore(const struct finding *f, void *arg, struct err *e)
 	return 0;
 }
 
-/* The same process goes on, and a new one finds all in order; a poison is lifted first. */
+/*
+ * Checks the store with the same handle, then with a new one. A poisoned store is repaired first.
+ */
 static void check_trial(struct trial *t, const char *what)
 {
 	t->hit = fault_io_hits() > 0;
-	(void)fault_io_start(&io_os); /* the disk is well again */
+	(void)fault_io_start(&io_os); /* This disables the faults. */
 	if (t->s != NULL && evlog_check_store(t->s, NULL, 0, &t->m.e) < 0)
 		fail_msg("%s: in the same process: %s", what, t->m.e.msg);
 	evlog_close(t->s);
@@ -167,7 +169,7 @@ static void fail_each_call(operation *op, const char *name)
 	model_end(&t.m);
 }
 
-/* From one call on all fail, as on a full disk. */
+/* Makes all calls fail from the n-th call on, as on a full disk. */
 static void fail_from_a_call_on(operation *op, const char *name)
 {
 	struct trial t = {.m = model_small()};
@@ -198,7 +200,9 @@ static void write_short(operation *op, const char *name)
 		struct fault f = {.call = FAULT_PWRITE, .nth = nth, .short_to = 1 + nth % 200};
 
 		begin_trial(&t, f);
-		/* and the rest of it fails: what was written has to be taken back */
+		/*
+		 * Also fail the write of the remainder, so that the partial write must be undone.
+		 */
 		if (nth % 2 == 0)
 			fault_io_add(
 			    (struct fault){.call = FAULT_PWRITE, .nth = nth + 1, .error = ENOSPC});
@@ -220,7 +224,7 @@ static void appends_survive_every_failing_call(void **state)
 	write_short(do_append, "append, short writes");
 }
 
-static void rolls_survive_every_failing_call(void **state)
+static void segment_rollover_survives_every_failing_call(void **state)
 {
 	(void)state;
 	fail_each_call(do_roll, "roll");
@@ -242,7 +246,7 @@ static void reindex_survives_every_failing_call(void **state)
 	fail_from_a_call_on(do_reindex, "reindex");
 }
 
-static void a_store_whose_making_failed_can_be_made_after_all(void **state)
+static void a_failed_creation_of_a_store_can_be_retried(void **state)
 {
 	struct model m = model_begin();
 
@@ -311,7 +315,7 @@ static void a_repair_that_failed_can_be_repeated(void **state)
 	model_end(&t.m);
 }
 
-/* An update that failed leaves the backup that was there. */
+/* A failed update must leave the previous backup intact. */
 static void a_backup_that_failed_can_be_repeated_and_never_harms_the_store(void **state)
 {
 	struct trial t = {.m = model_small()};
@@ -354,10 +358,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(appends_survive_every_failing_call),
-	    cmocka_unit_test(rolls_survive_every_failing_call),
+	    cmocka_unit_test(segment_rollover_survives_every_failing_call),
 	    cmocka_unit_test(recovery_survives_every_failing_call),
 	    cmocka_unit_test(reindex_survives_every_failing_call),
-	    cmocka_unit_test(a_store_whose_making_failed_can_be_made_after_all),
+	    cmocka_unit_test(a_failed_creation_of_a_store_can_be_retried),
 	    cmocka_unit_test(a_repair_that_failed_can_be_repeated),
 	    cmocka_unit_test(a_backup_that_failed_can_be_repeated_and_never_harms_the_store),
 	};

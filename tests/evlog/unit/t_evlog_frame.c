@@ -1,4 +1,4 @@
-/* frame: the codec of a line, and that nothing but the line itself validates. */
+/* Tests the encoding of frames (the lines of the log), and the rejection of any modified frame. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -36,7 +36,7 @@ static size_t make_line(char *line, const char *body, size_t data_at, const stru
 	return f.len;
 }
 
-/* A line in memory of exactly its size, so that a read beyond it is seen. */
+/* Returns a frame in an allocation of exactly its size, so that sanitizers detect overreads. */
 static char *new_line(size_t *n)
 {
 	char buf[1024];
@@ -54,7 +54,7 @@ static void assert_span(struct span s, const char *want)
 	assert_memory_equal(s.p, want, s.len);
 }
 
-static void a_line_gives_back_what_was_put_into_it(void **state)
+static void a_frame_round_trips(void **state)
 {
 	size_t n;
 	char *line = new_line(&n);
@@ -78,7 +78,7 @@ static void a_line_gives_back_what_was_put_into_it(void **state)
 	free(line);
 }
 
-static void the_limits_of_all_columns_come_back(void **state)
+static void maximum_values_of_all_columns_round_trip(void **state)
 {
 	struct frame edge = {.kind = FRAME_STUB,
 	                     .flag = FRAME_REDACTED,
@@ -104,7 +104,7 @@ static void the_limits_of_all_columns_come_back(void **state)
 	assert_true(f.seq == 1 && f.prev == 0 && f.jump == 0 && f.version == 0 && f.time_ns == 0);
 }
 
-static void a_line_with_any_bit_flipped_is_no_frame(void **state)
+static void a_frame_with_any_bit_flipped_is_rejected(void **state)
 {
 	size_t n;
 	char *line = new_line(&n);
@@ -121,7 +121,7 @@ static void a_line_with_any_bit_flipped_is_no_frame(void **state)
 	free(line);
 }
 
-static void a_line_with_any_byte_replaced_is_no_frame(void **state)
+static void a_frame_with_any_byte_replaced_is_rejected(void **state)
 {
 	size_t n;
 	char *line = new_line(&n);
@@ -140,7 +140,7 @@ static void a_line_with_any_byte_replaced_is_no_frame(void **state)
 	free(line);
 }
 
-static void a_line_cut_anywhere_is_short_or_bad_and_never_read_beyond(void **state)
+static void a_truncated_frame_is_rejected_without_reading_past_its_end(void **state)
 {
 	size_t n;
 	char *line = new_line(&n);
@@ -160,7 +160,7 @@ static void a_line_cut_anywhere_is_short_or_bad_and_never_read_beyond(void **sta
 	free(line);
 }
 
-static void a_frame_of_another_store_is_none_of_this_one(void **state)
+static void a_frame_of_another_store_is_rejected(void **state)
 {
 	unsigned char one[16] = "one store's uui", two[16] = "two store's uui";
 	size_t n;
@@ -173,7 +173,7 @@ static void a_frame_of_another_store_is_none_of_this_one(void **state)
 	free(line);
 }
 
-static void a_header_stays_sound_when_only_the_data_is_damaged(void **state)
+static void the_header_stays_valid_if_only_the_data_is_damaged(void **state)
 {
 	size_t n;
 	char *line = new_line(&n);
@@ -189,8 +189,8 @@ static void a_header_stays_sound_when_only_the_data_is_damaged(void **state)
 	free(line);
 }
 
-/* A valid CRC over a body that breaks the rules: from a hostile writer that knows the salt. */
-static void a_line_over_the_limits_is_no_frame_even_with_a_right_crc(void **state)
+/* A malicious writer that knows the salt can put a valid CRC on an invalid body. */
+static void a_frame_over_the_limits_is_rejected_despite_a_valid_crc(void **state)
 {
 	char *line = malloc(FRAME_MAX);
 	char *body = malloc(FRAME_ATTRS_MAX + 2048);
@@ -221,7 +221,7 @@ static void a_line_over_the_limits_is_no_frame_even_with_a_right_crc(void **stat
 	free(line);
 }
 
-static void zeros_are_no_frame(void **state)
+static void zero_bytes_are_rejected_as_a_frame(void **state)
 {
 	char zeros[4096] = {0};
 	struct frame f;
@@ -231,7 +231,7 @@ static void zeros_are_no_frame(void **state)
 	assert_int_equal(frame_parse(zeros, 10, SALT, &f), FRAME_SHORT);
 }
 
-static void a_head_gives_back_store_and_base_and_no_flipped_bit_validates(void **state)
+static void a_segment_head_round_trips_and_rejects_any_flipped_bit(void **state)
 {
 	struct frame_head h = {.uuid = "some store uuid", .base = 0x123456789abc};
 	struct frame_head got;
@@ -254,7 +254,7 @@ static void a_head_gives_back_store_and_base_and_no_flipped_bit_validates(void *
 	}
 }
 
-static void a_seal_gives_back_its_numbers_and_no_flipped_bit_validates(void **state)
+static void a_seal_round_trips_and_rejects_any_flipped_bit(void **state)
 {
 	struct frame_seal s = {
 	    .first = 5, .last = 99, .bytes = 123456, .time_min = 7, .time_max = 8};
@@ -279,17 +279,17 @@ static void a_seal_gives_back_its_numbers_and_no_flipped_bit_validates(void **st
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_line_gives_back_what_was_put_into_it),
-	    cmocka_unit_test(the_limits_of_all_columns_come_back),
-	    cmocka_unit_test(a_line_with_any_bit_flipped_is_no_frame),
-	    cmocka_unit_test(a_line_with_any_byte_replaced_is_no_frame),
-	    cmocka_unit_test(a_line_cut_anywhere_is_short_or_bad_and_never_read_beyond),
-	    cmocka_unit_test(a_frame_of_another_store_is_none_of_this_one),
-	    cmocka_unit_test(a_header_stays_sound_when_only_the_data_is_damaged),
-	    cmocka_unit_test(a_line_over_the_limits_is_no_frame_even_with_a_right_crc),
-	    cmocka_unit_test(zeros_are_no_frame),
-	    cmocka_unit_test(a_head_gives_back_store_and_base_and_no_flipped_bit_validates),
-	    cmocka_unit_test(a_seal_gives_back_its_numbers_and_no_flipped_bit_validates),
+	    cmocka_unit_test(a_frame_round_trips),
+	    cmocka_unit_test(maximum_values_of_all_columns_round_trip),
+	    cmocka_unit_test(a_frame_with_any_bit_flipped_is_rejected),
+	    cmocka_unit_test(a_frame_with_any_byte_replaced_is_rejected),
+	    cmocka_unit_test(a_truncated_frame_is_rejected_without_reading_past_its_end),
+	    cmocka_unit_test(a_frame_of_another_store_is_rejected),
+	    cmocka_unit_test(the_header_stays_valid_if_only_the_data_is_damaged),
+	    cmocka_unit_test(a_frame_over_the_limits_is_rejected_despite_a_valid_crc),
+	    cmocka_unit_test(zero_bytes_are_rejected_as_a_frame),
+	    cmocka_unit_test(a_segment_head_round_trips_and_rejects_any_flipped_bit),
+	    cmocka_unit_test(a_seal_round_trips_and_rejects_any_flipped_bit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

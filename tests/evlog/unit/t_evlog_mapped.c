@@ -1,4 +1,6 @@
-/* What others have mapped, or read, while it is replaced or cut: no signal, no false damage. */
+/*
+ * Replacing or truncating a file that others map or read must cause no SIGBUS and no false damage.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -50,10 +52,11 @@ static void remove_offsets(const struct evlog *s)
 }
 
 /*
- * Whoever opens a file by a name that others use too may get one that somebody maps a moment
- * later under another name; a truncation would be a SIGBUS there.
+ * A process that creates a file under a shared name could open an existing file, which another
+ * process is about to rename and map. Truncating that file would cause a SIGBUS in the other
+ * process.
  */
-static void no_file_is_truncated_or_taken_over_when_it_is_made(void **state)
+static void creating_a_file_never_truncates_or_reuses_an_existing_file(void **state)
 {
 	const struct compact_hooks none = {0};
 	struct io io = io_os;
@@ -89,9 +92,9 @@ static void no_file_is_truncated_or_taken_over_when_it_is_made(void **state)
 	model_end(&m);
 }
 
-/* ---- Opened without the lock, while somebody cuts the log and writes it anew. */
+/* ---- Opening a store without the lock, while another process truncates and rewrites the log. */
 
-/* As a process that died left it, and a writer brings it in order now. */
+/* Opens the store without waiting for the lock, which a writer holds while it recovers the log. */
 static struct evlog *open_without_lock(const char *dir, const struct io *io, struct err *e)
 {
 	const struct evlog_config cfg = {.io = io, .lock_timeout_ms = 0};
@@ -103,9 +106,9 @@ static struct evlog *open_without_lock(const char *dir, const struct io *io, str
 }
 
 static struct {
-	int fd;         /* of the segment that is read */
-	off_t to;       /* what is left of it by the cut, or -1 */
-	unsigned mixed; /* reads that get bytes from before and after it was written anew */
+	int fd;         /* the segment that is being read */
+	off_t to;       /* the size to truncate it to, or -1 */
+	unsigned mixed; /* the number of reads that still return a mix of old and rewritten bytes */
 } change;
 
 static ssize_t changing_pread(int fd, void *p, size_t n, off_t at)
@@ -128,10 +131,10 @@ static ssize_t changing_pread(int fd, void *p, size_t n, off_t at)
 	return r;
 }
 
-static void a_log_that_is_cut_while_it_is_read_is_not_damaged(void **state)
+static void truncation_during_a_read_is_not_reported_as_damage(void **state)
 {
 	struct model m = model_small();
-	size_t kept = m.commits / 4; /* less than half of it */
+	size_t kept = m.commits / 4; /* less than half of the log */
 	struct io io = io_os;
 	struct evlog *s, *reader;
 
@@ -177,7 +180,7 @@ static _Noreturn void cut_and_write(struct model *m)
 
 #define OPEN_ROUNDS 2000
 
-static void opening_survives_any_cut(void **state)
+static void opening_survives_concurrent_truncation(void **state)
 {
 	unsigned rounds = seeded_rounds(OPEN_ROUNDS);
 	struct model m = model_begin();
@@ -197,7 +200,7 @@ static void opening_survives_any_cut(void **state)
 		cut_and_write(&m);
 	while (rounds-- > 0) {
 		reader = open_without_lock(m.from, NULL, &m.e);
-		/* Half a frame may be all that is read; no answer is wrong but a signal. */
+		/* The reader may see half a frame. Any result is acceptable, except a crash. */
 		evlog_close(reader);
 	}
 	assert_int_equal(kill(pid, SIGKILL), 0);
@@ -233,7 +236,7 @@ static void write_and_read_offsets(const char *dir, unsigned rounds)
 	_exit(0);
 }
 
-static void processes_that_write_the_same_offsets_take_none_from_each_other(void **state)
+static void concurrent_rebuilds_of_one_offsets_file_do_not_interfere(void **state)
 {
 	unsigned rounds = seeded_rounds(WRITE_ROUNDS);
 	struct model m = model_begin();
@@ -260,8 +263,8 @@ static void processes_that_write_the_same_offsets_take_none_from_each_other(void
 	model_end(&m);
 }
 
-/* What a reader was writing when it was killed goes with the next recovery, but not before. */
-static void recovery_removes_the_rests_of_index_files(void **state)
+/* Recovery removes the temporary files of a killed process, but not while they may be in use. */
+static void recovery_removes_leftover_temporary_index_files(void **state)
 {
 	static const char *const rests[] = {"offsets.0000000000000001.tmp.1",
 	                                    "heads.0000000000000001-0000000000000002.tmp.1",
@@ -294,11 +297,11 @@ static void recovery_removes_the_rests_of_index_files(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(no_file_is_truncated_or_taken_over_when_it_is_made),
-	    cmocka_unit_test(a_log_that_is_cut_while_it_is_read_is_not_damaged),
-	    cmocka_unit_test(opening_survives_any_cut),
-	    cmocka_unit_test(processes_that_write_the_same_offsets_take_none_from_each_other),
-	    cmocka_unit_test(recovery_removes_the_rests_of_index_files),
+	    cmocka_unit_test(creating_a_file_never_truncates_or_reuses_an_existing_file),
+	    cmocka_unit_test(truncation_during_a_read_is_not_reported_as_damage),
+	    cmocka_unit_test(opening_survives_concurrent_truncation),
+	    cmocka_unit_test(concurrent_rebuilds_of_one_offsets_file_do_not_interfere),
+	    cmocka_unit_test(recovery_removes_leftover_temporary_index_files),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /*
- * A power loss at every point of appending: whatever the disk holds then, the store opens, holds
- * all that was acknowledged, and goes on.  A torn tail is no damage.
+ * Simulates a power loss at every point of appending. The store must then open, contain all
+ * acknowledged events, and accept appends. A torn tail must not be reported as damage.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,7 +24,7 @@
 #include "record_io.h"
 #include "tmp_dir.h"
 
-/* Once more after recovery: what the first opening did is there for good. */
+/* Checks the store twice, because the recovery at the first opening must have a lasting result. */
 static int check_store_twice(const struct record_image *im, void *arg, struct err *e)
 {
 	struct power *p = arg;
@@ -53,7 +53,7 @@ static void appended_events_survive_a_power_loss_at_every_point(void **state)
 	power_end(&p, check_store_twice);
 }
 
-static void unsynced_commits_are_kept_or_cut_but_never_called_damage(void **state)
+static void unsynced_commits_are_kept_or_truncated_but_never_reported_as_damage(void **state)
 {
 	struct power p = power_begin(1u << 20, "a=0 b=0");
 
@@ -75,7 +75,7 @@ static void unsynced_commits_are_kept_or_cut_but_never_called_damage(void **stat
 	power_end(&p, power_check);
 }
 
-static void a_roll_loses_nothing_at_any_point(void **state)
+static void a_power_loss_during_segment_rollover_loses_nothing(void **state)
 {
 	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a=0 b=0*9000");
 
@@ -85,15 +85,15 @@ static void a_roll_loses_nothing_at_any_point(void **state)
 	power_open(&p);
 	power_append(&p, "b=1*5000");
 	power_must(&p, check_commit(p.s, "x=1*1000", NULL, &p.e));
-	power_append(&p, "b=2*7000 c=1"); /* rolls */
+	power_append(&p, "b=2*7000 c=1"); /* starts a new segment */
 	power_append(&p, "a=1 c=2*3000");
-	power_append(&p, "b=3*9000"); /* and again */
+	power_append(&p, "b=3*9000"); /* starts another segment */
 	power_append(&p, "c=3");
 	assert_true(ctl_get(&p.s->ctl->rolls) == 2);
 	power_end(&p, power_check);
 }
 
-static void merges_of_the_index_lose_nothing(void **state)
+static void a_power_loss_during_an_index_merge_loses_nothing(void **state)
 {
 	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a=0 b=0*9000");
 
@@ -112,7 +112,7 @@ static void merges_of_the_index_lose_nothing(void **state)
 	power_end(&p, power_check);
 }
 
-static void the_order_of_names_on_disk_does_not_matter(void **state)
+static void appending_survives_reordered_directory_updates(void **state)
 {
 	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a=0 b=0*9000");
 
@@ -129,7 +129,7 @@ static void the_order_of_names_on_disk_does_not_matter(void **state)
 	power_end(&p, power_check);
 }
 
-static void reindex_loses_nothing_at_any_point(void **state)
+static void a_power_loss_during_reindex_loses_nothing(void **state)
 {
 	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a=0 b=0*9000 c=0*7000");
 
@@ -164,7 +164,7 @@ static int check_created(const struct record_image *im, void *arg, struct err *e
 	return power_check_in(im->dir, POWER_STORE, &p->acks, 0, CHECK_ALL, e);
 }
 
-static void a_new_store_is_there_or_can_be_made(void **state)
+static void after_a_power_loss_a_new_store_exists_or_can_be_created_again(void **state)
 {
 	struct power p = power_begin(0, NULL);
 
@@ -178,10 +178,10 @@ static void a_new_store_is_there_or_can_be_made(void **state)
 }
 
 /*
- * What one process made and did not live to sync, the next one finds: it must not build upon names
- * that are not on disk.  The fsync of a directory that fails stands for the kill before it.
+ * A process may find files that a killed process created but did not sync, and must not rely on
+ * their names until they are durable. A failing directory fsync simulates the kill.
  */
-static void a_process_that_goes_on_after_a_killed_one_syncs_what_that_one_did_not(void **state)
+static void the_next_process_syncs_the_files_of_a_killed_process(void **state)
 {
 	unsigned n, rolled = 0;
 
@@ -207,7 +207,7 @@ static void a_process_that_goes_on_after_a_killed_one_syncs_what_that_one_did_no
 	assert_true(n > 2);
 }
 
-static void a_store_that_another_process_made_and_did_not_sync_is_synced(void **state)
+static void a_store_that_its_creator_did_not_sync_is_synced_by_the_next_process(void **state)
 {
 	bool made = false;
 
@@ -220,7 +220,7 @@ static void a_store_that_another_process_made_and_did_not_sync_is_synced(void **
 		fault_io_add((struct fault){.call = FAULT_FSYNC, .nth = n, .error = EINTR});
 		made = check_create(p.path, EVLOG_SEGMENT_MIN, p.io, &p.e) == 0;
 		p.s = check_open(p.path, p.io, &p.e);
-		/* The fault may meet the opening instead; then nothing is promised. */
+		/* The fault may hit the open instead, and then no event is acknowledged. */
 		if (p.s != NULL && check_append(p.s, "a b a", &p.acks, &p.e) == 0)
 			power_mark(&p);
 		made = made && fault_io_hits() == 0;
@@ -232,14 +232,14 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(appended_events_survive_a_power_loss_at_every_point),
-	    cmocka_unit_test(unsynced_commits_are_kept_or_cut_but_never_called_damage),
-	    cmocka_unit_test(a_roll_loses_nothing_at_any_point),
-	    cmocka_unit_test(merges_of_the_index_lose_nothing),
-	    cmocka_unit_test(the_order_of_names_on_disk_does_not_matter),
-	    cmocka_unit_test(reindex_loses_nothing_at_any_point),
-	    cmocka_unit_test(a_new_store_is_there_or_can_be_made),
-	    cmocka_unit_test(a_process_that_goes_on_after_a_killed_one_syncs_what_that_one_did_not),
-	    cmocka_unit_test(a_store_that_another_process_made_and_did_not_sync_is_synced),
+	    cmocka_unit_test(unsynced_commits_are_kept_or_truncated_but_never_reported_as_damage),
+	    cmocka_unit_test(a_power_loss_during_segment_rollover_loses_nothing),
+	    cmocka_unit_test(a_power_loss_during_an_index_merge_loses_nothing),
+	    cmocka_unit_test(appending_survives_reordered_directory_updates),
+	    cmocka_unit_test(a_power_loss_during_reindex_loses_nothing),
+	    cmocka_unit_test(after_a_power_loss_a_new_store_exists_or_can_be_created_again),
+	    cmocka_unit_test(the_next_process_syncs_the_files_of_a_killed_process),
+	    cmocka_unit_test(a_store_that_its_creator_did_not_sync_is_synced_by_the_next_process),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

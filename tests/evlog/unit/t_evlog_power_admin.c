@@ -22,7 +22,7 @@
 #include "record_io.h"
 #include "tmp_dir.h"
 
-/* What a reader was shown after the first recovery is there after all later ones. */
+/* Checks that events that a reader saw after the first recovery survive all later recoveries. */
 static int check_seen(const struct record_image *im, void *arg, struct err *e)
 {
 	uint64_t seen = 0;
@@ -44,7 +44,7 @@ static int check_seen(const struct record_image *im, void *arg, struct err *e)
 	return r < 0 ? -1 : power_check(im, arg, e);
 }
 
-/* The recovery itself is cut short too. */
+/* Simulates a second power loss during the recovery itself. */
 static int crash_recovery(const struct record_image *im, void *arg, struct err *e)
 {
 	struct power *outer = arg;
@@ -74,8 +74,8 @@ static int crash_recovery(const struct record_image *im, void *arg, struct err *
 	return r;
 }
 
-/* A writer that was killed before its sync, and one who finds what it wrote. */
-static void what_recovery_shows_to_readers_is_on_disk(void **state)
+/* A writer is killed before its sync, and the next process finds its events. */
+static void recovered_events_are_durable_before_readers_see_them(void **state)
 {
 	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a=0 b=0");
 
@@ -92,7 +92,7 @@ static void what_recovery_shows_to_readers_is_on_disk(void **state)
 	power_end(&p, check_seen);
 }
 
-static void a_recovery_that_is_cut_short_loses_nothing(void **state)
+static void an_interrupted_recovery_loses_nothing(void **state)
 {
 	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a=0 b=0*9000");
 
@@ -110,11 +110,11 @@ static void a_recovery_that_is_cut_short_loses_nothing(void **state)
 
 #define TAIL 1500
 
-/* Torn bytes are in the log or in lost/, whole. */
+/* Checks that the complete torn tail is either in the log or in lost/. */
 static int check_copy(const struct record_image *im, void *arg, struct err *e)
 {
 	struct power *p = arg;
-	size_t end = p->acks.v[0].seq; /* where the sound part ends */
+	size_t end = p->acks.v[0].seq; /* the offset where the torn tail starts */
 	char log[400], lost[400];
 	struct stat st;
 	struct buf b = {0};
@@ -136,7 +136,7 @@ static int check_copy(const struct record_image *im, void *arg, struct err *e)
 	return r;
 }
 
-static void a_torn_tail_is_cut_when_its_copy_is_on_disk(void **state)
+static void a_torn_tail_is_truncated_only_after_its_copy_is_durable(void **state)
 {
 	struct power p = power_begin(1u << 20, "a=0");
 	char name[400], tail[TAIL];
@@ -163,7 +163,7 @@ static int ignore_finding(const struct finding *f, void *arg, struct err *e)
 	return 0;
 }
 
-/* Sound events of the damaged store, by sequence, in every image; repair may be run again. */
+/* Repeats an unfinished repair, and checks that all undamaged events can be read by sequence. */
 static int check_repaired(const struct record_image *im, void *arg, struct err *e)
 {
 	struct power *p = arg;
@@ -213,7 +213,7 @@ static void flip_in_second_event(struct power *p)
 	evlog_close(p->s);
 }
 
-static void a_repair_that_is_cut_short_can_be_repeated_and_loses_no_sound_event(void **state)
+static void an_interrupted_repair_can_be_repeated_and_loses_no_intact_event(void **state)
 {
 	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a=0 b=0 c=0 a=1*2000");
 
@@ -233,7 +233,7 @@ static void a_repair_that_is_cut_short_can_be_repeated_and_loses_no_sound_event(
 
 static const struct cursor_id mail = {.name = "mail"};
 
-/* A consumer that has done all there is. */
+/* Saves a cursor at the end of the log, like a consumer that has caught up. */
 static int consume_all(struct evlog *s, struct err *e)
 {
 	bool is_new;
@@ -247,7 +247,7 @@ static int consume_all(struct evlog *s, struct err *e)
 	return r;
 }
 
-/* What was restored has its cursor, at or before its end. */
+/* Checks that the restored store has its cursor, and that the cursor is not past the end. */
 static int check_cursor(const char *dir, size_t at_least, struct err *e)
 {
 	struct cursor_state state = {0};
@@ -264,7 +264,7 @@ static int check_cursor(const char *dir, size_t at_least, struct err *e)
 	return found < 0 ? -1 : 0;
 }
 
-/* A backup that was there can be restored at every point; a finished one holds all. */
+/* Checks that an existing backup is always restorable, and that a finished backup is complete. */
 static int check_backup(const struct record_image *im, void *arg, struct err *e)
 {
 	struct power *p = arg;
@@ -284,7 +284,7 @@ static void back_up(struct power *p, bool copy)
 	assert_true(power_back_up(p, copy) == p->acks.n);
 }
 
-static void a_backup_survives_and_an_update_never_spoils_it(void **state)
+static void a_power_loss_during_a_backup_or_its_update_never_corrupts_it(void **state)
 {
 	(void)state;
 	for (int copy = 0; copy < 2; copy++) {
@@ -311,13 +311,13 @@ static int check_restored(const struct record_image *im, void *arg, struct err *
 	snprintf(path, sizeof(path), "%s/restored/FORMAT", im->dir);
 	if (stat(path, &st) < 0)
 		return record_image_marked(im, "restored") ? err_set(e, EIO, "it is gone") : 0;
-	/* A store that opens is complete. */
+	/* If the store opens, it must be complete. */
 	if (check_cursor(im->dir, p->acks.n, e) < 0)
 		return -1;
 	return power_check_in(im->dir, "restored", &p->acks, p->acks.n, CHECK_ALL, e);
 }
 
-static void a_restored_store_is_complete_or_no_store(void **state)
+static void an_interrupted_restore_leaves_a_complete_store_or_no_store(void **state)
 {
 	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a=0 b=0*9000");
 	char to[400];
@@ -340,12 +340,12 @@ static void a_restored_store_is_complete_or_no_store(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(what_recovery_shows_to_readers_is_on_disk),
-	    cmocka_unit_test(a_recovery_that_is_cut_short_loses_nothing),
-	    cmocka_unit_test(a_torn_tail_is_cut_when_its_copy_is_on_disk),
-	    cmocka_unit_test(a_repair_that_is_cut_short_can_be_repeated_and_loses_no_sound_event),
-	    cmocka_unit_test(a_backup_survives_and_an_update_never_spoils_it),
-	    cmocka_unit_test(a_restored_store_is_complete_or_no_store),
+	    cmocka_unit_test(recovered_events_are_durable_before_readers_see_them),
+	    cmocka_unit_test(an_interrupted_recovery_loses_nothing),
+	    cmocka_unit_test(a_torn_tail_is_truncated_only_after_its_copy_is_durable),
+	    cmocka_unit_test(an_interrupted_repair_can_be_repeated_and_loses_no_intact_event),
+	    cmocka_unit_test(a_power_loss_during_a_backup_or_its_update_never_corrupts_it),
+	    cmocka_unit_test(an_interrupted_restore_leaves_a_complete_store_or_no_store),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

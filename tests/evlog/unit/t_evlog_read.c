@@ -1,4 +1,4 @@
-/* read: every event by every way to it, over rolls, merges, and keys that collide. */
+/* Tests every way to read events, across segment rollovers, index merges and key collisions. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -86,7 +86,7 @@ static void assert_is(const struct frame *f, const struct acked *k)
 	assert_true(span_is(f->id, span_str(k->id)));
 }
 
-/* The acked event of a stream at a version, or of its newest version at or below a sequence. */
+/* Returns the newest acknowledged event of a stream up to this version and sequence, or NULL. */
 static const struct acked *find(const struct read_place *p, const char *stream, uint32_t version,
                                 uint64_t at_most)
 {
@@ -187,7 +187,7 @@ static bool is_named(struct span stream, void *arg)
 	return span_is(stream, span_str(arg));
 }
 
-/* The events of one stream among all, found by the index. */
+/* Checks that the index selects exactly the events of one stream. */
 static void assert_selected(struct read_place *p, char *stream, uint64_t *rng)
 {
 	uint64_t last = evlog_durable(p->s);
@@ -241,7 +241,7 @@ static void assert_all(struct read_place *p, uint64_t *rng)
 		fail_msg("%s", p->e.msg);
 }
 
-/* Every id is known, wherever it lies. */
+/* Checks that repeated ids are detected as duplicates, whichever segment they are in. */
 static void assert_known(struct read_place *p, uint64_t *rng)
 {
 	uint64_t before = ctl_get(&p->s->ctl->written);
@@ -321,7 +321,7 @@ static void run_model(uint64_t mask, bool is_low_memory, int steps)
 	close_place(&p);
 }
 
-static void a_long_random_history_reads_back_by_every_way(void **state)
+static void every_read_method_agrees_with_a_long_random_history(void **state)
 {
 	(void)state;
 	run_model(UINT64_MAX, false, 500);
@@ -339,7 +339,7 @@ static void streams_and_ids_whose_keys_collide_are_told_apart(void **state)
 	run_model(0xf, false, 300);
 }
 
-static void merged_indexes_answer_like_the_log(void **state)
+static void lookups_agree_with_the_log_after_index_merges(void **state)
 {
 	struct read_place p = make_place(UINT64_MAX);
 	uint64_t rng = seeded();
@@ -376,7 +376,7 @@ static void a_scan_from_any_sequence_gives_the_rest_in_order(void **state)
 		while (scan_next(sc, to, &f, &d, &p.e) == 1)
 			assert_is(&f, &p.acks.v[next++ - 1]);
 		assert_true(next == to + 1 || to < next);
-		/* and on from there */
+		/* The scan must be able to continue from there. */
 		while (scan_next(sc, last, &f, &d, &p.e) == 1)
 			assert_is(&f, &p.acks.v[next++ - 1]);
 		assert_true(next == (first > last ? first : last + 1));
@@ -385,7 +385,7 @@ static void a_scan_from_any_sequence_gives_the_rest_in_order(void **state)
 	close_place(&p);
 }
 
-static void a_scan_that_follows_goes_on_over_rolls(void **state)
+static void a_following_scan_continues_across_new_segments(void **state)
 {
 	struct read_place p = make_place(UINT64_MAX);
 	struct err e;
@@ -411,13 +411,13 @@ static void a_scan_that_follows_goes_on_over_rolls(void **state)
 	close_place(&p);
 }
 
-static void a_time_leads_to_the_first_event_recorded_then_or_later(void **state)
+static void a_search_by_time_finds_the_first_event_at_or_after_that_time(void **state)
 {
 	struct read_place p = make_place(UINT64_MAX);
 	uint64_t seq, last;
 
 	(void)state;
-	/* Commits of two: 1 and 2 at +0, 3 and 4 at +2, ... */
+	/* Each commit has two events: 1 and 2 are recorded at +0 ns, 3 and 4 at +2 ns, ... */
 	while (p.acks.n < 300)
 		assert_int_equal(check_append(p.s, "a b", &p.acks, &p.e), 0);
 	last = evlog_durable(p.s);
@@ -435,7 +435,7 @@ static void a_time_leads_to_the_first_event_recorded_then_or_later(void **state)
 	close_place(&p);
 }
 
-/* More than half of what a segment may hold: the tables reach their full size. */
+/* With more than half of a segment's maximum number of events, the tables reach their full size. */
 static void a_segment_of_very_many_small_events_is_shared_by_processes(void **state)
 {
 	char *dir = tmp_dir_new();
@@ -465,7 +465,7 @@ static void a_segment_of_very_many_small_events_is_shared_by_processes(void **st
 		assert_int_equal(evlog_sync(s, r.sequence, &e), 0);
 		if (evlog_get(other, r.sequence, &f, &e) != 1)
 			fail_msg("%s", e.msg);
-		/* no recovery was needed */
+		/* The unchanged generations show that no recovery was needed. */
 		assert_true(s->active.gen == ctl_get32(&s->ctl->active_gen));
 		assert_true(other->active.gen == s->active.gen);
 		assert_true(s->active.capacity <= ACTIVE_EVENTS_MAX);
@@ -480,13 +480,13 @@ static void a_segment_of_very_many_small_events_is_shared_by_processes(void **st
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_long_random_history_reads_back_by_every_way),
+	    cmocka_unit_test(every_read_method_agrees_with_a_long_random_history),
 	    cmocka_unit_test(few_segments_are_mapped_with_low_memory),
 	    cmocka_unit_test(streams_and_ids_whose_keys_collide_are_told_apart),
-	    cmocka_unit_test(merged_indexes_answer_like_the_log),
+	    cmocka_unit_test(lookups_agree_with_the_log_after_index_merges),
 	    cmocka_unit_test(a_scan_from_any_sequence_gives_the_rest_in_order),
-	    cmocka_unit_test(a_scan_that_follows_goes_on_over_rolls),
-	    cmocka_unit_test(a_time_leads_to_the_first_event_recorded_then_or_later),
+	    cmocka_unit_test(a_following_scan_continues_across_new_segments),
+	    cmocka_unit_test(a_search_by_time_finds_the_first_event_at_or_after_that_time),
 	    cmocka_unit_test(a_segment_of_very_many_small_events_is_shared_by_processes),
 	};
 

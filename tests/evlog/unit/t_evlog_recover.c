@@ -1,4 +1,4 @@
-/* recover: a store cut short, torn or rotten at any place, with and without what is disposable. */
+/* Tests recovery from truncation and bit flips at any position, with and without ctl and index. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -29,7 +29,7 @@ static int take_loss(const struct finding *f, void *arg, struct err *e)
 	return 0;
 }
 
-/* The bytes that were cut lie in lost/, when they were more than zeros. */
+/* Checks that the truncated bytes were saved in lost/, unless they were all zeros. */
 static void assert_kept(struct model *m, const char *log, size_t at, size_t n)
 {
 	char name[400], was[400];
@@ -88,7 +88,7 @@ static void check_cut(struct model *m, size_t cut, int keep)
 	evlog_close(s);
 }
 
-static void a_store_cut_at_any_byte_keeps_all_complete_commits_and_goes_on(void **state)
+static void truncation_at_any_byte_keeps_complete_commits_and_allows_appends(void **state)
 {
 	struct model m = model_small();
 	size_t size = m.end[m.commits - 1];
@@ -105,7 +105,7 @@ static void a_store_cut_at_any_byte_keeps_all_complete_commits_and_goes_on(void 
 	model_end(&m);
 }
 
-/* All events but [first, last] can be read by sequence; those cannot. */
+/* Checks that exactly the events outside [first, last] can be read by sequence. */
 static void assert_rest_is_read(struct model *m, struct evlog *s, uint64_t first, uint64_t last)
 {
 	for (size_t i = 0; i < m->acks.n; i++) {
@@ -171,7 +171,7 @@ static void repair_and_use(struct model *m, struct evlog *s, uint64_t first, uin
 	assert_int_equal(faults, 0);
 }
 
-/* The bit to flip after this one: one of each byte, and `make soak` flips them all. */
+/* Returns the next bit to flip: one bit per byte, or every bit under `make soak`. */
 static size_t next_bit(size_t bit)
 {
 	size_t byte = bit / 8 + 1;
@@ -179,7 +179,7 @@ static size_t next_bit(size_t bit)
 	return seeded_soaks() ? bit + 1 : byte * 8 + byte % 8;
 }
 
-/* Bits of [at, at + len) of a segment; the event there is seq. */
+/* Flips bits in the bytes [at, at + len) of a segment, which belong to the event seq. */
 static void flip_bits(struct model *m, const char *log, size_t at, size_t len, uint64_t seq,
                       int keep)
 {
@@ -206,7 +206,7 @@ static void flip_bits(struct model *m, const char *log, size_t at, size_t len, u
 	}
 }
 
-static void any_flipped_bit_in_the_middle_is_damage_and_costs_one_event(void **state)
+static void a_flipped_bit_in_the_middle_is_damage_and_loses_only_one_event(void **state)
 {
 	struct model m = model_small();
 
@@ -216,8 +216,11 @@ static void any_flipped_bit_in_the_middle_is_damage_and_costs_one_event(void **s
 	model_end(&m);
 }
 
-/* Event 1 of the first segment is the head of no stream, event 2 with 15600 bytes is that of b. */
-static void any_flipped_bit_in_a_sealed_segment_is_damage_when_it_is_met(void **state)
+/*
+ * In the first segment, event 1 is not the newest of its stream. Event 2, with 15600 bytes, is the
+ * newest of b.
+ */
+static void a_flipped_bit_in_a_sealed_segment_is_reported_when_it_is_read(void **state)
 {
 	struct model m = model_small();
 
@@ -227,7 +230,7 @@ static void any_flipped_bit_in_a_sealed_segment_is_damage_when_it_is_met(void **
 	model_end(&m);
 }
 
-/* What must never happen: that a stream whose newest event is damaged begins anew. */
+/* A stream whose newest event is damaged must never be treated as a new stream. */
 static void a_stream_whose_newest_event_is_damaged_is_not_continued(void **state)
 {
 	struct model m = model_begin();
@@ -256,7 +259,7 @@ static void a_stream_whose_newest_event_is_damaged_is_not_continued(void **state
 	model_end(&m);
 }
 
-static void any_flipped_bit_in_the_last_commit_cuts_it_and_names_it(void **state)
+static void a_flipped_bit_in_the_last_commit_truncates_it_and_reports_the_loss(void **state)
 {
 	struct model m = model_small();
 	size_t from = m.end[m.commits - 2];
@@ -287,7 +290,7 @@ static void any_flipped_bit_in_the_last_commit_cuts_it_and_names_it(void **state
 	model_end(&m);
 }
 
-static void a_cut_within_the_first_line_is_damage_that_repair_mends(void **state)
+static void a_truncated_segment_head_is_damage_that_repair_fixes(void **state)
 {
 	struct model m = model_small();
 
@@ -312,8 +315,8 @@ static void a_cut_within_the_first_line_is_damage_that_repair_mends(void **state
 	model_end(&m);
 }
 
-/* As repair does: its place in ctl and the tables are those of the old file until it has ended. */
-static void nobody_reads_a_log_that_was_replaced_by_the_old_tables(void **state)
+/* While repair replaces a segment, ctl and the index tables still describe the old file. */
+static void a_replaced_segment_is_not_read_through_the_old_index(void **state)
 {
 	const struct evlog_config cfg = {.lock_timeout_ms = 0};
 	struct model m = model_small();
@@ -346,13 +349,13 @@ static void nobody_reads_a_log_that_was_replaced_by_the_old_tables(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_store_cut_at_any_byte_keeps_all_complete_commits_and_goes_on),
-	    cmocka_unit_test(any_flipped_bit_in_the_middle_is_damage_and_costs_one_event),
-	    cmocka_unit_test(any_flipped_bit_in_a_sealed_segment_is_damage_when_it_is_met),
+	    cmocka_unit_test(truncation_at_any_byte_keeps_complete_commits_and_allows_appends),
+	    cmocka_unit_test(a_flipped_bit_in_the_middle_is_damage_and_loses_only_one_event),
+	    cmocka_unit_test(a_flipped_bit_in_a_sealed_segment_is_reported_when_it_is_read),
 	    cmocka_unit_test(a_stream_whose_newest_event_is_damaged_is_not_continued),
-	    cmocka_unit_test(any_flipped_bit_in_the_last_commit_cuts_it_and_names_it),
-	    cmocka_unit_test(a_cut_within_the_first_line_is_damage_that_repair_mends),
-	    cmocka_unit_test(nobody_reads_a_log_that_was_replaced_by_the_old_tables),
+	    cmocka_unit_test(a_flipped_bit_in_the_last_commit_truncates_it_and_reports_the_loss),
+	    cmocka_unit_test(a_truncated_segment_head_is_damage_that_repair_fixes),
+	    cmocka_unit_test(a_replaced_segment_is_not_read_through_the_old_index),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

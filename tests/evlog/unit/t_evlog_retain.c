@@ -1,4 +1,4 @@
-/* retain: what rules hide from those who read a stream by its name. */
+/* Tests which events retention rules hide from reads by stream name. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +17,7 @@
 #include "seeded.h"
 #include "tmp_dir.h"
 
-/* One event, recorded at a time; without data a deletion. */
+/* Appends one event with this recorded time, or a deletion if data is NULL. */
 static void put_at(struct evlog_place *p, const char *stream, const char *type, const char *data,
                    int64_t time_ns)
 {
@@ -66,7 +66,7 @@ static int rules_of(struct evlog_place *p)
 	return n;
 }
 
-static void selectors_take_names_prefixes_and_all(void **state)
+static void selectors_match_names_prefixes_and_all(void **state)
 {
 	static const struct {
 		const char *selector, *stream;
@@ -84,7 +84,7 @@ static void selectors_take_names_prefixes_and_all(void **state)
 		    cases[i].takes);
 }
 
-static void a_rule_hides_from_the_moment_it_is_there(void **state)
+static void a_rule_hides_events_immediately(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 	struct frame f;
@@ -102,7 +102,7 @@ static void a_rule_hides_from_the_moment_it_is_there(void **state)
 	assert_int_equal(first, 4);
 	put(&p, "a");
 	assert_string_equal(evlog_place_versions(&p, "a", 0, UINT32_MAX), "5 6");
-	/* Who reads the log still has them. */
+	/* Reads by sequence still find the hidden events. */
 	assert_int_equal(evlog_get(p.s, 1, &f, &p.e), 1);
 	rule(&p, "{\"selector\":\"a\"}");
 	assert_string_equal(evlog_place_versions(&p, "a", 0, UINT32_MAX), "0 1 2 3 4 5 6");
@@ -125,7 +125,7 @@ static void the_newest_event_always_stays(void **state)
 	evlog_place_end(&p);
 }
 
-static void ages_count_from_the_time_that_was_set(void **state)
+static void ages_are_relative_to_the_time_set_on_the_handle(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 
@@ -143,7 +143,7 @@ static void ages_count_from_the_time_that_was_set(void **state)
 	evlog_place_end(&p);
 }
 
-static void of_several_rules_each_applies_and_the_last_of_a_selector_stands(void **state)
+static void all_matching_rules_apply_and_the_latest_rule_of_a_selector_wins(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 
@@ -158,7 +158,7 @@ static void of_several_rules_each_applies_and_the_last_of_a_selector_stands(void
 	rule(&p, "{\"selector\":\"a-1\",\"before\":\"5\"}");
 	assert_string_equal(evlog_place_versions(&p, "a-1", 0, UINT32_MAX), "5 6 7 8 9");
 	assert_int_equal(rules_of(&p), 3);
-	/* Rules are forgotten with their stream. */
+	/* Deleting the stream of rules removes all rules. */
 	if (check_append(p.s, "~" RETAIN_STREAM, NULL, &p.e) < 0)
 		fail_msg("%s", p.e.msg);
 	assert_int_equal(rules_of(&p), 0);
@@ -166,7 +166,7 @@ static void of_several_rules_each_applies_and_the_last_of_a_selector_stands(void
 	evlog_place_end(&p);
 }
 
-static void what_is_no_rule_hides_nothing(void **state)
+static void an_invalid_rule_hides_nothing(void **state)
 {
 	static const char *const bad[] = {"1",
 	                                  "{}",
@@ -210,8 +210,8 @@ static void a_second_handle_sees_a_new_rule(void **state)
 	evlog_place_end(&p);
 }
 
-/* Rules, deletions and appends at random, against what a model says is to be read. */
-static void random_rules_hide_what_a_model_hides(void **state)
+/* Compares reads with a model, after random rules, deletions and appends. */
+static void random_rules_hide_the_same_events_as_a_model(void **state)
 {
 	uint64_t rand = seeded();
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
@@ -272,14 +272,14 @@ static void random_rules_hide_what_a_model_hides(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(selectors_take_names_prefixes_and_all),
-	    cmocka_unit_test(a_rule_hides_from_the_moment_it_is_there),
+	    cmocka_unit_test(selectors_match_names_prefixes_and_all),
+	    cmocka_unit_test(a_rule_hides_events_immediately),
 	    cmocka_unit_test(the_newest_event_always_stays),
-	    cmocka_unit_test(ages_count_from_the_time_that_was_set),
-	    cmocka_unit_test(of_several_rules_each_applies_and_the_last_of_a_selector_stands),
-	    cmocka_unit_test(what_is_no_rule_hides_nothing),
+	    cmocka_unit_test(ages_are_relative_to_the_time_set_on_the_handle),
+	    cmocka_unit_test(all_matching_rules_apply_and_the_latest_rule_of_a_selector_wins),
+	    cmocka_unit_test(an_invalid_rule_hides_nothing),
 	    cmocka_unit_test(a_second_handle_sees_a_new_rule),
-	    cmocka_unit_test(random_rules_hide_what_a_model_hides),
+	    cmocka_unit_test(random_rules_hide_the_same_events_as_a_model),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

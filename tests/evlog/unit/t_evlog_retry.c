@@ -1,4 +1,4 @@
-/* retry: pauses at first, then the turn, and an end. */
+/* Tests the retry policy after conflicts: first backoff, then the retry lock, and a deadline. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,7 +11,7 @@
 
 #define SECOND INT64_C(1000000000)
 
-static void the_first_conflicts_are_answered_by_pauses_that_grow(void **state)
+static void the_first_conflicts_cause_growing_pauses(void **state)
 {
 	uint64_t rng = seeded();
 
@@ -33,7 +33,7 @@ static void the_first_conflicts_are_answered_by_pauses_that_grow(void **state)
 	}
 }
 
-static void after_the_third_conflict_it_takes_turns_at_once(void **state)
+static void from_the_third_conflict_on_the_retry_lock_replaces_the_pause(void **state)
 {
 	struct retry r = {.for_ns = 30 * SECOND};
 	int64_t delay = 0;
@@ -64,7 +64,7 @@ static void without_a_lock_the_pauses_continue(void **state)
 	assert_true(longest > RETRY_MAX_NS && longest <= RETRY_UNLOCKED_MAX_NS);
 }
 
-static void the_time_counts_from_the_first_conflict(void **state)
+static void the_deadline_counts_from_the_first_conflict(void **state)
 {
 	struct retry r = {.for_ns = SECOND};
 	int64_t delay;
@@ -79,7 +79,7 @@ static void the_time_counts_from_the_first_conflict(void **state)
 	assert_int_equal(delay, 0);
 }
 
-static void no_time_means_no_second_try(void **state)
+static void a_retry_time_of_zero_disables_retries(void **state)
 {
 	struct retry r = {.for_ns = 0};
 	int64_t delay;
@@ -101,11 +101,11 @@ static void a_very_long_time_does_not_overflow(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_first_conflicts_are_answered_by_pauses_that_grow),
-	    cmocka_unit_test(after_the_third_conflict_it_takes_turns_at_once),
+	    cmocka_unit_test(the_first_conflicts_cause_growing_pauses),
+	    cmocka_unit_test(from_the_third_conflict_on_the_retry_lock_replaces_the_pause),
 	    cmocka_unit_test(without_a_lock_the_pauses_continue),
-	    cmocka_unit_test(the_time_counts_from_the_first_conflict),
-	    cmocka_unit_test(no_time_means_no_second_try),
+	    cmocka_unit_test(the_deadline_counts_from_the_first_conflict),
+	    cmocka_unit_test(a_retry_time_of_zero_disables_retries),
 	    cmocka_unit_test(a_very_long_time_does_not_overflow),
 	};
 

@@ -1,4 +1,4 @@
-/* run: immutable index files; lookups, merges, and that damage is found. */
+/* Tests runs, which are the immutable index files: lookups, merges and detection of damage. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -42,7 +42,7 @@ static void end(struct run_place *p)
 	tmp_dir_free(p->dir);
 }
 
-/* Sequences first, first + 1, ...; keys by a pattern. */
+/* Returns n entries with the sequences first, first + 1, ..., and keys that follow a pattern. */
 static struct active_slot *make(size_t n, uint64_t first, int pattern, uint64_t *state)
 {
 	struct active_slot *v = calloc(n + 1, sizeof(*v));
@@ -123,7 +123,7 @@ static void a_large_run_is_read_without_a_mapping(void **state)
 	end(&p);
 }
 
-static void a_run_gives_back_all_entries_of_every_size_and_key_pattern(void **state)
+static void a_run_returns_all_entries_for_every_size_and_key_pattern(void **state)
 {
 	static const size_t sizes[] = {0, 1, 2, 190, 254, 255, 256, 1000, 20000};
 	struct run_place p = begin();
@@ -145,7 +145,7 @@ static void a_run_gives_back_all_entries_of_every_size_and_key_pattern(void **st
 
 #define PARTS 5
 
-/* What a merge should hold: all ids; of heads the newest of each key. */
+/* Computes the expected result of a merge: all ids, or the newest head of each key. */
 static size_t expected(enum run_family f, struct active_slot *all, size_t n)
 {
 	size_t k = 0;
@@ -214,7 +214,7 @@ static void flip(struct run_place *p, const char *name, off_t at)
 	close(fd);
 }
 
-/* Either it does not open, or the walk over all entries meets the block. */
+/* Returns true if the damage is detected, either on opening or while iterating over the run. */
 static bool is_found_out(struct run_place *p, const char *name)
 {
 	struct active_slot x;
@@ -257,7 +257,7 @@ static void a_damaged_block_is_found_wherever_it_is(void **state)
 		assert_int_equal(pread(fd, was, RUN_BLOCK, (off_t)at), RUN_BLOCK);
 		assert_int_equal(pwrite(fd, zeros, RUN_BLOCK, (off_t)at), RUN_BLOCK);
 		assert_true(is_found_out(&p, name));
-		/* a block of another place */
+		/* A valid block at the wrong offset must be detected too. */
 		assert_int_equal(pread(fd, zeros, RUN_BLOCK, at == 0 ? RUN_BLOCK : 0), RUN_BLOCK);
 		assert_int_equal(pwrite(fd, zeros, RUN_BLOCK, (off_t)at), RUN_BLOCK);
 		assert_true(is_found_out(&p, name));
@@ -274,7 +274,7 @@ static void a_damaged_block_is_found_wherever_it_is(void **state)
 	end(&p);
 }
 
-static void names_that_are_no_runs_are_told_apart(void **state)
+static void invalid_run_file_names_are_rejected(void **state)
 {
 	static const char *const bad[] = {
 	    "",
@@ -300,7 +300,7 @@ static void names_that_are_no_runs_are_told_apart(void **state)
 	assert_true(f == RUN_IDS && a == 0x1234 && b == 0xffffffffffff);
 }
 
-static void a_run_that_could_not_be_written_has_no_name(void **state)
+static void a_failed_write_leaves_no_run_file(void **state)
 {
 	struct run_place p = begin();
 	uint64_t s = 5;
@@ -335,11 +335,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_large_run_is_read_without_a_mapping),
-	    cmocka_unit_test(a_run_gives_back_all_entries_of_every_size_and_key_pattern),
+	    cmocka_unit_test(a_run_returns_all_entries_for_every_size_and_key_pattern),
 	    cmocka_unit_test(a_merge_keeps_the_newest_heads_and_all_ids),
 	    cmocka_unit_test(a_damaged_block_is_found_wherever_it_is),
-	    cmocka_unit_test(names_that_are_no_runs_are_told_apart),
-	    cmocka_unit_test(a_run_that_could_not_be_written_has_no_name),
+	    cmocka_unit_test(invalid_run_file_names_are_rejected),
+	    cmocka_unit_test(a_failed_write_leaves_no_run_file),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

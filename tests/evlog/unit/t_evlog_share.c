@@ -1,4 +1,4 @@
-/* Several handles and processes on one store: what one does, the others take right. */
+/* Tests several handles and processes on one store, which must see each other's changes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -22,7 +22,7 @@
 #define WORKERS 4
 #define ROUNDS  150
 
-/* Each appends to its own stream and to a shared one by compare-and-append. */
+/* Appends to the worker's own stream, and to a shared stream with an expected version. */
 static void work(const char *dir, int me)
 {
 	struct err e;
@@ -55,7 +55,7 @@ static void work(const char *dir, int me)
 	_exit(won == ROUNDS ? 0 : 1);
 }
 
-static void processes_that_compare_and_append_win_each_version_once(void **state)
+static void concurrent_conditional_appends_win_each_version_exactly_once(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s;
@@ -79,8 +79,8 @@ static void processes_that_compare_and_append_win_each_version_once(void **state
 	model_end(&m);
 }
 
-/* What a process loads of the index between following ctl and taking the lock. */
-static void a_roll_between_a_look_and_a_lookup_hides_no_stream(void **state)
+/* A process loads the index after it has read ctl, but before it takes the lock. */
+static void a_rollover_between_refresh_and_lookup_hides_no_stream(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -100,8 +100,8 @@ static void a_roll_between_a_look_and_a_lookup_hides_no_stream(void **state)
 	model_end(&m);
 }
 
-/* A merge of runs that a reader knows with those of segments that it does not know yet. */
-static void rolls_and_a_merge_between_a_look_and_a_lookup_hide_no_stream(void **state)
+/* The merge combines runs that a reader has loaded with runs of segments that it has not seen. */
+static void rollovers_and_a_merge_between_refresh_and_lookup_hide_no_stream(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -142,7 +142,7 @@ static void rolls_and_a_merge_between_a_look_and_a_lookup_hide_no_stream(void **
 	model_end(&m);
 }
 
-/* A merge of runs while a reader goes from one event of an id to the next. */
+/* Runs are merged while a reader iterates over the events that have one id. */
 static void a_merge_between_two_steps_of_a_lookup_hides_no_id(void **state)
 {
 	const struct span stream = {"a", 1}, id = {"i", 1};
@@ -177,10 +177,8 @@ static void a_merge_between_two_steps_of_a_lookup_hides_no_id(void **state)
 	model_end(&m);
 }
 
-/*
- * One who waits for a sync while repair cuts what it waits for must not be told that all is well.
- */
-static void what_repair_has_cut_is_acknowledged_to_nobody(void **state)
+/* A writer that waits for a sync must get an error if repair truncates its events. */
+static void events_truncated_by_repair_are_never_acknowledged(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *a = model_open(&m, m.from);
@@ -203,7 +201,7 @@ static void what_repair_has_cut_is_acknowledged_to_nobody(void **state)
 	model_end(&m);
 }
 
-/* A reader that was there before a repair judges by old bytes; it must not stop the writers. */
+/* A reader opened before a repair still sees the old damage, but must not block the writers. */
 static void a_reader_from_before_a_repair_does_no_harm_after_it(void **state)
 {
 	struct model m = model_small();
@@ -234,8 +232,8 @@ static void a_reader_from_before_a_repair_does_no_harm_after_it(void **state)
 	model_end(&m);
 }
 
-/* A reader that follows has bytes in its buffer that a writer that died did not finish. */
-static void a_reader_that_follows_reads_what_was_cut_and_written_anew(void **state)
+/* The follower has buffered an incomplete commit of a writer that died. */
+static void a_follower_rereads_bytes_that_were_truncated_and_rewritten(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -253,7 +251,7 @@ static void a_reader_that_follows_reads_what_was_cut_and_written_anew(void **sta
 	model_put(&m, s, "lost=2*2000", false);
 	assert_int_equal(scan_next(sc, 1, &f, &d, &m.e), 1);
 	assert_int_equal(scan_next(sc, 1, &f, &d, &m.e), 0);
-	/* as if it had been killed in the midst of the first of these */
+	/* Simulate a writer that was killed in the middle of the first of these events. */
 	log = fopen(path, "r+e");
 	assert_int_equal(ftruncate(fileno(log), (off_t)m.end[0] + 60), 0);
 	fclose(log);
@@ -272,13 +270,13 @@ static void a_reader_that_follows_reads_what_was_cut_and_written_anew(void **sta
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(processes_that_compare_and_append_win_each_version_once),
-	    cmocka_unit_test(a_roll_between_a_look_and_a_lookup_hides_no_stream),
-	    cmocka_unit_test(rolls_and_a_merge_between_a_look_and_a_lookup_hide_no_stream),
+	    cmocka_unit_test(concurrent_conditional_appends_win_each_version_exactly_once),
+	    cmocka_unit_test(a_rollover_between_refresh_and_lookup_hides_no_stream),
+	    cmocka_unit_test(rollovers_and_a_merge_between_refresh_and_lookup_hide_no_stream),
 	    cmocka_unit_test(a_merge_between_two_steps_of_a_lookup_hides_no_id),
-	    cmocka_unit_test(what_repair_has_cut_is_acknowledged_to_nobody),
+	    cmocka_unit_test(events_truncated_by_repair_are_never_acknowledged),
 	    cmocka_unit_test(a_reader_from_before_a_repair_does_no_harm_after_it),
-	    cmocka_unit_test(a_reader_that_follows_reads_what_was_cut_and_written_anew),
+	    cmocka_unit_test(a_follower_rereads_bytes_that_were_truncated_and_rewritten),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* snapshot: used only while all it says agrees with the log, whatever happened to it. */
+/* A snapshot must be used only while it is intact and agrees with the log. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -27,7 +27,7 @@
 struct snapshot_place {
 	char *dir, store[300];
 	struct evlog *s;
-	struct buf state; /* of the last load() */
+	struct buf state; /* the result of the last load() */
 	uint32_t version;
 	struct err e;
 };
@@ -47,7 +47,7 @@ static void open_store(struct snapshot_place *p, const struct io *io)
 		fail_msg("%s", p->e.msg);
 }
 
-/* A store where stream a has versions 0 to 4, and b some between them. */
+/* Creates a store where stream a has the versions 0 to 4, interleaved with events of b. */
 static struct snapshot_place make_place(void)
 {
 	struct snapshot_place p = {.dir = tmp_dir_new()};
@@ -100,7 +100,7 @@ static int note_name(const struct snapshot_info *info, void *arg, struct err *e)
 	return 0;
 }
 
-/* The only file in snap/, as a path. */
+/* Gets the path of the only file in snap/. */
 static void file_of(struct snapshot_place *p, char to[600])
 {
 	char name[200] = "";
@@ -109,7 +109,7 @@ static void file_of(struct snapshot_place *p, char to[600])
 	snprintf(to, 600, "%s/snap/%s", p->store, name);
 }
 
-/* Run a command of sh, with $1 and $2 as two names. */
+/* Runs a shell command with `from` and `to` as $1 and $2. */
 static void run(const char *command, const char *from, const char *to)
 {
 	char script[2000];
@@ -118,9 +118,9 @@ static void run(const char *command, const char *from, const char *to)
 	shell_expect(script, 0, "", NULL);
 }
 
-/* ---- Keeping and finding. */
+/* ---- Saving and loading. */
 
-static void a_state_comes_back_with_its_version(void **state)
+static void a_state_is_loaded_with_its_version(void **state)
 {
 	struct snapshot_place p = make_place();
 
@@ -135,7 +135,7 @@ static void a_state_comes_back_with_its_version(void **state)
 	close_place(&p);
 }
 
-static void a_state_is_of_one_stream_one_program_and_one_first_event(void **state)
+static void a_snapshot_applies_only_to_its_stream_program_and_first_event(void **state)
 {
 	struct snapshot_place p = make_place();
 	struct snapshot_key other;
@@ -187,16 +187,16 @@ static void a_state_over_the_limit_is_not_kept(void **state)
 	close_place(&p);
 }
 
-/* ---- What does not agree any more. */
+/* ---- Invalid snapshots. */
 
-static void another_log_makes_it_void(void **state)
+static void a_snapshot_is_ignored_after_the_log_has_diverged(void **state)
 {
 	struct snapshot_place p = make_place();
 	char backup[300];
 	uint64_t last;
 
 	(void)state;
-	/* The store is restored from a backup, and goes on in another way. */
+	/* The store is restored from a backup, and then gets different events. */
 	snprintf(backup, sizeof(backup), "%s/backup", p.dir);
 	must(&p, evlog_backup(p.s, backup, true, &last, &p.e));
 	must(&p, check_append(p.s, "a a a", NULL, &p.e));
@@ -211,13 +211,13 @@ static void another_log_makes_it_void(void **state)
 	must(&p, check_append(p.s, "a", NULL, &p.e));
 	must(&p, check_append(p.s, "a", NULL, &p.e));
 	must(&p, check_append(p.s, "a", NULL, &p.e));
-	assert_int_equal(load(&p), 0); /* it is another one */
+	assert_int_equal(load(&p), 0); /* version 7 is a different event */
 	must(&p, save(&p, 7, "1"));
 	assert_int_equal(load(&p), 1);
 	close_place(&p);
 }
 
-static void a_file_of_another_store_is_void(void **state)
+static void a_snapshot_of_another_store_is_ignored(void **state)
 {
 	struct snapshot_place p = make_place();
 	struct snapshot_place q = {.dir = tmp_dir_new()};
@@ -236,7 +236,7 @@ static void a_file_of_another_store_is_void(void **state)
 	close_place(&p);
 }
 
-static void a_file_with_any_bit_flipped_is_void(void **state)
+static void a_snapshot_with_any_bit_flipped_is_ignored(void **state)
 {
 	struct snapshot_place p = make_place();
 	char path[600];
@@ -270,7 +270,7 @@ static void a_file_with_any_bit_flipped_is_void(void **state)
 	close_place(&p);
 }
 
-static void what_is_no_file_is_void(void **state)
+static void a_directory_in_place_of_a_snapshot_is_ignored(void **state)
 {
 	struct snapshot_place p = make_place();
 	char path[600];
@@ -288,7 +288,7 @@ static void what_is_no_file_is_void(void **state)
 
 /* ---- Failures and power loss. */
 
-static void a_failed_call_leaves_the_one_before(void **state)
+static void a_failed_save_keeps_the_previous_snapshot(void **state)
 {
 	unsigned n = 1;
 
@@ -341,7 +341,7 @@ static bool is_mapped(const char *path)
 	return strcmp(path, "ctl") == 0 || strcmp(path, "index/active") == 0;
 }
 
-static void after_a_power_loss_there_is_one_that_is_right_or_none(void **state)
+static void after_a_power_loss_a_snapshot_is_correct_or_absent(void **state)
 {
 	struct snapshot_place p = make_place();
 	struct record_setup setup = {.root = p.store, .mapped = is_mapped};
@@ -365,7 +365,7 @@ static void after_a_power_loss_there_is_one_that_is_right_or_none(void **state)
 	close_place(&p);
 }
 
-/* ---- All of them. */
+/* ---- Listing and removing. */
 
 struct seen_snapshot {
 	unsigned sound, other;
@@ -393,7 +393,7 @@ static int see(const struct snapshot_info *info, void *arg, struct err *e)
 	return 0;
 }
 
-static void they_can_be_listed_and_removed(void **state)
+static void snapshots_can_be_listed_and_removed(void **state)
 {
 	struct snapshot_place p = make_place();
 	struct seen_snapshot seen = {0};
@@ -420,7 +420,7 @@ static void they_can_be_listed_and_removed(void **state)
 	close_place(&p);
 }
 
-/* ---- What else commands ask of the store. */
+/* ---- Other store functions that `evlog handle` uses. */
 
 static void an_event_is_found_by_its_id(void **state)
 {
@@ -440,7 +440,7 @@ static void an_event_is_found_by_its_id(void **state)
 	close_place(&p);
 }
 
-static void what_somebody_wrote_who_died_can_be_synced(void **state)
+static void unsynced_events_of_a_dead_writer_can_be_synced(void **state)
 {
 	struct snapshot_place p = make_place();
 	uint64_t before = evlog_durable(p.s);
@@ -457,19 +457,19 @@ static void what_somebody_wrote_who_died_can_be_synced(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_state_comes_back_with_its_version),
-	    cmocka_unit_test(a_state_is_of_one_stream_one_program_and_one_first_event),
+	    cmocka_unit_test(a_state_is_loaded_with_its_version),
+	    cmocka_unit_test(a_snapshot_applies_only_to_its_stream_program_and_first_event),
 	    cmocka_unit_test(a_state_that_is_too_new_is_not_used),
 	    cmocka_unit_test(a_state_over_the_limit_is_not_kept),
-	    cmocka_unit_test(another_log_makes_it_void),
-	    cmocka_unit_test(a_file_of_another_store_is_void),
-	    cmocka_unit_test(a_file_with_any_bit_flipped_is_void),
-	    cmocka_unit_test(what_is_no_file_is_void),
-	    cmocka_unit_test(a_failed_call_leaves_the_one_before),
-	    cmocka_unit_test(after_a_power_loss_there_is_one_that_is_right_or_none),
-	    cmocka_unit_test(they_can_be_listed_and_removed),
+	    cmocka_unit_test(a_snapshot_is_ignored_after_the_log_has_diverged),
+	    cmocka_unit_test(a_snapshot_of_another_store_is_ignored),
+	    cmocka_unit_test(a_snapshot_with_any_bit_flipped_is_ignored),
+	    cmocka_unit_test(a_directory_in_place_of_a_snapshot_is_ignored),
+	    cmocka_unit_test(a_failed_save_keeps_the_previous_snapshot),
+	    cmocka_unit_test(after_a_power_loss_a_snapshot_is_correct_or_absent),
+	    cmocka_unit_test(snapshots_can_be_listed_and_removed),
 	    cmocka_unit_test(an_event_is_found_by_its_id),
-	    cmocka_unit_test(what_somebody_wrote_who_died_can_be_synced),
+	    cmocka_unit_test(unsynced_events_of_a_dead_writer_can_be_synced),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,6 @@
-/* What recovery takes for torn, what for damage; and that ctl and index never overrule the log. */
+/*
+ * Tests how recovery tells a torn tail from damage, and that ctl and index never override the log.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -33,7 +35,10 @@ static void zero(int fd, size_t from, size_t to)
 	assert_int_equal(pwrite(fd, zeros, to - from, (off_t)from), to - from);
 }
 
-/* Up to eight sectors of unsynced commits; of the first one only what lies behind the synced. */
+/*
+ * Writes two synced commits, which end at *durable, and then up to eight sectors of unsynced
+ * commits. The first of those sectors also holds synced data.
+ */
 static struct model begin_unsynced(size_t *durable)
 {
 	struct model m = model_begin();
@@ -51,7 +56,7 @@ static struct model begin_unsynced(size_t *durable)
 	return m;
 }
 
-/* Commits whose bytes are all there before the first hole are kept. */
+/* Returns the last sequence of the commits that end before the first hole, which must survive. */
 static uint64_t kept_before(const struct model *m, size_t hole)
 {
 	uint64_t seq = 0;
@@ -61,7 +66,7 @@ static uint64_t kept_before(const struct model *m, size_t hole)
 	return seq;
 }
 
-static void any_set_of_sectors_lost_behind_the_last_sync_is_a_torn_tail(void **state)
+static void losing_any_sectors_after_the_last_sync_is_a_torn_tail(void **state)
 {
 	size_t durable, size, sectors;
 	struct model m = begin_unsynced(&durable);
@@ -100,7 +105,7 @@ static void any_set_of_sectors_lost_behind_the_last_sync_is_a_torn_tail(void **s
 	model_end(&m);
 }
 
-static void the_same_hole_in_what_was_known_to_be_durable_is_damage(void **state)
+static void a_hole_in_synced_data_is_damage(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -133,7 +138,7 @@ static void the_same_hole_in_what_was_known_to_be_durable_is_damage(void **state
 	model_end(&m);
 }
 
-static void a_segment_that_begins_with_a_lost_event_is_repaired_in_order(void **state)
+static void repair_keeps_the_order_if_the_first_event_of_a_segment_is_lost(void **state)
 {
 	struct model m = model_small();
 	struct evlog *s;
@@ -153,7 +158,7 @@ static void a_segment_that_begins_with_a_lost_event_is_repaired_in_order(void **
 	model_end(&m);
 }
 
-/* --- what is disposable --- */
+/* --- ctl and the index, which can be rebuilt from the log --- */
 
 enum spoil { DELETE, ZERO, GARBAGE, HALF, DOUBLE, SPOILS };
 
@@ -175,7 +180,7 @@ static void spoil_file(const char *path, enum spoil how)
 		assert_int_equal(unlink(path), 0);
 }
 
-/* Names of ctl and all index files, below the store. */
+/* Lists the paths of ctl and all index files, relative to the store. */
 static size_t list_disposable(struct model *m, char names[16][80])
 {
 	char path[400];
@@ -193,8 +198,8 @@ static size_t list_disposable(struct model *m, char names[16][80])
 	return n;
 }
 
-/* In place, so that ctl's marks of the log still hold. */
-static void a_spoiled_file_that_is_disposable_changes_nothing(void **state)
+/* The files are corrupted in place, so that ctl's record of the log file stays valid. */
+static void a_corrupt_ctl_or_index_file_changes_no_result(void **state)
 {
 	struct model m = model_small();
 	char names[16][80];
@@ -214,7 +219,7 @@ static void a_spoiled_file_that_is_disposable_changes_nothing(void **state)
 			s = model_open(&m, m.from);
 			if (evlog_check_store(s, &m.acks, CHECK_ALL, &m.e) < 0)
 				fail_msg("%s, %d: %s", names[i], how, m.e.msg);
-			/* ids of both segments are still known */
+			/* The ids in both segments are still recognized. */
 			assert_int_equal(check_append(s, "b=0*99", NULL, &m.e), -1);
 			assert_int_equal(m.e.code, EVLOG_ID_REUSED);
 			assert_int_equal(check_append(s, "c=1*99", NULL, &m.e), -1);
@@ -225,7 +230,7 @@ static void a_spoiled_file_that_is_disposable_changes_nothing(void **state)
 	model_end(&m);
 }
 
-/* Into the file that is there, if it is. */
+/* Copies a file, and overwrites an existing destination in place. */
 static void copy_over(const char *from, const char *to)
 {
 	struct buf b = {0};
@@ -238,8 +243,8 @@ static void copy_over(const char *from, const char *to)
 	buf_done(&b);
 }
 
-/* Files of an earlier moment of the same store, as a bad restore leaves them. */
-static void files_of_an_earlier_time_do_not_overrule_the_log(void **state)
+/* A faulty restore can leave ctl and index files from an earlier state of the same store. */
+static void outdated_ctl_and_index_files_do_not_override_the_log(void **state)
 {
 	struct model m = model_small();
 	char names[16][80];
@@ -274,7 +279,7 @@ static void files_of_an_earlier_time_do_not_overrule_the_log(void **state)
 	model_end(&m);
 }
 
-static void recorded_times_never_decrease_over_a_roll_and_a_reboot(void **state)
+static void recorded_times_never_decrease_across_a_rollover_and_a_reboot(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -284,7 +289,7 @@ static void recorded_times_never_decrease_over_a_roll_and_a_reboot(void **state)
 
 	(void)state;
 	model_put(&m, s, "a=0 a=1*15900", true);
-	/* rolls, and is cut off again: the new segment is empty */
+	/* This starts a new segment, which is then truncated so that it has no events. */
 	model_put(&m, s, "a=2", true);
 	evlog_close(s);
 	snprintf(path, sizeof(path), "%s/" MODEL_LOG, m.from);
@@ -345,7 +350,7 @@ static void touch_log(struct model *m)
 	assert_int_equal(utimensat(AT_FDCWD, path, NULL, 0), 0);
 }
 
-/* how: 0 as it is, 1 the log's time changed, so that recovery runs; 2 ctl is gone too. */
+/* With how 1, the log's mtime changes so that recovery runs. With how 2, ctl is also removed. */
 static void fail_a_sync(int how, bool all_syncs)
 {
 	struct model m = model_begin();
@@ -389,7 +394,7 @@ static void a_failed_sync_stops_writers_until_repair(void **state)
 	fail_a_sync(2, false);
 }
 
-static void a_failed_sync_is_remembered_also_when_its_file_cannot_be_written(void **state)
+static void a_failed_sync_is_remembered_even_if_the_poison_file_cannot_be_synced(void **state)
 {
 	(void)state;
 	fail_a_sync(0, true);
@@ -399,14 +404,14 @@ static void a_failed_sync_is_remembered_also_when_its_file_cannot_be_written(voi
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(any_set_of_sectors_lost_behind_the_last_sync_is_a_torn_tail),
-	    cmocka_unit_test(the_same_hole_in_what_was_known_to_be_durable_is_damage),
-	    cmocka_unit_test(a_segment_that_begins_with_a_lost_event_is_repaired_in_order),
-	    cmocka_unit_test(a_spoiled_file_that_is_disposable_changes_nothing),
-	    cmocka_unit_test(files_of_an_earlier_time_do_not_overrule_the_log),
-	    cmocka_unit_test(recorded_times_never_decrease_over_a_roll_and_a_reboot),
+	    cmocka_unit_test(losing_any_sectors_after_the_last_sync_is_a_torn_tail),
+	    cmocka_unit_test(a_hole_in_synced_data_is_damage),
+	    cmocka_unit_test(repair_keeps_the_order_if_the_first_event_of_a_segment_is_lost),
+	    cmocka_unit_test(a_corrupt_ctl_or_index_file_changes_no_result),
+	    cmocka_unit_test(outdated_ctl_and_index_files_do_not_override_the_log),
+	    cmocka_unit_test(recorded_times_never_decrease_across_a_rollover_and_a_reboot),
 	    cmocka_unit_test(a_failed_sync_stops_writers_until_repair),
-	    cmocka_unit_test(a_failed_sync_is_remembered_also_when_its_file_cannot_be_written),
+	    cmocka_unit_test(a_failed_sync_is_remembered_even_if_the_poison_file_cannot_be_synced),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* turn: one has it, the others wait, and nobody for ever. */
+/* Tests the retry lock (the "turn"): it has one holder, and every wait for it has a timeout. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +17,7 @@
 #include "os/clock.h"
 #include "tmp_dir.h"
 
-#define LONG_MS 600000 /* no test waits for it */
+#define LONG_MS 600000 /* a timeout that no test reaches */
 
 static const struct span stream = {"cart-9", 6};
 
@@ -49,7 +49,7 @@ static void close_two(struct two *t)
 	tmp_dir_free(t->dir);
 }
 
-static void while_nobody_has_the_turn_all_pass(void **state)
+static void a_free_retry_lock_blocks_no_handler(void **state)
 {
 	struct two t = open_two();
 	struct err e;
@@ -62,7 +62,7 @@ static void while_nobody_has_the_turn_all_pass(void **state)
 	close_two(&t);
 }
 
-static void who_has_the_turn_keeps_the_others_back(void **state)
+static void a_held_retry_lock_blocks_other_handlers(void **state)
 {
 	struct two t = open_two();
 	struct err e;
@@ -73,7 +73,7 @@ static void who_has_the_turn_keeps_the_others_back(void **state)
 	assert_int_equal(retry_lock_wait_free(&t.turn_b, 0, &e), 0);
 	assert_int_equal(retry_lock_acquire(&t.turn_b, 0, &e), 0);
 	assert_false(t.turn_b.held);
-	/* The holder itself goes on, and may take what it has. */
+	/* The holder itself is not blocked, and may acquire the lock again. */
 	assert_int_equal(retry_lock_wait_free(&t.turn_a, 0, &e), 1);
 	assert_int_equal(retry_lock_acquire(&t.turn_a, 0, &e), 1);
 	retry_lock_release(&t.turn_a);
@@ -98,7 +98,7 @@ static void a_wait_ends_at_its_timeout(void **state)
 	close_two(&t);
 }
 
-static void another_stream_has_a_turn_of_its_own(void **state)
+static void each_stream_has_its_own_retry_lock(void **state)
 {
 	struct two t = open_two();
 	struct err e;
@@ -110,7 +110,7 @@ static void another_stream_has_a_turn_of_its_own(void **state)
 	close_two(&t);
 }
 
-static void who_just_appends_does_not_wait(void **state)
+static void a_plain_append_ignores_the_retry_lock(void **state)
 {
 	struct two t = open_two();
 	struct err e;
@@ -123,7 +123,7 @@ static void who_just_appends_does_not_wait(void **state)
 	close_two(&t);
 }
 
-static void the_turn_of_one_that_is_killed_is_free(void **state)
+static void the_retry_lock_of_a_killed_process_is_released(void **state)
 {
 	struct two t = open_two();
 	struct err e;
@@ -159,12 +159,12 @@ static void the_turn_of_one_that_is_killed_is_free(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(while_nobody_has_the_turn_all_pass),
-	    cmocka_unit_test(who_has_the_turn_keeps_the_others_back),
+	    cmocka_unit_test(a_free_retry_lock_blocks_no_handler),
+	    cmocka_unit_test(a_held_retry_lock_blocks_other_handlers),
 	    cmocka_unit_test(a_wait_ends_at_its_timeout),
-	    cmocka_unit_test(another_stream_has_a_turn_of_its_own),
-	    cmocka_unit_test(who_just_appends_does_not_wait),
-	    cmocka_unit_test(the_turn_of_one_that_is_killed_is_free),
+	    cmocka_unit_test(each_stream_has_its_own_retry_lock),
+	    cmocka_unit_test(a_plain_append_ignores_the_retry_lock),
+	    cmocka_unit_test(the_retry_lock_of_a_killed_process_is_released),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* model: the version that a writer expects of a stream, as a caller writes it. */
+/* Tests the parsing of expected versions, as given to -x. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -17,7 +17,7 @@ static void put_lint_finding(const struct jq_lint_finding *found, void *arg)
 	buf_printf(arg, "%u:%.*s ", found->line, (int)found->word.len, found->word.p);
 }
 
-/* "LINE:WORD " for each place. */
+/* `want` has "LINE:WORD " for each finding. */
 static void assert_lint_findings(const char *program, const char *want)
 {
 	struct buf got = {0};
@@ -39,7 +39,7 @@ static void good_programs_pass(void **state)
 	assert_lint_findings(".[\"a\"] = .b | select(.c != 3 and .d <= 4 and .e >= 5)", "");
 }
 
-static void slow_words_are_seen_with_their_lines(void **state)
+static void slow_constructs_are_reported_with_their_lines(void **state)
 {
 	(void)state;
 	assert_lint_findings(".a += 1", "1:+= ");
@@ -50,14 +50,14 @@ static void slow_words_are_seen_with_their_lines(void **state)
 	assert_lint_findings("..", "1:.. ");
 }
 
-static void what_does_not_come_from_the_event_is_seen(void **state)
+static void inputs_other_than_the_event_are_reported(void **state)
 {
 	(void)state;
 	assert_lint_findings("now, $ENV.HOME, env.HOME, input, inputs, halt",
 	                     "1:now 1:$ENV 1:env 1:input 1:inputs 1:halt ");
 }
 
-static void a_word_that_only_looks_like_one_is_let_through(void **state)
+static void fields_strings_and_definitions_named_like_builtins_are_not_reported(void **state)
 {
 	(void)state;
 	assert_lint_findings(".now, .data.input, $now, {now: 1, input: .x}", "");
@@ -66,7 +66,7 @@ static void a_word_that_only_looks_like_one_is_let_through(void **state)
 	assert_lint_findings("unique_key, nowhere, env_name", "");
 }
 
-static void the_inside_of_an_interpolation_is_looked_at(void **state)
+static void string_interpolations_are_checked(void **state)
 {
 	(void)state;
 	assert_lint_findings("\"a\\(now)b\"", "1:now ");
@@ -77,7 +77,7 @@ static void the_inside_of_an_interpolation_is_looked_at(void **state)
 	assert_lint_findings("\"a", "");
 }
 
-static void values_in_the_text_of_sql_are_seen(void **state)
+static void values_interpolated_into_sql_are_reported(void **state)
 {
 	(void)state;
 	assert_lint_findings("{sql: \"DELETE FROM t WHERE a=?\", args: [.a + 1]}", "");
@@ -88,7 +88,7 @@ static void values_in_the_text_of_sql_are_seen(void **state)
 	assert_lint_findings("{msql: \"\\(.a)\"}", "");
 }
 
-static void imports_are_seen_at_the_start_only(void **state)
+static void imports_are_detected_only_at_the_start(void **state)
 {
 	static const char *const with[] = {"import \"a\" as a; .", "# x\n\n include \"b\"; .",
 	                                   "module {}; ."};
@@ -106,12 +106,12 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(good_programs_pass),
-	    cmocka_unit_test(slow_words_are_seen_with_their_lines),
-	    cmocka_unit_test(what_does_not_come_from_the_event_is_seen),
-	    cmocka_unit_test(a_word_that_only_looks_like_one_is_let_through),
-	    cmocka_unit_test(the_inside_of_an_interpolation_is_looked_at),
-	    cmocka_unit_test(values_in_the_text_of_sql_are_seen),
-	    cmocka_unit_test(imports_are_seen_at_the_start_only),
+	    cmocka_unit_test(slow_constructs_are_reported_with_their_lines),
+	    cmocka_unit_test(inputs_other_than_the_event_are_reported),
+	    cmocka_unit_test(fields_strings_and_definitions_named_like_builtins_are_not_reported),
+	    cmocka_unit_test(string_interpolations_are_checked),
+	    cmocka_unit_test(values_interpolated_into_sql_are_reported),
+	    cmocka_unit_test(imports_are_detected_only_at_the_start),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

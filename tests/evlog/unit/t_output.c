@@ -40,7 +40,7 @@ static void expect_text(const struct json_value *v, const char *want)
 	assert_memory_equal(v->p, want, v->len);
 }
 
-static void outputs_come_in_their_order(void **state)
+static void outputs_are_returned_in_order(void **state)
 {
 	struct outputs all;
 	struct output o;
@@ -75,7 +75,7 @@ static void an_event_may_have_no_output(void **state)
 	assert_false(outputs_next(&all, &o));
 }
 
-static void what_is_no_output_is_refused_and_says_why(void **state)
+static void invalid_outputs_are_rejected_with_a_reason(void **state)
 {
 	static const struct {
 		const char *line, *why;
@@ -126,7 +126,7 @@ static void a_nul_in_a_name_is_refused_and_a_backslash_is_not(void **state)
 	begin(&all, "[{\"upsert\":\"t\\\\u0000\",\"key\":{\"k\\\"\\\\\":\"\\u0000\"}}]");
 }
 
-static void sql_is_for_targets_that_have_it(void **state)
+static void sql_is_rejected_for_targets_without_sql(void **state)
 {
 	(void)state;
 	refuse_output(OUTPUT_ACCEPTS_ROWS, "[{\"sql\":\"DELETE FROM t\"}]", "sqlite: targets only");
@@ -162,11 +162,11 @@ static void columns_have_a_limit(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(outputs_come_in_their_order),
+	    cmocka_unit_test(outputs_are_returned_in_order),
 	    cmocka_unit_test(an_event_may_have_no_output),
-	    cmocka_unit_test(what_is_no_output_is_refused_and_says_why),
+	    cmocka_unit_test(invalid_outputs_are_rejected_with_a_reason),
 	    cmocka_unit_test(a_nul_in_a_name_is_refused_and_a_backslash_is_not),
-	    cmocka_unit_test(sql_is_for_targets_that_have_it),
+	    cmocka_unit_test(sql_is_rejected_for_targets_without_sql),
 	    cmocka_unit_test(columns_have_a_limit),
 	};
 

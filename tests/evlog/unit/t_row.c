@@ -40,7 +40,7 @@ static void expect_name(const char *key, const char *want)
 	buf_done(&b);
 }
 
-static void a_name_keeps_what_is_harmless_in_a_file_name(void **state)
+static void safe_characters_are_kept_in_file_names(void **state)
 {
 	(void)state;
 	expect_name("order-42", "order-42");
@@ -49,7 +49,7 @@ static void a_name_keeps_what_is_harmless_in_a_file_name(void **state)
 	expect_name("a:b+c=d~e_f", "a:b+c=d~e_f");
 }
 
-static void what_could_mean_something_else_is_escaped(void **state)
+static void unsafe_characters_are_escaped_in_file_names(void **state)
 {
 	(void)state;
 	expect_name("../../etc/passwd", "%2E.%2F..%2Fetc%2Fpasswd");
@@ -64,7 +64,7 @@ static void what_could_mean_something_else_is_escaped(void **state)
 	expect_name("", "%");
 }
 
-static void a_long_name_is_cut_and_ends_in_a_sum(void **state)
+static void a_long_name_is_truncated_and_ends_in_a_hash(void **state)
 {
 	char key[500];
 	struct buf a = {0};
@@ -81,7 +81,7 @@ static void a_long_name_is_cut_and_ends_in_a_sum(void **state)
 	assert_int_equal(b.len, a.len);
 	assert_memory_equal(a.data + 140, "xxxxxxxxxx%.", 12);
 	assert_memory_not_equal(a.data, b.data, a.len);
-	/* An escape and a character are not cut in the middle. */
+	/* Truncation never splits an escape or a UTF-8 character. */
 	for (size_t shift = 0; shift < 6; shift++) {
 		memset(key, 'x', shift);
 		for (size_t i = shift; i + 1 < sizeof(key); i += 2)
@@ -108,7 +108,7 @@ static void expect_path(const char *line, const char *want)
 	buf_done(&b);
 }
 
-static void a_path_is_table_and_key_values_in_the_order_of_their_columns(void **state)
+static void a_path_has_the_table_and_the_key_values_sorted_by_column(void **state)
 {
 	struct span keys[2] = {{"2", 1}, {"x,y", 3}};
 	struct buf b = {0};
@@ -127,7 +127,7 @@ static void a_path_is_table_and_key_values_in_the_order_of_their_columns(void **
 	buf_done(&b);
 }
 
-/* Short strings over the characters that the escapes are made of. */
+/* The keys are short random strings of the characters that occur in escapes. */
 static void different_keys_have_different_names(void **state)
 {
 	static const char letters[] = "%2F/.,-a\n";
@@ -204,7 +204,7 @@ static void a_new_row_has_its_key_first_and_its_sequence_last(void **state)
 	             "\"}");
 }
 
-static void other_columns_of_a_row_stay_as_and_where_they_are(void **state)
+static void a_merge_keeps_the_values_and_order_of_other_columns(void **state)
 {
 	(void)state;
 	expect_merge(
@@ -212,7 +212,7 @@ static void other_columns_of_a_row_stay_as_and_where_they_are(void **state)
 	    KEY ",\"set\":{\"c\":\"y\",\"d\":true},\"add\":{\"n\":-2,\"m\":4}}]",
 	    "{\"k\":\"a\",\"b\":1,\"c\":\"y\",\"n\":3,\"d\":true,\"m\":4,\"_sequence\":\"" SEQ
 	    "\"}");
-	/* Also when a name is spelled in another way. */
+	/* A column is also matched if its name is escaped differently. */
 	expect_merge("{\"k\":\"a\",\"\xc3\xa9\":1,\"_sequence\":\"3\"}",
 	             KEY ",\"set\":{\"\\u00e9\":2}}]",
 	             "{\"k\":\"a\",\"\xc3\xa9\":2,\"_sequence\":\"" SEQ "\"}");
@@ -248,7 +248,7 @@ static void numbers_are_added_without_loss_up_to_63_bits(void **state)
 	}
 }
 
-static void what_cannot_be_merged_says_why(void **state)
+static void a_failed_merge_reports_the_reason(void **state)
 {
 	static char big[ROW_MAX + 100];
 	int n;
@@ -265,7 +265,7 @@ static void what_cannot_be_merged_says_why(void **state)
 	refuse_merge("", big, "more than 1048576 bytes");
 }
 
-static void what_is_no_row_is_seen(void **state)
+static void invalid_rows_are_rejected(void **state)
 {
 	static const char *const bad[] = {"",
 	                                  "3",
@@ -287,16 +287,16 @@ static void what_is_no_row_is_seen(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_name_keeps_what_is_harmless_in_a_file_name),
-	    cmocka_unit_test(what_could_mean_something_else_is_escaped),
-	    cmocka_unit_test(a_long_name_is_cut_and_ends_in_a_sum),
-	    cmocka_unit_test(a_path_is_table_and_key_values_in_the_order_of_their_columns),
+	    cmocka_unit_test(safe_characters_are_kept_in_file_names),
+	    cmocka_unit_test(unsafe_characters_are_escaped_in_file_names),
+	    cmocka_unit_test(a_long_name_is_truncated_and_ends_in_a_hash),
+	    cmocka_unit_test(a_path_has_the_table_and_the_key_values_sorted_by_column),
 	    cmocka_unit_test(different_keys_have_different_names),
 	    cmocka_unit_test(a_new_row_has_its_key_first_and_its_sequence_last),
-	    cmocka_unit_test(other_columns_of_a_row_stay_as_and_where_they_are),
+	    cmocka_unit_test(a_merge_keeps_the_values_and_order_of_other_columns),
 	    cmocka_unit_test(numbers_are_added_without_loss_up_to_63_bits),
-	    cmocka_unit_test(what_cannot_be_merged_says_why),
-	    cmocka_unit_test(what_is_no_row_is_seen),
+	    cmocka_unit_test(a_failed_merge_reports_the_reason),
+	    cmocka_unit_test(invalid_rows_are_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -71,7 +71,7 @@ static struct checkpoint mark_at(uint64_t seq)
 	    .sequence = seq, .event_ns = 5, .program = "abc", .selector = "order-*"};
 }
 
-/* Apply lines, the last one of which is NULL, as events from `seq` on; result of rowdir_apply(). */
+/* Applies the NULL-terminated lines as events from `seq` on. Returns rowdir_apply()'s result. */
 static int apply(struct fixture *f, uint64_t seq, bool all, const char *const *lines, char *why[8])
 {
 	struct rowdir_event events[8] = {{.seq = 0}};
@@ -134,7 +134,7 @@ static void write_file(const struct fixture *f, const char *name, const char *te
 #define DEL(key)      "[{\"delete\":\"orders\",\"key\":{\"id\":\"" key "\"}}]"
 #define SEQ(n)        ",\"_sequence\":\"0000000000000000000" #n "\"}\n"
 
-static void rows_become_files_and_the_mark_is_kept(void **state)
+static void rows_are_written_as_files_and_the_checkpoint_is_saved(void **state)
 {
 	struct fixture *f = *state;
 
@@ -154,7 +154,7 @@ static void rows_become_files_and_the_mark_is_kept(void **state)
 	assert_string_equal(f->mark.selector, "order-*");
 }
 
-static void a_removed_row_can_come_back(void **state)
+static void a_deleted_row_can_be_created_again(void **state)
 {
 	struct fixture *f = *state;
 
@@ -165,7 +165,7 @@ static void a_removed_row_can_come_back(void **state)
 	expect_file(f, "orders/a.json", NULL);
 }
 
-static void files_are_for_whom_the_mode_says(void **state)
+static void files_have_the_configured_mode(void **state)
 {
 	struct fixture *f = *state;
 	char path[400];
@@ -177,19 +177,21 @@ static void files_are_for_whom_the_mode_says(void **state)
 	assert_int_equal(st.st_mode & 0777, 0644);
 }
 
-static void events_that_a_row_has_seen_do_nothing_to_it(void **state)
+static void events_already_applied_to_a_row_are_skipped(void **state)
 {
 	struct fixture *f = *state;
 
 	apply(f, 1, false, LINES(UP("a", ",\"add\":{\"n\":1}"), UP("a", ",\"add\":{\"n\":1}")),
 	      NULL);
-	/* As when the state was restored from an older copy. */
+	/*
+	 * Apply the same events again, as if the state file had been restored from an older copy.
+	 */
 	apply(f, 1, false,
 	      LINES(UP("a", ",\"add\":{\"n\":1}"), DEL("a"), UP("a", ",\"add\":{\"n\":1}")), NULL);
 	expect_file(f, "orders/a.json", "{\"id\":\"a\",\"n\":3" SEQ(3));
 }
 
-static void poison_undoes_all_of_its_batch(void **state)
+static void a_poison_event_rolls_back_its_whole_batch(void **state)
 {
 	struct fixture *f = *state;
 	char *why[8];
@@ -212,7 +214,7 @@ static void poison_undoes_all_of_its_batch(void **state)
 	assert_int_equal(f->mark.sequence, 1);
 }
 
-static void all_poison_of_a_batch_is_found_when_asked_for(void **state)
+static void all_poison_events_of_a_batch_are_reported_on_request(void **state)
 {
 	struct fixture *f = *state;
 	char *why[8];
@@ -232,8 +234,8 @@ static void all_poison_of_a_batch_is_found_when_asked_for(void **state)
 	expect_file(f, "orders/b.json", NULL);
 }
 
-/* Rows of earlier batches are in memory, or, over a limit, in their files again. */
-static void a_model_is_built_without_its_files_until_it_is_finished(void **state)
+/* During a build, rows stay in memory, and are written to their files early only above a limit. */
+static void a_build_writes_its_row_files_only_when_it_finishes(void **state)
 {
 	struct fixture *f = *state;
 	struct rowdir_config cfg = config();
@@ -286,7 +288,7 @@ static void a_model_has_one_owner(void **state)
 	expect_refusal(f, &cfg, EVLOG_FOREIGN, "of another store");
 }
 
-static void a_directory_with_other_files_is_no_place_for_a_model(void **state)
+static void a_directory_with_unrelated_files_is_rejected(void **state)
 {
 	struct fixture *f = *state;
 	struct rowdir_config cfg = config();
@@ -296,7 +298,7 @@ static void a_directory_with_other_files_is_no_place_for_a_model(void **state)
 	expect_file(f, "precious", "x");
 }
 
-static void damage_is_seen(void **state)
+static void damaged_model_files_are_detected(void **state)
 {
 	struct fixture *f = *state;
 	struct rowdir_config cfg = config();
@@ -315,7 +317,7 @@ static void damage_is_seen(void **state)
 	expect_refusal(f, &cfg, EVLOG_FOREIGN, "another version");
 }
 
-/* ---- Looking at a model. */
+/* ---- Reading a model. */
 
 static void a_row_is_read_by_its_path(void **state)
 {
@@ -341,7 +343,7 @@ static void a_row_is_read_by_its_path(void **state)
 	buf_done(&b);
 }
 
-/* A writer that was killed between its state and its files. */
+/* This simulates a writer that was killed after writing the state, but before the row files. */
 static void rows_of_a_pending_batch_are_read_from_the_state_and_completed(void **state)
 {
 	struct fixture *f = *state;
@@ -384,16 +386,16 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
-	    T(rows_become_files_and_the_mark_is_kept),
-	    T(a_removed_row_can_come_back),
-	    T(files_are_for_whom_the_mode_says),
-	    T(events_that_a_row_has_seen_do_nothing_to_it),
-	    T(poison_undoes_all_of_its_batch),
-	    T(all_poison_of_a_batch_is_found_when_asked_for),
-	    T(a_model_is_built_without_its_files_until_it_is_finished),
+	    T(rows_are_written_as_files_and_the_checkpoint_is_saved),
+	    T(a_deleted_row_can_be_created_again),
+	    T(files_have_the_configured_mode),
+	    T(events_already_applied_to_a_row_are_skipped),
+	    T(a_poison_event_rolls_back_its_whole_batch),
+	    T(all_poison_events_of_a_batch_are_reported_on_request),
+	    T(a_build_writes_its_row_files_only_when_it_finishes),
 	    T(a_model_has_one_owner),
-	    T(a_directory_with_other_files_is_no_place_for_a_model),
-	    T(damage_is_seen),
+	    T(a_directory_with_unrelated_files_is_rejected),
+	    T(damaged_model_files_are_detected),
 	    T(a_row_is_read_by_its_path),
 	    T(rows_of_a_pending_batch_are_read_from_the_state_and_completed),
 	};

@@ -1,6 +1,6 @@
 /*
- * A model of files under failing calls and power losses: after each it opens, is just what some
- * prefix of the events makes, no less than what was promised, and goes on.
+ * Tests a file model under I/O errors and power losses. Afterwards it must open, match a prefix of
+ * the events that includes all acknowledged batches, and accept further batches.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,7 +24,7 @@
 
 #define EVENTS 40
 
-/* What matters is that a sync is called for, not that the disk is waited for. */
+/* The tests only need to record the sync calls, so this skips the slow real sync. */
 static int no_sync(int fd)
 {
 	(void)fd;
@@ -39,7 +39,7 @@ static struct io fast_io(void)
 	return io;
 }
 
-/* Open, check, and go on in batches of another size up to `end`; check again. */
+/* Opens and checks the model, applies the events up to `end` one by one, and checks it again. */
 static int check_and_go_on(const char *path, uint64_t at_least, uint64_t end, struct err *e)
 {
 	struct io io = fast_io();
@@ -60,7 +60,7 @@ static int check_and_go_on(const char *path, uint64_t at_least, uint64_t end, st
 	return r < 0 ? -1 : rowdir_model_check(path, end, e);
 }
 
-/* The batches of a run; the last sequence that was promised. */
+/* Applies a series of batches, and returns the last acknowledged sequence. */
 static uint64_t run(const char *path, const struct io *io, struct record_io *record, struct err *e)
 {
 	static const uint64_t steps[] = {3, 11, 1, 15, 2, 8};
@@ -79,7 +79,7 @@ static uint64_t run(const char *path, const struct io *io, struct record_io *rec
 	return promised;
 }
 
-static void any_call_may_fail(void **state)
+static void the_model_survives_a_failure_of_any_call(void **state)
 {
 	struct io base = fast_io();
 	unsigned n = 1;
@@ -153,7 +153,7 @@ static void a_power_loss_at_any_point_leaves_whole_batches(void **state)
 	check_power_losses(false);
 }
 
-static void so_does_one_that_keeps_names_in_any_order(void **state)
+static void a_power_loss_with_reordered_directory_updates_leaves_whole_batches(void **state)
 {
 	(void)state;
 	check_power_losses(true);
@@ -162,12 +162,12 @@ static void so_does_one_that_keeps_names_in_any_order(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(any_call_may_fail),
+	    cmocka_unit_test(the_model_survives_a_failure_of_any_call),
 	    cmocka_unit_test(a_power_loss_at_any_point_leaves_whole_batches),
-	    cmocka_unit_test(so_does_one_that_keeps_names_in_any_order),
+	    cmocka_unit_test(a_power_loss_with_reordered_directory_updates_leaves_whole_batches),
 	};
 
-	/* No disk is waited for, so there need not be one. */
+	/* The tests never really sync, so a tmpfs is sufficient. */
 	if (access("/dev/shm", W_OK) == 0 && setenv("TMPDIR", "/dev/shm", 1) != 0)
 		return 1;
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -76,7 +76,7 @@ static void outputs_of_one_shape_have_the_same_statements(void **state)
 {
 	static const char *const lines[] = {
 	    "[{\"upsert\":\"t\",\"key\":{\"k\":1},\"set\":{\"a\":1}}]",
-	    "[{\"upsert\":\"t\",\"key\":{\"k\":\"x\"},\"set\":{\"a\":null}}]", /* the same */
+	    "[{\"upsert\":\"t\",\"key\":{\"k\":\"x\"},\"set\":{\"a\":null}}]", /* same shape */
 	    "[{\"upsert\":\"u\",\"key\":{\"k\":1},\"set\":{\"a\":1}}]",
 	    "[{\"delete\":\"t\",\"key\":{\"k\":1}}]",
 	    "[{\"upsert\":\"t\",\"key\":{\"k\":1}}]",
