@@ -1,8 +1,8 @@
 /*
- * bench: what the programs of tests/bench share.
+ * bench: helpers shared by the benchmark programs.
  *
- * They measure and print; a failure ends them with a message and status 1.  Numbers go to stdout
- * or to a file, one line each, for the script beside them to take medians of.
+ * A benchmark prints its results to stdout or to a file, one per line, and a script takes the
+ * medians. On a failure it prints a message and exits with status 1.
  */
 #ifndef SHOAL_TESTS_BENCH_H
 #define SHOAL_TESTS_BENCH_H
@@ -75,7 +75,7 @@ static inline void write_all(int fd, const char *p, size_t n)
 
 extern char **environ;
 
-/* A child process, with pipes of ours to its stdin and from its stdout. */
+/* A child process, with a pipe to its stdin and a pipe from its stdout. */
 struct child {
 	pid_t pid;
 	int to, from;
@@ -95,7 +95,7 @@ static inline void start_child(struct child *c, const char *const argv[])
 	    posix_spawn_file_actions_adddup2(&actions, in[0], STDIN_FILENO) != 0 ||
 	    posix_spawn_file_actions_adddup2(&actions, out[1], STDOUT_FILENO) != 0)
 		die("out of memory");
-	/* posix_spawn(3) changes no word; that its type says otherwise is history. */
+	/* The cast is safe: despite its type, posix_spawn(3) does not modify the arguments. */
 	errno =
 	    posix_spawnp(&c->pid, argv[0], &actions, NULL, (char *const *)(uintptr_t)argv, environ);
 	if (errno != 0)
@@ -115,7 +115,7 @@ static inline int bench_compare(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-/* Sort n times; percentile() then finds the value below which that share of them is. */
+/* Sorts n durations, as percentile() requires. */
 static inline void sort_times(int64_t *v, size_t n)
 {
 	qsort(v, n, sizeof(*v), bench_compare);
@@ -134,14 +134,14 @@ static inline double ms_of(int64_t ns)
 #define BENCH_BLOCK    (256u << 10)
 #define BENCH_LINE_MAX (8u << 20)
 
-/* Lines of stdin; zeroed, and at the end buf_done(&in->buf). */
+/* A line reader for stdin. Zero it first, and free it with buf_done(&in->buf). */
 struct lines {
 	struct buf buf;
 	size_t begin;
 	bool at_end;
 };
 
-/* More bytes behind those that are unread; false: there are none. */
+/* Appends more input to the unread bytes. Returns false when all input is consumed. */
 static inline bool read_lines(struct lines *in)
 {
 	ssize_t n;
@@ -162,10 +162,10 @@ static inline bool read_lines(struct lines *in)
 	return true;
 }
 
-/* The next line without its LF, borrowed until the next call; false at the end. */
+/* Gets the next line without its LF, valid until the next call. Returns false at EOF. */
 static inline bool next_line(struct lines *in, struct span *ret)
 {
-	size_t scanned = 0; /* bytes of the unread ones without LF */
+	size_t scanned = 0; /* unread bytes already searched for an LF */
 
 	do {
 		size_t left = in->buf.len - in->begin;
@@ -182,7 +182,7 @@ static inline bool next_line(struct lines *in, struct span *ret)
 	return false;
 }
 
-/* The value of 16 hex digits or so that looks random but is the same in every run (splitmix64). */
+/* Returns the n-th pseudorandom number for a seed (splitmix64). */
 static inline uint64_t mix(uint64_t seed, uint64_t n)
 {
 	uint64_t x = seed + (n + 1) * 0x9e3779b97f4a7c15;

@@ -1,10 +1,10 @@
 /*
- * bench_floor: the least that a durable append can cost.
+ * bench_floor: measures the minimum cost of a durable append.
  *
- *	bench_floor              nothing: what it takes to start a program
- *	bench_floor FILE         append a line, fdatasync, end
- *	bench_floor FILE COUNT   the same COUNT times: prints p50, p99 and max of line
- *	                         and fdatasync, in microseconds
+ *	bench_floor			does nothing, to measure the cost of starting a program
+ *	bench_floor FILE		appends a line, calls fdatasync and exits
+ *	bench_floor FILE COUNT		does that COUNT times, and prints p50, p99 and the
+ *					maximum of the durations in microseconds
  */
 #include "bench.h"
 

@@ -28,7 +28,7 @@ struct timed_command {
 	int64_t *times_ns;
 	size_t runs;
 	long peak_kib;
-	double user, system; /* seconds of all runs */
+	double user, system; /* total CPU seconds of all runs */
 };
 
 static double seconds_of(struct timeval t)

@@ -1,12 +1,12 @@
 /*
- * http_bare: raftd's stack without what makes it raftd: the same loop, the same HTTP layer, and
- * fdatasync by another thread for all writes that have come meanwhile.  No consensus, no state.
+ * http_bare: a baseline for raftd. It has the same event loop and HTTP layer, and batches writes
+ * into one fdatasync in another thread, but has no consensus and no state machine.
  *
  *	http_bare FILE PORT-FILE
  *
- * A PUT appends its body to FILE (preallocated, written in a circle) and is answered "true" when
- * that is durable; a GET is answered at once with 350 bytes, about what raftd says of a value of
- * 256.  It serves until it is killed.
+ * A PUT appends its body to FILE, a preallocated ring buffer, and gets the reply "true" once the
+ * body is durable. A GET immediately gets 350 bytes, about the size of raftd's reply for a value of
+ * 256 bytes. The server runs until it is killed.
  */
 #include <uv.h>
 
@@ -17,7 +17,7 @@
 #define FILE_SIZE (64u << 20)
 
 struct waiting {
-	struct http_call *call; /* NULL: the client is gone */
+	struct http_call *call; /* NULL if the client has disconnected */
 	struct waiting *next;
 };
 
@@ -28,7 +28,7 @@ struct bare {
 	int fd;
 	off_t at;
 	bool busy;
-	struct buf next, now; /* bodies: that came, and that are written */
+	struct buf next, now; /* bodies of the next and of the current write */
 	struct waiting *wait_next, *wait_now;
 	char entry[350];
 };

@@ -26,7 +26,7 @@ struct lin_cache {
 };
 
 struct lin_config {
-	uint64_t hash; /* of the set alone */
+	uint64_t hash; /* the hash of the set, without the state */
 	struct lin_state state;
 	const uint32_t *missing;
 	uint32_t missing_n;
@@ -35,7 +35,7 @@ struct lin_config {
 
 enum lin_cache_result { LIN_CACHE_NEW, LIN_CACHE_SEEN, LIN_CACHE_FULL };
 
-/* Add the configuration unless it is there.  FULL: over bytes_max, or out of memory. */
+/* Adds the configuration if it is new. Returns LIN_CACHE_FULL above bytes_max or without memory. */
 enum lin_cache_result lin_cache_add(struct lin_cache *c, const struct lin_config *x);
 
 /* Forget all entries, keep the memory. */

@@ -50,9 +50,9 @@ struct history {
 	size_t keys_n;
 	struct span *names; /* the name with the number n is names[n - 1] */
 	size_t names_n;
-	struct lin_op *ops; /* of all keys */
+	struct lin_op *ops; /* the operations of all keys */
 	size_t ops_n;
-	char *text; /* of all names */
+	char *text; /* the storage for all names */
 };
 
 /*

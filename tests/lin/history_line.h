@@ -11,10 +11,13 @@
 #include "base/span.h"
 #include "model.h"
 
-/* The places in an operation where a name stands. */
+/* The fields of an operation that can hold a name. */
 enum history_place { HISTORY_VALUE, HISTORY_EXPECT, HISTORY_OWNER, HISTORY_CLIENT, HISTORY_KEY };
 
-/* A name in text.data[at..at + name.len), of ops[op]; name.p is set when the text is complete. */
+/*
+ * A use of a name in ops[op]. The name starts at text.data[at]. name.p is set only when the text
+ * is complete.
+ */
 struct history_use {
 	size_t at;
 	struct span name;

@@ -107,7 +107,7 @@ void history_put_op(struct buf *to, const struct history *names, struct span key
 	buf_add_str(to, "}\n");
 }
 
-/* 10 .. 20  client "1": put "7" */
+/* Appends an operation in the form: 10 .. 20 client "1": put "7" */
 static void tell_op(struct buf *to, const struct history *names, const struct lin_op *op)
 {
 	buf_printf(to, "%10" PRIu64 " .. ", op->call_ns);

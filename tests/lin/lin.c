@@ -7,8 +7,8 @@
 #include "cache.h"
 
 /*
- * An operation's number is its place in the order of calls.  A node of the list is a call (the
- * number), a return (ops_n + the number), or the list's one end, END(l).
+ * Operations are numbered in the order of their calls. A list node is a call (the number), a return
+ * (ops_n + the number), or the sentinel END(l).
  */
 #define END(l) ((uint32_t)(2 * (l)->ops_n))
 
@@ -31,26 +31,26 @@ struct lin {
 
 	/* Each array is allocated separately, with capacity for `room` operations. */
 	size_t room;
-	struct lin_item *items; /* 2 room */
-	uint32_t *next;         /* 2 room + 1 */
-	uint32_t *prev;         /* 2 room + 1 */
+	struct lin_item *items; /* 2 * room elements */
+	uint32_t *next;         /* 2 * room + 1 elements */
+	uint32_t *prev;         /* 2 * room + 1 elements */
 	uint32_t *index;        /* number -> index of ops */
 	uint32_t *number;       /* index of ops -> number */
 	uint32_t *missing;      /* for struct lin_config */
-	uint32_t *order;        /* the longest so far, as indexes of ops */
+	uint32_t *order;        /* the longest order so far, as indexes of ops */
 	struct placed *placed;  /* a stack */
 
-	/* The search under way. */
+	/* The state of the current search. */
 	const struct lin_op *ops;
 	size_t ops_n; /* without reads of unknown outcome */
 	struct lin_state state;
-	uint64_t hash; /* of the set of operations placed */
-	uint32_t top;  /* the greatest number placed, when any is */
+	uint64_t hash; /* the hash of the set of placed operations */
+	uint32_t top;  /* the greatest placed number, if placed_n > 0 */
 	size_t placed_n;
 	size_t owed; /* operations with a reply that are not placed yet */
 	uint64_t steps;
 
-	size_t best_owed; /* of the longest order so far */
+	size_t best_owed; /* `owed` for the longest order so far */
 	size_t best_n;
 	size_t best_valid; /* the length of the prefix of placed[] that is in order[] */
 	uint32_t best_stuck;
@@ -117,7 +117,7 @@ static int make_room(struct lin *l, size_t n)
 	return 0;
 }
 
-/* By time; calls before returns of the same time, so that such operations overlap. */
+/* Sorts by time. At equal times calls come first, so that such operations overlap. */
 static int compare_items(const void *va, const void *vb)
 {
 	const struct lin_item *a = va, *b = vb;

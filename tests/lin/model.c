@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-/* The version becomes n, which has to be above the floor; LIN_ANY leaves it open. */
+/* Sets the version to n, or to unknown for LIN_ANY. Returns false if n is not above the floor. */
 static bool set_version(struct lin_state *s, uint64_t n)
 {
 	if (n != LIN_ANY && n <= s->floor)
@@ -81,7 +81,7 @@ static bool step_delete_version(const struct lin_op *op, struct lin_state *s)
 	return (s->value == LIN_NONE || version_may_be(s, op->expect)) && step_delete(op, s);
 }
 
-/* The part that acquire, release and drop share. */
+/* Sets the owner, and writes the value if there is one, for acquire, release and drop. */
 static bool hand_over(const struct lin_op *op, struct lin_state *s, uint64_t to)
 {
 	s->owner = to;

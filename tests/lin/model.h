@@ -28,9 +28,9 @@ enum lin_kind {
 	LIN_GET,            /* returns value, version and owner, each LIN_ANY if unknown */
 	LIN_PUT,            /* writes value */
 	LIN_CAS,            /* if the key's value is `expect` (LIN_NONE: absent), writes value */
-	LIN_CAS_VERSION,    /* the same with its version (0: absent) */
-	LIN_DELETE,         /* no value, no owner; LIN_NO says that it was absent */
-	LIN_DELETE_VERSION, /* if the version is `expect`; LIN_OK also when it was absent */
+	LIN_CAS_VERSION,    /* the same, but compares the version (0: absent) */
+	LIN_DELETE,         /* clears value and owner; LIN_NO means the key was absent */
+	LIN_DELETE_VERSION, /* deletes if the version is `expect`; also LIN_OK if absent */
 	LIN_ACQUIRE,        /* if `owner` or nobody owns it: owner = op->owner, writes value */
 	LIN_RELEASE,        /* if `owner` owns it: no owner, writes value */
 	LIN_DROP,           /* a session ends: like release, but also fits a non-owner */
@@ -51,7 +51,7 @@ struct lin_op {
 	uint64_t call_ns;
 	uint64_t ret_ns;  /* >= call_ns; not looked at when the result is LIN_UNKNOWN */
 	uint64_t value;   /* the value written, or the value that a get returned */
-	uint64_t expect;  /* of a compare */
+	uint64_t expect;  /* the value or version that a compare expects */
 	uint64_t version; /* the version in the reply, or LIN_ANY */
 	uint64_t owner;   /* the acquiring or releasing session, or the owner that a get saw */
 	uint64_t client;
@@ -61,7 +61,7 @@ struct lin_op {
 
 struct lin_state {
 	uint64_t value;
-	uint64_t version; /* 0 of an absent key; LIN_ANY: not known, but above floor */
+	uint64_t version; /* 0 if the key is absent; LIN_ANY if unknown, but above floor */
 	uint64_t floor;   /* later versions must exceed it; 0 if the version is known */
 	uint64_t owner;
 };
@@ -82,7 +82,7 @@ static inline struct lin_op lin_op(enum lin_kind kind, uint64_t client, uint64_t
 	};
 }
 
-/* A key that nobody has written: absent, version 0, no owner. */
+/* Returns the state of a key that was never written: absent, version 0, no owner. */
 static inline struct lin_state lin_absent(void)
 {
 	return (struct lin_state){.value = LIN_NONE, .version = 0, .floor = 0, .owner = LIN_NONE};

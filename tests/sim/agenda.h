@@ -12,8 +12,8 @@
 #include <stdint.h>
 
 struct happening {
-	uint64_t at;   /* ns of the world's time */
-	uint64_t turn; /* set by agenda_push() */
+	uint64_t at;   /* simulated time in ns */
+	uint64_t turn; /* breaks ties in time; set by agenda_push() */
 	uint32_t kind;
 	uint32_t slot; /* the node or client that the event is for */
 	uint64_t life; /* the node's incarnation; events for an earlier one are ignored */

@@ -31,7 +31,7 @@ struct chart_line {
 struct chart {
 	struct chart_line *lines;
 	uint64_t count; /* all lines added, including overwritten lines */
-	FILE *follow;   /* print each line at once; or NULL */
+	FILE *follow;   /* if not NULL, each line is printed here immediately */
 	uint64_t last;  /* the number of lines that chart_print() prints */
 };
 

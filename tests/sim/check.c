@@ -108,7 +108,7 @@ static void count_promoted(struct world *w, const struct raft_conf *before,
 static void commit_conf(struct world *w, const struct sim_node *n, uint64_t index)
 {
 	struct check *c = &w->check;
-	size_t cap = c->conf_committed_count; /* grows by one; it is short */
+	size_t cap = c->conf_committed_count; /* the list is short, so it grows by one */
 
 	for (unsigned i = n->check.conf_count; i-- > 0;) {
 		const struct check_conf *conf = &c->confs[n->check.confs[i]];
@@ -199,7 +199,7 @@ static void check_commit(struct world *w, struct sim_node *n, const struct raft_
 		const struct check_mark *m = marks_at(&cn->log, i);
 
 		if (m == NULL)
-			continue; /* below its snapshot */
+			continue; /* The entry is covered by the node's snapshot. */
 		if (i > c->commit) {
 			c->committed[i] =
 			    (struct committed){.mark = *m, .term = cn->term, .at = w->now};

@@ -19,7 +19,7 @@
 struct world;
 struct sim_node;
 
-/* An entry's term, and a hash of it and of all before it. */
+/* An entry's term, and a cumulative hash of the log up to that entry. */
 struct check_mark {
 	uint64_t term;
 	uint64_t hash;
@@ -50,7 +50,7 @@ struct check_conf {
 	struct raft_conf conf;
 };
 
-#define CHECK_CONFS_MAX 64 /* in one node's log at once */
+#define CHECK_CONFS_MAX 64 /* the maximum number of configurations in a node's log */
 
 struct check_node {
 	struct marks log, disk;
@@ -78,8 +78,8 @@ struct committed {
 struct check_session {
 	bool made, alive;
 	uint64_t ttl_ns;
-	uint64_t renewed_ns; /* cluster clock */
-	uint64_t acked_at;   /* the world's time at which an acknowledged renewal was sent */
+	uint64_t renewed_ns; /* the last renewal, on the cluster clock */
+	uint64_t acked_at;   /* the simulated time at which an acknowledged renewal was sent */
 };
 
 struct check_seen {
@@ -92,13 +92,13 @@ struct check_seen {
 #define CHECK_SESSIONS 4096
 
 struct check {
-	uint64_t *leader_of; /* by term; 0: none was seen */
+	uint64_t *leader_of; /* the leader of each term, or 0 if none was seen */
 	size_t terms;
-	struct committed *committed; /* by index; [0] is before the first */
+	struct committed *committed; /* by log index; [0] is a placeholder before the first entry */
 	uint64_t commit;             /* the highest commit index of any node */
 	size_t committed_cap;
 	uint64_t applied; /* the highest index that any node has applied */
-	uint32_t *heads;  /* by index, into seen */
+	uint32_t *heads;  /* for each log index, its first record in `seen` */
 	size_t heads_cap;
 	struct check_seen *seen;
 	uint32_t seen_count, seen_cap;
@@ -107,8 +107,8 @@ struct check {
 	uint32_t *conf_committed; /* positions in `confs`, in commit order */
 	uint32_t conf_committed_count;
 	struct check_session *sessions;
-	uint64_t session_count; /* alive */
-	uint64_t session_last;  /* the highest number */
+	uint64_t session_count; /* the number of live sessions */
+	uint64_t session_last;  /* the highest session number */
 	uint64_t fence[CHECK_KEYS];
 	uint64_t *once[CHECK_CLIENTS]; /* by client and number: the index at which it was applied */
 	size_t once_cap[CHECK_CLIENTS];
@@ -140,7 +140,7 @@ void marks_cut(struct marks *m, uint64_t from);
 void marks_push(struct marks *m, struct check_mark at);
 struct check_mark mark_entry(struct check_mark before, const struct raft_entry *entry);
 
-/* Log matching: one (index, term) has one hash. */
+/* Checks the Log Matching property: entries with the same index and term have the same hash. */
 void check_seen(struct world *w, const struct sim_node *n, uint64_t index, struct check_mark m);
 /* Returns the position of an entry's configuration in check.confs, and adds it if it is new. */
 uint32_t check_conf_number(struct world *w, const struct raft_entry *entry);

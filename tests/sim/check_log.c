@@ -145,7 +145,7 @@ static struct check_mark take_reset(struct world *w, struct sim_node *n, struct 
 	return at->mark;
 }
 
-/* A leader changes members only once it has committed in its term. */
+/* Checks that a leader changes the membership only after it has committed an entry in its term. */
 static void check_change(struct world *w, const struct sim_node *n, const struct raft_output *out)
 {
 	const struct check_mark *at = marks_at(&n->check.log, out->commit);

@@ -206,7 +206,7 @@ static void refuse(struct world *w, const struct sim_node *n, const struct happe
 		   .op = op, .outcome = OUTCOME_REFUSED, .leader = n->check.leader});
 }
 
-/* The context of a read: the client, the key and the operation. */
+/* Packs the client, the key and the operation into the context of a read. */
 static uint64_t read_context(const struct request *r, unsigned client)
 {
 	return r->op << 16 | (uint64_t)r->key << 8 | client;

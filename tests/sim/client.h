@@ -38,7 +38,7 @@ struct client_history {
 
 struct sim_client {
 	unsigned place;
-	uint64_t name; /* in the history: a new one after each unknown outcome */
+	uint64_t name; /* its id in the history; changes after an unknown outcome */
 	uint64_t op;   /* the number of the current operation, or 0 */
 	enum op_kind kind;
 	unsigned key, key2; /* indexes of histories; the locks follow the keys */
@@ -49,7 +49,7 @@ struct sim_client {
 	bool may_be_done; /* an earlier attempt got no reply */
 	uint64_t guess;   /* the id of the presumed leader */
 	struct buf command;
-	uint64_t versions[KEYS];                   /* as read last */
+	uint64_t versions[KEYS];                   /* the version last read of each key */
 	uint64_t session, session_ttl_ns, renewed; /* session is 0 without a session */
 	uint64_t ending;                           /* the session last requested */
 	int lock;                                  /* the key of the held lock, or -1 */
@@ -62,7 +62,7 @@ struct clients {
 	unsigned count;
 	struct client_history history[KEYS + LOCKS];
 	uint64_t next_op, next_value, next_session, next_once, next_name;
-	unsigned last_key; /* of the last write that was done */
+	unsigned last_key; /* the key of the last completed write */
 	bool stop;
 	size_t pad; /* the maximum padding after the number in a value */
 };
@@ -70,7 +70,7 @@ struct clients {
 /* A request from a client to a node. */
 struct request {
 	uint64_t op;
-	uint64_t node; /* its id */
+	uint64_t node; /* the id of the destination node */
 	bool reads, stale;
 	unsigned key;
 	size_t len;
@@ -86,10 +86,10 @@ enum client_outcome {
 struct client_answer {
 	uint64_t op;
 	enum client_outcome outcome;
-	uint64_t leader; /* a hint */
+	uint64_t leader; /* a hint at the current leader */
 	uint8_t code;
 	uint64_t modify, fence;
-	uint64_t value, version, owner; /* of a read */
+	uint64_t value, version, owner; /* the result of a read */
 };
 
 /* A proposal whose entry is not applied yet. */

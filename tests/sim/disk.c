@@ -91,7 +91,7 @@ void sim_disk_inode_sync(struct inode *f)
 	f->platter_size = f->size;
 }
 
-/* A size that a crash may leave. */
+/* Returns a random size that the file may have after a crash. */
 static size_t lost_size(struct sim_disk *d, const struct inode *f)
 {
 	size_t low = f->size < f->platter_size ? f->size : f->platter_size;

@@ -23,12 +23,12 @@
 
 extern const struct io disk_io;
 
-/* Calls that fail; each is armed for the n-th call from now, once. */
+/* Injectable faults. sim_disk_arm() makes a fault occur once, at the n-th call from now. */
 enum disk_fault {
 	DISK_SYNC_EIO,    /* fdatasync, fsync: EIO; dirty data is kept or lost at random */
 	DISK_WRITE_FULL,  /* pwrite, fallocate: ENOSPC */
-	DISK_WRITE_SHORT, /* pwrite: some of the bytes */
-	DISK_READ_EIO,    /* pread */
+	DISK_WRITE_SHORT, /* pwrite: writes only some of the bytes */
+	DISK_READ_EIO,    /* pread: EIO */
 	DISK_FAULTS
 };
 
@@ -37,7 +37,7 @@ struct sim_disk;
 struct sim_disk *sim_disk_new(uint64_t seed);
 void sim_disk_free(struct sim_disk *d);
 
-/* The fd of the root directory; all fds are gone after sim_disk_kill(). */
+/* Returns a descriptor of the root directory. sim_disk_kill() closes all descriptors. */
 int sim_disk_root(struct sim_disk *d);
 
 /* Simulates a kill of the process: closes its descriptors, and keeps the page cache. */
@@ -51,7 +51,7 @@ void sim_disk_wipe(struct sim_disk *d);
 
 void sim_disk_arm(struct sim_disk *d, enum disk_fault f, unsigned nth);
 void sim_disk_disarm(struct sim_disk *d);
-/* How many faults of a kind happened. */
+/* Returns how often this fault has occurred. */
 unsigned sim_disk_hits(const struct sim_disk *d, enum disk_fault f);
 
 /*
@@ -72,7 +72,7 @@ unsigned sim_disk_names(const struct sim_disk *d);
 /* Returns a byte of the i-th file, or 0 past its end. */
 unsigned char sim_disk_byte(const struct sim_disk *d, unsigned i, size_t at);
 
-/* Bytes that are not on the platter yet. */
+/* Returns the number of bytes that are not durable yet. */
 size_t sim_disk_dirty(const struct sim_disk *d);
 
 #endif

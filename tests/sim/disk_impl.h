@@ -47,7 +47,7 @@ struct sim_disk {
 	unsigned hits[DISK_FAULTS];
 };
 
-/* Is the fault due at this call? */
+/* Returns true if the fault must occur at this call. */
 bool sim_disk_is_due(struct sim_disk *d, enum disk_fault f);
 
 struct inode *sim_disk_inode_new(struct sim_disk *d, bool is_dir);
@@ -57,9 +57,9 @@ void sim_disk_inode_mark(struct inode *f, size_t from, size_t to);
 /* A sync makes all dirty sectors durable.  sim_disk_inode_lose() keeps only a random subset. */
 void sim_disk_inode_sync(struct inode *f);
 void sim_disk_inode_lose(struct sim_disk *d, struct inode *f);
-/* Inodes without a name and an open fd are freed. */
+/* Frees the inodes that have neither a name nor an open descriptor. */
 void sim_disk_collect(struct sim_disk *d);
-/* The fds of a disk are closed. */
+/* Closes all descriptors of the disk. */
 void sim_disk_close_all(struct sim_disk *d);
 
 struct entry *sim_disk_find(struct inode *dir, const char *name);

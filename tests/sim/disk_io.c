@@ -1,6 +1,4 @@
-/*
- * The table of calls over simulated disks.
- */
+/* Implements the calls of struct io on simulated disks. */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
@@ -11,7 +9,7 @@
 #include "seeded.h"
 
 #define FDS_MAX       4096
-#define FD_FIRST      1000000 /* no fd of the kernel is so high */
+#define FD_FIRST      1000000 /* higher than any real descriptor */
 #define SIZE_MAX_FILE (64u << 20)
 
 static struct {

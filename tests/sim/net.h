@@ -48,7 +48,7 @@ void net_send(struct world *w, uint32_t from_place, uint64_t to, struct span byt
 void net_disconnect(struct world *w, uint32_t from, uint32_t to);
 void packet_drop(struct packet *p);
 
-/* Is the link open now? */
+/* Returns true if the link can deliver messages now. */
 bool net_open(const struct world *w, uint32_t from, uint32_t to);
 void net_cut(struct world *w, uint32_t from, uint32_t to, bool cut);
 /* Removes cuts, flapping and rate limits from the links between the slots in this bit mask. */

@@ -1,6 +1,4 @@
-/*
- * A node: a process that runs the shipped replica over a simulated disk, with a clock of its own.
- */
+/* A simulated node runs the production replica code on a simulated disk, with its own clock. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>

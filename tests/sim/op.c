@@ -39,7 +39,7 @@ static void forget_op(struct world *w, unsigned key, size_t at)
 		*noted(w, key, at) = lin_op(LIN_GET, 0, w->now);
 }
 
-/* The session may end at any time from now on, and its locks with it. */
+/* Records that the session may end, and release its locks, at any time from now on. */
 static void note_end(struct world *w, struct sim_client *c, uint64_t session)
 {
 	for (unsigned i = 0; i < LOCKS; i++) {

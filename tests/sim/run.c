@@ -15,8 +15,8 @@
 #define FAULTS_LEAST  20
 #define OPS_LEAST     500
 #define END_LEAST     (60 * SEC)
-#define SERVE_LIMIT   (30 * SEC) /* for each client to get something done */
-#define SETTLE_LIMIT  (30 * SEC) /* for all nodes to have one state */
+#define SERVE_LIMIT   (30 * SEC) /* the time in which each client must complete a request */
+#define SETTLE_LIMIT  (30 * SEC) /* the time in which all nodes must reach the same state */
 #define LOOK_AGAIN    (50 * MS)
 #define LEADER_LIMIT  10 /* for an election, in maximum election timeouts */
 

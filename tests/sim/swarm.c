@@ -11,7 +11,7 @@
 
 /* Fault rates are raised so that a seed expects about this many faults in FAULT_TIME, or more. */
 #define EXPECTED   40
-#define FAULT_TIME 50 /* s */
+#define FAULT_TIME 50 /* seconds */
 
 /* Returns a random number from low to high, biased towards small values. */
 static uint64_t draw_log(struct world *w, uint64_t low, uint64_t high)

@@ -45,7 +45,7 @@ enum swarm_fault {
 	FAULT_STALL,
 	FAULT_HANG,
 	FAULT_WIPE,
-	FAULT_LOSE, /* some files of a node that is down are gone */
+	FAULT_LOSE, /* some files of a stopped node are deleted */
 	FAULT_BACK, /* a node's directory is copied, or an old copy takes its place */
 	FAULT_KINDS
 };
@@ -54,7 +54,7 @@ struct swarm {
 	uint64_t mean_ns[FAULT_KINDS]; /* the mean interval of each fault, or 0 if disabled */
 	bool leases;                   /* lease reads are on, so clock drift is bounded */
 	bool jumps;
-	uint64_t rate_max; /* ppm of real time */
+	uint64_t rate_max; /* the maximum clock rate, in ppm of real time */
 	unsigned nodes;
 	unsigned clients;
 	size_t value_pad;  /* the maximum padding after the number in a value */

@@ -26,16 +26,16 @@
 #define MS  UINT64_C(1000000)
 #define SEC UINT64_C(1000000000)
 
-#define SLOTS       12 /* places for nodes; a wiped or removed one frees its place */
+#define SLOTS       12 /* the maximum number of nodes; a wiped or removed node frees its slot */
 #define MEMBERS_MAX 7  /* the operator grows the cluster up to this size */
 #define CLUSTER     UINT64_C(0xc1)
 
 enum happening_kind {
 	HAPPEN_TICK = 1,   /* a node's deadline */
 	HAPPEN_DELIVER,    /* p: a packet */
-	HAPPEN_WORK,       /* n: the queue; the next turn of its job */
+	HAPPEN_WORK,       /* n: the disk queue whose job advances to its next stage */
 	HAPPEN_START,      /* a node that is down starts */
-	HAPPEN_RESUME,     /* a node that was paused goes on */
+	HAPPEN_RESUME,     /* a paused node resumes */
 	HAPPEN_FAULT,      /* n: the enum swarm_fault to inject */
 	HAPPEN_MEND,       /* n: the enum swarm_fault to end or continue; life: the node's slot */
 	HAPPEN_CLIENT,     /* slot: a client whose pause or timeout has ended */
@@ -47,9 +47,9 @@ enum happening_kind {
 };
 
 enum node_state {
-	NODE_NONE, /* the place is free */
+	NODE_NONE, /* the slot is free */
 	NODE_UP,
-	NODE_DOWN,   /* starts again */
+	NODE_DOWN,   /* stopped, and will restart */
 	NODE_BROKEN, /* refuses to start: its disk is damaged */
 };
 
@@ -58,18 +58,18 @@ enum job_turn { JOB_NONE, JOB_WRITE, JOB_SYNC, JOB_TELL };
 
 #define WATCHES 3
 
-/* A watch of a key, kept up for as long as the node lives. */
+/* A watch on a key. It is renewed for as long as the node runs. */
 struct watch {
 	struct kv_watch *handle;
 	unsigned key;
-	uint64_t modify; /* of the key when it was set up; 0: absent */
+	uint64_t modify; /* the key's version when the watch was set, or 0 if absent */
 };
 
 struct sim_node {
 	struct world *w;
 	uint64_t id;
 	enum node_state state;
-	uint64_t life; /* grows with each start and each end */
+	uint64_t life; /* the incarnation; incremented at each start and stop */
 	struct sim_disk *disk;
 	struct replica *replica;
 	struct check_node check;
@@ -83,10 +83,10 @@ struct sim_node {
 
 	enum job_turn job[REPLICA_QUEUES];
 	uint64_t stalls_until; /* syncs block until this time */
-	uint64_t begun;        /* when it was started last */
+	uint64_t begun;        /* the time of its last start */
 	bool rotten;           /* its disk has a flipped bit or has lost files */
 	bool founder;          /* starts with the members of the new cluster */
-	bool joined;           /* it has started once: its log has to be there */
+	bool joined;           /* it has started before, so its log must exist */
 	bool unsure;           /* its directory is a copy, and may be old */
 	struct sim_disk *copy; /* an earlier copy of its disk, or NULL */
 	bool rotten_copy;      /* `rotten` at the time of the copy */
@@ -95,7 +95,7 @@ struct sim_node {
 	uint64_t outside_since; /* when it was created, or last seen as a member */
 	int sends_left;         /* messages until it crashes within a step, or -1 */
 	bool dies;              /* it crashes at the end of the current step */
-	bool orderly;           /* it closes its log before it ends */
+	bool orderly;           /* it closes its log cleanly before it stops */
 	bool power;             /* the crash within a step is a power loss, not a kill */
 
 	struct watch watches[WATCHES];
@@ -109,7 +109,7 @@ struct world {
 	uint64_t seed;
 	uint64_t rand;
 	uint64_t now;
-	uint64_t trace; /* a hash of all that happened */
+	uint64_t trace; /* a hash of all events, to check determinism */
 	uint64_t happened;
 	struct agenda agenda;
 	struct net net;
@@ -121,11 +121,11 @@ struct world {
 	uint64_t next_id;
 	struct raft_conf boot;
 	struct clients *clients;
-	struct lin *lin; /* kept from seed to seed */
+	struct lin *lin; /* the linearizability checker, reused across seeds */
 	enum phase { PHASE_FAULTS, PHASE_MAJORITY, PHASE_SETTLE, PHASE_ALL, PHASE_END } phase;
 	uint64_t phase_began;
-	uint64_t left_out; /* a bit for each place that is not healed with the majority */
-	bool led;          /* in this phase a leader has committed */
+	uint64_t left_out; /* a bit for each slot that stays faulty while the majority heals */
+	bool led;          /* a leader has committed an entry in this phase */
 	unsigned gave_up;  /* histories that the checker could not decide within its limits */
 	bool failed;
 	char why[1024];
@@ -200,7 +200,7 @@ void client_applied(struct sim_node *n, const struct raft_entry *entry,
                     const struct kv_output *out);
 void client_read(struct sim_node *n, uint64_t context, bool granted);
 void client_forget(struct sim_node *n);
-/* At the end: is the history of each key linearizable? */
+/* Checks at the end of a run that the history of each key is linearizable. */
 void clients_check(struct world *w);
 /* Returns true if every client has completed a request that it sent at or after `since`. */
 bool clients_served(const struct world *w, uint64_t since);
@@ -209,10 +209,10 @@ bool clients_idle(const struct world *w);
 
 /* operator.c */
 void operator_happens(struct world *w);
-/* Would a quorum of every configuration in force be left without these places? */
+/* Returns true if every active configuration keeps a quorum without the slots in this bit mask. */
 bool operator_can_lose(const struct world *w, uint64_t places);
 
-/* run.c: one seed from the beginning to the end. */
+/* run.c: runs the whole simulation for one seed. */
 void world_run(struct world *w);
 
 #endif

@@ -1,6 +1,7 @@
 /*
- * history: foreign JSON lines.  What is read is within what the checker relies on; written and
- * read again it is the same; a search within small limits ends, and a failure can be explained.
+ * history: fuzzes the parser of histories. An accepted history must satisfy the checker's
+ * preconditions and survive a round trip through text. A search with small limits must terminate,
+ * and a violation must be explainable.
  */
 #include "lin/history.h"
 
@@ -28,7 +29,7 @@ static void check_again(const struct history *h)
 	CHECK(history_read(&again, one.data, one.len, &e) == 0);
 	CHECK(again.ops_n == h->ops_n && again.keys_n <= h->keys_n);
 	put_all(&two, &again);
-	/* Bytes that are no UTF-8 cannot come in, so that names come out as they were. */
+	/* The parser rejects invalid UTF-8, so names are written back unchanged. */
 	CHECK(one.len == two.len && (one.len == 0 || memcmp(one.data, two.data, one.len) == 0));
 	history_done(&again);
 	buf_done(&one);

@@ -15,7 +15,7 @@
 
 #define A LIN_ANY
 
-/* In state `from`, does the operation fit, and what is the state after it? */
+/* A test case: whether the operation is valid in the state `from`, and the resulting state. */
 struct lin_step {
 	uint8_t kind, result;
 	uint64_t value, expect, version, owner;
@@ -24,7 +24,7 @@ struct lin_step {
 	struct lin_state to;
 };
 
-/* Value, version, floor, owner. */
+/* The fields of a state are value, version, floor and owner. */
 #define ABSENT                           \
 	{                                \
 		LIN_NONE, 0, 0, LIN_NONE \
@@ -36,14 +36,14 @@ struct lin_step {
 	}
 
 static const struct lin_step steps[] = {
-    /* A get answers what is there. */
+    /* A get returns the current state. */
     {LIN_GET, LIN_OK, 0, A, A, A, ABSENT, true, ABSENT},
     {LIN_GET, LIN_OK, 1, A, A, A, ABSENT, NOT},
     {LIN_GET, LIN_OK, 7, A, 3, 2, {7, 3, 0, 2}, true, {7, 3, 0, 2}},
     {LIN_GET, LIN_OK, 7, A, 4, A, {7, 3, 0, 2}, NOT},
     {LIN_GET, LIN_OK, 7, A, A, 0, {7, 3, 0, 2}, NOT},
     {LIN_GET, LIN_OK, A, A, A, 2, {7, 3, 0, 2}, true, {7, 3, 0, 2}},
-    /* The first to name a version fixes it, above the floor. */
+    /* The first reply with a version determines it. It must be above the floor. */
     {LIN_GET, LIN_OK, 7, A, 4, A, {7, A, 3, 0}, true, {7, 4, 0, 0}},
     {LIN_GET, LIN_OK, 7, A, 3, A, {7, A, 3, 0}, NOT},
     {LIN_GET, LIN_OK, 0, A, 9, A, {0, 0, 3, 0}, true, {0, 0, 3, 0}},
@@ -107,7 +107,7 @@ static const struct lin_step steps[] = {
     {LIN_DROP, LIN_UNKNOWN, 0, A, A, 1, {7, 3, 0, 2}, NOT},
 };
 
-static void the_model_steps_as_its_header_says(void **state)
+static void each_operation_changes_the_state_as_model_h_specifies(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < COUNT(steps); i++) {
@@ -137,7 +137,7 @@ static struct lin_op answered(enum lin_kind kind, uint64_t value, uint64_t from,
 	return op;
 }
 
-static void a_failure_names_the_longest_order_and_what_does_not_fit(void **state)
+static void a_violation_reports_the_longest_order_and_the_stuck_operation(void **state)
 {
 	const struct lin_op ops[] = {
 	    answered(LIN_GET, 1, 50, 60), /* stale */
@@ -159,7 +159,7 @@ static void a_failure_names_the_longest_order_and_what_does_not_fit(void **state
 	lin_free(l);
 }
 
-static void a_key_may_have_begun_with_a_value(void **state)
+static void a_key_can_have_an_initial_value(void **state)
 {
 	const struct lin_op op = answered(LIN_GET, 7, 0, 1);
 	struct lin_state from = {.value = 7, .version = 3};
@@ -178,7 +178,7 @@ static void a_key_may_have_begun_with_a_value(void **state)
 	lin_free(l);
 }
 
-/* Many writes at once, and then a read of what was never written: every order has to be tried. */
+/* Concurrent writes and then a read of an unwritten value force the search to try every order. */
 #define HARD 16
 
 static void hard(struct lin_op *ops)
@@ -204,15 +204,15 @@ static void a_search_over_its_limits_gives_up(void **state)
 		lin_check(l, ops, COUNT(ops), &from, &r);
 		assert_int_equal(r.answer, LIN_GAVE_UP);
 		assert_true(r.steps <= limits[i].steps + HARD + 1);
-		/* The same checker still answers what is easy. */
+		/* The same checker can still decide an easy history. */
 		lin_check(l, ops, HARD, &from, &r);
 		assert_int_equal(r.answer, LIN_GOOD);
 		lin_free(l);
 	}
 }
 
-/* Without its memory it would take 16! orders; the memory has at most 2^16 sets of 16 values. */
-static void what_was_tried_is_not_tried_again(void **state)
+/* Without the cache there are 16! orders. With it, there are at most 2^16 sets times 16 values. */
+static void the_cache_prunes_visited_configurations(void **state)
 {
 	struct lin_state from = lin_absent();
 	struct lin *l = lin_new(NULL);
@@ -239,7 +239,7 @@ static enum lin_cache_result add(struct lin_cache *c, uint64_t hash, uint64_t va
 	return lin_cache_add(c, &x);
 }
 
-static void two_sets_with_one_hash_are_two(void **state)
+static void the_cache_distinguishes_sets_with_equal_hashes(void **state)
 {
 	const uint32_t a[] = {1, 5};
 	const uint32_t b[] = {1, 6};
@@ -264,12 +264,12 @@ static void two_sets_with_one_hash_are_two(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_model_steps_as_its_header_says),
-	    cmocka_unit_test(a_failure_names_the_longest_order_and_what_does_not_fit),
-	    cmocka_unit_test(a_key_may_have_begun_with_a_value),
+	    cmocka_unit_test(each_operation_changes_the_state_as_model_h_specifies),
+	    cmocka_unit_test(a_violation_reports_the_longest_order_and_the_stuck_operation),
+	    cmocka_unit_test(a_key_can_have_an_initial_value),
 	    cmocka_unit_test(a_search_over_its_limits_gives_up),
-	    cmocka_unit_test(what_was_tried_is_not_tried_again),
-	    cmocka_unit_test(two_sets_with_one_hash_are_two),
+	    cmocka_unit_test(the_cache_prunes_visited_configurations),
+	    cmocka_unit_test(the_cache_distinguishes_sets_with_equal_hashes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

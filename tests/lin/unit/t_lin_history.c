@@ -1,6 +1,7 @@
 /*
- * Histories as files.  With arguments this program checks those files and tells what is wrong with
- * them, for a person with a history: exit 1 when one is bad, 2 when one was given up or unreadable.
+ * Tests histories in files. Given file arguments, this program checks those files instead, and
+ * explains any violation. It exits with status 1 if a history is not linearizable, and with status
+ * 2 if a file is unreadable or the search gave up.
  */
 #include "lin/history.h"
 
@@ -61,7 +62,7 @@ static int check_files(int n, char **paths)
 	return (int)worst;
 }
 
-/* Written and read again, a history is the same one. */
+/* Checks that a history is unchanged after it is written and parsed again. */
 static void check_written_again(const struct history *h, const char *path)
 {
 	struct buf one = {0}, two = {0};
@@ -119,19 +120,19 @@ static void check_dir(const char *dir, enum lin_answer want)
 	printf("# %d files in %s\n", n, dir);
 }
 
-static void good_histories_are_good(void **state)
+static void linearizable_example_histories_are_accepted(void **state)
 {
 	(void)state;
 	check_dir("tests/lin/good", LIN_GOOD);
 }
 
-static void bad_histories_are_bad(void **state)
+static void non_linearizable_example_histories_are_rejected(void **state)
 {
 	(void)state;
 	check_dir("tests/lin/bad", LIN_BAD);
 }
 
-static void what_is_no_history_is_refused_with_its_line(void **state)
+static void a_malformed_history_is_rejected_with_its_line_number(void **state)
 {
 	static const struct {
 		const char *line;
@@ -183,7 +184,7 @@ static void what_is_no_history_is_refused_with_its_line(void **state)
 	}
 }
 
-static void a_line_has_a_limit(void **state)
+static void an_overlong_line_is_rejected(void **state)
 {
 	struct buf text = {0};
 	struct history h;
@@ -221,7 +222,7 @@ static void keys_and_values_are_bytes(void **state)
 	buf_done(&why);
 }
 
-/* jq 1.6 and every reader with doubles would make one number of these two. */
+/* jq 1.6, like any parser that uses doubles, would round these two numbers to the same value. */
 static void numbers_beyond_2_53_keep_their_digits(void **state)
 {
 	static const char text[] =
@@ -247,7 +248,7 @@ static void numbers_beyond_2_53_keep_their_digits(void **state)
 	buf_done(&line);
 }
 
-static void a_failure_can_be_read(void **state)
+static void a_violation_is_explained_in_readable_text(void **state)
 {
 	static const char want[] =
 	    "key \"x\" is not linearizable: an order of 4 operations is the longest, of 6 there "
@@ -291,13 +292,13 @@ static void a_failure_can_be_read(void **state)
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(good_histories_are_good),
-	    cmocka_unit_test(bad_histories_are_bad),
-	    cmocka_unit_test(what_is_no_history_is_refused_with_its_line),
-	    cmocka_unit_test(a_line_has_a_limit),
+	    cmocka_unit_test(linearizable_example_histories_are_accepted),
+	    cmocka_unit_test(non_linearizable_example_histories_are_rejected),
+	    cmocka_unit_test(a_malformed_history_is_rejected_with_its_line_number),
+	    cmocka_unit_test(an_overlong_line_is_rejected),
 	    cmocka_unit_test(keys_and_values_are_bytes),
 	    cmocka_unit_test(numbers_beyond_2_53_keep_their_digits),
-	    cmocka_unit_test(a_failure_can_be_read),
+	    cmocka_unit_test(a_violation_is_explained_in_readable_text),
 	};
 
 	if (argc > 1)

@@ -1,6 +1,6 @@
 /*
- * Random histories: small ones against an oracle that tries every order, and ones made from a real
- * register, which are good until somebody changes an answer.
+ * Tests random histories. Small histories are compared with an oracle that tries every order.
+ * Others are recorded from a real register, so they are linearizable unless a reply is changed.
  */
 #include "lin/lin.h"
 
@@ -36,7 +36,7 @@ static bool chance(uint64_t percent)
 	return below(100) < percent;
 }
 
-/* Every order that time allows, without a memory: the definition as it stands. */
+/* Applies the definition directly: tries every order that the times allow, without a cache. */
 static bool oracle(const struct lin_op *ops, size_t n, unsigned placed, struct lin_state s)
 {
 	uint64_t first_return = LIN_NEVER;
@@ -67,7 +67,7 @@ static void print_ops(const struct lin_op *ops, size_t n)
 	buf_done(&b);
 }
 
-/* The order steps through the model, keeps to time, and has each operation once. */
+/* Returns true if the order is valid in the model, respects the times, and has no repetitions. */
 static bool order_holds(const struct lin_op *ops, size_t n, const struct lin_report *r)
 {
 	bool *used = calloc(n + 1, sizeof(*used));
@@ -144,7 +144,7 @@ static struct lin_op any_op(bool versions)
 	return op;
 }
 
-static void small_histories_are_as_the_oracle_says(void **state)
+static void small_histories_agree_with_the_oracle(void **state)
 {
 	struct lin *l = lin_new(NULL);
 	unsigned rounds = seeded_rounds(200000);
@@ -166,7 +166,7 @@ static void small_histories_are_as_the_oracle_says(void **state)
 	lin_free(l);
 }
 
-/* A register that does what an operation says; apart from the model, on purpose. */
+/* A register that executes operations. It is deliberately independent of the model. */
 struct store {
 	uint64_t value, version, owner, last_version;
 };
@@ -193,7 +193,7 @@ static bool store_lock(struct store *s, const struct lin_op *op)
 	return true;
 }
 
-/* Do it, and fill in the answer. */
+/* Executes the operation, and fills in its reply. */
 static void store_do(struct store *s, struct lin_op *op)
 {
 	bool ok = true;
@@ -227,7 +227,7 @@ static void store_do(struct store *s, struct lin_op *op)
 		op->version = s->version;
 }
 
-/* What the register would be asked: often about what is there. */
+/* Returns a random operation, which often refers to the register's current state. */
 static struct lin_op next_op(const struct store *s, uint64_t ways, uint64_t values)
 {
 	struct lin_op op = lin_op((enum lin_kind)below(LIN_KINDS), 1 + below(ways), 0);
@@ -248,9 +248,9 @@ static struct lin_op next_op(const struct store *s, uint64_t ways, uint64_t valu
 }
 
 /*
- * Operations take effect one after the other, at times 10, 20, ...; each interval reaches around
- * its time, but not over those of its client before and after.  Some get no answer, and half of
- * these never take effect.
+ * Generates a linearizable history. Operations take effect one after another, 10 time units apart.
+ * Each interval contains that moment, and does not overlap others of the same client. Some
+ * operations get no reply, and half of those never take effect.
  */
 static void make_good(struct lin_op *ops, size_t n, uint64_t ways, uint64_t unknown_percent)
 {
@@ -284,7 +284,7 @@ static void make_good(struct lin_op *ops, size_t n, uint64_t ways, uint64_t unkn
 	}
 }
 
-/* One answer becomes another one, or an operation is over before it took effect. */
+/* Changes one reply, or makes an operation return before it took effect. */
 static void spoil(struct lin_op *ops, size_t n)
 {
 	struct lin_op *op = &ops[below(n)];
@@ -312,7 +312,7 @@ static void spoil(struct lin_op *ops, size_t n)
 	}
 }
 
-static void what_a_register_did_is_good(void **state)
+static void histories_of_a_real_register_are_linearizable(void **state)
 {
 	struct lin *l = lin_new(NULL);
 
@@ -331,7 +331,7 @@ static void what_a_register_did_is_good(void **state)
 	lin_free(l);
 }
 
-static void what_a_register_did_with_one_change_is_as_the_oracle_says(void **state)
+static void register_histories_with_one_change_agree_with_the_oracle(void **state)
 {
 	struct lin *l = lin_new(NULL);
 	unsigned rounds = seeded_rounds(100000);
@@ -351,8 +351,8 @@ static void what_a_register_did_with_one_change_is_as_the_oracle_says(void **sta
 	lin_free(l);
 }
 
-/* A read of a value that is nowhere else is bad wherever it stands. */
-static void one_change_in_a_larger_history_is_seen(void **state)
+/* A read of a value that was never written is a violation at any position. */
+static void one_wrong_read_in_a_larger_history_is_detected(void **state)
 {
 	struct lin *l = lin_new(NULL);
 
@@ -373,7 +373,7 @@ static void one_change_in_a_larger_history_is_seen(void **state)
 	lin_free(l);
 }
 
-static void a_long_history_takes_time_in_its_length(void **state)
+static void a_long_history_is_decided_within_the_default_limits(void **state)
 {
 	struct lin *l = lin_new(NULL);
 	struct lin_op *ops = calloc(LONG_OPS, sizeof(*ops));
@@ -405,11 +405,11 @@ static void a_long_history_takes_time_in_its_length(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(small_histories_are_as_the_oracle_says),
-	    cmocka_unit_test(what_a_register_did_is_good),
-	    cmocka_unit_test(what_a_register_did_with_one_change_is_as_the_oracle_says),
-	    cmocka_unit_test(one_change_in_a_larger_history_is_seen),
-	    cmocka_unit_test(a_long_history_takes_time_in_its_length),
+	    cmocka_unit_test(small_histories_agree_with_the_oracle),
+	    cmocka_unit_test(histories_of_a_real_register_are_linearizable),
+	    cmocka_unit_test(register_histories_with_one_change_agree_with_the_oracle),
+	    cmocka_unit_test(one_wrong_read_in_a_larger_history_is_detected),
+	    cmocka_unit_test(a_long_history_is_decided_within_the_default_limits),
 	};
 
 	rnd = seeded();
