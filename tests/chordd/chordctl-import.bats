@@ -99,7 +99,7 @@ import_beside_old_nodes() {
 	ring_contains /dev/null
 }
 
-@test "lost names are not denied, and --lost keeps writes and deletions since the loss" {
+@test "reads of lost names fail, and --lost keeps writes and deletions made since the loss" {
 	prepare_loss
 	jq -nc --arg name "${names[3]}" '{$name, value: ("x" * 1048576)}' >large
 	kill_nodes "${holders[@]}"

@@ -1,8 +1,8 @@
-# chordctl's verbs that write, killed at each call: tests/lib/killed.bash.
+# Kills the chordctl verbs that write at each of their calls; see tests/lib/killed.bash.
 #
-# The node that they ask goes on; each kill has a name of its own there, $key.
+# The node keeps running, so each kill uses a record name of its own, $key.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
@@ -29,7 +29,7 @@ teardown() { killed_teardown; }
 		local id
 		id=$(victim)
 		[ "$(chordctl cat "$id")" = "$key" ]
-		# The same value has the same id: it is there once.
+		# The same value gets the same id, so it is stored only once.
 		[ ! -s ../out ] || [ "$(<../out)" = "$id" ]
 	}
 	killed_at_each_call
@@ -80,7 +80,7 @@ teardown() { killed_teardown; }
 	wait_for 60 test -e port
 	export CHORDD_STORE
 	CHORDD_STORE=http://127.0.0.1:$(<port)
-	# A node that is to leave, with what it has, until it has ended.
+	# The victim starts a second node, writes a record, and makes that node leave.
 	world() { mkfifo never; }
 	victim() {
 		chordd --data new --listen 127.0.0.1:0 --port-file port --replicas 1 \

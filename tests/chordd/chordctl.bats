@@ -64,7 +64,7 @@ start_alone() {
 }
 
 # bats test_tags=quick
-@test "add and cat: a value by its hash, which is looked at" {
+@test "add and cat: a value is stored under its hash, and cat verifies the hash" {
 	local id
 	start_alone
 	id=$(printf hello | chordctl add)
@@ -74,7 +74,7 @@ start_alone() {
 	chordctl del --id "$id"
 	exits_with 1 chordctl cat "$id"
 	exits_with 64 chordctl cat 12
-	# A node that lies: the answer is another value's.
+	# A fake node replies with a value that does not match the id.
 	printf 'HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhullo' >lie
 	python3 -c 'import socket, sys
 s = socket.socket(); s.bind(("127.0.0.1", 0)); s.listen()
@@ -100,7 +100,7 @@ c = s.accept()[0]; c.recv(9999); c.sendall(open("lie", "rb").read())' >lying 3>&
 }
 
 # bats test_tags=quick
-@test "trace and ring" {
+@test "trace names the same owner from every node, and ring lists all members" {
 	local owner
 	start_ring 3
 	owner=$(chordctl trace x | awk '/^owner/ { print $3 }')
@@ -186,7 +186,7 @@ EOF
 	[ "$(wc -l <all)" -eq 34 ]
 	[ "$(jq -r 'select(.name == "k/7") | .value' all)" = v7 ]
 
-	# Into another ring.
+	# Import the records into another ring.
 	start_node 4 --dev --listen 127.0.0.4:0
 	url=http://${address[4]}
 	export CHORDD_STORE=$url

@@ -1,7 +1,7 @@
-# chordd: nodes that die, stand still, come and go, one or many at a time, while others write.
+# chordd: nodes die, pause, join and leave, one or many at a time, while clients write.
 #
-# In `make soak` there are 20 nodes, as many rounds as it takes to meet a write at any moment, and
-# the time it took until all was well again is told.
+# `make soak` uses 20 nodes and enough rounds to hit every phase of a write.  It also prints how
+# long each recovery took.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -26,13 +26,14 @@ end_writing() {
 	touch stop
 	wait "${writers[@]}"
 }
-# acked_more N: since the last time that this was so.
+# acked_more N: succeeds if N more writes were acknowledged since this function last succeeded.
 acked_more() {
 	acked_at_least $((${seen:-0} + $1)) || return
 	seen=$(count_acked)
 }
 
-# clean_after WHAT [COMMAND...]: soon all copies are there again, or the command says so.
+# clean_after WHAT [COMMAND...]: waits until the command succeeds; by default, until the ring is
+# healthy again.
 clean_after() {
 	local began=$EPOCHREALTIME what=$1
 	shift
@@ -42,7 +43,7 @@ clean_after() {
 	    'BEGIN { printf "# after %s: clean again in %.1f s\n", what, to - from }' >&3
 }
 
-# put_keys N: k/1 to k/N, which are noted as acknowledged.
+# put_keys N: writes k/1 to k/N, and records them as acknowledged.
 put_keys() {
 	local i
 	for ((i = 1; i <= $1; i++)); do
@@ -60,7 +61,7 @@ put_keys() {
 		all=("${!pid[@]}")
 		dead=${all[RANDOM % ${#all[@]}]}
 		kill_nodes "$dead"
-		# Who writes goes on.
+		# The writers must keep making progress.
 		wait_for 60 acked_more 40
 		end_writing
 		clean_after "the death of node $dead"
@@ -83,7 +84,8 @@ put_keys() {
 	[ "$(chordctl ls k/ | wc -l)" -eq 60 ]
 }
 
-# who_dies PLACE...: these places of the ring, and as many others drawn by lot as make up 30 %.
+# who_dies PLACE...: marks these ring positions in `dies`, and adds random positions until 30 % of
+# the nodes are marked.
 who_dies() {
 	local place left
 	declare -gA dies=()
@@ -93,14 +95,14 @@ who_dies() {
 	echo "these places of ${#order[@]} die: ${!dies[*]}"
 }
 
-# look_up N: for k/1 to k/N its id and the number of its owner, a line each, into the file keys.
+# look_up N: writes the id and the owner's number of k/1 to k/N to the file keys, one key per line.
 look_up() {
 	local i
 	for ((i = 1; i <= $1; i++)); do chordctl trace "k/$i" --json; done |
 	    jq -r '[.id, (.owner.address | split(":")[0] | split(".")[3])] | join(" ")' >keys
 }
 
-# has_no_holder OWNER: all three nodes that have its keys are to die, by the ring as it is.
+# has_no_holder OWNER: succeeds if all three nodes that hold OWNER's keys are marked in `dies`.
 has_no_holder() {
 	local i=0 n=${#order[@]}
 	while [ "${order[i]}" -ne "$1" ]; do i=$((i + 1)); done
@@ -108,7 +110,7 @@ has_no_holder() {
 		[ -n "${dies[$(((i + 2) % n))]-}" ]
 }
 
-# is_named ID: check says that it was lost.
+# is_named ID: succeeds if the id is in an arc that check reported as lost.
 is_named() {
 	local from to
 	while read -r from to; do
@@ -120,7 +122,7 @@ is_named() {
 	done <lost
 	return 1
 }
-# Nothing else is wrong any more.
+# Succeeds if check reports lost arcs and no other problem.  Writes the arcs to the file lost.
 check_names_lost() {
 	chordctl check >found || :
 	sed -n 's/^lost: all nodes that held .* from id \([0-9a-f]*\) to \([0-9a-f]*\) .*/\1 \2/p' \
@@ -128,7 +130,7 @@ check_names_lost() {
 	[ -s lost ] && [ "$(wc -l <found)" -eq "$(wc -l <lost)" ]
 }
 
-# restart_node N: killed, and there again at the same address.
+# restart_node N: kills node N, and starts it again at the same address.
 restart_node() {
 	local at=${address[$1]}
 	kill_nodes "$1"
@@ -137,7 +139,7 @@ restart_node() {
 	use_all
 }
 
-# lost_arcs N: how many arcs were lost, as node N says.
+# lost_arcs N: prints the number of lost arcs that node N reports.
 lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 
 @test "when 30 % of nodes die, only records that lost all three holders are lost, as check says" {
@@ -167,7 +169,7 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 	[ "$(chordctl ls k/ 2>warning | wc -l)" -eq $((keys - doomed)) ]
 	grep 'names may be missing' warning
 	exits_with 75 chordctl export
-	# Those that say so remember it over a restart, until somebody has dealt with it.
+	# Nodes remember the lost arcs across a restart, until an operator runs check --forget.
 	cp lost lost.before
 	for i in "${!pid[@]}"; do
 		[ "$(lost_arcs "$i")" -eq 0 ] || restart_node "$i"
@@ -214,7 +216,7 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 	local writers=() n
 	n=$(nodes)
 	start_ring "$n"
-	use_node 1 5 # who asks one that stands still waits for it
+	use_node 1 5 # a request to a paused node would block
 	begin_writing w
 	start_node $((n + 1))
 	wait_for 60 node_says $((n + 1)) /readyz
@@ -232,7 +234,7 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 	nothing_lost
 }
 
-# has_lost N: node N says that arcs were lost.
+# has_lost N: succeeds if node N reports lost arcs.
 has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 
 @test "a node that was isolated for a while later confirms that nothing was lost" {
@@ -263,7 +265,7 @@ has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 	run chordctl check
 	[[ $status -eq 0 && $output != *"has been unreachable"* && $output != *lost* ]]
 
-	# It comes back, and dies.
+	# The node rejoins, and is then killed.
 	set_address 5 "$gone"
 	start_node 5
 	use_all
@@ -280,14 +282,15 @@ has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 	run chordctl check
 	[[ $status -eq 0 && $output != *"$gone"* ]]
 
-	# A death that the ring has not noticed yet is forgotten, too.
+	# --forget also covers a death that the ring has not noticed yet.
 	gone=${address[4]}
 	kill_nodes 4
 	chordctl check --forget -q -w 60s
 	wait_for 60 all_noted disappeared 1 1 2 3
 	shoal doctor
 }
-# all_noted appeared|disappeared TIMES M...: the nodes M have noted that of $gone so often.
+# all_noted appeared|disappeared TIMES M...: succeeds if each node M has logged this event for $gone
+# at least TIMES times.
 all_noted() {
 	local i what=$1 times=$2
 	shift 2

@@ -1,12 +1,12 @@
-# The directory of a chordd of which a part is missing: what the ring has comes from there, and what
-# nobody has is told.
+# chordd with a partly missing data directory: the node fetches records from the ring if it can, and
+# reports the loss otherwise.
 
 load lib/chordd
 
 setup() { chordd_setup; }
 teardown() { chordd_teardown; }
 
-# ends_with STATUS TEXT N [OPTION...]: node N does not start, and says why.
+# ends_with STATUS TEXT N [OPTION...]: node N must fail to start, with this status and message.
 ends_with() {
 	local status=$1 text=$2 i=$3 got=0
 	shift 3
@@ -17,7 +17,7 @@ ends_with() {
 	}
 }
 
-# alone: node 1 is a ring of its own that has x, and is stopped.
+# alone: creates a ring that consists of node 1, writes the key x, and kills the node.
 alone() {
 	start_node 1 --replicas 1
 	use_all
@@ -45,7 +45,7 @@ alone() {
 	wait_for 60 chordctl get x
 }
 
-@test "a single node without its identity serves its records, but brings them to no other ring" {
+@test "a single node without its identity serves its records, but refuses to join a ring" {
 	alone
 	rm d1/identity
 	ends_with 78 "the ring that the records belong to is unknown" 1 --join 127.0.0.1:1

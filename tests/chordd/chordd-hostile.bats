@@ -1,4 +1,4 @@
-# chordd: what strangers and bad nodes send, and that it does no harm.
+# chordd: malformed or forged input from clients and nodes must do no harm.
 bats_require_minimum_version 1.5.0
 
 load lib/chordd
@@ -18,11 +18,12 @@ teardown() {
 	for to in junk <(printf 'GET /v1/kv/x HTT') <(printf '\365shoal\0\1xx'); do
 		timeout 5 bash -c "cat '$to' >/dev/tcp/$host/$port" || :
 	done
-	# Two that stay in the middle of a request keep nobody waiting.
+	# Two clients that stall in the middle of a request must not block other clients.
 	exec 5<>"/dev/tcp/$host/$port" 6<>"/dev/tcp/$host/$port"
 	printf 'PUT /v1/kv/x HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nhalf' >&5
 	printf 'GET /v1/kv' >&6
-	# Links: not asked for in words, of another ring, with a different number of copies.
+	# A link is refused without the Upgrade headers, from another ring, or with a different
+	# number of copies.
 	http GET /v1/link 409
 	http GET /v1/link 409 -H 'Connection: Upgrade' -H 'Upgrade: chordd/1' \
 	    -H 'X-Chordd-Address: 127.0.0.9:1' -H 'X-Chordd-Ring: 00000000000000aa' \
@@ -30,7 +31,7 @@ teardown() {
 	http GET /v1/link 409 -H 'Connection: Upgrade' -H 'Upgrade: chordd/1' \
 	    -H 'X-Chordd-Address: 127.0.0.9:1' -H 'X-Chordd-Ring: none' \
 	    -H 'X-Chordd-Replicas: 3' | grep 'a different number of copies'
-	# A link that then talks nonsense is closed.
+	# A link that carries garbage after the handshake is closed.
 	{
 		printf 'GET /v1/link HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\n'
 		printf 'Upgrade: chordd/1\r\nX-Chordd-Address: 127.0.0.9:1\r\n'
@@ -52,16 +53,16 @@ id_of() { printf %s "$1" | b2sum -l 256 | cut -d' ' -f1; }
 	http PUT /v1/kv/victim 200 --data-binary mine
 	"$B/tests/faults/chord_forger" "${address[1]#*:}" "$(node_says 1 /v1/node | jq -r .ring)" 1
 	wait_for 30 http GET "/v1/values/$(id_of marker)" 200
-	# A value is what its id says, and a name has its own id.
+	# Records whose id is not the hash of their value or name were rejected.
 	http GET "/v1/values/$(id_of truth)" 404
 	[ "$(http GET /v1/kv/victim 200)" = mine ]
 	http GET /v1/kv/thief 404
-	# Who does not answer is nobody's neighbour.
+	# A node that does not reply is not accepted as a neighbour.
 	[ "$(node_says 1 /v1/node | jq -c '[.predecessor, .successors]')" = '[null,[]]' ]
 	http GET /readyz 200
 }
 
-# to_node FILE: these bytes to node 1, on a connection of their own, until it hangs up.
+# to_node FILE: sends the file to node 1 on a new connection, and reads until the node closes it.
 to_node() {
 	timeout 60 bash -c 'exec 3<>"/dev/tcp/127.0.0.1/$0" && { cat "$1" >&3; cat <&3 || :; }' \
 	    "${address[1]#*:}" "$1" >answered

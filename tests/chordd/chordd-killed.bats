@@ -1,6 +1,6 @@
-# chordd, killed at each call of its first start and of a later one: tests/lib/killed.bash.
+# Kills chordd at each call of its first start and of a later start; see tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
@@ -10,7 +10,7 @@ setup() {
 }
 teardown() { killed_teardown; }
 
-# node: it serves when this returns, unless it has ended; its pid in $node.
+# node: starts a node, and waits until it listens or has exited.  Sets $node to its pid.
 node() {
 	rm -f port
 	[ -p never ] || mkfifo never
@@ -22,7 +22,7 @@ node() {
 	export CHORDD_STORE
 }
 
-# put_all FROM TO TIMEOUT: says what was acknowledged.
+# put_all FROM TO TIMEOUT: writes these keys, and prints the numbers of the acknowledged writes.
 put_all() {
 	local i
 	for ((i = $1; i <= $2; i++)); do

@@ -1,4 +1,4 @@
-# Which nodes get into a ring that has tokens and no cluster key.
+# chordd: which nodes may join a ring that uses tokens but no cluster key.
 bats_require_minimum_version 1.5.0
 
 load lib/chordd
@@ -11,7 +11,7 @@ setup() {
 }
 teardown() { chordd_teardown; }
 
-# tokens_are FILE TOKEN...: all of them may write.
+# tokens_are FILE TOKEN...: creates tokens.FILE, which gives write access to each TOKEN.
 tokens_are() {
 	local file=$1 token
 	shift
@@ -29,7 +29,8 @@ tokens_are() {
 	[ "$(curl -s "http://${address[1]}/v1/node" -H 'Authorization: Bearer secret' |
 	    jq '.successors | length')" = 0 ]
 	run -1 grep 'a neighbour has' log1
-	# Nor does one that has others, or one that says the words of a link.
+	# A node with different tokens is refused too, and so is a link request without a valid
+	# proof.
 	tokens_are b other
 	start_node 3 --replicas 1 --token-file tokens.b
 	wait_for 60 grep -q 'another node refused this node.*start this node with --token-file' log2
@@ -44,7 +45,7 @@ tokens_are() {
 	[ "$(chordctl get k)" = v ]
 }
 
-is_ring_of() { # NODES TOKEN...: each has all others beside it
+is_ring_of() { # NODES TOKEN...: succeeds if each node lists all others as successors
 	local n=$1 i token found
 	shift
 	for ((i = 1; i <= n; i++)); do
@@ -74,10 +75,11 @@ restart() { # NODE OPTION...
 	[ "$(chordctl get k)" = v ]
 	grep 'was accepted because it is already known' log1
 	[ -z "$(grep -ho 'it is already known.*' log1 | sort | uniq -d)" ]
-	# Until it had heard of all, a node may have refused one that has tokens only now.
+	# Clear the logs: a node may have refused a peer that had only just got tokens, before it
+	# knew all members.
 	for i in 1 2 3; do : >"log$i"; done
 	for list in 'secret new' new; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # split into words on purpose
 		tokens_are a $list
 		for i in 1 2 3; do
 			restart "$i" --token-file tokens.a --join "${address[i % 3 + 1]}"
@@ -101,7 +103,7 @@ restart() { # NODE OPTION...
 	wait_for 60 grep -q "a neighbour has disappeared.* address=${address[3]}" log2
 }
 
-# A token that is shown to whoever has taken the address of a node is of no use at another one.
+# A process that takes over a node's address must not be able to reuse the proofs that it receives.
 @test "chordd: a token proof made for one address is not valid at another address" {
 	start_ring 1 --replicas 1 --token-file tokens.a
 	mkfifo commands

@@ -1,4 +1,4 @@
-# chordd: several nodes, and what they promise together.
+# chordd: the guarantees of a ring of several nodes.
 bats_require_minimum_version 1.5.0
 
 load lib/chordd
@@ -6,7 +6,7 @@ load lib/chordd
 setup() { chordd_setup; }
 teardown() { chordd_teardown; }
 
-# put_many N: m/1 to m/N, fifty at a time.
+# put_many N: writes m/1 to m/N, fifty at a time.
 put_many() {
 	seq "$1" | awk -v at="$(first_address)" '
 	NR > 1 { print "next" }
@@ -80,7 +80,7 @@ read_calls_of() { awk '$1 == "syscr:" { print $2 }' "/proc/${pid[$1]}/io"; }
 	[ "$(chordctl ls m/ | wc -l)" -eq "$n" ]
 	start_node 4 --compare-every 1s
 	start_node 5 --compare-every 1s
-	# Who says that it is ready has all that it owns.
+	# A node that reports ready must have all the records that it owns.
 	wait_for 60 curl -fsS "http://${address[4]}/readyz"
 	wait_for 60 curl -fsS "http://${address[5]}/readyz"
 	[ "$(chordctl ls m/ | wc -l)" -eq "$n" ]
@@ -127,7 +127,7 @@ has_copies() { [ "$(chordctl ring -o json | jq -s 'map(.records) | add')" -eq "$
 	wait_for_ring | grep '^1 nodes, 200 records'
 }
 
-# What all nodes have said to each other to compare their copies, in bytes.
+# Prints the total number of bytes that the nodes have exchanged to compare their copies.
 compared_bytes() {
 	local i
 	for i in "${!address[@]}"; do node_says "$i" /metrics; done |
@@ -145,7 +145,7 @@ compared_bytes() {
 	start_node 2 --compare-every 1h
 	use_all
 	wait_for_ring | grep "^3 nodes, $((n + 1)) records"
-	# Two lists of its 3000 versions alone would be ten times as much.
+	# Two full lists of the 3000 versions would take ten times as many bytes.
 	[ $(($(compared_bytes) - before)) -lt 30000 ]
 }
 
@@ -157,7 +157,7 @@ compared_bytes() {
 		kill_nodes 2
 		put_many 9 3>&- &
 		puts=$!
-		((i % 3 == 0)) || set_address 2 "$old" # or it is elsewhere then
+		((i % 3 == 0)) || set_address 2 "$old" # every third restart uses a new port
 		start_node 2 --compare-every 1h
 		wait $puts
 		use_all
@@ -181,7 +181,7 @@ compared_bytes() {
 	nothing_lost
 	chordctl leave "${address[1]}"
 	wait "${pid[1]}"
-	# Nobody else has to know it yet.
+	# Reads must work before the other nodes have noticed the departure.
 	forget_nodes 1
 	nothing_lost
 	kill "${pid[2]}"
@@ -200,7 +200,7 @@ compared_bytes() {
 	done
 	old=("${address[@]}")
 	kill_nodes 1 2 3 4
-	# In any order, each as it was started before and where it was.
+	# Restart the nodes out of order, with their previous options and addresses.
 	for i in 3 1 4 2; do
 		set_address "$i" "${old[i - 1]}"
 		if [ "$i" -eq 1 ]; then
@@ -218,7 +218,7 @@ compared_bytes() {
 	local i
 	start_node 1 --bootstrap-expect 4
 	node_says 1 /readyz | grep 'the node has not joined a ring yet, 1 of 4 new nodes'
-	# It has no records, and that is no backup of a ring.
+	# A node outside a ring has no records, and an empty export would look like a valid backup.
 	exits_with 75 chordctl -s "http://${address[1]}" export --timeout 300ms
 	for i in 2 3 4; do start_node "$i" --bootstrap-expect 4; done
 	use_all
@@ -227,7 +227,7 @@ compared_bytes() {
 	    sort -u | wc -l)" -eq 1 ]
 }
 
-# use_key FILE: nodes and clients have it from now on.
+# use_key FILE: makes nodes and clients that start from now on use this cluster key.
 use_key() { export SHOAL_KEY_FILE=$PWD/$1; }
 
 # bats test_tags=quick
@@ -240,7 +240,7 @@ use_key() { export SHOAL_KEY_FILE=$PWD/$1; }
 	chordctl keygen other
 	SHOAL_KEY_FILE=$PWD/other run chordctl get x
 	[ "$status" -eq 78 ]
-	# A node with another key finds nobody.
+	# A node with another key cannot join.
 	SHOAL_KEY_FILE=$PWD/other start_node 4
 	wait_for 30 grep -q 'another cluster key' "log1" "log2" "log3"
 	[ "$(node_says 4 /v1/node | jq -r .state)" = outside ]
@@ -261,7 +261,7 @@ use_key() { export SHOAL_KEY_FILE=$PWD/$1; }
 		kill -HUP "${pid[@]}"
 		changes=$((changes + 1))
 		for i in 1 2 3; do wait_for 60 has_read_key "$i" "$changes"; done
-		# All its connections are new.
+		# Restart a node, so that all its connections use the current keys.
 		old=${address[2]}
 		kill_nodes 2
 		set_address 2 "$old"

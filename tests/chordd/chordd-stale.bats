@@ -86,7 +86,7 @@ start_ring_with_names() {
 	[[ $output == *"the ring is split"* ]]
 }
 
-@test "a node that missed a deletion two days ago stops, and its advice works" {
+@test "a node that missed a deletion two days ago exits, and the fix that it suggests works" {
 	start_ring_with_names
 	wait_for_neighbours
 	crash_nodes 3

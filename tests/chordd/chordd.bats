@@ -40,7 +40,7 @@ etag() { sed -n 's/^ETag: "\(.*\)"\r$/\1/p' head; }
 }
 
 # bats test_tags=quick
-@test "a write that comes again with its key is done once" {
+@test "a write that is retried with the same idempotency key is applied once" {
 	local first
 	start_node 1 --dev
 	wait_for 30 http GET /readyz 200

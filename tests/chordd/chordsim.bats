@@ -1,4 +1,4 @@
-# What chordsim(1) promises.
+# chordsim: the behaviour that chordsim(1) documents.
 bats_require_minimum_version 1.5.0
 
 load ../lib/examples
@@ -7,7 +7,7 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
-# A field of the last line.
+# Fails unless a field of the last line of the file out satisfies the condition.
 field() { # NAME JQ-CONDITION
 	tail -n 1 out | jq -e ".$1 | $2" >/dev/null || {
 		cat out
@@ -106,14 +106,14 @@ field() { # NAME JQ-CONDITION
 	field wrong '. > 0 and . < 100'
 }
 
-@test "a ring without joins and leaves has no timeouts but those of slow messages" {
+@test "a ring without joins and leaves has timeouts only from slow messages" {
 	chordsim churn --rate 0 --n 100 --seed 1 --lookups 500 --json >out
 	field named_wrong '. < 10'
 	field timeouts '. < .05'
 	field wrong '. == 0'
 }
 
-@test "nothing goes wrong in a small ring, whatever the order of events" {
+@test "the model checker finds no violation in a small ring for any order of events" {
 	chordsim model --states 15000 --json >out
 	field states '. == 15000'
 }
@@ -136,7 +136,7 @@ field() { # NAME JQ-CONDITION
 	    "fail --share 1" "fail --share 0x1" "fail --share ." "churn --rate -1" \
 	    "churn --n 20" "churn --round 1ms" "paper --n 5" "model --n 7" "model --n 2" \
 	    "load --places 0" "load --seed -1" "load more"; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # split into words on purpose
 		run -64 --separate-stderr chordsim $wrong
 		[[ $stderr == "chordsim: "* && ${#stderr_lines[@]} -eq 1 ]]
 	done

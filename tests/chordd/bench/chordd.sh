@@ -1,13 +1,12 @@
 #!/bin/bash
-# chordd beside Debian's dhtnode (OpenDHT), 20 nodes of each on this machine.
+# Compares chordd with Debian's dhtnode (OpenDHT), with 20 nodes of each on this machine.
 #
 # RUNS=200       puts and gets of each
 # QUICK=1        a smoke run: 20
 #
-# A put goes to one node, a get to another one.  chordd acknowledges what two of three disks have;
-# dhtnode keeps values in memory.  chordd's times are what curl measures on one connection, those of
-# dhtnode what it tells itself.  No time is asserted: the exit status is 0 unless something did not
-# run.
+# Puts go to one node, and gets to another.  chordd acknowledges a write when it is on two of three
+# disks; dhtnode keeps values in memory.  curl measures the times of chordd on one connection, and
+# dhtnode reports its own.  No time is asserted: the exit status is 0 unless a command failed.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${RUNS:=20}"
@@ -22,7 +21,7 @@ tidy_up() {
 }
 trap tidy_up EXIT
 
-# up COMMAND...: it succeeds within a minute.
+# up COMMAND...: retries the command until it succeeds, and exits the script after a minute.
 up() {
 	local end=$((SECONDS + 60))
 	until "$@" >/dev/null 2>&1; do
@@ -48,7 +47,7 @@ done
 export CHORDD_STORE="http://${at[1]}"
 up chordctl check --nodes 20
 
-# by_curl NODE [LINE]: the times in ms of RUNS requests on one connection.
+# by_curl NODE [LINE]: sends RUNS requests on one connection, and prints their times in ms.
 by_curl() {
 	local i
 	for ((i = 1; i <= RUNS; i++)); do
@@ -70,14 +69,14 @@ for ((i = 1; i <= RUNS; i++)); do
 	[ "$(chordctl get "key$i")" != "$hundred" ] || c_alive=$((c_alive + 1))
 done
 
-# ---- dhtnode, at its prompt
+# ---- dhtnode, driven through its interactive prompt
 
 if ! command -v dhtnode >/dev/null; then
 	echo "dhtnode is not installed; chordd: put $(median c.put) ms, get $(median c.get) ms"
 	exit 0
 fi
-declare -A in # the file descriptor of a node's commands
-# start_dht NAME [OPTION...]: what it says is in NAME.out; $port is where it is.
+declare -A in # maps a node's name to the file descriptor that takes its commands
+# start_dht NAME [OPTION...]: starts a dhtnode that writes to NAME.out, and sets $port to its port.
 start_dht() {
 	local fd
 	mkfifo "$1.in"
@@ -92,7 +91,8 @@ knows_others() {
 	echo ll >&"${in[$1]}"
 	grep -q 'Known nodes: \([89]\|1[0-9]\) good' "$1.out"
 }
-# asks NAME COMMAND PATTERN: the time in ms of its next answer of that kind; nothing after 20 s.
+# asks NAME COMMAND PATTERN: sends the command, and prints the time in ms from the next reply that
+# matches PATTERN.  Prints nothing if there is no such reply within 20 s.
 asks() {
 	local before end=$((SECONDS + 20))
 	before=$(grep -c "$3" "$1.out")

@@ -1,4 +1,4 @@
-/* chord_losses: a file of lost arcs.  What is read is written again as the same bytes. */
+/* chord_losses: decodes a file of lost arcs.  Valid input must encode to the same bytes again. */
 #include <errno.h>
 #include <string.h>
 

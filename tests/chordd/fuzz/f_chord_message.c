@@ -1,6 +1,6 @@
 /*
- * chord_message: messages of foreign nodes.  What is read is within the limits and is written again
- * as the same bytes.
+ * chord_message: decodes messages from other nodes.  A decoded message must be within the limits,
+ * and must encode to the same bytes again.
  */
 #include <errno.h>
 #include <string.h>

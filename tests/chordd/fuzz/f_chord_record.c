@@ -1,6 +1,6 @@
 /*
- * chord_record: records of foreign nodes.  What is read is within the limits and is written again
- * as the same bytes.
+ * chord_record: decodes records from other nodes.  A decoded record must be within the limits, and
+ * must encode to the same bytes again.
  */
 #include <errno.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /*
- * chord_request: questions about records, answers to them, and what nodes say when they meet; the
- * first byte says which.  What is read is within the limits and is written again as the same bytes.
+ * chord_request: decodes a record request, a reply or a bootstrap message; the first byte selects
+ * which.  The result must be within the limits, and must encode to the same bytes again.
  */
 #include <errno.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /*
- * chord: a string of bytes plays the peers of a node, who may lie as they like.  Whatever they say:
- * its lists are in order, without itself and as long as they may be, it says no more than it may,
- * what it says can be written, and it always wants to be woken or is outside.  Its lookups end.
+ * chord: the input controls the peers of a node, which may send any message.  The node's lists must
+ * stay sorted, within their size limits, and free of the node itself.  Its output must be bounded
+ * and encodable, it must have a deadline unless it is outside the ring, and its lookups must end.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -23,7 +23,7 @@ struct chord_fuzz_world {
 	struct chord *c;
 	struct chord_lookup lookup;
 	uint64_t now;
-	uint64_t context; /* of the node's newest question, and who was asked */
+	uint64_t context; /* of the node's latest request, which went to `asked` */
 	struct chord_peer asked;
 };
 
@@ -38,7 +38,7 @@ static unsigned next(struct chord_fuzz_input *in)
 	return *in->p++;
 }
 
-/* Few nodes, so that they meet again; some are hardly apart. */
+/* The ids come from a small set, so that peers recur.  Some differ only in their last bits. */
 static struct chord_peer a_peer(struct chord_fuzz_input *in)
 {
 	unsigned n = next(in);
@@ -92,7 +92,7 @@ static void a_message(struct chord_fuzz_world *w, struct chord_message *m,
 	unsigned how = next(&w->in);
 
 	*m = (struct chord_message){.type = CHORD_PING + next(&w->in) % CHORD_FIND_REPLY};
-	m->to.id = w->asked.id; /* not us, but for the first bit */
+	m->to.id = w->asked.id; /* addressed to another node, unless bit 0 of `how` is set */
 	if (how & 1)
 		m->to.id = (struct chord_id){{UINT64_C(7) << 60, 0, 0, 0}};
 	m->from = how & 2 ? w->asked : a_peer(&w->in);

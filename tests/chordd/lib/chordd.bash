@@ -152,7 +152,7 @@ write_until_stopped() {
 	done
 }
 
-# nothing_lost: each write that was acknowledged can be read.
+# nothing_lost: succeeds if every acknowledged write can be read.
 nothing_lost() {
 	local key value lost=0
 	while read -r key value; do

@@ -1,4 +1,4 @@
-# The page of chordd in a browser: what it says, and pictures of it in $B/screenshots for people.
+# chordd's status page in a browser.  Screenshots for manual review are saved in $B/screenshots.
 bats_require_minimum_version 1.5.0
 
 load ../lib/chordd

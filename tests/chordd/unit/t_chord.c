@@ -1,4 +1,4 @@
-/* The ring: what textbook versions of Chord get wrong, one test each, and how it heals. */
+/* The ring: one test for each known flaw of textbook Chord, and tests of recovery from failures. */
 #include "chordd/chord.h"
 
 #include <errno.h>
@@ -18,7 +18,7 @@
 
 static uint64_t seed;
 
-/* Rounds are one and a half seconds apart at most, and a death costs some. */
+/* Stabilization rounds are at most 1.5 s apart, and recovery from a death takes several rounds. */
 #define HEALS (10 * CHORD_RING_S)
 
 static void assert_heals(struct chord_ring *r)
@@ -48,7 +48,7 @@ static unsigned follower(const struct chord_ring *r, unsigned i)
 	return chord_ring_owner(r, &next);
 }
 
-static void a_ring_that_begins_together_is_whole(void **state)
+static void ring_created_together_is_correct_and_stable(void **state)
 {
 	struct chord_ring r = {.count = 0};
 
@@ -62,7 +62,7 @@ static void a_ring_that_begins_together_is_whole(void **state)
 	chord_ring_done(&r);
 }
 
-/* Without notify nobody would ever see a node that has joined. */
+/* Without notify, the other nodes would never learn about a node that has joined. */
 static void a_join_becomes_visible_to_both_neighbours(void **state)
 {
 	struct chord_ring r = {.count = 0};
@@ -78,7 +78,7 @@ static void a_join_becomes_visible_to_both_neighbours(void **state)
 	chord_ring_done(&r);
 }
 
-static void a_join_brings_the_list_of_the_successor(void **state)
+static void joining_node_receives_a_full_successor_list(void **state)
 {
 	struct chord_ring r = {.count = 0};
 	unsigned n;
@@ -92,7 +92,7 @@ static void a_join_brings_the_list_of_the_successor(void **state)
 	chord_ring_done(&r);
 }
 
-static void many_join_at_once(void **state)
+static void many_nodes_can_join_at_once(void **state)
 {
 	struct chord_ring r = {.count = 0};
 
@@ -105,8 +105,10 @@ static void many_join_at_once(void **state)
 	chord_ring_done(&r);
 }
 
-/* A ring of one would be its own successor, and two who join it can miss each other for ever. */
-static void one_node_is_no_ring(void **state)
+/*
+ * A single node would be its own successor, and two nodes that join it may never find each other.
+ */
+static void ring_of_one_node_is_refused_by_default(void **state)
 {
 	struct chord_ring r = {.count = 0};
 	struct err e = {.code = 0};
@@ -121,7 +123,7 @@ static void one_node_is_no_ring(void **state)
 	chord_ring_done(&r);
 }
 
-static void one_node_is_a_ring_for_trying_things(void **state)
+static void ring_of_one_node_works_with_allow_small_ring(void **state)
 {
 	struct chord_ring r = {.count = 0};
 
@@ -136,13 +138,13 @@ static void one_node_is_a_ring_for_trying_things(void **state)
 	chord_ring_join(&r, 1);
 	assert_heals(&r);
 	r.dead[1] = r.dead[2] = true;
-	assert_heals(&r); /* the last one knows that it is alone */
+	assert_heals(&r); /* the last node knows that it is alone */
 	chord_ring_find(&r, 0, &r.peer[1].id);
 	assert_true(chord_id_equal(&r.lookup.owner.id, &r.peer[0].id));
 	chord_ring_done(&r);
 }
 
-static void two_first_members_cannot_have_one_id(void **state)
+static void initial_members_with_the_same_id_are_refused(void **state)
 {
 	struct chord_peer twins[5] = {{.port = 1}};
 	struct chord_config cfg;
@@ -177,7 +179,7 @@ static void two_adjacent_dead_nodes_do_not_cut_the_ring(void **state)
 	chord_ring_done(&r);
 }
 
-/* As many as there are successors: the fingers help over it, and predecessors lead back. */
+/* The whole successor list dies.  Fingers bridge the gap, and predecessors lead back to its end. */
 static void all_successors_may_die_at_once(void **state)
 {
 	struct chord_ring r = {.count = 0};
@@ -205,7 +207,7 @@ static void a_dead_predecessor_is_cleared(void **state)
 	next = follower(&r, 2);
 	dead = r.peer[2].id;
 	assert_true(chord_id_equal(&view_of(&r, next).pred->id, &dead));
-	/* Nobody else is there to say so. */
+	/* No other node is left to report the death. */
 	for (unsigned i = 0; i < r.count; i++)
 		r.dead[i] = i != next;
 	r.cfg.allow_small_ring = true;
@@ -214,7 +216,7 @@ static void a_dead_predecessor_is_cleared(void **state)
 	chord_ring_done(&r);
 }
 
-static void who_is_cut_off_is_no_member(void **state)
+static void isolated_node_stops_being_a_member(void **state)
 {
 	struct chord_ring r = {.count = 0};
 
@@ -228,7 +230,7 @@ static void who_is_cut_off_is_no_member(void **state)
 	chord_ring_done(&r);
 }
 
-static void a_node_may_come_back_at_once(void **state)
+static void restarted_node_can_rejoin_immediately(void **state)
 {
 	struct chord_ring r = {.count = 0};
 
@@ -242,7 +244,7 @@ static void a_node_may_come_back_at_once(void **state)
 }
 
 /* All nodes may be started with the same list. */
-static void a_node_does_not_join_by_way_of_itself(void **state)
+static void node_does_not_join_through_itself(void **state)
 {
 	struct chord_ring r = {.count = 0};
 	struct chord_event e = {.type = CHORD_JOIN, .count = 1};
@@ -280,7 +282,7 @@ static void a_leave_needs_no_timeout(void **state)
 	chord_ring_done(&r);
 }
 
-static void the_last_that_a_ring_needs_do_not_leave(void **state)
+static void leave_from_a_minimal_ring_is_refused_unless_forced(void **state)
 {
 	struct chord_ring r = {.count = 0};
 
@@ -294,7 +296,7 @@ static void the_last_that_a_ring_needs_do_not_leave(void **state)
 	chord_ring_done(&r);
 }
 
-/* Fingers of nodes that have joined one after the other, not set by anybody who knows them all. */
+/* These nodes must find their own fingers, because they were not among the initial members. */
 static void joined_nodes_build_their_fingers(void **state)
 {
 	struct chord_ring r = {.count = 0};
@@ -321,11 +323,11 @@ static void joined_nodes_build_their_fingers(void **state)
 		chord_ring_find(&r, i, &key);
 		hops += r.lookup.hops;
 	}
-	assert_true(hops < 4 * r.count); /* not 32, half of the ring */
+	assert_true(hops < 4 * r.count); /* without fingers, the mean would be 32 hops */
 	chord_ring_done(&r);
 }
 
-static void an_unchanged_ring_grows_quiet(void **state)
+static void stable_ring_runs_fewer_rounds(void **state)
 {
 	struct chord_ring r = {.count = 0};
 	uint64_t before;
@@ -335,12 +337,12 @@ static void an_unchanged_ring_grows_quiet(void **state)
 	chord_ring_run(&r, 60 * CHORD_RING_S);
 	before = view_of(&r, 0).rounds;
 	chord_ring_run(&r, 150 * CHORD_RING_S);
-	assert_uint_in_range(view_of(&r, 0).rounds - before, 100, 300); /* of 750 */
+	assert_uint_in_range(view_of(&r, 0).rounds - before, 100, 300); /* 750 at the full rate */
 	chord_ring_done(&r);
 }
 
-/* Joins, deaths and returns for a while; then it has to come to rest. */
-static void a_storm_passes(void **state)
+/* After a period of random joins and deaths, the ring must converge. */
+static void ring_heals_after_random_joins_and_deaths(void **state)
 {
 	uint64_t random = seed;
 
@@ -358,7 +360,7 @@ static void a_storm_passes(void **state)
 				r.dead[n] = true;
 			chord_ring_run(&r, CHORD_RING_S * (1 + seeded_below(&random, 4)));
 		}
-		/* Whoever was its only way in may have died. */
+		/* Retry the joins that failed because their only contact died. */
 		for (unsigned i = 0; i < r.count; i++)
 			if (!r.dead[i] && view_of(&r, i).state != CHORD_MEMBER)
 				chord_ring_enter(&r, i, follower(&r, i));
@@ -370,24 +372,24 @@ static void a_storm_passes(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_ring_that_begins_together_is_whole),
+	    cmocka_unit_test(ring_created_together_is_correct_and_stable),
 	    cmocka_unit_test(a_join_becomes_visible_to_both_neighbours),
-	    cmocka_unit_test(a_join_brings_the_list_of_the_successor),
-	    cmocka_unit_test(many_join_at_once),
-	    cmocka_unit_test(one_node_is_no_ring),
-	    cmocka_unit_test(one_node_is_a_ring_for_trying_things),
-	    cmocka_unit_test(two_first_members_cannot_have_one_id),
+	    cmocka_unit_test(joining_node_receives_a_full_successor_list),
+	    cmocka_unit_test(many_nodes_can_join_at_once),
+	    cmocka_unit_test(ring_of_one_node_is_refused_by_default),
+	    cmocka_unit_test(ring_of_one_node_works_with_allow_small_ring),
+	    cmocka_unit_test(initial_members_with_the_same_id_are_refused),
 	    cmocka_unit_test(two_adjacent_dead_nodes_do_not_cut_the_ring),
 	    cmocka_unit_test(all_successors_may_die_at_once),
 	    cmocka_unit_test(a_dead_predecessor_is_cleared),
-	    cmocka_unit_test(who_is_cut_off_is_no_member),
-	    cmocka_unit_test(a_node_may_come_back_at_once),
-	    cmocka_unit_test(a_node_does_not_join_by_way_of_itself),
+	    cmocka_unit_test(isolated_node_stops_being_a_member),
+	    cmocka_unit_test(restarted_node_can_rejoin_immediately),
+	    cmocka_unit_test(node_does_not_join_through_itself),
 	    cmocka_unit_test(a_leave_needs_no_timeout),
-	    cmocka_unit_test(the_last_that_a_ring_needs_do_not_leave),
+	    cmocka_unit_test(leave_from_a_minimal_ring_is_refused_unless_forced),
 	    cmocka_unit_test(joined_nodes_build_their_fingers),
-	    cmocka_unit_test(an_unchanged_ring_grows_quiet),
-	    cmocka_unit_test(a_storm_passes),
+	    cmocka_unit_test(stable_ring_runs_fewer_rounds),
+	    cmocka_unit_test(ring_heals_after_random_joins_and_deaths),
 	};
 
 	seed = seeded();

@@ -1,4 +1,4 @@
-/* Two nodes find what they have not in common, and say little more than that to each other. */
+/* Two nodes find the records in which they differ, with traffic proportional to the difference. */
 #include "chordd/diff.h"
 
 #include <errno.h>
@@ -19,7 +19,7 @@
 static struct err e;
 static uint64_t rand_state;
 
-/* What two nodes have, and what one hears of the other. */
+/* The indexes of two nodes, and the state and cost of their comparison. */
 struct diff_pair {
 	struct chord_index own, its;
 	struct chord_diff d;
@@ -49,7 +49,7 @@ static void done(void)
 	memset(&p, 0, sizeof(p));
 }
 
-/* The question and the answer go over the wire, as bytes. */
+/* Passes a request and its reply through the wire encoding. */
 static void question(struct chord_request *a)
 {
 	static struct chord_reply_storage room[2];
@@ -70,7 +70,9 @@ static void question(struct chord_request *a)
 	buf_done(&b);
 }
 
-/* Make both the same; each record is moved once, and towards the older version. */
+/*
+ * Synchronizes the two indexes.  Each record must move only once, to the side that is out of date.
+ */
 static void level(const struct chord_arc *arc)
 {
 	enum chord_diff_step step;
@@ -110,7 +112,7 @@ static void fill(size_t records)
 	}
 }
 
-/* Differences of all kinds. */
+/* Adds records that are only local, only remote, or on both sides with different versions. */
 static void differ(size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
@@ -150,8 +152,8 @@ static void bytes_grow_with_the_difference(void **state)
 	done();
 }
 
-/* Most are on one side: they are listed page by page, and not looked for one by one. */
-static void what_is_new_is_listed(void **state)
+/* If one side has most records, they are listed page by page and not searched for individually. */
+static void one_sided_records_are_listed_in_pages(void **state)
 {
 	(void)state;
 	fill(10);
@@ -173,7 +175,7 @@ static void what_is_new_is_listed(void **state)
 	done();
 }
 
-/* Ids that begin alike, arcs of any length, and records that only one of them has. */
+/* Returns a random id that often shares a long prefix with other ids. */
 static struct chord_id crowded_id(void)
 {
 	struct chord_id id = any_id();
@@ -195,7 +197,7 @@ static struct chord_id crowded_id(void)
 	return id;
 }
 
-static void any_two_sets_become_one(void **state)
+static void random_indexes_become_equal(void **state)
 {
 	(void)state;
 	for (unsigned round = 0; round < seeded_rounds(200); round++) {
@@ -226,8 +228,8 @@ static void any_two_sets_become_one(void **state)
 	}
 }
 
-/* The sums of buckets are those of their entries, whatever was changed, removed or forgotten. */
-static void sums_are_of_what_is_there(void **state)
+/* The checksum of a bucket must match its entries after any update, removal or expiry. */
+static void checksums_match_the_current_entries(void **state)
 {
 	static struct chord_id id[1000];
 
@@ -264,8 +266,8 @@ static void sums_are_of_what_is_there(void **state)
 	done();
 }
 
-/* A node that answers anything is asked no more than there are records here. */
-static void lies_come_to_an_end(void **state)
+/* If a peer sends arbitrary replies, the number of local records still bounds the requests. */
+static void comparison_with_a_lying_peer_terminates(void **state)
 {
 	(void)state;
 	fill(5000);
@@ -285,7 +287,10 @@ static void lies_come_to_an_end(void **state)
 			assert_true(++asked < 20000);
 			for (size_t i = 0; i < CHORD_PARTS; i++)
 				r.parts[i] = seeded_next(&rand_state);
-			/* In order, and for once not. */
+			/*
+			 * The list is sorted, except late in odd rounds, where it must cause an
+			 * error.
+			 */
 			for (uint64_t i = 0; i < 3; i++) {
 				list[i].id = f.request.arc.from;
 				list[i].id.w[3] += i + 1;
@@ -303,10 +308,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(bytes_grow_with_the_difference),
-	    cmocka_unit_test(what_is_new_is_listed),
-	    cmocka_unit_test(any_two_sets_become_one),
-	    cmocka_unit_test(sums_are_of_what_is_there),
-	    cmocka_unit_test(lies_come_to_an_end),
+	    cmocka_unit_test(one_sided_records_are_listed_in_pages),
+	    cmocka_unit_test(random_indexes_become_equal),
+	    cmocka_unit_test(checksums_match_the_current_entries),
+	    cmocka_unit_test(comparison_with_a_lying_peer_terminates),
 	};
 
 	rand_state = seeded();

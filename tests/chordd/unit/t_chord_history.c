@@ -22,7 +22,7 @@ static struct chord_history ran(struct chord_history h, double from, double to)
 	return h;
 }
 
-/* A node that was in the ring from hour 0 on. */
+/* Returns the history of a node that was in the ring from hour 0 to hour `to`. */
 static struct chord_history until(double to)
 {
 	return ran((struct chord_history){.synced_ms = hour(to)}, 0, to);
@@ -50,7 +50,7 @@ static void a_node_is_stale_after_a_day_if_the_ring_kept_running(void **state)
 	assert_false(is_stale((struct chord_history){0}, until(100), 100));
 }
 
-static void a_ring_that_was_off_has_a_day_to_start(void **state)
+static void nodes_may_start_a_day_apart_after_a_full_stop(void **state)
 {
 	(void)state;
 	assert_false(is_stale(until(10), ran(until(10.5), 100, 123), 123));
@@ -94,7 +94,7 @@ static void a_clock_that_is_ahead_does_not_stop_other_nodes(void **state)
 	buf_done(&report);
 }
 
-static void a_full_history_keeps_its_longest_gap_and_survives_its_file(void **state)
+static void full_history_keeps_its_longest_gap_and_round_trips(void **state)
 {
 	struct chord_history h = until(10), got;
 	struct buf text = {0};
@@ -152,11 +152,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_node_is_stale_after_a_day_if_the_ring_kept_running),
-	    cmocka_unit_test(a_ring_that_was_off_has_a_day_to_start),
+	    cmocka_unit_test(nodes_may_start_a_day_apart_after_a_full_stop),
 	    cmocka_unit_test(a_missed_deletion_counts_however_soon_the_ring_stopped),
 	    cmocka_unit_test(only_one_of_two_nodes_that_ran_alone_is_stale),
 	    cmocka_unit_test(a_clock_that_is_ahead_does_not_stop_other_nodes),
-	    cmocka_unit_test(a_full_history_keeps_its_longest_gap_and_survives_its_file),
+	    cmocka_unit_test(full_history_keeps_its_longest_gap_and_round_trips),
 	    cmocka_unit_test(an_absence_counts_for_a_day_after_the_return),
 	};
 

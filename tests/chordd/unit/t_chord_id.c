@@ -17,15 +17,13 @@ static struct chord_id random_id(uint64_t *random)
 {
 	struct chord_id id;
 
-	for (int i = 0; i < 4; i++) /* small numbers, too, so that words are equal */
+	for (int i = 0; i < 4; i++) /* include small numbers, so that some words are equal */
 		id.w[i] = seeded_below(random, 2) ? seeded_next(random) : seeded_below(random, 3);
 	return id;
 }
 
-/*
- * Zave, section III; a 32-bit hash or a comparison of strings would fail here or in the next one.
- */
-static void between_goes_round_and_leaves_out_its_ends(void **state)
+/* See Zave, section III.  A 32-bit hash or a string comparison would fail this test or the next. */
+static void between_wraps_around_and_excludes_its_ends(void **state)
 {
 	(void)state;
 	assert_true(chord_between(&a, &b, &c));
@@ -39,7 +37,7 @@ static void between_goes_round_and_leaves_out_its_ends(void **state)
 	assert_false(chord_between(&a, &a, &a));
 }
 
-static void a_node_owns_up_to_itself(void **state)
+static void ownership_includes_the_end_of_the_arc(void **state)
 {
 	(void)state;
 	assert_true(chord_owns(&a, &c, &b));
@@ -47,10 +45,10 @@ static void a_node_owns_up_to_itself(void **state)
 	assert_false(chord_owns(&a, &c, &a));
 	assert_true(chord_owns(&c, &a, &a));
 	assert_false(chord_owns(&c, &a, &b));
-	assert_true(chord_owns(&b, &b, &a)); /* alone */
+	assert_true(chord_owns(&b, &b, &a)); /* a single node owns everything */
 }
 
-static void order_of_bytes_is_order_of_ids(void **state)
+static void ids_sort_like_their_bytes(void **state)
 {
 	uint64_t random = seeded();
 
@@ -75,7 +73,7 @@ static void order_of_bytes_is_order_of_ids(void **state)
 }
 
 /* `printf hello | b2sum -l 256` */
-static void ids_are_those_of_b2sum(void **state)
+static void value_ids_match_b2sum(void **state)
 {
 	static const char hello[] =
 	    "324dcf027dd4a30a932c441f365a25e86b173defa4b8e58948253471b81b72cf";
@@ -87,7 +85,7 @@ static void ids_are_those_of_b2sum(void **state)
 	assert_memory_equal(text, hello, sizeof(text));
 }
 
-static void places_of_a_node_are_far_apart(void **state)
+static void node_id_is_the_hash_of_its_key_and_place_number(void **state)
 {
 	static const unsigned char key[32] = {7};
 	char bytes[34] = {7};
@@ -103,7 +101,7 @@ static void places_of_a_node_are_far_apart(void **state)
 	assert_true(chord_id_equal(&last, &same));
 }
 
-static void distances_add_up(void **state)
+static void distance_is_the_inverse_of_add_pow2(void **state)
 {
 	uint64_t random = seeded();
 
@@ -118,13 +116,13 @@ static void distances_add_up(void **state)
 		assert_int_equal(chord_id_log2(&d), e);
 		d.w[3 - e / 64] -= UINT64_C(1) << e % 64;
 		assert_true(d.w[0] == 0 && d.w[1] == 0 && d.w[2] == 0 && d.w[3] == 0);
-		/* And 2^256 - 2^e the other way. */
+		/* The distance in the other direction is 2^256 - 2^e. */
 		back = chord_id_add_pow2(&back, e);
 		assert_true(chord_id_equal(&back, &d));
 	}
 }
 
-static void what_is_no_id_is_refused(void **state)
+static void malformed_ids_are_rejected(void **state)
 {
 	static const char *const bad[] = {
 	    "",
@@ -144,13 +142,13 @@ static void what_is_no_id_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(between_goes_round_and_leaves_out_its_ends),
-	    cmocka_unit_test(a_node_owns_up_to_itself),
-	    cmocka_unit_test(order_of_bytes_is_order_of_ids),
-	    cmocka_unit_test(ids_are_those_of_b2sum),
-	    cmocka_unit_test(places_of_a_node_are_far_apart),
-	    cmocka_unit_test(distances_add_up),
-	    cmocka_unit_test(what_is_no_id_is_refused),
+	    cmocka_unit_test(between_wraps_around_and_excludes_its_ends),
+	    cmocka_unit_test(ownership_includes_the_end_of_the_arc),
+	    cmocka_unit_test(ids_sort_like_their_bytes),
+	    cmocka_unit_test(value_ids_match_b2sum),
+	    cmocka_unit_test(node_id_is_the_hash_of_its_key_and_place_number),
+	    cmocka_unit_test(distance_is_the_inverse_of_add_pow2),
+	    cmocka_unit_test(malformed_ids_are_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -21,7 +21,7 @@ static struct chord_peer peer(uint64_t name)
 	return (struct chord_peer){.id = chord_ring_id(name), .port = 1};
 }
 
-/* An answer that names up to two nodes. */
+/* Returns a reply that names up to two nodes. */
 static struct chord_message send_lookup_reply(enum chord_find_result found, uint64_t from,
                                               uint64_t a, uint64_t b)
 {
@@ -90,7 +90,7 @@ static void pass(struct lookup_world *w)
 	chord_lookup_tick(&w->l, w->now, false, &w->out);
 }
 
-static void the_owner_has_the_last_word(void **state)
+static void lookup_ends_only_when_the_owner_confirms(void **state)
 {
 	struct lookup_world w;
 
@@ -101,7 +101,7 @@ static void the_owner_has_the_last_word(void **state)
 	assert_asks(&w, 90, CHORD_FIND_OWNER);
 	answer(&w, send_lookup_reply(CHORD_OWNER, 90, 120, 130));
 	assert_asks(&w, 120, CHORD_FIND_CONFIRM);
-	answer(&w, send_lookup_reply(CHORD_BEFORE, 120, 110, 0)); /* it has just joined */
+	answer(&w, send_lookup_reply(CHORD_BEFORE, 120, 110, 0)); /* 110 has just joined */
 	assert_asks(&w, 110, CHORD_FIND_CONFIRM);
 	answer(&w, send_lookup_reply(CHORD_MINE, 110, 120, 130));
 	assert_int_equal(w.l.state, CHORD_LOOKUP_FOUND);
@@ -113,13 +113,13 @@ static void the_owner_has_the_last_word(void **state)
 	assert_int_equal(w.l.timeouts, 0);
 }
 
-static void a_lookup_never_goes_back(void **state)
+static void lookup_ignores_nodes_that_make_no_progress(void **state)
 {
 	struct lookup_world w;
 
 	(void)state;
 	start(&w, &cfg, 50, 0);
-	/* behind it, and beyond the key */
+	/* Node 40 precedes the sender, and node 105 is past the key. */
 	answer(&w, send_lookup_reply(CHORD_NEARER, 50, 40, 105));
 	assert_asks(&w, 50, CHORD_FIND_ALL);
 	answer(&w, send_lookup_reply(CHORD_OWNER, 50, 110, 0));
@@ -127,7 +127,7 @@ static void a_lookup_never_goes_back(void **state)
 	assert_int_equal(w.out.count, 0);
 }
 
-static void a_dead_node_costs_a_timeout_and_its_namer_is_told(void **state)
+static void dead_node_times_out_and_is_reported_to_its_referrer(void **state)
 {
 	struct lookup_world w;
 
@@ -147,8 +147,8 @@ static void a_dead_node_costs_a_timeout_and_its_namer_is_told(void **state)
 	assert_int_equal(w.l.timeouts, 2);
 }
 
-/* The owner has died meanwhile, and the node that asks follows it. */
-static void the_own_node_may_turn_out_to_own_the_key(void **state)
+/* The owner has died in the meantime, and the requesting node is its successor. */
+static void requesting_node_may_turn_out_to_own_the_key(void **state)
 {
 	struct chord_message known;
 	struct lookup_world w;
@@ -165,8 +165,8 @@ static void the_own_node_may_turn_out_to_own_the_key(void **state)
 	assert_int_equal(w.l.owner.id.w[0], 110);
 }
 
-/* First who has led nearest, then the own node; and after a while again. */
-static void when_all_who_were_named_are_dead_more_are_asked_for(void **state)
+/* The lookup asks the closest node that replied, and after a delay the local node again. */
+static void lookup_requests_more_candidates_when_all_are_dead(void **state)
 {
 	struct chord_message known;
 	struct lookup_world w;
@@ -175,7 +175,7 @@ static void when_all_who_were_named_are_dead_more_are_asked_for(void **state)
 	(void)state;
 	start(&w, &cfg, 50, 0);
 	answer(&w, send_lookup_reply(CHORD_NEARER, 50, 90, 80));
-	chord_lookup_tick(&w.l, w.now, true, &w.out); /* the carrier knows */
+	chord_lookup_tick(&w.l, w.now, true, &w.out); /* the transport reports the failure */
 	chord_lookup_tick(&w.l, w.now, true, &w.out);
 	assert_asks(&w, 50, CHORD_FIND_ALL);
 	answer(&w, send_lookup_reply(CHORD_NEARER, 50, 80, 70));
@@ -193,7 +193,7 @@ static void when_all_who_were_named_are_dead_more_are_asked_for(void **state)
 	assert_int_equal(w.l.timeouts, 3);
 }
 
-/* 110 is dead; 120 still takes it for its predecessor, and then sees that it owns the key. */
+/* Node 110 is dead.  Node 120 first names it as its predecessor, and later owns the key itself. */
 static void a_dead_owner_is_replaced(void **state)
 {
 	struct chord_message known;
@@ -212,7 +212,7 @@ static void a_dead_owner_is_replaced(void **state)
 	assert_asks(&w, 120, CHORD_FIND_CONFIRM);
 	answer(&w, send_lookup_reply(CHORD_UNSURE, 120, 0, 0));
 	assert_int_equal(w.out.count, 0);
-	/* The node before the key may not know either: it is found, and told. */
+	/* The key's predecessor may not know of the death either, so the lookup notifies it. */
 	pass(&w);
 	assert_int_equal(w.l.state, CHORD_LOOKUP_NEEDS_START);
 	assert_int_equal(w.l.how, CHORD_FIND_ALL);
@@ -226,7 +226,7 @@ static void a_dead_owner_is_replaced(void **state)
 	assert_int_equal(w.l.owner.id.w[0], 120);
 }
 
-static void a_lookup_ends(void **state)
+static void lookup_fails_at_its_time_limit(void **state)
 {
 	struct chord_message known;
 	struct lookup_world w;
@@ -246,8 +246,10 @@ static void a_lookup_ends(void **state)
 	assert_uint_in_range(w.l.requests, 2, CHORD_LOOKUP_REQUESTS_MAX);
 }
 
-/* They go to the node before the key, and have no word with its owner. */
-static void as_in_the_papers_the_first_live_owner_is_believed(void **state)
+/*
+ * In the Chord papers, a lookup ends at the key's predecessor, without confirmation by the owner.
+ */
+static void skip_confirmation_accepts_the_first_live_owner(void **state)
 {
 	struct chord_lookup_config believes = cfg;
 	struct lookup_world w;
@@ -265,22 +267,23 @@ static void as_in_the_papers_the_first_live_owner_is_believed(void **state)
 	assert_int_equal(w.l.hops, 2);
 }
 
-static void other_messages_are_no_answers(void **state)
+static void unrelated_messages_are_ignored(void **state)
 {
 	struct chord_message m = send_lookup_reply(CHORD_MINE, 50, 0, 0);
 	struct lookup_world w;
 
 	(void)state;
 	start(&w, &cfg, 50, 0);
-	chord_lookup_receive(&w.l, w.now, &m, &w.out); /* of another context */
+	chord_lookup_receive(&w.l, w.now, &m, &w.out); /* the context does not match */
 	assert_int_equal(w.l.state, CHORD_LOOKUP_RUNNING);
 	answer(&w, (struct chord_message){.type = CHORD_PONG, .from = peer(50)});
-	answer(&w, send_lookup_reply(CHORD_UNSURE, 50, 0, 0)); /* nobody has asked for that */
+	/* Valid only for a confirm request. */
+	answer(&w, send_lookup_reply(CHORD_UNSURE, 50, 0, 0));
 	assert_int_equal(w.l.state, CHORD_LOOKUP_RUNNING);
 	assert_false(w.l.retry_pending);
 }
 
-/* Nodes die and join, and each lookup ends at the owner, as every node that asks sees it. */
+/* Each lookup must end at the key's owner, although nodes die and join. */
 static void lookups_are_right_while_the_ring_changes(void **state)
 {
 	uint64_t random = seeded();
@@ -313,15 +316,15 @@ static void lookups_are_right_while_the_ring_changes(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_owner_has_the_last_word),
-	    cmocka_unit_test(a_lookup_never_goes_back),
-	    cmocka_unit_test(a_dead_node_costs_a_timeout_and_its_namer_is_told),
-	    cmocka_unit_test(when_all_who_were_named_are_dead_more_are_asked_for),
-	    cmocka_unit_test(the_own_node_may_turn_out_to_own_the_key),
+	    cmocka_unit_test(lookup_ends_only_when_the_owner_confirms),
+	    cmocka_unit_test(lookup_ignores_nodes_that_make_no_progress),
+	    cmocka_unit_test(dead_node_times_out_and_is_reported_to_its_referrer),
+	    cmocka_unit_test(lookup_requests_more_candidates_when_all_are_dead),
+	    cmocka_unit_test(requesting_node_may_turn_out_to_own_the_key),
 	    cmocka_unit_test(a_dead_owner_is_replaced),
-	    cmocka_unit_test(a_lookup_ends),
-	    cmocka_unit_test(as_in_the_papers_the_first_live_owner_is_believed),
-	    cmocka_unit_test(other_messages_are_no_answers),
+	    cmocka_unit_test(lookup_fails_at_its_time_limit),
+	    cmocka_unit_test(skip_confirmation_accepts_the_first_live_owner),
+	    cmocka_unit_test(unrelated_messages_are_ignored),
 	    cmocka_unit_test(lookups_are_right_while_the_ring_changes),
 	};
 

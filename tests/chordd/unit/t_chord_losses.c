@@ -1,4 +1,4 @@
-/* chordd/losses: lost arcs come back from their file after a restart. */
+/* chordd/losses: lost arcs are read back from their file after a restart. */
 #include "chordd/losses.h"
 
 #include <errno.h>
@@ -14,7 +14,7 @@ static struct chord_loss loss_at(uint64_t place)
 	return (struct chord_loss){{{{place}}, {{place + 1}}}, {{place + 2}}};
 }
 
-static void the_newest_are_kept_and_come_back_from_their_file(void **state)
+static void newest_losses_are_kept_and_round_trip(void **state)
 {
 	struct chord_losses l = {.count = 0};
 	struct chord_losses again;
@@ -40,7 +40,7 @@ static void the_newest_are_kept_and_come_back_from_their_file(void **state)
 	buf_done(&b);
 }
 
-static void a_file_that_is_cut_or_changed_is_refused(void **state)
+static void truncated_or_corrupt_file_is_rejected(void **state)
 {
 	struct chord_losses l = {.count = 0};
 	struct chord_loss loss = loss_at(7);
@@ -70,8 +70,8 @@ static void a_file_that_is_cut_or_changed_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_newest_are_kept_and_come_back_from_their_file),
-	    cmocka_unit_test(a_file_that_is_cut_or_changed_is_refused),
+	    cmocka_unit_test(newest_losses_are_kept_and_round_trip),
+	    cmocka_unit_test(truncated_or_corrupt_file_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -37,7 +37,7 @@ static void assert_same_peer(const struct chord_peer *x, const struct chord_peer
 	assert_int_equal(x->port, y->port);
 }
 
-/* A message of a type with all that it may have. */
+/* Returns a random message of this type, with the fields that the type allows. */
 static struct chord_message a_message(enum chord_message_type type, uint64_t *random,
                                       struct chord_peer peers[CHORD_PEERS_MAX])
 {
@@ -68,7 +68,7 @@ static struct chord_message a_message(enum chord_message_type type, uint64_t *ra
 	return m;
 }
 
-static void a_message_comes_back_as_it_was(void **state)
+static void messages_round_trip(void **state)
 {
 	uint64_t random = seeded();
 	struct chord_peer peers[CHORD_PEERS_MAX];
@@ -98,7 +98,7 @@ static void a_message_comes_back_as_it_was(void **state)
 	buf_done(&b);
 }
 
-static void a_part_of_a_message_is_none(void **state)
+static void truncated_messages_are_rejected(void **state)
 {
 	uint64_t random = seeded();
 	struct chord_peer peers[CHORD_PEERS_MAX];
@@ -117,7 +117,7 @@ static void a_part_of_a_message_is_none(void **state)
 			    chord_message_decode((struct span){b.data, n}, &m, &room, &e), -1);
 			assert_int_equal(e.code, EBADMSG);
 		}
-		/* And one byte more is no better. */
+		/* A trailing byte is rejected too. */
 		buf_add_char(&b, 0);
 		assert_int_equal(chord_message_decode((struct span){b.data, b.len}, &m, &room, &e),
 		                 -1);
@@ -125,7 +125,7 @@ static void a_part_of_a_message_is_none(void **state)
 	buf_done(&b);
 }
 
-/* One byte of a sound message is changed. */
+/* Changes one byte of a valid message, and returns the result of decoding it. */
 static int change(enum chord_message_type type, size_t at, char to, struct err *e)
 {
 	uint64_t random = 1;
@@ -142,7 +142,7 @@ static int change(enum chord_message_type type, size_t at, char to, struct err *
 	return got;
 }
 
-static void what_is_not_known_is_refused(void **state)
+static void unknown_versions_types_and_flags_are_rejected(void **state)
 {
 	struct err e;
 
@@ -158,7 +158,7 @@ static void what_is_not_known_is_refused(void **state)
 	assert_int_equal(change(CHORD_DEAD, AT_FLAGS, 0, &e), -1);
 	assert_int_equal(change(CHORD_FIND_REPLY, SIZE_MAX, 0, &e), -1);
 	assert_int_equal(change(CHORD_FIND_REPLY, SIZE_MAX, 6, &e), -1);
-	/* Form of a peer; behind the head and the id of whom it is for. */
+	/* This byte is the sender's address format, after the header and the recipient's id. */
 	assert_int_equal(change(CHORD_PING, 3 + 16 + 32, 5, &e), -1);
 }
 
@@ -191,9 +191,9 @@ static void the_longest_message_fits(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_message_comes_back_as_it_was),
-	    cmocka_unit_test(a_part_of_a_message_is_none),
-	    cmocka_unit_test(what_is_not_known_is_refused),
+	    cmocka_unit_test(messages_round_trip),
+	    cmocka_unit_test(truncated_messages_are_rejected),
+	    cmocka_unit_test(unknown_versions_types_and_flags_are_rejected),
 	    cmocka_unit_test(the_longest_message_fits),
 	};
 

@@ -1,4 +1,4 @@
-/* What a node may say of its copies when their owners have died. */
+/* chordd/notes: the arcs that their owners have announced to this node, and what they cover. */
 #include "chordd/notes.h"
 
 #include <setjmp.h>
@@ -18,7 +18,7 @@ static void note(struct chord_notes *n, uint64_t from, uint64_t to, uint64_t whe
 	chord_notes_add(n, &(struct chord_note){.arc = {at(from), at(to)}, .received_ns = when});
 }
 
-/* From where on (from, to] is covered, with (70, 80] as the node's own. */
+/* Returns the start of the covered part of (from, to].  The node's own arc is (70, 80]. */
 static uint64_t cover(const struct chord_notes *n, uint64_t from, uint64_t to)
 {
 	const struct chord_arc own = {at(70), at(80)};
@@ -26,7 +26,7 @@ static uint64_t cover(const struct chord_notes *n, uint64_t from, uint64_t to)
 	return chord_notes_covered_from(n, &own, &(struct chord_arc){at(from), at(to)}).w[0];
 }
 
-static void arcs_join_backwards(void **state)
+static void adjacent_arcs_extend_the_coverage_backwards(void **state)
 {
 	struct chord_notes n = {.count = 0};
 
@@ -38,15 +38,17 @@ static void arcs_join_backwards(void **state)
 	note(&n, 60, 70, 1);
 	assert_int_equal(cover(&n, 40, 80), 50);
 	assert_int_equal(cover(&n, 55, 80), 55);
-	/* Over the end of the ring, and all round. */
+	/* Coverage wraps around the end of the ring, and can span the whole ring. */
 	note(&n, 90, 50, 1);
 	assert_int_equal(cover(&n, 95, 80), 95);
 	note(&n, 80, 90, 1);
 	assert_int_equal(cover(&n, 80, 80), 80);
 }
 
-/* An owner that keeps no copy here says so, also for those whose arcs it has taken over. */
-static void what_is_taken_back_does_not_count(void **state)
+/*
+ * An owner that keeps no copies here withdraws its note, and those of the arcs it has taken over.
+ */
+static void removed_notes_do_not_count(void **state)
 {
 	struct chord_notes n = {.count = 0};
 
@@ -64,7 +66,7 @@ static void what_is_taken_back_does_not_count(void **state)
 	assert_int_equal(cover(&n, 30, 80), 70);
 }
 
-static void the_oldest_goes_when_there_are_too_many(void **state)
+static void oldest_note_is_evicted_when_the_list_is_full(void **state)
 {
 	struct chord_notes n = {.count = 0};
 	struct chord_id key = at(105);
@@ -82,9 +84,9 @@ static void the_oldest_goes_when_there_are_too_many(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(arcs_join_backwards),
-	    cmocka_unit_test(what_is_taken_back_does_not_count),
-	    cmocka_unit_test(the_oldest_goes_when_there_are_too_many),
+	    cmocka_unit_test(adjacent_arcs_extend_the_coverage_backwards),
+	    cmocka_unit_test(removed_notes_do_not_count),
+	    cmocka_unit_test(oldest_note_is_evicted_when_the_list_is_full),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

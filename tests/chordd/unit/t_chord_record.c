@@ -24,7 +24,7 @@ static struct chord_record a_name(const char *name, const char *value)
 	                             .value = span_str(value)};
 }
 
-static void bytes_come_back(void **state)
+static void records_round_trip(void **state)
 {
 	struct chord_record r = a_name("a", "some value");
 	struct chord_record back;
@@ -47,20 +47,20 @@ static void bytes_come_back(void **state)
 	buf_done(&b);
 }
 
-/* Each is refused, though its lengths are right. */
-static void what_contradicts_itself_is_refused(void **state)
+/* Each record must be rejected, although its lengths are valid. */
+static void inconsistent_records_are_rejected(void **state)
 {
 	struct chord_record bad[] = {a_name("a", "v"), a_name("a", "v"), a_name("a", "v"),
 	                             a_name("a", "v"), a_name("a", "v"), a_name("a", "")};
 	struct chord_record back;
 
 	(void)state;
-	bad[0].kind = CHORD_VALUE;          /* with a name */
-	bad[1].name = (struct span){"", 0}; /* a name without one */
+	bad[0].kind = CHORD_VALUE;          /* a value record with a name */
+	bad[1].name = (struct span){"", 0}; /* a name record without a name */
 	bad[2].version.time = 0;            /* no version */
 	bad[3].version.time = UINT64_C(1) << 63;
-	bad[4].deleted = true; /* with a value */
-	bad[5].deleted = true; /* and never forgotten */
+	bad[4].deleted = true; /* a deletion with a value */
+	bad[5].deleted = true; /* a deletion without an expiry time */
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		struct buf b = {0};
 
@@ -71,7 +71,7 @@ static void what_contradicts_itself_is_refused(void **state)
 	}
 }
 
-static void an_id_is_proved(void **state)
+static void id_must_match_the_value_or_name(void **state)
 {
 	struct chord_record v = {.kind = CHORD_VALUE, .value = span_str("hello")};
 	struct chord_record n = a_name("hello", "x");
@@ -89,7 +89,7 @@ static void an_id_is_proved(void **state)
 	assert_false(chord_record_id_is_valid(&n));
 }
 
-static void versions_are_text_in_their_order(void **state)
+static void version_text_round_trips_and_sorts_in_order(void **state)
 {
 	const struct chord_version a = {1, UINT64_MAX};
 	const struct chord_version b = {2, 0};
@@ -121,7 +121,7 @@ static void the_clock_never_goes_back(void **state)
 	assert_int_equal(chord_clock_next(&clock, 5001), UINT64_C(5001) << 16);
 }
 
-static void what_is_gone_is_known_for_a_while(void **state)
+static void expired_records_are_forgotten_after_the_grace_period(void **state)
 {
 	(void)state;
 	assert_false(chord_has_expired(0, UINT64_MAX));
@@ -140,7 +140,7 @@ static struct chord_id random_id(uint64_t *random)
 
 	for (int i = 0; i < 4; i++)
 		id.w[i] = seeded_next(random);
-	/* Some are beside each other. */
+	/* Half of the ids share a few prefixes, so that they land in the same buckets. */
 	if (seeded_below(random, 2) == 0)
 		id.w[0] &= UINT64_C(0xf) << 60;
 	return id;
@@ -148,7 +148,7 @@ static struct chord_id random_id(uint64_t *random)
 
 #define ENTRIES 500
 
-/* Each arc has its entries, in order, and no others. */
+/* A walk over an arc must return exactly the entries of that arc, in order. */
 static void arcs_are_walked_in_order(void **state)
 {
 	static struct chord_index ix;
@@ -197,12 +197,12 @@ static void arcs_are_walked_in_order(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(bytes_come_back),
-	    cmocka_unit_test(what_contradicts_itself_is_refused),
-	    cmocka_unit_test(an_id_is_proved),
-	    cmocka_unit_test(versions_are_text_in_their_order),
+	    cmocka_unit_test(records_round_trip),
+	    cmocka_unit_test(inconsistent_records_are_rejected),
+	    cmocka_unit_test(id_must_match_the_value_or_name),
+	    cmocka_unit_test(version_text_round_trips_and_sorts_in_order),
 	    cmocka_unit_test(the_clock_never_goes_back),
-	    cmocka_unit_test(what_is_gone_is_known_for_a_while),
+	    cmocka_unit_test(expired_records_are_forgotten_after_the_grace_period),
 	    cmocka_unit_test(arcs_are_walked_in_order),
 	};
 

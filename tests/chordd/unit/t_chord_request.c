@@ -1,4 +1,4 @@
-/* What nodes ask each other about records, where copies are, and how a ring begins. */
+/* The encoding of record requests, the choice of the nodes that hold copies, and ring bootstrap. */
 #include "chordd/request.h"
 
 #include <errno.h>
@@ -26,7 +26,7 @@ static struct chord_record a_record(void)
 	                             .value = span_str("value")};
 }
 
-static void questions_come_back(void **state)
+static void requests_round_trip(void **state)
 {
 	(void)state;
 	for (unsigned type = CHORD_REQ_GET; type < CHORD_REQ_END; type++) {
@@ -62,7 +62,7 @@ static void questions_come_back(void **state)
 	}
 }
 
-static void answers_come_back(void **state)
+static void replies_round_trip(void **state)
 {
 	static struct chord_reply_storage room;
 	const struct chord_summary list[2] = {{{{1}}, {2, 3}}, {{{4}}, {5, 6}}};
@@ -99,8 +99,8 @@ static void answers_come_back(void **state)
 	}
 }
 
-/* In any order the same; and another version, or one more, is another sum. */
-static void sums_are_of_sets(void **state)
+/* Another version or an additional entry changes the checksum, but the order does not. */
+static void checksum_depends_on_the_entries_but_not_their_order(void **state)
 {
 	const struct chord_id a = {{1}};
 	const struct chord_id b = {{2}};
@@ -139,7 +139,7 @@ static void copies_are_on_distinct_machines(void **state)
 	assert_int_equal(chord_choose_holders(&owner, next, 5, 2, got), 2);
 	assert_int_equal(got[0].port, 3);
 	assert_int_equal(got[1].port, 5);
-	/* Where machines are short, the nearest nodes fill up. */
+	/* If there are too few machines, the nearest nodes hold the remaining copies. */
 	assert_int_equal(chord_choose_holders(&owner, one, 3, 2, got), 2);
 	assert_int_equal(got[0].port, 2);
 	assert_int_equal(got[1].port, 4);
@@ -147,7 +147,7 @@ static void copies_are_on_distinct_machines(void **state)
 	assert_int_equal(chord_choose_holders(&owner, next, 0, 2, got), 0);
 }
 
-/* ---- Beginning a ring. */
+/* ---- Ring bootstrap. */
 
 #define NODES 5
 
@@ -166,7 +166,7 @@ static void hall_begin(struct hall *h, uint16_t expect)
 	}
 }
 
-/* One tells another; through bytes. */
+/* Sends a hello from one node to another, through the wire encoding. */
 static void tell(struct hall *h, unsigned from, unsigned to)
 {
 	struct chord_peer names[CHORD_BOOTSTRAP_MAX];
@@ -193,7 +193,7 @@ static unsigned due(struct hall *h)
 	return n;
 }
 
-static void the_smallest_begins_when_all_agree(void **state)
+static void smallest_id_creates_the_ring_when_all_agree(void **state)
 {
 	struct hall h;
 
@@ -210,7 +210,7 @@ static void the_smallest_begins_when_all_agree(void **state)
 			continue;
 		assert_int_equal(due(&h), 1u << 4);
 	}
-	/* Who may not begin leaves it to the next. */
+	/* If that node may not create a ring, the node with the next id does. */
 	h.m[4].expect = 0;
 	tell(&h, 4, 0);
 	tell(&h, 4, 2);
@@ -218,10 +218,10 @@ static void the_smallest_begins_when_all_agree(void **state)
 	h.m[4].expect = 3;
 	tell(&h, 4, 0);
 	tell(&h, 4, 2);
-	/* One more has come, and not all have heard it: nobody begins with less than all. */
+	/* No node creates the ring while only some nodes know about a newcomer. */
 	tell(&h, 1, 4);
 	assert_int_equal(due(&h), 0);
-	/* Who is silent is not there. */
+	/* Nodes that stay silent time out, and no longer count. */
 	h.now += 2 * CHORD_BOOTSTRAP_TIMEOUT_NS;
 	assert_int_equal(due(&h), 0);
 }
@@ -248,11 +248,11 @@ static void nodes_of_another_ring_stay_out(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(questions_come_back),
-	    cmocka_unit_test(answers_come_back),
-	    cmocka_unit_test(sums_are_of_sets),
+	    cmocka_unit_test(requests_round_trip),
+	    cmocka_unit_test(replies_round_trip),
+	    cmocka_unit_test(checksum_depends_on_the_entries_but_not_their_order),
 	    cmocka_unit_test(copies_are_on_distinct_machines),
-	    cmocka_unit_test(the_smallest_begins_when_all_agree),
+	    cmocka_unit_test(smallest_id_creates_the_ring_when_all_agree),
 	    cmocka_unit_test(nodes_of_another_ring_stay_out),
 	};
 

@@ -1,4 +1,4 @@
-/* One node of a ring, event by event; its peers are played by the test. */
+/* Drives a single node event by event.  The test sends the messages of its peers. */
 #include "chordd/chord.h"
 
 #include <stdlib.h>
@@ -16,7 +16,7 @@
 
 #define MS UINT64_C(1000000)
 
-/* Nodes are called by the first word of their id; the one under test is 10. */
+/* Nodes are named by the first word of their id.  The node under test is 10. */
 struct stepped_node {
 	struct chord_config cfg;
 	struct chord *c;
@@ -70,7 +70,7 @@ static void receive(struct stepped_node *n, struct chord_message m)
 	chord_step(n->c, &e, &n->out);
 }
 
-/* What it has just said, in its order. */
+/* Asserts the type and recipient of message number `i` of the last step. */
 static void assert_says(const struct stepped_node *n, size_t i, enum chord_message_type type,
                         uint64_t to)
 {
@@ -95,7 +95,7 @@ static uint64_t predecessor(const struct stepped_node *n)
 	return v.pred != NULL ? v.pred->id.w[0] : 0;
 }
 
-/* Node `from` answers the question that was asked last: its predecessor, or 0, and successors. */
+/* Node `from` replies to the last request with its predecessor (0 for none) and two successors. */
 static void answer_state(struct stepped_node *n, uint64_t from, uint64_t pred, uint64_t a,
                          uint64_t b)
 {
@@ -130,12 +130,12 @@ static void a_round_always_ends_in_notify(void **state)
 	(void)state;
 	begin(&n, 0);
 	tick(&n);
-	answer_state(&n, 20, 0, 30, 40); /* who knows no predecessor needs it most */
+	answer_state(&n, 20, 0, 30, 40); /* 20 has no predecessor, so it needs the notify */
 	assert_says(&n, 0, CHORD_NOTIFY, 20);
 	done(&n);
 }
 
-static void a_nearer_successor_is_asked_before_it_is_taken(void **state)
+static void closer_successor_is_queried_before_it_is_adopted(void **state)
 {
 	struct stepped_node n;
 
@@ -152,7 +152,7 @@ static void a_nearer_successor_is_asked_before_it_is_taken(void **state)
 	done(&n);
 }
 
-static void a_dead_node_is_never_taken(void **state)
+static void dead_node_is_not_adopted_as_successor(void **state)
 {
 	struct stepped_node n;
 
@@ -160,14 +160,14 @@ static void a_dead_node_is_never_taken(void **state)
 	begin(&n, 0);
 	tick(&n);
 	answer_state(&n, 20, 15, 30, 40);
-	tick(&n); /* 15 does not answer */
+	tick(&n); /* 15 does not reply */
 	assert_int_equal(successor(&n, 0), 20);
 	assert_says(&n, 0, CHORD_NOTIFY, 20);
 	assert_false(n.out.changed);
 	done(&n);
 }
 
-static void a_dead_successor_makes_room_for_the_next(void **state)
+static void dead_successor_is_replaced_by_the_next(void **state)
 {
 	struct stepped_node n;
 
@@ -177,7 +177,7 @@ static void a_dead_successor_makes_room_for_the_next(void **state)
 	assert_says(&n, 0, CHORD_STATE, 20);
 	tick(&n);
 	assert_says(&n, 0, CHORD_STATE, 30);
-	answer_state(&n, 30, 20, 40, 50); /* it does not know yet */
+	answer_state(&n, 30, 20, 40, 50); /* 30 does not know yet that 20 is dead */
 	assert_says(&n, 0, CHORD_STATE, 20);
 	tick(&n);
 	assert_says(&n, 0, CHORD_NOTIFY, 30);
@@ -186,8 +186,8 @@ static void a_dead_successor_makes_room_for_the_next(void **state)
 	done(&n);
 }
 
-/* To the others, a question and what it changes are one moment. */
-static void who_is_about_to_change_says_so(void **state)
+/* To other nodes, a request and the state change that follows from it must appear atomic. */
+static void node_replies_busy_while_its_own_request_is_pending(void **state)
 {
 	struct chord_message question;
 	struct stepped_node n;
@@ -212,7 +212,7 @@ static void who_is_about_to_change_says_so(void **state)
 	done(&n);
 }
 
-static void who_is_busy_is_alive_and_asked_again_soon(void **state)
+static void busy_successor_is_kept_and_retried_soon(void **state)
 {
 	struct stepped_node n;
 	uint64_t before;
@@ -230,19 +230,19 @@ static void who_is_busy_is_alive_and_asked_again_soon(void **state)
 	done(&n);
 }
 
-static void a_list_counts_as_far_as_it_is_in_order(void **state)
+static void successor_list_is_cut_at_the_first_misordered_entry(void **state)
 {
 	struct stepped_node n;
 
 	(void)state;
 	begin(&n, 0);
 	tick(&n);
-	answer_state(&n, 20, 10, 10, 30); /* it comes round to the node itself */
+	answer_state(&n, 20, 10, 10, 30); /* the list wraps around to the node itself */
 	assert_int_equal(successor(&n, 0), 20);
 	assert_int_equal(successor(&n, 1), 0);
-	hear(&n, CHORD_PING, 50); /* or it would be asked for a sign of life */
+	hear(&n, CHORD_PING, 50); /* keeps the node from pinging its predecessor */
 	tick(&n);
-	answer_state(&n, 20, 10, 20, 30); /* one of them twice */
+	answer_state(&n, 20, 10, 20, 30); /* 20 appears twice */
 	assert_int_equal(successor(&n, 1), 0);
 	hear(&n, CHORD_PING, 50);
 	tick(&n);
@@ -251,7 +251,7 @@ static void a_list_counts_as_far_as_it_is_in_order(void **state)
 	done(&n);
 }
 
-static void a_nearer_predecessor_is_taken_and_the_old_one_told(void **state)
+static void closer_predecessor_is_adopted_and_the_old_one_notified(void **state)
 {
 	struct stepped_node n;
 
@@ -264,7 +264,7 @@ static void a_nearer_predecessor_is_taken_and_the_old_one_told(void **state)
 	done(&n);
 }
 
-static void a_farther_predecessor_is_taken_when_the_nearer_is_dead(void **state)
+static void farther_predecessor_is_adopted_if_the_current_one_is_dead(void **state)
 {
 	struct stepped_node n;
 
@@ -275,7 +275,7 @@ static void a_farther_predecessor_is_taken_when_the_nearer_is_dead(void **state)
 	answer(&n, CHORD_PONG, 50);
 	assert_int_equal(predecessor(&n), 50);
 	hear(&n, CHORD_NOTIFY, 45);
-	tick(&n); /* 50 does not answer; is 45 still there? */
+	tick(&n); /* 50 does not reply, so the node pings 45 */
 	assert_int_equal(predecessor(&n), 0);
 	assert_says(&n, 0, CHORD_PING, 45);
 	answer(&n, CHORD_PONG, 45);
@@ -283,7 +283,7 @@ static void a_farther_predecessor_is_taken_when_the_nearer_is_dead(void **state)
 	done(&n);
 }
 
-static void a_notify_waits_for_its_turn(void **state)
+static void notify_is_deferred_while_a_request_is_pending(void **state)
 {
 	struct stepped_node n;
 
@@ -293,7 +293,7 @@ static void a_notify_waits_for_its_turn(void **state)
 	hear(&n, CHORD_NOTIFY, 60);
 	assert_int_equal(n.out.count, 0);
 	assert_int_equal(predecessor(&n), 50);
-	tick(&n); /* 20 is dead, 30 is asked */
+	tick(&n); /* 20 times out, so the node queries 30 */
 	answer_state(&n, 30, 10, 40, 50);
 	assert_says(&n, 0, CHORD_NOTIFY, 30);
 	assert_says(&n, 1, CHORD_PING, 60);
@@ -313,7 +313,7 @@ static void foreign_and_old_messages_change_nothing(void **state)
 	begin(&n, 0);
 	receive(&n, (struct chord_message){.type = CHORD_NOTIFY, .from = peer(60), .ring = 8});
 	assert_int_equal(predecessor(&n), 50);
-	hear(&n, CHORD_NOTIFY, 10); /* its own, come back */
+	hear(&n, CHORD_NOTIFY, 10); /* a message from the node itself */
 	assert_int_equal(predecessor(&n), 50);
 	receive(&n, (struct chord_message){.type = CHORD_NOTIFY,
 	                                   .from = {.id = chord_ring_id(60)}}); /* a client */
@@ -325,8 +325,8 @@ static void foreign_and_old_messages_change_nothing(void **state)
 	done(&n);
 }
 
-/* An address may belong to another node than it did. */
-static void who_is_not_here_is_gone(void **state)
+/* A different node may have taken over an address. */
+static void request_for_another_id_gets_a_gone_reply(void **state)
 {
 	struct stepped_node n;
 
@@ -343,7 +343,7 @@ static void who_is_not_here_is_gone(void **state)
 	done(&n);
 }
 
-static void the_carrier_may_know_who_is_dead(void **state)
+static void unreachable_event_skips_the_timeout(void **state)
 {
 	struct chord_peer dead = peer(20);
 	struct stepped_node n;
@@ -358,8 +358,8 @@ static void the_carrier_may_know_who_is_dead(void **state)
 	done(&n);
 }
 
-/* What others say of the dead is a reason to look, no more. */
-static void a_report_of_a_death_is_looked_into(void **state)
+/* A death report from another node only triggers a check.  It does not remove the successor. */
+static void death_report_is_verified(void **state)
 {
 	struct stepped_node n;
 	uint64_t before;
@@ -388,7 +388,7 @@ static enum chord_find_result found_for(const struct stepped_node *n, uint64_t k
 	return m.found;
 }
 
-static void a_node_says_what_it_knows_of_a_key(void **state)
+static void find_reply_names_the_owner_or_closer_nodes(void **state)
 {
 	struct stepped_node n;
 	uint64_t first;
@@ -411,7 +411,7 @@ static void a_node_says_what_it_knows_of_a_key(void **state)
 	done(&n);
 }
 
-static void who_was_heard_of_shortens_the_way(void **state)
+static void recently_seen_nodes_shorten_lookups(void **state)
 {
 	struct stepped_node n;
 	struct chord_view v;
@@ -425,7 +425,7 @@ static void who_was_heard_of_shortens_the_way(void **state)
 	hear(&n, CHORD_PING, 44);
 	hear(&n, CHORD_PING, 43);
 	hear(&n, CHORD_PING, 41);
-	hear(&n, CHORD_PING, 42); /* 44 is the oldest of them now */
+	hear(&n, CHORD_PING, 42); /* evicts 44, the least recently seen node */
 	chord_get_view(n.c, &v);
 	assert_int_equal(v.known_count, 3);
 	found_for(&n, 45, CHORD_FIND_OWNER, &first);
@@ -441,21 +441,21 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_round_always_ends_in_notify),
-	    cmocka_unit_test(a_nearer_successor_is_asked_before_it_is_taken),
-	    cmocka_unit_test(a_dead_node_is_never_taken),
-	    cmocka_unit_test(a_dead_successor_makes_room_for_the_next),
-	    cmocka_unit_test(who_is_about_to_change_says_so),
-	    cmocka_unit_test(who_is_busy_is_alive_and_asked_again_soon),
-	    cmocka_unit_test(a_list_counts_as_far_as_it_is_in_order),
-	    cmocka_unit_test(a_nearer_predecessor_is_taken_and_the_old_one_told),
-	    cmocka_unit_test(a_farther_predecessor_is_taken_when_the_nearer_is_dead),
-	    cmocka_unit_test(a_notify_waits_for_its_turn),
+	    cmocka_unit_test(closer_successor_is_queried_before_it_is_adopted),
+	    cmocka_unit_test(dead_node_is_not_adopted_as_successor),
+	    cmocka_unit_test(dead_successor_is_replaced_by_the_next),
+	    cmocka_unit_test(node_replies_busy_while_its_own_request_is_pending),
+	    cmocka_unit_test(busy_successor_is_kept_and_retried_soon),
+	    cmocka_unit_test(successor_list_is_cut_at_the_first_misordered_entry),
+	    cmocka_unit_test(closer_predecessor_is_adopted_and_the_old_one_notified),
+	    cmocka_unit_test(farther_predecessor_is_adopted_if_the_current_one_is_dead),
+	    cmocka_unit_test(notify_is_deferred_while_a_request_is_pending),
 	    cmocka_unit_test(foreign_and_old_messages_change_nothing),
-	    cmocka_unit_test(who_is_not_here_is_gone),
-	    cmocka_unit_test(the_carrier_may_know_who_is_dead),
-	    cmocka_unit_test(a_report_of_a_death_is_looked_into),
-	    cmocka_unit_test(a_node_says_what_it_knows_of_a_key),
-	    cmocka_unit_test(who_was_heard_of_shortens_the_way),
+	    cmocka_unit_test(request_for_another_id_gets_a_gone_reply),
+	    cmocka_unit_test(unreachable_event_skips_the_timeout),
+	    cmocka_unit_test(death_report_is_verified),
+	    cmocka_unit_test(find_reply_names_the_owner_or_closer_nodes),
+	    cmocka_unit_test(recently_seen_nodes_shorten_lookups),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,7 @@
-/* A store against a table in memory: puts, restarts, tidying, damage and a full disk. */
+/*
+ * Compares a store with an in-memory model under puts, restarts, compaction, damage and a full
+ * disk.
+ */
 #include "chordd/store.h"
 
 #include <errno.h>
@@ -28,12 +31,12 @@ struct store_model {
 	struct chord_store *s;
 	uint64_t random;
 	uint64_t clock;
-	size_t value_max; /* 0: 3000 */
+	size_t value_max; /* 0 means 3000 */
 	struct {
-		struct chord_version version; /* none: it is not there */
+		struct chord_version version; /* zero if the key is absent */
 		uint64_t expires_ms;
 		bool deleted;
-		char byte; /* the value is full of it */
+		char byte; /* the value is this byte, repeated */
 		size_t len;
 	} key[KEYS];
 };
@@ -64,7 +67,7 @@ static struct store_model begin(void **state)
 	return m;
 }
 
-/* A write of a key: the store's answer. */
+/* Writes a key to the store and the model.  Returns the result of chord_store_put(). */
 static int put(struct store_model *m, size_t i, uint64_t expires_ms, bool deleted)
 {
 	static char value[3000];
@@ -124,7 +127,7 @@ static void restart(struct store_model *m)
 	check(m);
 }
 
-static void puts_and_restarts(void **state)
+static void puts_survive_restarts(void **state)
 {
 	struct store_model m = begin(state);
 
@@ -148,7 +151,7 @@ static void an_older_version_changes_nothing(void **state)
 	assert_int_equal(put(&m, 1, 0, false), 1);
 	assert_int_equal(put(&m, 1, 0, false), 1);
 	m.clock--;
-	assert_int_equal(put(&m, 1, 0, false), 0); /* the same one */
+	assert_int_equal(put(&m, 1, 0, false), 0); /* the same version */
 	m.clock = 1;
 	assert_int_equal(put(&m, 1, 0, false), 0);
 	check(&m);
@@ -163,15 +166,15 @@ static void tidy_until_quiet(struct store_model *m, uint64_t now_ms)
 	}
 }
 
-/* The disk that is used stays within a multiple of what counts, and nothing is lost. */
-static void old_versions_go(void **state)
+/* Disk usage must stay within a multiple of the live data, and no record may be lost. */
+static void compaction_removes_old_versions(void **state)
 {
 	struct store_model m = begin(state);
 	struct chord_store_stat st;
 
 	for (unsigned i = 0; i < 3000; i++) {
 		put(&m, seeded_below(&m.random, KEYS), 0, false);
-		/* A segment goes with every second call. */
+		/* Removing a segment takes two calls. */
 		for (int k = 0; k < 2; k++) {
 			assert_int_equal(chord_store_compact_step(m.s, 1, 20000, &e), 0);
 			assert_int_equal(chord_store_sync(m.s, &e), 0);
@@ -231,8 +234,8 @@ static void compaction_drops_a_damaged_record_from_the_index(void **state)
 	chord_store_close(m.s);
 }
 
-/* A deletion is kept while somebody may have what was deleted, and then costs nothing. */
-static void deletions_and_what_has_expired_are_forgotten(void **state)
+/* A deletion is kept while other nodes may still have the record, and is then removed. */
+static void deleted_and_expired_records_are_forgotten(void **state)
 {
 	const uint64_t deleted_ms = 1000;
 	const uint64_t later_ms = deleted_ms + CHORD_GRACE_MS;
@@ -249,7 +252,7 @@ static void deletions_and_what_has_expired_are_forgotten(void **state)
 	for (size_t i = 0; i < KEYS; i++)
 		if (m.key[i].expires_ms != 0)
 			m.key[i].version = (struct chord_version){0, 0};
-	/* The last segment is not emptied before there is another one. */
+	/* The last segment is compacted only after a newer segment exists. */
 	for (unsigned i = 0; i < 200; i++)
 		put(&m, 3, 0, false);
 	tidy_until_quiet(&m, later_ms);
@@ -282,8 +285,8 @@ static void recent_deletions_are_not_compacted_endlessly(void **state)
 	chord_store_close(m.s);
 }
 
-/* One flipped bit costs one record, at most, and is counted. */
-static void damage_is_passed_over(void **state)
+/* A flipped bit loses at most one record, and is counted as damage. */
+static void damaged_records_are_skipped(void **state)
 {
 	struct store_model m = begin(state);
 	struct chord_store_stat st;
@@ -309,7 +312,7 @@ static void damage_is_passed_over(void **state)
 	m.key[0].version = (struct chord_version){0, 0};
 	check(&m);
 
-	/* And while it is open. */
+	/* Damage is also detected while the store is open. */
 	assert_int_equal(pread(fd, &byte, 1, lseek(fd, 0, SEEK_END) - 9), 1);
 	byte ^= 4;
 	assert_int_equal(pwrite(fd, &byte, 1, lseek(fd, 0, SEEK_END) - 9), 1);
@@ -324,8 +327,8 @@ static void damage_is_passed_over(void **state)
 	chord_store_close(m.s);
 }
 
-/* The others have what was in it, so it is counted like any damage. */
-static void a_missing_segment_is_damage(void **state)
+/* Other nodes have copies of its records, so a missing segment is treated like any other damage. */
+static void missing_segment_counts_as_damage(void **state)
 {
 	struct store_model m = begin(state);
 	struct chord_store_stat st;
@@ -343,8 +346,8 @@ static void a_missing_segment_is_damage(void **state)
 	chord_store_close(m.s);
 }
 
-/* Wherever the last segment ends: the records before that are there, and new ones can come. */
-static void a_torn_end_is_cut(void **state)
+/* Wherever the last segment is cut, the earlier records survive and new records can be written. */
+static void torn_tail_is_truncated(void **state)
 {
 	struct store_model m = begin(state);
 	struct chord_store_stat st;
@@ -374,8 +377,8 @@ static void a_torn_end_is_cut(void **state)
 	chord_store_close(m.s);
 }
 
-/* What meets a full disk is not there, and all else goes on. */
-static void a_full_disk_is_no_end(void **state)
+/* A put that fails on a full disk leaves no record, and the store remains usable. */
+static void store_stays_usable_after_a_full_disk(void **state)
 {
 	struct store_model m = begin(state);
 
@@ -401,7 +404,7 @@ static void a_full_disk_is_no_end(void **state)
 	chord_store_close(m.s);
 }
 
-static void a_failed_sync_is_told(void **state)
+static void failed_sync_is_reported(void **state)
 {
 	struct store_model m = begin(state);
 
@@ -415,7 +418,7 @@ static void a_failed_sync_is_told(void **state)
 	chord_store_close(m.s);
 }
 
-static void a_later_format_is_left_alone(void **state)
+static void newer_format_is_refused(void **state)
 {
 	const struct chord_store_config cfg = {.io = &io_os, .dir = place_dir(state), .salt = 1};
 	struct store_model m = begin(state);
@@ -441,19 +444,19 @@ static void a_later_format_is_left_alone(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    in_place(puts_and_restarts),
+	    in_place(puts_survive_restarts),
 	    in_place(an_older_version_changes_nothing),
-	    in_place(old_versions_go),
-	    in_place(deletions_and_what_has_expired_are_forgotten),
+	    in_place(compaction_removes_old_versions),
+	    in_place(deleted_and_expired_records_are_forgotten),
 	    in_place(recent_deletions_are_not_compacted_endlessly),
-	    in_place(damage_is_passed_over),
-	    in_place(a_missing_segment_is_damage),
-	    in_place(a_torn_end_is_cut),
-	    in_place(a_full_disk_is_no_end),
+	    in_place(damaged_records_are_skipped),
+	    in_place(missing_segment_counts_as_damage),
+	    in_place(torn_tail_is_truncated),
+	    in_place(store_stays_usable_after_a_full_disk),
 	    in_place(compaction_on_a_full_disk_loses_no_record),
 	    in_place(compaction_drops_a_damaged_record_from_the_index),
-	    in_place(a_failed_sync_is_told),
-	    in_place(a_later_format_is_left_alone),
+	    in_place(failed_sync_is_reported),
+	    in_place(newer_format_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /*
- * A power loss at every point of a store's life: what was synced is there, in that version or a
- * newer one, and nothing is there that was never put.
+ * Simulates a power loss at every point of a workload.  Each synced record must survive, in that
+ * version or a newer one, and no record may appear that was never written.
  */
 #include "chordd/store.h"
 
@@ -50,7 +50,7 @@ static struct span name_of(size_t i, char room[8])
 	return (struct span){room, (size_t)snprintf(room, 8, "%zu", i)};
 }
 
-/* The value tells the version, so that no mixture passes. */
+/* Derives the value from the version, so that a mix of two versions is detected. */
 static void fill(char *value, size_t len, uint64_t time)
 {
 	for (size_t i = 0; i < len; i++)
@@ -73,7 +73,7 @@ static void put(struct store_power *p, size_t i)
 	p->newest[i] = p->clock;
 }
 
-/* The world has seen it. */
+/* Syncs the store, and marks the current versions as acknowledged. */
 static void sync_all(struct store_power *p)
 {
 	if (chord_store_sync(p->s, &e) < 0)
@@ -124,7 +124,7 @@ static int check(const struct record_image *im, void *arg, struct err *err)
 	int r = dir < 0 ? -1 : 0;
 
 	(void)arg;
-	/* Twice: what the first opening found is there for good. */
+	/* Open the store twice, because the second open must find the same records. */
 	for (int round = 0; r == 0 && round < 2; round++) {
 		struct chord_store *s = open_at(&io_os, dir, err);
 
@@ -185,7 +185,7 @@ static void what_was_synced_survives(void **state)
 	end(&p);
 }
 
-static void the_emptying_of_a_segment_survives(void **state)
+static void compaction_survives_a_power_loss(void **state)
 {
 	struct store_power p = begin();
 
@@ -203,8 +203,8 @@ static void the_emptying_of_a_segment_survives(void **state)
 	end(&p);
 }
 
-/* The process is killed, not the machine, and a new one goes on; then the power goes. */
-static void what_recovery_reports_is_durable(void **state)
+/* The process is killed and restarted without a sync, and the power fails after that. */
+static void records_found_by_recovery_are_durable(void **state)
 {
 	struct store_power p = begin();
 
@@ -225,8 +225,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(what_was_synced_survives),
-	    cmocka_unit_test(the_emptying_of_a_segment_survives),
-	    cmocka_unit_test(what_recovery_reports_is_durable),
+	    cmocka_unit_test(compaction_survives_a_power_loss),
+	    cmocka_unit_test(records_found_by_recovery_are_durable),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
