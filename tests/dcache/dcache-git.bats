@@ -1,4 +1,4 @@
-# What dcache-builds(7) promises of --git.
+# dcache run --git, as dcache-builds(7) documents it.
 # shellcheck disable=SC2030,SC2031 # Each test may change its own copy of the command.
 
 load lib/dcache

@@ -139,7 +139,7 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 }
 
 @test "a command that outlasts its reader is cached with --finish, or gets a warning" {
-	# It writes until the command without --finish has been ended.
+	# The script keeps writing until the test creates the file `enough`.
 	cat >slow <<-'END'
 	until [ -e enough ]; do echo line; read -rt 0.05 <>tick || :; done
 	echo last

@@ -1,17 +1,17 @@
-# dcache, killed at each call: tests/lib/killed.bash.
+# Kills dcache at each of its calls; see tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
 setup() {
 	killed_setup
 	export DCACHE_STORE=cache
-	may_stay+='|^cache/v-' # notes of `run`, which end by themselves
+	may_stay+='|^cache/v-' # bookkeeping entries of `run`, which expire
 }
 teardown() { killed_teardown; }
 
-# Whoever is killed, the answer is whole or not there, and the next one runs or has it.
+# After any kill, the result is complete or absent, so the next caller gets it or runs the command.
 @test "dcache run" {
 	world() { dcache set a 0 x; }
 	victim() { dcache run 1h --tag t --key k -- seq 2000; }

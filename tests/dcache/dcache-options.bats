@@ -1,4 +1,4 @@
-# What dcache(1) promises about --no-cache, --mtime, and --prefix in a directory.
+# The options --no-cache, --mtime and --prefix of dcache(1), with a directory store.
 
 load lib/dcache
 

@@ -1,5 +1,5 @@
-# What dcache(1) promises of --output on every store.  Like dcache-run.bats, this file runs once for
-# each.
+# dcache run --output, as dcache(1) documents it.  Like dcache-run.bats, this file runs once for
+# each kind of store.
 
 here=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$here/../lib/faults"

@@ -1,5 +1,5 @@
-# What dcache(1) promises of run, why and forget on every store.  This file runs once for each: by
-# its own name with a directory, and by links to it, dcache-run-KIND.bats, with two servers or a
+# The verbs run, why and forget of dcache(1).  This file runs once for each kind of store: under its
+# own name with a directory, and through the links dcache-run-KIND.bats with two servers or a
 # bucket.
 
 here=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
@@ -110,7 +110,7 @@ teardown() {
 	[[ $stderr == *" old: run 'nosuch': No such file or directory" ]]
 	run --separate-stderr -7 dcache run 0 --stale 0 --key rate -- sh -c 'echo no; exit 7'
 	[ "$output" = no ]
-	# None of these has done harm to it.
+	# The failures have not changed the cached result.
 	run --separate-stderr -0 dcache run 1h --key rate -- false
 	[ "$output" = 1.1 ]
 	[ -z "$stderr" ]
@@ -243,7 +243,8 @@ teardown() {
 	wait_for 60 runs 2
 	wait_for 60 eval '[ "$(dcache run 1h -- sh count)" = 2 ]'
 	[ "$(<got)" = $'1\n1' ]
-	# It holds no pipe of ours open, and reads what --stdin has kept.
+	# The background renewal does not keep the caller's pipes open, and reads the input that
+	# --stdin saved.
 	mkfifo never
 	echo 'cat; [ ! -e block ] || cat never' >copy
 	echo in | dcache run 0 --early --stdin -- sh copy >got
@@ -445,7 +446,7 @@ teardown() {
 	dcache run 1h --sign theirs -- echo poison
 	[ "$(dcache run 1h -- echo poison)" = poison ]
 	DCACHE_TRUST=trusted run -1 dcache why -- echo poison
-	# Nobody would believe an answer of ours, so none is written.
+	# Without a signing key the result would not be trusted, so it is not stored.
 	run -0 dcache run 1h --trust trusted --key k --status-fd 3 -- sh count 3>status
 	[ "$output" = 1 ]
 	grep -qF '{"event":"alone","why":"there is no key to sign the result with"}' status

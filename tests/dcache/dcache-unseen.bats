@@ -5,12 +5,12 @@ load lib/dcache
 setup() { dcache_setup; }
 teardown() { dcache_teardown; }
 
-# without_inotify COMMAND...: as if the limit on inotify instances were reached.
+# without_inotify COMMAND...: runs the command as if the limit on inotify instances were reached.
 without_inotify() {
 	unshare -Ur sh -c 'echo 0 >/proc/sys/user/max_inotify_instances && exec "$@"' - "$@"
 }
 
-# late TEXT: prints TEXT once the command has started, and stays until it has ended.
+# late TEXT: prints TEXT once the command has started, and keeps the pipe open until it has ended.
 late() {
 	wait_for 60 test -e started
 	echo "$1"
@@ -158,7 +158,7 @@ late() {
 	done
 }
 
-# closed_pipe COMMAND...: with an empty pipe that has no writer, as under cron.
+# closed_pipe COMMAND...: runs the command with an empty, closed pipe as its input, as cron does.
 closed_pipe() {
 	: | {
 		cat

@@ -1,4 +1,4 @@
-# What dcache(1) promises of plain values, and of a directory.
+# Plain values and the directory store, as dcache(1) documents them.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 
 load lib/dcache
@@ -27,7 +27,7 @@ teardown() { dcache_teardown; }
 	[ ! -s got ]
 	dcache set a 1h - <"$B/bin/dcache"
 	dcache get a | cmp - "$B/bin/dcache"
-	# Keys that would be paths, and names that are alike.
+	# A key that looks like a path is an ordinary key.
 	dcache set ../../a/b 0 path
 	[ "$(dcache get ../../a/b)" = path ]
 }
@@ -64,7 +64,7 @@ teardown() { dcache_teardown; }
 	dcache del user/n
 	[ "$(dcache ls user/ --json | jq -r .key)" = user/9 ]
 	run -78 dcache -s memcached://127.0.0.1:1 ls
-	# A program that knows of no keys has written this one.
+	# ls skips a value file without the xattr that holds its key, but get still finds it.
 	mv new/v-* .
 	cp -p v-* new
 	[ -z "$(dcache ls)" ]
@@ -156,7 +156,7 @@ teardown() { dcache_teardown; }
 	exits_with 1 dcache get k0
 	dcache stat --json | jq -e '.bytes <= .bytes_max'
 	dcache set old 0.001 x
-	rm cache/.dcache-size # nobody knows when it was looked at last
+	rm cache/.dcache-size # the time of the last cleanup is then unknown
 	wait_for 60 exits_with 1 dcache get old
 	dcache set new 1h x
 	run ! grep -rqx x cache --include="v-$(printf old | b2sum -l 256 | cut -c -40)"
@@ -220,7 +220,7 @@ teardown() { dcache_teardown; }
 	mv cache/v-* note
 	dcache run 1h --key k -- echo good
 	answer=$(echo cache/a-*)
-	tail -c +17 note >"$answer" # behind the head of a plain value
+	tail -c +17 note >"$answer" # skip the header of a plain value
 	[ "$(dcache run 1h --key k --ok 0,9 -- echo anew)" = anew ]
 }
 

@@ -2,7 +2,7 @@
 # Times a hit of --git in a clean repository, beside a local hit of Turborepo from npm.
 #
 # FILES=20000    source files of about 4 kB
-# RUNS=15        runs of each command, by turns
+# RUNS=15        runs of each command, interleaved
 # QUICK=1        a smoke run with few files and without Turborepo
 #
 # No time is asserted: the exit status is 0 unless something did not run, or a call was not a hit.

@@ -1,9 +1,8 @@
 #!/bin/bash
-# What a hit from memcached and from Redis takes over true(1), with and without TLS,
-# beside memccat and redis-cli.
-# `make bench BENCH=dcache` runs it.
+# Measures how much longer than true(1) a hit from memcached and Redis takes, with and without TLS,
+# compared with memccat and redis-cli.  `make bench BENCH=dcache` runs it.
 #
-# RUNS=300       runs of each command, by turns
+# RUNS=300       runs of each command, interleaved
 # QUICK=1        a smoke run: 10 runs
 #
 # No time is asserted: the exit status is 0 unless something did not run.
@@ -19,7 +18,7 @@ for command in memcached memccat redis-server redis-cli; do
 		exit 0
 	}
 done
-# shellcheck disable=SC1091 # wait_for
+# shellcheck disable=SC1091 # provides wait_for
 source "$OLDPWD/tests/lib/common.bash"
 trap 'end_bench' EXIT
 end_bench() {
@@ -28,7 +27,7 @@ end_bench() {
 }
 pids=()
 
-# A port of its own choice, as the file of memcached says; Redis says none, so it gets a free one.
+# memcached picks a port and writes it to a file.  Redis cannot do that, so it is given a free port.
 MEMCACHED_PORT_FILENAME=$dir/port memcached -u "$(id -un)" -l 127.0.0.1 -p -1 -U 0 2>memcached.log &
 pids+=($!)
 wait_for 60 test -s port || exit
@@ -50,7 +49,7 @@ done
 names=(true "memcached: dcache run" "memcached: dcache get" "memccat"
     "redis: dcache run" "redis: dcache get" "redis-cli get"
     "rediss: dcache run" "rediss: dcache get" "redis-cli --tls get")
-# bench_time ends a command at "--", so each one is a script of its own.
+# bench_time ends a command at "--", so each command is wrapped in a script.
 scripts=()
 for command in "true" \
     "dcache run -s memcached://$memcached 1h --key k -- echo 42" \

@@ -1,8 +1,8 @@
 #!/bin/bash
-# What restoring a real node_modules from MinIO on loopback costs, beside a pipeline that verifies
-# nothing and beside npm, and how much memory a large result needs.
+# Times the restore of a real node_modules from MinIO on loopback, compared with npm and with a
+# pipeline that verifies nothing.  Also measures how much memory a large result needs.
 #
-# RUNS=15        runs of dcache and of the pipeline, by turns
+# RUNS=15        runs of dcache and of the pipeline, interleaved
 # LARGE=2G       the size of the large result, which cannot be compressed
 # QUICK=1        a smoke run with one small package
 #

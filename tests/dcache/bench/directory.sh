@@ -1,9 +1,9 @@
 #!/bin/bash
-# What a hit of `dcache run` costs in a directory, beside other ways to keep an answer, and how
-# often a command runs that many ask for at once.  `make bench BENCH=dcache` runs it.
+# Times a hit of `dcache run` in a directory, compared with a hand-written cache, and counts how
+# often a command runs for many concurrent callers.  `make bench BENCH=dcache` runs it.
 #
-# RUNS=500       runs of each command, by turns
-# CALLERS=100    how many ask at once
+# RUNS=500       runs of each command, interleaved
+# CALLERS=100    the number of concurrent callers
 # QUICK=1        a smoke run: 10 runs, 10 callers
 #
 # No time is asserted: the exit status is 0 unless something did not run.
@@ -16,7 +16,7 @@ mkdir -p "$dir" && cd "$dir" || exit
 trap 'rm -rf "$dir"' EXIT
 export DCACHE_STORE=$dir/cache
 
-# The usual lines of a script: a file that is not older than 5 minutes.
+# The usual hand-written cache: reuse a file if it is less than 5 minutes old.
 cat >by-hand <<'END'
 #!/bin/sh
 [ -n "$(find kept -mmin -5 2>/dev/null)" ] || { echo run >>ran; sleep 0.2; echo 42; } >kept
@@ -26,7 +26,7 @@ cat >by-dcache <<'END'
 #!/bin/sh
 exec dcache run 5m -- sh -c 'echo run >>ran; sleep 0.2; echo 42'
 END
-# bench_time ends a command at "--", so each one is a script of its own.
+# bench_time ends a command at "--", so each command is wrapped in a script.
 printf '#!/bin/sh\nexec true\n' >nothing
 head -c 1000000 /dev/urandom >big
 printf '#!/bin/sh\nexec dcache run 5m -- cat big >/dev/null\n' >by-dcache-1M

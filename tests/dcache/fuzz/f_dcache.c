@@ -1,4 +1,4 @@
-/* dcache: answers from a store that others write, and lines of `dcache pipe`. */
+/* dcache: decodes results from a store that others can write to, and lines of `dcache pipe`. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -8,7 +8,7 @@
 #include "dcache/result.h"
 #include "fuzz.h"
 
-/* A sound answer is written as the same bytes again. */
+/* A valid result must encode to the same bytes again. */
 static void use_answer(struct span blob)
 {
 	struct cached_result a;
@@ -27,7 +27,7 @@ static void use_answer(struct span blob)
 	buf_done(&again);
 }
 
-/* With a head as somebody would write it who wants the body to be read. */
+/* Adds a valid header and checksum to the input, so that the body is parsed. */
 static void use_body(const uint8_t *data, size_t size)
 {
 	const struct cached_result empty = {.id = {"0123456789abcdef0123456789abcdef01234567", 40}};

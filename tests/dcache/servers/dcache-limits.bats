@@ -24,7 +24,7 @@ ask_memcached() { printf '%s\r\n' "$2" | socat -t 5 - "UNIX:$1.sock"; }
 pieces() { redis-cli -s "$1.sock" keys 'dcache:*:*:[0-9]*' | grep -c . || :; }
 all_wait() { [ "$(grep -l event.:.wait status* | wc -l)" -eq "$1" ]; }
 
-# start_callers FROM TO: each runs a command that waits for a line on the pipe go.
+# start_callers FROM TO: starts callers of a command that waits for a line on the pipe `go`.
 start_callers() {
 	local i
 	for ((i = $1; i <= $2; i++)); do
@@ -115,7 +115,7 @@ is_skipped() { dcache nodes --json | jq -e .again_ms >/dev/null; }
 	local i began paused_ms
 	use memcached 1 timeout=0.5
 	mkfifo go
-	# The first caller is patient, so that it gets the lease on a busy machine, too.
+	# The first caller has a long timeout, so that it gets the lease even on a busy machine.
 	DCACHE_STORE=${DCACHE_STORE/=0.5/=5} start_callers 0 0
 	wait_for 60 runs 1
 	for i in 1 2 3 4; do

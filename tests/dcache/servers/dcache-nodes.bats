@@ -1,4 +1,4 @@
-# What dcache(1) promises on stock memcached and Redis servers.
+# dcache with unmodified memcached and Redis servers.
 
 # shellcheck disable=SC2030,SC2031 # each test has its own output
 
@@ -16,20 +16,21 @@ teardown() {
 	end_nodes
 }
 
-# use KIND COUNT [PARAMETERS]: a store of so many nodes, asked with patience.
+# use KIND COUNT [PARAMETERS]: starts COUNT servers, and uses them with a generous timeout.
 use() {
 	start_nodes "$1" "$2" "${3:+$3&}timeout=5"
 	export DCACHE_STORE=$nodes_store
 }
 
-# on HOST COMMAND...: what one host knows of the nodes, the others do not.
+# on HOST COMMAND...: runs the command as if on HOST.  Each host has its own record of node
+# failures.
 on() {
 	local -x STATE_DIRECTORY=$PWD/$1
 	shift
 	"$@"
 }
 
-# answer TEXT: the answer to one question is TEXT from now on.
+# answer TEXT: replaces the cached result for the key k with TEXT.
 answer() {
 	dcache forget --key k -- true || [ $? -eq 1 ]
 	dcache run 1h --key k -- echo "$1"
@@ -76,14 +77,15 @@ nine_steps() {
 	link cut node0
 	dcache forget --key k -- true
 	link pass node0
-	# What the others remember may be evicted, but the mark is read all the time.
+	# Simulate the eviction of the tombstone.  The invalidation mark is read too often to be
+	# evicted.
 	key=$(dcache_keys node1 | grep -vE ':(void|lease|tag)')
 	printf 'md %s\r\n' "$key" | socat -t 2 - "UNIX:node1.sock"
 	run -0 dcache run 1h --key k -- echo new
 	[ "$output" = new ]
 }
 
-# dcache_keys NODE: the keys that are in a memcached.
+# dcache_keys NODE: prints the keys in a memcached.
 dcache_keys() {
 	printf 'lru_crawler metadump all\r\n' | socat -t 2 - "UNIX:$1.sock" |
 	    sed -n 's/^key=\([^ ]*\).*/\1/p' | sed 's/%3A/:/g'
@@ -101,7 +103,7 @@ dcache_keys() {
 	[ "$output" = 1 ]
 }
 
-# ---- Large answers.
+# ---- Large results.
 
 large() {
 	use "$1" 2 copies=2
@@ -167,7 +169,8 @@ made_anew() {
 	large redis
 }
 
-# slow_link KIND BYTES: a node that sends so many bytes a second, by the store's own patience.
+# slow_link KIND BYTES: caches a large result, and limits the node to BYTES per second.  The store
+# keeps its default timeout.
 slow_link() {
 	start_nodes "$1" 1
 	export DCACHE_STORE=$nodes_store
@@ -227,7 +230,7 @@ gives_large() { dcache get large | cmp - <(head -c 5000000 /dev/zero); }
 	[[ $output != *123* ]]
 }
 
-# ---- One execution.
+# ---- One run for concurrent callers.
 
 crowd() {
 	local host i
@@ -368,7 +371,7 @@ counts() {
 	[ "$output" = new ]
 }
 
-# ---- Nobody there.
+# ---- Unreachable servers.
 
 @test "with no server reachable, get and del exit with status 69, and run runs the command" {
 	use memcached 1
@@ -386,7 +389,7 @@ counts() {
 	LD_PRELOAD=$B/tests/faults/resolver_preload.so \
 	    dcache run -s memcached://cache1,cache2 1h --key k -- echo alone >out 3>&- &
 	started $!
-	wait_for 60 test -s out # the resolver takes twice as long
+	wait_for 60 test -s out # the fake resolver blocks for twice this timeout
 	[ "$(<out)" = alone ]
 }
 

@@ -1,7 +1,8 @@
-# What dcache(1) promises of its answers on servers that are killed, stopped and cut off: one that
-# was replaced or removed is not given while one of its nodes was in reach of all hosts.
+# Kills, pauses and disconnects cache servers at random.  A replaced or removed result must never be
+# returned, as long as one of its nodes stayed reachable from all hosts.
 #
-# 12 rounds for each kind of server, 1,000 with SOAK=1.  ROUNDS=N and SEED=N say otherwise.
+# There are 12 rounds for each kind of server, or 1,000 with SOAK=1.  ROUNDS=N sets the number of
+# rounds, and SEED=N the random seed.
 
 load ../../lib/faults
 load ../lib/nodes
@@ -18,7 +19,7 @@ teardown() {
 	end_nodes
 }
 
-# start_checker HOSTS: tests/faults/cache_load, in the background.
+# start_checker HOSTS: starts tests/faults/cache_load in the background.
 start_checker() {
 	mkfifo orders
 	: >checked
@@ -27,7 +28,7 @@ start_checker() {
 	exec {orders}>orders
 }
 
-# order up|down NUMBER: in force when this returns.
+# order up|down NUMBER: reports the state of a node to the checker, and waits for its confirmation.
 order() {
 	local before
 	before=$(wc -l <checked)
@@ -49,7 +50,7 @@ end_checker() {
 	[ "$code" -eq 0 ]
 }
 
-# break_node NUMBER, then mend it in the same way.
+# break_node NUMBER WAY: injects a fault.  mend_node with the same arguments ends it.
 break_node() {
 	local name=node$1
 	case $2 in
@@ -68,8 +69,8 @@ mend_node() {
 	esac
 }
 
-# evict NODE: what its memory had no room for, so that only marks tell what was removed.  They are
-# read all the time, and stay.
+# evict NODE: simulates eviction by deleting all keys except the invalidation marks, which are read
+# too often to be evicted.  Only the marks then show which results were removed.
 evict() {
 	[ "$node_kind" = memcached ] || return 0
 	printf 'lru_crawler metadump all\r\n' | socat -t 2 - "UNIX:$1.sock" | sed 's/%3A/:/g' |
@@ -77,7 +78,7 @@ evict() {
 	    socat -t 0.1 - "UNIX:$1.sock" >evicted
 }
 
-# Some of the nodes that say nothing do so until their clients have given them up.
+# Prints the duration of a fault.  Some silent faults last until the clients have timed out.
 how_long() { # WAY RANDOM
 	if [[ $1 != kill && $1 != cut && $(($2 % 4)) -eq 0 ]]; then
 		echo 1.2
@@ -86,7 +87,7 @@ how_long() { # WAY RANDOM
 	fi
 }
 
-# play KIND: rounds in which one or two of three nodes are away for a moment.
+# play KIND: runs rounds in which one or two of three nodes fail briefly.
 play() {
 	local ways=(kill kill kill kill kill cut cut cut cut cut stop stop hold drop)
 	local total=${ROUNDS-} round one two way other

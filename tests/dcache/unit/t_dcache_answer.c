@@ -1,4 +1,4 @@
-/* answer: what is written is read, and nothing that has changed since. */
+/* The encoding of cached results: they round-trip, and any corruption is detected. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,7 +18,7 @@
 static const char id[] = "0123456789abcdef0123456789abcdef01234567";
 static const unsigned char secret[CRYPT_KEY_LEN] = {7};
 
-/* A random answer, whose texts are in room. */
+/* Returns a random result, whose output is stored in `room`. */
 static struct cached_result make_answer(uint64_t *rand, char room[OUT])
 {
 	static const char *const names[] = {"deploy", "a", "b.c-d_e", "x9"};
@@ -69,7 +69,7 @@ static void assert_same(const struct cached_result *a, const struct cached_resul
 	assert_memory_equal(a->archive.sum, b->archive.sum, sizeof(a->archive.sum));
 }
 
-static void an_answer_comes_back_as_it_was(void **state)
+static void results_round_trip(void **state)
 {
 	uint64_t rand = seeded();
 	static char room[OUT];
@@ -90,8 +90,8 @@ static void an_answer_comes_back_as_it_was(void **state)
 	}
 }
 
-/* Whatever byte has another value, or is missing: it is no answer, or has lost its signature. */
-static void a_changed_one_is_none(void **state)
+/* After a bit flip or truncation, the result must fail to decode or lose its signature. */
+static void corrupt_results_are_detected(void **state)
 {
 	uint64_t rand = seeded();
 	static char room[OUT];
@@ -117,7 +117,7 @@ static void a_changed_one_is_none(void **state)
 	}
 }
 
-static void a_signature_outlives_a_new_version(void **state)
+static void signature_stays_valid_when_the_version_changes(void **state)
 {
 	struct cached_result a = {.id = {id, CACHE_ID_LEN}, .out = span_str("hello")};
 	unsigned char key[CRYPT_KEY_LEN];
@@ -136,7 +136,7 @@ static void a_signature_outlives_a_new_version(void **state)
 	buf_done(&blob);
 }
 
-static void more_than_the_limit_is_refused(void **state)
+static void output_above_the_limit_is_refused(void **state)
 {
 	static char big[RESULT_OUTPUT_MAX + 1];
 	struct cached_result a = {.id = {id, CACHE_ID_LEN}, .out = {big, RESULT_OUTPUT_MAX}};
@@ -158,10 +158,10 @@ static void more_than_the_limit_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(an_answer_comes_back_as_it_was),
-	    cmocka_unit_test(a_changed_one_is_none),
-	    cmocka_unit_test(a_signature_outlives_a_new_version),
-	    cmocka_unit_test(more_than_the_limit_is_refused),
+	    cmocka_unit_test(results_round_trip),
+	    cmocka_unit_test(corrupt_results_are_detected),
+	    cmocka_unit_test(signature_stays_valid_when_the_version_changes),
+	    cmocka_unit_test(output_above_the_limit_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* cell: of several copies the newest counts, and a mark voids what was written before it. */
+/* cell: the newest of several copies wins, and an invalidation mark cancels all earlier writes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +10,7 @@
 #include "dcache/cell.h"
 #include "seeded.h"
 
-static void a_cell_is_read_as_it_was_written(void **state)
+static void cells_round_trip(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -34,7 +34,7 @@ static void a_cell_is_read_as_it_was_written(void **state)
 	}
 }
 
-/* version, stamp and mark of each copy; a version of 0: the node has none, -1: no answer. */
+/* The version, stamp and mark of each copy.  Version 0 means no copy, and -1 means no reply. */
 struct copies_row {
 	int64_t copy[3][3];
 	int found;
@@ -51,19 +51,19 @@ static void take_row(const struct copies_row *r, struct cell_copy to[3])
 		                           .invalid_to = (uint64_t)r->copy[i][2]};
 }
 
-static void the_newest_counts_unless_it_is_void(void **state)
+static void newest_copy_wins_unless_it_is_invalidated(void **state)
 {
 	static const struct copies_row rows[] = {
 	    {{{0}, {0}, {0}}, -1},
 	    {{{-1}, {-1}, {0}}, -1},
 	    {{{1, 1, 0}, {2, 2, 0}, {1, 1, 0}}, 1},
 	    {{{-1}, {2, 2, 0}, {3, 3, 0}}, 2},
-	    /* The first one was away, and has an old answer: the others know that. */
+	    /* The first node was unreachable, so its old copy is invalidated by a mark. */
 	    {{{1, 1, 5}, {0}, {0}}, -1},
 	    {{{1, 1, 5}, {2, 2, 0}, {0}}, 1},
-	    /* Nothing older than a void copy counts. */
+	    /* Copies that are older than an invalidated copy do not count either. */
 	    {{{3, 3, 5}, {2, 2, 0}, {0}}, -1},
-	    /* The same answer, made anew there after the mark. */
+	    /* A copy that was rewritten after the mark is valid again. */
 	    {{{3, 6, 5}, {2, 2, 0}, {0}}, 0},
 	    {{{3, 3, 5}, {3, 3, 0}, {3, 3, 5}}, 1},
 	};
@@ -83,8 +83,8 @@ static void the_newest_counts_unless_it_is_void(void **state)
 	}
 }
 
-/* Clocks that are behind change nothing: what is new is above all that was seen. */
-static void new_numbers_are_above_the_old_ones(void **state)
+/* New versions and marks must exceed all that were seen, even if the local clock is behind. */
+static void new_versions_and_marks_exceed_the_old_ones(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -106,14 +106,17 @@ static void new_numbers_are_above_the_old_ones(void **state)
 				assert_true(cell_next_version(copies, 3, now) >
 				            copies[k].cell.version);
 		assert_true(cell_next_stamp(copies, 3, now) > mark);
-		/* A copy that is made anew by who has seen the old mark is void by the new one. */
+		/*
+		 * The new mark must also invalidate a copy that was rewritten just above the old
+		 * mark.
+		 */
 		assert_true(cell_next_mark(mark, now) > mark + 1);
 		assert_true(cell_next_mark(mark, now) >= now + CELL_SKEW_US);
 	}
 }
 
-/* To fetch an answer is worth the time that its command takes, while it is fresh. */
-static void patience_is_what_an_answer_saves(void **state)
+/* Fetching a fresh result may take as long as its command took to run. */
+static void read_timeout_follows_the_duration_of_the_command(void **state)
 {
 	static const struct {
 		uint64_t size;
@@ -134,7 +137,7 @@ static void patience_is_what_an_answer_saves(void **state)
 		assert_int_equal(cell_read_timeout_ns(&one, rows[i].is_fresh),
 		                 rows[i].ms * 1000000);
 	}
-	assert_true(cell_is_fresh(&c, 8000000, 0)); /* by a clock that is behind */
+	assert_true(cell_is_fresh(&c, 8000000, 0)); /* the reader's clock is behind */
 	assert_true(cell_is_fresh(&c, 9999999, 1000000000));
 	assert_false(cell_is_fresh(&c, 10000000, 1000000000));
 }
@@ -142,10 +145,10 @@ static void patience_is_what_an_answer_saves(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_cell_is_read_as_it_was_written),
-	    cmocka_unit_test(the_newest_counts_unless_it_is_void),
-	    cmocka_unit_test(new_numbers_are_above_the_old_ones),
-	    cmocka_unit_test(patience_is_what_an_answer_saves),
+	    cmocka_unit_test(cells_round_trip),
+	    cmocka_unit_test(newest_copy_wins_unless_it_is_invalidated),
+	    cmocka_unit_test(new_versions_and_marks_exceed_the_old_ones),
+	    cmocka_unit_test(read_timeout_follows_the_duration_of_the_command),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* place: keys are where other clients look, shares are even, and nothing moves needlessly. */
+/* place: keys map to the same nodes as in other clients, spread evenly, and move only if needed. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -33,12 +33,12 @@ static size_t owner(const struct placement *p, const char *key)
 	return node;
 }
 
-/* ---- Where libmemcached has them. */
+/* ---- Compatibility with libmemcached. */
 
 static const char *const vector_keys[] = {"foo",     "bar", "key1",        "key2", "key3",
                                           "user:42", "a",   "hello world", "0",    "zzz"};
 
-/* Computed with libmemcached 1.1.4: nodes from 1, and a checksum over key-0 to key-99999. */
+/* Computed with libmemcached 1.1.4.  Nodes count from 1, and `sum` covers key-0 to key-99999. */
 static const struct {
 	enum place_hash hash;
 	size_t count;
@@ -54,7 +54,7 @@ static const struct {
     {PLACE_MODULA, 3, {1, 1, 1}, false, {1, 2, 3, 3, 3, 1, 1, 2, 1, 2}, 2622547623},
 };
 
-static void other_clients_look_there(void **state)
+static void placement_matches_libmemcached(void **state)
 {
 	static const char *const names[] = {"10.0.1.1", "10.0.1.2", "10.0.1.3", "10.0.1.4",
 	                                    "10.0.1.5"};
@@ -84,7 +84,7 @@ static void other_clients_look_there(void **state)
 }
 
 /* The test suite of RFC 1321, and lengths around the end of a block. */
-static void md5_is_that_of_the_rfc(void **state)
+static void md5_matches_the_rfc_vectors(void **state)
 {
 	static const struct {
 		const char *text, *sum;
@@ -110,7 +110,7 @@ static void md5_is_that_of_the_rfc(void **state)
 	}
 }
 
-/* ---- Our own places. */
+/* ---- Rendezvous hashing, the default placement. */
 
 static char names[NODES_MAX][32];
 
@@ -123,12 +123,12 @@ static size_t make_nodes(struct place_node *nodes, size_t count)
 	return count;
 }
 
-/* Take a node away: its share moves, and nothing else does. */
-static void shares_are_even_and_only_one_moves(void **state)
+/* When a node is removed, only its own keys move. */
+static void shares_are_even_and_only_keys_of_a_removed_node_move(void **state)
 {
 	static const struct {
 		size_t count;
-		double most; /* the greatest share by the mean one */
+		double most; /* the largest allowed share, divided by the mean */
 	} table[] = {{10, 1.04}, {100, 1.16}};
 
 	(void)state;
@@ -166,7 +166,7 @@ static void shares_are_even_and_only_one_moves(void **state)
 	}
 }
 
-static void a_share_is_as_its_weight(void **state)
+static void shares_are_proportional_to_weights(void **state)
 {
 	struct place_node nodes[4];
 	size_t has[4] = {0};
@@ -189,8 +189,8 @@ static void a_share_is_as_its_weight(void **state)
 	place_done(&p);
 }
 
-/* Copies are on different nodes; a node less moves the later ones up, and nothing else. */
-static void copies_are_apart_and_stay(void **state)
+/* Copies are on different nodes, and asking for fewer copies does not change the first node. */
+static void copies_are_on_distinct_nodes_in_a_stable_order(void **state)
 {
 	static const enum place_hash hashes[] = {PLACE_RENDEZVOUS, PLACE_KETAMA, PLACE_KETAMA_PLAIN,
 	                                         PLACE_MODULA};
@@ -224,7 +224,7 @@ static void copies_are_apart_and_stay(void **state)
 	}
 }
 
-static void the_order_of_the_nodes_is_no_matter(void **state)
+static void placement_does_not_depend_on_the_order_of_nodes(void **state)
 {
 	struct place_node nodes[5], turned[5];
 	struct placement p, q;
@@ -250,12 +250,12 @@ static void the_order_of_the_nodes_is_no_matter(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(md5_is_that_of_the_rfc),
-	    cmocka_unit_test(other_clients_look_there),
-	    cmocka_unit_test(shares_are_even_and_only_one_moves),
-	    cmocka_unit_test(a_share_is_as_its_weight),
-	    cmocka_unit_test(copies_are_apart_and_stay),
-	    cmocka_unit_test(the_order_of_the_nodes_is_no_matter),
+	    cmocka_unit_test(md5_matches_the_rfc_vectors),
+	    cmocka_unit_test(placement_matches_libmemcached),
+	    cmocka_unit_test(shares_are_even_and_only_keys_of_a_removed_node_move),
+	    cmocka_unit_test(shares_are_proportional_to_weights),
+	    cmocka_unit_test(copies_are_on_distinct_nodes_in_a_stable_order),
+	    cmocka_unit_test(placement_does_not_depend_on_the_order_of_nodes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

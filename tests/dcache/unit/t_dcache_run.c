@@ -1,8 +1,9 @@
 /*
- * run: many callers of one command, on a store of three lines, keep what dcache(1) promises.
+ * run: simulates many callers of one command on a minimal store, and checks the guarantees of
+ * dcache(1).
  *
- * A world has some callers, of which a random one takes its next step; commands fail, leaders are
- * killed, answers are removed, and the store is away.
+ * At each step a random caller advances.  Commands fail, leaders are killed, results are removed,
+ * and the store becomes unreachable.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -22,11 +23,11 @@
 #define TTL     1000
 #define STALE   5000
 
-/* ---- A world. */
+/* ---- The simulation. */
 
 struct made_answer {
 	bool is_there;
-	int number; /* of the answer */
+	int number; /* the serial number of the result */
 	int64_t at_ns;
 };
 
@@ -34,7 +35,7 @@ struct caller {
 	struct run_state state;
 	struct run_event event;
 	enum run_action action;
-	struct made_answer read; /* the answer that was read last */
+	struct made_answer read; /* the result that was read last */
 	int64_t asked_ns;
 	bool is_done;
 };
@@ -43,10 +44,10 @@ struct callers_world {
 	uint64_t rand;
 	int64_t now_ns;
 	struct made_answer answer, note;
-	int leader;  /* -1: nobody leads */
-	int next;    /* the number of the next answer */
-	int removed; /* answers up to this number were removed */
-	int running; /* commands that run as leaders */
+	int leader;  /* -1 if no caller holds the lease */
+	int next;    /* the number of the next result */
+	int removed; /* results up to this number were removed */
+	int running; /* the number of commands that leaders are running */
 	bool is_away;
 	struct caller callers[CALLERS];
 };
@@ -81,7 +82,7 @@ static void end_command(struct callers_world *w, struct caller *c, int self, boo
 	tell_caller(c, is_well ? RUN_SUCCEEDED : RUN_FAILED, NULL, 0);
 }
 
-/* The store, and the command, as a caller meets them. */
+/* Performs the caller's action on the simulated store or command, and sets its next event. */
 static void serve_caller(struct callers_world *w, int self)
 {
 	struct caller *c = &w->callers[self];
@@ -108,17 +109,19 @@ static void serve_caller(struct callers_world *w, int self)
 		            w->now_ns);
 		break;
 	default:
-		/* Of all callers only the leader makes an answer. */
+		/* Only the leader may compute a result. */
 		if (c->action == RUN_COMPUTE) {
 			assert_int_equal(w->leader, self);
-			/* And only when the one before it has not just made it. */
+			/*
+			 * It must not recompute a result that the previous leader has just stored.
+			 */
 			assert_true(!w->answer.is_there || w->answer.number == c->read.number);
 		}
 		end_command(w, c, self, c->action == RUN_COMPUTE);
 	}
 }
 
-/* ---- What has to hold. */
+/* ---- The invariants. */
 
 static void judge_end(const struct callers_world *w, const struct caller *c)
 {
@@ -138,7 +141,7 @@ static void judge_end(const struct callers_world *w, const struct caller *c)
 	case RUN_SERVE_STALE:
 		assert_true(c->read.is_there);
 		assert_true(age_ns < r->ttl_ns + r->stale_ns || is_for_us);
-		/* It was read after the failure, unless the store is away. */
+		/* The result was read again after the failure, unless the store is unreachable. */
 		assert_true(c->read.number > w->removed || w->is_away);
 		break;
 	case RUN_END:
@@ -160,7 +163,7 @@ static void begin_caller(struct callers_world *w, struct caller *c)
 	                                    .background = seeded_below(&w->rand, 8) == 0};
 }
 
-/* A caller moves on; one that has ended, or is killed, makes room for another one. */
+/* Advances a random caller.  A caller that has finished or is killed is replaced with a new one. */
 static void take_turn(struct callers_world *w)
 {
 	int self = (int)seeded_below(&w->rand, CALLERS);
@@ -185,7 +188,7 @@ static void take_turn(struct callers_world *w)
 	step_caller(w, c);
 }
 
-static void random_callers_keep_the_promises(void **state)
+static void invariants_hold_for_random_callers(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -212,7 +215,7 @@ static void random_callers_keep_the_promises(void **state)
 
 /* ---- Single steps. */
 
-static void times_are_spread_by_a_tenth(void **state)
+static void jitter_shortens_the_ttl_by_up_to_a_tenth(void **state)
 {
 	(void)state;
 	assert_int_equal(run_jittered_ttl(0, UINT32_MAX), 0);
@@ -221,8 +224,8 @@ static void times_are_spread_by_a_tenth(void **state)
 	assert_uint_in_range(run_jittered_ttl(INT64_MAX / 4, UINT32_MAX), 0, INT64_MAX / 4);
 }
 
-/* Of many who ask shortly before the end some make it anew, and none long before. */
-static void early_begins_near_the_end(void **state)
+/* Shortly before the expiry some callers renew the result, and long before it no caller does. */
+static void early_renewal_starts_near_the_expiry(void **state)
 {
 	uint64_t rand = seeded();
 	int early[2] = {0};
@@ -245,7 +248,7 @@ static void early_begins_near_the_end(void **state)
 	assert_int_equal(early[1], 0);
 }
 
-static void a_command_that_took_for_ever_is_due(void **state)
+static void result_of_a_very_slow_command_is_renewed_early(void **state)
 {
 	struct run_state s = {.rules = {.ttl_ns = 1000000, .early = true}};
 	struct run_event ev = {.kind = RUN_BEGIN, .now_ns = 1};
@@ -259,10 +262,10 @@ static void a_command_that_took_for_ever_is_due(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(random_callers_keep_the_promises),
-	    cmocka_unit_test(times_are_spread_by_a_tenth),
-	    cmocka_unit_test(early_begins_near_the_end),
-	    cmocka_unit_test(a_command_that_took_for_ever_is_due),
+	    cmocka_unit_test(invariants_hold_for_random_callers),
+	    cmocka_unit_test(jitter_shortens_the_ttl_by_up_to_a_tenth),
+	    cmocka_unit_test(early_renewal_starts_near_the_expiry),
+	    cmocka_unit_test(result_of_a_very_slow_command_is_renewed_early),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
