@@ -1,4 +1,4 @@
-# The doors of the daemons: what those get who have not shown a right, and what a web page may do.
+# Access control of the daemons: limits on unauthenticated clients, and on requests from web pages.
 bats_require_minimum_version 1.5.0
 
 load ../lib/common
@@ -14,14 +14,16 @@ teardown() {
 	[ -z "${open-}" ] || rm -r "$open"
 }
 
-# start DAEMON [OPTION...]: it serves at $port when this returns; its pid is in $daemon.
+# start DAEMON [OPTION...]: starts the daemon and waits until it listens.  Sets $port, and $daemon
+# to its pid.
 start() {
 	local name=$1
 	shift
 	rm -f port
 	[ "$name" != chordd ] || set -- --replicas 1 "$@"
 	local command=("$name" --data "$name")
-	# What changes something, its status when it may, and what only reads.
+	# $change is a path that writes, $done its status if permitted, and $look another valid
+	# path.
 	change=/v1/kv/a done=200 look=/v1/kv/alive
 	if [ "$name" = vigil ]; then
 		command=(vigil serve -s vigil)
@@ -39,12 +41,12 @@ start() {
 }
 serves_or_ended() { [ -s port ] || gone "$daemon"; }
 
-# status CURL-ARGUMENT...: of the answer, whose text is in the file body.
+# status CURL-ARGUMENT...: prints the HTTP status, and saves the reply in the file body.
 status() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 
 memory_kib() { awk '$1 == "VmRSS:" { print $2 }' "/proc/$daemon/status"; }
 
-# crowd [OPTION] COUNT: connections that stay until the end of the test.
+# crowd [OPTION] COUNT: opens COUNT connections, and keeps them open until $crowd_fd is closed.
 crowd() {
 	mkfifo crowd.in
 	"$B/tests/faults/crowd" "$@" "$port" <crowd.in >crowd.out 2>&1 3>&- &
@@ -75,7 +77,7 @@ takes_no_body() {
 	wait_for 60 serves_good_clients "$1"
 	before=$(memory_kib)
 	[ "$(status -T tokens -X GET "http://127.0.0.1:$port/healthz")" = 200 ]
-	# curl sends on, and is heard no more.
+	# Without Expect, curl keeps sending the body after the daemon has stopped reading.
 	head -c 100000000 /dev/zero >large
 	[ "$(status -T large -H 'Expect:' "http://127.0.0.1:$port$path" || :)" != 200 ]
 	large=(-T large -H 'Expect: 100-continue')
@@ -107,7 +109,7 @@ bears_a_crowd() {
 		read -r daemon port <started
 		running+=("$daemon")
 		wait_for 60 serves_good_clients
-		# shellcheck disable=SC2086 # none, or one
+		# shellcheck disable=SC2086 # $how may be empty
 		crowd $how 2000
 		for _ in 1 2 3 4 5; do serves_good_clients; done
 		[ "$(memory_kib)" -lt 100000 ] || [ -n "${SHOAL_SAN-}" ]
@@ -122,7 +124,8 @@ bears_a_crowd() {
 	each_daemon bears_a_crowd
 }
 
-# An incomplete head, and an incomplete handshake: there are descriptors for all of them.
+# Clients stall in the HTTP header (-s) or the TLS handshake (-t).  The daemon has enough
+# descriptors for all of them, but must still limit their number.
 keeps_few_who_take_memory() {
 	local how
 	raftctl keygen --tls localhost
@@ -147,7 +150,7 @@ has_few_connections() {
 	each_daemon keeps_few_who_take_memory
 }
 
-# What a browser sends, of a page at that place, to a host of that name.
+# Sends a request to HOST as a browser would from a page with the origin PAGE.
 from_page() { # PAGE HOST CURL-ARGUMENT...
 	status -H 'Accept-Language: en' ${1:+-H "Origin: $1"} -H "Host: $2" "${@:3}"
 }
@@ -160,7 +163,8 @@ keeps_pages_out() {
 	start "$1" "${names[@]}"
 	here=127.0.0.1:$port
 	wait_for 60 serves_good_clients
-	# A form of another page; a page whose own name leads here, with and without a port.
+	# Refused: a form on another site, and a page whose name resolves to this address (DNS
+	# rebinding), with and without a port.
 	[ "$(from_page http://evil.example "$here" -X POST -d x "http://$here$change")" = 403 ]
 	[ "$(from_page http://evil.example "$here" -X POST "http://$here/v1/leave")" != 202 ]
 	[ "$(from_page null "$here" -X $method -d x "http://$here$change")" = 403 ]
@@ -169,13 +173,13 @@ keeps_pages_out() {
 	[ "$(from_page http://evil.example:1 evil.example:1 -X $method -d x \
 	    "http://$here$change")" = 403 ]
 	[ "$(from_page '' evil.example "http://$here/")" = 403 ]
-	# The page of the node, here, through a tunnel, and by the names that it was given.
+	# Allowed: the node's own page, directly, through a tunnel, and under its configured names.
 	for host in "$here" localhost:1234 "[::1]:99" ring.example RING.example:80 me.example; do
 		[ "$(from_page '' "$host" "http://$here/")" = 200 ]
 		[ "$(from_page "http://$host" "$host" -X $method -d x \
 		    "http://$here$change")" = $done ]
 	done
-	# Programs are no browsers.
+	# The Host check applies only to browsers.
 	[ "$(status -H 'Host: alias.example' -X $method -d x "http://$here$change")" = $done ]
 }
 
@@ -183,17 +187,17 @@ keeps_pages_out() {
 	each_daemon keeps_pages_out
 }
 
-# A process that may be dumped belongs to its user in /proc, and any other one to root.
+# The files in /proc belong to the user if the process can dump core, and to root otherwise.
 @test "a daemon with secrets leaves no core file" {
 	[ "$(id -u)" -eq 0 ] || skip 'by design: only root can give a process to another user'
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: the search for leaks makes a process open'
-	open=$(mktemp -d /tmp/shoal-doors.XXXXXX) # where another user may go
+	open=$(mktemp -d /tmp/shoal-doors.XXXXXX) # accessible to another user
 	cp "$(command -v raftd)" tokens "$open"
 	chmod -R a+rX "$open"
 	chmod 777 "$open"
 	for options in '' '--token-file tokens'; do
 		rm -f "$open/port"
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # split into words on purpose
 		(cd "$open" && exec setpriv --reuid 65534 --clear-groups ./raftd \
 		    --data "d$options" --listen 127.0.0.1:0 --port-file port $options) \
 		    2>>raftd.log 3>&- &
@@ -204,7 +208,7 @@ keeps_pages_out() {
 	[ "$(paste -sd ' ' owners)" = '65534 0' ]
 }
 
-# The look-up of such a name fails before it has begun.
+# Resolving such a name fails synchronously, before the lookup has started.
 @test "an invalid address does not crash a node that is waiting for its cluster" {
 	start raftd --bootstrap-expect 3
 	local greeting=(-H 'Connection: Upgrade' -H 'Upgrade: raftd/1' -H 'X-Raftd-Cluster: none'

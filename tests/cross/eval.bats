@@ -1,4 +1,4 @@
-# What is printed for eval "$(TOOL ...)" ends the script unless it is whole, in every shell.
+# Output for eval "$(TOOL ...)" must make the script exit if it is incomplete, in every shell.
 
 load ../lib/common
 
@@ -12,7 +12,8 @@ teardown() {
 	[ -z "${asker-}" ] || stop "$asker"
 }
 
-# in_each_shell ARGUMENT...: by all shells that are here, with and without -e; the others are named.
+# in_each_shell ARGUMENT...: runs each installed shell with these arguments, with and without -e.
+# Reports the shells that are not installed.
 in_each_shell() {
 	local shell missing=
 	for shell in dash bash 'bash --posix' 'busybox sh' mksh ksh; do
@@ -29,8 +30,8 @@ in_each_shell() {
 	[ -z "$missing" ] || echo "# not installed:$missing" >&3
 }
 
-# cuts FILE: the text in it, cut at each byte behind its first part, ends a script with a status
-# that is not 0; so it does with what `|| echo exit 75` adds.
+# cuts FILE: truncates the text at each byte after its first part.  Evaluating the result must make
+# a script exit with a nonzero status, also if `|| echo exit 75` has appended to it.
 cuts() {
 	cat >cuts <<-'END'
 	whole=$(cat "$1"; echo x)
@@ -55,8 +56,8 @@ cuts() {
 	in_each_shell cuts "$1"
 }
 
-# first_part FILE COMMAND...: what somebody who waits has printed, by one write, is all of the first
-# part, and ends a script.
+# first_part FILE COMMAND...: a command that has to wait must print the whole first part of FILE in
+# a single write, and evaluating only that part must make a script exit.
 first_part() {
 	local file=$1
 	shift

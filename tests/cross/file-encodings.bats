@@ -1,5 +1,5 @@
-# Files as people save them: each kind of input means the same in each spelling, and what is no text
-# is told by name, with the command that helps.
+# Input files must mean the same with a BOM, CRLF line endings or blank lines.  Other encodings must
+# be refused with an error that suggests a conversion command.
 bats_require_minimum_version 1.5.0
 
 load ../raftd/lib/raftd
@@ -10,7 +10,7 @@ setup() {
 }
 teardown() { raftd_teardown; }
 
-# as SPELLING: stdin as some programs save it.
+# as SPELLING: converts stdin to this encoding or line ending style.
 as() {
 	case $1 in
 	mark) printf '\xef\xbb\xbf' && cat ;;
@@ -24,8 +24,8 @@ as() {
 	esac
 }
 
-# reads FILE COMMAND...: the command, in which SPELLED stands for the file, prints the same for each
-# spelling, and refuses other formats with the command that helps.
+# reads FILE COMMAND...: runs the command with SPELLED replaced by each variant of the file.  The
+# output must be the same for all text variants.  UTF-16 and gzip must be refused with a hint.
 reads() {
 	local file=$1 spelling
 	shift
@@ -81,7 +81,7 @@ imported() {
 	done
 	reads indented imported SPELLED
 	[ "$(appended indented | cut -f 4 | paste -sd ' ')" = '{"n":"[{"} 1 2' ]
-	# More than one, and events beside them; those of the second are known.
+	# Two arrays and a single event in one file.  The second array has only duplicates.
 	evlog append c -q -t T <<<3
 	cat indented line >both
 	echo '{"type":"last","data":4}' >>both
@@ -125,7 +125,7 @@ imported() {
 		tells --text
 		tells --text -t T
 	done
-	# The command for tables is one that works.
+	# The suggested command for CSV files must work.
 	for separator in ',' ';' $'\t'; do
 		printf 'order%samount\r\n7%s"1 2"\r\n' "$separator" "$separator" >input
 		tells sqlite3 -t T
@@ -181,7 +181,7 @@ imported() {
 		evlog read s -o data
 	}
 	reads order handled SPELLED
-	# The answers of DECIDE are lines, too.
+	# The output of the DECIDE program may also have CRLF line endings and blank lines.
 	printf '#!/bin/sh\nprintf "%%s\\r\\n" "" "{\\"type\\":\\"T\\",\\"data\\":7}" ""\n' >decide
 	[ "$(handled order)" = 7 ]
 }
@@ -190,7 +190,7 @@ imported() {
 	printf '#!/bin/sh\r\necho done\r\n' >script
 	chmod +x script
 	for wrapper in 'deadline 60s --' 'dlock --store locks job' 'vigil --store runs run j --'; do
-		# shellcheck disable=SC2086 # words
+		# shellcheck disable=SC2086 # split into words on purpose
 		run -127 --separate-stderr $wrapper ./script
 		[[ $stderr == *"run './script': it has Windows line endings: fix with sed -i"* ]]
 	done
@@ -218,7 +218,7 @@ imported() {
 		vigil join --root image http://mon:8520 <"$1" 2>&1 && cat image/etc/shoal/vigil.key
 	}
 	reads key joins SPELLED
-	# One that was saved so by hand.
+	# A key file that was saved with Notepad is accepted too.
 	as notepad <key >spelled
 	run vigil check --server http://127.0.0.1:1 --key-file spelled
 	[[ $output != *"hex digits"* ]]

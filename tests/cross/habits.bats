@@ -1,5 +1,5 @@
-# The habits that shoal(7) promises for every tool and verb.  Tools and verbs are found through the
-# build directory and --help, so a new one is checked without a change here.
+# The conventions that shoal(7) promises for every tool and verb.  Tools and verbs are found through
+# the build directory and --help, so new ones are checked without a change here.
 bats_require_minimum_version 1.5.0
 
 load ../raftd/lib/raftd
@@ -61,7 +61,7 @@ refuses() {
 	[[ $status -eq 64 && $said == *"$1"* ]] || note "${*:2}: exit $status, $said"
 }
 
-# subverbs: a line "TOOL VERB SUBVERB" for each.
+# subverbs: prints a line "TOOL VERB SUBVERB" for each sub-verb.
 subverbs() {
 	awk -F '\t' '$1 ~ / / && $2 ~ /^[a-z]/ { split($2, w, " "); print $1, w[1] }' "$found/forms"
 }

@@ -1,5 +1,5 @@
-# What names a store, a path or an address: a control character in it, which a file with Windows
-# line ends leaves there, is refused by all tools before anything is made or asked.
+# Control characters in a store, path or address, such as the CR from a file with Windows line
+# endings.  Every tool must refuse them before it creates a file or sends a request.
 bats_require_minimum_version 1.5.0
 
 setup() {
@@ -7,7 +7,7 @@ setup() {
 	cr=$'\r'
 }
 
-# refused TEXT COMMAND...: exit 78, a message with the text in it, and nothing was made.
+# refused TEXT COMMAND...: the command must exit with status 78, print TEXT, and create no file.
 refused() {
 	local text=$1
 	shift
@@ -103,7 +103,7 @@ refused() {
 	EVLOG_STORE=st$cr run --separate-stderr evlog read s
 	[ "$status" -eq 78 ]
 	[[ $stderr == *"'st?' and 'st' both contain data"* && $stderr != *"mv -T"* ]]
-	# The events of the wrong one can still be had, by a URL that spells its name.
+	# The misnamed store can still be read through a URL with a percent-encoded name.
 	echo '{"type":"a"}' | evlog -s file:st%0D append -q s
 	evlog -s file:st%0D export | evlog -s st import
 	[ "$(evlog -s st read s | wc -l)" -eq 1 ]
@@ -126,7 +126,7 @@ refused() {
 	sagarun -s s list
 	env DLOCK_STORE=s dlock job true
 	LINES
-	# Nobody can take away what others have in such a one.
+	# With the sticky bit, users cannot remove each other's files, so there is no warning.
 	chmod 1777 s
 	evlog -s s read --all 2>err
 	[ ! -s err ]

@@ -1,9 +1,9 @@
-# Each verb that writes is killed at each of its calls: tests/lib/killed.bash.
+# Checks that each verb that writes has a kill test; see tests/lib/killed.bash.
 bats_require_minimum_version 1.5.0
 
 load ../lib/verbs
 
-# These only read.  (chordsim has no files.)
+# These verbs only read.  chordsim is not listed, because it uses no files.
 reads='
 chordctl cat|chordctl check|chordctl export|chordctl get|chordctl ls|chordctl ring|chordctl trace
 backoff status|breaker check|breaker status|breaker watch|bulkhead status|deadline left
@@ -23,7 +23,7 @@ shoal doctor|shoal grants|shoal jobs|shoal metrics|shoal status
 vigil crontab|vigil log|vigil ls|vigil notify|vigil show|vigil top
 '
 
-# The verbs that the suites have: what stands between the commas of a test's name.
+# Prints the verbs that have a kill test.  The names of those tests are comma-separated verbs.
 killed() {
 	sed -n 's/^@test "\(.*\)" {/\1/p' "$BATS_TEST_DIRNAME"/../*/*-killed.bats | sed 's/, /\n/g'
 }

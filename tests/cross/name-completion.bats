@@ -1,5 +1,5 @@
-# The names that TAB completes come from each tool's own store, quickly or not at all.  How shells
-# take them is tested in tests/tool/unit/t_complete.c.
+# TAB completion gets names from each tool's own store, and gives up if the store is slow.  The
+# shell side is tested in tests/tool/unit/t_complete.c.
 bats_require_minimum_version 1.5.0
 
 load ../lib/common
@@ -16,7 +16,7 @@ teardown() {
 	stop_started
 }
 
-# offers KIND LINE NAME...: all that is offered at the end of the line, in this order.
+# offers KIND LINE NAME...: completing the line must offer exactly these names, in this order.
 offers() {
 	local kind=$1 line=$2
 	shift 2
@@ -27,7 +27,7 @@ offers() {
 	return 1
 }
 
-# serve DAEMON [OPTION]...: its address is $at.
+# serve DAEMON [OPTION]...: starts the daemon, and sets $at to its address.
 serve() {
 	rm -f port
 	"$@" --listen 127.0.0.1:0 --port-file port 2>"$1.log" 3>&- &
@@ -142,7 +142,8 @@ serve() {
 	    rename("port.new", "port"); sleep' 3>&- &
 	started $!
 	wait_for 60 test -e port
-	# Without an end of its own it would take the 10 s of --timeout, and say so.
+	# Without its own time limit, completion would wait for the 10 s of --timeout and print an
+	# error.
 	offers key "raftctl -s http://127.0.0.1:$(<port) get "
 	offers name "chordctl -s http://127.0.0.1:$(<port) get "
 	offers lock "dlock --store http://127.0.0.1:$(<port) who "

@@ -1,5 +1,5 @@
-# Data goes on opening: a store of each kind, written by the programs of a release
-# (tests/released/write-stores), is whole for today's, and they go on with it.
+# The current programs must be able to read and keep using a store of each kind that a release has
+# written.  tests/released/write-stores creates these stores.
 bats_require_minimum_version 1.5.0
 
 load ../lib/faults
@@ -21,7 +21,7 @@ opens_evlog() {
 	    '["t-1","/host-a",{"ä":"\u0001 1.0"}]' ]
 	[ "$(evlog fold order-1 -e sum.jq)" = 45151 ]
 	[ "$(evlog version gone)" = none ]
-	# The command is known, and so is where the consumer was.
+	# The store still has the id of the handled command, and the consumer's position.
 	echo '{}' | evlog handle order-1 -e sum.jq -i command-1 -q -- false
 	[ "$(evlog version order-1)" = 300 ]
 	[ "$(evlog consume mail 'order-*' -- wc -l)" = "" ]
@@ -37,7 +37,7 @@ opens_sagarun() {
 	export SAGARUN_STORE=$PWD/sagarun DID=$PWD/did
 	[ "$(sagarun list --json | jq -r '[.id, .state] | join(" ")' | sort | paste -sd ,)" = \
 	    "done committed,script open,undone undoing,waits waiting" ]
-	sagarun run done.json -i "done" # it is: nothing runs
+	sagarun run done.json -i "done" # already committed, so no step runs
 	sagarun signal waits go
 	sagarun resume waits
 	exits_with 1 sagarun resume undone
@@ -67,7 +67,7 @@ opens_dlock() {
 # bats test_tags=quick
 @test "locks written by a release continue their fencing tokens" { each_release opens_dlock; }
 
-# serves COMMAND...: a daemon that listens on daemon.sock.
+# serves COMMAND...: starts a daemon on daemon.sock, and waits until it listens.
 serves() {
 	rm -f up
 	"$@" --listen unix:daemon.sock --port-file up 2>>daemon.log 3>&- &

@@ -1,8 +1,8 @@
-# Each request that the daemons serve takes a right: the tables in tests/cross/routes.
+# Checks the access right that each route of the daemons requires against tests/cross/routes.
 #
-# routes/NAME has all routes, as `NAME --routes` prints them: a new one is added there by hand,
-# with the right that it should have.  routes/NAME.requests has requests and their statuses with no
-# token, one that may read, one that may write, and a wrong one; released clients rely on them.
+# routes/NAME lists all routes as `NAME --routes` prints them.  Add a new route there by hand, with
+# the right that it should require.  routes/NAME.requests lists requests and their statuses with no
+# token, a read token, a write token and an invalid token.  Released clients rely on these statuses.
 bats_require_minimum_version 1.5.0
 
 load ../lib/common
@@ -25,7 +25,7 @@ daemon() {
 	exec "$@"
 }
 
-# start NAME: a daemon with tokens; its address is in $at.
+# start NAME: starts a daemon that requires tokens, and sets $at to its address.
 start() {
 	local how=(--dev)
 	[ "$1" != vigil ] || how=()
@@ -44,7 +44,7 @@ status() {
 	local how=(-X "$2") code fd curl
 	[ "$1" = none ] || how+=(-H "Authorization: Bearer $1")
 	[ "$2" != HEAD ] || how=("${how[@]:2}" -I)
-	# Some answers do not end.
+	# Some replies are endless streams, so read only the status line.
 	exec {fd}< <(exec curl -siN -m 60 --path-as-is "${how[@]}" "${@:4}" "http://$at$3")
 	curl=$!
 	read -r _ code _ <&"$fd" || :
@@ -61,14 +61,14 @@ status() {
 	done
 }
 
-# Without a right nothing is done, so the order of the requests does not matter.
+# Checks a route with each token.  A refused request has no effect, so the order does not matter.
 holds() { # RIGHT METHOD TARGET
 	local who got
 	for who in none wrong ping add read write; do
 		got=$(status $who "$2" "${3/WHO/$who}")
 		case $3-$1-$who in
-		/v1/operator/key-*) [ "$got" = 403 ] ;; # it takes the cluster key, too
-		*-node-*) [[ $got == 4?? ]] ;;          # it takes what a node shows
+		/v1/operator/key-*) [ "$got" = 403 ] ;; # also requires the cluster key
+		*-node-*) [[ $got == 4?? ]] ;;          # requires the credentials of a node
 		*-open-* | *-read-read | *-read-write | *-write-write | *-add-add | *-add-write | \
 		    *-ping-ping | *-ping-add | *-ping-write)
 			[ "$got" != 403 ]
@@ -95,10 +95,10 @@ holds() { # RIGHT METHOD TARGET
 	done
 }
 
-# The statuses of each line of a table.
+# Sends each request of the table on stdin with each token, and prints the statuses.
 requests_of() {
 	local method target body how who
-	local value # of POST /v1/values
+	local value # the id that POST /v1/values returns
 	value=$(printf v | b2sum -l 256 | cut -d ' ' -f 1)
 	while read -r method target _; do
 		how=()

@@ -1,4 +1,4 @@
-# Secrets stay with those who have them: where the tools send and say them.
+# The tools must not print passwords or tokens, or send them over the network unencrypted.
 bats_require_minimum_version 1.5.0
 
 load ../lib/common
@@ -10,7 +10,7 @@ setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 	    http://hunter2@h redis://:hunter2@h 'http://h/%zz?hunter2' 'http://u:hunter2@h:x'; do
 		for tool in 'raftctl get a' 'chordctl get a' 'evlog streams' 'sagarun list' \
 		    'dlock ls'; do
-			# shellcheck disable=SC2086 # words
+			# shellcheck disable=SC2086 # split into words on purpose
 			run $tool --store "$url"
 			[ "$status" -ge 64 ]
 			[[ $output != *hunter2* ]] || {
@@ -27,7 +27,7 @@ setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 	export SHOAL_TOKEN_FILE=token
 	local here
 	here=$(non_loopback_address)
-	# Nobody listens there.
+	# Nothing listens on port 1, so status 69 shows that the tool tried to connect.
 	for url in "http://$here:1" "http://127.0.0.1:1,$here:1"; do
 		run -78 raftctl get k -s "$url"
 		[[ $output == *"'$here' would get the token unencrypted"*SHOAL_KEY_FILE* ]]

@@ -11,7 +11,7 @@ teardown() {
 	[ -z "${open-}" ] || rm -r "$open"
 }
 
-# more NAME...: these tests are there, in a bats file or a unit program; a '*' ends a long name.
+# more NAME...: fails unless these bats or unit tests exist.  A final '*' matches any suffix.
 more() {
 	local name
 	for name; do
@@ -24,7 +24,7 @@ more() {
 	done
 }
 
-# A directory where another user may go, with the programs.
+# Creates a directory that another user can access, and copies the programs into it.
 open_directory() {
 	[ "$(id -u)" -eq 0 ] || skip 'by design: only root can be two users'
 	open=$(mktemp -d /tmp/shoal-security.XXXXXX)
@@ -32,7 +32,7 @@ open_directory() {
 	cp "$B"/bin/{evlog,dlock,raftctl} "$open"
 	chmod 755 "$open"/*
 }
-# As that user, and of no group of ours.
+# Runs a command as that other user, without any of our groups.
 other() { (cd "$open" && setpriv --reuid 65534 --regid 65534 --clear-groups "$@"); }
 
 @test "each row of SECURITY.md has a test, and each test has a row" {
@@ -54,7 +54,7 @@ other() { (cd "$open" && setpriv --reuid 65534 --regid 65534 --clear-groups "$@"
 	run -65 evlog append a <<<'{"a":'
 	[[ $output == 'evlog: '*'line 1'* ]]
 	run -65 bash -c 'head -c 300000000 /dev/zero | tr "\0" x | evlog append a'
-	# What is done with it is done with text.
+	# The hostile text must be treated as data, and never executed.
 	evlog consume reader -- sh -c 'cat >seen'
 	grep -qF 'touch pwned' seen
 	dlock --shared ../../b true
@@ -97,7 +97,7 @@ other() { (cd "$open" && setpriv --reuid 65534 --regid 65534 --clear-groups "$@"
 	chgrp -R 65534 "$EVLOG_STORE"
 	other ./evlog append a -s s -t T <<<1
 	[ "$(evlog read a -o data)" = 1 ]
-	# What it puts in the place of a file leads nobody to his own.
+	# A symlink that the member puts in place of a file must not redirect another user's writes.
 	echo mine >own
 	chmod 600 own
 	other sh -c 'mv s/ctl s/was && ln -s "$0" s/ctl' "$PWD/own"
@@ -110,7 +110,7 @@ other() { (cd "$open" && setpriv --reuid 65534 --regid 65534 --clear-groups "$@"
 	    'symlinks inside a store are never followed, and their targets stay unchanged'
 }
 
-# code CURL-ARGUMENT...: the status of an answer of the node that was started last.
+# code CURL-ARGUMENT...: prints the HTTP status, and saves the reply in the file body.
 code() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 
 @test "anyone who can reach a daemon's port" {
@@ -173,8 +173,8 @@ code() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 	raftctl keygen key
 	start_node a --key-file key --listen "$here:0"
 	SHOAL_KEY_FILE=key raftctl put a v --timeout 60s -s "http://$here:$(<port.a)"
-	# Each conversation has secrets of its own, which the key does not tell; and a key that was
-	# stolen can be changed.
+	# Each connection has its own session keys, which the cluster key does not reveal.  A stolen
+	# key can be rotated.
 	more a_recorded_conversation_cannot_be_held_again \
 	    nothing_is_sent_in_clear_or_twice_alike \
 	    'key change rotates the cluster key under write load, and the old key*'

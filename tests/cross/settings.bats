@@ -1,4 +1,4 @@
-# Variables that are set in a file: the same from cron, units and terminals.
+# The settings file gives the tools the same variables under cron, systemd and a terminal.
 # shellcheck disable=SC2154 # stderr is set by run
 bats_require_minimum_version 1.5.0
 
@@ -7,7 +7,7 @@ setup() {
 	export SHOAL_ENV=$PWD/env
 }
 
-# set_lines LINE...: the file of settings.
+# set_lines LINE...: writes the settings file.
 set_lines() {
 	printf '%s\n' "$@" >"env"
 }
@@ -52,7 +52,8 @@ set_lines() {
 	set_lines "RAFTD_STORE=other" "DLOCK_STORE=locks" "FLEET=1"
 	dlock -n job true
 	[[ -d locks && ! -e other ]]
-	set_lines "RAFTD_STORE=http://127.0.0.1:1" "DLOCK_STORE=" "FLEET=1" # nothing is a value
+	# An empty value counts as set.
+	set_lines "RAFTD_STORE=http://127.0.0.1:1" "DLOCK_STORE=" "FLEET=1"
 	STATE_DIRECTORY=$PWD/here dlock -n job true
 	[ -d here ]
 }

@@ -1,5 +1,5 @@
-# What each tool answers to a store that is missing, damaged, out of reach or of the wrong kind:
-# exit status and message.
+# The exit status and message of each tool for a store that is missing, damaged, unreachable or of
+# the wrong kind.
 bats_require_minimum_version 1.5.0
 
 load ../lib/common
@@ -15,7 +15,7 @@ teardown() {
 	[ -z "${open-}" ] || rm -r "$open"
 }
 
-# A port of this test where nobody answers: $port.
+# Reserves a port that refuses connections, and sets $at to its address.
 hold_port() {
 	perl -MSocket -e 'socket(S, PF_INET, SOCK_STREAM, 0);
 	    bind(S, sockaddr_in(0, INADDR_LOOPBACK));
@@ -31,8 +31,8 @@ password="a password in a store's URL can be seen"
 other='the URL must not have a user name or other parameters'
 refused='connect: Connection refused'
 
-# answers: each line of stdin is STATUS | VARIABLE | STORE | COMMAND | TEXT.  The command has that
-# status, and a message with the text, whether the option or the variable names the store.
+# answers: reads lines of the form STATUS | VARIABLE | STORE | COMMAND | TEXT from stdin.  The
+# command must exit with STATUS and print TEXT, whether the option or the variable names the store.
 answers() {
 	local want variable store command text way
 	while IFS='|' read -r want variable store command text; do
@@ -128,7 +128,7 @@ answers() {
 	78 | RAFTD_STORE | 'http://$at' | raftctl get a | write http://$at without them
 	LINES
 	[ -z "$(find . -name '*lo[cg]*' -o -name "$at")" ]
-	# Whatever has such a name is meant.
+	# If a directory with such a name exists, it is used.
 	mkdir '"locks"'
 	DLOCK_STORE='"locks"' dlock job true
 }
@@ -252,7 +252,7 @@ answers() {
 	run -77 other ./sagarun -s own/events list
 	run -77 other ./dlock --store own/locks job true
 	[[ $output == *"Permission denied"* ]]
-	# Without a home there is no default.
+	# Without HOME there is no default store.
 	for tool in './evlog head' './sagarun list' './dlock job true'; do
 		# shellcheck disable=SC2086 # the words of a command
 		run -78 other env -u STATE_DIRECTORY -u XDG_STATE_HOME -u HOME $tool
@@ -274,7 +274,7 @@ answers() {
 		run -78 evlog -s "$store" append s -t a <<<'{}'
 		run -78 evlog init "$store"
 		SAGARUN_STORE=$store run -78 sagarun submit job
-		# An observer reports the mistake, and still runs its command.
+		# A monitoring wrapper reports the mistake, and still runs its command.
 		VIGIL_STORE=$store run -0 vigil run job -- true
 		[[ $output == *"$text"* ]]
 		SPAN_STORE=$store run -0 span run job -- true

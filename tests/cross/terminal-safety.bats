@@ -1,5 +1,5 @@
-# Text of others does nothing to a terminal, and forges no line: each list, table and message of
-# each tool, with names that try to.
+# Untrusted text must not control the terminal or forge output lines.  The tests put hostile names
+# into the lists, tables and messages of each tool.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -8,19 +8,19 @@ load ../raftd/lib/raftd
 setup() {
 	raftd_setup
 	needs_terminal
-	# ESC [ as one character (C1), a turn of the direction, and the end of a line for some.
+	# A C1 control sequence (CSI), a right-to-left override, and a Unicode line separator.
 	evil=$'\xc2\x9b31mred\xe2\x80\xae\xe2\x80\xa8'
 }
 teardown() { raftd_teardown; }
 
-# Nothing in FILE steers a terminal, but for tabs and the ends of lines.
+# Succeeds if FILE is valid UTF-8 without control characters, except for tabs and line endings.
 is_plain() {
 	local steers='[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]|\xc2[\x80-\x9f]'
 	steers+='|\xe2\x80[\xa8-\xae]|\xe2\x81[\xa6-\xa9]'
 	! LC_ALL=C grep -qaP "$steers" "$1" && iconv -f UTF-8 -t UTF-8 "$1" >/dev/null
 }
 
-# show TEXT COMMAND...: it says TEXT on a terminal, and nothing there steers it.
+# show TEXT COMMAND...: on a terminal, the command must print TEXT and no control characters.
 show() {
 	local text=$1
 	shift
@@ -37,7 +37,7 @@ show() {
 	}
 }
 
-# table TEXT COMMAND...: the same, also where a program reads it.
+# table TEXT COMMAND...: like show, but also checks the output when it is not a terminal.
 table() {
 	show "$@"
 	"${@:2}" >piped 2>&1 || :
@@ -58,7 +58,7 @@ table() {
 	# shellcheck disable=SC2016 # jq's variables
 	echo 'def init: null; def evolve($e): $e.data.a;' >last.jq
 	show 31mred evlog fold "s$evil" -e last.jq
-	# Programs get the bytes.
+	# Output that does not go to a terminal is not escaped.
 	[ "$(evlog streams)" = "s$evil" ]
 	[ "$(evlog types)" = "1	t$evil" ]
 }
@@ -77,7 +77,7 @@ table() {
 	show 31mred raftctl session info "$(<id)"
 }
 
-# What joins waits for a server that refuses it, in these words.
+# The node tries to join a fake server, which refuses it with a hostile message.
 @test "raftctl doctor, status and /readyz: replies from another server are printed safely" {
 	printf '%s\r\n' 'HTTP/1.1 409 x' 'X-Raftd-From: 00000000000000aa' 'Content-Length: 33' \
 	    '' >answer
@@ -117,7 +117,7 @@ is_refused() { curl -s "$url/readyz" | grep -qa forged; }
 	table 31mred dlock doctor
 }
 
-# Of a holder that is no dlock, the names in its object are foreign, too.
+# If the holder is not a dlock, even the member names of its JSON object are untrusted.
 @test "dlock: watch prints names safely" {
 	start_raftd
 	export DLOCK_STORE=$RAFTD_STORE
@@ -178,7 +178,7 @@ is_refused() { curl -s "$url/readyz" | grep -qa forged; }
 	grep -Eq "$name  -  .* FAILED since [0-9-]+ [0-9:]+\$" wide
 	script -qec 'stty cols 60; vigil -s runs ls' /dev/null </dev/null | tr -d '\r' >narrow
 	awk -v name="$name" 'length > 60 && $NF != name { print; exit 1 }' narrow
-	# The words are the same, in the same order, and the columns where they were.
+	# Both tables have the same words in the same order, and the columns stay aligned.
 	diff <(tr -s ' \n' '\n' <wide) <(tr -s ' \n' '\n' <narrow)
 	awk '/EXIT/ { at = index($0, "EXIT") } /FAILED/ { ok = substr($0, at, 1) }
 	    END { exit ok != 1 }' narrow

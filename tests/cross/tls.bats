@@ -1,5 +1,5 @@
-# TLS of the daemons, for clients that are not ours: who may come from where, and certificates that
-# are made, known and renewed.
+# TLS in the daemons, as third-party clients use it: which clients are admitted, and how
+# certificates are created, verified and renewed.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -13,7 +13,7 @@ teardown() { raftd_teardown; }
 
 serving=(--tls-cert localhost.pem --tls-key localhost.key)
 
-# status CURL-ARGUMENT...: of the answer, whose text is in the file body.
+# status CURL-ARGUMENT...: prints the HTTP status, and saves the reply in the file body.
 status() { curl -s -m 60 --cacert ca.pem -o body -w '%{http_code}' "$@"; }
 
 @test "keygen --tls makes a CA once, and certificates for servers and clients" {
@@ -25,7 +25,7 @@ status() { curl -s -m 60 --cacert ca.pem -o body -w '%{http_code}' "$@"; }
 	raftctl keygen --tls more.example
 	cmp ca.pem before.pem
 	openssl verify -CAfile ca.pem more.example.pem
-	# What is in use is not written over, and nothing is made beside it.
+	# If one of the files exists, it is not overwritten, and no other file is created.
 	run -73 raftctl keygen --tls new client
 	[ ! -e new.pem ]
 	rm ca.key
@@ -42,7 +42,7 @@ status() { curl -s -m 60 --cacert ca.pem -o body -w '%{http_code}' "$@"; }
 	[ "$(status -T value "$secure/v1/kv/a")" = 200 ]
 	curl -s --cacert ca.pem "$secure/v1/kv/a?raw" | cmp - value
 	curl -s "$url/v1/kv/a?raw" | cmp - value
-	# One connection for many requests, and for one that has to wait.
+	# A connection is reused for several requests, and a blocking query works over TLS.
 	[ "$(curl -s --cacert ca.pem -w '%{num_connects}\n' "$secure/v1/kv/a?keys" \
 	    "$secure/v1/kv/a?keys" | tail -n 1 | tail -c 2)" = 0 ]
 	index=$(curl -s --cacert ca.pem -D - -o value "$secure/v1/kv/a" | tr -d '\r' |
@@ -51,7 +51,8 @@ status() { curl -s -m 60 --cacert ca.pem -o body -w '%{http_code}' "$@"; }
 	answer PUT /v1/kv/a 200 -d new
 	wait $!
 	[ "$(<changed)" = new ]
-	# A client that does not know the CA, and one that speaks something older.
+	# Clients that do not trust the CA, use TLS 1.1 or send junk fail without harming the
+	# daemon.
 	run ! curl -s "$secure/healthz"
 	run ! curl -s --cacert ca.pem --tls-max 1.1 "$secure/healthz"
 	printf '\026\003\001junk' >"/dev/tcp/127.0.0.1/$(<port)"
@@ -77,11 +78,11 @@ status() { curl -s -m 60 --cacert ca.pem -o body -w '%{http_code}' "$@"; }
 	[ "$(status -H 'X-Consul-Token: secret' "$there/v1/kv/a")" = 200 ]
 	[ "$(status -H 'X-Consul-Token: secret' -X PUT -d w "$there/v1/kv/a")" = 403 ]
 	[ "$(curl -s -o body -w '%{http_code}' "${there/https/http}/v1/kv/a")" = 403 ]
-	# One of another CA is nobody.
+	# A certificate from another CA is not accepted.
 	mkdir other
 	(cd other && raftctl keygen --tls client)
 	[ "$(status --cert other/client.pem --key other/client.key "$there/v1/kv/a" || :)" != 200 ]
-	# No node comes in without a cluster key.
+	# A node cannot open a link without a cluster key.
 	[ "$(status -H 'Connection: Upgrade' -H 'Upgrade: raftd/1' "$there/v1/raft/link")" = 403 ]
 }
 is_status() { [ "$(status "${@:2}")" = "$1" ]; }
@@ -115,7 +116,7 @@ hold() {
 	exec {to}>"$1.in"
 }
 has_replies() { [ "$(grep -c 'HTTP/1.1 200' "$1.out")" = "$2" ]; }
-# is_served NAME DESCRIPTOR COUNT: one more request gets its reply.
+# is_served NAME DESCRIPTOR COUNT: sends a request, and waits until there are COUNT replies.
 is_served() {
 	printf 'GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n' >&"$2"
 	wait_for 60 has_replies "$1" "$3"
@@ -152,7 +153,7 @@ has_reloaded() { [ "$(grep -c 'certificate reloaded' log)" = "$1" ]; }
 	done
 }
 
-# Records arrive in pieces: the value has some, and the kernel passes on what is there.
+# An upload is in progress while the reload fails.  Its value spans several TLS records.
 @test "an invalid key file does not disconnect any client" {
 	start_raftd "${serving[@]}"
 	mkfifo value

@@ -19,13 +19,14 @@ man_page() {
 	return 1
 }
 
-# The first line of SYNOPSIS, as words.
+# Prints the first line of SYNOPSIS, with single spaces between the words.
 synopsis() {
 	mandoc -T ascii -O width=1000 "$1" | col -bx |
 	    awk '/^[^ ]/ { on = $1 == "SYNOPSIS"; next } on && NF { $1 = $1; print; exit }'
 }
 
-# An array as a set of lines, to name all that are wrong and not only the first one.
+# Prints each argument as a problem, and fails if there is any.  A test can thus report all
+# problems, not only the first.
 nothing_wrong() {
 	[ $# -eq 0 ] || {
 		printf '%s\n' "$@"
@@ -91,7 +92,7 @@ nothing_wrong() {
 	local page name wrong=() open=$'\xe2\x80\x98' shut=$'\xe2\x80\x99'
 	local -x LC_ALL=C.UTF-8
 	for page in "$root"/man/*.[0-9]; do
-		# Ql has the rest of its line in the quotes.
+		# .Ql puts the rest of its line inside the quotes, even after No.
 		! grep -n '^[.].*Ql .* No ' "$page" || wrong+=("$page")
 		! mandoc -T utf8 -O width=1000 "$page" | col -bx |
 		    grep -o "${open}[^$shut]*$open.*" ||
@@ -105,7 +106,8 @@ nothing_wrong() {
 	nothing_wrong "${wrong[@]}"
 }
 
-# groff indents what runs over by all the widths of a table, and takes In in a heading for a macro.
+# groff indents wrapped text by the sum of all column widths, and treats a word such as In in a
+# heading as a macro.
 @test "man page tables set no width for their last column, and headings contain no macros" {
 	awk '/^\.Bl -column/ { widths = gsub(/"[^"]*"/, "") ; first = 1; next }
 	    first && /^\.It/ && widths > gsub(/ Ta( |$)/, " ") || /^\.Ss (In|An|At|No|Do|So|Ad) / {
@@ -205,7 +207,7 @@ nothing_wrong() {
 	nothing_wrong "${wrong[@]}"
 }
 
-# The pages of the repository, by their paths in it.
+# Prints the paths of the Markdown pages, relative to the repository.
 pages() { (cd "$root" && printf '%s\n' *.md docs/*.md docs/*/*.md); }
 
 @test "links between the pages resolve" {
@@ -220,7 +222,7 @@ pages() { (cd "$root" && printf '%s\n' *.md docs/*.md docs/*/*.md); }
 	FNR == 1 { fenced = 0; dir = FILENAME; if (!sub(/[^\/]*$/, "", dir)) dir = "" }
 	/^ *```/ { fenced = !fenced }
 	fenced { next }
-	/^#/ { # as the link to a heading has it
+	/^#/ { # convert the heading to its anchor
 		name = tolower($0); sub(/^#+ /, "", name); gsub(/ /, "-", name)
 		gsub(/[^a-z0-9_-]/, "", name)
 		heading[FILENAME "#" name] = 1
@@ -252,7 +254,7 @@ pages() { (cd "$root" && printf '%s\n' *.md docs/*.md docs/*/*.md); }
 	cd "$root" || return
 	# shellcheck disable=SC2046 # names without blanks
 	awk '
-	FILENAME ~ /files$/ { # the path, and each end of it
+	FILENAME ~ /files$/ { # record the path and each of its suffixes
 		path = $0
 		do there[path] = 1; while (sub(/^[^\/]*\//, "", path))
 		next
@@ -290,11 +292,11 @@ pages() { (cd "$root" && printf '%s\n' *.md docs/*.md docs/*/*.md); }
 	nothing_wrong "${wrong[@]}"
 }
 
-# A page of section 8 is a daemon's: that starts once and may load an event loop.
+# Daemons have their page in section 8.  They start only once, so they may load more libraries.
 @test "tools load only libc, and daemons also load libuv and zlib" {
 	local wrong=() tool library allowed small=
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: sanitizers bring their own libraries"
-	# What is a part of them otherwise: see the Makefile.
+	# These libraries are normally linked statically; see the Makefile.
 	[[ -z ${SHARED-} && -e $(${CC:-cc} -print-file-name=libsodium.a) ]] ||
 	    small='|sodium|llhttp|http_parser|hiredis'
 	for tool in "${tools[@]}"; do

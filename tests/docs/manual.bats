@@ -1,4 +1,4 @@
-# The form of the manual: how its pages begin, how long they are, and that they omit no option.
+# The structure of the man pages: their opening examples, their length, and coverage of all options.
 
 load ../lib/examples
 
@@ -49,7 +49,7 @@ names_of() { sed -n '/^\.Sh NAME/,/^\.Nd/s/^\.Nm \([^ ]*\).*/\1/p' "$@"; }
 	for tool in "${tools[@]}"; do
 		text=$(render man/"$tool"[.-]* | tr -d '\n')
 		for verb in '' $(verbs_of "$tool"); do
-			# shellcheck disable=SC2086 # The empty verb is no argument.
+			# shellcheck disable=SC2086 # The empty verb must expand to no argument.
 			"$tool" $verb --help
 		done | grep -oE '^  (-., |    )--[a-z0-9-]+' | grep -oE -- '--.*' | sort -u |
 		    while read -r option; do

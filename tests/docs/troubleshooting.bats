@@ -1,4 +1,4 @@
-# docs/troubleshooting.md: it covers all that doctor reports, and its commands do what it says.
+# docs/troubleshooting.md covers every problem that doctor reports, and its commands work.
 # shellcheck disable=SC2034,SC2154 # lib/troubleshooting.bash shares the variables.
 bats_require_minimum_version 1.5.0
 

@@ -26,7 +26,8 @@ pod() { KUBERNETES_SERVICE_HOST=10.0.0.1 unshare -pf --mount-proc "$@"; }
 	redis_cli r client pause 60000 write
 	echo value >gate
 	wait_for 60 test -s result
-	# Elsewhere, dcache gives up waiting for Redis meanwhile.
+	# Outside a pod, dcache stops waiting for Redis.  These calls give the pod time to do the
+	# same.
 	dcache run 1h --key other -- true
 	dcache run 1h --key other -- true
 	run ! gone $!

@@ -1,9 +1,9 @@
-# scripts/screenshots still works with today's commands and pages.
+# scripts/screenshots still works with the current commands and pages.
 bats_require_minimum_version 1.5.0
 
 load ../../lib/common
 
-# png_size FILE: the width and the height in the header of a PNG file.
+# png_size FILE: prints the width and the height from the header of a PNG file.
 png_size() { od -An --endian=big -tu4 -j 16 -N 8 "$1" | tr -s ' '; }
 
 @test "the screenshot script reproduces each PNG in docs/images at the same size" {

@@ -46,7 +46,7 @@ teardown() {
 }
 
 box() { "${enter[@]}" "$@"; }
-# alone COMMAND...: runs it in a network namespace of its own.
+# alone COMMAND...: runs the command in its own network namespace.
 alone() { unshare -n -- sh -c 'ip link set lo up; exec "$@"' sh "$@"; }
 
 # Creates a certificate for server.example, whose CA the container has as /etc/ca.pem.
@@ -191,7 +191,7 @@ make_certificate() {
 	run -69 box raftctl -s http://node.example:1 get k
 	[[ $output == *'connect: Connection refused' ]]
 
-	# A name server that has the address 127.0.0.1 for each name, and no others.
+	# This name server resolves every name to 127.0.0.1, and has no records of other types.
 	rm box/etc/hosts
 	echo 'nameserver 127.0.0.1' >box/etc/resolv.conf
 	cat >names.py <<'END'

@@ -17,8 +17,8 @@
 #include "toy_tool.h"
 
 /*
- * The test's directory holds the scripts, the drivers, and a file and a directory to be found.  The
- * scripts ask the toy for names.
+ * The test's directory holds the completion scripts, the drivers, and a file and a directory to
+ * complete.  The scripts call the toy program to get names.
  */
 static const char files[] = "mkdir dir && touch file.json && $TOY --completion bash >toy.bash &&\n"
 			    "printf '#!/bin/sh\\nexec \"$TOY\" \"$@\"\\n' >toy && chmod +x toy &&\n"
@@ -29,7 +29,7 @@ static const char files[] = "mkdir dir && touch file.json && $TOY --completion b
 			    "$TOY --plain --completion zsh >_toylock &&\n"
 			    "$TOY --plain --completion fish >toylock.fish\n";
 
-/* Split the line as readline does, and call what `complete -p` names. */
+/* Splits the line as readline does, and calls the function that `complete -p` names. */
 static const char bash_driver[] =
     "source \"./$1.bash\"\n"
     "line=$2\n"
@@ -47,8 +47,9 @@ static const char bash_driver[] =
     "	printf '%s\\n' \"${COMPREPLY[@]}\"\n";
 
 /*
- * A shell on a terminal of its own presses TAB; what its completion adds is printed.  ^T begins no
- * longer key, so that nothing is waited for behind it; what compinit found is in a file.
+ * Starts zsh on its own terminal, presses TAB, and prints the candidates.  ^T is not a prefix of
+ * any key sequence, so zsh does not wait for more input after it.  compinit caches its results in a
+ * file.
  */
 static const char zsh_driver[] =
     "zmodload zsh/zpty\n"
@@ -80,8 +81,8 @@ static const char fish_driver[] = "source ./$argv[1].fish\n"
 				  "string match -- \"$typed*\" '' $all; or printf '%s\\n' $all\n";
 
 /*
- * drive.keys SHELL KEYS: a shell on a terminal gets the keys of a command; its output, as programs
- * see it, is what the command was given.
+ * drive.keys SHELL KEYS: types the keys of a command line into a shell on a terminal, and prints
+ * the arguments that the command has received.
  */
 static const char key_driver[] =
     "zmodload zsh/zpty\n"
@@ -122,7 +123,7 @@ static int set_up(void **state)
 	write_file("drive.zsh", zsh_driver);
 	write_file("drive.fish", fish_driver);
 	write_file("drive.keys", key_driver);
-	setenv("HOME", dir, 1);         /* whatever the shells keep there */
+	setenv("HOME", dir, 1);         /* the shells write their own files there */
 	setenv("LC_ALL", "C.UTF-8", 1); /* as on a terminal */
 	snprintf(path, sizeof(path), "%s:%s", dir, getenv("PATH"));
 	setenv("PATH", path, 1);
@@ -157,7 +158,7 @@ static bool has_word(const char *words, const char *word, size_t len)
 	return false;
 }
 
-/* Is every word of `words` among what is offered, or none? */
+/* Asserts that all of `words` are offered if `wanted` is set, and otherwise that none is. */
 static void check_words(const char *line, const char *offered, const char *words, bool wanted)
 {
 	for (; *words != '\0'; words += strspn(words, " ")) {
@@ -169,7 +170,7 @@ static void check_words(const char *line, const char *offered, const char *words
 	}
 }
 
-/* Every word of `all` is offered for the line, and none of `none`. */
+/* Asserts that the line is completed with every word of `all`, and with no word of `none`. */
 static void check(const char *shell, const char *line, const char *all, const char *none)
 {
 	const char *flags = strcmp(shell, "zsh") == 0    ? "-f"
@@ -244,7 +245,7 @@ static void check_lines(const char *shell)
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i += stride)
 		check(shell, cases[i][0], cases[i][1], cases[i][2]);
-	/* The typed text was looked at, and not run. */
+	/* Completion must not have executed any of the typed text. */
 	shell_expect("test ! -e hit", 0, "", "");
 }
 
@@ -264,7 +265,7 @@ static void bash_completes(void **state)
 static void zsh_completes(void **state)
 {
 	(void)state;
-	/* Its completion is driven through a terminal. */
+	/* The completion of zsh is driven through a terminal. */
 	if (!shell_has("zsh") || !shell_has_terminals())
 		skip();
 	shell_expect("zsh -fc 'fpath=($PWD $fpath); autoload -Uz compinit;\n"
@@ -285,7 +286,7 @@ static void fish_completes(void **state)
 	check("fish", "toy add --expect=n", "--expect=none", "--expect=any");
 }
 
-/* All names, each begun with two characters and TAB, with this quote before them. */
+/* Completes each name by typing the quote, its first two characters and TAB. */
 static void check_typed(const char *shell, const char *quote)
 {
 	static const char *const names[] = {TOY_ODD_NAMES};
@@ -297,7 +298,7 @@ static void check_typed(const char *shell, const char *quote)
 		buf_printf(&script, "%s%.2s\t", quote, names[i]);
 		buf_printf(&all, "operand %s\n", names[i]);
 	}
-	if (*quote == '\0') { /* the cursor stays behind the '/' */
+	if (*quote == '\0') { /* the cursor stays after the '/' */
 		buf_add_str(&script, "fo\tx");
 		buf_add_str(&all, "operand folder/x\n");
 	}
@@ -312,8 +313,8 @@ static void check_typed(const char *shell, const char *quote)
 	buf_done(&all);
 }
 
-/* It would write names, and then come to no end. */
-static void a_late_list_is_none(void **state)
+/* For the operand "late", the toy program writes some names and then hangs. */
+static void listing_that_times_out_offers_no_names(void **state)
 {
 	(void)state;
 	shell_expect("unset SHOAL_COMPLETE_WAIT\n"
@@ -323,8 +324,8 @@ static void a_late_list_is_none(void **state)
 	             "");
 }
 
-/* Another store's names would be wrong. */
-static void a_store_that_only_the_shell_knows_has_none(void **state)
+/* If the store depends on a shell expansion, names from the default store would be wrong. */
+static void store_that_needs_shell_expansion_offers_no_names(void **state)
 {
 	(void)state;
 	shell_expect("$TOY --complete-names fish odd 'X_STORE=dir toy pick 07' | tr -d '\\0'", 0,
@@ -333,10 +334,10 @@ static void a_store_that_only_the_shell_knows_has_none(void **state)
 }
 
 /*
- * An alias may be `sudo toy`, and a hook may want to install a package.  Each script prints what it
- * is offered, then does the same where there is no toy.
+ * An alias may be `sudo toy`, and a command-not-found hook may install a package.  Each script
+ * prints the candidates, and then repeats the completion without toy in PATH.
  */
-static void tab_runs_the_program_only(void **state)
+static void tab_runs_no_alias_function_or_hook(void **state)
 {
 	static const char *const scripts[][2] = {
 	    {"bash", "bash --norc -c 'shopt -s expand_aliases\n"
@@ -364,7 +365,7 @@ static void tab_runs_the_program_only(void **state)
 		}
 }
 
-static void names_stay_text(void **state)
+static void completed_names_are_quoted_and_never_executed(void **state)
 {
 	static const char *const shells[] = {"bash", "zsh", "fish"};
 
@@ -404,10 +405,10 @@ int main(int argc, char **argv)
 	    cmocka_unit_test(bash_completes),
 	    cmocka_unit_test(zsh_completes),
 	    cmocka_unit_test(fish_completes),
-	    cmocka_unit_test(a_late_list_is_none),
-	    cmocka_unit_test(a_store_that_only_the_shell_knows_has_none),
-	    cmocka_unit_test(tab_runs_the_program_only),
-	    cmocka_unit_test(names_stay_text),
+	    cmocka_unit_test(listing_that_times_out_offers_no_names),
+	    cmocka_unit_test(store_that_needs_shell_expansion_offers_no_names),
+	    cmocka_unit_test(tab_runs_no_alias_function_or_hook),
+	    cmocka_unit_test(completed_names_are_quoted_and_never_executed),
 	    cmocka_unit_test(bash_adds_no_space_before_an_optional_argument),
 	    cmocka_unit_test(zsh_inserts_an_option_after_an_operand),
 	};

@@ -1,4 +1,4 @@
-/* eval: how words are written; what shells make of them is in tests/cross/eval.bats. */
+/* eval: the quoting of words.  tests/cross/eval.bats checks how shells interpret them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +17,7 @@ static void check(struct buf *b, const char *wanted)
 	buf_done(b);
 }
 
-static void no_quote_is_open_but_for_a_line_end(void **state)
+static void only_newlines_are_put_in_quotes(void **state)
 {
 	struct buf b = {0};
 
@@ -45,7 +45,7 @@ static void the_first_part_fits_in_one_write(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(no_quote_is_open_but_for_a_line_end),
+	    cmocka_unit_test(only_newlines_are_put_in_quotes),
 	    cmocka_unit_test(the_first_part_fits_in_one_write),
 	};
 

@@ -14,7 +14,7 @@
 
 #include "shell.h"
 
-/* Copied as BIN/NAME this program looks for a helper by its own place. */
+/* When it is copied to bin/tool, this program looks for a helper relative to its own location. */
 static int print_helper(void)
 {
 	struct buf path = {0};
@@ -36,7 +36,7 @@ static int print_helper(void)
 	"mkdir -p bin libexec/shoal && cp \"$HELPER_TEST\" bin/tool && "              \
 	"put() { printf '#!/bin/sh\\n' >\"$1\" && chmod +x \"$1\"; } && "
 
-static void a_helper_lies_beside_its_tool_installed_or_built(void **state)
+static void helper_is_found_in_the_installed_or_the_build_layout(void **state)
 {
 	(void)state;
 	shell_expect(TREE "put libexec/evlog-x && ./bin/tool | sed \"s|$d|D|\" && "
@@ -44,7 +44,7 @@ static void a_helper_lies_beside_its_tool_installed_or_built(void **state)
 	             0, "D/bin/../libexec/evlog-x\nD/bin/../libexec/shoal/evlog-x\n", "");
 }
 
-static void a_link_to_the_tool_finds_the_helper_of_its_real_place(void **state)
+static void helper_is_found_through_a_symlink_to_the_tool(void **state)
 {
 	(void)state;
 	shell_expect(TREE "put libexec/evlog-x && mkdir other && ln -s ../bin/tool other/tool && "
@@ -52,7 +52,7 @@ static void a_link_to_the_tool_finds_the_helper_of_its_real_place(void **state)
 	             0, "D/bin/../libexec/evlog-x\n", "");
 }
 
-static void a_missing_helper_is_named_with_its_places(void **state)
+static void error_for_a_missing_helper_lists_the_searched_paths(void **state)
 {
 	(void)state;
 	shell_expect(TREE ": >libexec/evlog-x && PATH=$d/libexec/shoal:$PATH && "
@@ -66,9 +66,9 @@ static void a_missing_helper_is_named_with_its_places(void **state)
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_helper_lies_beside_its_tool_installed_or_built),
-	    cmocka_unit_test(a_link_to_the_tool_finds_the_helper_of_its_real_place),
-	    cmocka_unit_test(a_missing_helper_is_named_with_its_places),
+	    cmocka_unit_test(helper_is_found_in_the_installed_or_the_build_layout),
+	    cmocka_unit_test(helper_is_found_through_a_symlink_to_the_tool),
+	    cmocka_unit_test(error_for_a_missing_helper_lists_the_searched_paths),
 	};
 	char *self;
 

@@ -121,7 +121,7 @@ static void check_damaged(const char *datagram, size_t len, uint64_t *seed)
 	free(copy);
 }
 
-static void random_notices_survive_and_damaged_ones_are_safe(void **state)
+static void random_notices_round_trip_and_corrupt_ones_are_safe(void **state)
 {
 	uint64_t seed = 29;
 	char bytes[2000], datagram[JOB_NOTICE_MAX];
@@ -204,7 +204,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(notices_and_status_decide_the_verdict),
 	    cmocka_unit_test(another_wrapper_does_not_change_a_verdict),
-	    cmocka_unit_test(random_notices_survive_and_damaged_ones_are_safe),
+	    cmocka_unit_test(random_notices_round_trip_and_corrupt_ones_are_safe),
 	    cmocka_unit_test(skips_reach_the_nearest_wrapper_and_problems_reach_vigil),
 	    cmocka_unit_test(a_listener_that_never_reads_does_not_stop_the_sender),
 	};

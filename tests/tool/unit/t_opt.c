@@ -31,7 +31,7 @@ static void two_dashes_end_the_options(void **state)
 	shell_expect("$TOY add -t -- a", 0, "t=--\noperand a\n", "");
 }
 
-static void the_tools_options_stand_before_and_after_the_verb(void **state)
+static void global_options_work_before_and_after_the_verb(void **state)
 {
 	(void)state;
 	shell_expect("$TOY -s x -q add a --store y", 0, "s=x\nq=\ns=y\noperand a\n", "");
@@ -53,7 +53,7 @@ static void an_empty_argument_is_an_argument(void **state)
 	shell_expect("$TOY add -t '' --type= ''", 0, "t=\nt=\noperand \n", "");
 }
 
-static void wrong_usage_is_one_line_and_exit_64(void **state)
+static void usage_error_prints_one_line_and_exits_with_64(void **state)
 {
 	static const char *const cases[][2] = {
 	    {"", "missing verb; see 'toy --help'"},
@@ -135,7 +135,7 @@ static void a_tool_that_wraps_a_command_leaves_its_options_alone(void **state)
 	             "toylock: unknown option '-x'; see 'toylock --help'\n");
 }
 
-static void a_verb_that_wraps_a_command_has_it_after_two_dashes(void **state)
+static void wrapping_verb_takes_its_command_after_two_dashes(void **state)
 {
 	(void)state;
 	shell_expect("$TOY wrap name -0 -- cmd -0 -- x", 1,
@@ -235,7 +235,7 @@ static void help_goes_to_stdout_synopsis_first(void **state)
 	             "");
 }
 
-static void the_version_is_that_of_the_collection(void **state)
+static void version_is_the_version_of_shoal(void **state)
 {
 	(void)state;
 	shell_expect("$TOY --version", 0, "toy (shoal) " SHOAL_VERSION "\n", "");
@@ -248,16 +248,16 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(options_and_operands_come_in_any_order),
 	    cmocka_unit_test(two_dashes_end_the_options),
-	    cmocka_unit_test(the_tools_options_stand_before_and_after_the_verb),
+	    cmocka_unit_test(global_options_work_before_and_after_the_verb),
 	    cmocka_unit_test(an_optional_argument_needs_its_equals_sign),
 	    cmocka_unit_test(an_empty_argument_is_an_argument),
-	    cmocka_unit_test(wrong_usage_is_one_line_and_exit_64),
+	    cmocka_unit_test(usage_error_prints_one_line_and_exits_with_64),
 	    cmocka_unit_test(typed_arguments_are_checked_and_the_option_is_named),
 	    cmocka_unit_test(a_tool_that_wraps_a_command_leaves_its_options_alone),
-	    cmocka_unit_test(a_verb_that_wraps_a_command_has_it_after_two_dashes),
+	    cmocka_unit_test(wrapping_verb_takes_its_command_after_two_dashes),
 	    cmocka_unit_test(options_without_help_work_but_are_not_shown),
 	    cmocka_unit_test(help_goes_to_stdout_synopsis_first),
-	    cmocka_unit_test(the_version_is_that_of_the_collection),
+	    cmocka_unit_test(version_is_the_version_of_shoal),
 	};
 
 	if (toy_wanted())

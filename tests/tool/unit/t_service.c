@@ -1,5 +1,6 @@
 /*
- * A daemon that writes its routes and nothing else: a child runs it, and the test is its client.
+ * service: a child process runs a minimal daemon that only defines routes, and the test is its
+ * client.
  */
 #include "tool/service.h"
 
@@ -25,7 +26,7 @@
 
 #define WAIT_NS (60 * CLOCK_NS_PER_SEC)
 
-/* cmd/NAME/page.html of a real daemon. */
+/* A real daemon gets this from cmd/NAME/page.html. */
 const struct span page_html = {"<html>", 6};
 
 /* ---- The daemon. */
@@ -43,7 +44,7 @@ static struct pending_call pending;
 
 static void on_cancel(struct pending_call *p)
 {
-	p->call = NULL; /* /pending tells it */
+	p->call = NULL; /* /pending reports this */
 }
 
 static void wait_for_ever(const struct api_request *r)
@@ -111,7 +112,7 @@ static int wait_for_exit(pid_t child)
 	return WEXITSTATUS(status);
 }
 
-/* The answer's status; its text is appended to body as a C string. */
+/* Returns the status of the reply, and appends its text to `body` as a C string. */
 static unsigned send_request(const char *method, const char *target, const char *token,
                              struct buf *body)
 {
@@ -218,7 +219,7 @@ static int end_group(void **state)
 	return 0;
 }
 
-static void a_route_takes_its_right(void **state)
+static void routes_require_their_access_rights(void **state)
 {
 	(void)state;
 	assert_true(answers("/greet/Ann%20B", "Ann B\n"));
@@ -256,14 +257,14 @@ static void a_client_that_hangs_up_cancels_its_call(void **state)
 	wait_for_answer("/pending", "0");
 }
 
-static void check_only_looks_at_the_options(void **state)
+static void check_only_validates_the_options(void **state)
 {
 	(void)state;
 	assert_int_equal(wait_for_exit(start_daemon("--check")), 0);
 	assert_int_equal(wait_for_exit(start_daemon("--data")), TOOL_USAGE);
 }
 
-static void a_signal_ends_it(void **state)
+static void sigterm_stops_the_daemon_and_removes_its_socket(void **state)
 {
 	pid_t child = greetd;
 
@@ -277,11 +278,11 @@ static void a_signal_ends_it(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_route_takes_its_right),
+	    cmocka_unit_test(routes_require_their_access_rights),
 	    cmocka_unit_test(every_daemon_has_metrics_health_and_a_page),
 	    cmocka_unit_test(a_client_that_hangs_up_cancels_its_call),
-	    cmocka_unit_test(check_only_looks_at_the_options),
-	    cmocka_unit_test(a_signal_ends_it),
+	    cmocka_unit_test(check_only_validates_the_options),
+	    cmocka_unit_test(sigterm_stops_the_daemon_and_removes_its_socket),
 	};
 
 	return cmocka_run_group_tests(tests, start_group, end_group);

@@ -21,7 +21,7 @@
 #include "tool/tool.h"
 #include "toy_tool.h"
 
-static void what_is_printed_arrives_in_order_and_whole(void **state)
+static void output_is_complete_and_in_order(void **state)
 {
 	(void)state;
 	shell_expect("$TOY misc lots 100000 | cksum; seq 100000 -1 1 | cksum", 0, NULL, NULL);
@@ -31,7 +31,7 @@ static void what_is_printed_arrives_in_order_and_whole(void **state)
 	shell_expect("$TOY misc huge | tr -d x", 0, "<>", "");
 }
 
-static void a_full_disk_is_exit_74_and_a_message(void **state)
+static void full_disk_prints_an_error_and_exits_with_74(void **state)
 {
 	static const char lost[] = "toy: write to standard output: No space left on device\n";
 
@@ -54,7 +54,7 @@ static void a_closed_stdout_fails_only_when_there_is_something_to_print(void **s
 	shell_expect("$TOY list >&-", 1, "", "");
 }
 
-static void a_closed_stdin_is_an_error_for_who_reads_it_and_no_empty_input(void **state)
+static void reading_a_closed_stdin_is_an_error_and_not_empty_input(void **state)
 {
 	(void)state;
 	shell_expect("$TOY misc read <&-", 74, "",
@@ -64,22 +64,19 @@ static void a_closed_stdin_is_an_error_for_who_reads_it_and_no_empty_input(void 
 	shell_expect("$TOY list a <&- >&- 2>&-", 74, "", "");
 }
 
-static void a_reader_that_leaves_ends_a_tool_quietly_by_sigpipe(void **state)
+static void closed_pipe_ends_a_tool_quietly_with_sigpipe(void **state)
 {
 	(void)state;
-	/*
-	 * yes(1) dies by the signal only when it is not ignored; so must we, even under a parent
-	 * that ignores it.
-	 */
+	/* A tool must die from SIGPIPE even if its parent ignores the signal, unlike yes(1). */
 	shell_expect("trap '' PIPE; { $TOY misc lots 1000000; echo $? >&2; } | head -n 1", 0,
 	             "1000000\n", "141\n");
 }
 
-/* Empties a pipe only when it is full, so that its writer meets a full one; exits 0 at its end. */
+/* Reads from a pipe only when it is full, so that the writer gets EAGAIN.  Exits with 0 at EOF. */
 static pid_t start_slow_reader(int from, int other_end, size_t want)
 {
 	static const struct timespec ms = {.tv_nsec = 1000000};
-	int full = fcntl(from, F_GETPIPE_SZ) - 8192; /* a short write takes a page for itself */
+	int full = fcntl(from, F_GETPIPE_SZ) - 8192; /* a short write occupies a whole page */
 	static char block[1 << 20];
 	size_t got = 0;
 	ssize_t n = 1;
@@ -111,7 +108,7 @@ static void a_non_blocking_stdout_is_waited_for(void **state)
 	int fd[2];
 
 	(void)state;
-	assert_int_equal(pipe(fd), 0); /* the script inherits its end */
+	assert_int_equal(pipe(fd), 0); /* the script inherits the write end */
 	assert_int_equal(fcntl(fd[1], F_SETFL, O_NONBLOCK), 0);
 	pid = start_slow_reader(fd[0], fd[1], ((size_t)1 << 20) + 2);
 	close(fd[0]);
@@ -122,7 +119,7 @@ static void a_non_blocking_stdout_is_waited_for(void **state)
 	assert_int_equal(status, 0);
 }
 
-static void dying_prints_first_what_was_printed_before(void **state)
+static void fatal_error_flushes_stdout_first(void **state)
 {
 	(void)state;
 	shell_expect("$TOY misc die 2>&1", 74, "printed before\ntoy: reading?of 'x'?failed\n", "");
@@ -131,7 +128,7 @@ static void dying_prints_first_what_was_printed_before(void **state)
 	             "toy: reading?of 'x'?failed\n");
 }
 
-static void dying_keeps_its_status_when_the_reader_has_left(void **state)
+static void fatal_error_keeps_its_status_when_stdout_is_a_closed_pipe(void **state)
 {
 	(void)state;
 	shell_expect("mkfifo_dir=$(mktemp -d) && mkfifo $mkfifo_dir/p && exec 3<>$mkfifo_dir/p &&\n"
@@ -145,7 +142,7 @@ static void a_death_by_signal_flushes_stdout_first(void **state)
 	shell_expect("$TOY misc signal; echo $?", 0, "printed before\n143\n", NULL);
 }
 
-static void a_warning_is_one_clean_line(void **state)
+static void warning_is_one_sanitized_line(void **state)
 {
 	struct shell s;
 
@@ -176,7 +173,7 @@ static void colours_need_a_terminal(void **state)
 	             0, "1 0\n", NULL);
 }
 
-static void a_long_work_shows_its_progress_on_a_terminal_only(void **state)
+static void progress_is_shown_only_on_a_terminal(void **state)
 {
 	(void)state;
 	shell_expect("$TOY misc progress", 0, "", "toy: said\n");
@@ -204,7 +201,7 @@ static void errors_have_the_statuses_of_sysexits(void **state)
 		                 cases[i].status);
 }
 
-static void a_table_of_its_own_comes_before_the_common_one(void **state)
+static void custom_status_table_overrides_the_default(void **state)
 {
 	static const struct error_status some[] = {{1000, 8}, {ENOENT, TOOL_CANTCREAT}, {0}};
 	static const struct error_status all[] = {{1000, 8}, {0, TOOL_IOERR}};
@@ -222,7 +219,7 @@ static void a_table_of_its_own_comes_before_the_common_one(void **state)
 	assert_int_equal(tool_status_of(&(struct err){.code = 1000}), TOOL_OSERR);
 }
 
-static void a_store_is_of_one_of_the_kinds_that_the_tool_takes(void **state)
+static void store_must_be_of_a_kind_that_the_tool_supports(void **state)
 {
 	(void)state;
 	shell_expect("unset TOY_STORE; $TOY misc store", 0, "unix unix:toy.sock default\n", "");
@@ -234,7 +231,7 @@ static void a_store_is_of_one_of_the_kinds_that_the_tool_takes(void **state)
 	             "http://HOST:PORT, https://HOST:PORT or unix:PATH\n");
 }
 
-static void the_state_directory_is_systemds_or_roots_or_the_users(void **state)
+static void state_directory_comes_from_systemd_or_depends_on_the_user(void **state)
 {
 	struct buf b = {0};
 	struct err e;
@@ -252,11 +249,11 @@ static void the_state_directory_is_systemds_or_roots_or_the_users(void **state)
 	buf_done(&b);
 }
 
-static void a_user_has_his_state_below_his_home(void **state)
+static void user_state_is_under_the_home_directory(void **state)
 {
 	(void)state;
 	if (geteuid() != 0)
-		skip(); /* only root can become somebody else */
+		skip(); /* only root can switch to another user */
 	shell_expect(
 	    "d=$(mktemp -d) && cp \"$TOY\" $d/toy && chmod 755 $d && chmod 777 $d || exit 9\n"
 	    "as_user() { setpriv --reuid 65534 --clear-groups env \"$@\" $d/toy misc state; }\n"
@@ -302,23 +299,23 @@ static void parents_are_made_and_the_last_component_is_not(void **state)
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(what_is_printed_arrives_in_order_and_whole),
-	    cmocka_unit_test(a_full_disk_is_exit_74_and_a_message),
+	    cmocka_unit_test(output_is_complete_and_in_order),
+	    cmocka_unit_test(full_disk_prints_an_error_and_exits_with_74),
 	    cmocka_unit_test(a_closed_stdout_fails_only_when_there_is_something_to_print),
-	    cmocka_unit_test(a_closed_stdin_is_an_error_for_who_reads_it_and_no_empty_input),
-	    cmocka_unit_test(a_reader_that_leaves_ends_a_tool_quietly_by_sigpipe),
+	    cmocka_unit_test(reading_a_closed_stdin_is_an_error_and_not_empty_input),
+	    cmocka_unit_test(closed_pipe_ends_a_tool_quietly_with_sigpipe),
 	    cmocka_unit_test(a_non_blocking_stdout_is_waited_for),
-	    cmocka_unit_test(dying_prints_first_what_was_printed_before),
-	    cmocka_unit_test(dying_keeps_its_status_when_the_reader_has_left),
+	    cmocka_unit_test(fatal_error_flushes_stdout_first),
+	    cmocka_unit_test(fatal_error_keeps_its_status_when_stdout_is_a_closed_pipe),
 	    cmocka_unit_test(a_death_by_signal_flushes_stdout_first),
-	    cmocka_unit_test(a_warning_is_one_clean_line),
+	    cmocka_unit_test(warning_is_one_sanitized_line),
 	    cmocka_unit_test(colours_need_a_terminal),
-	    cmocka_unit_test(a_long_work_shows_its_progress_on_a_terminal_only),
+	    cmocka_unit_test(progress_is_shown_only_on_a_terminal),
 	    cmocka_unit_test(errors_have_the_statuses_of_sysexits),
-	    cmocka_unit_test(a_table_of_its_own_comes_before_the_common_one),
-	    cmocka_unit_test(a_store_is_of_one_of_the_kinds_that_the_tool_takes),
-	    cmocka_unit_test(the_state_directory_is_systemds_or_roots_or_the_users),
-	    cmocka_unit_test(a_user_has_his_state_below_his_home),
+	    cmocka_unit_test(custom_status_table_overrides_the_default),
+	    cmocka_unit_test(store_must_be_of_a_kind_that_the_tool_supports),
+	    cmocka_unit_test(state_directory_comes_from_systemd_or_depends_on_the_user),
+	    cmocka_unit_test(user_state_is_under_the_home_directory),
 	    cmocka_unit_test(parents_are_made_and_the_last_component_is_not),
 	};
 
