@@ -1,9 +1,9 @@
-# The packages of `make deb`: the same bytes wherever they are built, and at work on a bare Debian.
+# The packages of `make deb` are reproducible, and work on a minimal Debian.
 bats_require_minimum_version 1.5.0
 
 load lib/debian
 
-# They are built of a clone, in a path that needs quotes.
+# Builds the packages from a clone whose path needs quoting.
 setup_file() {
 	debian_can_run || return 0
 	cd "$BATS_FILE_TMPDIR" || return

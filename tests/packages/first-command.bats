@@ -14,7 +14,7 @@ setup() {
 }
 teardown() { rm -rf --one-file-system "$BATS_TEST_TMPDIR/system"; }
 
-# new_system RELEASE USER: the clone is /src and belongs to USER.
+# new_system RELEASE USER: creates a Debian system with a clone in /src that USER owns.
 new_system() {
 	user=$2
 	bootstrap_debian "$debian/$1" "$1" make,git,sudo,ca-certificates >bootstrap.log
@@ -28,7 +28,7 @@ new_system() {
 	chroot system chown -R "$user:" /src
 }
 
-# in_clone COMMAND: runs a shell command there.  Its mounts and processes end with it.
+# in_clone COMMAND: runs a shell command in the clone.  Its mounts and processes end with it.
 in_clone() {
 	env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8 \
 	    unshare --mount --pid --fork --kill-child bash -euc '

@@ -1,5 +1,5 @@
-# The lines of shoal-fleet(7), as they stand there, on three machines with systemd.
-# tests/packages/servers/fleet.bats has more of them, without systemd.
+# Runs the commands of shoal-fleet(7) unchanged on three machines with systemd.
+# tests/packages/servers/fleet.bats covers more of the commands, without systemd.
 bats_require_minimum_version 1.5.0
 
 load lib/hosts
@@ -8,7 +8,7 @@ setup_file() { hosts_build; }
 setup() { hosts_setup; }
 teardown() { hosts_teardown; }
 
-# holds N LOCK
+# holds N LOCK: succeeds if host N holds the lock.
 holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 
 @test "three hosts are set up as in shoal-fleet(7), and a lost host is replaced" {
@@ -23,12 +23,12 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	run_lines 1 "Hear of jobs that did not run" -v 'vigil join\|vigil ls'
 	for n in 1 2 3; do run_lines "$n" "Hear of jobs that did not run" 'vigil join'; done
 
-	# One lock for all, though no variable says so.
+	# All hosts share their locks, although no environment variable names the store.
 	on 1 env TZ="$noon_zone" dlock --once=1d nightly true
 	on 3 env TZ="$noon_zone" dlock --once=1d nightly false
 	on 2 shoal jobs | grep nightly
 
-	# A service of the fleet is on one host, and then on the other one.
+	# A fleet service runs on one host, and moves to the other host when it is stopped.
 	for n in 1 2; do
 		on "$n" sh -ec 'echo "COMMAND=/usr/bin/sleep infinity" >/etc/default/dlock@clock
 			systemctl enable --now dlock@clock'
@@ -42,7 +42,7 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	wait_for 60 on 2 sh -c 'systemctl show -P NRestarts dlock@clock | grep -qx 1'
 	wait_for 60 holds 2 clock
 
-	# cron of that host tells vigil of this one, whose unit lets a setuid program send mail.
+	# Cron on host 2 reports to vigil on host 1, whose unit must let a setuid program send mail.
 	exits_with 3 on 2 vigil run report 24h -- sh -c 'echo no paper; exit 3'
 	wait_for 240 on 1 grep -rq 'no paper' /var/mail
 	on 2 vigil run report 24h -- true

@@ -1,4 +1,4 @@
-# The units of systemd and the line of cron that come with an installation.
+# The systemd units and the cron lines that an installation provides.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -23,7 +23,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[[ $(grep -c '^OPTIONS="--listen .*"' <<<"$output") -eq 2 ]]
 }
 
-# A ring of one node with three copies of each record would take no write.
+# With the default of three copies, a ring of one node would refuse every write.
 @test "chordd accepts a write when started with the suggested single-host options" {
 	run "$top/share/systemd/unit" chordd chordd
 	eval "$(grep 'this host only' <<<"$output" | sed 's/ *(this.*//')"
@@ -38,7 +38,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	local line
 	run "$top/share/systemd/unit" vigil "$PWD/bin/raftd"
 	line=$(grep -- --notify <<<"$output")
-	eval "${line//\$/\\\$}" # systemd replaces no variable in such a file
+	eval "${line//\$/\\\$}" # systemd expands no variables in an environment file
 	OPTIONS=$OPTIONS run "$top/share/systemd/unit" vigil "$PWD/bin/raftd"
 	# shellcheck disable=SC2016 # vigil's variable
 	[[ $status -eq 0 && $output == *'<mail -s "$ALERT" root>'* ]]
@@ -158,21 +158,21 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	done
 }
 
-# With User= alone each filter of system calls would take the rights from programs that send mail:
-# see NoNewPrivileges= in systemd.exec(5).  tests/packages/fleet.bats sends one.
+# With User=, any system call filter implies NoNewPrivileges= (see systemd.exec(5)), which breaks
+# setuid mail programs.  tests/packages/fleet.bats sends a real mail.
 @test "vigil's unit lets a --notify command send mail" {
 	local unit=$top/share/systemd/vigil.service
 	grep -q '^ExecStart=!/usr/bin/setpriv --reuid=vigil ' "$unit"
 	run ! grep -E '^(NoNewPriv|PrivateUsers)' "$unit"
 }
 
-# What they run is somebody else's, and may need any right: sudo, sysctl, mail.
+# These units run the user's commands, which may need any privilege, as sudo, sysctl and mail do.
 @test "the template units that run users' commands do not restrict privileges" {
 	run ! grep -E '^(NoNewPriv|Private|Protect|Restrict[ANRS]|SystemCall|Capab)' \
 	    "$top"/share/systemd/*@.service
 }
 
-# systemd gives up after five starts in ten seconds, which is sooner than some networks are there.
+# By default systemd gives up after five starts in ten seconds, before some networks are up.
 @test "systemd never stops restarting a unit" {
 	run grep -L '^StartLimitIntervalSec=0$' "$top"/share/systemd/*.service
 	[ -z "$output" ]

@@ -1,4 +1,4 @@
-# From the programs of a release to the packages of this tree, while a host is at work.
+# Upgrades a busy host from the programs of a release to the packages of this tree.
 bats_require_minimum_version 1.5.0
 
 load lib/debian
@@ -20,7 +20,7 @@ teardown() {
 	power_off
 }
 
-# old_package NAME PROGRAM...: a package of the release, with the names and paths of today's.
+# old_package NAME PROGRAM...: packages the release's programs with the current names and paths.
 old_package() {
 	local name=$1 root=old/$1 program
 	shift
@@ -69,8 +69,8 @@ install_old() {
 
 stores() { export RAFTD_STORE=http://127.0.0.1:8500 CHORDD_STORE=http://127.0.0.1:8510; }
 
-# repeat FUNCTION: with a new number each time, until there is /srv/stop.  The numbers of those that
-# were acknowledged are in /srv/FUNCTION.
+# repeat FUNCTION: calls the function with increasing numbers until /srv/stop exists.  Records the
+# numbers of the acknowledged calls in /srv/FUNCTION.
 repeat() {
 	local n=0
 	stores
@@ -87,7 +87,7 @@ event() { echo "{\"n\":$1}" | evlog append -q load -t Counted; }
 key() { raftctl put "load/$1" "$1" --timeout 60s; }
 record() { chordctl put "load-$1" "$1" --timeout 60s; }
 
-# hold NAME [OPTION]...: a command that has this lock until there is /srv/go.
+# hold NAME [OPTION]...: holds this lock until /srv/go exists.
 hold() {
 	dlock "${@:2}" "$1" sh -c 'touch "/srv/held-$DLOCK_NAME"; until [ -e /srv/go ]; do
 	    sleep 0.1; done'
@@ -117,7 +117,7 @@ saga_ends() {
 
 count() { inside sh -c 'cat "$1" 2>/dev/null | wc -l' - "/srv/$1"; }
 
-# at_work COUNT: each of the three has done so many more.
+# at_work COUNT: succeeds if each of the three writers has made COUNT more writes since note_done.
 at_work() {
 	local name
 	for name in event key record; do
@@ -175,7 +175,7 @@ upgrade() {
 	inside touch /srv/stop
 	wait "${load[@]}"
 	inside nothing_lost
-	inside test ! -e /srv/event.failed # it needs no daemon
+	inside test ! -e /srv/event.failed # evlog needs no daemon, so no append may fail
 	power_off
 }
 

@@ -1,4 +1,4 @@
-# Backups of released programs and of today's, in one directory.
+# Backups of released and current programs in the same directory.
 # shellcheck disable=SC2317 # each_old calls the functions
 
 load ../shoal/lib/backup

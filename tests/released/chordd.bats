@@ -1,5 +1,5 @@
-# Nodes of a released chordd and of today's in one ring: it is upgraded node by node and back, while
-# others write, and no acknowledged write is lost.
+# A ring with released and current chordd nodes.  It is upgraded and downgraded node by node while
+# clients write, and no acknowledged write may be lost.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -31,8 +31,9 @@ stop_ring() {
 	pid=() address=()
 }
 
-# change N [with_old]: restarts node N as the other program, and waits until it is a member again.
-# Without --nodes, the check would pass as soon as the other three nodes form a ring.
+# change N [with_old]: restarts node N with the current or the released program, and waits until it
+# is a member again.  Without --nodes, the check would pass as soon as the other three nodes form a
+# ring.
 change() {
 	local i=$1
 	shift
@@ -54,7 +55,7 @@ upgrade_and_back() {
 	wait_for 60 test -s d1/peers
 	for i in 1 2 3 4; do change "$i"; done
 	with_old nothing_lost
-	printf 'chordd-lost 1\n' >d1/lost # the old program lets it be
+	printf 'chordd-lost 1\n' >d1/lost # the old program must ignore this file
 	for i in 1 2 3 4; do change "$i" with_old; done
 	stop_writers
 	nothing_lost
@@ -86,7 +87,7 @@ upgrade_without_saved_peers() {
 	each_old_in_soak upgrade_without_saved_peers
 }
 
-# A node of the old version shows no token, as the new ones do: it goes on as a neighbour.
+# Old nodes do not present a token to their peers, but must remain neighbours during the upgrade.
 tokens_in_between() {
 	local i
 	printf 'write %s x\n' "$(printf secret | b2sum -l 256 | cut -d ' ' -f 1)" >tokens

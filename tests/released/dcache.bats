@@ -1,4 +1,4 @@
-# A released dcache and today's share a state directory, and servers.
+# Released and current dcache share a state directory and servers.
 
 load ../lib/faults
 load ../dcache/lib/dcache
@@ -23,7 +23,7 @@ shares_state_directory() {
 	dcache why -- echo answer
 	dcache forget --tag t
 	exits_with 1 old why -- echo answer
-	# Here today's program comes first, and creates its subdirectory.
+	# Here the current program runs first, and creates its subdirectory.
 	STATE_DIRECTORY=$PWD/mixed
 	dcache set both 0 new
 	old set both 0 old

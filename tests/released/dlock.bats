@@ -1,6 +1,6 @@
-# A released dlock and today's want one lock, on each kind of store: they exclude each other, and
-# each gets its turns.
-# shellcheck disable=SC2034 # what lib/dlock goes by
+# Released and current dlock contend for one lock on each kind of store.  They must exclude each
+# other, and neither may starve.
+# shellcheck disable=SC2034 # lib/dlock reads these variables
 
 load ../dlock/lib/dlock
 load ../lib/released
@@ -12,8 +12,8 @@ teardown() {
 	[ -z "${disk-}" ] || ! mountpoint -q "$disk" || umount "$disk"
 }
 
-# take_turns WHOSE OPTION...: again and again, until there is a file stop.  Two inside at once are
-# noted in both.
+# take_turns WHOSE OPTION...: takes the lock repeatedly until the file stop exists.  If two holders
+# overlap, that is recorded in the file both.
 take_turns() {
 	local whose=$1
 	shift
@@ -24,7 +24,7 @@ take_turns() {
 }
 has_turns() { [ "$(grep -csx "$1" turns)" -ge "$2" ]; }
 
-# contend OPTION...: two of each version; every one of them gets the lock.
+# contend OPTION...: runs two contenders of each version, and checks that each gets the lock.
 contend() {
 	local i
 	rm -f stop turns both trouble.*
@@ -46,7 +46,7 @@ contend() {
 	[ ! -e both ]
 }
 
-# Old or new, a reader keeps a writer out, and the other way round.
+# A shared lock of either version admits the other version's readers, and excludes its writers.
 share() {
 	with_old hold job -s
 	dlock -n -s job true

@@ -1,5 +1,5 @@
-# Released programs and today's at work in one event store: both write, read and follow it, and
-# carry on each other's sagas.
+# Released and current programs use the same event store.  Both write, read and follow it, and
+# continue each other's sagas.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -9,8 +9,8 @@ load ../lib/released
 setup() { evlog_setup; }
 teardown() { evlog_teardown; }
 
-# Appends of one event each, with a version that was read before: one of the two that meet is
-# refused and tries again.
+# Appends N single events, each with the expected version that it has just read.  If two writers
+# conflict, one of them is refused and retries.
 count_up() { # WHOSE N
 	local i version code
 	for ((i = 0; i < $2; i++)); do
@@ -46,7 +46,7 @@ write_together() {
 	each_old write_together
 }
 
-# What one version was told to keep, the other one keeps: a cursor, a state, a command done once.
+# Each version must use the cursors, snapshots and command ids that the other has stored.
 take_over() {
 	export EVLOG_STORE=$PWD/s
 	echo 'def init: 0; def evolve($e): . + $e.data.n;' >sum.jq
@@ -97,7 +97,7 @@ carry_on_sagas() {
 
 @test "released and current sagarun finish each other's sagas" { each_old carry_on_sagas; }
 
-# The steps of one script, by one and the other in turn; it fails at its end.
+# The two versions take turns running the steps of one script, which fails at its end.
 share_script() {
 	export SAGARUN_STORE=$PWD/sagas
 	evlog init "$SAGARUN_STORE"

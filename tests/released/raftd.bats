@@ -1,6 +1,6 @@
-# Nodes of a released raftd and of today's in one cluster: it is upgraded node by node and back,
-# under load, with nothing lost.
-# shellcheck disable=SC2034,SC2155,SC2317 # what wait_for calls, and counts of rounds
+# A cluster with released and current raftd nodes.  It is upgraded and downgraded node by node under
+# load, and no data may be lost.
+# shellcheck disable=SC2034,SC2155,SC2317 # callbacks of wait_for, and round counters
 bats_require_minimum_version 1.5.0
 
 load ../raftd/lib/raftd_load
@@ -12,7 +12,7 @@ teardown() {
 	raftd_teardown
 }
 
-# change NAME [with_old]: the member stops, and goes on as the other program.
+# change NAME [with_old]: restarts the member with the current or the released program.
 change() {
 	local name=$1
 	shift
@@ -34,7 +34,7 @@ upgrade_and_back() {
 	raftd_setup
 }
 
-# The command-line tools of one version beside the nodes of the other one.
+# Checks that the clients of one version work with the nodes of the other version.
 works_for_clients() {
 	export RAFTD_STORE=http://${address[a]},${address[b]},${address[c]}
 	raftctl put "by/$(realpath "$(command -v raftctl)")" x
@@ -75,7 +75,7 @@ long_results_cross_versions() {
 	each_old_in_soak long_results_cross_versions
 }
 
-# The leader of the one version feeds members that the other one has: entries and snapshots.
+# A leader of one version must send entries and snapshots to followers of the other version.
 mixed_members_fail() {
 	with_old begin_cluster 3
 	change c
@@ -97,8 +97,8 @@ mixed_members_fail() {
 	each_old_in_soak mixed_members_fail
 }
 
-# A restore does not lift the numbers of locks and keys where a member could not show them, and the
-# members agree on what they hold; once all are of today it does.
+# A restore raises the indexes of locks and keys only if all members run the current version.  An
+# old member could not report the raised indexes, and the members must agree.
 restore_in_between() {
 	with_old found_cluster 3
 	change_alone c
@@ -114,7 +114,7 @@ restore_in_between() {
 	change_alone b
 	raftctl -s "http://${address[a]}" snapshot restore kv.snap
 	[ "$(raftctl -s "http://${address[a]}" get --json a | jq -r .index)" -gt 1000000 ]
-	# One that goes back holds the same, and shows its log's numbers.
+	# A downgraded member keeps the same data, but reports the raw indexes of its log.
 	change_alone b with_old
 	[ "$(raftctl -s "http://${address[b]}" get a --timeout 60s)" = 1 ]
 	raftctl -s "http://${address[b]}" put a 2
@@ -123,7 +123,7 @@ restore_in_between() {
 	raftd_setup
 }
 
-# change_alone NAME [with_old]: as change, without load.
+# change_alone NAME [with_old]: like change, but without load.
 change_alone() {
 	local name=$1
 	shift
@@ -137,8 +137,8 @@ change_alone() {
 	with_release cc249fb restore_in_between
 }
 
-# A watch tells what a restore has removed, whatever version it and its store have: that of old by
-# comparing, that of today as its store tells it.
+# A watch must report the keys that a restore has removed, for each version of client and server.
+# The old client compares listings, and the current client gets the deletions from the server.
 watch_through_restore() {
 	local store v
 	for store in '' with_old; do
@@ -171,8 +171,8 @@ watch_through_restore() {
 	each_old_in_soak watch_through_restore
 }
 
-# The old program makes a log anew that is gone: the new leader does not count such a member, and
-# says so.
+# The old program silently recreates a missing log.  A current leader must not count such a member,
+# and must report it.
 lost_log_is_named() {
 	start_cluster 3
 	answer_of a PUT /v1/kv/k 200 -d v
@@ -197,8 +197,8 @@ lost_log_is_named() {
 	with_release cc249fb lost_log_is_named
 }
 
-# A node of the old version shows no token, as the new ones do: it goes on as a member, and the
-# cluster takes in a new one.
+# Old nodes do not present a token to their peers, but must remain members during the upgrade.  The
+# cluster must also admit a current node.
 tokens_in_between() {
 	local n
 	printf 'write %s x\n' "$(printf secret | b2sum -l 256 | cut -d ' ' -f 1)" >tokens
@@ -213,7 +213,7 @@ tokens_in_between() {
 		[ -z "$(grep -ho 'it is already known.*' log.c | sort | uniq -d)" ]
 	done
 	grep -q 'it is already known' log.c
-	# Nobody else gets in.
+	# An old node that is not yet a member is refused.
 	with_old start_node d --token-file tokens --join "${address[a]}"
 	wait_for 60 grep -q 'a node was refused: it presented no shared' log.a log.b log.c
 	has_voters 3
@@ -232,7 +232,7 @@ takes_writes() {
 	with_release cc249fb tokens_in_between
 }
 
-# A node that does not know `raftctl key change` is named, and stays in until it is upgraded.
+# `raftctl key change` names a node that is too old to support it, and that node remains a member.
 old_node_keeps_its_key() {
 	local name old=()
 	raftctl keygen own.key

@@ -1,4 +1,4 @@
-# Hosts and servers of a released vigil beside today's: each problem is reported once and resolved
+# Released and current vigil as hosts and servers.  Each problem must be reported once and resolved
 # once, whichever side is upgraded first.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
@@ -23,7 +23,8 @@ start_server() {
 	"$@" serve -s server --key-file key --notify 'cat >>messages'
 }
 
-# host_reports [with_old]: cron would mail any output.
+# host_reports [with_old]: sends the host's report.  It must print nothing, because cron mails
+# output.
 host_reports() {
 	run -0 "$@" vigil check --no-host --server "$at" --key-file key
 	[ -z "$output" ]
@@ -32,8 +33,8 @@ host_reports() {
 state_of() { json ".list[] | select(.job == \"$1\") | .state"; }
 runs_of() { json '.job.history | length' "/v1/job?host=web1&user=$(id -un)&job=$1"; }
 
-# sent_are TEXT: the messages so far, in the form "certs failed,certs is well".  They are sent in
-# order, so an unwanted one would come before the last that is wanted.
+# sent_are TEXT: compares the messages so far with TEXT, such as "certs failed,certs is well".  They
+# are sent in order, so an unexpected message would arrive before the last expected message.
 sent_are() {
 	[ "$(sed -n 's/^\([a-z]*\) on web1 \(failed\|is well\).*/\1 \2/p' messages 2>/dev/null |
 	    paste -sd ,)" = "$1" ]
@@ -82,7 +83,8 @@ new_host_old_server() {
 	[ "$(state_of backup) $(state_of report) $(state_of import)" = 'ok ok running' ]
 	vigil ls -s "$at" | grep 'certs .*FAILED'
 
-	# A server of 0.1.0 does not know lists of problems, and must not miss them.
+	# A server of 0.1.0 does not support problem lists, so it must report the whole job as
+	# failed.
 	vigil run doctor 5m -- shoal doctor || :
 	host_reports
 	if is_version_0_1; then
@@ -98,7 +100,7 @@ new_host_old_server() {
 	host_reports
 	host_reports
 	[ "$(state_of certs) $(state_of import)" = 'FAILED running' ]
-	# The alert of the whole job gives way to an alert for each of its problems.
+	# The alert for the whole job is replaced with an alert for each of its problems.
 	if is_version_0_1; then sent+=',doctor is well'; fi
 	wait_for 60 sent_are "$sent"
 	vigil run certs 24h -- true
@@ -212,6 +214,6 @@ new_options_old_server() {
 	stop "$server"
 }
 
-@test "a server of 0.1.0 follows the rules of a run, and does not get the mute of a host" {
+@test "a server of 0.1.0 honours --ok and --max of a run, but cannot mute a host" {
 	with_release b2da2d5 new_options_old_server
 }

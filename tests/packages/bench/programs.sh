@@ -1,14 +1,14 @@
 #!/bin/bash
-# What each program takes: bytes on disk as packages install it (stripped), time to start over
-# true(1), and memory.  Daemons beside etcd, Consul and Prometheus: the time from their start to the
-# first answer, and the memory that they have then.  `make bench BENCH=programs` runs it.
+# Measures each program's stripped size, its start time compared with true(1), and its memory.  For
+# the daemons, and for etcd, Consul and Prometheus, it measures the time from the start to the first
+# reply, and the memory at that point.  `make bench BENCH=programs` runs it.
 #
-# RUNS=100       runs of each program, by turns
+# RUNS=100       runs of each program, interleaved
 # STARTS=5       starts of each daemon
 # QUICK=1        a smoke run: 5 runs, 1 start
 #
 # No time is asserted: the exit status is 0 unless something did not run.
-# shellcheck disable=SC1091 # wait_for
+# shellcheck disable=SC1091 # provides wait_for
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${RUNS:=5}" "${STARTS:=1}"
@@ -27,7 +27,7 @@ die() {
 	exit 1
 }
 
-# installed FILE: its bytes without symbols, in MB.
+# installed FILE: prints the size of the stripped file in MB.
 installed() {
 	strip -o stripped "$(readlink -f "$1")" || die "strip failed"
 	stat -c %s stripped | awk '{ printf "%.2f", $1 / 1e6 }'
@@ -48,7 +48,7 @@ tools() {
 		printf "%-24s %9s %9.2f %9.1f\n", $1, $2, ($3 - floor) * 1000, $5 / 1024 }'
 }
 
-# An address of loopback that is free.
+# Prints a free address on the loopback interface.
 free_address() {
 	/usr/bin/python3 -c 'import socket
 s = socket.socket(); s.bind(("127.0.0.1", 0)); print("127.0.0.1:%d" % s.getsockname()[1])'
@@ -56,8 +56,9 @@ s = socket.socket(); s.bind(("127.0.0.1", 0)); print("127.0.0.1:%d" % s.getsockn
 
 answers() { curl -s -f -m 5 -o answer "$1"; }
 
-# start_once PATH COMMAND...: MS and KIB of one start.  In an argument, ADDRESS is a free one, and
-# PORT its port.
+# start_once PATH COMMAND...: starts a daemon, and prints the milliseconds until PATH replies and
+# its memory in KiB.  ADDRESS and PORT in the arguments are replaced with a free address and its
+# port.
 start_once() {
 	local path=$1 address from
 	local deadline=$((SECONDS + 60))
@@ -68,7 +69,7 @@ start_once() {
 	from=${EPOCHREALTIME/[.,]/}
 	"${@//PORT/${address#*:}}" >log 2>&1 &
 	daemon=$!
-	# Asked without a pause, for a start may take less than one.
+	# Poll without a pause, because the start may take less time than the pause.
 	until answers "http://$address$path"; do
 		[ "$SECONDS" -lt "$deadline" ] || die "$1 does not answer: $(tail -n 3 log)"
 	done
@@ -79,13 +80,13 @@ start_once() {
 	daemon=
 }
 
-# median COLUMN, of starts.
+# median COLUMN: prints the median of a column of the file starts.
 median() {
 	sort -n -k "$1,$1" starts |
 	    awk -v column="$1" '{ v[NR] = $column } END { print v[int((NR + 1) / 2)] }'
 }
 
-# start NAME PATH COMMAND...: a row with the medians of its starts.
+# start NAME PATH COMMAND...: starts a daemon STARTS times, and prints a row with the medians.
 start() {
 	local name=$1 i
 	shift
@@ -109,7 +110,7 @@ start chordd /readyz chordd --data data --bootstrap-expect 1 --replicas 1 \
 start "vigil serve" /readyz vigil serve --listen ADDRESS
 start etcd /health etcd --data-dir data --listen-client-urls http://ADDRESS \
     --advertise-client-urls http://ADDRESS --listen-peer-urls http://127.0.0.1:0
-n=$BASHPID # its members' ports cannot be chosen by it: they are on an address of their own
+n=$BASHPID # Consul cannot pick free cluster ports, so it gets a unique loopback address
 start "consul agent -dev" /v1/kv/?keys= consul agent -dev -http-port PORT \
     -bind "127.$((n >> 16)).$((n >> 8 & 255)).$((n & 255))" \
     -hcl 'ports { dns = -1, grpc = -1, serf_wan = -1 }' -hcl 'disable_update_check = true'

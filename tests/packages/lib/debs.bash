@@ -31,8 +31,9 @@ debs_of_build() {
 	rm -rf "$1/src"
 }
 
-# bootstrap_debian DIR RELEASE PACKAGE,...: a minimal Debian with these packages, from the host's
-# apt sources; it is made once.  The mounts of debootstrap end with it, also when it is killed.
+# bootstrap_debian DIR RELEASE PACKAGE,...: creates a minimal Debian with these packages from the
+# host's apt sources, unless it exists.  The mount namespace keeps debootstrap from leaving mounts
+# behind if it is killed.
 bootstrap_debian() {
 	local sources=/etc/apt/sources.list.d/debian.sources own
 	[ ! -e "$1.done" ] || return 0
@@ -48,7 +49,7 @@ bootstrap_debian() {
 	touch "$1.done"
 }
 
-# bare_debian DIR PACKAGE,...: a Debian 12 with systemd and these packages.
+# bare_debian DIR PACKAGE,...: creates a Debian 12 with systemd and these packages.
 bare_debian() { bootstrap_debian "$1" bookworm "systemd,systemd-sysv,$2"; }
 
 # in_system ROOT FUNCTION [ARGUMENT]...: runs the function in an overlay of the system in ROOT,
@@ -62,7 +63,7 @@ in_system() {
 		here=$PWD
 		cd system
 		mount -t tmpfs -o mode=755 none .
-		cd "$here/system" # it is another directory now
+		cd "$here/system" # enter the new mount
 		mkdir new work root
 		mount -t overlay none -o "lowerdir=$1,upperdir=new,workdir=work" root
 		mount --bind /dev root/dev

@@ -1,7 +1,7 @@
-# hosts: machines with systemd, from the packages of this tree, in network namespaces of their own.
+# hosts: systemd containers with the packages of this tree, each in its own network namespace.
 #
 # bats: load lib/hosts
-#       setup_file() { hosts_build; }       the packages, and a system that has them installed
+#       setup_file() { hosts_build; }       builds the packages and installs them in a system
 #       setup() { hosts_setup; }  teardown() { hosts_teardown; }
 #
 # It needs root, systemd-nspawn and debootstrap: `make soak` only.

@@ -1,5 +1,5 @@
-# spaces: hosts that are namespaces of this machine, with networks, names, users and disks of their
-# own.  They cannot be seen or reached from outside.
+# spaces: test hosts made of namespaces, each with its own network, host name, users and disk.  They
+# are not visible or reachable from outside.
 #
 # bats: load ../lib/spaces
 #       setup_file() { spaces_begin; }  teardown_file() { spaces_end; }

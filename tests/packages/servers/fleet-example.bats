@@ -1,5 +1,5 @@
-# examples/fleet: five hosts in namespaces, and a day on which much goes wrong. It is a short one,
-# and a whole one in `make soak TEST=servers/fleet`.
+# examples/fleet: five hosts in namespaces go through a simulated day of faults.  The test normally
+# injects only disk faults; `make soak TEST=servers/fleet` injects all of them.
 bats_require_minimum_version 1.5.0
 
 load ../../lib/common

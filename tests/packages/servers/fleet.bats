@@ -1,5 +1,5 @@
-# The lines of shoal-fleet(7), as they stand there, on three hosts that are namespaces of this one.
-# tests/packages/fleet.bats has them under systemd.
+# Runs the commands of shoal-fleet(7) unchanged on three hosts that are made of namespaces.
+# tests/packages/fleet.bats runs them under systemd.
 bats_require_minimum_version 1.5.0
 
 load ../lib/spaces
@@ -27,7 +27,7 @@ teardown_file() { spaces_end; }
 	for n in 1 2 3; do [ -z "$(is_well "$n")" ]; done
 }
 
-# found FROM PORT: what curl says of that port of the first host.
+# found FROM PORT: connects from host FROM to this port of host 1, and returns curl's status.
 found() { on "$1" curl -s -m 20 -o /dev/null "http://10.0.0.1:$2/healthz"; }
 
 @test "fleet: the firewall blocks another network, and the three hosts keep working" {
@@ -43,7 +43,7 @@ found() { on "$1" curl -s -m 20 -o /dev/null "http://10.0.0.1:$2/healthz"; }
 	lose_host 9
 	for n in 1 2 3; do
 		wait_for 30 is_well "$n"
-		on "$n" nft -c -f /etc/nftables.conf # as at the next boot
+		on "$n" nft -c -f /etc/nftables.conf # the rules must also load at the next boot
 	done
 }
 
@@ -71,7 +71,8 @@ all_jobs() { run_lines 1 "Hear of jobs that did not run" 'vigil ls'; }
 	on 2 mv /var/lib/shoal/evlog /root/
 	on 2 raftctl put kept 2
 	rm "${units[@]/%.service/job}"
-	# Runs are there already, and stay.
+	# The store of vigil already has runs, so the restore leaves it alone and exits with status
+	# 73.
 	exits_with 73 run_lines 2 "Backup" restore
 	[ "$(on 2 evlog read order-42 -o data)" = 30 ]
 	[ "$(on 2 raftctl get kept)" = 2 ]
@@ -129,7 +130,7 @@ all_jobs() { run_lines 1 "Hear of jobs that did not run" 'vigil ls'; }
 	[ "$(on 4 shoal status | grep -c '3 of 3')" -eq 1 ]
 }
 
-# reports N JOB: a run on that host reaches the server.
+# reports N JOB: checks that a run on host N reaches the server.
 reports() {
 	on "$1" vigil run "$2" 24h -- true
 	[ -z "$(cron_runs "$1" 'vigil check --server')" ]

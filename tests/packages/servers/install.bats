@@ -7,7 +7,7 @@ load ../lib/docs
 setup_file() { ! debs_can_run || debs_of_build "$BATS_FILE_TMPDIR"; }
 setup() { debs_setup; }
 
-# The database of manual pages takes longer than all else.
+# Triggers are skipped, because updating the man page database takes longer than everything else.
 install_debs() { dpkg --no-triggers -i "$@" >/dev/null; }
 are_gone() {
 	local path
@@ -22,9 +22,9 @@ both() {
 }
 
 no_daemon_and_no_question() {
-	# Its own processes are all that this system has.
+	# The system has its own PID namespace, so /proc shows only its processes.
 	[ "$(cat /proc/[0-9]*/comm | grep -cE '^(raftd|chordd|vigil.*)$')" -eq 0 ]
-	# dpkg asks about conffiles, debconf what is in templates.
+	# Prompts could come only from conffiles (dpkg) or templates (debconf).
 	[ -z "$(dpkg-query -W -f '${Conffiles}' shoal shoal-server)" ]
 	are_gone /var/lib/dpkg/info/shoal*.templates /var/lib/dpkg/info/shoal*.config
 	getent passwd raftd chordd vigil
@@ -111,7 +111,7 @@ purge_spares() {
 	in_system / both removal
 }
 
-# next_version: a package with other lines for cron.
+# next_version: builds a newer package whose cron file differs.
 next_version() {
 	dpkg-deb -R shoal_*.deb next
 	sed -i 's/^Version: .*/&+next/' next/DEBIAN/control
@@ -123,7 +123,7 @@ upgrades() {
 	local cron=/etc/cron.d/shoal
 	install_debs /mnt/shoal_*.deb
 	install_debs /mnt/next.deb
-	grep '^# next$' "$cron" # nobody has changed them
+	grep '^# next$' "$cron" # an unmodified file is updated
 
 	install_debs /mnt/shoal_*.deb
 	echo '# mine' >>"$cron"
