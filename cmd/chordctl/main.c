@@ -45,6 +45,13 @@ static const struct verb verbs[] = {
     {0},
 };
 
+static const struct verb_group groups[] = {
+    {"read and write records", "put get del ls add cat"},
+    {"manage the ring", "ring check trace leave"},
+    {"back up and restore", "export import"},
+    {0},
+};
+
 static const struct name_list names[] = {
     {"name", "ls -0 -- %", NULL},
     {0},
@@ -64,6 +71,7 @@ static const struct tool_spec spec = {
     .summary = "client for chordd, a distributed hash table",
     .synopsis = "[-s STORE] VERB [ARGUMENT]...",
     .verbs = verbs,
+    .groups = groups,
     .options = common_options,
     .names = names,
     .has_span = true,

@@ -39,6 +39,12 @@ static const struct verb verbs[] = {
     {0},
 };
 
+static const struct verb_group groups[] = {
+    {"cache a command's results", "run why forget"},
+    {"read and write values", "get set del incr touch stat ls pipe"},
+    {0},
+};
+
 static const struct error_status statuses[] = {
     {PROC_NOT_FOUND, TOOL_NOCOMMAND},
     {PROC_NOT_EXECUTABLE, TOOL_NOEXEC},
@@ -78,6 +84,7 @@ static const struct tool_spec spec = {
     .summary = "cache the output of a slow command, on one host or across many",
     .synopsis = "[-s STORE] VERB [ARGUMENT]...",
     .verbs = verbs,
+    .groups = groups,
     .options = store_options,
     .names = names,
     .statuses = statuses,

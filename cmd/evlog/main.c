@@ -116,6 +116,15 @@ static const struct verb verbs[] = {
     {0},
 };
 
+static const struct verb_group groups[] = {
+    {"append and read events", "append read tail get streams types version head"},
+    {"process each event once", "consume next ack cursor"},
+    {"handle commands, and keep read models", "handle fold test snapshot project query"},
+    {"remove events", "rm retain compact"},
+    {"manage the store", "init stat backup restore export import verify repair reindex"},
+    {0},
+};
+
 static const struct name_list names[] = {
     {"stream", "streams -- %*", "%"},
     {"type", "types", "*\t%"},
@@ -178,6 +187,7 @@ static const struct tool_spec spec = {
     .summary = "An event log that you can grep.",
     .synopsis = "[-s STORE] VERB [ARGUMENT]...",
     .verbs = verbs,
+    .groups = groups,
     .options = common_options,
     .names = names,
     .statuses = statuses,

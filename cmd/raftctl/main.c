@@ -92,6 +92,15 @@ static const struct verb verbs[] = {
     {0},
 };
 
+static const struct verb_group groups[] = {
+    {"read and write keys", "get put del ls cas txn watch"},
+    {"coordinate hosts", "elect session"},
+    {"manage the cluster", "status doctor member transfer bench"},
+    {"back up and recover", "snapshot export import wal recover"},
+    {"control access", "keygen key token"},
+    {0},
+};
+
 static const struct name_list names[] = {
     /* Shell completion lists keys up to the next '/', as it does for directories. */
     {"key", "ls -0 --separator / -- %", NULL},
@@ -137,6 +146,7 @@ static const struct tool_spec spec = {
     .summary = "use the keys of raftd, or of a store with Consul's API",
     .synopsis = "[-s STORE] VERB [ARGUMENT]...",
     .verbs = verbs,
+    .groups = groups,
     .options = common_options,
     .names = names,
     .statuses = statuses,

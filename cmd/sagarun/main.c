@@ -97,6 +97,15 @@ static const struct verb verbs[] = {
     {0},
 };
 
+static const struct verb_group groups[] = {
+    {"run a saga", "run step pivot resume signal"},
+    {"queue jobs", "submit work wait queues pause continue change"},
+    {"inspect sagas and jobs", "status list log"},
+    {"roll back, or repair a stuck saga", "undo abort retry skip done fail dismiss"},
+    {"write a definition", "check plan test graph"},
+    {0},
+};
+
 static const struct name_list names[] = {
     {"saga", "list --json", ".id"},
     /* '^' stands for the word before the cursor, which is the saga's id. */
@@ -152,6 +161,7 @@ static const struct tool_spec spec = {
     .summary = "Jobs of many steps that finish or undo themselves.",
     .synopsis = "[-s STORE] VERB [ARGUMENT]...",
     .verbs = verbs,
+    .groups = groups,
     .options = common_options,
     .names = names,
     .statuses = statuses,

@@ -54,6 +54,21 @@ static const struct hint hints[] = {
     {0},
 };
 
+static const char tools[] =
+    "The other tools of shoal, each with --help and a man page:\n"
+    "  raftd, raftctl     a key-value store that Raft replicates\n"
+    "  chordd, chordctl   a distributed hash table; chordsim simulates it\n"
+    "  evlog              an event log, with command handlers and read models\n"
+    "  sagarun            sagas that finish or roll back, and a job queue\n"
+    "  dlock              locks, and jobs that run on only one host\n"
+    "  dcache             a cache of commands' output and files\n"
+    "  backoff, deadline  retries and time limits\n"
+    "  breaker            a circuit breaker\n"
+    "  ratelimit          a limit on how often commands start\n"
+    "  bulkhead           a limit on how many commands run at once\n"
+    "  vigil              monitoring of cron jobs, with alerts and a dashboard\n"
+    "  tally, span, jlog  metrics, traces and structured logs\n";
+
 int main(int argc, char **argv)
 {
 	static const struct tool_spec spec = {
@@ -65,6 +80,7 @@ int main(int argc, char **argv)
 	    .has_span = true,
 	    .statuses = statuses,
 	    .hints = hints,
+	    .more_help = tools,
 	};
 
 	return tool_main(&spec, argc, argv);

@@ -72,6 +72,15 @@ static const struct verb verbs[] = {
     {0},
 };
 
+static const struct verb_group groups[] = {
+    {"record the runs of jobs", "run ping start end"},
+    {"inspect jobs", "ls show log top"},
+    {"get and silence alerts", "check notify mute forget"},
+    {"set up a host", "crontab setup adopt"},
+    {"watch many hosts", "serve join keygen"},
+    {0},
+};
+
 static const struct opt options[] = {
     {'s', "store", "DIR", "dir", "where runs are kept"},
     {0},
@@ -107,6 +116,7 @@ int main(int argc, char **argv)
 	    .synopsis = "[VERB] [ARGUMENT]...",
 	    .summary = "alert someone when a cron job failed, hangs, or did not run",
 	    .verbs = verbs,
+	    .groups = groups,
 	    .usual = "ls",
 	    .options = options,
 	    .names = names,

@@ -131,15 +131,40 @@ static void print_verb(const struct verb *v, int width)
 	print_row(v->name, synonym != NULL ? text : v->help, width);
 }
 
-static void print_verbs(const struct verb *verbs)
+static bool is_in_group(const struct verb_group *groups, const char *name)
+{
+	for (const struct verb_group *g = groups; g != NULL && g->task != NULL; g++)
+		for (struct span rest = span_str(g->verbs); rest.len > 0;)
+			if (span_is(span_cut(&rest, ' '), span_str(name)))
+				return true;
+	return false;
+}
+
+static void print_verb_group(const struct verb_group *g, const struct verb *verbs, int width)
+{
+	tool_printf("\nVerbs: %s\n", g->task);
+	for (struct span rest = span_str(g->verbs); rest.len > 0;) {
+		const struct span name = span_cut(&rest, ' ');
+
+		for (const struct verb *v = verbs; v->name != NULL; v++)
+			if (span_is(name, span_str(v->name)))
+				print_verb(v, width);
+	}
+}
+
+/* Each heading begins with "Verbs:", because scripts find the verbs by that word. */
+static void print_verbs(const struct verb *verbs, const struct verb_group *groups)
 {
 	int width = 4; /* Length of the built-in verb "help". */
 
 	for (const struct verb *v = verbs; v->name != NULL; v++)
 		if ((v->flags & VERB_HIDDEN) == 0 && (int)strlen(v->name) > width)
 			width = (int)strlen(v->name);
+	for (const struct verb_group *g = groups; g != NULL && g->task != NULL; g++)
+		print_verb_group(g, verbs, width);
+	tool_print(groups != NULL ? "\nVerbs: other\n" : "\nVerbs:\n");
 	for (const struct verb *v = verbs; v->name != NULL; v++)
-		if ((v->flags & VERB_HIDDEN) == 0)
+		if ((v->flags & VERB_HIDDEN) == 0 && !is_in_group(groups, v->name))
 			print_verb(v, width);
 	print_row("help", "show the help of a verb", width);
 }
@@ -191,10 +216,8 @@ void help_print(const struct tool_spec *spec, const struct verb *verb)
 
 	print_synopsis(spec->name, verb != NULL ? verb->name : NULL, forms != NULL ? forms : "");
 	tool_printf("\n%s\n", verb != NULL ? verb->help : spec->summary);
-	if (verb == NULL && spec->verbs != NULL) {
-		tool_print("\nVerbs:\n");
-		print_verbs(spec->verbs);
-	}
+	if (verb == NULL && spec->verbs != NULL)
+		print_verbs(spec->verbs, spec->groups);
 	tool_print("\nOptions:\n");
 	print_options(own, width);
 	if (verb != NULL) {
@@ -204,6 +227,8 @@ void help_print(const struct tool_spec *spec, const struct verb *verb)
 	print_options(builtin, width);
 	if (verb == NULL && spec->verbs != NULL)
 		tool_printf("\n'%s VERB --help' shows the options of a verb.\n", spec->name);
+	if (verb == NULL && spec->more_help != NULL)
+		tool_printf("\n%s", spec->more_help);
 	print_example_and_page(spec, verb);
 }
 

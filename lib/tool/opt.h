@@ -127,6 +127,12 @@ struct verb {
 	const char *example;
 };
 
+/* A section of the help of a tool with many verbs.  Verbs without a group are listed last. */
+struct verb_group {
+	const char *task;  /* NULL ends the table. */
+	const char *verbs; /* Names separated by spaces, with the usual verbs first. */
+};
+
 /*
  * Describes how a tool lists the names of one kind for TAB completion
  * (tool/complete/complete_names.h).
@@ -169,7 +175,9 @@ struct tool_spec {
 	bool has_verb_pages; /* Each verb has a man page, or a link to one, named TOOL-VERB. */
 	/* As in struct verb.  If NULL, the help shows the example of the first verb. */
 	const char *example;
-	const struct hint *hints; /* Hints for common wrong guesses, or NULL. */
+	const struct hint *hints;        /* Hints for common wrong guesses, or NULL. */
+	const struct verb_group *groups; /* NULL lists the verbs in the order of their table. */
+	const char *more_help;           /* A section of the help before the example, or NULL. */
 };
 
 /*

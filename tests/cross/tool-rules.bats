@@ -84,7 +84,7 @@ nothing_wrong() {
 		cat help
 		while read -r verb _; do
 			[ "$verb" = help ] || "$tool" "$verb" --help
-		done < <(sed '1,/^Verbs:/d; /^$/,$d' help)
+		done < <(sed -n '/^Verbs:/,/^$/{/^  [a-z]/p}' help)
 	done | awk 'length > 80 { print; bad = 1 } END { exit bad }'
 }
 

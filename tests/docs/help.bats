@@ -318,3 +318,22 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	has_run[init]=1 has_run[upgrade]=1 # servers/postgresql.bats runs these examples.
 	run_other_examples
 }
+
+@test "a tool with more than twelve verbs groups them by task, and lists each verb once" {
+	local path tool
+	for path in "$B"/bin/*; do
+		tool=${path##*/}
+		"$tool" --help >help
+		sed -n '/^Verbs:/,/^$/s/^  \([a-z]\{1,\}\) .*/\1/p' help | sed /^help$/d >verbs
+		[ -z "$(sort verbs | uniq -d)" ]
+		[ "$(wc -l <verbs)" -gt 12 ] || continue
+		[ "$(grep -c '^Verbs: ' help)" -ge 3 ]
+		[ "$(sed -n '/^Verbs: other/,/^$/p' help | grep -c '^  [a-z]')" -le 4 ]
+	done
+}
+
+@test "shoal --help names every tool" {
+	local path
+	shoal --help >help
+	for path in "$B"/bin/*; do grep -qw "${path##*/}" help; done
+}

@@ -303,7 +303,7 @@ entry() {
 # --- help and completion ---
 
 verbs() {
-	evlog --help | awk '/^Verbs:/ { on = 1; next } on && !NF { exit }
+	evlog --help | awk '/^Verbs:/ { on = 1; next } !NF { on = 0 }
 	    on && $1 != "help" { print $1 }'
 }
 
