@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/count.h"
-#include "base/json/json.h"
 
 #define BOM         "\xef\xbb\xbf"
 #define BOM_LEN     3
@@ -166,15 +165,11 @@ int text_file_explain(struct err *e, struct span text, enum text_file_kind want,
 	return hint != NULL ? err_set(e, why.code, "%s; %s", why.msg, hint) : -1;
 }
 
-bool text_file_is_plain(struct span line)
+bool text_file_may_be_plain(struct span line)
 {
-	struct json_doc doc;
-	struct err ignored;
-
 	if (detect_other_format(line) != NULL)
 		return false;
 	line = trim_line_blanks(text_file_skip_bom(line));
 	return line.len > 0 && *line.p != '{' && *line.p != '[' &&
-	       csv_header_separator(line) == '\0' &&
-	       json_scan(line.p, line.len, &doc, &ignored) < 0;
+	       csv_header_separator(line) == '\0';
 }

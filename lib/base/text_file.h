@@ -43,9 +43,9 @@ enum text_file_kind {
 int text_file_explain(struct err *e, struct span text, enum text_file_kind want, bool is_first);
 
 /*
- * Returns true if the first line of a file is plain text, that is, neither JSON (valid or
- * malformed) nor any other format that this module recognizes.
+ * Returns true if the first line of a file is not blank, does not begin a JSON object or array, and
+ * is not in any other format that this module recognizes.
  */
-bool text_file_is_plain(struct span line);
+bool text_file_may_be_plain(struct span line);
 
 #endif

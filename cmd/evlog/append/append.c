@@ -11,7 +11,7 @@
 
 #include "append.h"
 #include "append/interrupt.h"
-#include "base/text_file.h"
+#include "base/json/json_lines.h"
 #include "evlog.h"
 #include "evlog/event/id_from.h"
 #include "store_option.h"
@@ -311,7 +311,7 @@ static void append_parsed_event(struct append *a, struct span text)
 	if (event_parse(p, text.p, text.len, &ev, &e) < 0) {
 		const struct err why = e;
 
-		if (a->input.line == 1 && !a->text && !a->batch && text_file_is_plain(text))
+		if (a->input.line == 1 && !a->text && !a->batch && json_lines_is_plain_text(text))
 			err_set(&e, why.code, "%s; use --text for lines of plain text", why.msg);
 		input_explain_error(&a->input, text, &e);
 		writer_fail(&a->writer, &e);

@@ -134,3 +134,12 @@ int json_lines_explain(struct err *e, struct span record, uint64_t line)
 	return err_set(e, why.code, "in line %ju, column %zu%s", (uintmax_t)line, column - line_at,
 	               rest);
 }
+
+bool json_lines_is_plain_text(struct span line)
+{
+	const struct span text = text_file_skip_bom(line);
+	struct json_doc doc;
+	struct err ignored;
+
+	return text_file_may_be_plain(line) && json_scan(text.p, text.len, &doc, &ignored) < 0;
+}

@@ -51,4 +51,7 @@ const char *json_lines_end(struct json_lines *j, struct span text);
  */
 int json_lines_explain(struct err *e, struct span record, uint64_t line);
 
+/* Returns true if the first line of a file is neither JSON nor another known format. */
+bool json_lines_is_plain_text(struct span line);
+
 #endif
