@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/count.h"
-#include "dlock/dir/file_slot.h"
+#include "dlock/file_slot.h"
 #include "os/proc/detached.h"
 #include "os/proc/open_fds.h"
 #include "os/wait.h"

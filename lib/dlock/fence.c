@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "dlock/dir/file_slot.h"
+#include "dlock/file_slot.h"
 #include "dlock/lock.h"
 #include "dlock/replaced.h"
 #include "dlock/token_attr.h"

@@ -2,7 +2,7 @@
  * fence: stores the greatest fencing token that a resource has seen, so that a late write from a
  * process that has lost its lock is refused.
  *
- * A fence is a file of two slots (dlock/dir/file_slot.h), of which the slot with the greater token
+ * A fence is a file of two slots (dlock/file_slot.h), of which the slot with the greater token
  * is current.  Each fence protects one resource and accepts the tokens of one lock.  An admitted
  * process keeps the file locked until it closes the descriptor, so a newer holder cannot enter
  * while an older holder is still writing.

@@ -9,7 +9,7 @@
 #ifndef SHOAL_DLOCK_DIR_FILE_GRANT_H
 #define SHOAL_DLOCK_DIR_FILE_GRANT_H
 
-#include "dlock/dir/file_slot.h"
+#include "dlock/file_slot.h"
 #include "os/mount_id.h"
 
 #define GRANT_OFFSET (3L * SLOT_SIZE)

@@ -4,7 +4,7 @@
 
 #include "dlock/dir/file_presence.h"
 #include "dlock/dir/file_queue.h"
-#include "dlock/dir/file_slot.h"
+#include "dlock/file_slot.h"
 #include "dlock/store.h"
 #include "os/file.h"
 

@@ -2,7 +2,7 @@
  * file_presence: lists the waiters and the shared holders of a lock in a directory.
  *
  * The files NAME.waits and NAME.shares have one page for each such process, in the format of
- * dlock/dir/file_slot.h.  A page is valid while its process keeps the corresponding byte of
+ * dlock/file_slot.h.  A page is valid while its process keeps the corresponding byte of
  * NAME.lock locked, through the descriptor with which it waits for or holds the lock.  When that
  * descriptor is closed, even by kill -9, the process disappears from the list and its page can be
  * reused.  An exclusive holder whose token is from a reserved range is also listed in NAME.shares.

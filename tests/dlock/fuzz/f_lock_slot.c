@@ -1,7 +1,7 @@
 /* Fuzzes the parser for a slot of a lock file.  An accepted slot must encode to the same bytes. */
 #include <string.h>
 
-#include "dlock/dir/file_slot.h"
+#include "dlock/file_slot.h"
 #include "fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

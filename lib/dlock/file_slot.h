@@ -10,8 +10,8 @@
  *
  * Pure.
  */
-#ifndef SHOAL_DLOCK_DIR_FILE_SLOT_H
-#define SHOAL_DLOCK_DIR_FILE_SLOT_H
+#ifndef SHOAL_DLOCK_FILE_SLOT_H
+#define SHOAL_DLOCK_FILE_SLOT_H
 
 #include <stdbool.h>
 #include <stddef.h>

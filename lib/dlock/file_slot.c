@@ -1,4 +1,4 @@
-#include "dlock/dir/file_slot.h"
+#include "dlock/file_slot.h"
 
 #include <assert.h>
 #include <string.h>
