@@ -2,9 +2,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "append/interrupt.h"
 #include "base/url/url.h"
 #include "evlog/write/append.h"
+#include "interrupt.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"

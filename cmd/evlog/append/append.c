@@ -10,10 +10,10 @@
 #include <string.h>
 
 #include "append.h"
-#include "append/interrupt.h"
 #include "base/json/json_lines.h"
 #include "evlog.h"
 #include "evlog/event/id_from.h"
+#include "interrupt.h"
 #include "store_option.h"
 #include "tool/out.h"
 #include "util.h"

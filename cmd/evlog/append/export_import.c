@@ -2,11 +2,11 @@
 #include <stdlib.h>
 
 #include "append.h"
-#include "append/interrupt.h"
 #include "append/merge.h"
 #include "append/move.h"
 #include "evlog.h"
 #include "evlog/shrink/parked.h"
+#include "interrupt.h"
 #include "read/read.h"
 #include "store_option.h"
 #include "tool/json_row.h"

@@ -2,13 +2,13 @@
 #include <errno.h>
 #include <string.h>
 
-#include "append/interrupt.h"
 #include "append/move.h"
 #include "base/text.h"
 #include "evlog/cursor/cursor.h"
 #include "evlog/event/attrs.h"
 #include "evlog/read/read.h"
 #include "evlog/write/commit_time.h"
+#include "interrupt.h"
 #include "os/clock.h"
 #include "tool/exit_status.h"
 #include "tool/out.h"

@@ -8,9 +8,9 @@
 #include <stdlib.h>
 
 #include "append.h"
-#include "append/interrupt.h"
 #include "base/id.h"
 #include "base/json/json_out.h"
+#include "interrupt.h"
 #include "os/clock.h"
 #include "read/read.h"
 #include "tool/out.h"

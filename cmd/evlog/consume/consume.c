@@ -17,10 +17,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "append/interrupt.h"
 #include "base/count.h"
 #include "consume.h"
 #include "evlog.h"
+#include "interrupt.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "park.h"

@@ -3,10 +3,10 @@
 #include <stdio.h>
 
 #include "append/append.h"
-#include "append/interrupt.h"
 #include "base/id.h"
 #include "evlog/store/remote.h"
 #include "handle_impl.h"
+#include "interrupt.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "tool/out.h"

@@ -6,11 +6,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "append/append.h"
 #include "base/json/json_out.h"
 #include "base/text_file.h"
 #include "evlog.h"
 #include "handle.h"
+#include "input.h"
 #include "os/proc/jq_round.h"
 #include "os/wait.h"
 #include "store_option.h"

@@ -5,9 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "append/append.h"
 #include "base/text.h"
 #include "evlog.h"
+#include "input.h"
 #include "os/wait.h"
 #include "read.h"
 #include "store_option.h"

@@ -2,7 +2,7 @@
  * The handlers are installed without SA_RESTART.  A signal, and the alarm that then fires every
  * second, therefore interrupt a wait for the writer lock, whose holder may have been stopped.
  */
-#include "append/interrupt.h"
+#include "interrupt.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -1,9 +1,9 @@
 /*
- * input: reads the input files of append and import line by line.
- *
  * The reader reads the available data in blocks and returns one line at a time.  Before it would
  * block, it returns INPUT_PAUSE once, so that the caller can commit the events it has.
  */
+#include "input.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -11,10 +11,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "append.h"
-#include "append/interrupt.h"
 #include "base/text_file.h"
+#include "interrupt.h"
 #include "os/file.h"
+#include "tool/tool.h"
 
 #define BLOCK_SIZE (256u << 10)
 
