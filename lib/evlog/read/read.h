@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "evlog/event/seqs.h"
 #include "evlog/store/store.h"
 
 /* A range of the log without a valid event. */
@@ -111,12 +112,6 @@ static inline bool is_event_hidden(const struct hidden *h, uint32_t version, uin
 int evlog_find_by_id(struct evlog *s, struct span stream, struct span id, uint64_t at_most,
                      struct frame *f, struct err *e);
 
-/* A growable, malloc'ed array of sequences. */
-struct seqs {
-	uint64_t *v;
-	size_t len, cap;
-	uint32_t first; /* The lowest version that evlog_stream_seqs() found. */
-};
 /*
  * Appends to *seqs the sequences of a stream's events with versions `from` to `to`, in order.
  * Fails with EVLOG_DAMAGED if the stream's chain of pointers is broken.  If the break is a loss
@@ -125,14 +120,6 @@ struct seqs {
  */
 int evlog_stream_seqs(struct evlog *s, struct span stream, uint32_t from, uint32_t to,
                       uint64_t at_most, struct seqs *seqs, struct err *e);
-int seqs_add(struct seqs *q, uint64_t seq, struct err *e);
-/* Sorts the sequences in ascending order. */
-void seqs_sort(struct seqs *q);
-/* Returns true if the sorted list contains the sequence. */
-bool seqs_has(const struct seqs *sorted, uint64_t seq);
-/* Returns the index of the sequence in the sorted list, or the length of the list. */
-size_t seqs_position(const struct seqs *sorted, uint64_t seq);
-void seqs_done(struct seqs *q);
 
 /*
  * Announces that evlog_get() will be called for these sequences, in ascending order.  A server then
