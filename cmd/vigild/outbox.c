@@ -6,7 +6,7 @@
 #include "base/id.h"
 #include "evlog/cursor/cursor.h"
 #include "evlog/read/read.h"
-#include "evlog/shrink/retain.h"
+#include "evlog/read/retain.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "vigild.h"

@@ -10,7 +10,7 @@
 #include "evlog.h"
 #include "evlog/cursor/cursor.h"
 #include "evlog/cursor/modelref.h"
-#include "evlog/shrink/retain.h"
+#include "evlog/read/retain.h"
 #include "evlog/shrink/shrink.h"
 #include "handle/handled.h"
 #include "read/read.h"

@@ -1,7 +1,7 @@
 #include "merge.h"
 
 #include "base/hash.h"
-#include "evlog/shrink/retain.h"
+#include "evlog/read/retain.h"
 #include "tool/out.h"
 #include "util.h"
 

@@ -7,7 +7,7 @@
 
 #include "base/count.h"
 #include "base/stall.h"
-#include "evlog/shrink/retain.h"
+#include "evlog/read/retain.h"
 #include "sagarun/journal/journal_damage.h"
 #include "sagarun/journal/journal_impl.h"
 #include "store/cache.h"

@@ -6,7 +6,8 @@
  *	pg_read.c    reads events, with pg_page.c
  *	pg_cursor.c  keeps cursors
  *	pg_lease.c   holds leases, for remote.h
- *	pg_admin.c   serves stat and verify, and pg_snapshot.c keeps snapshots
+ *
+ * pg_snapshot.c keeps snapshots, and admin/pg_admin.c serves stat and verify.
  */
 #ifndef SHOAL_EVLOG_PG_PG_LOG_H
 #define SHOAL_EVLOG_PG_PG_LOG_H

@@ -15,7 +15,7 @@
 
 #include "base/err.h"
 #include "evlog/event/frame.h"
-#include "evlog/shrink/retain.h"
+#include "evlog/read/retain.h"
 #include "evlog/store/store.h"
 
 /* Followers without a cursor have this long to see a disposable deletion. */

@@ -46,6 +46,14 @@ struct evlog *evlog_open(const char *path, const struct evlog_config *cfg, struc
 	return s;
 }
 
+void rules_drop(struct rules *r)
+{
+	for (size_t i = 0; i < r->count; i++)
+		free(r->v[i].text);
+	free(r->v);
+	*r = (struct rules){0};
+}
+
 void evlog_close(struct evlog *s)
 {
 	if (s == NULL)

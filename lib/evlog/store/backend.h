@@ -2,7 +2,7 @@
  * backend: the operations that differ between a store in a directory and a store in PostgreSQL.
  *
  * Each operation implements the public function with the same name, unless its comment says
- * otherwise.  The rules of commits (write/plan.c), retention (shrink/retain.c) and searches by time
+ * otherwise.  The rules of commits (write/plan.c), retention (read/retain.c) and searches by time
  * (read/time.c) are the same for both kinds, and are built on these operations.
  */
 #ifndef SHOAL_EVLOG_STORE_BACKEND_H

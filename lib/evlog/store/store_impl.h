@@ -24,7 +24,7 @@
 #include "evlog/index/active.h"
 #include "evlog/index/run.h"
 #include "evlog/read/read.h"
-#include "evlog/shrink/retain.h"
+#include "evlog/read/retain.h"
 #include "evlog/store/ctl.h"
 #include "evlog/store/dir_backend.h"
 #include "evlog/store/store.h"
@@ -480,7 +480,7 @@ int rules_find_hidden(struct evlog *s, struct span stream, uint32_t last, uint64
 int rule_add_hidden(struct evlog *s, struct cached_rule *cached, struct hidden *h, struct err *e);
 /* Returns the number of rules in force, or -1 on error. */
 int rules_count(struct evlog *s, uint64_t at_most, struct err *e);
-void rules_drop(struct rules *r);
+void rules_drop(struct rules *r); /* Empties the cache of rules (backend.c). */
 
 /*
  * Takes the lock for replacing segment files.  Without it, two processes could undo each other's

@@ -9,7 +9,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "evlog/read/read.h"
-#include "evlog/shrink/retain.h"
+#include "evlog/read/retain.h"
 #include "evlog/shrink/shrink.h"
 #include "evlog/store/low_memory.h"
 #include "os/dir_lock.h"

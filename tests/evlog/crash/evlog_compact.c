@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 #include "crash.h"
-#include "evlog/shrink/retain.h"
+#include "evlog/read/retain.h"
 #include "evlog/shrink/shrink.h"
 #include "evlog/store/store_impl.h"
 #include "evlog_check.h"

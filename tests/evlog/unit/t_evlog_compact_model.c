@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 #include "evlog/admin/admin.h"
-#include "evlog/shrink/retain.h"
+#include "evlog/read/retain.h"
 #include "evlog/shrink/shrink.h"
 #include "evlog/store/store_impl.h"
 #include "evlog_check.h"

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "evlog/read/read.h"
-#include "evlog/shrink/retain.h"
+#include "evlog/read/retain.h"
 #include "evlog/store/store_impl.h"
 #include "evlog/write/append.h"
 #include "evlog_place.h"

@@ -11,8 +11,8 @@
  *
  *	{"selector":"order-*","max_age":"30d","max_count":1000,"before":"12"}
  */
-#ifndef SHOAL_EVLOG_SHRINK_RETAIN_H
-#define SHOAL_EVLOG_SHRINK_RETAIN_H
+#ifndef SHOAL_EVLOG_READ_RETAIN_H
+#define SHOAL_EVLOG_READ_RETAIN_H
 
 #include <stdbool.h>
 #include <stdint.h>

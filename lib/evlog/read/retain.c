@@ -1,4 +1,4 @@
-#include "evlog/shrink/retain.h"
+#include "evlog/read/retain.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -78,14 +78,6 @@ static bool parse_rule(struct span data, struct buf *selector, struct retain_rul
 }
 
 /* ---- Loading and applying a store's rules */
-
-void rules_drop(struct rules *r)
-{
-	for (size_t i = 0; i < r->count; i++)
-		free(r->v[i].text);
-	free(r->v);
-	*r = (struct rules){0};
-}
 
 static bool has_rule_for_selector(const struct rules *r, struct span selector)
 {
