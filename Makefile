@@ -10,12 +10,12 @@ MINUTES ?= 60
 comma := ,
 variant := $(SAN) $(if $(COV),cov) $(if $(DEV),dev) $(if $(FUZZ),fuzz)
 B := build$(subst $(comma),-,$(subst $() ,,$(addprefix -,$(variant))))
-# A text of the caller (a path, a pattern) as one word of the shell, whatever is in it.
+# Quotes any text, such as a path or a pattern, as one shell word.
 quote = '$(subst ','\'',$1)'
-# Variables by their names, as the environment of a command.
+# Turns a list of variable names into assignments for a command's environment.
 settings = $(foreach v,$1,$v=$(call quote,$($v)))
 ifneq ($(words $(B)),1)
-$(error B=$(call quote,$(B)) is to be one directory without blanks in its name)
+$(error B=$(call quote,$(B)) must be one directory without spaces in its name)
 endif
 
 # With sanitizers, -Og -g1 compiles in less than half the time and still gives reports their lines.
@@ -32,7 +32,7 @@ WARN := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Wfo
 	-Wstrict-prototypes -Wmissing-prototypes -Wold-style-definition -Wwrite-strings \
 	-Wcast-align -Wcast-qual -Wundef -Wvla -Wimplicit-fallthrough -Wnull-dereference \
 	$(if $(DEV),-Werror)
-# char is signed on x86, but not on arm64; UTF-8 is found by *p < 0.
+# char is signed on x86 but not on arm64, and the code detects non-ASCII bytes with *p < 0.
 signed_char := $(if $(filter x86%,$(shell $(CC) -dumpmachine 2>/dev/null)),,-fsigned-char)
 HARD := -fstack-protector-strong -fstack-clash-protection -fno-strict-aliasing -fPIE \
 	$(signed_char) \
@@ -40,13 +40,13 @@ HARD := -fstack-protector-strong -fstack-clash-protection -fno-strict-aliasing -
 INSTRUMENT := $(if $(SAN),-fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all) \
 	$(if $(COV),--coverage) $(if $(FUZZ),-fsanitize=fuzzer-no-link)
 
-# Headers are named by their paths below lib; a tool's own ones below cmd/TOOL.
+# Include paths are relative to lib, or to cmd/TOOL for a tool's own headers.
 override CPPFLAGS += -D_GNU_SOURCE -DSHOAL_VERSION='"$(VERSION)"' -Ilib
 override CFLAGS += -std=c11 $(WARN) $(HARD) -fvisibility=hidden $(INSTRUMENT)
 pie := $(if $(findstring -static,$(LDFLAGS)),,-pie)
 override LDFLAGS += $(pie) -Wl,--as-needed $(INSTRUMENT)
 
-# What there is.  The guards are one program, cmd/guard: a helper with a link in bin for each name.
+# Sources and programs.  The guards are one helper, cmd/guard, with a link in bin for each name.
 GUARDS := $(if $(wildcard cmd/guard),backoff breaker bulkhead deadline ratelimit)
 LIB_SRCS := $(sort $(wildcard lib/*/*.c lib/*/*/*.c))
 SQL_OBJS := $(patsubst %,$(B)/%.o,$(sort $(wildcard lib/*/*.sql lib/*/*/*.sql)))
@@ -70,7 +70,7 @@ SHELLS := bash zsh fish
 tool_srcs = $(sort $(or $(wildcard cmd/$1/*.c cmd/$1/*/*.c),cmd/$1.c))
 helper_srcs = $(call tool_srcs,$(if $(filter $(HELPER_DIRS),$1),,libexec/)$1)
 obj = $(patsubst %.c,$(B)/%.o,$1)
-# The page that a daemon shows to people is a part of its program: lib/daemon/page.h.
+# A daemon's web page is compiled into its program; see lib/daemon/page.h.
 page_obj = $(patsubst %,$(B)/%.o,$(wildcard cmd/$1/page.html))
 BINS := $(TOOLS:%=$(B)/bin/%) $(HELPERS:%=$(B)/libexec/%) $(GUARDS:%=$(B)/bin/%)
 COMPLETIONS := $(foreach s,$(SHELLS),$(patsubst %,$(B)/completions/$s/%,$(TOOLS) $(GUARDS)))
@@ -85,14 +85,15 @@ OBJS := $(call obj,$(LIB_SRCS) $(foreach t,$(TOOLS),$(call tool_srcs,$t)) \
 
 say = $(if $(V),,@printf '  %-5s %s\n' $1 '$@';)
 link = $(call say,LD)$(CC) $(CFLAGS) $(LDFLAGS) -o $@
-# Several processes for the inner make when the caller has not said how many.
+# An inner make uses all processors, unless the caller has given -j.
 jobs = $(if $(filter -j%,$(MAKEFLAGS)),,-j$(or $(shell nproc 2>/dev/null),2))
 # Builds goals in an inner make that prints its progress instead of each file.
 build_briefly = $(if $(V),,scripts/build-progress) $(MAKE) --no-print-directory $(jobs)
 
 all: $(LIB) $(BINS) $(COMPLETIONS)	## build every tool (the default); V=1 shows the commands
 
-# A stamp changes when what it stands for does: .flags compiles anew, .files archives and links.
+# .flags records the compiler's options, so that changing them recompiles everything.  .files
+# records the list of objects, so that adding or removing a source file relinks.
 FLAGS := $(CC) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) $(LDLIBS) $(TEST_LDLIBS) $(BENCH_LDLIBS) \
 	$(foreach h,$(HELPERS) $(TOOLS),$(LDLIBS_$h))
 ifneq ($(strip $(file <$(B)/.flags)),$(strip $(FLAGS)))
@@ -113,7 +114,7 @@ $(B)/.flags:
 $(B)/.files:
 	$(call stamp,$(OBJS) $(SQL_OBJS))
 
-# The rules.
+# Compiling and linking.
 $(B)/tests/%: private override CFLAGS += -Wno-conversion
 # Optimizing a test takes longer than running it.  Benchmarks, the simulator and the checker of
 # histories are the exceptions.
@@ -134,8 +135,8 @@ $(TESTLIB): $(call obj,$(TESTLIB_SRCS)) $(B)/.files
 	@rm -f $@
 	$(call say,AR)$(AR) rcs $@ $(filter %.o,$^)
 
-# A line that names one of the shared parts stands for it; the HTML parts name the other two.
-# A large page includes its own style and scripts in the same way.
+# In a page, a comment line that names a shared HTML part, a style sheet or a script is replaced by
+# that file.
 page_html := $(patsubst %,lib/daemon/page_%.html,head body foot)
 page_parts := lib/daemon/page.css lib/daemon/page.js $(wildcard cmd/*/page*.css cmd/*/page*.js)
 $(B)/cmd/%/page.html.c: cmd/%/page.html lib/daemon/page.h $(page_html) $(page_parts)
@@ -148,7 +149,7 @@ $(B)/cmd/%/page.html.c: cmd/%/page.html lib/daemon/page.h $(page_html) $(page_pa
 	        od -An -v -tu1 | sed 's/  */,/g; s/^,//; s/$$/,/'; \
 	    echo '}; const struct span page_html = {(const char *)bytes, sizeof(bytes)};'; } >$@
 
-# What `sagarun begin` prints, without comments and indentation: it has to be short.
+# The shell code that `sagarun begin` prints.  Comments and indentation are removed to shorten it.
 $(B)/cmd/sagarun/script/begin.sh.c: cmd/sagarun/script/begin.sh
 	@mkdir -p $(@D)
 	$(call say,GEN){ echo 'extern const char begin_sh[]; const char begin_sh[] = {'; \
@@ -207,7 +208,7 @@ $(GUARDS:%=$(B)/bin/%): $(B)/libexec/guard
 	@mkdir -p $(@D)
 	$(call say,LN)ln -sf ../libexec/guard $@
 
-# Memory that runs out where a test wants it: tests/lib/fail_alloc.h.
+# Wrapped allocators let a test make any allocation fail; see tests/lib/fail_alloc.h.
 alloc := $(B)/tests/lib/fail_alloc.o
 $(UNITS) $(CRASHERS) $(SIM): private override LDFLAGS += \
 	-Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=reallocarray,--wrap=aligned_alloc
@@ -215,7 +216,8 @@ $(UNITS) $(CRASHERS) $(SIM): private override LDFLAGS += \
 $(UNITS) $(CRASHERS) $(SIM): %: %.o $(alloc) $(TESTLIB) $(LIB) $(B)/.files
 	$(link) $< $(alloc) $(TESTLIB) $(LIB) $(TEST_LDLIBS) $(LDLIBS)
 
-# What bats files break processes with.  A library that others load has no sanitizer in it.
+# Helper programs of the bats tests.  Preloaded libraries are built without sanitizers, because
+# other programs load them too.
 $(FAULTS): %: %.o $(TESTLIB) $(LIB) $(B)/.files
 	$(link) $< $(TESTLIB) $(LIB) $(TEST_LDLIBS) $(LDLIBS)
 
@@ -232,11 +234,11 @@ $(FUZZERS): %: %.o $(fuzz_main) $(TESTLIB) $(LIB) $(B)/.files
 	$(link) $(if $(FUZZ),-fsanitize=fuzzer) $< $(fuzz_main) $(TESTLIB) $(LIB) $(TEST_LDLIBS) \
 	    $(LDLIBS)
 
-# What a person calls. The first stage installs what is missing; the second one builds and runs.
-deps:	## install what building and `make check` need (NO_INSTALL=1: only say what)
+# Targets for users.  Each installs missing packages first, and builds and runs in an inner make.
+deps:	## install what building and `make check` need (NO_INSTALL=1 only lists it)
 	@scripts/deps build
-	@# Debian's jq takes 35 ms to start, and newer ones 5: the tests' own questions are put to
-	@# such a one (tests/lib/common.bash), if there is micromamba to bring it.
+	@# Debian's jq takes 35 ms to start, and newer versions 5, so the tests' assertions use a newer jq
+	@# (tests/lib/common.bash) if micromamba can install it.
 	@[ -n "$(NO_INSTALL)" ] || [ -x build/jq/bin/jq ] || ! command -v micromamba >/dev/null || \
 	    micromamba create -y -q -p build/jq -c conda-forge 'jq>=1.7' >/dev/null 2>&1 || :
 
@@ -246,7 +248,7 @@ deps-servers:	## install the servers and clients that check-servers needs
 	    mkdir -p build/npm && cp tests/raftd/servers/npm/*.json build/npm && \
 	    npm ci --prefix build/npm --no-audit --no-fund --silent && \
 	    cp tests/raftd/servers/npm/package-lock.json build/npm/.installed; }
-	@# Some are in conda-forge, not in Debian: without micromamba, their tests are skipped.
+	@# These servers come from conda-forge.  Without micromamba, their tests are skipped.
 	@[ -x build/consul/bin/consul ] || command -v consul >/dev/null || \
 	    ! command -v micromamba >/dev/null || \
 	    micromamba create -y -q -p build/consul -c conda-forge consul >/dev/null
@@ -276,7 +278,7 @@ check-all: deps	## all tests that need no server; SAN=address,undefined for sani
 check-servers: deps deps-servers	## the tests with real servers and clients; TEST=PATTERN
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,/servers/.*$(TEST))
 
-check-released: deps	## the released programs beside these, in one cluster and one store
+check-released: deps	## released and current programs together in one cluster or store
 	@scripts/released
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,^released/.*$(TEST))
 
@@ -313,9 +315,9 @@ soak-redis: deps deps-servers	## all forms of Redis, with each installed version
 	done
 
 # The demo's programs are linked with a part of the library.  A later `make` reuses the objects.
-demo_tools := dlock raftctl raftd sagarun vigil
-demo_omits := $(patsubst %,lib/%/%,chordd dcache tally evlog/projection)
-demo:	## three hosts, a killed leader, a job that runs once, a rollback and an alert
+demo_tools := chordctl chordd dlock evlog raftctl raftd sagarun vigil
+demo_omits := $(patsubst %,lib/%/%,dcache tally)
+demo:	## a cluster and a ring, killed nodes, a job that runs once, a rollback and an alert
 	@scripts/deps demo
 	+@$(build_briefly) demo-programs LIB=$(B)/libdemo.a OMITTED_SRCS='$(demo_omits)'
 	@$(call settings,B) scripts/with-build scripts/demo
@@ -338,10 +340,10 @@ fuzz: deps	## fuzz every parser for FUZZ_SECONDS each (60); FUZZ_TARGET=PATTERN 
 sim: deps	## simulated clusters: SEED=FIRST, and SEEDS=COUNT or SIM_SECONDS=TIME
 	@$(MAKE) --no-print-directory $(jobs) run-sim
 
-check-paper: deps	## the figures of the Chord papers beside those of chordsim, some minutes
+check-paper: deps	## compare chordsim with the figures of the Chord papers; takes minutes
 	@$(MAKE) --no-print-directory $(jobs) run-check-paper
 
-bugs: deps	## plant each bug and demand that the tests catch it; ONLY=NN for one bug
+bugs: deps	## plant each bug and check that the tests catch it; ONLY=NN for one bug
 	@$(call settings,B ONLY) MAKE='$(MAKE)' scripts/bugs
 
 lint: deps-lint	## check the changed files; ALL=1: all, SINCE=REV: since then; lint-quick in seconds
@@ -413,7 +415,7 @@ $(filter static check check-% soak soak-% demo demo-% bench sim bugs,$(MAKECMDGO
 clean:	## remove this variant's build tree
 	rm -rf $(call quote,$(B))
 
-help:	## this list
+help:	## list the targets
 	@sed -n 's/%:/NAME:/; s/^\([a-zA-Z-]*\):[^#]*## \(.*\)/\1\t\2/p' Makefile mk/*.mk | \
 	    while IFS='	' read -r t d; do printf '%-14s %s\n' "$$t" "$$d"; done
 

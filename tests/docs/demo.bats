@@ -38,8 +38,11 @@ story_is_in() { # FILE
 	[ "$(grep -c '^packed on web[123]$' "$1")" -eq 1 ]
 	[ "$(sed -n 's/^leader //p' "$1" | sort -u | wc -l)" -eq 2 ]
 	[ "$(grep -c '^deploy on web1 failed' "$1")" -eq 1 ]
+	[ "$(grep -c '^deploy on web1 is well again' "$1")" -eq 1 ]
 	[ "$(grep -cx v1 "$1")" -eq 3 ]
 	run ! grep -x v2 "$1"
+	[ "$(grep -E '^(Deployed|RolledBack) ' "$1" | xargs)" = \
+	    'Deployed v1 Deployed v2 RolledBack v2' ]
 }
 
 nodes_have_stopped() { # TRANSCRIPT
@@ -47,6 +50,22 @@ nodes_have_stopped() { # TRANSCRIPT
 	while read -r port; do
 		! grep -qE ":$(printf %04X "$port") 0+:0000 0A" /proc/net/tcp || return 1
 	done < <(sed -n 's/^node. *127.0.0.1:\([0-9]*\) .*/\1/p' "$1")
+}
+
+# readme_commands PORTS: prints the blocks and the table's commands of the five main tools.
+readme_commands() {
+	sed -n -e '/^## The other tools/q' -e '/^```sh/,/^```$/{/^`/!p}' \
+	    -e 's/^|.* | `\(.*\)`.* |$/\1/p' "$root/README.md" |
+	    sed "s/127.0.0.1:1860/127.0.0.1:$(($1 + SRANDOM % 50))/g"
+}
+
+readme_story_is_in() { # FILE
+	cat "$1"
+	grep -q 'on three nodes' "$1"
+	grep -q '"total":30' "$1"
+	grep -q 'the site stays at v2' "$1"
+	[ "$(cat tmp.*/v?.html)" = Welcome ]
+	ls -d tmp.*/www
 }
 
 # bats test_tags=quick
@@ -66,48 +85,28 @@ nodes_have_stopped() { # TRANSCRIPT
 }
 
 # bats test_tags=quick
-@test "the README has at most 130 lines, and its example runs unchanged" {
+@test "the README has at most 130 lines, and its examples run unchanged" {
 	[ "$(wc -l <"$root/README.md")" -le 130 ]
-	sed "s/127.0.0.1:1860/127.0.0.1:$((1150 + SRANDOM % 50))/g" "$root/README.md" >README.md
-	TMPDIR=$PWD run_examples README.md 3>&-
+	readme_commands 1150 >pasted
+	[ "$(grep -cE '^(raftctl put|chordctl put|evlog append|sagarun run|dlock) ' pasted)" -eq 6 ]
+	TMPDIR=$PWD bash -e pasted >output 2>&1 3>&- || { cat output; false; }
+	readme_story_is_in output
 }
 
-@test "the README's example also works when it is pasted into an interactive zsh" {
-	sed -n '/^```sh/,/^```$/{/^`/!p}' "$root/README.md" |
-	    sed "s/127.0.0.1:1860/127.0.0.1:$((1100 + SRANDOM % 50))/g" >pasted
+@test "the README's examples also work when they are pasted into an interactive zsh" {
+	readme_commands 1100 >pasted
 	echo 'wait; exit' >>pasted
-	TMPDIR=$PWD timeout 120 zsh -fi <pasted >output 2>&1 3>&-
-	cat output
-	[ "$(grep -c 'report on web. failed: exit 1' output)" -eq 1 ]
+	TMPDIR=$PWD timeout 240 zsh -fi <pasted >output 2>&1 3>&-
+	readme_story_is_in output
 }
 
-@test "the README's one-line uses and its pipeline run" {
-	sed -n '/^## Short/,/^`sagarun run/{/^```$/,/^```$/{/^[`#]/!p}}' "$root/README.md" \
-	    >commands
-	[ "$(wc -l <commands)" -eq 6 ]
+@test "the README's one-line uses of the other tools run" {
+	sed -n '/^## The other tools/,/^## /s/^|.* | `\(.*\)` |$/\1/p' "$root/README.md" >commands
+	[ "$(wc -l <commands)" -eq 5 ]
 	create_stubs "$PWD/bin" <commands
-	touch a.jpg
-	# Many servers end their reply without a newline.
-	printf '{"page":1}' >page1
-	echo '{"page":2}' >page2
-	printf 'file://%s\n' "$PWD"/page[12] >urls
-	PATH=$PWD/bin:$PATH bash -e -o pipefail commands
-	[ "$(evlog read pages -o data)" = $'{"page":1}\n{"page":2}' ]
-	[[ $(vigil ls) == *backup*ok* && $(sagarun list) == *thumb* ]]
-}
-
-@test "the README's deployment keeps a release only if it is healthy" {
-	sed -n '/^#!/,/^```$/{/^`/!p}' "$root/README.md" >deploy
-	grep -o 'sagarun run site[^`]*' "$root/README.md" >commands
-	printf '#!/bin/sh\ntest -e current/healthy\n' >check-health
-	chmod +x deploy check-health
-	mkdir empty v2
-	ln -s empty current
-	run -1 sh commands
-	[ "$(readlink current)" = empty ]
-	touch v2/healthy
-	sh commands
-	[ "$(readlink current)" = v2 ]
+	PATH=$PWD/bin:$PATH bash -e commands
+	[[ $(vigil ls) == *backup*ok* && $(tally show) == *backup_seconds* ]]
+	[ "$(dcache ls --results --json | wc -l)" -eq 1 ]
 }
 
 @test "an unknown demo is refused with a list of the available demos" {
