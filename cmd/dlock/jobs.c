@@ -9,6 +9,7 @@
 #include "dlock.h"
 #include "os/clock.h"
 #include "os/wait.h"
+#include "tool/progress.h"
 #include "tool/table.h"
 
 /* Length of a timestamp such as 2026-12-18T05:31:18.123456Z up to its whole seconds. */
@@ -149,6 +150,7 @@ int run_jobs(struct opts *o)
 	lock_query_open(store, name, &a);
 	if (lock_read_runs(a.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) < 0)
 		tool_fail(&e);
+	progress_clear();
 	lock_query_close(&a);
 	runs = sort_runs(&lines);
 	show_runs(&runs, name[0] != '\0', json);

@@ -14,6 +14,7 @@
 #include "os/wait.h"
 #include "tool/ci.h"
 #include "tool/out.h"
+#include "tool/progress.h"
 #include "tool/table.h"
 
 /* Length of a timestamp such as 2026-12-18T05:31:18.123456Z up to its whole seconds. */
@@ -276,6 +277,7 @@ int run_ls(struct opts *o)
 	n = lock_list(a.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 	if (n < 0)
 		tool_fail(&e);
+	progress_clear();
 	entries = sort_locks(&lines, (size_t)n);
 	if (json)
 		print_locks_json(&a, entries, n);

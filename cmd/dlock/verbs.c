@@ -4,6 +4,7 @@
 #include "base/count.h"
 #include "dlock.h"
 #include "os/wait.h"
+#include "tool/progress.h"
 #include "tool/store/store_variable.h"
 
 static const struct opt common_options[] = {
@@ -18,12 +19,14 @@ static const struct opt json_options[] = {
 
 void lock_query_open(const char *store, const char *name, struct lock_query *ret)
 {
-	struct lock_options options = {.name = name, .owner = ""};
+	struct lock_options options = {.name = name, .owner = "", .on_lock_read = progress_count};
 	struct err e;
 
 	if (*name != '\0' && lock_check_name(name, &e) < 0)
 		tool_usage("%s", e.msg);
 	find_lock_store(store, &ret->target);
+	if (*name == '\0')
+		progress_begin("reading the store", "locks", 0);
 	ret->lock = open_lock_at(&ret->target, &options, &e);
 	if (ret->lock == NULL)
 		tool_fail(&e);

@@ -9,6 +9,7 @@
 #include "os/file.h"
 #include "raftctl.h"
 #include "raftd/consul/dump.h"
+#include "tool/progress.h"
 
 /* Limits for one transaction, which stay within what both raftd and Consul accept. */
 #define BATCH_OPS   64
@@ -324,9 +325,11 @@ static void import_all_entries(struct import *i)
 	bool has_ended = false;
 	struct err e;
 
+	progress_begin("import", "keys", 0);
 	for (;;) {
 		int n = dump_next(&i->in, has_ended, &i->entry, &e);
 
+		progress_step(i->done);
 		if (n < 0 && e.code == ENOMEM)
 			tool_die(TOOL_OSERR, &e);
 		if (n < 0)

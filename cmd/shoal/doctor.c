@@ -20,6 +20,7 @@
 #include "tool/control_chars.h"
 #include "tool/job_notice.h"
 #include "tool/out.h"
+#include "tool/progress.h"
 #include "tool/table.h"
 #include "vigil/run/problem_list.h"
 #include "vigil/watched_disks.h"
@@ -193,6 +194,7 @@ struct part_views examine_all_parts(bool needs_state, bool all_users)
 	struct disks disks = {.seen = tool_alloc(views.count, sizeof(*disks.seen))};
 
 	reports_hung_steps = all_users;
+	progress_begin("examining the stores", "", 0);
 	for (struct part_view *l = views.at; l < views.at + views.count; l++)
 		if (l->part != NULL)
 			start_part_commands(l, needs_state);
@@ -218,6 +220,7 @@ struct part_views examine_all_parts(bool needs_state, bool all_users)
 			check_part_disk(l, &disks);
 		check_report_memory(&l->report);
 	}
+	progress_clear();
 	free(disks.seen);
 	return views;
 }

@@ -13,6 +13,7 @@
 #include "tool/exit_status.h"
 #include "tool/helper.h"
 #include "tool/out.h"
+#include "tool/progress.h"
 #include "tool/tool.h"
 
 #define STDERR_MAX            (1u << 20)
@@ -168,8 +169,13 @@ static void read_tool_messages(struct tool_call *q)
 void tool_call_wait(struct tool_call *q, int64_t deadline_ns)
 {
 	struct err e;
-	int done = proc_wait(&q->proc, NULL, deadline_ns, &e);
+	int done = 0;
 
+	while (done == 0 && progress_due_ns() < deadline_ns)
+		if ((done = proc_wait(&q->proc, NULL, progress_due_ns(), &e)) == 0)
+			progress_show(format_permanent("waiting for %s", q->argv[0]));
+	if (done == 0)
+		done = proc_wait(&q->proc, NULL, deadline_ns, &e);
 	if (done == 0)
 		done = proc_stop(&q->proc, &e) < 0 ? -1 : 0;
 	if (done < 0)

@@ -100,6 +100,8 @@ struct lock_options {
 	 * settings are not checked.
 	 */
 	void (*warn)(const struct err *warning);
+	void (*on_lock_read)(
+	    void); /* Called if a listing needs a request for each lock, or NULL. */
 };
 
 /*

@@ -313,6 +313,7 @@ static void flush_before_fatal_error(void)
 
 int tool_end(int status)
 {
+	progress_clear();
 	exit_status = status;
 	return status;
 }

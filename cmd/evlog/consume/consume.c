@@ -25,6 +25,7 @@
 #include "os/wait.h"
 #include "park.h"
 #include "retry_delay.h"
+#include "tool/progress.h"
 #include "util.h"
 
 const struct opt consume_options[] = {
@@ -145,6 +146,7 @@ void consume_advance_cursor(struct consumer *c, uint64_t seq)
 	assert(seq > state->sequence);
 	state->sequence = seq;
 	state->tries = 0;
+	progress_step(seq);
 }
 
 int consume_report_ack(struct consumer *c)
@@ -410,6 +412,8 @@ static int consume_from_cursor(struct consumer *c)
 	evlog_set_stop(c->s, EVLOG_STOP_SLICES, consumer_should_stop_waiting, c);
 	feed_close(c->feed);
 	c->feed = feed_open(c->s, &spec);
+	if (!c->follow)
+		progress_begin_lines("consume", "events", evlog_durable(c->s));
 	status_begin(&c->status, "taken");
 	status_seq(&c->status, "last", spec.after);
 	status = write_consumer_status_line(c);

@@ -23,6 +23,7 @@
 #include "read/read.h"
 #include "tool/json_row.h"
 #include "tool/out.h"
+#include "tool/progress.h"
 #include "util.h"
 
 #define COUNT_DEFAULT 1000
@@ -253,6 +254,7 @@ int project_record_progress(struct project *p, const struct target_change *c)
 	int status = PROJECT_CONTINUE;
 
 	p->checkpoint = c->to;
+	progress_step(c->to.sequence);
 	if (p->rebuild)
 		return PROJECT_CONTINUE;
 	if (p->kind == TARGET_CMD || clock_mono_ns() - p->saved_ns >= PROJECT_CURSOR_SAVE_NS)
@@ -488,7 +490,12 @@ static int update_read_model(struct project *p, bool is_new)
 	/* A model that starts empty must not get data that compaction is about to erase. */
 	spec.skip_erased = spec.after == 0;
 	p->feed = feed_open(p->s, &spec);
+	if (!p->follow && p->kind == TARGET_CMD)
+		progress_begin_lines("project", "events", evlog_durable(p->s));
+	else if (!p->follow)
+		progress_begin("project", "events", evlog_durable(p->s));
 	status = pipeline_run(p);
+	progress_clear();
 	feed_close(p->feed);
 	return status;
 }

@@ -5,6 +5,7 @@
 #include "manage/bulk.h"
 #include "os/wait.h"
 #include "tool/out.h"
+#include "tool/progress.h"
 #include "verbs/verbs.h"
 
 const struct opt change_options[] = {SCHEDULE_OPTIONS, SELECTION_OPTIONS, {0}};
@@ -29,6 +30,7 @@ static void flush_job_changes(struct job_change *c)
 	else
 		buf_add(&c->rejected, c->batch.data, c->batch.len);
 	out_check_memory(&c->rejected);
+	progress_step(c->count);
 	commit_clear(c->commit);
 	c->batch.len = c->batch_count = c->batch_bytes = 0;
 }
@@ -97,7 +99,9 @@ int sagarun_change(struct opts *o)
 	c.commit = commit_new();
 	if (c.commit == NULL)
 		tool_dief(TOOL_OSERR, "out of memory");
+	progress_begin("change", "jobs", 0);
 	change_selected_jobs(&c);
+	progress_clear();
 	commit_free(c.commit);
 	buf_done(&c.batch);
 	buf_done(&c.rejected);

@@ -12,6 +12,7 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "tool/out.h"
+#include "tool/progress.h"
 #include "worker/expiry.h"
 
 /* timeout(1) sends its signal twice, to us and to our group, which must count only once. */
@@ -400,6 +401,9 @@ static void handle_runner_message(struct work_loop *l, struct worker_slot *slot)
 		l->errors = slot->group->errors = 0;
 	if (reply.refused.refusal.gate == 0 && reply.next.reason != QUEUE_HELD)
 		l->progress_ns = clock_mono_ns();
+	if (reply.refused.refusal.gate == 0 && reply.next.reason != QUEUE_HELD &&
+	    !reply.has_lost_claim)
+		progress_count();
 	l->has_rechecked &= reply.next.reason == QUEUE_HELD;
 	slot->has_lost_claim =
 	    reply.has_lost_claim && saga_store_has_costly_claims(&l->worker->store);
@@ -739,6 +743,8 @@ int worker_run_jobs(struct worker *w)
 	saga_store_set_outage_stop(&w->store, handle_server_wait, &l);
 	worker_publish(w);
 	worker_open_queue(w);
+	if (w->drains && !w->verbose)
+		progress_begin_lines("work", "runs of jobs", 0);
 	for (;;) {
 		l.watches_log = false;
 		if (l.stopping_ns == 0 || has_waiting_step(&l))

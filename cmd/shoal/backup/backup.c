@@ -21,6 +21,7 @@
 #include "tool/ci.h"
 #include "tool/job_notice.h"
 #include "tool/out.h"
+#include "tool/progress.h"
 #include "tool/tool.h"
 
 #define KEEP_DEFAULT 7
@@ -172,12 +173,14 @@ static void save_all_stores(struct host_backup *b)
 {
 	const struct store_list *l = &b->contents.stores;
 
+	progress_begin("backup", "files", 0);
 	for (struct host_store *s = l->at; s != store_list_end(l); s++)
 		if (s->state == STORE_FOUND && store_form(s) != FORM_SHARED)
 			save_store(b, s);
 	missing_record_gone_stores(&b->g, &b->contents);
 	if (count_stores(l, STORE_SAVED) > 0 || count_stores(l, STORE_FAILED) == 0)
 		save_shared_stores(b);
+	progress_clear();
 	missing_report_replaced(&b->g, &b->contents);
 	for (const struct host_store *s = l->at; s != store_list_end(l); s++)
 		if (s->state == STORE_FAILED)

@@ -11,6 +11,7 @@
 #include "evlog/store/store.h"
 #include "os/fast_hash.h"
 #include "os/untrusted.h"
+#include "tool/progress.h"
 #include "tool/tool.h"
 
 #define BLOCK_SIZE (1u << 18)
@@ -56,6 +57,7 @@ int tree_copy_bytes(int from, int to, off_t size, char ret_sum[TREE_SUM_SIZE], s
 	}
 	hash_blake2b_final(&h, hash);
 	backup_put_hex(ret_sum, hash);
+	progress_count();
 	return 0;
 }
 

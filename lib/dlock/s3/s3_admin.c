@@ -99,6 +99,8 @@ static int visit_lock_object(void *arg, const struct s3_object *o, struct err *e
 	snprintf(v->c->object.name, sizeof(v->c->object.name), "%s", o->name);
 	n = s3_lock_read(v->c, clock_mono_ns() + v->timeout_ns, e) < 0 ? -1
 	                                                               : v->put(v->c, v->ret, e);
+	if (v->c->lock.options.on_lock_read != NULL)
+		v->c->lock.options.on_lock_read();
 	v->total += n;
 	v->has_failed = n < 0;
 	return n;
