@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
 #include "script/script.h"
 #include "store/feed.h"
 #include "tool/out.h"

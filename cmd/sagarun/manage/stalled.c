@@ -7,8 +7,8 @@
 
 #include "base/json/json.h"
 #include "base/stall.h"
+#include "sagarun/definition/step_kind.h"
 #include "sagarun/run/attempt.h"
-#include "sagarun/step/step.h"
 #include "store/catalog.h"
 #include "tool/out.h"
 

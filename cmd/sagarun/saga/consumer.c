@@ -9,7 +9,7 @@
 #include "os/clock.h"
 #include "os/untrusted.h"
 #include "saga/saga.h"
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
 #include "tool/out.h"
 
 /*

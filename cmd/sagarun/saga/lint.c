@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "saga/saga.h"
+#include "sagarun/call/missing.h"
+#include "sagarun/call/when.h"
 #include "sagarun/definition/shell_text.h"
-#include "sagarun/step/missing.h"
-#include "sagarun/step/step.h"
-#include "sagarun/step/when.h"
+#include "sagarun/definition/step_kind.h"
 #include "tool/json_row.h"
 #include "tool/out.h"
 #include "tool/warn_once.h"

@@ -7,9 +7,9 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "saga/saga.h"
+#include "sagarun/call/missing.h"
+#include "sagarun/definition/step_kind.h"
 #include "sagarun/job/keys.h"
-#include "sagarun/step/missing.h"
-#include "sagarun/step/step.h"
 #include "tool/out.h"
 
 /* The names of variables are passed to an inner saga in one argument, which limits their size. */

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "saga/saga.h"
-#include "sagarun/state/dry_run.h"
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
+#include "sagarun/run/dry_run.h"
 #include "tool/json_row.h"
 #include "verbs/verbs.h"
 

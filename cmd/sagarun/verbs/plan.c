@@ -3,7 +3,7 @@
 
 #include "base/printable.h"
 #include "saga/saga.h"
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
 #include "tool/json_row.h"
 #include "verbs/verbs.h"
 

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "evlog/admin/origin.h"
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
 #include "tool/out.h"
 #include "worker/worker.h"
 

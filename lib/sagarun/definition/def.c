@@ -6,7 +6,7 @@
 
 #include "base/json/json_each.h"
 #include "sagarun/definition/def_impl.h"
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
 
 bool saga_name_is_valid(const char *p, size_t len)
 {

@@ -77,7 +77,7 @@ struct step_kind;
 
 /* The action of a step, of its check or undo, or of a hook. */
 struct saga_command {
-	/* The kind of action (step.h), or NULL if the command is absent. */
+	/* The kind of action (step_kind.h), or NULL if the command is absent. */
 	const struct step_kind *kind;
 	const void *spec; /* Data that kind->parse() creates for the other functions of the kind. */
 	char *const *argv; /* The arguments, terminated by NULL. */

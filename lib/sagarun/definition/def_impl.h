@@ -82,8 +82,8 @@ int def_require_variable(struct def_reader *r, struct span name, const char *at)
 int def_parse_retry(struct def_reader *r, const struct json_value *v, struct saga_retry *into);
 int def_parse_argv(struct def_reader *r, const struct json_value *v, struct saga_command *c);
 /*
- * Parses the value of r->member if its key names a kind of step (step.h).  Returns 0 on success, 1
- * if the key does not name a kind, or -1 on error.
+ * Parses the value of r->member if its key names a kind of step (step_kind.h).  Returns 0 on
+ * success, 1 if the key does not name a kind, or -1 on error.
  */
 int def_parse_kind(struct def_reader *r, const struct json_value *v, bool for_undo,
                    struct saga_command *c);

@@ -6,7 +6,7 @@
 #include "base/state_name.h"
 #include "base/text.h"
 #include "sagarun/definition/def_impl.h"
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
 
 #define S INT64_C(1000000000)
 

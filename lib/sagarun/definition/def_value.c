@@ -5,7 +5,7 @@
 #include "base/json/json_each.h"
 #include "base/text.h"
 #include "sagarun/definition/def_impl.h"
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
 
 #define DELAY_MAX (INT64_C(366) * 86400 * TEXT_NS_PER_S)
 

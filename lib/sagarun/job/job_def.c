@@ -11,7 +11,8 @@
 #include "base/text.h"
 #include "sagarun/definition/params.h"
 #include "sagarun/definition/placeholder.h"
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
+#include "sagarun/state/saga.h"
 
 /* The value of `run` in the definition of a plain command. */
 #define COMMAND_MARK "[\"(the command of the job)\"]"

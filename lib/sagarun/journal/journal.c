@@ -9,8 +9,8 @@
 #include "base/count.h"
 #include "base/json/json.h"
 #include "evlog/read/read.h"
+#include "sagarun/definition/step_kind.h"
 #include "sagarun/journal/journal_impl.h"
-#include "sagarun/step/step.h"
 
 int journal_init(struct saga_journal *j, struct evlog *store, const char *id, struct err *e)
 {

@@ -5,8 +5,8 @@
 #include "base/json/json_out.h"
 #include "evlog/read/read.h"
 #include "os/clock.h"
+#include "sagarun/definition/step_kind.h"
 #include "sagarun/journal/journal_impl.h"
-#include "sagarun/step/step.h"
 
 /*
  * Appends the attributes of an event: its traceparent, in which each attempt has its own span id,

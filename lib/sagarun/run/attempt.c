@@ -6,8 +6,8 @@
 
 #include "os/file.h"
 #include "os/owner.h"
+#include "sagarun/definition/step_kind.h"
 #include "sagarun/run/supervisor.h"
-#include "sagarun/step/step.h"
 
 struct call_context attempt_context(const struct attempt_env *p)
 {

@@ -24,10 +24,10 @@
 #include "guard/breaker_store.h"
 #include "guard/rate_store.h"
 #include "os/file_wait.h"
+#include "sagarun/call/call.h"
+#include "sagarun/call/context_file.h"
 #include "sagarun/journal/output.h"
 #include "sagarun/run/supervisor_pool.h"
-#include "sagarun/step/call.h"
-#include "sagarun/step/context_file.h"
 
 #define ATTEMPT_OUTPUT_MAX      OUTPUT_RECORD_MAX /* Maximum bytes of a step's output. */
 /* Maximum bytes of a command's last messages that its record keeps. */

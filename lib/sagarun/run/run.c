@@ -9,8 +9,8 @@
 #include "os/clock.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"
-#include "sagarun/step/missing.h"
-#include "sagarun/step/when.h"
+#include "sagarun/call/missing.h"
+#include "sagarun/call/when.h"
 
 /*
  * Interval at which to check for records of other writers, such as an operator.  In a directory the

@@ -16,8 +16,8 @@
 #include "os/pipe_lock.h"
 #include "os/proc/coproc.h"
 #include "os/wait.h"
+#include "sagarun/definition/step_kind.h"
 #include "sagarun/job/job_def.h"
-#include "sagarun/step/step.h"
 
 /* Exit statuses from sysexits.h, which all shoal tools use. */
 #define STATUS_UNAVAILABLE 69

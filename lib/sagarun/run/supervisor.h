@@ -59,7 +59,7 @@ void supervisor_done(struct supervisor *w);
  */
 int supervisor_main(void *arg);
 
-/* Runs the command that put_args() builds.  Serves as start() of a step kind (step.h). */
+/* Runs the command that put_args() builds.  Serves as start() of a step kind (step_kind.h). */
 void supervisor_run_command(struct supervisor *w);
 
 /* Sends the step's HTTP request.  Serves as start() of a step kind, and is in supervisor_http.c. */

@@ -8,8 +8,8 @@
 #include "os/clock.h"
 #include "os/proc/coproc.h"
 #include "os/wait.h"
+#include "sagarun/call/request.h"
 #include "sagarun/run/supervisor.h"
-#include "sagarun/step/request.h"
 
 /* Timeout for requests that have no deadline of their own. */
 #define DEFAULT_TIMEOUT_MS 60000

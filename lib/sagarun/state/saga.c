@@ -13,7 +13,7 @@
 #include "base/hash.h"
 #include "base/prng.h"
 #include "base/text.h"
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
 
 #define STATUS_NO_INPUT    66
 #define STATUS_UNAVAILABLE 69

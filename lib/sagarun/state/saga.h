@@ -39,45 +39,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "sagarun/definition/def.h"
-
-/* Which command of a step an attempt runs: the step itself, its check, or its undo. */
-enum saga_phase { SAGA_RUN, SAGA_CHECK, SAGA_UNDO };
-#define SAGA_PHASES 3
-
-enum saga_result {
-	SAGA_OK,
-	SAGA_FAIL,   /* The attempt had no effect, and a retry would not help. */
-	SAGA_AGAIN,  /* The attempt had no effect, and a retry may succeed. */
-	SAGA_UNKNOWN /* The attempt may or may not have taken effect. */
-};
-
-/* The way in which an attempt ended. */
-enum saga_end_reason {
-	SAGA_EXIT,    /* The command exited, and `status` is its exit status. */
-	SAGA_SIGNAL,  /* A signal killed the command, and `status` is the signal's number. */
-	SAGA_TIMEOUT, /* The attempt exceeded its timeout. */
-	SAGA_NOT_RUN, /* The command could not be started. */
-	/* The command succeeded, but its output is invalid or could not be kept. */
-	SAGA_BAD_OUTPUT,
-	SAGA_HTTP, /* The server replied, and `status` is the HTTP status. */
-	/* The connection was lost after the request was sent, or a lock of the step was lost. */
-	SAGA_DISCONNECTED,
-	SAGA_ONGOING, /* The server or inner saga is still working, and must be polled again. */
-	SAGA_STOPPED, /* The runner was asked to stop. */
-	SAGA_LOST,    /* The supervisor died, so the outcome was not recorded. */
-	SAGA_REFUSED, /* A guard of the step refused the attempt; after_s is the time to wait. */
-	/* After the remaining reasons the command has not run, and the attempt does not count. */
-	SAGA_DEFERRED,      /* A guard or lock has refused a step of a job, which waits for it. */
-	SAGA_NO_OUTPUT,     /* The command needs an output that does not exist (missing.h). */
-	SAGA_LOST_VARIABLE, /* The command needs a variable that the runner does not have. */
-};
-
-/* Status of a SAGA_NOT_RUN attempt that failed for lack of system resources, and can be retried. */
-#define SAGA_NO_RESOURCES 71
-
-/* Status of a SAGA_ONGOING attempt whose inner saga needs an operator. */
-#define SAGA_INNER_IS_STUCK 3
+#include "sagarun/definition/step_kind.h"
 
 /*
  * A step of a job is stuck after this many SAGA_LOST attempts.  It may be what kills its workers,

@@ -3,9 +3,10 @@
 #include <string.h>
 
 #include "base/json/json_each.h"
+#include "sagarun/call/call_args.h"
 #include "sagarun/definition/def_impl.h"
+#include "sagarun/definition/step_kind.h"
 #include "sagarun/run/supervisor.h"
-#include "sagarun/step/step.h"
 
 static int command_parse(struct def_reader *r, const struct json_value *v, struct saga_command *c)
 {

@@ -3,10 +3,11 @@
 #include <string.h>
 
 #include "base/json/json_each.h"
+#include "sagarun/call/call_args.h"
+#include "sagarun/call/request.h"
 #include "sagarun/definition/def_impl.h"
+#include "sagarun/definition/step_kind.h"
 #include "sagarun/run/supervisor.h"
-#include "sagarun/step/request.h"
-#include "sagarun/step/step.h"
 
 static int parse_http_template(struct def_reader *r, const struct json_value *v, const char **ret)
 {

@@ -1,7 +1,8 @@
 /* step_saga: the kind of step that runs another saga, called the inner saga. */
+#include "sagarun/call/call_args.h"
 #include "sagarun/definition/def_impl.h"
+#include "sagarun/definition/step_kind.h"
 #include "sagarun/run/supervisor.h"
-#include "sagarun/step/step.h"
 
 /* Exit statuses of sagarun(1). */
 #define STATUS_WAITS         4

@@ -7,7 +7,7 @@
 #include "base/time_text.h"
 #include "sagarun/definition/def_impl.h"
 #include "sagarun/definition/placeholder.h"
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
 
 /* The time that a step waits for.  A step that waits for a signal uses its timeout instead. */
 struct wait_time {

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "sagarun/state/dry_run.h"
+#include "sagarun/run/dry_run.h"
 #include "sagarun/state/saga.h"
 
 #define S INT64_C(1000000000)

@@ -1,10 +1,10 @@
 /* request: builds the HTTP request of a step from its definition.  Pure. */
-#ifndef SHOAL_SAGARUN_STEP_REQUEST_H
-#define SHOAL_SAGARUN_STEP_REQUEST_H
+#ifndef SHOAL_SAGARUN_CALL_REQUEST_H
+#define SHOAL_SAGARUN_CALL_REQUEST_H
 
 #include "base/url/url.h"
 #include "net/http/http.h"
-#include "sagarun/step/call.h"
+#include "sagarun/call/call.h"
 
 #define SAGA_FIELDS_MAX    50u /* Maximum headers in the definition of a request. */
 #define SAGA_REDIRECTS_MAX 20u

@@ -1,4 +1,4 @@
-#include "sagarun/step/context_file.h"
+#include "sagarun/call/context_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,7 +11,7 @@
 
 #include "os/file.h"
 #include "os/untrusted.h"
-#include "sagarun/step/call.h"
+#include "sagarun/call/call.h"
 
 /*
  * Other users may read the file if a command passes them its descriptor.  The permissions of the

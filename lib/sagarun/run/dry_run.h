@@ -8,8 +8,8 @@
  * once, and each dry run starts from the point where its step starts.  Callers should therefore go
  * through the steps in order, or the baseline has to be replayed from its beginning.
  */
-#ifndef SHOAL_SAGARUN_STATE_DRY_RUN_H
-#define SHOAL_SAGARUN_STATE_DRY_RUN_H
+#ifndef SHOAL_SAGARUN_RUN_DRY_RUN_H
+#define SHOAL_SAGARUN_RUN_DRY_RUN_H
 
 #include "sagarun/state/saga.h"
 

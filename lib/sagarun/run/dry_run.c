@@ -1,11 +1,11 @@
-#include "sagarun/state/dry_run.h"
+#include "sagarun/run/dry_run.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/array_grow.h"
-#include "sagarun/step/missing.h"
+#include "sagarun/call/missing.h"
 
 /* An event of the baseline, which is the run without faults. */
 struct baseline_event {

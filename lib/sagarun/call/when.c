@@ -1,4 +1,4 @@
-#include "sagarun/step/when.h"
+#include "sagarun/call/when.h"
 
 #include <errno.h>
 

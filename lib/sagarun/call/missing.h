@@ -5,11 +5,11 @@
  * lost if it was set when the saga began, but the present runner does not have it, as under cron.
  * Either would turn `rm -rf builds/VALUE` into the removal of all builds.
  */
-#ifndef SHOAL_SAGARUN_STEP_MISSING_H
-#define SHOAL_SAGARUN_STEP_MISSING_H
+#ifndef SHOAL_SAGARUN_CALL_MISSING_H
+#define SHOAL_SAGARUN_CALL_MISSING_H
 
+#include "sagarun/call/call.h"
 #include "sagarun/definition/placeholder.h"
-#include "sagarun/step/call.h"
 
 /* Returns the place of a placeholder, `use`, in a word of the definition. */
 enum value_place missing_find_place(const char *word, struct span use, enum call_escaping form);

@@ -1,4 +1,4 @@
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
 
 #include "base/count.h"
 

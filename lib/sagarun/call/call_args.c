@@ -1,9 +1,9 @@
-#include "sagarun/step/call_args.h"
+#include "sagarun/call/call_args.h"
 
 #include <errno.h>
 #include <string.h>
 
-#include "sagarun/step/step.h"
+#include "sagarun/definition/step_kind.h"
 
 #define INITIAL_CAPACITY 16
 

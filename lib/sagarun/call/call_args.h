@@ -3,12 +3,12 @@
  *
  * Pure.  After an error nothing more is added, and call_args_build() reports the first error.
  */
-#ifndef SHOAL_SAGARUN_STEP_CALL_ARGS_H
-#define SHOAL_SAGARUN_STEP_CALL_ARGS_H
+#ifndef SHOAL_SAGARUN_CALL_CALL_ARGS_H
+#define SHOAL_SAGARUN_CALL_CALL_ARGS_H
 
 #include "base/arena.h"
 #include "base/buf.h"
-#include "sagarun/step/call.h"
+#include "sagarun/call/call.h"
 
 struct call_args {
 	const struct call_context *x;

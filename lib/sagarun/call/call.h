@@ -3,8 +3,8 @@
  *
  * Pure.  The caller provides the environment variables.
  */
-#ifndef SHOAL_SAGARUN_STEP_CALL_H
-#define SHOAL_SAGARUN_STEP_CALL_H
+#ifndef SHOAL_SAGARUN_CALL_CALL_H
+#define SHOAL_SAGARUN_CALL_CALL_H
 
 #include <errno.h>
 

@@ -1,4 +1,4 @@
-#include "sagarun/step/call.h"
+#include "sagarun/call/call.h"
 
 #include <errno.h>
 #include <string.h>
@@ -8,12 +8,12 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "net/http/http.h"
+#include "sagarun/call/call_args.h"
+#include "sagarun/call/missing.h"
 #include "sagarun/definition/params.h"
 #include "sagarun/definition/placeholder.h"
 #include "sagarun/job/keys.h"
 #include "sagarun/journal/record.h"
-#include "sagarun/step/call_args.h"
-#include "sagarun/step/missing.h"
 
 #define ENV_FIXED 14 /* Slots for the variables that sagarun sets, and for the terminating NULL. */
 

@@ -1,14 +1,14 @@
-#include "sagarun/step/missing.h"
+#include "sagarun/call/missing.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "sagarun/call/request.h"
 #include "sagarun/definition/placeholder.h"
 #include "sagarun/definition/shell_text.h"
+#include "sagarun/definition/step_kind.h"
 #include "sagarun/job/job_def.h"
-#include "sagarun/step/request.h"
-#include "sagarun/step/step.h"
 
 #define VARIABLE_NAME_SIZE 256
 

@@ -11,8 +11,8 @@
  * journal's version and the file's length.  Any other write changes that time, and the file is
  * rebuilt from the journal.
  */
-#ifndef SHOAL_SAGARUN_STEP_CONTEXT_FILE_H
-#define SHOAL_SAGARUN_STEP_CONTEXT_FILE_H
+#ifndef SHOAL_SAGARUN_CALL_CONTEXT_FILE_H
+#define SHOAL_SAGARUN_CALL_CONTEXT_FILE_H
 
 #include "sagarun/journal/journal.h"
 

@@ -1,8 +1,8 @@
 /* when: evaluates the `when` of a step, a jq program that decides whether the step runs. */
-#ifndef SHOAL_SAGARUN_STEP_WHEN_H
-#define SHOAL_SAGARUN_STEP_WHEN_H
+#ifndef SHOAL_SAGARUN_CALL_WHEN_H
+#define SHOAL_SAGARUN_CALL_WHEN_H
 
-#include "sagarun/step/call.h"
+#include "sagarun/call/call.h"
 
 /*
  * Runs the program on the saga's context.  Returns 1 if its first result is true by the rules of

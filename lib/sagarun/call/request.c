@@ -1,4 +1,4 @@
-#include "sagarun/step/request.h"
+#include "sagarun/call/request.h"
 
 #include <errno.h>
 #include <string.h>
