@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "api_route.h"
-#include "node/metrics.h"
+#include "metrics.h"
 #include "raftd/consul/entry.h"
 #include "raftd/kv/offset.h"
 

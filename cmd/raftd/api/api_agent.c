@@ -5,7 +5,7 @@
 #include "api_route.h"
 #include "base/json/json_out.h"
 #include "cluster/members.h"
-#include "node/metrics.h"
+#include "metrics.h"
 #include "os/clock.h"
 
 static void open_agent_object(struct buf *to, const char *name)

@@ -12,8 +12,8 @@
 #include "join_checks.h"
 #include "joining_nodes.h"
 #include "node/offset_raise.h"
+#include "node/peers.h"
 #include "peer_history.h"
-#include "peers.h"
 
 /* Delay before maintenance work that could not be done yet is retried. */
 #define CLUSTER_RETRY_MS    100

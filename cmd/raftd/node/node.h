@@ -25,9 +25,9 @@
 
 #include "base/err.h"
 #include "base/span.h"
-#include "cluster/peers.h"
 #include "daemon/loop_turn.h"
 #include "daemon/prometheus.h"
+#include "peers.h"
 #include "raftd/kv/kv.h"
 #include "raftd/raft/raft.h"
 

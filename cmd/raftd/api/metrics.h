@@ -8,7 +8,7 @@
 #ifndef SHOAL_RAFTD_METRICS_H
 #define SHOAL_RAFTD_METRICS_H
 
-#include "api/api.h"
+#include "api.h"
 
 /* Appends all metrics in the Prometheus text format 0.0.4, as the body of the reply to /metrics. */
 void metrics_put_prometheus(struct buf *to, const struct api_request *r);
