@@ -4,7 +4,7 @@
 
 #include "net/client/post.h"
 #include "os/clock.h"
-#include "vigil/table/describe.h"
+#include "vigil/notify/describe.h"
 #include "vigild.h"
 
 struct sent_alert {

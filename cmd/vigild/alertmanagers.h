@@ -21,7 +21,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
-#include "vigil/notify/alert.h"
+#include "vigil/table/alert.h"
 
 #define ALERTMANAGERS_MAX         8
 #define ALERTMANAGER_INTERVAL_NS  (INT64_C(60) * 1000000000)

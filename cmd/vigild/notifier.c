@@ -8,8 +8,8 @@
 
 #include "base/arena.h"
 #include "os/clock.h"
+#include "vigil/notify/describe.h"
 #include "vigil/notify/notification.h"
-#include "vigil/table/describe.h"
 #include "vigild.h"
 
 struct new_notification {

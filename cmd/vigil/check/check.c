@@ -29,7 +29,7 @@
 #include "tool/json_row.h"
 #include "tool/store/store_timeout.h"
 #include "vigil.h"
-#include "vigil/table/describe.h"
+#include "vigil/notify/describe.h"
 
 #define SECRET_MAX   4096
 #define BUSY_STEPS   60

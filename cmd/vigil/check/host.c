@@ -203,7 +203,7 @@ static void check_clock_jump(struct host_problem_list *list, const struct heartb
 	struct buf took = {0};
 
 	if (jump_ns >= limit_ns || -jump_ns >= limit_ns) {
-		jobs_put_duration(&took, jump_ns < 0 ? -jump_ns : jump_ns);
+		run_put_duration(&took, jump_ns < 0 ? -jump_ns : jump_ns);
 		if (took.failed)
 			add_host_problem(list, "clock", "%s", "");
 		else

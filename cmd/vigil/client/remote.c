@@ -110,7 +110,7 @@ static void add_remote_duration_cell(struct table *t, const struct json_value *r
 	int64_t ms;
 
 	if (v.type == JSON_NUMBER && json_get_i64(&v, &ms))
-		jobs_put_duration(&b, ms * CLOCK_NS_PER_MS);
+		run_put_duration(&b, ms * CLOCK_NS_PER_MS);
 	add_buf_cell(t, &b);
 }
 

@@ -21,8 +21,8 @@
 #include "os/wait.h"
 #include "tool/tool.h"
 #include "vigil/member.h"
+#include "vigil/notify/describe.h"
 #include "vigil/protocol/report.h"
-#include "vigil/table/describe.h"
 
 #define CURSOR    "server"
 #define REPLY_MAX 65536

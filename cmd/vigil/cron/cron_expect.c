@@ -27,7 +27,7 @@
 #include "vigil.h"
 #include "vigil/cron/crontab.h"
 #include "vigil/cron/job_names.h"
-#include "vigil/table/describe.h"
+#include "vigil/notify/describe.h"
 
 #define MINUTE_NS (60 * CLOCK_NS_PER_SEC)
 

@@ -55,7 +55,7 @@ static void add_last_run_cells(struct table *t, const struct job_entry *job)
 		table_add_str(t, job->end_ns == 0 ? "" : "?");
 		return;
 	}
-	jobs_put_duration(&b, job->took_ns);
+	run_put_duration(&b, job->took_ns);
 	add_buf_cell(t, &b);
 	buf_printf(&b, "%d", job->status);
 	add_buf_cell(t, &b);

@@ -54,7 +54,7 @@ static void put_run_log_line(struct buf *b, const struct run_record *r)
 	jobs_put_local_time(b, r->at_ns, clock_utc_offset_s);
 	buf_printf(b, "  %.*s  %.*s  ", (int)r->host.len, r->host.p, (int)r->job.len, r->job.p);
 	if (r->end != RUN_LOST) {
-		jobs_put_duration(b, r->took_ns);
+		run_put_duration(b, r->took_ns);
 		buf_printf(b, "  exit %d  ", r->status);
 	}
 	buf_add_str(b, words[r->end]);
@@ -112,9 +112,9 @@ static void put_last_run_result(struct buf *b, const struct job_entry *job)
 		return;
 	}
 	buf_printf(b, "last     exit %d after ", job->status);
-	jobs_put_duration(b, job->took_ns);
+	run_put_duration(b, job->took_ns);
 	buf_add_str(b, ", with ");
-	jobs_put_duration(b, job->cpu_ns);
+	run_put_duration(b, job->cpu_ns);
 	buf_printf(b, " of processor time and %ju MiB\n", (uintmax_t)(job->memory >> 20));
 	if (job->end == RUN_SKIPPED) {
 		buf_add_str(b, "skipped  ");

@@ -170,9 +170,14 @@ static bool reroute_message(struct dispatcher *d, uint64_t id, struct span json)
 
 void dispatcher_add_forgotten(struct dispatcher *d, struct jobs *j, int64_t now_ns)
 {
+	const struct alert *alerts;
+	const size_t count = jobs_take_forgotten(j, now_ns, &alerts);
 	struct buf message = {0};
 
-	if (jobs_take_forgotten(j, &message, now_ns) && !message.failed)
+	if (count > 0)
+		notification_put(&message, alerts, count, "", now_ns);
+	jobs_clear_forgotten(j);
+	if (count > 0 && !message.failed)
 		for (size_t i = 0; i < d->all.count; i++)
 			if (receiver_tracks_incidents(&d->all.list[i]))
 				receiver_queue_add(&d->queues[i], buf_span(&message), now_ns);

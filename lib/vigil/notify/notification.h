@@ -1,7 +1,7 @@
 /*
  * notification: a group of alerts as the JSON object that is stored until receivers accept it.
  *
- *	title, text   the forms for people (vigil/notify/alert.h)
+ *	title, text   the forms for people (vigil/table/alert.h)
  *	host, job     present if all alerts share them
  *	created_ns    when the notification was made
  *	routed        true if the histories of the queues (queue_dir.h) show which receivers have it
@@ -14,7 +14,7 @@
 #define SHOAL_VIGIL_NOTIFY_NOTIFICATION_H
 
 #include "base/json/json.h"
-#include "vigil/notify/alert.h"
+#include "vigil/table/alert.h"
 
 /* Appends a notification for at least one alert.  `url` is the address of the web page, or "". */
 void notification_put(struct buf *b, const struct alert *alerts, size_t count, const char *url,

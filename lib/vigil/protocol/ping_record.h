@@ -12,9 +12,6 @@
 #include "vigil/schedule/schedule.h"
 #include "vigil/table/jobs.h"
 
-/* The host name and user name of all jobs that are known by pings. */
-#define PING_HOST "ping"
-
 struct ping_settings {
 	char every[RECORD_EVERY_MAX + 1]; /* The schedule, or "" if the job has no schedule. */
 	char zone[RECORD_ZONE_MAX + 1];   /* The time zone, or "" for the server's zone. */

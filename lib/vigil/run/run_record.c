@@ -530,3 +530,27 @@ int record_read_event(struct span type, struct span data, struct run_record *ret
 		return -1;
 	return kind == RECORD_BEGAN ? 0 : get_end_members(&d, ret, e);
 }
+
+void run_put_duration(struct buf *b, int64_t ns)
+{
+	static const struct {
+		const char *unit;
+		int64_t s;
+	} units[] = {{"d", 86400}, {"h", 3600}, {"m", 60}, {"s", 1}};
+	const int64_t ms = ns / 1000000;
+	int64_t s = ms / 1000;
+
+	if (s == 0) {
+		buf_printf(b, "%jdms", (intmax_t)(ms > 0 ? ms : 0));
+		return;
+	}
+	for (size_t i = 0; i < 4; i++) {
+		if (s < units[i].s)
+			continue;
+		buf_printf(b, "%jd%s", (intmax_t)(s / units[i].s), units[i].unit);
+		s %= units[i].s;
+		if (i < 3 && s / units[i + 1].s > 0)
+			buf_printf(b, "%jd%s", (intmax_t)(s / units[i + 1].s), units[i + 1].unit);
+		return;
+	}
+}

@@ -273,4 +273,7 @@ int record_read_event(struct span type, struct span data, struct run_record *ret
 /* Appends the name of a record's stream: HOST:USER:JOB, or just HOST for a record about a host. */
 void record_put_stream(struct buf *b, const struct run_record *r);
 
+/* Appends a duration in the form in which users type it, such as 300ms, 4m12s or 2d3h. */
+void run_put_duration(struct buf *b, int64_t ns);
+
 #endif

@@ -5,7 +5,6 @@
 
 #include "base/prometheus.h"
 #include "base/text.h"
-#include "vigil/table/jobs.h"
 
 #define STATUS_CANNOT_EXECUTE 126
 #define STATUS_NOT_FOUND      127
@@ -83,7 +82,7 @@ static void put_broken_rule(struct buf *b, const struct success_rules *rules,
 		put_broken_bound(b, m->value, " is below the minimum ", m->min);
 	} else if (r->took_ns < rules->min_ns) {
 		buf_add_str(b, "it took less than ");
-		jobs_put_duration(b, rules->min_ns);
+		run_put_duration(b, rules->min_ns);
 	}
 }
 

@@ -31,8 +31,7 @@ void jobs_free(struct jobs *j)
 		free(j->hosts[i]);
 	free(j->jobs);
 	free(j->hosts);
-	buf_done(&j->forgotten);
-	arena_done(&j->forgotten_texts);
+	jobs_clear_forgotten(j);
 	free(j);
 }
 

@@ -62,6 +62,9 @@
 #define JOBS_PROBLEMS_MAX      ((size_t)4 * PROBLEMS_MAX)
 #define JOBS_RECEIPT_MAX       40
 
+/* The host name and user name of all jobs that are known by pings. */
+#define PING_HOST "ping"
+
 /* A host counts as gone after it has been silent for this long. */
 #define JOBS_GONE_NS (300 * INT64_C(1000000000))
 
@@ -431,8 +434,6 @@ void job_put_failure_cause(struct buf *b, const struct job_failure *f);
 /* Appends the reason why the last run was skipped, such as "the breaker is open (api)". */
 void job_put_skip_reason(struct buf *b, const struct job_entry *job);
 
-/* Appends a duration in the form in which users type it, such as 300ms, 4m12s or 2d3h. */
-void jobs_put_duration(struct buf *b, int64_t ns);
 /* Appends a time in the local time zone, such as "2026-12-24 03:00". */
 void jobs_put_local_time(struct buf *b, int64_t wall_ns, zone_fn *east_s);
 
@@ -562,10 +563,12 @@ int jobs_load_lines(struct jobs *j, struct span rest, struct err *e);
 
 /* ---- jobs_forgotten.c */
 
+struct alert;
 /*
- * Appends a notification (vigil/notify/notification.h) that resolves the incidents of removed jobs
- * and hosts, once.  Returns false and appends nothing if there is no such incident.
+ * Sets *ret to the resolutions for the incidents of removed jobs and hosts, and returns their
+ * number.  The caller must then call jobs_clear_forgotten(), which frees them.
  */
-bool jobs_take_forgotten(struct jobs *j, struct buf *to, int64_t now_ns);
+size_t jobs_take_forgotten(struct jobs *j, int64_t now_ns, const struct alert **ret);
+void jobs_clear_forgotten(struct jobs *j);
 
 #endif

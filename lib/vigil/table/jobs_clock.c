@@ -1,7 +1,6 @@
 /* jobs_clock: detects that the clock of a host has jumped, and adjusts the times of its jobs. */
 #include <string.h>
 
-#include "vigil/protocol/ping_record.h"
 #include "vigil/schedule/schedule.h"
 #include "vigil/table/jobs_impl.h"
 

@@ -6,7 +6,7 @@
  * saved table rebuilds it, so a program must take the list before it saves the table.
  */
 
-#include "vigil/notify/notification.h"
+#include "vigil/table/alert.h"
 #include "vigil/table/jobs_impl.h"
 
 /* ---- Collecting */
@@ -82,7 +82,7 @@ static bool has_newer_alert(const struct jobs *j, const struct alert *a)
 	return t != NULL && t->kind != INCIDENT_NONE && t->notified_ns != 0;
 }
 
-bool jobs_take_forgotten(struct jobs *j, struct buf *to, int64_t now_ns)
+size_t jobs_take_forgotten(struct jobs *j, int64_t now_ns, const struct alert **ret)
 {
 	struct alert *alerts = (void *)j->forgotten.data;
 	size_t count = 0;
@@ -92,9 +92,12 @@ bool jobs_take_forgotten(struct jobs *j, struct buf *to, int64_t now_ns)
 			alerts[count] = alerts[i];
 			alerts[count++].resolved_ns = now_ns;
 		}
-	if (count > 0)
-		notification_put(to, alerts, count, "", now_ns);
+	*ret = alerts;
+	return count;
+}
+
+void jobs_clear_forgotten(struct jobs *j)
+{
 	buf_done(&j->forgotten);
 	arena_done(&j->forgotten_texts);
-	return count > 0;
 }

@@ -2,33 +2,9 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "vigil/protocol/ping_record.h"
 #include "vigil/table/jobs_impl.h"
 
 #define GONE_JOBS_MAX 10 /* Maximum number of late jobs that the alert for a silent host names. */
-
-void jobs_put_duration(struct buf *b, int64_t ns)
-{
-	static const struct {
-		const char *unit;
-		int64_t s;
-	} units[] = {{"d", 86400}, {"h", 3600}, {"m", 60}, {"s", 1}};
-	int64_t s = ns / JOBS_S;
-
-	if (s == 0) {
-		buf_printf(b, "%jdms", (intmax_t)(ns > 0 ? ns / (JOBS_S / 1000) : 0));
-		return;
-	}
-	for (size_t i = 0; i < 4; i++) {
-		if (s < units[i].s)
-			continue;
-		buf_printf(b, "%jd%s", (intmax_t)(s / units[i].s), units[i].unit);
-		s %= units[i].s;
-		if (i < 3 && s / units[i + 1].s > 0)
-			buf_printf(b, "%jd%s", (intmax_t)(s / units[i + 1].s), units[i + 1].unit);
-		return;
-	}
-}
 
 void jobs_put_local_time(struct buf *b, int64_t wall_ns, zone_fn *east_s)
 {
@@ -95,7 +71,7 @@ static void put_job_failure(struct buf *b, const struct job_failure *f, zone_fn 
 	}
 	put_labeled_time(b, " at ", f->end_ns, east_s);
 	buf_add_str(b, ", after ");
-	jobs_put_duration(b, f->took_ns);
+	run_put_duration(b, f->took_ns);
 	if (f->count > 1)
 		buf_printf(b, "; %u times in a row", f->count);
 }

@@ -102,8 +102,8 @@ static void put_graph_number(struct buf *b, const struct week_graph *g, double n
 	if (g->bounds.is_expected || number <= 0)
 		buf_printf(b, "%.*g", digits, number);
 	else
-		jobs_put_duration(b, (int64_t)(clamp_number(number, 0, DURATION_MAX_S) * SECOND_NS +
-		                               SECOND_NS / 2000));
+		run_put_duration(b, (int64_t)(clamp_number(number, 0, DURATION_MAX_S) * SECOND_NS +
+		                              SECOND_NS / 2000));
 }
 
 /* Appends a number that is aligned to the right, with as many digits as the margin allows. */

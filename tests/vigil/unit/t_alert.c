@@ -1,5 +1,5 @@
 /* Tests the formatting of alerts: titles, texts, and JSON for other programs. */
-#include "vigil/notify/alert.h"
+#include "vigil/table/alert.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "vigil/notify/alert.h"
+#include "vigil/table/alert.h"
 
 #include <string.h>
 

@@ -1,13 +1,13 @@
 /* describe: makes complete alerts, with summary and output, from the incidents in the table. */
-#ifndef SHOAL_VIGIL_TABLE_DESCRIBE_H
-#define SHOAL_VIGIL_TABLE_DESCRIBE_H
+#ifndef SHOAL_VIGIL_NOTIFY_DESCRIBE_H
+#define SHOAL_VIGIL_NOTIFY_DESCRIBE_H
 
 #include <stddef.h>
 
 #include "base/arena.h"
 #include "base/err.h"
-#include "vigil/notify/alert.h"
 #include "vigil/store/job_store.h"
+#include "vigil/table/alert.h"
 
 struct describer {
 	struct job_store *store;

@@ -1,4 +1,4 @@
-#include "vigil/table/describe.h"
+#include "vigil/notify/describe.h"
 
 #include "base/printable.h"
 #include "os/clock.h"

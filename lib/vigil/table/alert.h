@@ -5,8 +5,8 @@
  * Pure.  An alert is identified by its labels: alertname, host, name (of the job), note, recovered,
  * severity and user.  There is no label `job`, because Prometheus would overwrite it with its own.
  */
-#ifndef SHOAL_VIGIL_NOTIFY_ALERT_H
-#define SHOAL_VIGIL_NOTIFY_ALERT_H
+#ifndef SHOAL_VIGIL_TABLE_ALERT_H
+#define SHOAL_VIGIL_TABLE_ALERT_H
 
 #include <stdbool.h>
 #include <stddef.h>
