@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backup/find.h"
 #include "base/hash.h"
 #include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/url/url.h"
+#include "host/find.h"
 #include "os/disk_space.h"
 #include "os/limit.h"
 #include "os/wait.h"

@@ -1,8 +1,8 @@
 /* grants: the verb grants, which prints the SQL that lets a role use the stores in PostgreSQL. */
 #include <string.h>
 
-#include "backup/store.h"
 #include "base/count.h"
+#include "host/store.h"
 #include "net/pg/pg.h"
 #include "shoal.h"
 #include "tool/control_chars.h"

@@ -10,8 +10,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "backup/store.h"
 #include "base/prometheus.h"
+#include "host/store.h"
 #include "metrics/series_file.h"
 #include "metrics/textfile.h"
 #include "os/clock.h"

@@ -3,11 +3,11 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 
-#include "backup/store.h"
 #include "base/count.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/utf8_cut.h"
+#include "host/store.h"
 #include "metrics.h"
 #include "os/clock.h"
 #include "store_identity.h"

@@ -1,8 +1,8 @@
 /* overview_problem: gives each problem a title, advice and a command. */
 #include <fnmatch.h>
 
-#include "backup/store.h"
 #include "base/json/json_out.h"
+#include "host/store.h"
 #include "overview.h"
 
 /*

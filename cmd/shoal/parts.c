@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "backup/find.h"
 #include "base/url/url.h"
+#include "host/find.h"
 #include "os/file.h"
 #include "shoal.h"
 #include "tool/control_chars.h"

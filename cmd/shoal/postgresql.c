@@ -3,8 +3,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/store.h"
 #include "base/printable.h"
+#include "host/store.h"
 #include "net/pg/pg_schema.h"
 #include "os/wait.h"
 #include "shoal.h"

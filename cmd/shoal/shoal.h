@@ -5,62 +5,13 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "backup/account.h"
 #include "base/buf.h"
 #include "base/json/json.h"
-#include "os/proc/proc.h"
+#include "host/account.h"
+#include "host/tool_call.h"
+#include "host/tool_output.h"
 #include "problems.h"
 #include "tool/opt.h"
-
-/* ---- tool_call.c: runs other shoal tools and captures their output. */
-
-#define CALL_ARGS_MAX 12
-
-/*
- * A call of another shoal tool.  The caller zero-initializes it and sets argv and any options.  The
- * results are valid after tool_call_wait().
- */
-struct tool_call {
-	/* The name of a shoal tool and its arguments, NULL-terminated. */
-	const char *argv[CALL_ARGS_MAX + 1];
-	const char *const *env; /* Changes to the environment as in struct proc_spec, or NULL. */
-	const char *out_file;   /* If not NULL, stdout goes to this new file instead of to `out`. */
-	const struct account *as; /* The user to run the tool as, or NULL for our own user. */
-	/* Let the tool read the settings file even if it runs as another user. */
-	bool reads_settings;
-	bool shows_warnings; /* tool_call_checked() prints the messages of a successful tool. */
-	const char *out;     /* The tool's stdout, as a C string. */
-	size_t out_len;
-	struct buf messages; /* The tool's stderr, as a C string without the "TOOL: " prefixes. */
-	int status;          /* The tool's exit status, or 75 if it did not finish in time. */
-
-	struct proc proc;
-	int out_fd, messages_fd;
-};
-
-/*
- * Starts the tool in the background, or exits on failure.  tool_call_wait() collects the results.
- */
-void tool_call_start(struct tool_call *q);
-/*
- * Waits for the tool and reads its output.  The tool is stopped at the deadline, which is a value
- * of clock_mono_ns().
- */
-void tool_call_wait(struct tool_call *q, int64_t deadline_ns);
-void tool_call_done(struct tool_call *q);
-
-/* Starts the tool and waits for it.  Returns its exit status. */
-int tool_call_run(struct tool_call *q);
-
-/* Base of the error codes that carry the exit status of a failed tool. */
-#define CALL_STATUS_BASE 5000
-/*
- * Runs a tool and frees the call.  Returns 0 on success.  If the tool fails, returns -1 with the
- * error code CALL_STATUS_BASE plus the tool's exit status.
- */
-int tool_call_checked(struct tool_call *q, struct err *e);
-/* Like tool_call_checked(), but for a tool that has already run. */
-int tool_call_finish(struct tool_call *q, struct err *e);
 
 /* ---- assess.c: derives the state and the problems of a part from the output of its tools. */
 
@@ -77,23 +28,6 @@ extern bool has_max_lag;
 extern int64_t max_age_ns;
 /* True with --all-users.  Scripts rely on a plain `shoal doctor` accepting a step of any length. */
 extern bool reports_hung_steps;
-
-/* Parses the next line that is a JSON object, skipping other lines.  Returns false at the end. */
-bool next_tool_output_object(const char **rest, struct json_doc *d);
-bool is_member_true(const struct json_doc *d, const char *key);
-bool member_equals_string(const struct json_doc *d, const char *key, const char *text);
-/*
- * Returns a string member without its quotes but still escaped, or an empty byte span if there is
- * no such string.
- */
-struct span raw_string_member(const struct json_doc *d, const char *key);
-/*
- * Appends a string member in printable form, or "-" if it is missing or empty.  The text may come
- * from another host and is shown on a terminal.
- */
-void add_printable_member(struct buf *b, const struct json_doc *d, const char *key);
-/* Returns the number in the member `key`, or 0 if that member is missing or invalid. */
-uint64_t number_member_or_zero(const struct json_doc *d, const char *key);
 
 /* Returns false for the lock of dlock doctor, and for a new holder that has no name yet. */
 bool is_users_lock(const struct json_doc *d);
@@ -155,9 +89,6 @@ struct host_part {
 	 */
 	const char *settle_option;
 };
-
-/* The StateDirectory of vigil.service. */
-#define VIGIL_SERVICE_DIR "/var/lib/shoal/vigil-serve"
 
 extern const struct host_part parts[]; /* Terminated by an entry whose name is NULL. */
 

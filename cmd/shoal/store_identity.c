@@ -5,10 +5,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/store.h"
 #include "base/hash.h"
 #include "base/printable.h"
 #include "base/url/url.h"
+#include "host/store.h"
 #include "tool/out.h"
 
 #define POSTGRESQL_PORT 5432

@@ -7,11 +7,11 @@
 #include <errno.h>
 #include <string.h>
 
-#include "backup/store.h"
 #include "base/count.h"
 #include "dlock/pg/pg_lock_schema.h"
 #include "evlog/pg/pg_create.h"
 #include "guard/rate_postgres.h"
+#include "host/store.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"

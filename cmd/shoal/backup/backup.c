@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "backup/copy.h"
-#include "backup/find.h"
 #include "backup/generations.h"
 #include "backup/missing.h"
+#include "host/find.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/untrusted.h"

@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "backup/tree.h"
+#include "host/tree.h"
 #include "os/file.h"
 #include "tool/exit_status.h"
 #include "tool/tool.h"

@@ -7,11 +7,11 @@
 #ifndef SHOAL_CMD_SHOAL_BACKUP_CONTENTS_H
 #define SHOAL_CMD_SHOAL_BACKUP_CONTENTS_H
 
-#include "backup/store.h"
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/json/json.h"
 #include "base/span.h"
+#include "host/store.h"
 
 #define CONTENTS_FILE "CONTENTS"
 

@@ -4,9 +4,9 @@
 #ifndef SHOAL_CMD_SHOAL_BACKUP_COPY_H
 #define SHOAL_CMD_SHOAL_BACKUP_COPY_H
 
-#include "backup/store.h"
-#include "backup/tree.h"
 #include "base/err.h"
+#include "host/store.h"
+#include "host/tree.h"
 #include "shoal.h"
 
 struct save_job {

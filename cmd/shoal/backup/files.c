@@ -10,13 +10,13 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "backup/candidate.h"
 #include "backup/contents.h"
 #include "backup/copy.h"
 #include "backup/place.h"
 #include "dcache/dir/dir_impl.h"
 #include "dlock/dir/file_floor.h"
 #include "dlock/fence.h"
+#include "host/candidate.h"
 #include "os/clock.h"
 #include "os/tmpfiles.h"
 #include "os/untrusted.h"

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/tree.h"
 #include "base/text.h"
+#include "host/tree.h"
 #include "os/clock.h"
 #include "os/dir_lock.h"
 #include "os/untrusted.h"

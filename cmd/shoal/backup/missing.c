@@ -3,8 +3,8 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "backup/candidate.h"
 #include "backup/copy.h"
+#include "host/candidate.h"
 #include "os/file.h"
 #include "tool/job_notice.h"
 #include "tool/tool.h"

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "backup/contents.h"
-#include "backup/find.h"
-#include "backup/tree.h"
+#include "host/find.h"
+#include "host/tree.h"
 #include "os/local_path.h"
 #include "os/untrusted.h"
 #include "tool/control_chars.h"

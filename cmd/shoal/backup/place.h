@@ -2,8 +2,8 @@
 #ifndef SHOAL_CMD_SHOAL_BACKUP_PLACE_H
 #define SHOAL_CMD_SHOAL_BACKUP_PLACE_H
 
-#include "backup/store.h"
 #include "base/err.h"
+#include "host/store.h"
 
 /* Error code for an owner or group that does not exist on this host. */
 #define PLACE_NO_ACCOUNT 5300

@@ -1,4 +1,4 @@
-#include "backup/account.h"
+#include "host/account.h"
 
 #include <errno.h>
 #include <grp.h>
@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/store.h"
 #include "base/text.h"
+#include "host/store.h"
 #include "tool/tool.h"
 
 #define GROUPS_MAX 1024

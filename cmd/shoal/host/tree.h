@@ -3,12 +3,12 @@
  *
  * All functions work on descriptors and do not follow symbolic links.
  */
-#ifndef SHOAL_CMD_SHOAL_BACKUP_TREE_H
-#define SHOAL_CMD_SHOAL_BACKUP_TREE_H
+#ifndef SHOAL_CMD_SHOAL_HOST_TREE_H
+#define SHOAL_CMD_SHOAL_HOST_TREE_H
 
-#include "backup/account.h"
-#include "backup/store.h"
 #include "base/err.h"
+#include "host/account.h"
+#include "host/store.h"
 #include "os/writers.h"
 
 /* An open directory, and the user with whose rights it is accessed (NULL for our own). */

@@ -1,13 +1,13 @@
 /* store: the kinds of stores that a backup can hold, and what it records about each store. */
-#ifndef SHOAL_CMD_SHOAL_BACKUP_STORE_H
-#define SHOAL_CMD_SHOAL_BACKUP_STORE_H
+#ifndef SHOAL_CMD_SHOAL_HOST_STORE_H
+#define SHOAL_CMD_SHOAL_HOST_STORE_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/stat.h>
 
-#include "backup/account.h"
+#include "host/account.h"
 
 enum store_form {
 	FORM_EVENTS, /* An event store, which evlog copies. */

@@ -1,4 +1,5 @@
-/* tool_call: runs other shoal tools, possibly several at once, and captures their output. */
+#include "host/tool_call.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -6,10 +7,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "backup/store.h"
+#include "host/store.h"
 #include "os/file.h"
 #include "os/wait.h"
-#include "shoal.h"
 #include "tool/exit_status.h"
 #include "tool/helper.h"
 #include "tool/out.h"

@@ -1,8 +1,8 @@
 /* candidate: examines a location that may hold a store, and adds the store to a list if it does. */
-#ifndef SHOAL_CMD_SHOAL_BACKUP_CANDIDATE_H
-#define SHOAL_CMD_SHOAL_BACKUP_CANDIDATE_H
+#ifndef SHOAL_CMD_SHOAL_HOST_CANDIDATE_H
+#define SHOAL_CMD_SHOAL_HOST_CANDIDATE_H
 
-#include "backup/store.h"
+#include "host/store.h"
 
 struct store_search {
 	struct store_list *list;

@@ -1,4 +1,4 @@
-#include "backup/store.h"
+#include "host/store.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>

@@ -1,6 +1,6 @@
 /* account: looks up users and groups, and accesses files with the rights of another user. */
-#ifndef SHOAL_CMD_SHOAL_BACKUP_ACCOUNT_H
-#define SHOAL_CMD_SHOAL_BACKUP_ACCOUNT_H
+#ifndef SHOAL_CMD_SHOAL_HOST_ACCOUNT_H
+#define SHOAL_CMD_SHOAL_HOST_ACCOUNT_H
 
 #include <stdbool.h>
 #include <sys/types.h>

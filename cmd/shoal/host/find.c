@@ -1,4 +1,4 @@
-#include "backup/find.h"
+#include "host/find.h"
 
 #include <fcntl.h>
 #include <pwd.h>
@@ -6,12 +6,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/candidate.h"
 #include "base/count.h"
 #include "base/env_file.h"
 #include "base/url/url.h"
 #include "dlock/fence.h"
-#include "shoal.h"
+#include "host/candidate.h"
 #include "tool/config_file.h"
 #include "tool/control_chars.h"
 #include "tool/out.h"

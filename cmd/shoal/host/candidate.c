@@ -1,13 +1,13 @@
-#include "backup/candidate.h"
+#include "host/candidate.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 
-#include "backup/tree.h"
 #include "base/hash.h"
 #include "dlock/dir/file_floor.h"
+#include "host/tree.h"
 #include "os/file.h"
 #include "os/inode.h"
 #include "os/untrusted.h"

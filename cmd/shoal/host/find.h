@@ -1,8 +1,11 @@
 /* find: finds the caller's stores on this host and, for root, the stores of all users. */
-#ifndef SHOAL_CMD_SHOAL_BACKUP_FIND_H
-#define SHOAL_CMD_SHOAL_BACKUP_FIND_H
+#ifndef SHOAL_CMD_SHOAL_HOST_FIND_H
+#define SHOAL_CMD_SHOAL_HOST_FIND_H
 
-#include "backup/store.h"
+#include "host/store.h"
+
+/* The StateDirectory of vigil.service. */
+#define VIGIL_SERVICE_DIR "/var/lib/shoal/vigil-serve"
 
 #define FIND_VARIABLE "SHOAL_BACKUP"
 
