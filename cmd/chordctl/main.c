@@ -1,7 +1,7 @@
 /* chordctl: the command-line client of chordd.  This file has the table of verbs. */
 #include "chordctl.h"
 
-#include "tool/store/key.h"
+#include "tool/main/keygen.h"
 
 static const struct opt common_options[] = {
     {'s', "store", "STORE", NULL, "http://HOST:PORT,... or unix:PATH; default: $CHORDD_STORE"},

@@ -3,7 +3,7 @@
 
 #include "offline_node.h"
 #include "raftctl.h"
-#include "tool/store/key.h"
+#include "tool/main/keygen.h"
 
 static const struct opt common_options[] = {
     {'s', "store", "STORE", NULL, "http://HOST:PORT,... or unix:PATH; default: $RAFTD_STORE"},

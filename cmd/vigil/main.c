@@ -2,7 +2,7 @@
 #include "../vigild/options.h"
 #include "os/dir_lock.h"
 #include "os/proc/proc.h"
-#include "tool/store/key.h"
+#include "tool/main/keygen.h"
 #include "vigil.h"
 
 #include "cron/cron_sources.h"

@@ -11,7 +11,6 @@
 #include "base/count.h"
 #include "base/url/url.h"
 #include "os/file.h"
-#include "tool/complete/complete_shell.h"
 #include "tool/tool.h"
 
 static bool is_ascii_control(char c)
@@ -85,7 +84,8 @@ static void propose_move(const char *path)
 	buf_add_str(&line, "mv -T ");
 	add_escaped_path(&line, path);
 	buf_add_str(&line, right.data[0] == '-' ? " './" : " '");
-	complete_add_quoted(&line, right.data, "", "'\\''");
+	for (const char *c = right.data; *c != '\0'; c++)
+		buf_printf(&line, *c == '\'' ? "'\\'%c" : "%c", *c);
 	buf_add_char(&line, '\'');
 	if (buf_ok(&line, &e) < 0)
 		goto out;

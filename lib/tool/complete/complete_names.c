@@ -18,18 +18,9 @@
 #include "os/clock.h"
 #include "tool/complete/typed_line.h"
 #include "tool/out.h"
+#include "tool/store/location.h"
 
 #define ARGS_MAX 12 /* Maximum number of arguments of the listing command. */
-
-static bool is_completing;
-
-void complete_names_require_dir(const char *path)
-{
-	struct stat st;
-
-	if (is_completing && (stat(path, &st) < 0 || !S_ISDIR(st.st_mode)))
-		_exit(TOOL_OK);
-}
 
 /* ---- Extracting and quoting names */
 
@@ -311,7 +302,7 @@ static void print_completion_names(const struct tool_spec *spec, int count, char
 	timer_t timer;
 	int out, file;
 
-	is_completing = true;
+	store_target_require_existing();
 	/* Completion is not traced, and no trace context is sent to the servers that it queries. */
 	if (count < 3 || setenv("SHOAL_TRACE", "", 1) < 0 || unsetenv("TRACEPARENT") < 0 ||
 	    start_completion_timer(&timer) < 0)

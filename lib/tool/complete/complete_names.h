@@ -34,10 +34,4 @@
  */
 _Noreturn void complete_names(const struct tool_spec *spec, int count, char **words);
 
-/*
- * Exits if this process is completing names and path is not a directory, because the listing verb
- * might otherwise create it.  Called by lib/tool/store/location.c.
- */
-void complete_names_require_dir(const char *path);
-
 #endif

@@ -23,12 +23,7 @@ bool tool_reread_key(unsigned char ret[CRYPT_KEY_LEN]);
 void key_append_random(struct buf *b);
 /* Durably creates a key file with this cluster key, as keygen does.  Exits if the file exists. */
 void key_write_file(const char *path, const unsigned char key[CRYPT_KEY_LEN]);
-/*
- * Implements the verb `keygen [FILE]`, which writes a new cluster key to a synced file of mode
- * 0600, or prints it if FILE is omitted.  With --tls and host names, it creates certificates
- * instead; see cmd/libexec/keygen-tls.c.
- */
-int keygen_run(struct opts *o);
-extern const struct opt key_options[];
+/* Writes a new cluster key like key_write_file(), or prints it if `path` is NULL. */
+void key_generate(const char *path);
 
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/hash.h"
 #include "base/text_file.h"
@@ -16,11 +17,25 @@
 #include "net/redis/redis_url.h"
 #include "os/local_path.h"
 #include "os/secret.h"
-#include "tool/complete/complete_names.h"
 #include "tool/control_chars.h"
 #include "tool/store/key.h"
 #include "tool/tool.h"
 #include "tool/warn_once.h"
+
+static bool requires_existing_dir;
+
+void store_target_require_existing(void)
+{
+	requires_existing_dir = true;
+}
+
+static void exit_if_required_dir_is_missing(const char *path)
+{
+	struct stat st;
+
+	if (requires_existing_dir && (stat(path, &st) < 0 || !S_ISDIR(st.st_mode)))
+		_exit(TOOL_OK);
+}
 
 /* ---- The access token that a client sends to a daemon */
 
@@ -293,7 +308,7 @@ static void find_state_dir(struct url *ret, const struct store_rules *rules)
 	if (url_parse(ret, path.data, &e) < 0)
 		tool_die(TOOL_CONFIG, &e);
 	buf_done(&path);
-	complete_names_require_dir(ret->path);
+	exit_if_required_dir_is_missing(ret->path);
 }
 
 /*
@@ -331,7 +346,7 @@ void store_target_find(struct store_target *ret, const struct store_rules *rules
 	}
 	parse_store(&ret->url, rules, ret->text);
 	if (ret->url.scheme == URL_FILE) {
-		complete_names_require_dir(ret->url.path);
+		exit_if_required_dir_is_missing(ret->url.path);
 		warn_if_all_can_write(ret->url.path);
 	}
 	if (url_is_redis(ret->text) && !rules->checks_params)

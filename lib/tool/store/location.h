@@ -66,6 +66,12 @@ void store_target_find(struct store_target *ret, const struct store_rules *rules
 void store_target_done(struct store_target *t);
 
 /*
+ * From now on, the process exits silently if its store is a missing directory.  TAB completion uses
+ * this, because a listing verb might otherwise create the store.
+ */
+void store_target_require_existing(void);
+
+/*
  * Like store_target_find(), for tools that accept only STORE_DIR and perhaps STORE_POSTGRESQL.
  * Returns the path of the directory or the text of the URL, which the caller frees.
  */
