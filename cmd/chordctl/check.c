@@ -7,8 +7,8 @@
 
 #include "base/json/json_each.h"
 #include "chordctl.h"
-#include "chordd/holders.h"
-#include "chordd/request.h"
+#include "chordd/replica/holders.h"
+#include "chordd/replica/request.h"
 #include "net/client/httpc_dial.h"
 #include "os/wait.h"
 #include "tool/finding.h"

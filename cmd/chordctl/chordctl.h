@@ -6,9 +6,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "chordd/absent.h"
 #include "chordd/address.h"
-#include "chordd/index.h"
+#include "chordd/replica/absent.h"
+#include "chordd/store/index.h"
 #include "os/clock.h"
 #include "tool/opt.h"
 #include "tool/out.h"

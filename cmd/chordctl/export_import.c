@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "base/text_file.h"
 #include "chordctl.h"
-#include "chordd/request.h"
+#include "chordd/replica/request.h"
 #include "os/file.h"
 #include "tool/progress.h"
 

@@ -8,11 +8,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api.h"
+#include "api/api.h"
 #include "base/text.h"
 #include "chordd/address.h"
-#include "dir.h"
-#include "neighbours.h"
+#include "node/dir.h"
+#include "node/neighbours.h"
 #include "os/dir_lock.h"
 #include "settings.h"
 

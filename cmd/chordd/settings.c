@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "chordd/request.h"
+#include "chordd/replica/request.h"
 
 #define COMPARE_MIN_NS UINT64_C(1000000000)
 

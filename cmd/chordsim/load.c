@@ -5,8 +5,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "chordd/placement.h"
-#include "chordd/request.h"
+#include "chordd/replica/request.h"
+#include "chordd/ring/placement.h"
 #include "sim.h"
 #include "world.h"
 

@@ -10,7 +10,7 @@
 #ifndef SHOAL_CHORDSIM_MODEL_H
 #define SHOAL_CHORDSIM_MODEL_H
 
-#include "chordd/chord.h"
+#include "chordd/ring/chord.h"
 
 #define MODEL_SUCCESSORS   2
 #define MODEL_NODES_MAX    6

@@ -8,8 +8,8 @@
 #define SHOAL_CHORDSIM_WORLD_H
 
 #include "base/prng.h"
-#include "chordd/chord.h"
-#include "chordd/lookup.h"
+#include "chordd/ring/chord.h"
+#include "chordd/ring/lookup.h"
 
 #define WORLD_NODES_MAX 2000000
 

@@ -7,7 +7,7 @@
 
 #include <stdbool.h>
 
-#include "chordd/message.h"
+#include "chordd/ring/message.h"
 
 struct sockaddr;
 

@@ -9,7 +9,7 @@
 
 #include "base/le_buf.h"
 #include "chordd/id.h"
-#include "chordd/message.h"
+#include "chordd/ring/message.h"
 
 void chord_encode_id(struct buf *b, const struct chord_id *id);
 struct chord_id chord_decode_id(struct le_reader *r);

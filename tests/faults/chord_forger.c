@@ -20,8 +20,8 @@
 
 #include "base/buf.h"
 #include "base/le_buf.h"
-#include "chordd/message.h"
-#include "chordd/request.h"
+#include "chordd/replica/request.h"
+#include "chordd/ring/message.h"
 #include "net/peer/frame.h"
 
 #define MUST(x)                                      \
@@ -32,7 +32,7 @@
 		}                                    \
 	} while (0)
 
-enum { LINK_CHORD = 1, LINK_ASK = 3 }; /* cmd/chordd/peers.h */
+enum { LINK_CHORD = 1, LINK_ASK = 3 }; /* cmd/chordd/node/peers.h */
 
 static const char number[8] = "\1";
 

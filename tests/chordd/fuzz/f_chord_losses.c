@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "chordd/losses.h"
+#include "chordd/replica/losses.h"
 #include "fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "chordd/message.h"
+#include "chordd/ring/message.h"
 #include "fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

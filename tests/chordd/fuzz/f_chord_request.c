@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "chordd/bootstrap.h"
-#include "chordd/request.h"
+#include "chordd/replica/request.h"
+#include "chordd/ring/bootstrap.h"
 #include "fuzz.h"
 
 static void is_the_same(struct buf *again, struct span bytes)

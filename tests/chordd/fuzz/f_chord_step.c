@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "chordd/chord.h"
-#include "chordd/lookup.h"
+#include "chordd/ring/chord.h"
+#include "chordd/ring/lookup.h"
 #include "fuzz.h"
 
 #define MS UINT64_C(1000000)

@@ -16,9 +16,9 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "chordd/chord.h"
-#include "chordd/lookup.h"
-#include "chordd/roster.h"
+#include "chordd/replica/roster.h"
+#include "chordd/ring/chord.h"
+#include "chordd/ring/lookup.h"
 
 #define CHORD_RING_NODES 64
 #define CHORD_RING_S     UINT64_C(1000000000)

@@ -1,5 +1,5 @@
 /* The ring: one test for each known flaw of textbook Chord, and tests of recovery from failures. */
-#include "chordd/chord.h"
+#include "chordd/ring/chord.h"
 
 #include <errno.h>
 #include <stdio.h>

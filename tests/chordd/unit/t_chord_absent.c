@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "chordd/absent.h"
+#include "chordd/replica/absent.h"
 
 /* The ring has the nodes A to E in this order, and the observer is E. */
 struct observer {

@@ -1,5 +1,5 @@
 /* Two nodes find the records in which they differ, with traffic proportional to the difference. */
-#include "chordd/diff.h"
+#include "chordd/store/diff.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* chordd/history: which returning nodes are stale. */
-#include "chordd/history.h"
+#include "chordd/replica/history.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

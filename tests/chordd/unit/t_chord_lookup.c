@@ -1,4 +1,4 @@
-#include "chordd/lookup.h"
+#include "chordd/ring/lookup.h"
 
 #include <string.h>
 

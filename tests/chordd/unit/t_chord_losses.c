@@ -1,5 +1,5 @@
 /* chordd/losses: lost arcs are read back from their file after a restart. */
-#include "chordd/losses.h"
+#include "chordd/replica/losses.h"
 
 #include <errno.h>
 #include <setjmp.h>

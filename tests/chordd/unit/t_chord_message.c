@@ -1,4 +1,4 @@
-#include "chordd/message.h"
+#include "chordd/ring/message.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* The index finds the same names for a prefix as a scan of all entries does. */
-#include "chordd/index.h"
+#include "chordd/store/index.h"
 
 #include <string.h>
 

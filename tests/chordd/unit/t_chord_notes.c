@@ -1,5 +1,5 @@
 /* chordd/notes: the arcs that their owners have announced to this node, and what they cover. */
-#include "chordd/notes.h"
+#include "chordd/replica/notes.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* chordd/placement: chosen positions balance a ring, and a survey finds all of its nodes. */
-#include "chordd/placement.h"
+#include "chordd/ring/placement.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "chordd/index.h"
+#include "chordd/store/index.h"
 #include "seeded.h"
 
 static struct err e;

@@ -1,5 +1,5 @@
 /* The encoding of record requests, the choice of the nodes that hold copies, and ring bootstrap. */
-#include "chordd/request.h"
+#include "chordd/replica/request.h"
 
 #include <errno.h>
 #include <string.h>
@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "chordd/bootstrap.h"
-#include "chordd/holders.h"
+#include "chordd/replica/holders.h"
+#include "chordd/ring/bootstrap.h"
 #include "seeded.h"
 
 static struct err e;

@@ -1,5 +1,5 @@
 /* The roster: simulated partitions and restarts, the refusal of late merges, and the file. */
-#include "chordd/roster.h"
+#include "chordd/replica/roster.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #include "chord_ring.h"
-#include "chordd/bootstrap.h"
+#include "chordd/ring/bootstrap.h"
 #include "seeded.h"
 
 #define HOUR  UINT64_C(3600000)

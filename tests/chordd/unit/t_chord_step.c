@@ -1,5 +1,5 @@
 /* Drives a single node event by event.  The test sends the messages of its peers. */
-#include "chordd/chord.h"
+#include "chordd/ring/chord.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,7 @@
  * Compares a store with an in-memory model under puts, restarts, compaction, damage and a full
  * disk.
  */
-#include "chordd/store.h"
+#include "chordd/store/store.h"
 
 #include <errno.h>
 #include <fcntl.h>

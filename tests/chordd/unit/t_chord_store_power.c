@@ -2,7 +2,7 @@
  * Simulates a power loss at every point of a workload.  Each synced record must survive, in that
  * version or a newer one, and no record may appear that was never written.
  */
-#include "chordd/store.h"
+#include "chordd/store/store.h"
 
 #include <errno.h>
 #include <fcntl.h>

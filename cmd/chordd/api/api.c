@@ -1,0 +1,131 @@
+#include "api/api.h"
+
+#include "base/json/json_out.h"
+#include "chordd/address.h"
+
+/* ---- Helpers for requests and replies. */
+
+bool api_get_id(const struct api_request *r, const char *name, struct chord_id *ret)
+{
+	struct buf text = {0};
+	int n = dispatch_get_param(r, name, &text);
+	bool is_id = n > 0 && chord_id_parse(buf_span(&text), ret) == 0;
+
+	buf_done(&text);
+	if (!is_id && n >= 0)
+		api_reply_textf(r->call, 400, "%s: an id must be 64 hex digits in lower case",
+		                name != NULL ? name : "path");
+	return is_id;
+}
+
+void api_put_id(struct buf *to, const char *name, const struct chord_id *id)
+{
+	char text[CHORD_ID_TEXT];
+
+	chord_id_print(text, id);
+	json_add_span(to, name, (struct span){text, sizeof(text)});
+}
+
+void api_put_peer(struct buf *to, const struct chord_peer *p)
+{
+	char address[CHORD_ADDRESS_MAX];
+
+	chord_address_print(address, p);
+	buf_add_char(to, '{');
+	api_put_id(to, "id", &p->id);
+	json_add_str(to, "address", address);
+	buf_add_char(to, '}');
+}
+
+void api_send_lines(const struct api_request *r, const struct buf *lines,
+                    const struct chord_arc *arc, const struct chord_id *next)
+{
+	struct api_head h = {0};
+	char text[CHORD_ID_TEXT];
+	struct err e;
+
+	api_head_add(&h, "Content-Type", "application/x-ndjson");
+	if (!chord_id_equal(next, &arc->to)) {
+		chord_id_print(text, next);
+		api_head_add_span(&h, "X-Chordd-Next", (struct span){text, sizeof(text)});
+	}
+	if (!replicator_arc_is_settled(&chordd_api_of(r)->node->replicator, arc))
+		api_head_add(&h, "X-Chordd-Partial", "true");
+	if (buf_ok(lines, &e) < 0)
+		api_reply_text(r->call, 500, e.msg);
+	else
+		api_send(r->call, 200, &h, buf_span(lines));
+}
+
+/* ---- Routes. */
+
+static void handle_link_request(const struct api_request *r)
+{
+	const char *why = access_peer_refusal(&r->serve->access, r->call);
+
+	if (why != NULL)
+		api_reply_text(r->call, 403, why);
+	else
+		ring_peers_accept(chordd_api_of(r)->node->peers, r->call);
+}
+
+static void cancel_leave_call(struct pending_call *p)
+{
+	p->call = NULL;
+}
+
+void chordd_api_confirm_leave(struct chordd_api *api)
+{
+	if (api->leave_request.call != NULL)
+		api_reply_text(api->leave_request.call, 200, "the node has handed over its keys");
+	api->leave_request.call = NULL;
+}
+
+/* chordctl waits for the reply, because a node that exits may also have failed or crashed. */
+static void handle_leave_request(const struct api_request *r)
+{
+	struct chordd_api *api = chordd_api_of(r);
+
+	if (api->leave_request.call == NULL &&
+	    http_in_header(http_call_request(r->call), "X-Chordd-Wait").len > 0) {
+		api->leave_request.call = r->call;
+		api->leave_request.cancel = cancel_leave_call;
+		http_call_set_user(r->call, &api->leave_request);
+	} else {
+		api_reply_text(r->call, 202,
+		               "the node is handing over its keys and will then exit");
+	}
+	api->leave(api->ctx);
+}
+
+static const struct route routes[] = {
+    {"v1/kv/", "GET", ROUTE_READ, api_kv},
+    {"v1/kv/", "PUT,DELETE", ROUTE_WRITE, api_kv},
+    {"v1/values", "POST", ROUTE_WRITE, api_add_value},
+    {"v1/values/", "GET", ROUTE_READ, api_value},
+    {"v1/values/", "DELETE", ROUTE_WRITE, api_value},
+    {"v1/node", "GET", ROUTE_READ, api_node},
+    {"v1/trace", "GET", ROUTE_READ, api_trace},
+    {"v1/sum", "GET", ROUTE_READ, api_sum},
+    {"v1/names", "GET", ROUTE_READ, api_names},
+    {"v1/records", "GET", ROUTE_READ, api_export},
+    {"v1/records", "POST", ROUTE_WRITE, api_import},
+    {"v1/lost", "DELETE", ROUTE_WRITE, api_lost},
+    {"v1/leave", "POST", ROUTE_WRITE, handle_leave_request},
+    {&RING_PEERS_PATH[1], "GET", ROUTE_NODE, handle_link_request},
+    DISPATCH_ROUTES,
+    {NULL, NULL, ROUTE_CLOSED, NULL},
+};
+
+static const struct route_group groups[] = {{"", routes, 0}, {NULL, NULL, 0}};
+
+const struct api_spec chordd_api = {
+    .name = "chordd",
+    .routes = groups,
+    .page = &page_html,
+    .greeting = "chordd: a node of a distributed hash table; see /v1/node",
+    .not_found = "no such route; see chordd(8) for the list of routes",
+    .checks = api_ready_checks,
+    .put_metrics = api_put_metrics,
+    .limits = {.body_max = CHORD_VALUE_MAX},
+};

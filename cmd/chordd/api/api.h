@@ -1,0 +1,65 @@
+/* api: the HTTP API of chordd, which is documented in chordd(8). */
+#ifndef SHOAL_CHORDD_API_H
+#define SHOAL_CHORDD_API_H
+
+#include <stdbool.h>
+
+#include "daemon/dispatch.h"
+#include "node/neighbours.h"
+#include "node/node.h"
+
+struct chordd_api {
+	struct ring_node *node;
+	struct neighbours *neighbours;
+	bool leaving;
+	void (*leave)(void *ctx); /* Called when a client asks this node to leave the ring. */
+	void *ctx;
+	struct pending_call leave_request; /* Its call, unless NULL, waits for the handover. */
+};
+
+void chordd_api_confirm_leave(struct chordd_api *api);
+
+extern const struct api_spec chordd_api;
+
+static inline struct chordd_api *chordd_api_of(const struct api_request *r)
+{
+	return r->api;
+}
+
+/* Defined in api_records.c. */
+api_route_fn api_kv;        /* /v1/kv/NAME */
+api_route_fn api_value;     /* /v1/values/ID */
+api_route_fn api_add_value; /* /v1/values */
+/* Defined in api_ring.c. */
+api_route_fn api_node;  /* /v1/node */
+api_route_fn api_trace; /* /v1/trace */
+api_route_fn api_sum;   /* /v1/sum */
+api_route_fn api_names; /* /v1/names */
+api_route_fn api_lost;  /* /v1/lost */
+/* Defined in api_export.c. */
+api_route_fn api_export; /* /v1/records */
+/* Defined in api_import.c. */
+api_route_fn api_import; /* /v1/records */
+/* Defined in metrics.c. */
+void api_put_metrics(struct buf *to, const struct api_request *r);
+extern const struct api_check api_ready_checks[]; /* The readiness checks that /readyz runs. */
+
+/*
+ * Parses the query parameter `name`, or the rest of the path if `name` is NULL, as an id.  On
+ * failure, sends an error reply and returns false.
+ */
+bool api_get_id(const struct api_request *r, const char *name, struct chord_id *ret);
+
+/*
+ * Sends one page of JSON lines about an arc.  Unless `next` is the end of the arc, the header
+ * X-Chordd-Next tells the client where the next page starts.  The header X-Chordd-Partial warns
+ * that this node may lack records of the arc.
+ */
+void api_send_lines(const struct api_request *r, const struct buf *lines,
+                    const struct chord_arc *arc, const struct chord_id *next);
+
+/* Appends a JSON object with the "id" and "address" of a node. */
+void api_put_peer(struct buf *to, const struct chord_peer *p);
+void api_put_id(struct buf *to, const char *name, const struct chord_id *id);
+
+#endif

@@ -1,0 +1,366 @@
+/* api_records: the HTTP routes that read, write and delete names and values. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/api.h"
+#include "api/client_request.h"
+#include "base/container_of.h"
+#include "base/hash.h"
+#include "base/text.h"
+#include "chordd/address.h"
+#include "os/rand.h"
+
+/* An HTTP request that is waiting for the reply of its key's owner. */
+struct record_call {
+	struct pending_call wait; /* Must be the first member. */
+	struct client_request client;
+	struct buf name, value;
+};
+
+static void free_record_call(struct record_call *v)
+{
+	buf_done(&v->name);
+	buf_done(&v->value);
+	free(v);
+}
+
+static void on_record_call_cancelled(struct pending_call *w)
+{
+	struct record_call *v = (struct record_call *)w;
+
+	client_request_cancel(&v->client);
+	free_record_call(v);
+}
+
+/* ---- Replies. */
+
+/* Storage for an ETag header: a version in double quotes. */
+struct etag {
+	char text[CHORD_VERSION_TEXT + 3];
+};
+
+static void add_etag(struct api_head *h, struct etag *room, const struct chord_version *v)
+{
+	room->text[0] = '"';
+	chord_version_print(room->text + 1, v);
+	room->text[CHORD_VERSION_TEXT + 1] = '"';
+	room->text[CHORD_VERSION_TEXT + 2] = '\0';
+	api_head_add(h, "ETag", room->text);
+}
+
+static void send_record_reply(struct http_call *c, const struct chord_record *r)
+{
+	struct api_head h = {0};
+	struct etag etag;
+	char expires[TEXT_TIME_LEN];
+
+	api_head_add(&h, "Content-Type", "application/octet-stream");
+	api_head_add(&h, "X-Content-Type-Options", "nosniff");
+	add_etag(&h, &etag, &r->version);
+	if (r->expires_ms != 0 && r->expires_ms < INT64_MAX / 1000000) {
+		text_put_time(expires, (int64_t)r->expires_ms * 1000000);
+		api_head_add_span(&h, "X-Chordd-Expires", (struct span){expires, sizeof(expires)});
+	}
+	api_send(c, 200, &h, r->value);
+}
+
+static void send_write_reply(struct http_call *c, const struct chord_request *a,
+                             const struct chord_reply *r)
+{
+	bool adds = a->record.kind == CHORD_VALUE && !a->record.deleted;
+	struct api_head h = {0};
+	struct etag etag;
+	char id[CHORD_ID_TEXT + 1];
+
+	add_etag(&h, &etag, &r->version);
+	api_head_add_u64(&h, "X-Chordd-Copies", r->copies);
+	chord_id_print(id, &a->record.id);
+	id[CHORD_ID_TEXT] = '\n';
+	api_send_text(c, adds ? 201 : 200, &h, (struct span){id, adds ? sizeof(id) : 0});
+}
+
+static void send_version_conflict(struct http_call *c, const struct chord_version *v)
+{
+	struct api_head h = {0};
+	struct etag etag;
+
+	if (!chord_version_is_none(v))
+		add_etag(&h, &etag, v);
+	api_send_text(c, 409, &h, span_str("the stored version does not match"));
+}
+
+static const char *describe_no_quorum(const struct client_request *e)
+{
+	if (e->request.type != CHORD_REQ_SET)
+		return "too few holders of the key replied";
+	if (!e->reached_owner)
+		return "no node owns the key at the moment; nothing was written";
+	/* A node that remembers other members is cut off, and fewer copies would not help. */
+	if (e->node->stale.roster.count == 0 && e->node->cfg.write_quorum > 1)
+		return "too few holders of the key replied; some may have stored the write; the "
+		       "ring has only one node: add nodes with --join, or start chordd with "
+		       "--replicas 1";
+	return "too few holders of the key replied; some may have stored the write";
+}
+
+static void send_unavailable(struct http_call *c, const struct client_request *e, const char *why)
+{
+	bool writes = e->request.type == CHORD_REQ_SET;
+	struct api_head h = {0};
+
+	/*
+	 * This header tells our clients whether it is safe to retry on another node; see
+	 * net/client/httpc.h.
+	 */
+	api_head_add(&h, "X-Raftd-Outcome", writes && e->reached_owner ? "unknown" : "none");
+	api_send_text(c, 503, &h, span_str(why));
+}
+
+static void on_record_call_done(struct client_request *e, const struct chord_reply *r)
+{
+	struct record_call *v = container_of(e, struct record_call, client);
+	struct http_call *c = v->wait.call;
+	char owner[CHORD_ADDRESS_MAX];
+
+	http_call_set_user(c, NULL);
+	switch (r == NULL ? CHORD_NO_QUORUM : r->status) {
+	case CHORD_DONE:
+		if (e->request.type == CHORD_REQ_GET)
+			send_record_reply(c, &r->record);
+		else
+			send_write_reply(c, &e->request, r);
+		break;
+	case CHORD_NOT_FOUND:
+		api_reply_text(c, 404, "no such record");
+		break;
+	case CHORD_CONFLICT:
+		send_version_conflict(c, &r->version);
+		break;
+	case CHORD_DISK_FULL:
+		chord_address_print(owner, &e->q.to);
+		api_reply_textf(c, 507,
+		                "the disk of the key's owner is full; free some space on %s, "
+		                "delete records or add nodes",
+		                owner);
+		break;
+	case CHORD_HOLDER_FULL:
+		e->reached_owner = true;
+		send_unavailable(c, e,
+		                 "too few copies were written, because a holder's disk is full; "
+		                 "'chordctl check' names the node");
+		break;
+	case CHORD_LOST:
+		send_unavailable(c, e,
+		                 "the record may be lost, because all nodes that held its range of "
+		                 "ids are unreachable; run 'chordctl check'");
+		break;
+	default:
+		send_unavailable(c, e, describe_no_quorum(e));
+		break;
+	}
+	free_record_call(v);
+}
+
+/* ---- Requests. */
+
+static struct record_call *new_record_call(const struct api_request *r)
+{
+	struct record_call *v = calloc(1, sizeof(*v));
+
+	if (v == NULL) {
+		api_reply_text(r->call, 500, "out of memory");
+		return NULL;
+	}
+	v->wait = (struct pending_call){.call = r->call, .cancel = on_record_call_cancelled};
+	v->client.done = on_record_call_done;
+	return v;
+}
+
+/*
+ * Parses the query parameter `name` as a number of holders, which is 0 if the parameter is absent.
+ * On failure, sends an error reply and returns false.
+ */
+static bool parse_quorum_param(const struct api_request *r, const char *name, unsigned *ret)
+{
+	unsigned replicas = chordd_api_of(r)->node->cfg.replicas;
+	struct buf text = {0};
+	uint64_t n = 0;
+	struct err e;
+	int found = dispatch_get_param(r, name, &text);
+
+	if (found > 0 && text_get_u64(text.data, text.len, 1, replicas, &n, &e) < 0) {
+		api_reply_textf(r->call, 400, "%s: must be from 1 to %u, the number of copies",
+		                name, replicas);
+		found = -1;
+	}
+	buf_done(&text);
+	*ret = (unsigned)n;
+	return found >= 0;
+}
+
+static bool parse_ttl_param(const struct api_request *r, uint64_t *ret_expires_ms)
+{
+	struct buf text = {0};
+	uint64_t ns = 0;
+	struct err e;
+	int found = dispatch_get_param(r, "ttl", &text);
+
+	buf_add_char(&text, '\0');
+	if (found > 0 && (buf_ok(&text, &e) < 0 || text_duration_ns(text.data, &ns, &e) < 0 ||
+	                  (ns < 1000000 && err_set(&e, EINVAL, "must be at least 1ms") < 0))) {
+		api_reply_textf(r->call, 400, "ttl: %s", e.msg);
+		found = -1;
+	}
+	buf_done(&text);
+	if (found > 0)
+		*ret_expires_ms = ring_node_wall_ms() + ns / 1000000;
+	return found >= 0;
+}
+
+/*
+ * Chooses the write id, by which a repeated write is recognized.  It is a hash of the
+ * Idempotency-Key header, or random if there is no such header.
+ */
+static bool choose_write_id(const struct api_request *r, uint64_t *ret)
+{
+	struct span key = http_in_header(http_call_request(r->call), "Idempotency-Key");
+	unsigned char hash[HASH_BLAKE2B_LEN];
+	struct err e;
+
+	if (key.len == 0) {
+		if (rand_bytes(ret, sizeof(*ret), &e) == 0)
+			return true;
+		api_reply_text(r->call, 500, e.msg);
+		return false;
+	}
+	hash_blake2b_256(key.p, key.len, hash);
+	memcpy(ret, hash, sizeof(*ret));
+	return true;
+}
+
+/*
+ * Parses the condition of a write from the header If-Match: "VERSION", If-None-Match: * or
+ * If-None-Match: lost.  On failure, sends an error reply and returns false.
+ */
+static bool parse_write_condition(const struct api_request *r, struct chord_request *a)
+{
+	const struct http_in *in = http_call_request(r->call);
+	struct span match = http_in_header(in, "If-Match");
+	struct span none = http_in_header(in, "If-None-Match");
+
+	if (match.p == NULL && none.p == NULL)
+		return true;
+	a->condition = CHORD_IF_VERSION;
+	if (match.p == NULL && span_is(none, span_str("*")))
+		return true;
+	if (match.p == NULL && span_is(none, span_str("lost")) && !a->record.deleted) {
+		a->condition = CHORD_IF_LOST;
+		return true;
+	}
+	if (none.p == NULL && match.len == CHORD_VERSION_TEXT + 2 && match.p[0] == '"' &&
+	    match.p[match.len - 1] == '"' &&
+	    chord_version_parse((struct span){match.p + 1, CHORD_VERSION_TEXT}, &a->version) == 0)
+		return true;
+	api_reply_text(
+	    r->call, 400,
+	    "the only supported conditions are If-Match: \"VERSION\" and If-None-Match: *");
+	return false;
+}
+
+static bool parse_write_params(const struct api_request *r, struct chord_request *a)
+{
+	/* This is a placeholder; the owner assigns the real time. */
+	a->record.version.time = 1;
+	return parse_quorum_param(r, "w", &a->quorum) &&
+	       choose_write_id(r, &a->record.version.write_id) && parse_write_condition(r, a);
+}
+
+/*
+ * Builds the request to the owner from the HTTP method, parameters and headers.  The caller has set
+ * the record's id, kind and name.  On failure, sends an error reply and returns false.
+ */
+static bool build_owner_request(const struct api_request *r, struct record_call *v)
+{
+	struct chord_request *a = &v->client.request;
+
+	if (api_is_safe_method(r->method)) {
+		a->type = CHORD_REQ_GET;
+		a->id = a->record.id;
+		return parse_quorum_param(r, "r", &a->quorum);
+	}
+	a->type = CHORD_REQ_SET;
+	a->record.value = buf_span(&v->value);
+	if (span_is(r->method, span_str("DELETE"))) {
+		a->record.deleted = true;
+		a->record.expires_ms = ring_node_wall_ms();
+		a->record.value = (struct span){"", 0};
+		if (!parse_write_params(r, a))
+			return false;
+		if (a->condition == CHORD_ALWAYS)
+			a->condition = CHORD_IF_EXISTS;
+		return true;
+	}
+	return parse_ttl_param(r, &a->record.expires_ms) && parse_write_params(r, a);
+}
+
+static void start_record_call(const struct api_request *r, struct record_call *v)
+{
+	if (!build_owner_request(r, v)) {
+		free_record_call(v);
+		return;
+	}
+	http_call_set_user(r->call, v);
+	client_request_start(&v->client, chordd_api_of(r)->node);
+}
+
+void api_kv(const struct api_request *r)
+{
+	struct record_call *v = new_record_call(r);
+	struct chord_record *record;
+
+	if (v == NULL)
+		return;
+	if (dispatch_get_param(r, NULL, &v->name) < 0) {
+		free_record_call(v);
+		return;
+	}
+	if (!chord_name_is_valid(buf_span(&v->name))) {
+		api_reply_textf(r->call, 400,
+		                "a name must be 1 to %u bytes of UTF-8 without control characters",
+		                CHORD_NAME_MAX);
+		free_record_call(v);
+		return;
+	}
+	http_call_move_body(r->call, &v->value);
+	record = &v->client.request.record;
+	record->kind = CHORD_NAME;
+	record->name = buf_span(&v->name);
+	record->id = chord_id_of_name(record->name);
+	start_record_call(r, v);
+}
+
+void api_value(const struct api_request *r)
+{
+	struct record_call *v = new_record_call(r);
+
+	if (v == NULL)
+		return;
+	v->client.request.record.kind = CHORD_VALUE;
+	if (api_get_id(r, NULL, &v->client.request.record.id))
+		start_record_call(r, v);
+	else
+		free_record_call(v);
+}
+
+void api_add_value(const struct api_request *r)
+{
+	struct record_call *v = new_record_call(r);
+
+	if (v == NULL)
+		return;
+	http_call_move_body(r->call, &v->value);
+	v->client.request.record.kind = CHORD_VALUE;
+	v->client.request.record.id = chord_id_of_value(buf_span(&v->value));
+	start_record_call(r, v);
+}

@@ -1,0 +1,584 @@
+#include "node/replicator.h"
+
+#include <string.h>
+
+#include "base/container_of.h"
+#include "chordd/address.h"
+#include "chordd/replica/holders.h"
+#include "node/node.h"
+
+/* A short delay that lets a burst of changes be handled together. */
+#define DEBOUNCE_NS UINT64_C(20000000)
+#define RETRY_NS    UINT64_C(200000000) /* Delay before retrying after a failure. */
+
+static void schedule_replicator(struct replicator *k, uint64_t ns)
+{
+	alarms_set(&k->node->alarms, &k->alarm, alarms_now() + ns);
+}
+
+bool replicator_owned_arc(const struct replicator *k, struct chord_arc *ret)
+{
+	struct chord_view v;
+
+	ring_get_view(&k->node->ring, &v);
+	if (v.state != CHORD_MEMBER || (v.pred == NULL && v.successor_count > 0))
+		return false;
+	ret->from = v.pred != NULL ? v.pred->id : v.me->id;
+	ret->to = v.me->id;
+	return true;
+}
+
+bool replicator_key_is_settled(const struct replicator *k, const struct chord_id *key)
+{
+	const struct chord_arc settled = {k->settled_from, k->node->cfg.self.id};
+
+	return k->settled && chord_arc_contains(&settled, key);
+}
+
+bool replicator_key_may_be_lost(const struct replicator *k, const struct chord_id *key)
+{
+	return k->settled && !replicator_key_is_settled(k, key) &&
+	       !chord_notes_contain_key(&k->complete_arcs, key, 0);
+}
+
+bool replicator_arc_is_settled(const struct replicator *k, const struct chord_arc *arc)
+{
+	const struct chord_id *me = &k->node->cfg.self.id;
+
+	return k->settled && k->node->restart.missing.count == 0 && chord_id_equal(&arc->to, me) &&
+	       (chord_id_equal(&arc->from, &k->settled_from) ||
+	        chord_between(&k->settled_from, &arc->from, me));
+}
+
+bool replicator_is_settled(const struct replicator *k)
+{
+	struct chord_arc own;
+
+	return k->settled && replicator_owned_arc(k, &own) &&
+	       chord_id_equal(&own.from, &k->settled_from);
+}
+
+bool replicator_is_fully_copied(const struct replicator *k)
+{
+	bool all = replicator_is_settled(k) && k->holders + 1 == k->node->cfg.replicas;
+
+	for (size_t i = 0; i < k->holders; i++)
+		all &= k->holder[i].compared;
+	return all;
+}
+
+/* ---- Copies held for other owners. */
+
+void replicator_record_claim(struct replicator *k, const struct chord_arc *arc,
+                             const struct chord_peer *owner)
+{
+	const struct chord_note note = {*arc, *owner, alarms_now()};
+
+	chord_notes_add(&k->claims, &note);
+}
+
+bool replicator_key_is_claimed(const struct replicator *k, const struct chord_id *key,
+                               uint64_t since_ns)
+{
+	return chord_notes_contain_key(&k->claims, key, since_ns);
+}
+
+void replicator_set_arc_complete(struct replicator *k, const struct chord_arc *arc, bool complete)
+{
+	const struct chord_note note = {.arc = *arc, .received_ns = alarms_now()};
+
+	if (complete)
+		chord_notes_add(&k->complete_arcs, &note);
+	else
+		chord_notes_remove(&k->complete_arcs, arc);
+}
+
+struct chord_id replicator_complete_from(const struct replicator *k, const struct chord_arc *arc)
+{
+	const struct chord_arc settled = {k->settled_from, k->node->cfg.self.id};
+
+	return chord_notes_covered_from(&k->complete_arcs, k->settled ? &settled : NULL, arc);
+}
+
+/* ---- Settling. */
+
+static void log_arc(const struct replicator *k, enum log_level level, const char *what,
+                    const struct chord_arc *arc)
+{
+	char from[CHORD_ID_TEXT + 1] = "";
+	char to[CHORD_ID_TEXT + 1] = "";
+
+	chord_id_print(from, &arc->from);
+	chord_id_print(to, &arc->to);
+	log_event(
+	    k->node->cfg.log, level, what,
+	    (const struct log_field[]){{.name = "from", .text = from}, {.name = "to", .text = to}},
+	    2);
+}
+
+/*
+ * Saves the list of lost arcs.  A failure is only logged: the list would be forgotten at the next
+ * restart, which is not a reason to exit now.
+ */
+static void save_losses(const struct replicator *k)
+{
+	struct err e;
+
+	if (dir_set_losses(k->node->cfg.dir, &k->losses, &e) < 0)
+		log_event(k->node->cfg.log, LOG_ERROR, "cannot save the list of lost arcs",
+		          (const struct log_field[]){{.name = "error", .text = e.msg}}, 1);
+}
+
+static void record_lost_arc(struct replicator *k, const struct chord_arc *arc)
+{
+	chord_losses_add(&k->losses, &(struct chord_loss){*arc, k->gained.to});
+	log_arc(k, LOG_ERROR, "all nodes that held the records of an arc failed at once", arc);
+	save_losses(k);
+}
+
+int replicator_forget_losses(struct replicator *k, struct err *e)
+{
+	struct chord_losses none = {.count = 0};
+
+	if (k->losses.count > 0 && dir_set_losses(k->node->cfg.dir, &none, e) < 0)
+		return -1;
+	k->losses = none;
+	restart_update(k->node, RESTART_FORGET);
+	return 0;
+}
+
+bool replicator_is_neighbour(const struct chord_view *v, const struct chord_id *id)
+{
+	bool found = v->pred != NULL && chord_id_equal(&v->pred->id, id);
+
+	for (size_t i = 0; !found && i < v->successor_count; i++)
+		found = chord_id_equal(&v->successors[i].id, id);
+	return found;
+}
+
+/*
+ * Withdraws the losses whose records are available again.  A node keeps its id together with its
+ * records, so that is the case when either the arc's former owner or our former predecessor, which
+ * held the last copy, is a neighbour again.
+ */
+static void withdraw_recovered_losses(struct replicator *k)
+{
+	struct chord_view v;
+	bool found = false;
+
+	ring_get_view(&k->node->ring, &v);
+	for (size_t i = k->losses.count; i-- > 0;) {
+		const struct chord_loss *loss = &k->losses.loss[i];
+
+		if (!replicator_is_neighbour(&v, &loss->owner) &&
+		    !replicator_is_neighbour(&v, &loss->arc.to))
+			continue;
+		log_arc(k, LOG_INFO, "the owner of an arc that seemed lost is reachable again",
+		        &loss->arc);
+		chord_losses_remove(&k->losses, i);
+		found = true;
+	}
+	if (found)
+		save_losses(k);
+}
+
+/* A node that joins in a lost arc would otherwise reply that the lost records do not exist. */
+static void send_losses_to_predecessor(struct replicator *k)
+{
+	struct chord_view v;
+
+	ring_get_view(&k->node->ring, &v);
+	for (size_t i = 0; v.pred != NULL && i < k->losses.count; i++) {
+		const struct chord_loss *loss = &k->losses.loss[i];
+		const struct chord_request a = {
+		    .type = CHORD_REQ_LOSS, .arc = loss->arc, .id = loss->owner};
+
+		if (chord_between(&loss->arc.from, &v.pred->id, &v.me->id))
+			ring_rpc_notify(k->node, v.pred, &a);
+	}
+}
+
+void replicator_inherit_loss(struct replicator *k, const struct chord_loss *loss)
+{
+	if (k->was_ever_settled || k->node->cfg.dir->found != HAS_NOTHING ||
+	    chord_losses_contain_key(&k->losses, &loss->arc.to))
+		return;
+	chord_losses_add(&k->losses, loss);
+	save_losses(k);
+	replicator_neighbours_changed(k);
+}
+
+static void finish_settling(struct replicator *k)
+{
+	/*
+	 * Report the part of the arc for which no node had a complete copy.  A node that has only
+	 * just joined cannot know whether anything is missing.
+	 */
+	if (k->settled && !chord_id_equal(&k->complete_from, &k->gained.from))
+		record_lost_arc(k, &(struct chord_arc){k->gained.from, k->complete_from});
+	k->settled = k->was_ever_settled = true;
+	k->settled_from = k->gained.from;
+	k->job = REPLICATOR_IDLE;
+	log_arc(k, LOG_INFO, "this node now has all records of its arc", &k->gained);
+	k->node->cfg.changed(k->node->cfg.ctx);
+}
+
+/*
+ * Fetches the gained arc from the next successor, or finishes settling after the last.  More
+ * distant successors usually have fewer of the records, but may have some that the others lack.
+ */
+static void settle_with_next_successor(struct replicator *k)
+{
+	struct chord_view v;
+
+	ring_get_view(&k->node->ring, &v);
+	if (k->step_changes != k->changes) {
+		/* The neighbours have changed, so settling starts over. */
+		k->job = REPLICATOR_IDLE;
+		schedule_replicator(k, 0);
+		return;
+	}
+	if (k->step == v.successor_count) {
+		finish_settling(k);
+		schedule_replicator(k, 0);
+		return;
+	}
+	compare_begin(&k->compare, &v.successors[k->step], &k->gained, COMPARE_FETCH);
+}
+
+static void start_settling(struct replicator *k, const struct chord_arc *own)
+{
+	k->job = REPLICATOR_SETTLING;
+	k->gained = *own;
+	if (k->settled)
+		k->gained.to = k->settled_from;
+	k->step = 0;
+	k->step_changes = k->changes;
+	k->complete_from = replicator_complete_from(k, &k->gained);
+	settle_with_next_successor(k);
+}
+
+/*
+ * Shrinks the settled arc to start at `from` after a new node has taken over its first part.  This
+ * node still has a complete copy of that part.
+ */
+static void shrink_settled_arc(struct replicator *k, const struct chord_id *from)
+{
+	const struct chord_arc part = {k->settled_from, *from};
+
+	if (!k->settled || chord_id_equal(from, &k->settled_from) ||
+	    !chord_between(&k->settled_from, from, &k->node->cfg.self.id))
+		return;
+	replicator_set_arc_complete(k, &part, true);
+	k->settled_from = *from;
+}
+
+/* ---- Copying. */
+
+static void update_holder_list(struct replicator *k, const struct chord_arc *own)
+{
+	struct chord_peer peers[CHORD_REPLICAS_MAX];
+	struct replicator_holder old[CHORD_REPLICAS_MAX];
+	bool same_arc = chord_id_equal(&k->holders_from, &own->from);
+	size_t olds = k->holders;
+	struct chord_view v;
+
+	ring_get_view(&k->node->ring, &v);
+	memcpy(old, k->holder, sizeof(old));
+	k->holders = chord_choose_holders(v.me, v.successors, v.successor_count,
+	                                  k->node->cfg.replicas - 1, peers);
+	k->holders_from = own->from;
+	for (size_t i = 0; i < k->holders; i++) {
+		k->holder[i] = (struct replicator_holder){.at = peers[i]};
+		for (size_t o = 0; o < olds && same_arc; o++)
+			if (chord_id_equal(&old[o].at.id, &peers[i].id)) {
+				k->holder[i].compared = old[o].compared;
+				k->holder[i].has_failed = old[o].has_failed;
+			}
+	}
+}
+
+/*
+ * Starts a comparison with the next holder whose copy is unverified.  Returns false if each holder
+ * has had its turn.
+ */
+static bool compare_with_next_holder(struct replicator *k, const struct chord_arc *own)
+{
+	k->step = 0;
+	while (k->step < k->holders &&
+	       (k->holder[k->step].compared || k->holder[k->step].has_failed))
+		k->step++;
+	if (k->step == k->holders)
+		return false;
+	k->job = REPLICATOR_COPYING;
+	k->step_changes = k->changes;
+	k->holder[k->step].missed = false;
+	compare_begin(&k->compare, &k->holder[k->step].at, own,
+	              COMPARE_FETCH | COMPARE_SEND | COMPARE_AS_OWNER);
+	return true;
+}
+
+/*
+ * Notifies a successor whether it has a complete copy of this node's arc.  If the successor takes
+ * over the arc later, it uses this to detect lost records.
+ */
+static void send_hold_notice(struct replicator *k, const struct chord_peer *to, bool complete)
+{
+	struct chord_request a = {.type = CHORD_REQ_HOLD, .complete = complete};
+
+	if (replicator_owned_arc(k, &a.arc))
+		ring_rpc_notify(k->node, to, &a);
+}
+
+static void notify_non_holders(struct replicator *k)
+{
+	struct chord_view v;
+
+	if (k->notified_changes == k->changes)
+		return;
+	k->notified_changes = k->changes;
+	ring_get_view(&k->node->ring, &v);
+	for (size_t i = 0, h = 0; i < v.successor_count; i++)
+		if (h < k->holders && chord_id_equal(&k->holder[h].at.id, &v.successors[i].id))
+			h++;
+		else
+			send_hold_notice(k, &v.successors[i], false);
+}
+
+void replicator_recheck_holder(struct replicator *k, const struct chord_peer *holder)
+{
+	for (size_t i = 0; i < k->holders; i++) {
+		struct replicator_holder *h = &k->holder[i];
+
+		if (holder != NULL && !chord_address_equal(&h->at, holder))
+			continue;
+		h->missed = true;
+		/*
+		 * Set the timer only the first time.  Resetting it each time would postpone the
+		 * comparison for as long as the holder keeps missing writes.
+		 */
+		if (h->compared && k->job == REPLICATOR_IDLE)
+			schedule_replicator(k, DEBOUNCE_NS);
+		h->compared = false;
+	}
+}
+
+/*
+ * Waits for the next periodic comparison, or starts it together with a handoff if it is due.  A
+ * holder with a full disk must not prevent that: the other holders would drop their unclaimed
+ * copies, and this node would never free space.
+ */
+static void schedule_periodic_comparison(struct replicator *k)
+{
+	uint64_t now = alarms_now();
+	bool must_retry = false;
+
+	for (size_t i = 0; i < k->holders; i++) {
+		must_retry |= k->holder[i].has_failed;
+		k->holder[i].has_failed = false;
+	}
+	if (!must_retry)
+		restart_update(k->node, RESTART_COPIED);
+	if (k->compared_ns == 0)
+		k->compared_ns = now;
+	if (now < k->compared_ns + k->node->cfg.compare_ns) {
+		schedule_replicator(k, must_retry ? 0
+		                                  : k->compared_ns + k->node->cfg.compare_ns - now);
+		return;
+	}
+	for (size_t i = 0; i < k->holders; i++)
+		k->holder[i].compared = false;
+	k->compared_ns = now;
+	record_handoff_start(&k->handoff);
+	schedule_replicator(k, 0);
+}
+
+/*
+ * A node with a full disk may be unable to settle for a long time.  It still has to claim its arc,
+ * so that the holders keep their copies, and to hand off records, so that it gains space.
+ */
+static void maintain_unsettled_arc(struct replicator *k)
+{
+	struct chord_request claim = {.type = CHORD_REQ_SUM, .sender_owns = true};
+
+	if (alarms_now() < k->compared_ns + k->node->cfg.compare_ns ||
+	    !replicator_owned_arc(k, &claim.arc))
+		return;
+	k->compared_ns = alarms_now();
+	update_holder_list(k, &claim.arc);
+	for (size_t i = 0; i < k->holders; i++)
+		ring_rpc_notify(k->node, &k->holder[i].at, &claim);
+	record_handoff_start(&k->handoff);
+}
+
+/* ---- Leaving. */
+
+/*
+ * Stores the next owner of this node's arc in ret[0], followed by the holders that this owner will
+ * choose.  Returns their number.
+ */
+static size_t choose_next_holders(const struct replicator *k,
+                                  struct chord_peer ret[CHORD_REPLICAS_MAX])
+{
+	struct chord_view v;
+
+	ring_get_view(&k->node->ring, &v);
+	if (v.state != CHORD_MEMBER || v.successor_count == 0)
+		return 0;
+	ret[0] = v.successors[0];
+	return 1 + chord_choose_holders(&ret[0], v.successors + 1, v.successor_count - 1,
+	                                k->node->cfg.replicas - 1, ret + 1);
+}
+
+static void hand_over_to_next_holder(struct replicator *k)
+{
+	struct chord_peer to[CHORD_REPLICAS_MAX + 1];
+	struct chord_arc own;
+
+	if (k->step >= choose_next_holders(k, to) || !replicator_owned_arc(k, &own)) {
+		k->left(k->ctx);
+		return;
+	}
+	compare_begin(&k->compare, &to[k->step], &own, COMPARE_SEND);
+}
+
+void replicator_leave(struct replicator *k, void (*left)(void *ctx), void *ctx)
+{
+	compare_cancel(&k->compare);
+	record_handoff_close(&k->handoff);
+	k->job = REPLICATOR_LEAVING;
+	k->left = left;
+	k->ctx = ctx;
+	k->step = 0;
+	schedule_replicator(k, 0);
+}
+
+/* ---- Scheduling. */
+
+static void on_comparison_done(struct compare *c, bool ok)
+{
+	struct replicator *k = &c->node->replicator;
+
+	switch (k->job) {
+	case REPLICATOR_SETTLING:
+		if (ok) {
+			struct chord_id own = chord_id_distance(&k->complete_from, &k->gained.to);
+			struct chord_id its = chord_id_distance(&c->complete_from, &k->gained.to);
+
+			if (chord_id_less(&own, &its))
+				k->complete_from = c->complete_from;
+			k->step++;
+			settle_with_next_successor(k);
+			return;
+		}
+		if (k->node->disk.is_full)
+			maintain_unsettled_arc(k);
+		break;
+	case REPLICATOR_COPYING:
+		if (k->step_changes != k->changes)
+			break;
+		ok &= !k->holder[k->step].missed;
+		k->holder[k->step].compared = ok;
+		k->holder[k->step].has_failed = !ok;
+		if (ok)
+			send_hold_notice(k, &k->holder[k->step].at, true);
+		break;
+	case REPLICATOR_LEAVING:
+		/* The recipient now has a complete copy, even if it was never a holder. */
+		if (ok)
+			send_hold_notice(k, &c->with, true);
+		k->step += ok;
+		schedule_replicator(k, ok ? 0 : RETRY_NS);
+		return;
+	case REPLICATOR_IDLE:
+		break;
+	}
+	k->job = REPLICATOR_IDLE;
+	schedule_replicator(k, ok ? 0 : RETRY_NS);
+}
+
+static void run_next_replicator_job(struct alarm *a)
+{
+	struct replicator *k = container_of(a, struct replicator, alarm);
+	struct chord_arc own;
+
+	if (k->compare.running)
+		return; /* The next job is scheduled when the running comparison ends. */
+	if (k->job == REPLICATOR_LEAVING) {
+		hand_over_to_next_holder(k);
+		return;
+	}
+	if (!replicator_owned_arc(k, &own)) {
+		if (ring_is_member(&k->node->ring))
+			schedule_replicator(k, RETRY_NS);
+		return;
+	}
+	shrink_settled_arc(k, &own.from);
+	if (!k->settled || !chord_id_equal(&k->settled_from, &own.from)) {
+		start_settling(k, &own);
+		return;
+	}
+	update_holder_list(k, &own);
+	notify_non_holders(k);
+	if (!compare_with_next_holder(k, &own))
+		schedule_periodic_comparison(k);
+}
+
+/*
+ * Marks the holders that are no longer successors as unverified.  Such a holder receives no writes
+ * while it is gone, and it may return with the same id before the replicator runs again.
+ */
+static void invalidate_departed_holders(struct replicator *k)
+{
+	struct chord_view v;
+
+	ring_get_view(&k->node->ring, &v);
+	for (size_t i = 0; i < k->holders; i++) {
+		bool is_there = false;
+
+		for (size_t n = 0; n < v.successor_count; n++)
+			is_there |= chord_id_equal(&v.successors[n].id, &k->holder[i].at.id) &&
+			            chord_address_equal(&v.successors[n], &k->holder[i].at);
+		k->holder[i].compared &= is_there;
+		k->holder[i].missed |= !is_there;
+	}
+}
+
+void replicator_neighbours_changed(struct replicator *k)
+{
+	k->changes++;
+	withdraw_recovered_losses(k);
+	send_losses_to_predecessor(k);
+	invalidate_departed_holders(k);
+	if (k->job != REPLICATOR_LEAVING)
+		schedule_replicator(k, DEBOUNCE_NS);
+}
+
+void replicator_invalidate(struct replicator *k)
+{
+	/* This node may have missed writes, so ask the owners to compare their arcs again. */
+	for (size_t i = 0; i < k->claims.count; i++)
+		ring_rpc_notify(k->node, &k->claims.note[i].owner,
+		                &(struct chord_request){.type = CHORD_REQ_RECHECK});
+	k->complete_arcs.count = 0;
+	k->settled = false;
+	k->holders = 0;
+	replicator_neighbours_changed(k);
+}
+
+void replicator_open(struct replicator *k, struct ring_node *n)
+{
+	k->node = n;
+	k->alarm.fire = run_next_replicator_job;
+	k->compare.node = n;
+	k->compare.done = on_comparison_done;
+	k->losses = n->cfg.dir->losses;
+	record_handoff_open(&k->handoff, n);
+}
+
+void replicator_close(struct replicator *k)
+{
+	compare_cancel(&k->compare);
+	record_handoff_close(&k->handoff);
+	alarms_clear(&k->node->alarms, &k->alarm);
+}

@@ -1,0 +1,76 @@
+#include "chordd/replica/losses.h"
+
+#include <errno.h>
+#include <string.h>
+
+static const char head[] = "chordd-lost 1\n";
+
+#define HEAD_LEN (sizeof(head) - 1)
+#define IDS      3
+#define LINE_LEN ((size_t)IDS * (CHORD_ID_TEXT + 1))
+
+void chord_losses_add(struct chord_losses *l, const struct chord_loss *loss)
+{
+	if (l->count == CHORD_LOSSES_MAX)
+		chord_losses_remove(l, 0);
+	l->loss[l->count++] = *loss;
+}
+
+void chord_losses_remove(struct chord_losses *l, size_t i)
+{
+	l->count--;
+	memmove(&l->loss[i], &l->loss[i + 1], (l->count - i) * sizeof(l->loss[0]));
+}
+
+bool chord_losses_contain_key(const struct chord_losses *l, const struct chord_id *key)
+{
+	for (size_t i = 0; i < l->count; i++)
+		if (chord_arc_contains(&l->loss[i].arc, key))
+			return true;
+	return false;
+}
+
+static void append_hex_id(struct buf *b, const struct chord_id *id, char end)
+{
+	char text[CHORD_ID_TEXT];
+
+	chord_id_print(text, id);
+	buf_add(b, text, sizeof(text));
+	buf_add_char(b, end);
+}
+
+void chord_losses_encode(struct buf *b, const struct chord_losses *l)
+{
+	buf_add(b, head, HEAD_LEN);
+	for (size_t i = 0; i < l->count; i++) {
+		append_hex_id(b, &l->loss[i].arc.from, ' ');
+		append_hex_id(b, &l->loss[i].arc.to, ' ');
+		append_hex_id(b, &l->loss[i].owner, '\n');
+	}
+}
+
+static int parse_loss_line(const char *p, struct chord_loss *ret)
+{
+	struct chord_id *const to[IDS] = {&ret->arc.from, &ret->arc.to, &ret->owner};
+
+	for (int i = 0; i < IDS; i++, p += CHORD_ID_TEXT + 1)
+		if (chord_id_parse((struct span){p, CHORD_ID_TEXT}, to[i]) < 0 ||
+		    p[CHORD_ID_TEXT] != (i == IDS - 1 ? '\n' : ' '))
+			return -1;
+	return 0;
+}
+
+int chord_losses_decode(struct chord_losses *ret, struct span text, struct err *e)
+{
+	const size_t count = text.len >= HEAD_LEN ? (text.len - HEAD_LEN) / LINE_LEN : 0;
+	bool is_good = count <= CHORD_LOSSES_MAX && text.len == HEAD_LEN + count * LINE_LEN &&
+	               memcmp(text.p, head, HEAD_LEN) == 0;
+
+	ret->count = 0;
+	for (size_t i = 0; i < count && is_good; i++)
+		is_good = parse_loss_line(text.p + HEAD_LEN + i * LINE_LEN, &ret->loss[i]) == 0;
+	if (!is_good)
+		return err_set(e, EBADMSG, "not a valid list of lost arcs (format version 1)");
+	ret->count = count;
+	return 0;
+}

@@ -1,0 +1,39 @@
+/*
+ * losses: the list of lost arcs, whose holders all failed at the same time, and its file format.
+ *
+ * Pure.  The file is text.  The first line is "chordd-lost 1".  Each further line has three ids in
+ * hex: the start of an arc, its end, and its owner.
+ */
+#ifndef SHOAL_CHORDD_REPLICA_LOSSES_H
+#define SHOAL_CHORDD_REPLICA_LOSSES_H
+
+#include <stddef.h>
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "chordd/store/index.h"
+
+#define CHORD_LOSSES_MAX 16
+
+struct chord_losses {
+	struct chord_loss {
+		struct chord_arc arc;
+		/* The predecessor that owned the arc and appeared to be dead. */
+		struct chord_id owner;
+	} loss[CHORD_LOSSES_MAX]; /* The lost arcs, oldest first. */
+	size_t count;
+};
+
+/* Appends a lost arc.  If the list is full, the oldest entry is dropped. */
+void chord_losses_add(struct chord_losses *l, const struct chord_loss *loss);
+void chord_losses_remove(struct chord_losses *l, size_t i);
+bool chord_losses_contain_key(const struct chord_losses *l, const struct chord_id *key);
+
+/*
+ * Convert the list to and from the text of its file.  Decoding returns -1 with EBADMSG for any text
+ * that chord_losses_encode() cannot have written.
+ */
+void chord_losses_encode(struct buf *b, const struct chord_losses *l);
+int chord_losses_decode(struct chord_losses *ret, struct span text, struct err *e);
+
+#endif
