@@ -25,6 +25,7 @@ mock_make() {
 	#!/bin/bash
 	echo "$* RETRY=$RETRY" >>build/calls
 	[[ $* != ${HANG-} ]] || { echo "${SAY-}"; echo $$ >build/pid; exec tail -f /dev/null; }
+	[[ $1 != check && $1 != check-servers ]] || echo 'skips: 3 needs a disk'
 	[[ $1 != check ]] || printf '%s\n' 'flaky: a.bats: a test' '2 passed, 0 failed'
 	[[ $* != ${FAIL-} ]]
 	END
@@ -34,12 +35,39 @@ mock_make() {
 affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 
 @test "a change selects the tests of its product, and shared code selects all tests" {
-	[ "$(affected cmd/raftctl/main.c)" = '^(cross/|docs/|raftd/|sim/|wrappers/)' ]
+	[ "$(affected cmd/raftctl/main.c)" = '^(cross/|docs/|raftd/|shoal/|sim/|wrappers/)' ]
 	[ "$(affected cmd/span/main.c)" = '^(cross/|docs/|tally/|wrappers/)' ]
 	[ "$(affected $'cmd/span/main.c\nlib/os/file.c')" = . ]
 	[[ dlock/dlock.bats =~ $(affected man/dlock.1) ]]
 	[[ ! dlock/dlock-kill.bats =~ $(affected man/dlock.1) ]]
 	[ -z "$(affected $'.ci/last-full\ntests/dlock/deleted.bats')" ]
+}
+
+@test "a change selects the tests of the products that depend on it" {
+	local path
+	[[ sagarun/sagarun.bats =~ $(affected lib/evlog/write/x.c) ]]
+	[[ vigil/vigil-run.bats =~ $(affected lib/evlog/write/x.c) ]]
+	[[ guard/bulkhead.bats =~ $(affected cmd/dlock/run.c) ]]
+	[[ ! evlog/evlog-read.bats =~ $(affected lib/sagarun/x.c) ]]
+	cd "$root"
+	for path in $(find cmd lib -name store_lease.c -o -name upgrade.c -o -name compact_pg.c \
+	    -o -name rate_postgres.c -o -name target_postgres.c); do
+		[[ $(affected "$path" --servers) == *postgres* ]]
+	done
+}
+
+@test "lint rejects folders that call each other, but accepts a table of functions" {
+	check_folders() {
+		for part in low high; do cc -c -o "build/lib/$part/x.o" "lib/$part/x.c"; done
+		B=build scripts/lint-folders lib/*/x.c
+	}
+	mkdir -p {.,build}/lib/{low,high}
+	echo 'void low(void); void high(void) { low(); }' >lib/high/x.c
+	echo 'void high(void); void (*const table[])(void) = {high}; void low(void) {}' >lib/low/x.c
+	check_folders
+	echo 'void upwards(void) { high(); }' >>lib/low/x.c
+	run -1 check_folders
+	[[ $output == *'lib/low/x.c: calls high() in lib/high'* ]]
 }
 
 @test "every folder of the source selects an existing suite" {
@@ -70,6 +98,7 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	commit
 	run -0 .ci/run
 	grep -qx 'check-all TEST=.*|dlock/|dlock/a.bats|.* RETRY=1' build/calls
+	[[ $output == *'==== skipped tests'*' 6  needs a disk'* ]]
 	[ "${lines[-2]}" = 'check:flaky: a.bats: a test' ]
 	[ "${lines[-1]}" = '2 passed, 0 failed, 0 skipped' ]
 }
