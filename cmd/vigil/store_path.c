@@ -10,10 +10,10 @@
 
 #include "base/hash.h"
 #include "base/url/url.h"
+#include "host_files.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/local_path.h"
-#include "setup/host_files.h"
 #include "tool/control_chars.h"
 #include "tool/store/location.h"
 #include "tool/warn_once.h"
@@ -24,6 +24,24 @@
 #define VARIABLE "VIGIL_STORE"
 
 /* ---- The path of the store. */
+
+const char *read_store_argument(struct opts *o)
+{
+	const char *store = NULL;
+
+	while (opts_next(o) != -1)
+		store = o->arg;
+	return store;
+}
+
+bool store_names_server(const char *given)
+{
+	const char *store = given != NULL ? given : tool_env(VARIABLE);
+
+	return store != NULL &&
+	       (strncasecmp(store, "http:", 5) == 0 || strncasecmp(store, "https:", 6) == 0 ||
+	        strncasecmp(store, "unix:", 5) == 0);
+}
 
 /*
  * Sets *path to the directory that a store name or URL refers to.  Returns false if the text does
@@ -367,21 +385,4 @@ enum run_checker store_checker_of_user(const char *root, uid_t uid)
 
 	buf_done(&path);
 	return checker;
-}
-
-const char *own_host_name(void)
-{
-	static char host[RECORD_HOST_MAX + 1];
-	const char *named = tool_env("VIGIL_HOST");
-	struct err ignored;
-
-	if (named != NULL) {
-		if (record_check_name("host", span_str(named), RECORD_HOST_MAX, &ignored) < 0)
-			tool_dief(TOOL_CONFIG, "VIGIL_HOST: %s", ignored.msg);
-		return named;
-	}
-	if (gethostname(host, sizeof(host) - 1) < 0 ||
-	    record_check_name("host", span_str(host), RECORD_HOST_MAX, &ignored) < 0)
-		return "localhost";
-	return host;
 }

@@ -1,4 +1,9 @@
-/* vigil: declarations that the verbs of vigil(1) share. */
+/*
+ * vigil: declarations that the verbs of vigil(1) share.
+ *
+ * Except for main.c, the files of this folder call no subfolder.  Each subfolder calls only those
+ * before it in this order: client, cron, notify, check, show, run, setup.
+ */
 #ifndef SHOAL_CMD_VIGIL_VIGIL_H
 #define SHOAL_CMD_VIGIL_VIGIL_H
 
@@ -34,6 +39,12 @@ enum {
 };
 
 /* ---- store_path.c: finding the store */
+
+/* Reads the options of a verb that has only -s.  Returns its argument, or NULL. */
+const char *read_store_argument(struct opts *o);
+
+/* Returns true if the argument of -s, or else VIGIL_STORE, is the URL of a server. */
+bool store_names_server(const char *given);
 
 /*
  * Opens our own run directory (vigil/run/run_file.h) for vigil run and the other verbs that only
@@ -93,8 +104,44 @@ int store_open_earlier_run_dir(const char *given);
 /* Returns a copy of the string, which the caller frees. */
 char *strdup_or_die(const char *s);
 
+/* ---- names.c: the host, user and job of a record */
+
 /* Returns this host's name: $VIGIL_HOST, or else the system's host name. */
 const char *own_host_name(void);
+
+/*
+ * Returns the name under which a user's jobs are recorded, which is the uid as text if the user has
+ * no valid name.  The result is valid until a call for another user.
+ */
+struct span user_name_of(uid_t uid);
+
+/*
+ * Makes a complete record from a run file.  Fills in the host and the user, and marks the run as
+ * lost if its wrapper has died.
+ */
+void complete_run_record(struct run_record *r, const struct run_found *found, int64_t now_ns);
+
+/*
+ * Returns true if the record belongs to a forgotten host name, and this host has adopted its job.
+ */
+bool is_adopted_record(const struct jobs *j, const struct run_record *r);
+
+/* Returns true if NAME, USER:NAME or HOST:USER:NAME refers to the job of the record. */
+bool job_names_match(const struct run_record *names, const char *operand);
+
+/* ---- print.c: output that several verbs share */
+
+struct table;
+/* Adds a text as the next cell, and frees the text. */
+void add_buf_cell(struct table *t, struct buf *text);
+
+/* Starts an empty table with the heading of vigil ls. */
+void add_job_heading(struct table *t, bool users);
+
+/* Adds a table cell with a time: the time of day if it is today, "yesterday", or the date. */
+void add_job_time_cell(struct table *t, int64_t wall_ns, int64_t now_ns);
+
+void print_run_output(const struct run_record *r, const struct output_format *format);
 
 /* ---- job.c: the operands NAME and EVERY, and their options */
 
@@ -112,9 +159,6 @@ struct job_args {
 	{                                                                             \
 		OPT_FAILS, "fails", "N", NULL, "alert only after N failures in a row" \
 	}
-
-/* Reads the options of a verb that has only -s.  Returns its argument, or NULL. */
-const char *read_store_argument(struct opts *o);
 
 /* Handles -s or one of JOB_OPTIONS, and ignores any other option. */
 void parse_job_option(struct job_args *w, const struct opts *o, int id);
@@ -172,8 +216,6 @@ int view_visit_run_files(const struct job_view *v, run_found_fn *fn, void *arg, 
  * matches, or with status 64 if several do.
  */
 const struct job_entry *view_find_job(const struct job_view *v, const char *operand);
-/* Returns true if such an operand refers to the host, user and job of the record. */
-bool job_names_match(const struct run_record *names, const char *operand);
 
 /*
  * view_each() calls fn for the records of a job, or of all jobs if `job` is NULL, newest first,
@@ -185,38 +227,13 @@ int view_each(struct job_view *v, const struct job_entry *job, job_record_fn *fn
 int view_run(struct job_view *v, const struct job_entry *job, bool is_failure, job_record_fn *fn,
              void *arg, struct err *e);
 
-/*
- * Returns the name under which a user's jobs are recorded, which is the uid as text if the user has
- * no valid name.  The result is valid until a call for another user.
- */
-struct span user_name_of(uid_t uid);
-
-/*
- * Makes a complete record from a run file.  Fills in the host and the user, and marks the run as
- * lost if its wrapper has died.
- */
-void complete_run_record(struct run_record *r, const struct run_found *found, int64_t now_ns);
-
-void print_run_output(const struct run_record *r, const struct output_format *format);
-
 /* ---- list.c */
 
-struct table;
-/* Adds a text as the next cell, and frees the text. */
-void add_buf_cell(struct table *t, struct buf *text);
-
-/* Starts an empty table with the heading of vigil ls. */
-void add_job_heading(struct table *t, bool users);
-
-/* Adds a table cell with a time: the time of day if it is today, "yesterday", or the date. */
-void add_job_time_cell(struct table *t, int64_t wall_ns, int64_t now_ns);
 /* Prints a line for each open problem that the job has listed. */
 void print_job_problems(const struct job_entry *job, const char *label, const char *separator);
 
 /* ---- remote.c: verbs whose store is a server */
 
-/* Returns true if the argument of -s, or else VIGIL_STORE, is the URL of a server. */
-bool store_names_server(const char *given);
 /* Sends the text of a run's file.  Exits if the settings for the server are invalid. */
 int post_run_to_server(const char *given, const char *id, struct span text, int64_t timeout_ns,
                        struct err *e);
@@ -245,13 +262,6 @@ struct job_target {
 
 /* Mutes the target on a server for `duration`, or forgets it if that is NULL.  Exits on failure. */
 void change_target_on_server(const char *given, struct job_target target, const char *duration);
-
-/* ---- adopt.c */
-
-/*
- * Returns true if the record belongs to a forgotten host name, and this host has adopted its job.
- */
-bool is_adopted_record(const struct jobs *j, const struct run_record *r);
 
 /* ---- check.c */
 

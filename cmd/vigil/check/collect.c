@@ -8,10 +8,10 @@
 
 #include "check/handover.h"
 #include "check/user_view.h"
+#include "host_files.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "schedule_zone.h"
-#include "setup/host_files.h"
 #include "vigil.h"
 
 struct done_file {

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "check/collect.h"
+#include "host_files.h"
 #include "os/clock.h"
-#include "setup/host_files.h"
 #include "tool/tool.h"
 #include "vigil/cron/shell_words.h"
 

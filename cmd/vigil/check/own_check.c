@@ -13,10 +13,10 @@
 
 #include "check/handover.h"
 #include "check/user_view.h"
+#include "host_files.h"
 #include "os/file.h"
 #include "os/untrusted.h"
 #include "schedule_zone.h"
-#include "setup/host_files.h"
 #include "vigil.h"
 
 #define WAIT_STEP_US 20000

@@ -37,15 +37,6 @@ static const struct daemon_kind vigil_server = {
     .api = &api,
 };
 
-bool store_names_server(const char *given)
-{
-	const char *store = given != NULL ? given : tool_env("VIGIL_STORE");
-
-	return store != NULL &&
-	       (strncasecmp(store, "http:", 5) == 0 || strncasecmp(store, "https:", 6) == 0 ||
-	        strncasecmp(store, "unix:", 5) == 0);
-}
-
 struct server_call {
 	struct daemon_client client;
 	struct remote_request request;

@@ -7,8 +7,8 @@
 
 #include "base/env_file.h"
 #include "base/url/url.h"
+#include "host_files.h"
 #include "os/file.h"
-#include "setup/host_files.h"
 
 #define VARIABLE     "VIGIL_STORE"
 #define SETTINGS_MAX 65536 /* Largest settings file, in bytes. */

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "cron/crontab_impl.h"
-#include "setup/host_files.h"
+#include "host_files.h"
 #include "tool/ci.h"
 #include "tool/helper.h"
 #include "tool/out.h"

@@ -18,15 +18,6 @@
 
 const struct opt job_options[] = {JOB_OPTIONS, {0}};
 
-const char *read_store_argument(struct opts *o)
-{
-	const char *store = NULL;
-
-	while (opts_next(o) != -1)
-		store = o->arg;
-	return store;
-}
-
 void parse_job_option(struct job_args *args, const struct opts *o, int id)
 {
 	if (id == 's')

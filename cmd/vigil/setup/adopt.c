@@ -15,24 +15,15 @@
 
 #include "check/handover.h"
 #include "check/user_view.h"
+#include "host_files.h"
 #include "os/file.h"
 #include "schedule_zone.h"
-#include "setup/host_files.h"
 #include "vigil.h"
 
 struct adoption {
 	struct collector c;
 	const char *old_host;
 };
-
-bool is_adopted_record(const struct jobs *j, const struct run_record *r)
-{
-	char host[RECORD_HOST_MAX + 1];
-
-	snprintf(host, sizeof(host), "%.*s", (int)r->host.len, r->host.p);
-	return r->job.len > 0 && jobs_host_named(j, host) == NULL &&
-	       jobs_find(j, span_str(own_host_name()), r->user, r->job) != NULL;
-}
 
 /*
  * Commits the added records.  Unlike in vigil check, a full disk is an error, because the copies

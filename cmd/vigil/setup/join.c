@@ -14,10 +14,10 @@
 #include "base/text_file.h"
 #include "base/url/url.h"
 #include "client/send.h"
+#include "host_files.h"
 #include "os/file.h"
 #include "os/keyfile.h"
 #include "os/secret.h"
-#include "setup/host_files.h"
 #include "vigil.h"
 
 #define SECRET_MAX 4096

@@ -13,8 +13,8 @@
 
 #include "base/hash.h"
 #include "base/text_file.h"
+#include "host_files.h"
 #include "os/file.h"
-#include "setup/host_files.h"
 #include "tool/out.h"
 #include "tool/settings.h"
 #include "vigil.h"

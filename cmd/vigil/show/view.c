@@ -2,11 +2,7 @@
  * view: the job table for verbs that only read, including the runs that no check has collected yet.
  */
 #include <errno.h>
-#include <pwd.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
 #include "check/user_view.h"
 #include "os/clock.h"
@@ -19,48 +15,6 @@
  * of its directory does so only if the server has evidently stopped.
  */
 #define SERVER_TABLE_AGE_MAX_NS (25 * (3600 * CLOCK_NS_PER_SEC))
-
-/* ---- Records from run files */
-
-struct span user_name_of(uid_t uid)
-{
-	static char name[RECORD_USER_MAX + 1];
-	static uid_t last;
-	const struct passwd *user;
-	struct err ignored;
-
-	if (name[0] != '\0' && uid == last)
-		return span_str(name);
-	last = uid;
-	user = getpwuid(uid);
-	snprintf(name, sizeof(name), "%s", user != NULL ? user->pw_name : "");
-	if (record_check_name("user", span_str(name), RECORD_USER_MAX, &ignored) < 0)
-		snprintf(name, sizeof(name), "%ju", (uintmax_t)uid);
-	return span_str(name);
-}
-
-void complete_run_record(struct run_record *r, const struct run_found *found, int64_t now_ns)
-{
-	*r = found->record;
-	/*
-	 * Only our own files and those of the store's owner may name another host, to mute or
-	 * forget the jobs of an earlier host name.
-	 */
-	if ((found->uid != geteuid() && !found->may_name_user) || r->host.len == 0)
-		r->host = span_str(own_host_name());
-	/* The collector rejects a mute of the host that has a user. */
-	if (r->job.len == 0 && (found->uid == 0 || found->uid == geteuid() || found->may_name_user))
-		r->user = (struct span){0};
-	else if ((found->uid != 0 && !found->may_name_user) || r->user.len == 0)
-		r->user = user_name_of(found->uid);
-	if (r->kind != RECORD_BEGAN || found->is_locked || r->is_open)
-		return;
-	r->kind = RECORD_ENDED;
-	r->end = RUN_LOST;
-	r->end_ns = now_ns;
-}
-
-/* ---- The view. */
 
 static int apply_run_file_to_view(const struct run_found *found, void *arg, struct err *e)
 {
@@ -171,24 +125,6 @@ int view_run(struct job_view *v, const struct job_entry *job, bool is_failure, j
 	return job_store_visit_run(&v->store, job, job->last, fn, arg, e);
 }
 
-bool job_names_match(const struct run_record *names, const char *operand)
-{
-	const struct span parts[] = {names->job, names->user, names->host};
-	size_t len = strlen(operand);
-
-	for (int i = 0; i < 3; i++) {
-		if (len < parts[i].len ||
-		    !span_is((struct span){operand + len - parts[i].len, parts[i].len}, parts[i]))
-			return false;
-		len -= parts[i].len;
-		if (len == 0)
-			return true;
-		if (operand[--len] != ':')
-			return false;
-	}
-	return false;
-}
-
 const struct job_entry *view_find_job(const struct job_view *v, const char *operand)
 {
 	const struct job_entry *found = NULL;
@@ -207,16 +143,4 @@ const struct job_entry *view_find_job(const struct job_view *v, const char *oper
 	if (found == NULL)
 		tool_dief(TOOL_NO, "there is no job '%s'", operand);
 	return found;
-}
-
-/* ---- Output. */
-
-void print_run_output(const struct run_record *r, const struct output_format *format)
-{
-	struct buf text = {0};
-
-	(void)output_text_put_json(&text, r->output, format);
-	if (!text.failed)
-		tool_write(text.data, text.len);
-	buf_done(&text);
 }

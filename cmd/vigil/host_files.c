@@ -1,4 +1,4 @@
-#include "setup/host_files.h"
+#include "host_files.h"
 
 #include <errno.h>
 #include <fcntl.h>
