@@ -15,8 +15,8 @@
 
 #include "base/hash.h"
 #include "evlog/admin/admin.h"
+#include "evlog/segment/stray.h"
 #include "evlog/store/store_impl.h"
-#include "evlog/store/stray.h"
 #include "evlog/write/append.h"
 #include "os/untrusted.h"
 

@@ -13,9 +13,9 @@
 #include "evlog/event/event.h"
 #include "evlog/event/same.h"
 #include "evlog/read/scan_impl.h"
+#include "evlog/segment/stray.h"
 #include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
-#include "evlog/store/stray.h"
 #include "os/untrusted.h"
 
 #define CLOCK_AHEAD_NS   (60 * (uint64_t)TEXT_NS_PER_S)

@@ -12,10 +12,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "evlog/index/prune.h"
+#include "evlog/segment/stray.h"
 #include "evlog/shrink/compact_impl.h"
 #include "evlog/shrink/parked.h"
-#include "evlog/store/stray.h"
+#include "evlog/store/prune.h"
 
 #define TEMP_SUFFIX ".new"
 #define WRITE_MIN   (1u << 20) /* The output buffer is written once it holds this many bytes. */

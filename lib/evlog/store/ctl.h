@@ -11,6 +11,8 @@
 
 #include <stdint.h>
 
+#include "os/futex.h"
+
 #define CTL_NAME    "ctl"
 #define CTL_MAGIC   "evlctl1"
 #define CTL_SIZE    4096
@@ -89,6 +91,12 @@ static inline uint32_t ctl_get32(const uint32_t *field)
 static inline void ctl_set32(uint32_t *field, uint32_t v)
 {
 	__atomic_store_n(field, v, __ATOMIC_RELEASE);
+}
+
+static inline void ctl_wake_waiters(struct ctl *c)
+{
+	__atomic_add_fetch(&c->gen, 1, __ATOMIC_ACQ_REL);
+	(void)futex_wake_all(&c->gen);
 }
 
 #endif

@@ -38,9 +38,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "evlog/segment/stray.h"
+#include "evlog/segment/walk_impl.h"
 #include "evlog/store/store_impl.h"
-#include "evlog/store/stray.h"
-#include "evlog/store/walk_impl.h"
 #include "os/untrusted.h"
 
 #define INDEX_BUILD_TRIES 64
@@ -293,7 +293,7 @@ static int truncate_and_sync(struct evlog *s, struct walk *w, int fd, struct err
 		return -1;
 	if (w->poison == 0 && s->io->fdatasync(fd) < 0) {
 		err_set(e, EVLOG_POISONED, "sync of the log: %s", strerror(errno));
-		sync_poison(s, errno);
+		store_poison(s, errno);
 		return -1;
 	}
 	if (!w->sealed)

@@ -292,6 +292,23 @@ void store_unlock(struct evlog *s)
 }
 
 /*
+ * Marks the store as poisoned, in the control page and in a file that survives a reboot.  A failed
+ * sync is final: the kernel marks the unwritten pages clean, so a later sync would succeed without
+ * writing them.
+ */
+void store_poison(struct evlog *s, int code)
+{
+	char text[160];
+	struct err ignored;
+	int n = snprintf(text, sizeof(text), "%d %s\ndurable %llu\n", code, strerror(code),
+	                 (unsigned long long)ctl_get(&s->ctl->durable));
+
+	ctl_set32(&s->ctl->poison, (uint32_t)code);
+	(void)file_replace(s->io, s->dir, POISON_NAME, text, (size_t)n, s->mode, &ignored);
+	ctl_wake_waiters(s->ctl);
+}
+
+/*
  * Maps the shared control page.  Returns 1 on success, 0 if it is missing or unusable for this
  * process, or -1 on error.
  */

@@ -21,12 +21,12 @@
 #ifndef SHOAL_EVLOG_STORE_STORE_IMPL_H
 #define SHOAL_EVLOG_STORE_STORE_IMPL_H
 
-#include "evlog/index/active.h"
-#include "evlog/index/run.h"
 #include "evlog/read/read.h"
 #include "evlog/read/retain.h"
+#include "evlog/store/active.h"
 #include "evlog/store/ctl.h"
 #include "evlog/store/dir_backend.h"
+#include "evlog/store/run.h"
 #include "evlog/store/store.h"
 
 /*
@@ -249,6 +249,8 @@ int store_open_log(struct evlog *s, uint64_t base, struct err *e);
 void store_note(struct evlog *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Records the inode and mtime of the active segment in the control page. */
 int store_record_log_stat(struct evlog *s, struct err *e);
+/* Records that a sync failed with the errno value `code`, which stops writers until a repair. */
+void store_poison(struct evlog *s, int code);
 
 /* Returns the index key of a stream, or of an event id in that stream (index_key.c). */
 uint64_t index_key(const struct evlog *s, struct span a, struct span b, uint32_t n);
@@ -491,11 +493,5 @@ void compact_unlock(struct evlog *s);
 
 /* Seals the active segment and starts a new one.  The caller holds the writer lock (roll.c). */
 int store_roll(struct evlog *s, struct err *e);
-
-/*
- * Records that a sync failed with the errno value `code`, which stops all writers until a repair
- * (sync.c).
- */
-void sync_poison(struct evlog *s, int code);
 
 #endif

@@ -154,7 +154,7 @@ static int append_frames(struct evlog *s, const char *lines, size_t bytes, struc
 	if (s->io->ftruncate(s->log_fd, (off_t)c->size) < 0)
 		return -1;
 	if (s->io->fdatasync(s->log_fd) < 0) {
-		sync_poison(s, errno);
+		store_poison(s, errno);
 	} else if (store_record_log_stat(s, &ignored) == 0) {
 		ctl_set(&c->allocated, c->size);
 		ctl_set32(&c->dirty, CTL_CLEAN);

@@ -35,7 +35,7 @@ static int write_seal(struct evlog *s, struct err *e)
 		        "sync of a full segment: %s: writes are refused; check the disk, then run "
 		        "'evlog repair'",
 		        strerror(errno));
-		sync_poison(s, errno);
+		store_poison(s, errno);
 		return -1;
 	}
 	return 0;

@@ -22,7 +22,6 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -35,12 +34,6 @@
 /* Number of such intervals without progress after which a waiter tries the next fallback lock. */
 #define LEADER_WAITS    100
 
-static void wake_sync_waiters(struct ctl *c)
-{
-	__atomic_add_fetch(&c->gen, 1, __ATOMIC_ACQ_REL);
-	(void)futex_wake_all(&c->gen);
-}
-
 static int poisoned_error(const struct ctl *c, struct err *e)
 {
 	return err_set(
@@ -48,23 +41,6 @@ static int poisoned_error(const struct ctl *c, struct err *e)
 	    "a sync failed earlier (%s): events written since then are not acknowledged, and "
 	    "writes are refused; check the disk, then run 'evlog repair'",
 	    strerror((int)ctl_get32(&c->poison)));
-}
-
-/*
- * Marks the store as poisoned, in the control page and in a file that survives a reboot.  A failed
- * sync is final: the kernel marks the unwritten pages clean, so a later sync would succeed without
- * writing them.
- */
-void sync_poison(struct evlog *s, int code)
-{
-	char text[160];
-	struct err ignored;
-	int n = snprintf(text, sizeof(text), "%d %s\ndurable %llu\n", code, strerror(code),
-	                 (unsigned long long)ctl_get(&s->ctl->durable));
-
-	ctl_set32(&s->ctl->poison, (uint32_t)code);
-	(void)file_replace(s->io, s->dir, POISON_NAME, text, (size_t)n, s->mode, &ignored);
-	wake_sync_waiters(s->ctl);
 }
 
 /*
@@ -87,7 +63,7 @@ static int sync_written(struct evlog *s, struct err *e)
 		        "sync of the log: %s: the events are not acknowledged, and writes are "
 		        "refused; check the disk, then run 'evlog repair'",
 		        strerror(errno));
-		sync_poison(s, errno);
+		store_poison(s, errno);
 		return -1;
 	}
 	__atomic_add_fetch(&c->syncs, 1, __ATOMIC_RELAXED);
@@ -141,7 +117,7 @@ static int sync_up_to(struct evlog *s, uint64_t sequence, struct err *e)
 				r = ctl_get32(&c->poison) != 0 ? poisoned_error(c, e)
 				                               : sync_written(s, e);
 			file_unlock(s->lock, lock);
-			wake_sync_waiters(c);
+			ctl_wake_waiters(c);
 			if (r < 0)
 				return -1;
 		} else if (ctl_get(&c->durable) < sequence) {

@@ -1,6 +1,6 @@
 #include "evlog_slots.h"
 
-#include "evlog/index/active.h"
+#include "evlog/store/active.h"
 
 int slots_compare(const void *x, const void *y)
 {

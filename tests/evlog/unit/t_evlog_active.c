@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-#include "evlog/index/active.h"
+#include "evlog/store/active.h"
 #include "evlog_slots.h"
 #include "seeded.h"
 #include "tmp_dir.h"

@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "evlog/index/run.h"
+#include "evlog/store/run.h"
 #include "evlog_slots.h"
 #include "fault_io.h"
 #include "seeded.h"

@@ -5,8 +5,8 @@
  * report damage.  The runs of heads are therefore deleted before a segment loses a head, and are
  * written again afterwards.  After a crash in between, they are rebuilt from the log.
  */
-#ifndef SHOAL_EVLOG_INDEX_PRUNE_H
-#define SHOAL_EVLOG_INDEX_PRUNE_H
+#ifndef SHOAL_EVLOG_STORE_PRUNE_H
+#define SHOAL_EVLOG_STORE_PRUNE_H
 
 #include "evlog/store/store.h"
 

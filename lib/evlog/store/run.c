@@ -1,4 +1,4 @@
-#include "evlog/index/run.h"
+#include "evlog/store/run.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "evlog/index/index_impl.h"
+#include "evlog/store/index_impl.h"
 #include "os/untrusted.h"
 
 /* Attempts to load the runs.  Another process may delete a run just before we open it. */

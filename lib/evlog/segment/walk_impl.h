@@ -2,8 +2,8 @@
  * walk_impl: the pass over the active segment that recover.c uses to tell a torn tail from damage,
  * based on the log alone.
  */
-#ifndef SHOAL_EVLOG_STORE_WALK_IMPL_H
-#define SHOAL_EVLOG_STORE_WALK_IMPL_H
+#ifndef SHOAL_EVLOG_SEGMENT_WALK_IMPL_H
+#define SHOAL_EVLOG_SEGMENT_WALK_IMPL_H
 
 #include "evlog/store/store_impl.h"
 

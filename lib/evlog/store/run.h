@@ -11,8 +11,8 @@
  * `heads` maps a stream to its newest event; of equal keys, the newer entry wins.  The family `ids`
  * maps an event id to its event; equal keys are all kept, and are told apart by reading the log.
  */
-#ifndef SHOAL_EVLOG_INDEX_RUN_H
-#define SHOAL_EVLOG_INDEX_RUN_H
+#ifndef SHOAL_EVLOG_STORE_RUN_H
+#define SHOAL_EVLOG_STORE_RUN_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -20,7 +20,7 @@
 #include <sys/types.h>
 
 #include "base/err.h"
-#include "evlog/index/active.h"
+#include "evlog/store/active.h"
 #include "os/file.h"
 
 #define RUN_BLOCK    4096u

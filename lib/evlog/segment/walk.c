@@ -8,7 +8,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "evlog/store/walk_impl.h"
+#include "evlog/segment/walk_impl.h"
 
 #define SECTOR     512u
 /* How often a process without the writer lock repeats the walk if the file keeps changing. */

@@ -1,4 +1,4 @@
-#include "evlog/index/active.h"
+#include "evlog/store/active.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "evlog/index/index_impl.h"
+#include "evlog/store/index_impl.h"
 
 static void index_event_id(const struct evlog *s, struct active *a, const struct frame *f)
 {

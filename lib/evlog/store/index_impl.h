@@ -2,8 +2,8 @@
  * index_impl: the functions shared by index.c (loads and searches runs), fill.c (rebuilds runs) and
  * maintain.c (merges runs).
  */
-#ifndef SHOAL_EVLOG_INDEX_INDEX_IMPL_H
-#define SHOAL_EVLOG_INDEX_INDEX_IMPL_H
+#ifndef SHOAL_EVLOG_STORE_INDEX_IMPL_H
+#define SHOAL_EVLOG_STORE_INDEX_IMPL_H
 
 #include "evlog/store/store_impl.h"
 

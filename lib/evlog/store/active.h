@@ -12,8 +12,8 @@
  * To grow, a larger file is renamed over the old one, and ctl.active_gen makes the other processes
  * map it again.
  */
-#ifndef SHOAL_EVLOG_INDEX_ACTIVE_H
-#define SHOAL_EVLOG_INDEX_ACTIVE_H
+#ifndef SHOAL_EVLOG_STORE_ACTIVE_H
+#define SHOAL_EVLOG_STORE_ACTIVE_H
 
 #include <stdbool.h>
 #include <stddef.h>

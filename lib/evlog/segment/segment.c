@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "evlog/segment/stray.h"
 #include "evlog/store/store_impl.h"
-#include "evlog/store/stray.h"
 #include "os/untrusted.h"
 
 /* The active segment is copied into memory after this many streams have been requested. */

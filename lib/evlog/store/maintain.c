@@ -4,7 +4,7 @@
  */
 #include <errno.h>
 
-#include "evlog/index/index_impl.h"
+#include "evlog/store/index_impl.h"
 #include "evlog/write/append.h"
 
 /* A merge starts when this many adjacent runs are in the same size class or a smaller one. */

@@ -1,8 +1,8 @@
-#include "evlog/index/prune.h"
+#include "evlog/store/prune.h"
 
 #include <errno.h>
 
-#include "evlog/index/index_impl.h"
+#include "evlog/store/index_impl.h"
 
 /* A run of ids is rewritten only if that drops one in this many entries. */
 #define USELESS_IDS_SHARE 8

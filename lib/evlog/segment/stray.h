@@ -1,6 +1,6 @@
 /* stray: finds files in 'log' that have the name of a segment but are not part of the log. */
-#ifndef SHOAL_EVLOG_STORE_STRAY_H
-#define SHOAL_EVLOG_STORE_STRAY_H
+#ifndef SHOAL_EVLOG_SEGMENT_STRAY_H
+#define SHOAL_EVLOG_SEGMENT_STRAY_H
 
 #include "evlog/store/store_impl.h"
 

@@ -4,9 +4,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "evlog/segment/stray.h"
 #include "evlog/store/low_memory.h"
 #include "evlog/store/store_impl.h"
-#include "evlog/store/stray.h"
 #include "os/limit.h"
 #include "os/untrusted.h"
 

@@ -7,7 +7,7 @@
  * After an incomplete write, a stray file can therefore pass for a destroyed segment.  Repair then
  * keeps all events, but writes stubs up to the sequence in the file's name.
  */
-#include "evlog/store/stray.h"
+#include "evlog/segment/stray.h"
 
 #include <fcntl.h>
 #include <stdio.h>
