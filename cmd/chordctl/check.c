@@ -11,7 +11,7 @@
 #include "chordd/replica/request.h"
 #include "net/client/httpc_dial.h"
 #include "os/wait.h"
-#include "tool/finding.h"
+#include "tool/report/finding.h"
 
 #define SUCCESSORS      8 /* Length of a node's successor list in a ring that has enough nodes. */
 #define POLL_NS         (200 * CLOCK_NS_PER_MS)

@@ -6,7 +6,7 @@
 #include "chordctl.h"
 #include "os/wait.h"
 #include "tool/control_chars.h"
-#include "tool/json_row.h"
+#include "tool/report/json_row.h"
 
 const struct opt ring_options[] = {
     {'o', "output", "FORMAT", "text dot json", "text, dot (for Graphviz) or json"},

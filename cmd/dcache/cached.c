@@ -7,7 +7,7 @@
 #include "os/clock.h"
 #include "os/fast_hash.h"
 #include "os/rand.h"
-#include "tool/due_env.h"
+#include "tool/wrap/due_env.h"
 
 /* Minimum time to keep a result or note, so that waiting processes can read it. */
 #define KEEP_NS (60 * CLOCK_NS_PER_SEC)

@@ -11,9 +11,9 @@
 #include "os/proc/proc_descendants.h"
 #include "os/rand.h"
 #include "os/wait.h"
-#include "tool/due_env.h"
 #include "tool/exit_status.h"
 #include "tool/tool.h"
+#include "tool/wrap/due_env.h"
 
 /* Time for which a renewal of the lease may delay the command's output. */
 #define RENEW_NS     (100 * CLOCK_NS_PER_MS)

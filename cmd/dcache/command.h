@@ -4,7 +4,7 @@
 
 #include "dcache/store.h"
 #include "inputs.h"
-#include "tool/wrapped.h"
+#include "tool/wrap/wrapped.h"
 
 struct command_spec {
 	char **argv;

@@ -4,7 +4,7 @@
 
 #include "dcache/store.h"
 #include "tool/opt.h"
-#include "tool/status.h"
+#include "tool/report/status.h"
 
 /* Time that the store may use before a command runs without it. */
 #define BUDGET_NS        (300 * INT64_C(1000000))

@@ -10,7 +10,7 @@
 #include "dcache/pipe_line.h"
 #include "os/clock.h"
 #include "tool/out.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 
 #define COLUMN_KEY_MAX 32
 #define CHUNK          65536

@@ -7,7 +7,7 @@
 #include "dcache/pipe_line.h"
 #include "os/clock.h"
 #include "tool/out.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 
 #define BATCH_SIZE 256
 

@@ -8,7 +8,7 @@
 #include "base/le_buf.h"
 #include "cached.h"
 #include "os/clock.h"
-#include "tool/job_notice.h"
+#include "tool/wrap/job_notice.h"
 
 #define QUOTED_LINE_MAX 1000
 #define RECORD_KIND     "refresh"

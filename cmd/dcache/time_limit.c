@@ -9,7 +9,7 @@
 #include "base/deadline.h"
 #include "dcache.h"
 #include "os/clock.h"
-#include "tool/due_env.h"
+#include "tool/wrap/due_env.h"
 
 /*
  * Time allowed after the deadline for work that needs no waiting, such as printing a cached result.

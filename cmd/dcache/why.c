@@ -8,7 +8,7 @@
 #include "cached.h"
 #include "os/clock.h"
 #include "tool/out.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 
 enum { OPT_JSON = OPT_CACHE_KEY_END, OPT_TAG, OPT_ALL };
 

@@ -13,7 +13,7 @@
 #include "dlock.h"
 #include "os/clock.h"
 #include "os/wait.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 
 #define TEXT_MAX 256 /* Maximum number of bytes that are recorded of a user name or host name. */
 

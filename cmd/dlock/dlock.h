@@ -14,11 +14,11 @@
 #include "dlock/once.h"
 #include "dlock/store_retry.h"
 #include "os/proc/proc.h"
-#include "tool/job_notice.h"
 #include "tool/opt.h"
-#include "tool/status.h"
+#include "tool/report/status.h"
+#include "tool/report/table.h"
 #include "tool/store/location.h"
-#include "tool/table.h"
+#include "tool/wrap/job_notice.h"
 
 #define CONFLICT_STATUS TOOL_TEMPFAIL
 /* Maximum length of a host name in bytes.  A longer name is truncated. */

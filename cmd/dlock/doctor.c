@@ -36,7 +36,7 @@ struct doctor {
 
 /*
  * The result of one check.  Only BAD results have an id, which stays the same for as long as the
- * problem lasts (tool/finding.h).
+ * problem lasts (tool/report/finding.h).
  */
 struct check_outcome {
 	enum finding_state state;

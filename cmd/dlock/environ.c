@@ -7,8 +7,8 @@
 
 #include "dlock.h"
 #include "os/clock.h"
-#include "tool/due_env.h"
 #include "tool/out.h"
+#include "tool/wrap/due_env.h"
 
 #define VARIABLES 10
 

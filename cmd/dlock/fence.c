@@ -14,7 +14,7 @@
 #include "dlock.h"
 #include "os/proc/lock_holder.h"
 #include "tool/control_chars.h"
-#include "tool/wrapped.h"
+#include "tool/wrap/wrapped.h"
 
 /* ---- Symbolic links to all fence files of the host, so that backups find them */
 

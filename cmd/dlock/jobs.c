@@ -10,7 +10,7 @@
 #include "os/clock.h"
 #include "os/wait.h"
 #include "tool/progress.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 
 /* Length of a timestamp such as 2026-12-18T05:31:18.123456Z up to its whole seconds. */
 #define SECONDS_LEN 19

@@ -6,7 +6,7 @@
  * The foreground process only waits for the result, while a background process acquires and keeps
  * the lock.  eval continues even if the command in $( ) fails or is killed, and the script must
  * never run without its lock.  The printed code therefore exits the script unless it is complete
- * (tool/eval.h).
+ * (tool/report/eval.h).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -23,8 +23,8 @@
 #include "os/proc/proc_shell.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
-#include "tool/eval.h"
 #include "tool/out.h"
+#include "tool/report/eval.h"
 
 #define COMMAND_LINE_MAX ((size_t)1 << 22)
 /* Maximum number of the script's arguments that are used to describe the holder. */

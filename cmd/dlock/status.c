@@ -15,7 +15,7 @@
 #include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/progress.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 
 /* Length of a timestamp such as 2026-12-18T05:31:18.123456Z up to its whole seconds. */
 #define SECONDS_LEN 19

@@ -5,7 +5,7 @@
 #include "dlock.h"
 #include "os/wait.h"
 #include "tool/progress.h"
-#include "tool/store/store_variable.h"
+#include "tool/store_variable.h"
 
 static const struct opt common_options[] = {
     {VERB_STORE, "store", "URL", "dir", "where locks are kept"},

@@ -16,7 +16,7 @@
 #include "os/clock.h"
 #include "os/wait.h"
 #include "tool/out.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 
 #define INOTIFY_BUF_SIZE 4096
 #define SERVER_POLL_NS   CLOCK_NS_PER_SEC

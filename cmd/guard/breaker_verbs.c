@@ -3,8 +3,8 @@
 
 #include "base/deadline.h"
 #include "breaker.h"
-#include "tool/metrics.h"
 #include "tool/out.h"
+#include "tool/report/metrics.h"
 
 enum { OPT_JSON = BREAKER_OPTIONS, OPT_ALL, OPT_METRICS, OPT_NO_SCAN };
 

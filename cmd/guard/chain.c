@@ -9,9 +9,9 @@
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"
-#include "tool/due_env.h"
 #include "tool/trace/new_span.h"
-#include "tool/wrapped.h"
+#include "tool/wrap/due_env.h"
+#include "tool/wrap/wrapped.h"
 
 struct chain *current_chain(void)
 {

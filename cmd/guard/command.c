@@ -8,9 +8,9 @@
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "tool/ci.h"
-#include "tool/due_env.h"
 #include "tool/out.h"
-#include "tool/wrapped.h"
+#include "tool/wrap/due_env.h"
+#include "tool/wrap/wrapped.h"
 
 #define VARIABLES 6
 

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "guard.h"
 #include "os/clock.h"
-#include "tool/due_env.h"
+#include "tool/wrap/due_env.h"
 
 enum {
 	OPT_KEEP_DAEMONS = OPT_LONG,

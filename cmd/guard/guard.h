@@ -18,11 +18,11 @@
 #include "base/id.h"
 #include "guard/rate_store.h"
 #include "os/proc/command.h"
-#include "tool/job_notice.h"
-#include "tool/metrics.h"
 #include "tool/opt.h"
-#include "tool/status.h"
+#include "tool/report/metrics.h"
+#include "tool/report/status.h"
 #include "tool/store/state_store.h"
+#include "tool/wrap/job_notice.h"
 
 #define KILL_AFTER_NS (COMMAND_KILL_AFTER_MS * INT64_C(1000000))
 

@@ -8,7 +8,7 @@
 #include "os/clock.h"
 #include "os/wait.h"
 #include "streams.h"
-#include "tool/wrapped.h"
+#include "tool/wrap/wrapped.h"
 
 #define CHUNK 65536
 

@@ -19,7 +19,7 @@
 #include "guard/rate_store.h"
 #include "os/clock.h"
 #include "os/wait.h"
-#include "tool/due_env.h"
+#include "tool/wrap/due_env.h"
 
 #define OUTAGE_PAUSE_NS   CLOCK_NS_PER_SEC
 #define CHECK_WAIT_MIN_MS 500

@@ -17,7 +17,7 @@
 #include "os/clock.h"
 #include "os/wait.h"
 #include "tool/out.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 
 enum { OPT_JSON = OPT_LONG, OPT_LIMITS };
 

@@ -14,7 +14,7 @@
 #include "os/clock.h"
 #include "os/wait.h"
 #include "tally/log_record.h"
-#include "tool/wrapped.h"
+#include "tool/wrap/wrapped.h"
 
 #define LINE_MAX_BYTES 32768 /* A longer line of output is split into several log records. */
 /*

@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "cluster.h"
 #include "os/wait.h"
-#include "tool/finding.h"
+#include "tool/report/finding.h"
 
 /* A disk that stalls for this long will make a leader lose its leadership. */
 #define STALL_MS        500

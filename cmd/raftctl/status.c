@@ -7,7 +7,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "cluster.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 
 const struct opt status_options[] = {
     {OPT_JSON, "json", NULL, NULL, "print a line of JSON"},

@@ -15,7 +15,7 @@
 #include "os/file.h"
 #include "os/secret.h"
 #include "raftctl.h"
-#include "tool/json_row.h"
+#include "tool/report/json_row.h"
 #include "tool/store/key.h"
 
 const struct opt token_options[] = {

@@ -6,7 +6,7 @@
 #include "raftd/replica/rescue.h"
 #include "recover.h"
 #include "tool/control_chars.h"
-#include "tool/json_row.h"
+#include "tool/report/json_row.h"
 
 static int check_offline_wal(const struct offline_node *p)
 {

@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "tool/service.h"
+#include "tool/main/service.h"
 
 #define RAFTD_LISTEN "127.0.0.1:8500"
 

@@ -18,10 +18,10 @@
 #include "shoal.h"
 #include "store_identity.h"
 #include "tool/control_chars.h"
-#include "tool/job_notice.h"
 #include "tool/out.h"
 #include "tool/progress.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
+#include "tool/wrap/job_notice.h"
 #include "vigil/run/problem_list.h"
 #include "vigil/watched_disks.h"
 

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "overview.h"
-#include "tool/job_notice.h"
 #include "tool/out.h"
+#include "tool/wrap/job_notice.h"
 #include "vigil/run/run_record.h"
 
 #define CLOSING_BYTES 64 /* Room for the end of the object. */

@@ -11,7 +11,7 @@
 #include "span.h"
 #include "tool/store/state_store.h"
 #include "tool/trace/otlp_self.h"
-#include "tool/wrapped.h"
+#include "tool/wrap/wrapped.h"
 
 #define STORE_VARIABLE "SPAN_STORE="
 

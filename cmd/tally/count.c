@@ -10,7 +10,7 @@
 #include "tally.h"
 #include "tool/control_chars.h"
 #include "tool/store/state_store.h"
-#include "tool/wrapped.h"
+#include "tool/wrap/wrapped.h"
 
 const struct opt change_options[] = {
     {OPT_ABOUT, "about", "TEXT", NULL, "a description of the metric"},

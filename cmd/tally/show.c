@@ -9,8 +9,8 @@
 #include "os/clock.h"
 #include "os/state_file.h"
 #include "tally.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
+#include "tool/report/json_row.h"
 #include "tool/store/state_store.h"
 
 const struct opt show_options[] = {

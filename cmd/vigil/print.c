@@ -1,6 +1,6 @@
 /* print: the table cells and the output of runs that several verbs print. */
 #include "os/clock.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 #include "vigil.h"
 
 #define DAY_NS (86400 * CLOCK_NS_PER_SEC)

@@ -5,7 +5,7 @@
 #ifndef SHOAL_VIGILD_OPTIONS_H
 #define SHOAL_VIGILD_OPTIONS_H
 
-#include "tool/service.h"
+#include "tool/main/service.h"
 
 #define VIGIL_LISTEN         "127.0.0.1:8520"
 #define VIGIL_SERVE_SYNOPSIS "[OPTION]..."

@@ -23,7 +23,7 @@
 #include "outbox.h"
 #include "peers.h"
 #include "targets.h"
-#include "tool/service.h"
+#include "tool/main/service.h"
 #include "uuids.h"
 #include "vigil/protocol/ping_record.h"
 #include "vigil/store/job_store.h"

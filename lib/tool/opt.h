@@ -135,7 +135,7 @@ struct verb_group {
 
 /*
  * Describes how a tool lists the names of one kind for TAB completion
- * (tool/complete/complete_names.h).
+ * (tool/main/complete_names.h).
  */
 struct name_list {
 	const char *kind; /* The KIND of "@KIND", such as "stream". */

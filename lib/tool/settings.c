@@ -15,7 +15,7 @@
 #include "os/file.h"
 #include "os/inode.h"
 #include "os/writers.h"
-#include "tool/store/store_variable.h"
+#include "tool/store_variable.h"
 #include "tool/tool.h"
 
 #define FILE_MAX    65536

@@ -21,9 +21,9 @@
 #include "tool/hint.h"
 #include "tool/out.h"
 #include "tool/progress.h"
+#include "tool/service_dir.h"
 #include "tool/settings.h"
-#include "tool/store/service_dir.h"
-#include "tool/store/store_variable.h"
+#include "tool/store_variable.h"
 
 /* Twice the size of a pipe buffer, to save system calls and keep the reader busy. */
 #define OUT_MAX 131072

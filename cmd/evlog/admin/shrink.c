@@ -16,8 +16,8 @@
 #include "read/read.h"
 #include "store_option.h"
 #include "tool/ci.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
+#include "tool/report/json_row.h"
 #include "util.h"
 
 const struct opt rm_options[] = {

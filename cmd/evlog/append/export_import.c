@@ -9,8 +9,8 @@
 #include "interrupt.h"
 #include "read/read.h"
 #include "store_option.h"
-#include "tool/json_row.h"
 #include "tool/progress.h"
+#include "tool/report/json_row.h"
 
 #define COMMIT_LINES 1000u
 

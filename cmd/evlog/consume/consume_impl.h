@@ -14,7 +14,7 @@
 #include "feed.h"
 #include "os/proc/coproc.h"
 #include "replay.h"
-#include "tool/status.h"
+#include "tool/report/status.h"
 
 #define CONSUME_CONTINUE      (-1)
 #define CONSUME_PAUSE         (-3) /* The consumer must release its cursor for a replay. */

@@ -12,8 +12,8 @@
 #include "evlog.h"
 #include "feed.h"
 #include "park.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
+#include "tool/report/json_row.h"
 #include "util.h"
 
 /* The search for a consumer's next event ends after this many events. */

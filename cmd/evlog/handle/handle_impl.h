@@ -12,7 +12,7 @@
 #include "handled.h"
 #include "os/rand.h"
 #include "store_option.h"
-#include "tool/status.h"
+#include "tool/report/status.h"
 
 struct handle {
 	struct store_option store;

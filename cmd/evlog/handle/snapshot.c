@@ -9,7 +9,7 @@
 #include "handle.h"
 #include "read/read.h"
 #include "store_option.h"
-#include "tool/json_row.h"
+#include "tool/report/json_row.h"
 #include "util.h"
 
 const struct opt snapshot_options[] = {

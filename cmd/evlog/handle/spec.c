@@ -14,7 +14,7 @@
 #include "os/proc/jq_round.h"
 #include "os/wait.h"
 #include "store_option.h"
-#include "tool/json_row.h"
+#include "tool/report/json_row.h"
 #include "util.h"
 
 #define SPEC_MAX (64u << 20) /* Maximum size of the file in bytes. */

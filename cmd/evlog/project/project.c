@@ -21,9 +21,9 @@
 #include "postgres.h"
 #include "project.h"
 #include "read/read.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
 #include "tool/progress.h"
+#include "tool/report/json_row.h"
 #include "util.h"
 
 #define COUNT_DEFAULT 1000

@@ -18,7 +18,7 @@
 #include "os/proc/coproc.h"
 #include "os/proc/jq.h"
 #include "program.h"
-#include "tool/status.h"
+#include "tool/report/status.h"
 
 #define PROJECT_CONTINUE       (-1)
 /* Milliseconds between SIGTERM and SIGKILL for child processes. */

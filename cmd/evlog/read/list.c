@@ -6,9 +6,9 @@
 #include "os/rand.h"
 #include "read.h"
 #include "store_option.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
 #include "tool/progress.h"
+#include "tool/report/json_row.h"
 #include "util.h"
 
 const struct opt streams_options[] = {

@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "read.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 
 #define SEQUENCE_DIGITS 20
 #define MINUTE_LEN      16 /* The length of "2026-11-23T10:00". */

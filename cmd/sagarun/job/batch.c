@@ -7,8 +7,8 @@
 
 #include "os/clock.h"
 #include "os/rand.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
+#include "tool/report/json_row.h"
 
 enum id_use { ID_IS_FREE, ID_IS_REPEATED, ID_IS_OTHER_JOB, ID_IS_NOT_A_JOB, ID_NEEDS_ENV };
 

@@ -6,8 +6,8 @@
 #include "evlog/store/attachment.h"
 #include "job/job.h"
 #include "os/wait.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
+#include "tool/report/json_row.h"
 
 #define POLL_INTERVAL_MS 250
 

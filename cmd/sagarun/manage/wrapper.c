@@ -10,7 +10,7 @@
 #include "os/wait.h"
 #include "script/channel.h"
 #include "tool/out.h"
-#include "tool/wrapped.h"
+#include "tool/wrap/wrapped.h"
 
 #define CALLER_POLL_MS    20
 #define STALLED_READER_MS 2000

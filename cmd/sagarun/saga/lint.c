@@ -12,8 +12,8 @@
 #include "sagarun/call/when.h"
 #include "sagarun/definition/shell_text.h"
 #include "sagarun/definition/step_kind.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
+#include "tool/report/json_row.h"
 #include "tool/warn_once.h"
 
 #define SHOWN_MAX  60

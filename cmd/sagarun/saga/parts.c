@@ -9,7 +9,7 @@
 #include "os/proc/proc_stat.h"
 #include "saga/saga.h"
 #include "tool/out.h"
-#include "tool/wrapped.h"
+#include "tool/wrap/wrapped.h"
 
 #define ID_ENTRY    "SAGA_ID="
 #define ENVIRON_MAX (8u << 20)

@@ -13,10 +13,10 @@
 #include "sagarun/definition/shell_text.h"
 #include "sagarun/job/job_def.h"
 #include "tool/helper.h"
-#include "tool/job_notice.h"
 #include "tool/store/state_store.h"
+#include "tool/wrap/job_notice.h"
 
-/* ---- The counters for --metrics-file (tool/metrics.h) */
+/* ---- The counters for --metrics-file (tool/report/metrics.h) */
 
 static const struct metric_name begun = {"sagarun_sagas_begun_total", "Sagas that have begun."};
 static const struct metric_name ended = {"sagarun_sagas_ended_total", "Sagas that have ended."};

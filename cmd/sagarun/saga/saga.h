@@ -6,8 +6,8 @@
 #include "os/clock.h"
 #include "sagarun/run/run.h"
 #include "store/store.h"
-#include "tool/metrics.h"
-#include "tool/status.h"
+#include "tool/report/metrics.h"
+#include "tool/report/status.h"
 
 /* ---- definition.c */
 

@@ -10,7 +10,7 @@
 #include "os/untrusted.h"
 #include "sagarun/run/attempt.h"
 #include "store/ops.h"
-#include "tool/store/service_dir.h"
+#include "tool/service_dir.h"
 
 #define LOCKS     "sagarun"
 #define ROOT_KEYS "/var/lib/shoal/sagarun-keys"

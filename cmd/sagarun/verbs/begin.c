@@ -13,9 +13,9 @@
 #include "manage/report.h"
 #include "script/script.h"
 #include "store/ops.h"
-#include "tool/eval.h"
 #include "tool/helper.h"
 #include "tool/out.h"
+#include "tool/report/eval.h"
 #include "verbs/verbs.h"
 
 extern const char begin_sh[]; /* The Makefile generates this string from begin.sh. */

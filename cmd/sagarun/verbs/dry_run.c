@@ -6,7 +6,7 @@
 #include "saga/saga.h"
 #include "sagarun/definition/step_kind.h"
 #include "sagarun/run/dry_run.h"
-#include "tool/json_row.h"
+#include "tool/report/json_row.h"
 #include "verbs/verbs.h"
 
 static const char *const fault_names[] = {"fails", "outcome unknown", "processes killed"};

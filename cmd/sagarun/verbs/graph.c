@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "manage/selection.h"
-#include "tool/json_row.h"
+#include "tool/report/json_row.h"
 #include "verbs/verbs.h"
 
 const struct opt graph_options[] = {

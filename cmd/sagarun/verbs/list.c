@@ -9,9 +9,9 @@
 #include "os/wait.h"
 #include "store/catalog.h"
 #include "store/failures.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
-#include "tool/table.h"
+#include "tool/report/json_row.h"
+#include "tool/report/table.h"
 #include "verbs/verbs.h"
 
 enum { OPT_JSON = OPT_LONG, OPT_REMOVED, OPT_SUMMARY };

@@ -1,7 +1,7 @@
 /* log: the verb `log`, which prints one line for each record of a saga. */
 #include "base/text.h"
 #include "manage/selection.h"
-#include "tool/json_row.h"
+#include "tool/report/json_row.h"
 #include "verbs/verbs.h"
 
 #define POLL_INTERVAL_MS 1000

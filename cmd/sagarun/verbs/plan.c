@@ -4,7 +4,7 @@
 #include "base/printable.h"
 #include "saga/saga.h"
 #include "sagarun/definition/step_kind.h"
-#include "tool/json_row.h"
+#include "tool/report/json_row.h"
 #include "verbs/verbs.h"
 
 /* ---- plan */

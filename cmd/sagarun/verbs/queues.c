@@ -12,9 +12,9 @@
 #include "os/wait.h"
 #include "store/catalog.h"
 #include "store/failures.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
-#include "tool/table.h"
+#include "tool/report/json_row.h"
+#include "tool/report/table.h"
 #include "verbs/verbs.h"
 
 /* The rate is that of this last period, or of this many last events if they span less time. */

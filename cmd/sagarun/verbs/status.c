@@ -11,7 +11,7 @@
 #include "manage/stalled.h"
 #include "tool/ci.h"
 #include "tool/out.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 #include "verbs/verbs.h"
 
 enum { OPT_JSON = OPT_LONG };

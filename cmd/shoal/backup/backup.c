@@ -19,10 +19,10 @@
 #include "os/untrusted.h"
 #include "shoal.h"
 #include "tool/ci.h"
-#include "tool/job_notice.h"
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "tool/tool.h"
+#include "tool/wrap/job_notice.h"
 
 #define KEEP_DEFAULT 7
 

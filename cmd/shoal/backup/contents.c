@@ -10,9 +10,9 @@
 #include "evlog/admin/backup_impl.h"
 #include "os/untrusted.h"
 #include "shoal.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
-#include "tool/table.h"
+#include "tool/report/json_row.h"
+#include "tool/report/table.h"
 
 #define CONTENTS_VERSION 1
 #define CONTENTS_MAX     (64u << 20)

@@ -6,8 +6,8 @@
 #include "backup/copy.h"
 #include "host/candidate.h"
 #include "os/file.h"
-#include "tool/job_notice.h"
 #include "tool/tool.h"
+#include "tool/wrap/job_notice.h"
 
 void missing_report_problem(const struct host_store *s, const char *what, const char *text,
                             bool is_new)

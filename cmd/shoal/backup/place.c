@@ -13,7 +13,7 @@
 #include "os/untrusted.h"
 #include "tool/control_chars.h"
 #include "tool/out.h"
-#include "tool/store/service_dir.h"
+#include "tool/service_dir.h"
 
 static int fail_unknown_account(const char *what, const char *name, struct err *e)
 {

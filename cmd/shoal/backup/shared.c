@@ -11,8 +11,8 @@
 #include "os/wait.h"
 #include "shoal.h"
 #include "tool/helper.h"
-#include "tool/job_notice.h"
 #include "tool/tool.h"
+#include "tool/wrap/job_notice.h"
 
 /*
  * A host holds SAVE_LOCK until its backup is durable, and only then writes "HOUR RING HOST" to

@@ -15,7 +15,7 @@
 #include "tool/control_chars.h"
 #include "tool/out.h"
 #include "tool/settings.h"
-#include "tool/store/store_variable.h"
+#include "tool/store_variable.h"
 #include "tool/tool.h"
 #include "vigil/notify/receiver_list.h"
 

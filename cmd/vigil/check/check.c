@@ -26,7 +26,7 @@
 #include "os/file.h"
 #include "os/secret.h"
 #include "tool/env_duration.h"
-#include "tool/json_row.h"
+#include "tool/report/json_row.h"
 #include "tool/store/store_timeout.h"
 #include "vigil.h"
 #include "vigil/notify/describe.h"

@@ -16,7 +16,7 @@
 #include "os/file.h"
 #include "os/owner.h"
 #include "os/untrusted.h"
-#include "tool/json_row.h"
+#include "tool/report/json_row.h"
 #include "tool/tool.h"
 
 #define OUTAGE_FILE "server-error"

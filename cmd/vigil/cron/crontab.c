@@ -8,8 +8,8 @@
 #include "cron/cron_sources.h"
 #include "cron/crontab_impl.h"
 #include "schedule_zone.h"
-#include "tool/json_row.h"
-#include "tool/table.h"
+#include "tool/report/json_row.h"
+#include "tool/report/table.h"
 #include "vigil.h"
 #include "vigil/cron/job_names.h"
 

@@ -9,8 +9,8 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "tool/config_file.h"
-#include "tool/json_row.h"
 #include "tool/proxy_env.h"
+#include "tool/report/json_row.h"
 #include "vigil.h"
 #include "vigil/notify/delivery.h"
 

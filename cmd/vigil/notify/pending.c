@@ -9,8 +9,8 @@
 #include "client/send.h"
 #include "os/file.h"
 #include "tool/config_file.h"
-#include "tool/json_row.h"
 #include "tool/proxy_env.h"
+#include "tool/report/json_row.h"
 #include "vigil.h"
 
 static void print_queue_event(void *ctx, enum queue_event event, const char *label, const char *why)

@@ -8,7 +8,7 @@
 #include "os/proc/sig.h"
 #include "os/wait.h"
 #include "tool/out.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 #include "vigil.h"
 
 #define END_OF_INPUT 4 /* Ctrl-D */

@@ -8,9 +8,9 @@
 
 #include "base/prometheus.h"
 #include "os/clock.h"
-#include "tool/json_row.h"
 #include "tool/out.h"
-#include "tool/table.h"
+#include "tool/report/json_row.h"
+#include "tool/report/table.h"
 #include "vigil.h"
 #include "vigil/table/week_graph.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "os/clock.h"
-#include "tool/table.h"
+#include "tool/report/table.h"
 
 #define DEPTH_MAX 50
 

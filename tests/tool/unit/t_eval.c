@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "tool/eval.h"
+#include "tool/report/eval.h"
 
 static void check(struct buf *b, const char *wanted)
 {

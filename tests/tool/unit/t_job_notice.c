@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
-#include "tool/job_notice.h"
+#include "tool/wrap/job_notice.h"
 
 #define SECRET span_str("0123456789abcdef0123456789abcdef")
 

@@ -2,7 +2,7 @@
  * service: a child process runs a minimal daemon that only defines routes, and the test is its
  * client.
  */
-#include "tool/service.h"
+#include "tool/main/service.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

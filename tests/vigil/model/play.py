@@ -79,7 +79,7 @@ class WrappedRun:
         self.process.communicate(f'{status}\n')
 
     def report_skip(self, reason, status):
-        """Acts like dlock or a guard; see lib/tool/job_verdict.h."""
+        """Acts like dlock or a guard; see lib/tool/wrap/job_verdict.h."""
         name, secret = self.notice.split(',')[0].split(':')
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
             sender.sendto(f'{secret} skipped {status} {len(reason)} {reason} detail'.encode(),
