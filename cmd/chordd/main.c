@@ -13,7 +13,7 @@
 #include "chordd/address.h"
 #include "node/dir.h"
 #include "node/neighbours.h"
-#include "os/dir_lock.h"
+#include "os/lock/dir_lock.h"
 #include "settings.h"
 
 /* Time allowed for the leave notifications to reach the neighbours.  They are not acknowledged. */

@@ -20,7 +20,7 @@
 #include "command.h"
 #include "contents.h"
 #include "git.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 #include "os/wait.h"
 #include "outputs.h"
 #include "sources.h"

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "contents.h"
+#include "os/access/untrusted.h"
 #include "os/local_path.h"
-#include "os/untrusted.h"
 #include "outputs.h"
 #include "tool/out.h"
 

@@ -13,9 +13,9 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "os/access/untrusted.h"
 #include "os/linux.h"
-#include "os/mountinfo.h"
-#include "os/untrusted.h"
+#include "os/mount/mountinfo.h"
 #include "outputs.h"
 #include "sources.h"
 #include "tool/ci.h"

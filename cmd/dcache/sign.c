@@ -7,9 +7,9 @@
 #include "base/crypt.h"
 #include "base/text_file.h"
 #include "dcache.h"
+#include "os/access/keyfile.h"
+#include "os/access/secret.h"
 #include "os/file.h"
-#include "os/keyfile.h"
-#include "os/secret.h"
 #include "tool/control_chars.h"
 #include "tool/store/key.h"
 

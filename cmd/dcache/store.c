@@ -7,8 +7,8 @@
 
 #include "base/text.h"
 #include "dcache.h"
+#include "os/access/untrusted.h"
 #include "os/file.h"
-#include "os/untrusted.h"
 #include "tool/control_chars.h"
 #include "tool/store/location.h"
 

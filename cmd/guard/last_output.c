@@ -6,8 +6,8 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include "os/access/untrusted.h"
 #include "os/outfile.h"
-#include "os/untrusted.h"
 #include "os/wait.h"
 #include "streams.h"
 

@@ -11,7 +11,7 @@
 #include "base/count.h"
 #include "jlog.h"
 #include "os/clock.h"
-#include "os/pipe_lock.h"
+#include "os/lock/pipe_lock.h"
 #include "os/wait.h"
 
 #define STALL_MS        5000 /* A write is abandoned after this long without any progress. */

@@ -15,7 +15,7 @@
 #include "jlog.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/pipe_lock.h"
+#include "os/lock/pipe_lock.h"
 #include "os/wait.h"
 #include "tool/control_chars.h"
 

@@ -19,8 +19,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "os/access/secret.h"
 #include "os/file.h"
-#include "os/secret.h"
 #include "tool/tool.h"
 
 #define CA_DAYS   3650

@@ -5,8 +5,8 @@
 
 #include "base/text.h"
 #include "net/secure/channel.h"
-#include "os/keyfile.h"
-#include "os/secret.h"
+#include "os/access/keyfile.h"
+#include "os/access/secret.h"
 
 #define ROUTE   "/v1/operator/key"
 #define WAIT_NS (5 * CLOCK_NS_PER_SEC) /* Timeout for each node if --timeout is not given. */

@@ -12,8 +12,8 @@
 
 #include "base/hash.h"
 #include "daemon/tokens.h"
+#include "os/access/secret.h"
 #include "os/file.h"
-#include "os/secret.h"
 #include "raftctl.h"
 #include "tool/report/json_row.h"
 #include "tool/store/key.h"

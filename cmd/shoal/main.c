@@ -1,7 +1,7 @@
 /* shoal: checks, backs up and restores the stores of all tools on this host; see shoal(1). */
 #include "shoal.h"
 
-#include "os/dir_lock.h"
+#include "os/lock/dir_lock.h"
 #include "os/proc/proc.h"
 #include "tool/helper.h"
 

@@ -15,7 +15,7 @@
 #include "metrics/series_file.h"
 #include "metrics/textfile.h"
 #include "os/clock.h"
-#include "os/state_file.h"
+#include "os/lock/state_file.h"
 #include "store_identity.h"
 #include "tool/out.h"
 #include "tool/store/state_store.h"

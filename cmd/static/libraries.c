@@ -11,7 +11,7 @@
 #include "net/client/httpc_curl_impl.h"
 #include "net/pg/libpq.h"
 #include "net/secure/tls_impl.h"
-#include "os/gzip_dynamic_impl.h"
+#include "os/load/gzip_dynamic_impl.h"
 #include "tool/helper.h"
 
 /* The linker's option --wrap prescribes these symbols. */

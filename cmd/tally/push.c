@@ -7,7 +7,7 @@
 #include "base/count.h"
 #include "base/json/json_out.h"
 #include "os/clock.h"
-#include "os/state_file.h"
+#include "os/lock/state_file.h"
 #include "tally.h"
 #include "tally/push_group.h"
 #include "tool/out.h"

@@ -7,7 +7,7 @@
 #include "base/prometheus.h"
 #include "metrics/textfile.h"
 #include "os/clock.h"
-#include "os/state_file.h"
+#include "os/lock/state_file.h"
 #include "tally.h"
 #include "tool/out.h"
 #include "tool/report/json_row.h"

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/url/url.h"
+#include "os/access/untrusted.h"
 #include "os/file.h"
-#include "os/untrusted.h"
 #include "tool/helper.h"
 #include "tool/settings.h"
 #include "vigil/run/run_file.h"

@@ -1,6 +1,6 @@
 /* vigil: monitors jobs and alerts when they fail or are late.  This file has the table of verbs. */
 #include "../vigild/options.h"
-#include "os/dir_lock.h"
+#include "os/lock/dir_lock.h"
 #include "os/proc/proc.h"
 #include "tool/main/keygen.h"
 #include "vigil.h"

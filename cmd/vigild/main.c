@@ -12,7 +12,7 @@
 #include "net/client/post.h"
 #include "options.h"
 #include "os/clock.h"
-#include "os/dir_lock.h"
+#include "os/lock/dir_lock.h"
 #include "ping_job.h"
 #include "tool/env_duration.h"
 #include "tool/log_env.h"

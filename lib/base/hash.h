@@ -7,7 +7,7 @@
  *	SHA-256      for files that users check with sha256sum(1) (FIPS 180-4)
  *
  * Pure.  SipHash, BLAKE2b and SHA-256 come from libsodium.  BLAKE2b uses portable code until
- * os/fast_hash.h or os/keyfile.h has initialized that library.
+ * os/fast_hash.h or os/access/keyfile.h has initialized that library.
  */
 #ifndef SHOAL_BASE_HASH_H
 #define SHOAL_BASE_HASH_H

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "daemon/daemon.h"
-#include "os/keyfile.h"
+#include "os/access/keyfile.h"
 
 #define LOG_INTERVAL_MS 1000
 

@@ -7,8 +7,8 @@
 #include "base/json/json_out.h"
 #include "daemon/api.h"
 #include "net/secure/channel.h"
-#include "os/keyfile.h"
-#include "os/secret.h"
+#include "os/access/keyfile.h"
+#include "os/access/secret.h"
 
 /*
  * Records which key is the newest after a reload: the key that was added, or else the key that

@@ -9,10 +9,10 @@
 #include "base/count.h"
 #include "daemon/daemon.h"
 #include "daemon/keychange.h"
+#include "os/access/secret.h"
 #include "os/clock.h"
 #include "os/limit.h"
 #include "os/proc/sig.h"
-#include "os/secret.h"
 
 /*
  * Number of file descriptors reserved for uses other than clients: links to other nodes, logs and

@@ -9,9 +9,9 @@
 #include "dlock/lock.h"
 #include "dlock/replaced.h"
 #include "dlock/token_attr.h"
-#include "os/inode.h"
+#include "os/mount/inode.h"
+#include "os/mount/tmpfiles.h"
 #include "os/proc/lock_holder.h"
-#include "os/tmpfiles.h"
 
 #define SLOTS     2u
 #define FILE_SIZE ((size_t)SLOTS * SLOT_SIZE)

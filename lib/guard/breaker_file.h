@@ -15,7 +15,7 @@
 #define SHOAL_GUARD_BREAKER_FILE_H
 
 #include "guard/breaker.h"
-#include "os/state_file.h"
+#include "os/lock/state_file.h"
 
 #define BREAKER_SUFFIX ".breaker"
 

@@ -5,7 +5,7 @@
  * calls fail, the load on the called service therefore grows only by that fraction, instead of
  * being multiplied.
  *
- * Pure.  A struct budget is a small file that many processes share (os/state_file.h).
+ * Pure.  A struct budget is a small file that many processes share (os/lock/state_file.h).
  */
 #ifndef SHOAL_GUARD_BUDGET_H
 #define SHOAL_GUARD_BUDGET_H

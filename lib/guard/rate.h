@@ -13,7 +13,7 @@
  * refuses a limit whose rules differ from its own; they only define how next_ns encodes that time.
  *
  * Pure.  Time is an argument.  A struct rate is a small file that many processes share
- * (os/state_file.h).
+ * (os/lock/state_file.h).
  */
 #ifndef SHOAL_GUARD_RATE_H
 #define SHOAL_GUARD_RATE_H

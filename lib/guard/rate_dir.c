@@ -7,7 +7,7 @@
 #include "guard/rate_impl.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/state_file.h"
+#include "os/lock/state_file.h"
 #include "os/wait.h"
 
 #define RATE_SUFFIX ".rate"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "os/file.h"
-#include "os/state_file.h"
+#include "os/lock/state_file.h"
 
 #define REMOVALS_ENDING ".removed"
 #define LOCK_BYTE       0

@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 #include "metrics/series_file.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/untrusted.h"
 
 int textfile_replace(const char *dir, const char *file, const struct buf *text, struct err *e)
 {

@@ -11,10 +11,10 @@
 
 #include "base/count.h"
 #include "base/env_file.h"
+#include "os/access/writers.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/inode.h"
-#include "os/writers.h"
+#include "os/mount/inode.h"
 #include "tool/store_variable.h"
 #include "tool/tool.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/count.h"
 #include "base/url/url.h"
-#include "os/secret.h"
+#include "os/access/secret.h"
 #include "tool/tool.h"
 
 /* A URL without its password.  These are never freed, like the values of the environment. */

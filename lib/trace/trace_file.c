@@ -7,10 +7,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "os/access/untrusted.h"
 #include "os/file.h"
 #include "os/limit.h"
-#include "os/state_file.h"
-#include "os/untrusted.h"
+#include "os/lock/state_file.h"
 
 #define LOCK_BYTE  0
 #define LOCK_MS    5000

@@ -8,8 +8,8 @@
 
 #include "base/text.h"
 #include "chordd/address.h"
-#include "os/dir_lock.h"
 #include "os/file.h"
+#include "os/lock/dir_lock.h"
 #include "os/rand.h"
 
 #define IDENTITY   "identity"

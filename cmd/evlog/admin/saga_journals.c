@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "evlog/read/read.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 #include "sagarun/journal/record.h"
 #include "tool/tool.h"
 

@@ -17,8 +17,8 @@
 #include "base/json/json.h"
 #include "evlog/projection/row.h"
 #include "evlog/projection/rowdir.h"
+#include "os/access/untrusted.h"
 #include "os/linux.h"
-#include "os/untrusted.h"
 #include "project_impl.h"
 #include "util.h"
 

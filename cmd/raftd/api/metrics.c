@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "cluster/members.h"
 #include "daemon/prometheus.h"
-#include "os/disk_space.h"
+#include "os/mount/disk_space.h"
 
 enum metric {
 	M_TERM,

@@ -6,8 +6,8 @@
 
 #include "base/text.h"
 #include "evlog/cursor/cursor.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
-#include "os/untrusted.h"
 #include "saga/saga.h"
 #include "sagarun/definition/step_kind.h"
 #include "tool/out.h"

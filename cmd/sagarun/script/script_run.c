@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 #include "os/wait.h"
 #include "script/script.h"
 

@@ -17,8 +17,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "os/access/untrusted.h"
 #include "os/proc/proc_stat.h"
-#include "os/untrusted.h"
 #include "script/script.h"
 
 #define SUFFIX    ".shell"

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/id.h"
-#include "os/owner.h"
-#include "os/untrusted.h"
+#include "os/access/owner.h"
+#include "os/access/untrusted.h"
 #include "sagarun/run/attempt.h"
 #include "store/ops.h"
 #include "tool/service_dir.h"

@@ -4,7 +4,7 @@
 
 #include "dlock/lock.h"
 #include "evlog/store/remote.h"
-#include "os/writers.h"
+#include "os/access/writers.h"
 #include "sagarun.h"
 #include "sagarun/journal/journal.h"
 

@@ -18,8 +18,8 @@
 #include "base/le.h"
 #include "evlog/admin/origin.h"
 #include "evlog/read/read.h"
+#include "os/access/untrusted.h"
 #include "os/rand.h"
-#include "os/untrusted.h"
 #include "store/store.h"
 
 /* A key file contains KEY_HEADER, the signing key, and saga_sign.next in 8 bytes. */

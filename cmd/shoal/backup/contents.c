@@ -8,7 +8,7 @@
 #include "base/count.h"
 #include "base/json/json_out.h"
 #include "evlog/admin/backup_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 #include "shoal.h"
 #include "tool/out.h"
 #include "tool/report/json_row.h"

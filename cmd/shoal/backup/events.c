@@ -16,7 +16,7 @@
 #include "backup/place.h"
 #include "base/id.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 #include "shoal.h"
 #include "tool/tool.h"
 

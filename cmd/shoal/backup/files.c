@@ -17,9 +17,9 @@
 #include "dlock/dir/file_floor.h"
 #include "dlock/fence.h"
 #include "host/candidate.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
-#include "os/tmpfiles.h"
-#include "os/untrusted.h"
+#include "os/mount/tmpfiles.h"
 #include "shoal.h"
 #include "tool/out.h"
 

@@ -8,9 +8,9 @@
 
 #include "base/text.h"
 #include "host/tree.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
-#include "os/dir_lock.h"
-#include "os/untrusted.h"
+#include "os/lock/dir_lock.h"
 #include "tool/out.h"
 #include "tool/tool.h"
 

@@ -8,8 +8,8 @@
 
 #include "backup/generations.h"
 #include "backup/place.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
-#include "os/untrusted.h"
 #include "shoal.h"
 #include "tool/tool.h"
 

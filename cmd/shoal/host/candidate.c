@@ -8,9 +8,9 @@
 #include "base/hash.h"
 #include "dlock/dir/file_floor.h"
 #include "host/tree.h"
+#include "os/access/untrusted.h"
 #include "os/file.h"
-#include "os/inode.h"
-#include "os/untrusted.h"
+#include "os/mount/inode.h"
 #include "tool/out.h"
 
 #define USER_STORES_MAX 500

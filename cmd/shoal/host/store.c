@@ -10,7 +10,7 @@
 #include "base/count.h"
 #include "base/text.h"
 #include "dcache/dir/dir_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 #include "tool/out.h"
 #include "tool/tool.h"
 

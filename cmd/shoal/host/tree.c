@@ -9,8 +9,8 @@
 #include "base/hash.h"
 #include "evlog/admin/backup_impl.h"
 #include "evlog/store/store.h"
+#include "os/access/untrusted.h"
 #include "os/fast_hash.h"
-#include "os/untrusted.h"
 #include "tool/progress.h"
 #include "tool/tool.h"
 

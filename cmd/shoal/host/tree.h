@@ -9,7 +9,7 @@
 #include "base/err.h"
 #include "host/account.h"
 #include "host/store.h"
-#include "os/writers.h"
+#include "os/access/writers.h"
 
 /* An open directory, and the user with whose rights it is accessed (NULL for our own). */
 struct tree_dir {

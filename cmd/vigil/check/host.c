@@ -8,8 +8,8 @@
 
 #include "base/url/percent.h"
 #include "os/clock.h"
-#include "os/disk_space.h"
 #include "os/file.h"
+#include "os/mount/disk_space.h"
 #include "vigil.h"
 #include "vigil/notify/dispatcher.h"
 #include "vigil/watched_disks.h"

@@ -14,8 +14,8 @@
 #include "check/handover.h"
 #include "check/user_view.h"
 #include "host_files.h"
+#include "os/access/untrusted.h"
 #include "os/file.h"
-#include "os/untrusted.h"
 #include "schedule_zone.h"
 #include "vigil.h"
 

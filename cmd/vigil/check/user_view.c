@@ -9,8 +9,8 @@
 
 #include "base/text.h"
 #include "check/handover.h"
+#include "os/access/untrusted.h"
 #include "os/file.h"
-#include "os/untrusted.h"
 #include "vigil.h"
 
 #define USERS     "users"

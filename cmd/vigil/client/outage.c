@@ -12,10 +12,10 @@
 
 #include "base/printable.h"
 #include "client/send.h"
+#include "os/access/owner.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/owner.h"
-#include "os/untrusted.h"
 #include "tool/report/json_row.h"
 #include "tool/tool.h"
 

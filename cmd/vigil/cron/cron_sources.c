@@ -10,10 +10,10 @@
 #include "base/container_of.h"
 #include "base/count.h"
 #include "cron/cron_sources.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/proc/coproc.h"
-#include "os/untrusted.h"
 #include "vigil.h"
 
 #define CRONTAB_WAIT_NS (10 * CLOCK_NS_PER_SEC)

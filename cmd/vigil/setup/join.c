@@ -15,9 +15,9 @@
 #include "base/url/url.h"
 #include "client/send.h"
 #include "host_files.h"
+#include "os/access/keyfile.h"
+#include "os/access/secret.h"
 #include "os/file.h"
-#include "os/keyfile.h"
-#include "os/secret.h"
 #include "vigil.h"
 
 #define SECRET_MAX 4096

@@ -12,10 +12,10 @@
 
 #include "base/text.h"
 #include "dcache/dir/dir_impl.h"
+#include "os/access/untrusted.h"
+#include "os/access/writers.h"
 #include "os/clock.h"
-#include "os/untrusted.h"
 #include "os/wait.h"
-#include "os/writers.h"
 
 /* ---- Locks. */
 

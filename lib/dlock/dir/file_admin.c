@@ -17,8 +17,8 @@
 #include "dlock/dir/file_identity.h"
 #include "dlock/dir/file_token.h"
 #include "dlock/replaced.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
-#include "os/untrusted.h"
 #include "os/wait.h"
 
 #define RECORDS          "forced.log"

@@ -4,8 +4,8 @@
 
 #include "base/text.h"
 #include "dlock/error.h"
-#include "os/tmpfiles.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
+#include "os/mount/tmpfiles.h"
 
 #define FLOOR_SIZE_MAX 64
 /* World-readable, because the store's owner must be able to read a floor that root wrote. */

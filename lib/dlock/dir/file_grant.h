@@ -3,14 +3,14 @@
  *
  *	dlock1 00000000000000000012 1c0ffee5 LIMIT MOUNT {"name":"nightly",...}            LF
  *
- * LIMIT has 20 decimal digits, and MOUNT is an id of os/mount_id.h.  dlock/dir/file_token.h
+ * LIMIT has 20 decimal digits, and MOUNT is an id of os/mount/mount_id.h.  dlock/dir/file_token.h
  * explains how the slot is used.
  */
 #ifndef SHOAL_DLOCK_DIR_FILE_GRANT_H
 #define SHOAL_DLOCK_DIR_FILE_GRANT_H
 
 #include "dlock/file_slot.h"
-#include "os/mount_id.h"
+#include "os/mount/mount_id.h"
 
 #define GRANT_OFFSET (3L * SLOT_SIZE)
 

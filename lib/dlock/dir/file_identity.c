@@ -10,8 +10,8 @@
 #include "dlock/replaced.h"
 #include "dlock/token_attr.h"
 #include "os/clock.h"
-#include "os/inode.h"
-#include "os/tmpfiles.h"
+#include "os/mount/inode.h"
+#include "os/mount/tmpfiles.h"
 
 #define SUFFIX    ".last"
 #define NAME_SIZE (LOCK_STEM_SIZE + sizeof(SUFFIX))

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "dlock/dir/file_identity.h"
-#include "os/tmpfiles.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
+#include "os/mount/tmpfiles.h"
 
 #define RUNS ".runs"
 

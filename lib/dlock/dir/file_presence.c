@@ -6,7 +6,7 @@
 
 #include "base/json/json.h"
 #include "dlock/dir/file_impl.h"
-#include "os/tmpfiles.h"
+#include "os/mount/tmpfiles.h"
 
 /* An optional extended attribute of a list: the index of its newest page, plus one. */
 #define HINT_NAME "user.shoal.next-page"

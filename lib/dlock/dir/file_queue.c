@@ -2,7 +2,7 @@
 
 #include "dlock/dir/file_impl.h"
 #include "os/clock.h"
-#include "os/file_wait.h"
+#include "os/lock/file_wait.h"
 #include "os/proc/lock_holder.h"
 
 /* The search for the previous waiter begins with the waiters that arrived within this time. */

@@ -20,10 +20,10 @@
 
 #include "dlock/dir/file_identity.h"
 #include "dlock/dir/file_token.h"
+#include "os/access/owner.h"
 #include "os/clock.h"
-#include "os/file_wait.h"
-#include "os/owner.h"
-#include "os/tmpfiles.h"
+#include "os/lock/file_wait.h"
+#include "os/mount/tmpfiles.h"
 #include "os/wait.h"
 
 #define DIR_MODE            0700

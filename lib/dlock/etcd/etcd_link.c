@@ -7,8 +7,8 @@
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "dlock/store.h"
+#include "os/access/secret.h"
 #include "os/clock.h"
-#include "os/secret.h"
 #include "os/wait.h"
 
 #define PORT_DEFAULT     2379

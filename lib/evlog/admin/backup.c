@@ -28,9 +28,9 @@
 #include "evlog/admin/origin.h"
 #include "evlog/segment/stray.h"
 #include "evlog/store/store_impl.h"
+#include "os/access/untrusted.h"
 #include "os/fast_hash.h"
 #include "os/local_path.h"
-#include "os/untrusted.h"
 
 #define END_COMPARED 4096
 

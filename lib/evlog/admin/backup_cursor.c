@@ -5,7 +5,7 @@
 
 #include "evlog/cursor/cursor.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 #define WORD     "cursor "
 #define WORD_LEN (sizeof(WORD) - 1)

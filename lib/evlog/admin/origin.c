@@ -12,8 +12,8 @@
 #include "base/text.h"
 #include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
-#include "os/writers.h"
+#include "os/access/untrusted.h"
+#include "os/access/writers.h"
 
 #define ORIGIN    "ORIGIN"
 #define SOURCE    "SOURCE"

@@ -18,7 +18,7 @@
 #include "evlog/segment/stray.h"
 #include "evlog/store/store_impl.h"
 #include "evlog/write/append.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 /* The stubs for a longer gap would need over 11 GB.  A stray file is a likelier cause of it. */
 #define REPAIR_GAP_MAX 100000000

@@ -19,7 +19,7 @@
 #include "evlog/admin/backup_impl.h"
 #include "evlog/admin/origin.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 struct restore {
 	const struct io *io;

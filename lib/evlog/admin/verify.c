@@ -16,7 +16,7 @@
 #include "evlog/segment/stray.h"
 #include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 #define CLOCK_AHEAD_NS   (60 * (uint64_t)TEXT_NS_PER_S)
 #define LOST_RECORDS_MAX (1u << 20) /* Largest size of lost/record that is read, in bytes. */

@@ -16,7 +16,7 @@
 #include "evlog/cursor/cursor_impl.h"
 #include "evlog/store/store.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 #define LOCK_BYTE  0
 #define SLOTS      2u

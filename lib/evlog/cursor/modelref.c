@@ -7,7 +7,7 @@
 #include "evlog/cursor/cursor.h"
 #include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 #define FIRST_LINE "evlog-model 1\n"
 #define SUFFIX     "@model"

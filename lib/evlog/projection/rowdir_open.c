@@ -10,7 +10,7 @@
 #include "evlog/event/model.h"
 #include "evlog/projection/row.h"
 #include "evlog/projection/rowdir_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 /* ---- Replacing files. */
 

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "evlog/projection/rowdir_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 /*
  * Reads and parses the state file of the model at `path`.  Returns 1 on success, 0 if there is

@@ -11,7 +11,7 @@
 #include "evlog/read/read.h"
 #include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 #define DIR_NAME "snap"
 #define FILE_MAX (SNAPSHOT_HEAD_MAX + SNAPSHOT_STATE_MAX + 1)

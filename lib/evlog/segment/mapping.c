@@ -7,8 +7,8 @@
 #include "evlog/segment/stray.h"
 #include "evlog/store/low_memory.h"
 #include "evlog/store/store_impl.h"
+#include "os/access/untrusted.h"
 #include "os/limit.h"
-#include "os/untrusted.h"
 
 /* If the address space is limited, mapped segments may use a quarter of it. */
 #define ADDRESS_SHARE 4

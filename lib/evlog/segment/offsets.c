@@ -19,7 +19,7 @@
 
 #include "base/hash.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 #define OFFSETS_MAGIC "evloff1"
 

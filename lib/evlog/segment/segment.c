@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "evlog/segment/stray.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 /* The active segment is copied into memory after this many streams have been requested. */
 #define COPY_AFTER  4096u

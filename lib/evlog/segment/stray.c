@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 struct segment_contents {
 	uint64_t last; /* The sequence of the last valid frame, or 0 if there is no such frame. */

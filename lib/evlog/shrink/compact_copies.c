@@ -14,7 +14,7 @@
 #include "evlog/read/removed.h"
 #include "evlog/read/snapshot.h"
 #include "evlog/shrink/compact_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 #define TEMP_MARK      ".tmp."
 #define BACKUP_PREFIX  "shoal-backup" TEMP_MARK

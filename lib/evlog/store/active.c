@@ -10,9 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "os/access/owner.h"
+#include "os/access/untrusted.h"
 #include "os/file.h"
-#include "os/owner.h"
-#include "os/untrusted.h"
 
 #define ACTIVE_NAME  "active"
 #define ACTIVE_TEMP  "active.new"

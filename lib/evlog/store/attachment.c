@@ -13,8 +13,8 @@
 #include "base/le_buf.h"
 #include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
-#include "os/disk_space.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
+#include "os/mount/disk_space.h"
 
 #define DIR_NAME      "attached"
 #define HEADER        "evattach1\n"

@@ -7,7 +7,7 @@
 #include "evlog/read/removed.h"
 #include "evlog/store/store_impl.h"
 #include "evlog/write/commit_impl.h"
-#include "os/owner.h"
+#include "os/access/owner.h"
 
 static const struct evlog_backend *find_backend(const char *path)
 {

@@ -14,9 +14,9 @@
 #include "base/count.h"
 #include "evlog/admin/backup_impl.h"
 #include "evlog/store/store_impl.h"
-#include "os/owner.h"
-#include "os/tmpfiles.h"
-#include "os/untrusted.h"
+#include "os/access/owner.h"
+#include "os/access/untrusted.h"
+#include "os/mount/tmpfiles.h"
 
 static bool is_store_file_name(const char *name)
 {

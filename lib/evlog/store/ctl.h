@@ -11,7 +11,7 @@
 
 #include <stdint.h>
 
-#include "os/futex.h"
+#include "os/lock/futex.h"
 
 #define CTL_NAME    "ctl"
 #define CTL_MAGIC   "evlctl1"

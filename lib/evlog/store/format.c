@@ -8,7 +8,7 @@
 #include "base/id.h"
 #include "base/text.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 #define FORMAT_NAME "FORMAT"
 #define FORMAT_MAX  4096u

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "evlog/store/index_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 /* Attempts to load the runs.  Another process may delete a run just before we open it. */
 #define LOAD_TRIES 8

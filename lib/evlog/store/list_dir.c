@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 int store_list_dir(int dir, struct buf *names, struct err *e)
 {

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 #define WRITE_BITS 0222
 

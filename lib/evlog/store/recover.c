@@ -41,7 +41,7 @@
 #include "evlog/segment/stray.h"
 #include "evlog/segment/walk_impl.h"
 #include "evlog/store/store_impl.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 #define INDEX_BUILD_TRIES 64
 #define LOST_NOTE         "lost: sequences %llu-%llu had been acknowledged and are not in the log"

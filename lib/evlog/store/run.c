@@ -12,7 +12,7 @@
 
 #include "base/hash.h"
 #include "base/text.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 
 #define RUN_MAGIC     "evlidx1"
 #define BLOCK_SLOTS   ((RUN_BLOCK - 16) / sizeof(struct active_slot))

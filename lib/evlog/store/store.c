@@ -19,9 +19,9 @@
 
 #include "base/text.h"
 #include "evlog/store/store_impl.h"
+#include "os/access/owner.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
-#include "os/owner.h"
-#include "os/untrusted.h"
 
 /*
  * How often a process that cannot take the writer lock rechecks the shared state, at intervals of 1

@@ -27,8 +27,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "evlog/event/model.h"
+#include "os/access/writers.h"
 #include "os/file.h"
-#include "os/writers.h"
 
 #define EVLOG_SEGMENT_MIN     (16u << 10)
 #define EVLOG_SEGMENT_DEFAULT (64u << 20)
@@ -136,7 +136,7 @@ const unsigned char *evlog_uuid(const struct evlog *s);
 bool evlog_is_shared(const struct evlog *s);
 
 /*
- * Finds the users other than ourselves and root that can write the log (os/writers.h).  A shared
+ * Finds the users other than ourselves and root that can write the log (os/access/writers.h).  A shared
  * store always counts as writable by its group.
  */
 int evlog_writers(const struct evlog *s, struct writers *ret, struct err *e);

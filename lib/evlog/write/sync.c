@@ -27,7 +27,7 @@
 
 #include "evlog/store/store_impl.h"
 #include "evlog/write/append.h"
-#include "os/futex.h"
+#include "os/lock/futex.h"
 
 /* Interval at which a sleeping waiter checks whether the leader has died. */
 #define LEADER_CHECK_NS 10000000

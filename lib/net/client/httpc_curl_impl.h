@@ -11,7 +11,7 @@
 #include <curl/curl.h>
 
 #include "net/client/httpc_curl.h"
-#include "os/dynamic.h"
+#include "os/load/dynamic.h"
 
 #define LIBCURL_FUNCTIONS(ROW)          \
 	ROW(init, curl_easy_init)       \

@@ -11,7 +11,7 @@
 #include "base/url/url.h"
 #include "net/client/httpc.h"
 #include "net/client/remote.h"
-#include "os/secret.h"
+#include "os/access/secret.h"
 #include "os/wait.h"
 
 #define PASSWORD_PARAM       "password-file="

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <stdbool.h>
 
-#include "os/dynamic.h"
+#include "os/load/dynamic.h"
 
 int libpq_load(struct libpq *ret, struct err *e)
 {

@@ -10,8 +10,8 @@
 
 #include "base/count.h"
 #include "net/pg/pg_impl.h"
+#include "os/access/secret.h"
 #include "os/clock.h"
-#include "os/secret.h"
 #include "os/wait.h"
 
 #define CONNECT_TIMEOUT_S 10 /* For each host, unless connect_timeout is set. */

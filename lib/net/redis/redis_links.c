@@ -9,7 +9,7 @@
 #include "net/client/remote.h"
 #include "net/redis/redis_router.h"
 #include "net/redis/redis_text.h"
-#include "os/secret.h"
+#include "os/access/secret.h"
 
 #define GREETING_MAX 8192
 

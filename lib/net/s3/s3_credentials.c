@@ -16,10 +16,10 @@
 #include "base/text.h"
 #include "net/s3/s3_impl.h"
 #include "net/s3/s3_xml.h"
+#include "os/access/secret.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/proc/proc.h"
-#include "os/secret.h"
 #include "os/wait.h"
 
 #define REFRESH_TIMEOUT_NS (30 * CLOCK_NS_PER_SEC)

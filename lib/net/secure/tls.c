@@ -9,9 +9,9 @@
 #include <time.h>
 
 #include "net/secure/tls_impl.h"
-#include "os/dynamic.h"
+#include "os/access/secret.h"
 #include "os/file.h"
-#include "os/secret.h"
+#include "os/load/dynamic.h"
 
 #define KEY_FILE_MAX (64u << 10)
 #define CA_FILE_MAX  (64u << 20)

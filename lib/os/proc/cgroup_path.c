@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "os/mountinfo.h"
+#include "os/mount/mountinfo.h"
 
 static bool is_version_2(struct span line)
 {

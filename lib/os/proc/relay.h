@@ -23,7 +23,7 @@
 #include <stdint.h>
 
 #include "base/span.h"
-#include "os/pipe_lock.h"
+#include "os/lock/pipe_lock.h"
 #include "os/proc/sig.h"
 #include "os/spool.h"
 
@@ -92,7 +92,7 @@ struct relay {
 	 * so that the command gets SIGPIPE.  With -1 the command's output is dropped instead.
 	 */
 	int reader_grace_ms;
-	bool locks_lines; /* long lines stay whole among writers that use os/pipe_lock.h */
+	bool locks_lines; /* long lines stay whole among writers that use os/lock/pipe_lock.h */
 	/*
 	 * With RELAY_PASS, pass on only complete lines, and end the last line, so that the lines of
 	 * other writers stay apart.  A very long line is passed on in parts.

@@ -14,7 +14,7 @@
  * recreated.
  *
  * `start` counts the node's starts, so that other members can detect an old copy of the directory.
- * `place` identifies the directory's inode (os/inode.h).  A directory with another inode is a copy,
+ * `place` identifies the directory's inode (os/mount/inode.h).  A directory with another inode is a copy,
  * and may be outdated.  The first version of raftd wrote neither line, and its directories are
  * assumed not to be copies.
  */
@@ -25,8 +25,8 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "os/dir_lock.h"
-#include "os/inode.h"
+#include "os/lock/dir_lock.h"
+#include "os/mount/inode.h"
 
 /* Error codes of this module. */
 #define NODEDIR_BUSY        DIR_LOCK_BUSY /* Another process has locked the directory. */

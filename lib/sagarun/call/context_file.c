@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "os/access/untrusted.h"
 #include "os/file.h"
-#include "os/untrusted.h"
 #include "sagarun/call/call.h"
 
 /*

@@ -8,7 +8,7 @@
 #include "base/base64.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 #include "sagarun/definition/placeholder.h"
 
 #define SUFFIX      ".output"

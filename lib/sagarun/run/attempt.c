@@ -4,8 +4,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "os/access/owner.h"
 #include "os/file.h"
-#include "os/owner.h"
 #include "sagarun/definition/step_kind.h"
 #include "sagarun/run/supervisor.h"
 

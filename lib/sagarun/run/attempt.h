@@ -23,7 +23,7 @@
 #include "base/skip_reason.h"
 #include "guard/breaker_store.h"
 #include "guard/rate_store.h"
-#include "os/file_wait.h"
+#include "os/lock/file_wait.h"
 #include "sagarun/call/call.h"
 #include "sagarun/call/context_file.h"
 #include "sagarun/journal/output.h"

@@ -13,7 +13,7 @@
 #include "base/utf8_cut.h"
 #include "evlog/write/append.h"
 #include "os/clock.h"
-#include "os/pipe_lock.h"
+#include "os/lock/pipe_lock.h"
 #include "os/proc/coproc.h"
 #include "os/wait.h"
 #include "sagarun/definition/step_kind.h"

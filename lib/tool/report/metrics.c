@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/prometheus.h"
+#include "os/access/untrusted.h"
 #include "os/local_path.h"
-#include "os/untrusted.h"
 #include "tool/out.h"
 
 #define FILE_MAX (4u << 20)

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "os/access/keyfile.h"
+#include "os/access/secret.h"
 #include "os/file.h"
-#include "os/keyfile.h"
 #include "os/local_path.h"
 #include "os/rand.h"
-#include "os/secret.h"
 #include "tool/control_chars.h"
 #include "tool/out.h"
 #include "tool/tool.h"

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "os/access/secret.h"
 #include "os/clock.h"
-#include "os/secret.h"
 #include "tool/proxy_env.h"
 #include "tool/tool.h"
 #include "tool/trace/otlp_self.h"

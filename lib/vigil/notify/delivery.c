@@ -5,8 +5,8 @@
 
 #include "net/client/post.h"
 #include "net/client/smtp.h"
+#include "os/access/secret.h"
 #include "os/clock.h"
-#include "os/secret.h"
 #include "os/wait.h"
 #include "vigil/notify/message_format.h"
 

@@ -5,7 +5,7 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
 #include "vigil/member.h"
 #include "vigil/notify/notification.h"
 

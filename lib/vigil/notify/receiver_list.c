@@ -6,7 +6,7 @@
 
 #include "base/text_file.h"
 #include "net/client/post.h"
-#include "os/secret.h"
+#include "os/access/secret.h"
 
 int receiver_list_add(struct receiver_list *l, const struct receiver *r, struct err *e)
 {

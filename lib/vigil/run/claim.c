@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "os/access/untrusted.h"
 #include "os/file.h"
-#include "os/untrusted.h"
 
 #define FIRST_LINE_MAX (PATH_MAX + 64)
 #define TIME_MAX_NS    (INT64_MAX / 2) /* Small enough that adding a duration cannot overflow. */

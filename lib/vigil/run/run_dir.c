@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "os/access/owner.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/owner.h"
 #include "os/rand.h"
-#include "os/untrusted.h"
 
 #define SPARE        ".spare-"
 #define REJECTED     "rejected-"

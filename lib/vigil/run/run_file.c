@@ -6,11 +6,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "os/access/owner.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/owner.h"
 #include "os/rand.h"
-#include "os/untrusted.h"
 #include "vigil/run/claim.h"
 
 /* An empty file that is younger than this may still get its first line. */

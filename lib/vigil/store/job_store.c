@@ -12,11 +12,11 @@
 #include "evlog/read/retain.h"
 #include "evlog/shrink/shrink.h"
 #include "evlog/store/low_memory.h"
-#include "os/dir_lock.h"
+#include "os/access/owner.h"
+#include "os/access/untrusted.h"
 #include "os/file.h"
-#include "os/owner.h"
+#include "os/lock/dir_lock.h"
 #include "os/rand.h"
-#include "os/untrusted.h"
 #include "vigil/store/job_store_impl.h"
 
 #define SEGMENT_SIZE (8u << 20) /* Old events are removed a whole segment at a time. */

@@ -12,11 +12,11 @@
 #include <sys/stat.h>
 
 #include "base/hash.h"
+#include "os/access/owner.h"
+#include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/inode.h"
-#include "os/owner.h"
-#include "os/untrusted.h"
+#include "os/mount/inode.h"
 #include "vigil/store/job_store_impl.h"
 #include "vigil/table/jobs.h"
 

@@ -17,9 +17,9 @@
 #include <unistd.h>
 
 #include "net/client/httpc.h"
+#include "os/access/keyfile.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/keyfile.h"
 #include "tmp_dir.h"
 
 #define WAIT_NS (60 * CLOCK_NS_PER_SEC)

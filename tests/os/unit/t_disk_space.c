@@ -8,7 +8,7 @@
 
 #include <errno.h>
 
-#include "os/disk_space.h"
+#include "os/mount/disk_space.h"
 
 static void two_paths_to_a_directory_report_the_same_disk(void **state)
 {

@@ -17,7 +17,7 @@
 
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/file_wait.h"
+#include "os/lock/file_wait.h"
 #include "os/wait.h"
 #include "place.h"
 

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "os/clock.h"
-#include "os/futex.h"
+#include "os/lock/futex.h"
 #include "tmp_dir.h"
 
 #define DEADLINE_NS (600 * CLOCK_NS_PER_SEC)

@@ -1,4 +1,4 @@
-#include "os/keyfile.h"
+#include "os/access/keyfile.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -13,8 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "os/access/untrusted.h"
 #include "os/outfile.h"
-#include "os/untrusted.h"
 #include "place.h"
 
 /* The tests use relative paths, so the temporary directory becomes the working directory. */

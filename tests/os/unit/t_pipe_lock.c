@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "os/pipe_lock.h"
+#include "os/lock/pipe_lock.h"
 
 /* Returns whether another process may write after `failures` failed attempts. */
 static bool may_other_write(int fd, int failures)

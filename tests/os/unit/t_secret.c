@@ -16,8 +16,8 @@
 
 #include "base/count.h"
 #include "base/le.h"
+#include "os/access/secret.h"
 #include "os/file.h"
-#include "os/secret.h"
 #include "tmp_dir.h"
 
 struct secret_place {

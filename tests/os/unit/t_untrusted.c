@@ -15,8 +15,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "os/dir_lock.h"
-#include "os/untrusted.h"
+#include "os/access/untrusted.h"
+#include "os/lock/dir_lock.h"
 #include "place.h"
 
 static void refused(int dir, const char *name, int flags, int code)

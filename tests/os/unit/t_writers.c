@@ -13,7 +13,7 @@
 
 #include <unistd.h>
 
-#include "os/writers.h"
+#include "os/access/writers.h"
 
 #define NO_SUCH_ID 4000000000u
 #define OUR_GROUP  4000000001u
