@@ -136,11 +136,7 @@ pid_t ci_find_runner(pid_t *ret_step)
 /* A program that exits and leaves the wrapper running has put it in the background. */
 static bool is_in_foreground(void)
 {
-	pid_t at = step.wrapper;
-
-	for (int i = 0; i < ANCESTORS_MAX && at > 1 && at != step.child; i++)
-		at = proc_parent(at);
-	return at == step.child;
+	return proc_descends_from(step.wrapper, step.child);
 }
 
 /* Returns how often the shell has gone to sleep, or 0 if it is not waiting for a child now. */

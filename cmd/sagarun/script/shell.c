@@ -27,9 +27,8 @@
 #define NOTE_MAX  256
 #define NOTE_MODE 0600
 
-#define ANCESTORS_MAX 4096
-#define STAT_PENDING  31 /* Number of the field in /proc/PID/stat that has the pending signals. */
-#define FLAGS_DYING   0x404u /* The kernel's flags PF_EXITING and PF_SIGNALED. */
+#define STAT_PENDING 31 /* Number of the field in /proc/PID/stat that has the pending signals. */
+#define FLAGS_DYING  0x404u /* The kernel's flags PF_EXITING and PF_SIGNALED. */
 
 #define NAME_SIZE (SAGA_ID_MAX + sizeof(REFUSED "5"))
 
@@ -83,18 +82,6 @@ void shell_register(struct saga_store *p, const char *id, pid_t pid, const char 
 	clear_refusals(p, id);
 }
 
-static bool is_ancestor(pid_t pid)
-{
-	char stat[PROC_STAT_MAX];
-	pid_t at = getppid();
-
-	for (int i = 0; i < ANCESTORS_MAX && at > 0 && at != pid; i++) {
-		proc_stat_read_pid(at, stat);
-		at = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
-	}
-	return at == pid;
-}
-
 /*
  * Returns true if the process has exited or is about to.  On a busy machine a killed process may
  * still exist when its script is started again.
@@ -120,7 +107,7 @@ static bool is_other_run(const char *life)
 	for (int i = 0; i < 2; i++)
 		life += strcspn(life, ":") + 1;
 	pid = (pid_t)strtol(life, NULL, 10);
-	return !is_ancestor(pid) && !is_dying(pid);
+	return !proc_descends_from(getppid(), pid) && !is_dying(pid);
 }
 
 bool shell_find(struct saga_store *p, const char *id, struct script_shell *ret)

@@ -16,7 +16,6 @@
 #include "os/wait.h"
 
 #define PID_TEXT_SIZE 16
-#define DEPTH_MAX     4096
 #define CHUNK         16384
 #define EXEC_RETRIES  100 /* Attempts, 1 ms apart, to read an environment during execve(2). */
 
@@ -95,13 +94,8 @@ static bool is_marked(const char *pid, const char *mark)
 
 static bool is_below_adopter(const struct proc_descendants *r, pid_t pid)
 {
-	pid_t at = pid;
-
-	if (r->adopter == 0 || pid == r->adopter || pid == r->watchdog)
-		return false;
-	for (int i = 0; i < DEPTH_MAX && at > 1 && at != r->adopter; i++)
-		at = proc_parent(at);
-	return at == r->adopter && proc_is_alive(pid);
+	return r->adopter != 0 && pid != r->adopter && pid != r->watchdog &&
+	       proc_descends_from(pid, r->adopter) && proc_is_alive(pid);
 }
 
 /* ---- Commands of inner wrappers. */

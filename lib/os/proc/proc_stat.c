@@ -62,6 +62,16 @@ pid_t proc_parent(pid_t pid)
 	return (pid_t)proc_stat_read_number(pid, PROC_STAT_PARENT);
 }
 
+bool proc_descends_from(pid_t pid, pid_t ancestor)
+{
+	/* Pids can be reused during the walk, so the chain could form a loop. */
+	const int depth_max = 4096;
+
+	for (int i = 0; i < depth_max && pid > 1 && pid != ancestor; i++)
+		pid = proc_parent(pid);
+	return pid == ancestor;
+}
+
 bool proc_has_name(pid_t pid, const char *name)
 {
 	char stat[PROC_STAT_MAX];

@@ -37,6 +37,7 @@ uint64_t proc_stat_read_number(pid_t pid, enum proc_stat_index n);
 
 /* These functions return 0 or false if the process is gone, or if we may not inspect it. */
 pid_t proc_parent(pid_t pid);
+bool proc_descends_from(pid_t pid, pid_t ancestor); /* Also true if both are the same. */
 bool proc_has_name(pid_t pid, const char *name);
 bool proc_ignores(pid_t pid, int signal);
 bool proc_fd_is_null(pid_t pid, int fd); /* The descriptor is /dev/null. */
