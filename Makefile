@@ -58,12 +58,12 @@ HELPERS := $(sort $(HELPER_DIRS) $(patsubst cmd/libexec/%.c,%,$(wildcard cmd/lib
 STATIC_SRCS := $(wildcard cmd/static/*.c)
 SIM := $(patsubst %.c,$(B)/%,$(wildcard tests/sim/sim.c))
 TESTLIB_SRCS := $(filter-out tests/sim/sim.c,$(sort \
-	$(wildcard tests/lib/*.c tests/*/lib/*.c tests/lin/*.c tests/sim/*.c)))
+	$(wildcard tests/lib/*.c tests/*/lib/*.c tests/linearizability/*.c tests/sim/*.c)))
 UNITS := $(patsubst %.c,$(B)/%,$(sort $(wildcard tests/*/unit/t_*.c)))
 FUZZERS := $(patsubst %.c,$(B)/%,$(sort $(wildcard tests/*/fuzz/f_*.c)))
 CRASHERS := $(patsubst %.c,$(B)/%,$(sort $(wildcard tests/*/crash/*.c)))
-FAULTS := $(patsubst %.c,$(B)/%,$(filter-out %_preload.c,$(sort $(wildcard tests/faults/*.c))))
-PRELOADS := $(patsubst %.c,$(B)/%.so,$(sort $(wildcard tests/faults/*_preload.c)))
+FAULTS := $(patsubst %.c,$(B)/%,$(filter-out %_preload.c,$(sort $(wildcard tests/programs/*.c))))
+PRELOADS := $(patsubst %.c,$(B)/%.so,$(sort $(wildcard tests/programs/*_preload.c)))
 BENCHES := $(patsubst %.c,$(B)/%,$(sort $(wildcard tests/bench/*.c tests/*/bench/*.c)))
 SHELLS := bash zsh fish
 

@@ -567,9 +567,9 @@ source_file() {
 @test "a planted bug is caught, survives, or does not apply" {
 	local n
 	small_tree
-	mkdir -p tests/bugs
+	mkdir -p tests/mutations
 	for n in 3 4; do
-		cat >tests/bugs/0$n-bug.patch <<-PATCH
+		cat >tests/mutations/0$n-bug.patch <<-PATCH
 		Bug: one is $n
 		Check: grep 'return 4' lib/base/one.c || { echo failed: x; false; }
 		Budget: 60s
@@ -581,7 +581,7 @@ source_file() {
 		+int one(void); int one(void) { return $n; }
 		PATCH
 	done
-	sed 's/return 1/return 9/' tests/bugs/03-bug.patch >tests/bugs/05-bug.patch
+	sed 's/return 1/return 9/' tests/mutations/03-bug.patch >tests/mutations/05-bug.patch
 	run make MAKEFLAGS= bugs
 	[ "$status" -ne 0 ]
 	grep -q '^03-bug .* caught$' <<<"$output"
@@ -593,25 +593,25 @@ source_file() {
 
 @test "a planted bug whose context changed is detected and regenerated, and numbers are unique" {
 	small_tree
-	mkdir -p tests/bugs
+	mkdir -p tests/mutations
 	seq 9 >lib/base/one.c
 	{
 		printf 'Bug: b\nCheck: false\nBudget: 1s\n\n'
 		sed 's/^5$/bad/' lib/base/one.c |
 		    diff -u --label={a,b}/lib/base/one.c lib/base/one.c - || true
-	} >tests/bugs/07-bug.patch
+	} >tests/mutations/07-bug.patch
 	scripts/lint --all bugs
 	sed -i 's/^3$/three/' lib/base/one.c
 	run scripts/lint --all bugs
-	[[ $status -eq 1 && $output == *"tests/bugs/07-bug.patch: does not apply"* ]]
+	[[ $status -eq 1 && $output == *"tests/mutations/07-bug.patch: does not apply"* ]]
 	scripts/bugs --renew
 	scripts/lint --all bugs
-	grep -qx 'Budget: 1s' tests/bugs/07-bug.patch; grep -qx +bad tests/bugs/07-bug.patch
+	grep -qx 'Budget: 1s' tests/mutations/07-bug.patch; grep -qx +bad tests/mutations/07-bug.patch
 	grep -qx 5 lib/base/one.c
-	cp tests/bugs/07-bug.patch tests/bugs/07-other.patch
+	cp tests/mutations/07-bug.patch tests/mutations/07-other.patch
 	run scripts/lint --all bugs
 	[[ $status -eq 1 && $output == *"two planted bugs have one number"* ]]
-	rm tests/bugs/07-other.patch && sed -i 's/^5$/five/' lib/base/one.c
+	rm tests/mutations/07-other.patch && sed -i 's/^5$/five/' lib/base/one.c
 	run scripts/bugs --renew
 	[[ $status -eq 1 && $output == *"07-bug.patch: cannot be applied; rewrite it by hand" ]]
 }

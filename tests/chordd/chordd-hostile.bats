@@ -51,7 +51,7 @@ id_of() { printf %s "$1" | b2sum -l 256 | cut -d' ' -f1; }
 	start_node 1 --dev
 	wait_for 30 http GET /readyz 200
 	http PUT /v1/kv/victim 200 --data-binary mine
-	"$B/tests/faults/chord_forger" "${address[1]#*:}" "$(node_says 1 /v1/node | jq -r .ring)" 1
+	"$B/tests/programs/chord_forger" "${address[1]#*:}" "$(node_says 1 /v1/node | jq -r .ring)" 1
 	wait_for 30 http GET "/v1/values/$(id_of marker)" 200
 	# Records whose id is not the hash of their value or name were rejected.
 	http GET "/v1/values/$(id_of truth)" 404
@@ -77,7 +77,7 @@ bad_seals() { node_says 1 /metrics | sed -n 's/^chordd_bad_seals_total //p'; }
 	start_node 1 --replicas 2
 	kill_nodes 1
 	port=$(<port1)
-	"$B/tests/faults/wiretap" tap "$port" 3>&- &
+	"$B/tests/programs/wiretap" tap "$port" 3>&- &
 	tap=$!
 	wait_for 30 test -e tap
 	start_node 1 --replicas 2 --listen "127.0.0.1:$port" --advertise "127.0.0.1:$(<tap)"

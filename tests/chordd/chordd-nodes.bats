@@ -107,7 +107,7 @@ restart() { # NODE OPTION...
 @test "chordd: a token proof made for one address is not valid at another address" {
 	start_ring 1 --replicas 1 --token-file tokens.a
 	mkfifo commands
-	"$B/tests/faults/proxy" ports "a=${address[1]}" <commands >said 3>&- &
+	"$B/tests/programs/proxy" ports "a=${address[1]}" <commands >said 3>&- &
 	local proxy=$!
 	exec {fd}>commands
 	wait_for 60 test -s ports

@@ -49,7 +49,7 @@ memory_kib() { awk '$1 == "VmRSS:" { print $2 }' "/proc/$daemon/status"; }
 # crowd [OPTION] COUNT: opens COUNT connections, and keeps them open until $crowd_fd is closed.
 crowd() {
 	mkfifo crowd.in
-	"$B/tests/faults/crowd" "$@" "$port" <crowd.in >crowd.out 2>&1 3>&- &
+	"$B/tests/programs/crowd" "$@" "$port" <crowd.in >crowd.out 2>&1 3>&- &
 	running+=($!)
 	exec {crowd_fd}>crowd.in
 	wait_for 60 test -s crowd.out

@@ -150,7 +150,7 @@ code() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 	raftctl keygen key
 	start_raftd --key-file key
 	export SHOAL_KEY_FILE=key
-	"$B/tests/faults/wiretap" tap "${url##*:}" 3>&- &
+	"$B/tests/programs/wiretap" tap "${url##*:}" 3>&- &
 	local tap=$!
 	wait_for 60 test -s tap
 	raftctl put a-secret-key a-secret-value -s "http://127.0.0.1:$(<tap)"

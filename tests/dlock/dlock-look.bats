@@ -1,4 +1,4 @@
-# Tests the verbs that inspect locks.  Like dlock-cells.bats, this file runs once for each store:
+# Tests the verbs that inspect locks.  Like dlock-conformance.bats, this file runs once for each store:
 # the symbolic links dlock-STORE-look.bats run it with real servers.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/dlock"

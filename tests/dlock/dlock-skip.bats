@@ -1,5 +1,5 @@
 # Tests how dlock reports that it has not run its command, and --rerun-failed.  This file runs once
-# for each store, like dlock-cells.bats.
+# for each store, like dlock-conformance.bats.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/dlock"

@@ -334,7 +334,7 @@ teardown() { dlock_teardown; }
 }
 
 @test "an unknown host name fails immediately, without retries" {
-	local names=$B/tests/faults/resolver_preload.so
+	local names=$B/tests/programs/resolver_preload.so
 	local -x ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0
 	run -69 env LD_PRELOAD="$names" FAULT_NAMES=none dlock --store http://a:1,b:1 job touch ran
 	[[ $output == "dlock: 'a:1': "*"; 'b:1': "* || $output == "dlock: 'b:1': "*"; 'a:1': "* ]]

@@ -89,10 +89,10 @@ stop_in() {
 	local call=$1 at
 	shift
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: sanitizers do not work under a tracer"
-	"$B/tests/faults/kill_at" calls - "$@" <<<1
+	"$B/tests/programs/kill_at" calls - "$@" <<<1
 	at=$(awk -v call="$call" '$2 == call { print $1; exit }' calls)
 	rm -f stopped
-	"$B/tests/faults/kill_at" -t 600 -s 19 stopped "$at" "$@" <<<2 3>&- &
+	"$B/tests/programs/kill_at" -t 600 -s 19 stopped "$at" "$@" <<<2 3>&- &
 	tracer=$!
 	wait_for 60 grep -q killed stopped
 }
@@ -171,7 +171,7 @@ term_when() {
 	cp -r s before
 	# Input from a pipe would change the number of reads, and with it the numbers of all calls.
 	seq 300 >input
-	"$B/tests/faults/kill_at" calls - evlog append s -q -t T <input
+	"$B/tests/programs/kill_at" calls - evlog append s -q -t T <input
 	# All calls from the end of the old segment on, except around the renames.  At the last
 	# rename no index matches the log, so readers have to wait.
 	awk '$2 == "pwrite64" { seen = 1 }
@@ -183,7 +183,7 @@ term_when() {
 		rm -rf stopped s
 		cp -r before s
 		evlog version s
-		"$B/tests/faults/kill_at" -t 600 -s 19 stopped "${at%% *}" \
+		"$B/tests/programs/kill_at" -t 600 -s 19 stopped "${at%% *}" \
 		    evlog append s -q -t T <input 3>&- &
 		tracer=$!
 		wait_for 60 grep -q killed stopped

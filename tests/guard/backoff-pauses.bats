@@ -44,7 +44,7 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 	needs curl
 	printf '%s\n' '429 Retry-After: 1' '503 oops' '200 {"ok":1}' \
 	    "503 Retry-After: $(date -u -d '+1 hour' '+%a, %d %b %Y %T GMT')" >script
-	"$B/tests/faults/answers" port script asked 3>&- &
+	"$B/tests/programs/answers" port script asked 3>&- &
 	started $!
 	wait_for 60 test -s port
 	recipe=(sh -c 'curl -fsS -D "$BACKOFF_RETRY_AFTER" "$0"' "http://127.0.0.1:$(<port)/")

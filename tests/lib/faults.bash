@@ -3,7 +3,7 @@
 # bats: load lib/faults     in addition to the tool's own helpers
 #
 # Files are created in the current directory.  The programs that these helpers use are in
-# tests/faults, and each is documented at the top of its source.
+# tests/programs, and each is documented at the top of its source.
 
 # shellcheck source=tests/lib/common.bash
 source "${BASH_SOURCE[0]%/*}/common.bash"
@@ -16,7 +16,7 @@ hold_fault_for() { sleep "$1"; }
 # with_faulty_disk DIR COMMAND...: runs a command or function so that set_disk_faults can inject
 # faults for the files below DIR.  ASan's check that its library is loaded first is disabled.
 with_faulty_disk() {
-	local -x LD_PRELOAD=$B/tests/faults/disk_preload.so
+	local -x LD_PRELOAD=$B/tests/programs/disk_preload.so
 	local -x FAULT_DIR=$PWD/$1 FAULT_FILE=$PWD/faults-of-$1
 	local -x ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0
 	shift
@@ -35,7 +35,7 @@ set_disk_faults() {
 # the port on which a link listens.
 start_proxy() {
 	mkfifo links
-	"$B/tests/faults/proxy" ports "$@" <links >links.done 2>proxy.log 3>&- &
+	"$B/tests/programs/proxy" ports "$@" <links >links.done 2>proxy.log 3>&- &
 	proxy=$!
 	exec {links_fd}>links
 	wait_for 20 test -e ports
@@ -43,7 +43,7 @@ start_proxy() {
 
 link_port() { sed -n "s/^$1 //p" ports; }
 
-# link COMMAND...: sends a command (see tests/faults/proxy.c) to the proxy, and waits until it is
+# link COMMAND...: sends a command (see tests/programs/proxy.c) to the proxy, and waits until it is
 # applied.
 link() {
 	local before
@@ -68,7 +68,7 @@ start_load() {
 	local pause=4
 	[ -z "${SOAK-}" ] || pause=1
 	rm -f history
-	"$B/tests/faults/load" -s 600 -p "$pause" history "$@" >load.log 2>&1 3>&- &
+	"$B/tests/programs/load" -s 600 -p "$pause" history "$@" >load.log 2>&1 3>&- &
 	load=$!
 }
 

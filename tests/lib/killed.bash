@@ -13,7 +13,7 @@
 # tests/cross/killed.bats checks that every verb that writes has such a test.
 #
 # world    Creates the initial state, once, in an empty directory.  Each kill gets a copy of it.
-# victim   Runs the command.  At one system call (tests/faults/kill_at.c), one of our processes is
+# victim   Runs the command.  At one system call (tests/programs/kill_at.c), one of our processes is
 #          killed alone, is killed with all other processes that the command started, or gets
 #          SIGTERM.  Set $programs to a program to kill only that program.  Set kill_all=no to
 #          never kill all processes.
@@ -45,7 +45,7 @@ killed_setup() {
 	! mkdir "/dev/shm/shoal-killed.$$" 2>/dev/null || scratch=/dev/shm/shoal-killed.$$
 	cd "$scratch" || exit
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: sanitizers do not work under a tracer"
-	"$B/tests/faults/kill_at" calls - true 2>/dev/null ||
+	"$B/tests/programs/kill_at" calls - true 2>/dev/null ||
 	    skip "by design: processes cannot be traced here"
 	export EVLOG_STORE=s SAGARUN_STORE=sagas DLOCK_STORE=locks
 	may_stay='\.tmp\.[0-9]+$' # files that were being written; see shoal(7)
@@ -96,7 +96,7 @@ run_victim() {
 	cd here || return
 	status=0
 	export key=key$((turn += 1))
-	"$B/tests/faults/kill_at" -d "$programs" "$@" ../calls "$point" \
+	"$B/tests/programs/kill_at" -d "$programs" "$@" ../calls "$point" \
 	    bash -uc 'source ../row; victim' >../out 2>../err </dev/null 3>&- || status=$?
 	export status KILL_MODE="$*"
 	run_callback promise >../judged 2>&1 3>&- || {

@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "lin/history.h"
+#include "linearizability/history.h"
 
 /*
  * Checks every key, assuming that it was absent at the start, and returns the worst result.  A

@@ -27,8 +27,8 @@ install_programs() {
 	local bin=installed/usr/local/bin name
 	# The programs are already built, possibly with other flags, so -o prevents a rebuild.
 	make -s -C "$month/../.." -o all install B="$B" PREFIX=/usr/local DESTDIR="$PWD/installed"
-	install -D "$B/tests/faults/month_cron" installed/usr/local/sbin/month_cron
-	install -D "$B/tests/faults/month_preload.so" installed/usr/local/lib/month_preload.so
+	install -D "$B/tests/programs/month_cron" installed/usr/local/sbin/month_cron
+	install -D "$B/tests/programs/month_preload.so" installed/usr/local/lib/month_preload.so
 	install "$month"/bin/* "$bin"
 	ln -s job "$bin/report"
 	mkdir installed/usr/local/jobs

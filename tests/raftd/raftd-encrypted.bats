@@ -162,7 +162,7 @@ to_node() {
 @test "an eavesdropper can read nothing, and can neither replay nor reflect messages" {
 	start_node a --key-file cluster.key
 	wait_for 60 has_leader "${address[a]}"
-	"$B/tests/faults/wiretap" tap "$(<port.a)" 3>&- &
+	"$B/tests/programs/wiretap" tap "$(<port.a)" 3>&- &
 	tap=$!
 	wait_for 60 test -e tap
 	store=http://127.0.0.1:$(<tap)

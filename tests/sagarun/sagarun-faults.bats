@@ -127,7 +127,7 @@ killed_unsynced() {
 	define '{"id":"a","run":"echo a >>did; [ $(wc -l <did) = 4 ] && rm hold || exit 9",
 	    "retry":{"on":[9],"max":4,"delay":"1ms","jitter":"none"}}'
 	touch hold
-	LD_PRELOAD=$B/tests/faults/exit_preload.so SLOW_EXIT_PROGRAM=sagarun \
+	LD_PRELOAD=$B/tests/programs/exit_preload.so SLOW_EXIT_PROGRAM=sagarun \
 	    SLOW_EXIT_FILE=$PWD/hold ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 \
 	    sagarun run s.json -i one 3>&-
 	did a a a a

@@ -61,7 +61,7 @@ refused() { results "$1" | grep -q refused; }
 	run -1 sagarun run s.json -i one
 	[[ $(state api) == *open ]]
 	echo 404 >script
-	"$B/tests/faults/answers" port script asked 3>&- &
+	"$B/tests/programs/answers" port script asked 3>&- &
 	server=$!
 	wait_for 60 test -s port
 	define '{"id":"a","breaker":"web","http":{"url":"http://127.0.0.1:'"$(<port)"'/"}}'

@@ -18,7 +18,7 @@ answers() {
 	[ -z "${server-}" ] || stop "$server"
 	printf '%s\n' "$@" >script
 	rm -f port asked did
-	"$B/tests/faults/answers" port script asked 3>&- &
+	"$B/tests/programs/answers" port script asked 3>&- &
 	server=$!
 	wait_for 60 test -s port
 	URL=http://127.0.0.1:$(<port)

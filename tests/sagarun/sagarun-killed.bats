@@ -101,7 +101,7 @@ sound() {
 
 @test "sagarun run, a step that asks by HTTP" {
 	echo 200 >script
-	"$B/tests/faults/answers" port script asked 2>served 3>&- &
+	"$B/tests/programs/answers" port script asked 2>served 3>&- &
 	servers+=($!)
 	wait_for 60 test -s port
 	export URL

@@ -3,7 +3,7 @@
 #define SHOAL_SIM_CLIENT_H
 
 #include "base/buf.h"
-#include "lin/lin.h"
+#include "linearizability/lin.h"
 #include "raftd/kv/command.h"
 #include "raftd/kv/result.h"
 #include "world.h"

@@ -18,7 +18,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "lin/lin.h"
+#include "linearizability/lin.h"
 #include "world.h"
 
 #define PROCESSES_MAX 64

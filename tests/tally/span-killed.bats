@@ -62,7 +62,7 @@ all_have_ended() {
 
 @test "span send" {
 	echo '200 {}' >script
-	"$B/tests/faults/answers" port script asked 3>&- &
+	"$B/tests/programs/answers" port script asked 3>&- &
 	servers+=($!)
 	wait_for 60 test -s port
 	at=http://127.0.0.1:$(<port) asked=$PWD/asked

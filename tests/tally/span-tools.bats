@@ -189,7 +189,7 @@ has_line() { span tree | grep -q "$1"; }
 @test "requests carry the tracestate of the trace, unless it is invalid" {
 	local place=00-12345678901234567890123456789012-1234567890123456 tap
 	serve raftd --dev
-	"$B/tests/faults/wiretap" tap "${at#*:}" 3>&- &
+	"$B/tests/programs/wiretap" tap "${at#*:}" 3>&- &
 	started $!
 	wait_for 60 test -s tap
 	tap=http://127.0.0.1:$(<tap)

@@ -205,7 +205,7 @@ further series are merged into one, overflow=\"true\"" ]
 taker() {
 	rm -f port
 	printf '%s\n' "$@" >script
-	"$B/tests/faults/answers" port script asked 3>&- &
+	"$B/tests/programs/answers" port script asked 3>&- &
 	server=$!
 	wait_for 60 test -s port
 	at=http://127.0.0.1:$(<port)

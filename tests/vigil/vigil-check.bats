@@ -126,7 +126,7 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 
 @test "a load that varies around its limit causes one alert" {
 	check_with_load() {
-		LD_PRELOAD=$B/tests/faults/loadavg_preload.so LOAD_PER_PROCESSOR=$1 \
+		LD_PRELOAD=$B/tests/programs/loadavg_preload.so LOAD_PER_PROCESSOR=$1 \
 		    ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 \
 		    vigil check --disk 100% --memory 100%
 	}

@@ -6,7 +6,7 @@ load lib/host
 setup() {
 	host_setup
 	needs_clock
-	install "$B/tests/faults/kill_at" "/proc/$host_pid/root/usr/local/bin"
+	install "$B/tests/programs/kill_at" "/proc/$host_pid/root/usr/local/bin"
 	as root vigil setup --no-cron
 }
 teardown() { host_teardown; }

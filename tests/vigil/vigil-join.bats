@@ -74,7 +74,7 @@ on() { VIGIL_STORE=$PWD/$1 "${@:2}"; }
 
 @test "a server that misbehaves or has another key changes no job, and is reported after an hour" {
 	echo hang >script
-	"$B/tests/faults/answers" port script asked 3>&- &
+	"$B/tests/programs/answers" port script asked 3>&- &
 	servers+=($!)
 	wait_for 60 test -s port
 	at=http://127.0.0.1:$(<port)

@@ -279,9 +279,9 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 
 @test "webhooks and Alertmanagers get requests in the formats they expect" {
 	printf '%s\n' 200 200 200 200 200 >script
-	"$B/tests/faults/answers" hook script hooked 3>&- &
+	"$B/tests/programs/answers" hook script hooked 3>&- &
 	servers+=($!)
-	"$B/tests/faults/answers" manager script managed 3>&- &
+	"$B/tests/programs/answers" manager script managed 3>&- &
 	servers+=($!)
 	wait_for 60 test -s hook
 	wait_for 60 test -s manager

@@ -1,7 +1,7 @@
 # nodes: memcached or Redis servers that a test can kill, stop, cut off and start again.
 #
 # Source it after faults.bash, in a directory of the test.  Each node is reached by a link of
-# tests/faults/proxy, so its port stays the same when the server restarts.
+# tests/programs/proxy, so its port stays the same when the server restarts.
 
 # shellcheck source=tests/lib/redis.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/redis.bash"

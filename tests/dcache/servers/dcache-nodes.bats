@@ -386,7 +386,7 @@ counts() {
 }
 
 @test "if DNS does not reply, the command runs without the cache" {
-	LD_PRELOAD=$B/tests/faults/resolver_preload.so \
+	LD_PRELOAD=$B/tests/programs/resolver_preload.so \
 	    dcache run -s memcached://cache1,cache2 1h --key k -- echo alone >out 3>&- &
 	started $!
 	wait_for 60 test -s out # the fake resolver blocks for twice this timeout

@@ -19,11 +19,11 @@ teardown() {
 	end_nodes
 }
 
-# start_checker HOSTS: starts tests/faults/cache_load in the background.
+# start_checker HOSTS: starts tests/programs/cache_load in the background.
 start_checker() {
 	mkfifo orders
 	: >checked
-	"$B/tests/faults/cache_load" "$1" "$PWD" "$nodes_store" <orders >>checked 2>broken 3>&- &
+	"$B/tests/programs/cache_load" "$1" "$PWD" "$nodes_store" <orders >>checked 2>broken 3>&- &
 	checker=$!
 	exec {orders}>orders
 }

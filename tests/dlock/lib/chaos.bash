@@ -6,7 +6,7 @@
 # client holds the lock when the fault occurs, and the second client waits for it.  A scenario
 # leaves these files:
 #
-#     runs/NAME  the periods in which the command ran (tests/faults/beat.c)
+#     runs/NAME  the periods in which the command ran (tests/programs/beat.c)
 #     journal    the writes that `dlock fence` allowed: TOKEN WHAT RUN
 #     refused    the writes that the fence refused
 #     runs.all   the periods in which a process without a lock ran; gaps are stalls of the machine
@@ -239,7 +239,7 @@ chaos() {
 	local pids
 	rm -rf runs journal refused fence pids out.*
 	mkdir runs
-	"$B/tests/faults/beat" runs.all "$chaos_long" &
+	"$B/tests/programs/beat" runs.all "$chaos_long" &
 	monitor=$!
 	"fault_$1" || :
 	came=no
@@ -257,7 +257,7 @@ chaos() {
 }
 
 # Prints for how many ms two commands ran at once.
-overlap() { "$B/tests/faults/beat" -o runs/*; }
+overlap() { "$B/tests/programs/beat" -o runs/*; }
 
 # Succeeds if the whole machine stalled during the scenario.
 was_held_up() { [ "$(wc -l <runs.all)" -gt 1 ]; }

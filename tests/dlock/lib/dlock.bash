@@ -204,7 +204,7 @@ connect_postgres() {
 	store=postgres
 	address=${address#*@}
 	mkfifo server.commands
-	"$B/tests/faults/proxy" server.port "server=${address%/*}" <>server.commands 3>&- &
+	"$B/tests/programs/proxy" server.port "server=${address%/*}" <>server.commands 3>&- &
 	server=$!
 	started $server
 	wait_for 60 test -s server.port

@@ -18,7 +18,7 @@ note() {
 }
 
 echo $$ >>pids
-"$B/tests/faults/beat" "runs/$run" "$2" &
+"$B/tests/programs/beat" "runs/$run" "$2" &
 echo $! >>pids
 note begin
 while [ "$2" -gt 10 ] && kill -0 $! 2>/dev/null; do

@@ -63,7 +63,7 @@ as_root() {
 	printf '%s\n' '200 {"token": "a"}' \
 	    '400 {"error": "etcdserver: revision of auth store is old", "code": 3}' >replies
 	cat replies replies >script
-	"$B/tests/faults/answers" port script log 3>&- &
+	"$B/tests/programs/answers" port script log 3>&- &
 	started $!
 	wait_for 60 test -s port
 	(umask 077 && echo secret >password)
@@ -92,7 +92,7 @@ as_root() {
 		END
 	done >script
 	echo '403 {"error": "etcdserver: permission denied", "code": 7}' >>script
-	"$B/tests/faults/answers" port script log 3>&- &
+	"$B/tests/programs/answers" port script log 3>&- &
 	started $!
 	wait_for 60 test -s port
 	port=$(<port)

@@ -6,7 +6,7 @@ load ../lib/dlock
 
 setup() {
 	dlock_setup
-	keep_lease=$B/tests/faults/keep_lease
+	keep_lease=$B/tests/programs/keep_lease
 }
 teardown() {
 	[ -z "${group-}" ] || kill -9 -- "-$group" 2>/dev/null || :
@@ -194,7 +194,7 @@ has_standby() { [ "$(admin_sql -c 'select count(*) from pg_stat_replication')" -
 @test "a missing database and an unknown host are not retried" {
 	run -66 dlock --store "${DLOCK_STORE/shop/missing}" -w 600 job true
 	run -66 dlock export
-	FAULT_NAMES=none LD_PRELOAD=$B/tests/faults/resolver_preload.so \
+	FAULT_NAMES=none LD_PRELOAD=$B/tests/programs/resolver_preload.so \
 	    ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 \
 	    run -69 dlock --store postgresql://db.invalid/shop -w 600 job true
 	[[ $output != *'trying again'* ]]

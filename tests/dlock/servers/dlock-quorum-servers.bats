@@ -110,7 +110,7 @@ knows() { [ "$(redis_at "$1" hlen dlock:job)" -gt 1 ]; }
 }
 
 @test "unknown host names fail immediately, without retries" {
-	local names=$B/tests/faults/resolver_preload.so url
+	local names=$B/tests/programs/resolver_preload.so url
 	local -x ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0
 	for url in redis+quorum://a,b,c redis://a etcd://a; do
 		run -69 env LD_PRELOAD="$names" FAULT_NAMES=none dlock --store "$url" job touch ran

@@ -1,1 +1,1 @@
-../dlock-cells.bats
+../dlock-conformance.bats

@@ -350,7 +350,7 @@ check_schedule() {
 @test "a test is retried after a reset connection, and the collector gets no access token" {
 	echo 200 >replies
 	start_in_network collector.log env ANSWERS_LOG_AUTHORIZATION=1 \
-	    "$B/tests/faults/answers" port replies spans
+	    "$B/tests/programs/answers" port replies spans
 	wait_for 60 test -s port
 	printf 'check:\n\t@test -e warm || { : >warm; echo Connection reset by peer; false; }\n' \
 	    >Makefile

@@ -27,7 +27,7 @@ end_sessions() {
 
 start_reader() {
 	mkfifo requests
-	"$B/tests/faults/evlog_reader" "$EVLOG_STORE" <requests >replies 3>&- &
+	"$B/tests/programs/evlog_reader" "$EVLOG_STORE" <requests >replies 3>&- &
 	reader=$!
 	exec 7>requests
 	sent=0

@@ -10,7 +10,7 @@ declare -A init_pid=() unshare_pid=() skew=() booted=()
 run_until() {
 	local host words=()
 	for host in "${!booted[@]}"; do words+=("$host:${skew[$host]-0}:${booted[$host]}"); done
-	"$B/tests/faults/month_clock" "$first" "$now" "$1" "${words[@]}"
+	"$B/tests/programs/month_clock" "$first" "$now" "$1" "${words[@]}"
 	now=$1
 }
 

@@ -26,7 +26,7 @@ lock() {
 	call '0 69 70 75' dlock --ttl 3 -w 20 job bash -c '
 		begin=${EPOCHREALTIME/./}
 		trap '\''echo "$DLOCK_TOKEN $begin ${EPOCHREALTIME/./}" >>holds'\'' EXIT
-		"$B/tests/faults/beat" "beat.$0" 100' "$id"
+		"$B/tests/programs/beat" "beat.$0" 100' "$id"
 }
 
 # One result in ten is large enough to be stored in pieces, which are on several nodes.
@@ -51,5 +51,5 @@ limit() { call '0 69' ratelimit check -N "api$((RANDOM % 20))" --burst 100000 1/
 count=0
 until [ -e stop ]; do
 	"$kind"
-	"$B/tests/faults/beat" "pause.$id" 20
+	"$B/tests/programs/beat" "pause.$id" 20
 done

@@ -72,7 +72,7 @@ before_update() {
 
 start_client() {
 	mkfifo requests replies
-	"$B/tests/faults/pg_client" "$1" <requests >replies 3>&- &
+	"$B/tests/programs/pg_client" "$1" <requests >replies 3>&- &
 	started $!
 	exec {to_client}>requests {from_client}<replies
 }

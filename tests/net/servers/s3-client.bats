@@ -14,10 +14,10 @@ setup() {
 }
 teardown() { stop_started; }
 
-# script_server LINE...: replaces the endpoint by tests/faults/answers.
+# script_server LINE...: replaces the endpoint by tests/programs/answers.
 script_server() {
 	printf '%s\n' "$@" >script
-	ANSWERS_LOG_AUTHORIZATION=1 "$B/tests/faults/answers" port script requests 3>&- &
+	ANSWERS_LOG_AUTHORIZATION=1 "$B/tests/programs/answers" port script requests 3>&- &
 	started $!
 	wait_for 60 test -s port
 	s3_use "$(<port)"

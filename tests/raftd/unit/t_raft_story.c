@@ -220,7 +220,7 @@ static const struct {
     {19, "tests/raftd/unit/t_kv_once.c", "a_restored_node_knows_what_was_done"},
     {22, "tests/raftd/unit/t_wal_recover.c", "the_log_of_another_cluster_or_node_is_refused"},
     {23, "tests/base/unit/t_json.c", "numbers_and_text_are_kept_as_typed"},
-    {23, "tests/lin/unit/t_lin_history.c", "numbers_beyond_2_53_keep_their_digits"},
+    {23, "tests/linearizability/unit/t_lin_history.c", "numbers_beyond_2_53_keep_their_digits"},
 };
 
 static bool names(const char *path, const char *test)

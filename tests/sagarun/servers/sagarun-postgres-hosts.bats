@@ -138,7 +138,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 
 @test "a lost lease ends an HTTP request, and run exits with status 75" {
 	echo hang >script
-	"$B/tests/faults/answers" port script asked 3>&- &
+	"$B/tests/programs/answers" port script asked 3>&- &
 	started $!
 	wait_for 60 test -s port
 	define "{\"id\":\"a\",\"http\":{\"url\":\"http://127.0.0.1:$(<port)/\"},\"timeout\":\"1h\"}"

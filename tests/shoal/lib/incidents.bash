@@ -75,7 +75,7 @@ start_fleet_ring() {
 start_webhook() {
 	echo '200 {}' >replies
 	touch hooked
-	"$B/tests/faults/answers" webhook.port replies hooked 3>&- &
+	"$B/tests/programs/answers" webhook.port replies hooked 3>&- &
 	started $!
 	wait_for 60 test -s webhook.port
 	webhook=http://127.0.0.1:$(<webhook.port)/

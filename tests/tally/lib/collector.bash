@@ -6,13 +6,13 @@ bats_require_minimum_version 1.5.0
 # shellcheck source=tests/lib/common.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/common.bash"
 
-# collector REPLY...: serves at $at, with the replies of tests/faults/answers.c.  The requests are
+# collector REPLY...: serves at $at, with the replies of tests/programs/answers.c.  The requests are
 # in the file "asked".  It replaces the previous collector.
 collector() {
 	collector_stop
 	rm -f port asked
 	printf '%s\n' "$@" >script
-	ANSWERS_LOG_AUTHORIZATION=1 "$B/tests/faults/answers" port script asked 3>&- &
+	ANSWERS_LOG_AUTHORIZATION=1 "$B/tests/programs/answers" port script asked 3>&- &
 	collector_pid=$!
 	wait_for 60 test -s port
 	# shellcheck disable=SC2034 # for the tests

@@ -12,7 +12,7 @@ setup() {
 	export SPAN_STORE=$PWD/traces OTEL_SERVICE_NAME=shop
 	rm -f port
 	echo '404 {}' >script
-	"$B/tests/faults/answers" port script asked 3>&- &
+	"$B/tests/programs/answers" port script asked 3>&- &
 	servers+=($!)
 	wait_for 60 test -s port
 	at=http://127.0.0.1:$(<port)

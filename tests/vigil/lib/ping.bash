@@ -14,7 +14,7 @@ serve_with_clock() {
 	needs faketime
 	if [ ! -e hook ]; then
 		echo 200 >hook.script
-		"$B/tests/faults/answers" hook hook.script hook.requests 3>&- &
+		"$B/tests/programs/answers" hook hook.script hook.requests 3>&- &
 		servers+=($!)
 		wait_for 60 test -s hook
 	fi

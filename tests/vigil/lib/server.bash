@@ -64,11 +64,11 @@ ended() {
 # with JSON-OBJECT: adds members to the record on stdin.
 with() { jq -c ".data += $1"; }
 
-# receiver NAME REPLY...: an HTTP server at $receiver with these replies (tests/faults/answers.c),
+# receiver NAME REPLY...: an HTTP server at $receiver with these replies (tests/programs/answers.c),
 # which logs its requests in the file NAME.
 receiver() {
 	printf '%s\n' "${@:2}" >"$1.script"
-	ANSWERS_LOG_AUTHORIZATION=1 "$B/tests/faults/answers" "$1.port" "$1.script" "$1" 3>&- &
+	ANSWERS_LOG_AUTHORIZATION=1 "$B/tests/programs/answers" "$1.port" "$1.script" "$1" 3>&- &
 	servers+=($!)
 	wait_for 60 test -s "$1.port"
 	# shellcheck disable=SC2034 # for the test

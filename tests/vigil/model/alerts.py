@@ -35,7 +35,7 @@ class Job:
 class History:
     def __init__(self, build, seed):
         self.random = random.Random(seed)
-        self.host = Host(f'{build}/tests/faults/month_preload.so', EPOCH, 1)
+        self.host = Host(f'{build}/tests/programs/month_preload.so', EPOCH, 1)
         self.host.start_server()
         self.inbox = open('0.inbox')
         self.jobs = {job.name: job for job in (

@@ -110,7 +110,7 @@ class Host:
         write('boot_id', f'{uuid.uuid4()}\n')
 
     def set_time(self, now):
-        """Writes the struct of tests/faults/month_clock.h."""
+        """Writes the struct of tests/programs/month_clock.h."""
         self.now = now
         clocks = now * NS, (now - self.booted_at) * NS, self.asleep * NS
         os.pwrite(self.clock, struct.pack('4q', *clocks, True), 0)

@@ -1,4 +1,4 @@
-"""Plays a history of tests/faults/vigil_history.c with the real programs, on the host of host.py.
+"""Plays a history of tests/programs/vigil_history.c with the real programs, on the host of host.py.
 
 usage: play.py BUILD SEED
 
@@ -95,7 +95,7 @@ class WrappedRun:
 class Player:
     def __init__(self, build, setup):
         self.setup = setup
-        self.host = Host(f'{build}/tests/faults/month_preload.so', setup['epoch'],
+        self.host = Host(f'{build}/tests/programs/month_preload.so', setup['epoch'],
                          setup['receivers'])
         self.runs = {}
         self.viewed = None
@@ -237,7 +237,7 @@ class Player:
 
 
 def main(build, seed):
-    command = [f'{build}/tests/faults/vigil_history', seed]
+    command = [f'{build}/tests/programs/vigil_history', seed]
     setup, *steps = json_lines(subprocess.check_output(command, text=True))
     player = Player(build, setup)
     try:

@@ -3,7 +3,7 @@
 usage: calendar-compare.py NEXT_STARTS random SEED COUNT
        calendar-compare.py NEXT_STARTS listed <EXPRESSIONS
 
-NEXT_STARTS is the program built from tests/faults/next_starts.c.  Prints each difference and a line
+NEXT_STARTS is the program built from tests/programs/next_starts.c.  Prints each difference and a line
 of totals, and exits with status 1 if a difference is not among those in vigil-crontab(1).
 """
 

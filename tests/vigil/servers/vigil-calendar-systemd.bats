@@ -4,7 +4,7 @@ load ../../lib/common
 
 setup() { needs systemd-analyze python3; }
 
-compare() { python3 "$BATS_TEST_DIRNAME/calendar-compare.py" "$B/tests/faults/next_starts" "$@"; }
+compare() { python3 "$BATS_TEST_DIRNAME/calendar-compare.py" "$B/tests/programs/next_starts" "$@"; }
 
 @test "random expressions have the starts of systemd, in several zones and across clock changes" {
 	local count=300

@@ -77,7 +77,7 @@ manager_has() { [ "$(curl -s "$manager/api/v2/alerts" | jq -r "$1")" = "$2" ]; }
 start_manager() {
 	needs prometheus-alertmanager
 	printf '200\n' >script
-	"$B/tests/faults/answers" hook script hooked 3>&- &
+	"$B/tests/programs/answers" hook script hooked 3>&- &
 	servers+=($!)
 	wait_for 60 test -s hook
 	manager=http://127.0.0.1:$(free_port)

@@ -1,7 +1,7 @@
 /*
  * Random histories give the same states and alerts in the core of vigil as in job_model.h.
  *
- * The histories have consecutive seeds.  tests/faults/vigil_history prints the steps of a seed.
+ * The histories have consecutive seeds.  tests/programs/vigil_history prints the steps of a seed.
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,7 +3,7 @@
  * explains any violation. It exits with status 1 if a history is not linearizable, and with status
  * 2 if a file is unreadable or the search gave up.
  */
-#include "lin/history.h"
+#include "linearizability/history.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -123,13 +123,13 @@ static void check_dir(const char *dir, enum lin_answer want)
 static void linearizable_example_histories_are_accepted(void **state)
 {
 	(void)state;
-	check_dir("tests/lin/good", LIN_GOOD);
+	check_dir("tests/linearizability/good", LIN_GOOD);
 }
 
 static void non_linearizable_example_histories_are_rejected(void **state)
 {
 	(void)state;
-	check_dir("tests/lin/bad", LIN_BAD);
+	check_dir("tests/linearizability/bad", LIN_BAD);
 }
 
 static void a_malformed_history_is_rejected_with_its_line_number(void **state)

@@ -3,7 +3,7 @@
  * preconditions and survive a round trip through text. A search with small limits must terminate,
  * and a violation must be explainable.
  */
-#include "lin/history.h"
+#include "linearizability/history.h"
 
 #include <errno.h>
 #include <string.h>

@@ -2,7 +2,7 @@
  * Tests random histories. Small histories are compared with an oracle that tries every order.
  * Others are recorded from a real register, so they are linearizable unless a reply is changed.
  */
-#include "lin/lin.h"
+#include "linearizability/lin.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,7 +17,7 @@
 #include <cmocka.h>
 
 #include "base/buf.h"
-#include "lin/history.h"
+#include "linearizability/history.h"
 #include "seeded.h"
 
 #define SMALL     7

@@ -1,4 +1,4 @@
-#include "lin/lin.h"
+#include "linearizability/lin.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/count.h"
-#include "lin/cache.h"
+#include "linearizability/cache.h"
 
 #define A LIN_ANY
 

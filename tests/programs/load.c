@@ -15,7 +15,7 @@
  *
  * The keys begin with PREFIX (-k, "k") and change over time, so that the history of each key stays
  * short enough to check.  At the end, all keys must be read within a minute, which detects lost
- * writes.  HISTORY gets all operations in the format of tests/lin/history.h, with times from
+ * writes.  HISTORY gets all operations in the format of tests/linearizability/history.h, with times from
  * CLOCK_MONOTONIC.
  *
  * Exits with status 0 if the history is linearizable, 1 if it is not (stdout explains why), and 2
@@ -41,8 +41,8 @@
 #include "base/base64.h"
 #include "base/id.h"
 #include "base/text.h"
-#include "lin/history.h"
 #include "lin_check.h"
+#include "linearizability/history.h"
 #include "net/client/httpc.h"
 #include "os/clock.h"
 #include "os/file.h"
