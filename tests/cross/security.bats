@@ -160,10 +160,10 @@ code() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 	run -1 grep -qa -e secret -e HTTP up.0 down.0
 	more 'an eavesdropper can read nothing, and can neither replay nor reflect messages' \
 	    'an eavesdropper between two nodes can neither replay nor reflect messages' \
-	    no_bit_of_a_handshake_may_change \
-	    no_bit_of_a_record_may_change \
-	    records_come_once_and_in_order \
-	    a_cut_at_any_byte_is_no_end \
+	    a_modified_handshake_is_rejected \
+	    a_modified_record_is_rejected \
+	    repeated_or_reordered_records_are_rejected \
+	    truncated_input_is_rejected \
 	    'a token is sent beyond loopback only when encrypted, or when*'
 }
 
@@ -175,8 +175,8 @@ code() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 	SHOAL_KEY_FILE=key raftctl put a v --timeout 60s -s "http://$here:$(<port.a)"
 	# Each connection has its own session keys, which the cluster key does not reveal.  A stolen
 	# key can be rotated.
-	more a_recorded_conversation_cannot_be_held_again \
-	    nothing_is_sent_in_clear_or_twice_alike \
+	more a_replayed_session_is_rejected \
+	    ciphertext_hides_data_and_never_repeats \
 	    'key change rotates the cluster key under write load, and the old key*'
 }
 
@@ -210,6 +210,6 @@ code() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 	    'on a full disk append exits 74, keeps acknowledged events, and works*' \
 	    appended_events_survive_a_power_loss_at_every_point \
 	    appends_and_truncations_survive \
-	    what_was_synced_survives \
+	    synced_records_survive \
 	    what_was_saved_survives_a_power_loss
 }

@@ -185,7 +185,7 @@ begin() {
 }
 
 @test "huge events are delivered, even if the command replies before it has read them" {
-	command -v perl >/dev/null || skip "by design: perl is not installed"
+	needs perl
 	{ printf '"'; head -c 8000000 /dev/zero | tr '\0' y; echo '"'; } >big
 	cat big big big | evlog append a -q -t T 2>/dev/null
 	evlog consume mail --stream -- perl -ne 'BEGIN { open A, ">&=3"; select A; $| = 1 }

@@ -383,7 +383,7 @@ ended $code" ]
 	    END { exit !(wrote && wrote < synced && synced < told) }' trace
 }
 
-@test "what is parked is on disk before the cursor moves over it" {
+@test "parked events are on disk before the cursor passes them" {
 	can_trace
 	fill a 1 1
 	evlog ack mail 0

@@ -353,7 +353,7 @@ spoil_state() {
 }
 
 @test "a snapshot is used for its program, its --init and its stream only" {
-	command -v perl || skip "by design: perl is not installed"
+	needs perl
 	fill a 1 50
 	fill b 1 50
 	evlog fold a -e sum.jq --snapshot-every 10

@@ -534,7 +534,7 @@ turns() {
 }
 
 @test "an attempt waits at most a second for the holder of the retry lock" {
-	command -v perl >/dev/null || skip "by design: perl is not installed"
+	needs perl
 	evlog init
 	# This holds the retry locks of all streams: 2^32 bytes from offset 2^32 on.
 	perl -e 'open F, "+<", $ARGV[0] or die;

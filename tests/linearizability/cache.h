@@ -6,8 +6,8 @@
  * only overlapping operations can be missing.  (Porcupine's bitset is quadratic for long
  * histories.) Entries are compared in full, so a hash collision cannot prune the search.
  */
-#ifndef SHOAL_LIN_CACHE_H
-#define SHOAL_LIN_CACHE_H
+#ifndef SHOAL_LINEARIZABILITY_CACHE_H
+#define SHOAL_LINEARIZABILITY_CACHE_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -7,7 +7,7 @@
  *	{"c":2,"op":"del","k":"x","t0":35,"t1":null}
  *
  *	c    the client, for failure reports; also the session if "s" is missing
- *	op   get, put, cas, del, acquire, release, drop (see lin/model.h)
+ *	op   get, put, cas, del, acquire, release, drop (see model.h)
  *	k    the key; operations on different keys are independent
  *	in   the value written; of a cas [expected,value], and null is "absent"; of acquire, release
  *	     and drop it may be missing, and the value stays
@@ -26,8 +26,8 @@
  *
  * Pure.  The text has to stay valid only during history_read().
  */
-#ifndef SHOAL_LIN_HISTORY_H
-#define SHOAL_LIN_HISTORY_H
+#ifndef SHOAL_LINEARIZABILITY_HISTORY_H
+#define SHOAL_LINEARIZABILITY_HISTORY_H
 
 #include <stddef.h>
 

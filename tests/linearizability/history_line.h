@@ -3,8 +3,8 @@
  *
  * Pure.  Names stay text until all lines are read; a history_use links each to its operation.
  */
-#ifndef SHOAL_LIN_HISTORY_LINE_H
-#define SHOAL_LIN_HISTORY_LINE_H
+#ifndef SHOAL_LINEARIZABILITY_HISTORY_LINE_H
+#define SHOAL_LINEARIZABILITY_HISTORY_LINE_H
 
 #include "base/buf.h"
 #include "base/err.h"

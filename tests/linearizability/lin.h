@@ -15,11 +15,11 @@
  * unknown outcome overlaps with all later operations.  A search therefore has limits, and returns
  * LIN_GAVE_UP when it exceeds them.
  *
- * Keys are independent: call lin_check() once for each (see lin/history.h).  A checker keeps its
+ * Keys are independent: call lin_check() once for each (see history.h).  A checker keeps its
  * memory from call to call, so that a small history costs no allocation.
  */
-#ifndef SHOAL_LIN_LIN_H
-#define SHOAL_LIN_LIN_H
+#ifndef SHOAL_LINEARIZABILITY_LIN_H
+#define SHOAL_LINEARIZABILITY_LIN_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -10,8 +10,8 @@
  * lower bound, until a later reply reveals it.  A refused compare of versions always fits LIN_ANY
  * and reveals nothing, so in that case the model allows a little more than the store does.
  */
-#ifndef SHOAL_LIN_MODEL_H
-#define SHOAL_LIN_MODEL_H
+#ifndef SHOAL_LINEARIZABILITY_MODEL_H
+#define SHOAL_LINEARIZABILITY_MODEL_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -109,7 +109,8 @@ survives_power_loss() {
 	disk=$PWD/disk
 	mkdir "$disk"
 	truncate -s 16M image
-	mkfs.ext4 -q image || skip "by design: no mkfs.ext4 here"
+	needs mkfs.ext4
+	mkfs.ext4 -q image
 	mount -o loop image "$disk" || skip "by design: no loop devices here"
 	local locks=$disk/locks
 	for first in with_old ''; do

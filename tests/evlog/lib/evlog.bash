@@ -135,7 +135,7 @@ hold_lock() {
 		hold_postgres_lock
 		return
 	fi
-	command -v perl >/dev/null || skip "by design: perl is not installed"
+	needs perl
 	# The call is F_OFD_SETLK with F_WRLCK, and the 64-bit layout of struct flock.
 	perl -e 'open F, "+<", $ARGV[0] or die; my $lock = pack("ssx4qqix4", 1, 0, $ARGV[1], 1, 0);
 	    fcntl(F, 37, $lock) or die; $| = 1; print "held\n"; sleep 600' \
@@ -197,5 +197,5 @@ bad_line() {
 # Skips the test if strace is unusable. A sanitizer's leak check needs ptrace for itself.
 can_trace() {
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: sanitizers do not work under strace"
-	command -v strace >/dev/null || skip "by design: strace is not installed"
+	needs strace
 }

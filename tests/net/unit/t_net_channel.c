@@ -75,7 +75,7 @@ static void data_of_any_length_passes_in_any_chunks(void **state)
 	}
 }
 
-static void nothing_is_sent_in_clear_or_twice_alike(void **state)
+static void ciphertext_hides_data_and_never_repeats(void **state)
 {
 	struct channel_pair p;
 	struct buf first = {0};
@@ -357,7 +357,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(both_ends_read_what_the_other_wrote),
 	    cmocka_unit_test(data_of_any_length_passes_in_any_chunks),
-	    cmocka_unit_test(nothing_is_sent_in_clear_or_twice_alike),
+	    cmocka_unit_test(ciphertext_hides_data_and_never_repeats),
 	    cmocka_unit_test(wrong_key_is_reported_to_both_ends),
 	    cmocka_unit_test(a_client_may_have_either_key),
 	    cmocka_unit_test(version_mismatch_is_reported_to_both_ends),

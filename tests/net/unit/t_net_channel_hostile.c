@@ -45,7 +45,7 @@ static void flip(size_t byte, unsigned bit)
 	channel_pair_end(&p);
 }
 
-static void no_bit_of_a_handshake_may_change(void **state)
+static void a_modified_handshake_is_rejected(void **state)
 {
 	(void)state;
 	for (size_t byte = 0; byte < 2 * HELLO_LEN + PROOF_LEN; byte++)
@@ -53,7 +53,7 @@ static void no_bit_of_a_handshake_may_change(void **state)
 			flip(byte, bit);
 }
 
-static void a_cut_at_any_byte_is_no_end(void **state)
+static void truncated_input_is_rejected(void **state)
 {
 	struct channel_pair whole;
 	struct err e;
@@ -80,7 +80,7 @@ static void a_cut_at_any_byte_is_no_end(void **state)
 	channel_pair_end(&whole);
 }
 
-static void a_recorded_conversation_cannot_be_held_again(void **state)
+static void a_replayed_session_is_rejected(void **state)
 {
 	struct buf plain = {0};
 	struct buf answer = {0};
@@ -184,7 +184,7 @@ static void expect_refused(const char *order, const char *passes)
 	channel_pair_end(&p);
 }
 
-static void records_come_once_and_in_order(void **state)
+static void repeated_or_reordered_records_are_rejected(void **state)
 {
 	(void)state;
 	expect_refused("aa", "a");
@@ -193,7 +193,7 @@ static void records_come_once_and_in_order(void **state)
 	expect_refused("abcb", "abc");
 }
 
-static void no_bit_of_a_record_may_change(void **state)
+static void a_modified_record_is_rejected(void **state)
 {
 	(void)state;
 	for (size_t bit = 0; bit < (size_t)LETTER_LEN * 8; bit++) {
@@ -237,12 +237,12 @@ static void data_after_the_final_record_is_rejected(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(no_bit_of_a_handshake_may_change),
-	    cmocka_unit_test(a_cut_at_any_byte_is_no_end),
-	    cmocka_unit_test(a_recorded_conversation_cannot_be_held_again),
+	    cmocka_unit_test(a_modified_handshake_is_rejected),
+	    cmocka_unit_test(truncated_input_is_rejected),
+	    cmocka_unit_test(a_replayed_session_is_rejected),
 	    cmocka_unit_test(reflected_messages_are_rejected),
-	    cmocka_unit_test(records_come_once_and_in_order),
-	    cmocka_unit_test(no_bit_of_a_record_may_change),
+	    cmocka_unit_test(repeated_or_reordered_records_are_rejected),
+	    cmocka_unit_test(a_modified_record_is_rejected),
 	    cmocka_unit_test(data_after_the_final_record_is_rejected),
 	};
 
