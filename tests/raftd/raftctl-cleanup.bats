@@ -85,7 +85,7 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	kill -0 "$holder"
 }
 
-@test "del --all inside a lock does its work, and warns about that lock" {
+@test "del --all inside a lock deletes the keys, and warns about that lock" {
 	dlock --ttl 10m job raftctl del --all 2>err || :
 	grep -q "this command runs under the lock 'dlock/job'" err
 	run -1 raftctl get a
@@ -151,7 +151,7 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	[ "$(raftctl get dlock/free)" = old ]
 }
 
-@test "import and restore keep a finished slot" {
+@test "import and restore keep the record of a finished dlock --once time slot" {
 	use_noon_zone
 	start_raftd
 	export DLOCK_STORE=$RAFTD_STORE

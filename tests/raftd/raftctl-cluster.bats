@@ -1,4 +1,4 @@
-# raftctl: the members of a cluster, its leader, and what is said when there is none.
+# raftctl: cluster membership, leadership, and the messages when there is no leader.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -7,7 +7,7 @@ load lib/raftd
 setup() { raftd_setup; }
 teardown() { raftd_teardown; }
 
-# use NAME...: these nodes are the store.
+# use NAME...: points RAFTD_STORE at these nodes.
 use() {
 	local name list=
 	for name in "$@"; do
@@ -16,7 +16,7 @@ use() {
 	export RAFTD_STORE=http://$list
 }
 
-# ask FILTER: of the status.
+# ask FILTER: prints the output of `raftctl status --json` through a jq filter.
 ask() { raftctl status --json | jq -r "$1"; }
 has_voters() { [ "$(ask '[.members[] | select(.voter)] | length')" = "$1" ]; }
 
@@ -46,7 +46,7 @@ has_voters() { [ "$(ask '[.members[] | select(.voter)] | length')" = "$1" ]; }
 	wait_for 60 named
 	grep -q "b at ${address[b]}: " said
 	[ "$(ask .leader)" = null ]
-	# A write is surely not done.
+	# Status 75 means that the write has definitely not been applied.
 	run -75 --separate-stderr raftctl put k v --timeout 5s
 	[[ $stderr == *"No cluster leader"* ]]
 }
@@ -62,7 +62,7 @@ has_voters() { [ "$(ask '[.members[] | select(.voter)] | length')" = "$1" ]; }
 }
 
 # bats test_tags=quick
-@test "a fresh node is added, and a member removed" {
+@test "member add adds a new node, and member rm removes it" {
 	start_cluster 1
 	start_node new --bootstrap-expect 3
 	use new
@@ -88,7 +88,7 @@ has_voters() { [ "$(ask '[.members[] | select(.voter)] | length')" = "$1" ]; }
 	was=$(leader)
 	for to in a b c; do [ "$to" = "$was" ] || break; done
 	raftctl transfer "$to" --timeout 60s
-	raftctl transfer "$to" --timeout 60s # It is already the leader.
+	raftctl transfer "$to" --timeout 60s # The target is already the leader.
 	leads() { [ "$(ask .leader)" = "$1" ]; }
 	wait_for 60 leads "$to"
 	raftctl transfer --timeout 60s
@@ -104,7 +104,7 @@ has_voters() { [ "$(ask '[.members[] | select(.voter)] | length')" = "$1" ]; }
 	[[ $stderr == *"no other member"* ]]
 }
 
-# Each of two nodes has begun a store of its own, as one does whose directory was lost.
+# Starts two nodes that each create their own cluster, as a node does after losing its directory.
 two_clusters() {
 	start_node a "$@"
 	start_node b "$@"
@@ -112,9 +112,9 @@ two_clusters() {
 	both=$RAFTD_STORE
 	id=$(raftctl -s "http://${address[a]}" status --json | jq -r .cluster)
 }
-is_refused() { # COMMAND...
+is_refused() { # Arguments: COMMAND...
 	local i
-	for i in 1 2 3 4; do # whichever host is drawn
+	for i in 1 2 3 4; do # Repeat, because each call starts with a random host.
 		until_refused "$@"
 		[[ -z $output && $stderr == *"two clusters replied"*"belongs to"*"$id"* ]]
 		[ ! -e ran ]
@@ -186,7 +186,7 @@ is_refused() { # COMMAND...
 	kill -CONT "${pid_of[b]}"
 }
 
-# A new store at the address of the old one.
+# Replaces a node with a new, empty cluster at the same address.
 replace() {
 	kill_node "$1"
 	rm -r "$1"
@@ -211,7 +211,7 @@ replace() {
 	[ ! -e ran ]
 	expect_expiry
 	kill_node a
-	# It waits until there is the right one again.
+	# The waiting client keeps waiting for the original cluster to return.
 	wait_for 60 grep -q 'belongs to cluster .* which replied first' err.2
 	kill $waiter
 	wait $waiter || :

@@ -1,5 +1,5 @@
-# raftctl: keys out and in: export, import, backups; and what is made without a store: keys of
-# clusters, tokens.
+# raftctl: export, import and backups, and the commands that need no store (cluster keys and access
+# tokens).
 # shellcheck disable=SC2030,SC2031,SC2094 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -8,7 +8,7 @@ load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/raftd"
 setup() { raftd_setup; }
 teardown() { raftd_teardown; }
 
-# Keys and values of every kind.
+# Fills the store with many kinds of keys and values.
 fill() {
 	local i
 	{
@@ -37,7 +37,7 @@ fill() {
 	[ "$(raftctl get stays)" = here ]
 	raftctl del stays
 	raftctl export | cmp - one
-	# A line of ls, and a last line without an end.
+	# Import also accepts the output of ls --json, and a last line without a newline.
 	printf '%s' "$(raftctl ls many/001 --json | sed s/v1/w/)" | raftctl import
 	[ "$(raftctl get many/001)" = w ]
 	run -0 raftctl export none
@@ -71,8 +71,8 @@ fill() {
 	[ "$(wc -l <one)" = 4 ]
 }
 
-# random_keys print|compare: entries that follow from $SEED, for import; or whether stdin is what
-# export makes of them.
+# random_keys print|compare: `print` generates entries for import from $SEED.  `compare` checks that
+# stdin is the export of those entries.
 random_keys() {
 	python3 -c 'import base64, json, os, random, sys
 r = random.Random(int(os.environ["SEED"]))
@@ -106,7 +106,7 @@ assert all == {member(e, "key"): (member(e, "value"), int(e["flags"])) for e in 
 	raftctl export | cmp - one
 }
 
-@test "import takes what 'consul kv export' writes, whose values are in base64" {
+@test "import accepts the output of 'consul kv export', whose values are in base64" {
 	start_raftd
 	printf '[\n\t{\n\t\t"key": "a",\n\t\t"flags": 7,\n\t\t"value": "Yg=="\n\t},\n\t{%s}\n]\n' \
 	    '"key": "c/", "flags": 0, "value": ""' | raftctl import
@@ -118,7 +118,7 @@ assert all == {member(e, "key"): (member(e, "value"), int(e["flags"])) for e in 
 	raftctl del --all
 	raftctl import api
 	raftctl export | cmp - before
-	# In a line it is text.
+	# In the JSON lines format, the value is text and is not decoded as base64.
 	echo '{"key":"a","flags":0,"value":"Yg=="}' | raftctl import
 	[ "$(raftctl get a)" = Yg== ]
 }
@@ -138,7 +138,7 @@ assert all == {member(e, "key"): (member(e, "value"), int(e["flags"])) for e in 
 	jq -cn '{key: "a", value: "b"}, {key: "large", value: ("x" * 524289)}' >lines
 	run -65 --separate-stderr raftctl import lines
 	[[ $stderr == *"lines: line 2: "*"; 1 entries before it were written" ]]
-	# Too long to be kept.
+	# This entry is too long for raftctl to buffer.
 	head -c 9000000 /dev/zero | tr '\0' a >lines
 	run -65 --separate-stderr raftctl import lines
 	[[ $stderr == *"lines: line 1: the entry is too long"* ]]
@@ -191,7 +191,7 @@ assert all == {member(e, "key"): (member(e, "value"), int(e["flags"])) for e in 
 	local i
 	for i in $(seq 40); do head -c 500000 /dev/urandom | raftctl put "k$i" -; done
 	(
-		ulimit -d 12000 # of 20 MB
+		ulimit -d 12000 # KiB; the store holds 20 MB
 		raftctl export >keys
 		raftctl ls --json >entries
 		raftctl snapshot save backup
@@ -251,7 +251,7 @@ while True:
 		raftctl snapshot restore "${i#*:}"
 		[ "$(raftctl get k)" = "${i%%:*}" ]
 	done
-	# A save that was killed, or had no room, before the new one got its name.
+	# Simulate a save that was killed, or ran out of space, before renaming the new backup.
 	mv backup.1 backup.2
 	ln backup backup.1
 	cp backup.2 third
@@ -264,7 +264,7 @@ while True:
 	raftctl put k v
 	raftctl snapshot save backup
 	head -c -9 backup >short
-	# In the checksum: a bit of what is compressed may mean the same when it is flipped.
+	# Flip a checksum bit: a flipped bit in compressed data may not change the content.
 	cp backup flipped
 	flip_bit flipped $(($(stat -c %s backup) - 8))
 	echo no gzip >text
@@ -340,7 +340,7 @@ while True:
 	exits_with 0 wait "$second"
 	[[ $(<two) =~ ^[0-9]+$ ]]
 	run -7 raftctl elect job -- sh -c 'exit 7'
-	run -7 raftctl elect who -- sh -c 'exit 7' # a verb of dlock
+	run -7 raftctl elect who -- sh -c 'exit 7' # "who" is also a verb of dlock.
 }
 
 @test "usage errors of the data verbs exit with status 64" {

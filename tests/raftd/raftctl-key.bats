@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
-# raftctl key: another cluster key for nodes that run, who is behind, and who is out afterwards.
+# raftctl key: rotating the cluster key of running nodes, reporting nodes that lack the new key, and
+# locking out the old key.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 load lib/raftd
@@ -12,7 +13,7 @@ setup() {
 }
 teardown() { raftd_teardown; }
 
-# fleet: three nodes, each with a key file of its own in its own folder; the store names all.
+# fleet: starts three nodes, each with its own key file, and lists them all in RAFTD_STORE.
 fleet() {
 	local name
 	for name in a b c; do
@@ -29,7 +30,7 @@ knows_members() { [ "$(status_of "$1" '.Members | length')" = 3 ]; }
 begin() { start_node "$1" --key-file "etc.$1/key" "${@:2}"; }
 again() { begin "$1" --listen "${address[$1]}"; }
 
-# is_new FILE...: each has one key, the caller's, and that is another one than in the beginning.
+# is_new FILE...: succeeds if the caller's key has changed, and each file holds only that key.
 is_new() {
 	local file
 	[ ! -e own.key.new ] && ! cmp -s own.key old.key || return
@@ -38,7 +39,7 @@ is_new() {
 	done
 }
 
-# says N TEXT: so many lines of the output have it.
+# says N TEXT: succeeds if exactly N lines of $output contain TEXT.
 says() {
 	[ "$(grep -c -- "$2" <<<"$output")" -eq "$1" ] || {
 		echo "not $1 times '$2': $output"
@@ -52,7 +53,7 @@ is_out() {
 	[[ $stderr == *"another cluster key"* ]]
 }
 
-# writes NAME: by this node, which asks the leader, until the file stop is there; each is done.
+# writes NAME: writes through this node until the file "stop" exists.  Every write must succeed.
 writes() {
 	local n=0
 	while [ ! -e stop ]; do
@@ -81,11 +82,11 @@ writes() {
 	says 3 'has the new key only'
 	is_new etc.{a,b,c}/key
 	[ "$(stat -c %a etc.a/key)" = 600 ]
-	# Its connection was open all the time.
+	# The watcher with the old key is disconnected, although it was connected before.
 	run -78 wait "$thief"
 	grep -q 'another cluster key' thief
 	is_out
-	# Who has the new key in the same file goes on.
+	# Clients whose key file was updated keep working.
 	raftctl put k after
 	wait_for 60 grep -q after seen
 	kill "$follower"
@@ -181,7 +182,7 @@ is_cut() {
 	[[ $link == *"another cluster key"* ]]
 }
 
-# by_hand LINE...: what a person does to the key file of b.
+# by_hand FILE...: manually replaces the keys of b with those in the files, and waits for a reload.
 by_hand() {
 	local before
 	before=$(grep -c 'cluster key reloaded' log.b || :)
@@ -193,7 +194,7 @@ has_read() { [ "$(grep -c 'cluster key reloaded' log.b)" -gt "$1" ]; }
 
 @test "key change gives advice for an unwritable key file, and resumes after the manual fix" {
 	local name file
-	# Not even by root: beside it is no room for the name of a temporary file.
+	# Even root cannot replace this file: a temporary file's name would be too long.
 	file=$PWD/etc.b/$(printf 'k%.0s' {1..250})
 	begin() {
 		[ "$1" != b ] || mv etc.b/key "$file"
@@ -220,7 +221,7 @@ has_read() { [ "$(grep -c 'cluster key reloaded' log.b)" -gt "$1" ]; }
 	raftctl key change
 	is_new etc.{a,c}/key "$file"
 }
-# is_told TEXT: of that file.
+# is_told TEXT: succeeds if $output contains TEXT, followed by the advice to send SIGHUP.
 is_told() { [[ $output == *"$1"*SIGHUP* ]]; }
 
 @test "remote clients can use the old key until the last step is requested" {
@@ -270,7 +271,7 @@ is_told() { [[ $output == *"$1"*SIGHUP* ]]; }
 	holder=$!
 	wait_for 60 test -e held
 	raftctl key change
-	# Two sessions that nobody renews end: that is longer than a lock lasts by itself.
+	# Wait for two sessions to expire in turn, which takes longer than the lock's TTL.
 	for _ in 1 2; do
 		other=$(raftctl session create --ttl $((ttl + 1))s)
 		wait_for 60 is_over "$other"

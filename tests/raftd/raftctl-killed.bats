@@ -1,6 +1,5 @@
-# raftctl's verbs that write, killed at each call: tests/lib/killed.bash.
-#
-# The node that they ask goes on; each kill has a key of its own there, $key.
+# Kills each raftctl verb that writes at each of its calls; see tests/lib/killed.bash.  The node
+# keeps running, so each kill uses a separate key, $key.
 
 # shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
 
@@ -12,10 +11,10 @@ setup() {
 }
 teardown() { killed_teardown; }
 
-# has KEY VALUE
+# has KEY VALUE: succeeds if the key has this value.
 has() { [ "$(raftctl get "$1")" = "$2" ]; }
 
-# acked: the victim has said that it is done.
+# acked: succeeds if the victim reported success before it was killed.
 acked() { [ "$status" -eq 0 ]; }
 
 @test "raftctl put" {
@@ -37,7 +36,7 @@ acked() { [ "$status" -eq 0 ]; }
 	promise() {
 		victim
 		has "$key" new
-		# No session is left that has no key.
+		# Remove the key, and any session that the killed client has left.
 		raftctl del "$key"
 		for id in $(raftctl session ls); do raftctl session destroy "$id"; done
 	}
@@ -150,7 +149,7 @@ acked() { [ "$status" -eq 0 ]; }
 	}
 	victim() { raftctl snapshot save old --keep 2; }
 	promise() {
-		# There is always a whole one.
+		# A complete backup exists at all times.
 		raftctl snapshot verify old || raftctl snapshot verify old.1
 		victim
 		raftctl snapshot verify old
@@ -187,7 +186,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-# ---- Files.
+# ---- Verbs that write files.
 
 @test "raftctl keygen" {
 	world() { :; }
@@ -225,8 +224,8 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-# The files of node and caller are beside the world, so that each change begins with the last one's
-# key.
+# The key files of the node and the caller are outside the directory that is reset for each kill, so
+# each key change starts with the key from the previous change.
 @test "raftctl key change" {
 	export SHOAL_KEY_FILE=$PWD/own.key
 	raftctl keygen own.key
@@ -235,7 +234,7 @@ acked() { [ "$status" -eq 0 ]; }
 	world() { :; }
 	victim() { raftctl key change; }
 	promise() {
-		# Neither is ever without the other.
+		# The caller and the node always have a key in common.
 		raftctl put "$key" new
 		victim
 		raftctl key status
@@ -249,7 +248,7 @@ acked() { [ "$status" -eq 0 ]; }
 
 # ---- Clusters.
 
-# several N: nodes that know each other, with a leader; all of them are in RAFTD_STORE.
+# several N: starts a cluster of N nodes, lists them in RAFTD_STORE, and waits for a leader.
 several() {
 	local i first=()
 	for ((i = 1; i <= $1; i++)); do
@@ -262,7 +261,7 @@ several() {
 	done
 	export RAFTD_STORE=http://$RAFTD_STORE
 	raftctl put several yes --timeout 60s
-	# The first one has it by now, too.
+	# Wait until the first node also has the key.
 	raftctl -s "http://${first[1]}" get several --timeout 60s
 }
 
@@ -281,9 +280,9 @@ several() {
 @test "raftctl member add, raftctl member promote, raftctl member rm" {
 	several 1
 	programs=$B/bin/raftctl
-	kill_all=no # the new node is half of a cluster for some time
+	kill_all=no # The new node is temporarily needed for a majority.
 	may_stay+='|^new/log/'
-	# A node that waits to be added, until it is not needed any more.
+	# The victim starts a new node, adds it, promotes it and removes it.
 	world() { :; }
 	victim() {
 		mkfifo never
@@ -308,7 +307,7 @@ several() {
 }
 
 @test "raftctl recover" {
-	may_stay+='|^d\.lost-|^d/log/' # what the directory was, and numbers that differ
+	may_stay+='|^d\.lost-|^d/log/' # the old directory, and log files with varying numbers
 	several 3
 	end_servers
 	servers=()

@@ -1,5 +1,5 @@
-# raftctl: directories of nodes that do not run: the log read, a cluster made of what is left; and
-# doctor, which sends people there.
+# raftctl: checking, repairing and recovering the directories of stopped nodes, and doctor, which
+# recommends these commands.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -42,7 +42,7 @@ stop_node_of_pid() {
 	run -8 --separate-stderr raftctl wal check d
 	[[ -z $output && $stderr == *"is damaged at offset"*"raftctl wal repair"* ]]
 }
-# spoil DIR TEXT: another byte where this text stands in the log
+# spoil DIR TEXT: corrupts the first byte of TEXT in the log.
 spoil() {
 	local segment at
 	segment=$(grep -al "$2" "$1"/log/*.wal | head -n 1)
@@ -63,7 +63,7 @@ spoil() {
 	[[ -z $output &&
 	    $stderr == *"damaged at offset"*"store has 3 keys"*"nothing was changed"* ]]
 	[ "$(echo d*)" = d ]
-	# What is a link stays one.
+	# A data directory that is a symlink stays a symlink.
 	mkdir disk
 	mv d disk/d
 	ln -s disk/d d
@@ -141,7 +141,7 @@ spoil() {
 	start_node b
 	export RAFTD_STORE=http://${address[b]}
 	[ "$(raftctl get k20 --timeout 60s)" = v20 ]
-	# What others have had of the lost entries is below all that comes now.
+	# New indexes exceed any index that clients may have seen in the lost entries.
 	[ "$(raftctl get --json k20 | jq -r .index)" -gt $((seen + 1000000)) ]
 	DLOCK_STORE=$RAFTD_STORE dlock f dlock fence res true
 	[ "$(raftctl ls k | wc -l)" = 20 ]
@@ -175,7 +175,7 @@ spoil() {
 		[[ $status -eq 1 && $output == *"there is no leader: "*"start the members"* ]]
 	}
 	wait_for 60 dead
-	# Without a majority nobody can be removed.
+	# Without a majority, no member can be removed.
 	[[ $output != *"member rm"* && $output == *"start the members that are missing"* ]]
 	run -75 --separate-stderr raftctl get k
 	[[ $stderr == *"No cluster leader"*"1 of 3 voters reachable, need 2" ]]

@@ -1,4 +1,4 @@
-# raftctl against a node of raftd, and against stores that are not there or no store.
+# raftctl against a single raftd node, and against unreachable or invalid stores.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -21,13 +21,13 @@ teardown() {
 	raftd_teardown
 }
 
-# Without a node: nobody listens on a socket that is not there.
+# Points RAFTD_STORE at a socket that does not exist.
 nowhere() { export RAFTD_STORE=unix:$PWD/nowhere; }
 
-# index KEY: the index of its entry.
+# index KEY: prints the modify index of the key.
 index() { raftctl get "$1" --json | jq -r .index; }
 
-# ---- Usage, and stores that do not answer.
+# ---- Usage errors and unreachable stores.
 
 # bats test_tags=quick
 @test "a usage error exits 64 and prints one line" {
@@ -275,7 +275,7 @@ index() { raftctl get "$1" --json | jq -r .index; }
 	for k in a a/1 a/2 b c; do raftctl put $k v; done
 	run -1 raftctl del b -x 1
 	raftctl del b -x "$(index b)"
-	raftctl del b -x 1 # it is gone
+	raftctl del b -x 1 # Succeeds, because the key no longer exists.
 	raftctl del a
 	[ "$(raftctl ls | paste -sd' ')" = 'a/1 a/2 c' ]
 	raftctl del a/ --recurse
@@ -332,7 +332,7 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	raftctl put k old
 	raftctl watch k >told 3>&- &
 	watchers+=($!)
-	# It has begun when it tells.
+	# The first reported change shows that the watch has started.
 	wait_for 60 eval 'raftctl put k "$RANDOM"; [ -s told ]'
 	raftctl put other x
 	raftctl put k new
@@ -355,7 +355,7 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	[ "$(raftctl watch --prefix p/ --since 0 --timeout 100ms | jq -r .key | paste -sd' ')" = \
 	    'p/a p/b p/c' ]
 	[ "$(raftctl watch --prefix '' --since 0 --once | jq -r .value)" = 1 ]
-	# The slash at the end says the same.
+	# A trailing slash implies --prefix.
 	[ "$(raftctl watch p/ --since 0 --timeout 100ms | wc -l)" = 3 ]
 }
 
@@ -375,7 +375,7 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	run -127 raftctl watch k --since 0 --once -- ./nosuchcommand
 	run -0 --separate-stderr raftctl watch k --since 0 --timeout 300ms -- sh -c 'exit 3'
 	[[ $stderr == *"exited with status 3"* ]]
-	# One that reads nothing.
+	# A command that does not read its stdin is not an error.
 	run -0 raftctl watch k --since 0 --once -- true
 }
 
@@ -419,17 +419,17 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	events() { jq -r '.event + " " + .key'; }
 	[ "$(raftctl watch --prefix p/ --since "$at" --timeout 50ms | events)" = \
 	    $'delete p/a\nput p/c' ]
-	# One that has nothing of its own, too.
+	# A watch from index 0 also reports the deletion.
 	[ "$(raftctl watch --prefix p/ --since 0 --timeout 50ms | events)" = \
 	    $'put p/b\ndelete p/a\nput p/c' ]
 	[ "$(raftctl watch --prefix p/ --since 0 --once | jq -r .key)" = p/b ]
-	# And so does one of a single key.
+	# A watch of a single key also reports the deletion.
 	raftctl put p/ab 1
 	raftctl del p/ab
 	[ "$(raftctl watch p/a --since "$at" --once | events)" = 'delete p/a' ]
 	run -1 raftctl watch none --since 0 --timeout 50ms
 
-	# What a restore has removed was deleted, too.
+	# Keys that a restore has removed are reported as deleted.
 	raftctl snapshot save backup
 	raftctl put p/new 1
 	at=$(index p/new)
@@ -439,7 +439,7 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	[ "$(events <<<"$output")" = $'put p/b\nput p/c\ndelete p/new' ]
 	[ -z "$stderr" ]
 	[ "$(raftctl watch --prefix p/n --since "$at" --once | events)" = 'delete p/new' ]
-	# A store that has never had that index cannot know what its reader had.
+	# The store never had this index, so it cannot know which keys the client has seen.
 	run -0 --separate-stderr raftctl watch --prefix p/ --since 1000 --timeout 50ms
 	[[ $stderr == *'was restored after index'* ]]
 }
@@ -469,10 +469,10 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	before=$(sent_bytes)
 	for i in $(seq 20); do raftctl put "p/$i" new; done
 	wait_for 60 eval 'grep -q p/20 told'
-	# All of it has over a megabyte.
+	# A full listing would be over a megabyte.
 	[ $(($(sent_bytes) - before)) -lt 100000 ]
 }
-# What raftd has written, to files and clients.
+# Prints the number of bytes that raftd has written to files and clients.
 sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 
 @test "watch survives a restart of the store" {
@@ -506,7 +506,7 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 	[ "$(raftctl get k)" = 3 ]
 	[ "$(raftctl get k --json | jq -r .session)" != "$session" ]
 	[ "$(raftctl session ls | wc -l)" = 1 ]
-	# A plain put leaves it; its end takes the key.
+	# A plain put keeps the session, so destroying the session deletes the key.
 	raftctl put k 4
 	raftctl session destroy "$(raftctl session ls)"
 	run -1 raftctl get k
@@ -576,7 +576,7 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 	done
 }
 
-# ---- What is known when an answer is lost.
+# ---- Outcomes when a reply is lost.
 
 @test "without a reply, a write exits 76 and a read exits 75" {
 	start_raftd
@@ -636,14 +636,14 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 	SHOAL_TOKEN_FILE=none run -78 raftctl get k
 }
 
-# ---- The page.
+# ---- The manual pages.
 
-@test "the examples of raftctl(1) do what they say" {
+@test "the examples in raftctl(1) work as documented" {
 	start_raftd
 	run_examples "$here/../../man/raftctl.1"
 }
 
-@test "the examples of raftctl-admin(1) do what they say" {
+@test "the examples in raftctl-admin(1) work as documented" {
 	start_raftd
 	raftctl put k v --timeout 1m
 	run_examples "$here/../../man/raftctl-admin.1"

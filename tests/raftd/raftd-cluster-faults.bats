@@ -143,7 +143,7 @@ teardown() {
 	end_cluster
 }
 
-has_voters() { # NAME N
+has_voters() { # Arguments: NAME N
 	[ "$(status_of "$1" '[.Members[] | select(.Voter)] | length')" = "$2" ]
 }
 
@@ -166,8 +166,8 @@ has_voters() { # NAME N
 	end_cluster "${left[@]}"
 }
 
-# keep SESSION TTL-MS: renew it until the file kept is there; "lost" in the file early when it ended
-# sooner than a TTL after the last renewal that was answered was asked for.
+# keep SESSION TTL-MS: renews the session until the file "kept" exists.  Writes "lost" to the file
+# "early" if the session ends less than a TTL after the last successful renewal was sent.
 keep() {
 	local asked renewed status
 	renewed=$(now_ms)
@@ -234,8 +234,8 @@ now_ms() {
 	end_cluster
 }
 
-# The leader proposes what a follower asks for, cannot commit it, and does so when the follower has
-# been restarted and asks for something else.
+# The leader proposes a follower's request but cannot commit it.  It commits the request later,
+# after the follower has restarted and sent a different request.
 @test "a reply to a request from before a restart is not matched to a new request" {
 	found_cluster 3
 	first=$(leader)
@@ -259,7 +259,7 @@ now_ms() {
 	[ "$(<said)" = true ]
 }
 
-# watch_key NAME: follow the key watched there, and write down index and value of each answer.
+# watch_key NAME: watches the key "watched" on this node, and logs each reply's index and value.
 watch_key() {
 	local index=0 now
 	until [ -e seen ] && [ "$(tail -n 1 watched.log | cut -d' ' -f 2)" = last ]; do
@@ -308,8 +308,8 @@ watch_key() {
 	end_cluster
 }
 
-# What a storm does to a node, and how it is undone.
-strike() { # NAME FAULT
+# strike injects a fault into a node, and relieve removes the fault.
+strike() { # Arguments: NAME FAULT
 	case $2 in
 	kill) down "$1" KILL ;;
 	wipe)
@@ -324,11 +324,11 @@ strike() { # NAME FAULT
 	esac
 }
 
-relieve() { # NAME FAULT
+relieve() { # Arguments: NAME FAULT
 	case $2 in
 	wipe)
 		up "$1" --join "127.0.0.1:$(link_port "$calm")"
-		# Until it has all again it must not be one of too many.
+		# The node counts as failed until it has caught up, so wait before the next fault.
 		wait_for 60 is_voter "$1" "$calm"
 		works "$1" 1
 		;;
@@ -339,13 +339,13 @@ relieve() { # NAME FAULT
 	esac
 }
 
-# The node as it is now votes, in the eyes of another one.
-is_voter() { # NAME OTHER
+# Succeeds if OTHER lists five voters, including the current id of NAME.
+is_voter() { # Arguments: NAME OTHER
 	[ "$(status_of "$2" "[.Members[] | select(.Voter) | .ID] | length == 5 and
 	    any(. == \"$(status_of "$1" .ID)\")" 2>/dev/null)" = true ]
 }
 
-# Two of five nodes at a time, so that the others have to go on.
+# Two of five nodes fail at a time, so the other three must keep serving.
 @test "the cluster survives faults of all kinds, two at a time" {
 	local kinds=(kill wipe restart stop hang "full 5000" "slow 30" mute drop hold cut delay=100
 	    slow=50000)

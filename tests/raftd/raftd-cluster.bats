@@ -1,4 +1,4 @@
-# Several nodes of raftd: how they meet, what each of them serves, and how members come and go.
+# Clusters of raftd: forming a cluster, serving from any node, and adding and removing members.
 # shellcheck disable=SC2030,SC2031,SC2317 # each test is a subshell; what wait_for calls
 bats_require_minimum_version 1.5.0
 
@@ -24,7 +24,7 @@ teardown() { raftd_teardown; }
 }
 
 @test "nodes that are all given the same addresses form one cluster" {
-	# The addresses are known before anybody listens: unix sockets.
+	# Unix sockets are used because their addresses are known before the nodes start.
 	for n in a b c; do
 		start_node "$n" --bootstrap-expect 3 --listen "unix:$n.sock" --join unix:a.sock \
 		    --join unix:b.sock --join unix:c.sock
@@ -74,14 +74,14 @@ teardown() { raftd_teardown; }
 	for n in a b c; do
 		[ "$n" = "$old" ] || break
 	done
-	# What is asked meanwhile waits for the election.
+	# A request sent in the meantime waits for the election.
 	[ "$(answer_of "$n" PUT /v1/kv/after 200 -d x)" = true ]
 	start_node "$old"
 	holds() { [ "$(answer_of "$old" GET '/v1/kv/?keys&stale' 200)" = '["after","before"]' ]; }
 	wait_for 60 holds
 }
 
-@test "a node that comes back on another port is found there" {
+@test "a node that restarts on another port is reached at its new address" {
 	start_cluster 3
 	for n in a b c; do
 		[ "$n" = "$(leader)" ] || break
@@ -98,7 +98,7 @@ teardown() { raftd_teardown; }
 	[ "$(answer_of "$n" PUT /v1/kv/k 200 -d v)" = true ]
 }
 
-@test "after a restart of all on other ports one address is enough" {
+@test "after all nodes restart on new ports, one --join address is enough" {
 	start_cluster 3
 	answer_of a PUT /v1/kv/k 200 -d v
 	for n in a b c; do
@@ -120,12 +120,12 @@ teardown() { raftd_teardown; }
 	stop_node "$old"
 	wait_for 60 has_leader "$(address_of "$n")"
 	grep -q 'msg=stopping' "log.$old"
-	# Nobody had to miss it first.
+	# The term has risen by exactly one, as it does in a leadership transfer.
 	[ "$(status_of "$n" '.Term | tonumber')" = \
 	    "$(($(sed -n 's/.*term=\([0-9]*\).*/\1/p' "log.$old" | head -n 1) + 1))" ]
 }
 
-@test "members are removed, also the leader, and leadership is handed over" {
+@test "leadership can be transferred, and the leader can be removed" {
 	start_cluster 3
 	old=$(leader)
 	for n in a b c; do
@@ -271,7 +271,7 @@ lose_majority() {
 	answer_of a PUT /v1/kv/k 200 -d v
 }
 
-# header_of NAME HEADER [CURL-ARGUMENT...]: of an answer of that node.
+# header_of NAME HEADER [CURL-ARGUMENT...]: prints a header of a reply from this node.
 header_of() { curl -sS -m 60 -D - -o /dev/null "http://${address[$1]}/v1/status/leader" "${@:3}" |
     sed -n "s/^$2: *//Ip" | tr -d '\r'; }
 

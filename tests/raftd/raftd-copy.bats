@@ -1,5 +1,5 @@
-# raftd: directories that are copies: one that is old does not vote on what it has forgotten, and
-# one beside the original is no second node.
+# raftd with copied data directories: an old copy does not vote until it has caught up, and a copy
+# cannot run as a second node beside the original.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -8,12 +8,12 @@ load lib/raftd
 setup() { raftd_setup; }
 teardown() { raftd_teardown; }
 
-# again NAME...: these nodes start where they were.
+# again NAME...: restarts these nodes at their previous addresses.
 again() {
 	local name
 	for name in "$@"; do start_node "$name" --listen "$(address_of "$name")" || return; done
 }
-# votes NAME [COUNT]: so many vote, and that one reaches them all.
+# votes NAME [COUNT]: succeeds if NAME has links to COUNT voters (default 3), counting itself.
 votes() {
 	local up='.Members | map(select(.Voter and .Link == "up")) | length'
 	[ "$(status_of "$1" "$up")" = "${2-3}" ]
@@ -89,7 +89,7 @@ is_whole() { [ "$(status_of "$1" .Applied)" = "$(status_of "$(leader)" .Commit)"
 	answer_of a PUT /v1/kv/after 200 -d v
 	wait_for 60 is_whole c
 	stop_node c
-	# The same directory: nothing in it tells.
+	# Restore in place, so that the node cannot detect that the files are a copy.
 	find c -type f -delete
 	cp -r old/. c/
 	again c

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The cluster key: who gets in with it, and who does not without.
+# The cluster key: nodes and clients that have it are accepted, and others are refused.
 bats_require_minimum_version 1.5.0
 load lib/raftd
 
@@ -12,13 +12,13 @@ teardown() { raftd_teardown; }
 
 status_from() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 
-# refused NAME: so many sealed connections, by that node.
+# refused NAME: prints the number of encrypted connections that this node has refused.
 refused() { answer_of "$1" GET /metrics 200 | sed -n 's/^raftd_http_bad_seals_total //p'; }
 
-# why NAME TEXT: is that the reason why this node has no leader?
+# why NAME TEXT: succeeds if the node's reason for having no leader contains TEXT.
 why() { [[ "$(status_of "$1" .Why)" == *"$2"* ]]; }
 
-# seals COMMAND...: raftctl with the key, by way of $store.
+# seals COMMAND...: runs raftctl against $store with the cluster key.
 seals() { SHOAL_KEY_FILE=cluster.key raftctl --store "$store" "$@"; }
 
 # bats test_tags=quick
@@ -70,7 +70,7 @@ seals() { SHOAL_KEY_FILE=cluster.key raftctl --store "$store" "$@"; }
 	[ "$(refused a)" = 0 ]
 }
 
-# keys FILE...: these are the keys of all nodes from now on, the first one to speak with.
+# keys FILE...: makes all nodes load these keys.  The first key is used for sending.
 keys() {
 	local name before
 	cat "$@" >keys.new
@@ -84,7 +84,7 @@ keys() {
 }
 has_read() { [ "$(grep -c 'cluster key reloaded' "log.$1")" -gt "$2" ]; }
 
-# again NAME: the node is started again, so that all its connections are new, and follows.
+# again NAME: restarts the node to force new connections, and waits until it receives a write.
 again() {
 	stop_node "$1"
 	start_node "$1" --key-file cluster.keys
@@ -118,7 +118,7 @@ has_value() { [ "$(answer_of "$1" GET '/v1/kv/k?raw&stale' 200)" = "$2" ]; }
 @test "a node with no key or a different key cannot join, and both sides report why" {
 	start_node a --key-file cluster.key
 	wait_for 60 has_leader "${address[a]}"
-	# Somebody who knows the words by which nodes meet.
+	# An unencrypted request with the headers of a node link is refused.
 	[ "$(status_from -H 'Connection: Upgrade' -H 'Upgrade: raftd/1' \
 	    "http://${address[a]}/v1/raft/link")" = 403 ]
 	start_node plain --join "${address[a]}"
@@ -153,7 +153,7 @@ has_value() { [ "$(answer_of "$1" GET '/v1/kv/k?raw&stale' 200)" = "$2" ]; }
 	[[ $stderr == *"mode 0644"* ]]
 }
 
-# to_node FILE: these bytes, on a connection of their own, until the node hangs up.
+# to_node FILE: sends the file on a new connection, and reads until the node closes it.
 to_node() {
 	timeout 60 bash -c 'exec 3<>"/dev/tcp/127.0.0.1/$0" && { cat "$1" >&3; cat <&3 || :; }' \
 	    "$(<port.a)" "$1" >answered

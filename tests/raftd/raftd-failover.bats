@@ -12,7 +12,7 @@ teardown() {
 	raftd_teardown
 }
 
-all_follow() { # LEADER
+all_follow() { # Arguments: LEADER
 	local name
 	for name in "${!address[@]}"; do
 		[ "$(status_of "$name" .LeaderName)" = "$1" ] || return

@@ -1,5 +1,5 @@
-# raftd on one machine that breaks under it: what was acknowledged stays, and histories of clients
-# that go on meanwhile are linearizable.
+# A single raftd node under process, disk and clock faults: acknowledged writes survive, and the
+# histories of concurrent clients are linearizable.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -14,14 +14,14 @@ teardown() {
 	raftd_teardown
 }
 
-# A node that keeps its data in d; clients find it on the socket n, whatever its port is.
+# Starts a node with the data directory d.  Clients use the socket n, because the port changes.
 start_again() {
 	start_raftd --data d --listen unix:n
 }
 
 metric() { curl -s --max-time 60 "$url/metrics" | sed -n "s/^$1 //p"; }
 
-# So many entries more than at the last call: clients are at work.
+# Succeeds if $1 more entries were applied since $applied, which shows that clients make progress.
 goes_on_by() {
 	local now
 	now=$(metric raftd_raft_applied_index)
@@ -29,7 +29,7 @@ goes_on_by() {
 	applied=$now
 }
 
-works() { # [ENTRIES]
+works() { # Arguments: [ENTRIES]
 	applied=$(metric raftd_raft_applied_index)
 	wait_for 60 goes_on_by "${1:-50}" 2>/dev/null || {
 		echo "no work is done:"
@@ -38,7 +38,7 @@ works() { # [ENTRIES]
 	}
 }
 
-ends_with() { # STATUS
+ends_with() { # Arguments: STATUS
 	local code=0
 	wait_for 60 gone "$raftd"
 	wait "$raftd" || code=$?
@@ -120,7 +120,7 @@ ends_with() { # STATUS
 	ends_with 0
 }
 
-# Each place where somebody may look says the same.
+# Every interface that an operator may check reports the full disk.
 @test "a full disk is reported, and writes are refused until there is space" {
 	with_faulty_disk d start_again
 	answer PUT /v1/kv/a 200 -d 1
@@ -230,7 +230,7 @@ writes_wait() { [ "$(metric raftd_disk_stall_seconds | cut -d. -f1)" -ge 1 ]; }
 	[ "$(answer GET '/v1/kv/before?raw' 200)" = copied ]
 }
 
-# At a good end all of the log is vouched for, so that no damage passes for a torn tail.
+# A clean shutdown marks the whole log as durable, so damage is never mistaken for a torn tail.
 @test "a corrupted byte anywhere in the log exits with status 8" {
 	local at was left
 	left=$(rounds 10)

@@ -1,5 +1,5 @@
-# raftd: directories of which a part is missing, damaged or of another node: what was promised is
-# never made anew.
+# raftd with a data directory that is incomplete, damaged or from another node: the node never
+# silently recreates state that it had acknowledged.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -12,21 +12,21 @@ teardown() {
 	raftd_teardown
 }
 
-# end_raftd: the node of start_raftd, so that its directory can be worked on.
+# end_raftd: stops the node of start_raftd, so that the test can modify its directory.
 end_raftd() {
 	kill "$raftd"
 	exits_with 0 wait "$raftd"
 	forget_node "$raftd"
 }
 
-# refuses STATUS DIR TEXT: raftd does not start there, changes nothing, and says what to do.
+# refuses STATUS DIR TEXT: checks that raftd does not start, changes nothing, and suggests a fix.
 refuses() {
 	files_of "$2" >before
 	run "-$1" --separate-stderr raftd --data "$2" --listen unix:s
 	[[ $stderr == *"$3"*"raftctl wal repair '$2'"* ]]
 	files_of "$2" | cmp - before
 }
-# The lock is made by whoever looks.
+# The lock file is ignored, because any process that opens the directory creates it.
 files_of() { find "$1" -type f ! -name lock -exec sha256sum {} + | sort; }
 
 @test "a member that lost its log does not start, and acknowledged writes survive" {
@@ -49,7 +49,7 @@ files_of() { find "$1" -type f ! -name lock -exec sha256sum {} + | sort; }
 	wait_for 60 has_leader "$(address_of "$l")"
 	[ "$(answer_of "$other" GET '/v1/kv/order-42?raw' 200)" = paid ]
 
-	# As a new node it gets its place back.
+	# The member can rejoin as a new node.
 	run -8 --separate-stderr raftctl wal repair "$lost" --yes
 	[[ $stderr == *"empty '$lost' and let the node join again"* ]]
 	rm -r "$lost"

@@ -1,4 +1,4 @@
-# What raftd tells about itself: /metrics, /healthz, /readyz.
+# The monitoring endpoints of raftd: /metrics, /healthz and /readyz.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -12,10 +12,10 @@ teardown() {
 	raftd_teardown
 }
 
-# value NAME: of a sample of the file metrics.
+# value NAME: prints the value of a sample in the file "metrics".
 value() { awk -v name="$1" '$1 == name { print $2 }' metrics; }
 
-@test "metrics have clean names, and histograms that add up" {
+@test "metrics have valid names and consistent histograms" {
 	for i in 1 2 3; do
 		answer PUT "/v1/kv/a$i" 200 -d v
 		answer GET "/v1/kv/a$i" 200
@@ -61,7 +61,7 @@ leader_has() { answer_of "$(leader)" GET /metrics 200 | grep -Ex "$1"; }
 
 @test "metrics report the process's memory, time and descriptors" {
 	answer GET /metrics 200 >metrics
-	# The connection that asked is one of them, and may be gone by now.
+	# The count includes the connection of this request, which may be closed by now.
 	fds=$(find "/proc/$raftd/fd" -type l | wc -l)
 	open=$(value process_open_fds)
 	[ "$open" -eq "$fds" ] || [ "$open" -eq $((fds + 1)) ]

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# What a port of raftd bears: clients that stop, send junk, too much, or two requests as one.
+# raftd withstands clients that stall, send junk or oversized requests, or smuggle requests.
 bats_require_minimum_version 1.5.0
 load lib/raftd
 
@@ -9,8 +9,8 @@ setup() {
 }
 teardown() { raftd_teardown; }
 
-# raw FORMAT [ARGUMENT...]: send these bytes as they are; what comes until the node hangs up on
-# stdout, at most for a minute.
+# raw FORMAT [ARGUMENT...]: sends these bytes unchanged, and prints the reply until the node closes
+# the connection, for at most a minute.
 raw() {
 	local port=${url##*:}
 	# shellcheck disable=SC2059
@@ -18,7 +18,7 @@ raw() {
 	    "$port" "$@"
 }
 
-# says STATUS FORMAT [ARGUMENT...]: the last answer to these bytes has that status.
+# says STATUS FORMAT [ARGUMENT...]: sends these bytes, and checks the status of the last reply.
 says() {
 	local want=$1
 	shift
@@ -71,7 +71,7 @@ put='PUT /v1/kv/k HTTP/1.1\r\nHost: a\r\n'
 	says 400 'SSH-2.0-OpenSSH_9.2\r\n'
 	says 400 '\026\003\001\002\000\001\000\001\374\003\003'
 	says 400 'get / http/1.1\r\nHost: a\r\n\r\n'
-	# A sealed hello, where there is no cluster key.
+	# An encrypted handshake, sent to a node without a cluster key.
 	says 400 '\365shoal\000\001%064d' 0
 	for ((i = 0; i < 20; i++)); do
 		head -c 5000 /dev/urandom | timeout 60 bash -c \

@@ -1,4 +1,4 @@
-# Keys of raftd are bytes: whatever a client can encode.
+# Keys in raftd are arbitrary bytes.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -12,7 +12,7 @@ teardown() {
 	raftd_teardown
 }
 
-# same PATH KEY-AS-JSON: what is written there is a key of that name, and read there again.
+# same PATH KEY-AS-JSON: writes to PATH, checks the name of the key, reads it back and deletes it.
 same() {
 	[ "$(answer PUT "/v1/kv/$1" 200 -d "value of $1" --path-as-is)" = true ]
 	[ "$(answer GET '/v1/kv/?keys' 200)" = "[$2]" ]
@@ -69,7 +69,7 @@ same() {
 		[ "$(answer "$method" "/v1/kv/${key}0" 400)" = "$text" ]
 	done
 	[ "$(answer GET "/v1/kv/${key}0?recurse" 400)" = "$text" ]
-	# Encoded it is three times as long.
+	# The limit applies after decoding; this key is three times as long when encoded.
 	[ "$(answer PUT "/v1/kv/${key//0/%FF}" 200 -d w)" = true ]
 	[ "$(answer GET "/v1/kv/${key//0/%ff}?raw" 200)" = w ]
 }
@@ -82,8 +82,8 @@ same() {
 	answer PUT '/v1/kv/k?flags=1&flags=2' 200 -d x
 	[ "$(answer GET /v1/kv/k 200 | jq '.[0].Flags')" = 1 ]
 	[ "$(answer PUT '/v1/kv/k?cas=0&cas=18446744073709551615' 200 -d y)" = false ]
-	# Empty parts are none.
+	# Empty parameters are ignored.
 	[ "$(answer GET '/v1/kv/a?&keys&' 200)" = '["a b c"]' ]
-	# A name is decoded, too.
+	# Parameter names are percent-decoded too.
 	[ "$(answer GET '/v1/kv/a?k%65ys' 200)" = '["a b c"]' ]
 }

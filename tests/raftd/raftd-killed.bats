@@ -1,4 +1,4 @@
-# raftd, killed at each call of its first start and of a later one: tests/lib/killed.bash.
+# Kills raftd at each call of its first start and of a restart; see tests/lib/killed.bash.
 
 # shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
 
@@ -11,7 +11,7 @@ setup() {
 }
 teardown() { killed_teardown; }
 
-# node: it serves when this returns, unless it has ended; its pid in $node.
+# node: starts a node, sets $node to its pid, and waits until it serves or has exited.
 node() {
 	rm -f port
 	[ -p never ] || mkfifo never

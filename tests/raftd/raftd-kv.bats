@@ -1,4 +1,4 @@
-# What raftd answers at /v1/kv: texts and headers, word for word as Consul.
+# The replies of raftd at /v1/kv, whose texts and headers match Consul's exactly.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -12,28 +12,28 @@ teardown() {
 	raftd_teardown
 }
 
-# put KEY VALUE: both as they are in a request.
+# put KEY VALUE: writes a key.  Both arguments go into the request unchanged.
 put() { [ "$(answer PUT "/v1/kv/$1" 200 --data-raw "$2")" = true ]; }
 
-# raw KEY: its value.
+# raw KEY: prints the key's value.
 raw() { answer GET "/v1/kv/$1?raw" 200; }
 
-# modified KEY, locked KEY: its ModifyIndex, its LockIndex.
+# modified KEY, locked KEY: print the key's ModifyIndex and LockIndex.
 modified() { answer GET "/v1/kv/$1" 200 | jq '.[0].ModifyIndex'; }
 locked() { answer GET "/v1/kv/$1" 200 | jq '.[0].LockIndex'; }
 
-# names PATH: the keys of a list of entries.
+# names PATH: prints the keys of the entries that PATH returns.
 names() { answer GET "$1" 200 | jq -r '.[].Key' | paste -sd ' '; }
 
-# holder KEY: its session, or null.
+# holder KEY: prints the session that holds the key, or null.
 holder() { answer GET "/v1/kv/$1" 200 | jq -r '.[0].Session'; }
 
-# session [LOCK-DELAY]: a new one.
+# session [LOCK-DELAY]: creates a session and prints its id.
 session() {
 	answer PUT /v1/session/create 200 -d "{\"LockDelay\":\"${1-0s}\"}" | jq -r .ID
 }
 
-# says STATUS TEXT METHOD PATH [CURL-ARGUMENT...]: a plain text, to the byte.
+# says STATUS TEXT METHOD PATH [CURL-ARGUMENT...]: checks that the reply is exactly this text.
 says() {
 	local status=$1 text=$2 method=$3 path=$4
 	shift 4
@@ -100,7 +100,7 @@ says() {
 	[ "$(header Content-Length)" = 1000 ]
 	[ "$(header X-Consul-Index)" = "$(modified bin)" ]
 	answer GET '/v1/kv/none?raw' 404
-	# With recurse it counts for nothing.
+	# ?raw is ignored together with ?recurse.
 	[ "$(answer GET '/v1/kv/bin?raw&recurse' 200 | jq -r '.[0].Key')" = bin ]
 }
 
@@ -156,12 +156,12 @@ says() {
 	answer GET '/v1/kv/a/?keys' 200
 	deleted=$(header X-Consul-Index)
 	[ "$deleted" -gt "$(modified b)" ]
-	# Under another prefix nothing has happened; of the empty one it is the last write of all.
+	# Another prefix is unaffected.  The empty prefix has the index of the latest write.
 	answer GET '/v1/kv/b?recurse' 200
 	[ "$(header X-Consul-Index)" = "$(modified b)" ]
 	answer GET '/v1/kv/?recurse' 200
 	[ "$(header X-Consul-Index)" = "$deleted" ]
-	# The last one is gone: the index does not go back.
+	# The index does not decrease when the last key is deleted.
 	answer DELETE /v1/kv/a/2 200
 	answer GET '/v1/kv/a/?recurse' 404
 	[ "$(header X-Consul-Index)" -gt "$deleted" ]
@@ -286,13 +286,13 @@ says() {
 	[ -z "$(header X-Raftd-Fence)" ]
 	[ "$(raw k)" = 1 ]
 
-	# Again by the same session: no new lock, another value.
+	# A second acquire by the same session updates the value, but is not a new lock.
 	[ "$(answer PUT "/v1/kv/k?acquire=$a&flags=9" 200 -d 3)" = true ]
 	[ "$(header X-Raftd-Fence)" = "$fence" ]
 	[ "$(locked k)" = 1 ]
 	[ "$(raw k)" = 3 ]
 
-	# The id in capitals is the same session.
+	# Session ids are case-insensitive.
 	[ "$(answer PUT "/v1/kv/k?release=${a^^}" 200 -d 4)" = true ]
 	[ "$(answer PUT "/v1/kv/k?acquire=$b" 200 -d 5)" = true ]
 	[ "$(header X-Raftd-Fence)" -gt "$fence" ]
@@ -318,7 +318,7 @@ says() {
 	says 500 'invalid session "00000000-0000-0000-0000-000000000000"' \
 	    PUT '/v1/kv/k?acquire=00000000-0000-0000-0000-000000000000'
 	says 500 'missing session' PUT '/v1/kv/k?release'
-	# By what is no session nothing is held.
+	# A release with an unknown session returns false.
 	[ "$(answer PUT '/v1/kv/k?release=foo' 200)" = false ]
 	[ "$(answer PUT '/v1/kv/k?release=00000000-0000-0000-0000-000000000000' 200)" = false ]
 	answer GET /v1/kv/k 404

@@ -1,5 +1,5 @@
-# Requests for very many keys: the answers are whole, others go on meanwhile, and the leader keeps
-# its place.
+# Requests for very many keys: replies are complete, other requests are served in the meantime, and
+# the leader does not change.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -12,7 +12,7 @@ teardown() {
 	raftd_teardown
 }
 
-# random_keys N: lines for import, some of them in each other's place.
+# random_keys N: prints N lines for import.  Some keys occur more than once.
 random_keys() {
 	echo "SEED=${SEED:=$RANDOM}" >&3
 	awk -v seed="$SEED" -v n="$1" 'BEGIN {
@@ -23,14 +23,14 @@ random_keys() {
 	}'
 }
 
-# As what was written has it: KEY VALUE, the last one of each key, in the order of bytes.
+# Converts JSON lines to "KEY VALUE" lines, with the last value of each key, in byte order.
 written() {
 	jq -r '"\(.key) \(.value)"' | awk '{ v[$1] = $2 } END { for (k in v) print k, v[k] }' |
 	    LC_ALL=C sort
 }
 told() { jq -r '.[] | "\(.Key) \(.Value | @base64d)"'; }
 
-read_all() { # ADDRESS
+read_all() { # Arguments: ADDRESS
 	curl -sS -m 60 "http://$1/v1/kv/k/?recurse" | told | cmp - all
 	curl -sS -m 60 "http://$1/v1/kv/?recurse&stale&pretty" | jq -c '.[] | select(.Key < "l")' |
 	    jq -s . | told | cmp - all
@@ -38,7 +38,7 @@ read_all() { # ADDRESS
 	raftctl -s "http://$1" export k/ | written | cmp - all
 }
 
-# The index of the prefix at each node, by itself: the same at all.
+# Prints the distinct indexes of the prefix, according to a stale read on each node.
 prefix_indexes() {
 	local name
 	for name in a b c; do
@@ -84,7 +84,7 @@ txn_body() {
 	echo "[${ops%,}]"
 }
 
-read_and_delete_tree() { # NODE
+read_and_delete_tree() { # Arguments: NODE
 	local url=http://${address[$1]}
 	raftctl -s "$url" import lines
 	answer GET '/v1/kv/k/?recurse' 200 |

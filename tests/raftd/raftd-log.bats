@@ -18,7 +18,7 @@ teardown() {
 
 put() { [ "$(answer PUT "/v1/kv/$1" 200 --data-binary "$2")" = true ]; }
 
-# follow FILE [PARAMETER]: read the log in the background from now on, or as the parameter says.
+# follow FILE [PARAMETER]: streams the log to FILE in the background, by default from now on.
 follow() {
 	curl -sSN "$url/v1/log?follow$2" -D "$1.head" -o "$1" 3>&- &
 	reader=$!
@@ -26,7 +26,7 @@ follow() {
 	wait_for 60 grep -q '^HTTP' "$1.head"
 }
 
-# has FILE FILTER...: some line of it is so.
+# has FILE FILTER: succeeds if the jq filter is true for some line of the file.
 has() { jq -e "$2" "$1" 2>/dev/null | grep -q true; }
 
 @test "the existing log is returned as one JSON line per entry, and the reply ends" {
@@ -49,7 +49,7 @@ has() { jq -e "$2" "$1" 2>/dev/null | grep -q true; }
 	jq -c 'del(.Index, .Term, .Clock)' log.json >lines
 	[ "$(sed -n 1p lines | jq -c '[.Type, .Members[0].Voter]')" = '["members",true]' ]
 	[ "$(sed -n 2p lines)" = '{"Type":"noop"}' ]
-	# Ticks raise the fences of a new cluster.
+	# A new cluster logs ticks to raise its fencing tokens; ignore them.
 	sed 1,2d lines | grep -v '"Type":"tick"' | diff - <(jq -c . <<-END
 		{"Type":"write","Ops":[{"Verb":"set","Key":"a","Flags":"0","Value":"YSBi"}]}
 		{"Type":"write","Ops":[{"Verb":"set","Key":"caf�","KeyBase64":"Y2Fm/w==",

@@ -1,6 +1,6 @@
-# raftd: a member loses any part of its files while it is down, or gets an old copy of them, and
-# then a minority more fails: what was acknowledged is there, or nobody answers, or the member
-# refuses to start.  SEED repeats a run.
+# raftd: a stopped member loses some of its files or gets an old copy of them, and then another
+# member fails.  Afterwards, reads must return the acknowledged value or fail, or the member must
+# refuse to start.  Set SEED to repeat a run.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
@@ -12,19 +12,19 @@ teardown() { raftd_teardown; }
 all=(a b c)
 quick=(--snapshot-entries 30)
 
-# pick NAME...: one of them, in $picked.
+# pick NAME...: sets $picked to a random argument.
 pick() {
 	local from=("$@")
 	picked=${from[RANDOM % $#]}
 }
-# but NAME: the others, in $others.
+# but NAME: sets $others to all nodes except NAME.
 but() {
 	local n
 	others=()
 	for n in "${all[@]}"; do [ "$n" = "$1" ] || others+=("$n"); done
 }
-# again NAME: it starts with the addresses of the others, which one that has lost all of its files
-# joins as a new node.
+# again NAME: restarts the node with the addresses of the other nodes, so that it can join as a new
+# node if it has lost all its files.
 again() {
 	but "$1"
 	start_node "$1" --listen "$(address_of "$1")" "${quick[@]}" \
@@ -32,12 +32,12 @@ again() {
 }
 ends() { if ((RANDOM % 2)); then kill_node "$1"; else stop_node "$1"; fi; }
 
-# put NAME: the next value of k, acknowledged by whom that node finds.
+# put NAME: writes the next value of k through this node.
 put() {
 	answer_of "$1" PUT /v1/kv/k 200 -d "$((value + 1))" >/dev/null || return
 	value=$((value + 1))
 }
-# Never an older value, nor none; no answer is one.
+# Fails if the node returns an older value or no value.  A timeout or a 5xx error is acceptable.
 is_not_forgotten() {
 	local got code
 	: >got
@@ -58,7 +58,7 @@ whole() {
 	l=$(leader) && leads_three "$l" && has_it "$l"
 }
 
-# lose NAME: some of its files, or all that it had since the copy was made.
+# lose NAME: deletes some of the node's files, or rolls them back to the old copy.
 lose() {
 	local files f
 	if [ -e old ] && ((RANDOM % 2)); then
@@ -82,7 +82,7 @@ lose() {
 	((RANDOM % 8)) || rm -rf "$1/log"
 }
 
-# come_back NAME: it refuses to start, or is a member again.
+# come_back NAME: restarts the node, which must either start or refuse with status 8 or 78.
 come_back() {
 	local code=0
 	if again "$1" 2>refused; then return; fi
@@ -111,7 +111,7 @@ one_round() {
 	helper=$picked
 	third=${others[0]}
 	[ "$third" != "$helper" ] || third=${others[1]}
-	# It is one of the two that acknowledge the last value.
+	# Make the victim one of the only two nodes that acknowledge the last value.
 	ends "$third"
 	put "$victim" || return
 	ends "$victim"

@@ -1,4 +1,4 @@
-# Which nodes a daemon with tokens and no cluster key takes for its own.
+# Which peers raftd accepts when it has access tokens but no cluster key.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -14,14 +14,14 @@ teardown() {
 }
 
 hash_of() { printf %s "$1" | b2sum -l 256 | cut -d ' ' -f 1; }
-# tokens_are FILE TOKEN...: all of them may write.
+# tokens_are FILE TOKEN...: writes tokens.FILE, which grants write access to each token.
 tokens_are() {
 	local file=$1 token
 	shift
 	for token; do printf 'write %s x\n' "$(hash_of "$token")"; done >"tokens.$file"
 	chmod 600 "tokens.$file"
 }
-reread_tokens() { # NODE
+reread_tokens() { # Arguments: NODE
 	local before
 	before=$(grep -c 'tokens reloaded' "log.$1" || :)
 	kill -HUP "${pid_of[$1]}"
@@ -29,12 +29,12 @@ reread_tokens() { # NODE
 }
 has_read_tokens() { [ "$(grep -c 'tokens reloaded' "log.$1")" -gt "$2" ]; }
 
-start_two() { # the first one of raftd with the tokens a, and another one that wants to join it
+start_two() { # Starts node a with tokens.a, and node b, which tries to join a.
 	start_node a --token-file tokens.a
 	wait_for 60 has_leader "${address[a]}"
 	start_node b --join "${address[a]}" "$@"
 }
-members_of() { # NODE TOKEN
+members_of() { # Arguments: NODE TOKEN
 	curl -s "http://${address[$1]}/v1/agent/members?token=$2" | jq length
 }
 has_members() { [ "$(members_of "$1" "$3")" = "$2" ]; }
@@ -45,7 +45,7 @@ has_members() { [ "$(members_of "$1" "$3")" = "$2" ]; }
 	grep -q 'a node was refused: it presented no shared access token.* address=' log.a
 	curl -s "http://${address[b]}/readyz" | grep -q "with --token-file, and copy a 'write' line"
 	[ "$(members_of a secret)" = 1 ]
-	# It goes on alone, and has lost nothing.
+	# The first node keeps serving alone, and its membership is unchanged.
 	stop_node b
 	answer_of a PUT '/v1/kv/k?token=secret' 200 -d v
 	[ "$(grep -c 'level=info msg=leading' log.a)" = 1 ]
@@ -65,13 +65,13 @@ has_members() { [ "$(members_of "$1" "$3")" = "$2" ]; }
 	wait_for 60 grep -q "a member has joined.* name=a address=${address[a]}" log.b
 }
 
-gets_nothing() { # CURL-ARGUMENT...
+gets_nothing() { # Arguments: CURL-ARGUMENT...
 	curl -si -m 5 "http://${address[a]}/v1/raft/link" "$@" >answer
 	grep -qE '^HTTP/1.1 40[13] ' answer
 	run -1 grep -i 'X-Raftd-From' answer
 }
 
-# A node that is not let in is told nothing by which it could pass for a member.
+# A refused node learns nothing that it could use to impersonate a member.
 @test "raftd: link headers without a valid proof grant no access and reveal no node id" {
 	start_node a --token-file tokens.a
 	wait_for 60 has_leader "${address[a]}"
@@ -110,7 +110,7 @@ all_reach_all() {
 	local name
 	for name in a b c; do reaches_all "$name" secret || reaches_all "$name" new || return; done
 }
-reaches_all() { # NODE TOKEN
+reaches_all() { # Arguments: NODE TOKEN
 	curl -s "http://${address[$1]}/v1/status/raft?token=$2" |
 	    jq -e '[.Members[] | select(.Link == "up")] | length == 3' >/dev/null
 }
@@ -124,10 +124,10 @@ reaches_all() { # NODE TOKEN
 		wait_for 60 has_leader "${address[$name]}"
 	done
 	answer_of a PUT '/v1/kv/k?token=secret' 200 -d v
-	# Of each node at most once.
+	# The message is logged at most once per node.
 	grep 'was accepted because it is already known' log.a
 	[ -z "$(grep -ho 'it is already known.*' log.a | sort | uniq -d)" ]
-	# Somebody else takes the place of one that is away.
+	# A member that has presented a token is refused when it returns without a token.
 	stop_node c
 	start_node c --listen "${address[c]}"
 	wait_for 60 grep -q 'a node was refused: it presented no shared access token' log.a
@@ -137,13 +137,13 @@ is_without() {
 	curl -s "http://${address[a]}/v1/status/raft?token=secret" | grep -q 'no longer presents'
 }
 
-link_of_b() { # PATTERN
+link_of_b() { # Arguments: PATTERN
 	curl -s --unix-socket a.sock 'http://x/v1/status/raft?token=secret' |
 	    jq -r '.Members[] | select(.Name == "b").Link' >link.b
 	grep -q "$1" link.b
 }
 
-# Whoever has the old address passes on all that is said there; the node cannot say where it is.
+# A proxy at the old address forwards all traffic, and the node cannot announce its new address.
 @test "raftd: a proof for a node that has moved is not accepted through an intermediary" {
 	start_proxy a=unix:a.sock b=unix:b.sock
 	local there
@@ -171,7 +171,7 @@ link_of_b() { # PATTERN
 	stop_node c
 	curl -s -X DELETE "http://${address[a]}/v1/operator/raft/peer?id=c"
 	both_tell "a member has left.* name=c address=${address[c]}"
-	# Once each.
+	# Each of the two nodes logs each event once.
 	[ "$(cat log.a log.b | grep -c 'a member has .* name=c')" = 6 ]
 }
 both_tell() {

@@ -1,5 +1,5 @@
-# Numbers that clients keep go on rising: the fence of a lock, the index of a key, that of a
-# blocking query, whatever store a restored one or a new one takes the place of.
+# Numbers that clients remember (fencing tokens, modify indexes and the indexes of blocking queries)
+# keep increasing when a restored or new store replaces the old store.
 # shellcheck disable=SC2030,SC2031 # each test has its own store
 bats_require_minimum_version 1.5.0
 
@@ -16,7 +16,7 @@ teardown() {
 	raftd_teardown
 }
 
-# Another store from here on, with nothing in it.
+# Switches to a new, empty store.
 start_another() {
 	start_raftd
 	export DLOCK_STORE=$RAFTD_STORE
@@ -68,7 +68,7 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 	now=$(jq '.[0].ModifyIndex' a.json)
 	[ "$(header X-Consul-Index)" = "$now" ]
 	[ "$(answer GET '/v1/kv/?recurse' 200)" = "$(<a.json)" ]
-	# An old number is nobody's, whatever the log's own number of the key is.
+	# An index from before the restore never matches, nor does the key's internal log index.
 	for n in "$old" 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16; do
 		[ "$(answer PUT "/v1/kv/a?cas=$n" 200 -d x)" = false ]
 	done
@@ -76,13 +76,13 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 	answer PUT /v1/txn 409 -d "[$(check "$old")]" | grep -q "modify index $now != $old"
 	answer PUT /v1/txn 200 -d "[$(check "$now"), {\"KV\":{\"Verb\":\"get\",\"Key\":\"a\"}}]" |
 	    jq -e ".Results[-1].KV.ModifyIndex == $now"
-	# What a client has seen before the restore is old: it is answered at once.
+	# A blocking query with an index from before the restore returns at once.
 	answer GET "/v1/kv/a?index=$old&wait=10m" 200
 	answer GET "/v1/kv/nosuch?index=$old&wait=10m" 404
 	answer GET "/v1/session/list?index=$old&wait=10m" 200
 	[ "$(header X-Consul-Index)" -gt "$old" ]
 	answer GET "/v1/catalog/nodes?index=$old&wait=10m" 200
-	# And what it has seen now is not.
+	# A blocking query with the current index waits for its timeout.
 	answer GET "/v1/kv/a?index=$now&wait=10ms" 200
 	[ "$(header X-Consul-Index)" = "$now" ]
 	[ "$(answer PUT "/v1/kv/a?cas=$now" 200 -d 2)" = true ]

@@ -1,4 +1,4 @@
-# The page of raftd without a browser; compat/raftd-page.bats has one.
+# The status page of raftd, tested without a browser.  servers/raftd-page.bats uses a browser.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -13,7 +13,7 @@ teardown() {
 	raftd_teardown
 }
 
-# hash_of ELEMENT: as a browser computes it.
+# hash_of ELEMENT: prints the element's hash, as a browser computes it for the security policy.
 hash_of() {
 	perl -0777 -ne "print \$1 if m{<$1>(.*?)</$1>}s" "$page" | sha256sum | head -c 64 |
 	    sed 's/../\\x&/g' | tr -d '\n' | xargs -0 printf '%b' | base64
@@ -23,7 +23,7 @@ hash_of() {
 	[ "$(answer GET / 200)" = 'Consul Agent' ]
 	[ "$(answer GET / 200 -H 'Accept: application/json')" = 'Consul Agent' ]
 	answer GET / 200 -H 'Accept: text/html,application/xhtml+xml,*/*;q=0.8' >"$page"
-	# All of its source, and what pages share in its places.
+	# The page contains all of its source, and the shared parts replace their placeholders.
 	grep -v '^<!-- lib/' "$BATS_TEST_DIRNAME/../../cmd/raftd/page.html" >source
 	[ "$(diff source "$page" | grep -c '^<')" = 0 ]
 	run -1 grep '^\(/\*\|<!--\) lib/\|@NAME@' "$page"
@@ -38,7 +38,7 @@ hash_of() {
 	[[ $policy == *"style-src 'sha256-$(hash_of style)'"* ]]
 	[[ $policy == *"script-src 'sha256-$(hash_of script)'"* ]]
 	[[ $policy != *unsafe* ]]
-	# One of each, and neither attributes with code nor files.
+	# There is one style and one script, and no inline handlers or external files.
 	[ "$(grep -c '<style\|<script' "$page")" = 2 ]
 	run -1 grep -Ei ' (on[a-z]+|style|src)=|innerHTML|@import|url\(' "$page"
 }

@@ -1,4 +1,4 @@
-# raftd: sessions, locks, transactions, and what it says of itself.
+# raftd: sessions, locks, transactions and the status endpoints.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -100,7 +100,7 @@ session() {
 }
 
 # bats test_tags=quick
-@test "a transaction is done as a whole or not at all" {
+@test "a transaction is atomic" {
 	start_raftd
 	got=$(answer PUT /v1/txn 200 -d '[{"KV":{"Verb":"set","Key":"a","Value":"dg=="}},
 	    {"KV":{"Verb":"get","Key":"a"}}]')
@@ -166,7 +166,7 @@ session() {
 	[ "$(choose 400 'filter=Nope == 1')" = 'Selector "Nope" is not valid' ]
 }
 
-@test "a session cannot wait for a health check that does not exist" {
+@test "a session cannot depend on a health check that does not exist" {
 	start_raftd
 	local body
 	for body in '{"Checks":["nope"]}' '{"NodeChecks":["serfHealth","nope"]}' \
@@ -182,7 +182,7 @@ session() {
 	answer PUT /v1/kv/a 200 -d v
 	answer GET /metrics 200 >metrics
 	grep -q '^# TYPE raftd_waiting_watches gauge$' metrics
-	# Each metric has a type before it, and no name comes twice without labels.
+	# Each metric follows its TYPE line, and no series appears twice.
 	awk '/^# TYPE/ { type[$3] = 1; next } /^#/ { next }
 	    { name = $1; sub(/{.*/, "", name); sub(/_(bucket|sum|count)$/, "", name) }
 	    !(name in type) { print "no type:", $1; bad = 1 }

@@ -1,4 +1,4 @@
-# GET and PUT /v1/snapshot of raftd: backups that tar and sha256sum can look into.
+# GET and PUT /v1/snapshot of raftd: backups, which can be inspected with tar and sha256sum.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -14,7 +14,7 @@ teardown() {
 
 put() { [ "$(answer PUT "/v1/kv/$1" 200 --data-binary "$2")" = true ]; }
 
-# save FILE [QUERY]: a backup.
+# save FILE [QUERY]: saves a backup to FILE.
 save() {
 	curl -sS --fail --max-time 120 -D head -o "$1" "$url/v1/snapshot${2-}"
 }
@@ -123,7 +123,7 @@ waits_for() { curl -s "$url/metrics" | grep -q "^raftd_waiting_watches $1\$"; }
 }
 
 @test "a backup is a consistent snapshot while writes continue" {
-	# Pairs are written together, so that a backup has both or none of each number.
+	# Each transaction writes both keys, so they must be equal in every backup.
 	for i in {1..20}; do
 		value=$(printf '%s' "$i" | base64)
 		jq -n --arg v "$value" '["x", "y"] | map({KV: {Verb: "set", Key: ., Value: $v}})' |

@@ -1,4 +1,4 @@
-# Bearer tokens of raftd: who may read, who may write, and the file that says so.
+# Access tokens of raftd: read and write rights, and the token file.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -89,7 +89,7 @@ tokens_are() { grep -q "tokens reloaded.*count=$1" log; }
 	[ -L link ]
 	[ "$(stat -c '%u %g %a' tokens)" = '65534 65533 640' ]
 	[ "$(raftctl token ls --file tokens)" = $'dashboard\tread\nnew\tread' ]
-	# What a link leads to is not made.
+	# The target of a dangling symlink is not created.
 	ln -s nothing nowhere
 	run -73 raftctl token add new read --file nowhere
 }

@@ -1,4 +1,4 @@
-# Blocking queries of raftd: when they answer, and that nothing else wakes them.
+# Blocking queries of raftd: which changes wake them, and which do not.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -19,25 +19,25 @@ teardown() {
 
 put() { [ "$(answer PUT "/v1/kv/$1" 200 --data-raw "$2")" = true ]; }
 
-# index_of PATH [STATUS]: the X-Consul-Index of it.
+# index_of PATH [STATUS]: prints the X-Consul-Index of the reply.
 index_of() {
 	answer GET "$1" "${2-200}" >/dev/null
 	header X-Consul-Index
 }
 
-# watch NAME PATH: ask in the background; NAME.body and NAME.head will have the answer.
+# watch NAME PATH: sends a request in the background.  The reply goes to NAME.body and NAME.head.
 watch() {
 	curl -sS --max-time 120 -D "$1.head" -o "$1.body" -w '%{http_code}' "$url$2" \
 	    >"$1.status" 3>&- &
 	waiters+=("$!")
 }
 
-# waiting N: so many queries wait.
+# waiting N: succeeds if exactly N queries are blocked.
 waiting() { curl -s "$url/metrics" | grep -q "^raftd_waiting_watches $1\$"; }
 wait_until_waiting() { wait_for 60 waiting "$1"; }
 
-# told NAME STATUS: the answer is there, with that status; its body on stdout.  curl writes the
-# status last; a subshell cannot wait for it otherwise.
+# told NAME STATUS: waits for the reply, checks its status and prints its body.  A subshell cannot
+# wait for curl, so it waits for the status, which curl writes last.
 told() {
 	wait_for 60 test -s "$1.status"
 	[ "$(<"$1.status")" = "$2" ]
@@ -65,7 +65,7 @@ told() {
 	put k0 x
 	answer DELETE /v1/kv/k/below 200
 	answer PUT /v1/session/create 200
-	# What it would be woken by is done, and the next request is answered after it.
+	# These writes are complete, so a query that they had woken would no longer be waiting.
 	waiting 1
 	put k 2
 	[ "$(told w 200 | jq -r '.[0].Value' | base64 -d)" = 2 ]
@@ -116,7 +116,7 @@ told() {
 	wait_until_waiting 1
 	put other 2
 	waiting 1
-	# Also when the other write came first.
+	# The query also waits if the other write came before it.
 	put other 3
 	watch w2 "/v1/kv/k?index=$index"
 	wait_until_waiting 2
@@ -175,7 +175,7 @@ told() {
 	[ "$(index_of "/v1/kv/k?index=18446744073709551615&wait=10ms")" = "$index" ]
 	watch w "/v1/kv/k?index=$((index + 1))&wait=1m"
 	wait_until_waiting 1
-	put k w # its index is that one: it is not passed
+	put k w # The key's index only equals the requested index, so the query still waits.
 	waiting 1
 	put k x
 	[ "$(told w 200 | jq -r '.[0].Value' | base64 -d)" = x ]
@@ -232,12 +232,12 @@ told() {
 }
 
 @test "a large deletion wakes blocking queries at once on an otherwise idle node" {
-	# So many that their indexes come a moment after the deletion, with all that it left to do.
+	# With this many keys, the indexes are updated by deferred work after the deletion.
 	seq -f '{"key":"k/%g","value":"v"}' 1300 >lines
 	raftctl import lines
 	watch w "/v1/kv/k/?keys&index=$(index_of '/v1/kv/k/?keys')"
 	wait_until_waiting 1
-	# Its client stays: an end of a connection would turn the loop.
+	# Keep the connection open, because closing it would wake the event loop.
 	exec {client}<>"/dev/tcp/127.0.0.1/${url##*:}"
 	printf 'DELETE /v1/kv/k/?recurse HTTP/1.1\r\nHost: localhost\r\n\r\n' >&"$client"
 	wait_for 5 test -s w.status

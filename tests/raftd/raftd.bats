@@ -1,4 +1,4 @@
-# raftd as a process: its options, its directory, and how it ends.
+# raftd as a process: options, data directory and shutdown.
 bats_require_minimum_version 1.5.0
 
 load lib/raftd
@@ -164,6 +164,6 @@ serves_on_a_socket() {
 	wait_for 20 grep -q ^READY=1STOPPING=1 states # socat joins the datagrams.
 }
 
-@test "the examples of raftd(8) do what they say" {
+@test "the examples in raftd(8) work as documented" {
 	run_examples "$BATS_TEST_DIRNAME/../../man/raftd.8"
 }

@@ -1,10 +1,10 @@
-// etcd_grpc: the load of raftd.lua for etcd, through its own protocol and its own client, for which
-// Debian has the source (golang-etcd-server-dev).
+// etcd_grpc: generates the load of raftd.lua for etcd, over gRPC with etcd's own client.  Debian
+// provides the client's source in golang-etcd-server-dev.
 //
-//	etcd_grpc HOST:PORT put|get CLIENTS SECONDS RUN
+//   etcd_grpc HOST:PORT put|get CLIENTS SECONDS RUN
 //
-// It prints answers in a second, p50 and p99 in milliseconds, and how many requests went wrong.
-// Up to 16 clients share a connection, as they do in programs that use it.
+// It prints replies per second, p50 and p99 in milliseconds, and the number of failed requests. Up
+// to 16 clients share a connection, as they would in real programs.
 package main
 
 import (
@@ -43,7 +43,7 @@ func connect(address string) *clientv3.Client {
 	return c
 }
 
-// load asks until the end; what it took, and how many failed.
+// load sends requests until `end`, and returns their latencies and the number of failures.
 func load(c *clientv3.Client, op string, name string, end time.Time) (took []float64, failed int) {
 	rest := strings.Repeat("v", 256)
 	for i := 0; time.Now().Before(end); i++ {

@@ -1,12 +1,12 @@
 /*
- * kv: the state machine of raftd at a million keys, beside SQLite in memory.
+ * kv: compares raftd's state machine with in-memory SQLite, at a million keys.
  *
- *	kv KEYS VALUE_LEN
+ *   kv KEYS VALUE_LEN
  *
- * One line a measure: NAME, OURS, PEER, RATIO, in the unit that the name says; times are of the
- * processor.  Ours is all of
- * kv_apply(): decoding the command, the change, the hash of the state, the result.  SQLite's is a
- * prepared statement on a table without rowid, in one transaction of all, with no journal.
+ * Prints one line per measurement: NAME, OURS, PEER, RATIO.  The name gives the unit, and times are
+ * CPU times.  OURS covers all of kv_apply(): decoding, the change, the state hash and the result.
+ * PEER is a prepared SQLite statement on a table without rowid, with a single transaction and no
+ * journal.
  */
 #include <malloc.h>
 #include <time.h>
@@ -29,7 +29,7 @@ struct kv_bench {
 	char *value;
 };
 
-/* This is one thread that computes: its own time does not depend on what else the machine does. */
+/* The benchmark is one CPU-bound thread, so its CPU time does not depend on other load. */
 static int64_t cpu_ns(void)
 {
 	struct timespec t;
@@ -38,14 +38,14 @@ static int64_t cpu_ns(void)
 	return (int64_t)t.tv_sec * CLOCK_NS_PER_SEC + t.tv_nsec;
 }
 
-/* Random order, the same in each run; a prefix that all have, as keys have. */
+/* Returns keys in a repeatable random order.  Like real keys, they share a prefix. */
 static struct span key_of(char to[KEY_LEN + 1], uint64_t i)
 {
 	snprintf(to, KEY_LEN + 1, "config/%017llx", (unsigned long long)mix(1, i));
 	return (struct span){to, KEY_LEN};
 }
 
-/* ---- Ours. */
+/* ---- raftd's state machine. */
 
 static void apply(struct kv_bench *b, const struct kv_command *c)
 {
@@ -194,7 +194,7 @@ static double peer_scan_all(struct kv_bench *b)
 
 /* ---- While a snapshot runs. */
 
-/* A walk, and between any 100 keys of it a piece of a snapshot: both, in ns a key of the walk. */
+/* Scans all keys, reading a snapshot chunk every 100 keys.  Times are in ns per scanned key. */
 static double scan_in_snapshot(struct kv_bench *b, double *ret_snapshot_ns)
 {
 	struct kv_snapshot *s = kv_snapshot_begin(b->kv);
@@ -221,7 +221,7 @@ static double scan_in_snapshot(struct kv_bench *b, double *ret_snapshot_ns)
 	return (double)(cpu_ns() - begin - snapshot_ns) / (double)b->keys;
 }
 
-/* Overwriting a tenth of all while one is open that shares everything. */
+/* Overwrites a tenth of the keys while an open snapshot shares all the data. */
 static double put_in_snapshot(struct kv_bench *b)
 {
 	struct kv_snapshot *s = kv_snapshot_begin(b->kv);
@@ -278,7 +278,7 @@ static void watch_prefixes(struct kv_bench *b, unsigned n)
 	}
 }
 
-/* ---- */
+/* ---- Output. */
 
 static void row(const char *name, double ours, double peer)
 {

@@ -1,13 +1,13 @@
 #!/bin/bash
-# The state machine of raftd beside SQLite in memory: one row per measure, the medians of ROUNDS
-# runs.  `make bench` runs it.
+# Compares raftd's state machine with in-memory SQLite.  Prints one row per measurement, with the
+# medians of ROUNDS runs.  `make bench` runs it.
 #
-# ROUNDS=3       rounds
+# ROUNDS=3       the number of rounds
 # KEYS=1000000   keys of 24 bytes, in random order
-# VALUE=64       bytes of a value
+# VALUE=64       bytes per value
 # QUICK=1        a smoke run: 100,000 keys, one round
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# Timings are not checked: the exit status is 0 unless something failed to run.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${ROUNDS:=1}" "${KEYS:=100000}"

@@ -1,11 +1,11 @@
 #!/bin/bash
-# The Raft core by itself: nodes in one process, messages handed over as structs, every write
-# durable at once (raft_core.c).  `make bench` runs it.  No disk, no network: what is left is what
-# each proposal costs in the core, on all nodes together, on one thread.
+# Measures the Raft core alone (raft_core.c): all nodes run in one thread, messages are passed as
+# structs, and writes are durable at once.  The result is the CPU cost of a proposal, summed over
+# all nodes, without disk or network.  `make bench` runs it.
 #
-# SECONDS_EACH=3  for each row
+# SECONDS_EACH=3  the duration of each row
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# Timings are not checked: the exit status is 0 unless something failed to run.
 set -u
 : "${SECONDS_EACH:=3}"
 

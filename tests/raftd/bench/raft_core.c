@@ -1,11 +1,11 @@
 /*
- * raft_core: three nodes of the Raft core in memory, messages handed over as structs, every write
- * durable at once: what the core itself costs.
+ * raft_core: measures the cost of the Raft core alone.  The nodes run in memory, messages are
+ * passed as structs, and writes are durable at once.
  *
  * usage: raft_core NODES BATCH BYTES SECONDS
  *
- * BATCH proposals of BYTES each go to the leader in one step; when they are committed, the next.
- * Prints a line: entries a second, steps a second, nanoseconds a step.
+ * The leader gets BATCH proposals of BYTES each in one step, and the next batch once they are
+ * committed.  Prints entries per second, steps per second and nanoseconds per step.
  */
 #include "bench/bench.h"
 #include "raftd/raft/raft.h"
@@ -16,7 +16,7 @@
 
 struct bench_node {
 	struct raft *raft;
-	struct raft_message reply[REPLIES_MAX]; /* they point to nothing */
+	struct raft_message reply[REPLIES_MAX]; /* replies hold no pointers */
 	size_t replies;
 };
 
@@ -28,7 +28,7 @@ static uint64_t commit;
 
 static void step(uint64_t n, struct raft_event event);
 
-/* What a follower says waits; what the leader says is handed over while it is valid. */
+/* Queues a follower's replies.  Delivers the leader's messages at once, while they are valid. */
 static void carry_out(uint64_t n, const struct raft_output *out)
 {
 	uint64_t write = out->write;
@@ -116,7 +116,7 @@ static void propose(struct span *data, size_t batch)
 		    (unsigned long long)want);
 }
 
-/* Heartbeats, and a snapshot of all that is committed, so that memory is bounded. */
+/* Sends heartbeats, and takes a snapshot of the committed entries to bound the memory. */
 static void keep_house(void)
 {
 	now += 50000000;

@@ -1,16 +1,17 @@
--- The load of raftd.sh for wrk, the same for each side: writes of 256 bytes that were never sent
--- before and linearizable reads, of 1000 keys in turn.
+-- The wrk script of raftd.sh.  Each server gets the same load on 1000 keys in turn: writes of
+-- unique 256-byte values, or linearizable reads.
 --
 --	wrk ... -s raftd.lua http://HOST:PORT -- raftd|etcd put|get RUN
 --
--- and "fill" makes new keys with values of 64 bytes, 64 in a transaction.  RUN is a number that no other run of the same cluster had.  The last line is: answers in a
--- second, p50 and p99 in milliseconds, and how many requests went wrong.  A request is put together
--- from strings that are there, so that the client costs little beside the server.
+-- The operation "fill" creates new keys with 64-byte values, 64 per transaction.  RUN must differ
+-- between runs on the same cluster.  The last line of output has replies per second, p50 and p99 in
+-- milliseconds, and the number of failed requests.  Requests are built from precomputed strings,
+-- so that the client uses little CPU compared with the server.
 
 local keys = 1000
 local alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
-local function base64(text) -- of a length that 3 divides
+local function base64(text) -- the length must be a multiple of 3
 	return (text:gsub("...", function(three)
 		local a, b, c = three:byte(1, 3)
 		local n = a * 65536 + b * 256 + c
@@ -33,7 +34,7 @@ local front, back, prefix, count = {}, "", "", 0
 function init(args)
 	local side, op, run = args[1], args[2], args[3]
 	prefix = string.format("%08d", run)
-	-- A value is 20 characters that are new each time, and a rest that is not.
+	-- Each value has 20 unique characters, followed by a constant part.
 	for i = 0, keys - 1 do
 		local key = string.format("bench%04d", i)
 		if side == "raftd" then

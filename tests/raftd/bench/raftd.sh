@@ -1,18 +1,18 @@
 #!/bin/bash
-# raftd beside etcd, through etcd's JSON gateway with the same client (wrk, raftd.lua), and through
-# etcd's own protocol with its own client (etcd_grpc.go).  The same durability: fdatasync on a
-# majority before the answer; all nodes on this machine; values of 256 bytes, none sent twice;
-# linearizable reads.  Beside them raftd's own stack without Raft (http_bare.c), which is what the
-# disk and the loopback allow at most.  `make bench` runs it.
+# Compares raftd with etcd: through etcd's JSON gateway with the same client (wrk, raftd.lua), and
+# over gRPC with etcd's own client (etcd_grpc.go).  Both run all nodes on this machine, call
+# fdatasync on a majority before they reply, and serve linearizable reads.  Values are unique and
+# have 256 bytes.  raftd's HTTP stack without Raft (http_bare.c) shows the upper bound that the disk
+# and the loopback allow.  `make bench` runs it.
 #
-# ROUNDS=3                  rounds: each measures all sides in turn; figures are medians
-# SECONDS_EACH=1            of each measurement
-# NODES="1 3"               sizes of the clusters
-# CONNECTIONS="256 64 1"    of the client; many first, because their writes make the keys for reads
-# SEALED=1                  raftd's nodes have a cluster key, and seal what they say to each other
+# ROUNDS=3                  each round measures all servers in turn; figures are medians
+# SECONDS_EACH=1            the duration of each measurement
+# NODES="1 3"               cluster sizes
+# CONNECTIONS="256 64 1"    client connections; most first, as their writes create the keys to read
+# SEALED=1                  raftd's nodes have a cluster key, and encrypt their links
 # QUICK=1                   a smoke run: one round, one node
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# Timings are not checked: the exit status is 0 unless something failed to run.
 # shellcheck disable=SC1091,SC2034,SC2154 # the files of tests/lib set and look at more
 set -u -o pipefail
 
@@ -21,7 +21,7 @@ set -u -o pipefail
 : "${TMPDIR:?is set by scripts/with-build}"
 
 scripts/deps bench || exit
-# Built once: etcd's client takes the compiler half a minute.
+# The program is cached, because compiling etcd's client takes half a minute.
 grpc=$B/tests/bench/etcd_grpc
 if [ ! "$grpc" -nt tests/raftd/bench/etcd_grpc.go ]; then
 	# etcd 3.5 has moved the client's package.
@@ -60,10 +60,10 @@ median() {
 	sort -g -k "$2,$2" "result/$1" |
 	    awk -v column="$2" '{ v[NR] = $column } END { print v[int((NR + 1) / 2)] }'
 }
-# errors FILE: of all rounds
+# errors FILE: prints the total number of errors in all rounds.
 errors() { awk '{ n += $4 } END { print n }' "result/$1"; }
-# The median of what one side has in a round by what the other has in the same one.
-ratio() { # FILE FILE
+# Prints the median of the per-round throughput ratios of two servers.
+ratio() { # Arguments: FILE FILE
 	paste "result/$1" "result/$2" | awk '{ print $1 / $5 }' >result/ratio
 	median ratio 1
 }
@@ -84,13 +84,13 @@ load_grpc() {
 	"$grpc" "$theirs" "$1" "$2" "$SECONDS_EACH" "$run" >>"result/$3" || die "etcd_grpc failed"
 }
 
-# What a member says of itself: entries in its log, changes of leader, bytes it wrote, memory.
+# These read a member's log length, leader changes, bytes written and peak memory.
 raftd_metric() { curl -sS "http://$ours/metrics" | awk -v n="raftd_$1" '$1 == n { print $2 }'; }
 etcd_metric() { curl -sS "http://$theirs/metrics" | awk -v n="etcd_$1" '$1 == n { print $2 }'; }
 written() { awk '$1 == "write_bytes:" { print $2 }' "/proc/$1/io"; }
 peak_mib() { awk '$1 == "VmHWM:" { printf "%.0f", $2 / 1024 }' "/proc/$1/status"; }
 
-# state FILE: of both leaders, before and after.
+# state FILE: saves the counters of both leaders.  It runs before and after the measurements.
 state() {
 	{
 		raftd_metric raft_last_index
@@ -104,14 +104,14 @@ state() {
 
 # ---- The table.
 
-# three COLUMN FORMAT FILE...: of each side
+# three COLUMN FORMAT FILE...: prints the median of each file, separated by slashes.
 three() {
 	local column=$1 format=$2 file
 	shift 2
 	for file; do median "$file" "$column"; done |
 	    awk -v format="$format" '{ printf format "\n", $1 }' | paste -sd /
 }
-row() { # NODES CONNECTIONS OP
+row() { # Arguments: NODES CONNECTIONS OP
 	local a=raftd-$1-$2-$3 b=etcd-$1-$2-$3 c=grpc-$1-$2-$3 d=bare-$2-$3
 	printf '%5s %5s %4s %8.0f %8.0f %6.2f %8.0f %6.2f %8.0f %6.2f %17s %16s %8s\n' \
 	    "$1" "$2" "$3" "$(median "$a" 1)" "$(median "$b" 1)" "$(ratio "$a" "$b")" \
@@ -122,13 +122,13 @@ row() { # NODES CONNECTIONS OP
 	peer_figure "$2" "$3" 'etcd, gRPC' "$c"
 	[ "$2" = 1 ] || peer_figure "$2" "$3" 'etcd, JSON' "$b"
 }
-peer_figure() { # CONNECTIONS OP PEER FILE
+peer_figure() { # Arguments: CONNECTIONS OP PEER FILE
 	local -A units=([put]=writes [get]=reads)
 	figure raftd "${units[$2]}, $1 at a time" "${units[$2]}/s" "$(median "raftd-3-$1-$2" 1)" \
 	    "$3" "$(median "$4" 1)" 'without Raft' "$(median "bare-$1-$2" 1)"
 }
 
-start_sides() { # NODES
+start_sides() { # Arguments: NODES
 	address=() pid_of=()
 	mkdir "$1" && cd "$1" || exit
 	start_cluster "$1" || die "raftd did not start"
@@ -140,7 +140,7 @@ start_sides() { # NODES
 	cd ..
 }
 
-measure() { # NODES
+measure() { # Arguments: NODES
 	local n=$1 round c op
 	start_sides "$n"
 	state before
@@ -167,12 +167,12 @@ measure() { # NODES
 	stop_etcd
 }
 
-puts() { # SIDE-NODES...
+puts() { # Arguments: SIDE-NODES...
 	local side
 	for side; do cat "result/$side"-*-put; done |
 	    awk -v s="$SECONDS_EACH" '{ n += $1 * s } END { print n }'
 }
-sums() { # NODES
+sums() { # Arguments: NODES
 	paste result/before result/after | awk -v a="$(puts "raftd-$1")" \
 	    -v b="$(puts "etcd-$1" "grpc-$1")" -v ma="$(peak_mib "$our_pid")" \
 	    -v mb="$(peak_mib "$their_pid")" '{
@@ -183,7 +183,7 @@ sums() { # NODES
 	}'
 }
 
-# ---- What this machine allows.
+# ---- The upper bounds of this machine.
 
 http_bare bare.data bare.port &
 bare=$!

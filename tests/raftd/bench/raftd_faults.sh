@@ -1,17 +1,17 @@
 #!/bin/bash
-# What raftd does when things happen: the time from kill -9 of the leader to the next acknowledged
-# write, beside etcd; changes of leader while a compiler has the processors; a start with many keys;
-# the cost of one write from a shell.  `make bench` runs it.
+# Measures raftd in four situations: the time from kill -9 of the leader to the next acknowledged
+# write, compared with etcd; leader changes while a compiler loads the CPUs; startup with many keys;
+# and a single write from a shell.  `make bench` runs it.
 #
-# FAILOVERS=20     kills of raftd's leader, and a quarter of it of etcd's; figures are medians
+# FAILOVERS=20     kills of raftd's leader; etcd gets a quarter as many; figures are medians
 # NODES=3          size of raftd's cluster
 # PART=failover    measure only the kills
-# BESIDE=60        seconds of writes beside `make -j2`
-# KEYS=1000000     keys at the start
+# BESIDE=60        seconds of writes while `make -j2` runs
+# KEYS=1000000     keys for the startup measurement
 # COMMANDS=50      writes from a shell
 # QUICK=1          a smoke run: 3 kills, 5 seconds, 100,000 keys
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# Timings are not checked: the exit status is 0 unless something failed to run.
 # shellcheck disable=SC1091,SC2034,SC2154 # the files of tests/lib set and look at more
 set -u -o pipefail
 
@@ -40,7 +40,7 @@ die() {
 	exit 1
 }
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
-# spread FILE: the median of its numbers, the least and the most.
+# spread FILE: prints the median, minimum and maximum of the numbers in the file.
 spread() {
 	sort -g "$1" | awk '{ v[NR] = $1 }
 	    END { printf "%s (%s to %s)", v[int((NR + 1) / 2)], v[1], v[NR] }'
@@ -56,8 +56,8 @@ until_written() {
 
 # ---- kill -9 of the leader.
 
-# A write that was under way is lost with some servers: nobody waits longer than 0.3 s for one.
-put_raftd() { # ADDRESS...
+# Some servers never reply to a write that was in flight, so each attempt times out after 0.3 s.
+put_raftd() { # Arguments: ADDRESS...
 	local a
 	for a; do
 		[ "$(curl -s -m 0.3 -X PUT -d "$EPOCHREALTIME" "http://$a/v1/kv/k")" != true ] ||
@@ -65,7 +65,7 @@ put_raftd() { # ADDRESS...
 	done
 	return 1
 }
-# has KEY VALUE ADDRESS: by itself, whoever leads.
+# has KEY VALUE ADDRESS: succeeds if the node's local state has this value (a stale read).
 has() { [ "$(curl -s -m 5 "http://$3/v1/kv/$1?raw&stale")" = "$2" ]; }
 
 # write_after_kill LEADER ADDRESS...: times a write that starts after the kill.
@@ -90,7 +90,7 @@ request_during_kill() {
 	echo $(($(now_ms) - begin))
 }
 
-kill_raftd() { # MEASUREMENT
+kill_raftd() { # Arguments: MEASUREMENT
 	local old n others
 	old=$(leader) || die "raftd has no leader"
 	others=()
@@ -102,7 +102,7 @@ kill_raftd() { # MEASUREMENT
 	wait_for 60 has k "$n" "${address[$old]}" || die "a node did not catch up"
 }
 
-put_etcd() { # MEMBER...
+put_etcd() { # Arguments: MEMBER...
 	local i
 	for i; do
 		[[ $(curl -s -m 0.3 "http://${etcd_addresses[i]}/v3/kv/put" \
@@ -124,8 +124,8 @@ kill_etcd() {
 	wait_for 60 put_etcd "$old" || die "a member of etcd did not come back"
 }
 
-# Functions that change what they know of the nodes run in this shell.
-repeat() { # N FILE COMMAND...
+# The command updates the variables that track the nodes, so it must not run in a subshell.
+repeat() { # Arguments: N FILE COMMAND...
 	local i
 	for ((i = 0; i < $1; i++)); do "${@:3}" >>"$2"; done
 }
@@ -148,7 +148,7 @@ failover() {
 	    "raftctl put $(spread raftctl.ms), dlock $(spread dlock.ms)"
 }
 
-# ---- Beside a compiler.
+# ---- While a compiler runs.
 
 metric() { curl -sS "http://$1/metrics" | awk -v n="raftd_$2" '$1 == n { print $2 }'; }
 

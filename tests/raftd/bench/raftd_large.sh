@@ -1,13 +1,13 @@
 #!/bin/bash
-# What a request for very much costs the others: three nodes with many keys, a small write every
-# 20 ms through a follower, and meanwhile a ?recurse, an export, a watch of the prefix,
+# Measures how very large requests delay other clients.  Three nodes hold many keys, and a follower
+# gets a small write every 20 ms.  Meanwhile the script runs a ?recurse, an export, a prefix watch,
 # transactions with get-tree and delete-tree, `del --all` and a restore.  `make bench` runs it.
 #
-# KEYS=1000000   keys
+# KEYS=1000000   the number of keys
 # ONLY=REGEX     only the cases with matching names
 # QUICK=1        a smoke run: 100,000 keys
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# Timings are not checked: the exit status is 0 unless something failed to run.
 # shellcheck disable=SC1091,SC2034,SC2154 # the files of tests/lib set and look at more
 set -u -o pipefail
 
@@ -27,7 +27,7 @@ die() {
 	exit 1
 }
 
-# longest: the longest turn of any node's loop so far, in milliseconds.
+# longest: prints the longest event loop iteration of any node so far, in milliseconds.
 longest() {
 	local name
 	for name in "${!address[@]}"; do
@@ -37,7 +37,7 @@ longest() {
 }
 term() { status_of a .Term; }
 
-# beside NAME COMMAND...: the slowest write while it runs, and for a second before and after it.
+# beside NAME COMMAND...: reports the slowest write from 1 s before the command to 1 s after it.
 beside() {
 	local name=$1 term writer
 	shift

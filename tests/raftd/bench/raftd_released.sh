@@ -24,7 +24,7 @@ cd "$dir"
 nodes=()
 trap 'raftd_teardown; rm -rf "$dir"' EXIT
 
-measure() { # SIDE
+measure() { # Arguments: SIDE
 	local -A address=() pid_of=()
 	local url c op run=0
 	PATH=${programs[$1]}:$PATH start_cluster 3

@@ -1,14 +1,14 @@
 #!/bin/bash
-# The write-ahead log beside the disk: batches of appended entries in a second, and fdatasyncs in
-# a second of the same bytes into a file full of zeros and into one that grows; in turn, as medians
-# over ROUNDS.  `make bench` runs it.
+# Compares the write-ahead log with the raw disk: batches appended per second, against fdatasyncs
+# per second of the same bytes in a zero-filled file and in a growing file.  The three run in turn,
+# and figures are medians over ROUNDS.  `make bench` runs it.
 #
-# ROUNDS=3      rounds
-# BATCHES=1000  batches of a round, of 1 and of 64 entries; a quarter of it of 1024 entries
-# SIZE=100      bytes of an entry
+# ROUNDS=3      the number of rounds
+# BATCHES=1000  batches per round, of 1 and of 64 entries; a quarter as many of 1024 entries
+# SIZE=100      bytes per entry
 # QUICK=1       a smoke run: 200 batches, one round
 #
-# No time is asserted: the exit status is 0 unless something did not run.
+# Timings are not checked: the exit status is 0 unless something failed to run.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${ROUNDS:=1}" "${BATCHES:=200}"
@@ -24,13 +24,13 @@ die() {
 	exit 1
 }
 calc() { awk "BEGIN { printf \"$1\", $2 }"; }
-# The median of a column of a side's results.
+# median FILE COLUMN: prints the median of a column of a result file.
 median() {
 	sort -g -k "$2,$2" "result/$1" |
 	    awk '{ v[NR] = $'"$2"' } END { print v[int((NR + 1) / 2)] }'
 }
 
-# one SIDE BATCHES BATCH
+# one SIDE BATCHES BATCH: runs one measurement in an empty directory.
 one() {
 	rm -rf run
 	mkdir run

@@ -1,12 +1,12 @@
 /*
- * wal_append: batches of entries into a write-ahead log, or the same bytes into a bare file.
+ * wal_append: writes batches of entries to a write-ahead log, or the same bytes to a plain file.
  *
- *	wal_append log DIR BATCHES BATCH SIZE       wal_append, wal_write, wal_sync
- *	wal_append filled DIR BATCHES BATCH SIZE    pwrite and fdatasync, a file full of zeros
- *	wal_append growing DIR BATCHES BATCH SIZE   the same, a file that grows
+ *   wal_append log DIR BATCHES BATCH SIZE       wal_append, wal_write, wal_sync
+ *   wal_append filled DIR BATCHES BATCH SIZE    pwrite and fdatasync in a zero-filled file
+ *   wal_append growing DIR BATCHES BATCH SIZE   pwrite and fdatasync in a growing file
  *
- * DIR is empty.  Prints batches in a second, and p50 and p99 of one in microseconds; making files
- * ahead of their use counts for `log` only.
+ * DIR must be empty.  Prints batches per second, and p50 and p99 per batch in microseconds.  The
+ * time to preallocate files is included only for `log`.
  */
 #include "bench/bench.h"
 
@@ -67,7 +67,7 @@ static void run_log(struct append_work *k)
 	free(entries);
 }
 
-/* As many bytes as the log writes for a batch. */
+/* Writes as many bytes per batch as the log does. */
 static void run_file(struct append_work *k, bool filled)
 {
 	struct wal_record r = {.type = WAL_ENTRY, .entry = {.data = {k->data, k->size}}};

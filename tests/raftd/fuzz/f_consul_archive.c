@@ -1,6 +1,6 @@
 /*
- * consul_archive: the body of a restore.  Each input is tried as it is and as what a sound gzip
- * has in it, so that the tar's reader sees it, in one piece and in many.
+ * consul_archive: fuzzes the body of a restore request.  Each input is tried as it is, and wrapped
+ * in valid gzip so that it reaches the tar reader, both whole and in chunks.
  */
 #include <errno.h>
 
@@ -15,7 +15,7 @@ static int count(void *arg, const char *p, size_t n, struct err *e)
 	return 0;
 }
 
-/* The code of the error, or 0. */
+/* Returns the error code, or 0. */
 static int read_all(const char *p, size_t n, size_t piece)
 {
 	struct consul_archive_meta meta;

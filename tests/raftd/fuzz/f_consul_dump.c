@@ -1,4 +1,4 @@
-/* consul_dump: any text is refused, or has entries, each of which is read again when written. */
+/* consul_dump: any input is either refused or yields entries that round-trip. */
 #include "fuzz.h"
 #include "raftd/consul/dump.h"
 

@@ -1,4 +1,4 @@
-/* consul_filter: any expression holds, does not, or is refused. */
+/* consul_filter: any expression evaluates to true or false, or is refused. */
 #include <string.h>
 
 #include "fuzz.h"

@@ -1,6 +1,6 @@
 /*
- * consul_query: any query is taken or refused, and what is taken agrees with itself; any duration
- * that is taken is printed as one that means the same.
+ * consul_query: any query is either refused or parsed consistently, and any accepted duration
+ * round-trips.
  */
 #include <errno.h>
 #include <stdint.h>
@@ -27,7 +27,7 @@ static void check_duration(struct span text)
 	buf_done(&b);
 }
 
-/* Sorted is sorted: doing it again changes nothing. */
+/* Sorting a query is idempotent. */
 static void check_sorted(const struct consul_query *q)
 {
 	struct buf once = {0};

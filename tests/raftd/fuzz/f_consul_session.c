@@ -1,6 +1,6 @@
 /*
- * consul_session: any body is refused with a status or asks for a session that the store takes;
- * any note is told as JSON.
+ * consul_session: any body is either refused with a status, or yields a session that the store
+ * accepts.  A session with any note is formatted as valid JSON.
  */
 #include "base/json/json.h"
 #include "fuzz.h"

@@ -1,6 +1,6 @@
 /*
- * consul_txn: any body is refused with a status, has errors of its own, or is a command that the
- * store takes; any result of it, and any bytes that are none, are told as JSON or refused.
+ * consul_txn: any body is refused with a status, has invalid operations, or yields a command that
+ * the store accepts.  Any result, even arbitrary bytes, is formatted as valid JSON or refused.
  */
 #include <string.h>
 

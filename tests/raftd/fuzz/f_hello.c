@@ -1,6 +1,6 @@
 /*
- * hello: what one node says to another to open a link.  What is taken for it keeps its
- * limits, and says the same when it is written again.
+ * hello: fuzzes the request that opens a link between nodes.  An accepted request is within the
+ * limits and round-trips.
  */
 #include <string.h>
 

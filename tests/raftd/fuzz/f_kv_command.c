@@ -1,7 +1,8 @@
 /*
- * kv command: bytes of the log and of the wire.  What is sound is made again from its parts, byte
- * for byte; the input is also cut into commands that are applied one after the other, and after
- * each of them the state is sound.  Results that come of it are read, and so is the input as one.
+ * kv command: fuzzes commands as they come from the log or the network.  A valid command must
+ * encode to the same bytes again.  The input is also split into commands that are applied in turn,
+ * and the invariants are checked after each.  Their results are parsed, and so is the input itself,
+ * as a result.
  */
 #include <string.h>
 
@@ -43,7 +44,7 @@ static void round_trip(struct span p)
 	buf_done(&b);
 }
 
-/* Pieces of the input, each behind a byte with its length, and the clock in another. */
+/* Applies pieces of the input as commands.  Each follows a length byte and a clock byte. */
 static void apply_all(const uint8_t *data, size_t size)
 {
 	struct kv *kv = kv_new();

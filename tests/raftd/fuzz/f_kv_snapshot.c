@@ -1,7 +1,7 @@
 /*
- * kv snapshot: bytes of a file or of another node.  What is accepted is a sound state whose
- * snapshot is the same bytes again, in whatever pieces they come.  Each input is tried as it is and
- * with the hash and the checksum that it should have, so that the checks behind them are reached.
+ * kv snapshot: fuzzes snapshots as they come from a file or another node.  An accepted input must
+ * give a valid state whose snapshot has the same bytes, for any chunk size.  Each input is also
+ * tried with a corrected hash and checksum, so that the later checks are reached.
  */
 #include <errno.h>
 #include <string.h>
@@ -30,7 +30,7 @@ static void check_same(struct kv *kv, const char *p, size_t n)
 	kv_snapshot_end(s);
 }
 
-/* The code of the error, or 0. */
+/* Returns the error code, or 0. */
 static int restore(const char *p, size_t n, size_t piece)
 {
 	struct kv *kv = kv_new();
@@ -56,7 +56,7 @@ static int restore(const char *p, size_t n, size_t piece)
 	return e.code;
 }
 
-/* One record, whatever its limits: the hash of what it says. */
+/* Reads one record without checking its limits, and returns its hash. */
 static uint64_t take_record(struct le_reader *r, struct kv_mem *mem, uint64_t table)
 {
 	uint8_t bits = le_read8(r);
@@ -87,7 +87,7 @@ static uint64_t tables_of(const char *p, size_t n)
 	return n >= 12 && le_get32(p + 8) == KV_SNAPSHOT_STAGED ? T_REPLICATED : T_STAGE;
 }
 
-/* Put the right hash and checksum behind what looks like its tables, if it does. */
+/* Writes the correct hash and checksum after the tables, if the input can be parsed as tables. */
 static void seal(char *p, size_t n)
 {
 	struct kv_mem mem = {.bytes_max = UINT64_MAX};

@@ -1,4 +1,4 @@
-/* others: the file of what a node has seen of the others says the same when it is written again. */
+/* others: the file that records what a node has seen of other members must round-trip. */
 #include <string.h>
 
 #include "fuzz.h"

@@ -1,6 +1,6 @@
 /*
- * raft_conf: configurations of foreign bytes.  What is read has voters, decides by majorities, can
- * be left if it is joint and changed if not, and is written again as the same bytes.
+ * raft_conf: fuzzes encoded configurations.  An accepted configuration has voters, computes
+ * majorities, can be left if it is joint or changed otherwise, and encodes to the same bytes.
  */
 #include <errno.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /*
- * raft_message: messages of foreign nodes.  What is read is within the limits, points into the
- * bytes, and is written again as the same bytes.
+ * raft_message: fuzzes messages from other nodes.  An accepted message is within the limits, points
+ * into the input, and encodes to the same bytes.
  */
 #include <errno.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /*
- * raft: a string of bytes drives node 1 of a cluster of three through messages, ticks, requests and
- * reports of its disk.  Its peers may lie as they like.  Whatever they say: terms and commits do
- * not go back, a term has one vote, what is committed stays as it is, nothing is vouched for that
- * is not on disk, and what the node gives out can be read to its last byte.
+ * raft: the input drives node 1 of three through messages, ticks, requests and disk reports.  Its
+ * peers may send anything.  The term and commit index must never decrease, the node votes once per
+ * term, committed entries never change, only durable state is acknowledged, and every byte of the
+ * node's output must be readable.
  */
 #include <errno.h>
 #include <string.h>
@@ -29,15 +29,15 @@ struct raft_fuzz_world {
 	struct raft_fuzz_input in;
 	uint64_t now, write;
 	struct raft_view view;
-	uint64_t term[INDEX_MAX]; /* of what is committed; 0: not yet */
+	uint64_t term[INDEX_MAX]; /* of each committed entry, or 0 if uncommitted */
 	uint64_t durable_term, durable_vote;
-	struct pend pend[PEND_MAX]; /* hard states on their way to disk */
+	struct pend pend[PEND_MAX]; /* terms and votes that are not yet durable */
 	size_t pends;
 	struct raft_snapshot incoming;
 	bool complete;
 	uint64_t received;
-	uint64_t asked; /* context of the newest question */
-	unsigned sum;   /* over all bytes that were given out */
+	uint64_t asked; /* context of the newest request */
+	unsigned sum;   /* of all output bytes, to force reading them */
 };
 
 static unsigned next(struct raft_fuzz_input *in)
@@ -57,7 +57,7 @@ static struct raft_conf three(void)
 	return c;
 }
 
-/* ---- What must hold */
+/* ---- Invariants */
 
 static void touch(struct raft_fuzz_world *w, const struct raft_entry *e, size_t n)
 {
@@ -93,7 +93,7 @@ static void check_write(struct raft_fuzz_world *w, const struct raft_output *out
 	w->pend[w->pends++] = (struct pend){out->write, out->term, out->vote};
 }
 
-/* What was committed keeps its term for as long as it can be asked for. */
+/* A committed entry keeps its term for as long as it is in the log. */
 static void check_committed(struct raft_fuzz_world *w, const struct raft_view *v)
 {
 	for (uint64_t i = v->base.index + 1; i <= v->commit && i < INDEX_MAX; i++) {
@@ -148,7 +148,7 @@ static bool step(struct raft_fuzz_world *w, struct raft_event event)
 	return true;
 }
 
-/* ---- What comes */
+/* ---- Input events */
 
 static struct raft_point point(struct raft_fuzz_world *w)
 {

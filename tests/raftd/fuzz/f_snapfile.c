@@ -1,7 +1,6 @@
 /*
- * snapfile: foreign bytes as a snapshot, and as a part of one that is being received.
- *
- * The first byte says whether the head is made right first.
+ * snapfile: fuzzes snapshot files, and the partial files of transfers.  The first input byte
+ * selects whether the header is corrected first.
  */
 #include <fcntl.h>
 #include <stdio.h>

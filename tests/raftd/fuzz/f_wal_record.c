@@ -1,8 +1,6 @@
 /*
- * wal_record: foreign bytes as records and heads of a log.  What is taken for a record is put back
- * as the same bytes.
- *
- * The first byte says whether the checksums are made right first.
+ * wal_record: fuzzes log records and segment headers.  An accepted record must encode to the same
+ * bytes.  The first input byte selects whether the checksums are corrected first.
  */
 #include <string.h>
 
@@ -40,7 +38,7 @@ static void check_record(size_t n)
 	chain = (struct wal_chain){.salt = SALT, .prev = r.prev, .seq = r.seq};
 	wal_record_put(&b, &chain, &r);
 	CHECK(!b.failed && b.len == wal_record_size(&r));
-	/* Only of an entry do these two bytes say something; a lag may say nothing. */
+	/* Only entries use the last two header bytes, and a saturated lag is lossy. */
 	if (r.type == WAL_ENTRY && le_get32(bytes + 24) < UINT32_MAX)
 		CHECK(memcmp(b.data, bytes, b.len) == 0);
 	else

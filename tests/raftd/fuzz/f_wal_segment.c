@@ -1,9 +1,10 @@
 /*
- * wal_segment: a directory of foreign segments and snapshots.  wal_open() ends, and either refuses
- * and changes nothing, or gives a log that goes on and is the same when it is opened again.
+ * wal_segment: fuzzes a directory of segments and snapshots.  wal_open() must terminate.  It either
+ * refuses the directory and changes nothing, or returns a log that accepts writes and is the same
+ * when reopened.
  *
- * The input is a row of files: a byte that says which (1 to 4 a segment, 5 a snapshot; 0x80: make
- * its checksums and its chain right), two bytes of length, bytes.
+ * The input is a sequence of files.  Each has a selector byte (1 to 4: a segment; 5: a snapshot;
+ * 0x80: correct its checksums and chain), two length bytes, and the content.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -23,7 +24,7 @@
 static int dir = -1;
 static char path[64];
 static char bytes[MOST];
-static uint32_t chain; /* the CRC of the last record made sound, for the next segment */
+static uint32_t chain; /* the CRC of the last corrected record, for the next segment */
 
 static void remove_dir(void)
 {

@@ -277,7 +277,7 @@ uint64_t kv_model_prefix_index(const struct kv_model *m, struct span prefix)
 		const struct kv_model_deleted *d = &m->deleted[i];
 		bool is_last = true;
 
-		/* Only the last deletion of a key that was not made again has a tombstone. */
+		/* Only the last deletion of a key has a tombstone, unless the key exists again. */
 		for (size_t j = i + 1; j < m->deleted_count; j++)
 			is_last = is_last && !is_key(&m->deleted[j].key, span_of(&d->key));
 		if (later(d->clock_ns, KV_TOMBSTONE_TTL_NS) <= m->clock_ns)

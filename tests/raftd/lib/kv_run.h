@@ -44,10 +44,10 @@ uint8_t kv_run_renew(struct kv_run *r, char session);
 /* Applies an entry that only advances the clock by ns. */
 void kv_run_tick(struct kv_run *r, uint64_t ns);
 
-/* Is a cookie among those that the last apply reported? */
+/* Returns true if the last apply woke the watch with this cookie. */
 bool kv_run_woke(const struct kv_run *r, uint64_t cookie);
 
-/* The entry; fails the test when it is not there. */
+/* Returns the entry.  Fails the test if the key does not exist. */
 struct kv_entry kv_run_get(const struct kv_run *r, const char *key);
 bool kv_run_has(const struct kv_run *r, const char *key);
 /* Reads a whole snapshot, `piece` bytes at a time.  The caller frees it with buf_done(). */

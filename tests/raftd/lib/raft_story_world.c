@@ -359,7 +359,7 @@ void world_campaign(struct story_world *w, struct world_node *n)
 	uint64_t ballots = 0;
 	struct raft_view v;
 
-	/* Deadlines before the election are those of reads that wait. */
+	/* Earlier deadlines belong to pending reads, so tick until the election starts. */
 	do {
 		uint64_t at = raft_deadline(n->raft);
 

@@ -64,7 +64,7 @@ struct world_node {
 	struct world_disk disk;
 	struct world_disk copy; /* saved by world_copy() */
 	bool is_copied, unsure; /* `copy` is valid; the next start sets may_have_lost_data */
-	/* A snapshot that comes in; it does not survive a crash. */
+	/* An incoming snapshot.  It does not survive a crash. */
 	struct raft_snapshot incoming;
 	struct buf incoming_bytes;
 	/* The state machine: lines "INDEX.TERM COMMAND". */

@@ -41,7 +41,7 @@ up() {
 	    --advertise "127.0.0.1:$(link_port "$1")" "${@:2}"
 }
 
-down() { # NAME SIGNAL
+down() { # Arguments: NAME SIGNAL
 	kill "-$2" "${pid_of[$1]}"
 	wait "${pid_of[$1]}" || :
 	forget_node "${pid_of[$1]}"
@@ -79,13 +79,13 @@ has_applied() {
 }
 
 # Succeeds if NAME knows a leader other than OLD.
-leads_another() { # NAME OLD
+leads_another() { # Arguments: NAME OLD
 	local now
 	now=$(status_of "$1" .LeaderName 2>/dev/null)
 	[ -n "$now" ] && [ "$now" != "$2" ]
 }
 
-# The hash of a member's state, out of a backup.
+# Prints the hash of a member's state, taken from a backup.
 state_of() {
 	curl -sS -m 60 "http://${address[$1]}/v1/snapshot?stale" | tar -xzO SHA256SUMS |
 	    sed -n 's/ .*state.bin//p'
@@ -100,7 +100,7 @@ are_equal() {
 	done
 }
 
-end_cluster() { # [MEMBER...]
+end_cluster() { # Arguments: [MEMBER...]
 	end_load
 	[ $# -gt 0 ] || set -- "${members[@]}"
 	wait_for 60 are_equal "$@"

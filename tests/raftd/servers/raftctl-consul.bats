@@ -43,7 +43,7 @@ teardown() { dlock_teardown; }
 	raftctl put a 1
 	raftctl watch a >changes 3>&- &
 	started $!
-	# Nobody says when it watches, and for Consul the same value again is no change.
+	# The watch does not report when it is ready, and Consul ignores an unchanged value.
 	wait_for 60 eval 'raftctl put a "$RANDOM"; [ -s changes ]'
 	has_line changes '"key":"a","value":'
 }

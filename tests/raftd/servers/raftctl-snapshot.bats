@@ -1,5 +1,5 @@
-# Backups of raftd beside a real Consul: its server, which would take one for its own newest
-# snapshot and never start again, refuses it, and raftctl sends it none.
+# raftd backups and a real Consul server.  A server that accepted such a backup as its newest
+# snapshot would never start again, so Consul must refuse it and raftctl must not send it.
 bats_require_minimum_version 1.5.0
 
 load ../../dlock/lib/dlock
@@ -12,7 +12,7 @@ setup() {
 }
 teardown() { dlock_teardown; }
 
-# Consul runs, has its keys, and has them after another start, too.
+# Checks that Consul runs and has its keys, also after a restart.
 is_well() {
 	[ "$(raftctl -s "$DLOCK_STORE" get alive)" = yes ]
 	stop "$server"
@@ -44,7 +44,7 @@ is_well() {
 		run -78 --separate-stderr raftctl -s "$url" snapshot restore "$old"
 		[[ $stderr == *"is not a raftd server"*"nothing was sent"* ]]
 	done
-	# Nobody listens at the second one.
+	# An unreachable second host does not prevent the restore.
 	raftctl -s "$store,127.0.0.1:1" snapshot restore "$old"
 	[ "$(raftctl -s "$store" get a)" = 40 ]
 	is_well

@@ -1,4 +1,4 @@
-# raftd and Consul itself are asked the same, and give the same answers.
+# Sends the same requests to raftd and to Consul, and compares the replies.
 bats_require_minimum_version 1.5.0
 
 load ../../dlock/lib/dlock
@@ -12,8 +12,8 @@ teardown() {
 	raftd_teardown
 }
 
-# ask_both METHOD PATH [CURL-ARGUMENT...]: their statuses, what they know of a leader, and their
-# bodies are in the files consul and raftd.
+# ask_both METHOD PATH [CURL-ARGUMENT...]: saves the status, X-Consul-KnownLeader and body of each
+# reply in the files "consul" and "raftd".
 ask_both() {
 	ask consul --unix-socket consul.sock -X "$1" "http://localhost$2" "${@:3}"
 	ask raftd -X "$1" "$url$2" "${@:3}"
@@ -35,7 +35,7 @@ are_alike() {
 	}
 }
 
-# json_of consul|raftd: the body, behind the status and the leader.
+# json_of consul|raftd: prints the JSON body, without the status and leader lines.
 json_of() { sed -n '/^[[{]/,$p' "$1"; }
 
 @test "sessions with unknown checks and releases with an invalid session behave as in Consul" {
@@ -72,7 +72,7 @@ json_of() { sed -n '/^[[{]/,$p' "$1"; }
 	done
 	ask_both GET /v1/catalog/nodes -G --data-urlencode 'filter=Node=='
 	for asked in consul raftd; do has_line "$asked" 'Failed to create boolean expression'; done
-	# A path that no version has; the text is raftd's own.
+	# For an unknown path only the status must match; raftd has its own text.
 	ask_both GET /v1/none
 	[ "$(sed -n 1p consul)" = "$(sed -n 1p raftd)" ]
 	[ -n "$(tail -n 1 raftd)" ]

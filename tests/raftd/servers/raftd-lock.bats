@@ -1,5 +1,5 @@
-# The recipe of Consul's own client for locks, as requests of curl, and the tests that Consul has of
-# it: a lock is a key that a session holds, and whoever wants it waits until nobody does.
+# The locking protocol of Consul's own client, and Consul's tests for it, written with curl.  A lock
+# is a key that a session holds, and contenders wait until the key is free.
 bats_require_minimum_version 1.5.0
 
 load ../lib/raftd
@@ -7,14 +7,14 @@ load ../lib/raftd
 setup() {
 	raftd_setup
 	start_raftd
-	flag=3304740253564472344 # what tells a lock from another key
+	flag=3304740253564472344 # This flag marks a key as a lock.
 }
 
 teardown() {
 	raftd_teardown
 }
 
-# session: as the client makes it; without the delay, so that a test does not wait for it.
+# session: creates a session as Consul's client does, but without a lock-delay, to save time.
 session() {
 	answer PUT /v1/session/create 200 \
 	    -d '{"Name":"Consul API Lock","TTL":"15s","LockDelay":"0s"}' | jq -r .ID
@@ -24,14 +24,14 @@ destroy() { [ "$(answer PUT "/v1/session/destroy/$1" 200)" = true ]; }
 acquire() { answer PUT "/v1/kv/$1?acquire=$2&flags=$flag" 200 -d "${3-}"; }
 release() { answer PUT "/v1/kv/$1?release=$2&flags=$flag" 200 -d "${3-}"; }
 
-# holder KEY [PARAMETER...]: its session, null or nothing; the index is in the file head.
+# holder KEY [PARAMETER...]: prints the key's session, null or nothing.  The index is in "head".
 holder() {
 	local key=$1
 	shift
 	http GET "/v1/kv/$key?$(IFS='&' && echo "$*")" | jq -r '.[0].Session'
 }
 
-# take KEY SESSION: all of the recipe: wait until it is free, try, and begin anew.
+# take KEY SESSION: waits until the lock is free and tries to acquire it, until that succeeds.
 take() {
 	local index=0
 	while :; do
@@ -43,7 +43,7 @@ take() {
 	done
 }
 
-# lost KEY SESSION: wait until it is not ours any more, as the holder does, beside the test.
+# lost KEY SESSION: waits until the session loses the lock, like the holder's background monitor.
 lost() {
 	local index=0
 	mkdir monitor && cd monitor || return
@@ -91,7 +91,7 @@ lost() {
 		mkdir "$1" && cd "$1" || return
 		local s
 		s=$(session) && take lock "$s" || return
-		# Whoever is in here is alone.
+		# mkdir fails if another contender is in the critical section.
 		mkdir ../inside || return
 		[ "$(holder lock consistent)" = "$s" ] || return
 		rmdir ../inside && [ "$(release lock "$s")" = true ]

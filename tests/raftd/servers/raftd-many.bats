@@ -1,4 +1,4 @@
-# Ten thousand clients that wait for a key at the same time: wrk opens them.
+# Uses wrk to open ten thousand concurrent blocking queries on one key.
 bats_require_minimum_version 1.5.0
 
 load ../lib/raftd

@@ -1,4 +1,4 @@
-# npm's client of Consul, as it is, against raftd.
+# The unmodified Consul client from npm, run against raftd.
 bats_require_minimum_version 1.5.0
 
 load ../lib/raftd
@@ -15,8 +15,8 @@ teardown() {
 	raftd_teardown
 }
 
-# js: a program on stdin that has the client as `consul`, node's `assert`, and fails(promise), which
-# is the error that it has to end with.
+# js: runs the program on stdin.  It can use the client `consul`, node's `assert`, and
+# fails(promise), which returns the error that the promise must be rejected with.
 js() {
 	{
 		cat <<-'JS'
@@ -64,7 +64,7 @@ js() {
 	JS
 }
 
-@test "npm: a value of any bytes comes back as it was" {
+@test "npm: binary values round-trip" {
 	js <<-'JS'
 	const all = Buffer.from(Array.from({length: 256}, (_, i) => i));
 	assert.equal(await consul.kv.set("bytes", all), true);

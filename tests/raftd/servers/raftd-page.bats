@@ -1,4 +1,4 @@
-# The page of raftd in a browser: what it says, and pictures of it in $B/screenshots for people.
+# The status page of raftd in a browser.  Screenshots for manual review go to $B/screenshots.
 bats_require_minimum_version 1.5.0
 
 load ../lib/raftd

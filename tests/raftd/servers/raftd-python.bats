@@ -1,12 +1,12 @@
-# Clients of Consul in Python, as Debian has them, against raftd: python3-consul, and the class that
-# Patroni keeps its cluster's state with, which needs no PostgreSQL for this.
+# Debian's Python clients for Consul, run against raftd: python3-consul, and the class in which
+# Patroni stores its cluster state.  These tests do not need PostgreSQL.
 bats_require_minimum_version 1.5.0
 
 load ../lib/raftd
 
 setup() {
 	raftd_setup
-	# Debian's packages are those of Debian's interpreter.
+	# Only Debian's interpreter finds Debian's packages.
 	python=/usr/bin/python3
 	"$python" -c 'import consul' 2>/dev/null || skip "python3-consul is not installed"
 	start_raftd
@@ -16,8 +16,8 @@ teardown() {
 	raftd_teardown
 }
 
-# py: a program on stdin that has `host` and `port`, and raises(kind, function, argument...), the
-# text of the exception.
+# py: runs the program on stdin.  It can use `host`, `port`, and raises(kind, function,
+# argument...), which returns the text of the expected exception.
 py() {
 	{
 		cat <<-'PY'
@@ -112,7 +112,7 @@ py() {
 	PY
 }
 
-# patroni: py, with `node(name)`, a member of the cluster "demo".
+# patroni: like py, but also defines `node(name)`, which returns a member of the cluster "demo".
 patroni() {
 	"$python" -c 'import patroni' 2>/dev/null || skip "patroni is not installed"
 	{

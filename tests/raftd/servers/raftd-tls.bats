@@ -1,5 +1,5 @@
-# Clients that are not ours come by TLS from another machine, which is a network namespace here:
-# curl, Consul's command line, Prometheus, and the page in Chromium.
+# Third-party clients connect over TLS from another machine, simulated by a network namespace: curl,
+# Consul's command line, Prometheus, and Chromium.
 bats_require_minimum_version 1.5.0
 
 load ../lib/raftd
@@ -13,7 +13,7 @@ setup() {
 	space=shoal-$$
 	ip netns add "$space" 2>/dev/null || skip "by design: no network namespaces here"
 	ip link add "sh$$" type veth peer name eth0 netns "$space"
-	# Of the addresses for tests between networks (RFC 2544).
+	# RFC 2544 reserves this address range for network tests.
 	here=198.18.$(($$ / 64 % 256)).$(($$ % 64 * 4 + 1))
 	ip address add "$here/30" dev "sh$$"
 	ip link set "sh$$" up
@@ -37,7 +37,7 @@ leads_there() {
 	[ "$(there curl -s --cacert ca.pem "$secure/v1/status/leader")" != '""' ]
 }
 
-# there COMMAND...: on the other machine.
+# there COMMAND...: runs the command on the other machine.
 there() { ip netns exec "$space" "$@"; }
 
 @test "curl connects over TLS with a certificate or a token" {
@@ -63,7 +63,7 @@ there() { ip netns exec "$space" "$@"; }
 	[ "$(there consul kv get a/b)" = one ]
 }
 
-# asks QUERY: the value that Prometheus has for it.
+# asks QUERY: prints the result of a Prometheus query.
 asks() {
 	there curl -s --data-urlencode "query=$1" http://127.0.0.1:9090/api/v1/query |
 	    jq -r '.data.result[0].value[1]'

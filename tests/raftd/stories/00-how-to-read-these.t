@@ -1,14 +1,14 @@
-# How to read these stories.  Each begins with what could go wrong and what we do about it.  A line
-# that begins with four spaces is what came of the command above it: `1>2 append ...` is a message
-# that arrives, `2: ...` is what node 2 does.  5.2 is index 5, term 2.  What a node writes is on its
-# disk only once it is persisted; `stabilize` persists and delivers until nothing moves.
+# How to read these stories.  Each begins with a possible bug and how raftd avoids it.  A line that
+# begins with four spaces is output of the command above it: `1>2 append ...` is a delivered
+# message, and `2: ...` is an action of node 2.  5.2 means index 5, term 2.  A write is durable only
+# after `persist`.  `stabilize` persists and delivers until all nodes are idle.
 nodes 3
 status
     1: follower term 1 vote 0 commit 0 log 1
     2: follower term 1 vote 0 commit 0 log 1
     3: follower term 1 vote 0 commit 0 log 1
 
-# Node 1 asks first whether it would win (pre-vote), then it writes its vote for itself, then it asks.
+# Node 1 first requests pre-votes.  Then it persists its vote for itself, and requests real votes.
 campaign 1
     1: precandidate, term 1
 queue
@@ -52,7 +52,8 @@ stabilize
     3: applies 1.1 (conf)
     3: applies 2.2 (noop)
 
-# A write leaves for the others before it is on the leader's own disk, and counts when two have it.
+# The leader sends an entry before syncing it.  The entry is committed when two nodes have synced
+# it.
 propose 1 x
     1: writes 3.2
 queue
@@ -79,7 +80,7 @@ stabilize
 expect agree
 expect 1 applied x
 
-# A read costs a round of heartbeats, and none of the disk.
+# A read needs a round of heartbeats, but no disk write.
 read 2
 stabilize
     2>1 read term 2

@@ -1,6 +1,6 @@
-# The other end of figure 8 (e): the leader of term 4 copies an entry of its own term as well.  Then
-# whoever lacks it cannot be elected, and everything before it is safe too.  A leader that never
-# appended anything of its own would wait for ever: so each begins with an empty entry.
+# Figure 8 (e) of the Raft paper: the leader also replicates an entry of its own term.  A node that
+# lacks this entry can no longer be elected, so all earlier entries are safe too.  A leader without
+# an entry of its own could never commit them, so each leader begins with an empty entry.
 nodes 3 entries=1
 quiet campaign 1; quiet stabilize
 propose 1 old

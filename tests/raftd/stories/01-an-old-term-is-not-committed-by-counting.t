@@ -1,12 +1,12 @@
-# A leader that counts copies of an entry of an older term may commit what a later leader, which
-# never saw it, is free to overwrite (Raft paper, 5.4.2 and figure 8; etcd has a test for it,
-# TestLeaderOnlyCommitsLogFromCurrentTerm).  We count only entries of the leader's own term; what is
-# before them is committed with them.  Each leader begins with such an entry.
+# If a leader commits an entry of an older term by counting its copies, a later leader that never
+# saw the entry may still overwrite it (Raft paper, 5.4.2 and figure 8; etcd's
+# TestLeaderOnlyCommitsLogFromCurrentTerm).  raftd counts only entries of the leader's own term, and
+# earlier entries are committed with them.  Each leader begins with such an entry.
 nodes 5 entries=1
 quiet campaign 1; quiet stabilize
 expect leader 1
 
-# (a) Node 1 gets 3.2 to node 2, and to nobody else, before it stops.
+# (a) Node 1 replicates 3.2 only to node 2, and crashes.
 propose 1 old
     1: writes 3.2
 quiet deliver 1>2; quiet persist 1; quiet persist 2; quiet drop
@@ -43,7 +43,7 @@ deliver 3>1
     3>1 append-reply term 4 has 2.2
     3>1 append-reply term 4 has 3.2
 expect 1 log 1 2 2 4
-# (Node 2 has it since (a), and says so.)
+# (Node 2 has had the entry since (a), and acknowledges it.)
 deliver 1>2
     1>2 append term 4 prev 3.2 entries 4.4 commit 0 round 1
     2: follower, term 4, leader 1
@@ -52,10 +52,11 @@ deliver 2>1
     2>1 append-reply term 4 has 3.2 round 1
 expect 3 log 1 2 2
 
-# On three of five and of an old term: it is not committed.  (After a restart nobody knows what is.)
+# Three of five nodes have the entry, but its term is old, so it is not committed.  (The commit
+# index is 0 after the restart.)
 expect 1 commit 0
 
-# (d) So it is no loss when node 5 leads again and overwrites it everywhere.
+# (d) No committed entry is lost when node 5 leads again and overwrites 3.2 everywhere.
 crash 1; crash 2
     2: 1 unsynced writes are lost
 quiet drop

@@ -1,7 +1,7 @@
-# Asking whether one would win must change nothing.  canonical/raft #196: the pre-vote code reset the
-# vote of the term, so that a node voted twice in it; and answers to the one question were taken for
-# answers to the other.  Here the two have types of their own, an answer has the number of the
-# question, and a node that says it would vote has written nothing.
+# A pre-vote must not change any state.  In canonical/raft #196 the pre-vote code reset the term's
+# vote, so a node voted twice, and replies to pre-votes and votes were confused.  In raftd the two
+# have separate message types, each reply carries its request's number, and granting a pre-vote
+# writes nothing.
 nodes 3
 quiet campaign 1; quiet deliver prevote; quiet deliver prevote-reply; quiet persist 1
 deliver 1>3 vote
@@ -12,7 +12,8 @@ persist 3
 quiet drop 3>1; quiet drop 1>2; quiet crash 1
 expect 3 vote 1
 
-# Node 3 would vote for 2 in term 2, if it had not voted; in term 3 it would.  Nothing of it changes.
+# Node 3 refuses a pre-vote for term 2, in which it has voted, and grants one for term 3.  Its state
+# does not change.
 campaign 2; deliver 2>3 prevote
     2: precandidate, term 1
     2>3 prevote term 2 last 1.1
@@ -29,7 +30,7 @@ expect 3 vote 1
 expect 3 term 2
 expect 3 on-disk 2 1 1.1
 
-# The answer comes twice.  The second one is to a question that is over: it is no vote.
+# The reply arrives twice.  The duplicate belongs to the finished pre-vote, and is not a vote.
 hold again 3>2 prevote-reply
     3>2 prevote-reply term 3 yes: held
 quiet release again; deliver 3>2 prevote-reply

@@ -1,7 +1,7 @@
-# A node that votes, answers and crashes before the vote is on its disk may vote again, and two
-# leaders of one term lose acknowledged writes (Raft paper, figure 2: persistent state is updated
-# before responding; hashicorp and etcd both write first).  Here an answer is given out only when
-# term and vote are durable; the candidate's own vote counts from then on as well.
+# A node that sends its vote and crashes before the vote is durable may vote again, and two leaders
+# in one term lose acknowledged writes (Raft paper, figure 2; hashicorp and etcd both write first).
+# raftd replies only when the term and vote are durable.  A candidate's own vote also counts only
+# then.
 nodes 3
 quiet campaign 1; quiet campaign 2
 quiet deliver prevote; quiet deliver prevote-reply
@@ -10,7 +10,7 @@ expect 2 role candidate
 expect 1 term 2
 expect 2 term 2
 
-# Their own votes are not on disk yet: they ask nobody.
+# The candidates send no requests until their own votes are durable.
 queue
 persist 1
 persist 2
@@ -20,7 +20,7 @@ queue
     2>1 vote term 2 last 1.1
     2>3 vote term 2 last 1.1
 
-# Node 3 votes for 1, and crashes before the vote is on disk.  It has told nobody.
+# Node 3 votes for 1, and crashes before the vote is durable.  It has not sent a reply.
 deliver 1>3 vote
     1>3 vote term 2 last 1.1
     3: follower, term 2
@@ -34,7 +34,7 @@ crash 3
 restart 3
 expect 3 on-disk 1 0 1.1
 
-# So it is free to vote for 2: only one of the two is elected.
+# Node 3 can therefore vote for 2, and only one candidate is elected.
 quiet tick 3 300
 deliver 2>3 vote
     2>3 vote term 2 last 1.1

@@ -1,5 +1,5 @@
-# The same with a vote that is on disk: after the restart it is still given.  A second candidate of
-# the term is refused; the first one, which asks again because the answer was lost, gets it again.
+# A durable vote survives a restart.  A second candidate in the same term is refused.  The first
+# candidate, which retries because the reply was lost, gets the vote again.
 nodes 3
 quiet campaign 1; quiet campaign 2
 quiet deliver prevote; quiet deliver prevote-reply

@@ -1,10 +1,10 @@
-# etcd-io/raft, async_storage_writes_append_aba_race: an entry is written, overwritten by another
-# leader's at the same index, and then the report of the first write comes.  An acknowledgement by
-# index alone would vouch for an entry that is not on disk.  Writes have numbers here, and where the
-# log is cut the ends of all writes under way are lowered.
+# etcd-io/raft, async_storage_writes_append_aba_race: an entry is written and then overwritten by
+# another leader's entry before the disk reports the first write.  Acknowledging by index alone
+# would cover an entry that is not durable.  raftd numbers its writes, and a truncation lowers the
+# last index of all pending writes.
 nodes 5
 quiet campaign 1; quiet stabilize
-# Leader 1 gets 3.2 to node 2, whose disk is slow, and is then cut off.
+# Leader 1 replicates 3.2 to node 2, whose disk is slow, and is then isolated.
 propose 1 a
     1: writes 3.2
 deliver 1>2
@@ -17,7 +17,7 @@ quiet campaign 3; quiet stabilize 3 4 5; quiet deliver 3>2
 expect leader 3
 expect 2 log 1 2 3
 
-# The first write of node 2 is durable now: it was of 3.2, and says nothing about 3.3.
+# The first write of node 2 is now durable, but it contained 3.2, not 3.3.
 persist 2 1
 queue
     3>1 prevote term 3 last 2.2
@@ -26,7 +26,7 @@ queue
     2>3 prevote-reply term 2 no
     2>3 vote-reply term 3 no
 expect 2 durable 2
-# The later ones are.
+# Now the later writes, including 3.3, become durable.
 persist 2
 queue
     3>1 prevote term 3 last 2.2

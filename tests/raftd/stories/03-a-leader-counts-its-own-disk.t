@@ -1,6 +1,6 @@
-# The leader sends before its own disk has the entry.  Then it is one copy less: with one of two
-# followers the entry is not committed, with both of them it is, and the leader may crash and
-# have less than the others.
+# The leader sends an entry before syncing it, so its own copy does not count yet.  The entry is
+# committed only when both followers have it.  After a crash, the leader may have fewer entries than
+# its followers.
 nodes 3
 quiet campaign 1; quiet stabilize
 hang 1
@@ -33,7 +33,7 @@ deliver 2>1
     2>1 append-reply term 2 has 4.2
 expect 1 commit 3
 
-# It crashes without x and y on its disk.  The others have x, and one of them y.
+# The leader crashes before syncing x and y.  Both followers have x, and node 2 also has y.
 crash 1
     1: 2 unsynced writes are lost
 quiet tick 3 300; quiet campaign 2; quiet stabilize 2 3

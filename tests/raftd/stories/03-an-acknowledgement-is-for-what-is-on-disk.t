@@ -1,14 +1,13 @@
-# tikv #994: a follower acknowledged entries before its sync, crashed, and was then part of a
-# majority that did not have them.  A follower answers for its own entries when they are durable and
-# not before, and the leader counts itself by the same rule; what it may do before its own disk has
-# an entry is send it (thesis, 10.2.1).
+# tikv #994: a follower acknowledged entries before syncing them, crashed, and then formed a
+# majority that lacked them.  In raftd a follower acknowledges only durable entries, and the leader
+# counts itself by the same rule.  The leader may send an entry before syncing it (thesis, 10.2.1).
 nodes 3
 quiet campaign 1; quiet stabilize
 propose 1 x
     1: writes 3.2
 quiet drop 1>3
 
-# The follower has it in memory: it says nothing, and after a crash it has nothing.
+# The follower has the entry only in memory, so it sends no acknowledgement.  A crash loses it.
 deliver 1>2
     1>2 append term 2 prev 2.2 entries 3.2 commit 2
     2: writes 3.2
@@ -18,7 +17,7 @@ crash 2
 expect 2 on-disk 2 1 2.2
 restart 2
 
-# The leader's own disk has it; that is one of three.
+# Only the leader has synced the entry, and one of three nodes is not a majority.
 persist 1
 expect 1 commit 2
 quiet tick 1 50

@@ -1,6 +1,6 @@
-# A message that comes late and says less than is known must not shorten the log: the follower may
-# have acknowledged what it would cut (paper, 5.3, "if an existing entry conflicts"; textbook code
-# that always truncates loses acknowledged writes).  Only a conflict of terms cuts, and never at or
+# A delayed append with fewer entries must not shorten the log, because the follower may have
+# acknowledged the later entries (paper, 5.3, "if an existing entry conflicts").  Code that always
+# truncates loses acknowledged writes.  raftd truncates only on a term conflict, and never at or
 # below the commit index.
 nodes 3
 quiet campaign 1; quiet stabilize

@@ -1,5 +1,5 @@
-# What is committed is for ever.  If a leader's message differs from it, somebody's disk has lost
-# what it had promised, and each further step may spread the loss: the node stops and says where.
+# Committed entries never change.  If a leader contradicts a committed entry, some disk has lost
+# acknowledged data, and continuing could spread the loss.  The node stops and reports the index.
 nodes 3
 quiet campaign 1; quiet stabilize
 propose 1 a; quiet stabilize

@@ -1,7 +1,7 @@
-# Textbook code commits min(leader's commit, own last index).  A follower with a tail of an older
-# leader's then commits entries that nobody else has (etcd's maybeAppend takes the last *new* index
-# for that reason).  We commit no further than a message of this leader has verified; a leader of
-# ours never says more than that either.
+# Naive code commits min(leader's commit, own last index).  A follower with leftover entries from an
+# older leader then commits entries that no other node has; etcd's maybeAppend uses the last *new*
+# index for that reason.  raftd commits only entries that a message from the current leader has
+# verified, and its leaders never send a higher commit index either.
 nodes 5
 quiet campaign 1; quiet stabilize
 # Node 2 has 3.2 and 4.2 of leader 1, which nobody else has.
@@ -16,7 +16,7 @@ quiet propose 3 x y; quiet stabilize
 expect 3 commit 5
 quiet heal
 
-# A heartbeat that agrees up to 2.2 and speaks of commit 5.
+# A heartbeat matches the log up to 2.2, but has the commit index 5.
 forge append from=3 to=2 term=3 index=2 at-term=2 commit=5
     3>2 append term 3 prev 2.2 commit 5, forged
     2: follower, term 3, leader 3
@@ -24,7 +24,7 @@ forge append from=3 to=2 term=3 index=2 at-term=2 commit=5
 expect 2 commit 2
 expect 2 has-not lost
 
-# What the leader really sends: the tail goes, and then the commit counts.
+# The leader's real messages replace the leftover entries, and then the commit index advances.
 tick 3 50
 stabilize
     3>1 append term 3 prev 2.2 commit 2 round 2: nobody is there

@@ -1,6 +1,7 @@
-# An append from before the commit index is no disagreement, whatever the log still has there:
-# willemt #118 and RedisLabs/raft #49 refused or appended again what a compaction had removed
-# (prev_idx == 0 came once more).  What is committed counts as matching, and the answer says so.
+# An append from before the commit index is not a conflict, even if those entries were compacted. In
+# willemt #118 and RedisLabs/raft #49, a repeated append with prev_idx == 0 was refused or appended
+# again after a compaction.  raftd treats committed entries as matching, and replies with its commit
+# index.
 nodes 3
 quiet campaign 1
 quiet deliver prevote; quiet deliver prevote-reply; quiet persist 1
@@ -16,7 +17,7 @@ expect 2 commit 5
 status 2
     2: follower term 2 vote 1 commit 5 log behind 4.2 2
 
-# The leader's very first message: prev is 1.1, which node 2 has no more.
+# The leader's first message arrives again.  Its prev is 1.1, which node 2 has compacted.
 release late
 deliver 1>2
     1>2 append term 2 prev 1.1 entries 2.2 commit 0 round 1

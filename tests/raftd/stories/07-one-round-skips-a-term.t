@@ -1,6 +1,7 @@
-# A follower with a long tail of its own, and a leader that backs up one entry a round: thousands of
-# round trips (paper, end of 5.3; etcd's findConflictByTerm).  The answer names the last point that
-# the two may share by its term, and the leader looks for it in its own log in the same way.
+# If a follower has many conflicting entries and the leader steps back one entry at a time, they
+# need thousands of round trips (paper, end of 5.3; etcd's findConflictByTerm).  In raftd the
+# rejection names the last entry that could match, judging by its term, and the leader searches its
+# own log in the same way.
 nodes 5
 quiet campaign 1; quiet stabilize
 # Node 1 has a tail of ten entries of term 2.
@@ -13,7 +14,7 @@ restart 1
 expect 1 log 1 2 2 2 2 2 2 2 2 2 2 2
 expect 3 log 1 2 3 3 3 3 3 3 3 3 3 3
 
-# One refusal, and the next message fits.
+# After a single rejection, the next append matches.
 tick 3 50
 deliver 3>1; quiet persist 1
     3>1 append term 3 prev 2.2 commit 2 round 2

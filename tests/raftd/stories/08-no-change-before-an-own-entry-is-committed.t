@@ -1,7 +1,7 @@
-# Ongaro's own correction (raft-dev, 2015): a new leader that changes the members before anything of
-# its term is committed may do so beside a change of the leader before it, and the two have
-# majorities that do not meet (openraft #2051, AxonIQ #120; hashicorp's configurationChangeChIfStable).
-# The answer is "not yet", and nothing is done.
+# Ongaro's correction (raft-dev, 2015): if a new leader changes the membership before committing an
+# entry of its term, the change may overlap with its predecessor's, and their majorities may be
+# disjoint (openraft #2051, AxonIQ #120; hashicorp's configurationChangeChIfStable).  raftd refuses
+# the change with "not yet".
 nodes 3
 quiet campaign 1; quiet stabilize
 quiet tick 3 300

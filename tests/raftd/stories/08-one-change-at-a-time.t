@@ -1,5 +1,5 @@
-# Two changes under way at once can make two majorities that do not meet, whatever each alone allows
-# (paper, 6; thesis, 4.1).  The second waits until the first is committed, and until a joint
+# Two concurrent membership changes can create disjoint majorities, even if each is safe alone
+# (paper, 6; thesis, 4.1).  A second change is refused until the first is committed and any joint
 # configuration has ended.
 nodes 3
 quiet campaign 1; quiet stabilize

@@ -1,8 +1,9 @@
-# A configuration counts as soon as it stands in the log (thesis, 4.1).  So when its entry is cut,
-# the one before counts again; canonical/raft #323 was an assertion that did not expect it.
+# A configuration takes effect as soon as it is in the log (thesis, 4.1).  When its entry is
+# truncated, the previous configuration applies again.  canonical/raft #323 was an assertion that
+# did not expect this.
 nodes 3
 quiet campaign 1; quiet stabilize
-# Leader 1, cut off, makes itself a cluster without node 3.  Half of it needs 2 and 3.
+# The isolated leader 1 starts to remove node 3.  It cannot commit that without the other nodes.
 quiet cut 1
 change 1 remove 3
     1: members 1 2 (3) and before 1 2 3
@@ -10,7 +11,7 @@ change 1 remove 3
 expect 1 conf 1 2 (3) and before 1 2 3
 quiet persist 1; quiet drop
 expect 1 commit 2
-# The others have a leader, which knows nothing of it.
+# The other nodes elect a leader that does not have the change.
 quiet tick 3 300; quiet campaign 2; quiet stabilize 2 3
 expect leader 2
 quiet propose 2 x; quiet stabilize 2 3

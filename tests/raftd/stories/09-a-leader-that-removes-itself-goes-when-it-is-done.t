@@ -1,5 +1,6 @@
-# A leader that is no member of the new configuration must lead until it is committed, not counting
-# itself, and no longer (paper, 6; thesis, 4.2.2).  Then it hands over: no election timeout passes.
+# A leader that removes itself must lead until the new configuration is committed, without counting
+# itself, and then step down (paper, 6; thesis, 4.2.2).  It transfers leadership, so no election
+# timeout is needed.
 nodes 3
 quiet campaign 1; quiet stabilize
 change 1 remove 1

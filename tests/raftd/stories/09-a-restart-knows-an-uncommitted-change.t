@@ -1,5 +1,5 @@
-# jraft #1: after a restart the configuration was that of the commit index, which is not the one that
-# counts.  It is the last one in the log, committed or not.
+# In jraft #1, a restarted node used the configuration at its commit index.  The correct
+# configuration is the last one in the log, whether or not it is committed.
 nodes 3
 quiet campaign 1; quiet stabilize
 change 1 remove 3

@@ -1,6 +1,6 @@
-# cowsql #150, thesis 4.2.2: a server that is not in its own latest configuration may be needed.  Here
-# node 3 alone knows of the end of the change that makes it one of two; node 4, new, has nothing yet
-# and would refuse to vote as a stranger.  It votes for whoever asks and has the log for it.
+# cowsql #150, thesis 4.2.2: a node's vote may be needed although it is not a voter in its own
+# latest configuration.  Here only node 1 knows that node 2 has been promoted.  A node therefore
+# votes for any candidate whose log is up to date.
 nodes 1
 quiet campaign 1; quiet stabilize
 node 2
@@ -14,7 +14,7 @@ change 1 promote 2
 stabilize 1
 expect 1 conf 1 2 and before 1
 
-# Node 2 has been told nothing: to itself it is a learner.  Node 1 needs its vote all the same.
+# Node 2 has not received the change, and considers itself a learner.  Node 1 still needs its vote.
 crash 1; quiet drop; restart 1
 expect 2 conf 1 (2)
 quiet tick 2 300

@@ -1,10 +1,10 @@
-# Pre-vote, check-quorum and stickiness together can lock up: a node with a higher term cannot win (its
-# log is short) and cannot follow (the leader's term is old), and a leader that ignores it never
-# learns (etcd: prevote_checkquorum.txt, heartbeat_resp_recovers_from_probing.txt).  So whatever
-# comes with an old term is answered with the new one, and the leader begins again with a higher.
+# Pre-vote, check-quorum and leader stickiness together can deadlock.  A node with a higher term and
+# a short log can neither win nor follow, and a leader that ignores it never learns the term (etcd:
+# prevote_checkquorum.txt, heartbeat_resp_recovers_from_probing.txt).  raftd replies to a request of
+# an old term with the new term, so the leader steps down and a new election follows.
 nodes 3
 quiet campaign 1; quiet stabilize
-# Node 3 gets as far as term 3, which nobody else hears of; meanwhile 1 leads on.
+# Node 3 reaches term 3 without the other nodes noticing, while node 1 remains the leader.
 quiet tick 2 300; quiet campaign 3; quiet deliver 3>2; quiet deliver 2>3
 expect 3 role candidate
 expect 3 term 3
@@ -26,7 +26,7 @@ tick 1 50; stabilize
 expect 1 role follower
 expect 1 term 3
 
-# Nobody hears a leader now; the next election ends it.
+# There is no leader now, so the next election succeeds.
 quiet tick 2 300; quiet tick 3 300
 quiet campaign 1; stabilize
     1>2 prevote term 4 last 3.2

@@ -1,5 +1,6 @@
-# Check-quorum (thesis, 6.2): a leader that hears from no majority for an election timeout cannot
-# know that it still leads.  It says so to its clients instead of keeping them waiting.
+# Check-quorum (thesis, 6.2): a leader without replies from a majority for an election timeout
+# cannot know that it still leads.  It steps down, so that its clients get an error instead of
+# waiting.
 nodes 3
 quiet campaign 1; quiet stabilize
 quiet cut 1

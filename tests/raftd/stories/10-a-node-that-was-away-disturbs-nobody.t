@@ -1,6 +1,6 @@
-# A node that hears nobody raises its term at each timeout, and when it is back the higher term deposes
-# a leader that was fine (thesis, 9.6).  With pre-vote it asks first, and no term rises; with
-# stickiness (4.2.3) those that hear a leader do not even answer.
+# Without pre-vote, an isolated node raises its term at each timeout, and deposes a healthy leader
+# when it returns (thesis, 9.6).  With pre-vote its term does not rise.  With stickiness (4.2.3),
+# nodes that have a live leader ignore its requests.
 nodes 3
 quiet campaign 1; quiet stabilize
 quiet cut 3

@@ -1,6 +1,6 @@
-# hashicorp #524: a node that was demoted, and never heard of it, kept unsettling the leader.  The
-# others hear a leader and do not listen to it, so that its term stays where it was; and the leader
-# goes on telling it for a while, until it knows.
+# hashicorp #524: a node that never learned of its demotion kept disrupting the leader.  In raftd,
+# nodes with a live leader ignore the removed node, so its term does not rise.  The leader also
+# keeps replicating to it for a while, so that it learns of its removal.
 nodes 4
 quiet campaign 1; quiet stabilize
 quiet cut 4
@@ -23,7 +23,7 @@ stabilize
 expect leader 1
 expect 1 term 2
 
-# Once it has heard, it does not even ask.
+# After node 4 has learned of its removal, it no longer campaigns.
 quiet beat 1 3
 expect 4 conf 1 2 3
 campaign 4

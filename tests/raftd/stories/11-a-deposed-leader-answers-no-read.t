@@ -1,6 +1,6 @@
-# A leader that was cut off does not know that there is another one.  If it read what it has, it would
-# miss what the other has acknowledged.  A majority has to confirm, after the read was asked for,
-# that it still follows.
+# An isolated leader does not know that it has been replaced.  A read from its local state would
+# miss writes that the new leader has acknowledged.  A majority must therefore confirm its
+# leadership after the read was requested.
 nodes 3
 quiet campaign 1; quiet stabilize
 quiet cut 1

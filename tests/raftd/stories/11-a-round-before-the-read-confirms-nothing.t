@@ -1,6 +1,6 @@
-# An answer to a heartbeat that was sent before the read came proves that the leader led then, not that
-# it leads now.  Rounds have numbers, and an answer carries the number of its round.  Reads that come
-# while a round is under way wait for the next one, all together.
+# A reply to a heartbeat sent before a read arrived proves only that the node was the leader at that
+# time.  Rounds are numbered, and each reply carries its round's number.  Reads that arrive during a
+# round wait together for the next round.
 nodes 3
 quiet campaign 1; quiet stabilize
 tick 1 50
@@ -9,7 +9,7 @@ deliver 1>2
 hold early 2>1
     2>1 append-reply term 2 has 2.2 round 2: held
 quiet drop
-# The echo of round 2 is under way when the read is asked for.
+# The reply to round 2 is in flight when the read is requested.
 read 1
 release early
 deliver 2>1

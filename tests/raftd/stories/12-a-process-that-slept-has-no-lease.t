@@ -1,6 +1,6 @@
-# A process that is stopped for a while (SIGSTOP, a hypervisor, a page fault on a dead disk) and goes
-# on has no way to notice, but by the clock (etcd #20418): the first thing that comes may be a read.
-# The clock is looked at with each event, and it runs while the machine sleeps.
+# Only the clock tells a process that it was suspended (SIGSTOP, a hypervisor, a page fault on a
+# dead disk), and its first event afterwards may be a read (etcd #20418).  raftd checks the clock at
+# each event, and that clock also runs while the machine sleeps.
 nodes 3 lease=1
 quiet campaign 1; quiet stabilize
 quiet beat 1 2

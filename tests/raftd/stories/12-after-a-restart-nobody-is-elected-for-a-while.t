@@ -1,12 +1,12 @@
-# A node that confirms a lease, crashes and is back at once has forgotten that it heard a leader.  If
-# it voted, there would be a second leader inside the lease of the first.  A node that has just
-# started listens to no candidate for an election timeout.
+# A node that confirms a lease and then restarts at once has forgotten its leader.  If it voted, a
+# second leader could be elected during the lease.  A node therefore ignores candidates for an
+# election timeout after it starts.
 nodes 3 lease=1
 quiet campaign 1; quiet stabilize
 quiet tick 1 50; quiet stabilize
 quiet cut 1
 crash 2; restart 2
-# Node 3 has heard nobody for long enough, and asks.
+# Node 3 times out and requests a pre-vote.
 quiet campaign 3; deliver 3>2
     3>2 prevote term 3 last 2.2
     2: dropped: the leader lives

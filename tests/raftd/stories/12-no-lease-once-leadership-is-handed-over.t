@@ -1,6 +1,6 @@
-# etcd-io/raft #99: with lease reads, a transfer elects another leader while the lease of the old one
-# runs: the forced election passes the stickiness that the lease counts on.  From the first transfer
-# of a term on there is no lease in it; reads take a round again.
+# etcd-io/raft #99: a leadership transfer can elect a new leader during the old leader's lease,
+# because the forced election bypasses the stickiness that the lease relies on.  After the first
+# transfer in a term, raftd uses no lease in that term, and reads need a heartbeat round again.
 nodes 3 lease=1
 quiet campaign 1; quiet stabilize
 quiet tick 1 50; quiet stabilize
@@ -11,13 +11,14 @@ transfer 1 2
 read 1
 expect read 2 waits
 quiet hold word 1>2 timeout-now; quiet cut 1-2
-# The word is late; the transfer is given up after an election timeout, and still there is no lease.
+# The timeout-now is delayed.  The transfer is aborted after an election timeout, but the lease
+# stays disabled.
 quiet beat 1 6
 expect 1 leader 1
 quiet heal; quiet stabilize; quiet tick 1 50; quiet stabilize
 read 1
 expect read 3 waits
-# And well so: the word arrives, and node 3 votes although it hears leader 1.
+# That is necessary: the timeout-now arrives, and node 3 votes although leader 1 is alive.
 quiet drop
 release word; deliver timeout-now
     1>2 timeout-now term 2

@@ -1,6 +1,7 @@
-# After a failed or a missing sync nobody knows what is on the disk (fsyncgate; hashicorp/raft goes on
-# as a follower, rostamlabs #94; etcd #14098: a node lost unsynced writes and could not start).  The
-# process ends, nothing was told that depends on it, and both images it may leave are good.
+# After a failed or missing sync, the disk's content is unknown (fsyncgate; hashicorp/raft continues
+# as a follower, rostamlabs #94; in etcd #14098 a node lost unsynced writes and could not start).
+# raftd exits, has acknowledged nothing that depends on the write, and restarts correctly whether or
+# not the write survived.
 nodes 3
 quiet campaign 1; quiet stabilize
 propose 1 x

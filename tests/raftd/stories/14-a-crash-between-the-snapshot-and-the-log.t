@@ -1,6 +1,6 @@
-# A snapshot and the log that begins behind it are two files, and a crash may come between: the snapshot
-# is on disk, the log is still the old one, which ends before it or contradicts it.  From these two
-# a node starts as if the log had been begun anew.
+# The snapshot and the log are separate files, so a crash can leave the new snapshot with the old
+# log, which ends before the snapshot or conflicts with it.  The node then starts as if the log had
+# been reset.
 nodes 3 trailing=1
 quiet campaign 1; quiet stabilize
 quiet cut 3

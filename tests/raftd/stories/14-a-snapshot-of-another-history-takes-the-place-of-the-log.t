@@ -1,13 +1,13 @@
-# Paper, figure 13, rule 7: the log goes when the snapshot's point is not in it with that term.
-# hashicorp/raft #697: a follower with a longer log of another term kept it and asked for the snapshot
-# for ever.  Here the log begins anew behind the snapshot, on disk too.
+# Paper, figure 13, rule 7: the log is discarded unless it has the snapshot's last index and term.
+# In hashicorp/raft #697, a follower kept a longer log of another term and requested the snapshot
+# forever.  raftd resets the log to start after the snapshot, also on disk.
 nodes 5 trailing=1
 quiet campaign 1; quiet stabilize
 # Node 2 has a tail of term 2 that nobody else has.
 propose 1 gone gone gone gone
     1: writes 3.2 4.2 5.2 6.2
 quiet deliver 1>2; quiet persist 2; quiet drop; quiet crash 1; quiet cut 2
-# Leader 3 has gone on, and its log begins behind what node 2 lacks.
+# Leader 3 has made progress, and has compacted the entries that node 2 lacks.
 quiet tick 4 300; quiet tick 5 300; quiet campaign 3; quiet stabilize
 quiet propose 3 a b c; quiet stabilize
 quiet beat 3 8; quiet snapshot 3

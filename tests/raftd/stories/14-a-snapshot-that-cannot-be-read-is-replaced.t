@@ -1,5 +1,5 @@
-# A snapshot's file rots or is gone while it is being sent.  The leader does not send garbage, and
-# does not try the same file for ever: it waits for the next snapshot and sends that.
+# A snapshot file may be corrupted or lost while it is being sent.  The leader neither sends garbage
+# nor retries the same file forever.  It waits for the next snapshot and sends that.
 nodes 3 trailing=1
 quiet campaign 1; quiet stabilize
 quiet cut 3

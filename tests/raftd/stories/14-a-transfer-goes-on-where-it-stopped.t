@@ -1,6 +1,6 @@
-# A snapshot goes in chunks, each with the point, the sum and the offset, so that chunks of two
-# snapshots are never mixed.  A chunk that is lost costs itself, not all: after a silence the leader
-# asks how much is there, and goes on from that byte.
+# A snapshot is sent in chunks.  Each has the snapshot's index, term and checksum and an offset, so
+# chunks of two snapshots are never mixed.  A lost chunk does not restart the transfer: after a
+# timeout the leader asks how many bytes the follower has, and continues from there.
 nodes 3 chunk=8 trailing=1
 quiet campaign 1; quiet stabilize
 quiet cut 3
@@ -9,13 +9,13 @@ quiet snapshot 1
 quiet heal
 quiet tick 1 50; quiet stabilize 1; quiet deliver 1>3 append; quiet deliver 3>1 append-reply
 expect 1 peer 3 snapshot
-# The first chunk asks how much of it is there.
+# The reply to the first chunk reports how many bytes the follower has.
 deliver 1>3 snapshot
     1>3 snapshot term 2 of 6.2 bytes 0..8 of 36
 persist 3
 deliver 3>1
     3>1 snapshot-reply term 2 of 6.2 has 8 bytes
-# The others are lost.
+# The remaining chunks are lost.
 drop 1>3 snapshot
     1>3 snapshot term 2 of 6.2 bytes 8..16 of 36: lost
     1>3 snapshot term 2 of 6.2 bytes 16..24 of 36: lost

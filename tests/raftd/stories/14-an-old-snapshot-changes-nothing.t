@@ -1,5 +1,5 @@
-# A snapshot that comes late, of a point below the commit index, would take the state machine back.
-# It is answered as installed, which is what the leader needs to know, and nothing else happens.
+# Installing a delayed snapshot from below the commit index would roll back the state machine.  The
+# follower changes nothing, and replies "installed" so that the leader can continue.
 nodes 3 trailing=1
 quiet campaign 1; quiet stabilize
 quiet cut 3

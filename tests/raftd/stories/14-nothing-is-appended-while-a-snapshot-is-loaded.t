@@ -1,6 +1,6 @@
-# canonical/raft #191: entries were appended, and committed, while a snapshot was being installed, so
-# that the log and the state machine stood at different points.  From the last chunk until the state
-# machine has it nothing is taken; what is lost comes again.
+# In canonical/raft #191, entries were appended and committed while a snapshot was being installed,
+# so the log and the state machine diverged.  raftd accepts no entries between the last chunk and
+# the end of the installation.  The leader sends them again later.
 nodes 3 trailing=1
 quiet campaign 1; quiet stabilize
 quiet cut 3

@@ -1,6 +1,6 @@
-# hashicorp #212: while a snapshot was sent the leader took another one and cut the log behind it, so
-# that the follower needed the next snapshot when it had loaded the first, for ever.  The log stays
-# from the point that is being sent, and from what a live follower has.
+# In hashicorp #212, the leader took a new snapshot and compacted its log during a transfer, so the
+# follower always needed yet another snapshot.  raftd keeps the entries after a snapshot that is
+# being sent, and the entries that a live follower still needs.
 nodes 3 trailing=1
 quiet campaign 1; quiet stabilize
 quiet cut 3
@@ -16,7 +16,7 @@ snapshot 1
     1: takes snapshot 8.2
     1: log begins behind 5
 expect 1 log 2 2 2
-# The first snapshot arrives: what follows it is in the log.
+# The first snapshot arrives, and the leader still has the entries after it.
 release chunk
 deliver 1>3 snapshot
     1>3 snapshot term 2 of 5.2 bytes 0..18 of 18

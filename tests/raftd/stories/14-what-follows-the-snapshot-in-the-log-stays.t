@@ -1,8 +1,8 @@
-# Figure 13, rule 6: where the log has the snapshot's point with its term, what follows it stays.  It
-# may have been acknowledged: cutting it would take a copy away from a majority that counted it.
+# Figure 13, rule 6: if the log has the snapshot's last index and term, the later entries are kept.
+# They may have been acknowledged, and dropping them would remove a copy that a majority counted.
 nodes 3
 quiet campaign 1; quiet stabilize
-# Node 2 has 3.2 and 4.2, and has acknowledged both; it knows of no commit behind 2.
+# Node 2 has 3.2 and 4.2, and has acknowledged both.  Its commit index is still 2.
 propose 1 a; propose 1 b
     1: writes 3.2
     1: writes 4.2

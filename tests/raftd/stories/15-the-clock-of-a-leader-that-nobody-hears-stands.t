@@ -1,12 +1,12 @@
-# A leader that was cut off goes on for a moment, not knowing that there is another one.  If its clock
-# ran meanwhile, and one of its entries with that time were ever taken, sessions would expire that
-# their owners had renewed elsewhere.  It counts only time in which a majority heard it, and an
-# election timeout more at most.
+# An isolated leader continues briefly without knowing that it was replaced.  If its clock kept
+# running and an entry with that time were committed, sessions that had been renewed elsewhere would
+# expire.  The clock therefore runs at most one election timeout past the last contact with a
+# majority.
 nodes 3
 quiet campaign 1; quiet stabilize
 quiet beat 1 6
 expect 1 clock 300
-# For ten minutes it gets no turn, and nobody hears it.
+# The leader is isolated and suspended for ten minutes.
 quiet cut 1
 sleep 1 600000
 propose 1 x

@@ -1,7 +1,7 @@
-# What has expired is decided by a clock in the log, which each leader goes on with (LogCabin).  With
-# timers that begin anew at each election, locks of the dead live for ever when elections are frequent
-# (etcd #9395); with wall clocks, nodes disagree (etcd #15247).  The clock never goes back, and does
-# not run while nobody can renew a session.
+# Expiry is decided by a clock in the log, which each leader continues (as in LogCabin).  With
+# timers that restart at each election, frequent elections keep dead clients' locks forever (etcd
+# #9395).  With wall clocks, nodes disagree (etcd #15247).  raftd's clock never goes backwards, and
+# pauses while there is no leader to renew sessions.
 nodes 3
 quiet campaign 1; quiet stabilize
 quiet beat 1 6

@@ -1,6 +1,7 @@
-# A leader whose disk hangs still sends heartbeats, so nobody else is elected, and nothing is ever
-# committed by it alone (hashicorp #503, open since 2022; consul #3552).  When its oldest write is
-# older than two election timeouts it hands over, and does not stand for election while it hangs.
+# A leader with a hung disk still sends heartbeats, so it is not replaced, but its own copy never
+# counts for a commit (hashicorp #503, open since 2022; consul #3552).  When its oldest pending
+# write is older than two election timeouts, a raftd leader transfers leadership.  It does not
+# campaign while the disk hangs.
 nodes 3
 quiet campaign 1; quiet stabilize
 hang 1

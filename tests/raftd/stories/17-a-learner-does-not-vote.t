@@ -1,5 +1,5 @@
-# A learner has the log and counts for nothing: neither for a commit nor in an election, and it never
-# stands for one itself.
+# A learner receives the log, but does not count for commits or elections.
+# It never campaigns.
 nodes 2
 quiet campaign 1; quiet stabilize
 node 3

@@ -1,6 +1,7 @@
-# A voter without the log raises the number of copies that a write needs and holds none (thesis, 4.2.1):
-# with one of three nodes slow and one new, nothing is committed for as long as the new one reads.  So
-# a member is a learner first; it may not be made a voter before its log is there, and on its disk.
+# A new voter with an empty log increases the quorum without contributing to it (thesis, 4.2.1). If
+# one of three nodes is slow and another is new, nothing is committed until the new node catches up.
+# A member therefore starts as a learner, and can be promoted only when its log is complete and
+# durable.
 nodes 2
 quiet campaign 1; quiet stabilize
 quiet propose 1 a b c; quiet stabilize
@@ -13,7 +14,7 @@ change 1 promote 3
     1: a learner is behind
 expect said a learner is behind
 
-# In memory is not enough.
+# Entries that are only in memory do not count.
 quiet hang 3; quiet stabilize
 expect 3 last 6.2
 expect 3 on-disk 0 0 0.0

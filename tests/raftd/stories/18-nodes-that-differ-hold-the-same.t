@@ -1,6 +1,7 @@
-# Whatever decides must be in the log: a limit from a configuration file, a local clock or the order of
-# a hash table makes two state machines out of one.  Three nodes with other clocks, limits, timeouts
-# and times of their snapshots apply the same entries, with the same stamps (the world looks at it).
+# Every input to the state machine must be in the log.  A configured limit, a local clock or the
+# order of a hash table would make the nodes diverge.  Three nodes with different clocks, limits,
+# timeouts and snapshot times apply the same entries with the same timestamps, which the harness
+# checks.
 nodes 3 trailing=1
 quiet crash 2; quiet restart 2 entries=1 inflight=1 heartbeat=20 election=200 seed=77
 quiet crash 3; quiet restart 3 entries=3 chunk=5 heartbeat=100 election=900 trailing=3

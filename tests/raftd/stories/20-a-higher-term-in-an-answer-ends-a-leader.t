@@ -1,5 +1,5 @@
-# A term that is higher is heard in answers too, and an old leader steps down at once; but a question
-# before an election (pre-vote) tells of a term that does not exist yet, and changes nothing.
+# A leader steps down as soon as it sees a higher term, even in a reply.  A pre-vote request is the
+# exception: it names a term that does not exist yet, and changes nothing.
 nodes 3
 quiet campaign 1; quiet stabilize
 quiet tick 2 300; quiet tick 3 300
@@ -7,7 +7,7 @@ quiet cut 1
 quiet campaign 2; quiet stabilize 2 3
 expect leader 2
 quiet heal
-# Node 3 asks for the term after: nothing changes.
+# Node 3 requests a pre-vote for the next term, which changes nothing.
 quiet tick 3 300; campaign 3; deliver 3>1 prevote
     3: precandidate, term 3
     3>1 prevote term 4 last 3.3

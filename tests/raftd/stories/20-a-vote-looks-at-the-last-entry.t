@@ -1,5 +1,5 @@
-# Who lacks a committed entry must not be elected (paper, 5.4.1).  The term of the last entry counts
-# first, then the index: a long log of an old term is worth less than a short one of a newer.
+# A node that lacks a committed entry must not be elected (paper, 5.4.1).  Logs are compared by the
+# term of the last entry, then by its index, so a short log of a newer term beats a longer log.
 nodes 3
 quiet campaign 1; quiet stabilize
 # Node 3 lacks x, which is committed.
@@ -7,7 +7,7 @@ quiet cut 3
 propose 1 x; quiet stabilize
     1: writes 3.2
 expect 1 commit 3
-# And node 1 has some more that nobody else gets.
+# Node 1 also has entries that no other node receives.
 propose 1 y y y; quiet persist 1; quiet drop
     1: writes 4.2 5.2 6.2
 crash 1; quiet heal
@@ -18,7 +18,7 @@ expect no-leader
 quiet tick 3 300; quiet campaign 2; quiet stabilize 2 3
 expect leader 2
 
-# Node 1 is back with more entries, of the older term: it is refused as well.
+# Node 1 returns with a longer log of the older term, and is refused too.
 restart 1
 expect 1 last 6.2
 expect 2 last 4.3

@@ -1,5 +1,5 @@
-# Two of four are no majority: two halves, each with half, would both be one.  A commit needs three of
-# four, and so does an election; a fourth node makes the cluster no safer than three.
+# Two of four nodes are not a majority, or both halves could act at once.  Commits and elections
+# need three of four, so a fourth node tolerates no more failures than three nodes do.
 nodes 4
 quiet cut 1-3 1-4 2-3 2-4
 quiet campaign 1; quiet stabilize

@@ -1,6 +1,6 @@
-# Two nodes that always time out together split each election (paper, 5.2).  A timeout is drawn anew
-# for each election, between one and two times the election timeout; here both ask at the same
-# time, each votes for itself, and then one of them is first.
+# Two nodes that always time out together would split every election (paper, 5.2).  Each election
+# therefore gets a new random timeout, between one and two election timeouts.  Here both nodes
+# campaign at once and vote for themselves, and the next election has a winner.
 nodes 2
 campaign 1; campaign 2
     1: precandidate, term 1

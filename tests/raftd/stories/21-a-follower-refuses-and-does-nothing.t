@@ -1,6 +1,6 @@
-# A follower that forwards a write and loses the answer does not know what became of it, and a blind
-# second try does it twice.  The core forwards no write: it says that it does not lead, who does, and
-# nothing was done.  (A read is forwarded: asking twice is harmless.)
+# A follower that forwards a write and loses the reply does not know the outcome, and a blind retry
+# could apply the write twice.  The core never forwards writes: it refuses them without any effect,
+# and names the leader.  Reads are forwarded, because repeating a read is harmless.
 nodes 3
 quiet campaign 1; quiet stabilize
 propose 2 x

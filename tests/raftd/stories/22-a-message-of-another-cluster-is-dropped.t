@@ -1,6 +1,6 @@
-# An address that was used again, or a copied data directory: messages of another cluster, or for
-# another node, would mix two histories (etcd: "cluster ID mismatch").  Each message says which
-# cluster it is of, who sent it and to whom, and what does not fit is dropped and counted.
+# After an address is reused or a data directory is copied, messages for another cluster or node
+# could mix two histories (etcd: "cluster ID mismatch").  Each message names its cluster, sender and
+# recipient, and a mismatched message is dropped and counted.
 nodes 3
 quiet campaign 1; quiet stabilize
 forge append cluster=8 from=1 to=2 term=9 index=2 at-term=2

@@ -1,6 +1,6 @@
-# In the middle of an upgrade an old node gets an entry that it cannot understand.  If it skipped it, or
-# guessed, its state would differ from then on, and nobody would notice.  It stops and says why; with
-# the newer program it goes on where it was.
+# During an upgrade, an old node may get an entry that it does not support.  Skipping or guessing
+# would make its state diverge silently.  The node stops and reports why, and continues from the
+# same position after it is upgraded.
 nodes 3
 quiet campaign 1; quiet stabilize
 forge append from=1 to=2 term=2 index=2 at-term=2 entry-term=2 version=2

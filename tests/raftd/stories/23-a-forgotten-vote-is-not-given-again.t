@@ -1,6 +1,6 @@
-# 3 has voted for 1 in term 2, and its disk is a copy from before that.  2 asks it in the same term:
-# two leaders of one term would come of it.  When both others have answered, 3 knows that there is a
-# term 2, and that it may have voted in it.
+# Node 3 voted for 1 in term 2, and is restored from a copy made before that vote.  If it now voted
+# for 2 in the same term, there would be two leaders.  From the replies of both peers, node 3 learns
+# that term 2 exists, and assumes that it has already voted in it.
 nodes 3
 copy 3
 quiet campaign 1; quiet campaign 2

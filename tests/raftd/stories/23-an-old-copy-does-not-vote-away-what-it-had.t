@@ -1,6 +1,6 @@
-# An entry is acknowledged by 1 and 3.  Then the disk of 3 is an old copy, without it, and 1 is away:
-# 2 and 3 are a majority, and neither has the entry.  Would 3 vote, the entry were lost.  It takes no
-# part; when 1 is back it learns what it lacks.
+# Nodes 1 and 3 acknowledge an entry.  Then 3 is restored from an older copy while 1 is down, so 2
+# and 3 form a majority without the entry.  A vote from 3 would lose the entry, so 3 abstains until
+# 1 returns and it can catch up.
 nodes 3
 quiet campaign 1; quiet stabilize
 copy 3

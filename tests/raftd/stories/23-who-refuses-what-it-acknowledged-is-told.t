@@ -1,5 +1,6 @@
-# The disk of 3 was put back below its files, so 3 does not notice.  The leader does: 3 refuses what
-# follows an entry that it had acknowledged.  From then on it does not count, and is told.
+# The block device of node 3 is rolled back, which 3 cannot detect.  The leader detects it, because
+# 3 rejects an append after an entry that it had acknowledged.  The leader notifies 3, and stops
+# counting it.
 nodes 3
 quiet campaign 1; quiet stabilize
 copy 3

@@ -1,4 +1,4 @@
-/* consul/archive: what was written is read again, in pieces of any size; all else is refused. */
+/* consul/archive: archives round-trip in chunks of any size, and invalid input is refused. */
 #include "raftd/consul/archive.h"
 
 #include <errno.h>
@@ -38,7 +38,7 @@ static int keep(void *arg, const char *p, size_t n, struct err *e)
 	return 0;
 }
 
-/* 0, or the code of the error. */
+/* Returns 0, or the error code. */
 static int read_all(const struct buf *from, size_t piece, struct buf *state,
                     struct consul_archive_meta *meta)
 {
@@ -56,7 +56,7 @@ static int read_all(const struct buf *from, size_t piece, struct buf *state,
 	return r == 0 ? 0 : e.code;
 }
 
-static void what_was_written_is_read(void **state)
+static void archives_round_trip(void **state)
 {
 	static const size_t sizes[] = {0, 1, 511, 512, 513, 100000};
 	uint64_t rand = seeded();
@@ -83,7 +83,7 @@ static void what_was_written_is_read(void **state)
 	free(bytes);
 }
 
-static void what_is_cut_or_damaged_is_refused(void **state)
+static void truncated_or_damaged_archive_is_refused(void **state)
 {
 	struct buf file = written("some state", 10, 10);
 	struct consul_archive_meta meta;
@@ -93,7 +93,10 @@ static void what_is_cut_or_damaged_is_refused(void **state)
 	(void)state;
 	for (file.len = 0; file.len < whole; file.len++)
 		assert_int_equal(read_all(&file, whole, &got, &meta), EBADMSG);
-	/* Behind the header of gzip, whose time and system mean nothing; nor do some last bits. */
+	/*
+	 * Skip the gzip header, whose time and OS fields are ignored.  A few of the last compressed
+	 * bits are unused too, so a flip may be harmless.
+	 */
 	for (size_t i = 10; i < whole; i++) {
 		file.data[i] ^= 0x10;
 		buf_clear(&got);
@@ -107,8 +110,8 @@ static void what_is_cut_or_damaged_is_refused(void **state)
 	buf_done(&file);
 }
 
-/* Above 8 GiB a size does not fit into the digits of a header. */
-static void a_size_may_be_large(void **state)
+/* A size above 8 GiB does not fit in the octal digits of a tar header. */
+static void size_above_8_gib_is_supported(void **state)
 {
 	uint64_t rand = seeded();
 	char *bytes = malloc(300000);
@@ -134,9 +137,9 @@ static void a_size_may_be_large(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(what_was_written_is_read),
-	    cmocka_unit_test(what_is_cut_or_damaged_is_refused),
-	    cmocka_unit_test(a_size_may_be_large),
+	    cmocka_unit_test(archives_round_trip),
+	    cmocka_unit_test(truncated_or_damaged_archive_is_refused),
+	    cmocka_unit_test(size_above_8_gib_is_supported),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

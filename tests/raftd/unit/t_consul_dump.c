@@ -14,7 +14,10 @@
 #include "raftd/kv/command.h"
 #include "seeded.h"
 
-/* "key=value flags;" for each, or "line N: what is wrong"; `size` bytes come at a time. */
+/*
+ * Parses the text in chunks of `size` bytes.  Writes "key=value flags;" for each entry, or "line N:
+ * error".
+ */
 static void read_all(const char *text, size_t len, size_t size, struct buf *ret)
 {
 	struct dump_in in = {0};
@@ -56,7 +59,7 @@ static void expect_entries(const char *text, const char *want)
 	buf_done(&got);
 }
 
-static void a_value_of_a_line_is_text(void **state)
+static void values_in_json_lines_are_text(void **state)
 {
 	(void)state;
 	expect_entries("{\"key\":\"a\",\"flags\":0,\"value\":\"Yg==\"}", "a=Yg== 0;");
@@ -69,7 +72,7 @@ static void a_value_of_a_line_is_text(void **state)
 	expect_entries("\n \n", "");
 }
 
-static void a_value_of_an_array_is_in_base64_as_consul_writes_it(void **state)
+static void values_in_consul_arrays_are_base64(void **state)
 {
 	(void)state;
 	expect_entries(
@@ -78,18 +81,18 @@ static void a_value_of_an_array_is_in_base64_as_consul_writes_it(void **state)
 	    "a=b 42;c/= 0;");
 	expect_entries("\xef\xbb\xbf [{\"key\":\"a\",\"value\":\"Yg==\"}]", "a=b 0;");
 	expect_entries("[]", "");
-	/* The answer of the API. */
+	/* The format of the HTTP API's reply. */
 	expect_entries(
 	    "[{\"LockIndex\":0,\"Key\":\"a\",\"Flags\":3,\"Value\":null,\"CreateIndex\":5}]",
 	    "a= 3;");
 	expect_entries(
 	    "[{\"Key\":\"\xef\xbf\xbd\",\"KeyBase64\":\"/w==\",\"Flags\":0,\"Value\":\"Yg==\"}]",
 	    "\xff=b 0;");
-	/* jq -s of our own lines. */
+	/* The lines of raftctl export, joined into an array by jq -s. */
 	expect_entries("[{\"key\":\"a\",\"value\":\"Yg==\",\"flags\":\"0\"}]", "a=Yg== 0;");
 }
 
-static void what_is_wrong_has_its_line(void **state)
+static void errors_include_the_line_number(void **state)
 {
 	const char good[] = "{\"key\":\"a\",\"value\":\"1\"}\n\n";
 	char text[200];
@@ -113,7 +116,7 @@ static void what_is_wrong_has_its_line(void **state)
 	               "a=b 0;line 2: unexpected text after the end of the array");
 }
 
-static void what_is_too_long_is_refused_before_it_is_kept(void **state)
+static void oversized_entry_is_refused_before_it_is_fully_buffered(void **state)
 {
 	struct dump_in in = {0};
 	struct dump_entry entry = {0};
@@ -135,7 +138,7 @@ static void what_is_too_long_is_refused_before_it_is_kept(void **state)
 	dump_entry_done(&entry);
 }
 
-/* Text, control characters, which take six bytes each, or any bytes. */
+/* Fills b with random letters, control characters (six bytes each in JSON), or arbitrary bytes. */
 static void put_random(uint64_t *rand, struct buf *b, size_t len)
 {
 	uint64_t kind = seeded_below(rand, 3);
@@ -160,7 +163,7 @@ static size_t any_size(uint64_t *rand, size_t max)
 	}
 }
 
-/* As `consul kv export` writes it. */
+/* Appends an entry in the format of `consul kv export`. */
 static void put_consul(struct buf *to, struct span key, struct span value, uint64_t flags)
 {
 	struct buf line = {0};
@@ -174,7 +177,7 @@ static void put_consul(struct buf *to, struct span key, struct span value, uint6
 	buf_done(&line);
 }
 
-static void all_that_is_written_is_read_up_to_the_largest(void **state)
+static void entries_up_to_the_maximum_size_round_trip(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf key = {0}, value = {0}, text = {0};
@@ -200,7 +203,7 @@ static void all_that_is_written_is_read_up_to_the_largest(void **state)
 			         (struct span){value.data, value.len}, flags);
 			buf_add_char(&text, '\n');
 		}
-		/* A piece less than all: the longest text that has to be kept. */
+		/* Withhold the last two bytes, so that the parser buffers as much as possible. */
 		buf_add(&in.text, text.data, text.len - 2);
 		assert_int_equal(dump_next(&in, false, &entry, &e), 0);
 		buf_add(&in.text, text.data + text.len - 2, 2);
@@ -224,11 +227,11 @@ static void all_that_is_written_is_read_up_to_the_largest(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_value_of_a_line_is_text),
-	    cmocka_unit_test(a_value_of_an_array_is_in_base64_as_consul_writes_it),
-	    cmocka_unit_test(what_is_wrong_has_its_line),
-	    cmocka_unit_test(what_is_too_long_is_refused_before_it_is_kept),
-	    cmocka_unit_test(all_that_is_written_is_read_up_to_the_largest),
+	    cmocka_unit_test(values_in_json_lines_are_text),
+	    cmocka_unit_test(values_in_consul_arrays_are_base64),
+	    cmocka_unit_test(errors_include_the_line_number),
+	    cmocka_unit_test(oversized_entry_is_refused_before_it_is_fully_buffered),
+	    cmocka_unit_test(entries_up_to_the_maximum_size_round_trip),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -52,7 +52,7 @@ static void expect_entry(const char *key, const char *text)
 	expect(&b, text);
 }
 
-static void an_entry_has_the_members_of_consul(void **state)
+static void entry_has_the_same_fields_as_in_consul(void **state)
 {
 	struct kv_op op = {.verb = KV_SET,
 	                   .key = text_span("zip"),
@@ -70,7 +70,7 @@ static void an_entry_has_the_members_of_consul(void **state)
 	                    "\"Value\":null,\"CreateIndex\":1,\"ModifyIndex\":2}");
 }
 
-static void who_holds_it_and_its_fence_are_told(void **state)
+static void locked_entry_includes_its_session_and_fence(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 'a', 0, 0);
@@ -83,7 +83,7 @@ static void who_holds_it_and_its_fence_are_told(void **state)
 	                  "\"CreateIndex\":2,\"ModifyIndex\":3,\"Fence\":2}");
 }
 
-static void a_value_that_a_result_does_not_give_is_null(void **state)
+static void value_omitted_from_a_result_is_null(void **state)
 {
 	struct kv_entry entry = {.key = text_span("k"), .value = text_span("v")};
 	struct buf b = {0};
@@ -94,7 +94,7 @@ static void a_value_that_a_result_does_not_give_is_null(void **state)
 	           "\"CreateIndex\":0,\"ModifyIndex\":0}");
 }
 
-/* A whole list, in pieces of n bytes; how many it has. */
+/* Writes a whole list in chunks of n bytes, and returns the number of items. */
 static size_t put_list(struct buf *to, const char *prefix, struct consul_list how, size_t n)
 {
 	struct consul_list l;
@@ -124,7 +124,7 @@ static size_t put_keys(struct buf *to, const char *prefix, const char *separator
 	    SIZE_MAX);
 }
 
-static void a_key_may_be_any_bytes(void **state)
+static void keys_may_contain_any_bytes(void **state)
 {
 	static const char bytes[] = "a\xff\0\"\xc3\xbc";
 	struct kv_op op = {.verb = KV_SET, .key = {bytes, sizeof(bytes) - 1}};
@@ -142,7 +142,7 @@ static void a_key_may_be_any_bytes(void **state)
 	expect(&b, "[\"Yf8AIsO8\"]");
 }
 
-static void lists_are_in_the_order_of_bytes(void **state)
+static void lists_are_in_byte_order(void **state)
 {
 	struct buf b = {0};
 
@@ -165,7 +165,7 @@ static void lists_are_in_the_order_of_bytes(void **state)
 	expect(&b, "[]");
 }
 
-static void keys_are_cut_behind_the_separator(void **state)
+static void keys_are_truncated_after_the_separator(void **state)
 {
 	static const char *const keys[] = {"a",     "a/",    "a/b", "a/b/c",
 	                                   "a/d/e", "a/d/f", "ab",  "b//c"};
@@ -184,8 +184,10 @@ static void keys_are_cut_behind_the_separator(void **state)
 	expect(&b, "[\"Yi8v\"]");
 }
 
-/* Pieces of all sizes, also pretty, say what the whole says, while the store changes. */
-static void a_list_in_pieces_is_the_same(void **state)
+/*
+ * The output is the same for any chunk size, also when pretty-printed and while the store changes.
+ */
+static void chunked_list_equals_the_whole_list(void **state)
 {
 	struct buf whole = {0};
 	struct buf pretty = {0};
@@ -241,7 +243,7 @@ static void expect_pretty(const char *json, const char *text)
 	buf_done(&b);
 }
 
-static void pretty_is_four_spaces_a_level_and_a_line_end(void **state)
+static void pretty_output_indents_by_four_and_ends_with_a_newline(void **state)
 {
 	(void)state;
 	expect_pretty("true", "true\n");
@@ -250,7 +252,7 @@ static void pretty_is_four_spaces_a_level_and_a_line_end(void **state)
 	expect_pretty("[{\"K\":\"a,:{[\\\"]\\\\\",\"V\":null},1]",
 	              "[\n    {\n        \"K\": \"a,:{[\\\"]\\\\\",\n        \"V\": null\n    },\n"
 	              "    1\n]\n");
-	/* What is no JSON does no harm. */
+	/* Invalid JSON does not crash the formatter. */
 	expect_pretty("\"\\", "\"\\\n");
 	expect_pretty("]]", "]]\n");
 }
@@ -258,15 +260,15 @@ static void pretty_is_four_spaces_a_level_and_a_line_end(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test_setup_teardown(an_entry_has_the_members_of_consul, begin, end),
-	    cmocka_unit_test_setup_teardown(who_holds_it_and_its_fence_are_told, begin, end),
-	    cmocka_unit_test_setup_teardown(a_value_that_a_result_does_not_give_is_null, begin,
+	    cmocka_unit_test_setup_teardown(entry_has_the_same_fields_as_in_consul, begin, end),
+	    cmocka_unit_test_setup_teardown(locked_entry_includes_its_session_and_fence, begin,
 	                                    end),
-	    cmocka_unit_test_setup_teardown(a_key_may_be_any_bytes, begin, end),
-	    cmocka_unit_test_setup_teardown(lists_are_in_the_order_of_bytes, begin, end),
-	    cmocka_unit_test_setup_teardown(keys_are_cut_behind_the_separator, begin, end),
-	    cmocka_unit_test_setup_teardown(a_list_in_pieces_is_the_same, begin, end),
-	    cmocka_unit_test(pretty_is_four_spaces_a_level_and_a_line_end),
+	    cmocka_unit_test_setup_teardown(value_omitted_from_a_result_is_null, begin, end),
+	    cmocka_unit_test_setup_teardown(keys_may_contain_any_bytes, begin, end),
+	    cmocka_unit_test_setup_teardown(lists_are_in_byte_order, begin, end),
+	    cmocka_unit_test_setup_teardown(keys_are_truncated_after_the_separator, begin, end),
+	    cmocka_unit_test_setup_teardown(chunked_list_equals_the_whole_list, begin, end),
+	    cmocka_unit_test(pretty_output_indents_by_four_and_ends_with_a_newline),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

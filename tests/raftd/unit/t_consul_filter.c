@@ -25,7 +25,7 @@ static int judge_node(const char *expression, struct err *e)
 	return consul_filter_matches(span_str(expression), &d.value, e);
 }
 
-static void an_expression_holds_as_consul_evaluates_it(void **state)
+static void expressions_evaluate_as_in_consul(void **state)
 {
 	static const struct {
 		const char *expression;
@@ -70,7 +70,7 @@ static void an_expression_holds_as_consul_evaluates_it(void **state)
 			fail_msg("%s", cases[i].expression);
 }
 
-static void what_is_no_expression_is_refused(void **state)
+static void invalid_expressions_are_refused(void **state)
 {
 	static const char *const bad[] = {"",
 	                                  "Node",
@@ -107,8 +107,8 @@ static void what_is_no_expression_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(an_expression_holds_as_consul_evaluates_it),
-	    cmocka_unit_test(what_is_no_expression_is_refused),
+	    cmocka_unit_test(expressions_evaluate_as_in_consul),
+	    cmocka_unit_test(invalid_expressions_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* consul/query: the parameters that are everywhere, and the durations of Go. */
+/* consul/query: the query parameters common to all endpoints, and Go's duration syntax. */
 #include "net/http/consul_query.h"
 
 #include <errno.h>
@@ -42,7 +42,7 @@ static void refuse(const char *text, const char *message)
 	assert_string_equal(e.msg, message);
 }
 
-static void no_query_is_the_default(void **state)
+static void empty_query_has_the_defaults(void **state)
 {
 	struct consul_query q = take("");
 
@@ -55,7 +55,7 @@ static void no_query_is_the_default(void **state)
 	assert_false(consul_query_has(&q, ""));
 }
 
-static void a_flag_counts_when_its_name_is_there(void **state)
+static void flag_is_set_whenever_its_name_is_present(void **state)
 {
 	static const char *const there[] = {"recurse",     "recurse=",      "recurse=false",
 	                                    "&recurse",    "x=1&&recurse&", "%72ecurse",
@@ -94,7 +94,7 @@ static void found_value(const char *text, const char *name, int found, const cha
 	buf_done(&b);
 }
 
-static void of_two_values_the_first_one_counts(void **state)
+static void first_value_of_a_repeated_parameter_is_used(void **state)
 {
 	(void)state;
 	found_value("separator=%2F&separator=b", "separator", 1, "/");
@@ -106,7 +106,7 @@ static void of_two_values_the_first_one_counts(void **state)
 	found_value("separator=%2", "separator", -1, "");
 }
 
-static void index_and_wait_are_numbers_or_not_there(void **state)
+static void index_and_wait_must_be_valid_or_absent(void **state)
 {
 	(void)state;
 	assert_int_equal(take("index=").index, 0);
@@ -147,7 +147,7 @@ static void stale_and_consistent_exclude_each_other(void **state)
 	refuse("max_stale=x", "Invalid max_stale value \"x\"");
 }
 
-static void a_query_is_repeated_in_the_order_of_its_names(void **state)
+static void query_is_formatted_sorted_by_name(void **state)
 {
 	static const struct {
 		const char *text, *sorted;
@@ -199,7 +199,7 @@ static const struct {
     {"9223372036854775807ns", INT64_MAX},
 };
 
-static void durations_are_those_of_go(void **state)
+static void durations_are_parsed_as_in_go(void **state)
 {
 	struct err e;
 
@@ -214,7 +214,7 @@ static void durations_are_those_of_go(void **state)
 	}
 }
 
-static void what_is_no_duration_is_refused_in_the_words_of_go(void **state)
+static void invalid_durations_get_the_error_messages_of_go(void **state)
 {
 	static const struct {
 		const char *text, *message;
@@ -250,7 +250,7 @@ static void what_is_no_duration_is_refused_in_the_words_of_go(void **state)
 	}
 }
 
-static void durations_are_printed_as_go_does(void **state)
+static void durations_are_printed_as_in_go(void **state)
 {
 	static const struct {
 		uint64_t ns;
@@ -283,7 +283,7 @@ static void durations_are_printed_as_go_does(void **state)
 	}
 }
 
-static void what_was_printed_is_read_as_the_same(void **state)
+static void durations_round_trip(void **state)
 {
 	uint64_t rand = seeded();
 	struct err e;
@@ -305,16 +305,16 @@ static void what_was_printed_is_read_as_the_same(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(no_query_is_the_default),
-	    cmocka_unit_test(a_flag_counts_when_its_name_is_there),
-	    cmocka_unit_test(of_two_values_the_first_one_counts),
-	    cmocka_unit_test(index_and_wait_are_numbers_or_not_there),
+	    cmocka_unit_test(empty_query_has_the_defaults),
+	    cmocka_unit_test(flag_is_set_whenever_its_name_is_present),
+	    cmocka_unit_test(first_value_of_a_repeated_parameter_is_used),
+	    cmocka_unit_test(index_and_wait_must_be_valid_or_absent),
 	    cmocka_unit_test(stale_and_consistent_exclude_each_other),
-	    cmocka_unit_test(a_query_is_repeated_in_the_order_of_its_names),
-	    cmocka_unit_test(durations_are_those_of_go),
-	    cmocka_unit_test(what_is_no_duration_is_refused_in_the_words_of_go),
-	    cmocka_unit_test(durations_are_printed_as_go_does),
-	    cmocka_unit_test(what_was_printed_is_read_as_the_same),
+	    cmocka_unit_test(query_is_formatted_sorted_by_name),
+	    cmocka_unit_test(durations_are_parsed_as_in_go),
+	    cmocka_unit_test(invalid_durations_get_the_error_messages_of_go),
+	    cmocka_unit_test(durations_are_printed_as_in_go),
+	    cmocka_unit_test(durations_round_trip),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

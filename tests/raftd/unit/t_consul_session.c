@@ -1,4 +1,4 @@
-/* consul/session: what a body asks for, what is refused and in which words, and what is told. */
+/* consul/session: parsing request bodies, error messages, and formatting sessions as JSON. */
 #include "raftd/consul/session.h"
 
 #include <setjmp.h>
@@ -34,7 +34,7 @@ static void assert_text(struct span s, const char *want)
 		fail_msg("'%.*s', not '%s'", (int)s.len, s.p, want);
 }
 
-static void no_body_asks_for_every_default(void **state)
+static void empty_body_uses_all_defaults(void **state)
 {
 	static const char *const bodies[] = {"", "{}", "null", "{\"TTL\":null,\"Other\":[1]}",
 	                                     "{\"TTL\":\"\",\"Behavior\":\"\",\"Node\":\"\"}"};
@@ -53,7 +53,7 @@ static void no_body_asks_for_every_default(void **state)
 	}
 }
 
-static void keys_match_in_any_case_and_the_last_one_counts(void **state)
+static void field_names_ignore_case_and_the_last_duplicate_wins(void **state)
 {
 	struct kv_session_spec s =
 	    take("{\"ttl\":\"20s\",\"TtL\":\"30s\",\"lockdelay\":\"0s\","
@@ -68,7 +68,7 @@ static void keys_match_in_any_case_and_the_last_one_counts(void **state)
 }
 
 /* A number below 1000 counts seconds, as in Consul; Go's client sends nanoseconds. */
-static void a_lock_delay_has_three_forms_and_an_end(void **state)
+static void lock_delay_has_three_formats_and_a_maximum(void **state)
 {
 	static const struct {
 		const char *value;
@@ -89,7 +89,7 @@ static void a_lock_delay_has_three_forms_and_an_end(void **state)
 	}
 }
 
-static void what_is_refused_is_refused_in_the_words_that_clients_look_for(void **state)
+static void invalid_bodies_get_the_messages_that_clients_expect(void **state)
 {
 	static const struct {
 		const char *body;
@@ -128,7 +128,7 @@ static void what_is_refused_is_refused_in_the_words_that_clients_look_for(void *
 	}
 }
 
-/* A body with a text of n bytes between two parts. */
+/* Returns a body with n filler bytes between `before` and `after`. */
 static struct buf body_of(const char *before, size_t n, const char *after)
 {
 	struct buf b = {0};
@@ -160,7 +160,7 @@ static void names_and_checks_have_limits(void **state)
 		buf_done(&bodies[i]);
 }
 
-static void what_was_asked_for_is_told_again(void **state)
+static void session_json_reports_the_requested_settings(void **state)
 {
 	static const struct {
 		const char *body, *want;
@@ -197,7 +197,7 @@ static void what_was_asked_for_is_told_again(void **state)
 }
 
 /* A note may come from another client of the store. */
-static void a_note_that_is_none_of_ours_is_passed_over(void **state)
+static void note_in_an_unknown_format_is_ignored(void **state)
 {
 	static const char *const notes[] = {"x", "[]",
 	                                    "{\"TTL\":1,\"Checks\":\"\",\"Name\":\"n\"}"};
@@ -227,13 +227,13 @@ static int free_room(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(no_body_asks_for_every_default),
-	    cmocka_unit_test(keys_match_in_any_case_and_the_last_one_counts),
-	    cmocka_unit_test(a_lock_delay_has_three_forms_and_an_end),
-	    cmocka_unit_test(what_is_refused_is_refused_in_the_words_that_clients_look_for),
+	    cmocka_unit_test(empty_body_uses_all_defaults),
+	    cmocka_unit_test(field_names_ignore_case_and_the_last_duplicate_wins),
+	    cmocka_unit_test(lock_delay_has_three_formats_and_a_maximum),
+	    cmocka_unit_test(invalid_bodies_get_the_messages_that_clients_expect),
 	    cmocka_unit_test(names_and_checks_have_limits),
-	    cmocka_unit_test(what_was_asked_for_is_told_again),
-	    cmocka_unit_test(a_note_that_is_none_of_ours_is_passed_over),
+	    cmocka_unit_test(session_json_reports_the_requested_settings),
+	    cmocka_unit_test(note_in_an_unknown_format_is_ignored),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, free_room);

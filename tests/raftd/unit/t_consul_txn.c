@@ -1,4 +1,4 @@
-/* consul/txn: bodies as commands, and what the store makes of them as Consul's answers. */
+/* consul/txn: parsing request bodies into commands, and formatting results as Consul's replies. */
 #include "raftd/consul/txn.h"
 
 #include <setjmp.h>
@@ -13,7 +13,7 @@
 #include "base/count.h"
 #include "kv_run.h"
 
-#define SESSION "73737373-7373-7373-7373-737373737373" /* 's' of kv_run */
+#define SESSION "73737373-7373-7373-7373-737373737373" /* the id of session 's' in kv_run */
 
 static const struct consul_txn_limits usual;
 static struct consul_txn t;
@@ -42,7 +42,7 @@ static void assert_json(struct buf *json, const char *want)
 	buf_done(json);
 }
 
-/* What the store answers to a body. */
+/* Applies the request body to the store, and checks the reply. */
 static void expect(const char *body, int status, const char *want)
 {
 	struct buf json = {0};
@@ -56,7 +56,7 @@ static void expect(const char *body, int status, const char *want)
 	assert_json(&json, want);
 }
 
-static void every_member_gets_to_the_command(void **state)
+static void every_field_is_copied_to_the_command(void **state)
 {
 	const struct kv_op *op = &t.command.ops[0];
 
@@ -78,7 +78,7 @@ static void every_member_gets_to_the_command(void **state)
 	assert_int_equal(op[1].session[15], 's');
 }
 
-static void an_empty_list_is_no_operation(void **state)
+static void empty_list_has_no_operations(void **state)
 {
 	(void)state;
 	take("[]");
@@ -89,7 +89,7 @@ static void an_empty_list_is_no_operation(void **state)
 	assert_true(t.reads);
 }
 
-static void bodies_that_are_none(void **state)
+static void invalid_bodies_are_refused(void **state)
 {
 	static const char *const bad[][2] = {
 	    {"", "Failed to parse body"},
@@ -110,7 +110,7 @@ static void bodies_that_are_none(void **state)
 		refuse(bad[i][0], &usual, 400, bad[i][1]);
 }
 
-static void what_is_too_large(void **state)
+static void oversized_requests_are_refused(void **state)
 {
 	static const char one[] =
 	    "[{\"KV\":{\"Verb\":\"set\",\"Key\":\"a\",\"Value\":\"dGVzdA==\"}}]";
@@ -127,8 +127,8 @@ static void what_is_too_large(void **state)
 	buf_done(&many);
 }
 
-/* All of them are told at once, and the store is not asked. */
-static void operations_that_no_store_can_do(void **state)
+/* All errors are reported at once, without sending the command to the store. */
+static void invalid_operations_are_reported(void **state)
 {
 	struct buf json = {0};
 
@@ -143,7 +143,7 @@ static void operations_that_no_store_can_do(void **state)
 	                   "{\"OpIndex\":3,\"What\":\"invalid session \\\"s\\\"\"}]}");
 }
 
-static void what_was_done_is_told(void **state)
+static void reply_contains_the_results(void **state)
 {
 	(void)state;
 	kv_run_begin(&run);
@@ -166,7 +166,7 @@ static void what_was_done_is_told(void **state)
 	kv_run_end(&run);
 }
 
-static void bytes_that_are_no_result(void **state)
+static void malformed_result_returns_500(void **state)
 {
 	struct buf json = {0};
 
@@ -187,13 +187,13 @@ static int free_txn(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(every_member_gets_to_the_command),
-	    cmocka_unit_test(an_empty_list_is_no_operation),
-	    cmocka_unit_test(bodies_that_are_none),
-	    cmocka_unit_test(what_is_too_large),
-	    cmocka_unit_test(operations_that_no_store_can_do),
-	    cmocka_unit_test(what_was_done_is_told),
-	    cmocka_unit_test(bytes_that_are_no_result),
+	    cmocka_unit_test(every_field_is_copied_to_the_command),
+	    cmocka_unit_test(empty_list_has_no_operations),
+	    cmocka_unit_test(invalid_bodies_are_refused),
+	    cmocka_unit_test(oversized_requests_are_refused),
+	    cmocka_unit_test(invalid_operations_are_reported),
+	    cmocka_unit_test(reply_contains_the_results),
+	    cmocka_unit_test(malformed_result_returns_500),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, free_txn);

@@ -1,4 +1,4 @@
-/* command: what is encoded is decoded, and nothing else is. */
+/* command: commands round-trip through their encoding, and invalid encodings are refused. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -44,7 +44,7 @@ static void assert_same_session(const struct kv_session_spec *a, const struct kv
 	assert_true(span_is(a->note, b->note));
 }
 
-/* Encode and decode c; any prefix of the bytes, and one more of them, is refused. */
+/* Encodes and decodes c.  Also checks that any truncation, or an extra byte, is refused. */
 static void assert_round_trip(void)
 {
 	struct buf b = {0};
@@ -109,7 +109,7 @@ static void any_op(struct kv_op *op, char bytes[60], uint8_t verb, uint64_t *ran
 		any_id(op->session, rand);
 }
 
-static void commands_of_all_kinds_come_back(void **state)
+static void commands_of_all_types_round_trip(void **state)
 {
 	static char bytes[KV_OPS_MAX][60];
 	static char names[3][40];
@@ -147,7 +147,7 @@ static void commands_of_all_kinds_come_back(void **state)
 	}
 }
 
-static void a_transaction_may_be_full(void **state)
+static void transaction_with_the_maximum_of_operations_round_trips(void **state)
 {
 	(void)state;
 	c.type = KV_TXN;
@@ -157,7 +157,7 @@ static void a_transaction_may_be_full(void **state)
 	assert_round_trip();
 }
 
-static void no_bytes_are_a_tick(void **state)
+static void empty_input_decodes_as_a_tick(void **state)
 {
 	struct err e;
 
@@ -168,7 +168,7 @@ static void no_bytes_are_a_tick(void **state)
 	assert_false(got.has_once);
 }
 
-/* ---- What is outside its limits. */
+/* ---- Commands that exceed a limit. */
 
 static void assert_refused(int code)
 {
@@ -184,7 +184,7 @@ static void assert_refused(int code)
 
 static char large[KV_VALUE_MAX + 1];
 
-static void a_key_has_1_to_so_many_bytes(void **state)
+static void empty_or_oversized_key_is_refused(void **state)
 {
 	(void)state;
 	c.ops[0].key.len = 0;
@@ -195,7 +195,7 @@ static void a_key_has_1_to_so_many_bytes(void **state)
 	assert_refused(EMSGSIZE);
 }
 
-static void a_value_has_so_many_bytes(void **state)
+static void oversized_value_is_refused(void **state)
 {
 	struct buf b = {0};
 	struct err e;
@@ -205,14 +205,14 @@ static void a_value_has_so_many_bytes(void **state)
 	assert_refused(EMSGSIZE);
 	c.ops[0].value.len--;
 	assert_int_equal(kv_command_put(&b, &c, &e), 0);
-	/* Where there is none it is not looked at. */
+	/* The value is ignored if the verb takes no value. */
 	c.ops[0].value = (struct span){NULL, SIZE_MAX};
 	c.ops[0].verb = KV_DELETE;
 	assert_int_equal(kv_command_put(&b, &c, &e), 0);
 	buf_done(&b);
 }
 
-static void a_command_has_so_many_bytes(void **state)
+static void oversized_command_is_refused(void **state)
 {
 	(void)state;
 	c.type = KV_TXN;
@@ -222,7 +222,7 @@ static void a_command_has_so_many_bytes(void **state)
 	assert_refused(EMSGSIZE);
 }
 
-static void types_verbs_and_counts_are_those_there_are(void **state)
+static void invalid_types_verbs_and_counts_are_refused(void **state)
 {
 	(void)state;
 	c.ops[0].verb = 0;
@@ -254,7 +254,7 @@ static void types_verbs_and_counts_are_those_there_are(void **state)
 	assert_refused(EINVAL);
 }
 
-static void a_session_has_an_id_a_behavior_and_short_names(void **state)
+static void session_needs_an_id_a_behavior_and_short_names(void **state)
 {
 	(void)state;
 	memset(&c, 0, sizeof(c));
@@ -276,7 +276,7 @@ static void a_session_has_an_id_a_behavior_and_short_names(void **state)
 	assert_refused(EMSGSIZE);
 }
 
-static void a_client_says_what_it_waits_for_and_how_long_it_lives(void **state)
+static void once_needs_a_valid_first_outstanding_and_ttl(void **state)
 {
 	(void)state;
 	c.has_once = true;
@@ -289,9 +289,9 @@ static void a_client_says_what_it_waits_for_and_how_long_it_lives(void **state)
 	assert_refused(EINVAL);
 }
 
-/* ---- Foreign bytes. */
+/* ---- Decoding untrusted input. */
 
-static void a_newer_version_is_told_from_damage(void **state)
+static void newer_version_is_distinguished_from_damage(void **state)
 {
 	struct buf b = {0};
 	struct err e;
@@ -311,7 +311,7 @@ static void a_newer_version_is_told_from_damage(void **state)
 	buf_done(&b);
 }
 
-static void limits_hold_for_foreign_bytes(void **state)
+static void limits_are_enforced_when_decoding(void **state)
 {
 	/* A transaction of 129 operations, and a deletion of the empty key. */
 	static const char many[] = {1, KV_TXN, 0, (char)(KV_OPS_MAX + 1)};
@@ -345,17 +345,17 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup(f, begin)
 	const struct CMUnitTest tests[] = {
-	    TEST(commands_of_all_kinds_come_back),
-	    TEST(a_transaction_may_be_full),
-	    TEST(no_bytes_are_a_tick),
-	    TEST(a_key_has_1_to_so_many_bytes),
-	    TEST(a_value_has_so_many_bytes),
-	    TEST(a_command_has_so_many_bytes),
-	    TEST(types_verbs_and_counts_are_those_there_are),
-	    TEST(a_session_has_an_id_a_behavior_and_short_names),
-	    TEST(a_client_says_what_it_waits_for_and_how_long_it_lives),
-	    TEST(a_newer_version_is_told_from_damage),
-	    TEST(limits_hold_for_foreign_bytes),
+	    TEST(commands_of_all_types_round_trip),
+	    TEST(transaction_with_the_maximum_of_operations_round_trips),
+	    TEST(empty_input_decodes_as_a_tick),
+	    TEST(empty_or_oversized_key_is_refused),
+	    TEST(oversized_value_is_refused),
+	    TEST(oversized_command_is_refused),
+	    TEST(invalid_types_verbs_and_counts_are_refused),
+	    TEST(session_needs_an_id_a_behavior_and_short_names),
+	    TEST(once_needs_a_valid_first_outstanding_and_ttl),
+	    TEST(newer_version_is_distinguished_from_damage),
+	    TEST(limits_are_enforced_when_decoding),
 	    TEST(verbs_have_names),
 	};
 

@@ -1,4 +1,4 @@
-/* kv: what a large deletion leaves for later makes no difference, whenever it is done. */
+/* kv: the work that a large deletion defers gives the same state, whenever it runs. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -17,7 +17,7 @@
 
 static struct kv_command c;
 
-/* Transactions that set the keys PREFIX00000 and so on. */
+/* Applies transactions that set the keys PREFIX00000, PREFIX00001 and so on. */
 static void set_many(struct kv_run *r, const char *prefix, unsigned count)
 {
 	static char keys[KV_OPS_MAX][32];
@@ -36,10 +36,10 @@ static void set_many(struct kv_run *r, const char *prefix, unsigned count)
 }
 
 /*
- * The hashes are those that a raftd had after the same entries which still deleted each key by
- * itself: nodes of both versions may be in one cluster.
+ * These hashes come from a released raftd that deletes each key separately.  They must match,
+ * because a cluster may have nodes of both versions.
  */
-static void released_nodes_have_the_same_state(void **state)
+static void state_hashes_match_the_released_version(void **state)
 {
 	static const uint64_t released[] = {0x8c54f22f94864017, 0xaee1ad4a4de375b1,
 	                                    0x8cfa0428c4171a99, 0xdf1b52240c5c7284,
@@ -54,7 +54,9 @@ static void released_nodes_have_the_same_state(void **state)
 	set_many(&r, "a/", 70000);
 	set_many(&r, "b/", 30000);
 	set_many(&r, "c/", 300);
-	/* More than there may be tombstones, some of them as old as others with greater keys. */
+	/*
+	 * Exceed the tombstone limit.  Some tombstones have the same age, and differ only by key.
+	 */
 	r.clock_ns = 10 * S;
 	kv_run_delete_tree(&r, "b/");
 	kv_run_delete_tree(&r, "a/");
@@ -65,7 +67,7 @@ static void released_nodes_have_the_same_state(void **state)
 	kv_run_delete_tree(&r, "c/002");
 	kv_run_delete(&r, "a/69999");
 	hash[1] = kv_hash(r.kv);
-	/* All that there were before are gone. */
+	/* This deletion evicts all earlier tombstones. */
 	set_many(&r, "a/", 70000);
 	r.clock_ns = 30 * S;
 	kv_run_delete_tree(&r, "a");
@@ -84,7 +86,9 @@ static void released_nodes_have_the_same_state(void **state)
 	kv_run_end(&r);
 }
 
-/* ---- Twins: one of them defers, and is settled a little at a time. */
+/*
+ * ---- Two stores with the same commands.  The second defers its work and does it in small steps.
+ */
 
 static void any_command(struct kv_run *r, uint64_t *rand)
 {
@@ -103,7 +107,7 @@ static void any_command(struct kv_run *r, uint64_t *rand)
 	case 0:
 		c.ops[0] = (struct kv_op){.verb = KV_DELETE_TREE, .key = prefix};
 		break;
-	case 1: /* it fails, and has changed nothing */
+	case 1: /* the transaction may fail, and then changes nothing */
 	case 2:
 		c.type = KV_TXN;
 		c.op_count = 4;
@@ -144,7 +148,7 @@ static void any_command(struct kv_run *r, uint64_t *rand)
 	(void)r;
 }
 
-/* The same watches at both; each wakes at the same entry. */
+/* Adds the same watches to both stores.  Each watch must wake at the same entry in both. */
 static void watch_some(struct kv_run *a, struct kv_run *b, uint64_t *rand)
 {
 	char key[32];
@@ -233,7 +237,7 @@ static void run_twins(uint64_t rand)
 	kv_run_end(&b);
 }
 
-static void when_it_is_done_makes_no_difference(void **state)
+static void timing_of_deferred_work_does_not_affect_the_state(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -242,8 +246,8 @@ static void when_it_is_done_makes_no_difference(void **state)
 		run_twins(seeded_next(&rand));
 }
 
-/* A snapshot with a part of the tombstones would be another state than that of the others. */
-static void there_is_no_snapshot_of_what_memory_was_short_for(void **state)
+/* A snapshot with only some of the tombstones would differ from the state of the other nodes. */
+static void snapshot_is_refused_if_deferred_work_ran_out_of_memory(void **state)
 {
 	struct kv_run r;
 	struct kv_stat stat;
@@ -270,9 +274,9 @@ static void there_is_no_snapshot_of_what_memory_was_short_for(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(released_nodes_have_the_same_state),
-	    cmocka_unit_test(when_it_is_done_makes_no_difference),
-	    cmocka_unit_test(there_is_no_snapshot_of_what_memory_was_short_for),
+	    cmocka_unit_test(state_hashes_match_the_released_version),
+	    cmocka_unit_test(timing_of_deferred_work_does_not_affect_the_state),
+	    cmocka_unit_test(snapshot_is_refused_if_deferred_work_ran_out_of_memory),
 	};
 
 	return cmocka_run_group_tests_name("kv_deferred", tests, NULL, NULL);

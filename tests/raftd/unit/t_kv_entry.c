@@ -1,4 +1,4 @@
-/* kv: what the operations on keys do, one test for each promise. */
+/* kv: the operations on keys, with one test for each guarantee. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -55,7 +55,7 @@ static void set_creates_and_replaces(void **state)
 	assert_value("a", "2");
 }
 
-static void keys_and_values_are_any_bytes(void **state)
+static void keys_and_values_may_contain_any_bytes(void **state)
 {
 	static const char longest[KV_KEY_MAX] = {[7] = 'x'};
 	char *value = calloc(1, KV_VALUE_MAX);
@@ -85,7 +85,7 @@ static void flags_have_64_bits(void **state)
 	assert_true(kv_run_get(&r, "a").flags == 3304740253564472344);
 }
 
-static void a_write_that_changes_nothing_is_none(void **state)
+static void write_that_changes_nothing_keeps_the_index(void **state)
 {
 	struct kv_op op = {.verb = KV_SET, .key = text_span("a"), .value = text_span("1")};
 
@@ -97,7 +97,7 @@ static void a_write_that_changes_nothing_is_none(void **state)
 	assert_int_equal(kv_table_index(r.kv), 1);
 	assert_int_equal(kv_run_cas(&r, "a", "1", 1), KV_OK);
 	assert_int_equal(kv_run_get(&r, "a").modify, 1);
-	/* Other flags are a change. */
+	/* Different flags count as a change. */
 	op.flags = 1;
 	kv_run_op(&r, &op);
 	assert_int_equal(kv_run_get(&r, "a").modify, r.index);
@@ -138,7 +138,7 @@ static void cas_compares_the_modify_index(void **state)
 
 /* ---- delete */
 
-static void delete_succeeds_also_when_there_is_nothing(void **state)
+static void delete_of_an_absent_key_succeeds(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "1");
@@ -184,7 +184,7 @@ static void delete_tree_takes_a_prefix_not_a_path(void **state)
 	assert_false(kv_run_has(&r, "b"));
 }
 
-static void a_locked_key_can_be_deleted_and_its_session_lives(void **state)
+static void deleting_a_locked_key_keeps_its_session(void **state)
 {
 	struct kv_session s;
 	struct kv_stat stat;
@@ -200,7 +200,7 @@ static void a_locked_key_can_be_deleted_and_its_session_lives(void **state)
 
 /* ---- Locks. */
 
-static void a_lock_needs_a_session_that_is_there(void **state)
+static void lock_needs_an_existing_session(void **state)
 {
 	(void)state;
 	assert_int_equal(kv_run_lock(&r, "a", "", '\0'), KV_MISSING_SESSION);
@@ -209,7 +209,7 @@ static void a_lock_needs_a_session_that_is_there(void **state)
 	assert_false(kv_run_has(&r, "a"));
 }
 
-static void a_lock_is_taken_once_and_held_against_others(void **state)
+static void lock_is_exclusive_and_reentrant(void **state)
 {
 	struct kv_entry e;
 
@@ -220,7 +220,7 @@ static void a_lock_is_taken_once_and_held_against_others(void **state)
 	assert_int_equal(r.result.fence, 3);
 	assert_int_equal(kv_run_lock(&r, "a", "2", 't'), KV_HELD);
 	assert_value("a", "1");
-	/* Again by its holder: the value changes, the hold is the same. */
+	/* Locking again as the holder changes the value, but keeps the fence and the lock index. */
 	assert_int_equal(kv_run_lock(&r, "a", "3", 's'), KV_OK);
 	assert_int_equal(r.result.fence, 3);
 	e = kv_run_get(&r, "a");
@@ -228,12 +228,12 @@ static void a_lock_is_taken_once_and_held_against_others(void **state)
 	assert_int_equal(e.create, 3);
 	assert_int_equal(e.modify, 5);
 	assert_value("a", "3");
-	/* And again without a change: no write. */
+	/* Locking again with the same value writes nothing. */
 	assert_int_equal(kv_run_lock(&r, "a", "3", 's'), KV_OK);
 	assert_int_equal(kv_run_get(&r, "a").modify, 5);
 }
 
-static void a_key_that_was_there_can_be_locked(void **state)
+static void existing_key_can_be_locked(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "1");
@@ -243,7 +243,7 @@ static void a_key_that_was_there_can_be_locked(void **state)
 	assert_int_equal(kv_run_get(&r, "a").lock, 1);
 }
 
-static void unlocking_is_for_the_holder_and_writes_the_value(void **state)
+static void only_the_holder_can_unlock_and_the_value_is_written(void **state)
 {
 	struct kv_entry e;
 
@@ -265,7 +265,7 @@ static void unlocking_is_for_the_holder_and_writes_the_value(void **state)
 	assert_int_equal(kv_run_get(&r, "a").lock, 2);
 }
 
-static void a_fence_rises_also_when_the_key_was_deleted_between(void **state)
+static void fence_increases_even_after_the_key_was_deleted(void **state)
 {
 	uint64_t first;
 	uint64_t second;
@@ -288,7 +288,7 @@ static void a_fence_rises_also_when_the_key_was_deleted_between(void **state)
 
 /* ---- Results. */
 
-static void a_result_has_the_entry_when_it_is_wanted(void **state)
+static void result_includes_the_entry_on_request(void **state)
 {
 	struct kv_command c = {
 	    .type = KV_ONE,
@@ -307,7 +307,7 @@ static void a_result_has_the_entry_when_it_is_wanted(void **state)
 	assert_int_equal(e.flags, 9);
 	assert_int_equal(op, 0);
 	assert_int_equal(kv_result_next_entry(&r.result, &e, &op, &err), 0);
-	/* Also when the answer is no; and none when there is none. */
+	/* A failed cas also returns the entry, but a delete does not. */
 	c.ops[0].verb = KV_CAS;
 	assert_int_equal(kv_run_command(&r, &c), KV_STALE);
 	assert_int_equal(r.result.entry_count, 1);
@@ -316,7 +316,7 @@ static void a_result_has_the_entry_when_it_is_wanted(void **state)
 	assert_int_equal(r.result.entry_count, 0);
 }
 
-static void bytes_that_are_no_command_are_refused_alike_everywhere(void **state)
+static void invalid_command_is_refused_but_counts_as_applied(void **state)
 {
 	uint64_t before;
 
@@ -345,7 +345,7 @@ static void a_newer_command_stops_the_node_before_anything_changes(void **state)
 	assert_int_equal(e.code, EINVAL);
 }
 
-static void a_clock_that_goes_back_counts_as_the_one_before(void **state)
+static void clock_never_goes_backwards(void **state)
 {
 	(void)state;
 	kv_run_tick(&r, 100);
@@ -356,7 +356,7 @@ static void a_clock_that_goes_back_counts_as_the_one_before(void **state)
 
 /* ---- Memory. */
 
-static void a_node_without_memory_stops_for_good(void **state)
+static void out_of_memory_in_apply_is_permanent(void **state)
 {
 	struct kv_restore *restore = kv_restore_begin();
 	struct kv_command c = {
@@ -373,7 +373,7 @@ static void a_node_without_memory_stops_for_good(void **state)
 	kv_run_set(&r, "a", "1");
 	kv_get_stat(r.kv, &stat);
 	kv_set_bytes_max(r.kv, stat.bytes + 10);
-	/* A watch is no part of the state: without memory for it, nothing else is lost. */
+	/* Watches are not replicated state, so failing to allocate a watch is not fatal. */
 	assert_int_equal(kv_watch_add(r.kv, &watch, &w, &e), -1);
 	kv_set_bytes_max(r.kv, stat.bytes + 60);
 	assert_int_equal(kv_watch_add(r.kv, &watch, &w, &e), -1);
@@ -400,25 +400,25 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
 	    TEST(set_creates_and_replaces),
-	    TEST(keys_and_values_are_any_bytes),
+	    TEST(keys_and_values_may_contain_any_bytes),
 	    TEST(flags_have_64_bits),
-	    TEST(a_write_that_changes_nothing_is_none),
+	    TEST(write_that_changes_nothing_keeps_the_index),
 	    TEST(a_plain_set_works_on_a_locked_key_and_keeps_its_holder_and_indexes),
 	    TEST(cas_compares_the_modify_index),
-	    TEST(delete_succeeds_also_when_there_is_nothing),
+	    TEST(delete_of_an_absent_key_succeeds),
 	    TEST(delete_cas_compares_unless_the_key_is_absent),
 	    TEST(delete_tree_takes_a_prefix_not_a_path),
-	    TEST(a_locked_key_can_be_deleted_and_its_session_lives),
-	    TEST(a_lock_needs_a_session_that_is_there),
-	    TEST(a_lock_is_taken_once_and_held_against_others),
-	    TEST(a_key_that_was_there_can_be_locked),
-	    TEST(unlocking_is_for_the_holder_and_writes_the_value),
-	    TEST(a_fence_rises_also_when_the_key_was_deleted_between),
-	    TEST(a_result_has_the_entry_when_it_is_wanted),
-	    TEST(bytes_that_are_no_command_are_refused_alike_everywhere),
+	    TEST(deleting_a_locked_key_keeps_its_session),
+	    TEST(lock_needs_an_existing_session),
+	    TEST(lock_is_exclusive_and_reentrant),
+	    TEST(existing_key_can_be_locked),
+	    TEST(only_the_holder_can_unlock_and_the_value_is_written),
+	    TEST(fence_increases_even_after_the_key_was_deleted),
+	    TEST(result_includes_the_entry_on_request),
+	    TEST(invalid_command_is_refused_but_counts_as_applied),
 	    TEST(a_newer_command_stops_the_node_before_anything_changes),
-	    TEST(a_clock_that_goes_back_counts_as_the_one_before),
-	    TEST(a_node_without_memory_stops_for_good),
+	    TEST(clock_never_goes_backwards),
+	    TEST(out_of_memory_in_apply_is_permanent),
 	};
 
 	return cmocka_run_group_tests_name("kv_entry", tests, NULL, NULL);

@@ -99,7 +99,7 @@ static void each_read_sees_the_state_at_its_position(void **state)
 	assert_same_result_after_deletion();
 }
 
-static void a_failed_transaction_has_only_its_errors(void **state)
+static void failed_transaction_returns_only_errors(void **state)
 {
 	(void)state;
 	add_op(KV_DELETE_TREE, "k/1", 0);
@@ -108,7 +108,7 @@ static void a_failed_transaction_has_only_its_errors(void **state)
 	apply_txn(KV_TXN_FAILED);
 }
 
-static void a_stored_result_is_never_long(void **state)
+static void result_stored_for_retries_cannot_be_long(void **state)
 {
 	(void)state;
 	txn.has_once = true;
@@ -118,7 +118,7 @@ static void a_stored_result_is_never_long(void **state)
 	apply_txn(KV_TOO_LARGE);
 }
 
-static void the_limit_is_exact(void **state)
+static void result_size_limit_is_exact(void **state)
 {
 	size_t copies;
 
@@ -142,9 +142,9 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, open_stores, close_stores)
 	const struct CMUnitTest tests[] = {
 	    TEST(each_read_sees_the_state_at_its_position),
-	    TEST(a_failed_transaction_has_only_its_errors),
-	    TEST(a_stored_result_is_never_long),
-	    TEST(the_limit_is_exact),
+	    TEST(failed_transaction_returns_only_errors),
+	    TEST(result_stored_for_retries_cannot_be_long),
+	    TEST(result_size_limit_is_exact),
 	};
 
 	return cmocka_run_group_tests_name("kv_long_result", tests, NULL, NULL);

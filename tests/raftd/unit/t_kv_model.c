@@ -1,4 +1,6 @@
-/* kv: random commands beside a naive model, beside a twin, and through snapshots. */
+/*
+ * kv: random commands, compared with a naive model and with a second store, and across snapshots.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -26,7 +28,7 @@ struct kv_story {
 static struct kv_command c;
 static char bytes[8][2 * KV_MODEL_KEY_MAX];
 
-/* One of some sixty keys, with prefixes among them and a byte of each kind. */
+/* Returns one of about sixty keys.  Some are prefixes of others, and some contain NUL or 0xff. */
 static struct span any_key(char *to, uint64_t *rand)
 {
 	static const char *const parts[] = {"a", "b", "a/", "\xff", "\0", "ab"};
@@ -52,7 +54,7 @@ static void any_op(struct kv_op *op, char *to, struct kv_story *s, bool may_read
 	struct kv_model_entry *e;
 
 	*op = (struct kv_op){.verb = (uint8_t)(1 + seeded_below(&s->rand, may_read ? 13 : 7))};
-	/* Most deletions of trees would leave nothing to look at. */
+	/* Keep tree deletions rare, or the store would usually be empty. */
 	if (op->verb == KV_DELETE_TREE && seeded_below(&s->rand, 4) > 0)
 		op->verb = KV_LOCK;
 	op->key = any_key(to, &s->rand);
@@ -103,7 +105,7 @@ static void assert_indexes(struct kv_story *s)
 		assert_true(kv_prefix_index(s->r.kv, prefix) == kv_table_index(s->r.kv));
 	else
 		assert_true(kv_prefix_index(s->r.kv, prefix) >= want);
-	/* Before any tombstone has gone it is exact. */
+	/* The index is exact until the first tombstone expires. */
 	if (want != 0 && s->r.clock_ns < KV_TOMBSTONE_TTL_NS)
 		assert_true(kv_prefix_index(s->r.kv, prefix) == want);
 }
@@ -114,7 +116,7 @@ static void step(struct kv_story *s)
 
 	if (seeded_below(&s->rand, 4) == 0)
 		s->r.clock_ns += seeded_below(&s->rand, 3 * S);
-	/* Now and then nothing happens for so long that all deletions are forgotten. */
+	/* Occasionally advance the clock so far that all tombstones expire. */
 	if (seeded_below(&s->rand, 500) == 0)
 		s->r.clock_ns += KV_TOMBSTONE_TTL_NS;
 	any_command(s);
@@ -137,7 +139,7 @@ static void end_story(struct kv_story *s)
 	free(s->m);
 }
 
-static void it_does_what_the_model_does(void **state)
+static void store_matches_the_model(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -152,7 +154,7 @@ static void it_does_what_the_model_does(void **state)
 	}
 }
 
-/* ---- Twins. */
+/* ---- Two stores that apply the same commands. */
 
 static void restore_into(struct kv_run *to, struct kv *from, uint64_t *rand)
 {
@@ -184,7 +186,7 @@ static void assert_twins(struct kv *a, struct kv *b)
 	buf_done(&y);
 }
 
-/* A command that is to be done once, by one of a few clients. */
+/* Marks the command for deduplication, as a request from one of three clients. */
 static void make_once(struct kv_story *s, uint64_t seq[3])
 {
 	unsigned n = (unsigned)seeded_below(&s->rand, 3);
@@ -200,7 +202,9 @@ static void make_once(struct kv_story *s, uint64_t seq[3])
 		seq[n] = 0;
 }
 
-/* One of them is restored from snapshots now and then: equal states, equal bytes, equal hashes. */
+/*
+ * The second store is occasionally restored from a snapshot.  States, bytes and hashes must match.
+ */
 static void nodes_that_apply_the_same_are_the_same(void **state)
 {
 	uint64_t rand = seeded();
@@ -237,10 +241,10 @@ static void nodes_that_apply_the_same_are_the_same(void **state)
 }
 
 /*
- * Memory that runs out anywhere: the apply says so, so does every later one, and all that there is
- * can be read and freed.
+ * When any allocation fails, that apply and all later applies fail.  The store can still be read
+ * and freed.
  */
-static void memory_may_run_out_anywhere(void **state)
+static void any_allocation_may_fail(void **state)
 {
 	uint64_t rand = seeded();
 	unsigned failed = 0;
@@ -283,8 +287,10 @@ static void memory_may_run_out_anywhere(void **state)
 	assert_true(failed > 0);
 }
 
-/* The hash of a state that has another history is the same when the state is. */
-static void the_hash_is_of_the_state_not_of_its_history(void **state)
+/*
+ * The hash covers the state, which includes the tombstones, and not the commands that produced it.
+ */
+static void hash_depends_on_the_state_not_on_its_history(void **state)
 {
 	struct kv_run a;
 	struct kv_run b;
@@ -297,7 +303,7 @@ static void the_hash_is_of_the_state_not_of_its_history(void **state)
 	assert_true(kv_hash(a.kv) != kv_hash(b.kv));
 	kv_run_delete(&a, "x");
 	kv_run_tick(&b, 0);
-	/* The deletion is remembered. */
+	/* The tombstone is part of the state. */
 	assert_true(kv_hash(a.kv) != kv_hash(b.kv));
 	kv_run_end(&a);
 	kv_run_end(&b);
@@ -316,7 +322,7 @@ static uint64_t hash_of(const struct kv_op *op, uint64_t clock_ns)
 	return hash;
 }
 
-static void the_hash_sees_every_part(void **state)
+static void hash_covers_every_field(void **state)
 {
 	struct kv_op op = {.verb = KV_SET, .key = text_span("ab"), .value = text_span("c")};
 	uint64_t hash = hash_of(&op, 0);
@@ -329,7 +335,7 @@ static void the_hash_sees_every_part(void **state)
 	op.flags = 0;
 	op.value = text_span("d");
 	assert_true(hash_of(&op, 0) != hash);
-	/* A byte that goes from the key to the value. */
+	/* Moving a byte from the key to the value changes the hash. */
 	op.key = text_span("a");
 	op.value = text_span("bc");
 	assert_true(hash_of(&op, 0) != hash);
@@ -338,11 +344,11 @@ static void the_hash_sees_every_part(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(it_does_what_the_model_does),
+	    cmocka_unit_test(store_matches_the_model),
 	    cmocka_unit_test(nodes_that_apply_the_same_are_the_same),
-	    cmocka_unit_test(memory_may_run_out_anywhere),
-	    cmocka_unit_test(the_hash_is_of_the_state_not_of_its_history),
-	    cmocka_unit_test(the_hash_sees_every_part),
+	    cmocka_unit_test(any_allocation_may_fail),
+	    cmocka_unit_test(hash_depends_on_the_state_not_on_its_history),
+	    cmocka_unit_test(hash_covers_every_field),
 	};
 
 	return cmocka_run_group_tests_name("kv_model", tests, NULL, NULL);

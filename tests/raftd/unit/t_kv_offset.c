@@ -1,4 +1,7 @@
-/* kv/offset: the numbers of clients rise above others, by commands that every version knows. */
+/*
+ * kv/offset: the offsets that raise the indexes and fences that clients see.  They are set with
+ * commands that every version supports.
+ */
 #include "raftd/kv/offset.h"
 
 #include <setjmp.h>
@@ -47,7 +50,7 @@ static void expect(uint64_t index, uint64_t fence)
 	assert_int_equal(o.fence, fence);
 }
 
-static void there_is_none_at_first(void **state)
+static void offsets_start_at_zero(void **state)
 {
 	struct kv_command c;
 
@@ -58,7 +61,7 @@ static void there_is_none_at_first(void **state)
 	expect(0, 0);
 }
 
-static void it_rises_and_never_falls(void **state)
+static void offsets_never_decrease(void **state)
 {
 	(void)state;
 	assert_int_equal(set(KV_OFFSET_FENCE, 100), KV_OK);
@@ -67,14 +70,14 @@ static void it_rises_and_never_falls(void **state)
 	expect(70, 100);
 	assert_int_equal(set(KV_OFFSET_INDEX, 50), KV_FORGOTTEN);
 	expect(70, 100);
-	/* A fence is at least as far as the index that it is. */
+	/* A fence is an index, so the fence offset is never below the index offset. */
 	assert_int_equal(set(KV_OFFSET_INDEX, 200), KV_OK);
 	expect(200, 200);
 	assert_int_equal(set(KV_OFFSET_INDEX, KV_OFFSET_MAX), KV_OK);
 	expect(KV_OFFSET_MAX, KV_OFFSET_MAX);
 }
 
-static void time_a_restore_and_a_snapshot_leave_it(void **state)
+static void offsets_survive_time_restores_and_snapshots(void **state)
 {
 	struct kv_command c = {.type = KV_STAGE, .op_count = 1, .stage.id = "x"};
 	struct kv_restore *restore = kv_restore_begin();
@@ -98,7 +101,7 @@ static void time_a_restore_and_a_snapshot_leave_it(void **state)
 	buf_done(&bytes);
 }
 
-static void a_number_is_shown_and_taken_back(void **state)
+static void indexes_convert_to_client_numbers_and_back(void **state)
 {
 	static const uint64_t numbers[] = {1, 69, 71, 72, 1000, UINT64_MAX};
 
@@ -112,12 +115,12 @@ static void a_number_is_shown_and_taken_back(void **state)
 		assert_int_equal(kv_offset_to_client(70, kv_offset_from_client(70, numbers[i])),
 		                 numbers[i]);
 	}
-	/* From before the offset: no index that an entry could have, and not "absent". */
+	/* A number from before the offset maps to an impossible index, and not to 0 ("absent"). */
 	for (uint64_t n = 1; n <= 70; n++)
 		assert_true(kv_offset_from_client(70, n) > KV_OFFSET_MAX);
 }
 
-static void an_entry_is_shown_with_both(void **state)
+static void entry_is_translated_with_both_offsets(void **state)
 {
 	struct kv_offset o = {.index = 70, .fence = 100};
 	struct kv_entry entry = {.create = 1, .modify = 2};
@@ -135,11 +138,12 @@ static void an_entry_is_shown_with_both(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test_setup_teardown(there_is_none_at_first, begin, end),
-	    cmocka_unit_test_setup_teardown(it_rises_and_never_falls, begin, end),
-	    cmocka_unit_test_setup_teardown(time_a_restore_and_a_snapshot_leave_it, begin, end),
-	    cmocka_unit_test(a_number_is_shown_and_taken_back),
-	    cmocka_unit_test(an_entry_is_shown_with_both),
+	    cmocka_unit_test_setup_teardown(offsets_start_at_zero, begin, end),
+	    cmocka_unit_test_setup_teardown(offsets_never_decrease, begin, end),
+	    cmocka_unit_test_setup_teardown(offsets_survive_time_restores_and_snapshots, begin,
+	                                    end),
+	    cmocka_unit_test(indexes_convert_to_client_numbers_and_back),
+	    cmocka_unit_test(entry_is_translated_with_both_offsets),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* kv: a command that is sent again is not done again. */
+/* kv: deduplication.  A command that is sent again is not applied again. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -75,7 +75,7 @@ static void the_same_number_gives_the_same_result_and_changes_nothing(void **sta
 	assert_value("by another");
 }
 
-static void also_an_answer_of_no_is_kept(void **state)
+static void failed_result_is_also_stored(void **state)
 {
 	struct kv_command c = command_of('c', 1, 1);
 
@@ -89,7 +89,7 @@ static void also_an_answer_of_no_is_kept(void **state)
 	assert_value("x");
 }
 
-static void numbers_of_different_clients_are_different(void **state)
+static void sequence_numbers_are_per_client(void **state)
 {
 	(void)state;
 	assert_int_equal(set('c', 1, 1, "1"), KV_OK);
@@ -97,7 +97,7 @@ static void numbers_of_different_clients_are_different(void **state)
 	assert_value("2");
 }
 
-static void commands_that_are_under_way_together_may_come_in_any_order(void **state)
+static void concurrent_commands_may_arrive_in_any_order(void **state)
 {
 	(void)state;
 	set('c', 1, 1, "1");
@@ -109,19 +109,19 @@ static void commands_that_are_under_way_together_may_come_in_any_order(void **st
 	assert_int_equal(results(), 3);
 }
 
-static void results_that_nobody_waits_for_are_dropped(void **state)
+static void acknowledged_results_are_dropped(void **state)
 {
 	(void)state;
 	for (uint64_t seq = 1; seq < 100; seq++)
 		set('c', seq, seq, "x");
 	assert_int_equal(results(), 1);
 	assert_int_equal(set('c', 98, 98, "x"), KV_FORGOTTEN);
-	/* What the client said before counts, whatever it says now. */
+	/* A lower first_outstanding does not bring dropped results back. */
 	assert_int_equal(set('c', 99, 1, "x"), KV_OK);
 	assert_int_equal(set('c', 98, 1, "x"), KV_FORGOTTEN);
 }
 
-static void a_retry_may_say_another_first_outstanding(void **state)
+static void retry_may_have_a_different_first_outstanding(void **state)
 {
 	(void)state;
 	set('c', 1, 1, "1");
@@ -131,7 +131,7 @@ static void a_retry_may_say_another_first_outstanding(void **state)
 	assert_int_equal(r.result.modify, 3);
 }
 
-static void another_command_of_the_same_number_is_refused(void **state)
+static void reused_sequence_number_is_refused(void **state)
 {
 	(void)state;
 	set('c', 1, 1, "1");
@@ -140,7 +140,7 @@ static void another_command_of_the_same_number_is_refused(void **state)
 	assert_int_equal(set('c', 1, 1, "1"), KV_OK);
 }
 
-static void a_client_that_is_not_known_begins_with_1(void **state)
+static void unknown_client_must_start_at_1(void **state)
 {
 	(void)state;
 	assert_int_equal(set('c', 2, 2, "1"), KV_UNKNOWN_CLIENT);
@@ -159,7 +159,7 @@ static void a_client_is_forgotten_after_its_ttl(void **state)
 	set('c', 2, 2, "2");
 	assert_true(kv_next_expiry(r.kv) == 119 * S);
 	kv_run_tick(&r, 59 * S);
-	/* A repetition counts as life. */
+	/* A retry also renews the client's TTL. */
 	assert_int_equal(set('c', 2, 2, "2"), KV_OK);
 	kv_run_tick(&r, 59 * S);
 	kv_get_stat(r.kv, &stat);
@@ -172,7 +172,7 @@ static void a_client_is_forgotten_after_its_ttl(void **state)
 	assert_int_equal(set('c', 3, 2, "2"), KV_UNKNOWN_CLIENT);
 }
 
-static void one_client_has_so_many_results_and_the_oldest_goes(void **state)
+static void oldest_result_is_evicted_when_the_window_is_full(void **state)
 {
 	(void)state;
 	for (uint64_t seq = 1; seq <= KV_ONCE_WINDOW; seq++)
@@ -181,13 +181,13 @@ static void one_client_has_so_many_results_and_the_oldest_goes(void **state)
 	assert_int_equal(set('c', 1, 1, "x"), KV_OK);
 	set('c', KV_ONCE_WINDOW + 1, 1, "y");
 	assert_int_equal(results(), KV_ONCE_WINDOW);
-	/* It is not done again. */
+	/* The evicted command is not applied again. */
 	assert_int_equal(set('c', 1, 1, "x"), KV_FORGOTTEN);
 	assert_value("y");
 	assert_int_equal(set('c', 2, 1, "x"), KV_OK);
 }
 
-static void there_are_so_many_clients_and_the_one_that_would_expire_first_goes(void **state)
+static void client_limit_evicts_the_client_that_expires_first(void **state)
 {
 	struct kv_command c = command_of('c', 1, 1);
 	struct kv_stat stat;
@@ -197,7 +197,7 @@ static void there_are_so_many_clients_and_the_one_that_would_expire_first_goes(v
 	r.unchecked = true;
 	for (uint64_t i = 0; i <= KV_CLIENTS_MAX; i++) {
 		memcpy(c.once.client, &i, sizeof(i));
-		/* The second one would go first. */
+		/* The second client expires first. */
 		c.once.ttl_ns = i == 1 ? 10 : 20;
 		assert_int_equal(kv_run_command(&r, &c), KV_OK);
 	}
@@ -212,7 +212,7 @@ static void there_are_so_many_clients_and_the_one_that_would_expire_first_goes(v
 	}
 }
 
-/* A transaction whose result is some 60 KiB. */
+/* Makes c a transaction whose result is about 60 KiB. */
 static void set_reader(struct kv_command *c, unsigned n)
 {
 	c->type = KV_TXN;
@@ -221,7 +221,7 @@ static void set_reader(struct kv_command *c, unsigned n)
 	memcpy(c->once.client, &n, sizeof(n));
 }
 
-static void all_results_have_so_many_bytes_and_a_client_goes_with_its_own(void **state)
+static void result_byte_limit_evicts_a_client_with_its_results(void **state)
 {
 	char *value = calloc(1, KV_VALUE_MAX);
 	struct kv_op op = {.verb = KV_SET, .key = text_span("big"), .value = {value, 60000}};
@@ -235,7 +235,7 @@ static void all_results_have_so_many_bytes_and_a_client_goes_with_its_own(void *
 	r.unchecked = true;
 	for (unsigned i = 0; i < n; i++) {
 		set_reader(&c, i);
-		/* Also when they never expire. */
+		/* The limit also applies to clients that never expire. */
 		c.once.ttl_ns = i == 0 ? UINT64_MAX - 1 : UINT64_MAX;
 		assert_int_equal(kv_run_command(&r, &c), KV_OK);
 	}
@@ -250,7 +250,7 @@ static void all_results_have_so_many_bytes_and_a_client_goes_with_its_own(void *
 	free(value);
 }
 
-static void a_result_too_large_to_keep_is_refused_and_nothing_is_done(void **state)
+static void command_with_a_result_too_large_to_store_has_no_effect(void **state)
 {
 	char *value = calloc(1, KV_VALUE_MAX);
 	struct kv_op op = {.verb = KV_SET, .key = text_span("big"), .value = {value, 70000}};
@@ -262,7 +262,7 @@ static void a_result_too_large_to_keep_is_refused_and_nothing_is_done(void **sta
 	c.ops[c.op_count++] = (struct kv_op){.verb = KV_SET, .key = text_span("a")};
 	assert_int_equal(kv_run_command(&r, &c), KV_TOO_LARGE);
 	assert_false(kv_run_has(&r, "a"));
-	/* One operation that wants its entry. */
+	/* The same applies to a single operation that returns its entry. */
 	c = command_of('d', 1, 1);
 	c.type = KV_ONE;
 	c.want_entry = true;
@@ -280,7 +280,7 @@ static void a_result_too_large_to_keep_is_refused_and_nothing_is_done(void **sta
 	free(value);
 }
 
-/* Trap: the table of results belongs to the snapshot. */
+/* The stored results must be part of the snapshot. */
 static void a_restored_node_knows_what_was_done(void **state)
 {
 	struct kv_restore *restore = kv_restore_begin();
@@ -305,7 +305,7 @@ static void a_restored_node_knows_what_was_done(void **state)
 	buf_done(&b);
 }
 
-static void sessions_and_ticks_can_be_done_once(void **state)
+static void session_commands_and_ticks_are_deduplicated(void **state)
 {
 	struct kv_command c = command_of('c', 1, 1);
 
@@ -321,8 +321,8 @@ static void sessions_and_ticks_can_be_done_once(void **state)
 	assert_int_equal(kv_run_command(&r, &c), KV_SESSION_EXISTS);
 }
 
-/* Every command of some clients is sent at least once, at any time: each is done once. */
-static void counters_count_each_command_once(void **state)
+/* Several clients send each command at least once, and each command is applied exactly once. */
+static void randomly_retried_commands_are_applied_once(void **state)
 {
 	uint64_t rand = seeded();
 	uint64_t done[4] = {0};
@@ -336,7 +336,7 @@ static void counters_count_each_command_once(void **state)
 		uint64_t index = kv_run_has(&r, "n") ? kv_run_get(&r, "n").modify : 0;
 		char text[24];
 
-		/* The next command, or the last one again; a rise of the counter by cas. */
+		/* Send the next command, or retry the previous command. */
 		c.once.seq = done[n] + 1 - back;
 		c.once.first_outstanding = c.once.seq;
 		c.type = KV_TXN;
@@ -359,21 +359,21 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
 	    TEST(the_same_number_gives_the_same_result_and_changes_nothing),
-	    TEST(also_an_answer_of_no_is_kept),
-	    TEST(numbers_of_different_clients_are_different),
-	    TEST(commands_that_are_under_way_together_may_come_in_any_order),
-	    TEST(results_that_nobody_waits_for_are_dropped),
-	    TEST(a_retry_may_say_another_first_outstanding),
-	    TEST(another_command_of_the_same_number_is_refused),
-	    TEST(a_client_that_is_not_known_begins_with_1),
+	    TEST(failed_result_is_also_stored),
+	    TEST(sequence_numbers_are_per_client),
+	    TEST(concurrent_commands_may_arrive_in_any_order),
+	    TEST(acknowledged_results_are_dropped),
+	    TEST(retry_may_have_a_different_first_outstanding),
+	    TEST(reused_sequence_number_is_refused),
+	    TEST(unknown_client_must_start_at_1),
 	    TEST(a_client_is_forgotten_after_its_ttl),
-	    TEST(one_client_has_so_many_results_and_the_oldest_goes),
-	    TEST(there_are_so_many_clients_and_the_one_that_would_expire_first_goes),
-	    TEST(all_results_have_so_many_bytes_and_a_client_goes_with_its_own),
-	    TEST(a_result_too_large_to_keep_is_refused_and_nothing_is_done),
+	    TEST(oldest_result_is_evicted_when_the_window_is_full),
+	    TEST(client_limit_evicts_the_client_that_expires_first),
+	    TEST(result_byte_limit_evicts_a_client_with_its_results),
+	    TEST(command_with_a_result_too_large_to_store_has_no_effect),
 	    TEST(a_restored_node_knows_what_was_done),
-	    TEST(sessions_and_ticks_can_be_done_once),
-	    TEST(counters_count_each_command_once),
+	    TEST(session_commands_and_ticks_are_deduplicated),
+	    TEST(randomly_retried_commands_are_applied_once),
 	};
 
 	return cmocka_run_group_tests_name("kv_once", tests, NULL, NULL);

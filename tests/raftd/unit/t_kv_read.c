@@ -1,4 +1,4 @@
-/* kv: indexes of keys and prefixes, and walks over them. */
+/* kv: the indexes of keys and prefixes, and scans. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -33,7 +33,7 @@ static int end(void **state)
 
 /* ---- Indexes. */
 
-static void the_index_of_a_key_is_its_own_or_that_of_the_table(void **state)
+static void key_index_is_its_modify_index_or_the_table_index(void **state)
 {
 	(void)state;
 	assert_int_equal(kv_key_index(r.kv, text_span("a")), 1);
@@ -44,7 +44,7 @@ static void the_index_of_a_key_is_its_own_or_that_of_the_table(void **state)
 	assert_int_equal(kv_key_index(r.kv, text_span("none")), 3);
 }
 
-static void the_index_of_a_prefix_knows_what_was_deleted_under_it(void **state)
+static void prefix_index_includes_deletions(void **state)
 {
 	(void)state;
 	assert_int_equal(kv_prefix_index(r.kv, text_span("")), 1);
@@ -65,7 +65,7 @@ static void the_index_of_a_prefix_knows_what_was_deleted_under_it(void **state)
 	assert_int_equal(kv_prefix_index(r.kv, text_span("")), 6);
 }
 
-static void the_index_of_a_prefix_does_not_go_back_when_tombstones_go(void **state)
+static void prefix_index_does_not_decrease_when_tombstones_expire(void **state)
 {
 	struct kv_stat stat;
 
@@ -84,7 +84,7 @@ static void the_index_of_a_prefix_does_not_go_back_when_tombstones_go(void **sta
 	assert_int_equal(kv_prefix_index(r.kv, text_span("a/")), 3);
 }
 
-static void there_are_so_many_tombstones_and_the_oldest_go_first(void **state)
+static void tombstone_limit_evicts_the_oldest_first(void **state)
 {
 	struct kv_stat stat;
 	char key[16];
@@ -101,14 +101,12 @@ static void there_are_so_many_tombstones_and_the_oldest_go_first(void **state)
 	kv_get_stat(r.kv, &stat);
 	assert_int_equal(stat.tombstones, KV_TOMBSTONES_MAX);
 	assert_int_equal(kv_check(r.kv, &e), 0);
-	/*
-	 * k1 was deleted by entry 4: what is under it is not known any more, but not before that.
-	 */
+	/* The tombstones up to entry 4 (k1) were evicted.  Later tombstones are still known. */
 	assert_int_equal(kv_prefix_index(r.kv, text_span("k2/")), r.index);
 	assert_int_equal(kv_prefix_index(r.kv, text_span("k2999")), 60000);
 }
 
-/* ---- Walks. */
+/* ---- Scans. */
 
 static unsigned count(const char *prefix)
 {
@@ -124,7 +122,7 @@ static unsigned count(const char *prefix)
 	return n;
 }
 
-static void a_walk_is_over_a_prefix_in_the_order_of_bytes(void **state)
+static void scan_returns_a_prefix_in_byte_order(void **state)
 {
 	static const char *const keys[] = {"b", "a/\xff", "a/b", "a", "a/b/c", "a0"};
 	static const char *const in_order[] = {"a", "a/b", "a/b/c", "a/\xff", "a0"};
@@ -146,7 +144,7 @@ static void a_walk_is_over_a_prefix_in_the_order_of_bytes(void **state)
 	assert_int_equal(count("none"), 0);
 }
 
-static void a_walk_sees_its_moment_while_writes_go_on(void **state)
+static void scan_is_isolated_from_later_writes(void **state)
 {
 	struct kv_cursor c;
 	struct kv_entry e;
@@ -183,7 +181,7 @@ static void assert_keys(const char *prefix, const char *separator, const char *w
 	buf_done(&b);
 }
 
-static void keys_are_cut_behind_the_first_separator_after_the_prefix(void **state)
+static void keys_are_truncated_after_the_first_separator_past_the_prefix(void **state)
 {
 	static const char *const keys[] = {"a/1", "a/2", "b", "c/d/1", "c/d/2", "c/e", "c0", "/"};
 
@@ -199,7 +197,7 @@ static void keys_are_cut_behind_the_first_separator_after_the_prefix(void **stat
 	assert_keys("x", "/", "");
 }
 
-static void a_separator_may_be_the_greatest_byte(void **state)
+static void separator_may_be_0xff(void **state)
 {
 	(void)state;
 	kv_run_set(&r,
@@ -225,7 +223,7 @@ static void a_separator_may_be_the_greatest_byte(void **state)
 
 /* ---- Changes. */
 
-/* "key@index" or "-key@index" for each. */
+/* Writes "key@index" for each changed key, and "-key@index" for each deleted key. */
 static void changes(const char *prefix, uint64_t since, struct buf *ret)
 {
 	struct kv_changes *c = kv_changes_begin(r.kv, text_span(prefix), since);
@@ -241,7 +239,7 @@ static void changes(const char *prefix, uint64_t since, struct buf *ret)
 	kv_changes_end(c);
 }
 
-static void what_has_changed_is_told_with_what_was_deleted(void **state)
+static void changes_include_deletions(void **state)
 {
 	struct buf got = {0};
 
@@ -270,8 +268,8 @@ static void what_has_changed_is_told_with_what_was_deleted(void **state)
 	buf_done(&got);
 }
 
-/* Nodes of the tree that have no change are passed over: the same as a look at each key. */
-static void any_changes_are_those_of_a_walk_over_all(void **state)
+/* Skipping the unchanged nodes of the tree must give the same result as checking every key. */
+static void random_changes_match_a_full_scan(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf got = {0}, want = {0};
@@ -310,17 +308,16 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(the_index_of_a_key_is_its_own_or_that_of_the_table),
-	    TEST(the_index_of_a_prefix_knows_what_was_deleted_under_it),
-	    TEST(the_index_of_a_prefix_does_not_go_back_when_tombstones_go),
-	    TEST(there_are_so_many_tombstones_and_the_oldest_go_first),
-	    TEST(a_walk_is_over_a_prefix_in_the_order_of_bytes),
-	    TEST(a_walk_sees_its_moment_while_writes_go_on),
-	    TEST(keys_are_cut_behind_the_first_separator_after_the_prefix),
-	    TEST(a_separator_may_be_the_greatest_byte),
-	    cmocka_unit_test_setup_teardown(what_has_changed_is_told_with_what_was_deleted, begin,
-	                                    end),
-	    cmocka_unit_test_setup_teardown(any_changes_are_those_of_a_walk_over_all, begin, end),
+	    TEST(key_index_is_its_modify_index_or_the_table_index),
+	    TEST(prefix_index_includes_deletions),
+	    TEST(prefix_index_does_not_decrease_when_tombstones_expire),
+	    TEST(tombstone_limit_evicts_the_oldest_first),
+	    TEST(scan_returns_a_prefix_in_byte_order),
+	    TEST(scan_is_isolated_from_later_writes),
+	    TEST(keys_are_truncated_after_the_first_separator_past_the_prefix),
+	    TEST(separator_may_be_0xff),
+	    cmocka_unit_test_setup_teardown(changes_include_deletions, begin, end),
+	    cmocka_unit_test_setup_teardown(random_changes_match_a_full_scan, begin, end),
 	};
 
 	return cmocka_run_group_tests_name("kv_read", tests, NULL, NULL);

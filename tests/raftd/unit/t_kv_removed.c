@@ -1,4 +1,4 @@
-/* kv/removed: readers of changes hear what a restore has removed, as of a deletion. */
+/* kv/removed: keys that a restore removes are reported as deletions to readers of changes. */
 #include "raftd/kv/removed.h"
 
 #include <setjmp.h>
@@ -32,7 +32,7 @@ static int end_run(void **state)
 	return 0;
 }
 
-/* All keys are replaced by these, each a letter. */
+/* Replaces all keys with one key for each letter of `keys`. */
 static void restore_keys(struct kv_run *run, const char *keys)
 {
 	struct kv_command c = {.type = KV_STAGE, .stage.id = {1}};
@@ -47,7 +47,7 @@ static void restore_keys(struct kv_run *run, const char *keys)
 	assert_int_equal(kv_run_command(run, &c), KV_OK);
 }
 
-/* As a restore by a client does before: numbers go on above those that the store has given. */
+/* Raises the index offset, as a client does before a restore, so that indexes keep increasing. */
 static void raise_offset(uint64_t offset)
 {
 	struct kv_command c;
@@ -63,7 +63,7 @@ static uint64_t number(void)
 	return kv_offset_to_client(kv_offset_get(r.kv).index, r.index);
 }
 
-/* The keys of changes, "-" before one that is gone. */
+/* Returns the changed keys, with "-" before each deleted key. */
 static const char *tell_changes(const char *prefix, uint64_t since)
 {
 	struct kv_changes *c = kv_changes_begin(r.kv, text_span(prefix), since);
@@ -83,7 +83,7 @@ static const char *tell_changes(const char *prefix, uint64_t since)
 	return got.data;
 }
 
-static void a_reader_from_before_hears_what_is_gone(void **state)
+static void reader_from_before_the_restore_sees_removed_keys(void **state)
 {
 	struct kv_changes_since s;
 	uint64_t before;
@@ -101,17 +101,17 @@ static void a_reader_from_before_hears_what_is_gone(void **state)
 	s = kv_changes_find_start(r.kv, before);
 	assert_true(s.is_replaced);
 	assert_false(s.misses_deletions);
-	/* Not x: the reader has heard of it. */
+	/* x is not reported, because the reader has already seen its deletion. */
 	assert_string_equal(tell_changes("", s.index), "ad-b-c");
 	assert_string_equal(tell_changes("c", s.index), "-c");
-	/* A reader of now hears no more of it, nor does a new one. */
+	/* An up-to-date reader sees no deletions, and neither does a new reader. */
 	s = kv_changes_find_start(r.kv, number());
 	assert_false(s.is_replaced || s.misses_deletions);
 	assert_string_equal(tell_changes("", s.index), "");
 	assert_string_equal(tell_changes("", kv_changes_find_start(r.kv, 0).index), "ad");
 }
 
-static void a_key_that_is_there_again_is_not_gone(void **state)
+static void recreated_key_is_not_reported_as_deleted(void **state)
 {
 	uint64_t before;
 
@@ -127,7 +127,7 @@ static void a_key_that_is_there_again_is_not_gone(void **state)
 	assert_string_equal(tell_changes("", before), "a-b");
 }
 
-static void two_restores_are_told_as_one(void **state)
+static void changes_of_two_restores_are_merged(void **state)
 {
 	uint64_t before;
 	uint64_t between;
@@ -143,7 +143,7 @@ static void two_restores_are_told_as_one(void **state)
 	assert_false(kv_changes_find_start(r.kv, before).misses_deletions);
 }
 
-static void what_is_too_old_is_said_to_be_missing(void **state)
+static void expired_deletions_are_reported_as_missed(void **state)
 {
 	uint64_t before;
 
@@ -159,14 +159,14 @@ static void what_is_too_old_is_said_to_be_missing(void **state)
 	assert_false(kv_changes_find_start(r.kv, before).misses_deletions);
 	kv_run_tick(&r, KV_TOMBSTONE_TTL_NS);
 	assert_true(kv_changes_find_start(r.kv, before).misses_deletions);
-	/* Numbers that the store has never given are those of another one. */
+	/* An index that this store never issued must come from another store. */
 	raise_offset(1000);
 	assert_true(kv_changes_find_start(r.kv, 999).is_replaced);
 	assert_int_equal(kv_changes_find_start(r.kv, 999).index, 0);
 	assert_int_equal(kv_changes_find_start(r.kv, 5000).index, 0);
 }
 
-/* Some letters, in their order. */
+/* Picks a random set of letters, in alphabetical order. */
 static void draw_keys(uint64_t *rand, char to[27])
 {
 	size_t n = 0;
@@ -191,8 +191,8 @@ static void expect_difference(const char *was, const char *is, uint64_t before)
 	buf_done(&expected);
 }
 
-/* The outcome does not depend on when its pieces come. */
-static void any_restore_tells_what_a_list_of_before_has_and_the_new_one_has_not(void **state)
+/* The outcome does not depend on when the deferred work runs. */
+static void random_restores_report_exactly_the_removed_keys(void **state)
 {
 	uint64_t rand = seeded();
 	struct err e;
@@ -223,11 +223,11 @@ static void any_restore_tells_what_a_list_of_before_has_and_the_new_one_has_not(
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(a_reader_from_before_hears_what_is_gone),
-	    TEST(a_key_that_is_there_again_is_not_gone),
-	    TEST(two_restores_are_told_as_one),
-	    TEST(what_is_too_old_is_said_to_be_missing),
-	    TEST(any_restore_tells_what_a_list_of_before_has_and_the_new_one_has_not),
+	    TEST(reader_from_before_the_restore_sees_removed_keys),
+	    TEST(recreated_key_is_not_reported_as_deleted),
+	    TEST(changes_of_two_restores_are_merged),
+	    TEST(expired_deletions_are_reported_as_missed),
+	    TEST(random_restores_report_exactly_the_removed_keys),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* kv: restores of snapshots that somebody made by hand. */
+/* kv: restoring snapshots that the tests construct field by field. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -35,7 +35,7 @@ static int end(void **state)
 	return 0;
 }
 
-/* A trial finds the same, but for what only the whole state shows. */
+/* A dry run fails with the same code, but misses errors that only the whole state reveals. */
 static void try_restore(const char *p, size_t n, int code)
 {
 	struct kv_restore *trial = kv_restore_begin_dry_run();
@@ -47,7 +47,7 @@ static void try_restore(const char *p, size_t n, int code)
 	kv_restore_abort(trial);
 }
 
-/* 0, or the code of the error. */
+/* Returns 0, or the error code. */
 static int restore(struct kv *kv, const char *p, size_t n)
 {
 	struct kv_restore *restore = kv_restore_begin();
@@ -67,20 +67,20 @@ static int restore(struct kv *kv, const char *p, size_t n)
 	return code;
 }
 
-/* ---- Snapshots made by hand: all in order but one thing. */
+/* ---- Forged snapshots, each valid except for one field. */
 
 struct record {
 	const char *key, *value;
 	uint64_t create, modify;
 	struct kv_lock_part lock;
 	uint8_t bits;
-	size_t key_len, value_len; /* if not those of the texts */
+	size_t key_len, value_len; /* if nonzero, these override the string lengths */
 };
 
 struct forged {
 	uint64_t applied, clock_ns, table_index, sessions_index, floor;
 	struct record record[6][4];
-	uint64_t count[6]; /* if not that of the records with a key */
+	uint64_t count[6]; /* if nonzero, overrides the number of records */
 };
 
 static void put_record(struct buf *b, const struct record *rec)
@@ -106,7 +106,7 @@ static void put_record(struct buf *b, const struct record *rec)
 		buf_add(b, rec->value, value_len);
 }
 
-/* The hash of what the records say, as kv_hash() has it. */
+/* Returns the hash of the records, as kv_hash() computes it. */
 static uint64_t hash_of(const struct forged *f)
 {
 	struct kv_mem mem = {.bytes_max = UINT64_MAX};
@@ -172,7 +172,7 @@ static int restore_forged(const struct forged *f)
 		's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's' \
 	}
 
-/* A session: ttl, delay, expiry, behavior release, no names. */
+/* Encodes a session: TTL, lock-delay, expiry, the release behavior, and empty names. */
 #define SESSION_VALUE(ttl, expires)         \
 	ttl "\0\0\0\0\0\0\0"                \
 	    "\0\0\0\0\0\0\0\0" expires "\1" \
@@ -210,14 +210,14 @@ static void assert_refused(void)
 	f = sound;
 }
 
-static void a_snapshot_by_hand_can_be_sound(void **state)
+static void valid_forged_snapshot_is_accepted(void **state)
 {
 	(void)state;
 	f = sound;
 	assert_int_equal(restore_forged(&f), 0);
 }
 
-static void records_are_within_their_limits(void **state)
+static void records_beyond_their_limits_are_refused(void **state)
 {
 	static char large[KV_VALUE_MAX + 1];
 
@@ -250,7 +250,7 @@ static void records_are_within_their_limits(void **state)
 	assert_refused();
 }
 
-static void indexes_are_in_order(void **state)
+static void inconsistent_indexes_are_refused(void **state)
 {
 	(void)state;
 	f = sound;
@@ -294,7 +294,7 @@ static void indexes_are_in_order(void **state)
 	assert_refused();
 }
 
-static void nothing_is_beyond_its_end(void **state)
+static void expired_records_are_refused(void **state)
 {
 	(void)state;
 	for (unsigned t = 1; t < 5; t++) {
@@ -305,22 +305,22 @@ static void nothing_is_beyond_its_end(void **state)
 			f.record[t][0].create = 40;
 		assert_refused();
 	}
-	/* A session without a TTL has no end, and then it says never. */
+	/* A session without a TTL must have the expiry NEVER. */
 	f.record[2][0].value = SESSION_VALUE("\0", NEVER);
 	assert_int_equal(restore_forged(&f), 0);
 	f.record[2][0].value = SESSION_VALUE("\0", AT_50);
 	assert_refused();
 }
 
-static void tables_agree_with_each_other(void **state)
+static void inconsistent_tables_are_refused(void **state)
 {
 	(void)state;
 	f = sound;
-	f.record[0][1].lock.session[3] = 't'; /* a holder that is not there */
+	f.record[0][1].lock.session[3] = 't'; /* the holder does not exist */
 	assert_refused();
-	f.record[3][0].key = "b"; /* held within its lock-delay */
+	f.record[3][0].key = "b"; /* the key is locked during its lock-delay */
 	assert_refused();
-	f.record[1][0].key = "a"; /* there and deleted */
+	f.record[1][0].key = "a"; /* the key both exists and has a tombstone */
 	assert_refused();
 	f.record[5][0].key = "dccccccccccccccc\0\0\0\0\0\0\0\2";
 	assert_refused();
@@ -339,7 +339,7 @@ static void tables_agree_with_each_other(void **state)
 	assert_refused();
 }
 
-static void the_table_of_the_hash_counts_too(void **state)
+static void item_hash_depends_on_the_table(void **state)
 {
 	struct kv_mem mem = {.bytes_max = UINT64_MAX};
 	struct kv_item_spec spec = {.key = text_span("k"), .value = {"", 0}};
@@ -355,12 +355,9 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(a_snapshot_by_hand_can_be_sound),
-	    TEST(records_are_within_their_limits),
-	    TEST(indexes_are_in_order),
-	    TEST(nothing_is_beyond_its_end),
-	    TEST(tables_agree_with_each_other),
-	    TEST(the_table_of_the_hash_counts_too),
+	    TEST(valid_forged_snapshot_is_accepted), TEST(records_beyond_their_limits_are_refused),
+	    TEST(inconsistent_indexes_are_refused),  TEST(expired_records_are_refused),
+	    TEST(inconsistent_tables_are_refused),   TEST(item_hash_depends_on_the_table),
 	};
 
 	return cmocka_run_group_tests_name("kv_restore", tests, NULL, NULL);

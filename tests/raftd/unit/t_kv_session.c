@@ -1,4 +1,4 @@
-/* kv: sessions, what becomes of their keys, lock-delays and the cluster's clock. */
+/* kv: sessions, their effect on keys, lock-delays and the cluster's clock. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -42,7 +42,7 @@ static bool lives(char session)
 	return is_there(session, &s);
 }
 
-static void a_session_keeps_what_it_was_made_with(void **state)
+static void session_keeps_its_settings(void **state)
 {
 	struct kv_command c = {.type = KV_SESSION_CREATE,
 	                       .session = {.ttl_ns = 10 * S,
@@ -67,7 +67,7 @@ static void a_session_keeps_what_it_was_made_with(void **state)
 	assert_int_equal(s.modify, 2);
 	assert_true(s.expires_ns == 13 * S);
 	assert_int_equal(kv_sessions_index(r.kv), 2);
-	/* An id is used once. */
+	/* A duplicate id is refused. */
 	assert_int_equal(kv_run_command(&r, &c), KV_SESSION_EXISTS);
 }
 
@@ -87,7 +87,7 @@ static void sessions_are_listed_in_the_order_of_their_ids(void **state)
 		strncat(seen, (const char *)id, 1);
 	}
 	assert_string_equal(seen, "abc");
-	/* From an id that is not there. */
+	/* The listing can continue after an id that no longer exists. */
 	kv_run_destroy(&r, 'b');
 	assert_true(kv_session_next(r.kv, (const unsigned char *)"bbbbbbbbbbbbbbbb", &s));
 	assert_int_equal(s.spec.id[0], 'c');
@@ -124,7 +124,7 @@ static void destroying_an_unknown_session_succeeds(void **state)
 	assert_int_equal(kv_sessions_index(r.kv), 1);
 }
 
-static void a_session_of_behavior_delete_takes_its_keys_along(void **state)
+static void delete_behavior_deletes_the_keys_of_the_session(void **state)
 {
 	struct kv_command c = {.type = KV_SESSION_CREATE,
 	                       .session = {.behavior = KV_DELETE_KEYS, .lock_delay_ns = 5 * S}};
@@ -139,13 +139,13 @@ static void a_session_of_behavior_delete_takes_its_keys_along(void **state)
 	assert_false(kv_run_has(&r, "a"));
 	assert_true(kv_run_has(&r, "b"));
 	assert_int_equal(kv_prefix_index(r.kv, text_span("a")), r.index);
-	/* The delay is of the key, not of the entry. */
+	/* The lock-delay applies to the key even though its entry was deleted. */
 	assert_int_equal(kv_run_lock(&r, "a", "", 't'), KV_DELAYED);
 }
 
 /* ---- Lock-delay. */
 
-static void a_key_whose_holder_ended_cannot_be_locked_for_a_while(void **state)
+static void key_cannot_be_locked_during_the_lock_delay(void **state)
 {
 	(void)state;
 	kv_run_tick(&r, 100 * S);
@@ -157,7 +157,7 @@ static void a_key_whose_holder_ended_cannot_be_locked_for_a_while(void **state)
 	assert_true(kv_next_expiry(r.kv) == 116 * S);
 	assert_int_equal(kv_run_lock(&r, "a", "", 't'), KV_DELAYED);
 	assert_int_equal(kv_run_lock(&r, "b", "", 't'), KV_OK);
-	/* A write is not stopped. */
+	/* The lock-delay does not block a plain write. */
 	assert_int_equal(kv_run_set(&r, "a", "x"), KV_OK);
 	kv_run_tick(&r, 15 * S - 1);
 	assert_int_equal(kv_run_lock(&r, "a", "", 't'), KV_DELAYED);
@@ -178,7 +178,7 @@ static void unlocking_leaves_no_delay(void **state)
 	assert_int_equal(kv_run_lock(&r, "a", "", 't'), KV_OK);
 }
 
-static void a_delay_outlives_the_key(void **state)
+static void lock_delay_survives_deletion_of_the_key(void **state)
 {
 	struct kv_stat stat;
 
@@ -212,7 +212,7 @@ static void a_session_expires_exactly_when_its_time_has_passed(void **state)
 	assert_true(kv_next_expiry(r.kv) == UINT64_MAX);
 }
 
-static void entries_that_take_no_time_expire_nothing(void **state)
+static void sessions_do_not_expire_while_the_clock_is_unchanged(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', S, 0);
@@ -221,7 +221,7 @@ static void entries_that_take_no_time_expire_nothing(void **state)
 	assert_true(lives('s'));
 }
 
-static void a_session_without_ttl_lives_on(void **state)
+static void session_without_ttl_never_expires(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', 0, 0);
@@ -231,7 +231,7 @@ static void a_session_without_ttl_lives_on(void **state)
 	assert_true(lives('s'));
 }
 
-static void renewing_counts_from_now_and_changes_no_index(void **state)
+static void renewal_restarts_the_ttl_and_changes_no_index(void **state)
 {
 	struct kv_session s;
 
@@ -250,7 +250,7 @@ static void renewing_counts_from_now_and_changes_no_index(void **state)
 	assert_int_equal(kv_run_renew(&r, 's'), KV_NO_SESSION);
 }
 
-/* What has expired has done so before the command of the same entry is looked at. */
+/* Expiry is processed before the command of the same entry. */
 static void a_command_sees_nothing_that_has_expired(void **state)
 {
 	(void)state;
@@ -267,8 +267,8 @@ static void a_command_sees_nothing_that_has_expired(void **state)
 	assert_int_equal(kv_run_lock(&r, "b", "", 's'), KV_INVALID_SESSION);
 }
 
-/* Whatever the entry holds. */
-static void an_entry_that_is_refused_has_a_clock_too(void **state)
+/* The clock advances regardless of the entry's content. */
+static void refused_entry_still_advances_the_clock(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', 10 * S, 0);
@@ -277,7 +277,7 @@ static void an_entry_that_is_refused_has_a_clock_too(void **state)
 	assert_false(lives('s'));
 }
 
-static void a_delay_counts_from_the_entry_that_ended_the_session(void **state)
+static void lock_delay_starts_at_the_entry_that_ended_the_session(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', 10 * S, 5 * S);
@@ -290,7 +290,7 @@ static void a_delay_counts_from_the_entry_that_ended_the_session(void **state)
 	assert_int_equal(kv_run_lock(&r, "a", "", 't'), KV_OK);
 }
 
-static void times_at_the_end_of_time_do_not_wrap(void **state)
+static void maximum_ttl_and_lock_delay_do_not_overflow(void **state)
 {
 	(void)state;
 	kv_run_tick(&r, 5 * S);
@@ -303,7 +303,7 @@ static void times_at_the_end_of_time_do_not_wrap(void **state)
 	assert_int_equal(kv_run_lock(&r, "a", "", 't'), KV_DELAYED);
 }
 
-/* Both are ended by one entry, and each releases its own. */
+/* A single entry ends both sessions, and each session releases its own keys. */
 static void sessions_that_expire_together_end_together(void **state)
 {
 	(void)state;
@@ -321,8 +321,8 @@ static void sessions_that_expire_together_end_together(void **state)
 }
 
 /*
- * Trap: a leader that was deposed says that a session has expired, and it has been renewed since.
- * Here nobody can say so: the same entries with a renewal between them end nothing.
+ * A known pitfall: a deposed leader proposes to expire a session that has since been renewed. Here
+ * expiry is not a command but follows from the clock, so a late tick ends nothing.
  */
 static void nothing_that_a_late_leader_proposes_ends_a_renewed_session(void **state)
 {
@@ -330,7 +330,7 @@ static void nothing_that_a_late_leader_proposes_ends_a_renewed_session(void **st
 	kv_run_session(&r, 's', 10 * S, 0);
 	kv_run_tick(&r, 8 * S);
 	kv_run_renew(&r, 's');
-	/* The tick that was proposed for the old end. */
+	/* This tick was proposed for the original expiry time. */
 	kv_run_tick(&r, 2 * S);
 	assert_true(lives('s'));
 	kv_run_tick(&r, 0);
@@ -341,22 +341,22 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(a_session_keeps_what_it_was_made_with),
+	    TEST(session_keeps_its_settings),
 	    TEST(sessions_are_listed_in_the_order_of_their_ids),
 	    TEST(destroying_releases_the_keys),
 	    TEST(destroying_an_unknown_session_succeeds),
-	    TEST(a_session_of_behavior_delete_takes_its_keys_along),
-	    TEST(a_key_whose_holder_ended_cannot_be_locked_for_a_while),
+	    TEST(delete_behavior_deletes_the_keys_of_the_session),
+	    TEST(key_cannot_be_locked_during_the_lock_delay),
 	    TEST(unlocking_leaves_no_delay),
-	    TEST(a_delay_outlives_the_key),
+	    TEST(lock_delay_survives_deletion_of_the_key),
 	    TEST(a_session_expires_exactly_when_its_time_has_passed),
-	    TEST(entries_that_take_no_time_expire_nothing),
-	    TEST(a_session_without_ttl_lives_on),
-	    TEST(renewing_counts_from_now_and_changes_no_index),
+	    TEST(sessions_do_not_expire_while_the_clock_is_unchanged),
+	    TEST(session_without_ttl_never_expires),
+	    TEST(renewal_restarts_the_ttl_and_changes_no_index),
 	    TEST(a_command_sees_nothing_that_has_expired),
-	    TEST(an_entry_that_is_refused_has_a_clock_too),
-	    TEST(a_delay_counts_from_the_entry_that_ended_the_session),
-	    TEST(times_at_the_end_of_time_do_not_wrap),
+	    TEST(refused_entry_still_advances_the_clock),
+	    TEST(lock_delay_starts_at_the_entry_that_ended_the_session),
+	    TEST(maximum_ttl_and_lock_delay_do_not_overflow),
 	    TEST(sessions_that_expire_together_end_together),
 	    TEST(nothing_that_a_late_leader_proposes_ends_a_renewed_session),
 	};

@@ -1,4 +1,4 @@
-/* kv: snapshots while writes go on, and restores of sound, cut, damaged and hostile bytes. */
+/* kv: snapshots during writes, and restores of valid, truncated, damaged and malicious input. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -35,7 +35,7 @@ static int end(void **state)
 	return 0;
 }
 
-/* A bit of everything, so that each table has records. */
+/* Adds records to every table. */
 static void fill(void)
 {
 	struct kv_command c = {.type = KV_TICK, .has_once = true};
@@ -55,7 +55,7 @@ static void fill(void)
 	kv_run_command(&r, &c);
 }
 
-/* 0, or the code of the error. */
+/* Returns 0, or the error code. */
 static int restore(struct kv *kv, const char *p, size_t n)
 {
 	struct kv_restore *restore = kv_restore_begin();
@@ -74,7 +74,7 @@ static int restore(struct kv *kv, const char *p, size_t n)
 	return code;
 }
 
-static void a_restored_state_is_the_state(void **state)
+static void restored_state_equals_the_original(void **state)
 {
 	struct kv_run other;
 	struct buf b;
@@ -96,7 +96,7 @@ static void a_restored_state_is_the_state(void **state)
 	assert_true(x.keys > 0 && x.sessions > 0 && x.held > 0 && x.tombstones > 0);
 	assert_true(x.delays > 0 && x.clients > 0 && x.results > 0);
 	assert_true(kv_next_expiry(r.kv) == kv_next_expiry(other.kv));
-	/* It goes on in the same way. */
+	/* Both stores also behave the same afterwards. */
 	other.index = r.index;
 	kv_run_tick(&r, 10 * S);
 	kv_run_tick(&other, 10 * S);
@@ -105,7 +105,7 @@ static void a_restored_state_is_the_state(void **state)
 	kv_run_end(&other);
 }
 
-static void an_empty_state_has_a_snapshot_too(void **state)
+static void empty_state_round_trips(void **state)
 {
 	struct kv *other = kv_new();
 	struct buf b = kv_run_snapshot(r.kv, 4096);
@@ -120,10 +120,10 @@ static void an_empty_state_has_a_snapshot_too(void **state)
 }
 
 /*
- * A snapshot of version 1 is these bytes for good, with every compiler and on every machine: nodes
- * of different builds compare hashes, and a node reads what it wrote before it was upgraded.
+ * The bytes of a version 1 snapshot must never change, on any compiler or machine: nodes of
+ * different builds compare hashes, and an upgraded node reads its old snapshots.
  */
-static void version_1_is_these_bytes(void **state)
+static void version_1_format_is_stable(void **state)
 {
 	struct buf b;
 
@@ -136,8 +136,8 @@ static void version_1_is_these_bytes(void **state)
 	buf_done(&b);
 }
 
-/* Each piece is small, and between them everything changes. */
-static void a_snapshot_is_of_its_moment_while_writes_go_on(void **state)
+/* The snapshot is read in small chunks, and the store changes between the chunks. */
+static void snapshot_is_isolated_from_later_writes(void **state)
 {
 	uint64_t rand = seeded();
 	char key[16];
@@ -181,7 +181,7 @@ static void a_snapshot_is_of_its_moment_while_writes_go_on(void **state)
 	}
 }
 
-static void a_snapshot_outlives_a_restore(void **state)
+static void snapshot_in_progress_survives_a_restore(void **state)
 {
 	struct kv_snapshot *s;
 	struct buf old;
@@ -216,9 +216,9 @@ static void a_snapshot_outlives_a_restore(void **state)
 	buf_done(&old);
 }
 
-/* ---- Bytes that are no snapshot. */
+/* ---- Invalid snapshots. */
 
-static void each_cut_is_refused_and_the_state_stays(void **state)
+static void truncated_snapshot_is_refused_and_the_state_is_kept(void **state)
 {
 	struct buf b;
 	uint64_t hash;
@@ -248,7 +248,7 @@ static void each_flipped_bit_is_refused(void **state)
 
 		b.data[i / 8] ^= (char)(1 << i % 8);
 		code = restore(r.kv, b.data, b.len);
-		/* A greater version, or a record that goes on and on. */
+		/* A flip in the version field may look like a newer version instead of damage. */
 		assert_true(code == EBADMSG || (code == ENOTSUP && i / 8 >= 8 && i / 8 < 12));
 		b.data[i / 8] ^= (char)(1 << i % 8);
 	}
@@ -256,7 +256,7 @@ static void each_flipped_bit_is_refused(void **state)
 	buf_done(&b);
 }
 
-/* With the right checksum: somebody who wants to. */
+/* Fixes the checksum before the restore, as an attacker would. */
 static int restore_sealed(struct kv *kv, struct buf *b)
 {
 	if (b->len >= 4)
@@ -264,7 +264,7 @@ static int restore_sealed(struct kv *kv, struct buf *b)
 	return restore(kv, b->data, b->len);
 }
 
-static void damage_with_a_right_checksum_is_refused_by_the_hash(void **state)
+static void damage_with_a_valid_checksum_is_caught_by_the_hash(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf b;
@@ -292,14 +292,14 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(a_restored_state_is_the_state),
-	    TEST(an_empty_state_has_a_snapshot_too),
-	    TEST(version_1_is_these_bytes),
-	    TEST(a_snapshot_is_of_its_moment_while_writes_go_on),
-	    TEST(a_snapshot_outlives_a_restore),
-	    TEST(each_cut_is_refused_and_the_state_stays),
+	    TEST(restored_state_equals_the_original),
+	    TEST(empty_state_round_trips),
+	    TEST(version_1_format_is_stable),
+	    TEST(snapshot_is_isolated_from_later_writes),
+	    TEST(snapshot_in_progress_survives_a_restore),
+	    TEST(truncated_snapshot_is_refused_and_the_state_is_kept),
 	    TEST(each_flipped_bit_is_refused),
-	    TEST(damage_with_a_right_checksum_is_refused_by_the_hash),
+	    TEST(damage_with_a_valid_checksum_is_caught_by_the_hash),
 	};
 
 	return cmocka_run_group_tests_name("kv_snapshot", tests, NULL, NULL);

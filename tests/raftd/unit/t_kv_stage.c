@@ -1,4 +1,4 @@
-/* kv/stage: all keys are replaced at once, on every node alike. */
+/* kv/stage: a staged restore replaces all keys atomically, with the same result on every node. */
 #include "raftd/kv/stage.h"
 
 #include <setjmp.h>
@@ -29,7 +29,9 @@ static int end(void **state)
 	return 0;
 }
 
-/* A piece of the restore `id`: keys of one letter, each with its own name in upper case. */
+/*
+ * Stages a piece of the restore `id`.  Each letter is a key, and its value is the capital letter.
+ */
 static uint8_t piece(struct kv_run *run, char id, uint64_t number, const char *keys)
 {
 	struct kv_command c = {.type = KV_STAGE, .stage.piece = number};
@@ -69,7 +71,7 @@ static void expect_keys(const char *keys)
 	kv_cursor_done(&cursor);
 }
 
-static void nothing_is_seen_before_the_end_and_all_of_it_then(void **state)
+static void staged_keys_become_visible_atomically(void **state)
 {
 	struct kv_entry b;
 
@@ -87,13 +89,13 @@ static void nothing_is_seen_before_the_end_and_all_of_it_then(void **state)
 	b = kv_run_get(&r, "b");
 	assert_memory_equal(b.value.p, "B", 1);
 	assert_int_equal(kv_run_get(&r, "d").flags, 1);
-	/* A cas with an index from before does not fit by accident. */
+	/* A cas with an index from before the restore cannot match by accident. */
 	assert_true(b.modify > 3 && b.create == b.modify);
 	assert_int_equal(kv_prefix_index(r.kv, text_span("")), r.index);
 	assert_int_equal(kv_key_index(r.kv, text_span("z")), r.index);
 }
 
-static void a_restore_of_nothing_leaves_nothing(void **state)
+static void empty_restore_deletes_all_keys(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "old");
@@ -102,7 +104,7 @@ static void a_restore_of_nothing_leaves_nothing(void **state)
 	assert_int_equal(kv_run_set(&r, "a", "new"), KV_OK);
 }
 
-static void a_piece_that_is_missing_or_of_another_restore_changes_nothing(void **state)
+static void missing_or_foreign_piece_changes_nothing(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "z", "old");
@@ -114,7 +116,7 @@ static void a_piece_that_is_missing_or_of_another_restore_changes_nothing(void *
 	assert_int_equal(replace(&r, 'i', 2), KV_STALE);
 	assert_int_equal(replace(&r, 'j', 1), KV_STALE);
 	expect_keys("z");
-	/* The first piece of another one takes its place. */
+	/* The first piece of another restore replaces the staged restore. */
 	assert_int_equal(piece(&r, 'j', 0, "c"), KV_OK);
 	assert_int_equal(replace(&r, 'i', 1), KV_STALE);
 	assert_int_equal(replace(&r, 'j', 1), KV_OK);
@@ -122,7 +124,7 @@ static void a_piece_that_is_missing_or_of_another_restore_changes_nothing(void *
 	assert_int_equal(replace(&r, 'j', 1), KV_STALE);
 }
 
-static void a_restore_that_stops_is_dropped_after_its_time(void **state)
+static void abandoned_restore_expires(void **state)
 {
 	struct kv_stat before;
 	struct kv_stat after;
@@ -133,7 +135,7 @@ static void a_restore_that_stops_is_dropped_after_its_time(void **state)
 	piece(&r, 'i', 0, "abc");
 	assert_int_equal(kv_next_expiry(r.kv), r.clock_ns + KV_STAGE_TTL_NS);
 	kv_run_tick(&r, KV_STAGE_TTL_NS - 1);
-	/* A piece gives it time anew. */
+	/* Each piece restarts the TTL. */
 	assert_int_equal(piece(&r, 'i', 1, "d"), KV_OK);
 	kv_run_tick(&r, KV_STAGE_TTL_NS);
 	assert_int_equal(replace(&r, 'i', 2), KV_STALE);
@@ -152,7 +154,7 @@ static void watch(enum kv_watch_kind kind, const char *key, uint64_t cookie)
 	assert_int_equal(kv_watch_add(r.kv, &spec, &w, &e), 0);
 }
 
-static void sessions_end_and_all_watches_wake(void **state)
+static void restore_ends_sessions_and_wakes_all_watches(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', 0, 5 * S);
@@ -167,7 +169,7 @@ static void sessions_end_and_all_watches_wake(void **state)
 	assert_int_equal(kv_output_triggered_count(&r.out), 5);
 	assert_int_equal(kv_run_renew(&r, 's'), KV_NO_SESSION);
 	assert_true(id_is_zero(kv_run_get(&r, "a").session));
-	/* Who held it may not know yet. */
+	/* The lock-delay applies, because the old holder may not know yet that it lost the lock. */
 	kv_run_session(&r, 't', 0, 0);
 	assert_int_equal(kv_run_lock(&r, "a", "mine", 't'), KV_DELAYED);
 	kv_run_tick(&r, 5 * S);
@@ -175,8 +177,8 @@ static void sessions_end_and_all_watches_wake(void **state)
 	assert_int_equal(kv_run_get(&r, "a").fence, r.index);
 }
 
-/* A node that joins in the middle does the same with the end as the others. */
-static void a_snapshot_has_what_is_staged(void **state)
+/* A node that joins during a restore must complete it with the same result as the other nodes. */
+static void snapshot_includes_staged_pieces(void **state)
 {
 	struct kv_run joined;
 	struct buf bytes;
@@ -210,12 +212,12 @@ static void a_snapshot_has_what_is_staged(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(nothing_is_seen_before_the_end_and_all_of_it_then),
-	    TEST(a_restore_of_nothing_leaves_nothing),
-	    TEST(a_piece_that_is_missing_or_of_another_restore_changes_nothing),
-	    TEST(a_restore_that_stops_is_dropped_after_its_time),
-	    TEST(sessions_end_and_all_watches_wake),
-	    TEST(a_snapshot_has_what_is_staged),
+	    TEST(staged_keys_become_visible_atomically),
+	    TEST(empty_restore_deletes_all_keys),
+	    TEST(missing_or_foreign_piece_changes_nothing),
+	    TEST(abandoned_restore_expires),
+	    TEST(restore_ends_sessions_and_wakes_all_watches),
+	    TEST(snapshot_includes_staged_pieces),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

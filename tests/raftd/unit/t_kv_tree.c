@@ -1,4 +1,4 @@
-/* tree: beside a sorted array; shared roots; greatest indexes; memory that runs out. */
+/* tree: comparison with a sorted array, shared roots, maximum indexes, and allocation failures. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -31,7 +31,7 @@ static void take(struct tree *t, const char *key)
 	kv_item_drop(&mem, tree_remove(&mem, t, span_of(key)));
 }
 
-/* ---- The model: an array in order. */
+/* ---- The model: a sorted array. */
 
 #define KEYS_MAX 4000
 
@@ -136,13 +136,13 @@ static void assert_lookups(const struct tree *t, const struct tree_model *m, con
 static void random_key(char to[12], uint64_t *rand, unsigned keys)
 {
 	snprintf(to, 12, "%03u", (unsigned)seeded_below(rand, keys));
-	/* Prefixes of others as well. */
+	/* Shorten the key, so that some keys are prefixes of others. */
 	to[1 + seeded_below(rand, 3)] = '\0';
 	if (seeded_below(rand, 2) == 0)
 		snprintf(to + strlen(to), 6, "/%u", (unsigned)seeded_below(rand, keys));
 }
 
-static void it_is_an_ordered_map(void **state)
+static void tree_behaves_as_an_ordered_map(void **state)
 {
 	uint64_t rand = seeded();
 	struct tree_model *m = calloc(1, sizeof(*m));
@@ -158,7 +158,7 @@ static void it_is_an_ordered_map(void **state)
 			char key[12];
 
 			random_key(key, &rand, keys);
-			/* It grows, and then it shrinks. */
+			/* The tree grows for 1500 steps, and then shrinks. */
 			if (seeded_below(&rand, 10) < (step < 1500 ? puts : 9 - puts)) {
 				uint64_t modify = seeded_below(&rand, 1000);
 
@@ -170,7 +170,7 @@ static void it_is_an_ordered_map(void **state)
 			}
 			random_key(key, &rand, keys);
 			if (seeded_below(&rand, 500) == 0) {
-				/* A part of it, or all. */
+				/* Remove a prefix, which may be empty. */
 				key[seeded_below(&rand, 4)] = '\0';
 				tree_remove_prefix(&mem, &t, span_of(key));
 				model_take_prefix(m, key);
@@ -196,7 +196,7 @@ static void it_is_an_ordered_map(void **state)
 	free(m);
 }
 
-static void a_root_that_is_held_stays_as_it_was(void **state)
+static void retained_root_is_unaffected_by_changes(void **state)
 {
 	uint64_t rand = seeded();
 	struct tree_model *old = calloc(1, sizeof(*old));
@@ -227,7 +227,7 @@ static void a_root_that_is_held_stays_as_it_was(void **state)
 		}
 		assert_same(&held, old);
 		assert_same(&t, m);
-		/* Whichever goes first. */
+		/* Either version may be dropped first. */
 		if (seeded_below(&rand, 2) == 0) {
 			tree_drop(&mem, &t);
 			t = held;
@@ -246,7 +246,7 @@ static void a_root_that_is_held_stays_as_it_was(void **state)
 	free(m);
 }
 
-static void keys_in_rising_order_fill_their_nodes(void **state)
+static void ascending_inserts_fill_their_nodes(void **state)
 {
 	struct tree rising = {0};
 	struct tree falling = {0};
@@ -268,7 +268,7 @@ static void keys_in_rising_order_fill_their_nodes(void **state)
 		put(&falling, key, i);
 	}
 	assert_true(tree_check(&falling));
-	/* An item is 40 bytes here; a node's share of a key is 8.5 when it is full, else 17. */
+	/* An item takes 40 bytes here.  A full node adds 8.5 bytes per key, a half-full node 17. */
 	assert_true(of_rising < UINT64_C(20000) * 50);
 	assert_true(mem.bytes - of_rising > UINT64_C(20000) * 55);
 	tree_drop(&mem, &rising);
@@ -276,7 +276,7 @@ static void keys_in_rising_order_fill_their_nodes(void **state)
 	assert_int_equal(mem.bytes, 0);
 }
 
-static void nodes_that_have_lost_their_keys_are_put_together(void **state)
+static void underfull_nodes_are_merged(void **state)
 {
 	struct tree t = {0};
 	uint64_t full;
@@ -298,8 +298,8 @@ static void nodes_that_have_lost_their_keys_are_put_together(void **state)
 	tree_drop(&mem, &t);
 }
 
-/* Each change that fails for memory leaves all there is, and what it was to put in is dropped. */
-static void a_change_without_memory_changes_nothing(void **state)
+/* A change that runs out of memory leaves the tree intact, and frees the item it was to insert. */
+static void failed_allocation_leaves_the_tree_unchanged(void **state)
 {
 	uint64_t rand = seeded();
 	struct tree_model *m = calloc(1, sizeof(*m));
@@ -321,7 +321,7 @@ static void a_change_without_memory_changes_nothing(void **state)
 		mem.bytes_max = UINT64_MAX;
 		if (mem.failed) {
 			failed++;
-			/* A removal may have done without the merge that it had no memory for. */
+			/* A removal may succeed and only skip the merge that needed memory. */
 			if (!puts && tree_find(&t, span_of(key)) == NULL)
 				model_take(m, key);
 		} else if (puts) {
@@ -339,7 +339,7 @@ static void a_change_without_memory_changes_nothing(void **state)
 	free(m);
 }
 
-static void nothing_is_in_an_empty_one(void **state)
+static void empty_tree_has_no_items(void **state)
 {
 	struct tree t = {0};
 	struct tree_iter i;
@@ -358,12 +358,12 @@ static void nothing_is_in_an_empty_one(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(it_is_an_ordered_map),
-	    cmocka_unit_test(a_root_that_is_held_stays_as_it_was),
-	    cmocka_unit_test(keys_in_rising_order_fill_their_nodes),
-	    cmocka_unit_test(nodes_that_have_lost_their_keys_are_put_together),
-	    cmocka_unit_test(a_change_without_memory_changes_nothing),
-	    cmocka_unit_test(nothing_is_in_an_empty_one),
+	    cmocka_unit_test(tree_behaves_as_an_ordered_map),
+	    cmocka_unit_test(retained_root_is_unaffected_by_changes),
+	    cmocka_unit_test(ascending_inserts_fill_their_nodes),
+	    cmocka_unit_test(underfull_nodes_are_merged),
+	    cmocka_unit_test(failed_allocation_leaves_the_tree_unchanged),
+	    cmocka_unit_test(empty_tree_has_no_items),
 	};
 
 	return cmocka_run_group_tests_name("kv_tree", tests, NULL, NULL);

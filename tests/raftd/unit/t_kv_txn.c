@@ -1,4 +1,4 @@
-/* kv: transactions, queries, and the words of what goes wrong. */
+/* kv: transactions, queries and error messages. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -54,7 +54,7 @@ static uint8_t run(void)
 	return kv_run_command(&r, &c);
 }
 
-/* The texts of the errors, one on a line with the number of the operation. */
+/* Checks the error messages: one per line, each with the number of its operation. */
 static void assert_errors(const char *want)
 {
 	struct kv_op_error error;
@@ -72,7 +72,7 @@ static void assert_errors(const char *want)
 	buf_done(&b);
 }
 
-/* The entries: the operation, the key, and the value when it has one. */
+/* Checks the entries of a result: the operation, the key, and the value if there is a value. */
 static void assert_entries(struct kv_result *result, const char *want)
 {
 	struct kv_entry entry;
@@ -126,7 +126,7 @@ static void all_verbs_work_together(void **state)
 	assert_int_equal(kv_run_get(&r, "l").fence, 6);
 }
 
-static void all_errors_are_told_and_nothing_is_applied(void **state)
+static void all_errors_are_reported_and_nothing_is_applied(void **state)
 {
 	uint64_t sum;
 
@@ -178,7 +178,7 @@ static void all_errors_are_told_and_nothing_is_applied(void **state)
 	assert_int_equal(kv_table_index(r.kv), sum);
 }
 
-static void a_transaction_that_fails_leaves_the_state_but_for_its_index(void **state)
+static void failed_transaction_changes_only_the_applied_index(void **state)
 {
 	struct kv_run other;
 
@@ -195,7 +195,7 @@ static void a_transaction_that_fails_leaves_the_state_but_for_its_index(void **s
 	kv_run_end(&other);
 }
 
-static void an_operation_sees_those_before_it(void **state)
+static void operation_sees_the_effects_of_earlier_operations(void **state)
 {
 	(void)state;
 	add(KV_SET, "a");
@@ -207,7 +207,7 @@ static void an_operation_sees_those_before_it(void **state)
 	assert_false(kv_run_has(&r, "a"));
 }
 
-static void it_may_have_so_many_operations(void **state)
+static void transaction_may_have_the_maximum_of_operations(void **state)
 {
 	char keys[KV_OPS_MAX][8];
 	struct kv_entry e;
@@ -260,7 +260,7 @@ static void a_query_reads_without_an_entry_in_the_log(void **state)
 	assert_int_equal(kv_query(r.kv, &c, &out, &e), 0);
 	assert_int_equal(kv_result_get(&result, buf_span(&out.result), &e), 0);
 	assert_int_equal(result.code, KV_TXN_FAILED);
-	/* What writes is not for it. */
+	/* A query may only read. */
 	add(KV_SET, "b");
 	assert_int_equal(kv_query(r.kv, &c, &out, &e), -1);
 	assert_int_equal(e.code, EINVAL);
@@ -271,7 +271,7 @@ static void a_query_reads_without_an_entry_in_the_log(void **state)
 	kv_output_done(&out);
 }
 
-/* ---- The words. */
+/* ---- Error messages. */
 
 static void assert_text(uint8_t code, const char *session, const char *want)
 {
@@ -283,7 +283,7 @@ static void assert_text(uint8_t code, const char *session, const char *want)
 	buf_done(&b);
 }
 
-static void each_code_has_its_words(void **state)
+static void each_code_has_a_message(void **state)
 {
 	(void)state;
 	assert_text(KV_OK, NULL, "done");
@@ -320,14 +320,14 @@ static void keys_are_quoted(void **state)
 	assert_string_equal(
 	    b.data, "key \"a\\\"\\\\\\n\\t\\r\\x00\\x7f\\xff\xc3\xa4\\u009b\" doesn't exist");
 	b.len = 0;
-	/* An error of an older result, about an operation that is none. */
+	/* An error from an older result may not have a matching operation. */
 	kv_error_text(&b, &error, NULL);
 	buf_add_char(&b, '\0');
 	assert_string_equal(b.data, "key \"\" doesn't exist");
 	buf_done(&b);
 }
 
-static void no_is_told_from_an_error(void **state)
+static void unmet_conditions_are_distinguished_from_errors(void **state)
 {
 	(void)state;
 	assert_false(kv_code_is_unmet_condition(KV_OK));
@@ -340,7 +340,7 @@ static void no_is_told_from_an_error(void **state)
 
 /* ---- Damaged results. */
 
-static void a_result_that_is_cut_is_refused(void **state)
+static void truncated_result_is_refused(void **state)
 {
 	struct buf whole = {0};
 	struct kv_result result;
@@ -376,16 +376,16 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
 	    TEST(all_verbs_work_together),
-	    TEST(all_errors_are_told_and_nothing_is_applied),
-	    TEST(a_transaction_that_fails_leaves_the_state_but_for_its_index),
-	    TEST(an_operation_sees_those_before_it),
-	    TEST(it_may_have_so_many_operations),
+	    TEST(all_errors_are_reported_and_nothing_is_applied),
+	    TEST(failed_transaction_changes_only_the_applied_index),
+	    TEST(operation_sees_the_effects_of_earlier_operations),
+	    TEST(transaction_may_have_the_maximum_of_operations),
 	    TEST(a_result_that_is_too_large_fails_the_transaction),
 	    TEST(a_query_reads_without_an_entry_in_the_log),
-	    TEST(each_code_has_its_words),
+	    TEST(each_code_has_a_message),
 	    TEST(keys_are_quoted),
-	    TEST(no_is_told_from_an_error),
-	    TEST(a_result_that_is_cut_is_refused),
+	    TEST(unmet_conditions_are_distinguished_from_errors),
+	    TEST(truncated_result_is_refused),
 	};
 
 	return cmocka_run_group_tests_name("kv_txn", tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* kv: who waits for a change is woken by it, and by nothing else. */
+/* kv: a watch is woken by the changes that it waits for, and by nothing else. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -34,7 +34,7 @@ static int end(void **state)
 
 static struct kv_watch *last;
 
-/* 1: due already. */
+/* Adds a watch.  Returns 1 if it is already due. */
 static int watch(enum kv_watch_kind kind, const char *key, uint64_t since, uint64_t cookie)
 {
 	struct kv_watch_spec spec = {
@@ -44,7 +44,7 @@ static int watch(enum kv_watch_kind kind, const char *key, uint64_t since, uint6
 	return kv_watch_add(r.kv, &spec, &last, &e);
 }
 
-/* The cookies of the last apply, in their order. */
+/* Checks the cookies of the watches that the last apply woke, in order. */
 static void assert_woke(const char *want)
 {
 	char text[200] = "";
@@ -55,7 +55,7 @@ static void assert_woke(const char *want)
 	assert_string_equal(text, want);
 }
 
-static void a_watch_of_what_has_changed_is_due_at_once(void **state)
+static void watch_is_due_at_once_if_the_key_has_already_changed(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "1");
@@ -66,7 +66,7 @@ static void a_watch_of_what_has_changed_is_due_at_once(void **state)
 	assert_int_equal(watch(KV_WATCH_KEY, "a", 1, 1), 0);
 	assert_int_equal(watch(KV_WATCH_PREFIX, "b/", 3, 2), 0);
 	assert_int_equal(watch(KV_WATCH_PREFIX, "", 2, 3), 1);
-	/* A key that is not there, and never was. */
+	/* A key that never existed. */
 	assert_int_equal(watch(KV_WATCH_KEY, "none", 1, 3), 0);
 	assert_int_equal(watch(KV_WATCH_KEY, "none", 0, 3), 1);
 	assert_int_equal(watch(KV_WATCH_PREFIX, "none", 1, 3), 0);
@@ -86,7 +86,7 @@ static void a_watch_is_woken_by_its_key_once(void **state)
 	assert_woke("");
 }
 
-static void a_write_that_changes_nothing_wakes_nobody(void **state)
+static void write_that_changes_nothing_wakes_no_watch(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "1");
@@ -100,7 +100,7 @@ static void a_write_that_changes_nothing_wakes_nobody(void **state)
 	assert_woke("");
 }
 
-static void a_prefix_is_woken_by_what_is_under_it(void **state)
+static void prefix_watch_is_woken_by_keys_under_it(void **state)
 {
 	(void)state;
 	kv_run_tick(&r, 0);
@@ -121,7 +121,7 @@ static void a_prefix_is_woken_by_what_is_under_it(void **state)
 	assert_woke("3 ");
 }
 
-static void a_deletion_wakes(void **state)
+static void deletion_wakes_watches(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "1");
@@ -135,8 +135,8 @@ static void a_deletion_wakes(void **state)
 	assert_woke("2 ");
 }
 
-/* A query that comes after the deletion, with the index from before it. */
-static void a_watch_that_comes_late_knows_of_a_deletion(void **state)
+/* The watch is added after the deletion, with an index from before it. */
+static void late_watch_detects_an_earlier_deletion(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "1");
@@ -151,7 +151,7 @@ static void a_watch_that_comes_late_knows_of_a_deletion(void **state)
 	                 0);
 }
 
-static void a_watch_older_than_the_tombstones_is_due_but_not_again(void **state)
+static void watch_older_than_the_tombstones_is_due_only_once(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "1");
@@ -161,13 +161,13 @@ static void a_watch_older_than_the_tombstones_is_due_but_not_again(void **state)
 	assert_int_equal(watch(KV_WATCH_KEY, "a", 1, 1), 1);
 	assert_int_equal(watch(KV_WATCH_KEY, "none", 2, 1), 1);
 	assert_int_equal(watch(KV_WATCH_PREFIX, "b", 2, 1), 1);
-	/* A key that is there tells its own index. */
+	/* An existing key has its own index, so it needs no tombstones. */
 	assert_int_equal(watch(KV_WATCH_KEY, "b/1", 2, 1), 0);
 	assert_int_equal(watch(KV_WATCH_KEY, "a", kv_key_index(r.kv, text_span("a")), 1), 0);
 	assert_int_equal(watch(KV_WATCH_PREFIX, "b", kv_prefix_index(r.kv, text_span("b")), 2), 0);
 }
 
-static void an_index_of_the_future_is_waited_for(void **state)
+static void watch_waits_for_a_future_index(void **state)
 {
 	(void)state;
 	watch(KV_WATCH_KEY, "a", 3, 1);
@@ -180,7 +180,7 @@ static void an_index_of_the_future_is_waited_for(void **state)
 	assert_woke("1 ");
 }
 
-static void a_transaction_wakes_each_once_and_none_when_it_fails(void **state)
+static void transaction_wakes_each_watch_once_and_only_on_success(void **state)
 {
 	struct kv_command c = {.type = KV_TXN,
 	                       .op_count = 3,
@@ -199,7 +199,7 @@ static void a_transaction_wakes_each_once_and_none_when_it_fails(void **state)
 	assert_woke("1 2 ");
 }
 
-static void a_lock_that_is_released_by_expiry_wakes(void **state)
+static void lock_release_by_expiry_wakes_watches(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', 10 * S, 5 * S);
@@ -216,7 +216,7 @@ static void a_lock_that_is_released_by_expiry_wakes(void **state)
 	assert_woke("");
 }
 
-static void sessions_are_watched_one_and_all(void **state)
+static void sessions_can_be_watched_singly_or_together(void **state)
 {
 	static const char s[] = "ssssssssssssssss";
 	static const char t[] = "tttttttttttttttt";
@@ -236,7 +236,7 @@ static void sessions_are_watched_one_and_all(void **state)
 	assert_woke("");
 	kv_run_tick(&r, 10 * S);
 	assert_woke("1 3 ");
-	/* It is gone: the index is that of all sessions. */
+	/* For a session that has ended, the index of the session table applies. */
 	assert_int_equal(watch(KV_WATCH_SESSION, s, 2, 1), 1);
 	assert_int_equal(watch(KV_WATCH_SESSION, s, kv_sessions_index(r.kv), 1), 0);
 }
@@ -270,7 +270,7 @@ static void a_watch_that_was_removed_is_not_woken(void **state)
 	assert_int_equal(stat.watches, 0);
 }
 
-static void a_restore_wakes_all(void **state)
+static void restore_wakes_all_watches(void **state)
 {
 	struct kv_restore *restore = kv_restore_begin();
 	struct buf b = kv_run_snapshot(r.kv, 100);
@@ -307,7 +307,7 @@ static void a_key_above_the_limit_is_refused(void **state)
 	free(key);
 }
 
-/* ---- Beside a list of all watches. */
+/* ---- Comparison with a plain list of all watches. */
 
 #define WATCHES 300
 
@@ -320,7 +320,7 @@ static void random_text(char to[8], uint64_t *rand)
 	to[n] = '\0';
 }
 
-static void those_and_only_those_are_woken(void **state)
+static void exactly_the_matching_watches_are_woken(void **state)
 {
 	uint64_t rand = seeded();
 	struct {
@@ -366,21 +366,21 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(a_watch_of_what_has_changed_is_due_at_once),
+	    TEST(watch_is_due_at_once_if_the_key_has_already_changed),
 	    TEST(a_watch_is_woken_by_its_key_once),
-	    TEST(a_write_that_changes_nothing_wakes_nobody),
-	    TEST(a_prefix_is_woken_by_what_is_under_it),
-	    TEST(a_deletion_wakes),
-	    TEST(a_watch_that_comes_late_knows_of_a_deletion),
-	    TEST(a_watch_older_than_the_tombstones_is_due_but_not_again),
-	    TEST(an_index_of_the_future_is_waited_for),
-	    TEST(a_transaction_wakes_each_once_and_none_when_it_fails),
-	    TEST(a_lock_that_is_released_by_expiry_wakes),
-	    TEST(sessions_are_watched_one_and_all),
+	    TEST(write_that_changes_nothing_wakes_no_watch),
+	    TEST(prefix_watch_is_woken_by_keys_under_it),
+	    TEST(deletion_wakes_watches),
+	    TEST(late_watch_detects_an_earlier_deletion),
+	    TEST(watch_older_than_the_tombstones_is_due_only_once),
+	    TEST(watch_waits_for_a_future_index),
+	    TEST(transaction_wakes_each_watch_once_and_only_on_success),
+	    TEST(lock_release_by_expiry_wakes_watches),
+	    TEST(sessions_can_be_watched_singly_or_together),
 	    TEST(a_watch_that_was_removed_is_not_woken),
-	    TEST(a_restore_wakes_all),
+	    TEST(restore_wakes_all_watches),
 	    TEST(a_key_above_the_limit_is_refused),
-	    TEST(those_and_only_those_are_woken),
+	    TEST(exactly_the_matching_watches_are_woken),
 	};
 
 	return cmocka_run_group_tests_name("kv_watch", tests, NULL, NULL);

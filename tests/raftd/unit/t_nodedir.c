@@ -1,4 +1,4 @@
-/* nodedir: which halves of a node's directory belong together, and which are refused. */
+/* nodedir: which combinations of identity file and log are accepted, and which are refused. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -50,7 +50,7 @@ static void write_identity(const struct nodedir_place *p, uint64_t cluster)
 	assert_int_equal(nodedir_write(&d, &e), 0);
 }
 
-/* The log of a node, with so many entries, and a vote where there is one. */
+/* Writes a node's log with the given number of entries, and a vote unless `vote` is 0. */
 static void write_log(const struct nodedir_place *p, uint64_t node, uint64_t entries, uint64_t vote)
 {
 	struct wal_config cfg = {.io = &io_os,
@@ -83,7 +83,7 @@ static void write_log(const struct nodedir_place *p, uint64_t node, uint64_t ent
 	close(cfg.dir);
 }
 
-/* Judge the directory: the result, and the code of its error. */
+/* Checks the result of nodedir_check() and its error code. */
 static void judges(struct nodedir_place *p, int want, int code)
 {
 	struct err e = {0};
@@ -92,7 +92,7 @@ static void judges(struct nodedir_place *p, int want, int code)
 	assert_int_equal(want < 0 ? e.code : 0, code);
 }
 
-static void a_new_directory_has_promised_nothing(void **state)
+static void new_directory_belongs_to_no_cluster(void **state)
 {
 	struct nodedir_place p;
 
@@ -106,7 +106,7 @@ static void a_new_directory_has_promised_nothing(void **state)
 	end(&p);
 }
 
-static void a_whole_one_is_a_node_of_its_cluster(void **state)
+static void complete_directory_belongs_to_its_cluster(void **state)
 {
 	struct nodedir_place p;
 
@@ -120,8 +120,8 @@ static void a_whole_one_is_a_node_of_its_cluster(void **state)
 	end(&p);
 }
 
-/* The log is made first: at most the first configuration is in it, and no vote. */
-static void a_founding_that_was_cut_short_begins_anew(void **state)
+/* The log is created first, so it holds at most the first configuration, and no vote. */
+static void interrupted_bootstrap_starts_over(void **state)
 {
 	struct nodedir_place p;
 
@@ -133,7 +133,9 @@ static void a_founding_that_was_cut_short_begins_anew(void **state)
 		judges(&p, 0, 0);
 		end(&p);
 	}
-	/* Before the first byte of the log, and while what was left was being removed. */
+	/*
+	 * An empty log directory: a crash before the first write, or while removing the leftovers.
+	 */
 	begin(&p);
 	write_identity(&p, 0);
 	assert_int_equal(mkdirat(p.d.fd, NODEDIR_LOG, 0700), 0);
@@ -175,7 +177,7 @@ static void a_log_without_its_identity_is_refused(void **state)
 	assert_int_equal(file_replace(&io_os, p.d.fd, "identity", "", 0, 0600, &e), 0);
 	judges(&p, -1, NODEDIR_NO_IDENTITY);
 	end(&p);
-	/* All files are gone, and the directories are there: somebody was here. */
+	/* All files are gone, but the log directory shows that a node has used this directory. */
 	begin(&p);
 	assert_int_equal(mkdirat(p.d.fd, NODEDIR_LOG, 0700), 0);
 	judges(&p, -1, NODEDIR_NO_IDENTITY);
@@ -199,7 +201,7 @@ static void an_identity_without_its_log_is_damage(void **state)
 	begin(&p);
 	write_identity(&p, CLUSTER);
 	judges(&p, -1, WAL_DAMAGED);
-	/* An empty one is for the log to tell. */
+	/* An empty log directory passes this check; the log code reports the damage. */
 	assert_int_equal(mkdirat(p.d.fd, NODEDIR_LOG, 0700), 0);
 	judges(&p, 1, 0);
 	cfg.dir = file_open_dir(&io_os, p.d.fd, NODEDIR_LOG, &e);
@@ -214,9 +216,9 @@ static void an_identity_without_its_log_is_damage(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_new_directory_has_promised_nothing),
-	    cmocka_unit_test(a_whole_one_is_a_node_of_its_cluster),
-	    cmocka_unit_test(a_founding_that_was_cut_short_begins_anew),
+	    cmocka_unit_test(new_directory_belongs_to_no_cluster),
+	    cmocka_unit_test(complete_directory_belongs_to_its_cluster),
+	    cmocka_unit_test(interrupted_bootstrap_starts_over),
 	    cmocka_unit_test(an_identity_that_is_older_than_the_log_is_damage),
 	    cmocka_unit_test(a_log_without_its_identity_is_refused),
 	    cmocka_unit_test(an_identity_without_its_log_is_damage),

@@ -1,4 +1,6 @@
-/* others: what members have seen of each other, as numbers, as a file and as a header. */
+/*
+ * others: the progress that members have seen of each other, in memory, in a file and in a header.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +12,7 @@
 #include "raftd/replica/others.h"
 #include "seeded.h"
 
-static void the_greatest_of_each_is_kept(void **state)
+static void highest_start_and_index_are_kept(void **state)
 {
 	struct others o = {0};
 
@@ -21,7 +23,7 @@ static void the_greatest_of_each_is_kept(void **state)
 	assert_int_equal(others_get_seen(&o, 7).start, 3);
 	assert_int_equal(others_get_seen(&o, 7).incarnation, 30);
 	assert_int_equal(others_get_seen(&o, 7).index, 100);
-	/* Each for itself: a start without an index, and the other way round. */
+	/* The start count and the index are updated independently. */
 	assert_true(others_record_seen(&o, 7, (struct seen){4, 40, 0}));
 	assert_true(others_record_seen(&o, 7, (struct seen){0, 0, 101}));
 	assert_int_equal(others_get_seen(&o, 7).start, 4);
@@ -34,7 +36,7 @@ static void the_greatest_of_each_is_kept(void **state)
 	assert_int_equal(others_get_seen(&o, 100).start, 1);
 }
 
-static void less_than_was_seen_is_known(void **state)
+static void rollback_of_the_own_state_is_detected(void **state)
 {
 	const struct seen own = {5, 50, 100};
 
@@ -44,11 +46,11 @@ static void less_than_was_seen_is_known(void **state)
 	assert_false(seen_is_ahead_of_own((struct seen){4, 40, 99}, own));
 	assert_true(seen_is_ahead_of_own((struct seen){6, 60, 0}, own));
 	assert_true(seen_is_ahead_of_own((struct seen){0, 0, 101}, own));
-	/* Two copies of one directory count alike. */
+	/* Two copies of a directory reach the same start count, but with different incarnations. */
 	assert_true(seen_is_ahead_of_own((struct seen){5, 51, 0}, own));
 }
 
-static void a_file_is_read_as_it_was_written(void **state)
+static void file_round_trips(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -68,7 +70,7 @@ static void a_file_is_read_as_it_was_written(void **state)
 		assert_true(others_parse(&got, (struct span){b.data, b.len}));
 		assert_int_equal(got.count, o.count);
 		assert_memory_equal(got.at, o.at, o.count * sizeof(o.at[0]));
-		/* A text that is cut, or has another byte, is no such file, or differs. */
+		/* A truncated file is either refused or has fewer records. */
 		if (b.len > 0 &&
 		    others_parse(&got, (struct span){b.data, seeded_below(&rand, b.len)}))
 			assert_true(got.count < o.count);
@@ -76,7 +78,7 @@ static void a_file_is_read_as_it_was_written(void **state)
 	}
 }
 
-static void junk_is_nothing(void **state)
+static void malformed_files_are_refused(void **state)
 {
 	static const char *const junk[] = {
 	    "",
@@ -102,10 +104,10 @@ static void junk_is_nothing(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_greatest_of_each_is_kept),
-	    cmocka_unit_test(less_than_was_seen_is_known),
-	    cmocka_unit_test(a_file_is_read_as_it_was_written),
-	    cmocka_unit_test(junk_is_nothing),
+	    cmocka_unit_test(highest_start_and_index_are_kept),
+	    cmocka_unit_test(rollback_of_the_own_state_is_detected),
+	    cmocka_unit_test(file_round_trips),
+	    cmocka_unit_test(malformed_files_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* raft: members come, go, and change what they are. */
+/* raft: membership changes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -55,17 +55,17 @@ static void a_change_of_voters_goes_through_a_joint_configuration(void **state)
 	assert_true(net_view(net, 1).conf->joint);
 	assert_int_equal(net_view(net, 1).conf_index, 4);
 	net_settle(net);
-	assert_true(net_view(net, n).conf->joint); /* as soon as it is appended */
+	assert_true(net_view(net, n).conf->joint); /* effective as soon as it is appended */
 	net->mute[RAFT_APPEND_REPLY] = false;
 	net_run(net, 60 * NET_MS);
-	assert_false(net_view(net, 1).conf->joint); /* the leader has ended it */
+	assert_false(net_view(net, 1).conf->joint); /* ended by the leader */
 	assert_int_equal(net_view(net, 1).conf_index, 5);
 	assert_true(member(net, n, n)->voter);
 	net_free(net);
 }
 
-/* Traps 8 and 9. */
-static void no_change_before_an_own_entry_is_committed_nor_while_one_is_under_way(void **state)
+/* Traps 8 and 9; the traps are the numbered stories in tests/raftd/stories. */
+static void change_waits_for_a_commit_in_the_term_and_for_earlier_changes(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 
@@ -82,7 +82,7 @@ static void no_change_before_an_own_entry_is_committed_nor_while_one_is_under_wa
 	net_free(net);
 }
 
-/* Also where all configurations are committed: what else is in the log may still be cut. */
+/* This holds even if all configurations are committed, because other entries may be truncated. */
 static void a_new_leader_changes_nothing_before_its_own_entry_is_committed(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
@@ -100,7 +100,7 @@ static void a_new_leader_changes_nothing_before_its_own_entry_is_committed(void 
 	net_free(net);
 }
 
-static void what_makes_no_sense_is_refused_with_the_reason(void **state)
+static void invalid_change_is_refused_with_a_reason(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -112,7 +112,7 @@ static void what_makes_no_sense_is_refused_with_the_reason(void **state)
 	net_free(net);
 }
 
-/* Trap 17. */
+/* Trap 17: a voter that lags behind would slow down commits. */
 static void a_learner_that_is_behind_is_not_promoted(void **state)
 {
 	struct raft_net *net = net_led(1, NULL);
@@ -128,7 +128,7 @@ static void a_learner_that_is_behind_is_not_promoted(void **state)
 	net_run(net, 100 * NET_MS);
 	v = net_view(net, 1);
 	assert_true(v.peers[0].caught_up);
-	/* What it showed once is worth nothing when it is silent. */
+	/* A learner that had caught up no longer qualifies when it stops replying. */
 	net_isolate(net, n, true);
 	net_run(net, 400 * NET_MS);
 	assert_int_equal(net_change(net, 1, change(RAFT_PROMOTE, n)), RAFT_BEHIND);
@@ -141,7 +141,7 @@ static void a_learner_that_is_behind_is_not_promoted(void **state)
 }
 
 /* Thesis, 4.2.1: a round of replication within an election timeout. */
-static void a_round_that_takes_too_long_is_not_caught_up(void **state)
+static void learner_with_a_slow_round_has_not_caught_up(void **state)
 {
 	struct raft_net *net = net_led(1, NULL);
 	uint64_t n = net_join(net);
@@ -156,7 +156,7 @@ static void a_round_that_takes_too_long_is_not_caught_up(void **state)
 	v = net_view(net, 1);
 	assert_int_equal(v.peers[0].match, 3);
 	assert_false(v.peers[0].caught_up);
-	/* The next one is short. */
+	/* The next round is fast enough. */
 	net_propose(net, 1, "a");
 	net_settle(net);
 	net_sync_all(net, n);
@@ -166,7 +166,7 @@ static void a_round_that_takes_too_long_is_not_caught_up(void **state)
 	net_free(net);
 }
 
-static void a_learner_to_be_promoted_is_promoted_once_it_has_caught_up(void **state)
+static void learner_is_promoted_automatically_after_catching_up(void **state)
 {
 	struct raft_net *net = net_led(1, NULL);
 	uint64_t n = net_join(net);
@@ -181,8 +181,8 @@ static void a_learner_to_be_promoted_is_promoted_once_it_has_caught_up(void **st
 	net_free(net);
 }
 
-/* Trap 9: rolled back with the log. */
-static void a_configuration_that_is_cut_from_the_log_counts_no_more(void **state)
+/* Trap 9: a configuration is rolled back with its log entry. */
+static void truncated_configuration_is_rolled_back(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -199,8 +199,8 @@ static void a_configuration_that_is_cut_from_the_log_counts_no_more(void **state
 	net_free(net);
 }
 
-/* Trap 9: after a restart the last one counts, also when it is not known to be committed. */
-static void a_configuration_survives_a_restart_uncommitted(void **state)
+/* Trap 9: after a restart the latest configuration applies, even if it may be uncommitted. */
+static void uncommitted_configuration_survives_a_restart(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -214,12 +214,12 @@ static void a_configuration_survives_a_restart_uncommitted(void **state)
 	net_free(net);
 }
 
-static void whoever_leads_then_ends_a_joint_configuration(void **state)
+static void next_leader_completes_a_joint_configuration(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
 	(void)state;
-	/* The joint entry reaches all; then its leader dies before it knows. */
+	/* The joint entry reaches all nodes, but the leader dies before it gets their replies. */
 	net->mute[RAFT_APPEND_REPLY] = true;
 	assert_int_equal(net_change(net, 1, change(RAFT_DEMOTE, 3)), RAFT_OK);
 	net_settle(net);
@@ -237,7 +237,7 @@ static void whoever_leads_then_ends_a_joint_configuration(void **state)
 	net_free(net);
 }
 
-static void a_removed_leader_steps_down_when_that_is_committed(void **state)
+static void removed_leader_steps_down_when_its_removal_is_committed(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	uint64_t leader;
@@ -246,22 +246,22 @@ static void a_removed_leader_steps_down_when_that_is_committed(void **state)
 	net_propose(net, 1, "a");
 	net_settle(net);
 	assert_int_equal(net_change(net, 1, change(RAFT_REMOVE, 1)), RAFT_OK);
-	net_settle(net); /* the other begins at once */
+	net_settle(net); /* its successor campaigns at once */
 	leader = net_leader(net);
 	assert_int_not_equal(leader, 0);
 	assert_int_not_equal(leader, 1);
 	assert_int_equal(net_propose(net, leader, "b"), RAFT_OK);
 	net_settle(net);
 	assert_int_equal(net_view(net, leader).commit, net_view(net, leader).last.index);
-	/* And it does not campaign. */
+	/* The removed node does not campaign. */
 	net_run(net, 5000 * NET_MS);
 	assert_int_equal(net_leader(net), leader);
 	assert_int_equal(net_view(net, 1).role, RAFT_FOLLOWER);
 	net_free(net);
 }
 
-/* hashicorp/raft 524: who is not told that it is out asks for votes for ever. */
-static void a_removed_node_learns_it_and_is_quiet(void **state)
+/* hashicorp/raft 524: a node that never learns of its removal requests votes forever. */
+static void removed_node_learns_of_its_removal_and_does_not_campaign(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	unsigned before;
@@ -275,7 +275,7 @@ static void a_removed_node_learns_it_and_is_quiet(void **state)
 	before = net->sent[RAFT_PREVOTE];
 	net_run(net, 5000 * NET_MS);
 	assert_int_equal(net->sent[RAFT_PREVOTE], before);
-	/* It votes when it is asked. */
+	/* The removed node still replies to vote requests. */
 	struct raft_message m = net_message(net, RAFT_VOTE, 2, 3, 9);
 	m.prev = (struct raft_point){99, 8};
 	net_receive(net, &m);
@@ -284,9 +284,10 @@ static void a_removed_node_learns_it_and_is_quiet(void **state)
 }
 
 /*
- * Thesis, 4.2.2: the only one that has the new configuration is not in it, and must lead once more.
+ * Thesis, 4.2.2: the only node that has the new configuration is not a member of it, and must
+ * become leader once more.
  */
-static void who_is_outside_campaigns_while_it_may_be_needed(void **state)
+static void removed_node_campaigns_while_it_may_still_be_needed(void **state)
 {
 	struct raft_net *net = net_led(2, NULL);
 	struct raft_change changes[] = {change(RAFT_REMOVE, 1), change(RAFT_PROMOTE, 3)};
@@ -296,7 +297,7 @@ static void who_is_outside_campaigns_while_it_may_be_needed(void **state)
 	assert_int_equal(n, 3);
 	net_change(net, 1, change(RAFT_ADD, n));
 	net_run(net, 200 * NET_MS);
-	/* From voters 1, 2 to 2, 3; the entry that leaves the joint one stays on node 1. */
+	/* Change the voters from 1, 2 to 2, 3.  Only node 1 gets the final configuration. */
 	net_step(net, 1, (struct raft_event){.type = RAFT_CHANGE, .changes = changes, .count = 2});
 	assert_int_equal(net->node[1].status, RAFT_OK);
 	while (net_view(net, 1).conf->joint)
@@ -329,7 +330,7 @@ static void info_changes_without_a_joint_configuration(void **state)
 	net_free(net);
 }
 
-static void a_voter_that_left_does_not_count_any_more(void **state)
+static void removed_voter_does_not_count_for_the_quorum(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -351,20 +352,20 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_learner_gets_the_log_and_does_not_count),
 	    cmocka_unit_test(a_change_of_voters_goes_through_a_joint_configuration),
-	    cmocka_unit_test(no_change_before_an_own_entry_is_committed_nor_while_one_is_under_way),
+	    cmocka_unit_test(change_waits_for_a_commit_in_the_term_and_for_earlier_changes),
 	    cmocka_unit_test(a_new_leader_changes_nothing_before_its_own_entry_is_committed),
-	    cmocka_unit_test(what_makes_no_sense_is_refused_with_the_reason),
+	    cmocka_unit_test(invalid_change_is_refused_with_a_reason),
 	    cmocka_unit_test(a_learner_that_is_behind_is_not_promoted),
-	    cmocka_unit_test(a_round_that_takes_too_long_is_not_caught_up),
-	    cmocka_unit_test(a_learner_to_be_promoted_is_promoted_once_it_has_caught_up),
-	    cmocka_unit_test(a_configuration_that_is_cut_from_the_log_counts_no_more),
-	    cmocka_unit_test(a_configuration_survives_a_restart_uncommitted),
-	    cmocka_unit_test(whoever_leads_then_ends_a_joint_configuration),
-	    cmocka_unit_test(a_removed_leader_steps_down_when_that_is_committed),
-	    cmocka_unit_test(a_removed_node_learns_it_and_is_quiet),
-	    cmocka_unit_test(who_is_outside_campaigns_while_it_may_be_needed),
+	    cmocka_unit_test(learner_with_a_slow_round_has_not_caught_up),
+	    cmocka_unit_test(learner_is_promoted_automatically_after_catching_up),
+	    cmocka_unit_test(truncated_configuration_is_rolled_back),
+	    cmocka_unit_test(uncommitted_configuration_survives_a_restart),
+	    cmocka_unit_test(next_leader_completes_a_joint_configuration),
+	    cmocka_unit_test(removed_leader_steps_down_when_its_removal_is_committed),
+	    cmocka_unit_test(removed_node_learns_of_its_removal_and_does_not_campaign),
+	    cmocka_unit_test(removed_node_campaigns_while_it_may_still_be_needed),
 	    cmocka_unit_test(info_changes_without_a_joint_configuration),
-	    cmocka_unit_test(a_voter_that_left_does_not_count_any_more),
+	    cmocka_unit_test(removed_voter_does_not_count_for_the_quorum),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* raft: the cluster's clock, by which the state machine decides what has expired. */
+/* raft: the cluster's clock, which the state machine uses for expiry. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 
 #include "raft_net.h"
 
-/* Time passes, and nobody notices. */
+/* Advances the time without sending ticks to the nodes. */
 static void sleep_ms(struct raft_net *net, uint64_t ms)
 {
 	net->now += ms * NET_MS;
@@ -19,7 +19,7 @@ static uint64_t clock_of(const struct raft_net *net, uint64_t n)
 	return raft_clock(net->node[n].raft, net->now);
 }
 
-static void it_runs_with_a_leader_and_stands_without(void **state)
+static void clock_runs_only_while_there_is_a_leader(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	uint64_t was;
@@ -34,10 +34,10 @@ static void it_runs_with_a_leader_and_stands_without(void **state)
 }
 
 /*
- * A leader that slept has a clock that ran on beside its successor's.  When it leads again, what
- * the successor stamped must not be older than it is.
+ * The clock of a suspended leader keeps running, independently of its successor's.  When it leads
+ * again, the entries that the successor stamped must not appear older than they are.
  */
-static void a_leader_that_slept_does_not_make_it_jump(void **state)
+static void suspended_leader_does_not_make_the_clock_jump(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	uint64_t stamp, at;
@@ -62,8 +62,8 @@ static void a_leader_that_slept_does_not_make_it_jump(void **state)
 	net_free(net);
 }
 
-/* The same through a follower of the leader that is cut off. */
-static void nor_does_a_follower_of_a_leader_that_was_cut_off(void **state)
+/* The same problem, through a follower of the isolated leader. */
+static void follower_of_an_isolated_leader_does_not_make_the_clock_jump(void **state)
 {
 	struct raft_net *net = net_new(5, NULL);
 	uint64_t stamp, at;
@@ -73,7 +73,7 @@ static void nor_does_a_follower_of_a_leader_that_was_cut_off(void **state)
 	for (uint64_t n = 3; n <= 5; n++)
 		net->cut[n][1] = net->cut[1][n] = net->cut[n][2] = net->cut[2][n] = true;
 	sleep_ms(net, 280);
-	net_tick(net, 1); /* a last heartbeat, to 2 alone */
+	net_tick(net, 1); /* a last heartbeat, which reaches only node 2 */
 	net_settle(net);
 	assert_true(net_elect(net, 3));
 	assert_int_equal(net_propose(net, 3, "renew"), RAFT_OK);
@@ -96,9 +96,9 @@ static void nor_does_a_follower_of_a_leader_that_was_cut_off(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(it_runs_with_a_leader_and_stands_without),
-	    cmocka_unit_test(a_leader_that_slept_does_not_make_it_jump),
-	    cmocka_unit_test(nor_does_a_follower_of_a_leader_that_was_cut_off),
+	    cmocka_unit_test(clock_runs_only_while_there_is_a_leader),
+	    cmocka_unit_test(suspended_leader_does_not_make_the_clock_jump),
+	    cmocka_unit_test(follower_of_an_isolated_leader_does_not_make_the_clock_jump),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

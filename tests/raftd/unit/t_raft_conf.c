@@ -13,7 +13,7 @@
 #include "raft_random.h"
 #include "seeded.h"
 
-#define IDS 20 /* of the model: more than fit into a configuration */
+#define IDS 20 /* ids in the model: more than a configuration can hold */
 
 static struct span as_span(const struct buf *b)
 {
@@ -38,9 +38,7 @@ static void assert_same(const struct raft_conf *a, const struct raft_conf *b)
 	}
 }
 
-/*
- * The slow oracle of majorities: sets are bits, and what a quorum is, is asked of every subset.
- */
+/* A brute-force reference for majorities: sets are bit masks, and every subset is checked. */
 struct sets {
 	unsigned members; /* bit i is member[i] */
 	unsigned now;
@@ -97,7 +95,7 @@ static uint64_t slow_index(const struct sets *s, const uint64_t reached[RAFT_MEM
 	return best;
 }
 
-static void majorities_are_those_that_counting_all_subsets_finds(void **state)
+static void majorities_match_a_brute_force_search(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -123,8 +121,8 @@ static void majorities_are_those_that_counting_all_subsets_finds(void **state)
 	}
 }
 
-/* Why a joint configuration may follow the old one, and the new one may follow it. */
-static void quorums_of_neighbours_share_a_member(void **state)
+/* This makes it safe to go from the old to the joint configuration, and from there to the new. */
+static void quorums_of_consecutive_configurations_intersect(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -144,14 +142,17 @@ static void quorums_of_neighbours_share_a_member(void **state)
 				yes[k] = set & 1u << k;
 			if (!conf_has_quorum(&c, yes))
 				continue;
-			/* The others cannot elect anybody, by the old set or by the new one. */
+			/*
+			 * The remaining members have no majority among the old voters or the new
+			 * voters.
+			 */
 			assert_true(2 * bits(joint.now & ~set) < bits(joint.now));
 			assert_true(2 * bits(joint.before & ~set) < bits(joint.before));
 		}
 	}
 }
 
-static void half_of_an_even_set_is_no_majority(void **state)
+static void half_of_an_even_set_is_not_a_majority(void **state)
 {
 	struct raft_conf c = {.count = 4};
 	bool half[RAFT_MEMBERS_MAX] = {true, true, false, false, true};
@@ -165,7 +166,7 @@ static void half_of_an_even_set_is_no_majority(void **state)
 	assert_true(conf_quorum_index(&c, reached) == 7);
 }
 
-static void without_voters_nothing_is_decided(void **state)
+static void configuration_without_voters_has_no_quorum(void **state)
 {
 	struct raft_conf c = {.count = 1, .member = {{.id = 1}}};
 	bool all[RAFT_MEMBERS_MAX] = {true, true, true};
@@ -181,9 +182,7 @@ static void without_voters_nothing_is_decided(void **state)
 	}
 }
 
-/*
- * The model of changes: an array by id, and each rule as the header says it.
- */
+/* A model of changes: an array indexed by id, with the rules as the header file states them. */
 struct conf_model {
 	struct raft_member at[IDS + 1];
 	bool there[IDS + 1];
@@ -244,7 +243,7 @@ static struct conf_model model_of(const struct raft_conf *c)
 	return m;
 }
 
-/* The same as a configuration; -1 when no voter is left. */
+/* Converts the model to a configuration.  Returns -1 if no voter is left. */
 static int model_conf(const struct conf_model *m, struct raft_conf *ret)
 {
 	unsigned voters = 0;
@@ -271,7 +270,7 @@ static struct raft_change random_change(uint64_t *rand, const char *info)
 
 	if (seeded_below(rand, 50) == 0)
 		c.info.len = RAFT_INFO_MAX + seeded_below(rand, 2);
-	/* More often those that are refused for less trivial reasons. */
+	/* Add members more often, so that fewer changes are refused for trivial reasons. */
 	if (seeded_below(rand, 3) == 0)
 		c.type = RAFT_ADD;
 	return c;
@@ -319,7 +318,7 @@ static void check_left(const struct raft_conf *joint)
 	check_bytes(&left);
 }
 
-static void changes_lead_to_what_the_model_says(void **state)
+static void changes_match_the_model(void **state)
 {
 	uint64_t rand = seeded();
 	unsigned seen[3] = {0}; /* done, invalid, too big */
@@ -362,7 +361,7 @@ static void changes_lead_to_what_the_model_says(void **state)
 	assert_true(seen[0] > 0 && seen[1] > 0 && seen[2] > 0);
 }
 
-static void nothing_is_changed_while_it_is_joint(void **state)
+static void joint_configuration_refuses_changes(void **state)
 {
 	struct raft_conf c = {.count = 1, .member = {{.id = 1, .voter = true}}};
 	struct raft_change add = {.type = RAFT_ADD, .id = 2};
@@ -372,7 +371,7 @@ static void nothing_is_changed_while_it_is_joint(void **state)
 	(void)state;
 	assert_int_equal(conf_change(&c, &add, 0, &c, &e), -1);
 	assert_string_equal(e.msg, "there is nothing to change");
-	/* A learner alone is no joint configuration. */
+	/* Adding only a learner needs no joint configuration. */
 	assert_int_equal(conf_change(&c, &add, 1, &c, &e), 0);
 	assert_false(c.joint);
 	c.count = 1;
@@ -404,7 +403,7 @@ static void members_are_found_by_id(void **state)
 	assert_null(conf_find(&c, 0));
 }
 
-static void bytes_that_are_cut_or_changed_are_refused_or_other_members(void **state)
+static void damaged_encoding_is_refused_or_decodes_differently(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf b = {0};
@@ -441,18 +440,18 @@ static void bytes_that_are_cut_or_changed_are_refused_or_other_members(void **st
 	buf_done(&again);
 }
 
-static void members_that_contradict_themselves_are_refused(void **state)
+static void inconsistent_members_are_refused(void **state)
 {
 	static const struct {
 		bool joint;
 		uint32_t count;
 		struct raft_member member[2];
 	} bad[] = {
-	    {false, 0, {{0}}},                                                /* nobody */
+	    {false, 0, {{0}}},                                                /* no members */
 	    {false, 1, {{.id = 1}}},                                          /* no voter */
 	    {false, 1, {{.id = 0, .voter = true}}},                           /* no id */
-	    {false, 2, {{.id = 2, .voter = true}, {.id = 1, .voter = true}}}, /* no order */
-	    {false, 2, {{.id = 2, .voter = true}, {.id = 2, .voter = true}}}, /* twice */
+	    {false, 2, {{.id = 2, .voter = true}, {.id = 1, .voter = true}}}, /* unsorted */
+	    {false, 2, {{.id = 2, .voter = true}, {.id = 2, .voter = true}}}, /* duplicate */
 	    {true, 1, {{.id = 1, .voter = true, .was_voter = true}}},         /* no change */
 	    {true, 1, {{.id = 1, .voter = true}}},                            /* no old voter */
 	    {true, 1, {{.id = 1, .was_voter = true}}},                        /* no new voter */
@@ -486,15 +485,15 @@ static void members_that_contradict_themselves_are_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(majorities_are_those_that_counting_all_subsets_finds),
-	    cmocka_unit_test(quorums_of_neighbours_share_a_member),
-	    cmocka_unit_test(half_of_an_even_set_is_no_majority),
-	    cmocka_unit_test(without_voters_nothing_is_decided),
-	    cmocka_unit_test(changes_lead_to_what_the_model_says),
-	    cmocka_unit_test(nothing_is_changed_while_it_is_joint),
+	    cmocka_unit_test(majorities_match_a_brute_force_search),
+	    cmocka_unit_test(quorums_of_consecutive_configurations_intersect),
+	    cmocka_unit_test(half_of_an_even_set_is_not_a_majority),
+	    cmocka_unit_test(configuration_without_voters_has_no_quorum),
+	    cmocka_unit_test(changes_match_the_model),
+	    cmocka_unit_test(joint_configuration_refuses_changes),
 	    cmocka_unit_test(members_are_found_by_id),
-	    cmocka_unit_test(bytes_that_are_cut_or_changed_are_refused_or_other_members),
-	    cmocka_unit_test(members_that_contradict_themselves_are_refused),
+	    cmocka_unit_test(damaged_encoding_is_refused_or_decodes_differently),
+	    cmocka_unit_test(inconsistent_members_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* raft: nothing vouches for what is not on disk. */
+/* raft: votes and acknowledgements are sent only after the state is durable. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,8 +9,8 @@
 #include "assert_range.h"
 #include "raft_net.h"
 
-/* Trap 2: raft_net aborts when a granted vote leaves too early. */
-static void a_vote_leaves_when_it_is_on_disk(void **state)
+/* Trap 2: raft_net aborts if a granted vote is sent before it is durable. */
+static void vote_is_sent_only_after_it_is_durable(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_message m = net_message(net, RAFT_VOTE, 2, 1, 2);
@@ -26,7 +26,7 @@ static void a_vote_leaves_when_it_is_on_disk(void **state)
 	assert_int_equal(net_view(net, 1).durable_vote, 0);
 	net_sync_all(net, 1);
 	assert_int_equal(net->sent[RAFT_VOTE_REPLY], 1);
-	/* Asked again: it is on disk already. */
+	/* A repeated request gets an immediate reply, because the vote is already durable. */
 	net_receive(net, &m);
 	assert_int_equal(net->sent[RAFT_VOTE_REPLY], 2);
 	net_free(net);
@@ -54,7 +54,7 @@ static void a_candidate_counts_its_own_vote_when_it_is_on_disk(void **state)
 
 	(void)state;
 	net->node[1].disk_waits = true;
-	assert_true(raft_deadline(net->node[1].raft) <= net->now); /* at once */
+	assert_true(raft_deadline(net->node[1].raft) <= net->now); /* immediately */
 	net_tick(net, 1);
 	assert_int_equal(net_view(net, 1).role, RAFT_CANDIDATE);
 	net_sync_all(net, 1);
@@ -69,7 +69,7 @@ static void a_candidate_counts_its_own_vote_when_it_is_on_disk(void **state)
 	net_free(net);
 }
 
-/* Trap 3, the leader's side: its entries leave at once, and it counts itself later. */
+/* Trap 3, the leader's side: it sends entries at once, but counts itself only after its sync. */
 static void a_leader_sends_before_it_has_written_and_counts_itself_after(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
@@ -82,7 +82,7 @@ static void a_leader_sends_before_it_has_written_and_counts_itself_after(void **
 	assert_int_equal(net_view(net, 1).commit, 2);
 	net_sync_all(net, 1);
 	assert_int_equal(net_view(net, 1).commit, 3);
-	/* And two others are a quorum without it. */
+	/* Two followers are a quorum without the leader. */
 	assert_int_equal(net_propose(net, 1, "b"), RAFT_OK);
 	net_settle(net);
 	net_sync_all(net, 3);
@@ -108,7 +108,7 @@ static void a_follower_acknowledges_as_its_writes_become_durable(void **state)
 	net_settle(net);
 	v = net_view(net, 1);
 	assert_int_equal(net_peer(&v, 2)->match, 3);
-	net_run(net, 60 * NET_MS); /* a heartbeat is answered with what is durable */
+	net_run(net, 60 * NET_MS); /* the heartbeat reply reports only durable entries */
 	v = net_view(net, 1);
 	assert_int_equal(net_peer(&v, 2)->match, 3);
 	net_sync_all(net, 2);
@@ -118,8 +118,8 @@ static void a_follower_acknowledges_as_its_writes_become_durable(void **state)
 	net_free(net);
 }
 
-/* The ABA race: a report for an overwritten entry must not vouch for the one in its place. */
-static void a_late_report_does_not_vouch_for_what_replaced_the_entry(void **state)
+/* The ABA race: a sync report for an overwritten entry must not mark its replacement as durable. */
+static void late_sync_report_does_not_cover_a_replaced_entry(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_entry old[3] = {net_entry(2, 2), net_entry(3, 2), net_entry(4, 2)};
@@ -139,7 +139,7 @@ static void a_late_report_does_not_vouch_for_what_replaced_the_entry(void **stat
 	net_free(net);
 }
 
-static void many_writes_under_way_are_told_apart_or_wait_for_each_other(void **state)
+static void many_pending_writes_are_never_reported_durable_too_early(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -159,7 +159,7 @@ static void many_writes_under_way_are_told_apart_or_wait_for_each_other(void **s
 	net_free(net);
 }
 
-static void what_was_committed_survives_the_loss_of_all_that_was_not_synced(void **state)
+static void committed_entries_survive_the_loss_of_unsynced_writes(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -178,8 +178,8 @@ static void what_was_committed_survives_the_loss_of_all_that_was_not_synced(void
 	net_free(net);
 }
 
-/* Trap 16. */
-static void a_leader_whose_disk_hangs_hands_over(void **state)
+/* Trap 16: a leader with a hung disk still sends heartbeats, so it must step down by itself. */
+static void leader_with_a_hung_disk_transfers_leadership(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -193,14 +193,14 @@ static void a_leader_whose_disk_hangs_hands_over(void **state)
 	assert_int_not_equal(net_leader(net), 0);
 	assert_true(net->sent[RAFT_TIMEOUT_NOW] >= 1);
 	assert_true(net_view(net, 1).stalled_ns > 600 * NET_MS);
-	/* While it hangs, it does not campaign. */
+	/* The node does not campaign while its disk hangs. */
 	net_isolate(net, 1, true);
 	net_run(net, 2000 * NET_MS);
 	assert_int_equal(net_view(net, 1).role, RAFT_FOLLOWER);
 	net_free(net);
 }
 
-static void a_node_whose_disk_hangs_promises_no_vote(void **state)
+static void node_with_a_hung_disk_grants_no_pre_vote(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_PREVOTE, 3, 2, 3);
@@ -222,16 +222,16 @@ static void a_node_whose_disk_hangs_promises_no_vote(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_vote_leaves_when_it_is_on_disk),
+	    cmocka_unit_test(vote_is_sent_only_after_it_is_durable),
 	    cmocka_unit_test(a_vote_that_was_not_durable_is_not_given_in_a_later_term),
 	    cmocka_unit_test(a_candidate_counts_its_own_vote_when_it_is_on_disk),
 	    cmocka_unit_test(a_leader_sends_before_it_has_written_and_counts_itself_after),
 	    cmocka_unit_test(a_follower_acknowledges_as_its_writes_become_durable),
-	    cmocka_unit_test(a_late_report_does_not_vouch_for_what_replaced_the_entry),
-	    cmocka_unit_test(many_writes_under_way_are_told_apart_or_wait_for_each_other),
-	    cmocka_unit_test(what_was_committed_survives_the_loss_of_all_that_was_not_synced),
-	    cmocka_unit_test(a_leader_whose_disk_hangs_hands_over),
-	    cmocka_unit_test(a_node_whose_disk_hangs_promises_no_vote),
+	    cmocka_unit_test(late_sync_report_does_not_cover_a_replaced_entry),
+	    cmocka_unit_test(many_pending_writes_are_never_reported_durable_too_early),
+	    cmocka_unit_test(committed_entries_survive_the_loss_of_unsynced_writes),
+	    cmocka_unit_test(leader_with_a_hung_disk_transfers_leadership),
+	    cmocka_unit_test(node_with_a_hung_disk_grants_no_pre_vote),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

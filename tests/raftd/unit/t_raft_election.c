@@ -1,4 +1,4 @@
-/* raft: who leads, and who lets it. */
+/* raft: leader election. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -21,7 +21,7 @@ static struct raft_message ask(const struct raft_net *net, enum raft_message_typ
 	return m;
 }
 
-static void the_first_to_time_out_leads(void **state)
+static void first_node_to_time_out_becomes_leader(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 
@@ -33,7 +33,7 @@ static void the_first_to_time_out_leads(void **state)
 	net_free(net);
 }
 
-static void nodes_left_alone_find_a_leader_and_keep_it(void **state)
+static void undisturbed_cluster_elects_a_stable_leader(void **state)
 {
 	struct raft_net *net = net_new(5, NULL);
 	uint64_t leader;
@@ -50,7 +50,7 @@ static void nodes_left_alone_find_a_leader_and_keep_it(void **state)
 	net_free(net);
 }
 
-static void one_alone_leads_at_once(void **state)
+static void single_node_becomes_leader_at_once(void **state)
 {
 	struct raft_net *net = net_new(1, NULL);
 
@@ -62,7 +62,7 @@ static void one_alone_leads_at_once(void **state)
 	net_free(net);
 }
 
-static void a_node_without_members_waits_for_somebody(void **state)
+static void node_without_a_configuration_does_not_campaign(void **state)
 {
 	struct raft_net *net = net_new(1, NULL);
 	uint64_t n = net_join(net);
@@ -76,8 +76,8 @@ static void a_node_without_members_waits_for_somebody(void **state)
 	net_free(net);
 }
 
-/* Trap 20. */
-static void timeouts_are_drawn_anew_each_time(void **state)
+/* Trap 20: nodes with equal timeouts would split every election. */
+static void election_timeout_is_randomized_each_time(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	uint64_t seen[8];
@@ -97,7 +97,9 @@ static void timeouts_are_drawn_anew_each_time(void **state)
 	net_free(net);
 }
 
-/* Pre-vote: a node that nobody hears keeps its term, and disturbs nobody when it is back. */
+/*
+ * With pre-vote, an isolated node keeps its term, so it does not disrupt the cluster on its return.
+ */
 static void a_node_that_was_cut_off_does_not_raise_the_term(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
@@ -129,8 +131,8 @@ static void a_pre_vote_changes_neither_term_nor_vote(void **state)
 	net_free(net);
 }
 
-/* Trap 2: a late answer to the pre-vote is no vote. */
-static void an_answer_to_another_question_is_no_vote(void **state)
+/* Trap 2: a late reply to a pre-vote must not count as a vote. */
+static void reply_to_another_request_is_not_a_vote(void **state)
 {
 	struct raft_net *net = net_new(5, NULL);
 	struct raft_message m;
@@ -152,7 +154,7 @@ static void an_answer_to_another_question_is_no_vote(void **state)
 	net_free(net);
 }
 
-static void a_follower_that_hears_its_leader_is_sticky(void **state)
+static void follower_with_a_live_leader_ignores_vote_requests(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_VOTE, 3, 2, 9);
@@ -165,12 +167,12 @@ static void a_follower_that_hears_its_leader_is_sticky(void **state)
 	m.type = RAFT_PREVOTE;
 	net_receive(net, &m);
 	assert_int_equal(net->node[2].drop, RAFT_DROP_STICKY);
-	/* So is a leader that hears a quorum. */
+	/* A leader that is in contact with a quorum ignores them too. */
 	m.type = RAFT_VOTE;
 	m.to = 1;
 	net_receive(net, &m);
 	assert_int_equal(net->node[1].drop, RAFT_DROP_STICKY);
-	/* A transfer of leadership passes. */
+	/* A vote request for a leadership transfer is not ignored. */
 	m.forced = true;
 	m.to = 2;
 	net_receive(net, &m);
@@ -178,8 +180,8 @@ static void a_follower_that_hears_its_leader_is_sticky(void **state)
 	net_free(net);
 }
 
-/* It may have acknowledged a lease just before. */
-static void a_node_that_has_just_started_is_sticky(void **state)
+/* The node may have acknowledged a leader's lease just before it restarted. */
+static void newly_started_node_ignores_vote_requests(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_message m = ask(net, RAFT_VOTE, 2, 2);
@@ -194,7 +196,7 @@ static void a_node_that_has_just_started_is_sticky(void **state)
 	net_free(net);
 }
 
-static void the_log_decides_who_may_be_voted_for(void **state)
+static void vote_requires_an_up_to_date_log(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	const struct raft_entry own[2] = {net_entry(2, 2), net_entry(3, 2)};
@@ -219,7 +221,7 @@ static void the_log_decides_who_may_be_voted_for(void **state)
 	net_free(net);
 }
 
-static void one_vote_a_term(void **state)
+static void node_votes_once_per_term(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_message m = ask(net, RAFT_VOTE, 2, 5);
@@ -231,7 +233,7 @@ static void one_vote_a_term(void **state)
 	m.from = 3;
 	net_receive(net, &m);
 	assert_int_equal(net_view(net, 1).vote, 2);
-	/* Not after a restart either. */
+	/* A restart does not allow a second vote. */
 	net_crash(net, 1);
 	net_start(net, 1);
 	net->now += 1000 * NET_MS;
@@ -241,7 +243,7 @@ static void one_vote_a_term(void **state)
 }
 
 /* A candidate that lost its log in a crash asks again in the same term. */
-static void a_second_question_is_judged_by_its_own_log(void **state)
+static void repeated_vote_request_is_checked_against_the_log_again(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	const struct raft_entry own = net_entry(2, 2);
@@ -276,8 +278,8 @@ static void a_leader_that_hears_no_quorum_steps_down(void **state)
 	net_free(net);
 }
 
-/* Trap 10: it has a higher term than the leader, and its answer says so. */
-static void a_node_of_a_higher_term_gets_back_into_the_cluster(void **state)
+/* Trap 10: the node has a higher term than the leader, and reports that term in its reply. */
+static void node_with_a_higher_term_rejoins_the_cluster(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_VOTE_REPLY, 2, 3, 9);
@@ -321,7 +323,7 @@ static void a_candidate_of_an_old_term_learns_the_new_one(void **state)
 	net_free(net);
 }
 
-static void old_questions_are_answered_with_the_new_term(void **state)
+static void stale_requests_get_a_reply_with_the_new_term(void **state)
 {
 	const enum raft_message_type asks[] = {RAFT_PREVOTE, RAFT_VOTE, RAFT_APPEND, RAFT_READ};
 	const enum raft_message_type answers[] = {RAFT_PREVOTE_REPLY, RAFT_VOTE_REPLY,
@@ -341,7 +343,7 @@ static void old_questions_are_answered_with_the_new_term(void **state)
 	net_free(net);
 }
 
-static void a_lost_ballot_is_given_up(void **state)
+static void candidate_gives_up_a_lost_election(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	const struct raft_entry good = net_entry(2, 2);
@@ -365,24 +367,24 @@ static void a_lost_ballot_is_given_up(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_first_to_time_out_leads),
-	    cmocka_unit_test(nodes_left_alone_find_a_leader_and_keep_it),
-	    cmocka_unit_test(one_alone_leads_at_once),
-	    cmocka_unit_test(a_node_without_members_waits_for_somebody),
-	    cmocka_unit_test(timeouts_are_drawn_anew_each_time),
+	    cmocka_unit_test(first_node_to_time_out_becomes_leader),
+	    cmocka_unit_test(undisturbed_cluster_elects_a_stable_leader),
+	    cmocka_unit_test(single_node_becomes_leader_at_once),
+	    cmocka_unit_test(node_without_a_configuration_does_not_campaign),
+	    cmocka_unit_test(election_timeout_is_randomized_each_time),
 	    cmocka_unit_test(a_node_that_was_cut_off_does_not_raise_the_term),
 	    cmocka_unit_test(a_pre_vote_changes_neither_term_nor_vote),
-	    cmocka_unit_test(an_answer_to_another_question_is_no_vote),
-	    cmocka_unit_test(a_follower_that_hears_its_leader_is_sticky),
-	    cmocka_unit_test(a_node_that_has_just_started_is_sticky),
-	    cmocka_unit_test(the_log_decides_who_may_be_voted_for),
-	    cmocka_unit_test(one_vote_a_term),
-	    cmocka_unit_test(a_second_question_is_judged_by_its_own_log),
+	    cmocka_unit_test(reply_to_another_request_is_not_a_vote),
+	    cmocka_unit_test(follower_with_a_live_leader_ignores_vote_requests),
+	    cmocka_unit_test(newly_started_node_ignores_vote_requests),
+	    cmocka_unit_test(vote_requires_an_up_to_date_log),
+	    cmocka_unit_test(node_votes_once_per_term),
+	    cmocka_unit_test(repeated_vote_request_is_checked_against_the_log_again),
 	    cmocka_unit_test(a_leader_that_hears_no_quorum_steps_down),
-	    cmocka_unit_test(a_node_of_a_higher_term_gets_back_into_the_cluster),
+	    cmocka_unit_test(node_with_a_higher_term_rejoins_the_cluster),
 	    cmocka_unit_test(a_candidate_of_an_old_term_learns_the_new_one),
-	    cmocka_unit_test(old_questions_are_answered_with_the_new_term),
-	    cmocka_unit_test(a_lost_ballot_is_given_up),
+	    cmocka_unit_test(stale_requests_get_a_reply_with_the_new_term),
+	    cmocka_unit_test(candidate_gives_up_a_lost_election),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

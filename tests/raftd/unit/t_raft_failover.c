@@ -119,7 +119,7 @@ static void the_timeout_elects_a_leader_if_the_best_candidate_dies(void **state)
 }
 
 /* Node 3 behaves like a released version, which does not react to a closed connection. */
-static void a_voter_that_sees_nothing_costs_the_shortest_timeout(void **state)
+static void voter_that_misses_the_disconnect_delays_by_one_minimum_timeout(void **state)
 {
 	struct raft_net *net = cluster_with_dead_leader(3, 0);
 
@@ -156,7 +156,7 @@ int main(void)
 	    cmocka_unit_test(simultaneous_campaigns_produce_one_candidate),
 	    cmocka_unit_test(the_next_voter_campaigns_if_the_first_is_down),
 	    cmocka_unit_test(the_timeout_elects_a_leader_if_the_best_candidate_dies),
-	    cmocka_unit_test(a_voter_that_sees_nothing_costs_the_shortest_timeout),
+	    cmocka_unit_test(voter_that_misses_the_disconnect_delays_by_one_minimum_timeout),
 	    cmocka_unit_test(flapping_links_of_a_minority_do_not_depose_the_leader),
 	};
 

@@ -1,4 +1,4 @@
-/* raft: a snapshot that comes in, message by message; node 1 follows node 2 or 3. */
+/* raft: receiving a snapshot, message by message.  Node 1 follows node 2 or 3. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -43,8 +43,8 @@ static struct raft_net *with_log(unsigned count, uint64_t term)
 	return net;
 }
 
-/* Trap 14: another term at the point, and nothing of the log is any good. */
-static void a_log_that_does_not_have_the_point_is_dropped(void **state)
+/* Trap 14: if the log has another term at the snapshot's index, the whole log is invalid. */
+static void log_that_conflicts_with_the_snapshot_is_dropped(void **state)
 {
 	struct raft_net *net = with_log(8, 2);
 	struct raft_conf conf = three();
@@ -60,8 +60,8 @@ static void a_log_that_does_not_have_the_point_is_dropped(void **state)
 	net_free(net);
 }
 
-/* Trap 14: the same term, and all that follows it stays; nothing has to be fetched at all. */
-static void a_log_that_has_the_point_stays(void **state)
+/* Trap 14: if the terms match, the later entries are kept and the snapshot is not fetched. */
+static void log_that_matches_the_snapshot_is_kept(void **state)
 {
 	struct raft_net *net = with_log(8, 2);
 	struct raft_conf conf = three();
@@ -77,8 +77,8 @@ static void a_log_that_has_the_point_stays(void **state)
 	net_free(net);
 }
 
-/* The entries come while the snapshot is being loaded; then the suffix stays as well. */
-static void a_snapshot_that_is_installed_keeps_what_follows_its_point(void **state)
+/* Entries that arrive while the snapshot is being loaded are kept too. */
+static void installed_snapshot_keeps_the_later_entries(void **state)
 {
 	struct raft_net *net = with_log(8, 2);
 	struct raft_snapshot s = {.point = {5, 2}, .conf = three(), .sum = 99};
@@ -91,14 +91,14 @@ static void a_snapshot_that_is_installed_keeps_what_follows_its_point(void **sta
 	assert_int_equal(net->node[1].resets, 0);
 	assert_int_equal(net_view(net, 1).last.index, 9);
 	assert_int_equal(net_view(net, 1).snapshot.index, 5);
-	/* And one from before the commit changes nothing. */
+	/* A snapshot from before the commit index changes nothing. */
 	s.point = (struct raft_point){3, 2};
 	net_step(net, 1, (struct raft_event){.type = RAFT_INSTALLED, .snapshot = &s});
 	assert_int_equal(net_view(net, 1).snapshot.index, 5);
 	net_free(net);
 }
 
-static void a_snapshot_from_before_the_commit_is_there_already(void **state)
+static void snapshot_from_before_the_commit_is_not_fetched(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_conf conf = three();
@@ -136,7 +136,7 @@ static void nothing_is_appended_while_a_snapshot_is_loaded(void **state)
 	net_append(net, (struct net_leader){3, 3}, (struct raft_point){1, 1}, &e, 1);
 	assert_int_equal(net_view(net, 1).last.index, 1);
 	assert_int_equal(net->node[1].drop, RAFT_NOT_DROPPED);
-	/* It neither campaigns; a chunk that comes twice is answered. */
+	/* The node does not campaign either, and it replies to a duplicate chunk. */
 	net_receive(net, &m);
 	net->now += 2000 * NET_MS;
 	net_tick(net, 1);
@@ -146,7 +146,7 @@ static void nothing_is_appended_while_a_snapshot_is_loaded(void **state)
 	net_free(net);
 }
 
-static void a_chunk_out_of_order_is_answered_with_what_is_there(void **state)
+static void out_of_order_chunk_gets_a_reply_with_the_current_offset(void **state)
 {
 	struct raft_net *net = with_log(0, 3);
 	struct raft_conf conf = three();
@@ -170,7 +170,7 @@ static void a_chunk_out_of_order_is_answered_with_what_is_there(void **state)
 	net_free(net);
 }
 
-static void chunks_that_make_no_sense_are_dropped(void **state)
+static void invalid_chunks_are_dropped(void **state)
 {
 	struct raft_net *net = with_log(0, 3);
 	struct raft_conf conf = three();
@@ -182,7 +182,7 @@ static void chunks_that_make_no_sense_are_dropped(void **state)
 	for (int i = 0; i < 6; i++)
 		bad[i] = good;
 	bad[0].offset = 11;
-	bad[1].offset = 3; /* and 10 bytes more */
+	bad[1].offset = 3; /* its 10 bytes end beyond the snapshot */
 	bad[2].conf = NULL;
 	bad[3].prev = (struct raft_point){0, 0};
 	bad[4].prev.term = 4;
@@ -191,14 +191,14 @@ static void chunks_that_make_no_sense_are_dropped(void **state)
 		net_step(net, 1, (struct raft_event){.type = RAFT_RECEIVE, .message = &bad[i]});
 		assert_int_equal(net->node[1].drop, RAFT_DROP_INVALID);
 	}
-	good.from = 2; /* does not lead */
+	good.from = 2; /* not the leader */
 	net_receive(net, &good);
 	assert_int_equal(net->node[1].drop, RAFT_DROP_INVALID);
 	net_free(net);
 }
 
-/* A crash between the snapshot and the cut of the log: the log does not have the point. */
-static void a_start_with_a_snapshot_beyond_the_log_begins_behind_it(void **state)
+/* After a crash between saving the snapshot and resetting the log, the log ends too early. */
+static void node_starts_after_a_snapshot_that_is_beyond_its_log(void **state)
 {
 	struct raft_net *net = with_log(3, 2);
 	struct net_node *node = &net->node[1];
@@ -217,7 +217,7 @@ static void a_start_with_a_snapshot_beyond_the_log_begins_behind_it(void **state
 	net_free(net);
 }
 
-static void a_snapshot_of_what_is_not_committed_ends_the_node(void **state)
+static void snapshot_of_uncommitted_entries_stops_the_node(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_snapshot s = {.point = {9, 2}, .conf = three()};
@@ -232,15 +232,15 @@ static void a_snapshot_of_what_is_not_committed_ends_the_node(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_log_that_does_not_have_the_point_is_dropped),
-	    cmocka_unit_test(a_log_that_has_the_point_stays),
-	    cmocka_unit_test(a_snapshot_that_is_installed_keeps_what_follows_its_point),
-	    cmocka_unit_test(a_snapshot_from_before_the_commit_is_there_already),
+	    cmocka_unit_test(log_that_conflicts_with_the_snapshot_is_dropped),
+	    cmocka_unit_test(log_that_matches_the_snapshot_is_kept),
+	    cmocka_unit_test(installed_snapshot_keeps_the_later_entries),
+	    cmocka_unit_test(snapshot_from_before_the_commit_is_not_fetched),
 	    cmocka_unit_test(nothing_is_appended_while_a_snapshot_is_loaded),
-	    cmocka_unit_test(a_chunk_out_of_order_is_answered_with_what_is_there),
-	    cmocka_unit_test(chunks_that_make_no_sense_are_dropped),
-	    cmocka_unit_test(a_start_with_a_snapshot_beyond_the_log_begins_behind_it),
-	    cmocka_unit_test(a_snapshot_of_what_is_not_committed_ends_the_node),
+	    cmocka_unit_test(out_of_order_chunk_gets_a_reply_with_the_current_offset),
+	    cmocka_unit_test(invalid_chunks_are_dropped),
+	    cmocka_unit_test(node_starts_after_a_snapshot_that_is_beyond_its_log),
+	    cmocka_unit_test(snapshot_of_uncommitted_entries_stops_the_node),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /*
- * raft: terms and indexes at their limit, from peers and from disk.  Nothing wraps and nothing
- * spins; what is beyond the limit is refused.
+ * raft: terms and indexes at their limit, from peers and from disk.  There is no overflow and no
+ * busy loop, and values beyond the limit are refused.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -17,14 +17,14 @@
 
 #define LAST (RAFT_NUMBER_MAX - 1)
 
-/* Node 1 of three, alone in the world; its disk is fast. */
+/* Node 1 of three, without running peers.  Its writes are durable at once. */
 struct limited_node {
 	struct raft *raft;
 	struct raft_config cfg;
 	struct raft_output out;
 	struct raft_view view;
 	uint64_t now;
-	unsigned sent[16]; /* by type, and the newest of each */
+	unsigned sent[16]; /* the count and the newest message of each type */
 	struct raft_message newest[16];
 	struct err e;
 };
@@ -84,7 +84,7 @@ static enum raft_drop receive(struct limited_node *n, struct raft_message m)
 	return drop;
 }
 
-/* Each deadline is later than the one before, or a tick would follow a tick without end. */
+/* Each deadline must be later than the previous deadline, or the node would tick in a busy loop. */
 static void pass_time(struct limited_node *n, unsigned ticks)
 {
 	for (unsigned i = 0; i < ticks; i++) {
@@ -121,8 +121,8 @@ static void a_number_beyond_the_limit_is_refused_in_every_message(void **state)
 	raft_free(n.raft);
 }
 
-/* Who is in the last term there is follows, votes and hears, and never asks for one more. */
-static void in_the_last_term_nobody_campaigns_and_time_goes_on(void **state)
+/* A node in the maximum term still follows and votes, but never starts an election. */
+static void node_in_the_maximum_term_neither_campaigns_nor_spins(void **state)
 {
 	struct limited_node n = begin(3, 5);
 
@@ -140,7 +140,7 @@ static void in_the_last_term_nobody_campaigns_and_time_goes_on(void **state)
 	assert_true(n.view.term == LAST);
 	assert_int_equal(n.sent[RAFT_PREVOTE] + n.sent[RAFT_VOTE], 0);
 	raft_free(n.raft);
-	/* Alone it would not have to ask anybody. */
+	/* This also holds for a sole voter, which needs no other votes. */
 	n = begin(1, LAST);
 	pass_time(&n, 1000);
 	assert_int_equal(n.view.role, RAFT_FOLLOWER);
@@ -148,7 +148,7 @@ static void in_the_last_term_nobody_campaigns_and_time_goes_on(void **state)
 	raft_free(n.raft);
 }
 
-static void the_last_term_but_one_can_still_be_left(void **state)
+static void election_into_the_maximum_term_is_possible(void **state)
 {
 	struct limited_node n = begin(3, LAST - 1);
 	struct raft_message m;
@@ -171,8 +171,8 @@ static void the_last_term_but_one_can_still_be_left(void **state)
 	raft_free(n.raft);
 }
 
-/* The log may come to lie at the limit by a snapshot, and grows up to it. */
-static void entries_end_at_the_limit(void **state)
+/* A snapshot can move the log close to the limit, and the log may then grow up to the limit. */
+static void entry_indexes_stop_at_the_limit(void **state)
 {
 	struct limited_node n = begin(3, 5);
 	struct raft_snapshot s = {.point = {LAST - 2, 5}, .size = 0, .sum = 1};
@@ -212,8 +212,8 @@ static void expect_refused(struct raft_start start)
 	assert_non_null(strstr(e.msg, "too large to be valid"));
 }
 
-/* In the highest term of 64 bits a node would begin an election of term 0. */
-static void a_disk_with_a_number_beyond_the_limit_is_refused(void **state)
+/* With the term UINT64_MAX, a node would start an election for term 0. */
+static void stored_number_beyond_the_limit_is_refused(void **state)
 {
 	static const uint64_t beyond[] = {RAFT_NUMBER_MAX, UINT64_MAX};
 
@@ -241,10 +241,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_number_beyond_the_limit_is_refused_in_every_message),
-	    cmocka_unit_test(in_the_last_term_nobody_campaigns_and_time_goes_on),
-	    cmocka_unit_test(the_last_term_but_one_can_still_be_left),
-	    cmocka_unit_test(entries_end_at_the_limit),
-	    cmocka_unit_test(a_disk_with_a_number_beyond_the_limit_is_refused),
+	    cmocka_unit_test(node_in_the_maximum_term_neither_campaigns_nor_spins),
+	    cmocka_unit_test(election_into_the_maximum_term_is_possible),
+	    cmocka_unit_test(entry_indexes_stop_at_the_limit),
+	    cmocka_unit_test(stored_number_beyond_the_limit_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

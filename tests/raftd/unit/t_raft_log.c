@@ -1,4 +1,4 @@
-/* raft: the log in memory, the clock in it, and what a node starts from. */
+/* raft: the in-memory log, its clock, and a node's initial state. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,7 +16,7 @@
 #include "raftd/raft/raft_impl.h"
 #include "seeded.h"
 
-/* ---- Beside a naive model */
+/* ---- Comparison with a naive model */
 
 #define MODEL_MAX 2000
 
@@ -112,7 +112,7 @@ static void compare(const struct raft_log *l, const struct log_model *m, uint64_
 	assert_int_equal(raft_log_conf_before(l, index), conf);
 }
 
-static void the_log_is_as_a_naive_one(void **state)
+static void log_matches_a_naive_model(void **state)
 {
 	uint64_t rand = seeded();
 	unsigned rounds = seeded_rounds(100);
@@ -139,7 +139,7 @@ static uint64_t clock_of(const struct raft_net *net, uint64_t n)
 	return raft_clock(net->node[n].raft, net->now);
 }
 
-static void the_clock_passes_while_there_is_a_leader(void **state)
+static void clock_runs_while_there_is_a_leader(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	uint64_t before = clock_of(net, 1);
@@ -154,7 +154,7 @@ static void the_clock_passes_while_there_is_a_leader(void **state)
 	net_free(net);
 }
 
-static void it_stands_while_there_is_none_and_never_goes_back(void **state)
+static void clock_pauses_without_a_leader_and_never_goes_backwards(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	uint64_t before;
@@ -169,14 +169,14 @@ static void it_stands_while_there_is_none_and_never_goes_back(void **state)
 	net->now += 60000 * NET_MS;
 	for (uint64_t n = 1; n <= 3; n++)
 		net_start(net, n);
-	assert_int_equal(clock_of(net, 2), before); /* the entry has it */
+	assert_int_equal(clock_of(net, 2), before); /* restored from the entry */
 	assert_true(net_elect(net, 2));
 	assert_uint_in_range(clock_of(net, 2), before, before + 1 * NET_MS);
 	net_free(net);
 }
 
-/* A machine that slept: without a quorum, the time does not count. */
-static void it_does_not_count_what_a_stopped_leader_slept_through(void **state)
+/* The machine was suspended.  Time without contact to a quorum does not count. */
+static void clock_excludes_the_time_a_leader_was_suspended(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	uint64_t before = clock_of(net, 1);
@@ -192,7 +192,7 @@ static void it_does_not_count_what_a_stopped_leader_slept_through(void **state)
 	net_free(net);
 }
 
-static void it_comes_with_a_snapshot(void **state)
+static void clock_is_restored_from_a_snapshot(void **state)
 {
 	const struct raft_config cfg = {.trailing = 1};
 	struct raft_net *net = net_led(1, &cfg);
@@ -209,7 +209,7 @@ static void it_comes_with_a_snapshot(void **state)
 	net_free(net);
 }
 
-/* ---- What a node starts from */
+/* ---- A node's initial state */
 
 static const struct raft_config cfg = {.cluster = 1, .self = 1};
 
@@ -237,8 +237,8 @@ static void a_log_that_contradicts_itself_is_refused(void **state)
 	expect_refused(start, "the log begins after entry 4, but the snapshot ends at entry 0");
 }
 
-/* Trap 22. */
-static void what_is_not_understood_is_not_guessed(void **state)
+/* Trap 22: skipping or guessing an unknown entry would make the nodes diverge. */
+static void unsupported_entries_are_refused(void **state)
 {
 	struct raft_entry e = net_entry(1, 2);
 	struct raft_start start = {.term = 2, .entries = &e, .count = 1};
@@ -255,7 +255,7 @@ static void what_is_not_understood_is_not_guessed(void **state)
 	e = net_entry(1, 2);
 	e.type = RAFT_ENTRY_CONF;
 	expect_refused(start, "entry 1: ");
-	/* Nor what a leader sends. */
+	/* An unknown entry from the leader stops the node. */
 	e = net_entry(2, 2);
 	e.type = 4;
 	net_append(net, (struct net_leader){2, 2}, (struct raft_point){1, 1}, &e, 1);
@@ -264,7 +264,7 @@ static void what_is_not_understood_is_not_guessed(void **state)
 	net_free(net);
 }
 
-static void an_entry_of_a_later_term_than_the_written_one_raises_it(void **state)
+static void entry_with_a_later_term_raises_the_stored_term(void **state)
 {
 	struct raft_entry e = net_entry(1, 7);
 	struct raft_start start = {.term = 5, .vote = 3, .entries = &e, .count = 1};
@@ -282,7 +282,7 @@ static void an_entry_of_a_later_term_than_the_written_one_raises_it(void **state
 	raft_free(NULL);
 }
 
-static void the_configuration_at_an_index_is_known_from_the_snapshot_on(void **state)
+static void configuration_is_known_for_each_index_since_the_snapshot(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_change add = {.type = RAFT_ADD, .id = 9};
@@ -309,15 +309,15 @@ static void the_configuration_at_an_index_is_known_from_the_snapshot_on(void **s
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_log_is_as_a_naive_one),
-	    cmocka_unit_test(the_clock_passes_while_there_is_a_leader),
-	    cmocka_unit_test(it_stands_while_there_is_none_and_never_goes_back),
-	    cmocka_unit_test(it_does_not_count_what_a_stopped_leader_slept_through),
-	    cmocka_unit_test(it_comes_with_a_snapshot),
+	    cmocka_unit_test(log_matches_a_naive_model),
+	    cmocka_unit_test(clock_runs_while_there_is_a_leader),
+	    cmocka_unit_test(clock_pauses_without_a_leader_and_never_goes_backwards),
+	    cmocka_unit_test(clock_excludes_the_time_a_leader_was_suspended),
+	    cmocka_unit_test(clock_is_restored_from_a_snapshot),
 	    cmocka_unit_test(a_log_that_contradicts_itself_is_refused),
-	    cmocka_unit_test(what_is_not_understood_is_not_guessed),
-	    cmocka_unit_test(an_entry_of_a_later_term_than_the_written_one_raises_it),
-	    cmocka_unit_test(the_configuration_at_an_index_is_known_from_the_snapshot_on),
+	    cmocka_unit_test(unsupported_entries_are_refused),
+	    cmocka_unit_test(entry_with_a_later_term_raises_the_stored_term),
+	    cmocka_unit_test(configuration_is_known_for_each_index_since_the_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
 /*
- * raft: memory that runs out when a message is read and when a node starts; t_raft_storm has more.
+ * raft: allocation failures while decoding a message and starting a node.  t_raft_storm tests other
+ * allocation failures.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,8 +30,8 @@ static struct raft_conf members(unsigned n)
 	return c;
 }
 
-/* The room stays as it was, and the message can be read once there is memory again. */
-static void without_memory_no_message_is_read(void **state)
+/* The storage is unchanged, and the message can be decoded when memory is available again. */
+static void decoding_fails_cleanly_without_memory(void **state)
 {
 	static const size_t counts[] = {1, 16, 17, 100};
 	struct raft_message_storage room = {.entries = NULL};
@@ -60,14 +61,14 @@ static void without_memory_no_message_is_read(void **state)
 		assert_int_equal(got.count, counts[i]);
 		assert_int_equal(got.entries[counts[i] - 1].index, counts[i]);
 	}
-	/* Room is for 16 at first, and doubles. */
+	/* The storage starts with 16 entries, and doubles. */
 	assert_int_equal(failed, 3);
 	buf_done(&b);
 	raft_message_storage_done(&room);
 }
 
-/* Whoever sends looks at the buffer: half a message is never one. */
-static void without_memory_what_is_put_is_not_ok(void **state)
+/* The sender checks the buffer's error state, so a partial message is never sent. */
+static void encoding_without_memory_marks_the_buffer_as_failed(void **state)
 {
 	struct raft_conf conf = members(RAFT_MEMBERS_MAX);
 	struct raft_message m = {.type = RAFT_SNAPSHOT,
@@ -95,8 +96,8 @@ static void without_memory_what_is_put_is_not_ok(void **state)
 	}
 }
 
-/* It is not begun, or whole; SAN=address sees what would be left behind. */
-static void without_memory_no_node_starts(void **state)
+/* A node is created completely or not at all.  SAN=address detects any leak. */
+static void node_creation_fails_cleanly_without_memory(void **state)
 {
 	const struct raft_config cfg = {.cluster = 1, .self = 1};
 	struct raft_conf conf = members(3);
@@ -120,7 +121,9 @@ static void without_memory_no_node_starts(void **state)
 		assert_int_equal(fail_alloc_end(), r == NULL);
 		assert_true(r != NULL || (e.code == ENOMEM && strstr(e.msg, "out of memory")));
 	}
-	/* The node, its entries, room for those and for the list of configurations, which grow. */
+	/*
+	 * Allocations: the node, its entries, and the growing arrays of entries and configurations.
+	 */
 	assert_true(nth > 1 + 20 + 2 + 2);
 	assert_int_equal(raft_entry(r, 200)->index, 200);
 	raft_free(r);
@@ -131,9 +134,9 @@ static void without_memory_no_node_starts(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(without_memory_no_message_is_read),
-	    cmocka_unit_test(without_memory_what_is_put_is_not_ok),
-	    cmocka_unit_test(without_memory_no_node_starts),
+	    cmocka_unit_test(decoding_fails_cleanly_without_memory),
+	    cmocka_unit_test(encoding_without_memory_marks_the_buffer_as_failed),
+	    cmocka_unit_test(node_creation_fails_cleanly_without_memory),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

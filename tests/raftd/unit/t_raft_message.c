@@ -16,8 +16,8 @@
 #include "seeded.h"
 
 #define TYPES    14
-#define HEAD     35                  /* what every message has */
-#define AT_COUNT ((size_t)HEAD + 40) /* of the entries */
+#define HEAD     35                  /* the size of the common header */
+#define AT_COUNT ((size_t)HEAD + 40) /* the offset of the entry count */
 
 static struct span as_span(const struct buf *b)
 {
@@ -65,7 +65,7 @@ static void assert_same(const struct raft_message *a, const struct raft_message 
 		assert_same_conf(a->conf, b->conf);
 }
 
-/* From a copy of exactly that size, so that a sanitizer sees a byte too many that is read. */
+/* Decodes from a copy of the exact size, so that a sanitizer detects any over-read. */
 static int get_copy(struct span bytes, char **ret_copy, struct raft_message *m,
                     struct raft_message_storage *room, struct err *e)
 {
@@ -102,7 +102,7 @@ static void every_type_survives_the_round_trip(void **state)
 	buf_done(&b);
 }
 
-static void a_message_that_is_cut_or_too_long_is_refused(void **state)
+static void truncated_or_overlong_message_is_refused(void **state)
 {
 	uint64_t rand = seeded();
 	struct raft_message_storage room = {.entries = NULL};
@@ -134,7 +134,7 @@ static void a_message_that_is_cut_or_too_long_is_refused(void **state)
 	buf_done(&b);
 }
 
-/* A message has one form of bytes: with another bit it is refused, or is another message. */
+/* The encoding is canonical: after a bit flip, a message is refused or decodes differently. */
 static void check_flipped(struct span bytes, struct raft_message_storage *room)
 {
 	struct buf again = {0};
@@ -152,7 +152,7 @@ static void check_flipped(struct span bytes, struct raft_message_storage *room)
 	buf_done(&again);
 }
 
-static void each_flipped_bit_is_seen(void **state)
+static void each_flipped_bit_is_detected(void **state)
 {
 	uint64_t rand = seeded();
 	struct raft_message_storage room = {.entries = NULL};
@@ -175,7 +175,7 @@ static void each_flipped_bit_is_seen(void **state)
 	buf_done(&b);
 }
 
-/* Every type's name is its own, and what has none is refused. */
+/* Each type has a unique name, and a type without a name is refused. */
 static void types_have_names(void **state)
 {
 	struct raft_message_storage room = {.entries = NULL};
@@ -203,7 +203,7 @@ static void types_have_names(void **state)
 	raft_message_storage_done(&room);
 }
 
-static void another_version_is_named(void **state)
+static void unsupported_version_is_named_in_the_error(void **state)
 {
 	struct raft_message_storage room = {.entries = NULL};
 	struct raft_random_room from;
@@ -219,7 +219,7 @@ static void another_version_is_named(void **state)
 	assert_int_equal(raft_message_get(as_span(&b), &got, &room, &e), -1);
 	assert_int_equal(e.code, EPROTONOSUPPORT);
 	assert_string_equal(e.msg, "unsupported message version 2; expected 1");
-	/* So is one of a configuration, in a message. */
+	/* The same applies to the version of a configuration inside a message. */
 	m = raft_random_message(&rand, RAFT_SNAPSHOT, &from);
 	buf_clear(&b);
 	raft_message_put(&b, &m);
@@ -266,7 +266,7 @@ static struct raft_message append_of(const struct raft_entry *entries, size_t co
 	};
 }
 
-static void as_many_entries_as_the_limits_allow(void **state)
+static void entry_count_limit_is_enforced(void **state)
 {
 	struct raft_message_storage room = {.entries = NULL};
 	struct raft_entry *entries = calloc(RAFT_MESSAGE_ENTRIES_MAX, sizeof(entries[0]));
@@ -299,7 +299,7 @@ static void as_many_entries_as_the_limits_allow(void **state)
 	buf_done(&b);
 }
 
-static void an_entry_as_long_as_the_limit_allows(void **state)
+static void entry_size_limit_is_enforced(void **state)
 {
 	struct raft_message_storage room = {.entries = NULL};
 	char *data = calloc(1, RAFT_ENTRY_MAX);
@@ -323,7 +323,7 @@ static void an_entry_as_long_as_the_limit_allows(void **state)
 	buf_done(&b);
 }
 
-static void no_message_is_longer_than_the_limit(void **state)
+static void message_size_limit_is_enforced(void **state)
 {
 	struct raft_message_storage room = {.entries = NULL};
 	char *data = calloc(1, RAFT_ENTRY_MAX);
@@ -402,7 +402,7 @@ static void a_chunk_lies_within_its_snapshot(void **state)
 	buf_done(&b);
 }
 
-/* A node that has only begun is told by one entry who its peers are. */
+/* A new node learns its peers from the first entry. */
 static void the_first_entry_names_the_members(void **state)
 {
 	uint64_t rand = seeded();
@@ -428,14 +428,14 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(every_type_survives_the_round_trip),
-	    cmocka_unit_test(a_message_that_is_cut_or_too_long_is_refused),
-	    cmocka_unit_test(each_flipped_bit_is_seen),
+	    cmocka_unit_test(truncated_or_overlong_message_is_refused),
+	    cmocka_unit_test(each_flipped_bit_is_detected),
 	    cmocka_unit_test(types_have_names),
-	    cmocka_unit_test(another_version_is_named),
+	    cmocka_unit_test(unsupported_version_is_named_in_the_error),
 	    cmocka_unit_test(a_message_without_an_address_is_refused),
-	    cmocka_unit_test(as_many_entries_as_the_limits_allow),
-	    cmocka_unit_test(an_entry_as_long_as_the_limit_allows),
-	    cmocka_unit_test(no_message_is_longer_than_the_limit),
+	    cmocka_unit_test(entry_count_limit_is_enforced),
+	    cmocka_unit_test(entry_size_limit_is_enforced),
+	    cmocka_unit_test(message_size_limit_is_enforced),
 	    cmocka_unit_test(indexes_do_not_wrap),
 	    cmocka_unit_test(a_chunk_lies_within_its_snapshot),
 	    cmocka_unit_test(the_first_entry_names_the_members),

@@ -1,4 +1,4 @@
-/* raft: how much is sent to a peer, and what peers say that makes no sense. */
+/* raft: flow control towards peers, and invalid messages from peers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -28,7 +28,7 @@ static struct raft_peer peer(const struct raft_net *net, uint64_t id)
 	return *net_peer(&v, id);
 }
 
-static void bytes_under_way_are_bounded(void **state)
+static void bytes_in_flight_are_bounded(void **state)
 {
 	const struct raft_config cfg = {.inflight_bytes = 5000};
 	struct raft_net *net = net_led(3, &cfg);
@@ -64,7 +64,7 @@ static void a_message_is_bounded_in_entries_and_bytes(void **state)
 	net_free(net);
 }
 
-static void one_large_entry_goes_alone(void **state)
+static void entry_above_the_message_limit_is_sent_alone(void **state)
 {
 	const struct raft_config cfg = {.message_bytes = 10};
 	struct raft_net *net = net_led(3, &cfg);
@@ -112,7 +112,7 @@ static void an_entry_over_the_limit_is_refused(void **state)
 	net_free(net);
 }
 
-static void a_probe_is_one_message_at_a_time(void **state)
+static void probing_sends_one_message_at_a_time(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	unsigned before;
@@ -130,14 +130,14 @@ static void a_probe_is_one_message_at_a_time(void **state)
 	net_run(net, 60 * NET_MS);
 	assert_int_equal(peer(net, 3).state, RAFT_REPLICATE);
 	assert_int_equal(peer(net, 3).match, 12);
-	/* Of no member, of itself, of one who does not lead: nothing. */
+	/* The event is ignored for a non-member, for the node itself, and on a follower. */
 	net_step(net, 1, (struct raft_event){.type = RAFT_UNREACHABLE, .node = 9});
 	net_step(net, 1, (struct raft_event){.type = RAFT_UNREACHABLE, .node = 1});
 	net_step(net, 2, (struct raft_event){.type = RAFT_UNREACHABLE, .node = 1});
 	net_free(net);
 }
 
-static void a_full_window_is_no_dead_end_when_all_is_lost(void **state)
+static void replication_resumes_after_a_full_window_is_lost(void **state)
 {
 	const struct raft_config cfg = {.inflight = 2};
 	struct raft_net *net = net_led(3, &cfg);
@@ -152,7 +152,7 @@ static void a_full_window_is_no_dead_end_when_all_is_lost(void **state)
 	net_free(net);
 }
 
-static void the_news_of_a_commit_goes_to_idle_peers_at_once(void **state)
+static void new_commit_index_is_sent_to_idle_peers_at_once(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -164,9 +164,9 @@ static void the_news_of_a_commit_goes_to_idle_peers_at_once(void **state)
 	net_free(net);
 }
 
-/* ---- What makes no sense */
+/* ---- Invalid messages */
 
-static void messages_for_others_are_dropped(void **state)
+static void misaddressed_messages_are_dropped(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message good = net_message(net, RAFT_VOTE, 2, 1, 9);
@@ -191,7 +191,7 @@ static void messages_for_others_are_dropped(void **state)
 	net_free(net);
 }
 
-static void an_answer_of_a_stranger_does_not_even_raise_the_term(void **state)
+static void reply_from_a_non_member_does_not_raise_the_term(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_APPEND_REPLY, 6, 1, 9);
@@ -213,7 +213,7 @@ static void expect_invalid(struct raft_net *net, struct raft_message *m)
 	assert_int_equal(net_view(net, 1).last.index, 1);
 }
 
-static void appends_that_make_no_sense_are_dropped(void **state)
+static void invalid_appends_are_dropped(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_entry good[2] = {net_entry(2, 2), net_entry(3, 2)};
@@ -264,7 +264,7 @@ static void appends_that_make_no_sense_are_dropped(void **state)
 	bad.term = 0;
 	expect_invalid(net, &bad);
 	bad = m;
-	bad.prev.index = 0; /* and a term */
+	bad.prev.index = 0; /* index 0 with a nonzero term */
 	expect_invalid(net, &bad);
 	bad = m;
 	bad.type = (enum raft_message_type)99;
@@ -272,7 +272,7 @@ static void appends_that_make_no_sense_are_dropped(void **state)
 	net_free(net);
 }
 
-static void two_leaders_of_one_term_are_one_too_many(void **state)
+static void second_leader_in_a_term_is_ignored(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_APPEND, 3, 2, 2);
@@ -287,8 +287,8 @@ static void two_leaders_of_one_term_are_one_too_many(void **state)
 	net_free(net);
 }
 
-/* In one term, from one leader: it showed another entry there before. */
-static void a_leader_that_takes_back_what_it_showed_is_not_followed(void **state)
+/* The same leader has sent a different entry for this index in the same term. */
+static void leader_cannot_replace_an_entry_that_it_sent(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_entry one[2] = {net_entry(2, 2), net_entry(3, 2)};
@@ -302,7 +302,7 @@ static void a_leader_that_takes_back_what_it_showed_is_not_followed(void **state
 	net_free(net);
 }
 
-static void an_acknowledgement_of_what_is_not_there_is_dropped(void **state)
+static void acknowledgement_beyond_the_log_is_dropped(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_APPEND_REPLY, 2, 1, 2);
@@ -313,7 +313,7 @@ static void an_acknowledgement_of_what_is_not_there_is_dropped(void **state)
 	net_receive(net, &m);
 	assert_int_equal(net->node[1].drop, RAFT_DROP_INVALID);
 	assert_int_equal(peer(net, 2).match, 2);
-	/* A refusal of what was acknowledged is old. */
+	/* A rejection of an entry that was already acknowledged is stale, and is ignored. */
 	m.granted = false;
 	m.prev = (struct raft_point){1, 1};
 	net_receive(net, &m);
@@ -323,10 +323,10 @@ static void an_acknowledgement_of_what_is_not_there_is_dropped(void **state)
 }
 
 /*
- * Random messages that could be, most of them lies, from a peer and from strangers.  The node may
- * stop, but only by an error that says why; nothing else may break (and sanitizers look on).
+ * Sends well-formed but mostly false random messages, from a peer and from non-members.  The node
+ * may stop with an error that gives a reason, but it must not crash or trigger a sanitizer.
  */
-static void no_message_breaks_a_node(void **state)
+static void random_messages_do_not_crash_a_node(void **state)
 {
 	uint64_t rand = seeded();
 	unsigned rounds = seeded_rounds(300);
@@ -358,7 +358,7 @@ static void no_message_breaks_a_node(void **state)
 			}
 			m.context = seeded_below(&rand, 4);
 			m.commit = seeded_below(&rand, 10);
-			if (m.type == RAFT_SNAPSHOT) /* what is installed would be a lie */
+			if (m.type == RAFT_SNAPSHOT) /* the node would install a false state */
 				continue;
 			net->now += seeded_below(&rand, 3) * 100 * NET_MS;
 			net_receive(net, &m);
@@ -376,21 +376,21 @@ static void no_message_breaks_a_node(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(bytes_under_way_are_bounded),
+	    cmocka_unit_test(bytes_in_flight_are_bounded),
 	    cmocka_unit_test(a_message_is_bounded_in_entries_and_bytes),
-	    cmocka_unit_test(one_large_entry_goes_alone),
+	    cmocka_unit_test(entry_above_the_message_limit_is_sent_alone),
 	    cmocka_unit_test(proposals_are_bounded_until_they_are_committed),
 	    cmocka_unit_test(an_entry_over_the_limit_is_refused),
-	    cmocka_unit_test(a_probe_is_one_message_at_a_time),
-	    cmocka_unit_test(a_full_window_is_no_dead_end_when_all_is_lost),
-	    cmocka_unit_test(the_news_of_a_commit_goes_to_idle_peers_at_once),
-	    cmocka_unit_test(messages_for_others_are_dropped),
-	    cmocka_unit_test(an_answer_of_a_stranger_does_not_even_raise_the_term),
-	    cmocka_unit_test(appends_that_make_no_sense_are_dropped),
-	    cmocka_unit_test(two_leaders_of_one_term_are_one_too_many),
-	    cmocka_unit_test(a_leader_that_takes_back_what_it_showed_is_not_followed),
-	    cmocka_unit_test(an_acknowledgement_of_what_is_not_there_is_dropped),
-	    cmocka_unit_test(no_message_breaks_a_node),
+	    cmocka_unit_test(probing_sends_one_message_at_a_time),
+	    cmocka_unit_test(replication_resumes_after_a_full_window_is_lost),
+	    cmocka_unit_test(new_commit_index_is_sent_to_idle_peers_at_once),
+	    cmocka_unit_test(misaddressed_messages_are_dropped),
+	    cmocka_unit_test(reply_from_a_non_member_does_not_raise_the_term),
+	    cmocka_unit_test(invalid_appends_are_dropped),
+	    cmocka_unit_test(second_leader_in_a_term_is_ignored),
+	    cmocka_unit_test(leader_cannot_replace_an_entry_that_it_sent),
+	    cmocka_unit_test(acknowledgement_beyond_the_log_is_dropped),
+	    cmocka_unit_test(random_messages_do_not_crash_a_node),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* raft: a read sees all that was acknowledged before it was asked for. */
+/* raft: a read sees every write that was acknowledged before the read was requested. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 
 #include "raft_net.h"
 
-static void a_leader_answers_after_a_round(void **state)
+static void leader_grants_a_read_after_a_heartbeat_round(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -24,7 +24,7 @@ static void a_leader_answers_after_a_round(void **state)
 	net_free(net);
 }
 
-static void alone_it_answers_at_once(void **state)
+static void sole_voter_grants_a_read_at_once(void **state)
 {
 	struct raft_net *net = net_led(1, NULL);
 
@@ -48,8 +48,8 @@ static void reads_that_wait_share_the_next_round(void **state)
 	net_free(net);
 }
 
-/* Trap 11: an echo of a round from before the read confirms nothing. */
-static void an_old_echo_confirms_nothing(void **state)
+/* Trap 11: a reply to a heartbeat round that began before the read does not confirm the read. */
+static void reply_to_an_earlier_round_confirms_no_read(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_APPEND_REPLY, 2, 1, 2);
@@ -65,15 +65,15 @@ static void an_old_echo_confirms_nothing(void **state)
 	m.context++;
 	net_receive(net, &m);
 	assert_int_equal(net->node[1].reads_granted, 1);
-	/* One from the future is a lie. */
+	/* A reply to a round that has not started yet is invalid. */
 	m.context = 1000;
 	net_receive(net, &m);
 	assert_int_equal(net->node[1].drop, RAFT_DROP_INVALID);
 	net_free(net);
 }
 
-/* Trap 11: before an entry of its own term is committed, a leader does not know what is. */
-static void a_read_waits_for_an_entry_of_the_own_term(void **state)
+/* Trap 11: a leader does not know the commit index until it has committed an entry of its term. */
+static void read_waits_for_a_commit_in_the_current_term(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 
@@ -91,7 +91,7 @@ static void a_read_waits_for_an_entry_of_the_own_term(void **state)
 	net_free(net);
 }
 
-static void who_is_deposed_grants_nothing(void **state)
+static void deposed_leader_grants_no_read(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -106,7 +106,7 @@ static void who_is_deposed_grants_nothing(void **state)
 	net_free(net);
 }
 
-static void a_follower_asks_its_leader(void **state)
+static void follower_requests_the_read_index_from_its_leader(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -118,11 +118,11 @@ static void a_follower_asks_its_leader(void **state)
 	net_settle(net);
 	assert_int_equal(net->node[2].reads_granted, 10);
 	assert_int_equal(net->node[2].read.index, 3);
-	assert_int_equal(net->sent[RAFT_READ], 2); /* the first, then all others */
+	assert_int_equal(net->sent[RAFT_READ], 2); /* the first read, then the rest as one batch */
 	net_free(net);
 }
 
-static void a_question_that_was_lost_is_asked_again_and_given_up(void **state)
+static void lost_read_request_is_retried_and_then_fails(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -141,7 +141,7 @@ static void a_question_that_was_lost_is_asked_again_and_given_up(void **state)
 	net_free(net);
 }
 
-static void an_answer_to_no_question_is_dropped(void **state)
+static void unsolicited_read_reply_is_dropped(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_READ_REPLY, 1, 2, 2);
@@ -156,14 +156,14 @@ static void an_answer_to_no_question_is_dropped(void **state)
 	net_receive(net, &m);
 	assert_int_equal(net->node[2].drop, RAFT_DROP_STALE);
 	m.context = net->newest[RAFT_READ].context;
-	m.from = 3; /* who is not the leader */
+	m.from = 3; /* not the leader */
 	net_receive(net, &m);
 	assert_int_equal(net->node[2].drop, RAFT_DROP_STALE);
 	assert_int_equal(net->node[2].reads, 0);
 	net_free(net);
 }
 
-static void who_does_not_lead_refuses_a_followers_question(void **state)
+static void non_leader_refuses_a_read_request(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_READ, 3, 2, 2);
@@ -173,7 +173,7 @@ static void who_does_not_lead_refuses_a_followers_question(void **state)
 	net_receive(net, &m);
 	assert_false(net->newest[RAFT_READ_REPLY].granted);
 	assert_int_equal(net->newest[RAFT_READ_REPLY].context, 5);
-	/* Nor does a leader answer strangers. */
+	/* A leader refuses a read request from a non-member. */
 	m.to = 1;
 	m.from = 6;
 	net_receive(net, &m);
@@ -224,7 +224,7 @@ static void under_a_lease_no_round_is_needed(void **state)
 	net_free(net);
 }
 
-/* Trap 12: from when the round was sent, whenever the echo comes, less the drift. */
+/* Trap 12: the lease starts when the round is sent, not when the reply arrives, less the drift. */
 static void a_lease_is_counted_from_when_the_round_was_sent(void **state)
 {
 	struct raft_net *net = leased();
@@ -247,7 +247,7 @@ static void a_lease_is_counted_from_when_the_round_was_sent(void **state)
 	net_free(net);
 }
 
-/* Trap 12: the word to begin may reach the peer at any time. */
+/* Trap 12: the TimeoutNow message may reach the peer at any later time. */
 static void a_transfer_ends_the_lease_for_the_term(void **state)
 {
 	struct raft_net *net = leased();
@@ -267,8 +267,8 @@ static void a_transfer_ends_the_lease_for_the_term(void **state)
 	net_free(net);
 }
 
-/* While the lease of a cut-off leader lasts, nobody else is elected. */
-static void nobody_is_elected_under_a_lease(void **state)
+/* No other node is elected while the lease of an isolated leader lasts. */
+static void no_election_succeeds_during_a_lease(void **state)
 {
 	struct raft_net *net = leased();
 	uint64_t until = net_view(net, 1).lease_until;
@@ -286,21 +286,21 @@ static void nobody_is_elected_under_a_lease(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_leader_answers_after_a_round),
-	    cmocka_unit_test(alone_it_answers_at_once),
+	    cmocka_unit_test(leader_grants_a_read_after_a_heartbeat_round),
+	    cmocka_unit_test(sole_voter_grants_a_read_at_once),
 	    cmocka_unit_test(reads_that_wait_share_the_next_round),
-	    cmocka_unit_test(an_old_echo_confirms_nothing),
-	    cmocka_unit_test(a_read_waits_for_an_entry_of_the_own_term),
-	    cmocka_unit_test(who_is_deposed_grants_nothing),
-	    cmocka_unit_test(a_follower_asks_its_leader),
-	    cmocka_unit_test(a_question_that_was_lost_is_asked_again_and_given_up),
-	    cmocka_unit_test(an_answer_to_no_question_is_dropped),
-	    cmocka_unit_test(who_does_not_lead_refuses_a_followers_question),
+	    cmocka_unit_test(reply_to_an_earlier_round_confirms_no_read),
+	    cmocka_unit_test(read_waits_for_a_commit_in_the_current_term),
+	    cmocka_unit_test(deposed_leader_grants_no_read),
+	    cmocka_unit_test(follower_requests_the_read_index_from_its_leader),
+	    cmocka_unit_test(lost_read_request_is_retried_and_then_fails),
+	    cmocka_unit_test(unsolicited_read_reply_is_dropped),
+	    cmocka_unit_test(non_leader_refuses_a_read_request),
 	    cmocka_unit_test(reads_that_wait_are_bounded),
 	    cmocka_unit_test(under_a_lease_no_round_is_needed),
 	    cmocka_unit_test(a_lease_is_counted_from_when_the_round_was_sent),
 	    cmocka_unit_test(a_transfer_ends_the_lease_for_the_term),
-	    cmocka_unit_test(nobody_is_elected_under_a_lease),
+	    cmocka_unit_test(no_election_succeeds_during_a_lease),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,7 +10,7 @@
 
 #include "raft_net.h"
 
-static void what_is_proposed_is_committed_on_all(void **state)
+static void proposals_are_committed_on_all_nodes(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -24,7 +24,7 @@ static void what_is_proposed_is_committed_on_all(void **state)
 	net_free(net);
 }
 
-static void appends_follow_each_other_without_waiting(void **state)
+static void appends_are_pipelined(void **state)
 {
 	const struct raft_config cfg = {.inflight = 4};
 	struct raft_net *net = net_led(3, &cfg);
@@ -70,8 +70,8 @@ static void an_entry_of_an_old_term_is_not_committed_by_counting(void **state)
 	net_free(net);
 }
 
-/* Trap 4. */
-static void a_late_short_append_cuts_nothing(void **state)
+/* Trap 4: truncating on a delayed append would lose acknowledged entries. */
+static void late_shorter_append_truncates_nothing(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_entry e[3] = {net_entry(2, 2), net_entry(3, 2), net_entry(4, 2)};
@@ -83,7 +83,7 @@ static void a_late_short_append_cuts_nothing(void **state)
 	assert_int_equal(net->node[1].drop, RAFT_NOT_DROPPED);
 	net_append(net, (struct net_leader){2, 2}, (struct raft_point){1, 1}, NULL, 0);
 	assert_int_equal(net_view(net, 1).last.index, 4);
-	/* Nor does a new leader that has the same entries. */
+	/* A new leader that has the same entries truncates nothing either. */
 	net_append(net, (struct net_leader){3, 3}, (struct raft_point){1, 1}, e, 1);
 	assert_int_equal(net->node[1].drop, RAFT_NOT_DROPPED);
 	assert_int_equal(net_view(net, 1).last.index, 4);
@@ -91,7 +91,7 @@ static void a_late_short_append_cuts_nothing(void **state)
 	net_free(net);
 }
 
-static void a_conflict_cuts_from_where_the_terms_differ(void **state)
+static void conflict_truncates_from_the_first_differing_term(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_entry old[3] = {net_entry(2, 2), net_entry(3, 2), net_entry(4, 2)};
@@ -108,8 +108,8 @@ static void a_conflict_cuts_from_where_the_terms_differ(void **state)
 	net_free(net);
 }
 
-/* Trap 5. */
-static void nothing_is_committed_beyond_what_was_verified(void **state)
+/* Trap 5: leftover entries from an older leader must not be committed. */
+static void follower_commits_only_entries_that_match_the_leader(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_entry old[3] = {net_entry(2, 2), net_entry(3, 2), net_entry(4, 2)};
@@ -119,14 +119,14 @@ static void nothing_is_committed_beyond_what_was_verified(void **state)
 	net_append(net, (struct net_leader){2, 2}, (struct raft_point){1, 1}, old, 3);
 	m = net_message(net, RAFT_APPEND, 2, 1, 3);
 	m.prev = (struct raft_point){2, 2};
-	m.commit = 4; /* of the new leader's log, where 3 and 4 may be others */
+	m.commit = 4; /* in the new leader's log, where entries 3 and 4 may differ */
 	net_receive(net, &m);
 	assert_int_equal(net_view(net, 1).commit, 2);
 	net_free(net);
 }
 
-/* Trap 6. */
-static void an_append_from_before_the_commit_is_answered_with_the_commit(void **state)
+/* Trap 6: committed entries count as matching, even after a compaction. */
+static void append_below_the_commit_gets_a_reply_with_the_commit_index(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m;
@@ -147,7 +147,7 @@ static void an_append_from_before_the_commit_is_answered_with_the_commit(void **
 	net_free(net);
 }
 
-static void a_leader_that_contradicts_what_is_committed_ends_the_node(void **state)
+static void leader_that_contradicts_a_committed_entry_stops_the_node(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_entry e = net_entry(2, 3);
@@ -166,7 +166,7 @@ static void a_leader_that_contradicts_what_is_committed_ends_the_node(void **sta
 }
 
 /* Trap 7: terms are skipped in one step, in both directions. */
-static void the_way_back_over_a_conflict_skips_terms(void **state)
+static void conflict_backtracking_skips_whole_terms(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_entry mine[20];
@@ -198,7 +198,7 @@ static void the_way_back_over_a_conflict_skips_terms(void **state)
 	net_free(net);
 }
 
-static void what_was_lost_is_sent_again(void **state)
+static void lost_appends_are_sent_again(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -209,7 +209,7 @@ static void what_was_lost_is_sent_again(void **state)
 	net->mute[RAFT_APPEND] = false;
 	net_run(net, 100 * NET_MS);
 	assert_int_equal(net_view(net, 3).commit, 4);
-	/* Answers too. */
+	/* Lost replies are tolerated too. */
 	net->mute[RAFT_APPEND_REPLY] = true;
 	net_propose(net, 1, "c");
 	net_settle(net);
@@ -222,16 +222,16 @@ static void what_was_lost_is_sent_again(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(what_is_proposed_is_committed_on_all),
-	    cmocka_unit_test(appends_follow_each_other_without_waiting),
+	    cmocka_unit_test(proposals_are_committed_on_all_nodes),
+	    cmocka_unit_test(appends_are_pipelined),
 	    cmocka_unit_test(an_entry_of_an_old_term_is_not_committed_by_counting),
-	    cmocka_unit_test(a_late_short_append_cuts_nothing),
-	    cmocka_unit_test(a_conflict_cuts_from_where_the_terms_differ),
-	    cmocka_unit_test(nothing_is_committed_beyond_what_was_verified),
-	    cmocka_unit_test(an_append_from_before_the_commit_is_answered_with_the_commit),
-	    cmocka_unit_test(a_leader_that_contradicts_what_is_committed_ends_the_node),
-	    cmocka_unit_test(the_way_back_over_a_conflict_skips_terms),
-	    cmocka_unit_test(what_was_lost_is_sent_again),
+	    cmocka_unit_test(late_shorter_append_truncates_nothing),
+	    cmocka_unit_test(conflict_truncates_from_the_first_differing_term),
+	    cmocka_unit_test(follower_commits_only_entries_that_match_the_leader),
+	    cmocka_unit_test(append_below_the_commit_gets_a_reply_with_the_commit_index),
+	    cmocka_unit_test(leader_that_contradicts_a_committed_entry_stops_the_node),
+	    cmocka_unit_test(conflict_backtracking_skips_whole_terms),
+	    cmocka_unit_test(lost_appends_are_sent_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

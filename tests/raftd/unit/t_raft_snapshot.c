@@ -1,4 +1,4 @@
-/* raft: what stands in for the beginning of the log, and how it gets to a peer. */
+/* raft: log compaction, and sending snapshots to peers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,20 +18,22 @@ static void propose(struct raft_net *net, unsigned times)
 	}
 }
 
-/* Node 3 is cut off, and what it needs has left the log of node 1; the snapshot is at 22. */
+/*
+ * Node 3 is isolated, and node 1 has compacted the entries it needs.  The snapshot is at index 22.
+ */
 static struct raft_net *behind(uint64_t size)
 {
 	struct raft_net *net = net_led(3, &small);
 
 	net_isolate(net, 3, true);
 	propose(net, 20);
-	net->now += 290 * NET_MS; /* longer, and node 3 would be alive */
+	net->now += 290 * NET_MS; /* long enough for node 3 to count as down */
 	net_run(net, 200 * NET_MS);
 	net_snapshot(net, 1, size);
 	return net;
 }
 
-static void after_a_snapshot_some_entries_stay(void **state)
+static void compaction_keeps_trailing_entries(void **state)
 {
 	struct raft_net *net = net_led(3, &small);
 
@@ -50,7 +52,7 @@ static void after_a_snapshot_some_entries_stay(void **state)
 	net_free(net);
 }
 
-static void for_a_slow_peer_more_entries_stay_within_bounds(void **state)
+static void compaction_keeps_more_entries_for_a_slow_peer_up_to_a_limit(void **state)
 {
 	struct raft_net *net = net_led(3, &small);
 
@@ -67,7 +69,7 @@ static void for_a_slow_peer_more_entries_stay_within_bounds(void **state)
 	net_free(net);
 }
 
-static void large_entries_stay_in_smaller_number(void **state)
+static void trailing_entries_are_limited_in_bytes(void **state)
 {
 	struct raft_config cfg = {.trailing = 100, .trailing_bytes = 30};
 	struct raft_net *net = net_led(3, &cfg);
@@ -101,7 +103,7 @@ static void a_peer_too_far_behind_gets_the_snapshot(void **state)
 	assert_int_equal(net_peer(&v, 3)->match, 22);
 	propose(net, 1);
 	assert_int_equal(net->node[3].applied, 23);
-	/* It goes on after a restart. */
+	/* The node resumes from the snapshot after a restart. */
 	net_crash(net, 3);
 	net_start(net, 3);
 	assert_int_equal(net_view(net, 3).commit, 22);
@@ -110,7 +112,7 @@ static void a_peer_too_far_behind_gets_the_snapshot(void **state)
 	net_free(net);
 }
 
-static void an_empty_snapshot_is_one_too(void **state)
+static void empty_snapshot_is_installed(void **state)
 {
 	struct raft_net *net = behind(0);
 
@@ -137,7 +139,7 @@ static void a_new_member_begins_with_the_snapshot(void **state)
 	net_free(net);
 }
 
-static void heartbeats_go_on_during_a_transfer(void **state)
+static void heartbeats_continue_during_a_transfer(void **state)
 {
 	struct raft_net *net = behind(5000);
 
@@ -159,7 +161,7 @@ static void heartbeats_go_on_during_a_transfer(void **state)
 }
 
 /* 5000 bytes in chunks of 100, and a window of 16: what was stored is not sent again. */
-static void a_transfer_goes_on_after_a_cut(void **state)
+static void transfer_resumes_after_a_partition(void **state)
 {
 	struct raft_net *net = behind(5000);
 	unsigned before;
@@ -183,7 +185,7 @@ static void a_transfer_goes_on_after_a_cut(void **state)
 	net_free(net);
 }
 
-static void a_transfer_goes_on_after_a_restart_of_the_receiver(void **state)
+static void transfer_resumes_after_the_receiver_restarts(void **state)
 {
 	struct raft_net *net = behind(5000);
 	unsigned before;
@@ -197,7 +199,7 @@ static void a_transfer_goes_on_after_a_restart_of_the_receiver(void **state)
 	net_store(net, 3);
 	net_settle(net);
 	assert_int_equal(net->node[3].stored, 1700);
-	net_crash(net, 3); /* what came since is lost */
+	net_crash(net, 3); /* the chunks that were not stored are lost */
 	net_start(net, 3);
 	assert_int_equal(net->node[3].received, 1700);
 	net->node[3].keeps_chunks = false;
@@ -208,8 +210,8 @@ static void a_transfer_goes_on_after_a_restart_of_the_receiver(void **state)
 	net_free(net);
 }
 
-/* What is left of a transfer may be found only when its first chunk comes again. */
-static void a_part_that_is_found_with_the_first_chunk_counts(void **state)
+/* A node may find the partial file of a transfer only when the first chunk arrives again. */
+static void partial_file_found_at_the_first_chunk_is_resumed(void **state)
 {
 	struct raft_net *net = behind(5000);
 	struct net_node *node = &net->node[3];
@@ -224,7 +226,7 @@ static void a_part_that_is_found_with_the_first_chunk_counts(void **state)
 	net_step(net, 3,
 	         (struct raft_event){
 		     .type = RAFT_CHUNK_STORED, .snapshot = &node->incoming, .offset = 5001});
-	assert_int_equal(net->sent[RAFT_SNAPSHOT_REPLY], 0); /* more than there is */
+	assert_int_equal(net->sent[RAFT_SNAPSHOT_REPLY], 0); /* offset out of range */
 	net_step(net, 3,
 	         (struct raft_event){
 		     .type = RAFT_CHUNK_STORED, .snapshot = &node->incoming, .offset = 1700});
@@ -236,7 +238,7 @@ static void a_part_that_is_found_with_the_first_chunk_counts(void **state)
 	net_free(net);
 }
 
-static void a_transfer_goes_on_under_another_leader_with_the_same_snapshot(void **state)
+static void transfer_resumes_under_a_new_leader_with_the_same_snapshot(void **state)
 {
 	struct raft_net *net = behind(5000);
 	unsigned before;
@@ -261,7 +263,7 @@ static void a_transfer_goes_on_under_another_leader_with_the_same_snapshot(void 
 	net_free(net);
 }
 
-static void another_snapshot_begins_anew(void **state)
+static void transfer_restarts_for_a_different_snapshot(void **state)
 {
 	struct raft_net *net = behind(5000);
 
@@ -273,7 +275,7 @@ static void another_snapshot_begins_anew(void **state)
 	net_settle(net);
 	net_store(net, 3);
 	assert_int_equal(net->node[3].stored, 1700);
-	/* The leader loses it and takes another. */
+	/* The leader loses its snapshot, and takes a new snapshot later. */
 	propose(net, 1);
 	net_step(
 	    net, 1,
@@ -287,7 +289,7 @@ static void another_snapshot_begins_anew(void **state)
 	net_free(net);
 }
 
-/* The only other node that could make a majority needs the snapshot: none is newer. */
+/* The only node that can complete a majority needs the snapshot, so no newer index is committed. */
 static void a_lost_snapshot_is_replaced_by_one_of_the_same_index(void **state)
 {
 	struct raft_net *net = behind(500);
@@ -308,7 +310,7 @@ static void a_lost_snapshot_is_replaced_by_one_of_the_same_index(void **state)
 	net_free(net);
 }
 
-static void a_snapshot_that_came_in_broken_is_fetched_again(void **state)
+static void corrupt_received_snapshot_is_fetched_again(void **state)
 {
 	struct raft_net *net = behind(500);
 	struct raft_snapshot broken;
@@ -331,7 +333,7 @@ static void a_snapshot_that_came_in_broken_is_fetched_again(void **state)
 	net_free(net);
 }
 
-static void an_answer_to_no_chunk_is_dropped(void **state)
+static void unsolicited_snapshot_reply_is_dropped(void **state)
 {
 	struct raft_net *net = behind(5000);
 	struct raft_message m = net_message(net, RAFT_SNAPSHOT_REPLY, 3, 1, 2);
@@ -358,21 +360,21 @@ static void an_answer_to_no_chunk_is_dropped(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(after_a_snapshot_some_entries_stay),
-	    cmocka_unit_test(for_a_slow_peer_more_entries_stay_within_bounds),
-	    cmocka_unit_test(large_entries_stay_in_smaller_number),
+	    cmocka_unit_test(compaction_keeps_trailing_entries),
+	    cmocka_unit_test(compaction_keeps_more_entries_for_a_slow_peer_up_to_a_limit),
+	    cmocka_unit_test(trailing_entries_are_limited_in_bytes),
 	    cmocka_unit_test(a_peer_too_far_behind_gets_the_snapshot),
-	    cmocka_unit_test(an_empty_snapshot_is_one_too),
+	    cmocka_unit_test(empty_snapshot_is_installed),
 	    cmocka_unit_test(a_new_member_begins_with_the_snapshot),
-	    cmocka_unit_test(heartbeats_go_on_during_a_transfer),
-	    cmocka_unit_test(a_transfer_goes_on_after_a_cut),
-	    cmocka_unit_test(a_transfer_goes_on_after_a_restart_of_the_receiver),
-	    cmocka_unit_test(a_part_that_is_found_with_the_first_chunk_counts),
+	    cmocka_unit_test(heartbeats_continue_during_a_transfer),
+	    cmocka_unit_test(transfer_resumes_after_a_partition),
+	    cmocka_unit_test(transfer_resumes_after_the_receiver_restarts),
+	    cmocka_unit_test(partial_file_found_at_the_first_chunk_is_resumed),
 	    cmocka_unit_test(a_lost_snapshot_is_replaced_by_one_of_the_same_index),
-	    cmocka_unit_test(a_transfer_goes_on_under_another_leader_with_the_same_snapshot),
-	    cmocka_unit_test(another_snapshot_begins_anew),
-	    cmocka_unit_test(a_snapshot_that_came_in_broken_is_fetched_again),
-	    cmocka_unit_test(an_answer_to_no_chunk_is_dropped),
+	    cmocka_unit_test(transfer_resumes_under_a_new_leader_with_the_same_snapshot),
+	    cmocka_unit_test(transfer_restarts_for_a_different_snapshot),
+	    cmocka_unit_test(corrupt_received_snapshot_is_fetched_again),
+	    cmocka_unit_test(unsolicited_snapshot_reply_is_dropped),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

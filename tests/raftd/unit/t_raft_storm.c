@@ -1,7 +1,7 @@
 /*
- * raft: everything at once, at random: lost, doubled and reordered messages, disks that wait,
- * crashes, cuts, changes of members, transfers, snapshots, reads, and memory that runs out.
- * raft_net checks what must hold after each step; in the end a healed cluster must get on.
+ * raft: a random mix of lost, duplicated and reordered messages, slow disks, crashes, partitions,
+ * membership changes, transfers, snapshots, reads and allocation failures.  raft_net checks the
+ * invariants after each step.  When the faults end, the cluster must make progress.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -17,7 +17,7 @@
 #include "raft_net.h"
 #include "seeded.h"
 
-/* What was reached; all of it must be. */
+/* Counts the situations that occurred.  The test requires each of them to occur. */
 struct reached {
 	unsigned terms, applied, resets, truncates, reads, confs, starved;
 };
@@ -26,9 +26,9 @@ struct storm {
 	struct raft_net *net;
 	uint64_t rand;
 	uint64_t reads;
-	uint64_t crashes, cuts, hunger; /* of a thousand steps */
-	uint64_t loss;                  /* of forty packets */
-	unsigned starved;               /* nodes that stopped for want of memory */
+	uint64_t crashes, cuts, hunger; /* per thousand steps */
+	uint64_t loss;                  /* per forty packets */
+	unsigned starved;               /* nodes that ran out of memory and stopped */
 };
 
 static uint64_t below(struct storm *s, uint64_t n)
@@ -95,7 +95,7 @@ static void one_cut(struct storm *s)
 		s->net->cut[a][b] = true;
 }
 
-/* What is asked of a node; most of it makes sense at the leader only. */
+/* Makes a random request to a node.  Most requests are valid only on the leader. */
 static void one_wish(struct storm *s, uint64_t n)
 {
 	uint64_t leader = net_leader(s->net);
@@ -154,7 +154,9 @@ static void one_step(struct storm *s)
 		one_wish(s, n);
 }
 
-/* Who stopped for want of memory begins again from its disk; nobody stops for anything else. */
+/*
+ * Restarts the nodes that ran out of memory.  A node that stopped for another reason is a failure.
+ */
 static void start_again(struct storm *s)
 {
 	for (uint64_t n = 1; n <= s->net->count; n++) {
@@ -184,7 +186,7 @@ static void heal(struct storm *s)
 	net_run(net, 3000 * NET_MS);
 }
 
-/* A leader, and each of its members has applied what it has. */
+/* Checks that there is a leader, and that all its members apply its whole log. */
 static void expect_progress(struct storm *s)
 {
 	struct raft_net *net = s->net;
@@ -260,14 +262,14 @@ static bool has_reached_all(const struct reached *sum, unsigned rounds)
 	       sum->truncates > 0 && sum->reads > rounds && sum->confs > 0 && sum->starved > 0;
 }
 
-static void a_storm_breaks_nothing_and_after_it_the_cluster_gets_on(void **state)
+static void random_faults_keep_the_invariants_and_the_cluster_recovers(void **state)
 {
 	uint64_t seed = seeded();
 	unsigned rounds = seeded_rounds(STORMS);
 	struct reached sum = {0};
 
 	(void)state;
-	/* The few rounds under a sanitizer may lack a rare event: they go on until it comes. */
+	/* A sanitizer build runs few rounds, so continue until every rare event has occurred. */
 	for (unsigned i = 0; i < rounds || (i < STORMS && !has_reached_all(&sum, rounds));
 	     i++, seed++) {
 		print_message("# SEED=%llu\n", (unsigned long long)seed);
@@ -283,7 +285,7 @@ static void a_storm_breaks_nothing_and_after_it_the_cluster_gets_on(void **state
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_storm_breaks_nothing_and_after_it_the_cluster_gets_on),
+	    cmocka_unit_test(random_faults_keep_the_invariants_and_the_cluster_recovers),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,9 +1,9 @@
 /*
- * The stories of tests/raftd/stories: each is a test (raft_story.h says what is in them).
+ * Runs each story in tests/raftd/stories as a test.  raft_story.h describes the format.
  *
- *	STORY_REWRITE=1 build/tests/raftd/unit/t_raft_story        write down what happens now
- *	build/tests/raftd/unit/t_raft_story FILE...                these only, printed in full
- *	RAFT_CHART=1 build/tests/raftd/unit/t_raft_story FILE...   as message charts
+ *   STORY_REWRITE=1 build/tests/raftd/unit/t_raft_story        update the expected output
+ *   build/tests/raftd/unit/t_raft_story FILE...                run and print only these stories
+ *   RAFT_CHART=1 build/tests/raftd/unit/t_raft_story FILE...   print them as message charts
  */
 #include "raft_story.h"
 
@@ -74,7 +74,7 @@ static void load(struct buf *b, const char *path)
 
 /* ---- Differences */
 
-/* Does the line at p[*at] of a begin both texts' rest alike?  Then both move on behind it. */
+/* Returns true if both texts have the same line at *at, and then advances *at past that line. */
 static bool same_line(const struct buf *a, const struct buf *b, size_t *at)
 {
 	const char *lf = memchr(a->data + *at, '\n', a->len - *at);
@@ -97,7 +97,7 @@ static void print_lines(char mark, const struct buf *b, size_t from, size_t to)
 	}
 }
 
-/* What lies between the lines that both begin with, and those that both end with. */
+/* Prints the lines between the common prefix and the common suffix of the two texts. */
 static void print_difference(const struct buf *want, const struct buf *got)
 {
 	size_t begin = 0;
@@ -175,8 +175,8 @@ static void a_story(void **state)
 		fail_msg("%s", f->path);
 }
 
-/* Two to eight lines that say what it is about stand first. */
-static void each_story_says_why(void **state)
+/* Each story must begin with two to eight comment lines that explain it. */
+static void each_story_begins_with_a_comment(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < file_count; i++) {
@@ -197,9 +197,9 @@ static void each_story_says_why(void **state)
 	}
 }
 
-/* ---- Every trap has one */
+/* ---- Every trap (a known pitfall in implementing Raft) has a story or a test */
 
-/* What is not the core's: a test by its name, in the file where it is. */
+/* The traps outside the Raft core, each with the file and the name of its test. */
 static const struct {
 	unsigned trap;
 	const char *file;
@@ -258,7 +258,7 @@ static void every_trap_has_a_story_or_a_test(void **state)
 int main(int argc, char **argv)
 {
 	static struct CMUnitTest tests[STORIES_MAX + 2] = {
-	    cmocka_unit_test(each_story_says_why),
+	    cmocka_unit_test(each_story_begins_with_a_comment),
 	    cmocka_unit_test(every_trap_has_a_story_or_a_test),
 	};
 	bool good = true;

@@ -1,4 +1,4 @@
-/* raft: leadership is handed over. */
+/* raft: leadership transfer. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 
 #include "raft_net.h"
 
-static void the_peer_leads_within_a_moment(void **state)
+static void target_becomes_leader_at_once(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -23,7 +23,7 @@ static void the_peer_leads_within_a_moment(void **state)
 	net_free(net);
 }
 
-static void without_a_name_the_furthest_is_chosen(void **state)
+static void default_target_is_the_most_up_to_date_peer(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -36,7 +36,7 @@ static void without_a_name_the_furthest_is_chosen(void **state)
 	net_free(net);
 }
 
-static void it_waits_until_the_peer_has_the_whole_log(void **state)
+static void transfer_waits_until_the_target_has_the_whole_log(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -55,7 +55,7 @@ static void it_waits_until_the_peer_has_the_whole_log(void **state)
 	net_free(net);
 }
 
-static void meanwhile_nothing_is_taken(void **state)
+static void requests_are_refused_during_a_transfer(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_change add = {.type = RAFT_ADD, .id = 4};
@@ -69,7 +69,7 @@ static void meanwhile_nothing_is_taken(void **state)
 	net_free(net);
 }
 
-static void it_is_given_up_after_an_election_timeout(void **state)
+static void transfer_is_aborted_after_an_election_timeout(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -80,11 +80,11 @@ static void it_is_given_up_after_an_election_timeout(void **state)
 	assert_int_equal(net_propose(net, 1, "a"), RAFT_TRANSFERRING);
 	net_run(net, 2 * NET_MS);
 	assert_int_equal(net_propose(net, 1, "a"), RAFT_OK);
-	assert_true(net->sent[RAFT_TIMEOUT_NOW] > 1); /* it was told again */
+	assert_true(net->sent[RAFT_TIMEOUT_NOW] > 1); /* the message was sent again */
 	net_free(net);
 }
 
-static void nonsense_is_refused(void **state)
+static void invalid_transfers_are_refused(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_net *one = net_led(1, NULL);
@@ -100,7 +100,7 @@ static void nonsense_is_refused(void **state)
 	net_free(one);
 }
 
-static void only_the_leader_can_send_somebody_to_campaign(void **state)
+static void only_the_leader_can_send_timeout_now(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_TIMEOUT_NOW, 3, 2, 2);
@@ -120,7 +120,7 @@ static void only_the_leader_can_send_somebody_to_campaign(void **state)
 	net_free(net);
 }
 
-static void a_peer_that_is_removed_is_not_waited_for(void **state)
+static void transfer_to_a_removed_peer_is_refused(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_change remove = {.type = RAFT_REMOVE, .id = 3};
@@ -136,14 +136,14 @@ static void a_peer_that_is_removed_is_not_waited_for(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_peer_leads_within_a_moment),
-	    cmocka_unit_test(without_a_name_the_furthest_is_chosen),
-	    cmocka_unit_test(it_waits_until_the_peer_has_the_whole_log),
-	    cmocka_unit_test(meanwhile_nothing_is_taken),
-	    cmocka_unit_test(it_is_given_up_after_an_election_timeout),
-	    cmocka_unit_test(nonsense_is_refused),
-	    cmocka_unit_test(only_the_leader_can_send_somebody_to_campaign),
-	    cmocka_unit_test(a_peer_that_is_removed_is_not_waited_for),
+	    cmocka_unit_test(target_becomes_leader_at_once),
+	    cmocka_unit_test(default_target_is_the_most_up_to_date_peer),
+	    cmocka_unit_test(transfer_waits_until_the_target_has_the_whole_log),
+	    cmocka_unit_test(requests_are_refused_during_a_transfer),
+	    cmocka_unit_test(transfer_is_aborted_after_an_election_timeout),
+	    cmocka_unit_test(invalid_transfers_are_refused),
+	    cmocka_unit_test(only_the_leader_can_send_timeout_now),
+	    cmocka_unit_test(transfer_to_a_removed_peer_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,4 @@
-/*
- * client: raftd's API from C, as a program uses it: the requests and the answers.  The
- * store is a script.
- */
+/* client: the requests and replies of the C client for raftd's API, against a scripted server. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -58,7 +55,7 @@ static void begin_client(struct client_world *w, const struct script *script)
 	begin_clients(w, script, 1, "");
 }
 
-/* These lines begin the requests, in this order; NULL ends them. */
+/* Checks that the requests began with the lines in `want`, a NULL-terminated list, in order. */
 static void end_client(struct client_world *w, const char *const *want)
 {
 	const char *at;
@@ -80,7 +77,7 @@ static void end_client(struct client_world *w, const char *const *want)
 	script_server_done(&w->server);
 }
 
-static void a_key_is_read_and_changed_unless_others_were_faster(void **state)
+static void key_is_read_and_updated_with_cas(void **state)
 {
 	const struct script script = {
 	    .lines = {ANSWER("200 OK", "9", "89", ENTRY), ANSWER("200 OK", "10", "4", "true"),
@@ -110,7 +107,7 @@ static void a_key_is_read_and_changed_unless_others_were_faster(void **state)
 	                                "GET /v1/kv/other HTTP", NULL});
 }
 
-/* The example of client.h, as it stands there. */
+/* A verbatim copy of the example in client.h. */
 static int change_config(struct url url, struct err *ret)
 {
 	struct buf value = {0};
@@ -197,7 +194,7 @@ static void a_session_needs_no_properties(void **state)
 	end_client(&w, (const char *[]){"\r\n\r\n{}", "\r\n\r\n{\"NodeChecks\":[]}", NULL});
 }
 
-static void a_change_is_waited_for(void **state)
+static void blocking_query_waits_for_a_change(void **state)
 {
 	const struct script script = {
 	    .lines = {ANSWER("200 OK", "9", "89", ENTRY), ANSWER("200 OK", "9", "89", ENTRY),
@@ -230,8 +227,8 @@ static void a_change_is_waited_for(void **state)
 	                                "GET /v1/kv/config?index=12&wait=60000ms HTTP", NULL});
 }
 
-/* A write whose answer is lost may have been done; one that is refused was not. */
-static void what_became_of_a_write_is_told(void **state)
+/* A write whose reply is lost may have been applied.  A refused write was not applied. */
+static void outcome_of_a_write_is_reported(void **state)
 {
 	const struct script lost = {.lines = {NULL}, .end = SCRIPT_READ};
 	const struct script refused = {
@@ -251,8 +248,8 @@ static void what_became_of_a_write_is_told(void **state)
 	end_client(&w, (const char *[]){"PUT /v1/kv/k?acquire=" SESSION " HTTP", NULL});
 }
 
-/* Consul does not know clusters; what it does with a session is no matter of the one named. */
-static void another_store_than_the_named_one_is_told(void **state)
+/* Consul has no cluster ids, so a session that it creates does not belong to the named cluster. */
+static void server_outside_the_named_cluster_is_refused(void **state)
 {
 	const struct script script = {
 	    .lines = {ANSWER("200 OK", "1", "45", "{\"ID\":\"" SESSION "\"}")},
@@ -272,7 +269,7 @@ static void another_store_than_the_named_one_is_told(void **state)
 	}
 }
 
-/* That the second try is refused says nothing of the first one. */
+/* A refused retry does not show whether the first attempt was applied. */
 static void a_repeated_write_stays_unknown_until_it_succeeds(void **state)
 {
 	const struct script scripts[] = {
@@ -289,7 +286,7 @@ static void a_repeated_write_stays_unknown_until_it_succeeds(void **state)
 	end_client(&w, (const char *[]){"PUT /v1/kv/k HTTP", "PUT /v1/kv/k HTTP", NULL});
 }
 
-/* The first of two hosts is asked twice, as its connection was kept after the first question. */
+/* The first of two hosts gets two requests, because its connection stays open after the first. */
 static void a_refusal_by_another_host_leaves_a_write_unknown(void **state)
 {
 	const struct script lost[] = {
@@ -316,7 +313,7 @@ static void a_refusal_by_another_host_leaves_a_write_unknown(void **state)
 	script_server_done(&other);
 }
 
-static void a_damaged_answer_leaves_a_write_unknown(void **state)
+static void malformed_reply_leaves_a_write_unknown(void **state)
 {
 	const struct script script = {
 	    .lines = {ANSWER("200 OK", "1", "2", "{\""), ANSWER("200 OK", "1", "2", "{\"")},
@@ -339,16 +336,16 @@ static void a_damaged_answer_leaves_a_write_unknown(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_key_is_read_and_changed_unless_others_were_faster),
+	    cmocka_unit_test(key_is_read_and_updated_with_cas),
 	    cmocka_unit_test(the_example_of_the_header_works),
 	    cmocka_unit_test(a_session_locks_a_key),
 	    cmocka_unit_test(a_session_needs_no_properties),
-	    cmocka_unit_test(a_change_is_waited_for),
-	    cmocka_unit_test(what_became_of_a_write_is_told),
-	    cmocka_unit_test(another_store_than_the_named_one_is_told),
+	    cmocka_unit_test(blocking_query_waits_for_a_change),
+	    cmocka_unit_test(outcome_of_a_write_is_reported),
+	    cmocka_unit_test(server_outside_the_named_cluster_is_refused),
 	    cmocka_unit_test(a_repeated_write_stays_unknown_until_it_succeeds),
 	    cmocka_unit_test(a_refusal_by_another_host_leaves_a_write_unknown),
-	    cmocka_unit_test(a_damaged_answer_leaves_a_write_unknown),
+	    cmocka_unit_test(malformed_reply_leaves_a_write_unknown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* rescue: a log of a lost cluster becomes that of a new one, and what cannot be is refused. */
+/* rescue: converts the log of a lost cluster into the log of a new cluster, or refuses to. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -51,7 +51,7 @@ static struct wal_config config(const struct rescue_place *p, uint64_t cluster)
 	                           .salt = 5};
 }
 
-/* A log of three members, of which `self` may be one, with a term and a vote. */
+/* Writes a log with a term, a vote and three members, which may include `self`. */
 static void write_log(const struct rescue_place *p, uint64_t self)
 {
 	struct raft_conf conf = {.count = 3};
@@ -84,7 +84,7 @@ static void write_log(const struct rescue_place *p, uint64_t self)
 	buf_done(&bytes);
 }
 
-static void a_new_cluster_has_one_voter_and_the_old_end(void **state)
+static void new_cluster_has_one_voter_and_the_old_last_index(void **state)
 {
 	struct rescue_place from, to;
 	struct rescue r;
@@ -111,7 +111,7 @@ static void a_new_cluster_has_one_voter_and_the_old_end(void **state)
 	assert_int_equal(was.snapshot.at.index, 1);
 	assert_int_equal(was.count, 0);
 	assert_int_equal(was.term, 3);
-	/* The vote was one of the old cluster. */
+	/* The vote belonged to the old cluster. */
 	assert_int_equal(was.vote, 0);
 	assert_int_equal(conf_get(was.snapshot.conf, &conf, &e), 0);
 	assert_int_equal(conf.count, 1);
@@ -123,7 +123,7 @@ static void a_new_cluster_has_one_voter_and_the_old_end(void **state)
 	end(&to);
 }
 
-static void who_was_no_member_makes_no_cluster(void **state)
+static void non_member_cannot_create_a_cluster(void **state)
 {
 	struct rescue_place from, to;
 	struct rescue r;
@@ -145,7 +145,7 @@ static void who_was_no_member_makes_no_cluster(void **state)
 	end(&to);
 }
 
-static void a_look_changes_nothing(void **state)
+static void checking_a_log_changes_nothing(void **state)
 {
 	struct wal_config cfg;
 	struct wal_report found;
@@ -179,7 +179,7 @@ static void a_look_changes_nothing(void **state)
 	end(&p);
 }
 
-static void an_identity_is_read_as_it_was_written(void **state)
+static void identity_round_trips(void **state)
 {
 	struct nodedir d = {.cluster = CLUSTER, .node = NODE};
 	struct nodedir r = {.node = 0};
@@ -211,10 +211,10 @@ static void an_identity_is_read_as_it_was_written(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_new_cluster_has_one_voter_and_the_old_end),
-	    cmocka_unit_test(who_was_no_member_makes_no_cluster),
-	    cmocka_unit_test(a_look_changes_nothing),
-	    cmocka_unit_test(an_identity_is_read_as_it_was_written),
+	    cmocka_unit_test(new_cluster_has_one_voter_and_the_old_last_index),
+	    cmocka_unit_test(non_member_cannot_create_a_cluster),
+	    cmocka_unit_test(checking_a_log_changes_nothing),
+	    cmocka_unit_test(identity_round_trips),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

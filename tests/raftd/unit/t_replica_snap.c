@@ -1,7 +1,4 @@
-/*
- * A replica's snapshots beside its log: when one is taken, and what becomes of a transfer that
- * nobody ends.
- */
+/* replica: when snapshots are taken, and what happens to an abandoned snapshot transfer. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -53,7 +50,7 @@ static void ignore_applied(void *ctx, const struct raft_entry *entry, const stru
 	(void)out;
 }
 
-/* Which queue works, and how many segments of the log were removed by it. */
+/* The queue that is running, and the number of log segments that each queue has removed. */
 static int working_queue;
 static unsigned removed_by[REPLICA_QUEUES];
 
@@ -64,7 +61,7 @@ static int count_unlinkat(int dir, const char *name)
 	return io_os.unlinkat(dir, name);
 }
 
-/* A snapshot after so many entries; 0: as the replica has it. */
+/* Opens a replica that takes a snapshot every snapshot_entries entries; 0 means the default. */
 static void begin(struct box *b, uint64_t snapshot_entries)
 {
 	static struct io io;
@@ -94,7 +91,7 @@ static void end(struct box *b)
 	tmp_dir_free(b->path);
 }
 
-/* Do all that both queues have to do. */
+/* Runs both work queues until they are empty. */
 static void work(struct box *b)
 {
 	for (int queue = 0; queue < REPLICA_QUEUES; queue++)
@@ -127,7 +124,7 @@ static void receive(struct box *b, struct raft_message m)
 		work(b);
 }
 
-/* The entries 2 to last of the leader's log, all of them committed. */
+/* Delivers the leader's entries 2 to `last`, all of them committed. */
 static void receive_entries(struct box *b, uint64_t last)
 {
 	struct raft_entry entries[20];
@@ -176,10 +173,11 @@ static void old_segments_are_not_removed_between_writes(void **state)
 }
 
 /*
- * The leader that sent the first chunk is gone, the next one had the entries still: the node took
- * no snapshot of its own any more, its log grew for ever, and when it led it had none to send.
+ * The leader dies after sending the first chunk, and the next leader sends entries instead.  The
+ * node must still take its own snapshots, or its log would grow forever and it would have no
+ * snapshot to send as a leader.
  */
-static void a_transfer_that_was_left_does_not_stop_snapshots(void **state)
+static void abandoned_transfer_does_not_block_snapshots(void **state)
 {
 	struct box b;
 
@@ -197,7 +195,7 @@ static void a_transfer_that_was_left_does_not_stop_snapshots(void **state)
 	end(&b);
 }
 
-static void a_transfer_under_way_is_not_disturbed(void **state)
+static void transfer_in_progress_is_not_disturbed(void **state)
 {
 	struct box b;
 
@@ -244,8 +242,10 @@ static void a_transfer_continues_after_a_queued_chunk_of_another_snapshot(void *
 	end(&b);
 }
 
-/* The log is in memory: much of it beside a small state is not kept until it is 100000 entries. */
-static void a_small_state_is_saved_early(void **state)
+/*
+ * The log is kept in memory, so a large log with a small state is compacted before 100000 entries.
+ */
+static void large_log_with_a_small_state_gets_an_early_snapshot(void **state)
 {
 	static char value[KV_VALUE_MAX];
 	static struct kv_command c = {
@@ -260,7 +260,7 @@ static void a_small_state_is_saved_early(void **state)
 
 	(void)state;
 	begin(&b, 0);
-	/* Eight of them are 4 MiB. */
+	/* Eight entries make 4 MiB. */
 	for (uint64_t i = 2; i < 20; i++) {
 		memset(value, (int)i, sizeof(value));
 		buf_clear(&bytes);
@@ -295,8 +295,10 @@ static void step_replica(struct box *b, struct raft_event event)
 	work(b);
 }
 
-/* Clients of a node that is alone may read at once, also stale: it has what it had before. */
-static void a_node_that_is_alone_begins_with_all_entries(void **state)
+/*
+ * Clients may read from a sole voter at once, even with stale reads, so it must have its old state.
+ */
+static void sole_voter_applies_all_entries_at_startup(void **state)
 {
 	static const struct raft_conf one = {
 	    .count = 1, .member = {{.id = SELF, .voter = true, .was_voter = true}}};
@@ -325,7 +327,7 @@ static void a_node_that_is_alone_begins_with_all_entries(void **state)
 		assert_int_equal(kv_applied_index(replica_kv(b.replica)), v.commit);
 		step_replica(
 		    &b, (struct raft_event){.type = RAFT_PROPOSE, .data = ticks, .count = 100});
-		/* From then on others go on between them. */
+		/* After startup, entries are applied in batches, so that other work can run. */
 		assert_true(replica_has_backlog(b.replica));
 		replica_close(b.replica);
 		c.boot = NULL;
@@ -338,12 +340,12 @@ static void a_node_that_is_alone_begins_with_all_entries(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_transfer_that_was_left_does_not_stop_snapshots),
-	    cmocka_unit_test(a_transfer_under_way_is_not_disturbed),
+	    cmocka_unit_test(abandoned_transfer_does_not_block_snapshots),
+	    cmocka_unit_test(transfer_in_progress_is_not_disturbed),
 	    cmocka_unit_test(a_transfer_continues_after_a_queued_chunk_of_another_snapshot),
 	    cmocka_unit_test(old_segments_are_not_removed_between_writes),
-	    cmocka_unit_test(a_small_state_is_saved_early),
-	    cmocka_unit_test(a_node_that_is_alone_begins_with_all_entries),
+	    cmocka_unit_test(large_log_with_a_small_state_gets_an_early_snapshot),
+	    cmocka_unit_test(sole_voter_applies_all_entries_at_startup),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* The simulated disk: what a crash may leave of it, and what it may not. */
+/* The simulated disk: which states a crash can leave, and which it cannot. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -47,7 +47,7 @@ static char read_at(struct sim_disk *d, const char *name, off_t at)
 	return c;
 }
 
-/* A file of four sectors of 'a', durable with its name. */
+/* Creates a file with four sectors of 'a', and syncs the file and its directory. */
 static int durable_file(struct sim_disk *d)
 {
 	int root = sim_disk_root(d);
@@ -60,7 +60,7 @@ static int durable_file(struct sim_disk *d)
 	return fd;
 }
 
-static void what_was_synced_stays(void **state)
+static void synced_data_survives_a_power_loss(void **state)
 {
 	(void)state;
 	for (uint64_t seed = 0; seed < ROUNDS; seed++) {
@@ -75,8 +75,8 @@ static void what_was_synced_stays(void **state)
 	}
 }
 
-/* Each of the sectors is old or new, and every mixture of them comes. */
-static void what_was_not_synced_is_kept_by_sectors(void **state)
+/* Each sector is either old or new, and every combination occurs. */
+static void unsynced_data_is_kept_or_lost_per_sector(void **state)
 {
 	unsigned seen[16] = {0};
 
@@ -117,8 +117,8 @@ static void a_kill_loses_nothing_that_was_written(void **state)
 	sim_disk_free(d);
 }
 
-/* A file that grew: any size between, and zeros where no data came. */
-static void a_size_may_come_without_its_data(void **state)
+/* A file that grew may have any intermediate size, with zeros where the data was lost. */
+static void file_size_may_persist_without_its_data(void **state)
 {
 	unsigned shorter = 0, zeros = 0, whole = 0;
 
@@ -164,11 +164,11 @@ static void names_are_lost_without_a_sync_of_the_directory(void **state)
 		sim_disk_free(d);
 	}
 	assert_true(old > 0 && new > 0 && made > 0 && made < ROUNDS);
-	assert_int_equal(both, 0); /* a rename is done or not */
+	assert_int_equal(both, 0); /* a rename is atomic */
 }
 
-/* What was dirty is dropped or got through; a second sync says that all is well. */
-static void a_sync_that_fails_drops_what_was_dirty(void **state)
+/* Dirty data may or may not have reached the disk, and a second sync reports success. */
+static void failed_sync_may_drop_dirty_data(void **state)
 {
 	unsigned dropped = 0, through = 0;
 
@@ -191,7 +191,7 @@ static void a_sync_that_fails_drops_what_was_dirty(void **state)
 	assert_true(dropped > 0 && through > 0);
 }
 
-static void calls_fail_when_they_are_armed(void **state)
+static void armed_faults_make_calls_fail(void **state)
 {
 	struct sim_disk *d = sim_disk_new(7);
 	int fd = durable_file(d);
@@ -211,7 +211,7 @@ static void calls_fail_when_they_are_armed(void **state)
 	sim_disk_free(d);
 }
 
-static void a_bit_rots_in_cache_and_platter(void **state)
+static void bit_rot_affects_both_cache_and_disk(void **state)
 {
 	struct sim_disk *d = sim_disk_new(3);
 	struct span name;
@@ -230,7 +230,7 @@ static void a_bit_rots_in_cache_and_platter(void **state)
 	sim_disk_free(d);
 }
 
-static void one_process_at_a_time_holds_a_file(void **state)
+static void file_lock_is_exclusive(void **state)
 {
 	struct sim_disk *d = sim_disk_new(3);
 	int a = durable_file(d);
@@ -248,15 +248,15 @@ static void one_process_at_a_time_holds_a_file(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(what_was_synced_stays),
-	    cmocka_unit_test(what_was_not_synced_is_kept_by_sectors),
+	    cmocka_unit_test(synced_data_survives_a_power_loss),
+	    cmocka_unit_test(unsynced_data_is_kept_or_lost_per_sector),
 	    cmocka_unit_test(a_kill_loses_nothing_that_was_written),
-	    cmocka_unit_test(a_size_may_come_without_its_data),
+	    cmocka_unit_test(file_size_may_persist_without_its_data),
 	    cmocka_unit_test(names_are_lost_without_a_sync_of_the_directory),
-	    cmocka_unit_test(a_sync_that_fails_drops_what_was_dirty),
-	    cmocka_unit_test(calls_fail_when_they_are_armed),
-	    cmocka_unit_test(a_bit_rots_in_cache_and_platter),
-	    cmocka_unit_test(one_process_at_a_time_holds_a_file),
+	    cmocka_unit_test(failed_sync_may_drop_dirty_data),
+	    cmocka_unit_test(armed_faults_make_calls_fail),
+	    cmocka_unit_test(bit_rot_affects_both_cache_and_disk),
+	    cmocka_unit_test(file_lock_is_exclusive),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* snapfile: what was committed is read back, and a part goes on where it ended. */
+/* snapfile: committed snapshots are read back, and partial transfers resume. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -43,7 +43,7 @@ static void a_snapshot_of_any_size_is_read_back(void **state)
 	assert_int_equal(snap_count_files(), sizeof(sizes) / sizeof(sizes[0]));
 }
 
-static void the_meta_of_a_commit_is_what_will_be_read(void **state)
+static void commit_returns_the_same_metadata_as_open(void **state)
 {
 	struct snapfile_meta m;
 	struct snapfile_meta read;
@@ -64,7 +64,7 @@ static void the_meta_of_a_commit_is_what_will_be_read(void **state)
 	snap_assert_content(snap.meta.at, SNAP_SIZE);
 }
 
-/* ---- Steps of syncs. */
+/* ---- Incremental syncs. */
 
 static struct {
 	size_t unsynced, most; /* bytes */
@@ -91,8 +91,8 @@ static int count_fsync(int fd)
 	return io_os.fsync(fd);
 }
 
-/* A sync of the log waits for all that the disk has to write before it. */
-static void a_snapshot_of_its_own_never_leaves_the_disk_much_to_write(void **state)
+/* A sync of the log has to wait for all data that the disk has queued before it. */
+static void writing_a_local_snapshot_bounds_the_unsynced_data(void **state)
 {
 	struct io io = io_os;
 	struct snapfile_writer *w;
@@ -115,7 +115,7 @@ static void a_snapshot_of_its_own_never_leaves_the_disk_much_to_write(void **sta
 	assert_int_equal(written.unsynced, 0);
 }
 
-static void reads_at_any_offset_give_those_bytes(void **state)
+static void reads_at_any_offset_return_the_right_bytes(void **state)
 {
 	uint64_t rand = seeded();
 	struct snapfile_meta m;
@@ -162,7 +162,7 @@ static void chunks_may_come_twice_but_not_with_a_gap(void **state)
 	snap_assert_content(snap.meta.at, SNAP_SIZE);
 }
 
-static void a_received_part_goes_on_after_a_restart(void **state)
+static void partial_transfer_resumes_after_a_restart(void **state)
 {
 	static const struct {
 		uint64_t given, kept;
@@ -193,7 +193,7 @@ static void a_received_part_goes_on_after_a_restart(void **state)
 	}
 }
 
-static void a_part_of_something_else_is_not_gone_on_with(void **state)
+static void partial_file_of_another_snapshot_is_not_resumed(void **state)
 {
 	static char other_conf[] = "xyz";
 
@@ -232,7 +232,7 @@ static void a_part_of_something_else_is_not_gone_on_with(void **state)
 	}
 }
 
-static void a_part_that_rotted_goes_on_before_the_rot(void **state)
+static void corrupt_partial_file_resumes_before_the_damage(void **state)
 {
 	char name[SNAPFILE_NAME_MAX];
 	struct snapfile_writer *s;
@@ -248,7 +248,7 @@ static void a_part_that_rotted_goes_on_before_the_rot(void **state)
 	s = snap_receive();
 	assert_true(snapfile_bytes_received(s) == SNAPFILE_BLOCK);
 	snapfile_writer_close(s, true);
-	/* A head that is no more one. */
+	/* With a corrupt header, the transfer starts from the beginning. */
 	assert_int_equal(pwrite(fd, "x", 1, 200), 1);
 	s = snap_receive();
 	assert_true(snapfile_bytes_received(s) == 0);
@@ -262,7 +262,7 @@ static void a_part_that_rotted_goes_on_before_the_rot(void **state)
 	close(fd);
 }
 
-static void what_was_received_has_to_be_what_was_announced(void **state)
+static void received_data_must_match_the_announced_metadata(void **state)
 {
 	struct snapfile_writer *s;
 
@@ -282,7 +282,7 @@ static void what_was_received_has_to_be_what_was_announced(void **state)
 	assert_int_equal(snap_count_files(), 0);
 }
 
-static void limits_are_kept(void **state)
+static void limits_are_enforced(void **state)
 {
 	static char conf[SNAPFILE_CONF_MAX + 1];
 	struct snapfile_meta m;
@@ -306,7 +306,7 @@ static void limits_are_kept(void **state)
 	assert_int_equal(snap_count_files(), 0);
 }
 
-static void the_newest_come_first_and_other_names_are_nothing(void **state)
+static void listing_is_newest_first_and_ignores_other_files(void **state)
 {
 	static const char *const others[] = {"lock",
 	                                     "0000000000000001.wal",
@@ -361,7 +361,7 @@ static void purge_keeps_the_newest_and_those_in_use(void **state)
 	assert_true(snap_is_there((struct raft_point){70, 1}, SNAPFILE_SUFFIX));
 }
 
-static void a_sweep_leaves_what_can_be_gone_on_with(void **state)
+static void cleanup_keeps_resumable_partial_files(void **state)
 {
 	struct snapfile_writer *own;
 	struct snapfile_writer *part;
@@ -376,12 +376,12 @@ static void a_sweep_leaves_what_can_be_gone_on_with(void **state)
 	snap_make(snap.meta.at, 3);
 	snap_must(snapfile_remove_leftovers(&snap.place, snap.meta.at.index, &snap.e));
 	assert_int_equal(snap_count_files(), 1);
-	/* One above the newest that is sound would outlive it. */
+	/* A snapshot above the newest valid snapshot is removed, or a purge would prefer it. */
 	snap_make((struct raft_point){80, 1}, 3);
 	snap_must(snapfile_remove_leftovers(&snap.place, snap.meta.at.index, &snap.e));
 	assert_false(snap_is_there((struct raft_point){80, 1}, SNAPFILE_SUFFIX));
 	assert_true(snap_is_there(snap.meta.at, SNAPFILE_SUFFIX));
-	/* Its file is gone. */
+	/* The cleanup has removed this writer's file. */
 	assert_int_equal(snapfile_commit(own, NULL, &snap.e), -1);
 	snapfile_writer_close(own, false);
 }
@@ -392,18 +392,18 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    TEST(a_snapshot_of_any_size_is_read_back),
-	    TEST(the_meta_of_a_commit_is_what_will_be_read),
-	    TEST(a_snapshot_of_its_own_never_leaves_the_disk_much_to_write),
-	    TEST(reads_at_any_offset_give_those_bytes),
+	    TEST(commit_returns_the_same_metadata_as_open),
+	    TEST(writing_a_local_snapshot_bounds_the_unsynced_data),
+	    TEST(reads_at_any_offset_return_the_right_bytes),
 	    TEST(chunks_may_come_twice_but_not_with_a_gap),
-	    TEST(a_received_part_goes_on_after_a_restart),
-	    TEST(a_part_of_something_else_is_not_gone_on_with),
-	    TEST(a_part_that_rotted_goes_on_before_the_rot),
-	    TEST(what_was_received_has_to_be_what_was_announced),
-	    TEST(limits_are_kept),
-	    TEST(the_newest_come_first_and_other_names_are_nothing),
+	    TEST(partial_transfer_resumes_after_a_restart),
+	    TEST(partial_file_of_another_snapshot_is_not_resumed),
+	    TEST(corrupt_partial_file_resumes_before_the_damage),
+	    TEST(received_data_must_match_the_announced_metadata),
+	    TEST(limits_are_enforced),
+	    TEST(listing_is_newest_first_and_ignores_other_files),
 	    TEST(purge_keeps_the_newest_and_those_in_use),
-	    TEST(a_sweep_leaves_what_can_be_gone_on_with),
+	    TEST(cleanup_keeps_resumable_partial_files),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* snapfile: rot is found, and a failure leaves no false snapshot. */
+/* snapfile: corruption is detected, and a failure never leaves an invalid snapshot. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,7 +32,7 @@ static int open_code(struct raft_point at)
 	return r < 0 ? snap.e.code : 0;
 }
 
-static void each_flipped_bit_is_found(void **state)
+static void each_flipped_bit_is_detected(void **state)
 {
 	const size_t size = SNAPFILE_BLOCK + 100;
 	char name[SNAPFILE_NAME_MAX];
@@ -62,7 +62,7 @@ static void each_flipped_bit_is_found(void **state)
 	close(fd);
 }
 
-static void what_is_foreign_newer_or_absent_is_told(void **state)
+static void foreign_newer_and_missing_snapshots_are_reported(void **state)
 {
 	struct raft_point other = {11, 3};
 	char name[SNAPFILE_NAME_MAX];
@@ -89,7 +89,7 @@ static void what_is_foreign_newer_or_absent_is_told(void **state)
 	close(fd);
 }
 
-static void a_head_out_of_bounds_is_damage(void **state)
+static void header_with_out_of_range_fields_is_damage(void **state)
 {
 	static const struct {
 		size_t at;
@@ -145,7 +145,7 @@ static int one_life(bool own)
 	return r;
 }
 
-static void a_failure_anywhere_leaves_no_false_snapshot(void **state)
+static void io_failure_leaves_no_invalid_snapshot(void **state)
 {
 	snap_setup(state);
 	for (int own = 0; own < 2; own++)
@@ -171,7 +171,7 @@ static void a_failure_anywhere_leaves_no_false_snapshot(void **state)
 			}
 }
 
-static void memory_that_runs_out_leaves_no_false_snapshot(void **state)
+static void allocation_failure_leaves_no_invalid_snapshot(void **state)
 {
 	char name[SNAPFILE_NAME_MAX];
 
@@ -210,7 +210,7 @@ static int look_and_remove(void)
 	return snapfile_purge(&snap.place, 1, 0, &snap.e);
 }
 
-static void without_memory_the_newest_snapshot_stays(void **state)
+static void newest_snapshot_survives_allocation_failures(void **state)
 {
 	bool failed = true;
 
@@ -256,7 +256,7 @@ static void a_full_disk_ends_the_writer_and_a_sync_that_failed_the_part(void **s
 	snap.place.io = &io_os;
 }
 
-static void a_short_write_is_completed_and_a_read_error_is_told(void **state)
+static void short_write_is_completed_and_read_error_is_reported(void **state)
 {
 	struct snapfile_meta m;
 	struct snapfile *s;
@@ -286,14 +286,14 @@ static void a_short_write_is_completed_and_a_read_error_is_told(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(each_flipped_bit_is_found),
-	    TEST(what_is_foreign_newer_or_absent_is_told),
-	    TEST(a_head_out_of_bounds_is_damage),
-	    TEST(a_failure_anywhere_leaves_no_false_snapshot),
-	    TEST(memory_that_runs_out_leaves_no_false_snapshot),
-	    TEST(without_memory_the_newest_snapshot_stays),
+	    TEST(each_flipped_bit_is_detected),
+	    TEST(foreign_newer_and_missing_snapshots_are_reported),
+	    TEST(header_with_out_of_range_fields_is_damage),
+	    TEST(io_failure_leaves_no_invalid_snapshot),
+	    TEST(allocation_failure_leaves_no_invalid_snapshot),
+	    TEST(newest_snapshot_survives_allocation_failures),
 	    TEST(a_full_disk_ends_the_writer_and_a_sync_that_failed_the_part),
-	    TEST(a_short_write_is_completed_and_a_read_error_is_told),
+	    TEST(short_write_is_completed_and_read_error_is_reported),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* wal: what was synced is there again, over truncations, rolls, resets and compactions. */
+/* wal: synced records are recovered, across truncations, new segments, resets and compactions. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -38,7 +38,7 @@ static struct wal *open_with(const struct wal_config *cfg, struct wal_recovered 
 	return w;
 }
 
-/* Open it, and check that all that was done is there. */
+/* Opens the log, and checks that it contains every operation of the model. */
 static void open_model(struct wal_model *m, const struct wal_config *cfg)
 {
 	struct wal_recovered r;
@@ -66,7 +66,7 @@ static bool is_there(int dir, const char *name)
 	return faccessat(dir, name, F_OK, 0) == 0;
 }
 
-static void a_new_log_is_empty_and_stays_so(void **state)
+static void new_log_is_empty_also_after_reopening(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_recovered r;
@@ -116,7 +116,7 @@ static void a_new_log_begins_with_a_small_segment(void **state)
 	wal_close(m->w);
 }
 
-static void term_vote_and_entries_are_there_again(void **state)
+static void term_vote_and_entries_are_recovered(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -134,7 +134,7 @@ static void term_vote_and_entries_are_there_again(void **state)
 	wal_close(m->w);
 }
 
-static void what_was_not_written_is_not_there(void **state)
+static void unwritten_records_are_not_recovered(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -153,7 +153,7 @@ static void what_was_not_written_is_not_there(void **state)
 	wal_close(m->w);
 }
 
-static void a_truncation_is_a_record(void **state)
+static void truncation_is_recovered(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -216,7 +216,7 @@ static void one_batch_may_fill_several_segments(void **state)
 	wal_close(m->w);
 }
 
-static void an_entry_larger_than_a_segment_gets_a_larger_one(void **state)
+static void oversized_entry_gets_a_larger_segment(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -226,7 +226,7 @@ static void an_entry_larger_than_a_segment_gets_a_larger_one(void **state)
 	wal_model_append(m, 1, 1);
 	wal_model_hard(m, 1, 2);
 	wal_model_append(m, 1, 1);
-	/* The prepared one is too small and grows. */
+	/* The prepared segment is too small, and has to grow. */
 	assert_int_equal(wal_prepare_next_segment(m->w, &e), 0);
 	must(wal_model_sync(m, &e));
 	again(m, &cfg);
@@ -255,7 +255,7 @@ static void a_large_segment_is_prepared_in_slices(void **state)
 	assert_int_equal(wal_prepare_next_segment(m->w, &e), 1);
 	wal_stat(m->w, &st);
 	assert_true(!st.prepared && st.bytes == cfg.segment_size + WAL_PREPARE_SLICE);
-	/* Nothing is due before more was written. */
+	/* The next slice is not prepared until more has been written. */
 	assert_int_equal(wal_prepare_next_segment(m->w, &e), 1);
 	wal_stat(m->w, &st);
 	assert_int_equal(st.bytes, cfg.segment_size + WAL_PREPARE_SLICE);
@@ -265,7 +265,7 @@ static void a_large_segment_is_prepared_in_slices(void **state)
 	} while (wal_prepare_next_segment(m->w, &e) == 1);
 	wal_stat(m->w, &st);
 	assert_true(st.prepared && st.segment == 1);
-	/* It is ready when half of the live one is used. */
+	/* The next segment is ready by the time half of the active segment is used. */
 	assert_uint_in_range(m->last.index * m->large, cfg.segment_size / 4, cfg.segment_size / 2);
 	again(m, &cfg);
 	wal_stat(m->w, &st);
@@ -273,7 +273,7 @@ static void a_large_segment_is_prepared_in_slices(void **state)
 	wal_close(m->w);
 }
 
-static void a_reset_begins_the_log_behind_the_snapshot(void **state)
+static void reset_starts_the_log_after_the_snapshot(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -330,8 +330,8 @@ static void compaction_removes_what_a_snapshot_covers(void **state)
 	wal_close(m->w);
 }
 
-/* Entries that a truncation has removed keep no segment alive, and those behind it do. */
-static void compaction_knows_what_truncations_left(void **state)
+/* Truncated entries do not keep a segment from being removed, but entries appended later do. */
+static void compaction_accounts_for_truncations(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -355,7 +355,7 @@ static void compaction_knows_what_truncations_left(void **state)
 	wal_close(m->w);
 }
 
-static void a_second_process_is_told_whose_the_log_is(void **state)
+static void second_process_gets_the_pid_of_the_lock_holder(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_recovered r;
@@ -392,7 +392,7 @@ static void a_config_out_of_bounds_is_refused(void **state)
 	}
 }
 
-static void a_mark_vouches_once_for_what_is_durable(void **state)
+static void durable_mark_is_written_only_once(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -453,21 +453,21 @@ static void a_sync_may_run_while_the_buffer_is_filled(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(a_new_log_is_empty_and_stays_so),
+	    TEST(new_log_is_empty_also_after_reopening),
 	    TEST(a_new_log_begins_with_a_small_segment),
-	    TEST(term_vote_and_entries_are_there_again),
-	    TEST(what_was_not_written_is_not_there),
-	    TEST(a_truncation_is_a_record),
+	    TEST(term_vote_and_entries_are_recovered),
+	    TEST(unwritten_records_are_not_recovered),
+	    TEST(truncation_is_recovered),
 	    TEST(a_log_rolls_through_many_segments),
 	    TEST(one_batch_may_fill_several_segments),
-	    TEST(an_entry_larger_than_a_segment_gets_a_larger_one),
+	    TEST(oversized_entry_gets_a_larger_segment),
 	    TEST(a_large_segment_is_prepared_in_slices),
-	    TEST(a_reset_begins_the_log_behind_the_snapshot),
+	    TEST(reset_starts_the_log_after_the_snapshot),
 	    TEST(compaction_removes_what_a_snapshot_covers),
-	    TEST(compaction_knows_what_truncations_left),
-	    TEST(a_second_process_is_told_whose_the_log_is),
+	    TEST(compaction_accounts_for_truncations),
+	    TEST(second_process_gets_the_pid_of_the_lock_holder),
 	    TEST(a_config_out_of_bounds_is_refused),
-	    TEST(a_mark_vouches_once_for_what_is_durable),
+	    TEST(durable_mark_is_written_only_once),
 	    TEST(a_sync_may_run_while_the_buffer_is_filled),
 	};
 

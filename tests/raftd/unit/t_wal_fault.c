@@ -1,6 +1,6 @@
 /*
- * wal: each call and each allocation fails in turn, calls in each way.  What was reported durable
- * is there after it, a failed write or sync ends the log, a full disk does not.
+ * wal: each system call fails in turn and in each way, and so does each allocation.  Records
+ * reported as durable must survive.  A failed write or sync is fatal, but a full disk is not.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -25,7 +25,7 @@
 static struct err e;
 static struct wal_model model;
 static struct wal_config cfg;
-static size_t durable; /* how many of the model's ops were reported */
+static size_t durable; /* the number of the model's operations that were reported as durable */
 
 static void must(int r)
 {
@@ -56,7 +56,7 @@ static int sync_step(int i)
 	return step(wal_model_sync(&model, &e));
 }
 
-/* All that a log can do; -1 at the first failure. */
+/* Runs every kind of log operation.  Returns -1 at the first failure. */
 static int life(const struct io *io)
 {
 	struct wal_recovered r;
@@ -93,14 +93,14 @@ static int life(const struct io *io)
 	return 0;
 }
 
-/* What is to go wrong in a life. */
+/* The fault to inject into one run of life(). */
 struct wal_trial {
 	struct fault fault;
-	uint64_t alloc; /* this allocation fails; 0: none */
-	size_t large;   /* of the model */
+	uint64_t alloc; /* the number of the allocation that fails, or 0 */
+	size_t large;   /* the entry size for the model */
 };
 
-/* A new directory, and a life in it in which this goes wrong; what is there then is in order. */
+/* Runs life() with this fault in a new directory, and checks that the log can be recovered. */
 static bool try_life(const struct wal_trial *t, const char *what)
 {
 	char *path = tmp_dir_new_fast();
@@ -141,8 +141,8 @@ static bool try_fault(struct fault f, const char *what)
 	return try_life(&(struct wal_trial){.fault = f}, what);
 }
 
-/* With entries of a few hundred bytes, and with some that have a segment for each. */
-static void memory_runs_out_anywhere(void **state)
+/* Runs with entries of a few hundred bytes, and with entries that each need their own segment. */
+static void each_allocation_fails_in_turn(void **state)
 {
 	static const size_t large[] = {0, 1500};
 
@@ -258,7 +258,7 @@ static void a_failed_sync_of_the_next_segment_is_final(void **state)
 	every_call_fails();
 }
 
-static void a_failed_sync_of_its_name_is_final(void **state)
+static void failed_directory_sync_is_final(void **state)
 {
 	begin(state);
 	fault_io_add((struct fault){.call = FAULT_FSYNC, .error = EIO});
@@ -266,7 +266,9 @@ static void a_failed_sync_of_its_name_is_final(void **state)
 	every_call_fails();
 }
 
-/* A disk that is full when the next segment is made: what was given stays, and is written later. */
+/*
+ * The disk is full when the next segment is created.  Buffered records are kept and written later.
+ */
 static void a_full_disk_is_not_final(void **state)
 {
 	static const enum fault_call calls[] = {FAULT_OPENAT, FAULT_FALLOCATE, FAULT_PWRITE};
@@ -297,7 +299,7 @@ static void a_full_disk_is_not_final(void **state)
 	wal_close(model.w);
 }
 
-/* One that is full when a prepared segment has to grow for a large entry. */
+/* The disk is full when a prepared segment has to grow for a large entry. */
 static void a_full_disk_is_not_final_when_a_segment_grows(void **state)
 {
 	begin(state);
@@ -311,8 +313,8 @@ static void a_full_disk_is_not_final_when_a_segment_grows(void **state)
 	wal_close(model.w);
 }
 
-/* One that writes nothing in place, and has room for a part of it. */
-static void a_full_disk_is_not_final_when_it_has_promised_room(void **state)
+/* A copy-on-write file system may have room for only part of a write to preallocated space. */
+static void full_disk_is_not_final_in_preallocated_space(void **state)
 {
 	struct wal_recovered r;
 	struct wal_stat st;
@@ -335,7 +337,7 @@ static void a_full_disk_is_not_final_when_it_has_promised_room(void **state)
 	wal_close(model.w);
 }
 
-static void what_compaction_cannot_remove_goes_at_the_next_start(void **state)
+static void segments_that_compaction_cannot_remove_go_at_the_next_start(void **state)
 {
 	struct wal_recovered r;
 	struct wal_stat st;
@@ -366,16 +368,16 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(each_call_fails_in_turn),
-	    cmocka_unit_test(memory_runs_out_anywhere),
+	    cmocka_unit_test(each_allocation_fails_in_turn),
 	    cmocka_unit_test(short_writes_and_reads_are_completed),
 	    TEST(a_failed_sync_is_final),
 	    TEST(a_failed_write_is_final),
 	    TEST(a_failed_sync_of_the_next_segment_is_final),
-	    TEST(a_failed_sync_of_its_name_is_final),
+	    TEST(failed_directory_sync_is_final),
 	    TEST(a_full_disk_is_not_final),
-	    TEST(a_full_disk_is_not_final_when_it_has_promised_room),
+	    TEST(full_disk_is_not_final_in_preallocated_space),
 	    TEST(a_full_disk_is_not_final_when_a_segment_grows),
-	    TEST(what_compaction_cannot_remove_goes_at_the_next_start),
+	    TEST(segments_that_compaction_cannot_remove_go_at_the_next_start),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

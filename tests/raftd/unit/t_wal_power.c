@@ -1,6 +1,6 @@
 /*
- * A power loss at every point of a log's life: what wal_sync() reported is there, nothing of the
- * hard state goes back, the order is kept, and it is never called damage.
+ * A power loss at every point of a log's life.  Everything that wal_sync() reported survives in
+ * order, the term and vote are never rolled back, and the log is never reported as damaged.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -31,7 +31,7 @@ struct wal_power {
 	struct record_io *r;
 	struct record_options o;
 	struct wal_model m;
-	uint64_t snapshot; /* the newest committed one */
+	uint64_t snapshot; /* the newest committed snapshot */
 	size_t segment_size;
 };
 
@@ -53,7 +53,7 @@ static void open_log(struct wal_power *p)
 	wal_recovered_done(&r);
 }
 
-/* The world has seen it: all that was done so far is durable. */
+/* Records that everything so far has been reported as durable. */
 static void mark(struct wal_power *p)
 {
 	record_io_mark(p->r, "durable %zu", p->m.n);
@@ -101,7 +101,7 @@ static void snapshot(struct wal_power *p, uint64_t index, uint64_t term)
 	mark(p);
 }
 
-/* The number in the last mark that begins so. */
+/* Returns the number in the last mark that begins with `word`. */
 static unsigned long long last_mark(const struct record_image *im, const char *word)
 {
 	size_t len = strlen(word);
@@ -112,7 +112,7 @@ static unsigned long long last_mark(const struct record_image *im, const char *w
 	return 0;
 }
 
-/* Open an image: what was promised is there. */
+/* Opens a crash image, and checks that it has everything that was reported as durable. */
 static int check_once(const struct record_image *im, const struct wal_power *p,
                       struct wal_recovered *r, struct err *err)
 {
@@ -135,7 +135,9 @@ static int check_once(const struct record_image *im, const struct wal_power *p,
 	return result;
 }
 
-/* Twice: what the first opening found is there for good, and so is what it cut. */
+/*
+ * Opens the image twice: the records that the first recovery kept or truncated must stay that way.
+ */
 static int check(const struct record_image *im, void *arg, struct err *err)
 {
 	const struct wal_power *p = arg;
@@ -173,7 +175,7 @@ static void end(struct wal_power *p, record_check *what)
 	free(p);
 }
 
-static void a_new_log_is_there_or_new(void **state)
+static void log_creation_survives_a_power_loss(void **state)
 {
 	struct wal_power *p = begin(NULL);
 
@@ -209,7 +211,7 @@ static void appends_and_truncations_survive(void **state)
 }
 
 /* Many writes between two syncs: any of their sectors may be lost. */
-static void unsynced_writes_are_a_prefix_and_no_damage(void **state)
+static void unsynced_writes_recover_as_a_prefix(void **state)
 {
 	struct wal_power *p = begin(NULL);
 
@@ -230,7 +232,7 @@ static void unsynced_writes_are_a_prefix_and_no_damage(void **state)
 	end(p, check);
 }
 
-static void rolling_survives(void **state)
+static void segment_rollover_survives_a_power_loss(void **state)
 {
 	struct wal_power *p = begin(NULL);
 
@@ -258,7 +260,7 @@ static void rolling_survives(void **state)
 	end(p, check);
 }
 
-static void compaction_survives(void **state)
+static void compaction_survives_a_power_loss(void **state)
 {
 	struct wal_power *p = begin(NULL);
 
@@ -285,7 +287,7 @@ static void compaction_survives(void **state)
 	end(p, check);
 }
 
-static void the_installation_of_a_snapshot_survives(void **state)
+static void snapshot_installation_survives_a_power_loss(void **state)
 {
 	struct wal_power *p = begin(NULL);
 
@@ -300,7 +302,7 @@ static void the_installation_of_a_snapshot_survives(void **state)
 	wal_model_reset(&p->m, (struct raft_point){30, 2});
 	wal_model_append(&p->m, 2, 3);
 	sync_all(p);
-	/* And one that contradicts the log. */
+	/* Also install a snapshot that conflicts with the log. */
 	wal_model_hard(&p->m, 3, 1);
 	sync_all(p);
 	snapshot(p, 32, 3);
@@ -309,8 +311,8 @@ static void the_installation_of_a_snapshot_survives(void **state)
 	end(p, check);
 }
 
-/* The process is killed, not the machine, and a new one goes on; then the power goes. */
-static void recovery_makes_durable_what_it_reports(void **state)
+/* Only the process is killed, and a new process continues.  Then the power fails. */
+static void recovery_syncs_the_records_that_it_returns(void **state)
 {
 	struct wal_power *p = begin(NULL);
 	struct wal_recovered r;
@@ -327,7 +329,7 @@ static void recovery_makes_durable_what_it_reports(void **state)
 		open_log(p);
 		mark(p);
 	}
-	/* One that has applied what was not yet on its disk. */
+	/* The snapshot covers entries that were applied but had not reached the disk. */
 	snapshot(p, 40, 4);
 	wal_abandon(p->m.w);
 	cfg = wal_model_config(p->io, p->dir);
@@ -342,7 +344,7 @@ static void recovery_makes_durable_what_it_reports(void **state)
 	end(p, check);
 }
 
-/* The power goes again while the first recovery is under way. */
+/* The power fails again during the first recovery. */
 static int check_recovery(const struct record_image *im, void *arg, struct err *err)
 {
 	const struct wal_power *p = arg;
@@ -372,7 +374,7 @@ static int check_recovery(const struct record_image *im, void *arg, struct err *
 	return n < 0 ? -1 : 0;
 }
 
-static void a_power_loss_during_recovery_survives(void **state)
+static void recovery_survives_a_second_power_loss(void **state)
 {
 	struct wal_power *p = begin(NULL);
 
@@ -392,8 +394,10 @@ static void a_power_loss_during_recovery_survives(void **state)
 	end(p, check_recovery);
 }
 
-/* A sync that fails loses what was unsynced for good: nobody may have been told otherwise. */
-static void a_failed_sync_promises_nothing(void **state)
+/*
+ * A failed sync loses the unsynced data permanently, so that data must not be reported as durable.
+ */
+static void failed_sync_reports_nothing_as_durable(void **state)
 {
 	for (unsigned nth = 1; nth < 12; nth++) {
 		const struct io *faults = fault_io_start(&io_os);
@@ -420,7 +424,9 @@ static void a_failed_sync_promises_nothing(void **state)
 				mark(p);
 		}
 		wal_abandon(p->m.w);
-		/* The next process: what it reports is on disk, though the kernel dropped pages. */
+		/*
+		 * The next process reports only durable records, although the kernel dropped pages.
+		 */
 		p->m.w = wal_open(&cfg, &r, NULL, &e);
 		must(p->m.w == NULL ? -1 : 0);
 		p->m.n = 1 + r.count;
@@ -433,15 +439,15 @@ static void a_failed_sync_promises_nothing(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_new_log_is_there_or_new),
+	    cmocka_unit_test(log_creation_survives_a_power_loss),
 	    cmocka_unit_test(appends_and_truncations_survive),
-	    cmocka_unit_test(unsynced_writes_are_a_prefix_and_no_damage),
-	    cmocka_unit_test(rolling_survives),
-	    cmocka_unit_test(compaction_survives),
-	    cmocka_unit_test(the_installation_of_a_snapshot_survives),
-	    cmocka_unit_test(recovery_makes_durable_what_it_reports),
-	    cmocka_unit_test(a_power_loss_during_recovery_survives),
-	    cmocka_unit_test(a_failed_sync_promises_nothing),
+	    cmocka_unit_test(unsynced_writes_recover_as_a_prefix),
+	    cmocka_unit_test(segment_rollover_survives_a_power_loss),
+	    cmocka_unit_test(compaction_survives_a_power_loss),
+	    cmocka_unit_test(snapshot_installation_survives_a_power_loss),
+	    cmocka_unit_test(recovery_syncs_the_records_that_it_returns),
+	    cmocka_unit_test(recovery_survives_a_second_power_loss),
+	    cmocka_unit_test(failed_sync_reports_nothing_as_durable),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

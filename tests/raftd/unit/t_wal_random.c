@@ -1,4 +1,4 @@
-/* wal: random histories of all that a log can do are recovered. */
+/* wal: random sequences of all log operations are recovered. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* record: what is put is read back; what is not whole, or not as it was put, is no record. */
+/* record: records round-trip, and truncated or modified records are refused. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -80,7 +80,7 @@ static void records_are_read_back_and_chained(void **state)
 	buf_done(&b);
 }
 
-static void the_bytes_are_those_of_the_page(void **state)
+static void encoding_matches_the_documented_format(void **state)
 {
 	static const unsigned char want[] = {
 	    0, 0, 0, 0, 48, 0, 0, 0, 0xef, 0xbe, 0xad, 0xde, 0, 0, 0, 0,
@@ -103,7 +103,7 @@ static void the_bytes_are_those_of_the_page(void **state)
 	buf_done(&b);
 }
 
-static void a_record_that_is_cut_is_none(void **state)
+static void truncated_record_is_refused(void **state)
 {
 	struct buf b = put_all();
 	size_t at = 0;
@@ -124,7 +124,7 @@ static void a_record_that_is_cut_is_none(void **state)
 	buf_done(&b);
 }
 
-static void a_flipped_bit_is_seen_wherever_it_is(void **state)
+static void any_flipped_bit_is_detected(void **state)
 {
 	struct buf b = put_all();
 	size_t at = 0;
@@ -147,7 +147,7 @@ static void a_flipped_bit_is_seen_wherever_it_is(void **state)
 	buf_done(&b);
 }
 
-/* Change a byte of a record and make its CRCs right again. */
+/* Changes a byte of a record, and recomputes its CRCs. */
 static void forge(char *p, size_t at, uint8_t value)
 {
 	p[at] = (char)value;
@@ -155,7 +155,7 @@ static void forge(char *p, size_t at, uint8_t value)
 	le_put32(p, crc32c(SALT, p + 4, 28));
 }
 
-static void what_a_newer_version_wrote_is_told_from_damage(void **state)
+static void newer_format_is_distinguished_from_damage(void **state)
 {
 	static const struct {
 		size_t sample, at;
@@ -184,7 +184,7 @@ static void what_a_newer_version_wrote_is_told_from_damage(void **state)
 	}
 }
 
-static void a_lag_that_does_not_fit_says_nothing(void **state)
+static void lag_that_overflows_marks_nothing_as_durable(void **state)
 {
 	struct wal_chain chain = {.salt = SALT, .seq = UINT64_MAX / 2 - 1};
 	struct wal_record r;
@@ -212,7 +212,7 @@ static const struct wal_header sample_head = {
     .snapshot = {13, 14},
 };
 
-static void a_head_is_read_back(void **state)
+static void header_round_trips(void **state)
 {
 	struct wal_header h = sample_head;
 	struct wal_header got;
@@ -245,7 +245,7 @@ static void a_head_is_read_back(void **state)
 	}
 }
 
-static void a_head_of_another_version_is_newer(void **state)
+static void header_of_another_version_is_reported_as_newer(void **state)
 {
 	struct wal_header h = sample_head;
 	struct wal_header got;
@@ -260,7 +260,7 @@ static void a_head_of_another_version_is_newer(void **state)
 	assert_int_equal(wal_header_get(p, sizeof(p), &got), WAL_HEAD_NEWER);
 }
 
-static void a_head_out_of_bounds_is_bad(void **state)
+static void header_with_out_of_range_fields_is_refused(void **state)
 {
 	struct wal_header bad[4] = {sample_head, sample_head, sample_head, sample_head};
 	struct wal_header got;
@@ -281,14 +281,14 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(records_are_read_back_and_chained),
-	    cmocka_unit_test(the_bytes_are_those_of_the_page),
-	    cmocka_unit_test(a_record_that_is_cut_is_none),
-	    cmocka_unit_test(a_flipped_bit_is_seen_wherever_it_is),
-	    cmocka_unit_test(what_a_newer_version_wrote_is_told_from_damage),
-	    cmocka_unit_test(a_lag_that_does_not_fit_says_nothing),
-	    cmocka_unit_test(a_head_is_read_back),
-	    cmocka_unit_test(a_head_of_another_version_is_newer),
-	    cmocka_unit_test(a_head_out_of_bounds_is_bad),
+	    cmocka_unit_test(encoding_matches_the_documented_format),
+	    cmocka_unit_test(truncated_record_is_refused),
+	    cmocka_unit_test(any_flipped_bit_is_detected),
+	    cmocka_unit_test(newer_format_is_distinguished_from_damage),
+	    cmocka_unit_test(lag_that_overflows_marks_nothing_as_durable),
+	    cmocka_unit_test(header_round_trips),
+	    cmocka_unit_test(header_of_another_version_is_reported_as_newer),
+	    cmocka_unit_test(header_with_out_of_range_fields_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* wal_open() and raftd's table of recovery: snapshots, terms, strangers, contradictions. */
+/* wal_open(): recovery rules for snapshots, terms, foreign logs and inconsistent records. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -54,7 +54,7 @@ static void a_hole_between_snapshot_and_log_is_refused(void **state)
 	log_end();
 }
 
-static void a_rotten_snapshot_is_passed_over_where_the_log_has_its_entries(void **state)
+static void corrupt_snapshot_is_skipped_if_the_log_has_its_entries(void **state)
 {
 	struct snapfile_place place;
 	struct wal_recovered r;
@@ -74,7 +74,7 @@ static void a_rotten_snapshot_is_passed_over_where_the_log_has_its_entries(void 
 	            span_is(r.snapshot.conf, (struct span){"members", 7}));
 	assert_non_null(strstr(wl.note.data, "skipped a snapshot: "));
 	wal_recovered_done(&r);
-	/* It is gone, so a new one that is older counts as the newest. */
+	/* The corrupt snapshot was removed, so a new snapshot with a lower index is the newest. */
 	snapshot(8, 1);
 	assert_int_equal(snapfile_purge(&place, 1, 0, &wl.e), 0);
 	r = log_reopen(wl.model.n);
@@ -83,8 +83,8 @@ static void a_rotten_snapshot_is_passed_over_where_the_log_has_its_entries(void 
 	log_end();
 }
 
-/* It may have stood for entries that were acknowledged and never were in this log. */
-static void a_rotten_snapshot_beyond_the_log_is_refused(void **state)
+/* The snapshot may cover acknowledged entries that were never in this log. */
+static void corrupt_snapshot_beyond_the_log_is_refused(void **state)
 {
 	char name[64];
 
@@ -114,7 +114,7 @@ static void a_snapshot_beyond_the_log_empties_it(void **state)
 	wl.model.last = (struct raft_point){21, 1};
 	wl.model.ops[wl.model.n++] =
 	    (struct wal_model_op){.type = MODEL_RESET, .point = wl.model.last};
-	/* That is on disk now. */
+	/* The reset is now durable. */
 	r = log_reopen(wl.model.n);
 	assert_false(r.dropped);
 	wal_recovered_done(&r);
@@ -136,7 +136,7 @@ static void entries_below_a_snapshot_of_another_term_are_dropped(void **state)
 	log_end();
 }
 
-static void entries_behind_a_snapshot_of_the_same_term_are_kept(void **state)
+static void entries_after_a_snapshot_of_the_same_term_are_kept(void **state)
 {
 	struct wal_recovered r;
 
@@ -149,7 +149,7 @@ static void entries_behind_a_snapshot_of_the_same_term_are_kept(void **state)
 	log_end();
 }
 
-static void a_snapshot_of_another_term_at_the_begin_of_the_log_is_refused(void **state)
+static void snapshot_of_another_term_at_the_start_of_the_log_is_refused(void **state)
 {
 	char name[64];
 	char other[64];
@@ -179,7 +179,7 @@ static void snapshots_without_a_log_are_refused(void **state)
 	log_end();
 }
 
-static void what_a_dead_process_left_of_snapshots_is_removed(void **state)
+static void leftover_snapshot_files_are_removed(void **state)
 {
 	struct snapfile_meta m = {.at = {9, 1}, .size = 10, .sum = 7};
 	struct snapfile_place place;
@@ -203,7 +203,7 @@ static void what_a_dead_process_left_of_snapshots_is_removed(void **state)
 
 /* --- terms --- */
 
-static void a_term_below_the_last_entrys_becomes_that_one_without_a_vote(void **state)
+static void term_is_raised_to_that_of_the_last_entry_without_a_vote(void **state)
 {
 	struct wal_recovered r;
 
@@ -220,7 +220,7 @@ static void a_term_below_the_last_entrys_becomes_that_one_without_a_vote(void **
 	log_end();
 }
 
-/* --- whose it is --- */
+/* --- ownership --- */
 
 static void the_log_of_another_cluster_or_node_is_refused(void **state)
 {
@@ -251,7 +251,7 @@ static void the_log_of_another_cluster_or_node_is_refused(void **state)
 	log_end();
 }
 
-/* Make the version at 8 of a head another one, and the CRC over it right. */
+/* Changes the version at offset 8 of a header, and recomputes its CRC. */
 static void other_version(const char *name)
 {
 	struct buf b = log_read_all(name);
@@ -287,9 +287,9 @@ static void a_newer_format_is_refused(void **state)
 	log_end();
 }
 
-/* --- records that are sound and say what cannot be --- */
+/* --- records with valid checksums but impossible content --- */
 
-/* Put a record behind the last one of segment 1, as a log that does not know better would. */
+/* Appends a record to segment 1 without any validation. */
 static void forge(struct wal_record r, size_t at, uint8_t value)
 {
 	struct buf b = log_read_all(ONE);
@@ -316,7 +316,7 @@ static void forge(struct wal_record r, size_t at, uint8_t value)
 	buf_done(&b);
 }
 
-static void a_sound_record_that_contradicts_the_log_is_refused(void **state)
+static void valid_record_that_contradicts_the_log_is_refused(void **state)
 {
 	static const struct raft_entry gap = {5, 1, 0, RAFT_ENTRY_NOOP, 1, {"", 0}};
 	static const struct raft_entry old = {4, 0, 0, RAFT_ENTRY_NOOP, 1, {"", 0}};
@@ -341,7 +341,7 @@ static void a_sound_record_that_contradicts_the_log_is_refused(void **state)
 	}
 }
 
-static void a_sound_record_of_a_newer_kind_is_refused(void **state)
+static void valid_record_of_a_newer_type_is_refused(void **state)
 {
 	static const struct raft_entry next = {1, 1, 0, RAFT_ENTRY_NOOP, 1, {"", 0}};
 
@@ -353,7 +353,7 @@ static void a_sound_record_of_a_newer_kind_is_refused(void **state)
 	log_end();
 }
 
-/* Make one field of a head another one. */
+/* Changes one field of a segment header. */
 static void change_head(struct wal_header *h, int field)
 {
 	uint64_t *const fields[] = {&h->term, &h->vote, &h->last.index, &h->last.term, &h->seq};
@@ -366,7 +366,7 @@ static void change_head(struct wal_header *h, int field)
 		h->salt++;
 }
 
-static void a_head_that_contradicts_the_segment_before_it_is_refused(void **state)
+static void header_that_contradicts_the_previous_segment_is_refused(void **state)
 {
 	struct wal_header h;
 	struct buf b;
@@ -387,9 +387,9 @@ static void a_head_that_contradicts_the_segment_before_it_is_refused(void **stat
 	}
 }
 
-/* --- the beginning --- */
+/* --- the first segment --- */
 
-static void a_log_whose_first_head_was_never_synced_is_new(void **state)
+static void log_whose_first_header_was_never_synced_is_new(void **state)
 {
 	struct wal_recovered r;
 
@@ -411,7 +411,7 @@ static void a_log_whose_first_head_was_never_synced_is_new(void **state)
 	log_end();
 }
 
-static void a_bad_first_head_with_records_behind_it_is_refused(void **state)
+static void invalid_first_header_followed_by_records_is_refused(void **state)
 {
 	log_begin(state);
 	log_flip(ONE, 100);
@@ -421,7 +421,7 @@ static void a_bad_first_head_with_records_behind_it_is_refused(void **state)
 	log_end();
 }
 
-static void a_file_that_is_too_large_is_no_segment(void **state)
+static void oversized_segment_file_is_refused(void **state)
 {
 	int fd;
 
@@ -465,23 +465,23 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    TEST(a_hole_between_snapshot_and_log_is_refused),
-	    TEST(a_rotten_snapshot_is_passed_over_where_the_log_has_its_entries),
-	    TEST(a_rotten_snapshot_beyond_the_log_is_refused),
+	    TEST(corrupt_snapshot_is_skipped_if_the_log_has_its_entries),
+	    TEST(corrupt_snapshot_beyond_the_log_is_refused),
 	    TEST(a_snapshot_beyond_the_log_empties_it),
 	    TEST(entries_below_a_snapshot_of_another_term_are_dropped),
-	    TEST(entries_behind_a_snapshot_of_the_same_term_are_kept),
-	    TEST(a_snapshot_of_another_term_at_the_begin_of_the_log_is_refused),
+	    TEST(entries_after_a_snapshot_of_the_same_term_are_kept),
+	    TEST(snapshot_of_another_term_at_the_start_of_the_log_is_refused),
 	    TEST(snapshots_without_a_log_are_refused),
-	    TEST(what_a_dead_process_left_of_snapshots_is_removed),
-	    TEST(a_term_below_the_last_entrys_becomes_that_one_without_a_vote),
+	    TEST(leftover_snapshot_files_are_removed),
+	    TEST(term_is_raised_to_that_of_the_last_entry_without_a_vote),
 	    TEST(the_log_of_another_cluster_or_node_is_refused),
 	    TEST(a_newer_format_is_refused),
-	    TEST(a_sound_record_that_contradicts_the_log_is_refused),
-	    TEST(a_sound_record_of_a_newer_kind_is_refused),
-	    TEST(a_head_that_contradicts_the_segment_before_it_is_refused),
-	    TEST(a_log_whose_first_head_was_never_synced_is_new),
-	    TEST(a_bad_first_head_with_records_behind_it_is_refused),
-	    TEST(a_file_that_is_too_large_is_no_segment),
+	    TEST(valid_record_that_contradicts_the_log_is_refused),
+	    TEST(valid_record_of_a_newer_type_is_refused),
+	    TEST(header_that_contradicts_the_previous_segment_is_refused),
+	    TEST(log_whose_first_header_was_never_synced_is_new),
+	    TEST(invalid_first_header_followed_by_records_is_refused),
+	    TEST(oversized_segment_file_is_refused),
 	    TEST(segments_that_a_compaction_left_are_removed),
 	};
 

@@ -1,6 +1,6 @@
 /*
- * wal_open() with work to do, while each call or allocation fails in turn: the next one, with a
- * disk that works, finds all that was durable.
+ * wal_open() has repairs to do, and each call or allocation fails in turn.  The next wal_open(), on
+ * a working disk, must find every durable record.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -84,7 +84,7 @@ static void a_rotten_snapshot_beside_a_sound_one(void)
 
 static const struct work {
 	void (*prepare)(void);
-	uint64_t snapshot; /* the newest sound one */
+	uint64_t snapshot; /* the newest valid snapshot */
 } works[] = {{a_torn_tail, 0},
              {a_seal_and_no_head, 0},
              {a_seal_and_a_short_segment, 0},
@@ -103,7 +103,7 @@ static void empty_place(void)
 	buf_done(&b);
 }
 
-/* A fault of the disk, or the allocation that fails.  True: it was met. */
+/* Runs a recovery with a disk fault or a failing allocation.  Returns true if the fault was hit. */
 static bool trial(void **state, const struct work *work, const struct fault *f, unsigned alloc)
 {
 	struct wal_recovered r;
@@ -125,7 +125,7 @@ static bool trial(void **state, const struct work *work, const struct fault *f, 
 		log_must(wl.model.w == NULL ? -1 : 0);
 	wal_recovered_done(&r);
 	wl.cfg.io = &io_os;
-	/* All but what stands behind the last sync. */
+	/* Only the records after the last sync may be missing. */
 	r = log_reopen(1);
 	assert_int_equal(r.snapshot.at.index, work->snapshot);
 	wal_recovered_done(&r);
@@ -150,9 +150,7 @@ static void each_call_of_a_recovery_may_fail(void **state)
 	print_message("# %u trials\n", trials);
 }
 
-/*
- * Short memory is no damage: above all it makes no snapshot a rotten one, which would be removed.
- */
+/* A failed allocation must not count as damage, or a valid snapshot would be removed as corrupt. */
 static void a_recovery_without_memory_can_be_tried_again(void **state)
 {
 	for (size_t i = 0; i < WORKS; i++) {
@@ -164,7 +162,7 @@ static void a_recovery_without_memory_can_be_tried_again(void **state)
 	}
 }
 
-static void a_new_log_begins_although_its_first_try_failed(void **state)
+static void log_can_be_created_after_a_failed_attempt(void **state)
 {
 	for (enum fault_call call = FAULT_OPENAT; call < FAULT_CALLS; call++)
 		for (unsigned nth = 1;; nth++) {
@@ -177,7 +175,7 @@ static void a_new_log_begins_although_its_first_try_failed(void **state)
 			assert_true(w != NULL || fault_io_hits() > 0);
 			wal_recovered_done(&r);
 			wal_abandon(w);
-			/* A head that never reached the disk as a whole. */
+			/* Simulate a header that reached the disk only in part. */
 			if (faccessat(wl.cfg.dir, ONE, F_OK, 0) == 0)
 				log_write_at(ONE, "xyz", 3, 50);
 			if (fault_io_hits() == 0)
@@ -189,7 +187,7 @@ static void a_new_log_begins_although_its_first_try_failed(void **state)
 	log_end();
 }
 
-static void a_lock_without_a_pid_is_told_as_well(void **state)
+static void lock_without_a_pid_is_reported_as_busy(void **state)
 {
 	struct wal_recovered r;
 
@@ -213,8 +211,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    TEST(each_call_of_a_recovery_may_fail),
 	    TEST(a_recovery_without_memory_can_be_tried_again),
-	    TEST(a_new_log_begins_although_its_first_try_failed),
-	    TEST(a_lock_without_a_pid_is_told_as_well),
+	    TEST(log_can_be_created_after_a_failed_attempt),
+	    TEST(lock_without_a_pid_is_reported_as_busy),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

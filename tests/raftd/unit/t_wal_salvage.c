@@ -1,6 +1,6 @@
 /*
- * wal_salvage(): what is left of a log that wal_open() refuses, is a prefix of what was written,
- * whichever byte is wrong; and no byte of the directory changes.
+ * wal_salvage() returns a prefix of a log that wal_open() refuses, whichever byte is damaged, and
+ * does not modify the directory.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,7 +29,7 @@ static void abandon(void)
 	wl.model.w = NULL;
 }
 
-static void a_sound_log_is_read_as_a_whole(void **state)
+static void valid_log_is_read_completely(void **state)
 {
 	struct wal_recovered r;
 
@@ -44,7 +44,7 @@ static void a_sound_log_is_read_as_a_whole(void **state)
 	log_end();
 }
 
-static void a_flaw_leaves_what_stands_before_it(void **state)
+static void records_before_the_damage_are_salvaged(void **state)
 {
 	uint64_t from;
 	uint64_t to;
@@ -73,7 +73,7 @@ static void a_flaw_leaves_what_stands_before_it(void **state)
 	log_end();
 }
 
-static void a_snapshot_stands_for_a_log_that_is_gone(void **state)
+static void snapshot_is_salvaged_if_the_log_is_lost(void **state)
 {
 	struct wal_recovered r;
 
@@ -89,7 +89,7 @@ static void a_snapshot_stands_for_a_log_that_is_gone(void **state)
 	log_end();
 }
 
-static void entries_without_their_beginning_are_nothing(void **state)
+static void salvage_fails_without_the_start_of_the_log(void **state)
 {
 	log_begin(state);
 	log_fill_segments(2);
@@ -105,10 +105,10 @@ static void entries_without_their_beginning_are_nothing(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(a_sound_log_is_read_as_a_whole),
-	    TEST(a_flaw_leaves_what_stands_before_it),
-	    TEST(a_snapshot_stands_for_a_log_that_is_gone),
-	    TEST(entries_without_their_beginning_are_nothing),
+	    TEST(valid_log_is_read_completely),
+	    TEST(records_before_the_damage_are_salvaged),
+	    TEST(snapshot_is_salvaged_if_the_log_is_lost),
+	    TEST(salvage_fails_without_the_start_of_the_log),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* wal_open() on segments that were complete, and on those just begun. */
+/* wal_open() on complete segments, and on segments that were just started. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,7 +15,7 @@
 #include "place.h"
 #include "wal_log.h"
 
-static void a_flaw_in_a_sealed_segment_is_refused(void **state)
+static void damage_in_a_complete_segment_is_refused(void **state)
 {
 	log_begin(state);
 	log_fill_segments(3);
@@ -42,7 +42,7 @@ static void a_missing_segment_is_refused(void **state)
 	log_end();
 }
 
-static void segments_that_changed_places_are_refused(void **state)
+static void swapped_segments_are_refused(void **state)
 {
 	log_begin(state);
 	log_fill_segments(4);
@@ -53,7 +53,7 @@ static void segments_that_changed_places_are_refused(void **state)
 	log_end();
 }
 
-/* Roll, and lose what was written to the new segment. */
+/* Starts a new segment without syncing it, so that its content may be lost. */
 static uint64_t roll_unsynced(size_t *ret_least)
 {
 	uint64_t before = 0;
@@ -73,7 +73,7 @@ static uint64_t roll_unsynced(size_t *ret_least)
 	}
 }
 
-static void a_head_that_was_not_synced_is_torn(void **state)
+static void unsynced_header_counts_as_a_torn_write(void **state)
 {
 	static const char zeros[WAL_SEGMENT_MIN];
 	struct wal_recovered r;
@@ -82,7 +82,7 @@ static void a_head_that_was_not_synced_is_torn(void **state)
 	for (int i = 0; i < 3; i++) {
 		log_begin(state);
 		assert_true(roll_unsynced(&least) == 2);
-		if (i == 2) /* and the one behind it was made already */
+		if (i == 2) /* the segment after it has already been prepared */
 			assert_int_equal(wal_prepare_next_segment(wl.model.w, &wl.e), 0);
 		if (i == 0)
 			log_flip(TWO, 100);
@@ -106,7 +106,7 @@ static void a_head_that_was_not_synced_is_torn(void **state)
 	}
 }
 
-static void a_bad_head_that_was_durable_is_refused(void **state)
+static void invalid_header_that_was_durable_is_refused(void **state)
 {
 	size_t least;
 	uint64_t n;
@@ -120,7 +120,7 @@ static void a_bad_head_that_was_durable_is_refused(void **state)
 	log_end();
 }
 
-static void bytes_behind_a_segment_without_a_seal_are_refused(void **state)
+static void data_after_a_segment_without_an_end_marker_is_refused(void **state)
 {
 	log_begin(state);
 	assert_int_equal(wal_prepare_next_segment(wl.model.w, &wl.e), 0);
@@ -132,13 +132,13 @@ static void bytes_behind_a_segment_without_a_seal_are_refused(void **state)
 	log_end();
 }
 
-static void bytes_behind_a_seal_are_refused(void **state)
+static void data_after_an_end_marker_is_refused(void **state)
 {
 	size_t least;
 	static const char zeros[WAL_SEGMENT_MIN];
 
 	log_begin(state);
-	wl.model.large = 1000; /* so that there is room behind the seal */
+	wl.model.large = 1000; /* leaves space after the end marker */
 	assert_true(roll_unsynced(&least) == 2);
 	log_write_at(TWO, zeros, sizeof(zeros), 0);
 	log_write_at(ONE, "x", 1, WAL_SEGMENT_MIN - 1);
@@ -158,13 +158,13 @@ static void bytes_behind_a_seal_are_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(a_flaw_in_a_sealed_segment_is_refused),
+	    TEST(damage_in_a_complete_segment_is_refused),
 	    TEST(a_missing_segment_is_refused),
-	    TEST(segments_that_changed_places_are_refused),
-	    TEST(a_head_that_was_not_synced_is_torn),
-	    TEST(a_bad_head_that_was_durable_is_refused),
-	    TEST(bytes_behind_a_segment_without_a_seal_are_refused),
-	    TEST(bytes_behind_a_seal_are_refused),
+	    TEST(swapped_segments_are_refused),
+	    TEST(unsynced_header_counts_as_a_torn_write),
+	    TEST(invalid_header_that_was_durable_is_refused),
+	    TEST(data_after_a_segment_without_an_end_marker_is_refused),
+	    TEST(data_after_an_end_marker_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /*
- * wal_open() after a power loss: what is a torn tail, cut, and what is damage, refused.  A cut at
- * every byte, and a flip of every bit.
+ * wal_open() after a power loss: a torn tail is truncated, and damage is refused.  The tests
+ * truncate the log at every byte and flip every bit.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,7 +19,7 @@
 #include "raftd/wal/record.h"
 #include "wal_log.h"
 
-/* --- last segment: nothing sound behind the flaw --- */
+/* --- last segment: no valid record follows the damage --- */
 
 static void a_torn_tail_is_cut_and_counted(void **state)
 {
@@ -37,7 +37,7 @@ static void a_torn_tail_is_cut_and_counted(void **state)
 	assert_non_null(strstr(wl.note.data, "cut off an incomplete write (torn tail) of "));
 	assert_non_null(strstr(wl.note.data, ONE));
 	wal_recovered_done(&r);
-	/* The cut is on disk, and new records take its place. */
+	/* The truncation is durable, and new records replace the torn tail. */
 	wl.model.n--;
 	wl.model.last.index = 3;
 	log_batch(2);
@@ -47,7 +47,7 @@ static void a_torn_tail_is_cut_and_counted(void **state)
 	log_end();
 }
 
-static void garbage_behind_the_last_record_is_cut(void **state)
+static void garbage_after_the_last_record_is_truncated(void **state)
 {
 	char junk[700];
 	struct wal_recovered r;
@@ -62,8 +62,10 @@ static void garbage_behind_the_last_record_is_cut(void **state)
 	log_end();
 }
 
-/* Sectors of one unsynced write are kept in any order: a sound record may follow a lost one. */
-static void a_later_record_of_the_same_unsynced_write_is_no_proof(void **state)
+/*
+ * The sectors of an unsynced write persist in any order, so a valid record may follow a lost one.
+ */
+static void later_record_of_the_same_unsynced_write_does_not_prove_damage(void **state)
 {
 	struct wal_recovered r;
 	uint64_t at;
@@ -83,7 +85,7 @@ static void a_later_record_of_the_same_unsynced_write_is_no_proof(void **state)
 	log_end();
 }
 
-static void a_log_cut_at_any_byte_is_a_prefix_of_itself(void **state)
+static void log_truncated_at_any_byte_recovers_a_prefix(void **state)
 {
 	struct wal_model *m = &wl.model;
 	struct buf whole;
@@ -93,7 +95,7 @@ static void a_log_cut_at_any_byte_is_a_prefix_of_itself(void **state)
 
 	log_begin(state);
 	from = log_used();
-	/* One batch, so that no record vouches for another. */
+	/* Write one batch, so that no record marks another record as durable. */
 	wal_model_append(m, 1, 2);
 	wal_model_hard(m, 2, 0);
 	wal_model_truncate(m, 1);
@@ -118,7 +120,7 @@ static void a_log_cut_at_any_byte_is_a_prefix_of_itself(void **state)
 	log_end();
 }
 
-/* --- last segment: a sound record that knows better --- */
+/* --- last segment: a later record shows that the damaged record was durable --- */
 
 static void rot_below_what_a_later_record_knows_durable_is_refused(void **state)
 {
@@ -137,7 +139,7 @@ static void rot_below_what_a_later_record_knows_durable_is_refused(void **state)
 	log_end();
 }
 
-static void a_mark_makes_rot_of_the_last_record_damage(void **state)
+static void corrupt_last_record_is_damage_after_a_durable_mark(void **state)
 {
 	uint64_t at;
 
@@ -151,7 +153,7 @@ static void a_mark_makes_rot_of_the_last_record_damage(void **state)
 	log_end();
 }
 
-static void a_close_makes_rot_of_the_last_record_damage(void **state)
+static void corrupt_last_record_is_damage_after_a_clean_close(void **state)
 {
 	uint64_t at;
 
@@ -166,7 +168,7 @@ static void a_close_makes_rot_of_the_last_record_damage(void **state)
 	log_end();
 }
 
-/* Every bit of what is vouched for; the padding is zeros and is looked at too. */
+/* Flips every bit of the records marked as durable, including the padding, which must be zero. */
 static void each_flipped_bit_of_a_durable_record_is_refused(void **state)
 {
 	uint64_t from;
@@ -199,10 +201,10 @@ static void each_flipped_bit_of_a_durable_record_is_refused(void **state)
 }
 
 /*
- * A record that is sound by itself, at the place where the next one belongs, but bound to another
- * one before it: of a tail that was cut, whose zeros did not reach the disk.
+ * A valid record is at the position of the next record, but is chained to a different predecessor.
+ * It is left from a truncated tail whose zeros did not reach the disk.
  */
-static void a_record_that_is_not_chained_is_not_the_next_one(void **state)
+static void record_with_the_wrong_predecessor_is_truncated(void **state)
 {
 	const size_t hard = WAL_RECORD_FIXED + 16;
 	const size_t entry = WAL_ENTRY_FIXED + 64;
@@ -227,7 +229,7 @@ static void a_record_that_is_not_chained_is_not_the_next_one(void **state)
 	wal_model_hard(&wl.model, 2, 0);
 	wal_model_append(&wl.model, 2, 1);
 	log_must(wal_write(wl.model.w, &n, &wl.e));
-	/* The third of those that were cut has the sequence that is the next one now. */
+	/* The third truncated record has the sequence number that is now expected next. */
 	log_write_at(ONE, old.data + first + 2 * entry, entry, first + hard + entry);
 	r = log_reopen(wl.model.n);
 	assert_true(r.count == 2 && r.entries[1].term == 2 && r.cut_bytes == entry);
@@ -242,14 +244,14 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    TEST(a_torn_tail_is_cut_and_counted),
-	    TEST(garbage_behind_the_last_record_is_cut),
-	    TEST(a_later_record_of_the_same_unsynced_write_is_no_proof),
-	    TEST(a_log_cut_at_any_byte_is_a_prefix_of_itself),
+	    TEST(garbage_after_the_last_record_is_truncated),
+	    TEST(later_record_of_the_same_unsynced_write_does_not_prove_damage),
+	    TEST(log_truncated_at_any_byte_recovers_a_prefix),
 	    TEST(rot_below_what_a_later_record_knows_durable_is_refused),
-	    TEST(a_mark_makes_rot_of_the_last_record_damage),
-	    TEST(a_close_makes_rot_of_the_last_record_damage),
+	    TEST(corrupt_last_record_is_damage_after_a_durable_mark),
+	    TEST(corrupt_last_record_is_damage_after_a_clean_close),
 	    TEST(each_flipped_bit_of_a_durable_record_is_refused),
-	    TEST(a_record_that_is_not_chained_is_not_the_next_one),
+	    TEST(record_with_the_wrong_predecessor_is_truncated),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
