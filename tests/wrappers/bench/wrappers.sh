@@ -3,17 +3,17 @@
 # programs alternate, so both see the same load.  `make bench BENCH=wrappers` runs it.
 #
 # RUNS=400         runs of each program
-# RELEASE=b2da2d5  a commit in tests/released/RELEASES; it is built if it is missing
+# RELEASE=COMMIT   a commit in tests/released/RELEASES, by default the last; it is built if needed
 # QUICK=1          a smoke run: 10 runs
 #
 # Times are only printed.  The exit status is 0 unless a command could not run.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${RUNS:=10}"
-: "${RUNS:=400}" "${RELEASE:=b2da2d5}"
+: "${RUNS:=400}" "${RELEASE:=$(sed -n '$s/ .*//p' tests/released/RELEASES)}"
 RELEASED=build-released-optimized
 : "${TMPDIR:?is set by scripts/with-build}"
-[ -d "$RELEASED/$RELEASE/bin" ] || scripts/released --optimized || exit
+[ -d "$RELEASED/$RELEASE/bin" ] || scripts/released --optimized "$RELEASE" || exit
 if [ ! -d "$RELEASED/$RELEASE/bin" ]; then
 	echo "skipped: this clone has no history to build $RELEASE from"
 	exit 0
