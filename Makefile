@@ -237,8 +237,8 @@ $(FUZZERS): %: %.o $(fuzz_main) $(TESTLIB) $(LIB) $(B)/.files
 # Targets for users.  Each installs missing packages first, and builds and runs in an inner make.
 deps:	## install what building and `make check` need (NO_INSTALL=1 only lists it)
 	@scripts/deps build
-	@# Debian's jq takes 35 ms to start, and newer versions 5, so the tests' assertions use a newer jq
-	@# (tests/lib/common.bash) if micromamba can install it.
+	@# Debian's jq takes 35 ms to start, and newer versions 5, so the tests' assertions use a
+	@# newer jq (tests/lib/common.bash) if micromamba can install it.
 	@[ -n "$(NO_INSTALL)" ] || [ -x build/jq/bin/jq ] || ! command -v micromamba >/dev/null || \
 	    micromamba create -y -q -p build/jq -c conda-forge 'jq>=1.7' >/dev/null 2>&1 || :
 

@@ -193,7 +193,8 @@ static void add_problems_from_stderr(struct part_report *r, const struct tool_ca
 }
 
 /*
- * Adds the problems that a tool reports itself, as lines of JSON in the format of tool/report/finding.h.
+ * Adds the problems that a tool reports itself, as lines of JSON in the format of
+ * tool/report/finding.h.
  */
 static void add_problems_from_findings(struct part_report *r, const struct tool_call *q)
 {

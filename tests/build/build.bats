@@ -606,7 +606,8 @@ source_file() {
 	[[ $status -eq 1 && $output == *"tests/mutations/07-bug.patch: does not apply"* ]]
 	scripts/bugs --renew
 	scripts/lint --all bugs
-	grep -qx 'Budget: 1s' tests/mutations/07-bug.patch; grep -qx +bad tests/mutations/07-bug.patch
+	grep -qx 'Budget: 1s' tests/mutations/07-bug.patch
+	grep -qx +bad tests/mutations/07-bug.patch
 	grep -qx 5 lib/base/one.c
 	cp tests/mutations/07-bug.patch tests/mutations/07-other.patch
 	run scripts/lint --all bugs

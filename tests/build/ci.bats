@@ -49,9 +49,8 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	[[ vigil/vigil-run.bats =~ $(affected lib/evlog/write/x.c) ]]
 	[[ guard/bulkhead.bats =~ $(affected cmd/dlock/run.c) ]]
 	[[ ! evlog/evlog-read.bats =~ $(affected lib/sagarun/x.c) ]]
-	cd "$root"
-	for path in $(find cmd lib -name store_lease.c -o -name upgrade.c -o -name compact_pg.c \
-	    -o -name rate_postgres.c -o -name target_postgres.c); do
+	for path in cmd/shoal/upgrade.c cmd/evlog/project/target_postgres.c \
+	    lib/evlog/shrink/compact_pg.c lib/guard/rate_postgres.c; do
 		[[ $(affected "$path" --servers) == *postgres* ]]
 	done
 }

@@ -51,7 +51,8 @@ id_of() { printf %s "$1" | b2sum -l 256 | cut -d' ' -f1; }
 	start_node 1 --dev
 	wait_for 30 http GET /readyz 200
 	http PUT /v1/kv/victim 200 --data-binary mine
-	"$B/tests/programs/chord_forger" "${address[1]#*:}" "$(node_says 1 /v1/node | jq -r .ring)" 1
+	"$B/tests/programs/chord_forger" "${address[1]#*:}" \
+	    "$(node_says 1 /v1/node | jq -r .ring)" 1
 	wait_for 30 http GET "/v1/values/$(id_of marker)" 200
 	# Records whose id is not the hash of their value or name were rejected.
 	http GET "/v1/values/$(id_of truth)" 404

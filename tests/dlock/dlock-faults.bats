@@ -1,6 +1,7 @@
 # Tests dlock under faults.  A command never overlaps with the next holder as long as dlock or its
 # watchdog can stop it.  Otherwise the fence refuses its late writes.  This file runs once for each
-# store, like dlock-conformance.bats.  `make bench BENCH=dlock_faults` also covers other lock programs.
+# store, like dlock-conformance.bats.  `make bench BENCH=dlock_faults` also covers other lock
+# programs.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/dlock"
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/chaos"

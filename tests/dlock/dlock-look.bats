@@ -1,5 +1,5 @@
-# Tests the verbs that inspect locks.  Like dlock-conformance.bats, this file runs once for each store:
-# the symbolic links dlock-STORE-look.bats run it with real servers.
+# Tests the verbs that inspect locks.  Like dlock-conformance.bats, this file runs once for each
+# store: the symbolic links dlock-STORE-look.bats run it with real servers.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/dlock"
 

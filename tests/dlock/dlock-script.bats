@@ -1,5 +1,5 @@
-# Tests dlock hold and dlock release.  Like dlock-conformance.bats, this file runs once for each store:
-# the symbolic links dlock-STORE-script.bats run it with real servers.
+# Tests dlock hold and dlock release.  Like dlock-conformance.bats, this file runs once for each
+# store: the symbolic links dlock-STORE-script.bats run it with real servers.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/dlock"
 

@@ -28,7 +28,7 @@ size_t lin_cache_bytes(const struct lin_cache *c)
 	return (c->mask + 1) * 2 * sizeof(*c->slots) + c->len * sizeof(*c->words);
 }
 
-static void *grow(const struct lin_cache *c, void *p, size_t bytes)
+static void *grow_within_limit(const struct lin_cache *c, void *p, size_t bytes)
 {
 	return bytes > c->bytes_max ? NULL : realloc(p, bytes);
 }
@@ -63,7 +63,7 @@ static int grow_slots(struct lin_cache *c)
 		memcpy(old, c->slots, old_n * 2 * sizeof(*old));
 	}
 	if (n > c->slots_cap) {
-		uint64_t *p = grow(c, c->slots, n * 2 * sizeof(*p));
+		uint64_t *p = grow_within_limit(c, c->slots, n * 2 * sizeof(*p));
 
 		if (p == NULL) {
 			free(old);
@@ -90,7 +90,7 @@ static bool same(const struct lin_cache *c, size_t place, const struct lin_confi
 }
 
 /* Appends the configuration to c->words.  Returns its offset, or 0 if there is no room. */
-static size_t put(struct lin_cache *c, const struct lin_config *x)
+static size_t append_config(struct lin_cache *c, const struct lin_config *x)
 {
 	size_t place = c->len > 0 ? c->len : 1;
 	size_t need = place + ENTRY_WORDS + x->missing_n;
@@ -98,7 +98,7 @@ static size_t put(struct lin_cache *c, const struct lin_config *x)
 	_Static_assert(sizeof(x->state) == 8 * sizeof(uint32_t), "the state has no padding");
 	if (need > c->cap) {
 		size_t cap = need + need / 2 + 1024;
-		uint32_t *p = grow(c, c->words, cap * sizeof(*p));
+		uint32_t *p = grow_within_limit(c, c->words, cap * sizeof(*p));
 
 		if (p == NULL)
 			return 0;
@@ -126,7 +126,7 @@ enum lin_cache_result lin_cache_add(struct lin_cache *c, const struct lin_config
 		if (c->slots[2 * at] == hash && same(c, c->slots[2 * at + 1], x))
 			return LIN_CACHE_SEEN;
 	c->slots[2 * at] = hash;
-	c->slots[2 * at + 1] = put(c, x);
+	c->slots[2 * at + 1] = append_config(c, x);
 	if (c->slots[2 * at + 1] == 0)
 		return LIN_CACHE_FULL;
 	c->entries++;

@@ -8,7 +8,7 @@
 
 #define TIME_MAX ((uint64_t)INT64_MAX)
 
-/* One line's members. */
+/* The members of a line. */
 struct line {
 	const struct json_value *op, *in, *out, *version, *session;
 	struct lin_op *to;

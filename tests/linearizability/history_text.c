@@ -169,7 +169,7 @@ static void tell_state(struct buf *to, const struct history *names, const struct
 	}
 }
 
-static void tell(struct buf *to, const struct history *names, const struct lin_op *op)
+static void describe_op(struct buf *to, const struct history *names, const struct lin_op *op)
 {
 	tell_op(to, names, op);
 	tell_answer(to, names, op);
@@ -192,7 +192,7 @@ static void explain_order(struct buf *to, const struct history *names,
 		(void)fits;
 		if (i < from)
 			continue;
-		tell(to, names, op);
+		describe_op(to, names, op);
 		buf_add_str(to, "\n      then ");
 		tell_state(to, names, s);
 		buf_add_char(to, '\n');
@@ -222,7 +222,7 @@ static void explain_rest(struct buf *to, const struct history *names, const stru
 			continue;
 		if (shown++ == 0)
 			buf_add_str(to, "What could come before it, tried in every order:\n");
-		tell(to, names, op);
+		describe_op(to, names, op);
 		buf_add_str(to, lin_step(op, &after) ? "\n" : ", does not fit\n");
 	}
 	free(used);
@@ -243,7 +243,7 @@ void history_explain(struct buf *to, const struct history *names, const struct h
 	           report->order_n, key->ops_n);
 	explain_order(to, names, key, report, &s);
 	buf_add_str(to, "What has to come next, and cannot:\n");
-	tell(to, names, stuck);
+	describe_op(to, names, stuck);
 	buf_add_char(to, '\n');
 	explain_rest(to, names, key, report, &s);
 }

@@ -153,7 +153,8 @@ static size_t collect_items(struct lin *l, const struct lin_op *ops, size_t n)
 	return items;
 }
 
-static void begin(struct lin *l, const struct lin_op *ops, size_t n, const struct lin_state *from)
+static void begin_search(struct lin *l, const struct lin_op *ops, size_t n,
+                         const struct lin_state *from)
 {
 	uint32_t last, calls = 0;
 	size_t items;
@@ -258,7 +259,7 @@ static void note_order(struct lin *l)
 	l->best_n = l->best_valid = l->placed_n;
 }
 
-static enum lin_cache_result remember(struct lin *l)
+static enum lin_cache_result remember_config(struct lin *l)
 {
 	struct lin_config x = {.hash = l->hash, .state = l->state, .missing = l->missing};
 
@@ -280,7 +281,8 @@ static bool only_looks(const struct lin_op *op)
  * call that fits, but in a fresh configuration prefers a read or refusal that leaves the state
  * unchanged.  If no call fits, returns false and sets *ret_stop to that return.
  */
-static bool choose(struct lin *l, uint32_t at, bool fresh, struct placed *ret, uint32_t *ret_stop)
+static bool choose_next_op(struct lin *l, uint32_t at, bool fresh, struct placed *ret,
+                           uint32_t *ret_stop)
 {
 	bool found = false;
 
@@ -322,7 +324,7 @@ static bool backtrack(struct lin *l, uint32_t *ret_at)
 	return false;
 }
 
-static enum lin_answer search(struct lin *l)
+static enum lin_answer search_orders(struct lin *l)
 {
 	uint32_t at = l->next[END(l)];
 	uint32_t stop = END(l);
@@ -334,9 +336,9 @@ static enum lin_answer search(struct lin *l)
 
 		if (l->steps > l->limits.steps)
 			return LIN_GAVE_UP;
-		if (choose(l, at, fresh, &next, &stop)) {
+		if (choose_next_op(l, at, fresh, &next, &stop)) {
 			lift(l, next.number, &next.state, next.forced);
-			r = remember(l);
+			r = remember_config(l);
 			if (r == LIN_CACHE_FULL)
 				return LIN_GAVE_UP;
 			at = l->next[END(l)];
@@ -360,8 +362,8 @@ void lin_check(struct lin *l, const struct lin_op *ops, size_t n, const struct l
 	*ret = (struct lin_report){.answer = LIN_GAVE_UP};
 	if (make_room(l, n) < 0)
 		return;
-	begin(l, ops, n, from);
-	ret->answer = search(l);
+	begin_search(l, ops, n, from);
+	ret->answer = search_orders(l);
 	ret->order = l->order;
 	ret->order_n = l->best_n;
 	ret->stuck = l->best_stuck;

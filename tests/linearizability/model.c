@@ -106,7 +106,7 @@ static bool step_lock(const struct lin_op *op, struct lin_state *s)
 	}
 }
 
-static bool step(const struct lin_op *op, struct lin_state *s)
+static bool apply_op(const struct lin_op *op, struct lin_state *s)
 {
 	switch (op->kind) {
 	case LIN_GET:
@@ -131,7 +131,7 @@ bool lin_step(const struct lin_op *op, struct lin_state *s)
 	struct lin_state after = *s;
 
 	assert(op->kind < LIN_KINDS && op->result <= LIN_NO);
-	if (!step(op, &after) || (op->result == LIN_UNKNOWN && lin_state_is(&after, s)))
+	if (!apply_op(op, &after) || (op->result == LIN_UNKNOWN && lin_state_is(&after, s)))
 		return false;
 	*s = after;
 	return true;

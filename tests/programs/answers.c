@@ -89,7 +89,7 @@ static bool read_request(int fd, struct http_in *in)
 	return true;
 }
 
-static void note(const char *path, const struct http_in *in)
+static void log_request(const char *path, const struct http_in *in)
 {
 	struct span method = http_in_method(in);
 	struct span target = http_in_target(in);
@@ -135,7 +135,7 @@ static int serve_request(int fd, const char *line, const char *script, const cha
 
 	line += keeps ? sizeof(keep) - 1 : 0;
 	if (read_request(fd, in)) {
-		note(log, in);
+		log_request(log, in);
 		if (strncmp(line, late, sizeof(late) - 1) == 0) {
 			line += sizeof(late) - 1;
 			while (access(script, F_OK) == 0)

@@ -36,13 +36,13 @@ static int64_t now_us(void)
 	return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
 }
 
-static int fail(const char *what)
+static int report_error(const char *what)
 {
 	fprintf(stderr, "beat: %s: %s\n", what, strerror(errno));
 	return 71;
 }
 
-static int run(const char *path, int64_t ms)
+static int write_beats(const char *path, int64_t ms)
 {
 	const struct timespec turn = {.tv_nsec = 1000000};
 	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -52,7 +52,7 @@ static int run(const char *path, int64_t ms)
 	off_t at = 0;
 
 	if (fd < 0)
-		return fail(path);
+		return report_error(path);
 	for (int64_t now = from; now <= end; now = now_us()) {
 		char line[LINE_MAX];
 		int len;
@@ -65,7 +65,7 @@ static int run(const char *path, int64_t ms)
 		len =
 		    snprintf(line, sizeof(line), "%020jd %020jd\n", (intmax_t)from, (intmax_t)now);
 		if (pwrite(fd, line, (size_t)len, at) != len)
-			return fail(path);
+			return report_error(path);
 		(void)syscall(SYS_nanosleep, &turn, NULL);
 	}
 	close(fd);
@@ -95,7 +95,7 @@ static int add_file(const char *path, struct edge **edges, size_t *count)
 	char line[LINE_MAX];
 
 	if (f == NULL)
-		return fail(path);
+		return report_error(path);
 	while (fgets(line, sizeof(line), f) != NULL) {
 		char *rest;
 		intmax_t from = strtoimax(line, &rest, 10);
@@ -103,7 +103,7 @@ static int add_file(const char *path, struct edge **edges, size_t *count)
 
 		*edges = reallocarray(*edges, *count + 2, sizeof(**edges));
 		if (*edges == NULL)
-			return fail(path);
+			return report_error(path);
 		(*edges)[(*count)++] = (struct edge){from, 1};
 		(*edges)[(*count)++] = (struct edge){to, -1};
 	}
@@ -141,7 +141,7 @@ int main(int argc, char **argv)
 	if (argc > 1 && strcmp(argv[1], "-o") == 0)
 		return tell_overlap(argv + 2);
 	if (argc == 3 && text_u64(argv[2], 0, 1u << 30, &ms, &e) == 0)
-		return run(argv[1], (int64_t)ms);
+		return write_beats(argv[1], (int64_t)ms);
 	fprintf(stderr, "usage: beat FILE MS\n       beat -o FILE...\n");
 	return 64;
 }

@@ -28,7 +28,7 @@ static const char head[] = "PUT /v1/kv/x HTTP/1.1\r\nHost: a\r\nX-Slow: ";
 static const char hello[] = "\x16\3\1\1\0\1\0\0\xfc\3\3";
 
 /* The source address changes every 20000 connections, to avoid running out of ephemeral ports. */
-static int dial(int port, size_t i)
+static int connect_to_port(int port, size_t i)
 {
 	const struct sockaddr_in from = {.sin_family = AF_INET,
 	                                 .sin_addr.s_addr = htonl(0x7f000002u + i / 20000)};
@@ -68,7 +68,7 @@ int main(int argc, char **argv)
 	if (fds == NULL)
 		return 71;
 	for (size_t i = 0; i < count; i++) {
-		fds[i] = dial(port, i);
+		fds[i] = connect_to_port(port, i);
 		if (slow)
 			(void)send(fds[i], tls ? hello : head,
 			           (tls ? sizeof(hello) : sizeof(head)) - 1,

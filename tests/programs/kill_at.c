@@ -68,14 +68,14 @@ static struct {
 
 static volatile sig_atomic_t is_late;
 
-static _Noreturn void fail(const char *what)
+static _Noreturn void exit_with_error(const char *what)
 {
 	fprintf(stderr, "kill_at: %s: %s\n", what, strerror(errno));
 	exit(71);
 }
 
-static void tell(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
-static void tell(const char *fmt, ...)
+static void print_report(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+static void print_report(const char *fmt, ...)
 {
 	va_list ap;
 
@@ -90,7 +90,7 @@ static struct task *find_task(pid_t pid)
 		if (tasks[i].pid == pid)
 			return &tasks[i];
 	if (tasks_count == TASKS_MAX)
-		fail("too many processes");
+		exit_with_error("too many processes");
 	tasks[tasks_count].pid = pid;
 	return &tasks[tasks_count++];
 }
@@ -169,7 +169,7 @@ static void kill_all(const char *why)
 			continue;
 		read_name(tasks[i].pid, name);
 		if (why != NULL)
-			tell("%s %d %s\n", why, (int)tasks[i].pid, name);
+			print_report("%s %d %s\n", why, (int)tasks[i].pid, name);
 		kill(tasks[i].pid, SIGKILL);
 	}
 }
@@ -185,7 +185,7 @@ static void at_call(struct task *t, const struct call *c)
 	if (!lists && strcmp(point, set.point) != 0)
 		return;
 	read_name(t->pid, name);
-	tell("%s%s %s %s\n", lists ? "" : "killed ", point, c->name, name);
+	print_report("%s%s %s %s\n", lists ? "" : "killed ", point, c->name, name);
 	if (lists)
 		return;
 	if (set.all)
@@ -205,7 +205,7 @@ static void at_start(struct task *t, pid_t pid)
 	int n = snprintf(child->name, NAME_SIZE, "%s.%u", t->name, t->started++);
 
 	if (n >= NAME_SIZE)
-		fail("processes within processes");
+		exit_with_error("processes within processes");
 	child->is_counted = t->is_counted;
 	if (child->waits_for_name)
 		go_on(pid, 0);
@@ -275,7 +275,7 @@ static void give_status(int status)
 	if (set.front < 0)
 		return;
 	if (write(set.front, &status, sizeof(status)) < 0 && errno != EPIPE)
-		fail("status");
+		exit_with_error("status");
 	close(set.front);
 	set.front = -1;
 	start_clock();
@@ -321,7 +321,7 @@ static void trace(void)
 	give_status(ended);
 }
 
-static _Noreturn void become(char **argv, int ready)
+static _Noreturn void exec_command(char **argv, int ready)
 {
 	char byte;
 
@@ -329,9 +329,9 @@ static _Noreturn void become(char **argv, int ready)
 		_exit(71);
 	close(ready);
 	if (call_filter() < 0)
-		fail("seccomp");
+		exit_with_error("seccomp");
 	execvp(argv[0], argv);
-	fail(argv[0]);
+	exit_with_error(argv[0]);
 }
 
 static _Noreturn void be_tracer(char **argv)
@@ -342,13 +342,13 @@ static _Noreturn void be_tracer(char **argv)
 	int ready[2];
 
 	if (pipe2(ready, O_CLOEXEC) < 0 || (set.pid = fork()) < 0)
-		fail("start");
+		exit_with_error("start");
 	if (set.pid == 0) {
 		close(ready[1]);
-		become(argv, ready[0]);
+		exec_command(argv, ready[0]);
 	}
 	if (ptrace(PTRACE_SEIZE, set.pid, 0, options) < 0)
-		fail("ptrace");
+		exit_with_error("ptrace");
 	find_task(set.pid)->name[0] = '0';
 	/* The tracer releases the standard streams, because the caller may wait for their EOF. */
 	for (int fd = 0; fd < 3; fd++)
@@ -357,7 +357,7 @@ static _Noreturn void be_tracer(char **argv)
 	signal(SIGPIPE, SIG_IGN);
 	start_clock();
 	if (write(ready[1], "", 1) != 1)
-		fail("start");
+		exit_with_error("start");
 	trace();
 	exit(0);
 }
@@ -394,9 +394,9 @@ int main(int argc, char **argv)
 	read_options(argc, argv);
 	set.fd = open(argv[optind], O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
 	if (set.fd < 0 || flock(set.fd, LOCK_EX) < 0)
-		fail(argv[optind]);
+		exit_with_error(argv[optind]);
 	if (pipe2(front, O_CLOEXEC) < 0 || (tracer = fork()) < 0)
-		fail("start");
+		exit_with_error("start");
 	if (tracer == 0) {
 		close(front[0]);
 		set.front = front[1];

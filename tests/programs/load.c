@@ -15,8 +15,8 @@
  *
  * The keys begin with PREFIX (-k, "k") and change over time, so that the history of each key stays
  * short enough to check.  At the end, all keys must be read within a minute, which detects lost
- * writes.  HISTORY gets all operations in the format of tests/linearizability/history.h, with times from
- * CLOCK_MONOTONIC.
+ * writes.  HISTORY gets all operations in the format of tests/linearizability/history.h, with times
+ * from CLOCK_MONOTONIC.
  *
  * Exits with status 0 if the history is linearizable, 1 if it is not (stdout explains why), and 2
  * on an error such as an unreachable cluster or an invalid reply.  The last line has the counts:
@@ -128,8 +128,8 @@ static void read_answer(struct load_answer *a, const struct http_in *in, const c
 }
 
 /* Sends one request to the client's current server, and moves to the next server on failure. */
-static void ask(struct load_client *c, const char *method, const char *target, const char *once,
-                const char *body, struct load_answer *ret)
+static void send_request(struct load_client *c, const char *method, const char *target,
+                         const char *once, const char *body, struct load_answer *ret)
 {
 	const struct http_field field = {span_str("Idempotency-Key"), span_str(once)};
 	const struct httpc_request r = {
@@ -182,10 +182,10 @@ static void act(struct load_client *c, struct lin_op *op, uint64_t key, const ch
 	if (insists)
 		snprintf(once, sizeof(once), "%.8s-%" PRIu64, c->session, ++c->written);
 	op->call_ns = (uint64_t)clock_mono_ns();
-	ask(c, method, target, once, body, a);
+	send_request(c, method, target, once, body, a);
 	if (a->outcome == UNKNOWN) {
 		while (insists && a->outcome != DONE && !ending)
-			ask(c, method, target, once, body, a);
+			send_request(c, method, target, once, body, a);
 		/* A refused retry does not show whether the first attempt took effect. */
 		if (a->outcome != DONE)
 			a->outcome = UNKNOWN;
@@ -272,7 +272,7 @@ static void write_down(struct load_client *c, struct lin_op *op, uint64_t key,
 
 /* ---- A client. */
 
-static void get(struct load_client *c, uint64_t key, struct load_answer *a)
+static void read_key(struct load_client *c, uint64_t key, struct load_answer *a)
 {
 	struct lin_op op = lin_op(LIN_GET, c->number, 0);
 
@@ -280,7 +280,7 @@ static void get(struct load_client *c, uint64_t key, struct load_answer *a)
 	write_down(c, &op, key, a);
 }
 
-static void change(struct load_client *c, uint64_t key, struct load_answer *a)
+static void change_key(struct load_client *c, uint64_t key, struct load_answer *a)
 {
 	static const enum lin_kind kinds[] = {
 	    LIN_PUT,     LIN_PUT,     LIN_PUT,    LIN_CAS_VERSION,    LIN_CAS_VERSION,
@@ -315,7 +315,7 @@ static void open_session(struct load_client *c)
 	do {
 		if (clock_mono_ns() > until)
 			die("no session", "no server did it in a minute");
-		ask(c, "PUT", "/v1/session/create", "", "{\"LockDelay\":\"0s\"}", &a);
+		send_request(c, "PUT", "/v1/session/create", "", "{\"LockDelay\":\"0s\"}", &a);
 	} while (a.outcome != DONE);
 	if (sscanf(a.body, "{\"ID\":\"%36[0-9a-f-]\"", c->session) != 1)
 		die("no session", a.body);
@@ -330,9 +330,9 @@ static void *run_client(void *arg)
 		uint64_t key = atomic_load(&operations) / KEY_OPS + seeded_below(&c->rand, 5);
 
 		if (seeded_below(&c->rand, 5) < 2)
-			get(c, key, &a);
+			read_key(c, key, &a);
 		else
-			change(c, key, &a);
+			change_key(c, key, &a);
 		nap_ms(seeded_below(&c->rand, 2 * set.pause_ms + 1));
 	}
 	return NULL;
@@ -347,14 +347,14 @@ static void read_all(struct load_client *c)
 	struct load_answer a;
 
 	for (uint64_t key = 0; key < keys;) {
-		get(c, key, &a);
+		read_key(c, key, &a);
 		key += a.outcome == DONE;
 		if (clock_mono_ns() > until)
 			die("the last reads", "no server answered in a minute");
 	}
 }
 
-static int judge(const char *path)
+static int check_history_file(const char *path)
 {
 	struct buf all = {0};
 	struct buf why = {0};
@@ -447,7 +447,7 @@ int main(int argc, char **argv)
 	for (unsigned i = 0; i < set.clients; i++)
 		pthread_join(clients[i].thread, NULL);
 	read_all(&clients[0]);
-	verdict = judge(argv[optind]);
+	verdict = check_history_file(argv[optind]);
 	for (unsigned i = 0; i < set.clients; i++) {
 		for (size_t k = 0; k < url_count; k++)
 			httpc_free(clients[i].server[k]);

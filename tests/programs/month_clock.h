@@ -1,7 +1,8 @@
 /*
  * month_clock: the file from which the processes of a simulated host get their time.
  *
- * tests/programs/month_clock.c writes it, and tests/programs/month_preload.c maps it into each process.
+ * tests/programs/month_clock.c writes it, and tests/programs/month_preload.c maps it into each
+ * process.
  */
 #ifndef SHOAL_TESTS_MONTH_CLOCK_H
 #define SHOAL_TESTS_MONTH_CLOCK_H

@@ -183,7 +183,7 @@ static void obey(char *line)
 
 /* ---- Connections. */
 
-static void reset(struct conn *c)
+static void reset_connection(struct conn *c)
 {
 	const struct linger hard = {.l_onoff = 1, .l_linger = 0};
 
@@ -200,7 +200,7 @@ static void reset(struct conn *c)
 	free(c);
 }
 
-static int dial(const char *target)
+static int connect_to_target(const char *target)
 {
 	struct sockaddr_un un = {.sun_family = AF_UNIX};
 	struct sockaddr_in in = {.sin_family = AF_INET};
@@ -240,12 +240,12 @@ static void take_client(const struct proxy_link *l)
 	if (c == NULL || conn_count == CONNS_MAX)
 		die(l->name, "too many connections");
 	*c = (struct conn){.link = l, .fd = {fd, -1}};
-	c->fd[1] = rule_of(c, UP)->mode == CUT ? -1 : dial(l->target);
+	c->fd[1] = rule_of(c, UP)->mode == CUT ? -1 : connect_to_target(l->target);
 	/* Nagle's algorithm would hold back the second of two small messages for 40 ms. */
 	for (int end = 0; end < 2; end++)
 		(void)setsockopt(c->fd[end], IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
 	if (c->fd[1] < 0)
-		reset(c);
+		reset_connection(c);
 	else
 		conns[conn_count++] = c;
 }
@@ -334,7 +334,7 @@ static bool give_bytes(struct conn *c, enum proxy_way way)
 }
 
 /* Forwards queued bytes if the current rule allows.  Returns false if the connection must end. */
-static bool carry(struct conn *c, enum proxy_way way)
+static bool forward_queued(struct conn *c, enum proxy_way way)
 {
 	const struct proxy_rule *r = rule_of(c, way);
 	struct flow *f = &c->flow[way];
@@ -380,13 +380,14 @@ static int64_t next_due(void)
 	return next;
 }
 
-static bool serve(struct conn *c, const struct pollfd fds[2])
+static bool serve_connection(struct conn *c, const struct pollfd fds[2])
 {
 	for (int end = 0; end < 2; end++)
 		if ((fds[end].revents & (POLLIN | POLLHUP | POLLERR)) != 0 &&
 		    !c->flow[end].has_ended && !take_bytes(c, (enum proxy_way)end))
 			return false;
-	return carry(c, UP) && carry(c, DOWN) && !(c->flow[UP].has_told && c->flow[DOWN].has_told);
+	return forward_queued(c, UP) && forward_queued(c, DOWN) &&
+	       !(c->flow[UP].has_told && c->flow[DOWN].has_told);
 }
 
 /* Reads stdin and applies each complete command.  Returns false at the end of the input. */
@@ -407,7 +408,7 @@ static bool take_commands(struct buf *in)
 	return true;
 }
 
-static void run(void)
+static void run_proxy(void)
 {
 	static struct pollfd fds[1 + LINKS_MAX + 2 * CONNS_MAX];
 	struct buf in = {0};
@@ -431,10 +432,10 @@ static void run(void)
 		for (size_t i = 0; i < served; i++) {
 			struct conn *c = conns[i];
 
-			if (serve(c, &fds[1 + link_count + 2 * i]))
+			if (serve_connection(c, &fds[1 + link_count + 2 * i]))
 				conns[kept++] = c;
 			else
-				reset(c);
+				reset_connection(c);
 		}
 		conn_count = kept;
 		for (size_t i = 0; i < link_count; i++)
@@ -478,8 +479,8 @@ int main(int argc, char **argv)
 	    file_replace_unsynced(&io_os, AT_FDCWD, argv[1], ports.data, ports.len, 0600, &e) < 0)
 		die("ports", e.msg);
 	buf_done(&ports);
-	run();
+	run_proxy();
 	for (size_t i = 0; i < conn_count; i++)
-		reset(conns[i]);
+		reset_connection(conns[i]);
 	return 0;
 }

@@ -38,7 +38,7 @@ static int listen_somewhere(const char *port_file)
 	return fd;
 }
 
-static int dial(unsigned long port)
+static int connect_to_port(unsigned long port)
 {
 	struct sockaddr_in a = {.sin_family = AF_INET,
 	                        .sin_port = htons((uint16_t)port),
@@ -49,7 +49,7 @@ static int dial(unsigned long port)
 	return fd;
 }
 
-static int record(const char *way, unsigned n)
+static int open_recording(const char *way, unsigned n)
 {
 	char name[32];
 	int fd;
@@ -61,7 +61,7 @@ static int record(const char *way, unsigned n)
 }
 
 /* Records and forwards the available bytes.  Returns 0 if either side has closed. */
-static int pass(int from, int to, int file)
+static int forward_bytes(int from, int to, int file)
 {
 	char bytes[65536];
 	ssize_t n = recv(from, bytes, sizeof(bytes), 0);
@@ -83,17 +83,17 @@ int main(int argc, char **argv)
 	listener = listen_somewhere(argv[1]);
 	for (unsigned n = 0;; n++) {
 		int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
-		int server = dial(strtoul(argv[2], NULL, 10));
-		int up = record("up", n);
-		int down = record("down", n);
+		int server = connect_to_port(strtoul(argv[2], NULL, 10));
+		int up = open_recording("up", n);
+		int down = open_recording("down", n);
 		struct pollfd p[2] = {{.fd = client, .events = POLLIN},
 		                      {.fd = server, .events = POLLIN}};
 
 		MUST(client >= 0);
 		do {
 			MUST(poll(p, 2, -1) > 0);
-		} while ((p[0].revents == 0 || pass(client, server, up)) &&
-		         (p[1].revents == 0 || pass(server, client, down)));
+		} while ((p[0].revents == 0 || forward_bytes(client, server, up)) &&
+		         (p[1].revents == 0 || forward_bytes(server, client, down)));
 		close(up);
 		close(down);
 		close(server);

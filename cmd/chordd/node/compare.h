@@ -1,8 +1,8 @@
 /*
  * compare: synchronizes the records of an arc between this node and another (anti-entropy).
  *
- * chordd/store/diff.h finds the differences.  While that search continues, records that are newer on the
- * other node are fetched and records that are newer here are sent, several at a time.
+ * chordd/store/diff.h finds the differences.  While that search continues, records that are newer
+ * on the other node are fetched and records that are newer here are sent, several at a time.
  */
 #ifndef SHOAL_CHORDD_COMPARE_H
 #define SHOAL_CHORDD_COMPARE_H

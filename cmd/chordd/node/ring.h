@@ -3,9 +3,10 @@
  *
  * The Chord core in lib/chordd makes the decisions; this module transports its messages and runs
  * its timers.  A node that is not in a ring announces itself to all its contacts, until a member
- * replies or until enough nodes have found each other to create a ring (see chordd/ring/bootstrap.h).  A
- * member that has lost all other nodes announces itself too, so that it rejoins after a network
- * outage.  Larger parts of a split ring find each other as described in chordd/replica/roster.h.
+ * replies or until enough nodes have found each other to create a ring (see
+ * chordd/ring/bootstrap.h).  A member that has lost all other nodes announces itself too, so that
+ * it rejoins after a network outage.  Larger parts of a split ring find each other as described in
+ * chordd/replica/roster.h.
  */
 #ifndef SHOAL_CHORDD_RING_H
 #define SHOAL_CHORDD_RING_H

@@ -1,4 +1,4 @@
-/* ring_lookup: runs lookups (chordd/ring/lookup.h) on the event loop.  The interface is in ring.h. */
+/* ring_lookup: runs lookups (chordd/ring/lookup.h) on the event loop.  See ring.h. */
 #include "chordd/address.h"
 #include "node/node.h"
 

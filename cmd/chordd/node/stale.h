@@ -1,7 +1,7 @@
 /*
- * stale: keeps the node's history (chordd/replica/history.h) and roster (chordd/replica/roster.h) up to date, and
- * prevents deleted names from coming back.  It stops this node if it was away for too long, and
- * refuses links to a part of the ring that was separated for too long.
+ * stale: keeps the node's history (chordd/replica/history.h) and roster (chordd/replica/roster.h)
+ * up to date, and prevents deleted names from coming back.  It stops this node if it was away for
+ * too long, and refuses links to a part of the ring that was separated for too long.
  */
 #ifndef SHOAL_CHORDD_STALE_H
 #define SHOAL_CHORDD_STALE_H

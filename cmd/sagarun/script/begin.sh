@@ -1,8 +1,8 @@
 # shellcheck shell=sh disable=SC2016,SC2034,SC2154,SC3044,SC3047
 #
 # The shell code that turns a script into a saga, for any POSIX shell.  `sagarun begin` prints it
-# without comments and indentation, in at most 4096 bytes; see tool/report/eval.h.  $saga_tool_ is the path
-# of sagarun, and $saga_dir_ is a directory that no other user can write.
+# without comments and indentation, in at most 4096 bytes; see tool/report/eval.h.  $saga_tool_ is
+# the path of sagarun, and $saga_dir_ is a directory that no other user can write.
 #
 # An EXIT trap reports the end of the script to sagarun.  A shell has only one such trap, but the
 # script may set its own, before or after this code.  Our trap therefore runs the script's trap

@@ -136,8 +136,8 @@ const unsigned char *evlog_uuid(const struct evlog *s);
 bool evlog_is_shared(const struct evlog *s);
 
 /*
- * Finds the users other than ourselves and root that can write the log (os/access/writers.h).  A shared
- * store always counts as writable by its group.
+ * Finds the users other than ourselves and root that can write the log (os/access/writers.h).  A
+ * shared store always counts as writable by its group.
  */
 int evlog_writers(const struct evlog *s, struct writers *ret, struct err *e);
 

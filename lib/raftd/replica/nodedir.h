@@ -14,9 +14,9 @@
  * recreated.
  *
  * `start` counts the node's starts, so that other members can detect an old copy of the directory.
- * `place` identifies the directory's inode (os/mount/inode.h).  A directory with another inode is a copy,
- * and may be outdated.  The first version of raftd wrote neither line, and its directories are
- * assumed not to be copies.
+ * `place` identifies the directory's inode (os/mount/inode.h).  A directory with another inode is a
+ * copy, and may be outdated.  The first version of raftd wrote neither line, and its directories
+ * are assumed not to be copies.
  */
 #ifndef SHOAL_RAFTD_REPLICA_NODEDIR_H
 #define SHOAL_RAFTD_REPLICA_NODEDIR_H

@@ -6,8 +6,9 @@
  * descriptor in the command.  VIGIL_NOTICE passes the address on, as NAME:SECRET.  All users can
  * list the names of sockets, so each datagram has to contain the secret.
  *
- * Wrappers nest: each one listens to its own command, and reports one verdict (tool/wrap/job_verdict.h)
- * to the next.  Problems go straight to the nearest vigil run, whose address follows after a comma.
+ * Wrappers nest: each one listens to its own command, and reports one verdict
+ * (tool/wrap/job_verdict.h) to the next.  Problems go straight to the nearest vigil run, whose
+ * address follows after a comma.
  *
  * Sending never fails.  Without a listener it does nothing.  If a listener does not read, a process
  * waits for it once, for at most a second, and then stops sending to it.

@@ -21,8 +21,9 @@ struct receiver_list {
 int receiver_list_add(struct receiver_list *l, const struct receiver *r, struct err *e);
 
 /*
- * Adds the receivers of a file that only its owner can read (os/access/secret.h).  Call it at most once.
- * If lines are invalid, fails with the error of the first, but still adds all valid receivers.
+ * Adds the receivers of a file that only its owner can read (os/access/secret.h).  Call it at most
+ * once.  If lines are invalid, fails with the error of the first, but still adds all valid
+ * receivers.
  */
 int receiver_list_read(struct receiver_list *l, const char *path, struct err *e);
 

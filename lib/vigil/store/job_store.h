@@ -67,9 +67,9 @@ struct job_store { /* Callers may read `events` and `jobs`. */
  * Opens the store in an existing directory, and brings the table up to date.
  *
  * If `writes` is true, creates any missing parts and becomes the store's only writer.  That fails
- * with DIR_LOCK_BUSY (os/lock/dir_lock.h) if there is already a writer.  If `writes` is false, fails
- * with EVLOG_NO_STORE if nothing has been written yet.  Call job_store_close() afterwards, even
- * after a failure.
+ * with DIR_LOCK_BUSY (os/lock/dir_lock.h) if there is already a writer.  If `writes` is false,
+ * fails with EVLOG_NO_STORE if nothing has been written yet.  Call job_store_close() afterwards,
+ * even after a failure.
  */
 int job_store_open(struct job_store *s, const char *dir, bool writes, int64_t now_ns,
                    struct err *e);

@@ -230,8 +230,8 @@ static void the_cache_prunes_visited_configurations(void **state)
 	lin_free(l);
 }
 
-static enum lin_cache_result add(struct lin_cache *c, uint64_t hash, uint64_t value,
-                                 const uint32_t *missing, uint32_t n)
+static enum lin_cache_result add_config(struct lin_cache *c, uint64_t hash, uint64_t value,
+                                        const uint32_t *missing, uint32_t n)
 {
 	const struct lin_config x = {
 	    .hash = hash, .state = {.value = value}, .missing = missing, .missing_n = n, .top = 9};
@@ -246,18 +246,18 @@ static void the_cache_distinguishes_sets_with_equal_hashes(void **state)
 	struct lin_cache c = {.bytes_max = 1 << 20};
 
 	(void)state;
-	assert_int_equal(add(&c, 7, 1, a, 2), LIN_CACHE_NEW);
-	assert_int_equal(add(&c, 7, 1, a, 2), LIN_CACHE_SEEN);
-	assert_int_equal(add(&c, 7, 1, b, 2), LIN_CACHE_NEW);
-	assert_int_equal(add(&c, 7, 1, a, 1), LIN_CACHE_NEW);
-	assert_int_equal(add(&c, 7, 2, a, 2), LIN_CACHE_NEW);
+	assert_int_equal(add_config(&c, 7, 1, a, 2), LIN_CACHE_NEW);
+	assert_int_equal(add_config(&c, 7, 1, a, 2), LIN_CACHE_SEEN);
+	assert_int_equal(add_config(&c, 7, 1, b, 2), LIN_CACHE_NEW);
+	assert_int_equal(add_config(&c, 7, 1, a, 1), LIN_CACHE_NEW);
+	assert_int_equal(add_config(&c, 7, 2, a, 2), LIN_CACHE_NEW);
 	for (uint32_t i = 0; i < 1000; i++)
-		assert_int_equal(add(&c, i + 100, 1, &i, 1), LIN_CACHE_NEW);
+		assert_int_equal(add_config(&c, i + 100, 1, &i, 1), LIN_CACHE_NEW);
 	for (uint32_t i = 0; i < 1000; i++)
-		assert_int_equal(add(&c, i + 100, 1, &i, 1), LIN_CACHE_SEEN);
-	assert_int_equal(add(&c, 7, 1, b, 2), LIN_CACHE_SEEN);
+		assert_int_equal(add_config(&c, i + 100, 1, &i, 1), LIN_CACHE_SEEN);
+	assert_int_equal(add_config(&c, 7, 1, b, 2), LIN_CACHE_SEEN);
 	lin_cache_clear(&c);
-	assert_int_equal(add(&c, 7, 1, b, 2), LIN_CACHE_NEW);
+	assert_int_equal(add_config(&c, 7, 1, b, 2), LIN_CACHE_NEW);
 	lin_cache_done(&c);
 }
 

@@ -26,7 +26,7 @@
 
 #define FILE_MAX ((size_t)1 << 30)
 
-static void load(struct history *h, struct buf *text, const char *path)
+static void load_history(struct history *h, struct buf *text, const char *path)
 {
 	struct err e;
 
@@ -48,7 +48,7 @@ static int check_files(int n, char **paths)
 		struct history h;
 		uint64_t steps = 0;
 
-		load(&h, &text, paths[i]);
+		load_history(&h, &text, paths[i]);
 		a = lin_check_all(&h, &why, &steps);
 		fwrite(why.data, 1, why.len, stdout);
 		printf("%s: %s; %zu operations, %zu keys, %" PRIu64 " steps\n", paths[i], words[a],
@@ -105,7 +105,7 @@ static void check_dir(const char *dir, enum lin_answer want)
 		char path[512];
 
 		snprintf(path, sizeof(path), "%s/%s", dir, names[i]->d_name);
-		load(&h, &text, path);
+		load_history(&h, &text, path);
 		if (text.len < 2 || text.data[0] != '#')
 			fail_msg("%s: the first line does not say why", path);
 		if (lin_check_all(&h, &why, &steps) != want)

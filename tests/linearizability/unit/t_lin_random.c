@@ -96,7 +96,7 @@ static bool order_holds(const struct lin_op *ops, size_t n, const struct lin_rep
 	return holds;
 }
 
-static enum lin_answer check(struct lin *l, const struct lin_op *ops, size_t n)
+static enum lin_answer check_ops(struct lin *l, const struct lin_op *ops, size_t n)
 {
 	struct lin_state from = lin_absent();
 	struct lin_report r;
@@ -113,7 +113,7 @@ static enum lin_answer check(struct lin *l, const struct lin_op *ops, size_t n)
 static void check_with_oracle(struct lin *l, const struct lin_op *ops, size_t n, unsigned *good)
 {
 	bool want = oracle(ops, n, 0, lin_absent());
-	enum lin_answer got = check(l, ops, n);
+	enum lin_answer got = check_ops(l, ops, n);
 
 	if (got != (want ? LIN_GOOD : LIN_BAD)) {
 		print_ops(ops, n);
@@ -323,7 +323,7 @@ static void histories_of_a_real_register_are_linearizable(void **state)
 		size_t n = 1 + below(200);
 
 		make_good(ops, n, 1 + below(8), chance(50) ? 0 : 4);
-		if (check(l, ops, n) != LIN_GOOD) {
+		if (check_ops(l, ops, n) != LIN_GOOD) {
 			print_ops(ops, n);
 			fail_msg("bad");
 		}
@@ -368,7 +368,7 @@ static void one_wrong_read_in_a_larger_history_is_detected(void **state)
 		op->result = LIN_OK;
 		op->version = op->owner = LIN_ANY;
 		op->value = 99;
-		assert_int_equal(check(l, ops, 300), LIN_BAD);
+		assert_int_equal(check_ops(l, ops, 300), LIN_BAD);
 	}
 	lin_free(l);
 }
