@@ -50,7 +50,7 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	[[ guard/bulkhead.bats =~ $(affected cmd/dlock/run.c) ]]
 	[[ ! evlog/evlog-read.bats =~ $(affected lib/sagarun/x.c) ]]
 	for path in cmd/shoal/upgrade.c cmd/evlog/project/target_postgres.c \
-	    lib/evlog/shrink/compact_pg.c lib/guard/rate_postgres.c; do
+	    lib/evlog/shrink/compact_pg.c lib/guard/rate_postgres.c cmd/sagarun/store/lease.c; do
 		[[ $(affected "$path" --servers) == *postgres* ]]
 	done
 }
